@@ -215,7 +215,9 @@ func (s *storm) judge(ctx context.Context, tree harness.Tree, m *stormModel) (ba
 	wrong, err := s.log.check(ctx, now, list)
 	must(s.t, err)
 	s.t.Logf("  %d log entries replayed; %s", s.log.m.AppliedIndex(), s.log.judge.Tally())
-	bad = append(bad, wrong...)
+	if len(wrong) > 0 { // the rules go on from what history says, so later rounds still tell something
+		s.t.Errorf("round %d of LOCKSTEP_SEED=%d: %d differences:\n%s", s.round, s.seed, len(wrong), strings.Join(wrong[:min(len(wrong), 10)], "\n"))
+	}
 	var models []control.Conflict
 	others := 0
 	for _, k := range list {
