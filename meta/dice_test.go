@@ -107,17 +107,19 @@ func number(name string, or int) int {
 }
 
 // histories tries random histories of up to most steps: LOCKSTEP_CASES, or few of them,
-// each from a seed of its own, the first from LOCKSTEP_SEED. A failure is made small.
+// each from a seed of its own, the first from LOCKSTEP_SEED. A failure is made small; the run ends
+// after LOCKSTEP_FAILURES of them, or one.
 func histories(t *testing.T, few, most int, try func(*world, *dice)) {
 	first, cases := number("LOCKSTEP_SEED", 1), number("LOCKSTEP_CASES", few)
 	const each = 1000 // in one world: its store grows
-	steps := 0
-	defer func() { t.Logf("%d histories, %d steps", cases, steps) }()
-	for n := 0; n < cases && !t.Failed(); n += each {
+	steps, tried, failed, limit := 0, 0, 0, number("LOCKSTEP_FAILURES", 1)
+	defer func() { t.Logf("%d histories, %d steps, %d failed", tried, steps, failed) }()
+	for n := 0; n < cases && failed < limit; n += each {
 		t.Run(fmt.Sprint("from seed ", first+n), func(t *testing.T) {
 			w := newUnjudged(t)
 			w.t, w.quiet = trial{t}, true
-			for i := n; i < min(n+each, cases); i++ {
+			for i := n; i < min(n+each, cases) && failed < limit; i++ {
+				tried++
 				seed := uint64(first + i)
 				w.anew(seed)
 				rng := rand.New(rand.NewPCG(seed, 0))
@@ -127,7 +129,8 @@ func histories(t *testing.T, few, most int, try func(*world, *dice)) {
 					continue
 				}
 				rolls, why := smaller(t, d.steps, try)
-				t.Fatalf("LOCKSTEP_SEED=%d LOCKSTEP_CASES=1 shows it; with fewer steps, %v:\n%s", seed, rolls, why)
+				failed++
+				t.Errorf("LOCKSTEP_SEED=%d LOCKSTEP_CASES=1 shows it; with fewer steps, %v:\n%s", seed, rolls, why)
 			}
 		})
 	}
