@@ -47,7 +47,7 @@ type CommitCmd struct {
 	// Seen is the newest revision of which the author's disk held every path when
 	// it made the changes. A delete or move of a directory takes what is below it as
 	// seen up to Seen (and the author's own work), for a base speaks of its path
-	// only. Without Seen the directory's own base is taken for all that is below.
+	// only. Without Seen, as after a restart, the author's own work alone counts as seen.
 	Seen Base
 }
 

@@ -49,7 +49,9 @@ type commit struct {
 	placed     map[id.Path]dirPlace // see dirPlaces
 	said       map[id.Path][]saying // by directories above, of the first saidOf outcomes too: see saidBelow
 	saidOf     int
-	again      map[id.Path]bool // directories that were made for what is in them
+	again      map[id.Path]bool    // directories that were made for what is in them
+	joined     map[id.Path]id.Path // directories that were there when the author made one, and his names for those
+	survived   map[id.Path]uint64  // what stayed against a deletion, and the record of that
 	earlier    map[id.Sequence]*ownOutcome
 	later      []*ownOutcome // of the author's proposals that it had not heard of, oldest first; see unheard
 	laterNames []*ownOutcome // those of them that say something of names; see since
@@ -207,8 +209,11 @@ func (c *commit) count(e Entry, n uint64) {
 	}
 }
 
-// nothing reports whether the path is what it was before the commit.
-func (e *effect) nothing() bool { return e.Entry == e.before && !e.hidden() }
+// nothing reports whether the path is what it was before the commit. Where a directory was moved into the place of
+// one that went elsewhere it is not: they are equal as a rule, but what is in them goes with each.
+func (e *effect) nothing() bool {
+	return e.Entry == e.before && !e.hidden() && !(e.Entry.Kind == Dir && e.moved && e.left != "")
+}
 
 // spill writes the effects so far to the store, invisible behind the head, after
 // the complete entries.
@@ -341,100 +346,6 @@ func (c *commit) effects() (id.Digest, uint64, error) {
 	}
 	digest, count := sum.sum()
 	return digest, count, nil
-}
-
-// knows reports whether the author had seen v, the newest version of its path,
-// when it made a change from base, a version of the path origin. It had if v is
-// its own work, or at origin and not after the base, or came unchanged by moves
-// from such a version.
-func (c *commit) knows(v version, base Base, origin id.Path) (bool, error) {
-	if foreign, err := c.foreign(v); err != nil || foreign {
-		return false, err
-	}
-	at := v.Path
-	took := false   // the author itself took it from there: its name is of something else now
-	away := false   // the author has given it another name since the base, and others have brought it back
-	others := false // others have moved it since
-	for i := range maxHops {
-		if v.Path == origin && at != origin && v.moved && !base.IsNone() && v.Revision > base.Revision {
-			if other, err := c.authored(v); err != nil || other {
-				return false, err // the author has moved it to where the one that it means was
-			}
-		}
-		if i == 0 || v.Path == origin && !took {
-			if v.Revision == c.rev && !v.unseen && (!v.copied || v.Path != origin) {
-				if mine, err := c.named(v); err != nil || mine {
-					return mine, err
-				}
-			}
-			if !base.IsNone() && (v.Revision > base.Revision || v.Path != origin) {
-				if mine, err := c.own(v); err != nil || mine {
-					return mine, err
-				}
-			}
-		}
-		if !base.IsNone() && v.Revision <= base.Revision {
-			return v.Path == origin && !away, nil
-		}
-		if !v.moved {
-			return false, nil
-		}
-		var ok bool
-		var err error
-		if took, err = c.authored(v); err != nil {
-			return false, err
-		}
-		away, others = away || took && others, others || !took
-		if took && v.unseen && v.Path == origin {
-			return false, nil // it came along with what the author gave that name, which was of something else before
-		}
-		if v, ok, err = c.at(v.From, v.Revision-1); err != nil || !ok || !v.live() {
-			return false, err
-		}
-	}
-	return false, nil
-}
-
-// own reports whether v is the author's own work where its user did it, and not
-// what was merged into it, put beside it, or brought by a rollback. What the node
-// merged of two versions (OriginMerge) is not either: no user of it may have seen it.
-func (c *commit) own(v version) (bool, error) {
-	if made, err := c.made(v); err != nil || !made {
-		return false, err
-	}
-	return c.named(v)
-}
-
-// made is own for what the user may have done at another path, from where it followed
-// others' move.
-func (c *commit) made(v version) (bool, error) {
-	if v.unseen || v.copied {
-		return false, nil
-	}
-	if v.Revision == c.rev {
-		return true, nil
-	}
-	h, ok, err := c.header(v.Revision)
-	if err != nil || !ok {
-		return false, err
-	}
-	mine, err := c.isAuthor(h.Node)
-	return mine && (h.Origin == OriginEdit || h.Origin == OriginImport || h.Origin == OriginForget), err
-}
-
-// isAuthor reports whether n is the author's node, under a key that it has or had.
-func (c *commit) isAuthor(n id.Node) (bool, error) {
-	if n == c.node {
-		return true, nil
-	}
-	if !c.wasRead {
-		was, err := reads{c.t}.was(c.node)
-		if err != nil {
-			return false, err
-		}
-		c.was, c.wasRead = was, true
-	}
-	return slices.Contains(c.was, n), nil
 }
 
 // maxHops bounds every walk along moves.

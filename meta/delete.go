@@ -72,13 +72,13 @@ func (c *commit) delete(ch Change) error {
 // surviving reports one path that a delete leaves, and records it if the author
 // deleted an entry that was edited meanwhile.
 func (c *commit) surviving(ch Change, t target, head, v version) error {
-	if away, err := c.movedAway(head, v); err != nil || away {
+	if away, err := c.notMeant(t, head, v); err != nil || away {
 		c.report(ChangeOutcome{Proposed: v.Path.Rebase(t.path, ch.Path), Kind: Unchanged}) // what it makes there next is new
 		return err
 	}
 	base, origin := t.base, t.origin
 	if v.Path != t.path {
-		base, origin = c.below(t).known(), v.Path
+		base, origin = c.below().known(), v.Path
 	}
 	o := ChangeOutcome{Proposed: v.Path.Rebase(t.path, ch.Path), Kind: Dropped, Path: v.Path, Base: base, BasePath: origin}
 	if !base.IsNone() {
@@ -88,13 +88,27 @@ func (c *commit) surviving(ch Change, t target, head, v version) error {
 		}
 		if was.live() {
 			o.BasePath = was.Path
-			if o.Conflict, err = c.record(Conflict{Path: v.Path, Kind: ConflictEditDelete, State: ConflictAutomatic, Base: was.Revision, Winner: v.Revision, Loser: c.rev}); err != nil {
+			if o.Conflict, err = c.recordSurvivor(v, was); err != nil {
 				return err
 			}
 		}
 	}
 	c.report(o)
 	return nil
+}
+
+// recordSurvivor records that v stays against the deletion of was, once: a commit that deletes path by path
+// meets it again with each directory above it.
+func (c *commit) recordSurvivor(v, was version) (uint64, error) {
+	if n, ok := c.survived[v.Path]; ok {
+		return n, nil
+	}
+	n, err := c.record(Conflict{Path: v.Path, Kind: ConflictEditDelete, State: ConflictAutomatic, Base: was.Revision, Winner: v.Revision, Loser: c.rev})
+	if c.survived == nil {
+		c.survived = make(map[id.Path]uint64)
+	}
+	c.survived[v.Path] = n
+	return n, err
 }
 
 // keepers are what a delete of a subtree leaves.
@@ -125,7 +139,7 @@ func (c *commit) survivors(t target, head version) (keepers, error) {
 		if v.Path != head.Path {
 			origin = v.Path
 		}
-		if away, err := c.movedAway(head, v); err != nil {
+		if away, err := c.notMeant(t, head, v); err != nil {
 			return err
 		} else if away {
 			k.add(head, v)
@@ -138,7 +152,10 @@ func (c *commit) survivors(t target, head version) (keepers, error) {
 		if err == nil && !known && t.carried && v.Path != head.Path {
 			known, err = c.knows(v, base, v.Path.Rebase(t.path, t.origin))
 		}
-		if err == nil && !known && v.Path != head.Path && !base.IsNone() {
+		if err == nil && known && v.Path != head.Path {
+			known, err = c.stayedIn(head, v)
+		}
+		if err == nil && !known && v.Path != head.Path {
 			known, err = c.madeThere(v)
 		}
 		if err != nil || known {
@@ -161,7 +178,7 @@ func (c *commit) survivors(t target, head version) (keepers, error) {
 	if err != nil {
 		return k, err
 	}
-	base = c.below(t)
+	base = c.below()
 	return k, d.below(c.folder, head.Path, c.rev, judge)
 }
 

@@ -18,6 +18,11 @@ func (c *commit) whereNow(tomb version, had target) (id.Path, version, error) {
 	if err != nil || p == "" || p == at {
 		return at, v, err
 	}
+	if p != had.origin && at != "" && v.Revision < c.rev { // of two that it has become, the one that its tombstones lead to
+		if same, err := c.oneBirth(at, p); err != nil || same {
+			return at, v, err
+		}
+	}
 	now, _, err := c.newest(p)
 	if err != nil || now.Revision == was.Revision {
 		return p, now, err
@@ -299,6 +304,16 @@ func (c *commit) birthOf(p id.Path, r id.Revision) (b birth, err error) {
 		p = next
 	}
 	return birth{}, nil
+}
+
+// oneBirth reports whether what the head has at p and at q was one entry once.
+func (c *commit) oneBirth(p, q id.Path) (bool, error) {
+	one, err := c.birthOf(p, c.head.Revision)
+	if err != nil {
+		return false, err
+	}
+	other, err := c.birthOf(q, c.head.Revision)
+	return one == other, err
 }
 
 // sameEntry is where the entry that was at p at revision r was, or is, at another

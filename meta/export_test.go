@@ -52,8 +52,9 @@ func JudgedHistories(t *testing.T, few int, kind string, judge func() Judge) {
 		"queues":    kept("edit", "move", "create", "delete", "edit", "move", "mkdir", "chmod", "two"),
 		"exchanges": kept("swap", "edit", "move", "create", "delete", "swap"),
 		"kinds":     kept("link", "over", "move", "edit", "two", "create", "over", "delete", "mkdir", "chain", "hear", "bring", "bring"),
+		"storms":    stormy,
 	}[kind]
-	if kind == "kinds" {
+	if kind == "kinds" || kind == "storms" {
 		most = 40 // it takes a while to get to where the outcomes of some are known
 	}
 	histories(t, few, most, func(w *world, d *dice) {

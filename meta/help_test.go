@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -157,10 +158,18 @@ func (w *world) must(o Outcome) Outcome {
 	return o
 }
 
-// commit proposes changes as n.
+// commit proposes changes as n. Who moves, deletes or replaces a directory had all of the revision that he names as its base.
 func (w *world) commit(n id.Node, changes ...Change) Outcome {
 	w.t.Helper()
-	return w.must(w.do(n, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: changes}))
+	v := w.m.View()
+	defer v.Close()
+	for _, ch := range changes {
+		was, _, _ := v.At(w.folder, cmp.Or(ch.From, ch.Path), ch.Base.Revision)
+		if was.Entry.Kind == Dir && ch.Entry.Kind != Dir {
+			return w.from(n, ch.Base, changes...)
+		}
+	}
+	return w.from(n, Base{}, changes...)
 }
 
 // from proposes changes that n made when its disk held all of seen.
@@ -313,7 +322,7 @@ func tell(n id.Node, c CommitCmd, o Outcome) string {
 		}
 		return fmt.Sprint(b.Revision)
 	}
-	s := fmt.Sprintf("node %x, sequence %d, revision %d\n", n[0], o.Sequence, o.Revision)
+	s := fmt.Sprintf("node %x, sequence %d, revision %d, seen %d, acked %d\n", n[0], o.Sequence, o.Revision, c.Seen.Revision, c.Acked)
 	for _, ch := range c.Changes {
 		op := [...]string{"", "put", "delete", "move"}[ch.Op]
 		s += fmt.Sprintf("  %s %s %s base %s mask %d: %s %s\n", op, ch.From, ch.Path, base(ch.Base), ch.Mask, show(ch.Entry), ch.Entry.Content.Short())

@@ -187,12 +187,21 @@ func (a *author) bring(t chooser) {
 			return // it has something under way there
 		}
 	}
+	had := map[id.Path]Entry{}
 	for p := range a.disk {
 		if find(p) == from {
+			had[p] = a.disk[p]
 			delete(a.disk, p)
 			delete(a.base, p)
 		}
 	}
+	defer func() { // a move of its directory brings back what others have deleted since all of the disk was level: as his own
+		for p, e := range had {
+			if _, live := a.w.live()[e.Content]; e.Kind == File && !live {
+				a.dropped[droppedFile{e.Content, p}] = 1
+			}
+		}
+	}()
 	if err := v.Tree(a.w.folder, "", head.Revision, func(x Version) error {
 		if find(x.Path) == from {
 			a.disk[x.Path], a.base[x.Path] = x.Entry, a.w.at(x.Revision)

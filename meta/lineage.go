@@ -68,9 +68,6 @@ type target struct {
 	base Base
 	// via is Accepted while path is what the author named, else Copied or Followed.
 	via OutcomeKind
-	// own: the base came from the outcome of an earlier proposal. Its revision says
-	// nothing about what others did elsewhere up to there.
-	own bool
 	// origin is the path that base is a version of.
 	origin id.Path
 	// since is the revision at which the entry was at path, where an outcome says so: what
@@ -122,14 +119,12 @@ func (c *commit) resolve(p id.Path, b Base) (t target, err error) {
 }
 
 // below is the base for what is below a directory that is deleted or moved as one.
-func (c *commit) below(t target) Base {
-	switch {
-	case !c.seen.IsNone():
-		return c.seen
-	case t.own:
+// The directory's own base says nothing of that: a disk can have a newer version of it than of what is in it.
+func (c *commit) below() Base {
+	if c.seen.IsNone() {
 		return Base{Own: c.seq} // the author's own work alone is known
 	}
-	return t.base
+	return c.seen
 }
 
 // known returns b as a base to be stored: own(this proposal) is none.
@@ -142,7 +137,7 @@ func (b Base) known() Base {
 
 // resolveOwn turns own(s) into a path and a base of this history.
 func (c *commit) resolveOwn(p id.Path, s id.Sequence) (target, error) {
-	t := target{path: p, name: p, via: Accepted, own: true, origin: p}
+	t := target{path: p, name: p, via: Accepted, origin: p}
 	if s == c.seq {
 		return c.resolveThis(t)
 	}
@@ -168,6 +163,7 @@ func (c *commit) resolveOwn(p id.Path, s id.Sequence) (target, error) {
 		t.base, err = c.afterOwn(p, after)
 		return t, err
 	}
+	nothing := ch.Proposed == p && ch.Path == "" && ch.Kind != Refused // he has there
 	if ch, err = c.goneAbove(o, ch, after.Revision, p); err != nil {
 		return t, err
 	}
@@ -180,12 +176,15 @@ func (c *commit) resolveOwn(p id.Path, s id.Sequence) (target, error) {
 			return t, err
 		}
 	}
-	t.origin, t.since = t.path, after.Revision
+	if t.origin, t.since = t.path, after.Revision; nothing && t.path != p {
+		return t, nil
+	}
 	if t.base, err = c.afterOwn(t.path, after); err != nil {
 		return t, err
 	}
-	back := ch.Kind == Dropped && ch.Path == ch.Proposed // a deleted directory, for what others made in it
-	if ch.Proposed == p || ch.Kind == Dropped && !back || ch.Kind == Unchanged {
+	back := ch.Kind == Dropped && ch.Path == ch.Proposed                     // a deleted directory, for what others made in it
+	there := ch.Kind == Unchanged && ch.Path == ch.Proposed && !o.stayed(ch) // a directory that was as he put it, or gone as he wanted
+	if ch.Proposed == p || ch.Kind == Dropped && !back || ch.Kind == Unchanged && !there {
 		// The change itself, or below a directory whose move as one did not happen.
 		if ch.Proposed != p && (ch.BasePath != "" || o.stayed(ch)) {
 			if was, ok, err := c.putThere(p, s); err != nil || ok {
@@ -199,7 +198,7 @@ func (c *commit) resolveOwn(p id.Path, s id.Sequence) (target, error) {
 		if ch.Proposed != p && !t.base.IsNone() {
 			// Of what others have below it the directory's base says nothing.
 			t.base, err = c.afterOwn(t.origin, t.base)
-		} else if err == nil && ch.Kind == Unchanged && !o.stayed(ch) && !t.base.IsNone() { // history had it, and may have something else there since
+		} else if err == nil && ch.BasePath == "" && ch.Kind != Dropped && ch.Kind != Merged && !o.stayed(ch) && !t.base.IsNone() { // history had it, and may have something else there since
 			end, found, err := c.ended(t.path, t.base.Revision)
 			if err != nil {
 				return t, err
@@ -288,9 +287,15 @@ func (c *commit) holds(b Base) (bool, error) {
 	return ok && h.Hash.Prefix() == b.Hash, err
 }
 
-// earlierCopy returns where an earlier proposal of the author, whose outcome it
+// earlierCopy returns where this proposal, or an earlier one of the author whose outcome it
 // may not know yet, had to put the directory p.
 func (c *commit) earlierCopy(p id.Path) (id.Path, uint64, bool, error) {
+	if i, ok := c.lastFrom[p]; ok && c.redirects[i].beside {
+		x := c.redirects[i]
+		if v, _, err := c.newest(x.To); err != nil || v.Entry.Kind == Dir {
+			return x.To, x.conflict, true, err
+		}
+	}
 	for s := c.seq - 1; s > c.acked && s+maxLookback > c.seq; s-- {
 		o, err := c.ownOutcome(s)
 		if err != nil || o == nil {
@@ -440,7 +445,7 @@ func (c *commit) renameClash(p id.Path, v version, t target) (target, error) {
 		to = at.Rebase(p, beside)
 		c.report(ChangeOutcome{Proposed: name, Kind: Copied, Path: to, Base: Base{Revision: c.rev}, Conflict: n})
 	}
-	c.redirect(name, to, true)
+	c.redirect(name, to, true, n)
 	t.path, t.via, t.conflict, t.beside = t.path.Rebase(at, to), Copied, n, true
 	return t, nil
 }
@@ -468,7 +473,7 @@ func (c *commit) report(o ChangeOutcome) {
 		c.freed.add(o.Proposed)
 	}
 	if o.Path != "" && o.Path != o.Proposed && (o.Kind == Copied || o.Kind == Followed) {
-		c.redirect(o.Proposed, o.Path, o.Kind == Copied)
+		c.redirect(o.Proposed, o.Path, o.Kind == Copied, o.Conflict)
 	}
 }
 

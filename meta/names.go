@@ -86,7 +86,8 @@ func (c *commit) takeAlong(m redirect, taken redirects, name id.Path) {
 // sent is where the rest of a commit finds what its author calls From.
 type sent struct {
 	redirect
-	beside bool // it had to go beside what others have; else it followed their move
+	beside   bool   // it had to go beside what others have; else it followed their move
+	conflict uint64 // the record of that
 }
 
 // redirected follows the renames that this commit made to keep clashes apart.
@@ -110,8 +111,8 @@ func (c *commit) sentTo(p id.Path) (to id.Path, beside bool) {
 	return p.Rebase(s.From, s.To), s.beside
 }
 
-// redirect has what the author calls from go to another place from now on. beside: see sent.
-func (c *commit) redirect(from, to id.Path, beside bool) {
+// redirect has what the author calls from go to another place from now on. beside, conflict: see sent.
+func (c *commit) redirect(from, to id.Path, beside bool, conflict uint64) {
 	if at, was := c.sentTo(from); at == to {
 		beside = was // it only went along with its directory
 	}
@@ -119,7 +120,7 @@ func (c *commit) redirect(from, to id.Path, beside bool) {
 		c.lastFrom = make(map[id.Path]int)
 	}
 	c.lastFrom[from] = len(c.redirects)
-	c.redirects = append(c.redirects, sent{redirect{from, to}, beside})
+	c.redirects = append(c.redirects, sent{redirect{from, to}, beside, conflict})
 }
 
 // freed are names by which the author has nothing after its proposal, though history may have something there: the old paths of
@@ -188,33 +189,13 @@ func (c *commit) named(v version) (bool, error) {
 	return by == c.nameOf(v.Path), err
 }
 
-// deletedAs reports whether the author has deleted v by the name by, though it is there still, or again.
-func (c *commit) deletedAs(v version, by id.Path) bool {
-	for i, x := range slices.Backward(c.outcomes) {
-		if x.Proposed == by {
-			return x.Path == "" || x.Kind == Dropped && !c.outcomes[max(i-1, 0)].stays()
-		}
-	}
-	for _, o := range slices.Backward(c.later) {
-		if n, ok := o.byPath[by]; ok {
-			x := o.Changes[n]
-			return x.Path == "" || x.Kind == Dropped && !o.stayed(x) || x.Kind == Followed && x.Base.Revision > v.Revision
-		}
-	}
-	return false
-}
-
 // madeAs is what the author calls v, which he made, now.
 func (c *commit) madeAs(v version) (id.Path, error) {
 	if x, ok := c.called[v.Path]; ok {
 		return x.by, nil
 	}
 	if v.Revision == c.rev {
-		by, ok := c.called.made(v.Path)
-		if !ok && v.Entry.Kind == Dir {
-			by = madeFor(v.Path, c.outcomes)
-		}
-		return by, nil
+		return c.madeBy(v, c.called, c.outcomes)
 	}
 	h, _, err := c.header(v.Revision)
 	if err != nil {
@@ -226,12 +207,25 @@ func (c *commit) madeAs(v version) (id.Path, error) {
 	}
 	by := v.Path
 	if o != nil {
-		var ok bool
-		if by, ok = o.called.made(v.Path); !ok && v.Entry.Kind == Dir {
-			by = madeFor(v.Path, o.Changes)
+		if by, err = c.madeBy(v, o.called, o.Changes); err != nil {
+			return "", err
 		}
+	} else if by, ok, err := c.stayedAs(v); err != nil || ok { // by what name he had made it is forgotten
+		return by, err
 	}
 	return c.since(v, by, h.Sequence)
+}
+
+// madeBy is what the author called v in the proposal that made it, of which names and changes are.
+func (c *commit) madeBy(v version, names called, changes []ChangeOutcome) (id.Path, error) {
+	by, _ := names.made(v.Path)
+	if _, said := names[v.Path]; said || v.Entry.Kind != Dir || by != v.Path || len(changes) == 0 {
+		return by, nil
+	}
+	if was, _, err := c.at(v.Path, v.Revision-1); err != nil || was.Entry.Kind == Dir && !c.again[v.Path] {
+		return by, err // he has only changed its mode
+	}
+	return madeFor(v.Path, changes), nil
 }
 
 // madeFor is what the author of a proposal calls the directory p that it made: others had deleted that, and it was made again
@@ -268,6 +262,12 @@ func (c *commit) since(v version, by id.Path, s id.Sequence) (id.Path, error) {
 			by, left = v.Path, false
 			continue
 		}
+		if by == "" { // he may give the name that it has here to the directory that he has it in
+			if to, ok := o.called.of(v.Path); ok && v.Revision <= then && !o.freedBelow(v.Path, to) {
+				by = to
+			}
+			continue
+		}
 		if by, left = o.renames(v.Path, by); left {
 			was, err := c.wasAt(v, then)
 			if err != nil {
@@ -278,8 +278,11 @@ func (c *commit) since(v version, by id.Path, s id.Sequence) (id.Path, error) {
 				continue
 			}
 			at, _, err := c.at(v.Path, then)
-			if err != nil || at.Revision == v.Revision {
-				return "", err // it stayed, else the move took it along
+			if err != nil {
+				return "", err
+			}
+			if at.Revision == v.Revision {
+				by = "" // it stayed, else the move took it along
 			}
 		}
 	}
@@ -337,57 +340,18 @@ func (c *commit) unheard() ([]*ownOutcome, error) {
 	return c.later, nil
 }
 
-// movedAway reports whether v, within the directory head that the change under way names, is what its author has
-// elsewhere: he moved it there, but it stayed.
-func (c *commit) movedAway(head, v version) (bool, error) {
-	if head.Entry.Kind != Dir {
-		return false, nil
+// stayedAs is what the author calls v now, if he has moved it, by a proposal that he may not have heard of, and it stayed.
+func (c *commit) stayedAs(v version) (by id.Path, ok bool, err error) {
+	if _, err := c.unheard(); err != nil {
+		return "", false, err
 	}
-	name := c.nameOf(v.Path)
-	s, err := c.madeAgain(v, name)
-	if err != nil {
-		return false, err
-	}
-	if made, err := c.made(v); err != nil {
-		return false, err
-	} else if made && v.Revision > c.seen.Revision {
-		if mine, err := c.named(v); err != nil || mine {
-			return false, err
-		}
-		if h, _, err := c.header(v.Revision); err != nil || s == 0 || s < h.Sequence {
-			return true, err
-		}
-		if by, err := c.madeAs(v); err != nil || by != "" && !c.deletedAs(v, by) {
-			return true, err // he has the other one still
+	for _, o := range slices.Backward(c.laterNames) {
+		if x, ok := o.called[v.Path]; ok && x.stayed && v.Revision <= max(o.Revision, o.head.Revision) {
+			by, err := c.since(v, x.by, o.Sequence)
+			return by, true, err
 		}
 	}
-	by, err := c.since(v, name, s)
-	return by != name, err
-}
-
-// madeAgain is the last of the author's proposals, if he may not have heard of it, by which he made a directory of
-// that name where v is one already: it is his since, whatever he had moved away from there before. 0 is none.
-func (c *commit) madeAgain(v version, name id.Path) (id.Sequence, error) {
-	if v.Entry.Kind != Dir {
-		return 0, nil
-	}
-	later, err := c.unheard()
-	for _, o := range slices.Backward(later) {
-		if n, ok := o.byPath[name]; ok {
-			if x := o.Changes[n]; (x.Kind == Unchanged || x.Kind == Merged) && x.Path == v.Path {
-				return o.Sequence, nil
-			}
-			break
-		}
-	}
-	return 0, err
-}
-
-// madeThere reports whether v, within the directory that the change under way names, is the author's own work by his
-// name for it, also where it had to go beside what others have: he may not have heard of that.
-func (c *commit) madeThere(v version) (bool, error) {
-	v.copied = false
-	return c.own(v)
+	return "", false, nil
 }
 
 // nameOf is what the change under way calls p.
@@ -426,8 +390,11 @@ func (c *commit) foreign(v version) (bool, error) {
 	if made, err := c.made(v); err != nil || !made {
 		return false, err
 	}
-	mine, err := c.named(v)
-	return !mine, err
+	if mine, err := c.named(v); err != nil || mine {
+		return false, err
+	}
+	s, err := c.madeAgain(v, c.nameOf(v.Path))
+	return s == 0, err
 }
 
 // above returns the highest directory of t.path within p that the author has too, and what

@@ -13,7 +13,7 @@ func init() { meta.JudgeWorlds(func() meta.Judge { return plain.New() }) }
 // random histories: LOCKSTEP_CASES, from LOCKSTEP_SEED.
 func TestPlainRules(t *testing.T) {
 	t.Parallel()
-	for _, kind := range []string{"edits", "renames", "backups", "trees", "queues", "exchanges", "kinds"} {
+	for _, kind := range []string{"edits", "renames", "backups", "trees", "queues", "exchanges", "kinds", "storms"} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			meta.JudgedHistories(t, 300, kind, func() meta.Judge { return plain.New() })

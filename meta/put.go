@@ -132,8 +132,14 @@ func (c *commit) act(ch Change, t target, head, base version, j judgement) (err 
 		}
 		_, said := c.called[o.Path]
 		c.report(o)
-		if head.Entry.Kind == Dir && ch.Entry.Kind == Dir && !said {
-			delete(c.called, o.Path) // that it became one with this says nothing of the name that the author has for this
+		if head.Entry.Kind == Dir && ch.Entry.Kind == Dir {
+			if !said {
+				delete(c.called, o.Path) // that it became one with this says nothing of the name that the author has for this
+			}
+			if c.joined == nil {
+				c.joined = make(map[id.Path]id.Path)
+			}
+			c.joined[o.Path] = o.Proposed
 		}
 		return nil
 	case actCopy:
@@ -150,7 +156,9 @@ func (c *commit) act(ch Change, t target, head, base version, j judgement) (err 
 		}
 	}
 	v := version{Version: Version{Path: t.path, Entry: j.Entry}, unseen: j.Unseen, copied: t.via == Copied}
-	v.left = c.leftFrom(head)
+	if v.left = c.leftFrom(head); head.Revision == c.rev && head.live() {
+		v.left = head.left // what this commit has moved there is edited too
+	}
 	if head.hidden() && head.live() {
 		if v = v.hide(); v.hidden() {
 			if o.Conflict, err = c.reopen(t, v); err != nil {
@@ -367,7 +375,7 @@ func (c *commit) arrived(v version, r id.Revision) (came version, found bool, er
 			came = x
 			found, err = c.authored(x)
 		}
-		return !x.moved && !x.parted, err
+		return !x.moved && !x.parted && x.left == "", err
 	})
 	return came, found, err
 }

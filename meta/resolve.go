@@ -22,6 +22,7 @@ func (c *commit) resolveConflict(cmd ResolveCmd) (reason string, err error) {
 	if ok, err := c.holds(cmd.Seen); err != nil || !ok {
 		return "the revision it was decided on is not in this history", err
 	}
+	c.seen = cmd.Seen
 	path, _, err := c.newest(x.Path)
 	if err != nil {
 		return "", err

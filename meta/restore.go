@@ -62,22 +62,18 @@ func (c *commit) hadUnseen(t *target, v version, s id.Sequence) (bool, error) {
 }
 
 // restoreBelow is restoreAt for what was below a directory: what its author did there last, and
-// else the state at Seen, or the base's without it.
+// else the state at Seen.
 func (c *commit) restoreBelow(ch Change, src target) error {
 	d, err := c.past()
 	if err != nil {
 		return err
-	}
-	base := c.seen
-	if base.IsNone() && !src.own {
-		base = src.base // an own outcome's says nothing of what others made below
 	}
 	until, err := c.stoodUntil(src)
 	if err != nil {
 		return err
 	}
 	return d.below(c.folder, src.origin, until, func(v version) error {
-		had, ok, err := c.hadBelow(base, v)
+		had, ok, err := c.hadBelow(c.seen, v)
 		p := v.Path.Rebase(src.origin, ch.Path)
 		if had.name.Below(src.origin) {
 			p = had.name.Rebase(src.origin, ch.Path)

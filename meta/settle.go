@@ -103,6 +103,11 @@ func (c *commit) wentTo(v version) (id.Path, error) {
 	if c.undo != nil && !v.live() && v.Revision == c.rev {
 		return c.undone(v.Path)
 	}
+	if v.live() && v.left != "" { // an earlier commit may have made room for it
+		if was, _, err := c.at(v.Path, c.head.Revision); err != nil || !was.live() {
+			return "", err
+		}
+	}
 	for i := 0; (i == 0 || !v.live()) && v.Revision == c.rev && v.went() != "" && i < maxHops; i++ {
 		next, err := c.final(v.went())
 		if err != nil {

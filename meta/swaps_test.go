@@ -305,11 +305,10 @@ func TestDirectoriesExchangedByBoth(t *testing.T) {
 		if renamed {
 			w.from(nodeB, b, mv("b", "k", own(1)))
 			w.from(nodeB, b, del("k", own(2)))
-			w.wantTree("a: /", "k: /", "k/f: one")
-			continue
+		} else {
+			w.from(nodeB, b, del("b", own(1)))
 		}
-		w.from(nodeB, b, del("b", own(1)))
-		w.wantTree("a: /", "b: /", "b/f: one")
+		w.wantTree("a: /", "a/f: one")
 	}
 }
 

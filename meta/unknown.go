@@ -9,7 +9,7 @@ import (
 // moveUnknown is for a move of what history does not know by the name that its author has for it. He may
 // have it from a directory that he renamed, where others had moved it out of that before: then their move
 // stays. Anything else is not known at its new name either, and he proposes it anew.
-func (c *commit) moveUnknown(ch Change, o ChangeOutcome) error {
+func (c *commit) moveUnknown(ch Change, src target) error {
 	had, ok, err := c.hadBefore(ch.From, ch.Base.Own)
 	if err != nil {
 		return err
@@ -40,18 +40,10 @@ func (c *commit) moveUnknown(ch Change, o ChangeOutcome) error {
 		}
 		// Where something else was there since, that may be what he moved.
 		if was.live() && at != "" && now.Entry.Kind == was.Entry.Kind && last.Revision == end.Revision {
-			o.Path, o.Base, o.BasePath = at, had.base, had.origin
-			if at == ch.Path {
-				o.Kind = Unchanged
-			} else if o.Conflict, err = c.record(Conflict{Path: had.path, Kind: ConflictRenameRename, State: ConflictAutomatic, Base: was.Revision, Winner: end.Revision, Loser: c.rev}); err != nil {
-				return err
-			}
-			c.reportMove(ch, o)
-			return nil
+			return c.moveSecond(ch, had, was, now, had.path, end.Revision)
 		}
 	}
-	o.Kind = Refused
-	c.reportMove(ch, o)
+	c.reportMove(ch, ChangeOutcome{Proposed: ch.Path, Kind: Refused, Base: src.base, BasePath: src.origin})
 	return nil
 }
 
@@ -138,7 +130,7 @@ func (c *commit) putThere(p id.Path, s id.Sequence) (t target, ok bool, err erro
 			if v, _, err := c.at(p, o.Revision); err != nil {
 				return t, false, err
 			} else if v.live() && v.Revision == o.Revision && !v.unseen {
-				return target{path: p, name: name, via: Followed, origin: p, own: true, base: Base{Revision: o.Revision, Hash: o.Hash}}, true, nil
+				return target{path: p, name: name, via: Followed, origin: p, base: Base{Revision: o.Revision, Hash: o.Hash}}, true, nil
 			} else if !v.live() && v.Revision == o.Revision && v.To == "" {
 				return t, false, nil // he deleted what an earlier one had put there
 			}

@@ -22,9 +22,10 @@ type commit struct {
 	a      *author
 	draft  map[id.Path]state
 	turned []turned
-	naming id.Path // what the author of the change under way calls its path
-	moves  id.Path // what it moves
-	moving bool    // the change under way is a move
+	naming id.Path   // what the author of the change under way calls its path
+	moves  id.Path   // what it moves
+	moving bool      // the change under way is a move
+	won    []id.Path // against its deletions: each is on record once
 	want   []meta.Conflict
 	said   int // how much calls has noted
 }
@@ -44,6 +45,10 @@ type ref struct {
 	copied  bool        // the author does not know yet that it is there
 	theirs  bool        // what a deletion of it found there is others'
 	met     bool        // a deletion of it found another thing there, and left that
+	beside  bool        // a directory above it had to go beside what others have: what was at its path there is another thing
+	spared  bool        // a deletion left what is there, which he has elsewhere: he has moved nothing away
+	merged  bool        // a change of it came to what was there then, which may be another thing
+	made    bool        // a directory that he made, where one was already
 	own     bool        // an earlier proposal says so: it says nothing of what others have below
 	mine    bool        // nothing but its own work
 	along   bool        // others moved a directory above it, and it with that
@@ -59,6 +64,9 @@ func (r ref) stood() id.Revision { return max(r.rev, r.since) }
 
 // gone: the author has moved away what it had there. A deletion that met another thing took nothing away.
 func (r ref) gone() bool { return r.f == nil && r.rev == 0 && !r.met }
+
+// left is gone by a move of his.
+func (r ref) left() bool { return r.gone() && !r.spared }
 
 // origin is where it was at rev.
 func (r ref) origin() id.Path {
@@ -160,6 +168,9 @@ func (c *commit) anew(p id.Path) ref {
 	if c.redirected(p) == p && c.now(p.Dir()).e.Kind != meta.Dir {
 		for q := p.Dir(); q != ""; q = q.Dir() {
 			x, ok := c.a.name(q, c.seq-1)
+			if x.f == nil && x.copied { // it was made for what is in it, below one that went beside a file
+				x.f = c.now(x.p).f.is()
+			}
 			if !ok || x.p == q || x.f == nil {
 				continue
 			}
@@ -170,7 +181,7 @@ func (c *commit) anew(p id.Path) ref {
 			if is := c.now(x.p); is.live() && c.a.things[is.f.is()].p == q {
 				at, x.f = x.p, is.f.is() // made again there, for what is in it
 			}
-			if is := c.now(at); is.f.is() == x.f && is.e.Kind == meta.Dir {
+			if is := c.now(at); is.f.is() == x.f && is.e.Kind == meta.Dir && (at == x.p || is.came != c.rev) {
 				return ref{p: p.Rebase(q, at)}
 			}
 			break
@@ -196,17 +207,24 @@ func (c *commit) hadOwn(p id.Path, s id.Sequence) ref {
 		}
 		return r
 	}
-	at := p
+	at, since := p, id.Revision(0)
 	for q := p.Dir(); q != ""; q = q.Dir() { // below a directory that went elsewhere, or stayed
 		r, ok := c.a.said(q, s)
 		if !ok || r.seq != s {
 			continue
 		}
+		if r.gone() && r.p == q {
+			return ref{p: p}
+		}
+		if r.p != q || c.a.joined[r.f] {
+			since = after
+		}
 		if is := c.then(q, after); r.p == q && (r.from == "" || is.came == after && is.mover == c.node) {
 			continue
 		}
 		at = p.Rebase(q, r.p)
-		if r.from != "" && r.rev < after && c.then(r.p, after).e.Kind == meta.Dir { // else others had deleted what was in it
+		is := c.then(r.p, after)
+		if went := is.came == after && is.mover == c.node; r.from != "" && r.rev < after && is.e.Kind == meta.Dir && !went { // else others had deleted what was in it
 			x := c.lastHad(p.Rebase(q, r.from), c.heardOf(p.Rebase(q, r.from), r.rev), after)
 			x.from, x.p, x.since = x.p, at, after
 			return x
@@ -214,7 +232,7 @@ func (c *commit) hadOwn(p id.Path, s id.Sequence) ref {
 		break
 	}
 	r := c.ref(at, c.heardOf(at, after))
-	r.copied = at != p
+	r.copied, r.since = at != p, since
 	return r
 }
 
@@ -313,7 +331,13 @@ func (c *commit) putBack(s state, r ref) bool {
 // called reports whether the author's name for f is p, as far as its proposals say.
 func (c *commit) called(f *thing, p id.Path) bool {
 	x, ok := c.a.things[f.is()]
-	return !ok || x.p == p
+	return !ok || x.p == p || c.madeAgain(f, p)
+}
+
+// madeAgain reports whether f is a directory that the author has made by the name p, though it was there already.
+func (c *commit) madeAgain(f *thing, p id.Path) bool {
+	x, ok := c.a.name(p, c.seq)
+	return ok && x.made && x.theirs && x.f == f.is()
 }
 
 // nameOf is what the author calls what is at p now, by what his proposals say of it or of a directory above it.

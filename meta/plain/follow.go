@@ -1,6 +1,7 @@
 package plain
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -15,7 +16,7 @@ func (c *commit) follow(r *ref) (p id.Path, other bool) {
 	if s.live() && !gave {
 		return p, false
 	}
-	if r.f != nil && r.rev != 0 && !c.knows(s, *r, p) {
+	if r.f != nil && r.rev != 0 && (gave || !c.knows(s, *r, p)) {
 		f, end := c.heir(*r)
 		if other = end.rev != 0 && end.to == ""; other {
 			r.deleted = end.rev
@@ -29,6 +30,7 @@ func (c *commit) follow(r *ref) (p id.Path, other bool) {
 			if at := c.madeAnew(f, r.stood()); at != "" {
 				p, other = at, false
 			}
+			r.copied = r.copied && p == r.p
 		}
 	}
 	for range 64 {
@@ -40,7 +42,7 @@ func (c *commit) follow(r *ref) (p id.Path, other bool) {
 			return p, other
 		}
 		if p, other, r.copied = next, true, beside; beside {
-			r.deleted = 0
+			r.deleted, r.beside = 0, true
 		}
 	}
 	return p, other
@@ -65,7 +67,7 @@ func (c *commit) madeAnew(f *thing, r id.Revision) id.Path {
 // what took it away, of revision 0 if it is still there.
 func (c *commit) heir(r ref) (f *thing, end state) {
 	f = r.f
-	if s := c.then(r.p, r.stood()); r.met && s.live() {
+	if s := c.then(r.p, r.stood()); (r.met || r.merged) && s.live() {
 		f = s.f
 	}
 	for _, s := range c.past[r.p] {
@@ -106,7 +108,7 @@ func (c *commit) gaveWay(r ref, s state) bool {
 	if f.at == r.p {
 		return false
 	}
-	if !isBackup(r.p, f.at) {
+	if !isBackup(r.p, cmp.Or(c.madeAnew(f, r.stood()), f.at)) {
 		return true
 	}
 	at := r.p // names went round?

@@ -98,9 +98,6 @@ func (c *commit) hadBelow(ch meta.Change, r ref) map[id.Path]ref {
 	below, his := map[id.Path]ref{}, map[id.Path]ref{}
 	if r.e.Kind == meta.Dir {
 		rev := c.seen
-		if rev == 0 && !r.own {
-			rev = r.rev
-		}
 		until := max(c.seen, r.rev)
 		if _, end := c.heir(ref{f: r.f, p: r.origin(), rev: r.rev}); end.rev != 0 {
 			until = max(until, end.rev-1)
@@ -125,7 +122,7 @@ func (c *commit) hadBelow(ch meta.Change, r ref) map[id.Path]ref {
 			if x.f == nil {
 				continue
 			}
-			if s := c.now(x.f.at); x.f.at != q && s.f.is() == x.f && s.e.Kind != meta.Dir && s.e.SameContent(x.e) {
+			if s := c.now(x.f.at); (x.f.at != q || s.came > x.rev) && s.f.is() == x.f && s.e.Kind != meta.Dir && s.e.SameContent(x.e) {
 				continue // others have moved it, and that stays
 			}
 			below[q] = x
@@ -199,8 +196,8 @@ func (c *commit) forgets(name, at id.Path) {
 // others' move stays.
 func (c *commit) moveUnknown(ch meta.Change) {
 	x, ok := c.a.lost[ch.From]
-	if !ok || ch.Base.Own == 0 {
-		c.calls(ch.Path, ref{p: ch.Path, unknown: true})
+	if !ok || ch.Base.Own == 0 || x.since == 0 && c.seen == 0 { // or he does not say any more what he had seen
+		c.calls(ch.Path, ref{p: ch.Path, unknown: true, mine: true})
 		return
 	}
 	f, end := c.heir(x)
@@ -209,11 +206,15 @@ func (c *commit) moveUnknown(ch meta.Change) {
 		return
 	}
 	if s := c.now(f.at); s.f.is() != f || s.e.Kind != x.e.Kind || c.now(x.p).rev != end.rev {
-		c.calls(ch.Path, ref{p: ch.Path, unknown: true})
+		c.calls(ch.Path, ref{p: ch.Path, unknown: true, mine: true})
 		return
 	}
-	if f.at != ch.Path {
+	if !c.samePlace(ch.Path, f.at) {
 		c.record(meta.Conflict{Kind: meta.ConflictRenameRename, Path: x.p, Base: x.was, Winner: end.rev, Loser: c.rev})
+		if !c.now(f.at).e.SameContent(x.e) {
+			c.putAs(meta.Change{Op: meta.OpPut, Path: ch.Path, Entry: x.e, Mask: meta.FieldsAll}, c.anew(ch.Path), false)
+			return
+		}
 	}
 	x.from, x.p, x.f = x.p, f.at, f
 	c.calls(ch.Path, x)

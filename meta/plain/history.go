@@ -77,7 +77,6 @@ type folder struct {
 type author struct {
 	names  map[id.Path][]ref           // what it has where, by its own proposals
 	things map[*thing]called           // the names that it gave them last
-	taken  map[*thing]id.Path          // the names that it has given up with the proposal under way
 	lost   map[id.Path]ref             // what it took along with directories, and others had moved before
 	joined map[*thing]bool             // directories that its moves have made one with others
 	after  map[id.Sequence]id.Revision // the head after each
@@ -93,14 +92,12 @@ func (a *author) forget(s id.Sequence) {
 			a.names[p] = all
 		}
 	}
-	clear(a.taken)
-	for f, x := range a.things {
-		if x.seq <= s {
-			a.taken[f] = x.p
-			delete(a.things, f)
-		}
-	}
 	maps.DeleteFunc(a.lost, func(_ id.Path, r ref) bool { return r.seq <= s })
+}
+
+// brought drops the names that the author's proposals up to s gave, after the one by which he has said that he has heard of them.
+func (a *author) brought(s id.Sequence) {
+	maps.DeleteFunc(a.things, func(_ *thing, x called) bool { return x.seq <= s })
 }
 
 // sees is for a proposal s of a disk that holds all of the revision seen: what became of the author's proposals up to
@@ -176,7 +173,7 @@ func (f *folder) below(p id.Path) (out []id.Path) {
 func (f *folder) author(n id.Node) *author {
 	a := f.authors[n]
 	if a == nil {
-		a = &author{names: map[id.Path][]ref{}, things: map[*thing]called{}, taken: map[*thing]id.Path{}, lost: map[id.Path]ref{}, joined: map[*thing]bool{},
+		a = &author{names: map[id.Path][]ref{}, things: map[*thing]called{}, lost: map[id.Path]ref{}, joined: map[*thing]bool{},
 			after: map[id.Sequence]id.Revision{}}
 		f.authors[n] = a
 	}

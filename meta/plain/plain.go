@@ -74,6 +74,7 @@ func (j *Judge) Commit(before, after *meta.View, author id.Node, seq id.Sequence
 	}
 	made := f.head > e.was
 	c.a.heard(f, seq, c.rev, made)
+	c.a.brought(cmd.Acked)
 	due, open := []meta.Conflict(nil), make(map[uint64]meta.Conflict)
 	for _, x := range c.want {
 		x.WinnerNode, x.LoserNode = c.madeBy(x.Winner), c.madeBy(x.Loser)

@@ -34,13 +34,16 @@ func (c *commit) putAs(ch meta.Change, r ref, again bool) {
 	if x.s.rev == 0 && p != r.p {
 		x.s.rev = r.deleted // others deleted it, and moved its directory then
 	}
+	if r.beside && !x.s.live() {
+		x.s = state{}
+	}
 	other = x.s.live() && (other || (p != ch.Path || r.own && x.s.rev > c.seen) && c.mine(x.s, p, ch.Path, r.own))
 	x.none = r.rev == 0 || other
 	seen := !other && c.knows(x.s, r, ch.Path)
 	switch {
 	case seen:
 		x.was = x.s.e
-	case !x.none:
+	case !x.none && !c.otherwise(r, p, ch.Path):
 		x.was = r.e
 	}
 	if !ch.Entry.SameContent(x.was) {
@@ -72,7 +75,13 @@ func (c *commit) putAs(ch meta.Change, r ref, again bool) {
 // mine reports whether s, which is at p, is the author's own work that it calls otherwise than name.
 func (c *commit) mine(s state, p, name id.Path, own bool) bool {
 	named := own && s.named && s.came == s.rev // whatever is in it
-	return s.by == c.node && (!s.unseen || named) && !s.copied && c.nameOf(p) != name
+	return s.by == c.node && (!s.unseen || named) && !s.copied && c.nameOf(p) != name && !c.madeAgain(s.f, name)
+}
+
+// otherwise reports whether r, at which an earlier proposal ended, is what the author made at p by another name than that: no base.
+func (c *commit) otherwise(r ref, p, name id.Path) bool {
+	s := c.then(r.origin(), r.rev)
+	return r.own && r.origin() == p && s.live() && s.rev > c.seen && s.by == c.node && !s.unseen && !s.copied && !c.called(s.f, name)
 }
 
 // clashes: both made something there, and neither is a version of the other.
@@ -180,7 +189,9 @@ func (c *commit) write(x putting, e meta.Entry, unseen bool) {
 	r := ref{f: c.now(x.p).f, p: x.p, rev: c.rev, e: e, was: c.now(x.p).rev, copied: x.r.copied}
 	if unseen || !x.ch.Entry.SameContent(e) {
 		r.f, r.rev, r.e, r.was, r.from = x.r.f, x.r.rev, x.r.e, x.r.was, x.r.origin()
+		r.merged = e.Kind == x.ch.Entry.Kind
 	}
+	r.made = e.Kind == meta.Dir && x.ch.Entry.Kind == meta.Dir
 	r.theirs = x.p == x.ch.Path && unseen || e == x.s.e // what is there says nothing of the author's name for it
 	c.calls(x.ch.Path, r)
 	if e == x.s.e && r.f != nil && r.f.is() != x.s.f.is() { // attributes that another kind has no use for: he has what was there before

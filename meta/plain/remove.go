@@ -1,0 +1,264 @@
+package plain
+
+import (
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// remove is a deletion, of a directory with all that its author had seen in it.
+func (c *commit) remove(ch meta.Change) {
+	c.naming = ch.Path
+	r := c.had(ch.Path, ch.Base)
+	r.made = false
+	p := r.p
+	s := c.now(p)
+	if !s.live() && s.to != "" || s.live() && c.gaveWay(r, s) { // others moved it
+		if r.f == nil || r.rev == 0 || c.knows(s, r, ch.Path) {
+			c.calls(ch.Path, ref{p: p, rev: c.rev})
+			return
+		}
+		f, end := c.heir(r)
+		r.f = f
+		at := r.f.at
+		if q := c.madeAnew(f, r.stood()); q != "" {
+			r.from, r.p, r.theirs = r.origin(), q, true
+			c.calls(ch.Path, r)
+			return
+		}
+		if c.now(at).f.is() != r.f {
+			if at == p {
+				r = ref{p: p, rev: c.rev} // both deleted it
+			}
+			r.from, r.p, r.theirs, r.merged = r.origin(), at, true, true
+			c.calls(ch.Path, r)
+			return
+		}
+		if r.f.alone >= end.rev || c.origin == meta.OriginForget { // a move is an edit of its place, and the edit wins
+			r.from, r.p, r.theirs = r.origin(), at, true
+			c.calls(ch.Path, r)
+			return
+		}
+		p, s, r.along = at, c.now(at), true // with its directory: the deletion goes there too
+	}
+	if !s.live() {
+		c.calls(ch.Path, ref{p: p, rev: c.rev, copied: r.copied})
+		return
+	}
+	kept := c.clearBut(p, r, ch.Path)
+	for _, k := range kept {
+		by := k.p.Rebase(p, ch.Path)
+		if s.e.Kind == meta.Dir && c.awayIn(k.s, k.p == p, r, by) { // its author has it elsewhere: what it makes there next is new
+			if other := c.two(k.s.f.is(), by); k.p == p && other != "" {
+				c.a.things[k.s.f.is()] = called{other, c.seq}
+			}
+			c.calls(by, ref{p: by, spared: true})
+			continue
+		}
+		had := c.hadIn(k.p, p, r)
+		if had.rev != 0 && had.e.Kind != meta.Absent && !slices.Contains(c.won, k.p) { // an edit against a deletion wins
+			c.won = append(c.won, k.p)
+			c.record(meta.Conflict{Kind: meta.ConflictEditDelete, Path: k.p, Base: had.was, Winner: k.s.rev, Loser: c.rev})
+		}
+		had.p, had.theirs, had.met = k.p, true, true
+		c.calls(by, had)
+	}
+	if len(kept) == 0 {
+		c.calls(ch.Path, ref{p: p, rev: c.rev, copied: r.copied})
+	} else if s.e.Kind == meta.Dir {
+		c.calls(ch.Path, ref{f: r.f, p: p, rev: r.rev, e: r.e, was: r.was, theirs: true, met: true})
+	}
+}
+
+// away reports whether the author has s elsewhere than at p, by what its proposals say.
+func (c *commit) away(s state, p id.Path) bool {
+	x, said := c.a.things[s.f.is()]
+	if n, ok := c.a.name(p, c.seq); ok && n.left() && said && n.seq > x.seq {
+		return true // he has moved away what he called so
+	}
+	if said && x.p == p || s.copied && s.by == c.node {
+		return false
+	}
+above:
+	for q := p; q != ""; q = q.Dir() { // he has moved away what he had there, though that stayed
+		for _, x := range slices.Backward(c.a.names[q]) {
+			switch {
+			case x.seq <= c.a.told:
+			case q == p && x.f != nil && x.f.is() == s.f.is():
+				return false
+			case x.left() && s.rev <= x.since:
+				return true
+			case q != p && x.f != nil && x.from != "" && !x.met: // he has given that name to the directory that it is in
+				break above
+			}
+		}
+	}
+	if !said {
+		return false
+	}
+	if s.by == c.node && !s.unseen && s.rev > c.seen {
+		return true
+	}
+	for q := p; q != ""; q = q.Dir() { // or it has moved that away, though it stayed
+		if n, ok := c.a.name(q, c.seq); ok && n.left() {
+			return true
+		}
+		if n, ok := c.a.name(q, x.seq); ok && n.left() && n.seq == x.seq {
+			return true
+		}
+	}
+	return false
+}
+
+// outside reports whether the author's last word of s, which is at what he calls p, is by a name outside of what he deletes.
+func (c *commit) outside(s state, p id.Path) bool {
+	if by := c.nameOf(s.f.at); s.by == c.node && s.rev > c.seen && !by.Within(c.naming) {
+		return true // he has brought it there by another name
+	}
+	if x, ok := c.a.things[s.f.is()]; ok && !x.p.Within(c.naming) && (x.seq == c.seq || s.rev <= c.a.after[x.seq]) {
+		return true // or given it one since
+	}
+	return false
+}
+
+// awayIn is away for what a deletion of r finds: at its own path that may be the very thing, which its author made by another name.
+func (c *commit) awayIn(s state, itself bool, r ref, name id.Path) bool {
+	if itself && r.f == s.f.is() {
+		if r.e.Kind == meta.Dir && c.two(s.f.is(), name) != "" {
+			return true
+		}
+		if s.by != c.node || s.unseen || s.copied || s.rev <= c.seen || !r.own && s.rev <= r.rev || c.called(s.f, name) {
+			return false
+		}
+		x, ok := c.a.name(name, c.seq) // it is his by both names if he has made one there since
+		return !ok || x.f != s.f.is() || !x.theirs || x.met || x.since < s.rev
+	}
+	return !itself && c.outside(s, name) || c.away(s, name)
+}
+
+// two is the other name by which the author has f still, if that is two directories of his that became one; else "".
+func (c *commit) two(f *thing, name id.Path) id.Path {
+	for _, q := range sorted(c.a.names) {
+		if x, _ := c.a.name(q, c.seq); !q.Within(name) && x.f == f && (c.a.joined[f] && !x.theirs || x.made && x.theirs) {
+			return q
+		}
+	}
+	if !c.a.joined[f] {
+		return ""
+	}
+	q := f.placeAt(c.seen) // or it has said nothing of that
+	if q == name || c.at(q, c.seen).e.Kind != meta.Dir {
+		return ""
+	}
+	for d := q; d != ""; d = d.Dir() {
+		if _, said := c.a.name(d, c.seq); said {
+			return ""
+		}
+	}
+	return q
+}
+
+type keeper struct {
+	p id.Path
+	s state
+}
+
+// hadIn is what the author had at q, within p, of which it had r: for what is below a directory the
+// commit says what was seen. Without that its own work alone counts.
+func (c *commit) hadIn(q, p id.Path, r ref) ref {
+	rev := c.seen
+	switch {
+	case q == p:
+		return r
+	case rev == 0:
+		return ref{p: q, mine: true}
+	}
+	x, s := c.ref(q, rev), c.now(q)
+	var was ref
+	for at := s; at.came > rev && at.mover == c.node; { // it has moved it there itself
+		from := at.f.is().placeAt(at.came - 1)
+		was = c.ref(from, rev)
+		at = c.at(from, at.came-1)
+	}
+	if was.f != nil && (was.f == s.f.is() || s.writer != c.node || s.wrote <= rev) { // else he has made it since, where another thing was
+		x = was
+	}
+	if x.f == nil && r.origin() != p {
+		x = c.ref(q.Rebase(p, r.origin()), rev)
+	}
+	return x
+}
+
+// knowsIn is knows for what is within p.
+func (c *commit) knowsIn(q, p id.Path, r ref, name id.Path) bool {
+	s, by, from := c.now(q), q.Rebase(p, name), r.origin()
+	x := c.hadIn(q, p, r)
+	if q == p {
+		return c.knows(s, x, by)
+	}
+	if c.madeThere(s, q, by) {
+		return true
+	}
+	along := r.along || c.moves != "" // he may have had it by the directory's older name
+	if from != p && name != p && !along && !q.Below(from) {
+		return false // it was in no directory of that name, for the author
+	}
+	for _, came := range append(slices.Clone(c.past[q]), s) {
+		if came.rev > x.rev && came.by == c.node && came.unseen && came.came == came.rev && came.f.is() == s.f.is() {
+			return false // it came along with what the author gave that name, which was of something else before
+		}
+	}
+	if x.rev != 0 {
+		if x = c.ref(q, x.rev); x.f == nil && along {
+			x = c.ref(q.Rebase(p, from), x.rev)
+		}
+	}
+	if c.knows(s, x, by) {
+		return true
+	}
+	if !c.called(s.f, by) {
+		return false
+	}
+	past := c.past[q]
+	if along {
+		past = append(slices.Clone(past), c.past[q.Rebase(p, from)]...)
+	}
+	for _, x := range past { // or it has put it there itself, whoever took it along since
+		if x.by == c.node && !x.unseen && !x.copied && x.f.is() == s.f.is() && s.wrote <= x.rev {
+			return true
+		}
+	}
+	return false
+}
+
+// madeThere reports whether s, which is at q, is the author's own work that it calls name, also where that had to go
+// beside what others have.
+func (c *commit) madeThere(s state, q, name id.Path) bool {
+	return s.by == c.node && !s.unseen && c.nameOf(q) == name
+}
+
+// clearBut removes what is within p, but for what the author had not seen and the directories
+// above that, and returns what it keeps.
+func (c *commit) clearBut(p id.Path, r ref, name id.Path) (kept []keeper) {
+	up := map[id.Path]bool{}
+	all := append([]id.Path{p}, c.under(p)...)
+	for _, q := range all {
+		s, had := c.now(q), c.hadIn(q, p, r)
+		away := c.now(p).e.Kind == meta.Dir && c.awayIn(s, q == p, r, q.Rebase(p, name))
+		back := q != p && s.came == s.rev && s.came > c.seen && s.mover != c.node && c.then(p, s.came).rev != s.came // his disk may have it elsewhere
+		if !away && (c.knowsIn(q, p, r, name) && !back || s.e.Kind == meta.Dir && had.e.Kind == meta.Dir) {
+			continue
+		}
+		kept = append(kept, keeper{q, s})
+		for d := q; d != "" && d.Within(p); d = d.Dir() {
+			up[d] = true
+		}
+	}
+	for _, q := range all {
+		if !up[q] {
+			c.set(q, state{})
+		}
+	}
+	return kept
+}
