@@ -219,7 +219,7 @@ func (e *Engine) weighOne(f vfs.FS, packs *gitPacks, fd *found, w *weight) error
 		}
 		return nil
 	}
-	if fd.disk.Stat.Kind != vfs.File || !fd.disk.Hashed {
+	if !fd.isLeaf() {
 		return nil
 	}
 	from, row, ok, err := e.movedFrom(f, fd.path, fd.disk.Stat)

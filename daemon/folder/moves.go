@@ -31,7 +31,7 @@ func (e *Engine) movedFrom(f vfs.FS, p id.Path, st vfs.Stat) (from id.Path, row 
 
 // wasAt returns the other path at which the inode at p is recorded. mu is held.
 func (e *Engine) wasAt(p id.Path, st vfs.Stat) (from id.Path, row local.Row, ok bool, err error) {
-	if st.Ino == 0 || (st.Kind != vfs.File && st.Kind != vfs.Dir) {
+	if st.Ino == 0 {
 		return "", row, false, nil
 	}
 	from, ok, err = e.o.Local.ByInode(e.o.ID, st.Ino)

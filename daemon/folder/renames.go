@@ -10,7 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// rename is a file whose inode is recorded at another path. Its content was hashed, since a
+// rename is a file or a symlink whose inode is recorded at another path. Its content was read, since a
 // rename changes the ctime that would prove it unchanged.
 type rename struct {
 	fd   *found
@@ -74,9 +74,12 @@ func (e *Engine) findRenames(s *snap, f vfs.FS, p *proposal, all []*found) (rena
 	return rs, nil
 }
 
+// isLeaf reports whether it is a file or a symlink, and known what it holds.
+func (fd *found) isLeaf() bool { return fd.disk.Hashed && fd.disk.Stat.Kind != vfs.Dir }
+
 // findRename looks at one path. mu is held.
 func (e *Engine) findRename(s *snap, f vfs.FS, p *proposal, fd *found) (*rename, error) {
-	if fd.disk.Stat.Kind != vfs.File || !fd.disk.Hashed {
+	if !fd.isLeaf() {
 		return nil, nil
 	}
 	r := &rename{fd: fd}
@@ -154,7 +157,7 @@ func (e *Engine) findRename(s *snap, f vfs.FS, p *proposal, fd *found) (*rename,
 // that has another name now. It could not be recognised as a whole, for something has taken its old one. mu is held.
 func (e *Engine) unsureWithDir(f vfs.FS, from id.Path, fd *found, r local.Row) (bool, error) {
 	st := fd.disk.Stat
-	if from == "" || from.Base() != fd.path.Base() || r.Stat.Size != sizeUnsure || r.Stat.Kind != st.Kind || r.Stat.Ino != st.Ino {
+	if from == "" || st.Kind != vfs.File || from.Base() != fd.path.Base() || r.Stat.Size != sizeUnsure || r.Stat.Kind != st.Kind || r.Stat.Ino != st.Ino {
 		return false, nil
 	}
 	was, had, err := e.o.Local.Get(e.o.ID, from.Dir())

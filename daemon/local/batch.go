@@ -175,6 +175,7 @@ func (b *Batch) Commit(sync bool) error {
 // Discard drops the batch.
 func (b *Batch) Discard() { b.b.Discard() }
 
-// hasInode leaves out symlinks and what a system without inode numbers says:
-// only files and directories are recognised when they move.
-func hasInode(s vfs.Stat) bool { return s.Ino != 0 && (s.Kind == vfs.File || s.Kind == vfs.Dir) }
+// hasInode leaves out what a system without inode numbers says, and what is never synced.
+func hasInode(s vfs.Stat) bool {
+	return s.Ino != 0 && (s.Kind == vfs.File || s.Kind == vfs.Dir || s.Kind == vfs.Symlink)
+}
