@@ -81,11 +81,13 @@ func TestWhatGoneWaitsFor(t *testing.T) {
 		name    string
 		dir     bool
 		another bool // was at the old path
+		edited  bool
 		gone    time.Duration
 		want    bool
 	}{
 		{name: "file", want: true},
 		{name: "file, for long", gone: renameWait + 1},
+		{name: "edited file", edited: true, want: true},
 		{name: "another file", another: true},
 		{name: "directory", dir: true, want: true},
 		{name: "directory, for long", dir: true, gone: renameWait + 1},
@@ -108,10 +110,17 @@ func TestWhatGoneWaitsFor(t *testing.T) {
 				x.must(err)
 				if tt.another && st.Kind == vfs.File {
 					st.MTime--
+					st.CTime -= int64(time.Hour) // before this one was born
 				}
 				return st
 			}
 			was := stat("to")
+			if tt.edited {
+				if _, known := vfs.StillIs(f, "to", was); !known {
+					t.Skip("SKIPPED: this filesystem tells no birth times")
+				}
+				was.Size--
+			}
 			x.index.record(Dirty{Path: "from", Stat: was})
 			if tt.dir {
 				x.index.record(Dirty{Path: "from/f", Stat: stat("to/f")})

@@ -275,7 +275,11 @@ func (b *builder) renamed(s settle.Settled, top id.Path, was vfs.Stat) (bool, er
 	case was.Kind == vfs.Dir:
 		return b.sameDir(top, to.Path)
 	}
-	return to.Stat.Size == was.Size && to.Stat.MTime == was.MTime, nil
+	if alike := to.Stat.Size == was.Size && to.Stat.MTime == was.MTime; alike || was.Kind != vfs.File {
+		return alike, nil
+	}
+	same, _ := vfs.StillIs(b.f, to.Path, was)
+	return same, nil
 }
 
 // sameDir reports whether something that was recorded in the directory from is in to, as it was.
