@@ -91,7 +91,7 @@ func (e *Engine) findRename(s *snap, f vfs.FS, p *proposal, fd *found) (*rename,
 	if !ok {
 		r.unsure, err = e.unsureWithDir(f, r.from, fd, r.row)
 	}
-	if err != nil || !r.unsure && (!ok || r.row.Entry != fd.disk.Entry) {
+	if err != nil || !r.unsure && (!ok || !isRecorded(f, fd, r.row)) {
 		return nil, err
 	}
 	over, had, err := e.o.Local.Get(e.o.ID, fd.path)
@@ -107,6 +107,9 @@ func (e *Engine) findRename(s *snap, f vfs.FS, p *proposal, fd *found) (*rename,
 	old, err := lstat(f, r.from)
 	if err != nil {
 		return nil, nil
+	}
+	if r.edited() && (had || old.Kind != vfs.Absent) {
+		return nil, nil // programs save so, and some disks give all files other numbers at each mount
 	}
 	if old.Kind == vfs.Dir {
 		// If others have made a directory there too it is only to be recorded.
@@ -245,11 +248,13 @@ func (e *Engine) recordRename(p *proposal, r *rename) {
 		p.rows.Delete(e.o.ID, r.from, r.row)
 	}
 	e.brake.moved(r.from, r.fd.path)
-	if r.unsure {
+	if r.unsure || r.changed() { // it keeps its record, so it is not as recorded
 		row := r.row
 		row.Base, row.Firm = meta.Base{Own: p.tx.Sequence()}, false
 		p.rows.Put(e.o.ID, r.fd.path, row, r.over)
-		p.changed = append(p.changed, r.fd.path)
+		if r.unsure {
+			p.changed = append(p.changed, r.fd.path)
+		}
 		return
 	}
 	file, unpacked := r.row.File, r.row.Unpacked
