@@ -366,7 +366,7 @@ func (b *builder) put(s settle.Settled, st vfs.Stat, p id.Path) {
 	}
 	s.Path = p
 	b.settled[p] = s
-	b.in[p] = Dirty{Path: p, Stat: st, Seen: s.First, Settled: s.At, Overdue: s.Overdue, Tries: s.Tries, Blocked: s.Blocked}
+	b.in[p] = Dirty{Path: p, Stat: st, Seen: s.First, Settled: s.At, Overdue: s.Overdue, Tries: s.Tries, PutOff: s.PutOff, Blocked: s.Blocked}
 }
 
 // finish makes the batch.

@@ -359,7 +359,8 @@ func (l *loop) tell() {
 	w.busy = busy
 	s := &w.status
 	s.Watches, s.Unwatched, s.Why = watches, unwatched, why
-	s.Dirty = l.m.Len() + l.out.size() + l.offered.size()
+	s.Behind = l.m.Len()
+	s.Dirty = s.Behind + l.out.size() + l.offered.size()
 	s.Scanning = l.all != nil
 	s.NextScan = l.nextAll
 }

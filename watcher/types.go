@@ -92,6 +92,8 @@ type Dirty struct {
 	Overdue bool
 	// Tries is how often it was given to Requeue.
 	Tries int
+	// PutOff: it was given to PutOff, which is when it counts as seen, and nothing has happened to it since.
+	PutOff bool
 	// Blocked says why the path cannot be synced, if it cannot. Such a path is
 	// reported once and then listed by Watcher.Blocked.
 	Blocked string
@@ -128,6 +130,7 @@ type Status struct {
 	Dropped  time.Time
 	Unseen   bool
 	Dirty    int // paths seen changed and not yet dealt with
+	Behind   int // those of them that are in no batch
 	Scanning bool
 	LastScan time.Time     // end of the last scan of the whole folder
 	ScanTook time.Duration // its duration without waits

@@ -96,6 +96,11 @@ func (w *Watcher) Again(paths ...id.Path) {
 	w.in.call(func(l *loop) { l.requeue(paths, l.m.Again, l.m.Touch) })
 }
 
+// PutOff is Again for files that there was no time to read: they stay settled, go behind what is dirty now, and do not age.
+func (w *Watcher) PutOff(paths ...id.Path) {
+	w.in.call(func(l *loop) { l.requeue(paths, l.m.PutOff, l.m.Found) })
+}
+
 // Pause is Again for paths that are to be left alone for a time, unless something happens to them.
 func (w *Watcher) Pause(d time.Duration, paths ...id.Path) {
 	w.in.call(func(l *loop) {

@@ -73,8 +73,9 @@ func (m *Machine) Close(now time.Time) []Settled {
 
 // turn orders what does not fit into one batch. What is gone, and has been in a batch before, goes
 // first, or it would wait for all that was made since: what came before it was in that batch too.
+// What was put off goes by when that was.
 func (e *entry) turn() time.Time {
-	if e.Tries > 0 && e.Stat.Kind == vfs.Absent {
+	if e.PutOff || e.Tries > 0 && e.Stat.Kind == vfs.Absent {
 		return e.First
 	}
 	return e.event

@@ -41,6 +41,7 @@ type Settled struct {
 	Gone    time.Time // when it was first found gone; zero where something is
 	Tries   int       // how often it was requeued
 	Overdue bool      // dirty for so long that it is to be taken though somebody may be writing to it
+	PutOff  bool      // it came back with PutOff, and nothing has happened to it since
 }
 
 // Machine holds the dirty paths. Its size is proportional to them; clean paths
@@ -195,6 +196,17 @@ func (m *Machine) Return(batch []Settled, now time.Time) {
 	}
 }
 
+// PutOff is Return for a file that was handed over, and that there was no time to read. It goes behind what is
+// dirty now, and its age begins anew: nobody has written to it, so it must not become overdue.
+func (m *Machine) PutOff(s Settled, now time.Time) {
+	if e := m.entries[s.Path]; e != nil { // somebody has
+		e.Number = min(e.Number, s.Number)
+		return
+	}
+	s.PutOff, s.First = true, now
+	m.Return([]Settled{s}, now)
+}
+
 func (m *Machine) add(e *entry, now time.Time) {
 	e.index = -1
 	m.entries[e.Path] = e
@@ -203,7 +215,7 @@ func (m *Machine) add(e *entry, now time.Time) {
 }
 
 func (m *Machine) touch(e *entry, now time.Time) {
-	e.event, e.found = now, false
+	e.event, e.found, e.PutOff = now, false, false
 	m.setHeld(e, false)
 	switch e.phase {
 	case looking:
