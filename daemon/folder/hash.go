@@ -1,12 +1,10 @@
 package folder
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
 	"io/fs"
-	"slices"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -59,6 +57,8 @@ type found struct {
 	// until is when the batch waits no more for it, if it is large; unread: it did not wait for all of it.
 	until  time.Time
 	unread bool
+	// putOff: it is early because the batch had no time to begin with it; wasPutOff: the one before had none.
+	putOff, wasPutOff bool
 	// beside is where it was read, if not by the batch itself.
 	beside *besideRead
 	// overdue: it has been written again and again for so long that what is read of it counts, though it
@@ -89,36 +89,38 @@ func (fd *found) recorded() vfs.Stat {
 }
 
 // hashAll reads what the found paths hold. The chunks are stored, not yet durable. Small files
-// come first, so that they have hardly changed since they were told.
+// come first, so that they have hardly changed since they were told. Where that takes long, some are put off.
 func (e *Engine) hashAll(ctx context.Context, f vfs.FS, all []*found) error {
-	all = slices.Clone(all)
-	slices.SortStableFunc(all, func(a, b *found) int { return cmp.Compare(a.told.Size, b.told.Size) })
 	until := time.Now().Add(e.besideFor)
 	for _, fd := range all {
 		if fd.until = until; fd.written() == 0 && isGitPack(fd.path) {
 			fd.until = until.Add(max(0, orderFor-time.Since(fd.seen))) // a branch that names what is in it must not come before
 		}
 	}
+	r := e.planReading(all, until)
 	g, ctx := errgroup.WithContext(ctx)
 	var next atomic.Int64
-	for range min(hashWorkers, len(all)) {
+	for range min(hashWorkers, len(r.files)) {
 		g.Go(func() error {
 			n := vfs.NearOf(f)
 			defer n.Close()
 			for {
 				to := int(next.Add(hashStride))
-				for _, fd := range all[min(to-hashStride, len(all)):min(to, len(all))] {
-					if fd.disk.Hashed || fd.disk.Blocked || fd.disk.Stat.Kind != vfs.File {
-						continue
-					}
+				for i := to - hashStride; i < min(to, len(r.files)); i++ {
 					if err := ctx.Err(); err != nil {
 						return err
 					}
-					if err := e.hashOne(ctx, n, fd); err != nil {
+					off, err := e.putsOff(r, i)
+					if fd := r.files[i]; off {
+						fd.early, fd.putOff = true, true
+					} else if err == nil {
+						err = e.hashOne(ctx, n, fd)
+					}
+					if err != nil {
 						return err
 					}
 				}
-				if to >= len(all) {
+				if to >= len(r.files) {
 					return nil
 				}
 			}

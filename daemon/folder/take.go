@@ -89,7 +89,7 @@ func (e *Engine) take(ctx context.Context, b watcher.Batch) error {
 		if d.Blocked != "" {
 			continue
 		}
-		all = append(all, &found{path: d.Path, told: d.Stat, disk: reconcile.Disk{Stat: d.Stat}, seen: d.Seen, settled: d.Settled, overdue: d.Overdue, tries: d.Tries, turn: b.Turn})
+		all = append(all, &found{path: d.Path, told: d.Stat, disk: reconcile.Disk{Stat: d.Stat}, seen: d.Seen, settled: d.Settled, overdue: d.Overdue, tries: d.Tries, wasPutOff: d.PutOff, turn: b.Turn})
 	}
 	if all, err = e.withWaiting(f, all); err != nil {
 		return err
@@ -277,7 +277,7 @@ func (e *Engine) setAside(all []*found) []*found {
 		case fd.again:
 			e.watch.Requeue(fd.path)
 		case fd.early:
-			e.watch.Again(fd.path)
+			e.comesNext(fd)
 		case fd.problem != nil:
 			e.st.block(fd.path, fmt.Sprintf("cannot be read: %v", fd.problem))
 		default:
