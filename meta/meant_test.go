@@ -130,3 +130,12 @@ func TestNewDirectoryStaysForAnOldOne(t *testing.T) {
 	w.from(nodeB, b, del("b/f", b), del("b", own(1)))
 	w.wantTree("a: /", "a/f: one", "a/g: two", "c: / 700")
 }
+
+// His edit of one file follows it to the name that he gives its old content. That stays too, though the path had it before.
+func TestOldContentWhereAnEditFollows(t *testing.T) {
+	t.Parallel()
+	w, b := twoDirectories(t)
+	w.from(nodeA, b, mv("b/f", "f", b))
+	w.from(nodeB, b, edit("b/f", b, file("x")), put("f", Base{}, file("three")))
+	w.wantTree("a: /", "a/f: one", "a/g: two", "b: /", "f: x", "f (conflict b r3): three")
+}

@@ -65,7 +65,8 @@ func (c *commit) putUnless(ch Change, had bool) error {
 		s.Base = base.held()
 	}
 	if !s.Known {
-		s.Had = c.hadSince(t, lost, had && !t.other && !t.unknown)
+		by, said := c.called[t.path] // he has put another file of his over what the path had, just now
+		s.Had = c.hadSince(t, lost, had && !t.other && !t.unknown && !(said && by.by != ch.Path && head.Revision == c.rev))
 	}
 	j, err := judgePut(s)
 	if err != nil {

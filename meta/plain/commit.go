@@ -178,8 +178,8 @@ func (c *commit) anew(p id.Path) ref {
 				break
 			}
 			at := x.f.at
-			if is := c.now(x.p); is.live() && c.a.things[is.f.is()].p == q {
-				at, x.f = x.p, is.f.is() // made again there, for what is in it
+			if is := c.now(x.p); is.e.Kind == meta.Dir {
+				at, x.f = x.p, is.f.is() // made again there, perhaps
 			}
 			if is := c.now(at); is.f.is() == x.f && is.e.Kind == meta.Dir && (at == x.p || is.came != c.rev) {
 				return ref{p: p.Rebase(q, at)}
@@ -314,7 +314,8 @@ func (c *commit) knows(s state, r ref, p id.Path) bool {
 	if was := c.then(r.origin(), r.rev); s.e.Kind == meta.Dir && was.live() && was.f != s.f && was.f.is() == s.f.is() {
 		return false // his directory became one with that
 	}
-	return s.f.is() == r.f && (s.wrote <= r.rev || s.writer == c.node && c.called(s.f, p)) && (s.e.Kind == r.e.Kind || r.e.Kind == meta.Absent) && !c.putBack(s, r)
+	old := s.wrote <= r.rev && (r.e.Kind == meta.Absent || s.e.SameContent(r.e))
+	return s.f.is() == r.f && (old || s.writer == c.node && c.called(s.f, p)) && (s.e.Kind == r.e.Kind || r.e.Kind == meta.Absent) && !c.putBack(s, r)
 }
 
 // putBack reports whether the author has moved s away since it had that as r says, and others have moved it again.

@@ -58,6 +58,7 @@ func (c *commit) putAs(ch meta.Change, r ref, again bool) {
 		c.write(x, over(x.s.e, ch.Entry, x.mask), false)
 		return
 	}
+	again = again && !(x.s.rev == c.rev && x.s.live() && !c.called(x.s.f, ch.Path)) // he has put another file of his there, just now
 	// An older state that comes back must not undo what came after.
 	if again && !x.none && (!x.content() || !ch.Entry.SameContent(x.s.e)) || again && !other && x.clashes() {
 		if old, ok := c.since(x); ok {

@@ -140,7 +140,7 @@ func (c *commit) awayIn(s state, itself bool, r ref, name id.Path) bool {
 // two is the other name by which the author has f still, if that is two directories of his that became one; else "".
 func (c *commit) two(f *thing, name id.Path) id.Path {
 	for _, q := range sorted(c.a.names) {
-		if x, _ := c.a.name(q, c.seq); !q.Within(name) && x.f == f && (c.a.joined[f] && !x.theirs || x.made && x.theirs) {
+		if x, _ := c.a.name(q, c.seq); !q.Within(name) && x.f == f && (c.a.joined[f] && !x.theirs || x.made) {
 			return q
 		}
 	}
