@@ -223,8 +223,7 @@ func (e *Engine) weighOne(f vfs.FS, packs *gitPacks, fd *found, w *weight) error
 		return nil
 	}
 	from, row, ok, err := e.movedFrom(f, fd.path, fd.disk.Stat)
-	// One that was edited too must not wait for a count: it might be written over unread.
-	if err == nil && ok && row.Entry.SameContent(fd.disk.Entry) && !e.brake.isYoung(from) && isRecorded(f, fd, row) {
+	if err == nil && ok && !e.brake.isYoung(from) && isRecorded(f, fd, row) {
 		w.moved++
 		fd.from = from
 	}

@@ -177,7 +177,7 @@ func (e *Engine) begin(p *proposal) { p.tx, p.rows = e.o.Lane.Begin(), e.o.Local
 
 // proposeMoves recognises renamed files, before anything else: that takes paths off the
 // deletions. It returns the paths that the proposal is to have: fewer if the moves alone
-// fill their half of a commit, or if some have to go ahead. mu is held.
+// fill their half of a commit. mu is held.
 func (e *Engine) proposeMoves(s *snap, f vfs.FS, p *proposal, all []*found) ([]*found, error) {
 	if e.o.Mode == ModeReceive {
 		return all, nil
@@ -185,9 +185,6 @@ func (e *Engine) proposeMoves(s *snap, f vfs.FS, p *proposal, all []*found) ([]*
 	rs, err := e.findRenames(s, f, p, all)
 	if err != nil {
 		return nil, err
-	}
-	if n, moved := e.moveChanged(p, &rs, all); moved {
-		return all[:n], nil
 	}
 	for i, fd := range all {
 		if r := rs.to[fd.path]; r != nil && !r.done {

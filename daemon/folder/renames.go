@@ -77,6 +77,26 @@ func (e *Engine) findRenames(s *snap, f vfs.FS, p *proposal, all []*found) (rena
 // isLeaf reports whether it is a file or a symlink, and known what it holds.
 func (fd *found) isLeaf() bool { return fd.disk.Hashed && fd.disk.Stat.Kind != vfs.Dir }
 
+// isRecorded reports whether what was found is what a row with its inode number has, though perhaps with other
+// attributes, and not a new one that was given the number again. With another content it is not: that may be a download
+// that got its name when it was complete, and a move would bring the half that was recorded to that name.
+func isRecorded(f vfs.FS, fd *found, row local.Row) bool {
+	switch {
+	case !row.Entry.SameContent(fd.disk.Entry):
+		return false
+	case row.Stat.Kind == vfs.Symlink: // its entry has no time
+		return row.Stat.MTime == fd.disk.Stat.MTime
+	case row.Entry == fd.disk.Entry:
+		return true
+	case lostToCut(row) || row.Stat.Same(fd.disk.Stat):
+		return false // what differs may be the work of a power cut, or of the disk
+	}
+	if same, known := vfs.StillIs(f, fd.path, row.Stat); known {
+		return same
+	}
+	return row.Entry.Size > 0
+}
+
 // findRename looks at one path. mu is held.
 func (e *Engine) findRename(s *snap, f vfs.FS, p *proposal, fd *found) (*rename, error) {
 	if !fd.isLeaf() {
@@ -107,9 +127,6 @@ func (e *Engine) findRename(s *snap, f vfs.FS, p *proposal, fd *found) (*rename,
 	old, err := lstat(f, r.from)
 	if err != nil {
 		return nil, nil
-	}
-	if r.edited() && (had || old.Kind != vfs.Absent) {
-		return nil, nil // programs save so, and some disks give all files other numbers at each mount
 	}
 	if old.Kind == vfs.Dir {
 		// If others have made a directory there too it is only to be recorded.
@@ -248,12 +265,14 @@ func (e *Engine) recordRename(p *proposal, r *rename) {
 		p.rows.Delete(e.o.ID, r.from, r.row)
 	}
 	e.brake.moved(r.from, r.fd.path)
-	if r.unsure || r.changed() { // it keeps its record, so it is not as recorded
+	if r.unsure || r.row.Entry != r.fd.disk.Entry { // it keeps its record, so it is not as recorded
 		row := r.row
 		row.Base, row.Firm = meta.Base{Own: p.tx.Sequence()}, false
 		p.rows.Put(e.o.ID, r.fd.path, row, r.over)
 		if r.unsure {
 			p.changed = append(p.changed, r.fd.path)
+		} else {
+			e.watch.Again(r.fd.path) // its attributes: a put in the move's commit would take the move's place in history
 		}
 		return
 	}

@@ -5,10 +5,10 @@ import "github.com/lockstep-sync/lockstep/internal/id"
 // borner is a Handle of a system that may know when a file was made.
 type borner interface{ born() int64 }
 
-// Born returns when h's inode was made, in nanoseconds since 1970 by the clock of its ctime; 0 where the
+// birth returns when h's inode was made, in nanoseconds since 1970 by the clock of its ctime; 0 where the
 // system does not tell. Neither a rename nor a write changes that, and a new file that gets the number
 // of a removed one has its own.
-func Born(h Handle) int64 {
+func birth(h Handle) int64 {
 	if b, ok := h.(borner); ok {
 		return b.born()
 	}
@@ -24,7 +24,7 @@ func StillIs(f FS, p id.Path, was Stat) (same, known bool) {
 	}
 	defer h.Close()
 	st, err := h.Stat()
-	born := Born(h)
+	born := birth(h)
 	if err != nil || born == 0 || was.CTime == 0 {
 		return false, false
 	}
