@@ -253,12 +253,27 @@ func (a *author) send() {
 	}
 	for _, ch := range c.Changes {
 		d := ch.Entry.Content
+		if a.w.hadBefore(ch, o) {
+			continue
+		}
 		if _, ok := after[d]; ch.Op == OpPut && ch.Mask&FieldContent != 0 && ch.Entry.Kind == File && !ok && !a.gave(d, ch.Path, o.Sequence) && !a.w.lost()[d] {
 			a.fail("what %s wrote at %q is nowhere\n%s", a.node.Short(), ch.Path, a.w.story.String())
 		}
 	}
 	a.asNew(o)
 	a.sent = append(a.sent, o)
+}
+
+// hadBefore reports whether ch, which has no base, puts what its path was in an older revision: by the design that is nothing.
+func (w *world) hadBefore(ch Change, o Outcome) bool {
+	i := slices.IndexFunc(o.Changes, func(x ChangeOutcome) bool { return x.Proposed == ch.Path && x.Kind == Unchanged })
+	if i < 0 || !ch.Base.IsNone() {
+		return false
+	}
+	v := w.m.View()
+	defer v.Close()
+	was, _, err := v.At(w.folder, ch.Path, o.Changes[i].Base.Revision)
+	return err == nil && was.Entry.SameContent(ch.Entry)
 }
 
 // asNew proposes again what is not in history, as a daemon does: its bytes count as new, and as what it

@@ -139,3 +139,14 @@ func TestOldContentWhereAnEditFollows(t *testing.T) {
 	w.from(nodeB, b, edit("b/f", b, file("x")), put("f", Base{}, file("three")))
 	w.wantTree("a: /", "a/f: one", "a/g: two", "b: /", "f: x", "f (conflict b r3): three")
 }
+
+// He has deleted a file, which others had moved, and brought another one to its name with a directory. That is what he moves next.
+func TestMovedFromADeletedName(t *testing.T) {
+	t.Parallel()
+	w, b := twoDirectories(t)
+	w.from(nodeA, b, edit("a/g", b, file("theirs")), mv("a/f", "f", b), del("b/f", b))
+	w.from(nodeB, b, del("a/g", b), del("a/f", b), del("a", b))
+	w.from(nodeB, b, mv("b", "a", b))
+	w.from(nodeB, b, mv("a/f", "h", own(2)))
+	w.wantTree("a: /", "a/g: theirs", "f: one")
+}

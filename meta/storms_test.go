@@ -13,10 +13,9 @@ import (
 func stormy(w *world, d *dice) {
 	n := 0
 	var all []*author
-	join := d.choose(2, "join") == 1
 	for _, node := range []id.Node{nodeA, nodeB, nodeC} {
 		a := newAuthor(w, node, &n, "a", "b", "c")
-		a.fail, a.join = w.t.Fatalf, join
+		a.fail = w.t.Fatalf
 		all = append(all, a)
 	}
 	first := all[0]
@@ -35,6 +34,7 @@ func stormy(w *world, d *dice) {
 			}
 		case 9:
 			a.sendAll()
+			a.hear()
 		case 10:
 			a.sendAll()
 			a.level()

@@ -73,7 +73,8 @@ func (c *commit) hadBefore(p id.Path, s id.Sequence) (t target, ok bool, err err
 			if x.BasePath != "" {
 				t.origin = x.BasePath // there may be more in it now than he has seen
 			}
-			return t, x.Path != "" && x.Kind != Refused, nil
+			deleted := x.Kind == Dropped && !o.stayed(x) // so what he has by that name now is another
+			return t, x.Path != "" && x.Kind != Refused && !deleted, nil
 		}
 		if o.Revision != 0 {
 			v, _, err := c.at(p, o.Revision)

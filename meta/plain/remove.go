@@ -67,7 +67,7 @@ func (c *commit) remove(ch meta.Change) {
 	if len(kept) == 0 {
 		c.calls(ch.Path, ref{p: p, rev: c.rev, copied: r.copied})
 	} else if s.e.Kind == meta.Dir {
-		c.calls(ch.Path, ref{f: r.f, p: p, rev: r.rev, e: r.e, was: r.was, theirs: true, met: true})
+		c.calls(ch.Path, ref{f: r.f, p: p, rev: r.rev, e: r.e, was: r.was, theirs: true, met: true, copied: r.copied})
 	}
 }
 
@@ -140,7 +140,7 @@ func (c *commit) awayIn(s state, itself bool, r ref, name id.Path) bool {
 // two is the other name by which the author has f still, if that is two directories of his that became one; else "".
 func (c *commit) two(f *thing, name id.Path) id.Path {
 	for _, q := range sorted(c.a.names) {
-		if x, _ := c.a.name(q, c.seq); !q.Within(name) && x.f == f && (c.a.joined[f] && !x.theirs || x.made) {
+		if x, _ := c.a.name(q, c.seq); !q.Within(name) && x.f == f && (c.a.joined[f] && !x.theirs || x.made && x.theirs) {
 			return q
 		}
 	}
