@@ -37,53 +37,6 @@ type modelVersion struct {
 	by     string // what its author calls it
 }
 
-// modelRecord is one conflict, resolved by what users do to the copy.
-type modelRecord struct {
-	kind       string
-	path, copy string // copy "": decided by rule
-	hidden     bool
-	was        Entry // the copy's newest content
-	state      string
-}
-
-// settle resolves the open records that versions just written at some paths decide.
-func (m *model) settle(written ...string) {
-	for _, r := range m.records {
-		atPath, atCopy := slices.Contains(written, r.path), slices.Contains(written, r.copy)
-		if r.state != "open" || !atPath && !atCopy {
-			continue
-		}
-		path, _ := m.newest(r.path)
-		was := r.path
-		if to := m.wentTo(r.path); atPath && to != "" {
-			r.path = to
-			path, _ = m.newest(to)
-		}
-		other, _ := m.newest(r.copy)
-		same := path.live().Kind != Absent && path.e.SameContent(r.was)
-		switch {
-		case r.hidden && atCopy && other.loser && other.live().Kind != Absent:
-			r.hidden = false
-		case r.hidden:
-			if path.rev == m.rev && same {
-				r.state = "resolved other"
-			}
-		case other.e.Kind == Absent && other.to != "":
-			r.state = "resolved both"
-		case other.e.Kind == Absent && same:
-			r.state = "resolved other"
-		case other.e.Kind == Absent:
-			r.state = "resolved current"
-		}
-		if r.state != "open" && !r.hidden {
-			r.path = was // a record that a copy's end resolves says where the path was
-		}
-		if atCopy && (!r.hidden || other.hidden) {
-			r.was = other.e
-		}
-	}
-}
-
 // live is what the disks have of it.
 func (v modelVersion) live() Entry {
 	if v.hidden {
@@ -95,9 +48,10 @@ func (v modelVersion) live() Entry {
 // modelOutcome is what own(sequence) of one path stands for.
 type modelOutcome struct {
 	proposed, path string
-	base           int // -1: none
-	head           int // the revision after the proposal
-	record         int // by which it went elsewhere, counted from 1
+	base           int         // -1: none
+	head           int         // the revision after the proposal
+	record         int         // by which it went elsewhere, counted from 1
+	how            OutcomeKind // Accepted: as it was proposed; Unchanged: a put that came to nothing where it said; else 0
 }
 
 func (m *model) newest(p string) (modelVersion, bool) {
@@ -170,15 +124,21 @@ func (m *model) apply(node int, ch Change) {
 		}
 		m.paths[q] = append(m.paths[q], v)
 		o.path, o.base = q, m.rev
+		if known && q == string(ch.Path) {
+			o.how = Accepted
+		}
 		m.settle(q)
 		if again != nil {
 			m.records = append(m.records, again)
 			o.record = len(m.records)
 		}
 	}
+	twice := h.e.Kind == Dir && p != string(ch.Path) && m.at(p, base).e.Kind == Dir && m.madeToo(node, p)
 	if ch.Op == OpDelete {
 		switch {
 		case h.e.Kind == Absent || h.hidden:
+		case twice:
+			o.base = base
 		case foreign && h.e.Kind == Dir:
 			o.path, o.base = string(ch.Path), -1 // others deleted what it names, too: what is there is another
 		case known:
@@ -207,27 +167,32 @@ func (m *model) apply(node int, ch Change) {
 			o.record = len(m.records)
 		}
 	} else {
-		m.put(node, p, base, known, loser, h, ch, &o, write)
+		rev := m.rev
+		m.put(node, p, base, known, loser, h, ch, &o, func(q string, v modelVersion) {
+			if twice && q == p && v.e.Kind != Dir { // his other directory stays
+				m.clash(node, p, Entry{}, h, ch, write)
+				o.record = len(m.records)
+				return
+			}
+			write(q, v)
+		})
+		if m.rev == rev && p == string(ch.Path) {
+			o.how = Unchanged
+		}
 	}
 	o.head = m.rev
 	m.sent[node] = append(m.sent[node], o)
 }
 
-// reopened is the record of what goes on without a copy after its record was resolved,
-// nil where the path has its content or the record is open: else nobody would hear of it.
-func (m *model) reopened(record int, copy string, e Entry) *modelRecord {
-	if record == 0 || m.records[record-1].state == "open" {
-		return nil
+// madeToo reports whether a node has the directory at p by that very name too: it has put something there, to no effect.
+func (m *model) madeToo(node int, p string) bool {
+	for _, o := range slices.Backward(m.sent[node]) {
+		if o.proposed == p && o.how != Accepted {
+			return o.how == Unchanged && m.at(p, o.head).e.Kind == Dir &&
+				!slices.ContainsFunc(m.paths[p], func(v modelVersion) bool { return v.rev > o.head && v.e.Kind == Absent })
+		}
 	}
-	r := m.records[record-1]
-	if v, _ := m.newest(r.path); v.live().Kind != Absent && v.e.SameContent(e) {
-		return nil
-	}
-	return &modelRecord{kind: r.kind, path: r.path, copy: copy, hidden: true, was: e, state: "open"}
-}
-
-func (m *model) automatic(p string) {
-	m.records = append(m.records, &modelRecord{kind: "edit/delete", path: p, state: "automatic"})
+	return false
 }
 
 func (m *model) put(node int, p string, base int, known, loser bool, h modelVersion, ch Change, o *modelOutcome, write func(string, modelVersion)) {
