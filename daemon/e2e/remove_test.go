@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -83,9 +84,12 @@ func TestKilledWhileANodeIsRemoved(t *testing.T) {
 	if r, err := a.Run(ctx, "node", "rm", gone.Name); err != nil || r.Code == 0 {
 		t.Fatalf("node rm on a daemon that is killed: exit %d, %v\n%s%s", r.Code, err, r.Stdout, r.Stderr)
 	}
-	if a.Running() {
-		t.Fatal("the daemon was not killed")
-	}
+	must(t, harness.Until(ctx, "the daemon's end", func() error { // its socket closes before the system tells of that
+		if a.Running() {
+			return errors.New("it was not killed")
+		}
+		return nil
+	}))
 	must(t, a.Kill()) // collects it
 	st, err := b.Client().Status(ctx, control.StatusRequest{})
 	if err != nil || len(st.Cluster.Nodes) != 3 {
