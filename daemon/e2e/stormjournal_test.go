@@ -100,7 +100,7 @@ func (j *stormJournal) wrote(node, path string, sum [32]byte, size int) {
 	j.log(node, fmt.Sprintf("wrote %x…, %d bytes", sum[:4], size), path)
 }
 
-// linked records that a writer makes a link, whose target nobody else gives one.
+// linked records that a writer has made a link, whose target nobody else gives one.
 func (j *stormJournal) linked(node, path, target string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

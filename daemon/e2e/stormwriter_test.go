@@ -9,7 +9,9 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strings"
 	"syscall"
+	"testing"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control/harness"
@@ -299,9 +301,22 @@ func (w *stormWriter) link(p string) error {
 	}
 	tmp := path.Join(path.Dir(p), "."+w.n.Name+"-"+path.Base(p)+".link~")
 	target := fmt.Sprintf("/nonexistent/%d", w.rnd.Uint64())
-	w.j.linked(w.n.Name, tmp, target)
 	if err := os.Symlink(target, w.at(tmp)); err != nil {
 		return err
 	}
+	w.j.linked(w.n.Name, tmp, target)
 	return w.renameNew(tmp, p)
+}
+
+// What a disk has refused, a full one above all, was never there: history need not have it.
+func TestStormWriterRecordsNoLinkThatFailed(t *testing.T) {
+	t.Parallel()
+	j := newStormJournal(func(string) time.Duration { return 0 })
+	w := &stormWriter{n: &harness.Node{Name: "a", Tree: t.TempDir()}, j: j, rnd: rand.New(rand.NewPCG(1, 0))}
+	if err := w.link(strings.Repeat("x", 255)); err == nil { // the name that it is made under is longer
+		t.Fatal("the link was made")
+	}
+	if due := j.due(); len(due) > 0 {
+		t.Errorf("due: %v", due)
+	}
 }
