@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"syscall"
 	"testing"
@@ -103,6 +104,36 @@ func TestLateProposal(t *testing.T) {
 			w.failf("history has\n%s", render(got))
 		}
 	})
+}
+
+// A member whose answers were lost is sent the same entries again. If it has taken a snapshot since, and has
+// them in its log no more, it hears its leader all the same.
+func TestSnapshotWhileAnswersAreLost(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(4) { // in one run of some twenty the leader gets through in any case
+		simulate(t, seed+1, 2, func(w *world) {
+			leader, m := w.machines[0], w.machines[1]
+			u := newUser(leader)
+			w.users = append(w.users, u)
+			w.must(u.write("a", "one"))
+			w.quiet()
+			w.set(m, leader, true)
+			for i := range 10 {
+				w.must(u.write("a", fmt.Sprint("unanswered ", i)))
+				time.Sleep(10 * time.Second)
+			}
+			w.eventually("the entries have come", func() error {
+				if has, want := m.running().machine.AppliedIndex(), leader.running().machine.AppliedIndex(); has < want {
+					return fmt.Errorf("%s has %d of %d", m.name, has, want)
+				}
+				return nil
+			})
+			w.must(m.running().raft.Snapshot(context.Background()))
+			w.mend()
+			w.must(u.write("a", "two"))
+			w.quiet()
+		})
+	}
 }
 
 // A file that others have deleted or moved, and that a failing disk could not let go yet, does not come to
