@@ -43,7 +43,13 @@ func (s service) Backup(ctx context.Context, _ control.BackupRequest, start func
 		return res, fmt.Errorf("backup: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	defer s.n.chunks.Hold()() // what files alone hold may be packed, and collected, meanwhile
+	r := s.n.beginReading() // what files alone hold may be packed, and collected, meanwhile
+	defer r.end()
+	all, err := s.n.allHistory()
+	if err != nil {
+		return res, fmt.Errorf("backup: %w", err)
+	}
+	r.reads(all...)
 	b := &backing{n: s.n, dir: dir}
 	defer func() { err = errors.Join(err, b.close()) }()
 	if err := b.freeze(ctx); err != nil {

@@ -26,6 +26,7 @@ func (n *Node) collect(ctx context.Context, r control.GCRequest) (c chunks.Colle
 	}
 	over := func() {}
 	searched := func() {}
+	var refusal error
 	defer func() { searched() }()
 	c, err = n.chunks.Collect(ctx, chunks.Collection{DryRun: r.DryRun, GiveUp: r.AcceptLoss, Mark: func(ctx context.Context, live *chunks.Live) error {
 		if r.AcceptLoss { // a manifest that came back in the midst of it would find its chunks gone
@@ -46,9 +47,16 @@ func (n *Node) collect(ctx context.Context, r control.GCRequest) (c chunks.Colle
 		}
 		err := n.markNeeded(ctx, live, s)
 		lost = live.Lost()
-		return err
+		if err != nil || r.DryRun {
+			return err
+		}
+		refusal = n.nobodyReads(ctx) // after the mark: of all that it has left out
+		return refusal
 	}})
 	over()
+	if refusal != nil {
+		return c, nil, refusal
+	}
 	if err == nil && !r.DryRun {
 		err = n.local.SetNote(thinnedKey, nil, false)
 		n.log.Info("collected chunks", "objects", c.Objects, "freed", c.Freed, "kept", c.Kept, "needed", c.Live)

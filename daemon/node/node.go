@@ -59,10 +59,11 @@ type Node struct {
 	disk      *diskErrors
 	time      timekeeper
 
-	held  heldViews
-	past  *recall
-	place place
-	moves chan moved // members at new addresses, for keepAddresses
+	held    heldViews
+	readers readers
+	past    *recall
+	place   place
+	moves   chan moved // members at new addresses, for keepAddresses
 
 	fatal  chan error   // capacity 1: see stop
 	ending chan error   // capacity 1: see end

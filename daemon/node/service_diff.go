@@ -269,14 +269,19 @@ func cross(v *meta.View, old, is side, fn func(old, is meta.Version, from id.Pat
 
 // Tree implements control.Service.
 func (s service) Tree(ctx context.Context, r control.TreeRequest, emit func(control.TreeItem) error) error {
+	var reading *reader
 	if r.Hold {
-		defer s.n.chunks.Hold()() // before the view: what that names is not collected
+		reading = s.n.beginReading()
+		defer reading.end()
 	}
 	v, f, p, c, err := s.versionOf(r.Target, r.Rev)
 	if err != nil {
 		return err
 	}
 	defer v.Close()
+	if r.Hold {
+		reading.reads(revisionOf(f.ID, c.Revision))
+	}
 	info := control.TreeInfo{Folder: f.Name, Revision: uint64(c.Revision), Kind: meta.Dir.String(), Notice: c.notice}
 	info.Path, info.PathB64 = control.EncodePath(string(p))
 	err = v.Tree(f.ID, p, c.Revision, func(x meta.Version) error {

@@ -23,7 +23,8 @@ func (s service) Cat(ctx context.Context, r control.CatRequest, start func(contr
 	if err != nil {
 		return err
 	}
-	defer s.n.chunks.Hold()() // the version may be dropped while it is read
+	reading := s.n.beginReading()
+	defer reading.end()
 	v, f, p, release, err := s.readable(r)
 	if err != nil {
 		return err
@@ -32,6 +33,11 @@ func (s service) Cat(ctx context.Context, r control.CatRequest, start func(contr
 	c, err := s.revision(v, f, p, r.Rev)
 	if err != nil {
 		return err
+	}
+	if r.Hold == "" {
+		reading.reads(revisionOf(f.ID, c.Revision))
+	} else {
+		reading.reads() // its tree has said what
 	}
 	x, ok, err := v.At(f.ID, p, c.Revision)
 	if err != nil {

@@ -20,6 +20,7 @@ const (
 	reachPath     = "/v1/reach"
 	hasPath       = "/v1/has"
 	keepsPath     = "/v1/keeps"
+	readsPath     = "/v1/reads"
 )
 
 // ErrStatus is matched when another node answered a request with an HTTP error:

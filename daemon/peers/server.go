@@ -49,6 +49,7 @@ func (p *Peers) serve(ctx context.Context) error {
 	mux.HandleFunc("POST "+reachPath, p.serveReach)
 	mux.HandleFunc("POST "+hasPath, p.serveHas)
 	mux.HandleFunc("POST "+keepsPath, p.serveKeeps)
+	mux.HandleFunc("POST "+readsPath, p.serveReads)
 	// Requests end with ctx, by its cancellation and by the close of connections.
 	s := &http.Server{
 		Handler:           p.members(mux),

@@ -1,0 +1,94 @@
+package e2e
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+)
+
+// stalled is a writer that lets something else happen before it takes its first bytes.
+type stalled struct {
+	io.Writer
+	meanwhile func()
+}
+
+func (w stalled) Write(b []byte) (int, error) {
+	w.meanwhile()
+	return w.Writer.Write(b)
+}
+
+// TestDroppedWhileAnotherReads: a machine that joined late reads an old version from the one that has it. That one frees
+// nothing until it has been read, though the revision is dropped meanwhile, and says why.
+func TestDroppedWhileAnotherReads(t *testing.T) {
+	t.Parallel()
+	old := noise(1, 12<<20) // more than waits between a daemon and its client
+	file := control.Target{Folder: folderName, Rel: "file"}
+	cat := func(ctx context.Context, c *control.Client, r control.CatRequest, meanwhile func()) error {
+		var got bytes.Buffer
+		err := c.Cat(ctx, r, func(control.CatInfo) io.Writer { return stalled{&got, meanwhile} })
+		if err == nil && !bytes.Equal(got.Bytes(), old) {
+			err = errors.New("other bytes were read")
+		}
+		return err
+	}
+	for name, read := range map[string]func(context.Context, *control.Client, control.Rev, func()) error{
+		"cat": func(ctx context.Context, c *control.Client, rev control.Rev, meanwhile func()) error {
+			return cat(ctx, c, control.CatRequest{Target: file, Rev: rev}, meanwhile)
+		},
+		"restore": func(ctx context.Context, c *control.Client, rev control.Rev, meanwhile func()) error {
+			hold := ""
+			return c.Tree(ctx, control.TreeRequest{Target: file, Rev: rev, Hold: true}, func(it control.TreeItem) error {
+				if it.Info != nil {
+					hold = it.Info.Hold
+				}
+				if !it.End {
+					return nil
+				}
+				meanwhile()
+				return cat(ctx, c, control.CatRequest{Target: file, Rev: rev, Hold: hold}, func() {})
+			})
+		},
+		"backup": func(ctx context.Context, c *control.Client, _ control.Rev, meanwhile func()) error {
+			res, err := c.Backup(ctx, control.BackupRequest{}, func(control.BackupInfo) io.Writer { return stalled{io.Discard, meanwhile} })
+			if err == nil && res.Lacking > 0 {
+				err = fmt.Errorf("the backup lacks %q", res.Names)
+			}
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			ctx := within(t, 3*time.Minute)
+			c := shared(t, ctx, 1)
+			a := c.Nodes[0]
+			writeFile(t, a, "file", old)
+			lockstep(t, ctx, a, 0, "wait")
+			rev := control.Rev{Kind: control.RevNumber, Number: settled(t, ctx, c).HeadRevision}
+			writeFile(t, a, "file", []byte("new"))
+			lockstep(t, ctx, a, 0, "wait")
+			b, err := c.Add(ctx, "b")
+			must(t, err)
+			bring(t, ctx, b)
+			everywhere(t, ctx, c, a)
+			lockstep(t, ctx, a, 0, "folder", "set", folderName, "retention=last=1")
+
+			must(t, read(ctx, b.Client(), rev, sync.OnceFunc(func() {
+				r, err := a.Run(ctx, "gc")
+				if err != nil || r.Code != 1 || !strings.Contains(r.Stderr, "nothing was freed: b is reading") {
+					t.Errorf("gc: exit %d, %v: %s%s", r.Code, err, r.Stdout, r.Stderr)
+				}
+			})))
+			if res := collected(t, ctx, a); res.Freed < int64(len(old)) {
+				t.Errorf("afterwards: %+v", res)
+			}
+		})
+	}
+}
