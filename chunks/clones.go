@@ -9,13 +9,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 
-	"github.com/lockstep-sync/lockstep/chunks/pack"
-	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -153,7 +152,7 @@ func (s *Store) loseClones(ctx context.Context, there map[uint64]bool) error {
 			}
 			s.loseCloned(location{n, r}, fs.ErrNotExist)
 		}
-		return s.forgetClone(n)
+		return s.forgetClones(n)
 	})
 }
 
@@ -182,6 +181,7 @@ func (s *Store) findClones(ctx context.Context, dir vfs.FS, there map[uint64]boo
 	if err != nil {
 		return err
 	}
+	var found []File
 	for _, name := range names {
 		f, ok := parseCloneName(id.Path(name))
 		switch {
@@ -203,13 +203,15 @@ func (s *Store) findClones(ctx context.Context, dir vfs.FS, there map[uint64]boo
 			continue
 		}
 		// It was verified before it got its name.
-		if err := s.noteClone(ctx, n, f); errors.Is(err, ErrMissing) {
+		if err := s.AddFile(ctx, n, f); err == nil {
+			found = append(found, f)
+		} else if errors.Is(err, ErrMissing) {
 			s.log.Warn("a clone is of no use without its manifest", "content", f.Content, "error", err)
-		} else if err != nil {
+		} else {
 			return err
 		}
 	}
-	return nil
+	return s.noteClones(found)
 }
 
 // clonesDir opens the directory of clones, and makes it if need be.
@@ -242,121 +244,15 @@ func (s *Store) Cloned(f File) (bool, error) {
 	return ok && is == f, err
 }
 
-// Clone keeps f, whose bytes are in from, as a clone: its chunks then count as stored as those in packs
-// do, and the next collection drops those from the packs. ErrNotSupported: the filesystems of from
-// and of the store share no blocks. ErrChanged: from holds something else. The manifest must be here.
-func (s *Store) Clone(ctx context.Context, f File, from vfs.Handle) error {
-	if ok, err := s.Cloned(f); ok || err != nil || f.Size == 0 {
-		return err
-	}
-	if err := s.writable(); err != nil {
-		return err
-	}
-	err := s.withClone(from, func(dir vfs.FS, temp id.Path, h vfs.Handle) error {
-		if err := s.checkClone(ctx, f, h); err != nil {
-			return err
-		}
-		if err := h.Sync(); err != nil {
-			return err
-		}
-		return s.keepClone(ctx, f, dir, temp)
-	})
-	if err != nil {
-		return fmt.Errorf("clone file %s: %w", f.Content.Short(), err)
-	}
-	return nil
-}
-
-// TryClone returns ErrNotSupported where an open file cannot have a clone here, nil where it can.
-func (s *Store) TryClone(from vfs.Handle) error {
-	return s.withClone(from, func(vfs.FS, id.Path, vfs.Handle) error { return nil })
-}
-
-// withClone calls fn with a new clone of from, and removes it unless fn has given it another name.
-func (s *Store) withClone(from vfs.Handle, fn func(dir vfs.FS, temp id.Path, h vfs.Handle) error) error {
-	dir, err := s.clonesDir()
-	if err != nil {
-		return err
-	}
-	temp := s.cloneTemp()
-	h, err := dir.Create(temp, 0o600)
-	if err != nil {
-		return err
-	}
-	share := vfs.Clone
-	if s.o.clone != nil {
-		share = s.o.clone
-	}
-	if err = share(h, from); err == nil {
-		err = fn(dir, temp, h)
-	}
-	err = errors.Join(err, h.Close())
-	if uerr := dir.Unlink(temp); !errors.Is(uerr, fs.ErrNotExist) {
-		err = errors.Join(err, uerr)
-	}
-	return err
-}
-
-// keepClone gives a whole and durable clone its name and its rows.
-func (s *Store) keepClone(ctx context.Context, f File, dir vfs.FS, temp id.Path) error {
-	s.clones.work.Lock()
-	defer s.clones.work.Unlock()
-	n := cloneNumber(f)
-	if is, ok, err := s.cloned(n); err != nil || ok {
-		if err == nil && is != f {
-			err = fmt.Errorf("%w: another content has the same number", vfs.ErrNotSupported)
-		}
-		return err
-	}
-	if err := errors.Join(dir.Rename(temp, cloneName(f), vfs.Replace), dir.SyncDir("")); err != nil {
-		return err
-	}
-	if err := failpoint.Hit("chunks.clone.made"); err != nil {
-		return err
-	}
-	return s.noteClone(ctx, n, f)
-}
-
-// checkClone reads all of a clone: what it was made of may have been written.
-func (s *Store) checkClone(ctx context.Context, f File, h vfs.Handle) error {
-	st, err := h.Stat()
-	if err != nil {
-		return err
-	}
-	if st.Size != f.Size {
-		return fmt.Errorf("%w: it has %d bytes, not %d", ErrChanged, st.Size, f.Size)
-	}
-	buf := getBuf(MaxChunk)
-	defer putBuf(buf)
-	for r, err := range s.Rows(ctx, f, nil) {
-		if err != nil {
-			return err
-		}
-		if IsZero(r.ID, r.Len) {
-			continue // no place of it is noted
-		}
-		b := (*buf)[:r.Len]
-		if err = pack.ReadFull(h, b, r.Offset); err == nil {
-			err = Verify(Chunk, r.ID, b)
-		}
-		if gone(err) {
-			return fmt.Errorf("%w: other bytes are at %d", ErrChanged, r.Offset)
-		}
-		if err != nil {
-			return err
-		}
-		s.clones.known.add(key{Chunk, r.ID})
-	}
-	return nil
-}
-
-// noteClone makes the rows of a clone whose name is durable.
-func (s *Store) noteClone(ctx context.Context, n uint64, f File) error {
-	if err := s.AddFile(ctx, n, f); err != nil {
-		return err
+// noteClones says that clones are whole, whose names are durable and whose chunks have their rows.
+func (s *Store) noteClones(all []File) error {
+	if len(all) == 0 {
+		return nil
 	}
 	b := s.kv.NewBatch()
-	b.Set(cloneKey(n), cloneValue(f))
+	for _, f := range all {
+		b.Set(cloneKey(cloneNumber(f)), cloneValue(f))
+	}
 	if err := b.Commit(true); err != nil { // the rows before it too
 		return err
 	}
@@ -364,14 +260,21 @@ func (s *Store) noteClone(ctx context.Context, n uint64, f File) error {
 	return nil
 }
 
-// forgetClone removes the rows of a clone, those first that say it is whole.
-func (s *Store) forgetClone(n uint64) error {
+// forgetClones removes the rows of clones, those first that say they are whole.
+func (s *Store) forgetClones(ns ...uint64) error {
 	b := s.kv.NewBatch()
-	b.Delete(cloneKey(n))
+	for _, n := range ns {
+		b.Delete(cloneKey(n))
+	}
 	if err := b.Commit(true); err != nil {
 		return err
 	}
-	return s.DropFile(n)
+	for _, n := range ns {
+		if err := s.DropFile(n); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // openFile opens a clone or a file of a work tree.
@@ -427,9 +330,9 @@ func (s *Store) readClones(k key, buf []byte, open openFunc) ([]byte, error) {
 	return nil, err
 }
 
-// inClone reports whether a clone other than but holds a sound copy of a chunk. As with packs, what this
+// inClone reports whether a clone that is not among but holds a sound copy of a chunk. As with packs, what this
 // run has not seen to be sound is read.
-func (s *Store) inClone(k key, but uint64) (bool, error) {
+func (s *Store) inClone(k key, but ...uint64) (bool, error) {
 	if k.kind != Chunk {
 		return false, nil
 	}
@@ -438,7 +341,7 @@ func (s *Store) inClone(k key, but uint64) (bool, error) {
 		return false, err
 	}
 	for _, l := range locs {
-		if l.file == but {
+		if slices.Contains(but, l.file) {
 			continue
 		}
 		if s.clones.known.has(k) {

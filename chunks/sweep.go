@@ -44,7 +44,7 @@ func (w *sweep) run(ctx context.Context) error {
 	err = w.s.eachPlace(ctx, func(k key, p place) error {
 		cloned := false
 		if w.live.has(k) {
-			if cloned, err = w.s.inClone(k, 0); err != nil {
+			if cloned, err = w.s.inClone(k); err != nil {
 				return err
 			}
 			if !cloned {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks/pack"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
@@ -46,30 +47,40 @@ func (s *Store) DropClones(ctx context.Context, keep func(File) (bool, error), r
 	if err := s.clonesThere(ctx); err != nil {
 		return 0, fmt.Errorf("drop clones: %w", err)
 	}
+	d := &dropping{s: s, room: room}
 	err = s.eachClone(ctx, func(n uint64, f File) error {
 		if ok, err := keep(f); ok || err != nil {
 			return err
 		}
-		err := s.dropClone(ctx, n, f, room)
+		err := d.add(ctx, n, f)
 		if errors.Is(err, ErrCorrupt) { // it stays until what it has lost is back
 			s.log.Warn("a damaged clone stays for now", "content", f.Content, "error", err)
 			return nil
 		}
-		if err == nil {
-			dropped++
+		if err != nil || len(d.numbers) < clonesAtOnce && d.bytes < cloneBytesAtOnce {
+			return err
 		}
-		return err
+		return d.flush(ctx)
 	})
-	if err != nil {
-		return dropped, fmt.Errorf("drop clones: %w", err)
+	if err = errors.Join(err, d.flush(ctx)); err != nil { // who lacks room gets that of those before
+		return d.dropped, fmt.Errorf("drop clones: %w", err)
 	}
-	return dropped, nil
+	return d.dropped, nil
 }
 
-func (s *Store) dropClone(ctx context.Context, n uint64, f File, room func() error) error {
-	s.clones.work.Lock()
-	defer s.clones.work.Unlock()
-	dir, err := s.clonesDir()
+// dropping are clones that go together. What they alone hold is in packs, and not durable yet.
+type dropping struct {
+	s       *Store
+	room    func() error
+	numbers []uint64
+	names   []id.Path
+	bytes   int64
+	dropped int // before these
+}
+
+// add has one more go. None of them counts as a place of what another one holds.
+func (d *dropping) add(ctx context.Context, n uint64, f File) error {
+	dir, err := d.s.clonesDir()
 	if err != nil {
 		return err
 	}
@@ -77,25 +88,49 @@ func (s *Store) dropClone(ctx context.Context, n uint64, f File, room func() err
 	if err != nil {
 		return err
 	}
-	err = s.packClone(ctx, n, h, room)
-	if err = errors.Join(err, h.Close()); err != nil {
+	going := append(d.numbers, n)
+	if err := errors.Join(d.s.packClone(ctx, n, h, going, d.room), h.Close()); err != nil {
+		return err
+	}
+	d.numbers, d.names, d.bytes = going, append(d.names, cloneName(f)), d.bytes+f.Size
+	return nil
+}
+
+func (d *dropping) flush(ctx context.Context) error {
+	s, numbers, names := d.s, d.numbers, d.names
+	if d.numbers, d.names, d.bytes = nil, nil, 0; len(numbers) == 0 {
+		return nil
+	}
+	if err := s.Sync(ctx); err != nil {
 		return err
 	}
 	if err := failpoint.Hit("chunks.clone.packed"); err != nil {
 		return err
 	}
-	if err := s.forgetClone(n); err != nil {
+	s.clones.work.Lock()
+	defer s.clones.work.Unlock()
+	dir, err := s.clonesDir()
+	if err != nil {
+		return err
+	}
+	if err := s.forgetClones(numbers...); err != nil {
 		return err
 	}
 	if err := failpoint.Hit("chunks.clone.forgotten"); err != nil {
 		return err
 	}
-	return errors.Join(dir.Unlink(cloneName(f)), dir.SyncDir(""))
+	for _, name := range names {
+		if err := dir.Unlink(name); err != nil {
+			return err
+		}
+		d.dropped++
+	}
+	return dir.SyncDir("")
 }
 
-// packClone packs what neither a pack nor another clone holds, durably. Files of work trees do not
+// packClone packs what neither a pack nor a clone that is not going holds. Files of work trees do not
 // count: their users write them.
-func (s *Store) packClone(ctx context.Context, n uint64, h vfs.Handle, room func() error) error {
+func (s *Store) packClone(ctx context.Context, n uint64, h vfs.Handle, going []uint64, room func() error) error {
 	if err := s.writable(); err != nil {
 		return err
 	}
@@ -118,7 +153,7 @@ func (s *Store) packClone(ctx context.Context, n uint64, h vfs.Handle, room func
 		k := key{Chunk, r.ID}
 		ok, err := s.packed(k)
 		if err == nil && !ok && !b.has(k) {
-			ok, err = s.inClone(k, n)
+			ok, err = s.inClone(k, going...)
 		}
 		if err != nil {
 			return err
@@ -150,9 +185,6 @@ func (s *Store) packClone(ctx context.Context, n uint64, h vfs.Handle, room func
 		}
 	}
 	if err := s.flush(ctx, b); err != nil {
-		return err
-	}
-	if err := s.Sync(ctx); err != nil {
 		return err
 	}
 	if damaged > 0 {

@@ -75,7 +75,7 @@ func (s *Store) stored(k key) (bool, error) {
 	if ok, err := s.packed(k); ok || err != nil {
 		return ok, err
 	}
-	return s.inClone(k, 0)
+	return s.inClone(k)
 }
 
 // packed is stored for packs alone.

@@ -186,6 +186,18 @@ func TestThin(t *testing.T) {
 	}
 }
 
+// TestThinSmallFiles: a folder of many small files is on the disk once too, and what is written over stays in history.
+func TestThinSmallFiles(t *testing.T) {
+	t.Parallel()
+	disk := onXFS(t, "400M", "a")
+	ctx := within(t, 3*time.Minute)
+	n := shared(t, ctx, 1, disk).Nodes[0]
+	smallFilesOnce(t, ctx, n, 12_000)
+	if clones, err := os.ReadDir(filepath.Join(n.Home, "clones")); err != nil || len(clones) != smallFiles {
+		t.Errorf("%d clones for %d files: %v", len(clones), smallFiles, err)
+	}
+}
+
 // TestThinDamagedClone: what a clone has lost is found and brought back, from the file or from the other
 // node, and a backup of a thin node has all versions.
 func TestThinDamagedClone(t *testing.T) {

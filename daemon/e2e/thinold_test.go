@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -112,6 +113,46 @@ func TestThinInFiles(t *testing.T) {
 	}
 	lockstep(t, ctx, a, 0, "folder", "set", folderName, "history=full")
 	hasPacked(t, ctx, a, size)
+}
+
+// TestThinSmallInFiles is TestThinSmallFiles where another machine keeps them, which needs no shared blocks.
+func TestThinSmallInFiles(t *testing.T) {
+	t.Parallel()
+	ctx := within(t, 3*time.Minute)
+	smallFilesOnce(t, ctx, shared(t, ctx, 3).Nodes[0], 5000)
+}
+
+// smallFiles is more than are cloned, or asked about, at once.
+const smallFiles = 300
+
+// smallFilesOnce writes many files of a size on a thin node, twice, and sees the newest versions leave its packs.
+func smallFilesOnce(t *testing.T, ctx context.Context, n *harness.Node, size int) {
+	t.Helper()
+	lockstep(t, ctx, n, 0, "folder", "set", folderName, "history=thin")
+	var first harness.Tree
+	for round := range 2 {
+		all := noise(byte(round), smallFiles*size)
+		for i := range smallFiles {
+			writeFile(t, n, fmt.Sprintf("%d/%d", i%10, i), all[i*size:][:size])
+		}
+		lockstep(t, ctx, n, 0, "wait", folderName, "--all")
+		if round == 0 {
+			first = snapshot(t, n)
+			lockstep(t, ctx, n, 0, "tag", "first", folderName)
+		}
+		must(t, harness.Until(ctx, "the home to do without the newest versions", func() error {
+			if got := collected(t, ctx, n).Needed; got > int64(round*len(all)+len(all)/20) {
+				return fmt.Errorf("it needs %d bytes for %d times %d", got, round+1, len(all))
+			}
+			return nil
+		}))
+	}
+	dir := filepath.Join(t.TempDir(), "first")
+	lockstep(t, ctx, n, 0, "restore", folderName+"@first", "--to", dir)
+	got, err := harness.Snapshot(dir)
+	if diff := harness.Diff(first, got); err != nil || len(diff) > 0 {
+		t.Errorf("what was written over: %q, %v", diff, err)
+	}
 }
 
 // TestThinKeeperKnowsWhatItKeeps: a machine that was off while a version was replaced has nothing of it. When it keeps some

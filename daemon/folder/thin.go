@@ -13,9 +13,9 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// thinBytes is from which size on a file that is kept thin gets a clone: an inode and its name take about
-// a kilobyte, and many small files are a small part of most folders' bytes.
-const thinBytes = 64 << 10
+// cloneBytes is from which size on a file that is kept thin gets a clone: its inode, its name and its rows take about
+// a kilobyte, as much as a smaller text does in a pack.
+const cloneBytes = 4 << 10
 
 // Thin reports whether this node keeps the current versions of the folder in its files alone.
 func (e *Engine) Thin() bool { return e.o.Thin }
@@ -38,14 +38,19 @@ func (e *Engine) CanThin() error {
 // ThinRecords lists the contents that the disk is known to hold, of those that may have clones.
 func (e *Engine) ThinRecords(fn func(chunks.File) error) error {
 	return e.o.Local.Below(e.o.ID, "", func(_ id.Path, r local.Row) error {
-		if !thinned(r.Entry) {
+		if !cloneable(r.Entry) {
 			return nil
 		}
 		return fn(fileOf(r.Entry))
 	})
 }
 
-func thinned(e meta.Entry) bool { return e.Kind == meta.File && e.Size >= thinBytes }
+func cloneable(e meta.Entry) bool { return e.Kind == meta.File && e.Size >= cloneBytes }
+
+// packedOnly reports whether a file has bytes that packs hold, and is not noted as a place of them.
+func packedOnly(r local.Row) bool {
+	return r.Entry.Kind == meta.File && r.Entry.Size > 0 && r.File == 0
+}
 
 // MakeThin gives those files clones of which the home holds something, and returns how many bytes they have.
 // What was changed meanwhile, or cannot be read, is left out. Where there can be no clones the files themselves are
@@ -59,14 +64,21 @@ func (e *Engine) MakeThin(ctx context.Context) (bytes int64, err error) {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+	clones := e.o.Chunks.Cloning()
+	flush := func() error {
+		if err := clones.Flush(ctx); !errors.Is(err, chunks.ErrMissing) {
+			return err
+		}
+		return nil // of a version that history has dropped meanwhile
+	}
 	err = e.o.Local.Below(e.o.ID, "", func(p id.Path, r local.Row) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if !thinned(r.Entry) {
+		if !cloneable(r.Entry) {
 			return nil
 		}
-		done, err := e.cloneOne(ctx, f, p, r)
+		done, err := e.cloneOne(ctx, clones, f, p, r)
 		switch {
 		case err == nil && done:
 			bytes += r.Entry.Size
@@ -76,12 +88,15 @@ func (e *Engine) MakeThin(ctx context.Context) (bytes int64, err error) {
 		default:
 			e.log.Warn("keep a file thin", "path", p, "error", err)
 		}
+		if clones.Full() {
+			return flush()
+		}
 		return nil
 	})
-	return bytes, err
+	return bytes, errors.Join(err, flush())
 }
 
-func (e *Engine) cloneOne(ctx context.Context, f vfs.FS, p id.Path, r local.Row) (done bool, err error) {
+func (e *Engine) cloneOne(ctx context.Context, clones *chunks.Cloning, f vfs.FS, p id.Path, r local.Row) (done bool, err error) {
 	file := fileOf(r.Entry)
 	if is, err := e.o.Chunks.Cloned(file); is || err != nil {
 		return false, err
@@ -98,7 +113,7 @@ func (e *Engine) cloneOne(ctx context.Context, f vfs.FS, p id.Path, r local.Row)
 		err = chunks.ErrChanged // to read all of it would only show that
 	}
 	if err == nil {
-		err = e.o.Chunks.Clone(ctx, file, h)
+		err = clones.Add(ctx, file, h)
 	}
 	return err == nil, errors.Join(err, h.Close())
 }
@@ -120,7 +135,7 @@ func (e *Engine) protect(ctx context.Context, file chunks.File, h vfs.Handle) er
 func (e *Engine) useFiles(ctx context.Context) (err error) {
 	var paths []id.Path
 	err = e.o.Local.Below(e.o.ID, "", func(p id.Path, r local.Row) error {
-		if thinned(r.Entry) && r.File == 0 {
+		if packedOnly(r) {
 			paths = append(paths, p)
 		}
 		return context.Cause(ctx)
@@ -143,7 +158,7 @@ func (e *Engine) useFiles(ctx context.Context) (err error) {
 
 func (e *Engine) useFile(ctx context.Context, f vfs.FS, p id.Path) error {
 	row, had, err := e.o.Local.Get(e.o.ID, p)
-	if err != nil || !had || row.File != 0 || !thinned(row.Entry) || !e.synced(f, p, row) {
+	if err != nil || !had || !packedOnly(row) || !e.synced(f, p, row) {
 		return err
 	}
 	n := e.o.Local.NewFile()
