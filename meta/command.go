@@ -208,7 +208,7 @@ type RevisionRange struct{ First, Last id.Revision }
 // PruneCmd drops whole revisions from a folder's history; their headers stay. The head, and
 // what tags and open conflicts name, is left out of what it drops. It is proposed in the
 // folder's lane, and refused below feature level LevelPrune. Applying it takes time in
-// proportion to what the revisions changed: who proposes it bounds that.
+// proportion to what was changed from each revision to the next that is kept: who proposes it bounds that.
 type PruneCmd struct {
 	Folder id.Folder
 	Drop   []RevisionRange
@@ -216,6 +216,10 @@ type PruneCmd struct {
 	// another one by now the command is refused: it may have waited while somebody
 	// changed his mind.
 	Policy string
+	// Later leaves the versions that go with Drop to commands with Until: one revision may have too many.
+	Later bool
+	// Until has those go that were left, up to before there: see View.Unswept. Both need feature level LevelSweep.
+	Until Position
 }
 
 // FeatureCmd raises the cluster's feature level. A node that does not know the

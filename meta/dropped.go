@@ -92,6 +92,17 @@ type rowDropped struct {
 	Ranges []uint64 `codec:"r"`
 	// Under are the ranges as they are after the prune under way, none if there is none.
 	Under []uint64 `codec:"u,omitempty"`
+	// What is unswept, before the prune under way.
+	From     uint64 `codec:"f,omitempty"`
+	FromPath []byte `codec:"p,omitempty"`
+	End      uint64 `codec:"e,omitempty"`
+}
+
+func packDropped(ranges, under dropped, u unswept) []byte {
+	return packRow(&rowDropped{
+		Ranges: packRanges(ranges), Under: packRanges(under),
+		From: uint64(u.from.Revision), FromPath: []byte(u.from.Path), End: uint64(u.end.Revision),
+	})
 }
 
 func packRanges(d dropped) []uint64 {

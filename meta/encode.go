@@ -53,7 +53,7 @@ func encodeCommand(c Command) ([]byte, error) {
 	case RetentionCmd:
 		w = &wireRetention{putFixed(c.Folder), c.Policy}
 	case PruneCmd:
-		p := &wirePrune{Folder: putFixed(c.Folder), Policy: c.Policy}
+		p := &wirePrune{Folder: putFixed(c.Folder), Policy: c.Policy, Later: c.Later, Until: uint64(c.Until.Revision), UntilPath: []byte(c.Until.Path)}
 		for _, r := range c.Drop {
 			p.Drop = append(p.Drop, wireRange{uint64(r.First), uint64(r.Last)})
 		}
@@ -290,6 +290,6 @@ func fromWirePrune(w *wirePrune) (c PruneCmd, err error) {
 	for _, r := range w.Drop {
 		c.Drop = append(c.Drop, RevisionRange{id.Revision(r.First), id.Revision(r.Last)})
 	}
-	c.Policy = w.Policy
+	c.Policy, c.Later, c.Until = w.Policy, w.Later, Position{id.Revision(w.Until), id.Path(w.UntilPath)}
 	return c, nil
 }

@@ -23,7 +23,7 @@ func TestKeptSwapsProperty(t *testing.T) {
 }
 
 func kept(ops ...string) func(*world, *dice) {
-	return func(w *world, d *dice) { keepTogether(w, d, ops, false) }
+	return func(w *world, d *dice) { keepTogether(w, d, ops, nil) }
 }
 
 // The same where revisions are dropped all the time, those too that queued changes were
@@ -31,11 +31,20 @@ func kept(ops ...string) func(*world, *dice) {
 func TestKeptPrunedProperty(t *testing.T) {
 	t.Parallel()
 	histories(t, 400, 16, func(w *world, d *dice) {
-		keepTogether(w, d, []string{"edit", "move", "create", "delete", "edit", "move", "mkdir", "chmod", "two", "swap"}, true)
+		keepTogether(w, d, []string{"edit", "move", "create", "delete", "edit", "move", "mkdir", "chmod", "two", "swap"}, atOnce{w})
 	})
 }
 
-func keepTogether(w *world, d *dice, ops []string, prunes bool) {
+// The same where their versions go later, between the commits.
+func TestKeptSweptProperty(t *testing.T) {
+	t.Parallel()
+	histories(t, 400, 16, func(w *world, d *dice) {
+		keepTogether(w, d, []string{"edit", "move", "create", "delete", "edit", "move", "mkdir", "chmod", "two", "swap"}, inParts{w})
+		w.sweptClean()
+	})
+}
+
+func keepTogether(w *world, d *dice, ops []string, prunes pruner) {
 	if d.choose(4, "history") == 3 {
 		w.historyMode()
 	}
@@ -57,8 +66,8 @@ func keepTogether(w *world, d *dice, ops []string, prunes bool) {
 		a.sync()
 	}
 	for d.next() {
-		if prunes && d.choose(2, "prune") == 1 {
-			w.pruneSome(d)
+		if prunes != nil && d.choose(2, "prune") == 1 {
+			prunes.some(d)
 		}
 		a := all[d.choose(len(all), "who")]
 		switch d.choose(8, "what") {
@@ -76,8 +85,8 @@ func keepTogether(w *world, d *dice, ops []string, prunes bool) {
 	for _, a := range all {
 		for len(a.queue) > 0 {
 			a.send()
-			if prunes {
-				w.pruneAll()
+			if prunes != nil {
+				prunes.all()
 			}
 		}
 	}

@@ -50,7 +50,7 @@ func peak(fn func()) uint64 {
 // memory, not the effects.
 func TestLarge(t *testing.T) {
 	if os.Getenv("LOCKSTEP_LONG") == "" {
-		t.Skip("SKIPPED: set LOCKSTEP_LONG=1 to move, delete and roll back 300,000 files")
+		t.Skip("SKIPPED: set LOCKSTEP_LONG=1 to move, delete, roll back and drop 300,000 files")
 	}
 	w := newUnjudged(t)
 	db, err := kv.Open(t.TempDir(), kv.Options{NoWAL: true})
@@ -90,6 +90,14 @@ func TestLarge(t *testing.T) {
 		{"delete", func() Outcome { return w.commit(nodeA, del("e", w.head())) }},
 		{"rollback", func() Outcome {
 			return w.must(w.do(nodeA, RollbackCmd{Folder: w.folder, Target: first.Revision, TargetHash: first.Hash}))
+		}},
+		{"drop the revision before the move", func() Outcome {
+			o, longest := w.pruneBy(PruneCmd{Drop: []RevisionRange{{first.Revision, first.Revision}}, Later: true}), time.Duration(0)
+			for t0 := time.Now(); w.sweep(20_000); t0 = time.Now() {
+				longest = max(longest, time.Since(t0))
+			}
+			t.Logf("the longest of its commands: %s", longest)
+			return o
 		}},
 	} {
 		t0 := time.Now()

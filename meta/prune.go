@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"encoding/binary"
 	"errors"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -19,11 +18,14 @@ func (t *txn) prune(e logEntry, c PruneCmd) (outcome, error) {
 	if _, err := (reads{t}).row([]byte{keyCluster}, cluster); err != nil {
 		return outcome{}, err
 	}
-	if cluster.Level < LevelPrune {
+	if cluster.Level < LevelPrune || cluster.Level < LevelSweep && (c.Later || c.Until != Position{}) {
 		return refused(ReasonUnsupported), nil
 	}
 	if c.Folder != e.env.Lane || c.Folder.IsZero() {
 		return refused("a prune belongs into its folder's lane"), nil
+	}
+	if len(c.Until.Path) > id.MaxPath {
+		return refused("a prune up to a path that is too long"), nil
 	}
 	if f, ok, err := (reads{t}).folder(c.Folder); err != nil {
 		return outcome{}, err
@@ -49,21 +51,42 @@ func (t *txn) prune(e logEntry, c PruneCmd) (outcome, error) {
 		return outcome{}, err
 	}
 	out := outcome{Outcome: Outcome{Kind: Unchanged}, head: Base{Revision: id.Revision(s.Revision), Hash: hash.Prefix()}}
-	p := pruning{t: t, folder: c.Folder, note: packRow(&rowDropped{Ranges: packRanges(was), Under: packRanges(now)})}
+	changed, err := t.drop(c, was, now)
+	if err != nil {
+		return outcome{}, err
+	}
+	if changed {
+		out.Kind = Accepted
+	}
+	return out, t.dropIters()
+}
+
+// drop takes a folder from some dropped revisions to others, and removes the versions that c says.
+func (t *txn) drop(c PruneCmd, was, now dropped) (changed bool, err error) {
+	left, err := reads{t.db}.unswept(c.Folder)
+	if err != nil {
+		return false, err
+	}
+	p := pruning{t: t, folder: c.Folder, gone: now, note: packDropped(was, now, left)}
 	for _, run := range now {
 		first, ok := was.firstNew(run)
 		if !ok {
 			continue
 		}
-		out.Kind = Accepted
-		if err := p.run(run, first); err != nil {
-			return outcome{}, err
+		if changed = true; c.Later {
+			left = left.with(afterDrop(run, first))
+		} else if err := p.sweep(afterDrop(run, first)); err != nil {
+			return false, err
 		}
 	}
-	if out.Kind == Accepted {
-		t.set(folderKey(keyDropped, c.Folder), packRow(&rowDropped{Ranges: packRanges(now)}))
+	part, left := left.cut(c.Until)
+	if !part.none() {
+		changed, err = true, p.sweep(part)
 	}
-	return out, t.dropIters()
+	if changed {
+		t.set(folderKey(keyDropped, c.Folder), packDropped(now, nil, left))
+	}
+	return changed, err
 }
 
 // afterPrune returns what was dropped before c, and with it: all that it names but the head
@@ -153,24 +176,26 @@ func (d reads) keptForever(f id.Folder, s rowState, gone dropped) (out []id.Revi
 type pruning struct {
 	t      *txn
 	folder id.Folder
+	gone   dropped
 	// note says that the prune is under way: it goes with every batch.
 	note []byte
 	b    *kv.Batch
-	it   *kv.Iter // over the folder's versions, as they were before the run
+	it   *kv.Iter // over the folder's versions, as they were before the sweep
 }
 
-// run removes what goes because of the revisions of a run from first on. Versions that were
-// replaced before were removed as the revisions before first were dropped.
-func (p *pruning) run(run RevisionRange, first id.Revision) (err error) {
+// sweep removes what some versions have replaced, where only dropped revisions show that.
+func (p *pruning) sweep(u unswept) (err error) {
 	all := folderKey(keyVersion, p.folder)
 	if p.it, err = p.t.db.Iter(all, kv.PrefixEnd(all)); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, p.it.Close()) }()
 	p.b = p.t.db.NewBatch()
-	prefix := folderKey(keyRevision, p.folder)
-	err = reads{p.t.db}.each(revisionPrefix(p.folder, first+1), revisionPrefix(p.folder, run.Last+2), func(k, _ []byte) error {
-		return p.path(id.Path(k[len(prefix)+8:]), id.Revision(binary.BigEndian.Uint64(k[len(prefix):])), run)
+	err = reads{p.t.db}.eachPosition(p.folder, u, func(at Position) error {
+		if run, ok := p.gone.run(at.Revision - 1); ok {
+			return p.path(at.Path, at.Revision, run)
+		}
+		return nil
 	})
 	if err != nil || p.b.Empty() {
 		p.b.Discard()

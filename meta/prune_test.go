@@ -24,6 +24,11 @@ var nodeD = id.Node{0xd}
 
 func (w *world) prune(ranges ...RevisionRange) Outcome {
 	w.t.Helper()
+	return w.pruneBy(PruneCmd{Drop: ranges})
+}
+
+func (w *world) pruneBy(c PruneCmd) Outcome {
+	w.t.Helper()
 	if _, ok := w.session[nodeD]; !ok {
 		h := id.Digest{0xd}
 		w.must(w.do(nodeA, FeatureCmd{Level: FeatureLevel}))
@@ -31,8 +36,9 @@ func (w *world) prune(ranges ...RevisionRange) Outcome {
 		w.must(w.do(nodeA, NodeCmd{Op: NodeAdmit, Invite: h, Record: NodeRecord{ID: nodeD, Name: "d"}}))
 		w.start(nodeD, 0xd)
 	}
-	w.tell("dropped: %v\n", ranges)
-	return w.must(w.do(nodeD, PruneCmd{Folder: w.folder, Drop: ranges}))
+	w.tell("dropped: %v, for later %v, swept until %v\n", c.Drop, c.Later, c.Until)
+	c.Folder = w.folder
+	return w.must(w.do(nodeD, c))
 }
 
 // pruneSome drops a few revisions, pruneAll all that can be. What is kept stays as it was.
@@ -42,13 +48,7 @@ func (w *world) pruneAll() { w.pruneChecked(RevisionRange{1, w.head().Revision})
 
 func (w *world) pruneChecked(ranges ...RevisionRange) {
 	w.t.Helper()
-	head := w.head().Revision
-	if w.copiesOf != w.folder {
-		w.copiesOf, w.copies = w.folder, []map[id.Path]Entry{{}}
-	}
-	for r := id.Revision(len(w.copies)); r <= head; r++ { // none of them can be dropped yet
-		w.copies = append(w.copies, w.entries(r))
-	}
+	defer w.keptStay()()
 	sides, left := w.openSides(), w.contents(map[id.Folder][]RevisionRange{w.folder: ranges})
 	w.prune(ranges...)
 	if got := w.contents(nil); !slices.Equal(got, left) {
@@ -57,10 +57,23 @@ func (w *world) pruneChecked(ranges ...RevisionRange) {
 	if got := w.openSides(); got != sides {
 		w.t.Fatalf("%s\nopen conflicts are about\n%s\nand were about\n%s", w.story.String(), got, sides)
 	}
-	gone := dropped(w.dropped())
-	for r := id.Revision(1); r <= head; r++ {
-		if _, is := gone.run(r); !is && !maps.Equal(w.entries(r), w.copies[r]) {
-			w.t.Fatalf("%s\nwith %v dropped, revision %s is\n%v\nand was\n%v", w.story.String(), gone, r, w.entries(r), w.copies[r])
+}
+
+// keptStay is called before a prune, and what it returns after it: kept revisions are what they were.
+func (w *world) keptStay() (check func()) {
+	head := w.head().Revision
+	if w.copiesOf != w.folder {
+		w.copiesOf, w.copies = w.folder, []map[id.Path]Entry{{}}
+	}
+	for r := id.Revision(len(w.copies)); r <= head; r++ { // none of them can be dropped yet
+		w.copies = append(w.copies, w.entries(r))
+	}
+	return func() {
+		gone := dropped(w.dropped())
+		for r := id.Revision(1); r <= head; r++ {
+			if _, is := gone.run(r); !is && !maps.Equal(w.entries(r), w.copies[r]) {
+				w.t.Fatalf("%s\nwith %v dropped, revision %s is\n%v\nand was\n%v", w.story.String(), gone, r, w.entries(r), w.copies[r])
+			}
 		}
 	}
 }

@@ -18,6 +18,16 @@ import (
 // too: at worst beside something.
 func TestPrunedTwinProperty(t *testing.T) {
 	t.Parallel()
+	twins(t, func(w *world) pruner { return atOnce{w} })
+}
+
+// The same where their versions go later, between the commits.
+func TestSweptTwinProperty(t *testing.T) {
+	t.Parallel()
+	twins(t, func(w *world) pruner { return inParts{w} })
+}
+
+func twins(t *testing.T, of func(*world) pruner) {
 	same, other := 0, 0
 	histories(t, 80, 16, func(in *world, d *dice) {
 		w, whole := newUnjudged(in.t), newUnjudged(in.t)
@@ -43,7 +53,7 @@ func TestPrunedTwinProperty(t *testing.T) {
 		}
 		for d.next() {
 			if d.choose(2, "prune") == 1 {
-				w.pruneSome(d)
+				of(w).some(d)
 			}
 			a := all[d.choose(len(all), "who")]
 			switch d.choose(8, "what") {
@@ -68,7 +78,7 @@ func TestPrunedTwinProperty(t *testing.T) {
 		}
 		for _, a := range all { // those who were away come back, and nothing is as they left it
 			for len(a.queue) > 0 {
-				w.pruneAll()
+				of(w).all()
 				if a.send(); w.differs(whole, all) {
 					other++
 					return
@@ -128,14 +138,7 @@ func (w *world) differs(whole *world, all []*author) bool {
 func TestPruneBrokenOff(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(r *rapid.T) {
-		w := newUnjudged(t)
-		n := 0
-		a := newAuthor(w, nodeA, &n, "a", "b", "c")
-		a.fail = r.Fatalf
-		for range rapid.IntRange(2, 30).Draw(r, "acts") {
-			a.act(drawn{r})
-		}
-		a.sendAll()
+		w := someHistory(t, r)
 		if rapid.Bool().Draw(r, "again") {
 			w.pruneSome(drawn{r})
 		} else {
@@ -205,7 +208,7 @@ func breakOff(r *rapid.T, db *kv.DB, c PruneCmd, rows int) {
 	if err != nil {
 		r.Fatal(err)
 	}
-	p := pruning{t: newTxn(db, 1), folder: c.Folder, note: packRow(&rowDropped{Ranges: packRanges(was), Under: packRanges(now)})}
+	p := pruning{t: newTxn(db, 1), folder: c.Folder, note: packDropped(was, now, unswept{})}
 	all, prefix := folderKey(keyVersion, c.Folder), folderKey(keyRevision, c.Folder)
 	for _, run := range now {
 		if _, ok := was.firstNew(run); !ok {

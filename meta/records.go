@@ -8,7 +8,7 @@ import (
 
 // FeatureLevel is the newest level of replicated behaviour that this version
 // knows. A command that needs a newer one stops the node.
-const FeatureLevel uint32 = 2
+const FeatureLevel uint32 = 3
 
 // Role is the part a node may take in the cluster. The numbers are part of the
 // format.

@@ -125,9 +125,12 @@ type wireRange struct {
 }
 
 type wirePrune struct {
-	Folder []byte      `codec:"f"`
-	Drop   []wireRange `codec:"d,omitempty"`
-	Policy string      `codec:"p,omitempty"`
+	Folder    []byte      `codec:"f"`
+	Drop      []wireRange `codec:"d,omitempty"`
+	Policy    string      `codec:"p,omitempty"`
+	Later     bool        `codec:"l,omitempty"`
+	Until     uint64      `codec:"u,omitempty"`
+	UntilPath []byte      `codec:"n,omitempty"`
 }
 
 type wireFeature struct {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/retention"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -16,8 +17,8 @@ import (
 )
 
 const (
-	// pruneChanges bounds the changes of the revisions that one command drops, so that the
-	// state machine is busy with it for a fraction of a second. One revision is never parted.
+	// pruneChanges bounds the changes that one command looks at, so that the
+	// state machine is busy with it for a fraction of a second. What one revision has more goes in further commands.
 	pruneChanges = 20_000
 	// pruneRanges bounds the ranges of one command: some 10 KiB.
 	pruneRanges = 1000
@@ -160,39 +161,76 @@ func (r *retaining) count(x retention.Verdict) {
 // apply drops what the plan says, in pieces. What it has done stays where it fails.
 func (r *retaining) apply(ctx context.Context) (err error) {
 	r.res.DryRun, r.res.Dropped = false, 0
-	if len(r.plan.Drop) == 0 {
-		return nil
-	}
-	defer func() { err = errors.Join(err, r.dropped()) }()
-	e := r.n.folders.engine(r.rec.ID)
-	if e == nil {
-		return control.Errorf(control.CodeFailed, "folder %q is not on this node", r.rec.Name).WithHint("apply its retention on a node that keeps it")
-	}
-	if err := r.n.raiseLevel(ctx, meta.LevelPrune, fmt.Sprintf("drop old revisions of folder %q", r.rec.Name)); err != nil {
+	if err := r.sweep(ctx); err != nil || len(r.plan.Drop) == 0 { // what one has left that was cut short
 		return err
 	}
-	left := r.plan.Drop
-	for len(left) > 0 {
-		piece, rest, err := r.piece(left)
-		if err != nil {
+	defer func() { err = errors.Join(err, r.dropped()) }()
+	if _, err := r.engine(); err != nil {
+		return err
+	}
+	what := fmt.Sprintf("drop old revisions of folder %q", r.rec.Name)
+	if err := r.n.raiseLevel(ctx, meta.LevelPrune, what); err != nil {
+		return err
+	}
+	for left := r.plan.Drop; len(left) > 0; {
+		var c meta.PruneCmd
+		if c, left, err = r.piece(left); err != nil {
 			return err
 		}
-		wait, cancel := context.WithTimeout(ctx, commitTime)
-		err = r.n.led(wait)
-		var out meta.Outcome
-		if err == nil {
-			out, err = e.Submit(wait, meta.PruneCmd{Folder: r.rec.ID, Drop: piece, Policy: r.rec.Options[retention.Option]})
+		if c.Later {
+			if err := r.n.raiseLevel(ctx, meta.LevelSweep, what); err != nil {
+				r.n.log.Info("a large revision is dropped at once, and commits wait for that", "error", err)
+				c.Later = false
+			}
 		}
-		cancel()
-		if err != nil {
+		if err := r.submit(ctx, c); err != nil {
 			return err
 		}
-		if out.Kind == meta.Refused {
-			return control.Errorf(control.CodeFailed, "drop revisions of folder %q: %s", r.rec.Name, out.Reason)
+		if err := r.sweep(ctx); err != nil {
+			return err
 		}
-		left = rest
 	}
 	return nil
+}
+
+// sweep has the versions go that prunes have left for later, so many at a time that commits come between.
+func (r *retaining) sweep(ctx context.Context) error {
+	for {
+		v := r.n.machine.View()
+		until, more, err := v.Unswept(r.rec.ID, r.most)
+		if err = errors.Join(err, v.Close()); err != nil || !more {
+			return err
+		}
+		if err := r.submit(ctx, meta.PruneCmd{Until: until}); err != nil {
+			return err
+		}
+	}
+}
+
+func (r *retaining) engine() (*folder.Engine, error) {
+	if e := r.n.folders.engine(r.rec.ID); e != nil {
+		return e, nil
+	}
+	return nil, control.Errorf(control.CodeFailed, "folder %q is not on this node", r.rec.Name).WithHint("apply its retention on a node that keeps it")
+}
+
+// submit has a command carried out for the folder, under the policy that was planned by.
+func (r *retaining) submit(ctx context.Context, c meta.PruneCmd) error {
+	e, err := r.engine()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, commitTime)
+	defer cancel()
+	if err := r.n.led(ctx); err != nil {
+		return err
+	}
+	c.Folder, c.Policy = r.rec.ID, r.rec.Options[retention.Option]
+	out, err := e.Submit(ctx, c)
+	if err == nil && out.Kind == meta.Refused {
+		return control.Errorf(control.CodeFailed, "drop revisions of folder %q: %s", r.rec.Name, out.Reason)
+	}
+	return err
 }
 
 // pruned is called while the metadata drops revisions. The store puts a batch on the disk when it likes; a test wants
@@ -223,26 +261,38 @@ func revisions(list []meta.RevisionRange) (n uint64) {
 }
 
 // piece cuts off what one command drops, the oldest first.
-func (r *retaining) piece(drop []meta.RevisionRange) (piece, rest []meta.RevisionRange, err error) {
+func (r *retaining) piece(drop []meta.RevisionRange) (c meta.PruneCmd, rest []meta.RevisionRange, err error) {
 	v := r.n.machine.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
 	changes := uint64(0)
 	for i, x := range drop {
 		for rev := x.First; rev <= x.Last; rev++ {
-			c, _, err := v.Commit(r.rec.ID, rev)
+			more, err := r.work(v, rev)
 			if err != nil {
-				return nil, nil, err
+				return c, nil, err
 			}
-			if changes += c.Changes; changes < r.most && i < pruneRanges {
+			if changes += more; changes < r.most && i < pruneRanges {
 				continue
 			}
-			piece = append(slices.Clone(drop[:i]), meta.RevisionRange{First: x.First, Last: rev})
+			c = meta.PruneCmd{Drop: append(slices.Clone(drop[:i]), meta.RevisionRange{First: x.First, Last: rev}), Later: more >= r.most}
 			rest = slices.Clone(drop[i:])
 			if rest[0].First = rev + 1; rest[0].First > x.Last {
 				rest = rest[1:]
 			}
-			return piece, rest, nil
+			return c, rest, nil
 		}
 	}
-	return drop, nil, nil
+	return meta.PruneCmd{Drop: drop}, nil, nil
+}
+
+// work is how many paths the state machine looks at, at most, to drop a revision: those that were changed after it, up to
+// the next one that is kept. It counts no further than one command may go.
+func (r *retaining) work(v *meta.View, rev id.Revision) (changes uint64, err error) {
+	_, _, next, err := v.Kept(r.rec.ID, rev+1)
+	for at := rev + 1; err == nil && at <= next && changes < r.most; at++ {
+		var c meta.Commit
+		c, _, err = v.Commit(r.rec.ID, at)
+		changes += c.Changes
+	}
+	return changes, err
 }

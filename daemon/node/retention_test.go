@@ -211,13 +211,33 @@ func TestPiecesOfAPrune(t *testing.T) {
 	var got []string
 	for len(left) > 0 {
 		piece, rest, err := r.piece(left)
-		if err != nil || len(piece) == 0 {
+		if err != nil || len(piece.Drop) == 0 || piece.Later {
 			t.Fatal(piece, err)
 		}
-		got, left = append(got, fmt.Sprint(piece)), rest
+		got, left = append(got, fmt.Sprint(piece.Drop)), rest
 	}
 	if want := []string{"[{1 3}]", "[{4 4} {6 7}]"}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
+	}
+}
+
+// TestPiecesOfAThinning: to drop a revision is as much work as what was changed from there to the next that is kept, however
+// little it changed itself.
+func TestPiecesOfAThinning(t *testing.T) {
+	t.Parallel()
+	p := newPast(t)
+	var left []meta.RevisionRange
+	for i := range id.Revision(3) {
+		p.commit(fmt.Sprint("put note ", i))
+		p.commit(fmt.Sprint("put f ", i), fmt.Sprint("put g ", i))
+		p.commit(fmt.Sprint("put h ", i), fmt.Sprint("put i ", i))
+		p.commit(fmt.Sprint("put kept ", i))
+		p.drop(uint64(4*i+2), uint64(4*i+3))
+		left = append(left, meta.RevisionRange{First: 4*i + 1, Last: 4*i + 1})
+	}
+	r := &retaining{n: p.n, rec: meta.Folder{ID: p.folder}, most: 5}
+	if piece, rest, err := r.piece(left); err != nil || len(piece.Drop) != 1 || !piece.Later || len(rest) != 2 {
+		t.Errorf("%v, then %v: %v", piece, rest, err)
 	}
 }
 

@@ -195,10 +195,11 @@ const collectedKey = "collected" // a note in the local store: how many revision
 func (n *Node) collectDropped(ctx context.Context) error {
 	v := n.machine.View()
 	all, err := v.Folders()
-	gone := uint64(0)
+	gone, whole := uint64(0), true
 	for _, f := range all {
 		dropped, derr := v.Dropped(f.ID)
-		gone, err = gone+revisions(dropped), errors.Join(err, derr)
+		_, more, uerr := v.Unswept(f.ID, 1)
+		gone, whole, err = gone+revisions(dropped), whole && !more, errors.Join(err, derr, uerr)
 	}
 	if err = errors.Join(err, v.Close()); err != nil {
 		return err
@@ -212,6 +213,9 @@ func (n *Node) collectDropped(ctx context.Context) error {
 	}
 	if _, _, err := n.collect(ctx, control.GCRequest{}); err != nil {
 		return fmt.Errorf("after revisions were dropped: %w", err)
+	}
+	if !whole {
+		return nil // more of their versions are to go
 	}
 	return n.local.SetNote(collectedKey, strconv.AppendUint(nil, gone, 10), false)
 }
