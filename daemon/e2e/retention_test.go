@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/control/harness"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
 )
 
 // fates is what `folder retention --json` prints.
@@ -88,6 +89,46 @@ func TestRetention(t *testing.T) {
 	}
 	if s := settled(t, ctx, c); s.HeadRevision != head {
 		t.Errorf("the head is %d, was %d: to drop revisions makes none", s.HeadRevision, head)
+	}
+}
+
+// TestLargeRevisionGoesInParts: of a revision with more versions than one command removes, some are left when its daemon is killed.
+// It counts as dropped all the same, commits go on, and the next `gc` ends the work.
+func TestLargeRevisionGoesInParts(t *testing.T) {
+	long(t)
+	ctx := within(t, 10*time.Minute)
+	c := shared(t, ctx, 1)
+	n := c.Nodes[0]
+	const files = 25_000
+	for i := range files {
+		writeFile(t, n, fmt.Sprintf("old/%02d/%05d", i/1000, i), nil)
+	}
+	lockstep(t, ctx, n, 0, "wait", "--timeout", "5m")
+	before := settled(t, ctx, c).HeadRevision
+	must(t, os.Rename(at(n, "old"), at(n, "new")))
+	lockstep(t, ctx, n, 0, "wait", "--timeout", "5m")
+	lockstep(t, ctx, n, 0, "folder", "set", folderName, "retention=last=1")
+	must(t, n.Stop(ctx))
+	must(t, n.Start(ctx, failpoint.Env+"=prune/written=kill"))
+	_, _ = n.Run(ctx, "gc") // it hears nothing more of the daemon
+	must(t, n.Kill())
+	must(t, n.Start(ctx))
+
+	writeFile(t, n, "between", []byte("two commands of a prune"))
+	lockstep(t, ctx, n, 0, "wait", "--timeout", "5m")
+	lockstep(t, ctx, n, 1, "show", fmt.Sprintf("%s@%d", folderName, before))
+	first, last := "new/00/00000", fmt.Sprintf("new/%02d/%05d", (files-1)/1000, files-1)
+	if got := versions(t, ctx, n, last); len(got) != 2 {
+		t.Errorf("before the work is ended %s has %+v", last, got)
+	}
+	lockstep(t, ctx, n, 0, "gc")
+	for _, p := range []string{first, last} {
+		if got := versions(t, ctx, n, p); len(got) != 1 {
+			t.Errorf("%s has %+v, want its move alone", p, got)
+		}
+	}
+	if v := decode[control.VerifyResult](t, lastLine(lockstep(t, ctx, n, 0, "verify", "--json").Stdout)); v.Problems != 0 {
+		t.Errorf("verify: %+v", v)
 	}
 }
 

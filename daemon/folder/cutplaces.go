@@ -1,6 +1,9 @@
 package folder
 
 import (
+	"errors"
+	"syscall"
+
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -104,7 +107,9 @@ func (c *cut) place(p, at id.Path, st, there vfs.Stat, how vfs.RenameMode) (plac
 	if err := failpoint.Hit("folder/before-place"); err != nil {
 		return false, err
 	}
-	if c.f.Rename(p, at, how) != nil {
+	if err := c.f.Rename(p, at, how); errors.Is(err, syscall.EIO) {
+		return false, err // else what the power cut did would count as the user's rename
+	} else if err != nil {
 		return false, nil
 	}
 	now, err := lstat(c.f, at)

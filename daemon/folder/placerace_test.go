@@ -1,14 +1,17 @@
 package folder
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs/vfstest"
 )
 
@@ -152,6 +155,32 @@ func TestB03PlaceWindowInADirectory(t *testing.T) {
 			})
 		}
 	}
+	c.done()
+}
+
+// noRenames is a disk that fails at each.
+type noRenames struct{ vfs.FS }
+
+func (noRenames) Rename(id.Path, id.Path, vfs.RenameMode) error { return syscall.EIO }
+
+// Where the disk fails to give a directory its name again that is an error, and no rename of its user's.
+func TestPlaceOnAFailingDisk(t *testing.T) {
+	c := startCluster(t, 1)
+	b := c.nodes[0]
+	b.write("p/a", "one")
+	b.committed()
+	b.afterLeft(t, func() { b.rename("p", "r") }, "folder/before-place", func() {}, func(cut *cut) {
+		disk := cut.f
+		cut.f = noRenames{disk}
+		if err := cut.placeDirs(); !errors.Is(err, syscall.EIO) {
+			t.Errorf("got %v", err)
+		}
+		cut.f = disk
+		c.ok(cut.placeDirs())
+		if got := b.files(); got["p/a"] != "one" {
+			t.Errorf("the disk has %v", got)
+		}
+	})
 	c.done()
 }
 

@@ -127,7 +127,8 @@ func (x *Executor) takeLeftover(fsys vfs.FS, p id.Path, want meta.Entry) vfs.Han
 	if st, err := fsys.Lstat(l.path); err != nil || !st.Same(l.stat) {
 		return nil
 	}
-	if fsys.Rename(l.path, p, vfs.NoReplace) != nil {
+	if err := fsys.Rename(l.path, p, vfs.NoReplace); err != nil {
+		x.without("a file that had come before is brought again", err)
 		return nil
 	}
 	h, err := fsys.Open(p)

@@ -2,8 +2,11 @@ package materialize
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -168,4 +171,31 @@ func TestRestOfABigStageFits(t *testing.T) {
 	w.must(h.Close())
 	w.allDone(w.run([]Item{{Path: "big", Want: big}}))
 	w.clean()
+}
+
+// TestDiskErrorsAreTold: where a rename fails that only saves work, all is done without it. But the disk has failed, and the log says so.
+func TestDiskErrorsAreTold(t *testing.T) {
+	t.Parallel()
+	for _, to := range []string{string(keptDir) + "/" + planPrefix + "*", string(tmpDir) + "/" + planPrefix + "*/*"} {
+		w := newWorld(t, vfs.MemOptions{})
+		text := strings.Repeat("new ", 2<<10)
+		was, want := map[id.Path]meta.Entry{"f": w.file("old", 0o644, 1)}, map[id.Path]meta.Entry{"f": w.file(text, 0o644, 2)}
+		w.must(w.x.Recover(context.Background()))
+		w.allDone(w.run(w.diff(nil, was, nil)))
+		w.must(w.user.Mkdir(tmpDir+"/left-1", 0o700))
+		h, err := w.user.Create(tmpDir+"/left-1/0", 0o600)
+		w.must(err)
+		_, err = h.WriteAt([]byte(text), 0)
+		w.must(errors.Join(err, h.Close()))
+		w.restart()
+		w.must(w.x.Recover(context.Background()))
+		var said strings.Builder
+		w.x.log = slog.New(slog.NewTextHandler(&said, nil))
+		w.mem.Fail(vfs.OpRename, to, 1, syscall.EIO)
+		w.allDone(w.run(w.diff(was, want, nil)))
+		sameTree(t, tree(t, w.user), w.wanted(want))
+		if !strings.Contains(said.String(), syscall.EIO.Error()) {
+			t.Errorf("of a rename to %s the log says %q", to, said.String())
+		}
+	}
 }

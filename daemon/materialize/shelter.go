@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -23,7 +24,7 @@ func (c *commit) shelter() {
 	}
 	to := keptDir.Join(s.dir.Base())
 	if err := c.fs.Rename(s.dir, to, vfs.NoReplace); err != nil {
-		c.x.log.Debug("stages stay where they are", "dir", s.dir, "err", err)
+		c.x.without("stages stay where they are", err)
 		return
 	}
 	for i := range s.at {
@@ -36,6 +37,15 @@ func (c *commit) shelter() {
 		}
 	}
 	s.dir = to
+}
+
+// without logs that something has failed which only saves work. If the disk has, that is a warning all the same.
+func (x *Executor) without(what string, err error) {
+	if errors.Is(err, syscall.EIO) {
+		x.log.Warn(what, "error", err)
+	} else {
+		x.log.Debug(what, "error", err)
+	}
 }
 
 // staysThere reports that what in's exchange displaces stays in the stage's place.

@@ -26,8 +26,8 @@ func (n *Node) collect(ctx context.Context, r control.GCRequest) (c chunks.Colle
 	}
 	over := func() {}
 	searched := func() {}
-	var refusal error
 	defer func() { searched() }()
+	var refusal error
 	c, err = n.chunks.Collect(ctx, chunks.Collection{DryRun: r.DryRun, GiveUp: r.AcceptLoss, Mark: func(ctx context.Context, live *chunks.Live) error {
 		if r.AcceptLoss { // a manifest that came back in the midst of it would find its chunks gone
 			n.taken.search.Lock()
