@@ -344,6 +344,11 @@ func (s *Store) inClone(k key, but ...uint64) (bool, error) {
 		if slices.Contains(but, l.file) {
 			continue
 		}
+		if _, whole, err := s.cloned(l.file); err != nil {
+			return false, err
+		} else if !whole {
+			continue // it is coming or going, and nobody can read it
+		}
 		if s.clones.known.has(k) {
 			return true, nil
 		}

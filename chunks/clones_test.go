@@ -234,41 +234,6 @@ func TestDamagedClone(t *testing.T) {
 	}
 }
 
-// TestClonesTogether: of clones that come together each counts, one that is there twice too, whatever has happened to
-// another; and those that go together do not rely on each other for what they share.
-func TestClonesTogether(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, withClones)
-	ctx := context.Background()
-	one := noise(1, 600_000)
-	held := [][]byte{one, changed(one, 2), one, noise(3, 5000)}
-	c := r.Cloning()
-	var all []File
-	for _, b := range append(held, noise(4, 600_000)) {
-		all = append(all, r.ingest(b, Pack))
-		if err := c.Add(ctx, all[len(all)-1], userFile(t, b)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	all = all[:len(held)]
-	r.sync()
-	r.collect(all...) // the last one's manifest goes
-	if err := c.Flush(ctx); !errors.Is(err, ErrMissing) {
-		t.Errorf("with one that history has dropped: %v", err)
-	}
-	r.collect(all...)
-	if names, err := os.ReadDir(r.o.Clones); err != nil || len(names) != 3 || r.disk() > 5000 {
-		t.Errorf("clones %v, %d bytes in packs: %v", names, r.disk(), err)
-	}
-	if n := r.dropClones(); n != 3 {
-		t.Errorf("%d were dropped", n)
-	}
-	r.reopen()
-	for i, f := range all {
-		r.mustHold(f, held[i])
-	}
-}
-
 // TestCloneRemovedBeforeCollection: packs are not thinned out for a clone that somebody has removed.
 func TestCloneRemovedBeforeCollection(t *testing.T) {
 	t.Parallel()

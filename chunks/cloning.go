@@ -43,7 +43,13 @@ func (s *Store) Clone(ctx context.Context, f File, from vfs.Handle) error {
 	if err := c.Add(ctx, f, from); err != nil {
 		return err
 	}
-	return c.Flush(ctx)
+	if _, err := c.Flush(ctx); err != nil {
+		return err
+	}
+	if ok, err := s.Cloned(f); ok || err != nil || f.Size == 0 {
+		return err
+	}
+	return fmt.Errorf("clone file %s: its manifest cannot be read, or another content has its number", f.Content.Short())
 }
 
 // TryClone returns ErrNotSupported where an open file cannot have a clone here, nil where it can.
@@ -80,12 +86,12 @@ func (c *Cloning) Add(ctx context.Context, f File, from vfs.Handle) error {
 // Full reports whether it is time for a Flush: each clone is an open file until then.
 func (c *Cloning) Full() bool { return len(c.made) >= clonesAtOnce || c.bytes >= cloneBytesAtOnce }
 
-// Flush makes what was added durable, and has it count. Where the error is ErrMissing, for the manifest of one has gone, or
-// ErrNotSupported, the others do; after any other some may not.
-func (c *Cloning) Flush(ctx context.Context) (err error) {
+// Flush has the clones count that were added, durably, and returns how many bytes they hold. One whose manifest
+// cannot be read any more is left out, and that is no error. It is not ended by ctx.
+func (c *Cloning) Flush(ctx context.Context) (bytes int64, err error) {
 	made := c.made
 	if c.made, c.bytes = nil, 0; len(made) == 0 {
-		return nil
+		return 0, nil
 	}
 	for _, x := range made {
 		if err == nil {
@@ -93,15 +99,15 @@ func (c *Cloning) Flush(ctx context.Context) (err error) {
 		}
 	}
 	if err == nil {
-		err = c.s.keepClones(ctx, made)
+		bytes, err = c.s.keepClones(context.WithoutCancel(ctx), made)
 	}
 	for _, x := range made {
 		err = errors.Join(err, c.s.endClone(x))
 	}
 	if err != nil {
-		return fmt.Errorf("keep %d clones: %w", len(made), err)
+		return bytes, fmt.Errorf("keep %d clones: %w", len(made), err)
 	}
-	return nil
+	return bytes, nil
 }
 
 // newClone shares the blocks of from with a file that has no clone's name.
@@ -168,55 +174,45 @@ func (s *Store) checkClone(ctx context.Context, f File, h vfs.Handle) error {
 	return nil
 }
 
-// keepClones gives whole and durable clones their names and their rows.
-func (s *Store) keepClones(ctx context.Context, made []newClone) error {
+// keepClones gives whole and durable clones their names and their rows. What an error leaves counts for nobody
+// until the next Open.
+func (s *Store) keepClones(ctx context.Context, made []newClone) (bytes int64, err error) {
 	s.clones.work.Lock()
 	defer s.clones.work.Unlock()
 	dir, err := s.clonesDir()
 	if err != nil {
-		return err
+		return 0, err
 	}
-	var left error // why some are not kept
 	named := make(map[uint64]File, len(made))
 	for _, x := range made {
 		n := cloneNumber(x.f)
-		is, ok := named[n]
-		if !ok {
-			if is, ok, err = s.cloned(n); err != nil {
-				return err
-			}
+		_, taken, err := s.cloned(n) // by this content, or once in an age by another
+		if _, twice := named[n]; err == nil && !taken && !twice {
+			named[n], err = x.f, dir.Rename(x.temp, cloneName(x.f), vfs.Replace)
 		}
-		if !ok {
-			if err := dir.Rename(x.temp, cloneName(x.f), vfs.Replace); err != nil {
-				return err
-			}
-			named[n] = x.f
-		} else if is != x.f {
-			left = fmt.Errorf("%w: another content has the number of %s", vfs.ErrNotSupported, x.f.Content.Short())
+		if err != nil {
+			return 0, err
 		}
 	}
 	if err := dir.SyncDir(""); err != nil {
-		return err
+		return 0, err
 	}
 	if err := failpoint.Hit("chunks.clone.made"); err != nil {
-		return err
+		return 0, err
 	}
 	var whole []File
 	for n, f := range named {
-		switch err := s.AddFile(ctx, n, f); {
-		case err == nil:
-			whole = append(whole, f)
-		case errors.Is(err, ErrMissing): // history has dropped it since it was read
-			if err := errors.Join(s.DropFile(n), dir.Unlink(cloneName(f))); err != nil {
-				return err
-			}
-			left = err
-		default:
-			return err
+		err := s.AddFile(ctx, n, f)
+		if err == nil {
+			whole, bytes = append(whole, f), bytes+f.Size
+			continue
+		}
+		if !errors.Is(err, ErrMissing) { // else history has dropped it since it was read
+			s.log.Warn("a clone is not kept", "content", f.Content, "error", err)
+		}
+		if err := errors.Join(s.DropFile(n), dir.Unlink(cloneName(f))); err != nil {
+			return 0, err
 		}
 	}
-	if err := s.noteClones(whole); err != nil {
-		return err
-	}
-	return left
+	return bytes, s.noteClones(whole)
 }

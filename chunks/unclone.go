@@ -48,6 +48,9 @@ func (s *Store) DropClones(ctx context.Context, keep func(File) (bool, error), r
 		return 0, fmt.Errorf("drop clones: %w", err)
 	}
 	d := &dropping{s: s, room: room}
+	if room == nil {
+		d.room = func() error { return nil }
+	}
 	err = s.eachClone(ctx, func(n uint64, f File) error {
 		if ok, err := keep(f); ok || err != nil {
 			return err
@@ -76,9 +79,10 @@ type dropping struct {
 	names   []id.Path
 	bytes   int64
 	dropped int // before these
+	packed  int // bytes since room was asked
 }
 
-// add has one more go. None of them counts as a place of what another one holds.
+// add packs what clone n alone holds, so that it can go with the others. Those count as gone already.
 func (d *dropping) add(ctx context.Context, n uint64, f File) error {
 	dir, err := d.s.clonesDir()
 	if err != nil {
@@ -89,7 +93,7 @@ func (d *dropping) add(ctx context.Context, n uint64, f File) error {
 		return err
 	}
 	going := append(d.numbers, n)
-	if err := errors.Join(d.s.packClone(ctx, n, h, going, d.room), h.Close()); err != nil {
+	if err := errors.Join(d.pack(ctx, n, h, going), h.Close()); err != nil {
 		return err
 	}
 	d.numbers, d.names, d.bytes = going, append(d.names, cloneName(f)), d.bytes+f.Size
@@ -128,14 +132,12 @@ func (d *dropping) flush(ctx context.Context) error {
 	return dir.SyncDir("")
 }
 
-// packClone packs what neither a pack nor a clone that is not going holds. Files of work trees do not
+// pack packs what neither a pack nor a clone that is not going holds. Files of work trees do not
 // count: their users write them.
-func (s *Store) packClone(ctx context.Context, n uint64, h vfs.Handle, going []uint64, room func() error) error {
+func (d *dropping) pack(ctx context.Context, n uint64, h vfs.Handle, going []uint64) error {
+	s := d.s
 	if err := s.writable(); err != nil {
 		return err
-	}
-	if room == nil {
-		room = func() error { return nil }
 	}
 	b := getBatch()
 	defer putBatch(b)
@@ -174,8 +176,9 @@ func (s *Store) packClone(ctx context.Context, n uint64, h vfs.Handle, going []u
 			return err
 		}
 		b.add(k, data, &g)
-		if len(b.buf) >= outBytes {
-			err := room()
+		if d.packed += r.Len; d.packed >= outBytes {
+			d.packed = 0
+			err := d.room()
 			if err == nil {
 				err = s.flush(ctx, b)
 			}

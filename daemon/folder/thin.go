@@ -66,10 +66,9 @@ func (e *Engine) MakeThin(ctx context.Context) (bytes int64, err error) {
 	defer func() { err = errors.Join(err, f.Close()) }()
 	clones := e.o.Chunks.Cloning()
 	flush := func() error {
-		if err := clones.Flush(ctx); !errors.Is(err, chunks.ErrMissing) {
-			return err
-		}
-		return nil // of a version that history has dropped meanwhile
+		kept, err := clones.Flush(ctx)
+		bytes += kept
+		return err
 	}
 	err = e.o.Local.Below(e.o.ID, "", func(p id.Path, r local.Row) error {
 		if ctx.Err() != nil {
@@ -78,10 +77,7 @@ func (e *Engine) MakeThin(ctx context.Context) (bytes int64, err error) {
 		if !cloneable(r.Entry) {
 			return nil
 		}
-		done, err := e.cloneOne(ctx, clones, f, p, r)
-		switch {
-		case err == nil && done:
-			bytes += r.Entry.Size
+		switch err := e.cloneOne(ctx, clones, f, p, r); {
 		case err == nil, errors.Is(err, chunks.ErrChanged), errors.Is(err, chunks.ErrMissing), errors.Is(err, fs.ErrNotExist):
 		case ctx.Err() != nil, errors.Is(err, chunks.ErrBroken), errors.Is(err, chunks.ErrClosed), errors.Is(err, vfs.ErrNotSupported), diskFull(err):
 			return fmt.Errorf("keep %q thin: %w", string(p), err)
@@ -93,20 +89,21 @@ func (e *Engine) MakeThin(ctx context.Context) (bytes int64, err error) {
 		}
 		return nil
 	})
-	return bytes, errors.Join(err, flush())
+	err = errors.Join(err, flush())
+	return bytes, err
 }
 
-func (e *Engine) cloneOne(ctx context.Context, clones *chunks.Cloning, f vfs.FS, p id.Path, r local.Row) (done bool, err error) {
+func (e *Engine) cloneOne(ctx context.Context, clones *chunks.Cloning, f vfs.FS, p id.Path, r local.Row) error {
 	file := fileOf(r.Entry)
 	if is, err := e.o.Chunks.Cloned(file); is || err != nil {
-		return false, err
+		return err
 	}
 	if some, err := e.o.Chunks.HoldsSome(ctx, file); !some || err != nil { // received, and nothing like it was made here
-		return false, err
+		return err
 	}
 	h, err := f.Open(p)
 	if err != nil {
-		return false, err
+		return err
 	}
 	st, err := h.Stat()
 	if err == nil && (st.Size != r.Stat.Size || st.MTime != r.Stat.MTime) {
@@ -115,7 +112,7 @@ func (e *Engine) cloneOne(ctx context.Context, clones *chunks.Cloning, f vfs.FS,
 	if err == nil {
 		err = clones.Add(ctx, file, h)
 	}
-	return err == nil, errors.Join(err, h.Close())
+	return errors.Join(err, h.Close())
 }
 
 // protect makes history independent of a large file that was committed by location: by a clone where the
@@ -149,6 +146,9 @@ func (e *Engine) useFiles(ctx context.Context) (err error) {
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	for _, p := range paths {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
 		if err := e.useFile(ctx, f, p); err != nil {
 			return fmt.Errorf("keep %q thin: %w", string(p), err)
 		}

@@ -23,6 +23,11 @@ func (n *Node) raiseLevel(ctx context.Context, level uint32, what string) error 
 			return control.Errorf(control.CodeFailed, "%s: %s", what, err.Message).WithHint("%s", err.Hint)
 		}
 	}
+	ctx, cancel := context.WithTimeout(ctx, commitTime)
+	defer cancel()
+	if err := n.led(ctx); err != nil {
+		return err
+	}
 	out, err := n.propose.Do(ctx, meta.FeatureCmd{Level: level})
 	if err == nil && out.Kind == meta.Refused {
 		err = control.Errorf(control.CodeFailed, "%s: %s", what, out.Reason)

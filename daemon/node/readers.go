@@ -35,10 +35,10 @@ type reader struct {
 	end   func()
 }
 
-// need is a revision that is read, or all that a folder had when gone of them were dropped.
+// need is a revision that is read, or all that a folder had when it was thinned out so far.
 type need struct {
 	peers.Read
-	gone uint64
+	thinned thinning
 }
 
 // beginReading keeps what a view names that is taken after it, until the reader's end.
@@ -77,8 +77,8 @@ func (n *Node) allHistory() (needs []need, err error) {
 	v := n.machine.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
 	err = eachFolder(v, func(f meta.Folder, _ meta.Commit) error {
-		gone, err := v.Dropped(f.ID)
-		needs = append(needs, need{peers.Read{Folder: f.ID}, revisions(gone)})
+		thinned, err := thinningOf(v, f.ID)
+		needs = append(needs, need{peers.Read{Folder: f.ID}, thinned})
 		return err
 	})
 	return needs, err
@@ -93,8 +93,8 @@ func (x need) dropped(v *meta.View) (bool, error) {
 		kept, _, _, err := v.Kept(x.Folder, x.Revision)
 		return !kept, err
 	}
-	gone, err := v.Dropped(x.Folder)
-	return revisions(gone) > x.gone, err
+	now, err := thinningOf(v, x.Folder)
+	return now != x.thinned, err
 }
 
 // ReadsDropped implements peers.HistoryReader. Who begins to read after it has the log up to index, so what that
@@ -122,6 +122,7 @@ func (b backend) ReadsDropped(ctx context.Context, index uint64) (_ peers.Read, 
 				return x.Read, false, err
 			}
 			if (gone || behind) && !r.ends(wait) {
+				x.Unsure = !gone
 				return x.Read, true, nil
 			}
 		}
@@ -164,8 +165,11 @@ func (n *Node) nobodyReads(ctx context.Context) error {
 			if read.Revision != 0 {
 				what = fmt.Sprint("revision ", read.Revision)
 			}
-			return control.Errorf(control.CodeFailed, "nothing was freed: %s is reading %s of folder %q that history has dropped meanwhile, and may need bytes from here",
-				n.members.name(m), what, service{n}.folderName(read.Folder)).
+			why := " that history has dropped meanwhile, and may need bytes from here"
+			if read.Unsure {
+				why = ", and is too far behind with the log to tell whether history has dropped that"
+			}
+			return control.Errorf(control.CodeFailed, "nothing was freed: %s is reading %s of folder %q%s", n.members.name(m), what, service{n}.folderName(read.Folder), why).
 				WithHint("run it again when the restore, cat, bisect or backup there has ended")
 		})
 	}

@@ -99,7 +99,8 @@ func (n *Node) retainAll(ctx context.Context, now time.Time) error {
 	return nil
 }
 
-// duePolicies returns the folders whose policy may be applied, and keeps in mind since when
+// duePolicies returns the folders whose policy may be applied, also where that is to keep all and a prune under the one before
+// was cut short, and keeps in mind since when
 // each is known. A clock that has leapt ahead makes none due.
 func (n *Node) duePolicies(now time.Time) (due []meta.Folder, err error) {
 	old := make(map[id.Folder]seenPolicy)
@@ -120,7 +121,15 @@ func (n *Node) duePolicies(now time.Time) (due []meta.Folder, err error) {
 	seen := make(map[id.Folder]seenPolicy)
 	for _, f := range all {
 		p := f.Options[retention.Option]
-		if f.Removed || p == "" {
+		if f.Removed {
+			continue
+		}
+		if p == "" {
+			if t, err := thinningOf(v, f.ID); err != nil {
+				return nil, err
+			} else if t.unswept() {
+				due = append(due, f)
+			}
 			continue
 		}
 		s := old[f.ID]

@@ -253,6 +253,23 @@ func (r *retaining) dropped() error {
 	return errors.Join(err, v.Close())
 }
 
+// thinning is how far a folder's history has been thinned out: it is another one once a version has gone.
+type thinning struct {
+	gone uint64        // revisions
+	next meta.Position // of the versions that are still to go; zero: none are
+}
+
+func thinningOf(v *meta.View, f id.Folder) (thinning, error) {
+	dropped, err := v.Dropped(f)
+	if err != nil {
+		return thinning{}, err
+	}
+	next, _, err := v.Unswept(f, 1)
+	return thinning{revisions(dropped), next}, err
+}
+
+func (t thinning) unswept() bool { return t.next != meta.Position{} }
+
 func revisions(list []meta.RevisionRange) (n uint64) {
 	for _, x := range list {
 		n += uint64(x.Last - x.First + 1)

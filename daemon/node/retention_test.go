@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -238,6 +239,30 @@ func TestPiecesOfAThinning(t *testing.T) {
 	r := &retaining{n: p.n, rec: meta.Folder{ID: p.folder}, most: 5}
 	if piece, rest, err := r.piece(left); err != nil || len(piece.Drop) != 1 || !piece.Later || len(rest) != 2 {
 		t.Errorf("%v, then %v: %v", piece, rest, err)
+	}
+}
+
+// TestBetweenTheCommandsOfAPrune: while the versions of a dropped revision are still to go, a backup that has begun needs them,
+// and somebody ends the work though the folder has no policy any more.
+func TestBetweenTheCommandsOfAPrune(t *testing.T) {
+	t.Parallel()
+	p := newPast(t)
+	p.n.local = localStore(t)
+	p.commit("put f one", "put g one")
+	p.commit("put f two", "put g two")
+	p.do(meta.PruneCmd{Folder: p.folder, Drop: []meta.RevisionRange{{First: 1, Last: 1}}, Later: true})
+	backup, err := p.n.allHistory()
+	if err != nil || len(backup) != 1 {
+		t.Fatal(backup, err)
+	}
+	for i, until := range []meta.Position{{}, {Revision: 2, Path: "g"}, {Revision: 3}} {
+		p.do(meta.PruneCmd{Folder: p.folder, Until: until})
+		v := p.n.machine.View()
+		gone, err := backup[0].dropped(v)
+		due, derr := p.n.duePolicies(p.now)
+		if err := errors.Join(err, derr, v.Close()); err != nil || gone != (i > 0) || len(due) != 1-i/2 {
+			t.Errorf("swept until %v: the backup lacks something: %v; %d folders are due: %v", until, gone, len(due), err)
+		}
 	}
 }
 

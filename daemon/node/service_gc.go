@@ -197,9 +197,8 @@ func (n *Node) collectDropped(ctx context.Context) error {
 	all, err := v.Folders()
 	gone, whole := uint64(0), true
 	for _, f := range all {
-		dropped, derr := v.Dropped(f.ID)
-		_, more, uerr := v.Unswept(f.ID, 1)
-		gone, whole, err = gone+revisions(dropped), whole && !more, errors.Join(err, derr, uerr)
+		t, terr := thinningOf(v, f.ID)
+		gone, whole, err = gone+t.gone, whole && (f.Removed || !t.unswept()), errors.Join(err, terr)
 	}
 	if err = errors.Join(err, v.Close()); err != nil {
 		return err

@@ -21,14 +21,14 @@ type usage struct {
 
 // counted is how far a folder was counted.
 type counted struct {
-	tally *chunks.Tally
-	until meta.Commit
-	gone  uint64 // revisions that had been dropped
+	tally   *chunks.Tally
+	until   meta.Commit
+	thinned thinning
 }
 
 // of counts one folder up to its head.
 func (u *usage) of(ctx context.Context, n *Node, v *meta.View, f id.Folder) (*chunks.Tally, error) {
-	dropped, err := v.Dropped(f)
+	thinned, err := thinningOf(v, f)
 	if err != nil {
 		return nil, err
 	}
@@ -39,12 +39,12 @@ func (u *usage) of(ctx context.Context, n *Node, v *meta.View, f id.Folder) (*ch
 		if err != nil {
 			return nil, err
 		}
-		if c.gone != revisions(dropped) || c.until.Revision != 0 && (!ok || was.Hash != c.until.Hash) {
+		if c.thinned != thinned || c.until.Revision != 0 && (!ok || was.Hash != c.until.Hash) {
 			c = nil
 		}
 	}
 	if c == nil {
-		c = &counted{tally: n.chunks.NewTally(), gone: revisions(dropped)}
+		c = &counted{tally: n.chunks.NewTally(), thinned: thinned}
 	}
 	head, err := v.Head(f)
 	if err != nil {

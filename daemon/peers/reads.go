@@ -15,9 +15,11 @@ type Read struct {
 	Folder id.Folder
 	// Revision is 0 for all that were kept when he began.
 	Revision id.Revision
+	// Unsure: the member does not have the log as far as it was asked, so this may not have been dropped.
+	Unsure bool
 }
 
-const readLen = len(id.Folder{}) + 8
+const readLen = len(id.Folder{}) + 8 + 1
 
 // HistoryReader is what a Backend may be besides: its users read history, and need others' chunks for that.
 type HistoryReader interface {
@@ -38,10 +40,10 @@ func (p *Peers) ReadsDropped(ctx context.Context, node id.Node, index uint64) (R
 	case len(data) != readLen:
 		return Read{}, false, fmt.Errorf("%w: node %s says in %d bytes what it reads", errFrame, node.Short(), len(data))
 	}
-	return Read{id.Folder(data), id.Revision(binary.BigEndian.Uint64(data[len(id.Folder{}):]))}, true, nil
+	return Read{id.Folder(data), id.Revision(binary.BigEndian.Uint64(data[len(id.Folder{}):])), data[readLen-1] != 0}, true, nil
 }
 
-// serveReads answers with a folder and a revision, or with nothing.
+// serveReads answers with a Read, or with nothing.
 func (p *Peers) serveReads(w http.ResponseWriter, r *http.Request) {
 	data, ok := readBody(w, r, 8)
 	if !ok {
@@ -60,6 +62,10 @@ func (p *Peers) serveReads(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 	} else if ok {
-		_, _ = w.Write(binary.BigEndian.AppendUint64(read.Folder[:], uint64(read.Revision))) // who asked has gone if this fails
+		out := append(binary.BigEndian.AppendUint64(read.Folder[:], uint64(read.Revision)), 0)
+		if read.Unsure {
+			out[readLen-1] = 1
+		}
+		_, _ = w.Write(out) // who asked has gone if this fails
 	}
 }

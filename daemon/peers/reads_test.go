@@ -15,7 +15,7 @@ import (
 type reading struct{ Backend }
 
 func (reading) ReadsDropped(_ context.Context, index uint64) (Read, bool, error) {
-	return Read{id.Folder{7}, 300}, index >= 10, nil
+	return Read{id.Folder{7}, 300, true}, index >= 10, nil
 }
 
 func TestReadsDropped(t *testing.T) {
@@ -23,7 +23,7 @@ func TestReadsDropped(t *testing.T) {
 	var m members
 	a, old := start(t, &m), start(t, &m)
 	b := start(t, &m, func(o *Options) { o.Backend = reading{o.Backend} })
-	if got, ok, err := a.ReadsDropped(t.Context(), b.id(), 10); err != nil || !ok || got != (Read{id.Folder{7}, 300}) {
+	if got, ok, err := a.ReadsDropped(t.Context(), b.id(), 10); err != nil || !ok || got != (Read{id.Folder{7}, 300, true}) {
 		t.Errorf("got %v, %v, %v", got, ok, err)
 	}
 	if got, ok, err := a.ReadsDropped(t.Context(), b.id(), 9); err != nil || ok {
