@@ -70,7 +70,9 @@ func runFolderSet(ctx context.Context, a *app, name string, pairs []string, acce
 		}
 		r.Set[k] = v
 	}
+	done := a.ifSlow("still at work: it may be storing what history needs of the folder; `lockstep status` says how far that is")
 	res, err := svc.FolderSet(ctx, r)
+	done()
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -64,7 +65,9 @@ func runNodeRm(ctx context.Context, a *app, r control.NodeRemoveRequest) error {
 	if err != nil {
 		return err
 	}
+	done := a.ifSlow("still at work: the machines that stay may be storing what it has kept; `lockstep status` there says how far they are")
 	res, err := svc.NodeRemove(ctx, r)
+	done()
 	if err != nil {
 		return err
 	}
@@ -89,6 +92,23 @@ func runNodeRm(ctx context.Context, a *app, r control.NodeRemoveRequest) error {
 		fmt.Fprintf(a.Out, "the others refuse it from now on; its files stay on it\n")
 	}
 	return nil
+}
+
+// slow is after how long a command says what it may be waiting for.
+const slow = 20 * time.Second
+
+// ifSlow has a notice printed unless done is called soon. Nothing else may be printed until then.
+func (a *app) ifSlow(text string) (done func()) {
+	printed := make(chan struct{})
+	t := time.AfterFunc(slow, func() {
+		defer close(printed)
+		a.notice(text)
+	})
+	return func() {
+		if !t.Stop() {
+			<-printed
+		}
+	}
 }
 
 func newNodePromoteCommand(a *app) *cobra.Command {

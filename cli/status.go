@@ -237,6 +237,9 @@ func writeTroubles(w *strings.Builder, f control.FolderStatus) {
 	if f.NotBrought > 0 {
 		fmt.Fprintf(w, "\n%s only sends: %s changed elsewhere and not here\n", f.Name, plural(uint64(f.NotBrought), "path was", "paths were"))
 	}
+	if f.Storing > 0 {
+		wrapPhrase(w, "\n", 2, fmt.Sprintf("%s: %s still to be stored in the home: until then what is written over here may be missing in history", f.Name, plural(uint64(f.Storing), "file is", "files are")))
+	}
 	if f.UnprotectedBytes > 0 {
 		wrapPhrase(w, "\n", 2, fmt.Sprintf("%s: %s are committed and on this disk only: not yet packed here, nor on another member", f.Name, size(f.UnprotectedBytes)))
 	}

@@ -151,6 +151,9 @@ func verifySummary(v control.VerifyResult) string {
 		}
 		wrap(&sb, "", 0, plural(uint64(e.Versions), "old version", "old versions")+" not whole here, but"+where)
 	}
+	if v.GivenUp > 0 {
+		wrap(&sb, "", 0, plural(uint64(v.GivenUp), "old version", "old versions")+" on no machine, as history=thin --accept-loss allows")
+	}
 	for _, b := range v.Behind {
 		what := fmt.Sprintf("revision %d is not on this disk yet", b.Head)
 		if b.Paths > 0 {

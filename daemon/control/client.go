@@ -21,6 +21,9 @@ const requestTimeout = 30 * time.Second
 // addTimeout bounds what reads a whole directory tree first, such as `folder add`.
 const addTimeout = 10 * time.Minute
 
+// storeTimeout bounds what may copy all of a folder into a home first, such as `node rm`.
+const storeTimeout = 24 * time.Hour
+
 // Client talks to the daemon of one home. It is safe for concurrent use.
 type Client struct {
 	home string

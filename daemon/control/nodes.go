@@ -55,7 +55,7 @@ type NodeLeadResult struct {
 
 // NodeRemove implements Service.
 func (c *Client) NodeRemove(ctx context.Context, r NodeRemoveRequest) (v NodeRemoveResult, err error) {
-	return v, c.call(ctx, "POST", "/v1/node/rm", r, &v, 2*c.Timeout)
+	return v, c.call(ctx, "POST", "/v1/node/rm", r, &v, storeTimeout)
 }
 
 // NodeRole implements Service.

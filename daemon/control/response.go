@@ -124,6 +124,9 @@ type FolderStatus struct {
 	// left out after some minutes. Unseen: the whole folder is looked at for that, and is not yet.
 	EventsLost time.Time `json:"events_lost,omitzero"`
 	Unseen     bool      `json:"unseen,omitempty"`
+	// Storing counts files whose newest versions are still to be stored in this node's home, for who kept them does not
+	// any more.
+	Storing int `json:"storing,omitempty"`
 	// UnprotectedBytes are committed by location only: see the guarantees.
 	UnprotectedBytes  int64        `json:"unprotected_bytes"`
 	WireBytesSent     int64        `json:"wire_bytes_sent"`

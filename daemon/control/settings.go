@@ -36,5 +36,9 @@ type FolderSettings struct {
 
 // FolderSet implements Service.
 func (c *Client) FolderSet(ctx context.Context, r FolderSetRequest) (v FolderSettings, err error) {
-	return v, c.call(ctx, "POST", "/v1/folder/set", r, &v, addTimeout)
+	limit := addTimeout
+	if _, ok := r.Set["history"]; ok {
+		limit = storeTimeout
+	}
+	return v, c.call(ctx, "POST", "/v1/folder/set", r, &v, limit)
 }

@@ -67,6 +67,8 @@ type VerifyResult struct {
 	Versions    int `json:"versions"`
 	// Elsewhere counts versions of which this node lacks something that another member has.
 	Elsewhere []VerifyElsewhere `json:"elsewhere"`
+	// GivenUp counts contents that nobody has, as their author has accepted with --accept-loss: no problem.
+	GivenUp int `json:"given_up,omitempty"`
 	// Behind are the folders that are not on this disk as they are now: files are compared with what was
 	// recorded of them here, so that is no problem.
 	Behind   []VerifyBehind `json:"behind"`

@@ -85,16 +85,17 @@ type Options struct {
 // Engine keeps one folder. Run it once; the other methods may be called from any
 // goroutine while it runs.
 type Engine struct {
-	o     Options
-	log   *slog.Logger
-	watch *watcher.Watcher
-	exec  *materialize.Executor
-	fill  *fetch.Filler
-	trace *trace.Log
-	kick  chan struct{} // asks the follower to look again; capacity 1
-	pack  chan struct{} // asks the packer to look again; capacity 1
-	merge chan struct{} // asks the merger to look again; capacity 1
-	taken chan struct{} // asks takeOverLoop to look again; capacity 1
+	o      Options
+	log    *slog.Logger
+	watch  *watcher.Watcher
+	exec   *materialize.Executor
+	fill   *fetch.Filler
+	trace  *trace.Log
+	kick   chan struct{} // asks the follower to look again; capacity 1
+	pack   chan struct{} // asks the packer to look again; capacity 1
+	merge  chan struct{} // asks the merger to look again; capacity 1
+	taken  chan struct{} // asks takeOverLoop to look again; capacity 1
+	taking takeOverState
 
 	// tick is how old a ctime must be before the file is hashed; set by prepare.
 	tick time.Duration

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -24,8 +26,30 @@ const (
 	takeOverStep = 64 << 20
 )
 
+// takeOverState is how far takeOverLoop is.
+type takeOverState struct {
+	left   atomic.Int64          // files
+	failed atomic.Pointer[error] // why it waits to try again
+}
+
+// TakingOver reports whether newest versions are still to be stored, of how many files as far as that is known, and what
+// keeps that from going on. It may be called at any time.
+func (e *Engine) TakingOver() (pending bool, files int, err error) {
+	from, err := e.o.Local.TakingOver(e.o.ID)
+	if err != nil || len(from) == 0 {
+		return false, 0, err
+	}
+	if failed := e.taking.failed.Load(); failed != nil {
+		err = *failed
+	} else if e.Halted() {
+		err = errors.New("the folder has halted")
+	}
+	return true, int(e.taking.left.Load()), err
+}
+
 // TakeOver has the engine look at what local.DB.TakeOver has noted.
 func (e *Engine) TakeOver() {
+	e.taking.failed.Store(nil)
 	select {
 	case e.taken <- struct{}{}:
 	default:
@@ -53,6 +77,7 @@ func (e *Engine) takeOverLoop(ctx context.Context) error {
 		case <-e.taken:
 		case <-t.C:
 		}
+		e.taking.failed.Store(nil)
 		left := len(x.paths)
 		var err error
 		vfs.Gently(func() { err = e.takeOverAll(ctx, &x) })
@@ -60,6 +85,7 @@ func (e *Engine) takeOverLoop(ctx context.Context) error {
 			pause = takeOverPause
 			continue
 		}
+		e.taking.failed.Store(&err)
 		if len(x.paths) < left {
 			pause = takeOverPause
 		}
@@ -81,7 +107,13 @@ func (e *Engine) takeOverAll(ctx context.Context, x *takingOver) error {
 		}
 	}
 	var bytes int64
+	tell := func() { e.taking.left.Store(int64(len(x.paths) + len(x.failed))) }
+	defer tell()
 	for len(x.paths) > 0 {
+		tell()
+		if err := failpoint.Hit("takeover/file"); err != nil {
+			return err
+		}
 		n, err := e.packNewest(ctx, x.paths[0])
 		if err != nil && (ctx.Err() != nil || noPlace(err) || n < 0) {
 			return errors.Join(err, e.o.Chunks.Sync(ctx))

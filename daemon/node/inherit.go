@@ -2,9 +2,15 @@ package node
 
 import (
 	"bytes"
+	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -18,6 +24,11 @@ func (n *Node) inherit(gone []id.Node) error {
 	if err != nil || len(gone) == 0 || n.members.removed() {
 		return err
 	}
+	return n.takeOver(gone)
+}
+
+// takeOver begins this node's part of that, for members that have gone or are about to.
+func (n *Node) takeOver(gone []id.Node) error {
 	maps, err := n.local.Folders()
 	if err != nil {
 		return err
@@ -28,7 +39,7 @@ func (n *Node) inherit(gone []id.Node) error {
 			return err
 		}
 		var from []id.Node
-		if other, err := n.otherHeir(f.ID); err != nil {
+		if other, err := n.otherHeir(f.ID, gone); err != nil {
 			return err
 		} else if !other {
 			from = gone
@@ -50,6 +61,83 @@ func (n *Node) inherit(gone []id.Node) error {
 	return nil
 }
 
+// takingOverPoll is how often who waits for newest versions to be stored looks, and heirTime for how long before it answers another member.
+const (
+	takingOverPoll = 20 * time.Millisecond
+	heirTime       = 2 * time.Second
+)
+
+// takenOver waits until the newest versions of a folder that are to be stored here are, or cannot be.
+func (n *Node) takenOver(ctx context.Context, f id.Folder) error {
+	for {
+		e := n.folders.engine(f)
+		if e == nil {
+			return nil
+		}
+		if pending, _, err := e.TakingOver(); err != nil || !pending {
+			return err
+		}
+		if err := pause(ctx, takingOverPoll); err != nil {
+			return err
+		}
+	}
+}
+
+// Inherit implements peers.Heir.
+func (b backend) Inherit(ctx context.Context, leaving id.Node, begin bool) (done bool, err error) {
+	if begin {
+		if err := b.n.takeOver([]id.Node{leaving}); err != nil {
+			return false, err
+		}
+	}
+	wait, cancel := context.WithTimeout(ctx, heirTime)
+	defer cancel()
+	for f, e := range b.n.folders.all() {
+		if e.Halted() && !e.Thin() {
+			continue // the others do not count on it: see otherHeir
+		}
+		if err := b.n.takenOver(wait, f); errors.Is(err, context.DeadlineExceeded) {
+			return false, context.Cause(ctx)
+		} else if err != nil {
+			return false, fmt.Errorf("folder %q: %w", service{b.n}.folderName(f), err)
+		}
+	}
+	return true, nil
+}
+
+// bequeath has those who stay store the newest versions that a member has kept, while it can still give what is written over
+// meanwhile. That takes as long as it takes. One who does not answer does his part when he hears of the removal.
+func (s service) bequeath(ctx context.Context, what string, rec meta.NodeRecord) error {
+	g, ctx := errgroup.WithContext(ctx)
+	for _, m := range s.n.members.records() {
+		if m.ID == rec.ID || m.ID != s.n.self && !s.n.peers.Online(m.ID) {
+			continue
+		}
+		ask := backend{s.n}.Inherit
+		if m.ID != s.n.self {
+			ask = func(ctx context.Context, leaving id.Node, begin bool) (bool, error) {
+				done, err := s.n.peers.Inherit(ctx, m.ID, leaving, begin)
+				if err != nil && (!errors.Is(err, peers.ErrStatus) || errors.Is(err, peers.ErrOldVersion)) {
+					return true, context.Cause(ctx)
+				}
+				return done, err
+			}
+		}
+		g.Go(func() error {
+			done, err := ask(ctx, rec.ID, true)
+			for err == nil && !done {
+				done, err = ask(ctx, rec.ID, false)
+			}
+			if err == nil || ctx.Err() != nil {
+				return err
+			}
+			return control.Errorf(control.CodeFailed, "%s: %s cannot store the newest versions that %s has kept: %w", what, m.Name, rec.Name, err).
+				WithHint("mend that and run it again; --force removes it all the same, and what is written over until they are stored is in its home alone")
+		})
+	}
+	return g.Wait()
+}
+
 // left returns those of gone that are members under no new key.
 func (n *Node) left(gone []id.Node) (out []id.Node, err error) {
 	v := n.machine.View()
@@ -67,8 +155,8 @@ func (n *Node) left(gone []id.Node) (out []id.Node, err error) {
 	return out, err
 }
 
-// otherHeir reports whether another member that has all of a folder comes before this one.
-func (n *Node) otherHeir(f id.Folder) (is bool, err error) {
+// otherHeir reports whether another member that stays and has all of a folder comes before this one.
+func (n *Node) otherHeir(f id.Folder, gone []id.Node) (is bool, err error) {
 	if n.peers == nil {
 		return false, nil // it does not know them yet
 	}
@@ -78,7 +166,7 @@ func (n *Node) otherHeir(f id.Folder) (is bool, err error) {
 		return false, err
 	}
 	return slices.ContainsFunc(n.members.Nodes(), func(m id.Node) bool {
-		if bytes.Compare(m[:], n.self[:]) > 0 || !n.peers.Online(m) {
+		if bytes.Compare(m[:], n.self[:]) > 0 || !n.peers.Online(m) || slices.Contains(gone, m) {
 			return false
 		}
 		h, ok := n.peers.Last(m)

@@ -144,6 +144,7 @@ func (s service) folder(v *meta.View, f id.Folder, e *folder.Engine, quorum bool
 		LocalChanges: in.LocalChanges, PendingFiles: in.PendingFiles, PendingBytes: in.PendingBytes,
 		ConflictsOpen: open, UnprotectedBytes: in.UnprotectedBytes, Unwatched: e.Watching().Unwatched,
 	}
+	_, out.Storing, _ = e.TakingOver() // the log says what keeps it
 	if w := e.Watching(); time.Since(w.Dropped) < toldFor {
 		out.EventsLost, out.Unseen = w.Dropped, w.Unseen
 	}

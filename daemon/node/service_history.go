@@ -72,22 +72,25 @@ func (s service) Cat(ctx context.Context, r control.CatRequest, start func(contr
 	_, err = io.Copy(start(info), src)
 	if errors.Is(err, chunks.ErrMissing) {
 		err = control.Errorf(control.CodeFailed, "its bytes are not on this node, and no member that could be asked has them: %w", err).
-			WithHint("%s", s.missingHint(f, author.Node))
+			WithHint("%s", s.missingHint(v, f, author.Node))
 	}
 	return err
 }
 
 // missingHint says where the bytes of a version may be that one node made.
-func (s service) missingHint(f meta.Folder, author id.Node) string {
+func (s service) missingHint(v *meta.View, f meta.Folder, author id.Node) string {
 	name := s.n.members.name(author)
+	off := s.n.silentKeepers()
+	lossy, _ := mayLose(v, f, author) // a hint can do without
 	switch {
-	case everThin(f):
-		if off := s.n.silentKeepers(); len(off) > 0 {
-			return fmt.Sprintf("%s made this version, and may have left it to a member that keeps all (history=full): start %s and run this again", name, strings.Join(off, " or "))
-		}
-		fallthrough
-	case !s.n.members.IsMember(author):
+	case everThin(f) && len(off) > 0:
+		return fmt.Sprintf("%s made this version, and may have left it to a member that keeps all (history=full): start %s and run this again", name, strings.Join(off, " or "))
+	case !s.n.members.IsMember(author) && author != s.n.self:
 		return fmt.Sprintf("%s made this version, and is not a member any more", name)
+	case lossy:
+		return fmt.Sprintf("%s made this version, and may have given it up, as history=thin --accept-loss allows", name)
+	case author == s.n.self:
+		return "this node made this version: `lockstep verify` says what has become of it"
 	case s.n.peers.Online(author):
 		return fmt.Sprintf("%s made this version and is online: run this again in a moment, or there", name)
 	}

@@ -110,6 +110,12 @@ func (s service) NodeRemove(ctx context.Context, r control.NodeRemoveRequest) (c
 	if thin {
 		looked = nil
 	}
+	if !r.Force && s.n.peers.Online(rec.ID) { // one that is off gives nothing, however long it stays a member
+		if err := s.bequeath(ctx, what, rec); err != nil {
+			return none, err
+		}
+		looked = nil // what was written over until now is an old version
+	}
 	if err := s.onThemAlone(ctx, what, r, rec, looked, &res); err != nil {
 		return none, err
 	}

@@ -52,6 +52,12 @@ func (s service) FolderSet(ctx context.Context, r control.FolderSetRequest) (con
 			}
 			return res, control.Errorf(control.CodeFailed, "set folder: %w", err)
 		}
+		if history, is := own[keyHistory]; is && !r.AcceptLoss {
+			if err := s.n.takenOver(ctx, rec.ID); err != nil {
+				return res, control.Errorf(control.CodeFailed, "set folder: history=%s holds, but the newest versions are not all in the home yet: %w", history, err).
+					WithHint("it goes on by itself; what you write over while `lockstep status` says so may be missing in history")
+			}
+		}
 		if only, is := own[keyOnly]; is {
 			if err := s.n.folders.compared(ctx, rec.ID); err != nil && only != "*" {
 				return res, control.Errorf(control.CodeFailed, "set folder: only=%s holds, but what history needs of the rest is not stored yet: %w", only, err).

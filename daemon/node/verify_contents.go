@@ -227,6 +227,7 @@ func (c *contents) judge(l lacking, at id.Node, answered map[id.Node]bool) error
 			return nil
 		}
 		if lost, err := mayLose(c.view, c.f, l.by); lost || err != nil {
+			c.v.res.GivenUp++
 			return err // as its user has accepted
 		}
 		fallthrough

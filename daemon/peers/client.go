@@ -21,6 +21,7 @@ const (
 	hasPath       = "/v1/has"
 	keepsPath     = "/v1/keeps"
 	readsPath     = "/v1/reads"
+	inheritPath   = "/v1/inherit"
 )
 
 // ErrStatus is matched when another node answered a request with an HTTP error:

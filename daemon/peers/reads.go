@@ -62,10 +62,7 @@ func (p *Peers) serveReads(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 	} else if ok {
-		out := append(binary.BigEndian.AppendUint64(read.Folder[:], uint64(read.Revision)), 0)
-		if read.Unsure {
-			out[readLen-1] = 1
-		}
+		out := appendBool(binary.BigEndian.AppendUint64(read.Folder[:], uint64(read.Revision)), read.Unsure)
 		_, _ = w.Write(out) // who asked has gone if this fails
 	}
 }

@@ -50,6 +50,7 @@ func (p *Peers) serve(ctx context.Context) error {
 	mux.HandleFunc("POST "+hasPath, p.serveHas)
 	mux.HandleFunc("POST "+keepsPath, p.serveKeeps)
 	mux.HandleFunc("POST "+readsPath, p.serveReads)
+	mux.HandleFunc("POST "+inheritPath, p.serveInherit)
 	// Requests end with ctx, by its cancellation and by the close of connections.
 	s := &http.Server{
 		Handler:           p.members(mux),

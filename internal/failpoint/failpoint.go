@@ -7,7 +7,8 @@
 //
 // or by a test with Set. The actions are error (Hit returns ErrInjected), kill
 // (the process kills itself with SIGKILL: nothing deferred runs, nothing is
-// flushed), stop (with SIGSTOP: whoever sends SIGCONT has it go on) and off. With @N the action is taken by the N-th hit alone, counted
+// flushed), stop (with SIGSTOP: whoever sends SIGCONT has it go on), slow (it takes
+// 300 ms, so that little work lasts as much does) and off. With @N the action is taken by the N-th hit alone, counted
 // from 1; without it by every hit.
 //
 // Names are package.place, in lower case, and belong to the package that hits
@@ -22,6 +23,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // Env is the environment variable that arms places at the start of a process.
@@ -125,6 +127,8 @@ func parseAction(name, action string) (func() error, error) {
 		f = func() error { return fmt.Errorf("%s: %w", name, ErrInjected) }
 	case "kill":
 		f = kill
+	case "slow":
+		f = func() error { time.Sleep(300 * time.Millisecond); return nil }
 	case "stop":
 		f = stop
 	default:
