@@ -197,7 +197,7 @@ func (f *faults) cluster(ctx context.Context, nodes int, prepare func(*harness.N
 		must(t, n.Start(ctx))
 	}
 	if nodes >= 3 {
-		must(t, c.WaitVoters(ctx, 3))
+		must(t, c.WaitVoters(ctx, nodes-1+nodes%2)) // of five, three vote for some milliseconds only
 	}
 }
 

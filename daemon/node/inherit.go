@@ -99,7 +99,7 @@ func (b backend) Inherit(ctx context.Context, leaving id.Node, begin bool) (done
 		if err := b.n.takenOver(wait, f); errors.Is(err, context.DeadlineExceeded) {
 			return false, context.Cause(ctx)
 		} else if err != nil {
-			return false, fmt.Errorf("folder %q: %w", service{b.n}.folderName(f), err)
+			return false, fmt.Errorf("folder %q: %w", service(b).folderName(f), err)
 		}
 	}
 	return true, nil
@@ -113,7 +113,7 @@ func (s service) bequeath(ctx context.Context, what string, rec meta.NodeRecord)
 		if m.ID == rec.ID || m.ID != s.n.self && !s.n.peers.Online(m.ID) {
 			continue
 		}
-		ask := backend{s.n}.Inherit
+		ask := backend(s).Inherit
 		if m.ID != s.n.self {
 			ask = func(ctx context.Context, leaving id.Node, begin bool) (bool, error) {
 				done, err := s.n.peers.Inherit(ctx, m.ID, leaving, begin)

@@ -126,11 +126,9 @@ func (p *process) admit(ctx context.Context, m *machine) error {
 	return nil
 }
 
-// dismiss has a machine removed: its vote goes first, as daemon/node does it.
+// dismiss has a machine removed: its vote goes first, as daemon/node does it. It asks also where this node knows no such
+// member: after a power cut it may know none yet (seed 38248).
 func (p *process) dismiss(ctx context.Context, m *machine) error {
-	if !p.member(m) {
-		return nil
-	}
 	if _, err := p.propose.Do(ctx, meta.NodeCmd{Op: meta.NodeUpdate, Record: meta.NodeRecord{ID: m.id, Role: meta.RoleLearner}}); err != nil {
 		return err
 	}
