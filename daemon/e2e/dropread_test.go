@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
 )
 
 // stalled is a writer that lets something else happen before it takes its first bytes.
@@ -90,5 +91,28 @@ func TestDroppedWhileAnotherReads(t *testing.T) {
 				t.Errorf("afterwards: %+v", res)
 			}
 		})
+	}
+}
+
+// TestReadRightAfterAStart: what only another machine has can be read before a heartbeat of that has come.
+func TestReadRightAfterAStart(t *testing.T) {
+	t.Parallel()
+	ctx := within(t, 2*time.Minute)
+	c := shared(t, ctx, 1)
+	a := c.Nodes[0]
+	for _, text := range []string{"old", "new"} {
+		writeFile(t, a, "file", []byte(text))
+		lockstep(t, ctx, a, 0, "wait")
+	}
+	b, err := c.Add(ctx, "b")
+	must(t, err)
+	bring(t, ctx, b)
+	everywhere(t, ctx, c, a)
+	must(t, errors.Join(b.Stop(ctx), a.Stop(ctx)))
+	for _, n := range c.Nodes {
+		must(t, n.Start(ctx, failpoint.Env+"=peers/heartbeat=error"))
+	}
+	if got := lockstep(t, ctx, b, 0, "cat", folderName+":file@1").Stdout; got != "old" {
+		t.Errorf("got %q", got)
 	}
 }

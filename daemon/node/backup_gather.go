@@ -68,7 +68,7 @@ func (g *gathering) version(ctx context.Context, x meta.Version) error {
 			return []id.Node{c.Node}
 		}
 		nodes := func(ctx context.Context, ids []id.Digest) error {
-			return fetch.PullNodes(ctx, g.n.chunks, g.n.peers, g.folder.ID, author(), ids)
+			return fetch.PullNodes(ctx, g.n.chunks, forReaders{g.n}, g.folder.ID, author(), ids)
 		}
 		err := g.packs.Lacks(ctx, folder.FileOf(e), nodes, func(k chunks.Kind, d id.Digest, length int) error {
 			return g.object(ctx, name, peers.Want{Kind: k, ID: d, Len: length})
@@ -140,7 +140,7 @@ func (g *gathering) pull(ctx context.Context) error {
 		return nil
 	}
 	var mu sync.Mutex // one object is written at a time
-	missing, err := g.n.peers.Pull(ctx, g.folder.ID, nil, want, func(i int, data []byte) error {
+	missing, err := forReaders{g.n}.Pull(ctx, g.folder.ID, nil, want, func(i int, data []byte) error {
 		mu.Lock()
 		defer mu.Unlock()
 		return g.put(want[i], data)

@@ -144,9 +144,26 @@ func (r *reader) ends(ctx context.Context) bool {
 	}
 }
 
+// meet greets the members of which this run does not know yet whether they are online.
+func (n *Node) meet(ctx context.Context) {
+	n.hear(ctx, slices.DeleteFunc(slices.Clone(n.members.Nodes()), func(m id.Node) bool {
+		return m == n.self || !n.peers.LastSeen(m).IsZero() || n.peers.LastError(m) != nil
+	}))
+}
+
+// forReaders is a fetch.Puller for who does not try again: right after a start it meets the others first.
+type forReaders struct{ n *Node }
+
+// Pull implements fetch.Puller.
+func (p forReaders) Pull(ctx context.Context, f id.Folder, prefer []id.Node, want []peers.Want, got func(int, []byte) error) ([]int, error) {
+	p.n.meet(ctx)
+	return p.n.peers.Pull(ctx, f, prefer, want, got)
+}
+
 // nobodyReads refuses while a member reads history that this node has dropped. One that is offline, or does not answer, is
 // not waited for: else no space would be freed while a machine is off.
 func (n *Node) nobodyReads(ctx context.Context) error {
+	n.meet(ctx)
 	index := max(n.machine.AppliedIndex(), n.raft.Committed().Index) // a prune shows in parts before it counts as applied
 	g, asking := errgroup.WithContext(ctx)
 	for _, m := range n.members.Nodes() {
