@@ -146,8 +146,8 @@ func (r *reader) ends(ctx context.Context) bool {
 
 // meet greets the members of which this run does not know yet whether they are online.
 func (n *Node) meet(ctx context.Context) {
-	n.hear(ctx, slices.DeleteFunc(slices.Clone(n.members.Nodes()), func(m id.Node) bool {
-		return m == n.self || !n.peers.LastSeen(m).IsZero() || n.peers.LastError(m) != nil
+	n.hear(ctx, slices.DeleteFunc(n.members.Nodes(), func(m id.Node) bool {
+		return !n.peers.LastSeen(m).IsZero() || n.peers.LastError(m) != nil
 	}))
 }
 
@@ -163,11 +163,15 @@ func (p forReaders) Pull(ctx context.Context, f id.Folder, prefer []id.Node, wan
 // nobodyReads refuses while a member reads history that this node has dropped. One that is offline, or does not answer, is
 // not waited for: else no space would be freed while a machine is off.
 func (n *Node) nobodyReads(ctx context.Context) error {
+	others := n.members.Nodes()
+	if len(others) == 0 {
+		return nil
+	}
 	n.meet(ctx)
 	index := max(n.machine.AppliedIndex(), n.raft.Committed().Index) // a prune shows in parts before it counts as applied
 	g, asking := errgroup.WithContext(ctx)
-	for _, m := range n.members.Nodes() {
-		if m == n.self || !n.peers.Online(m) {
+	for _, m := range others {
+		if !n.peers.Online(m) {
 			continue
 		}
 		g.Go(func() error {
