@@ -65,7 +65,7 @@ func (s service) Cat(ctx context.Context, r control.CatRequest, start func(contr
 	if err != nil {
 		return err
 	}
-	src := fetch.Reader(ctx, s.n.chunks, forReaders{s.n}, f.ID, []id.Node{author.Node}, chunks.File{
+	src := fetch.Reader(ctx, s.n.chunks, forReaders(s), f.ID, []id.Node{author.Node}, chunks.File{
 		Size: x.Entry.Size, Content: x.Entry.Content, Manifest: x.Entry.Manifest,
 	})
 	defer src.Close()
