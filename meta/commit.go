@@ -50,6 +50,7 @@ type commit struct {
 	said       map[id.Path][]saying // by directories above, of the first saidOf outcomes too: see saidBelow
 	saidOf     int
 	again      map[id.Path]bool    // directories that were made for what is in them
+	found      map[id.Path]bool    // where the author has put, by that name, what was there already
 	joined     map[id.Path]id.Path // directories that were there when the author made one, and his names for those
 	survived   map[id.Path]uint64  // what stayed against a deletion, and the record of that
 	earlier    map[id.Sequence]*ownOutcome

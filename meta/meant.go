@@ -11,6 +11,11 @@ import (
 // notMeant is movedAway for a deletion of t. Of the directory itself the base may say that its author has it by that name,
 // and he may have it by two.
 func (c *commit) notMeant(t target, head, v version) (bool, error) {
+	if t.carried {
+		if both, err := c.hasByItsName(v); err != nil || both {
+			return both, err
+		}
+	}
 	if v.Path != head.Path {
 		if out, err := c.tookOutside(v); err != nil || out {
 			return out, err
@@ -30,6 +35,35 @@ func (c *commit) notMeant(t target, head, v version) (bool, error) {
 		return false, nil
 	}
 	return c.movedAway(head, v)
+}
+
+// hasByItsName reports whether the author has put v where it is, by that name, and found it there: others had moved the
+// directory, and he has copied it. What he deletes by the old name is another file, for him.
+func (c *commit) hasByItsName(v version) (bool, error) {
+	if v.Path.Within(c.naming.To) {
+		return false, nil
+	}
+	if c.found[v.Path] {
+		return true, nil
+	}
+	later, err := c.unheard()
+	for _, o := range slices.Backward(later) {
+		n, ok := o.byPath[v.Path]
+		if !ok {
+			continue
+		}
+		x := o.Changes[n]
+		if x.Kind != Unchanged && x.Kind != Merged || x.Path != v.Path || o.stayed(x) {
+			return false, nil
+		}
+		was, _, err := c.at(v.Path, max(o.Revision, o.head.Revision))
+		if err != nil || !was.live() {
+			return false, err
+		}
+		_, ended, err := c.ended(v.Path, was.Revision)
+		return !ended, err
+	}
+	return false, err
 }
 
 // stayedIn reports whether others have not moved v back into the directory head since the author saw it there: his disk

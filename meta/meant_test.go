@@ -150,3 +150,28 @@ func TestMovedFromADeletedName(t *testing.T) {
 	w.from(nodeB, b, mv("a/f", "h", own(2)))
 	w.wantTree("a: /", "a/g: theirs", "f: one")
 }
+
+// He copies a directory to the name that others have given it, and deletes what was in the old one, in one commit or in
+// two: he has the copies still.
+func TestCopiedToWhereOthersMovedIt(t *testing.T) {
+	t.Parallel()
+	for _, mode := range []uint32{0o644, 0o600} {
+		for _, commits := range []int{1, 2} {
+			w := newWorld(t)
+			w.commit(nodeA, put("d", Base{}, dir()), put("d/f", Base{}, file("one")), put("d/s", Base{}, dir()), put("d/s/empty", Base{}, dir()))
+			b := w.head()
+			w.from(nodeA, b, mv("d", "e", b))
+			f := file("one")
+			f.Mode = mode
+			all := []Change{put("e", Base{}, dir()), put("e/f", Base{}, f), put("e/s", Base{}, dir()), put("e/s/empty", Base{}, dir())}
+			if commits == 2 {
+				w.from(nodeB, b, all...)
+				all = nil
+			}
+			w.from(nodeB, b, append(all, del("d/f", b), del("d/s/empty", b), del("d/s", b))...)
+			if got := w.entries(w.head().Revision); len(got) != 4 || !got["e/f"].SameContent(f) {
+				t.Errorf("mode %o, %d commits:\n%s", mode, commits, w.headTree())
+			}
+		}
+	}
+}

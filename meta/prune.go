@@ -191,6 +191,7 @@ func (p *pruning) sweep(u unswept) (err error) {
 	}
 	defer func() { err = errors.Join(err, p.it.Close()) }()
 	p.b = p.t.db.NewBatch()
+	defer func() { p.b.Discard() }()
 	err = reads{p.t.db}.eachPosition(p.folder, u, func(at Position) error {
 		if run, ok := p.gone.run(at.Revision - 1); ok {
 			return p.path(at.Path, at.Revision, run)
@@ -198,7 +199,6 @@ func (p *pruning) sweep(u unswept) (err error) {
 		return nil
 	})
 	if err != nil || p.b.Empty() {
-		p.b.Discard()
 		return err
 	}
 	return p.commit()
@@ -237,7 +237,7 @@ func (p *pruning) path(path id.Path, r id.Revision, run RevisionRange) error {
 			if err := p.commit(); err != nil {
 				return err
 			}
-			p.b, removed = p.t.db.NewBatch(), false
+			removed = false
 		}
 	}
 	if removed {
@@ -246,10 +246,11 @@ func (p *pruning) path(path id.Path, r id.Revision, run RevisionRange) error {
 	return p.it.Err()
 }
 
-// commit writes the batch. A version and the mark of the gap that it leaves go together.
+// commit writes the batch, and begins the next. A version and the mark of the gap that it leaves go together.
 func (p *pruning) commit() error {
 	p.b.Set(folderKey(keyDropped, p.folder), p.note)
-	if err := p.b.Commit(false); err != nil || p.t.pruned == nil {
+	err := p.b.Commit(false)
+	if p.b = p.t.db.NewBatch(); err != nil || p.t.pruned == nil {
 		return err
 	}
 	return p.t.pruned()

@@ -116,6 +116,12 @@ func (c *commit) lost(ch Change, t target) (version, bool, error) {
 // act carries out a judgement.
 func (c *commit) act(ch Change, t target, head, base version, j judgement) (err error) {
 	o := ChangeOutcome{Proposed: ch.Path, Kind: t.via, Path: t.path, Base: Base{Revision: c.rev}, Conflict: t.conflict}
+	if (j.Act == actNothing || j.Act == actMerge) && o.Kind == Accepted && head.live() && ch.Entry.SameContent(head.Entry) {
+		if c.found == nil {
+			c.found = make(map[id.Path]bool)
+		}
+		c.found[t.path] = true
+	}
 	switch j.Act {
 	case actNothing:
 		if o.Kind == Accepted {

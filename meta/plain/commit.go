@@ -49,6 +49,7 @@ type ref struct {
 	spared  bool        // a deletion left what is there, which he has elsewhere: he has moved nothing away
 	merged  bool        // a change of it came to what was there then, which may be another thing
 	made    bool        // a directory that he made, where one was already
+	found   bool        // he has put it there by that name, and it was there already
 	own     bool        // an earlier proposal says so: it says nothing of what others have below
 	mine    bool        // nothing but its own work
 	along   bool        // others moved a directory above it, and it with that

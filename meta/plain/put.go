@@ -193,6 +193,7 @@ func (c *commit) write(x putting, e meta.Entry, unseen bool) {
 		r.merged = e.Kind == x.ch.Entry.Kind
 	}
 	r.made = e.Kind == meta.Dir && x.ch.Entry.Kind == meta.Dir
+	r.found = x.p == x.ch.Path && x.s.live() && x.ch.Entry.SameContent(x.s.e) && x.r.f.is() != x.s.f.is()
 	r.theirs = x.p == x.ch.Path && unseen || e == x.s.e // what is there says nothing of the author's name for it
 	c.calls(x.ch.Path, r)
 	if e == x.s.e && r.f != nil && r.f.is() != x.s.f.is() { // attributes that another kind has no use for: he has what was there before

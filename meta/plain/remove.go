@@ -11,7 +11,7 @@ import (
 func (c *commit) remove(ch meta.Change) {
 	c.naming = ch.Path
 	r := c.had(ch.Path, ch.Base)
-	r.made = false
+	r.made, r.found = false, false
 	p := r.p
 	s := c.now(p)
 	if !s.live() && s.to != "" || s.live() && c.gaveWay(r, s) { // others moved it
@@ -49,7 +49,7 @@ func (c *commit) remove(ch meta.Change) {
 	kept := c.clearBut(p, r, ch.Path)
 	for _, k := range kept {
 		by := k.p.Rebase(p, ch.Path)
-		if s.e.Kind == meta.Dir && c.awayIn(k.s, k.p == p, r, by) { // its author has it elsewhere: what it makes there next is new
+		if c.hasByItsName(k.s, k.p, r) || s.e.Kind == meta.Dir && c.awayIn(k.s, k.p == p, r, by) { // its author has it elsewhere: what it makes there next is new
 			if other := c.two(k.s.f.is(), by); k.p == p && other != "" {
 				c.a.things[k.s.f.is()] = called{other, c.seq}
 			}
@@ -135,6 +135,13 @@ func (c *commit) awayIn(s state, itself bool, r ref, name id.Path) bool {
 		return !ok || x.f != s.f.is() || !x.theirs || x.met || x.since < s.rev
 	}
 	return !itself && c.outside(s, name) || c.away(s, name)
+}
+
+// hasByItsName reports whether a deletion of r, which has followed others' move of a directory, finds at q what its author
+// has put there himself, by that name.
+func (c *commit) hasByItsName(s state, q id.Path, r ref) bool {
+	x, ok := c.a.name(q, c.seq)
+	return r.along && !q.Within(c.naming) && ok && x.found && x.f == s.f.is()
 }
 
 // two is the other name by which the author has f still, if that is two directories of his that became one; else "".
@@ -245,7 +252,7 @@ func (c *commit) clearBut(p id.Path, r ref, name id.Path) (kept []keeper) {
 	all := append([]id.Path{p}, c.under(p)...)
 	for _, q := range all {
 		s, had := c.now(q), c.hadIn(q, p, r)
-		away := c.now(p).e.Kind == meta.Dir && c.awayIn(s, q == p, r, q.Rebase(p, name))
+		away := c.hasByItsName(s, q, r) || c.now(p).e.Kind == meta.Dir && c.awayIn(s, q == p, r, q.Rebase(p, name))
 		back := q != p && s.came == s.rev && s.came > c.seen && s.mover != c.node && c.then(p, s.came).rev != s.came // his disk may have it elsewhere
 		if !away && (c.knowsIn(q, p, r, name) && !back || s.e.Kind == meta.Dir && had.e.Kind == meta.Dir) {
 			continue
