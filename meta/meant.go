@@ -37,6 +37,16 @@ func (c *commit) notMeant(t target, head, v version) (bool, error) {
 	return c.movedAway(head, v)
 }
 
+// noteFound keeps in mind a put that finds its content there, by the author's own name for it.
+func (c *commit) noteFound(ch Change, t target, head version, j judgement) {
+	if (j.Act == actNothing || j.Act == actMerge) && t.via == Accepted && head.live() && ch.Entry.SameContent(head.Entry) {
+		if c.found == nil {
+			c.found = make(map[id.Path]bool)
+		}
+		c.found[t.path] = true
+	}
+}
+
 // hasByItsName reports whether the author has put v where it is, by that name, and found it there: others had moved the
 // directory, and he has copied it. What he deletes by the old name is another file, for him.
 func (c *commit) hasByItsName(v version) (bool, error) {

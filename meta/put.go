@@ -80,6 +80,7 @@ func (c *commit) putUnless(ch Change, had bool) error {
 			j = judgement{Act: actCopy, Entry: ch.Entry, Conflict: ConflictKinds}
 		}
 	}
+	c.noteFound(ch, t, head, j)
 	return c.act(ch, t, head, base, j)
 }
 
@@ -116,12 +117,6 @@ func (c *commit) lost(ch Change, t target) (version, bool, error) {
 // act carries out a judgement.
 func (c *commit) act(ch Change, t target, head, base version, j judgement) (err error) {
 	o := ChangeOutcome{Proposed: ch.Path, Kind: t.via, Path: t.path, Base: Base{Revision: c.rev}, Conflict: t.conflict}
-	if (j.Act == actNothing || j.Act == actMerge) && o.Kind == Accepted && head.live() && ch.Entry.SameContent(head.Entry) {
-		if c.found == nil {
-			c.found = make(map[id.Path]bool)
-		}
-		c.found[t.path] = true
-	}
 	switch j.Act {
 	case actNothing:
 		if o.Kind == Accepted {
