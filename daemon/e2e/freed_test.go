@@ -155,7 +155,8 @@ func (l *ledger) collect(t *testing.T, ctx context.Context, n *harness.Node) {
 		must(t, harness.Until(ctx, n.Name+" to see all", func() error { return seesAll(ctx, n, len(l.nodes)) }))
 	}
 	l.swept(t)
-	had, were, freed := packBytes(t, n), beside(t, n), int64(0)
+	were := beside(t, n) // first: one that is packed and goes between the two looks must be in either
+	had, freed := packBytes(t, n), int64(0)
 	went := func() map[string]int64 { // what may have been packed since
 		now := beside(t, n)
 		out := maps.Clone(were)
