@@ -98,9 +98,10 @@ func (t *txn) sessionCmd(e logEntry) (outcome, error) {
 }
 
 func (t *txn) clusterCmd(e logEntry, c ClusterCmd) (outcome, error) {
-	if _, ok, err := t.Get([]byte{keyCluster}); err != nil {
+	was := new(rowCluster)
+	if _, err := (reads{t}).row([]byte{keyCluster}, was); err != nil {
 		return outcome{}, err
-	} else if ok {
+	} else if len(was.ID) != 0 { // a recovery may have come first
 		return refused("the cluster exists"), nil
 	}
 	level := c.Level
@@ -118,7 +119,7 @@ func (t *txn) clusterCmd(e logEntry, c ClusterCmd) (outcome, error) {
 	}
 	first := c.First
 	first.Added, first.AdmittedBy = e.stamp(), first.ID
-	t.set([]byte{keyCluster}, packRow(&rowCluster{ID: putFixed(c.ID), Level: level, Created: e.time}))
+	t.set([]byte{keyCluster}, packRow(&rowCluster{ID: putFixed(c.ID), Level: level, Created: e.time, Recoveries: was.Recoveries}))
 	t.putNode(first)
 	out := done
 	out.Detail = []byte(first.Name)

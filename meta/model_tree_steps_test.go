@@ -31,6 +31,13 @@ func TestTreesModelOfTwoMerged(t *testing.T) {
 	w.wantConflicts("create/create open l/k l/k (conflict c r5)")
 }
 
+// A directory that others have deleted is renamed to where they have a file by the name of a directory in it:
+// that goes beside the file once.
+func TestTreesModelOfOneCopy(t *testing.T) {
+	t.Parallel()
+	directoriesRenamed(newWorld(t), &dice{steps: [][]uint16{nil, {0, 0, 0, 0, 1}, {0, 0, 0, 0, 1}, {0, 0, 2, 2, 2}, {0, 0, 2, 2}, {1, 0, 0, 0, 3}, {2, 1, 0, 2, 2, 1}, {0, 2, 0, 2, 2}}})
+}
+
 func directoriesRenamed(w *world, d *dice) {
 	m := &trees{now: map[*inode]Entry{}, heirs: map[*inode]*inode{}, were: map[*inode]place{}, disks: []map[string]placed{{}}, bases: []Base{{}}, last: map[int]int{}}
 	for step := 0; d.next(); step++ {

@@ -95,6 +95,9 @@ func (m *trees) put(in *inode, name string, e Entry) *inode {
 		if was == e {
 			return over
 		}
+		if e.Kind == Dir {
+			m.beside[m.path(f)] = f // for what the same change puts into it
+		}
 		f.name = m.clash(name, was, e)
 	}
 	m.now[f] = e

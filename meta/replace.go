@@ -98,7 +98,7 @@ func (t *txn) inherit(old, now id.Node) error {
 	return nil
 }
 
-// moveLanes moves a node's rows of one kind. Parts of bodies under way died with their session.
+// moveLanes moves a node's rows of one kind. Parts of bodies under way died with their session; lanes may skip.
 func (t *txn) moveLanes(kind byte, old, now id.Node) error {
 	prefix := nodeKey(kind, old)
 	type pair struct{ key, value []byte }
@@ -131,10 +131,14 @@ func (t *txn) moveLanes(kind byte, old, now id.Node) error {
 }
 
 // skips reports whether a lane's next proposal may leave numbers out: the first one of a
-// node that has replaced another, whose lane this history may know less of, or nothing.
+// node that has replaced another, or after a recovery. This history may know less of the lane, or nothing.
 func (t *txn) skips(n id.Node, l rowLane) (bool, error) {
 	if l.Skips || l.Last > 0 {
 		return l.Skips, nil
+	}
+	w := new(rowCluster)
+	if _, err := (reads{t}).row([]byte{keyCluster}, w); err != nil || w.Recoveries > 0 {
+		return true, err
 	}
 	was, err := reads{t}.was(n)
 	return len(was) > 0, err
@@ -162,6 +166,10 @@ func (t *txn) recoverCmd(e logEntry, c RecoverCmd) (outcome, error) {
 		}
 		lost := toWireNode(r)
 		t.set(nodeKey(keyLost, r.ID), packRow(&lost))
+	}
+	// Its own lanes may be further than this history: the log that had the rest is lost.
+	if err := t.moveLanes(keyLane, e.env.Node, e.env.Node); err != nil {
+		return outcome{}, err
 	}
 	w.Recoveries = c.Recoveries
 	t.set([]byte{keyCluster}, packRow(w))

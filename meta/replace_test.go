@@ -60,6 +60,51 @@ func TestReplaceNode(t *testing.T) {
 	w.checkInvariants()
 }
 
+// The store of a node that was killed lacks what its log had last. Where that is lost, and nobody else has it, the numbers
+// of those proposals are used all the same.
+func TestRecoveredLanesGoOn(t *testing.T) {
+	t.Parallel()
+	w := newUnjudged(t)
+	other := id.Folder{0xf1}
+	w.must(w.do(nodeA, FolderCmd{Op: FolderCreate, ID: other, Name: "other"}))
+	w.commit(nodeA, put("f", Base{}, file("one")))
+	w.must(w.raw(Envelope{Node: nodeA, Session: w.session[nodeA]}, RecoverCmd{Recoveries: 1}))
+	for lane, c := range map[id.Folder]Command{
+		{}:       NodeCmd{Op: NodeUpdate, Record: NodeRecord{ID: nodeA}},
+		w.folder: CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: []Change{put("g", own(3), file("two"))}},
+		other:    CommitCmd{Folder: other, Origin: OriginEdit, Changes: []Change{put("g", Base{}, file("two"))}},
+	} {
+		w.seqs[nodeA][lane] += 3
+		w.must(w.do(nodeA, c))
+		w.seqs[nodeA][lane]++
+		if r := w.reason(w.do(nodeA, c)); r != ReasonGap {
+			t.Errorf("a second gap in the lane %s: %s", lane, r)
+		}
+	}
+	w.wantTree("f: one", "g: two")
+}
+
+// A node may lose its log in its first moments, when that has not said yet which cluster it is of.
+func TestRecoveredBeforeItWasFounded(t *testing.T) {
+	t.Parallel()
+	m, err := NewMachine(oneDB{memDB(t)}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := &world{t: t, m: m}
+	env, first := Envelope{Node: nodeA, Session: id.Session{1}}, ClusterCmd{ID: id.Cluster{0xcc}, First: NodeRecord{ID: nodeA, Name: "a"}}
+	w.must(w.raw(env, RecoverCmd{Recoveries: 1}))
+	w.must(w.raw(env, first))
+	v := m.View()
+	defer v.Close()
+	if c, err := v.Cluster(); err != nil || c.ID != first.ID || c.Recoveries != 1 {
+		t.Errorf("%+v, %v", c, err)
+	}
+	if o := w.raw(env, first); o.Kind != Refused {
+		t.Errorf("founded twice: %+v", o)
+	}
+}
+
 // After a recovery one member is left. Another one that was there may come back, once, if
 // nobody has removed it for good.
 func TestRecover(t *testing.T) {

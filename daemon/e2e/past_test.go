@@ -227,6 +227,34 @@ func TestRecover(t *testing.T) {
 	}
 }
 
+// The only member is killed, so that its store lacks its last commits, and its log is lost. It goes on with what its
+// folder holds.
+func TestAloneWithoutItsLog(t *testing.T) {
+	t.Parallel()
+	ctx := within(t, 90*time.Second)
+	c := shared(t, ctx, 1)
+	a := c.Nodes[0]
+	must(t, a.Stop(ctx))
+	must(t, a.Start(ctx))
+	for _, name := range []string{"f", "g", "h"} {
+		writeFile(t, a, name, []byte("the first of "+name))
+		lockstep(t, ctx, a, 0, "wait")
+		lockstep(t, ctx, a, 0, "invite")
+	}
+	must(t, a.Kill())
+	must(t, os.Remove(filepath.Join(a.Home, "raft/log")))
+	must(t, a.Start(ctx))
+	tells(t, ctx, a, "went on with the cluster alone")
+	writeFile(t, a, "f", []byte("the second of f"))
+	lockstep(t, ctx, a, 0, "wait", "--timeout", "30s")
+	lockstep(t, ctx, a, 0, "invite")
+	for name, want := range map[string]string{"f": "the second of f", "g": "the first of g", "h": "the first of h"} {
+		if r := lockstep(t, ctx, a, 0, "cat", folderName+":"+name+"@head"); r.Stdout != want {
+			t.Errorf("history has %q at %s, want %q", r.Stdout, name, want)
+		}
+	}
+}
+
 // A folder is removed everywhere and another one made under its name while a member is off:
 // that one keeps its files to itself until it is told to join.
 func TestFolderMadeAgain(t *testing.T) {
