@@ -122,7 +122,7 @@ func diskTime(f vfs.FS) (int64, error) {
 
 // one looks at what was recorded and not synced.
 func (c *cut) one(p id.Path, r local.Row) error {
-	firm := r.Firm || r.Epoch <= c.e.session.Firm
+	firm := c.e.session.Durable(r)
 	if (firm || lostToCut(r)) && r.Stat.Kind != vfs.Dir && !c.gone[p.Dir()] {
 		return nil
 	}

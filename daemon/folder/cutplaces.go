@@ -17,7 +17,7 @@ func (c *cut) placeDirs() error {
 	missing := make(map[id.Path]uint64) // inodes of directories that are not in their places
 	err := c.e.o.Local.Below(c.e.o.ID, "", func(p id.Path, r local.Row) error {
 		c.last = max(c.last, r.Stat.CTime)
-		if r.Firm || r.Epoch <= c.e.session.Firm || lostToCut(r) {
+		if c.e.session.Durable(r) || lostToCut(r) {
 			return nil
 		}
 		st, err := lstat(c.f, p)

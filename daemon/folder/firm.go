@@ -3,6 +3,8 @@ package folder
 import (
 	"errors"
 	"io/fs"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/local"
@@ -61,7 +63,7 @@ func (e *Engine) makeFirm(few bool) (done bool, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if len(bad) > 0 || serr != nil {
-		e.log.Warn("the disk failed to write what is in the folder; it is committed, and looked at after a power cut", "paths", bad, "error", serr)
+		e.log.Warn("the disk failed to write what is in the folder; it is committed, and looked at after a power cut", "paths", slices.Sorted(maps.Keys(bad)), "error", serr)
 		if err := e.doubt(bad, serr != nil); err != nil {
 			return false, err
 		}
@@ -73,10 +75,11 @@ func (e *Engine) makeFirm(few bool) (done bool, err error) {
 
 // doubt notes that files may have lost what was written, or with all everything that is not firm.
 // mu is held.
-func (e *Engine) doubt(bad []id.Path, all bool) error {
+func (e *Engine) doubt(bad map[id.Path]vfs.Stat, all bool) error {
 	b := e.o.Local.NewBatch()
 	mark := func(p id.Path, r local.Row) error {
-		if old := r; !r.Firm && r.Epoch > e.session.Firm {
+		if old := r; !e.session.Durable(r) {
+			e.session.Doubt(r.Stat)
 			r.Epoch = local.Doubtful
 			b.Put(e.o.ID, p, r, &old)
 		}
@@ -86,7 +89,8 @@ func (e *Engine) doubt(bad []id.Path, all bool) error {
 	if all {
 		err = e.o.Local.Below(e.o.ID, "", mark)
 	}
-	for _, p := range bad {
+	for p, st := range bad {
+		e.session.Doubt(st) // it may have another name by now
 		r, had, gerr := e.o.Local.Get(e.o.ID, p)
 		if err = errors.Join(err, gerr); had {
 			_ = mark(p, r)
@@ -124,10 +128,11 @@ func (e *Engine) softenReturned(all []*found) error {
 }
 
 // syncTouched returns the files that it failed for. After an error any may have lost something.
-func syncTouched(f vfs.FS, t local.Touched) (bad []id.Path, err error) {
+func syncTouched(f vfs.FS, t local.Touched) (bad map[id.Path]vfs.Stat, err error) {
 	if t.Many {
 		return nil, f.SyncAll()
 	}
+	bad = make(map[id.Path]vfs.Stat)
 	// Batches that have ended must not be there again after a power cut, to be finished once more.
 	dirs := map[id.Path]bool{id.ReservedName + "/tmp": true}
 	for p := range t.Paths {
@@ -146,7 +151,7 @@ func syncTouched(f vfs.FS, t local.Touched) (bad []id.Path, err error) {
 				return bad, f.SyncAll()
 			}
 			if errors.Join(h.Sync(), h.Close()) != nil {
-				bad = append(bad, p)
+				bad[p] = st
 			}
 		}
 	}
@@ -177,8 +182,16 @@ func (e *Engine) firmItems(f vfs.FS, items []materialize.Item) {
 			t.Add(it.MoveFrom)
 		}
 	}
-	if len(t.Paths) > 0 {
-		_, _ = syncTouched(f, t) // what the disk lost then looks written to, and nothing worse
+	if len(t.Paths) == 0 {
+		return
+	}
+	// What the disk lost then looks written to, and nothing worse. But it tells of a failure once.
+	if bad, _ := syncTouched(f, t); len(bad) > 0 {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		if err := errors.Join(e.doubt(bad, false), e.keepSession()); err != nil {
+			e.log.Warn("note that the disk failed to write files", "error", err)
+		}
 	}
 }
 
@@ -193,10 +206,11 @@ func (e *Engine) beginSession() error {
 	}
 	e.session = s
 	boot := e.boot(e.o.Root)
-	if had && !s.Clean && (boot == "" || boot != s.Boot) {
+	if had && (!s.Clean || len(s.Doubted) > 0) && (boot == "" || boot != s.Boot) {
 		if err := e.afterCut(); err != nil {
 			return err
 		}
+		e.session.Doubted = nil // what is read now is what the disk has
 	}
 	if e.unclean = had && !s.Clean; e.unclean {
 		if err := e.returnTorn(); err != nil {

@@ -4,9 +4,11 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
 // Session is what a node remembers of a folder's disk from one start to the next, to tell after a
@@ -23,6 +25,27 @@ type Session struct {
 	// Cut is when the disk was first looked at after the last power cut, by its own clock in
 	// nanoseconds since 1970; 0: there was none, or all that it left is dealt with.
 	Cut int64 `json:"cut,omitempty"`
+	// Doubted are the inodes of files that a sync has failed for since the disk was mounted, in order: whatever is
+	// recorded of them later, under any name, may be in memory alone. See Doubt.
+	Doubted []uint64 `json:"doubted,omitempty"`
+}
+
+// maxDoubted bounds Session.Doubted, which is written every few seconds. Of further files their rows alone say so: Doubtful.
+const maxDoubted = 4096
+
+// Doubt notes that a sync has failed for a file.
+func (s *Session) Doubt(st vfs.Stat) {
+	if i, is := slices.BinarySearch(s.Doubted, st.Ino); !is && st.Kind == vfs.File && st.Ino != 0 && len(s.Doubted) < maxDoubted {
+		s.Doubted = slices.Insert(s.Doubted, i, st.Ino)
+	}
+}
+
+// Durable reports whether the disk is known to keep what r records.
+func (s *Session) Durable(r Row) bool {
+	if _, is := slices.BinarySearch(s.Doubted, r.Stat.Ino); is && r.Stat.Kind == vfs.File {
+		return false
+	}
+	return r.Firm || r.Epoch <= s.Firm
 }
 
 // Session returns what SetSession kept of a folder.
