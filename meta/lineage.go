@@ -346,8 +346,8 @@ func (c *commit) locate(t target) (target, version, error) {
 		}
 		next, err := c.place(t, i < maxHops)
 		if err != nil || next.path == t.path {
-			if !ok && t.via == Followed {
-				h.Path, h.Revision = t.path, t.deleted // then its directory was moved
+			if t.via == Followed && (!ok || h.Revision < t.deleted && !h.hidden()) {
+				h.Path, h.Revision = t.path, t.deleted // then its directory was moved: an older tombstone there is another file's
 			}
 			return t, h, err
 		}

@@ -143,24 +143,41 @@ func (c *commit) hasToo(v version) (bool, error) {
 		return true, nil
 	}
 	later, err := c.unheard()
-	if err != nil || v.Path.Within(c.naming.To) {
+	if err != nil {
 		return false, err
 	}
-	for _, o := range slices.Backward(later) {
-		if n, ok := o.byPath[v.Path]; ok {
-			x := o.Changes[n]
-			if x.Kind != Unchanged || x.Path != v.Path || o.stayed(x) || c.deletedAs(v, v.Path) {
+	for i, o := range slices.Backward(later) {
+		if v.Path.Within(c.naming.To) { // he deletes it by history's name
+			by, ok := o.called[v.Path]
+			if !ok || by.stayed || by.by.Within(c.naming.To) {
+				continue
+			}
+			if x := o.Changes[o.byPath[by.by]]; x.Kind != Followed || x.Path != v.Path || c.gaveUp(by.by, later[i+1:]) {
 				return false, nil
 			}
-			was, _, err := c.at(v.Path, max(o.Revision, o.head.Revision))
-			if err != nil || was.Entry.Kind != Dir {
-				return false, err
-			}
-			_, ended, err := c.ended(v.Path, was.Revision)
-			return !ended, err
+		} else if n, ok := o.byPath[v.Path]; !ok {
+			continue
+		} else if x := o.Changes[n]; x.Kind != Unchanged || x.Path != v.Path || o.stayed(x) || c.deletedAs(v, v.Path) {
+			return false, nil
 		}
+		was, _, err := c.at(v.Path, max(o.Revision, o.head.Revision))
+		if err != nil || was.Entry.Kind != Dir {
+			return false, err
+		}
+		_, ended, err := c.ended(v.Path, was.Revision)
+		return !ended, err
 	}
 	return false, nil
+}
+
+// gaveUp reports whether the author has deleted or moved away what he called by, in one of some proposals or in this one,
+// though it is there still.
+func (c *commit) gaveUp(by id.Path, since []*ownOutcome) bool {
+	of := func(x ChangeOutcome) bool { return x.Kind == Dropped && by.Within(x.Proposed) }
+	return slices.ContainsFunc(c.outcomes, of) || slices.ContainsFunc(since, func(o *ownOutcome) bool {
+		x, ok := o.find(by)
+		return ok && of(x)
+	})
 }
 
 // madeAgain is the last of the author's proposals, if he may not have heard of it, by which he made a directory of
@@ -173,7 +190,10 @@ func (c *commit) madeAgain(v version, name id.Path) (id.Sequence, error) {
 	for _, o := range slices.Backward(later) {
 		if n, ok := o.byPath[name]; ok {
 			if x := o.Changes[n]; (x.Kind == Unchanged || x.Kind == Merged) && x.Path == v.Path {
-				return o.Sequence, nil
+				// Unchanged is also said of a deletion of what was gone.
+				if was, _, err := c.at(v.Path, max(o.Revision, o.head.Revision)); err != nil || was.live() {
+					return o.Sequence, err
+				}
 			}
 			break
 		}

@@ -163,6 +163,15 @@ func (c *commit) moveGone(ch Change, src target, tomb version) error {
 	if x.Path.Check() != nil {
 		x.Path = src.origin // below a copy, whose longer name leaves no room for it
 	}
+	if tomb.Revision == c.rev && src.path != src.origin { // this commit has moved another of his away from there
+		end, found, err := c.ended(src.origin, src.base.Revision)
+		if err != nil {
+			return err
+		}
+		if found {
+			tomb = end
+		}
+	}
 	if at, v, err := c.whereNow(tomb, src); err != nil {
 		return err
 	} else if at != "" {
@@ -215,6 +224,11 @@ func (c *commit) restoreAt(ch Change, src target, was version, conflict uint64) 
 		o.Kind = Copied
 	}
 	c.reportMove(ch, o)
+	if was.Entry.Kind == Dir {
+		if err := c.madeSince(ch, src); err != nil {
+			return err
+		}
+	}
 	return c.stayed(ch, t)
 }
 

@@ -21,6 +21,7 @@ func (c *commit) putUnless(ch Change, had bool) error {
 		return err
 	}
 	c.naming = redirect{t.path, ch.Path}
+	stood := t.path
 	head, lost, err := c.lost(ch, t)
 	if err != nil {
 		return err
@@ -57,7 +58,7 @@ func (c *commit) putUnless(ch Change, had bool) error {
 		if base, err = c.baseVersion(t.base, t.origin, head); err != nil {
 			return err
 		}
-		if other, err := c.otherwise(base); err != nil {
+		if other, err := c.otherwise(base, stood); err != nil {
 			return err
 		} else if other {
 			base = version{}
@@ -267,15 +268,22 @@ func (c *commit) knowsPath(head version, t target) (bool, error) {
 }
 
 // otherwise reports whether v, at which an earlier proposal of the author ended, is what he made there by another name: no base
-// of the change under way.
-func (c *commit) otherwise(v version) (bool, error) {
+// of the change under way. It is one if he moved it on to stood, where what he changes was last.
+func (c *commit) otherwise(v version, stood id.Path) (bool, error) {
 	if !v.live() || !c.built || v.Path != c.naming.From || v.Revision <= c.seen.Revision {
 		return false, nil
 	}
 	if made, err := c.made(v); err != nil || !made {
 		return false, err
 	}
-	mine, err := c.named(v)
+	if mine, err := c.named(v); err != nil || mine {
+		return false, err
+	}
+	end, found, err := c.ended(v.Path, v.Revision)
+	if err != nil || !found || end.went() != stood {
+		return true, err
+	}
+	mine, err := c.authored(end)
 	return !mine, err
 }
 

@@ -91,6 +91,49 @@ func (c *commit) restoreBelow(ch Change, src target) error {
 	})
 }
 
+// madeSince reports what the author of a directory's move had put into another one, which others had made where they had
+// deleted his: that stays there, and has its new name for him. Of what an outcome speaks, stayed does.
+func (c *commit) madeSince(ch Change, src target) error {
+	if now, _, err := c.newest(ch.From); err != nil || now.Entry.Kind != Dir || src.origin != ch.From {
+		return err
+	}
+	until, err := c.stoodUntil(src)
+	if err != nil {
+		return err
+	}
+	said, err := c.saidBelow(ch.From)
+	if err != nil {
+		return err
+	}
+	known := make(map[id.Path]bool, len(said))
+	for _, s := range said {
+		all := c.outcomes
+		if s.of != nil {
+			all = s.of.Changes
+		}
+		known[all[s.i].Proposed], known[all[s.i].Path] = true, true
+	}
+	d, err := c.past()
+	if err != nil {
+		return err
+	}
+	return d.below(c.folder, ch.From, c.head.Revision, func(v version) error {
+		if !v.live() || v.Revision <= until || known[v.Path] {
+			return nil
+		}
+		if mine, err := c.made(v); err != nil || !mine {
+			return err
+		}
+		to := v.Path.Rebase(ch.From, ch.Path)
+		if there, _, err := c.newest(c.redirected(to)); err != nil || there.live() && there.Revision == c.rev {
+			return err
+		}
+		h, _, err := c.header(v.Revision)
+		c.reportMove(Change{From: v.Path}, ChangeOutcome{Proposed: to, Kind: Followed, Path: v.Path, Base: h.Base()})
+		return err
+	})
+}
+
 // stoodUntil is the last revision with the directory that the author of a move had, which others
 // have moved or deleted.
 func (c *commit) stoodUntil(src target) (id.Revision, error) {

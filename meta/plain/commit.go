@@ -200,7 +200,7 @@ func (c *commit) hadOwn(p id.Path, s id.Sequence) ref {
 	if r, ok := c.a.said(p, s); ok && r.seq == s {
 		if r.gone() || r.f == nil && r.rev == after { // moved away or deleted, and its directory, which was elsewhere or is put there as something else
 			for q := p.Dir(); q != ""; q = q.Dir() {
-				if x, ok := c.a.said(q, s); ok && x.seq == s && x.copied && x.p != q && x.nth > r.nth {
+				if x, ok := c.a.said(q, s); ok && x.seq == s && x.copied && x.p != q && x.nth > r.nth && (r.gone() || !x.met) {
 					r.p, r.copied = p.Rebase(q, x.p), true
 					break
 				}

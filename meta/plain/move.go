@@ -70,7 +70,7 @@ func (c *commit) moveFrom(ch meta.Change, r ref, p id.Path) {
 func (c *commit) source(r *ref, name id.Path) (p id.Path, gone bool) {
 	p = r.p
 	s := c.now(p)
-	if x := c.then(p, r.stood()); r.from != "" && r.f != nil && !r.met && x.live() && x.f.is() != r.f.is() && !s.live() {
+	if x := c.then(p, r.stood()); r.from != "" && r.f != nil && !r.met && !r.merged && x.live() && x.f.is() != r.f.is() && !s.live() {
 		return p, true // what is in its directory by that name is another: others had moved it out before
 	}
 	f, end := c.heir(*r)

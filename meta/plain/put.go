@@ -31,8 +31,8 @@ func (c *commit) putAs(ch meta.Change, r ref, again bool) {
 	c.naming = ch.Path
 	p, other := c.follow(&r)
 	x := putting{ch: ch, r: r, p: p, s: c.now(p), mask: ch.Mask}
-	if x.s.rev == 0 && p != r.p {
-		x.s.rev = r.deleted // others deleted it, and moved its directory then
+	if !x.s.live() && x.s.rev < r.deleted && p != r.p {
+		x.s = state{rev: r.deleted} // others deleted it, and moved its directory then
 	}
 	if r.beside && !x.s.live() {
 		x.s = state{}

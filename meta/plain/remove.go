@@ -74,7 +74,7 @@ func (c *commit) remove(ch meta.Change) {
 // away reports whether the author has s elsewhere than at p, by what its proposals say.
 func (c *commit) away(s state, p id.Path) bool {
 	x, said := c.a.things[s.f.is()]
-	if n, ok := c.a.name(p, c.seq); ok && n.left() && said && n.seq > x.seq {
+	if said && slices.ContainsFunc(c.a.names[p], func(n ref) bool { return n.left() && n.seq > max(x.seq, c.a.told) }) {
 		return true // he has moved away what he called so
 	}
 	if said && x.p == p || s.copied && s.by == c.node {
@@ -90,6 +90,8 @@ above:
 			case x.left() && s.rev <= x.since:
 				return true
 			case q != p && x.f != nil && x.from != "" && !x.met: // he has given that name to the directory that it is in
+				break above
+			case q != p && x.f != nil && !x.theirs && s.came == x.since && c.now(x.p).came == s.came: // or brought it along with that
 				break above
 			}
 		}
@@ -220,6 +222,9 @@ func (c *commit) knowsIn(q, p id.Path, r ref, name id.Path) bool {
 		if x = c.ref(q, x.rev); x.f == nil && along {
 			x = c.ref(q.Rebase(p, from), x.rev)
 		}
+	}
+	if at := s.f.is().placeAt(s.wrote); s.by != c.node && s.wrote > x.rev && at != q && at != q.Rebase(p, from) {
+		return false // what he wrote went elsewhere, and others have moved it here
 	}
 	if c.knows(s, x, by) {
 		return true

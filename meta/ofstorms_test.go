@@ -1,0 +1,90 @@
+package meta
+
+import "testing"
+
+// Histories in which the state machine and the plain rules once differed: of storms of real daemons, and of random ones.
+
+// An edit wins against the deletion of its own file, not of one that had its new path long before.
+func TestRevivedWhereAnotherWasDeleted(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("new", Base{}, dir()), put("new/f", Base{}, file("x")))
+	w.commit(nodeA, del("new", w.head()))
+	w.commit(nodeA, put("old", Base{}, dir()), put("old/f", Base{}, file("one")))
+	b := w.head()
+	w.from(nodeB, b, del("old/f", b))
+	w.from(nodeC, w.head(), mv("old", "new", w.head()))
+	w.from(nodeA, b, edit("old/f", b, file("two")))
+	w.wantTree("new: /", "new/f: two")
+	v := w.m.View()
+	defer v.Close()
+	if x, _, err := v.Conflict(w.folder, 1); err != nil || x.Kind != ConflictEditDelete || x.Loser != 4 || x.LoserNode != nodeB {
+		t.Errorf("%+v, %v", x, err)
+	}
+}
+
+// A disk has a directory by the name that others have given it, and by the old one, which its user has made again. He
+// deletes the first, and has the other still. It goes when he has deleted both.
+func TestMadeByTheOldNameDeletedByTheNew(t *testing.T) {
+	t.Parallel()
+	for _, both := range []bool{false, true} {
+		w := newWorld(t)
+		w.commit(nodeA, put("old", Base{}, dir()))
+		b := w.head()
+		w.from(nodeA, b, put("old/m", Base{}, dir()))
+		w.from(nodeA, w.head(), mv("old", "new", w.head()))
+		brought := w.head()
+		w.from(nodeB, b, del("old", b))
+		w.from(nodeB, b, put("old", own(1), dir()), put("old/m", own(1), dir()))
+		want := []string{"new: /", "new/m: /"}
+		if both {
+			w.from(nodeB, b, del("old/m", own(2)))
+			want = want[:1]
+		}
+		w.from(nodeB, b, del("new/m", brought))
+		w.wantTree(want...)
+	}
+}
+
+// What is built on a file that lost goes to its copy, also where the directory, which is a copy itself, was deleted
+// between and stayed.
+func TestMadeAgainInACopyThatStayed(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeB, put("d", Base{}, file("x")))
+	w.from(nodeA, Base{}, put("d", Base{}, dir()), put("d/f", Base{}, file("z")))
+	w.from(nodeB, Base{}, put("d (conflict a r2)/g", Base{}, file("y")))
+	w.from(nodeA, Base{}, put("d/f", Base{}, file("one")))
+	w.from(nodeA, Base{}, del("d/f", own(2)), del("d", own(1)))
+	w.from(nodeA, Base{}, put("d", own(3), dir()))
+	w.from(nodeA, Base{}, put("d/f", own(3), file("two")))
+	w.wantTree("d: x", "d (conflict a r2): /", "d (conflict a r2)/f (conflict a r4): two", "d (conflict a r2)/g: y")
+}
+
+// A directory that is made where others have moved another one of its user's leaves that its mode.
+func TestMadeWhereBothHadDeletedOne(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeB, put("a", Base{}, dir()), put("b", Base{}, dir()))
+	b := w.head()
+	w.from(nodeB, b, del("a", b))
+	w.from(nodeA, b, del("a", b))
+	w.from(nodeB, b, mv("b", "a", b))
+	w.from(nodeA, b, chmod("b", b, dir(), 0o700))
+	w.from(nodeA, b, put("a", own(1), dir()))
+	w.wantTree("a: / 700")
+}
+
+// An edit has its base though others have given its file the name back that it had then.
+func TestEditedWhereItHadBeenBefore(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("a", Base{}, file("one")))
+	b := w.head()
+	w.from(nodeC, b, mv("a", "b", b))
+	w.from(nodeA, b, edit("a", b, file("two")))
+	w.from(nodeC, b, mv("b", "a", own(1)))
+	w.from(nodeA, w.head(), mv("a", "b", w.head()))
+	w.from(nodeC, b, edit("a", own(2), file("three")))
+	w.wantConflicts("edit/edit open b b (conflict c r6)")
+}
