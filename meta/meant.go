@@ -67,7 +67,7 @@ func (c *commit) hasByItsName(v version) (bool, error) {
 			return false, nil
 		}
 		was, _, err := c.at(v.Path, max(o.Revision, o.head.Revision))
-		if err != nil || !was.live() {
+		if err != nil || !was.live() || was.moved && was.Revision == o.Revision { // or it only came along with a directory
 			return false, err
 		}
 		_, ended, err := c.ended(v.Path, was.Revision)
@@ -109,12 +109,26 @@ func (c *commit) movedAway(head, v version) (bool, error) {
 		if h, _, err := c.header(v.Revision); err != nil || s == 0 || s < h.Sequence {
 			return true, err
 		}
-		if by, err := c.madeAs(v); err != nil || by != "" && !c.deletedAs(v, by) {
-			return true, err // he has the other one still
+		if still, err := c.hasStill(v); err != nil || still {
+			return true, err
 		}
 	}
 	by, err := c.since(v, name, s)
 	return by != name, err
+}
+
+// hasStill reports whether the author has v, which he made by another name, by that still.
+func (c *commit) hasStill(v version) (bool, error) {
+	by, err := c.madeAs(v)
+	if err != nil || by == "" || c.deletedAs(v, by) {
+		return false, err
+	}
+	end, _, err := c.newest(by) // a deletion that went as he said has no outcome
+	if err != nil || end.live() || end.Revision <= v.Revision || end.To != "" {
+		return true, err
+	}
+	mine, err := c.authored(end)
+	return !mine, err
 }
 
 // tookOutside reports whether the author's last word of v is by a name outside of the directory that the change under way
@@ -211,7 +225,8 @@ func (c *commit) deletedAs(v version, by id.Path) bool {
 	for _, o := range slices.Backward(c.later) {
 		if n, ok := o.byPath[by]; ok {
 			x := o.Changes[n]
-			return x.Path == "" || x.Kind == Dropped && !o.stayed(x) || x.Kind == Followed && x.Base.Revision > v.Revision
+			gone := x.Kind == Unchanged && x.Path != v.Path // his deletion found nothing by that name
+			return x.Path == "" || (gone || x.Kind == Dropped) && !o.stayed(x) || x.Kind == Followed && x.Base.Revision > v.Revision
 		}
 	}
 	return false

@@ -219,13 +219,30 @@ func (c *commit) madeAs(v version) (id.Path, error) {
 // madeBy is what the author called v in the proposal that made it, of which names and changes are.
 func (c *commit) madeBy(v version, names called, changes []ChangeOutcome) (id.Path, error) {
 	by, _ := names.made(v.Path)
-	if _, said := names[v.Path]; said || v.Entry.Kind != Dir || by != v.Path || len(changes) == 0 {
+	_, said := names[v.Path]
+	if !said && by != v.Path && !v.moved {
+		if file, err := c.belowFile(by, changes); err != nil || file {
+			return v.Path, err
+		}
+	}
+	if said || v.Entry.Kind != Dir || by != v.Path || len(changes) == 0 {
 		return by, nil
 	}
 	if was, _, err := c.at(v.Path, v.Revision-1); err != nil || was.Entry.Kind == Dir && !c.again[v.Path] {
 		return by, err // he has only changed its mode
 	}
 	return madeFor(v.Path, changes), nil
+}
+
+// belowFile reports whether a proposal's outcomes say that its author has a file above by, where history has a directory.
+func (c *commit) belowFile(by id.Path, changes []ChangeOutcome) (bool, error) {
+	for _, x := range changes {
+		if x.BasePath != "" && by.Below(x.Proposed) {
+			was, _, err := c.at(x.BasePath, x.Base.Revision)
+			return was.live() && was.Entry.Kind != Dir, err
+		}
+	}
+	return false, nil
 }
 
 // madeFor is what the author of a proposal calls the directory p that it made: others had deleted that, and it was made again

@@ -88,3 +88,73 @@ func TestEditedWhereItHadBeenBefore(t *testing.T) {
 	w.from(nodeC, b, edit("a", own(2), file("three")))
 	w.wantConflicts("edit/edit open b b (conflict c r6)")
 }
+
+// A deletion follows others' move of its directory, also into one that its author has renamed since.
+func TestDeletedWhereItCameAlong(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("a", Base{}, dir()), put("a/f", Base{}, file("one")), put("b", Base{}, dir()))
+	b := w.head()
+	w.from(nodeA, b, mv("a", "b/a", b))
+	w.from(nodeC, b, mv("b", "c", b))
+	w.from(nodeC, b, del("a/f", b))
+	w.wantTree("c: /", "c/a: /")
+}
+
+// One commit makes a directory by its name, and by another one that follows to there. It stays when one of them is deleted.
+func TestMadeTwiceInOneCommit(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("f", Base{}, file("one")))
+	b := w.head()
+	w.from(nodeB, b, mv("f", "x", b))
+	w.from(nodeC, b, mv("f", "y", b))
+	w.from(nodeC, b, del("y", own(1)))
+	w.from(nodeC, b, put("x", Base{}, dir()), put("y", own(2), dir()))
+	w.from(nodeC, b, del("y", own(3)))
+	w.wantTree("x: /")
+}
+
+// Others have moved a file to the name of a directory, and made a directory of it. What its user makes in his directory of
+// that name does not go when he deletes the file.
+func TestNothingIsBelowAFile(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("f", Base{}, file("one")), put("d", Base{}, dir()))
+	b := w.head()
+	w.from(nodeA, b, del("d", b))
+	w.from(nodeA, b, mv("f", "d", b))
+	w.from(nodeB, b, put("f", b, dir()))
+	w.from(nodeC, b, put("d/new", Base{}, file("two")), chmod("f", b, file("one"), 0o600))
+	w.from(nodeC, b, del("f", own(1)))
+	w.wantTree("d: /", "d/new: two")
+}
+
+// A directory was made again for an edit that followed its file there. Its user gives his own that name, and deletes it.
+func TestDeletedByTheNameThatItWasMadeAgainFor(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("b", Base{}, dir()), put("b/f", Base{}, file("one")))
+	b := w.head()
+	w.from(nodeC, b, put("c", Base{}, dir()), mv("b/f", "c/f", b), del("b", b))
+	w.from(nodeC, b, del("c/f", own(1)), del("c", own(1)))
+	w.from(nodeB, b, edit("b/f", b, file("two")))
+	w.from(nodeB, b, put("c", Base{}, dir()), mv("b/f", "c/f", own(1)), del("b", b))
+	w.from(nodeB, b, mv("c/f", "f", own(2)), del("c", own(2)))
+	w.wantTree("f: two")
+}
+
+// What its user had made in a directory that others had deleted and made anew stays there when he renames his own. It is
+// what he edits by the new name.
+func TestMadeInTheDirectoryThatOthersMadeAnew(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("c", Base{}, dir()))
+	b := w.head()
+	w.from(nodeA, b, del("c", b))
+	w.from(nodeA, b, put("c", own(2), dir()))
+	w.from(nodeB, b, put("c/f", Base{}, file("one")))
+	w.from(nodeB, b, mv("c", "a", b))
+	w.from(nodeB, b, edit("a/f", own(2), file("two")))
+	w.wantTree("a: /", "c: /", "c/f: two")
+}

@@ -134,6 +134,10 @@ func (c *commit) act(ch Change, t target, head, base version, j judgement) (err 
 			o.Base, o.BasePath = t.base, t.origin // attributes that another kind has no use for
 		}
 		_, said := c.called[o.Path]
+		if by, _ := c.called.of(o.Path); head.Entry.Kind == Dir && head.Revision == c.rev && o.Path != o.Proposed && by == o.Path && !said &&
+			!head.moved && !head.copied && !c.again[o.Path] { // he has just made it by its own name too: see hasToo
+			c.report(ChangeOutcome{Proposed: o.Path, Kind: Unchanged, Path: o.Path, Base: o.Base})
+		}
 		c.report(o)
 		if head.Entry.Kind == Dir && ch.Entry.Kind == Dir {
 			if !said {

@@ -62,7 +62,7 @@ func (c *commit) putAs(ch meta.Change, r ref, again bool) {
 	// An older state that comes back must not undo what came after.
 	if again && !x.none && (!x.content() || !ch.Entry.SameContent(x.s.e)) || again && !other && x.clashes() {
 		if old, ok := c.since(x); ok {
-			c.calls(ch.Path, ref{f: old.f, p: p, rev: old.rev, e: old.e, was: old.rev, copied: r.copied, theirs: p == ch.Path})
+			c.calls(ch.Path, ref{f: old.f, p: p, rev: old.rev, e: old.e, was: old.rev, copied: r.copied, theirs: p == ch.Path || !x.content() && old.f.is() == x.s.f.is()})
 			if x.s.f.is() != old.f.is() { // it was there then, not now
 				all := c.a.names[ch.Path]
 				all[len(all)-1].since = old.rev
