@@ -133,21 +133,7 @@ func (c *commit) act(ch Change, t target, head, base version, j judgement) (err 
 		case !ch.Entry.SameContent(head.Entry):
 			o.Base, o.BasePath = t.base, t.origin // attributes that another kind has no use for
 		}
-		_, said := c.called[o.Path]
-		if by, _ := c.called.of(o.Path); head.Entry.Kind == Dir && head.Revision == c.rev && o.Path != o.Proposed && by == o.Path && !said &&
-			!head.moved && !head.copied && !c.again[o.Path] { // he has just made it by its own name too: see hasToo
-			c.report(ChangeOutcome{Proposed: o.Path, Kind: Unchanged, Path: o.Path, Base: o.Base})
-		}
-		c.report(o)
-		if head.Entry.Kind == Dir && ch.Entry.Kind == Dir {
-			if !said {
-				delete(c.called, o.Path) // that it became one with this says nothing of the name that the author has for this
-			}
-			if c.joined == nil {
-				c.joined = make(map[id.Path]id.Path)
-			}
-			c.joined[o.Path] = o.Proposed
-		}
+		c.reportNothing(ch, head, o)
 		return nil
 	case actCopy:
 		return c.copyBeside(ch, t, head, base, j)
@@ -199,6 +185,26 @@ func (c *commit) act(ch Change, t target, head, base version, j judgement) (err 
 		c.report(o)
 	}
 	return nil
+}
+
+// reportNothing reports a put of what history has already. A directory becomes one with the one that is there.
+func (c *commit) reportNothing(ch Change, head version, o ChangeOutcome) {
+	_, said := c.called[o.Path]
+	if by, _ := c.called.of(o.Path); head.Entry.Kind == Dir && head.Revision == c.rev && o.Path != o.Proposed && by == o.Path && !said &&
+		!head.moved && !head.copied && !c.again[o.Path] { // he has just made it by its own name too: see hasToo
+		c.report(ChangeOutcome{Proposed: o.Path, Kind: Unchanged, Path: o.Path, Base: o.Base})
+	}
+	c.report(o)
+	if head.Entry.Kind != Dir || ch.Entry.Kind != Dir {
+		return
+	}
+	if !said {
+		delete(c.called, o.Path) // that it became one with this says nothing of the name that the author has for this
+	}
+	if c.joined == nil {
+		c.joined = make(map[id.Path]id.Path)
+	}
+	c.joined[o.Path] = o.Proposed
 }
 
 // reportAbove reports the directories above what follows others' move that the author has made in this commit by their own
