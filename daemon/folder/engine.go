@@ -45,7 +45,7 @@ type Options struct {
 	// Wake yields when another node came online or has news, so that missing
 	// chunks are asked for again.
 	Wake <-chan struct{}
-	// Boot names the run of the machine and the mount of the root's disk; nil is vfs.Boot.
+	// Boot names the run of the machine and the mount of the root's disk, with a slash between; nil is vfs.Boot.
 	Boot func(root string) string
 	// Moved is told when the revision on the disk has changed.
 	Moved func()

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/local"
@@ -186,10 +187,10 @@ func (e *Engine) firmItems(f vfs.FS, items []materialize.Item) {
 		return
 	}
 	// What the disk lost then looks written to, and nothing worse. But it tells of a failure once.
-	if bad, _ := syncTouched(f, t); len(bad) > 0 {
+	if bad, serr := syncTouched(f, t); len(bad) > 0 || serr != nil {
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		if err := errors.Join(e.doubt(bad, false), e.keepSession()); err != nil {
+		if err := errors.Join(e.doubt(bad, serr != nil), e.keepSession()); err != nil {
 			e.log.Warn("note that the disk failed to write files", "error", err)
 		}
 	}
@@ -206,11 +207,13 @@ func (e *Engine) beginSession() error {
 	}
 	e.session = s
 	boot := e.boot(e.o.Root)
-	if had && (!s.Clean || len(s.Doubted) > 0) && (boot == "" || boot != s.Boot) {
+	if had && mayBeCut(s, boot) {
 		if err := e.afterCut(); err != nil {
 			return err
 		}
-		e.session.Doubted = nil // what is read now is what the disk has
+		if err := e.endDoubts(s.Boot, boot); err != nil {
+			return err
+		}
 	}
 	if e.unclean = had && !s.Clean; e.unclean {
 		if err := e.returnTorn(); err != nil {
@@ -221,6 +224,24 @@ func (e *Engine) beginSession() error {
 	e.session.Boot, e.session.Clean = boot, false
 	e.begun = true
 	return e.keepSession()
+}
+
+// mayBeCut reports whether the disk may have lost something since the session s: boot is what Options.Boot says now.
+func mayBeCut(s local.Session, boot string) bool {
+	return (!s.Clean || len(s.Doubted) > 0) && (boot == "" || boot != s.Boot)
+}
+
+// endDoubts forgets that syncs have failed, once the machine was started anew: what is read then is what the disk has. Another
+// mount may be of the same memory. Then it forgets the files that are gone. mu is held.
+func (e *Engine) endDoubts(before, now string) (err error) {
+	was, _, _ := strings.Cut(before, "/")
+	is, _, _ := strings.Cut(now, "/")
+	e.session.Doubted = slices.DeleteFunc(e.session.Doubted, func(ino uint64) bool {
+		_, there, berr := e.o.Local.ByInode(e.o.ID, ino)
+		err = errors.Join(err, berr)
+		return was != is && was != "" && is != "" || !there && berr == nil
+	})
+	return err
 }
 
 // endSession notes that the folder is left in order, if it is: what is still to be synced is

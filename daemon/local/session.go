@@ -25,7 +25,7 @@ type Session struct {
 	// Cut is when the disk was first looked at after the last power cut, by its own clock in
 	// nanoseconds since 1970; 0: there was none, or all that it left is dealt with.
 	Cut int64 `json:"cut,omitempty"`
-	// Doubted are the inodes of files that a sync has failed for since the disk was mounted, in order: whatever is
+	// Doubted are the inodes of files that a sync has failed for since the machine was started, in order: whatever is
 	// recorded of them later, under any name, may be in memory alone. See Doubt.
 	Doubted []uint64 `json:"doubted,omitempty"`
 }

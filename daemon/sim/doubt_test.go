@@ -14,7 +14,7 @@ import (
 // by then, and also where the node has ended in order.
 func TestSyncFailedLongBefore(t *testing.T) {
 	t.Parallel()
-	for _, how := range []string{"changed places", "ended in order"} {
+	for _, how := range []string{"changed places", "ended in order", "mounted elsewhere"} {
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()
 			simulate(t, 1, 2, func(w *world) {
@@ -27,12 +27,19 @@ func TestSyncFailedLongBefore(t *testing.T) {
 				u.do(u.write("f", "the second"))
 				time.Sleep(time.Minute)
 				at := id.Path("f")
-				if how == "changed places" {
+				switch how {
+				case "mounted elsewhere": // which leaves in memory what is there
+					a.shutdown()
+					a.mounts++
+					a.start()
+					time.Sleep(time.Minute)
+					a.off(vfs.PowerCut, 1)
+				case "changed places":
 					at = "d"
 					u.do(u.exchange("f", "d"))
 					time.Sleep(time.Minute)
 					a.off(vfs.PowerCut, 1)
-				} else {
+				default:
 					a.shutdown()
 					a.disk = a.disk.Crash(vfs.PowerCut, 1)
 					a.boots++

@@ -46,11 +46,12 @@ type machine struct {
 	asked  asked
 	hurt   bool // a disk has failed, or will: the node may end by itself
 
-	mu    sync.Mutex
-	boots int       // how often the machine, not the node alone, was started
-	p     *process  // nil while it is off
-	death *death    // that its node is to have, or has had; nil for none
-	since time.Time // when the node was started last
+	mu     sync.Mutex
+	boots  int       // how often the machine, not the node alone, was started
+	mounts int       // how often its disk got another mount point, as in a container that begins anew
+	p      *process  // nil while it is off
+	death  *death    // that its node is to have, or has had; nil for none
+	since  time.Time // when the node was started last
 }
 
 // running returns the node, nil if there is none.
@@ -152,7 +153,7 @@ func (m *machine) start() {
 	p.propose = propose.New(propose.Options{Self: m.id, Local: p.local, Machine: p.machine, Sender: p, Log: log})
 	lane, err := p.propose.Lane(w.folder)
 	w.must(err)
-	disk, boot := m.disk, fmt.Sprint(m.boots) // off changes both under what still runs
+	disk, boot := m.disk, fmt.Sprintf("%d/%d", m.boots, m.mounts) // off changes both under what still runs
 	p.engine = folder.New(folder.Options{
 		ID: w.folder, Root: "/" + m.name, Self: m.id, Machine: p.machine, Local: p.local, Chunks: p.chunks, Lane: lane,
 		Peers: p, Wake: p.wake, Caught: p.caught, Log: log, Signals: p.signals, Decide: m.decide, Boot: func(string) string { return boot },
