@@ -228,30 +228,45 @@ func TestRecover(t *testing.T) {
 }
 
 // The only member is killed, so that its store lacks its last commits, and its log is lost. It goes on with what its
-// folder holds.
+// folder holds, which is newer than all that history has: no conflict, and no older version comes back.
 func TestAloneWithoutItsLog(t *testing.T) {
 	t.Parallel()
-	ctx := within(t, 90*time.Second)
-	c := shared(t, ctx, 1)
-	a := c.Nodes[0]
-	must(t, a.Stop(ctx))
-	must(t, a.Start(ctx))
-	for _, name := range []string{"f", "g", "h"} {
-		writeFile(t, a, name, []byte("the first of "+name))
-		lockstep(t, ctx, a, 0, "wait")
-		lockstep(t, ctx, a, 0, "invite")
-	}
-	must(t, a.Kill())
-	must(t, os.Remove(filepath.Join(a.Home, "raft/log")))
-	must(t, a.Start(ctx))
-	tells(t, ctx, a, "went on with the cluster alone")
-	writeFile(t, a, "f", []byte("the second of f"))
-	lockstep(t, ctx, a, 0, "wait", "--timeout", "30s")
-	lockstep(t, ctx, a, 0, "invite")
-	for name, want := range map[string]string{"f": "the second of f", "g": "the first of g", "h": "the first of h"} {
-		if r := lockstep(t, ctx, a, 0, "cat", folderName+":"+name+"@head"); r.Stdout != want {
-			t.Errorf("history has %q at %s, want %q", r.Stdout, name, want)
-		}
+	for _, when := range []string{"in its first run", "in a later one"} {
+		t.Run(when, func(t *testing.T) {
+			t.Parallel()
+			ctx := within(t, 90*time.Second)
+			a := shared(t, ctx, 1).Nodes[0]
+			save := func(files map[string]string) {
+				for name, text := range files {
+					writeFile(t, a, name, []byte(text))
+				}
+				lockstep(t, ctx, a, 0, "wait", "--timeout", "30s")
+				lockstep(t, ctx, a, 0, "invite")
+			}
+			save(map[string]string{"edited": "one", "back": "one"})
+			save(map[string]string{"back": "two"})
+			if when == "in a later one" {
+				must(t, a.Stop(ctx))
+				must(t, a.Start(ctx))
+			}
+			want := map[string]string{"edited": "two", "back": "one", "d/new": "one"}
+			save(want)
+			must(t, a.Kill())
+			must(t, os.Remove(filepath.Join(a.Home, "raft/log")))
+			must(t, a.Start(ctx))
+			tells(t, ctx, a, "went on with the cluster alone")
+			save(map[string]string{"after": "one"})
+			want["after"] = "one"
+			for name, text := range want {
+				got, err := os.ReadFile(at(a, name))
+				if r := lockstep(t, ctx, a, 0, "cat", folderName+":"+name+"@head"); err != nil || r.Stdout != text || string(got) != text {
+					t.Errorf("at %s history has %q and the disk %q, want %q; %v", name, r.Stdout, got, text, err)
+				}
+			}
+			if got := snapshot(t, a); len(got) != len(want)+1 {
+				t.Errorf("the folder holds %v", got)
+			}
+		})
 	}
 }
 

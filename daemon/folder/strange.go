@@ -5,6 +5,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -27,16 +28,29 @@ func (e *Engine) settleStrange() error {
 	if err != nil {
 		return err
 	}
+	s, had, err := e.o.Local.Session(e.o.ID)
+	if err != nil {
+		return err
+	}
+	cut := had && mayBeCut(s, e.boot(e.o.Root))
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	b, n := e.o.Local.NewBatch(), 0
 	err = e.o.Local.Below(e.o.ID, "", func(p id.Path, r local.Row) error {
-		if r.Base.Revision <= head.Revision {
+		switch old := r; {
+		case m.Ahead && r.Base.Revision != 0 && !lostToCut(r) && (!cut || s.Durable(r)): // what may be torn is no edit
+			if held, err := v.Holds(e.o.ID, r.Base); err != nil || held {
+				return err
+			}
+			if err := e.recordAhead(v, b, head, p, r); err != nil {
+				return err
+			}
+		case r.Base.Revision <= head.Revision:
 			return nil
+		default:
+			r.Base = noHistory
+			e.putRow(b, p, r, &old)
 		}
-		old := r
-		r.Base = noHistory
-		e.putRow(b, p, r, &old)
 		if n++; n%movedBatch != 0 {
 			return nil
 		}
@@ -48,10 +62,30 @@ func (e *Engine) settleStrange() error {
 		b.Discard()
 		return err
 	}
-	m.Strange = false
+	m.Strange, m.Ahead = false, false
 	b.SetFolder(m)
 	e.log.Info("compared with another history", "head", head.Revision, "records of revisions that it lacks", n)
 	return b.Commit(true)
+}
+
+// recordAhead is for the record of a version that came after all that is left of history: the disk was made from the head's
+// version of the path, and is read again, as an edit of that or as something new. mu is held.
+func (e *Engine) recordAhead(v *meta.View, b *local.Batch, head meta.Commit, p id.Path, old local.Row) error {
+	was, _, err := v.At(e.o.ID, p, head.Revision)
+	if err != nil {
+		return err
+	}
+	if was.Entry.Kind == meta.Absent {
+		b.Delete(e.o.ID, p, old)
+		return nil
+	}
+	r := local.Row{Base: head.Base(), Entry: was.Entry, Stat: vfs.Stat{Kind: old.Stat.Kind, Ino: old.Stat.Ino}, File: old.File}
+	if was.Entry.Kind != old.Entry.Kind {
+		r = old
+		r.Base = noHistory
+	}
+	e.putRow(b, p, r, &old)
+	return nil
 }
 
 // mine reports whether node is self, under a key that it has or had.

@@ -261,6 +261,9 @@ type Folder struct {
 	// Strange: the node goes on with another history than the records were made with, and
 	// they have not been compared with it yet.
 	Strange bool `json:"strange,omitempty"`
+	// Ahead, with Strange: that history is the beginning of the one that the records were made with. What they
+	// have and it lacks is newer than all of it.
+	Ahead bool `json:"ahead,omitempty"`
 	// Kept are the patterns of what was kept here before: what they leave out and is
 	// kept now has not been compared with history yet. The newest comes last.
 	Kept []string `json:"kept,omitempty"`

@@ -31,7 +31,12 @@ func (d *DB) SetNote(name string, data []byte, sync bool) error {
 // the one it had: n is the index up to which that is known to be committed, instead of all
 // that was known. The folders' records may name revisions that the new history does not
 // have, or has otherwise: each folder's engine sees to that once, for Folder.Strange.
-func (d *DB) NewHistory(n uint64) (err error) {
+func (d *DB) NewHistory(n uint64) error { return d.newHistory(n, false) }
+
+// ShorterHistory is NewHistory for the node's own history, of which the end may be lost: see Folder.Ahead.
+func (d *DB) ShorterHistory(n uint64) error { return d.newHistory(n, true) }
+
+func (d *DB) newHistory(n uint64, own bool) (err error) {
 	b := d.kv.NewBatch()
 	defer func() {
 		if err != nil {
@@ -54,6 +59,7 @@ func (d *DB) NewHistory(n uint64) (err error) {
 		return err
 	}
 	for _, f := range all {
+		f.Ahead = own && (f.Ahead || !f.Strange)
 		f.Strange, f.Seen, f.Behind = true, 0, true
 		setFolder(b, f)
 	}

@@ -381,7 +381,7 @@ func (fs *folders) create(ctx context.Context, name string) (id.Folder, error) {
 	if out.Kind == meta.Refused {
 		return f, errors.New(out.Reason)
 	}
-	return f, nil
+	return f, fs.n.metaStore.Flush() // or the log alone would know the folder, and its loss end it
 }
 
 // remove ends a folder on this node, if it is kept here: the user's files stay, the

@@ -182,5 +182,5 @@ func (m *mending) alone(c *cannotGoOn) (err error) {
 		return err
 	}
 	// What was known to be committed may be of entries that only others have.
-	return n.local.NewHistory(n.machine.AppliedIndex())
+	return n.local.ShorterHistory(n.machine.AppliedIndex())
 }

@@ -254,7 +254,7 @@ func (n *Node) found(ctx context.Context) error {
 			return err
 		}
 		if !c.ID.IsZero() {
-			return nil
+			return n.metaStore.Flush() // with an empty store a node that has lost its log would found the cluster again
 		}
 		body, err := meta.EncodeCommand(meta.ClusterCmd{ID: n.cfg.Cluster, Level: meta.FeatureLevel, First: meta.NodeRecord{
 			ID: n.self, Name: n.cfg.Name, Address: n.cfg.Advertise, Role: meta.RoleAuto,
