@@ -2,7 +2,9 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -34,10 +36,16 @@ func survivesWritingOver(t *testing.T, ctx context.Context, n *harness.Node, the
 		writeFile(t, n, p, []byte("written over"))
 	}
 	lockstep(t, ctx, n, 0, "wait", folderName)
-	dir := filepath.Join(t.TempDir(), "then")
-	lockstep(t, ctx, n, 0, "restore", folderName+"@then", "--to", dir)
+	restoresAs(t, ctx, n, "then", then)
+}
+
+// restoresAs finds a tagged revision as it was.
+func restoresAs(t *testing.T, ctx context.Context, n *harness.Node, tag string, want harness.Tree) {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), tag)
+	lockstep(t, ctx, n, 0, "restore", folderName+"@"+tag, "--to", dir)
 	got, err := harness.Snapshot(dir)
-	if diff := harness.Diff(then, got); err != nil || len(diff) > 0 {
+	if diff := harness.Diff(want, got); err != nil || len(diff) > 0 {
 		t.Errorf("what was written over: %q, %v", diff, err)
 	}
 }
@@ -123,4 +131,64 @@ func TestTakeOverIsTold(t *testing.T) {
 	if out := lockstep(t, ctx, stays, 0, "status").Stdout; !strings.Contains(strings.Join(strings.Fields(out), " "), "5 files are still to be stored in the home") {
 		t.Errorf("status:\n%s", out)
 	}
+}
+
+// TestRemovalBesideChangesThatWait: what who stays has written over or deleted, and not committed, is in the home of who goes
+// alone. It is fetched from there.
+func TestRemovalBesideChangesThatWait(t *testing.T) {
+	t.Parallel()
+	ctx := within(t, 3*time.Minute)
+	c := shared(t, ctx, 2)
+	stays, goes := c.Nodes[0], c.Nodes[1]
+	then := someTagged(t, ctx, goes)
+	lockstep(t, ctx, stays, 0, "folder", "pause", folderName)
+	writeFile(t, stays, "f3", []byte("written over"))
+	must(t, os.Remove(at(stays, "f4")))
+	must(t, harness.Until(ctx, "all to be seen", func() error { return seesAll(ctx, stays, 2) }))
+	lockstep(t, ctx, stays, 0, "node", "rm", goes.Name)
+	must(t, goes.Kill())
+	restoresAs(t, ctx, stays, "then", then)
+}
+
+// TestRemovalBesideAHaltedFolder: a folder whose disk is gone has nothing, whatever it had.
+func TestRemovalBesideAHaltedFolder(t *testing.T) {
+	t.Parallel()
+	ctx := within(t, 3*time.Minute)
+	c := shared(t, ctx, 2)
+	stays, goes := c.Nodes[0], c.Nodes[1]
+	someTagged(t, ctx, goes)
+	must(t, os.Rename(stays.Tree, stays.Tree+".away"))
+	must(t, harness.Until(ctx, "the folder to halt", func() error {
+		st, err := stays.Folder(ctx, folderName)
+		if err == nil && st.State != control.StateHalted {
+			err = fmt.Errorf("it is %s", st.State)
+		}
+		return err
+	}))
+	refused(t, ctx, stays, 1, []string{"no other node that is online is known to have all"}, "node", "rm", goes.Name)
+}
+
+// TestRemovalWhileItsHeirIsKilled: of two that have the folder one stores the files. The other does where that one ends.
+func TestRemovalWhileItsHeirIsKilled(t *testing.T) {
+	t.Parallel()
+	ctx := within(t, 3*time.Minute)
+	c := shared(t, ctx, 3)
+	heir, other, goes := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	var ids []string
+	for _, n := range []*harness.Node{heir, other} {
+		st, err := n.Client().Status(ctx, control.StatusRequest{})
+		must(t, err)
+		ids = append(ids, st.Node.ID)
+	}
+	if ids[1] < ids[0] {
+		heir, other = other, heir
+	}
+	must(t, errors.Join(heir.Stop(ctx), heir.Start(ctx, failpoint.Env+"=takeover/file=kill")))
+	must(t, errors.Join(other.Stop(ctx), other.Start(ctx, slowTakeOver)))
+	then := someTagged(t, ctx, goes)
+	must(t, harness.Until(ctx, "all to be seen", func() error { return errors.Join(seesAll(ctx, other, 3), seesAll(ctx, heir, 3)) }))
+	lockstep(t, ctx, other, 0, "node", "demote", heir.Name)
+	lockstep(t, ctx, other, 0, "node", "rm", goes.Name)
+	must(t, goes.Kill())
+	survivesWritingOver(t, ctx, other, then)
 }

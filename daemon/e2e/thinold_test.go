@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -147,12 +146,7 @@ func smallFilesOnce(t *testing.T, ctx context.Context, n *harness.Node, size int
 			return nil
 		}))
 	}
-	dir := filepath.Join(t.TempDir(), "first")
-	lockstep(t, ctx, n, 0, "restore", folderName+"@first", "--to", dir)
-	got, err := harness.Snapshot(dir)
-	if diff := harness.Diff(first, got); err != nil || len(diff) > 0 {
-		t.Errorf("what was written over: %q, %v", diff, err)
-	}
+	restoresAs(t, ctx, n, "first", first)
 }
 
 // TestThinKeeperKnowsWhatItKeeps: a machine that was off while a version was replaced has nothing of it. When it keeps some

@@ -294,7 +294,10 @@ func Reader(ctx context.Context, s *chunks.Store, p Puller, folder id.Folder, pr
 	r := &reader{PipeReader: pr, cancel: cancel, done: make(chan struct{})}
 	go func() {
 		defer close(r.done)
-		pw.CloseWithError(copyFile(ctx, pw, s, p, folder, prefer, file))
+		pw.CloseWithError(eachChunk(ctx, s, p, folder, prefer, file, func(_ chunks.Piece, data []byte) error {
+			_, err := pw.Write(data)
+			return err
+		}))
 	}()
 	return r
 }
@@ -314,7 +317,19 @@ func (r *reader) Close() error {
 	return err
 }
 
-func copyFile(ctx context.Context, w io.Writer, s *chunks.Store, p Puller, folder id.Folder, prefer []id.Node, file chunks.File) error {
+// Pack puts all chunks of a file into packs, pulling those that are not here: for a version whose file was written over.
+// They are durable after a Sync. chunks.ErrMissing: nobody gave one.
+func Pack(ctx context.Context, s *chunks.Store, p Puller, folder id.Folder, prefer []id.Node, file chunks.File) error {
+	return eachChunk(ctx, s, p, folder, prefer, file, func(piece chunks.Piece, data []byte) error {
+		if piece.Zero {
+			return nil
+		}
+		return s.Put(ctx, chunks.Chunk, piece.ID, data)
+	})
+}
+
+// eachChunk gives a file's chunks to do, in their order, from here or from others. data is valid until that returns.
+func eachChunk(ctx context.Context, s *chunks.Store, p Puller, folder id.Folder, prefer []id.Node, file chunks.File, do func(piece chunks.Piece, data []byte) error) error {
 	if file.Size == 0 {
 		return nil
 	}
@@ -331,7 +346,7 @@ func copyFile(ctx context.Context, w io.Writer, s *chunks.Store, p Puller, folde
 		if err != nil {
 			return err
 		}
-		if _, err := w.Write(data); err != nil {
+		if err := do(piece, data); err != nil {
 			return err
 		}
 		buf = data[:0]

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -114,7 +115,7 @@ func (e *Engine) takeOverAll(ctx context.Context, x *takingOver) error {
 		if err := failpoint.Hit("takeover/file"); err != nil {
 			return err
 		}
-		n, err := e.packNewest(ctx, x.paths[0])
+		n, err := e.packNewest(ctx, x.paths[0], from)
 		if err != nil && (ctx.Err() != nil || noPlace(err) || n < 0) {
 			return errors.Join(err, e.o.Chunks.Sync(ctx))
 		}
@@ -133,7 +134,7 @@ func (e *Engine) takeOverAll(ctx context.Context, x *takingOver) error {
 		return err
 	}
 	if len(x.failed) > 0 {
-		return fmt.Errorf("%d of %d files could not be read, one is %q", len(x.failed), x.files, string(x.failed[0]))
+		return fmt.Errorf("%d of %d files could be neither read nor fetched, one is %q", len(x.failed), x.files, string(x.failed[0]))
 	}
 	e.log.Info("newest versions were taken over", "files", x.files)
 	return e.o.Local.TookOver(e.o.ID, from)
@@ -182,8 +183,8 @@ func (e *Engine) leftToFiles(from []id.Node) (out []id.Path, err error) {
 }
 
 // packNewest packs what a file holds, and returns how much that is; less than 0 where the folder cannot be read at all.
-// One that is not as it is recorded is left out.
-func (e *Engine) packNewest(ctx context.Context, p id.Path) (n int64, err error) {
+// One that is not as it is recorded is left out, unless one of those that it is taken over from can still give it.
+func (e *Engine) packNewest(ctx context.Context, p id.Path, from []id.Node) (n int64, err error) {
 	f, err := e.openFS() // each time, for one that is held open keeps its disk from being unmounted
 	if err != nil {
 		return -1, err
@@ -195,9 +196,27 @@ func (e *Engine) packNewest(ctx context.Context, p id.Path) (n int64, err error)
 	}
 	err = e.packKept(ctx, f, p, row, e.o.RoomToPack)
 	if errors.Is(err, chunks.ErrChanged) || isGone(err) {
-		return 0, nil
+		err = e.pullNewest(ctx, row.Entry, from)
 	}
 	return row.Entry.Size, err
+}
+
+// pullNewest packs a version whose file its user has written over or removed, which need not be committed for long: the
+// folder is paused, or the deletion held. It does nothing unless one of from is another member still.
+func (e *Engine) pullNewest(ctx context.Context, v meta.Entry, from []id.Node) error {
+	view := e.o.Machine.View()
+	members, err := view.Nodes()
+	if err = errors.Join(err, view.Close()); err != nil {
+		return err
+	}
+	i := slices.IndexFunc(members, func(m meta.NodeRecord) bool { return m.ID != e.o.Self && slices.Contains(from, m.ID) })
+	if i < 0 {
+		return nil
+	}
+	if err := e.o.RoomToPack(); err != nil {
+		return fmt.Errorf("%w: %w", errNoRoom, err)
+	}
+	return fetch.Pack(ctx, e.o.Chunks, e.o.Peers, e.o.ID, []id.Node{members[i].ID}, fileOf(v))
 }
 
 // madeBy returns who has made the content that is recorded of a path, wherever it was then. Who has only renamed it or

@@ -104,7 +104,7 @@ func (s service) onlyThere(ctx context.Context, node id.Node) (out []string, err
 		out = nil
 		for f, want := range need {
 			of := slices.DeleteFunc(slices.Clone(states), func(st peers.FolderState) bool { return st.Folder != f })
-			if slices.ContainsFunc(of, func(st peers.FolderState) bool { return st.Whole(want) }) {
+			if slices.ContainsFunc(of, func(st peers.FolderState) bool { return st.Whole(want) && !st.Halted }) {
 				continue
 			}
 			out = append(out, s.folderName(f))

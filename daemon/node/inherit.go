@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -24,11 +25,11 @@ func (n *Node) inherit(gone []id.Node) error {
 	if err != nil || len(gone) == 0 || n.members.removed() {
 		return err
 	}
-	return n.takeOver(gone)
+	return n.takeOver(gone, false)
 }
 
-// takeOver begins this node's part of that, for members that have gone or are about to.
-func (n *Node) takeOver(gone []id.Node) error {
+// takeOver begins this node's part of that, for members that have gone or are about to. all: it leaves no folder to another.
+func (n *Node) takeOver(gone []id.Node, all bool) error {
 	maps, err := n.local.Folders()
 	if err != nil {
 		return err
@@ -41,7 +42,7 @@ func (n *Node) takeOver(gone []id.Node) error {
 		var from []id.Node
 		if other, err := n.otherHeir(f.ID, gone); err != nil {
 			return err
-		} else if !other {
+		} else if all || !other {
 			from = gone
 		}
 		if set.History == historyThin && !set.Lossy {
@@ -67,6 +68,10 @@ const (
 	heirTime       = 2 * time.Second
 )
 
+// bequeathRounds is how often those who stay store what a member has kept, where it goes on committing, and maxTakingOver how
+// many requests for that a folder notes.
+const bequeathRounds, maxTakingOver = 3, 64
+
 // takenOver waits until the newest versions of a folder that are to be stored here are, or cannot be.
 func (n *Node) takenOver(ctx context.Context, f id.Folder) error {
 	for {
@@ -84,9 +89,15 @@ func (n *Node) takenOver(ctx context.Context, f id.Folder) error {
 }
 
 // Inherit implements peers.Heir.
-func (b backend) Inherit(ctx context.Context, leaving id.Node, begin bool) (done bool, err error) {
-	if begin {
-		if err := b.n.takeOver([]id.Node{leaving}); err != nil {
+func (b backend) Inherit(ctx context.Context, leaving id.Node, step peers.InheritStep) (done bool, err error) {
+	if leaving == b.n.self || !slices.Contains(b.n.members.Nodes(), leaving) {
+		return true, nil // it has nothing of one that it does not know yet
+	}
+	if step != peers.InheritAsk {
+		if err := b.n.mayInherit(); err != nil {
+			return false, err
+		}
+		if err := b.n.takeOver([]id.Node{leaving}, step == peers.InheritAll); err != nil {
 			return false, err
 		}
 	}
@@ -105,9 +116,68 @@ func (b backend) Inherit(ctx context.Context, leaving id.Node, begin bool) (done
 	return true, nil
 }
 
+// mayInherit says why another member's word that one is leaving is not acted upon: each is noted, and costs a pass.
+func (n *Node) mayInherit() error {
+	for f := range n.folders.all() {
+		if from, err := n.local.TakingOver(f); err != nil {
+			return err
+		} else if len(from) >= maxTakingOver {
+			return fmt.Errorf("it was asked %d times, and is not done with that", len(from))
+		}
+	}
+	return nil
+}
+
 // bequeath has those who stay store the newest versions that a member has kept, while it can still give what is written over
-// meanwhile. That takes as long as it takes. One who does not answer does his part when he hears of the removal.
+// meanwhile. That takes as long as it takes, and is done again for what that member commits in the meantime.
 func (s service) bequeath(ctx context.Context, what string, rec meta.NodeRecord) error {
+	step := peers.InheritBegin
+	for range bequeathRounds {
+		before, err := s.proposals(ctx, rec.ID)
+		if err != nil {
+			return err
+		}
+		if _, err := s.onlyThere(ctx, rec.ID); err != nil { // it waits for who is about to have them
+			return err
+		}
+		silent, err := s.askHeirs(ctx, what, rec, step)
+		if err == nil && silent && step != peers.InheritAll { // others may have left it to that one
+			step = peers.InheritAll
+			_, err = s.askHeirs(ctx, what, rec, step)
+		}
+		if err != nil {
+			return err
+		}
+		if after, err := s.proposals(ctx, rec.ID); err != nil || after == before {
+			return err
+		}
+	}
+	return control.Errorf(control.CodeFailed, "%s: %s goes on committing, and what it commits is in its home alone", what, rec.Name).
+		WithHint("`lockstep folder pause` there, and run it again; --force removes it all the same")
+}
+
+// proposals counts what a member has proposed for folders, as far as the cluster has committed by now.
+func (s service) proposals(ctx context.Context, node id.Node) (n id.Sequence, err error) {
+	if _, err := s.freshen(ctx, true); err != nil {
+		return 0, err
+	}
+	v := s.n.machine.View()
+	defer func() { err = errors.Join(err, v.Close()) }()
+	all, err := v.Folders()
+	for _, f := range all {
+		lane, err := v.Lane(node, f.ID)
+		if err != nil {
+			return 0, err
+		}
+		n += lane.Last
+	}
+	return n, err
+}
+
+// askHeirs has each member that is online do a step, and waits until it is done. silent: one has not answered. It does
+// its part when it hears of the removal.
+func (s service) askHeirs(ctx context.Context, what string, rec meta.NodeRecord, step peers.InheritStep) (silent bool, err error) {
+	var unheard atomic.Bool
 	g, ctx := errgroup.WithContext(ctx)
 	for _, m := range s.n.members.records() {
 		if m.ID == rec.ID || m.ID != s.n.self && !s.n.peers.Online(m.ID) {
@@ -115,27 +185,31 @@ func (s service) bequeath(ctx context.Context, what string, rec meta.NodeRecord)
 		}
 		ask := backend(s).Inherit
 		if m.ID != s.n.self {
-			ask = func(ctx context.Context, leaving id.Node, begin bool) (bool, error) {
-				done, err := s.n.peers.Inherit(ctx, m.ID, leaving, begin)
+			ask = func(ctx context.Context, leaving id.Node, step peers.InheritStep) (bool, error) {
+				done, err := s.n.peers.Inherit(ctx, m.ID, leaving, step)
 				if err != nil && (!errors.Is(err, peers.ErrStatus) || errors.Is(err, peers.ErrOldVersion)) {
+					unheard.Store(true)
 					return true, context.Cause(ctx)
 				}
 				return done, err
 			}
 		}
 		g.Go(func() error {
-			done, err := ask(ctx, rec.ID, true)
+			done, err := ask(ctx, rec.ID, step)
 			for err == nil && !done {
-				done, err = ask(ctx, rec.ID, false)
+				if err = pause(ctx, takingOverPoll); err == nil {
+					done, err = ask(ctx, rec.ID, peers.InheritAsk)
+				}
 			}
 			if err == nil || ctx.Err() != nil {
 				return err
 			}
 			return control.Errorf(control.CodeFailed, "%s: %s cannot store the newest versions that %s has kept: %w", what, m.Name, rec.Name, err).
-				WithHint("mend that and run it again; --force removes it all the same, and what is written over until they are stored is in its home alone")
+				WithHint("mend that and run it again (it has no vote meanwhile); --force removes it all the same, and what is written over until they are stored is in its home alone")
 		})
 	}
-	return g.Wait()
+	err = g.Wait()
+	return unheard.Load(), err
 }
 
 // left returns those of gone that are members under no new key.

@@ -2,10 +2,15 @@ package node
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/chunks"
@@ -14,29 +19,71 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
+// sharedByTwo has two of a cluster's voters keep the folder docs, and returns its root on the first.
+func sharedByTwo(t *testing.T, ctx context.Context) (a, b service, root string) {
+	t.Helper()
+	nodes := voterCluster(t)
+	a, b = service{nodes[0]}, service{nodes[1]}
+	var roots []string
+	for _, s := range []service{a, b} {
+		root, err := filepath.EvalSymlinks(t.TempDir())
+		if err == nil {
+			_, err = s.FolderAdd(ctx, control.FolderAddRequest{Path: control.RawPath(root), Name: "docs"})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		roots = append(roots, root)
+	}
+	return a, b, roots[0]
+}
+
+// TestRemoveOfWhoCommitsMeanwhile: what it commits while its newest versions are being stored is stored too. One that never
+// ceases is not removed.
+func TestRemoveOfWhoCommitsMeanwhile(t *testing.T) {
+	ctx := minute(t)
+	a, b, root := sharedByTwo(t, ctx)
+	var files atomic.Int64
+	write := func() error {
+		text := strconv.FormatInt(files.Add(1), 10)
+		err := os.WriteFile(filepath.Join(root, text), []byte(text), 0o600)
+		_, werr := a.Wait(ctx, control.WaitRequest{All: true})
+		return errors.Join(err, werr)
+	}
+	if err := write(); err != nil {
+		t.Fatal(err)
+	}
+	defer failpoint.Set("takeover/file", nil)
+	failpoint.Set("takeover/file", write)
+	if _, err := b.NodeRemove(ctx, control.NodeRemoveRequest{Name: "n0"}); err == nil || !strings.Contains(err.Error(), "goes on committing") {
+		t.Fatalf("of one that never ceases: %v", err)
+	}
+	failpoint.Set("takeover/file", sync.OnceValue(write))
+	if _, err := b.NodeRemove(ctx, control.NodeRemoveRequest{Name: "n0"}); err != nil {
+		t.Fatal(err)
+	}
+	for i := range files.Load() {
+		text := []byte(strconv.FormatInt(i+1, 10))
+		if n, err := b.n.chunks.Unpacked(ctx, chunks.File{Size: int64(len(text)), Content: id.Sum(text)}); err != nil || n != 0 {
+			t.Errorf("%s is in its file alone: %v", text, err)
+		}
+	}
+}
+
 // TestRemoveOfWhoWritesOn: a machine that is to be removed replaces versions while its vote moves. They
 // are in history on those who stay.
 func TestRemoveOfWhoWritesOn(t *testing.T) {
-	nodes := voterCluster(t)
 	ctx := minute(t)
-	a, b := service{nodes[0]}, service{nodes[1]}
+	a, b, root := sharedByTwo(t, ctx)
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	var roots []string
-	for _, s := range []service{a, b} {
-		root, err := filepath.EvalSymlinks(t.TempDir())
-		must(err)
-		_, err = s.FolderAdd(ctx, control.FolderAddRequest{Path: control.RawPath(root), Name: "docs"})
-		must(err)
-		roots = append(roots, root)
-	}
 	write := func(i int) {
 		t.Helper()
-		must(os.WriteFile(filepath.Join(roots[0], "x"), []byte(strconv.Itoa(i)), 0o600))
+		must(os.WriteFile(filepath.Join(root, "x"), []byte(strconv.Itoa(i)), 0o600))
 		_, err := a.Wait(ctx, control.WaitRequest{})
 		must(err)
 	}

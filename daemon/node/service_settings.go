@@ -53,6 +53,9 @@ func (s service) FolderSet(ctx context.Context, r control.FolderSetRequest) (con
 			return res, control.Errorf(control.CodeFailed, "set folder: %w", err)
 		}
 		if history, is := own[keyHistory]; is && !r.AcceptLoss {
+			if e := s.n.folders.engine(rec.ID); e != nil {
+				e.TakeOver() // where it has failed before, at once
+			}
 			if err := s.n.takenOver(ctx, rec.ID); err != nil {
 				return res, control.Errorf(control.CodeFailed, "set folder: history=%s holds, but the newest versions are not all in the home yet: %w", history, err).
 					WithHint("it goes on by itself; what you write over while `lockstep status` says so may be missing in history")

@@ -14,11 +14,11 @@ import (
 // heir is a backend that has room for what one node leaves, and is done when it is asked again.
 type heir struct{ Backend }
 
-func (heir) Inherit(_ context.Context, leaving id.Node, begin bool) (bool, error) {
+func (heir) Inherit(_ context.Context, leaving id.Node, step InheritStep) (bool, error) {
 	if leaving != (id.Node{}) {
 		return false, errors.New("no room")
 	}
-	return !begin, nil
+	return step == InheritAsk, nil
 }
 
 func TestInherit(t *testing.T) {
@@ -26,15 +26,15 @@ func TestInherit(t *testing.T) {
 	var m members
 	a, old := start(t, &m), start(t, &m)
 	b := start(t, &m, func(o *Options) { o.Backend = heir{o.Backend} })
-	for _, begin := range []bool{true, false} {
-		if done, err := a.Inherit(t.Context(), b.id(), id.Node{}, begin); err != nil || done == begin {
-			t.Errorf("begin %v: %v, %v", begin, done, err)
+	for _, step := range []InheritStep{InheritBegin, InheritAll, InheritAsk} {
+		if done, err := a.Inherit(t.Context(), b.id(), id.Node{}, step); err != nil || done != (step == InheritAsk) {
+			t.Errorf("step %d: %v, %v", step, done, err)
 		}
 	}
-	if _, err := a.Inherit(t.Context(), b.id(), id.Node{7}, true); !errors.Is(err, ErrStatus) || errors.Is(err, ErrOldVersion) {
+	if _, err := a.Inherit(t.Context(), b.id(), id.Node{7}, InheritBegin); !errors.Is(err, ErrStatus) || errors.Is(err, ErrOldVersion) {
 		t.Errorf("without room: %v", err)
 	}
-	if _, err := a.Inherit(t.Context(), old.id(), id.Node{}, true); !errors.Is(err, ErrOldVersion) {
+	if _, err := a.Inherit(t.Context(), old.id(), id.Node{}, InheritBegin); !errors.Is(err, ErrOldVersion) {
 		t.Errorf("an older member: %v", err)
 	}
 	for size := range 2 * inheritLen {
