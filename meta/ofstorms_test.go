@@ -158,3 +158,17 @@ func TestMadeInTheDirectoryThatOthersMadeAnew(t *testing.T) {
 	w.from(nodeB, b, edit("a/f", own(2), file("two")))
 	w.wantTree("a: /", "c: /", "c/f: two")
 }
+
+// Others make a directory of a file, and move back into it what its user had once made there, and had seen go. He deletes the
+// file, and none of that.
+func TestDeletedAsAFileLongAfter(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeB, put("b", Base{}, dir()), put("b/c", Base{}, file("one")))
+	b := w.head()
+	w.from(nodeA, b, mv("b/c", "c", b), put("b", b, file("two")))
+	b = w.head()
+	w.from(nodeA, b, put("b", b, dir()), mv("c", "b/c", b))
+	w.from(nodeB, b, del("b", b))
+	w.wantTree("b: /", "b/c: one")
+}

@@ -236,8 +236,8 @@ func (c *commit) knowsIn(q, p id.Path, r ref, name id.Path) bool {
 	if along {
 		past = append(slices.Clone(past), c.past[q.Rebase(p, from)]...)
 	}
-	for _, x := range past { // or it has put it there itself, whoever took it along since
-		if x.by == c.node && !x.unseen && !x.copied && x.f.is() == s.f.is() && s.wrote <= x.rev {
+	for _, x := range past { // or it has put it there itself, whoever took it along since; of older work Seen tells
+		if x.rev > c.seen && x.by == c.node && !x.unseen && !x.copied && x.f.is() == s.f.is() && s.wrote <= x.rev {
 			return true
 		}
 	}
