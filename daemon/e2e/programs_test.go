@@ -260,7 +260,8 @@ func rsync(t *testing.T, ctx context.Context, c *harness.Cluster, dir string) {
 }
 
 // A file of one size is overwritten in place twice a second. Each version that was left alone is in
-// history, and the others end with the last.
+// history, and the others end with the last. On a busy machine the writer can be late for one tick and in
+// time for the next, or the daemon without a processor: such a version was not left alone.
 func TestSameSizeOverwrites(t *testing.T) {
 	t.Parallel()
 	times := count(10, 120)
@@ -270,25 +271,39 @@ func TestSameSizeOverwrites(t *testing.T) {
 	text := func(i int) []byte { return fmt.Appendf(nil, "version %04d\n", i) }
 	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()
+	short := count(0, 1) == 0
+	alone := make([]time.Duration, times) // less what the daemon waited for a processor
 	for i := range times {
 		begun := time.Now()
 		writeFile(t, a, "f", text(i))
-		if count(0, 1) == 0 { // however busy the machine is, it is left alone until it is taken
+		written, starved := time.Now(), a.Starved()
+		if short { // however busy the machine is, it is left alone until it is taken
 			queuedAfter(t, a, "f", begun)
 		}
 		<-tick.C
+		alone[i] = time.Since(written) - (a.Starved() - starved)
 	}
 	everywhere(t, ctx, c, a)
 	settled(t, ctx, c)
 	list := versions(t, ctx, c.Nodes[1], "f")
 	slices.Reverse(list)
-	if len(list) != times {
-		t.Errorf("%d versions in history of %d", len(list), times)
+	var kept []string
+	for _, v := range list {
+		kept = append(kept, lockstep(t, ctx, c.Nodes[1], 0, "cat", fmt.Sprintf("%s:f@%d", folderName, v.Revision)).Stdout)
 	}
-	for i, v := range list {
-		got := lockstep(t, ctx, c.Nodes[1], 0, "cat", fmt.Sprintf("%s:f@%d", folderName, v.Revision)).Stdout
-		if len(list) == times && got != string(text(i)) {
-			t.Errorf("revision %d is %q, want %q", v.Revision, got, text(i))
+	t.Logf("%d versions in history of %d; the shortest was left alone for %s", len(kept), times, slices.Min(alone))
+	if len(kept) < times*9/10 {
+		t.Error("so few show nothing, however busy the machine was")
+	}
+	for i := range times {
+		switch {
+		case len(kept) > 0 && kept[0] == string(text(i)):
+			kept = kept[1:]
+		case short || i == times-1 || alone[i] >= 250*time.Millisecond:
+			t.Errorf("version %d was left alone for %s, and is not in history", i, alone[i])
 		}
+	}
+	if len(kept) > 0 {
+		t.Errorf("history has what was not written, or not in this order: %q", kept)
 	}
 }

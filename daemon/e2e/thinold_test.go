@@ -226,6 +226,15 @@ func TestAcceptLoss(t *testing.T) {
 	writeFile(t, a, "file", second)
 	lockstep(t, ctx, a, 0, "wait", folderName)
 	lockstep(t, ctx, a, 1, "cat", at(made))
+	// No disk could hold the head after such a rollback.
+	for _, args := range [][]string{{at(made)}, {fmt.Sprintf("%s@%d", folderName, made)}, {"--dry-run", at(made)}} {
+		if said := lockstep(t, ctx, a, 1, append([]string{"rollback"}, args...)...).Stderr; !strings.Contains(said, "nobody has") {
+			t.Errorf("rollback %v: %s", args, said)
+		}
+	}
+	if n := len(versions(t, ctx, a, "file")); n != 2 {
+		t.Fatalf("%d versions after rollbacks that were refused", n)
+	}
 
 	collected(t, ctx, a)
 	lockstep(t, ctx, a, 0, "folder", "set", folderName, "history=full")
@@ -236,6 +245,8 @@ func TestAcceptLoss(t *testing.T) {
 	if got := lockstep(t, ctx, a, 0, "cat", at(made)).Stdout; got != string(second) {
 		t.Error("with history=full what was written over has other bytes")
 	}
+	lockstep(t, ctx, a, 0, "rollback", at(made))
+	lockstep(t, ctx, a, 0, "wait", folderName)
 }
 
 // noise returns bytes that nothing makes smaller, the same for a seed.

@@ -130,6 +130,9 @@ func (s service) Rollback(ctx context.Context, r control.RollbackRequest, emit f
 	if err := known(v, f, p); err != nil {
 		return res, err
 	}
+	if err := s.n.restorable(ctx, v, f, p, c.Revision, head.Revision); err != nil {
+		return res, err
+	}
 	if r.DryRun {
 		return res, rollbackChanges(ctx, v, f.ID, p, &res, emit)
 	}

@@ -78,6 +78,16 @@ func everThin(f meta.Folder) bool {
 	return false
 }
 
+// everLossy reports whether some member accepts, or has accepted, that nobody has some versions of a folder.
+func everLossy(f meta.Folder) bool {
+	for key, name := range f.Options {
+		if strings.HasPrefix(key, optionThin) && strings.HasSuffix(name, loses) {
+			return true
+		}
+	}
+	return false
+}
+
 // anyThin reports whether some member keeps a folder thin, or has.
 func (n *Node) anyThin() (thin bool, err error) {
 	v := n.machine.View()

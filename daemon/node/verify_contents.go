@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -31,6 +33,7 @@ type contents struct {
 	where   map[id.Node]int              // versions of which something is only there
 	offline map[id.Node]int              // that an offline member has made
 	missed  []lackedHere
+	givenUp id.Path // of the first version that was
 }
 
 // lacking is an object that a version names and that is not here.
@@ -48,20 +51,25 @@ type lackedHere struct {
 	from string // who has it, "" if nobody that is online does
 }
 
+func newContents(v *verification, view *meta.View, f meta.Folder) (*contents, error) {
+	spared, err := mayLack(view, f, v.n.self)
+	return &contents{
+		v: v, f: f, view: view, spared: spared, seen: make(map[id.Digest]bool), authors: make(map[id.Node]*meta.NodeRecord),
+		where: make(map[id.Node]int), offline: make(map[id.Node]int),
+	}, err
+}
+
 func (v *verification) contents(ctx context.Context, f meta.Folder) (err error) {
 	if f.Removed || v.n.folders.engine(f.ID) == nil {
 		return nil
 	}
 	view := v.n.machine.View()
 	defer func() { err = errors.Join(err, view.Close()) }()
-	c := &contents{
-		v: v, f: f, view: view, seen: make(map[id.Digest]bool), authors: make(map[id.Node]*meta.NodeRecord),
-		where: make(map[id.Node]int), offline: make(map[id.Node]int),
+	c, err := newContents(v, view, f)
+	if err != nil {
+		return err
 	}
 	head, err := view.Head(f.ID)
-	if err == nil {
-		c.spared, err = mayLack(view, f, v.n.self)
-	}
 	if err != nil {
 		return err
 	}
@@ -79,6 +87,46 @@ func (v *verification) contents(ctx context.Context, f meta.Folder) (err error) 
 	}
 	c.tellWhere()
 	return err
+}
+
+// restorable refuses a rollback that would bring back a version which was given up: no disk could hold the
+// head after it. What a member that is off may have is waited for, as any content is.
+func (n *Node) restorable(ctx context.Context, view *meta.View, f meta.Folder, p id.Path, target, head id.Revision) error {
+	if !everLossy(f) {
+		return nil
+	}
+	c, err := newContents(&verification{n: n, most: math.MaxInt}, view, f)
+	if err != nil {
+		return err
+	}
+	err = view.Compare(f.ID, p, target, head, func(then, now meta.Version) error {
+		if then.Entry.Content == now.Entry.Content {
+			return ctx.Err()
+		}
+		then.Lost = meta.Entry{} // no rollback brings that
+		return cmp.Or(ctx.Err(), c.version(ctx, then))
+	})
+	if err == nil {
+		err = c.ask(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	count := c.v.res.GivenUp
+	for _, l := range c.missed { // one that was renamed has another author than who gave it up
+		if l.from == "" {
+			count, c.givenUp = count+1, cmp.Or(c.givenUp, l.path)
+		}
+	}
+	if count == 0 {
+		return nil
+	}
+	what := shown(c.givenUp)
+	if count > 1 {
+		what += fmt.Sprintf(" and %d more", count-1)
+	}
+	return control.Errorf(control.CodeFailed, "roll back %s: nobody has the bytes of %s at revision %d, as history=thin --accept-loss allows; nothing was rolled back",
+		shown(p), what, target).WithHint("roll back the other paths one by one, or take what there is with `lockstep restore`")
 }
 
 // version looks at one version.
@@ -228,6 +276,7 @@ func (c *contents) judge(l lacking, at id.Node, answered map[id.Node]bool) error
 		}
 		if lost, err := mayLose(c.view, c.f, l.by); lost || err != nil {
 			c.v.res.GivenUp++
+			c.givenUp = cmp.Or(c.givenUp, l.path)
 			return err // as its user has accepted
 		}
 		fallthrough
