@@ -18,7 +18,10 @@ import (
 )
 
 func partitionKinds() []faultKind {
-	return []faultKind{{name: "partition of five nodes", want: 200, begin: beginPartitions}}
+	return []faultKind{
+		{name: "partition of five nodes", want: 200, begin: partitions(false)},
+		{name: "partition until it is noticed", want: 200, begin: partitions(true)},
+	}
 }
 
 // namespaces are the network namespaces of a cluster: one for each node, and one with the bridge
@@ -112,10 +115,15 @@ func (s *namespaces) draw() (what string, pairs [][2]string) {
 	return what, pairs
 }
 
+func partitions(long bool) func(context.Context, *faults) func(context.Context) error {
+	return func(ctx context.Context, f *faults) func(context.Context) error { return beginPartitions(ctx, f, long) }
+}
+
 // beginPartitions: five nodes, each in a network namespace. While they are parted, each writes a
 // register, a file of its own, and all read all registers, linearizably: porcupine says whether
-// there is an order in which that could have happened one after the other.
-func beginPartitions(ctx context.Context, f *faults) func(context.Context) error {
+// there is an order in which that could have happened one after the other. Long ones last until
+// those who are cut off have noticed; the others for up to 2.5 s, on and off too.
+func beginPartitions(ctx context.Context, f *faults, long bool) func(context.Context) error {
 	needs(f.t, "ip", "nft", "nsenter")
 	s := &namespaces{f: f, base: f.namespace()}
 	f.cluster(ctx, 5, s.add)
@@ -136,13 +144,9 @@ func beginPartitions(ctx context.Context, f *faults) func(context.Context) error
 		what, pairs := s.draw()
 		f.now.What = what
 		length, flaps := time.Duration(500+f.rnd.IntN(2000))*time.Millisecond, 1
-		if f.rnd.IntN(4) == 0 {
+		if !long && f.rnd.IntN(3) == 0 {
 			flaps = 2 + f.rnd.IntN(4)
 			f.now.What += fmt.Sprintf(", %d times", flaps)
-		}
-		long := flaps == 1 && f.rnd.IntN(4) == 0
-		if long {
-			f.now.What += ", until it was noticed"
 		}
 		for range flaps {
 			if err := s.partition(pairs); err != nil {
@@ -161,6 +165,9 @@ func beginPartitions(ctx context.Context, f *faults) func(context.Context) error
 			}
 			if err := s.partition(nil); err != nil {
 				return err
+			}
+			if flaps > 1 {
+				time.Sleep(time.Duration(f.rnd.Int64N(int64(length) / int64(flaps)))) // whole for a moment
 			}
 		}
 		if flaps > 1 {
