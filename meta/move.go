@@ -111,6 +111,9 @@ func (c *commit) gone(src target, head version, ok bool) (*version, error) {
 	case err != nil:
 		return nil, err
 	case !found && head.live():
+		if r, err := c.retyped(src, head); err != nil || r != 0 {
+			return &version{Version: Version{Path: src.path, Revision: r}}, err
+		}
 		if other, err := c.another(src, head); err != nil || !other {
 			return nil, err
 		}
@@ -122,6 +125,31 @@ func (c *commit) gone(src target, head version, ok bool) (*version, error) {
 		return nil, err // it has come back, by a rollback perhaps
 	}
 	return &end, nil
+}
+
+// retyped returns the revision that put a directory in the place of the author's file, or the other way round, if head
+// is of that kind still; else 0. That deleted his entry, though it left no tombstone.
+func (c *commit) retyped(src target, head version) (r id.Revision, err error) {
+	if head.Revision == c.rev || src.path != src.origin {
+		return 0, nil
+	}
+	was, _, err := c.at(src.origin, src.base.Revision)
+	if err != nil || !was.live() || was.isDir() == head.isDir() {
+		return 0, err
+	}
+	d, err := c.past()
+	if err != nil {
+		return 0, err
+	}
+	n := 0
+	err = d.versions(c.folder, src.path, c.head.Revision, src.stood()+1, func(v version) (bool, error) {
+		if v.isDir() != was.isDir() {
+			r = v.Revision
+		}
+		n++
+		return n < maxScan, nil
+	})
+	return r, err
 }
 
 // moveGone is for a move of an entry that somebody else moved or deleted first.
@@ -174,7 +202,7 @@ func (c *commit) moveGone(ch Change, src target, tomb version) error {
 	}
 	if at, v, err := c.whereNow(tomb, src); err != nil {
 		return err
-	} else if at != "" {
+	} else if at != "" && (at != src.path || v.isDir() == was.isDir()) { // see retyped
 		return c.moveSecond(ch, src, was, v, x.Path, x.Loser)
 	}
 	n, err := c.record(x)

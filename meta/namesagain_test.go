@@ -69,7 +69,7 @@ func TestFileForADirectoryThatWasMovedOntoAnother(t *testing.T) {
 	w.commit(nodeA, put("b", Base{}, file("one")))
 	base := w.head()
 	w.from(nodeC, base, put("b", base, dir()), put("b/in", Base{}, file("two")))
-	w.from(nodeB, base, mv("b", "a", base))
+	w.from(nodeB, w.head(), mv("b", "a", w.head()))
 	seen := w.head()
 	w.from(nodeA, base, mv("c", "a", base))
 	w.from(nodeB, seen, del("c", seen), put("c", own(2), file("three")))

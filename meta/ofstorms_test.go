@@ -172,3 +172,29 @@ func TestDeletedAsAFileLongAfter(t *testing.T) {
 	w.from(nodeB, b, del("b", b))
 	w.wantTree("b: /", "b/c: one")
 }
+
+// Others have deleted something and made another kind of thing of its name, in one commit. Who renames what he had there
+// has that by the new name, and leaves theirs where it is.
+func TestRenamedWhereOthersHaveAnotherKind(t *testing.T) {
+	t.Parallel()
+	t.Run("file", func(t *testing.T) {
+		w := newWorld(t)
+		w.commit(nodeA, put("a", Base{}, file("one")))
+		b := w.head()
+		w.from(nodeA, b, put("a", b, dir()), put("a/f", Base{}, file("two")))
+		w.from(nodeB, b, mv("a", "b", b))
+		w.wantTree("a: /", "a/f: two", "b: one")
+		w.wantConflicts("edit/delete automatic a")
+		w.from(nodeB, b, edit("b", own(1), file("three")))
+		w.wantTree("a: /", "a/f: two", "b: three")
+	})
+	t.Run("directory", func(t *testing.T) {
+		w := newWorld(t)
+		w.commit(nodeA, put("a", Base{}, dir()), put("a/f", Base{}, file("one")))
+		b := w.head()
+		w.from(nodeA, b, del("a/f", b), put("a", b, file("two")))
+		w.from(nodeB, b, mv("a", "b", b))
+		w.wantTree("a: two", "b: /", "b/f: one")
+		w.wantConflicts("edit/delete automatic a")
+	})
+}

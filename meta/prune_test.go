@@ -309,5 +309,5 @@ func TestDirectoryWithADroppedBase(t *testing.T) {
 		t.Errorf("%+v", o)
 	}
 	w.from(nodeB, b, put("e/g", own(2), file("one")))
-	w.wantTree("e: two", "e (conflict b r5): /", "e (conflict b r5)/g: one", "x: /")
+	w.wantTree("d: two", "e: /", "e/g: one", "x: /")
 }

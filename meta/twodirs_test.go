@@ -17,7 +17,7 @@ func TestLinkForADirectoryThatWasRenamedThereAndBack(t *testing.T) {
 			b := w.head()
 			w.from(nodeA, b, put("a", b, dir()), put("a/in", Base{}, file("two")))
 			made := own(2)
-			if w.from(nodeB, b, mv("a", "b", b)); heard {
+			if w.from(nodeB, w.at(2), mv("a", "b", w.at(2))); heard {
 				b = w.at(2)
 				made = b
 			}

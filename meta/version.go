@@ -48,13 +48,16 @@ func (v *version) after(older version) {
 			v.came, v.cameAt = older.From, older.Revision
 		}
 	}
-	v.gap, v.parted, v.since = true, v.parted || older.parted || !older.plain(), older.Revision
+	retyped := v.live() && v.isDir() != older.isDir() // see commit.retyped
+	v.gap, v.parted, v.since = true, v.parted || older.parted || !older.plain() || retyped, older.Revision
 	if older.gap {
 		v.since = older.since
 	}
 }
 
 func (v version) live() bool { return v.Entry.Kind != Absent }
+
+func (v version) isDir() bool { return v.Entry.Kind == Dir }
 
 // went is where a move took what was at the path before v.
 func (v version) went() id.Path {

@@ -13,9 +13,10 @@ func (c *commit) moveGone(ch meta.Change, r ref) {
 		c.moveUnknown(ch)
 		return
 	}
+	retyped := c.retyped(r, ch.From)
 	c.renames(ch)
 	_, ended := c.heir(r)
-	end := ended.rev
+	end := max(ended.rev, retyped)
 	if end == 0 {
 		end = c.now(r.p).rev
 	}
@@ -29,7 +30,7 @@ func (c *commit) moveGone(ch meta.Change, r ref) {
 	if p := c.madeAnew(r.f, r.stood()); p != "" {
 		at, now, stays = p, c.now(p), c.now(p).live()
 	}
-	if stays || now.f.is() == r.f { // the first move stays
+	if retyped == 0 && (stays || now.f.is() == r.f) { // the first move stays
 		c.namesIn(at, ch.Path, r)
 		if c.samePlace(ch.Path, at) {
 			c.callsIt(ch, r, at)

@@ -73,6 +73,9 @@ func (c *commit) source(r *ref, name id.Path) (p id.Path, gone bool) {
 	if x := c.then(p, r.stood()); r.from != "" && r.f != nil && !r.met && !r.merged && x.live() && x.f.is() != r.f.is() && !s.live() {
 		return p, true // what is in its directory by that name is another: others had moved it out before
 	}
+	if c.retyped(*r, name) != 0 {
+		return p, true
+	}
 	f, end := c.heir(*r)
 	if s.live() && (r.rev == 0 || c.knows(s, *r, name) || end.rev == 0 || f == nil || s.f.is() == f) {
 		return p, false
@@ -86,6 +89,22 @@ func (c *commit) source(r *ref, name id.Path) (p id.Path, gone bool) {
 	}
 	r.along = true
 	return r.f.at, false // others moved its directory: it is moved from there
+}
+
+// retyped is the revision in which others put a directory in the place of the author's file, or the other way round, where
+// that is still so; else 0. What he had was deleted by that.
+func (c *commit) retyped(r ref, name id.Path) id.Revision {
+	other := func(s state) bool { return (s.e.Kind == meta.Dir) != (r.e.Kind == meta.Dir) }
+	s := c.now(r.p)
+	if _, end := c.heir(r); end.rev != 0 || r.rev == 0 || r.f == nil || r.p != r.origin() || s.rev == c.rev || !other(s) || c.knows(s, r, name) {
+		return 0
+	}
+	for _, x := range c.past[r.p] {
+		if x.rev > r.stood() && other(x) {
+			return x.rev
+		}
+	}
+	return 0
 }
 
 // rename does a move, and then gives what the author has in a directory by its own proposals the names
