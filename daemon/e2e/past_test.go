@@ -243,12 +243,13 @@ func TestAloneWithoutItsLog(t *testing.T) {
 				lockstep(t, ctx, a, 0, "wait", "--timeout", "30s")
 				lockstep(t, ctx, a, 0, "invite")
 			}
-			save(map[string]string{"edited": "one", "back": "one"})
+			save(map[string]string{"edited": "one", "back": "one", "d": "a file at first"})
 			save(map[string]string{"back": "two"})
 			if when == "in a later one" {
 				must(t, a.Stop(ctx))
 				must(t, a.Start(ctx))
 			}
+			must(t, os.Remove(at(a, "d")))
 			want := map[string]string{"edited": "two", "back": "one", "d/new": "one"}
 			save(want)
 			must(t, a.Kill())

@@ -76,13 +76,15 @@ func (e *Engine) recordAhead(v *meta.View, b *local.Batch, head meta.Commit, p i
 		return err
 	}
 	if was.Entry.Kind == meta.Absent {
+		if old.File != 0 {
+			e.dropFile(b, old.File)
+		}
 		b.Delete(e.o.ID, p, old)
 		return nil
 	}
 	r := local.Row{Base: head.Base(), Entry: was.Entry, Stat: vfs.Stat{Kind: old.Stat.Kind, Ino: old.Stat.Ino}, File: old.File}
 	if was.Entry.Kind != old.Entry.Kind {
-		r = old
-		r.Base = noHistory
+		r.Stat, r.File = vfs.Stat{Kind: vfs.Kind(was.Entry.Kind)}, 0
 	}
 	e.putRow(b, p, r, &old)
 	return nil
