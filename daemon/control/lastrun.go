@@ -4,9 +4,10 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 )
 
 // LastRun is what a daemon leaves in its home's lock file: from its start on, and after an end
@@ -25,7 +26,7 @@ func LockPath(home string) string { return filepath.Join(home, "lock") }
 // ReadLastRun returns what the last daemon left, or the one that runs. ok is false after an end
 // in order, and where nothing is known.
 func ReadLastRun(home string) (r LastRun, ok bool) {
-	b, err := os.ReadFile(LockPath(home))
+	b, err := atomicfile.ReadSmall(LockPath(home))
 	if err != nil || json.Unmarshal(bytes.TrimRight(b, " \n"), &r) != nil {
 		return LastRun{}, false
 	}

@@ -39,7 +39,7 @@ var ErrInUse = errors.New("another daemon is running on this home")
 // last daemon left.
 func SocketPath(home string) string {
 	direct := filepath.Join(home, socketName)
-	b, err := os.ReadFile(filepath.Join(home, pointerName))
+	b, err := atomicfile.ReadSmall(filepath.Join(home, pointerName))
 	if err != nil {
 		return direct
 	}

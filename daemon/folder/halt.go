@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/watcher"
 )
@@ -46,7 +47,7 @@ func explain(root string, f id.Folder, err error) error {
 	case derr != nil:
 		return say("%s cannot be read: %v", root, derr)
 	}
-	switch data, merr := os.ReadFile(MarkerPath(root)); {
+	switch data, merr := atomicfile.ReadSmall(MarkerPath(root)); {
 	case merr == nil && strings.TrimSpace(string(data)) == f.String():
 		return err // it is back already
 	case merr == nil:

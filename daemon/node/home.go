@@ -63,7 +63,7 @@ type config struct {
 var ErrNoNode = errors.New("no node in this home")
 
 func (h home) load() (c config, err error) {
-	data, err := os.ReadFile(h.config())
+	data, err := atomicfile.ReadSmall(h.config())
 	if errors.Is(err, fs.ErrNotExist) {
 		return c, fmt.Errorf("%w: %s; run `lockstep init` for a new cluster or `lockstep join TOKEN`", ErrNoNode, h)
 	}

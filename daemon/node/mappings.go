@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/local"
@@ -47,7 +46,7 @@ func (h home) saveMappings(db *local.DB) error {
 		return fmt.Errorf("write the folders' places: %w", err)
 	}
 	data = append(data, '\n')
-	if was, err := os.ReadFile(h.folders()); err == nil && string(was) == string(data) {
+	if was, err := atomicfile.ReadSmall(h.folders()); err == nil && string(was) == string(data) {
 		return nil
 	}
 	return atomicfile.Write(h.folders(), data, 0o600)
@@ -68,7 +67,7 @@ func (h home) loadMappings(db *local.DB) error {
 		return err
 	}
 	m := mappings{Version: mappingsVersion}
-	data, err := os.ReadFile(h.folders())
+	data, err := atomicfile.ReadSmall(h.folders())
 	if err == nil {
 		err = json.Unmarshal(data, &m)
 	}

@@ -39,10 +39,10 @@ func (h home) next() string { return h.path(nextName) }
 // unfinished returns what a kill or a power cut has interrupted, nil if nothing.
 func (h home) unfinished() *cannotGoOn {
 	if _, err := os.Lstat(filepath.Join(h.next(), transport.KeyFile)); err == nil {
-		why, _ := os.ReadFile(filepath.Join(h.next(), whyName)) // for people: without it the re-join is done all the same
+		why, _ := atomicfile.ReadSmall(filepath.Join(h.next(), whyName)) // for people: without it the re-join is done all the same
 		return &cannotGoOn{remedy: rejoin, why: cmp.Or(strings.TrimSpace(string(why)), "a re-join that was cut short")}
 	}
-	if why, err := os.ReadFile(h.path(aloneName)); err == nil {
+	if why, err := atomicfile.ReadSmall(h.path(aloneName)); err == nil {
 		return &cannotGoOn{remedy: alone, why: cmp.Or(strings.TrimSpace(string(why)), "`lockstep recover`")}
 	}
 	return nil

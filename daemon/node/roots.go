@@ -204,7 +204,7 @@ var errMarked = errors.New("is marked as another folder")
 
 // checkMark refuses a root that is marked as another folder than f.
 func checkMark(root string, f id.Folder) error {
-	data, err := os.ReadFile(folder.MarkerPath(root))
+	data, err := atomicfile.ReadSmall(folder.MarkerPath(root))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}

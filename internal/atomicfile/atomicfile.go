@@ -3,12 +3,33 @@
 package atomicfile
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 )
+
+// MaxSmall is the size in bytes of the largest file that ReadSmall reads.
+const MaxSmall = 4 << 20
+
+// ErrTooLarge is for a file of more than MaxSmall bytes.
+var ErrTooLarge = errors.New("it is larger than such a file ever is")
+
+// ReadSmall is os.ReadFile for a file that is small unless it is damaged, or somebody else's.
+func ReadSmall(path string) (data []byte, err error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	if data, err = io.ReadAll(io.LimitReader(f, MaxSmall+1)); err == nil && len(data) > MaxSmall {
+		return nil, &fs.PathError{Op: "read", Path: path, Err: ErrTooLarge}
+	}
+	return data, err
+}
 
 // Write makes data the content of the file at path, with permission bits perm
 // whatever the umask. It returns once content and name are durable. A symlink at
