@@ -183,6 +183,8 @@ func (t *txn) entry(data []byte) (o Outcome, done bool, err error) {
 const (
 	// ReasonNotMember: the node is no member of the cluster.
 	ReasonNotMember = "the node is not a member"
+	// ReasonProposedSince: a node that is to be removed has reached NodeCmd.Limit.
+	ReasonProposedSince = "the node has proposed more meanwhile"
 	// ReasonFenced: another session of the node has started since.
 	ReasonFenced = "another session of this node has started"
 	// ReasonGap: an earlier sequence of the lane is missing.

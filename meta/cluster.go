@@ -177,6 +177,11 @@ func (t *txn) nodeCmd(e logEntry, c NodeCmd) (outcome, error) {
 	case NodeUpdate:
 		return t.updateNode(r, old, member)
 	case NodeRemove:
+		if c.Limit != 0 {
+			if n, err := (reads{t}).proposals(r.ID); err != nil || n >= c.Limit {
+				return refused(ReasonProposedSince), err
+			}
+		}
 		return t.removeNode(r.ID, member)
 	case NodeReplace:
 		return t.replaceNode(e, c, member)

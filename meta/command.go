@@ -151,6 +151,9 @@ type NodeCmd struct {
 	Record NodeRecord
 	Invite id.Digest
 	Old    id.Node // NodeReplace only
+	// Limit, of NodeRemove only: unless it is 0 the removal is refused, with ReasonProposedSince, once the
+	// node has made that many proposals for folders (View.Proposals).
+	Limit id.Sequence
 }
 
 // InviteOp is what an InviteCmd does. The numbers are part of the format.

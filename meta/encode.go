@@ -43,7 +43,7 @@ func encodeCommand(c Command) ([]byte, error) {
 	case FolderCmd:
 		w = &wireFolderCmd{uint8(c.Op), putFixed(c.ID), c.Name, c.Options}
 	case NodeCmd:
-		w = &wireNodeCmd{uint8(c.Op), toWireNode(c.Record), putFixed(c.Invite), putFixed(c.Old)}
+		w = &wireNodeCmd{uint8(c.Op), toWireNode(c.Record), putFixed(c.Invite), putFixed(c.Old), uint64(c.Limit)}
 	case InviteCmd:
 		w = &wireInviteCmd{uint8(c.Op), putFixed(c.Hash), uint8(c.Role), nanos(c.Expires)}
 	case ClusterCmd:
@@ -251,7 +251,7 @@ func fromWireNode(w wireNode) (r NodeRecord, err error) {
 }
 
 func fromWireNodeCmd(w *wireNodeCmd) (c NodeCmd, err error) {
-	c = NodeCmd{Op: NodeOp(w.Op)}
+	c = NodeCmd{Op: NodeOp(w.Op), Limit: id.Sequence(w.Limit)}
 	if c.Record, err = fromWireNode(w.Record); err != nil {
 		return c, err
 	}

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -273,6 +274,23 @@ func TestInvites(t *testing.T) {
 	if r := w.reason(w.do(nodeC, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: []Change{put("f", Base{}, dir())}})); r != ReasonNotMember {
 		t.Error(r)
 	}
+}
+
+// A removal that is made on what a node had proposed is refused when that has proposed more.
+func TestRemovalWithALimit(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeC, put("f", Base{}, dir()))
+	v := w.m.View()
+	n, err := v.Proposals(nodeC)
+	if err = errors.Join(err, v.Close()); err != nil || n != 1 {
+		t.Fatal(n, err)
+	}
+	w.commit(nodeC, put("g", Base{}, dir()))
+	if r := w.reason(w.do(nodeA, NodeCmd{Op: NodeRemove, Record: NodeRecord{ID: nodeC}, Limit: n + 1})); r != ReasonProposedSince {
+		t.Error(r)
+	}
+	w.must(w.do(nodeA, NodeCmd{Op: NodeRemove, Record: NodeRecord{ID: nodeC}, Limit: n + 2}))
 }
 
 func TestFolders(t *testing.T) {

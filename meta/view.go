@@ -299,6 +299,21 @@ func (v *View) Lane(n id.Node, lane id.Folder) (Lane, error) {
 	return Lane{Session: s, Last: id.Sequence(l.Last)}, errors.Join(e1, e2)
 }
 
+// Proposals counts what a node has proposed for all folders.
+func (v *View) Proposals(n id.Node) (id.Sequence, error) { return v.d.proposals(n) }
+
+func (d reads) proposals(node id.Node) (n id.Sequence, err error) {
+	all, err := d.folders()
+	for _, f := range all {
+		l, err := d.lane(node, f.ID)
+		if err != nil {
+			return 0, err
+		}
+		n += id.Sequence(l.Last)
+	}
+	return n, err
+}
+
 // Outcome returns the stored answer to a proposal. Under sequence 0 of the
 // cluster's lane is the answer to the node's newest session (Detail is its ID).
 func (v *View) Outcome(n id.Node, lane id.Folder, s id.Sequence) (Outcome, bool, error) {

@@ -92,6 +92,7 @@ type wireNodeCmd struct {
 	Record wireNode `codec:"r"`
 	Invite []byte   `codec:"i,omitempty"`
 	Old    []byte   `codec:"w,omitempty"`
+	Limit  uint64   `codec:"l,omitempty"`
 }
 
 type wireInviteCmd struct {

@@ -72,8 +72,12 @@ func (s service) onThemAlone(ctx context.Context, what string, r control.NodeRem
 		return err
 	}
 	if len(res.Only) > 0 && asks {
-		return control.Errorf(control.CodeFailed, "%s: no other node that is online is known to have all that %s has of %s", what, rec.Name, strings.Join(res.Only, ", ")).
-			WithHint("wait until `lockstep status` says that another is in sync; --force removes it all the same: its files stay on it")
+		return nobodyElse(what, rec, res.Only)
+	}
+	if !asks {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, takeTime)
+		defer cancel()
 	}
 	old, err := s.oldVersionsOf(ctx, rec.ID, looked, !r.DryRun)
 	if err != nil {
@@ -89,9 +93,15 @@ func (s service) onThemAlone(ctx context.Context, what string, r control.NodeRem
 	return nil
 }
 
+// nobodyElse refuses a removal for the folders that onlyThere has listed.
+func nobodyElse(what string, rec meta.NodeRecord, only []string) error {
+	return control.Errorf(control.CodeFailed, "%s: no other node that is online is known to have all that %s has of %s", what, rec.Name, strings.Join(only, ", ")).
+		WithHint("wait until `lockstep status` says that another is in sync; --force removes it all the same: its files stay on it")
+}
+
 // onlyThere lists the folders of which no member that stays and answers has all on its disk,
-// while node may have more. Those who are about to have it are waited for.
-func (s service) onlyThere(ctx context.Context, node id.Node) (out []string, err error) {
+// while node may have more. Those who are about to have it are waited for; the silent do not count.
+func (s service) onlyThere(ctx context.Context, node id.Node, silent ...id.Node) (out []string, err error) {
 	need, err := s.newest(ctx, node)
 	if err != nil {
 		return nil, err
@@ -99,7 +109,7 @@ func (s service) onlyThere(ctx context.Context, node id.Node) (out []string, err
 	ctx, cancel := context.WithTimeout(ctx, catchUpTime)
 	defer cancel()
 	for {
-		states := s.staying(ctx, node)
+		states := s.staying(ctx, append(silent, node)...)
 		soon := true
 		out = nil
 		for f, want := range need {
@@ -167,11 +177,11 @@ func (s service) newest(ctx context.Context, node id.Node) (map[id.Folder]id.Rev
 }
 
 // staying returns how far this node is with its folders, and the members that answer, but
-// for one.
-func (s service) staying(ctx context.Context, without id.Node) []peers.FolderState {
+// for some.
+func (s service) staying(ctx context.Context, without ...id.Node) []peers.FolderState {
 	var others []id.Node
 	for _, m := range s.n.members.Nodes() {
-		if m != without && m != s.n.self && s.n.peers.Online(m) {
+		if !slices.Contains(without, m) && m != s.n.self && s.n.peers.Online(m) {
 			others = append(others, m)
 		}
 	}

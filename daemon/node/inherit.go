@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -129,55 +129,64 @@ func (n *Node) mayInherit() error {
 }
 
 // bequeath has those who stay store the newest versions that a member has kept, while it can still give what is written over
-// meanwhile. That takes as long as it takes, and is done again for what that member commits in the meantime.
-func (s service) bequeath(ctx context.Context, what string, rec meta.NodeRecord) error {
+// meanwhile. That takes as long as it takes, and is done again for what that member commits in the meantime. It returns
+// how many proposals of that member this is good for.
+func (s service) bequeath(ctx context.Context, what string, rec meta.NodeRecord) (id.Sequence, error) {
 	step := peers.InheritBegin
+	elsewhere := func(silent ...id.Node) error {
+		only, err := s.onlyThere(ctx, rec.ID, silent...)
+		if err == nil && len(only) > 0 {
+			return nobodyElse(what, rec, only)
+		}
+		return err
+	}
 	for range bequeathRounds {
 		before, err := s.proposals(ctx, rec.ID)
-		if err != nil {
-			return err
+		if err == nil {
+			err = elsewhere() // an heir stores what its disk has
 		}
-		if _, err := s.onlyThere(ctx, rec.ID); err != nil { // it waits for who is about to have them
-			return err
+		if err != nil {
+			return 0, err
 		}
 		silent, err := s.askHeirs(ctx, what, rec, step)
-		if err == nil && silent && step != peers.InheritAll { // others may have left it to that one
-			step = peers.InheritAll
-			_, err = s.askHeirs(ctx, what, rec, step)
+		halted := func(st peers.FolderState) bool { return st.Halted }
+		if err == nil && step != peers.InheritAll && (len(silent) > 0 || slices.ContainsFunc(s.staying(ctx, rec.ID), halted)) {
+			step = peers.InheritAll // others may have left it to that one
+			silent, err = s.askHeirs(ctx, what, rec, step)
 		}
 		if err != nil {
-			return err
+			return 0, err
 		}
-		if after, err := s.proposals(ctx, rec.ID); err != nil || after == before {
-			return err
+		after, err := s.proposals(ctx, rec.ID)
+		if err == nil && after == before && len(silent) > 0 {
+			err = elsewhere(silent...)
+		}
+		if err != nil || after == before {
+			return after, err
 		}
 	}
-	return control.Errorf(control.CodeFailed, "%s: %s goes on committing, and what it commits is in its home alone", what, rec.Name).
+	return 0, goesOnCommitting(what, rec.Name)
+}
+
+func goesOnCommitting(what, name string) error {
+	return control.Errorf(control.CodeFailed, "%s: %s goes on committing, and what it commits is in its home alone", what, name).
 		WithHint("`lockstep folder pause` there, and run it again; --force removes it all the same")
 }
 
 // proposals counts what a member has proposed for folders, as far as the cluster has committed by now.
-func (s service) proposals(ctx context.Context, node id.Node) (n id.Sequence, err error) {
+func (s service) proposals(ctx context.Context, node id.Node) (id.Sequence, error) {
 	if _, err := s.freshen(ctx, true); err != nil {
 		return 0, err
 	}
 	v := s.n.machine.View()
-	defer func() { err = errors.Join(err, v.Close()) }()
-	all, err := v.Folders()
-	for _, f := range all {
-		lane, err := v.Lane(node, f.ID)
-		if err != nil {
-			return 0, err
-		}
-		n += lane.Last
-	}
-	return n, err
+	n, err := v.Proposals(node)
+	return n, errors.Join(err, v.Close())
 }
 
-// askHeirs has each member that is online do a step, and waits until it is done. silent: one has not answered. It does
-// its part when it hears of the removal.
-func (s service) askHeirs(ctx context.Context, what string, rec meta.NodeRecord, step peers.InheritStep) (silent bool, err error) {
-	var unheard atomic.Bool
+// askHeirs has each member that is online do a step, and waits until it is done. Those who have not answered are
+// silent: they do their part when they hear of the removal.
+func (s service) askHeirs(ctx context.Context, what string, rec meta.NodeRecord, step peers.InheritStep) (silent []id.Node, err error) {
+	var mu sync.Mutex // guards silent
 	g, ctx := errgroup.WithContext(ctx)
 	for _, m := range s.n.members.records() {
 		if m.ID == rec.ID || m.ID != s.n.self && !s.n.peers.Online(m.ID) {
@@ -188,7 +197,9 @@ func (s service) askHeirs(ctx context.Context, what string, rec meta.NodeRecord,
 			ask = func(ctx context.Context, leaving id.Node, step peers.InheritStep) (bool, error) {
 				done, err := s.n.peers.Inherit(ctx, m.ID, leaving, step)
 				if err != nil && (!errors.Is(err, peers.ErrStatus) || errors.Is(err, peers.ErrOldVersion)) {
-					unheard.Store(true)
+					mu.Lock()
+					defer mu.Unlock()
+					silent = append(silent, m.ID)
 					return true, context.Cause(ctx)
 				}
 				return done, err
@@ -209,7 +220,7 @@ func (s service) askHeirs(ctx context.Context, what string, rec meta.NodeRecord,
 		})
 	}
 	err = g.Wait()
-	return unheard.Load(), err
+	return silent, err
 }
 
 // left returns those of gone that are members under no new key.

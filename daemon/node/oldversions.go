@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// takeTime bounds how long a node that is removed is kept while its old versions are
-	// brought here: a command ends after a minute. The next one goes on.
+	// takeTime bounds how long a node that is removed by force is kept while its old versions
+	// are brought here, and how long a dry run looks for them.
 	takeTime = 20 * time.Second
 	// takeBatch bounds the objects that are asked for at once.
 	takeBatch = 256
@@ -53,8 +53,6 @@ const (
 // stays has made, but for those up to looked. With take they are brought here first, as far as they
 // can be had.
 func (s service) oldVersionsOf(ctx context.Context, node id.Node, looked map[id.Folder]id.Revision, take bool) (out []string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, takeTime)
-	defer cancel()
 	h := &inherit{n: s.n, from: node, take: take, v: s.n.machine.View(), authors: make(map[id.Node]author)}
 	defer func() { err = errors.Join(err, h.v.Close()) }()
 	all, err := h.v.Folders()

@@ -58,6 +58,13 @@ func TestRemoveOfWhoCommitsMeanwhile(t *testing.T) {
 	if _, err := b.NodeRemove(ctx, control.NodeRemoveRequest{Name: "n0"}); err == nil || !strings.Contains(err.Error(), "goes on committing") {
 		t.Fatalf("of one that never ceases: %v", err)
 	}
+	failpoint.Set("takeover/file", nil)
+	defer failpoint.Set("node/removing", nil)
+	failpoint.Set("node/removing", write)
+	if _, err := b.NodeRemove(ctx, control.NodeRemoveRequest{Name: "n0"}); err == nil || !strings.Contains(err.Error(), "goes on committing") {
+		t.Fatalf("of one that commits in the last moment: %v", err)
+	}
+	failpoint.Set("node/removing", nil)
 	failpoint.Set("takeover/file", sync.OnceValue(write))
 	if _, err := b.NodeRemove(ctx, control.NodeRemoveRequest{Name: "n0"}); err != nil {
 		t.Fatal(err)

@@ -110,10 +110,13 @@ func (s service) NodeRemove(ctx context.Context, r control.NodeRemoveRequest) (c
 	if thin {
 		looked = nil
 	}
+	cmd := meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: rec.ID}}
 	if !r.Force && s.n.peers.Online(rec.ID) { // one that is off gives nothing, however long it stays a member
-		if err := s.bequeath(ctx, what, rec); err != nil {
+		stored, err := s.bequeath(ctx, what, rec)
+		if err != nil {
 			return none, err
 		}
+		cmd.Limit = stored + 1
 		looked = nil // what was written over until now is an old version
 	}
 	if err := s.onThemAlone(ctx, what, r, rec, looked, &res); err != nil {
@@ -122,7 +125,10 @@ func (s service) NodeRemove(ctx context.Context, r control.NodeRemoveRequest) (c
 	if now, err := s.n.anyThin(); err != nil || now != thin {
 		return none, errors.Join(err, control.Errorf(control.CodeFailed, "%s: a folder has just become thin on a member", what).WithHint("run it again"))
 	}
-	return res, s.change(ctx, what, meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: rec.ID}})
+	if err := failpoint.Hit("node/removing"); err != nil {
+		return none, err
+	}
+	return res, s.change(ctx, what, cmd)
 }
 
 // change commits a change of the members, and has it seen here.
@@ -133,6 +139,8 @@ func (s service) change(ctx context.Context, what string, cmd meta.NodeCmd) erro
 	switch {
 	case err != nil:
 		return s.asked(what, err, carriedOut)
+	case out.Kind == meta.Refused && out.Reason == meta.ReasonProposedSince:
+		return goesOnCommitting(what, s.n.members.name(cmd.Record.ID))
 	case out.Kind == meta.Refused:
 		return control.Errorf(control.CodeFailed, "%s: %s", what, out.Reason).WithHint("see `lockstep node ls`")
 	}
