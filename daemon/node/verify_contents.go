@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"math"
 	"slices"
 	"strings"
@@ -28,7 +29,7 @@ type contents struct {
 	view    *meta.View
 	spared  bool // this node keeps the folder thin, or has
 	seen    map[id.Digest]bool
-	batch   []lacking
+	batch   []lackedPiece
 	authors map[id.Node]*meta.NodeRecord // nil: no member any more
 	where   map[id.Node]int              // versions of which something is only there
 	offline map[id.Node]int              // that an offline member has made
@@ -36,18 +37,28 @@ type contents struct {
 	givenUp id.Path // of the first version that was
 }
 
-// lacking is an object that a version names and that is not here.
+// lacking is a version that is not whole here.
 type lacking struct {
-	peers.Want
+	file chunks.File
 	path id.Path
 	rev  id.Revision
-	by   id.Node // who made the version
-	own  bool    // this node did: it had the object when it was committed
+	by   id.Node // who made it
+	own  bool    // this node did: it had all of it when it was committed
+
+	at       id.Node          // who has one of its pieces
+	answered map[id.Node]bool // nil, or who has answered for a piece that none of them has
+}
+
+// lackedPiece is an object that it names and that is not here.
+type lackedPiece struct {
+	peers.Want
+	of   *lacking
+	last bool
 }
 
 // lackedHere is one that should be here.
 type lackedHere struct {
-	lacking
+	*lacking
 	from string // who has it, "" if nobody that is online does
 }
 
@@ -139,42 +150,45 @@ func (c *contents) version(ctx context.Context, x meta.Version) error {
 	if e.Kind != meta.File || e.Size == 0 || !c.first(e.Content) {
 		return nil
 	}
-	if c.v.only != nil {
-		return c.read(ctx, x, e)
-	}
-	for p, err := range c.v.n.chunks.Assemble(ctx, folder.FileOf(e), nil) {
-		if missing, ok := errors.AsType[*chunks.MissingError](err); ok {
-			return c.lacks(ctx, x, peers.Want{Kind: missing.Kind, ID: missing.ID})
+	var l *lacking
+	for w, err := range c.missing(ctx, folder.FileOf(e), c.v.only != nil) {
+		if err == nil && l == nil {
+			l, err = c.lacks(x, e)
 		}
-		if err != nil {
+		if err == nil && len(c.batch) == peers.MaxBatch {
+			err = c.ask(ctx)
+		}
+		if err != nil || l == nil {
 			return err
 		}
-		if !p.Local {
-			return c.lacks(ctx, x, peers.Want{Kind: chunks.Chunk, ID: p.ID, Len: p.Len})
-		}
+		c.batch = append(c.batch, lackedPiece{Want: w, of: l})
+	}
+	if l != nil {
+		c.batch[len(c.batch)-1].last = true
 	}
 	return nil
 }
 
-// read is version for one folder alone: its packs are not read as such, so all that it names is.
-func (c *contents) read(ctx context.Context, x meta.Version, e meta.Entry) error {
-	var buf []byte
-	for r, err := range c.v.n.chunks.Rows(ctx, folder.FileOf(e), nil) {
-		if err == nil && (r.ID == e.Content || c.first(r.ID)) { // a file of one chunk has its name, which version has noted
-			var b []byte
-			if b, err = c.v.n.chunks.Get(ctx, r.ID, chunks.Chunk, buf); err == nil {
-				buf = b
-				err = c.v.pace(ctx, int64(r.Len))
+// missing lists the objects of a file that are not here; of what is below a manifest node that is not, nothing. read is for
+// one folder alone: its packs are not read as such, so all that it names is.
+func (c *contents) missing(ctx context.Context, f chunks.File, read bool) iter.Seq2[peers.Want, error] {
+	return func(yield func(peers.Want, error) bool) {
+		var buf []byte
+		for p, err := range c.v.n.chunks.Assemble(ctx, f, nil) {
+			if err == nil && read && (p.ID == f.Content || c.first(p.ID)) { // a file of one chunk has its name, which version has noted
+				if buf, err = c.v.n.chunks.Get(ctx, p.ID, chunks.Chunk, buf); err == nil {
+					p.Local, err = true, c.v.pace(ctx, int64(p.Len))
+				}
+			}
+			w := peers.Want{Kind: chunks.Chunk, ID: p.ID, Len: p.Len}
+			if missing, ok := errors.AsType[*chunks.MissingError](err); ok {
+				w.Kind, w.ID, p.Local, err = missing.Kind, missing.ID, false, nil
+			}
+			if (err != nil || !p.Local) && !yield(w, err) {
+				return
 			}
 		}
-		if missing, ok := errors.AsType[*chunks.MissingError](err); ok {
-			return c.lacks(ctx, x, peers.Want{Kind: missing.Kind, ID: missing.ID, Len: r.Len})
-		}
-		if err != nil {
-			return err
-		}
 	}
-	return nil
 }
 
 // first reports whether something is looked at for the first time, as far as is remembered.
@@ -189,23 +203,16 @@ func (c *contents) first(d id.Digest) bool {
 	return true
 }
 
-// lacks notes the first object of a version that is not here: who has that has mostly all of it.
-func (c *contents) lacks(ctx context.Context, x meta.Version, w peers.Want) error {
+// lacks describes a version that is not whole here; nil if nobody has made it.
+func (c *contents) lacks(x meta.Version, e meta.Entry) (*lacking, error) {
 	made, ok, err := c.view.Commit(c.f.ID, x.Revision)
 	if err != nil || !ok {
-		return err
+		return nil, err
 	}
 	own, err := c.view.Same(c.v.n.self, made.Node)
-	if err != nil {
-		return err
-	}
 	// What came by a move, or with a rollback, need not have been here, nor what was left to others.
 	own = own && made.Origin == meta.OriginEdit && x.From == "" && !c.spared
-	c.batch = append(c.batch, lacking{Want: w, path: x.Path, rev: x.Revision, by: made.Node, own: own})
-	if len(c.batch) < peers.MaxBatch {
-		return nil
-	}
-	return c.ask(ctx)
+	return &lacking{file: folder.FileOf(e), path: x.Path, rev: x.Revision, by: made.Node, own: own}, err
 }
 
 // ask finds out who has what is not here.
@@ -239,8 +246,16 @@ func (c *contents) ask(ctx context.Context) error {
 			}
 		}
 	}
-	for i, l := range batch {
-		if err := c.judge(l, at[i], answered); err != nil {
+	for i, p := range batch {
+		l := p.of
+		l.at = cmp.Or(l.at, at[i])
+		if at[i].IsZero() {
+			l.answered = answered
+		}
+		if !p.last {
+			continue
+		}
+		if err := c.judge(l); err != nil {
 			return err
 		}
 		if len(c.missed) >= cmp.Or(c.v.most, maxLost) {
@@ -252,9 +267,12 @@ func (c *contents) ask(ctx context.Context) error {
 	return nil
 }
 
-// judge says whether it is a problem that something is not here; at is who has it, zero for nobody
-// that has answered.
-func (c *contents) judge(l lacking, at id.Node, answered map[id.Node]bool) error {
+// judge says whether it is a problem that a version is not whole here, once all its pieces were asked for.
+func (c *contents) judge(l *lacking) error {
+	at, answered := l.at, l.answered
+	if answered != nil {
+		at = id.Node{}
+	}
 	switch {
 	case l.own && !at.IsZero():
 		c.missed = append(c.missed, lackedHere{l, c.v.n.members.name(at)})
@@ -323,31 +341,20 @@ func (c *contents) bringBack(ctx context.Context) error {
 	if len(missed) == 0 {
 		return nil
 	}
-	s := c.v.n.chunks
-	gone := make(map[id.Digest]bool, len(missed))
-	lost := make([]chunks.Lost, len(missed))
-	for i, l := range missed {
-		gone[l.ID] = true
-		lost[i] = chunks.Lost{Kind: l.Kind, ID: l.ID, Len: l.Len}
-	}
-	if c.v.repair {
-		c.v.say("look for lost pieces in the packs")
-		if _, err := s.Find(ctx, func(_ chunks.Kind, d id.Digest) bool { return gone[d] }, c.v.pace); err != nil {
-			return err
-		}
-	}
-	if err := s.Miss(lost); err != nil {
-		return err
-	}
-	if c.v.repair {
-		if _, err := c.v.n.mendOnce(ctx); err != nil {
+	for again := true; again; {
+		var err error
+		if again, err = c.seek(ctx, missed); err != nil {
 			return err
 		}
 	}
 	for _, l := range missed {
 		p := control.VerifyProblem{Part: control.PartContent, Folder: c.f.Name, Revision: uint64(l.rev), Message: "its content is not whole here"}
 		p.Path, p.PathB64 = control.EncodePath(string(l.path))
-		p.Mended = c.v.repair && s.HasKind(l.Kind, []id.Digest{l.ID})[0]
+		p.Mended = c.v.repair
+		for range c.missing(ctx, l.file, false) {
+			p.Mended = false
+			break
+		}
 		switch {
 		case p.Mended:
 			p.Note = "it is back"
@@ -361,6 +368,41 @@ func (c *contents) bringBack(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// seek notes the pieces of versions as lost and, for a repair, looks for them. again: some are back, and a manifest
+// among them may name more.
+func (c *contents) seek(ctx context.Context, missed []lackedHere) (again bool, err error) {
+	var lost []chunks.Lost
+	gone := make(map[id.Digest]bool)
+	for _, l := range missed {
+		for w, err := range c.missing(ctx, l.file, false) {
+			if err != nil {
+				return false, err
+			}
+			if len(lost) == maxLost {
+				break
+			}
+			if !gone[w.ID] {
+				gone[w.ID], lost = true, append(lost, chunks.Lost{Kind: w.Kind, ID: w.ID, Len: w.Len})
+			}
+		}
+	}
+	s := c.v.n.chunks
+	if len(lost) == 0 || !c.v.repair {
+		return false, s.Miss(lost)
+	}
+	c.v.say("look for lost pieces in the packs")
+	if _, err := s.Find(ctx, func(_ chunks.Kind, d id.Digest) bool { return gone[d] }, c.v.pace); err != nil {
+		return false, err
+	}
+	if err := s.Miss(lost); err != nil {
+		return false, err
+	}
+	if _, err := c.v.n.mendOnce(ctx); err != nil {
+		return false, err
+	}
+	return slices.ContainsFunc(lost, func(l chunks.Lost) bool { return s.HasKind(l.Kind, []id.Digest{l.ID})[0] }), nil
 }
 
 // tellWhere adds what is on other members alone to the result.

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 	"time"
@@ -57,12 +56,11 @@ func (v *verification) mendHistory(ctx context.Context) (note string) {
 // whyNotAnew says why this node may not take its history anew, "" if it may. The others must be able to commit
 // without it: one that goes while they cannot takes the quorum along, and what only it has of the log.
 func (n *Node) whyNotAnew(ctx context.Context) string {
-	note, err := n.local.Note(rejoinedKey)
-	if err != nil {
+	var last rejoined
+	if _, err := n.readNote(rejoinedKey, &last); err != nil && !errors.Is(err, errNote) {
 		return "it is not known whether it was taken anew already"
 	}
-	var last rejoined
-	if len(note) > 0 && json.Unmarshal(note, &last) == nil && last.Why == wrongHistory && time.Since(last.At) < rejoinedTime {
+	if last.Why == wrongHistory && time.Since(last.At) < rejoinedTime {
 		return "it was taken anew within the last day: the others have it so too, or this machine's memory changes bytes"
 	}
 	voters := n.voters()

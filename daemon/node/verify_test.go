@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -293,5 +294,48 @@ func spoilTables(t *testing.T, db *kv.DB, dir string) {
 		if err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+// TestRepairOfManyPieces: of a version that lacks several pieces, which nothing has noted as lost, all come back;
+// where nobody has one of them it is not called mended.
+func TestRepairOfManyPieces(t *testing.T) {
+	t.Parallel()
+	for _, whole := range []bool{true, false} {
+		t.Run(fmt.Sprint("whole elsewhere: ", whole), func(t *testing.T) {
+			t.Parallel()
+			ctx := minute(t)
+			a, b, root := sharedByTwo(t, ctx)
+			must := func(_ any, err error) {
+				t.Helper()
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			old := make([]byte, 2<<20)
+			rand.Read(old)
+			must(nil, os.WriteFile(filepath.Join(root, "file"), old, 0o600))
+			must(a.Wait(ctx, control.WaitRequest{All: true}))
+			must(b.FolderPause(ctx, control.FolderPauseRequest{Name: "docs", Paused: true}))
+			must(nil, os.Remove(filepath.Join(root, "file")))
+			must(a.Wait(ctx, control.WaitRequest{}))
+			must(a.n.chunks.Collect(ctx, chunks.Collection{Mark: func(context.Context, *chunks.Live) error { return nil }}))
+			for _, e := range b.n.folders.all() {
+				if !whole {
+					must(nil, os.Truncate(filepath.Join(e.Root(), "file"), 1<<20))
+				}
+			}
+			res, err := a.Verify(ctx, control.VerifyRequest{Repair: true}, func(control.VerifyItem) error { return nil })
+			if err != nil || (res.Left == 0) != whole {
+				t.Fatalf("%+v, %v", res, err)
+			}
+			if !whole {
+				return
+			}
+			n, err := a.n.chunks.PackBytes()
+			if err != nil || n < int64(len(old)) {
+				t.Errorf("the packs hold %d bytes of %d: %v", n, len(old), err)
+			}
+		})
 	}
 }
