@@ -22,7 +22,8 @@ The directory may have content. What is equal to the folder's stays; an older
 version of a file is brought up to date, and one that the folder has deleted
 since goes here too, for history has both; what only one side has goes to the
 other. A file that is neither equal nor in the folder's history differs: both
-are kept, as a conflict. Where more than 100 do, nothing is done before you say
+are kept, as a conflict. Where more than 100 do, or the directory has files that
+a retention policy may have dropped from history, nothing is done before you say
 which to prefer:
 
   --prefer cluster  the folder's take their place; yours are kept in history
@@ -114,15 +115,19 @@ func printPlan(w io.Writer, p control.FolderPlan, all bool) error {
 		"cluster": "replaced by the folder's; yours stay in history",
 		"mine":    "sent as the newest; the folder's stay in history",
 	}[p.Prefer]
+	here := "sent"
 	if p.Stops {
 		differ = fmt.Sprintf("more than %d: choose with --prefer", p.Limit)
+	}
+	if p.Stops && p.MayBeOld {
+		differ, here = "perhaps old: choose with --prefer", "perhaps deleted there: sent only with --prefer"
 	}
 	rows := []planRow{
 		{"equal", "left as they are", p.Equal},
 		{"older", "brought up to date", p.Older},
 		{"deleted there", "deleted here too; history has them", p.DeletedThere},
 		{"only there", "received", p.OnlyThere},
-		{"only here", "sent", p.OnlyHere},
+		{"only here", here, p.OnlyHere},
 		{"different", differ, p.Different},
 		{"not read", "compared later", p.Unread},
 	}

@@ -17,8 +17,10 @@ type FolderPlan struct {
 	Different PlanPaths `json:"different"`
 	// Unread could not be read, or changed meanwhile: they are compared later.
 	Unread PlanPaths `json:"unread"`
-	// Limit is how many may differ without a preference; Stops says that more do, and
-	// no preference was given.
+	// MayBeOld: history has dropped revisions, and OnlyHere or Different may be of those.
+	MayBeOld bool `json:"may_be_old,omitempty"`
+	// Limit is how many may differ without a preference; Stops says that more do, or
+	// MayBeOld, and no preference was given.
 	Limit  int    `json:"limit"`
 	Stops  bool   `json:"stops"`
 	Prefer string `json:"prefer,omitempty"`

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,7 +16,8 @@ import (
 
 // TestBackupBesideOldFiles: a home is lost and the files are not, which are old meanwhile. What history has of them is brought
 // up to date or goes, also where the backup is older still, and nothing of it is sent. What history does not have stays:
-// edits that were made while no daemon ran, and whatever a retention policy has dropped. The plan tells all that.
+// edits that were made while no daemon ran, and whatever a retention policy has dropped. Since that cannot be told from
+// new work, nothing is done there before the user says so. The plan tells all that.
 func TestBackupBesideOldFiles(t *testing.T) {
 	t.Parallel()
 	const offline = "without a daemon"
@@ -44,8 +46,18 @@ func TestBackupBesideOldFiles(t *testing.T) {
 			must(t, b.Make(ctx, "restore-backup", file))
 			must(t, b.Start(ctx))
 			tells(t, ctx, b, "restored from the backup")
+			add := []string{"folder", "add", b.Tree, "--name", folderName}
+			if tt.onlyHere > 0 {
+				if said := lockstep(t, ctx, b, 1, add...).Stderr; !strings.Contains(said, "may be old versions") || !strings.Contains(said, "made and gone: only here") {
+					t.Errorf("without --prefer: %s", said)
+				}
+				if now, err := a.Folder(ctx, folderName); err != nil || now.HeadRevision != head.HeadRevision {
+					t.Fatalf("something was sent unasked: %+v, %v", now, err)
+				}
+				add = append(add, "--prefer", "both")
+			}
 			for _, dry := range []string{"--dry-run=true", "--dry-run=false"} {
-				p := decode[control.FolderAddResult](t, lockstep(t, ctx, b, 0, "folder", "add", b.Tree, "--name", folderName, "--json", dry).Stdout).Plan
+				p := decode[control.FolderAddResult](t, lockstep(t, ctx, b, 0, append(add, "--json", dry)...).Stdout).Plan
 				if p == nil || [...]int{p.Equal.Count, p.Older.Count, p.DeletedThere.Count, p.OnlyHere.Count, p.Different.Count} !=
 					[...]int{1, tt.older, tt.deletedThere, tt.onlyHere, tt.differ} {
 					t.Errorf("the plan, %s: %+v", dry, p)

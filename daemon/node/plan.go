@@ -51,7 +51,12 @@ func (s service) joinFolder(ctx context.Context, f id.Folder, res control.Folder
 	if err != nil {
 		return res, control.Errorf(control.CodeFailed, "add folder: compare %s with the folder: %w", res.Path, err)
 	}
-	res.Plan = planOf(plan, prefer)
+	v := s.n.machine.View()
+	dropped, err := v.Dropped(f)
+	if err = errors.Join(err, v.Close()); err != nil {
+		return res, err
+	}
+	res.Plan = planOf(plan, prefer, len(dropped) > 0)
 	if res.DryRun {
 		return res, nil
 	}
@@ -144,8 +149,8 @@ func split(all []meta.Change) (out [][]meta.Change) {
 	return append(out, all[from:])
 }
 
-// planOf puts a survey's plan into the control API's words.
-func planOf(p folder.Plan, prefer string) *control.FolderPlan {
+// planOf puts a survey's plan into the control API's words. dropped: some of the folder's revisions were.
+func planOf(p folder.Plan, prefer string, dropped bool) *control.FolderPlan {
 	by := func(st reconcile.Standing) control.PlanPaths { return planPaths(p.By[st], p.First[st]) }
 	out := &control.FolderPlan{
 		Equal: by(reconcile.Equal), Older: by(reconcile.Older), DeletedThere: by(reconcile.Gone),
@@ -153,7 +158,8 @@ func planOf(p folder.Plan, prefer string) *control.FolderPlan {
 		Different: by(reconcile.Different), Unread: planPaths(p.Unread, p.FirstUnread),
 		Limit: planLimit, Prefer: prefer,
 	}
-	out.Stops = prefer == "" && out.Different.Count > planLimit
+	out.MayBeOld = dropped && out.Different.Count+out.OnlyHere.Count > 0
+	out.Stops = prefer == "" && (out.Different.Count > planLimit || out.MayBeOld)
 	return out
 }
 
@@ -180,6 +186,13 @@ func stopped(res control.FolderAddResult) error {
 	add(p.OnlyThere, "only in the folder")
 	add(p.DeletedThere, "deleted in the folder since")
 	add(p.Older, "an older version")
+	if p.MayBeOld && p.Different.Count <= planLimit {
+		return control.Errorf(control.CodeFailed,
+			"add folder: %d paths in %s are not in the history of folder %q, of which its retention policy has dropped some: they may be old versions, or files that were deleted since; nothing was changed",
+			p.Different.Count+p.OnlyHere.Count, res.Path, res.Name).
+			WithHint("move away what is old. With --prefer what is only here is sent, and of what differs stays: cluster (theirs; yours in history), mine (yours) or both (a conflict each)").
+			WithPaths(paths)
+	}
 	return control.Errorf(control.CodeFailed,
 		"add folder: %d paths in %s differ from folder %q (%d equal, %d older, %d deleted there, %d only there, %d only here); nothing was changed",
 		p.Different.Count, res.Path, res.Name, p.Equal.Count, p.Older.Count, p.DeletedThere.Count, p.OnlyThere.Count, p.OnlyHere.Count).
