@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"net/http/httptest"
+	"os"
+	"strings"
 	"testing"
 )
 
@@ -17,6 +19,20 @@ func FuzzReadStream(f *testing.F) {
 		err := readStream(bytes.NewReader(b), func(json.RawMessage) error { items++; return nil }, &end)
 		if err == nil && !bytes.Contains(b, []byte(`"`)) {
 			t.Fatalf("%q: taken for a whole list", b)
+		}
+	})
+}
+
+// FuzzLastRun: whatever the lock file holds is explained in one line, or not at all.
+func FuzzLastRun(f *testing.F) {
+	f.Add([]byte(`{"started":"2026-11-25T13:00:00Z","boot":"b","ended":"one\ntwo"}   ` + "\n"))
+	home := f.TempDir()
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if err := os.WriteFile(LockPath(home), b, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if r, ok := ReadLastRun(home); ok && strings.Contains(r.Explain("b"), "\n") {
+			t.Fatalf("%q is explained as %q", b, r.Explain("b"))
 		}
 	})
 }

@@ -100,8 +100,9 @@ func memberID(t *testing.T, ctx context.Context, n *harness.Node) string {
 	return st.Node.ID
 }
 
-// TestDamagedHome damages each kind of file that a node keeps, while it does not run and a file is
-// edited. It starts at the first attempt, says what happened, and has all that it had: what was
+// TestDamagedHome damages each kind of file that a node keeps, but for its key and node.json, while it
+// does not run and a file is edited.
+// It starts at the first attempt, says what happened, and has all that it had: what was
 // committed, and the edit. The short form does one kind of harm to each.
 func TestDamagedHome(t *testing.T) {
 	t.Parallel()
@@ -120,6 +121,7 @@ func TestDamagedHome(t *testing.T) {
 		{"table of the metadata", largest, "meta/gen-*/*.sst", "cut", "store of the history was damaged", ""},
 		{"manifest of the metadata", newest, "meta/gen-*/MANIFEST-*", "flipped", "store of the history was damaged", ""},
 		{"pointer of the metadata", newest, "meta/CURRENT", "gone", "store of the history was damaged", ""},
+		{"note of the folders", newest, "folders.json", "cut", killedBefore, ""},
 		{"raft log", newest, "raft/log", "cut", "re-joined", ""}, // under a new key: it may have voted
 	}
 	ctx := within(t, 15*time.Minute)

@@ -1,8 +1,12 @@
 package local
 
 import (
+	"bytes"
 	"encoding/json"
+	"errors"
 	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
@@ -28,6 +32,10 @@ func FuzzNotes(f *testing.F) {
 		}
 		b.b.Set(rottenKey(goldenFolder, path), v)
 		commit(t, b)
+		all, err := d.Folders()
+		if _, _, one := d.Folder(goldenFolder); (err == nil) != (one == nil) || err == nil && len(all) != 1 {
+			t.Fatalf("all folders are %v, %v; the one: %v", all, err, one)
+		}
 		readAgain(t, d, func() (x Folder, err error) {
 			x, _, err = d.Folder(goldenFolder)
 			x.ID = goldenFolder // its key says so
@@ -49,6 +57,23 @@ func FuzzNotes(f *testing.F) {
 			}
 			return x, err
 		}, func(b *Batch, x Rotten) { b.SetRotten(goldenFolder, x) })
+	})
+}
+
+// FuzzOpened: a count of openings is believed only as it is written.
+func FuzzOpened(f *testing.F) {
+	f.Add([]byte(formatOpened(7)))
+	f.Fuzz(func(t *testing.T, v []byte) {
+		fs := vfs.NewMem()
+		file, err := fs.Create(openedName, vfs.WriteCategoryUnspecified)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = file.Write(bytes.Clone(v))
+		n, rerr := readOpened(fs, openedName)
+		if err = errors.Join(err, rerr, file.Close()); err != nil || n != 0 && formatOpened(n) != string(v) {
+			t.Fatalf("%q is %d, %v", v, n, err)
+		}
 	})
 }
 

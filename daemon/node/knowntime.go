@@ -57,16 +57,11 @@ type timekeeper struct {
 // loadTime reads what the node knew of the time when it last ran, or else goes by its newest
 // commit. No new one may have been applied since the start: its stamp may be the wrong clock's.
 func (n *Node) loadTime() error {
-	note, err := n.local.Note(knownTimeKey)
-	if err != nil {
-		return err
-	}
-	if note != nil {
-		if err = json.Unmarshal(note, &n.time.known); err == nil {
-			return nil
-		}
+	if found, err := n.readNote(knownTimeKey, &n.time.known); errors.Is(err, errNote) {
 		n.log.Warn("it is not known when this node last ran", "error", err)
 		n.time.known = knownTime{}
+	} else if found || err != nil {
+		return err
 	}
 	v := n.machine.View()
 	all, err := v.Folders()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/local"
@@ -59,23 +60,37 @@ func (fs *folders) noteMappings() {
 	}
 }
 
+// readMappings reads folders.json; there may be none.
+func (h home) readMappings() (mappings, error) {
+	m := mappings{Version: mappingsVersion}
+	data, err := atomicfile.ReadSmall(h.folders())
+	if errors.Is(err, fs.ErrNotExist) {
+		return m, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(data, &m)
+	}
+	if err == nil && m.Version != mappingsVersion {
+		err = fmt.Errorf("version %d is not known to this program", m.Version)
+	}
+	return m, err
+}
+
 // loadMappings puts the folders of folders.json into a local store that was made anew, or that
-// has lost its newest changes: there a folder counts as long as its root is marked.
-func (h home) loadMappings(db *local.DB) error {
+// has lost its newest changes: there a folder counts as long as its root is marked. Beside a store
+// that is not new it does without a file that it cannot read.
+func (h home) loadMappings(db *local.DB, log *slog.Logger) error {
 	begun, err := db.Begun()
 	if err != nil {
 		return err
 	}
-	m := mappings{Version: mappingsVersion}
-	data, err := atomicfile.ReadSmall(h.folders())
-	if err == nil {
-		err = json.Unmarshal(data, &m)
+	m, err := h.readMappings()
+	if err != nil && !begun {
+		return fmt.Errorf("read the folders' places %s: %w; if it is damaged, remove it, and `lockstep folder add` each folder again: their files stay", h.folders(), err)
 	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("read the folders' places %s: %w", h.folders(), err)
-	}
-	if m.Version != mappingsVersion {
-		return fmt.Errorf("read the folders' places %s: version %d is not known to this program", h.folders(), m.Version)
+	if err != nil {
+		log.Warn("the second note of where the folders are cannot be read, and is written anew", "path", h.folders(), "error", err)
+		return nil
 	}
 	b := db.NewBatch()
 	if !begun {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"log/slog"
 	"os"
 	"testing"
 
@@ -56,7 +57,7 @@ func TestGoldenMappings(t *testing.T) {
 	}
 
 	anew := localStore(t)
-	if err := h.loadMappings(anew); err != nil {
+	if err := h.loadMappings(anew, slog.Default()); err != nil {
 		t.Fatal(err)
 	}
 	for f, set := range want {
@@ -72,7 +73,7 @@ func TestGoldenMappings(t *testing.T) {
 	if err := b.Commit(true); err != nil {
 		t.Fatal(err)
 	}
-	if err := h.loadMappings(anew); err != nil {
+	if err := h.loadMappings(anew, slog.Default()); err != nil {
 		t.Fatal(err)
 	}
 	if all, err := anew.Folders(); err != nil || len(all) != 1 {

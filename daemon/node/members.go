@@ -43,10 +43,8 @@ func newMembers(self id.Node, m *meta.Machine, l *local.DB, told []meta.NodeReco
 		return nil, fmt.Errorf("read the kept membership: %w", err)
 	}
 	k := kept{Nodes: told}
-	if len(data) > 0 {
-		if err := json.Unmarshal(data, &k); err != nil {
-			return nil, fmt.Errorf("read the kept membership: %w", err)
-		}
+	if err := decodeNote(data, &k); err != nil {
+		return nil, fmt.Errorf("read the kept membership: %w", err)
 	}
 	ms.index = k.Index
 	for _, n := range k.Nodes {

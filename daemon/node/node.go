@@ -332,7 +332,7 @@ func (n *Node) openLocal() (err error) {
 	if err != nil {
 		return err
 	}
-	if err = n.home.loadMappings(n.local); err == nil {
+	if err = n.home.loadMappings(n.local, n.log); err == nil {
 		err = n.home.saveMappings(n.local)
 	}
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -64,13 +65,11 @@ func newRecall(n *Node) (*recall, error) {
 		n: n, session: id.NewSession(), begun: make(chan struct{}), seen: make(map[id.Node][]seenRun),
 		met: make(map[id.Node]bool), forked: make(map[id.Node]bool), same: make(map[folderOf]id.Digest), news: make(chan struct{}),
 	}
-	data, err := n.local.Note(pastKey)
-	if err == nil && len(data) > 0 {
-		err = json.Unmarshal(data, &p.seen)
-	}
-	if err != nil {
+	var seen map[id.Node][]seenRun
+	if _, err := n.readNote(pastKey, &seen); err != nil {
 		return nil, fmt.Errorf("read what is known of the members: %w", err)
 	}
+	maps.Copy(p.seen, seen)
 	return p, nil
 }
 

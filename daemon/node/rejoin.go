@@ -289,9 +289,9 @@ func (m *mending) look() (err error) {
 	if err != nil {
 		return err
 	}
-	var k kept
 	if len(data) > 0 {
-		if err := json.Unmarshal(data, &k); err != nil {
+		var k kept
+		if err := decodeNote(data, &k); err != nil {
 			return err
 		}
 		m.nodes = k.Nodes

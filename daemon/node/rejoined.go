@@ -46,12 +46,8 @@ const endedKey = "ended" // a note in the local store: []endedFolder
 
 // endedFolders are those of the last day. One whose directory is kept again is no news.
 func (n *Node) endedFolders() (out []endedFolder) {
-	note, err := n.local.Note(endedKey)
-	if err != nil || len(note) == 0 {
-		return nil
-	}
 	var all []endedFolder
-	if json.Unmarshal(note, &all) != nil {
+	if found, err := n.readNote(endedKey, &all); err != nil || !found {
 		return nil
 	}
 	kept := make(map[string]bool)
@@ -91,16 +87,12 @@ func (n *Node) leftOut(name string) (meta.NodeRecord, bool, error) {
 // it took up does not have: they were made in the one that it left.
 func (n *Node) lackedFolders(ctx context.Context) error {
 	defer close(n.remade)
-	note, err := n.local.Note(foldersKey)
-	if err != nil || len(note) == 0 {
+	var names map[string]string
+	if found, err := n.readNote(foldersKey, &names); err != nil || !found {
 		return err
 	}
 	if err := n.folders.caught(ctx); err != nil {
 		return nil // it ends
-	}
-	names := make(map[string]string)
-	if err := json.Unmarshal(note, &names); err != nil {
-		return fmt.Errorf("read the folders' names: %w", err)
 	}
 	for f := range n.folders.all() {
 		v := n.machine.View()
@@ -137,12 +129,8 @@ func (n *Node) known(ctx context.Context) error {
 
 // rejoinNotice says that the node has re-joined, as long as that is news.
 func (n *Node) rejoinNotice() string {
-	note, err := n.local.Note(rejoinedKey)
-	if err != nil || len(note) == 0 {
-		return ""
-	}
 	var r rejoined
-	if json.Unmarshal(note, &r) != nil || time.Since(r.At) > rejoinedTime {
+	if _, err := n.readNote(rejoinedKey, &r); err != nil || time.Since(r.At) > rejoinedTime {
 		return ""
 	}
 	if r.Alone {

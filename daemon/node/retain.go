@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -104,11 +105,7 @@ func (n *Node) retainAll(ctx context.Context, now time.Time) error {
 // each is known. A clock that has leapt ahead makes none due.
 func (n *Node) duePolicies(now time.Time) (due []meta.Folder, err error) {
 	old := make(map[id.Folder]seenPolicy)
-	data, err := n.local.Note(retainKey)
-	if err == nil && len(data) > 0 {
-		err = json.Unmarshal(data, &old)
-	}
-	if err != nil {
+	if _, err := n.readNote(retainKey, &old); err != nil {
 		return nil, fmt.Errorf("read since when policies are known: %w", err)
 	}
 	v := n.machine.View()
@@ -141,8 +138,11 @@ func (n *Node) duePolicies(now time.Time) (due []meta.Folder, err error) {
 			due = append(due, f)
 		}
 	}
+	if maps.EqualFunc(seen, old, func(a, b seenPolicy) bool { return a.Policy == b.Policy && a.Since.Equal(b.Since) }) {
+		return due, nil
+	}
 	note, err := json.Marshal(seen)
-	if err != nil || bytes.Equal(data, note) || len(seen) == 0 && len(data) == 0 {
+	if err != nil {
 		return due, err
 	}
 	return due, n.local.SetNote(retainKey, note, false)

@@ -55,15 +55,11 @@ var errCommand = errors.New("a command reads everything")
 
 func (n *Node) loadScrubs() error {
 	n.scrubs = &scrubs{reading: make(chan struct{}, 1)}
-	b, err := n.local.Note(scrubNote)
-	if err != nil {
-		return err
-	}
 	s := &n.scrubs.state
-	if b != nil {
-		if err := json.Unmarshal(b, s); err != nil {
-			n.log.Warn("it is not known when everything was read last", "error", err)
-		}
+	if _, err := n.readNote(scrubNote, s); errors.Is(err, errNote) {
+		n.log.Warn("it is not known when everything was read last", "error", err)
+	} else if err != nil {
+		return err
 	}
 	if s.Since.IsZero() {
 		s.Since = time.Now()

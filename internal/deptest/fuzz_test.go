@@ -2,6 +2,7 @@ package deptest
 
 import (
 	"go/ast"
+	"go/types"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,10 +13,12 @@ import (
 // they belong to is decoded.
 var decoder = regexp.MustCompile(`^(?i:decode|parse|unmarshal|unpack)|^read(Frame|Stream)`)
 
+// ownPrograms are the packages whose JSON is between programs of one user, over a socket that only he can open.
+var ownPrograms = regexp.MustCompile(`^(daemon/(control|bench)|cli/demo)`)
+
 // moreDecoders are those whose names do not tell.
 var moreDecoders = []string{
-	"daemon/local.Folder", "daemon/local.Held", "daemon/local.Rotten", "daemon/local.Session", "daemon/local.Settings",
-	"daemon/peers.serveKeeps", "meta/raftnode.walkBolt",
+	"daemon/control.ReadLastRun", "daemon/local.readOpened", "meta/raftnode.walkBolt",
 }
 
 // notFuzzed are such functions that read nothing from the wire or the disk, or are fuzzed from
@@ -41,7 +44,7 @@ func TestDecodersAreFuzzed(t *testing.T) {
 				continue
 			}
 			name := f.Name.Name
-			if !s.test && f.Recv == nil && decoder.MatchString(name) && takesBytes(f) {
+			if !s.test && (f.Recv == nil && decoder.MatchString(name) && takesBytes(f) || decodesInline(s.pkg, f)) {
 				decoders = append(decoders, s.pkg+"."+name)
 			}
 			ast.Inspect(f.Body, func(x ast.Node) bool {
@@ -76,6 +79,21 @@ func TestDecodersAreFuzzed(t *testing.T) {
 			t.Errorf("a fuzz target calls %s: take it out of notFuzzed", d)
 		}
 	}
+}
+
+// decodesInline reports whether f reads JSON, or another member's request or answer, by itself.
+func decodesInline(pkg string, f *ast.FuncDecl) (does bool) {
+	if ownPrograms.MatchString(pkg) || f.Name.Name == "UnmarshalJSON" { // that is called with what it is a part of
+		return false
+	}
+	ast.Inspect(f.Body, func(x ast.Node) bool {
+		if call, ok := x.(*ast.CallExpr); ok {
+			name := types.ExprString(call.Fun)
+			does = does || name == "json.Unmarshal" || name == "json.NewDecoder" || pkg == "daemon/peers" && (name == "p.call" || name == "readBody")
+		}
+		return !does
+	})
+	return does
 }
 
 // takesBytes reports whether f has a parameter of bytes, text or a reader.

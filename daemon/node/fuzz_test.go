@@ -1,0 +1,58 @@
+package node
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/backup"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// FuzzHome has the same bytes in each small file of a home, in each note of its local store, and for what a
+// backup says of itself. They are understood or refused.
+func FuzzHome(f *testing.F) {
+	const node, at = "0a00000000000000000000000000000000000000000000000000000000000000", `"2026-11-25T13:00:00Z"`
+	for _, s := range []string{
+		`null`, `{"version":1,"name":"a","listen":":1","members":[{"Name":"b"}]}`, `{"index":3,"nodes":[{"ID":"` + node + `"}]}`,
+		`{"version":1,"folders":[{"id":"f0010000000000000000000000000000","root":"/a","settings":{"mode":"receive"}}]}`,
+		`{"` + node + `":[{"old":true}]}`, `[{"name":"docs","root":"/a","at":` + at + `}]`, `{"at":` + at + `,"why":"w","alone":true}`,
+		`{"f0000000000000000000000000000000":{"since":` + at + `}}`, `{"made":` + at + `,"folders":[{"name":"docs"}]}`,
+	} {
+		f.Add([]byte(s))
+	}
+	n := newPast(f).n
+	n.home, n.local, n.log = home(f.TempDir()), localStore(f), slog.New(slog.DiscardHandler)
+	f.Fuzz(func(t *testing.T, b []byte) {
+		err := errors.Join(os.WriteFile(n.home.config(), b, 0o600), os.WriteFile(n.home.folders(), b, 0o600), n.local.SetMembers(b))
+		for _, key := range []string{knownTimeKey, pastKey, rejoinedKey, endedKey, retainKey, scrubNote} {
+			err = errors.Join(err, n.local.SetNote(key, b, false))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if c, err := n.home.load(); err == nil && c.Version != configVersion {
+			t.Errorf("a config of version %d is taken", c.Version)
+		}
+		if m, err := n.home.readMappings(); err == nil && m.Version != mappingsVersion {
+			t.Errorf("folders of version %d are taken", m.Version)
+		}
+		if ms, err := newMembers(n.self, n.machine, n.local, nil); err == nil {
+			ms.records()
+		}
+		if p, err := newRecall(n); err == nil {
+			p.seen[id.Node{1}] = nil // it can be added to
+		}
+		if err := errors.Join(n.loadScrubs(), n.loadTime()); err != nil {
+			t.Errorf("a start can do without these: %v", err)
+		}
+		n.rejoinNotice()
+		n.endedFolders()
+		_, _ = n.duePolicies(time.Now())
+		for _, kind := range []backup.Kind{backup.KindInfo, backup.KindEnd} {
+			_ = new(restoring).part(t.Context(), backup.Part{Kind: kind, Payload: b})
+		}
+	})
+}
