@@ -193,6 +193,48 @@ func collectRandom(t *testing.T, seed uint64) (kills, compared int) {
 	return kills, compared
 }
 
+// TestCollectInterrupted: a collection whose user gives up at any step leaves a store that works, and the next one
+// does the rest.
+func TestCollectInterrupted(t *testing.T) { // alone: failpoints are the process's
+	defer failpoint.Reset()
+	rnd, h, ended := rand.New(rand.NewPCG(1, 7)), &history{}, 0
+	db, err := kv.Open("kv", kv.Options{InMemory: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	r := &rig{t: t, o: Options{Dir: filepath.Join(t.TempDir(), "packs"), KV: db, PackBytes: 300 << 10}}
+	r.open()
+	defer r.Close()
+	for _, point := range collectPoints {
+		for range 20 {
+			if err := r.write(h, rnd); err != nil {
+				t.Fatal(err)
+			}
+		}
+		h.files = slices.DeleteFunc(h.files, func(version) bool { return rnd.IntN(3) > 0 })
+		ctx, cancel := context.WithCancel(t.Context())
+		failpoint.Set(point, func() error { cancel(); return nil })
+		_, err := r.Collect(ctx, Collection{Mark: h.mark})
+		failpoint.Reset()
+		cancel()
+		if errors.Is(err, context.Canceled) {
+			ended++
+		} else if err != nil {
+			t.Fatalf("at %s: %v", point, err)
+		}
+		// Packs that it had given up go first, and are not counted as freed again.
+		if _, err := r.Collect(t.Context(), Collection{Mark: h.mark, DryRun: true}); err != nil {
+			t.Fatal(err)
+		}
+		r.mustHoldAll(h)
+		r.compareWithNew(h)
+	}
+	if ended < len(collectPoints)/2 {
+		t.Errorf("%d of %d ended when they were told to", ended, len(collectPoints))
+	}
+}
+
 var errKilled = errors.New("killed")
 
 // atHit is a failpoint at which everything ends, from the n-th hit on.

@@ -123,21 +123,21 @@ func anyOf(t *testing.T, r *rand.Rand, pattern string) string {
 
 // flipInTree has a node's disk change a byte of a file in its tree: that leaves no trace in the file's
 // stat, so what the write leaves there is put into the node's record, while the node does not run.
-func flipInTree(t *testing.T, ctx context.Context, r *rand.Rand, n *harness.Node) string {
+func flipInTree(t *testing.T, ctx context.Context, r *rand.Rand, n *harness.Node, pattern string) string {
 	t.Helper()
 	f, err := n.Folder(ctx, folderName)
 	must(t, err)
 	folder, err := id.ParseFolder(f.ID)
 	must(t, err)
 	must(t, n.Stop(ctx))
-	file := anyOf(t, r, filepath.Join(n.Tree, "f*"))
+	file := anyOf(t, r, filepath.Join(n.Tree, pattern))
 	was, err := os.Stat(file)
 	must(t, err)
 	what := flip(t, r, file)
 	must(t, os.Chtimes(file, time.Time{}, was.ModTime()))
 	l, err := local.Open(filepath.Join(n.Home, "local"), local.Options{})
 	must(t, err)
-	p := id.Path(filepath.Base(file))
+	p := id.Path(filepath.ToSlash(file[len(n.Tree)+1:]))
 	row, had, err := l.Get(folder, p)
 	must(t, err)
 	if !had {
@@ -166,7 +166,7 @@ func flipSomewhere(t *testing.T, ctx context.Context, r *rand.Rand, n *harness.N
 		must(t, n.Start(ctx))
 		return what
 	case kind < 4:
-		return flipInTree(t, ctx, r, n)
+		return flipInTree(t, ctx, r, n, "f*")
 	case kind < 6:
 		return flipManifest(t, r, n)
 	}

@@ -136,7 +136,7 @@ func beginPrune(ctx context.Context, u *upkeep, _ *rand.Rand, n *harness.Node) w
 }
 
 // beginRepair damages some of what the node keeps.
-func beginRepair(_ context.Context, u *upkeep, r *rand.Rand, n *harness.Node) work {
+func beginRepair(ctx context.Context, u *upkeep, r *rand.Rand, n *harness.Node) work {
 	packs := filepath.Join(n.Home, "packs/*.pack")
 	for range 1 + r.IntN(8) {
 		flip(u.t, r, anyOf(u.t, r, packs))
@@ -156,7 +156,7 @@ func beginRepair(_ context.Context, u *upkeep, r *rand.Rand, n *harness.Node) wo
 			err = fmt.Errorf("not mended: %s", left)
 		}
 		return err
-	}, "", func() error { return nil }}
+	}, "", func() error { return u.c.WaitEqual(ctx) }}
 }
 
 func beginRestore(ctx context.Context, u *upkeep, r *rand.Rand, n *harness.Node) work {
@@ -360,6 +360,10 @@ func (u *upkeep) round(ctx context.Context, r *rand.Rand, j chore) string {
 	for range 30 {
 		u.edit(ctx, r, 3)
 		must(u.t, errors.Join(os.RemoveAll(u.dir), os.Mkdir(u.dir, 0o755)))
+		if j.name == "repair" && r.IntN(2) == 0 { // by way of a restart, so before that with the failpoint
+			flipInTree(u.t, ctx, r, n, "[ab]/f*")
+			settled(u.t, ctx, u.c)
+		}
 		point := ""
 		if armed {
 			point = fmt.Sprintf("%s=kill@%d", j.points[r.IntN(len(j.points))], hit)
