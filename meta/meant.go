@@ -24,7 +24,7 @@ func (c *commit) notMeant(t target, head, v version) (bool, error) {
 	if v.Path != head.Path || v.Entry.Kind != Dir {
 		return c.movedAway(head, v)
 	}
-	if other, err := c.hasToo(v); err != nil {
+	if other, err := c.hasToo(t, v); err != nil {
 		return false, err
 	} else if other {
 		if was, _, err := c.at(t.origin, t.base.Revision); err != nil || was.Entry.Kind == Dir {
@@ -149,7 +149,7 @@ func (c *commit) tookOutside(v version) (bool, error) {
 
 // hasToo reports whether v is a directory that its author has made by another name too than the change under way has for it,
 // and has by that still.
-func (c *commit) hasToo(v version) (bool, error) {
+func (c *commit) hasToo(t target, v version) (bool, error) {
 	if v.Entry.Kind != Dir {
 		return false, nil
 	}
@@ -168,6 +168,11 @@ func (c *commit) hasToo(v version) (bool, error) {
 			}
 			if x := o.Changes[o.byPath[by.by]]; x.Kind != Followed || x.Path != v.Path || c.gaveUp(by.by, later[i+1:]) {
 				return false, nil
+			}
+			if !c.built && v.Revision == o.Revision && t.base.Revision >= o.Revision { // he has it from there, unless there was one before
+				if before, _, err := c.at(v.Path, o.Revision-1); err != nil || !before.isDir() {
+					return false, err
+				}
 			}
 		} else if n, ok := o.byPath[v.Path]; !ok {
 			continue

@@ -34,7 +34,7 @@ func (c *commit) move(ch Change) error {
 			if err != nil {
 				return err
 			}
-			carried = was.live() // else others made it since
+			carried = was.live() && was.isDir() == at.isDir() // else others made it since
 		}
 		if carried && at.live() { // with its directory: it is moved from there
 			src, head, gone = src.follow(at.Path), at, nil
@@ -202,7 +202,7 @@ func (c *commit) moveGone(ch Change, src target, tomb version) error {
 	}
 	if at, v, err := c.whereNow(tomb, src); err != nil {
 		return err
-	} else if at != "" && (at != src.path || v.isDir() == was.isDir()) { // see retyped
+	} else if at != "" && v.isDir() == was.isDir() { // see retyped
 		return c.moveSecond(ch, src, was, v, x.Path, x.Loser)
 	}
 	n, err := c.record(x)

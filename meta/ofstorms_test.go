@@ -1,6 +1,10 @@
 package meta
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
 
 // Histories in which the state machine and the plain rules once differed: of storms of real daemons, and of random ones.
 
@@ -197,4 +201,38 @@ func TestRenamedWhereOthersHaveAnotherKind(t *testing.T) {
 		w.wantTree("a: two", "b: /", "b/f: one")
 		w.wantConflicts("edit/delete automatic a")
 	})
+}
+
+// The same where others have renamed theirs too, or the directory above it.
+func TestRenamedWhereOthersHaveMovedAnotherKind(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		from, to id.Path
+		want     []string
+	}{
+		{"p", "q", []string{"b: one", "q: /", "q/a: /", "q/a/f: two"}},
+		{"p/a", "c", []string{"b: one", "c: /", "c/f: two", "p: /"}},
+	} {
+		w := newWorld(t)
+		w.commit(nodeA, put("p", Base{}, dir()), put("p/a", Base{}, file("one")))
+		b := w.head()
+		w.commit(nodeA, put("p/a", b, dir()), put("p/a/f", Base{}, file("two")))
+		w.commit(nodeA, mv(tt.from, tt.to, w.head()))
+		w.from(nodeB, b, mv("p/a", "b", b))
+		w.wantTree(tt.want...)
+		w.wantConflicts("edit/delete automatic p/a")
+	}
+}
+
+// A directory that its user made in the place of a file has followed others' move of that. He deletes it there as soon as it
+// has come to his disk, before all else has.
+func TestDeletedAsSoonAsItHadFollowed(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("a", Base{}, file("one")))
+	b := w.head()
+	w.from(nodeB, b, mv("a", "b", b))
+	w.from(nodeC, b, put("a", b, dir()))
+	w.from(nodeC, b, del("b", w.head()))
+	w.wantTree()
 }

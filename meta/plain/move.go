@@ -84,7 +84,7 @@ func (c *commit) source(r *ref, name id.Path) (p id.Path, gone bool) {
 		r.f = f
 	}
 	between := s.rev == 0 && r.from != "" // it had that name within a commit alone
-	if r.f == nil || between || r.f.at == p || c.now(r.f.at).f.is() != r.f || r.f.alone >= end.rev {
+	if r.f == nil || between || r.f.at == p || c.now(r.f.at).f.is() != r.f || r.f.alone >= end.rev || !r.kindOf(c.now(r.f.at)) {
 		return p, true
 	}
 	r.along = true
@@ -94,18 +94,20 @@ func (c *commit) source(r *ref, name id.Path) (p id.Path, gone bool) {
 // retyped is the revision in which others put a directory in the place of the author's file, or the other way round, where
 // that is still so; else 0. What he had was deleted by that.
 func (c *commit) retyped(r ref, name id.Path) id.Revision {
-	other := func(s state) bool { return (s.e.Kind == meta.Dir) != (r.e.Kind == meta.Dir) }
 	s := c.now(r.p)
-	if _, end := c.heir(r); end.rev != 0 || r.rev == 0 || r.f == nil || r.p != r.origin() || s.rev == c.rev || !other(s) || c.knows(s, r, name) {
+	if _, end := c.heir(r); end.rev != 0 || r.rev == 0 || r.f == nil || r.p != r.origin() || s.rev == c.rev || r.kindOf(s) || c.knows(s, r, name) {
 		return 0
 	}
 	for _, x := range c.past[r.p] {
-		if x.rev > r.stood() && other(x) {
+		if x.rev > r.stood() && !r.kindOf(x) {
 			return x.rev
 		}
 	}
 	return 0
 }
+
+// kindOf reports whether s is a directory if the author's is one, and else none.
+func (r ref) kindOf(s state) bool { return (s.e.Kind == meta.Dir) == (r.e.Kind == meta.Dir) }
 
 // rename does a move, and then gives what the author has in a directory by its own proposals the names
 // that follow from it, where the move itself says nothing of them.
