@@ -276,3 +276,26 @@ func lastLine(s string) string {
 	s = strings.TrimSpace(s)
 	return s[strings.LastIndexByte(s, '\n')+1:]
 }
+
+// A machine that was off has not even the list of pieces of a version that was given up, and its author has nothing else.
+func TestRollbackToWhatAnotherGaveUp(t *testing.T) {
+	t.Parallel()
+	ctx := within(t, 3*time.Minute)
+	c := shared(t, ctx, 2)
+	a, b := c.Nodes[0], c.Nodes[1]
+	must(t, b.Stop(ctx))
+	lockstep(t, ctx, a, 0, "folder", "set", folderName, "history=thin", "--accept-loss")
+	writeFile(t, a, "file", noise(1, 2_000_000))
+	lockstep(t, ctx, a, 0, "wait", folderName)
+	if collected(t, ctx, a).Needed > 200_000 {
+		t.Skip("SKIPPED: this disk shares blocks between files")
+	}
+	first := fmt.Sprintf("%s:file@%d", folderName, versions(t, ctx, a, "file")[0].Revision)
+	writeFile(t, a, "file", noise(2, 2_000_000))
+	lockstep(t, ctx, a, 0, "wait", folderName)
+	must(t, b.Start(ctx))
+	lockstep(t, ctx, b, 0, "wait", folderName, "--all", "--linearizable")
+	if said := lockstep(t, ctx, b, 1, "rollback", first).Stderr; !strings.Contains(said, "nobody has") {
+		t.Error(said)
+	}
+}

@@ -135,10 +135,14 @@ func (s service) bequeath(ctx context.Context, what string, rec meta.NodeRecord)
 	step := peers.InheritBegin
 	elsewhere := func(silent ...id.Node) error {
 		only, err := s.onlyThere(ctx, rec.ID, silent...)
-		if err == nil && len(only) > 0 {
-			return nobodyElse(what, rec, only)
+		switch {
+		case err != nil || len(only) == 0:
+			return err
+		case len(silent) > 0:
+			return control.Errorf(control.CodeFailed, "%s: %s has not said that it has stored what %s has kept", what, s.n.members.name(silent[0]), rec.Name).
+				WithHint("run it again, or there; --force removes it all the same")
 		}
-		return err
+		return nobodyElse(what, rec, only)
 	}
 	for range bequeathRounds {
 		before, err := s.proposals(ctx, rec.ID)

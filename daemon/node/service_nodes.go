@@ -111,13 +111,17 @@ func (s service) NodeRemove(ctx context.Context, r control.NodeRemoveRequest) (c
 		looked = nil
 	}
 	cmd := meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: rec.ID}}
-	if !r.Force && s.n.peers.Online(rec.ID) { // one that is off gives nothing, however long it stays a member
-		stored, err := s.bequeath(ctx, what, rec)
+	if !r.Force {
+		if s.n.peers.Online(rec.ID) { // one that is off gives nothing, however long it stays a member
+			cmd.Limit, err = s.bequeath(ctx, what, rec)
+			looked = nil // what was written over until now is an old version
+		} else {
+			cmd.Limit, err = s.proposals(ctx, rec.ID) // it may come back
+		}
 		if err != nil {
 			return none, err
 		}
-		cmd.Limit = stored + 1
-		looked = nil // what was written over until now is an old version
+		cmd.Limit++
 	}
 	if err := s.onThemAlone(ctx, what, r, rec, looked, &res); err != nil {
 		return none, err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -34,7 +35,9 @@ type contents struct {
 	where   map[id.Node]int              // versions of which something is only there
 	offline map[id.Node]int              // that an offline member has made
 	missed  []lackedHere
-	givenUp id.Path // of the first version that was
+	mute    map[id.Node]bool // who has failed to answer is not waited for again
+	fetch   chunks.Fetch     // nil: manifests that are not here are not brought
+	givenUp id.Path          // of the first version that was
 }
 
 // lacking is a version that is not whole here.
@@ -66,7 +69,7 @@ func newContents(v *verification, view *meta.View, f meta.Folder) (*contents, er
 	spared, err := mayLack(view, f, v.n.self)
 	return &contents{
 		v: v, f: f, view: view, spared: spared, seen: make(map[id.Digest]bool), authors: make(map[id.Node]*meta.NodeRecord),
-		where: make(map[id.Node]int), offline: make(map[id.Node]int),
+		where: make(map[id.Node]int), offline: make(map[id.Node]int), mute: make(map[id.Node]bool),
 	}, err
 }
 
@@ -110,6 +113,7 @@ func (n *Node) restorable(ctx context.Context, view *meta.View, f meta.Folder, p
 	if err != nil {
 		return err
 	}
+	c.fetch = c.pullNodes // who has given a version up still has its manifest
 	err = view.Compare(f.ID, p, target, head, func(then, now meta.Version) error {
 		if then.Entry.Content == now.Entry.Content {
 			return ctx.Err()
@@ -136,7 +140,7 @@ func (n *Node) restorable(ctx context.Context, view *meta.View, f meta.Folder, p
 	if count > 1 {
 		what += fmt.Sprintf(" and %d more", count-1)
 	}
-	return control.Errorf(control.CodeFailed, "roll back %s: nobody has the bytes of %s at revision %d, as history=thin --accept-loss allows; nothing was rolled back",
+	return control.Errorf(control.CodeFailed, "roll back %s: nobody has the bytes of %s at revision %d, which history=thin --accept-loss can bring about; nothing was rolled back",
 		shown(p), what, target).WithHint("roll back the other paths one by one, or take what there is with `lockstep restore`")
 }
 
@@ -169,12 +173,17 @@ func (c *contents) version(ctx context.Context, x meta.Version) error {
 	return nil
 }
 
-// missing lists the objects of a file that are not here; of what is below a manifest node that is not, nothing. read is for
+// pullNodes brings manifest nodes as far as somebody gives them: chunks.Fetch.
+func (c *contents) pullNodes(ctx context.Context, ids []id.Digest) error {
+	return fetch.PullNodes(ctx, c.v.n.chunks, c.v.n.peers, c.f.ID, nil, ids)
+}
+
+// missing lists the objects of a file that are not here, up to the first manifest node among them. read is for
 // one folder alone: its packs are not read as such, so all that it names is.
 func (c *contents) missing(ctx context.Context, f chunks.File, read bool) iter.Seq2[peers.Want, error] {
 	return func(yield func(peers.Want, error) bool) {
 		var buf []byte
-		for p, err := range c.v.n.chunks.Assemble(ctx, f, nil) {
+		for p, err := range c.v.n.chunks.Assemble(ctx, f, c.fetch) {
 			if err == nil && read && (p.ID == f.Content || c.first(p.ID)) { // a file of one chunk has its name, which version has noted
 				if buf, err = c.v.n.chunks.Get(ctx, p.ID, chunks.Chunk, buf); err == nil {
 					p.Local, err = true, c.v.pace(ctx, int64(p.Len))
@@ -228,7 +237,7 @@ func (c *contents) ask(ctx context.Context) error {
 	}
 	at, answered := make([]id.Node, len(batch)), make(map[id.Node]bool)
 	for _, m := range c.v.n.members.records() {
-		if m.ID == c.v.n.self || !c.v.n.peers.Online(m.ID) {
+		if m.ID == c.v.n.self || !c.v.n.peers.Online(m.ID) || c.mute[m.ID] {
 			continue
 		}
 		has, err := c.v.n.peers.Has(ctx, m.ID, want)
@@ -237,6 +246,7 @@ func (c *contents) ask(ctx context.Context) error {
 		}
 		if err != nil {
 			c.v.n.log.Warn("ask a member what it has", "node", m.Name, "error", err)
+			c.mute[m.ID] = true
 			continue
 		}
 		answered[m.ID] = true
@@ -341,9 +351,10 @@ func (c *contents) bringBack(ctx context.Context) error {
 	if len(missed) == 0 {
 		return nil
 	}
+	sought := make(map[id.Digest]bool)
 	for again := true; again; {
 		var err error
-		if again, err = c.seek(ctx, missed); err != nil {
+		if again, err = c.seek(ctx, missed, sought); err != nil {
 			return err
 		}
 	}
@@ -370,9 +381,13 @@ func (c *contents) bringBack(ctx context.Context) error {
 	return nil
 }
 
-// seek notes the pieces of versions as lost and, for a repair, looks for them. again: some are back, and a manifest
-// among them may name more.
-func (c *contents) seek(ctx context.Context, missed []lackedHere) (again bool, err error) {
+// seek notes the pieces of versions as lost and, for a repair, looks for them, each once. again: some were, and a
+// manifest among them may name more.
+func (c *contents) seek(ctx context.Context, missed []lackedHere, sought map[id.Digest]bool) (again bool, err error) {
+	if c.v.repair {
+		c.fetch = c.pullNodes
+		defer func() { c.fetch = nil }()
+	}
 	var lost []chunks.Lost
 	gone := make(map[id.Digest]bool)
 	for _, l := range missed {
@@ -383,14 +398,14 @@ func (c *contents) seek(ctx context.Context, missed []lackedHere) (again bool, e
 			if len(lost) == maxLost {
 				break
 			}
-			if !gone[w.ID] {
-				gone[w.ID], lost = true, append(lost, chunks.Lost{Kind: w.Kind, ID: w.ID, Len: w.Len})
+			if !sought[w.ID] {
+				sought[w.ID], gone[w.ID], lost = true, true, append(lost, chunks.Lost{Kind: w.Kind, ID: w.ID, Len: w.Len})
 			}
 		}
 	}
 	s := c.v.n.chunks
 	if len(lost) == 0 || !c.v.repair {
-		return false, s.Miss(lost)
+		return false, errors.Join(s.Miss(lost), s.Sync(ctx)) // the manifests
 	}
 	c.v.say("look for lost pieces in the packs")
 	if _, err := s.Find(ctx, func(_ chunks.Kind, d id.Digest) bool { return gone[d] }, c.v.pace); err != nil {
@@ -399,10 +414,8 @@ func (c *contents) seek(ctx context.Context, missed []lackedHere) (again bool, e
 	if err := s.Miss(lost); err != nil {
 		return false, err
 	}
-	if _, err := c.v.n.mendOnce(ctx); err != nil {
-		return false, err
-	}
-	return slices.ContainsFunc(lost, func(l chunks.Lost) bool { return s.HasKind(l.Kind, []id.Digest{l.ID})[0] }), nil
+	_, err = c.v.n.mendOnce(ctx)
+	return true, err
 }
 
 // tellWhere adds what is on other members alone to the result.
