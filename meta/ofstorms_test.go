@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -235,4 +236,40 @@ func TestDeletedAsSoonAsItHadFollowed(t *testing.T) {
 	w.from(nodeC, b, put("a", b, dir()))
 	w.from(nodeC, b, del("b", w.head()))
 	w.wantTree()
+}
+
+// Beyond the bounds of the machine's walks an edit no longer follows, or is no longer known again. It is never lost.
+func TestBeyondTheBounds(t *testing.T) {
+	t.Parallel()
+	kept := func(t *testing.T, w *world, text string) {
+		if _, ok := w.live()[file(text).Content]; !ok {
+			t.Errorf("%q is not in\n%s", text, w.headTree())
+		}
+	}
+	for _, moves := range []int{maxHops - 1, maxHops + 2} {
+		t.Run(fmt.Sprint(moves, " moves"), func(t *testing.T) {
+			w := newUnjudged(t) // the plain rules have no bounds
+			w.commit(nodeA, put("0", Base{}, file("one")))
+			b := w.head()
+			for i := range moves {
+				w.commit(nodeA, mv(id.Path(fmt.Sprint(i)), id.Path(fmt.Sprint(i+1)), w.head()))
+			}
+			w.from(nodeB, b, edit("0", b, file("two")))
+			if kept(t, w, "two"); moves < maxHops {
+				w.wantTree(fmt.Sprintf("%d: two", moves))
+			}
+		})
+	}
+	t.Run("versions", func(t *testing.T) {
+		w := newUnjudged(t)
+		w.quiet = true
+		w.commit(nodeA, put("f", Base{}, file("one")))
+		b := w.head()
+		for i := range maxScan + 2 {
+			w.commit(nodeA, edit("f", w.head(), file(fmt.Sprint(i))))
+		}
+		w.from(nodeB, b, edit("f", b, file("two")))
+		kept(t, w, "two")
+		kept(t, w, fmt.Sprint(maxScan+1))
+	})
 }
