@@ -95,12 +95,8 @@ func (s service) NodeRemove(ctx context.Context, r control.NodeRemoveRequest) (c
 		return none, err
 	}
 	if res.Voter || thin { // without its role nobody relies on it any more: see spare
-		if err := s.revote(ctx, what, rec, meta.RoleLearner); err != nil {
+		if err := s.takeVote(ctx, what, rec); err != nil {
 			return none, err
-		}
-		if s.n.votes(rec.ID) {
-			return none, control.Errorf(control.CodeTimeout, "%s: its vote has not moved to another node yet", what).
-				WithHint("run it again in some seconds; `lockstep node ls` shows who votes")
 		}
 	}
 	if err := failpoint.Hit("node/remove"); err != nil {
@@ -112,16 +108,15 @@ func (s service) NodeRemove(ctx context.Context, r control.NodeRemoveRequest) (c
 	}
 	cmd := meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: rec.ID}}
 	if !r.Force {
-		if s.n.peers.Online(rec.ID) { // one that is off gives nothing, however long it stays a member
-			cmd.Limit, err = s.bequeath(ctx, what, rec)
+		stored, err := s.proposals(ctx, rec.ID)
+		if err == nil && s.n.peers.Online(rec.ID) { // one that is off gives nothing, but may come back
+			stored, err = s.bequeath(ctx, what, rec)
 			looked = nil // what was written over until now is an old version
-		} else {
-			cmd.Limit, err = s.proposals(ctx, rec.ID) // it may come back
 		}
 		if err != nil {
 			return none, err
 		}
-		cmd.Limit++
+		cmd.Limit = stored + 1
 	}
 	if err := s.onThemAlone(ctx, what, r, rec, looked, &res); err != nil {
 		return none, err
@@ -133,6 +128,15 @@ func (s service) NodeRemove(ctx context.Context, r control.NodeRemoveRequest) (c
 		return none, err
 	}
 	return res, s.change(ctx, what, cmd)
+}
+
+// takeVote makes a learner of a node that is to be removed.
+func (s service) takeVote(ctx context.Context, what string, rec meta.NodeRecord) error {
+	if err := s.revote(ctx, what, rec, meta.RoleLearner); err != nil || !s.n.votes(rec.ID) {
+		return err
+	}
+	return control.Errorf(control.CodeTimeout, "%s: its vote has not moved to another node yet", what).
+		WithHint("run it again in some seconds; `lockstep node ls` shows who votes")
 }
 
 // change commits a change of the members, and has it seen here.
