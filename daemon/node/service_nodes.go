@@ -85,6 +85,11 @@ func (s service) NodeRemove(ctx context.Context, r control.NodeRemoveRequest) (c
 	if r.DryRun {
 		return res, nil
 	}
+	return s.remove(ctx, what, r, rec, looked, res)
+}
+
+// remove is NodeRemove once the first look, at history up to looked, has found nothing against it.
+func (s service) remove(ctx context.Context, what string, r control.NodeRemoveRequest, rec meta.NodeRecord, looked map[id.Folder]id.Revision, res control.NodeRemoveResult) (none control.NodeRemoveResult, _ error) {
 	commit, cancel := context.WithTimeout(ctx, commitTime)
 	defer cancel()
 	if err := s.n.led(commit); err != nil {
