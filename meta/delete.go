@@ -215,3 +215,31 @@ func (c *commit) clear(t target) (blocked bool, err error) {
 	}
 	return false, c.removeTree(head, kept)
 }
+
+// deletedAlong reports whether ch is of a deletion that followed others' move of a directory above, and had to leave something there.
+// What was not left is gone, as where nobody has moved anything.
+func (c *commit) deletedAlong(o *ownOutcome, ch ChangeOutcome) (bool, error) {
+	if ch.Kind != Dropped || ch.BasePath == "" || ch.Base.IsNone() || o.stayed(ch) {
+		return false, nil
+	}
+	end, found, err := c.ended(ch.BasePath, ch.Base.Revision)
+	if err != nil || !found || end.went() == "" {
+		return false, err
+	}
+	at, carried, err := c.lastPlace(end)
+	return carried && at.Path == ch.Path, err
+}
+
+// went is how a change came to another path: Copied or Followed. A deletion of what lost,
+// dropped for what others had made at that name, says so by its base alone.
+func (c *commit) went(ch ChangeOutcome) (OutcomeKind, error) {
+	if ch.Kind == Dropped && ch.BasePath == "" {
+		if v, _, err := c.at(ch.Path, ch.Base.Revision); err != nil || v.copied {
+			return Copied, err
+		}
+	}
+	if ch.Kind == Copied {
+		return Copied, nil
+	}
+	return Followed, nil
+}

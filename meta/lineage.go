@@ -184,6 +184,11 @@ func (c *commit) resolveOwn(p id.Path, s id.Sequence) (target, error) {
 	}
 	back := ch.Kind == Dropped && ch.Path == ch.Proposed                     // a deleted directory, for what others made in it
 	there := ch.Kind == Unchanged && ch.Path == ch.Proposed && !o.stayed(ch) // a directory that was as he put it, or gone as he wanted
+	if ch.Proposed != p && !back {
+		if back, err = c.deletedAlong(o, ch); err != nil {
+			return t, err
+		}
+	}
 	if ch.Proposed == p || ch.Kind == Dropped && !back || ch.Kind == Unchanged && !there {
 		// The change itself, or below a directory whose move as one did not happen.
 		if ch.Proposed != p && (ch.BasePath != "" || o.stayed(ch)) {
@@ -209,20 +214,6 @@ func (c *commit) resolveOwn(p id.Path, s id.Sequence) (target, error) {
 		}
 	}
 	return t, err
-}
-
-// went is how a change came to another path: Copied or Followed. A deletion of what lost,
-// dropped for what others had made at that name, says so by its base alone.
-func (c *commit) went(ch ChangeOutcome) (OutcomeKind, error) {
-	if ch.Kind == Dropped && ch.BasePath == "" {
-		if v, _, err := c.at(ch.Path, ch.Base.Revision); err != nil || v.copied {
-			return Copied, err
-		}
-	}
-	if ch.Kind == Copied {
-		return Copied, nil
-	}
-	return Followed, nil
 }
 
 // resolveThis is for own(s) of the proposal under way: what an earlier change of it

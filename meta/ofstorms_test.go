@@ -273,3 +273,26 @@ func TestBeyondTheBounds(t *testing.T) {
 		kept(t, w, fmt.Sprint(maxScan+1))
 	})
 }
+
+// Its user deletes a directory, which others have taken along with the one above it, and which stays for what they have done there. What
+// he then makes by an old name is new: no edit of the file that they had moved out.
+func TestMadeAgainInWhatWasDeletedAlong(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		theirs id.Path
+		want   []string
+	}{
+		{"e/c", []string{"b: one", "e: /", "e/c: two", "e/c (conflict c r4): /", "e/c (conflict c r4)/b: three"}},
+		{"e/c/x", []string{"b: one", "e: /", "e/c: /", "e/c/b: three", "e/c/x: two"}},
+	} {
+		w := newWorld(t)
+		w.commit(nodeA, put("d", Base{}, dir()), put("d/c", Base{}, dir()), put("d/c/b", Base{}, file("one")))
+		b := w.head()
+		w.commit(nodeB, mv("d", "e", b))
+		moved := w.head()
+		w.from(nodeB, moved, mv("e/c/b", "b", moved), put(tt.theirs, moved, file("two")))
+		w.from(nodeC, b, del("d/c", b))
+		w.from(nodeC, b, put("d/c", own(1), dir()), put("d/c/b", own(1), file("three")))
+		w.wantTree(tt.want...)
+	}
+}
