@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
+	"testing"
 	"time"
 
 	pebblefs "github.com/cockroachdb/pebble/v2/vfs"
@@ -22,6 +23,7 @@ type death struct {
 	// when it has a snapshot of others, and has not restored it.
 	changes int
 	home    *pebblefs.MemFS // what is left of the home; nil until then
+	at      time.Time       // when that was: the scenario may be busy with another's end, and see it seconds later
 	// saves is what its user saves at the path of that change, if a file is there, right before: the node ends
 	// right after the change then.
 	saves string
@@ -44,6 +46,32 @@ func (m *machine) died() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.death != nil && m.death.home != nil
+}
+
+// ranUntil is now, or when the node has ended in the middle of something.
+func (m *machine) ranUntil() time.Time {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.death != nil && m.death.home != nil {
+		return m.death.at
+	}
+	return time.Now()
+}
+
+// Nothing is owed for the time between a node's end and the moment in which the scenario sees it.
+func TestEndSeenLate(t *testing.T) {
+	t.Parallel()
+	simulate(t, 1, 3, func(w *world) {
+		m, begun := w.machines[2], time.Now()
+		m.doom(&death{mode: vfs.Kill, changes: 1})
+		u := newUser(w.machines[0])
+		u.do(u.write("a", "one"))
+		time.Sleep(2 * leftAlone)
+		if d := m.undisturbed(begun); !m.died() || d >= leftAlone {
+			w.failf("it has ended: %v, and has run for %s", m.died(), d)
+		}
+		w.end(m, vfs.Kill, 0)
+	})
 }
 
 // end ends a node at once, and its users know.
@@ -127,7 +155,7 @@ func (p *process) dies(now func(*death) bool, folder bool) error {
 	m.log.off.Store(true)
 	p.disk.Stop(errPower)
 	m.packs.Stop(errPower)
-	d.home = p.home.CrashClone(kept(d.mode, d.seed))
+	d.home, d.at = p.home.CrashClone(kept(d.mode, d.seed)), time.Now()
 	p.cancel()
 	select {
 	case m.w.deaths <- struct{}{}:

@@ -90,7 +90,7 @@ func (m *machine) undisturbed(at time.Time) time.Duration {
 	if m.since.After(at) {
 		at = m.since
 	}
-	return time.Since(at)
+	return m.ranUntil().Sub(at)
 }
 
 // off notes what is safe though the node ends now.
