@@ -49,10 +49,9 @@ type commit struct {
 	placed     map[id.Path]dirPlace // see dirPlaces
 	said       map[id.Path][]saying // by directories above, of the first saidOf outcomes too: see saidBelow
 	saidOf     int
-	again      map[id.Path]bool    // directories that were made for what is in them
-	found      map[id.Path]bool    // where the author has put, by that name, what was there already
-	joined     map[id.Path]id.Path // directories that were there when the author made one, and his names for those
-	survived   map[id.Path]uint64  // what stayed against a deletion, and the record of that
+	again      map[id.Path]bool   // directories that were made for what is in them
+	found      map[id.Path]bool   // where the author has put, by that name, what was there already
+	survived   map[id.Path]uint64 // what stayed against a deletion, and the record of that
 	earlier    map[id.Sequence]*ownOutcome
 	later      []*ownOutcome // of the author's proposals that it had not heard of, oldest first; see unheard
 	laterNames []*ownOutcome // those of them that say something of names; see since
@@ -61,6 +60,9 @@ type commit struct {
 	wasRead    bool
 	drops      dropped // of the folder's history, once dropsRead
 	dropsRead  bool
+
+	dirNames     dirNames // of this commit; of earlier ones too, once dirNamesRead
+	dirNamesRead bool
 }
 
 // effect is a path's version under way.

@@ -97,18 +97,37 @@ func (c *commit) surviving(ch Change, t target, head, v version) error {
 	return nil
 }
 
-// recordSurvivor records that v stays against the deletion of was, once: a commit that deletes path by path
-// meets it again with each directory above it.
+// recordSurvivor records that v stays against the deletion of was, once: who deletes path by path meets it again with each
+// directory above it, in the same commit or in later ones.
 func (c *commit) recordSurvivor(v, was version) (uint64, error) {
+	if c.survived == nil {
+		if err := c.readSurvivors(); err != nil {
+			return 0, err
+		}
+	}
 	if n, ok := c.survived[v.Path]; ok {
-		return n, nil
+		x, earlier, err := reads{c.t}.conflict(c.folder, n)
+		if err != nil || !earlier || x.Kind == ConflictEditDelete && x.Path == v.Path && x.Winner == v.Revision {
+			return n, err
+		}
 	}
 	n, err := c.record(Conflict{Path: v.Path, Kind: ConflictEditDelete, State: ConflictAutomatic, Base: was.Revision, Winner: v.Revision, Loser: c.rev})
-	if c.survived == nil {
-		c.survived = make(map[id.Path]uint64)
-	}
 	c.survived[v.Path] = n
 	return n, err
+}
+
+// readSurvivors notes what has stayed against the deletions that the author may not have heard of.
+func (c *commit) readSurvivors() error {
+	c.survived = make(map[id.Path]uint64)
+	earlier, err := c.unheard()
+	for _, o := range earlier {
+		for i, x := range o.Changes {
+			if x.Kind == Dropped && x.Conflict > c.survived[x.Path] && !o.Changes[max(i-1, 0)].stays() {
+				c.survived[x.Path] = x.Conflict
+			}
+		}
+	}
+	return err
 }
 
 // keepers are what a delete of a subtree leaves.
@@ -160,6 +179,11 @@ func (c *commit) survivors(t target, head version) (keepers, error) {
 		}
 		if err != nil || known {
 			return err
+		}
+		if v.isDir() {
+			if own, err := c.ownDir(v); err != nil || own {
+				return err
+			}
 		}
 		if v.Entry.Kind == Dir && !base.known().IsNone() {
 			// Other attributes on a directory do not keep it.

@@ -107,7 +107,7 @@ func (t *txn) revision(e logEntry, f id.Folder, lane *rowLane, origin Origin, me
 		return outcome{}, err
 	}
 	t.trim(e.env, lane, acked)
-	o := outcome{Outcome: Outcome{Kind: Accepted, Revision: made.Revision, Hash: made.Hash, Changes: x.outcomes}, head: made}
+	o := outcome{Outcome: Outcome{Kind: Accepted, Revision: made.Revision, Hash: made.Hash, Changes: x.outcomes}, head: made, dirs: x.dirNames.stored()}
 	if made.IsNone() {
 		o.Kind, o.head = Unchanged, x.head
 	}
@@ -128,6 +128,7 @@ func (c *commit) changes(cmd CommitCmd) (reason string, err error) {
 		}
 	}
 	for _, ch := range all {
+		said := len(c.outcomes)
 		switch ch.Op {
 		case OpPut:
 			err = c.put(ch)
@@ -137,6 +138,9 @@ func (c *commit) changes(cmd CommitCmd) (reason string, err error) {
 			if err = c.move(ch); err == nil {
 				err = c.unknownBelow(ch)
 			}
+		}
+		if err == nil {
+			err = c.nameDirs(ch, c.outcomes[said:])
 		}
 		if err != nil {
 			return "", fmt.Errorf("change of %q: %w", string(ch.Path), err)

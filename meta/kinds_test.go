@@ -124,7 +124,7 @@ func (a *author) hear() {
 					continue
 				}
 				moved := x.Path != "" && x.Path != q || x.BasePath != "" && x.BasePath != q
-				if moved || q != p && (x.Kind == Dropped || x.Kind == Unchanged) || x.Kind == Refused {
+				if moved || q != p && (x.Kind == Dropped || x.Kind == Unchanged || x.Kind == Merged && a.isOthers(p)) || x.Kind == Refused {
 					now = Base{}
 				} else if q == p && !x.Base.IsNone() {
 					now = x.Base
@@ -144,6 +144,17 @@ func (a *author) hear() {
 			a.acked = min(a.acked, b.Own-1)
 		}
 	}
+}
+
+// isOthers reports whether history has another entry at p than the disk.
+func (a *author) isOthers(p id.Path) bool {
+	v := a.w.m.View()
+	defer v.Close()
+	is, _, err := v.At(a.w.folder, p, a.w.head().Revision)
+	if err != nil {
+		a.w.t.Fatal(err)
+	}
+	return is.Entry.Kind != Absent && is.Entry != a.disk[p]
 }
 
 // bring takes some of what others did, as a daemon does while the rest is still to come: commits stay whole, and so

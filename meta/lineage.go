@@ -37,6 +37,9 @@ func (c *commit) ownOutcome(s id.Sequence) (*ownOutcome, error) {
 			}
 			out.names = out.names || ch.stays() || ch.Kind == Accepted
 		}
+		for _, x := range o.dirs.has {
+			out.called.addDir(x)
+		}
 	}
 	c.earlier[s] = out
 	return out, nil

@@ -267,6 +267,11 @@ func (c *commit) moveTo(ch Change, src, dst target, head, over version) error {
 	if src.path != ch.From {
 		report = func(o ChangeOutcome) { c.reportMove(ch, o) }
 	}
+	if head.isDir() {
+		if err := c.readDirNames(); err != nil {
+			return err
+		}
+	}
 	into := false // merging a directory into one that is there
 	if over.live() {
 		mine, err := c.own(over)
@@ -306,6 +311,7 @@ func (c *commit) moveTo(ch Change, src, dst target, head, over version) error {
 	}
 	if head.Entry.Kind == Dir {
 		c.takeAlong(redirect{head.Path, o.Path}, m.taken, ch.From)
+		c.dirNames.follow(redirect{head.Path, o.Path}, m.taken)
 		if !into {
 			c.dirs = append(c.dirs, redirect{head.Path, o.Path})
 		}

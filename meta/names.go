@@ -9,10 +9,12 @@ import (
 // called says what the author calls the paths of history to which its changes went.
 type called map[id.Path]calling
 
-// calling is one name. stayed: a move gave it, of what others have there, and took nothing there.
+// calling is one name. stayed: a move gave it, of what others have there, and took nothing there. alone: a put
+// gave it, to a directory, and to nothing in that.
 type calling struct {
 	by     id.Path
 	stayed bool
+	alone  bool
 }
 
 // of is what the author calls p, if anything is said of it.
@@ -25,11 +27,11 @@ func (n called) of(p id.Path) (by id.Path, ok bool) {
 	return p, false
 }
 
-// made is of for what the proposal itself made at p. Below a directory that stayed that has the name by which it was made:
+// made is of for what the proposal itself made at p. Below a directory that stayed, or that was put, that has the name by which it was made:
 // the author may have two directories there.
 func (n called) made(p id.Path) (by id.Path, ok bool) {
 	for q := p; q != "" && len(n) != 0; q = q.Dir() {
-		if x, ok := n[q]; ok && (q == p || !x.stayed) {
+		if x, ok := n[q]; ok && (q == p || !x.stayed && !x.alone) {
 			return p.Rebase(q, x.by), true
 		}
 	}
@@ -52,7 +54,15 @@ func (n *called) add(o, after ChangeOutcome) {
 	if *n == nil {
 		*n = make(called)
 	}
-	(*n)[o.Path] = calling{o.Proposed, after.stays() && (o.Kind == Dropped || o.Kind == Unchanged)}
+	(*n)[o.Path] = calling{by: o.Proposed, stayed: after.stays() && (o.Kind == Dropped || o.Kind == Unchanged)}
+}
+
+// addDir notes a name that the proposal has given to a directory.
+func (n called) addDir(d dirName) {
+	if x, ok := n[d.at]; ok && x.by == d.by {
+		x.alone = !d.moved
+		n[d.at] = x
+	}
 }
 
 // takeAlong is for a directory, name for its author, that this commit has moved: what earlier changes of it put there, or
@@ -212,6 +222,8 @@ func (c *commit) madeAs(v version) (id.Path, error) {
 		}
 	} else if by, ok, err := c.stayedAs(v); err != nil || ok { // by what name he had made it is forgotten
 		return by, err
+	} else if by, s := c.followedAs(v); s != 0 {
+		return c.since(v, by, s)
 	}
 	return c.since(v, by, h.Sequence)
 }
@@ -371,6 +383,20 @@ func (c *commit) stayedAs(v version) (by id.Path, ok bool, err error) {
 	return "", false, nil
 }
 
+// followedAs is the name of the last change that followed others' move to the file v, and found its content there, and
+// the proposal of that: 0 if there is none that the author may not have heard of.
+func (c *commit) followedAs(v version) (id.Path, id.Sequence) {
+	for _, o := range slices.Backward(c.later) {
+		if x, ok := o.called[v.Path]; ok && !v.isDir() {
+			if ch := o.Changes[o.byPath[x.by]]; ch.Kind == Followed && ch.BasePath == "" && ch.Base.Revision >= v.Revision {
+				return x.by, o.Sequence
+			}
+			break
+		}
+	}
+	return "", 0
+}
+
 // nameOf is what the change under way calls p.
 func (c *commit) nameOf(p id.Path) id.Path {
 	if c.naming.From != "" && p.Within(c.naming.From) {
@@ -410,8 +436,8 @@ func (c *commit) foreign(v version) (bool, error) {
 	if mine, err := c.named(v); err != nil || mine {
 		return false, err
 	}
-	s, err := c.madeAgain(v, c.nameOf(v.Path))
-	return s == 0, err
+	named, err := c.gaveName(v)
+	return !named, err
 }
 
 // above returns the highest directory of t.path within p that the author has too, and what

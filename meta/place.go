@@ -56,7 +56,7 @@ func (c *commit) inDirectory(t target) (target, error) {
 		if !ok {
 			continue
 		}
-		if v, _, err := c.newest(q); err != nil || v.Entry.Kind == Dir || v.Revision > at.since {
+		if made, err := c.dirSince(q, at.since); err != nil || made {
 			return t, err // another one was made there, which may be on his disk by now
 		}
 		v, _, err := c.newest(at.path)
@@ -78,6 +78,28 @@ func (c *commit) inDirectory(t target) (target, error) {
 		return t, nil
 	}
 	return t, nil
+}
+
+// dirSince reports whether p is a directory, or has been one after the revision r.
+func (c *commit) dirSince(p id.Path, r id.Revision) (is bool, err error) {
+	v, _, err := c.newest(p)
+	if err != nil || v.isDir() || v.Revision <= r {
+		return v.isDir(), err
+	}
+	if v, _, err = c.at(p, r); err != nil || v.isDir() {
+		return true, err
+	}
+	d, err := c.past()
+	if err != nil {
+		return false, err
+	}
+	n := 0
+	err = d.versions(c.folder, p, c.head.Revision, r+1, func(v version) (bool, error) {
+		n++
+		is = v.isDir() || v.parted || n == maxScan
+		return !is, nil
+	})
+	return is, err
 }
 
 // stayed is for a directory that is at at, though its author gives it another name: what his earlier proposals, whose

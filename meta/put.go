@@ -78,7 +78,7 @@ func (c *commit) putUnless(ch Change, had bool) error {
 		if blocked, err := c.clear(t); err != nil {
 			return err
 		} else if blocked {
-			j = judgement{Act: actCopy, Entry: ch.Entry, Conflict: ConflictKinds}
+			j, base = judgement{Act: actCopy, Entry: ch.Entry, Conflict: ConflictKinds}, version{}
 		}
 	}
 	c.noteFound(ch, t, head, j)
@@ -190,21 +190,10 @@ func (c *commit) act(ch Change, t target, head, base version, j judgement) (err 
 // reportNothing reports a put of what history has already. A directory becomes one with the one that is there.
 func (c *commit) reportNothing(ch Change, head version, o ChangeOutcome) {
 	_, said := c.called[o.Path]
-	if by, _ := c.called.of(o.Path); head.Entry.Kind == Dir && head.Revision == c.rev && o.Path != o.Proposed && by == o.Path && !said &&
-		!head.moved && !head.copied && !c.again[o.Path] { // he has just made it by its own name too: see hasToo
-		c.report(ChangeOutcome{Proposed: o.Path, Kind: Unchanged, Path: o.Path, Base: o.Base})
-	}
 	c.report(o)
-	if head.Entry.Kind != Dir || ch.Entry.Kind != Dir {
-		return
-	}
-	if !said {
+	if head.isDir() && ch.Entry.Kind == Dir && !said {
 		delete(c.called, o.Path) // that it became one with this says nothing of the name that the author has for this
 	}
-	if c.joined == nil {
-		c.joined = make(map[id.Path]id.Path)
-	}
-	c.joined[o.Path] = o.Proposed
 }
 
 // reportAbove reports the directories above what follows others' move that the author has made in this commit by their own
@@ -425,6 +414,12 @@ func (c *commit) had(t target, e Entry, attributes Fields, lost bool) (found id.
 	oldest := id.Revision(1)
 	if !t.base.IsNone() {
 		oldest = t.base.Revision + 1
+	} else if e.Kind == Dir {
+		if was, _, err := c.at(t.path, c.seen.Revision); err != nil {
+			return 0, err
+		} else if !was.isDir() {
+			oldest = c.seen.Revision + 1 // all are alike: one that he saw go is not the one that he makes
+		}
 	}
 	n := 0
 	err = d.versions(c.folder, t.path, c.head.Revision, oldest, func(v version) (bool, error) {

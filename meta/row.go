@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -134,6 +135,15 @@ type rowOutcome struct {
 	// Head is the folder's head after the proposal was judged.
 	Head     uint64 `codec:"g,omitempty"`
 	HeadHash []byte `codec:"j,omitempty"`
+	// Dirs and Ended are dirNames.
+	Dirs  []rowDirName `codec:"n,omitempty"`
+	Ended [][]byte     `codec:"x,omitempty"`
+}
+
+type rowDirName struct {
+	By    []byte `codec:"n"`
+	At    []byte `codec:"p,omitempty"` // if that is not By
+	Moved bool   `codec:"m,omitempty"`
 }
 
 type rowInvite struct {
@@ -203,11 +213,21 @@ type outcome struct {
 	Outcome
 	// head is the folder's head after the proposal was judged.
 	head Base
+	dirs dirNames
 }
 
 func (o outcome) row() *rowOutcome {
 	w := &rowOutcome{putFixed(o.Entry), uint8(o.Kind), o.Reason, uint64(o.Revision), putFixed(o.Hash), nil, o.Detail,
-		uint64(o.head.Revision), putFixed(o.head.Hash)}
+		uint64(o.head.Revision), putFixed(o.head.Hash), nil, nil}
+	for _, x := range o.dirs.has {
+		if x.at == x.by {
+			x.at = ""
+		}
+		w.Dirs = append(w.Dirs, rowDirName{bin(x.by), bin(x.at), x.moved})
+	}
+	for _, p := range o.dirs.ended {
+		w.Ended = append(w.Ended, bin(p))
+	}
 	for _, c := range o.Changes {
 		w.Changes = append(w.Changes, rowChangeOutcome{bin(c.Proposed), uint8(c.Kind), bin(c.Path), uint64(c.Base.Own),
 			uint64(c.Base.Revision), putFixed(c.Base.Hash), c.Conflict, bin(c.BasePath)})
@@ -222,6 +242,12 @@ func decodeOutcome(s id.Sequence, b []byte) (o outcome, err error) {
 	}
 	o.Outcome = Outcome{Sequence: s, Kind: OutcomeKind(w.Kind), Reason: w.Reason, Revision: id.Revision(w.Revision), Detail: w.Detail}
 	o.head.Revision = id.Revision(w.Head)
+	for _, x := range w.Dirs {
+		o.dirs.has = append(o.dirs.has, dirName{by: id.Path(x.By), at: cmp.Or(id.Path(x.At), id.Path(x.By)), moved: x.Moved})
+	}
+	for _, p := range w.Ended {
+		o.dirs.ended = append(o.dirs.ended, id.Path(p))
+	}
 	var e1, e2, e3 error
 	o.Entry, e1 = getFixed[id.Digest](w.Entry)
 	o.Hash, e2 = getFixed[[8]byte](w.Hash)

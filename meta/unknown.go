@@ -76,16 +76,19 @@ func (c *commit) hadBefore(p id.Path, s id.Sequence) (t target, ok bool, err err
 			deleted := x.Kind == Dropped && !o.stayed(x) // so what he has by that name now is another
 			return t, x.Path != "" && x.Kind != Refused && !deleted, nil
 		}
+		left := false // he has taken away what he had by that name before
 		if o.Revision != 0 {
 			v, _, err := c.at(p, o.Revision)
 			if err != nil {
 				return t, false, err
 			}
+			left = v.Revision == o.Revision
 			if v.live() && v.Revision == o.Revision { // he put it there
 				return target{path: p, name: p, origin: p, base: Base{Revision: o.Revision, Hash: o.Hash}}, true, nil
 			}
 		}
-		if p, err = c.nameBefore(o.Changes, o.Revision, p); err != nil {
+		name := p
+		if p, err = c.nameBefore(o.Changes, o.Revision, p); err != nil || left && p == name {
 			return t, false, err
 		}
 	}

@@ -22,10 +22,9 @@ type commit struct {
 	a      *author
 	draft  map[id.Path]state
 	turned []turned
-	naming id.Path   // what the author of the change under way calls its path
-	moves  id.Path   // what it moves
-	moving bool      // the change under way is a move
-	won    []id.Path // against its deletions: each is on record once
+	naming id.Path // what the author of the change under way calls its path
+	moves  id.Path // what it moves
+	moving bool    // the change under way is a move
 	want   []meta.Conflict
 	said   int // how much calls has noted
 }
@@ -48,7 +47,6 @@ type ref struct {
 	beside  bool        // a directory above it had to go beside what others have: what was at its path there is another thing
 	spared  bool        // a deletion left what is there, which he has elsewhere: he has moved nothing away
 	merged  bool        // a change of it came to what was there then, which may be another thing
-	made    bool        // a directory that he made, where one was already
 	found   bool        // he has put it there by that name, and it was there already
 	own     bool        // an earlier proposal says so: it says nothing of what others have below
 	mine    bool        // nothing but its own work
@@ -175,8 +173,8 @@ func (c *commit) anew(p id.Path) ref {
 			if !ok || x.p == q || x.f == nil {
 				continue
 			}
-			if s := c.now(q); s.e.Kind == meta.Dir || s.rev > x.since {
-				break
+			if c.dirSince(q, c.a.after[x.seq]) {
+				break // he may have that one by now
 			}
 			at := x.f.at
 			if is := c.now(x.p); is.e.Kind == meta.Dir {
@@ -189,6 +187,12 @@ func (c *commit) anew(p id.Path) ref {
 		}
 	}
 	return c.turn(ref{p: p}, p)
+}
+
+// dirSince reports whether p is a directory, or has been one since a revision.
+func (c *commit) dirSince(p id.Path, r id.Revision) bool {
+	return c.now(p).e.Kind == meta.Dir || c.at(p, r).e.Kind == meta.Dir ||
+		slices.ContainsFunc(c.past[p], func(s state) bool { return s.rev > r && s.e.Kind == meta.Dir })
 }
 
 // hadOwn is what the author has at p since its proposal s.
@@ -217,7 +221,7 @@ func (c *commit) hadOwn(p id.Path, s id.Sequence) ref {
 		if r.gone() && r.p == q {
 			return ref{p: p}
 		}
-		if r.p != q || c.a.joined[r.f] {
+		if r.p != q || c.a.joined[r.f] { // what he moved into it is there since
 			since = after
 		}
 		if is := c.then(q, after); r.p == q && (r.from == "" || is.came == after && is.mover == c.node) {
@@ -334,12 +338,6 @@ func (c *commit) putBack(s state, r ref) bool {
 func (c *commit) called(f *thing, p id.Path) bool {
 	x, ok := c.a.things[f.is()]
 	return !ok || x.p == p || c.madeAgain(f, p)
-}
-
-// madeAgain reports whether f is a directory that the author has made by the name p, though it was there already.
-func (c *commit) madeAgain(f *thing, p id.Path) bool {
-	x, ok := c.a.name(p, c.seq)
-	return ok && x.made && x.theirs && x.f == f.is()
 }
 
 // nameOf is what the author calls what is at p now, by what his proposals say of it or of a directory above it.

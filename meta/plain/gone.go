@@ -30,7 +30,7 @@ func (c *commit) moveGone(ch meta.Change, r ref) {
 	if p := c.madeAnew(r.f, r.stood()); p != "" {
 		at, now, stays = p, c.now(p), c.now(p).live()
 	}
-	if r.kindOf(now) && (stays || now.f.is() == r.f) { // the first move stays
+	if retyped == 0 && r.kindOf(now) && (stays || now.f.is() == r.f) { // the first move stays
 		c.namesIn(at, ch.Path, r)
 		if c.samePlace(ch.Path, at) {
 			c.callsIt(ch, r, at)

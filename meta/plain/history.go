@@ -78,9 +78,11 @@ type author struct {
 	names  map[id.Path][]ref           // what it has where, by its own proposals
 	things map[*thing]called           // the names that it gave them last
 	lost   map[id.Path]ref             // what it took along with directories, and others had moved before
-	joined map[*thing]bool             // directories that its moves have made one with others
 	after  map[id.Sequence]id.Revision // the head after each
-	told   id.Sequence                 // up to here its disk has what became of them
+	joined map[*thing]bool             // directories that its moves have made one with others
+	dirs   []directory
+	won    []winner
+	told   id.Sequence // up to here its disk has what became of them
 }
 
 // forget drops what outcomes up to s said, for the author has heard of them.

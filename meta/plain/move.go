@@ -73,6 +73,9 @@ func (c *commit) source(r *ref, name id.Path) (p id.Path, gone bool) {
 	if x := c.then(p, r.stood()); r.from != "" && r.f != nil && !r.met && !r.merged && x.live() && x.f.is() != r.f.is() && !s.live() {
 		return p, true // what is in its directory by that name is another: others had moved it out before
 	}
+	if r.f != nil && s.live() && s.rev == c.rev && s.f.is() != r.f && !r.kindOf(s) {
+		return p, true // a directory that he has just made, where his file was last
+	}
 	if c.retyped(*r, name) != 0 {
 		return p, true
 	}
@@ -112,6 +115,10 @@ func (r ref) kindOf(s state) bool { return (s.e.Kind == meta.Dir) == (r.e.Kind =
 // rename does a move, and then gives what the author has in a directory by its own proposals the names
 // that follow from it, where the move itself says nothing of them.
 func (c *commit) rename(ch meta.Change, p, dst id.Path, move func()) {
+	if c.now(p).e.Kind != meta.Dir {
+		move()
+		return
+	}
 	had, said, there := map[id.Path]ref{}, map[id.Path]int{}, map[id.Path]bool{}
 	for q := range c.a.names {
 		if x, _ := c.a.name(q, c.seq); x.f != nil && q.Below(ch.From) {
@@ -251,6 +258,7 @@ func (c *commit) moveTree(p, dst id.Path, copied bool, r ref, ch meta.Change) {
 				had = ref{p: name}
 			}
 			had.theirs = had.f != s.f.is() // that he had another thing there says nothing of where that is
+			had.merged = had.theirs && had.f != nil
 			c.calls(name, had)
 		}
 		c.moveOne(q, to, s, known, copied || to != straight, q == p)

@@ -57,6 +57,7 @@ func (j *Judge) Commit(before, after *meta.View, author id.Node, seq id.Sequence
 	}
 	c.a.forget(cmd.Acked)
 	c.a.sees(seq, c.seen)
+	c.a.keepUnheard(cmd.Acked, c.seen)
 	for _, ch := range cmd.Changes {
 		switch ch.Op {
 		case meta.OpPut:
@@ -66,12 +67,15 @@ func (j *Judge) Commit(before, after *meta.View, author id.Node, seq id.Sequence
 		case meta.OpMove:
 			c.move(ch)
 		}
+		c.listDirs(ch)
 	}
 	e := ending{folder: f, was: f.head, node: author, went: c.went()}
+	places := c.dirPlaces()
 	wrong, err := f.learn(after, cmd.Folder, c)
 	if err != nil {
 		return append(wrong, err.Error())
 	}
+	c.findDirs(places)
 	made := f.head > e.was
 	c.a.heard(f, seq, c.rev, made)
 	c.a.brought(cmd.Acked)

@@ -111,14 +111,12 @@ func (c *commit) against(x putting) {
 		}
 		c.putBeside(x, kind)
 	case x.none: // the same on both sides: what is there stays
-		if e.Kind == meta.Dir && c.mine(s, x.p, x.ch.Path, x.r.own) {
-			c.a.joined[s.f.is()] = true
-		}
 		c.write(x, s.e, false)
 	case !x.content(): // attributes against content: merged
 		c.write(x, over(s.e, e, mask), !e.SameContent(s.e))
 	case !e.SameContent(s.e): // content against attributes: merged
 		if c.full(x) {
+			x.was = meta.Entry{}
 			c.putBeside(x, meta.ConflictKinds)
 			return
 		}
@@ -192,7 +190,6 @@ func (c *commit) write(x putting, e meta.Entry, unseen bool) {
 		r.f, r.rev, r.e, r.was, r.from = x.r.f, x.r.rev, x.r.e, x.r.was, x.r.origin()
 		r.merged = e.Kind == x.ch.Entry.Kind
 	}
-	r.made = e.Kind == meta.Dir && x.ch.Entry.Kind == meta.Dir
 	r.found = x.p == x.ch.Path && x.s.live() && x.ch.Entry.SameContent(x.s.e) && x.r.f.is() != x.s.f.is()
 	r.theirs = x.p == x.ch.Path && unseen || e == x.s.e // what is there says nothing of the author's name for it
 	c.calls(x.ch.Path, r)
@@ -218,7 +215,11 @@ func (c *commit) since(x putting) (state, bool) {
 		mask = 0
 	}
 	all := c.past[x.p]
-	for i := len(all) - 1; i >= 0 && all[i].rev > x.r.rev; i-- {
+	base := x.r.rev
+	if base == 0 && e.Kind == meta.Dir && c.at(x.p, c.seen).e.Kind != meta.Dir {
+		base = c.seen // a directory that he saw go is not the one that he makes
+	}
+	for i := len(all) - 1; i >= 0 && all[i].rev > base; i-- {
 		if s := all[i]; s.e.SameContent(e) && over(s.e, e, mask) == s.e {
 			return s, true
 		}

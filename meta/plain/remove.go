@@ -11,7 +11,7 @@ import (
 func (c *commit) remove(ch meta.Change) {
 	c.naming = ch.Path
 	r := c.had(ch.Path, ch.Base)
-	r.made, r.found = false, false
+	r.found = false
 	p := r.p
 	s := c.now(p)
 	if !s.live() && s.to != "" || s.live() && c.gaveWay(r, s) { // others moved it
@@ -49,16 +49,13 @@ func (c *commit) remove(ch meta.Change) {
 	kept := c.clearBut(p, r, ch.Path)
 	for _, k := range kept {
 		by := k.p.Rebase(p, ch.Path)
-		if c.hasByItsName(k.s, k.p, r) || s.e.Kind == meta.Dir && c.awayIn(k.s, k.p == p, r, by) { // its author has it elsewhere: what it makes there next is new
-			if other := c.two(k.s.f.is(), by); k.p == p && other != "" {
-				c.a.things[k.s.f.is()] = called{other, c.seq}
-			}
+		if c.notMeant(k.p, p, r) { // what he makes there next is new
 			c.calls(by, ref{p: by, spared: true})
 			continue
 		}
 		had := c.hadIn(k.p, p, r)
-		if had.rev != 0 && had.e.Kind != meta.Absent && !slices.Contains(c.won, k.p) { // an edit against a deletion wins
-			c.won = append(c.won, k.p)
+		if had.rev != 0 && had.e.Kind != meta.Absent && !c.hasWon(k) { // an edit against a deletion wins
+			c.a.won = append(c.a.won, winner{k.p, k.s.rev, c.seq})
 			c.record(meta.Conflict{Kind: meta.ConflictEditDelete, Path: k.p, Base: had.was, Winner: k.s.rev, Loser: c.rev})
 		}
 		had.p, had.theirs, had.met = k.p, true, true
@@ -124,19 +121,13 @@ func (c *commit) outside(s state, p id.Path) bool {
 	return false
 }
 
-// awayIn is away for what a deletion of r finds: at its own path that may be the very thing, which its author made by another name.
-func (c *commit) awayIn(s state, itself bool, r ref, name id.Path) bool {
-	if itself && r.f == s.f.is() {
-		if r.e.Kind == meta.Dir && c.two(s.f.is(), name) != "" {
-			return true
-		}
-		if s.by != c.node || s.unseen || s.copied || s.rev <= c.seen || !r.own && s.rev <= r.rev || c.called(s.f, name) {
-			return false
-		}
-		x, ok := c.a.name(name, c.seq) // it is his by both names if he has made one there since
-		return !ok || x.f != s.f.is() || !x.theirs || x.met || x.since < s.rev
+// notMeant reports whether the author, who deletes r, which is at p, has what is at q by a name that he does not delete.
+func (c *commit) notMeant(q, p id.Path, r ref) bool {
+	s, name := c.now(q), q.Rebase(p, c.naming)
+	if s.e.Kind == meta.Dir {
+		return c.hasElsewhere(q, p, r)
 	}
-	return !itself && c.outside(s, name) || c.away(s, name)
+	return c.hasByItsName(s, q, r) || q != p && (c.outside(s, name) || c.away(s, name))
 }
 
 // hasByItsName reports whether a deletion of r, which has followed others' move of a directory, finds at q what its author
@@ -146,26 +137,16 @@ func (c *commit) hasByItsName(s state, q id.Path, r ref) bool {
 	return r.along && !q.Within(c.naming) && ok && x.found && x.f == s.f.is()
 }
 
-// two is the other name by which the author has f still, if that is two directories of his that became one; else "".
-func (c *commit) two(f *thing, name id.Path) id.Path {
-	for _, q := range sorted(c.a.names) {
-		if x, _ := c.a.name(q, c.seq); !q.Within(name) && x.f == f && (c.a.joined[f] && !x.theirs || x.made && x.theirs) {
-			return q
-		}
-	}
-	if !c.a.joined[f] {
-		return ""
-	}
-	q := f.placeAt(c.seen) // or it has said nothing of that
-	if q == name || c.at(q, c.seen).e.Kind != meta.Dir {
-		return ""
-	}
-	for d := q; d != ""; d = d.Dir() {
-		if _, said := c.a.name(d, c.seq); said {
-			return ""
-		}
-	}
-	return q
+// winner is a version that is on record for it stayed against a deletion.
+type winner struct {
+	p   id.Path
+	rev id.Revision
+	seq id.Sequence // of the deletion
+}
+
+// hasWon reports whether k is on record already, by this proposal or one that the author may not have heard of.
+func (c *commit) hasWon(k keeper) bool {
+	return slices.ContainsFunc(c.a.won, func(w winner) bool { return w.p == k.p && (w.rev == k.s.rev || w.seq == c.seq) })
 }
 
 type keeper struct {
@@ -257,9 +238,9 @@ func (c *commit) clearBut(p id.Path, r ref, name id.Path) (kept []keeper) {
 	all := append([]id.Path{p}, c.under(p)...)
 	for _, q := range all {
 		s, had := c.now(q), c.hadIn(q, p, r)
-		away := c.hasByItsName(s, q, r) || c.now(p).e.Kind == meta.Dir && c.awayIn(s, q == p, r, q.Rebase(p, name))
+		his := s.e.Kind == meta.Dir && (had.e.Kind == meta.Dir || c.madeAgain(s.f, q.Rebase(p, name)) || s.by == c.node && !s.unseen)
 		back := q != p && s.came == s.rev && s.came > c.seen && s.mover != c.node && c.then(p, s.came).rev != s.came // his disk may have it elsewhere
-		if !away && (c.knowsIn(q, p, r, name) && !back || s.e.Kind == meta.Dir && had.e.Kind == meta.Dir) {
+		if !c.notMeant(q, p, r) && (his || c.knowsIn(q, p, r, name) && !back) {
 			continue
 		}
 		kept = append(kept, keeper{q, s})

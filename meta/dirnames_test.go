@@ -1,0 +1,157 @@
+package meta
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// withRenamed has a directory a, with the file a/f, that others have renamed to c. It returns the revision before that.
+func withRenamed(t *testing.T) (*world, Base) {
+	w := newWorld(t)
+	w.commit(nodeA, put("a", Base{}, dir()), put("a/f", Base{}, file("one")))
+	b := w.head()
+	w.from(nodeA, b, mv("a", "c", b))
+	return w, b
+}
+
+// Two directories of an author that are one in history go when he has deleted both, and not before.
+func TestDirectoryGoesWithItsLastName(t *testing.T) {
+	t.Parallel()
+	w, b := withRenamed(t)
+	w.from(nodeB, b, put("c", Base{}, dir()), del("a/f", b))
+	w.from(nodeB, b, del("c", own(1)), chmod("a", b, dir(), 0o700))
+	w.wantTree("c: / 700")
+	w.from(nodeB, b, del("a", own(2)))
+	w.wantTree()
+}
+
+// A directory that was made again for an edit, which followed others' move, is no second one of its author's.
+func TestDirectoryMadeAgainHasNoName(t *testing.T) {
+	t.Parallel()
+	w, b := withRenamed(t)
+	w.from(nodeA, w.head(), del("c", w.head()))
+	w.from(nodeB, b, edit("a/f", b, file("two")))
+	w.from(nodeB, b, del("a/f", own(1)))
+	w.from(nodeB, b, put("c", Base{}, dir()))
+	w.from(nodeB, b, del("c", own(3)))
+	w.wantTree()
+}
+
+// What its author makes in one of two directories that are one stays when he deletes that name in the other, though the commit
+// that made it has changed the other one too.
+func TestMadeBesideAChangeOfTheOtherDirectory(t *testing.T) {
+	t.Parallel()
+	for _, first := range []bool{false, true} {
+		w, b := withRenamed(t)
+		w.from(nodeA, w.head(), del("c/f", w.head()))
+		w.from(nodeB, b, put("c", Base{}, dir()))
+		changes := []Change{chmod("a", b, dir(), 0o700), put("c/g", Base{}, file("two"))}
+		if first {
+			changes[0], changes[1] = changes[1], changes[0]
+		}
+		w.from(nodeB, b, changes...)
+		w.from(nodeB, b, del("a/f", b), del("a", own(2)))
+		w.wantTree("c: / 700", "c/g: two")
+	}
+}
+
+// A mode that he gives back to one of the two is a change, though he gave the other one the mode that it has.
+func TestModeOfOneOfTwoDirectories(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("a", Base{}, dir()), put("b", Base{}, dir()))
+	b := w.head()
+	w.from(nodeA, b, del("a", b))
+	w.from(nodeA, w.head(), mv("b", "a", b))
+	w.from(nodeC, b, chmod("a", b, dir(), 0o700))
+	w.from(nodeC, b, chmod("b", b, dir(), 0o700))
+	w.from(nodeC, b, chmod("b", own(2), dir(), 0o755))
+	w.wantTree("a: /")
+}
+
+// A commit keeps no more names than count, however many directories it makes.
+func TestDirNamesAreBounded(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	var all []Change
+	for i := range 2 * maxDirNames {
+		all = append(all, put(id.Path(fmt.Sprint("d", i)), Base{}, dir()))
+	}
+	o, _, err := reads{w.db}.outcome(nodeA, w.folder, w.commit(nodeA, all...).Sequence)
+	if err != nil || len(o.dirs.has) != maxDirNames || o.dirs.has[maxDirNames-1].at != all[len(all)-1].Path {
+		t.Fatalf("%d names: %v", len(o.dirs.has), err)
+	}
+}
+
+// A directory that is made where its author saw one go is a new one, and has nothing to do with where that went.
+func TestDirectoryMadeWhereOneWasSeenToGo(t *testing.T) {
+	t.Parallel()
+	w, _ := withRenamed(t)
+	b := w.head()
+	w.from(nodeA, b, put("a", Base{}, file("two")))
+	w.from(nodeB, b, put("a", Base{}, dir()))
+	w.from(nodeB, b, chmod("a", own(1), dir(), 0o700))
+	w.wantTree("a: two", "a (conflict b r4): / 700", "c: /", "c/f: one")
+}
+
+// What is new in a directory that had to go beside a file goes there too, whatever has become of that file.
+func TestNewInADirectoryBesideAFileThatWent(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("x", Base{}, file("one")))
+	b := w.head()
+	w.from(nodeA, b, put("c", Base{}, file("two")))
+	w.from(nodeB, b, put("c", Base{}, dir()))
+	w.from(nodeA, w.head(), del("c", w.head()))
+	w.from(nodeB, b, put("c/f", Base{}, file("three")))
+	w.wantTree("c (conflict b r3): /", "c (conflict b r3)/f: three", "x: one")
+}
+
+// An edit that wins against rm -r is on record once, in however many commits that comes.
+func TestEditAgainstADeletionInTwoCommits(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("a", Base{}, dir()), put("a/f", Base{}, file("one")))
+	b := w.head()
+	w.from(nodeA, b, edit("a/f", b, file("two")))
+	w.from(nodeB, b, del("a/f", b))
+	w.from(nodeB, b, del("a", b))
+	w.wantTree("a: /", "a/f: two")
+	w.wantConflicts("edit/delete automatic a/f")
+}
+
+// An edit has followed others' rename, and its outcome is forgotten: a later change that found nothing to do says what he calls it.
+func TestDeletedAfterAChangeThatWasNothing(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("f", Base{}, file("one")))
+	b := w.head()
+	w.from(nodeA, b, mv("f", "g", b))
+	w.from(nodeA, w.head(), chmod("g", w.head(), file("one"), 0o600))
+	w.from(nodeB, b, edit("f", b, file("two")))
+	w.from(nodeB, b, chmod("f", own(1), file("two"), 0o600))
+	for _, ch := range []Change{put("x", Base{}, file("x")), del("f", own(2))} {
+		w.must(w.do(nodeB, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: []Change{ch}, Seen: b, Acked: 1}))
+	}
+	w.wantTree("x: x")
+	w.wantConflicts()
+}
+
+// He gives a directory the name of one that he has deleted and that stayed: a file in it is not the one that he had in that.
+func TestMovedOnFromADirectoryWithAnOldName(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("a", Base{}, dir()), put("a/f", Base{}, file("one")), put("b", Base{}, dir()), put("b/f", Base{}, file("two")))
+	b := w.head()
+	w.from(nodeA, b, del("a/f", b), put("a/new", Base{}, file("x")), mv("b/f", "b/g", b))
+	w.from(nodeC, b, edit("a/f", b, file("three")))
+	w.from(nodeC, b, mv("a/f", "f", own(1)), del("a", b))
+	w.from(nodeC, b, mv("b", "a", b))
+	o := w.from(nodeC, b, mv("a/f", "h", own(3)))
+	if last := o.Changes[len(o.Changes)-1]; last.Kind != Refused {
+		t.Errorf("history does not know it, and he has to propose it anew: %+v", last)
+	}
+	w.wantConflicts("edit/delete automatic a/f")
+}
