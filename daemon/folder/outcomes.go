@@ -157,13 +157,16 @@ func (e *Engine) outcome(s *snap, b *local.Batch, end *ended, seq id.Sequence, o
 			e.compareAll = true
 		}
 		if ok {
-			if err := end.other(s, c.Path, row); err != nil {
+			if _, err := end.other(s, c.Path, row); err != nil {
 				return err
 			}
 		}
-		err = e.o.Local.Below(e.o.ID, c.Path, func(p id.Path, row local.Row) error {
-			e.rebaseRow(r, p, row)
-			return end.other(s, p, row)
+		err = e.o.Local.Below(e.o.ID, c.Path, func(p id.Path, row local.Row) (err error) {
+			x := r
+			if x.taken, err = end.other(s, p, row); err == nil {
+				e.rebaseRow(x, p, row)
+			}
+			return err
 		})
 		if err != nil {
 			return err
@@ -174,12 +177,14 @@ func (e *Engine) outcome(s *snap, b *local.Batch, end *ended, seq id.Sequence, o
 
 // other has a path looked at to which this node has moved something, if history has another entry there:
 // somebody deleted it before the directory moved, or a power cut had taken the newest version from this disk.
-func (end *ended) other(s *snap, p id.Path, row local.Row) error {
+// taken: history has something there, and not that.
+func (end *ended) other(s *snap, p id.Path, row local.Row) (taken bool, err error) {
 	v, err := s.version(p)
-	if err == nil && v.Entry != row.Entry {
-		end.look = append(end.look, p)
+	if err != nil || v.Entry == row.Entry {
+		return false, err
 	}
-	return err
+	end.look = append(end.look, p)
+	return v.Entry.Kind != meta.Absent, nil
 }
 
 // madeAnew has d and the directories above it looked at that are not recorded here: others have
@@ -203,11 +208,13 @@ type rebasing struct {
 	base    meta.Base // of what was accepted as proposed
 	special map[id.Path]meta.ChangeOutcome
 	dropped bool // history lacks revisions
+	taken   bool // history has another entry at the path of the row
 }
 
 // rebaseRow gives a row that named the own sequence the revision it became. A
 // version that went to another path, itself or with a directory above it, keeps
-// its sequence: what the user builds on it goes the same way.
+// its sequence: what the user builds on it goes the same way. So does one in a directory
+// that became one with others', who have another entry at its path: the revision would say that he had seen that.
 func (e *Engine) rebaseRow(x rebasing, p id.Path, r local.Row) {
 	if r.Base.Own != x.seq {
 		return
@@ -224,7 +231,7 @@ func (e *Engine) rebaseRow(x rebasing, p id.Path, r local.Row) {
 			return
 		}
 		moved := c.Path != "" && c.Path != q || c.BasePath != "" && c.BasePath != q
-		if moved || q != p && (c.Kind == meta.Dropped || c.Kind == meta.Unchanged) {
+		if moved || q != p && (c.Kind == meta.Dropped || c.Kind == meta.Unchanged || c.Kind == meta.Merged && x.taken) {
 			r.Base = meta.Base{}
 		} else if q == p && !c.Base.IsNone() {
 			r.Base = c.Base

@@ -143,3 +143,30 @@ func TestMoveIntoNewDirectories(t *testing.T) {
 		t.Errorf("the directory did not move as one:\n%s", s)
 	}
 }
+
+// A directory is renamed to a name at which others have made one, with a file by the name of one in it that they have deleted.
+// Its user's file is not theirs: what he writes to it before theirs has come goes beside that.
+func TestEditInADirectoryThatBecameOneWithOthers(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 2)
+	a, b := c.nodes[0], c.nodes[1]
+	a.write("d/f", "one")
+	a.write("d/g", "two")
+	c.settled()
+	b.set(false, true)
+	a.remove("d/f")
+	a.committed()
+	a.write("e/f", "theirs")
+	a.committed()
+	b.rename("d", "e")
+	b.captured()
+	a.set(true, false) // its content is not to be had
+	b.set(false, false)
+	b.committed()
+	b.write("e/f", "mine")
+	b.committed()
+	a.set(false, false)
+	c.settled()
+	a.has("e/f", "theirs")
+	c.conflicts(1)
+}
