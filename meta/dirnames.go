@@ -93,8 +93,9 @@ func (c *commit) readDirNames() error {
 
 // nameDirs notes what a change, which said so, did to the names of its author's directories.
 func (c *commit) nameDirs(ch Change, said []ChangeOutcome) error {
-	// What went as it was proposed, and read no names on its way, has neither taken a directory away nor met one.
-	if (ch.Op != OpPut || ch.Entry.Kind != Dir) && (c.dirNamesRead || len(said) != 0) {
+	// Who takes a directory away has read the names, or it has stayed: then a deletion or a move says so, and a put is beside it.
+	stayed := slices.ContainsFunc(said, func(o ChangeOutcome) bool { return ch.Op != OpPut || o.Kind == Copied })
+	if (ch.Op != OpPut || ch.Entry.Kind != Dir) && (c.dirNamesRead || stayed) {
 		if err := c.endDirNames(ch); err != nil {
 			return err
 		}
@@ -112,7 +113,7 @@ func (c *commit) nameDirs(ch Change, said []ChangeOutcome) error {
 	if v.isDir() {
 		x := dirName{by: ch.Path, at: at, moved: ch.Op == OpMove, since: c.rev, own: true}
 		c.dirNames.add(x)
-		c.called.addDir(x)
+		c.called.addDir(x, c.dirNames.has)
 	}
 	return err
 }

@@ -122,6 +122,35 @@ func TestEditAgainstADeletionInTwoCommits(t *testing.T) {
 	w.wantConflicts("edit/delete automatic a/f")
 }
 
+// He gives a directory the name of one that he has deleted and that stayed: a file in it is not the one that he had in that.
+func TestMovedOnFromADirectoryWithAnOldName(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("a", Base{}, dir()), put("a/f", Base{}, file("one")), put("b", Base{}, dir()), put("b/f", Base{}, file("two")))
+	b := w.head()
+	w.from(nodeA, b, del("a/f", b), put("a/new", Base{}, file("x")), mv("b/f", "b/g", b))
+	w.from(nodeC, b, edit("a/f", b, file("three")))
+	w.from(nodeC, b, mv("a/f", "f", own(1)), del("a", b))
+	w.from(nodeC, b, mv("b", "a", b))
+	o := w.from(nodeC, b, mv("a/f", "h", own(3)))
+	if last := o.Changes[len(o.Changes)-1]; last.Kind != Refused {
+		t.Errorf("history does not know it, and he has to propose it anew: %+v", last)
+	}
+	w.wantConflicts("edit/delete automatic a/f")
+}
+
+// A directory follows others' move, and is given a mode in the same commit: what is in it is his by the new name.
+func TestMovedAndGivenAModeWhereOthersHaveMoved(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("p", Base{}, dir()), put("a", Base{}, dir()), put("a/f", Base{}, file("one")))
+	b := w.head()
+	w.from(nodeA, b, mv("p", "q", b))
+	w.from(nodeB, b, mv("a", "p/x", b), chmod("p/x", own(1), dir(), 0o700))
+	w.from(nodeB, b, edit("p/x/f", own(1), file("two")))
+	w.wantTree("q: /", "q/x: / 700", "q/x/f: two")
+}
+
 // An edit has followed others' rename, and its outcome is forgotten: a later change that found nothing to do says what he calls it.
 func TestDeletedAfterAChangeThatWasNothing(t *testing.T) {
 	t.Parallel()
@@ -139,19 +168,17 @@ func TestDeletedAfterAChangeThatWasNothing(t *testing.T) {
 	w.wantConflicts()
 }
 
-// He gives a directory the name of one that he has deleted and that stayed: a file in it is not the one that he had in that.
-func TestMovedOnFromADirectoryWithAnOldName(t *testing.T) {
+// Not so where it found another file of his with that content: he has both.
+func TestDeletedAfterAChangeThatFoundItsEqual(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.commit(nodeA, put("a", Base{}, dir()), put("a/f", Base{}, file("one")), put("b", Base{}, dir()), put("b/f", Base{}, file("two")))
+	w.commit(nodeA, put("f", Base{}, file("one")))
 	b := w.head()
-	w.from(nodeA, b, del("a/f", b), put("a/new", Base{}, file("x")), mv("b/f", "b/g", b))
-	w.from(nodeC, b, edit("a/f", b, file("three")))
-	w.from(nodeC, b, mv("a/f", "f", own(1)), del("a", b))
-	w.from(nodeC, b, mv("b", "a", b))
-	o := w.from(nodeC, b, mv("a/f", "h", own(3)))
-	if last := o.Changes[len(o.Changes)-1]; last.Kind != Refused {
-		t.Errorf("history does not know it, and he has to propose it anew: %+v", last)
+	w.from(nodeA, b, mv("f", "g", b))
+	w.from(nodeB, b, put("g", Base{}, file("one")))
+	w.from(nodeB, b, edit("g", own(1), file("two")))
+	for _, ch := range []Change{edit("f", b, file("two")), del("f", own(3))} {
+		w.must(w.do(nodeB, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: []Change{ch}, Seen: b, Acked: 2}))
 	}
-	w.wantConflicts("edit/delete automatic a/f")
+	w.wantTree("g: two")
 }

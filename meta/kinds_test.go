@@ -124,7 +124,7 @@ func (a *author) hear() {
 					continue
 				}
 				moved := x.Path != "" && x.Path != q || x.BasePath != "" && x.BasePath != q
-				if moved || q != p && (x.Kind == Dropped || x.Kind == Unchanged || x.Kind == Merged && a.isOthers(p)) || x.Kind == Refused {
+				if moved || q != p && (x.Kind == Dropped || x.Kind == Unchanged || x.Kind == Merged && a.isOthers(p, o.Revision)) || x.Kind == Refused {
 					now = Base{}
 				} else if q == p && !x.Base.IsNone() {
 					now = x.Base
@@ -146,11 +146,11 @@ func (a *author) hear() {
 	}
 }
 
-// isOthers reports whether history has another entry at p than the disk.
-func (a *author) isOthers(p id.Path) bool {
+// isOthers reports whether a revision has another entry at p than the disk.
+func (a *author) isOthers(p id.Path, r id.Revision) bool {
 	v := a.w.m.View()
 	defer v.Close()
-	is, _, err := v.At(a.w.folder, p, a.w.head().Revision)
+	is, _, err := v.At(a.w.folder, p, r)
 	if err != nil {
 		a.w.t.Fatal(err)
 	}

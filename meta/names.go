@@ -57,10 +57,10 @@ func (n *called) add(o, after ChangeOutcome) {
 	(*n)[o.Path] = calling{by: o.Proposed, stayed: after.stays() && (o.Kind == Dropped || o.Kind == Unchanged)}
 }
 
-// addDir notes a name that the proposal has given to a directory.
-func (n called) addDir(d dirName) {
+// addDir notes a name that the proposal has given to a directory, one of all.
+func (n called) addDir(d dirName, all []dirName) {
 	if x, ok := n[d.at]; ok && x.by == d.by {
-		x.alone = !d.moved
+		x.alone = !slices.ContainsFunc(all, func(m dirName) bool { return m.moved && m.at == d.at && m.by == d.by })
 		n[d.at] = x
 	}
 }
@@ -383,12 +383,12 @@ func (c *commit) stayedAs(v version) (by id.Path, ok bool, err error) {
 	return "", false, nil
 }
 
-// followedAs is the name of the last change that followed others' move to the file v, and found its content there, and
+// followedAs is the name of the last change that followed others' move to the file v, and found it as it wanted it, and
 // the proposal of that: 0 if there is none that the author may not have heard of.
 func (c *commit) followedAs(v version) (id.Path, id.Sequence) {
 	for _, o := range slices.Backward(c.later) {
 		if x, ok := o.called[v.Path]; ok && !v.isDir() {
-			if ch := o.Changes[o.byPath[x.by]]; ch.Kind == Followed && ch.BasePath == "" && ch.Base.Revision >= v.Revision {
+			if ch := o.Changes[o.byPath[x.by]]; ch.Kind == Followed && ch.Path == v.Path && ch.BasePath == "" && ch.Base.Revision >= v.Revision {
 				return x.by, o.Sequence
 			}
 			break

@@ -120,7 +120,7 @@ func (c *commit) act(ch Change, t target, head, base version, j judgement) (err 
 	o := ChangeOutcome{Proposed: ch.Path, Kind: t.via, Path: t.path, Base: Base{Revision: c.rev}, Conflict: t.conflict}
 	switch j.Act {
 	case actNothing:
-		if o.Kind == Accepted {
+		if o.Kind == Accepted || o.Kind == Followed && t.other && !head.isDir() { // it has found its equal, not itself: see followedAs
 			o.Kind = Unchanged
 		}
 		switch {

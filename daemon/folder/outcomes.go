@@ -157,16 +157,21 @@ func (e *Engine) outcome(s *snap, b *local.Batch, end *ended, seq id.Sequence, o
 			e.compareAll = true
 		}
 		if ok {
-			if _, err := end.other(s, c.Path, row); err != nil {
+			if err := end.other(s, c.Path, row); err != nil {
 				return err
 			}
 		}
-		err = e.o.Local.Below(e.o.ID, c.Path, func(p id.Path, row local.Row) (err error) {
+		err = e.o.Local.Below(e.o.ID, c.Path, func(p id.Path, row local.Row) error {
 			x := r
-			if x.taken, err = end.other(s, p, row); err == nil {
-				e.rebaseRow(x, p, row)
+			if r.special[c.Path].Kind == meta.Merged {
+				v, _, err := s.view.At(e.o.ID, p, out.Revision)
+				if err != nil {
+					return err
+				}
+				x.taken = v.Entry.Kind != meta.Absent && v.Entry != row.Entry
 			}
-			return err
+			e.rebaseRow(x, p, row)
+			return end.other(s, p, row)
 		})
 		if err != nil {
 			return err
@@ -177,14 +182,12 @@ func (e *Engine) outcome(s *snap, b *local.Batch, end *ended, seq id.Sequence, o
 
 // other has a path looked at to which this node has moved something, if history has another entry there:
 // somebody deleted it before the directory moved, or a power cut had taken the newest version from this disk.
-// taken: history has something there, and not that.
-func (end *ended) other(s *snap, p id.Path, row local.Row) (taken bool, err error) {
+func (end *ended) other(s *snap, p id.Path, row local.Row) error {
 	v, err := s.version(p)
-	if err != nil || v.Entry == row.Entry {
-		return false, err
+	if err == nil && v.Entry != row.Entry {
+		end.look = append(end.look, p)
 	}
-	end.look = append(end.look, p)
-	return v.Entry.Kind != meta.Absent, nil
+	return err
 }
 
 // madeAnew has d and the directories above it looked at that are not recorded here: others have
@@ -208,7 +211,7 @@ type rebasing struct {
 	base    meta.Base // of what was accepted as proposed
 	special map[id.Path]meta.ChangeOutcome
 	dropped bool // history lacks revisions
-	taken   bool // history has another entry at the path of the row
+	taken   bool // the revision has another entry at the path of the row
 }
 
 // rebaseRow gives a row that named the own sequence the revision it became. A

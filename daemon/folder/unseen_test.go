@@ -145,28 +145,39 @@ func TestMoveIntoNewDirectories(t *testing.T) {
 }
 
 // A directory is renamed to a name at which others have made one, with a file by the name of one in it that they have deleted.
-// Its user's file is not theirs: what he writes to it before theirs has come goes beside that.
+// Its user's file is not theirs: what he writes to it before theirs has come does not replace that, wherever it is by then.
 func TestEditInADirectoryThatBecameOneWithOthers(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 2)
-	a, b := c.nodes[0], c.nodes[1]
-	a.write("d/f", "one")
-	a.write("d/g", "two")
-	c.settled()
-	b.set(false, true)
-	a.remove("d/f")
-	a.committed()
-	a.write("e/f", "theirs")
-	a.committed()
-	b.rename("d", "e")
-	b.captured()
-	a.set(true, false) // its content is not to be had
-	b.set(false, false)
-	b.committed()
-	b.write("e/f", "mine")
-	b.committed()
-	a.set(false, false)
-	c.settled()
-	a.has("e/f", "theirs")
-	c.conflicts(1)
+	for _, last := range []string{"f", "h"} {
+		t.Run(last, func(t *testing.T) {
+			t.Parallel()
+			c := startCluster(t, 2)
+			a, b := c.nodes[0], c.nodes[1]
+			a.write("d/f", "one")
+			a.write("d/g", "two")
+			c.settled()
+			b.set(false, true)
+			a.remove("d/f")
+			a.committed()
+			a.write("e/f", "theirs")
+			a.committed()
+			b.rename("d", "e")
+			b.captured()
+			a.comes("e/g", "two")
+			b.end()
+			a.rename("e/f", "e/"+last)
+			a.committed()
+			a.set(true, false) // its content is not to be had
+			b.set(false, false)
+			b.caught()
+			b.start()
+			b.committed()
+			b.write("e/f", "mine")
+			b.committed()
+			a.set(false, false)
+			c.settled()
+			a.has("e/"+last, "theirs")
+			c.inHistory("mine")
+		})
+	}
 }

@@ -257,8 +257,8 @@ func (c *commit) moveTree(p, dst id.Path, copied bool, r ref, ch meta.Change) {
 			if had.from, had.p = had.origin(), to; elsewhere && (had.f == s.f.is() || s.by == c.node && !s.unseen && !s.copied && s.rev > c.seen) {
 				had = ref{p: name}
 			}
-			had.theirs = had.f != s.f.is() // that he had another thing there says nothing of where that is
-			had.merged = had.theirs && had.f != nil
+			had.theirs = had.f != s.f.is()                                             // that he had another thing there says nothing of where that is
+			had.merged = had.theirs && had.f != nil && c.now(had.f.at).f.is() != had.f // his was deleted: this has its place
 			c.calls(name, had)
 		}
 		c.moveOne(q, to, s, known, copied || to != straight, q == p)

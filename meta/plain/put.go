@@ -111,6 +111,9 @@ func (c *commit) against(x putting) {
 		}
 		c.putBeside(x, kind)
 	case x.none: // the same on both sides: what is there stays
+		if e.Kind != meta.Dir && c.mine(s, x.p, x.ch.Path, x.r.own) { // he has two files that are equal
+			c.a.things[s.f.is()] = called{c.nameOf(x.p), c.seq}
+		}
 		c.write(x, s.e, false)
 	case !x.content(): // attributes against content: merged
 		c.write(x, over(s.e, e, mask), !e.SameContent(s.e))
