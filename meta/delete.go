@@ -88,7 +88,7 @@ func (c *commit) surviving(ch Change, t target, head, v version) error {
 		}
 		if was.live() {
 			o.BasePath = was.Path
-			if o.Conflict, err = c.recordSurvivor(v, was); err != nil {
+			if o.Conflict, err = c.recordSurvivor(v, was, v.Path != t.path); err != nil {
 				return err
 			}
 		}
@@ -98,8 +98,8 @@ func (c *commit) surviving(ch Change, t target, head, v version) error {
 }
 
 // recordSurvivor records that v stays against the deletion of was, once: who deletes path by path meets it again with each
-// directory above it, in the same commit or in later ones.
-func (c *commit) recordSurvivor(v, was version) (uint64, error) {
+// directory above it, in the same commit or in later ones. below: the deletion is of such a directory.
+func (c *commit) recordSurvivor(v, was version, below bool) (uint64, error) {
 	if c.survived == nil {
 		if err := c.readSurvivors(); err != nil {
 			return 0, err
@@ -107,7 +107,7 @@ func (c *commit) recordSurvivor(v, was version) (uint64, error) {
 	}
 	if n, ok := c.survived[v.Path]; ok {
 		x, earlier, err := reads{c.t}.conflict(c.folder, n)
-		if err != nil || !earlier || x.Kind == ConflictEditDelete && x.Path == v.Path && x.Winner == v.Revision {
+		if err != nil || !earlier || below && x.Kind == ConflictEditDelete && x.Path == v.Path && x.Winner == v.Revision {
 			return n, err
 		}
 	}
@@ -119,7 +119,7 @@ func (c *commit) recordSurvivor(v, was version) (uint64, error) {
 // readSurvivors notes what has stayed against the deletions that the author may not have heard of.
 func (c *commit) readSurvivors() error {
 	c.survived = make(map[id.Path]uint64)
-	earlier, err := c.unheard()
+	earlier, err := c.neverSeen()
 	for _, o := range earlier {
 		for i, x := range o.Changes {
 			if x.Kind == Dropped && x.Conflict > c.survived[x.Path] && !o.Changes[max(i-1, 0)].stays() {
@@ -180,7 +180,7 @@ func (c *commit) survivors(t target, head version) (keepers, error) {
 		if err != nil || known {
 			return err
 		}
-		if v.isDir() {
+		if v.isDir() && (v.Path != head.Path || c.built && !base.IsNone()) { // else its base says what he had
 			if own, err := c.ownDir(v); err != nil || own {
 				return err
 			}

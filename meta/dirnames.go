@@ -26,6 +26,8 @@ type dirNames struct {
 	has []dirName // oldest first
 	// ended: what earlier proposals say of names within these is over.
 	ended []id.Path
+	// seen: so is all that those say whose outcomes this revision has, which was on his disk; 0 if all are acknowledged.
+	seen id.Revision
 }
 
 // maxDirNames is how many names count, the newest. For want of an older one an empty directory may go.
@@ -51,7 +53,20 @@ func (n *dirNames) end(p id.Path) (were []dirName) {
 
 // stored is what the outcome of the commit keeps.
 func (n *dirNames) stored() dirNames {
-	return dirNames{slices.DeleteFunc(n.has, func(x dirName) bool { return !x.own }), n.ended}
+	return dirNames{slices.DeleteFunc(n.has, func(x dirName) bool { return !x.own }), n.ended, n.seen}
+}
+
+// neverSeen is unheard without what an earlier proposal had on its disk: after a restart an author does not say what he has seen.
+func (c *commit) neverSeen() ([]*ownOutcome, error) {
+	earlier, err := c.unheard()
+	var seen id.Revision
+	for i, o := range slices.Backward(earlier) {
+		if seen != 0 && o.head.Revision <= seen {
+			return earlier[i+1:], err
+		}
+		seen = max(seen, o.dirs.seen)
+	}
+	return earlier, err
 }
 
 // readDirNames adds the names of the author's proposals whose outcomes he may not have heard of, each with the place that
@@ -61,7 +76,7 @@ func (c *commit) readDirNames() error {
 		return nil
 	}
 	c.dirNamesRead = true
-	earlier, err := c.unheard()
+	earlier, err := c.neverSeen()
 	if err != nil {
 		return err
 	}

@@ -85,17 +85,6 @@ func TestDirNamesAreBounded(t *testing.T) {
 	}
 }
 
-// A directory that is made where its author saw one go is a new one, and has nothing to do with where that went.
-func TestDirectoryMadeWhereOneWasSeenToGo(t *testing.T) {
-	t.Parallel()
-	w, _ := withRenamed(t)
-	b := w.head()
-	w.from(nodeA, b, put("a", Base{}, file("two")))
-	w.from(nodeB, b, put("a", Base{}, dir()))
-	w.from(nodeB, b, chmod("a", own(1), dir(), 0o700))
-	w.wantTree("a: two", "a (conflict b r4): / 700", "c: /", "c/f: one")
-}
-
 // What is new in a directory that had to go beside a file goes there too, whatever has become of that file.
 func TestNewInADirectoryBesideAFileThatWent(t *testing.T) {
 	t.Parallel()
@@ -181,4 +170,17 @@ func TestDeletedAfterAChangeThatFoundItsEqual(t *testing.T) {
 		w.must(w.do(nodeB, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: []Change{ch}, Seen: b, Acked: 2}))
 	}
 	w.wantTree("g: two")
+}
+
+// A name that he has given up is over, though he did not say then that he had heard of it, and does not say now what he has seen.
+func TestDirectoryNameIsOverAfterARestart(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("d", Base{}, dir()))
+	b := w.head()
+	w.from(nodeA, b, put("d", b, file("one")))
+	b = w.head()
+	w.from(nodeB, b, put("d", b, dir()))
+	w.from(nodeA, Base{}, del("d", b))
+	w.wantTree("d: /")
 }

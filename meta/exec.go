@@ -122,6 +122,9 @@ func (c *commit) changes(cmd CommitCmd) (reason string, err error) {
 	} else if ok {
 		c.seen = cmd.Seen
 	}
+	if c.seq-1 > c.acked {
+		c.dirNames.seen = c.seen.Revision
+	}
 	for i := range all {
 		if reason := all[i].check(); reason != "" {
 			return fmt.Sprintf("change %d: %s", i, reason), nil

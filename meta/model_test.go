@@ -22,6 +22,7 @@ type model struct {
 	sent    map[int][]modelOutcome // by node, outcomes in the order of sequences
 	bases   []Base                 // by revision
 	drops   dropped
+	dirs    []modelDir
 }
 
 type modelVersion struct {
@@ -133,7 +134,11 @@ func (m *model) apply(node int, ch Change) {
 			o.record = len(m.records)
 		}
 	}
-	twice := h.e.Kind == Dir && p != string(ch.Path) && m.at(p, base).e.Kind == Dir && m.madeToo(node, p)
+	if ch.Entry.Kind != Dir {
+		m.sees(node, string(ch.Path), ch.Base)
+	}
+	twice := h.e.Kind == Dir && m.hasElsewhere(node, ch, p, base)
+	defer func() { m.nameDir(node, string(ch.Path), o.path, ch.Op == OpPut && ch.Entry.Kind == Dir) }()
 	if ch.Op == OpDelete {
 		switch {
 		case h.e.Kind == Absent || h.hidden:
@@ -148,7 +153,8 @@ func (m *model) apply(node int, ch Change) {
 			if base >= 0 {
 				was = m.at(p, base).live()
 			}
-			if h.e.Kind == Dir && was.Kind == Dir {
+			his := ch.Base.Own != 0 && base >= 0 && (h.node == node && !h.merged || m.hasBy(node, p, string(ch.Path)))
+			if h.e.Kind == Dir && (was.Kind == Dir || his) {
 				write(p, modelVersion{})
 				break
 			}
@@ -182,17 +188,6 @@ func (m *model) apply(node int, ch Change) {
 	}
 	o.head = m.rev
 	m.sent[node] = append(m.sent[node], o)
-}
-
-// madeToo reports whether a node has the directory at p by that very name too: it has put something there, to no effect.
-func (m *model) madeToo(node int, p string) bool {
-	for _, o := range slices.Backward(m.sent[node]) {
-		if o.proposed == p && o.how != Accepted {
-			return o.how == Unchanged && m.at(p, o.head).e.Kind == Dir &&
-				!slices.ContainsFunc(m.paths[p], func(v modelVersion) bool { return v.rev > o.head && v.e.Kind == Absent })
-		}
-	}
-	return false
 }
 
 func (m *model) put(node int, p string, base int, known, loser bool, h modelVersion, ch Change, o *modelOutcome, write func(string, modelVersion)) {

@@ -414,12 +414,6 @@ func (c *commit) had(t target, e Entry, attributes Fields, lost bool) (found id.
 	oldest := id.Revision(1)
 	if !t.base.IsNone() {
 		oldest = t.base.Revision + 1
-	} else if e.Kind == Dir {
-		if was, _, err := c.at(t.path, c.seen.Revision); err != nil {
-			return 0, err
-		} else if !was.isDir() {
-			oldest = c.seen.Revision + 1 // all are alike: one that he saw go is not the one that he makes
-		}
 	}
 	n := 0
 	err = d.versions(c.folder, t.path, c.head.Revision, oldest, func(v version) (bool, error) {

@@ -84,3 +84,21 @@ func (c *commit) findDirs(places []id.Path) {
 		}
 	}
 }
+
+// allDirPlaces are the last places of the directories of all authors.
+func (f *folder) allDirPlaces() map[*thing]id.Path {
+	places := map[*thing]id.Path{}
+	for _, a := range f.authors {
+		for _, d := range a.dirs {
+			places[d.f] = d.f.is().at
+		}
+	}
+	return places
+}
+
+// dropDirs forgets the directories that a rollback has taken from their places: if another one brings them back, they are nobody's.
+func (f *folder) dropDirs(places map[*thing]id.Path) {
+	for _, a := range f.authors {
+		a.dirs = slices.DeleteFunc(a.dirs, func(d directory) bool { return !f.at(places[d.f], f.head).live() })
+	}
+}

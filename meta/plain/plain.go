@@ -162,10 +162,12 @@ func line(x meta.Conflict) string {
 // Other is told of every other command of a folder, which is taken as a fact.
 func (j *Judge) Other(after *meta.View, folder id.Folder, author id.Node, seq id.Sequence, o meta.Outcome) []string {
 	f := j.folder(folder)
+	places := f.allDirPlaces()
 	if _, err := f.learn(after, folder, nil); err != nil {
 		return []string{err.Error()}
 	}
 	f.author(author).after[seq] = f.head
+	f.dropDirs(places)
 	for n := range f.open {
 		x, _, err := after.Conflict(folder, n)
 		if err != nil {

@@ -218,11 +218,7 @@ func (c *commit) since(x putting) (state, bool) {
 		mask = 0
 	}
 	all := c.past[x.p]
-	base := x.r.rev
-	if base == 0 && e.Kind == meta.Dir && c.at(x.p, c.seen).e.Kind != meta.Dir {
-		base = c.seen // a directory that he saw go is not the one that he makes
-	}
-	for i := len(all) - 1; i >= 0 && all[i].rev > base; i-- {
+	for i := len(all) - 1; i >= 0 && all[i].rev > x.r.rev; i-- {
 		if s := all[i]; s.e.SameContent(e) && over(s.e, e, mask) == s.e {
 			return s, true
 		}

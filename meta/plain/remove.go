@@ -54,7 +54,7 @@ func (c *commit) remove(ch meta.Change) {
 			continue
 		}
 		had := c.hadIn(k.p, p, r)
-		if had.rev != 0 && had.e.Kind != meta.Absent && !c.hasWon(k) { // an edit against a deletion wins
+		if had.rev != 0 && had.e.Kind != meta.Absent && !c.hasWon(k, k.p != p) { // an edit against a deletion wins
 			c.a.won = append(c.a.won, winner{k.p, k.s.rev, c.seq})
 			c.record(meta.Conflict{Kind: meta.ConflictEditDelete, Path: k.p, Base: had.was, Winner: k.s.rev, Loser: c.rev})
 		}
@@ -144,9 +144,9 @@ type winner struct {
 	seq id.Sequence // of the deletion
 }
 
-// hasWon reports whether k is on record already, by this proposal or one that the author may not have heard of.
-func (c *commit) hasWon(k keeper) bool {
-	return slices.ContainsFunc(c.a.won, func(w winner) bool { return w.p == k.p && (w.rev == k.s.rev || w.seq == c.seq) })
+// hasWon reports whether k is on record already, by this proposal or, if it is below what is deleted, by one that the author may not have heard of.
+func (c *commit) hasWon(k keeper, below bool) bool {
+	return slices.ContainsFunc(c.a.won, func(w winner) bool { return w.p == k.p && (below && w.rev == k.s.rev || w.seq == c.seq) })
 }
 
 type keeper struct {
@@ -238,7 +238,7 @@ func (c *commit) clearBut(p id.Path, r ref, name id.Path) (kept []keeper) {
 	all := append([]id.Path{p}, c.under(p)...)
 	for _, q := range all {
 		s, had := c.now(q), c.hadIn(q, p, r)
-		his := s.e.Kind == meta.Dir && (had.e.Kind == meta.Dir || c.madeAgain(s.f, q.Rebase(p, name)) || s.by == c.node && !s.unseen)
+		his := s.e.Kind == meta.Dir && (had.e.Kind == meta.Dir || (q != p || r.own && r.rev != 0) && (c.madeAgain(s.f, q.Rebase(p, name)) || s.by == c.node && !s.unseen))
 		back := q != p && s.came == s.rev && s.came > c.seen && s.mover != c.node && c.then(p, s.came).rev != s.came // his disk may have it elsewhere
 		if !c.notMeant(q, p, r) && (his || c.knowsIn(q, p, r, name) && !back) {
 			continue
