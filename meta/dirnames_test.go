@@ -184,3 +184,17 @@ func TestDirectoryNameIsOverAfterARestart(t *testing.T) {
 	w.from(nodeA, Base{}, del("d", b))
 	w.wantTree("d: /")
 }
+
+// An edit follows its file into a directory that its author has just deleted, which is made again. What else he makes in the
+// directory where he has that file stays there.
+func TestNewFileStaysWhereAnEditFollowed(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("a", Base{}, dir()), put("a/f", Base{}, file("one")), put("a/next", Base{}, file("old")), put("b", Base{}, dir()))
+	b := w.head()
+	w.from(nodeC, b, mv("a/f", "b/f", b))
+	w.from(nodeC, b, del("b/f", own(1)))
+	w.from(nodeA, b, del("a/next", b), del("b", b), edit("a/f", b, file("two")), put("a/new", Base{}, file("three")))
+	w.from(nodeA, b, put("a/next", own(2), file("four")), edit("a/new", own(2), file("five")))
+	w.wantTree("a: /", "a/new: five", "a/next: four", "b: /", "b/f: two")
+}

@@ -112,7 +112,8 @@ func (m *model) apply(node int, ch Change) {
 		h.e = h.live()
 	}
 	// What the author has there under another name is no version of what it names.
-	foreign := h.e.Kind != Absent && p != string(ch.Path) && h.node == node && !h.loser && !h.merged && h.by != string(ch.Path)
+	foreign := h.e.Kind != Absent && p != string(ch.Path) && h.node == node && !h.loser && !h.merged && h.by != string(ch.Path) &&
+		!(h.e.Kind == Dir && m.hasBy(node, p, string(ch.Path)))
 	known := !foreign && (h.rev == 0 || base >= 0 && (h.rev <= base || h.node == node && !h.loser && !h.merged))
 	o := modelOutcome{proposed: string(ch.Path), path: p, base: m.rev, record: record}
 	write := func(q string, v modelVersion) {

@@ -210,6 +210,13 @@ func (c *commit) reportAbove(o ChangeOutcome) error {
 		case !c.again[q]:
 			c.report(ChangeOutcome{Proposed: q, Kind: Accepted, Path: q, Base: Base{Revision: c.rev}})
 		case by != q:
+			his, _, err := c.newest(by)
+			if err != nil {
+				return err
+			}
+			if his.isDir() {
+				continue // the file has left it alone: what else he has in it stays there
+			}
 			if was, _, err := c.at(q, c.head.Revision); err != nil {
 				return err
 			} else if was.Entry == v.Entry { // history has no version that says so: he has deleted his own one there
