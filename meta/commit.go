@@ -53,8 +53,9 @@ type commit struct {
 	found      map[id.Path]bool   // where the author has put, by that name, what was there already
 	survived   map[id.Path]uint64 // what stayed against a deletion, and the record of that
 	earlier    map[id.Sequence]*ownOutcome
-	later      []*ownOutcome // of the author's proposals that it had not heard of, oldest first; see unheard
-	laterNames []*ownOutcome // those of them that say something of names; see since
+	later      []*ownOutcome           // of the author's proposals that it had not heard of, oldest first; see unheard
+	laterNames []*ownOutcome           // those of them that say something of names; see since
+	lastCalled map[id.Path]*ownOutcome // the newest of them that has a name for a path; see followedAs
 	authors    map[id.Revision]Commit
 	name       string // of the node, for copies; empty until it is needed
 	wasRead    bool

@@ -28,6 +28,8 @@ type dirNames struct {
 	ended []id.Path
 	// seen: so is all that those say whose outcomes this revision has, which was on his disk; 0 if all are acknowledged.
 	seen id.Revision
+	// short: the name of a move has made room for newer ones.
+	short bool
 }
 
 // maxDirNames is how many names count, the newest. For want of an older one an empty directory may go.
@@ -35,6 +37,7 @@ const maxDirNames = 256
 
 func (n *dirNames) add(x dirName) {
 	if len(n.has) == maxDirNames {
+		n.short = n.short || n.has[0].moved && n.has[0].own
 		n.has = n.has[1:]
 	}
 	n.has = append(n.has, x)
@@ -53,7 +56,7 @@ func (n *dirNames) end(p id.Path) (were []dirName) {
 
 // stored is what the outcome of the commit keeps.
 func (n *dirNames) stored() dirNames {
-	return dirNames{slices.DeleteFunc(n.has, func(x dirName) bool { return !x.own }), n.ended, n.seen}
+	return dirNames{slices.DeleteFunc(n.has, func(x dirName) bool { return !x.own }), n.ended, n.seen, n.short}
 }
 
 // neverSeen is unheard without what an earlier proposal had on its disk: after a restart an author does not say what he has seen.
@@ -128,7 +131,7 @@ func (c *commit) nameDirs(ch Change, said []ChangeOutcome) error {
 	if v.isDir() {
 		x := dirName{by: ch.Path, at: at, moved: ch.Op == OpMove, since: c.rev, own: true}
 		c.dirNames.add(x)
-		c.called.addDir(x, c.dirNames.has)
+		c.called.addDir(x, c.dirNames)
 	}
 	return err
 }

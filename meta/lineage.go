@@ -38,7 +38,7 @@ func (c *commit) ownOutcome(s id.Sequence) (*ownOutcome, error) {
 			out.names = out.names || ch.stays() || ch.Kind == Accepted
 		}
 		for _, x := range o.dirs.has {
-			out.called.addDir(x, o.dirs.has)
+			out.called.addDir(x, o.dirs)
 		}
 	}
 	c.earlier[s] = out

@@ -58,9 +58,9 @@ func (n *called) add(o, after ChangeOutcome) {
 }
 
 // addDir notes a name that the proposal has given to a directory, one of all.
-func (n called) addDir(d dirName, all []dirName) {
+func (n called) addDir(d dirName, all dirNames) {
 	if x, ok := n[d.at]; ok && x.by == d.by {
-		x.alone = !slices.ContainsFunc(all, func(m dirName) bool { return m.moved && m.at == d.at && m.by == d.by })
+		x.alone = !all.short && !slices.ContainsFunc(all.has, func(m dirName) bool { return m.moved && m.at == d.at && m.by == d.by })
 		n[d.at] = x
 	}
 }
@@ -386,12 +386,18 @@ func (c *commit) stayedAs(v version) (by id.Path, ok bool, err error) {
 // followedAs is the name of the last change that followed others' move to the file v, and found it as it wanted it, and
 // the proposal of that: 0 if there is none that the author may not have heard of.
 func (c *commit) followedAs(v version) (id.Path, id.Sequence) {
-	for _, o := range slices.Backward(c.later) {
-		if x, ok := o.called[v.Path]; ok && !v.isDir() {
-			if ch := o.Changes[o.byPath[x.by]]; ch.Kind == Followed && ch.Path == v.Path && ch.BasePath == "" && ch.Base.Revision >= v.Revision {
-				return x.by, o.Sequence
+	if c.lastCalled == nil { // asked for each file of a directory: a long queue must not cost
+		c.lastCalled = make(map[id.Path]*ownOutcome)
+		for _, o := range c.later {
+			for p := range o.called {
+				c.lastCalled[p] = o
 			}
-			break
+		}
+	}
+	if o := c.lastCalled[v.Path]; o != nil && !v.isDir() {
+		by := o.called[v.Path].by
+		if ch := o.Changes[o.byPath[by]]; ch.Kind == Followed && ch.Path == v.Path && ch.BasePath == "" && ch.Base.Revision >= v.Revision {
+			return by, o.Sequence
 		}
 	}
 	return "", 0

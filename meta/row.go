@@ -135,10 +135,11 @@ type rowOutcome struct {
 	// Head is the folder's head after the proposal was judged.
 	Head     uint64 `codec:"g,omitempty"`
 	HeadHash []byte `codec:"j,omitempty"`
-	// Dirs, Ended and Seen are dirNames.
+	// Dirs, Ended, Seen and Short are dirNames.
 	Dirs  []rowDirName `codec:"n,omitempty"`
 	Ended [][]byte     `codec:"x,omitempty"`
 	Seen  uint64       `codec:"s,omitempty"`
+	Short bool         `codec:"t,omitempty"`
 }
 
 type rowDirName struct {
@@ -219,7 +220,7 @@ type outcome struct {
 
 func (o outcome) row() *rowOutcome {
 	w := &rowOutcome{putFixed(o.Entry), uint8(o.Kind), o.Reason, uint64(o.Revision), putFixed(o.Hash), nil, o.Detail,
-		uint64(o.head.Revision), putFixed(o.head.Hash), nil, nil, uint64(o.dirs.seen)}
+		uint64(o.head.Revision), putFixed(o.head.Hash), nil, nil, uint64(o.dirs.seen), o.dirs.short}
 	for _, x := range o.dirs.has {
 		if x.at == x.by {
 			x.at = ""
@@ -242,7 +243,7 @@ func decodeOutcome(s id.Sequence, b []byte) (o outcome, err error) {
 		return o, err
 	}
 	o.Outcome = Outcome{Sequence: s, Kind: OutcomeKind(w.Kind), Reason: w.Reason, Revision: id.Revision(w.Revision), Detail: w.Detail}
-	o.head.Revision, o.dirs.seen = id.Revision(w.Head), id.Revision(w.Seen)
+	o.head.Revision, o.dirs.seen, o.dirs.short = id.Revision(w.Head), id.Revision(w.Seen), w.Short
 	for _, x := range w.Dirs {
 		o.dirs.has = append(o.dirs.has, dirName{by: id.Path(x.By), at: cmp.Or(id.Path(x.At), id.Path(x.By)), moved: x.Moved})
 	}
