@@ -121,8 +121,8 @@ func TestDamagedHome(t *testing.T) {
 		{"table of the metadata", largest, "meta/gen-*/*.sst", "cut", "store of the history was damaged", ""},
 		{"manifest of the metadata", newest, "meta/gen-*/MANIFEST-*", "flipped", "store of the history was damaged", ""},
 		{"pointer of the metadata", newest, "meta/CURRENT", "gone", "store of the history was damaged", ""},
-		{"note of the folders", newest, "folders.json", "cut", killedBefore, ""},
-		{"raft log", newest, "raft/log", "cut", "re-joined", ""}, // under a new key: it may have voted
+		{"note of the folders", newest, "folders.json", "cut", "note of where the folders are was damaged", killedBefore}, // a home need not have one
+		{"raft log", newest, "raft/log", "cut", "re-joined", ""},                                                          // under a new key: it may have voted
 	}
 	ctx := within(t, 15*time.Minute)
 	c := shared(t, ctx, 3)

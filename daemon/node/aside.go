@@ -19,8 +19,9 @@ import (
 
 // What of a home can be damaged and made anew, as its directory is called.
 const (
-	partLocal = "local"
-	partMeta  = "meta"
+	partLocal   = "local"
+	partMeta    = "meta"
+	partFolders = "folders" // folders.json
 )
 
 // damage is why a node ends that is to begin again at once, without a part of its home.
@@ -136,7 +137,8 @@ func (h home) mended() (out []string) {
 		last[part] = n.Name()
 	}
 	for _, p := range []struct{ part, what string }{
-		{partLocal, "the index of this disk was damaged; it is made anew from the files here, and edits that were not sent yet are sent"},
+		{partLocal, "the index of this disk was damaged; it is made anew from the files here, and edits that were not sent yet are sent as the disk has them"},
+		{partFolders, "the second note of where the folders are was damaged; it is written anew, and nothing was lost"},
 		{partMeta, "the store of the history was damaged; it is made anew from the log and from other members"},
 	} {
 		name, ok := last[p.part]

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"path/filepath"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/local"
@@ -90,6 +91,9 @@ func (h home) loadMappings(db *local.DB, log *slog.Logger) error {
 	}
 	if err != nil {
 		log.Warn("the second note of where the folders are cannot be read, and is written anew", "path", h.folders(), "error", err)
+		if _, err := h.putAside(filepath.Base(h.folders())); err != nil {
+			log.Warn("keep the note that could not be read", "error", err)
+		}
 		return nil
 	}
 	b := db.NewBatch()
