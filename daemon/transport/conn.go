@@ -51,7 +51,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 		return 0, ErrNotMember
 	}
 	if c.heard != nil {
-		c.heard.Store(int64(time.Since(c.t.born)))
+		c.heard.Store(max(1, int64(time.Since(c.t.born))))
 	}
 	return n, nil
 }

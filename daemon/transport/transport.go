@@ -94,7 +94,7 @@ type Transport struct {
 	sent, received atomic.Uint64
 
 	born  time.Time
-	heard sync.Map // id.Node -> *atomic.Int64: ns from born to the last Raft message of it
+	heard sync.Map // id.Node -> *atomic.Int64: ns from born to the last Raft message of it, 0 if none came
 }
 
 // New makes a transport; nothing is accepted before Run.
@@ -167,7 +167,7 @@ func (t *Transport) Wire() (sent, received uint64) { return t.sent.Load(), t.rec
 // has: a sign of life that costs nothing.
 func (t *Transport) Heard(node id.Node) time.Time {
 	at, ok := t.heard.Load(node)
-	if !ok {
+	if !ok || at.(*atomic.Int64).Load() == 0 {
 		return time.Time{}
 	}
 	return t.born.Add(time.Duration(at.(*atomic.Int64).Load()))

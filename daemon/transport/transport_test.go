@@ -372,6 +372,26 @@ func TestRaftReadChecksMembership(t *testing.T) {
 	}
 }
 
+// A member that takes Raft's connection, and never says a word on it, was not heard: it must get no vote.
+func TestSilentMemberIsNotHeard(t *testing.T) {
+	t.Parallel()
+	m := &members{}
+	a, b := start(t, m), start(t, m)
+	c, err := a.Raft().Dial(raft.ServerAddress(b.Self().String()), testWait)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	s := accept(t, b.Raft())
+	if at := a.Heard(b.Self()); !at.IsZero() {
+		t.Errorf("heard at %v, before it said anything", at)
+	}
+	exchange(t, s, c)
+	if a.Heard(b.Self()).IsZero() {
+		t.Error("not heard")
+	}
+}
+
 func TestWrongKey(t *testing.T) {
 	t.Parallel()
 	m := &members{}
