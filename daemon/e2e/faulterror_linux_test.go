@@ -131,8 +131,16 @@ func (x *failing) start(ctx context.Context) error {
 // only has strace look at some files alone, now and then: those that are seldom hit by chance.
 func (x *failing) only() (args []string, what string, err error) {
 	switch n := x.f.rnd.IntN(4); {
-	case n == 0 && x.calls == "pread64":
+	case n == 0 && !strings.HasPrefix(x.calls, "rename"):
 		return []string{"-P", filepath.Join(x.n.Home, "raft", "log")}, ", of Raft's log alone", nil
+	case n == 2 && strings.HasPrefix(x.calls, "fsync"):
+		err := filepath.WalkDir(x.n.Tree, func(p string, d fs.DirEntry, err error) error {
+			if err == nil && d.IsDir() {
+				args = append(args, "-P", p)
+			}
+			return nil // its user is at work
+		})
+		return args, ", of the folder's directories alone", err
 	case n == 1 && !strings.HasPrefix(x.calls, "rename"):
 		packs, err := filepath.Glob(filepath.Join(x.n.Home, "packs", "*.pack"))
 		for _, p := range packs {

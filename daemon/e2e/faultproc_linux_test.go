@@ -34,6 +34,9 @@ func beginStops(ctx context.Context, f *faults) func(context.Context) error {
 			n = leader
 		}
 		length := time.Second + time.Duration(f.rnd.IntN(4000))*time.Millisecond
+		if f.rnd.IntN(3) == 0 && os.Getenv("LOCKSTEP_FAULTS_TIME") == "" { // about when the others give it up
+			length = 5*time.Second + time.Duration(f.rnd.IntN(25_000))*time.Millisecond
+		}
 		f.now.What = length.Round(100 * time.Millisecond).String()
 		return f.stop(ctx, n, length, func() error { return nil })
 	}

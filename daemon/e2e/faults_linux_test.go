@@ -323,9 +323,13 @@ func firstStatus(r harness.Result) string {
 		return ""
 	}
 	var out []string
-	node, _, _ := strings.Cut(r.Stdout, "\ncluster ")
+	node, cluster, _ := strings.Cut(r.Stdout, "\ncluster ")
 	if _, notice, ok := strings.Cut(node, "\n"); ok {
 		out = append(strings.Fields(notice), "/")
+	}
+	cluster, _, _ = strings.Cut(cluster, "\n\n")
+	if _, notices, ok := strings.Cut(cluster, "\n"); ok {
+		out = append(append(out, strings.Fields(notices)...), "/")
 	}
 	for line := range strings.Lines(after) {
 		if strings.Contains(line, " at /") { // what it holds: the phrase has ended

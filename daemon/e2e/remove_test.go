@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -62,10 +63,20 @@ func TestFolderRemoveKeepsHistory(t *testing.T) {
 	}
 }
 
-// TestKilledWhileANodeIsRemoved: the daemon that removes a voter is killed between its vote's end and its removal. That
-// one stays a member, and goes on. The same command ends it later, and all that it alone had is on the others.
+// TestKilledWhileANodeIsRemoved: the daemon that removes a voter is killed between its vote's end and its removal, before
+// and after its versions are stored elsewhere. That one stays a member, and goes on. The same command ends it later, and all
+// that it alone had is on the others.
 func TestKilledWhileANodeIsRemoved(t *testing.T) {
 	t.Parallel()
+	for _, point := range []string{"node/remove", "node/removing"} {
+		t.Run(path.Base(point), func(t *testing.T) {
+			t.Parallel()
+			killedWhileRemoving(t, point)
+		})
+	}
+}
+
+func killedWhileRemoving(t *testing.T, point string) {
 	ctx := within(t, 3*time.Minute)
 	c := shared(t, ctx, 3)
 	a, b, gone := c.Nodes[0], c.Nodes[1], c.Nodes[2]
@@ -79,7 +90,7 @@ func TestKilledWhileANodeIsRemoved(t *testing.T) {
 	}
 	must(t, a.Stop(ctx))
 	write("1", "2", "3")
-	must(t, a.Start(ctx, failpoint.Env+"=node/remove=kill@1"))
+	must(t, a.Start(ctx, failpoint.Env+"="+point+"=kill@1"))
 	everywhere(t, ctx, c, gone)
 	if r, err := a.Run(ctx, "node", "rm", gone.Name); err != nil || r.Code == 0 {
 		t.Fatalf("node rm on a daemon that is killed: exit %d, %v\n%s%s", r.Code, err, r.Stdout, r.Stderr)
