@@ -161,23 +161,27 @@ func (e *Engine) outcome(s *snap, b *local.Batch, end *ended, seq id.Sequence, o
 				return err
 			}
 		}
-		err = e.o.Local.Below(e.o.ID, c.Path, func(p id.Path, row local.Row) error {
-			x := r
-			if r.special[c.Path].Kind == meta.Merged {
-				v, _, err := s.view.At(e.o.ID, p, out.Revision)
-				if err != nil {
-					return err
-				}
-				x.taken = v.Entry.Kind != meta.Absent && v.Entry != row.Entry
-			}
-			e.rebaseRow(x, p, row)
-			return end.other(s, p, row)
-		})
-		if err != nil {
+		if err := e.rebaseBelow(s, r, c.Path, out.Revision); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// rebaseBelow is rebaseRow for all that is in a directory which the revision rev has moved to dir.
+func (e *Engine) rebaseBelow(s *snap, r rebasing, dir id.Path, rev id.Revision) error {
+	return e.o.Local.Below(e.o.ID, dir, func(p id.Path, row local.Row) error {
+		x := r
+		if r.special[dir].Kind == meta.Merged {
+			v, _, err := s.view.At(e.o.ID, p, rev)
+			if err != nil {
+				return err
+			}
+			x.taken = v.Entry.Kind != meta.Absent && v.Entry != row.Entry
+		}
+		e.rebaseRow(x, p, row)
+		return r.end.other(s, p, row)
+	})
 }
 
 // other has a path looked at to which this node has moved something, if history has another entry there:
