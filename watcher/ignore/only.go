@@ -253,9 +253,12 @@ func (r *Rule) reaches(dir id.Path) bool {
 	for names != "" {
 		part, rest, more := strings.Cut(pattern, "/")
 		name, below, _ := strings.Cut(names, "/")
-		switch {
-		case strings.HasPrefix(part, "**") || malformed(part) != "":
-			return true // any number of directories, or a slash in brackets
+		switch n := plain(part); {
+		case strings.HasPrefix(part[n:], "**"):
+			// Any number of directories, also after the plain start of a pattern, which git cuts off first.
+			return strings.HasPrefix(name, part[:n])
+		case malformed(part) != "":
+			return true // a slash in brackets, or after a backslash
 		case !more || !wildmatch(part, name, true):
 			return false
 		}

@@ -244,12 +244,45 @@ func TestOnlyAgainstModel(t *testing.T) {
 	}
 }
 
+// TestOnlyShortPatterns: whatever a short pattern means, what it keeps has only kept
+// directories above it, and what it takes back has no whole one.
+func TestOnlyShortPatterns(t *testing.T) {
+	t.Parallel()
+	paths := []id.Path{"a/a", "a/b", "aa/a", "b/a", "a/a/a", "a/b/a", "aa/b/a", "b/a/a", "a/b/b/a"}
+	level := []string{""}
+	for range 6 {
+		var next []string
+		for _, before := range level {
+			for _, c := range `a*/\[]?` {
+				next = append(next, before+string(c))
+			}
+		}
+		level = next
+		for _, text := range level {
+			keep, err := ParseOnly(text)
+			if err != nil {
+				continue
+			}
+			leave, _ := ParseOnly("*,!" + text)
+			for _, p := range paths {
+				if keep.Keeps(p, true) && !keep.Keeps(p.Dir(), true) {
+					t.Fatalf("%q keeps %q and not what it is in", text, p)
+				}
+				if !leave.Keeps(p, false) && leave.Whole(p.Dir()) {
+					t.Fatalf("*,!%s keeps all below %q, but not %q", text, p.Dir(), p)
+				}
+			}
+		}
+	}
+}
+
 // FuzzParseOnly: every text is taken or refused with words, and what is taken keeps to
 // the invariant.
 func FuzzParseOnly(f *testing.F) {
 	f.Add("*,!/big,/big/small", "big/small/x")
 	f.Add(`a\,b,[[:alpha:]-z]*\ ,**/x`, "a,b/x")
 	f.Add("docs/**,!docs/[", "docs/a")
+	f.Add("b**/0", "b/1/0")
 	f.Fuzz(func(t *testing.T, text, path string) {
 		o, err := ParseOnly(text)
 		if err != nil {
