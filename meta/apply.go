@@ -36,11 +36,14 @@ func (m *Machine) Reload() error {
 	return nil
 }
 
-// dropUnfinished removes the effects beyond a folder's head.
+// dropUnfinished removes the effects and records beyond a folder's head.
 func dropUnfinished(db *kv.DB, f id.Folder) error {
 	d := reads{db}
 	s, err := d.state(f)
 	if err != nil {
+		return err
+	}
+	if err := dropUnfinishedRecords(db, f, s); err != nil {
 		return err
 	}
 	b := db.NewBatch()
@@ -88,7 +91,7 @@ func (m *Machine) ApplyBatch(entries []IndexedEntry) error {
 					return fmt.Errorf("apply log entry %d: %w", e.Index, err)
 				}
 				if done {
-					results = append(results, result{e.Index, o})
+					results = append(results, result{e.Index, o.Brief()})
 				}
 			}
 			t.endEntry(e.Index)
@@ -208,7 +211,7 @@ func (t *txn) again(e logEntry, lane rowLane) (Outcome, bool, error) {
 		refused.Reason = ReasonForgotten
 		return refused, true, nil
 	}
-	o, ok, err := reads{t}.outcome(e.env.Node, e.env.Lane, e.env.Sequence)
+	o, ok, err := reads{t}.briefOutcome(e.env.Node, e.env.Lane, e.env.Sequence)
 	switch {
 	case err != nil:
 		return refused, false, err
@@ -219,7 +222,7 @@ func (t *txn) again(e logEntry, lane rowLane) (Outcome, bool, error) {
 		refused.Reason = ReasonReused
 		return refused, true, nil
 	}
-	return o.Outcome, true, nil
+	return o, true, nil
 }
 
 // assemble keeps a part until all are there and then returns the body. Parts come

@@ -57,7 +57,7 @@ func readCommit(data []byte, take func(Change)) (CommitCmd, error) {
 	return c, nil
 }
 
-// aroundChanges finds the list of changes in a commit's msgpack, a map with keys of one letter.
+// aroundChanges finds the list of changes in a commit's or an outcome's msgpack, a map with keys of one letter.
 func aroundChanges(data []byte) (before, list, after []byte, ok bool) {
 	if len(data) == 0 || data[0]&0xf0 != 0x80 {
 		return nil, nil, nil, false

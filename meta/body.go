@@ -68,7 +68,7 @@ func (b Body) Command() (Command, error) {
 }
 
 // readable returns an error where a node could not decode the body. Of a large commit it returns all but the
-// changes, and refuses one that would have to be decoded as a whole: no honest node makes it.
+// changes, and refuses one that would have to be decoded as a whole, or is over MaxWeight: no honest node makes it.
 func (b Body) readable() (Command, error) {
 	if err := b.check(); err != nil {
 		return nil, err
@@ -78,14 +78,21 @@ func (b Body) readable() (Command, error) {
 		return nil, err
 	}
 	if len(raw) < 2+skimFrom || raw[0] != commandVersion || commandKind(raw[1]) != kindCommit {
-		return decodeCommand(raw)
+		c, err := decodeCommand(raw)
+		if err == nil {
+			err = CheckWeight(c)
+		}
+		return c, err
 	}
 	if _, err := skim(raw[2:]); err != nil {
 		return nil, err
 	}
-	c, err := readCommit(raw[2:], func(Change) {})
+	weight := 0
+	c, err := readCommit(raw[2:], func(ch Change) { weight += ch.Weight() })
 	if errors.Is(err, errLayout) {
 		err = fmt.Errorf("%w: commit %w", ErrDamaged, err)
+	} else if err == nil {
+		err = checkWeight(weight)
 	}
 	return commandOr(c, err)
 }

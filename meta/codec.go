@@ -18,10 +18,10 @@ var ErrNewer = errors.New("made by a newer version of lockstep: upgrade this nod
 // ErrDamaged is returned for bytes that no version can have made.
 var ErrDamaged = errors.New("damaged")
 
-// ErrTooLarge is returned for a command over MaxCommand bytes: split it.
+// ErrTooLarge is returned for a command over MaxCommand bytes, or over MaxWeight: split it.
 var ErrTooLarge = errors.New("command too large")
 
-// MaxCommand bounds an encoded command before compression: about 100,000 changes.
+// MaxCommand bounds an encoded command before compression.
 // It bounds what applying holds in memory; raising it needs a feature level.
 const MaxCommand = 16 << 20
 

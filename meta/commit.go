@@ -52,6 +52,7 @@ type commit struct {
 	again      map[id.Path]bool   // directories that were made for what is in them
 	found      map[id.Path]bool   // where the author has put, by that name, what was there already
 	survived   map[id.Path]uint64 // what stayed against a deletion, and the record of that
+	copies     map[id.Path]int    // by the first of a run of numbered copies, the number below which all are taken
 	earlier    map[id.Sequence]*ownOutcome
 	later      []*ownOutcome           // of the author's proposals that it had not heard of, oldest first; see unheard
 	laterNames []*ownOutcome           // those of them that say something of names; see since
@@ -183,6 +184,7 @@ func (c *commit) replace(v, old version, ok bool) error {
 	c.count(old.Entry, ^uint64(0))
 	c.count(v.Entry, 1)
 	e.version = v
+	c.freesCopy(v)
 	if c.curBytes >= c.t.limit {
 		return c.spill()
 	}
@@ -287,27 +289,6 @@ func (c *commit) finish(origin Origin, message string, target id.Revision) (Base
 		c.t.set(folderKey(keyState, c.folder), packRow(&c.state))
 	}
 	return made, nil
-}
-
-// writeRecords writes the conflict records that were made or resolved and returns
-// the digest of all so far. made: the revision under way will be.
-func (c *commit) writeRecords(made bool) (id.Digest, error) {
-	sum, err := getFixed[id.Digest](c.state.Records)
-	if err != nil {
-		return sum, err
-	}
-	for _, x := range c.conflicts {
-		if !made {
-			x.forget(c.rev, c.head.Revision)
-		}
-		sum = recordsHash(sum, x)
-		if err := c.indexOpen(x); err != nil {
-			return sum, err
-		}
-		c.t.set(conflictKey(c.folder, x.Number), packRow(x.row()))
-	}
-	c.state.Records = putFixed(sum)
-	return sum, nil
 }
 
 // forget is for a record of a revision that was not made, for nothing changed.

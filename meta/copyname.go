@@ -82,15 +82,41 @@ func (c *commit) copyPath(p id.Path, kind Kind) (id.Path, error) {
 	if dir != "" {
 		limit = min(limit, id.MaxPath-len(dir)-1)
 	}
-	for n := 1; ; n++ {
-		q := dir.Join(copyName(p.Base(), kind == Dir, c.name, c.rev, n, limit))
-		v, ok, err := c.newest(q)
-		if err != nil {
-			return "", err
+	return c.freeCopy(func(n int) id.Path { return dir.Join(copyName(p.Base(), kind == Dir, c.name, c.rev, n, limit)) })
+}
+
+// freeCopy returns the first of a copy's numbered paths that is not taken. Long names that begin alike are cut to
+// one, so a commit can need thousands of its numbers: it goes on where it was, among those of as many digits.
+func (c *commit) freeCopy(path func(n int) id.Path) (id.Path, error) {
+	for first, end := 1, 2; ; first, end = end, max(10, 10*(end-end%10)) { // 1, then 2 to 9, 10 to 99, …
+		run := path(first)
+		for n := max(first, c.copies[run]); n < end; n++ {
+			q := run
+			if n != first {
+				q = path(n)
+			}
+			v, ok, err := c.newest(q)
+			if err != nil {
+				return "", err
+			}
+			if !ok || !c.takes(v) {
+				return q, nil
+			}
+			if c.copies == nil {
+				c.copies = make(map[id.Path]int)
+			}
+			c.copies[run] = n + 1
 		}
-		if !ok || !v.live() && !(v.hidden() && v.Revision == c.rev) {
-			return q, nil
-		}
+	}
+}
+
+// takes reports whether no copy can be where v is the newest version.
+func (c *commit) takes(v version) bool { return v.live() || v.hidden() && v.Revision == c.rev }
+
+// freesCopy notes that v is the newest version of its path now.
+func (c *commit) freesCopy(v version) {
+	if c.copies != nil && !c.takes(v) && strings.Contains(v.Path.Base(), " (conflict ") {
+		c.copies = nil
 	}
 }
 

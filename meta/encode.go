@@ -7,19 +7,33 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// MaxChanges bounds the changes of one commit.
+// MaxChanges bounds the changes of one commit in a log. A leader takes fewer: see MaxWeight.
 const MaxChanges = 1 << 18
 
-// MaxSize is how many bytes of MaxCommand the change takes, at most.
-func (c Change) MaxSize() int {
-	// Each field has a tag of 2 bytes; numbers take up to 9, and what has a length 3 for
-	// that.
-	const fields, entry = 1 + 4 + 2*5 + 2*11 + 13 + 4, 4 + 7 + 2*11 + 2*37 + 5
-	n := fields + len(c.Path) + len(c.From)
-	if c.Entry != (Entry{}) {
-		n += entry + len(c.Entry.Target)
+// MaxWeight bounds the sum of the weights of a commit's changes: 60,000 changes of short paths, or 5 MiB of
+// names. LogEntries refuses more. A commit within it is within MaxCommand, its other fields too.
+const MaxWeight = MaxCommand - 64<<10
+
+// Weight is the change's share of MaxWeight. It is more than its encoding takes in bytes, and about an eighth of what judging it
+// takes where it is a conflict: its names are in the outcome then, in a record and in the index of those.
+func (c Change) Weight() int { return 256 + 3*(len(c.Path)+len(c.From)+len(c.Entry.Target)) }
+
+// checkWeight refuses a commit whose changes weigh more than MaxWeight together.
+func checkWeight(sum int) error {
+	if sum > MaxWeight {
+		return fmt.Errorf("commit whose changes weigh %d: %w (at most %d)", sum, ErrTooLarge, MaxWeight)
 	}
-	return n
+	return nil
+}
+
+// CheckWeight returns ErrTooLarge for a command that no leader takes for its weight: split it.
+func CheckWeight(c Command) error {
+	commit, _ := c.(CommitCmd)
+	sum := 0
+	for _, ch := range commit.Changes {
+		sum += ch.Weight()
+	}
+	return checkWeight(sum)
 }
 
 // encodeCommand returns the command's bytes: version, kind, msgpack.

@@ -118,6 +118,21 @@ func (w *world) body(env Envelope, b Body) Outcome {
 	if !ok {
 		w.t.Fatalf("no result at index %d", w.index)
 	}
+	return w.whole(env, o)
+}
+
+// whole is a result with what became of each change.
+func (w *world) whole(env Envelope, o Outcome) Outcome {
+	w.t.Helper()
+	v := w.m.View()
+	defer v.Close()
+	stored, ok, err := v.Outcome(env.Node, env.Lane, env.Sequence)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	if ok && stored.Entry == o.Entry && stored.Brief().Reason == o.Reason {
+		o.Changes, o.Reason = stored.Changes, stored.Reason
+	}
 	return o
 }
 

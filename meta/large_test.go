@@ -115,8 +115,8 @@ func TestLarge(t *testing.T) {
 	}
 }
 
-// TestMaxSize: changes whose sizes together are within the bound make a command that is.
-func TestMaxSize(t *testing.T) {
+// TestWeight: changes whose weights together are within the bound make a command that is.
+func TestWeight(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(r *rapid.T) {
 		text := func(what string) string { return strings.Repeat("x", rapid.IntRange(0, 4200).Draw(r, what)) }
@@ -129,8 +129,8 @@ func TestMaxSize(t *testing.T) {
 			c.Entry = Entry{Kind: Kind(rapid.IntRange(0, 3).Draw(r, "kind")), Mode: rapid.Uint32().Draw(r, "mode"), MTime: rapid.Int64().Draw(r, "mtime"),
 				Size: rapid.Int64().Draw(r, "size"), Content: sum(), Manifest: sum(), Target: text("target")}
 		}
-		if n := len(pack(nil, &toWireCommit(CommitCmd{Changes: []Change{c}}).Changes[0])); n > c.MaxSize() {
-			r.Errorf("%d bytes, at most %d: %+v", n, c.MaxSize(), c)
+		if n := len(pack(nil, &toWireCommit(CommitCmd{Changes: []Change{c}}).Changes[0])); n > c.Weight() {
+			r.Errorf("%d bytes, at most %d: %+v", n, c.Weight(), c)
 		}
 	})
 }

@@ -9,11 +9,18 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
-// TestLargestCommit: the most that one command may do is checked and applied in a small multiple of its bytes.
+// TestLargestCommit: the most that one command may do is checked and applied in a small multiple of its weight, also where
+// each change is a conflict.
 func TestLargestCommit(t *testing.T) {
 	if os.Getenv("LOCKSTEP_LONG") == "" {
-		t.Skip("SKIPPED: set LOCKSTEP_LONG=1 to commit 240,000 files")
+		t.Skip("SKIPPED: set LOCKSTEP_LONG=1 to apply the heaviest commits")
 	}
+	for _, length := range []int{6, 250} {
+		t.Run(fmt.Sprint("names of ", length), func(t *testing.T) { largestCommits(t, length) })
+	}
+}
+
+func largestCommits(t *testing.T, length int) {
 	w := newUnjudged(t)
 	db, err := kv.Open(t.TempDir(), kv.Options{NoWAL: true})
 	if err != nil {
@@ -26,33 +33,35 @@ func TestLargestCommit(t *testing.T) {
 	if err := w.m.ApplyBatch(w.log); err != nil {
 		t.Fatal(err)
 	}
-	ch := []Change{put("f", Base{}, dir())}
-	for i := range 240_000 {
-		ch = append(ch, put(id.Path(fmt.Sprintf("f/%06d", i)), Base{}, Entry{Kind: File, Mode: 0o644, Content: id.Sum(nil)}))
-	}
-	body, err := EncodeCommand(CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: ch})
-	if err != nil {
-		t.Fatal(err)
-	}
-	ch = nil
-	var parts [][]byte
-	checked := peak(func() { parts, err = LogEntries(w.next(nodeA, w.folder), body, w.now) })
-	if err != nil {
-		t.Fatal(err)
-	}
-	applied := peak(func() {
-		for _, p := range parts {
-			w.index++
-			if err := w.m.Apply(w.index, p); err != nil {
-				t.Fatal(err)
-			}
+	for i, node := range []id.Node{nodeA, nodeB} {
+		one := func(n int) Change { return put(id.Path(fmt.Sprintf("f/%0*d", length, n)), Base{}, file(fmt.Sprint(i))) }
+		cmd := CommitCmd{Folder: w.folder, Origin: OriginEdit}
+		for n := range MaxWeight / one(0).Weight() {
+			cmd.Changes = append(cmd.Changes, one(n))
 		}
-	})
-	if o, _ := w.m.Result(w.index); o.Kind != Accepted {
-		t.Errorf("%+v", o)
-	}
-	t.Logf("it is checked in %d MiB and applied in %d MiB", checked>>20, applied>>20)
-	if checked > 64<<20 || applied > 192<<20 {
-		t.Errorf("it is checked in %d MiB and applied in %d MiB", checked>>20, applied>>20)
+		body, err := EncodeCommand(cmd)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var parts [][]byte
+		env := w.next(node, w.folder)
+		checked := peak(func() { parts, err = LogEntries(env, body, w.now) })
+		if err != nil {
+			t.Fatal(err)
+		}
+		applied := peak(func() {
+			for _, p := range parts {
+				w.index++
+				if err := w.m.Apply(w.index, p); err != nil {
+					t.Fatal(err)
+				}
+			}
+		})
+		o, _ := w.m.Result(w.index)
+		o = w.whole(env, o)
+		t.Logf("%d conflicts: checked in %d MiB, applied in %d MiB", len(o.Changes), checked>>20, applied>>20)
+		if o.Kind != Accepted || checked > 64<<20 || applied > 192<<20 {
+			t.Errorf("outcome %d %s: checked in %d MiB, applied in %d MiB", o.Kind, o.Reason, checked>>20, applied>>20)
+		}
 	}
 }

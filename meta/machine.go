@@ -102,7 +102,7 @@ func (m *Machine) notify(records bool) {
 // Result returns what became of the entry at a log index, if it was one of the
 // newest that this process applied and ended a proposal. A refusal for a fenced
 // session, a gap or a reused sequence is found only here: it has no place in the
-// lane.
+// lane. It is Brief: View.Outcome has what became of each change.
 func (m *Machine) Result(index uint64) (Outcome, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

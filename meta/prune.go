@@ -144,7 +144,7 @@ func (d reads) keptForever(f id.Folder, s rowState, gone dropped) (out []id.Revi
 		}
 		for _, n := range o.Numbers {
 			x, ok, err := d.conflict(f, n)
-			if err != nil || !ok {
+			if err != nil || !ok || n > s.Conflicts { // that is of a commit under way, as are those after it
 				return err
 			}
 			out = append(out, x.Base, x.Winner, x.Loser)

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
@@ -113,6 +114,20 @@ func (d reads) outcome(n id.Node, lane id.Folder, s id.Sequence) (outcome, bool,
 	return o, err == nil, err
 }
 
+// briefOutcome does not decode what became of each change: a proposal can be repeated at will.
+func (d reads) briefOutcome(n id.Node, lane id.Folder, s id.Sequence) (Outcome, bool, error) {
+	b, ok, err := d.r.Get(outcomeKey(n, lane, s))
+	if err != nil || !ok {
+		return Outcome{}, false, err
+	}
+	head := min(1, len(b))
+	if before, _, after, ok := aroundChanges(b[head:]); ok {
+		b = slices.Concat(b[:head], before, []byte{0x90}, after)
+	}
+	o, err := decodeOutcome(s, b)
+	return o.Brief(), err == nil, err
+}
+
 func (d reads) conflict(f id.Folder, n uint64) (Conflict, bool, error) {
 	b, ok, err := d.r.Get(conflictKey(f, n))
 	if err != nil || !ok {
@@ -120,6 +135,21 @@ func (d reads) conflict(f id.Folder, n uint64) (Conflict, bool, error) {
 	}
 	c, err := decodeConflict(f, n, b)
 	return c, err == nil, err
+}
+
+// conflicts calls fn with the records from a number on whose keys are below end.
+func (d reads) conflicts(f id.Folder, first uint64, end []byte, fn func(Conflict) error) error {
+	from := conflictKey(f, first)
+	return d.each(from, end, func(k, b []byte) error {
+		if len(k) != len(from) {
+			return fmt.Errorf("%w: conflict key %x", ErrDamaged, k)
+		}
+		c, err := decodeConflict(f, binary.BigEndian.Uint64(k[len(k)-8:]), b)
+		if err != nil {
+			return err
+		}
+		return fn(c)
+	})
 }
 
 // each calls fn with the rows lo <= key < hi. Key and value are valid only

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
@@ -230,6 +231,7 @@ func (o outcome) row() *rowOutcome {
 	for _, p := range o.dirs.ended {
 		w.Ended = append(w.Ended, bin(p))
 	}
+	w.Changes = slices.Grow(w.Changes, len(o.Changes))
 	for _, c := range o.Changes {
 		w.Changes = append(w.Changes, rowChangeOutcome{bin(c.Proposed), uint8(c.Kind), bin(c.Path), uint64(c.Base.Own),
 			uint64(c.Base.Revision), putFixed(c.Base.Hash), c.Conflict, bin(c.BasePath)})
@@ -255,6 +257,7 @@ func decodeOutcome(s id.Sequence, b []byte) (o outcome, err error) {
 	o.Hash, e2 = getFixed[[8]byte](w.Hash)
 	o.head.Hash, e3 = getFixed[[8]byte](w.HeadHash)
 	err = errors.Join(e1, e2, e3)
+	o.Changes = slices.Grow(o.Changes, len(w.Changes))
 	for _, c := range w.Changes {
 		h, cerr := getFixed[[8]byte](c.Hash)
 		err = errors.Join(err, cerr)

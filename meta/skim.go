@@ -9,13 +9,6 @@ import (
 // byte decode into no more than some megabytes.
 const skimFrom = 64 << 10
 
-// CheckLists refuses msgpack in which a list has more elements than the changes of a
-// command may be: for who decodes what another node sent.
-func CheckLists(b []byte) error {
-	_, err := skim(b)
-	return err
-}
-
 // skim walks through msgpack without decoding it. It refuses a list of more than MaxChanges
 // elements, or a map of as many keys and values: the decoder would make a struct of some
 // hundred bytes for each before anybody could count them, and a body of some kilobytes can

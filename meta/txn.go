@@ -72,8 +72,9 @@ func (t *txn) Iter(lo, hi []byte) (*kv.Iter, error) {
 }
 
 func (t *txn) set(key, value []byte) {
-	t.last[string(key)] = len(t.cur)
-	t.cur = append(t.cur, pointRow{string(key), value})
+	k := string(key)
+	t.last[k] = len(t.cur)
+	t.cur = append(t.cur, pointRow{k, value})
 }
 
 func (t *txn) delete(key []byte) { t.set(key, nil) }

@@ -2,6 +2,7 @@
 package meta
 
 import (
+	"strings"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -301,6 +302,18 @@ type Outcome struct {
 	Changes []ChangeOutcome
 	// Detail holds what a command made: a folder's ID, say. May be empty.
 	Detail []byte
+}
+
+// briefReason is the length in bytes of the longest Reason of a brief outcome.
+const briefReason = 1 << 10
+
+// Brief is o without what grows with its proposal: it has no Changes, and a long Reason is cut.
+func (o Outcome) Brief() Outcome {
+	o.Changes = nil
+	if len(o.Reason) > briefReason {
+		o.Reason = strings.ToValidUTF8(o.Reason[:briefReason], "") + "…"
+	}
+	return o
 }
 
 // ChangeOutcome is what became of the change to Proposed.

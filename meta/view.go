@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -270,21 +269,20 @@ func (v *View) Totals(f id.Folder) (Totals, error) {
 
 // Conflicts calls fn with all records, the oldest first.
 func (v *View) Conflicts(f id.Folder, fn func(Conflict) error) error {
-	prefix := folderKey(keyConflict, f)
-	return v.d.prefix(prefix, func(k, b []byte) error {
-		if len(k) != len(prefix)+8 {
-			return fmt.Errorf("%w: conflict key %x", ErrDamaged, k)
-		}
-		c, err := decodeConflict(f, binary.BigEndian.Uint64(k[len(prefix):]), b)
-		if err != nil {
-			return err
-		}
-		return fn(c)
-	})
+	s, err := v.d.state(f)
+	if err != nil {
+		return err
+	}
+	return v.d.conflicts(f, 0, conflictKey(f, s.Conflicts+1), fn)
 }
 
 // Conflict returns one record.
-func (v *View) Conflict(f id.Folder, n uint64) (Conflict, bool, error) { return v.d.conflict(f, n) }
+func (v *View) Conflict(f id.Folder, n uint64) (Conflict, bool, error) {
+	if s, err := v.d.state(f); err != nil || n > s.Conflicts {
+		return Conflict{}, false, err
+	}
+	return v.d.conflict(f, n)
+}
 
 // OpenConflicts returns how many records are open.
 func (v *View) OpenConflicts(f id.Folder) (int, error) {

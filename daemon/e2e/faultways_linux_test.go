@@ -135,8 +135,8 @@ func ageFiles(n *harness.Node, dir string) {
 	}
 }
 
-// huge are directories of which one commit cannot tell that each is gone: a commit has 16 MiB, and a path up to 4 KiB.
-const huge = 4800
+// huge are directories of which one commit cannot tell that each is gone: a commit has 5 MiB of names, and a path up to 4 KiB.
+const huge = 1700
 
 func hugeDir(s *scene) string { return at(s.n, fmt.Sprintf("huge-%d", s.f.seed)) }
 

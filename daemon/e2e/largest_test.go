@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -11,46 +12,93 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// TestHostileLargest: the largest commit that a member can have committed, of 240,000 files, takes no daemon's
-// memory, and the files of the others still come.
-func TestHostileLargest(t *testing.T) {
-	long(t)
-	t.Parallel()
-	ctx := within(t, 15*time.Minute)
-	c := shared(t, ctx, 2, direct)
-	a, b := c.Nodes[0], c.Nodes[1]
-	writeFile(t, a, "x", []byte("1"))
-	everywhere(t, ctx, c, a)
-	pids := [2]int{a.PID(), b.PID()}
-	e := admitted(t, ctx, a)
-	e.propose(meta.Session{})
-	const files = 240_000
-	cmd := meta.CommitCmd{Folder: e.folder, Origin: meta.OriginEdit, Changes: []meta.Change{
-		{Op: meta.OpPut, Path: "f", Entry: meta.Entry{Kind: meta.Dir, Mode: 0o755}, Mask: meta.FieldsAll},
-	}}
-	for i := range files {
-		cmd.Changes = append(cmd.Changes, meta.Change{
-			Op: meta.OpPut, Path: id.Path(fmt.Sprintf("f/%06d", i)), Mask: meta.FieldsAll,
-			Entry: meta.Entry{Kind: meta.File, Mode: 0o644, Content: id.Sum(nil)},
-		})
+// heaviest is as many changes of numbered names in dir as one commit may have, from that number on.
+func heaviest(dir string, length, from int, like meta.Change) (all []meta.Change) {
+	for weight := 0; ; {
+		like.Path = id.Path(fmt.Sprintf("%s/%0*d", dir, length, from+len(all)))
+		if weight += like.Weight(); weight > meta.MaxWeight {
+			return all
+		}
+		all = append(all, like)
 	}
-	body, err := meta.EncodeCommand(cmd)
-	must(t, err)
+}
+
+// next is the member's next proposal, of these changes. It acknowledges no outcome.
+func (e *evil) next(changes []meta.Change) []byte {
+	e.t.Helper()
+	body, err := meta.EncodeCommand(meta.CommitCmd{Folder: e.folder, Origin: meta.OriginEdit, Changes: changes})
+	must(e.t, err)
 	e.seq++
-	data := append(e.envelope(e.folder, e.seq), body.Marshal()...)
+	return append(e.envelope(e.folder, e.seq), body.Marshal()...)
+}
+
+// insist sends a proposal until the answer has these words: it may take longer than a request.
+func (e *evil) insist(ctx context.Context, proposal []byte, words string) {
+	e.t.Helper()
 	cl := e.client()
 	cl.Timeout = 2 * time.Minute
-	must(t, harness.Until(ctx, "the commit", func() error { // it may take longer than a request
-		if got := e.post(cl, "/v1/propose", data); !strings.Contains(got, "outcome") {
-			return fmt.Errorf("%q", got)
+	defer cl.CloseIdleConnections()
+	must(e.t, harness.Until(ctx, "the answer", func() error {
+		if got := e.post(cl, "/v1/propose", proposal); !strings.Contains(got, words) {
+			return fmt.Errorf("%.300q", got)
 		}
 		return nil
 	}))
-	for i, n := range c.Nodes {
-		unharmed(t, n, pids[i])
-	}
-	cross(t, ctx, a, b, 10)
-	for i, n := range c.Nodes {
-		unharmed(t, n, pids[i])
+}
+
+// TestHostileLargest: the heaviest commits that a member can have committed, each change of them in conflict, and
+// sent again and again, take no daemon's memory, and the files of the others still come. Heavier ones are refused.
+func TestHostileLargest(t *testing.T) {
+	long(t)
+	file := meta.Change{Op: meta.OpPut, Mask: meta.FieldsAll, Entry: meta.Entry{Kind: meta.File, Mode: 0o644, Content: id.Sum(nil)}}
+	link := meta.Change{Op: meta.OpPut, Mask: meta.FieldsAll, Entry: meta.Entry{Kind: meta.Symlink, Target: "x"}}
+	deep := "f" + strings.Repeat("/"+strings.Repeat("d", 250), 14)
+	for _, shape := range []struct {
+		name, dir       string
+		length, commits int
+	}{
+		{"short names", "f", 6, 1},
+		{"long names", "f", 200, 1},
+		{"long paths", deep, 6, 1},
+		{"240,000 files", "f", 6, 4},
+	} {
+		t.Run(shape.name, func(t *testing.T) {
+			ctx := within(t, 20*time.Minute)
+			c := shared(t, ctx, 2, direct)
+			a, b := c.Nodes[0], c.Nodes[1]
+			writeFile(t, a, "x", []byte("1"))
+			everywhere(t, ctx, c, a)
+			pids := [2]int{a.PID(), b.PID()}
+			check := func(after string) {
+				t.Helper()
+				t.Log(after)
+				for i, n := range c.Nodes {
+					unharmed(t, n, pids[i])
+				}
+			}
+			e := admitted(t, ctx, a)
+			e.propose(meta.Session{})
+			e.insist(ctx, e.next(append(heaviest(shape.dir, shape.length, 0, link), heaviest(shape.dir, shape.length, 0, file)[0])), "too large")
+			e.seq--
+			var last []byte
+			for _, like := range []meta.Change{file, link, {Op: meta.OpDelete}} {
+				n := 0
+				for range shape.commits {
+					changes := heaviest(shape.dir, shape.length, n, like)
+					last, n = e.next(changes), n+len(changes)
+					e.insist(ctx, last, "outcome")
+				}
+				check(fmt.Sprintf("%d changes", n))
+				e = admitted(t, ctx, a) // one who has not heard of them
+				e.propose(meta.Session{})
+			}
+			last = e.next(heaviest(shape.dir, shape.length, 0, meta.Change{Op: meta.OpDelete}))
+			for range 30 {
+				e.insist(ctx, last, "outcome")
+			}
+			check("repeated")
+			cross(t, ctx, a, b, 10)
+			check("synced")
+		})
 	}
 }

@@ -18,9 +18,9 @@ import (
 func TestCommitLen(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ paths, length, parts int }{
-		{0, 0, 0}, {1, 10, 1}, {20000, 50, 1}, {20000, 1000, 3}, {100000, 50, 2}, {300000, 6, 3},
+		{0, 0, 0}, {1, 10, 1}, {20000, 50, 1}, {20000, 1000, 8}, {100000, 50, 5}, {300000, 6, 10},
 	} {
-		e := &Engine{commitMax: commitBytes}
+		e := &Engine{commitMax: meta.MaxWeight}
 		var all []*found
 		for i := range c.paths {
 			all = append(all, &found{path: id.Path(fmt.Sprintf("%06d%s", i, strings.Repeat("x", max(0, c.length-6))))})
@@ -33,10 +33,10 @@ func TestCommitLen(t *testing.T) {
 				if fd != all[seen] {
 					t.Fatalf("%+v: path %d is out of order", c, seen)
 				}
-				size += meta.Change{Path: fd.path}.MaxSize()
+				size += meta.Change{Path: fd.path}.Weight()
 				seen++
 			}
-			if n > 1 && (size > commitBytes/2 || n > meta.MaxChanges/2) {
+			if n > 1 && size > meta.MaxWeight/2 {
 				t.Errorf("%+v: a part of %d bytes", c, size)
 			}
 			rest = rest[n:]

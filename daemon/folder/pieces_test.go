@@ -18,7 +18,7 @@ func smallCommits(t *testing.T, n int) *cluster {
 	t.Helper()
 	c := newCluster(t, t.TempDir(), n)
 	for _, n := range c.nodes {
-		n.commitMax, n.least = 1500, 1<<30
+		n.commitMax, n.least = 4000, 1<<30
 	}
 	t.Cleanup(c.close)
 	return c.start()
@@ -38,10 +38,10 @@ func (n *node) pieces() (count int) {
 		}
 		size, changes := 0, cmd.(meta.CommitCmd).Changes
 		for _, ch := range changes {
-			size += ch.MaxSize()
+			size += ch.Weight()
 		}
 		if size > n.commitMax && len(changes) > 1 {
-			return fmt.Errorf("a commit of %d changes has %d bytes", len(changes), size)
+			return fmt.Errorf("a commit of %d changes weighs %d", len(changes), size)
 		}
 		count++
 		return nil
@@ -187,7 +187,7 @@ func TestHugeDeletion(t *testing.T) {
 	const dirs, files = 200, 1000
 	c := newCluster(t, t.TempDir(), 1)
 	a := c.nodes[0]
-	a.least, a.commitMax = 1<<30, commitBytes
+	a.least, a.commitMax = 1<<30, meta.MaxWeight
 	t.Cleanup(c.close)
 	for i := range dirs {
 		d := fmt.Sprintf("tree/of/two hundred directories/each of which has a thousand files/%03d", i)

@@ -182,7 +182,7 @@ func randomRun(t *rapid.T, dir string, nodes, writers int, rules, modes, only, r
 	for _, n := range c.nodes {
 		n.page = page
 	}
-	small := rapid.SampledFrom([]int{0, 0, 500, 1500}).Draw(t, "largest commit")
+	small := rapid.SampledFrom([]int{0, 0, 1200, 4000}).Draw(t, "largest commit")
 	for _, n := range c.nodes {
 		n.commitMax = small
 	}

@@ -13,17 +13,13 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// commitBytes bounds what is proposed as one commit, by the changes' MaxSize: what a
-// command may have, less room for its other fields.
-const commitBytes = meta.MaxCommand - 64<<10
-
 // commitLen is how many of the found paths, at least one, may go into one commit, if
 // each is one change: half of the limit at most, for moves name two paths.
 func (e *Engine) commitLen(all []*found) int {
-	size := 0
+	weight := 0
 	for i, fd := range all {
-		size += meta.Change{Path: fd.path, Entry: fd.disk.Entry}.MaxSize()
-		if i > 0 && (size > e.commitMax/2 || i >= meta.MaxChanges/2) {
+		weight += meta.Change{Path: fd.path, Entry: fd.disk.Entry}.Weight()
+		if i > 0 && weight > e.commitMax/2 {
 			return i
 		}
 	}
@@ -51,8 +47,8 @@ type proposal struct {
 	again   int    // how often it was refused before, first under the number
 	first   id.Sequence
 
-	size, n         int // of changes but puts: at most so many bytes, and how many
-	putSize, putNum int // of later
+	weight    int // of changes but puts
+	putWeight int // of later
 }
 
 // latePut is a put with the row that its commit records.
@@ -62,23 +58,19 @@ type latePut struct {
 	old    *local.Row
 }
 
-func (p *proposal) count(c meta.Change) {
-	p.size += c.MaxSize()
-	p.n++
-}
+func (p *proposal) count(c meta.Change) { p.weight += c.Weight() }
 
 func (p *proposal) put(c meta.Change, r local.Row, old *local.Row) {
 	if p.later == nil { // growing by and by would copy megabytes
 		p.later = make([]latePut, 0, p.room)
 	}
 	p.later = append(p.later, latePut{c, r, old})
-	p.putSize += c.MaxSize()
-	p.putNum++
+	p.putWeight += c.Weight()
 }
 
 // tooLarge reports whether the commit cannot take so much more.
-func (e *Engine) tooLarge(p *proposal, size, n int) bool {
-	return p.n > 0 && (p.size+size > e.commitMax || p.n+n > meta.MaxChanges)
+func (e *Engine) tooLarge(p *proposal, weight int) bool {
+	return p.weight > 0 && p.weight+weight > e.commitMax
 }
 
 // list returns the changes in the order in which the state machine judges them:
@@ -190,7 +182,7 @@ func (e *Engine) proposeMoves(s *snap, f vfs.FS, p *proposal, all []*found) ([]*
 		if r := rs.to[fd.path]; r != nil && !r.done {
 			e.proposeRename(p, &rs, r)
 		}
-		if p.size > e.commitMax/2 {
+		if p.weight > e.commitMax/2 {
 			return all[:i+1], nil
 		}
 	}
@@ -208,7 +200,7 @@ func (e *Engine) flush(p *proposal) error {
 		return err
 	}
 	p.changes.dirs, p.changes.moves, p.changes.deletes = nil, nil, nil
-	p.size, p.n = 0, 0
+	p.weight = 0
 	e.begin(p)
 	return nil
 }
@@ -216,7 +208,7 @@ func (e *Engine) flush(p *proposal) error {
 // proposeDelete adds a deletion to the proposal, in a further commit where this one is full.
 // mu is held.
 func (e *Engine) proposeDelete(p *proposal, c meta.Change) error {
-	if e.tooLarge(p, c.MaxSize(), 1) {
+	if e.tooLarge(p, c.Weight()) {
 		if err := e.flush(p); err != nil {
 			return err
 		}
@@ -228,7 +220,7 @@ func (e *Engine) proposeDelete(p *proposal, c meta.Change) error {
 
 // finish sends the proposal, or its last piece. mu is held.
 func (e *Engine) finish(p *proposal, all []*found) error {
-	if e.tooLarge(p, p.putSize, p.putNum) {
+	if e.tooLarge(p, p.putWeight) {
 		if err := e.flush(p); err != nil {
 			return err
 		}

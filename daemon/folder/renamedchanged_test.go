@@ -167,7 +167,7 @@ func TestManyRenamedAndChanged(t *testing.T) {
 			}
 		})
 	}
-	a.commitMax = 16 << 10
+	a.commitMax = 26 << 10
 	a.many(count)
 	c.settled()
 	each(func(p string) { a.rename(p, p+"-x"); a.chmod(p+"-x", 0o700) })

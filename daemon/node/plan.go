@@ -97,13 +97,6 @@ func (s service) prefer(ctx context.Context, f id.Folder, sv *folder.Survey, pre
 	return nil, nil // the folder's engine makes conflicts of them
 }
 
-// keepBytes bounds the paths of one commit, as the folder's engine does, with room for
-// the entries.
-const (
-	keepBytes   = 8 << 20
-	keepPerPath = 200
-)
-
 // keepMine gives what differs to history: commits that put it below a new directory,
 // and one right behind them that deletes it, so that it is restorable and on nobody's
 // disk.
@@ -137,13 +130,12 @@ func (s service) keepMine(ctx context.Context, f id.Folder, sv *folder.Survey) (
 	return &control.KeptMine{Path: string(dir), Revision: uint64(last.Revision), Files: len(changes)}, nil
 }
 
-// split cuts changes into commits of bounded size.
+// split cuts changes into commits that a leader takes.
 func split(all []meta.Change) (out [][]meta.Change) {
-	size, from := 0, 0
+	weight, from := 0, 0
 	for i, c := range all {
-		n := len(c.Path) + len(c.Entry.Target) + keepPerPath
-		if size += n; size > keepBytes && i > from {
-			out, from, size = append(out, all[from:i]), i, n
+		if weight += c.Weight(); weight > meta.MaxWeight && i > from {
+			out, from, weight = append(out, all[from:i]), i, c.Weight()
 		}
 	}
 	return append(out, all[from:])

@@ -30,6 +30,9 @@ const (
 	// it lets the heap grow to twice what is in use. The program itself and the mapped log come
 	// on top.
 	softMemory = 176 << 20
+	// firmMemory is the most that it holds for as long as that leaves an eighth to work in: the
+	// process stays under 256 MiB then.
+	firmMemory = 208 << 20
 )
 
 // rest gives the memory that a burst of work needed back to the system once the burst
@@ -76,16 +79,24 @@ func (n *Node) rest(ctx context.Context) error {
 	}
 }
 
-// limitMemory has the runtime hold no more than softMemory, or half as much again as is in use where that
-// is more: at the limit it would collect all the time. Who sets GOMEMLIMIT knows better.
+// memoryLimit is how many bytes the runtime may hold where so many are in use: softMemory, or half as much again as is in use
+// where that is more, for at the limit it would collect all the time. Up to firmMemory it collects more often.
+func memoryLimit(live int64) int64 {
+	limit := max(softMemory, live+live/2)
+	if live+live/8 <= firmMemory {
+		return min(limit, firmMemory)
+	}
+	return limit
+}
+
+// limitMemory tells the runtime its memoryLimit. Who sets GOMEMLIMIT knows better.
 func limitMemory() {
 	if os.Getenv("GOMEMLIMIT") != "" {
 		return
 	}
 	s := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(s)
-	live := int64(s[0].Value.Uint64())
-	debug.SetMemoryLimit(max(softMemory, live+live/2))
+	debug.SetMemoryLimit(memoryLimit(int64(s[0].Value.Uint64())))
 }
 
 // heapUse is how many bytes were allocated since the process started, and how many a

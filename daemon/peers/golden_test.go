@@ -31,8 +31,7 @@ func TestGoldenFrames(t *testing.T) {
 		t.Fatal(err)
 	}
 	env := meta.Envelope{Node: id.Node{1}, Session: id.Session{2}, Lane: id.Folder{4}, Sequence: 1 << 40}
-	out := meta.Outcome{Sequence: 9, Entry: id.Sum([]byte("e")), Kind: 1, Reason: "why", Revision: 300, Hash: [8]byte{1, 7: 8}, Detail: []byte{0xff},
-		Changes: []meta.ChangeOutcome{{Proposed: "a\xff", Kind: 2, Path: "b", Conflict: 3, Base: meta.Base{Own: 4, Revision: 5, Hash: [8]byte{6}}}}}
+	out := meta.Outcome{Sequence: 9, Entry: id.Sum([]byte("e")), Kind: 1, Reason: "why", Revision: 300, Hash: [8]byte{1, 7: 8}, Detail: []byte{0xff}}
 	var lines []string
 	for _, b := range [][]byte{encodeWants(want), heads, encodeProposal(env, body), encodeAnswer(out, id.Node{3}, nil), encodeAnswer(meta.Outcome{}, id.Node{3}, ErrNotLeader)} {
 		lines = append(lines, hex.EncodeToString(b))
@@ -63,6 +62,10 @@ func TestGoldenFrames(t *testing.T) {
 	if got, leader, err := decodeAnswer(stored[3]); err != nil || leader != (id.Node{3}) || !reflect.DeepEqual(got, out) {
 		t.Errorf("answer: %+v, %v", got, err)
 	}
+	listed, err := hex.DecodeString(answerWithChanges)
+	if got, _, derr := decodeAnswer(listed); err != nil || derr != nil || !reflect.DeepEqual(got, out) {
+		t.Errorf("answer of an earlier version: %+v, %v, %v", got, err, derr)
+	}
 	if _, leader, err := decodeAnswer(stored[4]); !errors.Is(err, ErrNotLeader) || leader != (id.Node{3}) {
 		t.Errorf("not leader: %v, %v", leader, err)
 	}
@@ -77,3 +80,10 @@ func TestGoldenFrames(t *testing.T) {
 		}
 	}
 }
+
+// answerWithChanges is the answer of TestGoldenFrames from a version that listed what became of each change.
+const answerWithChanges = "83a4636f6465a76f7574636f6d65a66c6561646572c4200300000000000000000000000000000000000000000000000000000000000000a76f757463" +
+	"6f6d6588a76368616e6765739187a8636f6e666c69637403a468617368c4080600000000000000a46b696e6402a36f776e04a470617468c40162a870" +
+	"726f706f736564c40261ffa87265766973696f6e05a664657461696cc401ffa5656e747279c42027bb492e108bf5e9c724176d7ae75d4cedc422fe40" +
+	"65020bd6140c3fcad3a9e7a468617368c4080100000000000008a46b696e6401a6726561736f6ea3776879a87265766973696f6ecd012ca873657175" +
+	"656e636509"

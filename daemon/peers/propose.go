@@ -18,9 +18,8 @@ import (
 const (
 	envelopeLen = 32 + 16 + 16 + 8
 	maxProposal = envelopeLen + 32 + meta.MaxPart*meta.MaxParts
-	// maxOutcome bounds an answer to a proposal: an outcome lists at most the paths
-	// of one command.
-	maxOutcome = 64 << 20
+	// maxOutcome bounds an answer to a proposal: its outcome is brief.
+	maxOutcome = 64 << 10
 	// maxHops bounds how often a proposal follows the hint to the leader: a fresh
 	// election may outdate one hint, hardly two.
 	maxHops = 3
@@ -47,8 +46,8 @@ const (
 	codeUnknown   = "unknown"
 )
 
-// proposeAnswer is the answer to a proposal, in msgpack, since the paths in an
-// outcome need not be UTF-8. Field names are part of the protocol.
+// proposeAnswer is the answer to a proposal, in msgpack. What became of each change is not in it: the author
+// has that from its own state machine. Field names are part of the protocol.
 type proposeAnswer struct {
 	Code    string       `codec:"code"`
 	Leader  []byte       `codec:"leader,omitempty"`
@@ -57,24 +56,13 @@ type proposeAnswer struct {
 }
 
 type wireOutcome struct {
-	Sequence uint64       `codec:"sequence"`
-	Entry    []byte       `codec:"entry"`
-	Kind     uint8        `codec:"kind"`
-	Reason   string       `codec:"reason,omitempty"`
-	Revision uint64       `codec:"revision,omitempty"`
-	Hash     []byte       `codec:"hash,omitempty"`
-	Changes  []wireChange `codec:"changes,omitempty"`
-	Detail   []byte       `codec:"detail,omitempty"`
-}
-
-type wireChange struct {
-	Proposed []byte `codec:"proposed"`
+	Sequence uint64 `codec:"sequence"`
+	Entry    []byte `codec:"entry"`
 	Kind     uint8  `codec:"kind"`
-	Path     []byte `codec:"path,omitempty"`
-	Own      uint64 `codec:"own,omitempty"`
+	Reason   string `codec:"reason,omitempty"`
 	Revision uint64 `codec:"revision,omitempty"`
 	Hash     []byte `codec:"hash,omitempty"`
-	Conflict uint64 `codec:"conflict,omitempty"`
+	Detail   []byte `codec:"detail,omitempty"`
 }
 
 var answerHandle = func() *codec.MsgpackHandle {
@@ -197,9 +185,6 @@ func encodeAnswer(out meta.Outcome, leader id.Node, err error) []byte {
 
 func decodeAnswer(b []byte) (out meta.Outcome, leader id.Node, err error) {
 	var a proposeAnswer
-	if err := meta.CheckLists(b); err != nil {
-		return out, leader, fmt.Errorf("%w: answer: %w", ErrProposal, err)
-	}
 	if err := decodeMsgpack(b, &a); err != nil {
 		return out, leader, fmt.Errorf("%w: answer: %w", ErrProposal, err)
 	}
@@ -226,35 +211,18 @@ func decodeMsgpack(b []byte, v any) (err error) {
 }
 
 func toWire(o meta.Outcome) *wireOutcome {
-	w := &wireOutcome{
+	return &wireOutcome{
 		Sequence: uint64(o.Sequence), Entry: o.Entry[:], Kind: uint8(o.Kind), Reason: o.Reason,
 		Revision: uint64(o.Revision), Hash: o.Hash[:], Detail: o.Detail,
 	}
-	for _, c := range o.Changes {
-		w.Changes = append(w.Changes, wireChange{
-			Proposed: []byte(c.Proposed), Kind: uint8(c.Kind), Path: []byte(c.Path),
-			Own: uint64(c.Base.Own), Revision: uint64(c.Base.Revision), Hash: c.Base.Hash[:], Conflict: c.Conflict,
-		})
-	}
-	return w
 }
 
 func (w *wireOutcome) outcome() (o meta.Outcome, err error) {
 	if len(w.Entry) != len(o.Entry) || len(w.Hash) != len(o.Hash) {
 		return o, fmt.Errorf("%w: answer: a hash of %d bytes", ErrProposal, len(w.Entry))
 	}
-	o = meta.Outcome{
+	return meta.Outcome{
 		Sequence: id.Sequence(w.Sequence), Entry: id.Digest(w.Entry), Kind: meta.OutcomeKind(w.Kind), Reason: w.Reason,
 		Revision: id.Revision(w.Revision), Hash: [8]byte(w.Hash), Detail: w.Detail,
-	}
-	for _, c := range w.Changes {
-		if len(c.Hash) != len(o.Hash) || len(c.Proposed) > id.MaxPath || len(c.Path) > id.MaxPath {
-			return o, fmt.Errorf("%w: answer: a change of %d bytes", ErrProposal, len(c.Proposed))
-		}
-		o.Changes = append(o.Changes, meta.ChangeOutcome{
-			Proposed: id.Path(c.Proposed), Kind: meta.OutcomeKind(c.Kind), Path: id.Path(c.Path), Conflict: c.Conflict,
-			Base: meta.Base{Own: id.Sequence(c.Own), Revision: id.Revision(c.Revision), Hash: [8]byte(c.Hash)},
-		})
-	}
-	return o, nil
+	}, nil
 }

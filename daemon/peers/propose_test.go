@@ -27,7 +27,7 @@ func TestPropose(t *testing.T) {
 	m := &members{}
 	a, b, c := start(t, m), start(t, m), start(t, m)
 	env, body := proposal(t, a)
-	want := meta.Outcome{Sequence: 9, Entry: body.Hash, Kind: meta.Accepted, Revision: 3, Changes: []meta.ChangeOutcome{{Proposed: "\xff", Kind: meta.Copied, Path: "b"}}}
+	want := meta.Outcome{Sequence: 9, Entry: body.Hash, Kind: meta.Accepted, Revision: 3}
 
 	b.back.onPropose(answers(meta.Outcome{}, c.id(), ErrNotLeader))
 	c.back.onPropose(func(from id.Node, e meta.Envelope, got meta.Body) (meta.Outcome, id.Node, error) {

@@ -59,6 +59,9 @@ func (t *Tx) Hash() id.Digest { return t.hash }
 func (t *Tx) Commit(b *local.Batch, cmd meta.Command) error {
 	defer t.Abort()
 	body, err := meta.EncodeCommand(cmd)
+	if err == nil {
+		err = meta.CheckWeight(cmd) // it would stay in the queue for good
+	}
 	if err != nil {
 		b.Discard()
 		return err

@@ -94,6 +94,12 @@ func (h *hub) apply(env meta.Envelope, b meta.Body) meta.Outcome {
 		check(h.m.Apply(h.index, e))
 	}
 	out, _ := h.m.Result(h.index)
+	v := h.m.View()
+	defer v.Close()
+	stored, ok, err := v.Outcome(env.Node, env.Lane, env.Sequence)
+	if check(err); ok && out.Kind != meta.Refused {
+		out.Changes = stored.Changes
+	}
 	return out
 }
 

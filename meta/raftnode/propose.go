@@ -165,7 +165,7 @@ func (n *Node) outcome(env meta.Envelope, body meta.Body, index uint64) (meta.Ou
 			return meta.Outcome{}, fmt.Errorf("read outcome: %w", err)
 		}
 		if stored && out.Entry == body.Hash {
-			return out, nil
+			return out.Brief(), nil
 		}
 	}
 	return meta.Outcome{}, fmt.Errorf("%w: log entry %d ended no proposal that is remembered", ErrUnknown, index)

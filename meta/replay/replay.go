@@ -61,8 +61,7 @@ func (r *Replay) Apply(e meta.IndexedEntry) (bad []string, err error) {
 	if err := r.m.Apply(e.Index, e.Data); err != nil {
 		return nil, err
 	}
-	o, done := r.m.Result(e.Index)
-	if !done {
+	if _, done := r.m.Result(e.Index); !done {
 		return nil, nil
 	}
 	body := meta.Body{Parts: r.parts[of], Hash: p.Hash}
@@ -73,6 +72,10 @@ func (r *Replay) Apply(e meta.IndexedEntry) (bad []string, err error) {
 	is, e2 := after.Lane(p.Node, p.Lane)
 	if err := errors.Join(e1, e2); err != nil || was.Last >= p.Sequence || is.Last != p.Sequence {
 		return nil, err // it had its outcome before, or has no place in the lane
+	}
+	o, _, err := after.Outcome(p.Node, p.Lane, p.Sequence)
+	if err != nil {
+		return nil, err
 	}
 	c, err := body.Command()
 	if err != nil {
