@@ -222,7 +222,7 @@ func (t *txn) again(e logEntry, lane rowLane) (Outcome, bool, error) {
 		refused.Reason = ReasonReused
 		return refused, true, nil
 	}
-	return o, true, nil
+	return o.Outcome, true, nil
 }
 
 // assemble keeps a part until all are there and then returns the body. Parts come

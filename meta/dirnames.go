@@ -60,8 +60,10 @@ func (n *dirNames) stored() dirNames {
 }
 
 // neverSeen is unheard without what an earlier proposal had on its disk: after a restart an author does not say what he has seen.
-func (c *commit) neverSeen() ([]*ownOutcome, error) {
-	earlier, err := c.unheard()
+func (c *commit) neverSeen() ([]*ownOutcome, error) { return notSeenSince(c.unheard()) }
+
+// notSeenSince leaves out the outcomes that a later one of them had seen.
+func notSeenSince(earlier []*ownOutcome, err error) ([]*ownOutcome, error) {
 	var seen id.Revision
 	for i, o := range slices.Backward(earlier) {
 		if seen != 0 && o.head.Revision <= seen {
@@ -72,6 +74,18 @@ func (c *commit) neverSeen() ([]*ownOutcome, error) {
 	return earlier, err
 }
 
+// ownDirs is ownOutcome for who needs only the names of directories: a queue of large commits can have very many conflicts.
+func (c *commit) ownDirs(s id.Sequence) (*ownOutcome, error) {
+	if o, ok := c.earlier[s]; ok {
+		return o, nil
+	}
+	o, ok, err := reads{c.t}.briefOutcome(c.node, c.folder, s)
+	if !ok {
+		return nil, err
+	}
+	return &ownOutcome{outcome: o}, nil
+}
+
 // readDirNames adds the names of the author's proposals whose outcomes he may not have heard of, each with the place that
 // its directory has at the head. It comes before a commit moves or removes a directory.
 func (c *commit) readDirNames() error {
@@ -79,7 +93,7 @@ func (c *commit) readDirNames() error {
 		return nil
 	}
 	c.dirNamesRead = true
-	earlier, err := c.neverSeen()
+	earlier, err := notSeenSince(c.lookBack(c.ownDirs))
 	if err != nil {
 		return err
 	}

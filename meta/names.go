@@ -346,9 +346,24 @@ func (c *commit) unheard() ([]*ownOutcome, error) {
 	if c.later != nil {
 		return c.later, nil
 	}
-	c.later = []*ownOutcome{}
+	later, err := c.lookBack(c.ownOutcome)
+	if err != nil {
+		return nil, err
+	}
+	c.later = later
+	for _, o := range c.later {
+		if o.names {
+			c.laterNames = append(c.laterNames, o)
+		}
+	}
+	return c.later, nil
+}
+
+// lookBack finds the outcomes of unheard by read. The list is not nil.
+func (c *commit) lookBack(read func(id.Sequence) (*ownOutcome, error)) ([]*ownOutcome, error) {
+	later := []*ownOutcome{}
 	for s := c.seq - 1; s > c.acked && s+maxLookback > c.seq; s-- {
-		o, err := c.ownOutcome(s)
+		o, err := read(s)
 		if err != nil {
 			return nil, err
 		}
@@ -358,15 +373,10 @@ func (c *commit) unheard() ([]*ownOutcome, error) {
 		if o == nil || !c.seen.IsNone() && max(o.Revision, o.head.Revision) <= c.seen.Revision {
 			break // the author's disk is what became of it
 		}
-		c.later = append(c.later, o)
+		later = append(later, o)
 	}
-	slices.Reverse(c.later)
-	for _, o := range c.later {
-		if o.names {
-			c.laterNames = append(c.laterNames, o)
-		}
-	}
-	return c.later, nil
+	slices.Reverse(later)
+	return later, nil
 }
 
 // stayedAs is what the author calls v now, if he has moved it, by a proposal that he may not have heard of, and it stayed.

@@ -114,18 +114,18 @@ func (d reads) outcome(n id.Node, lane id.Folder, s id.Sequence) (outcome, bool,
 	return o, err == nil, err
 }
 
-// briefOutcome does not decode what became of each change: a proposal can be repeated at will.
-func (d reads) briefOutcome(n id.Node, lane id.Folder, s id.Sequence) (Outcome, bool, error) {
+// briefOutcome does not decode what became of each change, which can take many megabytes.
+func (d reads) briefOutcome(n id.Node, lane id.Folder, s id.Sequence) (outcome, bool, error) {
 	b, ok, err := d.r.Get(outcomeKey(n, lane, s))
 	if err != nil || !ok {
-		return Outcome{}, false, err
+		return outcome{}, false, err
 	}
 	head := min(1, len(b))
 	if before, _, after, ok := aroundChanges(b[head:]); ok {
 		b = slices.Concat(b[:head], before, []byte{0x90}, after)
 	}
 	o, err := decodeOutcome(s, b)
-	return o.Brief(), err == nil, err
+	return o, err == nil, err
 }
 
 func (d reads) conflict(f id.Folder, n uint64) (Conflict, bool, error) {
