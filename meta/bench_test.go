@@ -134,7 +134,8 @@ func BenchmarkRollback10(b *testing.B) {
 	for i := range 100_000 {
 		all = append(all, put(id.Path(fmt.Sprintf("file-%d", i)), Base{}, file("x")))
 	}
-	w.commit(nodeA, all...)
+	w.commit(nodeA, all[:50_000]...)
+	w.commit(nodeA, all[50_000:]...)
 	var edits []Change
 	for i := range 10 {
 		edits = append(edits, edit(all[i*9999].Path, w.head(), file("y")))

@@ -52,15 +52,19 @@ func TestHostileLargest(t *testing.T) {
 	long(t)
 	file := meta.Change{Op: meta.OpPut, Mask: meta.FieldsAll, Entry: meta.Entry{Kind: meta.File, Mode: 0o644, Content: id.Sum(nil)}}
 	link := meta.Change{Op: meta.OpPut, Mask: meta.FieldsAll, Entry: meta.Entry{Kind: meta.Symlink, Target: "x"}}
+	clash := []meta.Change{file, link, {Op: meta.OpDelete}}
 	deep := "f" + strings.Repeat("/"+strings.Repeat("d", 250), 14)
 	for _, shape := range []struct {
 		name, dir       string
 		length, commits int
+		rounds          []meta.Change // each by a member who has not heard of those before
 	}{
-		{"short names", "f", 6, 1},
-		{"long names", "f", 200, 1},
-		{"long paths", deep, 6, 1},
-		{"240,000 files", "f", 6, 4},
+		{"short names", "f", 6, 1, clash},
+		{"long names", "f", 200, 1, clash},
+		{"names that are cut to one", "f", 250, 1, clash},
+		{"long paths", deep, 6, 1, clash},
+		{"240,000 files", "f", 6, 4, clash[:1]},
+		{"240,000 conflicts", "f", 6, 4, clash[:2]},
 	} {
 		t.Run(shape.name, func(t *testing.T) {
 			ctx := within(t, 20*time.Minute)
@@ -81,7 +85,7 @@ func TestHostileLargest(t *testing.T) {
 			e.insist(ctx, e.next(append(heaviest(shape.dir, shape.length, 0, link), heaviest(shape.dir, shape.length, 0, file)[0])), "too large")
 			e.seq--
 			var last []byte
-			for _, like := range []meta.Change{file, link, {Op: meta.OpDelete}} {
+			for _, like := range shape.rounds {
 				n := 0
 				for range shape.commits {
 					changes := heaviest(shape.dir, shape.length, n, like)
@@ -89,7 +93,7 @@ func TestHostileLargest(t *testing.T) {
 					e.insist(ctx, last, "outcome")
 				}
 				check(fmt.Sprintf("%d changes", n))
-				e = admitted(t, ctx, a) // one who has not heard of them
+				e = admitted(t, ctx, a)
 				e.propose(meta.Session{})
 			}
 			last = e.next(heaviest(shape.dir, shape.length, 0, meta.Change{Op: meta.OpDelete}))

@@ -223,3 +223,36 @@ func TestHugeDeletion(t *testing.T) {
 		t.Errorf("%d paths are left", len(tree))
 	}
 }
+
+// TestChainAfterHeavyMoves: a chain of renames, which cannot be split, does not go into a commit that other moves have half filled.
+func TestChainAfterHeavyMoves(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, t.TempDir(), 1)
+	a := c.nodes[0]
+	a.commitMax, a.least = 16000, 1<<30
+	t.Cleanup(c.close)
+	c.start()
+	long, link := func(i int) string { return fmt.Sprintf("%0240d", i) }, func(i int) string { return fmt.Sprintf("z%0180d", i) }
+	for i := range 8 {
+		a.write(long(i), fmt.Sprint("long ", i))
+	}
+	for i := range 7 {
+		a.write(link(i), fmt.Sprint("link ", i))
+	}
+	c.settled()
+	a.set(true, false)
+	a.atOnce(func() {
+		for i := range 8 {
+			a.rename(long(i), fmt.Sprint("s", i))
+		}
+		for i := 7; i > 0; i-- {
+			a.rename(link(i-1), link(i))
+		}
+	})
+	a.captured()
+	a.pieces()
+	a.set(false, false)
+	c.done()
+	c.moved(link(6), link(7))
+	c.noRecords()
+}

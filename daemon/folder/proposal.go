@@ -180,6 +180,9 @@ func (e *Engine) proposeMoves(s *snap, f vfs.FS, p *proposal, all []*found) ([]*
 	}
 	for i, fd := range all {
 		if r := rs.to[fd.path]; r != nil && !r.done {
+			if p.weight > 0 && p.weight+rs.weight(r) > e.commitMax/2 {
+				return all[:i], nil
+			}
 			e.proposeRename(p, &rs, r)
 		}
 		if p.weight > e.commitMax/2 {

@@ -252,6 +252,19 @@ func (e *Engine) proposeRename(p *proposal, rs *renames, r *rename) {
 	}
 }
 
+// weight is that of the moves of r's chain or ring, which go into one commit.
+func (rs *renames) weight(r *rename) (sum int) {
+	one := func(x *rename) int { return meta.Change{Path: x.fd.path, From: x.from}.Weight() }
+	x := r
+	for ; x != nil && (x != r || sum == 0); x = rs.to[x.from] {
+		sum += one(x)
+	}
+	for next := rs.from[r.fd.path]; x == nil && next != nil; next = rs.from[next.fd.path] {
+		sum += one(next)
+	}
+	return sum
+}
+
 func (p *proposal) move(from, to id.Path, base meta.Base) {
 	ch := meta.Change{Op: meta.OpMove, Path: to, From: from, Base: base, Mask: meta.MoveGivesWay}
 	p.changes.moves = append(p.changes.moves, ch)
