@@ -182,10 +182,10 @@ func (w *world) encodeAll(env Envelope, c Command) (out []IndexedEntry) {
 }
 
 // BenchmarkPrune drops one of 100 revisions of a folder of 100,000 files, of which each revision
-// changed 1,000, and BenchmarkPruneMost all but the first and the head.
-func BenchmarkPrune(b *testing.B) { benchPrune(b, RevisionRange{50, 50}) }
+// changed 1,000, and BenchmarkPruneMost all but the first two and the head.
+func BenchmarkPrune(b *testing.B) { benchPrune(b, RevisionRange{51, 51}) }
 
-func BenchmarkPruneMost(b *testing.B) { benchPrune(b, RevisionRange{2, 99}) }
+func BenchmarkPruneMost(b *testing.B) { benchPrune(b, RevisionRange{3, 100}) }
 
 func benchPrune(b *testing.B, drop RevisionRange) {
 	w := newUnjudged(b)
@@ -198,7 +198,8 @@ func benchPrune(b *testing.B, drop RevisionRange) {
 	for i := range 100_000 {
 		first = append(first, put(name(i), Base{}, file(fmt.Sprint(i))))
 	}
-	w.commit(nodeA, first...)
+	w.commit(nodeA, first[:50_000]...)
+	w.commit(nodeA, first[50_000:]...)
 	for r := range 99 {
 		var edits []Change
 		for i := range 1000 {
