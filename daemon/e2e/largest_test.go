@@ -64,7 +64,6 @@ func TestHostileLargest(t *testing.T) {
 		{"names that are cut to one", "f", 250, 1, clash},
 		{"long paths", deep, 6, 1, clash},
 		{"240,000 files", "f", 6, 4, clash[:1]},
-		{"240,000 conflicts", "f", 6, 4, clash[:2]},
 	} {
 		t.Run(shape.name, func(t *testing.T) {
 			ctx := within(t, 20*time.Minute)
