@@ -155,6 +155,7 @@ func (c *cut) one(p id.Path, r local.Row) error {
 		if _, err := c.setTorn(p, st, r); err != nil {
 			return err
 		}
+	case c.givenSince(p, st, r):
 	case st.Kind == vfs.Dir:
 		r.Entry.Mode = st.Mode
 	case st.Kind == vfs.File:
@@ -173,6 +174,21 @@ func (c *cut) one(p id.Path, r local.Row) error {
 // newer reports whether what is on the disk was changed after it was recorded. Programs set
 // other times than the ctime as they like.
 func newer(st vfs.Stat, r local.Row) bool { return st.Kind != vfs.Absent && st.CTime > r.Stat.CTime }
+
+// givenSince reports whether a mode or time that is not as recorded is the user's, and not an older one. A directory
+// is also newer for what was done in it, so a mode that it has had before counts as older.
+func (c *cut) givenSince(p id.Path, st vfs.Stat, r local.Row) bool {
+	given := st.Kind != vfs.Symlink && r.Stat.CTime != 0 && newer(st, r) && !c.placed[st.Ino]
+	if given && st.Kind == vfs.Dir && st.Mode != r.Entry.Mode {
+		_ = c.s.view.History(c.e.o.ID, p, func(v meta.Version) error { // whoever reads history next meets its error
+			if given = v.Entry.Kind != meta.Dir || v.Entry.Mode != st.Mode; !given {
+				return errStop
+			}
+			return nil
+		})
+	}
+	return given
+}
 
 func (c *cut) put(p id.Path, r local.Row, old *local.Row) error {
 	c.lost++

@@ -365,3 +365,55 @@ func TestPowerCutAfterARenameOfWhatWasReceived(t *testing.T) {
 		})
 	}
 }
+
+// The mode that a power cut has taken from a directory comes back, though its user has made something in it since.
+func TestDirectoryModeLostToAPowerCut(t *testing.T) {
+	t.Parallel()
+	simulate(t, 1, 2, func(w *world) {
+		m := w.machines[1]
+		u := newUser(m)
+		u.do(u.write("d/a", "one"))
+		w.quiet()
+		time.Sleep(time.Minute) // it is durable by now
+		u.do(m.disk.Plain().Chmod("d", 0o700))
+		time.Sleep(time.Second)
+		m.off(vfs.PowerCut, 1)
+		time.Sleep(time.Minute)
+		u.do(u.write("d/b", "two"))
+		m.start()
+		w.quiet()
+		if st, err := m.disk.Plain().Lstat("d"); err != nil || st.Mode != 0o700 {
+			w.failf("the mode is %o: %v", st.Mode, err)
+		}
+	})
+}
+
+// A mode or time that its user gives after the last record, to what was not durable yet, is his change.
+func TestAttributesAfterAPowerCut(t *testing.T) {
+	t.Parallel()
+	simulate(t, 1, 2, func(w *world) {
+		m := w.machines[1]
+		u := newUser(m)
+		u.do(u.write("z", "one"))
+		w.quiet()
+		u.do(errors.Join(u.write("d/a", "one"), u.write("touched", "two"), u.write("edited", "three")))
+		time.Sleep(time.Second) // committed, and not firm
+		u.do(m.disk.Plain().SyncAll())
+		m.off(vfs.PowerCut, 1)
+		time.Sleep(time.Minute)
+		f := m.disk.Plain()
+		u.do(errors.Join(u.write("edited", "four"), f.Chmod("edited", 0o700), f.Chmod("d/a", 0o700), f.Chmod("d", 0o700), f.SetMTime("touched", 5e9)))
+		m.start()
+		w.quiet()
+		for _, m := range w.machines {
+			for _, p := range []id.Path{"d", "d/a", "edited"} {
+				if st, err := m.disk.Plain().Lstat(p); err != nil || st.Mode != 0o700 {
+					w.failf("%s has the mode %o on %s: %v", p, st.Mode, m.name, err)
+				}
+			}
+			if st, err := m.disk.Plain().Lstat("touched"); err != nil || st.MTime != 5e9 {
+				w.failf("the time is %d on %s: %v", st.MTime, m.name, err)
+			}
+		}
+	})
+}
