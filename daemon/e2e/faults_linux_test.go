@@ -379,6 +379,10 @@ func (f *faults) rest(ctx context.Context) (head control.FolderStatus, tree harn
 				return fmt.Errorf("%s against %s: %s", f.c.Nodes[0].Name, n.Name, harness.Summary(d))
 			}
 		}
+		// A node that has just started may have found a change meanwhile, which made the disks equal.
+		if now, err := oneHead(ctx, f.c); err != nil || now.HeadRevision != head.HeadRevision {
+			return errors.Join(err, fmt.Errorf("the head was %d before the disks were read", head.HeadRevision))
+		}
 		return nil
 	})
 	if err != nil {
