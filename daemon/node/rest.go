@@ -30,8 +30,8 @@ const (
 	// it lets the heap grow to twice what is in use. The program itself and the mapped log come
 	// on top.
 	softMemory = 176 << 20
-	// firmMemory is the most that it holds for as long as that leaves an eighth to work in: the
-	// process stays under 256 MiB then.
+	// firmMemory is the most that it holds for as long as that leaves an eighth to work in. The aim is
+	// a process under 256 MiB; a burst between two looks can take more.
 	firmMemory = 208 << 20
 )
 

@@ -45,7 +45,7 @@ func (e *NotLeaderError) Error() string {
 	return "not the leader: " + e.Leader.Short() + " is"
 }
 
-// Propose appends a proposal to the log and returns its outcome after this node has
+// Propose appends a proposal to the log and returns its brief outcome after this node has
 // applied it. Only the leader can: others get a *NotLeaderError. An outcome of kind
 // Refused is not an error; its Reason is the state machine's, as the author needs it. Concurrent calls share log writes; those of one lane are
 // appended in the order in which they are accepted here, so a caller that wants
