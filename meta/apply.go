@@ -177,8 +177,7 @@ func (t *txn) entry(data []byte) (o Outcome, done bool, err error) {
 	out.Sequence, out.Entry = e.env.Sequence, e.hash
 	lane.Last, lane.Skips = uint64(e.env.Sequence), false
 	t.set(laneKey(keyLane, e.env.Node, e.env.Lane), packRow(&lane))
-	t.set(outcomeKey(e.env.Node, e.env.Lane, e.env.Sequence), packRow(out.row()))
-	return out.Outcome, true, nil
+	return out.Outcome, true, t.setOutcome(e.env, out)
 }
 
 // Reasons of refusals that programs act upon. A Refused outcome's Reason is one

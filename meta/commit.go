@@ -63,6 +63,8 @@ type commit struct {
 	drops      dropped // of the folder's history, once dropsRead
 	dropsRead  bool
 
+	earlierWeight int // of the outcomes in earlier
+
 	dirNames     dirNames // of this commit; of earlier ones too, once dirNamesRead
 	dirNamesRead bool
 }

@@ -76,14 +76,14 @@ func notSeenSince(earlier []*ownOutcome, err error) ([]*ownOutcome, error) {
 
 // ownDirs is ownOutcome for who needs only the names of directories: a queue of large commits can have very many conflicts.
 func (c *commit) ownDirs(s id.Sequence) (*ownOutcome, error) {
-	if o, ok := c.earlier[s]; ok {
-		return o, nil
+	if o := c.earlier[s]; o != nil {
+		return &ownOutcome{outcome: o.outcome, weight: o.dirs.weight()}, nil
 	}
 	o, ok, err := reads{c.t}.briefOutcome(c.node, c.folder, s)
 	if !ok {
 		return nil, err
 	}
-	return &ownOutcome{outcome: o}, nil
+	return &ownOutcome{outcome: o, weight: o.dirs.weight()}, nil
 }
 
 // readDirNames adds the names of the author's proposals whose outcomes he may not have heard of, each with the place that

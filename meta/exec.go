@@ -43,7 +43,9 @@ func (t *txn) command(e logEntry, c Command, lane *rowLane) (outcome, error) {
 	if !cluster {
 		return refused("this command belongs into the cluster's lane"), nil
 	}
-	t.trim(e.env, lane, e.env.Sequence-min(e.env.Sequence, keptClusterOutcomes))
+	if err := t.trim(e.env, lane, e.env.Sequence-min(e.env.Sequence, keptClusterOutcomes)); err != nil {
+		return outcome{}, err
+	}
 	switch c := c.(type) {
 	case FolderCmd:
 		return t.folderCmd(e, c)
@@ -62,13 +64,16 @@ func (t *txn) command(e logEntry, c Command, lane *rowLane) (outcome, error) {
 const keptClusterOutcomes = 256
 
 // trim forgets a lane's outcomes up to acked.
-func (t *txn) trim(env Envelope, lane *rowLane, acked id.Sequence) {
+func (t *txn) trim(env Envelope, lane *rowLane, acked id.Sequence) error {
 	first := max(lane.First, 1)
 	last := min(uint64(acked), uint64(env.Sequence)-1)
 	for s := first; s <= last; s++ {
-		t.delete(outcomeKey(env.Node, env.Lane, id.Sequence(s)))
+		if err := t.deleteOutcome(env.Node, env.Lane, id.Sequence(s)); err != nil {
+			return err
+		}
 	}
 	lane.First = max(lane.First, last+1)
+	return nil
 }
 
 // revision runs do as one commit of a folder. do refuses with a reason before it
@@ -106,7 +111,9 @@ func (t *txn) revision(e logEntry, f id.Folder, lane *rowLane, origin Origin, me
 	if err != nil {
 		return outcome{}, err
 	}
-	t.trim(e.env, lane, acked)
+	if err := t.trim(e.env, lane, acked); err != nil {
+		return outcome{}, err
+	}
 	o := outcome{Outcome: Outcome{Kind: Accepted, Revision: made.Revision, Hash: made.Hash, Changes: x.outcomes}, head: made, dirs: x.dirNames.stored()}
 	if made.IsNone() {
 		o.Kind, o.head = Unchanged, x.head

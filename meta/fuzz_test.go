@@ -108,6 +108,7 @@ func FuzzRows(f *testing.F) {
 	f.Add(packRow(Commit{Node: nodeA, Message: "m", Changes: 3}.row()))
 	f.Add(packRow(Conflict{Path: "a", CopyPath: "b", Kind: ConflictKinds, State: ConflictOpen}.row()))
 	f.Add(packRow(outcome{Outcome: Outcome{Kind: Accepted, Changes: []ChangeOutcome{{Proposed: "a", Path: "b"}}}}.row()))
+	f.Add(packRow(&rowOutcomePage{changeRows([]ChangeOutcome{{Proposed: "a", Path: "b"}})}))
 	f.Add(packRow(Folder{Name: "n", Options: map[string]string{"a": "b"}}.row()))
 	f.Add(packRow(&rowState{Revision: 9, Files: 2}))
 	f.Add(packRow(&rowDropped{Ranges: packRanges(dropped{{2, 3}, {7, 7}}), Under: []uint64{2, 5}}))
@@ -115,6 +116,9 @@ func FuzzRows(f *testing.F) {
 		_, _ = decodeCommit(nodeFolder, 1, b)
 		_, _ = decodeConflict(nodeFolder, 1, b)
 		_, _ = decodeOutcome(1, b)
+		if page := new(rowOutcomePage); unpackRow(b, page) == nil {
+			_, _ = appendChanges(nil, page.Changes)
+		}
 		_, _ = decodeFolder(nodeFolder, b)
 		_, _ = decodeNode(b)
 		_, _ = decodeTag(nodeFolder, "t", b)

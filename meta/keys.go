@@ -24,7 +24,7 @@ const (
 	keyNode     = 'n' // node -> rowNode
 	keySession  = 's' // node -> rowSession
 	keyLane     = 'l' // node lane -> rowLane
-	keyOutcome  = 'o' // node lane sequence -> rowOutcome
+	keyOutcome  = 'o' // node lane sequence -> rowOutcome; node lane sequence page -> rowOutcomePage
 	keyPart     = 'p' // node lane part -> part of a body under way
 	keyInvite   = 'i' // hash -> rowInvite
 	keyWas      = 'w' // node -> rowWas: the identities that it had before
@@ -113,6 +113,11 @@ func laneKey(kind byte, n id.Node, lane id.Folder) []byte {
 
 func outcomeKey(n id.Node, lane id.Folder, s id.Sequence) []byte {
 	return appendUint64(laneKey(keyOutcome, n, lane), uint64(s))
+}
+
+// pageKey is the key of a page of the outcome with that key.
+func pageKey(outcome []byte, page int) []byte {
+	return appendUint64(outcome[:len(outcome):len(outcome)], uint64(page))
 }
 
 func partKey(n id.Node, lane id.Folder, part int) []byte {

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"encoding/binary"
 	"fmt"
 	"os"
 	"runtime"
@@ -277,8 +278,11 @@ func (w *world) checkPathsTo(t rapid.TB) {
 	}); err != nil {
 		w.t.Fatal(err)
 	}
-	if err := d.prefix([]byte{keyOutcome}, func(_, b []byte) error {
-		o, err := decodeOutcome(0, b)
+	if err := d.prefix([]byte{keyOutcome}, func(k, _ []byte) error {
+		if len(k) != len(outcomeKey(nodeA, w.folder, 0)) {
+			return nil // a page
+		}
+		o, _, err := d.outcome(id.Node(k[1:]), id.Folder(k[1+len(nodeA):]), id.Sequence(binary.BigEndian.Uint64(k[len(k)-8:])))
 		for _, c := range o.Changes {
 			ok(c.Proposed, c.Path, c.BasePath)
 		}

@@ -4,66 +4,6 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// ownOutcome is an earlier outcome of the author's lane, by proposed path.
-type ownOutcome struct {
-	outcome
-	byPath map[id.Path]int // into Changes; the last one wins
-	called called
-	freed  freed
-	names  bool // freed is not empty, or saysMade may be true
-
-	refusals refusals
-}
-
-// ownOutcome returns what became of the author's earlier proposal s, nil if it is
-// not stored.
-func (c *commit) ownOutcome(s id.Sequence) (*ownOutcome, error) {
-	if o, ok := c.earlier[s]; ok {
-		return o, nil
-	}
-	o, ok, err := reads{c.t}.outcome(c.node, c.folder, s)
-	if err != nil {
-		return nil, err
-	}
-	var out *ownOutcome
-	if ok {
-		out = &ownOutcome{outcome: o, byPath: make(map[id.Path]int, len(o.Changes))}
-		for i, ch := range o.Changes {
-			out.byPath[ch.Proposed] = i
-			out.called.add(ch, o.Changes[max(i-1, 0)])
-			out.refusals.add(ch)
-			if ch.stays() {
-				out.freed.add(ch.Proposed)
-			}
-			out.names = out.names || ch.stays() || ch.Kind == Accepted
-		}
-		for _, x := range o.dirs.has {
-			out.called.addDir(x, o.dirs)
-		}
-	}
-	c.earlier[s] = out
-	return out, nil
-}
-
-// find returns the change outcome of p or of its nearest ancestor.
-func (o *ownOutcome) find(p id.Path) (ChangeOutcome, bool) {
-	if len(o.byPath) == 0 {
-		return ChangeOutcome{}, false
-	}
-	for q := p; q != ""; q = q.Dir() {
-		if i, ok := o.byPath[q]; ok {
-			return o.Changes[i], true
-		}
-	}
-	return ChangeOutcome{}, false
-}
-
-// stayed reports whether ch is of a move that did not go as its author said.
-func (o *ownOutcome) stayed(ch ChangeOutcome) bool {
-	i := o.byPath[ch.Proposed]
-	return i > 0 && o.Changes[i-1].stays()
-}
-
 // target is where a change goes in this history.
 type target struct {
 	path id.Path
@@ -290,11 +230,12 @@ func (c *commit) earlierCopy(p id.Path) (id.Path, uint64, bool, error) {
 			return x.To, x.conflict, true, err
 		}
 	}
-	for s := c.seq - 1; s > c.acked && s+maxLookback > c.seq; s-- {
+	for s, weight := c.seq-1, 0; c.looksBackTo(s, weight); s-- {
 		o, err := c.ownOutcome(s)
 		if err != nil || o == nil {
 			return "", 0, false, err
 		}
+		weight += o.weight
 		i, ok := o.byPath[p]
 		if !ok || o.Changes[i].Kind != Copied {
 			continue
@@ -310,9 +251,6 @@ func (c *commit) earlierCopy(p id.Path) (id.Path, uint64, bool, error) {
 	}
 	return "", 0, false, nil
 }
-
-// maxLookback bounds how many outcomes are searched for an earlier copy.
-const maxLookback = 1 << 12
 
 // locate finds where an entry that the author wants at t.path can be. What was moved
 // meanwhile is followed; below a directory that was moved, the directory; where an ancestor

@@ -359,26 +359,6 @@ func (c *commit) unheard() ([]*ownOutcome, error) {
 	return c.later, nil
 }
 
-// lookBack finds the outcomes of unheard by read. The list is not nil.
-func (c *commit) lookBack(read func(id.Sequence) (*ownOutcome, error)) ([]*ownOutcome, error) {
-	later := []*ownOutcome{}
-	for s := c.seq - 1; s > c.acked && s+maxLookback > c.seq; s-- {
-		o, err := read(s)
-		if err != nil {
-			return nil, err
-		}
-		if o != nil && o.Revision == 0 && o.head.IsNone() {
-			continue // no commit: a tag, or what was refused
-		}
-		if o == nil || !c.seen.IsNone() && max(o.Revision, o.head.Revision) <= c.seen.Revision {
-			break // the author's disk is what became of it
-		}
-		later = append(later, o)
-	}
-	slices.Reverse(later)
-	return later, nil
-}
-
 // stayedAs is what the author calls v now, if he has moved it, by a proposal that he may not have heard of, and it stayed.
 func (c *commit) stayedAs(v version) (by id.Path, ok bool, err error) {
 	if _, err := c.unheard(); err != nil {

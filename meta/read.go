@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
@@ -103,29 +102,6 @@ func (d reads) session(n id.Node) (id.Session, error) {
 func (d reads) lane(n id.Node, lane id.Folder) (l rowLane, err error) {
 	_, err = d.row(laneKey(keyLane, n, lane), &l)
 	return l, err
-}
-
-func (d reads) outcome(n id.Node, lane id.Folder, s id.Sequence) (outcome, bool, error) {
-	b, ok, err := d.r.Get(outcomeKey(n, lane, s))
-	if err != nil || !ok {
-		return outcome{}, false, err
-	}
-	o, err := decodeOutcome(s, b)
-	return o, err == nil, err
-}
-
-// briefOutcome does not decode what became of each change, which can take many megabytes.
-func (d reads) briefOutcome(n id.Node, lane id.Folder, s id.Sequence) (outcome, bool, error) {
-	b, ok, err := d.r.Get(outcomeKey(n, lane, s))
-	if err != nil || !ok {
-		return outcome{}, false, err
-	}
-	head := min(1, len(b))
-	if before, _, after, ok := aroundChanges(b[head:]); ok {
-		b = slices.Concat(b[:head], before, []byte{0x90}, after)
-	}
-	o, err := decodeOutcome(s, b)
-	return o, err == nil, err
 }
 
 func (d reads) conflict(f id.Folder, n uint64) (Conflict, bool, error) {

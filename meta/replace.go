@@ -2,7 +2,6 @@ package meta
 
 import (
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
 // replaceNode has a machine go on under a new key: one entry ends the old membership and
@@ -98,36 +97,26 @@ func (t *txn) inherit(old, now id.Node) error {
 	return nil
 }
 
-// moveLanes moves a node's rows of one kind. Parts of bodies under way died with their session; lanes may skip.
+// moveLanes moves a node's rows of one kind. Parts of bodies under way died with their session; lanes may skip. Outcomes, which
+// can be large, go to the store at once: nobody asks for those of a node before it is a member.
 func (t *txn) moveLanes(kind byte, old, now id.Node) error {
 	prefix := nodeKey(kind, old)
-	type pair struct{ key, value []byte }
-	var all []pair
-	it, err := t.Iter(prefix, kv.PrefixEnd(prefix))
-	if err != nil {
-		return err
-	}
-	for it.Next() {
-		all = append(all, pair{append([]byte(nil), it.Key()...), append([]byte(nil), it.Value()...)})
-	}
-	if err := it.Close(); err != nil {
-		return err
-	}
-	for _, p := range all {
-		t.delete(p.key)
+	b := newSpillBatch(t.db, t.limit)
+	return b.end(reads{t}.prefix(prefix, func(k, value []byte) error {
+		t.delete(k)
+		to := append(nodeKey(kind, now), k[len(prefix):]...)
 		switch kind {
-		case keyPart:
-			continue
+		case keyOutcome:
+			b.set(to, value)
 		case keyLane:
 			l := new(rowLane)
-			if err := unpackRow(p.value, l); err != nil {
+			if err := unpackRow(value, l); err != nil {
 				return err
 			}
-			p.value = packRow(&rowLane{Last: l.Last, First: l.First, Skips: true})
+			t.set(to, packRow(&rowLane{Last: l.Last, First: l.First, Skips: true}))
 		}
-		t.set(append(nodeKey(kind, now), p.key[len(prefix):]...), p.value)
-	}
-	return nil
+		return b.pause()
+	}))
 }
 
 // skips reports whether a lane's next proposal may leave numbers out: the first one of a

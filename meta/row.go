@@ -1,10 +1,8 @@
 package meta
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
@@ -141,6 +139,12 @@ type rowOutcome struct {
 	Ended [][]byte     `codec:"x,omitempty"`
 	Seen  uint64       `codec:"s,omitempty"`
 	Short bool         `codec:"t,omitempty"`
+	// Pages is how many rowOutcomePages hold the changes in the place of Changes.
+	Pages uint32 `codec:"p,omitempty"`
+}
+
+type rowOutcomePage struct {
+	Changes []rowChangeOutcome `codec:"c"`
 }
 
 type rowDirName struct {
@@ -209,62 +213,6 @@ func decodeConflict(f id.Folder, n uint64, b []byte) (Conflict, error) {
 	c.LoserNode, e2 = getFixed[id.Node](w.LoserNode)
 	c.ResolvedBy, e3 = getFixed[id.Node](w.ResolvedBy)
 	return c, errors.Join(e1, e2, e3)
-}
-
-// outcome is what a lane stores for a sequence.
-type outcome struct {
-	Outcome
-	// head is the folder's head after the proposal was judged.
-	head Base
-	dirs dirNames
-}
-
-func (o outcome) row() *rowOutcome {
-	w := &rowOutcome{putFixed(o.Entry), uint8(o.Kind), o.Reason, uint64(o.Revision), putFixed(o.Hash), nil, o.Detail,
-		uint64(o.head.Revision), putFixed(o.head.Hash), nil, nil, uint64(o.dirs.seen), o.dirs.short}
-	for _, x := range o.dirs.has {
-		if x.at == x.by {
-			x.at = ""
-		}
-		w.Dirs = append(w.Dirs, rowDirName{bin(x.by), bin(x.at), x.moved})
-	}
-	for _, p := range o.dirs.ended {
-		w.Ended = append(w.Ended, bin(p))
-	}
-	w.Changes = slices.Grow(w.Changes, len(o.Changes))
-	for _, c := range o.Changes {
-		w.Changes = append(w.Changes, rowChangeOutcome{bin(c.Proposed), uint8(c.Kind), bin(c.Path), uint64(c.Base.Own),
-			uint64(c.Base.Revision), putFixed(c.Base.Hash), c.Conflict, bin(c.BasePath)})
-	}
-	return w
-}
-
-func decodeOutcome(s id.Sequence, b []byte) (o outcome, err error) {
-	w := new(rowOutcome)
-	if err := unpackRow(b, w); err != nil {
-		return o, err
-	}
-	o.Outcome = Outcome{Sequence: s, Kind: OutcomeKind(w.Kind), Reason: w.Reason, Revision: id.Revision(w.Revision), Detail: w.Detail}
-	o.head.Revision, o.dirs.seen, o.dirs.short = id.Revision(w.Head), id.Revision(w.Seen), w.Short
-	for _, x := range w.Dirs {
-		o.dirs.has = append(o.dirs.has, dirName{by: id.Path(x.By), at: cmp.Or(id.Path(x.At), id.Path(x.By)), moved: x.Moved})
-	}
-	for _, p := range w.Ended {
-		o.dirs.ended = append(o.dirs.ended, id.Path(p))
-	}
-	var e1, e2, e3 error
-	o.Entry, e1 = getFixed[id.Digest](w.Entry)
-	o.Hash, e2 = getFixed[[8]byte](w.Hash)
-	o.head.Hash, e3 = getFixed[[8]byte](w.HeadHash)
-	err = errors.Join(e1, e2, e3)
-	o.Changes = slices.Grow(o.Changes, len(w.Changes))
-	for _, c := range w.Changes {
-		h, cerr := getFixed[[8]byte](c.Hash)
-		err = errors.Join(err, cerr)
-		o.Changes = append(o.Changes, ChangeOutcome{Proposed: id.Path(c.Proposed), Kind: OutcomeKind(c.Kind), Path: id.Path(c.Path),
-			Base: Base{Own: id.Sequence(c.Own), Revision: id.Revision(c.Revision), Hash: h}, Conflict: c.Conflict, BasePath: id.Path(c.BasePath)})
-	}
-	return o, err
 }
 
 func decodeFolder(f id.Folder, b []byte) (Folder, error) {

@@ -28,11 +28,15 @@ type index struct {
 
 func newIndex() *index { return &index{dirs: make(map[id.Path]map[string]vfs.Stat)} }
 
-func (x *index) Children(d id.Path) (map[string]vfs.Stat, error) {
+func (x *index) Children(d id.Path, after string, most int) (map[string]vfs.Stat, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	out := make(map[string]vfs.Stat, len(x.dirs[d]))
-	maps.Copy(out, x.dirs[d])
+	out := make(map[string]vfs.Stat)
+	for _, name := range slices.Sorted(maps.Keys(x.dirs[d])) {
+		if name > after && len(out) < most {
+			out[name] = x.dirs[d][name]
+		}
+	}
 	return out, x.err
 }
 

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"runtime"
 	"slices"
+	"sort"
 	"sync"
 	"syscall"
 	"time"
@@ -23,6 +24,9 @@ var (
 // maxTracked is how many dirty paths there may be before scans wait for some to
 // be dealt with: it bounds the watcher's memory to about 30 MB.
 const maxTracked = 50000
+
+// scanPiece is how many entries of a directory are compared at a time: each takes some 300 bytes meanwhile.
+const scanPiece = 4096
 
 // scan is one comparison of a subtree with the index.
 type scan struct {
@@ -74,6 +78,7 @@ type pool struct {
 	w     *Watcher
 	table *table
 	max   int
+	piece int // scanPiece, but for tests
 	group sync.WaitGroup
 
 	mu      sync.Mutex // guards all below
@@ -87,7 +92,7 @@ type pool struct {
 }
 
 func newPool(w *Watcher, t *table) *pool {
-	p := &pool{w: w, table: t, max: w.o.ScanWorkers}
+	p := &pool{w: w, table: t, max: w.o.ScanWorkers, piece: scanPiece}
 	if p.max <= 0 {
 		p.max = min(max(runtime.GOMAXPROCS(0), 2), 4)
 	}
@@ -239,28 +244,45 @@ func (p *pool) compare(f vfs.FS, j job) (r found, dirs []id.Path, err error) {
 	if err != nil {
 		return p.unlisted(r, j.dir, err)
 	}
-	known, err := p.w.o.Known.Children(j.dir)
-	if err != nil {
-		return r, nil, &indexFailure{indexError(j.dir, err)}
-	}
 	if _, is := slices.BinarySearch(names, ignore.Name); is || p.w.rules.has(j.dir) {
 		p.w.loadRules(f, j.dir) // it may have changed before it was watched
 	}
-	found, err := p.wanted(f, j.dir, names, known)
-	if err != nil {
-		return r, nil, err
-	}
-	for _, c := range found {
-		isDir := p.child(c, known, &r)
-		delete(known, c.path.Base())
-		if isDir {
-			dirs = append(dirs, c.path)
+	dirs, err = p.compareNames(f, j.dir, names, &r)
+	return r, dirs, err
+}
+
+// compareNames compares a directory's sorted listing with the index, piece by piece. It returns the directories in it.
+func (p *pool) compareNames(f vfs.FS, dir id.Path, names []string, r *found) (dirs []id.Path, err error) {
+	for after, more := "", true; more; {
+		known, err := p.w.o.Known.Children(dir, after, p.piece)
+		if err != nil {
+			return nil, &indexFailure{indexError(dir, err)}
 		}
+		n := len(names)
+		if more = len(known) == p.piece; more {
+			for name := range known {
+				after = max(after, name)
+			}
+			n = sort.Search(n, func(i int) bool { return names[i] > after })
+		}
+		for some := range slices.Chunk(names[:n], p.piece) {
+			found, err := p.wanted(f, dir, some, known)
+			if err != nil {
+				return nil, err
+			}
+			for _, c := range found {
+				if p.child(c, known, r) {
+					dirs = append(dirs, c.path)
+				}
+				delete(known, c.path.Base())
+			}
+		}
+		for name := range known {
+			r.gone = append(r.gone, dir.Join(name))
+		}
+		names = names[n:]
 	}
-	for name := range known {
-		r.gone = append(r.gone, j.dir.Join(name))
-	}
-	return r, dirs, nil
+	return dirs, nil
 }
 
 // stated is an entry of a directory and what a stat said of it.

@@ -32,8 +32,9 @@ var (
 // goroutines at once. An error ends Run.
 type Known interface {
 	// Children returns what is recorded in a directory, by name: the stat of the
-	// file as it was when its version was recorded. The caller owns the map.
-	Children(dir id.Path) (map[string]vfs.Stat, error)
+	// file as it was when its version was recorded. They are the first names in byte order
+	// that come after the one given, most of them at most. The caller owns the map.
+	Children(dir id.Path, after string, most int) (map[string]vfs.Stat, error)
 	// Lookup is Children for one path.
 	Lookup(p id.Path) (vfs.Stat, bool, error)
 }

@@ -32,6 +32,9 @@ func (e *evil) next(changes []meta.Change) []byte {
 	return append(e.envelope(e.folder, e.seq), body.Marshal()...)
 }
 
+// Fields of an answer, in msgpack: answered is in that to a proposal that was applied, reason in one that says why it was refused.
+const answered, reason = "\xa8sequence", "\xa6reason"
+
 // insist sends a proposal until the answer has these words: it may take longer than a request.
 func (e *evil) insist(ctx context.Context, proposal []byte, words string) {
 	e.t.Helper()
@@ -39,7 +42,7 @@ func (e *evil) insist(ctx context.Context, proposal []byte, words string) {
 	cl.Timeout = 2 * time.Minute
 	defer cl.CloseIdleConnections()
 	must(e.t, harness.Until(ctx, "the answer", func() error {
-		if got := e.post(cl, "/v1/propose", proposal); !strings.Contains(got, words) {
+		if got := e.post(cl, "/v1/propose", proposal); !strings.Contains(got, words) || strings.Contains(got, reason) {
 			return fmt.Errorf("%.300q", got)
 		}
 		return nil
@@ -63,7 +66,7 @@ func TestHostileLargest(t *testing.T) {
 		{"long names", "f", 200, 1, clash},
 		{"names that are cut to one", "f", 250, 1, clash},
 		{"long paths", deep, 6, 1, clash},
-		{"240,000 files", "f", 6, 4, clash[:1]},
+		{"240,000 files", "f", 6, 4, clash[:2]},
 	} {
 		t.Run(shape.name, func(t *testing.T) {
 			ctx := within(t, 20*time.Minute)
@@ -89,7 +92,7 @@ func TestHostileLargest(t *testing.T) {
 				for range shape.commits {
 					changes := heaviest(shape.dir, shape.length, n, like)
 					last, n = e.next(changes), n+len(changes)
-					e.insist(ctx, last, "outcome")
+					e.insist(ctx, last, answered)
 				}
 				check(fmt.Sprintf("%d changes", n))
 				e = admitted(t, ctx, a)
@@ -97,11 +100,38 @@ func TestHostileLargest(t *testing.T) {
 			}
 			last = e.next(heaviest(shape.dir, shape.length, 0, meta.Change{Op: meta.OpDelete}))
 			for range 30 {
-				e.insist(ctx, last, "outcome")
+				e.insist(ctx, last, answered)
 			}
 			check("repeated")
 			cross(t, ctx, a, b, 10)
 			check("synced")
 		})
+	}
+}
+
+// TestHostileUnheard: a member who acknowledges none of his outcomes, each as large as can be, and then builds on all of them,
+// takes no daemon's memory.
+func TestHostileUnheard(t *testing.T) {
+	long(t)
+	ctx := within(t, 20*time.Minute)
+	c := shared(t, ctx, 2, direct)
+	a, b := c.Nodes[0], c.Nodes[1]
+	writeFile(t, a, "x", []byte("1"))
+	everywhere(t, ctx, c, a)
+	pids := [2]int{a.PID(), b.PID()}
+	e := admitted(t, ctx, a)
+	e.propose(meta.Session{})
+	link := meta.Change{Op: meta.OpPut, Mask: meta.FieldsAll, Entry: meta.Entry{Kind: meta.Symlink, Target: "x"}}
+	var built []meta.Change
+	for i := range 30 {
+		e.insist(ctx, e.next(heaviest("none", 6, 0, meta.Change{Op: meta.OpDelete})), answered)
+		link.Path, link.Base = id.Path(fmt.Sprint("own", i)), meta.Base{Own: id.Sequence(e.seq)}
+		built = append(built, link)
+	}
+	link.Path, link.Base = "new/link", meta.Base{} // it is looked for among all
+	e.insist(ctx, e.next(append([]meta.Change{link}, built...)), answered)
+	cross(t, ctx, a, b, 10)
+	for i, n := range c.Nodes {
+		unharmed(t, n, pids[i])
 	}
 }

@@ -45,11 +45,11 @@ func (c content) Fill(ctx context.Context, reqs []materialize.FillRequest) []err
 // known is the local index as the watcher asks for it: watcher.Known.
 type known struct{ e *Engine }
 
-func (k known) Children(dir id.Path) (map[string]vfs.Stat, error) {
+func (k known) Children(dir id.Path, after string, most int) (map[string]vfs.Stat, error) {
 	out := make(map[string]vfs.Stat)
-	err := k.e.o.Local.Children(k.e.o.ID, dir, func(name string, r local.Row) error {
+	err := k.e.o.Local.ChildrenAfter(k.e.o.ID, dir, after, func(name string, r local.Row) bool {
 		out[name] = r.Stat
-		return nil
+		return len(out) < most
 	})
 	return out, err
 }

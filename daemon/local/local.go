@@ -106,6 +106,25 @@ func (d *DB) Children(f id.Folder, dir id.Path, fn func(name string, r Row) erro
 	return d.rows(prefix, kv.PrefixEnd(prefix), func(p id.Path, r Row) error { return fn(p.Base(), r) })
 }
 
+// errEnough ends a walk over rows.
+var errEnough = errors.New("enough rows")
+
+// ChildrenAfter is Children for the names after one in byte order, until fn returns false.
+func (d *DB) ChildrenAfter(f id.Folder, dir id.Path, after string, fn func(name string, r Row) bool) error {
+	prefix := append(append(folderKey(keyRow, f), dir...), 0)
+	end := kv.PrefixEnd(prefix)
+	err := d.rows(append(append(prefix, after...), 0), end, func(p id.Path, r Row) error {
+		if !fn(p.Base(), r) {
+			return errEnough
+		}
+		return nil
+	})
+	if errors.Is(err, errEnough) {
+		return nil
+	}
+	return err
+}
+
 // Below calls fn with the records strictly below dir ("" is the whole folder),
 // directory by directory; parents come before their children.
 func (d *DB) Below(f id.Folder, dir id.Path, fn func(p id.Path, r Row) error) error {

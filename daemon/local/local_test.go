@@ -2,7 +2,9 @@ package local
 
 import (
 	"fmt"
+	"maps"
 	"reflect"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -132,6 +134,14 @@ func TestTreeRanges(t *testing.T) {
 		}
 		if !reflect.DeepEqual(gotKids, kids) {
 			t.Errorf("children of %q: got %v, want %v", dir, gotKids, kids)
+		}
+		after := ""
+		for _, want := range append(slices.Sorted(maps.Keys(kids)), "") {
+			got := ""
+			if err := d.ChildrenAfter(f, dir, after, func(n string, _ Row) bool { got += n; return false }); err != nil || got != want {
+				t.Errorf("in %q after %q: %q, %v; want %q", dir, after, got, err, want)
+			}
+			after = want
 		}
 	}
 }

@@ -31,7 +31,7 @@ const (
 	// on top.
 	softMemory = 176 << 20
 	// firmMemory is the most that it holds for as long as that leaves an eighth to work in. The aim is
-	// a process under 256 MiB; a burst between two looks can take more.
+	// a process under 256 MiB.
 	firmMemory = 208 << 20
 )
 
@@ -39,7 +39,7 @@ const (
 // has ended. The runtime does so by itself only while it allocates: after a first sync
 // a node that has nothing to do would keep twice what it uses for good.
 func (n *Node) rest(ctx context.Context) error {
-	limitMemory()
+	limitMemory(ctx)
 	wait := restEvery
 	next := time.NewTimer(wait)
 	defer next.Stop()
@@ -50,7 +50,6 @@ func (n *Node) rest(ctx context.Context) error {
 			return nil
 		case <-next.C:
 		}
-		limitMemory()
 		allocated, reclaimable := heapUse()
 		quiet, burst := allocated-before < restQuiet, allocated-flushed >= restBurst
 		// Not on a full disk: a store that cannot be opened anew ends the daemon.
@@ -79,24 +78,22 @@ func (n *Node) rest(ctx context.Context) error {
 	}
 }
 
-// memoryLimit is how many bytes the runtime may hold where so many are in use: softMemory, or half as much again as is in use
-// where that is more, for at the limit it would collect all the time. Up to firmMemory it collects more often.
+// memoryLimit is how many bytes the runtime may hold where so many are in use: softMemory, or half as much again as is in use,
+// up to firmMemory. From where that leaves less than an eighth to work in it grows again, for at the limit the runtime would collect all the time.
 func memoryLimit(live int64) int64 {
-	limit := max(softMemory, live+live/2)
-	if live+live/8 <= firmMemory {
-		return min(limit, firmMemory)
-	}
-	return limit
+	const tight = firmMemory * 8 / 9
+	return min(max(softMemory, live+live/2), firmMemory+max(0, live-tight)*3/2)
 }
 
-// limitMemory tells the runtime its memoryLimit. Who sets GOMEMLIMIT knows better.
-func limitMemory() {
-	if os.Getenv("GOMEMLIMIT") != "" {
+// limitMemory tells the runtime its memoryLimit, now and after each collection until ctx ends. Who sets GOMEMLIMIT knows better.
+func limitMemory(ctx context.Context) {
+	if os.Getenv("GOMEMLIMIT") != "" || ctx.Err() != nil {
 		return
 	}
 	s := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(s)
 	debug.SetMemoryLimit(memoryLimit(int64(s[0].Value.Uint64())))
+	runtime.AddCleanup(new(*byte), limitMemory, ctx) // garbage at once; with a pointer, it shares its block with nothing
 }
 
 // heapUse is how many bytes were allocated since the process started, and how many a

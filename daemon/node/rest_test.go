@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"math"
 	"runtime"
 	"runtime/debug"
@@ -26,4 +27,34 @@ func TestHeapUse(t *testing.T) {
 	if _, after := heapUse(); after >= reclaimable {
 		t.Errorf("reclaimable %d bytes after they were given back, %d before", after, reclaimable)
 	}
+}
+
+// The limit leaves an eighth to work in at least, is firm for as long as that can be, and has no step: a moment with
+// a little more in use does not let the process grow by a third.
+func TestMemoryLimit(t *testing.T) {
+	t.Parallel()
+	last := memoryLimit(0)
+	for live := int64(0); live < 4<<30; live += 1 << 20 {
+		limit := memoryLimit(live)
+		if limit < live+live/8 || limit < last || limit > last+2<<20 || live+live/8 <= firmMemory && limit > firmMemory {
+			t.Fatalf("%d MiB in use: %d MiB, after %d", live>>20, limit>>20, last>>20)
+		}
+		last = limit
+	}
+}
+
+func TestLimitFollowsCollections(t *testing.T) {
+	t.Setenv("GOMEMLIMIT", "")
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	limitMemory(ctx)
+	held := make([]byte, 2*firmMemory) // never touched
+	for range 1000 {
+		if runtime.GC(); debug.SetMemoryLimit(-1) > int64(len(held)) {
+			runtime.KeepAlive(held)
+			return
+		}
+	}
+	t.Errorf("the limit stays at %d MiB", debug.SetMemoryLimit(-1)>>20)
 }

@@ -1,0 +1,172 @@
+package meta
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// outcome is what a lane stores for a sequence.
+type outcome struct {
+	Outcome
+	// head is the folder's head after the proposal was judged.
+	head Base
+	dirs dirNames
+	// pages is how many rows of their own hold Changes; 0 if the outcome's row does.
+	pages int
+}
+
+// pageWeight is the weight from which what became of a proposal's changes is cut into pages. One value of many megabytes
+// is a block of that size in the store, which is read for each of the small rows beside it.
+const pageWeight = 64 << 10
+
+// weight is about what x takes in memory with its indexes, in bytes. The rules depend on it: see maxEarlier.
+func (x ChangeOutcome) weight() int { return 256 + len(x.Proposed) + len(x.Path) + len(x.BasePath) }
+
+// weight is that of the names.
+func (n dirNames) weight() (sum int) {
+	for _, x := range n.has {
+		sum += 64 + len(x.by) + len(x.at)
+	}
+	for _, p := range n.ended {
+		sum += 16 + len(p)
+	}
+	return sum
+}
+
+// firstPage is how many of the changes make a page.
+func firstPage(changes []ChangeOutcome) (n int) {
+	for weight := 0; n < len(changes) && weight < pageWeight; n++ {
+		weight += changes[n].weight()
+	}
+	return n
+}
+
+// setOutcome stores the outcome of the entry under way. Its pages go to the store at once, after the complete entries:
+// nobody sees them before the outcome's row counts them, and after a crash the entry writes the same ones again.
+func (t *txn) setOutcome(env Envelope, o outcome) error {
+	key := outcomeKey(env.Node, env.Lane, env.Sequence)
+	if firstPage(o.Changes) < len(o.Changes) {
+		if err := t.flush(); err != nil {
+			return err
+		}
+		b := newSpillBatch(t.db, t.limit)
+		var err error
+		for ; len(o.Changes) > 0 && err == nil; o.pages++ {
+			n := firstPage(o.Changes)
+			b.set(pageKey(key, o.pages), packRow(&rowOutcomePage{changeRows(o.Changes[:n])}))
+			o.Changes, err = o.Changes[n:], b.pause()
+		}
+		if err := b.end(err); err != nil {
+			return err
+		}
+	}
+	t.set(key, packRow(o.row()))
+	return nil
+}
+
+// deleteOutcome forgets an outcome, if there is one.
+func (t *txn) deleteOutcome(n id.Node, lane id.Folder, s id.Sequence) error {
+	o, _, err := reads{t}.briefOutcome(n, lane, s)
+	key := outcomeKey(n, lane, s)
+	for i := range o.pages {
+		t.delete(pageKey(key, i))
+	}
+	t.delete(key)
+	return err
+}
+
+func (d reads) outcome(n id.Node, lane id.Folder, s id.Sequence) (outcome, bool, error) {
+	key := outcomeKey(n, lane, s)
+	b, ok, err := d.r.Get(key)
+	if err != nil || !ok {
+		return outcome{}, false, err
+	}
+	o, err := decodeOutcome(s, b)
+	for i := 0; i < o.pages && err == nil; i++ {
+		var page rowOutcomePage
+		if ok, err = d.row(pageKey(key, i), &page); err == nil && !ok {
+			err = fmt.Errorf("%w: page %d of the outcome of proposal %s is missing", ErrDamaged, i, s)
+		}
+		if err == nil {
+			o.Changes, err = appendChanges(o.Changes, page.Changes)
+		}
+	}
+	return o, err == nil, err
+}
+
+// briefOutcome does not read what became of each change, which can take many megabytes.
+func (d reads) briefOutcome(n id.Node, lane id.Folder, s id.Sequence) (outcome, bool, error) {
+	b, ok, err := d.r.Get(outcomeKey(n, lane, s))
+	if err != nil || !ok {
+		return outcome{}, false, err
+	}
+	head := min(1, len(b))
+	if before, _, after, ok := aroundChanges(b[head:]); ok {
+		b = slices.Concat(b[:head], before, []byte{0x90}, after)
+	}
+	o, err := decodeOutcome(s, b)
+	return o, err == nil, err
+}
+
+func (o outcome) row() *rowOutcome {
+	w := &rowOutcome{putFixed(o.Entry), uint8(o.Kind), o.Reason, uint64(o.Revision), putFixed(o.Hash), changeRows(o.Changes), o.Detail,
+		uint64(o.head.Revision), putFixed(o.head.Hash), nil, nil, uint64(o.dirs.seen), o.dirs.short, uint32(o.pages)}
+	for _, x := range o.dirs.has {
+		if x.at == x.by {
+			x.at = ""
+		}
+		w.Dirs = append(w.Dirs, rowDirName{bin(x.by), bin(x.at), x.moved})
+	}
+	for _, p := range o.dirs.ended {
+		w.Ended = append(w.Ended, bin(p))
+	}
+	return w
+}
+
+func changeRows(changes []ChangeOutcome) (rows []rowChangeOutcome) {
+	rows = slices.Grow(rows, len(changes))
+	for _, c := range changes {
+		rows = append(rows, rowChangeOutcome{bin(c.Proposed), uint8(c.Kind), bin(c.Path), uint64(c.Base.Own),
+			uint64(c.Base.Revision), putFixed(c.Base.Hash), c.Conflict, bin(c.BasePath)})
+	}
+	return rows
+}
+
+// decodeOutcome reads an outcome's own row.
+func decodeOutcome(s id.Sequence, b []byte) (o outcome, err error) {
+	w := new(rowOutcome)
+	if err := unpackRow(b, w); err != nil {
+		return o, err
+	}
+	o.Outcome = Outcome{Sequence: s, Kind: OutcomeKind(w.Kind), Reason: w.Reason, Revision: id.Revision(w.Revision), Detail: w.Detail}
+	o.head.Revision, o.dirs.seen, o.dirs.short, o.pages = id.Revision(w.Head), id.Revision(w.Seen), w.Short, int(w.Pages)
+	for _, x := range w.Dirs {
+		o.dirs.has = append(o.dirs.has, dirName{by: id.Path(x.By), at: cmp.Or(id.Path(x.At), id.Path(x.By)), moved: x.Moved})
+	}
+	for _, p := range w.Ended {
+		o.dirs.ended = append(o.dirs.ended, id.Path(p))
+	}
+	var e1, e2, e3, e4 error
+	o.Entry, e1 = getFixed[id.Digest](w.Entry)
+	o.Hash, e2 = getFixed[[8]byte](w.Hash)
+	o.head.Hash, e3 = getFixed[[8]byte](w.HeadHash)
+	o.Changes, e4 = appendChanges(nil, w.Changes)
+	return o, errors.Join(e1, e2, e3, e4)
+}
+
+func appendChanges(to []ChangeOutcome, rows []rowChangeOutcome) ([]ChangeOutcome, error) {
+	to = slices.Grow(to, len(rows))
+	for _, c := range rows {
+		h, err := getFixed[[8]byte](c.Hash)
+		if err != nil {
+			return to, err
+		}
+		to = append(to, ChangeOutcome{Proposed: id.Path(c.Proposed), Kind: OutcomeKind(c.Kind), Path: id.Path(c.Path),
+			Base: Base{Own: id.Sequence(c.Own), Revision: id.Revision(c.Revision), Hash: h}, Conflict: c.Conflict, BasePath: id.Path(c.BasePath)})
+	}
+	return to, nil
+}
