@@ -104,7 +104,13 @@ func TestHostileLargest(t *testing.T) {
 			}
 			check("repeated")
 			cross(t, ctx, a, b, 10)
+			settled(t, ctx, c)
 			check("synced")
+			must(t, b.Kill())
+			must(t, b.Start(ctx))
+			pids[1] = b.PID()
+			settled(t, ctx, c)
+			check("started again")
 		})
 	}
 }

@@ -18,13 +18,16 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// tag is what an item carries through the executor.
+// tag is what an item carries through the executor. Its records are only read; where there is none it is noRow.
 type tag struct {
-	row  local.Row
+	row  *local.Row
 	had  bool
-	from local.Row // of MoveFrom
+	from *local.Row // of MoveFrom
 	page *page
 }
+
+// noRow is shared: most of a large page is new.
+var noRow local.Row
 
 // bring compares the paths with the snap's head and brings what differs. A page of new
 // things is put on the belt; any other one waits for what is on it.
@@ -260,7 +263,10 @@ func (e *Engine) item(s *snap, f lstater, p id.Path, c choice) (materialize.Item
 		Path: p, Want: c.head.Entry, Version: s.head.Base(), Revision: c.head.Revision, Expect: c.disk.Stat,
 		Was: c.row.Entry, WasVersion: c.row.Base,
 	}
-	t := tag{row: c.row, had: c.had}
+	t := tag{row: &noRow, had: c.had, from: &noRow}
+	if row := c.row; row != noRow {
+		t.row = &row
+	}
 	if from := c.head.From; from != "" && from != p && c.head.Entry.Kind != meta.Absent {
 		row, had, err := e.o.Local.Get(e.o.ID, from)
 		if err != nil {
@@ -282,7 +288,7 @@ func (e *Engine) item(s *snap, f lstater, p id.Path, c choice) (materialize.Item
 			}
 		}
 		if ok {
-			it.MoveFrom, it.ExpectFrom, t.from = from, st, row
+			it.MoveFrom, it.ExpectFrom, t.from = from, st, &row
 		}
 	}
 	it.Tag = t
@@ -294,7 +300,7 @@ func (e *Engine) item(s *snap, f lstater, p id.Path, c choice) (materialize.Item
 func (e *Engine) confirm(it *materialize.Item) bool {
 	t := it.Tag.(tag)
 	row, had, err := e.o.Local.Get(e.o.ID, it.Path)
-	if err != nil || had != t.had || row != t.row || e.pendingSeq(it.Path) != 0 {
+	if err != nil || had != t.had || row != *t.row || e.pendingSeq(it.Path) != 0 {
 		return false
 	}
 	return it.MoveFrom == "" || e.pendingSeq(it.MoveFrom) == 0 && !(it.Want.Kind == meta.Dir && e.pendingBelow(it.MoveFrom))
@@ -313,18 +319,18 @@ func (e *Engine) record(results []materialize.Result) error {
 			if r.Kept != "" && t.row.File != 0 {
 				// The user was quick to put something in its place. The record stays, as the
 				// base of that, but the file is the displaced one's: it is packed before it goes.
-				row := t.row
+				row := *t.row
 				row.File, row.Unpacked = 0, false
-				b.Put(e.o.ID, r.Path, row, &t.row)
+				b.Put(e.o.ID, r.Path, row, t.row)
 			}
 			continue
 		}
 		e.trace.MarkAt(r.Path, trace.OnDisk, onDisk)
-		e.healed(b, t.row)
+		e.healed(b, *t.row)
 		if r.Want.Kind == meta.Absent {
-			e.brake.dropped(r.Path, t.row)
+			e.brake.dropped(r.Path, *t.row)
 			e.nameFreed()
-			b.Delete(e.o.ID, r.Path, t.row)
+			b.Delete(e.o.ID, r.Path, *t.row)
 			continue
 		}
 		row := local.Row{Base: r.Version, Entry: r.Want, Stat: r.Stat, Firm: true}
@@ -349,7 +355,7 @@ func (e *Engine) record(results []materialize.Result) error {
 		}
 		var old *local.Row
 		if t.had {
-			old = &t.row
+			old = t.row
 		} else if r.Stat.Kind != vfs.Dir {
 			e.brake.paths++
 		}

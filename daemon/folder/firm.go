@@ -172,7 +172,7 @@ func (e *Engine) firmItems(f vfs.FS, items []materialize.Item) {
 	e.mu.Lock()
 	firm := e.session.Firm
 	e.mu.Unlock()
-	soft := func(r local.Row) bool { return !r.Firm && r.Epoch > firm }
+	soft := func(r *local.Row) bool { return !r.Firm && r.Epoch > firm }
 	var t local.Touched
 	for _, it := range items {
 		x := it.Tag.(tag)

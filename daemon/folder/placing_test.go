@@ -22,7 +22,7 @@ func TestPlacing(t *testing.T) {
 	has("a", false, false)
 	p.begin([]materialize.Item{{Path: "a"}, {Path: "b"}})
 	p.since = p.since.Add(time.Hour) // however slow the machine is
-	p.end([]materialize.Result{{Item: materialize.Item{Path: "a"}}})
+	p.end([]materialize.Result{{Item: &materialize.Item{Path: "a"}}})
 	has("a", false, false) // it is recorded
 	has("b", true, true)
 	p.since = p.since.Add(-time.Hour - placingFor)

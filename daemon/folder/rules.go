@@ -203,7 +203,7 @@ func (e *Engine) leftBehind(results []materialize.Result) map[id.Path]bool {
 		t := r.Tag.(tag)
 		b := e.o.Local.NewBatch()
 		if t.had {
-			e.dropRow(b, r.Path, t.row)
+			e.dropRow(b, r.Path, *t.row)
 		}
 		if err := b.Commit(false); err != nil {
 			e.log.Warn("forget a directory of ignored files", "path", r.Path, "error", err)

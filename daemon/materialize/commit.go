@@ -111,7 +111,7 @@ func (c *commit) start(confirm func(*Item) bool) {
 	p := c.s.plan
 	for i := range c.res {
 		r := &c.res[i]
-		r.Item = p.items[i]
+		r.Item = &p.items[i]
 		c.item[r.Path] = i
 		switch err := c.s.at[i].err; {
 		case errors.Is(err, ErrMissing):

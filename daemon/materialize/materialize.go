@@ -91,7 +91,8 @@ func (s State) String() string {
 
 // Result is what became of one Item.
 type Result struct {
-	Item
+	// Item is the caller's own, of the slice that was staged.
+	*Item
 	State State
 	// Stat is what to record with Version when State is Done (zero for a delete).
 	Stat vfs.Stat

@@ -79,7 +79,7 @@ func (c *commit) places(d, to id.Path) []id.Path {
 	if c.goes == nil {
 		c.goes = map[id.Path]id.Path{}
 		for i := range c.res {
-			if it := &c.res[i].Item; it.MoveFrom != "" && it.Want.Kind == meta.Dir {
+			if it := c.res[i].Item; it.MoveFrom != "" && it.Want.Kind == meta.Dir {
 				c.goes[it.MoveFrom] = it.Path
 			}
 		}
