@@ -3,7 +3,6 @@ package meta
 import (
 	"bytes"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -16,6 +15,9 @@ const (
 	maxOptions     = 64
 	maxOptionName  = 64
 	maxOptionValue = 4096
+	// Each daemon has all members and all folders in memory, removed folders too: see Folder.weight.
+	maxMembers       = 256
+	maxFoldersWeight = 4 << 20
 )
 
 // The option that says where a conflict's loser goes: "copy", the default, beside the
@@ -277,6 +279,9 @@ func (t *txn) admit(e logEntry, c NodeCmd, old NodeRecord, member bool) (outcome
 	if reason := r.check(); reason != "" {
 		return refused("%s", reason), nil
 	}
+	if all, err := t.nodes(); err != nil || len(all) >= maxMembers {
+		return refused("the cluster has %d members, which is the most; `lockstep node rm` makes room", len(all)), err
+	}
 	if r.Name, err = t.freeName(r.ID, r.Name); err != nil {
 		return outcome{}, err
 	}
@@ -353,104 +358,4 @@ func (t *txn) inviteCmd(e logEntry, c InviteCmd) (outcome, error) {
 		return done, nil
 	}
 	return refused("unknown operation %d on an invite", c.Op), nil
-}
-
-func (t *txn) folderCmd(e logEntry, c FolderCmd) (outcome, error) {
-	if reason := checkOptions(c.Options); reason != "" {
-		return refused("%s", reason), nil
-	}
-	old, ok, err := reads{t}.folder(c.ID)
-	if err != nil {
-		return outcome{}, err
-	}
-	if c.Op != FolderCreate && (!ok || old.Removed) {
-		return refused("no such folder"), nil
-	}
-	n := old
-	switch c.Op {
-	case FolderCreate:
-		if ok || c.ID.IsZero() {
-			return refused("the folder's ID is taken or zero"), nil
-		}
-		n = Folder{ID: c.ID, Name: c.Name, Created: e.stamp(), CreatedBy: e.env.Node}
-	case FolderRemove:
-		n.Removed = true
-	case FolderSet:
-		if c.Name != "" {
-			n.Name = c.Name
-		}
-	default:
-		return refused("unknown operation %d on a folder", c.Op), nil
-	}
-	if reason, err := t.checkFolderName(n, old); err != nil || reason != "" {
-		return refused("%s", reason), err
-	}
-	n.Options = mergeOptions(old.Options, c.Options)
-	if len(n.Options) > maxOptions {
-		return refused("over %d options", maxOptions), nil
-	}
-	t.set(folderKey(keyFolder, n.ID), packRow(n.row()))
-	out := done
-	out.Detail = putFixed(n.ID)
-	return out, nil
-}
-
-// checkFolderName says why n cannot have its name.
-func (t *txn) checkFolderName(n, old Folder) (string, error) {
-	if n.Removed || n.Name == old.Name && n.ID == old.ID {
-		return "", nil
-	}
-	if err := id.CheckName(n.Name); err != nil {
-		return err.Error(), nil
-	}
-	if err := t.flush(); err != nil {
-		return "", err
-	}
-	all, err := reads{t.db}.folders()
-	if err != nil {
-		return "", err
-	}
-	for _, f := range all {
-		if f.ID != n.ID && !f.Removed && f.Name == n.Name {
-			return fmt.Sprintf("a folder %q exists", n.Name), nil
-		}
-	}
-	return "", nil
-}
-
-func checkOptions(o map[string]string) string {
-	if len(o) > maxOptions {
-		return fmt.Sprintf("over %d options", maxOptions)
-	}
-	for k, v := range o {
-		if k == "" || len(k) > maxOptionName || len(v) > maxOptionValue {
-			return "an option's name or value is empty or too long"
-		}
-	}
-	if v := o[optionConflicts]; v != "" && v != "copy" && v != conflictsHistory {
-		return fmt.Sprintf("conflicts=%s: want copy or history", v)
-	}
-	if v := o[OptionMerge]; v != "" && v != "none" && v != MergeText {
-		return fmt.Sprintf("%s=%s: want none or %s", OptionMerge, v, MergeText)
-	}
-	return ""
-}
-
-// mergeOptions returns old with the options of n; an empty value removes one.
-func mergeOptions(old, n map[string]string) map[string]string {
-	out := maps.Clone(old)
-	for k, v := range n {
-		if v == "" {
-			delete(out, k)
-			continue
-		}
-		if out == nil {
-			out = make(map[string]string)
-		}
-		out[k] = v
-	}
-	if len(out) == 0 {
-		return nil
-	}
-	return out
 }

@@ -45,9 +45,8 @@ type commit struct {
 	gives      bool            // the change under way is a move that gives way: see MoveGivesWay
 	called     called          // of what this commit put elsewhere than its author says
 	freed      freed
-	refusals   refusals
 	placed     map[id.Path]dirPlace // see dirPlaces
-	said       map[id.Path][]saying // by directories above, of the first saidOf outcomes too: see saidBelow
+	said       *sayings             // of the first saidOf outcomes too: see saidBelow
 	saidOf     int
 	again      map[id.Path]bool   // directories that were made for what is in them
 	found      map[id.Path]bool   // where the author has put, by that name, what was there already
@@ -63,7 +62,9 @@ type commit struct {
 	drops      dropped // of the folder's history, once dropsRead
 	dropsRead  bool
 
-	earlierWeight int // of the outcomes in earlier
+	heavy         map[id.Sequence]int // the least that outcomes weigh which were not read for that
+	namedWeight   int                 // of the outcomes that were read by their number
+	outcomeWeight int                 // of outcomes
 
 	dirNames     dirNames // of this commit; of earlier ones too, once dirNamesRead
 	dirNamesRead bool

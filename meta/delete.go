@@ -46,6 +46,11 @@ func (c *commit) delete(ch Change) error {
 		c.report(o)
 		return nil
 	}
+	if head.isDir() && c.full() {
+		o.Kind, o.Base, o.BasePath = Dropped, t.base, t.origin
+		c.report(o)
+		return nil
+	}
 	kept, err := c.survivors(t, head)
 	if err != nil {
 		return err

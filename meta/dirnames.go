@@ -74,16 +74,20 @@ func notSeenSince(earlier []*ownOutcome, err error) ([]*ownOutcome, error) {
 	return earlier, err
 }
 
-// ownDirs is ownOutcome for who needs only the names of directories: a queue of large commits can have very many conflicts.
-func (c *commit) ownDirs(s id.Sequence) (*ownOutcome, error) {
-	if o := c.earlier[s]; o != nil {
-		return &ownOutcome{outcome: o.outcome, weight: o.dirs.weight()}, nil
-	}
-	o, ok, err := reads{c.t}.briefOutcome(c.node, c.folder, s)
-	if !ok {
+// ownDirs is outcomeUpTo for who needs only the names of directories: a queue of large commits can have very many conflicts.
+func (c *commit) ownDirs(s id.Sequence, room int) (*ownOutcome, error) {
+	var o outcome
+	if read := c.earlier[s]; read != nil {
+		o = read.outcome
+	} else if brief, ok, err := (reads{c.t}).briefOutcome(c.node, c.folder, s); ok {
+		o = brief
+	} else {
 		return nil, err
 	}
-	return &ownOutcome{outcome: o, weight: o.dirs.weight()}, nil
+	if weight := o.dirs.weight(); weight <= room {
+		return &ownOutcome{outcome: o, weight: weight}, nil
+	}
+	return nil, nil
 }
 
 // readDirNames adds the names of the author's proposals whose outcomes he may not have heard of, each with the place that

@@ -225,57 +225,28 @@ func (c *commit) forgot(o ChangeOutcome) (bool, error) {
 // unknownBelow reports what the author took along with a directory, having moved it into that when history
 // did not know it any more: it is unknown at its new path too.
 func (c *commit) unknownBelow(ch Change) error {
-	if gone, err := c.dropped(); err != nil || len(gone) == 0 {
+	if gone, err := c.dropped(); err != nil || len(gone) == 0 || c.full() {
 		return err
 	}
 	if v, ok, err := c.newest(ch.Path); err != nil || ok && v.moved && !v.unseen && v.Entry.Kind != Dir {
 		return err // a file
 	}
-	earlier, err := c.unheard()
+	below, err := c.saidBelow(ch.From)
 	if err != nil {
 		return err
 	}
-	if !c.refusals.below(ch.From) && !slices.ContainsFunc(earlier, func(o *ownOutcome) bool { return o.refusals.below(ch.From) }) {
-		return nil
-	}
-	last := make(map[id.Path]OutcomeKind)
-	note := func(all []ChangeOutcome) {
-		for _, o := range all {
-			if o.Proposed.Below(ch.From) {
-				last[o.Proposed] = o.Kind
-			}
+	refused := make(map[id.Path]bool) // by the last word
+	for _, s := range below {
+		if c.around(s)[s.i].Kind == Refused {
+			refused[s.path] = true
+		} else {
+			delete(refused, s.path)
 		}
 	}
-	for _, o := range earlier {
-		note(o.Changes)
-	}
-	note(c.outcomes)
-	for _, p := range slices.Sorted(maps.Keys(last)) {
-		if last[p] == Refused {
-			c.report(ChangeOutcome{Proposed: p.Rebase(ch.From, ch.Path), Kind: Refused})
-		}
+	for _, p := range slices.Sorted(maps.Keys(refused)) {
+		c.report(ChangeOutcome{Proposed: p.Rebase(ch.From, ch.Path), Kind: Refused})
 	}
 	return nil
-}
-
-// refusals are the directories below which changes of a proposal were refused.
-type refusals map[id.Path]struct{}
-
-func (r *refusals) add(o ChangeOutcome) {
-	if o.Kind != Refused {
-		return
-	}
-	if *r == nil {
-		*r = make(refusals)
-	}
-	for p := o.Proposed.Dir(); p != ""; p = p.Dir() {
-		(*r)[p] = struct{}{}
-	}
-}
-
-func (r refusals) below(p id.Path) bool {
-	_, ok := r[p]
-	return ok
 }
 
 // Dropped returns the revisions of a folder that were dropped, in order, as few ranges as

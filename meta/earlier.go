@@ -6,16 +6,21 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// An author decides how many outcomes he leaves unacknowledged, so what one commit holds of them is bounded (decision 41). The
-// bounds are part of the rules. What is beyond them counts as not stored: a change that is built on that has no base.
+// An author decides how many outcomes he leaves unacknowledged, and how much one commit has to say, so what it holds of both is
+// bounded (decision 41). The bounds are part of the rules; weights are in bytes, see ChangeOutcome.weight.
 const (
-	// maxLookback and maxLookbackWeight bound the search through the author's newest outcomes, by number and in bytes.
+	// maxLookback and maxLookbackWeight bound the search through the author's newest outcomes.
 	maxLookback       = 1 << 12
-	maxLookbackWeight = 16 << 20
-	// maxEarlier is the weight of all outcomes that were read, from which on only those up to lightOutcome are.
-	maxEarlier   = 40 << 20
-	lightOutcome = 1 << 10
+	maxLookbackWeight = 20 << 20
+	// maxNamedWeight bounds the outcomes beside those, which are read by their number.
+	maxNamedWeight = 20 << 20
+	// maxOutcomeWeight is where a commit's own outcome is full.
+	maxOutcomeWeight = 32 << 20
 )
+
+// full reports whether the outcome has no room for what a change of a directory may have to say of each path in it, again
+// and again. Such a directory stays as it is. Other changes add a few times their own weight at most.
+func (c *commit) full() bool { return c.outcomeWeight >= maxOutcomeWeight }
 
 // ownOutcome is an earlier outcome of the author's lane, by proposed path.
 type ownOutcome struct {
@@ -24,34 +29,54 @@ type ownOutcome struct {
 	called called
 	freed  freed
 	names  bool // freed is not empty, or saysMade may be true
-
-	refusals refusals
-	weight   int // of what was read of it
+	weight int  // of what was read of it
 }
 
-// ownOutcome returns what became of the author's earlier proposal s, nil if it is
-// not stored, or beyond maxEarlier.
+// ownOutcome returns what became of the author's earlier proposal s, nil if it is not stored, or withheld.
 func (c *commit) ownOutcome(s id.Sequence) (*ownOutcome, error) {
 	if o, ok := c.earlier[s]; ok {
 		return o, nil
 	}
-	o, ok, err := reads{c.t}.outcome(c.node, c.folder, s)
-	if err != nil {
+	o, err := c.outcomeUpTo(s, maxNamedWeight-c.namedWeight)
+	if o != nil {
+		c.namedWeight += o.weight
+	} else if err == nil && c.withheld(s) {
+		_, err = c.unheard() // it may be one of those
+	}
+	return c.earlier[s], err
+}
+
+// withheld reports whether the outcome of s is stored, and was too heavy to be read. Nothing may be assumed of it then,
+// least of all that the author has heard of it.
+func (c *commit) withheld(s id.Sequence) bool { return c.heavy[s] != 0 }
+
+// outcomeUpTo is ownOutcome for an outcome of at most that weight.
+func (c *commit) outcomeUpTo(s id.Sequence, room int) (*ownOutcome, error) {
+	if o, ok := c.earlier[s]; o != nil && o.weight > room || c.heavy[s] > room {
+		return nil, nil
+	} else if ok {
+		return o, nil
+	}
+	o, weight, ok, err := reads{c.t}.outcomeUpTo(c.node, c.folder, s, room)
+	switch {
+	case err != nil:
 		return nil, err
-	}
-	weight := o.dirs.weight()
-	for _, ch := range o.Changes {
-		weight += ch.weight()
-	}
-	if !ok || c.earlierWeight >= maxEarlier && weight > lightOutcome {
+	case !ok:
 		c.earlier[s] = nil
 		return nil, nil
+	case weight > room:
+		if c.heavy == nil {
+			c.heavy = make(map[id.Sequence]int)
+		}
+		c.heavy[s] = weight
+		return nil, nil
 	}
+	delete(c.heavy, s)
+	o.Reason = "" // it has no weight
 	out := &ownOutcome{outcome: o, weight: weight, byPath: make(map[id.Path]int, len(o.Changes))}
 	for i, ch := range o.Changes {
 		out.byPath[ch.Proposed] = i
 		out.called.add(ch, o.Changes[max(i-1, 0)])
-		out.refusals.add(ch)
 		if ch.stays() {
 			out.freed.add(ch.Proposed)
 		}
@@ -60,7 +85,7 @@ func (c *commit) ownOutcome(s id.Sequence) (*ownOutcome, error) {
 	for _, x := range o.dirs.has {
 		out.called.addDir(x, o.dirs)
 	}
-	c.earlier[s], c.earlierWeight = out, c.earlierWeight+weight
+	c.earlier[s] = out
 	return out, nil
 }
 
@@ -83,16 +108,14 @@ func (o *ownOutcome) stayed(ch ChangeOutcome) bool {
 	return i > 0 && o.Changes[i-1].stays()
 }
 
-// looksBackTo reports whether a search goes on to the author's proposal s, after outcomes of that weight.
-func (c *commit) looksBackTo(s id.Sequence, weight int) bool {
-	return s > c.acked && s+maxLookback > c.seq && weight < maxLookbackWeight
-}
+// looksBackTo reports whether a search goes on to the author's proposal s.
+func (c *commit) looksBackTo(s id.Sequence) bool { return s > c.acked && s+maxLookback > c.seq }
 
 // lookBack finds the outcomes of unheard by read. The list is not nil.
-func (c *commit) lookBack(read func(id.Sequence) (*ownOutcome, error)) ([]*ownOutcome, error) {
+func (c *commit) lookBack(read func(s id.Sequence, room int) (*ownOutcome, error)) ([]*ownOutcome, error) {
 	later := []*ownOutcome{}
-	for s, weight := c.seq-1, 0; c.looksBackTo(s, weight); s-- {
-		o, err := read(s)
+	for s, room := c.seq-1, maxLookbackWeight; c.looksBackTo(s); s-- {
+		o, err := read(s, room)
 		if err != nil {
 			return nil, err
 		}
@@ -102,7 +125,7 @@ func (c *commit) lookBack(read func(id.Sequence) (*ownOutcome, error)) ([]*ownOu
 		if o == nil || !c.seen.IsNone() && max(o.Revision, o.head.Revision) <= c.seen.Revision {
 			break // the author's disk is what became of it
 		}
-		later, weight = append(later, o), weight+o.weight
+		later, room = append(later, o), room-o.weight
 	}
 	slices.Reverse(later)
 	return later, nil

@@ -3,6 +3,7 @@ package meta
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
@@ -15,8 +16,15 @@ const MaxChanges = 1 << 18
 const MaxWeight = MaxCommand - 64<<10
 
 // Weight is the change's share of MaxWeight. It is more than its encoding takes in bytes, and about an eighth of what judging it
-// takes where it is a conflict: its names are in the outcome then, in a record and in the index of those.
-func (c Change) Weight() int { return 256 + 3*(len(c.Path)+len(c.From)+len(c.Entry.Target)) }
+// takes where it is a conflict: its names are in the outcome then, in a record and in the index of those. Each directory above it
+// may have to be made: those beyond freeDepth count.
+func (c Change) Weight() int {
+	deeper := max(0, strings.Count(string(c.Path), "/")-freeDepth)
+	return 256 + 3*(len(c.Path)+len(c.From)+len(c.Entry.Target)) + deeper*(128+min(len(c.Path), id.MaxPath)/2)
+}
+
+// freeDepth is deeper than nearly all that people have.
+const freeDepth = 16
 
 // checkWeight refuses a commit whose changes weigh more than MaxWeight together.
 func checkWeight(sum int) error {

@@ -10,8 +10,11 @@ import (
 // maxMessage is the longest commit message in bytes.
 const maxMessage = 16 << 10
 
+// maxReason is how many characters of a refusal's reason are kept: it may quote what was proposed.
+const maxReason = 1 << 10
+
 func refused(format string, a ...any) outcome {
-	return outcome{Outcome: Outcome{Kind: Refused, Reason: fmt.Sprintf(format, a...)}}
+	return outcome{Outcome: Outcome{Kind: Refused, Reason: fmt.Sprintf("%.*s", maxReason, fmt.Sprintf(format, a...))}}
 }
 
 // command does a whole proposal's command.
@@ -67,13 +70,8 @@ const keptClusterOutcomes = 256
 func (t *txn) trim(env Envelope, lane *rowLane, acked id.Sequence) error {
 	first := max(lane.First, 1)
 	last := min(uint64(acked), uint64(env.Sequence)-1)
-	for s := first; s <= last; s++ {
-		if err := t.deleteOutcome(env.Node, env.Lane, id.Sequence(s)); err != nil {
-			return err
-		}
-	}
 	lane.First = max(lane.First, last+1)
-	return nil
+	return t.deleteOutcomes(env.Node, env.Lane, id.Sequence(first), id.Sequence(last))
 }
 
 // revision runs do as one commit of a folder. do refuses with a reason before it

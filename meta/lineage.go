@@ -26,7 +26,7 @@ type target struct {
 	carried bool
 	// deleted is the revision in which others deleted the entry, 0 if they did not.
 	deleted id.Revision
-	// unknown: the author has there what history did not know any more when it was moved.
+	// unknown: the author has there what history did not know any more when it was moved, or whose outcome is withheld.
 	unknown bool
 	// moves is the path of what a move brings here, "" for other changes.
 	moves id.Path
@@ -89,6 +89,7 @@ func (c *commit) resolveOwn(p id.Path, s id.Sequence) (target, error) {
 	}
 	o, err := c.ownOutcome(s)
 	if err != nil || o == nil {
+		t.unknown = c.withheld(s)
 		return t, err
 	}
 	after := o.head
@@ -230,12 +231,12 @@ func (c *commit) earlierCopy(p id.Path) (id.Path, uint64, bool, error) {
 			return x.To, x.conflict, true, err
 		}
 	}
-	for s, weight := c.seq-1, 0; c.looksBackTo(s, weight); s-- {
-		o, err := c.ownOutcome(s)
+	for s, room := c.seq-1, maxLookbackWeight; c.looksBackTo(s); s-- {
+		o, err := c.outcomeUpTo(s, room)
 		if err != nil || o == nil {
 			return "", 0, false, err
 		}
-		weight += o.weight
+		room -= o.weight
 		i, ok := o.byPath[p]
 		if !ok || o.Changes[i].Kind != Copied {
 			continue
@@ -400,7 +401,7 @@ func (c *commit) report(o ChangeOutcome) {
 	}
 	c.outcomes = append(c.outcomes, o)
 	c.called.add(o, c.outcomes[max(len(c.outcomes)-2, 0)])
-	c.refusals.add(o)
+	c.outcomeWeight += o.weight()
 	if o.stays() {
 		c.freed.add(o.Proposed)
 	}

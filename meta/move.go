@@ -66,7 +66,7 @@ func (c *commit) moveFrom(ch Change, src target, head version) (err error) {
 	stays := dst.path == src.path
 	if stays {
 		o.Kind = Unchanged
-	} else {
+	} else if stays = head.isDir() && c.full(); !stays {
 		fits, err := c.fits(head, dst.path, over.live())
 		if err != nil {
 			return err
@@ -167,7 +167,7 @@ func (c *commit) moveGone(ch Change, src target, tomb version) error {
 			return err
 		}
 	}
-	known := was.live()
+	known := was.live() && !(was.isDir() && c.full())
 	if known && was.Entry.Kind == Dir {
 		var err error
 		if known, err = c.knowsBelow(src); err != nil {

@@ -212,7 +212,7 @@ func (c *commit) madeAs(v version) (id.Path, error) {
 		return "", err
 	}
 	o, err := c.ownOutcome(h.Sequence)
-	if err != nil {
+	if err != nil || c.withheld(h.Sequence) {
 		return "", err
 	}
 	by := v.Path
@@ -346,7 +346,7 @@ func (c *commit) unheard() ([]*ownOutcome, error) {
 	if c.later != nil {
 		return c.later, nil
 	}
-	later, err := c.lookBack(c.ownOutcome)
+	later, err := c.lookBack(c.outcomeUpTo)
 	if err != nil {
 		return nil, err
 	}

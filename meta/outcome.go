@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -23,8 +24,15 @@ type outcome struct {
 // is a block of that size in the store, which is read for each of the small rows beside it.
 const pageWeight = 64 << 10
 
-// weight is about what x takes in memory with its indexes, in bytes. The rules depend on it: see maxEarlier.
+// weight is about what x takes in memory with its indexes, in bytes. The rules depend on it: see earlier.go.
 func (x ChangeOutcome) weight() int { return 256 + len(x.Proposed) + len(x.Path) + len(x.BasePath) }
+
+func weightOf(changes []ChangeOutcome) (sum int) {
+	for _, x := range changes {
+		sum += x.weight()
+	}
+	return sum
+}
 
 // weight is that of the names.
 func (n dirNames) weight() (sum int) {
@@ -68,6 +76,23 @@ func (t *txn) setOutcome(env Envelope, o outcome) error {
 	return nil
 }
 
+// fewOutcomes is up to how many outcomes are deleted by their numbers: to look which there are ends the batch.
+const fewOutcomes = 64
+
+// deleteOutcomes forgets those of a lane from first to last. A lane may have left any amount of numbers out.
+func (t *txn) deleteOutcomes(n id.Node, lane id.Folder, first, last id.Sequence) (err error) {
+	if last >= first && last-first >= fewOutcomes {
+		return reads{t}.each(outcomeKey(n, lane, first), outcomeKey(n, lane, last+1), func(k, _ []byte) error {
+			t.delete(k)
+			return nil
+		})
+	}
+	for s := first; s <= last && err == nil; s++ {
+		err = t.deleteOutcome(n, lane, s)
+	}
+	return err
+}
+
 // deleteOutcome forgets an outcome, if there is one.
 func (t *txn) deleteOutcome(n id.Node, lane id.Folder, s id.Sequence) error {
 	o, _, err := reads{t}.briefOutcome(n, lane, s)
@@ -80,22 +105,30 @@ func (t *txn) deleteOutcome(n id.Node, lane id.Folder, s id.Sequence) error {
 }
 
 func (d reads) outcome(n id.Node, lane id.Folder, s id.Sequence) (outcome, bool, error) {
+	o, _, ok, err := d.outcomeUpTo(n, lane, s, math.MaxInt)
+	return o, ok, err
+}
+
+// outcomeUpTo reads an outcome and its weight. Where that is over room it stops, and o is not whole.
+func (d reads) outcomeUpTo(n id.Node, lane id.Folder, s id.Sequence, room int) (o outcome, weight int, ok bool, err error) {
 	key := outcomeKey(n, lane, s)
 	b, ok, err := d.r.Get(key)
 	if err != nil || !ok {
-		return outcome{}, false, err
+		return outcome{}, 0, false, err
 	}
-	o, err := decodeOutcome(s, b)
-	for i := 0; i < o.pages && err == nil; i++ {
+	o, err = decodeOutcome(s, b)
+	weight = o.dirs.weight() + weightOf(o.Changes)
+	for i := 0; i < o.pages && weight <= room && err == nil; i++ {
 		var page rowOutcomePage
 		if ok, err = d.row(pageKey(key, i), &page); err == nil && !ok {
 			err = fmt.Errorf("%w: page %d of the outcome of proposal %s is missing", ErrDamaged, i, s)
 		}
-		if err == nil {
+		if had := len(o.Changes); err == nil {
 			o.Changes, err = appendChanges(o.Changes, page.Changes)
+			weight += weightOf(o.Changes[had:])
 		}
 	}
-	return o, err == nil, err
+	return o, weight, err == nil, err
 }
 
 // briefOutcome does not read what became of each change, which can take many megabytes.

@@ -2,8 +2,14 @@ package meta
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"maps"
+	"math"
+	"math/bits"
 	"reflect"
+	"slices"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -68,37 +74,134 @@ func TestOutcomeInPages(t *testing.T) {
 	})
 }
 
-// TestEarlierOutcomesAreBounded: however much an author leaves unacknowledged, a commit holds a bounded weight of it. What
-// he builds on a small outcome behind all that is an edit still; on a large one it is kept beside.
+// spend has a node make outcomes that use up all that a commit reads of them, and returns changes that are built on each.
+func (w *world) spend(n id.Node) (built []Change) {
+	const each = 2 << 20
+	for i := range (maxLookbackWeight+maxNamedWeight)/each + 1 {
+		built = append(built, put(id.Path(fmt.Sprint("new", i)), own(w.commit(n, inVain(each)...).Sequence), file("one")))
+	}
+	return built
+}
+
+// TestEarlierOutcomesAreBounded: however much an author leaves unacknowledged, a commit holds a bounded weight of it. What he
+// builds on a proposal that went as he said is an edit still. Of an outcome that is withheld nothing is assumed: no file goes.
 func TestEarlierOutcomesAreBounded(t *testing.T) {
 	t.Parallel()
-	const each = 4 << 20
 	w := newUnjudged(t)
-	light := w.commit(nodeA, put("light", Base{}, file("one"))).Sequence
-	heavy := w.commit(nodeA, append(inVain(2*lightOutcome), put("heavy", Base{}, file("one")))...).Sequence
-	var built []Change
-	for i := range maxEarlier/each + 2 {
-		built = append(built, put(id.Path(fmt.Sprint("new", i)), own(w.commit(nodeA, inVain(each)...).Sequence), file("one")))
-	}
+	w.commit(nodeA, put("a", Base{}, file("a")), put("c", Base{}, file("c")), put("back", Base{}, file("old")))
+	first := w.head()
+	w.commit(nodeB, mv("a", "b", first))
+	plain := w.commit(nodeA, put("plain", Base{}, file("one"))).Sequence
+	heavy := w.commit(nodeA, append(inVain(2<<20), edit("a", first, file("followed")), edit("back", first, file("new")))...).Sequence
+	built := w.spend(nodeA)
 
 	x := newTxn(w.db, maxBatch)
 	c, err := newCommit(x, w.folder, Envelope{Node: nodeA, Sequence: w.seqs[nodeA][w.folder] + 1}, 0)
-	if err != nil {
-		t.Fatal(err)
+	if err == nil {
+		_, err = c.changes(CommitCmd{Changes: built})
 	}
-	if later, err := c.unheard(); err != nil || len(later) != maxLookbackWeight/each {
-		t.Errorf("%d outcomes are searched: %v", len(later), err)
+	held := 0
+	for _, o := range c.earlier {
+		held += weightOf(o.Changes)
 	}
-	if _, err := c.changes(CommitCmd{Changes: built}); err != nil || c.earlierWeight > maxEarlier+2*each {
-		t.Errorf("%d MiB of outcomes are held: %v", c.earlierWeight>>20, err)
-	}
-	if err := x.close(); err != nil {
-		t.Fatal(err)
+	if err = errors.Join(err, x.close()); err != nil || held > maxLookbackWeight+maxNamedWeight || len(c.later) == 0 {
+		t.Errorf("%d MiB of outcomes are held, %d are searched: %v", held>>20, len(c.later), err)
 	}
 
-	o := w.commit(nodeA, append(built, edit("light", own(light), file("two")), edit("heavy", own(heavy), file("two")))...)
-	if len(o.Changes) != 1 || o.Changes[0].Proposed != "heavy" || o.Changes[0].Kind != Copied {
-		t.Errorf("outcome: %+v", o.Changes)
+	w.commit(nodeA, append(built, edit("plain", own(plain), file("two")), edit("back", own(heavy), file("old")), mv("c", "b", first))...)
+	w.wantAt("plain", "two")
+	live := w.live()
+	for _, text := range []string{"followed", "c", "new", "old"} {
+		if live[file(text).Content] == "" {
+			t.Errorf("%q is in no file:\n%s", text, w.tree())
+		}
 	}
 	w.checkInvariants()
+}
+
+// TestFullOutcome: a commit that deletes or moves a directory of others' files again and again has a bounded outcome. Beyond
+// that directories stay, and files are judged as ever.
+func TestFullOutcome(t *testing.T) {
+	t.Parallel()
+	files := inVain(1 << 20)
+	for i, ch := range files {
+		files[i] = put("d/"+ch.Path, Base{}, file("a"))
+	}
+	for name, again := range map[string][]Change{
+		"deleted": {del("d", Base{})},
+		"moved":   {mv("d", "e", Base{}), mv("e", "d", Base{})},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newUnjudged(t)
+			w.commit(nodeA, append(files[:len(files):len(files)], put("x", Base{}, file("x")), put("y", Base{}, file("y")))...)
+			o := w.from(nodeB, Base{}, append(slices.Repeat(again, 2*maxOutcomeWeight>>20), del("x", w.head()), mv("y", "z", w.head()))...)
+			if weight := weightOf(o.Changes); weight < maxOutcomeWeight || weight > maxOutcomeWeight+3<<20 {
+				t.Errorf("the outcome weighs %d MiB", weight>>20)
+			}
+			if live := w.live(); live[file("a").Content] == "" || live[file("x").Content] != "" || live[file("y").Content] != "z" {
+				t.Errorf("the files are at %.40q", slices.Collect(maps.Values(live)))
+			}
+			w.checkInvariants()
+		})
+	}
+}
+
+// TestNumbersLeftOut: outcomes are forgotten across any amount of numbers that a lane has left out.
+func TestNumbersLeftOut(t *testing.T) {
+	t.Parallel()
+	w := newUnjudged(t)
+	w.commit(nodeB, inVain(2*pageWeight)...)
+	b2 := id.Node{0xb2}
+	w.must(w.replace(nodeA, nodeB, b2))
+	w.seqs[b2][w.folder] = 1 << 60
+	w.must(w.do(b2, CommitCmd{Folder: w.folder, Origin: OriginEdit, Acked: 1 << 60}))
+	if rows, _ := w.outcomeRows(b2); rows != 1 {
+		t.Errorf("%d rows are left", rows)
+	}
+	w.seqs[b2][id.Folder{}] = math.MaxUint64 - 1
+	w.must(w.do(b2, FeatureCmd{Level: 1}))
+}
+
+// TestReasonsAreShort: a refusal does not quote at length what was proposed.
+func TestReasonsAreShort(t *testing.T) {
+	t.Parallel()
+	w := newUnjudged(t)
+	for _, c := range []Command{
+		TagCmd{Folder: w.folder, Name: strings.Repeat("\x00", 1<<20), Revision: 1},
+		CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: []Change{del(id.Path(strings.Repeat("\x00", id.MaxPath)), Base{})}},
+	} {
+		if reason := w.reason(w.do(nodeA, c)); reason == "" || len(reason) > maxReason {
+			t.Errorf("%T: a reason of %d bytes", c, len(reason))
+		}
+	}
+}
+
+func TestSayings(t *testing.T) {
+	t.Parallel()
+	paths := rapid.SampledFrom([]id.Path{"a", "a b", "a.b", "a/a", "a/a/a", "a/b", "a0", "b", "b/a"})
+	rapid.Check(t, func(r *rapid.T) {
+		var s sayings
+		var all []ChangeOutcome
+		for range rapid.IntRange(0, 20).Draw(r, "times") {
+			from := len(all)
+			for _, p := range rapid.SliceOfN(paths, 0, 6).Draw(r, "paths") {
+				all = append(all, ChangeOutcome{Proposed: p})
+			}
+			s.add(nil, all, from)
+			d := paths.Draw(r, "below")
+			var got, want []int
+			for _, x := range s.below(d) {
+				got = append(got, int(x.i))
+			}
+			for i, x := range all {
+				if x.Proposed.Below(d) {
+					want = append(want, i)
+				}
+			}
+			if !slices.Equal(got, want) || len(s.runs) > bits.Len(uint(len(all))) {
+				r.Fatalf("below %q in %d runs: %v, want %v", d, len(s.runs), got, want)
+			}
+		}
+	})
 }

@@ -105,16 +105,16 @@ func (c *commit) dirSince(p id.Path, r id.Revision) (is bool, err error) {
 // stayed is for a directory that is at at, though its author gives it another name: what his earlier proposals, whose
 // outcomes he may not have heard of, put elsewhere from it has its new name too, and is there.
 func (c *commit) stayed(ch Change, at id.Path) error {
+	if c.full() {
+		return nil
+	}
 	below, err := c.saidBelow(ch.From)
 	if err != nil || len(below) == 0 {
 		return err
 	}
 	last := make(map[id.Path]ChangeOutcome)
 	for _, s := range below {
-		all := c.outcomes
-		if s.of != nil {
-			all = s.of.Changes
-		}
+		all := c.around(s)
 		x := all[s.i]
 		if x.Kind == Dropped && !all[max(s.i-1, 0)].stays() {
 			x.Path = "" // a deletion
@@ -155,38 +155,6 @@ func (c *commit) stayed(ch Change, at id.Path) error {
 		c.reportMove(Change{From: p}, x)
 	}
 	return nil
-}
-
-// saying is where something is said of a path: in an earlier outcome, or, without one, in that of the commit under way.
-type saying struct {
-	of *ownOutcome
-	i  int
-}
-
-// saidBelow returns what the author's proposals, whose outcomes he may not have heard of, and this one say of paths below
-// d, oldest first. It is asked for each move that stays: thousands, where two have renamed the same.
-func (c *commit) saidBelow(d id.Path) ([]saying, error) {
-	note := func(p id.Path, s saying) {
-		for q := p.Dir(); q != ""; q = q.Dir() {
-			c.said[q] = append(c.said[q], s)
-		}
-	}
-	if c.said == nil {
-		earlier, err := c.unheard()
-		if err != nil {
-			return nil, err
-		}
-		c.said = make(map[id.Path][]saying)
-		for _, o := range earlier {
-			for i, x := range o.Changes {
-				note(x.Proposed, saying{o, i})
-			}
-		}
-	}
-	for ; c.saidOf < len(c.outcomes); c.saidOf++ {
-		note(c.outcomes[c.saidOf].Proposed, saying{nil, c.saidOf})
-	}
-	return c.said[d], nil
 }
 
 // goneAbove is ch, which an own proposal says of p, or what it says of a directory above p where ch was a deletion: what the

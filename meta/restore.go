@@ -45,7 +45,7 @@ func (c *commit) hadBelow(base Base, v version) (t target, ok bool, err error) {
 func (c *commit) hadUnseen(t *target, v version, s id.Sequence) (bool, error) {
 	o, err := c.ownOutcome(s)
 	if err != nil || o == nil {
-		return err == nil, err // he has heard of it, and has what history has there
+		return err == nil && !c.withheld(s), err // he has heard of it, and has what history has there
 	}
 	for _, x := range slices.Backward(o.Changes) {
 		if x.Path != t.path {

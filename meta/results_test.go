@@ -141,3 +141,46 @@ func TestTooHeavy(t *testing.T) {
 		}
 	}
 }
+
+// TestDeepPathsWeigh: a commit cannot have millions of directories made above its paths.
+func TestDeepPathsWeigh(t *testing.T) {
+	t.Parallel()
+	for depth := freeDepth; depth < id.MaxPath/2; depth *= 2 {
+		c := put(id.Path(strings.Repeat("a/", depth)+"f"), Base{}, file("a"))
+		if n := MaxWeight / c.Weight(); n < 4 || n*(depth-freeDepth) > MaxWeight/128 {
+			t.Errorf("%d changes of depth %d", n, depth)
+		}
+	}
+}
+
+// TestRecordsAreBounded: folders and members, which each daemon has in memory, cannot be made without end.
+func TestRecordsAreBounded(t *testing.T) {
+	t.Parallel()
+	w := newUnjudged(t)
+	options := map[string]string{}
+	for i := range maxOptions {
+		options[fmt.Sprint("o", i)] = strings.Repeat("x", maxOptionValue)
+	}
+	made := byte(0)
+	for ; w.do(nodeA, FolderCmd{Op: FolderCreate, ID: id.Folder{9, made}, Name: fmt.Sprint("f", made), Options: options}).Kind == Accepted; made++ {
+		if int(made)*maxOptions*maxOptionValue > maxFoldersWeight {
+			t.Fatalf("%d folders with all options", made)
+		}
+	}
+	w.must(w.do(nodeA, FolderCmd{Op: FolderSet, ID: id.Folder{9, 0}, Options: map[string]string{"o0": ""}}))
+	w.must(w.do(nodeA, FolderCmd{Op: FolderRemove, ID: id.Folder{9, 1}}))
+	w.must(w.do(nodeA, FolderCmd{Op: FolderCreate, ID: id.Folder{9, made}, Name: "plain"}))
+
+	admit := func(i int) Outcome {
+		n := id.Node{9, byte(i), byte(i >> 8)}
+		w.must(w.do(nodeA, InviteCmd{Op: InviteAdd, Hash: id.Digest(n)}))
+		return w.do(nodeA, NodeCmd{Op: NodeAdmit, Invite: id.Digest(n), Record: NodeRecord{ID: n, Name: fmt.Sprint("n", i)}})
+	}
+	for i := 3; i < maxMembers; i++ {
+		w.must(admit(i))
+	}
+	if r := w.reason(admit(maxMembers)); !strings.Contains(r, "node rm") {
+		t.Errorf("one more member: %q", r)
+	}
+	w.must(w.replace(nodeA, nodeB, id.Node{0xb2}))
+}

@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -26,7 +27,13 @@ func heaviest(dir string, length, from int, like meta.Change) (all []meta.Change
 // next is the member's next proposal, of these changes. It acknowledges no outcome.
 func (e *evil) next(changes []meta.Change) []byte {
 	e.t.Helper()
-	body, err := meta.EncodeCommand(meta.CommitCmd{Folder: e.folder, Origin: meta.OriginEdit, Changes: changes})
+	return e.nextOf(meta.CommitCmd{Folder: e.folder, Origin: meta.OriginEdit, Changes: changes})
+}
+
+// nextOf is next for any command of the folder.
+func (e *evil) nextOf(c meta.Command) []byte {
+	e.t.Helper()
+	body, err := meta.EncodeCommand(c)
 	must(e.t, err)
 	e.seq++
 	return append(e.envelope(e.folder, e.seq), body.Marshal()...)
@@ -42,7 +49,7 @@ func (e *evil) insist(ctx context.Context, proposal []byte, words string) {
 	cl.Timeout = 2 * time.Minute
 	defer cl.CloseIdleConnections()
 	must(e.t, harness.Until(ctx, "the answer", func() error {
-		if got := e.post(cl, "/v1/propose", proposal); !strings.Contains(got, words) || strings.Contains(got, reason) {
+		if got := e.post(cl, "/v1/propose", proposal); !strings.Contains(got, words) || words != reason && strings.Contains(got, reason) {
 			return fmt.Errorf("%.300q", got)
 		}
 		return nil
@@ -115,29 +122,65 @@ func TestHostileLargest(t *testing.T) {
 	}
 }
 
-// TestHostileUnheard: a member who acknowledges none of his outcomes, each as large as can be, and then builds on all of them,
-// takes no daemon's memory.
-func TestHostileUnheard(t *testing.T) {
+// TestHostileAmplified: small messages that would have a state machine hold many times their weight take no daemon's memory.
+func TestHostileAmplified(t *testing.T) {
 	long(t)
-	ctx := within(t, 20*time.Minute)
-	c := shared(t, ctx, 2, direct)
-	a, b := c.Nodes[0], c.Nodes[1]
-	writeFile(t, a, "x", []byte("1"))
-	everywhere(t, ctx, c, a)
-	pids := [2]int{a.PID(), b.PID()}
-	e := admitted(t, ctx, a)
-	e.propose(meta.Session{})
 	link := meta.Change{Op: meta.OpPut, Mask: meta.FieldsAll, Entry: meta.Entry{Kind: meta.Symlink, Target: "x"}}
-	var built []meta.Change
-	for i := range 30 {
-		e.insist(ctx, e.next(heaviest("none", 6, 0, meta.Change{Op: meta.OpDelete})), answered)
-		link.Path, link.Base = id.Path(fmt.Sprint("own", i)), meta.Base{Own: id.Sequence(e.seq)}
-		built = append(built, link)
+	gone := meta.Change{Op: meta.OpDelete}
+	at := func(c meta.Change, p string) meta.Change { c.Path = id.Path(p); return c }
+	stays := meta.Change{Op: meta.OpMove, From: "x", Path: "x"}
+	// unheard makes outcomes that are as large as can be, and returns changes that are built on all of them.
+	unheard := func(ctx context.Context, e *evil) (built []meta.Change) {
+		for i := range 30 {
+			e.insist(ctx, e.next(heaviest("none", 6, 0, gone)), answered)
+			built = append(built, at(link, fmt.Sprint("own", i)))
+			built[i].Base.Own = id.Sequence(e.seq)
+		}
+		return append(built, at(link, "new/link"), stays)
 	}
-	link.Path, link.Base = "new/link", meta.Base{} // it is looked for among all
-	e.insist(ctx, e.next(append([]meta.Change{link}, built...)), answered)
-	cross(t, ctx, a, b, 10)
-	for i, n := range c.Nodes {
-		unharmed(t, n, pids[i])
+	for name, attack := range map[string]func(context.Context, *evil){
+		"outcomes that are never acknowledged": func(ctx context.Context, e *evil) {
+			e.insist(ctx, e.next(unheard(ctx, e)), answered)
+		},
+		"with a directory that is deleted again and again": func(ctx context.Context, e *evil) {
+			e.insist(ctx, e.next(append(unheard(ctx, e), slices.Repeat([]meta.Change{at(gone, "d")}, 60_000)...)), answered)
+		},
+		"a directory moved to and fro": func(ctx context.Context, e *evil) {
+			e.insist(ctx, e.next(slices.Repeat([]meta.Change{{Op: meta.OpMove, From: "d", Path: "e"}, {Op: meta.OpMove, From: "e", Path: "d"}}, 30_000)), answered)
+		},
+		"deep paths": func(ctx context.Context, e *evil) {
+			var all []meta.Change
+			for i := range 1300 {
+				all = append(all, at(link, fmt.Sprint(i, strings.Repeat("/a", 2000))))
+			}
+			e.insist(ctx, e.next(all), "too large")
+			e.seq--
+			e.insist(ctx, e.next(all[:3]), answered)
+		},
+		"giant names": func(ctx context.Context, e *evil) {
+			for range 10 {
+				e.insist(ctx, e.nextOf(meta.TagCmd{Folder: e.folder, Name: strings.Repeat("\x00", meta.MaxCommand-100)}), reason)
+			}
+			e.insist(ctx, e.next([]meta.Change{at(link, "new/link")}), answered)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ctx := within(t, 20*time.Minute)
+			c := shared(t, ctx, 2, direct)
+			a, b := c.Nodes[0], c.Nodes[1]
+			writeFile(t, a, "x", []byte("1"))
+			for i := range 100 {
+				writeFile(t, a, fmt.Sprint("d/", i), []byte("1"))
+			}
+			everywhere(t, ctx, c, a)
+			pids := [2]int{a.PID(), b.PID()}
+			e := admitted(t, ctx, a)
+			e.propose(meta.Session{})
+			attack(ctx, e)
+			cross(t, ctx, a, b, 10)
+			for i, n := range c.Nodes {
+				unharmed(t, n, pids[i])
+			}
+		})
 	}
 }

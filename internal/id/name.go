@@ -12,7 +12,7 @@ const MaxName = 63
 // names are [a-z0-9][a-z0-9._-]{0,62}.
 func CheckName(s string) error {
 	if s == "" || len(s) > MaxName {
-		return fmt.Errorf("name %q: want 1 to %d characters", s, MaxName)
+		return fmt.Errorf("name %.200q: want 1 to %d characters", s, MaxName)
 	}
 	for i, c := range []byte(s) {
 		if !nameByte(c, i == 0) {
