@@ -62,9 +62,9 @@ type commit struct {
 	drops      dropped // of the folder's history, once dropsRead
 	dropsRead  bool
 
-	heavy         map[id.Sequence]int // the least that outcomes weigh which were not read for that
-	namedWeight   int                 // of the outcomes that were read by their number
-	outcomeWeight int                 // of outcomes
+	heavy       map[id.Sequence]int // the least that outcomes weigh which were not read for that
+	namedWeight int                 // of the outcomes that were read by their number
+	burden
 
 	dirNames     dirNames // of this commit; of earlier ones too, once dirNamesRead
 	dirNamesRead bool

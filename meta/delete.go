@@ -77,6 +77,9 @@ func (c *commit) delete(ch Change) error {
 // surviving reports one path that a delete leaves, and records it if the author
 // deleted an entry that was edited meanwhile.
 func (c *commit) surviving(ch Change, t target, head, v version) error {
+	if err := c.burst(); err != nil {
+		return err
+	}
 	if away, err := c.notMeant(t, head, v); err != nil || away {
 		c.report(ChangeOutcome{Proposed: v.Path.Rebase(t.path, ch.Path), Kind: Unchanged}) // what it makes there next is new
 		return err
@@ -208,7 +211,7 @@ func (c *commit) survivors(t target, head version) (keepers, error) {
 		return k, err
 	}
 	base = c.below()
-	return k, d.below(c.folder, head.Path, c.rev, judge)
+	return k, c.walk(d, head.Path, c.rev, judge)
 }
 
 // removeTree writes tombstones for head and all below it, but for the keepers.
@@ -224,7 +227,7 @@ func (c *commit) removeTree(head version, kept keepers) error {
 		if err != nil {
 			return err
 		}
-		if err := d.below(c.folder, head.Path, c.rev, remove); err != nil {
+		if err := c.walk(d, head.Path, c.rev, remove); err != nil {
 			return err
 		}
 	}
@@ -234,6 +237,9 @@ func (c *commit) removeTree(head version, kept keepers) error {
 // clear removes all below the directory at t.path for an entry of another kind,
 // unless the author had not seen some of it: then nothing, and it reports true.
 func (c *commit) clear(t target) (blocked bool, err error) {
+	if c.full() {
+		return true, nil
+	}
 	head, _, err := c.newest(t.path)
 	if err != nil {
 		return false, err

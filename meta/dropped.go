@@ -244,6 +244,9 @@ func (c *commit) unknownBelow(ch Change) error {
 		}
 	}
 	for _, p := range slices.Sorted(maps.Keys(refused)) {
+		if err := c.burst(); err != nil {
+			return err
+		}
 		c.report(ChangeOutcome{Proposed: p.Rebase(ch.From, ch.Path), Kind: Refused})
 	}
 	return nil

@@ -6,21 +6,15 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// An author decides how many outcomes he leaves unacknowledged, and how much one commit has to say, so what it holds of both is
-// bounded (decision 41). The bounds are part of the rules; weights are in bytes, see ChangeOutcome.weight.
+// An author decides how many outcomes he leaves unacknowledged, so what one commit holds of them is bounded (decision 41).
+// The bounds are part of the rules; weights are in bytes, see ChangeOutcome.weight.
 const (
 	// maxLookback and maxLookbackWeight bound the search through the author's newest outcomes.
 	maxLookback       = 1 << 12
 	maxLookbackWeight = 20 << 20
 	// maxNamedWeight bounds the outcomes beside those, which are read by their number.
 	maxNamedWeight = 20 << 20
-	// maxOutcomeWeight is where a commit's own outcome is full.
-	maxOutcomeWeight = 32 << 20
 )
-
-// full reports whether the outcome has no room for what a change of a directory may have to say of each path in it, again
-// and again. Such a directory stays as it is. Other changes add a few times their own weight at most.
-func (c *commit) full() bool { return c.outcomeWeight >= maxOutcomeWeight }
 
 // ownOutcome is an earlier outcome of the author's lane, by proposed path.
 type ownOutcome struct {
@@ -119,13 +113,16 @@ func (c *commit) lookBack(read func(s id.Sequence, room int) (*ownOutcome, error
 		if err != nil {
 			return nil, err
 		}
-		if o != nil && o.Revision == 0 && o.head.IsNone() {
+		if o == nil {
+			break
+		}
+		if room -= o.weight; o.Revision == 0 && o.head.IsNone() {
 			continue // no commit: a tag, or what was refused
 		}
-		if o == nil || !c.seen.IsNone() && max(o.Revision, o.head.Revision) <= c.seen.Revision {
+		if !c.seen.IsNone() && max(o.Revision, o.head.Revision) <= c.seen.Revision {
 			break // the author's disk is what became of it
 		}
-		later, room = append(later, o), room-o.weight
+		later = append(later, o)
 	}
 	slices.Reverse(later)
 	return later, nil

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -75,7 +76,7 @@ func (t *txn) trim(env Envelope, lane *rowLane, acked id.Sequence) error {
 }
 
 // revision runs do as one commit of a folder. do refuses with a reason before it
-// has made any effect.
+// has made any effect, or with errBurst.
 func (t *txn) revision(e logEntry, f id.Folder, lane *rowLane, origin Origin, message string, target id.Revision, acked id.Sequence, do func(*commit) (string, error)) (outcome, error) {
 	if f != e.env.Lane || f.IsZero() {
 		return refused("a folder's command belongs into its lane"), nil
@@ -99,6 +100,9 @@ func (t *txn) revision(e logEntry, f id.Folder, lane *rowLane, origin Origin, me
 	}
 	x.origin, x.acked, x.history = origin, acked, rec.Options[optionConflicts] == conflictsHistory
 	reason, err := do(x)
+	if errors.Is(err, errBurst) {
+		reason, err = errBurst.Error(), x.abandon()
+	}
 	if err != nil {
 		return outcome{}, err
 	}
@@ -149,6 +153,9 @@ func (c *commit) changes(cmd CommitCmd) (reason string, err error) {
 		}
 		if err == nil {
 			err = c.nameDirs(ch, c.outcomes[said:])
+		}
+		if err == nil {
+			err = c.burst()
 		}
 		if err != nil {
 			return "", fmt.Errorf("change of %q: %w", string(ch.Path), err)

@@ -26,7 +26,7 @@ func (t *txn) folderCmd(e logEntry, c FolderCmd) (outcome, error) {
 		}
 		n = Folder{ID: c.ID, Name: c.Name, Created: e.stamp(), CreatedBy: e.env.Node}
 	case FolderRemove:
-		n.Removed = true
+		n.Removed, old.Options, c.Options = true, nil, nil // nobody can take them away later, to make room
 	case FolderSet:
 		if c.Name != "" {
 			n.Name = c.Name

@@ -401,7 +401,7 @@ func (c *commit) report(o ChangeOutcome) {
 	}
 	c.outcomes = append(c.outcomes, o)
 	c.called.add(o, c.outcomes[max(len(c.outcomes)-2, 0)])
-	c.outcomeWeight += o.weight()
+	c.weigh(o, 1)
 	if o.stays() {
 		c.freed.add(o.Proposed)
 	}
@@ -415,6 +415,7 @@ func (c *commit) record(x Conflict) (uint64, error) {
 	c.state.Conflicts++
 	if x.State == ConflictOpen {
 		c.state.Open++
+		c.open(x.Path)
 	}
 	x.Folder, x.Number, x.Time = c.folder, c.state.Conflicts, fromNanos(c.time)
 	var err error

@@ -310,7 +310,9 @@ func (c *commit) moveTo(ch Change, src, dst target, head, over version) error {
 		return err
 	}
 	if head.Entry.Kind == Dir {
-		c.takeAlong(redirect{head.Path, o.Path}, m.taken, ch.From)
+		if err := c.takeAlong(redirect{head.Path, o.Path}, m.taken, ch.From); err != nil {
+			return err
+		}
 		c.dirNames.follow(redirect{head.Path, o.Path}, m.taken)
 		if !into {
 			c.dirs = append(c.dirs, redirect{head.Path, o.Path})
@@ -360,7 +362,7 @@ func (c *commit) fits(head version, dst id.Path, taken bool) (bool, error) {
 		return false, err
 	}
 	ok := true
-	err = d.below(c.folder, head.Path, c.rev, func(v version) error {
+	err = c.walk(d, head.Path, c.rev, func(v version) error {
 		ok = ok && (!v.live() || len(v.Path)+grow <= id.MaxPath)
 		return nil
 	})

@@ -67,7 +67,7 @@ func (n called) addDir(d dirName, all dirNames) {
 
 // takeAlong is for a directory, name for its author, that this commit has moved: what earlier changes of it put there, or
 // left there, is at the new place, also where its author calls it something else. taken is what had to go beside others'.
-func (c *commit) takeAlong(m redirect, taken redirects, name id.Path) {
+func (c *commit) takeAlong(m redirect, taken redirects, name id.Path) error {
 	for i := range c.outcomes {
 		o := &c.outcomes[i]
 		if !o.Path.Below(m.From) || o.Proposed.Within(name) {
@@ -77,6 +77,7 @@ func (c *commit) takeAlong(m redirect, taken redirects, name id.Path) {
 		if len(to) > id.MaxPath {
 			continue
 		}
+		c.weigh(*o, -1)
 		if o.BasePath == "" && !o.Base.IsNone() && o.Base.Revision != c.rev {
 			o.BasePath = o.Path
 		}
@@ -85,12 +86,17 @@ func (c *commit) takeAlong(m redirect, taken redirects, name id.Path) {
 			c.called[to] = x
 		}
 		o.Path = to
+		c.weigh(*o, 1)
+		if err := c.burst(); err != nil {
+			return err
+		}
 	}
 	for i, r := range c.redirects {
 		if r.To.Below(m.From) && !r.From.Within(name) { // too long a path is dealt with where something goes there
 			c.redirects[i].To = taken.apply(r.To.Rebase(m.From, m.To))
 		}
 	}
+	return nil
 }
 
 // sent is where the rest of a commit finds what its author calls From.

@@ -2,9 +2,7 @@ package meta
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"math/bits"
 	"reflect"
@@ -95,16 +93,13 @@ func TestEarlierOutcomesAreBounded(t *testing.T) {
 	heavy := w.commit(nodeA, append(inVain(2<<20), edit("a", first, file("followed")), edit("back", first, file("new")))...).Sequence
 	built := w.spend(nodeA)
 
-	x := newTxn(w.db, maxBatch)
-	c, err := newCommit(x, w.folder, Envelope{Node: nodeA, Sequence: w.seqs[nodeA][w.folder] + 1}, 0)
-	if err == nil {
-		_, err = c.changes(CommitCmd{Changes: built})
-	}
+	c := w.underWay(nodeA)
+	_, err := c.changes(CommitCmd{Changes: built})
 	held := 0
 	for _, o := range c.earlier {
 		held += weightOf(o.Changes)
 	}
-	if err = errors.Join(err, x.close()); err != nil || held > maxLookbackWeight+maxNamedWeight || len(c.later) == 0 {
+	if err != nil || held > maxLookbackWeight+maxNamedWeight || len(c.later) == 0 {
 		t.Errorf("%d MiB of outcomes are held, %d are searched: %v", held>>20, len(c.later), err)
 	}
 
@@ -119,31 +114,14 @@ func TestEarlierOutcomesAreBounded(t *testing.T) {
 	w.checkInvariants()
 }
 
-// TestFullOutcome: a commit that deletes or moves a directory of others' files again and again has a bounded outcome. Beyond
-// that directories stay, and files are judged as ever.
-func TestFullOutcome(t *testing.T) {
+// TestEarlierOutcomesOfAnEmptyFolder: those that have no head count too.
+func TestEarlierOutcomesOfAnEmptyFolder(t *testing.T) {
 	t.Parallel()
-	files := inVain(1 << 20)
-	for i, ch := range files {
-		files[i] = put("d/"+ch.Path, Base{}, file("a"))
-	}
-	for name, again := range map[string][]Change{
-		"deleted": {del("d", Base{})},
-		"moved":   {mv("d", "e", Base{}), mv("e", "d", Base{})},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			w := newUnjudged(t)
-			w.commit(nodeA, append(files[:len(files):len(files)], put("x", Base{}, file("x")), put("y", Base{}, file("y")))...)
-			o := w.from(nodeB, Base{}, append(slices.Repeat(again, 2*maxOutcomeWeight>>20), del("x", w.head()), mv("y", "z", w.head()))...)
-			if weight := weightOf(o.Changes); weight < maxOutcomeWeight || weight > maxOutcomeWeight+3<<20 {
-				t.Errorf("the outcome weighs %d MiB", weight>>20)
-			}
-			if live := w.live(); live[file("a").Content] == "" || live[file("x").Content] != "" || live[file("y").Content] != "z" {
-				t.Errorf("the files are at %.40q", slices.Collect(maps.Values(live)))
-			}
-			w.checkInvariants()
-		})
+	w := newUnjudged(t)
+	built := w.spend(nodeA)
+	c := w.underWay(nodeA)
+	if _, err := c.unheard(); err != nil || len(c.earlier) > len(built)/2 {
+		t.Errorf("%d of %d outcomes are held: %v", len(c.earlier), len(built), err)
 	}
 }
 

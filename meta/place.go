@@ -122,6 +122,9 @@ func (c *commit) stayed(ch Change, at id.Path) error {
 		last[x.Proposed] = x
 	}
 	for _, p := range slices.Sorted(maps.Keys(last)) {
+		if err := c.burst(); err != nil {
+			return err
+		}
 		x := last[p]
 		if x.Path == "" || x.Kind != Copied && x.Path == p.Rebase(ch.From, at) {
 			continue

@@ -72,7 +72,7 @@ func (c *commit) restoreBelow(ch Change, src target) error {
 	if err != nil {
 		return err
 	}
-	return d.below(c.folder, src.origin, until, func(v version) error {
+	return c.walk(d, src.origin, until, func(v version) error {
 		had, ok, err := c.hadBelow(c.seen, v)
 		p := v.Path.Rebase(src.origin, ch.Path)
 		if had.name.Below(src.origin) {
@@ -107,17 +107,13 @@ func (c *commit) madeSince(ch Change, src target) error {
 	}
 	known := make(map[id.Path]bool, len(said))
 	for _, s := range said {
-		all := c.outcomes
-		if s.of != nil {
-			all = s.of.Changes
-		}
-		known[all[s.i].Proposed], known[all[s.i].Path] = true, true
+		known[s.path], known[c.around(s)[s.i].Path] = true, true
 	}
 	d, err := c.past()
 	if err != nil {
 		return err
 	}
-	return d.below(c.folder, ch.From, c.head.Revision, func(v version) error {
+	return c.walk(d, ch.From, c.head.Revision, func(v version) error {
 		if !v.live() || v.Revision <= until || known[v.Path] {
 			return nil
 		}

@@ -169,7 +169,7 @@ func TestRecordsAreBounded(t *testing.T) {
 	}
 	w.must(w.do(nodeA, FolderCmd{Op: FolderSet, ID: id.Folder{9, 0}, Options: map[string]string{"o0": ""}}))
 	w.must(w.do(nodeA, FolderCmd{Op: FolderRemove, ID: id.Folder{9, 1}}))
-	w.must(w.do(nodeA, FolderCmd{Op: FolderCreate, ID: id.Folder{9, made}, Name: "plain"}))
+	w.must(w.do(nodeA, FolderCmd{Op: FolderCreate, ID: id.Folder{9, made}, Name: "in-its-room", Options: options}))
 
 	admit := func(i int) Outcome {
 		n := id.Node{9, byte(i), byte(i >> 8)}

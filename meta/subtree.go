@@ -38,7 +38,7 @@ func (c *commit) moveTree(m *subtree) (known bool, err error) {
 	if err != nil || m.head.Entry.Kind != Dir {
 		return known, err
 	}
-	return known, d.below(c.folder, m.head.Path, c.rev, func(v version) error {
+	return known, c.walk(d, m.head.Path, c.rev, func(v version) error {
 		if !v.live() {
 			return nil
 		}

@@ -24,8 +24,7 @@ type txn struct {
 	rows map[string][]byte
 	// newest are the newest versions of paths that the batch holds.
 	newest map[id.Folder]map[id.Path]*version
-	// cur are the point rows of the entry under way, in order; last says where the newest
-	// of a key is.
+	// cur are the point rows of the entry under way; last says where that of a key is.
 	cur  []pointRow
 	last map[string]int
 	// its are iterators over the versions of folders, good until the next flush.
@@ -72,6 +71,10 @@ func (t *txn) Iter(lo, hi []byte) (*kv.Iter, error) {
 }
 
 func (t *txn) set(key, value []byte) {
+	if i, ok := t.last[string(key)]; ok {
+		t.cur[i].value = value
+		return
+	}
 	k := string(key)
 	t.last[k] = len(t.cur)
 	t.cur = append(t.cur, pointRow{k, value})

@@ -139,6 +139,7 @@ func (w *Watcher) loadRules(f vfs.FS, dir id.Path) (changed bool) {
 	r.mu.RLock()
 	old, was := r.set.Get(dir), r.stats[dir]
 	_, again := r.retry[dir]
+	again = again || r.set.RoomAgain(dir)
 	r.mu.RUnlock()
 	if old == nil && st.Kind == vfs.Absent && !coming || old != nil && !again && st.Kind != vfs.Absent && was.Same(st) {
 		return false
@@ -152,6 +153,7 @@ func (w *Watcher) loadRules(f vfs.FS, dir id.Path) (changed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.put(dir, now, st, again)
+	now = r.set.Get(dir) // there may have been no room
 	return now != old && (now == nil || old == nil || now.Reason() == "" || now.Reason() != old.Reason())
 }
 
@@ -216,7 +218,7 @@ func readRules(f vfs.FS, p id.Path, old *ignore.Rules) (now *ignore.Rules, st vf
 	if len(text) > ignore.MaxBytes {
 		return ignore.Unusable(reasonLarge), before, false
 	}
-	return ignore.Parse(text), before, false
+	return ignore.Load(text), before, false
 }
 
 // Rule returns the ignore rule that decides on a path, tracked or not.

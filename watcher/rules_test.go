@@ -141,6 +141,8 @@ func TestUnusableRules(t *testing.T) {
 	t.Parallel()
 	for name, make := range map[string]func(x *fixture, at string){
 		"large":   func(x *fixture, at string) { x.must(os.WriteFile(at, make([]byte, ignore.MaxBytes+1), 0o600)) },
+		"lines":   func(x *fixture, at string) { x.must(os.WriteFile(at, []byte(strings.Repeat("a\n", 100_000)), 0o600)) },
+		"stars":   func(x *fixture, at string) { x.must(os.WriteFile(at, []byte(strings.Repeat("**/", 100)+"x"), 0o600)) },
 		"symlink": func(x *fixture, at string) { x.must(os.Symlink("elsewhere", at)) },
 	} {
 		t.Run(name, func(t *testing.T) {

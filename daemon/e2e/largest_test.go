@@ -157,6 +157,11 @@ func TestHostileAmplified(t *testing.T) {
 			e.seq--
 			e.insist(ctx, e.next(all[:3]), answered)
 		},
+		"short names that become long": func(ctx context.Context, e *evil) {
+			notOwn := meta.CommitCmd{Folder: e.folder, Origin: meta.OriginRollback, Changes: heaviest("d", 6, 0, link)}
+			e.insist(ctx, e.nextOf(notOwn), answered)
+			e.insist(ctx, e.next([]meta.Change{{Op: meta.OpMove, From: "d", Path: id.Path("f" + strings.Repeat("/"+strings.Repeat("d", 250), 15))}}), reason)
+		},
 		"giant names": func(ctx context.Context, e *evil) {
 			for range 10 {
 				e.insist(ctx, e.nextOf(meta.TagCmd{Folder: e.folder, Name: strings.Repeat("\x00", meta.MaxCommand-100)}), reason)

@@ -143,7 +143,8 @@ func (s *Survey) walk(ctx context.Context, g *errgroup.Group, dir id.Path, clash
 		return nil // it is listed as blocked once the folder runs
 	}
 	s.rules.Put(dir, watcher.ReadRules(s.fs, dir))
-	rules := s.rules.In(dir) // s.o.Only is looked at by itself: rules leave what is tracked
+	defer s.rules.Put(dir, nil) // the set has only so much room
+	rules := s.rules.In(dir)    // s.o.Only is looked at by itself: rules leave what is tracked
 	for _, name := range names {
 		if err := ctx.Err(); err != nil {
 			return err

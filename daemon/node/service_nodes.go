@@ -126,7 +126,7 @@ func (s service) remove(ctx context.Context, what string, r control.NodeRemoveRe
 	if err := s.onThemAlone(ctx, what, r, rec, looked, &res); err != nil {
 		return none, err
 	}
-	if now, err := s.n.anyThin(); err != nil || now != thin {
+	if now, err := s.n.anyThin(); err != nil || now && !thin {
 		return none, errors.Join(err, control.Errorf(control.CodeFailed, "%s: a folder has just become thin on a member", what).WithHint("run it again"))
 	}
 	if err := failpoint.Hit("node/removing"); err != nil {

@@ -186,3 +186,34 @@ func BenchmarkMatch(b *testing.B) {
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*len(paths)), "ns/path")
 }
+
+// TestSetIsBounded: the same large file in directory after directory is not held without end. Where there is no room for it
+// nothing is let through, until there is.
+func TestSetIsBounded(t *testing.T) {
+	t.Parallel()
+	large := Load([]byte(strings.Repeat("a\n", maxLines-2) + "# " + strings.Repeat("* ", 100) + "\n" + strings.Repeat("*", 100) + "z\n"))
+	if large.Reason() != "" {
+		t.Fatal(large.Reason())
+	}
+	var s Set
+	d := id.Path("d")
+	for ; ; d += "d" {
+		if s.Put(d, large); s.Get(d) != large {
+			break
+		}
+		if len(d)*maxLines*64 > maxWeight {
+			t.Fatalf("%d files are held", len(d))
+		}
+	}
+	if !s.Match(d+"/b", false).Ignored() || s.Match("d/b", false).Ignored() || s.RoomAgain(d) {
+		t.Errorf("without room: %q", s.Get(d).Reason())
+	}
+	if s.Put("d", large); s.Get("d") != large {
+		t.Error("a file has no room in its own place")
+	}
+	s.Put("d", nil)
+	s.Put("dd", Load([]byte("a")))
+	if !s.RoomAgain(d) || s.RoomAgain("dd") || s.RoomAgain("d") {
+		t.Error("no room after two files have gone")
+	}
+}

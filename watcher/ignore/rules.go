@@ -5,6 +5,7 @@ package ignore
 
 import (
 	"bytes"
+	"fmt"
 	"strings"
 )
 
@@ -14,6 +15,10 @@ const (
 	// MaxBytes is the longest rule file that is used. One that is longer is taken as
 	// unreadable: a mistake, and too slow to match every name with.
 	MaxBytes = 1 << 20
+	// maxLines and maxStars bound a file's lines, and the runs of "*" in one, which each take
+	// memory to match. Rule files come from other members too.
+	maxLines = 1 << 16
+	maxStars = 64
 )
 
 // Rule is one line of a rule file that says something.
@@ -45,7 +50,30 @@ func (r *Rule) Unusable() bool { return r.closed }
 func (r *Rule) Only() bool { return r.only }
 
 // Rules are those of one file.
-type Rules struct{ rules []Rule }
+type Rules struct {
+	rules  []Rule
+	weight int // about what they take of memory, in bytes
+}
+
+// Load is Parse for a file of up to MaxBytes from anybody: one that would take too much memory is Unusable.
+func Load(text []byte) *Rules {
+	if bytes.Count(text, []byte("\n")) > maxLines {
+		return Unusable(fmt.Sprintf("has over %d lines", maxLines))
+	}
+	out := Parse(text)
+	for _, r := range out.rules {
+		runs := 0
+		for i := range len(r.pattern) {
+			if r.pattern[i] == '*' && (i == 0 || r.pattern[i-1] != '*') {
+				runs++
+			}
+		}
+		if runs > maxStars {
+			return Unusable(fmt.Sprintf("has over %d wildcards in line %d", maxStars, r.Line))
+		}
+	}
+	return out
+}
 
 // Parse reads a rule file. Every text is one: what is not understood matches nothing.
 func Parse(text []byte) *Rules {
@@ -61,7 +89,7 @@ func Parse(text []byte) *Rules {
 		line, _, _ = bytes.Cut(line, []byte{0})
 		if r, ok := parseRule(trimSpaces(string(line))); ok {
 			r.Line = n
-			out.rules = append(out.rules, r)
+			out.rules, out.weight = append(out.rules, r), out.weight+64+len(line)
 		}
 	}
 	return out

@@ -5,15 +5,25 @@ import "github.com/lockstep-sync/lockstep/internal/id"
 // Set is the rule files of a folder, by their directories. The zero Set has none.
 // Methods that change it must not run with others.
 type Set struct {
-	files map[id.Path]*Rules
-	only  *Only
+	files  map[id.Path]*Rules
+	only   *Only
+	weight int // of files
 }
+
+const (
+	// maxWeight bounds the memory of a set's rules in bytes: some 400,000 of them.
+	maxWeight  = 32 << 20
+	reasonMany = "is more than there is room for: the folder's rule files have some 400,000 rules together"
+)
 
 // SetOnly makes the set ignore what a node does not keep, before any rule.
 func (s *Set) SetOnly(o *Only) { s.only = o }
 
-// Put sets the rules of the file in dir; nil removes them.
+// Put sets the rules of the file in dir; nil removes them. Those for which the set has no room are Unusable.
 func (s *Set) Put(dir id.Path, r *Rules) {
+	if old := s.files[dir]; old != nil {
+		s.weight -= old.weight
+	}
 	if r == nil {
 		delete(s.files, dir)
 		return
@@ -21,7 +31,15 @@ func (s *Set) Put(dir id.Path, r *Rules) {
 	if s.files == nil {
 		s.files = make(map[id.Path]*Rules)
 	}
-	s.files[dir] = r
+	if s.weight+r.weight > maxWeight {
+		r = Unusable(reasonMany)
+	}
+	s.files[dir], s.weight = r, s.weight+r.weight
+}
+
+// RoomAgain reports whether the file in dir was unusable for want of room, and any file would have that now.
+func (s *Set) RoomAgain(dir id.Path) bool {
+	return s.files[dir].Reason() == reasonMany && s.weight+64*(maxLines+1)+MaxBytes <= maxWeight
 }
 
 // Get returns the rules of the file in dir, nil if there is none.

@@ -1,0 +1,133 @@
+package meta
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// underWay begins the node's next commit, which is never finished.
+func (w *world) underWay(n id.Node) *commit {
+	w.t.Helper()
+	x := newTxn(w.db, maxBatch)
+	w.t.Cleanup(func() { _ = x.close() })
+	c, err := newCommit(x, w.folder, Envelope{Node: n, Sequence: w.seqs[n][w.folder] + 1}, 0)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return c
+}
+
+// numbered are n changes like one, of numbered names in its path.
+func numbered(n int, like Change) (all []Change) {
+	for i := range n {
+		ch := like
+		ch.Path = like.Path.Join(fmt.Sprint(i))
+		all = append(all, ch)
+	}
+	return all
+}
+
+// TestFullOutcome: a commit that deletes or moves a directory of others' files again and again has a bounded outcome. Beyond
+// that directories stay, and files are judged as ever.
+func TestFullOutcome(t *testing.T) {
+	t.Parallel()
+	files := numbered(1500, put(id.Path("d/"+strings.Repeat("n", 160)), Base{}, file("a")))
+	for name, again := range map[string][]Change{
+		"deleted": {del("d", Base{})},
+		"moved":   {mv("d", "e", Base{}), mv("e", "d", Base{})},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newUnjudged(t)
+			w.commit(nodeA, append(files[:len(files):len(files)], put("x", Base{}, file("x")), put("y", Base{}, file("y")))...)
+			o := w.from(nodeB, Base{}, append(slices.Repeat(again, 2*maxOutcomeWeight>>20), del("x", w.head()), mv("y", "z", w.head()))...)
+			if weight := weightOf(o.Changes); weight < maxOutcomeWeight || weight > maxOutcomeWeight+3<<20 {
+				t.Errorf("the outcome weighs %d MiB", weight>>20)
+			}
+			if live := w.live(); live[file("a").Content] == "" || live[file("x").Content] != "" || live[file("y").Content] != "z" {
+				t.Errorf("the files are at %.40q", slices.Collect(maps.Values(live)))
+			}
+			w.checkInvariants()
+		})
+	}
+}
+
+// TestWalkedTooFar: a directory that its author knows is not moved to and fro without end, though there is nothing to say of that.
+func TestWalkedTooFar(t *testing.T) {
+	t.Parallel()
+	w := newUnjudged(t)
+	w.commit(nodeA, numbered(10, put("d", Base{}, file("a")))...)
+	c, head := w.underWay(nodeB), w.head()
+	c.walked = maxWalked - 10
+	_, err := c.changes(CommitCmd{Seen: head, Changes: []Change{mv("d", "e", head), mv("e", "f", own(c.seq)), put("e", own(c.seq), file("b"))}})
+	if v, _, _ := c.newest("e/9"); err != nil || !v.live() || c.walked > maxWalked+10 {
+		t.Errorf("after %d paths too many: %+v, %v", c.walked-maxWalked, v, err)
+	}
+}
+
+// TestBurst: a commit of which many times its weight would come is refused, and leaves nothing in the store but that.
+func TestBurst(t *testing.T) {
+	t.Parallel()
+	const n = 2 * maxLongNames / id.MaxPath
+	long := inVain(1)[0].Path
+	followed := func(w *world, to id.Path) Base { // a base by which d is another directory
+		w.commit(nodeA, put("d", Base{}, dir()))
+		first := w.head()
+		w.commit(nodeA, mv("d", to, first))
+		return own(w.commit(nodeB, chmod("d", first, dir(), 0o700)).Sequence)
+	}
+	for name, prepare := range map[string]func(w *world) []Change{
+		"taken along to a long name": func(w *world) []Change {
+			return append(numbered(n, del("d", followed(w, "e"))), mv("e", long, w.head()))
+		},
+		"sent on to a long name": func(w *world) []Change {
+			return numbered(n, del("d", followed(w, long)))
+		},
+		"moved unseen to a long name": func(w *world) []Change {
+			w.commit(nodeA, numbered(n, put("d", Base{}, file("a")))...)
+			return []Change{put("x", Base{}, file("x")), mv("d", long, w.head())}
+		},
+		"conflicts of one path": func(w *world) []Change {
+			w.commit(nodeA, put("p", Base{}, file("a")))
+			first := w.head()
+			w.commit(nodeA, mv("p", "x", first))
+			s := w.commit(nodeB, edit("p", first, file("b"))).Sequence
+			w.commit(nodeA, edit("x", w.head(), file("c")))
+			all := numbered(maxOpenedAtPath+1, Change{})
+			for i := range all {
+				all[i] = edit("p", own(s), file(fmt.Sprint(i)))
+			}
+			return all
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newUnjudged(t)
+			changes := prepare(w)
+			w.m.limit = 64 << 10 // so that much is spilled
+			before := w.history()
+			if o := w.do(nodeB, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: changes}); o.Kind != Refused || o.Reason != errBurst.Error() {
+				t.Fatalf("outcome %d %q of %d changes", o.Kind, o.Reason, len(o.Changes))
+			}
+			if after := w.history(); !bytes.Equal(before, after) {
+				t.Errorf("history is another one:\n%s", diffLines(before, after))
+			}
+			w.commit(nodeB, put("next", Base{}, file("n")))
+			w.checkInvariants()
+		})
+	}
+}
+
+// history is every row of the store but those of lanes and the log.
+func (w *world) history() []byte {
+	rows := bytes.SplitAfter(dump(w.t, w.db), []byte("\n"))
+	return bytes.Join(slices.DeleteFunc(rows, func(row []byte) bool {
+		return slices.ContainsFunc([]byte{keyApplied, keyLane, keyOutcome}, func(k byte) bool { return bytes.HasPrefix(row, fmt.Appendf(nil, "%02x", k)) })
+	}), nil)
+}
