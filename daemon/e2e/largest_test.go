@@ -129,6 +129,7 @@ func TestHostileAmplified(t *testing.T) {
 	gone := meta.Change{Op: meta.OpDelete}
 	at := func(c meta.Change, p string) meta.Change { c.Path = id.Path(p); return c }
 	stays := meta.Change{Op: meta.OpMove, From: "x", Path: "x"}
+	far := id.Path("g" + strings.Repeat("/"+strings.Repeat("d", 250), 15))
 	// unheard makes outcomes that are as large as can be, and returns changes that are built on all of them.
 	unheard := func(ctx context.Context, e *evil) (built []meta.Change) {
 		for i := range 30 {
@@ -160,7 +161,11 @@ func TestHostileAmplified(t *testing.T) {
 		"short names that become long": func(ctx context.Context, e *evil) {
 			notOwn := meta.CommitCmd{Folder: e.folder, Origin: meta.OriginRollback, Changes: heaviest("d", 6, 0, link)}
 			e.insist(ctx, e.nextOf(notOwn), answered)
-			e.insist(ctx, e.next([]meta.Change{{Op: meta.OpMove, From: "d", Path: id.Path("f" + strings.Repeat("/"+strings.Repeat("d", 250), 15))}}), reason)
+			e.insist(ctx, e.next([]meta.Change{{Op: meta.OpMove, From: "d", Path: far}}), reason)
+		},
+		"own files moved to a long name": func(ctx context.Context, e *evil) {
+			e.insist(ctx, e.next(heaviest("f", 6, 0, link)), answered)
+			e.insist(ctx, e.next([]meta.Change{{Op: meta.OpMove, From: "f", Path: far}}), answered)
 		},
 		"giant names": func(ctx context.Context, e *evil) {
 			for range 10 {
@@ -183,6 +188,7 @@ func TestHostileAmplified(t *testing.T) {
 			e.propose(meta.Session{})
 			attack(ctx, e)
 			cross(t, ctx, a, b, 10)
+			settled(t, ctx, c)
 			for i, n := range c.Nodes {
 				unharmed(t, n, pids[i])
 			}

@@ -20,6 +20,7 @@ type snap struct {
 	// versions are those that were read, pagePaths of them at most: a pass asks for each
 	// several times.
 	versions map[id.Path]meta.Version
+	names    int // of versions: pageNames at most
 	// commit is the last that forgotten read.
 	commit meta.Commit
 	head   meta.Commit
@@ -30,6 +31,8 @@ type snap struct {
 	whole map[id.Path]bool
 	// shutting: what is planned are modes that were left for the end (see keepOpen).
 	shutting bool
+	// upTo is where the portion that is brought ends, "" if no other comes after it.
+	upTo id.Path
 }
 
 // snap returns a view; the caller closes it.
@@ -48,10 +51,14 @@ func (e *Engine) snap() (*snap, error) {
 
 // remember keeps the newest version of a path for anyVersion.
 func (s *snap) remember(v meta.Version) {
-	if len(s.versions) < pagePaths {
+	if len(s.versions) < pagePaths && s.names < pageNames {
 		s.versions[v.Path] = v
+		s.names += len(v.Path) + len(v.From) + len(v.To) + len(v.Entry.Target)
 	}
 }
+
+// beyond is how many files are taken to come after the portion: they have not been counted, but it is not none.
+func (s *snap) beyond() int { return min(1, len(s.upTo)) }
 
 // Close ends the view.
 func (s *snap) Close() {

@@ -176,8 +176,8 @@ type Engine struct {
 	// commitMax bounds the weight of a commit: meta.MaxWeight, set by New.
 	commitMax int
 
-	// page is pagePaths and firstPage firstPagePaths; set by New.
-	page, firstPage int
+	// page is pagePaths, firstPage firstPagePaths and portion portionWeight; set by New.
+	page, firstPage, portion int
 
 	// lately are the large files that were hashed a short time ago.
 	lately lately
@@ -201,7 +201,7 @@ func New(o Options) *Engine {
 		trace: trace.New(), kick: make(chan struct{}, 1), pack: make(chan struct{}, 1), merge: make(chan struct{}, 1), taken: make(chan struct{}, 1), recount: make(chan struct{}, 1),
 		pending: make(map[id.Path]id.Sequence), trees: make(map[id.Path]id.Sequence), ajar: make(map[id.Path]bool),
 		flight: make(map[id.Sequence]flight), awaited: make(map[id.Sequence]struct{}), rotten: make(map[id.Digest]local.Rotten), renumbered: make(map[ownVersion]id.Sequence), compareAll: true, least: brakeLeast, calm: brakeCalm, leftFor: leftFor, besideFor: besideFor, firstFor: firstPassFor, besideFrom: chunks.LocateBytes, savingFor: savingFor, syncFor: orderFor, openRoot: o.FS, haste: haste{least: orderBytes, after: overtakeAfter, share: prepareShare},
-		commitMax: meta.MaxWeight, page: pagePaths, firstPage: firstPagePaths,
+		commitMax: meta.MaxWeight, page: pagePaths, firstPage: firstPagePaths, portion: portionWeight,
 	}
 	if o.Moved == nil {
 		e.o.Moved = func() {}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -19,6 +20,8 @@ const (
 	pagePaths = 20000
 	// pageBytes likewise, of the files' sizes.
 	pageBytes = 1 << 30
+	// pageNames likewise, of the bytes of names and links' targets: it counts from 300 bytes a path on.
+	pageNames = 6 << 20
 	// firstPagePaths is the page of a first sync, where nothing is torn apart by
 	// moving in pages and files should appear soon.
 	firstPagePaths = 4000
@@ -73,39 +76,43 @@ func (e *Engine) follow(ctx context.Context) (time.Duration, error) {
 	end, err := e.outcomes(s)
 	seen, all := e.seen, e.compareAll
 	e.compareAll = false
+	some := portion{room: e.portion}
+	if e.brake.on {
+		some.room = math.MaxInt // heldMoved has to see all before any is brought
+	}
 	e.mu.Unlock()
 	if err != nil {
 		return 0, err
 	}
-	paths, err := e.candidates(s, seen, all, end)
-	if err != nil {
-		return 0, err
-	}
-	if paths, err = e.leaveOutside(ctx, s, paths); err != nil {
-		return 0, err
-	}
-	if paths, err = e.letGo(ctx, s, paths); err != nil {
-		return 0, err
-	}
-	if err := e.heldMoved(s, paths); err != nil {
-		return 0, err
-	}
-	rest, err := e.bringAll(ctx, s, paths, seen.Revision)
-	overtaken := errors.Is(err, errOvertaken)
-	if err != nil && !overtaken {
-		return 0, err
-	}
-	if err := e.stillComing(paths); err != nil {
-		return 0, err
-	}
-	if overtaken {
-		e.haste.put(rest)
-		return 0, nil
+	end.look = append(end.look, e.haste.take()...)
+	any := false
+	for more := true; more; {
+		if err := e.candidates(s, seen, all, end, &some); err != nil {
+			return 0, err
+		}
+		var paths []id.Path
+		paths, more = some.take()
+		s.upTo = some.after
+		brought, rest, err := e.followPaths(ctx, s, paths, seen.Revision)
+		if errors.Is(err, errOvertaken) {
+			if more { // what the next pass would not find by itself
+				rest = append(rest, slices.DeleteFunc(end.look, func(p id.Path) bool { return p <= s.upTo })...)
+				e.mu.Lock()
+				e.compareAll = e.compareAll || all
+				e.mu.Unlock()
+			}
+			e.haste.put(rest)
+			return 0, nil
+		}
+		if err != nil {
+			return 0, err
+		}
+		any = any || brought
 	}
 	if err := e.nowSeen(s.head); err != nil {
 		return 0, err
 	}
-	if len(paths) != 0 {
+	if any {
 		e.askRecount() // others may have deleted what is held, or put it back
 	}
 	e.st.endPass(pass)
@@ -119,46 +126,55 @@ func (e *Engine) follow(ctx context.Context) (time.Duration, error) {
 	return next, nil
 }
 
-// candidates lists, in order, the paths that may differ from the snap's head.
-func (e *Engine) candidates(s *snap, seen meta.Commit, all bool, end ended) ([]id.Path, error) {
-	set := make(map[id.Path]struct{})
+// followPaths brings the paths, but those that this node lets go of; any: there were others. With errOvertaken it returns
+// those that it has not brought.
+func (e *Engine) followPaths(ctx context.Context, s *snap, paths []id.Path, seen id.Revision) (any bool, rest []id.Path, err error) {
+	if paths, err = e.leaveOutside(ctx, s, paths); err != nil {
+		return false, nil, err
+	}
+	if paths, err = e.letGo(ctx, s, paths); err != nil {
+		return false, nil, err
+	}
+	if err := e.heldMoved(s, paths); err != nil {
+		return false, nil, err
+	}
+	if rest, err = e.bringAll(ctx, s, paths, seen); err != nil && !errors.Is(err, errOvertaken) {
+		return false, nil, err
+	}
+	if err := e.stillComing(paths); err != nil {
+		return false, nil, err
+	}
+	return len(paths) != 0, rest, err
+}
+
+// candidates adds the paths that may differ from the snap's head.
+func (e *Engine) candidates(s *snap, seen meta.Commit, all bool, end ended, set *portion) error {
 	for _, p := range end.look {
-		set[p] = struct{}{}
+		set.add(p)
 	}
 	e.st.due(set)
-	for _, p := range e.haste.take() {
-		set[p] = struct{}{}
-	}
-	var err error
 	if all || s.head.Revision-seen.Revision > maxReplay && s.head.Revision > seen.Revision {
-		err = e.compareWithHead(s, set)
-	} else {
-		err = e.changedSince(s, seen.Revision, end, set)
+		return e.compareWithHead(s, set)
 	}
-	if err != nil {
-		return nil, err
-	}
-	out := make([]id.Path, 0, len(set))
-	for p := range set {
-		out = append(out, p)
-	}
-	slices.Sort(out)
-	return out, nil
+	return e.changedSince(s, seen.Revision, end, set)
 }
 
 // changedSince adds the paths of the revisions after seen, but those that only
 // hold what this disk proposed.
-func (e *Engine) changedSince(s *snap, seen id.Revision, end ended, set map[id.Path]struct{}) error {
+func (e *Engine) changedSince(s *snap, seen id.Revision, end ended, set *portion) error {
 	now := time.Now()
 	for rev := seen + 1; rev <= s.head.Revision; rev++ {
 		if end.plain[rev] {
 			continue
 		}
 		err := s.view.Changes(e.o.ID, rev, func(v meta.Version) error {
+			if !set.wants(v.Path) {
+				return nil
+			}
 			if never, err := e.never(v); err != nil || never {
 				return err
 			}
-			set[v.Path] = struct{}{}
+			set.add(v.Path)
 			if rev == s.head.Revision {
 				s.remember(v)
 			}
@@ -177,15 +193,18 @@ func (e *Engine) changedSince(s *snap, seen id.Revision, end ended, set map[id.P
 
 // compareWithHead adds every path whose record differs from the head, or is behind: after a
 // start, and after a long absence.
-func (e *Engine) compareWithHead(s *snap, set map[id.Path]struct{}) error {
+func (e *Engine) compareWithHead(s *snap, set *portion) error {
 	now := time.Now()
 	err := s.view.Tree(e.o.ID, "", s.head.Revision, func(v meta.Version) error {
+		if !set.wants(v.Path) {
+			return nil
+		}
 		row, had, err := e.o.Local.Get(e.o.ID, v.Path)
 		if err != nil || !had && e.outside(v) {
 			return err
 		}
 		if !had || row.Entry != v.Entry || behind(row, v) {
-			set[v.Path] = struct{}{}
+			set.add(v.Path)
 			e.trace.MarkAt(v.Path, trace.Arrived, now)
 		}
 		return nil
@@ -194,9 +213,12 @@ func (e *Engine) compareWithHead(s *snap, set map[id.Path]struct{}) error {
 		return err
 	}
 	return e.o.Local.Below(e.o.ID, "", func(p id.Path, r local.Row) error {
+		if !set.wants(p) {
+			return nil
+		}
 		v, err := s.version(p)
 		if err == nil && v.Entry.Kind == meta.Absent {
-			set[p] = struct{}{}
+			set.add(p)
 			if r.Base.Own != 0 {
 				e.st.addLineage(p, r.Base.Own)
 			}
@@ -208,7 +230,7 @@ func (e *Engine) compareWithHead(s *snap, set map[id.Path]struct{}) error {
 // bringAll brings the paths, small ones first where that tears nothing apart. With
 // errOvertaken it returns those that it has not brought.
 func (e *Engine) bringAll(ctx context.Context, s *snap, paths []id.Path, seen id.Revision) (rest []id.Path, err error) {
-	defer e.st.setAhead(0, 0)
+	defer e.st.setAhead(s.beyond(), 0)
 	if err := e.measure(s, paths); err != nil {
 		return nil, err
 	}
@@ -228,6 +250,9 @@ func (e *Engine) bringAll(ctx context.Context, s *snap, paths []id.Path, seen id
 			return rest, err
 		}
 	}
+	if s.upTo != "" {
+		return nil, nil // more may come into a directory that is kept open
+	}
 	return e.shutAll(ctx, s)
 }
 
@@ -245,13 +270,13 @@ func (e *Engine) bringPages(ctx context.Context, s *snap, paths []id.Path, first
 		}
 	}()
 	for len(paths) > 0 {
-		n, bytes := 0, int64(0)
-		for n < len(paths) && n < maxPaths && (n == 0 || bytes < maxBytes) {
+		n, names, bytes := 0, 0, int64(0)
+		for n < len(paths) && n < maxPaths && names < pageNames && (n == 0 || bytes < maxBytes) {
 			v, err := s.version(paths[n])
 			if err != nil {
 				return paths, err
 			}
-			bytes += v.Entry.Size
+			names, bytes = names+max(len(v.Path), len(v.From))+len(v.Entry.Target), bytes+v.Entry.Size
 			n++
 		}
 		if err := e.bring(ctx, s, paths[:n], &b); err != nil {
@@ -267,7 +292,7 @@ func (e *Engine) bringPages(ctx context.Context, s *snap, paths []id.Path, first
 
 // measure tells status how much may have to be brought.
 func (e *Engine) measure(s *snap, paths []id.Path) error {
-	files, bytes := 0, int64(0)
+	files, bytes := s.beyond(), int64(0)
 	for _, p := range paths {
 		v, err := s.version(p)
 		if err != nil {

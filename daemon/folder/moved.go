@@ -209,6 +209,9 @@ func (s *snap) untouched(f lstater, dir, to id.Path) (bool, error) {
 		}
 	}
 	err := e.o.Local.Below(e.o.ID, dir, func(p id.Path, r local.Row) error {
+		if s.upTo != "" && p > s.upTo {
+			return errStop // it may be one that is let go of
+		}
 		if st, err := lstat(f, p); err != nil || !st.Same(r.Stat) {
 			return errStop
 		}

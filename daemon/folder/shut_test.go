@@ -53,10 +53,11 @@ func TestShutDirectoryComesOpen(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("SKIPPED: only root can be the author, who must read what it has shut")
 	}
-	for _, restart := range []bool{false, true} {
+	for i, restart := range []bool{false, true, false} {
 		c := newCluster(t, t.TempDir(), 2)
 		t.Cleanup(c.close)
 		a, b := c.nodes[0], c.nodes[1]
+		b.page = i / 2 // the last time it comes in portions
 		lacking := chunks.Sum(chunks.Chunk, []byte("late"))
 		c.mu.Lock()
 		c.missing[lacking] = true

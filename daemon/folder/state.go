@@ -341,13 +341,13 @@ func (s *state) lackedBelow(dir id.Path, gone map[id.Path]bool, mark func(id.Pat
 }
 
 // due adds the postponed paths whose time has come.
-func (s *state) due(set map[id.Path]struct{}) {
+func (s *state) due(set *portion) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
 	for p, d := range s.later {
 		if !d.at.After(now) {
-			set[p] = struct{}{}
+			set.add(p)
 		}
 	}
 }

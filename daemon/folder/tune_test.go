@@ -21,7 +21,7 @@ func (n *node) tune(e *Engine) {
 		e.commitMax = n.commitMax
 	}
 	if n.page != 0 {
-		e.page, e.firstPage = n.page, n.page
+		e.page, e.firstPage, e.portion = n.page, n.page, 3*n.page*pathWeight("d/file")
 	}
 	if n.saving != 0 {
 		e.savingFor = n.saving
