@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -16,7 +17,8 @@ type author struct {
 	w      *world
 	node   id.Node
 	disk   map[id.Path]Entry
-	base   map[id.Path]Base // recorded, or own() of a queued change
+	base   map[id.Path]Base        // recorded, or own() of a queued change
+	trees  map[id.Path]id.Sequence // its last move or deletion of a path
 	queue  []CommitCmd
 	next   id.Sequence
 	acked  id.Sequence
@@ -31,6 +33,7 @@ type author struct {
 	fail    func(string, ...any)
 	paths   []string // names that it uses at the top
 	join    bool     // commits take in what else was changed, as long as it is elsewhere
+	strict  bool     // bases are a daemon's, and a directory goes as one only where a daemon would have it so
 	n       *int     // counts contents
 }
 
@@ -40,13 +43,17 @@ type droppedFile struct {
 }
 
 func newAuthor(w *world, n id.Node, counter *int, names ...string) *author {
-	return &author{w: w, node: n, disk: map[id.Path]Entry{}, base: map[id.Path]Base{}, seen: map[id.Digest]bool{}, dropped: map[droppedFile]id.Sequence{}, paths: names, n: counter}
+	return &author{w: w, node: n, disk: map[id.Path]Entry{}, base: map[id.Path]Base{}, trees: map[id.Path]id.Sequence{},
+		seen: map[id.Digest]bool{}, dropped: map[droppedFile]id.Sequence{}, paths: names, n: counter}
 }
 
 // change queues a commit. Bases of what it touches become own(sequence).
 func (a *author) change(changes ...Change) {
 	if len(changes) == 0 {
 		return
+	}
+	if a.strict {
+		a.belowQueued(changes)
 	}
 	if last := len(a.queue) - 1; a.join && last >= 0 && apart(a.queue[last].Changes, changes) {
 		a.queue[last].Changes = append(a.queue[last].Changes, changes...)
@@ -73,6 +80,21 @@ func (a *author) change(changes ...Change) {
 			}
 		}
 		a.base[c.Path] = own(a.next)
+		if c.Op != OpPut {
+			a.trees[c.Path], a.trees[c.From] = a.next, a.next
+		}
+	}
+}
+
+// belowQueued gives what is below a move or a deletion that is under way that one as its base, as a daemon does.
+func (a *author) belowQueued(changes []Change) {
+	heard := a.next - id.Sequence(len(a.queue)+len(a.sent))
+	for i, c := range changes {
+		for p := cmp.Or(c.From, c.Path); p != ""; p = p.Dir() {
+			if s := a.trees[p]; s > max(heard, changes[i].Base.Own) {
+				changes[i].Base = own(s)
+			}
+		}
 	}
 }
 
@@ -165,6 +187,12 @@ func (a *author) do(t chooser, op string) {
 // doAt does one kind of thing to what is at p.
 func (a *author) doAt(t chooser, op string, p id.Path) {
 	e := a.disk[p]
+	if a.strict && e.Kind == Dir && op != "chmod" && op != "edit" && !a.covered(p) {
+		if op != "swap" {
+			a.pathByPath(t, op, p)
+		}
+		return
+	}
 	if !a.whole(p) {
 		return
 	}
@@ -197,7 +225,7 @@ func (a *author) doAt(t chooser, op string, p id.Path) {
 		a.change(mv(p, to, a.base[p]))
 	case "swap": // found at once, as a daemon proposes it
 		q := oneOf(t, "with", a.under("")...)
-		if q.Within(p) || p.Within(q) {
+		if q.Within(p) || p.Within(q) || a.strict && a.disk[q].Kind == Dir && !a.covered(q) {
 			return
 		}
 		const aside = "aside"
@@ -325,9 +353,20 @@ func (w *world) lost() map[id.Digest]bool {
 	return out
 }
 
-// live are the contents at the head.
+// liveAt are the contents of a folder's head after an entry of the log.
+type liveAt struct {
+	folder id.Folder
+	index  uint64
+	at     map[id.Digest]id.Path
+}
+
+// live are the contents at the head; not to be changed.
 func (w *world) live() map[id.Digest]id.Path {
+	if c := w.lastLive; c.folder == w.folder && c.index == w.index {
+		return c.at
+	}
 	out := make(map[id.Digest]id.Path)
+	w.lastLive = liveAt{w.folder, w.index, out}
 	v := w.m.View()
 	defer v.Close()
 	if err := v.Tree(w.folder, "", ^id.Revision(0), func(x Version) error {
@@ -342,12 +381,13 @@ func (w *world) live() map[id.Digest]id.Path {
 }
 
 // sync makes the disk the head. The queue must be empty.
-func (a *author) sync() {
+func (a *author) sync() { a.syncTo(a.w.head()) }
+
+func (a *author) syncTo(head Base) {
 	a.acked, a.sent, a.went = a.next, nil, nil
 	clear(a.disk)
 	clear(a.base)
 	clear(a.dropped)
-	head := a.w.head()
 	a.synced = head
 	v := a.w.m.View()
 	defer v.Close()

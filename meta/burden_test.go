@@ -80,14 +80,14 @@ func TestBurst(t *testing.T) {
 		w.commit(nodeA, put("d", Base{}, dir()))
 		first := w.head()
 		w.commit(nodeA, mv("d", to, first))
-		return own(w.commit(nodeB, chmod("d", first, dir(), 0o700)).Sequence)
+		return first
 	}
 	for name, prepare := range map[string]func(w *world) []Change{
 		"taken along to a long name": func(w *world) []Change {
-			return append(numbered(n, del("d", followed(w, "e"))), mv("e", long, w.head()))
+			return append(numbered(n, put("d", followed(w, "e"), file("a"))), mv("e", long, w.head()))
 		},
 		"sent on to a long name": func(w *world) []Change {
-			return numbered(n, del("d", followed(w, long)))
+			return numbered(n, put("d", followed(w, long), file("a")))
 		},
 		"moved unseen to a long name": func(w *world) []Change {
 			w.commit(nodeA, numbered(n, put("d", Base{}, file("a")))...)

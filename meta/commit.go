@@ -35,39 +35,24 @@ type commit struct {
 	free     []effect
 	spilled  bool
 
-	outcomes   []ChangeOutcome
-	conflicts  []Conflict
-	redirects  []sent
-	lastFrom   map[id.Path]int // into redirects, by From
-	dirs       []redirect      // directories that were moved, one after the other
-	naming     redirect        // of the change under way: where its path is, and what its author calls that
-	built      bool            // the change under way is built on an earlier proposal: own(s)
-	gives      bool            // the change under way is a move that gives way: see MoveGivesWay
-	called     called          // of what this commit put elsewhere than its author says
-	freed      freed
-	placed     map[id.Path]dirPlace // see dirPlaces
-	said       *sayings             // of the first saidOf outcomes too: see saidBelow
-	saidOf     int
-	again      map[id.Path]bool   // directories that were made for what is in them
-	found      map[id.Path]bool   // where the author has put, by that name, what was there already
-	survived   map[id.Path]uint64 // what stayed against a deletion, and the record of that
-	copies     map[id.Path]int    // by the first of a run of numbered copies, the number below which all are taken
-	earlier    map[id.Sequence]*ownOutcome
-	later      []*ownOutcome           // of the author's proposals that it had not heard of, oldest first; see unheard
-	laterNames []*ownOutcome           // those of them that say something of names; see since
-	lastCalled map[id.Path]*ownOutcome // the newest of them that has a name for a path; see followedAs
-	authors    map[id.Revision]Commit
-	name       string // of the node, for copies; empty until it is needed
-	wasRead    bool
-	drops      dropped // of the folder's history, once dropsRead
-	dropsRead  bool
+	said      ownOutcome // what became of the changes so far
+	conflicts []Conflict
+	dirs      []redirect           // directories that were moved, one after the other
+	moving    bool                 // the change under way is a move
+	gives     bool                 // one that gives way: see MoveGivesWay
+	besides   map[id.Path]Conflict // see dirBeside
+	copies    map[id.Path]int      // by the first of a run of numbered copies, the number below which all are taken
+	earlier   map[id.Sequence]*ownOutcome
+	unheard   unheard
+	authors   map[id.Revision]Commit
+	name      string // of the node, for copies; empty until it is needed
+	wasRead   bool
+	drops     dropped // of the folder's history, once dropsRead
+	dropsRead bool
 
 	heavy       map[id.Sequence]int // the least that outcomes weigh which were not read for that
 	namedWeight int                 // of the outcomes that were read by their number
 	burden
-
-	dirNames     dirNames // of this commit; of earlier ones too, once dirNamesRead
-	dirNamesRead bool
 }
 
 // effect is a path's version under way.
@@ -77,8 +62,7 @@ type effect struct {
 	onDisk bool  // rows of this revision were spilled
 }
 
-// redirect says that what the author calls From is at To: a directory that lost a
-// clash.
+// redirect says that what was at From, or was to be, is at To.
 type redirect struct{ From, To id.Path }
 
 func newCommit(t *txn, f id.Folder, env Envelope, time int64) (*commit, error) {
@@ -90,9 +74,11 @@ func newCommit(t *txn, f id.Folder, env Envelope, time int64) (*commit, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &commit{t: t, folder: f, state: s, head: Base{Revision: id.Revision(s.Revision), Hash: hash.Prefix()},
+	c := &commit{t: t, folder: f, state: s, head: Base{Revision: id.Revision(s.Revision), Hash: hash.Prefix()},
 		rev: id.Revision(s.Revision) + 1, node: env.Node, seq: env.Sequence, time: time,
-		cur: make(map[id.Path]*effect), earlier: make(map[id.Sequence]*ownOutcome), authors: make(map[id.Revision]Commit)}, nil
+		cur: make(map[id.Path]*effect), earlier: make(map[id.Sequence]*ownOutcome), authors: make(map[id.Revision]Commit)}
+	c.said.Sequence, c.said.Revision, c.said.head = c.seq, c.rev, Base{Revision: c.rev}
+	return c, nil
 }
 
 // newest returns the newest version of p, with the effects so far.
@@ -122,11 +108,13 @@ func (c *commit) past() (reads, error) { return reads{c.t.db}, c.t.flush() }
 // at returns the newest version of p at or before r. It is false, too, where history does not
 // know any more what p was then: see atDropped.
 func (c *commit) at(p id.Path, r id.Revision) (version, bool, error) {
-	get := c.past
 	if r > c.head.Revision {
-		get = c.store
+		return c.newest(p)
 	}
-	d, err := get()
+	if r == 0 || p == "" {
+		return version{}, false, nil
+	}
+	d, err := c.past()
 	if err != nil {
 		return version{}, false, err
 	}
@@ -140,13 +128,13 @@ func (c *commit) at(p id.Path, r id.Revision) (version, bool, error) {
 	return d.at(c.folder, p, r)
 }
 
-// header returns the header of a committed revision.
+// header returns the header of a committed revision, without its message.
 func (c *commit) header(r id.Revision) (Commit, bool, error) {
 	if h, ok := c.authors[r]; ok {
 		return h, true, nil
 	}
 	h, ok, err := reads{c.t}.commit(c.folder, r)
-	if ok {
+	if h.Message = ""; ok {
 		c.authors[r] = h
 	}
 	return h, ok, err
@@ -221,7 +209,7 @@ func (c *commit) count(e Entry, n uint64) {
 // nothing reports whether the path is what it was before the commit. Where a directory was moved into the place of
 // one that went elsewhere it is not: they are equal as a rule, but what is in them goes with each.
 func (e *effect) nothing() bool {
-	return e.Entry == e.before && !e.hidden() && !(e.Entry.Kind == Dir && e.moved && e.left != "")
+	return e.Entry == e.before && !e.hidden() && !(e.isDir() && e.left != "")
 }
 
 // spill writes the effects so far to the store, invisible behind the head, after
@@ -280,8 +268,8 @@ func (c *commit) finish(origin Origin, message string, target id.Revision) (Base
 		c.state.Revision, c.state.Hash = uint64(c.rev), putFixed(h.Hash)
 		made = h.Base()
 	}
-	for i := range c.outcomes {
-		if b := &c.outcomes[i].Base; b.Revision == c.rev && b.Own == 0 {
+	for i := range c.said.Changes {
+		if b := &c.said.Changes[i].Base; b.Revision == c.rev && b.Own == 0 {
 			*b = made
 			if made.IsNone() {
 				*b = c.head
@@ -336,12 +324,9 @@ func (c *commit) effects() (id.Digest, uint64, error) {
 	return digest, count, nil
 }
 
-// maxHops bounds every walk along moves.
-const maxHops = 64
-
 // ensureParents makes every ancestor of p a live directory. A live ancestor that
-// is none must have been dealt with before.
-func (c *commit) ensureParents(p id.Path) error {
+// is none must have been dealt with before. elsewhere: the author has another name for p.
+func (c *commit) ensureParents(p id.Path, elsewhere bool) error {
 	var missing []id.Path
 	for q := p.Dir(); q != ""; q = q.Dir() {
 		v, ok, err := c.newest(q)
@@ -361,13 +346,9 @@ func (c *commit) ensureParents(p id.Path) error {
 		if err != nil {
 			return err
 		}
-		if err := c.set(version{Version: Version{Path: missing[i], Entry: Entry{Kind: Dir, Mode: mode}}}); err != nil {
+		if err := c.set(version{Version: Version{Path: missing[i], Entry: Entry{Kind: Dir, Mode: mode}}, unseen: elsewhere}); err != nil {
 			return err
 		}
-		if c.again == nil {
-			c.again = make(map[id.Path]bool)
-		}
-		c.again[missing[i]] = true
 	}
 	return nil
 }

@@ -36,7 +36,7 @@ func TestModelOfDeletedCopy(t *testing.T) {
 func TestDeletedBesideAFile(t *testing.T) {
 	t.Parallel()
 	start := func() (*world, Base) {
-		w := newWorld(t)
+		w := newDaemons(t)
 		w.commit(nodeA, put("f", Base{}, file("one")))
 		w.from(nodeC, Base{}, put("f", Base{}, dir()), put("f/x", Base{}, file("two")))
 		w.wantTree("f: one", "f (conflict c r2): /", "f (conflict c r2)/x: two")
@@ -61,7 +61,7 @@ func TestDeletedBesideAFile(t *testing.T) {
 // The same where others had changed the mode of that directory.
 func TestDeletedBesideAFileDespiteItsMode(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newDaemons(t)
 	w.commit(nodeA, put("a", Base{}, dir()))
 	b := w.head()
 	mode := edit("a", b, dir())

@@ -1,228 +1,228 @@
 package meta
 
-import "github.com/lockstep-sync/lockstep/internal/id"
+import (
+	"errors"
 
-// delete judges and applies one delete, of a whole subtree for a directory. What
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// delete judges and applies one delete, of a whole subtree for a directory unless it is DeleteAlone. What
 // the author had not seen stays, and the directories above it.
 func (c *commit) delete(ch Change) error {
 	t, err := c.resolve(ch.Path, ch.Base)
 	if err != nil {
 		return err
 	}
-	c.naming = redirect{t.path, ch.Path}
-	head, ok, err := c.newest(t.path)
+	head, _, err := c.newest(t.path)
 	if err != nil {
 		return err
 	}
-	moved, away := t, ok && !head.live() && head.To != ""
-	if head.live() {
-		if away, err = c.gaveWay(t, head); err != nil {
-			return err
-		}
+	w, away, err := c.away(t, head)
+	if err != nil {
+		return err
 	}
 	if away {
-		if moved, err = c.along(t, head); err != nil {
-			return err
-		}
-		if moved.carried && c.origin != OriginForget { // with its directory: the deletion goes there too
-			t = moved
-			c.naming.From = t.path
-			if head, ok, err = c.newest(t.path); err != nil {
-				return err
-			}
-		}
+		head = w.version
 	}
-	o := ChangeOutcome{Proposed: ch.Path, Path: t.path, Kind: Unchanged, Base: Base{Revision: c.rev}, Conflict: t.conflict}
-	if moved.path != t.path {
-		// Somebody moved it: a move is an edit of its place, and the edit wins.
-		o.Kind, o.Path, o.Base, o.BasePath = Dropped, moved.path, t.base, t.origin
-		c.report(o)
-		return nil
+	if away && w.live() {
+		t = t.to(w.Path)
 	}
-	if !ok || !head.live() {
-		if t.via == Copied {
-			o.Kind = Copied // as before: what is built on it stays beside
-		}
-		c.report(o)
-		return nil
-	}
-	if head.isDir() && c.full() {
-		o.Kind, o.Base, o.BasePath = Dropped, t.base, t.origin
-		c.report(o)
-		return nil
-	}
-	kept, err := c.survivors(t, head)
-	if err != nil {
-		return err
-	}
-	for _, v := range kept.paths {
-		if err := c.surviving(ch, t, head, v); err != nil {
-			return err
-		}
-	}
-	if err := c.removeTree(head, kept); err != nil {
-		return err
-	}
+	delete(c.said.dirs, ch.Path)
+	gone := ChangeOutcome{Proposed: ch.Path, Path: t.path, Kind: t.via, Base: Base{Revision: c.rev}, Conflict: t.conflict, role: lacks}
+	stayed := ChangeOutcome{Proposed: ch.Path, Path: t.path, Kind: Dropped, Conflict: t.conflict, role: gaveUp}.still(t)
 	switch {
-	case len(kept.paths) != 0 && head.Entry.Kind == Dir:
-		o.Kind, o.Base, o.BasePath = Dropped, t.base, t.origin
-		c.report(o)
-	case len(kept.paths) == 0 && t.path != ch.Path:
-		o.Kind = t.via
-		c.report(o)
-	}
-	return nil
-}
-
-// surviving reports one path that a delete leaves, and records it if the author
-// deleted an entry that was edited meanwhile.
-func (c *commit) surviving(ch Change, t target, head, v version) error {
-	if err := c.burst(); err != nil {
-		return err
-	}
-	if away, err := c.notMeant(t, head, v); err != nil || away {
-		c.report(ChangeOutcome{Proposed: v.Path.Rebase(t.path, ch.Path), Kind: Unchanged}) // what it makes there next is new
-		return err
-	}
-	base, origin := t.base, t.origin
-	if v.Path != t.path {
-		base, origin = c.below().known(), v.Path
-	}
-	o := ChangeOutcome{Proposed: v.Path.Rebase(t.path, ch.Path), Kind: Dropped, Path: v.Path, Base: base, BasePath: origin}
-	if !base.IsNone() {
-		was, err := c.baseWithin(t, base, v)
-		if err != nil {
-			return err
+	case !head.live():
+		if gone.Kind != Copied { // as before: what is built on it stays beside
+			gone.Kind = Unchanged
 		}
-		if was.live() {
-			o.BasePath = was.Path
-			if o.Conflict, err = c.recordSurvivor(v, was, v.Path != t.path); err != nil {
-				return err
-			}
+		if head.hidden() && t.origin == t.path {
+			gone.role = gaveUp
 		}
+		c.report(gone)
+		return nil
+	case away && (w.alone || c.origin == OriginForget): // a move is an edit of its place, and the edit wins; else it goes where its directory is
+		c.report(stayed)
+		return nil
+	case head.isDir() && c.full():
+		c.report(stayed)
+		return nil
 	}
-	c.report(o)
-	return nil
-}
-
-// recordSurvivor records that v stays against the deletion of was, once: who deletes path by path meets it again with each
-// directory above it, in the same commit or in later ones. below: the deletion is of such a directory.
-func (c *commit) recordSurvivor(v, was version, below bool) (uint64, error) {
-	if c.survived == nil {
-		if err := c.readSurvivors(); err != nil {
-			return 0, err
-		}
-	}
-	if n, ok := c.survived[v.Path]; ok {
-		x, earlier, err := reads{c.t}.conflict(c.folder, n)
-		if err != nil || !earlier || below && x.Kind == ConflictEditDelete && x.Path == v.Path && x.Winner == v.Revision {
-			return n, err
-		}
-	}
-	n, err := c.record(Conflict{Path: v.Path, Kind: ConflictEditDelete, State: ConflictAutomatic, Base: was.Revision, Winner: v.Revision, Loser: c.rev})
-	c.survived[v.Path] = n
-	return n, err
-}
-
-// readSurvivors notes what has stayed against the deletions that the author may not have heard of.
-func (c *commit) readSurvivors() error {
-	c.survived = make(map[id.Path]uint64)
-	earlier, err := c.neverSeen()
-	for _, o := range earlier {
-		for i, x := range o.Changes {
-			if x.Kind == Dropped && x.Conflict > c.survived[x.Path] && !o.Changes[max(i-1, 0)].stays() {
-				c.survived[x.Path] = x.Conflict
-			}
-		}
+	stays, err := c.remove(ch, t, head)
+	if _, said := c.said.of(ch.Path); !stays && (said || t.path != ch.Path) {
+		c.report(gone)
 	}
 	return err
 }
 
+// remove is delete for head, which is live. It reports whether that stays, and has reported it then.
+func (c *commit) remove(ch Change, t target, head version) (stays bool, err error) {
+	var kept keepers
+	if ch.Mask == 0 {
+		kept, err = c.survivors(t, head)
+	} else {
+		kept, err = c.survivorsAlone(t, head)
+	}
+	if err != nil {
+		return false, err
+	}
+	for _, k := range kept.paths {
+		if err := c.surviving(k.Path.Rebase(t.path, ch.Path), k); err != nil {
+			return false, err
+		}
+	}
+	if stays = kept.has(head.Path); stays && (len(kept.paths) == 0 || kept.paths[0].Path != head.Path) {
+		c.report(ChangeOutcome{Proposed: ch.Path, Path: t.path, Kind: Dropped, Conflict: t.conflict, role: gaveUp}.still(t))
+	}
+	switch {
+	case ch.Mask == 0:
+		err = c.removeTree(head, kept)
+	case !stays:
+		err = c.joins(head, "")
+	}
+	return stays, err
+}
+
+// surviving reports what a deletion of name leaves, and records it if the author deleted an entry that was edited meanwhile.
+func (c *commit) surviving(name id.Path, k keeper) error {
+	if k.twice {
+		c.report(ChangeOutcome{Proposed: name, Kind: Unchanged, role: lacks})
+		return c.burst()
+	}
+	had := target{origin: k.origin, base: k.base}
+	o := ChangeOutcome{Proposed: name, Kind: Dropped, Path: k.Path, role: gaveUp}.still(had)
+	was, err := c.baseOf(had)
+	if err == nil && was.live() {
+		o.Conflict, err = c.record(Conflict{Path: k.Path, Kind: ConflictEditDelete, State: ConflictAutomatic, Base: was.Revision, Winner: k.Revision, Loser: c.rev})
+	}
+	c.report(o)
+	return errors.Join(err, c.burst())
+}
+
+// keeper is the version of a path that a deletion leaves for its own sake.
+type keeper struct {
+	Path     id.Path
+	Revision id.Revision
+	// origin at base is what the author had by that name.
+	origin id.Path
+	base   Base
+	twice  bool // he has it by another name
+}
+
 // keepers are what a delete of a subtree leaves.
 type keepers struct {
-	paths []version            // what the author had not seen, in path order
+	paths []keeper             // in path order
 	all   map[id.Path]struct{} // those and the directories above them
 }
 
-// add keeps v, in the subtree of head.
-func (k *keepers) add(head, v version) {
-	k.paths = append(k.paths, v)
-	for q := v.Path; q != "" && q.Within(head.Path); q = q.Dir() {
-		if _, ok := k.all[q]; ok {
-			break
-		}
-		k.all[q] = struct{}{}
+func (k *keepers) has(p id.Path) bool {
+	_, ok := k.all[p]
+	return ok
+}
+
+// keep keeps p, and what is above it up to top.
+func (k *keepers) keep(top, p id.Path) {
+	if k.all == nil {
+		k.all = make(map[id.Path]struct{})
+	}
+	for ; p != "" && p.Within(top) && !k.has(p); p = p.Dir() {
+		k.all[p] = struct{}{}
 	}
 }
 
-// survivors finds what the author had not seen in the subtree of head.
-func (c *commit) survivors(t target, head version) (keepers, error) {
-	k := keepers{all: make(map[id.Path]struct{})}
-	base, origin := t.base, t.origin
-	judge := func(v version) error {
-		if !v.live() {
-			return nil
-		}
-		if v.Path != head.Path {
-			origin = v.Path
-		}
-		if away, err := c.notMeant(t, head, v); err != nil {
-			return err
-		} else if away {
-			k.add(head, v)
-			return nil
-		}
-		known, err := c.knows(v, base, origin)
-		if v.Path != head.Path && t.origin != t.path && t.name != t.path && !v.Path.Below(t.origin) && !t.carried {
-			known = false // it was in no directory of that name, for the author
-		}
-		if err == nil && !known && t.carried && v.Path != head.Path {
-			known, err = c.knows(v, base, v.Path.Rebase(t.path, t.origin))
-		}
-		if err == nil && known && v.Path != head.Path {
-			known, err = c.stayedIn(head, v)
-		}
-		if err == nil && !known && v.Path != head.Path {
-			known, err = c.madeThere(v)
-		}
-		if err != nil || known {
-			return err
-		}
-		if v.isDir() && (v.Path != head.Path || c.built && !base.IsNone()) { // else its base says what he had
-			if own, err := c.ownDir(v); err != nil || own {
-				return err
-			}
-		}
-		if v.Entry.Kind == Dir && !base.known().IsNone() {
-			// Other attributes on a directory do not keep it.
-			was, err := c.baseWithin(t, base, v)
-			if err != nil || was.Entry.Kind == Dir {
-				return err
-			}
-		}
-		k.add(head, v)
-		return nil
+// judge keeps v, which is what the author deletes as t or within it, unless he had seen it: had is what he has by its name. Other attributes
+// on a directory do not keep it.
+func (c *commit) judge(k *keepers, t, had target, v version, known bool) error {
+	twice, err := c.hasTwice(t, v)
+	if err == nil && !known && v.isDir() {
+		var was version
+		was, err = c.baseOf(had)
+		known = was.isDir()
 	}
-	if err := judge(head); err != nil || head.Entry.Kind != Dir {
+	if err == nil && (twice || !known) {
+		k.paths = append(k.paths, keeper{v.Path, v.Revision, had.origin, had.base, twice})
+		k.keep(t.path, v.Path)
+	}
+	return err
+}
+
+// survivorsAlone is survivors for DeleteAlone: a directory stays for whatever is in it.
+func (c *commit) survivorsAlone(t target, head version) (k keepers, err error) {
+	known, err := c.knows(head, t)
+	if err == nil {
+		err = c.judge(&k, t, t, head, known)
+	}
+	if err != nil || !head.isDir() || k.has(head.Path) {
 		return k, err
 	}
 	d, err := c.store()
 	if err != nil {
 		return k, err
 	}
-	base = c.below()
-	return k, c.walk(d, head.Path, c.rev, judge)
+	err = c.walk(d, head.Path, c.rev, func(v version) error {
+		if v.live() {
+			return errFound
+		}
+		return nil
+	})
+	if errors.Is(err, errFound) {
+		k.keep(head.Path, head.Path)
+		return k, nil
+	}
+	return k, err
+}
+
+// errFound ends a walk.
+var errFound = errors.New("found")
+
+// survivors finds what the author had not seen in the subtree of head. What others have moved by itself stays too, though it be back.
+func (c *commit) survivors(t target, head version) (k keepers, err error) {
+	known, err := c.knows(head, t)
+	if err == nil {
+		err = c.judge(&k, t, t, head, known)
+	}
+	if err != nil || !head.isDir() {
+		return k, err
+	}
+	whole, err := c.wholeOf(t)
+	if err != nil {
+		return k, err
+	}
+	d, err := c.store()
+	if err != nil {
+		return k, err
+	}
+	err = c.walk(d, head.Path, c.rev, func(v version) error {
+		if !v.live() {
+			return nil
+		}
+		if away, err := c.gaveUpIn(t.name, head.Path, v); err != nil || away {
+			k.paths = append(k.paths, keeper{Path: v.Path, twice: true})
+			k.keep(head.Path, v.Path)
+			return err
+		}
+		had, known, err := c.within(whole, head.Path, v)
+		if err == nil && known && had.origin != "" {
+			var w trail
+			w, err = c.track(had, v.isDir())
+			known = !w.alone
+		}
+		if err != nil {
+			return err
+		}
+		return c.judge(&k, t, had, v, known)
+	})
+	return k, err
 }
 
 // removeTree writes tombstones for head and all below it, but for the keepers.
 func (c *commit) removeTree(head version, kept keepers) error {
 	remove := func(v version) error {
-		if _, ok := kept.all[v.Path]; ok || !v.live() {
+		if kept.has(v.Path) || !v.live() {
 			return nil
 		}
-		return c.replace(version{Version: Version{Path: v.Path}}, v, true)
+		return c.joins(v, "")
 	}
-	if head.Entry.Kind == Dir {
+	if head.isDir() {
 		d, err := c.store()
 		if err != nil {
 			return err
@@ -234,47 +234,23 @@ func (c *commit) removeTree(head version, kept keepers) error {
 	return remove(head)
 }
 
-// clear removes all below the directory at t.path for an entry of another kind,
-// unless the author had not seen some of it: then nothing, and it reports true.
-func (c *commit) clear(t target) (blocked bool, err error) {
+// makeWay reports whether head may give way to another content: not if the author has it by another name too. A directory does as to a
+// deletion, if nothing would stay of it, and is removed then. Where it is elsewhere than he says it has to be empty.
+func (c *commit) makeWay(t target, head version) (bool, error) {
+	if !head.isDir() {
+		twice, err := c.hasTwice(t, head)
+		return !twice, err
+	}
 	if c.full() {
-		return true, nil
-	}
-	head, _, err := c.newest(t.path)
-	if err != nil {
-		return false, err
-	}
-	kept, err := c.survivors(t, head)
-	if err != nil || len(kept.paths) != 0 {
-		return true, err
-	}
-	return false, c.removeTree(head, kept)
-}
-
-// deletedAlong reports whether ch is of a deletion that followed others' move of a directory above, and had to leave something there.
-// What was not left is gone, as where nobody has moved anything.
-func (c *commit) deletedAlong(o *ownOutcome, ch ChangeOutcome) (bool, error) {
-	if ch.Kind != Dropped || ch.BasePath == "" || ch.Base.IsNone() || o.stayed(ch) {
 		return false, nil
 	}
-	end, found, err := c.ended(ch.BasePath, ch.Base.Revision)
-	if err != nil || !found || end.went() == "" {
+	survivors := c.survivors
+	if t.path != t.name {
+		survivors = c.survivorsAlone
+	}
+	kept, err := survivors(t, head)
+	if err != nil || kept.has(head.Path) {
 		return false, err
 	}
-	at, carried, err := c.lastPlace(end)
-	return carried && at.Path == ch.Path, err
-}
-
-// went is how a change came to another path: Copied or Followed. A deletion of what lost,
-// dropped for what others had made at that name, says so by its base alone.
-func (c *commit) went(ch ChangeOutcome) (OutcomeKind, error) {
-	if ch.Kind == Dropped && ch.BasePath == "" {
-		if v, _, err := c.at(ch.Path, ch.Base.Revision); err != nil || v.copied {
-			return Copied, err
-		}
-	}
-	if ch.Kind == Copied {
-		return Copied, nil
-	}
-	return Followed, nil
+	return true, c.removeTree(head, kept)
 }

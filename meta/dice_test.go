@@ -111,7 +111,7 @@ func number(name string, or int) int {
 // after LOCKSTEP_FAILURES of them, or one.
 func histories(t *testing.T, few, most int, try func(*world, *dice)) {
 	first, cases := number("LOCKSTEP_SEED", 1), number("LOCKSTEP_CASES", few)
-	const each = 1000 // in one world: its store grows
+	const each = 250 // in one world: its store grows
 	steps, tried, failed, limit := 0, 0, 0, number("LOCKSTEP_FAILURES", 1)
 	defer func() { t.Logf("%d histories, %d steps, %d failed", tried, steps, failed) }()
 	for n := 0; n < cases && failed < limit; n += each {
@@ -138,9 +138,11 @@ func histories(t *testing.T, few, most int, try func(*world, *dice)) {
 
 // smaller leaves steps out and makes rolls smaller, as long as try fails.
 func smaller(t *testing.T, steps [][]uint16, try func(*world, *dice)) ([][]uint16, failure) {
+	w, n := newUnjudged(t), uint64(0)
+	w.t, w.quiet = trial{t}, true
 	run := func(s [][]uint16) failure {
-		w := newUnjudged(t)
-		w.t = trial{t}
+		n++
+		w.anew(n)
 		return fails(w, &dice{steps: s}, try)
 	}
 	clone := func() [][]uint16 {
@@ -150,13 +152,12 @@ func smaller(t *testing.T, steps [][]uint16, try func(*world, *dice)) ([][]uint1
 		}
 		return out
 	}
-	why := run(clone())
 	for again := true; again; {
 		again = false
 		for i := len(steps) - 1; i > 0; i-- {
 			if next := slices.Delete(clone(), i, i+1); len(next) > 0 {
-				if x := run(next); x != "" {
-					steps, why, again = next, x, true
+				if run(next) != "" {
+					steps, again = next, true
 				}
 			}
 		}
@@ -168,13 +169,14 @@ func smaller(t *testing.T, steps [][]uint16, try func(*world, *dice)) ([][]uint1
 					}
 					next := clone()
 					next[i][j] = v
-					if x := run(next); x != "" {
-						steps, why, again = next, x, true
+					if run(next) != "" {
+						steps, again = next, true
 						break
 					}
 				}
 			}
 		}
 	}
-	return steps, why
+	w.quiet = false
+	return steps, run(clone())
 }

@@ -71,20 +71,6 @@ func TestModeOfOneOfTwoDirectories(t *testing.T) {
 	w.wantTree("a: /")
 }
 
-// A commit keeps no more names than count, however many directories it makes.
-func TestDirNamesAreBounded(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	var all []Change
-	for i := range 2 * maxDirNames {
-		all = append(all, put(id.Path(fmt.Sprint("d", i)), Base{}, dir()))
-	}
-	o, _, err := reads{w.db}.outcome(nodeA, w.folder, w.commit(nodeA, all...).Sequence)
-	if err != nil || len(o.dirs.has) != maxDirNames || o.dirs.has[maxDirNames-1].at != all[len(all)-1].Path {
-		t.Fatalf("%d names: %v", len(o.dirs.has), err)
-	}
-}
-
 // What is new in a directory that had to go beside a file goes there too, whatever has become of that file.
 func TestNewInADirectoryBesideAFileThatWent(t *testing.T) {
 	t.Parallel()
@@ -101,7 +87,7 @@ func TestNewInADirectoryBesideAFileThatWent(t *testing.T) {
 // An edit that wins against rm -r is on record once, in however many commits that comes.
 func TestEditAgainstADeletionInTwoCommits(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newDaemons(t)
 	w.commit(nodeA, put("a", Base{}, dir()), put("a/f", Base{}, file("one")))
 	b := w.head()
 	w.from(nodeA, b, edit("a/f", b, file("two")))
@@ -122,10 +108,10 @@ func TestMovedOnFromADirectoryWithAnOldName(t *testing.T) {
 	w.from(nodeC, b, mv("a/f", "f", own(1)), del("a", b))
 	w.from(nodeC, b, mv("b", "a", b))
 	o := w.from(nodeC, b, mv("a/f", "h", own(3)))
-	if last := o.Changes[len(o.Changes)-1]; last.Kind != Refused {
-		t.Errorf("history does not know it, and he has to propose it anew: %+v", last)
+	if last := o.Changes[len(o.Changes)-1]; last.Kind != Dropped || last.Path != "a/g" {
+		t.Errorf("others had moved it first: %+v", last)
 	}
-	w.wantConflicts("edit/delete automatic a/f")
+	w.wantConflicts("edit/delete automatic a/f", "rename/rename automatic b/f")
 }
 
 // A directory follows others' move, and is given a mode in the same commit: what is in it is his by the new name.
@@ -202,9 +188,9 @@ func TestNewFileStaysWhereAnEditFollowed(t *testing.T) {
 // What he has moved there is another file than the one that he makes by history's name, however many directories he makes between.
 func TestMovedDirectoryWhoseNameIsForgotten(t *testing.T) {
 	t.Parallel()
-	for _, n := range []int{0, maxDirNames} {
+	for _, n := range []int{0, 256} {
 		for _, commits := range []int{1, 2} {
-			w := newUnjudged(t) // the plain rules have no limits
+			w := newWorld(t)
 			w.commit(nodeA, put("d", Base{}, dir()), put("d/f", Base{}, file("one")), put("x", Base{}, dir()))
 			b := w.head()
 			w.from(nodeA, b, mv("x", "y", b))

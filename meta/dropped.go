@@ -2,7 +2,6 @@ package meta
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -199,12 +198,8 @@ func (c *commit) dropped() (_ dropped, err error) {
 
 // knowsBelow reports whether history has all that restoreBelow brings back: what was below the
 // directory is not known any more where the revisions that it reads were dropped.
-func (c *commit) knowsBelow(src target) (bool, error) {
-	until, err := c.stoodUntil(src)
-	if err != nil {
-		return false, err
-	}
-	for _, r := range []id.Revision{c.seen.Revision, src.base.Revision, until} {
+func (c *commit) knowsBelow(src target, d movedDir) (bool, error) {
+	for _, r := range []id.Revision{d.seen, src.base.Revision, d.until} {
 		if _, gone, err := c.wasDropped(r); err != nil || gone {
 			return false, err
 		}
@@ -220,36 +215,6 @@ func (c *commit) forgot(o ChangeOutcome) (bool, error) {
 	}
 	gone, err := c.dropped()
 	return len(gone) > 0, err
-}
-
-// unknownBelow reports what the author took along with a directory, having moved it into that when history
-// did not know it any more: it is unknown at its new path too.
-func (c *commit) unknownBelow(ch Change) error {
-	if gone, err := c.dropped(); err != nil || len(gone) == 0 || c.full() {
-		return err
-	}
-	if v, ok, err := c.newest(ch.Path); err != nil || ok && v.moved && !v.unseen && v.Entry.Kind != Dir {
-		return err // a file
-	}
-	below, err := c.saidBelow(ch.From)
-	if err != nil {
-		return err
-	}
-	refused := make(map[id.Path]bool) // by the last word
-	for _, s := range below {
-		if c.around(s)[s.i].Kind == Refused {
-			refused[s.path] = true
-		} else {
-			delete(refused, s.path)
-		}
-	}
-	for _, p := range slices.Sorted(maps.Keys(refused)) {
-		if err := c.burst(); err != nil {
-			return err
-		}
-		c.report(ChangeOutcome{Proposed: p.Rebase(ch.From, ch.Path), Kind: Refused})
-	}
-	return nil
 }
 
 // Dropped returns the revisions of a folder that were dropped, in order, as few ranges as

@@ -16,16 +16,6 @@ const (
 	maxNamedWeight = 20 << 20
 )
 
-// ownOutcome is an earlier outcome of the author's lane, by proposed path.
-type ownOutcome struct {
-	outcome
-	byPath map[id.Path]int // into Changes; the last one wins
-	called called
-	freed  freed
-	names  bool // freed is not empty, or saysMade may be true
-	weight int  // of what was read of it
-}
-
 // ownOutcome returns what became of the author's earlier proposal s, nil if it is not stored, or withheld.
 func (c *commit) ownOutcome(s id.Sequence) (*ownOutcome, error) {
 	if o, ok := c.earlier[s]; ok {
@@ -35,7 +25,7 @@ func (c *commit) ownOutcome(s id.Sequence) (*ownOutcome, error) {
 	if o != nil {
 		c.namedWeight += o.weight
 	} else if err == nil && c.withheld(s) {
-		_, err = c.unheard() // it may be one of those
+		err = c.readUnheard() // it may be one of those
 	}
 	return c.earlier[s], err
 }
@@ -67,49 +57,21 @@ func (c *commit) outcomeUpTo(s id.Sequence, room int) (*ownOutcome, error) {
 	}
 	delete(c.heavy, s)
 	o.Reason = "" // it has no weight
-	out := &ownOutcome{outcome: o, weight: weight, byPath: make(map[id.Path]int, len(o.Changes))}
-	for i, ch := range o.Changes {
-		out.byPath[ch.Proposed] = i
-		out.called.add(ch, o.Changes[max(i-1, 0)])
-		if ch.stays() {
-			out.freed.add(ch.Proposed)
-		}
-		out.names = out.names || ch.stays() || ch.Kind == Accepted
-	}
-	for _, x := range o.dirs.has {
-		out.called.addDir(x, o.dirs)
+	out := &ownOutcome{outcome: o, weight: weight}
+	for i := range o.Changes {
+		out.index(i)
 	}
 	c.earlier[s] = out
 	return out, nil
 }
 
-// find returns the change outcome of p or of its nearest ancestor.
-func (o *ownOutcome) find(p id.Path) (ChangeOutcome, bool) {
-	if len(o.byPath) == 0 {
-		return ChangeOutcome{}, false
-	}
-	for q := p; q != ""; q = q.Dir() {
-		if i, ok := o.byPath[q]; ok {
-			return o.Changes[i], true
-		}
-	}
-	return ChangeOutcome{}, false
-}
-
-// stayed reports whether ch is of a move that did not go as its author said.
-func (o *ownOutcome) stayed(ch ChangeOutcome) bool {
-	i := o.byPath[ch.Proposed]
-	return i > 0 && o.Changes[i-1].stays()
-}
-
 // looksBackTo reports whether a search goes on to the author's proposal s.
 func (c *commit) looksBackTo(s id.Sequence) bool { return s > c.acked && s+maxLookback > c.seq }
 
-// lookBack finds the outcomes of unheard by read. The list is not nil.
-func (c *commit) lookBack(read func(s id.Sequence, room int) (*ownOutcome, error)) ([]*ownOutcome, error) {
-	later := []*ownOutcome{}
+// lookBack returns what became of those of the author's proposals that he may not have heard of, oldest first.
+func (c *commit) lookBack() (later []*ownOutcome, _ error) {
 	for s, room := c.seq-1, maxLookbackWeight; c.looksBackTo(s); s-- {
-		o, err := read(s, room)
+		o, err := c.outcomeUpTo(s, room)
 		if err != nil {
 			return nil, err
 		}

@@ -6,48 +6,42 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// whereNow is where the entry is now that the author had, from the tombstone that ended it:
-// where it was moved, or a rollback, which writes no moves, has brought it back; the path
-// is "" if it is nowhere.
-func (c *commit) whereNow(tomb version, had target) (id.Path, version, error) {
-	at, v, err := c.movedTo(tomb)
-	if err != nil || had.base.IsNone() {
-		return at, v, err
+// broughtBack is w, the trail of what the author has as t, where a rollback has had a hand in it. That writes no moves: the entry is told
+// by its birth then. It may be back at its path or elsewhere, and another one in its place.
+func (c *commit) broughtBack(t target, w trail) (trail, error) {
+	back, err := c.rolledBack(t.path, t.since)
+	if err == nil && !back && !w.live() {
+		back, err = c.rolledBack(w.Path, w.Revision-1)
 	}
-	p, was, err := c.sameEntry(had.origin, had.base.Revision, c.head.Revision)
-	if err != nil || p == "" || p == at {
-		return at, v, err
+	if err != nil || !back || w.first == 0 && (w.isDir() || w.Revision == c.rev) { // of a directory, what is in it counts
+		return w, err
 	}
-	if p != had.origin && at != "" && v.Revision < c.rev { // of two that it has become, the one that its tombstones lead to
-		if same, err := c.oneBirth(at, p); err != nil || same {
-			return at, v, err
+	was, err := c.birthOf(t.origin, t.base.Revision)
+	if err != nil || was == (birth{}) {
+		return w, err
+	}
+	p, _, err := c.sameEntry(t.origin, t.base.Revision, c.head.Revision)
+	if err != nil || p == w.Path && w.live() {
+		return w, err
+	}
+	if w.live() && p != t.path { // of two that it has become, the one that its tombstones lead to
+		if is, err := c.birthOf(w.Path, c.head.Revision); err != nil || is == was || is == (birth{}) || w.first != 0 && p == "" {
+			return w, err
 		}
 	}
-	now, _, err := c.newest(p)
-	if err != nil || now.Revision == was.Revision {
-		return p, now, err
+	if w.first == 0 {
+		w.first = w.Revision
 	}
-	if next, moved, err := c.movedTo(now); err != nil || next != "" && next != p {
-		return next, moved, err // this commit has moved it on
+	if p == "" {
+		return w.deletedAt(w.Path, w.Revision, w.Revision-1), nil
 	}
-	return at, v, nil
-}
-
-// another reports whether head, which is where the author's entry was, is another one: a rollback
-// has put it in its place, and writes no tombstone.
-func (c *commit) another(src target, head version) (bool, error) {
-	if head.Revision == c.rev || head.Entry.Kind == Dir {
-		return false, nil // of a directory, what is in it counts
+	v, _, err := c.at(p, c.head.Revision)
+	if err != nil {
+		return w, err
 	}
-	if back, err := c.rolledBack(src.path, src.stood()); err != nil || !back {
-		return false, err
-	}
-	was, err := c.birthOf(src.origin, src.base.Revision)
-	if err != nil || was == (birth{}) {
-		return false, err
-	}
-	is, err := c.birthOf(src.path, head.Revision)
-	return is != was && is != (birth{}), err
+	now, err := c.trackUntil(p, c.head.Revision, v.isDir(), c.rev)
+	now.first, now.alone = w.first, true
+	return now, err
 }
 
 // rolledBack reports whether a rollback has changed p after r.
@@ -64,169 +58,6 @@ func (c *commit) rolledBack(p id.Path, r id.Revision) (is bool, err error) {
 		return !is && n < maxScan, err
 	})
 	return is, err
-}
-
-// movedTo follows a tombstone to where the entry is now, not to what took a place that
-// it had meanwhile; the path is "" if it is nowhere.
-func (c *commit) movedTo(v version) (id.Path, version, error) {
-	last, _, err := c.lastPlace(v)
-	if err != nil || !last.live() {
-		return "", version{}, err
-	}
-	return last.Path, last, nil
-}
-
-// samePlace reports whether an author who gives an entry the name p gives it the one that it has
-// at at: others may have moved the directory.
-func (c *commit) samePlace(p, at id.Path) (bool, error) {
-	if p == at || p.Base() != at.Base() || p.Dir() == "" {
-		return p == at, nil
-	}
-	d, ok, err := c.newest(c.redirected(p.Dir()))
-	if err != nil || !ok {
-		return false, err
-	}
-	if d.live() {
-		return d.Path == at.Dir(), nil
-	}
-	dir, _, err := c.movedTo(d)
-	for i := 0; err == nil && dir == "" && d.went() != "" && i < maxHops; i++ { // deleted there, and made again perhaps: see place
-		if d, _, err = c.newest(d.went()); d.live() {
-			dir = d.Path
-		}
-	}
-	return dir != "" && dir == at.Dir(), err
-}
-
-// lastPlace follows a tombstone to what the entry is now, or to the tombstone that it left
-// where it was deleted. carried: only directories above it were moved, not the entry itself.
-func (c *commit) lastPlace(v version) (last version, carried bool, err error) {
-	carried = v.went() != ""
-	for i := 0; v.went() != "" && i < maxHops; i++ {
-		if carried {
-			if carried, err = c.tookAlong(v); err != nil {
-				return v, false, err
-			}
-		}
-		end, found, err := c.ended(v.went(), v.Revision)
-		if err != nil {
-			return v, false, err
-		}
-		if !found {
-			next, ok, err := c.newest(v.went())
-			if err != nil || !ok || next.live() {
-				return next, carried, err
-			}
-			end = next
-		}
-		v = end
-	}
-	return v, carried, nil
-}
-
-// tookAlong reports whether the move that left the tombstone v was of a directory above it.
-func (c *commit) tookAlong(v version) (bool, error) {
-	d := v.Path.Dir()
-	if d == "" {
-		return false, nil
-	}
-	above, _, err := c.newest(d)
-	if err == nil && above.Revision != v.Revision {
-		above, _, err = c.at(d, v.Revision)
-	}
-	if err != nil || above.Revision != v.Revision || above.went() == "" {
-		return false, err
-	}
-	to := v.Path.Rebase(d, above.went())
-	if to == v.went() || to.Dir() != v.went().Dir() {
-		return to == v.went(), nil
-	}
-	x, _, err := c.at(v.went(), v.Revision) // it may have had to go beside what was there
-	return x.Revision == v.Revision && x.copied, err
-}
-
-// ended is the first tombstone of p after r, or what took the place in the very commit that
-// moved its entry away: what ended the entry that was there then, whatever was made and
-// moved there since. Where that may have been dropped it is a deletion: nothing is followed.
-func (c *commit) ended(p id.Path, r id.Revision) (end version, found bool, err error) {
-	d, err := c.past()
-	if err != nil {
-		return end, false, err
-	}
-	err = d.versions(c.folder, p, c.head.Revision, r+1, func(v version) (bool, error) {
-		ends := !v.live() && !v.hidden()
-		if v.live() && v.left != "" {
-			ends = v.gap && !v.parted // edits alone: something was there
-			if !v.gap {
-				was, _, err := d.at(c.folder, p, v.Revision-1)
-				if err != nil {
-					return false, err
-				}
-				ends = was.live()
-			}
-		}
-		if ends {
-			end, found = v, true
-		}
-		if v.parted {
-			end, found = version{Version: Version{Path: p, Revision: v.Revision}}, true
-		}
-		return true, nil
-	})
-	return end, found, err
-}
-
-// gaveWay reports whether others have moved what the author had at t.path elsewhere, and h,
-// which is there now, into its place: neither is a version of the other.
-func (c *commit) gaveWay(t target, h version) (bool, error) {
-	if t.base.IsNone() || h.Revision <= t.stood() {
-		return false, nil
-	}
-	d, err := c.past()
-	if err != nil {
-		return false, err
-	}
-	took := h.Revision == c.rev && h.left != ""
-	err = d.versions(c.folder, t.path, c.head.Revision, t.stood()+1, func(v version) (bool, error) {
-		if took {
-			return false, nil
-		}
-		if took = v.live() && v.left != ""; took || !v.live() || v.From != "" || v.parted {
-			return false, nil
-		}
-		by, _, err := c.header(v.Revision)
-		return by.Origin != OriginRollback, err // which may have brought back what was here
-	})
-	if err != nil || !took {
-		return false, err
-	}
-	if known, err := c.knows(h, t.base, t.origin); err != nil || known {
-		return false, err
-	}
-	if was, _, err := c.at(t.origin, t.base.Revision); err != nil || !was.live() {
-		return false, err
-	}
-	end, _, err := c.ended(t.path, t.stood())
-	if err != nil {
-		return false, err
-	}
-	last, _, err := c.lastPlace(end)
-	if err != nil || last.Path == "" || last.Path == t.path {
-		return false, err // it came back
-	}
-	if h.Revision != c.rev { // also where something was made in the place that it left then
-		was, err := c.birthOf(t.origin, t.base.Revision)
-		if err != nil {
-			return false, err
-		}
-		if is, err := c.birthOf(t.path, h.Revision); err != nil || is == was && is != (birth{}) {
-			return false, err
-		}
-	}
-	if !IsBackup(t.path, last.Path) {
-		return true, nil
-	}
-	return c.wentRound(t.path, t.base.Revision)
 }
 
 // wentRound reports whether the names of p and others were exchanged since r: what is at p now
@@ -370,7 +201,7 @@ func (c *commit) names(p id.Path) ([]id.Path, error) {
 	return out, nil
 }
 
-// joins is for a move of what is at its target already: only the old name goes.
+// joins is for a move of what is at its target already: only the old name goes. With "" it is a deletion.
 func (c *commit) joins(v version, to id.Path) error {
 	if v.Revision == c.rev && v.moved {
 		if err := c.leadOn(v, to); err != nil {

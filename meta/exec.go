@@ -116,7 +116,7 @@ func (t *txn) revision(e logEntry, f id.Folder, lane *rowLane, origin Origin, me
 	if err := t.trim(e.env, lane, acked); err != nil {
 		return outcome{}, err
 	}
-	o := outcome{Outcome: Outcome{Kind: Accepted, Revision: made.Revision, Hash: made.Hash, Changes: x.outcomes}, head: made, dirs: x.dirNames.stored()}
+	o := outcome{Outcome: Outcome{Kind: Accepted, Revision: made.Revision, Hash: made.Hash, Changes: x.said.Changes}, head: made, dirs: x.said.dirs}
 	if made.IsNone() {
 		o.Kind, o.head = Unchanged, x.head
 	}
@@ -131,28 +131,19 @@ func (c *commit) changes(cmd CommitCmd) (reason string, err error) {
 	} else if ok {
 		c.seen = cmd.Seen
 	}
-	if c.seq-1 > c.acked {
-		c.dirNames.seen = c.seen.Revision
-	}
 	for i := range all {
 		if reason := all[i].check(); reason != "" {
 			return fmt.Sprintf("change %d: %s", i, reason), nil
 		}
 	}
 	for _, ch := range all {
-		said := len(c.outcomes)
 		switch ch.Op {
 		case OpPut:
 			err = c.put(ch)
 		case OpDelete:
 			err = c.delete(ch)
 		case OpMove:
-			if err = c.move(ch); err == nil {
-				err = c.unknownBelow(ch)
-			}
-		}
-		if err == nil {
-			err = c.nameDirs(ch, c.outcomes[said:])
+			err = c.move(ch)
 		}
 		if err == nil {
 			err = c.burst()

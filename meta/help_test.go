@@ -42,6 +42,8 @@ type world struct {
 	// copies are the trees of all revisions of a folder, as they were before any was dropped.
 	copies   []map[id.Path]Entry
 	copiesOf id.Folder
+	lastLive liveAt
+	disks    map[id.Node]*disk // see newDaemons
 }
 
 var (
@@ -147,6 +149,9 @@ func (w *world) next(n id.Node, lane id.Folder) Envelope {
 
 func (w *world) do(n id.Node, c Command) Outcome {
 	w.t.Helper()
+	if commit, ok := c.(CommitCmd); ok && w.disks != nil {
+		c = w.asDaemon(n, commit)
+	}
 	var lane id.Folder
 	switch c := c.(type) {
 	case CommitCmd:
@@ -246,6 +251,9 @@ func chmod(p id.Path, b Base, e Entry, mode uint32) Change {
 }
 
 func del(p id.Path, b Base) Change { return Change{Op: OpDelete, Path: p, Base: b} }
+
+// rm is the deletion of a path alone.
+func rm(p id.Path, b Base) Change { return Change{Op: OpDelete, Path: p, Base: b, Mask: DeleteAlone} }
 
 func mv(from, to id.Path, b Base) Change {
 	return Change{Op: OpMove, Path: to, From: from, Base: b, Mask: MoveGivesWay}

@@ -28,8 +28,7 @@ func TestFileForADeletedDirectoryThatWasMoved(t *testing.T) {
 	}
 }
 
-// Who makes a directory where history has another one of his has two that are one there. He makes a link of one, and the
-// other stays.
+// What both have deleted is nowhere: a directory that he makes of its name is not where others had moved it, nor one with his own there.
 func TestLinkForOneOfTwoDirectories(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -41,7 +40,7 @@ func TestLinkForOneOfTwoDirectories(t *testing.T) {
 	w.from(nodeC, b, put("c", Base{}, dir()))
 	w.from(nodeC, b, put("a", own(1), dir()))
 	w.from(nodeC, b, del("a", own(3)), put("a", own(4), link("x")))
-	w.wantTree("c: /", "c (conflict c r5): -> x")
+	w.wantTree("a: -> x", "c: /")
 }
 
 // alike does one kind of thing as programs and daemons do it.
@@ -126,7 +125,7 @@ func (a *author) hear() {
 				moved := x.Path != "" && x.Path != q || x.BasePath != "" && x.BasePath != q
 				if moved || q != p && (x.Kind == Dropped || x.Kind == Unchanged || x.Kind == Merged && a.isOthers(p, o.Revision)) || x.Kind == Refused {
 					now = Base{}
-				} else if q == p && !x.Base.IsNone() {
+				} else if q == p {
 					now = x.Base
 				}
 				break
@@ -250,7 +249,7 @@ func TestLinkForTheEmptyOneOfTwoDirectories(t *testing.T) {
 	w.from(nodeB, w.head(), del("c", w.head()))
 	w.from(nodeA, b, put("c", Base{}, dir()), put("a/a", Base{}, dir()))
 	w.from(nodeA, b, del("a", b), put("a", own(3), link("x")))
-	w.wantTree("c: /", "c (conflict a r5): -> x", "c/a: /")
+	w.wantTree("a: -> x", "c: /", "c/a: /")
 }
 
 // The same where he had made the other one by its own name, and has deleted that: it was made again for what is in the one.
@@ -263,6 +262,6 @@ func TestLinkForADirectoryThatWasMadeAgain(t *testing.T) {
 	w.from(nodeB, w.head(), del("c", w.head()))
 	w.from(nodeA, b, put("c", Base{}, dir()))
 	w.from(nodeA, b, del("c", own(2)), put("a/a", Base{}, dir()))
-	w.from(nodeA, b, del("a", b), put("a", own(4), link("x")))
-	w.wantTree("c: -> x")
+	w.from(nodeA, b, rm("a/a", own(3)), put("a", b, link("x")))
+	w.wantTree("c: /", "c (conflict a r6): -> x")
 }

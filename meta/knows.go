@@ -6,70 +6,39 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// knows reports whether the author had seen v, the newest version of its path,
-// when it made a change from base, a version of the path origin. It had if v is
-// its own work, or at origin and not after the base, or came unchanged by moves
-// from such a version.
-func (c *commit) knows(v version, base Base, origin id.Path) (bool, error) {
-	if foreign, err := c.foreign(v); err != nil || foreign {
-		return false, err
+// knows reports whether the author had seen v, the newest version of its path, when he made a change of t. He had if it is the version
+// that he has, wherever moves have taken that, or his own later work by that name.
+func (c *commit) knows(v version, t target) (bool, error) {
+	if t.origin != "" {
+		if same, err := c.descends(v, t.origin, t.base.Revision); err != nil || same {
+			return same, err
+		}
 	}
-	at := v.Path
-	took := false   // the author itself took it from there: its name is of something else now
-	away := false   // the author has given it another name since the base, and others have brought it back
-	others := false // others have moved it since
-	for i := range maxHops {
-		if v.Path == origin && at != origin && v.moved && !base.IsNone() && v.Revision > base.Revision {
-			if other, err := c.authored(v); err != nil || other {
-				return false, err // the author has moved it to where the one that it means was
-			}
-		}
-		if i == 0 || v.Path == origin && !took {
-			if v.Revision == c.rev && !v.unseen && (!v.copied || v.Path != origin) {
-				if mine, err := c.named(v); err != nil || mine {
-					return mine, err
-				}
-			}
-			if !base.IsNone() && (v.Revision > base.Revision || v.Path != origin) {
-				if mine, err := c.own(v); err != nil || mine {
-					return mine, err
-				}
-			}
-		}
-		if !base.IsNone() && v.Revision <= base.Revision {
-			return v.Path == origin && !away, nil
+	if v.Path != t.name || v.Revision <= max(t.base.Revision, t.since) || t.base.IsNone() && v.Revision != c.rev {
+		return false, nil
+	}
+	return c.made(v)
+}
+
+// descends reports whether v is the version of p at the revision r, or has come from that by moves alone.
+func (c *commit) descends(v version, p id.Path, r id.Revision) (bool, error) {
+	for range maxHops {
+		if v.Revision <= r {
+			return v.Path == p, nil
 		}
 		if !v.moved {
-			return false, nil
+			break
 		}
-		var ok bool
 		var err error
-		if took, err = c.authored(v); err != nil {
-			return false, err
-		}
-		away, others = away || took && others, others || !took
-		if took && v.unseen && v.Path == origin {
-			return false, nil // it came along with what the author gave that name, which was of something else before
-		}
-		if v, ok, err = c.at(v.From, v.Revision-1); err != nil || !ok || !v.live() {
+		if v, _, err = c.at(v.From, v.Revision-1); err != nil || !v.live() {
 			return false, err
 		}
 	}
 	return false, nil
 }
 
-// own reports whether v is the author's own work where its user did it, and not
-// what was merged into it, put beside it, or brought by a rollback. What the node
-// merged of two versions (OriginMerge) is not either: no user of it may have seen it.
-func (c *commit) own(v version) (bool, error) {
-	if made, err := c.made(v); err != nil || !made {
-		return false, err
-	}
-	return c.named(v)
-}
-
-// made is own for what the user may have done at another path, from where it followed
-// others' move.
+// made reports whether v is the author's own work, as he has it and by its name: not what was merged into that, or put elsewhere, or brought
+// by a rollback. What the node merged of two versions (OriginMerge) is not either: no user of it may have seen it.
 func (c *commit) made(v version) (bool, error) {
 	if v.unseen || v.copied {
 		return false, nil
@@ -98,4 +67,22 @@ func (c *commit) isAuthor(n id.Node) (bool, error) {
 		c.was, c.wasRead = was, true
 	}
 	return slices.Contains(c.was, n), nil
+}
+
+// within is what the author of d, which is at top now, has by the name of v there, and whether he had seen v.
+func (c *commit) within(d movedDir, top id.Path, v version) (t target, known bool, err error) {
+	if d.origin == top {
+		if known = v.Revision <= d.seen; !known {
+			known, err = c.made(v)
+		}
+		if err != nil || known {
+			return target{}, known, err
+		}
+	}
+	had, base, err := c.hadIn(d, v.Path.Rebase(top, d.origin))
+	if err != nil || !had.live() {
+		return target{}, false, err
+	}
+	known, err = c.descends(v, had.Path, base.Revision)
+	return named(had.Path, base), known, err
 }

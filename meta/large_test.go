@@ -286,10 +286,9 @@ func (w *world) checkPathsTo(t rapid.TB) {
 		for _, c := range o.Changes {
 			ok(c.Proposed, c.Path, c.BasePath)
 		}
-		for _, x := range o.dirs.has {
-			ok(x.by, x.at)
+		for _, d := range o.dirs {
+			ok(d.name, d.at, d.origin)
 		}
-		ok(o.dirs.ended...)
 		return err
 	}); err != nil {
 		w.t.Fatal(err)

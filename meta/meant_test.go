@@ -39,7 +39,7 @@ func TestOneRecordForWhatStays(t *testing.T) {
 	t.Parallel()
 	w, b := twoDirectories(t)
 	w.from(nodeA, b, edit("b/f", b, file("theirs")))
-	w.from(nodeB, b, del("b/f", b), del("b", b))
+	w.from(nodeB, b, rm("b/f", b), rm("b", b))
 	w.wantConflicts("edit/delete automatic b/f")
 }
 
@@ -80,10 +80,12 @@ func TestFollowsPastWhatWasMovedAndEdited(t *testing.T) {
 func TestRecordOfATakenPlace(t *testing.T) {
 	t.Parallel()
 	w, b := twoDirectories(t)
+	w.from(nodeA, b, mv("a/g", "c", b))
+	w.from(nodeA, b, del("c", w.head()))
 	w.from(nodeA, b, mv("b", "c", b))
 	w.from(nodeA, w.head(), mv("c", "d", w.head()))
-	w.from(nodeB, b, mv("a/f", "c", b), put("b/new", Base{}, file("x")))
-	w.wantConflicts("kind open c c (conflict b r4)")
+	w.from(nodeB, b, mv("a/f", "c", b), edit("a/g", b, file("x")))
+	w.wantConflicts("create/create open c c (conflict b r6)")
 }
 
 // What one commit puts into a directory that has to go beside a file is in one directory.
@@ -148,7 +150,7 @@ func TestMovedFromADeletedName(t *testing.T) {
 	w.from(nodeB, b, del("a/g", b), del("a/f", b), del("a", b))
 	w.from(nodeB, b, mv("b", "a", b))
 	w.from(nodeB, b, mv("a/f", "h", own(2)))
-	w.wantTree("a: /", "a/g: theirs", "f: one")
+	w.wantTree("a: /", "a/g: theirs", "f: one", "h: three")
 }
 
 // He copies a directory to the name that others have given it, and deletes what was in the old one, in one commit or in

@@ -70,7 +70,7 @@ func TestMergeOption(t *testing.T) {
 // A directory that was made again for what its author has beside another file has his name: he replaces it.
 func TestReplacedWhatWasMadeAgainBeside(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newDaemons(t)
 	w.commit(nodeA, put("a", Base{}, link("x")))
 	w.commit(nodeC, put("a", Base{}, dir()), put("a/in", Base{}, file("one")))
 	w.from(nodeB, w.head(), del("a (conflict c r2)", w.head()))

@@ -26,14 +26,14 @@ func TestNewInADirectoryMovedOntoOnesOwn(t *testing.T) {
 	w.from(nodeC, b, put("e", Base{}, dir()), put("e/f", Base{}, file("one")))
 	w.from(nodeB, b, mv("d", "e", b))
 	w.from(nodeC, b, chmod("d", b, dir(), 0o700), put("d/f", Base{}, file("two")))
-	w.wantTree("e: /", "e/f: one", "e/f (conflict c r4): two")
+	w.wantTree("e: / 700", "e/f: one", "e/f (conflict c r4): two")
 }
 
 // A file that its user has moved out of a directory, and that had to stay in it, is not deleted with that, though
 // others have renamed the directory there and back since.
 func TestMovedOutOfWhatWentThereAndBack(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newDaemons(t)
 	w.commit(nodeA, put("c", Base{}, file("one")))
 	b := w.head()
 	w.from(nodeC, b, put("c", b, dir()), put("c/in", Base{}, file("two")))
@@ -64,7 +64,7 @@ func TestDeletedDirectoryThatOthersMadeToo(t *testing.T) {
 // made the directory anew: what he saves goes over it.
 func TestSavedInADeletedDirectoryThatIsThereAgain(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newDaemons(t)
 	w.commit(nodeA, put("d", Base{}, dir()), put("f", Base{}, file("one")))
 	b := w.head()
 	w.from(nodeA, b, del("f", b), del("d", b))
@@ -72,7 +72,7 @@ func TestSavedInADeletedDirectoryThatIsThereAgain(t *testing.T) {
 	w.from(nodeC, b, mv("f", "d/f", b))
 	w.from(nodeC, b, mv("d", "e", b))
 	w.from(nodeC, b, edit("e/f", own(2), file("two")))
-	w.wantTree("d: /", "d/f: two", "e: /")
+	w.wantTree("e: /", "e/f: two")
 }
 
 // A file that others have put into a directory, which its user has renamed since, and has moved out of there, is his:

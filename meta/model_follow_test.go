@@ -236,8 +236,9 @@ func (m *renames) step(w *world, d *dice, step int) {
 	o := w.from([]id.Node{nodeA, nodeB, nodeC}[n], m.bases[seen], append([]Change{ch}, more...)...)
 	w.tell("%c at %d: %d %s %s %s\n", 'a'+rune(n), seen, ch.Op, ch.From, ch.Path, ch.Entry.Content.Short())
 	if o.Revision != 0 {
-		m.disks, m.bases, m.last[n] = append(m.disks, next), append(m.bases, Base{Revision: o.Revision, Hash: o.Hash}), len(m.disks)
+		m.disks, m.bases = append(m.disks, next), append(m.bases, Base{Revision: o.Revision, Hash: o.Hash})
 	}
+	m.last[n] = len(m.disks) - 1 // also where others' change stood: his disk cannot be as before his own
 	same, left := true, len(next)
 	v := w.m.View()
 	defer v.Close()

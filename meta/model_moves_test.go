@@ -82,25 +82,19 @@ func (m *model) rollback(node int, p string, target int) {
 
 // move renames p, whose head the node has seen, to a name that never was.
 func (m *model) move(node int, p, to string) {
-	m.sees(node, p, m.bases[m.rev])
 	m.rev++
 	v, _ := m.newest(p)
 	m.paths[p] = append(m.paths[p], modelVersion{rev: m.rev, node: node, to: to})
-	m.paths[to] = append(m.paths[to], modelVersion{rev: m.rev, node: node, e: v.e, from: p, by: to})
+	m.paths[to] = append(m.paths[to], modelVersion{rev: m.rev, node: node, e: v.e, from: p})
 	m.settle(p, to)
-	for i, d := range m.dirs {
-		if d.node == node && d.name == p {
-			m.dirs[i].name = to
-		}
-	}
-	m.nameDir(node, to, to, v.e.Kind == Dir)
 	m.sent[node] = append(m.sent[node], modelOutcome{head: m.rev})
 }
 
 // stale reports whether a change of p from b would have to follow a move, or would name
 // what came by one from before it did: the rules of which are not modelled.
 func (m *model) stale(node int, p string, b Base) bool {
-	path, base, _, _ := m.resolve(node, p, b)
+	r := m.resolve(node, p, b)
+	path, base := r.path, r.base
 	if v := m.paths[path]; len(v) > 0 && v[0].from != "" && base < v[0].rev && base >= 0 {
 		return true
 	}
@@ -122,7 +116,7 @@ func (w *world) modelStep(d *dice, m *model, nodes []id.Node, n int, ch Change) 
 	p := string(ch.Path)
 	switch d.choose(12, "what") {
 	case 10, 11:
-		if v, ok := m.newest(p); ok && v.live().Kind != Absent && !m.forgets(n, del(ch.Path, m.bases[m.rev])) {
+		if v, ok := m.newest(p); ok && v.live().Kind != Absent {
 			to := fmt.Sprint("m", m.rev+1)
 			o = w.commit(nodes[n], mv(ch.Path, id.Path(to), m.bases[m.rev]))
 			m.move(n, p, to)
@@ -146,9 +140,6 @@ func (w *world) modelStep(d *dice, m *model, nodes []id.Node, n int, ch Change) 
 	}
 	if v, _ := m.newest(p); ch.Op == OpDelete && v.to != "" {
 		ch.Base = m.bases[m.rev] // else the deletion would be of what was moved
-	}
-	if m.forgets(n, ch) {
-		ch = put(ch.Path, ch.Base, Entry{Kind: Dir, Mode: 0o700})
 	}
 	o = w.commit(nodes[n], ch)
 	m.apply(n, ch)

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,7 +23,6 @@ type model struct {
 	sent    map[int][]modelOutcome // by node, outcomes in the order of sequences
 	bases   []Base                 // by revision
 	drops   dropped
-	dirs    []modelDir
 }
 
 type modelVersion struct {
@@ -35,7 +35,6 @@ type modelVersion struct {
 	from   string // moved from there
 	to     string // of a tombstone: moved to there
 	back   int    // of a rollback: 1 and its target
-	by     string // what its author calls it
 }
 
 // live is what the disks have of it.
@@ -49,10 +48,12 @@ func (v modelVersion) live() Entry {
 // modelOutcome is what own(sequence) of one path stands for.
 type modelOutcome struct {
 	proposed, path string
-	base           int         // -1: none
-	head           int         // the revision after the proposal
-	record         int         // by which it went elsewhere, counted from 1
-	how            OutcomeKind // Accepted: as it was proposed; Unchanged: a put that came to nothing where it said; else 0
+	base           int  // -1: none
+	head           int  // the revision after the proposal
+	record         int  // by which it went elsewhere, counted from 1
+	lacks          bool // its author has nothing by the name
+	told           bool // it did not go as proposed
+	deleted        bool
 }
 
 func (m *model) newest(p string) (modelVersion, bool) {
@@ -75,133 +76,134 @@ func (m *model) at(p string, rev int) (out modelVersion) {
 	return out
 }
 
-// resolve returns path and base, and the record that the path comes from; base -1 is none.
-func (m *model) resolve(node int, p string, b Base) (path string, base int, loser bool, record int) {
-	switch {
-	case b.Own == 0 && b.Revision == 0:
-		return p, -1, false, 0
-	case b.Own == 0:
-		return p, int(b.Revision), false, 0
-	}
-	o := m.sent[node][b.Own-1]
-	if o.proposed == p {
-		if o.path != p {
-			record = o.record
-		}
-		if o.base <= 0 {
-			return o.path, -1, o.path != p, record // the empty folder is no base
-		}
-		return o.path, o.base, o.path != p, record
-	}
-	if v := m.at(p, o.head); v.live().Kind != Absent && v.rev != o.head && (v.node != node || v.loser || v.merged) {
-		return p, -1, false, 0
-	}
-	if o.head == 0 {
-		return p, -1, false, 0
-	}
-	return p, o.head, false, 0
+// own reports whether v is what a node has made as he has it, by its name.
+func (v modelVersion) own(node int) bool {
+	return v.rev != 0 && v.node == node && !v.loser && !v.merged
 }
 
-// apply does a commit of one change and returns the revision it made, 0 for none.
+// resolve returns what a node has by the name p: its path, base (-1 is none) and the revision since which it is there.
+func (m *model) resolve(node int, p string, b Base) modelOutcome {
+	if b.Own == 0 {
+		return modelOutcome{path: p, base: cmp.Or(int(b.Revision), -1), head: int(b.Revision), lacks: b.IsNone()}
+	}
+	o := m.sent[node][b.Own-1]
+	if o.proposed != p {
+		v := m.at(p, o.head)
+		o = modelOutcome{path: p, base: o.head, head: o.head, lacks: v.live().Kind == Absent || !v.own(node)}
+	}
+	if o.path == p {
+		o.record = 0
+	}
+	if o.lacks {
+		o.base = o.head
+	}
+	if o.base <= 0 { // the empty folder is no base
+		o.base, o.lacks = -1, true
+	}
+	return o
+}
+
+// hasTwice reports whether a node has h, which is at p, by another name than ch has for it. seen is what the commit says of his disk.
+func (m *model) hasTwice(node int, ch Change, p string, h modelVersion, seen int) bool {
+	if p == string(ch.Path) && ch.Base.Own == 0 {
+		return false
+	}
+	last := map[string]modelOutcome{}
+	for _, o := range slices.Backward(m.sent[node]) {
+		if seen != 0 && o.head != 0 && o.head <= seen {
+			break
+		}
+		if _, ok := last[o.proposed]; ok || !o.told {
+			continue
+		}
+		if last[o.proposed] = o; o.proposed != string(ch.Path) && o.path == p && !o.lacks && !o.deleted && o.base >= h.rev {
+			return true
+		}
+	}
+	return p != string(ch.Path) && h.own(node) && h.rev > max(seen, last[p].head)
+}
+
+// apply does a commit of one change.
 func (m *model) apply(node int, ch Change) {
-	p, base, loser, record := m.resolve(node, string(ch.Path), ch.Base)
+	r, name := m.resolve(node, string(ch.Path), ch.Base), string(ch.Path)
+	p, loser := r.path, r.path != name
 	h, _ := m.newest(p)
 	// Nothing hidden is in the way of a directory, which is on every disk that has it.
 	lost := h.hidden && loser && (ch.Op == OpDelete || ch.Entry.Kind != Dir)
 	if !lost {
 		h.e = h.live()
 	}
-	// What the author has there under another name is no version of what it names.
-	foreign := h.e.Kind != Absent && p != string(ch.Path) && h.node == node && !h.loser && !h.merged && h.by != string(ch.Path) &&
-		!(h.e.Kind == Dir && m.hasBy(node, p, string(ch.Path)))
-	known := !foreign && (h.rev == 0 || base >= 0 && (h.rev <= base || h.node == node && !h.loser && !h.merged))
-	o := modelOutcome{proposed: string(ch.Path), path: p, base: m.rev, record: record}
+	var was Entry
+	if !r.lacks {
+		was = m.at(p, r.base).e
+	}
+	known := !r.lacks && h.rev <= r.base || r.base >= 0 && !loser && h.own(node) && h.rev > r.head
+	if h.e.Kind == Absent {
+		if known || r.lacks || m.at(p, r.base).hidden {
+			was = Entry{}
+		}
+		known = was.Kind == Absent && h.rev <= r.base
+	}
+	seen := 0
+	if m.at(name, int(ch.Base.Revision)).e.Kind == Dir && ch.Entry.Kind != Dir { // see world.commit
+		seen = int(ch.Base.Revision)
+	}
+	twice := h.e.Kind != Absent && !lost && m.hasTwice(node, ch, p, h, seen)
+	o := modelOutcome{proposed: name, path: p, base: m.rev, record: r.record, told: true, deleted: ch.Op == OpDelete}
+	records := len(m.records)
 	write := func(q string, v modelVersion) {
 		m.rev++
-		v.rev, v.node, v.by = m.rev, node, string(ch.Path)
+		v.rev, v.node = m.rev, node
 		var again *modelRecord
 		if lost && q == p {
 			v.hidden = true
-			again = m.reopened(record, p, v.e)
+			again = m.reopened(r.record, p, v.e)
 		}
 		m.paths[q] = append(m.paths[q], v)
 		o.path, o.base = q, m.rev
-		if known && q == string(ch.Path) {
-			o.how = Accepted
-		}
+		o.told = q != name || len(m.records) != records || ch.Op == OpPut && h.e.Kind != Absent && !known
 		m.settle(q)
 		if again != nil {
 			m.records = append(m.records, again)
 			o.record = len(m.records)
 		}
 	}
-	if ch.Entry.Kind != Dir {
-		m.sees(node, string(ch.Path), ch.Base)
-	}
-	twice := h.e.Kind == Dir && m.hasElsewhere(node, ch, p, base)
-	defer func() { m.nameDir(node, string(ch.Path), o.path, ch.Op == OpPut && ch.Entry.Kind == Dir) }()
-	if ch.Op == OpDelete {
-		switch {
-		case h.e.Kind == Absent || h.hidden:
-		case twice:
-			o.base = base
-		case foreign && h.e.Kind == Dir:
-			o.path, o.base = string(ch.Path), -1 // others deleted what it names, too: what is there is another
-		case known:
-			write(p, modelVersion{})
-		default:
-			was := Entry{}
-			if base >= 0 {
-				was = m.at(p, base).live()
-			}
-			his := ch.Base.Own != 0 && base >= 0 && (h.node == node && !h.merged || m.hasBy(node, p, string(ch.Path)))
-			if h.e.Kind == Dir && (was.Kind == Dir || his) {
-				write(p, modelVersion{})
-				break
-			}
-			if was.Kind != Absent {
-				m.automatic(p)
-			}
-			o.base = base
-		}
-		o.head = m.rev
-		m.sent[node] = append(m.sent[node], o)
-		return
-	}
-	if foreign {
-		if !h.e.SameContent(ch.Entry) && !(h.e.Kind == Dir && ch.Entry.Kind == Dir) {
-			m.clash(node, p, Entry{}, h, ch, write)
-			o.record = len(m.records)
-		}
-	} else {
-		rev := m.rev
-		m.put(node, p, base, known, loser, h, ch, &o, func(q string, v modelVersion) {
-			if twice && q == p && v.e.Kind != Dir { // his other directory stays
+	switch {
+	case ch.Op == OpPut:
+		m.put(node, r, was, known, h, ch, &o, func(q string, v modelVersion) {
+			if twice && q == p && !v.e.SameContent(h.e) { // his other one stays
 				m.clash(node, p, Entry{}, h, ch, write)
 				o.record = len(m.records)
 				return
 			}
 			write(q, v)
 		})
-		if m.rev == rev && p == string(ch.Path) {
-			o.how = Unchanged
+	case h.e.Kind == Absent || h.hidden:
+		o.lacks = r.lacks || !h.hidden
+	case twice:
+		o.path, o.lacks = name, true
+	case known || h.e.Kind == Dir && was.Kind == Dir:
+		write(p, modelVersion{})
+		o.lacks = true
+	default:
+		if !r.lacks && m.at(p, r.base).live().Kind != Absent {
+			m.automatic(p)
 		}
+		o.base, o.lacks, o.record = r.base, r.lacks, 0
 	}
 	o.head = m.rev
 	m.sent[node] = append(m.sent[node], o)
 }
 
-func (m *model) put(node int, p string, base int, known, loser bool, h modelVersion, ch Change, o *modelOutcome, write func(string, modelVersion)) {
+func (m *model) put(node int, r modelOutcome, was Entry, known bool, h modelVersion, ch Change, o *modelOutcome, write func(string, modelVersion)) {
+	p, base, loser := r.path, r.base, r.path != string(ch.Path)
+	none := base < 0 || r.lacks && h.e.Kind != Absent // he knew nothing of what is there
 	lost := h.hidden && loser
 	content0 := func(v modelVersion) Entry {
 		if lost {
 			return v.e
 		}
 		return v.live()
-	}
-	var was Entry
-	if base >= 0 {
-		was = m.at(p, base).e
 	}
 	mix := func(mask Fields) Entry {
 		if ch.Entry.Kind != h.e.Kind {
@@ -225,6 +227,9 @@ func (m *model) put(node int, p string, base int, known, loser bool, h modelVers
 		}
 	}
 	mask := ch.Mask
+	if none {
+		was = Entry{}
+	}
 	from := was
 	if known {
 		from = h.e
@@ -233,7 +238,7 @@ func (m *model) put(node int, p string, base int, known, loser bool, h modelVers
 		mask |= FieldContent
 	}
 	content := mask&FieldContent != 0
-	if !known && base >= 0 && !(content && h.e.SameContent(ch.Entry)) {
+	if !known && !none && !(content && h.e.SameContent(ch.Entry)) {
 		for i := len(m.paths[p]) - 1; i >= 0; i-- {
 			v := m.paths[p][i]
 			attributes := content || (mask&FieldMode == 0 || v.e.Mode == ch.Entry.Mode) && (mask&FieldMTime == 0 || v.e.MTime == ch.Entry.MTime)
@@ -254,11 +259,11 @@ func (m *model) put(node int, p string, base int, known, loser bool, h modelVers
 			set(mix(mask), false)
 		}
 	case h.e.Kind == Dir && ch.Entry.Kind == Dir:
-		if base >= 0 {
+		if !none {
 			set(mix(mask), false)
 		}
 	case h.e.SameContent(ch.Entry):
-		if base < 0 {
+		if none {
 			break
 		}
 		mask &^= FieldContent
@@ -280,7 +285,7 @@ func (m *model) put(node int, p string, base int, known, loser bool, h modelVers
 		set(mix(mask), false)
 	default:
 		for i := len(m.paths[p]) - 1; i >= 0; i-- {
-			if v := m.paths[p][i]; base < 0 && !m.gone(p, i) && content0(v).SameContent(ch.Entry) {
+			if v := m.paths[p][i]; none && v.rev > base && !m.gone(p, i) && content0(v).SameContent(ch.Entry) {
 				o.base = v.rev
 				return
 			}

@@ -68,7 +68,7 @@ func TestBroughtBackWithWhatIsInIt(t *testing.T) {
 				w.from(nodeC, b, put("P/D/s", own(1), dir()), put("P/D/s/n", own(1), file("three")))
 			},
 		} {
-			w := newWorld(t)
+			w := newDaemons(t)
 			w.commit(nodeA, put("P", Base{}, dir()), put("P/D", Base{}, dir()), put("P/D/s", Base{}, dir()), put("P/D/s/f", Base{}, file("one")))
 			b := w.head()
 			w.from(nodeB, b, mv("P/D/s", "k", b))

@@ -266,7 +266,7 @@ func moveAbout(w *world, d *dice, rollbacks bool) {
 	join := d.choose(2, "join") == 1
 	for _, node := range []id.Node{nodeA, nodeB, nodeC} {
 		a := newAuthor(w, node, &n, "a", "b", "c")
-		a.fail, a.join = w.t.Fatalf, join
+		a.fail, a.join, a.strict = w.t.Fatalf, join, true
 		all = append(all, a)
 	}
 	for d.next() {

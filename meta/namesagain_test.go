@@ -114,7 +114,7 @@ func TestMovedInADirectoryWhoseNamesAFileHad(t *testing.T) {
 // A directory that was made again for what its author saved in it is the one that he deletes next, by his name for it.
 func TestDeleteADirectoryMadeAgainForAFile(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newDaemons(t)
 	w.commit(nodeA, put("d", Base{}, dir()), put("d/f", Base{}, file("one")))
 	b := w.head()
 	w.from(nodeA, b, mv("d", "e", b))

@@ -28,42 +28,18 @@ func TestRevivedWhereAnotherWasDeleted(t *testing.T) {
 	}
 }
 
-// A disk has a directory by the name that others have given it, and by the old one, which its user has made again. He
-// deletes the first, and has the other still. It goes when he has deleted both.
-func TestMadeByTheOldNameDeletedByTheNew(t *testing.T) {
-	t.Parallel()
-	for _, both := range []bool{false, true} {
-		w := newWorld(t)
-		w.commit(nodeA, put("old", Base{}, dir()))
-		b := w.head()
-		w.from(nodeA, b, put("old/m", Base{}, dir()))
-		w.from(nodeA, w.head(), mv("old", "new", w.head()))
-		brought := w.head()
-		w.from(nodeB, b, del("old", b))
-		w.from(nodeB, b, put("old", own(1), dir()), put("old/m", own(1), dir()))
-		want := []string{"new: /", "new/m: /"}
-		if both {
-			w.from(nodeB, b, del("old/m", own(2)))
-			want = want[:1]
-		}
-		w.from(nodeB, b, del("new/m", brought))
-		w.wantTree(want...)
-	}
-}
-
-// What is built on a file that lost goes to its copy, also where the directory, which is a copy itself, was deleted
-// between and stayed.
+// What is made again in a directory that is a copy goes there, also where that was deleted between and stayed.
 func TestMadeAgainInACopyThatStayed(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newDaemons(t)
 	w.commit(nodeB, put("d", Base{}, file("x")))
 	w.from(nodeA, Base{}, put("d", Base{}, dir()), put("d/f", Base{}, file("z")))
 	w.from(nodeB, Base{}, put("d (conflict a r2)/g", Base{}, file("y")))
-	w.from(nodeA, Base{}, put("d/f", Base{}, file("one")))
+	w.from(nodeA, Base{}, put("d/f", own(1), file("one")))
 	w.from(nodeA, Base{}, del("d/f", own(2)), del("d", own(1)))
 	w.from(nodeA, Base{}, put("d", own(3), dir()))
 	w.from(nodeA, Base{}, put("d/f", own(3), file("two")))
-	w.wantTree("d: x", "d (conflict a r2): /", "d (conflict a r2)/f (conflict a r4): two", "d (conflict a r2)/g: y")
+	w.wantTree("d: x", "d (conflict a r2): /", "d (conflict a r2)/f: two", "d (conflict a r2)/g: y")
 }
 
 // A directory that is made where others have moved another one of its user's leaves that its mode.
@@ -149,11 +125,10 @@ func TestDeletedByTheNameThatItWasMadeAgainFor(t *testing.T) {
 	w.wantTree("f: two")
 }
 
-// What its user had made in a directory that others had deleted and made anew stays there when he renames his own. It is
-// what he edits by the new name.
+// What its user had made in a directory that others had deleted and made anew goes along when he renames his own.
 func TestMadeInTheDirectoryThatOthersMadeAnew(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newDaemons(t)
 	w.commit(nodeA, put("c", Base{}, dir()))
 	b := w.head()
 	w.from(nodeA, b, del("c", b))
@@ -161,7 +136,7 @@ func TestMadeInTheDirectoryThatOthersMadeAnew(t *testing.T) {
 	w.from(nodeB, b, put("c/f", Base{}, file("one")))
 	w.from(nodeB, b, mv("c", "a", b))
 	w.from(nodeB, b, edit("a/f", own(2), file("two")))
-	w.wantTree("a: /", "c: /", "c/f: two")
+	w.wantTree("a: /", "a/f: two")
 }
 
 // Others make a directory of a file, and move back into it what its user had once made there, and had seen go. He deletes the
@@ -295,4 +270,34 @@ func TestMadeAgainInWhatWasDeletedAlong(t *testing.T) {
 		w.from(nodeC, b, put("d/c", own(1), dir()), put("d/c/b", own(1), file("three")))
 		w.wantTree(tt.want...)
 	}
+}
+
+// ofRandom is a world with a/a, a/b and b/a, as the random histories begin, and its revision.
+func ofRandom(t *testing.T) (*world, Base) {
+	w := newWorld(t)
+	w.commit(nodeA, put("a", Base{}, dir()), put("a/a", Base{}, file("one")), put("a/b", Base{}, file("two")), put("b", Base{}, dir()), put("b/a", Base{}, file("three")))
+	return w, w.head()
+}
+
+// His disk has followed others' move of a file out of a directory, which he deletes. They have moved it back, and given the directory a mode.
+func TestMovedBackWithAModeOfItsDirectory(t *testing.T) {
+	t.Parallel()
+	for _, gone := range []func(id.Path, Base) Change{rm, del} {
+		w, b := ofRandom(t)
+		w.from(nodeA, b, mv("a/a", "c", b))
+		w.from(nodeA, b, mv("c", "a/a", own(2)), chmod("a", b, dir(), 0o700))
+		w.from(nodeB, b, gone("a/b", b), gone("a", b))
+		w.wantTree("a: / 700", "a/a: one", "b: /", "b/a: three")
+	}
+}
+
+// A file that others have deleted is not the one that his commit has just moved to its last place.
+func TestMoveTakesNoOtherFileOfItsCommit(t *testing.T) {
+	t.Parallel()
+	w, b := ofRandom(t)
+	w.from(nodeB, b, mv("a", "c", b))
+	w.from(nodeA, b, rm("a/a", b))
+	w.from(nodeC, b, mv("a", "d", b))
+	w.from(nodeC, b, put("c", Base{}, dir()), mv("b/a", "c/a", b), mv("d/a", "x", own(1)))
+	w.wantTree("b: /", "c: /", "c/a: three", "c/b: two", "x: one")
 }

@@ -1,9 +1,9 @@
 package meta
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 
@@ -15,7 +15,8 @@ type outcome struct {
 	Outcome
 	// head is the folder's head after the proposal was judged.
 	head Base
-	dirs dirNames
+	// dirs are the directories that it has moved, by their new names.
+	dirs map[id.Path]movedDir
 	// pages is how many rows of their own hold Changes; 0 if the outcome's row does.
 	pages int
 }
@@ -34,15 +35,14 @@ func weightOf(changes []ChangeOutcome) (sum int) {
 	return sum
 }
 
-// weight is that of the names.
-func (n dirNames) weight() (sum int) {
-	for _, x := range n.has {
-		sum += 64 + len(x.by) + len(x.at)
+// weight is about what d takes in memory, in bytes.
+func (d movedDir) weight() int { return 256 + len(d.name) + len(d.at) + len(d.origin) }
+
+func (o *outcome) addDir(d movedDir) {
+	if o.dirs == nil {
+		o.dirs = make(map[id.Path]movedDir)
 	}
-	for _, p := range n.ended {
-		sum += 16 + len(p)
-	}
-	return sum
+	o.dirs[d.name] = d
 }
 
 // firstPage is how many of the changes make a page.
@@ -117,7 +117,10 @@ func (d reads) outcomeUpTo(n id.Node, lane id.Folder, s id.Sequence, room int) (
 		return outcome{}, 0, false, err
 	}
 	o, err = decodeOutcome(s, b)
-	weight = o.dirs.weight() + weightOf(o.Changes)
+	weight = weightOf(o.Changes)
+	for _, d := range o.dirs {
+		weight += d.weight()
+	}
 	for i := 0; i < o.pages && weight <= room && err == nil; i++ {
 		var page rowOutcomePage
 		if ok, err = d.row(pageKey(key, i), &page); err == nil && !ok {
@@ -147,15 +150,10 @@ func (d reads) briefOutcome(n id.Node, lane id.Folder, s id.Sequence) (outcome, 
 
 func (o outcome) row() *rowOutcome {
 	w := &rowOutcome{putFixed(o.Entry), uint8(o.Kind), o.Reason, uint64(o.Revision), putFixed(o.Hash), changeRows(o.Changes), o.Detail,
-		uint64(o.head.Revision), putFixed(o.head.Hash), nil, nil, uint64(o.dirs.seen), o.dirs.short, uint32(o.pages)}
-	for _, x := range o.dirs.has {
-		if x.at == x.by {
-			x.at = ""
-		}
-		w.Dirs = append(w.Dirs, rowDirName{bin(x.by), bin(x.at), x.moved})
-	}
-	for _, p := range o.dirs.ended {
-		w.Ended = append(w.Ended, bin(p))
+		uint64(o.head.Revision), putFixed(o.head.Hash), nil, nil, 0, false, uint32(o.pages), nil}
+	for _, name := range slices.Sorted(maps.Keys(o.dirs)) {
+		d := o.dirs[name]
+		w.Moved = append(w.Moved, rowMovedDir{bin(d.name), bin(d.at), bin(d.origin), uint64(d.seen), uint64(d.until)})
 	}
 	return w
 }
@@ -164,7 +162,7 @@ func changeRows(changes []ChangeOutcome) (rows []rowChangeOutcome) {
 	rows = slices.Grow(rows, len(changes))
 	for _, c := range changes {
 		rows = append(rows, rowChangeOutcome{bin(c.Proposed), uint8(c.Kind), bin(c.Path), uint64(c.Base.Own),
-			uint64(c.Base.Revision), putFixed(c.Base.Hash), c.Conflict, bin(c.BasePath)})
+			uint64(c.Base.Revision), putFixed(c.Base.Hash), c.Conflict, bin(c.BasePath), uint8(c.role)})
 	}
 	return rows
 }
@@ -176,12 +174,9 @@ func decodeOutcome(s id.Sequence, b []byte) (o outcome, err error) {
 		return o, err
 	}
 	o.Outcome = Outcome{Sequence: s, Kind: OutcomeKind(w.Kind), Reason: w.Reason, Revision: id.Revision(w.Revision), Detail: w.Detail}
-	o.head.Revision, o.dirs.seen, o.dirs.short, o.pages = id.Revision(w.Head), id.Revision(w.Seen), w.Short, int(w.Pages)
-	for _, x := range w.Dirs {
-		o.dirs.has = append(o.dirs.has, dirName{by: id.Path(x.By), at: cmp.Or(id.Path(x.At), id.Path(x.By)), moved: x.Moved})
-	}
-	for _, p := range w.Ended {
-		o.dirs.ended = append(o.dirs.ended, id.Path(p))
+	o.head.Revision, o.pages = id.Revision(w.Head), int(w.Pages)
+	for _, d := range w.Moved {
+		o.addDir(movedDir{id.Path(d.Name), id.Path(d.At), id.Path(d.Origin), id.Revision(d.Seen), id.Revision(d.Until)})
 	}
 	var e1, e2, e3, e4 error
 	o.Entry, e1 = getFixed[id.Digest](w.Entry)
@@ -199,7 +194,8 @@ func appendChanges(to []ChangeOutcome, rows []rowChangeOutcome) ([]ChangeOutcome
 			return to, err
 		}
 		to = append(to, ChangeOutcome{Proposed: id.Path(c.Proposed), Kind: OutcomeKind(c.Kind), Path: id.Path(c.Path),
-			Base: Base{Own: id.Sequence(c.Own), Revision: id.Revision(c.Revision), Hash: h}, Conflict: c.Conflict, BasePath: id.Path(c.BasePath)})
+			Base: Base{Own: id.Sequence(c.Own), Revision: id.Revision(c.Revision), Hash: h}, Conflict: c.Conflict, BasePath: id.Path(c.BasePath),
+			role: role(c.Role)})
 	}
 	return to, nil
 }

@@ -2,11 +2,10 @@ package meta
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math"
-	"math/bits"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 
@@ -95,12 +94,13 @@ func TestEarlierOutcomesAreBounded(t *testing.T) {
 
 	c := w.underWay(nodeA)
 	_, err := c.changes(CommitCmd{Changes: built})
+	err = errors.Join(err, c.readUnheard())
 	held := 0
 	for _, o := range c.earlier {
 		held += weightOf(o.Changes)
 	}
-	if err != nil || held > maxLookbackWeight+maxNamedWeight || len(c.later) == 0 {
-		t.Errorf("%d MiB of outcomes are held, %d are searched: %v", held>>20, len(c.later), err)
+	if err != nil || held > maxLookbackWeight+maxNamedWeight || len(c.unheard.last) == 0 {
+		t.Errorf("%d MiB of outcomes are held, %d names are searched: %v", held>>20, len(c.unheard.last), err)
 	}
 
 	w.commit(nodeA, append(built, edit("plain", own(plain), file("two")), edit("back", own(heavy), file("old")), mv("c", "b", first))...)
@@ -120,7 +120,7 @@ func TestEarlierOutcomesOfAnEmptyFolder(t *testing.T) {
 	w := newUnjudged(t)
 	built := w.spend(nodeA)
 	c := w.underWay(nodeA)
-	if _, err := c.unheard(); err != nil || len(c.earlier) > len(built)/2 {
+	if err := c.readUnheard(); err != nil || len(c.earlier) > len(built)/2 {
 		t.Errorf("%d of %d outcomes are held: %v", len(c.earlier), len(built), err)
 	}
 }
@@ -153,33 +153,4 @@ func TestReasonsAreShort(t *testing.T) {
 			t.Errorf("%T: a reason of %d bytes", c, len(reason))
 		}
 	}
-}
-
-func TestSayings(t *testing.T) {
-	t.Parallel()
-	paths := rapid.SampledFrom([]id.Path{"a", "a b", "a.b", "a/a", "a/a/a", "a/b", "a0", "b", "b/a"})
-	rapid.Check(t, func(r *rapid.T) {
-		var s sayings
-		var all []ChangeOutcome
-		for range rapid.IntRange(0, 20).Draw(r, "times") {
-			from := len(all)
-			for _, p := range rapid.SliceOfN(paths, 0, 6).Draw(r, "paths") {
-				all = append(all, ChangeOutcome{Proposed: p})
-			}
-			s.add(nil, all, from)
-			d := paths.Draw(r, "below")
-			var got, want []int
-			for _, x := range s.below(d) {
-				got = append(got, int(x.i))
-			}
-			for i, x := range all {
-				if x.Proposed.Below(d) {
-					want = append(want, i)
-				}
-			}
-			if !slices.Equal(got, want) || len(s.runs) > bits.Len(uint(len(all))) {
-				r.Fatalf("below %q in %d runs: %v, want %v", d, len(s.runs), got, want)
-			}
-		}
-	})
 }

@@ -1,237 +1,306 @@
 package meta
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// dirPlace is where a directory is that an earlier change of the author's named, and since when.
-type dirPlace struct {
-	path  id.Path
-	since id.Revision
+// locate finds where a put of t goes, and the newest version there. It meets what is at its path, unless that has only taken the place
+// (gaveWay). Else it follows the entry, to the last place that it had if it was deleted. What is new goes into the author's directory.
+func (c *commit) locate(t target) (target, version, error) {
+	if t.origin == "" {
+		return c.locateNew(t)
+	}
+	h, _, err := c.newest(t.path)
+	if err != nil {
+		return t, h, err
+	}
+	w, away, err := c.away(t, h)
+	switch {
+	case err != nil || h.live() && !away:
+		return t, h, err
+	case !away:
+		return c.locateNew(t)
+	case w.live():
+		return t.to(w.Path), w.version, nil
+	}
+	in, err := c.home(w.Path.Dir(), w.before, maxHops)
+	if err != nil {
+		return t, h, err
+	}
+	t.deleted, t.other = w.Revision, true
+	return c.into(t, in.Join(w.Path.Base()))
 }
 
-// dirPlaces are the places of what the author's proposals, whose outcomes he may not have heard
-// of, named otherwise: by his names.
-func (c *commit) dirPlaces() (map[id.Path]dirPlace, error) {
-	if c.placed != nil {
-		return c.placed, nil
-	}
-	earlier, err := c.unheard()
-	if err != nil {
-		return nil, err
-	}
-	c.placed = make(map[id.Path]dirPlace)
-	for _, o := range earlier {
-		moved := false
-		for _, x := range o.Changes {
-			if elsewhere := x.Path != "" && x.Path != x.Proposed; elsewhere && (x.Kind != Dropped || moved) {
-				c.placed[x.Proposed] = dirPlace{x.Path, max(o.Revision, o.head.Revision)}
-			} else {
-				delete(c.placed, x.Proposed)
-			}
-			moved = x.stays()
+// away returns what became of the entry that the author has as t, if a change of it is not of h, the newest version at its path.
+func (c *commit) away(t target, h version) (w trail, away bool, err error) {
+	if h.live() {
+		if took, err := c.tookPlace(h, t.since); err != nil || !took {
+			return w, false, err
 		}
 	}
-	return c.placed, nil
+	had, err := c.baseOf(t)
+	if err != nil || !had.live() {
+		return w, false, err
+	}
+	if known, err := c.knows(h, t); err != nil || known {
+		return w, false, err
+	}
+	if w, err = c.track(t, had.isDir()); err != nil || !h.live() {
+		return w, true, err
+	}
+	away, err = c.gaveWay(t, h, w)
+	return w, away, err
 }
 
-// inDirectory is for something new in a directory that the author has under another name than
-// history, which he may not have heard of: it goes where that is.
+// locateNew is locate where the author has nothing that could be followed.
+func (c *commit) locateNew(t target) (target, version, error) {
+	t, err := c.inDirectory(t)
+	if err != nil {
+		return t, version{}, err
+	}
+	return c.into(t, t.path)
+}
+
+// inDirectory returns t, which is new, in the directory that it is meant for, wherever that is.
 func (c *commit) inDirectory(t target) (target, error) {
-	if t.path.Dir() == "" {
-		return t, nil
-	}
-	if v, _, err := c.newest(t.path.Dir()); err != nil || v.Entry.Kind == Dir {
+	d, ok, err := c.dirSince(t)
+	if err != nil {
 		return t, err
 	}
-	all, err := c.dirPlaces()
-	if err != nil || len(all) == 0 {
-		return t, err
+	if !ok && t.path != t.name {
+		in, err := c.home(t.path.Dir(), t.since, maxHops)
+		return t.to(in.Join(t.path.Base())), err
 	}
-	for q := t.path.Dir(); q != ""; q = q.Dir() {
-		at, ok := all[q]
-		if !ok {
-			continue
-		}
-		if made, err := c.dirSince(q, at.since); err != nil || made {
-			return t, err // another one was made there, which may be on his disk by now
-		}
-		v, _, err := c.newest(at.path)
-		if err != nil {
-			return t, err
-		}
-		if v.Entry.Kind != Dir {
-			end, _, err := c.ended(at.path, at.since)
-			if err != nil {
-				return t, err
-			}
-			if _, v, err = c.movedTo(end); err != nil {
-				return t, err
-			}
-		}
-		if next := t.path.Rebase(q, v.Path); v.Entry.Kind == Dir && len(next) <= id.MaxPath {
-			return t.follow(next), nil
-		}
-		return t, nil
+	if !ok {
+		d, err = c.dirOf(t.name.Dir())
 	}
-	return t, nil
+	if ok || d.path != d.name {
+		t.path, t.via, t.conflict = d.path.Join(t.name.Base()), d.via, d.conflict
+	}
+	return t, err
 }
 
-// dirSince reports whether p is a directory, or has been one after the revision r.
-func (c *commit) dirSince(p id.Path, r id.Revision) (is bool, err error) {
-	v, _, err := c.newest(p)
-	if err != nil || v.isDir() || v.Revision <= r {
-		return v.isDir(), err
+// dirSince is where the directory of t has gone, if the proposal that t is built on, or a later one, has put that elsewhere.
+func (c *commit) dirSince(t target) (d target, ok bool, err error) {
+	name := t.name.Dir()
+	if t.own == 0 || name == "" {
+		return d, false, nil
 	}
-	if v, _, err = c.at(p, r); err != nil || v.isDir() {
-		return true, err
+	if err := c.readUnheard(); err != nil {
+		return d, false, err
 	}
-	d, err := c.past()
+	if x, o := c.lastOf(name); o != nil && o.Sequence >= t.own && x.Path != name {
+		return c.dirBy(name, o)
+	}
+	return d, false, nil
+}
+
+// dirOf is where the directory is that the author calls name, or is to be made again. A change does not say which one he has by that name:
+// it is the one that this commit speaks of; else the one that is there; else the one that he may not have heard to be elsewhere; else the
+// last one that was there.
+func (c *commit) dirOf(name id.Path) (t target, err error) {
+	if t = unnamed(name); name == "" {
+		return t, nil
+	}
+	if d, ok, err := c.dirBy(name, &c.said); err != nil || ok {
+		return d, err
+	}
+	v, _, err := c.newest(name)
+	if err != nil || v.isDir() {
+		return t, err
+	}
+	end, ended, err := c.lastDirEnd(v)
 	if err != nil {
-		return false, err
+		return t, err
+	}
+	o, err := c.lastSaid(name)
+	if err != nil {
+		return t, err
+	}
+	if o != nil && o.head.Revision >= end.Revision {
+		if d, ok, err := c.dirBy(name, o); err != nil || ok {
+			return d, err
+		}
+	}
+	mine, err := c.authored(end)
+	if err != nil {
+		return t, err
+	}
+	if !ended || v.live() || mine {
+		return c.inDirectory(t)
+	}
+	w, err := c.trackFrom(end, true, c.rev)
+	if err != nil {
+		return t, err
+	}
+	at, err := c.homeOf(w, maxHops)
+	return t.to(at), err
+}
+
+// dirBy is dirOf by what one outcome says, if that is anything.
+func (c *commit) dirBy(name id.Path, o *ownOutcome) (t target, ok bool, err error) {
+	x, said := o.of(name)
+	if _, moved := o.movedAbove(name); said && x.role != has || !said && !moved {
+		return t, false, nil
+	}
+	moving := c.moving
+	c.moving = false
+	t, err = c.resolveOwn(name, o)
+	if c.moving = moving; err != nil {
+		return t, false, err
+	}
+	at, err := c.home(t.path, t.since, maxHops)
+	return t.to(at), true, err
+}
+
+// lastDirEnd returns the version that ended the last directory at the path of v, its newest version.
+func (c *commit) lastDirEnd(v version) (end version, found bool, err error) {
+	d, err := c.past()
+	if err != nil || v.Revision == 0 {
+		return end, false, err
 	}
 	n := 0
-	err = d.versions(c.folder, p, c.head.Revision, r+1, func(v version) (bool, error) {
+	end = v
+	err = d.versions(c.folder, v.Path, c.head.Revision, 0, func(x version) (bool, error) {
+		if found = x.isDir(); !found {
+			end, found = x, x.wasDir != 0
+		}
 		n++
-		is = v.isDir() || v.parted || n == maxScan
-		return !is, nil
+		return !found && !x.parted && n < maxScan, nil
 	})
-	return is, err
+	if !found {
+		end = version{}
+	}
+	return end, found, err
 }
 
-// stayed is for a directory that is at at, though its author gives it another name: what his earlier proposals, whose
-// outcomes he may not have heard of, put elsewhere from it has its new name too, and is there.
-func (c *commit) stayed(ch Change, at id.Path) error {
-	if c.full() {
-		return nil
+// home is where what was in the directory p at the revision r belongs now: at p unless that is absent, else where the directory is, or was
+// last. hops bounds how many moves of directories above it are followed.
+func (c *commit) home(p id.Path, r id.Revision, hops int) (id.Path, error) {
+	if v, _, err := c.newest(p); err != nil || v.live() || p == "" || hops == 0 {
+		return p, err
 	}
-	below, err := c.saidBelow(ch.From)
-	if err != nil || len(below) == 0 {
-		return err
+	w, err := c.trackUntil(p, r, true, c.rev)
+	if err != nil {
+		return p, err
 	}
-	last := make(map[id.Path]ChangeOutcome)
-	for _, s := range below {
-		all := c.around(s)
-		x := all[s.i]
-		if x.Kind == Dropped && !all[max(s.i-1, 0)].stays() {
-			x.Path = "" // a deletion
-		}
-		last[x.Proposed] = x
+	if w.Path != p {
+		hops--
 	}
-	for _, p := range slices.Sorted(maps.Keys(last)) {
-		if err := c.burst(); err != nil {
-			return err
-		}
-		x := last[p]
-		if x.Path == "" || x.Kind != Copied && x.Path == p.Rebase(ch.From, at) {
-			continue
-		}
-		to := p.Rebase(ch.From, ch.Path)
-		if v, _, err := c.newest(c.redirected(to)); err != nil {
-			return err
-		} else if v.live() && v.Revision == c.rev {
-			continue // it was put there
-		}
-		if v, _, err := c.newest(x.Path); err != nil {
-			return err
-		} else if !v.live() {
-			if x.Kind != Copied || x.BasePath != "" {
-				continue
-			}
-			end, _, err := c.ended(x.Path, x.Base.Revision)
-			if err != nil {
-				return err
-			}
-			now, _, err := c.movedTo(end)
-			if err != nil {
-				return err
-			}
-			if now == "" {
-				continue
-			}
-			x.Kind, x.BasePath, x.Path = Dropped, x.Path, now // it went along with the directory
-		}
-		x.Proposed = to
-		c.reportMove(Change{From: p}, x)
-	}
-	return nil
+	return c.homeOf(w, hops)
 }
 
-// goneAbove is ch, which an own proposal says of p, or what it says of a directory above p where ch was a deletion: what the
-// author put in the place of that directory, later in the proposal, may have had to go elsewhere, and what he makes below it goes there.
-func (c *commit) goneAbove(o *ownOutcome, ch ChangeOutcome, made id.Revision, p id.Path) (ChangeOutcome, error) {
-	if ch.Proposed != p || ch.Path != "" && ch.Base.Revision != made {
-		return ch, nil
+// homeOf is home for a directory that has been followed.
+func (c *commit) homeOf(w trail, hops int) (id.Path, error) {
+	if w.live() {
+		return w.Path, nil
 	}
+	in, err := c.home(w.Path.Dir(), w.before, hops)
+	return in.Join(w.Path.Base()), err
+}
+
+// into returns t at p, and the newest version there; at its own name if p is too long to be. Where something else than a directory
+// is above it, it goes into one beside that.
+func (c *commit) into(t target, p id.Path) (target, version, error) {
+	if len(p) > id.MaxPath {
+		p = t.name
+	}
+	t = t.to(p)
+	h, _, err := c.newest(p)
+	if err != nil || h.live() {
+		return t, h, err
+	}
+	v, err := c.fileAbove(p)
+	if err != nil || !v.live() {
+		return t, h, err
+	}
+	if t, err = c.intoBeside(t, v); err != nil || len(t.path) > id.MaxPath {
+		return t, version{}, err
+	}
+	return c.into(t, t.path)
+}
+
+// fileAbove is the live entry above p that is no directory, if there is one.
+func (c *commit) fileAbove(p id.Path) (version, error) {
 	for q := p.Dir(); q != ""; q = q.Dir() {
-		if i, ok := o.byPath[q]; ok && i > o.byPath[p] && o.Changes[i].Kind == Copied {
-			if ch.Path != "" {
-				if v, ok, err := c.at(ch.Path, made); err != nil || !ok || v.live() || v.hidden() {
-					return ch, err
-				}
-			}
-			return o.Changes[i], nil
+		if v, _, err := c.newest(q); err != nil || v.isDir() {
+			return version{}, err
+		} else if v.live() {
+			return v, nil
 		}
 	}
-	return ch, nil
+	return version{}, nil
 }
 
-// place is one step of locate for the ancestors of an absent path.
-func (c *commit) place(t target, follow bool) (target, error) {
-	for q := t.path.Dir(); q != ""; q = q.Dir() {
-		v, ok, err := c.newest(q)
-		switch {
-		case err != nil:
+// intoBeside returns t, which is below the file v, in a directory beside that: the one that its author has there already, or a new one.
+func (c *commit) intoBeside(t target, v version) (target, error) {
+	x, ok, err := c.dirBeside(v.Path)
+	if err != nil {
+		return t, err
+	}
+	if !ok {
+		x = Conflict{Path: v.Path, Kind: ConflictKinds, State: ConflictOpen, Winner: v.Revision, Loser: c.rev}
+		e := Entry{Kind: Dir, Mode: newDirMode}
+		if was, _, err := c.at(v.Path, t.base.Revision); err != nil {
 			return t, err
-		case !ok:
-		case v.Entry.Kind == Dir:
-			return t, nil
-		case v.live() && t.moves != "" && q.Below(t.moves):
-			return t, nil // it cannot go there, nor beside that
-		case v.live():
-			return c.renameClash(q, v, t)
-		case v.To != "" && follow:
-			if v, err = c.dirEnded(q, v); err != nil {
-				return t, err
-			}
-			mine, err := c.authored(v)
-			if err != nil {
-				return t, err
-			}
-			if next := t.path.Rebase(q, v.went()); v.went() != "" && !mine && len(next) <= id.MaxPath {
-				return t.follow(next), nil
-			}
+		} else if was.isDir() {
+			e, x.Base = was.Entry, was.Revision
+		}
+		if x.CopyPath, err = c.copyPath(v.Path, Dir); err != nil {
+			return t, err
+		}
+		if err := c.set(version{Version: Version{Path: x.CopyPath, From: v.Path, Entry: e}, copied: true}); err != nil {
+			return t, err
+		}
+		if x.Number, err = c.record(x); err != nil {
+			return t, err
 		}
 	}
+	t.path, t.via, t.conflict, t.beside = t.path.Rebase(v.Path, x.CopyPath), Copied, x.Number, true
 	return t, nil
 }
 
-// dirEnded returns what ended the directory that the author had seen at q, of which v is the newest
-// tombstone. A file that had taken the directory's place, and was then moved on, took nothing along, and may be now
-// where the directory was next: the tombstone leads to where that is.
-func (c *commit) dirEnded(q id.Path, v version) (version, error) {
-	if file, err := c.endedFile(v); err != nil || !file {
-		return v, err
+// dirBeside returns the author's newest open record at p, if that is of a directory which had to go beside it.
+func (c *commit) dirBeside(p id.Path) (x Conflict, ok bool, err error) {
+	if x, ok = c.besides[p]; !ok {
+		open, err := c.openAt(p)
+		if err != nil {
+			return x, false, err
+		}
+		for _, n := range slices.Backward(open.Numbers[max(len(open.Numbers)-maxNames, 0):]) {
+			if x, _, err = (reads{c.t}).conflict(c.folder, n); err != nil {
+				return x, false, err
+			}
+			if ok = x.Path == p && x.Kind == ConflictKinds && x.LoserNode == c.node; ok {
+				break
+			}
+		}
 	}
-	end, found, err := c.ended(q, c.seen.Revision)
-	if err != nil || !found {
-		return end, err
+	if !ok {
+		return x, false, nil
 	}
-	if file, err := c.endedFile(end); err != nil || file {
-		return version{}, err
-	}
-	last, _, err := c.lastPlace(end)
-	if last.Path == q {
-		last.Path = "" // it was deleted there, or has come back
-	}
-	return version{Version: Version{Path: q, Revision: end.Revision, To: last.Path}}, err
+	v, _, err := c.newest(x.CopyPath)
+	return x, v.isDir(), err
 }
 
-// endedFile reports whether what v ended at its path was no directory.
-func (c *commit) endedFile(v version) (bool, error) {
-	was, _, err := c.at(v.Path, v.Revision-1)
-	return v.gap && v.wasDir == 0 || was.live() && was.Entry.Kind != Dir, err
+// noteBeside keeps a record of this commit for dirBeside.
+func (c *commit) noteBeside(x Conflict) {
+	if c.besides == nil {
+		c.besides = make(map[id.Path]Conflict)
+	}
+	c.besides[x.Path] = Conflict{Number: x.Number, CopyPath: x.CopyPath}
+}
+
+// authored reports whether the author's node made v.
+func (c *commit) authored(v version) (bool, error) {
+	if v.Revision == c.rev {
+		return true, nil
+	}
+	h, ok, err := c.header(v.Revision)
+	if err != nil || !ok {
+		return false, err
+	}
+	return c.isAuthor(h.Node)
 }

@@ -304,10 +304,7 @@ func TestDirectoryWithADroppedBase(t *testing.T) {
 	w.commit(nodeA, put("x", Base{}, dir()))
 	w.prune(RevisionRange{1, 2})
 	w.from(nodeB, b, mv("d/f", "d/g", b))
-	o := w.from(nodeB, b, mv("d", "e", b))
-	if i := slices.IndexFunc(o.Changes, func(x ChangeOutcome) bool { return x.Proposed == "e/g" }); i < 0 || o.Changes[i].Kind != Refused {
-		t.Errorf("%+v", o)
-	}
+	w.from(nodeB, b, mv("d", "e", b))
 	w.from(nodeB, b, put("e/g", own(2), file("one")))
 	w.wantTree("d: two", "e: /", "e/g: one", "x: /")
 }

@@ -108,21 +108,6 @@ func TestSpilledOnTheWay(t *testing.T) {
 	}
 }
 
-// A directory that others have deleted comes back, where its user renames it, with a file that he had renamed
-// in it, also when he has heard what became of that.
-func TestRestoredOnceHeard(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.commit(nodeA, put("c", Base{}, dir()), put("c/a", Base{}, file("one")), put("c/b", Base{}, file("three")))
-	b := w.head()
-	w.from(nodeB, b, edit("c/a", b, file("two")))
-	w.from(nodeC, b, mv("c/a", "c/k", b))
-	w.from(nodeB, w.head(), del("c", w.head()))
-	w.must(w.do(nodeC, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: []Change{put("z", Base{}, file("z"))}, Seen: b, Acked: 1}))
-	w.must(w.do(nodeC, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: []Change{mv("c", "d", b)}, Seen: b, Acked: 1}))
-	w.wantTree("d: /", "d/b: three", "d/k: two", "z: z")
-}
-
 // A directory that a rollback has put in the place of one of the same name is that directory.
 func TestRolledBackDirectoryMoved(t *testing.T) {
 	t.Parallel()
@@ -177,7 +162,7 @@ func TestMovedIntoEachOtherWithATagBetween(t *testing.T) {
 	w.wantTree("d: /", "d/x: /", "d/x/f: one", "d/x/k: /")
 }
 
-// What has been at a path since its first file was moved away may be what is moved on: it is proposed anew.
+// What has been at a path since its file was moved away is not what he moves on: that is where others have put it.
 func TestAnotherFileMovedOn(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -188,7 +173,7 @@ func TestAnotherFileMovedOn(t *testing.T) {
 	w.from(nodeB, w.head(), del("c/a", w.head()))
 	w.from(nodeC, b, mv("c", "d", b))
 	o := w.from(nodeC, b, mv("d/a", "x", own(1)))
-	if last := o.Changes[len(o.Changes)-1]; last.Kind != Refused {
+	if last := o.Changes[len(o.Changes)-1]; last.Kind != Dropped || last.Path != "z" {
 		t.Errorf("%+v", last)
 	}
 }
@@ -203,7 +188,7 @@ func TestRestoredByItsAuthorsNames(t *testing.T) {
 		{func(b Base) Change { return mv("c/a", "c/k", b) }, []string{"d: /", "d/k: one"}},
 		{func(b Base) Change { return edit("c/a", b, file("three")) }, []string{"d: /", "d/a: three"}},
 	} {
-		w := newWorld(t)
+		w := newDaemons(t)
 		w.commit(nodeA, put("c", Base{}, dir()), put("c/a", Base{}, file("one")))
 		b := w.head()
 		w.from(nodeB, b, edit("c/a", b, file("two")), put("c/k", Base{}, file("x")))
@@ -258,7 +243,7 @@ func TestDeleteWhatWasRenamedDespiteItsMode(t *testing.T) {
 func TestSavedBesideInADirectoryThatBothRenamed(t *testing.T) {
 	t.Parallel()
 	for _, to := range []id.Path{"e", "k"} { // as the other, and another name
-		w := newWorld(t)
+		w := newDaemons(t)
 		w.commit(nodeA, put("d", Base{}, dir()))
 		b := w.head()
 		w.from(nodeA, b, put("d/f", Base{}, file("one")))
@@ -266,7 +251,9 @@ func TestSavedBesideInADirectoryThatBothRenamed(t *testing.T) {
 		w.from(nodeC, b, put("d/f", Base{}, file("two")))
 		w.from(nodeC, b, mv("d", to, b))
 		w.from(nodeC, b, edit(to.Join("f"), own(2), file("three")))
-		w.wantTree("e: /", "e/f: one", "e/f (conflict c r4): three")
+		if live := w.live(); len(live) != 2 || live[file("one").Content] != "e/f" || live[file("three").Content].Dir() != to {
+			t.Errorf("%v", live)
+		}
 	}
 }
 
@@ -286,7 +273,7 @@ func TestRenamedInADirectoryThatOthersMerged(t *testing.T) {
 // his, and no conflict for what he saves there next.
 func TestSavedInADirectoryRenamedAsOthersHad(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newDaemons(t)
 	w.commit(nodeA, put("b", Base{}, file("one")))
 	b := w.head()
 	w.from(nodeA, b, mv("b", "a", b))
@@ -302,7 +289,7 @@ func TestSavedInADirectoryRenamedAsOthersHad(t *testing.T) {
 // their name: what he saves in it next is no conflict with himself.
 func TestSavedInADirectoryThatOthersRenamedMeanwhile(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newDaemons(t)
 	w.commit(nodeA, put("b", Base{}, dir()))
 	b := w.head()
 	w.from(nodeC, b, put("b/f", Base{}, file("one")))
@@ -318,7 +305,7 @@ func TestSavedInADirectoryThatOthersRenamedMeanwhile(t *testing.T) {
 // saves next goes where they have the file, and makes no second one.
 func TestSavedWhereOthersHadMovedItOut(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newDaemons(t)
 	w.commit(nodeA, put("b", Base{}, dir()), put("b/f", Base{}, file("one")))
 	b := w.head()
 	w.from(nodeC, b, edit("b/f", b, file("two")))
@@ -326,7 +313,7 @@ func TestSavedWhereOthersHadMovedItOut(t *testing.T) {
 	w.from(nodeC, b, mv("b", "a", b))
 	w.from(nodeC, b, edit("a/f", own(2), file("three")))
 	w.wantTree("a: /", "g: three")
-	w.wantConflicts()
+	w.wantConflicts("rename/rename automatic b/f")
 }
 
 // Who makes a directory in the place of an equal one, which he moves away in the same commit, has made that: it goes
@@ -347,7 +334,7 @@ func TestDeleteADirectoryMadeWhereOneWasMovedAway(t *testing.T) {
 // Who makes a directory where others have put another one of his has both there, and deletes it by either name.
 func TestDeleteADirectoryMadeWhereOthersHadPutOne(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newDaemons(t)
 	w.commit(nodeA, put("a", Base{}, dir()))
 	b := w.head()
 	w.from(nodeC, b, mv("a", "b", b))
@@ -362,11 +349,11 @@ func TestDeleteADirectoryMadeWhereOthersHadPutOne(t *testing.T) {
 // What is beside another file goes along with the directory that both renamed, and is edited there.
 func TestCopyInADirectoryThatBothRenamed(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newDaemons(t)
 	w.commit(nodeA, put("a", Base{}, dir()), put("a/in", Base{}, file("one")))
 	w.commit(nodeC, put("a", Base{}, dir()), put("a/in", Base{}, file("two")))
 	w.commit(nodeA, mv("a", "b", own(1)))
 	w.commit(nodeC, mv("a", "b", own(1)))
 	w.must(w.do(nodeC, CommitCmd{Folder: w.folder, Origin: OriginEdit, Acked: 1, Changes: []Change{put("b/in", own(2), file("three"))}}))
-	w.wantTree("b: /", "b/in: one", "b/in (conflict c r2): three")
+	w.wantTree("b: /", "b/in: one", "b/in (conflict c r4): three")
 }

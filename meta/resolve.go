@@ -115,7 +115,7 @@ func (k keeping) moveOver() (reason string, err error) {
 	if reason, err := k.free(to, k.path.live()); reason != "" || err != nil {
 		return reason, err
 	}
-	_, err = c.moveTree(&subtree{head: k.other, name: to, dst: to, src: target{path: k.other.Path, origin: k.other.Path, base: k.cmd.Seen}})
+	_, err = c.moveTree(&subtree{head: k.other, name: to, dst: to, src: named(k.other.Path, k.cmd.Seen)})
 	return "", err
 }
 
@@ -155,7 +155,7 @@ func (k keeping) free(p id.Path, clear bool) (reason string, err error) {
 		}
 	}
 	if clear {
-		kept, err := c.survivors(target{path: p, origin: p, base: k.cmd.Seen}, k.path)
+		kept, err := c.survivors(named(p, k.cmd.Seen), k.path)
 		if err != nil {
 			return "", err
 		}
@@ -166,7 +166,7 @@ func (k keeping) free(p id.Path, clear bool) (reason string, err error) {
 			return "", err
 		}
 	}
-	return "", c.ensureParents(p)
+	return "", c.ensureParents(p, false)
 }
 
 // remove deletes v with what is below it; what nobody has looked at stays.
@@ -174,7 +174,7 @@ func (k keeping) remove(v version) error {
 	if !v.live() {
 		return nil
 	}
-	kept, err := k.c.survivors(target{path: v.Path, origin: v.Path, base: k.cmd.Seen}, v)
+	kept, err := k.c.survivors(named(v.Path, k.cmd.Seen), v)
 	if err != nil {
 		return err
 	}

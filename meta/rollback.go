@@ -40,7 +40,7 @@ func (c *commit) rollbackParents(p id.Path, target id.Revision) (reason string, 
 			return fmt.Sprintf("%q is a %s now: roll back %q instead", string(q), v.Entry.Kind, string(q)), nil
 		}
 	}
-	return "", c.ensureParents(p)
+	return "", c.ensureParents(p, false)
 }
 
 // compare calls fn with the versions of each path within under at two revisions,

@@ -121,6 +121,7 @@ type rowChangeOutcome struct {
 	Hash     []byte `codec:"h,omitempty"`
 	Conflict uint64 `codec:"c,omitempty"`
 	BasePath []byte `codec:"b,omitempty"`
+	Role     uint8  `codec:"o,omitempty"`
 }
 
 type rowOutcome struct {
@@ -134,13 +135,22 @@ type rowOutcome struct {
 	// Head is the folder's head after the proposal was judged.
 	Head     uint64 `codec:"g,omitempty"`
 	HeadHash []byte `codec:"j,omitempty"`
-	// Dirs, Ended, Seen and Short are dirNames.
+	// Dirs, Ended, Seen and Short were written under the rules 7 and 8. They are not looked at any more.
 	Dirs  []rowDirName `codec:"n,omitempty"`
 	Ended [][]byte     `codec:"x,omitempty"`
 	Seen  uint64       `codec:"s,omitempty"`
 	Short bool         `codec:"t,omitempty"`
 	// Pages is how many rowOutcomePages hold the changes in the place of Changes.
-	Pages uint32 `codec:"p,omitempty"`
+	Pages uint32        `codec:"p,omitempty"`
+	Moved []rowMovedDir `codec:"v,omitempty"`
+}
+
+type rowMovedDir struct {
+	Name   []byte `codec:"n"`
+	At     []byte `codec:"p"`
+	Origin []byte `codec:"b,omitempty"`
+	Seen   uint64 `codec:"s,omitempty"`
+	Until  uint64 `codec:"u,omitempty"`
 }
 
 type rowOutcomePage struct {

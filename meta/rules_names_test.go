@@ -52,8 +52,8 @@ func TestMoveOutOfADirectoryThatOthersReplaced(t *testing.T) {
 	}
 }
 
-// What others have moved out of a directory, and made a link of, is another one for who renames the directory, and moves it to
-// the same place: both stay.
+// Others have moved a file out of a directory, and made a link of it. Who renames the directory, and moves the file to the same place, has
+// not seen the link: both stay.
 func TestMoveOutOfADirectoryToWhereOthersMadeALinkOfIt(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -64,6 +64,6 @@ func TestMoveOutOfADirectoryToWhereOthersMadeALinkOfIt(t *testing.T) {
 	w.from(nodeA, b, put("c", own(3), link("x")))
 	w.from(nodeB, b, mv("b", "a", b))
 	w.from(nodeB, b, mv("a/f", "c", own(1)))
-	w.from(nodeB, b, put("c", own(2), file("one")))
-	w.wantTree("a: /", "c: -> x", "c (conflict b r6): one")
+	w.from(nodeB, b, edit("c", own(2), file("two")))
+	w.wantTree("a: /", "c: -> x", "c (conflict b r6): two")
 }

@@ -243,7 +243,7 @@ func TestBelowAnOwnMoveOthersStay(t *testing.T) {
 	for _, tc := range tests {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			w := newWorld(t)
+			w := newDaemons(t)
 			w.commit(nodeA, put("d", Base{}, dir()), put("d/f", Base{}, file("one")), put("x", Base{}, dir()))
 			b := w.head()
 			w.commit(nodeB, mv("x", "y", b), put("y/e", Base{}, dir()), put("y/e/z", Base{}, file("theirs")))

@@ -145,7 +145,7 @@ func TestTwoNamesOnePath(t *testing.T) {
 			w.commit(nodeB, del("y", w.head()))
 			w.from(nodeC, b, put("y", Base{}, file("three")), del("a", own(1)))
 			w.from(nodeC, b, put("a", own(2), file("four")))
-		}, []string{"d: /", "d/f: one", "y: three", "y (conflict c r6): four"}},
+		}, []string{"a: four", "d: /", "d/f: one", "y: three"}},
 		{"moved to the place of what was put beside", func(w *world, b Base) {
 			w.from(nodeB, b, mv("d", "c", b))
 			w.from(nodeC, b, del("d", b), put("d", own(1), file("two")), mv("a", "c", b))
@@ -187,17 +187,19 @@ func TestTwoNamesOnePath(t *testing.T) {
 func TestOnesOwnAfterALateMove(t *testing.T) {
 	t.Parallel()
 	for _, to := range []id.Path{"e", "k"} { // as the others, and another name
-		w := newWorld(t)
+		w := newDaemons(t)
 		w.commit(nodeA, put("d", Base{}, dir()), put("d/f", Base{}, file("one")))
 		b := w.head()
 		w.from(nodeB, b, mv("d", "e", b))
 		w.from(nodeC, b, edit("d/f", b, file("two")))
 		w.from(nodeC, b, mv("d", to, b))
 		w.from(nodeC, b, edit(to.Join("f"), own(2), file("three")))
-		w.wantTree("e: /", "e/f: three")
+		w.wantAt(to.Join("f"), "three")
 		w.from(nodeC, b, mv(to, "m", own(2)))
 		w.from(nodeC, b, edit("m/f", own(4), file("four")))
-		w.wantTree("m: /", "m/f: four")
+		if live := w.live(); len(live) != 1 || live[file("four").Content] != "m/f" {
+			t.Errorf("%v", live)
+		}
 		w.checkInvariants()
 	}
 }
@@ -211,7 +213,7 @@ func TestTwoFilesStayTwo(t *testing.T) {
 		w := newWorld(t)
 		w.commit(nodeA, put("x", Base{}, file("one")))
 		w.commit(nodeB, put("x", Base{}, file("two")))
-		w.commit(nodeB, put(beside, own(1), file("three")))
+		w.commit(nodeB, put(beside, w.head(), file("three")))
 		w.commit(nodeB, then)
 		w.commit(nodeB, put("x", own(3), file("four")))
 		w.wantTree("x: one", beside+": three", "x (conflict b r4): four")
@@ -302,12 +304,12 @@ func TestPutIntoTheOtherOfTwoDirectories(t *testing.T) {
 // makes by the deleted one's name next is no version of that file: it goes where his directory is.
 func TestMadeAgainWhereHisOtherDirectoryIs(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newDaemons(t)
 	w.commit(nodeA, put("A", Base{}, dir()), put("A/f", Base{}, file("one")), put("K", Base{}, dir()), put("K/f", Base{}, file("two")))
 	b := w.head()
 	w.from(nodeB, b, mv("A", "C", b))
 	w.from(nodeB, w.head(), mv("K", "A", w.head()))
-	w.from(nodeC, b, del("A", b), edit("K/f", b, file("three")))
+	w.from(nodeC, b, rm("A/f", b), rm("A", b), edit("K/f", b, file("three")))
 	w.from(nodeC, b, put("A", own(1), dir()), put("A/f", own(1), file("four")))
 	w.wantTree("A: /", "A/f: three", "C: /", "C/f: four")
 	w.wantConflicts()

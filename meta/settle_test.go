@@ -125,7 +125,7 @@ func TestSettledByHand(t *testing.T) {
 		{"copy deleted", func(b Base) []Change { return []Change{del(copied, b)} }, "resolved current d/f " + copied},
 		{"both deleted", func(b Base) []Change { return []Change{del(copied, b), del(f, b)} }, "resolved current d/f " + copied},
 		{"directory deleted", func(b Base) []Change { return []Change{del("d", b)} }, "resolved current d/f " + copied},
-		{"copy moved over the path", func(b Base) []Change { return []Change{mv(copied, f, b)} }, "resolved other d/f " + copied},
+		{"copy moved over the path", func(b Base) []Change { return []Change{rm(f, b), mv(copied, f, b)} }, "resolved other d/f " + copied},
 		{"copy deleted, its content put at the path", func(b Base) []Change { return []Change{del(copied, b), edit(f, b, file("three"))} }, "resolved other d/f " + copied},
 		{"copy moved elsewhere", func(b Base) []Change { return []Change{mv(copied, "g", b)} }, "resolved both d/f " + copied},
 		{"path moved over the copy", func(b Base) []Change { return []Change{del(copied, b), mv(f, copied, b)} }, "resolved current d/f " + copied},

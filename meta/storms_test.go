@@ -15,7 +15,7 @@ func stormy(w *world, d *dice) {
 	var all []*author
 	for _, node := range []id.Node{nodeA, nodeB, nodeC} {
 		a := newAuthor(w, node, &n, "a", "b", "c")
-		a.fail = w.t.Fatalf
+		a.fail, a.strict = w.t.Fatalf, true
 		all = append(all, a)
 	}
 	first := all[0]
@@ -86,14 +86,24 @@ func (a *author) asDaemon(t chooser) {
 }
 
 // covered reports whether a daemon would move or delete the directory p as one: nothing in it is under way, or newer than
-// what all of the disk had.
+// what all of the disk had, and nothing has gone since.
 func (a *author) covered(p id.Path) bool {
 	for q, b := range a.base {
 		if q.Within(p) && (b.Own != 0 || b.Revision > a.synced.Revision) {
 			return false
 		}
 	}
-	return true
+	v := a.w.m.View()
+	defer v.Close()
+	all := true
+	if err := v.Tree(a.w.folder, p, a.synced.Revision, func(x Version) error {
+		_, has := a.disk[x.Path]
+		all = all && has
+		return nil
+	}); err != nil {
+		a.w.t.Fatal(err)
+	}
+	return all
 }
 
 // pathByPath moves or removes the directory p, or puts something else in its place, in a daemon's order: new
@@ -115,7 +125,7 @@ func (a *author) pathByPath(t chooser, op string, p id.Path) {
 		case to != "":
 			dirs = append(dirs, put(q.Rebase(p, to), a.base[q.Rebase(p, to)], e))
 		}
-		deletes = append(deletes, del(q, a.base[q]))
+		deletes = append(deletes, rm(q, a.base[q]))
 	}
 	slices.Reverse(deletes)
 	if to != "" {
@@ -173,7 +183,7 @@ func (a *author) batch(t chooser) {
 	}
 	for _, p := range slices.Backward(slices.Sorted(maps.Keys(before))) {
 		if _, there := a.disk[p]; !there && !left[p] {
-			deletes = append(deletes, del(p, a.base[p]))
+			deletes = append(deletes, rm(p, a.base[p]))
 			a.dropped[droppedFile{before[p].Content, p}] = 0
 		}
 	}

@@ -7,15 +7,15 @@ type subtree struct {
 	head version
 	name id.Path // what the author calls the new place
 	src  target
+	had  movedDir // for a directory
 	dst  id.Path
-	// into: dst is a directory already, and what is taken below it is kept apart one
-	// by one.
+	// into: its equal is at dst already. What is taken below a directory is kept apart one by one.
 	into bool
 	// copied: dst is not where the author wanted it.
 	copied bool
 	// fresh: nothing is at dst, so nothing is below it either, and no tombstone there matters.
 	fresh bool
-	taken redirects // directories below dst that had to be renamed
+	taken redirects // what had to go beside what is below dst
 }
 
 // moveTree moves a subtree. It reports what became of the paths below its head, and
@@ -30,10 +30,18 @@ func (c *commit) moveTree(m *subtree) (known bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	if m.head.isDir() {
+		if m.had, err = c.wholeOf(m.src); err != nil {
+			return false, err
+		}
+	}
+	if known, err = c.knows(m.head, m.src); err != nil {
+		return false, err
+	}
 	if m.into {
-		known, err = true, c.joins(m.head, m.dst)
-	} else if known, err = c.knows(m.head, m.src.base, m.src.origin); err == nil {
-		err = c.moveOne(m, m.head, m.dst, !known, m.copied)
+		known, err = known || m.head.isDir(), c.joins(m.head, m.dst)
+	} else {
+		err = c.moveOne(m, m.head, m.dst, !known || m.dst != m.name, m.copied)
 	}
 	if err != nil || m.head.Entry.Kind != Dir {
 		return known, err
@@ -48,51 +56,49 @@ func (c *commit) moveTree(m *subtree) (known bool, err error) {
 
 // moveBelow moves one path below the head of m.
 func (c *commit) moveBelow(m *subtree, v version) error {
-	base := c.below()
-	known, err := c.knows(v, base, v.Path)
-	if err == nil && !known && !base.IsNone() {
-		known, err = c.madeThere(v)
-	}
-	if err == nil && !known && m.src.origin != m.src.path && !base.known().IsNone() { // others have renamed the directory as he had
-		known, err = c.knows(v, base, v.Path.Rebase(m.head.Path, m.src.origin))
-	}
+	had, known, err := c.within(m.had, m.head.Path, v)
 	if err != nil {
 		return err
 	}
-	away, err := c.movedAway(m.head, v) // others have brought it back there, and he has it elsewhere
+	away, err := c.gaveUpIn(m.src.name, m.head.Path, v)
 	if err != nil {
 		return err
 	}
 	known = known && !away
 	straight := v.Path.Rebase(m.head.Path, m.dst)
 	o := ChangeOutcome{Proposed: v.Path.Rebase(m.head.Path, m.name), Kind: Accepted, Path: m.taken.apply(straight), Base: Base{Revision: c.rev}}
+	if len(o.Path) > id.MaxPath { // copies within copies
+		return errBurst
+	}
 	there := false
 	if m.into {
 		if there, err = c.makeRoom(m, v, &o); err != nil {
 			return err
 		}
 	}
-	if there && v.Entry.Kind == Dir {
-		return c.joins(v, o.Path)
+	to := o.Path
+	if there && v.isDir() {
+		return c.joins(v, to)
 	}
 	if !known {
 		if o.Kind == Accepted {
 			o.Kind = Merged
 		}
-		o.Base = base.known()
-		if o.BasePath, err = c.hadAt(m.src, o.Base, v); err != nil {
-			return err
+		if had.origin == "" {
+			had = named(v.Path, c.seen)
+		}
+		o = o.still(had)
+		if o.role = carried; away {
+			o = ChangeOutcome{Proposed: o.Proposed, Kind: Unchanged, role: lacks}
 		}
 	}
-	if away {
-		c.reportMove(Change{From: o.Proposed}, ChangeOutcome{Proposed: o.Proposed, Kind: Unchanged})
-	} else if o.Kind != Accepted {
+	if o.Kind != Accepted {
 		c.report(o)
 	}
 	if there {
-		return c.joins(v, o.Path)
+		return c.joins(v, to)
 	}
-	return c.moveOne(m, v, o.Path, !known, m.copied || o.Path != straight)
+	return c.moveOne(m, v, to, !known || to != o.Proposed, m.copied || to != straight)
 }
 
 // makeRoom finds where v can be when a directory is moved into another, where o
@@ -103,36 +109,29 @@ func (c *commit) makeRoom(m *subtree, v version, o *ChangeOutcome) (there bool, 
 		return false, err
 	}
 	if over.Entry.SameContent(v.Entry) {
-		o.Kind = Unchanged
+		o.Kind, o.Base = Unchanged, c.found(over)
 		return true, nil
 	}
 	beside, err := c.moveBeside(Change{Path: o.Proposed}, v, over)
 	if err != nil {
 		return false, err
 	}
-	m.taken = append(m.taken, redirect{o.Path, beside.Path})
+	if m.taken == nil {
+		m.taken = make(redirects)
+	}
+	m.taken[v.Path.Rebase(m.head.Path, m.dst)] = beside.Path
 	*o = beside
 	return false, nil
 }
 
-// hadAt is the path at which the author of a move had v, which moves along unseen.
-func (c *commit) hadAt(src target, base Base, v version) (id.Path, error) {
-	if base.IsNone() {
-		return v.Path, nil
-	}
-	was, err := c.baseWithin(src, base, v)
-	if err != nil || !was.live() {
-		return v.Path, err
-	}
-	return was.Path, nil
-}
+// redirects say where things are that were to be at other paths.
+type redirects map[id.Path]id.Path
 
-type redirects []redirect
-
+// apply is where what was to be at p is: with the nearest of them.
 func (r redirects) apply(p id.Path) id.Path {
-	for i := len(r) - 1; i >= 0; i-- {
-		if p.Within(r[i].From) {
-			return p.Rebase(r[i].From, r[i].To)
+	for q := p; q != "" && len(r) != 0; q = q.Dir() {
+		if to, ok := r[q]; ok {
+			return p.Rebase(q, to)
 		}
 	}
 	return p

@@ -253,7 +253,7 @@ func TestMadeAnewWhereAnotherCame(t *testing.T) {
 	w.from(nodeB, b, del("b", b), edit("a", b, file("x")))
 	w.wantTree("a: two", "b: x")
 	w.from(nodeB, b, put("b", own(1), file("y")))
-	w.wantTree("a: two", "b: x", "b (conflict b r5): y")
+	w.wantTree("a: y", "b: x")
 	w.checkInvariants()
 }
 
@@ -316,7 +316,7 @@ func TestDirectoriesExchangedByBoth(t *testing.T) {
 // exchanged them too.
 func TestMovedOnFromBesideAnExchange(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newDaemons(t)
 	w.commit(nodeA, put("a", Base{}, file("one")), put("b", Base{}, dir()))
 	b := w.head()
 	swap := func(s id.Sequence) []Change { return []Change{mv("a", "t", b), mv("b", "a", b), mv("t", "b", own(s))} }
@@ -386,27 +386,12 @@ func TestExchangedForWhatWasPutIntoIt(t *testing.T) {
 	w.wantTree("b: /")
 }
 
-// Who exchanges a file in a directory for another one, and then renames the directory, has the other one in it: also
-// where others had exchanged the directory for that file before.
-func TestExchangedWithinARenamedDirectory(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.commit(nodeA, put("a", Base{}, dir()), put("a/f", Base{}, file("one")), put("b", Base{}, file("two")))
-	b := w.head()
-	w.from(nodeA, b, mv("a", "t", b), mv("b", "a", b), mv("t", "b", own(2)))
-	w.from(nodeC, b, mv("a/f", "t", b), mv("b", "a/f", b), mv("t", "b", own(1)))
-	w.from(nodeC, b, mv("b", "t", own(1)), mv("a", "b", b), mv("t", "a", own(2)))
-	w.wantTree("a: two", "a (conflict c r4): one", "b: /")
-	w.from(nodeC, b, edit("b/f", own(2), file("x")))
-	w.wantTree("a: x", "a (conflict c r4): one", "b: /")
-}
-
 // Two exchange a file and a directory. In that, one has what he had put there before: he edits it without a conflict
 // with himself, and may move it out.
 func TestKnownInADirectoryExchangedByBoth(t *testing.T) {
 	t.Parallel()
 	start := func() (*world, Base, []Change) {
-		w := newWorld(t)
+		w := newDaemons(t)
 		w.commit(nodeA, put("a", Base{}, file("one")), put("b", Base{}, dir()), put("b/f", Base{}, file("two")))
 		b := w.head()
 		return w, b, []Change{mv("a", "t", b), mv("b", "a", b), mv("t", "b", own(2))}
@@ -422,7 +407,7 @@ func TestKnownInADirectoryExchangedByBoth(t *testing.T) {
 	w.from(nodeA, b, swap...)
 	w.from(nodeB, b, put("b/n", Base{}, file("three")))
 	w.from(nodeB, b, mv("b", "t", b), mv("a", "b", b), mv("t", "a", own(2)))
-	w.wantTree("a: /", "a/f: two", "b: one", "b (conflict b r3): /", "b (conflict b r3)/n: three")
+	w.wantTree("a: /", "a/f: two", "a/n: three", "b: one", "b (conflict b r3): /")
 	w.from(nodeB, b, mv("a/n", "c", own(2)))
 	w.wantTree("a: /", "a/f: two", "b: one", "b (conflict b r3): /", "c: three")
 }
@@ -431,7 +416,7 @@ func TestKnownInADirectoryExchangedByBoth(t *testing.T) {
 // one: the record of its conflict names what that was.
 func TestBaseOfWhatWasExchanged(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newDaemons(t)
 	w.commit(nodeA, put("a", Base{}, file("one")))
 	w.commit(nodeA, put("b", Base{}, dir()), put("b/f", Base{}, file("two")))
 	b := w.head()
@@ -489,4 +474,16 @@ func TestDeletedWithWhatWasExchangedInIt(t *testing.T) {
 	w.from(nodeA, b, del("a", b))
 	w.wantTree("a: /", "a/f: x", "b: one")
 	w.wantConflicts("edit/delete automatic a/f", "edit/delete automatic a/f")
+}
+
+// A directory changes places with one that others have deleted, and which is put back: what is in it has only gone along.
+func TestExchangedWithADeletedDirectory(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("a", Base{}, dir()), put("a/f", Base{}, file("one")), put("b", Base{}, dir()))
+	b := w.head()
+	w.from(nodeC, b, del("b", b))
+	w.from(nodeA, b, mv("a", "t", b), mv("b", "a", b), mv("t", "b", own(2)))
+	w.from(nodeB, b, mv("a/f", "g", b))
+	w.wantTree("a: /", "b: /", "g: one")
 }

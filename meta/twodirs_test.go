@@ -29,8 +29,7 @@ func TestLinkForADirectoryThatWasRenamedThereAndBack(t *testing.T) {
 	}
 }
 
-// A directory became one with another by its user's move, and others had moved a file out of it before. History does not say
-// that he took that along, so what he makes of it there is new: it is in both places.
+// A directory became one with another by its user's move, and others had moved a file out of it before. His move of that is a second one.
 func TestRenamedInADirectoryThatBecameOneWithAnother(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -39,8 +38,8 @@ func TestRenamedInADirectoryThatBecameOneWithAnother(t *testing.T) {
 	w.from(nodeB, b, mv("a/f", "g", b), put("b", Base{}, dir()))
 	w.from(nodeA, b, mv("a", "b", b))
 	w.from(nodeA, b, mv("b/f", "b/h", own(2)))
-	w.from(nodeA, b, put("b/h", own(3), file("one")))
-	w.wantTree("b: /", "b/h: one", "g: one")
+	w.wantTree("b: /", "g: one")
+	w.wantConflicts("rename/rename automatic a/f")
 }
 
 // Who has changed the mode of a file where others have made a directory since, renames his file, not their directory.

@@ -74,6 +74,10 @@ const (
 // Moves without it are of older logs, and judged as they were then: changes meet what is there.
 const MoveGivesWay = FieldsAll
 
+// DeleteAlone is the Mask of a deletion whose author has nothing below the path any more, as with rmdir(2): what he had there he
+// has deleted or moved by changes of its own. A directory stays for whatever is in it. Without the mask a deletion is of the subtree.
+const DeleteAlone = FieldsAll
+
 // Base names the version that a change was made from. The zero Base is "none":
 // the author knew no version of the path.
 type Base struct {
@@ -330,4 +334,6 @@ type ChangeOutcome struct {
 	BasePath id.Path
 	// Conflict is the record's number, 0 if none.
 	Conflict uint64
+
+	role role
 }

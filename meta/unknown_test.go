@@ -133,7 +133,7 @@ func TestMadeInADirectoryThatIsElsewhere(t *testing.T) {
 // names that history does not know: what he saves next does not go over that edit.
 func TestMovedOnWithAnUnseenEdit(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newDaemons(t)
 	w.commit(nodeA, put("b", Base{}, file("one")), put("c", Base{}, dir()), put("c/a", Base{}, dir()))
 	b := w.head()
 	w.from(nodeA, b, edit("b", b, file("two")))
@@ -143,7 +143,7 @@ func TestMovedOnWithAnUnseenEdit(t *testing.T) {
 	w.from(nodeC, b, mv("c/a", "a", b))
 	w.from(nodeC, b, mv("a/b", "a/a", own(2)))
 	w.from(nodeC, b, edit("a/a", own(3), file("three")))
-	w.wantTree("a: /", "a/a: /", "a/a/b: two", "a/a/b (conflict c r6): three")
+	w.wantTree("a: /", "a/a: /", "a/a (conflict c r7): two", "a/a (conflict c r8): three")
 }
 
 // A file that others have deleted comes back where its user moved it, in a directory that he made by another name. That is no

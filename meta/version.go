@@ -13,8 +13,8 @@ type version struct {
 	Version
 	// moved: the entry came here by a move and is the one that was at From.
 	moved bool
-	// unseen: the author of the commit had not seen this content, because it was
-	// merged into or carried along by its change.
+	// unseen: the author of the commit has not got this at this path: his change was merged into
+	// it, or carried it along, or has followed others' move here.
 	unseen bool
 	// copied: it is at a path that the author did not choose: a conflict copy, or a
 	// directory of such.
@@ -48,7 +48,7 @@ func (v *version) after(older version) {
 			v.came, v.cameAt = older.From, older.Revision
 		}
 	}
-	retyped := v.live() && v.isDir() != older.isDir() // see commit.retyped
+	retyped := v.live() && v.isDir() != older.isDir() // see commit.ended
 	v.gap, v.parted, v.since = true, v.parted || older.parted || !older.plain() || retyped, older.Revision
 	if older.gap {
 		v.since = older.since

@@ -158,9 +158,8 @@ func TestPreferClusterThenEdit(t *testing.T) {
 				want := map[string]int{"edits": 1, "swaps": 1, "chmods": 1}[what]
 				c.conflicts(want)
 				for _, n := range c.nodes {
-					if what == "renames" && later { // the rename is of theirs
-						n.has("g", "theirs")
-						continue
+					if what == "renames" {
+						n.has("g", "mine")
 					}
 					n.has("f", "theirs")
 				}

@@ -8,59 +8,84 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// thing is a file, a link or a directory under all its names.
+// thing is a file or a link, or else a directory, under all its names.
 type thing struct {
-	at id.Path // where it is, or was last
-	// alone is the last revision that moved it by itself, not along with a directory.
-	alone id.Revision
-	was   []place
-	into  *thing // it was moved to where the same was already: the two are one since
+	steps []step // oldest first
+	// of is the thing from which it has parted in the revision parted: a commit has moved that, and history has it stay.
+	of     *thing
+	parted id.Revision
 }
 
-type place struct {
-	rev id.Revision
-	p   id.Path
+// step is a move of a thing, or its end.
+type step struct {
+	rev   id.Revision
+	to    id.Path // "": it was deleted
+	alone bool    // not along with a directory
+	into  *thing  // that was there, or came: the two are one since
 }
 
-// placeAt is where f was at a revision, "" if it was not yet.
-func (f *thing) placeAt(r id.Revision) (p id.Path) {
-	for _, x := range f.was {
-		if x.rev <= r {
-			p = x.p
+// fate is what became of a thing between two revisions.
+type fate struct {
+	f       *thing
+	at      id.Path     // where it is, or was last
+	first   id.Revision // when it was first moved or deleted, 0 if never
+	deleted id.Revision
+	alone   bool
+}
+
+// between follows f, which was at p at the revision r, up to another.
+func (f *thing) between(p id.Path, r, until id.Revision) fate {
+	x := fate{f: f, at: p}
+	for next := f; next != nil; {
+		x.f, next = next, nil
+		for _, s := range x.f.steps {
+			if s.rev <= r || s.rev > until {
+				continue
+			}
+			if x.first == 0 && s.to != x.at {
+				x.first = s.rev
+			}
+			if s.to == "" {
+				x.deleted = s.rev
+				return x
+			}
+			if x.at, x.alone = s.to, x.alone || s.alone; s.into != nil {
+				next, r = s.into, s.rev
+				break
+			}
 		}
 	}
-	return p
+	return x
 }
 
-// is returns what f is now.
-func (f *thing) is() *thing {
-	for f != nil && f.into != nil {
-		f = f.into
+// undo forgets what a revision has done to f, and returns that.
+func (f *thing) undo(r id.Revision) (steps []step) {
+	i := len(f.steps)
+	for i > 0 && f.steps[i-1].rev == r {
+		i--
 	}
-	return f
+	steps, f.steps = slices.Clone(f.steps[i:]), f.steps[:i]
+	return steps
 }
 
 // state is what a path is from a revision on.
 type state struct {
 	rev id.Revision // 0: the path never was
-	by  id.Node     // who made it so; zero for what a rollback brought
 	f   *thing      // nil: nothing is there
 	e   meta.Entry
-	// wrote is since when the entry is as it is, whatever its names were, and writer whose
-	// user wanted it so.
-	wrote  id.Revision
-	writer id.Node
-	unseen bool        // by's user had not seen what is in it
-	came   id.Revision // which moved it here; 0: it was made here
-	mover  id.Node     // who did
-	named  bool        // he moved it itself, not along with a directory
-	took   id.Revision // by a move, to a place that another move had left: which brought it
-	copied bool        // to a place that its author did not choose
-	back   bool        // a rollback has made it so
-	to     id.Path     // where a move took what was here
+	// wrote is since when the entry is as it is, whatever its names were.
+	wrote id.Revision
+	// own is who has made it so, and has it so, by this name; zero if nobody has.
+	own   id.Node
+	from  id.Path     // the commit has moved it from there, and done no more to it
+	took  id.Revision // by a move, to a place that another move had left: which brought it
+	left  bool        // a move has taken what was here
+	back  bool        // a rollback has made it so
+	birth int         // tells one entry from another across rollbacks, which make new things
 }
 
-func (s state) live() bool { return s.f != nil }
+func (s state) live() bool  { return s.f != nil }
+func (s state) isDir() bool { return s.e.Kind == meta.Dir }
 
 // folder is the history of one folder as the Judge has read it.
 type folder struct {
@@ -69,121 +94,26 @@ type folder struct {
 	tree    map[id.Path]bool    // what is live at the head
 	open    map[uint64]meta.Conflict
 	records uint64 // the newest record's number
-	authors map[id.Node]*author
+	authors map[id.Node]author
 	nodes   []id.Node // by revision
-}
-
-// author is what the Judge knows of one node's proposals.
-type author struct {
-	names  map[id.Path][]ref           // what it has where, by its own proposals
-	things map[*thing]called           // the names that it gave them last
-	lost   map[id.Path]ref             // what it took along with directories, and others had moved before
-	after  map[id.Sequence]id.Revision // the head after each
-	joined map[*thing]bool             // directories that its moves have made one with others
-	dirs   []directory
-	won    []winner
-	told   id.Sequence // up to here its disk has what became of them
-}
-
-// forget drops what outcomes up to s said, for the author has heard of them.
-func (a *author) forget(s id.Sequence) {
-	for p, all := range a.names {
-		if all = slices.DeleteFunc(all, func(r ref) bool { return r.seq <= s }); len(all) == 0 {
-			delete(a.names, p)
-		} else {
-			a.names[p] = all
-		}
-	}
-	maps.DeleteFunc(a.lost, func(_ id.Path, r ref) bool { return r.seq <= s })
-}
-
-// brought drops the names that the author's proposals up to s gave, after the one by which he has said that he has heard of them.
-func (a *author) brought(s id.Sequence) {
-	maps.DeleteFunc(a.things, func(_ *thing, x called) bool { return x.seq <= s })
-}
-
-// sees is for a proposal s of a disk that holds all of the revision seen: what became of the author's proposals up to
-// then is what it has. Their outcomes still say what own(sequence) is.
-func (a *author) sees(s id.Sequence, seen id.Revision) {
-	for s--; s > a.told; s-- {
-		if r, ok := a.after[s]; ok && r <= seen {
-			a.told = s
-			maps.DeleteFunc(a.things, func(_ *thing, x called) bool { return x.seq <= s })
-			maps.DeleteFunc(a.lost, func(_ id.Path, r ref) bool { return r.seq <= s })
-		}
-	}
-}
-
-// heard notes the head after the proposal s, which was to make the revision rev.
-func (a *author) heard(f *folder, s id.Sequence, rev id.Revision, made bool) {
-	a.after[s] = f.head
-	for _, name := range sorted(a.names) {
-		all := a.names[name]
-		for i, r := range all {
-			if now := f.at(r.p, f.head); r.rev == rev && r.f != nil && now.live() {
-				if _, said := a.things[now.f]; r.seq == s && !r.theirs && (now.f != r.f.is() || said && name == r.p) {
-					a.things[now.f] = called{name, s}
-				}
-				all[i].f = now.f // where equal things have changed places, nothing has
-				if r.was == rev {
-					all[i].was = now.rev
-				}
-			}
-			if now := f.at(r.p, f.head); r.seq == s && !r.theirs && r.p != name && r.f != nil && now.live() && now.rev == rev {
-				if _, said := a.things[now.f]; !said { // made again there, for what is in it
-					a.things[now.f] = called{name, s}
-				}
-			}
-			if !made {
-				all[i].rev, all[i].since = min(r.rev, f.head), min(r.since, f.head)
-			}
-		}
-	}
-}
-
-type called struct {
-	p   id.Path
-	seq id.Sequence
+	births  int
 }
 
 func newFolder() *folder {
-	return &folder{past: map[id.Path][]state{}, tree: map[id.Path]bool{}, open: map[uint64]meta.Conflict{}, authors: map[id.Node]*author{}}
+	return &folder{past: map[id.Path][]state{}, tree: map[id.Path]bool{}, open: map[uint64]meta.Conflict{}, authors: map[id.Node]author{}}
 }
 
 // at is what p was at a revision.
 func (f *folder) at(p id.Path, r id.Revision) state {
-	all := f.past[p]
-	for i := len(all) - 1; i >= 0; i-- {
-		if all[i].rev <= r {
-			return all[i]
+	for _, s := range slices.Backward(f.past[p]) {
+		if s.rev <= r {
+			return s
 		}
 	}
 	return state{}
 }
 
-// below are the live paths below p at the head, in order.
-func (f *folder) below(p id.Path) (out []id.Path) {
-	for q := range f.tree {
-		if q.Below(p) {
-			out = append(out, q)
-		}
-	}
-	slices.Sort(out)
-	return out
-}
-
-func (f *folder) author(n id.Node) *author {
-	a := f.authors[n]
-	if a == nil {
-		a = &author{names: map[id.Path][]ref{}, things: map[*thing]called{}, lost: map[id.Path]ref{}, joined: map[*thing]bool{},
-			after: map[id.Sequence]id.Revision{}}
-		f.authors[n] = a
-	}
-	return a
-}
-
-// learn takes what a revision made from history. What the Judge has worked out of it (which thing
-// is where) counts where it is the same.
+// learn takes what a revision made from history, and says where that is not what the commit c, nil for another command, had to make.
 func (f *folder) learn(after *meta.View, in id.Folder, c *commit) (wrong []string, err error) {
 	h, err := after.Head(in)
 	if err != nil {
@@ -195,63 +125,29 @@ func (f *folder) learn(after *meta.View, in id.Folder, c *commit) (wrong []strin
 			return nil, err
 		}
 	}
-	by := h.Node
-	if h.Origin != meta.OriginEdit && h.Origin != meta.OriginImport && h.Origin != meta.OriginForget {
-		by = id.Node{}
-	}
-	draft := map[id.Path]state{}
+	var next map[id.Path]state
 	if c != nil {
-		draft = c.draft
+		next, wrong = c.draft, differences(c.draft, made)
 	}
-	next := map[id.Path]state{}
-	stays := map[*thing]id.Path{} // what a commit put where its equal was has not moved
-	for _, p := range slices.Sorted(maps.Keys(made)) {
-		v := made[p]
-		s, ok := draft[p]
-		if !ok || s.e != v.Entry {
-			if c != nil {
-				wrong = append(wrong, string(p)+": is "+show(v.Entry)+", the rules make it "+show(s.e)+map[bool]string{false: " (untouched)"}[ok])
-			}
-			s = f.guess(v, made, h, by)
-		}
-		s.rev, s.to = h.Revision, v.To // not what it was within the commit
-		next[p] = s
+	if c == nil || len(wrong) > 0 {
+		next = f.guess(made, h)
 	}
-	for _, p := range slices.Sorted(maps.Keys(draft)) {
-		was := f.at(p, f.head)
-		if _, ok := made[p]; ok {
-			continue
-		}
-		if s := draft[p]; s.e != was.e {
-			wrong = append(wrong, string(p)+": is as before, the rules make it "+show(s.e))
-		}
-		if was.live() {
-			was.f.at, was.f.into = p, nil
-			stays[was.f] = p
-		}
-	}
-	for _, p := range sorted(draft) {
-		if is, f := f.at(p, f.head).f, draft[p].f.is(); is != nil && f != nil && stays[is] == p && stays[f] == "" {
-			f.into = is // it came to where its equal was: for history that has stayed
-		}
-	}
-	for p, s := range next {
-		if at := stays[s.f]; s.live() && at != "" && at != p {
-			s.f = new(thing) // and this is its equal
+	for _, p := range sorted(next) {
+		s, was := next[p], f.at(p, f.head)
+		switch s.left = made[p].To != ""; {
+		case s.back:
+			s.birth = f.at(p, h.Target).birth
+		case s.from != "":
+			s.birth = f.at(s.from, f.head).birth
+		case was.live() && s.took != s.rev:
+			s.birth = was.birth
+		default:
+			f.births++
+			s.birth = f.births
 		}
 		f.past[p] = append(f.past[p], s)
-		delete(f.tree, p)
-		if s.live() {
-			if _, ok := made[s.f.placeAt(f.head).Dir()]; s.came == h.Revision && !ok {
-				s.f.alone = h.Revision // directories that are equal have not changed places, what is in them has
-			}
-			if s.back && s.f.at != p && s.f.at != "" {
-				s.f.alone = h.Revision
-			}
-			s.f.at, f.tree[p] = p, true
-			if s.f.placeAt(h.Revision) != p {
-				s.f.was = append(s.f.was, place{h.Revision, p})
-			}
+		if delete(f.tree, p); s.live() {
+			f.tree[p] = true
 		}
 	}
 	if h.Revision > f.head {
@@ -261,37 +157,68 @@ func (f *folder) learn(after *meta.View, in id.Folder, c *commit) (wrong []strin
 	return wrong, nil
 }
 
-// guess tells which thing a version is where the Judge has not worked it out: of a rollback, say.
-func (f *folder) guess(v meta.Version, made map[id.Path]meta.Version, h meta.Commit, by id.Node) state {
-	was := f.at(v.Path, f.head)
-	s := state{by: by, e: v.Entry, to: v.To, wrote: h.Revision, writer: by, back: h.Origin == meta.OriginRollback}
-	if v.Entry.Kind == meta.Absent {
-		return s
-	}
-	came := f.at(v.From, f.head)
-	gone, ok := made[v.From]
-	switch {
-	case h.Origin == meta.OriginRollback && f.at(v.Path, h.Target).live():
-		if s.f = f.at(v.Path, h.Target).f.is(); s.f.at != v.Path && f.at(s.f.at, f.head).f == s.f {
-			if _, ok := made[s.f.at]; !ok {
-				s.f = new(thing) // the one that was there goes on elsewhere
-			}
+// differences tells the paths that have become something else than they had to.
+func differences(draft map[id.Path]state, made map[id.Path]meta.Version) (wrong []string) {
+	for _, p := range sorted(made) {
+		if s, ok := draft[p]; !ok {
+			wrong = append(wrong, string(p)+": is "+show(made[p].Entry)+", the rules leave it as it was")
+		} else if s.e != made[p].Entry {
+			wrong = append(wrong, string(p)+": is "+show(made[p].Entry)+", the rules make it "+show(s.e))
 		}
-	case v.From != "" && came.live() && ok && (gone.To == v.Path || gone.Entry.Kind != meta.Absent && came.e.SameContent(v.Entry)):
-		s.f, s.came, s.mover, s.wrote, s.writer = came.f, h.Revision, by, came.wrote, came.writer
-	case was.live():
-		s.f = was.f
-	default:
-		s.f = new(thing)
 	}
-	return s
+	for _, p := range sorted(draft) {
+		if _, ok := made[p]; !ok {
+			wrong = append(wrong, string(p)+": is as before, the rules make it "+show(draft[p].e))
+		}
+	}
+	return wrong
+}
+
+// guess tells which things the versions of a revision are that the Judge has not worked out: of a rollback, say.
+func (f *folder) guess(made map[id.Path]meta.Version, h meta.Commit) map[id.Path]state {
+	next := map[id.Path]state{}
+	for p, v := range made {
+		s := state{rev: h.Revision, e: v.Entry, wrote: h.Revision, back: h.Origin == meta.OriginRollback}
+		if ownWork(h.Origin) {
+			s.own = h.Node
+		}
+		was, came := f.at(p, f.head), f.at(v.From, f.head)
+		switch {
+		case v.Entry.Kind == meta.Absent:
+		case came.live() && came.e == v.Entry && made[v.From].To == p:
+			s.f, s.from, s.wrote = came.f, v.From, came.wrote
+		case was.live() && was.isDir() == s.isDir():
+			s.f = was.f
+		default:
+			s.f = new(thing)
+		}
+		next[p] = s
+	}
+	for p, v := range made {
+		if was := f.at(p, f.head); was.live() && was.f != next[p].f {
+			was.f.undo(h.Revision)
+			s := step{rev: h.Revision, to: v.To, alone: made[p.Dir()].To == ""}
+			if there := next[v.To]; v.To != "" && there.f != was.f {
+				if s.into = there.f; !there.live() {
+					s.into = f.at(v.To, f.head).f
+				}
+			}
+			was.f.steps = append(was.f.steps, s)
+		}
+	}
+	return next
+}
+
+// ownWork reports whether commits of an origin are what a user did to his disk.
+func ownWork(o meta.Origin) bool {
+	return o == meta.OriginEdit || o == meta.OriginImport || o == meta.OriginForget
 }
 
 func show(e meta.Entry) string {
-	switch {
-	case e.Kind == meta.File:
+	switch e.Kind {
+	case meta.File:
 		return "file " + e.Content.Short()
-	case e.Kind == meta.Symlink:
+	case meta.Symlink:
 		return "-> " + e.Target
 	}
 	return e.Kind.String()

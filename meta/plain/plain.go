@@ -51,13 +51,11 @@ func (j *Judge) Commit(before, after *meta.View, author id.Node, seq id.Sequence
 	j.tally["proposals"]++
 	f := j.folder(cmd.Folder)
 	c := &commit{folder: f, id: cmd.Folder, view: before, rev: f.head + 1, node: author, name: n.Name, seq: seq, origin: cmd.Origin,
-		a: f.author(author), draft: map[id.Path]state{}}
+		acked: cmd.Acked, a: f.author(author), draft: map[id.Path]state{}}
 	if seen {
 		c.seen = cmd.Seen.Revision
 	}
-	c.a.forget(cmd.Acked)
-	c.a.sees(seq, c.seen)
-	c.a.keepUnheard(cmd.Acked, c.seen)
+	c.a[seq] = &proposal{seq: seq, before: f.head, after: c.rev, names: map[id.Path]ref{}, dirs: map[id.Path]whole{}}
 	for _, ch := range cmd.Changes {
 		switch ch.Op {
 		case meta.OpPut:
@@ -67,18 +65,15 @@ func (j *Judge) Commit(before, after *meta.View, author id.Node, seq id.Sequence
 		case meta.OpMove:
 			c.move(ch)
 		}
-		c.listDirs(ch)
 	}
-	e := ending{folder: f, was: f.head, node: author, went: c.went()}
-	places := c.dirPlaces()
+	c.complete()
+	e := ending{folder: f, was: f.head, node: author, went: c.went}
 	wrong, err := f.learn(after, cmd.Folder, c)
 	if err != nil {
 		return append(wrong, err.Error())
 	}
-	c.findDirs(places)
 	made := f.head > e.was
-	c.a.heard(f, seq, c.rev, made)
-	c.a.brought(cmd.Acked)
+	c.a.done(seq, cmd.Acked, f.head)
 	due, open := []meta.Conflict(nil), make(map[uint64]meta.Conflict)
 	for _, x := range c.want {
 		x.WinnerNode, x.LoserNode = c.madeBy(x.Winner), c.madeBy(x.Loser)
@@ -162,12 +157,11 @@ func line(x meta.Conflict) string {
 // Other is told of every other command of a folder, which is taken as a fact.
 func (j *Judge) Other(after *meta.View, folder id.Folder, author id.Node, seq id.Sequence, o meta.Outcome) []string {
 	f := j.folder(folder)
-	places := f.allDirPlaces()
+	was := f.head
 	if _, err := f.learn(after, folder, nil); err != nil {
 		return []string{err.Error()}
 	}
-	f.author(author).after[seq] = f.head
-	f.dropDirs(places)
+	f.author(author)[seq] = &proposal{seq: seq, before: was, after: f.head, other: true}
 	for n := range f.open {
 		x, _, err := after.Conflict(folder, n)
 		if err != nil {
