@@ -238,22 +238,35 @@ func (e *Engine) covered(s *snap, dir id.Path) (bool, error) {
 	if ok, err := s.holds(e.sure.Base()); err != nil || !ok {
 		return false, err
 	}
-	ok := true
-	err := e.o.Local.Below(e.o.ID, dir, func(p id.Path, r local.Row) error {
+	return e.asAtSure(s, dir)
+}
+
+// asAtSure reports whether the records of dir and below are those of the revision sure: none is newer, and none has gone. What has would be
+// meant too, wherever it is now. mu is held.
+func (e *Engine) asAtSure(s *snap, dir id.Path) (bool, error) {
+	rows := 0
+	count := func(_ id.Path, r local.Row) error {
+		rows++
 		held, err := s.holds(r.Base)
-		if err != nil {
-			return err
-		}
-		if r.Base.Own != 0 || !held || r.Base.Revision > e.sure.Revision {
-			ok = false
+		if err == nil && (r.Base.Own != 0 || !held || r.Base.Revision > e.sure.Revision) {
 			return errStop
 		}
-		return nil
-	})
-	if err != nil && !errors.Is(err, errStop) {
-		return false, err
+		return err
 	}
-	return ok, nil
+	top, _, err := e.o.Local.Get(e.o.ID, dir)
+	if err == nil {
+		err = count(dir, top)
+	}
+	if err == nil {
+		err = e.o.Local.Below(e.o.ID, dir, count)
+	}
+	if err == nil {
+		err = s.view.Tree(e.o.ID, dir, e.sure.Revision, func(meta.Version) error { rows--; return nil })
+	}
+	if errors.Is(err, errStop) {
+		return false, nil
+	}
+	return err == nil && rows == 0, err
 }
 
 // otherAttributesWithin reports whether a path within dir is recorded with the head's

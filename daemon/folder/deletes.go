@@ -37,9 +37,7 @@ func (e *Engine) proposeGone(s *snap, f vfs.FS, p *proposal, path id.Path) error
 		}
 		return e.deleteOne(p, path, c)
 	}
-	ch := c.Change
-	ch.Base = e.sure.Base()
-	if err := e.proposeDelete(p, ch); err != nil {
+	if err := e.proposeDelete(p, meta.Change{Op: meta.OpDelete, Path: path, Base: e.sure.Base()}); err != nil {
 		return err
 	}
 	p.handled[path] = true

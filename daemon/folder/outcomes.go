@@ -240,8 +240,8 @@ func (e *Engine) rebaseRow(x rebasing, p id.Path, r local.Row) {
 		moved := c.Path != "" && c.Path != q || c.BasePath != "" && c.BasePath != q
 		if moved || q != p && (c.Kind == meta.Dropped || c.Kind == meta.Unchanged || c.Kind == meta.Merged && x.taken) {
 			r.Base = meta.Base{}
-		} else if q == p && !c.Base.IsNone() {
-			r.Base = c.Base
+		} else if q == p {
+			r.Base = c.Base // none: history has no version that is known to be this one
 		}
 		break
 	}

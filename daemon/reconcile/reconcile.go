@@ -207,7 +207,7 @@ func decideDeleted(path id.Path, h Head, q Queue, r Recorded) Decision {
 		// file rather than delete it everywhere.
 		return Decision{Action: Materialize}
 	}
-	return Decision{Action: Propose, Change: meta.Change{Op: meta.OpDelete, Path: path, Base: base(q, r)}}
+	return Decision{Action: Propose, Change: meta.Change{Op: meta.OpDelete, Path: path, Base: base(q, r), Mask: meta.DeleteAlone}}
 }
 
 // decideDirty is for something on the disk that is not as recorded.

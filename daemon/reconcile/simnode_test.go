@@ -171,19 +171,22 @@ func (n *node) outcomes() {
 // rebase gives a record that names an own proposal the revision that it became.
 func (n *node) rebase(p id.Path, r row, out meta.Outcome) {
 	r.base = meta.Base{Revision: out.Revision, Hash: out.Hash}
+	last := make(map[id.Path]meta.ChangeOutcome, len(out.Changes))
+	for _, x := range out.Changes {
+		last[x.Proposed] = x
+	}
 	for q := p; q != ""; q = q.Dir() {
-		i := slices.IndexFunc(out.Changes, func(x meta.ChangeOutcome) bool { return x.Proposed == q })
-		if i < 0 {
+		x, ok := last[q]
+		if !ok {
 			continue
 		}
-		x := out.Changes[i]
 		switch {
 		case x.Kind == meta.Refused:
 			delete(n.rows, p) // not in history: the bytes count as new
 			return
 		case x.Path != "" && x.Path != q, x.BasePath != "" && x.BasePath != q, q != p && (x.Kind == meta.Dropped || x.Kind == meta.Unchanged):
 			return
-		case q == p && !x.Base.IsNone():
+		case q == p:
 			r.base = x.Base
 		}
 		break

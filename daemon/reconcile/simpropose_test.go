@@ -168,6 +168,12 @@ func (n *node) covered(dir id.Path) bool {
 			return false
 		}
 	}
+	sure := slices.IndexFunc(n.s.log, func(m moment) bool { return m.head.Revision == n.sure.Revision })
+	for p, v := range n.s.log[sure].tree {
+		if _, had := n.rows[p]; !had && p.Within(dir) && v.Entry.Kind != meta.Absent {
+			return false
+		}
+	}
 	return true
 }
 
@@ -230,7 +236,7 @@ func (c *commit) deleteWhole(dir id.Path) bool {
 	if d.Action != Propose {
 		return false
 	}
-	d.Change.Base = n.sure
+	d.Change.Base, d.Change.Mask = n.sure, 0
 	c.deletes = append(c.deletes, d.Change)
 	for q := range n.rows {
 		if q.Within(dir) {

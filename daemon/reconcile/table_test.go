@@ -63,10 +63,10 @@ var answers = map[string]func(w *world) Decision{
 		return proposes(meta.Change{Op: meta.OpPut, Entry: w.r.Entry, Mask: meta.FieldsAll})
 	},
 	"propose the deletion, on the own change": func(w *world) Decision {
-		return proposes(meta.Change{Op: meta.OpDelete, Base: meta.Base{Own: w.q.Sequence}})
+		return proposes(meta.Change{Op: meta.OpDelete, Mask: meta.DeleteAlone, Base: meta.Base{Own: w.q.Sequence}})
 	},
 	"propose the deletion, on the record's base": func(w *world) Decision {
-		return proposes(meta.Change{Op: meta.OpDelete, Base: w.r.Base})
+		return proposes(meta.Change{Op: meta.OpDelete, Mask: meta.DeleteAlone, Base: w.r.Base})
 	},
 	"propose all, on the own change": func(w *world) Decision {
 		return proposes(meta.Change{Op: meta.OpPut, Base: meta.Base{Own: w.q.Sequence}, Entry: w.d.Entry, Mask: meta.FieldsAll})
