@@ -48,6 +48,7 @@ type CommitCmd struct {
 	// it made the changes. A delete or move of a directory takes what is below it as
 	// seen up to Seen (and the author's own work), for a base speaks of its path
 	// only. Without Seen, as after a restart, the author's own work alone counts as seen.
+	// So a directory is sent as one change only if all in it is as at Seen; else path by path, with DeleteAlone.
 	Seen Base
 }
 

@@ -29,7 +29,6 @@ func (c *commit) delete(ch Change) error {
 	}
 	delete(c.said.dirs, ch.Path)
 	gone := ChangeOutcome{Proposed: ch.Path, Path: t.path, Kind: t.via, Base: Base{Revision: c.rev}, Conflict: t.conflict, role: lacks}
-	stayed := ChangeOutcome{Proposed: ch.Path, Path: t.path, Kind: Dropped, Conflict: t.conflict, role: gaveUp}.still(t)
 	switch {
 	case !head.live():
 		if gone.Kind != Copied { // as before: what is built on it stays beside
@@ -41,10 +40,10 @@ func (c *commit) delete(ch Change) error {
 		c.report(gone)
 		return nil
 	case away && (w.alone || c.origin == OriginForget): // a move is an edit of its place, and the edit wins; else it goes where its directory is
-		c.report(stayed)
+		c.report(notDeleted(t))
 		return nil
 	case head.isDir() && c.full():
-		c.report(stayed)
+		c.report(notDeleted(t))
 		return nil
 	}
 	stays, err := c.remove(ch, t, head)
@@ -52,6 +51,11 @@ func (c *commit) delete(ch Change) error {
 		c.report(gone)
 	}
 	return err
+}
+
+// notDeleted is the outcome of a deletion of t that has left it.
+func notDeleted(t target) ChangeOutcome {
+	return ChangeOutcome{Proposed: t.name, Path: t.path, Kind: Dropped, Conflict: t.conflict, role: gaveUp}.still(t)
 }
 
 // remove is delete for head, which is live. It reports whether that stays, and has reported it then.
@@ -71,20 +75,20 @@ func (c *commit) remove(ch Change, t target, head version) (stays bool, err erro
 		}
 	}
 	if stays = kept.has(head.Path); stays && (len(kept.paths) == 0 || kept.paths[0].Path != head.Path) {
-		c.report(ChangeOutcome{Proposed: ch.Path, Path: t.path, Kind: Dropped, Conflict: t.conflict, role: gaveUp}.still(t))
+		c.report(notDeleted(t))
 	}
 	switch {
 	case ch.Mask == 0:
 		err = c.removeTree(head, kept)
 	case !stays:
-		err = c.joins(head, "")
+		err = c.bury(head)
 	}
 	return stays, err
 }
 
 // surviving reports what a deletion of name leaves, and records it if the author deleted an entry that was edited meanwhile.
 func (c *commit) surviving(name id.Path, k keeper) error {
-	if k.twice {
+	if k.elsewhere {
 		c.report(ChangeOutcome{Proposed: name, Kind: Unchanged, role: lacks})
 		return c.burst()
 	}
@@ -103,9 +107,9 @@ type keeper struct {
 	Path     id.Path
 	Revision id.Revision
 	// origin at base is what the author had by that name.
-	origin id.Path
-	base   Base
-	twice  bool // he has it by another name
+	origin    id.Path
+	base      Base
+	elsewhere bool // he has it by another name
 }
 
 // keepers are what a delete of a subtree leaves.
@@ -129,9 +133,9 @@ func (k *keepers) keep(top, p id.Path) {
 	}
 }
 
-// judge keeps v, which is what the author deletes as t or within it, unless he had seen it: had is what he has by its name. Other attributes
+// keepUnseen keeps v, which is what the author deletes as t or within it, unless he had seen it: had is what he has by its name. Other attributes
 // on a directory do not keep it.
-func (c *commit) judge(k *keepers, t, had target, v version, known bool) error {
+func (c *commit) keepUnseen(k *keepers, t, had target, v version, known bool) error {
 	twice, err := c.hasTwice(t, v)
 	if err == nil && !known && v.isDir() {
 		var was version
@@ -145,12 +149,18 @@ func (c *commit) judge(k *keepers, t, had target, v version, known bool) error {
 	return err
 }
 
-// survivorsAlone is survivors for DeleteAlone: a directory stays for whatever is in it.
-func (c *commit) survivorsAlone(t target, head version) (k keepers, err error) {
+// survivorAtTop is survivors for head itself.
+func (c *commit) survivorAtTop(t target, head version) (k keepers, err error) {
 	known, err := c.knows(head, t)
 	if err == nil {
-		err = c.judge(&k, t, t, head, known)
+		err = c.keepUnseen(&k, t, t, head, known)
 	}
+	return k, err
+}
+
+// survivorsAlone is survivors for DeleteAlone: a directory stays for whatever is in it.
+func (c *commit) survivorsAlone(t target, head version) (k keepers, err error) {
+	k, err = c.survivorAtTop(t, head)
 	if err != nil || !head.isDir() || k.has(head.Path) {
 		return k, err
 	}
@@ -176,10 +186,7 @@ var errFound = errors.New("found")
 
 // survivors finds what the author had not seen in the subtree of head. What others have moved by itself stays too, though it be back.
 func (c *commit) survivors(t target, head version) (k keepers, err error) {
-	known, err := c.knows(head, t)
-	if err == nil {
-		err = c.judge(&k, t, t, head, known)
-	}
+	k, err = c.survivorAtTop(t, head)
 	if err != nil || !head.isDir() {
 		return k, err
 	}
@@ -196,7 +203,7 @@ func (c *commit) survivors(t target, head version) (k keepers, err error) {
 			return nil
 		}
 		if away, err := c.gaveUpIn(t.name, head.Path, v); err != nil || away {
-			k.paths = append(k.paths, keeper{Path: v.Path, twice: true})
+			k.paths = append(k.paths, keeper{Path: v.Path, elsewhere: true})
 			k.keep(head.Path, v.Path)
 			return err
 		}
@@ -209,7 +216,7 @@ func (c *commit) survivors(t target, head version) (k keepers, err error) {
 		if err != nil {
 			return err
 		}
-		return c.judge(&k, t, had, v, known)
+		return c.keepUnseen(&k, t, had, v, known)
 	})
 	return k, err
 }
@@ -220,7 +227,7 @@ func (c *commit) removeTree(head version, kept keepers) error {
 		if kept.has(v.Path) || !v.live() {
 			return nil
 		}
-		return c.joins(v, "")
+		return c.bury(v)
 	}
 	if head.isDir() {
 		d, err := c.store()

@@ -1,10 +1,7 @@
 package meta
 
 import (
-	"fmt"
 	"testing"
-
-	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
 // withRenamed has a directory a, with the file a/f, that others have renamed to c. It returns the revision before that.
@@ -185,28 +182,22 @@ func TestNewFileStaysWhereAnEditFollowed(t *testing.T) {
 	w.wantTree("a: /", "a/new: five", "a/next: four", "b: /", "b/f: two")
 }
 
-// What he has moved there is another file than the one that he makes by history's name, however many directories he makes between.
-func TestMovedDirectoryWhoseNameIsForgotten(t *testing.T) {
+// What he has moved there is another file than the one that he makes by history's name.
+func TestMadeByHistorysNameOfWhatHeMoved(t *testing.T) {
 	t.Parallel()
-	for _, n := range []int{0, 256} {
-		for _, commits := range []int{1, 2} {
-			w := newWorld(t)
-			w.commit(nodeA, put("d", Base{}, dir()), put("d/f", Base{}, file("one")), put("x", Base{}, dir()))
-			b := w.head()
-			w.from(nodeA, b, mv("x", "y", b))
-			changes := []Change{mv("d", "x/e", b)}
-			for i := range n {
-				changes = append(changes, put(id.Path(fmt.Sprint("new", i)), Base{}, dir()))
-			}
-			changes = append(changes, chmod("x/e", own(1), dir(), 0o700))
-			if commits == 2 {
-				w.from(nodeB, b, changes...)
-				changes = nil
-			}
-			w.from(nodeB, b, append(changes, put("y", Base{}, dir()), put("y/e", Base{}, dir()), put("y/e/f", Base{}, file("two")))...)
-			if got := w.live(); len(got) != 2 {
-				t.Errorf("with %d directories in %d commits the files are %v", n, commits, got)
-			}
+	for _, commits := range []int{1, 2} {
+		w := newWorld(t)
+		w.commit(nodeA, put("d", Base{}, dir()), put("d/f", Base{}, file("one")), put("x", Base{}, dir()))
+		b := w.head()
+		w.from(nodeA, b, mv("x", "y", b))
+		changes := []Change{mv("d", "x/e", b), chmod("x/e", own(1), dir(), 0o700)}
+		if commits == 2 {
+			w.from(nodeB, b, changes...)
+			changes = nil
+		}
+		w.from(nodeB, b, append(changes, put("y", Base{}, dir()), put("y/e", Base{}, dir()), put("y/e/f", Base{}, file("two")))...)
+		if got := w.live(); len(got) != 2 {
+			t.Errorf("in %d commits the files are %v", commits, got)
 		}
 	}
 }

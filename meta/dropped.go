@@ -207,12 +207,9 @@ func (c *commit) knowsBelow(src target, d movedDir) (bool, error) {
 	return true, nil
 }
 
-// forgot reports whether a move was refused where history lacks revisions: that may be why it does not
-// know what was moved. Elsewhere its author's disk is of another history.
-func (c *commit) forgot(o ChangeOutcome) (bool, error) {
-	if o.Kind != Refused {
-		return false, nil
-	}
+// forgot reports whether history lacks revisions: that may be why it did not know what a refused move was of. Elsewhere its author's disk
+// is of another history.
+func (c *commit) forgot() (bool, error) {
 	gone, err := c.dropped()
 	return len(gone) > 0, err
 }

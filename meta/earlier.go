@@ -69,7 +69,7 @@ func (c *commit) outcomeUpTo(s id.Sequence, room int) (*ownOutcome, error) {
 func (c *commit) looksBackTo(s id.Sequence) bool { return s > c.acked && s+maxLookback > c.seq }
 
 // lookBack returns what became of those of the author's proposals that he may not have heard of, oldest first.
-func (c *commit) lookBack() (later []*ownOutcome, _ error) {
+func (c *commit) lookBack() (all []*ownOutcome, _ error) {
 	for s, room := c.seq-1, maxLookbackWeight; c.looksBackTo(s); s-- {
 		o, err := c.outcomeUpTo(s, room)
 		if err != nil {
@@ -84,8 +84,8 @@ func (c *commit) lookBack() (later []*ownOutcome, _ error) {
 		if !c.seen.IsNone() && max(o.Revision, o.head.Revision) <= c.seen.Revision {
 			break // the author's disk is what became of it
 		}
-		later = append(later, o)
+		all = append(all, o)
 	}
-	slices.Reverse(later)
-	return later, nil
+	slices.Reverse(all)
+	return all, nil
 }

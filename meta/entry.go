@@ -137,16 +137,6 @@ func (c *commit) birthOf(p id.Path, r id.Revision) (b birth, err error) {
 	return birth{}, nil
 }
 
-// oneBirth reports whether what the head has at p and at q was one entry once.
-func (c *commit) oneBirth(p, q id.Path) (bool, error) {
-	one, err := c.birthOf(p, c.head.Revision)
-	if err != nil {
-		return false, err
-	}
-	other, err := c.birthOf(q, c.head.Revision)
-	return one == other, err
-}
-
 // sameEntry is where the entry that was at p at revision r was, or is, at another
 // revision: at p, or else at the first of its names in byte order. The path is "" if it was
 // nowhere then.
@@ -201,7 +191,7 @@ func (c *commit) names(p id.Path) ([]id.Path, error) {
 	return out, nil
 }
 
-// joins is for a move of what is at its target already: only the old name goes. With "" it is a deletion.
+// joins is for a move of what is at its target already: only the old name goes.
 func (c *commit) joins(v version, to id.Path) error {
 	if v.Revision == c.rev && v.moved {
 		if err := c.leadOn(v, to); err != nil {
@@ -210,6 +200,9 @@ func (c *commit) joins(v version, to id.Path) error {
 	}
 	return c.leave(v, to)
 }
+
+// bury deletes v. What this commit has moved there is deleted where the head has it.
+func (c *commit) bury(v version) error { return c.joins(v, "") }
 
 // leadOn makes the place where the head has v, which this commit has moved already, lead to
 // its next one: the one between is in no history.

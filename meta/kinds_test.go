@@ -29,7 +29,7 @@ func TestFileForADeletedDirectoryThatWasMoved(t *testing.T) {
 }
 
 // What both have deleted is nowhere: a directory that he makes of its name is not where others had moved it, nor one with his own there.
-func TestLinkForOneOfTwoDirectories(t *testing.T) {
+func TestMadeAnewWhereBothHadDeleted(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.commit(nodeA, put("a", Base{}, file("one")))
@@ -239,7 +239,7 @@ func (a *author) whole(p id.Path) bool {
 	return true
 }
 
-// Of two directories of an author that are one he makes a link of the empty one: the other is there still.
+// He makes a link of a directory that others have moved and deleted: his other one, which is where it was last, stays.
 func TestLinkForTheEmptyOneOfTwoDirectories(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -252,7 +252,7 @@ func TestLinkForTheEmptyOneOfTwoDirectories(t *testing.T) {
 	w.wantTree("a: -> x", "c: /", "c/a: /")
 }
 
-// The same where he had made the other one by its own name, and has deleted that: it was made again for what is in the one.
+// A directory that others had moved and deleted was made again for what its user put into it. He makes a link of it.
 func TestLinkForADirectoryThatWasMadeAgain(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -260,8 +260,7 @@ func TestLinkForADirectoryThatWasMadeAgain(t *testing.T) {
 	b := w.head()
 	w.from(nodeB, b, mv("a", "c", b))
 	w.from(nodeB, w.head(), del("c", w.head()))
-	w.from(nodeA, b, put("c", Base{}, dir()))
-	w.from(nodeA, b, del("c", own(2)), put("a/a", Base{}, dir()))
-	w.from(nodeA, b, rm("a/a", own(3)), put("a", b, link("x")))
-	w.wantTree("c: /", "c (conflict a r6): -> x")
+	w.from(nodeA, b, put("a/a", Base{}, dir()))
+	w.from(nodeA, b, rm("a/a", own(2)), put("a", b, link("x")))
+	w.wantTree("c: -> x")
 }

@@ -43,6 +43,15 @@ func (c *commit) made(v version) (bool, error) {
 	if v.unseen || v.copied {
 		return false, nil
 	}
+	if mine, err := c.authored(v); err != nil || !mine || v.Revision == c.rev {
+		return mine, err
+	}
+	h, _, err := c.header(v.Revision)
+	return h.Origin == OriginEdit || h.Origin == OriginImport || h.Origin == OriginForget, err
+}
+
+// authored reports whether the author's node made v.
+func (c *commit) authored(v version) (bool, error) {
 	if v.Revision == c.rev {
 		return true, nil
 	}
@@ -50,8 +59,7 @@ func (c *commit) made(v version) (bool, error) {
 	if err != nil || !ok {
 		return false, err
 	}
-	mine, err := c.isAuthor(h.Node)
-	return mine && (h.Origin == OriginEdit || h.Origin == OriginImport || h.Origin == OriginForget), err
+	return c.isAuthor(h.Node)
 }
 
 // isAuthor reports whether n is the author's node, under a key that it has or had.

@@ -83,7 +83,7 @@ func (c *commit) resolveOwn(p id.Path, o *ownOutcome) (target, error) {
 	if err != nil {
 		return t, err
 	}
-	if v.live() && (!moved || d.at == d.name) && (v.Revision == o.Revision || !moved && !o.gaveUpAbove(p)) {
+	if v.live() && (!moved || d.at == d.name) && (v.Revision == o.Revision || !moved && !o.spokeAbove(p)) {
 		if mine, err := c.made(v); err != nil || mine {
 			t.origin = p
 			return t, err
@@ -101,7 +101,7 @@ func (c *commit) resolveOwn(p id.Path, o *ownOutcome) (target, error) {
 // resolveSaid is resolveOwn for a name of which the outcome speaks.
 func (c *commit) resolveSaid(t target, x ChangeOutcome) (_ target, err error) {
 	if x.Kind == Refused {
-		t.unknown, err = c.forgot(x)
+		t.unknown, err = c.forgot()
 		return t, err
 	}
 	if x.Path != "" && x.Path != t.name {
@@ -120,15 +120,15 @@ func (c *commit) resolveSaid(t target, x ChangeOutcome) (_ target, err error) {
 	return t, nil
 }
 
-// resolveBelow is resolveOwn for a name in the directory d, which the author has moved; there is what history had by that name then.
+// resolveBelow is resolveOwn for a name in the directory d, which the author has moved; atName is what history had by that name then.
 // He has what he had by the old name, wherever directories have taken it. What others had moved out is his for a move alone, which says
 // that he has something: a put may be of a new file, and must not go over that one.
-func (c *commit) resolveBelow(t target, d movedDir, there version) (target, error) {
+func (c *commit) resolveBelow(t target, d movedDir, atName version) (target, error) {
 	had, base, err := c.hadIn(d, t.name.Rebase(d.name, d.origin))
 	switch {
 	case err != nil || !had.live():
 		return t, err
-	case t.path == t.name && there.Entry == had.Entry && !had.isDir():
+	case t.path == t.name && atName.Entry == had.Entry && !had.isDir():
 		t.origin = t.path
 		return t, nil
 	case c.moving:

@@ -1,8 +1,6 @@
 package meta
 
 import (
-	"errors"
-
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -149,8 +147,10 @@ func (c *commit) moveFrom(ch Change, src target, head version) (err error) {
 			return err
 		} else if twice { // the other one stays
 			had, err := c.baseOf(src)
-			if err != nil || !had.live() || had.isDir() {
-				return errors.Join(err, c.moveUnknown(ch, src, version{}))
+			if err != nil {
+				return err
+			} else if !had.live() || had.isDir() {
+				return c.moveUnknown(ch, src, version{})
 			}
 			return c.restoreAt(ch, had.Entry, movedDir{}, 0)
 		}
@@ -170,12 +170,33 @@ func (c *commit) moveFrom(ch Change, src target, head version) (err error) {
 	if err != nil {
 		return err
 	}
+	if over.live() && src.path != src.name && src.path.Dir() == dst.path.Dir() && !over.Entry.SameContent(head.Entry) {
+		if o.Conflict, err = c.recordOf(dst.path, src.path); err != nil {
+			return err
+		} else if o.Conflict != 0 { // it is beside that already: one record and one copy a lineage
+			return c.stays(ch, o, src, head)
+		}
+	}
 	if fits, err := c.fits(head, dst.path, over.live()); err != nil {
 		return err
 	} else if !fits || dst.path.Within(src.path) || src.path.Below(dst.path) {
 		return c.stays(ch, o, src, head)
 	}
 	return c.moveTo(ch, src, dst, head, over)
+}
+
+// recordOf is the number of the open record of p whose copy is at beside, 0 if there is none.
+func (c *commit) recordOf(p, beside id.Path) (uint64, error) {
+	open, err := c.openAt(beside)
+	if err != nil {
+		return 0, err
+	}
+	for _, n := range open.Numbers[:min(len(open.Numbers), maxNames)] {
+		if x, _, err := (reads{c.t}).conflict(c.folder, n); err != nil || x.Path == p && x.CopyPath == beside {
+			return n, err
+		}
+	}
+	return 0, nil
 }
 
 // moveTo carries out a move to a path that may be taken. Two directories become one, and so do equal files.

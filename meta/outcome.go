@@ -149,8 +149,8 @@ func (d reads) briefOutcome(n id.Node, lane id.Folder, s id.Sequence) (outcome, 
 }
 
 func (o outcome) row() *rowOutcome {
-	w := &rowOutcome{putFixed(o.Entry), uint8(o.Kind), o.Reason, uint64(o.Revision), putFixed(o.Hash), changeRows(o.Changes), o.Detail,
-		uint64(o.head.Revision), putFixed(o.head.Hash), nil, nil, 0, false, uint32(o.pages), nil}
+	w := &rowOutcome{Entry: putFixed(o.Entry), Kind: uint8(o.Kind), Reason: o.Reason, Revision: uint64(o.Revision), Hash: putFixed(o.Hash),
+		Changes: changeRows(o.Changes), Detail: o.Detail, Head: uint64(o.head.Revision), HeadHash: putFixed(o.head.Hash), Pages: uint32(o.pages)}
 	for _, name := range slices.Sorted(maps.Keys(o.dirs)) {
 		d := o.dirs[name]
 		w.Moved = append(w.Moved, rowMovedDir{bin(d.name), bin(d.at), bin(d.origin), uint64(d.seen), uint64(d.until)})

@@ -29,8 +29,13 @@ func (c *commit) locate(t target) (target, version, error) {
 	if err != nil {
 		return t, h, err
 	}
-	t.deleted, t.other = w.Revision, true
-	return c.into(t, in.Join(w.Path.Base()))
+	t.deleted = w.Revision
+	if t, h, err = c.into(t, in.Join(w.Path.Base())); err != nil || !h.live() {
+		return t, h, err
+	}
+	had, err := c.baseOf(t)
+	t.other = !had.isDir() || !h.isDir() // directories are all alike
+	return t, h, err
 }
 
 // away returns what became of the entry that the author has as t, if a change of it is not of h, the newest version at its path.
@@ -99,7 +104,7 @@ func (c *commit) dirSince(t target) (d target, ok bool, err error) {
 
 // dirOf is where the directory is that the author calls name, or is to be made again. A change does not say which one he has by that name:
 // it is the one that this commit speaks of; else the one that is there; else the one that he may not have heard to be elsewhere; else the
-// last one that was there.
+// last one that was there, unless he has taken that away himself.
 func (c *commit) dirOf(name id.Path) (t target, err error) {
 	if t = unnamed(name); name == "" {
 		return t, nil
@@ -291,16 +296,4 @@ func (c *commit) noteBeside(x Conflict) {
 		c.besides = make(map[id.Path]Conflict)
 	}
 	c.besides[x.Path] = Conflict{Number: x.Number, CopyPath: x.CopyPath}
-}
-
-// authored reports whether the author's node made v.
-func (c *commit) authored(v version) (bool, error) {
-	if v.Revision == c.rev {
-		return true, nil
-	}
-	h, ok, err := c.header(v.Revision)
-	if err != nil || !ok {
-		return false, err
-	}
-	return c.isAuthor(h.Node)
 }

@@ -304,7 +304,10 @@ func TestDirectoryWithADroppedBase(t *testing.T) {
 	w.commit(nodeA, put("x", Base{}, dir()))
 	w.prune(RevisionRange{1, 2})
 	w.from(nodeB, b, mv("d/f", "d/g", b))
-	w.from(nodeB, b, mv("d", "e", b))
+	o := w.from(nodeB, b, put("e", Base{}, dir()), mv("d/g", "e/g", own(1)), rm("d", b))
+	if !slices.ContainsFunc(o.Changes, func(x ChangeOutcome) bool { return x.Proposed == "e/g" && x.Kind == Refused }) {
+		t.Errorf("%+v", o)
+	}
 	w.from(nodeB, b, put("e/g", own(2), file("one")))
 	w.wantTree("d: two", "e: /", "e/g: one", "x: /")
 }

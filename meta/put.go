@@ -21,7 +21,7 @@ func (c *commit) putBack(p id.Path, e Entry) error {
 	return c.putAs(Change{Op: OpPut, Path: p, Entry: e, Mask: FieldsAll}, unnamed(p), false)
 }
 
-// putAs is put for what the author has as t. had: it is nothing where the path had it since its base.
+// putAs is put for what the author has as t. had: a version since the base with the same content makes it nothing.
 func (c *commit) putAs(ch Change, t target, had bool) error {
 	head, lost, err := c.lost(ch, t)
 	if err == nil && !lost {
@@ -40,9 +40,8 @@ func (c *commit) putAs(ch Change, t target, had bool) error {
 		if t.path, err = c.copyPath(t.path, ch.Entry.Kind); err != nil {
 			return err
 		}
-		t.via, head = Copied, version{}
+		t.via, t.other, head = Copied, false, version{}
 	}
-	t.other = t.other && head.live()
 	s := situation{Head: head.Entry, NoBase: t.base.IsNone() || t.other || t.origin == "" && head.live(), Entry: ch.Entry, Mask: ch.Mask}
 	switch {
 	case !head.live():

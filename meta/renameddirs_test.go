@@ -251,8 +251,11 @@ func TestSavedBesideInADirectoryThatBothRenamed(t *testing.T) {
 		w.from(nodeC, b, put("d/f", Base{}, file("two")))
 		w.from(nodeC, b, mv("d", to, b))
 		w.from(nodeC, b, edit(to.Join("f"), own(2), file("three")))
-		if live := w.live(); len(live) != 2 || live[file("one").Content] != "e/f" || live[file("three").Content].Dir() != to {
-			t.Errorf("%v", live)
+		if to == "e" {
+			w.wantTree("e: /", "e/f: one", "e/f (conflict c r5): three")
+			w.wantConflicts("create/create open e/f e/f (conflict c r5)")
+		} else { // file by file: his goes where he says
+			w.wantTree("e: /", "e/f: one", "k: /", "k/f: three")
 		}
 	}
 }
@@ -352,8 +355,8 @@ func TestCopyInADirectoryThatBothRenamed(t *testing.T) {
 	w := newDaemons(t)
 	w.commit(nodeA, put("a", Base{}, dir()), put("a/in", Base{}, file("one")))
 	w.commit(nodeC, put("a", Base{}, dir()), put("a/in", Base{}, file("two")))
-	w.commit(nodeA, mv("a", "b", own(1)))
+	w.commit(nodeA, mv("a", "b", w.head()))
 	w.commit(nodeC, mv("a", "b", own(1)))
 	w.must(w.do(nodeC, CommitCmd{Folder: w.folder, Origin: OriginEdit, Acked: 1, Changes: []Change{put("b/in", own(2), file("three"))}}))
-	w.wantTree("b: /", "b/in: one", "b/in (conflict c r4): three")
+	w.wantTree("b: /", "b/in: one", "b/in (conflict c r2): three")
 }

@@ -2,7 +2,6 @@ package meta
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -68,8 +67,8 @@ func (o *ownOutcome) movedAbove(name id.Path) (movedDir, bool) {
 	return movedDir{}, false
 }
 
-// gaveUpAbove reports whether the outcome speaks of a directory above name: whatever history has there, the author may have taken it away.
-func (o *ownOutcome) gaveUpAbove(name id.Path) bool {
+// spokeAbove reports whether the outcome speaks of a directory above name: whatever history has there, the author may have taken it away.
+func (o *ownOutcome) spokeAbove(name id.Path) bool {
 	for q := name.Dir(); q != "" && len(o.byName) != 0; q = q.Dir() {
 		if _, ok := o.byName[q]; ok {
 			return true
@@ -189,7 +188,7 @@ func (c *commit) readUnheard() error {
 					u.places.add(x)
 				}
 			}
-			for name := range maps.Keys(o.dirs) {
+			for name := range o.dirs {
 				u.last[name] = o
 			}
 		}
@@ -229,8 +228,8 @@ func (c *commit) lastOf(name id.Path) (ChangeOutcome, *ownOutcome) {
 	return ChangeOutcome{}, nil
 }
 
-// gaveUpIn reports whether v, which is in the directory that the author calls top and is at at, is not what he has by its name there, as an
-// outcome says that he may not have heard of. No daemon moves or deletes top as one then; who does must not take away what he has elsewhere.
+// gaveUpIn reports whether an unheard outcome says that the author has deleted v, or has it elsewhere. top is his name for the directory that it
+// is in, at is the path of that. A daemon does not move or delete top as one then; who does must not take away what he has elsewhere.
 func (c *commit) gaveUpIn(top, at id.Path, v version) (bool, error) {
 	err := c.readUnheard()
 	for p := v.Path; p.Below(at) && len(c.unheard.last)+len(c.said.byName) != 0; p = p.Dir() {
@@ -257,6 +256,7 @@ func (c *commit) hasTwice(t target, v version) (bool, error) {
 			}
 		}
 	}
+	// What he has made as he said has no outcome: he has it by its path, unless a later one speaks of that or his disk has been level since.
 	if _, o := c.lastOf(v.Path); o != nil && o.head.Revision >= v.Revision || v.Path.Within(t.name) || v.Revision <= c.seen.Revision {
 		return false, nil
 	}

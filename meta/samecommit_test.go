@@ -197,9 +197,8 @@ func TestOnesOwnAfterALateMove(t *testing.T) {
 		w.wantAt(to.Join("f"), "three")
 		w.from(nodeC, b, mv(to, "m", own(2)))
 		w.from(nodeC, b, edit("m/f", own(4), file("four")))
-		if live := w.live(); len(live) != 1 || live[file("four").Content] != "m/f" {
-			t.Errorf("%v", live)
-		}
+		w.wantTree(map[id.Path][]string{"e": {"m: /", "m/f: four"}, "k": {"e: /", "m: /", "m/f: four"}}[to]...)
+		w.wantConflicts()
 		w.checkInvariants()
 	}
 }

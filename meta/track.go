@@ -61,7 +61,7 @@ func (c *commit) trackFrom(end version, dir bool, until id.Revision) (trail, err
 	return w.deletedAt(end.Path, end.Revision, end.Revision-1), nil
 }
 
-// stay is one step of a trail: what ended the entry that was at p at the revision r, or else w at its end.
+// stay follows the entry that was at p at the revision r while it is there. It returns the version that ended it, or else w with its last version.
 func (c *commit) stay(w trail, p id.Path, r id.Revision, dir bool, until id.Revision) (_ trail, end version, ended bool, err error) {
 	v, ok, err := c.at(p, r)
 	dropped := false
@@ -164,7 +164,7 @@ func (c *commit) gaveWay(t target, h version, w trail) (bool, error) {
 	if w.Path == t.path {
 		return false, nil
 	}
-	if h.Revision != c.rev { // it has come back too where something was made in the place that it left then
+	if h.Revision != c.rev { // where h is the same entry, come back, the change meets it here
 		was, err := c.birthOf(t.origin, t.base.Revision)
 		if err != nil {
 			return false, err

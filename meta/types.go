@@ -105,7 +105,8 @@ const (
 )
 
 // Change is one change of one path, or of one subtree for a delete or move of a
-// directory. Changes of a commit are judged in their order, each seeing the
+// directory (but see DeleteAlone). A move replaces nothing: what is at its target is
+// deleted first. Changes of a commit are judged in their order, each seeing the
 // effects of those before it.
 type Change struct {
 	Op   Op
@@ -114,8 +115,8 @@ type Change struct {
 	From id.Path
 	// Base is of Path for a put or delete, of From for a move.
 	Base Base
-	// Entry and Mask are a put's. Entry is always complete; Mask says what the
-	// author changed in it.
+	// Entry is a put's, and always complete. Mask says what the author changed in it;
+	// of a move it is MoveGivesWay, of a deletion DeleteAlone or 0.
 	Entry Entry
 	Mask  Fields
 }
@@ -281,6 +282,7 @@ const (
 	// Followed: was applied at Path, where the entry had been moved.
 	Followed OutcomeKind = 5
 	// Dropped: a delete or move that lost against an edit; nothing was changed.
+	// Without a Path, the old name of a move that went otherwise than proposed.
 	Dropped OutcomeKind = 6
 	// Refused: the command is not valid here (unknown folder, bad path, name
 	// taken); Reason says why. Nothing was changed.
@@ -300,7 +302,8 @@ type Outcome struct {
 	Revision id.Revision
 	// Hash is that revision's hash's first eight bytes.
 	Hash [8]byte
-	// Changes lists the paths whose outcome is not plainly Accepted.
+	// Changes lists the paths whose outcome is not plainly Accepted, and a few others.
+	// Of several for one path the last counts.
 	// A Refused one (a move of what history does not know) is not in history: the
 	// author's bytes there count as new.
 	Changes []ChangeOutcome
@@ -327,7 +330,7 @@ type ChangeOutcome struct {
 	// Path is where the content is now: the copy's, or the followed path.
 	Path id.Path
 	// Base names the version that the author's bytes are now known as. For Copied
-	// and Followed it is a version of Path.
+	// and Followed it is a version of Path. None: no version is known to be them.
 	Base Base
 	// BasePath is where Base's version is, if that is not Path: the author's bytes
 	// are of a version before a move.
@@ -335,5 +338,5 @@ type ChangeOutcome struct {
 	// Conflict is the record's number, 0 if none.
 	Conflict uint64
 
-	role role
+	role role // what it means for changes that are built on it
 }

@@ -129,8 +129,8 @@ func TestMadeInADirectoryThatIsElsewhere(t *testing.T) {
 	}
 }
 
-// A file that went into others' renamed directory, with an edit of theirs, and that its author has moved on since by
-// names that history does not know: what he saves next does not go over that edit.
+// A file that went into others' renamed directory, with an edit of theirs, and that its author has moved on since: what he saves next does
+// not go over that edit.
 func TestMovedOnWithAnUnseenEdit(t *testing.T) {
 	t.Parallel()
 	w := newDaemons(t)

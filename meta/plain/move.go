@@ -130,7 +130,7 @@ func (c *commit) moveFrom(ch meta.Change, r ref) {
 		c.callsIt(ch, r, r.p)
 		return
 	}
-	if dst, _ = c.clear(dst, ref{}); dst.Within(r.p) || r.p.Below(dst) {
+	if dst, _ = c.clear(dst, ref{}); dst.Within(r.p) || r.p.Below(dst) || c.isBeside(r, dst) {
 		c.callsIt(ch, r, r.p)
 		return
 	}
@@ -147,6 +147,16 @@ func (c *commit) moveFrom(ch meta.Change, r ref) {
 	} else {
 		c.says(ch.Path, r.still(dst))
 	}
+}
+
+// isBeside reports whether r, unknown to its author, is the copy of an open conflict with what is at p: there is one a lineage.
+func (c *commit) isBeside(r ref, p id.Path) bool {
+	for _, x := range c.open {
+		if x.Path == p && x.CopyPath == r.p {
+			return r.p != r.name && r.p.Dir() == p.Dir() && c.now(p).live() && !c.now(p).e.SameContent(c.now(r.p).e)
+		}
+	}
+	return false
 }
 
 // moveBelow moves what is in the directory d, which has gone from one path to another. What earlier changes of the commit have put or left there goes along.

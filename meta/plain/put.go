@@ -22,6 +22,7 @@ type putting struct {
 	mask    meta.Fields
 	none    bool        // its author knew nothing of what is there
 	deleted id.Revision // others have deleted what he had
+	other   bool        // and something else is at its last place; directories are all alike
 	beside  bool        // a directory above it had to go beside what others have
 }
 
@@ -37,7 +38,8 @@ func (c *commit) locate(ch meta.Change, r ref) putting {
 	}
 	x.p, x.beside = c.clear(x.p, r)
 	x.s = c.now(x.p)
-	x.none = r.none() || x.s.live() && (x.deleted != 0 || r.origin == "")
+	x.other = x.deleted != 0 && x.s.live() && !(x.s.isDir() && c.of(r).isDir())
+	x.none = r.none() || x.other || x.s.live() && r.origin == ""
 	return x
 }
 
@@ -45,8 +47,7 @@ func (c *commit) locate(ch meta.Change, r ref) putting {
 // since then.
 func (c *commit) putAs(ch meta.Change, r ref, again bool) {
 	x := c.locate(ch, r)
-	other := x.deleted != 0 && x.s.live()
-	seen := x.s.live() && !other && c.knows(x.s, x.p, r) || !x.s.live() && x.beside
+	seen := x.s.live() && !x.other && c.knows(x.s, x.p, r) || !x.s.live() && x.beside
 	switch {
 	case seen:
 		x.was = x.s.e
@@ -61,7 +62,7 @@ func (c *commit) putAs(ch meta.Change, r ref, again bool) {
 		return
 	}
 	// An older state that comes back must not undo what came after.
-	again = again && !other && !(x.s.rev == c.rev && x.s.live())
+	again = again && !x.other && !(x.s.rev == c.rev && x.s.live())
 	if again && (!x.none && (!x.content() || !ch.Entry.SameContent(x.s.e)) || x.clashes()) {
 		if old := c.since(x); old != 0 {
 			c.says(ch.Path, version(x.p, old))
