@@ -292,10 +292,10 @@ func (a *author) send() {
 	a.sent = append(a.sent, o)
 }
 
-// hadBefore reports whether ch, which has no base, puts what its path was in an older revision: by the design that is nothing.
+// hadBefore reports whether ch puts what its path was in an older revision, after its base: by the design that is nothing.
 func (w *world) hadBefore(ch Change, o Outcome) bool {
 	i := slices.IndexFunc(o.Changes, func(x ChangeOutcome) bool { return x.Proposed == ch.Path && x.Kind == Unchanged })
-	if i < 0 || !ch.Base.IsNone() {
+	if i < 0 || o.Changes[i].Base.Revision <= ch.Base.Revision {
 		return false
 	}
 	v := w.m.View()

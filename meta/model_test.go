@@ -285,7 +285,7 @@ func (m *model) put(node int, r modelOutcome, was Entry, known bool, h modelVers
 		set(mix(mask), false)
 	default:
 		for i := len(m.paths[p]) - 1; i >= 0; i-- {
-			if v := m.paths[p][i]; none && v.rev > base && !m.gone(p, i) && content0(v).SameContent(ch.Entry) {
+			if v := m.paths[p][i]; none && !loser && v.rev > base && !m.gone(p, i) && content0(v).SameContent(ch.Entry) {
 				o.base = v.rev
 				return
 			}

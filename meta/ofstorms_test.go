@@ -301,3 +301,27 @@ func TestMoveTakesNoOtherFileOfItsCommit(t *testing.T) {
 	w.from(nodeC, b, put("c", Base{}, dir()), mv("b/a", "c/a", b), mv("d/a", "x", own(1)))
 	w.wantTree("b: /", "c: /", "c/a: three", "c/b: two", "x: one")
 }
+
+// What is new in a directory that others have renamed is no older state of the file that has its name there.
+func TestNewFileIsNoOlderStateOfAnother(t *testing.T) {
+	t.Parallel()
+	w, b := ofRandom(t)
+	w.from(nodeA, b, mv("b", "c", b))
+	w.from(nodeA, w.head(), put("c/n", Base{}, file("x")))
+	w.from(nodeA, w.head(), edit("c/n", w.head(), file("y")))
+	w.from(nodeB, b, put("b/n", Base{}, file("x")))
+	w.wantAt("c/n (conflict b r5)", "x")
+}
+
+// A directory that was deleted, and made again, is that one: what is new below it follows its move.
+func TestNewBelowADirectoryMadeAgainAndMoved(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("d", Base{}, dir()), put("d/s", Base{}, dir()))
+	b := w.head()
+	w.from(nodeA, b, del("d", b))
+	w.from(nodeC, b, put("d/f", Base{}, file("one")))
+	w.from(nodeA, w.head(), mv("d", "e", w.head()))
+	w.from(nodeB, b, put("d/s/g", Base{}, file("two")))
+	w.wantTree("e: /", "e/f: one", "e/s: /", "e/s/g: two")
+}

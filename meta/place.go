@@ -197,13 +197,38 @@ func (c *commit) home(p id.Path, r id.Revision, hops int) (id.Path, error) {
 	return c.homeOf(w, hops)
 }
 
-// homeOf is home for a directory that has been followed.
+// homeOf is home for a directory that has been followed. One that was made in the place of a deleted one is its heir.
 func (c *commit) homeOf(w trail, hops int) (id.Path, error) {
 	if w.live() {
 		return w.Path, nil
 	}
-	in, err := c.home(w.Path.Dir(), w.before, hops)
-	return in.Join(w.Path.Base()), err
+	heir, ok, err := c.heir(w.Path, w.Revision)
+	if err == nil && !ok {
+		var in id.Path
+		in, err = c.home(w.Path.Dir(), w.before, hops)
+		if p := in.Join(w.Path.Base()); err == nil && p != w.Path {
+			w.Path = p
+			heir, ok, err = c.heir(p, w.Revision)
+		}
+	}
+	if err != nil || !ok || hops == 0 {
+		return w.Path, err
+	}
+	return c.homeOf(heir, hops-1)
+}
+
+// heir follows the last directory that was at p, if that has gone from there after the revision r, and nothing is there.
+func (c *commit) heir(p id.Path, r id.Revision) (w trail, ok bool, err error) {
+	v, _, err := c.newest(p)
+	if err != nil || v.live() || v.Revision <= r {
+		return w, false, err
+	}
+	end, _, err := c.lastDirEnd(v)
+	if err != nil || end.Revision <= r {
+		return w, false, err
+	}
+	w, err = c.trackFrom(end, true, c.rev)
+	return w, true, err
 }
 
 // into returns t at p, and the newest version there; at its own name if p is too long to be. Where something else than a directory

@@ -53,7 +53,9 @@ func (c *commit) putAs(ch Change, t target, had bool) error {
 	}
 	var base version
 	if !s.Known {
-		s.Had = c.hadSince(t, lost, had && !t.other && (head.Revision != c.rev || !head.live()))
+		// The past of what this commit has put there is another file's, and so is that of what something new meets elsewhere.
+		another := head.live() && (t.other || head.Revision == c.rev || t.origin == "" && t.path != t.name)
+		s.Had = c.hadSince(t, lost, had && !another)
 	}
 	if !s.Known && !s.NoBase && (head.live() || t.deleted != 0) {
 		if base, err = c.baseOf(t); err != nil {

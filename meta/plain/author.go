@@ -280,7 +280,7 @@ func (c *commit) hasTwice(r ref, p id.Path) bool {
 			if last[name] {
 				continue
 			}
-			if last[name] = true; name == p && !x.asSaid {
+			if last[name] = !x.asSaid; name == p && !x.asSaid {
 				spoke = o.after
 			}
 			if !name.Within(r.name) && x.p == p && !x.gaveUp && c.same(s, p, x) {

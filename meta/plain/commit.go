@@ -136,6 +136,9 @@ func (c *commit) complete() {
 		if s.live() && s.f != was.f && len(s.f.steps) > 0 {
 			s.f.steps[len(s.f.steps)-1].into = was.f
 		}
+		if r := c.a[c.seq].names[p]; s.live() && r.asSaid && r.origin == "" { // nor of his deletion of a directory that was made again
+			delete(c.a[c.seq].names, p)
+		}
 		delete(c.draft, p)
 	}
 	for _, p := range same {

@@ -82,7 +82,32 @@ func (c *commit) home(p id.Path, r id.Revision) id.Path {
 	if p == "" || c.now(p).live() {
 		return p
 	}
-	return c.last(c.trace(p, r, true))
+	return c.lastDir(c.trace(p, r, true))
+}
+
+// lastDir is last for a directory: one that was made in its place after its deletion is its heir.
+func (c *commit) lastDir(w trail) id.Path {
+	if w.deleted == 0 {
+		return w.at
+	}
+	for _, p := range []id.Path{w.at, c.last(w)} {
+		if ended := c.dirEnded(p); !c.now(p).live() && ended > w.deleted {
+			return c.lastDir(c.trace(p, ended-1, true))
+		}
+	}
+	return c.last(w)
+}
+
+// dirEnded is the revision in which the last directory went from p: the one under way if it is there, 0 if none ever was.
+func (c *commit) dirEnded(p id.Path) (ended id.Revision) {
+	ended = c.rev
+	for _, s := range slices.Backward(append(slices.Clone(c.past[p]), c.now(p))) {
+		if s.isDir() {
+			return ended
+		}
+		ended = s.rev
+	}
+	return 0
 }
 
 // last is where a thing is, or would be if nobody had deleted it.
@@ -112,17 +137,7 @@ func (c *commit) dirOf(name id.Path) id.Path {
 	if name == "" {
 		return ""
 	}
-	all := append(slices.Clone(c.past[name]), c.now(name))
-	i := len(all) - 1
-	for i >= 0 && !all[i].isDir() {
-		i--
-	}
-	ended := id.Revision(0)
-	if i == len(all)-1 {
-		ended = c.rev
-	} else if i >= 0 {
-		ended = all[i+1].rev
-	}
+	ended := c.dirEnded(name)
 	for _, o := range c.unheard() {
 		r, said := o.names[name]
 		if above, _ := o.dirAbove(name); !said && above == "" {
@@ -139,10 +154,10 @@ func (c *commit) dirOf(name id.Path) id.Path {
 	switch s := c.now(name); {
 	case s.isDir():
 		return name
-	case i < 0 || s.live() || c.madeBy(ended) == c.node:
+	case ended == 0 || s.live() || c.madeBy(ended) == c.node:
 		return c.anew(nothing(name))
 	}
-	return c.last(c.trace(name, ended-1, true))
+	return c.lastDir(c.trace(name, ended-1, true))
 }
 
 // clear is p, or where a file is above it the same path in a directory beside that: the one that the author has there, or a new one.
