@@ -185,14 +185,14 @@ func (c *commit) moveFrom(ch Change, src target, head version) (err error) {
 	return c.moveTo(ch, src, dst, head, over)
 }
 
-// recordOf is the number of the open record of p whose copy is at beside, 0 if there is none.
+// recordOf is the number of the author's open record of p whose copy is at beside, 0 if there is none.
 func (c *commit) recordOf(p, beside id.Path) (uint64, error) {
 	open, err := c.openAt(beside)
 	if err != nil {
 		return 0, err
 	}
 	for _, n := range open.Numbers[:min(len(open.Numbers), maxNames)] {
-		if x, _, err := (reads{c.t}).conflict(c.folder, n); err != nil || x.Path == p && x.CopyPath == beside {
+		if x, _, err := (reads{c.t}).conflict(c.folder, n); err != nil || x.Path == p && x.CopyPath == beside && x.LoserNode == c.node {
 			return n, err
 		}
 	}

@@ -149,10 +149,10 @@ func (c *commit) moveFrom(ch meta.Change, r ref) {
 	}
 }
 
-// isBeside reports whether r, unknown to its author, is the copy of an open conflict with what is at p: there is one a lineage.
+// isBeside reports whether r, unknown to its author, is the copy of an open conflict of his with what is at p: there is one a lineage.
 func (c *commit) isBeside(r ref, p id.Path) bool {
 	for _, x := range c.open {
-		if x.Path == p && x.CopyPath == r.p {
+		if x.Path == p && x.CopyPath == r.p && x.LoserNode == c.node {
 			return r.p != r.name && r.p.Dir() == p.Dir() && c.now(p).live() && !c.now(p).e.SameContent(c.now(r.p).e)
 		}
 	}

@@ -31,14 +31,15 @@ func (x putting) content() bool { return x.mask&meta.FieldContent != 0 }
 // locate finds where a put goes: it meets what is at its place, or follows its thing, to the last place of that if it was deleted.
 func (c *commit) locate(ch meta.Change, r ref) putting {
 	x := putting{ch: ch, r: r, p: r.p, mask: ch.Mask}
-	if w, away := c.away(r); away {
+	w, away := c.away(r)
+	if x.deleted = r.deleted; away {
 		x.p, x.deleted = c.last(w), w.deleted
 	} else if r.origin == "" || !c.now(r.p).live() {
 		x.p = c.anew(r)
 	}
 	x.p, x.beside = c.clear(x.p, r)
 	x.s = c.now(x.p)
-	x.other = x.deleted != 0 && x.s.live() && !(x.s.isDir() && c.of(r).isDir())
+	x.other = away && x.deleted != 0 && x.s.live() && !(x.s.isDir() && c.of(r).isDir())
 	x.none = r.none() || x.other || x.s.live() && r.origin == ""
 	return x
 }
