@@ -79,6 +79,11 @@ func (a *author) change(changes ...Change) {
 				}
 			}
 		}
+		for p := range a.base {
+			if a.strict && c.Op == OpDelete && p.Below(c.Path) { // a daemon has no records there any more
+				delete(a.base, p)
+			}
+		}
 		a.base[c.Path] = own(a.next)
 		if c.Op != OpPut {
 			a.trees[c.Path], a.trees[c.From] = a.next, a.next
