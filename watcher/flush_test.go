@@ -172,3 +172,20 @@ func TestStaleOfferIsBuiltAnew(t *testing.T) {
 	}
 	b.Done()
 }
+
+// TestRecordedBelowASymlink: what is still recorded below a directory, whose place a recorded symlink has taken, is told as gone.
+func TestRecordedBelowASymlink(t *testing.T) {
+	t.Parallel()
+	x, m := manual(t)
+	x.must(m.Plain().Symlink("elsewhere", "l"))
+	x.w.Requeue("l")
+	b := x.next()
+	x.index.record(b.Paths[0])
+	x.index.record(Dirty{Path: "l/f", Stat: vfs.Stat{Kind: vfs.File, Ino: 99}})
+	b.Done()
+	x.w.Requeue("l/f")
+	if b = x.next(); len(b.Paths) != 1 || b.Paths[0].Path != "l/f" || b.Paths[0].Stat.Kind != vfs.Absent {
+		t.Errorf("%+v", b.Paths)
+	}
+	b.Done()
+}

@@ -185,6 +185,9 @@ func (b *builder) add(s settle.Settled) error {
 			look = b.f.Lstat
 		}
 		again, err := look(s.Path)
+		if errors.Is(err, vfs.ErrEscape) { // with a symlink above it, it is not there
+			again, err = vfs.Stat{}, nil
+		}
 		goesOn := s.Overdue && again.Kind == vfs.File && st.Kind == vfs.File
 		if err != nil || !again.Same(st) && !goesOn && !(again.SameFile(st) && again.Mode&0o222 == 0) {
 			b.l.m.Requeue(s, b.now)
