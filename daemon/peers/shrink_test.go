@@ -114,7 +114,10 @@ func TestPullOverASlowLink(t *testing.T) {
 		objects[i] = append([]byte{byte(i)}, text[i:i+size-1]...)
 	}
 	m := &members{}
-	a, b := start(t, m, func(o *Options) { o.LimitDown = 128 << 10 }), start(t, m) // slow for any machine, however busy
+	a, b := start(t, m, func(o *Options) { o.LimitDown = 128 << 10 }), start(t, m)
+	// What compressing costs is given, and no measurement ends: on a very busy machine it would not pay.
+	b.shrinker.cost.Store(1000)
+	b.shrinker.learn(0, -n*size, 0)
 	connected(t, a, b)
 	mustPull(t, a, nil, b.back.put(objects...))
 	if got := a.Traffic(id.Folder{1}).Received; got > n*size*6/10 {
