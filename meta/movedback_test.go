@@ -138,3 +138,15 @@ func TestPutBackByOneselfAndSaved(t *testing.T) {
 	w.wantTree("E: /", "E/x: two")
 	w.wantConflicts("rename/rename automatic D/x")
 }
+
+// Who has renamed a file has it by one name, though others bring it back to the old one before he has heard of his own rename: his edit follows it.
+func TestEditFollowsBackToTheNameThatHeGaveUp(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.from(nodeA, Base{}, put("old", Base{}, file("one")))
+	w.from(nodeA, Base{}, mv("old", "new", own(1)))
+	w.from(nodeB, w.head(), mv("new", "old", w.head()))
+	w.from(nodeA, Base{}, edit("new", own(2), file("two")))
+	w.wantTree("old: two")
+	w.wantConflicts()
+}

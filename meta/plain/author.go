@@ -277,7 +277,8 @@ func (c *commit) hasTwice(r ref, p id.Path) bool {
 	s, last, spoke := c.now(p), map[id.Path]bool{}, id.Revision(0)
 	for _, o := range c.unheard() {
 		for name, x := range o.names {
-			if last[name] {
+			// A later change that went as he said has no outcome, so it ends only what had none either.
+			if told, changed := last[name]; told || changed && x.asSaid {
 				continue
 			}
 			if last[name] = !x.asSaid; name == p && !x.asSaid {
