@@ -150,3 +150,16 @@ func TestEditFollowsBackToTheNameThatHeGaveUp(t *testing.T) {
 	w.wantTree("old: two")
 	w.wantConflicts()
 }
+
+// What he has taken out of a directory that others deleted, and has put back, is his to delete with it.
+func TestTakenOutPutBackAndDeleted(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("d", Base{}, dir()), put("d/e", Base{}, dir()))
+	b := w.head()
+	w.from(nodeA, b, del("d", b))
+	w.from(nodeB, b, mv("d/e", "e", b))
+	w.from(nodeB, b, mv("e", "d/e", own(1)))
+	w.from(nodeB, b, del("d", b), put("d", own(3), file("one")))
+	w.wantTree("d: one")
+}

@@ -247,11 +247,14 @@ func (c *commit) unheard() (all []*proposal) {
 	return all
 }
 
-// lastOf is the newest of those in which a change of a name did not go as he said, nil if there is none.
+// lastOf is the newest of those in which a change of a name did not go as he said; nil if there is none, or a later one has given the name to a directory.
 func (c *commit) lastOf(name id.Path) *proposal {
 	for _, o := range c.unheard() {
 		if r, ok := o.names[name]; ok && !r.asSaid {
 			return o
+		}
+		if _, ok := o.dirs[name]; ok && o.seq != c.seq {
+			break
 		}
 	}
 	return nil
