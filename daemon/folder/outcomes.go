@@ -218,32 +218,38 @@ type rebasing struct {
 	taken   bool // the revision has another entry at the path of the row
 }
 
-// rebaseRow gives a row that named the own sequence the revision it became. A
-// version that went to another path, itself or with a directory above it, keeps
-// its sequence: what the user builds on it goes the same way. So does one in a directory
-// that became one with others', who have another entry at its path: the revision would say that he had seen that.
+// baseOf is the revision that the version which was proposed as p has become. It is none where the row has to keep its sequence: the version
+// went to another path, itself or with a directory above it, and what the user builds on it goes the same way; or a revision would say that he had seen
+// what he has not, as in a directory that became one with others', who have another entry at its path.
+func (x rebasing) baseOf(p id.Path) (base meta.Base, refused bool) {
+	for q := p; q != ""; q = q.Dir() {
+		c, ok := x.special[q]
+		switch {
+		case !ok:
+			continue
+		case c.Kind == meta.Refused:
+			return meta.Base{}, true
+		case c.Path != "" && c.Path != q, c.BasePath != "" && c.BasePath != q:
+			return meta.Base{}, false
+		case q == p:
+			return c.Base, false // none: history has no version that is known to be this one
+		case c.Kind == meta.Dropped, c.Kind == meta.Unchanged, c.Kind == meta.Merged && x.taken:
+			return meta.Base{}, false
+		}
+		break
+	}
+	return x.base, false
+}
+
+// rebaseRow gives a row that named the own sequence the revision it became, if there is one.
 func (e *Engine) rebaseRow(x rebasing, p id.Path, r local.Row) {
 	if r.Base.Own != x.seq {
 		return
 	}
-	old := r
-	r.Base = x.base
-	for q := p; q != ""; q = q.Dir() {
-		c, ok := x.special[q]
-		if !ok {
-			continue
-		}
-		if c.Kind == meta.Refused {
-			e.notInHistory(x, p, old) // the bytes count as new
-			return
-		}
-		moved := c.Path != "" && c.Path != q || c.BasePath != "" && c.BasePath != q
-		if moved || q != p && (c.Kind == meta.Dropped || c.Kind == meta.Unchanged || c.Kind == meta.Merged && x.taken) {
-			r.Base = meta.Base{}
-		} else if q == p {
-			r.Base = c.Base // none: history has no version that is known to be this one
-		}
-		break
+	old, refused := r, false
+	if r.Base, refused = x.baseOf(p); refused {
+		e.notInHistory(x, p, old) // the bytes count as new
+		return
 	}
 	if r.Base.Revision == 0 {
 		e.st.addLineage(p, x.seq)
