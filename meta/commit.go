@@ -38,8 +38,7 @@ type commit struct {
 	said      ownOutcome // what became of the changes so far
 	conflicts []Conflict
 	dirs      []redirect           // directories that were moved, one after the other
-	moving    bool                 // the change under way is a move
-	gives     bool                 // one that gives way: see MoveGivesWay
+	gives     bool                 // the change under way is a move that gives way: see MoveGivesWay
 	besides   map[id.Path]Conflict // see dirBeside
 	copies    map[id.Path]int      // by the first of a run of numbered copies, the number below which all are taken
 	earlier   map[id.Sequence]*ownOutcome

@@ -9,7 +9,7 @@ import (
 // delete judges and applies one delete, of a whole subtree for a directory unless it is DeleteAlone. What
 // the author had not seen stays, and the directories above it.
 func (c *commit) delete(ch Change) error {
-	t, err := c.resolve(ch.Path, ch.Base)
+	t, err := c.resolve(ch.Path, ch.Base, ch.Op)
 	if err != nil {
 		return err
 	}

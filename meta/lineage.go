@@ -45,8 +45,8 @@ func (t target) to(p id.Path) target {
 	return t
 }
 
-// resolve turns the path and base that the author named into those of this history. A base that it does not hold is none.
-func (c *commit) resolve(p id.Path, b Base) (target, error) {
+// resolve turns the path and base that the author named for op into those of this history. A base that it does not hold is none.
+func (c *commit) resolve(p id.Path, b Base, op Op) (target, error) {
 	if b.Own == 0 {
 		if ok, err := c.holds(b); err != nil || !ok {
 			return unnamed(p), err
@@ -54,7 +54,7 @@ func (c *commit) resolve(p id.Path, b Base) (target, error) {
 		return named(p, b), nil
 	}
 	if b.Own == c.seq {
-		return c.resolveOwn(p, &c.said)
+		return c.resolveOwn(p, &c.said, op)
 	}
 	t := unnamed(p)
 	if t.base, t.own = b, b.Own; b.Own > c.seq {
@@ -67,12 +67,12 @@ func (c *commit) resolve(p id.Path, b Base) (target, error) {
 		}
 		return t, err
 	}
-	return c.resolveOwn(p, o)
+	return c.resolveOwn(p, o, op)
 }
 
 // resolveOwn is what the author has at p after his proposal o: what its outcome says of that name; else what he had by it in a directory
 // that he moved; else what he has made there as he said; else nothing.
-func (c *commit) resolveOwn(p id.Path, o *ownOutcome) (target, error) {
+func (c *commit) resolveOwn(p id.Path, o *ownOutcome, op Op) (target, error) {
 	t := unnamed(p)
 	t.base, t.since, t.own = o.head, o.head.Revision, o.Sequence
 	if x, ok := o.of(p); ok {
@@ -95,7 +95,7 @@ func (c *commit) resolveOwn(p id.Path, o *ownOutcome) (target, error) {
 	if x, ok := o.of(d.name); ok && d.at != d.name {
 		t.via, t.conflict = x.via(), x.Conflict
 	}
-	return c.resolveBelow(t.to(p.Rebase(d.name, d.at)), d, v)
+	return c.resolveBelow(t.to(p.Rebase(d.name, d.at)), d, v, op)
 }
 
 // resolveSaid is resolveOwn for a name of which the outcome speaks.
@@ -123,7 +123,7 @@ func (c *commit) resolveSaid(t target, x ChangeOutcome) (_ target, err error) {
 // resolveBelow is resolveOwn for a name in the directory d, which the author has moved; atName is what history had by that name then.
 // He has what he had by the old name, wherever directories have taken it. What others had moved out is his for a move alone, which says
 // that he has something: a put may be of a new file, and must not go over that one.
-func (c *commit) resolveBelow(t target, d movedDir, atName version) (target, error) {
+func (c *commit) resolveBelow(t target, d movedDir, atName version, op Op) (target, error) {
 	had, base, err := c.hadIn(d, t.name.Rebase(d.name, d.origin))
 	switch {
 	case err != nil || !had.live():
@@ -131,7 +131,7 @@ func (c *commit) resolveBelow(t target, d movedDir, atName version) (target, err
 	case t.path == t.name && atName.Entry == had.Entry && !had.isDir():
 		t.origin = t.path
 		return t, nil
-	case c.moving:
+	case op == OpMove:
 		t.origin, t.base, t.path, t.since = had.Path, base, had.Path, base.Revision
 		return t, nil
 	}

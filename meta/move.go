@@ -7,9 +7,9 @@ import (
 // move judges and applies one move, of a whole subtree for a directory: all that
 // is there at the head moves, what others changed or added meanwhile too.
 func (c *commit) move(ch Change) error {
-	c.moving, c.gives = true, ch.Mask != 0
-	defer func() { c.moving, c.gives = false, false }()
-	src, err := c.resolve(ch.From, ch.Base)
+	c.gives = ch.Mask != 0
+	defer func() { c.gives = false }()
+	src, err := c.resolve(ch.From, ch.Base, ch.Op)
 	if err != nil {
 		return err
 	}

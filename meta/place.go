@@ -150,10 +150,7 @@ func (c *commit) dirBy(name id.Path, o *ownOutcome) (t target, ok bool, err erro
 	if _, moved := o.movedAbove(name); said && x.role != has || !said && !moved {
 		return t, false, nil
 	}
-	moving := c.moving
-	c.moving = false
-	t, err = c.resolveOwn(name, o)
-	if c.moving = moving; err != nil {
+	if t, err = c.resolveOwn(name, o, OpPut); err != nil {
 		return t, false, err
 	}
 	at, err := c.home(t.path, t.since, maxHops)

@@ -8,7 +8,7 @@ import (
 
 // put judges and applies one put.
 func (c *commit) put(ch Change) error {
-	t, err := c.resolve(ch.Path, ch.Base)
+	t, err := c.resolve(ch.Path, ch.Base, ch.Op)
 	if err != nil {
 		return err
 	}
