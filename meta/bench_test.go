@@ -261,3 +261,24 @@ func BenchmarkRenamedTwice10000(b *testing.B) {
 		})
 	}
 }
+
+// BenchmarkQueue5000 applies 5,000 saves of one file that its author made while he was cut off.
+func BenchmarkQueue5000(b *testing.B) {
+	w := newUnjudged(b)
+	w.quiet = true
+	w.commit(nodeA, put("f", Base{}, file("one")))
+	for round := 0; b.Loop(); round++ {
+		b.StopTimer()
+		seen, acked := w.head(), w.seqs[nodeB][w.folder]
+		base, all := seen, make([]IndexedEntry, 5000)
+		for i := range all {
+			env := w.next(nodeB, w.folder)
+			all[i] = w.encode(env, CommitCmd{Folder: w.folder, Origin: OriginEdit, Seen: seen, Acked: acked, Changes: []Change{edit("f", base, file(fmt.Sprint(round, i)))}})
+			base = own(env.Sequence)
+		}
+		b.StartTimer()
+		if err := w.m.ApplyBatch(all); err != nil {
+			b.Fatal(err)
+		}
+	}
+}

@@ -19,14 +19,17 @@ const (
 	shortNames   = 512
 	// maxOpenedAtPath is how many records one commit may open at one path: each writes the list of all anew.
 	maxOpenedAtPath = 1 << 10
+	// maxScanned is how many versions one commit may read in going back over paths' pasts; to find the first counts as seekCost.
+	maxScanned = 1 << 28
+	seekCost   = 8
 )
 
 // errBurst ends a commit that has passed a bound in the middle of a change. It is refused as a whole.
-var errBurst = errors.New("too much comes of this commit: long paths, or conflicts of one path, by the thousand")
+var errBurst = errors.New("too much comes of this commit: long paths, or conflicts or versions of one path, by the thousand")
 
 // burden is what has come of a commit so far.
 type burden struct {
-	outcomeWeight, walked, longNames int
+	outcomeWeight, walked, scanned, longNames int
 
 	opened  map[id.Path]int // records, by their paths
 	crowded bool            // one of them has over maxOpenedAtPath
@@ -38,7 +41,7 @@ func (b *burden) full() bool { return b.outcomeWeight >= maxOutcomeWeight || b.w
 
 // burst returns errBurst once the commit cannot be. Every loop that reports asks.
 func (b *burden) burst() error {
-	if b.longNames > maxLongNames || b.crowded {
+	if b.longNames > maxLongNames || b.crowded || b.scanned > maxScanned {
 		return errBurst
 	}
 	return nil
@@ -66,6 +69,19 @@ func (c *commit) walk(d reads, dir id.Path, r id.Revision, fn func(version) erro
 		if err := c.burst(); err != nil {
 			return err
 		}
+		return fn(v)
+	})
+}
+
+// scan is reads.versions for the commit's folder up to its head, as a part of its burden.
+func (c *commit) scan(p id.Path, newest, oldest id.Revision, fn func(version) (bool, error)) error {
+	d, err := c.past()
+	if err != nil {
+		return err
+	}
+	c.scanned += seekCost
+	return d.versions(c.folder, p, newest, oldest, func(v version) (bool, error) {
+		c.scanned++
 		return fn(v)
 	})
 }

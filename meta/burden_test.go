@@ -2,6 +2,7 @@ package meta
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -130,4 +131,81 @@ func (w *world) history() []byte {
 	return bytes.Join(slices.DeleteFunc(rows, func(row []byte) bool {
 		return slices.ContainsFunc([]byte{keyApplied, keyLane, keyOutcome}, func(k byte) bool { return bytes.HasPrefix(row, fmt.Appendf(nil, "%02x", k)) })
 	}), nil)
+}
+
+// TestScannedTooMuch: a commit that goes over the many versions of a path again and again ends at a bound.
+func TestScannedTooMuch(t *testing.T) {
+	t.Parallel()
+	const versions = 100
+	w := newUnjudged(t)
+	w.commit(nodeA, put("f", Base{}, file("first")))
+	first := w.head()
+	for i := range versions {
+		w.commit(nodeA, edit("f", w.head(), file(fmt.Sprint(i))))
+	}
+	w.commit(nodeA, del("f", w.head()))
+	c := w.underWay(nodeB)
+	c.scanned = maxScanned - 10*versions
+	_, err := c.changes(CommitCmd{Changes: slices.Repeat([]Change{del("f", first)}, 100)})
+	if !errors.Is(err, errBurst) || c.scanned > maxScanned+2*versions {
+		t.Errorf("after %d versions too many: %v", c.scanned-maxScanned, err)
+	}
+}
+
+// TestHeirsOfHeirs: the search for where a deleted directory belongs is not made twice for each one above it, though the heir of each
+// leads back to the next.
+func TestHeirsOfHeirs(t *testing.T) {
+	t.Parallel()
+	const depth = 16
+	w := newUnjudged(t)
+	deep := id.Path("top")
+	for i := range depth {
+		deep = deep.Join(fmt.Sprint(i))
+	}
+	f := deep.Join("f")
+	w.commit(nodeA, put("last", Base{}, dir()), put(f, Base{}, file("one")))
+	first := w.head()
+	step := func(ch func(Base) Change) { w.from(nodeA, w.head(), ch(w.head())) }
+	step(func(b Base) Change { return del(f, b) })
+	for p := deep; p != "top"; p = p.Dir() {
+		heir := id.Path("last").Join(p.Base())
+		step(func(b Base) Change { return del(p, b) })
+		step(func(b Base) Change { return put(heir, b, dir()) })
+		step(func(b Base) Change { return mv(heir, p.Dir(), b) })
+	}
+	step(func(b Base) Change { return mv("top", "last", b) })
+
+	c := w.underWay(nodeB)
+	_, err := c.changes(CommitCmd{Changes: []Change{edit(f, first, file("two"))}})
+	if scans := c.scanned / seekCost; err != nil || scans > 4*maxHops*depth {
+		t.Fatalf("%d searches: %v", scans, err)
+	}
+	w.from(nodeB, first, edit(f, first, file("two")))
+	if w.live()[file("two").Content] == "" {
+		t.Errorf("the edit is in no file:\n%s", w.tree())
+	}
+	w.checkInvariants()
+}
+
+// TestLongQueueIsNotReadAgain: the next save of a file does not cost more for all those before it that its author made while he was cut off,
+// whether they went as he said or beside others' work.
+func TestLongQueueIsNotReadAgain(t *testing.T) {
+	t.Parallel()
+	for _, others := range []bool{false, true} {
+		w := newUnjudged(t)
+		w.commit(nodeA, put("d/f", Base{}, file("one")))
+		seen := w.head()
+		if others {
+			w.commit(nodeA, edit("d/f", seen, file("theirs")))
+		}
+		base := seen
+		for i := range 50 {
+			base = own(w.from(nodeB, seen, edit("d/f", base, file(fmt.Sprint(i)))).Sequence)
+		}
+		c := w.underWay(nodeB)
+		_, err := c.changes(CommitCmd{Seen: seen, Changes: []Change{edit("d/f", base, file("next")), put("d/new", base, file("new"))}})
+		if err != nil || len(c.earlier) > 2 {
+			t.Errorf("%d outcomes were read: %v", len(c.earlier), err)
+		}
+	}
 }

@@ -68,24 +68,76 @@ func (c *commit) outcomeUpTo(s id.Sequence, room int) (*ownOutcome, error) {
 // looksBackTo reports whether a search goes on to the author's proposal s.
 func (c *commit) looksBackTo(s id.Sequence) bool { return s > c.acked && s+maxLookback > c.seq }
 
-// lookBack returns what became of those of the author's proposals that he may not have heard of, oldest first.
-func (c *commit) lookBack() (all []*ownOutcome, _ error) {
-	for s, room := c.seq-1, maxLookbackWeight; c.looksBackTo(s); s-- {
-		o, err := c.outcomeUpTo(s, room)
-		if err != nil {
-			return nil, err
-		}
-		if o == nil {
-			break
-		}
-		if room -= o.weight; o.Revision == 0 && o.head.IsNone() {
-			continue // no commit: a tag, or what was refused
-		}
-		if !c.seen.IsNone() && max(o.Revision, o.head.Revision) <= c.seen.Revision {
-			break // the author's disk is what became of it
-		}
-		all = append(all, o)
+// unheard is what the outcomes say of which the author may not have heard. They are read from the newest back, and only as far as they are
+// asked for: else each commit of a long queue would read all those before it.
+type unheard struct {
+	last   map[id.Path]*ownOutcome // by names: the newest that speaks of one
+	places places
+	placed int // how many changes of the commit under way are in places
+
+	read   id.Sequence // how many proposals
+	weight int         // of their outcomes
+	oldest *ownOutcome // of those that are commits
+	done   bool
+}
+
+// readUnheard makes c.unheard complete.
+func (c *commit) readUnheard() error { return c.readUnheardFrom(0, 0) }
+
+// readUnheardFrom makes it complete for the proposals from s on after which the head was r or later. It may have older ones too.
+func (c *commit) readUnheardFrom(s id.Sequence, r id.Revision) error {
+	u := &c.unheard
+	for ; u.placed < len(c.said.Changes); u.placed++ {
+		u.places.add(c.said.Changes[u.placed])
 	}
-	slices.Reverse(all)
-	return all, nil
+	for !u.done && c.seq-u.read > s && (u.oldest == nil || u.oldest.head.Revision >= r) {
+		o, err := c.lookBack()
+		if err != nil {
+			return err
+		}
+		if o != nil {
+			u.addOlder(o)
+		}
+	}
+	return nil
+}
+
+// lookBack reads the next outcome for c.unheard. It is nil if that is of no commit, or the search is done.
+func (c *commit) lookBack() (o *ownOutcome, err error) {
+	u := &c.unheard
+	u.read++
+	if s := c.seq - u.read; c.looksBackTo(s) {
+		o, err = c.outcomeUpTo(s, maxLookbackWeight-u.weight)
+	}
+	if u.done = o == nil; u.done {
+		return nil, err
+	}
+	if u.weight += o.weight; o.Revision == 0 && o.head.IsNone() {
+		return nil, nil // a tag, or what was refused
+	}
+	if u.done = !c.seen.IsNone() && max(o.Revision, o.head.Revision) <= c.seen.Revision; u.done {
+		return nil, nil // the author's disk is what became of it
+	}
+	return o, nil
+}
+
+// addOlder adds what o says, and no newer outcome does.
+func (u *unheard) addOlder(o *ownOutcome) {
+	if u.oldest = o; u.last == nil {
+		u.last = make(map[id.Path]*ownOutcome)
+	}
+	speaks := func(name id.Path) {
+		if u.last[name] == nil {
+			u.last[name] = o
+		}
+	}
+	for _, x := range slices.Backward(o.Changes) {
+		if x.role != carried {
+			speaks(x.Proposed)
+			u.places.addOlder(x)
+		}
+	}
+	for name := range o.dirs {
+		speaks(name)
+	}
 }

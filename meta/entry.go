@@ -46,12 +46,8 @@ func (c *commit) broughtBack(t target, w trail) (trail, error) {
 
 // rolledBack reports whether a rollback has changed p after r.
 func (c *commit) rolledBack(p id.Path, r id.Revision) (is bool, err error) {
-	d, err := c.past()
-	if err != nil {
-		return false, err
-	}
 	n := 0
-	err = d.versions(c.folder, p, c.head.Revision, r+1, func(v version) (bool, error) {
+	err = c.scan(p, c.head.Revision, r+1, func(v version) (bool, error) {
 		h, _, err := c.header(v.Revision)
 		is = h.Origin == OriginRollback
 		n++
@@ -88,10 +84,6 @@ type birth struct {
 // moves that brought it, and for what a rollback wrote, which writes no moves, on at that
 // one's target.
 func (c *commit) birthOf(p id.Path, r id.Revision) (b birth, err error) {
-	d, err := c.past()
-	if err != nil {
-		return b, err
-	}
 	seen := 0
 	for range maxHops {
 		b = birth{}
@@ -103,7 +95,7 @@ func (c *commit) birthOf(p id.Path, r id.Revision) (b birth, err error) {
 			}
 		}
 		next := id.Path("")
-		err := d.versions(c.folder, p, r, 0, func(v version) (bool, error) {
+		err := c.scan(p, r, 0, func(v version) (bool, error) {
 			if seen++; !v.live() || seen > maxScan {
 				return false, nil
 			}
@@ -167,14 +159,10 @@ func (c *commit) sameEntry(p id.Path, r, when id.Revision) (id.Path, version, er
 // names are p and then, in byte order, paths that moves ever joined to it: the nearest
 // maxHops of them.
 func (c *commit) names(p id.Path) ([]id.Path, error) {
-	d, err := c.past()
-	if err != nil {
-		return nil, err
-	}
 	out := []id.Path{p}
 	for i := 0; i < len(out); i++ {
 		seen := 0
-		err := d.versions(c.folder, out[i], c.head.Revision, 0, func(v version) (bool, error) {
+		err := c.scan(out[i], c.head.Revision, 0, func(v version) (bool, error) {
 			for _, q := range []id.Path{v.went(), v.From} {
 				if q != "" && len(out) < maxHops && !slices.Contains(out, q) {
 					out = append(out, q)

@@ -170,12 +170,8 @@ func (c *commit) hadIn(d movedDir, p id.Path) (had version, base Base, err error
 	if d.origin == "" {
 		return had, base, nil
 	}
-	past, err := c.past()
-	if err != nil {
-		return had, base, err
-	}
 	n, r := 0, d.seen
-	err = past.versions(c.folder, p, d.until, d.seen+1, func(v version) (bool, error) {
+	err = c.scan(p, d.until, d.seen+1, func(v version) (bool, error) {
 		mine, err := c.made(v)
 		if n++; mine {
 			r = v.Revision

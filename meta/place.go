@@ -25,7 +25,7 @@ func (c *commit) locate(t target) (target, version, error) {
 	case w.live():
 		return t.to(w.Path), w.version, nil
 	}
-	in, err := c.home(w.Path.Dir(), w.before, maxHops)
+	in, err := c.home(w.Path.Dir(), w.before)
 	if err != nil {
 		return t, h, err
 	}
@@ -75,7 +75,7 @@ func (c *commit) inDirectory(t target) (target, error) {
 		return t, err
 	}
 	if !ok && t.path != t.name {
-		in, err := c.home(t.path.Dir(), t.since, maxHops)
+		in, err := c.home(t.path.Dir(), t.since)
 		return t.to(in.Join(t.path.Base())), err
 	}
 	if !ok {
@@ -93,7 +93,7 @@ func (c *commit) dirSince(t target) (d target, ok bool, err error) {
 	if t.own == 0 || name == "" {
 		return d, false, nil
 	}
-	if err := c.readUnheard(); err != nil {
+	if err := c.readUnheardFrom(t.own, 0); err != nil {
 		return d, false, err
 	}
 	if x, o := c.lastOf(name); o != nil && o.Sequence >= t.own && x.Path != name {
@@ -120,11 +120,11 @@ func (c *commit) dirOf(name id.Path) (t target, err error) {
 	if err != nil {
 		return t, err
 	}
-	o, err := c.lastSaid(name)
+	o, err := c.lastSaid(name, end.Revision)
 	if err != nil {
 		return t, err
 	}
-	if o != nil && o.head.Revision >= end.Revision {
+	if o != nil {
 		if d, ok, err := c.dirBy(name, o); err != nil || ok {
 			return d, err
 		}
@@ -140,7 +140,7 @@ func (c *commit) dirOf(name id.Path) (t target, err error) {
 	if err != nil {
 		return t, err
 	}
-	at, err := c.homeOf(w, maxHops)
+	at, err := c.seek().homeOf(w)
 	return t.to(at), err
 }
 
@@ -153,19 +153,18 @@ func (c *commit) dirBy(name id.Path, o *ownOutcome) (t target, ok bool, err erro
 	if t, err = c.resolveOwn(name, o, OpPut); err != nil {
 		return t, false, err
 	}
-	at, err := c.home(t.path, t.since, maxHops)
+	at, err := c.home(t.path, t.since)
 	return t.to(at), true, err
 }
 
 // lastDirEnd returns the version that ended the last directory at the path of v, its newest version.
 func (c *commit) lastDirEnd(v version) (end version, found bool, err error) {
-	d, err := c.past()
-	if err != nil || v.Revision == 0 {
-		return end, false, err
+	if v.Revision == 0 {
+		return end, false, nil
 	}
 	n := 0
 	end = v
-	err = d.versions(c.folder, v.Path, c.head.Revision, 0, func(x version) (bool, error) {
+	err = c.scan(v.Path, c.head.Revision, 0, func(x version) (bool, error) {
 		if found = x.isDir(); !found {
 			end, found = x, x.wasDir != 0
 		}
@@ -178,40 +177,50 @@ func (c *commit) lastDirEnd(v version) (end version, found bool, err error) {
 	return end, found, err
 }
 
-// home is where what was in the directory p at the revision r belongs now: at p unless that is absent, else where the directory is, or was
-// last. hops bounds how many moves of directories above it are followed.
-func (c *commit) home(p id.Path, r id.Revision, hops int) (id.Path, error) {
-	if v, _, err := c.newest(p); err != nil || v.live() || p == "" || hops == 0 {
+// home is where what was in the directory p at the revision r belongs now: at p unless that is absent, else where the directory is, or was last.
+func (c *commit) home(p id.Path, r id.Revision) (id.Path, error) { return c.seek().home(p, r) }
+
+// homeSearch is one search for a directory. It branches, so all its branches together may follow maxHops moves.
+type homeSearch struct {
+	c    *commit
+	hops int // that are left
+}
+
+func (c *commit) seek() *homeSearch { return &homeSearch{c, maxHops} }
+
+func (s *homeSearch) home(p id.Path, r id.Revision) (id.Path, error) {
+	if v, _, err := s.c.newest(p); err != nil || v.live() || p == "" || s.hops == 0 {
 		return p, err
 	}
-	w, err := c.trackUntil(p, r, true, c.rev)
+	w, err := s.c.trackUntil(p, r, true, s.c.rev)
 	if err != nil {
 		return p, err
 	}
 	if w.Path != p {
-		hops--
+		s.hops--
 	}
-	return c.homeOf(w, hops)
+	return s.homeOf(w)
 }
 
 // homeOf is home for a directory that has been followed. One that was made in the place of a deleted one is its heir.
-func (c *commit) homeOf(w trail, hops int) (id.Path, error) {
+func (s *homeSearch) homeOf(w trail) (id.Path, error) {
 	if w.live() {
 		return w.Path, nil
 	}
-	heir, ok, err := c.heir(w.Path, w.Revision)
+	heir, ok, err := s.c.heir(w.Path, w.Revision)
 	if err == nil && !ok {
 		var in id.Path
-		in, err = c.home(w.Path.Dir(), w.before, hops)
+		in, err = s.home(w.Path.Dir(), w.before)
 		if p := in.Join(w.Path.Base()); err == nil && p != w.Path {
 			w.Path = p
-			heir, ok, err = c.heir(p, w.Revision)
+			heir, ok, err = s.c.heir(p, w.Revision)
 		}
 	}
-	if err != nil || !ok || hops == 0 {
+	if err != nil || !ok || s.hops == 0 {
 		return w.Path, err
 	}
-	return c.homeOf(heir, hops-1)
+	s.hops--
+	return s.homeOf(heir)
 }
 
 // heir follows the last directory that was at p, if that has gone from there after the revision r, and nothing is there.

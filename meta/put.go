@@ -214,16 +214,12 @@ func (c *commit) hadSince(t target, lost, had bool) func(Entry, Fields) (id.Revi
 // path had e's content and the named attributes of it, 0 if there is none. Without
 // a base every version counts; what lost there only for what is built on it.
 func (c *commit) had(t target, e Entry, attributes Fields, lost bool) (found id.Revision, err error) {
-	d, err := c.past()
-	if err != nil {
-		return 0, err
-	}
 	oldest := id.Revision(1)
 	if !t.base.IsNone() {
 		oldest = t.base.Revision + 1
 	}
 	n := 0
-	err = d.versions(c.folder, t.path, c.head.Revision, oldest, func(v version) (bool, error) {
+	err = c.scan(t.path, c.head.Revision, oldest, func(v version) (bool, error) {
 		was := v.Entry
 		if lost {
 			was = v.held()

@@ -83,15 +83,29 @@ type places map[id.Path][]id.Path
 // maxNames is by how many names an author can have one entry, for the rules.
 const maxNames = 8
 
+// add notes the name that x has for a path, and addOlder does for an x from before all so far.
 func (p *places) add(x ChangeOutcome) {
+	if names, ok := p.of(x); ok {
+		names = slices.DeleteFunc(names, func(n id.Path) bool { return n == x.Proposed })
+		(*p)[x.Path] = append(names[max(len(names)+1-maxNames, 0):], x.Proposed)
+	}
+}
+
+func (p *places) addOlder(x ChangeOutcome) {
+	if names, ok := p.of(x); ok && len(names) < maxNames && !slices.Contains(names, x.Proposed) {
+		(*p)[x.Path] = slices.Insert(names, 0, x.Proposed)
+	}
+}
+
+// of returns the names so far of the path at which x says that its author has something, if it does.
+func (p *places) of(x ChangeOutcome) (names []id.Path, ok bool) {
 	if x.role != has || x.Path == "" {
-		return
+		return nil, false
 	}
 	if *p == nil {
 		*p = make(places)
 	}
-	names := slices.DeleteFunc((*p)[x.Path], func(n id.Path) bool { return n == x.Proposed })
-	(*p)[x.Path] = append(names[max(len(names)+1-maxNames, 0):], x.Proposed)
+	return (*p)[x.Path], true
 }
 
 // report adds a change's outcome. A base of this revision gets its hash when the commit is finished. Paths that are too long
@@ -164,45 +178,10 @@ func (c *commit) takeAlong(earlier int, m redirect, taken redirects) error {
 	return nil
 }
 
-// unheard is what the outcomes of which the author may not have heard say.
-type unheard struct {
-	read   bool
-	last   map[id.Path]*ownOutcome // by names: the newest that speaks of one
-	places places
-	placed int // how many changes of the commit under way are in places
-}
-
-// readUnheard makes c.unheard complete.
-func (c *commit) readUnheard() error {
-	u := &c.unheard
-	if !u.read {
-		earlier, err := c.lookBack()
-		if err != nil {
-			return err
-		}
-		u.read, u.last = true, make(map[id.Path]*ownOutcome)
-		for _, o := range earlier {
-			for _, x := range o.Changes {
-				if x.role != carried {
-					u.last[x.Proposed] = o
-					u.places.add(x)
-				}
-			}
-			for name := range o.dirs {
-				u.last[name] = o
-			}
-		}
-	}
-	for ; u.placed < len(c.said.Changes); u.placed++ {
-		u.places.add(c.said.Changes[u.placed])
-	}
-	return nil
-}
-
 // lastSaid returns the newest earlier outcome, of those that the author may not have heard of, that speaks of name or has moved a directory
-// above it there; nil if there is none.
-func (c *commit) lastSaid(name id.Path) (last *ownOutcome, err error) {
-	if err := c.readUnheard(); err != nil {
+// above it there; nil if there is none, or the head was before the revision r after it.
+func (c *commit) lastSaid(name id.Path, r id.Revision) (last *ownOutcome, err error) {
+	if err := c.readUnheardFrom(0, r); err != nil {
 		return nil, err
 	}
 	last = c.unheard.last[name]
@@ -210,6 +189,9 @@ func (c *commit) lastSaid(name id.Path) (last *ownOutcome, err error) {
 		if o := c.unheard.last[q]; o != nil && o.dirs[q].name != "" && (last == nil || o.Sequence > last.Sequence) {
 			last = o
 		}
+	}
+	if last != nil && last.head.Revision < r {
+		return nil, nil
 	}
 	return last, nil
 }
@@ -246,7 +228,11 @@ func (c *commit) hasTwice(t target, v version) (bool, error) {
 	if t.name == t.path && t.own == 0 {
 		return false, nil
 	}
-	if err := c.readUnheard(); err != nil {
+	since := v.Revision // no older outcome can name v, but one can name what was moved there
+	if v.moved {
+		since = 0
+	}
+	if err := c.readUnheardFrom(0, since); err != nil {
 		return false, err
 	}
 	for _, name := range c.unheard.places[v.Path] {

@@ -95,10 +95,6 @@ func (c *commit) ended(p id.Path, r id.Revision, dir bool) (end version, found b
 	if r >= c.rev {
 		return end, false, nil
 	}
-	d, err := c.past()
-	if err != nil {
-		return end, false, err
-	}
 	look := func(v version) (bool, error) {
 		switch {
 		case v.parted:
@@ -113,7 +109,7 @@ func (c *commit) ended(p id.Path, r id.Revision, dir bool) (end version, found b
 	} else if v.Revision == c.rev {
 		_, _ = look(v)
 	}
-	err = d.versions(c.folder, p, c.head.Revision, r+1, look)
+	err = c.scan(p, c.head.Revision, r+1, look)
 	return end, found, err
 }
 
@@ -150,11 +146,7 @@ func (c *commit) tookPlace(h version, r id.Revision) (took bool, err error) {
 			return took, err
 		}
 	}
-	d, err := c.past()
-	if err != nil {
-		return false, err
-	}
-	err = d.versions(c.folder, h.Path, c.head.Revision, r+1, look)
+	err = c.scan(h.Path, c.head.Revision, r+1, look)
 	return took, err
 }
 
