@@ -155,9 +155,13 @@ type movedDir struct {
 	seen, until id.Revision
 }
 
-// wholeOf is the directory that t names, before it is moved.
+// wholeOf is the directory that t names, before it is moved. Where he may have given it another name, what he made by the old one after
+// others had ended it is not in it.
 func (c *commit) wholeOf(t target) (movedDir, error) {
 	d := movedDir{origin: t.origin, seen: c.seen.Revision, until: c.head.Revision}
+	if t.own == 0 {
+		return d, nil
+	}
 	end, found, err := c.ended(t.origin, t.base.Revision, true)
 	if found {
 		d.until = max(d.seen, end.Revision-1)

@@ -125,8 +125,8 @@ func TestDeleteADirectoryMadeAgainForAFile(t *testing.T) {
 	w.wantTree()
 }
 
-// What somebody put into a directory that others had deleted, and made again, is there: it does not also come back in
-// his own one, which he renames.
+// What somebody put into a directory that others had deleted, and made again, is there. It also comes back in his own one, if he renames that
+// as a whole, which no daemon does: he has it there, and what he does to it next must not be done to the other.
 func TestPutIntoADirectoryMadeAgainBeforeItsRename(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -137,7 +137,7 @@ func TestPutIntoADirectoryMadeAgainBeforeItsRename(t *testing.T) {
 	w.from(nodeA, w.head(), put("d", Base{}, dir()))
 	w.from(nodeB, b, mv("f", "d/f", b))
 	w.from(nodeB, b, mv("d", "e", b))
-	w.wantTree("d: /", "d/f: one", "e: /")
+	w.wantTree("d: /", "d/f: one", "e: /", "e/f: one")
 	w.wantConflicts("edit/delete automatic d")
 }
 

@@ -185,7 +185,7 @@ func (c *commit) of(r ref) state {
 // wholeOf is the directory r with what is in it.
 func (c *commit) wholeOf(r ref) whole {
 	d := whole{origin: r.origin, seen: c.seen, until: c.head}
-	if was := c.of(r); was.live() {
+	if was := c.of(r); was.live() && r.own != 0 { // he may have made another one by its old name
 		if f := was.f.between(r.origin, r.base, c.rev); f.first != 0 {
 			d.until = max(c.seen, f.first-1)
 		}
