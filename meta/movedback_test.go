@@ -163,3 +163,18 @@ func TestTakenOutPutBackAndDeleted(t *testing.T) {
 	w.from(nodeB, b, del("d", b), put("d", own(3), file("one")))
 	w.wantTree("d: one")
 }
+
+// A new directory stays its author's where the same commit has him change another one that others had moved to its name, and he deletes that.
+func TestNewDirectoryWhereAnotherOfHisWent(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("a", Base{}, dir()))
+	b := w.head()
+	w.from(nodeB, b, mv("a", "b", b))
+	w.from(nodeB, b, del("b", own(1)))
+	w.from(nodeC, b, put("b", Base{}, dir()), chmod("a", b, dir(), 0o700))
+	w.from(nodeC, b, del("a", own(1)))
+	if got := w.tree(); !strings.HasPrefix(got, "b: /") {
+		t.Errorf("tree:\n%s", got)
+	}
+}

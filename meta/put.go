@@ -144,6 +144,9 @@ func (c *commit) act(ch Change, t target, head, base version, j judgement) (err 
 		}
 	}
 	v := version{Version: Version{Path: t.path, Entry: j.Entry}, unseen: j.Unseen || t.path != t.name, copied: t.via == Copied}
+	if head.isDir() && v.isDir() && head.Revision == c.rev && !head.unseen && !head.copied {
+		v.unseen = j.Unseen // he has just made it by that name, and has it by both
+	}
 	if v.left = c.leftFrom(head); head.Revision == c.rev && head.live() {
 		v.left = head.left // what this commit has moved there is edited too
 	}

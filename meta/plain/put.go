@@ -137,7 +137,8 @@ func (c *commit) replace(x putting, e meta.Entry) {
 	his, named := x.ch.Entry.SameContent(e), x.p == x.ch.Path
 	if e != x.s.e {
 		c.parents(x.p, named)
-		c.write(x.p, e, his && named)
+		both := x.s.isDir() && e.Kind == meta.Dir && x.s.rev == c.rev && x.s.own == c.node // he has just made it by that name
+		c.write(x.p, e, his && (named || both))
 	}
 	if his {
 		c.has(x.ch.Path, x.p, e != x.s.e && (!x.s.live() && x.deleted == 0 || c.knows(x.s, x.p, x.r)))
