@@ -75,11 +75,13 @@ func (c *commit) walk(d reads, dir id.Path, r id.Revision, fn func(version) erro
 
 // scan is reads.versions for the commit's folder up to its head, as a part of its burden.
 func (c *commit) scan(p id.Path, newest, oldest id.Revision, fn func(version) (bool, error)) error {
+	if c.scanned += seekCost; c.scanned > maxScanned {
+		return errBurst
+	}
 	d, err := c.past()
 	if err != nil {
 		return err
 	}
-	c.scanned += seekCost
 	return d.versions(c.folder, p, newest, oldest, func(v version) (bool, error) {
 		c.scanned++
 		return fn(v)

@@ -209,3 +209,18 @@ func TestLongQueueIsNotReadAgain(t *testing.T) {
 		}
 	}
 }
+
+// TestRollbackScannedTooMuch: to a rollback that may read no more an entry has gone nowhere. An error at its end would stop the node.
+func TestRollbackScannedTooMuch(t *testing.T) {
+	t.Parallel()
+	w := newUnjudged(t)
+	target := w.commit(nodeA, put("f", Base{}, file("one"))).Revision
+	w.commit(nodeA, mv("f", "g", w.head()))
+	for scanned, want := range map[int]id.Path{0: "f", maxScanned: ""} {
+		c := w.underWay(nodeB)
+		c.undo, c.scanned = &undoing{target: target}, scanned
+		if at, err := c.undone("g"); err != nil || at != want {
+			t.Errorf("after %d versions: at %q, %v", scanned, at, err)
+		}
+	}
+}

@@ -140,7 +140,7 @@ func (c *commit) dirOf(name id.Path) (t target, err error) {
 	if err != nil {
 		return t, err
 	}
-	at, err := c.seek().homeOf(w)
+	at, err := c.searchHome().homeOf(w)
 	return t.to(at), err
 }
 
@@ -178,7 +178,7 @@ func (c *commit) lastDirEnd(v version) (end version, found bool, err error) {
 }
 
 // home is where what was in the directory p at the revision r belongs now: at p unless that is absent, else where the directory is, or was last.
-func (c *commit) home(p id.Path, r id.Revision) (id.Path, error) { return c.seek().home(p, r) }
+func (c *commit) home(p id.Path, r id.Revision) (id.Path, error) { return c.searchHome().home(p, r) }
 
 // homeSearch is one search for a directory. It branches, so all its branches together may follow maxHops moves.
 type homeSearch struct {
@@ -186,7 +186,7 @@ type homeSearch struct {
 	hops int // that are left
 }
 
-func (c *commit) seek() *homeSearch { return &homeSearch{c, maxHops} }
+func (c *commit) searchHome() *homeSearch { return &homeSearch{c, maxHops} }
 
 func (s *homeSearch) home(p id.Path, r id.Revision) (id.Path, error) {
 	if v, _, err := s.c.newest(p); err != nil || v.live() || p == "" || s.hops == 0 {

@@ -215,6 +215,7 @@ func (c *commit) lastOf(name id.Path) (ChangeOutcome, *ownOutcome) {
 func (c *commit) gaveUpIn(top, at id.Path, v version) (bool, error) {
 	err := c.readUnheard()
 	for p := v.Path; p.Below(at) && len(c.unheard.last)+len(c.said.byName) != 0; p = p.Dir() {
+		c.scanned++
 		if x, o := c.lastOf(p.Rebase(at, top)); o != nil && (x.role != has || x.Base.IsNone() || x.Path != p && o.head.Revision >= v.Revision) {
 			return true, err
 		}
