@@ -2,6 +2,7 @@ package meta
 
 import (
 	"fmt"
+	"path"
 	"regexp"
 	"strings"
 	"unicode/utf8"
@@ -127,4 +128,10 @@ func IsBackup(from, to id.Path) bool {
 		from, to = from.Dir(), to.Dir()
 	}
 	return from != to && from.Dir() == to.Dir() && strings.HasPrefix(to.Base(), from.Base())
+}
+
+// isCopyName reports whether name is one that copyName makes.
+func isCopyName(name string) bool {
+	stem := strings.TrimSuffix(name, path.Ext(name))
+	return stripCopy(name) != name || stripCopy(stem) != stem
 }

@@ -24,10 +24,14 @@ func (c *commit) delete(ch Change) error {
 	if away {
 		head = w.version
 	}
+	delete(c.said.dirs, ch.Path)
 	if away && w.live() {
+		if w.alone { // a move is an edit of its place, and the edit wins. What he makes of the name next is not that entry
+			c.report(freed(ch.Path))
+			return nil
+		}
 		t = t.to(w.Path)
 	}
-	delete(c.said.dirs, ch.Path)
 	gone := ChangeOutcome{Proposed: ch.Path, Path: t.path, Kind: t.via, Base: Base{Revision: c.rev}, Conflict: t.conflict, role: lacks}
 	switch {
 	case !head.live():
@@ -39,10 +43,7 @@ func (c *commit) delete(ch Change) error {
 		}
 		c.report(gone)
 		return nil
-	case away && (w.alone || c.origin == OriginForget): // a move is an edit of its place, and the edit wins; else it goes where its directory is
-		c.report(notDeleted(t))
-		return nil
-	case head.isDir() && c.full():
+	case away && c.origin == OriginForget, head.isDir() && c.full():
 		c.report(notDeleted(t))
 		return nil
 	}

@@ -27,8 +27,8 @@ func TestReplacedWhatWasDeletedBeside(t *testing.T) {
 	w.commit(nodeC, put("a", Base{}, dir()))
 	w.from(nodeB, w.head(), del("a (conflict c r2)", w.head()))
 	w.commit(nodeC, del("a", own(1)), put("a", own(2), link("y")))
-	w.wantTree("a: -> x", "a (conflict c r2): -> y")
-	w.wantConflicts("kind resolved a a (conflict c r2)")
+	w.wantTree("a: -> x", "a (conflict c r4): -> y")
+	w.wantConflicts("kind resolved a a (conflict c r2)", "create/create open a a (conflict c r4)")
 }
 
 // What was deleted beside a file has nothing to do with what its name's user edits later in a directory of the same name.
@@ -66,8 +66,8 @@ func TestDeletedBesideAndChangedLater(t *testing.T) {
 	w.wantConflicts("kind open d d (conflict b r3)")
 }
 
-// What a user makes again goes into his directory, which is beside others', though the one that he deleted was among theirs.
-func TestMadeAgainInTheDirectoryBeside(t *testing.T) {
+// A user has deleted his directory, which was beside others'. The one that he makes then is new: it is one with theirs, and their files stay.
+func TestMadeAgainAfterTheDirectoryBeside(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.commit(nodeA, put("a", Base{}, file("one")))
@@ -79,10 +79,10 @@ func TestMadeAgainInTheDirectoryBeside(t *testing.T) {
 	w.commit(nodeB, del("a/f", own(3)), del("a/g", own(2)), del("a", own(2)))
 	w.commit(nodeB, put("a", own(4), dir()))
 	w.commit(nodeB, put("a/f", own(4), file("four")))
-	w.wantTree("a: /", "a (conflict b r3): /", "a (conflict b r3)/f: four", "a/f: theirs")
+	w.wantTree("a: /", "a/f: theirs", "a/f (conflict b r7): four")
 }
 
-// So does what he makes again of a name that he had moved away.
+// The same for what he makes again of a name that he had moved away.
 func TestMadeAgainWhereHeMovedAway(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -94,10 +94,10 @@ func TestMadeAgainWhereHeMovedAway(t *testing.T) {
 	w.commit(nodeB, mv("a/f", "g", own(2)), del("a", own(2)))
 	w.commit(nodeB, put("a", own(3), dir()))
 	w.commit(nodeB, put("a/f", own(3), file("four")))
-	w.wantTree("a: /", "a (conflict b r3): /", "a (conflict b r3)/f: four", "a/f: theirs", "g: three")
+	w.wantTree("a: /", "a/f: theirs", "a/f (conflict b r6): four", "g: three")
 }
 
-// What he had deleted before, he has not at that name when he makes his directory again, which others have renamed.
+// He deletes a directory that others have renamed, and makes it again: what he puts there is in the new one, wherever he had deleted that name.
 func TestMadeAgainInADirectoryThatTookAPlace(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -110,7 +110,7 @@ func TestMadeAgainInADirectoryThatTookAPlace(t *testing.T) {
 	w.from(nodeA, w.head(), mv("b", "p", w.head()))
 	w.from(nodeC, b, del("b/e", b), del("b", b))
 	w.commit(nodeC, put("b", own(3), dir()), put("b/f", own(3), file("five")))
-	w.wantTree("p: /", "p/f: five", "p/g: four", "q: /", "q/f: two")
+	w.wantTree("b: /", "b/f: five", "p: /", "p/g: four", "q: /", "q/f: two")
 }
 
 // His edit goes to where others have moved a file, though the same commit moves another one into its place by another name.

@@ -104,6 +104,9 @@ func (c *commit) resolveSaid(t target, x ChangeOutcome) (_ target, err error) {
 		t.unknown, err = c.forgot()
 		return t, err
 	}
+	if over, err := c.isOver(x); err != nil || over {
+		return t, err
+	}
 	if x.Path != "" && x.Path != t.name {
 		t.path, t.via, t.conflict = x.Path, x.via(), x.Conflict
 	}

@@ -76,5 +76,5 @@ func TestReplacedWhatWasMadeAgainBeside(t *testing.T) {
 	w.from(nodeB, w.head(), del("a (conflict c r2)", w.head()))
 	w.commit(nodeC, put("a/in", own(1), file("two")))
 	w.commit(nodeC, del("a", own(1)), put("a", own(3), link("y")))
-	w.wantTree("a: -> x", "a (conflict c r2): -> y")
+	w.wantTree("a: -> x", "a (conflict c r5): -> y")
 }

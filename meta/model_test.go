@@ -91,6 +91,9 @@ func (m *model) resolve(node int, p string, b Base) modelOutcome {
 		v := m.at(p, o.head)
 		o = modelOutcome{path: p, base: o.head, head: o.head, lacks: v.live().Kind == Absent || !v.own(node)}
 	}
+	if o.lacks && o.deleted && !slices.ContainsFunc(m.records, func(r *modelRecord) bool { return r.state == "open" && (r.path == o.path || r.copy == o.path) }) {
+		o.path = p // he has deleted his copy, and its record has ended
+	}
 	if o.path == p {
 		o.record = 0
 	}

@@ -136,7 +136,7 @@ func (c *commit) noteDir(ch Change, d movedDir, at id.Path) {
 // reportMove reports what became of a move that did not go as its author said. For him its old path is free now, and
 // he does not know what is there: what he makes there next is new, and no edit of what he moved away.
 func (c *commit) reportMove(ch Change, o ChangeOutcome) {
-	c.report(ChangeOutcome{Proposed: ch.From, Kind: Dropped, role: lacks})
+	c.report(freed(ch.From))
 	c.report(o)
 }
 

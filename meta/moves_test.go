@@ -201,7 +201,7 @@ func TestMovedOntoItsOwnDirectory(t *testing.T) {
 	w.from(nodeC, b, edit("a/f", b, file("two")))
 	w.from(nodeC, b, mv("a/f", "b", own(1)))
 	w.from(nodeC, b, del("a", b), put("a", own(3), file("three")))
-	w.wantTree("b: /", "b (conflict c r4): three", "b/f: two")
+	w.wantTree("a: three", "b: /", "b/f: two")
 	w.checkInvariants()
 }
 

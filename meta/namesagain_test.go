@@ -73,7 +73,7 @@ func TestFileForADirectoryThatWasMovedOntoAnother(t *testing.T) {
 	seen := w.head()
 	w.from(nodeA, base, mv("c", "a", base))
 	w.from(nodeB, seen, del("c", seen), put("c", own(2), file("three")))
-	w.wantTree("a: /", "a (conflict b r6): three", "a/in: two")
+	w.wantTree("a: /", "a/in: two", "c: three")
 }
 
 // Others made a file of a directory; who has not heard of that makes something in it, which begins a copy of the

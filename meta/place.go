@@ -75,8 +75,13 @@ func (c *commit) inDirectory(t target) (target, error) {
 		return t, err
 	}
 	if !ok && t.path != t.name {
-		in, err := c.home(t.path.Dir(), t.since)
-		return t.to(in.Join(t.path.Base())), err
+		if over, err := c.overAbove(t); err != nil {
+			return t, err
+		} else if !over {
+			in, err := c.home(t.path.Dir(), t.since)
+			return t.to(in.Join(t.path.Base())), err
+		}
+		t.path, t.via, t.conflict = t.name, Accepted, 0
 	}
 	if !ok {
 		d, err = c.dirOf(t.name.Dir())
@@ -100,6 +105,19 @@ func (c *commit) dirSince(t target) (d target, ok bool, err error) {
 		return c.dirBy(name, o)
 	}
 	return d, false, nil
+}
+
+// overAbove reports whether the author is done with a directory above t, by the proposal that t is built on or a later one: see isOver.
+// dirSince has read those.
+func (c *commit) overAbove(t target) (bool, error) {
+	for q := t.name.Dir(); q != "" && t.own != 0; q = q.Dir() {
+		if x, o := c.lastOf(q); o != nil && o.Sequence >= t.own {
+			if over, err := c.isOver(x); err != nil || over {
+				return over, err
+			}
+		}
+	}
+	return false, nil
 }
 
 // dirOf is where the directory is that the author calls name, or is to be made again. A change does not say which one he has by that name:

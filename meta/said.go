@@ -144,6 +144,24 @@ func (x ChangeOutcome) still(t target) ChangeOutcome {
 	return x
 }
 
+// freed is the outcome for a name by which the author has nothing any more, and whose entry is not his concern.
+func freed(name id.Path) ChangeOutcome {
+	return ChangeOutcome{Proposed: name, Kind: Dropped, role: lacks}
+}
+
+// isOver reports whether what the author makes of the name of x next has nothing to do with where x went: it has freed the name, or deleted
+// a conflict copy, whose record has ended with that.
+func (c *commit) isOver(x ChangeOutcome) (bool, error) {
+	if x.role != lacks || x.Path == "" {
+		return x.role == lacks && x.Kind == Dropped, nil
+	}
+	if name := x.Path.Base(); name == x.Proposed.Base() || !isCopyName(name) {
+		return false, nil
+	}
+	open, err := c.openAt(x.Path)
+	return len(open.Numbers) == 0, err
+}
+
 // found is the base of v for an author who finds it as he wants it: a later change of the commit may make it something else.
 func (c *commit) found(v version) Base {
 	if v.Revision == c.rev {

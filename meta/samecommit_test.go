@@ -131,7 +131,7 @@ func TestTwoNamesOnePath(t *testing.T) {
 			w.from(nodeB, b, mv("y", "z", own(1)))
 			w.from(nodeC, b, put("y", Base{}, file("two")), del("a", b))
 			w.from(nodeC, b, put("a", own(1), dir()))
-		}, []string{"d: /", "d/f: one", "y: two", "z: /"}},
+		}, []string{"a: /", "d: /", "d/f: one", "y: two", "z: one"}},
 		{"new where others had moved another file from", func(w *world, b Base) {
 			w.from(nodeB, b, del("a", b))
 			w.from(nodeB, b, put("a", own(1), file("two")))
@@ -149,7 +149,7 @@ func TestTwoNamesOnePath(t *testing.T) {
 		{"moved to the place of what was put beside", func(w *world, b Base) {
 			w.from(nodeB, b, mv("d", "c", b))
 			w.from(nodeC, b, del("d", b), put("d", own(1), file("two")), mv("a", "c", b))
-		}, []string{"c: /", "c (conflict c r3): two", "c (conflict c r3) 2: one", "c/f: one"}},
+		}, []string{"c: /", "c (conflict c r3): one", "c/f: one", "d: two"}},
 		{"an edit in a directory that is deleted", func(w *world, b Base) {
 			w.from(nodeB, b, mv("a", "d/a", b))
 			w.from(nodeC, b, edit("a", b, file("two")))

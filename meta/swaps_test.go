@@ -253,7 +253,7 @@ func TestMadeAnewWhereAnotherCame(t *testing.T) {
 	w.from(nodeB, b, del("b", b), edit("a", b, file("x")))
 	w.wantTree("a: two", "b: x")
 	w.from(nodeB, b, put("b", own(1), file("y")))
-	w.wantTree("a: y", "b: x")
+	w.wantTree("a: two", "b: x", "b (conflict b r5): y")
 	w.checkInvariants()
 }
 

@@ -50,6 +50,7 @@ type ref struct {
 	own     id.Sequence // the proposal that says so, if one does
 	lost    bool        // whose outcome is not kept any more
 	gaveUp  bool        // he has deleted it, though it has stayed
+	freed   bool        // he has moved it away, or deleted what others had moved
 	asSaid  bool        // the change went as he said
 }
 
@@ -109,6 +110,9 @@ func (c *commit) hadAfter(p id.Path, o *proposal, moves bool) ref {
 	if !said {
 		r = c.hadUnsaid(p, o, moves)
 	}
+	if said && c.isOver(r) {
+		r = nothing(p)
+	}
 	if r.origin == "" {
 		r.base = o.after
 	}
@@ -116,6 +120,19 @@ func (c *commit) hadAfter(p id.Path, o *proposal, moves bool) ref {
 		r.since = o.after
 	}
 	return r
+}
+
+// isOver reports whether the author is done with r: he has freed its name, or deleted a conflict copy whose record has ended.
+func (c *commit) isOver(r ref) bool {
+	if r.freed || r.origin != "" || r.gaveUp || r.p.Base() == r.name.Base() || !isCopy(r.p) {
+		return r.freed && !r.asSaid
+	}
+	for _, x := range c.open {
+		if x.Path == r.p || x.CopyPath == r.p {
+			return false
+		}
+	}
+	return true
 }
 
 // hadUnsaid is hadAfter for a name that the proposal has not spoken of: his own work there, or what he had in a directory that he has moved.

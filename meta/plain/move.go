@@ -15,7 +15,7 @@ func (c *commit) move(ch meta.Change) {
 	delete(c.a[c.seq].dirs, ch.From)
 	s := c.now(r.p)
 	defer func() { // for him the old name is free
-		c.says(ch.From, ref{p: ch.From, asSaid: r.p == ch.From && s.live() && !c.now(r.p).live()})
+		c.says(ch.From, ref{p: ch.From, freed: true, asSaid: r.p == ch.From && s.live() && !c.now(r.p).live()})
 	}()
 	if s.live() && (c.knows(s, r.p, r) || r.none() && r.own == 0) {
 		c.moveFrom(ch, r)

@@ -17,6 +17,12 @@ func stem(s string) string {
 	return s
 }
 
+// isCopy reports whether p has the name of a conflict copy.
+func isCopy(p id.Path) bool {
+	name := p.Base()
+	return suffix.MatchString(name) || suffix.MatchString(name[:max(strings.LastIndexByte(name, '.'), 0)])
+}
+
 // beside is the name for what loses against what is at p: "stem (conflict NODE rREV).ext", then with
 // " 2" and so on. Names are of the original, and never nest.
 func (c *commit) beside(p id.Path, dir bool) id.Path {

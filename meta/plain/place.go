@@ -125,10 +125,20 @@ func (c *commit) anew(r ref) id.Path {
 			return c.home(x.p, x.since).Join(r.name.Base())
 		}
 	}
-	if r.p != r.name {
+	if r.p != r.name && !c.overAbove(r) {
 		return c.home(r.p.Dir(), r.since).Join(r.p.Base())
 	}
 	return c.dirOf(r.name.Dir()).Join(r.name.Base())
+}
+
+// overAbove reports whether the author is done with a directory above r, since what r is built on.
+func (c *commit) overAbove(r ref) bool {
+	for q := r.name.Dir(); q != "" && r.own != 0; q = q.Dir() {
+		if o := c.lastOf(q); o != nil && o.seq >= r.own && c.isOver(o.names[q]) {
+			return true
+		}
+	}
+	return false
 }
 
 // dirOf is where the directory is that the author calls name: the one that this commit speaks of; else the one that is there; else the one that he

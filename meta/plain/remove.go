@@ -16,8 +16,12 @@ func (c *commit) remove(ch meta.Change) {
 		c.says(ch.Path, nothing(r.p))
 		return
 	}
+	if away && w.alone { // a move is an edit of its place, and the edit wins
+		c.says(ch.Path, ref{p: ch.Path, freed: true})
+		return
+	}
 	if away {
-		if r.p = w.at; w.alone || c.origin == meta.OriginForget { // a move is an edit of its place, and the edit wins
+		if r.p = w.at; c.origin == meta.OriginForget {
 			c.stays(ch.Path, r, r.p)
 			return
 		}

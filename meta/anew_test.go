@@ -1,0 +1,60 @@
+package meta
+
+import "testing"
+
+// What a user makes by the name of a file that he has deleted is not that file, which others have renamed meanwhile: both are there, whoever
+// was first.
+func TestNewFileByTheNameOfARenamedOne(t *testing.T) {
+	t.Parallel()
+	for _, renamedFirst := range []bool{true, false} {
+		w := newWorld(t)
+		w.commit(nodeA, put("report", Base{}, file("one")))
+		b := w.head()
+		if renamedFirst {
+			w.from(nodeA, b, mv("report", "archive", b))
+		}
+		w.from(nodeC, b, del("report", b))
+		w.from(nodeC, b, put("report", own(1), file("three")))
+		if !renamedFirst {
+			w.from(nodeA, b, mv("report", "archive", b))
+		}
+		w.wantTree("archive: one", "report: three")
+	}
+}
+
+// The same for a directory, deleted as one or path by path.
+func TestNewDirectoryByTheNameOfARenamedOne(t *testing.T) {
+	t.Parallel()
+	for _, whole := range []bool{true, false} {
+		w := newWorld(t)
+		w.commit(nodeA, put("d", Base{}, dir()), put("d/e", Base{}, dir()), put("d/e/f", Base{}, file("one")))
+		b := w.head()
+		w.from(nodeA, b, mv("d", "x", b))
+		want := []string{"d: /", "d/e: /", "d/e/f: three", "x: /"}
+		if whole {
+			w.from(nodeC, b, del("d", b))
+			want = append(want, "x/e: /", "x/e/f: one")
+		} else {
+			w.from(nodeC, b, rm("d/e/f", b), rm("d/e", b), rm("d", b))
+		}
+		w.from(nodeC, b, put("d", own(1), dir()))
+		w.from(nodeC, b, put("d/e", own(1), dir()))
+		w.from(nodeC, b, put("d/e/f", own(1), file("three")))
+		w.wantTree(want...)
+		w.wantConflicts()
+	}
+}
+
+// A user's deletion of a file that has lost ends its record. What he makes of the name next is a conflict of its own: no copy without a record.
+func TestNewFileAfterItsCopyWasDeleted(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("f.txt", Base{}, file("one")))
+	b := w.head()
+	w.from(nodeA, b, edit("f.txt", b, file("theirs")))
+	w.from(nodeC, b, edit("f.txt", b, file("mine")))
+	w.from(nodeC, b, del("f.txt", own(1)))
+	w.from(nodeC, b, put("f.txt", own(2), file("three")))
+	w.wantTree("f (conflict c r5).txt: three", "f.txt: theirs")
+	w.wantConflicts("edit/edit resolved f.txt f (conflict c r3).txt", "create/create open f.txt f (conflict c r5).txt")
+}
