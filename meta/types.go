@@ -282,7 +282,7 @@ const (
 	// Followed: was applied at Path, where the entry had been moved.
 	Followed OutcomeKind = 5
 	// Dropped: a delete or move that lost against an edit; nothing was changed.
-	// Without a Path, the old name of a move that went otherwise than proposed.
+	// Without a Path, the old name of a move that went otherwise than proposed, or a delete of what others had moved.
 	Dropped OutcomeKind = 6
 	// Refused: the command is not valid here (unknown folder, bad path, name
 	// taken); Reason says why. Nothing was changed.

@@ -322,7 +322,11 @@ func (e *Engine) Forget(ctx context.Context, p id.Path, dryRun bool) (rev id.Rev
 		return 0, 0, errors.New(out.Reason)
 	}
 	for _, c := range out.Changes {
-		if c.Proposed == p && c.Kind == meta.Dropped && c.Path != p {
+		switch {
+		case c.Proposed != p || c.Kind != meta.Dropped || c.Path == p:
+		case c.Path == "":
+			return 0, 0, &NotForgettableError{"another node has renamed it meanwhile", "forget it by its new name, if a rule ignores it there too; `lockstep log` shows the rename"}
+		default:
 			return 0, 0, &NotForgettableError{fmt.Sprintf("another node has moved it to %q meanwhile", string(c.Path)), "forget that, if its rule ignores it there too"}
 		}
 	}

@@ -46,6 +46,9 @@ func TestForgetMeetsARename(t *testing.T) {
 						_, _, err := a.engine.Forget(ctx, id.Path(k.forget), false)
 						var moved *NotForgettableError
 						if first == "the rename" && k.name != "the directory, a file in it" && errors.As(err, &moved) {
+							if strings.Contains(err.Error(), `""`) {
+								return err // it names no path
+							}
 							return nil
 						}
 						if err == nil && first == "the rename" && k.name != "the directory, a file in it" {
