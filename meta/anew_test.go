@@ -58,3 +58,31 @@ func TestNewFileAfterItsCopyWasDeleted(t *testing.T) {
 	w.wantTree("f (conflict c r5).txt: three", "f.txt: theirs")
 	w.wantConflicts("edit/edit resolved f.txt f (conflict c r3).txt", "create/create open f.txt f (conflict c r5).txt")
 }
+
+// A user renames a file over another one, which is an edit of that and a deletion. Others had given the first that name already, and his edit
+// had followed: that the name has had those bytes is no reason to drop them.
+func TestPutWhereHisOtherFileHadItsBytes(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("a", Base{}, file("one")), put("b", Base{}, file("two")))
+	b := w.head()
+	w.from(nodeB, b, del("a", b))
+	w.from(nodeB, b, mv("b", "a", b))
+	w.from(nodeC, b, edit("b", b, file("three")))
+	w.from(nodeC, b, del("b", own(1)), edit("a", b, file("three")))
+	w.wantTree("a: three")
+}
+
+// What others have moved from one of his directories to another does not become his there by going along, though he exchanges the two
+// as wholes again and again, which no daemon does.
+func TestMovedBetweenDirectoriesThatChangePlaces(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("a", Base{}, dir()), put("a/f", Base{}, file("one")), put("b", Base{}, dir()))
+	b := w.head()
+	w.from(nodeC, b, mv("a/f", "b/f", b))
+	w.from(nodeB, b, mv("a", "t", b), mv("b", "a", b), mv("t", "b", own(1)))
+	w.from(nodeB, b, mv("a", "t", own(1)), mv("b", "a", own(1)), mv("t", "b", own(2)))
+	w.from(nodeB, b, del("b", own(2)))
+	w.wantTree("a: /", "b: /", "b/f: one")
+}

@@ -209,11 +209,6 @@ func (c *commit) survivors(t target, head version) (k keepers, err error) {
 			return err
 		}
 		had, known, err := c.within(whole, head.Path, v)
-		if err == nil && known && had.origin != "" {
-			var w trail
-			w, err = c.track(had, v.isDir())
-			known = !w.alone
-		}
 		if err != nil {
 			return err
 		}

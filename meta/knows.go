@@ -50,6 +50,14 @@ func (c *commit) made(v version) (bool, error) {
 	return h.Origin == OriginEdit || h.Origin == OriginImport || h.Origin == OriginForget, err
 }
 
+// broughtBy reports whether the author's node has made v, which is no directory, otherwise than as his work by that name.
+func (c *commit) broughtBy(v version) (bool, error) {
+	if v.isDir() || !v.unseen && !v.copied {
+		return false, nil
+	}
+	return c.authored(v)
+}
+
 // authored reports whether the author's node made v.
 func (c *commit) authored(v version) (bool, error) {
 	if v.Revision == c.rev {
@@ -77,7 +85,8 @@ func (c *commit) isAuthor(n id.Node) (bool, error) {
 	return slices.Contains(c.was, n), nil
 }
 
-// within is what the author of d, which is at top now, has by the name of v there, and whether he had seen v.
+// within is what the author of d, which is at top now, has by the name of v there, and whether he had seen v. He has not where others have
+// moved it by itself, though it be back.
 func (c *commit) within(d movedDir, top id.Path, v version) (t target, known bool, err error) {
 	if d.origin == top {
 		if known = v.Revision <= d.seen; !known {
@@ -91,6 +100,10 @@ func (c *commit) within(d movedDir, top id.Path, v version) (t target, known boo
 	if err != nil || !had.live() {
 		return target{}, false, err
 	}
-	known, err = c.descends(v, had.Path, base.Revision)
-	return named(had.Path, base), known, err
+	t = named(had.Path, base)
+	if known, err = c.descends(v, had.Path, base.Revision); err != nil || !known {
+		return t, false, err
+	}
+	w, err := c.track(t, v.isDir())
+	return t, !w.alone, err
 }

@@ -245,7 +245,8 @@ func (m *model) put(node int, r modelOutcome, was Entry, known bool, h modelVers
 		for i := len(m.paths[p]) - 1; i >= 0; i-- {
 			v := m.paths[p][i]
 			attributes := content || (mask&FieldMode == 0 || v.e.Mode == ch.Entry.Mode) && (mask&FieldMTime == 0 || v.e.MTime == ch.Entry.MTime)
-			if v.rev > base && !m.gone(p, i) && content0(v).SameContent(ch.Entry) && attributes {
+			other := v.node == node && !v.own(node) && v.back == 0 && v.e.Kind != Dir && !loser && h.e.Kind == Absent // his, by another name
+			if v.rev > base && !m.gone(p, i) && content0(v).SameContent(ch.Entry) && attributes && !other {
 				o.base = v.rev
 				return
 			}

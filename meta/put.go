@@ -55,7 +55,7 @@ func (c *commit) putAs(ch Change, t target, had bool) error {
 	if !s.Known {
 		// The past of what this commit has put there is another file's, and so is that of what something new meets elsewhere.
 		another := head.live() && (t.other || head.Revision == c.rev || t.origin == "" && t.path != t.name)
-		s.Had = c.hadSince(t, lost, had && !another)
+		s.Had = c.hadSince(t, lost, !head.live(), had && !another)
 	}
 	if !s.Known && !s.NoBase && (head.live() || t.deleted != 0) {
 		if base, err = c.baseOf(t); err != nil {
@@ -204,19 +204,20 @@ const maxScan = 4096
 
 // hadSince is had for judging a put; a value of its own, so that a put whose author has
 // seen the head allocates none.
-func (c *commit) hadSince(t target, lost, had bool) func(Entry, Fields) (id.Revision, error) {
+func (c *commit) hadSince(t target, lost, gone, had bool) func(Entry, Fields) (id.Revision, error) {
 	return func(e Entry, attributes Fields) (id.Revision, error) {
 		if !had {
 			return 0, nil
 		}
-		return c.had(t, e, attributes, lost)
+		return c.had(t, e, attributes, lost, gone)
 	}
 }
 
 // had returns the newest revision after t's base, up to the head, at which the
 // path had e's content and the named attributes of it, 0 if there is none. Without
 // a base every version counts; what lost there only for what is built on it.
-func (c *commit) had(t target, e Entry, attributes Fields, lost bool) (found id.Revision, err error) {
+// Where the path is gone now, what its author has brought there by another name does not count: that was his other file.
+func (c *commit) had(t target, e Entry, attributes Fields, lost, gone bool) (found id.Revision, err error) {
 	oldest := id.Revision(1)
 	if !t.base.IsNone() {
 		oldest = t.base.Revision + 1
@@ -228,8 +229,11 @@ func (c *commit) had(t target, e Entry, attributes Fields, lost bool) (found id.
 			was = v.held()
 		}
 		if n++; e.SameContent(was) && overlay(was, e, attributes) == was {
-			found = v.Revision
-			return false, nil
+			other, err := c.broughtBy(v)
+			if err != nil || !other || !gone || t.path != t.name {
+				found = v.Revision
+				return false, err
+			}
 		}
 		// What was here before an entry came by a move is another file's.
 		return n < maxScan && (!v.moved && !v.parted || t.path == cmp.Or(t.origin, t.name)), nil

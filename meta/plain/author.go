@@ -248,7 +248,7 @@ func (c *commit) knowsIn(d whole, top, p id.Path) (had ref, known bool) {
 		return ref{}, true
 	}
 	had = c.hadIn(d, p.Rebase(top, d.origin))
-	return had, c.same(s, p, had)
+	return had, c.same(s, p, had) && !c.traceOf(had).alone // what others have moved by itself he has not seen, though it be back
 }
 
 // unheard are the author's proposals of which he may not have heard, this one first.

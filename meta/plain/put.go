@@ -157,7 +157,8 @@ func (c *commit) since(x putting) id.Revision {
 		if s.rev <= x.r.base {
 			break
 		}
-		if s.e.SameContent(e) && over(s.e, e, mask) == s.e {
+		other := !s.isDir() && !s.back && s.own != c.node && c.madeBy(s.rev) == c.node // he has brought it here by another name
+		if s.e.SameContent(e) && over(s.e, e, mask) == s.e && !(other && !x.s.live() && x.p == x.r.name) {
 			return s.rev
 		}
 		if s.from != "" && x.p != cmp.Or(x.r.origin, x.r.name) {

@@ -84,9 +84,7 @@ func (c *commit) unseen(r ref, d whole, p id.Path) (had ref, unseen bool) {
 	s := c.now(p)
 	had, known := r, c.knows(s, p, r)
 	if p != r.p {
-		if had, known = c.knowsIn(d, r.p, p); known && had.origin != "" {
-			known = !c.traceOf(had).alone
-		}
+		had, known = c.knowsIn(d, r.p, p)
 	}
 	return had, !known && !(s.isDir() && c.of(had).isDir())
 }
