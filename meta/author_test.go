@@ -30,7 +30,6 @@ type author struct {
 	// dropped are the files that it replaced or deleted since its last sync, and in
 	// which commit.
 	dropped map[droppedFile]id.Sequence
-	earlier map[droppedFile][]id.Sequence // where it has had the same there again, and dropped that
 	fail    func(string, ...any)
 	paths   []string // names that it uses at the top
 	join    bool     // commits take in what else was changed, as long as it is elsewhere
@@ -45,7 +44,7 @@ type droppedFile struct {
 
 func newAuthor(w *world, n id.Node, counter *int, names ...string) *author {
 	return &author{w: w, node: n, disk: map[id.Path]Entry{}, base: map[id.Path]Base{}, trees: map[id.Path]id.Sequence{},
-		seen: map[id.Digest]bool{}, dropped: map[droppedFile]id.Sequence{}, earlier: map[droppedFile][]id.Sequence{}, paths: names, n: counter}
+		seen: map[id.Digest]bool{}, dropped: map[droppedFile]id.Sequence{}, paths: names, n: counter}
 }
 
 // change queues a commit. Bases of what it touches become own(sequence).
@@ -135,8 +134,7 @@ func (a *author) under(p id.Path) []id.Path {
 // drop removes p from the disk, for the next change.
 func (a *author) drop(p id.Path) {
 	for _, q := range a.under(p) {
-		f := droppedFile{a.disk[q].Content, q}
-		a.earlier[f], a.dropped[f] = append(a.earlier[f], a.dropped[f]), 0
+		a.dropped[droppedFile{a.disk[q].Content, q}] = 0
 		delete(a.disk, q)
 	}
 }
@@ -339,7 +337,7 @@ func (a *author) gave(d id.Digest, p id.Path, s id.Sequence) bool {
 			}
 		}
 	}
-	return in != 0 && in <= s || slices.Contains(a.earlier[droppedFile{d, p}], s)
+	return in != 0 && in <= s
 }
 
 // lost are the contents that open records keep without a copy.
@@ -395,7 +393,6 @@ func (a *author) syncTo(head Base) {
 	clear(a.disk)
 	clear(a.base)
 	clear(a.dropped)
-	clear(a.earlier)
 	a.synced = head
 	v := a.w.m.View()
 	defer v.Close()

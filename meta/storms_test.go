@@ -160,7 +160,6 @@ func (a *author) batch(t chooser) {
 			left[old] = true
 			if !e.SameContent(before[old]) { // what was changed too comes with the next commit
 				next = append(next, put(p, Base{}, e))
-				a.dropped[droppedFile{before[old].Content, old}] = 0
 			} else if e != before[old] {
 				next = append(next, chmod(p, Base{}, e, e.Mode))
 			}
@@ -188,8 +187,11 @@ func (a *author) batch(t chooser) {
 		}
 	}
 	a.change(slices.Concat(dirs, moves, deletes, puts)...)
-	for i := range next {
-		next[i].Base = a.base[next[i].Path]
+	for i, c := range next {
+		next[i].Base = a.base[c.Path]
+		if was := before[from[c.Path]]; !was.SameContent(c.Entry) {
+			a.dropped[droppedFile{was.Content, c.Path}] = 0
+		}
 	}
 	a.change(next...)
 }
