@@ -23,7 +23,7 @@ func (e ending) settle(x meta.Conflict) meta.Conflict {
 		return x
 	}
 	switch {
-	case path.rev <= e.was && copied.rev <= e.was:
+	case path.rev <= e.was && copied.rev <= e.was && x.Loser <= e.was: // a copy that has come and gone at once has no version
 		return x
 	case to == x.CopyPath && to != "" && at == x.Path:
 		return x // they have changed places
