@@ -1,6 +1,9 @@
 package meta
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 // What a user makes by the name of a file that he has deleted is not that file, which others have renamed meanwhile: both are there, whoever
 // was first.
@@ -85,4 +88,43 @@ func TestMovedBetweenDirectoriesThatChangePlaces(t *testing.T) {
 	w.from(nodeB, b, mv("a", "t", own(1)), mv("b", "a", own(1)), mv("t", "b", own(2)))
 	w.from(nodeB, b, del("b", own(2)))
 	w.wantTree("a: /", "b: /", "b/f: one")
+}
+
+// The same where others have renamed the directory too, before his edit came or after it, and in either order of his two changes.
+func TestPutWhereHisOtherFileHadItsBytesInARenamedDirectory(t *testing.T) {
+	t.Parallel()
+	for _, early := range []bool{true, false} {
+		for _, putFirst := range []bool{true, false} {
+			w := newWorld(t)
+			w.commit(nodeA, put("d", Base{}, dir()), put("d/a", Base{}, file("one")), put("d/b", Base{}, file("two")))
+			b := w.head()
+			w.from(nodeB, b, del("d/a", b))
+			w.from(nodeB, b, mv("d/b", "d/a", b))
+			if early {
+				w.commit(nodeB, mv("d", "e", w.head()))
+			}
+			w.from(nodeC, b, edit("d/b", b, file("three")))
+			if !early {
+				w.commit(nodeB, mv("d", "e", w.head()))
+			}
+			changes := []Change{del("d/b", own(1)), edit("d/a", b, file("three"))}
+			if putFirst {
+				slices.Reverse(changes)
+			}
+			w.from(nodeC, b, changes...)
+			w.wantTree("e: /", "e/a: three")
+		}
+	}
+}
+
+// Names are exchanged by way of one that others have taken: what goes beside that and on in the same commit leaves no record open.
+func TestExchangedByWayOfATakenName(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("a", Base{}, file("one")), put("b", Base{}, file("two")))
+	b := w.head()
+	w.from(nodeB, b, put("t", Base{}, file("theirs")))
+	w.from(nodeC, b, mv("a", "t", b), mv("b", "a", b), mv("t", "b", own(1)))
+	w.wantTree("a: two", "b: one", "t: theirs")
+	w.wantConflicts("create/create resolved t t (conflict c r3)")
 }

@@ -6,7 +6,7 @@ import "github.com/lockstep-sync/lockstep/internal/id"
 // which an old log would give other rows than it did, be it in one case: after the update each node then takes a
 // snapshot, and drops the entries before the last command that the old rules have judged, so that no new member judges
 // them anew.
-const Rules = 10
+const Rules = 11
 
 // situation is what judging a put needs to know. Pure values: the caller has read
 // them.

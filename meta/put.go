@@ -53,8 +53,8 @@ func (c *commit) putAs(ch Change, t target, had bool) error {
 	}
 	var base version
 	if !s.Known {
-		// The past of what this commit has put there is another file's, and so is that of what something new meets elsewhere.
-		another := head.live() && (t.other || head.Revision == c.rev || t.origin == "" && t.path != t.name)
+		// The past of what this commit has put there or taken away is another file's, and so is that of what something new meets elsewhere.
+		another := head.Revision == c.rev || head.live() && (t.other || t.origin == "" && t.path != t.name)
 		s.Had = c.hadSince(t, lost, !head.live(), had && !another)
 	}
 	if !s.Known && !s.NoBase && (head.live() || t.deleted != 0) {

@@ -63,7 +63,7 @@ func (c *commit) putAs(ch meta.Change, r ref, again bool) {
 		return
 	}
 	// An older state that comes back must not undo what came after.
-	again = again && !(x.s.live() && (x.other || x.s.rev == c.rev || r.origin == "" && x.p != r.name))
+	again = again && x.s.rev != c.rev && !(x.s.live() && (x.other || r.origin == "" && x.p != r.name))
 	if again && (!x.none && (!x.content() || !ch.Entry.SameContent(x.s.e)) || x.clashes()) {
 		if old := c.since(x); old != 0 {
 			c.says(ch.Path, version(x.p, old))
