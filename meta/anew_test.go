@@ -128,3 +128,17 @@ func TestExchangedByWayOfATakenName(t *testing.T) {
 	w.wantTree("a: two", "b: one", "t: theirs")
 	w.wantConflicts("create/create resolved t t (conflict c r3)")
 }
+
+// A user makes a file, renames its directory and deletes the file. Others have given the directory its old name again: he does not have the file
+// by that name too.
+func TestDeletedWhereItsDirectoryIsBack(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("d", Base{}, dir()))
+	b := w.head()
+	w.from(nodeB, b, put("d/f", Base{}, file("one")))
+	w.from(nodeB, b, mv("d", "e", b))
+	w.commit(nodeC, mv("e", "d", w.head()))
+	w.from(nodeB, b, del("e/f", own(2)))
+	w.wantTree("d: /")
+}

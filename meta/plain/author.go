@@ -2,6 +2,7 @@ package plain
 
 import (
 	"maps"
+	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -34,6 +35,7 @@ type proposal struct {
 	before, after id.Revision // the head
 	names         map[id.Path]ref
 	dirs          map[id.Path]whole // that he has moved, by their new names
+	movedAway     []id.Path         // the old names of what he has moved
 	other         bool              // it was refused, or no commit
 }
 
@@ -295,10 +297,11 @@ func (c *commit) hasTwice(r ref, p id.Path) bool {
 		return false
 	}
 	s, last, spoke := c.now(p), map[id.Path]bool{}, id.Revision(0)
+	var movedAway []id.Path
 	for _, o := range c.unheard() {
 		for name, x := range o.names {
-			// A later change that went as he said has no outcome, so it ends only what had none either.
-			if told, changed := last[name]; told || changed && x.asSaid {
+			// A later change that went as he said has no outcome, so it ends only what had none either. So does a move of its directory.
+			if told, changed := last[name]; told || x.asSaid && (changed || slices.ContainsFunc(movedAway, name.Below)) {
 				continue
 			}
 			if last[name] = !x.asSaid; name == p && !x.asSaid {
@@ -308,6 +311,7 @@ func (c *commit) hasTwice(r ref, p id.Path) bool {
 				return true
 			}
 		}
+		movedAway = append(movedAway, o.movedAway...)
 	}
 	return s.own == c.node && !p.Within(r.name) && s.rev > max(c.seen, spoke)
 }

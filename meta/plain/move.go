@@ -13,6 +13,7 @@ func (c *commit) move(ch meta.Change) {
 	defer func() { c.gives = false }()
 	r := c.had(ch.From, ch.Base, true)
 	delete(c.a[c.seq].dirs, ch.From)
+	c.a[c.seq].movedAway = append(c.a[c.seq].movedAway, ch.From)
 	s := c.now(r.p)
 	defer func() { // for him the old name is free
 		c.says(ch.From, ref{p: ch.From, freed: true, asSaid: r.p == ch.From && s.live() && !c.now(r.p).live()})
