@@ -5,10 +5,13 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/trace"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -111,4 +114,42 @@ func seconds(n int) time.Duration {
 		n = s
 	}
 	return time.Duration(n) * time.Second
+}
+
+// A name that was replaced at once was not left alone, however long its batch takes: it does not go without what it names.
+func TestNameOfASlowBatchWaits(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, t.TempDir(), 1)
+	t.Cleanup(c.close)
+	s := &store{n: c.nodes[0], texts: map[id.Digest]string{chunks.Sum(chunks.Chunk, []byte("s/branch")): "s/branch"}}
+	var armed atomic.Bool
+	s.n.room = func() error { // asked once a batch has come, before its files are read
+		if armed.Swap(false) {
+			s.put("s/branch", "two", 0o644)
+		}
+		return nil
+	}
+	c.start()
+	s.put("s/head", "", 0o644)
+	c.settled()
+
+	e := s.n.engine
+	e.mu.Lock() // the batch gets no further than to read
+	unlock := sync.OnceFunc(e.mu.Unlock)
+	defer unlock()
+	read, began := s.n.steps("s/head", trace.Hashed), time.Now()
+	armed.Store(true)
+	s.put("s/branch", "one", 0o644)
+	s.put("s/head", "s/branch", 0o644)
+	for s.n.steps("s/head", trace.Hashed) == read && time.Since(began) < leftFor/2 {
+		time.Sleep(time.Millisecond) // the pace of looks; where the two are in different batches it is never read
+	}
+	s.put("s/head", "", 0o644)
+	if time.Since(began) >= leftFor {
+		t.Skip("this machine is so busy that the name was left alone")
+	}
+	time.Sleep(leftFor) // the batch's pace
+	unlock()
+	c.settled()
+	s.committedWhole()
 }
