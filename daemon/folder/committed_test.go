@@ -116,40 +116,66 @@ func seconds(n int) time.Duration {
 	return time.Duration(n) * time.Second
 }
 
-// A name that was replaced at once was not left alone, however long its batch takes: it does not go without what it names.
-func TestNameOfASlowBatchWaits(t *testing.T) {
-	t.Parallel()
+// slowBatch has a branch and then a head that names it written. The branch changes before it is read, and the batch gets no
+// further than to read until a second after soon has run; late runs then.
+func slowBatch(t *testing.T, soon, late func(*store)) *store {
 	c := newCluster(t, t.TempDir(), 1)
 	t.Cleanup(c.close)
 	s := &store{n: c.nodes[0], texts: map[id.Digest]string{chunks.Sum(chunks.Chunk, []byte("s/branch")): "s/branch"}}
 	var armed atomic.Bool
 	s.n.room = func() error { // asked once a batch has come, before its files are read
-		if armed.Swap(false) {
-			s.put("s/branch", "two", 0o644)
+		if !armed.Swap(false) {
+			return nil
 		}
-		return nil
+		return os.WriteFile(s.n.path("s/branch"), []byte("the second"), 0o644)
 	}
 	c.start()
 	s.put("s/head", "", 0o644)
 	c.settled()
 
-	e := s.n.engine
-	e.mu.Lock() // the batch gets no further than to read
-	unlock := sync.OnceFunc(e.mu.Unlock)
+	s.n.engine.mu.Lock()
+	unlock := sync.OnceFunc(s.n.engine.mu.Unlock)
 	defer unlock()
 	read, began := s.n.steps("s/head", trace.Hashed), time.Now()
 	armed.Store(true)
 	s.put("s/branch", "one", 0o644)
 	s.put("s/head", "s/branch", 0o644)
+	branch, head := s.n.ctime("s/branch"), s.n.ctime("s/head")
 	for s.n.steps("s/head", trace.Hashed) == read && time.Since(began) < leftFor/2 {
-		time.Sleep(time.Millisecond) // the pace of looks; where the two are in different batches it is never read
+		time.Sleep(time.Millisecond) // the pace of looks
 	}
-	s.put("s/head", "", 0o644)
-	if time.Since(began) >= leftFor {
-		t.Skip("this machine is so busy that the name was left alone")
+	was := s.n.steps("s/head", trace.Hashed) > read
+	soon(s)
+	if !was || time.Since(began) >= leftFor || branch == head && time.Since(began) >= lag {
+		t.Skip("this machine is so busy that the two were not read together, or the name was left alone")
 	}
 	time.Sleep(leftFor) // the batch's pace
+	late(s)
 	unlock()
 	c.settled()
-	s.committedWhole()
+	return s
+}
+
+func (n *node) ctime(p id.Path) int64 {
+	n.c.t.Helper()
+	f, err := n.engine.openFS()
+	n.c.ok(err)
+	defer f.Close()
+	return look(f, p).Stat.CTime
+}
+
+// A name that was replaced at once was not left alone, however long its batch takes: it does not go without what it names.
+func TestNameOfASlowBatchWaits(t *testing.T) {
+	t.Parallel()
+	slowBatch(t, func(s *store) { s.put("s/head", "", 0o644) }, func(*store) {}).committedWhole()
+}
+
+// What comes with another directory has a ctime of before that: the version whose place it takes was left alone.
+func TestVersionOfASlowBatchGoesWithItsDirectory(t *testing.T) {
+	t.Parallel()
+	s := slowBatch(t, func(s *store) { s.n.write("new/head", "two") }, func(s *store) {
+		s.n.remove("s")
+		s.n.rename("new", "s")
+	})
+	s.n.c.inHistory("s/branch")
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
@@ -59,10 +60,24 @@ func (e *Engine) findChanged(f vfs.FS, all []*found) {
 		now, err := lstat(n, fd.path)
 		changed := err == nil && !now.Same(fd.disk.Stat)
 		fd.again = err != nil || changed && !e.readBefore(n, fd, now)
-		if changed && now.CTime > fd.told.CTime {
+		if changed && now.CTime > fd.told.CTime && e.isRecordedDir(n, fd.path.Dir()) {
 			fd.replaced = now.CTime
 		}
 	}
+}
+
+// isRecordedDir reports whether p is the very directory that is recorded there. What has come with
+// another one has a ctime that says nothing of when it came.
+func (e *Engine) isRecordedDir(n vfs.Near, p id.Path) bool {
+	if p == "" {
+		return true
+	}
+	row, had, err := e.o.Local.Get(e.o.ID, p)
+	if err != nil || !had {
+		return false
+	}
+	now, err := lstat(n, p)
+	return err == nil && now.Kind == vfs.Dir && now.Ino == row.Stat.Ino
 }
 
 // lag is how much later than a change its event may be heard.
