@@ -119,6 +119,17 @@ func seconds(n int) time.Duration {
 // slowBatch has a branch and then a head that names it written. The branch changes before it is read, and the batch gets no
 // further than to read until a second after soon has run; late runs then.
 func slowBatch(t *testing.T, soon, late func(*store)) *store {
+	for range 5 {
+		if s := trySlowBatch(t, soon, late); s != nil {
+			return s
+		}
+	}
+	t.Skip("SKIPPED: needs two files read in one batch within half a second; this machine was too busy five times")
+	return nil
+}
+
+// trySlowBatch returns nil where that did not come about: the batch may close between the two files.
+func trySlowBatch(t *testing.T, soon, late func(*store)) *store {
 	c := newCluster(t, t.TempDir(), 1)
 	t.Cleanup(c.close)
 	s := &store{n: c.nodes[0], texts: map[id.Digest]string{chunks.Sum(chunks.Chunk, []byte("s/branch")): "s/branch"}}
@@ -147,7 +158,7 @@ func slowBatch(t *testing.T, soon, late func(*store)) *store {
 	was := s.n.steps("s/head", trace.Hashed) > read
 	soon(s)
 	if !was || time.Since(began) >= leftFor || branch == head && time.Since(began) >= lag {
-		t.Skip("this machine is so busy that the two were not read together, or the name was left alone")
+		return nil
 	}
 	time.Sleep(leftFor) // the batch's pace
 	late(s)
