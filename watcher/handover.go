@@ -37,6 +37,27 @@ type batch struct {
 	// turn lies between the numbers of what became dirty before it was received, at a time, and since.
 	turn uint64
 	at   time.Time
+
+	touches touches
+}
+
+// touches are the times of the first events for the paths of a batch since it was made.
+type touches struct{ at sync.Map } // id.Path to time.Time
+
+func (t *touches) of(p id.Path) time.Time {
+	if t != nil {
+		if at, ok := t.at.Load(p); ok {
+			return at.(time.Time)
+		}
+	}
+	return time.Time{}
+}
+
+// touch notes an event, if p was told in b.
+func (b *batch) touch(p id.Path, now time.Time) {
+	if b.has(p) {
+		b.touches.at.LoadOrStore(p, now)
+	}
 }
 
 func (b *batch) size() int {
@@ -382,6 +403,7 @@ func (b *builder) finish() *batch {
 	out := &batch{settled: b.settled, until: b.now.Add(l.retry), lowest: ^uint64(0)}
 	paths := make([]Dirty, 0, len(b.in))
 	for p, d := range b.in {
+		d.touches = &out.touches
 		paths = append(paths, d)
 		if s, ok := b.settled[p]; ok {
 			out.lowest = min(out.lowest, s.Number)

@@ -4,9 +4,11 @@ import (
 	"os"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/watcher/settle"
 )
 
 // asked is an index that says what was looked up.
@@ -70,4 +72,32 @@ func TestRemovedWhileItIsPlaced(t *testing.T) {
 	x.start()
 	x.w.Requeue("placed") // its event
 	x.reported("placed", vfs.Absent)
+}
+
+// TestBatchLearnsOfTheFirstEvent: while it is offered and while it is out, and of its own paths alone.
+func TestBatchLearnsOfTheFirstEvent(t *testing.T) {
+	t.Parallel()
+	x := prepare(t)
+	f, err := vfs.OpenReal(x.root)
+	x.must(err)
+	defer f.Close()
+	l := newLoop(New(x.o)) // driven by hand
+	defer l.pool.stop()
+	l.noEvents = "nobody reads them"
+	for _, p := range []id.Path{"a", "b", "c"} {
+		x.write(string(p), "text")
+		st, err := f.Lstat(p)
+		x.must(err)
+		l.m.Return([]settle.Settled{{Path: p, Stat: st, First: time.Now(), At: time.Now()}}, time.Now())
+	}
+	l.offer()
+	x.must(l.fatal)
+	told := l.offered.b.Paths
+	l.take([]event{{x.path("a"), opWrite}, {x.path("other"), opCreate}})
+	first := told[0].Touched()
+	l.out, l.offered = l.offered, nil
+	l.take([]event{{x.path("a"), opGone}, {x.path("b"), opGone}})
+	if a, b, c := told[0].Touched(), told[1].Touched(), told[2].Touched(); a.IsZero() || !a.Equal(first) || b.Before(a) || !c.IsZero() {
+		t.Errorf("a touched at %v, then at %v; b at %v; c at %v", first, a, b, c)
+	}
 }

@@ -98,7 +98,14 @@ type Dirty struct {
 	// Blocked says why the path cannot be synced, if it cannot. Such a path is
 	// reported once and then listed by Watcher.Blocked.
 	Blocked string
+
+	touches *touches // of its batch
 }
+
+// Touched returns when the first event for the path came since its batch was made: until then it was left as it
+// is told. It is zero while none has come, as where there are no events, or a directory above it was renamed.
+// Safe for concurrent use.
+func (d Dirty) Touched() time.Time { return d.touches.of(d.Path) }
 
 // Batch is what was found changed together, in byte order of the paths, so
 // parents come before what is in them. Of something gone only the top is in it.

@@ -175,10 +175,30 @@ func (n *node) ctime(p id.Path) int64 {
 	return look(f, p).Stat.CTime
 }
 
-// A name that was replaced at once was not left alone, however long its batch takes: it does not go without what it names.
+// A name that was replaced or removed at once was not left alone, however long its batch takes and whatever becomes of
+// the path later: it does not go without what it names.
 func TestNameOfASlowBatchWaits(t *testing.T) {
 	t.Parallel()
-	slowBatch(t, func(s *store) { s.put("s/head", "", 0o644) }, func(*store) {}).committedWhole()
+	replace := func(s *store) { s.put("s/head", "", 0o644) }
+	remove := func(s *store) { s.n.remove("s/head") }
+	leave := func(*store) {}
+	for name, c := range map[string]struct{ soon, late func(*store) }{
+		"replaced":               {replace, leave},
+		"replaced twice":         {replace, replace},
+		"removed":                {remove, leave},
+		"removed and made again": {remove, replace},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			slowBatch(t, c.soon, c.late).committedWhole()
+		})
+	}
+}
+
+// One that has stood for a second is in history, though it is another when its batch is decided on.
+func TestVersionOfASlowBatchThatStoodIsKept(t *testing.T) {
+	t.Parallel()
+	slowBatch(t, func(*store) {}, func(s *store) { s.put("s/head", "", 0o644) }).n.c.inHistory("s/branch")
 }
 
 // What comes with another directory has a ctime of before that: the version whose place it takes was left alone.

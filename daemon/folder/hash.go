@@ -54,8 +54,8 @@ type found struct {
 	again bool
 	// early: what it names may not be in this batch; it comes with the next one.
 	early bool
-	// replaced is the ctime of what has taken the place of the version that was read, 0 if nothing has.
-	replaced int64
+	// touched, if not nil, returns when the version that was told was first changed, as far as events say; zero if it was not.
+	touched func() time.Time
 	// until is when the batch waits no more for it, if it is large; unread: it did not wait for all of it.
 	until  time.Time
 	unread bool

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
@@ -34,11 +33,21 @@ func inTurn(all []*found) {
 // history, whatever others write.
 const orderFor = 30 * time.Second
 
-// waits reports whether the path comes again with what was written before it. A version that is
-// replaced already was left alone until then at most, however long its batch has taken.
+// waits reports whether the path comes again with what was written before it.
 func (fd *found) waits() bool {
-	until := cmp.Or(fd.replaced, time.Now().UnixNano())
-	return fd.ordered() && (fd.told.Kind == vfs.Absent || time.Duration(until-fd.told.CTime) < leftFor)
+	return fd.ordered() && (fd.told.Kind == vfs.Absent || fd.leftAlone() < leftFor)
+}
+
+// leftAlone is how long the version that was told has stood: until the next event for its path, however long
+// its batch has taken, or until now.
+func (fd *found) leftAlone() time.Duration {
+	written := time.Unix(0, fd.told.CTime)
+	if fd.touched != nil {
+		if at := fd.touched(); !at.IsZero() {
+			return at.Sub(written)
+		}
+	}
+	return time.Since(written)
 }
 
 // ordered reports whether the path has not been dirty for too long to wait for others at all.
@@ -58,26 +67,8 @@ func (e *Engine) findChanged(f vfs.FS, all []*found) {
 			continue
 		}
 		now, err := lstat(n, fd.path)
-		changed := err == nil && !now.Same(fd.disk.Stat)
-		fd.again = err != nil || changed && !e.readBefore(n, fd, now)
-		if changed && now.CTime > fd.told.CTime && e.isRecordedDir(n, fd.path.Dir()) {
-			fd.replaced = now.CTime
-		}
+		fd.again = err != nil || !now.Same(fd.disk.Stat) && !e.readBefore(n, fd, now)
 	}
-}
-
-// isRecordedDir reports whether p is the very directory that is recorded there. What has come with
-// another one has a ctime that says nothing of when it came.
-func (e *Engine) isRecordedDir(n vfs.Near, p id.Path) bool {
-	if p == "" {
-		return true
-	}
-	row, had, err := e.o.Local.Get(e.o.ID, p)
-	if err != nil || !had {
-		return false
-	}
-	now, err := lstat(n, p)
-	return err == nil && now.Kind == vfs.Dir && now.Ino == row.Stat.Ino
 }
 
 // lag is how much later than a change its event may be heard.
