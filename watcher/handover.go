@@ -38,25 +38,28 @@ type batch struct {
 	turn uint64
 	at   time.Time
 
-	touches touches
+	ends ends
 }
 
-// touches are the times of the first events for the paths of a batch since it was made.
-type touches struct{ at sync.Map } // id.Path to time.Time
+// ends are the times at which what a batch tells was heard to be there no more: see Dirty.Ended.
+type ends struct{ at sync.Map } // id.Path to time.Time
 
-func (t *touches) of(p id.Path) time.Time {
-	if t != nil {
-		if at, ok := t.at.Load(p); ok {
+func (e *ends) of(p id.Path) time.Time {
+	if e != nil {
+		if at, ok := e.at.Load(p); ok {
 			return at.(time.Time)
 		}
 	}
 	return time.Time{}
 }
 
-// touch notes an event, if p was told in b.
-func (b *batch) touch(p id.Path, now time.Time) {
-	if b.has(p) {
-		b.touches.at.LoadOrStore(p, now)
+// heard takes an event for p. That alone ends nothing: it may be of a chmod, or a late one of the very write that is told.
+func (b *batch) heard(n vfs.Near, p id.Path, now time.Time) {
+	if !b.has(p) || !b.ends.of(p).IsZero() {
+		return
+	}
+	if st, err := n.Lstat(p); err == nil && !st.SameFile(b.settled[p].Stat) {
+		b.ends.at.Store(p, now)
 	}
 }
 
@@ -403,7 +406,7 @@ func (b *builder) finish() *batch {
 	out := &batch{settled: b.settled, until: b.now.Add(l.retry), lowest: ^uint64(0)}
 	paths := make([]Dirty, 0, len(b.in))
 	for p, d := range b.in {
-		d.touches = &out.touches
+		d.ends = &out.ends
 		paths = append(paths, d)
 		if s, ok := b.settled[p]; ok {
 			out.lowest = min(out.lowest, s.Number)

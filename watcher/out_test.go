@@ -74,8 +74,8 @@ func TestRemovedWhileItIsPlaced(t *testing.T) {
 	x.reported("placed", vfs.Absent)
 }
 
-// TestBatchLearnsOfTheFirstEvent: while it is offered and while it is out, and of its own paths alone.
-func TestBatchLearnsOfTheFirstEvent(t *testing.T) {
+// TestBatchLearnsWhatHasEnded: while it is offered and while it is out, by the first event that finds other bytes.
+func TestBatchLearnsWhatHasEnded(t *testing.T) {
 	t.Parallel()
 	x := prepare(t)
 	f, err := vfs.OpenReal(x.root)
@@ -93,11 +93,18 @@ func TestBatchLearnsOfTheFirstEvent(t *testing.T) {
 	l.offer()
 	x.must(l.fatal)
 	told := l.offered.b.Paths
-	l.take([]event{{x.path("a"), opWrite}, {x.path("other"), opCreate}})
-	first := told[0].Touched()
+	x.write("a", "a longer text")
+	x.must(os.Chmod(x.path("c"), 0o600))
+	l.take([]event{{x.path("a"), opWrite}, {x.path("b"), opCreate}, {x.path("c"), opWrite}})
+	first := told[0].Ended()
+	if !told[1].Ended().IsZero() {
+		t.Error("b ended by a late event of its own")
+	}
 	l.out, l.offered = l.offered, nil
+	x.must(os.Remove(x.path("a")))
+	x.must(os.Remove(x.path("b")))
 	l.take([]event{{x.path("a"), opGone}, {x.path("b"), opGone}})
-	if a, b, c := told[0].Touched(), told[1].Touched(), told[2].Touched(); a.IsZero() || !a.Equal(first) || b.Before(a) || !c.IsZero() {
-		t.Errorf("a touched at %v, then at %v; b at %v; c at %v", first, a, b, c)
+	if a, b, c := told[0].Ended(), told[1].Ended(), told[2].Ended(); a.IsZero() || !a.Equal(first) || b.Before(a) || !c.IsZero() {
+		t.Errorf("a ended at %v, then at %v; b at %v; c at %v", first, a, b, c)
 	}
 }

@@ -264,8 +264,8 @@ func (l *loop) event(f vfs.FS, n vfs.Near, e event) {
 	}
 	now := time.Now()
 	l.m.Touch(p, now)
-	l.offered.touch(p, now)
-	l.out.touch(p, now)
+	l.offered.heard(n, p, now)
+	l.out.heard(n, p, now)
 	switch e.op {
 	case opGone:
 		l.table.drop(p)

@@ -99,13 +99,13 @@ type Dirty struct {
 	// reported once and then listed by Watcher.Blocked.
 	Blocked string
 
-	touches *touches // of its batch
+	ends *ends // of its batch
 }
 
-// Touched returns when the first event for the path came since its batch was made: until then it was left as it
-// is told. It is zero while none has come, as where there are no events, or a directory above it was renamed.
-// Safe for concurrent use.
-func (d Dirty) Touched() time.Time { return d.touches.of(d.Path) }
+// Ended returns when an event, since its batch was made, first found the path gone, another file, or of another
+// size: what is told stood until then at most. It is zero while none has, as where events are lost or a directory
+// above it was renamed. Safe for concurrent use.
+func (d Dirty) Ended() time.Time { return d.ends.of(d.Path) }
 
 // Batch is what was found changed together, in byte order of the paths, so
 // parents come before what is in them. Of something gone only the top is in it.

@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/trace"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -195,10 +196,33 @@ func TestNameOfASlowBatchWaits(t *testing.T) {
 	}
 }
 
-// One that has stood for a second is in history, though it is another when its batch is decided on.
+// Bytes that have stood for a second are in history, though the file is another when its batch is decided on.
 func TestVersionOfASlowBatchThatStoodIsKept(t *testing.T) {
 	t.Parallel()
-	slowBatch(t, func(*store) {}, func(s *store) { s.put("s/head", "", 0o644) }).n.c.inHistory("s/branch")
+	for name, soon := range map[string]func(string) error{
+		"left alone":   func(string) error { return nil },
+		"another mode": func(p string) error { return os.Chmod(p, 0o600) },
+		"another time": func(p string) error { return os.Chtimes(p, time.Time{}, time.Unix(1e9, 0)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := slowBatch(t, func(s *store) { s.n.c.ok(soon(s.n.path("s/head"))) }, func(s *store) { s.put("s/head", "", 0o644) })
+			s.n.c.inHistory("s/branch")
+		})
+	}
+}
+
+// So they are on a disk whose clock is ahead.
+func TestVersionThatStoodWaitsOnNoClock(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	told := vfs.Stat{Kind: vfs.File, Mode: 0o644, CTime: now.Add(time.Hour).UnixNano()}
+	for _, ended := range []time.Time{{}, now} {
+		fd := &found{told: told, seen: now.Add(-leftFor), settled: now.Add(-leftFor), ended: func() time.Time { return ended }}
+		if fd.waits() {
+			t.Errorf("it waits; ended at %v", ended)
+		}
+	}
 }
 
 // What comes with another directory has a ctime of before that: the version whose place it takes was left alone.

@@ -54,8 +54,8 @@ type found struct {
 	again bool
 	// early: what it names may not be in this batch; it comes with the next one.
 	early bool
-	// touched, if not nil, returns when the version that was told was first changed, as far as events say; zero if it was not.
-	touched func() time.Time
+	// ended, if not nil, returns when the bytes that were told were heard to be there no more; zero if they were not.
+	ended func() time.Time
 	// until is when the batch waits no more for it, if it is large; unread: it did not wait for all of it.
 	until  time.Time
 	unread bool

@@ -38,16 +38,14 @@ func (fd *found) waits() bool {
 	return fd.ordered() && (fd.told.Kind == vfs.Absent || fd.leftAlone() < leftFor)
 }
 
-// leftAlone is how long the version that was told has stood: until the next event for its path, however long
-// its batch has taken, or until now.
+// leftAlone is how long the version that was told has stood: until it ended, however long its batch has taken, or
+// until now. Since it settled at least, for the disk's clock may be ahead.
 func (fd *found) leftAlone() time.Duration {
-	written := time.Unix(0, fd.told.CTime)
-	if fd.touched != nil {
-		if at := fd.touched(); !at.IsZero() {
-			return at.Sub(written)
-		}
+	until := time.Now()
+	if fd.ended != nil {
+		until = cmp.Or(fd.ended(), until)
 	}
-	return time.Since(written)
+	return max(until.Sub(time.Unix(0, fd.told.CTime)), until.Sub(fd.settled))
 }
 
 // ordered reports whether the path has not been dirty for too long to wait for others at all.
