@@ -125,6 +125,9 @@ func (w *restorer) item(it control.TreeItem) error {
 		return errorf("the daemon's answer has the mode %q: %w", x.state.Mode, err)
 	}
 	x.mode = uint32(mode)
+	if x.state.Kind != "dir" {
+		x.mode = vfs.WithoutSetID(x.mode)
+	}
 	if err := w.entry(x); err != nil {
 		return err
 	}

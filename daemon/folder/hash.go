@@ -274,7 +274,7 @@ func (e *Engine) placedMeanwhile(p id.Path, st vfs.Stat) (bool, error) {
 
 func fileEntry(st vfs.Stat, f chunks.File) meta.Entry {
 	return meta.Entry{
-		Kind: meta.File, Mode: st.Mode, MTime: st.MTime,
+		Kind: meta.File, Mode: vfs.WithoutSetID(st.Mode), MTime: st.MTime,
 		Size: f.Size, Content: f.Content, Manifest: f.Manifest,
 	}
 }

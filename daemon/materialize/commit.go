@@ -318,7 +318,7 @@ func (c *commit) intents(from, to int) (list []intent, needed bool) {
 				in.stage = c.s.at[s.item].path
 			}
 		case opAttr:
-			in.new = vfs.Stat{Kind: vfs.File, Mode: it.Want.Mode, MTime: it.Want.MTime}
+			in.new = vfs.Stat{Kind: vfs.File, Mode: vfs.WithoutSetID(it.Want.Mode), MTime: it.Want.MTime}
 		case opDirMode:
 			in.new = vfs.Stat{Kind: vfs.Dir, Mode: it.Want.Mode}
 			if st := c.s.at[s.item].stat; p.roles[s.item].lateMode {

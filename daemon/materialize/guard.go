@@ -123,7 +123,7 @@ func (c *commit) attr(s *step) error {
 		return nil
 	}
 	if g.h == nil {
-		if expect, err = c.openUnreadable(g, s.path, expect, it.Want.Mode); err != nil {
+		if expect, err = c.openUnreadable(g, s.path, expect, vfs.WithoutSetID(it.Want.Mode)); err != nil {
 			return err
 		}
 	}
@@ -180,7 +180,7 @@ func (c *commit) setAttrs(h vfs.Handle, p id.Path, was vfs.Stat, want meta.Entry
 		return st, err
 	}
 	var set vfs.Stat // its mode may be less than is wanted: some systems take bits off
-	if err = h.Chmod(want.Mode); err == nil {
+	if err = h.Chmod(vfs.WithoutSetID(want.Mode)); err == nil {
 		set, err = h.Stat()
 	}
 	if err == nil {

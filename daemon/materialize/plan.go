@@ -391,7 +391,9 @@ func (p *planner) add(s step) { p.steps = append(p.steps, s) }
 func writable(mode uint32) bool { return mode&0o300 == 0o300 }
 
 // attrsAre reports that a file with stat s needs no change of mode or mtime.
-func attrsAre(s vfs.Stat, e meta.Entry) bool { return s.Mode == e.Mode && s.MTime == e.MTime }
+func attrsAre(s vfs.Stat, e meta.Entry) bool {
+	return vfs.WithoutSetID(s.Mode) == vfs.WithoutSetID(e.Mode) && s.MTime == e.MTime
+}
 
 // SameKind reports that an entry of kind m is a v on the disk.
 func SameKind(v vfs.Kind, m meta.Kind) bool {

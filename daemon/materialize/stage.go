@@ -395,6 +395,7 @@ func (x *Executor) fill(ctx context.Context, fsys vfs.FS, s *Staged, part []int,
 // will be seen, and its stat is what will be recorded.
 func (x *Executor) finishFile(h vfs.Handle, s *Staged, i int, sync bool) error {
 	want := s.plan.items[i].Want
+	want.Mode = vfs.WithoutSetID(want.Mode)
 	if err := h.SetMTime(want.MTime); err != nil {
 		return err
 	}
@@ -402,7 +403,7 @@ func (x *Executor) finishFile(h vfs.Handle, s *Staged, i int, sync bool) error {
 	if err != nil {
 		return err
 	}
-	if st.Mode != want.Mode { // the mask took some, or writing the bits of a set-ID program
+	if st.Mode != want.Mode { // the umask cleared some bits
 		if err := h.Chmod(want.Mode); err != nil {
 			return err
 		}

@@ -167,7 +167,7 @@ func TestManyFiles(t *testing.T) {
 		dir := id.Path(fmt.Sprintf("dir%d", d))
 		want[dir] = dirEntry(0o555)
 		for f := range 100 {
-			want[dir.Join(fmt.Sprint(f))] = w.file(fmt.Sprint(d, f), 0o4755, int64(f)+1)
+			want[dir.Join(fmt.Sprint(f))] = w.file(fmt.Sprint(d, f), 0o1755, int64(f)+1)
 		}
 	}
 	w.allDone(w.run(w.diff(nil, want, nil)))
