@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/lockstep-sync/lockstep/internal/lossydisk"
+	"github.com/lockstep-sync/lockstep/internal/testutil/lossydisk"
 )
 
 // What Open takes for durable has to come from the disk.

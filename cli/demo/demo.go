@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/control/harness"
+	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
 // stepTimeout bounds one step. The whole takes some ten seconds; a step that takes

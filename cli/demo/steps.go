@@ -17,7 +17,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
-	"github.com/lockstep-sync/lockstep/daemon/control/harness"
+	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
 func (r *run) start(ctx context.Context) (string, error) {

@@ -10,7 +10,7 @@ import (
 	"testing/iotest"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/internal/golden"
+	"github.com/lockstep-sync/lockstep/internal/testutil/golden"
 )
 
 // parts of a file, as a test compares them.

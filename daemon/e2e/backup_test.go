@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/control/harness"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
 // kept is what a test wrote, by version, apart from any node: "path@revision".

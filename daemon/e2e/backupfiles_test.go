@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
-	"github.com/lockstep-sync/lockstep/daemon/control/harness"
+	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
 // TestBackupBesideOldFiles: a home is lost and the files are not, which are old meanwhile. What history has of them is brought

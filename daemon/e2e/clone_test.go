@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
-	"github.com/lockstep-sync/lockstep/daemon/control/harness"
 	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
 // cloned makes a second machine of all that one has which is off, with addresses and a tree of its own.

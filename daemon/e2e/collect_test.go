@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
-	"github.com/lockstep-sync/lockstep/daemon/control/harness"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
 // TestCollectKilled: a daemon that is killed at any step of a collection loses no version, and

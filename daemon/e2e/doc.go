@@ -1,5 +1,5 @@
 // Package e2e tests clusters of real processes from the outside. It has no code
-// of its own; the harness is daemon/control/harness.
+// of its own; the harness is internal/testutil/harness.
 //
 //	go test ./daemon/e2e                              the short set, no root
 //	LOCKSTEP_LONG=1 go test -timeout 2h ./daemon/e2e  kill loops and measurements

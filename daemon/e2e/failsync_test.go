@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/control/harness"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
 // A daemon whose chunks could not be made durable keeps nothing new any more: it ends, and the next one has all.

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/control/harness"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
 // cutPoints are where a start puts right what a power cut has done to a folder. To the last two comes only one

@@ -14,7 +14,7 @@ import (
 	"unsafe"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
-	"github.com/lockstep-sync/lockstep/daemon/control/harness"
+	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
 // machineDisk is a filesystem in a file, of which directories of a node are a part. It can be

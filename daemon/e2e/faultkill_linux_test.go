@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/control/harness"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
 const killAtFailpoint = "kill at a failpoint"

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
-	"github.com/lockstep-sync/lockstep/daemon/control/harness"
+	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
 // members waits until n sees these members in these roles.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
-	"github.com/lockstep-sync/lockstep/daemon/control/harness"
+	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
 // noBeats holds back the heartbeats that a node sends of itself.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
-	"github.com/lockstep-sync/lockstep/daemon/control/harness"
+	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
 // act is what one side of a cut does to a file, or to a name where there is none.

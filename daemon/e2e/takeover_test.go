@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
-	"github.com/lockstep-sync/lockstep/daemon/control/harness"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
 // slowTakeOver has a daemon take its time for each file whose newest version it stores, as in a large folder.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
-	"github.com/lockstep-sync/lockstep/daemon/control/harness"
+	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
 // TestThinLeavesOldVersions: a thin machine drops the old versions that another keeps, and reads them there. Who

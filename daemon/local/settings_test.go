@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/internal/golden"
+	"github.com/lockstep-sync/lockstep/internal/testutil/golden"
 )
 
 // What a home of today says of a folder's settings is read for good.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder"
-	"github.com/lockstep-sync/lockstep/internal/golden"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/golden"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 

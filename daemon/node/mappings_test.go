@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/daemon/local"
-	"github.com/lockstep-sync/lockstep/internal/golden"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/golden"
 )
 
 // localStore is a local store that ends with the test.

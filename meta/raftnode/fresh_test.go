@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/lockstep-sync/lockstep/internal/lossydisk"
+	"github.com/lockstep-sync/lockstep/internal/testutil/lossydisk"
 )
 
 // Raft must not count on entries that the next power cut takes.

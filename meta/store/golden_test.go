@@ -10,7 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/lockstep-sync/lockstep/internal/golden"
+	"github.com/lockstep-sync/lockstep/internal/testutil/golden"
 )
 
 // TestGoldenCurrent holds CURRENT and the names of generations, which CURRENT
