@@ -125,7 +125,7 @@ func (w *restorer) item(it control.TreeItem) error {
 		return errorf("the daemon's answer has the mode %q: %w", x.state.Mode, err)
 	}
 	x.mode = uint32(mode)
-	if x.state.Kind != "dir" {
+	if x.state.Kind == "file" {
 		x.mode = vfs.WithoutSetID(x.mode)
 	}
 	if err := w.entry(x); err != nil {
