@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
 // TestReadCommit: a large commit is read as if it were decoded as a whole, also where bytes of it are others:
@@ -19,7 +20,7 @@ func TestReadCommit(t *testing.T) {
 	raw := largeCommit(t)
 	r := rand.New(rand.NewPCG(1, 2))
 	read, odd := 0, 0
-	for i := range 20_000 {
+	for i := range testutil.Scale(2_000, 20_000) {
 		data := slices.Clone(raw)
 		for range min(i, 1+r.IntN(2)) {
 			data[r.IntN(len(data))] = byte(r.Uint32())

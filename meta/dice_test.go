@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
 // chooser decides what random authors do.
@@ -110,7 +111,7 @@ func number(name string, or int) int {
 // each from a seed of its own, the first from LOCKSTEP_SEED. A failure is made small; the run ends
 // after LOCKSTEP_FAILURES of them, or one.
 func histories(t *testing.T, few, most int, try func(*world, *dice)) {
-	first, cases := number("LOCKSTEP_SEED", 1), number("LOCKSTEP_CASES", few)
+	first, cases := number("LOCKSTEP_SEED", 1), number("LOCKSTEP_CASES", testutil.Scale(few/10, few))
 	const each = 250 // in one world: its store grows
 	steps, tried, failed, limit := 0, 0, 0, number("LOCKSTEP_FAILURES", 1)
 	defer func() { t.Logf("%d histories, %d steps, %d failed", tried, steps, failed) }()

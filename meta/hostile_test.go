@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
 // hostile draws commands of a member that keeps to the encoding and to nothing else.
@@ -122,7 +123,7 @@ func hostileHistory(t *testing.T, b []byte) {
 // LOCKSTEP_CASES.
 func TestHostileMember(t *testing.T) {
 	t.Parallel()
-	for seed := range number("LOCKSTEP_CASES", 100) {
+	for seed := range number("LOCKSTEP_CASES", testutil.Scale(20, 100)) {
 		b := make([]byte, 600)
 		r := rand.New(rand.NewPCG(uint64(seed), 1))
 		for i := range b {

@@ -3,7 +3,6 @@ package meta
 import (
 	"encoding/binary"
 	"fmt"
-	"os"
 	"runtime"
 	"strings"
 	"sync/atomic"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
 // peak samples the heap while fn runs and returns its largest size above the start.
@@ -50,9 +50,7 @@ func peak(fn func()) uint64 {
 // Commands of constant size with effects on 300,000 files hold a few batches in
 // memory, not the effects.
 func TestLarge(t *testing.T) {
-	if os.Getenv("LOCKSTEP_LONG") == "" {
-		t.Skip("SKIPPED: set LOCKSTEP_LONG=1 to move, delete, roll back and drop 300,000 files")
-	}
+	testutil.SkipUnlessLong(t)
 	w := newUnjudged(t)
 	db, err := kv.Open(t.TempDir(), kv.Options{NoWAL: true})
 	if err != nil {

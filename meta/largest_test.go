@@ -2,19 +2,17 @@ package meta
 
 import (
 	"fmt"
-	"os"
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
 // TestLargestCommit: the most that one command may do is checked and applied in a small multiple of its weight, also where
 // each change is a conflict.
 func TestLargestCommit(t *testing.T) {
-	if os.Getenv("LOCKSTEP_LONG") == "" {
-		t.Skip("SKIPPED: set LOCKSTEP_LONG=1 to apply the heaviest commits")
-	}
+	testutil.SkipUnlessLong(t)
 	for _, length := range []int{6, 250} {
 		t.Run(fmt.Sprint("names of ", length), func(t *testing.T) { largestCommits(t, length) })
 	}

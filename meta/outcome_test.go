@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
 // inVain are deletions of what never was, whose outcomes have that weight at least.
@@ -116,6 +117,7 @@ func TestEarlierOutcomesAreBounded(t *testing.T) {
 
 // TestEarlierOutcomesOfAnEmptyFolder: those that have no head count too.
 func TestEarlierOutcomesOfAnEmptyFolder(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	w := newUnjudged(t)
 	built := w.spend(nodeA)

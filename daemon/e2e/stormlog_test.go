@@ -20,9 +20,9 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
+	"github.com/lockstep-sync/lockstep/internal/testutil/replay"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/plain"
-	"github.com/lockstep-sync/lockstep/meta/replay"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 

@@ -9,9 +9,9 @@ import (
 	pebblefs "github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/replay"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/plain"
-	"github.com/lockstep-sync/lockstep/meta/replay"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/replay"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/plain"
-	"github.com/lockstep-sync/lockstep/meta/replay"
 )
 
 // The logs of storms (daemon/e2e, TestStorm) hold to the rules: one of a short storm that is kept here, or
