@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
@@ -169,17 +170,17 @@ func TestAsideCutShort(t *testing.T) {
 		_, err = io.WriteString(h, data)
 		must(errors.Join(err, h.Sync(), h.Close()))
 	}
-	for name, o := range map[string]vfs.MemOptions{"exchange": {}, "no exchange": {NoExchange: true}} {
-		for _, crash := range []vfs.CrashMode{vfs.Kill, vfs.PowerCut, vfs.PowerCutSome} {
+	for name, o := range map[string]memfs.Options{"exchange": {}, "no exchange": {NoExchange: true}} {
+		for _, crash := range []memfs.CrashMode{memfs.Kill, memfs.PowerCut, memfs.PowerCutSome} {
 			for last, done := 0, false; !done; last++ {
-				m := vfs.NewMem(o)
+				m := memfs.New(o)
 				must(errors.Join(m.Mkdir(id.ReservedName, 0o700), m.Mkdir("d", 0o700)))
 				put(m, "d/f", "mine")
 				put(m, "d/temp", "version")
 				must(m.SyncAll())
-				var after *vfs.Mem // as it is when the step after the last one would begin
+				var after *memfs.FS // as it is when the step after the last one would begin
 				n := 0
-				m.Hook(func(c vfs.Call) error {
+				m.Hook(func(c memfs.Call) error {
 					if !c.Op.Changes() {
 						return nil
 					}
@@ -196,7 +197,7 @@ func TestAsideCutShort(t *testing.T) {
 					after = m
 				}
 				m.Hook(nil)
-				for what, f := range map[string]*vfs.Mem{"the failure": m, "the crash": after} {
+				for what, f := range map[string]*memfs.FS{"the failure": m, "the crash": after} {
 					if !holds(t, f, "d/f", "mine") && !holds(t, f, vfs.AsideName, "mine") {
 						t.Errorf("%s, crash mode %v, after step %d: the edit is lost by %s", name, crash, last, what)
 					}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
@@ -248,7 +249,7 @@ func TestFolderCannotBeOpenedForAWhile(t *testing.T) {
 }
 
 // onMem is a watcher on a filesystem in memory, without events of its own.
-func onMem(t *testing.T, m *vfs.Mem) *fixture {
+func onMem(t *testing.T, m *memfs.FS) *fixture {
 	t.Helper()
 	x := &fixture{t: t, root: "/no/such/root", index: newIndex(), changed: make(chan struct{})}
 	x.o = Options{FS: func() (vfs.FS, error) { return m, nil }, Root: x.root, Folder: testFolder, Known: x.index}
@@ -262,7 +263,7 @@ func onMem(t *testing.T, m *vfs.Mem) *fixture {
 	return x
 }
 
-func memFile(x *fixture, m *vfs.Mem, p id.Path) {
+func memFile(x *fixture, m *memfs.FS, p id.Path) {
 	x.t.Helper()
 	h, err := m.Plain().Create(p, 0o644)
 	x.must(err)
@@ -271,7 +272,7 @@ func memFile(x *fixture, m *vfs.Mem, p id.Path) {
 
 func TestUnreadableKeepsWhatIsRecorded(t *testing.T) {
 	t.Parallel()
-	m := vfs.NewMem(vfs.MemOptions{})
+	m := memfs.New(memfs.Options{})
 	x := onMem(t, m)
 	x.must(m.Plain().Mkdir("d", 0o755))
 	memFile(x, m, "d/f")
@@ -280,7 +281,7 @@ func TestUnreadableKeepsWhatIsRecorded(t *testing.T) {
 	x.start()
 	x.forget()
 	x.must(m.Mount("mnt", true))
-	m.Fail(vfs.OpReadDir, "d", 0, os.ErrPermission)
+	m.Fail(memfs.OpReadDir, "d", 0, os.ErrPermission)
 	x.flush()
 	if got := fmt.Sprint(x.w.Blocked()); got != "[{d "+reasonDenied+"} {mnt "+reasonMount+"}]" {
 		t.Errorf("blocked %v", got)
@@ -300,15 +301,15 @@ func TestUnreadableKeepsWhatIsRecorded(t *testing.T) {
 
 func TestB16MarkerGoesWhileAGoneFileIsLookedAt(t *testing.T) {
 	t.Parallel()
-	m := vfs.NewMem(vfs.MemOptions{})
+	m := memfs.New(memfs.Options{})
 	x := onMem(t, m)
 	memFile(x, m, "f")
 	x.start()
 	x.forget()
 	// The disk is unmounted between the two looks at the marker.
 	looked := 0
-	m.Hook(func(c vfs.Call) error {
-		if c.Op == vfs.OpLstat && c.Path == "f" {
+	m.Hook(func(c memfs.Call) error {
+		if c.Op == memfs.OpLstat && c.Path == "f" {
 			if looked++; looked == 2 { // that of the hand-over
 				return m.Plain().Unlink(markerPath)
 			}
@@ -327,7 +328,7 @@ func TestB16MarkerGoesWhileAGoneFileIsLookedAt(t *testing.T) {
 // a directory is that directory's problem, and is found once it is opened.
 func TestShutDirectoryIsOneBlockedPath(t *testing.T) {
 	t.Parallel()
-	m := vfs.NewMem(vfs.MemOptions{EnforceModes: true})
+	m := memfs.New(memfs.Options{EnforceModes: true})
 	x := onMem(t, m)
 	x.must(m.Plain().Mkdir("d", 0o755))
 	for _, p := range []id.Path{"d/f", "d/g"} {

@@ -6,12 +6,13 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
 // manual is a watcher on Mem whose batches the test takes itself.
-func manual(t *testing.T, files ...id.Path) (*fixture, *vfs.Mem) {
-	m := vfs.NewMem(vfs.MemOptions{})
+func manual(t *testing.T, files ...id.Path) (*fixture, *memfs.FS) {
+	m := memfs.New(memfs.Options{})
 	x := onMem(t, m)
 	for _, p := range files {
 		memFile(x, m, p)

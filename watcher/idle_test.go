@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
@@ -69,7 +70,7 @@ func TestIdle(t *testing.T) {
 // A timed scan finds what made no event.
 func TestTimedScan(t *testing.T) {
 	t.Parallel()
-	m := vfs.NewMem(vfs.MemOptions{})
+	m := memfs.New(memfs.Options{})
 	x := onMem(t, m)
 	x.o.ScanEvery = 10 * time.Millisecond
 	x.start()
@@ -81,7 +82,7 @@ func TestTimedScan(t *testing.T) {
 
 func TestScanOfASubtree(t *testing.T) {
 	t.Parallel()
-	m := vfs.NewMem(vfs.MemOptions{})
+	m := memfs.New(memfs.Options{})
 	x := onMem(t, m)
 	x.must(m.Plain().Mkdir("d", 0o755))
 	x.start()

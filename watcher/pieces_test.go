@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
@@ -14,7 +15,7 @@ import (
 func TestDirectoryInPieces(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(r *rapid.T) {
-		disk, index := vfs.NewMem(vfs.MemOptions{}), newIndex()
+		disk, index := memfs.New(memfs.Options{}), newIndex()
 		var listed []string
 		var dirty, gone, dirs []id.Path
 		for _, name := range []string{"A", "a", "a b", "a.", "aa", "b", "c", "d", "e", "\xff"} {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
@@ -30,7 +31,7 @@ func (d denying) Lstat(p id.Path) (vfs.Stat, error) {
 func TestUnreadableNamesTheDirectory(t *testing.T) {
 	t.Parallel()
 	const shut = `cannot be read: the mode 000 of "c" keeps even its owner out; chmod u+rwx it, here or on another node`
-	m := vfs.NewMem(vfs.MemOptions{})
+	m := memfs.New(memfs.Options{})
 	for _, d := range []id.Path{"c", "c/sub", "open"} {
 		if err := m.Mkdir(d, 0o755); err != nil {
 			t.Fatal(err)

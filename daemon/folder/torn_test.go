@@ -6,6 +6,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/materialize"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
@@ -13,7 +14,7 @@ import (
 // directory or a directory a file since.
 func TestTornOfOneDay(t *testing.T) {
 	t.Parallel()
-	f := vfs.NewMem(vfs.MemOptions{})
+	f := memfs.New(memfs.Options{})
 	e := &Engine{log: slog.New(slog.DiscardHandler)}
 	for _, p := range []id.Path{"a", "a/b", "a/b", "a/b/c", "a"} {
 		if err := vfs.Mkdirs(f, p.Dir()); err != nil {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 )
 
 // leavesTorn returns when the engine has found a torn file that somebody has open.
@@ -58,7 +58,7 @@ func TestTornFileInUse(t *testing.T) {
 func TestTornFileMaybeInUse(t *testing.T) {
 	c := startCluster(t, 1)
 	e := c.nodes[0].engine
-	f := vfs.NewMem(vfs.MemOptions{NoLeases: true})
+	f := memfs.New(memfs.Options{NoLeases: true})
 	h, err := f.Create("p", 0o600)
 	c.ok(errors.Join(err, h.Close()))
 	e.mu.Lock()

@@ -9,13 +9,14 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
 // crashed is the disk as the next start finds it after a crash before op.
 type crashed struct {
-	mem      *vfs.Mem
+	mem      *memfs.FS
 	label    string
 	recorded map[id.Path]Result // what record had had by then
 	wrote    bool               // the user had put his bytes somewhere
@@ -30,13 +31,13 @@ func (cr crashed) holds(t testing.TB) (found bool) {
 	return found
 }
 
-var crashModes = map[string]vfs.CrashMode{"kill": vfs.Kill, "power cut": vfs.PowerCut, "power cut, some": vfs.PowerCutSome}
+var crashModes = map[string]memfs.CrashMode{"kill": memfs.Kill, "power cut": memfs.PowerCut, "power cut, some": memfs.PowerCutSome}
 
 // crashes runs f and collects a crash before each operation of it that changes something.
-func crashes(mem *vfs.Mem, recorded *map[id.Path]Result, before func(n int), f func()) []crashed {
+func crashes(mem *memfs.FS, recorded *map[id.Path]Result, before func(n int), f func()) []crashed {
 	var out []crashed
 	n := 0
-	mem.Hook(func(c vfs.Call) error {
+	mem.Hook(func(c memfs.Call) error {
 		if before != nil {
 			before(n)
 		}
@@ -46,7 +47,7 @@ func crashes(mem *vfs.Mem, recorded *map[id.Path]Result, before func(n int), f f
 		}
 		for name, mode := range crashModes {
 			seeds := 1
-			if mode == vfs.PowerCutSome {
+			if mode == memfs.PowerCutSome {
 				seeds = 3
 			}
 			for seed := range seeds {
@@ -79,7 +80,7 @@ func (s *scenario) on(t testing.TB, cr crashed) *scenario {
 // done again to its end, with nothing left over and nothing given back without reason.
 func TestCrashAnywhere(t *testing.T) {
 	t.Parallel()
-	for name, o := range map[string]vfs.MemOptions{
+	for name, o := range map[string]memfs.Options{
 		"linux": {}, "reused inodes": {ReuseInodes: true}, "no exchange": {NoExchange: true, NoLeases: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -114,7 +115,7 @@ func (s *scenario) afterCrash(t *testing.T, cr crashed) {
 	// Crashes within Recover first: each leaves a disk that Recover can deal with.
 	if strings.HasPrefix(cr.label, "kill") {
 		again := *s
-		inner := cr.mem.Crash(vfs.Kill, 0)
+		inner := cr.mem.Crash(memfs.Kill, 0)
 		w := &world{t: t, mem: inner, fs: inner, user: inner.Plain(), store: newStore()}
 		w.bytes = s.bytes
 		w.restart()
@@ -186,7 +187,7 @@ func allPaths(trees ...map[id.Path]string) []id.Path {
 // bytes are still there after Recover and Sweep.
 func TestCrashInRace(t *testing.T) {
 	t.Parallel()
-	for name, o := range map[string]vfs.MemOptions{"linux": {}, "no exchange": {NoExchange: true, NoLeases: true}} {
+	for name, o := range map[string]memfs.Options{"linux": {}, "no exchange": {NoExchange: true, NoLeases: true}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			stride, n := 61, 0
@@ -205,20 +206,20 @@ func TestCrashInRace(t *testing.T) {
 	}
 }
 
-func crashInRace(t *testing.T, o vfs.MemOptions, action string, p id.Path, at int) {
+func crashInRace(t *testing.T, o memfs.Options, action string, p id.Path, at int) {
 	s := newScenario(t, o)
 	staged, err := s.x.Stage(context.Background(), s.items)
 	s.must(err)
 	n, wrote := 0, false
 	var all []crashed
-	s.mem.Hook(func(c vfs.Call) error {
+	s.mem.Hook(func(c memfs.Call) error {
 		if n == at {
-			_, wrote = actions[action](s.user.(*vfs.Mem), p)
+			_, wrote = actions[action](s.user.(*memfs.FS), p)
 		}
 		n++
 		// The moments until the race has been dealt with are the interesting ones.
 		if c.Op.Changes() && wrote && n < at+12 {
-			all = append(all, crashed{mem: s.mem.Crash(vfs.Kill, 0), label: fmt.Sprintf("%s %s at %d, killed before %d: %v", action, p, at, n-1, c), wrote: true})
+			all = append(all, crashed{mem: s.mem.Crash(memfs.Kill, 0), label: fmt.Sprintf("%s %s at %d, killed before %d: %v", action, p, at, n-1, c), wrote: true})
 		}
 		return nil
 	})
@@ -237,7 +238,7 @@ func TestErrorAnywhere(t *testing.T) {
 	t.Parallel()
 	for _, cause := range []error{syscall.EIO, syscall.ENOSPC} {
 		for at := 1; ; at++ {
-			s := newScenario(t, vfs.MemOptions{})
+			s := newScenario(t, memfs.Options{})
 			staged, err := s.x.Stage(context.Background(), s.items)
 			s.must(err)
 			ops := s.mem.Ops()
@@ -284,7 +285,7 @@ func TestErrorAnywhere(t *testing.T) {
 func TestCrashWithReadOnlyDirectory(t *testing.T) {
 	t.Parallel()
 	type entries map[id.Path]meta.Entry
-	w := newWorld(t, vfs.MemOptions{})
+	w := newWorld(t, memfs.Options{})
 	f := w.file("x", 0o644, 1)
 	for name, tc := range map[string]struct {
 		old, want entries
@@ -304,7 +305,7 @@ func TestCrashWithReadOnlyDirectory(t *testing.T) {
 		for _, noExchange := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s/no exchange %v", name, noExchange), func(t *testing.T) {
 				t.Parallel()
-				w := newWorld(t, vfs.MemOptions{EnforceModes: true, NoExchange: noExchange})
+				w := newWorld(t, memfs.Options{EnforceModes: true, NoExchange: noExchange})
 				w.file("x", 0o644, 1)
 				s := &scenario{world: w, old: tc.old, want: tc.want, moves: tc.moves}
 				for _, p := range (&model{entries: s.old}).paths(false) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/testutil/golden"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -103,7 +104,7 @@ func (w *world) put(p id.Path, b []byte) {
 // and by the stored intents, and given to the Keeper as what it was.
 func TestGoldenKept(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, vfs.MemOptions{})
+	w := newWorld(t, memfs.Options{})
 	w.must(w.user.Mkdir(".lockstep/tmp", 0o700))
 	w.must(w.user.Mkdir(".lockstep/kept", 0o700))
 	w.put(".lockstep/kept/0123456789abcdef.batch", storedIntents(t))
@@ -137,7 +138,7 @@ func TestGoldenKept(t *testing.T) {
 // is in the directory of the stages.
 func TestGoldenNames(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, vfs.MemOptions{})
+	w := newWorld(t, memfs.Options{})
 	e, to := w.file("old", 0o644, 1), w.file("new", 0o644, 2)
 	w.make("f", e)
 	w.restart()

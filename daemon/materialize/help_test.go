@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -20,7 +21,7 @@ import (
 // world is a folder's disk, its content store and its executor under test.
 type world struct {
 	t    testing.TB
-	mem  *vfs.Mem // nil on the real filesystem
+	mem  *memfs.FS // nil on the real filesystem
 	fs   vfs.FS
 	x    *Executor
 	user vfs.FS // the user's own programs
@@ -114,8 +115,8 @@ func (s *store) Returned(ctx context.Context, k Kept, h vfs.Handle) error {
 	return s.keepErr
 }
 
-func newWorld(t testing.TB, o vfs.MemOptions) *world {
-	mem := vfs.NewMem(o)
+func newWorld(t testing.TB, o memfs.Options) *world {
+	mem := memfs.New(o)
 	w := &world{t: t, mem: mem, fs: mem, user: mem.Plain(), store: newStore()}
 	w.must(w.user.Mkdir(reserved, 0o755))
 	w.must(w.user.SyncAll())

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -36,7 +37,7 @@ func TestLeftoversAreUsed(t *testing.T) {
 	for _, how := range []string{"end", "crash", "damage", "twice"} {
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()
-			w := newWorld(t, vfs.MemOptions{EnforceModes: true})
+			w := newWorld(t, memfs.Options{EnforceModes: true})
 			want := map[id.Path]meta.Entry{"d": dirEntry(0o755), "d/e": dirEntry(0o500), "f": w.file("top", 0o400, 3)}
 			for i := range 300 {
 				want[id.Path(fmt.Sprintf("d/%03d", i))] = w.file(strings.Repeat(fmt.Sprint(i, " "), 2<<10), 0o444, 5)
@@ -80,7 +81,7 @@ func TestLeftoversAreUsed(t *testing.T) {
 // TestLeftoversMakeRoom: where the disk is full, they go first.
 func TestLeftoversMakeRoom(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, vfs.MemOptions{Capacity: 10_000})
+	w := newWorld(t, memfs.Options{Capacity: 10_000})
 	w.must(w.x.Recover(context.Background()))
 	w.must(w.user.Mkdir(tmpDir+"/left-1", 0o700))
 	h, err := w.user.Create(tmpDir+"/left-1/0", 0o600)
@@ -95,7 +96,7 @@ func TestLeftoversMakeRoom(t *testing.T) {
 // TestBigStageIsGoneOnWith: in place, unless the user has another name of it.
 func TestBigStageIsGoneOnWith(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, vfs.MemOptions{})
+	w := newWorld(t, memfs.Options{})
 	w.must(w.x.Recover(context.Background()))
 	seen := &oldSeen{store: w.store}
 	w.x.opts.Content = seen
@@ -120,7 +121,7 @@ func TestBigStageIsGoneOnWith(t *testing.T) {
 // is missing, and for want of space, but not while it is in use.
 func TestBigStageOfAReplacedVersionGoes(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, vfs.MemOptions{})
+	w := newWorld(t, memfs.Options{})
 	w.must(w.x.Recover(context.Background()))
 	old, now := w.file(strings.Repeat("o", bigFile), 0o640, 7), w.file(strings.Repeat("n", bigFile), 0o640, 8)
 	w.missing[old.Content] = true
@@ -146,7 +147,7 @@ func TestBigStageOfAReplacedVersionGoes(t *testing.T) {
 
 func TestBigStageOfAReplacedVersionMakesRoom(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, vfs.MemOptions{Capacity: 3 * bigFile / 2})
+	w := newWorld(t, memfs.Options{Capacity: 3 * bigFile / 2})
 	w.must(w.x.Recover(context.Background()))
 	old, now := w.file(strings.Repeat("o", bigFile), 0o640, 7), w.file(strings.Repeat("n", bigFile), 0o640, 8)
 	h, err := w.fs.Create(bigPath(old.Content), 0o600)
@@ -161,7 +162,7 @@ func TestBigStageOfAReplacedVersionMakesRoom(t *testing.T) {
 // A big file whose stage was cut short needs only the room for the rest of it.
 func TestRestOfABigStageFits(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, vfs.MemOptions{Capacity: bigFile + bigFile/4})
+	w := newWorld(t, memfs.Options{Capacity: bigFile + bigFile/4})
 	w.must(w.x.Recover(context.Background()))
 	big := w.file(strings.Repeat("b", bigFile), 0o640, 7)
 	h, err := w.fs.Create(bigPath(big.Content), 0o600)
@@ -177,7 +178,7 @@ func TestRestOfABigStageFits(t *testing.T) {
 func TestDiskErrorsAreTold(t *testing.T) {
 	t.Parallel()
 	for _, to := range []string{string(keptDir) + "/" + planPrefix + "*", string(tmpDir) + "/" + planPrefix + "*/*"} {
-		w := newWorld(t, vfs.MemOptions{})
+		w := newWorld(t, memfs.Options{})
 		text := strings.Repeat("new ", 2<<10)
 		was, want := map[id.Path]meta.Entry{"f": w.file("old", 0o644, 1)}, map[id.Path]meta.Entry{"f": w.file(text, 0o644, 2)}
 		w.must(w.x.Recover(context.Background()))
@@ -191,7 +192,7 @@ func TestDiskErrorsAreTold(t *testing.T) {
 		w.must(w.x.Recover(context.Background()))
 		var said strings.Builder
 		w.x.log = slog.New(slog.NewTextHandler(&said, nil))
-		w.mem.Fail(vfs.OpRename, to, 1, syscall.EIO)
+		w.mem.Fail(memfs.OpRename, to, 1, syscall.EIO)
 		w.allDone(w.run(w.diff(was, want, nil)))
 		sameTree(t, tree(t, w.user), w.wanted(want))
 		if !strings.Contains(said.String(), syscall.EIO.Error()) {

@@ -10,12 +10,13 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
 // memories are the systems on which a commit is killed.
-var memories = map[string]vfs.MemOptions{
+var memories = map[string]memfs.Options{
 	"mem": {EnforceModes: true}, "mem without exchange and leases": {EnforceModes: true, NoExchange: true, NoLeases: true},
 }
 
@@ -23,7 +24,7 @@ var memories = map[string]vfs.MemOptions{
 type dead struct {
 	did   []event // before
 	at    seen    // the window in which it was killed
-	mem   *vfs.Mem
+	mem   *memfs.FS
 	marks []mark
 	texts int // that he had written; see person.next
 }
@@ -34,14 +35,14 @@ func (k dead) String() string {
 
 // killed has a commit killed in each window, and returns the disks.
 func (m *matrix) killed(r race) (all []dead) {
-	mem := vfs.NewMem(memories[r.system])
+	mem := memfs.New(memories[r.system])
 	d := memDisk(m.t, mem.Root())
 	m.store.forgets()
 	w := onDisk(labelled{m.t, r.String()}, m.store, d, &world{mem: mem, fs: mem})
 	u := &person{disk: d, t: w.t}
 	items := w.starts(r.change)
 	m.arm(u, r.events, func(at seen) {
-		all = append(all, dead{r.events, at, mem.Crash(vfs.Kill, 0), slices.Clone(u.marks), u.n})
+		all = append(all, dead{r.events, at, mem.Crash(memfs.Kill, 0), slices.Clone(u.marks), u.n})
 	})
 	defer failpoint.Reset()
 	s, err := w.x.Stage(context.Background(), items)
@@ -54,7 +55,7 @@ func (m *matrix) killed(r race) (all []dead) {
 // windows that were open.
 func (m *matrix) recovers(r race, k dead) []seen {
 	m.races++
-	mem := k.mem.Crash(vfs.Kill, 0)
+	mem := k.mem.Crash(memfs.Kill, 0)
 	d := memView(mem.Root())
 	m.store.forgets()
 	w := &world{t: labelled{m.t, fmt.Sprintf("%v, then %v", k, r)}, mem: mem, fs: mem, user: d.in, store: m.store}

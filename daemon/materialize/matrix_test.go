@@ -15,6 +15,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -165,7 +166,7 @@ var systems = map[string]func(t testing.TB, s *store) (*world, disk){
 
 func inMem(name string) func(t testing.TB, s *store) (*world, disk) {
 	return func(t testing.TB, s *store) (*world, disk) {
-		m := vfs.NewMem(memories[name])
+		m := memfs.New(memories[name])
 		d := memDisk(t, m.Root())
 		return onDisk(t, s, d, &world{mem: m, fs: m}), d
 	}
@@ -173,14 +174,14 @@ func inMem(name string) func(t testing.TB, s *store) (*world, disk) {
 
 // memDisk is the disk of a person in memory, where outside is a directory that no change
 // concerns.
-func memDisk(t testing.TB, m *vfs.Mem) disk {
+func memDisk(t testing.TB, m *memfs.FS) disk {
 	if err := errors.Join(m.Mkdir("out", 0o755), m.Mkdir("out/p", 0o755), m.Mkdir("out/q", 0o755)); err != nil {
 		t.Fatal(err)
 	}
 	return memView(m)
 }
 
-func memView(m *vfs.Mem) disk {
+func memView(m *memfs.FS) disk {
 	return disk{
 		in: m, out: m, prefix: "out", target: "out", wait: func() {}, ready: func() {}, done: func() {},
 		open:   func(p id.Path) (writer, error) { return m.OpenWriter(p) },

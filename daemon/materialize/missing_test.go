@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -17,7 +18,7 @@ import (
 // committed, half written (B08).
 func TestCrashWithMissingContent(t *testing.T) {
 	t.Parallel()
-	for name, o := range map[string]vfs.MemOptions{
+	for name, o := range map[string]memfs.Options{
 		"linux": {}, "reused inodes": {ReuseInodes: true}, "no exchange": {NoExchange: true, NoLeases: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -65,7 +66,7 @@ func TestCrashWithMissingContent(t *testing.T) {
 // not fail, now and at each start, for the lack of it; his bytes are given back.
 func TestRecoverWithoutTheDirectory(t *testing.T) {
 	t.Parallel()
-	for name, o := range map[string]vfs.MemOptions{"linux": {}, "no exchange": {NoExchange: true, NoLeases: true}} {
+	for name, o := range map[string]memfs.Options{"linux": {}, "no exchange": {NoExchange: true, NoLeases: true}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			tried := 0
@@ -75,13 +76,13 @@ func TestRecoverWithoutTheDirectory(t *testing.T) {
 				s.must(err)
 				n, wrote := 0, false
 				var all []crashed
-				s.mem.Hook(func(c vfs.Call) error {
+				s.mem.Hook(func(c memfs.Call) error {
 					if n == at {
-						_, wrote = actions["replace"](s.user.(*vfs.Mem), "d/x")
+						_, wrote = actions["replace"](s.user.(*memfs.FS), "d/x")
 					}
 					n++
 					if c.Op.Changes() && wrote && n < at+12 {
-						all = append(all, crashed{mem: s.mem.Crash(vfs.Kill, 0), label: fmt.Sprintf("at %d, killed before %d: %v", at, n-1, c)})
+						all = append(all, crashed{mem: s.mem.Crash(memfs.Kill, 0), label: fmt.Sprintf("at %d, killed before %d: %v", at, n-1, c)})
 					}
 					return nil
 				})

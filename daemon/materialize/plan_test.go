@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -242,7 +243,7 @@ func (m *model) moves(to *model) map[id.Path]id.Path {
 func TestAnyTreeToAnyTree(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
-		w := newWorld(t, vfs.MemOptions{
+		w := newWorld(t, memfs.Options{
 			EnforceModes: rapid.Bool().Draw(rt, "modes"), NoExchange: rapid.Bool().Draw(rt, "noexchange"),
 			NoLeases: rapid.Bool().Draw(rt, "noleases"), Umask: 0o077,
 		})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -24,7 +25,7 @@ type scenario struct {
 
 const old = "old bytes of the file "
 
-func newScenario(t testing.TB, o vfs.MemOptions) *scenario {
+func newScenario(t testing.TB, o memfs.Options) *scenario {
 	w := newWorld(t, o)
 	f := func(name string) meta.Entry { return w.file(old+name, 0o644, 1000) }
 	g := func(name string) meta.Entry { return w.file("new bytes of "+name, 0o600, 2000) }
@@ -53,11 +54,11 @@ const userBytes = "USERBYTES"
 
 // actions are what a user may do to a path at any moment. Each reports whether it
 // put userBytes somewhere. They never block.
-var actions = map[string]func(m *vfs.Mem, p id.Path) (end func(), wrote bool){
-	"replace": func(m *vfs.Mem, p id.Path) (func(), bool) {
+var actions = map[string]func(m *memfs.FS, p id.Path) (end func(), wrote bool){
+	"replace": func(m *memfs.FS, p id.Path) (func(), bool) {
 		return nil, userFile(m, "usertmp") && m.Rename("usertmp", p, vfs.Replace) == nil
 	},
-	"write": func(m *vfs.Mem, p id.Path) (func(), bool) {
+	"write": func(m *memfs.FS, p id.Path) (func(), bool) {
 		w, err := m.OpenWriter(p)
 		if err != nil {
 			return nil, false
@@ -66,32 +67,32 @@ var actions = map[string]func(m *vfs.Mem, p id.Path) (end func(), wrote bool){
 		w.Close()
 		return nil, true
 	},
-	"open": func(m *vfs.Mem, p id.Path) (func(), bool) {
+	"open": func(m *memfs.FS, p id.Path) (func(), bool) {
 		w, err := m.OpenWriter(p)
 		if err != nil {
 			return nil, false
 		}
 		return func() { w.WriteAt([]byte(userBytes), 0); w.Close() }, true
 	},
-	"delete": func(m *vfs.Mem, p id.Path) (func(), bool) { _ = removeAll(m, p); return nil, false },
-	"create": func(m *vfs.Mem, p id.Path) (func(), bool) { return nil, userFile(m, p) },
-	"directory": func(m *vfs.Mem, p id.Path) (func(), bool) {
+	"delete": func(m *memfs.FS, p id.Path) (func(), bool) { _ = removeAll(m, p); return nil, false },
+	"create": func(m *memfs.FS, p id.Path) (func(), bool) { return nil, userFile(m, p) },
+	"directory": func(m *memfs.FS, p id.Path) (func(), bool) {
 		_ = removeAll(m, p)
 		return nil, m.Mkdir(p, 0o755) == nil && userFile(m, p.Join("mine"))
 	},
-	"child": func(m *vfs.Mem, p id.Path) (func(), bool) { return nil, userFile(m, p.Join("mine")) },
-	"away": func(m *vfs.Mem, p id.Path) (func(), bool) {
+	"child": func(m *memfs.FS, p id.Path) (func(), bool) { return nil, userFile(m, p.Join("mine")) },
+	"away": func(m *memfs.FS, p id.Path) (func(), bool) {
 		_ = m.Rename(p, "away", vfs.NoReplace)
 		return nil, false
 	},
-	"symlink": func(m *vfs.Mem, p id.Path) (func(), bool) {
+	"symlink": func(m *memfs.FS, p id.Path) (func(), bool) {
 		_ = m.Rename(p, "away", vfs.NoReplace)
 		_ = m.Symlink("out", p)
 		return nil, false
 	},
 }
 
-func userFile(m *vfs.Mem, p id.Path) bool {
+func userFile(m *memfs.FS, p id.Path) bool {
 	h, err := m.Create(p, 0o644)
 	if err != nil {
 		return false
@@ -105,7 +106,7 @@ func userFile(m *vfs.Mem, p id.Path) bool {
 // hidden behind a recorded stat, and nothing else is touched.
 func TestRaces(t *testing.T) {
 	t.Parallel()
-	for name, o := range map[string]vfs.MemOptions{
+	for name, o := range map[string]memfs.Options{
 		"linux": {}, "reused inodes": {ReuseInodes: true}, "no leases": {NoLeases: true}, "no exchange": {NoExchange: true, NoLeases: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -133,17 +134,17 @@ func TestRaces(t *testing.T) {
 var racePaths = []id.Path{"f", "g", "h", "d", "d/x", "d/y", "m", "n", "p", "p/q", "r", "r/q", "s1", "s2", "k", "k/z", "j", "j/a", "l", "t"}
 
 // oneRace reports whether the commit has an operation number at.
-func oneRace(t *testing.T, o vfs.MemOptions, action string, p id.Path, at int) bool {
+func oneRace(t *testing.T, o memfs.Options, action string, p id.Path, at int) bool {
 	s := newScenario(t, o)
 	staged, err := s.x.Stage(context.Background(), s.items)
 	s.must(err)
 	n, wrote := 0, false
 	var end func()
-	var op vfs.Call
-	s.mem.Hook(func(c vfs.Call) error {
+	var op memfs.Call
+	s.mem.Hook(func(c memfs.Call) error {
 		if n == at {
 			op = c
-			end, wrote = actions[action](s.user.(*vfs.Mem), p)
+			end, wrote = actions[action](s.user.(*memfs.FS), p)
 		}
 		n++
 		return nil
@@ -232,7 +233,7 @@ func (s *scenario) check(res map[id.Path]Result, wrote bool) {
 func TestOpenForWriting(t *testing.T) {
 	t.Parallel()
 	for _, p := range []id.Path{"f", "g", "d/x", "m", "s1", "k", "t"} {
-		s := newScenario(t, vfs.MemOptions{})
+		s := newScenario(t, memfs.Options{})
 		wr, err := s.mem.OpenWriter(p)
 		s.must(err)
 		res := s.run(s.items)
@@ -263,7 +264,7 @@ func indexOf(items []Item, p id.Path) int {
 // TestOutsideRootOfParent: a parent that becomes a symlink is never followed.
 func TestParentBecomesSymlink(t *testing.T) {
 	t.Parallel()
-	s := newScenario(t, vfs.MemOptions{})
+	s := newScenario(t, memfs.Options{})
 	staged, err := s.x.Stage(context.Background(), s.items)
 	s.must(err)
 	s.must(s.user.Rename("d", "away", vfs.NoReplace))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -30,7 +31,7 @@ func realWorld(t testing.TB, dir string) *world {
 // TestOnRealFilesystem runs every sort of step on the real filesystem.
 func TestOnRealFilesystem(t *testing.T) {
 	t.Parallel()
-	mem := newScenario(t, vfs.MemOptions{})
+	mem := newScenario(t, memfs.Options{})
 	w := realWorld(t, t.TempDir())
 	w.bytes = mem.bytes
 	for _, p := range (&model{entries: mem.old}).paths(false) {

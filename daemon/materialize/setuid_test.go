@@ -4,14 +4,14 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
 // An entry can carry setuid and setgid bits if an older or malicious node committed it.
 func TestSetuidAndSetgidAreNeverInstalled(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, vfs.MemOptions{})
+	w := newWorld(t, memfs.Options{})
 	before := map[id.Path]meta.Entry{
 		"chmod":    w.file("same", 0o644, 1),
 		"replaced": w.file("old", 0o644, 1),

@@ -9,7 +9,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -17,7 +17,7 @@ import (
 // was recorded, and the stage that was not used is no change of the user's.
 func TestKeptByItsRecordedName(t *testing.T) {
 	for _, point := range []string{"materialize/recorded", ""} {
-		w := newWorld(t, vfs.MemOptions{})
+		w := newWorld(t, memfs.Options{})
 		old, want := map[id.Path]meta.Entry{}, map[id.Path]meta.Entry{}
 		for _, p := range []id.Path{"f", "g"} {
 			old[p], want[p] = w.file("old "+string(p), 0o644, 1), w.file("new "+string(p), 0o644, 2)

@@ -12,13 +12,14 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
 func TestMissingContent(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, vfs.MemOptions{})
+	w := newWorld(t, memfs.Options{})
 	gone := w.file("nobody has it", 0o644, 1)
 	w.missing[gone.Content] = true
 	w.make("old", w.file("old", 0o644, 1))
@@ -39,7 +40,7 @@ func TestMissingContent(t *testing.T) {
 
 func TestNoSpace(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, vfs.MemOptions{Capacity: 1000})
+	w := newWorld(t, memfs.Options{Capacity: 1000})
 	items := []Item{{Path: "f", Want: w.file(strings.Repeat("x", 2000), 0o644, 1)}}
 	_, err := w.x.Stage(context.Background(), items)
 	var full *NoSpaceError
@@ -52,7 +53,7 @@ func TestNoSpace(t *testing.T) {
 // TestNoSpaceForSizesThatWrap: what another member says of its files adds up to nothing in 64 bits.
 func TestNoSpaceForSizesThatWrap(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, vfs.MemOptions{Capacity: 1000})
+	w := newWorld(t, memfs.Options{Capacity: 1000})
 	var items []Item
 	for i := range 4 {
 		e := w.file(fmt.Sprint(i), 0o644, 1)
@@ -69,8 +70,8 @@ func TestNoSpaceForSizesThatWrap(t *testing.T) {
 // TestDiskFullWhileStaging: the disk fills up although there was space before.
 func TestDiskFullWhileStaging(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, vfs.MemOptions{})
-	w.mem.Fail(vfs.OpWrite, "", 2, errNoSpace)
+	w := newWorld(t, memfs.Options{})
+	w.mem.Fail(memfs.OpWrite, "", 2, errNoSpace)
 	_, err := w.x.Stage(context.Background(), []Item{
 		{Path: "a", Want: w.file("a", 0o644, 1)}, {Path: "b", Want: w.file("b", 0o644, 1)},
 	})
@@ -83,9 +84,9 @@ func TestDiskFullWhileStaging(t *testing.T) {
 
 func TestSyncFailureStopsStage(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, vfs.MemOptions{})
-	w.mem.Fail(vfs.OpSync, "", 1, nil)
-	if _, err := w.x.Stage(context.Background(), []Item{{Path: "a", Want: w.file("a", 0o644, 1)}}); !errors.Is(err, vfs.ErrInjected) {
+	w := newWorld(t, memfs.Options{})
+	w.mem.Fail(memfs.OpSync, "", 1, nil)
+	if _, err := w.x.Stage(context.Background(), []Item{{Path: "a", Want: w.file("a", 0o644, 1)}}); !errors.Is(err, memfs.ErrInjected) {
 		t.Fatalf("got %v", err)
 	}
 	w.mem.ClearFaults()
@@ -110,7 +111,7 @@ func (o *oldSeen) Fill(ctx context.Context, reqs []FillRequest) []error {
 // TestBigStageSurvives: a big file's stage is found by a restart, whole or not.
 func TestBigStageSurvives(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, vfs.MemOptions{})
+	w := newWorld(t, memfs.Options{})
 	seen := &oldSeen{store: w.store}
 	restart := func() {
 		w.restart()
@@ -144,7 +145,7 @@ func TestBigStageSurvives(t *testing.T) {
 // with what it replaces.
 func TestBigStageBeginsAsAClone(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, vfs.MemOptions{})
+	w := newWorld(t, memfs.Options{})
 	seen := &oldSeen{store: w.store}
 	w.x.opts.Content = seen
 	old, now := w.file(strings.Repeat("o", bigFile+1), 0o640, 7), w.file(strings.Repeat("n", bigFile+2), 0o640, 8)
@@ -161,7 +162,7 @@ func TestBigStageBeginsAsAClone(t *testing.T) {
 // TestManyFiles: from groupSync files on there is one sync for all.
 func TestManyFiles(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, vfs.MemOptions{EnforceModes: true, Umask: 0o077})
+	w := newWorld(t, memfs.Options{EnforceModes: true, Umask: 0o077})
 	want := map[id.Path]meta.Entry{}
 	for d := range 20 {
 		dir := id.Path(fmt.Sprintf("dir%d", d))
@@ -172,7 +173,7 @@ func TestManyFiles(t *testing.T) {
 	}
 	w.allDone(w.run(w.diff(nil, want, nil)))
 	sameTree(t, tree(t, w.user), w.wanted(want))
-	if n := w.mem.OpCount(vfs.OpSync) + w.mem.OpCount(vfs.OpSyncDir); n > 30 { // the read-only directories one by one, no files
+	if n := w.mem.OpCount(memfs.OpSync) + w.mem.OpCount(memfs.OpSyncDir); n > 30 { // the read-only directories one by one, no files
 		t.Errorf("%d syncs of single files or directories", n)
 	}
 	// All of them replaced: several batches, all names durable.
@@ -183,7 +184,7 @@ func TestManyFiles(t *testing.T) {
 		}
 	}
 	w.allDone(w.run(w.diff(want, next, nil)))
-	sameTree(t, tree(t, w.mem.Crash(vfs.PowerCut, 0)), w.wanted(next))
+	sameTree(t, tree(t, w.mem.Crash(memfs.PowerCut, 0)), w.wanted(next))
 	if n, _ := w.x.KeptFiles(); n != 2000 {
 		t.Errorf("%d files kept", n)
 	}
@@ -195,7 +196,7 @@ func TestManyFiles(t *testing.T) {
 
 func TestConfirm(t *testing.T) {
 	t.Parallel()
-	s := newScenario(t, vfs.MemOptions{})
+	s := newScenario(t, memfs.Options{})
 	staged, err := s.x.Stage(context.Background(), s.items)
 	s.must(err)
 	no := map[id.Path]bool{"f": true, "g": true, "k/z": true, "p/q": true, "s1": true}
@@ -222,7 +223,7 @@ func TestConfirm(t *testing.T) {
 
 func TestCaseOnlyRename(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, vfs.MemOptions{FoldCase: true})
+	w := newWorld(t, memfs.Options{FoldCase: true})
 	old := map[id.Path]meta.Entry{"Dir": dirEntry(0o755), "Dir/x": w.file("x", 0o644, 1), "File": w.file("f", 0o644, 1)}
 	for _, p := range []id.Path{"Dir", "Dir/x", "File"} {
 		w.make(p, old[p])
@@ -236,7 +237,7 @@ func TestCaseOnlyRename(t *testing.T) {
 
 func TestDirectoryWithUsersFileStays(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, vfs.MemOptions{})
+	w := newWorld(t, memfs.Options{})
 	old := map[id.Path]meta.Entry{"d": dirEntry(0o755), "d/x": w.file("x", 0o644, 1), "e": dirEntry(0o755)}
 	for _, p := range []id.Path{"d", "d/x", "e"} {
 		w.make(p, old[p])
@@ -260,7 +261,7 @@ func TestDirectoryWithUsersFileStays(t *testing.T) {
 func TestTimesThatTheDiskDoesNotHold(t *testing.T) {
 	t.Parallel()
 	const first, last = -1 << 31 * int64(time.Second), (1<<31 - 1) * int64(time.Second)
-	w := newWorld(t, vfs.MemOptions{KeptTime: func(ns int64) int64 { return min(max(ns, first), last) }})
+	w := newWorld(t, memfs.Options{KeptTime: func(ns int64) int64 { return min(max(ns, first), last) }})
 	res := w.run([]Item{
 		{Path: "late", Want: w.file("late", 0o644, 4102444800*int64(time.Second))},
 		{Path: "early", Want: w.file("early", 0o644, math.MinInt64)},

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -44,7 +45,7 @@ func (f *failing) Fill(ctx context.Context, reqs []FillRequest) []error {
 // A write that fails in the background, while files are staged, fails their stage.
 func TestWriteThatFailedBeforeTheSync(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, vfs.MemOptions{})
+	w := newWorld(t, memfs.Options{})
 	w.must(w.x.Recover(context.Background()))
 	f := &failing{store: w.store}
 	w.x.opts.Content = f
@@ -63,15 +64,15 @@ func TestWriteThatFailedBeforeTheSync(t *testing.T) {
 // the disk, and sync it the next time without an error.
 func TestBigStageThatCouldNotBeSynced(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, vfs.MemOptions{})
+	w := newWorld(t, memfs.Options{})
 	w.must(w.x.Recover(context.Background()))
 	big := w.file(strings.Repeat("b", bigFile), 0o640, 7)
-	w.mem.Fail(vfs.OpSync, "", 1, nil)
-	if _, err := w.x.Stage(context.Background(), []Item{{Path: "big", Want: big}}); !errors.Is(err, vfs.ErrInjected) {
+	w.mem.Fail(memfs.OpSync, "", 1, nil)
+	if _, err := w.x.Stage(context.Background(), []Item{{Path: "big", Want: big}}); !errors.Is(err, memfs.ErrInjected) {
 		t.Fatalf("got %v", err)
 	}
 	w.mem.ClearFaults()
 	w.allDone(w.run([]Item{{Path: "big", Want: big}}))
-	after := w.mem.Crash(vfs.PowerCut, 0)
+	after := w.mem.Crash(memfs.PowerCut, 0)
 	sameTree(t, tree(t, after), w.wanted(map[id.Path]meta.Entry{"big": big}))
 }

@@ -12,13 +12,14 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
 // one is a folder with the file f, to be replaced.
 func one(t *testing.T) (*world, *Staged) {
-	w := newWorld(t, vfs.MemOptions{})
+	w := newWorld(t, memfs.Options{})
 	was := w.file("old bytes", 0o644, 1)
 	w.make("f", was)
 	w.must(w.user.SyncAll())
@@ -40,8 +41,8 @@ func (w *world) userWrites(p id.Path, text string) {
 // onRename calls f at the nth rename from or to f, before or, with after, when the next operation comes.
 func (w *world) onRename(fs map[int]func()) {
 	n := 0
-	w.mem.Hook(func(c vfs.Call) error {
-		if c.Op == vfs.OpRename && (c.Path == "f" || c.To == "f") {
+	w.mem.Hook(func(c memfs.Call) error {
+		if c.Op == memfs.OpRename && (c.Path == "f" || c.To == "f") {
 			n++
 			if f := fs[n]; f != nil {
 				f()
@@ -77,8 +78,8 @@ func TestReplacedAtOnce(t *testing.T) {
 	t.Parallel()
 	w, s := one(t)
 	done := false
-	w.mem.Hook(func(c vfs.Call) error {
-		if c.Op == vfs.OpLstat && c.Path.Within(keptDir) && !done {
+	w.mem.Hook(func(c memfs.Call) error {
+		if c.Op == memfs.OpLstat && c.Path.Within(keptDir) && !done {
 			done = true
 			w.userWrites("f", userBytes)
 		}
@@ -171,7 +172,7 @@ func TestWrittenTwiceWithinATick(t *testing.T) {
 	t.Parallel()
 	var w *world
 	tick := time.Unix(1767225600, 0).UnixNano()
-	w = newWorld(t, vfs.MemOptions{Now: func() int64 { return tick }})
+	w = newWorld(t, memfs.Options{Now: func() int64 { return tick }})
 	was := w.file("old", 0o644, 1)
 	w.make("f", was)
 	w.allDone(w.run(w.diff(map[id.Path]meta.Entry{"f": was}, map[id.Path]meta.Entry{"f": w.file("new", 0o644, 2)}, nil)))
@@ -233,13 +234,13 @@ func TestKeeperRefuses(t *testing.T) {
 func TestKilledAfterWrongExchange(t *testing.T) {
 	t.Parallel()
 	w, s := one(t)
-	var after *vfs.Mem
-	w.mem.Hook(func(c vfs.Call) error {
+	var after *memfs.FS
+	w.mem.Hook(func(c memfs.Call) error {
 		switch {
-		case c.Op == vfs.OpRename && c.To == "f" && after == nil:
+		case c.Op == memfs.OpRename && c.To == "f" && after == nil:
 			w.userWrites("f", userBytes)
-		case c.Op == vfs.OpLstat && c.Path.Below(keptDir) && after == nil:
-			after = w.mem.Crash(vfs.Kill, 0)
+		case c.Op == memfs.OpLstat && c.Path.Below(keptDir) && after == nil:
+			after = w.mem.Crash(memfs.Kill, 0)
 		}
 		return nil
 	})
@@ -270,7 +271,7 @@ func TestRecordFails(t *testing.T) {
 }
 
 // write writes into the file that is at path.
-func write(t testing.TB, m *vfs.Mem, p id.Path, text string) {
+func write(t testing.TB, m *memfs.FS, p id.Path, text string) {
 	t.Helper()
 	w, err := m.OpenWriter(p)
 	if err != nil {
@@ -285,17 +286,17 @@ func write(t testing.TB, m *vfs.Mem, p id.Path, text string) {
 // down after a crash. Both are kept.
 func TestWritesBeforeAndAfterTheExchange(t *testing.T) {
 	for _, crash := range []bool{false, true} {
-		w := newWorld(t, vfs.MemOptions{NoLeases: true})
+		w := newWorld(t, memfs.Options{NoLeases: true})
 		was := w.file("old bytes", 0o644, 1)
 		w.make("f", was)
 		w.must(w.user.SyncAll())
 		items := w.diff(map[id.Path]meta.Entry{"f": was}, map[id.Path]meta.Entry{"f": w.file("new bytes", 0o644, 2)}, nil)
 		s, err := w.x.Stage(context.Background(), items)
 		w.must(err)
-		var dead *vfs.Mem
+		var dead *memfs.FS
 		failpoint.Set("materialize/before-exchange", func() error { write(t, w.mem, "f", "FIRST"); return nil })
 		failpoint.Set("materialize/exchanged", func() error {
-			if dead = w.mem.Crash(vfs.Kill, 0); !crash {
+			if dead = w.mem.Crash(memfs.Kill, 0); !crash {
 				write(t, w.mem, "f", "SECOND")
 			}
 			return nil
@@ -342,8 +343,8 @@ func TestNothingIsSettledHalfWay(t *testing.T) {
 func TestNoRoomForIntents(t *testing.T) {
 	t.Parallel()
 	w, s := one(t)
-	w.mem.Hook(func(c vfs.Call) error {
-		if c.Op == vfs.OpWrite && strings.Contains(string(c.Path), intentsPrefix) {
+	w.mem.Hook(func(c memfs.Call) error {
+		if c.Op == memfs.OpWrite && strings.Contains(string(c.Path), intentsPrefix) {
 			return syscall.ENOSPC
 		}
 		return nil

@@ -9,7 +9,7 @@ import (
 	"github.com/zeebo/blake3"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -91,7 +91,7 @@ func (s *scenario) members() {
 	s.joining = nil
 	if m := s.leaving; m != nil {
 		finish(m.name+" is removed", func(ctx context.Context, p *process) error { return p.dismiss(ctx, m) })
-		s.w.end(m, vfs.Kill, 0)
+		s.w.end(m, memfs.Kill, 0)
 		s.w.forget(m)
 		s.leaving = nil
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
@@ -102,9 +103,9 @@ func TestPowerCut(t *testing.T) {
 					k.does(u)
 					w.quiet()
 					before := w.tree(w.head())
-					mode := vfs.PowerCutSome
+					mode := memfs.PowerCutSome
 					if seed == 0 {
-						mode = vfs.PowerCut
+						mode = memfs.PowerCut
 					}
 					m.off(mode, seed)
 					m.start()
@@ -150,7 +151,7 @@ func TestHeldSinceAPowerCut(t *testing.T) {
 				u := newUser(m)
 				u.do(u.write("a", "one"))
 				w.quiet()
-				m.off(vfs.Kill, 1)
+				m.off(memfs.Kill, 1)
 				time.Sleep(time.Second)
 				u.do(u.write("a", k.left))
 				u.do(m.disk.Plain().SyncAll())
@@ -194,14 +195,14 @@ func TestPowerCutAfterAReplacement(t *testing.T) {
 			w.must(newUser(a).write("a", "one"))
 			w.quiet()
 			time.Sleep(time.Minute) // it is durable by now
-			u, mode := newUser(a), vfs.PowerCutSome
+			u, mode := newUser(a), memfs.PowerCutSome
 			if seed%2 == 0 {
 				w.must(u.write("a", long))
 			} else {
 				w.must(u.save("a", long))
 			}
 			if seed < 2 {
-				mode = vfs.PowerCut
+				mode = memfs.PowerCut
 			}
 			until(b, long)
 			w.must(newUser(b).write("a", "two"))
@@ -233,8 +234,8 @@ func TestWrittenAgainAfterAPowerCut(t *testing.T) {
 		time.Sleep(time.Minute) // it is durable by now
 		u.do(u.write("d/b", "one"))
 		time.Sleep(time.Second)
-		a.off(vfs.PowerCut, 1)
-		a.disk.Fail(vfs.OpWrite, "", 0, syscall.ENOSPC)
+		a.off(memfs.PowerCut, 1)
+		a.disk.Fail(memfs.OpWrite, "", 0, syscall.ENOSPC)
 		a.start()
 		time.Sleep(time.Second)
 		a.disk.ClearFaults()
@@ -257,8 +258,8 @@ func TestWrittenAgainAfterATornOne(t *testing.T) {
 			time.Sleep(time.Minute) // it is durable by now
 			u.do(u.write("a", long))
 			time.Sleep(time.Second)
-			a.off(vfs.PowerCutSome, seed)
-			a.disk.Fail(vfs.OpWrite, "", 0, syscall.ENOSPC)
+			a.off(memfs.PowerCutSome, seed)
+			a.disk.Fail(memfs.OpWrite, "", 0, syscall.ENOSPC)
 			a.start()
 			time.Sleep(time.Second)
 			a.disk.ClearFaults()
@@ -298,7 +299,7 @@ func TestMadeAfterAPowerCut(t *testing.T) {
 				time.Sleep(time.Minute) // it is durable by now
 				u.do(k.last(u))
 				time.Sleep(time.Second)
-				m.off(vfs.PowerCut, 1)
+				m.off(memfs.PowerCut, 1)
 				time.Sleep(time.Minute)
 				if st, err := m.disk.Plain().Lstat("d"); err == nil && st.Kind == vfs.File {
 					u.do(u.remove("d"))
@@ -327,10 +328,10 @@ func TestPowerCutAfterAnothersRename(t *testing.T) {
 			time.Sleep(time.Minute) // it is durable by now
 			u.do(u.write("a", "new"))
 			time.Sleep(500 * time.Millisecond)
-			a.disk.Fail(vfs.OpSync, "", 1, syscall.EIO)
+			a.disk.Fail(memfs.OpSync, "", 1, syscall.EIO)
 			w.must(newUser(b).rename("a", "b"))
 			time.Sleep(500 * time.Millisecond)
-			a.off(vfs.PowerCut, seed)
+			a.off(memfs.PowerCut, seed)
 			a.start()
 			w.quiet()
 			if got, _ := read(b.disk.Root(), "b"); got != "new" {
@@ -352,9 +353,9 @@ func TestPowerCutAfterARenameOfWhatWasReceived(t *testing.T) {
 			v.do(errors.Join(v.rename("a", "c"), v.rename("dir", "other")))
 			w.quiet()
 			before := w.tree(w.head())
-			mode := vfs.PowerCutSome
+			mode := memfs.PowerCutSome
 			if seed == 0 {
-				mode = vfs.PowerCut
+				mode = memfs.PowerCut
 			}
 			v.m.off(mode, seed)
 			v.m.start()
@@ -377,7 +378,7 @@ func TestDirectoryModeLostToAPowerCut(t *testing.T) {
 		time.Sleep(time.Minute) // it is durable by now
 		u.do(m.disk.Plain().Chmod("d", 0o700))
 		time.Sleep(time.Second)
-		m.off(vfs.PowerCut, 1)
+		m.off(memfs.PowerCut, 1)
 		time.Sleep(time.Minute)
 		u.do(u.write("d/b", "two"))
 		m.start()
@@ -399,7 +400,7 @@ func TestAttributesAfterAPowerCut(t *testing.T) {
 		u.do(errors.Join(u.write("d/a", "one"), u.write("touched", "two"), u.write("edited", "three")))
 		time.Sleep(time.Second) // committed, and not firm
 		u.do(m.disk.Plain().SyncAll())
-		m.off(vfs.PowerCut, 1)
+		m.off(memfs.PowerCut, 1)
 		time.Sleep(time.Minute)
 		f := m.disk.Plain()
 		u.do(errors.Join(u.write("edited", "four"), f.Chmod("edited", 0o700), f.Chmod("d/a", 0o700), f.Chmod("d", 0o700), f.SetMTime("touched", 5e9)))

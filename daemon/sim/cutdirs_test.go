@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 )
 
 // the node is alone: it comes to the new name.
@@ -21,11 +21,11 @@ func TestRenamedAfterAPowerCut(t *testing.T) {
 		w.quiet()
 		time.Sleep(time.Minute) // it is durable by now
 		for _, m := range others {
-			m.off(vfs.Kill, 1)
+			m.off(memfs.Kill, 1)
 		}
 		u.do(u.save("d/b", "two")) // queued, and its file not synced
 		time.Sleep(time.Second)
-		a.off(vfs.PowerCut, 1)
+		a.off(memfs.PowerCut, 1)
 		a.start()
 		time.Sleep(time.Second)
 		if got, _ := read(a.disk.Root(), "d/b"); got != "one" {
@@ -60,7 +60,7 @@ func TestRenamedAndBackWhileOff(t *testing.T) {
 			time.Sleep(time.Second)
 			m.start()
 			time.Sleep(time.Duration(seed/4+1) * 500 * time.Millisecond)
-			m.off(vfs.PowerCutSome, seed)
+			m.off(memfs.PowerCutSome, seed)
 			m.start()
 			w.quiet()
 			if got, _ := read(m.disk.Root(), "d/b"); got != "one" {
@@ -79,7 +79,7 @@ func TestDirectoryLostToAPowerCut(t *testing.T) {
 		u.do(u.write("c/a", "one"))
 		w.quiet()
 		time.Sleep(time.Minute) // it is durable by now
-		m.disk.Fail(vfs.OpSyncDir, "c", 1, syscall.EIO)
+		m.disk.Fail(memfs.OpSyncDir, "c", 1, syscall.EIO)
 		u.do(u.write("c/d/a", "two"))
 		w.quiet()
 		time.Sleep(time.Minute)
@@ -88,7 +88,7 @@ func TestDirectoryLostToAPowerCut(t *testing.T) {
 		w.quiet()
 		time.Sleep(time.Minute)
 		before := w.tree(w.head())
-		m.off(vfs.PowerCut, 1)
+		m.off(memfs.PowerCut, 1)
 		m.start()
 		w.quiet()
 		if after := w.tree(w.head()); !maps.Equal(before, after) {
@@ -109,7 +109,7 @@ func TestFileForALostDirectory(t *testing.T) {
 			w.quiet()
 			u.do(errors.Join(u.write("d/a", "two"), u.write("d/sub/b", "three")))
 			time.Sleep(time.Second)
-			m.off(vfs.PowerCut, seed)
+			m.off(memfs.PowerCut, seed)
 			u.lost()
 			u.do(u.write("d", "a file"))
 			time.Sleep(time.Duration(seed) * 100 * time.Millisecond)
@@ -134,7 +134,7 @@ func TestPowerCutWhileDirectoriesAreExchanged(t *testing.T) {
 			time.Sleep(time.Minute)
 			u.do(errors.Join(u.rename("p", "aside"), u.rename("q", "p"), u.rename("aside", "q")))
 			time.Sleep(time.Duration(seed) * time.Millisecond / 2)
-			m.off(vfs.PowerCutSome, seed)
+			m.off(memfs.PowerCutSome, seed)
 			m.start()
 			w.quiet()
 			files := 0

@@ -11,13 +11,14 @@ import (
 	pebblefs "github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
 // death is how a node ends in the middle of what it does. Virtual time stands still while it works, so what
 // happens between two moments never ends it there.
 type death struct {
-	mode vfs.CrashMode
+	mode memfs.CrashMode
 	seed uint64
 	// changes is the change of the folder before which it ends, counted from now. 0: it ends
 	// when it has a snapshot of others, and has not restored it.
@@ -63,25 +64,25 @@ func TestEndSeenLate(t *testing.T) {
 	t.Parallel()
 	simulate(t, 1, 3, func(w *world) {
 		m, begun := w.machines[2], time.Now()
-		m.doom(&death{mode: vfs.Kill, changes: 1})
+		m.doom(&death{mode: memfs.Kill, changes: 1})
 		u := newUser(w.machines[0])
 		u.do(u.write("a", "one"))
 		time.Sleep(2 * leftAlone)
 		if d := m.undisturbed(begun); !m.died() || d >= leftAlone {
 			w.failf("it has ended: %v, and has run for %s", m.died(), d)
 		}
-		w.end(m, vfs.Kill, 0)
+		w.end(m, memfs.Kill, 0)
 	})
 }
 
 // end ends a node at once, and its users know.
-func (w *world) end(m *machine, mode vfs.CrashMode, seed uint64) {
+func (w *world) end(m *machine, mode memfs.CrashMode, seed uint64) {
 	for _, u := range w.users {
 		if u.m == m {
 			u.off()
 		}
 	}
-	if mode = m.off(mode, seed); mode == vfs.Kill {
+	if mode = m.off(mode, seed); mode == memfs.Kill {
 		return
 	}
 	for _, u := range w.users {
@@ -92,12 +93,12 @@ func (w *world) end(m *machine, mode vfs.CrashMode, seed uint64) {
 }
 
 // changes is told of each change of the user's files that the node is about to make.
-func (p *process) changes(c vfs.Call) error {
+func (p *process) changes(c memfs.Call) error {
 	if err := p.dies(func(d *death) bool { return d.saved }, true); err != nil {
 		return err
 	}
 	switch c.Op {
-	case vfs.OpRename, vfs.OpUnlink, vfs.OpRmdir, vfs.OpChmod, vfs.OpSetMTime:
+	case memfs.OpRename, memfs.OpUnlink, memfs.OpRmdir, memfs.OpChmod, memfs.OpSetMTime:
 	default:
 		return nil
 	}
@@ -119,12 +120,12 @@ func (p *process) changes(c vfs.Call) error {
 
 // saves has the user save a text where the node is about to change a file, and reports whether he could: a file
 // may have the name already that he writes it under. It fails nothing, for who asks holds the machine's lock.
-func (p *process) saves(c vfs.Call, text string) bool {
+func (p *process) saves(c memfs.Call, text string) bool {
 	at, f := c.Path, p.disk.Plain()
 	if at.Within(id.ReservedName) {
 		at = c.To
 	}
-	if st, err := f.Lstat(at); err != nil || st.Kind != vfs.File || c.Op != vfs.OpRename {
+	if st, err := f.Lstat(at); err != nil || st.Kind != vfs.File || c.Op != memfs.OpRename {
 		return false
 	}
 	tmp := at + ".new~"
@@ -165,9 +166,9 @@ func (p *process) dies(now func(*death) bool, folder bool) error {
 }
 
 // kept is what a home disk keeps.
-func kept(mode vfs.CrashMode, seed uint64) pebblefs.CrashCloneCfg {
+func kept(mode memfs.CrashMode, seed uint64) pebblefs.CrashCloneCfg {
 	c := pebblefs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(seed, 2))}
-	if mode != vfs.Kill {
+	if mode != memfs.Kill {
 		c.UnsyncedDataPercent = 0
 	}
 	return c
@@ -208,7 +209,7 @@ func (s *scenario) doom() {
 	m := s.w.machines[s.more.IntN(len(s.w.machines))]
 	d := &death{seed: s.more.Uint64(), changes: s.more.IntN(5)}
 	if d.changes > 0 {
-		d.mode = []vfs.CrashMode{vfs.Kill, vfs.PowerCut, vfs.PowerCutSome}[s.more.IntN(3)]
+		d.mode = []memfs.CrashMode{memfs.Kill, memfs.PowerCut, memfs.PowerCutSome}[s.more.IntN(3)]
 		s.w.tell("%s is to end (%d) before it changes its folder for the %dth time from now", m.name, d.mode, d.changes)
 	} else {
 		s.w.tell("%s is to be killed when it has a snapshot of others", m.name)
@@ -221,7 +222,7 @@ func (s *scenario) bury() {
 	for _, m := range s.w.machines {
 		if m.died() {
 			s.w.tell("%s has ended in the middle of what it did", m.name)
-			s.w.end(m, vfs.Kill, 0)
+			s.w.end(m, memfs.Kill, 0)
 		}
 	}
 }

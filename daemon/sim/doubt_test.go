@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 )
 
 // The disk fails to write a file, and says so once. What it has lost is no edit when that shows: whatever name the file has
@@ -23,7 +23,7 @@ func TestSyncFailedLongBefore(t *testing.T) {
 				u.do(errors.Join(u.write("f", "one"), u.write("d/g", "other")))
 				w.quiet()
 				time.Sleep(time.Minute) // it is durable by now
-				a.disk.Fail(vfs.OpSync, "f", 1, syscall.EIO)
+				a.disk.Fail(memfs.OpSync, "f", 1, syscall.EIO)
 				u.do(u.write("f", "the second"))
 				time.Sleep(time.Minute)
 				at := id.Path("f")
@@ -33,15 +33,15 @@ func TestSyncFailedLongBefore(t *testing.T) {
 					a.mounts++
 					a.start()
 					time.Sleep(time.Minute)
-					a.off(vfs.PowerCut, 1)
+					a.off(memfs.PowerCut, 1)
 				case "changed places":
 					at = "d"
 					u.do(u.exchange("f", "d"))
 					time.Sleep(time.Minute)
-					a.off(vfs.PowerCut, 1)
+					a.off(memfs.PowerCut, 1)
 				default:
 					a.shutdown()
-					a.disk = a.disk.Crash(vfs.PowerCut, 1)
+					a.disk = a.disk.Crash(memfs.PowerCut, 1)
 					a.boots++
 				}
 				a.start()

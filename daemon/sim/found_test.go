@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -52,7 +52,7 @@ func TestLateMessage(t *testing.T) {
 		v := m.running().machine.View()
 		was, err := v.Lane(m.id, id.Folder{})
 		w.must(errors.Join(err, v.Close()))
-		m.off(vfs.Kill, 1)
+		m.off(memfs.Kill, 1)
 		m.start()
 		w.must(u.write("a", "two"))
 		w.quiet() // the next run has begun, else this was not committed
@@ -87,7 +87,7 @@ func TestLateProposal(t *testing.T) {
 		w.must(u.write("a", "one"))
 		w.quiet()
 		was := lane().Session
-		m.off(vfs.Kill, 1)
+		m.off(memfs.Kill, 1)
 		m.start()
 		w.must(u.write("a", "two"))
 		w.quiet() // the next run has begun, else this was not committed
@@ -148,7 +148,7 @@ func TestGoneBeforeItsDirectoryIsRenamed(t *testing.T) {
 			w.quiet()
 			time.Sleep(time.Minute)
 			disk := w.machines[1].disk
-			disk.Fail(vfs.OpWrite, "", 0, syscall.ENOSPC)
+			disk.Fail(memfs.OpWrite, "", 0, syscall.ENOSPC)
 			w.must(errors.Join(u.rename("b/a/b", to), u.write("d", "three")))
 			time.Sleep(time.Second)
 			disk.ClearFaults()
@@ -184,7 +184,7 @@ func TestWrittenTogetherAfterABackup(t *testing.T) {
 func TestTornWhileDisplaced(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(8) {
-		for _, mode := range []vfs.CrashMode{vfs.PowerCut, vfs.PowerCutSome} {
+		for _, mode := range []memfs.CrashMode{memfs.PowerCut, memfs.PowerCutSome} {
 			simulate(t, seed+1, 2, func(w *world) {
 				a, m := newUser(w.machines[0]), w.machines[1]
 				b := newUser(m)
@@ -194,11 +194,11 @@ func TestTornWhileDisplaced(t *testing.T) {
 				w.must(b.write("d", "two, and longer"))
 				time.Sleep(200 * time.Millisecond)
 				m.hurt = true
-				m.disk.Fail(vfs.OpSync, "d", 0, syscall.EIO) // the disk forgets what it could not write
+				m.disk.Fail(memfs.OpSync, "d", 0, syscall.EIO) // the disk forgets what it could not write
 				w.must(a.write("d", "three"))
 				time.Sleep(time.Second)
 				m.disk.ClearFaults()
-				m.off(vfs.Kill, seed)
+				m.off(memfs.Kill, seed)
 				m.hurt = false
 				m.start()
 				time.Sleep(2 * time.Second)

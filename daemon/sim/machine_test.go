@@ -19,6 +19,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/propose"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
@@ -33,8 +34,8 @@ type machine struct {
 	address raft.ServerAddress // that raft knows it by
 	name    string
 
-	disk  *vfs.Mem        // with the user's folder
-	packs *vfs.Mem        // with the chunk store's packs
+	disk  *memfs.FS       // with the user's folder
+	packs *memfs.FS       // with the chunk store's packs
 	home  *pebblefs.MemFS // with the metadata, the local index and raft's snapshots
 	log   raftLog
 
@@ -64,7 +65,7 @@ func (m *machine) running() *process {
 // process is a running node: what daemon/node wires, without its sockets.
 type process struct {
 	m       *machine
-	disk    *vfs.Mem        // the machine's when the node started
+	disk    *memfs.FS       // the machine's when the node started
 	home    *pebblefs.MemFS // too
 	store   *store.Store
 	machine *meta.Machine
@@ -92,9 +93,9 @@ func (w *world) newMachine() *machine {
 	w.made++
 	n := w.made
 	m := &machine{w: w, id: id.Node{byte(n)}, address: raft.ServerAddress(id.Node{byte(n)}.String()), name: fmt.Sprint("n", n),
-		packs: vfs.NewMem(vfs.MemOptions{}), home: pebblefs.NewCrashableMem(), log: newRaftLog(),
+		packs: memfs.New(memfs.Options{}), home: pebblefs.NewCrashableMem(), log: newRaftLog(),
 	}
-	m.disk = vfs.NewMem(vfs.MemOptions{Now: func() int64 { return time.Now().UnixNano() + m.skew.Load() }})
+	m.disk = memfs.New(memfs.Options{Now: func() int64 { return time.Now().UnixNano() + m.skew.Load() }})
 	w.must(m.home.MkdirAll("home", 0o700))
 	d, err := m.home.OpenDir("")
 	w.must(err)
@@ -160,7 +161,7 @@ func (m *machine) start() {
 		FS: func(string) (vfs.FS, error) { return opened{disk}, nil },
 	})
 	disk.Observe(p.observe)
-	disk.Hook(func(c vfs.Call) error { return errors.Join(m.takesTime(c), p.changes(c)) })
+	disk.Hook(func(c memfs.Call) error { return errors.Join(m.takesTime(c), p.changes(c)) })
 	m.packs.Hook(m.dragged)
 	ctx, cancel := context.WithCancel(context.Background())
 	p.ctx, p.cancel = ctx, cancel
@@ -176,14 +177,14 @@ func (m *machine) start() {
 }
 
 // opened is a disk that is there whoever closes it.
-type opened struct{ *vfs.Mem }
+type opened struct{ *memfs.FS }
 
 func (opened) Close() error { return nil }
 
 // takesTime is a slow disk, where files are read and written. What is done for a moment under a lock
 // takes none: in virtual time, who waits for a lock stops the clock.
-func (m *machine) takesTime(c vfs.Call) error {
-	content := c.Op == vfs.OpRead || c.Op == vfs.OpWrite || c.Op == vfs.OpSync && c.Path.Within(id.ReservedName)
+func (m *machine) takesTime(c memfs.Call) error {
+	content := c.Op == memfs.OpRead || c.Op == memfs.OpWrite || c.Op == memfs.OpSync && c.Path.Within(id.ReservedName)
 	if slow := m.slow.Load(); slow > 0 && content && c.Path.Dir() != id.ReservedName && !strings.HasPrefix(c.Path.Base(), "intents-") {
 		time.Sleep(time.Duration(m.w.draw(int(slow))))
 	}
@@ -191,8 +192,8 @@ func (m *machine) takesTime(c vfs.Call) error {
 }
 
 // dragged is a slow disk with packs, where they are read: whoever writes or syncs them holds a lock.
-func (m *machine) dragged(c vfs.Call) error {
-	if slow := m.drags.Load(); slow > 0 && c.Op == vfs.OpRead {
+func (m *machine) dragged(c memfs.Call) error {
+	if slow := m.drags.Load(); slow > 0 && c.Op == memfs.OpRead {
 		time.Sleep(time.Duration(m.w.draw(int(slow))))
 	}
 	return nil
@@ -222,7 +223,7 @@ func (m *machine) beganLate() bool {
 			u.off()
 		}
 	}
-	m.off(vfs.Kill, 1)
+	m.off(memfs.Kill, 1)
 	m.start()
 	return true
 }
@@ -234,17 +235,17 @@ func (p *process) fail(err error) {
 }
 
 // observe turns what happens on the disk into the system's events.
-func (p *process) observe(c vfs.Call) {
+func (p *process) observe(c memfs.Call) {
 	p.m.w.tell("  %s's disk: %v", p.m.name, c)
 	switch c.Op {
-	case vfs.OpRename:
+	case memfs.OpRename:
 		p.signals.Gone(c.Path)
 		p.signals.Made(c.To)
-	case vfs.OpUnlink, vfs.OpRmdir:
+	case memfs.OpUnlink, memfs.OpRmdir:
 		p.signals.Gone(c.Path)
-	case vfs.OpCreate, vfs.OpMkdir, vfs.OpSymlink:
+	case memfs.OpCreate, memfs.OpMkdir, memfs.OpSymlink:
 		p.signals.Made(c.Path)
-	case vfs.OpWrite, vfs.OpTruncate, vfs.OpChmod, vfs.OpSetMTime:
+	case memfs.OpWrite, memfs.OpTruncate, memfs.OpChmod, memfs.OpSetMTime:
 		p.signals.Wrote(c.Path)
 	}
 }
@@ -282,9 +283,9 @@ func (p *process) noteCommitted(ctx context.Context) error {
 	}
 }
 
-// off ends the node at once. What its disks keep depends on how: see vfs.CrashMode. Nothing that it
+// off ends the node at once. What its disks keep depends on how: see memfs.CrashMode. Nothing that it
 // does while it comes to its end is on them. It returns how, for the node may have ended in another way already.
-func (m *machine) off(mode vfs.CrashMode, seed uint64) vfs.CrashMode {
+func (m *machine) off(mode memfs.CrashMode, seed uint64) memfs.CrashMode {
 	m.mu.Lock()
 	p := m.p
 	m.p = nil
@@ -303,7 +304,7 @@ func (m *machine) off(mode vfs.CrashMode, seed uint64) vfs.CrashMode {
 	disk.Stop(errPower)
 	packs.Stop(errPower)
 	m.disk, m.packs = disk.Crash(mode, seed), packs.Crash(mode, seed+1)
-	if mode != vfs.Kill {
+	if mode != memfs.Kill {
 		m.boots++
 	}
 	if home == nil {
@@ -338,7 +339,7 @@ func (p *process) end(crashed bool) {
 func (m *machine) shutdown() {
 	defer m.doom(m.doom(nil))
 	if m.died() {
-		m.w.end(m, vfs.Kill, 0)
+		m.w.end(m, memfs.Kill, 0)
 		return
 	}
 	m.mu.Lock()

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -86,7 +86,7 @@ func (s *scenario) play() {
 // cutAtRest cuts the power of a machine that has nothing to do: whatever its disk has lost, it is
 // no change of anybody's (G8).
 func (s *scenario) cutAtRest() {
-	m, mode := pick(s, s.w.machines...), pick(s, vfs.PowerCut, vfs.PowerCutSome)
+	m, mode := pick(s, s.w.machines...), pick(s, memfs.PowerCut, memfs.PowerCutSome)
 	before := s.w.tree(s.w.head())
 	s.w.tell("%s has its power cut at rest", m.name)
 	s.off(m, mode)
@@ -115,7 +115,7 @@ func (s *scenario) cutAtRest() {
 func (s *scenario) step() {
 	switch m := pick(s, s.w.machines...); s.rng.IntN(52) {
 	case 0:
-		mode := pick(s, vfs.Kill, vfs.PowerCut, vfs.PowerCutSome)
+		mode := pick(s, memfs.Kill, memfs.PowerCut, memfs.PowerCutSome)
 		s.w.tell("%s %s", m.name, [...]string{"is killed", "has its power cut", "has its power cut, and its disk keeps some"}[mode])
 		s.off(m, mode)
 	case 1:
@@ -138,12 +138,12 @@ func (s *scenario) step() {
 		m.jumped = true
 	case 7:
 		s.w.tell("%s's disk is full", m.name)
-		m.disk.Fail(vfs.OpWrite, "", 0, syscall.ENOSPC)
+		m.disk.Fail(memfs.OpWrite, "", 0, syscall.ENOSPC)
 	case 8:
 		s.w.tell("%s's disk has room again", m.name)
 		m.disk.ClearFaults()
 	case 9:
-		disk, op := pick(s, m.disk, m.packs), pick(s, vfs.OpSync, vfs.OpSyncDir, vfs.OpRename)
+		disk, op := pick(s, m.disk, m.packs), pick(s, memfs.OpSync, memfs.OpSyncDir, memfs.OpRename)
 		nth := 1 + s.rng.IntN(5)
 		s.w.tell("a disk of %s fails at its %dth %s from now", m.name, nth, op)
 		disk.Fail(op, "", nth, syscall.EIO)
@@ -156,7 +156,7 @@ func (s *scenario) step() {
 		s.together(pick(s, s.w.users...))
 	case 15:
 		s.w.tell("the disk of %s's chunks is full", m.name)
-		m.packs.Fail(vfs.OpWrite, "", 0, syscall.ENOSPC)
+		m.packs.Fail(memfs.OpWrite, "", 0, syscall.ENOSPC)
 		m.hurt = true // its folder halts
 	case 16:
 		s.flap()
@@ -231,7 +231,7 @@ func (s *scenario) rollback(m *machine) {
 	})
 }
 
-func (s *scenario) off(m *machine, mode vfs.CrashMode) { s.w.end(m, mode, s.rng.Uint64()) }
+func (s *scenario) off(m *machine, mode memfs.CrashMode) { s.w.end(m, mode, s.rng.Uint64()) }
 
 // partition cuts the ways between some machines, at times in one direction alone.
 func (s *scenario) partition() {
@@ -283,7 +283,7 @@ func (s *scenario) heal() {
 		m.packs.ClearFaults()
 		if p := m.running(); p != nil && m.hurt {
 			s.w.tell("%s starts anew after its disk failed", m.name)
-			s.off(m, vfs.Kill)
+			s.off(m, memfs.Kill)
 		}
 		m.hurt = false
 		if m.running() == nil {

@@ -9,7 +9,7 @@ import (
 )
 
 // checkFor is Check for the operation op; a good path costs no allocation.
-func checkFor(op string, p id.Path) error {
+func CheckOp(op string, p id.Path) error {
 	if wellFormed(string(p)) {
 		return nil
 	}

@@ -3,7 +3,7 @@ package vfs
 import "golang.org/x/sys/unix"
 
 // clone implements cloner: btrfs, xfs and some others.
-func (h *realHandle) clone(from Handle) error {
+func (h *realHandle) CloneFrom(from Handle) error {
 	src, ok := from.(*realHandle)
 	if !ok {
 		return ErrNotSupported

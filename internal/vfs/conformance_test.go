@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs/vfstest"
 )
@@ -19,12 +20,12 @@ func TestConformance(t *testing.T) {
 			return &heldFS{FS: f, held: vfs.HeldOf(f)}
 		},
 		"root": func(t *testing.T) vfs.FS { return must(t, vfs.OpenRootForTest) },
-		"mem":  func(t *testing.T) vfs.FS { return vfs.NewMem(vfs.MemOptions{}) },
+		"mem":  func(t *testing.T) vfs.FS { return memfs.New(memfs.Options{}) },
 		"mem, other options": func(t *testing.T) vfs.FS {
-			return vfs.NewMem(vfs.MemOptions{FoldCase: true, NoExchange: true, NoLeases: true, NoSyncAll: true,
+			return memfs.New(memfs.Options{FoldCase: true, NoExchange: true, NoLeases: true, NoSyncAll: true,
 				ReuseInodes: true, EnforceModes: false, Capacity: 1 << 20, Umask: 0o022})
 		},
-		"exact": func(t *testing.T) vfs.FS { return vfs.Exact(vfs.NewMem(vfs.MemOptions{FoldCase: true})) },
+		"exact": func(t *testing.T) vfs.FS { return vfs.Exact(memfs.New(memfs.Options{FoldCase: true})) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -97,7 +98,7 @@ func (f *heldFS) Close() error {
 // What a Near answers follows what is done in the directory that it keeps open, and it
 // finds the next one by itself.
 func TestNearFollows(t *testing.T) {
-	for name, f := range map[string]vfs.FS{"real": must(t, vfs.OpenReal), "mem": vfs.NewMem(vfs.MemOptions{})} {
+	for name, f := range map[string]vfs.FS{"real": must(t, vfs.OpenReal), "mem": memfs.New(memfs.Options{})} {
 		t.Run(name, func(t *testing.T) {
 			defer f.Close()
 			n := vfs.NearOf(f)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs/vfstest"
 )
@@ -18,9 +19,9 @@ func TestFolds(t *testing.T) {
 		want bool
 	}{
 		"real":    {must(t, vfs.OpenReal), false}, // where the tests' own files are, names are exact
-		"case":    {vfs.NewMem(vfs.MemOptions{FoldCase: true}), true},
+		"case":    {memfs.New(memfs.Options{FoldCase: true}), true},
 		"folding": {vfstest.Folding(must(t, vfs.OpenReal)), true},
-		"exact":   {vfs.NewMem(vfs.MemOptions{}), false},
+		"exact":   {memfs.New(memfs.Options{}), false},
 	} {
 		if got, err := vfs.Folds(k.f, ""); err != nil || got != k.want {
 			t.Errorf("%s: %v, %v", name, got, err)
@@ -36,7 +37,7 @@ func TestFolds(t *testing.T) {
 func TestExact(t *testing.T) {
 	t.Parallel()
 	for name, inner := range map[string]vfs.FS{
-		"mem": vfs.NewMem(vfs.MemOptions{FoldCase: true}), "real": vfstest.Folding(must(t, vfs.OpenReal)),
+		"mem": memfs.New(memfs.Options{FoldCase: true}), "real": vfstest.Folding(must(t, vfs.OpenReal)),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -121,7 +121,7 @@ func (h *realHeld) Unlink(p id.Path) error {
 
 // Rename keeps no directory open whose path it may have changed, and none after an error.
 func (h *realHeld) Rename(from, to id.Path, m RenameMode) error {
-	if err := checkFor("rename", to); err != nil {
+	if err := CheckOp("rename", to); err != nil {
 		return err
 	}
 	if err := h.r.begin("rename", from, false); err != nil {

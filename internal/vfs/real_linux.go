@@ -57,7 +57,7 @@ var _ FS = (*realFS)(nil)
 // begin checks p and pins the root for one operation; end undoes it.
 func (r *realFS) begin(op string, p id.Path, rootOK bool) error {
 	if p != "" || !rootOK {
-		if err := checkFor(op, p); err != nil {
+		if err := CheckOp(op, p); err != nil {
 			return err
 		}
 	}
@@ -239,7 +239,7 @@ func (r *realFS) Readlink(p id.Path) (target string, err error) {
 }
 
 func (r *realFS) Rename(from, to id.Path, m RenameMode) error {
-	if err := checkFor("rename", to); err != nil {
+	if err := CheckOp("rename", to); err != nil {
 		return err
 	}
 	if err := r.begin("rename", from, false); err != nil {

@@ -93,7 +93,7 @@ func (r *rootFS) release(d *os.Root) {
 
 // in runs f on the directory of p and p's last name.
 func (r *rootFS) in(op string, p id.Path, f func(dir *os.Root, name string) error) error {
-	if err := checkFor(op, p); err != nil {
+	if err := CheckOp(op, p); err != nil {
 		return err
 	}
 	dir, err := r.enter(p.Dir())
@@ -150,7 +150,7 @@ func (r *rootFS) Lstat(p id.Path) (s Stat, err error) {
 
 func (r *rootFS) ReadDir(p id.Path) (names []string, err error) {
 	if p != "" {
-		if err := checkFor("readdir", p); err != nil {
+		if err := CheckOp("readdir", p); err != nil {
 			return nil, err
 		}
 	}
@@ -287,7 +287,7 @@ func (r *rootFS) SetMTime(p id.Path, ns int64) error {
 
 func (r *rootFS) SyncDir(p id.Path) error {
 	if p != "" {
-		if err := checkFor("syncdir", p); err != nil {
+		if err := CheckOp("syncdir", p); err != nil {
 			return err
 		}
 	}

@@ -19,7 +19,7 @@ import (
 // the filesystem has no hard links it is ErrNotSupported rather than a check
 // that loses a race. NoReplace of a directory can at most replace an empty one.
 func (r *rootFS) Rename(from, to id.Path, m RenameMode) error {
-	if err := checkFor("rename", to); err != nil {
+	if err := CheckOp("rename", to); err != nil {
 		return err
 	}
 	// Two links that are made and removed crosswise could leave a file at two paths.

@@ -1,24 +1,26 @@
-package vfs
+package memfs
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"slices"
 	"syscall"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
 // run is one operation: checks, hook and injected errors first, f under the lock.
-func (m *Mem) run(c Call, f func() error) error {
+func (m *FS) run(c Call, f func() error) error {
 	rootOK := c.Op == OpLstat || c.Op == OpReadDir || c.Op == OpSyncDir || c.Op == OpSyncAll || c.Op == OpFreeBytes
 	if c.Path != "" || !rootOK {
-		if err := checkFor(string(c.Op), c.Path); err != nil {
+		if err := vfs.CheckOp(string(c.Op), c.Path); err != nil {
 			return err
 		}
 	}
 	if c.Op == OpRename {
-		if err := checkFor(string(c.Op), c.To); err != nil {
+		if err := vfs.CheckOp(string(c.Op), c.To); err != nil {
 			return err
 		}
 	}
@@ -26,7 +28,7 @@ func (m *Mem) run(c Call, f func() error) error {
 }
 
 // guarded is run without the check of the path, for handles too.
-func (m *Mem) guarded(c Call, f func() error) error {
+func (m *FS) guarded(c Call, f func() error) error {
 	err := m.before(c)
 	if err == nil {
 		m.mu.Lock()
@@ -45,7 +47,7 @@ func (m *Mem) guarded(c Call, f func() error) error {
 }
 
 // Lstat implements FS.
-func (m *Mem) Lstat(p id.Path) (s Stat, err error) {
+func (m *FS) Lstat(p id.Path) (s vfs.Stat, err error) {
 	err = m.run(Call{Op: OpLstat, Path: p}, func() error {
 		pl, err := m.there(p)
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
@@ -60,7 +62,7 @@ func (m *Mem) Lstat(p id.Path) (s Stat, err error) {
 }
 
 // ReadDir implements FS.
-func (m *Mem) ReadDir(p id.Path) (names []string, err error) {
+func (m *FS) ReadDir(p id.Path) (names []string, err error) {
 	err = m.run(Call{Op: OpReadDir, Path: p}, func() error {
 		d, err := m.dir(p)
 		if err != nil {
@@ -80,23 +82,23 @@ func (m *Mem) ReadDir(p id.Path) (names []string, err error) {
 }
 
 // Open implements FS.
-func (m *Mem) Open(p id.Path) (Handle, error) { return m.open(p, false) }
+func (m *FS) Open(p id.Path) (vfs.Handle, error) { return m.open(p, false) }
 
 // Reopen implements FS.
-func (m *Mem) Reopen(p id.Path) (Handle, error) { return m.open(p, true) }
+func (m *FS) Reopen(p id.Path) (vfs.Handle, error) { return m.open(p, true) }
 
-func (m *Mem) open(p id.Path, write bool) (h Handle, err error) {
+func (m *FS) open(p id.Path, write bool) (h vfs.Handle, err error) {
 	err = m.run(Call{Op: OpOpen, Path: p}, func() error {
 		pl, err := m.there(p)
 		if err != nil {
 			return err
 		}
 		switch pl.node.kind {
-		case File:
-		case Symlink:
-			return ErrEscape
+		case vfs.File:
+		case vfs.Symlink:
+			return vfs.ErrEscape
 		default:
-			return joined(ErrNotSupported, errors.New("is a "+pl.node.kind.String()))
+			return fmt.Errorf("%w: is a %s", vfs.ErrNotSupported, pl.node.kind)
 		}
 		access := uint32(4)
 		if write {
@@ -112,9 +114,9 @@ func (m *Mem) open(p id.Path, write bool) (h Handle, err error) {
 }
 
 // Create implements FS.
-func (m *Mem) Create(p id.Path, mode uint32) (h Handle, err error) {
+func (m *FS) Create(p id.Path, mode uint32) (h vfs.Handle, err error) {
 	err = m.run(Call{Op: OpCreate, Path: p}, func() error {
-		n, err := m.make(p, File, mode&^m.opts.Umask)
+		n, err := m.make(p, vfs.File, mode&^m.opts.Umask)
 		if err == nil {
 			h = m.newHandle(n, p, true)
 		}
@@ -124,20 +126,20 @@ func (m *Mem) Create(p id.Path, mode uint32) (h Handle, err error) {
 }
 
 // Mkdir implements FS.
-func (m *Mem) Mkdir(p id.Path, mode uint32) error {
+func (m *FS) Mkdir(p id.Path, mode uint32) error {
 	return m.run(Call{Op: OpMkdir, Path: p}, func() error {
-		_, err := m.make(p, Dir, mode&^m.opts.Umask)
+		_, err := m.make(p, vfs.Dir, mode&^m.opts.Umask)
 		return err
 	})
 }
 
 // Symlink implements FS.
-func (m *Mem) Symlink(target string, p id.Path) error {
+func (m *FS) Symlink(target string, p id.Path) error {
 	return m.run(Call{Op: OpSymlink, Path: p}, func() error {
 		if target == "" {
 			return fs.ErrNotExist
 		}
-		n, err := m.make(p, Symlink, 0o777)
+		n, err := m.make(p, vfs.Symlink, 0o777)
 		if err == nil {
 			n.target = target
 		}
@@ -146,7 +148,7 @@ func (m *Mem) Symlink(target string, p id.Path) error {
 }
 
 // make links a new inode at p, where nothing may be.
-func (m *Mem) make(p id.Path, k Kind, mode uint32) (*inode, error) {
+func (m *FS) make(p id.Path, k vfs.Kind, mode uint32) (*inode, error) {
 	pl, err := m.at(p)
 	if err != nil {
 		return nil, err
@@ -164,20 +166,20 @@ func (m *Mem) make(p id.Path, k Kind, mode uint32) (*inode, error) {
 }
 
 // link puts n at pl in the directory as the process sees it.
-func (m *Mem) link(pl place, n *inode) {
+func (m *FS) link(pl place, n *inode) {
 	n.linked, n.parent = true, pl.dir
 	pl.dir.ents[pl.key] = dirent{pl.name, n}
 	m.touch(pl.dir)
 }
 
 // Readlink implements FS.
-func (m *Mem) Readlink(p id.Path) (target string, err error) {
+func (m *FS) Readlink(p id.Path) (target string, err error) {
 	err = m.run(Call{Op: OpReadlink, Path: p}, func() error {
 		pl, err := m.there(p)
 		if err != nil {
 			return err
 		}
-		if pl.node.kind != Symlink {
+		if pl.node.kind != vfs.Symlink {
 			return fs.ErrInvalid
 		}
 		target = pl.node.target
@@ -187,10 +189,10 @@ func (m *Mem) Readlink(p id.Path) (target string, err error) {
 }
 
 // Unlink implements FS.
-func (m *Mem) Unlink(p id.Path) error {
+func (m *FS) Unlink(p id.Path) error {
 	return m.run(Call{Op: OpUnlink, Path: p}, func() error {
 		return m.remove(p, func(n *inode) error {
-			if n.kind == Dir {
+			if n.kind == vfs.Dir {
 				return syscall.EISDIR
 			}
 			return nil
@@ -199,11 +201,11 @@ func (m *Mem) Unlink(p id.Path) error {
 }
 
 // Rmdir implements FS.
-func (m *Mem) Rmdir(p id.Path) error {
+func (m *FS) Rmdir(p id.Path) error {
 	return m.run(Call{Op: OpRmdir, Path: p}, func() error {
 		return m.remove(p, func(n *inode) error {
 			switch {
-			case n.kind != Dir:
+			case n.kind != vfs.Dir:
 				return syscall.ENOTDIR
 			case len(n.ents) > 0:
 				return errNotEmpty
@@ -213,7 +215,7 @@ func (m *Mem) Rmdir(p id.Path) error {
 	})
 }
 
-func (m *Mem) remove(p id.Path, allowed func(*inode) error) error {
+func (m *FS) remove(p id.Path, allowed func(*inode) error) error {
 	pl, err := m.there(p)
 	if err != nil {
 		return err
@@ -229,7 +231,7 @@ func (m *Mem) remove(p id.Path, allowed func(*inode) error) error {
 	pl.node.linked = false
 	pl.node.attr.ctime = m.now()
 	op := &metaOp{slots: []slot{pl.slot(nil)}, nodes: []*inode{pl.node}}
-	if pl.node.kind == Dir {
+	if pl.node.kind == vfs.Dir {
 		op.emptied = []*inode{pl.node}
 	}
 	m.journal(op)
@@ -238,24 +240,24 @@ func (m *Mem) remove(p id.Path, allowed func(*inode) error) error {
 }
 
 // Chmod implements FS.
-func (m *Mem) Chmod(p id.Path, mode uint32) error {
+func (m *FS) Chmod(p id.Path, mode uint32) error {
 	return m.run(Call{Op: OpChmod, Path: p}, func() error {
 		return m.onInode(p, func(n *inode) { n.attr.mode = mode & 0o7777 })
 	})
 }
 
 // ChmodSame implements FS.
-func (m *Mem) ChmodSame(p id.Path, was Stat, mode uint32) error {
+func (m *FS) ChmodSame(p id.Path, was vfs.Stat, mode uint32) error {
 	return m.run(Call{Op: OpChmod, Path: p}, func() error {
 		if pl, err := m.there(p); err == nil && !pl.node.stat().Same(was) {
-			return ErrOther
+			return vfs.ErrOther
 		}
 		return m.onInode(p, func(n *inode) { n.attr.mode = mode & 0o7777 })
 	})
 }
 
 // SetMTime implements FS.
-func (m *Mem) SetMTime(p id.Path, ns int64) error {
+func (m *FS) SetMTime(p id.Path, ns int64) error {
 	return m.run(Call{Op: OpSetMTime, Path: p}, func() error {
 		return m.onInode(p, func(n *inode) { n.attr.mtime = m.keptTime(ns) })
 	})
@@ -269,13 +271,13 @@ func (d *disk) keptTime(ns int64) int64 {
 	return d.opts.KeptTime(ns)
 }
 
-func (m *Mem) onInode(p id.Path, f func(*inode)) error {
+func (m *FS) onInode(p id.Path, f func(*inode)) error {
 	pl, err := m.there(p)
 	if err != nil {
 		return err
 	}
-	if pl.node.kind != File && pl.node.kind != Dir {
-		return joined(ErrNotSupported, errors.New("is a "+pl.node.kind.String()))
+	if pl.node.kind != vfs.File && pl.node.kind != vfs.Dir {
+		return fmt.Errorf("%w: is a %s", vfs.ErrNotSupported, pl.node.kind)
 	}
 	f(pl.node)
 	pl.node.attr.ctime = m.now()
@@ -284,7 +286,7 @@ func (m *Mem) onInode(p id.Path, f func(*inode)) error {
 }
 
 // SyncDir implements FS.
-func (m *Mem) SyncDir(p id.Path) error {
+func (m *FS) SyncDir(p id.Path) error {
 	return m.run(Call{Op: OpSyncDir, Path: p}, func() error {
 		d, err := m.dir(p)
 		if err == nil {
@@ -295,10 +297,10 @@ func (m *Mem) SyncDir(p id.Path) error {
 }
 
 // SyncAll implements FS.
-func (m *Mem) SyncAll() error {
+func (m *FS) SyncAll() error {
 	return m.run(Call{Op: OpSyncAll}, func() error {
 		if m.opts.NoSyncAll {
-			return ErrNotSupported
+			return vfs.ErrNotSupported
 		}
 		m.syncAll()
 		return nil
@@ -306,7 +308,7 @@ func (m *Mem) SyncAll() error {
 }
 
 // Space implements FS. A filesystem without capacity has 1 TiB.
-func (m *Mem) Space() (free, total uint64, err error) {
+func (m *FS) Space() (free, total uint64, err error) {
 	err = m.run(Call{Op: OpFreeBytes}, func() error {
 		if total = m.opts.Capacity; total == 0 {
 			free, total = 1<<40, 1<<40
@@ -320,4 +322,101 @@ func (m *Mem) Space() (free, total uint64, err error) {
 
 // Close implements FS by doing nothing: a Mem lasts as long as it is referenced,
 // and stands for the disk, not for one opening of it. See Stop.
-func (m *Mem) Close() error { return nil }
+func (m *FS) Close() error { return nil }
+
+// Rename implements FS. It is atomic in a crash: all of it is durable or nothing.
+func (m *FS) Rename(from, to id.Path, mode vfs.RenameMode) error {
+	return m.run(Call{Op: OpRename, Path: from, To: to}, func() error { return m.rename(from, to, mode) })
+}
+
+func (m *FS) rename(from, to id.Path, mode vfs.RenameMode) error {
+	if mode == vfs.Exchange && m.opts.NoExchange {
+		return vfs.ErrNotSupported
+	}
+	src, err := m.at(from)
+	if err != nil {
+		return err
+	}
+	dst, err := m.at(to)
+	if err != nil {
+		return err
+	}
+	if src.node == nil || mode == vfs.Exchange && dst.node == nil {
+		return fs.ErrNotExist
+	}
+	if mode == vfs.NoReplace && dst.node != nil {
+		return fs.ErrExist
+	}
+	if err := errors.Join(m.may(src.dir, 3), m.may(dst.dir, 3)); err != nil {
+		return err
+	}
+	if dst.dir.within(src.node) || mode == vfs.Exchange && src.dir.within(dst.node) {
+		return syscall.EINVAL // a directory into itself
+	}
+	if src.node == dst.node && src.name == dst.name {
+		return nil
+	}
+	if src.dir.within(dst.node) {
+		return errNotEmpty // of the source, whatever kind that is
+	}
+	if mode == vfs.Exchange {
+		m.exchange(src, dst)
+		return nil
+	}
+	return m.move(src, dst)
+}
+
+func (m *FS) exchange(src, dst place) {
+	m.link(place{dir: dst.dir, name: dst.name, key: dst.key}, src.node)
+	m.link(place{dir: src.dir, name: src.name, key: src.key}, dst.node)
+	now := m.now()
+	src.node.attr.ctime, dst.node.attr.ctime = now, now
+	m.journal(&metaOp{
+		slots: []slot{dst.slot(src.node), src.slot(dst.node)},
+		nodes: []*inode{src.node, dst.node}, move: true,
+	})
+}
+
+func (m *FS) move(src, dst place) error {
+	op := &metaOp{nodes: []*inode{src.node}, move: true}
+	if old := dst.node; old != nil && old != src.node {
+		switch {
+		case old.kind == vfs.Dir && src.node.kind != vfs.Dir:
+			return syscall.EISDIR
+		case old.kind != vfs.Dir && src.node.kind == vfs.Dir:
+			return syscall.ENOTDIR
+		case len(old.ents) > 0:
+			return errNotEmpty
+		case old.kind == vfs.Dir:
+			op.emptied = []*inode{old}
+		}
+		op.nodes = append(op.nodes, old)
+		old.linked = false
+		old.attr.ctime = m.now()
+		defer m.freed(old)
+	}
+	delete(src.dir.ents, src.key)
+	m.touch(src.dir)
+	m.link(place{dir: dst.dir, name: dst.name, key: dst.key}, src.node)
+	src.node.attr.ctime = m.now()
+	if src.dir != dst.dir || src.key != dst.key {
+		op.slots = append(op.slots, src.slot(nil))
+	}
+	op.slots = append(op.slots, dst.slot(src.node))
+	m.journal(op)
+	return nil
+}
+
+// within reports whether directory n is top or below it.
+func (n *inode) within(top *inode) bool {
+	for top != nil && top.kind == vfs.Dir {
+		if n == top {
+			return true
+		}
+		if n.parent == n || n.parent == nil {
+			return false
+		}
+		n = n.parent
+	}
+	return false
+}

@@ -1,4 +1,4 @@
-package vfs
+package memfs
 
 import (
 	"fmt"
@@ -8,11 +8,12 @@ import (
 	"syscall"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
 // MemOptions says how a Mem behaves. The zero value is a case-sensitive
 // filesystem with exchange and leases, like Linux on ext4, used by root.
-type MemOptions struct {
+type Options struct {
 	// Now is the clock for mtime and ctime in nanoseconds since 1970. Without it
 	// a logical clock starts at 2026-01-01 and goes on by 1 µs at each look. A
 	// clock that stands still simulates a coarse one.
@@ -37,7 +38,7 @@ type MemOptions struct {
 // Mem is a filesystem in memory for tests. It remembers apart what is durable,
 // and Crash gives what is left after a kill or a power cut. Errors and actions
 // can be injected before each operation: see Hook and Fail.
-type Mem struct {
+type FS struct {
 	*disk
 	stopped error   // set by Stop. Guarded by disk.mu.
 	faults  *faults // nil in a plain view
@@ -47,7 +48,7 @@ type Mem struct {
 
 // disk is what all views of one Mem share.
 type disk struct {
-	opts MemOptions
+	opts Options
 
 	mu      sync.Mutex // guards all below, and every inode
 	root    *inode
@@ -58,14 +59,14 @@ type disk struct {
 	observe func(Call)
 }
 
-var _ FS = (*Mem)(nil)
+var _ vfs.FS = (*FS)(nil)
 
 // Plain returns a view of the same filesystem that passes no hooks and no
 // injected errors, is not counted and not stopped: the user's own programs.
-func (m *Mem) Plain() *Mem { return &Mem{disk: m.disk} }
+func (m *FS) Plain() *FS { return &FS{disk: m.disk} }
 
 // Root is Plain for programs that no mode holds up.
-func (m *Mem) Root() *Mem { return &Mem{disk: m.disk, privileged: true} }
+func (m *FS) Root() *FS { return &FS{disk: m.disk, privileged: true} }
 
 // memDev is the device number of every Mem.
 const memDev = 0x4d
@@ -74,9 +75,9 @@ const memDev = 0x4d
 const memEpoch = 1767225600 * 1e9
 
 // NewMem returns an empty filesystem whose root directory is durable.
-func NewMem(opts MemOptions) *Mem {
-	m := &Mem{disk: &disk{opts: opts, nextIno: 2, clock: memEpoch}, faults: &faults{}}
-	m.root = m.newInode(Dir, 0o755)
+func New(opts Options) *FS {
+	m := &FS{disk: &disk{opts: opts, nextIno: 2, clock: memEpoch}, faults: &faults{}}
+	m.root = m.newInode(vfs.Dir, 0o755)
 	m.root.linked = true
 	m.root.parent = m.root
 	return m
@@ -98,7 +99,7 @@ type dirent struct {
 // a power cut leaves.
 type inode struct {
 	ino    uint64
-	kind   Kind
+	kind   vfs.Kind
 	linked bool   // has a name (or is the root)
 	parent *inode // of a linked directory
 	mount  bool   // another filesystem is mounted here
@@ -119,7 +120,7 @@ type inode struct {
 	waiting []*Writer // opens for writing that wait for the leases
 }
 
-func (m *Mem) newInode(k Kind, mode uint32) *inode {
+func (m *FS) newInode(k vfs.Kind, mode uint32) *inode {
 	n := &inode{kind: k}
 	if len(m.free) > 0 {
 		n.ino, m.free = m.free[len(m.free)-1], m.free[:len(m.free)-1]
@@ -130,13 +131,13 @@ func (m *Mem) newInode(k Kind, mode uint32) *inode {
 	now := m.now()
 	n.attr = attr{mode: mode & 0o7777, mtime: now, ctime: now}
 	n.dattr = n.attr
-	if k == Dir {
+	if k == vfs.Dir {
 		n.ents, n.dents = map[string]dirent{}, map[string]dirent{}
 	}
 	return n
 }
 
-func (m *Mem) now() int64 {
+func (m *FS) now() int64 {
 	if m.opts.Now != nil {
 		return m.opts.Now()
 	}
@@ -145,27 +146,27 @@ func (m *Mem) now() int64 {
 }
 
 // touch marks the content of n as changed.
-func (m *Mem) touch(n *inode) {
+func (m *FS) touch(n *inode) {
 	now := m.now()
 	n.attr.mtime, n.attr.ctime = now, now
-	if n.kind != Dir {
+	if n.kind != vfs.Dir {
 		n.dirty = true
 	}
 }
 
 // freed gives back the number of an inode that has neither name nor handle.
-func (m *Mem) freed(n *inode) {
+func (m *FS) freed(n *inode) {
 	if m.opts.ReuseInodes && !n.linked && n.handles == 0 {
 		m.free = append(m.free, n.ino)
 	}
 }
 
-func (n *inode) stat() Stat {
-	s := Stat{Kind: n.kind, Mode: n.attr.mode, MTime: n.attr.mtime, CTime: n.attr.ctime, Ino: n.ino, Dev: memDev}
+func (n *inode) stat() vfs.Stat {
+	s := vfs.Stat{Kind: n.kind, Mode: n.attr.mode, MTime: n.attr.mtime, CTime: n.attr.ctime, Ino: n.ino, Dev: memDev}
 	switch n.kind {
-	case File:
+	case vfs.File:
 		s.Size, s.Allocated = int64(len(n.data)), uint64(len(n.data))
-	case Symlink:
+	case vfs.Symlink:
 		s.Size = int64(len(n.target))
 	}
 	if n.linked {
@@ -174,7 +175,7 @@ func (n *inode) stat() Stat {
 	return s
 }
 
-func (m *Mem) key(name string) string {
+func (m *FS) key(name string) string {
 	if m.opts.FoldCase {
 		return strings.ToLower(name)
 	}
@@ -184,7 +185,7 @@ func (m *Mem) key(name string) string {
 var errNotEmpty = fmt.Errorf("directory not empty: %w", fs.ErrExist)
 
 // may checks the owner's bits: 4 read, 2 write, 1 search.
-func (m *Mem) may(n *inode, bits uint32) error {
+func (m *FS) may(n *inode, bits uint32) error {
 	if m.opts.EnforceModes && !m.privileged && n.attr.mode>>6&bits != bits {
 		return fs.ErrPermission
 	}
@@ -192,7 +193,7 @@ func (m *Mem) may(n *inode, bits uint32) error {
 }
 
 // dir finds the directory p.
-func (m *Mem) dir(p id.Path) (*inode, error) {
+func (m *FS) dir(p id.Path) (*inode, error) {
 	cur := m.root
 	for rest := p; rest != ""; {
 		name := rest.First()
@@ -205,10 +206,10 @@ func (m *Mem) dir(p id.Path) (*inode, error) {
 		case !ok:
 			return nil, fs.ErrNotExist
 		case e.node.mount:
-			return nil, ErrMount
-		case e.node.kind == Symlink:
-			return nil, ErrEscape
-		case e.node.kind != Dir:
+			return nil, vfs.ErrMount
+		case e.node.kind == vfs.Symlink:
+			return nil, vfs.ErrEscape
+		case e.node.kind != vfs.Dir:
 			return nil, syscall.ENOTDIR
 		}
 		cur = e.node
@@ -225,7 +226,7 @@ type place struct {
 }
 
 // at finds the place p; its parent must be there.
-func (m *Mem) at(p id.Path) (place, error) {
+func (m *FS) at(p id.Path) (place, error) {
 	if p == "" {
 		return place{dir: m.root, node: m.root}, nil
 	}
@@ -239,13 +240,13 @@ func (m *Mem) at(p id.Path) (place, error) {
 	pl := place{dir: d, name: p.Base(), key: m.key(p.Base())}
 	pl.node = d.ents[pl.key].node
 	if pl.node != nil && pl.node.mount {
-		return place{}, ErrMount
+		return place{}, vfs.ErrMount
 	}
 	return pl, nil
 }
 
 // there is at for an entry that must exist.
-func (m *Mem) there(p id.Path) (place, error) {
+func (m *FS) there(p id.Path) (place, error) {
 	pl, err := m.at(p)
 	if err == nil && pl.node == nil {
 		err = fs.ErrNotExist
@@ -263,7 +264,7 @@ func (n *inode) used() (sum uint64) {
 }
 
 // room is ENOSPC if the filesystem cannot take more bytes.
-func (m *Mem) room(more int64) error {
+func (m *FS) room(more int64) error {
 	if m.opts.Capacity > 0 && more > 0 && m.root.used()+uint64(more) > m.opts.Capacity {
 		return syscall.ENOSPC
 	}

@@ -1,4 +1,4 @@
-package vfs
+package memfs
 
 import (
 	"errors"
@@ -7,11 +7,12 @@ import (
 	"syscall"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
 // memHandle is one open file of a Mem. Its fields are guarded by m.mu.
 type memHandle struct {
-	m      *Mem
+	m      *FS
 	node   *inode
 	path   id.Path // when it was opened
 	writes bool
@@ -20,9 +21,9 @@ type memHandle struct {
 	lease  *memLease
 }
 
-var _ Handle = (*memHandle)(nil)
+var _ vfs.Handle = (*memHandle)(nil)
 
-func (m *Mem) newHandle(n *inode, p id.Path, writes bool) *memHandle {
+func (m *FS) newHandle(n *inode, p id.Path, writes bool) *memHandle {
 	n.handles++
 	if writes {
 		n.writers++
@@ -115,7 +116,7 @@ func (h *memHandle) writeAt(b []byte, off int64) error {
 	return h.m.writeAt(h.node, b, off)
 }
 
-func (m *Mem) writeAt(n *inode, b []byte, off int64) error {
+func (m *FS) writeAt(n *inode, b []byte, off int64) error {
 	if off < 0 {
 		return fs.ErrInvalid
 	}
@@ -140,7 +141,7 @@ func (h *memHandle) Truncate(size int64) error {
 	})
 }
 
-func (m *Mem) truncate(n *inode, size int64) error {
+func (m *FS) truncate(n *inode, size int64) error {
 	if size < 0 {
 		return fs.ErrInvalid
 	}
@@ -157,7 +158,7 @@ func (m *Mem) truncate(n *inode, size int64) error {
 	return nil
 }
 
-func (h *memHandle) Stat() (s Stat, err error) {
+func (h *memHandle) Stat() (s vfs.Stat, err error) {
 	err = h.on(OpStat, func() error {
 		s = h.node.stat()
 		return nil
@@ -222,10 +223,10 @@ func (h *memHandle) Close() error {
 }
 
 // clone implements cloner.
-func (h *memHandle) clone(from Handle) error {
+func (h *memHandle) CloneFrom(from vfs.Handle) error {
 	src, ok := from.(*memHandle)
 	if !ok {
-		return ErrNotSupported
+		return vfs.ErrNotSupported
 	}
 	return h.on(OpWrite, func() error {
 		if err := h.m.truncate(h.node, 0); err != nil {

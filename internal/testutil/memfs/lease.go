@@ -1,10 +1,11 @@
-package vfs
+package memfs
 
 import (
 	"io/fs"
 	"syscall"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
 // memLease is a read lease on an inode. Guarded by m.mu.
@@ -15,13 +16,13 @@ type memLease struct {
 }
 
 // Lease implements Handle.
-func (h *memHandle) Lease() (l Lease, err error) {
+func (h *memHandle) Lease() (l vfs.Lease, err error) {
 	err = h.on(OpLease, func() error {
 		if h.m.opts.NoLeases {
-			return ErrNotSupported
+			return vfs.ErrNotSupported
 		}
 		if h.node.writers > 0 || len(h.node.waiting) > 0 {
-			return ErrBusy
+			return vfs.ErrBusy
 		}
 		if h.lease != nil {
 			h.lease.drop()
@@ -77,7 +78,7 @@ func (l *memLease) drop() {
 // of Writer blocks: what it is told to do is done once the leases are released,
 // to the file that was at the path when it was opened, wherever that is by then.
 type Writer struct {
-	m       *Mem
+	m       *FS
 	node    *inode
 	path    id.Path // that it was opened by
 	granted bool
@@ -87,15 +88,15 @@ type Writer struct {
 
 // OpenWriter opens the file p for writing as another program does, without
 // truncating it; see Writer. It asks for held leases to be broken.
-func (m *Mem) OpenWriter(p id.Path) (*Writer, error) {
+func (m *FS) OpenWriter(p id.Path) (*Writer, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	pl, err := m.there(p)
-	if err == nil && pl.node.kind == Dir {
+	if err == nil && pl.node.kind == vfs.Dir {
 		err = syscall.EISDIR
 	}
-	if err == nil && pl.node.kind != File {
-		err = ErrEscape
+	if err == nil && pl.node.kind != vfs.File {
+		err = vfs.ErrEscape
 	}
 	if err != nil {
 		return nil, &fs.PathError{Op: "open for writing", Path: string(p), Err: err}

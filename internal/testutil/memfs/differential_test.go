@@ -1,4 +1,4 @@
-package vfs
+package memfs
 
 import (
 	"errors"
@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
 // Mem answers as the real filesystem does, over random histories: the same
@@ -19,16 +20,16 @@ func TestMemAgreesWithReal(t *testing.T) {
 	probe, dir := openTest(t)
 	put(t, probe, "a", "", false)
 	put(t, probe, "b", "", false)
-	if err := probe.Rename("a", "b", Exchange); errors.Is(err, ErrNotSupported) {
+	if err := probe.Rename("a", "b", vfs.Exchange); errors.Is(err, vfs.ErrNotSupported) {
 		t.Skip("SKIPPED, no exchange on", dir)
 	}
 	rapid.Check(t, func(rt *rapid.T) {
 		top, err := os.MkdirTemp(dir, "run")
 		must(t, err)
-		real, err := OpenReal(top)
+		real, err := vfs.OpenReal(top)
 		must(t, err)
 		defer real.Close()
-		mem := NewMem(MemOptions{Umask: 0o022})
+		mem := New(Options{Umask: 0o022})
 		path := rapid.Custom(func(rt *rapid.T) id.Path {
 			p := id.Path("")
 			for range rapid.IntRange(1, 3).Draw(rt, "depth") {
@@ -59,11 +60,11 @@ func TestMemAgreesWithReal(t *testing.T) {
 
 type diffOp struct {
 	name string
-	do   func(f FS, p, q id.Path, i int) error
+	do   func(f vfs.FS, p, q id.Path, i int) error
 }
 
 var diffOps = []diffOp{
-	{"create", func(f FS, p, _ id.Path, i int) error {
+	{"create", func(f vfs.FS, p, _ id.Path, i int) error {
 		h, err := f.Create(p, 0o666)
 		if err != nil {
 			return err
@@ -71,29 +72,29 @@ var diffOps = []diffOp{
 		_, err = fmt.Fprint(h, "file", i)
 		return errors.Join(err, h.Close())
 	}},
-	{"mkdir", func(f FS, p, _ id.Path, _ int) error { return f.Mkdir(p, 0o777) }},
-	{"symlink", func(f FS, p, _ id.Path, _ int) error { return f.Symlink("a/b", p) }},
-	{"unlink", func(f FS, p, _ id.Path, _ int) error { return f.Unlink(p) }},
-	{"rmdir", func(f FS, p, _ id.Path, _ int) error { return f.Rmdir(p) }},
-	{"replace", func(f FS, p, q id.Path, _ int) error { return f.Rename(p, q, Replace) }},
-	{"noreplace", func(f FS, p, q id.Path, _ int) error { return f.Rename(p, q, NoReplace) }},
-	{"exchange", func(f FS, p, q id.Path, _ int) error { return f.Rename(p, q, Exchange) }},
-	{"chmod", func(f FS, p, _ id.Path, _ int) error { return f.Chmod(p, 0o755) }},
-	{"setmtime", func(f FS, p, _ id.Path, _ int) error { return f.SetMTime(p, 77) }},
-	{"readdir", func(f FS, p, _ id.Path, _ int) error { _, err := f.ReadDir(p); return err }},
-	{"open", func(f FS, p, _ id.Path, _ int) error {
+	{"mkdir", func(f vfs.FS, p, _ id.Path, _ int) error { return f.Mkdir(p, 0o777) }},
+	{"symlink", func(f vfs.FS, p, _ id.Path, _ int) error { return f.Symlink("a/b", p) }},
+	{"unlink", func(f vfs.FS, p, _ id.Path, _ int) error { return f.Unlink(p) }},
+	{"rmdir", func(f vfs.FS, p, _ id.Path, _ int) error { return f.Rmdir(p) }},
+	{"replace", func(f vfs.FS, p, q id.Path, _ int) error { return f.Rename(p, q, vfs.Replace) }},
+	{"noreplace", func(f vfs.FS, p, q id.Path, _ int) error { return f.Rename(p, q, vfs.NoReplace) }},
+	{"exchange", func(f vfs.FS, p, q id.Path, _ int) error { return f.Rename(p, q, vfs.Exchange) }},
+	{"chmod", func(f vfs.FS, p, _ id.Path, _ int) error { return f.Chmod(p, 0o755) }},
+	{"setmtime", func(f vfs.FS, p, _ id.Path, _ int) error { return f.SetMTime(p, 77) }},
+	{"readdir", func(f vfs.FS, p, _ id.Path, _ int) error { _, err := f.ReadDir(p); return err }},
+	{"open", func(f vfs.FS, p, _ id.Path, _ int) error {
 		h, err := f.Open(p)
 		if err != nil {
 			return err
 		}
 		return h.Close()
 	}},
-	{"lstat", func(f FS, p, _ id.Path, i int) error {
+	{"lstat", func(f vfs.FS, p, _ id.Path, i int) error {
 		s, err := f.Lstat(p)
 		if err != nil {
 			return err
 		}
-		if s.Kind == Dir {
+		if s.Kind == vfs.Dir {
 			s.Size = 0
 		}
 		return fmt.Errorf("%v %o %d", s.Kind, s.Mode, s.Size) // compared as text
@@ -105,9 +106,9 @@ func class(err error) string {
 	switch {
 	case err == nil:
 		return "ok"
-	case errors.Is(err, ErrEscape):
+	case errors.Is(err, vfs.ErrEscape):
 		return "escape"
-	case errors.Is(err, ErrMount):
+	case errors.Is(err, vfs.ErrMount):
 		return "mount"
 	case errors.Is(err, fs.ErrNotExist):
 		return "absent"
@@ -121,4 +122,15 @@ func class(err error) string {
 		return "other error"
 	}
 	return err.Error()
+}
+
+func openTest(t *testing.T) (vfs.FS, string) {
+	t.Helper()
+	dir := t.TempDir()
+	f, err := vfs.OpenReal(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { f.Close() })
+	return f, dir
 }

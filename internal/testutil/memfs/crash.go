@@ -1,8 +1,10 @@
-package vfs
+package memfs
 
 import (
 	"maps"
 	"math/rand/v2"
+
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
 // The journal of names. A directory's durable names (dents) change only by
@@ -31,7 +33,7 @@ type metaOp struct {
 	above []*inode
 }
 
-func (m *Mem) journal(op *metaOp) {
+func (m *FS) journal(op *metaOp) {
 	for _, n := range op.nodes {
 		op.ctimes = append(op.ctimes, n.attr.ctime)
 	}
@@ -82,7 +84,7 @@ func newTouched() touched {
 
 // commit makes durable every pending operation that seed chooses, and those
 // earlier ones without which it could not have happened.
-func (m *Mem) commit(seed func(*metaOp) bool) {
+func (m *FS) commit(seed func(*metaOp) bool) {
 	need := newTouched()
 	keep := make([]bool, len(m.pending))
 	for i := len(m.pending) - 1; i >= 0; i-- {
@@ -137,7 +139,7 @@ func (t touched) hit(op *metaOp) bool {
 
 // commitSome makes a random set of pending operations durable that is closed
 // under what they depend on: half of the time a prefix, as a journal does it.
-func (m *Mem) commitSome(rng *rand.Rand) {
+func (m *FS) commitSome(rng *rand.Rand) {
 	if rng.IntN(2) == 0 {
 		n := rng.IntN(len(m.pending) + 1)
 		for _, op := range m.pending[:n] {
@@ -213,12 +215,12 @@ const (
 // unharmed: a hook can crash copies at every operation of one run (see Stop for
 // what remains of the old process). Open handles, leases, hooks and injected
 // errors are not in the copy. Seed chooses for PowerCutSome.
-func (m *Mem) Crash(mode CrashMode, seed uint64) *Mem {
+func (m *FS) Crash(mode CrashMode, seed uint64) *FS {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	rng := rand.New(rand.NewPCG(seed, 0x6c6f636b73746570))
 	c := &copier{seen: map[*inode]*inode{}}
-	out := &Mem{disk: &disk{opts: m.opts, nextIno: m.nextIno, clock: m.clock}, faults: &faults{}}
+	out := &FS{disk: &disk{opts: m.opts, nextIno: m.nextIno, clock: m.clock}, faults: &faults{}}
 	out.root = c.node(m.root)
 	for _, op := range m.pending {
 		out.pending = append(out.pending, c.op(op))
@@ -238,7 +240,7 @@ func (m *Mem) Crash(mode CrashMode, seed uint64) *Mem {
 }
 
 // syncDir makes the names in d durable, not d's own.
-func (m *Mem) syncDir(d *inode) {
+func (m *FS) syncDir(d *inode) {
 	m.commit(func(op *metaOp) bool {
 		for _, s := range op.slots {
 			if s.dir == d {
@@ -250,7 +252,7 @@ func (m *Mem) syncDir(d *inode) {
 	d.dattr, d.dirty = d.attr, false
 }
 
-func (m *Mem) syncAll() {
+func (m *FS) syncAll() {
 	for _, op := range m.pending {
 		op.apply()
 	}
@@ -274,7 +276,7 @@ func (n *inode) revive(parent *inode, rng *rand.Rand) {
 	}
 	n.attr, n.data, n.dirty, n.older = n.dattr, n.ddata, false, false
 	n.ddata = append([]byte(nil), n.data...)
-	if n.kind != Dir {
+	if n.kind != vfs.Dir {
 		return
 	}
 	n.ents = maps.Clone(n.dents)

@@ -1,4 +1,4 @@
-package vfs
+package memfs
 
 import (
 	"errors"
@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
 // Op names an operation for hooks and injected errors.
@@ -93,7 +94,7 @@ type rule struct {
 // use the filesystem (best through Plain), crash a copy, or start a race. An
 // error that it returns becomes the operation's, which is then not done. Hooks
 // of concurrent operations run concurrently. Nil removes it.
-func (m *Mem) Hook(f func(Call) error) {
+func (m *FS) Hook(f func(Call) error) {
 	m.faults.mu.Lock()
 	defer m.faults.mu.Unlock()
 	m.faults.hook = f
@@ -101,7 +102,7 @@ func (m *Mem) Hook(f func(Call) error) {
 
 // Observe sets what is told of each operation that has changed something, through any view
 // and in their order. It must neither block nor use the filesystem. Nil removes it.
-func (m *Mem) Observe(f func(Call)) {
+func (m *FS) Observe(f func(Call)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.observe = f
@@ -112,7 +113,7 @@ func (m *Mem) Observe(f func(Call)) {
 // path.Match on the path, or a rename's target; "" is any path. A nil err is
 // ErrInjected. Close of a handle fails after closing nothing; Sync that fails
 // leaves the content clean but not durable.
-func (m *Mem) Fail(op Op, pattern string, nth int, err error) {
+func (m *FS) Fail(op Op, pattern string, nth int, err error) {
 	if _, perr := path.Match(pattern, ""); perr != nil {
 		panic(perr)
 	}
@@ -125,21 +126,21 @@ func (m *Mem) Fail(op Op, pattern string, nth int, err error) {
 }
 
 // ClearFaults removes all that Fail has set.
-func (m *Mem) ClearFaults() {
+func (m *FS) ClearFaults() {
 	m.faults.mu.Lock()
 	defer m.faults.mu.Unlock()
 	m.faults.rules = nil
 }
 
 // Ops is how many operations were begun, injected failures included.
-func (m *Mem) Ops() int {
+func (m *FS) Ops() int {
 	m.faults.mu.Lock()
 	defer m.faults.mu.Unlock()
 	return m.faults.calls
 }
 
 // OpCount is how many of one kind were begun.
-func (m *Mem) OpCount(op Op) int {
+func (m *FS) OpCount(op Op) int {
 	m.faults.mu.Lock()
 	defer m.faults.mu.Unlock()
 	return m.faults.count[op]
@@ -148,7 +149,7 @@ func (m *Mem) OpCount(op Op) int {
 // Stop makes every later operation fail with err, as if the process had died at
 // this moment: what runs on and comes to an end cannot change the disk. Crash
 // still works. A nil err is fs.ErrClosed.
-func (m *Mem) Stop(err error) {
+func (m *FS) Stop(err error) {
 	if err == nil {
 		err = fs.ErrClosed
 	}
@@ -157,7 +158,7 @@ func (m *Mem) Stop(err error) {
 	m.stopped = err
 }
 
-func (m *Mem) before(c Call) error {
+func (m *FS) before(c Call) error {
 	f := m.faults
 	if f == nil {
 		return nil
@@ -201,16 +202,16 @@ func (r *rule) matches(c Call) bool {
 }
 
 // MakeOther puts a special file, a FIFO say, at p.
-func (m *Mem) MakeOther(p id.Path) error {
+func (m *FS) MakeOther(p id.Path) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	_, err := m.make(p, Other, 0o644)
+	_, err := m.make(p, vfs.Other, 0o644)
 	return err
 }
 
 // Mount makes the directory at p the mount point of another filesystem, or with
 // on false no longer. Paths at or below it are ErrMount.
-func (m *Mem) Mount(p id.Path, on bool) error {
+func (m *FS) Mount(p id.Path, on bool) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	d, err := m.dir(p.Dir())
@@ -218,7 +219,7 @@ func (m *Mem) Mount(p id.Path, on bool) error {
 		return err
 	}
 	n := d.ents[m.key(p.Base())].node
-	if n == nil || n.kind != Dir {
+	if n == nil || n.kind != vfs.Dir {
 		return syscall.ENOTDIR
 	}
 	n.mount = on

@@ -1,4 +1,4 @@
-package vfs
+package memfs
 
 import (
 	"errors"
@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
 func must(t *testing.T, err error) {
@@ -20,7 +21,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func put(t *testing.T, f FS, p id.Path, content string, sync bool) {
+func put(t *testing.T, f vfs.FS, p id.Path, content string, sync bool) {
 	t.Helper()
 	h, err := f.Create(p, 0o644)
 	must(t, err)
@@ -33,7 +34,7 @@ func put(t *testing.T, f FS, p id.Path, content string, sync bool) {
 }
 
 // tree lists all paths with their contents: "d/ d/f=x".
-func tree(t *testing.T, f FS) string {
+func tree(t *testing.T, f vfs.FS) string {
 	t.Helper()
 	var out []string
 	var walk func(id.Path)
@@ -45,10 +46,10 @@ func tree(t *testing.T, f FS) string {
 			s, err := f.Lstat(p)
 			must(t, err)
 			switch s.Kind {
-			case Dir:
+			case vfs.Dir:
 				out = append(out, string(p)+"/")
 				walk(p)
-			case File:
+			case vfs.File:
 				h, err := f.Open(p)
 				must(t, err)
 				b, err := io.ReadAll(h)
@@ -68,73 +69,73 @@ func TestPowerCut(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name string
-		do   func(t *testing.T, m *Mem)
+		do   func(t *testing.T, m *FS)
 		want string
 	}{
-		{"nothing synced", func(t *testing.T, m *Mem) { put(t, m, "f", "x", false) }, ""},
-		{"content alone", func(t *testing.T, m *Mem) { put(t, m, "f", "x", true) }, ""},
-		{"name alone", func(t *testing.T, m *Mem) { put(t, m, "f", "x", false); must(t, m.SyncDir("")) }, "f="},
-		{"both", func(t *testing.T, m *Mem) { put(t, m, "f", "x", true); must(t, m.SyncDir("")) }, "f=x"},
-		{"child without its directory", func(t *testing.T, m *Mem) {
+		{"nothing synced", func(t *testing.T, m *FS) { put(t, m, "f", "x", false) }, ""},
+		{"content alone", func(t *testing.T, m *FS) { put(t, m, "f", "x", true) }, ""},
+		{"name alone", func(t *testing.T, m *FS) { put(t, m, "f", "x", false); must(t, m.SyncDir("")) }, "f="},
+		{"both", func(t *testing.T, m *FS) { put(t, m, "f", "x", true); must(t, m.SyncDir("")) }, "f=x"},
+		{"child without its directory", func(t *testing.T, m *FS) {
 			must(t, m.Mkdir("d", 0o755))
 			put(t, m, "d/f", "x", true)
 			must(t, m.SyncDir("d"))
 		}, ""},
-		{"directory without child", func(t *testing.T, m *Mem) {
+		{"directory without child", func(t *testing.T, m *FS) {
 			must(t, m.Mkdir("d", 0o755))
 			put(t, m, "d/f", "x", true)
 			must(t, m.SyncDir(""))
 		}, "d/"},
-		{"all", func(t *testing.T, m *Mem) {
+		{"all", func(t *testing.T, m *FS) {
 			must(t, m.Mkdir("d", 0o755))
 			put(t, m, "d/f", "x", false)
 			must(t, m.SyncAll())
 			put(t, m, "g", "x", false)
 		}, "d/ d/f=x"},
-		{"unlink", func(t *testing.T, m *Mem) {
+		{"unlink", func(t *testing.T, m *FS) {
 			put(t, m, "f", "x", true)
 			must(t, m.SyncDir(""))
 			must(t, m.Unlink("f"))
 		}, "f=x"},
-		{"rename over, unsynced content", func(t *testing.T, m *Mem) {
+		{"rename over, unsynced content", func(t *testing.T, m *FS) {
 			put(t, m, "f", "old", true)
 			must(t, m.SyncDir(""))
 			put(t, m, "new", "new", false)
-			must(t, m.Rename("new", "f", Replace))
+			must(t, m.Rename("new", "f", vfs.Replace))
 			must(t, m.SyncDir(""))
 		}, "f="},
-		{"rename over, names not synced", func(t *testing.T, m *Mem) {
+		{"rename over, names not synced", func(t *testing.T, m *FS) {
 			put(t, m, "f", "old", true)
 			must(t, m.SyncDir(""))
 			put(t, m, "new", "new", true)
-			must(t, m.Rename("new", "f", Replace))
+			must(t, m.Rename("new", "f", vfs.Replace))
 		}, "f=old"},
-		{"rename between directories is atomic", func(t *testing.T, m *Mem) {
+		{"rename between directories is atomic", func(t *testing.T, m *FS) {
 			must(t, m.Mkdir("a", 0o755))
 			must(t, m.Mkdir("b", 0o755))
 			put(t, m, "a/f", "f", true)
 			put(t, m, "b/g", "g", true)
 			must(t, m.SyncAll())
-			must(t, m.Rename("a/f", "b/g", Exchange))
+			must(t, m.Rename("a/f", "b/g", vfs.Exchange))
 			must(t, m.SyncDir("a"))
 		}, "a/ a/f=g b/ b/g=f"},
-		{"moved into a directory whose own name is not synced", func(t *testing.T, m *Mem) {
+		{"moved into a directory whose own name is not synced", func(t *testing.T, m *FS) {
 			put(t, m, "f", "x", true)
 			must(t, m.SyncDir(""))
 			must(t, m.Mkdir("d", 0o755))
-			must(t, m.Rename("f", "d/f", Replace))
+			must(t, m.Rename("f", "d/f", vfs.Replace))
 			must(t, m.SyncDir("d"))
 		}, "d/ d/f=x"},
-		{"removal of a directory takes what left it along", func(t *testing.T, m *Mem) {
+		{"removal of a directory takes what left it along", func(t *testing.T, m *FS) {
 			must(t, m.Mkdir("d", 0o755))
 			must(t, m.Mkdir("e", 0o755))
 			put(t, m, "d/f", "x", true)
 			must(t, m.SyncAll())
-			must(t, m.Rename("d/f", "e/f", Replace))
+			must(t, m.Rename("d/f", "e/f", vfs.Replace))
 			must(t, m.Rmdir("d"))
 			must(t, m.SyncDir(""))
 		}, "e/ e/f=x"},
-		{"overwritten after sync", func(t *testing.T, m *Mem) {
+		{"overwritten after sync", func(t *testing.T, m *FS) {
 			put(t, m, "f", "old", true)
 			must(t, m.SyncDir(""))
 			w, err := m.OpenWriter("f")
@@ -145,7 +146,7 @@ func TestPowerCut(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			m := NewMem(MemOptions{})
+			m := New(Options{})
 			c.do(t, m)
 			before := tree(t, m)
 			cut := m.Crash(PowerCut, 0)
@@ -167,7 +168,7 @@ func TestPowerCut(t *testing.T) {
 
 func TestFailedSyncIsNotRepeated(t *testing.T) {
 	t.Parallel()
-	m := NewMem(MemOptions{})
+	m := New(Options{})
 	h, err := m.Create("f", 0o644)
 	must(t, err)
 	must(t, m.SyncDir(""))
@@ -195,7 +196,7 @@ func TestPowerCutSomeKeepsSyncedFiles(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(300) {
 		rng := rand.New(rand.NewPCG(seed, 1))
-		m := NewMem(MemOptions{ReuseInodes: seed%2 == 0})
+		m := New(Options{ReuseInodes: seed%2 == 0})
 		const files, dirs = 4, 3
 		for i := range files {
 			put(t, m, id.Path(fmt.Sprint("f", i)), fmt.Sprint("content", i), true)
@@ -220,7 +221,7 @@ func TestPowerCutSomeKeepsSyncedFiles(t *testing.T) {
 }
 
 // shuffle does one random operation that loses no file; most fail.
-func shuffle(m *Mem, rng *rand.Rand) {
+func shuffle(m *FS, rng *rand.Rand) {
 	var paths []id.Path
 	var walk func(id.Path)
 	walk = func(d id.Path) {
@@ -241,9 +242,9 @@ func shuffle(m *Mem, rng *rand.Rand) {
 	}
 	switch rng.IntN(8) {
 	case 0, 1, 2:
-		_ = m.Rename(some(), fresh(), NoReplace)
+		_ = m.Rename(some(), fresh(), vfs.NoReplace)
 	case 3:
-		_ = m.Rename(some(), some(), Exchange)
+		_ = m.Rename(some(), some(), vfs.Exchange)
 	case 4:
 		_ = m.Mkdir(fresh(), 0o755)
 	case 5:
@@ -259,7 +260,7 @@ func TestPowerCutSomeVaries(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
 	for seed := range uint64(200) {
-		m := NewMem(MemOptions{})
+		m := New(Options{})
 		put(t, m, "a", "old", true)
 		must(t, m.SyncAll())
 		put(t, m, "b", "b", true)
@@ -281,7 +282,7 @@ func TestPowerCutSomeVaries(t *testing.T) {
 
 func TestHookAndFail(t *testing.T) {
 	t.Parallel()
-	m := NewMem(MemOptions{})
+	m := New(Options{})
 	var log []string
 	var cut []string
 	m.Hook(func(c Call) error {
@@ -292,7 +293,7 @@ func TestHookAndFail(t *testing.T) {
 		return nil
 	})
 	must(t, m.Mkdir("d", 0o755))
-	must(t, m.Rename("d", "e", NoReplace))
+	must(t, m.Rename("d", "e", vfs.NoReplace))
 	m.Hook(nil)
 	if got := strings.Join(log, ", "); got != "mkdir d, rename d -> e" {
 		t.Errorf("hook saw %s", got)
@@ -308,10 +309,10 @@ func TestHookAndFail(t *testing.T) {
 	}
 	must(t, m.Mkdir("e/2", 0o755))
 	m.Fail("", "e/*", 0, syscall.ENOSPC)
-	if err := m.Rename("other", "e/3", Replace); !errors.Is(err, syscall.ENOSPC) {
+	if err := m.Rename("other", "e/3", vfs.Replace); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("rename: %v", err)
 	}
-	must(t, m.Plain().Rename("other", "e/3", Replace))
+	must(t, m.Plain().Rename("other", "e/3", vfs.Replace))
 	m.ClearFaults()
 	must(t, m.Rmdir("e/3"))
 	if m.OpCount(OpMkdir) != 5 {
@@ -332,7 +333,7 @@ func TestHookAndFail(t *testing.T) {
 // into the inode that he opened, once the lease is released.
 func TestWriterWaitsForLease(t *testing.T) {
 	t.Parallel()
-	m := NewMem(MemOptions{})
+	m := New(Options{})
 	put(t, m, "f", "old", true)
 	put(t, m, "stage", "new", true)
 	h, err := m.Open("f")
@@ -345,7 +346,7 @@ func TestWriterWaitsForLease(t *testing.T) {
 		t.Errorf("granted %v, held %v", w.Granted(), l.Held())
 	}
 	w.WriteAt([]byte("my"), 3)
-	must(t, m.Rename("stage", "f", Exchange))
+	must(t, m.Rename("stage", "f", vfs.Exchange))
 	if got := tree(t, m); got != "f=new stage=old" {
 		t.Errorf("while leased: %q", got)
 	}
@@ -356,7 +357,7 @@ func TestWriterWaitsForLease(t *testing.T) {
 	if got := tree(t, m); got != "f=new stage=oldmy" {
 		t.Errorf("after: %q", got)
 	}
-	if _, err := h.Lease(); !errors.Is(err, ErrBusy) {
+	if _, err := h.Lease(); !errors.Is(err, vfs.ErrBusy) {
 		t.Errorf("lease beside a writer: %v", err)
 	}
 	w.Close()
@@ -370,15 +371,15 @@ func TestWriterWaitsForLease(t *testing.T) {
 
 func TestMemOptions(t *testing.T) {
 	t.Parallel()
-	m := NewMem(MemOptions{FoldCase: true, Capacity: 10, EnforceModes: true, ReuseInodes: true})
+	m := New(Options{FoldCase: true, Capacity: 10, EnforceModes: true, ReuseInodes: true})
 	put(t, m, "File", "12345", true)
-	if s, err := m.Lstat("fILE"); err != nil || s.Kind != File {
+	if s, err := m.Lstat("fILE"); err != nil || s.Kind != vfs.File {
 		t.Errorf("other case: %+v, %v", s, err)
 	}
 	if _, err := m.Create("FILE", 0o644); !errors.Is(err, fs.ErrExist) {
 		t.Errorf("case clash: %v", err)
 	}
-	must(t, m.Rename("file", "FILE", Replace))
+	must(t, m.Rename("file", "FILE", vfs.Replace))
 	if got := tree(t, m); got != "FILE=12345" {
 		t.Errorf("case rename: %q", got)
 	}
@@ -405,14 +406,14 @@ func TestMemOptions(t *testing.T) {
 		t.Errorf("read-only directory: %v", err)
 	}
 	must(t, m.Mount("d", true))
-	if _, err := m.Lstat("d"); !errors.Is(err, ErrMount) {
+	if _, err := m.Lstat("d"); !errors.Is(err, vfs.ErrMount) {
 		t.Errorf("mount point: %v", err)
 	}
-	if _, err := m.Open("d/x"); !errors.Is(err, ErrMount) {
+	if _, err := m.Open("d/x"); !errors.Is(err, vfs.ErrMount) {
 		t.Errorf("below a mount point: %v", err)
 	}
 	must(t, m.MakeOther("fifo"))
-	if _, err := m.Open("fifo"); !errors.Is(err, ErrNotSupported) {
+	if _, err := m.Open("fifo"); !errors.Is(err, vfs.ErrNotSupported) {
 		t.Errorf("fifo: %v", err)
 	}
 }
