@@ -1,12 +1,11 @@
-// Package docs holds the pages for users and operators. Its tests run every
-// command that a page shows in a block marked `console`, against real nodes, and
-// compare what is printed with what the page says:
+// Package docs contains the documentation. Its tests run the commands in every "console" block
+// against real nodes and compare the output with the page:
 //
-//	laptop$ lockstep log notes     (a prompt names the machine; each has a home of its own)
-//	REV  TIME  …                   (… stands for anything in a line, or alone for any lines)
+//	laptop$ lockstep log notes
+//	REV  TIME  …
 //
-// A command that ends in & goes on in the background, and what it shows must come
-// in time. `# exit code N` behind a command is checked. TOKEN stands for the token
-// printed last. What a reader's two machines have and a test has not (a host name
-// each, a fixed port) is put into the commands before they run.
+// The prompt names a machine, and each machine has its own home directory. "…" matches any
+// text within a line, or any number of lines if it stands alone. A command that ends in "&"
+// runs in the background until the page ends. A trailing "# exit code N" sets the expected exit
+// code. TOKEN is replaced by the most recently printed invite token.
 package docs

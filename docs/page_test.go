@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// step is one command of a page, with what it prints.
+// step is a command on a page and its expected output.
 type step struct {
 	line       int // in the page
 	machine    string
@@ -53,13 +53,13 @@ func parsePage(page []byte) (steps []step, err error) {
 		}
 	}
 	if inBlock {
-		return nil, fmt.Errorf("the last block has no end")
+		return nil, fmt.Errorf("unterminated console block")
 	}
 	return steps, in.Err()
 }
 
-// matches reports whether got is what want says, where … stands for any text
-// within a line, and a line … alone for any number of lines.
+// matches reports whether got matches want. "…" matches any text within a line, or any number
+// of lines if it stands alone.
 func matches(want, got []string) bool {
 	if len(want) == 0 {
 		return len(got) == 0
@@ -83,9 +83,9 @@ func lineMatches(want, got string) bool {
 	return regexp.MustCompile("^" + strings.Join(parts, ".*") + "$").MatchString(got)
 }
 
-// until returns the lines of got up to the last of those that match want's, in their
-// order, with any lines between; ok is false where some are missing.
-func until(want, got []string) (lines []string, ok bool) {
+// matchPrefix returns the shortest prefix of got that contains the lines of want in order. ok is
+// false if there is no such prefix.
+func matchPrefix(want, got []string) (lines []string, ok bool) {
 	n := 0
 	for i, l := range got {
 		if len(want) > 0 && lineMatches(want[0], l) {
@@ -95,11 +95,10 @@ func until(want, got []string) (lines []string, ok bool) {
 	return got[:n], len(want) == 0
 }
 
-// eraseLine is what a terminal hears before a line of progress is replaced.
+// eraseLine is the escape sequence that clears a progress line.
 const eraseLine = "\x1b[K"
 
-// outputLines splits what a command printed, without spaces at the lines' ends, and
-// without what was shown for a moment.
+// outputLines splits output into lines, dropping trailing spaces and erased progress text.
 func outputLines(b []byte) (out []string) {
 	for l := range strings.Lines(string(b)) {
 		l = l[max(0, strings.LastIndex(l, eraseLine)):]
@@ -146,10 +145,10 @@ func TestMatches(t *testing.T) {
 			t.Errorf("%q against %q: %v", c.want, c.got, got)
 		}
 	}
-	if got, ok := until([]string{"a", "c…"}, []string{"x", "a", "b", "cd", "e"}); !ok || len(got) != 4 {
+	if got, ok := matchPrefix([]string{"a", "c…"}, []string{"x", "a", "b", "cd", "e"}); !ok || len(got) != 4 {
 		t.Errorf("until: %q, %v", got, ok)
 	}
-	if got, ok := until([]string{"c", "a"}, []string{"a", "c"}); ok {
+	if got, ok := matchPrefix([]string{"c", "a"}, []string{"a", "c"}); ok {
 		t.Errorf("in another order: %q", got)
 	}
 	if got := outputLines([]byte("\r\x1b[Kat work\r\x1b[Kdone\r\nb \n")); strings.Join(got, "|") != "done|b" {

@@ -21,8 +21,8 @@ import (
 	"github.com/lockstep-sync/lockstep/cli"
 )
 
-// patience is how long a background command may take to show what it shows.
-const patience = time.Minute
+// commandTimeout limits the wait for a background command's output or exit.
+const commandTimeout = time.Minute
 
 func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"lockstep": func() {
@@ -32,10 +32,10 @@ func TestMain(m *testing.M) {
 	}})
 }
 
-// TestPages runs the console blocks of each page as one script a page.
+// TestPages runs each page's console blocks as one script.
 func TestPages(t *testing.T) {
 	if _, err := exec.LookPath("sh"); err != nil {
-		t.Skip("SKIPPED: no sh")
+		t.Skip("sh is not installed")
 	}
 	pages, err := filepath.Glob("*.md")
 	if err != nil {
@@ -79,15 +79,15 @@ func TestPages(t *testing.T) {
 	})
 }
 
-// machines are the machines of one page.
+// machines runs the commands of one page.
 type machines struct {
 	work, path string
 	terminal   bool   // commands run at a terminal of 80 columns
-	token      string // printed last
+	token      string // the most recently printed invite token
 	running    []*background
 }
 
-// background is a command that goes on.
+// background is a running background command.
 type background struct {
 	step step
 	cmd  *exec.Cmd
@@ -112,7 +112,7 @@ func (b *background) output() []byte {
 
 var (
 	token = regexp.MustCompile(`\blockstep1-[A-Za-z0-9_-]+`)
-	// makesNode are the commands that take the host's name.
+	// makesNode matches commands that would name the node after the host.
 	makesNode = regexp.MustCompile(`\blockstep (up|init|join)\b`)
 	listen    = regexp.MustCompile(` --listen \S+`)
 )
@@ -146,7 +146,7 @@ func (m *machines) command(s step) (*exec.Cmd, error) {
 	return cmd, nil
 }
 
-// do runs one step, compares what it prints with what is wanted, and returns it.
+// do runs a step, checks its output and exit code, and returns the output.
 func (m *machines) do(s step) ([]string, error) {
 	cmd, err := m.command(s)
 	if err != nil {
@@ -162,7 +162,7 @@ func (m *machines) do(s step) ([]string, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	m.note(out)
+	m.captureToken(out)
 	got := outputLines(out)
 	if exit != s.exit || !m.terminal && !matches(s.want, got) {
 		return got, fmt.Errorf("line %d: %s$ %s\nexit code %d, want %d\ngot:\n%s\nthe page says:\n%s\n%s", s.line, s.machine, s.command,
@@ -179,7 +179,7 @@ func (m *machines) output(cmd *exec.Cmd) ([]byte, error) {
 	return cmd.CombinedOutput()
 }
 
-// start starts a background command and waits for what the page shows of it.
+// start starts a background command and waits for its expected output.
 func (m *machines) start(s step, cmd *exec.Cmd) ([]string, error) {
 	b := &background{step: s, cmd: cmd, done: make(chan struct{})}
 	cmd.Stdout, cmd.Stderr = b, b
@@ -187,31 +187,31 @@ func (m *machines) start(s step, cmd *exec.Cmd) ([]string, error) {
 		return nil, err
 	}
 	go func() {
-		_ = cmd.Wait() // what it printed says why it ended
+		_ = cmd.Wait() // failures show up in the output
 		close(b.done)
 	}()
 	m.running = append(m.running, b)
-	deadline := time.Now().Add(patience)
-	for over := false; ; {
+	deadline := time.Now().Add(commandTimeout)
+	for exited := false; ; {
 		got := outputLines(b.output())
-		if lines, ok := until(s.want, got); ok {
-			m.note(b.output())
+		if lines, ok := matchPrefix(s.want, got); ok {
+			m.captureToken(b.output())
 			return lines, nil
 		}
-		if over || time.Now().After(deadline) {
+		if exited || time.Now().After(deadline) {
 			return got, fmt.Errorf("line %d: %s$ %s & (ended: %v)\ngot:\n%s\nthe page says:\n%s", s.line, s.machine, s.command,
-				over, strings.Join(got, "\n"), strings.Join(s.want, "\n"))
+				exited, strings.Join(got, "\n"), strings.Join(s.want, "\n"))
 		}
 		select {
 		case <-b.done:
-			over = true
+			exited = true
 		case <-time.After(10 * time.Millisecond):
 		}
 	}
 }
 
-// note keeps the token that was printed last.
-func (m *machines) note(out []byte) {
+// captureToken remembers the last invite token in out.
+func (m *machines) captureToken(out []byte) {
 	if all := token.FindAll(out, -1); len(all) > 0 {
 		m.token = string(all[len(all)-1])
 	}
@@ -226,14 +226,14 @@ func (m *machines) logs() string {
 	return out.String()
 }
 
-// stop ends the background commands, the newest first.
+// stop stops the background commands in reverse order.
 func (m *machines) stop() {
 	for i := len(m.running) - 1; i >= 0; i-- {
 		b := m.running[i]
-		_ = b.cmd.Process.Signal(os.Interrupt) // it may have ended
+		_ = b.cmd.Process.Signal(os.Interrupt) // it may already have exited
 		select {
 		case <-b.done:
-		case <-time.After(patience):
+		case <-time.After(commandTimeout):
 			_ = b.cmd.Process.Kill()
 			<-b.done
 		}

@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
 // session is one run of a test of many. It is the tb of its cluster, and tells on a failure what
@@ -49,7 +51,7 @@ func number(t *testing.T, name string, otherwise uint64) uint64 {
 // the same each time; how it falls in with the nodes' own pace is not.
 func TestOneWriterSessions(t *testing.T) {
 	t.Parallel()
-	sessions(t, 12, oneWriter)
+	sessions(t, testutil.Scale[uint64](1, 12), oneWriter)
 }
 
 // sessions runs a number of them, each of which returns how many commits it made.

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/chunks"
 )
 
@@ -79,6 +81,7 @@ func TestChangedWhileBytesAreGivenBack(t *testing.T) {
 // other one took its place. That goes to the copy, as all that is built on it, though b's outcome
 // was not needed for anything else any more.
 func TestGivenBackToItsCopy(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	c := startCluster(t, 2)
 	a, b := c.nodes[0], c.nodes[1]
@@ -113,6 +116,7 @@ func TestGivenBackToItsCopy(t *testing.T) {
 // TestGivenBackThoughRefused: the file is gone once its bytes are queued, so they are proposed again
 // where the cluster refuses that, as after a home was restored from a backup.
 func TestGivenBackThoughRefused(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	c := startCluster(t, 2)
 	a, b := c.nodes[0], c.nodes[1]

@@ -9,12 +9,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
 // While a large file is read, what its user does beside it is in history as ever.
 func TestEditedWhileALargeFileIsRead(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	c := newCluster(t, t.TempDir(), 1)
 	t.Cleanup(c.close)

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/materialize"
@@ -56,6 +58,7 @@ func onceAt(t *testing.T, place string, f func()) {
 // that is recorded. Then a, and b's user, go on. What a did stands, and nobody made a
 // conflict.
 func TestKilledBeforeRecording(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	tree := func(n *node) {
 		n.write("f", "c1")
 		n.write("keep", "k")

@@ -1,6 +1,3 @@
-// Package folder keeps one folder of this node at the committed version: it
-// takes settled changes from the watcher, hashes and proposes them, follows the
-// history that the state machine applies, and brings it to the disk.
 package folder
 
 import (

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -180,6 +182,7 @@ func TestForgetIsRefused(t *testing.T) {
 // TestForgetAndRollback: a rollback brings what was forgotten back under tracking, and
 // undoing the rollback leaves everybody's file.
 func TestForgetAndRollback(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	c := startCluster(t, 2)
 	a, b := c.nodes[0], c.nodes[1]

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -419,6 +421,7 @@ func TestForeignRecord(t *testing.T) {
 // TestLargeFile: a version that was committed by location and
 // is gone holds up nothing once there is a newer one.
 func TestLargeFile(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	c := startCluster(t, 2)
 	a, b := c.nodes[0], c.nodes[1]

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/propose"
@@ -27,7 +29,7 @@ import (
 // TestMain keeps the property tests short unless the command line says otherwise, and plays several
 // tests at once for each processor: they mostly wait for files to settle.
 func TestMain(m *testing.M) {
-	_ = flag.Set("rapid.checks", "6")
+	_ = flag.Set("rapid.checks", testutil.Scale("1", "6"))
 	_ = flag.Set("rapid.shrinktime", "1s")
 	_ = flag.Set("test.parallel", strconv.Itoa(3*runtime.GOMAXPROCS(0)))
 	os.Exit(m.Run())

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -342,6 +344,7 @@ func TestHeldUnderAReplacedDirectory(t *testing.T) {
 // TestTreeMadeAgain: what is removed and made again, but for a few files, is not held
 // for long.
 func TestTreeMadeAgain(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	c := startCluster(t, 2)
 	a, b := c.nodes[0], c.nodes[1]

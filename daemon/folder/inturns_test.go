@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -18,6 +20,7 @@ import (
 //
 // LOCKSTEP_CASES is the number of sessions, LOCKSTEP_SEED that of the first.
 func TestInTurns(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	sessions(t, 12, inTurns)
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/internal/vfs/vfstest"
 )
 
@@ -39,6 +41,7 @@ func TestB03RevertWindowInUse(t *testing.T) {
 
 // A program that gets hold of a torn file as it is moved, and writes to it later, has not lost what it writes.
 func TestB03TornWindowInUse(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	for _, how := range []string{"mapped", "write lease"} { // TestWrittenAfterItWasTorn has it open
 		t.Run(how, func(t *testing.T) {
 			c, a, b := startTorn(t)

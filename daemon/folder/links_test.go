@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
@@ -15,6 +17,7 @@ import (
 // no temporary name may be longer, and names that some systems take for one. They are made,
 // edited, renamed, meet another version and go like any.
 func TestB23AnyName(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	names := []string{
 		"new\nline", "\xff\xfe\x80", "caf\u00e9", "cafe\u0301", "f", "F", "-rf *", " ", "~", "\\",
@@ -65,6 +68,7 @@ func TestB23AnyName(t *testing.T) {
 // TestB24Holes: sparse files and files of zeros arrive with their content, and take no
 // more of the receiver's disk than they have to.
 func TestB24Holes(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	c := startCluster(t, 2)
 	a, b := c.nodes[0], c.nodes[1]
@@ -102,6 +106,7 @@ func TestB24Holes(t *testing.T) {
 // TestB24HardLinks: each name of a file is a path of its own. What is written by way of
 // one is there under the others too, and history gets to know that soon.
 func TestB24HardLinks(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	c := startCluster(t, 2)
 	a, b := c.nodes[0], c.nodes[1]

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"pgregory.net/rapid"
 
 	"github.com/lockstep-sync/lockstep/meta"
@@ -17,6 +19,7 @@ import (
 // without outcomes, with restarts. What each wrote last is on all disks: in the file, or,
 // where he went on before his earlier line was merged, in a conflict that is listed.
 func TestMergeRandom(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		dir, err := os.MkdirTemp("", "lockstep-merge-")

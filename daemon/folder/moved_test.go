@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/daemon/local"
 )
 
@@ -84,6 +86,7 @@ func TestRootMoved(t *testing.T) {
 
 // TestRootMovedToLess: what is missing of most of the folder is no mass deletion.
 func TestRootMovedToLess(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	c := startCluster(t, 2)
 	a, b := c.nodes[0], c.nodes[1]

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
@@ -311,6 +313,7 @@ func TestNarrowWhatIsHeld(t *testing.T) {
 
 // TestNarrowInModes: a node that only sends, or only receives, keeps a part like any.
 func TestNarrowInModes(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for _, mode := range []Mode{ModeSend, ModeReceive} {
 		c := newCluster(t, t.TempDir(), 2).start()

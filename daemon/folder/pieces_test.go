@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -52,6 +54,7 @@ func (n *node) pieces() (count int) {
 // TestDeletionInPieces: what is deleted path by path and does not fit into one commit
 // goes in several, in order, and what others did meanwhile stays.
 func TestDeletionInPieces(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	for _, k := range []struct {
 		name string
 		do   step

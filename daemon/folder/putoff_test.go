@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -121,6 +123,7 @@ func TestEditedWhileManyFilesAreRead(t *testing.T) {
 
 // New files that nobody may write are data: no branch comes before git's objects, however long these take.
 func TestDataIsNotPutOff(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	c, s := startSlow(t, 0o444)
 	c.nodes[0].write("branch", "names them")
@@ -131,6 +134,7 @@ func TestDataIsNotPutOff(t *testing.T) {
 
 // What keeps nothing waiting is one commit, however long it takes to read.
 func TestSlowBatchAloneIsOneCommit(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	c, s := startSlow(t, 0o644)
 	if n := s.until(c, "photo0", 1); n != photos || c.head().Revision != 1 {

@@ -6,6 +6,8 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
 // whileCounting returns two nodes, of which a has lost brakeLeast of its files, in old, beside 100 in t. Those
@@ -66,6 +68,7 @@ func TestMadeAndRemovedAllTheTime(t *testing.T) {
 
 // TestQueueInASmallFolder: more goes through the queue within seconds than there is beside it.
 func TestQueueInASmallFolder(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	c := startCluster(t, 2)
 	a, b := c.nodes[0], c.nodes[1]
@@ -103,6 +106,7 @@ func TestDeletedAfterItWasEdited(t *testing.T) {
 
 // TestDeletedWithNewFiles: what was made a moment ago hides no mass deletion.
 func TestDeletedWithNewFiles(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	c := startCluster(t, 2)
 	a := c.nodes[0]

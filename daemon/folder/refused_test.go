@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -148,6 +150,7 @@ func TestRefusedForGood(t *testing.T) {
 // TestRefusedBeforeItIsPacked: a large file's version is refused while its bytes are in the user's
 // file alone.
 func TestRefusedBeforeItIsPacked(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	a := c.nodes[0]

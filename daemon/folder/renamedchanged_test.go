@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -156,6 +158,7 @@ func TestNewSymlinkWithAnOldNumber(t *testing.T) {
 // TestManyRenamedAndChanged: all files of a folder are renamed and changed, more than fit into a commit. That is
 // no mass deletion.
 func TestManyRenamedAndChanged(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	c := startCluster(t, 2)
 	a, b := c.nodes[0], c.nodes[1]

@@ -15,7 +15,7 @@ import (
 // whyUnreadable is why nothing can be done at a path that cannot be looked at. Where a
 // directory above it has a mode that keeps its own owner out, it says so: the daemon could
 // open what it owns, but would have to keep it open to see what is changed in it, and a
-// crash would leave it open (decision 20).
+// crash would leave it open.
 func whyUnreadable(f vfs.FS, p id.Path) string {
 	for d := p.Dir(); d != ""; d = d.Dir() {
 		st, err := f.Lstat(d)

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -55,6 +57,7 @@ func startTorn(t *testing.T) (c *cluster, a, b *node) {
 // What the user does to a torn file between the decision and its move is his work: it is in history, and
 // nothing else is.
 func TestB03TornWindow(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	for _, k := range []struct {
 		name string
 		deed func(b *node)
@@ -185,6 +188,7 @@ func (n *node) looksAtTorn() {
 
 // A program that had a torn file open goes on writing to it: that is its user's work, wherever the file is.
 func TestWrittenAfterItWasTorn(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	c, a, b := startTorn(t)
 	var h *os.File
 	onceAt(t, "folder/before-torn", func() {
@@ -210,6 +214,7 @@ func TestWrittenAfterItWasTorn(t *testing.T) {
 // What changes only the attributes of a torn file that was moved away, as a backup does that links it, makes
 // no version of it.
 func TestTornFileLinked(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	c, a, b := startTorn(t)
 	before := c.head().Revision
 	b.start()

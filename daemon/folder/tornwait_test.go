@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 )
 
@@ -25,6 +27,7 @@ func (n *node) leavesTorn() {
 // A program that has a torn file open, and writes to it only after days, writes to the file of that name: it
 // is not moved away under the program, whether or not the node is started again meanwhile.
 func TestTornFileInUse(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	for _, k := range []struct {
 		name string
 		deed func(b *node, h *os.File) error

@@ -1,9 +1,3 @@
-// Package local is a node's own store: the local index (what each path on the
-// disk was last known to hold), the durable queue of its proposals, where chunk
-// locations' files are, and which folders it keeps where.
-//
-// A DB is safe for concurrent use. A Batch is not. Reads see committed batches
-// only, so whoever decides from a row and then writes it holds the folder's lock.
 package local
 
 import (

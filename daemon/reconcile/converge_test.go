@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -30,7 +32,7 @@ const maxRounds = 6
 // LOCKSTEP_CASES is the number of cases, LOCKSTEP_SEED the first one's; a seed is a case.
 func TestConvergence(t *testing.T) {
 	t.Parallel()
-	first, count := number(t, "LOCKSTEP_SEED", 1), number(t, "LOCKSTEP_CASES", 3000)
+	first, count := number(t, "LOCKSTEP_SEED", 1), number(t, "LOCKSTEP_CASES", testutil.Scale[uint64](500, 3000))
 	workers := min(uint64(runtime.GOMAXPROCS(0)), count)
 	var next, done, commits, conflicts, worst atomic.Uint64
 	var bad sync.Map

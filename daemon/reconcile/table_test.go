@@ -9,7 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// conditions are the words of DESIGN.md's table, by column.
+// conditions are the words of testdata/decisions.txt, by column.
 var conditions = []map[string]func(w *world) bool{
 	{ // disk
 		"ignored":             func(w *world) bool { return w.d.Ignored && w.d.Stat.Kind != vfs.Absent },
@@ -110,18 +110,18 @@ func (r *tableRow) fits(w *world) bool {
 	return true
 }
 
-// readTable reads the decision table of DESIGN.md.
+// readTable reads the decision table of testdata/decisions.txt.
 func readTable(t *testing.T) (rows []*tableRow) {
 	t.Helper()
-	text, err := os.ReadFile("DESIGN.md")
+	text, err := os.ReadFile("testdata/decisions.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, table, ok := strings.Cut(string(text), "| disk | own change | recorded | head | answer |\n| --- | --- | --- | --- | --- |\n")
 	if !ok {
-		t.Fatal("DESIGN.md has no decision table")
+		t.Fatal("testdata/decisions.txt has no decision table")
 	}
-	table, _, _ = strings.Cut(table, "\n\n")
+	table = strings.TrimSpace(table)
 	for line := range strings.SplitSeq(table, "\n") {
 		cells := strings.Split(strings.Trim(line, "| "), " | ")
 		if len(cells) != len(conditions)+1 {
@@ -154,7 +154,7 @@ func readTable(t *testing.T) (rows []*tableRow) {
 	return rows
 }
 
-// TestDecisionTable: the first row of DESIGN.md's table that fits says what Decide answers,
+// TestDecisionTable: the first row of testdata/decisions.txt that fits says what Decide answers,
 // in every situation of the small world; every situation has a row, and every row one.
 func TestDecisionTable(t *testing.T) {
 	rows, ws, bad := readTable(t), worlds(), 0

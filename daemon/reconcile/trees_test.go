@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -192,6 +194,7 @@ func (w *pair) commit(q underWay) {
 // the paths come to an end, where the disk is the head but for what is ignored; no bytes are written
 // over that history does not have, and a second run does nothing.
 func TestSmallTrees(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	trees, worst, count := smallTrees(), 0, 0
 	for with := range allTroubles(os.Getenv("LOCKSTEP_CASES") != "") {
 		for _, head := range trees {

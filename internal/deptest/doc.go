@@ -1,5 +1,4 @@
-// Package deptest holds the rules of the repository's structure as tests: which
-// package may import which, which decisions must be pure, where the process may
-// be ended, how long a file may be, and which pages stand beside the code. It
-// has no code of its own.
+// Package deptest checks the structure of the repository: which packages may import which, which
+// must be pure, that decoders are fuzzed, and that references in the documentation are valid.
+// It contains only tests. They parse every Go file, regardless of build constraints.
 package deptest

@@ -9,30 +9,27 @@ import (
 	"testing"
 )
 
-// decoder is the name of a function that makes something of bytes. Methods are called where what
-// they belong to is decoded.
+// decoder matches the names of functions that decode input.
 var decoder = regexp.MustCompile(`^(?i:decode|parse|unmarshal|unpack)|^read(Frame|Stream)`)
 
-// ownPrograms are the packages whose JSON is between programs of one user, over a socket that only he can open.
-var ownPrograms = regexp.MustCompile(`^(daemon/(control|bench)|cli/demo)`)
+// trustedJSON matches packages whose JSON comes only from programs run by the same user.
+var trustedJSON = regexp.MustCompile(`^(daemon/(control|bench)|cli/demo)`)
 
-// moreDecoders are those whose names do not tell.
+// moreDecoders lists decoders that cannot be recognized by name.
 var moreDecoders = []string{
 	"daemon/control.ReadLastRun", "daemon/local.readOpened", "meta/raftnode.walkBolt",
 }
 
-// notFuzzed are such functions that read nothing from the wire or the disk, or are fuzzed from
-// elsewhere: the reason.
+// notFuzzed gives the reason why a decoder needs no fuzz target in its own package.
 var notFuzzed = map[string]string{
-	"daemon/propose.Decode":          "FuzzBody in meta: nothing is added to it",
+	"daemon/propose.Decode":          "it only wraps a decoder that package meta fuzzes",
 	"internal/failpoint.parseAction": "a variable that only tests set",
 }
 
-// TestDecodersAreFuzzed: what reads bytes that another node or a damaged disk made up is called
-// by a fuzz target of its package, itself or by way of other functions there. `.ci/fuzz` runs them.
+// Every decoder of network or disk data must be reachable from a fuzz target in its package.
 func TestDecodersAreFuzzed(t *testing.T) {
 	t.Parallel()
-	uses := make(map[string]map[string][]string) // package, function: the names in it
+	uses := make(map[string]map[string][]string) // identifiers used, by package and function
 	decoders := slices.Clone(moreDecoders)
 	for _, s := range sources(t) {
 		if uses[s.pkg] == nil {
@@ -81,19 +78,19 @@ func TestDecodersAreFuzzed(t *testing.T) {
 	}
 }
 
-// decodesInline reports whether f reads JSON, or another member's request or answer, by itself.
-func decodesInline(pkg string, f *ast.FuncDecl) (does bool) {
-	if ownPrograms.MatchString(pkg) || f.Name.Name == "UnmarshalJSON" { // that is called with what it is a part of
+// decodesInline reports whether f directly decodes JSON or a peer message.
+func decodesInline(pkg string, f *ast.FuncDecl) (found bool) {
+	if trustedJSON.MatchString(pkg) || f.Name.Name == "UnmarshalJSON" { // fuzzed through the enclosing value
 		return false
 	}
 	ast.Inspect(f.Body, func(x ast.Node) bool {
 		if call, ok := x.(*ast.CallExpr); ok {
 			name := types.ExprString(call.Fun)
-			does = does || name == "json.Unmarshal" || name == "json.NewDecoder" || pkg == "daemon/peers" && (name == "p.call" || name == "readBody")
+			found = found || name == "json.Unmarshal" || name == "json.NewDecoder" || pkg == "daemon/peers" && (name == "p.call" || name == "readBody")
 		}
-		return !does
+		return !found
 	})
-	return does
+	return found
 }
 
 // takesBytes reports whether f has a parameter of bytes, text or a reader.

@@ -7,54 +7,64 @@ import (
 	"testing"
 )
 
-// rule says what the packages within prefix may not import, and why.
+// rule restricts the imports of the packages within prefix.
 type rule struct {
 	prefix string
 	except []string // packages within prefix to which the rule does not apply
 	forbid []string // package prefixes, of this module or of others
-	allow  []string // what of forbid is allowed all the same
-	tests  bool     // holds for test files too
+	allow  []string // exceptions to forbid
+	tests  bool     // whether the rule also applies to test files
 	reason string
 }
 
-var directions = []rule{
-	{prefix: "internal", tests: true,
+// testSupport lists the packages that exist for tests and benchmarks. The demo is among them
+// because it drives real processes with the test harness.
+var testSupport = []string{
+	"internal/testutil", "internal/vfs/vfstest", "daemon/control/controltest", "daemon/bench", "meta/plain", "cli/demo",
+}
+
+var layers = []rule{
+	{prefix: "", except: testSupport, forbid: append([]string{"testing"}, testSupport...), allow: []string{"cli/demo"},
+		reason: "product code must not depend on test support"},
+	{prefix: "daemon", except: []string{"daemon/node"}, forbid: []string{"daemon/node"},
+		reason: "components must not depend on the package that wires them together"},
+	{prefix: "internal", tests: true, except: []string{"internal/testutil"},
 		forbid: []string{"meta", "chunks", "watcher", "daemon", "cli"},
-		reason: "internal is what the others share; it knows none of them"},
+		reason: "shared utilities must not depend on their users"},
 	{prefix: "meta", tests: true, forbid: []string{"chunks", "watcher", "daemon", "cli"},
-		reason: "metadata is replicated state; it knows neither bytes nor disks nor nodes at work"},
+		reason: "replicated metadata is independent of file content and local state"},
 	{prefix: "chunks", tests: true, forbid: []string{"meta", "watcher", "daemon", "cli"},
-		reason: "a chunk store holds bytes by their hash; what they mean is not its matter"},
+		reason: "the chunk store only maps hashes to content"},
 	{prefix: "watcher", tests: true, forbid: []string{"meta", "chunks", "daemon", "cli"},
-		reason: "the watcher says what changed on a disk; what follows from it is not its matter"},
+		reason: "the watcher only reports changes"},
 	{prefix: "daemon", tests: true, except: []string{"daemon/e2e"}, forbid: []string{"cli"},
 		reason: "commands talk to the daemon, not the other way round"},
 	{prefix: "cli", forbid: []string{"meta", "chunks", "watcher", "daemon"},
 		allow:  []string{"daemon/control", "daemon/node"},
-		reason: "the commands know the control client and one facade, daemon/node"},
+		reason: "commands use only the control API and daemon/node"},
 	{prefix: "cli/lockstep", forbid: []string{"daemon", "internal"},
 		reason: "the binary is a few lines around package cli"},
 	{prefix: "daemon/control", forbid: []string{"meta", "chunks", "watcher", "daemon"},
 		allow:  []string{"daemon/control"},
-		reason: "the control API is what the outside sees; the node implements it"},
+		reason: "the control API must not depend on its implementation"},
 }
 
-// The pure packages: values in, values out.
+// pure lists the packages that must be deterministic and do no I/O of their own.
 var pure = []rule{
 	{prefix: "daemon/reconcile",
 		forbid: []string{"os", "net", "time", "math/rand", "crypto/rand", "sync", "log", "io", "internal/kv",
 			"chunks", "watcher", "daemon", "github.com/hashicorp/raft"},
 		allow:  []string{"daemon/reconcile"},
-		reason: "reconciling is one pure, total function: the same four things give the same answer"},
+		reason: "reconciliation is a pure function"},
 	{prefix: "daemon/retention",
 		forbid: []string{"os", "net", "math/rand", "crypto/rand", "sync", "log", "io", "internal/kv", "chunks", "watcher", "daemon",
 			"github.com/hashicorp/raft"},
 		allow:  []string{"daemon/retention"},
-		reason: "what is dropped for good is decided by values alone, which a test can give"},
+		reason: "retention planning is a pure function"},
 	{prefix: "meta", except: []string{"meta/store", "meta/raftnode"},
 		forbid: []string{"os", "net", "math/rand", "crypto/rand", "internal/vfs", "internal/failpoint", "meta/store", "meta/raftnode",
 			"github.com/hashicorp/raft"},
-		reason: "applying a command must give the same state on every node: no system, no randomness, no server"},
+		reason: "applying a command must give the same state on every node"},
 	{prefix: "internal/id", forbid: []string{"os", "net", "time", "math/rand"},
 		reason: "identity types are values"},
 }
@@ -62,15 +72,15 @@ var pure = []rule{
 // Calls that read a clock. Types and arithmetic of package time are fine.
 var clocks = []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "Tick", "NewTimer", "NewTicker"}
 
-// clockless packages may use times, but never ask for one.
+// clockless packages may use time values but must not read the clock.
 var clockless = map[string]string{
-	"meta":             "times are data, stamped by the leader: a clock in apply would let replicas diverge",
-	"daemon/retention": "now is given by who asks, who knows whether the clock is to be trusted",
+	"meta":             "reading a clock would make replicas diverge",
+	"daemon/retention": "the caller supplies a trusted time",
 }
 
-func TestDirections(t *testing.T) {
+func TestImports(t *testing.T) {
 	t.Parallel()
-	for _, r := range slices.Concat(directions, pure) {
+	for _, r := range slices.Concat(layers, pure) {
 		for _, s := range sources(t) {
 			if s.test && !r.tests || !within(s.pkg, r.prefix) || withinAny(s.pkg, r.except) {
 				continue
@@ -84,11 +94,10 @@ func TestDirections(t *testing.T) {
 	}
 }
 
-// Every rule must still speak of a package that exists, or a renamed package
-// would slip out of it.
-func TestRulesMeanSomething(t *testing.T) {
+// A renamed package must not silently escape its rule.
+func TestRulesNameExistingPackages(t *testing.T) {
 	t.Parallel()
-	have := map[string]bool{}
+	have := map[string]bool{"": true}
 	for _, s := range sources(t) {
 		for p := s.pkg; ; {
 			have[p] = true
@@ -99,7 +108,7 @@ func TestRulesMeanSomething(t *testing.T) {
 			p = p[:i]
 		}
 	}
-	for _, r := range slices.Concat(directions, pure) {
+	for _, r := range slices.Concat(layers, pure) {
 		if !have[r.prefix] {
 			t.Errorf("a rule is for package %s, which does not exist", r.prefix)
 		}

@@ -14,28 +14,27 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/textdiff"
 )
 
-var record = flag.Bool("record", false, "record the sessions anew")
+var record = flag.Bool("record", false, "update the tutorial transcripts")
 
-// sessionPage is the page whose commands the recorded sessions show.
-const sessionPage = "tutorial.md"
+// transcriptPage is the page whose output is recorded.
+const transcriptPage = "tutorial.md"
 
-// TestSessions runs the tutorial's commands once at a terminal of 80 columns and once
-// in a pipe, and compares all that they print with what was recorded, but for what
-// differs each time: times, hashes, ports.
-func TestSessions(t *testing.T) {
+// TestTranscripts runs the tutorial on an 80-column terminal and through a pipe, and compares the
+// full output with the recorded transcripts.
+func TestTranscripts(t *testing.T) {
 	if _, err := exec.LookPath("sh"); err != nil {
-		t.Skip("SKIPPED: no sh")
+		t.Skip("sh is not installed")
 	}
 	for _, c := range []struct {
 		name, file string
 		terminal   bool
-	}{{"terminal", "session-terminal.txt", true}, {"pipe", "session-pipe.txt", false}} {
+	}{{"terminal", "testdata/tutorial-terminal.txt", true}, {"pipe", "testdata/tutorial-pipe.txt", false}} {
 		t.Run(c.name, func(t *testing.T) {
 			if c.terminal && runtime.GOOS != "linux" {
-				t.Skip("SKIPPED: pseudo-terminals are tested on Linux")
+				t.Skip("pseudo-terminals are tested only on Linux")
 			}
 			t.Parallel()
-			got := runSession(t, c.terminal)
+			got := runTranscript(t, c.terminal)
 			if *record {
 				if err := os.WriteFile(c.file, got, 0o644); err != nil {
 					t.Fatal(err)
@@ -44,23 +43,23 @@ func TestSessions(t *testing.T) {
 			}
 			want, err := os.ReadFile(c.file)
 			if err != nil {
-				t.Fatalf("%v; record it with: go test ./docs -run TestSessions -record", err)
+				t.Fatalf("%v; record it with: go test ./docs -run TestTranscripts -record", err)
 			}
-			if g, w := normal(got), normal(want); g != w {
-				t.Errorf("%s is not what is printed now; record it with: go test ./docs -run TestSessions -record\n%s", c.file,
+			if g, w := normalize(got), normalize(want); g != w {
+				t.Errorf("%s is out of date; record it with: go test ./docs -run TestTranscripts -record\n%s", c.file,
 					textdiff.Unified("recorded", "now", []byte(w), []byte(g)))
 			}
 		})
 	}
 }
 
-// runSession returns all commands of the page with what they print.
-func runSession(t *testing.T, terminal bool) []byte {
+// runTranscript runs the page and returns its commands and their output.
+func runTranscript(t *testing.T, terminal bool) []byte {
 	work := t.TempDir()
 	m := &machines{work: work, path: os.Getenv("PATH"), terminal: terminal}
 	defer m.stop()
 	var out bytes.Buffer
-	for _, s := range readPage(t, sessionPage) {
+	for _, s := range readPage(t, transcriptPage) {
 		fmt.Fprintf(&out, "%s$ %s", s.machine, s.command)
 		if s.background {
 			fmt.Fprint(&out, " &")
@@ -81,24 +80,24 @@ func runSession(t *testing.T, terminal bool) []byte {
 	return out.Bytes()
 }
 
-// volatile is what differs from run to run.
+// volatile matches output that differs between runs.
 var volatile = []struct {
-	what *regexp.Regexp
-	with string
+	pattern     *regexp.Regexp
+	replacement string
 }{
 	{token, "TOKEN"},
 	{regexp.MustCompile(`\d{4}-\d\d-\d\d[ T]\d\d:\d\d(:\d\d)?(\.\d+)?(Z|[+-]\d\d:\d\d)?`), "TIME"},
-	{regexp.MustCompile(`\b([A-Z][a-z]{2} +\d{1,2} )?\d\d:\d\d(:\d\d)?\b`), "TIME"}, // of another day with it
+	{regexp.MustCompile(`\b([A-Z][a-z]{2} +\d{1,2} )?\d\d:\d\d(:\d\d)?\b`), "TIME"}, // with an optional date
 	{regexp.MustCompile(`(\d+\.\d+\.\d+\.\d+|\[[0-9a-f:]+\]):\d+`), "ADDR"},
 	{regexp.MustCompile(`\b[0-9a-f]{8,}\b`), "HEX"},
 	{regexp.MustCompile(`\b\d+(\.\d+)?(ns|µs|us|ms|s|m)\b|\b\d+ (second|minute|ms|s|min)s?( ago)?\b|\bnow\b|\bjust now\b`), "SPAN"},
 	{regexp.MustCompile(` {2,}`), "  "},
 }
 
-func normal(b []byte) string {
+func normalize(b []byte) string {
 	s := string(b)
 	for _, v := range volatile {
-		s = v.what.ReplaceAllString(s, v.with)
+		s = v.pattern.ReplaceAllString(s, v.replacement)
 	}
 	return s
 }

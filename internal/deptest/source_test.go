@@ -24,7 +24,7 @@ type source struct {
 	test    bool
 	file    *ast.File
 	fset    *token.FileSet
-	imports []string // module paths without the module: "internal/id"; others whole
+	imports []string // relative for this module, such as "internal/id"
 }
 
 // root is the module's root directory.
@@ -46,8 +46,7 @@ func root(t *testing.T) string {
 	}
 }
 
-// files lists the repository's files, without what begins with a dot (but .ci)
-// and without test data.
+// files lists the repository's files, except test data and hidden files outside .ci.
 func files(t *testing.T) []string {
 	t.Helper()
 	top := root(t)
@@ -117,8 +116,10 @@ func parse(t *testing.T) ([]source, error) {
 	return out, nil
 }
 
-// within reports whether package p is prefix or lies below it.
-func within(p, prefix string) bool { return p == prefix || strings.HasPrefix(p, prefix+"/") }
+// within reports whether package p is prefix or lies below it. The empty prefix matches all.
+func within(p, prefix string) bool {
+	return prefix == "" || p == prefix || strings.HasPrefix(p, prefix+"/")
+}
 
 func withinAny(p string, prefixes []string) bool {
 	return slices.ContainsFunc(prefixes, func(x string) bool { return within(p, x) })
