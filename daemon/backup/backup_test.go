@@ -10,16 +10,17 @@ import (
 	"testing/iotest"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/golden"
 )
 
-// parts of a file, as a test compares them.
+// parts summarizes the contents of an archive for comparison.
 type parts struct {
 	info    int
 	files   map[string][]byte
 	objects []byte
 	end     bool
-	damage  int
+	corrupt int
 }
 
 func sample(t testing.TB) ([]byte, parts) {
@@ -59,13 +60,13 @@ func sample(t testing.TB) ([]byte, parts) {
 	return out.Bytes(), want
 }
 
-// read reads all that is sound.
+// read collects all intact frames and counts the corrupt ones.
 func read(t testing.TB, in io.Reader) (parts, error) {
 	t.Helper()
 	got := parts{files: make(map[string][]byte)}
 	r, err := NewReader(in)
 	if errors.Is(err, ErrDamaged) {
-		got.damage++
+		got.corrupt++
 	} else if err != nil {
 		return got, err
 	}
@@ -75,7 +76,7 @@ func read(t testing.TB, in io.Reader) (parts, error) {
 		case errors.Is(err, io.EOF):
 			return got, nil
 		case errors.Is(err, ErrDamaged):
-			got.damage++
+			got.corrupt++
 			continue
 		case err != nil:
 			return got, err
@@ -106,19 +107,19 @@ func TestRoundTrip(t *testing.T) {
 	for name, in := range map[string]io.Reader{"whole": bytes.NewReader(b), "halves": iotest.HalfReader(bytes.NewReader(b))} {
 		got, err := read(t, in)
 		if err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%s: %v, other parts than were written", name, err)
+			t.Errorf("%s: contents differ from what was written (error: %v)", name, err)
 		}
 	}
 }
 
-// TestFlippedByte: wherever a byte is damaged that is told, and all else is read; the state,
-// which is there twice, always.
+// A flipped bit must be reported and cost at most one frame. The state files are stored twice,
+// so they always survive.
 func TestFlippedByte(t *testing.T) {
 	t.Parallel()
 	b, want := sample(t)
 	r := rand.New(rand.NewPCG(3, 4))
 	at := []int{0, 9, headerLen - 1, headerLen, headerLen + 5, headerLen + frameLen, len(b) - 1}
-	for range 60 {
+	for range testutil.Scale(10, 60) {
 		at = append(at, r.IntN(len(b)))
 	}
 	for _, i := range at {
@@ -126,39 +127,39 @@ func TestFlippedByte(t *testing.T) {
 		bad[i] ^= 1 << r.IntN(8)
 		got, err := read(t, bytes.NewReader(bad))
 		if i < 8 {
-			if !errors.Is(err, ErrNoBackup) {
+			if !errors.Is(err, ErrNotBackup) {
 				t.Errorf("byte %d: %v", i, err)
 			}
 			continue
 		}
-		if got.damage == 0 && err == nil {
-			t.Errorf("byte %d: nothing is told", i)
+		if got.corrupt == 0 && err == nil {
+			t.Errorf("byte %d: corruption not reported", i)
 		}
 		if !reflect.DeepEqual(got.files, want.files) || got.info == 0 {
-			t.Errorf("byte %d: the state is not whole", i)
+			t.Errorf("byte %d: state files are incomplete", i)
 		}
 		if len(got.objects) < len(want.objects)-objectBytes-200_000 {
-			t.Errorf("byte %d: %d of %d bytes of objects", i, len(got.objects), len(want.objects))
+			t.Errorf("byte %d: recovered only %d of %d object bytes", i, len(got.objects), len(want.objects))
 		}
 	}
 }
 
-func TestCutOff(t *testing.T) {
+func TestTruncated(t *testing.T) {
 	t.Parallel()
 	b, _ := sample(t)
 	for _, n := range []int{headerLen, headerLen + 1, headerLen + frameLen, len(b) / 2, len(b) - 1} {
 		if _, err := read(t, bytes.NewReader(b[:n])); !errors.Is(err, ErrCutOff) {
-			t.Errorf("%d bytes: %v", n, err)
+			t.Errorf("truncated to %d bytes: got %v, want ErrTruncated", n, err)
 		}
 	}
-	if _, err := read(t, bytes.NewReader(nil)); !errors.Is(err, ErrNoBackup) {
-		t.Errorf("nothing: %v", err)
+	if _, err := read(t, bytes.NewReader(nil)); !errors.Is(err, ErrNotBackup) {
+		t.Errorf("empty input: got %v, want ErrNotBackup", err)
 	}
 }
 
-// TestBackupWithinABackup: who searches behind damage takes nothing of another backup that
-// lies in an object.
-func TestBackupWithinABackup(t *testing.T) {
+// A synced folder may contain another backup. When the reader searches for the next frame after
+// corruption, it must skip that backup's frames.
+func TestResyncSkipsNestedArchive(t *testing.T) {
 	t.Parallel()
 	inner, _ := sample(t)
 	var out bytes.Buffer
@@ -170,14 +171,14 @@ func TestBackupWithinABackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := out.Bytes()
-	b[headerLen+1] ^= 1 // the frame that holds it
+	b[headerLen+1] ^= 1 // corrupt the header of the enclosing frame
 	got, err := read(t, bytes.NewReader(b))
-	if err != nil || got.damage != 1 || len(got.files) > 0 || got.info > 0 || !got.end {
-		t.Errorf("%v, %d damaged, %d files of another backup", err, got.damage, len(got.files))
+	if err != nil || got.corrupt != 1 || len(got.files) > 0 || got.info > 0 || !got.end {
+		t.Errorf("got error %v, %d corrupt frames and %d nested files; want nil, 1 and 0", err, got.corrupt, len(got.files))
 	}
 }
 
-// TestFormat holds the format: what is in testdata is what backups out there look like.
+// The golden file stands for users' existing backups and must not change.
 func TestFormat(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer

@@ -1,5 +1,3 @@
-// Package backup is the format of backup files: see DESIGN.md. It is pure: bytes in,
-// bytes out.
 package backup
 
 import (
@@ -12,10 +10,10 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// Kind is what a frame holds. The numbers are part of the format.
+// Kind identifies the payload of a frame. The values are part of the format.
 type Kind uint8
 
-// The kinds of frames.
+// Frame kinds.
 const (
 	KindInfo Kind = iota + 1
 	KindFile
@@ -29,95 +27,96 @@ const (
 	version     = 1
 	fileMagic   = "LSBACKUP"
 	frameMagic  = "LsB1"
-	pieceLen    = 1 << 20 // of a file
-	objectBytes = 1 << 20 // a frame of objects is written when it has so many bytes
-	// maxPayload holds a frame of objects and one more of the longest, 4 MiB.
+	pieceLen    = 1 << 20 // files are split into pieces of this size
+	objectBytes = 1 << 20 // buffered objects are flushed at this size
+	// maxPayload leaves room for a nearly full object buffer plus the largest possible object,
+	// 4 MiB.
 	maxPayload = 8 << 20
-	// maxName bounds the name of a file in bytes.
+	// maxName is the maximum length of a file name in bytes.
 	maxName = 255
 )
 
 var (
-	// ErrNoBackup is returned where a file does not begin as a backup does.
-	ErrNoBackup = errors.New("this is no backup file of Lockstep's")
-	// ErrVersion is returned for a file that a newer version wrote.
-	ErrVersion = errors.New("the backup file is of a version that this program does not know; use a newer one")
-	// ErrDamaged is matched by what Next returns for a part that is not sound. Next may
-	// be called again.
-	ErrDamaged = errors.New("damaged")
-	// ErrCutOff is returned where a file ends too early.
-	ErrCutOff = errors.New("the backup file is cut off")
+	// ErrNotBackup means that the input does not start with the archive header.
+	ErrNotBackup = errors.New("not a Lockstep backup file")
+	// ErrVersion means that the archive uses an unknown format version.
+	ErrVersion = errors.New("unsupported backup format version")
+	// ErrCorrupt means that part of the archive failed validation. Reading can continue after
+	// it.
+	ErrDamaged = errors.New("corrupt data")
+	// ErrTruncated means that the input ended before the trailer.
+	ErrCutOff = errors.New("backup file is truncated")
 )
 
-var table = crc32.MakeTable(crc32.Castagnoli)
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Info is what a backup says of itself at its beginning.
+// Info describes a backup and the node that created it.
 type Info struct {
-	Program string     `json:"program"` // the version that wrote it
+	Program string     `json:"program"` // Lockstep version
 	Made    time.Time  `json:"made"`
 	Cluster id.Cluster `json:"cluster"`
 	Node    Member     `json:"node"`
 	Listen  string     `json:"listen"`
-	// Members are all others at that time.
+	// Members lists the other cluster members at the time of the backup.
 	Members []Member `json:"members"`
 	Folders []Folder `json:"folders"`
 }
 
-// Member is a node of the cluster.
+// Member identifies a cluster member.
 type Member struct {
 	ID      id.Node `json:"id"`
 	Name    string  `json:"name"`
 	Address string  `json:"address"`
 }
 
-// Folder is a folder of which the backup has the history.
+// Folder describes a folder whose history is in the backup.
 type Folder struct {
 	Name     string      `json:"name"`
 	Revision id.Revision `json:"revision"`
 	Files    int64       `json:"files"`
 	Bytes    int64       `json:"bytes"`
-	// Path is where the node kept it; "" where it did not.
+	// Path is the folder's root on the node, or empty if the node did not sync it.
 	Path string `json:"path,omitempty"`
 }
 
-// End is what a backup says at its end.
+// Trailer is the payload of the last frame.
 type End struct {
 	Objects uint64 `json:"objects"`
-	// Lacking counts the versions whose bytes no member that was online had; Names are
-	// the first of them.
+	// Incomplete counts the versions whose content was not available from any online member.
+	// Names lists the first few.
 	Lacking uint64   `json:"lacking"`
 	Names   []string `json:"names,omitempty"`
-	// Sum is the BLAKE3-256 of all that comes before, in hex.
+	// Sum is the hex-encoded BLAKE3-256 hash of all bytes before the trailer frame.
 	Sum string `json:"sum"`
 }
 
-// frame is what a frame's header says.
+// frame is a decoded frame header.
 type frame struct {
-	kind   Kind
-	file   uint64 // the random number of the file that it is of
-	number uint64
-	length uint32
-	sum    uint32
+	kind      Kind
+	archiveID uint64 // random ID shared by all frames of an archive
+	number    uint64
+	length    uint32
+	sum       uint32
 }
 
-func appendHeader(b []byte, file uint64) []byte {
+func appendHeader(b []byte, archiveID uint64) []byte {
 	i := len(b)
 	b = append(b, fileMagic...)
 	b = binary.LittleEndian.AppendUint32(b, version)
-	b = binary.LittleEndian.AppendUint64(b, file)
-	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b[i:], table))
+	b = binary.LittleEndian.AppendUint64(b, archiveID)
+	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b[i:], castagnoli))
 }
 
-// checkHeader returns the file's random number.
-func checkHeader(b []byte) (uint64, error) {
+// parseHeader validates the archive header and returns the archive ID.
+func parseHeader(b []byte) (uint64, error) {
 	if len(b) < headerLen || string(b[:8]) != fileMagic {
-		return 0, ErrNoBackup
+		return 0, ErrNotBackup
 	}
-	if crc32.Checksum(b[:headerLen-4], table) != binary.LittleEndian.Uint32(b[headerLen-4:]) {
+	if crc32.Checksum(b[:headerLen-4], castagnoli) != binary.LittleEndian.Uint32(b[headerLen-4:]) {
 		return 0, fmt.Errorf("%w: bytes 0 to %d", ErrDamaged, headerLen)
 	}
 	if v := binary.LittleEndian.Uint32(b[8:]); v != version {
-		return 0, fmt.Errorf("%w: %d", ErrVersion, v)
+		return 0, fmt.Errorf("%w %d; upgrade Lockstep to read this file", ErrVersion, v)
 	}
 	return binary.LittleEndian.Uint64(b[12:]), nil
 }
@@ -126,29 +125,29 @@ func (f frame) append(b []byte) []byte {
 	i := len(b)
 	b = append(b, frameMagic...)
 	b = append(b, byte(f.kind), 0, 0, 0)
-	b = binary.LittleEndian.AppendUint64(b, f.file)
+	b = binary.LittleEndian.AppendUint64(b, f.archiveID)
 	b = binary.LittleEndian.AppendUint64(b, f.number)
 	b = binary.LittleEndian.AppendUint32(b, f.length)
 	b = binary.LittleEndian.AppendUint32(b, f.sum)
-	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b[i:], table))
+	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b[i:], castagnoli))
 }
 
-// parseFrame reads a frame's header; false where there is no sound one.
+// parseFrame decodes a frame header and reports whether it is valid.
 func parseFrame(b []byte) (frame, bool) {
-	if len(b) < frameLen || string(b[:4]) != frameMagic || crc32.Checksum(b[:frameLen-4], table) != binary.LittleEndian.Uint32(b[frameLen-4:]) {
+	if len(b) < frameLen || string(b[:4]) != frameMagic || crc32.Checksum(b[:frameLen-4], castagnoli) != binary.LittleEndian.Uint32(b[frameLen-4:]) {
 		return frame{}, false
 	}
 	f := frame{
-		kind: Kind(b[4]), file: binary.LittleEndian.Uint64(b[8:]), number: binary.LittleEndian.Uint64(b[16:]),
+		kind: Kind(b[4]), archiveID: binary.LittleEndian.Uint64(b[8:]), number: binary.LittleEndian.Uint64(b[16:]),
 		length: binary.LittleEndian.Uint32(b[24:]), sum: binary.LittleEndian.Uint32(b[28:]),
 	}
 	return f, f.length <= maxPayload
 }
 
-// Piece is a piece of a file.
+// Piece is a segment of a state file, at most 1 MiB long.
 type Piece struct {
 	Name   string
-	Size   int64 // of the file
+	Size   int64 // size of the whole file
 	Offset int64
 	Data   []byte
 }
@@ -161,9 +160,10 @@ func (p Piece) append(b []byte) []byte {
 	return append(b, p.Data...)
 }
 
-// ParsePiece reads the payload of a KindFile. Data is b's.
+// ParsePiece decodes the payload of a KindFile frame. The returned Data aliases b. Errors match
+// ErrCorrupt.
 func ParsePiece(b []byte) (Piece, error) {
-	bad := fmt.Errorf("%w: a piece of a file", ErrDamaged)
+	bad := fmt.Errorf("%w: invalid file segment", ErrDamaged)
 	if len(b) < 2 {
 		return Piece{}, bad
 	}
@@ -182,8 +182,8 @@ func ParsePiece(b []byte) (Piece, error) {
 	return p, nil
 }
 
-// Pieces is how many pieces a file of so many bytes has.
+// PieceCount returns the number of pieces in a file of size bytes. An empty file has one.
 func Pieces(size int64) int64 { return max(1, (size+pieceLen-1)/pieceLen) }
 
-// Number is which of its file's pieces p is, from 0.
+// Number returns the zero-based index of p within its file.
 func (p Piece) Number() int64 { return p.Offset / pieceLen }

@@ -13,46 +13,46 @@ import (
 	"github.com/zeebo/blake3"
 )
 
-// Part is a frame that is sound. Payload is valid until the next call of Next.
+// Part is a verified frame. Payload is valid until the next call to Next.
 type Part struct {
 	Kind    Kind
 	Payload []byte
 }
 
-// Reader reads a backup front to back. It is used by one goroutine.
+// Reader reads an archive sequentially. It is not safe for concurrent use.
 type Reader struct {
-	r       *bufio.Reader
-	hash    *blake3.Hasher // of all before the frame that is read
-	off     int64
-	file    uint64
-	named   bool   // file is known
-	next    uint64 // number of the frame that is due
-	payload []byte
-	ended   bool
-	damaged bool
-	found   *frame // its header is read; what was before it is damaged
+	r         *bufio.Reader
+	hash      *blake3.Hasher // covers all bytes before the current frame
+	off       int64
+	archiveID uint64
+	haveID    bool   // archiveID is valid
+	next      uint64 // expected frame number
+	payload   []byte
+	ended     bool
+	corrupt   bool
+	pending   *frame // header found after a corrupt range; its payload is still unread
 }
 
-// NewReader reads the header. Where that alone is damaged, the error is ErrDamaged, and
-// the Reader is of use all the same.
+// NewReader reads the archive header. If the header fails its checksum, NewReader returns a
+// usable Reader together with an error matching ErrCorrupt.
 func NewReader(r io.Reader) (*Reader, error) {
 	in := &Reader{r: bufio.NewReaderSize(r, 1<<20), hash: blake3.New()}
 	b, err := in.r.Peek(headerLen)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
-	in.file, err = checkHeader(b)
+	in.archiveID, err = parseHeader(b)
 	if err != nil && !errors.Is(err, ErrDamaged) {
 		return nil, err
 	}
-	in.named, in.damaged = err == nil, err != nil
+	in.haveID, in.corrupt = err == nil, err != nil
 	return in, errors.Join(err, in.skip(headerLen))
 }
 
-// Offset is how many bytes were read.
+// Offset returns the number of bytes consumed.
 func (r *Reader) Offset() int64 { return r.off }
 
-// skip goes on by n bytes that were peeked at.
+// skip hashes and discards n buffered bytes.
 func (r *Reader) skip(n int) error {
 	b, err := r.r.Peek(n)
 	if err != nil {
@@ -64,29 +64,30 @@ func (r *Reader) skip(n int) error {
 	return err
 }
 
-// Next returns the next part: io.EOF behind the last one, ErrCutOff where that is missing,
-// ErrDamaged for what is not sound, after which it goes on.
+// Next returns the next frame. It returns io.EOF after the trailer and ErrTruncated if the
+// input ends without one. After ErrCorrupt, call Next again to continue with the following
+// frame.
 func (r *Reader) Next() (Part, error) {
 	if r.ended {
 		return Part{}, io.EOF
 	}
-	f := r.found
-	if r.found = nil; f == nil {
+	f := r.pending
+	if r.pending = nil; f == nil {
 		at := r.off
-		got, err := r.header()
+		got, err := r.nextHeader()
 		if err != nil {
 			return Part{}, err
 		}
 		if f = &got; r.off != at+frameLen || f.number != r.next {
-			r.found, r.next, r.damaged = f, f.number, true
+			r.pending, r.next, r.corrupt = f, f.number, true
 			return Part{}, fmt.Errorf("%w: bytes %d to %d", ErrDamaged, at, r.off-frameLen)
 		}
 	}
-	return r.read(*f)
+	return r.readPayload(*f)
 }
 
-// read reads a frame's payload.
-func (r *Reader) read(f frame) (Part, error) {
+// readPayload reads and verifies the payload of f.
+func (r *Reader) readPayload(f frame) (Part, error) {
 	r.next++
 	at := r.off
 	if cap(r.payload) < int(f.length) {
@@ -96,52 +97,52 @@ func (r *Reader) read(f frame) (Part, error) {
 	n, err := io.ReadFull(r.r, p)
 	r.off += int64(n)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return Part{}, r.cutOff(r.off)
+		return Part{}, r.truncated(r.off)
 	}
 	if err != nil {
 		return Part{}, err
 	}
-	if crc32.Checksum(p, table) != f.sum {
-		r.damaged = true
+	if crc32.Checksum(p, castagnoli) != f.sum {
+		r.corrupt = true
 		return Part{}, fmt.Errorf("%w: bytes %d to %d", ErrDamaged, at, r.off)
 	}
 	if f.kind == KindEnd {
 		r.ended = true
-		return Part{KindEnd, p}, r.checkEnd(p)
+		return Part{KindEnd, p}, r.checkTrailer(p)
 	}
-	if !r.damaged { // else the hash of the whole is of no use any more
+	if !r.corrupt { // after corruption the overall hash cannot match anyway
 		_, _ = r.hash.Write(f.append(nil))
 		_, _ = r.hash.Write(p)
 	}
 	return Part{f.kind, p}, nil
 }
 
-func (r *Reader) cutOff(at int64) error { return fmt.Errorf("%w: it ends at byte %d", ErrCutOff, at) }
+func (r *Reader) truncated(at int64) error { return fmt.Errorf("%w at byte %d", ErrCutOff, at) }
 
-func (r *Reader) checkEnd(p []byte) error {
+func (r *Reader) checkTrailer(p []byte) error {
 	var e End
 	if err := json.Unmarshal(p, &e); err != nil {
-		return fmt.Errorf("%w: the last part: %w", ErrDamaged, err)
+		return fmt.Errorf("%w: decode trailer: %w", ErrDamaged, err)
 	}
-	if !r.damaged && e.Sum != hex.EncodeToString(r.hash.Sum(nil)) {
-		return fmt.Errorf("%w: every part is sound, but the whole is not what was written", ErrDamaged)
+	if !r.corrupt && e.Sum != hex.EncodeToString(r.hash.Sum(nil)) {
+		return fmt.Errorf("%w: checksum of the whole file does not match", ErrDamaged)
 	}
 	return nil
 }
 
-// header reads the next frame's header. Where there is no sound one it searches: a frame
-// of another backup may lie in the payload of an object, and is passed over.
-func (r *Reader) header() (frame, error) {
+// nextHeader reads the next valid frame header, searching forward if necessary. It skips frames
+// with a different archive ID, which belong to a backup stored inside this one.
+func (r *Reader) nextHeader() (frame, error) {
 	for {
 		b, err := r.r.Peek(frameLen)
 		if errors.Is(err, io.EOF) {
-			return frame{}, r.cutOff(r.off + int64(len(b)))
+			return frame{}, r.truncated(r.off + int64(len(b)))
 		}
 		if err != nil {
 			return frame{}, err
 		}
-		if f, ok := parseFrame(b); ok && (f.file == r.file || !r.named) {
-			r.file, r.named = f.file, true
+		if f, ok := parseFrame(b); ok && (f.archiveID == r.archiveID || !r.haveID) {
+			r.archiveID, r.haveID = f.archiveID, true
 			r.off += frameLen
 			_, err := r.r.Discard(frameLen)
 			return f, err

@@ -13,27 +13,28 @@ import (
 	"github.com/zeebo/blake3"
 )
 
-// Writer writes a backup. It is used by one goroutine; after an error it is of no use.
+// Writer writes an archive sequentially. It is not safe for concurrent use and must not be used
+// after an error.
 type Writer struct {
-	w       io.Writer
-	hash    *blake3.Hasher
-	file    uint64
-	next    uint64 // number of the next frame
-	frame   []byte
-	objects []byte // that wait for a frame
-	count   uint64
+	w         io.Writer
+	hash      *blake3.Hasher
+	archiveID uint64
+	next      uint64 // number of the next frame
+	frame     []byte
+	objects   []byte // records not yet written
+	count     uint64
 }
 
-// NewWriter begins a backup.
+// NewWriter writes an archive header to w and returns a Writer for the rest.
 func NewWriter(w io.Writer) (*Writer, error) {
-	var file [8]byte
-	rand.Read(file[:]) // never fails
-	return newWriter(w, binary.LittleEndian.Uint64(file[:]))
+	var archiveID [8]byte
+	rand.Read(archiveID[:]) // never fails
+	return newWriter(w, binary.LittleEndian.Uint64(archiveID[:]))
 }
 
-func newWriter(w io.Writer, file uint64) (*Writer, error) {
-	out := &Writer{w: w, hash: blake3.New(), file: file}
-	return out, out.write(appendHeader(nil, file))
+func newWriter(w io.Writer, archiveID uint64) (*Writer, error) {
+	out := &Writer{w: w, hash: blake3.New(), archiveID: archiveID}
+	return out, out.write(appendHeader(nil, archiveID))
 }
 
 func (w *Writer) write(b []byte) error {
@@ -42,8 +43,8 @@ func (w *Writer) write(b []byte) error {
 	return err
 }
 
-func (w *Writer) put(k Kind, payload []byte) error {
-	w.frame = frame{kind: k, file: w.file, number: w.next, length: uint32(len(payload)), sum: crc32.Checksum(payload, table)}.append(w.frame[:0])
+func (w *Writer) writeFrame(k Kind, payload []byte) error {
+	w.frame = frame{kind: k, archiveID: w.archiveID, number: w.next, length: uint32(len(payload)), sum: crc32.Checksum(payload, castagnoli)}.append(w.frame[:0])
 	w.next++
 	if err := w.write(w.frame); err != nil {
 		return err
@@ -51,19 +52,19 @@ func (w *Writer) put(k Kind, payload []byte) error {
 	return w.write(payload)
 }
 
-// Info writes what the backup is of.
+// Info writes the description of the backup.
 func (w *Writer) Info(i Info) error {
 	b, err := json.Marshal(i)
 	if err != nil {
 		return err
 	}
-	return w.put(KindInfo, b)
+	return w.writeFrame(KindInfo, b)
 }
 
-// File writes a file of size bytes.
+// File copies size bytes from r into the archive under the given name.
 func (w *Writer) File(name string, size int64, r io.Reader) error {
 	if name == "" || len(name) > maxName {
-		return fmt.Errorf("write file %q: no name for a backup", name)
+		return fmt.Errorf("write file %q: name is empty or too long", name)
 	}
 	data := make([]byte, min(pieceLen, size))
 	for n := range Pieces(size) {
@@ -72,17 +73,17 @@ func (w *Writer) File(name string, size int64, r io.Reader) error {
 		if _, err := io.ReadFull(r, p.Data); err != nil {
 			return fmt.Errorf("read file %q: %w", name, err)
 		}
-		if err := w.put(KindFile, p.append(nil)); err != nil {
+		if err := w.writeFrame(KindFile, p.append(nil)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// Object writes a record of a pack.
+// Object buffers one encoded pack record, flushing when the buffer is full.
 func (w *Writer) Object(record []byte) error {
 	if len(record) > maxPayload-objectBytes {
-		return errors.New("write an object: it is too long")
+		return errors.New("write object: record is too large")
 	}
 	w.objects = append(w.objects, record...)
 	w.count++
@@ -92,17 +93,18 @@ func (w *Writer) Object(record []byte) error {
 	return w.Flush()
 }
 
-// Flush writes the objects that wait.
+// Flush writes the buffered objects as one frame.
 func (w *Writer) Flush() error {
 	if len(w.objects) == 0 {
 		return nil
 	}
-	err := w.put(KindObjects, w.objects)
+	err := w.writeFrame(KindObjects, w.objects)
 	w.objects = w.objects[:0]
 	return err
 }
 
-// Close ends the backup; Objects and Sum of e are filled in.
+// Close flushes the archive and writes e as its trailer, filling in Objects and Sum. It does
+// not close the underlying writer.
 func (w *Writer) Close(e End) error {
 	if err := w.Flush(); err != nil {
 		return err
@@ -112,5 +114,5 @@ func (w *Writer) Close(e End) error {
 	if err != nil {
 		return err
 	}
-	return w.put(KindEnd, b)
+	return w.writeFrame(KindEnd, b)
 }

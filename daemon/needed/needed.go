@@ -1,5 +1,3 @@
-// Package needed says which chunks a node needs: all that anything durable on it names.
-// Where it is in doubt it says that something is needed.
 package needed
 
 import (
@@ -14,71 +12,75 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// Mark marks what the queue, the records of the disks and the history name, but for what thin folders may
-// leave out: see Spare. The order matters: what leaves the queue meanwhile is in the history that is
-// read after it. The history must be whole: see the caller.
-func Mark(ctx context.Context, live *chunks.Live, l *local.DB, m *meta.Machine, thin Thin) error {
-	if err := queue(ctx, live, l); err != nil {
-		return fmt.Errorf("read what is queued: %w", err)
+// Mark marks the content referenced by the proposal queue, the local file records and the
+// history, except as listed in exempt. If exempt is not empty, the caller must call
+// MarkUnreplicated afterwards.
+//
+// The queue is read first, so a proposal that commits during the scan is found in the history.
+// The caller must ensure that the history is complete.
+func Mark(ctx context.Context, live *chunks.Live, l *local.DB, m *meta.Machine, exempt Thin) error {
+	if err := markQueue(ctx, live, l); err != nil {
+		return fmt.Errorf("scan proposal queue: %w", err)
 	}
-	if err := records(ctx, live, l, thin); err != nil {
-		return fmt.Errorf("read what is recorded of the disks: %w", err)
+	if err := markRecords(ctx, live, l, exempt); err != nil {
+		return fmt.Errorf("scan local file records: %w", err)
 	}
-	return History(ctx, live, l, m, thin)
+	return History(ctx, live, l, m, exempt)
 }
 
-// History marks what the versions of all folders hold, of removed ones too, but for what thin ones may leave
-// out. l is only read for those.
-func History(ctx context.Context, live *chunks.Live, l *local.DB, m *meta.Machine, thin Thin) (err error) {
+// MarkHistory marks the content of every version of every folder, including removed folders,
+// except as listed in exempt. l may be nil if exempt is empty.
+func History(ctx context.Context, live *chunks.Live, l *local.DB, m *meta.Machine, exempt Thin) (err error) {
 	v := m.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
-	o, err := newVersions(v, l, thin)
+	c, err := newClassifier(v, l, exempt)
 	if err != nil {
 		return err
 	}
-	err = o.contents(func(f id.Folder, x meta.Version) error {
-		if thin[f].Ended {
+	err = c.contents(func(f id.Folder, x meta.Version) error {
+		if exempt[f].Ended {
 			return nil
 		}
-		if err := entry(ctx, live, x.Lost); err != nil {
+		if err := markEntry(ctx, live, x.Lost); err != nil {
 			return err
 		}
-		if is, err := o.is(f, x); is != wanted || err != nil {
+		if cls, err := c.classify(f, x); cls != required || err != nil {
 			return err
 		}
-		return entry(ctx, live, x.Entry)
+		return markEntry(ctx, live, x.Entry)
 	})
 	if err != nil {
-		return fmt.Errorf("read the history: %w", err)
+		return fmt.Errorf("scan history: %w", err)
 	}
 	return nil
 }
 
-// entry marks a version's content. What never was here is no loss: who joins receives what a
-// folder is, not what it was. Where something is lost the store ends the collection, once all of it was found.
-func entry(ctx context.Context, live *chunks.Live, e meta.Entry) error {
+// markEntry marks the content of e. Missing content is not an error, because a node that joins
+// late never receives old versions. If a manifest was lost to corruption, the store itself
+// aborts the collection after marking.
+func markEntry(ctx context.Context, live *chunks.Live, e meta.Entry) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	if e.Kind != meta.File {
 		return nil
 	}
-	return known(live.File(ctx, fileOf(e)))
+	return ignoreMissing(live.File(ctx, fileOf(e)))
 }
 
 func fileOf(e meta.Entry) chunks.File {
 	return chunks.File{Size: e.Size, Content: e.Content, Manifest: e.Manifest}
 }
 
-func known(err error) error {
+func ignoreMissing(err error) error {
 	if errors.Is(err, chunks.ErrMissing) {
 		return nil
 	}
 	return err
 }
 
-// queue marks what this node proposes and its own history does not have yet.
-func queue(ctx context.Context, live *chunks.Live, l *local.DB) error {
+// markQueue marks the content of proposals that are not yet in the local history.
+func markQueue(ctx context.Context, live *chunks.Live, l *local.DB) error {
 	lanes, err := l.Lanes()
 	if err != nil {
 		return err
@@ -93,7 +95,7 @@ func queue(ctx context.Context, live *chunks.Live, l *local.DB) error {
 			if err != nil {
 				return err
 			}
-			return entriesOf(reflect.ValueOf(cmd), func(e meta.Entry) error { return entry(ctx, live, e) })
+			return walkEntries(reflect.ValueOf(cmd), func(e meta.Entry) error { return markEntry(ctx, live, e) })
 		})
 		if err != nil {
 			return err
@@ -102,8 +104,9 @@ func queue(ctx context.Context, live *chunks.Live, l *local.DB) error {
 	return nil
 }
 
-// entriesOf finds the entries in a command of any kind, those that later versions add too.
-func entriesOf(v reflect.Value, fn func(meta.Entry) error) error {
+// walkEntries calls fn for each meta.Entry in a command. It uses reflection so that a new
+// command type cannot be overlooked.
+func walkEntries(v reflect.Value, fn func(meta.Entry) error) error {
 	if !v.IsValid() {
 		return nil
 	}
@@ -113,14 +116,14 @@ func entriesOf(v reflect.Value, fn func(meta.Entry) error) error {
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
 		if !v.IsNil() {
-			return entriesOf(v.Elem(), fn)
+			return walkEntries(v.Elem(), fn)
 		}
 	case reflect.Struct:
 		for i := range v.NumField() {
 			if !v.Type().Field(i).IsExported() {
 				continue
 			}
-			if err := entriesOf(v.Field(i), fn); err != nil {
+			if err := walkEntries(v.Field(i), fn); err != nil {
 				return err
 			}
 		}
@@ -131,7 +134,7 @@ func entriesOf(v reflect.Value, fn func(meta.Entry) error) error {
 			return nil
 		}
 		for i := range v.Len() {
-			if err := entriesOf(v.Index(i), fn); err != nil {
+			if err := walkEntries(v.Index(i), fn); err != nil {
 				return err
 			}
 		}
@@ -139,20 +142,20 @@ func entriesOf(v reflect.Value, fn func(meta.Entry) error) error {
 	return nil
 }
 
-// records marks the versions that the disks are known to hold: history may have dropped one
-// that a folder which is paused, or behind, still has. Those that thin folders may leave to their files are
-// looked at by Spare.
-func records(ctx context.Context, live *chunks.Live, l *local.DB, thin Thin) error {
-	maps, err := l.Folders()
+// markRecords marks the versions that are recorded as being on disk. A paused or lagging folder
+// may still have a version that was pruned from history. Records covered by Exemption.Newest
+// are left to MarkUnreplicated.
+func markRecords(ctx context.Context, live *chunks.Live, l *local.DB, exempt Thin) error {
+	folders, err := l.Folders()
 	if err != nil {
 		return err
 	}
-	for _, f := range maps {
+	for _, f := range folders {
 		err := l.Below(f.ID, "", func(_ id.Path, r local.Row) error {
-			if thin[f.ID].Newest && inFile(r) {
+			if exempt[f.ID].Newest && inFile(r) {
 				return nil
 			}
-			return entry(ctx, live, r.Entry)
+			return markEntry(ctx, live, r.Entry)
 		})
 		if err != nil {
 			return err

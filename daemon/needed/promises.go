@@ -7,27 +7,27 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// Promises part the two things that a node does with old versions: it drops them where another member keeps
-// them, and it says to others that it keeps them. Never both at once for one folder: else two that
-// rely on each other could both drop. The zero value is ready; it is safe for concurrent use.
+// Promises prevents a node from promising to store a folder's old versions while it is evicting
+// them. Otherwise two nodes could each evict a chunk on the strength of the other's promise.
+// The zero value is ready to use and safe for concurrent use.
 type Promises struct {
 	mu       sync.RWMutex
-	dropping map[id.Folder]int // collections under way that may drop its old versions
+	evicting map[id.Folder]int // number of running collections per folder
 }
 
-// Drop has no promise given for some folders until over is called. Promises that are being given are out when it
-// returns.
-func (p *Promises) Drop(folders Thin) (over func()) {
+// Suspend blocks new promises for the given folders until resume is called. It waits for
+// running calls to Give to finish.
+func (p *Promises) Drop(folders Thin) (resume func()) {
 	folders = maps.Clone(folders)
 	add := func(n int) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if p.dropping == nil {
-			p.dropping = make(map[id.Folder]int)
+		if p.evicting == nil {
+			p.evicting = make(map[id.Folder]int)
 		}
 		for f := range folders {
-			if p.dropping[f] += n; p.dropping[f] == 0 {
-				delete(p.dropping, f)
+			if p.evicting[f] += n; p.evicting[f] == 0 {
+				delete(p.evicting, f)
 			}
 		}
 	}
@@ -35,10 +35,10 @@ func (p *Promises) Drop(folders Thin) (over func()) {
 	return sync.OnceFunc(func() { add(-1) })
 }
 
-// Give calls give, which looks whether this node keeps the folder's history and what it holds. False: it
-// cannot promise anything now.
+// Give calls give and returns its result, or returns false if promises for f are suspended. No
+// eviction can start while give runs.
 func (p *Promises) Give(f id.Folder, give func() bool) bool {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	return p.dropping[f] == 0 && give()
+	return p.evicting[f] == 0 && give()
 }

@@ -8,20 +8,21 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
-// cluster is a model of members with one old version in one folder, made by the first of them, and of a log
-// that each knows up to some entry.
+// cluster models a single old version, committed by member 0, and a replicated log of which
+// each member has applied a prefix.
 type cluster struct {
-	log   []entryOf
+	log   []logEntry
 	nodes []*member
-	// The removal under way: by, of, and how far it is.
-	by, of, step int
-	trace        []string
+	// State of the member removal in progress.
+	remover, leaving, step int
+	trace                  []string
 }
 
-type entryOf struct {
-	what string // thin, learner, removed
+type logEntry struct {
+	kind string // "thin", "learner" or "removed"
 	node int
 }
 
@@ -30,54 +31,54 @@ type member struct {
 	applied int
 	thin    bool
 	has     bool
-	run     *run
+	run     *collection
 }
 
-// run is a collection that may drop the version.
-type run struct {
-	over             func()
-	declared, leave  bool // leave: somebody has promised to keep it
-	pinned, finished bool
+// collection is a garbage collection that may evict the version.
+type collection struct {
+	resume             func()
+	declared, promised bool // promised is true once a peer has promised to store it
+	pinned, finished   bool
 }
 
-var theFolder = id.Folder{1}
+var testFolder = id.Folder{1}
 
-func (c *cluster) says(viewer int, what string, node int) bool {
+func (c *cluster) hasApplied(viewer int, kind string, node int) bool {
 	for _, e := range c.log[:c.nodes[viewer].applied] {
-		if e == (entryOf{what, node}) {
+		if e == (logEntry{kind, node}) {
 			return true
 		}
 	}
 	return false
 }
 
-func (c *cluster) commit(by int, what string, node int) {
-	c.log = append(c.log, entryOf{what, node})
+func (c *cluster) commit(by int, kind string, node int) {
+	c.log = append(c.log, logEntry{kind, node})
 	c.nodes[by].applied = len(c.log)
 }
 
-func (c *cluster) gone(n int) bool {
+func (c *cluster) removed(n int) bool {
 	for _, e := range c.log {
-		if e == (entryOf{"removed", n}) {
+		if e == (logEntry{"removed", n}) {
 			return true
 		}
 	}
 	return false
 }
 
-// promises is what a member answers to who asks it to keep the version.
+// promises reports whether member n promises asker to store the version.
 func (c *cluster) promises(asker, n int) bool {
 	m := c.nodes[n]
-	if n == asker || c.gone(n) || c.says(asker, "learner", n) || c.says(asker, "removed", n) {
+	if n == asker || c.removed(n) || c.hasApplied(asker, "learner", n) || c.hasApplied(asker, "removed", n) {
 		return false
 	}
-	return m.Give(theFolder, func() bool { return !m.thin && !c.says(n, "learner", n) && m.has })
+	return m.Give(testFolder, func() bool { return !m.thin && !c.hasApplied(n, "learner", n) && m.has })
 }
 
-func (c *cluster) step1(rng *rand.Rand) {
+func (c *cluster) randomStep(rng *rand.Rand) {
 	i := rng.IntN(len(c.nodes))
 	m := c.nodes[i]
-	if c.gone(i) {
+	if c.removed(i) {
 		return
 	}
 	note := func(format string, args ...any) {
@@ -96,118 +97,118 @@ func (c *cluster) step1(rng *rand.Rand) {
 	}
 }
 
-// collect is one step of a collection.
+// collect advances member i's collection by one step.
 func (c *cluster) collect(i int, rng *rand.Rand, note func(string, ...any)) {
 	m := c.nodes[i]
 	switch r := m.run; {
 	case r == nil:
 		if m.thin {
-			m.run = &run{over: m.Drop(Thin{theFolder: {}})}
-			note("begins")
+			m.run = &collection{resume: m.Drop(Thin{testFolder: {}})}
+			note("starts collection")
 		}
 	case !r.declared:
 		c.commit(i, "thin", i)
 		r.declared = true
 		note("declares")
-	case !r.finished && !r.leave && rng.IntN(4) > 0:
+	case !r.finished && !r.promised && rng.IntN(4) > 0:
 		other := rng.IntN(len(c.nodes))
-		r.leave = m.thin && c.promises(i, other)
-		note("asks %d: %v", other, r.leave)
+		r.promised = m.thin && c.promises(i, other)
+		note("asks %d: %v", other, r.promised)
 	case !r.finished:
-		if r.leave && !r.pinned {
+		if r.promised && !r.pinned {
 			m.has = false
-			note("drops")
+			note("evicts")
 		}
 		r.finished = true
 	default:
-		r.over()
+		r.resume()
 		m.run = nil
 		note("ends")
 	}
 }
 
-// remove is one step of the removal of a member.
+// remove advances a removal run by member i by one step.
 func (c *cluster) remove(i int, rng *rand.Rand, note func(string, ...any)) {
 	m := c.nodes[i]
 	switch {
 	case c.step == 0:
-		c.by, c.of = i, rng.IntN(len(c.nodes))
-		if c.of == i || c.gone(c.of) || c.says(i, "removed", c.of) {
+		c.remover, c.leaving = i, rng.IntN(len(c.nodes))
+		if c.leaving == i || c.removed(c.leaving) || c.hasApplied(i, "removed", c.leaving) {
 			return
 		}
-		c.commit(i, "learner", c.of)
-		note("takes the role of %d", c.of)
-	case i != c.by:
+		c.commit(i, "learner", c.leaving)
+		note("demotes %d", c.leaving)
+	case i != c.remover:
 		return
 	case c.step == 1:
-		note("looks")
-		if c.gone(c.of) {
+		note("checks replicas")
+		if c.removed(c.leaving) {
 			c.step = 0
 			return
 		}
-		if !c.held(i) { // from whoever has it
+		if !c.storedElsewhere(i) { // fetch it from any member that has it
 			for n, x := range c.nodes {
-				m.has = m.has || x.has && !c.gone(n)
+				m.has = m.has || x.has && !c.removed(n)
 			}
 		}
 		if m.run != nil && m.has {
 			m.run.pinned = true
 		}
 	default:
-		c.commit(i, "removed", c.of)
-		note("removes %d", c.of)
+		c.commit(i, "removed", c.leaving)
+		note("removes %d", c.leaving)
 		c.step = 0
 		return
 	}
 	c.step++
 }
 
-// held reports whether who removes a member needs nothing of it.
-func (c *cluster) held(i int) bool {
+// storedElsewhere reports whether member i believes that the version survives the removal.
+func (c *cluster) storedElsewhere(i int) bool {
 	if c.nodes[i].has {
 		return true
 	}
-	if c.of != 0 && !c.gone(0) && !c.says(i, "thin", 0) {
-		return true // its author has it
+	if c.leaving != 0 && !c.removed(0) && !c.hasApplied(i, "thin", 0) {
+		return true // the author still has it
 	}
 	for n := range c.nodes {
-		if n != c.of && c.promises(i, n) {
+		if n != c.leaving && c.promises(i, n) {
 			return true
 		}
 	}
 	return false
 }
 
-// TestNothingIsDroppedEverywhere: members turn thin and back, ask each other, drop, and are removed, in any order,
-// each knowing the log up to some entry: somebody who stays always has the version.
-func TestNothingIsDroppedEverywhere(t *testing.T) {
+// Members switch between thin and full history, evict and are removed in random order, each
+// with a stale view of the log. A remaining member must always have the version.
+func TestLastCopyIsNeverEvicted(t *testing.T) {
 	t.Parallel()
 	cases, _ := strconv.Atoi(os.Getenv("LOCKSTEP_CASES"))
 	dropped := 0
-	for seed := range uint64(max(cases, 20_000)) {
+	for seed := range uint64(max(cases, testutil.Scale(2_000, 20_000))) {
 		rng := rand.New(rand.NewPCG(seed, 7))
 		c := &cluster{}
 		for i := range 3 + rng.IntN(2) {
 			c.nodes = append(c.nodes, &member{has: i == 0 || rng.IntN(3) > 0})
 		}
-		had := 0
+		before := 0
 		for range 120 {
-			c.step1(rng)
+			c.randomStep(rng)
 			have := 0
 			for n, m := range c.nodes {
-				if m.has && !c.gone(n) {
+				if m.has && !c.removed(n) {
 					have++
 				}
 			}
-			if have < had {
+			if have < before {
 				dropped++
 			}
-			if had = have; have == 0 {
-				t.Fatalf("seed %d: nobody has the version any more: %q", seed, c.trace)
+			if before = have; have == 0 {
+				t.Fatalf("seed %d: last copy lost after %q", seed, c.trace)
 			}
 		}
 	}
 	if dropped < cases/10 || dropped == 0 {
-		t.Errorf("only %d times something was dropped", dropped)
+		t.Errorf("only %d evictions were exercised", dropped)
 	}
 }

@@ -11,248 +11,252 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// askAtOnce is how many chunks are asked about at once, and maxKept how many are remembered that are kept
-// elsewhere: the others are asked about again.
+// queryBatch is the number of chunks per query. maxOffered limits the set that suppresses
+// duplicate queries.
 const (
-	askAtOnce = 256
-	maxKept   = 1 << 18
+	queryBatch = 256
+	maxOffered = 1 << 18
 )
 
-// Thin lists the folders that a node keeps thin, and others of which it needs less than all.
+// Exemptions lists the folders whose history need not be stored in full.
 type Thin map[id.Folder]Leave
 
-// Leave says what packs need not hold of a thin folder besides old versions.
+// Exemption describes which of a folder's content may be collected. The zero value means a thin
+// folder, whose old versions may be evicted if a peer stores them.
 type Leave struct {
-	// Whole: the folder is not thin, and its old versions are needed too.
+	// FullHistory is true if the folder is not thin, so that only Drop applies.
 	Whole bool
-	// Drop are revisions that count as dropped, for a look at what would go with them.
+	// Drop lists revisions to treat as already pruned, for a dry run.
 	Drop []meta.RevisionRange
-	// Newest: newest versions that are in the folder's files.
+	// Newest also allows evicting current versions that exist as files in the folder.
 	Newest bool
-	// Author is whose versions of those need not be kept by anybody else, if InFile says that the disk has them now;
-	// zero: nobody's. What others have made they may have left out because this node had promised to keep it.
+	// Author, if set, is a node that accepts data loss. Its current versions are evicted
+	// without a peer's promise if InFile confirms that they are on disk. Versions by other
+	// authors never are, since those authors may rely on this node's promise.
 	Author id.Node
 	InFile func(id.Path, local.Row) bool
-	// Ended: nothing of its history is needed, and nobody is asked.
+	// Removed allows collecting the folder's entire history without asking peers.
 	Ended bool
 }
 
-// Kept reports for each of some chunks, of versions of a folder up to a revision, whether another member has
-// just promised to keep it. In doubt it says no.
+// PromiseFunc asks peers to store chunks of folder f that belong to revisions up to upTo. It
+// reports for each chunk whether a peer promised to, and must report false when in doubt.
 type Kept func(ctx context.Context, f id.Folder, upTo id.Revision, ids []id.Digest) []bool
 
-// Spare marks what thin folders may leave out, but for the chunks that another member keeps. All else
-// must be marked by then, in these folders by Mark or History with the same list.
-func Spare(ctx context.Context, live *chunks.Live, l *local.DB, m *meta.Machine, thin Thin, kept Kept) (err error) {
-	if len(thin) == 0 {
+// MarkUnreplicated marks the exempt chunks that no peer promises to store. It must run after
+// all other marking, with the exemptions that were passed to Mark.
+func Spare(ctx context.Context, live *chunks.Live, l *local.DB, m *meta.Machine, exempt Thin, promise Kept) (err error) {
+	if len(exempt) == 0 {
 		return nil
 	}
 	v := m.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
-	o, err := newVersions(v, l, thin)
+	c, err := newClassifier(v, l, exempt)
 	if err != nil {
 		return err
 	}
-	if err := otherRecords(ctx, live, o); err != nil {
-		return fmt.Errorf("compare the records of thin folders with their history: %w", err)
+	if err := markStaleRecords(ctx, live, c); err != nil {
+		return fmt.Errorf("compare file records of thin folders with history: %w", err)
 	}
-	s := &sparing{live: live, kept: kept, heads: o.heads, known: make(map[id.Digest]bool)}
-	err = s.pass(ctx, o)
-	for _, leave := range thin {
-		if err == nil && !leave.Author.IsZero() && !s.alone {
-			// After all others, which must find none of it offered before: it goes whatever the answer is.
-			s.alone = true
-			err = s.pass(ctx, o)
+	s := &evictor{live: live, promise: promise, heads: c.heads, offered: make(map[id.Digest]bool)}
+	err = s.pass(ctx, c)
+	for _, exemption := range exempt {
+		if err == nil && !exemption.Author.IsZero() && !s.lossy {
+			// This pass evicts chunks even without a promise. It must run last, because a chunk
+			// is offered only once and another version may need it.
+			s.lossy = true
+			err = s.pass(ctx, c)
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("read the history of thin folders: %w", err)
+		return fmt.Errorf("scan history of thin folders: %w", err)
 	}
 	return context.Cause(ctx)
 }
 
-// otherRecords marks what files of thin folders hold and what is not their newest version: nobody promises to keep
-// what history has dropped.
-func otherRecords(ctx context.Context, live *chunks.Live, o *versions) error {
-	for f, leave := range o.thin {
-		if !leave.Newest {
+// markStaleRecords marks files in thin folders that differ from their current version. That
+// content may have been pruned, so a peer's promise would not protect it.
+func markStaleRecords(ctx context.Context, live *chunks.Live, c *classifier) error {
+	for f, exemption := range c.exempt {
+		if !exemption.Newest {
 			continue
 		}
-		now, err := o.v.Paths(f)
+		paths, err := c.v.Paths(f)
 		if err != nil {
 			return err
 		}
-		err = o.l.Below(f, "", func(p id.Path, r local.Row) error {
+		err = c.l.Below(f, "", func(p id.Path, r local.Row) error {
 			if !inFile(r) {
 				return nil
 			}
-			if x, ok, err := now.At(p, o.heads[f]); err != nil || ok && x.Entry.SameContent(r.Entry) {
+			if x, ok, err := paths.At(p, c.heads[f]); err != nil || ok && x.Entry.SameContent(r.Entry) {
 				return err
 			}
-			return entry(ctx, live, r.Entry)
+			return markEntry(ctx, live, r.Entry)
 		})
-		if err = errors.Join(err, now.Close()); err != nil {
+		if err = errors.Join(err, paths.Close()); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// sparing collects what is to be asked about.
-type sparing struct {
-	live   *chunks.Live
-	kept   Kept
-	heads  map[id.Folder]id.Revision
-	folder id.Folder // of those in ids
-	ids    []id.Digest
-	known  map[id.Digest]bool // of this folder: kept elsewhere, or in ids
-	alone  bool               // this pass is about what need not be kept
+// evictor batches eviction candidates and asks peers about them.
+type evictor struct {
+	live    *chunks.Live
+	promise Kept
+	heads   map[id.Folder]id.Revision
+	folder  id.Folder // folder that ids belong to
+	ids     []id.Digest
+	offered map[id.Digest]bool // chunks of this folder that were already offered
+	lossy   bool               // the current pass evicts without a promise
 }
 
-// pass goes over the versions of thin folders.
-func (s *sparing) pass(ctx context.Context, o *versions) error {
-	o.folder, o.path, o.newest = id.Folder{}, "", false // a folder of one path begins where it has ended
+// pass offers the chunks of all evictable versions.
+func (s *evictor) pass(ctx context.Context, c *classifier) error {
+	c.folder, c.path, c.sawNewest = id.Folder{}, "", false // reset, since the first path may equal the previous pass's last
 	s.folder = id.Folder{}
-	err := o.contents(func(f id.Folder, x meta.Version) error {
-		if leave, thin := o.thin[f]; !thin || leave.Ended || leave.Whole {
+	err := c.contents(func(f id.Folder, x meta.Version) error {
+		if exemption, exempt := c.exempt[f]; !exempt || exemption.Ended || exemption.Whole {
 			return nil
 		}
-		is, err := o.is(f, x)
+		cls, err := c.classify(f, x)
 		switch {
 		case err != nil:
 			return err
-		case is == wanted: // it was not when the others were marked, or came since
-			return entry(ctx, s.live, x.Entry)
-		case x.Entry.Kind != meta.File, s.alone != (is == loose):
+		case cls == required: // it may have become required since Mark ran
+			return markEntry(ctx, s.live, x.Entry)
+		case x.Entry.Kind != meta.File, s.lossy != (cls == onDiskLossy):
 			return nil
 		}
 		if f != s.folder {
-			s.ask(ctx)
+			s.flush(ctx)
 			s.folder = f
-			clear(s.known)
+			clear(s.offered)
 			s.live.OfferAgain()
 		}
-		return known(s.live.Spare(ctx, fileOf(x.Entry), func(d id.Digest) error { return s.offer(ctx, d) }))
+		return ignoreMissing(s.live.Spare(ctx, fileOf(x.Entry), func(d id.Digest) error { return s.offer(ctx, d) }))
 	})
-	s.ask(ctx)
+	s.flush(ctx)
 	return err
 }
 
-func (s *sparing) offer(ctx context.Context, d id.Digest) error {
+func (s *evictor) offer(ctx context.Context, d id.Digest) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if s.known[d] {
+	if s.offered[d] {
 		return nil
 	}
-	s.known[d] = true
-	if s.ids = append(s.ids, d); len(s.ids) == askAtOnce {
-		s.ask(ctx)
+	s.offered[d] = true
+	if s.ids = append(s.ids, d); len(s.ids) == queryBatch {
+		s.flush(ctx)
 	}
 	return nil
 }
 
-// ask keeps here what nobody else keeps, unless it need not be kept.
-func (s *sparing) ask(ctx context.Context) {
+// flush asks peers about the batch and marks the chunks that must stay.
+func (s *evictor) flush(ctx context.Context) {
 	if len(s.ids) == 0 {
 		return
 	}
-	kept := s.kept(ctx, s.folder, s.heads[s.folder], s.ids)
+	promised := s.promise(ctx, s.folder, s.heads[s.folder], s.ids)
 	for i, d := range s.ids {
-		if !s.alone && (i >= len(kept) || !kept[i]) {
+		if !s.lossy && (i >= len(promised) || !promised[i]) {
 			s.live.Keep(d)
 		}
 	}
 	s.ids = s.ids[:0]
-	if len(s.known) >= maxKept {
-		clear(s.known)
+	if len(s.offered) >= maxOffered {
+		clear(s.offered)
 	}
 }
 
-// versions tells what thin folders may leave out of the versions that View.Contents lists: those of a path come one
-// after the other, the newest first.
-type versions struct {
-	v      *meta.View
-	l      *local.DB
-	thin   Thin
-	heads  map[id.Folder]id.Revision // of thin folders
-	folder id.Folder
-	path   id.Path
-	newest bool // the path's newest version was there
+// classifier decides which versions may be evicted. It relies on the order of View.Contents,
+// which groups versions by path, newest first.
+type classifier struct {
+	v         *meta.View
+	l         *local.DB
+	exempt    Thin
+	heads     map[id.Folder]id.Revision // thin folders only
+	folder    id.Folder
+	path      id.Path
+	sawNewest bool // the current version of path has been visited
 }
 
-func newVersions(v *meta.View, l *local.DB, thin Thin) (*versions, error) {
-	o := &versions{v: v, l: l, thin: thin, heads: make(map[id.Folder]id.Revision, len(thin))}
-	for f, leave := range thin {
-		if leave.Whole {
+func newClassifier(v *meta.View, l *local.DB, exempt Thin) (*classifier, error) {
+	c := &classifier{v: v, l: l, exempt: exempt, heads: make(map[id.Folder]id.Revision, len(exempt))}
+	for f, exemption := range exempt {
+		if exemption.Whole {
 			continue
 		}
 		head, err := v.Head(f)
 		if err != nil {
 			return nil, err
 		}
-		o.heads[f] = head.Revision
+		c.heads[f] = head.Revision
 	}
-	return o, nil
+	return c, nil
 }
 
-// contents lists all versions but those that count as dropped.
-func (o *versions) contents(fn func(id.Folder, meta.Version) error) error {
+// contents calls fn for each version that would survive Exemption.Drop.
+func (c *classifier) contents(fn func(id.Folder, meta.Version) error) error {
 	drop := make(map[id.Folder][]meta.RevisionRange)
-	for f, leave := range o.thin {
-		if len(leave.Drop) > 0 {
-			drop[f] = leave.Drop
+	for f, exemption := range c.exempt {
+		if len(exemption.Drop) > 0 {
+			drop[f] = exemption.Drop
 		}
 	}
-	return o.v.ContentsAfter(drop, fn)
+	return c.v.ContentsAfter(drop, fn)
 }
 
-// place is where a version's bytes must be, or may be alone.
-type place int
+// class states under which condition a version may be evicted.
+type class int
 
 const (
-	wanted place = iota // in the packs
-	old                 // a newer version has taken its place: with another member
-	filed               // the newest one is in the folder's file: with another member too
-	loose               // the same: there, where nobody else keeps it
+	required    class = iota // never evicted
+	superseded               // an old version; needs a promise
+	onDisk                   // a current version that is on disk; needs a promise
+	onDiskLossy              // like onDisk, but needs no promise
 )
 
-// is tells a version's place. Those of a commit that is not whole yet have taken nobody's.
-func (o *versions) is(f id.Folder, x meta.Version) (place, error) {
-	head, thin := o.heads[f]
-	if !thin {
-		return wanted, nil
+// classify returns the class of x. Versions from a partly applied commit are required and do
+// not supersede older ones.
+func (c *classifier) classify(f id.Folder, x meta.Version) (class, error) {
+	head, exempt := c.heads[f]
+	if !exempt {
+		return required, nil
 	}
-	if f != o.folder || x.Path != o.path {
-		o.folder, o.path, o.newest = f, x.Path, false
+	if f != c.folder || x.Path != c.path {
+		c.folder, c.path, c.sawNewest = f, x.Path, false
 	}
 	if x.Revision > head {
-		return wanted, nil
+		return required, nil
 	}
-	if o.newest {
-		return old, nil
+	if c.sawNewest {
+		return superseded, nil
 	}
-	o.newest = true
-	if !o.thin[f].Newest || x.Entry.Kind != meta.File {
-		return wanted, nil
+	c.sawNewest = true
+	if !c.exempt[f].Newest || x.Entry.Kind != meta.File {
+		return required, nil
 	}
-	r, had, err := o.l.Get(f, x.Path)
-	if err != nil || !had || !inFile(r) || !r.Entry.SameContent(x.Entry) {
-		return wanted, err
+	r, found, err := c.l.Get(f, x.Path)
+	if err != nil || !found || !inFile(r) || !r.Entry.SameContent(x.Entry) {
+		return required, err
 	}
-	author := o.thin[f].Author
-	if author.IsZero() || !o.thin[f].InFile(x.Path, r) {
-		return filed, nil
+	author := c.exempt[f].Author
+	if author.IsZero() || !c.exempt[f].InFile(x.Path, r) {
+		return onDisk, nil
 	}
-	made, ok, err := o.v.Commit(f, x.Revision)
+	commit, ok, err := c.v.Commit(f, x.Revision)
 	if err != nil || !ok {
-		return filed, err
+		return onDisk, err
 	}
-	if own, err := o.v.Same(author, made.Node); err != nil || !own {
-		return filed, err
+	if own, err := c.v.Same(author, commit.Node); err != nil || !own {
+		return onDisk, err
 	}
-	return loose, nil
+	return onDiskLossy, nil
 }
 
-// inFile reports whether a file of the folder is known to hold what is recorded, durably.
+// inFile reports whether the recorded content is durably stored in a file of the folder.
 func inFile(r local.Row) bool { return r.File != 0 && !r.Unpacked }

@@ -9,69 +9,58 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// History is what a plan is made from.
+// History is the input to Policy.Plan.
 type History struct {
-	// Times are the stamps of the revisions from 1 to the head, in nanoseconds since
-	// 1970, also of those that were dropped: 8 bytes a revision is all that a plan
-	// needs in memory.
+	// Times holds the commit times of revisions 1 to head, including pruned ones, in Unix
+	// nanoseconds.
 	Times []int64
-	// Dropped are the revisions that are gone already, in order.
+	// Dropped lists the revisions that are already pruned, in ascending order.
 	Dropped []meta.RevisionRange
-	// Pins are revisions that stay whatever the policy says, in any order.
+	// Pins lists revisions to retain regardless of the policy, in any order.
 	Pins []Pin
 }
 
-// Pin is a revision that stays, and why: "tag v1".
+// Pin is a revision that must be retained, with a reason such as "tag v1".
 type Pin struct {
 	Revision id.Revision
 	Why      string
 }
 
-// Verdict is what becomes of one revision.
+// Verdict is the decision for one revision.
 type Verdict struct {
 	Revision id.Revision
-	Time     time.Time // its stamp
-	// Why is what keeps it, such as "daily=30d" or "tag v1"; empty if it goes. It is
-	// valid during the call.
+	Time     time.Time // commit time
+	// Reasons lists what retains the revision, such as "daily=30d" or "tag v1". It is empty if
+	// the revision is to be pruned, and valid only during the callback.
 	Why []string
 }
 
-// Plan is what a policy does to a history.
+// Plan is the result of applying a policy to a history.
 type Plan struct {
-	Drop  []meta.RevisionRange // in order, as few as possible
-	Drops uint64               // how many revisions those are
+	Drop  []meta.RevisionRange // revisions to prune, merged and in ascending order
+	Drops uint64               // number of revisions in Drop
 	Keeps uint64
 }
 
-// epoch is older than any revision there is: a stamp before it is that of a machine
-// which did not know the time.
+// epoch predates Lockstep, so any earlier timestamp comes from a clock that was not set.
 var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).UnixNano()
 
-// Plan decides for each revision that is left, and calls each, which may be nil, with
-// them, the newest first. An error of each ends the plan and is returned.
+// Plan decides which of the remaining revisions to prune. If each is not nil, it is called with
+// every verdict, newest first. An error from each stops planning and is returned.
 //
-// A revision is as old as the time for which it has been replaced: what was the
-// folder's state until yesterday is a day old, however long ago it was committed. So
-// "all=30d" brings back whatever was on the disks within 30 days.
-//
-// Of each hour, day and so on, in UTC, the last revision stays, which was the state at
-// its end. That choice is stable: what is the last of a day stays so, so that plans made
-// again and again drop nothing that one plan over the full history would keep.
-//
-// Order is the revisions' alone, and times are only trusted to keep. Where a stamp is
-// before an older revision's, or later than now, the revision counts as replaced when the
-// next one with a time in order was committed, and a jump of the clock begins a new hour,
-// day and so on.
+// Timestamps never determine order. One that is in the future or earlier than an older
+// revision's is ignored when computing ages, in favor of the next plausible one. A clock jump
+// starts a new hour, day, week, month or year.
 func (p Policy) Plan(now time.Time, h History, each func(Verdict) error) (Plan, error) {
 	var out Plan
-	w := newWalk(p, now.UnixNano(), h)
+	w := newPlanner(p, now.UnixNano(), h)
 	for r := id.Revision(len(h.Times)); r > 0; r-- {
-		gone := w.gone(r)
-		why := w.why(r, gone)
-		if gone {
+		pruned := w.isPruned(r)
+		reasons := w.visit(r, pruned)
+		if pruned {
 			continue
 		}
-		if len(why) == 0 {
+		if len(reasons) == 0 {
 			out.drop(r)
 		} else {
 			out.Keeps++
@@ -79,7 +68,7 @@ func (p Policy) Plan(now time.Time, h History, each func(Verdict) error) (Plan, 
 		if each == nil {
 			continue
 		}
-		if err := each(Verdict{r, time.Unix(0, h.Times[r-1]), why}); err != nil {
+		if err := each(Verdict{r, time.Unix(0, h.Times[r-1]), reasons}); err != nil {
 			return Plan{}, err
 		}
 	}
@@ -87,7 +76,7 @@ func (p Policy) Plan(now time.Time, h History, each func(Verdict) error) (Plan, 
 	return out, nil
 }
 
-// drop adds a revision that is older than those before.
+// drop adds r, which must be older than all revisions added so far.
 func (p *Plan) drop(r id.Revision) {
 	p.Drops++
 	if n := len(p.Drop); n > 0 && p.Drop[n-1].First == r+1 {
@@ -97,31 +86,31 @@ func (p *Plan) drop(r id.Revision) {
 	p.Drop = append(p.Drop, meta.RevisionRange{First: r, Last: r})
 }
 
-// walk goes through a history from the head down.
-type walk struct {
+// planner visits revisions from the head backwards.
+type planner struct {
 	p       Policy
-	names   [rules]string // of the rules, as a verdict tells them
+	names   [numRules]string // rule texts for Verdict.Reasons
 	now     int64
 	times   []int64
-	inOrder []bool // whether a revision's stamp is one to go by
+	inOrder []bool // whether each timestamp is plausible
 	dropped []meta.RevisionRange
-	pins    []Pin // the newest first
+	pins    []Pin // newest first
 
-	until int64 // when the revision that is looked at was replaced, at the latest
-	runs  [rules]run
-	kept  int
-	buf   []string
+	supersededAt int64 // latest time at which the current revision can have been superseded
+	periods      [numRules]period
+	remaining    int
+	buf          []string
 }
 
-// run is a row of revisions within one hour, day and so on.
-type run struct {
+// period is a run of consecutive revisions in the same bucket.
+type period struct {
 	bucket int64
-	one    bool // its last revision was found
+	chosen bool // a revision has been chosen to represent it
 }
 
-func newWalk(p Policy, now int64, h History) *walk {
-	w := &walk{p: p, now: now, times: h.Times, inOrder: make([]bool, len(h.Times)), dropped: h.Dropped, until: now}
-	for r := range rules {
+func newPlanner(p Policy, now int64, h History) *planner {
+	w := &planner{p: p, now: now, times: h.Times, inOrder: make([]bool, len(h.Times)), dropped: h.Dropped, supersededAt: now}
+	for r := range numRules {
 		w.names[r] = p.rule(r)
 	}
 	latest := epoch
@@ -135,16 +124,16 @@ func newWalk(p Policy, now int64, h History) *walk {
 	return w
 }
 
-// gone reports whether r was dropped before. It is asked in descending order.
-func (w *walk) gone(r id.Revision) bool {
+// isPruned reports whether r is already pruned. Calls must be in descending order.
+func (w *planner) isPruned(r id.Revision) bool {
 	for len(w.dropped) > 0 && w.dropped[len(w.dropped)-1].First > r {
 		w.dropped = w.dropped[:len(w.dropped)-1]
 	}
 	return len(w.dropped) > 0 && r <= w.dropped[len(w.dropped)-1].Last
 }
 
-// why returns what keeps r, and takes note of it for the older ones.
-func (w *walk) why(r id.Revision, gone bool) []string {
+// visit returns the reasons to retain r and advances the planner past it.
+func (w *planner) visit(r id.Revision, pruned bool) []string {
 	w.buf = w.buf[:0]
 	if int(r) == len(w.times) {
 		w.buf = append(w.buf, "head")
@@ -158,55 +147,54 @@ func (w *walk) why(r id.Revision, gone bool) []string {
 	if w.p.Everything() {
 		w.buf = append(w.buf, Everything)
 	}
-	for rule := range rules {
-		if w.p.spans[rule].unit != 0 && w.last(rule, t, gone) && w.within(rule) {
+	for rule := range numRules {
+		if w.p.spans[rule].unit != 0 && w.lastInPeriod(rule, t, pruned) && w.within(rule) {
 			w.buf = append(w.buf, w.names[rule])
 		}
 	}
-	if w.kept < w.p.last && !gone {
+	if w.remaining < w.p.last && !pruned {
 		w.buf = append(w.buf, w.p.lastRule())
 	}
-	if !gone {
-		w.kept++
+	if !pruned {
+		w.remaining++
 	}
 	if w.inOrder[r-1] {
-		w.until = t
+		w.supersededAt = t
 	}
 	return w.buf
 }
 
-// within reports whether what is looked at was the folder's state within a rule's time.
-func (w *walk) within(r Rule) bool {
+// within reports whether the current revision was the head during the rule's time span.
+func (w *planner) within(r Rule) bool {
 	s := w.p.spans[r]
-	return s.unit == forever || w.until >= w.now-int64(s.duration())
+	return s.unit == forever || w.supersededAt >= w.now-int64(s.duration())
 }
 
-// last reports whether a revision stamped t is the last one that is left of its hour,
-// day and so on.
-func (w *walk) last(r Rule, t int64, gone bool) bool {
+// lastInPeriod reports whether the revision committed at t is the last remaining one in its
+// bucket.
+func (w *planner) lastInPeriod(r Rule, t int64, pruned bool) bool {
 	if r == All {
 		return true
 	}
-	x, b := &w.runs[r], int64(unknown)
+	x, b := &w.periods[r], int64(unknown)
 	if epoch <= t && t <= w.now {
 		b = bucket(r, t)
 	}
 	if b != x.bucket || b == unknown {
-		*x = run{bucket: b}
+		*x = period{bucket: b}
 	}
-	if gone || x.one {
+	if pruned || x.chosen {
 		return false
 	}
-	x.one = true
+	x.chosen = true
 	return true
 }
 
-// unknown is the bucket of a stamp that cannot be right. Such revisions are never taken
-// for two of one hour.
+// unknown is the bucket for implausible timestamps. Each such revision forms its own period.
 const unknown = -1
 
-// bucket numbers the hours, days, weeks from Monday on, months and years in UTC. None
-// has number 0 in a year after 1970.
+// bucket numbers the UTC hour, day, week, month or year that contains t. Weeks start on Monday.
+// The result is positive for any year after 1970.
 func bucket(r Rule, t int64) int64 {
 	const hour = int64(time.Hour)
 	switch r {

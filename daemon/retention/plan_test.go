@@ -22,7 +22,7 @@ func parse(t testing.TB, text string) Policy {
 	return p
 }
 
-// at reads times of 2026, "11-23 10:00".
+// at parses a time such as "11-23 10:00". The year defaults to 2026.
 func at(t testing.TB, text string) time.Time {
 	t.Helper()
 	x, err := time.Parse("2006-01-02 15:04", text)
@@ -44,15 +44,15 @@ func times(t testing.TB, list ...string) (out []int64) {
 	return out
 }
 
-// verdicts are what becomes of each revision, the oldest first; "-" goes.
+// verdicts formats the verdict for each revision, oldest first. "-" means pruned.
 func verdicts(t testing.TB, p Policy, now time.Time, h History) (out []string) {
 	t.Helper()
 	_, err := p.Plan(now, h, func(v Verdict) error {
-		why := strings.Join(v.Why, " ")
-		if why == "" {
-			why = "-"
+		reasons := strings.Join(v.Why, " ")
+		if reasons == "" {
+			reasons = "-"
 		}
-		out = append(out, fmt.Sprint(v.Revision, " ", why))
+		out = append(out, fmt.Sprint(v.Revision, " ", reasons))
 		return nil
 	})
 	if err != nil {
@@ -75,7 +75,7 @@ func TestPlan(t *testing.T) {
 		{name: "nothing", policy: "last=1", now: "11-23 10:00"},
 		{name: "everything", policy: "all", now: "11-23 10:00", times: []string{"01-01 10:00", "11-23 09:00"}, want: []string{"1 all", "2 head all"}},
 		{
-			// What was the state until yesterday comes back, however old it is.
+			// Revision 2 is months old, but it was the head until yesterday.
 			name: "age counts from when it was replaced", policy: "all=2d", now: "11-23 10:00",
 			times: []string{"02-01 10:00", "03-01 10:00", "11-22 10:00", "11-22 11:00"},
 			want:  []string{"1 -", "2 all=2d", "3 all=2d", "4 head all=2d"},
@@ -91,7 +91,7 @@ func TestPlan(t *testing.T) {
 			want:  []string{"1 weekly=all", "2 -", "3 yearly=all", "4 weekly=all", "5 head weekly=all yearly=all"},
 		},
 		{
-			// November of one year is not that of another.
+			// The same month in different years is a different bucket.
 			name: "the last of each month", policy: "monthly=all", now: "2027-02-10 10:00",
 			times: []string{
 				"2025-11-30 10:00", "2026-11-01 00:00", "2026-11-30 23:59", "2026-12-01 00:00", "2026-12-31 23:59", "2027-01-01 00:00", "2027-02-01 00:00",
@@ -99,35 +99,36 @@ func TestPlan(t *testing.T) {
 			want: []string{"1 monthly=all", "2 -", "3 monthly=all", "4 -", "5 monthly=all", "6 monthly=all", "7 head monthly=all"},
 		},
 		{
-			name: "the newest whatever their age", policy: "last=2", now: "2030-11-23 10:00",
+			name: "last=N ignores age", policy: "last=2", now: "2030-11-23 10:00",
 			times: []string{"01-18 08:00", "01-18 09:00", "01-18 10:00"}, want: []string{"1 -", "2 last=2", "3 head last=2"},
 		},
 		{
 			name: "tags and conflicts", policy: "last=1", now: "11-23 10:00",
 			times: []string{"01-18 08:00", "01-18 09:00", "01-18 10:00"},
-			pins:  []Pin{{1, "tag b"}, {2, "conflict 7"}, {1, "tag a"}, {9, "tag of nothing"}},
+			pins:  []Pin{{1, "tag b"}, {2, "conflict 7"}, {1, "tag a"}, {9, "tag beyond head"}},
 			want:  []string{"1 tag b tag a", "2 conflict 7", "3 head last=1"},
 		},
 		{
-			// Where the last of a day went under another policy, the last that is left stands for it.
-			name: "dropped before", policy: "daily=all,last=2", now: "11-23 10:00",
+			// If a day's last revision is already pruned, the last remaining one represents the
+			// day.
+			name: "already pruned", policy: "daily=all,last=2", now: "11-23 10:00",
 			times:   []string{"11-20 08:00", "11-20 09:00", "11-20 10:00", "11-21 09:00", "11-22 09:00"},
 			dropped: []meta.RevisionRange{{First: 3, Last: 4}},
 			want:    []string{"1 -", "2 daily=all last=2", "5 head daily=all last=2"},
 		},
 		{
-			// The clock was set back by ten days: what it then stamped is no older than it is.
+			// Setting the clock back ten days must not age the revisions committed afterwards.
 			name: "clock set back", policy: "all=1d,daily=all", now: "11-23 10:00",
 			times: []string{"11-19 08:00", "11-20 08:00", "11-10 08:00", "11-10 09:00", "11-11 09:00", "11-22 11:00"},
 			want:  []string{"1 daily=all", "2 all=1d daily=all", "3 all=1d", "4 all=1d daily=all", "5 all=1d daily=all", "6 head all=1d daily=all"},
 		},
 		{
-			name: "clock that knew no time, and one of the future", policy: "hourly=1d", now: "11-23 10:00",
+			name: "unset and future timestamps", policy: "hourly=1d", now: "11-23 10:00",
 			times: []string{"11-19 08:00", "1970-01-01 00:01", "1970-01-01 00:02", "2099-01-01 00:00", "11-22 11:00", "11-22 11:30"},
 			want:  []string{"1 hourly=1d", "2 hourly=1d", "3 hourly=1d", "4 hourly=1d", "5 -", "6 head hourly=1d"},
 		},
 		{
-			name: "one of the future holds nothing up", policy: "all=1d", now: "11-23 10:00",
+			name: "future timestamp does not block pruning", policy: "all=1d", now: "11-23 10:00",
 			times: []string{"11-17 08:00", "2099-01-01 00:00", "11-18 11:00", "11-19 11:30", "11-20 11:30"},
 			want:  []string{"1 -", "2 -", "3 -", "4 -", "5 head all=1d"},
 		},
@@ -152,44 +153,42 @@ func TestPlanRanges(t *testing.T) {
 	}
 }
 
-// past is a folder's history as a test grows it.
-type past struct {
+// model is a history that a test can extend and prune.
+type model struct {
 	History
-	left map[id.Revision]bool
+	remaining map[id.Revision]bool
 }
 
-func (h *past) commit(t time.Time) {
+func (h *model) commit(t time.Time) {
 	h.Times = append(h.Times, t.UnixNano())
-	h.left[id.Revision(len(h.Times))] = true
+	h.remaining[id.Revision(len(h.Times))] = true
 }
 
-// apply does what a plan says.
-func (h *past) apply(drop []meta.RevisionRange) {
+func (h *model) apply(drop []meta.RevisionRange) {
 	for _, x := range drop {
 		for r := x.First; r <= x.Last; r++ {
-			delete(h.left, r)
+			delete(h.remaining, r)
 		}
 	}
 	h.Dropped = nil
 	for r := id.Revision(1); int(r) <= len(h.Times); r++ {
-		if !h.left[r] {
+		if !h.remaining[r] {
 			h.Dropped = append(h.Dropped, meta.RevisionRange{First: r, Last: r})
 		}
 	}
 }
 
-// steps are the pauses between two commits: histories are dense and have holes.
+// steps are intervals between commits, chosen to produce both bursts and long gaps.
 var steps = []time.Duration{0, time.Second, 10 * time.Minute, time.Hour, 5 * time.Hour, 24 * time.Hour, 20 * 24 * time.Hour, 200 * 24 * time.Hour}
 
-// TestPlansInARow: who prunes again and again, at any times, has in the end what one
-// plan over the whole history keeps: nothing that is wanted later is gone. The head
-// and the floor stay.
-func TestPlansInARow(t *testing.T) {
+// Pruning repeatedly at arbitrary times must retain exactly what a single plan over the full
+// history retains, including the head and the last N revisions.
+func TestRepeatedPlansAreStable(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		p := policies(t)
+		p := drawPolicy(t)
 		now := time.Date(2026, 11, 20, 10, 0, 0, 0, time.UTC)
-		h := past{left: make(map[id.Revision]bool)}
+		h := model{remaining: make(map[id.Revision]bool)}
 		for range rapid.IntRange(1, 60).Draw(t, "steps") {
 			now = now.Add(rapid.SampledFrom(steps).Draw(t, "step"))
 			if rapid.IntRange(0, 3).Draw(t, "commit") > 0 {
@@ -206,30 +205,30 @@ func TestPlansInARow(t *testing.T) {
 				if len(v.Why) == 0 {
 					return nil
 				}
-				if wanted++; !h.left[v.Revision] {
-					t.Fatalf("%s at %s: %d is gone, which %q keeps", p, now, v.Revision, v.Why)
+				if wanted++; !h.remaining[v.Revision] {
+					t.Fatalf("%s at %s: revision %d was pruned, but %q retains it", p, now, v.Revision, v.Why)
 				}
 				return nil
 			})
-			if err != nil || wanted != len(h.left) {
-				t.Fatalf("%s at %s: one plan keeps %d, many kept %d: %v", p, now, wanted, len(h.left), err)
+			if err != nil || wanted != len(h.remaining) {
+				t.Fatalf("%s at %s: a single plan retains %d revisions, repeated plans %d: %v", p, now, wanted, len(h.remaining), err)
 			}
-			if n := len(h.Times); n > 0 && (!h.left[id.Revision(n)] || len(h.left) < min(n, p.last)) {
-				t.Fatalf("%s at %s: of %d are left %v", p, now, n, h.left)
+			if n := len(h.Times); n > 0 && (!h.remaining[id.Revision(n)] || len(h.remaining) < min(n, p.last)) {
+				t.Fatalf("%s at %s: head or last N of %d revisions pruned; remaining: %v", p, now, n, h.remaining)
 			}
 		}
 	})
 }
 
-// TestWrongClocks: stamps that are wrong, in any way that can be told from right ones,
-// never cost a revision that the right ones would keep.
-func TestWrongClocks(t *testing.T) {
+// Implausible timestamps must never cause the loss of a revision that correct ones would
+// retain.
+func TestImplausibleTimestamps(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		p := policies(t)
+		p := drawPolicy(t)
 		now := time.Date(2026, 11, 20, 10, 0, 0, 0, time.UTC)
-		right := past{left: make(map[id.Revision]bool)}
-		wrong := past{left: make(map[id.Revision]bool)}
+		right := model{remaining: make(map[id.Revision]bool)}
+		wrong := model{remaining: make(map[id.Revision]bool)}
 		for range rapid.IntRange(1, 60).Draw(t, "steps") {
 			now = now.Add(rapid.SampledFrom(steps).Draw(t, "step"))
 			if rapid.IntRange(0, 3).Draw(t, "commit") > 0 {
@@ -250,8 +249,8 @@ func TestWrongClocks(t *testing.T) {
 			}
 			wrong.apply(plan.Drop)
 			_, err = p.Plan(now, right.History, func(v Verdict) error {
-				if len(v.Why) > 0 && !wrong.left[v.Revision] {
-					t.Fatalf("%s at %s: %d is gone, which %q keeps", p, now, v.Revision, v.Why)
+				if len(v.Why) > 0 && !wrong.remaining[v.Revision] {
+					t.Fatalf("%s at %s: revision %d was pruned, but %q retains it", p, now, v.Revision, v.Why)
 				}
 				return nil
 			})

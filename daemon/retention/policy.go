@@ -1,8 +1,20 @@
-// Package retention decides which revisions of a folder's history stay.
+// Package retention parses retention policies and decides which revisions they prune. It does
+// no I/O. Package gc reads the history and proposes the result.
 //
-// A policy says for how long everything is kept, and how the history is thinned out
-// after that. It is text, an option of the folder's record that every node has; who
-// plans proposes the revisions that go, and the state machine drops them everywhere.
+// Plans are stable: pruning repeatedly, at any times, removes nothing that a single plan over
+// the full history would retain. The rules are:
+//
+//   - A revision's age counts from when it was superseded, so "all=30d" can restore every state
+//     of the last 30 days.
+//   - The last revision of each period is retained, since it is the state at the end of that
+//     period.
+//   - Periods use UTC, because members in different time zones must choose the same revisions.
+//   - A month is 31 days and a year is 366, so the start of a rule's span never moves
+//     backwards.
+//   - "last=N" counts remaining revisions, not revision numbers.
+//
+// A clock with a constant error cannot be detected. Package gc guards against clocks that jump.
+// Planning takes 9 bytes of memory per revision.
 package retention
 
 import (
@@ -15,56 +27,57 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// Option is the folder's option that holds the policy. Without it everything is kept.
+// Option is the replicated folder option that stores the policy. If it is unset, all revisions
+// are retained.
 const Option = meta.OptionRetention
 
-// Everything is the policy that drops nothing.
+// Everything is the text of the policy that retains all revisions.
 const Everything = "all"
 
-// Rule is one way to keep revisions.
+// Rule identifies a time-based retention rule.
 type Rule uint8
 
-// The rules that have a time, in the order in which a policy is written.
+// Rules in canonical order. All retains every revision; the others retain the last revision of
+// each period.
 const (
-	All Rule = iota // every revision
+	All Rule = iota
 	Hourly
 	Daily
 	Weekly
 	Monthly
-	Yearly // the last revision of each year
-	rules
+	Yearly
+	numRules
 )
 
-var ruleNames = [rules]string{"all", "hourly", "daily", "weekly", "monthly", "yearly"}
+var ruleNames = [numRules]string{"all", "hourly", "daily", "weekly", "monthly", "yearly"}
 
 const ruleLast = "last"
 
 // String returns the rule's key in a policy.
 func (r Rule) String() string { return ruleNames[r] }
 
-// span is how long a rule keeps what it keeps: a number of units, or for good.
+// span is the length of time that a rule covers.
 type span struct {
 	n    int64
-	unit byte // of units, or forever; 0: the policy has no such rule
+	unit byte // a name from units, forever, or 0 if the rule is unset
 }
 
 const forever = 'a'
 
-// units are the lengths of time that a policy knows. A month and a year are their
-// longest: what would be dropped a day sooner or later stays, and the time from which
-// on a rule holds never goes back as the clock goes on.
+// units lists the time units of a policy. Months and years have their maximum length, which
+// errs toward retaining more.
 var units = []struct {
-	name byte
-	of   time.Duration
+	name   byte
+	length time.Duration
 }{{'h', time.Hour}, {'d', 24 * time.Hour}, {'w', 7 * 24 * time.Hour}, {'m', 31 * 24 * time.Hour}, {'y', 366 * 24 * time.Hour}}
 
-// maxSpan is far beyond any history, and far below what a Duration holds.
+// maxSpan keeps spans well within the range of time.Duration.
 const maxSpan = 100 * 366 * 24 * time.Hour
 
 func (s span) duration() time.Duration {
 	for _, u := range units {
 		if u.name == s.unit {
-			return time.Duration(s.n) * u.of
+			return time.Duration(s.n) * u.length
 		}
 	}
 	return 0
@@ -77,29 +90,27 @@ func (s span) String() string {
 	return strconv.FormatInt(s.n, 10) + string(rune(s.unit))
 }
 
-// Policy says what of a history stays. The zero value keeps everything.
+// Policy is a set of retention rules. The zero value retains everything.
 type Policy struct {
-	spans [rules]span
-	last  int // so many of the newest revisions stay whatever their age
+	spans [numRules]span
+	last  int // number of newest revisions to retain regardless of age
 }
 
-// Everything reports whether the policy drops nothing.
+// Everything reports whether the policy retains all revisions.
 func (p Policy) Everything() bool { return p == Policy{} }
 
-// SyntaxError says what is wrong with a policy's text, and Hint what would be right.
+// SyntaxError describes an invalid policy. Hint tells the user how to fix it.
 type SyntaxError struct{ Reason, Hint string }
 
 func (e *SyntaxError) Error() string { return e.Reason }
 
-// Parse reads a policy: "all", which keeps everything, or rules with commas between,
+// Parse parses "all", which retains everything, or a comma-separated list of rules such as
+// "all=30d,daily=3m,yearly=all,last=100".
 //
-//	all=30d,hourly=7d,daily=3m,weekly=1y,monthly=5y,yearly=all,last=100
-//
-// all=TIME keeps every revision that was the folder's state at some time within TIME.
-// hourly to yearly keep the last one of each hour, day, week, month or year, for TIME
-// too, and last=N the newest N whatever their age. TIME is a number of h, d, w, m
-// (months) or y, or "all" for good. What no rule keeps goes. Errors are of type
-// *SyntaxError.
+// all=TIME retains every revision that was the head within TIME. hourly, daily, weekly, monthly
+// and yearly retain the last revision of each period for TIME. last=N retains the newest N
+// revisions. TIME is a number followed by h, d, w, m (months) or y, or "all" for no limit.
+// Errors have type *SyntaxError.
 func Parse(text string) (Policy, error) {
 	var p Policy
 	if strings.TrimSpace(text) == Everything {
@@ -109,7 +120,7 @@ func Parse(text string) (Policy, error) {
 	for _, part := range strings.Split(text, ",") {
 		key, value, ok := strings.Cut(strings.TrimSpace(part), "=")
 		if !ok || value == "" {
-			return Policy{}, &SyntaxError{fmt.Sprintf("%q is no rule", part), "want rules such as all=30d,daily=1y, or all to keep everything"}
+			return Policy{}, &SyntaxError{fmt.Sprintf("invalid rule %q", part), "use rules such as all=30d,daily=1y, or \"all\" to keep everything"}
 		}
 		if seen[key] {
 			return Policy{}, &SyntaxError{key + " is given twice", "give each rule once"}
@@ -120,7 +131,7 @@ func Parse(text string) (Policy, error) {
 		}
 	}
 	if p.spans[All].unit == forever {
-		return Policy{}, nil // what else it says changes nothing
+		return Policy{}, nil // the other rules are redundant
 	}
 	return p, nil
 }
@@ -129,7 +140,7 @@ func (p *Policy) set(key, value string) error {
 	if key == ruleLast {
 		n, err := strconv.ParseUint(value, 10, 31)
 		if err != nil || n == 0 {
-			return &SyntaxError{fmt.Sprintf("last=%s: want a number of revisions", value), "such as last=100"}
+			return &SyntaxError{fmt.Sprintf("last=%s: expected a positive number of revisions", value), "for example, use last=100"}
 		}
 		p.last = int(n)
 		return nil
@@ -141,12 +152,12 @@ func (p *Policy) set(key, value string) error {
 		s, err := parseSpan(value)
 		if err != nil {
 			return &SyntaxError{fmt.Sprintf("%s=%s: %v", key, value, err),
-				fmt.Sprintf("want a number and h, d, w, m (months) or y, such as %s=30d, or %s=all for good", key, key)}
+				fmt.Sprintf("use a number followed by h, d, w, m (months) or y, such as %s=30d, or %s=all for no limit", key, key)}
 		}
 		p.spans[r] = s
 		return nil
 	}
-	return &SyntaxError{fmt.Sprintf("there is no rule %q", key), "there are " + strings.Join(ruleNames[:], ", ") + " and " + ruleLast}
+	return &SyntaxError{fmt.Sprintf("unknown rule %q", key), "valid rules are " + strings.Join(ruleNames[:], ", ") + " and " + ruleLast}
 }
 
 func parseSpan(text string) (span, error) {
@@ -155,30 +166,30 @@ func parseSpan(text string) (span, error) {
 	}
 	unit := text[len(text)-1]
 	if '0' <= unit && unit <= '9' {
-		return span{}, errors.New("the unit is missing")
+		return span{}, errors.New("missing time unit")
 	}
 	n, err := strconv.ParseUint(text[:len(text)-1], 10, 31)
 	if err != nil || n == 0 {
-		return span{}, errors.New("that is no time")
+		return span{}, errors.New("invalid duration")
 	}
 	for _, u := range units {
 		if u.name == unit {
-			if int64(n) > int64(maxSpan/u.of) {
-				return span{}, errors.New("that is over 100 years")
+			if int64(n) > int64(maxSpan/u.length) {
+				return span{}, errors.New("duration exceeds 100 years")
 			}
 			return span{int64(n), unit}, nil
 		}
 	}
-	return span{}, errors.New("that is no time")
+	return span{}, errors.New("invalid duration")
 }
 
-// String returns the policy's text, which Parse reads; equal policies have one text.
+// String returns the policy in canonical form, which Parse accepts.
 func (p Policy) String() string {
 	if p.Everything() {
 		return Everything
 	}
 	var parts []string
-	for r := range rules {
+	for r := range numRules {
 		if p.spans[r].unit != 0 {
 			parts = append(parts, p.rule(r))
 		}

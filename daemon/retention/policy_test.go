@@ -27,7 +27,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-func TestParseRefuses(t *testing.T) {
+func TestParseErrors(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{
 		"", " ", ",", "none", "all=", "=30d", "all=30", "all=30s", "all=d", "all=0d", "all=-1d", "all=+1d", "all=1.5d", "all=1d12h", "all=30D",
@@ -35,16 +35,16 @@ func TestParseRefuses(t *testing.T) {
 		"all=30d,", "all=30d,all=40d", "all=30d daily=1y", "minutely=1d", "All=30d", "all=30d,all",
 	} {
 		p, err := Parse(text)
-		if bad, is := errors.AsType[*SyntaxError](err); !is || bad.Hint == "" || !p.Everything() {
+		if bad, ok := errors.AsType[*SyntaxError](err); !ok || bad.Hint == "" || !p.Everything() {
 			t.Errorf("Parse(%q) = %q, %v", text, p, err)
 		}
 	}
 }
 
-// policies generates a policy in which some rules are missing.
-func policies(t *rapid.T) Policy {
+// drawPolicy generates a policy with a random subset of the rules.
+func drawPolicy(t *rapid.T) Policy {
 	var p Policy
-	for r := range rules {
+	for r := range numRules {
 		switch rapid.IntRange(0, 4).Draw(t, r.String()) {
 		case 0, 1:
 		case 2:
@@ -64,9 +64,9 @@ func policies(t *rapid.T) Policy {
 func TestRoundTrip(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		p := policies(t)
+		p := drawPolicy(t)
 		if got, err := Parse(p.String()); err != nil || got != p {
-			t.Fatalf("%q is read as %q: %v", p, got, err)
+			t.Fatalf("Parse(%q) = %q, %v", p, got, err)
 		}
 	})
 }
@@ -79,7 +79,7 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		if again, err := Parse(p.String()); err != nil || again != p {
-			t.Errorf("%q is %q, which is read as %q: %v", text, p, again, err)
+			t.Errorf("%q formats as %q, which parses as %q, %v", text, p, again, err)
 		}
 	})
 }
