@@ -18,10 +18,10 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// kept is what a test wrote, by version, apart from any node: "path@revision".
+// versionSet maps "path@revision" to the content that the test wrote.
 type kept map[string]string
 
-// write writes a file and keeps what its version is.
+// write commits a new version of a file and records it.
 func (k kept) write(t *testing.T, ctx context.Context, n *harness.Node, path, content string) {
 	t.Helper()
 	writeFile(t, n, path, []byte(content))
@@ -29,17 +29,17 @@ func (k kept) write(t *testing.T, ctx context.Context, n *harness.Node, path, co
 	k[fmt.Sprintf("%s@%d", path, versions(t, ctx, n, path)[0].Revision)] = content
 }
 
-// check compares every version that was kept with what a node has in its history.
+// check verifies that n can read every recorded version.
 func (k kept) check(t *testing.T, ctx context.Context, n *harness.Node) {
 	t.Helper()
 	for name, want := range k {
 		if got := lockstep(t, ctx, n, 0, "cat", folderName+":"+name).Stdout; got != want {
-			t.Errorf("%s has of %s %d other bytes", n.Name, name, len(got))
+			t.Errorf("%s: %s has wrong content (%d bytes)", n.Name, name, len(got))
 		}
 	}
 }
 
-// fill makes some history: versions of files, a rename, a deletion.
+// fill creates a short history with edits, a rename and a deletion.
 func (k kept) fill(t *testing.T, ctx context.Context, n *harness.Node) {
 	t.Helper()
 	for v := range 4 {
@@ -53,14 +53,14 @@ func (k kept) fill(t *testing.T, ctx context.Context, n *harness.Node) {
 	lockstep(t, ctx, n, 0, "wait", folderName, "--all")
 }
 
-// bring has a node bring the folder to its disk.
+// addFolder adds the test folder on n and runs `lockstep wait` with the given flags.
 func bring(t *testing.T, ctx context.Context, n *harness.Node, wait ...string) {
 	t.Helper()
 	lockstep(t, ctx, n, 0, "folder", "add", n.Tree, "--name", folderName)
 	lockstep(t, ctx, n, 0, append([]string{"wait", folderName}, wait...)...)
 }
 
-// load writes to a file of a node until the function that it returns is called.
+// startWriteLoad rewrites files on n continuously until stop is called.
 func load(t *testing.T, n *harness.Node) (stop func()) {
 	t.Helper()
 	done := make(chan struct{})
@@ -81,9 +81,9 @@ func load(t *testing.T, n *harness.Node) (stop func()) {
 	return sync.OnceFunc(func() { close(done); wg.Wait() })
 }
 
-// A backup is made of a machine that receives, while another one writes. Its machine is lost;
-// the restored one is a new member, which gets what is newer and sends nothing that is older.
-// Then everything is lost, and the same file alone brings back all that it has.
+// A backup taken while another node is writing can replace a lost node. The replacement joins
+// as a new member, pulls newer changes and commits nothing stale. The same backup is also
+// enough to recover from the loss of the whole cluster.
 func TestBackup(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 4*time.Minute)
@@ -97,9 +97,9 @@ func TestBackup(t *testing.T) {
 	defer stop()
 	lockstep(t, ctx, b, 0, "backup", file)
 	if st, err := os.Stat(file); err != nil || st.Mode().Perm() != 0o600 {
-		t.Errorf("the file: %v, %v", st, err)
+		t.Errorf("stat backup = %v, %v; want mode 0600", st, err)
 	}
-	lockstep(t, ctx, b, 1, "backup", file) // it exists
+	lockstep(t, ctx, b, 1, "backup", file) // The file already exists.
 	stop()
 	lockstep(t, ctx, a, 0, "wait", folderName, "--all")
 	now := make(kept)
@@ -109,7 +109,7 @@ func TestBackup(t *testing.T) {
 
 	r, err := c.New("r")
 	must(t, err)
-	restoreRefused(t, ctx, r, "is running", "restore-backup", file) // it would take b's place
+	restoreRefused(t, ctx, r, "is running", "restore-backup", file) // The restored node would replace b.
 	must(t, b.Stop(ctx))
 	restoreRefused(t, ctx, r, "can be reached", "restore-backup", file, "--i-know-the-others-are-gone")
 	must(t, r.Make(ctx, "restore-backup", file))
@@ -120,13 +120,13 @@ func TestBackup(t *testing.T) {
 	must(t, harness.WaitTree(ctx, want, a, r))
 	lockstep(t, ctx, r, 0, "wait", folderName, "--all")
 	if got := conflicts(t, ctx, a, "--all"); len(got) > 0 {
-		t.Errorf("conflicts: %+v", got)
+		t.Errorf("unexpected conflicts: %+v", got)
 	}
 	if d := harness.Diff(want, snapshot(t, a)); len(d) > 0 {
-		t.Errorf("something old was sent: %s", harness.Summary(d))
+		t.Errorf("the restored node committed stale data: %s", harness.Summary(d))
 	}
 
-	must(t, a.Stop(ctx)) // what r shows is its own
+	must(t, a.Stop(ctx)) // Force r to read from its own store.
 	had.check(t, ctx, r)
 	now.check(t, ctx, r)
 	must(t, r.Stop(ctx))
@@ -140,14 +140,15 @@ func TestBackup(t *testing.T) {
 	for name, is := range map[string]string{"f": "f", "dir/h": "dir/g"} {
 		got, err := os.ReadFile(at(s, name))
 		if err != nil || !strings.HasPrefix(string(got), is+", version 3") {
-			t.Errorf("%s on the disk: %.20q, %v", name, got, err)
+			t.Errorf("%s = %.20q, %v; want version 3", name, got, err)
 		}
 	}
-	writeFile(t, s, "new", []byte("it goes on"))
+	writeFile(t, s, "new", []byte("written after the restore"))
 	lockstep(t, ctx, s, 0, "wait", folderName)
 }
 
-// restoreRefused runs a command that is to fail with a text, and to leave no node.
+// checkRestoreFails checks that a command fails with the given message and leaves no node in
+// the home directory.
 func restoreRefused(t *testing.T, ctx context.Context, n *harness.Node, says string, args ...string) {
 	t.Helper()
 	r, err := n.Run(ctx, args...)
@@ -161,12 +162,13 @@ func restoreRefused(t *testing.T, ctx context.Context, n *harness.Node, says str
 	}
 	for _, e := range left {
 		if e.Name() != "lock" {
-			t.Errorf("lockstep %q has left %s", args, e.Name())
+			t.Errorf("lockstep %q left %s in the home directory", args, e.Name())
 		}
 	}
 }
 
-// A damaged file is refused, whatever is damaged, and what is whole of it can be had.
+// A corrupt backup is rejected wherever the corruption is, and --partial restores the intact
+// parts.
 func TestDamagedBackup(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 2*time.Minute)
@@ -184,7 +186,7 @@ func TestDamagedBackup(t *testing.T) {
 	must(t, err)
 	for name, b := range map[string][]byte{
 		"flipped at the beginning": flipped(whole, 100), "flipped in the middle": flipped(whole, len(whole)/2),
-		"flipped near the end": flipped(whole, len(whole)-50), "cut off": whole[:len(whole)*2/3],
+		"flipped near the end": flipped(whole, len(whole)-50), "truncated": whole[:len(whole)*2/3],
 	} {
 		bad := file + ".bad"
 		must(t, os.WriteFile(bad, b, 0o600))
@@ -192,7 +194,7 @@ func TestDamagedBackup(t *testing.T) {
 		restoreRefused(t, ctx, r, "damaged", "restore-backup", "--dry-run", bad)
 		restoreRefused(t, ctx, r, "--partial", "restore-backup", bad)
 	}
-	must(t, os.WriteFile(file+".bad", flipped(whole, 100), 0o600)) // the state: it is there twice
+	must(t, os.WriteFile(file+".bad", flipped(whole, 100), 0o600)) // Corrupt the first of the two metadata copies.
 	must(t, r.Make(ctx, "restore-backup", file+".bad", "--partial"))
 	must(t, r.Start(ctx))
 	bring(t, ctx, r)
@@ -206,8 +208,8 @@ func flipped(b []byte, at int) []byte {
 	return out
 }
 
-// Wherever a backup or a restore is killed nothing is lost, nothing half is taken for whole,
-// and the next one does it all.
+// Killing a backup or restore at any failpoint loses nothing and leaves no partial result that
+// looks complete. Running the command again succeeds.
 func TestKilledBackup(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 4*time.Minute)
@@ -223,12 +225,12 @@ func TestKilledBackup(t *testing.T) {
 			t.Errorf("%s: %+v, %v", point, r, err)
 		}
 		if left, _ := filepath.Glob(filepath.Join(filepath.Dir(file), "*backup*")); len(left) > 0 {
-			t.Errorf("%s: left is %q", point, left)
+			t.Errorf("%s: leftover files %q", point, left)
 		}
 		must(t, a.Kill())
 		must(t, a.Start(ctx))
 		if _, err := os.Lstat(filepath.Join(a.Home, "backing-up")); err == nil {
-			t.Errorf("%s: the home keeps what the backup needed", point)
+			t.Errorf("%s: the backup's temporary directory was not removed", point)
 		}
 	}
 	lockstep(t, ctx, a, 0, "backup", file)
@@ -245,7 +247,7 @@ func TestKilledBackup(t *testing.T) {
 			point += "=kill"
 		}
 		killedRestore(t, ctx, r, point, file)
-		if strings.HasPrefix(point, "restore/made") { // it is done
+		if strings.HasPrefix(point, "restore/made") { // The restore is complete at this failpoint.
 			must(t, r.Start(ctx))
 			tells(t, ctx, r, "went on with the cluster alone")
 			had.check(t, ctx, r)
@@ -260,7 +262,7 @@ func TestKilledBackup(t *testing.T) {
 	must(t, c.WaitEqual(ctx))
 }
 
-// killedRestore begins a restore that is killed at a point of it.
+// killRestore runs restore-backup and checks that the given failpoint kills it.
 func killedRestore(t *testing.T, ctx context.Context, n *harness.Node, point string, args ...string) {
 	t.Helper()
 	cmd := exec.CommandContext(ctx, binary, append([]string{"--home", n.Home, "restore-backup"}, args...)...)
@@ -271,9 +273,9 @@ func killedRestore(t *testing.T, ctx context.Context, n *harness.Node, point str
 	}
 }
 
-// A machine that has joined lately has no old versions: its backup gets them from the others,
-// and names those that nobody has who is on. The machine still runs when another one is made
-// of its backup, by a token.
+// A node that joined late has no old versions. Its backup fetches them from peers and lists
+// those that no online peer has. With a token, the backup can be restored while the original
+// node is still running.
 func TestBackupOfALateMachine(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 4*time.Minute)
@@ -291,16 +293,16 @@ func TestBackupOfALateMachine(t *testing.T) {
 	r, err := c.New("r")
 	must(t, err)
 	killedRestore(t, ctx, r, "restore/moved=kill@4", file, "--join", token, "--name", r.Name, "--listen", "127.0.0.1:0")
-	must(t, r.Make(ctx, "restore-backup", file, "--join", token)) // it has used the token, and still can
+	must(t, r.Make(ctx, "restore-backup", file, "--join", token)) // The killed attempt used the token, but a retry may reuse it.
 	must(t, r.Start(ctx))
 	bring(t, ctx, r, "--all")
 	must(t, c.WaitEqual(ctx))
 	if nodes, err := a.Client().Nodes(ctx); err != nil || len(nodes) != 3 {
-		t.Errorf("members: %+v, %v", nodes, err)
+		t.Errorf("unexpected members: %+v, %v", nodes, err)
 	}
-	must(t, harness.Until(ctx, "the backup's metadata to go, which the cluster has", func() error {
+	must(t, harness.Until(ctx, "the backup's redundant metadata to be removed", func() error {
 		if left, _ := filepath.Glob(filepath.Join(r.Home, "branch-*")); len(left) > 0 {
-			return fmt.Errorf("%q is there", left)
+			return fmt.Errorf("%q still exists", left)
 		}
 		return nil
 	}))
@@ -313,21 +315,21 @@ func TestBackupOfALateMachine(t *testing.T) {
 	lacks := lockstep(t, ctx, b, 5, "backup", file, "--force")
 	old := fmt.Sprintf("%s:f@%d", folderName, versions(t, ctx, b, "f")[1].Revision)
 	if !strings.Contains(lacks.Stderr, "7 versions") || !strings.Contains(lacks.Stderr, old) {
-		t.Errorf("it does not name the old versions: %s", lacks.Stderr)
+		t.Errorf("backup does not list the missing versions: %s", lacks.Stderr)
 	}
 	s, err := c.New("s")
 	must(t, err)
 	must(t, b.Stop(ctx))
 	if err := s.Make(ctx, "restore-backup", file, "--i-know-the-others-are-gone"); err == nil || !strings.Contains(err.Error(), "exit 5") {
-		t.Errorf("a backup that lacks versions: %v", err)
+		t.Errorf("restore of an incomplete backup returned %v, want exit 5", err)
 	}
-	must(t, s.Start(ctx)) // all else is there
+	must(t, s.Start(ctx)) // Everything else was restored.
 	bring(t, ctx, s)
 	must(t, c.WaitEqual(ctx))
 }
 
-// The metadata of a backup is damaged in both its places. The contents are of use all the same,
-// where another member has the metadata.
+// If both metadata copies in a backup are corrupt, its file contents are still usable with
+// another member's metadata.
 func TestBackupWithoutMetadata(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 3*time.Minute)
@@ -339,7 +341,7 @@ func TestBackupWithoutMetadata(t *testing.T) {
 	lockstep(t, ctx, b, 0, "backup", file)
 	whole, err := os.ReadFile(file)
 	must(t, err)
-	second := bytes.LastIndex(whole, []byte(`{"program"`)) // is cut off
+	second := bytes.LastIndex(whole, []byte(`{"program"`)) // Truncate at the second copy.
 	must(t, os.WriteFile(file, flipped(whole, 4000)[:second], 0o600))
 	must(t, b.Stop(ctx))
 	r, err := c.New("r")

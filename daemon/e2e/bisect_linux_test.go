@@ -11,7 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestBisectShares: where files can share blocks, what the folder still has takes no space in the scratch directory.
+// On a filesystem with reflinks, files that are unchanged in the folder use no space in the
+// scratch directory.
 func TestBisectShares(t *testing.T) {
 	t.Parallel()
 	disk := onXFS(t, "400M", "a")
@@ -45,7 +46,7 @@ func TestBisectShares(t *testing.T) {
 		Steps []struct{ Revision uint64 }
 	}](t, r.Stdout)
 	if log := versions(t, ctx, a, "bug"); len(log) != 1 || got.Bad != log[0].Revision || len(got.Steps) < 3 {
-		t.Errorf("bisect says %+v, the log %+v", got, log)
+		t.Errorf("bisect result %+v does not match log %+v", got, log)
 	}
 	steps := 0
 	for line := range strings.Lines(r.Stderr) {
@@ -55,12 +56,12 @@ func TestBisectShares(t *testing.T) {
 		}
 		steps++
 		taken := (int64(before.Bfree) - int64(free)) * before.Bsize
-		t.Logf("step %d takes %d bytes", steps, taken)
+		t.Logf("step %d uses %d bytes", steps, taken)
 		if taken > size/4 {
-			t.Errorf("step %d takes %d bytes of the disk, with a file of %d that is in the folder", steps, taken, size)
+			t.Errorf("step %d uses %d bytes; the %d-byte file should have been cloned", steps, taken, size)
 		}
 	}
 	if steps != len(got.Steps) {
-		t.Errorf("%d steps said what is free, of %d", steps, len(got.Steps))
+		t.Errorf("%d of %d steps reported free space", steps, len(got.Steps))
 	}
 }

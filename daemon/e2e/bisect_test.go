@@ -15,8 +15,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// TestBisect: the commit that broke a command is found in a scratch directory that holds
-// exactly each revision, whatever the command does to it; and nothing is left of it.
+// Bisect finds the first bad revision. The scratch directory matches each revision exactly,
+// even if the command modifies it, and is removed afterwards.
 func TestBisect(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 90*time.Second)
@@ -26,7 +26,7 @@ func TestBisect(t *testing.T) {
 	empty := func() {
 		t.Helper()
 		if left, err := os.ReadDir(scratch); err != nil || len(left) > 0 {
-			t.Errorf("left in the scratch directory: %v, %v", left, err)
+			t.Errorf("scratch directory is not empty: %v, %v", left, err)
 		}
 	}
 
@@ -38,7 +38,7 @@ func TestBisect(t *testing.T) {
 	first := settled(t, ctx, c).HeadRevision
 	for i := 2; i <= 8; i++ {
 		switch i {
-		case 4: // a file takes a directory's place
+		case 4: // Replace a directory with a file.
 			must(t, os.Rename(at(a, "d/sub"), at(a, "sub")))
 			writeFile(t, a, "d/sub", []byte("file"))
 		case 5:
@@ -53,7 +53,7 @@ func TestBisect(t *testing.T) {
 	}
 	log := versions(t, ctx, a, "bug")
 	if len(log) != 1 {
-		t.Fatalf("log %+v", log)
+		t.Fatalf("unexpected log: %+v", log)
 	}
 	bad := log[0].Revision
 
@@ -72,7 +72,7 @@ test -z "$bug"`
 	}
 	got := decode[result](t, r.Stdout)
 	if got.Bad != bad || got.Good != bad-1 || len(got.Suspects) != 1 || len(got.Steps) < 3 {
-		t.Errorf("want %d, have %+v\n%s", bad, got, r.Stderr)
+		t.Errorf("want first bad revision %d, got %+v\n%s", bad, got, r.Stderr)
 	}
 	for _, step := range got.Steps {
 		dir := filepath.Join(t.TempDir(), "then")
@@ -90,7 +90,7 @@ test -z "$bug"`
 	if !strings.HasPrefix(out, fmt.Sprintf("%s@%d is the first bad revision\n", folderName, bad)) || !strings.Contains(out, "  bug\n") {
 		t.Errorf("%s", out)
 	}
-	// Revisions after a bad one that is named are not tried.
+	// Revisions after --bad are not tested.
 	next := fmt.Sprint(bad + 1)
 	upTo := decode[result](t, lockstep(t, ctx, a, 0, "bisect", folderName, "--good", good, "--bad", next, "--json", "--", "test", "!", "-e", "bug").Stdout)
 	if upTo.Bad != bad || upTo.Good != bad-1 || len(upTo.Suspects) != 1 {
@@ -98,10 +98,10 @@ test -z "$bug"`
 	}
 	for _, step := range upTo.Steps {
 		if step.Revision > bad+1 {
-			t.Errorf("--bad %s: revision %d is tried", next, step.Revision)
+			t.Errorf("--bad %s: tested revision %d", next, step.Revision)
 		}
 	}
-	// Where not even the good end is good, nothing is blamed.
+	// If the command fails on the --good revision, no revision is blamed.
 	if r := lockstep(t, ctx, a, 1, "bisect", folderName, "--good", good, "--", "false"); r.Stdout != "" || !strings.Contains(r.Stderr, "was to be good") {
 		t.Errorf("%+v", r)
 	}
@@ -110,14 +110,14 @@ test -z "$bug"`
 	lockstep(t, ctx, a, 1, "bisect", folderName, "--good", good, "--", "sh", "-c", "exit 130")
 	empty()
 
-	// ^C ends the command and what it has started, and leaves nothing.
+	// Ctrl-C stops the command and its children and cleans up.
 	name := filepath.Join(t.TempDir(), "pid")
 	cmd := exec.CommandContext(ctx, binary, "--home", a.Home, "bisect", folderName, "--good", good, "--", "sh", "-c", `sleep 1000 & echo $! > "$0.tmp"; mv "$0.tmp" "$0"; wait`, name)
 	var said bytes.Buffer
 	cmd.Stderr = &said
 	must(t, cmd.Start())
 	var pid int
-	must(t, harness.Until(ctx, "the command runs", func() error {
+	must(t, harness.Until(ctx, "the command to start", func() error {
 		b, err := os.ReadFile(name)
 		if err == nil {
 			pid, err = strconv.Atoi(strings.TrimSpace(string(b)))
@@ -131,9 +131,9 @@ test -z "$bug"`
 	empty()
 	p, err := os.FindProcess(pid)
 	must(t, err)
-	must(t, harness.Until(ctx, "the end of what the command started", func() error {
+	must(t, harness.Until(ctx, "the command's child to exit", func() error {
 		if p.Signal(syscall.Signal(0)) == nil {
-			return fmt.Errorf("process %d runs", pid)
+			return fmt.Errorf("process %d is still running", pid)
 		}
 		return nil
 	}))

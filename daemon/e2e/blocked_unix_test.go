@@ -15,10 +15,10 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// nobody is an unprivileged user that every Unix has room for.
+// nobody is the conventional user ID of the unprivileged "nobody" account.
 const nobody = 65534
 
-// blocked waits until the node lists path as blocked, and returns the reason.
+// waitBlocked waits until n lists path as blocked and returns the reason.
 func blocked(t *testing.T, n *harness.Node, path string) (reason string) {
 	t.Helper()
 	ctx := within(t, time.Minute)
@@ -38,9 +38,8 @@ func blocked(t *testing.T, n *harness.Node, path string) (reason string) {
 	return reason
 }
 
-// What cannot be read is blocked with its reason, `wait` fails at once and lists
-// it, and all the rest goes on. As root, the daemons run as another user, for root
-// can read everything.
+// Unreadable paths are reported as blocked and make `wait` fail immediately, while other files
+// keep syncing. Root can read everything, so under root the daemons run as another user.
 func TestUnreadableIsBlocked(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 90*time.Second)
@@ -54,7 +53,7 @@ func TestUnreadableIsBlocked(t *testing.T) {
 	}
 	c := shared(t, ctx, 2, asNobody)
 	a, b := c.Nodes[0], c.Nodes[1]
-	must(t, os.WriteFile(at(a, "secret"), []byte("nobody reads this"), 0)) // nor at any moment before
+	must(t, os.WriteFile(at(a, "secret"), []byte("nobody reads this"), 0)) // unreadable from the moment it exists
 	must(t, os.Mkdir(at(a, "closed"), 0o300))
 	must(t, os.WriteFile(at(a, "closed/in"), []byte("nor this"), 0o644))
 	must(t, os.Chmod(at(a, "closed"), 0))
@@ -71,13 +70,13 @@ func TestUnreadableIsBlocked(t *testing.T) {
 	begin := time.Now()
 	r := lockstep(t, ctx, a, 1, "wait", folderName, "--timeout", "30s")
 	if d := time.Since(begin); d > 25*time.Second {
-		t.Errorf("wait took %s to fail on what time cannot mend", d)
+		t.Errorf("wait took %s to fail on a permanent error", d)
 	}
 	if !strings.Contains(r.Stderr, "secret: ") || !strings.Contains(r.Stderr, "closed: ") {
 		t.Errorf("wait does not list the paths: %q", r.Stderr)
 	}
 	lockstep(t, ctx, a, 5, "status", "--check")
-	must(t, harness.Until(ctx, "the rest to arrive", func() error {
+	must(t, harness.Until(ctx, "the readable file to sync", func() error {
 		got, err := os.ReadFile(at(b, "open"))
 		if err == nil && string(got) != "but this" {
 			err = fmt.Errorf("got %q", got)
@@ -86,16 +85,17 @@ func TestUnreadableIsBlocked(t *testing.T) {
 	}))
 	for _, p := range []string{"secret", "closed/in"} {
 		if _, err := os.Lstat(at(b, p)); err == nil {
-			t.Errorf("%s arrived", p)
+			t.Errorf("unreadable path %s was synced", p)
 		}
 	}
-	// Mended, it arrives.
+	// The paths sync once their permissions are fixed.
 	must(t, os.Chmod(at(a, "secret"), 0o600))
 	must(t, os.Chmod(at(a, "closed"), 0o700))
 	must(t, c.Own(at(a, "closed")))
 	lockstep(t, ctx, a, 0, "wait", folderName, "--timeout", "30s")
-	must(t, harness.Until(ctx, "it to arrive", func() error {
-		// b looks again by itself after some time, and for a wait at once: what was closed was closed there too.
+	must(t, harness.Until(ctx, "the unblocked paths to sync", func() error {
+		// The directory's mode was synced, so it was blocked on b too. `wait` makes b retry
+		// immediately.
 		if r, err := b.Run(ctx, "wait", folderName, "--timeout", "30s"); err != nil || r.Code != 0 {
 			return fmt.Errorf("exit %d, %v: %s", r.Code, err, r.Stderr)
 		}
@@ -113,8 +113,7 @@ func ownerOf(t *testing.T, path string) int {
 	return int(st.Sys().(*syscall.Stat_t).Uid)
 }
 
-// Kinds that are never synced are listed, `wait` only warns of them, and nothing
-// waits for them.
+// Special files are listed as blocked. They are never synced, so `wait` only warns about them.
 func TestFIFOIsBlocked(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, time.Minute)
@@ -123,7 +122,7 @@ func TestFIFOIsBlocked(t *testing.T) {
 	must(t, syscall.Mkfifo(at(a, "pipe"), 0o644))
 	writeFile(t, a, "file", []byte("1"))
 	if r := blocked(t, a, "pipe"); r == "" {
-		t.Error("no reason is given")
+		t.Error("blocked path has no reason")
 	}
 	r := lockstep(t, ctx, a, 0, "wait", folderName, "--all", "--timeout", "30s")
 	if !strings.Contains(r.Stderr, "pipe") {
@@ -134,8 +133,7 @@ func TestFIFOIsBlocked(t *testing.T) {
 	must(t, harness.WaitTree(ctx, want, c.Nodes[1]))
 }
 
-// `wait --all` fails at once, and names the node, where another node cannot bring a
-// path of the revision to its disk.
+// `wait --all` fails immediately and names the peer if a peer cannot install a path.
 func TestWaitAllTellsOfAnotherNodesBlock(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, time.Minute)
@@ -147,7 +145,7 @@ func TestWaitAllTellsOfAnotherNodesBlock(t *testing.T) {
 	refused(t, ctx, a, 1, []string{folderName, "node b", "a path of it"}, "wait", folderName, "--all", "--timeout", "50s")
 	must(t, os.Remove(at(b, "name")))
 	lockstep(t, ctx, b, 0, "wait", folderName)
-	must(t, harness.Until(ctx, "b to say so", func() error {
+	must(t, harness.Until(ctx, "b to report that it is in sync", func() error {
 		r, err := a.Run(ctx, "wait", folderName, "--all")
 		if err == nil && r.Code != 0 {
 			err = fmt.Errorf("exit %d: %s", r.Code, r.Stderr)

@@ -17,12 +17,13 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// cloned makes a second machine of all that one has which is off, with addresses and a tree of its own.
+// cloneNode copies a stopped node, including its key. The clone gets its own addresses and
+// tree.
 func cloned(t *testing.T, ctx context.Context, c *harness.Cluster, of *harness.Node) *harness.Node {
 	t.Helper()
 	clone, err := c.New("clone")
 	must(t, err)
-	must(t, clone.Make(ctx, "init")) // for addresses of its own
+	must(t, clone.Make(ctx, "init")) // only to allocate addresses
 	var was, is map[string]any
 	read := func(home string, v *map[string]any) {
 		data, err := os.ReadFile(filepath.Join(home, "node.json"))
@@ -44,7 +45,7 @@ func cloned(t *testing.T, ctx context.Context, c *harness.Cluster, of *harness.N
 	all, err := db.Folders()
 	must(t, err)
 	b := db.NewBatch()
-	for _, f := range all { // on a machine of its own the path would be the same
+	for _, f := range all { // A real clone would have the same path on another machine.
 		f.Root = clone.Tree
 		b.SetFolder(f)
 	}
@@ -53,9 +54,9 @@ func cloned(t *testing.T, ctx context.Context, c *harness.Cluster, of *harness.N
 	return clone
 }
 
-// TestClonedHome: of two daemons with one key one goes on, and the other says why it does not. Both have edits that
-// were not sent, and some that were queued before the copy was made. Nothing that was written is lost or replaced:
-// it is in history, or where its user has left it, until that machine joins for itself.
+// When two daemons share a key, one continues and the other halts and explains why. Both have
+// uncommitted edits, some queued before the copy was made. Every edit stays in history or on
+// disk until the halted node joins under its own identity.
 func TestClonedHome(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 4*time.Minute)
@@ -75,7 +76,7 @@ func TestClonedHome(t *testing.T) {
 		writeFile(t, n, "new on "+n.Name, []byte(n.Name))
 	}
 
-	must(t, b.Cut(harness.Reset)) // so that both have edits in their queues, under the same numbers
+	must(t, b.Cut(harness.Reset)) // Make both nodes queue edits with the same sequence numbers.
 	t0 = time.Now()
 	must(t, b.Start(ctx))
 	queuedAfter(t, b, "f", t0)
@@ -88,14 +89,14 @@ func TestClonedHome(t *testing.T) {
 	lockstep(t, ctx, on, 0, "wait", "--timeout", "60s")
 	must(t, harness.WaitTree(ctx, snapshot(t, on), a))
 	if got := contents(t, off); !slices.Contains(got["f"], "edited on "+off.Name) || len(got["new on "+off.Name]) != 1 {
-		t.Errorf("%s, which has stopped, holds %q", off.Name, got)
+		t.Errorf("halted node %s lost its edits: %q", off.Name, got)
 	}
 	st, err := a.Client().Status(ctx, control.StatusRequest{})
 	if err != nil || len(st.Cluster.Nodes) != 2 {
-		t.Errorf("members: %+v, %v", st.Cluster.Nodes, err)
+		t.Errorf("unexpected members: %+v, %v", st.Cluster.Nodes, err)
 	}
 
-	// As it says: its home is moved away, and it joins with a new token.
+	// Follow the advice in the notice: move the home directory away and join with a new token.
 	must(t, off.Stop(ctx))
 	must(t, os.Rename(off.Home, off.Home+".away"))
 	inv, err := a.Client().Invite(ctx, control.InviteRequest{Role: "auto", TTL: time.Hour})
@@ -108,20 +109,21 @@ func TestClonedHome(t *testing.T) {
 	got := contents(t, a)
 	for name, want := range map[string]string{"queued": "before the copy was made", "new on b": "b", "new on clone": "clone"} {
 		if have := strings.Join(got[name], "|"); have != want {
-			t.Errorf("%s holds %q, want %q", name, have, want)
+			t.Errorf("%s = %q, want %q", name, have, want)
 		}
 	}
 	for _, n := range []string{"b", "clone"} {
 		if !everHeld(t, ctx, a, "f", "edited on "+n) {
-			t.Errorf("what was written in f on %s is neither on a disk nor in history", n)
+			t.Errorf("the edit of f on %s is missing from history", n)
 		}
 	}
 }
 
-// oneGoesOn waits until one of two daemons with one key has stopped for the other, which goes on.
+// waitOneHalted waits until one of two daemons that share a key has halted and the other has a
+// quorum.
 func oneGoesOn(t *testing.T, ctx context.Context, x, y *harness.Node) (on, off *harness.Node) {
 	t.Helper()
-	must(t, harness.Until(ctx, "one of two daemons to stop for the other", func() error {
+	must(t, harness.Until(ctx, "one of the two daemons to halt", func() error {
 		var said []string
 		on, off = nil, nil
 		for _, n := range []*harness.Node{x, y} {
@@ -145,7 +147,7 @@ func oneGoesOn(t *testing.T, ctx context.Context, x, y *harness.Node) (on, off *
 	return on, off
 }
 
-// everHeld reports whether a text is in a file, in one of its conflict copies, or in an older version of them.
+// inHistory reports whether any version of file or its conflict copies has the content text.
 func everHeld(t *testing.T, ctx context.Context, n *harness.Node, file, text string) bool {
 	t.Helper()
 	names, err := filepath.Glob(at(n, file+"*"))

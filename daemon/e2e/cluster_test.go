@@ -37,7 +37,7 @@ func TestJoinMakesThreeVoters(t *testing.T) {
 	}
 	for i, want := range []map[string]string{
 		{"a": "voter"},
-		{"a": "voter", "b": "learner"}, // never two voters at rest: the loss of either would stop writes
+		{"a": "voter", "b": "learner"}, // With two voters, losing either one would stop commits.
 		{"a": "voter", "b": "voter", "c": "voter"},
 	} {
 		if _, err := c.Add(ctx, string(rune('a'+i))); err != nil {
@@ -53,7 +53,7 @@ func TestJoinMakesThreeVoters(t *testing.T) {
 		ids = append(ids, st.Cluster.ID)
 	}
 	if ids[0] == "" || ids[1] != ids[0] || ids[2] != ids[0] {
-		t.Errorf("cluster IDs %q", ids)
+		t.Errorf("cluster IDs = %q, want all equal and non-empty", ids)
 	}
 }
 
@@ -82,7 +82,7 @@ func TestRestartKeepsAddressAndState(t *testing.T) {
 	must(t, err)
 	must(t, c.Stop(ctx))
 
-	// While no daemon runs, the user goes on.
+	// Edit files while all daemons are stopped.
 	writeFile(t, a, "new/from a", []byte("1"))
 	must(t, os.Remove(at(a, "kept")))
 	writeFile(t, b, "new/from b", []byte("2"))
@@ -95,7 +95,7 @@ func TestRestartKeepsAddressAndState(t *testing.T) {
 	if after.Node.Listen != before.Node.Listen || after.Node.ID != before.Node.ID {
 		t.Errorf("node %s on %s became %s on %s", before.Node.ID, before.Node.Listen, after.Node.ID, after.Node.Listen)
 	}
-	must(t, harness.Until(ctx, "both sides' changes everywhere", func() error {
+	must(t, harness.Until(ctx, "the changes from both nodes to sync", func() error {
 		want := snapshot(t, a)
 		if _, ok := want["new/from a"]; !ok {
 			return fmt.Errorf("a's file is missing")
@@ -114,7 +114,7 @@ func TestRestartKeepsAddressAndState(t *testing.T) {
 		return nil
 	}))
 	if got := conflicts(t, ctx, a, "--all"); len(got) > 0 {
-		t.Errorf("conflicts without a clash: %+v", got)
+		t.Errorf("independent edits caused conflicts: %+v", got)
 	}
 }
 
@@ -129,7 +129,7 @@ func TestNoQuorumIsExit4(t *testing.T) {
 	must(t, c.Nodes[2].Kill())
 	writeFile(t, a, "x", []byte("2"))
 	lockstep(t, ctx, a, 4, "wait", folderName, "--timeout", "2s")
-	must(t, harness.Until(ctx, "state offline", func() error {
+	must(t, harness.Until(ctx, "the folder to go offline", func() error {
 		f, err := a.Folder(ctx, folderName)
 		if err == nil && f.State != control.StateOffline {
 			err = fmt.Errorf("state %s", f.State)
@@ -137,7 +137,7 @@ func TestNoQuorumIsExit4(t *testing.T) {
 		return err
 	}))
 	lockstep(t, ctx, a, 5, "status", "--check")
-	// What was written without a quorum is committed when there is one again.
+	// The queued edit is committed when the quorum returns.
 	must(t, c.Nodes[1].Start(ctx))
 	lockstep(t, ctx, a, 0, "wait", folderName, "--timeout", "30s")
 	must(t, c.Nodes[2].Start(ctx))

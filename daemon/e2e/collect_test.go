@@ -13,9 +13,9 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// TestCollectKilled: a daemon that is killed at any step of a collection loses no version, and
-// the next one frees what is left. The garbage is what a node that only received has read of
-// its user's changes, which he took back.
+// Killing the daemon at any step of garbage collection loses no version, and the next
+// collection finishes the work. The test creates garbage by reverting a local-only change on a
+// receive-only node.
 func TestCollectKilled(t *testing.T) {
 	t.Parallel()
 	points := []string{"chunks.gc.marked", "chunks.gc.swept", "chunks.gc.copied", "chunks.gc.moved", "chunks.gc.condemned", "chunks.gc.removed"}
@@ -37,10 +37,10 @@ func TestCollectKilled(t *testing.T) {
 		lockstep(t, ctx, n, 0, "folder", "set", folderName, "mode=receive")
 		const junk = 900_000
 		writeFile(t, n, "junk", bytesOf(junk))
-		must(t, harness.Until(ctx, "the change to be kept here", func() error {
+		must(t, harness.Until(ctx, "the local-only change to be ingested", func() error {
 			f, err := n.Folder(ctx, folderName)
 			if err == nil && len(f.Kept) == 0 {
-				err = errors.New("it is not")
+				err = errors.New("no local-only changes")
 			}
 			return err
 		}))
@@ -50,10 +50,10 @@ func TestCollectKilled(t *testing.T) {
 
 		must(t, n.Kill())
 		must(t, n.Start(ctx, failpoint.Env+"="+point+"=kill"))
-		_, _ = n.Run(ctx, "gc") // it hears nothing more of the daemon
+		_, _ = n.Run(ctx, "gc") // The daemon dies before it replies.
 		must(t, harness.Until(ctx, "the daemon to be killed at "+point, func() error {
 			if n.Running() {
-				return errors.New("it runs")
+				return errors.New("still running")
 			}
 			return nil
 		}))
@@ -61,10 +61,10 @@ func TestCollectKilled(t *testing.T) {
 		must(t, n.Start(ctx))
 		res := decode[control.GCResult](t, lockstep(t, ctx, n, 0, "gc", "--json").Stdout)
 		if need := int64(len(versions)) * 300_000; res.Needed < need || res.Needed > need+junk/2 {
-			t.Errorf("after a kill at %s: %d bytes are needed, the versions have %d", point, res.Needed, need)
+			t.Errorf("after a kill at %s: %d live bytes, want about %d", point, res.Needed, need)
 		}
 		if res = decode[control.GCResult](t, lockstep(t, ctx, n, 0, "gc", "--json").Stdout); res.Freed != 0 || res.Kept > junk/10 {
-			t.Errorf("after a kill at %s a second collection finds %+v", point, res)
+			t.Errorf("after a kill at %s: a second gc still found garbage: %+v", point, res)
 		}
 		log := decode[[]control.LogVersion](t, lockstep(t, ctx, n, 0, "log", folderName+":file", "--json").Stdout)
 		if len(log) != len(versions) {
@@ -73,7 +73,7 @@ func TestCollectKilled(t *testing.T) {
 		for i, v := range log { // newest first
 			got := lockstep(t, ctx, n, 0, "cat", fmt.Sprintf("%s:file@%d", folderName, v.Revision)).Stdout
 			if !bytes.Equal([]byte(got), versions[len(versions)-1-i]) {
-				t.Errorf("after a kill at %s revision %d has other bytes", point, v.Revision)
+				t.Errorf("after a kill at %s: revision %d has wrong content", point, v.Revision)
 			}
 		}
 	}

@@ -14,9 +14,9 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// collections drop and free what may go on one node, again and again until they are stopped.
+// gcLoop prunes and collects garbage on one node continuously until it is stopped.
 type collections struct {
-	freed atomic.Int64 // how many have freed something
+	freed atomic.Int64 // number of collections that freed space
 	stop  func()
 }
 
@@ -38,7 +38,7 @@ func beginCollections(t *testing.T, ctx context.Context, n *harness.Node) *colle
 			}
 			res, err := n.Client().GC(ctx, control.GCRequest{})
 			if err != nil {
-				t.Errorf("collect on %s: %v", n.Name, err)
+				t.Errorf("gc on %s: %v", n.Name, err)
 				return
 			}
 			if res.Freed > 0 {
@@ -49,7 +49,7 @@ func beginCollections(t *testing.T, ctx context.Context, n *harness.Node) *colle
 	return c
 }
 
-// pulls reports whether a node misses files that the folder has.
+// isPulling reports whether n has files left to pull.
 func pulls(t *testing.T, ctx context.Context, n *harness.Node) bool {
 	t.Helper()
 	f, err := n.Folder(ctx, folderName)
@@ -57,10 +57,12 @@ func pulls(t *testing.T, ctx context.Context, n *harness.Node) bool {
 	return f.PendingFiles > 0
 }
 
-// TestCollectionsBesidePulls: files are replaced and only the newest revision is kept, so what a member is pulling, or one
-// that has just joined, is dropped and freed at its source meanwhile, and on the disk of who pulls collections run too.
-// In the end all disks are equal, and every node is sound and reads each revision that is kept. A long run has 100 collections
-// free something beside each of the two pulls (LOCKSTEP_COLLECTIONS).
+// Files are replaced continuously under retention=last=1, so the source prunes and frees
+// versions while an existing member, and then a new one, is pulling them. The existing member
+// collects garbage too. The trees must converge, and every node must pass verify and restore
+// each retained revision.
+//
+// LOCKSTEP_COLLECTIONS sets how many collections must free space during each of the two pulls.
 func TestCollectionsBesidePulls(t *testing.T) {
 	t.Parallel()
 	enough := 4
@@ -80,7 +82,7 @@ func TestCollectionsBesidePulls(t *testing.T) {
 		}
 		lockstep(t, ctx, a, 0, "wait", folderName)
 	}
-	then := make(map[uint64]harness.Tree) // of the tagged revisions
+	then := make(map[uint64]harness.Tree) // expected tree of each retained revision
 	tag := func() {
 		f, err := a.Folder(ctx, folderName)
 		must(t, err)
@@ -93,13 +95,13 @@ func TestCollectionsBesidePulls(t *testing.T) {
 	replace()
 	tag()
 
-	const rate = 2 << 20 // of each connection, so that a pull takes longer than a collection
+	const rate = 2 << 20 // per connection, so that a pull outlasts a collection
 	must(t, b.Limit(rate))
 	must(t, b.Start(ctx))
 	source, puller := beginCollections(t, ctx, a), beginCollections(t, ctx, b)
 	defer source.stop()
 	defer puller.stop()
-	beside := make(map[*harness.Node]int64) // collections that have freed something at the source while a node was pulling
+	beside := make(map[*harness.Node]int64) // collections that freed space at the source while the node was pulling
 	race := func(n *harness.Node) {
 		for beside[n] < int64(enough) && !t.Failed() {
 			before, pulled := source.freed.Load(), pulls(t, ctx, n)
@@ -119,7 +121,7 @@ func TestCollectionsBesidePulls(t *testing.T) {
 	everywhere(t, ctx, c, a)
 	source.stop()
 	puller.stop()
-	t.Logf("%d collections have freed something at the source, %d where it was pulled to; beside pulls of b %d, of c %d",
+	t.Logf("collections that freed space: %d on a, %d on b; %d overlapped b's pulls, %d overlapped c's",
 		source.freed.Load(), puller.freed.Load(), beside[b], beside[joins])
 
 	then[settled(t, ctx, c).HeadRevision] = snapshot(t, a)
@@ -132,14 +134,15 @@ func TestCollectionsBesidePulls(t *testing.T) {
 	}
 }
 
-// readsKept checks that a node has some revisions and no others, and that each is what the disks held.
+// checkRetained checks that n has exactly the given revisions and that each restores to the
+// expected tree.
 func readsKept(t *testing.T, ctx context.Context, n *harness.Node, then map[uint64]harness.Tree) {
 	t.Helper()
 	var all []control.RevisionFate
-	must(t, harness.Until(ctx, n.Name+" to have dropped the rest", func() error {
+	must(t, harness.Until(ctx, n.Name+" to prune the other revisions", func() error {
 		all = decode[fates](t, lockstep(t, ctx, n, 0, "folder", "retention", folderName, "--json").Stdout).Revisions
 		if len(all) != len(then) {
-			return fmt.Errorf("it has %d revisions, want %d", len(all), len(then))
+			return fmt.Errorf("got %d revisions, want %d", len(all), len(then))
 		}
 		return nil
 	}))

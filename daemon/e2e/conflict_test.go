@@ -12,16 +12,15 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// cut cuts a node off, or fails the test where this system cannot.
+// partition isolates n from the network. It skips the test if the system does not support that.
 func cut(t *testing.T, n *harness.Node, m harness.CutMode) {
 	t.Helper()
 	if err := n.Cut(m); err != nil {
-		t.Skipf("SKIPPED: %v", err)
+		t.Skipf("cannot control the network: %v", err)
 	}
 }
 
-// queuedAfter waits until the node has durably queued a change of path that it saw
-// after t0.
+// waitQueued waits until n has durably queued a change to path after t0.
 func queuedAfter(t *testing.T, n *harness.Node, path string, t0 time.Time) {
 	t.Helper()
 	ctx := within(t, time.Minute)
@@ -39,8 +38,8 @@ func queuedAfter(t *testing.T, n *harness.Node, path string, t0 time.Time) {
 	}))
 }
 
-// A queue of three offline versions of one file against a newer head: one
-// conflict, one copy, everything in history.
+// Three offline edits of a file that also changed in the cluster produce one conflict and one
+// conflict copy. All versions end up in history.
 func TestOfflineVersionsMakeOneConflict(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []struct {
@@ -77,30 +76,29 @@ func TestOfflineVersionsMakeOneConflict(t *testing.T) {
 					t.Errorf("%q is not in the history of the path or of its copy", want)
 				}
 			}
-			// What is in history can be had back, on any node.
+			// A third node can read every version.
 			for _, v := range versions(t, ctx, a, copyPath) {
 				if v.Action == "delete" {
 					continue
 				}
 				got := lockstep(t, ctx, c.Nodes[1], 0, "cat", fmt.Sprintf("%s:%s@%d", folderName, v.Path, v.Revision)).Stdout
 				if hexSum([]byte(got)) != v.Content {
-					t.Errorf("cat of revision %d gave %q", v.Revision, got)
+					t.Errorf("revision %d has wrong content %q", v.Revision, got)
 				}
 			}
 		})
 	}
 }
 
-// oneConflict waits until all disks are equal and hold path with the winner's and
-// one copy with the loser's content, and one open record says so. It returns the
-// copy's path.
+// waitOneConflict waits until every node has the winner at path and the loser in a single
+// conflict copy. It checks the conflict record and returns the path of the copy.
 func oneConflict(t *testing.T, ctx context.Context, c *harness.Cluster, path, winner, loser string) string {
 	t.Helper()
 	var copies []string
-	must(t, harness.Until(ctx, "both sides on all disks", func() error {
+	must(t, harness.Until(ctx, "both versions on all nodes", func() error {
 		want := snapshot(t, c.Nodes[0])
 		if want[path].Sum != harness.Sum([]byte(winner)) {
-			return fmt.Errorf("%s is not the winner's", path)
+			return fmt.Errorf("%s does not have the winning content", path)
 		}
 		copies = want.Find(func(p string, e harness.Entry) bool { return strings.Contains(p, "(conflict ") })
 		if len(copies) != 1 || want[copies[0]].Sum != harness.Sum([]byte(loser)) {
@@ -117,7 +115,7 @@ func oneConflict(t *testing.T, ctx context.Context, c *harness.Cluster, path, wi
 	for _, n := range c.Nodes {
 		list := conflicts(t, ctx, n, "--all")
 		if len(list) != 1 || list[0].Path != path || list[0].CopyPath != copies[0] || list[0].State != "open" {
-			t.Fatalf("%s lists %+v", n.Name, list)
+			t.Fatalf("%s lists conflicts %+v, want exactly one open conflict", n.Name, list)
 		}
 		if k := list[0]; k.WinnerNode == k.LoserNode || k.WinnerRevision >= k.LoserRevision {
 			t.Errorf("winner %s r%d, loser %s r%d", k.WinnerNode, k.WinnerRevision, k.LoserNode, k.LoserRevision)
@@ -166,7 +164,7 @@ func TestConflictRules(t *testing.T) {
 		"same": "equal on both sides", "edit-delete": "edited on a", "delete-edit": "edited offline",
 		"attributes": "content changed on a", "created": "a's", "only-a": "1", "only-off": "2",
 	}
-	must(t, harness.Until(ctx, "the rules' outcome on all disks", func() error {
+	must(t, harness.Until(ctx, "the expected files on all nodes", func() error {
 		for _, n := range c.Nodes {
 			tree := snapshot(t, n)
 			for p, want := range content {
@@ -178,7 +176,7 @@ func TestConflictRules(t *testing.T) {
 				return fmt.Errorf("%s: mode of attributes is %v", n.Name, m)
 			}
 			if _, ok := tree["both-deleted"]; ok {
-				return fmt.Errorf("%s: both-deleted is there", n.Name)
+				return fmt.Errorf("%s: both-deleted still exists", n.Name)
 			}
 			copies := tree.Find(func(p string, _ harness.Entry) bool { return strings.Contains(p, "(conflict ") })
 			if len(copies) != 1 || !strings.HasPrefix(copies[0], "created (conflict ") || tree[copies[0]].Sum != harness.Sum([]byte("off's")) {
@@ -194,16 +192,16 @@ func TestConflictRules(t *testing.T) {
 	}
 	for _, k := range conflicts(t, ctx, a, "--all") {
 		if k.Path == "same" || k.Path == "both-deleted" || k.Path == "attributes" || strings.HasPrefix(k.Path, "only") {
-			t.Errorf("a record without a clash: %+v", k)
+			t.Errorf("compatible changes were recorded as a conflict: %+v", k)
 		}
 		if (k.Path == "edit-delete" || k.Path == "delete-edit") && k.State != "automatic" {
-			t.Errorf("edit against delete is not automatic: %+v", k)
+			t.Errorf("edit/delete conflict was not resolved automatically: %+v", k)
 		}
 	}
 }
 
-// A node that is behind the leader's answers never puts old bytes over the user's
-// file: whoever reads right after writing, and ever after, reads what he wrote.
+// A node that applies the log late must never overwrite the user's latest write with an earlier
+// one.
 func TestLaggingNodeKeepsTheUsersBytes(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 2*time.Minute)
@@ -211,14 +209,14 @@ func TestLaggingNodeKeepsTheUsersBytes(t *testing.T) {
 	b := c.Nodes[1]
 	writeFile(t, b, "f", []byte("000"))
 	everywhere(t, ctx, c, b)
-	if err := b.Limit(16 << 10); err != nil { // the log reaches b late
-		t.Skipf("SKIPPED: %v", err)
+	if err := b.Limit(16 << 10); err != nil { // Delay log replication to b.
+		t.Skipf("cannot control the network: %v", err)
 	}
 	for i := 1; i <= 40; i++ {
 		want := fmt.Sprintf("%03d", i)
 		must(t, os.WriteFile(at(b, "f"), []byte(want), 0o644))
-		// Some versions are committed and come back while the next are written. What is
-		// polled here must hold all the time, so the time runs out.
+		// Earlier versions are being applied during this interval. The content must be correct
+		// throughout, so poll for its whole length.
 		for until := time.Now().Add(time.Duration(i%5) * 30 * time.Millisecond); ; time.Sleep(time.Millisecond) {
 			got, err := os.ReadFile(at(b, "f"))
 			must(t, err)
@@ -233,10 +231,10 @@ func TestLaggingNodeKeepsTheUsersBytes(t *testing.T) {
 	must(t, b.Limit(0))
 	everywhere(t, ctx, c, b)
 	if got := snapshot(t, b)["f"].Sum; got != harness.Sum([]byte("040")) {
-		t.Error("the last write is not what the disks hold")
+		t.Error("the file does not contain the last write")
 	}
 	settled(t, ctx, c)
 	if got := conflicts(t, ctx, b, "--all"); len(got) > 0 {
-		t.Errorf("one writer alone made conflicts: %+v", got)
+		t.Errorf("a single writer caused conflicts: %+v", got)
 	}
 }

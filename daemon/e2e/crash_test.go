@@ -27,15 +27,15 @@ func TestProposalIsAppliedOnceWhenTheLeaderDies(t *testing.T) {
 		if author == leader {
 			author = c.Nodes[1]
 		}
-		// The kill comes at different moments of the proposal's way.
+		// Each round kills the leader at a different stage of the proposals.
 		for i := range 10 {
 			p := fmt.Sprintf("round %d/%d", round, i)
 			writeFile(t, author, p, []byte(p))
 			written = append(written, p)
-			time.Sleep(time.Duration(round) * 3 * time.Millisecond) // the spread of the moments, not a wait
+			time.Sleep(time.Duration(round) * 3 * time.Millisecond)
 		}
 		must(t, leader.Kill())
-		must(t, harness.Until(ctx, "the survivors to go on", func() error {
+		must(t, harness.Until(ctx, "the remaining nodes to commit", func() error {
 			f, err := author.Folder(ctx, folderName)
 			if err == nil && (f.LocalChanges > 0 || f.HeadRevision != f.AppliedRevision) {
 				err = fmt.Errorf("%d local changes, head %d, on disk %d", f.LocalChanges, f.HeadRevision, f.AppliedRevision)
@@ -48,15 +48,15 @@ func TestProposalIsAppliedOnceWhenTheLeaderDies(t *testing.T) {
 	settled(t, ctx, c)
 	for _, p := range written {
 		if v := versions(t, ctx, c.Nodes[2], p); len(v) != 1 || v[0].Action != "create" || v[0].Content != hexSum([]byte(p)) {
-			t.Errorf("%s: versions %+v", p, v)
+			t.Errorf("%s has versions %+v, want a single create", p, v)
 		}
 	}
 	if got := conflicts(t, ctx, c.Nodes[0], "--all"); len(got) > 0 {
-		t.Errorf("one writer alone made conflicts: %+v", got)
+		t.Errorf("a single writer caused conflicts: %+v", got)
 	}
 }
 
-// writer writes to its own directory of a node's tree until stop is closed.
+// runPrivateWriter makes random changes in n's private directory until stop is closed.
 func writer(j *harness.Journal, n *harness.Node, seed uint64, stop <-chan struct{}) error {
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	for i := 0; ; i++ {
@@ -71,9 +71,7 @@ func writer(j *harness.Journal, n *harness.Node, seed uint64, stop <-chan struct
 	}
 }
 
-// ownStep does one thing in the directory that a node's writer has for itself: new
-// files, edits in place and by rename, modes, renamed files and directories,
-// removals, now and then a larger file.
+// privateStep makes one random change in n's private directory, which no other node writes to.
 func ownStep(j *harness.Journal, n *harness.Node, rnd *rand.Rand) error {
 	content := func() []byte {
 		size := rnd.IntN(20_000)
@@ -97,15 +95,15 @@ func ownStep(j *harness.Journal, n *harness.Node, rnd *rand.Rand) error {
 	case k == 3:
 		return j.Rename(n.Tree, path, file())
 	case k == 4:
-		return j.Rename(n.Tree, dir(), dir()) // unless that is there
+		return j.Rename(n.Tree, dir(), dir()) // does nothing if the target exists
 	default:
 		return j.Write(n.Tree, path, content(), k%2 == 0)
 	}
 }
 
-// Kill -9 of a random node, the leader too, at random moments under load: all
-// disks equal, nothing lost against the journal, one history, nothing repaired by
-// hand.
+// Random nodes, including the leader, are killed under write load. Without manual repair, all
+// nodes must converge on one history and on a tree that matches the journal. LOCKSTEP_KILLS
+// sets the number of kills.
 func TestKillLoop(t *testing.T) {
 	t.Parallel()
 	kills := 5
@@ -132,7 +130,7 @@ func TestKillLoop(t *testing.T) {
 		select {
 		case <-ctx.Done():
 			t.Fatal(context.Cause(ctx))
-		case <-time.After(time.Duration(rnd.IntN(1500)) * time.Millisecond): // the random moment
+		case <-time.After(time.Duration(rnd.IntN(1500)) * time.Millisecond): // Randomize when the fault occurs.
 		}
 		victim := c.Nodes[rnd.IntN(len(c.Nodes))]
 		if leader := c.Leader(ctx); leader != nil && i%3 == 0 {
@@ -140,7 +138,7 @@ func TestKillLoop(t *testing.T) {
 			leaders++
 		}
 		must(t, victim.Kill())
-		time.Sleep(time.Duration(rnd.IntN(500)) * time.Millisecond) // how long it is down
+		time.Sleep(time.Duration(rnd.IntN(500)) * time.Millisecond) // downtime
 		must(t, victim.Start(ctx))
 		t.Logf("kill %d of %d: %s", i+1, kills, victim.Name)
 	}
@@ -150,15 +148,15 @@ func TestKillLoop(t *testing.T) {
 
 	must(t, c.WaitEqual(ctx))
 	head := settled(t, ctx, c)
-	must(t, c.WaitEqual(ctx)) // and they stay so when nothing is left to do
+	must(t, c.WaitEqual(ctx)) // The trees must still match once the nodes are idle.
 	for _, n := range c.Nodes {
 		if bad := j.Check(snapshot(t, n)); len(bad) > 0 {
-			t.Errorf("%s against the journal: %s", n.Name, harness.Summary(bad))
+			t.Errorf("%s differs from the journal: %s", n.Name, harness.Summary(bad))
 		}
 	}
 	for _, n := range c.Nodes {
 		if got := conflicts(t, ctx, n, "--all"); len(got) > 0 {
-			t.Errorf("%s: a path has one writer, and there are conflicts: %+v", n.Name, got)
+			t.Errorf("%s: conflicts on paths with a single writer: %+v", n.Name, got)
 		}
 	}
 	copies := snapshot(t, c.Nodes[0]).Find(func(p string, _ harness.Entry) bool { return strings.Contains(p, "(conflict ") })
@@ -169,7 +167,8 @@ func TestKillLoop(t *testing.T) {
 		kills, leaders, j.Len(), head.HeadRevision, head.HistoryHash)
 }
 
-// A node killed in mid-transfer shows nothing of the file, and comes back.
+// A node killed during a transfer exposes no partial file and finishes the transfer after a
+// restart.
 func TestKillInMidTransfer(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 2*time.Minute)
@@ -177,8 +176,8 @@ func TestKillInMidTransfer(t *testing.T) {
 	a, b := c.Nodes[0], c.Nodes[1]
 	writeFile(t, a, "first", []byte("1"))
 	everywhere(t, ctx, c, a)
-	if err := b.Limit(512 << 10); err != nil { // of each of some connections: time enough to kill it
-		t.Skipf("SKIPPED: %v", err)
+	if err := b.Limit(512 << 10); err != nil { // Slow the transfer enough to interrupt it.
+		t.Skipf("cannot control the network: %v", err)
 	}
 	big := make([]byte, 24<<20)
 	rnd := rand.NewChaCha8([32]byte{7})
@@ -195,7 +194,7 @@ func TestKillInMidTransfer(t *testing.T) {
 	}))
 	must(t, b.Kill())
 	if _, err := os.Lstat(at(b, "big")); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("the dead node's disk shows the file: %v", err)
+		t.Errorf("the incomplete file is visible on the killed node: %v", err)
 	}
 	must(t, b.Limit(0))
 	must(t, b.Start(ctx))

@@ -15,7 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 )
 
-// stalled is a writer that lets something else happen before it takes its first bytes.
+// hookWriter calls a function before each write.
 type stalled struct {
 	io.Writer
 	meanwhile func()
@@ -26,17 +26,17 @@ func (w stalled) Write(b []byte) (int, error) {
 	return w.Writer.Write(b)
 }
 
-// TestDroppedWhileAnotherReads: a machine that joined late reads an old version from the one that has it. That one frees
-// nothing until it has been read, though the revision is dropped meanwhile, and says why.
+// While a peer is reading an old version, garbage collection must not free it, even if its
+// revision has been pruned. The gc command explains why it freed nothing.
 func TestDroppedWhileAnotherReads(t *testing.T) {
 	t.Parallel()
-	old := noise(1, 12<<20) // more than waits between a daemon and its client
+	old := noise(1, 12<<20) // larger than the buffers between the daemon and its client
 	file := control.Target{Folder: folderName, Rel: "file"}
 	cat := func(ctx context.Context, c *control.Client, r control.CatRequest, meanwhile func()) error {
 		var got bytes.Buffer
 		err := c.Cat(ctx, r, func(control.CatInfo) io.Writer { return stalled{&got, meanwhile} })
 		if err == nil && !bytes.Equal(got.Bytes(), old) {
-			err = errors.New("other bytes were read")
+			err = errors.New("read wrong content")
 		}
 		return err
 	}
@@ -60,7 +60,7 @@ func TestDroppedWhileAnotherReads(t *testing.T) {
 		"backup": func(ctx context.Context, c *control.Client, _ control.Rev, meanwhile func()) error {
 			res, err := c.Backup(ctx, control.BackupRequest{}, func(control.BackupInfo) io.Writer { return stalled{io.Discard, meanwhile} })
 			if err == nil && res.Lacking > 0 {
-				err = fmt.Errorf("the backup lacks %q", res.Names)
+				err = fmt.Errorf("the backup is missing %q", res.Names)
 			}
 			return err
 		},
@@ -88,13 +88,14 @@ func TestDroppedWhileAnotherReads(t *testing.T) {
 				}
 			})))
 			if res := collected(t, ctx, a); res.Freed < int64(len(old)) {
-				t.Errorf("afterwards: %+v", res)
+				t.Errorf("gc after the read freed too little: %+v", res)
 			}
 		})
 	}
 }
 
-// TestReadRightAfterAStart: what only another machine has can be read before a heartbeat of that has come.
+// A version stored only on a peer is readable before the first heartbeat from that peer
+// arrives.
 func TestReadRightAfterAStart(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 2*time.Minute)

@@ -15,25 +15,25 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// cutPoints are where a start puts right what a power cut has done to a folder. To the last two comes only one
-// whose user does something in that moment.
+// recoveryPoints are the failpoints in a folder's recovery from power loss. The last two are
+// reached only if the user modifies the path during recovery.
 var cutPoints = []string{"folder/before-place", "folder/before-torn", "folder/before-place-back", "folder/before-torn-back"}
 
 func cutKinds() []faultKind {
 	return []faultKind{{name: "kill after a power cut", want: 40, begin: beginCutKills}}
 }
 
-// cutItems is how many files and directories a power cut finds changed.
+// recoveryItems is the number of files, and of directories, changed just before the power loss.
 const cutItems = 6
 
-// cutScene is what a node's user has done before the power cut, in a directory: files have a second version,
-// directories another name.
+// recoveryScenario rewrites files and renames directories just before a power loss, and
+// optionally edits them again during recovery.
 type cutScene struct {
 	n         *harness.Node
 	dir       string
-	forDirs   bool // he is at work in the directories after the cut, not at the files
+	forDirs   bool // edit inside the directories during recovery, instead of the files
 	atWork    bool
-	otherwise error // of his work
+	otherwise error // error from the edits made during recovery
 }
 
 func (s *cutScene) file(i int) string            { return fmt.Sprintf("%s/file-%d", s.dir, i) }
@@ -41,7 +41,8 @@ func (s *cutScene) was(i int) string             { return fmt.Sprintf("%s/was-%d
 func (s *cutScene) is(i int) string              { return fmt.Sprintf("%s/is-%d", s.dir, i) }
 func (s *cutScene) text(i int, of string) []byte { return fmt.Appendf(nil, "%s %s %d", of, s.dir, i) }
 
-// prepare does what the power cut is to take from the disk, but for history.
+// prepare commits changes without flushing them to disk, so that after a power loss they exist
+// only in history.
 func (s *cutScene) prepare(ctx context.Context, disk string) error {
 	var err error
 	for i := range cutItems {
@@ -62,8 +63,8 @@ func (s *cutScene) prepare(ctx context.Context, disk string) error {
 	return errors.Join(err, s.committed(ctx))
 }
 
-// write writes a file's second version, of which the disk has half for sure: that is no version, for the file was
-// open all the time.
+// write fsyncs intermediate content and then overwrites it with the second version. The file
+// stays open throughout, so the intermediate content must never be committed.
 func (s *cutScene) write(i int) error {
 	f, err := os.OpenFile(at(s.n, s.file(i)), os.O_WRONLY|os.O_TRUNC, 0)
 	if err != nil {
@@ -83,14 +84,14 @@ func (s *cutScene) committed(ctx context.Context) error {
 	return err
 }
 
-// work is what the user does while the daemon stands where it has looked at what is there.
+// edit simulates the user changing files after the daemon has checked them but before it acts.
 func (s *cutScene) work() {
 	s.atWork = true
 	for i := range cutItems {
 		if s.forDirs {
 			dir := s.was(i)
 			if _, err := os.Stat(at(s.n, dir)); err != nil {
-				dir = s.is(i) // the disk kept this one's new name
+				dir = s.is(i) // The rename survived the power loss.
 			}
 			s.otherwise = errors.Join(s.otherwise, writeText(s.n, dir+"/own", string(s.text(i, "own"))))
 		} else {
@@ -99,7 +100,8 @@ func (s *cutScene) work() {
 	}
 }
 
-// whileStopped does the user's work as soon as the daemon has stopped itself, and has it go on then.
+// editWhileStopped waits until the daemon stops at a failpoint, calls edit and resumes the
+// daemon.
 func (s *cutScene) whileStopped(ctx context.Context) {
 	for ctx.Err() == nil {
 		pid := s.n.PID()
@@ -113,8 +115,8 @@ func (s *cutScene) whileStopped(ctx context.Context) {
 	}
 }
 
-// beginCutKills: a folder's disk loses what was done last, though it is in history. The start that puts that
-// right is killed while it does, and the next one has to do it.
+// setupRecoveryKills makes a folder's disk lose committed changes and kills the daemon while it
+// restores them. The next start must finish the recovery.
 func beginCutKills(ctx context.Context, f *faults) func(context.Context) error {
 	var d *machineDisk
 	f.cluster(ctx, 2, func(n *harness.Node) {
@@ -158,12 +160,13 @@ func beginCutKills(ctx context.Context, f *faults) func(context.Context) error {
 	}
 }
 
-// tried is how many rounds had a failpoint for their place.
+// attempts returns the number of rounds that targeted a failpoint.
 func (f *faults) tried(point string) int {
 	return f.log.count(f.kind.name, point, roundOK) + f.log.count(f.kind.name, point, roundMissed)
 }
 
-// killAt starts the daemon so that it kills itself at a failpoint. errMissed: it did not come there.
+// killAt starts the daemon with a kill failpoint. It returns errMissed if the failpoint is not
+// reached.
 func (s *cutScene) killAt(ctx context.Context, point string) error {
 	arm := point + "=kill@1"
 	if before, back := strings.CutSuffix(point, "-back"); back {
@@ -179,9 +182,9 @@ func (s *cutScene) killAt(ctx context.Context, point string) error {
 	}
 	one, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	missed := harness.Until(one, "the kill", func() error {
+	missed := harness.Until(one, "the daemon to be killed", func() error {
 		if s.n.Running() {
-			return errors.New("it runs")
+			return errors.New("still running")
 		}
 		return nil
 	})
@@ -194,8 +197,8 @@ func (s *cutScene) killAt(ctx context.Context, point string) error {
 	return nil
 }
 
-// check looks at what has come of the user's work: all of it is there, and nothing that the disk went back to
-// has come into history.
+// check verifies that all of the user's edits survived and that no content resurrected by the
+// power loss was committed.
 func (s *cutScene) check(ctx context.Context, f *faults) error {
 	if s.otherwise != nil {
 		return s.otherwise
@@ -215,13 +218,13 @@ func (s *cutScene) check(ctx context.Context, f *faults) error {
 		}
 		switch {
 		case times[hexSum(s.text(i, "first"))] != 1 || times[hexSum(s.text(i, "second"))] != 1, times[hexSum(s.text(i, "halfly"))] != 0:
-			err = errors.Join(err, fmt.Errorf("the versions of %s: %v", s.file(i), times))
+			err = errors.Join(err, fmt.Errorf("unexpected version counts for %s: %v", s.file(i), times))
 		case s.atWork && !has(s.text(i, "own")), !has(s.text(i, "in")):
-			err = errors.Join(err, fmt.Errorf("what was written in %s is gone", s.dir))
+			err = errors.Join(err, fmt.Errorf("an edit in %s was lost", s.dir))
 		case (!s.atWork || s.forDirs) && file.Sum != harness.Sum(s.text(i, "second")):
-			err = errors.Join(err, fmt.Errorf("%s has another version than its last", s.file(i)))
+			err = errors.Join(err, fmt.Errorf("%s is not at its latest version", s.file(i)))
 		case !s.atWork && moved.Sum != harness.Sum(s.text(i, "in")):
-			err = errors.Join(err, fmt.Errorf("%s is not there", s.is(i)))
+			err = errors.Join(err, fmt.Errorf("%s is missing", s.is(i)))
 		}
 	}
 	return err

@@ -17,19 +17,20 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// machineDisk is a filesystem in a file, of which directories of a node are a part. It can be
-// shut down as by a power cut, filled, frozen and taken away.
+// faultDisk is a loop-mounted filesystem that backs some of a node's directories. It can be
+// shut down, filled, frozen or unmounted.
 type machineDisk struct {
 	f      *faults
 	image  string
 	kind   string            // "ext4" or "xfs"
-	dir    string            // where all of it is mounted
-	places map[string]string // directories of it, by where else they are mounted
+	dir    string            // mount point of the whole filesystem
+	places map[string]string // source directory of each bind mount, keyed by target
 	order  []string
 	there  bool
 }
 
-// newMachineDisk makes a disk for a node. Its directories are mounted at places, which are empty.
+// newDisk creates a disk for n and bind-mounts a directory from it at each of the given empty
+// directories.
 func (f *faults) newMachineDisk(n *harness.Node, name, kind, size string, inodes int, places ...string) *machineDisk {
 	needs(f.t, "mkfs."+kind)
 	base := filepath.Join(filepath.Dir(n.Home), name)
@@ -50,7 +51,7 @@ func (f *faults) newMachineDisk(n *harness.Node, name, kind, size string, inodes
 		must(f.t, os.MkdirAll(p, 0o700))
 		must(f.t, syscall.Mount(d.places[p], p, "", syscall.MS_BIND, ""))
 	}
-	syscall.Sync() // what is made here is older than every fault
+	syscall.Sync() // The setup must survive a simulated power loss.
 	return d
 }
 
@@ -67,8 +68,9 @@ func (d *machineDisk) mount() error {
 	return nil
 }
 
-// unmount takes the disk away, as umount does: not while it is used. Somebody's mount namespace may
-// keep it in use after that, and a disk that was shut down would still be so when it is mounted again.
+// unmount unmounts the disk once it is idle and waits until its loop device is released.
+// Another mount namespace can keep the filesystem alive, in which case it would still be shut
+// down when it is mounted again.
 func (d *machineDisk) unmount(ctx context.Context) error {
 	for _, dir := range append(slices.Clone(d.order), d.dir) {
 		if err := harness.Until(ctx, "unmount "+dir, func() error { return syscall.Unmount(dir, 0) }); err != nil {
@@ -76,24 +78,24 @@ func (d *machineDisk) unmount(ctx context.Context) error {
 		}
 	}
 	d.there = false
-	return harness.Until(ctx, "nobody to use "+d.image, func() error {
+	return harness.Until(ctx, "the release of "+d.image, func() error {
 		devices, err := filepath.Glob("/sys/block/loop*/loop/backing_file")
 		for _, dev := range devices {
 			if file, err := os.ReadFile(dev); err == nil && strings.TrimSpace(string(file)) == d.image {
-				return errors.New(dev + " is its")
+				return errors.New(dev + " is still attached")
 			}
 		}
 		return err
 	})
 }
 
-// roomy reports whether the disk is free by half: what some rounds leave behind fills it.
+// halfFree reports whether more than half of the disk's blocks and inodes are free.
 func (d *machineDisk) roomy() bool {
 	var st syscall.Statfs_t
 	return syscall.Statfs(d.dir, &st) == nil && st.Bavail > st.Blocks/2 && st.Ffree > st.Files/2
 }
 
-// detach is for the end of a test, whatever state the disk is in.
+// detach unmounts the disk during cleanup, whatever its state.
 func (d *machineDisk) detach() {
 	_ = d.freeze(false)
 	for _, dir := range append(slices.Clone(d.order), d.dir) {
@@ -101,7 +103,8 @@ func (d *machineDisk) detach() {
 	}
 }
 
-// shutdown stops the filesystem at once, as a power cut does. Its journal is written before, or not.
+// shutdown stops the filesystem immediately to simulate a power loss. If flush is set, it
+// writes the filesystem journal first.
 func (d *machineDisk) shutdown(flush bool) error {
 	f, err := os.Open(d.dir)
 	if err != nil {
@@ -109,7 +112,7 @@ func (d *machineDisk) shutdown(flush bool) error {
 	}
 	defer f.Close()
 	const goingDown = 0x8004587d // XFS_IOC_GOINGDOWN and EXT4_IOC_SHUTDOWN
-	how := uint32(2)             // without the journal
+	how := uint32(2)             // Do not flush the journal.
 	if flush {
 		how = 1
 	}
@@ -119,7 +122,7 @@ func (d *machineDisk) shutdown(flush bool) error {
 	return nil
 }
 
-// freeze has every write to the disk wait, or lets them go on.
+// freeze blocks or unblocks all writes to the disk.
 func (d *machineDisk) freeze(on bool) error {
 	f, err := os.Open(d.dir)
 	if err != nil {
@@ -137,7 +140,8 @@ func (d *machineDisk) freeze(on bool) error {
 	return nil
 }
 
-// restored takes note of what a power cut took from a node's tree before anybody else can have it.
+// recordPowerLoss updates the journal with the contents that survived a power loss on n. Call
+// it before restarting n.
 func (f *faults) restored(n *harness.Node) error {
 	tree, err := harness.Snapshot(n.Tree)
 	if err != nil {
@@ -161,9 +165,9 @@ func shutdownKinds() []faultKind {
 	return out
 }
 
-// beginShutdowns: all that one of two nodes has, its folder and its home, is on a disk that loses
-// what was not synced, at a random moment of everybody's work. It is the only voter: what its log
-// lost nobody else could give back, and the other node would know of it.
+// setupShutdowns cuts power to the disk that holds a node's folder and home directory, under
+// write load. The node is the only voter, so no peer can replace lost log entries and the
+// learner would detect the loss.
 func beginShutdowns(ctx context.Context, f *faults, kind string) func(context.Context) error {
 	var d *machineDisk
 	f.cluster(ctx, 2, func(n *harness.Node) {
@@ -180,7 +184,7 @@ func beginShutdowns(ctx context.Context, f *faults, kind string) func(context.Co
 		after := time.Duration(f.rnd.IntN(1500)) * time.Millisecond
 		flush := f.rnd.IntN(4) == 0
 		f.now.What = fmt.Sprintf("after %s", after.Round(100*time.Millisecond))
-		time.Sleep(after) // the random moment
+		time.Sleep(after) // Randomize when the fault occurs.
 		if err := f.cutPower(ctx, a, d, flush, end); err != nil {
 			return err
 		}
@@ -192,7 +196,8 @@ func beginShutdowns(ctx context.Context, f *faults, kind string) func(context.Co
 	}
 }
 
-// cutPower takes a node's power away, and gives it back. end ends its writers.
+// powerCycle simulates a power loss on n and restarts it. It calls stopWriters before
+// unmounting the disk.
 func (f *faults) cutPower(ctx context.Context, n *harness.Node, d *machineDisk, flush bool, end func()) error {
 	f.journal.down(n.Name)
 	if err := d.shutdown(flush); err != nil {
@@ -219,7 +224,7 @@ func freezeKinds() []faultKind {
 	}
 }
 
-// anotherLeads is how long the others may take to find a leader whose disk works.
+// failoverTimeout is how long the other nodes may take to replace a hung leader.
 const anotherLeads = 20 * time.Second
 
 func beginFreezes(ctx context.Context, f *faults) func(context.Context) error {
@@ -241,7 +246,7 @@ func beginFreezes(ctx context.Context, f *faults) func(context.Context) error {
 		others := slices.DeleteFunc(slices.Clone(f.c.Nodes), func(n *harness.Node) bool { return n == leader })
 		end := f.work(true, others...)
 		defer end()
-		time.Sleep(time.Duration(f.rnd.IntN(500)) * time.Millisecond) // the random moment
+		time.Sleep(time.Duration(f.rnd.IntN(500)) * time.Millisecond) // Randomize when the fault occurs.
 		f.journal.down(leader.Name)
 		said, err := os.ReadFile(leader.LogPath())
 		if err != nil {
@@ -254,7 +259,7 @@ func beginFreezes(ctx context.Context, f *faults) func(context.Context) error {
 		if err := errors.Join(f.another(ctx, leader), disks[leader].freeze(false)); err != nil {
 			return err
 		}
-		f.now.What = fmt.Sprintf("another led after %.0f s", time.Since(begin).Seconds())
+		f.now.What = fmt.Sprintf("failover after %.0f s", time.Since(begin).Seconds())
 		end()
 		ended, err := f.backUp(ctx, leader, len(said))
 		if err == nil && ended {
@@ -267,12 +272,12 @@ func beginFreezes(ctx context.Context, f *faults) func(context.Context) error {
 	}
 }
 
-// another waits until another node leads than the one that hangs, and all but that say so.
+// waitFailover waits until all other nodes report a leader other than the hung one.
 func (f *faults) another(ctx context.Context, leader *harness.Node) error {
 	one, cancel := context.WithTimeout(ctx, anotherLeads)
 	defer cancel()
 	others := slices.DeleteFunc(slices.Clone(f.c.Nodes), func(n *harness.Node) bool { return n == leader })
-	return harness.Until(one, "another leader than "+leader.Name, func() error {
+	return harness.Until(one, "a leader other than "+leader.Name, func() error {
 		for _, n := range others {
 			ask, stop := context.WithTimeout(one, time.Second)
 			st, err := n.Client().Status(ask, control.StatusRequest{})
@@ -281,31 +286,31 @@ func (f *faults) another(ctx context.Context, leader *harness.Node) error {
 				return err
 			}
 			if st.Cluster.Leader == "" || st.Cluster.Leader == leader.Name || !st.Cluster.HasQuorum {
-				return fmt.Errorf("%s says that %q leads", n.Name, st.Cluster.Leader)
+				return fmt.Errorf("%s reports leader %q", n.Name, st.Cluster.Leader)
 			}
 		}
 		return f.first(one, others[0])
 	})
 }
 
-// backUp starts a node whose disk hung, if it ends for that: it does where its log says, from a length
-// on, that a write took too long. It may answer for some seconds more.
+// restartIfFailed restarts n if its log, from the given offset, shows that a Raft write timed
+// out. Such a daemon exits, but may keep answering for a few seconds.
 func (f *faults) backUp(ctx context.Context, n *harness.Node, from int) (ended bool, err error) {
 	said, err := os.ReadFile(n.LogPath())
 	if err != nil {
 		return false, err
 	}
 	if strings.Contains(string(said[from:]), "raft log cannot be written") {
-		if err := harness.Until(ctx, n.Name+" to end", func() error {
+		if err := harness.Until(ctx, n.Name+" to exit", func() error {
 			if n.Running() {
-				return errors.New("it runs")
+				return errors.New("still running")
 			}
 			return nil
 		}); err != nil {
 			return false, err
 		}
-		f.now.What += "; it had ended"
-		if err := errors.Join(n.Kill(), n.Start(ctx)); err != nil { // collects it
+		f.now.What += "; the old leader exited"
+		if err := errors.Join(n.Kill(), n.Start(ctx)); err != nil { // Kill reaps the exited process.
 			return true, err
 		}
 		ended = true
@@ -327,7 +332,7 @@ func beginUnmounts(ctx context.Context, f *faults) func(context.Context) error {
 		end, endOthers := f.work(true, a), f.work(true, f.c.Nodes[1:]...)
 		defer end()
 		defer endOthers()
-		time.Sleep(time.Duration(f.rnd.IntN(1000)) * time.Millisecond) // the random moment
+		time.Sleep(time.Duration(f.rnd.IntN(1000)) * time.Millisecond) // Randomize when the fault occurs.
 		end()
 		f.journal.down(a.Name)
 		if err := d.unmount(ctx); err != nil {

@@ -15,8 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// What a system call is made to answer, by kinds: those that make things durable, those that put
-// them in place, those that read the stores.
+// ioErrorKinds returns the faults that inject EIO into sync, rename and read system calls.
 func errorKinds() []faultKind {
 	var out []faultKind
 	for _, k := range [][2]string{
@@ -29,18 +28,18 @@ func errorKinds() []faultKind {
 	return out
 }
 
-// failing is a daemon some of whose system calls fail.
+// errorInjector runs a daemon under strace to make system calls fail.
 type failing struct {
 	f     *faults
 	n     *harness.Node
 	calls string
-	trace string // the file in which strace tells of them
-	from  int    // where the daemon's log begins
+	trace string // path of strace's output
+	from  int    // offset in the log at which this daemon started
 }
 
-// beginErrors: the n-th of some system calls of a daemon, the only voter, answers EIO and does
-// nothing. The daemon ends, or says so where it may go on; and then the power is cut, so that what
-// it took for durable in spite of it would be missing.
+// setupIOErrors makes one of the given system calls fail with EIO on the only voter. The daemon
+// must exit, or report the error if it is safe to continue. A power loss follows, to expose any
+// data that it wrongly considered durable.
 func beginErrors(ctx context.Context, f *faults, calls string) func(context.Context) error {
 	needs(f.t, "strace")
 	var d *machineDisk
@@ -64,12 +63,12 @@ func beginErrors(ctx context.Context, f *faults, calls string) func(context.Cont
 			return err
 		}
 		failed := x.judge(ctx)
-		said, err := x.told(ctx) // before the power cut, of which status tells too
+		said, err := x.told(ctx) // Check now, because the power loss adds its own notice.
 		if err != nil {
 			failed = errors.Join(failed, err)
 		}
 		say := "the daemon before "
-		if len(x.hits()) > 0 && !a.Running() && !strings.HasPrefix(calls, "fsync") { // else the note of its end may be what was not synced
+		if len(x.hits()) > 0 && !a.Running() && !strings.HasPrefix(calls, "fsync") { // With failing fsyncs, the exit reason itself may not be durable.
 			say += "ended by itself"
 		}
 		if err := f.cutPower(ctx, a, d, false, end); err != nil {
@@ -87,7 +86,7 @@ func beginErrors(ctx context.Context, f *faults, calls string) func(context.Cont
 	}
 }
 
-// start starts the daemon, and waits until a call has failed, if one does.
+// start starts the daemon and waits a few seconds for a call to fail and the daemon to react.
 func (x *failing) start(ctx context.Context) error {
 	if err := os.Remove(x.trace); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -103,17 +102,17 @@ func (x *failing) start(ctx context.Context) error {
 		return err
 	}
 	if strings.HasPrefix(x.calls, "fsync") && len(only) > 0 {
-		nth = 1 + nth%2 // they are few
+		nth = 1 + nth%2 // These files are rarely synced.
 	}
-	x.f.now.What = fmt.Sprintf("the %d. of a thread%s", nth, what)
-	// -D: strace is beside the daemon, which stays our child. -y: with the files' names.
+	x.f.now.What = fmt.Sprintf("call %d of a thread%s", nth, what)
+	// With -D the daemon remains our direct child. With -y strace prints file names.
 	x.n.Wrap = []string{"strace", "-D", "-f", "-q", "-y", "-s", "4096", "--seccomp-bpf", "-o", x.trace, "-e", "trace=" + x.calls,
 		"-e", fmt.Sprintf("inject=%s:error=EIO:when=%d", x.calls, nth)}
 	x.n.Wrap = append(x.n.Wrap, only...)
 	err = x.n.Start(ctx)
 	x.n.Wrap = nil
 	if err != nil {
-		if strings.Contains(err.Error(), "the daemon ended") {
+		if strings.Contains(err.Error(), "the daemon exited") {
 			return nil
 		}
 		return err
@@ -128,43 +127,44 @@ func (x *failing) start(ctx context.Context) error {
 	return nil
 }
 
-// only has strace look at some files alone, now and then: those that are seldom hit by chance.
+// pathFilter sometimes returns strace arguments that restrict injection to files that are
+// rarely hit by chance.
 func (x *failing) only() (args []string, what string, err error) {
 	switch n := x.f.rnd.IntN(4); {
 	case n == 0 && !strings.HasPrefix(x.calls, "rename"):
-		return []string{"-P", filepath.Join(x.n.Home, "raft", "log")}, ", of Raft's log alone", nil
+		return []string{"-P", filepath.Join(x.n.Home, "raft", "log")}, ", Raft log only", nil
 	case n == 2 && strings.HasPrefix(x.calls, "fsync"):
 		err := filepath.WalkDir(x.n.Tree, func(p string, d fs.DirEntry, err error) error {
 			if err == nil && d.IsDir() {
 				args = append(args, "-P", p)
 			}
-			return nil // its user is at work
+			return nil // Ignore errors caused by concurrent writers.
 		})
-		return args, ", of the folder's directories alone", err
+		return args, ", folder directories only", err
 	case n == 1 && !strings.HasPrefix(x.calls, "rename"):
 		packs, err := filepath.Glob(filepath.Join(x.n.Home, "packs", "*.pack"))
 		for _, p := range packs {
 			args = append(args, "-P", p)
 		}
-		return args, ", of packs alone", err
+		return args, ", packs only", err
 	}
 	return nil, "", nil
 }
 
-// hits returns what strace tells of the calls that were made to fail.
+// hits returns the strace lines of the calls that were made to fail.
 func (x *failing) hits() []string {
-	b, _ := os.ReadFile(x.trace) // it may not be there yet
+	b, _ := os.ReadFile(x.trace) // The file may not exist yet.
 	return injected(string(b))
 }
 
-// said reports whether the daemon has said something in its log since its start.
+// logged reports whether the daemon has logged the given text since it started.
 func (x *failing) said(words string) bool {
 	log, err := os.ReadFile(x.n.LogPath())
 	return err == nil && strings.Contains(string(log[x.from:]), words)
 }
 
-// judge says what was wrong with how the daemon took the error. It has to end where it cannot know any more what
-// its home's disk holds.
+// checkReaction checks how the daemon handled the error. It must exit if the state of its home
+// directory is no longer known, and must at least log the error otherwise.
 func (x *failing) judge(ctx context.Context) (failed error) {
 	hits := x.hits()
 	if len(hits) == 0 {
@@ -174,45 +174,47 @@ func (x *failing) judge(ctx context.Context) (failed error) {
 	if last >= 0 {
 		one, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
-		failed = harness.Until(one, "the daemon to end", func() error {
+		failed = harness.Until(one, "the daemon to exit", func() error {
 			if x.n.Running() {
-				return errors.New("it carries on after " + hits[last])
+				return errors.New("still running after " + hits[last])
 			}
 			return nil
 		})
 	}
-	did := "it ended"
+	did := "exited"
 	switch {
 	case !x.n.Running():
 	case x.said(syscall.EIO.Error()):
-		did = "it said so"
+		did = "logged the error"
 	default:
-		did = "it carried on"
-		failed = errors.Join(failed, fmt.Errorf("it said nothing of an error of the disk:\n%s", strings.Join(hits, "")))
+		did = "ignored the error"
+		failed = errors.Join(failed, fmt.Errorf("the daemon did not log an I/O error:\n%s", strings.Join(hits, "")))
 	}
-	x.f.now.What += fmt.Sprintf(", of %s: %s", x.place(hits[max(last, 0)]), did)
+	x.f.now.What += fmt.Sprintf(", in %s: %s", x.place(hits[max(last, 0)]), did)
 	if log, err := os.ReadFile(x.n.LogPath()); err != nil {
 		return err
 	} else if _, trace, crashed := strings.Cut(string(log[x.from:]), "\npanic: "); crashed {
-		failed = errors.Join(failed, fmt.Errorf("it crashed: %s", trace[:min(len(trace), 3000)]))
+		failed = errors.Join(failed, fmt.Errorf("the daemon panicked: %s", trace[:min(len(trace), 3000)]))
 	}
 	return failed
 }
 
-// told returns what status says of the error, where the daemon goes on after it.
+// checkStatus checks that a daemon that is still running shows the error in its status, and
+// returns that status.
 func (x *failing) told(ctx context.Context) (string, error) {
 	if len(x.hits()) == 0 || !x.n.Running() {
 		return "", nil
 	}
 	err := x.f.first(ctx, x.n, syscall.EIO.Error())
-	if !x.n.Running() { // it has ended meanwhile: the next one tells
+	if !x.n.Running() { // The daemon has just exited, so the next one reports the error.
 		return "", nil
 	}
-	return x.f.now.Status + " // after the power cut: ", err
+	return x.f.now.Status + " // after the power loss: ", err
 }
 
-// last reports whether a daemon must not go on after a call has failed: one on its stores, its chunks or Raft's
-// log. A read of chunks is no such call, for others have them; nor one that was made again, and then went well.
+// isFatal reports whether the daemon must exit after call fails. Failures in the stores, packs
+// and Raft log are fatal. The exceptions are chunk reads, which peers can serve, and reads that
+// were retried.
 func (x *failing) last(call string) bool {
 	switch place := x.place(call); place {
 	case "meta", "local":
@@ -225,7 +227,8 @@ func (x *failing) last(call string) bool {
 	return false
 }
 
-// place is the part of the home that a call was about, or "the folder", or "elsewhere".
+// location returns the part of the home directory that call accessed, or "the folder", or
+// "elsewhere".
 func (x *failing) place(call string) string {
 	for _, p := range []string{"meta", "local", "packs", "raft/log", "raft"} {
 		if strings.Contains(call, filepath.Join(x.n.Home, p)) {
@@ -238,10 +241,10 @@ func (x *failing) place(call string) string {
 	return "elsewhere"
 }
 
-// injected returns the lines of a trace that tell of what was made to fail. Where those of other threads came
-// between a call and its answer, both are one.
+// injectedCalls returns the injected failures in strace output. It rejoins calls that strace
+// split across two lines.
 func injected(trace string) (out []string) {
-	begun := map[string]string{} // by threads
+	begun := map[string]string{} // keyed by thread ID
 	for line := range strings.Lines(trace) {
 		thread, _, _ := strings.Cut(line, " ")
 		if call, _, cut := strings.Cut(line, "<unfinished ...>"); cut {

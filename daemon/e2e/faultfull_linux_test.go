@@ -15,13 +15,14 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// fullPlace is what is alone on the disk that gets full.
+// fullTarget is a directory that is placed on its own disk, which is then filled.
 type fullPlace struct {
 	name string
 	dir  func(*harness.Node) string
-	// noInodes takes the disk's inodes and has the daemon need one, which it rarely does there; nil: it does all the time.
+	// noInodes exhausts the inodes and forces the daemon to create a file. It is nil for
+	// directories in which the daemon creates files all the time.
 	noInodes func(context.Context, *faults, *harness.Node, *machineDisk) error
-	// says is what only a status after noInodes has.
+	// wantStatus is text that must appear in the status after noInodes.
 	says string
 }
 
@@ -61,9 +62,9 @@ func beginFull(ctx context.Context, f *faults, what string, p fullPlace) func(co
 		defer end()
 		endOthers := f.work(true, f.c.Nodes[1:]...)
 		defer endOthers()
-		time.Sleep(time.Duration(f.rnd.IntN(300)) * time.Millisecond) // the random moment
+		time.Sleep(time.Duration(f.rnd.IntN(300)) * time.Millisecond) // Randomize when the fault occurs.
 		if p.name == "chunks" {
-			// There is no room to keep what a user writes over meanwhile.
+			// Versions overwritten while the chunk store is full cannot be saved.
 			f.journal.down(a.Name)
 		}
 		fill := func() error { return d.fill(what) }
@@ -75,7 +76,7 @@ func beginFull(ctx context.Context, f *faults, what string, p fullPlace) func(co
 		}
 		notice, missed := f.saysFull(ctx, a, p.says)
 		if missed == nil {
-			says := []string{"a disk is full;|a disk here is full:|no space left on device"} // a disk without inodes has none either, says the system
+			says := []string{"a disk is full;|a disk here is full:|no space left on device"} // Running out of inodes also gives ENOSPC.
 			if p.says != "" {
 				says = append(says, p.says)
 			}
@@ -91,7 +92,8 @@ func beginFull(ctx context.Context, f *faults, what string, p fullPlace) func(co
 		if err := os.RemoveAll(filepath.Join(d.dir, "fill")); err != nil {
 			return err
 		}
-		// It goes on by itself, later and later the more often a disk is full. Few users wait; needPack has done so.
+		// A halted folder retries with increasing backoff, so most rounds restart the daemon to
+		// save time. Rounds that use forceNewPack have already waited for a retry.
 		if st, err := a.Folder(ctx, folderName); !a.Running() || err != nil || st.State == control.StateHalted && (p.noInodes != nil || f.rnd.IntN(10) > 0) {
 			f.journal.down(a.Name)
 			if err := errors.Join(a.Kill(), a.Start(ctx)); err != nil {
@@ -110,18 +112,18 @@ func beginFull(ctx context.Context, f *faults, what string, p fullPlace) func(co
 	}
 }
 
-// fullTime is how long a node may need nothing of a full disk before the fault counts as missed: a folder that
-// has halted is tried again after some seconds.
+// diskFullTimeout is how long to wait for a node to hit the full disk before the round counts
+// as missed. It allows for a halted folder's retry delay.
 const fullTime = 20 * time.Second
 
-// saysFull waits until a node says that a disk is full, in certain words, or ends for it. It returns errMissed if it does
-// not. notice is where it says so of the node, not of the folder.
+// waitDiskFull waits until n exits or reports a problem containing the given text. It returns
+// errMissed on timeout. If the report is a node-level notice, waitDiskFull returns it.
 func (f *faults) saysFull(ctx context.Context, n *harness.Node, words string) (notice string, err error) {
 	one, cancel := context.WithTimeout(ctx, fullTime)
 	defer cancel()
-	err = harness.Until(one, "the disk to be needed", func() error {
+	err = harness.Until(one, "the daemon to hit the full disk", func() error {
 		if !n.Running() {
-			f.now.What = "the daemon ended"
+			f.now.What = "the daemon exited"
 			return nil
 		}
 		st, err := n.Client().Status(one, control.StatusRequest{})
@@ -129,7 +131,7 @@ func (f *faults) saysFull(ctx context.Context, n *harness.Node, words string) (n
 			return err
 		}
 		has := func(s string) bool { return strings.Contains(s, words) }
-		if i := slices.IndexFunc(st.Notices, has); words != "" && i >= 0 { // without words they may be of anything
+		if i := slices.IndexFunc(st.Notices, has); words != "" && i >= 0 { // Empty text would match unrelated notices.
 			notice = st.Notices[i]
 			return nil
 		}
@@ -140,20 +142,20 @@ func (f *faults) saysFull(ctx context.Context, n *harness.Node, words string) (n
 			}
 		}
 		if !slices.ContainsFunc(said, has) {
-			return fmt.Errorf("it says %q", said)
+			return fmt.Errorf("status is %q", said)
 		}
 		return nil
 	})
 	if err != nil && one.Err() != nil && ctx.Err() == nil {
-		f.now.What = "nothing was needed"
+		f.now.What = "no write failed"
 		return "", errMissed
 	}
 	return notice, err
 }
 
-// saysNothing waits until a node's status says no more that something cannot be written.
+// waitSnapshotNoticeCleared waits until n no longer reports that it cannot take a snapshot.
 func (f *faults) saysNothing(ctx context.Context, n *harness.Node) error {
-	return harness.Until(ctx, "a status without a full disk", func() error {
+	return harness.Until(ctx, "the snapshot notice to clear", func() error {
 		st, err := n.Client().Status(ctx, control.StatusRequest{})
 		if i := slices.IndexFunc(st.Notices, func(s string) bool { return strings.Contains(s, noSnapshot) }); i >= 0 {
 			err = errors.New(st.Notices[i])
@@ -162,8 +164,9 @@ func (f *faults) saysNothing(ctx context.Context, n *harness.Node) error {
 	})
 }
 
-// needPack has a daemon begin a pack on a disk without inodes: a pack takes no more records after a write
-// to it has failed. So there is no space either, until that has happened, or the next pack is missed already.
+// forceNewPack makes the daemon create a pack on a disk with no free inodes. The daemon
+// abandons a pack after a failed write, so the disk is also kept out of space until a pack
+// error is reported.
 func needPack(ctx context.Context, f *faults, n *harness.Node, d *machineDisk) error {
 	if err := errors.Join(d.fill("inodes"), d.fill("space")); err != nil {
 		return err
@@ -178,16 +181,16 @@ func needPack(ctx context.Context, f *faults, n *harness.Node, d *machineDisk) e
 	return err
 }
 
-// noSnapshot is what status says while a snapshot is due and cannot be taken.
+// noSnapshot is the status notice shown while a Raft snapshot is due but cannot be taken.
 const noSnapshot = "no snapshot of the history can be taken"
 
-// firstSnapshot has the only node of a cluster take a snapshot, long before its log is large enough: one whose log is
-// gone makes a new one behind a snapshot of what it knows.
+// createFirstSnapshot forces a single-node cluster to take a snapshot early. It deletes the
+// Raft log, which makes the node snapshot its state and start a new log.
 func firstSnapshot(ctx context.Context, n *harness.Node) error {
 	if err := errors.Join(n.Stop(ctx), os.Remove(filepath.Join(n.Home, "raft/log")), n.Start(ctx)); err != nil {
 		return err
 	}
-	return harness.Until(ctx, "a cluster of one node", func() error {
+	return harness.Until(ctx, "the single node to recover", func() error {
 		st, err := n.Client().Status(ctx, control.StatusRequest{})
 		if err == nil && (st.Cluster.Halted || !st.Cluster.HasQuorum) {
 			err = errors.New(st.Cluster.Notice)
@@ -196,8 +199,8 @@ func firstSnapshot(ctx context.Context, n *harness.Node) error {
 	})
 }
 
-// needSnapshot has a daemon take a snapshot on a disk without inodes: the newest one turns out to be damaged
-// when it starts.
+// forceSnapshot makes the daemon take a snapshot on a disk with no free inodes, by corrupting
+// the latest snapshot and restarting it.
 func needSnapshot(ctx context.Context, f *faults, n *harness.Node, d *machineDisk) error {
 	f.journal.down(n.Name)
 	if err := n.Kill(); err != nil {
@@ -205,9 +208,9 @@ func needSnapshot(ctx context.Context, f *faults, n *harness.Node, d *machineDis
 	}
 	tables, err := filepath.Glob(filepath.Join(n.Home, "raft/snapshots/snap-*/state/*.sst"))
 	if err != nil || len(tables) == 0 {
-		return fmt.Errorf("no snapshot to damage: %v", err)
+		return fmt.Errorf("no snapshot to corrupt: %v", err)
 	}
-	newest := slices.Max(tables) // their names begin with the index
+	newest := slices.Max(tables) // Snapshot names sort by log index.
 	if err := errors.Join(os.Truncate(newest, 1), d.fill("inodes"), n.Start(ctx)); err != nil {
 		return err
 	}
@@ -215,12 +218,12 @@ func needSnapshot(ctx context.Context, f *faults, n *harness.Node, d *machineDis
 	return nil
 }
 
-// look has a node look at its disk, and at what is blocked there, at once: `wait` does that.
+// rescan makes n scan its folder and retry blocked paths now, which is a side effect of Wait.
 func (f *faults) look(ctx context.Context, n *harness.Node) {
-	_, _ = n.Client().Wait(ctx, control.WaitRequest{Folder: folderName, Timeout: 10 * time.Second}) // what is left f.rested waits for
+	_, _ = n.Client().Wait(ctx, control.WaitRequest{Folder: folderName, Timeout: 10 * time.Second}) // finishRound waits for any remaining work.
 }
 
-// fill leaves no space on the disk, or no inode.
+// fill exhausts the disk's "space" or "inodes".
 func (d *machineDisk) fill(what string) error {
 	dir := filepath.Join(d.dir, "fill")
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -239,7 +242,7 @@ func (d *machineDisk) fill(what string) error {
 				err = syscall.Fallocate(int(out.Fd()), 0, 0, int64(st.Bavail)*st.Bsize)
 			}
 			full := err == nil && st.Bavail == 0 || i == 200
-			if errors.Is(err, syscall.ENOSPC) { // others write too, and its own tables take some
+			if errors.Is(err, syscall.ENOSPC) { // Other writers and filesystem metadata also use space.
 				err = nil
 			}
 			if err := errors.Join(err, out.Close()); err != nil || full {

@@ -22,10 +22,11 @@ func killKinds() []faultKind {
 	return []faultKind{{name: killAtFailpoint, want: 500, begin: beginKills}}
 }
 
-// pointName is how the program's sources name a failpoint: package/place or package.place.
+// failpointName matches the failpoint names in Go source, which have the form package/name or
+// package.group.name.
 var pointName = regexp.MustCompile(`"((?:folder|materialize|vfs)/[a-z-]+|chunks\.[a-z]+\.[a-z]+)"`)
 
-// failpoints lists those of the program, from its sources.
+// failpoints lists the failpoints found in the source tree.
 func failpoints() ([]string, error) {
 	found := map[string]bool{}
 	err := filepath.WalkDir("../..", func(p string, d fs.DirEntry, err error) error {
@@ -49,7 +50,8 @@ func failpoints() ([]string, error) {
 	return out, err
 }
 
-// nextPoint is the one whose turn it is. One that was not reached is tried less often.
+// nextPoint returns the least exercised failpoint. Failpoints that earlier rounds missed are
+// tried less often.
 func (f *faults) nextPoint(points []string) string {
 	turn := func(p string) int {
 		return f.log.count(killAtFailpoint, p, roundOK) + 8*f.log.count(killAtFailpoint, p, roundMissed)
@@ -57,8 +59,8 @@ func (f *faults) nextPoint(points []string) string {
 	return slices.MinFunc(points, func(a, b string) int { return turn(a) - turn(b) })
 }
 
-// beginKills: three nodes, whose writers clash. One is started with a failpoint at which it
-// kills itself, and has to do what leads there.
+// setupKills runs conflicting writers on three nodes. Each round arms a kill failpoint on one
+// node and drives the node to it.
 func beginKills(ctx context.Context, f *faults) func(context.Context) error {
 	f.cluster(ctx, 3, nil)
 	f.share(ctx)
@@ -68,7 +70,7 @@ func beginKills(ctx context.Context, f *faults) func(context.Context) error {
 	only := os.Getenv("LOCKSTEP_FAULTS_POINT")
 	points = slices.DeleteFunc(points, func(p string) bool { return !strings.Contains(p, only) || !playable(p) })
 	if len(points) == 0 {
-		f.t.Skipf("SKIPPED: no failpoint of these rounds has %q in its name", only)
+		f.t.Skipf("no supported failpoint matches %q", only)
 	}
 	return func(ctx context.Context) error {
 		point := f.nextPoint(points)
@@ -78,7 +80,7 @@ func beginKills(ctx context.Context, f *faults) func(context.Context) error {
 			victim = leader
 		}
 		writers := slices.Clone(f.c.Nodes)
-		if reverts(point) { // what is reverted is not in history, as its user wants it
+		if reverts(point) { // Reverting would discard writes that the journal expects in history.
 			writers = slices.DeleteFunc(writers, func(n *harness.Node) bool { return n == victim })
 		}
 		w, s := ways[point], f.scene(victim)
@@ -101,7 +103,7 @@ func beginKills(ctx context.Context, f *faults) func(context.Context) error {
 		if _, err := victim.Run(ctx, "folder", "set", folderName, "only=", "mode=both"); err != nil {
 			return err
 		}
-		if victim.Wrap != nil { // what its user may not read, as the writers leave it, it could not bring
+		if victim.Wrap != nil { // Without its privileges the daemon cannot sync the unreadable files left by the writers.
 			victim.Wrap = nil
 			f.journal.down(victim.Name)
 			if err := victim.Stop(ctx); err != nil {
@@ -118,7 +120,7 @@ func beginKills(ctx context.Context, f *faults) func(context.Context) error {
 	}
 }
 
-// restart starts a node that was killed, and says how long that took.
+// restart starts a killed node and logs how long that took.
 func (f *faults) restart(ctx context.Context, n *harness.Node) error {
 	begin := time.Now()
 	before, err := n.Usage()
@@ -132,7 +134,7 @@ func (f *faults) restart(ctx context.Context, n *harness.Node) error {
 	if err != nil {
 		return err
 	}
-	f.t.Logf("  %s started within %.1f s; it worked for %.1f s, and its threads waited for a processor for %.1f s",
+	f.t.Logf("  %s started in %.1f s (%.1f s of CPU time, %.1f s waiting for a CPU)",
 		n.Name, time.Since(begin).Seconds(), (used.CPU - before.CPU).Seconds(), n.Starved().Seconds())
 	f.up(n)
 	return nil
@@ -140,7 +142,7 @@ func (f *faults) restart(ctx context.Context, n *harness.Node) error {
 
 func reverts(point string) bool { return point == "folder/reverting" || point == "folder/before-aside" }
 
-// playable reports whether the rounds can kill a daemon at a failpoint, in the time that they have.
+// supportedPoint reports whether the kill rounds can reach a failpoint in the time available.
 func playable(point string) bool {
 	if ways[point].slow && os.Getenv("LOCKSTEP_FAULTS_TIME") != "" && os.Getenv("LOCKSTEP_FAULTS_POINT") == "" {
 		return false
@@ -156,7 +158,7 @@ func (f *faults) scene(n *harness.Node) *scene {
 	return s
 }
 
-// killOn leads a node to a failpoint at which it kills itself.
+// driveToKill uses a trigger to drive the victim to a kill failpoint.
 func (f *faults) killOn(ctx context.Context, s *scene, point string, w way) (err error) {
 	if w.do == nil {
 		w.do = changeSteps
@@ -172,7 +174,7 @@ func (f *faults) killOn(ctx context.Context, s *scene, point string, w way) (err
 		}
 	}
 	if len(w.after) > 0 || w.prepare != nil {
-		nth = 1 // there may be no more to recover, or of what was prepared
+		nth = 1 // A recovery or a prepared change may reach the failpoint only once.
 	}
 	arm := fmt.Sprintf("%s=kill@%d", point, nth)
 	if w.fails != "" {
@@ -181,8 +183,8 @@ func (f *faults) killOn(ctx context.Context, s *scene, point string, w way) (err
 	return f.killAt(ctx, s, arm, w.do)
 }
 
-// killAt starts a node anew so that it kills itself as arm says, and returns when it is dead.
-// errMissed: it had to be killed from outside.
+// killAt restarts the victim with the failpoints in arm and calls do until it dies. If it
+// survives, killAt kills it and returns errMissed.
 func (f *faults) killAt(ctx context.Context, s *scene, arm string, do func(context.Context, *scene, int)) error {
 	n := s.n
 	f.journal.down(n.Name)
@@ -191,13 +193,13 @@ func (f *faults) killAt(ctx context.Context, s *scene, arm string, do func(conte
 	}
 	err := n.Start(ctx, failpoint.Env+"="+arm)
 	if err != nil && strings.Contains(err.Error(), "signal: killed") {
-		return n.Kill() // it came there before it was ready
+		return n.Kill() // The failpoint was reached during startup.
 	} else if err != nil {
 		return err
 	}
 	f.up(n)
 	for begin, i := f.journal.now(n.Name), 0; n.Running() && f.patiently(n, begin, 3*time.Second); i++ {
-		do(ctx, s, i) // what a dying daemon answers does not matter
+		do(ctx, s, i)
 		time.Sleep(10 * time.Millisecond)
 	}
 	missed := n.Running()
@@ -211,32 +213,32 @@ func (f *faults) killAt(ctx context.Context, s *scene, arm string, do func(conte
 	return nil
 }
 
-// changeSteps: what another node does comes to this one's disk.
+// changeOnPeer makes a change on the peer for the victim to install.
 func changeSteps(_ context.Context, s *scene, i int) {
 	change(s.other, fmt.Sprintf("steps/%d-%d", s.f.seed%10, i%3), i/3)
 	time.Sleep(50 * time.Millisecond)
 }
 
-// narrow has the node keep less of the folder, and all again.
+// toggleOnly alternates the victim between syncing part of the folder and all of it.
 func narrow(ctx context.Context, s *scene, i int) {
 	_, _ = s.n.Run(ctx, "folder", "set", folderName, []string{"only=*,!/" + treeArea, "only="}[i%2])
 }
 
-// writeLetters writes to both ends of a text on two nodes at once.
+// triggerMerge makes concurrent, mergeable edits to a text file on two nodes.
 func writeLetters(ctx context.Context, s *scene, i int) {
 	p := fmt.Sprintf("letters/%d-%d.txt", s.f.seed, i)
 	_ = writeText(s.n, p, letter)
 	one, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	_ = harness.Until(one, "the letter", func() error {
+	_ = harness.Until(one, "the file to sync", func() error {
 		_, err := os.Stat(at(s.other, p))
 		return err
 	})
-	_ = writeText(s.n, p, written("Dear all", "Dear Ann")) // both at once, in different paragraphs
+	_ = writeText(s.n, p, written("Dear all", "Dear Ann"))
 	_ = writeText(s.other, p, written("Yours", "Love"))
 }
 
-// revertOwn has a receiving node's user take back what he has changed.
+// triggerRevert makes a local-only change on a receive-only node and reverts it.
 func revertOwn(ctx context.Context, s *scene, i int) {
 	if i == 0 {
 		_, _ = s.n.Run(ctx, "folder", "set", folderName, "mode=receive")
@@ -246,8 +248,8 @@ func revertOwn(ctx context.Context, s *scene, i int) {
 	_, _ = s.n.Run(ctx, "folder", "revert", folderName)
 }
 
-// change does the i-th of some changes to a directory, so that all ways to bring a change to a disk
-// are taken. Nobody else writes there.
+// applyChange performs step i of a cycle that exercises every kind of install operation. No
+// other writer uses dir.
 func change(n *harness.Node, dir string, i int) {
 	p := func(name string) string { return filepath.Join(at(n, dir), name) }
 	switch i % 4 {
@@ -262,7 +264,7 @@ func change(n *harness.Node, dir string, i int) {
 		_ = os.Chmod(p("sub"), 0o700)
 		_ = os.Chtimes(p("gone"), time.Unix(1, 0), time.Unix(1, 0))
 		_ = writeText(n, dir+"/edit", "edited")
-		_ = writeText(n, dir+"/closed/below", "edited") // we are root
+		_ = writeText(n, dir+"/closed/below", "edited") // Root can write to the read-only directory.
 	case 2:
 		_ = os.Rename(p("moves"), p("moved"))
 		_ = os.Rename(p("sub"), p("sub moved"))

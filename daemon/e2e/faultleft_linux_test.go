@@ -17,17 +17,19 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// leftFile is where the directory of a process's present cluster stands, for the next start after a
-// kill of the test: that leaves daemons, mounts, frozen disks and namespaces behind.
+// markerFile returns the path of the file in which a test process records its current cluster.
+// If the process is killed, the next run uses it to remove leftover daemons, mounts and
+// namespaces.
 func (l *faultLog) leftFile(pid int) string { return fmt.Sprintf("%s.left.%d", l.path, pid) }
 
-// tidy clears away what killed tests have left. Others that run on the same log are left alone.
+// cleanUp removes the leftovers of killed test processes. It leaves running tests that share
+// the log alone.
 func (l *faultLog) tidy() error {
 	files, err := filepath.Glob(l.path + ".left.*")
 	for _, name := range files {
 		pid, perr := strconv.Atoi(name[strings.LastIndex(name, ".")+1:])
 		if perr == nil && syscall.Kill(pid, 0) != nil {
-			if terr := tidy(name); !errors.Is(terr, fs.ErrNotExist) { // another start was there first
+			if terr := tidy(name); !errors.Is(terr, fs.ErrNotExist) { // Another run may have cleaned up first.
 				err = errors.Join(err, terr)
 			}
 		}
@@ -35,8 +37,8 @@ func (l *faultLog) tidy() error {
 	return err
 }
 
-// tidy ends processes whose home is below the directory that a file names, and takes away what is
-// mounted there, and the network namespaces that carry the test's name.
+// cleanUpCluster kills the daemons and removes the mounts, network namespaces and files of the
+// cluster named in a marker file.
 func tidy(name string) error {
 	b, err := os.ReadFile(name)
 	if err != nil {
@@ -44,14 +46,14 @@ func tidy(name string) error {
 	}
 	dir, base, _ := strings.Cut(strings.TrimSpace(string(b)), "\n")
 	if !strings.HasPrefix(filepath.Base(dir), "lockstep-e2e-") || !strings.HasPrefix(base, "lockstep") {
-		return errors.New(name + " names no cluster of a test")
+		return errors.New(name + " does not name a test cluster")
 	}
 	mounts, err := mountsBelow(dir)
 	if err != nil {
 		return err
 	}
 	for _, m := range mounts {
-		_ = (&machineDisk{dir: m}).freeze(false) // else what is below cannot end
+		_ = (&machineDisk{dir: m}).freeze(false) // Processes blocked on a frozen disk cannot exit.
 	}
 	daemons, err := filepath.Glob("/proc/[0-9]*/cmdline")
 	if err != nil {
@@ -60,7 +62,7 @@ func tidy(name string) error {
 	for _, p := range daemons {
 		line, err := os.ReadFile(p)
 		if err != nil || !strings.Contains(string(line), "\x00--home\x00"+dir+"/") {
-			continue // it has ended, or is none of them
+			continue // The process has exited or is unrelated.
 		}
 		if pid, err := strconv.Atoi(strings.Split(p, "/")[2]); err == nil {
 			_ = syscall.Kill(pid, syscall.SIGKILL)
@@ -76,7 +78,7 @@ func tidy(name string) error {
 	return errors.Join(os.RemoveAll(dir), os.Remove(name))
 }
 
-// mountsBelow lists what is mounted below dir, in the order of its mounting.
+// mountsBelow lists the mount points under dir in the order they were mounted.
 func mountsBelow(dir string) (out []string, err error) {
 	b, err := os.ReadFile("/proc/self/mountinfo")
 	for line := range strings.Lines(string(b)) {
@@ -87,14 +89,14 @@ func mountsBelow(dir string) (out []string, err error) {
 	return out, err
 }
 
-// leaves notes the cluster that a killed test would leave.
+// writeMarker records the cluster's directory in case this process is killed.
 func (f *faults) leaves(dir string) {
 	name := f.log.leftFile(os.Getpid())
 	must(f.t, os.WriteFile(name, []byte(dir+"\n"+f.namespace()), 0o644))
 	f.t.Cleanup(func() { os.Remove(name) })
 }
 
-// TestFaultsTidy: what a killed test has left is gone after the next start, and nothing else is.
+// Cleanup removes the leftovers of a killed test and nothing else.
 func TestFaultsTidy(t *testing.T) {
 	long(t)
 	if os.Getuid() != 0 {
@@ -114,19 +116,19 @@ func TestFaultsTidy(t *testing.T) {
 		return c
 	}
 	ours, other := start(dir+"/a/home"), start(dir+"0/a/home")
-	must(t, os.WriteFile(l.leftFile(os.Getpid()), []byte("/"), 0o644)) // a test that runs
+	must(t, os.WriteFile(l.leftFile(os.Getpid()), []byte("/"), 0o644)) // a test that is still running
 	gone := exec.Command("true")
 	must(t, gone.Run())
 	must(t, os.WriteFile(l.leftFile(gone.Process.Pid), []byte(dir+"\nlockstep0"), 0o644))
 	must(t, l.tidy())
-	must(t, harness.Until(within(t, time.Minute), "the daemon to end", func() error {
+	must(t, harness.Until(within(t, time.Minute), "the daemon to exit", func() error {
 		if st, err := os.ReadFile("/proc/" + strconv.Itoa(ours.Process.Pid) + "/stat"); err == nil && !strings.Contains(string(st), ") Z ") {
-			return errors.New("it runs")
+			return errors.New("still running")
 		}
 		return nil
 	}))
 	if err := other.Process.Signal(syscall.Signal(0)); err != nil {
-		t.Errorf("another process was ended: %v", err)
+		t.Errorf("an unrelated process was killed: %v", err)
 	}
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the directory is still there: %v", err)

@@ -14,17 +14,17 @@ import (
 	"time"
 )
 
-// faultRound is one line of the log of faults: a fault that was played, and what came of it.
+// faultRound is an entry in the fault log. It describes one injected fault and its outcome.
 type faultRound struct {
 	Time  time.Time `json:"time"`
-	Build string    `json:"build"` // the commit of the program, with + where it had changes
+	Build string    `json:"build"` // commit of the binary, with "+" if the tree was modified
 	Kind  string    `json:"kind"`
 	Seed  uint64    `json:"seed"`
-	// What was hit: a failpoint, say, and how.
+	// What gives details of the fault, such as the failpoint name.
 	What string `json:"what,omitempty"`
-	// Result is "ok", "missed" where the fault did not come about, or else what went wrong.
+	// Result is "ok", "missed" if the fault did not trigger, or an error message.
 	Result string `json:"result"`
-	// Status is the first line that `lockstep status` had for the folder after the fault.
+	// Status summarizes the output of `lockstep status` just after the fault.
 	Status string  `json:"status,omitempty"`
 	Took   float64 `json:"took_s"`
 }
@@ -34,13 +34,13 @@ const (
 	roundMissed = "missed"
 )
 
-// faultLog is a file of faultRounds, one a line, which only grows.
+// faultLog is an append-only file with one JSON faultRound per line.
 type faultLog struct {
 	path   string
 	rounds []faultRound
 }
 
-// openFaultLog reads what was played so far. A line that a kill cut off is cut away.
+// openFaultLog reads the rounds logged so far and truncates an incomplete last line.
 func openFaultLog(path string) (*faultLog, error) {
 	l := &faultLog{path: path}
 	b, err := os.ReadFile(path)
@@ -82,7 +82,8 @@ func (l *faultLog) add(r faultRound) error {
 	return errors.Join(err, f.Close())
 }
 
-// count says how many rounds of a kind held, with what was hit if that is not "".
+// count returns the number of rounds with the given kind, details and result. An empty what
+// matches all details.
 func (l *faultLog) count(kind, what, result string) (n int) {
 	for _, r := range l.rounds {
 		if r.Kind == kind && r.Result == result && (what == "" || r.What == what) {
@@ -92,10 +93,10 @@ func (l *faultLog) count(kind, what, result string) (n int) {
 	return n
 }
 
-// table is the summary for docs/faults.md.
+// table summarizes the log as a Markdown table.
 func (l *faultLog) table(kinds []faultKind) string {
 	var out strings.Builder
-	out.WriteString("| fault | wanted | held | failed | did not come about | a round took, median | the first status, for example |\n| --- | --- | --- | --- | --- | --- | --- |\n")
+	out.WriteString("| fault | target | passed | failed | missed | median duration | most common status |\n| --- | --- | --- | --- | --- | --- | --- |\n")
 	for _, k := range kinds {
 		var took []float64
 		said := map[string]int{}
@@ -131,18 +132,18 @@ func (l *faultLog) table(kinds []faultKind) string {
 	return out.String()
 }
 
-// TestFaultTable prints the log's summary as docs/faults.md has it.
+// TestFaultTable prints a Markdown summary of the log in LOCKSTEP_FAULTS_LOG.
 func TestFaultTable(t *testing.T) {
 	path := os.Getenv("LOCKSTEP_FAULTS_LOG")
 	if path == "" {
-		t.Skip("SKIPPED: set LOCKSTEP_FAULTS_LOG to the log whose summary is wanted")
+		t.Skip("set LOCKSTEP_FAULTS_LOG to the log to summarize")
 	}
 	l, err := openFaultLog(path)
 	must(t, err)
 	fmt.Print(l.table(faultKinds()))
 	points, err := failpoints()
 	must(t, err)
-	fmt.Print("\n| failpoint | kills | did not come about |\n| --- | --- | --- |\n")
+	fmt.Print("\n| failpoint | kills | missed |\n| --- | --- | --- |\n")
 	for _, p := range points {
 		fmt.Printf("| %s | %d | %d |\n", p, l.count("kill at a failpoint", p, roundOK), l.count("kill at a failpoint", p, roundMissed))
 	}
@@ -157,7 +158,7 @@ func TestFaultLogGoesOn(t *testing.T) {
 	must(t, l.add(faultRound{Kind: "k", What: "y", Result: roundMissed}))
 	f, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0)
 	must(t, err)
-	_, err = f.WriteString(`{"kind":"k","res`) // a kill in the middle of a line
+	_, err = f.WriteString(`{"kind":"k","res`) // Simulate a kill in the middle of a line.
 	must(t, errors.Join(err, f.Close()))
 	l, err = openFaultLog(path)
 	must(t, err)
@@ -165,6 +166,6 @@ func TestFaultLogGoesOn(t *testing.T) {
 	l, err = openFaultLog(path)
 	must(t, err)
 	if len(l.rounds) != 3 || l.count("k", "", roundOK) != 1 || l.count("k", "y", roundMissed) != 1 || l.count("k", "x", "lost") != 1 {
-		t.Errorf("the log has %+v", l.rounds)
+		t.Errorf("unexpected rounds: %+v", l.rounds)
 	}
 }

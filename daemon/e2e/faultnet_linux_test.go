@@ -24,18 +24,18 @@ func partitionKinds() []faultKind {
 	}
 }
 
-// namespaces are the network namespaces of a cluster: one for each node, and one with the bridge
-// between them, which drops what a partition does not let through.
+// namespaces manages one network namespace per node, plus one for the bridge that connects them
+// and enforces partitions.
 type namespaces struct {
 	f     *faults
 	base  string
-	nodes []string // their names
+	nodes []string // node names
 }
 
-// namespace is what the names of this test's network namespaces begin with.
+// namespace returns the name prefix for this process's network namespaces.
 func (f *faults) namespace() string { return fmt.Sprintf("lockstep%d", os.Getpid()) }
 
-// add makes the namespace of a node.
+// add creates a namespace for n and configures n to run in it.
 func (s *namespaces) add(n *harness.Node) {
 	t, i := s.f.t, len(s.nodes)
 	sw, ns := s.base+"-sw", s.base+"-"+n.Name
@@ -57,12 +57,12 @@ func (s *namespaces) add(n *harness.Node) {
 	s.nodes = append(s.nodes, n.Name)
 }
 
-// inside is put before a command to run it in a network namespace. "ip netns exec" would give it a
-// mount namespace too, with all that is mounted now: a disk that another test unmounts while it
-// runs stays in use, and is what it was when it is mounted again.
+// inNamespace returns a command prefix that enters a network namespace. It avoids "ip netns
+// exec", which also copies the mount namespace and so would keep other tests' disks mounted.
 func inside(namespace string) []string { return []string{"nsenter", "--net=/run/netns/" + namespace} }
 
-// partition drops what goes from one node to another, for each pair of them.
+// partition replaces the bridge rules so that packets are dropped for each (source,
+// destination) pair.
 func (s *namespaces) partition(pairs [][2]string) error {
 	var rules strings.Builder
 	rules.WriteString("table bridge cut\ndelete table bridge cut\ntable bridge cut {\n chain c {\n  type filter hook forward priority 0\n")
@@ -79,11 +79,12 @@ func (s *namespaces) partition(pairs [][2]string) error {
 	return nil
 }
 
-// draw chooses a partition: groups that do not hear each other, or one that is not heard but hears.
+// randomPartition splits the nodes into groups. Some partitions drop traffic in only one
+// direction.
 func (s *namespaces) draw() (what string, pairs [][2]string) {
 	rnd := s.f.rnd
 	order := rnd.Perm(len(s.nodes))
-	groups := 2 + rnd.IntN(5)/4 // now and then three
+	groups := 2 + rnd.IntN(5)/4 // occasionally three groups
 	cut := 1 + rnd.IntN(len(s.nodes)-1)
 	group := map[string]int{}
 	for i, k := range order {
@@ -119,10 +120,10 @@ func partitions(long bool) func(context.Context, *faults) func(context.Context) 
 	return func(ctx context.Context, f *faults) func(context.Context) error { return beginPartitions(ctx, f, long) }
 }
 
-// beginPartitions: five nodes, each in a network namespace. While they are parted, each writes a
-// register, a file of its own, and all read all registers, linearizably: porcupine says whether
-// there is an order in which that could have happened one after the other. Long ones last until
-// those who are cut off have noticed; the others for up to 2.5 s, on and off too.
+// setupPartitions partitions five nodes while each writes its own register (a file) and reads
+// all registers. Porcupine then checks that the operations were linearizable. If long is set, a
+// partition lasts until the isolated nodes detect it. Otherwise it lasts up to 2.5 seconds and
+// may flap.
 func beginPartitions(ctx context.Context, f *faults, long bool) func(context.Context) error {
 	needs(f.t, "ip", "nft", "nsenter")
 	s := &namespaces{f: f, base: f.namespace()}
@@ -152,7 +153,7 @@ func beginPartitions(ctx context.Context, f *faults, long bool) func(context.Con
 			if err := s.partition(pairs); err != nil {
 				return err
 			}
-			time.Sleep(length / time.Duration(flaps)) // the fault itself
+			time.Sleep(length / time.Duration(flaps)) // duration of the fault
 			if long {
 				if err := f.cutOff(ctx, s, pairs); err != nil {
 					return err
@@ -167,7 +168,7 @@ func beginPartitions(ctx context.Context, f *faults, long bool) func(context.Con
 				return err
 			}
 			if flaps > 1 {
-				time.Sleep(time.Duration(f.rnd.Int64N(int64(length) / int64(flaps)))) // whole for a moment
+				time.Sleep(time.Duration(f.rnd.Int64N(int64(length) / int64(flaps)))) // briefly healed
 			}
 		}
 		if flaps > 1 {
@@ -175,7 +176,7 @@ func beginPartitions(ctx context.Context, f *faults, long bool) func(context.Con
 				return err
 			}
 		}
-		if err := harness.Until(ctx, "a history that says something", h.enough); err != nil {
+		if err := harness.Until(ctx, "enough register operations", h.enough); err != nil {
 			return err
 		}
 		end()
@@ -187,8 +188,8 @@ func beginPartitions(ctx context.Context, f *faults, long bool) func(context.Con
 	}
 }
 
-// cutOff ends a partition once those who hear too few others have noticed, and looks at what they
-// say then.
+// healWhenDetected heals a partition once the nodes outside the majority have detected it, and
+// checks that they report the outage.
 func (f *faults) cutOff(ctx context.Context, s *namespaces, pairs [][2]string) error {
 	cut := slices.DeleteFunc(slices.Clone(f.c.Nodes), func(n *harness.Node) bool {
 		deaf := 0
@@ -197,24 +198,24 @@ func (f *faults) cutOff(ctx context.Context, s *namespaces, pairs [][2]string) e
 				deaf++
 			}
 		}
-		return 2*(len(f.c.Nodes)-deaf) > len(f.c.Nodes) // all have a vote
+		return 2*(len(f.c.Nodes)-deaf) > len(f.c.Nodes) // All nodes are voters.
 	})
 	for _, n := range cut {
-		if err := harness.Until(ctx, n.Name+" to notice", func() error { return hears(ctx, n, false) }); err != nil {
+		if err := harness.Until(ctx, n.Name+" to detect the partition", func() error { return hears(ctx, n, false) }); err != nil {
 			return err
 		}
 	}
-	if len(cut) == 0 { // all go on: who does not hear some is heard by them
+	if len(cut) == 0 { // Every node still receives from a majority.
 		if err := f.first(ctx, f.c.Nodes[f.rnd.IntN(len(f.c.Nodes))]); err != nil {
 			return err
 		}
 	}
-	healed := time.Now() // the others may be heard before all of it is done
+	healed := time.Now() // Traffic can resume before partition returns.
 	if err := s.partition(nil); err != nil {
 		return err
 	}
 	for _, n := range cut {
-		if err := harness.Until(ctx, n.Name+" to hear the others", func() error { return hears(ctx, n, true) }); err != nil {
+		if err := harness.Until(ctx, n.Name+" to reconnect", func() error { return hears(ctx, n, true) }); err != nil {
 			return err
 		}
 		if err := f.first(ctx, n, "could not be heard for ", about("until", healed)); err != nil {
@@ -224,7 +225,8 @@ func (f *faults) cutOff(ctx context.Context, s *namespaces, pairs [][2]string) e
 	return nil
 }
 
-// hears fails until a node takes both its leader and enough others for online, or neither.
+// checkConnected returns nil if n sees both its leader and a majority online or, when want is
+// false, neither.
 func hears(ctx context.Context, n *harness.Node, want bool) error {
 	st, err := n.Client().Status(ctx, control.StatusRequest{})
 	if err != nil {
@@ -239,19 +241,19 @@ func hears(ctx context.Context, n *harness.Node, want bool) error {
 	}
 	enough := 2*online > len(st.Cluster.Nodes)
 	if want != enough || want != leader {
-		return fmt.Errorf("it takes %d for online, leader %q", online, st.Cluster.Leader)
+		return fmt.Errorf("%d nodes online, leader %q", online, st.Cluster.Leader)
 	}
 	return nil
 }
 
-// registers is what was written into files, one of each node, and read of them.
+// registers records the reads and writes of one file per node for the linearizability check.
 type registers struct {
 	f   *faults
 	mu  sync.Mutex // guards ops
 	ops []porcupine.Operation
 }
 
-// access is the input of an operation on a register. value is what is written; a read returns one.
+// registerOp is the input of a register operation. The value is set only for writes.
 type access struct {
 	register string
 	write    bool
@@ -264,7 +266,8 @@ func (h *registers) done(client int, a access, out string, call, ret time.Time) 
 	h.ops = append(h.ops, porcupine.Operation{ClientId: client, Input: a, Output: out, Call: call.UnixNano(), Return: ret.UnixNano()})
 }
 
-// fewest is how many writes and reads a history has at least. Who is parted from most may have none meanwhile.
+// minOperations is the smallest history worth checking. Nodes without a quorum may complete no
+// operations during a partition.
 const fewest = 20
 
 func (h *registers) enough() error {
@@ -278,8 +281,8 @@ func (h *registers) enough() error {
 
 func registerOf(n *harness.Node) string { return "registers/" + n.Name }
 
-// write writes a node's register until stop is closed. A write has ended when the node says that
-// it is committed.
+// write updates n's register until stop is closed. A write completes when n reports it as
+// committed.
 func (h *registers) write(ctx context.Context, client int, n *harness.Node, stop <-chan struct{}) error {
 	for i := 0; ; i++ {
 		text := fmt.Sprintf("%s %d %d", n.Name, h.f.seed, i)
@@ -298,13 +301,13 @@ func (h *registers) write(ctx context.Context, client int, n *harness.Node, stop
 		select {
 		case <-stop:
 			return nil
-		case <-time.After(50 * time.Millisecond): // a light load
+		case <-time.After(50 * time.Millisecond): // Keep the load light.
 		}
 	}
 }
 
-// read reads all registers from one node until stop is closed. Reads that get no answer change
-// nothing, and are left out.
+// read reads all registers through n until stop is closed. Failed reads have no effect and are
+// not recorded.
 func (h *registers) read(ctx context.Context, client int, n *harness.Node, stop <-chan struct{}) {
 	for i := client; ; i++ {
 		of := registerOf(h.f.c.Nodes[i%len(h.f.c.Nodes)])
@@ -329,7 +332,8 @@ func (h *registers) read(ctx context.Context, client int, n *harness.Node, stop 
 	}
 }
 
-// check has porcupine judge the round. What a register held before it is what is read first.
+// check verifies that the recorded operations are linearizable. The first read of a register
+// defines its initial value.
 func (h *registers) check() error {
 	model := porcupine.Model{
 		Partition: func(ops []porcupine.Operation) [][]porcupine.Operation {
@@ -356,7 +360,7 @@ func (h *registers) check() error {
 	case porcupine.Ok:
 		return nil
 	case porcupine.Unknown:
-		return errors.New("porcupine found no answer within a minute")
+		return errors.New("the linearizability check timed out")
 	}
 	slices.SortFunc(h.ops, func(a, b porcupine.Operation) int { return int(a.Call - b.Call) })
 	var out strings.Builder

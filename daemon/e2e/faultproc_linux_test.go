@@ -23,8 +23,8 @@ func processKinds() []faultKind {
 	}
 }
 
-// beginStops: one of three daemons, the leader each second time, is stopped and goes on later, and
-// must not take the others' time for its own.
+// setupStops suspends one of three daemons, often the leader, with SIGSTOP. When it resumes, it
+// must recognize that it was the one that stalled.
 func beginStops(ctx context.Context, f *faults) func(context.Context) error {
 	f.cluster(ctx, 3, nil)
 	f.share(ctx)
@@ -34,7 +34,7 @@ func beginStops(ctx context.Context, f *faults) func(context.Context) error {
 			n = leader
 		}
 		length := time.Second + time.Duration(f.rnd.IntN(4000))*time.Millisecond
-		if f.rnd.IntN(3) == 0 && os.Getenv("LOCKSTEP_FAULTS_TIME") == "" { // about when the others give it up
+		if f.rnd.IntN(3) == 0 && os.Getenv("LOCKSTEP_FAULTS_TIME") == "" { // Stop for about as long as the peers' timeouts.
 			length = 5*time.Second + time.Duration(f.rnd.IntN(25_000))*time.Millisecond
 		}
 		f.now.What = length.Round(100 * time.Millisecond).String()
@@ -42,8 +42,8 @@ func beginStops(ctx context.Context, f *faults) func(context.Context) error {
 	}
 }
 
-// beginLongStops: the same for so long that the others have given it up: another leads, connections are
-// closed. The leader and one of the others take turns.
+// setupLongStops is like setupStops, but waits until the peers have closed their connections
+// and, if necessary, elected a new leader. Rounds alternate between the leader and a follower.
 func beginLongStops(ctx context.Context, f *faults) func(context.Context) error {
 	if os.Getenv("LOCKSTEP_FAULTS_TIME") != "" {
 		f.t.Skip("SKIPPED: a round takes up to two minutes, and LOCKSTEP_FAULTS_TIME is set")
@@ -66,14 +66,14 @@ func beginLongStops(ctx context.Context, f *faults) func(context.Context) error 
 			f.now.What = "the leader, " + shown
 			return f.stop(ctx, leader, length, func() error { return f.another(ctx, leader) })
 		}
-		f.now.What = "not the leader, " + shown
+		f.now.What = "a follower, " + shown
 		others := slices.DeleteFunc(slices.Clone(f.c.Nodes), func(n *harness.Node) bool { return n == leader })
 		return f.stop(ctx, others[f.rnd.IntN(len(others))], length, func() error { return nil })
 	}
 }
 
-// stop stops a daemon for a while, with users at work on all nodes, and looks at what it says then and
-// has lost. meanwhile is called once it is stopped.
+// suspend stops n's daemon for the given time under write load, then checks that it reports the
+// pause and lost nothing. It calls whileStopped after sending SIGSTOP.
 func (f *faults) stop(ctx context.Context, n *harness.Node, length time.Duration, meanwhile func() error) error {
 	end := f.work(true, f.c.Nodes...)
 	defer end()
@@ -84,12 +84,12 @@ func (f *faults) stop(ctx context.Context, n *harness.Node, length time.Duration
 		return err
 	}
 	err := meanwhile()
-	time.Sleep(time.Until(begin.Add(length))) // the fault itself
+	time.Sleep(time.Until(begin.Add(length))) // duration of the fault
 	until := time.Now()
 	if err := errors.Join(err, syscall.Kill(pid, syscall.SIGCONT)); err != nil {
 		return err
 	}
-	f.journal.up(n.Name) // the same process
+	f.journal.up(n.Name) // The process is the same, so keep its run queue delay.
 	if err := f.first(ctx, n, "this daemon was stopped for ", about("until", until)); err != nil {
 		return err
 	}
@@ -97,8 +97,8 @@ func (f *faults) stop(ctx context.Context, n *harness.Node, length time.Duration
 	return f.rested(ctx)
 }
 
-// beginFewWatches: a daemon that may watch 16 directories, in a user namespace, for the limit is
-// the machine's.
+// setupFewWatches limits a daemon to 16 inotify watches. A user namespace keeps the limit from
+// affecting other processes.
 func beginFewWatches(ctx context.Context, f *faults) func(context.Context) error {
 	needs(f.t, "unshare")
 	f.cluster(ctx, 2, func(n *harness.Node) {
@@ -122,11 +122,11 @@ func beginFewWatches(ctx context.Context, f *faults) func(context.Context) error
 	}
 }
 
-// burstDirs is in how many directories a burst writes.
+// burstDirs is the number of directories that burst writes to.
 const burstDirs = 40
 
-// burst has the first node's user write much at once: more than a short queue holds, in more
-// directories than are watched.
+// burst writes enough files on the first node to exceed the reduced inotify queue and watch
+// limits.
 func (f *faults) burst() error {
 	w := &stormWriter{n: f.c.Nodes[0], j: f.journal, rnd: f.rnd}
 	for i := range 3 + f.rnd.IntN(3) {
@@ -139,13 +139,14 @@ func (f *faults) burst() error {
 	return nil
 }
 
-// queueLimit is how many events inotify keeps for who does not read them, at most: the machine's.
+// queueLimit is the system-wide setting for the length of inotify queues.
 const queueLimit = "/proc/sys/fs/inotify/max_queued_events"
 
-// queueWas is where the old value stands while another holds, for the next start after a kill.
+// savedQueueLimit returns the file that holds the original limit, so that the next run can
+// restore it if this one is killed.
 func queueWas() string { return filepath.Join(os.TempDir(), "lockstep-max_queued_events") }
 
-// restoreQueue puts the machine's limit back, if it is not.
+// restoreQueueLimit restores the system's inotify queue limit if a test changed it.
 func restoreQueue() error {
 	was, err := os.ReadFile(queueWas())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -159,12 +160,11 @@ func restoreQueue() error {
 	return os.Remove(queueWas())
 }
 
-// beginShortQueue: a daemon that is told of 64 changes at once, at most, and has no processor while
-// there are more.
+// setupShortQueue overflows a 64-event inotify queue while the daemon is suspended.
 func beginShortQueue(ctx context.Context, f *faults) func(context.Context) error {
 	f.cluster(ctx, 2, nil)
 	a := f.c.Nodes[0]
-	for i := range burstDirs { // which are watched then: of what is in new ones the system tells nothing
+	for i := range burstDirs { // Create the directories first, because unwatched ones generate no events.
 		writeFile(f.t, a, fmt.Sprintf("burst/%d/first", i), []byte("there"))
 	}
 	f.share(ctx)
@@ -182,9 +182,9 @@ func beginShortQueue(ctx context.Context, f *faults) func(context.Context) error
 		if err := errors.Join(f.burst(), syscall.Kill(a.PID(), syscall.SIGCONT)); err != nil {
 			return err
 		}
-		f.journal.up(a.Name) // the same process
-		// It can tell as soon as it has read the queue.
-		if err := harness.Until(ctx, "the daemon to say what it has missed", func() error {
+		f.journal.up(a.Name) // The process is the same, so keep its run queue delay.
+		// The daemon learns of the overflow only when it has drained the queue.
+		if err := harness.Until(ctx, "the daemon to report the overflow", func() error {
 			return f.first(ctx, a, about("the system dropped events at", begin))
 		}); err != nil {
 			return err
@@ -195,8 +195,9 @@ func beginShortQueue(ctx context.Context, f *faults) func(context.Context) error
 	}
 }
 
-// shortenQueue starts a node's daemon anew with a short queue. The limit is the machine's, and holds
-// for who begins to listen while it is set, which a daemon does again after each overflow.
+// shortenQueue restarts n with a short inotify queue. The limit applies to inotify instances
+// created while it is set. The daemon creates a new instance after each overflow, so every
+// round must call this.
 func (f *faults) shortenQueue(ctx context.Context, n *harness.Node) (err error) {
 	f.journal.down(n.Name)
 	if err := n.Stop(ctx); err != nil {
@@ -217,6 +218,6 @@ func (f *faults) shortenQueue(ctx context.Context, n *harness.Node) (err error) 
 		return err
 	}
 	f.up(n)
-	f.look(ctx, n) // then it listens
+	f.look(ctx, n) // Make sure that the watcher has started.
 	return nil
 }

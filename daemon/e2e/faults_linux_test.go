@@ -20,11 +20,11 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// faultKind is a kind of fault, and how many rounds of it are wanted.
+// faultKind is a type of fault and its target number of passing rounds.
 type faultKind struct {
 	name string
 	want int
-	// begin makes what the rounds share, and returns what plays one.
+	// setup creates the cluster and returns a function that runs one round on it.
 	begin func(ctx context.Context, f *faults) func(ctx context.Context) error
 }
 
@@ -32,19 +32,20 @@ func faultKinds() []faultKind {
 	return slices.Concat(killKinds(), shutdownKinds(), cutKinds(), fullKinds(), errorKinds(), freezeKinds(), processKinds(), partitionKinds())
 }
 
-// faults is a cluster of which one fault after the other is asked. It has the writers,
-// the journal and the checks of a storm.
+// faultRunner injects a series of faults into one cluster. It reuses the writers, journal and
+// checks of the chaos test.
 type faults struct {
 	*storm
 	log     *faultLog
 	kind    faultKind
-	now     faultRound               // the round that is being played
-	disks   []*machineDisk           // of its own
-	waited  map[string]time.Duration // for a processor, by nodes whose daemon may be gone
-	waiting sync.Mutex               // guards waited
+	now     faultRound // the round in progress
+	disks   []*machineDisk
+	waited  map[string]time.Duration // last known run queue delay of each node
+	waiting sync.Mutex               // guards delays
 }
 
-// sharing is how many rounds one cluster serves, at most: what a fault has left behind meets the next.
+// roundsPerCluster limits how many rounds reuse a cluster. Reuse exposes each fault to the
+// state left by earlier ones.
 const sharing = 50
 
 // TestFaults plays rounds of real faults against real daemons, and goes on where its log ends,
@@ -59,7 +60,7 @@ const sharing = 50
 func TestFaults(t *testing.T) {
 	long(t)
 	if os.Getuid() != 0 {
-		t.Skip("SKIPPED: real faults need root")
+		t.Skip("fault injection needs root")
 	}
 	must(t, restoreQueue())
 	path := os.Getenv("LOCKSTEP_FAULTS_LOG")
@@ -77,7 +78,7 @@ func TestFaults(t *testing.T) {
 	}
 	over := func() bool { return !until.IsZero() && time.Now().After(until) }
 	kinds := slices.DeleteFunc(faultKinds(), func(k faultKind) bool { return !chosen(k.name) })
-	if !until.IsZero() && len(kinds) > 0 { // others come first each day
+	if !until.IsZero() && len(kinds) > 0 { // Rotate the order daily so that time-limited runs cover every kind.
 		day := time.Now().YearDay() * 5 % len(kinds)
 		kinds = slices.Concat(kinds[day:], kinds[:day])
 	}
@@ -89,7 +90,7 @@ func TestFaults(t *testing.T) {
 				return true
 			}
 			held := t.Run(k.name, func(t *testing.T) { playFaults(t, l, k, want, over) })
-			return l.count(k.name, "", roundOK) == before || !held && os.Getenv("LOCKSTEP_FAULTS_ON") == "" // it cannot be played here, or has failed
+			return l.count(k.name, "", roundOK) == before || !held && os.Getenv("LOCKSTEP_FAULTS_ON") == "" // The kind was skipped or failed.
 		})
 	}
 	for _, k := range kinds {
@@ -97,19 +98,19 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// chosen reports whether a kind is among LOCKSTEP_FAULTS.
+// kindSelected reports whether LOCKSTEP_FAULTS selects a kind.
 func chosen(kind string) bool {
 	only := os.Getenv("LOCKSTEP_FAULTS")
 	return only == "" || slices.ContainsFunc(strings.Split(only, ","), func(word string) bool { return strings.Contains(kind, word) })
 }
 
-// playFaults plays some rounds of a kind on one cluster.
+// runFaultRounds runs rounds of one kind on a new cluster.
 func playFaults(t *testing.T, l *faultLog, k faultKind, want int, over func() bool) {
 	f := &faults{log: l, kind: k, waited: map[string]time.Duration{}}
 	f.storm = &storm{t: t, fetch: 3, ownJournal: harness.NewJournal(), history: newStormHistory(), known: map[string]bool{}}
 	begin := time.Now()
 	round := k.begin(within(t, 10*time.Minute), f)
-	t.Logf("the cluster took %.1f s", time.Since(begin).Seconds())
+	t.Logf("cluster setup took %.1f s", time.Since(begin).Seconds())
 	full := func(d *machineDisk) bool { return !d.roomy() }
 	for i := 0; i < sharing && l.count(k.name, "", roundOK) < want && !over() && (i == 0 || !slices.ContainsFunc(f.disks, full)); i++ {
 		if !f.play(round) {
@@ -118,16 +119,16 @@ func playFaults(t *testing.T, l *faultLog, k faultKind, want int, over func() bo
 	}
 }
 
-// play plays one round and logs it.
+// runRound runs and logs one round and reports whether it passed.
 func (f *faults) play(round func(context.Context) error) (held bool) {
 	begin := time.Now()
 	f.round = 1
 	f.seed = uint64(envInt(f.t, "LOCKSTEP_SEED", int(begin.UnixMicro()%1_000_000_007)))
 	f.rnd = rand.New(rand.NewPCG(f.seed, 0))
-	f.now = faultRound{Time: begin.UTC(), Build: build(), Kind: f.kind.name, Seed: f.seed, Result: "failed, as the test's output says"}
-	defer func() { // also when a check has ended the test
+	f.now = faultRound{Time: begin.UTC(), Build: build(), Kind: f.kind.name, Seed: f.seed, Result: "failed; see the test output"}
+	defer func() { // Log the round even after t.Fatal.
 		f.now.Took = float64(time.Since(begin).Milliseconds()) / 1000
-		dir := filepath.Dir(filepath.Dir(f.c.Nodes[0].Home)) // of this cluster alone
+		dir := filepath.Dir(filepath.Dir(f.c.Nodes[0].Home)) // Strip the temporary directory from messages.
 		f.now.Status, f.now.Result = strings.ReplaceAll(f.now.Status, dir, "…"), strings.ReplaceAll(f.now.Result, dir, "…")
 		if err := f.log.add(f.now); err != nil {
 			f.t.Errorf("log the round: %v", err)
@@ -136,7 +137,7 @@ func (f *faults) play(round func(context.Context) error) (held bool) {
 	}()
 	err := round(within(f.t, 6*time.Minute))
 	switch {
-	case err == errMissed: // alone: what it is joined to has failed
+	case err == errMissed: // Not errors.Is: an error joined with errMissed is a real failure.
 		f.now.Result = roundMissed
 	case err != nil:
 		f.now.Result = strings.SplitN(err.Error(), "\n", 2)[0]
@@ -148,10 +149,10 @@ func (f *faults) play(round func(context.Context) error) (held bool) {
 	return true
 }
 
-// errMissed is returned by a round whose fault did not come about. All else was checked.
-var errMissed = errors.New("the fault did not come about")
+// errMissed is returned by a round that passed its checks but whose fault did not trigger.
+var errMissed = errors.New("the fault did not trigger")
 
-// build is the commit that the program under test was built from.
+// buildCommit returns the commit that the binary under test was built from.
 var build = sync.OnceValue(func() string {
 	out, err := exec.Command("go", "version", "-m", binary).Output()
 	rev := "unknown"
@@ -169,7 +170,8 @@ var build = sync.OnceValue(func() string {
 	return rev
 })
 
-// cluster makes the nodes. prepare is called for each before it has a home.
+// startCluster creates and starts the nodes. It calls prepare, if not nil, before initializing
+// each one.
 func (f *faults) cluster(ctx context.Context, nodes int, prepare func(*harness.Node)) {
 	t := f.t
 	c := newCluster(t, func(o *harness.Options) { o.Direct, o.StartTimeout = true, 2*time.Minute })
@@ -197,11 +199,11 @@ func (f *faults) cluster(ctx context.Context, nodes int, prepare func(*harness.N
 		must(t, n.Start(ctx))
 	}
 	if nodes >= 3 {
-		must(t, c.WaitVoters(ctx, nodes-1+nodes%2)) // of five, three vote for some milliseconds only
+		must(t, c.WaitVoters(ctx, nodes-1+nodes%2)) // Five nodes briefly have three voters on the way to five.
 	}
 }
 
-// share shares the trees, with some files in them.
+// share creates some initial files and syncs them to all nodes.
 func (f *faults) share(ctx context.Context) {
 	for i := range 60 {
 		p := fmt.Sprintf("%s/%d/%d/%d", treeArea, i%5, i/5%4, i/20)
@@ -215,7 +217,8 @@ func (f *faults) share(ctx context.Context) {
 	must(f.t, err)
 }
 
-// starved is harness.Node.Starved, also right after the daemon has died.
+// runQueueDelay is like harness.Node.RunQueueDelay but keeps the last value after the daemon
+// dies.
 func (f *faults) starved(node string) time.Duration {
 	v := f.c.Nodes[slices.IndexFunc(f.c.Nodes, func(n *harness.Node) bool { return n.Name == node })].Starved()
 	f.waiting.Lock()
@@ -224,14 +227,15 @@ func (f *faults) starved(node string) time.Duration {
 	return f.waited[node]
 }
 
-// patiently reports whether a node has had less than d since begin, not counting for how long its
-// daemon had no processor; but it waits for 8 s at most, for its threads wait together.
+// keepWaiting reports whether less than d has passed since start, excluding the time that n
+// waited for a CPU. The total is capped at 8 seconds, because the delays of concurrent threads
+// add up.
 func (f *faults) patiently(n *harness.Node, begin moment, d time.Duration) bool {
 	took := time.Since(begin.at)
 	return took < min(d+f.starved(n.Name)-begin.starved, 8*time.Second)
 }
 
-// up tells the journal that a daemon runs, a new one.
+// started records that n has a new daemon process.
 func (f *faults) up(n *harness.Node) {
 	f.waiting.Lock()
 	delete(f.waited, n.Name)
@@ -239,8 +243,9 @@ func (f *faults) up(n *harness.Node) {
 	f.journal.up(n.Name)
 }
 
-// work has writers on nodes until the returned function is called. Exact ones have a directory
-// for themselves, where what they did last counts to the byte.
+// startWriters runs a writer on each node until the returned function is called. If exact is
+// set, each writer also uses a private directory whose final state is checked exactly, and disk
+// errors fail the test.
 func (f *faults) work(exact bool, nodes ...*harness.Node) (end func()) {
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
@@ -253,7 +258,7 @@ func (f *faults) work(exact bool, nodes ...*harness.Node) (end func()) {
 				select {
 				case <-stop:
 					return
-				case <-time.After(time.Duration(20+w.rnd.IntN(100)) * time.Millisecond): // a light load: rounds are many
+				case <-time.After(time.Duration(20+w.rnd.IntN(100)) * time.Millisecond): // Keep the load light, since there are many rounds.
 				}
 				var err error
 				if exact && w.rnd.IntN(3) == 0 {
@@ -273,7 +278,7 @@ func (f *faults) work(exact bool, nodes ...*harness.Node) (end func()) {
 	return end
 }
 
-// ofDisk tells what a disk answers that is full, has failed or was taken away.
+// isDiskError reports whether err comes from a full, failed or removed disk.
 func ofDisk(err error) bool {
 	for _, e := range []syscall.Errno{syscall.ENOSPC, syscall.EIO, syscall.EROFS, syscall.EDQUOT, syscall.ESHUTDOWN, syscall.ESTALE} {
 		if errors.Is(err, e) {
@@ -283,8 +288,8 @@ func ofDisk(err error) bool {
 	return false
 }
 
-// first notes what the first status after a fault says, and checks that each of say is in it, or
-// one of the parts that are parted by |.
+// checkStatus records n's status for the current round and checks that it contains each wanted
+// string. A string can list alternatives separated by "|".
 func (f *faults) first(ctx context.Context, n *harness.Node, say ...string) error {
 	r, err := n.Run(ctx, "status", folderName)
 	if err != nil {
@@ -292,19 +297,19 @@ func (f *faults) first(ctx context.Context, n *harness.Node, say ...string) erro
 	}
 	f.now.Status = firstStatus(r)
 	if f.now.Status == "" {
-		return fmt.Errorf("the first status on %s says nothing of the folder: exit %d\n%s%s", n.Name, r.Code, r.Stdout, r.Stderr)
+		return fmt.Errorf("status on %s does not mention the folder: exit %d\n%s%s", n.Name, r.Code, r.Stdout, r.Stderr)
 	}
-	said := strings.Join(strings.Fields(r.Stdout+r.Stderr), " ") // lines are wrapped
+	said := strings.Join(strings.Fields(r.Stdout+r.Stderr), " ") // Undo line wrapping.
 	for _, s := range say {
 		if !slices.ContainsFunc(strings.Split(s, "|"), func(s string) bool { return strings.Contains(said, s) }) {
-			return fmt.Errorf("the first status on %s does not say %q:\n%s%s", n.Name, s, r.Stdout, r.Stderr)
+			return fmt.Errorf("status on %s does not contain %q:\n%s%s", n.Name, s, r.Stdout, r.Stderr)
 		}
 	}
 	return nil
 }
 
-// about is how status tells that something was at a time, or within half a minute of it: what it
-// says of an earlier round does not count.
+// withTimestamp returns a checkStatus pattern for a prefix followed by a time in the 30 seconds
+// from at. This excludes notices from earlier rounds.
 func about(words string, at time.Time) string {
 	var out []string
 	for s := range 30 {
@@ -313,7 +318,8 @@ func about(words string, at time.Time) string {
 	return strings.Join(out, "|")
 }
 
-// firstStatus is the line of a status that says how the folder is, or why nothing can be said.
+// summarizeStatus extracts the notices and folder summary from the output of `lockstep status`,
+// or the error if the command failed.
 func firstStatus(r harness.Result) string {
 	if r.Code != 0 {
 		return strings.Join(strings.Fields(r.Stderr), " ")
@@ -332,7 +338,7 @@ func firstStatus(r harness.Result) string {
 		out = append(append(out, strings.Fields(notices)...), "/")
 	}
 	for line := range strings.Lines(after) {
-		if strings.Contains(line, " at /") { // what it holds: the phrase has ended
+		if strings.Contains(line, " at /") { // The line with the folder's path follows the summary.
 			break
 		}
 		out = append(out, strings.TrimSpace(line))
@@ -340,7 +346,7 @@ func firstStatus(r harness.Result) string {
 	return strings.Join(out, " ")
 }
 
-// rested ends a round: all disks are equal at one head, nothing is lost.
+// finishRound waits for the nodes to converge and checks that no data was lost.
 func (f *faults) rested(ctx context.Context) error {
 	head, tree, err := f.rest(ctx)
 	if err != nil {
@@ -350,7 +356,7 @@ func (f *faults) rested(ctx context.Context) error {
 		return err
 	}
 	if bad := append(f.restorable(ctx), f.own(tree)...); len(bad) > 0 {
-		return fmt.Errorf("%d faults: %s", len(bad), strings.Join(bad[:min(len(bad), 10)], "\n"))
+		return fmt.Errorf("%d problems: %s", len(bad), strings.Join(bad[:min(len(bad), 10)], "\n"))
 	}
 	f.journal.rest()
 	if copies := tree.Find(func(p string, _ harness.Entry) bool { return strings.Contains(p, " (conflict ") }); len(copies) > 10 {
@@ -359,10 +365,10 @@ func (f *faults) rested(ctx context.Context) error {
 	return nil
 }
 
-// rest waits until all nodes have one head and equal disks, and does meanwhile what their
-// users are asked for.
+// converge waits until all nodes have the same head and identical trees, making any decisions
+// that they need from the user.
 func (f *faults) rest(ctx context.Context) (head control.FolderStatus, tree harness.Tree, err error) {
-	err = harness.Until(ctx, "equal disks at one head", func() (err error) {
+	err = harness.Until(ctx, "the nodes to converge", func() (err error) {
 		if head, err = oneHead(ctx, f.c); err != nil {
 			f.answer(ctx)
 			return err
@@ -376,12 +382,13 @@ func (f *faults) rest(ctx context.Context) (head control.FolderStatus, tree harn
 				tree = t
 			} else if d := harness.Diff(tree, t); len(d) > 0 {
 				f.answer(ctx)
-				return fmt.Errorf("%s against %s: %s", f.c.Nodes[0].Name, n.Name, harness.Summary(d))
+				return fmt.Errorf("%s and %s differ: %s", f.c.Nodes[0].Name, n.Name, harness.Summary(d))
 			}
 		}
-		// A node that has just started may have found a change meanwhile, which made the disks equal.
+		// A node that just restarted may have committed a change while the trees were being
+		// read.
 		if now, err := oneHead(ctx, f.c); err != nil || now.HeadRevision != head.HeadRevision {
-			return errors.Join(err, fmt.Errorf("the head was %d before the disks were read", head.HeadRevision))
+			return errors.Join(err, fmt.Errorf("head moved from %d while the trees were read", head.HeadRevision))
 		}
 		return nil
 	})
@@ -391,8 +398,8 @@ func (f *faults) rest(ctx context.Context) (head control.FolderStatus, tree harn
 	return head, tree, err
 }
 
-// answer says what a node waits for its user to say: that deletions which are held may go, and
-// that the committed versions are to be had back of what a power cut may have damaged.
+// answerPrompts acts as the user. It approves held deletions and reverts files that a power
+// loss may have corrupted.
 func (f *faults) answer(ctx context.Context) {
 	for _, n := range f.c.Nodes {
 		st, err := n.Folder(ctx, folderName)
@@ -404,7 +411,7 @@ func (f *faults) answer(ctx context.Context) {
 		}
 		if len(st.Kept) > 0 && st.Mode != "receive" {
 			r, err := n.Run(ctx, "folder", "revert", folderName)
-			f.t.Logf("  %s holds %+v; reverted: exit %d %s%s %v", n.Name, st.Kept, r.Code, r.Stdout, r.Stderr, err)
+			f.t.Logf("  %s has local-only changes %+v; revert: exit %d %s%s %v", n.Name, st.Kept, r.Code, r.Stdout, r.Stderr, err)
 		}
 	}
 }

@@ -16,23 +16,24 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// way is how a daemon is brought to a failpoint. The zero way is what another node does.
+// trigger describes how to drive a daemon to a failpoint. The zero value makes ordinary changes
+// on a peer.
 type way struct {
-	lacks   string                             // what its system refuses it: see lacking
-	after   []string                           // kills, one of which it recovers from
-	fails   string                             // the check before, as if its user had been there in that moment
-	prepare func(context.Context, *scene)      // before the writers begin
-	slow    bool                               // too long for rounds that have little time
-	do      func(context.Context, *scene, int) // again and again, until it is dead
+	lacks   string                             // capability to deny the daemon; see denyWrapper
+	after   []string                           // kill at one of these failpoints first, to force a recovery
+	fails   string                             // failpoint that returns an error, to simulate a concurrent edit
+	prepare func(context.Context, *scene)      // called before the writers start
+	slow    bool                               // skip in time-limited runs
+	do      func(context.Context, *scene, int) // called repeatedly until the daemon dies
 }
 
-// scene is who takes part: n is the one to be killed.
+// killScenario holds the participants of a kill round.
 type scene struct {
 	f        *faults
 	n, other *harness.Node
 }
 
-// ways has the failpoints to which random changes do not lead.
+// triggers covers the failpoints that ordinary changes do not reach.
 var ways = map[string]way{
 	"folder/leaving":               {do: narrow},
 	"folder/widened":               {do: narrow},
@@ -59,17 +60,18 @@ var ways = map[string]way{
 	}},
 }
 
-// elsewhere are the beginnings of failpoints to which these rounds do not come.
+// coveredElsewhere lists prefixes of the failpoints that other tests exercise.
 var elsewhere = []string{
-	"chunks.gc.",                                // TestKilledInUpkeep
-	"chunks.clone.",                             // TestThinKilled: they need a disk that can clone
-	"folder/before-place", "folder/before-torn", // cutPoints: only where a power cut has taken something from the disk
+	"chunks.gc.",                                // TestKillDuringMaintenance
+	"chunks.clone.",                             // TestThinKillDuringGC, which has a disk with reflinks
+	"folder/before-place", "folder/before-torn", // recoveryPoints, which need a power loss
 }
 
-// step is what a user does to a directory of his.
+// editStep modifies files in dir.
 type step func(n *harness.Node, dir string)
 
-// brought has another node's user do one thing after the other, each when it has come to the disk.
+// onPeer returns a trigger action that runs steps on the peer, waiting for each to reach the
+// victim.
 func brought(steps ...step) func(context.Context, *scene, int) {
 	return func(ctx context.Context, s *scene, i int) {
 		dir := fmt.Sprintf("ways/%d-%d", s.f.seed, i)
@@ -82,7 +84,7 @@ func brought(steps ...step) func(context.Context, *scene, int) {
 	}
 }
 
-// arrives waits until a path is on the disk of the node that is to be killed, or that has happened.
+// waitPath waits briefly until path exists on the victim or the victim has died.
 func (s *scene) arrives(ctx context.Context, path string) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
@@ -94,7 +96,7 @@ func (s *scene) arrives(ctx context.Context, path string) {
 	})
 }
 
-// wayFiles is of how many files a step is made.
+// stepFiles is the number of files that an editStep modifies.
 const wayFiles = 12
 
 func wayFile(n *harness.Node, dir string, i int) string {
@@ -107,14 +109,15 @@ func makeFiles(n *harness.Node, dir string) {
 	}
 }
 
-// recaseFiles renames each file to a name that some disks take for the same.
+// recaseFiles changes only the case of each file's name.
 func recaseFiles(n *harness.Node, dir string) {
 	for i := range wayFiles {
 		_ = os.Rename(wayFile(n, dir, i), at(n, fmt.Sprintf("%s/FILE-%d", dir, i)))
 	}
 }
 
-// writeLarge writes a file whose stage is kept over a restart, and therefore elsewhere than others.
+// writeLarge writes a file that is large enough to be staged in the area that survives
+// restarts.
 func writeLarge(text string) step {
 	return func(n *harness.Node, dir string) {
 		_ = writeText(n, dir+"/large", strings.Repeat(dir+text, 6<<20/len(dir+text)))
@@ -135,7 +138,8 @@ func ageFiles(n *harness.Node, dir string) {
 	}
 }
 
-// huge are directories of which one commit cannot tell that each is gone: a commit has 5 MiB of names, and a path up to 4 KiB.
+// hugeDirCount is the number of directories whose deletions do not fit in one commit. A commit
+// holds 5 MiB of paths, each up to 4 KiB long.
 const huge = 1700
 
 func hugeDir(s *scene) string { return at(s.n, fmt.Sprintf("huge-%d", s.f.seed)) }
@@ -151,7 +155,8 @@ func makeHuge(ctx context.Context, s *scene) {
 	must(s.f.t, err)
 }
 
-// replaceHuge puts a file in the directory's place: then the deletion of what was below it is told path by path.
+// replaceHuge replaces the huge directory with a file, which makes the daemon commit a separate
+// deletion for each path in it.
 func replaceHuge(ctx context.Context, s *scene, i int) {
 	if i > 0 {
 		return
@@ -164,23 +169,24 @@ func replaceHuge(ctx context.Context, s *scene, i int) {
 	s.dies(ctx)
 }
 
-// dies waits for the kill where much has to be looked at before.
+// waitKilled waits up to a minute for the victim to reach its failpoint.
 func (s *scene) dies(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	_ = harness.Until(ctx, "the kill", func() error {
+	_ = harness.Until(ctx, "the daemon to be killed", func() error {
 		if s.n.Running() {
-			return errors.New("it runs")
+			return errors.New("still running")
 		}
 		return nil
 	})
 }
 
-// lacksEnv names what the program that this one becomes is refused by the system.
+// denyEnv makes the test binary drop the named capability and exec its arguments.
 const lacksEnv = "LOCKSTEP_TEST_LACKS"
 
-// lacking is put before a daemon's command line, for what it is not to have: the privilege of root to pass by
-// modes, so that it is to its files as any user is; or the exchange of two names, as on some filesystems.
+// denyWrapper returns a command prefix that denies the daemon a capability. With "privilege",
+// root is subject to file permissions. With "exchange", RENAME_EXCHANGE fails as it does on
+// some filesystems.
 func lacking(what string) ([]string, error) {
 	if what == "" {
 		return nil, nil
@@ -189,7 +195,8 @@ func lacking(what string) ([]string, error) {
 	return []string{"env", lacksEnv + "=" + what, self}, err
 }
 
-// init becomes the daemon that lacks something: before all else, for what a thread is refused the others are not.
+// init implements denyWrapper. The restrictions are per thread, so they must be applied during
+// initialization, while the goroutine is locked to the thread that calls exec.
 func init() {
 	what := os.Getenv(lacksEnv)
 	if what == "" {
@@ -205,13 +212,13 @@ func init() {
 	if err == nil {
 		err = errors.Join(os.Unsetenv(lacksEnv), syscall.Exec(os.Args[1], os.Args[1:], os.Environ()))
 	}
-	fmt.Fprintln(os.Stderr, "take away the", what+":", err)
+	fmt.Fprintln(os.Stderr, "deny", what+":", err)
 	os.Exit(1)
 }
 
-// refuseExchange has the system answer to an exchange as a filesystem does that has none.
+// denyExchange installs a seccomp filter that fails RENAME_EXCHANGE with EINVAL.
 func refuseExchange() error {
-	const number, flags = 0, 16 + 4*8 // in struct seccomp_data
+	const number, flags = 0, 16 + 4*8 // offsets in struct seccomp_data
 	prog := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: number},
 		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.SYS_RENAMEAT2, Jf: 3},

@@ -23,10 +23,10 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// reference is what every version of every file was, by path and from the oldest on.
+// expectedVersions maps each path to the contents of its versions, oldest first.
 type reference map[string][][]byte
 
-// check reads every version on a node and returns the first that is another one.
+// check reads every version on n and returns an error for the first mismatch.
 func (r reference) check(ctx context.Context, n *harness.Node) error {
 	for path, want := range r {
 		i, target := len(want), control.Target{Folder: folderName, Rel: control.RawPath(path)}
@@ -40,12 +40,12 @@ func (r reference) check(ctx context.Context, n *harness.Node) error {
 				return fmt.Errorf("%s@%d: %w", path, e.Version.Revision, err)
 			}
 			if !bytes.Equal(got.Bytes(), want[i]) {
-				return fmt.Errorf("%s@%d has other bytes", path, e.Version.Revision)
+				return fmt.Errorf("%s@%d has wrong content", path, e.Version.Revision)
 			}
 			return nil
 		})
 		if err == nil && i != 0 {
-			err = fmt.Errorf("%s has %d versions too few", path, i)
+			err = fmt.Errorf("%s is missing %d versions", path, i)
 		}
 		if err != nil {
 			return err
@@ -54,7 +54,7 @@ func (r reference) check(ctx context.Context, n *harness.Node) error {
 	return nil
 }
 
-// flip changes one byte of a file.
+// flipBit flips a random bit in file and describes its position.
 func flip(t *testing.T, r *rand.Rand, file string) string {
 	t.Helper()
 	st, err := os.Stat(file)
@@ -62,7 +62,7 @@ func flip(t *testing.T, r *rand.Rand, file string) string {
 	return flipWithin(t, r, file, 0, st.Size())
 }
 
-// flipWithin changes one of n bytes of a file.
+// flipBitInRange flips a random bit in the n bytes at offset from.
 func flipWithin(t *testing.T, r *rand.Rand, file string, from, n int64) string {
 	t.Helper()
 	f, err := os.OpenFile(file, os.O_RDWR, 0)
@@ -78,8 +78,8 @@ func flipWithin(t *testing.T, r *rand.Rand, file string, from, n int64) string {
 	return fmt.Sprintf("byte %d of %s", at, filepath.Base(file))
 }
 
-// flipManifest changes one byte of some manifest's record: a thousandth of what packs hold, which chance does
-// not find.
+// flipManifest flips a bit in a random manifest record. Manifests make up about 0.1% of a pack,
+// so flipBit rarely hits one.
 func flipManifest(t *testing.T, r *rand.Rand, n *harness.Node) string {
 	t.Helper()
 	names, err := filepath.Glob(filepath.Join(n.Home, "packs/*.pack"))
@@ -110,7 +110,7 @@ func flipManifest(t *testing.T, r *rand.Rand, n *harness.Node) string {
 	return "a manifest: " + flipWithin(t, r, x.file, x.Offset, x.Len())
 }
 
-// anyOf is some file of a node's that fits a pattern, "" where there is none.
+// randomFile returns a random file that matches pattern, or "" if there is none.
 func anyOf(t *testing.T, r *rand.Rand, pattern string) string {
 	t.Helper()
 	all, err := filepath.Glob(pattern)
@@ -121,8 +121,8 @@ func anyOf(t *testing.T, r *rand.Rand, pattern string) string {
 	return all[r.IntN(len(all))]
 }
 
-// flipInTree has a node's disk change a byte of a file in its tree: that leaves no trace in the file's
-// stat, so what the write leaves there is put into the node's record, while the node does not run.
+// flipInTree simulates bit rot in a synced file. Real bit rot does not change the file's ctime,
+// so flipInTree stops the node and stores the new stat data in its index.
 func flipInTree(t *testing.T, ctx context.Context, r *rand.Rand, n *harness.Node, pattern string) string {
 	t.Helper()
 	f, err := n.Folder(ctx, folderName)
@@ -141,7 +141,7 @@ func flipInTree(t *testing.T, ctx context.Context, r *rand.Rand, n *harness.Node
 	row, had, err := l.Get(folder, p)
 	must(t, err)
 	if !had {
-		t.Fatalf("%s is not recorded", p)
+		t.Fatalf("%s is not in the index", p)
 	}
 	fs, err := vfs.OpenReal(n.Tree)
 	must(t, err)
@@ -156,7 +156,7 @@ func flipInTree(t *testing.T, ctx context.Context, r *rand.Rand, n *harness.Node
 	return what
 }
 
-// flipSomewhere changes one byte of what a node keeps.
+// flipAnywhere flips a bit in n's index, tree or packs.
 func flipSomewhere(t *testing.T, ctx context.Context, r *rand.Rand, n *harness.Node) (what string) {
 	t.Helper()
 	switch kind := r.IntN(8); {
@@ -173,16 +173,16 @@ func flipSomewhere(t *testing.T, ctx context.Context, r *rand.Rand, n *harness.N
 	return flip(t, r, anyOf(t, r, filepath.Join(n.Home, "packs/*.pack")))
 }
 
-// news is what notices say that those before did not. What is told no more is none: a start ends some.
+// newNotices returns the lines of now that are not in before.
 func news(before, now string) string {
 	was := strings.Split(before, "\n")
 	return strings.Join(slices.DeleteFunc(strings.Split(now, "\n"), func(s string) bool { return slices.Contains(was, s) }), "\n")
 }
 
-// noneKept waits until what was replaced is packed, and its files are gone.
+// waitDisplacedPacked waits until n has packed and removed all displaced files.
 func noneKept(t *testing.T, ctx context.Context, n *harness.Node) {
 	t.Helper()
-	must(t, harness.Until(ctx, "what was replaced to be packed", func() error {
+	must(t, harness.Until(ctx, "displaced files to be packed", func() error {
 		left, err := filepath.Glob(filepath.Join(n.Tree, ".lockstep/kept/*"))
 		if err == nil && len(left) > 0 {
 			err = fmt.Errorf("%d are left", len(left))
@@ -191,10 +191,11 @@ func noneKept(t *testing.T, ctx context.Context, n *harness.Node) {
 	}))
 }
 
-// TestFlippedBytes flips single bytes of what a node keeps: in packs, in the manifests there, in its index
-// and in its tree. Each is found, or every version reads as ever; what another member has comes back. A
-// long run does 500 (LOCKSTEP_FLIPS); each is made from LOCKSTEP_SEED and its number alone, and LOCKSTEP_FROM
-// goes on with a later one.
+// A flipped bit in a pack, manifest, index or synced file must be either detected or harmless,
+// and repair must restore the data from the peer.
+//
+// LOCKSTEP_FLIPS sets the number of flips. Each depends only on its number and LOCKSTEP_SEED,
+// so LOCKSTEP_FROM can resume a run.
 func TestFlippedBytes(t *testing.T) {
 	t.Parallel()
 	flips := 20
@@ -210,20 +211,20 @@ func TestFlippedBytes(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed, 0))
 	for range 3 {
 		for i := range 8 {
-			data := make([]byte, 20+i*i*i*1500) // from one chunk to some with a manifest
+			data := make([]byte, 20+i*i*i*1500) // from a single chunk to several with a manifest
 			for j := range data {
 				data[j] = byte(r.Uint32())
 			}
 			path := fmt.Sprintf("f%d", i)
 			ref[path] = append(ref[path], data)
-			writeFile(t, a, path, data) // its packs keep each version; who overwrites a received file has that no more
+			writeFile(t, a, path, data) // Write only on a, because overwriting a pulled file destroys the local copy of that version.
 		}
 		lockstep(t, ctx, a, 0, "wait", folderName, "--all", "--timeout", "1m")
 	}
-	// All old versions are to be in b's packs, not in files that were just displaced: their places are
-	// lost with the index.
+	// Wait until all old versions are in b's packs. Chunks in displaced files cannot be found
+	// once the index is lost.
 	must(t, a.Stop(ctx))
-	must(t, harness.Until(ctx, "b to have every version by itself", func() error { return ref.check(ctx, b) }))
+	must(t, harness.Until(ctx, "b to store every version locally", func() error { return ref.check(ctx, b) }))
 	noneKept(t, ctx, b)
 	must(t, a.Start(ctx))
 	lockstep(t, ctx, b, 0, "verify")
@@ -238,24 +239,24 @@ func TestFlippedBytes(t *testing.T) {
 		res, err := b.Run(ctx, "verify")
 		must(t, err)
 		switch now, err := notices(ctx, b); {
-		case res.Code == 5 || err != nil || now != begun: // the node may begin anew without what is damaged
+		case res.Code == 5 || err != nil || now != begun: // The node may restart to quarantine the corrupt store.
 			found++
 		case res.Code == 0:
-			if told := news(before, begun); strings.Contains(told, "damaged") { // as the node started, which has made that anew
+			if told := news(before, begun); strings.Contains(told, "damaged") { // The node rebuilt the store during startup.
 				found++
-				what += ", found at the start"
+				what += ", detected at startup"
 			} else {
 				harmless++
 			}
-			must(t, b.Cut(harness.Reset)) // it would read elsewhere what is damaged here
+			must(t, b.Cut(harness.Reset)) // Keep b from hiding corruption by reading from a.
 			if err := ref.check(ctx, b); err != nil {
-				t.Fatalf("flip %d, %s: not found, and %v", i, what, err)
+				t.Fatalf("flip %d, %s: undetected corruption: %v", i, what, err)
 			}
 			b.Heal()
 		default:
 			t.Fatalf("flip %d, %s: verify exits %d\n%s%s", i, what, res.Code, res.Stdout, res.Stderr)
 		}
-		must(t, harness.Until(ctx, fmt.Sprintf("flip %d, %s, to be mended", i, what), func() error {
+		must(t, harness.Until(ctx, fmt.Sprintf("flip %d, %s, to be repaired", i, what), func() error {
 			res, err := b.Run(ctx, "verify", "--repair")
 			if err == nil && res.Code != 0 {
 				err = fmt.Errorf("exit %d: %s%s", res.Code, res.Stdout, res.Stderr)
@@ -263,14 +264,14 @@ func TestFlippedBytes(t *testing.T) {
 			return err
 		}))
 		must(t, harness.WaitTree(ctx, snapshot(t, a), b))
-		t.Logf("flip %d, %s: exit %d, mended", i, what, res.Code)
+		t.Logf("flip %d, %s: exit %d, repaired", i, what, res.Code)
 	}
 	t.Logf("%d flips found, %d harmless", found, harmless)
 	must(t, a.Stop(ctx))
 	must(t, ref.check(ctx, b))
 	must(t, a.Start(ctx))
 	if l := conflicts(t, ctx, a, "--all"); len(l) > 0 {
-		t.Errorf("%d conflicts", len(l))
+		t.Errorf("got %d conflicts, want none", len(l))
 	}
 	lockstep(t, ctx, a, 0, "verify")
 }

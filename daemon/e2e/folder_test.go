@@ -13,9 +13,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// A folder that is deleted on one node is held there, through kills and restarts, and
-// then goes back or away as its user says; a pause, a mode and a move hold over
-// restarts as well.
+// A mass deletion stays held across kills until the user reverts or allows it. A pause also
+// survives a kill, and a paused folder can be moved.
 func TestFolderDeletedPausedMoved(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 4*time.Minute)
@@ -25,14 +24,14 @@ func TestFolderDeletedPausedMoved(t *testing.T) {
 		writeFile(t, a, fmt.Sprintf("all/d%d/f%d", i%9, i), []byte(fmt.Sprint("file ", i)))
 	}
 	everywhere(t, ctx, c, a)
-	settled(t, ctx, c) // else b may be killed before it has recorded what it has, and get it again
+	settled(t, ctx, c) // Otherwise b could be killed before it indexes the files, and would pull them again.
 	whole := snapshot(t, a)
 
 	held := func(files int) {
 		t.Helper()
 		r := lockstep(t, ctx, b, 1, "wait", folderName, "--timeout", "60s")
 		if !strings.Contains(r.Stderr, "lockstep folder allow docs") {
-			t.Errorf("wait says %s", r.Stderr)
+			t.Errorf("wait does not suggest folder allow: %s", r.Stderr)
 		}
 		f, err := b.Folder(ctx, folderName)
 		must(t, err)
@@ -41,15 +40,15 @@ func TestFolderDeletedPausedMoved(t *testing.T) {
 		}
 	}
 	away := b.Tree + "-away"
-	must(t, os.Rename(at(b, "all"), away)) // at once: of directories that go one by one, the first may be few enough to go through
-	must(t, b.Kill())                      // before or after it has seen any of it
+	must(t, os.Rename(at(b, "all"), away)) // Remove everything atomically, since a partial deletion could stay below the threshold.
+	must(t, b.Kill())                      // b may or may not have noticed yet.
 	must(t, b.Start(ctx))
 	held(300)
 	must(t, b.Kill())
 	must(t, b.Start(ctx))
 	held(300)
 	if d := harness.Diff(whole, snapshot(t, a)); len(d) > 0 {
-		t.Errorf("deletions that are held have reached another node:\n%s", harness.Summary(d))
+		t.Errorf("held deletions reached another node:\n%s", harness.Summary(d))
 	}
 	lockstep(t, ctx, b, 0, "folder", "revert", folderName)
 	must(t, harness.WaitTree(ctx, whole, b))
@@ -66,17 +65,17 @@ func TestFolderDeletedPausedMoved(t *testing.T) {
 	f, err := b.Folder(ctx, folderName)
 	must(t, err)
 	if _, err := os.Stat(at(b, "while")); f.State != control.StatePaused || !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("a paused folder is %s, and what came meanwhile: %v", f.State, err)
+		t.Errorf("state = %s, stat of a's new file = %v; want paused and not pulled", f.State, err)
 	}
-	must(t, harness.Until(ctx, "the history on "+b.Name, func() error {
+	must(t, harness.Until(ctx, "the new revision to reach "+b.Name, func() error {
 		f, err := b.Folder(ctx, folderName)
 		if err == nil && f.HeadRevision == f.AppliedRevision {
-			err = fmt.Errorf("it ends at revision %d", f.HeadRevision)
+			err = fmt.Errorf("head is still %d", f.HeadRevision)
 		}
 		return err
 	}))
 	if out := lockstep(t, ctx, b, 0, "verify", folderName).Stdout; !strings.Contains(out, " is not on this disk yet") {
-		t.Errorf("what is not on this disk is not told:\n%s", out)
+		t.Errorf("verify does not report the pending file:\n%s", out)
 	}
 	moved := b.Tree + "-moved"
 	must(t, os.Rename(b.Tree, moved))
@@ -87,35 +86,35 @@ func TestFolderDeletedPausedMoved(t *testing.T) {
 	settled(t, ctx, c)
 	must(t, c.WaitEqual(ctx))
 	if got := snapshot(t, a); len(got) != len(whole)+2 {
-		t.Errorf("%d paths, want %d and two more", len(got), len(whole))
+		t.Errorf("got %d paths, want %d+2", len(got), len(whole))
 	}
 
 	must(t, os.RemoveAll(at(b, "all")))
 	lockstep(t, ctx, b, 1, "wait", folderName, "--timeout", "60s")
 	lockstep(t, ctx, b, 0, "folder", "allow", folderName)
-	must(t, harness.Until(ctx, "the deletion everywhere", func() error {
+	must(t, harness.Until(ctx, "the deletion to sync", func() error {
 		if n := len(snapshot(t, a)); n != 2 {
 			return fmt.Errorf("%d paths are left", n)
 		}
 		return nil
 	}))
 	if got := conflicts(t, ctx, a, "--all"); len(got) != 0 {
-		t.Errorf("conflicts: %+v", got)
+		t.Errorf("unexpected conflicts: %+v", got)
 	}
 }
 
-// pausedOn waits until a node says that the folder is paused on another: who waits for all
-// is told so.
+// checkPausedOn waits until n reports the folder as paused on other, and checks that `wait
+// --all` reports it too.
 func pausedOn(t *testing.T, ctx context.Context, n *harness.Node, other string) {
 	t.Helper()
-	must(t, harness.Until(ctx, "the news of the pause", func() error {
+	must(t, harness.Until(ctx, "the peer's pause to be reported", func() error {
 		f, err := n.Folder(ctx, folderName)
 		if err == nil && !strings.Contains(f.Summary, "(paused on "+other+")") {
-			err = fmt.Errorf("%s says %q", n.Name, f.Summary)
+			err = fmt.Errorf("%s reports %q", n.Name, f.Summary)
 		}
 		return err
 	}))
 	if r := lockstep(t, ctx, n, 1, "wait", folderName, "--all"); !strings.Contains(r.Stderr, "paused on node "+other) {
-		t.Errorf("wait for all: %s", r.Stderr)
+		t.Errorf("wait --all does not report the pause: %s", r.Stderr)
 	}
 }

@@ -14,18 +14,19 @@ import (
 )
 
 const (
-	// small is how many bytes headers may take where there is little else.
+	// slackBytes is the absolute tolerance for headers in nearly empty packs.
 	small = 2000
-	// headers take about one byte for so many of what is packed, and manifests for so many of what is needed, wherever that is.
+	// overheadRatio is the approximate number of packed bytes per byte of record headers, and
+	// of live bytes per byte of manifests.
 	headers = 1200
-	// spared is of how many parts of a pack one must be dead for a collection to write it anew.
+	// rewriteRatio is the compaction threshold: a pack is rewritten once 1/rewriteRatio of it
+	// is garbage.
 	spared = 64
 )
 
-// sizes are the lengths of contents, by their hashes.
+// sizes maps content hashes to lengths in bytes.
 type sizes map[[32]byte]int64
 
-// total is the sum of some lengths.
 func total[K comparable](m map[K]int64) (n int64) {
 	for _, x := range m {
 		n += x
@@ -45,30 +46,32 @@ func sizesOf(trees ...harness.Tree) sizes {
 	return out
 }
 
-// ledger is a model of what the packs of each node hold, and of what a collection has to free there. All that it knows is
-// what the disks held, who changed it, how long the packs are, and these rules of the design:
-//   - Who puts something at a path has packed it. The others pack it when a change that comes to them displaces it, some
-//     time later, also where it was packed before and a collection has freed it meanwhile.
-//   - A collection leaves what the last five revisions and those with a tag hold, and frees all else, but for little in large packs.
-//   - On a thin node it leaves of that only what the last node, which keeps everything, does not have. Where files can be
-//     cloned what is on the disk moves to a clone, and back into the packs, to be freed there, once it is on no disk.
+// gcModel predicts what each node's packs contain and how much garbage collection should free.
+// It uses only the observed trees, the author of each change, the pack sizes and these rules:
+//   - The author of a version packs it. Other nodes pack it some time after a pull displaces
+//     it, even if they had packed and freed it before.
+//   - Collection keeps the contents of the last five revisions and of tagged revisions. It
+//     frees everything else, except small amounts in large packs.
+//   - A thin node keeps only those contents that the last node, which has full history, does
+//     not have. With reflinks, current files move from packs to clones, and move back once they
+//     leave the tree.
 type ledger struct {
 	nodes  []*harness.Node
 	of     map[*harness.Node]*account
-	then   map[uint64]harness.Tree // what the disks held at a revision
+	then   map[uint64]harness.Tree // the tree at each revision
 	head   uint64
 	tagged map[uint64]bool
 }
 
-// account is one node's part of it.
+// nodeModel is the state of one node in a gcModel.
 type account struct {
 	thin   bool
 	packed sizes
-	late   sizes // displaced, and in .lockstep/kept yet
+	late   sizes // displaced files that are still in .lockstep/kept
 	cloned sizes
-	model  int64 // bytes that collections had to free,
-	said   int64 // and those that they say they have
-	left   int64 // bytes of the packs after the last one
+	model  int64 // total bytes that gc should have freed
+	said   int64 // total bytes that gc reported as freed
+	left   int64 // size of the packs after the last collection
 }
 
 func newLedger(nodes []*harness.Node, thin int) *ledger {
@@ -79,7 +82,7 @@ func newLedger(nodes []*harness.Node, thin int) *ledger {
 	return l
 }
 
-// edited notes what all disks hold after a change that was made on one.
+// recordEdit records the tree that results from a change made on the given node.
 func (l *ledger) edited(by *harness.Node, head uint64, now harness.Tree) {
 	was := l.then[l.head]
 	there := sizesOf(now)
@@ -101,7 +104,7 @@ func (l *ledger) edited(by *harness.Node, head uint64, now harness.Tree) {
 	l.then[head], l.head = now, head
 }
 
-// retained are the revisions that stay.
+// retained returns the revisions that the policy and tags retain.
 func (l *ledger) retained() map[uint64]bool {
 	out := maps.Clone(l.tagged)
 	for r := l.head; r > 0 && r+5 > l.head; r-- {
@@ -110,7 +113,8 @@ func (l *ledger) retained() map[uint64]bool {
 	return out
 }
 
-// needed is what those hold. One that was made on the way to a recorded one has nothing that this does not have too.
+// needed returns the contents of the retained revisions. Unrecorded intermediate revisions
+// contain nothing that the next recorded one does not.
 func (l *ledger) needed() sizes {
 	var trees []harness.Tree
 	for r := range l.retained() {
@@ -119,7 +123,7 @@ func (l *ledger) needed() sizes {
 	return sizesOf(trees...)
 }
 
-// swept notes which displaced files have gone, and are packed.
+// updateDisplaced marks displaced files that have disappeared as packed.
 func (l *ledger) swept(t *testing.T) {
 	t.Helper()
 	for n, a := range l.of {
@@ -136,7 +140,7 @@ func (l *ledger) swept(t *testing.T) {
 	}
 }
 
-// displaced are the files that others' versions have replaced on a node, and that it has not put away yet.
+// displacedSizes returns the sizes of n's displaced files.
 func displaced(t *testing.T, n *harness.Node) sizes {
 	t.Helper()
 	kept, err := harness.Snapshot(at(n, ".lockstep/kept"))
@@ -146,24 +150,25 @@ func displaced(t *testing.T, n *harness.Node) sizes {
 	return sizesOf(kept)
 }
 
-// collect runs `gc` on a node, and again where a displaced file was packed meanwhile: it may have come too late. One that is
-// packed and has not gone yet shows by more bytes than there were, freed and left together.
+// collect runs gc on n and compares the result with the model. It repeats gc if a displaced
+// file was packed concurrently, since gc may have missed it. A file that is packed but not yet
+// removed shows up as freed and remaining bytes that exceed the initial size.
 func (l *ledger) collect(t *testing.T, ctx context.Context, n *harness.Node) {
 	t.Helper()
 	a := l.of[n]
-	if a.thin { // it would keep what it cannot ask about
-		must(t, harness.Until(ctx, n.Name+" to see all", func() error { return seesAll(ctx, n, len(l.nodes)) }))
+	if a.thin { // A thin node keeps chunks if it cannot ask its peers about them.
+		must(t, harness.Until(ctx, n.Name+" to see all members online", func() error { return seesAll(ctx, n, len(l.nodes)) }))
 	}
 	l.swept(t)
-	were := beside(t, n) // first: one that is packed and goes between the two looks must be in either
+	were := beside(t, n) // List these first, so that a file packed between the two reads is counted in one of them.
 	had, freed := packBytes(t, n), int64(0)
-	went := func() map[string]int64 { // what may have been packed since
+	went := func() map[string]int64 { // files that may have been packed since
 		now := beside(t, n)
 		out := maps.Clone(were)
 		maps.DeleteFunc(out, func(p string, _ int64) bool { _, there := now[p]; return there })
 		return out
 	}
-	must(t, harness.Until(ctx, "a collection beside which nothing is packed", func() error {
+	must(t, harness.Until(ctx, "a collection without concurrent packing", func() error {
 		l.swept(t)
 		before := len(a.late)
 		freed += collected(t, ctx, n).Freed
@@ -188,9 +193,10 @@ func (l *ledger) collect(t *testing.T, ctx context.Context, n *harness.Node) {
 	l.check(t, n, freed, model, stays)
 }
 
-// beside are the files that a node has beside its packs, with their lengths: displaced ones, and clones. When it lets one go it
-// packs what nothing else holds. So a content can come twice within a collect: a thin node gives up the clone of a file that
-// another member's version has displaced, frees what that held, and packs it again when the displaced file goes.
+// unpackedFiles returns the sizes of n's displaced files and clones, by path. The node packs
+// their unique content before removing them. A thin node can therefore pack the same content
+// twice during one collect: once for the clone and, after freeing it, again for the displaced
+// file.
 func beside(t *testing.T, n *harness.Node) map[string]int64 {
 	t.Helper()
 	out := make(map[string]int64)
@@ -208,9 +214,10 @@ func beside(t *testing.T, n *harness.Node) map[string]int64 {
 	return out
 }
 
-// nearest is the sum of some of the lengths, or of none, that is nearest to want, or to what is less by up to slack.
+// nearestSubsetSum returns the subset sum of the given sizes that is closest to the range
+// [want-slack, want].
 func nearest[K comparable](of map[K]int64, want, slack int64) (best int64) {
-	sums := map[int64]int64{0: 0} // by what is about the same: few enough, however many files
+	sums := map[int64]int64{0: 0} // Bucketing similar sums bounds the size of the map.
 	for _, size := range of {
 		for _, sum := range maps.Clone(sums) {
 			sums[(sum+size)/small] = sum + size
@@ -227,8 +234,9 @@ func nearest[K comparable](of map[K]int64, want, slack int64) (best int64) {
 
 func abs(x int64) int64 { return max(x, -x) }
 
-// free is what a collection does, in the model. waits is what it leaves besides, if it is in the packs: that of displaced files which
-// are there yet, since the node was killed between packing and dropping them, or could not drop them.
+// free applies a collection on n to the model. It returns contents that may also remain in the
+// packs: displaced files that still exist can already be packed if the node was killed before
+// removing them, or failed to remove them.
 func (l *ledger) free(n *harness.Node) (waits sizes) {
 	a, keeper := l.of[n], l.of[l.nodes[len(l.nodes)-1]]
 	needed, disk := l.needed(), sizesOf(l.then[l.head])
@@ -252,7 +260,7 @@ func (l *ledger) free(n *harness.Node) (waits sizes) {
 	}
 	for s, size := range a.packed {
 		if a.thin && needs(s) && keeper.has(s, disk) {
-			keeper.packed[s] = size // it promises that of packs alone
+			keeper.packed[s] = size // A node packs content before it promises to keep it.
 			delete(a.packed, s)
 		}
 	}
@@ -265,7 +273,7 @@ func (l *ledger) free(n *harness.Node) (waits sizes) {
 	return waits
 }
 
-// has reports whether a node has a content.
+// has reports whether the node has the content with hash s.
 func (a *account) has(s [32]byte, disk sizes) bool {
 	_, packed := a.packed[s]
 	_, late := a.late[s]
@@ -273,30 +281,30 @@ func (a *account) has(s [32]byte, disk sizes) bool {
 	return packed || late || there
 }
 
-// tell logs a node's figures, and compares those of all its collections.
+// checkTotals logs the totals of all collections on n and compares them with the model.
 func (l *ledger) tell(t *testing.T, n *harness.Node) {
 	t.Helper()
 	a := l.of[n]
 	if abs(a.said-a.model) > a.model/10+small {
-		t.Errorf("collections on %s say that they have freed %d bytes; the model's figure is %d", n.Name, a.said, a.model)
+		t.Errorf("gc on %s freed %d bytes in total, model predicts %d", n.Name, a.said, a.model)
 	}
-	t.Logf("%s: gc freed %d bytes, the model %d (%+.2f %%); packs have %d, the model's %d, of %d that are needed", n.Name,
+	t.Logf("%s: freed %d bytes (model %d, %+.2f%%); packs hold %d (model %d); %d bytes are live", n.Name,
 		a.said, a.model, 100*float64(a.said-a.model)/float64(max(1, a.model)), a.left, total(a.packed), total(l.needed()))
 }
 
-// check compares with the model what one collection on a node says that it has freed, and what is left.
+// check compares the bytes freed and left by one collection with the model.
 func (l *ledger) check(t *testing.T, n *harness.Node, freed, model, stays int64) {
 	t.Helper()
 	a := l.of[n]
 	if abs(freed-model) > model/10+total(l.needed())/headers+small {
-		t.Errorf("a collection on %s says that it has freed %d bytes; the model's figure is %d", n.Name, freed, model)
+		t.Errorf("gc on %s freed %d bytes, model predicts %d", n.Name, freed, model)
 	}
 	if abs(a.left-stays) > total(a.packed)/10+small {
-		t.Errorf("collections on %s have left %d bytes; the model's figure is %d", n.Name, a.left, stays)
+		t.Errorf("gc on %s left %d bytes, model predicts %d", n.Name, a.left, stays)
 	}
 }
 
-// seesAll is an error while a node does not see so many members online.
+// checkOnline returns an error unless n sees at least want members online.
 func seesAll(ctx context.Context, n *harness.Node, want int) error {
 	all, err := n.Client().Nodes(ctx)
 	online := 0
@@ -311,7 +319,7 @@ func seesAll(ctx context.Context, n *harness.Node, want int) error {
 	return err
 }
 
-// packBytes is how long a node's packs are.
+// packBytes returns the total size of n's packs.
 func packBytes(t *testing.T, n *harness.Node) (size int64) {
 	t.Helper()
 	packs, err := filepath.Glob(filepath.Join(n.Home, "packs", "*.pack"))

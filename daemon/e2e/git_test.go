@@ -15,8 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// gitLook looks at a repository again and again, as a user of another machine would who only
-// reads there: all that its refs name, and what that names, must be there.
+// gitChecker repeatedly checks that every object reachable from a repository's refs exists.
 type gitLook struct {
 	looks int
 	bad   []string
@@ -29,11 +28,11 @@ func (g *gitLook) watch(ctx context.Context, repo string, stop <-chan struct{}) 
 			return
 		default:
 		}
-		// Not fsck: it lists the objects first and reads the refs then, so what is committed in
-		// between is missing to it, on the author's disk too.
+		// git fsck is unsuitable here. It lists objects before it reads refs, so it reports
+		// concurrent commits as missing even without Lockstep.
 		_, err := program(ctx, repo, "git", "rev-list", "--objects", "--quiet", "--all", "HEAD")
 		if err != nil && g.looks == 0 {
-			time.Sleep(time.Millisecond) // there is no commit yet: the pace of looks, not a wait
+			time.Sleep(time.Millisecond) // The repository has no commits yet.
 			continue
 		}
 		g.looks++
@@ -43,8 +42,8 @@ func (g *gitLook) watch(ctx context.Context, repo string, stop <-chan struct{}) 
 	}
 }
 
-// gitWork is a day in a repository: the commits from..to-1, now and then a branch, a merge, a
-// collection of garbage. After each of git's commands pause is called, if there is one.
+// gitWorkload creates commits from through to-1, with occasional branches, merges and garbage
+// collection. It calls pause, if not nil, after each git command.
 func gitWork(t *testing.T, ctx context.Context, a *harness.Node, from, to int, pause func()) {
 	t.Helper()
 	git := func(args ...string) {
@@ -77,8 +76,8 @@ func gitWork(t *testing.T, ctx context.Context, a *harness.Node, from, to int, p
 	}
 }
 
-// A repository that is worked in on one machine is whole on the others at any moment, and equal at rest. The
-// long form leaves no pause between commits.
+// A repository in use on one node is consistent on the others at all times, and identical once
+// they are in sync. With LOCKSTEP_LONG the test does not wait between git commands.
 func TestGitRepository(t *testing.T) {
 	needs(t, "git")
 	t.Parallel()
@@ -91,7 +90,7 @@ func TestGitRepository(t *testing.T) {
 	tool(t, ctx, a, "code", "git", "config", "gc.autoDetach", "false")
 	everywhere(t, ctx, c, a)
 
-	looks := make([]gitLook, len(c.Nodes)) // the author's own too: git itself must pass
+	looks := make([]gitLook, len(c.Nodes)) // The author's repository serves as a control.
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
 	for i, n := range c.Nodes {
@@ -111,7 +110,7 @@ func TestGitRepository(t *testing.T) {
 	head := settled(t, ctx, c)
 	for i, n := range c.Nodes {
 		if g := looks[i]; len(g.bad) > 0 || g.looks == 0 {
-			t.Errorf("%s: %d of %d looks found a repository that is not whole:\n%s", n.Name, len(g.bad), g.looks, strings.Join(g.bad[:min(len(g.bad), 5)], "\n"))
+			t.Errorf("%s: %d of %d checks found an inconsistent repository:\n%s", n.Name, len(g.bad), g.looks, strings.Join(g.bad[:min(len(g.bad), 5)], "\n"))
 		}
 	}
 	if t.Failed() {
@@ -119,14 +118,15 @@ func TestGitRepository(t *testing.T) {
 	}
 	must(t, sameRepository(t, ctx, c))
 	if got := conflicts(t, ctx, a, "--all"); len(got) > 0 {
-		t.Errorf("one writer alone made conflicts: %+v", got)
+		t.Errorf("a single writer caused conflicts: %+v", got)
 	}
-	t.Logf("%d commits in %.1f s, in %d revisions; looks: %d on the author, %d and %d on the others", commits, worked.Seconds(),
+	t.Logf("%d commits in %.1f s, %d revisions; checks: %d on the author, %d and %d on the peers", commits, worked.Seconds(),
 		head.HeadRevision, looks[0].looks, looks[1].looks, looks[2].looks)
 }
 
-// notWhole tells which revisions have a repository that is not whole: then its author lost the order
-// of changes, else those who brought them, which were those of the bad looks' time.
+// diagnoseRepository lists the revisions in which the repository is inconsistent, which means
+// that the author committed changes out of order. It also lists the revisions made at the time
+// of a failed check, which a peer may have installed out of order.
 func notWhole(t *testing.T, ctx context.Context, n *harness.Node, head int, bad []string) string {
 	t.Helper()
 	var out strings.Builder
@@ -141,7 +141,7 @@ func notWhole(t *testing.T, ctx context.Context, n *harness.Node, head int, bad 
 		}
 		must(t, os.RemoveAll(dir))
 	}
-	return fmt.Sprintf("%d revisions; not whole:\n%s", head, &out)
+	return fmt.Sprintf("%d revisions; suspects:\n%s", head, &out)
 }
 
 func sameRepository(t *testing.T, ctx context.Context, c *harness.Cluster) error {
@@ -160,8 +160,8 @@ func sameRepository(t *testing.T, ctx context.Context, c *harness.Cluster) error
 	return errors.Join(errs...)
 }
 
-// A node that is killed at any step of bringing a commit to its disk leaves a repository that is
-// whole, and comes to the whole commit when it runs again.
+// A node killed at any install step leaves a consistent repository and catches up after a
+// restart.
 func TestKilledBetweenSteps(t *testing.T) {
 	needs(t, "git")
 	t.Parallel()
@@ -186,7 +186,7 @@ func TestKilledBetweenSteps(t *testing.T) {
 			t.Fatal(err)
 		}
 		equal := false
-		must(t, harness.Until(ctx, "b to be killed, or equal", func() error {
+		must(t, harness.Until(ctx, "b to be killed or catch up", func() error {
 			if !b.Running() {
 				return nil
 			}
@@ -199,9 +199,9 @@ func TestKilledBetweenSteps(t *testing.T) {
 		if equal {
 			break
 		}
-		must(t, b.Kill()) // it is gone already: the harness takes note
+		must(t, b.Kill()) // Kill reaps the exited process.
 		kills++
-		// Not fsck: git's commit-graph may name commits that no ref here leads to yet.
+		// git fsck would fail if the commit-graph names commits that have not arrived yet.
 		tool(t, ctx, b, "code", "git", "rev-list", "--objects", "--quiet", "--all", "HEAD")
 	}
 	if !b.Running() {

@@ -16,7 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// harm is one way in which a disk spoils a file.
+// corruption is a way to damage a file.
 type harm struct {
 	name string
 	do   func(t *testing.T, file string)
@@ -26,7 +26,7 @@ var harms = []harm{
 	{"flipped", func(t *testing.T, file string) {
 		data, err := os.ReadFile(file)
 		must(t, err)
-		for i := len(data) / 3; i < len(data); i += 1 + len(data)/100 { // in many places: half of Raft's log is not in use
+		for i := len(data) / 3; i < len(data); i += 1 + len(data)/100 { // Corrupt many offsets, because half of the Raft log file is unused.
 			data[i] ^= 0x55
 		}
 		must(t, os.WriteFile(file, data, 0o600))
@@ -39,7 +39,7 @@ var harms = []harm{
 	{"gone", func(t *testing.T, file string) { must(t, os.Remove(file)) }},
 }
 
-// largest is the largest file of a node's home that fits a pattern.
+// largestFile returns the largest file in n's home directory that matches pattern.
 func largest(t *testing.T, n *harness.Node, pattern string) (file string) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(n.Home, pattern))
@@ -51,29 +51,30 @@ func largest(t *testing.T, n *harness.Node, pattern string) (file string) {
 		}
 	}
 	if file == "" {
-		t.Fatalf("no file %s", pattern)
+		t.Fatalf("no file matches %s", pattern)
 	}
 	return file
 }
 
-// newest is the one that is in use of a store's manifests or logs: it may keep the one before, which can be larger.
+// newestFile returns the highest-numbered file that matches pattern. For a store's manifests
+// and logs this is the active one, which need not be the largest.
 func newest(t *testing.T, n *harness.Node, pattern string) string {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(n.Home, pattern))
 	must(t, err)
 	if len(files) == 0 {
-		t.Fatalf("no file %s", pattern)
+		t.Fatalf("no file matches %s", pattern)
 	}
-	return slices.Max(files) // their numbers have one width
+	return slices.Max(files) // The numbers are zero-padded.
 }
 
-// notices is what status says first after a start.
+// notices returns the notices in n's status, one per line.
 func notices(ctx context.Context, n *harness.Node) (string, error) {
 	st, err := n.Client().Status(ctx, control.StatusRequest{})
 	return strings.Join(append(st.Notices, st.Cluster.Notice), "\n"), err
 }
 
-// holds checks that a node can give all versions of a file, newest first.
+// checkVersions checks that path has exactly the given versions on n, newest first.
 func holds(t *testing.T, ctx context.Context, n *harness.Node, path string, want ...string) {
 	t.Helper()
 	all := versions(t, ctx, n, path)
@@ -84,15 +85,15 @@ func holds(t *testing.T, ctx context.Context, n *harness.Node, path string, want
 	for i, v := range all {
 		at := fmt.Sprintf("%s:%s@%d", folderName, path, v.Revision)
 		if got := lockstep(t, ctx, n, 0, "cat", at).Stdout; got != want[i] {
-			t.Errorf("%s on %s has %d other bytes", at, n.Name, len(got))
+			t.Errorf("%s on %s has wrong content (%d bytes)", at, n.Name, len(got))
 		}
 	}
 }
 
-// killedBefore is what status says after any kill.
+// killedNotice is the status notice shown after a kill.
 const killedBefore = "the daemon before was killed"
 
-// memberID is another one after each re-join.
+// memberID returns n's node ID, which changes when it rejoins.
 func memberID(t *testing.T, ctx context.Context, n *harness.Node) string {
 	t.Helper()
 	st, err := n.Client().Status(ctx, control.StatusRequest{})
@@ -100,29 +101,29 @@ func memberID(t *testing.T, ctx context.Context, n *harness.Node) string {
 	return st.Node.ID
 }
 
-// TestDamagedHome damages each kind of file that a node keeps, but for its key and node.json, while it
-// does not run and a file is edited.
-// It starts at the first attempt, says what happened, and has all that it had: what was
-// committed, and the edit. The short form does one kind of harm to each.
+// Each kind of file in the home directory, except the key and node.json, is corrupted while the
+// daemon is down and a synced file is edited. The daemon must start on the first attempt,
+// report the corruption, and keep both its history and the edit. With LOCKSTEP_LONG every
+// corruption is applied to every kind.
 func TestDamagedHome(t *testing.T) {
 	t.Parallel()
 	kinds := []struct {
 		name  string
 		file  func(t *testing.T, n *harness.Node, pattern string) string
 		at    string
-		short string // the harm that is done in the short form
-		says  string // the first status
-		gone  string // if that is something else for a file that is gone
+		short string // the corruption applied without LOCKSTEP_LONG
+		says  string // expected status notice
+		gone  string // expected notice if the file is deleted, where that differs
 	}{
-		{"pack", largest, "packs/*.pack", "", killedBefore, ""}, // see TestDamagedPackComesBack
-		{"table of the local store", largest, "local/*.sst", "flipped", "index of this disk was damaged", ""},
-		{"log of the local store", newest, "local/*.log", "gone", killedBefore, "index of this disk was damaged"}, // one that ends early does so after any kill
-		{"manifest of the local store", newest, "local/MANIFEST-*", "gone", "index of this disk was damaged", ""},
-		{"table of the metadata", largest, "meta/gen-*/*.sst", "cut", "store of the history was damaged", ""},
-		{"manifest of the metadata", newest, "meta/gen-*/MANIFEST-*", "flipped", "store of the history was damaged", ""},
-		{"pointer of the metadata", newest, "meta/CURRENT", "gone", "store of the history was damaged", ""},
-		{"note of the folders", newest, "folders.json", "cut", "note of where the folders are was damaged", killedBefore}, // a home need not have one
-		{"raft log", newest, "raft/log", "cut", "re-joined", ""},                                                          // under a new key: it may have voted
+		{"pack", largest, "packs/*.pack", "", killedBefore, ""}, // See TestCorruptPackIsRepaired.
+		{"local store table", largest, "local/*.sst", "flipped", "index of this disk was damaged", ""},
+		{"local store log", newest, "local/*.log", "gone", killedBefore, "index of this disk was damaged"}, // A truncated log is normal after a kill.
+		{"local store manifest", newest, "local/MANIFEST-*", "gone", "index of this disk was damaged", ""},
+		{"metadata table", largest, "meta/gen-*/*.sst", "cut", "store of the history was damaged", ""},
+		{"metadata manifest", newest, "meta/gen-*/MANIFEST-*", "flipped", "store of the history was damaged", ""},
+		{"metadata pointer", newest, "meta/CURRENT", "gone", "store of the history was damaged", ""},
+		{"folder list", newest, "folders.json", "cut", "note of where the folders are was damaged", killedBefore}, // The file is optional.
+		{"raft log", newest, "raft/log", "cut", "re-joined", ""},                                                  // The node may have voted, so it needs a new key.
 	}
 	ctx := within(t, 15*time.Minute)
 	c := shared(t, ctx, 3)
@@ -141,26 +142,26 @@ func TestDamagedHome(t *testing.T) {
 				writeFile(t, b, name, []byte("first "+name))
 				lockstep(t, ctx, b, 0, "wait", folderName, "--all", "--timeout", "1m")
 				must(t, b.Stop(ctx))
-				must(t, b.Start(ctx)) // so that what was in a log is in a table
+				must(t, b.Start(ctx)) // Restarting flushes the write-ahead logs to tables.
 				member := memberID(t, ctx, b)
 				must(t, b.Kill())
 				writeFile(t, b, name, []byte("second "+name))
 				want := snapshot(t, b)
-				must(t, os.RemoveAll(filepath.Join(b.Home, "damaged"))) // of an earlier harm: status tells of it until then
+				must(t, os.RemoveAll(filepath.Join(b.Home, "damaged"))) // Remove earlier quarantined stores to clear their notices.
 				h.do(t, k.file(t, b, k.at))
 				must(t, b.Start(ctx))
 				says := k.says
 				if h.name == "gone" {
 					says = cmp.Or(k.gone, k.says)
 				}
-				must(t, harness.Until(ctx, "status to say what happened", func() error {
-					st, err := b.Client().Status(ctx, control.StatusRequest{}) // damage in a table is found when it is read
+				must(t, harness.Until(ctx, "status to report the corruption", func() error {
+					st, err := b.Client().Status(ctx, control.StatusRequest{}) // A corrupt table is detected only when it is read.
 					if err != nil {
 						return err
 					}
 					said := strings.Join(append(st.Notices, st.Node.Notice, st.Cluster.Notice), "\n")
 					if !strings.Contains(said, says) || says == "re-joined" && st.Node.ID == member {
-						err = fmt.Errorf("%s, which was %s, says %q", st.Node.ID, member, said)
+						err = fmt.Errorf("node %s (previously %s) reports %q", st.Node.ID, member, said)
 					}
 					return err
 				}))
@@ -170,15 +171,15 @@ func TestDamagedHome(t *testing.T) {
 					holds(t, ctx, n, name, "second "+name, "first "+name)
 				}
 				if l := conflicts(t, ctx, b); len(l) > 0 {
-					t.Errorf("%d conflicts", len(l))
+					t.Errorf("got %d conflicts, want none", len(l))
 				}
 			})
 		}
 	}
 }
 
-// TestDamagedPackComesBack: what a damaged pack held comes back from the files on the disk and from
-// the other members, and is there when they are not.
+// The contents of a corrupt pack are restored from synced files and peers, and are then
+// readable with the peers offline.
 func TestDamagedPackComesBack(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 10*time.Minute)
@@ -200,13 +201,13 @@ func TestDamagedPackComesBack(t *testing.T) {
 			must(t, a.Kill())
 			h.do(t, largest(t, a, "packs/*.pack"))
 			must(t, a.Start(ctx))
-			for i := range files { // who reads what is damaged finds it, and gets it from elsewhere
+			for i := range files { // Reading detects the corruption and falls back to another source.
 				holds(t, ctx, a, fmt.Sprintf("f%d", i), text(i, 2), text(i, 1))
 			}
-			must(t, harness.Until(ctx, "all to be back", func() error {
+			must(t, harness.Until(ctx, "the repair to finish", func() error {
 				said, err := notices(ctx, a)
 				if err == nil && !strings.Contains(said, "all that they held is back") {
-					err = fmt.Errorf("it says %q", said)
+					err = fmt.Errorf("status is %q", said)
 				}
 				return err
 			}))
@@ -219,8 +220,8 @@ func TestDamagedPackComesBack(t *testing.T) {
 	}
 }
 
-// TestDamagedSnapshot: the first status says that a snapshot of the history is damaged, and a sound one takes its
-// place. By itself a node takes none in a test's time, so one is made by `recover`.
+// A corrupt Raft snapshot is reported at startup and replaced. The test is too short for an
+// automatic snapshot, so it creates one with `recover`.
 func TestDamagedSnapshot(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 5*time.Minute)
@@ -234,7 +235,7 @@ func TestDamagedSnapshot(t *testing.T) {
 	must(t, harness.Until(ctx, "no quorum", func() error {
 		st, err := a.Client().Status(ctx, control.StatusRequest{})
 		if err == nil && st.Cluster.HasQuorum {
-			err = errors.New("there is one")
+			err = errors.New("the node still has a quorum")
 		}
 		return err
 	}))
@@ -244,30 +245,30 @@ func TestDamagedSnapshot(t *testing.T) {
 		t.Run(h.name, func(t *testing.T) {
 			must(t, a.Kill())
 			writeFile(t, a, "f", []byte("after "+h.name))
-			h.do(t, largest(t, a, "raft/snapshots/snap-*/state/MANIFEST-*")) // the tables are the store's too
+			h.do(t, largest(t, a, "raft/snapshots/snap-*/state/MANIFEST-*")) // The snapshot's tables are shared with the live store, so leave them intact.
 			must(t, a.Start(ctx))
 			if said, err := notices(ctx, a); err != nil || !strings.Contains(said, "a snapshot of the history was damaged") {
-				t.Errorf("the first status says %q, %v", said, err)
+				t.Errorf("status does not report the corruption: %q, %v", said, err)
 			}
-			must(t, harness.Until(ctx, "a sound snapshot", func() error {
+			must(t, harness.Until(ctx, "the snapshot to be replaced", func() error {
 				said, err := notices(ctx, a)
 				if err == nil && !strings.Contains(said, "a sound one is in its place") {
-					err = fmt.Errorf("it says %q", said)
+					err = fmt.Errorf("status is %q", said)
 				}
 				return err
 			}))
 			lockstep(t, ctx, a, 0, "wait", "--timeout", "1m")
 		})
 	}
-	for _, n := range c.Nodes[1:] { // they begin with the snapshot
+	for _, n := range c.Nodes[1:] { // These nodes catch up from the snapshot.
 		must(t, n.Start(ctx))
 	}
 	everywhere(t, ctx, c, a)
 }
 
-// TestDamagedQueue: of what a node had not sent when its queue was lost, others get what is on its disk: of
-// several versions the newest, and no deletion. It is in conflict where the committed version was another
-// node's, for it is not known any more that the edit was made from that. Nothing that was committed is lost.
+// A node that loses its queue commits what is on its disk. Intermediate versions and queued
+// deletions are lost, but committed data is not. An edit of another node's version becomes a
+// conflict, because its base is no longer known.
 func TestDamagedQueue(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 3*time.Minute)
@@ -277,7 +278,7 @@ func TestDamagedQueue(t *testing.T) {
 		writeFile(t, n, p, []byte("first"))
 		everywhere(t, ctx, c, n)
 	}
-	must(t, b.Stop(ctx)) // so that its store has the history, which it would get from others otherwise
+	must(t, b.Stop(ctx)) // Flush the history to b's store, so that b does not need to fetch it again.
 	must(t, b.Start(ctx))
 	must(t, a.Kill())
 	for _, v := range []string{"second", "third", "fourth"} {
@@ -297,7 +298,7 @@ func TestDamagedQueue(t *testing.T) {
 	must(t, a.Start(ctx))
 	must(t, b.Start(ctx))
 	if said, err := notices(ctx, b); err != nil || !strings.Contains(said, "index of this disk was damaged") {
-		t.Errorf("the first status says %q, %v", said, err)
+		t.Errorf("status does not report the corruption: %q, %v", said, err)
 	}
 	lockstep(t, ctx, b, 0, "wait", folderName, "--all", "--timeout", "1m")
 	must(t, c.WaitEqual(ctx))

@@ -12,8 +12,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// What a person does with history, on two nodes: who deleted this, what changed, what
-// was in it, bring it back, all without the files being on the disk any more.
+// The history commands work on either node, including for files that have been renamed or
+// deleted.
 func TestHistoryOfFiles(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 90*time.Second)
@@ -37,10 +37,10 @@ func TestHistoryOfFiles(t *testing.T) {
 	everywhere(t, ctx, c, b)
 	head := settled(t, ctx, c).HeadRevision
 
-	// Who deleted this? By the path that it had then, on the node that did not do it.
+	// Node a can find out who deleted the file, under either of its paths.
 	log := versions(t, ctx, a, "moved/gone.txt")
 	if len(log) != 3 || log[0].Action != "delete" || log[0].Node != "b" || log[1].From != "dir/gone.txt" || log[2].Revision > tag.Revision {
-		t.Errorf("log %+v", log)
+		t.Errorf("unexpected log: %+v", log)
 	}
 	if log := versions(t, ctx, a, "dir/gone.txt"); len(log) == 0 || log[0].To != "moved/gone.txt" {
 		t.Errorf("log of the old path %+v", log)
@@ -54,7 +54,7 @@ func TestHistoryOfFiles(t *testing.T) {
 		t.Errorf("diff\n%s", out)
 	}
 	if out := lockstep(t, ctx, b, 0, "diff", at(b, "notes.txt")+"@v1", "@head").Stdout; !strings.HasSuffix(out, "--- a/notes.txt\n+++ b/notes.txt\n@@ -1,2 +1,2 @@\n one\n-two\n+2\n") {
-		t.Errorf("diff of a text\n%s", out)
+		t.Errorf("unexpected text diff:\n%s", out)
 	}
 	if out := lockstep(t, ctx, b, 0, "cat", folderName+":dir/gone.txt@v1").Stdout; out != "was here\n" {
 		t.Errorf("cat %q", out)
@@ -63,23 +63,23 @@ func TestHistoryOfFiles(t *testing.T) {
 		t.Errorf("%s", r.Stderr)
 	}
 
-	// The tree of then, elsewhere; by the node that did not make it.
+	// Restore a's tagged tree on b, outside the folder.
 	dest := filepath.Join(t.TempDir(), "then")
 	lockstep(t, ctx, b, 0, "restore", folderName+"@v1", "--to", dest)
 	got, err := harness.Snapshot(dest)
 	must(t, err)
 	if d := harness.Diff(then, got); len(d) > 0 {
-		t.Errorf("restored: %s", harness.Summary(d))
+		t.Errorf("restored tree differs: %s", harness.Summary(d))
 	}
-	// One file back into the folder: a change like any other.
+	// A file restored into the folder syncs as an ordinary change.
 	lockstep(t, ctx, b, 0, "restore", folderName+":dir/gone.txt@v1", "--to", at(b, "moved")+"/")
 	everywhere(t, ctx, c, b)
 	settled(t, ctx, c)
 	if log := versions(t, ctx, a, "moved/gone.txt"); log[0].Action != "create" || log[0].Mode != "0600" || log[0].Content != hexSum([]byte("was here\n")) {
-		t.Errorf("log %+v", log[0])
+		t.Errorf("unexpected log: %+v", log[0])
 	}
 
-	// A directory that is gone, by a time; the dry run is what is then done.
+	// Roll back a directory that no longer exists. The dry run must predict the result.
 	dry := decode[control.RollbackResult](t, lockstep(t, ctx, a, 0, "rollback", folderName+":dir@v1", "--dry-run", "--json").Stdout)
 	done := decode[control.RollbackResult](t, lockstep(t, ctx, a, 0, "rollback", folderName+":dir@v1", "--json").Stdout)
 	if dry.Changes != 5 || dry.Counts["create"] != 5 || done.Changes != dry.Changes {
@@ -90,6 +90,6 @@ func TestHistoryOfFiles(t *testing.T) {
 	lockstep(t, ctx, a, 1, "cat", folderName+":notes.txt@v1")
 	lockstep(t, ctx, a, 1, "show", folderName+"@3 years ago")
 	if out := lockstep(t, ctx, a, 0, "cat", folderName+":notes.txt@0s ago").Stdout; out != "one\n2\n" {
-		t.Errorf("cat of now: %q", out)
+		t.Errorf("cat at the current time = %q", out)
 	}
 }

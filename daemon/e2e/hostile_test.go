@@ -26,10 +26,10 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// maxHostileRSS is what a daemon may take in bytes whatever others send it.
+// maxHostileRSS is the memory limit, in bytes, for a daemon under attack.
 const maxHostileRSS = 256 << 20
 
-// evil is a member with a key and a place in the cluster, and without good will.
+// attacker is a malicious cluster member with a valid key.
 type evil struct {
 	t       *testing.T
 	key     *transport.Identity
@@ -38,7 +38,7 @@ type evil struct {
 	session id.Session
 	folder  id.Folder
 	seq     id.Sequence
-	serves  map[id.Digest][]byte // manifest nodes, as they are; of anything else it sends lies
+	serves  map[id.Digest][]byte // manifest nodes to serve correctly
 	asked   atomic.Int64
 }
 
@@ -46,7 +46,7 @@ type evil struct {
 func (e *evil) Address(n id.Node) (string, bool) { r, ok := e.members[n]; return r.Address, ok }
 func (e *evil) IsMember(n id.Node) bool          { _, ok := e.members[n]; return ok }
 
-// admitted joins by a token, with a server of its own.
+// newAttacker joins the cluster with a token from n and starts a malicious peer server.
 func admitted(t *testing.T, ctx context.Context, n *harness.Node) *evil {
 	t.Helper()
 	token, err := join.ParseToken(lockstep(t, ctx, n, 0, "invite").Stdout)
@@ -75,8 +75,8 @@ func admitted(t *testing.T, ctx context.Context, n *harness.Node) *evil {
 	return e
 }
 
-// answer serves lies: manifests as they were made up, and for chunks bytes of something else,
-// or what decompresses to gigabytes.
+// serveHTTP serves forged manifests. It answers chunk requests with wrong data or a
+// decompression bomb.
 func (e *evil) answer(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	if r.URL.Path != "/v1/objects" || len(body) < 2 {
@@ -96,7 +96,7 @@ func (e *evil) answer(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// bomb is a gigabyte of zeros, compressed.
+// bomb returns 1 GiB of zeros compressed with zstd.
 var bomb = sync.OnceValue(func() []byte {
 	var b bytes.Buffer
 	z, err := zstd.NewWriter(&b)
@@ -110,7 +110,7 @@ var bomb = sync.OnceValue(func() []byte {
 	return b.Bytes()
 })
 
-// client sends requests to a member.
+// client returns an HTTP client that addresses members by node ID.
 func (e *evil) client() *http.Client {
 	return &http.Client{Timeout: 20 * time.Second, Transport: &http.Transport{DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 		host, _, _ := net.SplitHostPort(addr)
@@ -122,7 +122,7 @@ func (e *evil) client() *http.Client {
 	}}}
 }
 
-// post sends bytes to all honest members, and returns the answers that came.
+// post sends body to all honest members and returns their concatenated responses.
 func (e *evil) post(c *http.Client, path string, body []byte) (out string) {
 	for n := range e.members {
 		if n == e.key.ID() {
@@ -145,7 +145,7 @@ func (e *evil) envelope(lane id.Folder, s id.Sequence) []byte {
 	return enc.BigEndian.AppendUint64(b, uint64(s))
 }
 
-// propose has a command committed.
+// propose submits a command and checks that it gets an outcome.
 func (e *evil) propose(c meta.Command) {
 	e.t.Helper()
 	body, err := meta.EncodeCommand(c)
@@ -168,8 +168,8 @@ func (e *evil) put(path string, x meta.Entry) {
 	}})
 }
 
-// tree makes up a manifest of levels nodes, each of which has the one below it 1,000 times, over
-// 1,000 times the chunk: some kilobytes that stand for any size.
+// forgeManifest builds a manifest in which each level repeats the one below 1,000 times. A few
+// kilobytes can thus describe a file of any size.
 func (e *evil) tree(chunk id.Digest, n uint64, levels int) (root id.Digest, size int64) {
 	for level := range levels {
 		b := []byte{1, byte(level)}
@@ -187,8 +187,8 @@ func (e *evil) tree(chunk id.Digest, n uint64, levels int) (root id.Digest, size
 	return chunk, int64(n)
 }
 
-// TestHostileMember: a member sends whatever it likes, and the others go on: no crash, no byte
-// outside of the folder, bounded memory, and their files still come.
+// A malicious member cannot crash the other nodes, exhaust their memory, write outside the
+// folder or stop them from syncing.
 func TestHostileMember(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 4*time.Minute)
@@ -208,7 +208,7 @@ func TestHostileMember(t *testing.T) {
 	} {
 		e.put(p, liar)
 	}
-	// Valid commands that nobody can carry out, or that lead outside.
+	// These commands are valid, but cannot be installed or point outside the folder.
 	e.put("liar", liar)
 	e.put("out", meta.Entry{Kind: meta.Symlink, Target: filepath.Dir(a.Tree)})
 	e.put("out/outside", liar)
@@ -224,7 +224,7 @@ func TestHostileMember(t *testing.T) {
 	e.put("tiny-chunks", meta.Entry{Kind: meta.File, Size: size, Content: root, Manifest: root})
 	e.put("wrong-sum", meta.Entry{Kind: meta.File, Size: size - 1, Content: root, Manifest: root})
 
-	// All at once: bombs, the largest bodies, requests that nobody reads the answers of.
+	// Flood the nodes with oversized and malformed requests while they sync.
 	var floods sync.WaitGroup
 	big := append(e.envelope(e.folder, e.seq+1), make([]byte, 16<<20)...)
 	beat := []byte(`{"folders":[{}` + strings.Repeat(",{}", 340_000) + `]}`)
@@ -239,7 +239,7 @@ func TestHostileMember(t *testing.T) {
 	cross(t, ctx, a, b, 10)
 	floods.Wait()
 	if e.asked.Load() == 0 {
-		t.Error("nobody asked the hostile member for anything")
+		t.Error("no node requested objects from the attacker")
 	}
 	for i, n := range c.Nodes {
 		unharmed(t, n, pids[i])
@@ -248,20 +248,20 @@ func TestHostileMember(t *testing.T) {
 		}
 		for _, p := range []string{"liar", "huge", "one", "tiny-chunks", "wrong-sum"} {
 			if st, err := os.Lstat(at(n, p)); err == nil {
-				t.Errorf("%s has %s of %d bytes", n.Name, p, st.Size())
+				t.Errorf("%s installed forged file %s (%d bytes)", n.Name, p, st.Size())
 			}
 		}
 	}
 }
 
-// cross has n files go from a to b and as many back.
+// exchangeFiles syncs n files in each direction between a and b.
 func cross(t *testing.T, ctx context.Context, a, b *harness.Node, n int) {
 	t.Helper()
 	for i := range n {
 		writeFile(t, a, fmt.Sprint("a", i), []byte("of a"))
 		writeFile(t, b, fmt.Sprint("b", i), []byte("of b"))
 	}
-	must(t, harness.Until(ctx, "the files of the others", func() error {
+	must(t, harness.Until(ctx, "files to sync in both directions", func() error {
 		for i := range n {
 			for from, to := range map[string]*harness.Node{"a": b, "b": a} {
 				if got, err := os.ReadFile(at(to, fmt.Sprint(from, i))); err != nil || string(got) != "of "+from {
@@ -273,7 +273,8 @@ func cross(t *testing.T, ctx context.Context, a, b *harness.Node, n int) {
 	}))
 }
 
-// unharmed: the daemon is the one that was started, and took no more than it may.
+// checkSurvived checks that n's daemon is still process pid and has stayed within
+// maxHostileRSS.
 func unharmed(t *testing.T, n *harness.Node, pid int) {
 	t.Helper()
 	u, err := n.Usage()
@@ -283,6 +284,6 @@ func unharmed(t *testing.T, n *harness.Node, pid int) {
 		t.Errorf("%s: peak RSS %d MiB", n.Name, u.PeakRSS>>20)
 	}
 	if n.PID() != pid || !n.Running() {
-		t.Errorf("%s has ended", n.Name)
+		t.Errorf("%s has exited", n.Name)
 	}
 }

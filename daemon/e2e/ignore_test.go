@@ -9,8 +9,8 @@ import (
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
-// Ignored files stay on their node through rules that arrive, a directory that others
-// delete, kill -9, `folder forget` and rules that go; `status --ignored` lists them with their rules.
+// Ignored files survive rule changes, deletion of their directory by a peer, a kill and `folder
+// forget`. `status --ignored` lists them with the matching rule.
 func TestIgnoreRules(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 90*time.Second)
@@ -27,7 +27,7 @@ func TestIgnoreRules(t *testing.T) {
 	here := func(n string, want bool) {
 		t.Helper()
 		if _, err := os.Lstat(n); os.IsNotExist(err) == want {
-			t.Errorf("%s: %v, want it there: %v", n, err, want)
+			t.Errorf("lstat %s: %v; want exists = %v", n, err, want)
 		}
 	}
 	here(at(a, "b.c"), true)
@@ -46,9 +46,9 @@ func TestIgnoreRules(t *testing.T) {
 	lockstep(t, ctx, b, 0, "wait", folderName, "--all")
 	here(at(b, "src/main.c"), false)
 	here(at(b, "src/b.o"), true)
-	here(at(a, "src"), false) // it did not come back for what is ignored
-	// What is tracked stays so under a new rule, until it is forgotten: then it is
-	// everybody's own.
+	here(at(a, "src"), false) // An ignored file must not resurrect its directory.
+	// A tracked file keeps syncing under a new rule until it is forgotten. After that each node
+	// has an independent copy.
 	writeFile(t, a, ignore.Name, []byte("*.o\nmodules/\n/b.c\n"))
 	writeFile(t, a, "b.c", []byte("still synced"))
 	lockstep(t, ctx, a, 0, "wait", folderName, "--all")
@@ -64,7 +64,7 @@ func TestIgnoreRules(t *testing.T) {
 		t.Errorf("log: %q", r.Stdout)
 	}
 
-	writeFile(t, a, "b.c", []byte("b's own")) // else both sides' would be new
+	writeFile(t, a, "b.c", []byte("b's own")) // Avoid a conflict when the file is tracked again.
 	must(t, os.Remove(at(b, ignore.Name)))
 	lockstep(t, ctx, b, 0, "wait", folderName, "--all")
 	here(at(a, "src/b.o"), true)

@@ -13,7 +13,8 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// heaviest is as many changes of numbered names in dir as one commit may have, from that number on.
+// maxChanges returns as many copies of a change as fit in one commit. Their paths are
+// zero-padded numbers in dir, starting at from.
 func heaviest(dir string, length, from int, like meta.Change) (all []meta.Change) {
 	for weight := 0; ; {
 		like.Path = id.Path(fmt.Sprintf("%s/%0*d", dir, length, from+len(all)))
@@ -24,13 +25,14 @@ func heaviest(dir string, length, from int, like meta.Change) (all []meta.Change
 	}
 }
 
-// next is the member's next proposal, of these changes. It acknowledges no outcome.
+// nextCommit encodes changes as the attacker's next proposal. It does not acknowledge earlier
+// outcomes.
 func (e *evil) next(changes []meta.Change) []byte {
 	e.t.Helper()
 	return e.nextOf(meta.CommitCmd{Folder: e.folder, Origin: meta.OriginEdit, Changes: changes})
 }
 
-// nextOf is next for any command of the folder.
+// nextProposal is like nextCommit but takes any folder command.
 func (e *evil) nextOf(c meta.Command) []byte {
 	e.t.Helper()
 	body, err := meta.EncodeCommand(c)
@@ -39,16 +41,17 @@ func (e *evil) nextOf(c meta.Command) []byte {
 	return append(e.envelope(e.folder, e.seq), body.Marshal()...)
 }
 
-// Fields of an answer, in msgpack: answered is in that to a proposal that was applied, reason in one that says why it was refused.
+// These msgpack keys identify the response to an applied proposal and to a rejected one.
 const answered, reason = "\xa8sequence", "\xa6reason"
 
-// insist sends a proposal until the answer has these words: it may take longer than a request.
+// proposeUntil resends a proposal until the response contains want, since applying it may
+// outlast a request.
 func (e *evil) insist(ctx context.Context, proposal []byte, words string) {
 	e.t.Helper()
 	cl := e.client()
 	cl.Timeout = 2 * time.Minute
 	defer cl.CloseIdleConnections()
-	must(e.t, harness.Until(ctx, "the answer", func() error {
+	must(e.t, harness.Until(ctx, "the expected response", func() error {
 		if got := e.post(cl, "/v1/propose", proposal); !strings.Contains(got, words) || words != reason && strings.Contains(got, reason) {
 			return fmt.Errorf("%.300q", got)
 		}
@@ -56,8 +59,8 @@ func (e *evil) insist(ctx context.Context, proposal []byte, words string) {
 	}))
 }
 
-// TestHostileLargest: the heaviest commits that a member can have committed, each change of them in conflict, and
-// sent again and again, take no daemon's memory, and the files of the others still come. Heavier ones are refused.
+// Maximum-size commits, even if they conflict on every path and are replayed, neither exhaust
+// memory nor stop syncing. Larger commits are rejected.
 func TestHostileLargest(t *testing.T) {
 	long(t)
 	file := meta.Change{Op: meta.OpPut, Mask: meta.FieldsAll, Entry: meta.Entry{Kind: meta.File, Mode: 0o644, Content: id.Sum(nil)}}
@@ -67,11 +70,11 @@ func TestHostileLargest(t *testing.T) {
 	for _, shape := range []struct {
 		name, dir       string
 		length, commits int
-		rounds          []meta.Change // each by a member who has not heard of those before
+		rounds          []meta.Change // each sent by a new member, so that it conflicts with the earlier ones
 	}{
 		{"short names", "f", 6, 1, clash},
 		{"long names", "f", 200, 1, clash},
-		{"names that are cut to one", "f", 250, 1, clash},
+		{"names that collide when truncated", "f", 250, 1, clash},
 		{"long paths", deep, 6, 1, clash},
 		{"240,000 files", "f", 6, 4, clash[:2]},
 	} {
@@ -117,12 +120,12 @@ func TestHostileLargest(t *testing.T) {
 			must(t, b.Start(ctx))
 			pids[1] = b.PID()
 			settled(t, ctx, c)
-			check("started again")
+			check("restarted")
 		})
 	}
 }
 
-// TestHostileAmplified: small messages that would have a state machine hold many times their weight take no daemon's memory.
+// Small proposals that expand greatly inside the state machine must not exhaust memory.
 func TestHostileAmplified(t *testing.T) {
 	long(t)
 	link := meta.Change{Op: meta.OpPut, Mask: meta.FieldsAll, Entry: meta.Entry{Kind: meta.Symlink, Target: "x"}}
@@ -130,7 +133,8 @@ func TestHostileAmplified(t *testing.T) {
 	at := func(c meta.Change, p string) meta.Change { c.Path = id.Path(p); return c }
 	stays := meta.Change{Op: meta.OpMove, From: "x", Path: "x"}
 	far := id.Path("g" + strings.Repeat("/"+strings.Repeat("d", 250), 15))
-	// unheard makes outcomes that are as large as can be, and returns changes that are built on all of them.
+	// unacknowledged creates maximum-size outcomes and returns changes that depend on all of
+	// them.
 	unheard := func(ctx context.Context, e *evil) (built []meta.Change) {
 		for i := range 30 {
 			e.insist(ctx, e.next(heaviest("none", 6, 0, gone)), answered)
@@ -143,10 +147,10 @@ func TestHostileAmplified(t *testing.T) {
 		"outcomes that are never acknowledged": func(ctx context.Context, e *evil) {
 			e.insist(ctx, e.next(unheard(ctx, e)), answered)
 		},
-		"with a directory that is deleted again and again": func(ctx context.Context, e *evil) {
+		"directory deleted repeatedly": func(ctx context.Context, e *evil) {
 			e.insist(ctx, e.next(append(unheard(ctx, e), slices.Repeat([]meta.Change{at(gone, "d")}, 60_000)...)), answered)
 		},
-		"a directory moved to and fro": func(ctx context.Context, e *evil) {
+		"directory moved back and forth": func(ctx context.Context, e *evil) {
 			e.insist(ctx, e.next(slices.Repeat([]meta.Change{{Op: meta.OpMove, From: "d", Path: "e"}, {Op: meta.OpMove, From: "e", Path: "d"}}, 30_000)), answered)
 		},
 		"deep paths": func(ctx context.Context, e *evil) {

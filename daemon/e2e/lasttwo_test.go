@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestLastTwoSwitchedOffTogether: what two people do at the end of a day does not keep the
-// cluster from going on the next.
+// If the last two running voters shut down simultaneously, they can commit again after they
+// restart.
 func TestLastTwoSwitchedOffTogether(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 3*time.Minute)
@@ -25,7 +25,7 @@ func TestLastTwoSwitchedOffTogether(t *testing.T) {
 	for _, n := range c.Nodes[:2] {
 		must(t, n.Start(ctx))
 	}
-	writeFile(t, c.Nodes[0], "of the next day", []byte("1"))
+	writeFile(t, c.Nodes[0], "after restart", []byte("1"))
 	lockstep(t, ctx, c.Nodes[0], 0, "wait", folderName, "--timeout", "1m")
 	must(t, c.Nodes[2].Start(ctx))
 	everywhere(t, ctx, c, c.Nodes[0])

@@ -22,13 +22,13 @@ import (
 // folderName is the folder that test clusters share.
 const folderName = "docs"
 
-// binary is the program under test.
+// binary is the path of the lockstep executable under test.
 var binary string
 
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if f := flag.Lookup("test.parallel"); f.Value.String() == f.DefValue {
-		// They mostly wait: for elections, deadlines, retries.
+		// The tests spend much of their time waiting for elections and timeouts.
 		if err := flag.Set(f.Name, strconv.Itoa(2*runtime.GOMAXPROCS(0))); err != nil {
 			panic(err)
 		}
@@ -45,7 +45,7 @@ func TestMain(m *testing.M) {
 		defer os.RemoveAll(dir)
 		binary = filepath.Join(dir, "lockstep")
 		build := exec.Command("go", "build", "-o", binary, "../../cli/lockstep")
-		build.Env = append(os.Environ(), "CGO_ENABLED=0") // static, as it is given out: the loader's reads are not ours to fail
+		build.Env = append(os.Environ(), "CGO_ENABLED=0") // Link statically so that injected read errors cannot hit the dynamic loader.
 		if out, err := build.CombinedOutput(); err != nil {
 			fmt.Fprintf(os.Stderr, "build lockstep: %v\n%s", err, out)
 			return 1
@@ -54,7 +54,6 @@ func TestMain(m *testing.M) {
 	}())
 }
 
-// long skips, loudly, what takes minutes or root.
 func long(t *testing.T) {
 	t.Helper()
 	if os.Getenv("LOCKSTEP_LONG") == "" {
@@ -62,7 +61,7 @@ func long(t *testing.T) {
 	}
 }
 
-// envInt returns a number from the environment.
+// envInt returns the positive integer in an environment variable, or def if it is unset.
 func envInt(t *testing.T, name string, def int) int {
 	t.Helper()
 	s := os.Getenv(name)
@@ -71,12 +70,12 @@ func envInt(t *testing.T, name string, def int) int {
 	}
 	n, err := strconv.Atoi(s)
 	if err != nil || n < 1 {
-		t.Fatalf("%s=%q: want a number", name, s)
+		t.Fatalf("%s=%q: want a positive integer", name, s)
 	}
 	return n
 }
 
-// within is the context of a test that may take so long.
+// testContext returns a context that is cancelled after d or when the test finishes.
 func within(t *testing.T, d time.Duration) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), d)
@@ -84,8 +83,8 @@ func within(t *testing.T, d time.Duration) context.Context {
 	return ctx
 }
 
-// newCluster makes an empty cluster that ends with the test. When the test fails,
-// the logs' ends are shown.
+// newCluster returns an empty cluster that is removed when the test finishes. If the test
+// fails, it prints the end of each node's log.
 func newCluster(t *testing.T, change ...func(*harness.Options)) *harness.Cluster {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "lockstep-e2e-")
@@ -106,12 +105,12 @@ func newCluster(t *testing.T, change ...func(*harness.Options)) *harness.Cluster
 		}
 		if t.Failed() {
 			for _, n := range c.Nodes {
-				t.Logf("the log of %s ends with:\n%s", n.Name, n.Tail(30))
+				t.Logf("log tail of %s:\n%s", n.Name, n.Tail(30))
 			}
 			if keep := os.Getenv("LOCKSTEP_KEEP"); keep != "" {
 				to := filepath.Join(keep, strings.ReplaceAll(t.Name(), "/", "_"))
 				if err := os.Rename(dir, to); err == nil {
-					t.Logf("kept in %s", to)
+					t.Logf("cluster directory saved as %s", to)
 					return
 				}
 			}
@@ -126,8 +125,8 @@ func newCluster(t *testing.T, change ...func(*harness.Options)) *harness.Cluster
 	return c
 }
 
-// shared returns a cluster of n nodes a, b, c … that share their trees, with three
-// voters where there are three.
+// startCluster starts n nodes named a, b, c and so on that sync the test folder. With three or
+// more nodes it waits for three voters. With fewer, a is the only voter.
 func shared(t *testing.T, ctx context.Context, n int, change ...func(*harness.Options)) *harness.Cluster {
 	t.Helper()
 	c := newCluster(t, change...)
@@ -150,7 +149,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// writeFile writes below a node's tree, as a user's program does.
+// writeFile writes a file in n's tree, creating parent directories as needed.
 func writeFile(t *testing.T, n *harness.Node, path string, content []byte) {
 	t.Helper()
 	full := at(n, path)
@@ -160,7 +159,7 @@ func writeFile(t *testing.T, n *harness.Node, path string, content []byte) {
 
 func at(n *harness.Node, path string) string { return filepath.Join(n.Tree, filepath.FromSlash(path)) }
 
-// snapshot walks a node's tree.
+// snapshot returns the current contents of n's tree.
 func snapshot(t *testing.T, n *harness.Node) harness.Tree {
 	t.Helper()
 	tree, err := harness.Snapshot(n.Tree)
@@ -168,25 +167,24 @@ func snapshot(t *testing.T, n *harness.Node) harness.Tree {
 	return tree
 }
 
-// everywhere waits until all disks hold what n's disk holds now.
+// waitSynced waits until every node's tree equals the current tree of n.
 func everywhere(t *testing.T, ctx context.Context, c *harness.Cluster, n *harness.Node) {
 	t.Helper()
 	must(t, harness.WaitTree(ctx, snapshot(t, n), c.Nodes...))
 }
 
-// settled waits until each running node's disk is at one head with nothing left
-// to do, and returns it. What status says is of use for waiting only; what is
-// checked are the disks.
+// waitIdle waits until all nodes report the same head and no pending work, and returns the
+// first node's status. It does not compare the trees.
 func settled(t *testing.T, ctx context.Context, c *harness.Cluster) (head control.FolderStatus) {
 	t.Helper()
-	must(t, harness.Until(ctx, "one head everywhere", func() (err error) {
+	must(t, harness.Until(ctx, "all nodes to be idle at the same head", func() (err error) {
 		head, err = oneHead(ctx, c)
 		return err
 	}))
 	return head
 }
 
-// leads waits until one of the nodes leads.
+// waitLeader waits until the cluster has a leader and returns it.
 func leads(t *testing.T, ctx context.Context, c *harness.Cluster) (leader *harness.Node) {
 	t.Helper()
 	must(t, harness.Until(ctx, "a leader", func() error {
@@ -198,7 +196,8 @@ func leads(t *testing.T, ctx context.Context, c *harness.Cluster) (leader *harne
 	return leader
 }
 
-// oneHead returns the head if all nodes say that they have it and nothing left to do.
+// commonHead returns the first node's folder status, or an error unless all nodes are idle at
+// the same head.
 func oneHead(ctx context.Context, c *harness.Cluster) (head control.FolderStatus, err error) {
 	for _, n := range c.Nodes {
 		f, err := n.Folder(ctx, folderName)
@@ -219,13 +218,13 @@ func oneHead(ctx context.Context, c *harness.Cluster) (head control.FolderStatus
 	return head, nil
 }
 
-// lockstep runs a command on a node and checks its exit code. A machine may stand still for so long that
-// `wait --all` takes others for offline: that is repeated.
+// lockstep runs a command on n and checks its exit code. It retries `wait` once if a peer
+// appeared to go offline, which can happen when the test machine stalls.
 func lockstep(t *testing.T, ctx context.Context, n *harness.Node, code int, args ...string) harness.Result {
 	t.Helper()
 	r, err := n.Run(ctx, args...)
 	if err == nil && r.Code == 0 && args[0] == "wait" && strings.Contains(r.Stderr, "went offline meanwhile") {
-		t.Logf("once more, for %s", r.Stderr)
+		t.Logf("retrying after: %s", r.Stderr)
 		r, err = n.Run(ctx, args...)
 	}
 	if err != nil {
@@ -257,5 +256,5 @@ func decode[T any](t *testing.T, s string) (v T) {
 	return v
 }
 
-// hexSum is how a content is shown by `log --json`.
+// hexSum returns the content hash in the form printed by `log --json`.
 func hexSum(content []byte) string { return fmt.Sprintf("%x", harness.Sum(content)) }

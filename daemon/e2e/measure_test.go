@@ -18,18 +18,18 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// The measurements of docs/performance.md. They print a table and JSON lines, and
-// fail where an acceptance bound is missed. Set LOCKSTEP_MEASURE to a file to have
-// the JSON lines appended there.
+// The tests in this file produce the figures in docs/performance.md. They print a table and
+// JSON lines, and fail if a target is missed. Set LOCKSTEP_MEASURE to append the JSON lines to
+// a file.
 
-// Bounds of the acceptance.
+// Performance targets.
 const (
-	maxRSS        = 250 << 20             // peak of each daemon, throughout
-	maxInsertPart = 0.01                  // of the file, on the wire, for one byte inserted
+	maxRSS        = 250 << 20             // peak for each daemon
+	maxInsertPart = 0.01                  // fraction of a file transferred after a one-byte insertion
 	maxLatency    = 60 * time.Millisecond // median, one new 4 KiB file
 )
 
-// figures collects what a measurement prints.
+// report collects the results of a measurement.
 type figures struct {
 	t    *testing.T
 	rows [][2]string
@@ -62,7 +62,7 @@ func (f *figures) print() {
 	f.t.Logf("\n%s", sb.String())
 }
 
-// peaks adds each daemon's peak RSS, and checks the bound.
+// addPeakRSS records each daemon's peak RSS and checks it against maxRSS.
 func (f *figures) peaks(c *harness.Cluster) {
 	f.t.Helper()
 	for _, n := range c.Nodes {
@@ -84,10 +84,10 @@ func median[T int64 | float64 | time.Duration](v []T) T {
 	return (s[len(s)/2-1] + s[len(s)/2]) / 2
 }
 
-// direct leaves the proxies out: their copying would be measured too.
+// withoutProxies disables the proxies and most logging, which would distort measurements.
 func direct(o *harness.Options) { o.Direct, o.LogLevel = true, "warn" }
 
-// cpu is the CPU time of all daemons of c so far.
+// clusterCPU returns the total CPU time used by the daemons of c.
 func cpu(t *testing.T, c *harness.Cluster) (sum time.Duration) {
 	t.Helper()
 	for _, n := range c.Nodes {
@@ -98,9 +98,8 @@ func cpu(t *testing.T, c *harness.Cluster) (sum time.Duration) {
 	return sum
 }
 
-// await waits until each node's status says that the head is on its disk, with as
-// many files as wanted: polling by walking trees would be measured too. The disks
-// are compared afterwards.
+// waitFileCount waits until every node reports that it is idle with the given number of files.
+// It polls status, because walking the trees would distort the measurement.
 func await(ctx context.Context, c *harness.Cluster, files uint64) error {
 	for _, n := range c.Nodes {
 		for {
@@ -118,7 +117,7 @@ func await(ctx context.Context, c *harness.Cluster, files uint64) error {
 	return nil
 }
 
-// sourceTree is the Go distribution's src.
+// sourceTree returns the path of $GOROOT/src.
 func sourceTree(t *testing.T) string {
 	t.Helper()
 	out, err := exec.Command("go", "env", "GOROOT").Output()
@@ -126,8 +125,8 @@ func sourceTree(t *testing.T) string {
 	return filepath.Join(strings.TrimSpace(string(out)), "src")
 }
 
-// TestMeasureSourceTree: the Go distribution's src in one node's folder, until it
-// is on all three disks; interleaved with `cp -a` and `sync` of the same tree.
+// TestMeasureSourceTree measures syncing $GOROOT/src to two peers. Runs alternate with `cp -a`
+// and `sync` of the same tree as a baseline.
 func TestMeasureSourceTree(t *testing.T) {
 	long(t)
 	src := sourceTree(t)
@@ -144,8 +143,8 @@ func TestMeasureSourceTree(t *testing.T) {
 		t.Run(fmt.Sprint("run ", run+1), func(t *testing.T) {
 			ctx := within(t, 10*time.Minute)
 			c := shared(t, ctx, 3, direct)
-			// The tree is put there by a rename, whole, so that what is measured is the
-			// syncing and not the copying into the folder.
+			// Move the tree into the folder with one rename, so that copying it is not
+			// measured.
 			staged := filepath.Join(filepath.Dir(c.Nodes[0].Tree), "staged")
 			out, err := exec.Command("cp", "-a", src, staged).CombinedOutput()
 			if err != nil {
@@ -164,7 +163,7 @@ func TestMeasureSourceTree(t *testing.T) {
 				sent += float64(f.WireBytesSent)
 			}
 			wire = append(wire, sent)
-			// The disks, in bytes, modes and mtimes of files.
+			// Verify the contents, modes and modification times.
 			want := harness.Tree{"src": {Kind: "dir", Mode: snapshot(t, c.Nodes[0])["src"].Mode}}
 			for p, e := range tree {
 				want["src/"+p] = e
@@ -200,9 +199,8 @@ func copyWithCP(t *testing.T, src string) (wall, cpu float64) {
 	return time.Since(begin).Seconds(), (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds()
 }
 
-// TestMeasureText: the Go distribution's src as one file, to three readers that share
-// it: bytes sent and CPU, where the links are fast, and where each connection has 512 KiB
-// a second.
+// TestMeasureText measures the traffic and CPU time needed to sync a tar archive of $GOROOT/src
+// to three peers, both unthrottled and at 512 KiB/s per connection.
 func TestMeasureText(t *testing.T) {
 	long(t)
 	t.Run("fast links", func(t *testing.T) { measureText(t, 0, direct) })
@@ -247,7 +245,8 @@ func measureText(t *testing.T, limit int64, opts ...func(*harness.Options)) {
 	fig.print()
 }
 
-// TestMeasureInsertion: a 1 GiB random file, then one byte inserted at its start.
+// TestMeasureInsertion measures syncing a 1 GiB random file and then a one-byte insertion at
+// its start.
 func TestMeasureInsertion(t *testing.T) {
 	long(t)
 	const size = 1 << 30
@@ -281,7 +280,7 @@ func TestMeasureInsertion(t *testing.T) {
 	rev := settled(t, ctx, c).HeadRevision
 	begin, used = time.Now(), cpu(t, c)
 	must(t, os.Rename(staged, at(a, "big")))
-	for _, n := range c.Nodes { // each of them: one that has not heard of it says that all is done
+	for _, n := range c.Nodes { // A node that has not seen the new revision yet would report itself idle.
 		must(t, harness.Until(ctx, "the next revision", func() error {
 			f, err := n.Folder(ctx, folderName)
 			if err == nil && f.HeadRevision <= rev {
@@ -308,7 +307,8 @@ func TestMeasureInsertion(t *testing.T) {
 	fig.print()
 }
 
-// writeRandom writes size bytes of r, or random ones, and syncs them.
+// writeRandom writes size bytes from r to path and fsyncs the file. If r is nil, it writes
+// random bytes.
 func writeRandom(path string, r io.Reader, size int64) error {
 	if r == nil {
 		r = rand.Reader
@@ -326,7 +326,7 @@ func writeRandom(path string, r io.Reader, size int64) error {
 	return f.Close()
 }
 
-// TestMeasureLargeFile: 12 GiB, partly sparse, between two nodes: peak RSS.
+// TestMeasureLargeFile measures peak RSS while syncing a sparse 12 GiB file.
 func TestMeasureLargeFile(t *testing.T) {
 	long(t)
 	const (
@@ -362,9 +362,8 @@ func TestMeasureLargeFile(t *testing.T) {
 	fig.print()
 }
 
-// TestMeasureLatency: one new 4 KiB file in the synced source tree, until it is
-// visible with the right content on another node that is a voter and not the
-// leader; 20 trials.
+// TestMeasureLatency measures how long a new 4 KiB file in a large folder takes to appear on a
+// follower.
 func TestMeasureLatency(t *testing.T) {
 	long(t)
 	const trials = 20
@@ -380,7 +379,7 @@ func TestMeasureLatency(t *testing.T) {
 	must(t, await(ctx, c, files))
 	must(t, c.WaitVoters(ctx, 3))
 	leader := c.Leader(ctx)
-	var reader, author *harness.Node // a follower reads; the leader's and the other's writes take turns
+	var reader, author *harness.Node // the two followers
 	for _, n := range c.Nodes {
 		if n != leader {
 			author, reader = reader, n
@@ -405,7 +404,7 @@ func TestMeasureLatency(t *testing.T) {
 					break
 				}
 				if time.Since(begin) > 30*time.Second {
-					t.Fatalf("trial %d: not there after %s", i, time.Since(begin))
+					t.Fatalf("trial %d: file still missing after %s", i, time.Since(begin))
 				}
 				time.Sleep(200 * time.Microsecond) // the resolution of the measurement
 			}

@@ -14,7 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// members waits until n sees these members in these roles.
+// waitRoles waits until n lists exactly the given members and roles.
 func members(t *testing.T, ctx context.Context, n *harness.Node, want map[string]string) {
 	t.Helper()
 	must(t, harness.Until(ctx, fmt.Sprintf("the members of %s to be %v", n.Name, want), func() error {
@@ -33,9 +33,9 @@ func members(t *testing.T, ctx context.Context, n *harness.Node, want map[string
 	}))
 }
 
-// A machine that is removed is shut out at once, knows it, keeps its files, and what
-// is written on it stays there; its unused tokens are void. The one that held the only
-// vote hands it over first.
+// A removed node loses access immediately and reports its removal. It keeps its files, its
+// later edits do not sync, and its unused tokens are revoked. If it is the only voter, it
+// transfers its vote first.
 func TestRemovedNodeIsShutOut(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 2*time.Minute)
@@ -47,7 +47,7 @@ func TestRemovedNodeIsShutOut(t *testing.T) {
 	refused(t, ctx, a, 2, []string{"this node itself"}, "node", "rm", "a")
 	refused(t, ctx, a, 1, []string{"no node", "node ls"}, "node", "rm", "nobody")
 
-	// a has the only vote.
+	// Node a is the only voter.
 	r := lockstep(t, ctx, b, 0, "node", "rm", "a", "--dry-run")
 	if !strings.Contains(r.Stdout, "would be removed") {
 		t.Errorf("dry run: %q", r.Stdout)
@@ -56,7 +56,7 @@ func TestRemovedNodeIsShutOut(t *testing.T) {
 	lockstep(t, ctx, b, 0, "node", "rm", "a")
 	members(t, ctx, b, map[string]string{"b": "voter"})
 
-	must(t, harness.Until(ctx, "a to know that it was removed", func() error {
+	must(t, harness.Until(ctx, "a to report its removal", func() error {
 		st, err := a.Client().Status(ctx, control.StatusRequest{})
 		if err == nil && !strings.Contains(st.Cluster.Notice, "not a member") {
 			err = fmt.Errorf("notice %q", st.Cluster.Notice)
@@ -67,13 +67,13 @@ func TestRemovedNodeIsShutOut(t *testing.T) {
 	writeFile(t, b, "y", []byte("2"))
 	lockstep(t, ctx, b, 0, "wait", folderName, "--all")
 	if got := snapshot(t, b); len(got) != 2 {
-		t.Errorf("on the one that is left: %v", got)
+		t.Errorf("remaining node has %v, want x and y", got)
 	}
 	if got := snapshot(t, a); len(got) != 2 || got["late"].Size == 0 || got["x"].Size == 0 {
-		t.Errorf("on the removed one: %v", got)
+		t.Errorf("removed node has %v, want x and late", got)
 	}
 
-	// Whoever holds the removed machine holds its tokens.
+	// Tokens issued by the removed node must no longer work.
 	d, err := c.New("d")
 	must(t, err)
 	refused(t, ctx, d, 1, nil, "join", token, "--name", "d", "--listen", "127.0.0.1:0")
@@ -82,8 +82,7 @@ func TestRemovedNodeIsShutOut(t *testing.T) {
 	members(t, ctx, b, map[string]string{"b": "voter"})
 }
 
-// A voter that is gone for good is removed by the others; should it come back, it hears
-// from nobody that it was removed, but sees that everybody refuses it.
+// A voter that was removed while offline infers its removal from being refused by every peer.
 func TestRemovedWhileAway(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 2*time.Minute)
@@ -94,7 +93,7 @@ func TestRemovedWhileAway(t *testing.T) {
 	everywhere(t, ctx, c, gone)
 	must(t, gone.Kill())
 	lockstep(t, ctx, a, 0, "node", "rm", gone.Name)
-	must(t, harness.Until(ctx, "one of the two to vote", func() error { // the one that leads
+	must(t, harness.Until(ctx, "one voter and one learner", func() error {
 		m, err := b.Client().Nodes(ctx)
 		if err == nil && (len(m) != 2 || m[0].Role == m[1].Role) {
 			err = fmt.Errorf("%+v", m)
@@ -102,7 +101,7 @@ func TestRemovedWhileAway(t *testing.T) {
 		return err
 	}))
 	must(t, gone.Start(ctx))
-	must(t, harness.Until(ctx, "the removed node to know it", func() error {
+	must(t, harness.Until(ctx, "the removed node to report its removal", func() error {
 		st, err := gone.Client().Status(ctx, control.StatusRequest{})
 		if err == nil && !strings.Contains(st.Cluster.Notice, "not a member") {
 			err = fmt.Errorf("notice %q", st.Cluster.Notice)
@@ -116,8 +115,8 @@ func TestRemovedWhileAway(t *testing.T) {
 	}
 }
 
-// One of three voters is off when another is removed: the two that were left could
-// commit nothing, so the one that is off loses its vote first.
+// Removing one of three voters while another is offline would lose the quorum, so the offline
+// voter is demoted first.
 func TestRemovedWhileAnotherIsAway(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 2*time.Minute)
@@ -136,7 +135,7 @@ func TestRemovedWhileAnotherIsAway(t *testing.T) {
 		nodes, err := out.Client().Nodes(ctx)
 		for _, m := range nodes {
 			if m.Name == off.Name && m.Online {
-				err = fmt.Errorf("it is online")
+				err = fmt.Errorf("still online")
 			}
 		}
 		return err
@@ -149,7 +148,7 @@ func TestRemovedWhileAnotherIsAway(t *testing.T) {
 	must(t, harness.WaitTree(ctx, snapshot(t, leader), off))
 }
 
-// Votes go where the user wants them, without a moment that could stop commits.
+// The user can move votes and leadership between nodes without losing the quorum.
 func TestPromoteDemoteAndTransfer(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 2*time.Minute)
@@ -170,22 +169,23 @@ func TestPromoteDemoteAndTransfer(t *testing.T) {
 	want := map[string]string{"a": "voter", "b": "voter", "c": "voter", "d": "voter", voter.Name: "learner"}
 	members(t, ctx, a, want)
 	members(t, ctx, d, want)
-	// There are four, so it may vote but does not: an even number never votes.
+	// The node becomes eligible but stays a learner, because the number of voters must be odd.
 	r := lockstep(t, ctx, a, 0, "node", "promote", voter.Name)
 	if !strings.Contains(r.Stdout, "will vote once") {
-		t.Errorf("promoted beyond an odd number: %q", r.Stdout)
+		t.Errorf("promoting a fourth voter printed %q", r.Stdout)
 	}
 	leader := leads(t, ctx, c)
 	refused(t, ctx, voter, 1, []string{"does not lead", leader.Name + " leads"}, "node", "transfer-leadership")
 	r = lockstep(t, ctx, leader, 0, "node", "transfer-leadership")
 	if strings.HasPrefix(r.Stdout, leader.Name+" ") || !strings.HasSuffix(r.Stdout, " leads\n") {
-		t.Errorf("transferred: %q", r.Stdout)
+		t.Errorf("transfer-leadership printed %q", r.Stdout)
 	}
 	writeFile(t, leader, "x", []byte("1"))
 	everywhere(t, ctx, c, leader)
 }
 
-// A member that keeps a part of the folder does not stand for one that has all of it.
+// A member that syncs only part of a folder does not count as a replica when another member is
+// removed.
 func TestRemoveTheOnlyWholeOne(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, time.Minute)
@@ -199,19 +199,18 @@ func TestRemoveTheOnlyWholeOne(t *testing.T) {
 		return decode[control.NodeRemoveResult](t, lockstep(t, ctx, b, 0, "node", "rm", "a", "--dry-run", "--json").Stdout).Only
 	}
 	if got := only(); len(got) != 0 {
-		t.Errorf("both have all: only on a: %v\n%s\n%s", got, lockstep(t, ctx, b, 0, "status", "--json").Stdout, lockstep(t, ctx, a, 0, "status", "--json").Stdout)
+		t.Errorf("b has a full copy, but folders %v are reported as only on a\n%s\n%s", got, lockstep(t, ctx, b, 0, "status", "--json").Stdout, lockstep(t, ctx, a, 0, "status", "--json").Stdout)
 	}
 	lockstep(t, ctx, b, 0, "folder", "set", folderName, "only=/docs")
 	lockstep(t, ctx, a, 0, "wait", folderName, "--all")
 	if got := only(); len(got) != 1 || got[0] != folderName {
-		t.Errorf("b keeps a part: only on a: %v", got)
+		t.Errorf("folders only on a = %v, want the folder that b syncs partially", got)
 	}
 	refused(t, ctx, b, 1, []string{folderName, "--force"}, "node", "rm", "a")
 }
 
-// A machine that was off while the only one that it knew was replaced refuses the new
-// one, which it does not know. That one is the cluster, and does not take itself for
-// removed.
+// A node that was offline while its only peer was replaced refuses the replacement, which it
+// does not know. The replacement must not conclude that it has been removed.
 func TestRefusedByWhoWasOff(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 2*time.Minute)
@@ -235,7 +234,7 @@ func TestRefusedByWhoWasOff(t *testing.T) {
 				return nil
 			}
 		}
-		return errors.Join(err, errors.New("none was"))
+		return errors.Join(err, errors.New("no refusal logged"))
 	}))
 	st, err := heir.Client().Status(ctx, control.StatusRequest{})
 	must(t, err)
@@ -244,8 +243,8 @@ func TestRefusedByWhoWasOff(t *testing.T) {
 	}
 }
 
-// Who joined later received what the folder was then: old versions may be on the one
-// that was there before alone, which is not removed unasked.
+// A node that joins late pulls only current versions. Removing the original node first
+// re-replicates the old ones.
 func TestRemoveOfWhoHasOldVersions(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, time.Minute)
@@ -263,13 +262,13 @@ func TestRemoveOfWhoHasOldVersions(t *testing.T) {
 	everywhere(t, ctx, c, a)
 	got := decode[control.NodeRemoveResult](t, lockstep(t, ctx, b, 0, "node", "rm", "a", "--dry-run", "--json").Stdout)
 	if len(got.History) != 1 || got.History[0] != folderName || len(got.Only) != 0 {
-		t.Errorf("of a: %+v", got)
+		t.Errorf("dry run for a = %+v, want only old versions at risk", got)
 	}
 	got = decode[control.NodeRemoveResult](t, lockstep(t, ctx, a, 0, "node", "rm", "b", "--dry-run", "--json").Stdout)
 	if len(got.History) != 0 {
-		t.Errorf("of b, which has nothing that a lacks: %+v", got)
+		t.Errorf("dry run for b = %+v, want nothing at risk", got)
 	}
-	// They are brought where they can be had.
+	// The removal copies the old versions to b.
 	lockstep(t, ctx, b, 0, "node", "rm", "a")
 	members(t, ctx, b, map[string]string{"b": "voter"})
 	must(t, a.Kill())

@@ -15,10 +15,10 @@ import (
 
 const letter = "Dear all,\n\nthe ship is late.\n\nWe wait for news.\n\nYours\n"
 
-// written is the letter with some words changed, by pairs.
+// editedLetter returns letter with the given old, new string pairs replaced.
 func written(words ...string) string { return strings.NewReplacer(words...).Replace(letter) }
 
-// mergedTo waits until path has that text on every disk, and no copy beside it.
+// waitMerged waits until path contains text on every node and has no conflict copy.
 func mergedTo(t *testing.T, ctx context.Context, c *harness.Cluster, path, text string) {
 	t.Helper()
 	must(t, harness.Until(ctx, path+" to be merged", func() error {
@@ -36,9 +36,8 @@ func mergedTo(t *testing.T, ctx context.Context, c *harness.Cluster, path, text 
 	}))
 }
 
-// What nodes wrote into different paragraphs while they were cut off from each other is
-// one text on every disk afterwards, though the one that merges is killed at it; what
-// meets stays a conflict.
+// Concurrent edits to different paragraphs are merged on every node, even if the merging node
+// is killed. Overlapping edits remain a conflict.
 func TestMergeText(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 3*time.Minute)
@@ -64,7 +63,7 @@ func TestMergeText(t *testing.T) {
 	must(t, harness.WaitTree(ctx, snapshot(t, a), a, b))
 	off.Heal()
 	mergedTo(t, ctx, c, "letter.txt", written("Dear all", "Dear Ann", "Yours", "Love"))
-	must(t, harness.Until(ctx, "the other conflict alone to be open", func() error {
+	must(t, harness.Until(ctx, "clash.txt to be the only open conflict", func() error {
 		if open := conflicts(t, ctx, b); len(open) != 1 || open[0].Path != "clash.txt" {
 			return fmt.Errorf("%+v", open)
 		}
@@ -83,7 +82,7 @@ func TestMergeText(t *testing.T) {
 			}
 		}
 		if got := lockstep(t, ctx, a, 0, "cat", fmt.Sprintf("%s:%s@%d", folderName, x.CopyPath, x.LoserRevision)).Stdout; got != written("Yours", "Love") {
-			t.Errorf("the other side is %q in history", got)
+			t.Errorf("the losing version in history is %q", got)
 		}
 	}
 	origins := 0
@@ -93,7 +92,7 @@ func TestMergeText(t *testing.T) {
 		}
 	}
 	if origins != 1 {
-		t.Errorf("%d commits of origin merge", origins)
+		t.Errorf("got %d merge commits, want 1", origins)
 	}
 
 	cut(t, b, harness.Reset)
@@ -109,12 +108,12 @@ func TestMergeText(t *testing.T) {
 	writeFile(t, a, "killed.txt", []byte(written("Dear all", "Dear Ann")))
 	must(t, harness.WaitTree(ctx, snapshot(t, a), a, b))
 	writeFile(t, off, "killed.txt", []byte(written("Yours", "Love")))
-	if err := off.Start(ctx, failpoint.Env+"=folder/merging=kill"); err != nil && !strings.Contains(err.Error(), "the daemon ended") {
-		t.Fatal(err) // it may be killed before it was seen to be ready
+	if err := off.Start(ctx, failpoint.Env+"=folder/merging=kill"); err != nil && !strings.Contains(err.Error(), "the daemon exited") {
+		t.Fatal(err) // Being killed during startup is the only acceptable error.
 	}
 	must(t, harness.Until(ctx, "the author to be killed", func() error {
 		if off.Running() {
-			return fmt.Errorf("it runs")
+			return fmt.Errorf("still running")
 		}
 		return nil
 	}))

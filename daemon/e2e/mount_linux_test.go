@@ -16,8 +16,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// A mount point inside a folder is blocked and never entered; what was mounted
-// away is not taken for deleted.
+// A mount point inside a folder is blocked and not scanned. The files it hides are not treated
+// as deleted.
 func TestMountPointIsBlocked(t *testing.T) {
 	long(t)
 	if os.Getuid() != 0 {
@@ -32,13 +32,13 @@ func TestMountPointIsBlocked(t *testing.T) {
 	defer syscall.Unmount(at(a, "disk"), syscall.MNT_DETACH)
 	writeFile(t, a, "disk/inside", []byte("on the other filesystem"))
 	writeFile(t, a, "outside", []byte("1"))
-	lockstep(t, ctx, a, 0, "wait", folderName, "--all", "--timeout", "20s") // on the other disk too, which is looked at next
+	lockstep(t, ctx, a, 0, "wait", folderName, "--all", "--timeout", "20s")
 	want := snapshot(t, c.Nodes[1])
 	if _, ok := want["disk/inside"]; ok {
 		t.Error("a file of another filesystem was synced")
 	}
 	if _, ok := want["disk/under"]; !ok {
-		t.Error("what the mount hides was deleted on the other node")
+		t.Error("a file hidden by the mount was deleted on the peer")
 	}
 	f, err := a.Folder(ctx, folderName)
 	must(t, err)
@@ -49,15 +49,14 @@ func TestMountPointIsBlocked(t *testing.T) {
 	must(t, harness.WaitTree(ctx, want, a))
 }
 
-// A full disk under the home halts the folder, or at worst ends the daemon, says what
-// is full, and loses nothing: what was written meanwhile is committed once there is
-// space again, with nothing repaired by hand.
+// When the home directory's disk fills up, the folder halts with an explanation or the daemon
+// exits. Files written in the meantime sync without manual repair once there is space.
 func TestFullHome(t *testing.T) {
 	long(t)
 	if os.Getuid() != 0 {
 		t.Skip("SKIPPED: mounting needs root")
 	}
-	for _, left := range []int64{8 << 20, 0} { // below what a node leaves free, and nothing
+	for _, left := range []int64{8 << 20, 0} { // less than the daemon's reserve, then no space at all
 		ctx := within(t, 3*time.Minute)
 		c := shared(t, ctx, 2)
 		a := c.Nodes[0]
@@ -82,13 +81,13 @@ func TestFullHome(t *testing.T) {
 			t.Fatal(err)
 		}
 		must(t, out.Close())
-		for i := range 40 { // 20 MiB that do not compress
+		for i := range 40 { // 20 MiB of incompressible data
 			b := make([]byte, 512<<10)
 			rand.Read(b)
 			writeFile(t, a, fmt.Sprint("while full/", i), b)
 		}
 		var ended error
-		must(t, harness.Until(ctx, "the folder to halt, or the daemon to end", func() error {
+		must(t, harness.Until(ctx, "the folder to halt or the daemon to exit", func() error {
 			f, err := a.Folder(ctx, folderName)
 			if err != nil {
 				ended = err
@@ -99,17 +98,17 @@ func TestFullHome(t *testing.T) {
 			}
 			return nil
 		}))
-		t.Logf("%d bytes left: halted, or ended: %v", left, ended)
+		t.Logf("stopped syncing with %d bytes free; status error: %v", left, ended)
 		must(t, os.Remove(fill))
 		if ended != nil {
-			must(t, a.Kill()) // it is dead; this collects it
+			must(t, a.Kill()) // Kill reaps the exited process.
 			must(t, a.Start(ctx))
 		}
 		everywhere(t, ctx, c, a)
 	}
 }
 
-// zeros is an endless file.
+// zeros is an endless reader of zero bytes.
 type zeros struct{}
 
 func (zeros) Read(b []byte) (int, error) { clear(b); return len(b), nil }

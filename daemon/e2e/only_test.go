@@ -9,9 +9,9 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 )
 
-// A node that keeps less lets go of the rest without anybody's file being deleted:
-// removed at once, after a kill -9 in the middle, or left and edited by others meanwhile.
-// What it keeps again is brought up to date without a conflict. A node may join with a part.
+// Narrowing the only setting untracks paths without deleting them on other nodes, even if the
+// user removes them immediately or the daemon is killed partway. Widening it updates stale
+// files without conflicts. A node can also join with a subset.
 func TestOnly(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 120*time.Second)
@@ -27,7 +27,7 @@ func TestOnly(t *testing.T) {
 		writeFile(t, a, p, []byte("a's "+p))
 	}
 	lockstep(t, ctx, a, 0, "wait", folderName, "--all")
-	lockstep(t, ctx, a, 0, "tag", "begun", folderName) // these may have been several commits
+	lockstep(t, ctx, a, 0, "tag", "begun", folderName) // Use a tag, because the number of commits varies.
 	writeFile(t, b, "big/mine", []byte("b's own"))
 	lockstep(t, ctx, b, 0, "folder", "set", folderName, "only=*,!/big")
 	must(t, os.RemoveAll(at(b, "big")))
@@ -38,7 +38,7 @@ func TestOnly(t *testing.T) {
 	has(at(a, "big/mine"), "b's own")
 	has(at(a, "docs/y"), "b's y")
 
-	// Killed in the middle.
+	// Kill b while it is untracking paths.
 	must(t, b.Kill())
 	must(t, b.Start(ctx, failpoint.Env+"=folder/leaving=kill"))
 	lockstep(t, ctx, b, 0, "wait", folderName)
@@ -57,7 +57,7 @@ func TestOnly(t *testing.T) {
 	must(t, b.Start(ctx))
 	lockstep(t, ctx, b, 0, "wait", folderName, "--all")
 	has(at(a, "huge/3"), "a's huge/3")
-	has(at(b, "old/4"), "a's old/4") // it stays, and is b's own
+	has(at(b, "old/4"), "a's old/4") // The untracked file stays on disk.
 
 	writeFile(t, a, "old/4", []byte("a's newer"))
 	must(t, os.Remove(at(a, "old/5")))
@@ -84,7 +84,7 @@ func TestOnly(t *testing.T) {
 	d, err := c.Add(ctx, "c")
 	must(t, err)
 	must(t, os.MkdirAll(d.Tree, 0o755))
-	writeFile(t, d, "old/4", []byte("a's old/4")) // not kept: stays
+	writeFile(t, d, "old/4", []byte("a's old/4")) // outside the subset, so it must be left alone
 	lockstep(t, ctx, d, 0, "folder", "add", d.Tree, "--name", folderName, "--only", "/docs,huge")
 	lockstep(t, ctx, d, 0, "wait", folderName, "--all")
 	has(at(d, "docs/y"), "b's y")
@@ -101,6 +101,6 @@ func TestOnly(t *testing.T) {
 	has(at(b, "old/4"), "a's newer")
 	has(at(b, "old/5"), "")
 	if open := conflicts(t, ctx, b); len(open) != 0 {
-		t.Errorf("conflicts: %+v", open)
+		t.Errorf("unexpected conflicts: %+v", open)
 	}
 }

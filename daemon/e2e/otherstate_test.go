@@ -16,10 +16,10 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
-// otherHash has the metadata of a node that is off say that its history of the folder is
-// another one, as where its state machine made something else of the same log. Its Raft state
-// is as it was. With next it says so only of what it makes from now on: of the two rows with the
-// newest hash, the revision's own and that of the folder's head, the latter alone is changed.
+// corruptHistoryHash changes the latest history hash in a stopped node's metadata, as if its
+// state machine had diverged. It leaves the Raft state intact. The hash is stored for both the
+// revision and the folder's head. If headOnly is set, only the latter changes, so the
+// divergence appears with the next commit.
 func otherHash(t *testing.T, n *harness.Node, hash string, next bool) {
 	t.Helper()
 	was, err := hex.DecodeString(hash)
@@ -42,9 +42,9 @@ func otherHash(t *testing.T, n *harness.Node, hash string, next bool) {
 	must(t, it.Err())
 	must(t, it.Close())
 	if len(rows) != 2 {
-		t.Fatalf("%d rows of %s have the hash %s", len(rows), n.Name, hash)
+		t.Fatalf("%d rows on %s contain hash %s, want 2", len(rows), n.Name, hash)
 	}
-	if next { // a revision's key has its number, too
+	if next { // The head's key is shorter, since it has no revision number.
 		slices.SortFunc(rows, func(x, y [2][]byte) int { return len(x[0]) - len(y[0]) })
 		rows = rows[:1]
 	}
@@ -56,8 +56,8 @@ func otherHash(t *testing.T, n *harness.Node, hash string, next bool) {
 	must(t, db.Flush())
 }
 
-// A member came to another state than the others from the same log. It is found by the hash
-// of its history, takes theirs, and keeps its files and what it had not sent.
+// A member whose state has diverged is detected by its history hash. It adopts the majority's
+// history and keeps its files and uncommitted edits.
 func TestOtherStateOfOneLog(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -73,7 +73,7 @@ func TestOtherStateOfOneLog(t *testing.T) {
 				writeFile(t, a, name, []byte("one"))
 			}
 			lockstep(t, ctx, a, 0, "wait", "--all")
-			writeFile(t, a, "last", []byte("one")) // in the revision that is another one there
+			writeFile(t, a, "last", []byte("one")) // This revision will diverge on b.
 			lockstep(t, ctx, a, 0, "wait", "--all")
 			head := settled(t, ctx, c)
 			must(t, b.Stop(ctx))
@@ -85,26 +85,27 @@ func TestOtherStateOfOneLog(t *testing.T) {
 			lockstep(t, ctx, a, 0, "wait")
 			must(t, b.Start(ctx))
 			tells(t, ctx, b, "another one than that of most voters")
-			tells(t, ctx, b, "re-joined as a new member") // until then commands are refused
+			tells(t, ctx, b, "re-joined as a new member") // Commands fail until the node has rejoined.
 			lockstep(t, ctx, b, 0, "wait", "--all", "--timeout", "60s")
 			settled(t, ctx, c)
 			for _, n := range c.Nodes {
 				for name, want := range map[string]string{"f": "edited there", "g": "edited elsewhere", "h": "one", "new": "made there"} {
 					if got := strings.Join(contents(t, n)[name], "|"); got != want {
-						t.Errorf("%s: %s holds %q, want %q", n.Name, name, got, want)
+						t.Errorf("%s: %s = %q, want %q", n.Name, name, got, want)
 					}
 				}
-				// What it was made of the others may not know: then it is a conflict.
+				// This edit is based on the diverged revision, so it may become a conflict
+				// copy.
 				if got := contents(t, n)["last"]; !slices.Contains(got, "edited there") {
-					t.Errorf("%s: last holds %q", n.Name, got)
+					t.Errorf("%s: the edit to last was lost: %q", n.Name, got)
 				}
 			}
 		})
 	}
 }
 
-// TestLeaderOfAnotherState: it is the leader, while it leads, that makes something else of a change than the others do.
-// It steps down, another one leads, and it re-joins by itself, with its files and what it had not sent.
+// A leader whose state diverges steps down and rejoins automatically. It keeps its files and
+// uncommitted edits.
 func TestLeaderOfAnotherState(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 3*time.Minute)
@@ -118,7 +119,7 @@ func TestLeaderOfAnotherState(t *testing.T) {
 	must(t, a.Stop(ctx))
 	otherHash(t, a, head.HistoryHash, true)
 	must(t, a.Start(ctx))
-	settled(t, ctx, c) // nobody knows of it yet
+	settled(t, ctx, c) // The divergence is not visible yet.
 	if leader := leads(t, ctx, c); leader != a {
 		lockstep(t, ctx, leader, 0, "node", "transfer-leadership", "a")
 	}
@@ -128,7 +129,7 @@ func TestLeaderOfAnotherState(t *testing.T) {
 	before, err := a.Client().Status(ctx, control.StatusRequest{})
 	must(t, err)
 	if before.Cluster.Leader != "a" || before.Cluster.Notice != "" {
-		t.Fatalf("before the change: %s leads, a says %q", before.Cluster.Leader, before.Cluster.Notice)
+		t.Fatalf("leader = %s, notice = %q; want a and no notice", before.Cluster.Leader, before.Cluster.Notice)
 	}
 
 	writeFile(t, b, "g", []byte("edited elsewhere"))
@@ -137,7 +138,7 @@ func TestLeaderOfAnotherState(t *testing.T) {
 		must(t, harness.Until(ctx, "another leader", func() error {
 			st, err := n.Client().Status(ctx, control.StatusRequest{})
 			if err == nil && (!st.Cluster.HasQuorum || st.Cluster.Leader == "" || st.Cluster.Leader == "a") {
-				err = fmt.Errorf("%s says that %q leads", n.Name, st.Cluster.Leader)
+				err = fmt.Errorf("%s reports leader %q", n.Name, st.Cluster.Leader)
 			}
 			return err
 		}))
@@ -146,7 +147,7 @@ func TestLeaderOfAnotherState(t *testing.T) {
 	after, err := a.Client().Status(ctx, control.StatusRequest{})
 	must(t, err)
 	if after.Node.ID == before.Node.ID {
-		t.Errorf("a is the member that it was: %s", after.Node.ID)
+		t.Errorf("a kept its node ID %s after rejoining", after.Node.ID)
 	}
 	lockstep(t, ctx, a, 0, "folder", "resume", folderName)
 	lockstep(t, ctx, a, 0, "wait", "--all", "--timeout", "60s")
@@ -154,13 +155,14 @@ func TestLeaderOfAnotherState(t *testing.T) {
 	for _, n := range c.Nodes {
 		for name, want := range map[string]string{"f": "edited there", "g": "edited elsewhere", "new": "made there"} {
 			if got := strings.Join(contents(t, n)[name], "|"); got != want {
-				t.Errorf("%s: %s holds %q, want %q", n.Name, name, got, want)
+				t.Errorf("%s: %s = %q, want %q", n.Name, name, got, want)
 			}
 		}
 	}
 }
 
-// wrongVersion gives an old version in a node's metadata what the one before it holds: the hash chain tells.
+// corruptVersion overwrites an old version in n's metadata with its predecessor, which breaks
+// the hash chain.
 func wrongVersion(t *testing.T, ctx context.Context, n *harness.Node) {
 	t.Helper()
 	must(t, n.Stop(ctx))
@@ -172,7 +174,7 @@ func wrongVersion(t *testing.T, ctx context.Context, n *harness.Node) {
 	defer release()
 	it, err := db.Iter([]byte("v"), []byte("w"))
 	must(t, err)
-	var keys, rows [][]byte // the newest first
+	var keys, rows [][]byte // newest first
 	for it.Next() {
 		keys, rows = append(keys, bytes.Clone(it.Key())), append(rows, bytes.Clone(it.Value()))
 	}
@@ -186,8 +188,9 @@ func wrongVersion(t *testing.T, ctx context.Context, n *harness.Node) {
 	must(t, db.Flush())
 }
 
-// TestVerifyTakesTheHistoryAnew: where a member's history is not what its hashes say, and the others have a quorum without
-// it, `verify --repair` has it re-join, with its files and what it had not sent. Else it stays the member that it is.
+// If a member's history does not match its hashes, `verify --repair` makes it rejoin, keeping
+// its files and uncommitted edits. It does not rejoin if it did so recently or if the quorum
+// depends on it.
 func TestVerifyTakesTheHistoryAnew(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 3*time.Minute)
@@ -202,7 +205,7 @@ func TestVerifyTakesTheHistoryAnew(t *testing.T) {
 		t.Helper()
 		out := lockstep(t, ctx, n, 5, "verify", "--repair").Stdout
 		if out = strings.Join(strings.Fields(out), " "); !strings.Contains(out, "what its hash says") || !strings.Contains(out, note) {
-			t.Errorf("%s says %q, want %q", n.Name, out, note)
+			t.Errorf("verify on %s printed %q, want %q", n.Name, out, note)
 		}
 	}
 
@@ -217,7 +220,7 @@ func TestVerifyTakesTheHistoryAnew(t *testing.T) {
 	lockstep(t, ctx, b, 0, "verify")
 	for _, n := range c.Nodes {
 		if got := contents(t, n); len(got) != 2 || strings.Join(got["f"], "|") != "three" || strings.Join(got["new"], "|") != "not sent" {
-			t.Errorf("%s holds %q", n.Name, got)
+			t.Errorf("%s has unexpected files: %q", n.Name, got)
 		}
 	}
 

@@ -14,7 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// copyDir keeps a copy of a directory, as a backup program would.
+// copyDir copies a directory and its attributes, as a backup program would.
 func copyDir(t *testing.T, from, to string) {
 	t.Helper()
 	if out, err := exec.Command("cp", "-a", from, to).CombinedOutput(); err != nil {
@@ -22,20 +22,20 @@ func copyDir(t *testing.T, from, to string) {
 	}
 }
 
-// tells waits until a node's status says something in its line about the cluster.
+// waitNotice waits until n's cluster notice contains the given text.
 func tells(t *testing.T, ctx context.Context, n *harness.Node, what string) {
 	t.Helper()
-	must(t, harness.Until(ctx, n.Name+" to say "+what, func() error {
+	must(t, harness.Until(ctx, n.Name+" to report "+what, func() error {
 		st, err := n.Client().Status(ctx, control.StatusRequest{})
 		if err == nil && !strings.Contains(st.Cluster.Notice, what) {
-			err = fmt.Errorf("it says %q", st.Cluster.Notice)
+			err = fmt.Errorf("status is %q", st.Cluster.Notice)
 		}
 		return err
 	}))
 }
 
-// contents lists what the files of a tree hold, with conflict copies under the name of
-// their file.
+// contents returns the contents of n's top-level files by name. Conflict copies are listed
+// under the name of the original.
 func contents(t *testing.T, n *harness.Node) map[string][]string {
 	t.Helper()
 	out := make(map[string][]string)
@@ -53,14 +53,14 @@ func contents(t *testing.T, n *harness.Node) map[string][]string {
 	return out
 }
 
-// A home comes back as it was some commits ago, while its files are those of now: the node
-// is known for what it is, re-joins by itself, and nothing old comes over what is newer.
+// A node whose home directory is restored from an old copy detects this and rejoins
+// automatically. No old version overwrites a newer file.
 func TestOldHome(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name  string
 		nodes int
-		back  int // whose home comes back
+		back  int // index of the node whose home directory is restored
 	}{{"a voter", 3, 2}, {"a learner", 2, 1}, {"the only voter", 2, 0}} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -76,7 +76,7 @@ func TestOldHome(t *testing.T) {
 			copyDir(t, old.Home, saved)
 			must(t, old.Start(ctx))
 			for i := range 5 {
-				writeFile(t, old, "f", fmt.Appendf(nil, "%d of the machine that comes back", i))
+				writeFile(t, old, "f", fmt.Appendf(nil, "edit %d after the copy", i))
 				lockstep(t, ctx, old, 0, "wait", "--all")
 			}
 			writeFile(t, other, "g", []byte("two"))
@@ -84,23 +84,23 @@ func TestOldHome(t *testing.T) {
 			must(t, old.Stop(ctx))
 			must(t, os.RemoveAll(old.Home))
 			must(t, os.Rename(saved, old.Home))
-			writeFile(t, old, "new", []byte("made while it was off"))
+			writeFile(t, old, "new", []byte("created offline"))
 			must(t, old.Start(ctx))
 			tells(t, ctx, old, "older copy")
 			everywhere(t, ctx, c, old)
 			if head := settled(t, ctx, c); head.ConflictsOpen != 0 {
-				t.Errorf("%d conflicts, of one writer a file: %v", head.ConflictsOpen, contents(t, old))
+				t.Errorf("%d conflicts on files with a single writer: %v", head.ConflictsOpen, contents(t, old))
 			}
 			if st, err := old.Client().Status(ctx, control.StatusRequest{}); err != nil || len(st.Cluster.Nodes) != tt.nodes {
-				t.Errorf("members: %+v, %v", st.Cluster.Nodes, err)
+				t.Errorf("unexpected members: %+v, %v", st.Cluster.Nodes, err)
 			}
 		})
 	}
 }
 
-// The only voter comes back from an old copy, home and files, while the other machine is off,
-// and goes on alone. The two histories meet: the other machine takes that of the voter, and
-// what only it has is a conflict.
+// The only voter is restored from an old copy and commits while the learner is offline, which
+// forks the history. When they reconnect, the learner adopts the voter's history and preserves
+// its own versions as new files or conflicts.
 func TestForkedHistory(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 2*time.Minute)
@@ -112,20 +112,20 @@ func TestForkedHistory(t *testing.T) {
 	must(t, a.Stop(ctx))
 	copyDir(t, filepath.Dir(a.Home), filepath.Dir(a.Home)+".saved")
 	must(t, a.Start(ctx))
-	writeFile(t, a, "f", []byte("of the history that a forgets"))
+	writeFile(t, a, "f", []byte("abandoned branch"))
 	lockstep(t, ctx, a, 0, "wait", "--all")
-	writeFile(t, b, "only", []byte("in that history"))
+	writeFile(t, b, "only", []byte("only on the abandoned branch"))
 	lockstep(t, ctx, b, 0, "wait", "--all")
 	must(t, b.Stop(ctx))
 	must(t, a.Stop(ctx))
 	must(t, os.RemoveAll(filepath.Dir(a.Home)))
 	must(t, os.Rename(filepath.Dir(a.Home)+".saved", filepath.Dir(a.Home)))
 	must(t, a.Start(ctx))
-	for i := range 8 { // further than the other history
-		writeFile(t, a, "f", fmt.Appendf(nil, "%d of the history that stays", i))
+	for i := range 8 { // Make this branch the longer one.
+		writeFile(t, a, "f", fmt.Appendf(nil, "surviving branch %d", i))
 		lockstep(t, ctx, a, 0, "wait")
 	}
-	// Its start is forgotten by now: it does not seem to be an old copy any more.
+	// After another restart, a can no longer be recognized as an old copy.
 	must(t, a.Stop(ctx))
 	must(t, a.Start(ctx))
 	must(t, b.Start(ctx))
@@ -133,9 +133,9 @@ func TestForkedHistory(t *testing.T) {
 	settled(t, ctx, c)
 	must(t, c.WaitEqual(ctx))
 	got := contents(t, a)
-	for name, want := range map[string]string{"f": "7 of the history that stays|of the history that a forgets", "g": "one", "only": "in that history"} {
+	for name, want := range map[string]string{"f": "surviving branch 7|abandoned branch", "g": "one", "only": "only on the abandoned branch"} {
 		if have := strings.Join(got[name], "|"); have != want && have != strings.Join([]string{after(want), before(want)}, "|") {
-			t.Errorf("%s holds %q, want %q", name, have, want)
+			t.Errorf("%s = %q, want %q", name, have, want)
 		}
 	}
 }
@@ -143,8 +143,7 @@ func TestForkedHistory(t *testing.T) {
 func before(s string) string { a, _, _ := strings.Cut(s, "|"); return a }
 func after(s string) string  { _, b, _ := strings.Cut(s, "|"); return b }
 
-// What a node's Raft had on its disk is lost. With others it re-joins; alone it has all that
-// there is, and goes on.
+// A node that loses its Raft state rejoins if it has peers, and otherwise continues alone.
 func TestLostRaftState(t *testing.T) {
 	t.Parallel()
 	for _, nodes := range []int{1, 2} {
@@ -157,21 +156,21 @@ func TestLostRaftState(t *testing.T) {
 			lockstep(t, ctx, n, 0, "wait", "--all")
 			must(t, n.Stop(ctx))
 			must(t, os.RemoveAll(filepath.Join(n.Home, "raft")))
-			writeFile(t, n, "g", []byte("made while it was off"))
+			writeFile(t, n, "g", []byte("created offline"))
 			must(t, n.Start(ctx))
 			done := map[int]string{1: "went on with the cluster alone", 2: "re-joined as a new member"}[nodes]
-			tells(t, ctx, n, done) // until then commands are refused: exit 4
+			tells(t, ctx, n, done) // Until then, commands fail with exit code 4.
 			lockstep(t, ctx, n, 0, "wait", "--all", "--timeout", "60s")
 			everywhere(t, ctx, c, n)
 			if v := versions(t, ctx, n, "f"); len(v) != 1 {
-				t.Errorf("versions of a file that nobody changed: %+v", v)
+				t.Errorf("unchanged file has versions %+v, want one", v)
 			}
 		})
 	}
 }
 
-// After `recover` on one machine the others come back. They had a quorum and went on, and
-// join the recovered cluster all the same, with all that they have.
+// After `recover` on one node, the other two return and form their own quorum. Once they reach
+// the recovered node, they join its cluster and keep their changes.
 func TestRecover(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 3*time.Minute)
@@ -185,26 +184,26 @@ func TestRecover(t *testing.T) {
 	must(t, harness.Until(ctx, "no quorum", func() error {
 		st, err := a.Client().Status(ctx, control.StatusRequest{})
 		if err == nil && st.Cluster.HasQuorum {
-			err = fmt.Errorf("there is one")
+			err = fmt.Errorf("the node still has a quorum")
 		}
 		return err
 	}))
 	if r := lockstep(t, ctx, a, 0, "recover", "--dry-run"); !strings.Contains(r.Stdout, "b, c") {
-		t.Errorf("recover --dry-run says %q", r.Stdout)
+		t.Errorf("recover --dry-run does not list b and c: %q", r.Stdout)
 	}
 	lockstep(t, ctx, a, 0, "recover", "--i-know-the-others-are-gone")
-	writeFile(t, a, "f", []byte("of a alone"))
+	writeFile(t, a, "f", []byte("written on a"))
 	lockstep(t, ctx, a, 0, "wait")
 
 	must(t, a.Cut(harness.Reset))
 	must(t, b.Start(ctx))
 	must(t, c.Nodes[2].Start(ctx))
-	writeFile(t, b, "f", []byte("of the others"))
-	writeFile(t, b, "g", []byte("of the others"))
+	writeFile(t, b, "f", []byte("written on b"))
+	writeFile(t, b, "g", []byte("written on b"))
 	lockstep(t, ctx, b, 0, "wait", "--timeout", "60s")
 	extra := b.Tree + ".extra"
 	must(t, os.Mkdir(extra, 0o755))
-	must(t, os.WriteFile(filepath.Join(extra, "x"), []byte("in a folder of the others"), 0o644))
+	must(t, os.WriteFile(filepath.Join(extra, "x"), []byte("in b's new folder"), 0o644))
 	lockstep(t, ctx, b, 0, "folder", "add", extra, "--name", "extra")
 	lockstep(t, ctx, b, 0, "wait", "extra", "--timeout", "60s")
 	a.Heal()
@@ -212,26 +211,27 @@ func TestRecover(t *testing.T) {
 	tells(t, ctx, c.Nodes[2], "recovered on a without it")
 	settled(t, ctx, c)
 	must(t, c.WaitEqual(ctx))
-	must(t, harness.Until(ctx, "the folder of the others", func() error {
-		if r, err := a.Run(ctx, "cat", "extra:x@head"); err != nil || r.Stdout != "in a folder of the others" {
+	must(t, harness.Until(ctx, "b's new folder to reach a", func() error {
+		if r, err := a.Run(ctx, "cat", "extra:x@head"); err != nil || r.Stdout != "in b's new folder" {
 			return fmt.Errorf("%v: %s%s", err, r.Stdout, r.Stderr)
 		}
 		return nil
 	}))
 	got := contents(t, a)
-	if len(got["f"]) < 2 || got["f"][1] != "of a alone" && got["f"][0] != "of a alone" || len(got["g"]) == 0 {
-		t.Errorf("the files hold %q", got)
+	if len(got["f"]) < 2 || got["f"][1] != "written on a" && got["f"][0] != "written on a" || len(got["g"]) == 0 {
+		t.Errorf("an edit was lost: %q", got)
 	}
-	if !strings.Contains(strings.Join(got["f"], "|"), "of the others") {
-		t.Errorf("the files hold %q", got)
+	if !strings.Contains(strings.Join(got["f"], "|"), "written on b") {
+		t.Errorf("an edit was lost: %q", got)
 	}
 }
 
-// The only member is killed, so that its store lacks its last commits, and its log is lost. It goes on with what its
-// folder holds, which is newer than all that history has: no conflict, and no older version comes back.
+// The only member is killed before its store has the latest commits, and then loses its Raft
+// log. Its files are newer than its history, so it must commit them without conflicts and
+// without restoring older versions.
 func TestAloneWithoutItsLog(t *testing.T) {
 	t.Parallel()
-	for _, when := range []string{"in its first run", "in a later one"} {
+	for _, when := range []string{"first run", "after a restart"} {
 		t.Run(when, func(t *testing.T) {
 			t.Parallel()
 			ctx := within(t, 90*time.Second)
@@ -245,7 +245,7 @@ func TestAloneWithoutItsLog(t *testing.T) {
 			}
 			save(map[string]string{"edited": "one", "back": "one", "d": "a file at first"})
 			save(map[string]string{"back": "two"})
-			if when == "in a later one" {
+			if when == "after a restart" {
 				must(t, a.Stop(ctx))
 				must(t, a.Start(ctx))
 			}
@@ -261,18 +261,18 @@ func TestAloneWithoutItsLog(t *testing.T) {
 			for name, text := range want {
 				got, err := os.ReadFile(at(a, name))
 				if r := lockstep(t, ctx, a, 0, "cat", folderName+":"+name+"@head"); err != nil || r.Stdout != text || string(got) != text {
-					t.Errorf("at %s history has %q and the disk %q, want %q; %v", name, r.Stdout, got, text, err)
+					t.Errorf("%s is %q in history and %q on disk, want %q; read error: %v", name, r.Stdout, got, text, err)
 				}
 			}
 			if got := snapshot(t, a); len(got) != len(want)+1 {
-				t.Errorf("the folder holds %v", got)
+				t.Errorf("unexpected files: %v", got)
 			}
 		})
 	}
 }
 
-// A folder is removed everywhere and another one made under its name while a member is off:
-// that one keeps its files to itself until it is told to join.
+// A folder is removed and another is created with the same name while a member is offline. That
+// member does not sync its files into the new folder until the user adds it.
 func TestFolderMadeAgain(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 90*time.Second)
@@ -281,7 +281,7 @@ func TestFolderMadeAgain(t *testing.T) {
 	writeFile(t, a, "f", []byte("of the first folder"))
 	lockstep(t, ctx, a, 0, "wait", "--all")
 	must(t, b.Stop(ctx))
-	writeFile(t, b, "away", []byte("made while it was off"))
+	writeFile(t, b, "away", []byte("created offline"))
 	lockstep(t, ctx, a, 0, "folder", "rm", folderName, "--everywhere")
 	must(t, os.Remove(at(a, "f")))
 	writeFile(t, a, "g", []byte("of the second folder"))
@@ -294,12 +294,12 @@ func TestFolderMadeAgain(t *testing.T) {
 		t.Errorf("b's files have changed: %s", harness.Summary(d))
 	}
 	if got := contents(t, a); len(got) != 1 || len(got["g"]) != 1 {
-		t.Errorf("a holds %q", got)
+		t.Errorf("a has %q, want only g", got)
 	}
 	lockstep(t, ctx, b, 0, "folder", "add", b.Tree, "--name", folderName)
 	lockstep(t, ctx, b, 0, "wait", "--all")
 	must(t, c.WaitEqual(ctx))
 	if got := contents(t, a); len(got) != 3 {
-		t.Errorf("together they hold %q", got)
+		t.Errorf("merged folder has %q, want 3 files", got)
 	}
 }

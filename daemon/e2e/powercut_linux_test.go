@@ -14,22 +14,22 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// durable waits until a node says that all it has recorded of its folder so far is on the disk.
+// waitDurable waits until n logs that the files it has indexed are durable.
 func durable(t *testing.T, ctx context.Context, n *harness.Node) {
 	t.Helper()
 	before, err := os.ReadFile(n.LogPath())
 	must(t, err)
-	writeFile(t, n, "the last", []byte("one more, so that it says so once more"))
+	writeFile(t, n, "trigger", []byte("causes another durability log message"))
 	must(t, harness.Until(ctx, "the folder's files to be durable", func() error {
 		log, err := os.ReadFile(n.LogPath())
 		if err == nil && !strings.Contains(string(log[len(before):]), "is durable on the disk") {
-			err = errors.New("they are not")
+			err = errors.New("not logged yet")
 		}
 		return err
 	}))
 }
 
-// powerOff stops the disk at dir at once, as a power cut does: what was not written is lost.
+// powerOff shuts down the filesystem at dir, discarding unflushed data as a power loss would.
 func powerOff(t *testing.T, dir string) {
 	t.Helper()
 	f, err := os.Open(dir)
@@ -42,8 +42,8 @@ func powerOff(t *testing.T, dir string) {
 	}
 }
 
-// TestPowerCut: a disk that loses what was written in the last moments changes nothing in history,
-// and has all of it again after the next start.
+// Recent writes lost in a power failure are restored from history at the next start. The loss
+// does not spread to peers.
 func TestPowerCut(t *testing.T) {
 	long(t)
 	if os.Getuid() != 0 {
@@ -82,7 +82,7 @@ func TestPowerCut(t *testing.T) {
 		lockstep(t, ctx, a, 0, "wait", folderName, "--all", "--timeout", "1m")
 		must(t, c.WaitEqual(ctx))
 		if d := harness.Diff(want, snapshot(t, b)); len(d) > 0 {
-			t.Fatalf("%s: the other node has another tree after a power cut: %s\n%s", name, harness.Summary(d), a.Tail(40))
+			t.Fatalf("%s: the power loss changed the peer's tree: %s\n%s", name, harness.Summary(d), a.Tail(40))
 		}
 	}
 }

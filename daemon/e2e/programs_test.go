@@ -17,20 +17,17 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// Real programs on one node, and what the others have of it. Each test has a short form, and its
-// full counts with LOCKSTEP_LONG=1.
-
-// needs skips, loudly, where a program is missing.
+// requirePrograms skips the test unless all the programs are installed.
 func needs(t *testing.T, programs ...string) {
 	t.Helper()
 	for _, p := range programs {
 		if _, err := exec.LookPath(p); err != nil {
-			t.Skipf("SKIPPED: there is no %s here", p)
+			t.Skipf("%s is not installed", p)
 		}
 	}
 }
 
-// count is how often a short test does something, and how often the long one.
+// scaleLong returns full if LOCKSTEP_LONG is set, and short otherwise.
 func count(short, full int) int {
 	if os.Getenv("LOCKSTEP_LONG") != "" {
 		return full
@@ -38,8 +35,8 @@ func count(short, full int) int {
 	return short
 }
 
-// program runs a program in a directory, as a user with no settings of his own does, and returns
-// what it printed.
+// runProgram runs a program in dir without any user configuration and returns its combined
+// output.
 func program(ctx context.Context, dir, name string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Dir = dir
@@ -53,7 +50,7 @@ func program(ctx context.Context, dir, name string, args ...string) (string, err
 	return string(out), nil
 }
 
-// tool is program, on a node's tree or below it, and must succeed.
+// runInTree runs a program in a subdirectory of n's tree and fails the test on error.
 func tool(t *testing.T, ctx context.Context, n *harness.Node, below, name string, args ...string) string {
 	t.Helper()
 	out, err := program(ctx, at(n, below), name, args...)
@@ -61,7 +58,8 @@ func tool(t *testing.T, ctx context.Context, n *harness.Node, below, name string
 	return out
 }
 
-// TestPrograms has each program work alone in a directory of its own.
+// TestPrograms runs real programs on one node, each in its own directory, and checks the
+// results on the others.
 func TestPrograms(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, time.Duration(count(3, 15))*time.Minute)
@@ -82,12 +80,13 @@ func TestPrograms(t *testing.T) {
 	}
 	settled(t, ctx, c)
 	if got := conflicts(t, ctx, c.Nodes[0], "--all"); len(got) > 0 {
-		t.Errorf("one writer alone made conflicts: %+v", got)
+		t.Errorf("a single writer caused conflicts: %+v", got)
 	}
 }
 
-// A database that is written to while it is synced is whole everywhere: with a rollback journal whenever it rests,
-// open or not, in WAL mode once it is closed.
+// testSQLite checks that a database that is modified while syncing is intact on every node.
+// With a rollback journal this holds between transactions, and in WAL mode once the database is
+// closed.
 func sqlite(t *testing.T, ctx context.Context, c *harness.Cluster, dir string) {
 	a := c.Nodes[0]
 	rounds := count(4, 40)
@@ -95,14 +94,14 @@ func sqlite(t *testing.T, ctx context.Context, c *harness.Cluster, dir string) {
 		db := mode + ".db"
 		args := []string{"-bail", db, "pragma journal_mode=" + mode, newTable}
 		for i := range rounds {
-			args = append(args, transaction(i), ".shell sleep 0.2") // in between it is quiet, and open
+			args = append(args, transaction(i), ".shell sleep 0.2") // Leave the database open but idle.
 		}
 		tool(t, ctx, a, dir, "sqlite3", args...)
 		whole(t, ctx, c, dir, db)
 		t.Logf("%s: %d transactions", mode, rounds)
 	}
 	tool(t, ctx, a, dir, "sqlite3", "-bail", "open.db", newTable)
-	everywhere(t, ctx, c, a) // a new file that stays open is taken for half a copy, for a minute
+	everywhere(t, ctx, c, a) // Sync it first, because a new file that stays open is not ingested for a minute.
 	open := exec.CommandContext(ctx, "sqlite3", "-bail", "open.db")
 	open.Dir = at(a, dir)
 	in, err := open.StdinPipe()
@@ -115,7 +114,7 @@ func sqlite(t *testing.T, ctx context.Context, c *harness.Cluster, dir string) {
 		_, err := fmt.Fprintf(in, "%s;\nselect 'done';\n", transaction(i))
 		must(t, err)
 		if !said.Scan() || said.Text() != "done" {
-			t.Fatalf("sqlite3 says %q, %v", said.Text(), said.Err())
+			t.Fatalf("sqlite3 printed %q, %v; want done", said.Text(), said.Err())
 		}
 		whole(t, ctx, c, dir, "open.db")
 	}
@@ -125,28 +124,28 @@ func sqlite(t *testing.T, ctx context.Context, c *harness.Cluster, dir string) {
 
 const newTable = "create table if not exists t(id integer primary key, x text)"
 
-// transaction writes over a good part of a database.
+// transaction returns SQL that rewrites a large part of the database.
 func transaction(i int) string {
 	return fmt.Sprintf("begin; with recursive n(i) as (select 1 union all select i+1 from n where i < 2000)"+
 		" insert into t(x) select hex(randomblob(40)) from n; delete from t where id %% 7 = %d; commit", i%7)
 }
 
-// whole checks that each node has the database that the first one has.
+// checkDatabase checks that every node has an intact copy of the first node's database.
 func whole(t *testing.T, ctx context.Context, c *harness.Cluster, dir, db string) {
 	t.Helper()
 	want := tool(t, ctx, c.Nodes[0], dir, "sqlite3", db, "pragma integrity_check", ".dump")
 	everywhere(t, ctx, c, c.Nodes[0])
 	for _, n := range c.Nodes {
-		// Immutable: else reading makes files beside a database in WAL mode.
+		// Without immutable=1, reading a WAL database creates extra files.
 		got := tool(t, ctx, n, dir, "sqlite3", "file:"+db+"?immutable=1", "pragma integrity_check", ".dump")
 		if !strings.HasPrefix(got, "ok\n") || got != want {
-			t.Errorf("%s, %s: %d bytes of dump that begin with %.60q, want %d with %.60q", n.Name, db, len(got), got, len(want), want)
+			t.Errorf("%s, %s: dump has %d bytes (%.60q), want %d (%.60q)", n.Name, db, len(got), got, len(want), want)
 		}
 	}
 }
 
-// saves has an editor save a file again and again in each of its ways. The others get each text, the file
-// has one history, and nothing is beside it but the editor's own backup.
+// checkEditorSaves saves a file repeatedly with each editor setting. Every save must sync and
+// extend the file's history, leaving no extra files except the editor's backup.
 func saves(t *testing.T, ctx context.Context, c *harness.Cluster, dir string, ways []string, save func(file, way, text string)) {
 	a := c.Nodes[0]
 	for i, way := range ways {
@@ -159,20 +158,20 @@ func saves(t *testing.T, ctx context.Context, c *harness.Cluster, dir string, wa
 			everywhere(t, ctx, c, a)
 		}
 		list := versions(t, ctx, a, file)
-		// Some ways set the mode last, and a busy machine lets that be seen.
+		// Some settings change the mode last, which can add a version on a busy machine.
 		list = slices.CompactFunc(list, func(x, y control.LogVersion) bool { return x.Content == y.Content })
 		if len(list) != times+1 || list[len(list)-1].Action != "create" {
 			t.Errorf("%s: %d versions after %d saves: %+v", way, len(list), times, list)
 		}
 		for k, v := range list {
 			if want := fmt.Sprintf("text %d\n", times-k); v.Content != hexSum([]byte(want)) || v.Action == "delete" {
-				t.Errorf("%s: version %d is no %q: %+v", way, k, want, v)
+				t.Errorf("%s: version %d is not %q: %+v", way, k, want, v)
 			}
 		}
 		for _, n := range c.Nodes {
 			for p := range snapshot(t, n) {
 				if strings.HasPrefix(p, file) && p != file && p != file+"~" {
-					t.Errorf("%s: %s has %q", way, n.Name, p)
+					t.Errorf("%s: %s has unexpected file %q", way, n.Name, p)
 				}
 			}
 		}
@@ -194,7 +193,7 @@ func emacs(t *testing.T, ctx context.Context, c *harness.Cluster, dir string) {
 	})
 }
 
-// source is a directory of Go's own source tree.
+// goSourceDir returns the path of dir under $GOROOT/src.
 func source(t *testing.T, ctx context.Context, dir string) string {
 	t.Helper()
 	root, err := program(ctx, t.TempDir(), "go", "env", "GOROOT")
@@ -212,7 +211,7 @@ func tar(t *testing.T, ctx context.Context, c *harness.Cluster, dir string) {
 	tool(t, ctx, a, dir, "tar", "xf", archive)
 	took := time.Since(begun)
 	must(t, harness.WaitTree(ctx, snapshot(t, a), c.Nodes...))
-	t.Logf("%d paths, extracted in %.2f s, everywhere after %.2f s", len(snapshot(t, a)), took.Seconds(), time.Since(begun).Seconds())
+	t.Logf("%d paths, extracted in %.2f s, synced after %.2f s", len(snapshot(t, a)), took.Seconds(), time.Since(begun).Seconds())
 	for _, n := range c.Nodes {
 		if out := tool(t, ctx, n, dir, "tar", "df", archive); out != "" {
 			t.Errorf("%s differs from the archive:\n%s", n.Name, out)
@@ -220,7 +219,8 @@ func tar(t *testing.T, ctx context.Context, c *harness.Cluster, dir string) {
 	}
 }
 
-// rsync copies a source that changes into the folder several times, without waiting in between.
+// testRsync repeatedly mirrors a changing directory into the folder without waiting for it to
+// sync.
 func rsync(t *testing.T, ctx context.Context, c *harness.Cluster, dir string) {
 	a := c.Nodes[0]
 	src := filepath.Join(t.TempDir(), "src")
@@ -259,9 +259,9 @@ func rsync(t *testing.T, ctx context.Context, c *harness.Cluster, dir string) {
 	}
 }
 
-// A file of one size is overwritten in place twice a second. Each version that was left alone is in
-// history, and the others end with the last. On a busy machine the writer can be late for one tick and in
-// time for the next, or the daemon without a processor: such a version was not left alone.
+// A file is overwritten in place twice a second without changing size. Every version that had
+// time to settle must be in history. On a busy machine some versions do not, because the writer
+// was late or the daemon got no CPU time.
 func TestSameSizeOverwrites(t *testing.T) {
 	t.Parallel()
 	times := count(10, 120)
@@ -272,12 +272,12 @@ func TestSameSizeOverwrites(t *testing.T) {
 	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()
 	short := count(0, 1) == 0
-	alone := make([]time.Duration, times) // less what the daemon waited for a processor
+	alone := make([]time.Duration, times) // excludes time the daemon spent waiting for a CPU
 	for i := range times {
 		begun := time.Now()
 		writeFile(t, a, "f", text(i))
 		written, starved := time.Now(), a.Starved()
-		if short { // however busy the machine is, it is left alone until it is taken
+		if short { // Wait for the ingest so that the result does not depend on load.
 			queuedAfter(t, a, "f", begun)
 		}
 		<-tick.C
@@ -291,19 +291,19 @@ func TestSameSizeOverwrites(t *testing.T) {
 	for _, v := range list {
 		kept = append(kept, lockstep(t, ctx, c.Nodes[1], 0, "cat", fmt.Sprintf("%s:f@%d", folderName, v.Revision)).Stdout)
 	}
-	t.Logf("%d versions in history of %d; the shortest was left alone for %s", len(kept), times, slices.Min(alone))
+	t.Logf("%d of %d versions are in history; the shortest lifetime was %s", len(kept), times, slices.Min(alone))
 	if len(kept) < times*9/10 {
-		t.Error("so few show nothing, however busy the machine was")
+		t.Error("fewer than 90% of the versions are in history")
 	}
 	for i := range times {
 		switch {
 		case len(kept) > 0 && kept[0] == string(text(i)):
 			kept = kept[1:]
 		case short || i == times-1 || alone[i] >= 250*time.Millisecond:
-			t.Errorf("version %d was left alone for %s, and is not in history", i, alone[i])
+			t.Errorf("version %d existed for %s but is not in history", i, alone[i])
 		}
 	}
 	if len(kept) > 0 {
-		t.Errorf("history has what was not written, or not in this order: %q", kept)
+		t.Errorf("unexpected or reordered versions in history: %q", kept)
 	}
 }

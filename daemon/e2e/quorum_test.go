@@ -11,8 +11,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// What needs a commit says so with exit code 4 while there is no quorum, and what
-// it says of what will happen is true.
+// Without a quorum, commands that need a commit exit with code 4 and state correctly whether
+// they may still take effect.
 func TestCommandsWithoutQuorum(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 3*time.Minute)
@@ -29,12 +29,14 @@ func TestCommandsWithoutQuorum(t *testing.T) {
 	must(t, b.Kill())
 	must(t, c.Nodes[2].Kill())
 
-	// The leader has not noticed yet: the admission is proposed, and stays undecided.
+	// The leader may not have noticed yet, in which case the join is proposed and stays
+	// pending.
 	r := lockstep(t, ctx, d, 4, "join", early, "--name", "d", "--listen", "127.0.0.1:0")
 	if strings.Contains(r.Stderr, "nothing was changed") == strings.Contains(r.Stderr, "becomes a member") {
 		t.Errorf("join does not say what will happen: %q", r.Stderr)
 	}
-	// Now it has: nothing is proposed. Each command waits some seconds for a leader, so they do it together.
+	// By now the leader has stepped down, so nothing is proposed. Each command waits several
+	// seconds for a leader, so run them concurrently.
 	var all sync.WaitGroup
 	all.Go(func() {
 		refused(t, ctx, e, 4, []string{"no quorum", "still good"}, "join", late, "--name", "e", "--listen", "127.0.0.1:0")
@@ -51,7 +53,7 @@ func TestCommandsWithoutQuorum(t *testing.T) {
 
 	must(t, b.Start(ctx))
 	lockstep(t, ctx, a, 0, "wait", folderName, "--timeout", "30s")
-	lockstep(t, ctx, a, 0, "status", "--linearizable") // all that was queued is committed by now
+	lockstep(t, ctx, a, 0, "status", "--linearizable") // Any pending proposal has now been committed.
 	list, err := a.Client().Folders(ctx)
 	must(t, err)
 	if len(list) != 1 || list[0].Name != folderName {
@@ -70,7 +72,7 @@ func TestCommandsWithoutQuorum(t *testing.T) {
 			t.Error("a refused join was carried out")
 		}
 	}
-	// Both tokens are good for who has used them.
+	// Both nodes can retry with their original tokens.
 	for n, tok := range map[*harness.Node]string{d: early, e: late} {
 		lockstep(t, ctx, n, 0, "join", tok, "--name", n.Name, "--listen", "127.0.0.1:0")
 		must(t, n.Start(ctx))

@@ -19,35 +19,35 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// racer is a user of a receiving node who does one thing to each file, once, while a newer
-// version of it arrives, and writes down what he wrote.
+// racer modifies files on a node while newer versions are being installed, and records what it
+// wrote. It touches each file at most once.
 type racer struct {
 	t       *testing.T
 	n       *harness.Node
 	rnd     *rand.Rand
 	outside string
-	wrote   map[string][]byte // path -> what he left there
+	wrote   map[string][]byte // content written, by path
 	deeds   map[string]int
 }
 
 const raceBytes = 4096
 
-// full is a file's content: of one size, so that a write need not show in it.
+// padded pads text to a fixed length, so that writes do not change the file size.
 func full(text string) []byte {
 	return append([]byte(text), bytes.Repeat([]byte("."), raceBytes-len(text))...)
 }
 
-// act does one thing at random to a path.
+// act applies a random action to path.
 func (r *racer) act(path string, round int) {
 	p := at(r.n, path)
 	if st, err := os.Lstat(filepath.Dir(p)); err != nil || !st.IsDir() {
-		return // he has put a symlink there
+		return // An earlier action replaced the directory with a symlink.
 	}
-	mine := full(fmt.Sprintf("of the user, round %d, %s", round, path))
+	mine := full(fmt.Sprintf("user edit, round %d, %s", round, path))
 	k := r.rnd.IntN(len(racerDeeds))
 	d := racerDeeds[k]
 	if err := d.do(r, p, mine); errors.Is(err, fs.ErrNotExist) {
-		return // there was nothing at the moment: then he has written nothing
+		return // The file was briefly absent, so nothing was written.
 	} else if err != nil {
 		r.t.Errorf("%s %s: %v", d.name, path, err)
 		return
@@ -65,7 +65,7 @@ var racerDeeds = []struct {
 }{
 	{"write in place", true, func(r *racer, p string, mine []byte) error { return r.write(p, 0, mine, false) }},
 	{"truncate and write", true, func(r *racer, p string, mine []byte) error { return r.write(p, os.O_TRUNC, mine, false) }},
-	{"write behind the mtime", true, func(r *racer, p string, mine []byte) error { return r.write(p, 0, mine, true) }},
+	{"write and restore mtime", true, func(r *racer, p string, mine []byte) error { return r.write(p, 0, mine, true) }},
 	{"write to a mapping", true, (*racer).mapped},
 	{"replace", true, func(r *racer, p string, mine []byte) error {
 		return errors.Join(os.WriteFile(p+".tmp", mine, 0o644), os.Rename(p+".tmp", p))
@@ -87,7 +87,7 @@ var racerDeeds = []struct {
 	{"symlink to outside", false, func(r *racer, p string, _ []byte) error {
 		return errors.Join(os.Remove(p), os.Symlink(filepath.Join(r.outside, "f"), p))
 	}},
-	{"directory for a symlink to outside", false, func(r *racer, p string, _ []byte) error {
+	{"replace directory with symlink to outside", false, func(r *racer, p string, _ []byte) error {
 		d := filepath.Dir(p)
 		if err := os.Rename(d, d+" away"); err != nil {
 			return err
@@ -96,7 +96,7 @@ var racerDeeds = []struct {
 	}},
 }
 
-// write writes into the file that is at p: the whole of it, whatever version it is.
+// write overwrites the file at p in place, optionally restoring its modification time.
 func (r *racer) write(p string, flags int, mine []byte, hidden bool) error {
 	f, err := os.OpenFile(p, os.O_WRONLY|flags, 0)
 	if err != nil {
@@ -108,7 +108,7 @@ func (r *racer) write(p string, flags int, mine []byte, hidden bool) error {
 		return err
 	}
 	if r.rnd.IntN(2) == 0 {
-		time.Sleep(time.Duration(r.rnd.IntN(2000)) * time.Microsecond) // as a program that thinks
+		time.Sleep(time.Duration(r.rnd.IntN(2000)) * time.Microsecond) // Widen the gap between open and write.
 	}
 	if _, err := f.WriteAt(mine, 0); err != nil || !hidden {
 		return err
@@ -128,12 +128,12 @@ func (r *racer) mapped(p string, mine []byte) error {
 		return err
 	}
 	copy(m, mine)
-	// No event tells of a mapping: without the last step the next timed scan would find it.
+	// Writes to a mapping generate no event. The chmod avoids waiting for a periodic scan.
 	return errors.Join(unix.Msync(m, unix.MS_SYNC), unix.Munmap(m), f.Chmod(0o640))
 }
 
-// check fails if what the user wrote is neither on the disk nor in history, or if anything
-// outside was touched.
+// check verifies that everything the racer wrote is on disk or in history, and that nothing
+// outside the folder changed.
 func (r *racer) check(ctx context.Context, round int) {
 	r.t.Helper()
 	missing := func() (out []string) {
@@ -152,7 +152,7 @@ func (r *racer) check(ctx context.Context, round int) {
 		slices.Sort(out)
 		return out
 	}
-	if err := harness.Until(ctx, "all that the user wrote", func() error {
+	if err := harness.Until(ctx, "all of the user's writes", func() error {
 		if m := missing(); len(m) > 0 {
 			return fmt.Errorf("%d are lost: %q", len(m), m)
 		}
@@ -162,13 +162,13 @@ func (r *racer) check(ctx context.Context, round int) {
 	}
 	outside, err := harness.Snapshot(r.outside)
 	if must(r.t, err); len(outside) != 1 || outside["f"].Sum != harness.Sum([]byte("outside")) || outside["f"].Mode != 0o644 {
-		r.t.Errorf("round %d: outside is %+v", round, outside)
+		r.t.Errorf("round %d: the directory outside the folder changed: %+v", round, outside)
 	}
 }
 
-// TestB03RacesOnAReceiver: while one node's versions arrive, the user of another writes,
-// replaces, removes and renames just those files. What he wrote is on the disks or in history
-// at the end, nothing outside is touched, and the disks are equal.
+// The user writes, replaces, removes and renames files while the daemon is installing new
+// versions of them. No write may be lost, nothing outside the folder may change, and the trees
+// must converge.
 func TestB03RacesOnAReceiver(t *testing.T) {
 	long(t)
 	seconds := envInt(t, "LOCKSTEP_SECONDS", 60)
@@ -197,8 +197,8 @@ func TestB03RacesOnAReceiver(t *testing.T) {
 		for _, p := range paths {
 			writeFile(t, a, p, full("second "+p))
 		}
-		// Versions land in the order of their paths, some microseconds apart: who goes ahead
-		// of one that has just landed meets the daemon.
+		// Files are installed in path order, microseconds apart. Editing just ahead of the
+		// latest installed file therefore races with the daemon.
 		for i := 0; i < len(paths); i++ {
 			if arrives(at(b, paths[i]), paths[i], 2*time.Second) {
 				met++
@@ -214,14 +214,15 @@ func TestB03RacesOnAReceiver(t *testing.T) {
 		must(t, c.WaitEqual(ctx))
 		settled(t, ctx, c)
 		writes += len(r.wrote)
-		checking, cancel := context.WithTimeout(ctx, 100*time.Second) // what was displaced may be looked at after a minute
+		checking, cancel := context.WithTimeout(ctx, 100*time.Second) // A displaced file may not be rechecked for a minute.
 		r.check(checking, round)
 		cancel()
 	}
-	t.Logf("%d contents of the user's in races, %d times right after a version had landed; deeds: %v", writes, met, r.deeds)
+	t.Logf("%d racing writes, %d bursts directly after an install; actions: %v", writes, met, r.deeds)
 }
 
-// arrives waits until the second version of p is there, or something else is.
+// waitSecondVersion polls until a file no longer has its first version, and reports whether it
+// has the second.
 func arrives(full, p string, most time.Duration) bool {
 	for end := time.Now().Add(most); time.Now().Before(end); {
 		b, err := os.ReadFile(full)

@@ -16,8 +16,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// refused runs a command that has to be refused: the exit code, a message of one
-// line that holds each of the words, and nothing on stdout.
+// checkFails runs a command that must exit with code, print nothing to stdout, and print a
+// one-line error containing all of words.
 func refused(t *testing.T, ctx context.Context, n *harness.Node, code int, words []string, args ...string) {
 	t.Helper()
 	r, err := n.Run(ctx, args...)
@@ -27,14 +27,14 @@ func refused(t *testing.T, ctx context.Context, n *harness.Node, code int, words
 	}
 	msg := strings.TrimSuffix(r.Stderr, "\n")
 	if i := strings.LastIndexByte(msg, '\n'); i >= 0 {
-		msg = msg[i+1:] // what came before are logs
+		msg = msg[i+1:] // Earlier lines are log output.
 	}
 	if !strings.HasPrefix(msg, "lockstep: ") || r.Stdout != "" {
 		t.Errorf("%q: stdout %q, stderr %q", args, r.Stdout, r.Stderr)
 	}
 	for _, w := range words {
 		if !strings.Contains(msg, w) {
-			t.Errorf("%q: the message %q does not say %q", args, msg, w)
+			t.Errorf("%q: error %q does not contain %q", args, msg, w)
 		}
 	}
 }
@@ -71,7 +71,7 @@ func TestRefusedTokens(t *testing.T) {
 		{"unknown", forge(func(tok *join.Token) { tok.Secret[0] ^= 1 }), "does not know this token"},
 		{"used", used, "used"},
 		{"wrong cluster", forge(func(tok *join.Token) { tok.Cluster = id.NewCluster() }), "another cluster"},
-		{"no token at all", "lockstep1-nonsense", "token"},
+		{"malformed", "lockstep1-nonsense", "token"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			refused(t, ctx, late, 1, []string{tc.words}, "join", tc.token, "--name", "late", "--listen", "127.0.0.1:0")
@@ -79,10 +79,10 @@ func TestRefusedTokens(t *testing.T) {
 		})
 	}
 	t.Run("expired", func(t *testing.T) {
-		<-time.After(time.Until(begin.Add(1500 * time.Millisecond))) // its life is what is waited for
+		<-time.After(time.Until(begin.Add(1500 * time.Millisecond))) // Let the token expire.
 		refused(t, ctx, late, 1, []string{"expired"}, "join", expired, "--name", "late", "--listen", "127.0.0.1:0")
 	})
-	t.Run("nobody answers", func(t *testing.T) {
+	t.Run("unreachable inviter", func(t *testing.T) {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		must(t, err)
 		l.Close()
@@ -90,7 +90,7 @@ func TestRefusedTokens(t *testing.T) {
 		refused(t, ctx, late, 1, []string{l.Addr().String()}, "join", tok, "--name", "late", "--listen", "127.0.0.1:0")
 	})
 
-	// The rest is unharmed: the same home joins with a good token, and runs.
+	// After the failed attempts, the same home directory can still join with a valid token.
 	must(t, late.Make(ctx, "join", invite()))
 	must(t, first.Start(ctx))
 	must(t, late.Start(ctx))
@@ -115,13 +115,13 @@ func TestRefusedFolders(t *testing.T) {
 		args  []string
 	}{
 		{"inside a folder", 1, []string{"inside", a.Tree}, []string{at(a, "inner")}},
-		{"around a folder", 1, []string{"inner2", "inside"}, []string{around}},
-		{"around the home", 1, []string{"home"}, []string{filepath.Dir(a.Tree), "--name", "around-home"}},
-		{"the same again", 1, []string{a.Tree}, []string{a.Tree, "--name", "again"}},
+		{"contains a folder", 1, []string{"inner2", "inside"}, []string{around}},
+		{"contains the home directory", 1, []string{"home"}, []string{filepath.Dir(a.Tree), "--name", "around-home"}},
+		{"already synced", 1, []string{a.Tree}, []string{a.Tree, "--name", "again"}},
 		{"missing path", 1, []string{"no such file"}, []string{filepath.Join(other, "missing")}},
 		{"a file", 1, []string{"not a directory"}, []string{at(a, "inner/file"), "--name", "file"}},
 		{"bad name", 2, []string{"Bad Name"}, []string{other, "--name", "Bad Name"}},
-		{"name that is taken here", 1, []string{folderName}, []string{other, "--name", folderName}},
+		{"name in use", 1, []string{folderName}, []string{other, "--name", folderName}},
 		{"the node's home", 1, []string{"home"}, []string{a.Home, "--name", "home"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -140,7 +140,7 @@ func TestRefusedFolders(t *testing.T) {
 		t.Errorf("folders %+v", list)
 	}
 	if _, err := os.Lstat(filepath.Join(other, ".lockstep")); err == nil {
-		t.Error("a refused folder was marked")
+		t.Error("a rejected directory has a .lockstep marker")
 	}
 	lockstep(t, ctx, a, 0, "wait", folderName)
 	lockstep(t, ctx, a, 0, "folder", "add", other)
@@ -156,7 +156,7 @@ func TestRefusedHomesAndAddresses(t *testing.T) {
 	refused(t, ctx, a, 1, []string{a.Home}, "init")
 	token := strings.TrimSpace(lockstep(t, ctx, a, 0, "invite").Stdout)
 	refused(t, ctx, a, 1, []string{a.Home}, "join", token)
-	lockstep(t, ctx, a, 0, "status") // the first daemon has not noticed
+	lockstep(t, ctx, a, 0, "status") // The first daemon is unaffected.
 
 	st, err := a.Client().Status(ctx, control.StatusRequest{})
 	must(t, err)
@@ -168,7 +168,7 @@ func TestRefusedHomesAndAddresses(t *testing.T) {
 
 	refused(t, ctx, b, 2, []string{"listen", "99999"}, "init", "--listen", "127.0.0.1:99999")
 
-	// A port that was free at init and is taken at the start.
+	// The port is free during init but in use when the daemon starts.
 	must(t, b.Make(ctx, "init"))
 	must(t, b.Start(ctx))
 	st, err = b.Client().Status(ctx, control.StatusRequest{})
@@ -182,8 +182,8 @@ func TestRefusedHomesAndAddresses(t *testing.T) {
 	lockstep(t, ctx, b, 0, "status")
 }
 
-// A root without its marker, or without itself, halts the folder; nothing is
-// deleted anywhere.
+// If the root directory or its marker disappears, the folder halts and no node deletes
+// anything.
 func TestMissingRootHaltsAndDeletesNothing(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {

@@ -17,9 +17,9 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// A node that stops keeping a folder still has what history needs of the files that it
-// received: here the only machine with them is lost, and the user has removed his files.
-// Where its disk is not there it says what it could not take.
+// `folder rm` first stores the contents of pulled files, so history stays readable after the
+// files and their author are gone. If the folder's disk is missing, it reports what it could
+// not store.
 func TestFolderRemoveKeepsHistory(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 90*time.Second)
@@ -41,7 +41,7 @@ func TestFolderRemoveKeepsHistory(t *testing.T) {
 	}))
 	res := lockstep(t, ctx, b, 0, "folder", "rm", folderName)
 	if !strings.Contains(res.Stderr, "2 files") || !strings.Contains(res.Stderr, b.Tree) {
-		t.Errorf("folder rm without the disk says %q", res.Stderr)
+		t.Errorf("folder rm does not report the missing files: %q", res.Stderr)
 	}
 	must(t, os.Rename(away, b.Tree))
 	must(t, os.Remove(filepath.Join(b.Tree, ".lockstep", "folder")))
@@ -50,7 +50,7 @@ func TestFolderRemoveKeepsHistory(t *testing.T) {
 
 	res = lockstep(t, ctx, b, 0, "folder", "rm", folderName)
 	if res.Stderr != "" {
-		t.Errorf("folder rm says %q", res.Stderr)
+		t.Errorf("folder rm printed an unexpected warning: %q", res.Stderr)
 	}
 	must(t, a.Kill())
 	must(t, os.RemoveAll(filepath.Join(b.Tree, "f")))
@@ -63,9 +63,9 @@ func TestFolderRemoveKeepsHistory(t *testing.T) {
 	}
 }
 
-// TestKilledWhileANodeIsRemoved: the daemon that removes a voter is killed between its vote's end and its removal, before
-// and after its versions are stored elsewhere. That one stays a member, and goes on. The same command ends it later, and all
-// that it alone had is on the others.
+// The daemon running `node rm` is killed after demoting the target, either before or after
+// re-replicating its versions. The target remains a working member. Running the command again
+// completes the removal and loses no version.
 func TestKilledWhileANodeIsRemoved(t *testing.T) {
 	t.Parallel()
 	for _, point := range []string{"node/remove", "node/removing"} {
@@ -93,15 +93,15 @@ func killedWhileRemoving(t *testing.T, point string) {
 	must(t, a.Start(ctx, failpoint.Env+"="+point+"=kill@1"))
 	everywhere(t, ctx, c, gone)
 	if r, err := a.Run(ctx, "node", "rm", gone.Name); err != nil || r.Code == 0 {
-		t.Fatalf("node rm on a daemon that is killed: exit %d, %v\n%s%s", r.Code, err, r.Stdout, r.Stderr)
+		t.Fatalf("node rm: exit %d, %v; want failure because the daemon is killed\n%s%s", r.Code, err, r.Stdout, r.Stderr)
 	}
-	must(t, harness.Until(ctx, "the daemon's end", func() error { // its socket closes before the system tells of that
+	must(t, harness.Until(ctx, "the daemon's end", func() error {
 		if a.Running() {
 			return errors.New("it was not killed")
 		}
 		return nil
 	}))
-	must(t, a.Kill()) // collects it
+	must(t, a.Kill()) // Kill reaps the exited process.
 	st, err := b.Client().Status(ctx, control.StatusRequest{})
 	if err != nil || len(st.Cluster.Nodes) != 3 {
 		t.Errorf("members after the kill: %+v, %v", st.Cluster.Nodes, err)
@@ -119,7 +119,7 @@ func killedWhileRemoving(t *testing.T, point string) {
 	for _, n := range []*harness.Node{a, b} {
 		all := versions(t, ctx, n, "x")
 		if len(all) != 6 {
-			t.Errorf("%s has %d versions of 6", n.Name, len(all))
+			t.Errorf("%s has %d versions, want 6", n.Name, len(all))
 		}
 		for i, v := range all {
 			if got := lockstep(t, ctx, n, 0, "cat", fmt.Sprintf("%s:x@%d", folderName, v.Revision)).Stdout; got != strconv.Itoa(len(all)-1-i) {

@@ -12,8 +12,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// Conflicts made by two nodes, each resolved in another way on another node: by command
-// and by hand. Disks, records and the history's hash are the same everywhere.
+// Conflicts can be resolved on either node, with each command option or by changing the
+// conflict copy. Both nodes end up with the same files, conflict records and history hash.
 func TestResolveConflicts(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 2*time.Minute)
@@ -48,7 +48,7 @@ func TestResolveConflicts(t *testing.T) {
 	shown := lockstep(t, ctx, b, 0, "conflicts", "show", ids["other"]).Stdout
 	for _, want := range []string{"-base of other\n+other by a", "-base of other\n+other by b", "-other by a\n+other by b"} {
 		if !strings.Contains(shown, want) {
-			t.Errorf("show lacks %q:\n%s", want, shown)
+			t.Errorf("conflicts show does not contain %q:\n%s", want, shown)
 		}
 	}
 	if got := lockstep(t, ctx, b, 0, "conflicts", "show", ids["other"], "--side", "base").Stdout; got != "base of other\n" {
@@ -91,7 +91,7 @@ func TestResolveConflicts(t *testing.T) {
 			}
 		}
 		if m := tree["with"].Mode.Perm(); m != 0o644 {
-			t.Errorf("%s: the mode of with is %o", n.Name, m)
+			t.Errorf("%s: resolved file has mode %o, want 644", n.Name, m)
 		}
 		if open := conflicts(t, ctx, n); len(open) != 0 {
 			t.Errorf("%s: open: %+v", n.Name, open)
@@ -105,7 +105,8 @@ func TestResolveConflicts(t *testing.T) {
 	refusedAfterLook(t, ctx, a, b)
 }
 
-// refusedAfterLook: what another node changed since it was shown is not decided upon.
+// checkStaleResolveFails checks that a conflict cannot be resolved if a peer has changed it
+// since it was shown.
 func refusedAfterLook(t *testing.T, ctx context.Context, a, b *harness.Node) {
 	t.Helper()
 	cut(t, b, harness.Reset)
@@ -128,9 +129,9 @@ func refusedAfterLook(t *testing.T, ctx context.Context, a, b *harness.Node) {
 		t.Errorf("stderr %q", r.Stderr)
 	}
 	lockstep(t, ctx, a, 0, "conflicts", "show", x[0].ID)
-	writeFile(t, a, "current", []byte("mended by hand\n")) // one's own change was seen
+	writeFile(t, a, "current", []byte("fixed by hand\n")) // A local edit does not block the resolution.
 	lockstep(t, ctx, a, 0, "conflicts", "resolve", fmt.Sprint(strings.TrimPrefix(x[0].ID, folderName+"#")), "--keep", "current")
-	if got, err := os.ReadFile(at(a, "current")); err != nil || string(got) != "mended by hand\n" {
+	if got, err := os.ReadFile(at(a, "current")); err != nil || string(got) != "fixed by hand\n" {
 		t.Errorf("%q %v", got, err)
 	}
 }

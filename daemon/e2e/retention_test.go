@@ -15,21 +15,21 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// fates is what `folder retention --json` prints.
+// retentionOutput is the output of `folder retention --json`.
 type fates struct {
 	control.RetentionResult
 	Revisions []control.RevisionFate `json:"revisions"`
 }
 
-// TestRetention: a policy that is set on one machine and applied on another drops the same
-// revisions on all, also on one that was away; what is kept can be had on each, and what was
-// dropped is refused with what is near.
+// A policy set on one node and applied on another prunes the same revisions on all nodes,
+// including one that was offline. Retained revisions can be restored, and requests for pruned
+// ones fail with an explanation.
 func TestRetention(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 3*time.Minute)
 	c := shared(t, ctx, 3)
 	a, b, off := c.Nodes[0], c.Nodes[1], c.Nodes[2]
-	text := make(map[uint64]string) // of f.txt by revision
+	text := make(map[uint64]string) // content of f.txt by revision
 	for i := range 12 {
 		n := c.Nodes[i%2]
 		want := fmt.Sprintf("version %d\n", i)
@@ -62,7 +62,7 @@ func TestRetention(t *testing.T) {
 	everywhere(t, ctx, c, a)
 
 	for _, n := range c.Nodes {
-		must(t, harness.Until(ctx, n.Name+" to have dropped the same", func() error {
+		must(t, harness.Until(ctx, n.Name+" to prune the same revisions", func() error {
 			got := decode[fates](t, lockstep(t, ctx, n, 0, "folder", "retention", folderName, "--json").Stdout)
 			if got.Gone != plan.Dropped || got.Dropped != 0 {
 				return fmt.Errorf("%+v", got)
@@ -84,16 +84,16 @@ func TestRetention(t *testing.T) {
 			}
 		}
 		if got := lockstep(t, ctx, n, 0, "cat", folderName+":once.txt@head").Stdout; got != "written once\n" {
-			t.Errorf("a file of a dropped revision is %q on %s", got, n.Name)
+			t.Errorf("a current file from a pruned revision has content %q on %s", got, n.Name)
 		}
 	}
 	if s := settled(t, ctx, c); s.HeadRevision != head {
-		t.Errorf("the head is %d, was %d: to drop revisions makes none", s.HeadRevision, head)
+		t.Errorf("head = %d, want %d: pruning must not create a revision", s.HeadRevision, head)
 	}
 }
 
-// TestLargeRevisionGoesInParts: of a revision with more versions than one command removes, some are left when its daemon is killed.
-// It counts as dropped all the same, commits go on, and the next `gc` ends the work.
+// A large revision is pruned in several batches. If the daemon is killed between them, the
+// revision already counts as pruned, commits continue, and the next gc finishes the work.
 func TestLargeRevisionGoesInParts(t *testing.T) {
 	long(t)
 	ctx := within(t, 10*time.Minute)
@@ -110,21 +110,21 @@ func TestLargeRevisionGoesInParts(t *testing.T) {
 	lockstep(t, ctx, n, 0, "folder", "set", folderName, "retention=last=1")
 	must(t, n.Stop(ctx))
 	must(t, n.Start(ctx, failpoint.Env+"=prune/written=kill"))
-	_, _ = n.Run(ctx, "gc") // it hears nothing more of the daemon
+	_, _ = n.Run(ctx, "gc") // The daemon dies before it replies.
 	must(t, n.Kill())
 	must(t, n.Start(ctx))
 
-	writeFile(t, n, "between", []byte("two commands of a prune"))
+	writeFile(t, n, "between", []byte("committed between prune batches"))
 	lockstep(t, ctx, n, 0, "wait", "--timeout", "5m")
 	lockstep(t, ctx, n, 1, "show", fmt.Sprintf("%s@%d", folderName, before))
 	first, last := "new/00/00000", fmt.Sprintf("new/%02d/%05d", (files-1)/1000, files-1)
 	if got := versions(t, ctx, n, last); len(got) != 2 {
-		t.Errorf("before the work is ended %s has %+v", last, got)
+		t.Errorf("%s has versions %+v, want 2 while the prune is incomplete", last, got)
 	}
 	lockstep(t, ctx, n, 0, "gc")
 	for _, p := range []string{first, last} {
 		if got := versions(t, ctx, n, p); len(got) != 1 {
-			t.Errorf("%s has %+v, want its move alone", p, got)
+			t.Errorf("%s has versions %+v, want only the move", p, got)
 		}
 	}
 	if v := decode[control.VerifyResult](t, lastLine(lockstep(t, ctx, n, 0, "verify", "--json").Stdout)); v.Problems != 0 {
@@ -132,8 +132,8 @@ func TestLargeRevisionGoesInParts(t *testing.T) {
 	}
 }
 
-// TestCollectionRightAfterAStart: a daemon that was killed does not have the last revisions yet when it is
-// ready, and applies a policy to them all the same.
+// After a kill, a daemon becomes ready before it has reapplied the latest revisions. It must
+// catch up before gc applies the retention policy.
 func TestCollectionRightAfterAStart(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 2*time.Minute)
@@ -156,16 +156,15 @@ func TestCollectionRightAfterAStart(t *testing.T) {
 	}
 }
 
-// TestRetainedVersions: after random edits, renames and deletions, with the policy applied and
-// chunks collected again and again, and machines killed meanwhile, each revision that is kept is on each machine what
-// an independent record of the disks says, to the byte. What each collection says that it has freed, and what it has
-// left, is within a tenth of a model's figure.
+// After random edits, prunes, collections and kills, every retained revision on every node must
+// match an independent snapshot. The bytes freed and left by each collection must be within 10%
+// of gcModel's prediction.
 func TestRetainedVersions(t *testing.T) {
 	t.Parallel()
 	retainedVersions(t, 0)
 }
 
-// retainedVersions is TestRetainedVersions with the first machines, so many, thin.
+// testRetainedVersions implements TestRetainedVersions. The first thin nodes use thin history.
 func retainedVersions(t *testing.T, thin int, change ...func(*harness.Options)) {
 	t.Helper()
 	edits := 16
@@ -174,7 +173,7 @@ func retainedVersions(t *testing.T, thin int, change ...func(*harness.Options)) 
 	}
 	edits = envInt(t, "LOCKSTEP_EDITS", edits)
 	seed := uint64(envInt(t, "LOCKSTEP_SEED", int(time.Now().UnixNano()%1_000_000)))
-	t.Logf("LOCKSTEP_SEED=%d draws the same edits", seed)
+	t.Logf("reproduce with LOCKSTEP_SEED=%d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	ctx := within(t, 2*time.Minute+time.Duration(edits)*5*time.Second)
 	c := shared(t, ctx, 3, change...)
@@ -202,7 +201,7 @@ func retainedVersions(t *testing.T, thin int, change ...func(*harness.Options)) 
 			killedAtIt(t, ctx, n, n, "gc")
 		}
 	}
-	settled(t, ctx, c) // also who was killed last
+	settled(t, ctx, c) // Let the last killed node catch up.
 	for _, n := range c.Nodes {
 		l.collect(t, ctx, n)
 		l.tell(t, n)
@@ -218,7 +217,7 @@ func retainedVersions(t *testing.T, thin int, change ...func(*harness.Options)) 
 			delete(retained, x.Revision)
 			want, known := l.then[x.Revision]
 			if !known {
-				continue // made on the way to one that was recorded
+				continue // an intermediate revision with no snapshot
 			}
 			dir := filepath.Join(t.TempDir(), "then")
 			lockstep(t, ctx, n, 0, "restore", fmt.Sprintf("%s@%d", folderName, x.Revision), "--to", dir)
@@ -229,13 +228,13 @@ func retainedVersions(t *testing.T, thin int, change ...func(*harness.Options)) 
 			compared++
 		}
 		if compared < 3 || len(retained) > 0 {
-			t.Errorf("only %d revisions could be compared on %s, %v are gone", compared, n.Name, retained)
+			t.Errorf("compared %d revisions on %s, want at least 3; missing revisions: %v", compared, n.Name, retained)
 		}
 	}
 }
 
-// randomEdit changes one thing on a node's disk. Most files are large enough to be kept thin, and all are such that
-// no two hold anything of each other, and nothing makes the large ones smaller: so a model can count their bytes.
+// randomEdit makes one random change on n. Most files are large enough for thin storage. They
+// are incompressible and share no chunks, so gcModel can predict their stored size.
 func randomEdit(t *testing.T, rnd *rand.Rand, n *harness.Node, i int) {
 	t.Helper()
 	files := snapshot(t, n).Find(func(_ string, e harness.Entry) bool { return e.Kind == "file" })
@@ -263,7 +262,8 @@ func randomEdit(t *testing.T, rnd *rand.Rand, n *harness.Node, i int) {
 	}
 }
 
-// killedAtIt has by carry out a command while victim is killed. Whether it is done is open.
+// killDuring kills and restarts victim while a command runs. The command may or may not
+// succeed.
 func killedAtIt(t *testing.T, ctx context.Context, by, victim *harness.Node, args ...string) {
 	t.Helper()
 	done := make(chan error, 1)

@@ -12,9 +12,9 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// A machine comes back with a thousand stale files (10,000 in the long form). What
-// history holds makes no conflict and no commit, and what is equal is not pulled; for
-// the rest there is a plan, which changes nothing.
+// A node adds a folder that contains many stale files. Files that match a version in history
+// cause no conflict or commit, and current files are not pulled. If many others differ, the
+// command prints a plan and changes nothing.
 func TestReturningMachine(t *testing.T) {
 	t.Parallel()
 	n := 1000
@@ -30,7 +30,7 @@ func TestReturningMachine(t *testing.T) {
 	}
 	a, b := c.Nodes[0], c.Nodes[1]
 	name := func(i int) string { return fmt.Sprintf("d%02d/f%05d", i%50, i) }
-	// What a version of a file holds: 4 KiB each, so that a pull would show.
+	// Each version is 4 KiB, so that unnecessary pulls show in the byte count.
 	text := func(i, version int) []byte {
 		return bytes.Repeat(fmt.Appendf(nil, "%d of %d;", version, i), 4096)[:4096]
 	}
@@ -42,7 +42,7 @@ func TestReturningMachine(t *testing.T) {
 		writeFile(t, b, name(i), text(i, 1))
 	}
 	lockstep(t, ctx, a, 0, "wait", folderName, "--timeout", "2m")
-	// A tenth is deleted meanwhile, a tenth stays, the rest goes on twice.
+	// Delete a tenth of the files, leave a tenth unchanged and edit the rest twice.
 	var equal, deleted int
 	var stale []int
 	for v := 2; v <= 3; v++ {
@@ -62,7 +62,7 @@ func TestReturningMachine(t *testing.T) {
 		}
 		lockstep(t, ctx, a, 0, "wait", folderName, "--timeout", "2m")
 	}
-	for _, i := range stale[:differ] { // edited on the machine that was away
+	for _, i := range stale[:differ] { // offline edits on b
 		writeFile(t, b, name(i), text(i, 99))
 	}
 	t.Logf("%d files of three versions: %.1f s", n, time.Since(begun).Seconds())
@@ -81,7 +81,7 @@ func TestReturningMachine(t *testing.T) {
 	t.Logf("stopped after %.2f s: %s", time.Since(begun).Seconds(), r.Stderr)
 	for _, say := range []string{"101 paths", fmt.Sprintf("%d equal", equal), fmt.Sprintf("%d older", len(stale)-differ), fmt.Sprintf("%d deleted there", deleted), "--prefer"} {
 		if !strings.Contains(r.Stderr, say) {
-			t.Errorf("the plan does not say %q: %s", say, r.Stderr)
+			t.Errorf("the plan does not contain %q: %s", say, r.Stderr)
 		}
 	}
 	if _, err := os.Lstat(at(b, ".lockstep")); err == nil {
@@ -102,17 +102,17 @@ func TestReturningMachine(t *testing.T) {
 	fb, err := b.Folder(ctx, folderName)
 	must(t, err)
 	if fb.ConflictsOpen != 0 {
-		t.Errorf("%d conflicts", fb.ConflictsOpen)
+		t.Errorf("got %d conflicts, want none", fb.ConflictsOpen)
 	}
-	// Two commits keep what differed; what history held made none.
+	// Saving the differing files takes two commits. The stale files add none.
 	if fb.HeadRevision != before.HeadRevision+2 || res.Kept == nil || res.Kept.Files != differ {
 		t.Errorf("head %d, was %d; kept %+v", fb.HeadRevision, before.HeadRevision, res.Kept)
 	}
 	if most := int64(len(stale)) * 4096 * 5 / 4; fb.WireBytesReceived > most {
-		t.Errorf("received %d bytes, want at most %d: what is equal is not pulled", fb.WireBytesReceived, most)
+		t.Errorf("received %d bytes, want at most %d: identical files must not be pulled", fb.WireBytesReceived, most)
 	}
 	kept := fmt.Sprintf("%s:%s/%s@%d", folderName, res.Kept.Path, name(stale[0]), res.Kept.Revision)
 	if got := lockstep(t, ctx, a, 0, "cat", kept).Stdout; got != string(text(stale[0], 99)) {
-		t.Errorf("%s has %d other bytes", kept, len(got))
+		t.Errorf("%s has wrong content (%d bytes)", kept, len(got))
 	}
 }

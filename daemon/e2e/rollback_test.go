@@ -13,8 +13,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// A rollback of many changed files is one revision, exact on every node, and
-// undone by another.
+// Rolling back many files creates one revision, restores the exact tree on every node, and can
+// itself be rolled back.
 func TestRollbackOfManyFiles(t *testing.T) {
 	t.Parallel()
 	files := 1000
@@ -72,7 +72,7 @@ func TestRollbackOfManyFiles(t *testing.T) {
 		must(t, harness.WaitTree(ctx, want, c.Nodes...))
 		t.Logf("%d changes on three disks after %s", r.Changes, time.Since(begin).Round(time.Millisecond))
 		if got := settled(t, ctx, c).HeadRevision; got != head {
-			t.Errorf("head %d after the rollback, want %d: it is to be one revision", got, head)
+			t.Errorf("head = %d after the rollback, want %d (one new revision)", got, head)
 		}
 	}
 	back(c.Nodes[2], firstRev, first, secondRev+1)
@@ -80,12 +80,12 @@ func TestRollbackOfManyFiles(t *testing.T) {
 
 	log := decode[[]control.LogCommit](t, lockstep(t, ctx, a, 0, "log", folderName, "-n", "2", "--json").Stdout)
 	if len(log) != 2 || log[0].Origin != "rollback" || log[1].Origin != "rollback" || log[1].Target != firstRev {
-		t.Errorf("log %+v", log)
+		t.Errorf("unexpected log: %+v", log)
 	}
 }
 
-// TestRollbackFromOwnDisk: who has had the old versions of large files takes them from its own disk, also where it
-// only received them; and a file that is as it was then is not touched.
+// A rollback reads old versions from the local store, even on nodes that only pulled them. It
+// does not touch unchanged files.
 func TestRollbackFromOwnDisk(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 3*time.Minute)
@@ -129,8 +129,8 @@ func TestRollbackFromOwnDisk(t *testing.T) {
 		got, is := look(n)
 		got -= received[i]
 		t.Logf("%s received %d bytes for a rollback of %d", n.Name, got, len(photos)*size)
-		if n != b && got > size/16 { // b wrote over what it had received: it may have to ask
-			t.Errorf("%s received %d bytes of what is on its disk", n.Name, got)
+		if n != b && got > size/16 { // Node b overwrote its copies in place, so it may need to fetch them.
+			t.Errorf("%s fetched %d bytes that it already had", n.Name, got)
 		}
 		if !is.Same(same[i]) {
 			t.Errorf("%s touched a file that does not differ: %+v, was %+v", n.Name, is, same[i])
@@ -161,10 +161,10 @@ func TestRollbackOfAFileAndOfADirectory(t *testing.T) {
 		}
 		return string(b)
 	}
-	// By a path on this machine, and by folder and path.
+	// The target can be a local path or FOLDER:PATH.
 	lockstep(t, ctx, a, 0, "rollback", fmt.Sprintf("%s@%d", at(a, "d"), first))
 	must(t, c.WaitEqual(ctx))
-	must(t, harness.Until(ctx, "the directory's state on b", func() error {
+	must(t, harness.Until(ctx, "the directory to be rolled back on b", func() error {
 		n := c.Nodes[1]
 		if x, y, z := content(n, "d/x"), content(n, "d/sub/y"), content(n, "z"); x != "x1" || y != "y1" || z != "z2" {
 			return fmt.Errorf("x %q, y %q, z %q", x, y, z)
@@ -172,14 +172,14 @@ func TestRollbackOfAFileAndOfADirectory(t *testing.T) {
 		return nil
 	}))
 	lockstep(t, ctx, c.Nodes[1], 0, "rollback", fmt.Sprintf("%s:z@%d", folderName, first))
-	must(t, harness.Until(ctx, "the file's state on a", func() error {
+	must(t, harness.Until(ctx, "the file to be rolled back on a", func() error {
 		if z := content(a, "z"); z != "z1" {
 			return fmt.Errorf("z %q", z)
 		}
 		return nil
 	}))
 	if got := lockstep(t, ctx, a, 0, "cat", folderName+":d/x@head~1").Stdout; got != "x1" {
-		t.Errorf("cat gave %q", got)
+		t.Errorf("cat = %q, want x1", got)
 	}
 	lockstep(t, ctx, a, 1, "cat", folderName+":d/x@9999")
 	lockstep(t, ctx, a, 1, "cat", folderName+":nothing@head")

@@ -14,7 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// sed edits the numbered files from..to-1 in place, as many at a time as a command takes.
+// sed edits the files numbered from through to-1 in place, in batches.
 func sed(ctx context.Context, n *harness.Node, script string, from, to int) error {
 	for from < to {
 		args := []string{"-i", script}
@@ -28,16 +28,15 @@ func sed(ctx context.Context, n *harness.Node, script string, from, to int) erro
 	return nil
 }
 
-// sed -i over all files of a directory on one node, while another edits half of them: all disks end
-// equal, and hold both edits of each file. There is a conflict exactly where a file was edited on both
-// sides from the same version: everywhere where the two could not see each other, else
-// where the file does not have both edits.
+// One node runs sed -i on all files while another edits half of them. The trees must converge
+// and preserve both edits. A file conflicts exactly when both edits started from the same
+// version, which is always the case during a partition.
 func TestSedOnTwoNodes(t *testing.T) {
 	needs(t, "sed")
 	t.Parallel()
 	files := count(100, 5000)
 	for _, apart := range []bool{true, false} {
-		t.Run(fmt.Sprintf("apart %v", apart), func(t *testing.T) {
+		t.Run(fmt.Sprintf("partitioned=%v", apart), func(t *testing.T) {
 			t.Parallel()
 			ctx := within(t, 2*time.Minute+time.Duration(files)*100*time.Millisecond)
 			c := shared(t, ctx, 3)
@@ -102,21 +101,21 @@ func bothEdits(t *testing.T, ctx context.Context, c *harness.Cluster, files int,
 				one, other = other, one
 			}
 			if text == one && slices.ContainsFunc(versions(t, ctx, c.Nodes[2], p), func(v control.LogVersion) bool { return v.Content == hexSum([]byte(other)) }) {
-				overtaken++ // sed had read the file before the other edit came to it, and wrote over that
+				overtaken++ // sed read the file before the other edit arrived and then overwrote it.
 				continue
 			}
 		}
 		switch copied := copies[p]; {
 		case both != (copied == ""), apart && (i < files/2) != (copied != ""):
-			t.Errorf("%s has %q, its conflict %q", p, text, copied)
+			t.Errorf("%s has content %q and conflict copy %q", p, text, copied)
 		case copied != "":
 			if all := text + read(copied); !strings.Contains(all, "a color\n") || !strings.Contains(all, "another end") {
-				t.Errorf("%s and its copy lack an edit: %q", p, all)
+				t.Errorf("%s and its conflict copy are missing an edit: %q", p, all)
 			}
 		}
 	}
 	if overtaken > max(2, files/50) {
-		t.Errorf("%d files have one edit over the other, and no conflict", overtaken)
+		t.Errorf("in %d files one edit overwrote the other without a conflict", overtaken)
 	}
 	names, err := filepath.Glob(at(c.Nodes[2], "d/*"))
 	must(t, err)

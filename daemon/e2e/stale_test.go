@@ -13,10 +13,10 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// noBeats holds back the heartbeats that a node sends of itself.
+// noHeartbeats is an environment setting that suppresses a node's periodic heartbeats.
 const noBeats = "LOCKSTEP_FAILPOINTS=peers/heartbeat=error"
 
-// again starts the nodes anew with something in their environment.
+// restartAll restarts all nodes with additional environment variables.
 func again(t *testing.T, ctx context.Context, c *harness.Cluster, env ...string) {
 	t.Helper()
 	for _, n := range c.Nodes {
@@ -27,13 +27,14 @@ func again(t *testing.T, ctx context.Context, c *harness.Cluster, env ...string)
 	}
 }
 
-// only asks a node of which folders another is the only one that has all.
+// dryRunRemove runs `node rm --dry-run` on n to find the data that only other has.
 func only(t *testing.T, ctx context.Context, n *harness.Node, other string) control.NodeRemoveResult {
 	t.Helper()
 	return decode[control.NodeRemoveResult](t, lockstep(t, ctx, n, 0, "node", "rm", other, "--dry-run", "--json").Stdout)
 }
 
-// Who has just begun to keep a folder is waited for, though no heartbeat has said so.
+// `wait --all` includes a peer that has just added the folder, even before a heartbeat
+// announces it.
 func TestWaitForWhoHasJustAdded(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 2*time.Minute)
@@ -54,7 +55,7 @@ func TestWaitForWhoHasJustAdded(t *testing.T) {
 	}
 }
 
-// What a machine has committed since it was last heard of is on its disk alone.
+// `node rm` accounts for commits that the target made after its last heartbeat.
 func TestRemoveOfWhoHasCommittedSince(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 2*time.Minute)
@@ -67,7 +68,7 @@ func TestRemoveOfWhoHasCommittedSince(t *testing.T) {
 	writeFile(t, a, "y", []byte("2"))
 	lockstep(t, ctx, a, 0, "wait", folderName)
 	if got := only(t, ctx, b, "a"); len(got.Only) != 1 {
-		t.Errorf("y is on a alone: %+v", got)
+		t.Errorf("dry run does not report that only a has y: %+v", got)
 	}
 	refused(t, ctx, b, 1, []string{folderName, "--force"}, "node", "rm", "a")
 	lockstep(t, ctx, b, 0, "folder", "resume", folderName)
@@ -78,8 +79,8 @@ func TestRemoveOfWhoHasCommittedSince(t *testing.T) {
 	}
 }
 
-// Who was off while a file was written several times has its newest version alone: the others
-// are brought before the one that made them is removed, or it stays.
+// A node that was offline during several edits pulls only the latest version. Removing the
+// author first re-replicates the others.
 func TestRemoveKeepsOldVersions(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 2*time.Minute)
@@ -98,7 +99,7 @@ func TestRemoveKeepsOldVersions(t *testing.T) {
 		t.Errorf("before: %+v", got)
 	}
 	if got := only(t, ctx, a, "b"); len(got.History)+len(got.Only) != 0 {
-		t.Errorf("of b, which has nothing that a lacks: %+v", got)
+		t.Errorf("dry run for b = %+v, want nothing at risk", got)
 	}
 	got := decode[control.NodeRemoveResult](t, lockstep(t, ctx, b, 0, "node", "rm", "a", "--json").Stdout)
 	if len(got.History)+len(got.Only) != 0 {
@@ -112,8 +113,8 @@ func TestRemoveKeepsOldVersions(t *testing.T) {
 	}
 }
 
-// TestWrittenOverAfterItsAuthorLeft: what a removed machine had made is in history also when the machine that has
-// removed it writes over it, and had given it another name before, of which history does not tell any more.
+// A removed node's versions stay readable after the remaining node overwrites them. This
+// includes a renamed file whose original revision has been pruned.
 func TestWrittenOverAfterItsAuthorLeft(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 2*time.Minute)
@@ -138,7 +139,7 @@ func TestWrittenOverAfterItsAuthorLeft(t *testing.T) {
 	lockstep(t, ctx, b, 0, "wait", folderName)
 	for now, then := range map[string]string{"small": "small", "large": "moved"} {
 		if got := lockstep(t, ctx, b, 0, "cat", folderName+":"+now+"@then").Stdout; got != files[then] {
-			t.Errorf("%s was another file, of %d bytes", now, len(got))
+			t.Errorf("%s has wrong content (%d bytes)", now, len(got))
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// What status, why and events say while a cluster loses its quorum and gets it back.
+// The status, why and events commands reflect the loss and return of the quorum.
 func TestStatusAnswers(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 2*time.Minute)
@@ -24,7 +24,7 @@ func TestStatusAnswers(t *testing.T) {
 	says(t, ctx, a, "in sync at revision 1 on 3 of 3 nodes")
 	lockstep(t, ctx, a, 0, "status", "--check")
 	var last control.Event
-	must(t, harness.Until(ctx, "the event of the commit", func() error {
+	must(t, harness.Until(ctx, "the commit event", func() error {
 		seen := seenEvents(t, ctx, a, "0")
 		last = seen[len(seen)-1]
 		if !slices.ContainsFunc(seen, func(e control.Event) bool { return e.Kind == "commit" && e.Folder == folderName && e.Revision == 1 }) {
@@ -35,8 +35,8 @@ func TestStatusAnswers(t *testing.T) {
 
 	must(t, b.Kill())
 	must(t, c.Nodes[2].Kill())
-	// Nobody writes meanwhile: the loss alone is an event.
-	must(t, harness.Until(ctx, "the event of the lost quorum", func() error {
+	// Losing the quorum generates an event even if nothing is written.
+	must(t, harness.Until(ctx, "the quorum event", func() error {
 		for _, e := range seenEvents(t, ctx, a, fmt.Sprintf("%s:%d", last.Epoch, last.Seq)) {
 			if e.Seq <= last.Seq {
 				t.Errorf("resumed after %d with %+v", last.Seq, e)
@@ -69,24 +69,24 @@ func TestStatusAnswers(t *testing.T) {
 		}
 		return nil
 	}))
-	// Another daemon, other numbers: who resumes is told.
+	// Resuming with a cursor from another daemon reports a gap.
 	got := seenEvents(t, ctx, b, fmt.Sprintf("%s:%d", last.Epoch, last.Seq))
 	if len(got) == 0 || got[0].Kind != "gap" || got[0].Epoch == last.Epoch {
-		t.Errorf("resumed in another epoch: %+v", got)
+		t.Errorf("events after a foreign cursor = %+v, want a gap first", got)
 	}
 	whyReceiving(t, ctx, a, b)
 }
 
-// whyReceiving: why says how far a large file is on its way, and from whom it comes.
+// checkWhyDuringPull checks that `why` reports the progress and source of a large transfer.
 func whyReceiving(t *testing.T, ctx context.Context, from, to *harness.Node) {
 	t.Helper()
 	if err := to.Limit(512 << 10); err != nil {
-		t.Logf("not looked at while it comes: %v", err)
+		t.Logf("skipping the transfer progress check: %v", err)
 		return
 	}
 	const size = 24 << 20
 	must(t, writeRandom(at(from, "big"), nil, size))
-	must(t, harness.Until(ctx, "the file on its way", func() error {
+	must(t, harness.Until(ctx, "the transfer to be in progress", func() error {
 		w := decode[control.WhyResult](t, lockstep(t, ctx, to, 0, "why", folderName+":big", "--json").Stdout)
 		if w.Step != "receiving" || w.SizeBytes != size || w.DoneBytes == 0 || w.DoneBytes >= size || !slices.Equal(w.Sources, []string{from.Name}) || w.Since == nil {
 			return fmt.Errorf("why: %+v", w.WhyPath)
@@ -99,8 +99,8 @@ func whyReceiving(t *testing.T, ctx context.Context, from, to *harness.Node) {
 	}))
 	must(t, to.Limit(0))
 	lockstep(t, ctx, from, 0, "wait", folderName, "--all")
-	// It may be read once more first, where nothing proved that nobody wrote to it.
-	must(t, harness.Until(ctx, "the file in its place", func() error {
+	// The daemon may first rehash the file to rule out a concurrent write.
+	must(t, harness.Until(ctx, "the file to be installed", func() error {
 		if out := lockstep(t, ctx, to, 0, "why", folderName+":big").Stdout; !strings.HasSuffix(out, " by "+from.Name+" is on this disk\n") {
 			return fmt.Errorf("why: %q", out)
 		}
@@ -108,19 +108,19 @@ func whyReceiving(t *testing.T, ctx context.Context, from, to *harness.Node) {
 	}))
 }
 
-// says waits until the phrase of the folder begins with what is wanted.
+// waitSummary waits until the folder's status summary starts with want.
 func says(t *testing.T, ctx context.Context, n *harness.Node, want string) {
 	t.Helper()
 	must(t, harness.Until(ctx, fmt.Sprintf("%q", want), func() error {
 		f, err := n.Folder(ctx, folderName)
 		if err == nil && !strings.HasPrefix(f.Summary, want) {
-			err = fmt.Errorf("%s says %q", n.Name, f.Summary)
+			err = fmt.Errorf("%s reports %q", n.Name, f.Summary)
 		}
 		return err
 	}))
 }
 
-// seenEvents are the events that a node has now, after one.
+// eventsSince returns n's buffered events after the given cursor.
 func seenEvents(t *testing.T, ctx context.Context, n *harness.Node, since string) (out []control.Event) {
 	t.Helper()
 	for line := range strings.Lines(lockstep(t, ctx, n, 0, "events", "--since", since, "--no-follow").Stdout) {

@@ -15,32 +15,36 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// patience is after how long disks that are not equal yet are reported.
+// progressInterval is how often to log differences while waiting for the trees to converge.
 const patience = 20 * time.Second
 
-// storm is three nodes, their writers, and what they do to each other.
+// chaos holds the cluster and oracles of TestChaos.
 type storm struct {
 	t          *testing.T
 	c          *harness.Cluster
 	seed       uint64
 	round      int
-	rnd        *rand.Rand // of this round
+	rnd        *rand.Rand // reseeded for each round
 	journal    *stormJournal
 	ownJournal *harness.Journal
 	history    stormHistory
 	log        *stormLog
-	end        time.Time       // what round passes it is the last
-	last       bool            // this is the last round
-	known      map[string]bool // conflicts of earlier rounds
-	fetch      int             // how many contents each check fetches from history
+	end        time.Time       // the first round to finish after this time is the last
+	last       bool            // whether this is the last round
+	known      map[string]bool // IDs of conflicts from earlier rounds
+	fetch      int             // number of versions to read back in each round
 }
 
-// Three writers do random things to the same names on their own disks, while nodes
-// are cut off and killed at random. Whenever they rest, all disks are equal, each byte
-// string that was left alone for a while can be had back, and conflicts are exactly what the
-// plain rules make of the committed log, those of the model's files what was done to them, and of
-// the others the writers' journal explains each. A long run takes LOCKSTEP_STORM (30m), in rounds; LOCKSTEP_SEED chooses
-// what happens in each, though not to the millisecond.
+// TestChaos runs random writers on the same paths of three nodes, while killing and
+// partitioning nodes at random. After each round it checks that:
+//   - all trees are identical;
+//   - every version that had time to settle can be read from history;
+//   - replaying the Raft log gives the same history hash and conflicts, and agrees with the
+//     reference rules in meta/plain;
+//   - scripted conflicts match conflictModel, and the writers' journal explains all others.
+//
+// It runs one short round by default, and for 30 minutes with LOCKSTEP_LONG. LOCKSTEP_STORM
+// overrides the duration. LOCKSTEP_SEED reproduces the random choices, but not their timing.
 func TestStorm(t *testing.T) {
 	length, work := time.Duration(0), 4*time.Second
 	if os.Getenv("LOCKSTEP_LONG") != "" {
@@ -57,7 +61,7 @@ func TestStorm(t *testing.T) {
 		must(t, err)
 	}
 	seed := uint64(envInt(t, "LOCKSTEP_SEED", int(time.Now().UnixNano()%1_000_000)))
-	t.Logf("LOCKSTEP_SEED=%d replays this", seed)
+	t.Logf("reproduce with LOCKSTEP_SEED=%d", seed)
 	ctx := within(t, length+15*time.Minute)
 	s := &storm{t: t, seed: seed, fetch: 25, ownJournal: harness.NewJournal(),
 		history: newStormHistory(), known: map[string]bool{}}
@@ -71,8 +75,7 @@ func TestStorm(t *testing.T) {
 	t.Logf("%d rounds in %s", s.round, time.Since(begin).Round(time.Second))
 }
 
-// begin makes the cluster, whose disks hold the same thousand files before they share
-// them.
+// setup creates three nodes that start with the same 1,000 files.
 func (s *storm) begin(ctx context.Context) {
 	c := newCluster(s.t)
 	s.c = c
@@ -98,7 +101,8 @@ func (s *storm) begin(ctx context.Context) {
 	must(s.t, c.WaitEqual(ctx))
 }
 
-// once is one round: the model's files, the storm, rest, and all checks.
+// runRound makes the scripted conflicts, runs the writers under faults, waits for convergence
+// and checks the result.
 func (s *storm) once(ctx context.Context, work time.Duration) {
 	t := s.t
 	t.Helper()
@@ -121,10 +125,10 @@ func (s *storm) once(ctx context.Context, work time.Duration) {
 	wg.Wait()
 	must(t, errors.Join(errs...))
 	s.c.Heal()
-	s.journal.fault("all is healed")
+	s.journal.fault("all partitions healed")
 	healed := time.Now()
 
-	one, stopped := context.WithTimeout(ctx, 5*time.Minute) // a machine may be busy with other things
+	one, stopped := context.WithTimeout(ctx, 5*time.Minute) // generous, for busy machines
 	defer stopped()
 	head, tree := s.rest(one)
 	took := time.Since(healed)
@@ -132,22 +136,22 @@ func (s *storm) once(ctx context.Context, work time.Duration) {
 	must(t, s.history.read(ctx, s.c.Nodes[s.rnd.IntN(len(s.c.Nodes))], head.HeadRevision))
 	bad := append(s.restorable(ctx), s.judge(ctx, tree, m)...)
 	if bad = append(bad, s.own(tree)...); len(bad) > 0 {
-		s.fail("%d faults:\n%s", len(bad), strings.Join(bad[:min(len(bad), 10)], "\n"))
+		s.fail("%d problems:\n%s", len(bad), strings.Join(bad[:min(len(bad), 10)], "\n"))
 	}
-	t.Logf("round %d: %s, %d kills, %d cuts; at rest %s after the heal; head %d, %d files, hash %s", s.round,
+	t.Logf("round %d: %s, %d kills, %d partitions; converged %s after healing; head %d, %d files, hash %s", s.round,
 		time.Since(begin).Round(time.Second), kills, cuts, took.Round(100*time.Millisecond), head.HeadRevision, len(tree), head.HistoryHash)
 	s.journal.rest()
 	must(t, s.tidy(ctx, tree, s.rnd))
 }
 
-// faults kills and cuts off nodes at random, and heals.
+// injectFaults randomly kills, partitions and reconnects nodes for the given duration.
 func (s *storm) faults(ctx context.Context, work time.Duration) (kills, cuts int) {
 	end := time.Now().Add(work)
 	for time.Now().Before(end) {
 		select {
 		case <-ctx.Done():
 			s.t.Fatal(context.Cause(ctx))
-		case <-time.After(time.Duration(200+s.rnd.IntN(2500)) * time.Millisecond): // the random moment
+		case <-time.After(time.Duration(200+s.rnd.IntN(2500)) * time.Millisecond): // Randomize when the fault occurs.
 		}
 		order := s.rnd.Perm(len(s.c.Nodes))
 		one, two := s.c.Nodes[order[0]], s.c.Nodes[order[1]]
@@ -159,21 +163,21 @@ func (s *storm) faults(ctx context.Context, work time.Duration) (kills, cuts int
 			}
 			s.journal.down(one.Name)
 			must(s.t, one.Kill())
-			time.Sleep(time.Duration(s.rnd.IntN(1500)) * time.Millisecond) // how long it is down
+			time.Sleep(time.Duration(s.rnd.IntN(1500)) * time.Millisecond) // downtime
 			must(s.t, one.Start(ctx))
 			s.journal.up(one.Name)
 			kills++
 		case k < 5:
 			cut(s.t, one, mode)
-			s.journal.fault(fmt.Sprintf("%s is cut off (%d)", one.Name, mode))
+			s.journal.fault(fmt.Sprintf("%s partitioned (mode %d)", one.Name, mode))
 			cuts++
 		case k < 7:
 			must(s.t, s.c.CutBetween(one, two, mode))
-			s.journal.fault(fmt.Sprintf("%s and %s are cut off from each other (%d)", one.Name, two.Name, mode))
+			s.journal.fault(fmt.Sprintf("%s partitioned from %s (mode %d)", one.Name, two.Name, mode))
 			cuts++
 		default:
 			s.c.Heal()
-			s.journal.fault("all is healed")
+			s.journal.fault("all partitions healed")
 		}
 	}
 	return kills, cuts

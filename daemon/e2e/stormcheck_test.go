@@ -16,14 +16,13 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// stormHistory is every content that the folder's history has shown so far, and
-// where: what `cat` is asked for.
+// historyIndex indexes the versions in the folder's history by content hash and by revision.
 type stormHistory struct {
-	seen uint64 // the newest revision that was read
+	seen uint64 // the latest revision indexed
 	at   map[string]control.CatRequest
-	// links are the sums of links' targets, which are all that there is to a link.
+	// links holds the hashes of symlink targets.
 	links map[string]bool
-	// made is what each revision made of the paths that it changed.
+	// changes holds the new state of each path that a revision changed.
 	made map[uint64]map[string]*control.PathState
 }
 
@@ -31,7 +30,7 @@ func newStormHistory() stormHistory {
 	return stormHistory{at: map[string]control.CatRequest{}, links: map[string]bool{}, made: map[uint64]map[string]*control.PathState{}}
 }
 
-// read adds the revisions up to head, as a node tells them.
+// read indexes n's revisions up to head.
 func (h *stormHistory) read(ctx context.Context, n *harness.Node, head uint64) error {
 	for ; h.seen < head; h.seen++ {
 		r := control.ShowRequest{Target: control.Target{Folder: folderName}, Rev: control.Rev{Kind: control.RevNumber, Number: h.seen + 1}}
@@ -57,11 +56,11 @@ func (h *stormHistory) read(ctx context.Context, n *harness.Node, head uint64) e
 	return nil
 }
 
-// fetchTime is how long the last round fetches contents.
+// fetchTime limits how long the last round spends reading versions back.
 const fetchTime = 3 * time.Minute
 
-// restorable checks that history has all that is due, and fetches a sample of it from
-// nodes at random: in the last round all, or what it gets in fetchTime.
+// checkRestorable checks that history lists every required version, and reads a sample from
+// random nodes. The last round reads as many as fit in fetchTime.
 func (s *storm) restorable(ctx context.Context) (bad []string) {
 	due := s.journal.due()
 	var sample []string
@@ -75,18 +74,18 @@ func (s *storm) restorable(ctx context.Context) (bad []string) {
 			sample = append(sample, sum)
 			continue
 		}
-		what := fmt.Sprintf("%s: %x…, %d bytes written on %s, last touched there at %s, are in no revision",
+		what := fmt.Sprintf("%s: content %x… (%d bytes, written on %s, last touched at %s) is missing from history",
 			m.path, by.sum[:4], m.size, by.node, m.since.at.Format("15:04:05.000"))
 		if m.ended && !m.settled {
 			if late++; late > 5 {
 				continue
 			}
-			s.t.Logf("  while the daemon had no processor: %s", what)
+			s.t.Logf("  tolerated because the daemon was starved of CPU: %s", what)
 			continue
 		}
 		bad = append(bad, what+"\n"+s.explain(ctx, m.path))
 	}
-	slices.Sort(sample) // as the map gave them, a seed would not choose the same
+	slices.Sort(sample) // Remove map order so that the seed determines the sample.
 	s.rnd.Shuffle(len(sample), func(i, k int) { sample[i], sample[k] = sample[k], sample[i] })
 	fetched, end := 0, time.Now().Add(fetchTime)
 	for _, sum := range sample {
@@ -100,20 +99,20 @@ func (s *storm) restorable(ctx context.Context) (bad []string) {
 			bad = append(bad, fmt.Sprintf("%s@%d on %s: %v, content %s, want %s", r.Target.Rel, r.Rev.Number, n.Name, err, hexSum(got.Bytes()), sum))
 		}
 	}
-	s.t.Logf("  %d byte strings of writers are due, %d of them late, %d contents in history, %d of %d that are due fetched", len(due), late, len(s.history.at), fetched, len(sample))
+	s.t.Logf("  %d required versions (%d missed under CPU starvation), %d in history, read back %d of %d", len(due), late, len(s.history.at), fetched, len(sample))
 	return bad
 }
 
-// rest waits until all nodes are done and their disks equal.
+// converge waits until all nodes are idle and have identical trees.
 func (s *storm) rest(ctx context.Context) (control.FolderStatus, harness.Tree) {
 	s.t.Helper()
-	err := harness.Until(ctx, "equal disks at one head", func() error {
+	err := harness.Until(ctx, "the nodes to converge", func() error {
 		s.allow(ctx)
 		one, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
 		err := s.c.WaitEqual(one)
 		if err != nil && ctx.Err() == nil {
-			s.t.Logf("  still after %s: %v\n%s", patience, err, s.standing(ctx))
+			s.t.Logf("  not converged after %s: %v\n%s", patience, err, s.standing(ctx))
 		}
 		return err
 	})
@@ -121,13 +120,13 @@ func (s *storm) rest(ctx context.Context) (control.FolderStatus, harness.Tree) {
 		s.fail("%v\n%s", err, s.differing(ctx))
 	}
 	head := settled(s.t, ctx, s.c)
-	if err := s.c.WaitEqual(ctx); err != nil { // and they stay so when nothing is left to do
+	if err := s.c.WaitEqual(ctx); err != nil { // The trees must still match once the nodes are idle.
 		s.fail("%v\n%s", err, s.differing(ctx))
 	}
 	return head, snapshot(s.t, s.c.Nodes[0])
 }
 
-// standing is how far each node says that it is.
+// describeProgress formats each node's sync status.
 func (s *storm) standing(ctx context.Context) string {
 	var out strings.Builder
 	for _, n := range s.c.Nodes {
@@ -138,7 +137,7 @@ func (s *storm) standing(ctx context.Context) string {
 	return out.String()
 }
 
-// allow lets deletions go that are held, as their user would.
+// allowDeletions approves any deletions held by the mass-delete guard.
 func (s *storm) allow(ctx context.Context) {
 	for _, n := range s.c.Nodes {
 		f, err := n.Folder(ctx, folderName)
@@ -150,7 +149,7 @@ func (s *storm) allow(ctx context.Context) {
 	}
 }
 
-// differing explains the first paths that are not equal on all disks.
+// describeDifferences explains the first few paths that differ between nodes.
 func (s *storm) differing(ctx context.Context) string {
 	first := snapshot(s.t, s.c.Nodes[0])
 	paths := map[string]bool{}
@@ -177,29 +176,28 @@ func (s *storm) differing(ctx context.Context) string {
 	return text.String()
 }
 
-// explain says all that is known of a path: disks, what the nodes say, its versions,
-// the journal.
+// explain formats a path's state on each node, its history and its journal entries.
 func (s *storm) explain(ctx context.Context, p string) string {
 	var out strings.Builder
 	fmt.Fprintf(&out, "%s:\n", p)
 	for _, n := range s.c.Nodes {
 		e, ok := snapshot(s.t, n)[p]
 		why, err := n.Run(ctx, "why", folderName+":"+p)
-		fmt.Fprintf(&out, "  on %s: there %v, %s %v, %x…, %d bytes; %s%s %v\n", n.Name, ok, e.Kind, e.Mode, e.Sum[:4], e.Size, why.Stdout, why.Stderr, err)
+		fmt.Fprintf(&out, "  on %s: exists %v, %s %v, %x…, %d bytes; %s%s %v\n", n.Name, ok, e.Kind, e.Mode, e.Sum[:4], e.Size, why.Stdout, why.Stderr, err)
 	}
 	log, err := s.c.Nodes[0].Run(ctx, "log", folderName+":"+p, "-n", "25")
 	fmt.Fprintf(&out, "%s%s %v\n%s", log.Stdout, log.Stderr, err, s.journal.story(p))
 	return out.String()
 }
 
-// fail ends the test with what replays it.
+// fail stops the test with a message that includes the round and seed.
 func (s *storm) fail(format string, args ...any) {
 	s.t.Helper()
 	s.t.Fatalf("round %d of LOCKSTEP_SEED=%d: %s", s.round, s.seed, fmt.Sprintf(format, args...))
 }
 
-// judge checks the conflicts that this round made: those of the model's files exactly,
-// of the others that the journal explains each, and that all are what the log makes.
+// checkConflicts compares all conflicts with a replay of the Raft log. New conflicts must also
+// match the model or be explained by the journal.
 func (s *storm) judge(ctx context.Context, tree harness.Tree, m *stormModel) (bad []string) {
 	var list []control.Conflict
 	for _, n := range s.c.Nodes {
@@ -215,7 +213,7 @@ func (s *storm) judge(ctx context.Context, tree harness.Tree, m *stormModel) (ba
 	wrong, err := s.log.check(ctx, now, list)
 	must(s.t, err)
 	s.t.Logf("  %d log entries replayed; %s", s.log.m.AppliedIndex(), s.log.judge.Tally())
-	if len(wrong) > 0 { // the rules go on from what history says, so later rounds still tell something
+	if len(wrong) > 0 { // Not fatal: the reference rules continue from the actual history, so later rounds remain useful.
 		s.t.Errorf("round %d of LOCKSTEP_SEED=%d: %d differences:\n%s", s.round, s.seed, len(wrong), strings.Join(wrong[:min(len(wrong), 10)], "\n"))
 	}
 	var models []control.Conflict
@@ -231,14 +229,14 @@ func (s *storm) judge(ctx context.Context, tree harness.Tree, m *stormModel) (ba
 		}
 		others++
 		if why := s.journal.unexplained(s.history.record(k)); why != "" {
-			bad = append(bad, fmt.Sprintf("%s: %s, and there is %+v\n%s", k.Path, why, k, s.explain(ctx, k.Path)))
+			bad = append(bad, fmt.Sprintf("%s: unexplained conflict (%s): %+v\n%s", k.Path, why, k, s.explain(ctx, k.Path)))
 		}
 	}
 	for _, b := range m.check(tree, models) {
 		p, _, _ := strings.Cut(b, ":")
 		bad = append(bad, b+"\n"+s.explain(ctx, p))
 	}
-	s.t.Logf("  %d conflicts of the model's %d files, %d of others", len(models), len(m.first), others)
+	s.t.Logf("  %d conflicts in %d scripted files, %d elsewhere", len(models), len(m.first), others)
 	return bad
 }
 
@@ -249,16 +247,16 @@ func ids(list []control.Conflict) (out []string) {
 	return out
 }
 
-// own checks the directories that have one writer each, where the last write counts.
+// checkPrivate checks that the last write won in each writer's private directory.
 func (s *storm) own(tree harness.Tree) (bad []string) {
 	for _, b := range s.ownJournal.Check(tree) {
-		bad = append(bad, "one writer's own: "+b)
+		bad = append(bad, "private directory: "+b)
 	}
 	return bad
 }
 
-// tidy removes the conflict copies, as a user does who has seen them: so the next
-// round begins with few, and their records end.
+// removeConflictCopies resolves conflicts by deleting their copies, so that they do not
+// accumulate across rounds.
 func (s *storm) tidy(ctx context.Context, tree harness.Tree, rnd *rand.Rand) error {
 	w := &stormWriter{n: s.c.Nodes[rnd.IntN(len(s.c.Nodes))], j: s.journal, rnd: rnd}
 	var errs []error

@@ -12,31 +12,33 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// settleTime is how long a writer leaves a file alone before history must have it,
-// while the daemon runs: less the time in which it was ready to and had no processor.
-// The daemon's own is a few milliseconds.
+// settleTime is how long a file must stay unchanged before the test requires it to be in
+// history. Time during which the daemon is down or waiting for a CPU does not count. The
+// daemon's actual delay is a few milliseconds.
 const settleTime = 5 * time.Second
 
-// stormJournal records each byte string that writers made, and what became of it by
-// their own hands: apart from what is tested, and whatever the daemons move, replace
-// or rename. Byte strings are told by their content, so writers never make one twice.
+// chaosJournal records every version that the writers create and what they later do to it,
+// independently of the daemons. It identifies versions by content hash, so writers must never
+// repeat content. It is safe for concurrent use.
 type stormJournal struct {
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the fields below
 	made map[madeBy]*bytesMade
-	runs map[string]moment // since when a node's daemon runs
-	// starved is how long a node's daemon had to wait for a processor so far.
+	runs map[string]moment // start time of each running daemon
+	// cpuWait returns the total time that a node's daemon has waited for a CPU.
 	starved func(node string) time.Duration
 	lines   []journalLine
-	// What this round's writers did where, for who can be party to a conflict.
+	// touched and renamed record this round's operations, to determine which nodes could have
+	// caused a conflict.
 	touched map[touch]deed
 	renamed [][2]string
-	// authors are who made each content, in all rounds: links' targets too.
+	// authors maps each content or symlink target hash to the node that wrote it, across all
+	// rounds.
 	authors map[[32]byte]string
-	// handled are contents that a node's writer found in a place, and wrote over, removed or renamed.
+	// handled records the existing contents that each writer overwrote, removed or renamed.
 	handled map[madeBy]deed
 }
 
-// moment is a time, and how long the daemon had been starved then.
+// timestamp pairs a time with the daemon's cumulative CPU wait at that time.
 type moment struct {
 	at      time.Time
 	starved time.Duration
@@ -50,30 +52,31 @@ type madeBy struct {
 }
 
 type bytesMade struct {
-	path string // where they were made, or renamed to as a file
+	path string // follows renames of the file, but not of its parents
 	size int
-	// since is when they were last touched. ended: their writer wrote over or removed them.
+	// since is when the version was last touched. superseded is set once its writer has
+	// overwritten or removed it.
 	since moment
 	ended bool
-	// settled: they were left alone for long enough once. late: so it seems, but the
-	// daemon was starved.
+	// settled is set once the version has been unchanged for settleTime. settledByClock is the
+	// same, but makes no allowance for CPU wait.
 	settled, late bool
 }
 
-// touch is one node's writer at a path, or at all that is below it too.
+// touch identifies a path, or a whole subtree, that a node's writer modified.
 type touch struct {
 	node, path string
 	below      bool
 }
 
-// deed is a set of what a writer did to a path.
+// opSet is a bit set of the operations that a writer applied to a path.
 type deed uint8
 
 const (
-	wrote   deed = 1 << iota // a file or a link
-	renamed                  // from there or to there
+	wrote   deed = 1 << iota // a file or symlink
+	renamed                  // as source or destination
 	removed
-	shaped // made a directory, or set a mode
+	shaped // mkdir or chmod
 
 	anything = wrote | renamed | removed | shaped
 )
@@ -89,8 +92,7 @@ func newStormJournal(starved func(node string) time.Duration) *stormJournal {
 		touched: map[touch]deed{}, authors: map[[32]byte]string{}, handled: map[madeBy]deed{}}
 }
 
-// wrote records that a writer has left new bytes at path, and the time from which
-// they are left alone.
+// recordWrite records a new version at path and starts its settle timer.
 func (j *stormJournal) wrote(node, path string, sum [32]byte, size int) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -100,7 +102,7 @@ func (j *stormJournal) wrote(node, path string, sum [32]byte, size int) {
 	j.log(node, fmt.Sprintf("wrote %x…, %d bytes", sum[:4], size), path)
 }
 
-// linked records that a writer has made a link, whose target nobody else gives one.
+// recordSymlink records a new symlink, whose target must be unique.
 func (j *stormJournal) linked(node, path, target string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -111,9 +113,9 @@ func (j *stormJournal) linked(node, path, target string) {
 	j.log(node, "links to "+target, path)
 }
 
-// touches records that a writer is about to touch bytes that he found: to end them,
-// by writing over them or removing them, or only to rename them. Those of other nodes' writers are
-// of no concern: they came by way of history.
+// recordTouch records that a writer is about to overwrite, remove or rename the given contents.
+// Only the node's own versions have settle timers, since versions from other nodes are already
+// in history.
 func (j *stormJournal) touches(node string, what deed, sums ...[32]byte) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -127,7 +129,7 @@ func (j *stormJournal) touches(node string, what deed, sums ...[32]byte) {
 	}
 }
 
-// moved records the new path of bytes whose file was renamed.
+// recordMove updates the path of renamed contents.
 func (j *stormJournal) moved(node, path string, sums ...[32]byte) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -138,14 +140,15 @@ func (j *stormJournal) moved(node, path string, sums ...[32]byte) {
 	}
 }
 
-// at records what a writer did to paths: below says whether to all below them too.
+// recordOp records an operation on paths, and on their descendants if below is set. The first
+// word of the description determines the kind of operation.
 func (j *stormJournal) at(node, what string, below bool, paths ...string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	did := shaped
 	switch {
 	case strings.HasPrefix(what, "rename"):
-		if did = renamed; strings.HasSuffix(paths[0], "~") { // what was made for it takes its place
+		if did = renamed; strings.HasSuffix(paths[0], "~") { // Renaming a temporary file replaces the target.
 			did = wrote | removed
 		}
 		j.renamed = append(j.renamed, [2]string{paths[0], paths[1]})
@@ -158,7 +161,8 @@ func (j *stormJournal) at(node, what string, below bool, paths ...string) {
 	j.log(node, what, paths...)
 }
 
-// look decides whether m was left alone for long enough until now. mu is held.
+// updateSettled marks m as settled if it has been unchanged for long enough. The caller must
+// hold j.mu.
 func (j *stormJournal) look(node string, m *bytesMade, now moment) {
 	since, ok := j.runs[node]
 	if !ok || m.ended {
@@ -172,12 +176,12 @@ func (j *stormJournal) look(node string, m *bytesMade, now moment) {
 	m.settled = m.settled || alone-(now.starved-since.starved) >= settleTime
 }
 
-// up says that a node's daemon has started, down that it is about to end.
+// up records that a node's daemon has started. Call down before stopping it.
 func (j *stormJournal) up(node string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.runs[node] = j.now(node)
-	j.log(node, "the daemon runs")
+	j.log(node, "daemon up")
 }
 
 func (j *stormJournal) down(node string) {
@@ -190,11 +194,11 @@ func (j *stormJournal) down(node string) {
 		}
 	}
 	delete(j.runs, node)
-	j.log(node, "the daemon is killed")
+	j.log(node, "daemon down")
 }
 
-// takenByCut records that a power cut has left a node's tree with these contents alone. What was
-// not settled before is no more, and nobody promised it.
+// recordPowerLoss forgets the node's unsettled versions that did not survive a power loss.
+// Lockstep does not promise to preserve them.
 func (j *stormJournal) takenByCut(node string, left map[[32]byte]bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -203,10 +207,10 @@ func (j *stormJournal) takenByCut(node string, left map[[32]byte]bool) {
 			delete(j.made, by)
 		}
 	}
-	j.log(node, "the power was cut")
+	j.log(node, "power loss")
 }
 
-// fault records what happened to the network.
+// fault logs a network event.
 func (j *stormJournal) fault(what string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -217,9 +221,9 @@ func (j *stormJournal) log(node, what string, paths ...string) {
 	j.lines = append(j.lines, journalLine{time.Now(), node, what, paths})
 }
 
-// due returns all bytes that must be restorable when everything is at rest: those
-// that were settled, and those that their writer left where they were. Those that are only
-// late should be.
+// required returns the versions that must be in history after convergence: those that settled
+// and those that their writer never superseded. It includes versions that settled only by the
+// clock, whose absence the caller tolerates.
 func (j *stormJournal) due() map[madeBy]bytesMade {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -232,13 +236,12 @@ func (j *stormJournal) due() map[madeBy]bytesMade {
 	return out
 }
 
-// rest begins a new round: what was found restorable stays so, and is told apart by
-// its caller.
+// nextRound clears the per-round state. Required versions remain required.
 func (j *stormJournal) rest() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for by, m := range j.made {
-		if m.ended && !m.settled { // nor were they kept, if they were late
+		if m.ended && !m.settled { // This includes versions that settled only by the clock.
 			delete(j.made, by)
 		}
 	}
@@ -247,15 +250,15 @@ func (j *stormJournal) rest() {
 	clear(j.handled)
 }
 
-// copySuffix is what a path of a conflict copy, or below one, has more than the original's.
+// copySuffix matches the marker in the name of a conflict copy.
 var copySuffix = regexp.MustCompile(` \(conflict [a-z]+ r[0-9]+\)(?: [0-9]+)?(\.[^/]*)?(/|$)`)
 
-// withoutCopies is the path to whose place a conflict copy, or what is below one, belongs.
+// originalPath strips conflict copy markers from every component of p.
 func withoutCopies(p string) string { return copySuffix.ReplaceAllString(p, "$1$2") }
 
-// deeds returns what each node's writer did to path in this round: to it, to something
-// below it, to a directory above it as a whole, or to the same under a name that it had up to
-// so many renames before or after. All names are connected by enough of them.
+// opsAt returns each node's operations in this round on path, its descendants or a subtree that
+// contains it. It follows up to the given number of renames in either direction. Without that
+// limit, nearly all paths would be related.
 func (j *stormJournal) deeds(path string, renames int) map[string]deed {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -293,7 +296,8 @@ func (j *stormJournal) deeds(path string, renames int) map[string]deed {
 	return did
 }
 
-// story is what the journal has of a path, of directories above it, and of faults.
+// describe formats the journal entries for faults and for path, its ancestors and its
+// descendants.
 func (j *stormJournal) story(path string) string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -324,7 +328,7 @@ func TestStormJournalKnowsWhatIsDue(t *testing.T) {
 	ago("renamed, then replaced", settleTime-time.Second)
 	j.touches("a", renamed, sum("renamed, then replaced"))
 	ago("renamed, then replaced", settleTime-time.Second)
-	j.touches("b", removed, sum("left")) // another's disk
+	j.touches("b", removed, sum("left")) // on another node
 	j.touches("a", removed, sum("replaced soon"), sum("replaced late"), sum("renamed, then replaced"))
 	j.down("a")
 	ago("while it was down", time.Hour)
@@ -333,7 +337,7 @@ func TestStormJournalKnowsWhatIsDue(t *testing.T) {
 	for s, want := range map[string]bool{"left": true, "replaced late": true, "replaced soon": false,
 		"renamed, then replaced": false, "while it was down": false} {
 		if _, got := due[madeBy{"a", sum(s)}]; got != want {
-			t.Errorf("%s: due %v", s, got)
+			t.Errorf("%s: required = %v, want the opposite", s, got)
 		}
 	}
 
@@ -342,7 +346,7 @@ func TestStormJournalKnowsWhatIsDue(t *testing.T) {
 	for path, want := range map[string]map[string]deed{"e/f": {"a": renamed, "b": removed}, "d/g": {"a": renamed}, "e": {"a": renamed, "b": removed},
 		"left": {"a": wrote}, "x": {}, "e (conflict a r7) 2/f": {"a": renamed, "b": removed}, "left (conflict b r12)": {"a": wrote}} {
 		if got := j.deeds(path, 1); !maps.Equal(got, want) {
-			t.Errorf("deeds at %s: %v, want %v", path, got, want)
+			t.Errorf("opsAt(%s) = %v, want %v", path, got, want)
 		}
 	}
 }

@@ -26,17 +26,18 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
-// stormLog replays what a cluster has committed in a state machine of the test's own.
+// logReplayer replays a cluster's committed Raft log in a separate state machine.
 type stormLog struct {
 	c      *harness.Cluster
 	dir    string // for copies of the nodes' logs
 	m      *meta.Machine
 	replay *replay.Replay
-	judge  *plain.Judge // the conflict rules
-	saved  *gob.Encoder // what was replayed, for replay.Load
+	judge  *plain.Judge // reference implementation of the conflict rules
+	saved  *gob.Encoder // saves replayed entries for replay.Load
 }
 
-// newStormLog saves the log beside the nodes, or to LOCKSTEP_STORM_LOG.
+// newLogReplayer returns a replayer that saves the log to LOCKSTEP_STORM_LOG, or by default in
+// the cluster's directory.
 func newStormLog(t *testing.T, c *harness.Cluster) *stormLog {
 	t.Helper()
 	dir := t.TempDir()
@@ -53,8 +54,8 @@ func newStormLog(t *testing.T, c *harness.Cluster) *stormLog {
 	return &stormLog{c: c, dir: dir, m: m, replay: replay.New(m, j), judge: j, saved: gob.NewEncoder(f)}
 }
 
-// check replays what was committed since the last time, while the nodes rest, and compares
-// with what they say: now is one's status of the folder, listed are its conflicts.
+// check replays the entries committed since the last call and compares the result with a node's
+// folder status and conflict list. The cluster must be idle.
 func (l *stormLog) check(ctx context.Context, now control.FolderStatus, listed []control.Conflict) (bad []string, err error) {
 	log, err := l.committed(ctx)
 	if err != nil {
@@ -81,7 +82,7 @@ func (l *stormLog) check(ctx context.Context, now control.FolderStatus, listed [
 		return bad, err
 	}
 	if uint64(head.Revision) != now.HeadRevision || head.Hash.String() != now.HistoryHash {
-		bad = append(bad, fmt.Sprintf("the log makes revision %s with hash %s, the nodes have %d with %s", head.Revision, head.Hash, now.HeadRevision, now.HistoryHash))
+		bad = append(bad, fmt.Sprintf("replay gives revision %s with hash %s, but the nodes have %d with %s", head.Revision, head.Hash, now.HeadRevision, now.HistoryHash))
 	}
 	return append(bad, differentRecords(own, listed)...), nil
 }
@@ -101,12 +102,12 @@ func TestDifferentRecords(t *testing.T) {
 		{[]control.Conflict{one}, []control.Conflict{changed}, 1},
 	} {
 		if bad := differentRecords(x.own, x.listed); len(bad) != x.bad {
-			t.Errorf("%v against %v: %q", x.own, x.listed, bad)
+			t.Errorf("diffConflicts(%v, %v) returned the wrong number of differences: %q", x.own, x.listed, bad)
 		}
 	}
 }
 
-// differentRecords compares the conflicts that the log makes with those that a node lists.
+// diffConflicts compares the conflicts from a replay with those listed by a node.
 func differentRecords(own, listed []control.Conflict) (bad []string) {
 	said := make(map[string]control.Conflict)
 	for _, k := range listed {
@@ -115,18 +116,18 @@ func differentRecords(own, listed []control.Conflict) (bad []string) {
 	}
 	for _, k := range own {
 		if is, ok := said[k.ID]; !ok || is != k {
-			bad = append(bad, fmt.Sprintf("the log makes the conflict %+v, listed is %v %+v", k, ok, is))
+			bad = append(bad, fmt.Sprintf("replay gives conflict %+v; listed: %v %+v", k, ok, is))
 		}
 		delete(said, k.ID)
 	}
 	for _, k := range said {
-		bad = append(bad, fmt.Sprintf("no log entry makes the conflict %+v", k))
+		bad = append(bad, fmt.Sprintf("replay does not give listed conflict %+v", k))
 	}
 	slices.Sort(bad)
 	return bad
 }
 
-// listConflicts is what `conflicts --all` has to list.
+// listConflicts returns the expected output of `conflicts ls --all`.
 func listConflicts(v *meta.View, f meta.Folder) (out []control.Conflict, err error) {
 	nodes, err := v.Nodes()
 	if err != nil {
@@ -150,11 +151,11 @@ func listConflicts(v *meta.View, f meta.Folder) (out []control.Conflict, err err
 	return out, err
 }
 
-// committed returns the log entries after those that were replayed, as far as all nodes have
-// the same: whoever leads next has them too, so nobody overrules them.
+// committed returns the entries that have not been replayed and that all nodes agree on. Any
+// future leader has them, so they cannot be overwritten.
 func (l *stormLog) committed(ctx context.Context) (out []meta.IndexedEntry, err error) {
 	var logs []*raftboltdb.BoltStore
-	var first []uint64 // a node that was sent a snapshot has nothing before it
+	var first []uint64 // A node that installed a snapshot has no earlier entries.
 	defer func() {
 		for _, s := range logs {
 			err = errors.Join(err, s.Close())
@@ -174,7 +175,7 @@ func (l *stormLog) committed(ctx context.Context) (out []meta.IndexedEntry, err 
 	}
 	for i := l.m.AppliedIndex() + 1; ; i++ {
 		if i < slices.Min(first) {
-			return nil, fmt.Errorf("no node has log entry %d any more: they begin at %v", i, first)
+			return nil, fmt.Errorf("log entry %d was compacted on all nodes; first indexes are %v", i, first)
 		}
 		var e *raft.Log
 		for k, s := range logs {
@@ -200,7 +201,8 @@ func (l *stormLog) committed(ctx context.Context) (out []meta.IndexedEntry, err 
 	}
 }
 
-// openCopy opens a copy of a log, for its node holds the lock of the file itself.
+// openLogCopy opens a consistent copy of a Raft log, because the daemon has locked the
+// original.
 func openCopy(ctx context.Context, path, to string) (*raftboltdb.BoltStore, error) {
 	err := harness.Until(ctx, "a copy of "+path, func() error {
 		before, e1 := boltHeads(path)
@@ -210,7 +212,7 @@ func openCopy(ctx context.Context, path, to string) (*raftboltdb.BoltStore, erro
 			return err
 		}
 		if !bytes.Equal(before, after) {
-			return errors.New("it was written meanwhile")
+			return errors.New("the log changed during the copy")
 		}
 		return nil
 	})
@@ -220,8 +222,8 @@ func openCopy(ctx context.Context, path, to string) (*raftboltdb.BoltStore, erro
 	return raftboltdb.New(raftboltdb.Options{Path: to, BoltOptions: &bbolt.Options{ReadOnly: true}})
 }
 
-// boltHeads reads the two pages that say which others count. Each write ends with one of them,
-// and overwrites nothing that counted until then.
+// boltMetaPages reads a bbolt file's two meta pages. Every transaction updates one of them last
+// and never overwrites live pages, so a copy is consistent if they did not change.
 func boltHeads(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {

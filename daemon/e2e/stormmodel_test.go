@@ -13,23 +13,24 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// act is what one side of a cut does to a file, or to a name where there is none.
+// action is what one side of a partition does to a path.
 type act string
 
 const (
 	keeps   act = "keep"
-	edits   act = "edit" // to bytes of its own
-	agrees  act = "same" // to bytes that the other side would write too
+	edits   act = "edit" // write content unique to this side
+	agrees  act = "same" // write the same content as the other side would
 	removes act = "remove"
 	modes   act = "chmod"
-	moves   act = "move" // to a name of its own
+	moves   act = "move" // rename to a name unique to this side
 )
 
-// due is the plain model of the conflict rules: what two sides that do not see each
-// other make of a file, the first one's change being committed first. Files are told
-// by their name (the path's own is "", moved ones have the side's) and hold "base",
-// "first", "second" or "same", with "+x" after a changed mode. The record is "" (none),
-// "automatic" or "open"; the loser's bytes are then beside it, under "copy".
+// expectedOutcome models the conflict rules for two concurrent actions, of which first is
+// committed first.
+//
+// The keys of files are "" for the original path, ".first" or ".second" for a renamed file, and
+// "copy" for a conflict copy. The values are "base", "first", "second" or "same", followed by
+// "+x" if the mode changed. The conflict record is "" (none), "automatic" or "open".
 func due(first, second act, exists bool) (files map[string]string, record string) {
 	alone := func(a act, side string) map[string]string {
 		switch a {
@@ -61,7 +62,7 @@ func due(first, second act, exists bool) (files map[string]string, record string
 		return two, ""
 	case first == removes && second == removes:
 		return one, ""
-	case first == removes: // what was done to a deleted file wins
+	case first == removes: // A change wins over a deletion.
 		return two, "automatic"
 	case second == removes && first == moves:
 		return one, ""
@@ -69,7 +70,7 @@ func due(first, second act, exists bool) (files map[string]string, record string
 		return one, "automatic"
 	case first == moves && second == moves:
 		return one, "automatic"
-	case second == moves: // the file moves as it is now
+	case second == moves: // The rename carries the first side's change with it.
 		return map[string]string{".second": has}, ""
 	case wrote(first) && wrote(second) && (first != second || first == edits):
 		one["copy"] = two[""]
@@ -78,21 +79,21 @@ func due(first, second act, exists bool) (files map[string]string, record string
 		return map[string]string{name: two[""] + "+x"}, ""
 	case wrote(second):
 		return map[string]string{name: two[""]}, ""
-	default: // the second one's mode
+	default: // The second side changed the mode.
 		return map[string]string{name: strings.TrimSuffix(has, "+x") + "+x"}, ""
 	}
 }
 
-// stormModel is one round's files of which it is known what must become of them.
+// conflictModel is one round's set of scripted concurrent changes, whose outcomes are known.
 type stormModel struct {
 	dir           string
 	main, off     *stormWriter
 	first, second map[string]act // by file
 }
 
-// modelRound lets two nodes, one of them cut off, do all that two can do to a file.
-// It returns with the node still cut off; each side's changes are durable, and those
-// of the other side committed.
+// startConflictModel partitions one node and applies every pair of actions on it and on a
+// connected node. On return the partition is still in place, the isolated node's changes are
+// queued and the others are committed.
 func modelRound(t *testing.T, ctx context.Context, c *harness.Cluster, j *stormJournal, round int, rnd *rand.Rand) *stormModel {
 	t.Helper()
 	side := rnd.Perm(len(c.Nodes))
@@ -113,7 +114,7 @@ func modelRound(t *testing.T, ctx context.Context, c *harness.Cluster, j *stormJ
 	lockstep(t, ctx, m.main.n, 0, "wait", folderName, "--all")
 	mode := []harness.CutMode{harness.Reset, harness.Stall}[rnd.IntN(2)]
 	cut(t, m.off.n, mode)
-	j.fault(fmt.Sprintf("%s is cut off (%d)", m.off.n.Name, mode))
+	j.fault(fmt.Sprintf("%s partitioned (mode %d)", m.off.n.Name, mode))
 	for _, name := range slices.Sorted(maps.Keys(m.first)) {
 		must(t, m.act(m.main, "first", name, m.first[name]))
 		must(t, m.act(m.off, "second", name, m.second[name]))
@@ -147,7 +148,7 @@ func (m *stormModel) act(w *stormWriter, side, name string, a act) error {
 
 func (m *stormModel) content(name, what string) string { return what + " of " + m.dir + name }
 
-// queued reports what of the changes on the node that is cut off is not durable yet.
+// checkQueued returns an error unless the partitioned node has queued all of its changes.
 func (m *stormModel) queued(ctx context.Context) error {
 	for name, a := range m.second {
 		p := m.dir + "/" + name
@@ -168,8 +169,7 @@ func (m *stormModel) queued(ctx context.Context) error {
 	return nil
 }
 
-// check compares what became of the files with the model: tree is what all disks
-// hold, records are the conflicts of the round.
+// check compares the converged tree and this round's conflict records with the model.
 func (m *stormModel) check(tree harness.Tree, records []control.Conflict) (bad []string) {
 	for name := range m.first {
 		p := m.dir + "/" + name
@@ -178,7 +178,7 @@ func (m *stormModel) check(tree harness.Tree, records []control.Conflict) (bad [
 		for _, q := range tree.Find(func(q string, _ harness.Entry) bool {
 			return q == p || strings.HasPrefix(q, p+".") || strings.HasPrefix(q, p+" ")
 		}) {
-			what := "other bytes"
+			what := "unknown content"
 			for _, s := range []string{"base", "first", "second", "same"} {
 				if tree[q].Sum == harness.Sum([]byte(m.content(name, s))) {
 					what = s
@@ -200,7 +200,7 @@ func (m *stormModel) check(tree harness.Tree, records []control.Conflict) (bad [
 			}
 		}
 		if !maps.Equal(got, want) || strings.Join(states, " ") != record {
-			bad = append(bad, fmt.Sprintf("%s: %v with records %q, due are %v with %q", p, got, states, want, record))
+			bad = append(bad, fmt.Sprintf("%s: got %v with records %q, want %v with %q", p, got, states, want, record))
 		}
 	}
 	slices.Sort(bad)
@@ -218,10 +218,10 @@ func TestStormModelIsTotal(t *testing.T) {
 				open++
 			}
 			if (a == keeps || b == keeps || a == b && a != edits && a != moves) && record != "" {
-				t.Errorf("%s against %s: a record without a clash", a, b)
+				t.Errorf("%s and %s: compatible actions produce a conflict record", a, b)
 			}
 			if len(files) == 0 && a != removes && b != removes {
-				t.Errorf("%s against %s: all bytes are gone", a, b)
+				t.Errorf("%s and %s: the file is lost", a, b)
 			}
 		}
 	}

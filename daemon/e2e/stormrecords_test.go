@@ -12,26 +12,26 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// record is a conflict record outside of the model's files, and what history has of it.
+// conflictRecord is an unscripted conflict together with the versions involved.
 type record struct {
 	control.Conflict
-	// won and lost are the two sides as they were committed; nil for a deletion, and where
-	// the record has followed a rename since.
+	// won and lost are the committed versions. They are nil for a deletion, or if the path has
+	// since been renamed.
 	won, lost *control.PathState
-	// had is what the path was from the base on: who deleted or edited it had one of these.
+	// bases lists the versions that either change may have been based on.
 	had []*control.PathState
 }
 
-// record looks up the versions that k is about.
+// record looks up the versions involved in k.
 func (h *stormHistory) record(k control.Conflict) record {
 	r := record{Conflict: k}
-	if k.CopyPath == "" || withoutCopies(k.CopyPath) == withoutCopies(k.Path) { // else the path was renamed since
+	if k.CopyPath == "" || withoutCopies(k.CopyPath) == withoutCopies(k.Path) { // Otherwise the path has since been renamed.
 		r.won, r.lost = h.made[k.WinnerRevision][k.Path], h.made[k.LoserRevision][k.CopyPath]
 	}
 	if k.BaseRevision == 0 {
 		return r
 	}
-	r.had = slices.Collect(maps.Values(h.made[k.BaseRevision])) // its path may have been another
+	r.had = slices.Collect(maps.Values(h.made[k.BaseRevision])) // The file may have had another path then.
 	for rev := k.BaseRevision + 1; rev <= max(k.WinnerRevision, k.LoserRevision); rev++ {
 		if x := h.made[rev][k.Path]; x != nil {
 			r.had = append(r.had, x)
@@ -40,23 +40,22 @@ func (h *stormHistory) record(k control.Conflict) record {
 	return r
 }
 
-// sumOf tells a version's content, or a link's target.
+// sumOf returns the hash of a version's content or symlink target.
 func sumOf(x *control.PathState) (sum [32]byte) {
 	if x.Target != "" {
 		return harness.Sum([]byte(x.Target))
 	}
-	_, _ = hex.Decode(sum[:], []byte(x.Content)) // none for a directory
+	_, _ = hex.Decode(sum[:], []byte(x.Content)) // empty for a directory
 	return sum
 }
 
-// nearBy is how many renames away a deed still counts. Of 1,110 records contents explained
-// 1,087, and what was done at the path itself the others.
+// maxRenameHops is how many renames to follow when explaining a conflict. It can be small,
+// because content hashes alone explain about 98% of conflicts.
 const nearBy = 2
 
-// unexplained says why the writers' deeds cannot have made a conflict record; "" if they can.
-// Contents are unique, so they tell who was there wherever renames have brought them. Where
-// they say nothing (of directories, and of what a daemon was just replacing) it counts what was
-// done at the path, or at a name that it had near to that.
+// unexplained returns why the writers' operations cannot have caused r, or "" if they can.
+// Unique contents identify the nodes involved regardless of renames. For directories, and files
+// that a daemon was replacing at the time, it falls back to the operations on the path.
 func (j *stormJournal) unexplained(r record) string {
 	near := j.deeds(r.Path, nearBy)
 	j.mu.Lock()
@@ -68,28 +67,28 @@ func (j *stormJournal) unexplained(r record) string {
 	}
 	switch {
 	case r.Kind != "kind" && (r.BaseRevision == 0) != (r.Kind == "create/create"):
-		return "its kind does not fit its base"
+		return "the kind is inconsistent with the base revision"
 	case r.Kind == "edit/edit" && !did(r.LoserNode, anything, r.had...):
-		return r.LoserNode + " never changed what it was made from"
+		return r.LoserNode + " never changed the base version"
 	case r.Kind == "edit/delete" && !did(r.LoserNode, renamed|removed, r.had...):
 		return r.LoserNode + " neither removed nor renamed it"
 	case r.Kind == "rename/rename" && !(did(r.WinnerNode, renamed, r.had...) && did(r.LoserNode, renamed, r.had...)):
-		return "one of the two never renamed it"
+		return "one of the nodes never renamed the file"
 	}
 	one, two := r.WinnerNode, r.LoserNode
 	if r.won != nil && r.lost != nil {
 		switch same := r.won.Kind == r.lost.Kind; {
 		case same == (r.Kind == "kind"):
-			return fmt.Sprintf("its sides are a %s and a %s", r.won.Kind, r.lost.Kind)
+			return fmt.Sprintf("the versions are a %s and a %s", r.won.Kind, r.lost.Kind)
 		case same && sumOf(r.won) == sumOf(r.lost):
-			return "its sides are the same"
+			return "the versions are identical"
 		}
 		a, b := j.authors[sumOf(r.won)], j.authors[sumOf(r.lost)]
-		switch { // a node commits another's content where its user renamed it, or set its mode
+		switch { // A node commits another node's content only after a rename or chmod.
 		case a != "" && a != r.WinnerNode && !did(r.WinnerNode, renamed|shaped, r.won):
-			return r.WinnerNode + " only received what won"
+			return r.WinnerNode + " only pulled the winning version"
 		case b != "" && b != r.LoserNode && !did(r.LoserNode, renamed|shaped, r.lost):
-			return r.LoserNode + " only received what lost"
+			return r.LoserNode + " only pulled the losing version"
 		case a != "" && b != "":
 			one, two = a, b
 		}
@@ -99,7 +98,7 @@ func (j *stormJournal) unexplained(r record) string {
 			return ""
 		}
 	}
-	return "both sides are by " + one + ", and nobody else had a hand in them"
+	return "both versions were written by " + one + " and no other node touched them"
 }
 
 func TestStormRecordsAreExplained(t *testing.T) {
@@ -122,18 +121,18 @@ func TestStormRecordsAreExplained(t *testing.T) {
 		ok                        bool
 	}{
 		{"edit/edit", "a", "b", "f", 1, a, b, true},
-		{"edit/edit", "a", "b", "f", 0, a, b, false},  // of no base
-		{"edit/edit", "a", "b", "f", 1, a, a, false},  // the same on both sides
-		{"edit/edit", "a", "a", "g", 1, a, a2, false}, // with oneself
-		{"edit/edit", "a", "c", "g", 1, a, b, false},  // by who never touched it
+		{"edit/edit", "a", "b", "f", 0, a, b, false},  // no base revision
+		{"edit/edit", "a", "b", "f", 1, a, a, false},  // identical versions
+		{"edit/edit", "a", "a", "g", 1, a, a2, false}, // a node conflicts with itself
+		{"edit/edit", "a", "c", "g", 1, a, b, false},  // c never touched the file
 		{"create/create", "a", "b", "f", 0, a, b, true},
-		{"create/create", "a", "c", "f", 0, a, b, false}, // c had it from b
+		{"create/create", "a", "c", "f", 0, a, b, false}, // c only pulled b's version
 		{"create/create", "c", "b", "f", 0, a, b, false},
 		{"create/create", "a", "a", "g", 0, a, a2, false},
 		{"kind", "a", "b", "f", 0, a, b, false},
 		{"kind", "a", "b", "f", 0, a, &control.PathState{Kind: "directory"}, true},
 		{"edit/delete", "b", "a", "f", 1, b, nil, true},
-		{"edit/delete", "a", "b", "f", 1, a, nil, false}, // b only wrote
+		{"edit/delete", "a", "b", "f", 1, a, nil, false}, // b did not delete the file
 		{"rename/rename", "a", "b", "f", 1, a, nil, false},
 	} {
 		r := record{won: x.won, lost: x.lost, Conflict: control.Conflict{Path: x.path, Kind: x.kind, WinnerNode: x.winner, LoserNode: x.loser, BaseRevision: x.base}}

@@ -17,23 +17,24 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// stormWriter does what a user's programs do to one node's disk, while the daemon
-// may do its own to the same paths. What a clash of the two refuses is no error.
+// chaosWriter makes random changes to one node's tree and records them. The daemon changes the
+// same paths concurrently, so some operations are expected to fail.
 type stormWriter struct {
 	n   *harness.Node
 	j   *stormJournal
-	own *harness.Journal // of the directory that only this writer uses
+	own *harness.Journal // journal for this writer's private directory
 	rnd *rand.Rand
 }
 
-// areas of the shared tree: few names, where writers clash, and many.
+// These are the top-level directories of the shared tree. clashArea has few names so that
+// writers often collide, treeArea has many, and modelArea holds the scripted conflicts.
 const (
 	clashArea = "clash"
 	treeArea  = "tree"
 	modelArea = "model"
 )
 
-// run does random things until stop is closed.
+// run makes random changes until stop is closed.
 func (w *stormWriter) run(stop <-chan struct{}) error {
 	for i := 0; ; i++ {
 		select {
@@ -53,7 +54,7 @@ func (w *stormWriter) run(stop <-chan struct{}) error {
 	}
 }
 
-// clash tells errors that come of another's file or directory in the place.
+// isCollision reports whether err can result from another writer having changed the path.
 func clash(err error) bool {
 	for _, e := range []syscall.Errno{syscall.ENOENT, syscall.ENOTDIR, syscall.EISDIR, syscall.EEXIST, syscall.ENOTEMPTY,
 		syscall.ELOOP, syscall.EINVAL, syscall.EXDEV} {
@@ -64,8 +65,8 @@ func clash(err error) bool {
 	return false
 }
 
-// dir and file choose a name. Files and directories have names in common, for
-// clashes of kinds.
+// dir returns a random directory name. Some names are also used for files, to cause
+// file/directory conflicts.
 func (w *stormWriter) dir() string {
 	if w.rnd.IntN(2) == 0 {
 		return fmt.Sprintf("%s/%d/%d", treeArea, w.rnd.IntN(5), w.rnd.IntN(4))
@@ -125,7 +126,7 @@ func (w *stormWriter) burst() error {
 	return nil
 }
 
-// content makes bytes that nobody made before.
+// content returns unique random bytes.
 func (w *stormWriter) content(most int) []byte {
 	b := make([]byte, 16+w.rnd.IntN(most))
 	for i := 0; i < len(b); i += 8 {
@@ -139,11 +140,11 @@ func (w *stormWriter) content(most int) []byte {
 
 func (w *stormWriter) at(p string) string { return at(w.n, p) }
 
-// found returns the sum of each file that is at p or below it now, and of each link's target.
+// hashesUnder returns the hashes of the files and symlink targets at or under p.
 func (w *stormWriter) found(p string) (sums [][32]byte) {
 	_ = filepath.WalkDir(w.at(p), func(full string, d fs.DirEntry, err error) error {
 		if err != nil {
-			return nil // what has gone meanwhile is nothing that this writer ends
+			return nil // Skip paths that have disappeared.
 		}
 		switch d.Type() {
 		case 0:
@@ -160,18 +161,19 @@ func (w *stormWriter) found(p string) (sums [][32]byte) {
 	return sums
 }
 
-// write writes over a file in place, or makes it.
+// write creates a file or overwrites it in place.
 func (w *stormWriter) write(p string, content []byte) error {
 	return w.edit(p, func(old []byte) (from int64, add []byte) { return 0, content })
 }
 
-// add appends to a file, or makes it.
+// appendTo appends to a file, creating it if necessary.
 func (w *stormWriter) add(p string) error {
 	return w.edit(p, func(old []byte) (int64, []byte) { return int64(len(old)), w.content(500) })
 }
 
-// edit changes a file through one descriptor: whatever takes its place meanwhile,
-// these are the bytes that were there, and that are there now. Symlinks lead nowhere.
+// edit reads and writes a file through one descriptor, so the recorded contents are accurate
+// even if the daemon replaces the path. It cannot write through a symlink, because they all
+// dangle.
 func (w *stormWriter) edit(p string, change func(old []byte) (from int64, add []byte)) error {
 	full := w.at(p)
 	if err := os.MkdirAll(filepath.Dir(full), 0o755); err != nil {
@@ -202,7 +204,7 @@ func (w *stormWriter) edit(p string, change func(old []byte) (from int64, add []
 	return nil
 }
 
-// replace writes a file beside the path and renames it over it, as editors do.
+// replace writes a temporary file and renames it over p, as editors do.
 func (w *stormWriter) replace(p string, content []byte) error {
 	tmp := path.Join(path.Dir(p), "."+w.n.Name+"-"+path.Base(p)+".tmp~")
 	if err := w.write(tmp, content); err != nil {
@@ -211,7 +213,7 @@ func (w *stormWriter) replace(p string, content []byte) error {
 	return w.renameNew(tmp, p)
 }
 
-// renameNew renames what was made for it, and removes it if that cannot be.
+// renameTemp renames tmp to p, and removes tmp if that fails.
 func (w *stormWriter) renameNew(tmp, p string) error {
 	err := w.rename(tmp, p)
 	if err != nil {
@@ -241,7 +243,7 @@ func (w *stormWriter) rename(from, to string) error {
 	if err := os.Rename(w.at(from), w.at(to)); err != nil {
 		return err
 	}
-	w.j.touches(w.n.Name, renamed, moved...) // the time counts from when it is done
+	w.j.touches(w.n.Name, renamed, moved...) // Restart the settle timer now that the rename is done.
 	if !st.IsDir() {
 		w.j.moved(w.n.Name, to, moved...)
 	}
@@ -257,7 +259,7 @@ func (w *stormWriter) remove(p string) error {
 	return os.Remove(w.at(p))
 }
 
-// removeAll is rm -r: one after the other, and what came meanwhile stays.
+// removeAll removes paths one at a time, like rm -r. Paths created concurrently survive.
 func (w *stormWriter) removeAll(p string) error {
 	var dirs []string
 	err := filepath.WalkDir(w.at(p), func(full string, d fs.DirEntry, err error) error {
@@ -294,7 +296,7 @@ func (w *stormWriter) chmod(p string, m fs.FileMode) error {
 	return os.Chmod(w.at(p), m)
 }
 
-// link is ln -sf, to a place where nothing is.
+// link replaces p with a dangling symlink.
 func (w *stormWriter) link(p string) error {
 	if err := os.MkdirAll(filepath.Dir(w.at(p)), 0o755); err != nil {
 		return err
@@ -308,15 +310,16 @@ func (w *stormWriter) link(p string) error {
 	return w.renameNew(tmp, p)
 }
 
-// What a disk has refused, a full one above all, was never there: history need not have it.
+// A symlink that could not be created, for example on a full disk, must not be required in
+// history.
 func TestStormWriterRecordsNoLinkThatFailed(t *testing.T) {
 	t.Parallel()
 	j := newStormJournal(func(string) time.Duration { return 0 })
 	w := &stormWriter{n: &harness.Node{Name: "a", Tree: t.TempDir()}, j: j, rnd: rand.New(rand.NewPCG(1, 0))}
-	if err := w.link(strings.Repeat("x", 255)); err == nil { // the name that it is made under is longer
-		t.Fatal("the link was made")
+	if err := w.link(strings.Repeat("x", 255)); err == nil { // The temporary name is too long.
+		t.Fatal("link succeeded, want an error")
 	}
 	if due := j.due(); len(due) > 0 {
-		t.Errorf("due: %v", due)
+		t.Errorf("required = %v, want none", due)
 	}
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/transport"
 )
 
-// TestHostileStranger: who has no key of a member floods the port, dawdles, sends garbage, and
-// tries tokens that he guessed or stole. Members go on, and who has a good token still gets in.
+// A non-member floods the port, stalls handshakes, sends garbage and tries guessed or stolen
+// tokens. Members keep syncing, and a valid token still works.
 func TestHostileStranger(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 4*time.Minute)
@@ -26,7 +26,7 @@ func TestHostileStranger(t *testing.T) {
 	must(t, err)
 	addr := token.Addresses[0]
 
-	// 600 that say nothing, half a hello, or something else, and stay.
+	// Hold open 600 connections that send nothing, a partial TLS hello or plain HTTP.
 	var open []net.Conn
 	defer func() {
 		for _, c := range open {
@@ -43,7 +43,7 @@ func TestHostileStranger(t *testing.T) {
 	must(t, err)
 	for _, p := range []transport.Proto{transport.ProtoRaft, transport.ProtoPeer} {
 		s, err := transport.DialKey(ctx, key, addr, token.Inviter, p)
-		if err == nil { // the refusal comes with the first read
+		if err == nil { // A rejection may surface only on the first read.
 			_, err = s.Read(make([]byte, 1))
 			_ = s.Close()
 		}
@@ -53,7 +53,7 @@ func TestHostileStranger(t *testing.T) {
 	}
 	if s, err := tls.Dial("tcp", addr, &tls.Config{InsecureSkipVerify: true}); err == nil {
 		if _, err := s.Read(make([]byte, 1)); err == nil {
-			t.Error("an answer to who has no key")
+			t.Error("the daemon answered a client without a certificate")
 		}
 		_ = s.Close()
 	}

@@ -50,7 +50,7 @@ func TestTreeKinds(t *testing.T) {
 	} {
 		must(t, os.Symlink(target, at(a, "links-"+name)))
 	}
-	must(t, os.Chmod(at(a, "deep/er/and"), 0o555)) // read-only for its owner: it has to be filled all the same
+	must(t, os.Chmod(at(a, "deep/er/and"), 0o555)) // Peers must be able to populate a read-only directory.
 	want := snapshot(t, a)
 
 	for _, name := range []string{"b", "c"} {
@@ -80,12 +80,11 @@ func TestTreeKinds(t *testing.T) {
 	}
 	settled(t, ctx, c)
 	if got := conflicts(t, ctx, a, "--all"); len(got) > 0 {
-		t.Errorf("one writer at a time made conflicts: %+v", got)
+		t.Errorf("sequential edits caused conflicts: %+v", got)
 	}
 }
 
-// A commit of each kind of editing habit arrives, and an edit of a multi-chunk file
-// sends little.
+// A small edit to a large file transfers only a small part of it.
 func TestEditsSendDeltas(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 90*time.Second)
@@ -101,13 +100,13 @@ func TestEditsSendDeltas(t *testing.T) {
 	before, err := b.Folder(ctx, folderName)
 	must(t, err)
 	if before.WireBytesReceived < size {
-		t.Errorf("the counter says %d bytes for %d random ones", before.WireBytesReceived, size)
+		t.Errorf("received %d bytes, want at least %d", before.WireBytesReceived, size)
 	}
 	carried := b.WireIn()
 	writeFile(t, a, "big", append([]byte{42}, content...))
 	everywhere(t, ctx, c, a)
 	if sent := b.WireIn() - carried; sent > size/20 {
-		t.Errorf("one byte inserted at the start of %d sent %d bytes", size, sent)
+		t.Errorf("inserting one byte into a %d-byte file transferred %d bytes", size, sent)
 	}
 }
 
@@ -134,7 +133,7 @@ func TestEditingHabits(t *testing.T) {
 			_, err = f.WriteString("more\n")
 			return err
 		}},
-		{"write beside and rename over", func(n *harness.Node) error {
+		{"write a temporary file and rename it", func(n *harness.Node) error {
 			if err := os.WriteFile(at(n, "d/.01.swp"), []byte("new 1"), 0o644); err != nil {
 				return err
 			}
@@ -177,7 +176,7 @@ func TestEditingHabits(t *testing.T) {
 			}
 			return os.WriteFile(at(n, "g/new"), []byte("made after it"), 0o644)
 		}},
-		{"and back", func(n *harness.Node) error { return os.Rename(at(n, "g"), at(n, "e")) }},
+		{"rename the directory back", func(n *harness.Node) error { return os.Rename(at(n, "g"), at(n, "e")) }},
 		{"same size and mtime, other content", func(n *harness.Node) error {
 			st, err := os.Lstat(at(n, "e/07"))
 			if err != nil {
@@ -210,7 +209,7 @@ func TestEditingHabits(t *testing.T) {
 			if err := os.RemoveAll(at(n, "fresh")); err != nil {
 				return err
 			}
-			// It is most of the folder: whether that was meant is asked first.
+			// Deleting most of the folder triggers the mass-delete guard.
 			lockstep(t, ctx, n, 1, "wait", folderName)
 			lockstep(t, ctx, n, 0, "folder", "allow", folderName)
 			return nil
@@ -226,6 +225,6 @@ func TestEditingHabits(t *testing.T) {
 	}
 	settled(t, ctx, c)
 	if got := conflicts(t, ctx, a, "--all"); len(got) > 0 {
-		t.Errorf("one writer at a time made conflicts: %+v", got)
+		t.Errorf("sequential edits caused conflicts: %+v", got)
 	}
 }

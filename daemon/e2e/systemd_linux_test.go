@@ -15,18 +15,17 @@ import (
 	"time"
 )
 
-// TestUnderSystemd runs the units of `lockstep service print`, the system's and the
-// user's, below a real systemd: ready, syncing, killed, hanging, failing, ended, stopped;
-// as an unprivileged user, from a path with spaces, with a home of odd characters. The
-// systemd is process 1 of namespaces of its own, over a copy-on-write view of this system.
+// TestUnderSystemd runs the system and user units from `lockstep service print` under a real
+// systemd, booted in a container. It covers readiness, syncing, restarts, the watchdog and
+// shutdown, as an unprivileged user and with unusual characters in paths.
 func TestUnderSystemd(t *testing.T) {
 	long(t)
 	if os.Geteuid() != 0 {
-		t.Skip("SKIPPED: namespaces with a systemd of their own need root")
+		t.Skip("booting systemd in a container needs root")
 	}
 	for _, program := range []string{"/lib/systemd/systemd", "systemctl", "unshare", "setpriv", "bash"} {
 		if _, err := exec.LookPath(program); err != nil {
-			t.Skipf("SKIPPED: no %s here", program)
+			t.Skipf("%s is not installed", program)
 		}
 	}
 	group := ownCgroup(t)
@@ -46,17 +45,17 @@ func TestUnderSystemd(t *testing.T) {
 	cmd.Stdout, cmd.Stderr = &log, &log
 	err = cmd.Run()
 	if ee, ok := errors.AsType[*exec.ExitError](err); ok && ee.ExitCode() == 77 {
-		t.Skipf("SKIPPED: a systemd of its own cannot be had here:\n%s", log.String())
+		t.Skipf("cannot boot systemd in a container:\n%s", log.String())
 	}
 	code, readErr := os.ReadFile(filepath.Join(in, "code"))
 	said, _ := os.ReadFile(filepath.Join(in, "out"))
-	if readErr != nil || strings.TrimSpace(string(code)) != "0" || !strings.Contains(string(said), "all well") {
-		t.Fatalf("the check ended with %q, %v, %v, %v:\n%s\nsystemd:\n%s", code, readErr, err, context.Cause(ctx), said, log.String())
+	if readErr != nil || strings.TrimSpace(string(code)) != "0" || !strings.Contains(string(said), "all checks passed") {
+		t.Fatalf("check.sh exited with %q (read: %v, run: %v, context: %v):\n%s\nsystemd:\n%s", code, readErr, err, context.Cause(ctx), said, log.String())
 	}
 	t.Logf("%s", said)
 }
 
-// ownCgroup makes a cgroup of the unified hierarchy for the test.
+// newCgroup creates a cgroup v2 group that is removed when the test finishes.
 func ownCgroup(t *testing.T) string {
 	t.Helper()
 	for _, root := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/unified"} {
@@ -65,17 +64,17 @@ func ownCgroup(t *testing.T) string {
 		}
 		group := filepath.Join(root, fmt.Sprint("lockstep-test-", os.Getpid()))
 		if err := os.Mkdir(group, 0o755); err != nil {
-			t.Skipf("SKIPPED: no cgroup can be made here: %v", err)
+			t.Skipf("cannot create a cgroup: %v", err)
 		}
 		t.Cleanup(func() { removeCgroup(t, group) })
 		return group
 	}
-	t.Skip("SKIPPED: no unified cgroup hierarchy here")
+	t.Skip("cgroup v2 is not available")
 	return ""
 }
 
-// removeCgroup removes a cgroup and those that systemd made in it; what ran there has
-// been killed, and the kernel may still be at it.
+// removeCgroup removes a cgroup and its children. It retries, because killed processes take
+// time to exit.
 func removeCgroup(t *testing.T, group string) {
 	var last error
 	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {

@@ -15,10 +15,10 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// slowTakeOver has a daemon take its time for each file whose newest version it stores, as in a large folder.
+// slowReplication delays the re-replication of each file, to simulate a large folder.
 const slowTakeOver = failpoint.Env + "=takeover/file=slow"
 
-// someTagged writes a few files on a node, has all disks hold them, and names that revision "then".
+// writeTagged writes a few files on n, syncs them and tags the revision "then".
 func someTagged(t *testing.T, ctx context.Context, n *harness.Node) harness.Tree {
 	t.Helper()
 	for i := range 5 {
@@ -29,29 +29,30 @@ func someTagged(t *testing.T, ctx context.Context, n *harness.Node) harness.Tree
 	return snapshot(t, n)
 }
 
-// survivesWritingOver writes over all files in place, and finds the revision "then" as it was.
+// checkSurvivesOverwrite overwrites all files in place and checks that the revision tagged
+// "then" can still be restored.
 func survivesWritingOver(t *testing.T, ctx context.Context, n *harness.Node, then harness.Tree) {
 	t.Helper()
 	for p := range then {
-		writeFile(t, n, p, []byte("written over"))
+		writeFile(t, n, p, []byte("overwritten"))
 	}
 	lockstep(t, ctx, n, 0, "wait", folderName)
 	restoresAs(t, ctx, n, "then", then)
 }
 
-// restoresAs finds a tagged revision as it was.
+// checkRestore checks that a tagged revision restores to want.
 func restoresAs(t *testing.T, ctx context.Context, n *harness.Node, tag string, want harness.Tree) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), tag)
 	lockstep(t, ctx, n, 0, "restore", folderName+"@"+tag, "--to", dir)
 	got, err := harness.Snapshot(dir)
 	if diff := harness.Diff(want, got); err != nil || len(diff) > 0 {
-		t.Errorf("what was written over: %q, %v", diff, err)
+		t.Errorf("restored tree differs: %q, %v", diff, err)
 	}
 }
 
-// TestWrittenOverRightAfterARemoval: when `node rm` has ended, who stays has the newest versions in a home that were in that of
-// who went: those that it had made, and those that it kept for a thin machine. Who removes it need not have the folder.
+// When `node rm` returns, a remaining node has stored the current versions that the removed
+// node wrote or kept for a thin peer. The node that runs the command need not sync the folder.
 func TestWrittenOverRightAfterARemoval(t *testing.T) {
 	t.Parallel()
 	for _, thin := range []bool{false, true} {
@@ -69,16 +70,16 @@ func TestWrittenOverRightAfterARemoval(t *testing.T) {
 			if thin {
 				then = someTagged(t, ctx, stays)
 				lockstep(t, ctx, stays, 0, "folder", "set", folderName, "history=thin")
-				must(t, harness.Until(ctx, "the home to do without the files", func() error {
+				must(t, harness.Until(ctx, "the files to be evicted from the packs", func() error {
 					if got := collected(t, ctx, stays).Needed; got > 5000 {
-						return fmt.Errorf("it needs %d bytes", got)
+						return fmt.Errorf("%d live bytes", got)
 					}
 					return nil
 				}))
 			} else {
 				then = someTagged(t, ctx, goes)
 			}
-			must(t, harness.Until(ctx, "all to be seen", func() error { return seesAll(ctx, other, 3) }))
+			must(t, harness.Until(ctx, "all members to be online", func() error { return seesAll(ctx, other, 3) }))
 			lockstep(t, ctx, other, 0, "node", "rm", goes.Name)
 			must(t, goes.Kill())
 			survivesWritingOver(t, ctx, stays, then)
@@ -86,8 +87,8 @@ func TestWrittenOverRightAfterARemoval(t *testing.T) {
 	}
 }
 
-// TestWrittenOverRightAfterThin: when `folder set history=full` has ended, what is written over is in history. Until then status
-// says that it may not be, and what went before is told by `verify` and `cat` as what it is.
+// When `folder set history=full` returns, overwriting files no longer loses versions. The
+// verify and cat commands attribute earlier losses to --accept-loss.
 func TestWrittenOverRightAfterThin(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 3*time.Minute)
@@ -95,7 +96,7 @@ func TestWrittenOverRightAfterThin(t *testing.T) {
 	must(t, n.Stop(ctx))
 	must(t, n.Start(ctx, slowTakeOver))
 	if r, err := n.Run(ctx, "folder", "set", folderName, "history=thin"); err == nil && r.Code == 0 {
-		t.Skip("SKIPPED: this disk shares blocks between files")
+		t.Skip("needs a filesystem without reflinks")
 	}
 	lockstep(t, ctx, n, 0, "folder", "set", folderName, "history=thin", "--accept-loss")
 	writeFile(t, n, "f0", []byte("given up"))
@@ -114,7 +115,8 @@ func TestWrittenOverRightAfterThin(t *testing.T) {
 	}
 }
 
-// TestTakeOverIsTold: a machine that is removed by force is not waited for, and status says what that means for now.
+// `node rm --force` does not wait for re-replication, and status reports the files that are
+// still at risk.
 func TestTakeOverIsTold(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 3*time.Minute)
@@ -123,9 +125,9 @@ func TestTakeOverIsTold(t *testing.T) {
 	must(t, stays.Stop(ctx))
 	must(t, stays.Start(ctx, failpoint.Env+"=takeover/file=error"))
 	someTagged(t, ctx, goes)
-	must(t, harness.Until(ctx, "all to be seen", func() error { return seesAll(ctx, stays, 2) }))
+	must(t, harness.Until(ctx, "all members to be online", func() error { return seesAll(ctx, stays, 2) }))
 	if r := lockstep(t, ctx, stays, 1, "node", "rm", goes.Name); !strings.Contains(r.Stderr, "cannot store the newest versions") {
-		t.Errorf("where they cannot be stored: %s", r.Stderr)
+		t.Errorf("node rm does not report the failed re-replication: %s", r.Stderr)
 	}
 	lockstep(t, ctx, stays, 0, "node", "rm", goes.Name, "--force")
 	if out := lockstep(t, ctx, stays, 0, "status").Stdout; !strings.Contains(strings.Join(strings.Fields(out), " "), "5 files are still to be stored in the home") {
@@ -133,8 +135,8 @@ func TestTakeOverIsTold(t *testing.T) {
 	}
 }
 
-// TestRemovalBesideChangesThatWait: what who stays has written over or deleted, and not committed, is in the home of who goes
-// alone. It is fetched from there.
+// If the remaining node has uncommitted edits or deletions, only the departing node has the
+// committed versions. The removal must fetch them.
 func TestRemovalBesideChangesThatWait(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 3*time.Minute)
@@ -142,15 +144,15 @@ func TestRemovalBesideChangesThatWait(t *testing.T) {
 	stays, goes := c.Nodes[0], c.Nodes[1]
 	then := someTagged(t, ctx, goes)
 	lockstep(t, ctx, stays, 0, "folder", "pause", folderName)
-	writeFile(t, stays, "f3", []byte("written over"))
+	writeFile(t, stays, "f3", []byte("overwritten"))
 	must(t, os.Remove(at(stays, "f4")))
-	must(t, harness.Until(ctx, "all to be seen", func() error { return seesAll(ctx, stays, 2) }))
+	must(t, harness.Until(ctx, "all members to be online", func() error { return seesAll(ctx, stays, 2) }))
 	lockstep(t, ctx, stays, 0, "node", "rm", goes.Name)
 	must(t, goes.Kill())
 	restoresAs(t, ctx, stays, "then", then)
 }
 
-// TestRemovalBesideAHaltedFolder: a folder whose disk is gone has nothing, whatever it had.
+// A folder whose disk is missing does not count as a replica.
 func TestRemovalBesideAHaltedFolder(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 3*time.Minute)
@@ -161,14 +163,14 @@ func TestRemovalBesideAHaltedFolder(t *testing.T) {
 	must(t, harness.Until(ctx, "the folder to halt", func() error {
 		st, err := stays.Folder(ctx, folderName)
 		if err == nil && st.State != control.StateHalted {
-			err = fmt.Errorf("it is %s", st.State)
+			err = fmt.Errorf("state is %s", st.State)
 		}
 		return err
 	}))
 	refused(t, ctx, stays, 1, []string{"no other node that is online is known to have all"}, "node", "rm", goes.Name)
 }
 
-// TestRemovalWhileItsHeirIsKilled: of two that have the folder one stores the files. The other does where that one ends.
+// If the node chosen as the re-replication target dies, another node takes over.
 func TestRemovalWhileItsHeirIsKilled(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 3*time.Minute)
@@ -186,7 +188,7 @@ func TestRemovalWhileItsHeirIsKilled(t *testing.T) {
 	must(t, errors.Join(heir.Stop(ctx), heir.Start(ctx, failpoint.Env+"=takeover/file=kill")))
 	must(t, errors.Join(other.Stop(ctx), other.Start(ctx, slowTakeOver)))
 	then := someTagged(t, ctx, goes)
-	must(t, harness.Until(ctx, "all to be seen", func() error { return errors.Join(seesAll(ctx, other, 3), seesAll(ctx, heir, 3)) }))
+	must(t, harness.Until(ctx, "all members to be online", func() error { return errors.Join(seesAll(ctx, other, 3), seesAll(ctx, heir, 3)) }))
 	lockstep(t, ctx, other, 0, "node", "demote", heir.Name)
 	lockstep(t, ctx, other, 0, "node", "rm", goes.Name)
 	must(t, goes.Kill())

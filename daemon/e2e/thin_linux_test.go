@@ -22,7 +22,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// onXFS gives each of these nodes an xfs of its own, with its home and its tree.
+// onXFS returns an option that puts each named node on its own XFS filesystem with reflinks. It
+// skips the test if that is not possible.
 func onXFS(t *testing.T, size string, names ...string) func(*harness.Options) {
 	t.Helper()
 	if os.Getuid() != 0 {
@@ -31,7 +32,7 @@ func onXFS(t *testing.T, size string, names ...string) func(*harness.Options) {
 	needs(t, "mkfs.xfs")
 	base, err := os.MkdirTemp("", "lockstep-thin-")
 	must(t, err)
-	t.Cleanup(func() { // behind the cluster's end
+	t.Cleanup(func() { // runs after the cluster has been closed
 		for _, name := range names {
 			if err := syscall.Unmount(filepath.Join(base, "nodes", name), 0); err != nil && !errors.Is(err, syscall.ENOENT) && !errors.Is(err, syscall.EINVAL) {
 				t.Errorf("unmount the disk of %s: %v", name, err)
@@ -52,20 +53,20 @@ func onXFS(t *testing.T, size string, names ...string) func(*harness.Options) {
 	return func(o *harness.Options) { o.Dir = filepath.Join(base, "nodes") }
 }
 
-// usedOn is what is taken of the disk that a node is on, but for the logs of its stores: those take
-// their megabytes ahead, and a second one comes and goes.
+// diskUsage returns the bytes used on n's filesystem. It excludes the stores' write-ahead logs,
+// which are preallocated and vary in number.
 func usedOn(t *testing.T, n *harness.Node) int64 {
 	t.Helper()
 	dir, err := os.Open(n.Home)
 	must(t, err)
 	defer dir.Close()
-	must(t, unix.Syncfs(int(dir.Fd()))) // what is not written yet is only reserved
+	must(t, unix.Syncfs(int(dir.Fd()))) // Flush delayed allocations.
 	var st unix.Statfs_t
 	must(t, unix.Fstatfs(int(dir.Fd()), &st))
 	logs := int64(0)
 	must(t, filepath.WalkDir(n.Home, func(p string, _ os.DirEntry, err error) error {
 		var st unix.Stat_t
-		if err != nil || filepath.Ext(p) != ".log" || unix.Stat(p, &st) != nil { // it may go right now
+		if err != nil || filepath.Ext(p) != ".log" || unix.Stat(p, &st) != nil { // The file may have just been removed.
 			return nil
 		}
 		logs += st.Blocks * 512
@@ -74,7 +75,7 @@ func usedOn(t *testing.T, n *harness.Node) int64 {
 	return int64(st.Blocks-st.Bfree)*st.Bsize - logs
 }
 
-// writeAt writes into a file as a database does: in place.
+// writeAt overwrites part of a file in place.
 func writeAt(t *testing.T, n *harness.Node, path string, off int64, b []byte) {
 	t.Helper()
 	f, err := os.OpenFile(at(n, path), os.O_WRONLY, 0)
@@ -83,8 +84,9 @@ func writeAt(t *testing.T, n *harness.Node, path string, off int64, b []byte) {
 	must(t, errors.Join(err, f.Close()))
 }
 
-// TestThin: with history=thin the newest versions are on the disk once, and each version can be had on
-// both nodes after edits on either, in place and not, also where the other node is off.
+// With history=thin and reflinks, current versions use disk space only once. Every version
+// stays readable on both nodes after edits on either, and each node can read its own versions
+// while the other is offline.
 func TestThin(t *testing.T) {
 	t.Parallel()
 	disks := onXFS(t, "400M", "a", "b")
@@ -141,7 +143,7 @@ func TestThin(t *testing.T) {
 			for i, x := range log { // newest first
 				got := lockstep(t, ctx, n, 0, "cat", fmt.Sprintf("%s:%s@%d", folderName, name, x.Revision)).Stdout
 				if got != string(v[len(v)-1-i]) {
-					t.Errorf("%s@%d has other bytes on %s", name, x.Revision, n.Name)
+					t.Errorf("%s@%d has wrong content on %s", name, x.Revision, n.Name)
 				}
 			}
 		}
@@ -154,7 +156,7 @@ func TestThin(t *testing.T) {
 	check(a)
 	check(b)
 	for _, n := range c.Nodes {
-		noneKept(t, ctx, n) // a displaced file takes its space for some seconds more
+		noneKept(t, ctx, n) // Displaced files use space for a few more seconds.
 		lockstep(t, ctx, n, 0, "gc")
 		r := lockstep(t, ctx, n, 0, "verify", "--json")
 		if v := decode[control.VerifyResult](t, lastLine(r.Stdout)); v.Problems != 0 {
@@ -166,7 +168,7 @@ func TestThin(t *testing.T) {
 	}
 	check(a)
 
-	// Each has what was made there, without the other one and without the folder.
+	// Each node can read its own versions without the peer or the tree.
 	for i, n := range c.Nodes {
 		other := c.Nodes[1-i]
 		must(t, other.Stop(ctx))
@@ -177,7 +179,7 @@ func TestThin(t *testing.T) {
 					continue
 				}
 				if got := lockstep(t, ctx, n, 0, "cat", fmt.Sprintf("%s:%s@%d", folderName, name, x.Revision)).Stdout; got != string(v[len(v)-1-j]) {
-					t.Errorf("%s@%d has other bytes on %s alone", name, x.Revision, n.Name)
+					t.Errorf("%s@%d has wrong content on %s with its peer offline", name, x.Revision, n.Name)
 				}
 			}
 		}
@@ -186,7 +188,7 @@ func TestThin(t *testing.T) {
 	}
 }
 
-// TestThinSmallFiles: a folder of many small files is on the disk once too, and what is written over stays in history.
+// Small files also use disk space only once, and their overwritten versions stay in history.
 func TestThinSmallFiles(t *testing.T) {
 	t.Parallel()
 	disk := onXFS(t, "400M", "a")
@@ -198,8 +200,7 @@ func TestThinSmallFiles(t *testing.T) {
 	}
 }
 
-// TestThinDamagedClone: what a clone has lost is found and brought back, from the file or from the other
-// node, and a backup of a thin node has all versions.
+// A corrupt clone is detected and repaired, and a backup of a thin node contains all versions.
 func TestThinDamagedClone(t *testing.T) {
 	t.Parallel()
 	disks := onXFS(t, "400M", "a", "b")
@@ -224,11 +225,11 @@ func TestThinDamagedClone(t *testing.T) {
 	must(t, errors.Join(err, clone.Close()))
 	r := lockstep(t, ctx, a, 0, "verify", "--repair", "--json")
 	if v := decode[control.VerifyResult](t, lastLine(r.Stdout)); v.Problems != 1 || v.Left != 0 {
-		t.Errorf("verify says %s", r.Stdout)
+		t.Errorf("verify --repair printed %s, want one repaired problem", r.Stdout)
 	}
 	r = lockstep(t, ctx, a, 0, "verify", "--json")
 	if v := decode[control.VerifyResult](t, lastLine(r.Stdout)); v.Problems != 0 {
-		t.Errorf("a second verify says %s", r.Stdout)
+		t.Errorf("verify found problems after the repair: %s", r.Stdout)
 	}
 	second := bytes.Clone(first)
 	random.Read(second[1<<20:][:500])
@@ -240,18 +241,18 @@ func TestThinDamagedClone(t *testing.T) {
 	file := filepath.Join(filepath.Dir(a.Home), "backup")
 	res := decode[control.BackupResult](t, lastLine(lockstep(t, ctx, a, 0, "backup", file, "--json").Stdout))
 	if res.Lacking != 0 {
-		t.Errorf("the backup lacks versions: %+v", res)
+		t.Errorf("the backup is missing versions: %+v", res)
 	}
 	for i, want := range [][]byte{second, first} {
 		x := versions(t, ctx, a, "file")[i]
 		if got := lockstep(t, ctx, a, 0, "cat", fmt.Sprintf("%s:file@%d", folderName, x.Revision)).Stdout; got != string(want) {
-			t.Errorf("revision %d has other bytes", x.Revision)
+			t.Errorf("revision %d has wrong content", x.Revision)
 		}
 	}
 }
 
-// TestThinKilled: a daemon that is killed while a thin folder gains and loses clones has all versions, and
-// ends the work the next time.
+// Killing the daemon while it creates or removes clones loses no version, and the next gc
+// finishes the work.
 func TestThinKilled(t *testing.T) {
 	t.Parallel()
 	disk := onXFS(t, "400M", "a")
@@ -278,10 +279,10 @@ func TestThinKilled(t *testing.T) {
 		lockstep(t, ctx, n, 0, "wait")
 		must(t, n.Kill())
 		must(t, n.Start(ctx, failpoint.Env+"="+point+"=kill"))
-		_, _ = n.Run(ctx, "gc") // it hears nothing more of the daemon
+		_, _ = n.Run(ctx, "gc") // The daemon dies before it replies.
 		must(t, harness.Until(ctx, "the daemon to be killed at "+point, func() error {
 			if n.Running() {
-				return errors.New("it runs")
+				return errors.New("still running")
 			}
 			return nil
 		}))
@@ -293,32 +294,31 @@ func TestThinKilled(t *testing.T) {
 		}
 		for i, v := range log { // newest first
 			if got := lockstep(t, ctx, n, 0, "cat", fmt.Sprintf("%s:file@%d", folderName, v.Revision)).Stdout; got != string(all[len(all)-1-i]) {
-				t.Errorf("after a kill at %s revision %d has other bytes", point, v.Revision)
+				t.Errorf("after a kill at %s: revision %d has wrong content", point, v.Revision)
 			}
 		}
 	}
 	lockstep(t, ctx, n, 0, "gc")
 	res := decode[control.GCResult](t, lockstep(t, ctx, n, 0, "gc", "--json").Stdout)
 	if res.Needed+res.Kept > size {
-		t.Errorf("in the end packs hold %d bytes", res.Needed+res.Kept)
+		t.Errorf("packs still hold %d bytes", res.Needed+res.Kept)
 	}
 	clones, err := os.ReadDir(filepath.Join(n.Home, "clones"))
 	must(t, err)
 	if len(clones) != 1 {
-		t.Errorf("%d clones, want that of the newest version", len(clones))
+		t.Errorf("got %d clones, want 1", len(clones))
 	}
 }
 
-// TestRetainedVersionsThin is TestRetainedVersions with two of three machines thin.
+// TestRetainedVersionsThinWithReflinks runs TestRetainedVersions on XFS with two thin nodes.
 func TestRetainedVersionsThin(t *testing.T) {
 	t.Parallel()
 	disks := onXFS(t, "400M", "a", "b", "c")
 	retainedVersions(t, 2, disks)
 }
 
-// TestThinLarge: a folder of 10 GiB that is kept thin takes at most 1.1 times its size on each of two
-// nodes, and its versions can be had on both after edits on either. LOCKSTEP_MIB is how much of it is no
-// hole.
+// A thin folder with 10 GiB of sparse files uses at most 1.1 times its data size on each node,
+// and all versions stay readable. LOCKSTEP_MIB sets the amount of data.
 func TestThinLarge(t *testing.T) {
 	long(t)
 	const size = 10 << 30
@@ -333,10 +333,10 @@ func TestThinLarge(t *testing.T) {
 	before := []int64{usedOn(t, a), usedOn(t, b)}
 	const files = 10
 	random := rand.NewChaCha8([32]byte{5})
-	for i := range files { // a hole between two halves of data
+	for i := range files { // Each file has a hole between two data regions.
 		f, err := os.Create(at(a, fmt.Sprint("disk", i)))
 		must(t, err)
-		must(t, f.Truncate(size/files)) // else xfs gives a file that grows more than it needs, for good before a hole
+		must(t, f.Truncate(size/files)) // Otherwise XFS preallocates blocks as the file grows, and keeps them in the hole.
 		_, err = io.CopyN(f, random, data/files/2)
 		must(t, err)
 		_, err = f.Seek(size/files-data/files/2, io.SeekStart)
@@ -348,10 +348,10 @@ func TestThinLarge(t *testing.T) {
 		t.Helper()
 		lockstep(t, ctx, a, 0, "wait", folderName, "--all", "--timeout", "30m")
 		for i, n := range c.Nodes {
-			must(t, harness.Until(ctx, "all to be protected", func() error {
+			must(t, harness.Until(ctx, "all data to be protected", func() error {
 				f, err := n.Folder(ctx, folderName)
 				if err == nil && f.UnprotectedBytes > 0 {
-					err = fmt.Errorf("%d bytes are not", f.UnprotectedBytes)
+					err = fmt.Errorf("%d bytes are unprotected", f.UnprotectedBytes)
 				}
 				return err
 			}))
@@ -390,7 +390,7 @@ func TestThinLarge(t *testing.T) {
 	}
 }
 
-// TestThinByItself: what is written to a thin folder takes its space once without a command, some minutes later.
+// A thin folder reclaims duplicate space within minutes, without an explicit gc.
 func TestThinByItself(t *testing.T) {
 	long(t)
 	disk := onXFS(t, "2G", "a")
@@ -418,7 +418,7 @@ func TestThinByItself(t *testing.T) {
 	t.Logf("%.3f times the data after %v", float64(usedOn(t, n)-before)/(files*size), time.Since(begun).Round(time.Second))
 }
 
-// checkSums restores each version of some files elsewhere, one after the other.
+// checkSums restores every version of the given files and compares their SHA-256 sums.
 func checkSums(t *testing.T, ctx context.Context, n *harness.Node, sums map[string][]string) {
 	t.Helper()
 	to := filepath.Join(filepath.Dir(n.Home), "restored")
@@ -435,7 +435,7 @@ func checkSums(t *testing.T, ctx context.Context, n *harness.Node, sums map[stri
 			_, err = io.Copy(h, f)
 			must(t, errors.Join(err, f.Close(), os.Remove(to)))
 			if got := hex.EncodeToString(h.Sum(nil)); got != want[len(want)-1-i] {
-				t.Errorf("%s@%d has other bytes on %s", name, x.Revision, n.Name)
+				t.Errorf("%s@%d has wrong content on %s", name, x.Revision, n.Name)
 			}
 		}
 	}

@@ -13,14 +13,15 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// TestThinLeavesOldVersions: a thin machine drops the old versions that another keeps, and reads them there. Who
-// is the last to keep them drops nothing, and leaves them when it is removed. This needs no shared blocks.
+// A thin node evicts old versions that a peer stores and reads them from that peer. The last
+// full node evicts nothing, and removing it re-replicates its versions. This works without
+// reflinks.
 func TestThinLeavesOldVersions(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 5*time.Minute)
 	c := shared(t, ctx, 3)
 	a, b, k := c.Nodes[0], c.Nodes[1], c.Nodes[2]
-	const size, count = 600_000, 5 // of several chunks each
+	const size, count = 600_000, 5 // Each version spans several chunks.
 	var all []string
 	for i := range count {
 		now := noise(byte(i), size)
@@ -32,18 +33,18 @@ func TestThinLeavesOldVersions(t *testing.T) {
 		t.Helper()
 		for i, v := range versions(t, ctx, n, "file") {
 			if got := lockstep(t, ctx, n, 0, "cat", fmt.Sprintf("%s:file@%d", folderName, v.Revision)).Stdout; got != all[count-1-i] {
-				t.Errorf("%s: revision %d has other bytes on %s", when, v.Revision, n.Name)
+				t.Errorf("%s: revision %d has wrong content on %s", when, v.Revision, n.Name)
 			}
 		}
 	}
 	needs := func(n *harness.Node) int64 { return collected(t, ctx, n).Needed }
 
 	if got := needs(a); got < count*size {
-		t.Fatalf("before, a has %d bytes of %d", got, count*size)
+		t.Fatalf("a initially stores %d bytes, want at least %d", got, count*size)
 	}
 	for _, n := range []*harness.Node{a, b} {
 		lockstep(t, ctx, n, 0, "folder", "set", folderName, "history=thin")
-		must(t, harness.Until(ctx, "old versions to be dropped", func() error { // once the others have packed the last one
+		must(t, harness.Until(ctx, "old versions to be evicted", func() error { // The peers must pack them first.
 			if got := needs(n); got > size+size/2 {
 				return fmt.Errorf("%s has %d bytes", n.Name, got)
 			}
@@ -56,7 +57,7 @@ func TestThinLeavesOldVersions(t *testing.T) {
 		}
 	}
 	if got := needs(k); got < (count-1)*size {
-		t.Errorf("who keeps all has %d bytes", got)
+		t.Errorf("the full node stores only %d bytes", got)
 	}
 
 	must(t, b.Stop(ctx))
@@ -64,7 +65,7 @@ func TestThinLeavesOldVersions(t *testing.T) {
 	first := versions(t, ctx, a, "file")[count-1].Revision
 	r := lockstep(t, ctx, a, 1, "cat", fmt.Sprintf("%s:file@%d", folderName, first))
 	if !strings.Contains(r.Stderr, "start b or c") {
-		t.Errorf("without those that may have it: %s", r.Stderr)
+		t.Errorf("cat does not name the offline peers: %s", r.Stderr)
 	}
 	must(t, b.Start(ctx))
 	must(t, k.Start(ctx))
@@ -72,22 +73,23 @@ func TestThinLeavesOldVersions(t *testing.T) {
 	everywhere(t, ctx, c, a)
 
 	if got := only(t, ctx, a, b.Name); len(got.History)+len(got.Only) != 0 {
-		t.Errorf("of %s, which has nothing that %s does not keep: %+v", b.Name, k.Name, got)
+		t.Errorf("removing %s puts data at risk although %s has it all: %+v", b.Name, k.Name, got)
 	}
 	if got := only(t, ctx, a, k.Name); len(got.History) != 1 {
-		t.Errorf("of who keeps old versions for the others: %+v", got)
+		t.Errorf("dry run for the full node = %+v, want old versions at risk", got)
 	}
 	lockstep(t, ctx, a, 0, "node", "rm", k.Name)
 	must(t, k.Kill())
 	if got := needs(a); got < (count-1)*size {
-		t.Errorf("with nobody else to keep them a has %d bytes", got)
+		t.Errorf("a stores only %d bytes after the full node was removed", got)
 	}
-	whole(a, "after who kept all was removed")
-	whole(b, "after who kept all was removed")
+	whole(a, "after removing the full node")
+	whole(b, "after removing the full node")
 }
 
-// TestThinInFiles: once another machine keeps them, newest versions made on a thin one are in its files alone. What is
-// written over is read from there. Back with history=full the home has them again. This needs no shared blocks.
+// Without reflinks, a thin node evicts current versions from its packs once a peer stores them,
+// and reads overwritten versions from that peer. Setting history=full packs the current
+// versions again.
 func TestThinInFiles(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 5*time.Minute)
@@ -98,9 +100,9 @@ func TestThinInFiles(t *testing.T) {
 	writeFile(t, a, "file", first)
 	everywhere(t, ctx, c, a)
 	lockstep(t, ctx, a, 0, "folder", "set", folderName, "history=thin")
-	must(t, harness.Until(ctx, "the home to do without the file", func() error {
+	must(t, harness.Until(ctx, "the file to be evicted from the packs", func() error {
 		if got := collected(t, ctx, a).Needed; got > size/10 {
-			return fmt.Errorf("it needs %d bytes", got)
+			return fmt.Errorf("%d live bytes", got)
 		}
 		return nil
 	}))
@@ -108,23 +110,24 @@ func TestThinInFiles(t *testing.T) {
 	everywhere(t, ctx, c, a)
 	old := versions(t, ctx, a, "file")[1].Revision
 	if got := lockstep(t, ctx, a, 0, "cat", fmt.Sprintf("%s:file@%d", folderName, old)).Stdout; got != string(first) {
-		t.Error("what was written over has other bytes")
+		t.Error("the overwritten version has wrong content")
 	}
 	lockstep(t, ctx, a, 0, "folder", "set", folderName, "history=full")
 	hasPacked(t, ctx, a, size)
 }
 
-// TestThinSmallInFiles is TestThinSmallFiles where another machine keeps them, which needs no shared blocks.
+// Without reflinks, small files are also evicted once a peer stores them.
 func TestThinSmallInFiles(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 3*time.Minute)
 	smallFilesOnce(t, ctx, shared(t, ctx, 3).Nodes[0], 5000)
 }
 
-// smallFiles is more than are cloned, or asked about, at once.
+// smallFiles exceeds the batch sizes for cloning and for querying peers.
 const smallFiles = 300
 
-// smallFilesOnce writes many files of a size on a thin node, twice, and sees the newest versions leave its packs.
+// testThinSmallFiles writes two versions of many files on a thin node and checks that the
+// current versions leave its packs.
 func smallFilesOnce(t *testing.T, ctx context.Context, n *harness.Node, size int) {
 	t.Helper()
 	lockstep(t, ctx, n, 0, "folder", "set", folderName, "history=thin")
@@ -139,9 +142,9 @@ func smallFilesOnce(t *testing.T, ctx context.Context, n *harness.Node, size int
 			first = snapshot(t, n)
 			lockstep(t, ctx, n, 0, "tag", "first", folderName)
 		}
-		must(t, harness.Until(ctx, "the home to do without the newest versions", func() error {
+		must(t, harness.Until(ctx, "current versions to be evicted from the packs", func() error {
 			if got := collected(t, ctx, n).Needed; got > int64(round*len(all)+len(all)/20) {
-				return fmt.Errorf("it needs %d bytes for %d times %d", got, round+1, len(all))
+				return fmt.Errorf("%d live bytes after writing %d times %d", got, round+1, len(all))
 			}
 			return nil
 		}))
@@ -149,8 +152,9 @@ func smallFilesOnce(t *testing.T, ctx context.Context, n *harness.Node, size int
 	restoresAs(t, ctx, n, "first", first)
 }
 
-// TestThinKeeperKnowsWhatItKeeps: a machine that was off while a version was replaced has nothing of it. When it keeps some
-// of that for a thin one it has the manifest: without, its own collection would free that with the version that it knew it by.
+// A node that promises to store chunks of a version it never pulled must also fetch that
+// version's manifest. Otherwise its own gc would free the chunks along with the other version
+// that shares them.
 func TestThinKeeperKnowsWhatItKeeps(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 5*time.Minute)
@@ -167,9 +171,9 @@ func TestThinKeeperKnowsWhatItKeeps(t *testing.T) {
 	lockstep(t, ctx, a, 0, "wait", folderName)
 	must(t, b.Start(ctx))
 	everywhere(t, ctx, c, a)
-	for _, n := range []*harness.Node{a, c.Nodes[2]} { // b alone keeps for others
+	for _, n := range []*harness.Node{a, c.Nodes[2]} { // Only b keeps full history.
 		lockstep(t, ctx, n, 0, "folder", "set", folderName, "history=thin")
-		must(t, harness.Until(ctx, "the home to do without what b has", func() error {
+		must(t, harness.Until(ctx, "the chunks that b stores to be evicted", func() error {
 			if got := collected(t, ctx, n).Needed; got > size*6/10 {
 				return fmt.Errorf("%s needs %d bytes", n.Name, got)
 			}
@@ -179,17 +183,18 @@ func TestThinKeeperKnowsWhatItKeeps(t *testing.T) {
 	must(t, a.Stop(ctx))
 	must(t, c.Nodes[2].Stop(ctx))
 	if r := lockstep(t, ctx, b, 1, "cat", folderName+":file@first"); !strings.Contains(r.Stderr, "chunk ") || strings.Contains(r.Stderr, "manifest") {
-		t.Errorf("b lacks not only what is not in the next version: %s", r.Stderr)
+		t.Errorf("want an error about a missing chunk, not a missing manifest: %s", r.Stderr)
 	}
 }
 
-// TestRetainedVersionsInFiles is TestRetainedVersions with two of three machines thin, where no blocks are shared.
+// TestRetainedVersionsThin runs TestRetainedVersions with two thin nodes and no reflinks.
 func TestRetainedVersionsInFiles(t *testing.T) {
 	t.Parallel()
 	retainedVersions(t, 2)
 }
 
-// TestAcceptLoss: who says so keeps his files once on a machine that is alone, and loses what he writes over.
+// With --accept-loss, a single node without reflinks stores files only once and loses the
+// versions that are overwritten.
 func TestAcceptLoss(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 5*time.Minute)
@@ -202,31 +207,31 @@ func TestAcceptLoss(t *testing.T) {
 	refused, err := a.Run(ctx, "folder", "set", folderName, "history=thin")
 	must(t, err)
 	if refused.Code == 0 {
-		t.Skip("SKIPPED: this disk shares blocks between files")
+		t.Skip("needs a filesystem without reflinks")
 	}
 	if refused.Code != 1 || !strings.Contains(refused.Stderr, "cannot share blocks") || !strings.Contains(refused.Stderr, "--accept-loss") {
 		t.Errorf("exit %d: %s", refused.Code, refused.Stderr)
 	}
 	if out := lockstep(t, ctx, a, 0, "folder", "set", folderName).Stdout; strings.Contains(out, "thin --accept-loss") {
-		t.Errorf("the settings are\n%s", out)
+		t.Errorf("the rejected setting was applied:\n%s", out)
 	}
 	lockstep(t, ctx, a, 2, "folder", "set", folderName, "history=full", "--accept-loss")
 	r := lockstep(t, ctx, a, 0, "folder", "set", folderName, "history=thin", "--accept-loss")
 	if !strings.Contains(r.Stdout, "thin --accept-loss") {
-		t.Errorf("shown as\n%s", r.Stdout)
+		t.Errorf("the new setting is not shown:\n%s", r.Stdout)
 	}
 	if got := collected(t, ctx, a).Needed; got > size/10 {
-		t.Errorf("the home needs %d bytes", got)
+		t.Errorf("packs still hold %d live bytes", got)
 	}
 	at := func(r any) string { return fmt.Sprintf("%s:file@%v", folderName, r) }
 	made := versions(t, ctx, a, "file")[0].Revision
 	if got := lockstep(t, ctx, a, 0, "cat", at(made)).Stdout; got != string(first) {
-		t.Error("the newest version has other bytes")
+		t.Error("the current version has wrong content")
 	}
 	writeFile(t, a, "file", second)
 	lockstep(t, ctx, a, 0, "wait", folderName)
 	lockstep(t, ctx, a, 1, "cat", at(made))
-	// No disk could hold the head after such a rollback.
+	// A rollback to a lost version is refused, since no node could install it.
 	for _, args := range [][]string{{at(made)}, {fmt.Sprintf("%s@%d", folderName, made)}, {"--dry-run", at(made)}} {
 		if said := lockstep(t, ctx, a, 1, append([]string{"rollback"}, args...)...).Stderr; !strings.Contains(said, "nobody has") {
 			t.Errorf("rollback %v: %s", args, said)
@@ -243,23 +248,23 @@ func TestAcceptLoss(t *testing.T) {
 	writeFile(t, a, "file", first)
 	lockstep(t, ctx, a, 0, "wait", folderName)
 	if got := lockstep(t, ctx, a, 0, "cat", at(made)).Stdout; got != string(second) {
-		t.Error("with history=full what was written over has other bytes")
+		t.Error("the version overwritten under history=full has wrong content")
 	}
 	lockstep(t, ctx, a, 0, "rollback", at(made))
 	lockstep(t, ctx, a, 0, "wait", folderName)
 }
 
-// noise returns bytes that nothing makes smaller, the same for a seed.
+// randomBytes returns deterministic, incompressible data.
 func noise(seed byte, size int) []byte {
 	b := make([]byte, size)
 	rand.NewChaCha8([32]byte{seed}).Read(b)
 	return b
 }
 
-// hasPacked waits until a node's packs hold that many bytes which something needs.
+// waitPacked waits until n's packs hold at least the given number of live bytes.
 func hasPacked(t *testing.T, ctx context.Context, n *harness.Node, bytes int64) {
 	t.Helper()
-	must(t, harness.Until(ctx, "packs to hold what only files did", func() error {
+	must(t, harness.Until(ctx, "the files to be packed", func() error {
 		if got := collected(t, ctx, n).Needed; got < bytes {
 			return fmt.Errorf("%s has %d bytes of %d", n.Name, got, bytes)
 		}
@@ -277,7 +282,8 @@ func lastLine(s string) string {
 	return s[strings.LastIndexByte(s, '\n')+1:]
 }
 
-// A machine that was off has not even the list of pieces of a version that was given up, and its author has nothing else.
+// A rollback to a version that its author lost is refused, even on a node that never saw the
+// version's manifest.
 func TestRollbackToWhatAnotherGaveUp(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 3*time.Minute)
@@ -288,7 +294,7 @@ func TestRollbackToWhatAnotherGaveUp(t *testing.T) {
 	writeFile(t, a, "file", noise(1, 2_000_000))
 	lockstep(t, ctx, a, 0, "wait", folderName)
 	if collected(t, ctx, a).Needed > 200_000 {
-		t.Skip("SKIPPED: this disk shares blocks between files")
+		t.Skip("needs a filesystem without reflinks")
 	}
 	first := fmt.Sprintf("%s:file@%d", folderName, versions(t, ctx, a, "file")[0].Revision)
 	writeFile(t, a, "file", noise(2, 2_000_000))

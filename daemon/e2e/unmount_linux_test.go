@@ -15,7 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// disk is a filesystem in a file, which can be mounted at one place or another.
+// disk is an ext4 image that can be mounted at different places.
 type disk struct {
 	t     *testing.T
 	image string
@@ -36,8 +36,7 @@ func run(t *testing.T, name string, args ...string) {
 	}
 }
 
-// mount mounts the disk at dir, on a loop device of its own. It returns the device
-// number.
+// mount loop-mounts the disk at dir and returns its device number.
 func (d *disk) mount(dir string) uint64 {
 	d.t.Helper()
 	must(d.t, os.MkdirAll(dir, 0o755))
@@ -49,8 +48,8 @@ func (d *disk) mount(dir string) uint64 {
 	return uint64(st.Dev)
 }
 
-// unmount unmounts as a user does: not lazily. A daemon that is idle must not be in the
-// way; what it has begun, a check of the marker say, it may finish.
+// unmount unmounts dir without MNT_DETACH. An idle daemon must not keep the disk busy, though a
+// brief operation such as a marker check may delay the unmount.
 func (d *disk) unmount(ctx context.Context, dir string) {
 	d.t.Helper()
 	tries := 0
@@ -59,14 +58,15 @@ func (d *disk) unmount(ctx context.Context, dir string) {
 		return syscall.Unmount(dir, 0)
 	}))
 	if tries > 1 {
-		d.t.Logf("unmounted at try %d", tries)
+		d.t.Logf("unmounted after %d attempts", tries)
 	}
 	if tries > 20 {
-		d.t.Errorf("the disk could be unmounted at try %d only", tries)
+		d.t.Errorf("the disk stayed busy for %d unmount attempts", tries)
 	}
 }
 
-// halted waits until the folder has halted with a reason that says all of that.
+// waitHalted waits until the folder has halted, and checks that status and `wait` report all
+// the wanted strings.
 func halted(t *testing.T, ctx context.Context, n *harness.Node, say ...string) {
 	t.Helper()
 	must(t, harness.Until(ctx, "the folder of "+n.Name+" to halt", func() error {
@@ -79,7 +79,7 @@ func halted(t *testing.T, ctx context.Context, n *harness.Node, say ...string) {
 		}
 		for _, s := range say {
 			if !strings.Contains(f.Error, s) {
-				return fmt.Errorf("error %q does not say %q", f.Error, s)
+				return fmt.Errorf("error %q does not contain %q", f.Error, s)
 			}
 		}
 		return nil
@@ -87,14 +87,14 @@ func halted(t *testing.T, ctx context.Context, n *harness.Node, say ...string) {
 	r := lockstep(t, ctx, n, 1, "wait", folderName, "--timeout", "10s")
 	for _, s := range say {
 		if !strings.Contains(r.Stderr, s) {
-			t.Errorf("wait does not say %q: %s", s, r.Stderr)
+			t.Errorf("wait output does not contain %q: %s", s, r.Stderr)
 		}
 	}
 }
 
-// A disk with a folder is unmounted under the daemon, is edited elsewhere, and comes
-// back; meanwhile other disks are mounted in its place. The folder halts each time,
-// says why, deletes nothing anywhere, and goes on by itself.
+// A folder's disk is unmounted, edited elsewhere, replaced by other disks and finally
+// remounted. The folder halts with the right reason each time, deletes nothing and resumes
+// automatically.
 func TestUnmountedDisk(t *testing.T) {
 	long(t)
 	if os.Getuid() != 0 {
@@ -115,7 +115,7 @@ func TestUnmountedDisk(t *testing.T) {
 	}
 	must(t, c.Share(ctx, folderName))
 	everywhere(t, ctx, c, a)
-	durable(t, ctx, a) // else what is missing later could be what the disk has lost
+	durable(t, ctx, a) // Otherwise a later deletion could be mistaken for the effect of a power loss.
 	lockstep(t, ctx, a, 0, "wait", folderName, "--all", "--timeout", "1m")
 	want := snapshot(t, b)
 	before, err := b.Folder(ctx, folderName)
@@ -126,14 +126,14 @@ func TestUnmountedDisk(t *testing.T) {
 	halted(t, ctx, a, "not mounted", a.Tree)
 	t.Logf("halted after %.2f s", time.Since(begun).Seconds())
 
-	// A daemon that starts without the disk takes nothing for deleted either.
+	// Starting without the disk must not delete anything either.
 	must(t, a.Kill())
 	must(t, a.Start(ctx))
 	halted(t, ctx, a, "not mounted", a.Tree)
 
-	// Elsewhere the disk is edited; on the other node, too.
+	// Edit the disk at another mount point, and make a change on the peer.
 	elsewhere := filepath.Join(filepath.Dir(a.Home), "elsewhere")
-	decoy := newDisk(t, c, "decoy", "8M") // takes the loop device that ours had
+	decoy := newDisk(t, c, "decoy", "8M") // occupies the original loop device
 	decoy.mount(filepath.Join(filepath.Dir(a.Home), "decoy"))
 	ours.mount(elsewhere)
 	must(t, os.WriteFile(filepath.Join(elsewhere, "d000/f00000"), []byte("edited elsewhere"), 0o644))
@@ -146,7 +146,7 @@ func TestUnmountedDisk(t *testing.T) {
 		t.Errorf("wait --all on the other node: %s", r.Stderr)
 	}
 
-	// Other disks in its place: one without a marker, one with another folder's.
+	// Mount a different disk, first without a marker and then with another folder's.
 	other := newDisk(t, c, "other", "8M")
 	other.mount(a.Tree)
 	halted(t, ctx, a, a.Tree, "no folder's marker")
@@ -158,21 +158,21 @@ func TestUnmountedDisk(t *testing.T) {
 	other.mount(a.Tree)
 	halted(t, ctx, a, a.Tree, "holds another folder")
 	if got, err := os.ReadDir(a.Tree); err != nil || len(got) != 1 {
-		t.Errorf("on the other disk: %v, %v", got, err)
+		t.Errorf("the daemon modified the wrong disk: %v, %v", got, err)
 	}
 	other.unmount(ctx, a.Tree)
 
 	after := snapshot(t, b)
 	delete(after, "from b")
 	if d := harness.Diff(want, after); len(d) > 0 {
-		t.Fatalf("while the disk was away the other node's changed: %s", harness.Summary(d))
+		t.Fatalf("the peer's tree changed while the disk was unmounted: %s", harness.Summary(d))
 	}
 	if f, err := b.Folder(ctx, folderName); err != nil || f.HeadRevision != before.HeadRevision+1 {
 		t.Errorf("revision %d, was %d: %v", f.HeadRevision, before.HeadRevision, err)
 	}
 
 	if dev := ours.mount(a.Tree); dev == first {
-		t.Logf("the disk has the device number that it had: %#x", dev)
+		t.Logf("the disk kept its device number %#x", dev)
 	}
 	begun = time.Now()
 	must(t, harness.Until(ctx, "the edits made elsewhere to arrive", func() error {
@@ -181,7 +181,7 @@ func TestUnmountedDisk(t *testing.T) {
 			return err
 		}
 		if _, there := got["d001/f00001"]; there || got["new elsewhere"].Size != 3 || got["d000/f00000"].Size != int64(len("edited elsewhere")) {
-			return fmt.Errorf("not all is there yet")
+			return fmt.Errorf("some edits are missing")
 		}
 		if len(got) != len(want)+1 {
 			return fmt.Errorf("%d paths, want %d", len(got), len(want)+1)
@@ -192,10 +192,10 @@ func TestUnmountedDisk(t *testing.T) {
 	must(t, c.WaitEqual(ctx))
 	lockstep(t, ctx, a, 0, "wait", folderName, "--all", "--timeout", "1m")
 	if f, err := a.Folder(ctx, folderName); err != nil || f.State != "idle" || f.Error != "" || f.ConflictsOpen != 0 {
-		t.Errorf("in the end: %+v, %v", f, err)
+		t.Errorf("final status = %+v, %v; want idle without errors or conflicts", f, err)
 	}
 	if got := snapshot(t, a); got["from b"].Size != 1 {
-		t.Error("what came meanwhile is not on the disk")
+		t.Error("the peer's change was not pulled")
 	}
-	ours.unmount(ctx, a.Tree) // idle again: not in the way
+	ours.unmount(ctx, a.Tree) // The idle daemon must not keep the disk busy.
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control"
 )
 
-// user is a person at a machine of his own: a home directory and a shell.
+// user simulates a user on a separate machine, with a private $HOME and a shell.
 type user struct {
 	dir string
 	env []string
@@ -26,9 +26,9 @@ type user struct {
 func newUser(t *testing.T, name string) *user {
 	t.Helper()
 	if _, err := exec.LookPath("sh"); err != nil {
-		t.Skipf("SKIPPED: no shell to paste a line into: %v", err)
+		t.Skipf("sh is not installed: %v", err)
 	}
-	top, err := os.MkdirTemp("", "ls-"+name+"-") // short: the control socket's path is bounded
+	top, err := os.MkdirTemp("", "ls-"+name+"-") // Keep the path short enough for a Unix socket.
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +57,7 @@ func (u *user) shell(ctx context.Context, line string) *exec.Cmd {
 	return cmd
 }
 
-// do runs a line to its end, and returns what it printed.
+// run runs a command line, checks its exit code and returns its output.
 func (u *user) do(t *testing.T, ctx context.Context, want int, line string) (stdout, stderr string) {
 	t.Helper()
 	var out, errs bytes.Buffer
@@ -70,7 +70,7 @@ func (u *user) do(t *testing.T, ctx context.Context, want int, line string) (std
 	return out.String(), errs.String()
 }
 
-// output is what a running command has printed so far.
+// syncBuffer collects a command's output. It is safe for concurrent use.
 type output struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -88,11 +88,11 @@ func (o *output) String() string {
 	return o.text.String()
 }
 
-// stays runs a line that goes on, until stop or the test's end.
+// start runs a command line in the background until stop is called or the test finishes.
 func (u *user) stays(t *testing.T, ctx context.Context, line string) (out *output, stop func()) {
 	t.Helper()
 	out, errs := new(output), new(output)
-	// Not bound to ctx: at the test's end it is to stop in order.
+	// Detach from ctx so that cleanup can stop the command gracefully.
 	cmd := u.shell(context.WithoutCancel(ctx), line)
 	cmd.Stdout, cmd.Stderr = out, errs
 	if err := cmd.Start(); err != nil {
@@ -103,14 +103,14 @@ func (u *user) stays(t *testing.T, ctx context.Context, line string) (out *outpu
 			t.Errorf("stop %q: %v\n%s%s", line, err, out, errs)
 		}
 		if err := cmd.Wait(); err != nil {
-			t.Errorf("%q ended: %v\n%s%s", line, err, out, errs)
+			t.Errorf("%q exited: %v\n%s%s", line, err, out, errs)
 		}
 	})
 	t.Cleanup(stop)
 	return out, stop
 }
 
-// prints waits until a command has printed a line that begins so, and returns it.
+// waitLine waits for a complete line with the given prefix and returns it.
 func prints(t *testing.T, ctx context.Context, out *output, begin string) string {
 	t.Helper()
 	found := ""
@@ -138,8 +138,9 @@ func eventually(t *testing.T, ctx context.Context, what string, ok func() bool) 
 	}
 }
 
-// TestUpAndOneLine: one command here, the line that it prints there, and the files
-// arrive; both may be repeated; config.toml renames a node at its next start.
+// Running `lockstep up` on one machine and the command it prints on another syncs a folder.
+// Both commands can be repeated. Changes to the name and address in config.toml apply at the
+// next start.
 func TestUpAndOneLine(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 3*time.Minute)
@@ -158,29 +159,29 @@ func TestUpAndOneLine(t *testing.T) {
 	out, stop := here.stays(t, ctx, "lockstep up 'My Files' --node-name desk --listen 127.0.0.1:0")
 	line := prints(t, ctx, out, "lockstep up --join ")
 	if !strings.HasSuffix(line, " --name my-files ~/'My Files'") {
-		t.Errorf("the line is %s", line)
+		t.Errorf("unexpected join command: %s", line)
 	}
 	prints(t, ctx, out, "my-files: all of it is here at revision 1: 1 file, 5 B")
 
 	got, stopThere := there.stays(t, ctx, line+" --node-name laptop --listen 127.0.0.1:0")
 	prints(t, ctx, got, "my-files: all of it is here at revision 1: 1 file, 5 B")
 	if b, err := os.ReadFile(filepath.Join(there.dir, "My Files", "a.txt")); err != nil || string(b) != "hello" {
-		t.Errorf("there arrived %q, %v", b, err)
+		t.Errorf("synced file = %q, %v; want hello", b, err)
 	}
-	there.do(t, ctx, 0, line) // pasted twice: no harm
+	there.do(t, ctx, 0, line) // Running the join command twice is harmless.
 	again, _ := here.do(t, ctx, 0, "lockstep up 'My Files'")
 	if next := again[strings.Index(again, "lockstep up --join"):]; strings.Contains(next, line) {
-		t.Errorf("the second line has the token of the first: %s", again)
+		t.Errorf("the second join command reuses the first token: %s", again)
 	}
 	_, errs := newUser(t, "c").do(t, ctx, 1, line)
 	if !strings.Contains(errs, "used already") || !strings.Contains(errs, "lockstep invite") {
-		t.Errorf("a third machine with the used token: %s", errs)
+		t.Errorf("unexpected error for a used token: %s", errs)
 	}
 	doctor(t, ctx, here, "laptop")
 	doctor(t, ctx, there, "desk")
 
-	// It comes back at another address, where nobody can dial it yet, so no log comes
-	// to it; and the leader under another name.
+	// Restart the learner at a new address, which it must announce before the leader can reach
+	// it. Then restart the leader with a new name.
 	stopThere()
 	write(filepath.Join(there.dir, ".local/share/lockstep/config.toml"), "listen = \""+freeAddress(t)+"\"\n")
 	write(filepath.Join(folder, "b.txt"), "more")
@@ -198,7 +199,7 @@ func TestUpAndOneLine(t *testing.T) {
 	})
 }
 
-// freeAddress is one that nobody listens at, most likely until it is used.
+// freeAddress returns a loopback address that is currently unused.
 func freeAddress(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -209,7 +210,7 @@ func freeAddress(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// doctor wants nothing wrong, and the other node reached both ways.
+// checkDoctor checks that `lockstep doctor` succeeds and finds the other node reachable.
 func doctor(t *testing.T, ctx context.Context, u *user, other string) {
 	t.Helper()
 	text, _ := u.do(t, ctx, 0, "lockstep doctor --json")
@@ -222,6 +223,6 @@ func doctor(t *testing.T, ctx context.Context, u *user, other string) {
 		seen[f.Check+" "+f.Subject] = f.Level == control.LevelOK
 	}
 	if !rep.Running || !seen["reachability "+other] || !seen["clock "] || !seen["watching "] {
-		t.Errorf("doctor says %s", text)
+		t.Errorf("unexpected doctor report: %s", text)
 	}
 }

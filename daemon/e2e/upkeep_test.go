@@ -20,40 +20,41 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// upkeep is two nodes that are looked after, and a record of what their disks held.
+// maintenanceTest holds a two-node cluster and a snapshot of its tree at each revision.
 type upkeep struct {
 	t     *testing.T
 	c     *harness.Cluster
-	spare *harness.Node // of a cluster of its own: backups are restored to it
-	dir   string        // for what is written outside the nodes
+	spare *harness.Node // restore target for backups, in a separate cluster
+	dir   string        // output directory for restores and backups
 	then  map[uint64]harness.Tree
-	took  map[string]time.Duration // what a chore took that was left alone
+	took  map[string]time.Duration // duration of each task's last uninterrupted run
 }
 
-// chore is a way to look after a node.
+// maintenanceTask is a kind of operation to interrupt.
 type chore struct {
 	name string
-	// takes is how long it takes, about; what is measured later counts more.
+	// estimate is the duration to assume until one has been measured.
 	takes time.Duration
-	// begin makes something to do and draws what is open of it.
+	// prepare sets up a randomized run of the task on n.
 	begin func(ctx context.Context, u *upkeep, r *rand.Rand, n *harness.Node) work
-	// points are failpoints on the way.
+	// points lists the failpoints that the task passes.
 	points []string
-	// prunes: revisions that the policy does not keep may go.
+	// prunes is set if the task may prune revisions.
 	prunes bool
 }
 
-// work is something to do on a node.
+// taskRun is one prepared run of a maintenanceTask.
 type work struct {
 	run func(context.Context) error
-	// sign is for what a process of its own does, which may be what is killed: a directory that
-	// is no longer empty once it has begun.
+	// progressDir becomes non-empty once the work has started. It is set for tasks that run in
+	// a CLI process, which can be killed instead of the daemon.
 	sign string
-	// done checks what was done, whether something was killed on the way or not.
+	// verify checks the result once run has succeeded.
 	done func() error
 }
 
-// command is a run of the program by a node's user.
+// command returns a function that runs a lockstep command on n and converts its exit code to an
+// error.
 func command(n *harness.Node, args ...string) func(context.Context) error {
 	return func(ctx context.Context) error {
 		res, err := n.Run(ctx, args...)
@@ -83,11 +84,11 @@ func beginCollection(ctx context.Context, u *upkeep, _ *rand.Rand, n *harness.No
 	collect := func(ctx context.Context) (res control.GCResult, err error) {
 		res, err = n.Client().GC(ctx, control.GCRequest{})
 		if err == nil && len(res.NotApplied) > 0 {
-			err = fmt.Errorf("not all that may go went: %+v", res.NotApplied)
+			err = fmt.Errorf("retention policies were not applied: %+v", res.NotApplied)
 		}
 		return res, err
 	}
-	var had []string // displaced files, before the last collection
+	var had []string // displaced files before the last collection
 	run := func(ctx context.Context) error {
 		had = putAway(u.t, n)
 		_, err := collect(ctx)
@@ -101,17 +102,18 @@ func beginCollection(ctx context.Context, u *upkeep, _ *rand.Rand, n *harness.No
 			if err != nil || got.Freed == 0 && len(got.Retention) == 0 {
 				return err
 			}
-			// What only a displaced file held is packed right before that goes, and may be garbage by then.
+			// A displaced file is packed just before it is removed, which can create new
+			// garbage.
 			stays := slices.Equal(before, putAway(u.t, n))
 			if stays && same {
-				return fmt.Errorf("another collection finds %+v", got)
+				return fmt.Errorf("a repeated gc still found garbage: %+v", got)
 			}
 			same = stays
 		}
 	}}
 }
 
-// putAway lists the files that a node has put away.
+// displacedPaths lists n's displaced files.
 func putAway(t *testing.T, n *harness.Node) (all []string) {
 	t.Helper()
 	for _, depth := range []string{"*", "*/*"} {
@@ -135,7 +137,7 @@ func beginPrune(ctx context.Context, u *upkeep, _ *rand.Rand, n *harness.Node) w
 	}}
 }
 
-// beginRepair damages some of what the node keeps.
+// prepareRepair corrupts some of n's packs.
 func beginRepair(ctx context.Context, u *upkeep, r *rand.Rand, n *harness.Node) work {
 	packs := filepath.Join(n.Home, "packs/*.pack")
 	for range 1 + r.IntN(8) {
@@ -153,7 +155,7 @@ func beginRepair(ctx context.Context, u *upkeep, r *rand.Rand, n *harness.Node) 
 			return nil
 		})
 		if err == nil && left != "" {
-			err = fmt.Errorf("not mended: %s", left)
+			err = fmt.Errorf("not repaired: %s", left)
 		}
 		return err
 	}, "", func() error { return u.c.WaitEqual(ctx) }}
@@ -166,7 +168,7 @@ func beginRestore(ctx context.Context, u *upkeep, r *rand.Rand, n *harness.Node)
 		got, err := harness.Snapshot(to)
 		for path := range got {
 			if strings.HasPrefix(path, ".lockstep-restore-") {
-				delete(got, path) // left by what was killed; a later command removes it
+				delete(got, path) // A killed restore leaves this for a later command to remove.
 			}
 		}
 		if diff := harness.Diff(u.then[rev], got); err == nil && len(diff) > 0 {
@@ -183,7 +185,8 @@ func beginBackup(ctx context.Context, u *upkeep, _ *rand.Rand, n *harness.Node) 
 	}}
 }
 
-// beginRestoreBackup makes a backup of the node and cuts both off, so that the spare one may go on alone.
+// prepareRestoreBackup backs up n and partitions both nodes, so that the spare node may restore
+// as a new cluster.
 func beginRestoreBackup(ctx context.Context, u *upkeep, _ *rand.Rand, n *harness.Node) work {
 	file := u.dir + ".backup"
 	lockstep(u.t, ctx, n, 0, "backup", file)
@@ -194,13 +197,13 @@ func beginRestoreBackup(ctx context.Context, u *upkeep, _ *rand.Rand, n *harness
 	s := u.spare
 	return work{func(ctx context.Context) error {
 		if _, err := os.Lstat(filepath.Join(s.Home, "node.json")); err == nil {
-			return nil // what was killed had made the node
+			return nil // The killed attempt had already finished.
 		}
 		return command(s, "restore-backup", file, "--i-know-the-others-are-gone", "--listen", "127.0.0.1:0")(ctx)
 	}, filepath.Join(s.Home, "restoring"), func() error {
 		defer u.c.Heal()
 		must(u.t, s.Start(ctx))
-		must(u.t, harness.Until(ctx, "the restored node to have a cluster of its own", func() error {
+		must(u.t, harness.Until(ctx, "the restored node to form its own cluster", func() error {
 			_, err := s.Client().GC(ctx, control.GCRequest{DryRun: true})
 			return err
 		}))
@@ -216,27 +219,29 @@ func (u *upkeep) other(n *harness.Node) *harness.Node {
 	return u.c.Nodes[0]
 }
 
-// edit makes some revisions, each of one file that only one node writes: so both have all versions.
+// edit commits random revisions. Each file has a single writer, so both nodes store every
+// version.
 func (u *upkeep) edit(ctx context.Context, r *rand.Rand, revisions int) {
 	for i := range revisions {
 		n := u.c.Nodes[r.IntN(len(u.c.Nodes))]
 		path := fmt.Sprintf("%s/f%d", n.Name, r.IntN(4))
 		data := make([]byte, 1+r.IntN(1<<20))
-		_, _ = rand.NewChaCha8([32]byte{byte(r.Uint32()), byte(r.Uint32()), byte(r.Uint32()), byte(r.Uint32())}).Read(data) // it has no errors
+		_, _ = rand.NewChaCha8([32]byte{byte(r.Uint32()), byte(r.Uint32()), byte(r.Uint32()), byte(r.Uint32())}).Read(data) // never fails
 		if remove := r.IntN(6) == 0; !remove || os.Remove(at(n, path)) != nil {
 			writeFile(u.t, n, path, data)
 		}
 		lockstep(u.t, ctx, n, 0, "wait", folderName, "--all")
 		u.then[settled(u.t, ctx, u.c).HeadRevision] = snapshot(u.t, n)
-		if tag := fmt.Sprint("tag", r.IntN(4)); r.IntN(6) == 0 && i+1 < revisions { // both know it with the next revision
-			_, err := n.Run(ctx, "tag", "--delete", tag, folderName) // what it has kept so far may go
+		if tag := fmt.Sprint("tag", r.IntN(4)); r.IntN(6) == 0 && i+1 < revisions { // Waiting for the next revision ensures that both nodes have the tag.
+			_, err := n.Run(ctx, "tag", "--delete", tag, folderName) // Moving the tag lets its old revision be pruned.
 			must(u.t, err)
 			lockstep(u.t, ctx, n, 0, "tag", tag, folderName)
 		}
 	}
 }
 
-// kept lists the recorded revisions that a node has, or only those of them that the policy keeps.
+// revisions lists the recorded revisions that n has. If retainedOnly is set, it omits those
+// that the policy would prune.
 func (u *upkeep) kept(ctx context.Context, n *harness.Node, policy bool) (all []uint64) {
 	_, err := n.Client().Retention(ctx, control.RetentionRequest{Folder: folderName, Each: true}, func(x control.RevisionFate) error {
 		if _, ok := u.then[x.Revision]; ok && (!policy || len(x.KeptBy) > 0) {
@@ -248,7 +253,8 @@ func (u *upkeep) kept(ctx context.Context, n *harness.Node, policy bool) (all []
 	return all
 }
 
-// check reads every version that some revisions show, and compares it with what the disks held.
+// check reads every file version in the given revisions on n and compares it with the
+// snapshots.
 func (u *upkeep) check(ctx context.Context, n *harness.Node, revisions []uint64) error {
 	read := map[string]bool{}
 	for _, rev := range revisions {
@@ -264,7 +270,7 @@ func (u *upkeep) check(ctx context.Context, n *harness.Node, revisions []uint64)
 				Rev:    control.Rev{Kind: control.RevNumber, Number: rev, Text: fmt.Sprint(rev)},
 			}, func(control.CatInfo) io.Writer { return &got })
 			if err == nil && harness.Sum(got.Bytes()) != e.Sum {
-				err = errors.New("it has other bytes")
+				err = errors.New("wrong content")
 			}
 			if err != nil {
 				return fmt.Errorf("%s@%d on %s: %w", path, rev, n.Name, err)
@@ -274,7 +280,7 @@ func (u *upkeep) check(ctx context.Context, n *harness.Node, revisions []uint64)
 	return nil
 }
 
-// alone is check while the node cannot ask the other one.
+// checkIsolated runs check while n is partitioned from its peer.
 func (u *upkeep) alone(ctx context.Context, n *harness.Node, revisions []uint64) error {
 	if err := n.Cut(harness.Reset); err != nil {
 		return err
@@ -286,12 +292,12 @@ func (u *upkeep) alone(ctx context.Context, n *harness.Node, revisions []uint64)
 	}))
 }
 
-// strike does some work and kills the daemon, or the work's own process, in the middle of it: at the
-// failpoint that the daemon was started with, or at a moment that is drawn. It says whether the
-// work was done before, and else what was killed, "" where it had not begun.
+// interrupt runs w and kills the daemon or CLI process, either at the armed failpoint or at a
+// random time. It reports whether w finished first. If not, killed describes the kill, or is
+// empty if the daemon died before w started.
 func (u *upkeep) strike(ctx context.Context, r *rand.Rand, j chore, n *harness.Node, w work, point string) (done bool, killed string) {
 	moment := time.Duration((0.1 + 0.9*r.Float64()) * float64(cmp.Or(u.took[j.name], j.takes)))
-	itself := w.sign != "" && r.IntN(2) == 0 || j.name == "restore-backup" // no daemon is part in that
+	itself := w.sign != "" && r.IntN(2) == 0 || j.name == "restore-backup" // restore-backup does not use a daemon.
 	if point != "" {
 		moment, itself = time.Hour, false
 	}
@@ -312,9 +318,9 @@ func (u *upkeep) strike(ctx context.Context, r *rand.Rand, j chore, n *harness.N
 		}
 		soon, cancel := context.WithTimeout(ctx, 20*time.Second)
 		defer cancel()
-		must(u.t, harness.Until(soon, "the daemon to be dead", func() error {
+		must(u.t, harness.Until(soon, "the daemon to exit", func() error {
 			if n.Running() {
-				return fmt.Errorf("it runs, and %s ended with %w", j.name, err)
+				return fmt.Errorf("still running after %s failed: %w", j.name, err)
 			}
 			return nil
 		}))
@@ -322,7 +328,7 @@ func (u *upkeep) strike(ctx context.Context, r *rand.Rand, j chore, n *harness.N
 	case <-time.After(moment):
 		killed = fmt.Sprintf("the daemon after %s", moment.Round(time.Millisecond/10))
 		if itself {
-			killed = fmt.Sprintf("its process after %s", moment.Round(time.Millisecond/10))
+			killed = fmt.Sprintf("the CLI process after %s", moment.Round(time.Millisecond/10))
 			cancel()
 		} else {
 			must(u.t, n.Kill())
@@ -333,12 +339,13 @@ func (u *upkeep) strike(ctx context.Context, r *rand.Rand, j chore, n *harness.N
 		return true, ""
 	}
 	if (w.sign == "" || point != "") && control.CodeOf(err) == control.CodeNotRunning {
-		killed = "" // it was dead before it was asked
+		killed = "" // The daemon died before it received the request.
 	}
 	return false, killed
 }
 
-// begun waits until there is something in a directory, if one is given, or until the work has ended.
+// waitStarted waits until dir is non-empty or the task has finished, and returns the time. It
+// does not wait if dir is "".
 func begun(dir string, ended <-chan struct{}) time.Time {
 	for dir != "" {
 		if all, err := os.ReadDir(dir); err == nil && len(all) > 0 {
@@ -353,24 +360,24 @@ func begun(dir string, ended <-chan struct{}) time.Time {
 	return time.Now()
 }
 
-// round plays a chore again and again until it was killed in the middle once, and returns what was.
+// round repeats a task until a kill interrupts it, and returns a description of that kill.
 func (u *upkeep) round(ctx context.Context, r *rand.Rand, j chore) string {
 	n := u.c.Nodes[r.IntN(2)]
-	armed, hit := len(j.points) > 0 && r.IntN(2) == 1, 1+r.IntN(2) // the short form comes to a point of each
+	armed, hit := len(j.points) > 0 && r.IntN(2) == 1, 1+r.IntN(2) // With the default seed, every task that has failpoints uses one.
 	for range 30 {
 		u.edit(ctx, r, 3)
 		must(u.t, errors.Join(os.RemoveAll(u.dir), os.Mkdir(u.dir, 0o755)))
-		if j.name == "repair" && r.IntN(2) == 0 { // by way of a restart, so before that with the failpoint
+		if j.name == "repair" && r.IntN(2) == 0 { // flipInTree restarts the daemon, so call it before arming the failpoint.
 			flipInTree(u.t, ctx, r, n, "[ab]/f*")
 			settled(u.t, ctx, u.c)
 		}
 		point := ""
 		if armed {
 			point = fmt.Sprintf("%s=kill@%d", j.points[r.IntN(len(j.points))], hit)
-			hit = 1                // most work comes to a point once
-			must(u.t, n.Stop(ctx)) // after a kill it would prune again what it has pruned, and come to the point by that
+			hit = 1                // Most tasks reach a failpoint only once.
+			must(u.t, n.Stop(ctx)) // After a kill, the daemon would replay earlier prunes and hit the failpoint too soon.
 			if err := n.Start(ctx, failpoint.Env+"="+point); err != nil && !strings.Contains(err.Error(), "signal: killed") {
-				u.t.Fatal(err) // but it may come there before it is ready
+				u.t.Fatal(err) // Being killed during startup is the only acceptable error.
 			}
 		}
 		keep := u.kept(ctx, u.other(n), j.prunes)
@@ -380,7 +387,7 @@ func (u *upkeep) round(ctx context.Context, r *rand.Rand, j chore) string {
 			must(u.t, n.Kill())
 			must(u.t, n.Start(ctx))
 			settled(u.t, ctx, u.c)
-			if j.name == "repair" { // what is damaged here is there
+			if j.name == "repair" { // Corrupt data must still be read from the peer.
 				must(u.t, u.check(ctx, n, keep))
 			} else {
 				must(u.t, u.alone(ctx, n, keep))
@@ -395,14 +402,16 @@ func (u *upkeep) round(ctx context.Context, r *rand.Rand, j chore) string {
 			return n.Name + ", " + killed
 		}
 	}
-	u.t.Fatalf("%s was never killed in the middle", j.name)
+	u.t.Fatalf("%s was never interrupted", j.name)
 	return ""
 }
 
-// TestKilledInUpkeep kills a daemon, or a command that writes by itself, in the middle of a collection, a
-// prune, a repair, a restore, a backup and the restore of one: whatever is retained reads as ever on that
-// node alone, and the command does it all when it is run again. A long run does 120 kills (LOCKSTEP_KILLS), 20 of each;
-// each is drawn from LOCKSTEP_SEED and its number alone, and LOCKSTEP_FROM goes on with a later one.
+// The daemon or CLI is killed during gc, prune, repair, restore, backup and restore-backup.
+// Every retained version must stay readable without the peer, and the command must succeed when
+// it is run again.
+//
+// LOCKSTEP_KILLS sets the number of kills. Each depends only on its number and LOCKSTEP_SEED,
+// so LOCKSTEP_FROM can resume a run.
 func TestKilledInUpkeep(t *testing.T) {
 	t.Parallel()
 	kills := len(chores)
@@ -424,16 +433,16 @@ func TestKilledInUpkeep(t *testing.T) {
 		j := chores[turn[(i-1)%len(chores)]]
 		begin := time.Now()
 		killed := u.round(ctx, rand.New(rand.NewPCG(seed, uint64(i))), j)
-		t.Logf("kill %d, %s on %s: nothing is lost (%.1f s)", i, j.name, killed, time.Since(begin).Seconds())
+		t.Logf("kill %d, %s on %s: passed (%.1f s)", i, j.name, killed, time.Since(begin).Seconds())
 		done[j.name]++
 	}
-	t.Logf("killed in the middle: %v", done)
+	t.Logf("kills by task: %v", done)
 	must(t, u.c.WaitEqual(ctx))
 	for _, n := range u.c.Nodes {
 		lockstep(t, ctx, n, 0, "verify")
 		must(t, u.alone(ctx, n, u.kept(ctx, n, false)))
 	}
 	if l := conflicts(t, ctx, u.c.Nodes[0], "--all"); len(l) > 0 {
-		t.Errorf("%d conflicts", len(l))
+		t.Errorf("got %d conflicts, want none", len(l))
 	}
 }

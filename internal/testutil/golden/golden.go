@@ -1,7 +1,9 @@
-// Package golden compares what an encoder writes with a file that is kept in the
-// package's testdata, so that a format cannot change unnoticed. For tests only:
-// the files are written anew with the flag -update, which is right only for a
-// format that was never released.
+// Package golden compares test output with files in the calling package's testdata directory,
+// so that a format cannot change unnoticed.
+//
+// Golden files stand for data written by earlier releases. Each function returns the stored
+// data so that the test can also check that it still decodes. The -update flag rewrites the
+// files. Use it only for formats that have not been released.
 package golden
 
 import (
@@ -13,9 +15,9 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the golden files anew: only for a format that was never released")
+var update = flag.Bool("update", false, "rewrite golden files (only for unreleased formats)")
 
-// Bytes compares got with testdata/name and returns what is stored there.
+// Bytes fails the test unless got equals the contents of testdata/name, which it returns.
 func Bytes(t testing.TB, name string, got []byte) []byte {
 	t.Helper()
 	path := filepath.Join("testdata", name)
@@ -38,21 +40,21 @@ func Bytes(t testing.TB, name string, got []byte) []byte {
 	return want
 }
 
-// Text is Bytes for text.
+// Text is like Bytes but takes a string.
 func Text(t testing.TB, name, got string) string {
 	t.Helper()
 	return string(Bytes(t, name, []byte(got)))
 }
 
-// Lines is Text for lines.
+// Lines is like Text but takes lines without their trailing newlines.
 func Lines(t testing.TB, name string, lines []string) []string {
 	t.Helper()
 	stored := Text(t, name, strings.Join(lines, "\n")+"\n")
 	return strings.Split(strings.TrimSuffix(stored, "\n"), "\n")
 }
 
-// Stored returns testdata/name without comparing: for what an encoder may write
-// in several ways and a decoder must read for ever. With -update, fresh is stored.
+// Stored returns the contents of testdata/name without comparing them. Use it when the encoding
+// is not deterministic but must remain readable. With -update, it stores fresh first.
 func Stored(t testing.TB, name string, fresh []byte) []byte {
 	t.Helper()
 	if !*update {

@@ -4,8 +4,7 @@ package harness
 
 import "syscall"
 
-// procAttr puts a process into a group of its own, and runs it as uid if that is
-// not 0.
+// procAttr starts a process in its own process group. A nonzero uid sets its user and group.
 func procAttr(uid uint32) *syscall.SysProcAttr {
 	a := &syscall.SysProcAttr{Setpgid: true}
 	if uid != 0 {

@@ -1,10 +1,17 @@
-// Package harness runs clusters of real Lockstep processes on one machine, and
-// takes them apart: stops and kills nodes, cuts them off, slows their network.
-// It looks at disks itself and never asks a daemon whether it did well. The
-// end-to-end tests and `lockstep demo` use it, so it lives beside the control
-// client, where both may import it.
+// Package harness runs clusters of real Lockstep processes on one machine and injects faults
+// into them. It can stop or kill a node, partition it from the network and limit its bandwidth.
+// The end-to-end tests, the benchmark and `lockstep demo` use it.
 //
-// Everything it starts and makes is below one directory and ends with Close.
+// The harness never trusts a daemon's account of its files. [Snapshot] reads every byte of a
+// tree, [Diff] compares two snapshots, and [Journal] keeps an independent record of what a test
+// wrote. Use [Until] instead of sleeping to wait for a condition.
+//
+// Each node advertises the address of a TCP proxy, so a connection from a to b passes through
+// b's proxy. The proxy identifies a by looking up the socket's owner in /proc. This allows
+// partitions in both directions without root, but only on Linux.
+//
+// All files are created under [Options.Dir]. The harness only signals processes that it
+// started.
 package harness
 
 import (
@@ -21,44 +28,46 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control"
 )
 
-// ErrUnsupported is returned by what this system cannot do: cutting one node off
-// needs to know which process a connection comes from, which only Linux tells.
+// ErrUnsupported is returned by operations that need Linux's /proc, such as partitioning a
+// node.
 var ErrUnsupported = errors.ErrUnsupported
 
-// Options of New.
+// Options configures a Cluster.
 type Options struct {
-	// Binary is the lockstep program.
+	// Binary is the path of the lockstep executable.
 	Binary string
-	// Dir is an existing empty directory for homes, logs and trees.
+	// Dir is the absolute path of an existing, empty directory for home directories, logs and
+	// trees.
 	Dir string
-	// Direct leaves the proxies out: nodes reach each other as they would without
-	// the harness, which measurements need, but cannot be cut off or slowed.
+	// Direct disables the proxies so that they do not distort measurements. Nodes then cannot
+	// be partitioned or rate-limited.
 	Direct bool
-	// LogLevel of the daemons: "debug", "info", …; "" is info.
+	// LogLevel is the daemons' log level. The default is "info".
 	LogLevel string
 	// Env is added to each process's environment.
 	Env []string
-	// UID runs the processes as this user, where it is not 0 and we are root. The
-	// caller sees to it that the binary can be executed by that user.
+	// UID, if nonzero, is the user to run the processes as. It requires root, and that user
+	// must be able to execute Binary.
 	UID uint32
-	// StartTimeout bounds the start of a daemon; 0 is 90 s.
+	// StartTimeout limits how long a daemon may take to become ready. The default is 90
+	// seconds.
 	StartTimeout time.Duration
 }
 
-// Cluster is a set of nodes. Its methods and those of its nodes are safe for
-// concurrent use, except that one node is started, stopped or killed by one
-// goroutine at a time.
+// Cluster is a set of nodes. Once the nodes have been added, the cluster and its nodes are safe
+// for concurrent use, except that only one goroutine at a time may start, stop or kill a given
+// node.
 type Cluster struct {
 	opts Options
 	net  *network
-	// Nodes in the order of Add.
+	// Nodes lists the nodes in the order they were added.
 	Nodes []*Node
 }
 
-// New makes an empty cluster.
+// New returns an empty cluster. The caller must close it.
 func New(o Options) (*Cluster, error) {
 	if o.Binary == "" || !filepath.IsAbs(o.Dir) {
-		return nil, fmt.Errorf("harness: want a binary and an absolute directory, have %q and %q", o.Binary, o.Dir)
+		return nil, fmt.Errorf("harness: need a binary and an absolute directory, got %q and %q", o.Binary, o.Dir)
 	}
 	if o.StartTimeout == 0 {
 		o.StartTimeout = 90 * time.Second
@@ -74,7 +83,7 @@ func New(o Options) (*Cluster, error) {
 	return &Cluster{opts: o, net: newNetwork()}, nil
 }
 
-// Close kills what still runs and ends the proxies. The directory stays.
+// Close kills any running daemons and closes the proxies. It does not remove Options.Dir.
 func (c *Cluster) Close() error {
 	var errs []error
 	for _, n := range c.Nodes {
@@ -84,7 +93,7 @@ func (c *Cluster) Close() error {
 	return errors.Join(errs...)
 }
 
-// Stop ends every running node as SIGTERM does, the last added first.
+// Stop shuts down the running nodes gracefully, in reverse order of creation.
 func (c *Cluster) Stop(ctx context.Context) error {
 	var errs []error
 	for i := len(c.Nodes) - 1; i >= 0; i-- {
@@ -93,35 +102,36 @@ func (c *Cluster) Stop(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// Add makes a node, by `init` for the first and by an invite of the first running
-// node and `join` for the others, and starts it.
+// Add creates and starts a node. The node joins through the first running node, or initializes
+// a new cluster if none is running.
 func (c *Cluster) Add(ctx context.Context, name string) (*Node, error) {
-	n, err := c.New(name)
+	n, err := c.NewNode(name)
 	if err != nil {
 		return nil, err
 	}
 	args := []string{"init"}
-	if via := c.running(); via != nil {
+	if via := c.firstRunning(); via != nil {
 		inv, err := via.Client().Invite(ctx, control.InviteRequest{Role: "auto", TTL: time.Hour})
 		if err != nil {
 			return nil, fmt.Errorf("invite node %s: %w", name, err)
 		}
 		args = []string{"join", inv.Token}
 	}
-	if err := n.Make(ctx, args...); err != nil {
+	if err := n.Init(ctx, args...); err != nil {
 		return nil, err
 	}
 	return n, n.Start(ctx)
 }
 
-// New makes the place for a node without an identity: Make and Start follow.
-func (c *Cluster) New(name string) (*Node, error) {
+// NewNode creates the directories and proxy for a node. Call Node.Init and Node.Start to run
+// it.
+func (c *Cluster) NewNode(name string) (*Node, error) {
 	dir := filepath.Join(c.opts.Dir, name)
 	n := &Node{Name: name, Home: filepath.Join(dir, "home"), Tree: filepath.Join(dir, "tree"), cluster: c}
 	if err := os.MkdirAll(n.Tree, 0o755); err != nil {
 		return nil, err
 	}
-	if err := c.Own(dir); err != nil {
+	if err := c.Chown(dir); err != nil {
 		return nil, err
 	}
 	if !c.opts.Direct {
@@ -134,7 +144,7 @@ func (c *Cluster) New(name string) (*Node, error) {
 	return n, nil
 }
 
-func (c *Cluster) running() *Node {
+func (c *Cluster) firstRunning() *Node {
 	for _, n := range c.Nodes {
 		if n.Running() {
 			return n
@@ -143,8 +153,8 @@ func (c *Cluster) running() *Node {
 	return nil
 }
 
-// Share adds each node's tree as the folder name, the first node's first, so that
-// the others join it.
+// Share syncs every node's tree as the named folder. The first node creates the folder and the
+// others join it.
 func (c *Cluster) Share(ctx context.Context, name string) error {
 	for _, n := range c.Nodes {
 		if _, err := n.Client().FolderAdd(ctx, control.FolderAddRequest{Path: control.RawPath(n.Tree), Name: name}); err != nil {
@@ -154,14 +164,16 @@ func (c *Cluster) Share(ctx context.Context, name string) error {
 	return nil
 }
 
-// CutBetween keeps two nodes from each other, both ways; both reach the others.
-func (c *Cluster) CutBetween(a, b *Node, m CutMode) error { return c.net.cutBetween(a.Name, b.Name, m) }
+// PartitionBetween blocks traffic between a and b in both directions. Both can still reach
+// other nodes.
+func (c *Cluster) PartitionBetween(a, b *Node, m PartitionMode) error {
+	return c.net.partitionBetween(a.Name, b.Name, m)
+}
 
-// Heal ends every cut, of nodes and between them.
+// Heal removes all partitions.
 func (c *Cluster) Heal() { c.net.healAll() }
 
-// Leader returns the running node that the others call the leader, nil if there
-// is none now.
+// Leader returns a running node that some node reports as the leader, or nil if there is none.
 func (c *Cluster) Leader(ctx context.Context) *Node {
 	for _, n := range c.Nodes {
 		if !n.Running() {
@@ -205,14 +217,13 @@ func (c *Cluster) WaitVoters(ctx context.Context, n int) error {
 	})
 }
 
-// WaitEqual waits until the disks of nodes (all, if none are named) are equal. The
-// daemons are not asked: the trees are walked, the last time after they were equal
-// once, so that one that is still being written is not taken for done.
+// WaitEqual waits until the given nodes, or all nodes by default, have identical trees. It
+// rereads the first tree afterwards so that a tree that is still changing does not pass.
 func (c *Cluster) WaitEqual(ctx context.Context, nodes ...*Node) error {
 	if len(nodes) == 0 {
 		nodes = c.Nodes
 	}
-	return Until(ctx, "equal disks", func() error {
+	return Until(ctx, "identical trees", func() error {
 		first, err := Snapshot(nodes[0].Tree)
 		if err != nil {
 			return err
@@ -223,7 +234,7 @@ func (c *Cluster) WaitEqual(ctx context.Context, nodes ...*Node) error {
 				return err
 			}
 			if d := Diff(first, t); len(d) > 0 {
-				return fmt.Errorf("%s against %s: %s", nodes[0].Name, n.Name, Summary(d))
+				return fmt.Errorf("%s and %s differ: %s", nodes[0].Name, n.Name, Summary(d))
 			}
 		}
 		again, err := Snapshot(nodes[0].Tree)
@@ -237,11 +248,11 @@ func (c *Cluster) WaitEqual(ctx context.Context, nodes ...*Node) error {
 	})
 }
 
-// WaitTree waits until the disk of each node holds want. The nodes are looked at in
-// turn, so the caller sees to it that nothing else changes them meanwhile.
+// WaitTree waits until each node's tree equals want. It checks the nodes one at a time, so the
+// caller must not modify the trees during the call.
 func WaitTree(ctx context.Context, want Tree, nodes ...*Node) error {
 	for _, n := range nodes {
-		err := Until(ctx, "the disk of "+n.Name, func() error {
+		err := Until(ctx, "the expected tree on "+n.Name, func() error {
 			t, err := Snapshot(n.Tree)
 			if err != nil {
 				return err
@@ -258,8 +269,8 @@ func WaitTree(ctx context.Context, want Tree, nodes ...*Node) error {
 	return nil
 }
 
-// Until tries f, more and more slowly, until it returns nil. When ctx ends first
-// the error says what was waited for and what f said last.
+// Until polls f with exponential backoff until it returns nil. If ctx is done first, Until
+// returns an error that includes the description what and the last error from f.
 func Until(ctx context.Context, what string, f func() error) error {
 	pause := 5 * time.Millisecond
 	for {
@@ -269,21 +280,21 @@ func Until(ctx context.Context, what string, f func() error) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("wait for %s: %w; at last: %w", what, context.Cause(ctx), err)
+			return fmt.Errorf("wait for %s: %w; last error: %w", what, context.Cause(ctx), err)
 		case <-time.After(pause):
 			pause = min(2*pause, 200*time.Millisecond)
 		}
 	}
 }
 
-// Result is what a command did.
+// Result holds the output and exit code of a command.
 type Result struct {
 	Stdout, Stderr string
 	Code           int
 }
 
-// Run runs the binary with arguments in dir, "" being the harness's directory.
-// That it exits with another code than 0 is no error.
+// Run runs the lockstep binary in dir, or in Options.Dir if dir is empty. A nonzero exit code
+// is reported in the Result and is not an error.
 func (c *Cluster) Run(ctx context.Context, dir string, args ...string) (Result, error) {
 	return c.run(ctx, dir, append([]string{c.opts.Binary}, args...))
 }
@@ -307,8 +318,8 @@ func (c *Cluster) run(ctx context.Context, dir string, argv []string) (Result, e
 	return r, err
 }
 
-// Own gives everything below a directory to Options.UID, if that is set.
-func (c *Cluster) Own(dir string) error {
+// Chown recursively changes the owner of dir to Options.UID, if that is set.
+func (c *Cluster) Chown(dir string) error {
 	if c.opts.UID == 0 {
 		return nil
 	}
@@ -320,12 +331,12 @@ func (c *Cluster) Own(dir string) error {
 	})
 }
 
-// env is the environment of every process: ours without what would lead to
-// another home, plus Options.Env.
+// env returns the environment for child processes. It omits the variables that would connect
+// them to the user's own home directory or service manager.
 func (c *Cluster) env() []string {
 	var env []string
 	for _, kv := range os.Environ() {
-		if name, _, _ := cutVar(kv); name == "LOCKSTEP_HOME" || name == "NOTIFY_SOCKET" {
+		if name, _, _ := splitEnv(kv); name == "LOCKSTEP_HOME" || name == "NOTIFY_SOCKET" {
 			continue
 		}
 		env = append(env, kv)
@@ -333,8 +344,8 @@ func (c *Cluster) env() []string {
 	return append(env, c.opts.Env...)
 }
 
-func cutVar(kv string) (name, value string, ok bool) {
-	for i := 1; i < len(kv); i++ { // from 1: Windows has variables that begin with =
+func splitEnv(kv string) (name, value string, ok bool) {
+	for i := 1; i < len(kv); i++ { // Windows variable names can start with "=".
 		if kv[i] == '=' {
 			return kv[:i], kv[i+1:], true
 		}

@@ -19,7 +19,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestSnapshotSeesEachDifference(t *testing.T) {
+func TestDiffDetectsEachChange(t *testing.T) {
 	t.Parallel()
 	base := t.TempDir()
 	write(t, base, "f", "one")
@@ -27,7 +27,7 @@ func TestSnapshotSeesEachDifference(t *testing.T) {
 	must(t, os.Mkdir(filepath.Join(base, "empty"), 0o755))
 	must(t, os.Symlink("nowhere", filepath.Join(base, "l")))
 	write(t, base, ".lockstep/folder", "ours")
-	write(t, base, "d/.lockstep", "the user's: only the root's is ours")
+	write(t, base, "d/.lockstep", "only the top-level .lockstep is reserved")
 
 	a, err := Snapshot(base)
 	must(t, err)
@@ -51,19 +51,19 @@ func TestSnapshotSeesEachDifference(t *testing.T) {
 		"kind":    func(r string) error { os.Remove(filepath.Join(r, "f")); return os.Mkdir(filepath.Join(r, "f"), 0o755) },
 	} {
 		root := filepath.Join(t.TempDir(), "copy")
-		if left, err := CopyTree(root, base); err != nil || len(left) > 0 {
-			t.Fatalf("copy: %v, left %q", err, left)
+		if skipped, err := CopyTree(root, base); err != nil || len(skipped) > 0 {
+			t.Fatalf("CopyTree: error %v, skipped %q", err, skipped)
 		}
 		same, err := Snapshot(root)
 		must(t, err)
 		delete(same, "d/.lockstep")
-		ours := Tree{}
+		want := Tree{}
 		for p, e := range a {
 			if p != "d/.lockstep" {
-				ours[p] = e
+				want[p] = e
 			}
 		}
-		if d := Diff(ours, same); len(d) > 0 {
+		if d := Diff(want, same); len(d) > 0 {
 			t.Fatalf("the copy differs: %q", d)
 		}
 		must(t, change(root))
@@ -75,7 +75,7 @@ func TestSnapshotSeesEachDifference(t *testing.T) {
 		b, err := Snapshot(root)
 		must(t, err)
 		delete(b, "d/.lockstep")
-		if d := Diff(ours, b); len(d) != 1 {
+		if d := Diff(want, b); len(d) != 1 {
 			t.Errorf("%s: got %q", name, d)
 		}
 	}
@@ -101,12 +101,12 @@ func TestJournal(t *testing.T) {
 	write(t, root, "a/x", "1")
 	check("older version")
 	write(t, root, "a/x", "else")
-	check("nobody wrote")
+	check("never written")
 	must(t, os.Remove(filepath.Join(root, "a/x")))
 	check("lost")
 	write(t, root, "a/x", "2")
 	write(t, root, "y", "3")
-	check("is back")
+	check("reappeared")
 }
 
 func TestUsage(t *testing.T) {
@@ -121,12 +121,12 @@ func TestUsage(t *testing.T) {
 	if err != nil || u.RSS <= 0 || u.PeakRSS < u.RSS {
 		t.Errorf("got %+v, %v", u, err)
 	}
-	if _, err := os.Stat("/proc/self/schedstat"); err == nil && starved(os.Getpid()) <= 0 {
-		t.Error("no thread ever waited for a processor")
+	if _, err := os.Stat("/proc/self/schedstat"); err == nil && runQueueDelay(os.Getpid()) <= 0 {
+		t.Error("run queue delay is zero, want a positive value")
 	}
 }
 
-// echoNode is a proxied server that sends back what it gets.
+// echoNode starts an echo server behind a proxy and returns the proxy's address.
 func echoNode(t *testing.T, n *network, name string) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -160,14 +160,14 @@ func echo(c net.Conn, wait time.Duration) error {
 	return err
 }
 
-func TestCutAndHeal(t *testing.T) {
-	if !canTellProcesses {
-		t.Skip("SKIPPED: cutting nodes off needs /proc, to tell which process holds a connection")
+func TestPartitionAndHeal(t *testing.T) {
+	if !canIdentifyClients {
+		t.Skip("needs /proc to find the process that owns a connection")
 	}
 	n := newNetwork()
 	defer n.close()
 	addr := echoNode(t, n, "b")
-	n.setPID("a", os.Getpid()) // we are node a; node b is only a listener
+	n.setPID("a", os.Getpid()) // The test process acts as node a.
 
 	dial := func() net.Conn {
 		t.Helper()
@@ -179,53 +179,53 @@ func TestCutAndHeal(t *testing.T) {
 	old := dial()
 	must(t, echo(old, 5*time.Second))
 
-	for _, node := range []string{"a", "b"} { // outgoing of a, incoming of b
-		must(t, n.cutOff(node, Stall))
+	for _, node := range []string{"a", "b"} { // Partition the client, then the server.
+		must(t, n.partition(node, Stall))
 		if err := echo(old, 50*time.Millisecond); !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("cut %s: an open connection: %v", node, err)
+			t.Errorf("%s partitioned: existing connection returned %v, want a timeout", node, err)
 		}
 		if err := echo(dial(), 50*time.Millisecond); !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("cut %s: a new connection: %v", node, err)
+			t.Errorf("%s partitioned: new connection returned %v, want a timeout", node, err)
 		}
-		must(t, n.cutOff("c", Reset)) // of no concern to a and b
+		must(t, n.partition("c", Reset)) // must not affect traffic between a and b
 		n.heal(node)
 		old.SetDeadline(time.Now().Add(5 * time.Second))
-		if _, err := io.ReadFull(old, make([]byte, 4)); err != nil { // the ping of before arrives
-			t.Errorf("healed %s: the open connection: %v", node, err)
+		if _, err := io.ReadFull(old, make([]byte, 4)); err != nil { // the ping sent during the partition
+			t.Errorf("read after healing %s: %v", node, err)
 		}
 		must(t, echo(old, 5*time.Second))
 	}
 
-	must(t, n.cutBetween("b", "c", Stall)) // of no concern to a and b
+	must(t, n.partitionBetween("b", "c", Stall)) // must not affect traffic between a and b
 	must(t, echo(old, 5*time.Second))
-	must(t, n.cutBetween("b", "a", Stall))
+	must(t, n.partitionBetween("b", "a", Stall))
 	if err := echo(old, 50*time.Millisecond); !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("cut a off b: %v", err)
+		t.Errorf("a partitioned from b: got %v, want a timeout", err)
 	}
 	n.healAll()
 	old.SetDeadline(time.Now().Add(5 * time.Second))
 	if _, err := io.ReadFull(old, make([]byte, 4)); err != nil {
-		t.Errorf("healed all: %v", err)
+		t.Errorf("read after healing all partitions: %v", err)
 	}
 
-	must(t, n.cutOff("a", Reset))
+	must(t, n.partition("a", Reset))
 	if err := echo(old, 5*time.Second); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("reset: an open connection: %v", err)
+		t.Errorf("existing connection returned %v, want it closed", err)
 	}
 	if err := echo(dial(), 5*time.Second); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("reset: a new connection: %v", err)
+		t.Errorf("new connection returned %v, want it closed", err)
 	}
 	n.heal("a")
 	must(t, echo(dial(), 5*time.Second))
 
 	n.setPID("a", 0)
-	must(t, n.cutOff("a", Reset)) // we are no node any more
+	must(t, n.partition("a", Reset)) // The test process is no longer node a.
 	must(t, echo(dial(), 5*time.Second))
 }
 
 func TestLimit(t *testing.T) {
-	if !canTellProcesses {
-		t.Skip("SKIPPED: cutting nodes off needs /proc, to tell which process holds a connection")
+	if !canIdentifyClients {
+		t.Skip("needs /proc to find the process that owns a connection")
 	}
 	n := newNetwork()
 	defer n.close()
@@ -234,25 +234,25 @@ func TestLimit(t *testing.T) {
 	c, err := net.Dial("tcp", addr)
 	must(t, err)
 	defer c.Close()
-	begin := time.Now()
+	start := time.Now()
 	go c.Write(bytes.Repeat([]byte{1}, 200<<10))
 	if _, err := io.ReadFull(c, make([]byte, 200<<10)); err != nil {
 		t.Fatal(err)
 	}
-	if d := time.Since(begin); d < 150*time.Millisecond {
+	if d := time.Since(start); d < 150*time.Millisecond {
 		t.Errorf("200 KiB at 1 MiB/s took %s", d)
 	}
-	if got := n.carried("b"); got != 200<<10 {
-		t.Errorf("carried %d bytes", got)
+	if got := n.bytesReceived("b"); got != 200<<10 {
+		t.Errorf("counted %d bytes, want 200 KiB", got)
 	}
 }
 
-func TestUntilSaysWhatItWaitedFor(t *testing.T) {
+func TestUntilTimeoutError(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
-	err := Until(ctx, "the sun", func() error { return errors.New("it is night") })
-	if err == nil || !strings.Contains(err.Error(), "the sun") || !strings.Contains(err.Error(), "it is night") {
+	err := Until(ctx, "the server", func() error { return errors.New("not ready") })
+	if err == nil || !strings.Contains(err.Error(), "the server") || !strings.Contains(err.Error(), "not ready") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -15,29 +15,27 @@ import (
 	"github.com/zeebo/blake3"
 )
 
-// Journal is a record of what a test's writers did to the trees, kept apart from
-// what is tested. A path has one writer at a time; Journal itself is safe for
-// concurrent use.
+// Journal performs file operations and records their expected result, independently of the
+// daemons. It is safe for concurrent use, provided each path has only one writer at a time.
 type Journal struct {
-	mu   sync.Mutex // guards what follows
-	last map[string]written
+	mu   sync.Mutex // guards the fields below
+	last map[string]fileState
 	all  map[string]map[[32]byte]bool
 }
 
-// written is what a file was last made to be.
-type written struct {
+// fileState is the expected content hash and mode of a file.
+type fileState struct {
 	sum  [32]byte
 	mode fs.FileMode
 }
 
-// NewJournal makes an empty one.
+// NewJournal returns an empty journal.
 func NewJournal() *Journal {
-	return &Journal{last: map[string]written{}, all: map[string]map[[32]byte]bool{}}
+	return &Journal{last: map[string]fileState{}, all: map[string]map[[32]byte]bool{}}
 }
 
-// Write writes content to path below root, then records it: in place, or as most
-// editors do into a temporary file that is renamed over it. A file that is there
-// keeps its mode only in place.
+// Write writes content to path, relative to root, and records it. Unless inPlace is set, it
+// renames a temporary file over path as most editors do, which resets the mode.
 func (j *Journal) Write(root, path string, content []byte, inPlace bool) error {
 	full := filepath.Join(root, filepath.FromSlash(path))
 	if err := os.MkdirAll(filepath.Dir(full), 0o755); err != nil {
@@ -63,7 +61,7 @@ func (j *Journal) Write(root, path string, content []byte, inPlace bool) error {
 	sum := blake3.Sum256(content)
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.last[path] = written{sum, st.Mode().Perm()}
+	j.last[path] = fileState{sum, st.Mode().Perm()}
 	if j.all[path] == nil {
 		j.all[path] = map[[32]byte]bool{}
 	}
@@ -71,7 +69,7 @@ func (j *Journal) Write(root, path string, content []byte, inPlace bool) error {
 	return nil
 }
 
-// Remove removes path below root, then records that.
+// Remove removes path, relative to root, and records the removal.
 func (j *Journal) Remove(root, path string) error {
 	if err := os.Remove(filepath.Join(root, filepath.FromSlash(path))); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -82,7 +80,8 @@ func (j *Journal) Remove(root, path string) error {
 	return nil
 }
 
-// Chmod sets the mode of path below root, if it is there, then records that.
+// Chmod sets and records the mode of path, relative to root. It does nothing if path does not
+// exist.
 func (j *Journal) Chmod(root, path string, mode fs.FileMode) error {
 	if err := os.Chmod(filepath.Join(root, filepath.FromSlash(path)), mode); errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -98,9 +97,9 @@ func (j *Journal) Chmod(root, path string, mode fs.FileMode) error {
 	return nil
 }
 
-// Rename renames from to to below root, both of one writer, if from is there: a
-// file (over what is at to), or a directory with all that is recorded below it (to
-// a path where nothing is). Then it records that.
+// Rename renames a file or directory under root and records the move. Both paths must belong to
+// the same writer. It does nothing if from does not exist, or if from is a directory and to
+// exists.
 func (j *Journal) Rename(root, from, to string) error {
 	old, name := filepath.Join(root, filepath.FromSlash(from)), filepath.Join(root, filepath.FromSlash(to))
 	st, err := os.Lstat(old)
@@ -140,14 +139,14 @@ func (j *Journal) Rename(root, from, to string) error {
 	return nil
 }
 
-// Len is how many paths should be there now.
+// Len returns the number of files that should exist.
 func (j *Journal) Len() int {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return len(j.last)
 }
 
-// Paths lists them, in order.
+// Paths returns the sorted paths of the files that should exist.
 func (j *Journal) Paths() []string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -159,8 +158,8 @@ func (j *Journal) Paths() []string {
 	return out
 }
 
-// Check reports what of the last writes is not in t: each path with the content
-// written and the mode set last, and none that was removed.
+// Check describes each way in which t contradicts the journal. Every file must have its latest
+// content and mode, and removed files must be absent.
 func (j *Journal) Check(t Tree) []string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -171,17 +170,17 @@ func (j *Journal) Check(t Tree) []string {
 		case !ok:
 			bad = append(bad, fmt.Sprintf("%q is lost", p))
 		case e.Sum != sum && j.all[p][e.Sum]:
-			bad = append(bad, fmt.Sprintf("%q holds an older version", p))
+			bad = append(bad, fmt.Sprintf("%q has an older version", p))
 		case e.Sum != sum:
-			bad = append(bad, fmt.Sprintf("%q holds bytes that nobody wrote: %s…", p, hex.EncodeToString(e.Sum[:4])))
+			bad = append(bad, fmt.Sprintf("%q has content that was never written: %s…", p, hex.EncodeToString(e.Sum[:4])))
 		case e.Mode.Perm() != w.mode:
-			bad = append(bad, fmt.Sprintf("%q has the mode %v, and was given %v", p, e.Mode.Perm(), w.mode))
+			bad = append(bad, fmt.Sprintf("%q has mode %v, want %v", p, e.Mode.Perm(), w.mode))
 		}
 	}
 	for p := range j.all {
-		if _, there := j.last[p]; !there {
+		if _, exists := j.last[p]; !exists {
 			if _, ok := t[p]; ok {
-				bad = append(bad, fmt.Sprintf("%q was removed and is back", p))
+				bad = append(bad, fmt.Sprintf("%q reappeared after being removed", p))
 			}
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 var (
 	loopbacks atomic.Uint32
-	// manyLoopbacks is whether this system takes all of 127.0.0.0/8 for itself, as Linux does.
+	// manyLoopbacks reports whether all of 127.0.0.0/8 is usable, as it is on Linux.
 	manyLoopbacks = sync.OnceValue(func() bool {
 		l, err := net.Listen("tcp", "127.1.1.1:0")
 		if err != nil {
@@ -22,9 +22,9 @@ var (
 	})
 )
 
-// loopback is where a node listens: at an address of its own where there are several, for on
-// a shared one another program may take its port while it is down. So may one that listens on all
-// addresses, at any port: the system gives that out of its higher ones.
+// loopback picks a listen address that other programs are unlikely to take while the node is
+// down. Where possible it uses a separate loopback IP for each node, and a port below the
+// ephemeral range to avoid wildcard listeners.
 func loopback() string {
 	if !manyLoopbacks() {
 		return "127.0.0.1:0"
@@ -32,10 +32,10 @@ func loopback() string {
 	pid, n := os.Getpid(), int(loopbacks.Add(1))
 	ip := fmt.Sprintf("127.%d.%d.%d:", 1+pid>>8%254, pid%256, 1+n%254)
 	for try := range 10 {
-		at := ip + strconv.Itoa(10_000+(pid*37+n*11+try*1009)%20_000)
-		if l, err := net.Listen("tcp", at); err == nil {
+		addr := ip + strconv.Itoa(10_000+(pid*37+n*11+try*1009)%20_000)
+		if l, err := net.Listen("tcp", addr); err == nil {
 			l.Close()
-			return at
+			return addr
 		}
 	}
 	return ip + "0"

@@ -8,38 +8,36 @@ import (
 	"time"
 )
 
-// CutMode is how a cut looks to the two ends.
-type CutMode int
+// PartitionMode determines how a network partition appears to the nodes.
+type PartitionMode int
 
 const (
-	// Stall keeps connections open and carries nothing, as a cable pulled does: the
-	// ends learn of it by their own deadlines only. Heal lets them go on.
-	Stall CutMode = iota + 1
-	// Reset closes connections at once, and new ones as they come, as a host that is
-	// down behind a good network does.
+	// Stall keeps connections open but forwards nothing, like an unplugged cable. Nodes notice
+	// only through timeouts. The connections resume when the partition heals.
+	Stall PartitionMode = iota + 1
+	// Reset closes existing and new connections immediately, as if the peer's process had
+	// exited.
 	Reset
 )
 
-// network is the proxies between the nodes of a cluster. Each node advertises its
-// proxy, so a connection from a to b runs through b's. Which node it comes from is
-// told by the process that holds its other end.
+// network manages the proxies between the nodes of a cluster.
 type network struct {
-	mu      sync.Mutex // guards the rest
-	changed *sync.Cond // signalled when cut or closed changes
-	cut     map[string]CutMode
-	between map[[2]string]CutMode // cuts of one pair, see pair
-	rate    map[string]int64
-	in      map[string]int64 // bytes carried to a node
-	pids    map[int]string
-	links   map[*link]bool
-	proxies []*proxy
-	closed  bool
+	mu       sync.Mutex // guards the fields below
+	changed  *sync.Cond // signalled when a partition or closed changes
+	isolated map[string]PartitionMode
+	between  map[[2]string]PartitionMode // pairwise partitions, keyed by pair
+	rate     map[string]int64
+	received map[string]int64 // bytes forwarded to each node
+	pids     map[int]string
+	links    map[*link]bool
+	proxies  []*proxy
+	closed   bool
 
-	wg sync.WaitGroup // goroutines of proxies and links
+	wg sync.WaitGroup // tracks proxy and link goroutines
 }
 
 func newNetwork() *network {
-	n := &network{cut: map[string]CutMode{}, between: map[[2]string]CutMode{}, rate: map[string]int64{}, in: map[string]int64{},
+	n := &network{isolated: map[string]PartitionMode{}, between: map[[2]string]PartitionMode{}, rate: map[string]int64{}, received: map[string]int64{},
 		pids: map[int]string{}, links: map[*link]bool{}}
 	n.changed = sync.NewCond(&n.mu)
 	return n
@@ -47,19 +45,19 @@ func newNetwork() *network {
 
 // link is one connection through a proxy.
 type link struct {
-	from, to string // node names; from is "" for a process that is no node
-	near     net.Conn
-	far      net.Conn // nil until dialled
+	from, to string // node names; from is empty if the client is not a node
+	client   net.Conn
+	server   net.Conn // nil until dialled
 }
 
 func (l *link) closeBoth() {
-	l.near.Close()
-	if l.far != nil {
-		l.far.Close()
+	l.client.Close()
+	if l.server != nil {
+		l.server.Close()
 	}
 }
 
-// proxy listens in one node's place.
+// proxy accepts connections on behalf of one node.
 type proxy struct {
 	net  *network
 	node string
@@ -101,23 +99,23 @@ func (p *proxy) serve() {
 		p.net.wg.Add(1)
 		go func() {
 			defer p.net.wg.Done()
-			p.carry(c)
+			p.forward(c)
 		}()
 	}
 }
 
-// carry carries one connection until it ends.
-func (p *proxy) carry(near net.Conn) {
-	l := &link{to: p.node, near: near}
-	if pid, err := p.net.pidOf(near); err == nil {
+// forward proxies one connection until it closes.
+func (p *proxy) forward(client net.Conn) {
+	l := &link{to: p.node, client: client}
+	if pid, err := p.net.pidOf(client); err == nil {
 		l.from = p.net.nodeOf(pid)
 	}
 	if !p.net.add(l) {
-		near.Close()
+		client.Close()
 		return
 	}
 	defer p.net.remove(l)
-	if !p.net.pass(l) { // a stalled dial is held here until the heal
+	if !p.net.waitOpen(l) { // A stalled dial blocks here until the partition heals.
 		return
 	}
 	p.mu.Lock()
@@ -126,20 +124,20 @@ func (p *proxy) carry(near net.Conn) {
 	if target == "" {
 		return
 	}
-	far, err := net.DialTimeout("tcp", target, 5*time.Second)
+	server, err := net.DialTimeout("tcp", target, 5*time.Second)
 	if err != nil {
 		return
 	}
-	if !p.net.setFar(l, far) {
+	if !p.net.setServer(l, server) {
 		return
 	}
 	var wg sync.WaitGroup
-	wg.Go(func() { p.net.pump(l, far, near, l.to) })
-	wg.Go(func() { p.net.pump(l, near, far, l.from) })
+	wg.Go(func() { p.net.pump(l, server, client, l.to) })
+	wg.Go(func() { p.net.pump(l, client, server, l.from) })
 	wg.Wait()
 }
 
-// pump copies one direction of a link, as the cuts and limits of its ends allow.
+// pump copies one direction of a link, applying partitions and rate limits.
 func (n *network) pump(l *link, dst, src net.Conn, to string) {
 	buf := make([]byte, 64<<10)
 	for {
@@ -150,22 +148,22 @@ func (n *network) pump(l *link, dst, src net.Conn, to string) {
 		}
 		k, err := src.Read(buf[:size])
 		if k > 0 {
-			if !n.pass(l) {
+			if !n.waitOpen(l) {
 				return
 			}
 			n.mu.Lock()
-			n.in[to] += int64(k) // before the write: who has read the bytes finds them counted
+			n.received[to] += int64(k) // Count first, so that the total includes everything the reader has seen.
 			n.mu.Unlock()
 			if _, err := dst.Write(buf[:k]); err != nil {
 				l.closeBoth()
 				return
 			}
 			if rate > 0 {
-				time.Sleep(time.Duration(int64(k) * int64(time.Second) / rate)) // the limit itself
+				time.Sleep(time.Duration(int64(k) * int64(time.Second) / rate))
 			}
 		}
 		if err != nil {
-			if n.pass(l) { // a close too arrives only when the ends can talk
+			if n.waitOpen(l) { // A partition also delays the close.
 				if c, ok := dst.(*net.TCPConn); ok {
 					c.CloseWrite()
 				}
@@ -175,15 +173,15 @@ func (n *network) pump(l *link, dst, src net.Conn, to string) {
 	}
 }
 
-// pass waits while l is stalled. It returns false when l has ended.
-func (n *network) pass(l *link) bool {
+// waitOpen blocks while l is stalled and reports whether it is still open.
+func (n *network) waitOpen(l *link) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for {
 		if n.closed || !n.links[l] {
 			return false
 		}
-		switch m := max(n.cut[l.from], n.cut[l.to], n.between[pair(l.from, l.to)]); m {
+		switch m := max(n.isolated[l.from], n.isolated[l.to], n.between[pair(l.from, l.to)]); m {
 		case Stall:
 			n.changed.Wait()
 		case Reset:
@@ -214,14 +212,14 @@ func (n *network) add(l *link) bool {
 	return true
 }
 
-func (n *network) setFar(l *link, far net.Conn) bool {
+func (n *network) setServer(l *link, server net.Conn) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if !n.links[l] {
-		far.Close()
+		server.Close()
 		return false
 	}
-	l.far = far
+	l.server = server
 	return true
 }
 
@@ -232,36 +230,36 @@ func (n *network) remove(l *link) {
 	l.closeBoth()
 }
 
-func (n *network) cutOff(node string, m CutMode) error {
-	if !canTellProcesses {
-		return fmt.Errorf("cut node %s: %w", node, ErrUnsupported)
+func (n *network) partition(node string, m PartitionMode) error {
+	if !canIdentifyClients {
+		return fmt.Errorf("partition node %s: %w", node, ErrUnsupported)
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.cut[node] = m
-	n.begin(m, func(l *link) bool { return l.from == node || l.to == node })
+	n.isolated[node] = m
+	n.applyPartition(m, func(l *link) bool { return l.from == node || l.to == node })
 	return nil
 }
 
-// pair names two nodes, in whatever order they are given.
+// pair returns an order-independent map key for two nodes.
 func pair(a, b string) [2]string { return [2]string{min(a, b), max(a, b)} }
 
-// cutBetween keeps two nodes from each other; both reach the others.
-func (n *network) cutBetween(a, b string, m CutMode) error {
-	if !canTellProcesses {
-		return fmt.Errorf("cut node %s off %s: %w", a, b, ErrUnsupported)
+func (n *network) partitionBetween(a, b string, m PartitionMode) error {
+	if !canIdentifyClients {
+		return fmt.Errorf("partition node %s from %s: %w", a, b, ErrUnsupported)
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.between[pair(a, b)] = m
-	n.begin(m, func(l *link) bool { return pair(l.from, l.to) == pair(a, b) })
+	n.applyPartition(m, func(l *link) bool { return pair(l.from, l.to) == pair(a, b) })
 	return nil
 }
 
-// begin has the links that a new cut concerns feel it. mu is held.
-func (n *network) begin(m CutMode, concerns func(*link) bool) {
+// applyPartition applies a new partition to the existing links it affects. The caller must hold
+// n.mu.
+func (n *network) applyPartition(m PartitionMode, affects func(*link) bool) {
 	for l := range n.links {
-		if m == Reset && concerns(l) {
+		if m == Reset && affects(l) {
 			delete(n.links, l)
 			l.closeBoth()
 		}
@@ -269,11 +267,10 @@ func (n *network) begin(m CutMode, concerns func(*link) bool) {
 	n.changed.Broadcast()
 }
 
-// healAll ends every cut.
 func (n *network) healAll() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	clear(n.cut)
+	clear(n.isolated)
 	clear(n.between)
 	n.changed.Broadcast()
 }
@@ -281,12 +278,12 @@ func (n *network) healAll() {
 func (n *network) heal(node string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	delete(n.cut, node)
+	delete(n.isolated, node)
 	n.changed.Broadcast()
 }
 
 func (n *network) limit(node string, rate int64) error {
-	if !canTellProcesses {
+	if !canIdentifyClients {
 		return fmt.Errorf("limit node %s: %w", node, ErrUnsupported)
 	}
 	n.mu.Lock()
@@ -295,13 +292,13 @@ func (n *network) limit(node string, rate int64) error {
 	return nil
 }
 
-func (n *network) carried(node string) int64 {
+func (n *network) bytesReceived(node string) int64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.in[node]
+	return n.received[node]
 }
 
-// setPID says which process is a node; 0 that none is.
+// setPID records the process ID of a node's daemon. Zero means that it is not running.
 func (n *network) setPID(node string, pid int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -321,12 +318,12 @@ func (n *network) nodeOf(pid int) string {
 	return n.pids[pid]
 }
 
-// pidOf returns the process among the nodes' that holds the other end of c.
+// pidOf returns the ID of the daemon process that owns the other end of c.
 func (n *network) pidOf(c net.Conn) (int, error) {
 	from, ok := c.RemoteAddr().(*net.TCPAddr)
-	to, ours := c.LocalAddr().(*net.TCPAddr)
-	if !ok || !ours {
-		return 0, errors.New("no TCP address")
+	to, localOK := c.LocalAddr().(*net.TCPAddr)
+	if !ok || !localOK {
+		return 0, errors.New("not a TCP connection")
 	}
 	n.mu.Lock()
 	pids := make([]int, 0, len(n.pids))
@@ -334,14 +331,14 @@ func (n *network) pidOf(c net.Conn) (int, error) {
 		pids = append(pids, p)
 	}
 	n.mu.Unlock()
-	// The kernel's table of sockets can miss one while others come and go, and a node that
-	// passed for a stranger would not be cut off.
+	// Reading the kernel's socket table can miss an entry while the table changes. Retry,
+	// because an unidentified connection would bypass partitions.
 	for try := 0; ; try++ {
 		pid, err := socketOwner(from.Port, to.Port, pids)
-		if err == nil || try == 10 || !canTellProcesses {
+		if err == nil || try == 10 || !canIdentifyClients {
 			return pid, err
 		}
-		time.Sleep(10 * time.Millisecond) // strangers wait for it too: a join, say
+		time.Sleep(10 * time.Millisecond) // This also delays clients that are not daemons, such as join.
 	}
 }
 

@@ -19,43 +19,43 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control"
 )
 
-// stopTimeout is how long a node may take to end after SIGTERM before it is killed
-// and Stop fails.
+// stopTimeout is how long Stop waits after SIGTERM before it kills the daemon and fails.
 const stopTimeout = time.Minute
 
-// Node is one node: its home, its tree, and its process while it runs.
+// Node is a member of a Cluster. It has a home directory, a synced tree and, while it runs, a
+// daemon process.
 type Node struct {
 	Name string
 	Home string
-	// Tree is a directory of this node's own for the folder under test.
+	// Tree is the root directory of the synced folder on this node.
 	Tree string
-	// Wrap is put before each daemon's command line, and before that which makes the node's
-	// identity: it may put them into a namespace, say. It has to become the daemon, by exec.
+	// Wrap is a command prefix used by Init and Start, for example to enter a namespace. The
+	// wrapper must exec its arguments so that the process ID stays the same.
 	Wrap []string
-	// Listen is the address to listen on; "" is an address of its own of the loopback interface.
+	// Listen is the address to listen on. The default is an unused loopback address.
 	Listen string
 
 	cluster *Cluster
-	proxy   *proxy // nil in a direct cluster
+	proxy   *proxy // nil if Options.Direct is set
 	pid     atomic.Int64
 
 	mu   sync.Mutex // guards proc
 	proc *process
-	// CPU of the processes of this node that have ended.
-	spent time.Duration
+	// exitedCPU is the CPU time used by this node's earlier daemon processes.
+	exitedCPU time.Duration
 }
 
 type process struct {
 	cmd    *exec.Cmd
 	exited chan struct{} // closed when Wait has returned
-	err    error         // of Wait; read after exited
+	err    error         // result of Wait; valid once exited is closed
 	log    *os.File
 }
 
-// Client talks to the node's daemon.
+// Client returns a control API client for the node's daemon.
 func (n *Node) Client() *control.Client { return control.NewClient(n.Home) }
 
-// Run runs a lockstep command on this node's home, in its tree if that is there.
+// Run runs a lockstep command against this node. The working directory is n.Tree, if it exists.
 func (n *Node) Run(ctx context.Context, args ...string) (Result, error) {
 	dir := n.Tree
 	if _, err := os.Stat(dir); err != nil {
@@ -64,17 +64,17 @@ func (n *Node) Run(ctx context.Context, args ...string) (Result, error) {
 	return n.cluster.Run(ctx, dir, append([]string{"--home", n.Home}, args...)...)
 }
 
-// command is what runs the program on this node's home, within Wrap.
+// command returns the command line for running lockstep on this node, including n.Wrap.
 func (n *Node) command(args ...string) []string {
 	return slices.Concat(n.Wrap, []string{n.cluster.opts.Binary, "--home", n.Home}, args)
 }
 
-// LogPath is the file with everything that the node's daemons wrote to stderr.
+// LogPath returns the path of the file that collects the daemon's output across restarts.
 func (n *Node) LogPath() string { return filepath.Join(filepath.Dir(n.Home), "log") }
 
-// Make makes the node's identity: args are `init` or `join TOKEN`, to which name
-// and addresses are added.
-func (n *Node) Make(ctx context.Context, args ...string) error {
+// Init creates the node's identity by running a command such as `init` or `join TOKEN`. It
+// appends the flags for the node's name and addresses to args.
+func (n *Node) Init(ctx context.Context, args ...string) error {
 	args = append(slices.Clone(args), "--name", n.Name, "--listen", cmp.Or(n.Listen, loopback()))
 	if n.proxy != nil {
 		args = append(args, "--advertise", n.proxy.addr())
@@ -89,12 +89,13 @@ func (n *Node) Make(ctx context.Context, args ...string) error {
 	return nil
 }
 
-// Start starts the daemon and waits until it answers on its control socket.
+// Start starts the daemon with the additional environment variables env and waits until it
+// answers on its control socket. If the previous daemon exited on its own, call Kill first.
 func (n *Node) Start(ctx context.Context, env ...string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.proc != nil {
-		return fmt.Errorf("start node %s: it runs", n.Name)
+		return fmt.Errorf("start node %s: already started", n.Name)
 	}
 	log, err := os.OpenFile(n.LogPath(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -103,13 +104,13 @@ func (n *Node) Start(ctx context.Context, env ...string) error {
 	argv := n.command("daemon", "--log-level", n.cluster.opts.LogLevel)
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = n.cluster.opts.Dir, append(n.cluster.env(), env...), log, log
-	cmd.SysProcAttr = procAttr(n.cluster.opts.UID) // in a group of its own: a ^C at the terminal is for us, who then end it
+	cmd.SysProcAttr = procAttr(n.cluster.opts.UID) // A separate process group keeps Ctrl-C from reaching the daemon.
 	if err := cmd.Start(); err != nil {
 		log.Close()
 		return err
 	}
 	p := &process{cmd: cmd, exited: make(chan struct{}), log: log}
-	go func() { // ends when the process does; Kill and Stop wait for it
+	go func() {
 		p.err = cmd.Wait()
 		log.Close()
 		close(p.exited)
@@ -122,28 +123,28 @@ func (n *Node) Start(ctx context.Context, env ...string) error {
 	defer cancel()
 	err = n.awaitReady(ctx, p)
 	if err != nil {
-		n.end(p, os.Kill)
+		n.reap(p, os.Kill)
 		return fmt.Errorf("start node %s: %w\n%s", n.Name, err, n.Tail(15))
 	}
 	return nil
 }
 
 func (n *Node) awaitReady(ctx context.Context, p *process) error {
-	ended := errors.New("the daemon ended")
+	errExited := errors.New("the daemon exited")
 	err := Until(ctx, "the control socket", func() error {
 		select {
 		case <-p.exited:
 			return nil
 		default:
 		}
-		one, cancel := context.WithTimeout(ctx, 2*time.Second)
+		attemptCtx, cancel := context.WithTimeout(ctx, 2*time.Second)
 		defer cancel()
-		st, err := n.Client().Status(one, control.StatusRequest{})
+		st, err := n.Client().Status(attemptCtx, control.StatusRequest{})
 		if err != nil {
 			return err
 		}
 		if st.Node.PID != 0 && st.Node.PID != p.cmd.Process.Pid {
-			return fmt.Errorf("process %d answers instead", st.Node.PID)
+			return fmt.Errorf("the socket belongs to another process (PID %d)", st.Node.PID)
 		}
 		if n.proxy != nil {
 			n.proxy.setTarget(st.Node.Listen)
@@ -152,13 +153,13 @@ func (n *Node) awaitReady(ctx context.Context, p *process) error {
 	})
 	select {
 	case <-p.exited:
-		return fmt.Errorf("%w: %v", ended, p.err)
+		return fmt.Errorf("%w: %v", errExited, p.err)
 	default:
 		return err
 	}
 }
 
-// Running reports whether the daemon's process is there.
+// Running reports whether the daemon process is alive.
 func (n *Node) Running() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -177,8 +178,8 @@ func (n *Node) alive() bool {
 	}
 }
 
-// Stop ends the daemon as SIGTERM does, and fails where that does not end it
-// cleanly in time.
+// Stop sends SIGTERM to the daemon and waits for it. It returns an error unless the daemon
+// exits cleanly within a minute and before ctx is done.
 func (n *Node) Stop(ctx context.Context) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -193,7 +194,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	defer t.Stop()
 	select {
 	case <-p.exited:
-		n.end(p, nil)
+		n.reap(p, nil)
 		if p.err != nil {
 			return fmt.Errorf("stop node %s: %w\n%s", n.Name, p.err, n.Tail(15))
 		}
@@ -201,35 +202,37 @@ func (n *Node) Stop(ctx context.Context) error {
 	case <-ctx.Done():
 	case <-t.C:
 	}
-	n.end(p, os.Kill)
-	return fmt.Errorf("stop node %s: did not end within %s of SIGTERM\n%s", n.Name, stopTimeout, n.Tail(15))
+	n.reap(p, os.Kill)
+	return fmt.Errorf("stop node %s: did not exit within %s of SIGTERM\n%s", n.Name, stopTimeout, n.Tail(15))
 }
 
-// Kill ends the daemon as kill -9 does. It returns when the process is gone.
+// Kill sends SIGKILL to the daemon and waits for it. It also reaps a daemon that has already
+// exited.
 func (n *Node) Kill() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.proc != nil {
-		n.end(n.proc, os.Kill)
+		n.reap(n.proc, os.Kill)
 	}
 	return nil
 }
 
-// end waits for p, after a signal if one is given, and books its CPU time.
-func (n *Node) end(p *process, sig os.Signal) {
+// reap sends sig to p unless sig is nil, waits for p to exit and records its CPU time. The
+// caller must hold n.mu.
+func (n *Node) reap(p *process, sig os.Signal) {
 	if sig != nil {
-		_ = p.cmd.Process.Signal(sig) // it may have ended by itself
+		_ = p.cmd.Process.Signal(sig) // The process may have exited already.
 	}
 	<-p.exited
 	if st := p.cmd.ProcessState; st != nil {
-		n.spent += st.UserTime() + st.SystemTime()
+		n.exitedCPU += st.UserTime() + st.SystemTime()
 	}
 	n.proc = nil
 	n.pid.Store(0)
 	n.cluster.net.setPID(n.Name, 0)
 }
 
-// PID returns the daemon's process ID, 0 if it does not run.
+// PID returns the daemon's process ID, or 0 if it is stopped.
 func (n *Node) PID() int { return int(n.pid.Load()) }
 
 // Tail returns the last lines of the node's log.
@@ -242,28 +245,28 @@ func (n *Node) Tail(lines int) string {
 	return string(bytes.Join(all[max(0, len(all)-lines):], []byte("\n")))
 }
 
-// Usage is what a node's process uses.
+// Usage describes a node's resource usage.
 type Usage struct {
-	RSS, PeakRSS int64         // bytes, of the process that runs
-	CPU          time.Duration // of all processes of this node so far
+	RSS, PeakRSS int64         // in bytes, for the current process
+	CPU          time.Duration // total across restarts
 }
 
-// Usage reads the process's own accounting. It is ErrUnsupported but on Linux.
+// Usage returns the node's resource usage. Outside Linux it returns ErrUnsupported for a
+// running node.
 func (n *Node) Usage() (Usage, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if !n.alive() {
-		return Usage{CPU: n.spent}, nil
+		return Usage{CPU: n.exitedCPU}, nil
 	}
 	u, err := processUsage(n.proc.cmd.Process.Pid)
-	u.CPU += n.spent
+	u.CPU += n.exitedCPU
 	return u, err
 }
 
-// Starved is for how long the threads of the node's process were ready to run and had
-// no processor, all together: what it did not do in that time is no fault of its own.
-// It is 0 but on Linux.
-func (n *Node) Starved() time.Duration { return starved(n.PID()) }
+// RunQueueDelay returns the total time that the daemon's threads have spent waiting for a CPU.
+// Tests subtract it from elapsed time to allow for a busy machine. It is zero outside Linux.
+func (n *Node) RunQueueDelay() time.Duration { return runQueueDelay(n.PID()) }
 
 // Folder returns one folder's status.
 func (n *Node) Folder(ctx context.Context, name string) (control.FolderStatus, error) {
@@ -276,22 +279,22 @@ func (n *Node) Folder(ctx context.Context, name string) (control.FolderStatus, e
 			return f, nil
 		}
 	}
-	return control.FolderStatus{}, fmt.Errorf("node %s syncs no folder %q", n.Name, name)
+	return control.FolderStatus{}, fmt.Errorf("node %s does not sync folder %q", n.Name, name)
 }
 
-// Cut cuts the node off, both ways: what is under way and what is tried later.
-func (n *Node) Cut(m CutMode) error {
+// Partition isolates the node in both directions. It affects existing and future connections.
+func (n *Node) Cut(m PartitionMode) error {
 	if n.proxy == nil {
-		return fmt.Errorf("cut node %s: the cluster has no proxies: %w", n.Name, ErrUnsupported)
+		return fmt.Errorf("partition node %s: the cluster has no proxies: %w", n.Name, ErrUnsupported)
 	}
-	return n.cluster.net.cutOff(n.Name, m)
+	return n.cluster.net.partition(n.Name, m)
 }
 
-// Heal undoes Cut.
+// Heal undoes Partition.
 func (n *Node) Heal() { n.cluster.net.heal(n.Name) }
 
-// Limit bounds the bytes a second on each connection to and from the node; 0 is no bound.
+// Limit sets the rate limit for each connection to or from the node. Zero removes the limit.
 func (n *Node) Limit(bytesPerSecond int64) error { return n.cluster.net.limit(n.Name, bytesPerSecond) }
 
-// WireIn returns the bytes that the proxies have carried to the node.
-func (n *Node) WireIn() int64 { return n.cluster.net.carried(n.Name) }
+// BytesReceived returns the number of bytes that the proxies have forwarded to the node.
+func (n *Node) WireIn() int64 { return n.cluster.net.bytesReceived(n.Name) }

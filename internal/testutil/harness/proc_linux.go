@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-const canTellProcesses = true
+const canIdentifyClients = true
 
 // clockTick is the unit of CPU times in /proc: 1/100 s on every Linux that Go runs on.
 const clockTick = 10 * time.Millisecond
@@ -35,7 +35,7 @@ func processUsage(pid int) (u Usage, err error) {
 	if err != nil {
 		return u, err
 	}
-	// The second field is the program's name in parentheses, which may hold anything.
+	// The second field is the parenthesized program name, which can contain any character.
 	_, rest, _ := strings.Cut(string(b[bytes.LastIndexByte(b, ')'):]), " ")
 	f := strings.Fields(rest) // f[0] is field 3, the state
 	if len(f) < 13 {
@@ -51,9 +51,9 @@ func processUsage(pid int) (u Usage, err error) {
 	return u, nil
 }
 
-// starved sums up /proc/PID/task/TID/schedstat: time on a processor, time waiting for
-// one, both in ns, and how often.
-func starved(pid int) (d time.Duration) {
+// runQueueDelay sums the second field of /proc/PID/task/*/schedstat, which is the time in
+// nanoseconds that a thread has waited for a CPU.
+func runQueueDelay(pid int) (d time.Duration) {
 	dir := fmt.Sprintf("/proc/%d/task", pid)
 	threads, err := os.ReadDir(dir)
 	if err != nil {
@@ -62,15 +62,15 @@ func starved(pid int) (d time.Duration) {
 	for _, t := range threads {
 		b, err := os.ReadFile(dir + "/" + t.Name() + "/schedstat")
 		if f := strings.Fields(string(b)); err == nil && len(f) == 3 {
-			ns, _ := strconv.ParseInt(f[1], 10, 64) // 0 is no worse than none
+			ns, _ := strconv.ParseInt(f[1], 10, 64) // A malformed value counts as zero.
 			d += time.Duration(ns)
 		}
 	}
 	return d
 }
 
-// socketOwner returns the process among pids that holds the TCP socket from one port to
-// another: the dialling end of a connection that we have accepted.
+// socketOwner returns the process in pids that owns the TCP socket with local port from and
+// remote port to.
 func socketOwner(from, to int, pids []int) (int, error) {
 	var want []string
 	for _, table := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
@@ -83,7 +83,7 @@ func socketOwner(from, to int, pids []int) (int, error) {
 		dir := fmt.Sprintf("/proc/%d/fd", pid)
 		fds, err := os.ReadDir(dir)
 		if err != nil {
-			continue // it has ended meanwhile
+			continue // The process has exited.
 		}
 		for _, fd := range fds {
 			target, err := os.Readlink(dir + "/" + fd.Name())
@@ -97,11 +97,11 @@ func socketOwner(from, to int, pids []int) (int, error) {
 			}
 		}
 	}
-	return 0, fmt.Errorf("no node holds the socket from port %d to %d", from, to)
+	return 0, fmt.Errorf("no node owns the socket from port %d to %d", from, to)
 }
 
-// socketInode finds a socket by both its ports: the kernel gives one local port to several
-// sockets that go to different places.
+// socketInode looks up a socket in a /proc/net table. It matches both ports, because sockets
+// with different destinations can share a local port.
 func socketInode(table string, from, to int) (string, error) {
 	f, err := os.Open(table)
 	if err != nil {

@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// TestSocketsFromOnePort: a connection is told from another one that has the same port at its
-// near end. Taken for a stranger's, a node's connection would not be cut.
-func TestSocketsFromOnePort(t *testing.T) {
+// Connections that share a local port must be distinguished, or one of them could bypass a
+// partition.
+func TestSocketInodeWithSharedLocalPort(t *testing.T) {
 	t.Parallel()
 	reuse := func(_, _ string, c syscall.RawConn) error {
 		var err error
@@ -31,7 +31,7 @@ func TestSocketsFromOnePort(t *testing.T) {
 		inode, err := socketInode("/proc/net/tcp", from.Port, to.Port)
 		must(t, err)
 		if inode == "" || seen[inode] {
-			t.Errorf("the socket from %d to %d is %q, seen: %v", from.Port, to.Port, inode, seen)
+			t.Errorf("socket from port %d to %d has inode %q, want one that is not in %v", from.Port, to.Port, inode, seen)
 		}
 		seen[inode] = true
 	}

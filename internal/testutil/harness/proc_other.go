@@ -4,10 +4,10 @@ package harness
 
 import "time"
 
-const canTellProcesses = false
+const canIdentifyClients = false
 
 func processUsage(int) (Usage, error) { return Usage{}, ErrUnsupported }
 
 func socketOwner(int, int, []int) (int, error) { return 0, ErrUnsupported }
 
-func starved(int) time.Duration { return 0 }
+func runQueueDelay(int) time.Duration { return 0 }

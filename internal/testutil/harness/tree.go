@@ -13,10 +13,11 @@ import (
 	"github.com/zeebo/blake3"
 )
 
-// Entry is what a walk found at a path.
+// Entry describes one path in a Tree.
 type Entry struct {
 	Kind string // "file", "dir", "symlink" or "special"
-	// Mode of files and directories; MTime, Size and Sum (BLAKE3-256) of files.
+	// Mode is set for files and directories. MTime (Unix nanoseconds), Size and Sum
+	// (BLAKE3-256) are set for files, and Target for symlinks.
 	Mode   fs.FileMode
 	MTime  int64
 	Size   int64
@@ -24,11 +25,11 @@ type Entry struct {
 	Target string
 }
 
-// Tree is what a walk found below a root: slash-separated path to entry.
+// Tree is a snapshot of a directory, keyed by slash-separated relative path.
 type Tree map[string]Entry
 
-// Snapshot walks root and reads every file. The root's own .lockstep is left out.
-// A path that goes away meanwhile is left out; the next snapshot sees the rest.
+// Snapshot walks root and hashes every file. It skips the top-level .lockstep directory and any
+// path that disappears during the walk.
 func Snapshot(root string) (Tree, error) {
 	t := Tree{}
 	buf := make([]byte, 256<<10)
@@ -92,7 +93,7 @@ func SumFile(p string, buf []byte) (sum [32]byte, err error) {
 	if buf == nil {
 		buf = make([]byte, 256<<10)
 	}
-	// The wrapper keeps CopyBuffer from a ReadFrom of its own, with its own buffer.
+	// Hide ReadFrom and WriteTo so that CopyBuffer uses buf.
 	if _, err := io.CopyBuffer(struct{ io.Writer }{h}, struct{ io.Reader }{f}, buf); err != nil {
 		return sum, err
 	}
@@ -109,19 +110,19 @@ func Diff(a, b Tree) []string {
 		case !ok:
 			out = append(out, fmt.Sprintf("%q is missing", p))
 		case x != y:
-			out = append(out, fmt.Sprintf("%q: %s", p, x.differs(y)))
+			out = append(out, fmt.Sprintf("%q: %s", p, x.describeDiff(y)))
 		}
 	}
 	for p := range b {
 		if _, ok := a[p]; !ok {
-			out = append(out, fmt.Sprintf("%q is too many", p))
+			out = append(out, fmt.Sprintf("%q is unexpected", p))
 		}
 	}
 	slices.Sort(out)
 	return out
 }
 
-func (e Entry) differs(f Entry) string {
+func (e Entry) describeDiff(f Entry) string {
 	var d []string
 	if e.Kind != f.Kind {
 		d = append(d, fmt.Sprintf("kind %s, %s", e.Kind, f.Kind))
@@ -141,7 +142,7 @@ func (e Entry) differs(f Entry) string {
 	return strings.Join(d, "; ")
 }
 
-// Summary is the first few of a list of differences.
+// Summary formats the first few differences on one line.
 func Summary(diffs []string) string {
 	const show = 5
 	if len(diffs) <= show {
@@ -162,7 +163,7 @@ func (t Tree) Find(keep func(path string, e Entry) bool) []string {
 	return out
 }
 
-// Bytes is the sum of the sizes of files.
+// Bytes returns the total size of the files in t.
 func (t Tree) Bytes() (n int64) {
 	for _, e := range t {
 		n += e.Size
@@ -170,10 +171,9 @@ func (t Tree) Bytes() (n int64) {
 	return n
 }
 
-// CopyTree copies from's files, directories and symlinks to the directory to, with
-// modes and mtimes. Other kinds, and what cannot be read, are left out and
-// returned. Nothing at from is changed.
-func CopyTree(to, from string) (left []string, err error) {
+// CopyTree recursively copies the directory from to the directory to, preserving permissions
+// and file modification times. It skips special and unreadable files and returns their paths.
+func CopyTree(to, from string) (skipped []string, err error) {
 	type dir struct {
 		path string
 		st   fs.FileInfo
@@ -184,7 +184,7 @@ func CopyTree(to, from string) (left []string, err error) {
 			if p == from {
 				return err
 			}
-			left = append(left, p)
+			skipped = append(skipped, p)
 			return nil
 		}
 		rel, err := filepath.Rel(from, p)
@@ -211,21 +211,21 @@ func CopyTree(to, from string) (left []string, err error) {
 			return os.Symlink(target, dst)
 		case 0:
 			if err := copyFile(dst, p); errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist) {
-				left = append(left, p)
+				skipped = append(skipped, p)
 			} else if err != nil {
 				return err
 			}
 			return nil
 		}
-		left = append(left, p)
+		skipped = append(skipped, p)
 		return nil
 	})
-	for _, d := range slices.Backward(dirs) { // modes last: a read-only one had to be filled
+	for _, d := range slices.Backward(dirs) { // Set modes last, because a directory may be read-only.
 		if d.path != filepath.Clean(to) && err == nil {
 			err = os.Chmod(d.path, d.st.Mode().Perm())
 		}
 	}
-	return left, err
+	return skipped, err
 }
 
 func copyFile(dst, src string) error {

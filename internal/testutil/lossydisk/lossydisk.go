@@ -1,7 +1,9 @@
-// Package lossydisk gives tests a disk that has lost what the kernel still has in memory. For tests only.
+// Package lossydisk provides a test filesystem that can lose data on disk while it remains in
+// the page cache.
 //
-// After a sync that failed the kernel may say that all is well from then on, and give back from its memory what
-// the next power cut takes. What counts as durable has to be read from the disk.
+// This is the state after a failed fsync: later calls succeed and cached reads return the data,
+// but a power loss would destroy it. Tests use the package to check that recovery code bypasses
+// the cache when it decides what is durable.
 package lossydisk
 
 import (
@@ -12,20 +14,20 @@ import (
 	"testing"
 )
 
-// Disk is an ext4 filesystem in a file, mounted until the test ends.
+// Disk is a loop-mounted ext4 filesystem. It is unmounted when the test finishes.
 type Disk struct {
-	// Dir is where it is mounted.
+	// Dir is the mount point.
 	Dir string
 
 	t     testing.TB
 	image string
 }
 
-// New mounts a disk of 32 MiB. It skips the test without root's rights and LOCKSTEP_LONG=1.
+// New mounts a 32 MiB disk. It skips the test unless it runs as root with LOCKSTEP_LONG set.
 func New(t testing.TB) *Disk {
 	t.Helper()
 	if os.Getenv("LOCKSTEP_LONG") == "" || os.Getuid() != 0 {
-		t.Skip("SKIPPED: needs root, for a disk of its own; and LOCKSTEP_LONG=1")
+		t.Skip("mounting needs root and LOCKSTEP_LONG=1")
 	}
 	dir := t.TempDir()
 	d := &Disk{t: t, image: filepath.Join(dir, "image"), Dir: filepath.Join(dir, "disk")}
@@ -44,7 +46,8 @@ func (d *Disk) run(name string, args ...string) {
 	}
 }
 
-// Lose overwrites data, which was written to a file of the disk, with zeros on the disk alone.
+// Lose zeroes the first occurrence of data in the disk image, leaving the filesystem's page
+// cache intact. It fails the test if data was not written to the disk.
 func (d *Disk) Lose(data []byte) {
 	d.t.Helper()
 	d.run("sync", "--file-system", d.Dir)
@@ -54,7 +57,7 @@ func (d *Disk) Lose(data []byte) {
 	}
 	at := bytes.Index(all, data)
 	if at < 0 {
-		d.t.Fatal("the disk does not hold what was written")
+		d.t.Fatal("data not found in the disk image")
 	}
 	w, err := os.OpenFile(d.image, os.O_WRONLY, 0)
 	if err != nil {
