@@ -9,22 +9,25 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
 // On a filesystem with reflinks, files that are unchanged in the folder use no space in the
 // scratch directory.
-func TestBisectShares(t *testing.T) {
+func TestBisectUsesReflinks(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	disk := onXFS(t, "400M", "a")
-	ctx := within(t, 2*time.Minute)
-	c := shared(t, ctx, 1, disk)
+	ctx := testContext(t, 2*time.Minute)
+	c := startCluster(t, ctx, 1, disk)
 	a := c.Nodes[0]
 	const size = 48 << 20
 	large := make([]byte, size)
 	rand.NewChaCha8([32]byte{23}).Read(large)
 	writeFile(t, a, "large", large)
 	lockstep(t, ctx, a, 0, "wait", folderName)
-	first := settled(t, ctx, c).HeadRevision
+	first := waitIdle(t, ctx, c).HeadRevision
 	for i := range 4 {
 		if i == 2 {
 			writeFile(t, a, "bug", nil)

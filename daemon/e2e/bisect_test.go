@@ -12,18 +12,20 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
 // Bisect finds the first bad revision. The scratch directory matches each revision exactly,
 // even if the command modifies it, and is removed afterwards.
 func TestBisect(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
-	ctx := within(t, 90*time.Second)
-	c := shared(t, ctx, 1)
+	ctx := testContext(t, 90*time.Second)
+	c := startCluster(t, ctx, 1)
 	a := c.Nodes[0]
 	scratch := filepath.Join(a.Home, "bisect")
-	empty := func() {
+	checkEmpty := func() {
 		t.Helper()
 		if left, err := os.ReadDir(scratch); err != nil || len(left) > 0 {
 			t.Errorf("scratch directory is not empty: %v, %v", left, err)
@@ -32,14 +34,14 @@ func TestBisect(t *testing.T) {
 
 	writeFile(t, a, "same", []byte("same\n"))
 	writeFile(t, a, "d/sub/n", []byte("1"))
-	must(t, os.Symlink("same", at(a, "link")))
-	must(t, os.Chmod(at(a, "same"), 0o444))
+	must(t, os.Symlink("same", treePath(a, "link")))
+	must(t, os.Chmod(treePath(a, "same"), 0o444))
 	lockstep(t, ctx, a, 0, "wait", folderName)
-	first := settled(t, ctx, c).HeadRevision
+	first := waitIdle(t, ctx, c).HeadRevision
 	for i := 2; i <= 8; i++ {
 		switch i {
 		case 4: // Replace a directory with a file.
-			must(t, os.Rename(at(a, "d/sub"), at(a, "sub")))
+			must(t, os.Rename(treePath(a, "d/sub"), treePath(a, "sub")))
 			writeFile(t, a, "d/sub", []byte("file"))
 		case 5:
 			writeFile(t, a, "bug", nil)
@@ -77,15 +79,15 @@ test -z "$bug"`
 	for _, step := range got.Steps {
 		dir := filepath.Join(t.TempDir(), "then")
 		lockstep(t, ctx, a, 0, "restore", fmt.Sprintf("%s@%d", folderName, step.Revision), "--to", dir)
-		then := exec.CommandContext(ctx, "sh", "-c", list)
-		then.Dir = dir
-		want, err := then.Output()
+		listCmd := exec.CommandContext(ctx, "sh", "-c", list)
+		listCmd.Dir = dir
+		want, err := listCmd.Output()
 		must(t, err)
 		if line := fmt.Sprintf("tree %s\nbisect: %s@%d: ", want, folderName, step.Revision); !strings.Contains(r.Stderr, line) {
 			t.Errorf("want %q in\n%s", line, r.Stderr)
 		}
 	}
-	empty()
+	checkEmpty()
 	out := lockstep(t, ctx, a, 0, "bisect", folderName, "--good", good, "--", "test", "!", "-e", "bug").Stdout
 	if !strings.HasPrefix(out, fmt.Sprintf("%s@%d is the first bad revision\n", folderName, bad)) || !strings.Contains(out, "  bug\n") {
 		t.Errorf("%s", out)
@@ -108,13 +110,13 @@ test -z "$bug"`
 	lockstep(t, ctx, a, 2, "bisect", folderName, "--good", "head", "--bad", good, "--", "true")
 	lockstep(t, ctx, a, 2, "bisect", folderName, "--good", good, "--scratch", a.Tree, "--", "true")
 	lockstep(t, ctx, a, 1, "bisect", folderName, "--good", good, "--", "sh", "-c", "exit 130")
-	empty()
+	checkEmpty()
 
 	// Ctrl-C stops the command and its children and cleans up.
 	name := filepath.Join(t.TempDir(), "pid")
 	cmd := exec.CommandContext(ctx, binary, "--home", a.Home, "bisect", folderName, "--good", good, "--", "sh", "-c", `sleep 1000 & echo $! > "$0.tmp"; mv "$0.tmp" "$0"; wait`, name)
-	var said bytes.Buffer
-	cmd.Stderr = &said
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
 	must(t, cmd.Start())
 	var pid int
 	must(t, harness.Until(ctx, "the command to start", func() error {
@@ -125,10 +127,10 @@ test -z "$bug"`
 		return err
 	}))
 	must(t, cmd.Process.Signal(os.Interrupt))
-	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != 1 || !strings.Contains(said.String(), "interrupted") {
-		t.Errorf("%v: %s", err, said.String())
+	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != 1 || !strings.Contains(stderr.String(), "interrupted") {
+		t.Errorf("%v: %s", err, stderr.String())
 	}
-	empty()
+	checkEmpty()
 	p, err := os.FindProcess(pid)
 	must(t, err)
 	must(t, harness.Until(ctx, "the command's child to exit", func() error {

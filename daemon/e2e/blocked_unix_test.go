@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
@@ -19,9 +20,9 @@ import (
 const nobody = 65534
 
 // waitBlocked waits until n lists path as blocked and returns the reason.
-func blocked(t *testing.T, n *harness.Node, path string) (reason string) {
+func waitBlocked(t *testing.T, n *harness.Node, path string) (reason string) {
 	t.Helper()
-	ctx := within(t, time.Minute)
+	ctx := testContext(t, time.Minute)
 	must(t, harness.Until(ctx, path+" to be listed as blocked", func() error {
 		f, err := n.Folder(ctx, folderName)
 		if err != nil {
@@ -42,7 +43,7 @@ func blocked(t *testing.T, n *harness.Node, path string) (reason string) {
 // keep syncing. Root can read everything, so under root the daemons run as another user.
 func TestUnreadableIsBlocked(t *testing.T) {
 	t.Parallel()
-	ctx := within(t, 90*time.Second)
+	ctx := testContext(t, 90*time.Second)
 	var asNobody func(*harness.Options) = func(*harness.Options) {}
 	if os.Getuid() == 0 {
 		must(t, os.Chmod(filepath.Dir(binary), 0o755))
@@ -51,25 +52,25 @@ func TestUnreadableIsBlocked(t *testing.T) {
 			o.UID = nobody
 		}
 	}
-	c := shared(t, ctx, 2, asNobody)
+	c := startCluster(t, ctx, 2, asNobody)
 	a, b := c.Nodes[0], c.Nodes[1]
-	must(t, os.WriteFile(at(a, "secret"), []byte("nobody reads this"), 0)) // unreadable from the moment it exists
-	must(t, os.Mkdir(at(a, "closed"), 0o300))
-	must(t, os.WriteFile(at(a, "closed/in"), []byte("nor this"), 0o644))
-	must(t, os.Chmod(at(a, "closed"), 0))
+	must(t, os.WriteFile(treePath(a, "secret"), []byte("nobody reads this"), 0)) // unreadable from the moment it exists
+	must(t, os.Mkdir(treePath(a, "closed"), 0o300))
+	must(t, os.WriteFile(treePath(a, "closed/in"), []byte("nor this"), 0o644))
+	must(t, os.Chmod(treePath(a, "closed"), 0))
 	writeFile(t, a, "open", []byte("but this"))
-	must(t, c.Own(at(a, "secret")))
-	must(t, os.Lchown(at(a, "closed"), ownerOf(t, a.Tree), -1))
-	must(t, c.Own(at(a, "open")))
+	must(t, c.Chown(treePath(a, "secret")))
+	must(t, os.Lchown(treePath(a, "closed"), ownerOf(t, a.Tree), -1))
+	must(t, c.Chown(treePath(a, "open")))
 
 	for _, p := range []string{"secret", "closed"} {
-		if r := blocked(t, a, p); !strings.Contains(r, "permission denied") {
+		if r := waitBlocked(t, a, p); !strings.Contains(r, "permission denied") {
 			t.Errorf("%s: reason %q", p, r)
 		}
 	}
-	begin := time.Now()
+	start := time.Now()
 	r := lockstep(t, ctx, a, 1, "wait", folderName, "--timeout", "30s")
-	if d := time.Since(begin); d > 25*time.Second {
+	if d := time.Since(start); d > 25*time.Second {
 		t.Errorf("wait took %s to fail on a permanent error", d)
 	}
 	if !strings.Contains(r.Stderr, "secret: ") || !strings.Contains(r.Stderr, "closed: ") {
@@ -77,21 +78,21 @@ func TestUnreadableIsBlocked(t *testing.T) {
 	}
 	lockstep(t, ctx, a, 5, "status", "--check")
 	must(t, harness.Until(ctx, "the readable file to sync", func() error {
-		got, err := os.ReadFile(at(b, "open"))
+		got, err := os.ReadFile(treePath(b, "open"))
 		if err == nil && string(got) != "but this" {
 			err = fmt.Errorf("got %q", got)
 		}
 		return err
 	}))
 	for _, p := range []string{"secret", "closed/in"} {
-		if _, err := os.Lstat(at(b, p)); err == nil {
+		if _, err := os.Lstat(treePath(b, p)); err == nil {
 			t.Errorf("unreadable path %s was synced", p)
 		}
 	}
 	// The paths sync once their permissions are fixed.
-	must(t, os.Chmod(at(a, "secret"), 0o600))
-	must(t, os.Chmod(at(a, "closed"), 0o700))
-	must(t, c.Own(at(a, "closed")))
+	must(t, os.Chmod(treePath(a, "secret"), 0o600))
+	must(t, os.Chmod(treePath(a, "closed"), 0o700))
+	must(t, c.Chown(treePath(a, "closed")))
 	lockstep(t, ctx, a, 0, "wait", folderName, "--timeout", "30s")
 	must(t, harness.Until(ctx, "the unblocked paths to sync", func() error {
 		// The directory's mode was synced, so it was blocked on b too. `wait` makes b retry
@@ -115,13 +116,14 @@ func ownerOf(t *testing.T, path string) int {
 
 // Special files are listed as blocked. They are never synced, so `wait` only warns about them.
 func TestFIFOIsBlocked(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
-	ctx := within(t, time.Minute)
-	c := shared(t, ctx, 2)
-	a := c.Nodes[0]
-	must(t, syscall.Mkfifo(at(a, "pipe"), 0o644))
+	ctx := testContext(t, time.Minute)
+	c := startCluster(t, ctx, 2)
+	a, b := c.Nodes[0], c.Nodes[1]
+	must(t, syscall.Mkfifo(treePath(a, "pipe"), 0o644))
 	writeFile(t, a, "file", []byte("1"))
-	if r := blocked(t, a, "pipe"); r == "" {
+	if r := waitBlocked(t, a, "pipe"); r == "" {
 		t.Error("blocked path has no reason")
 	}
 	r := lockstep(t, ctx, a, 0, "wait", folderName, "--all", "--timeout", "30s")
@@ -130,20 +132,15 @@ func TestFIFOIsBlocked(t *testing.T) {
 	}
 	want := snapshot(t, a)
 	delete(want, "pipe")
-	must(t, harness.WaitTree(ctx, want, c.Nodes[1]))
-}
+	must(t, harness.WaitTree(ctx, want, b))
+	must(t, os.Remove(treePath(a, "pipe")))
 
-// `wait --all` fails immediately and names the peer if a peer cannot install a path.
-func TestWaitAllTellsOfAnotherNodesBlock(t *testing.T) {
-	t.Parallel()
-	ctx := within(t, time.Minute)
-	c := shared(t, ctx, 2)
-	a, b := c.Nodes[0], c.Nodes[1]
-	must(t, syscall.Mkfifo(at(b, "name"), 0o644))
-	blocked(t, b, "name")
+	// If a FIFO keeps a peer from installing a file, `wait --all` fails and names the peer.
+	must(t, syscall.Mkfifo(treePath(b, "name"), 0o644))
+	waitBlocked(t, b, "name")
 	writeFile(t, a, "name", []byte("a file in the FIFO's place"))
-	refused(t, ctx, a, 1, []string{folderName, "node b", "a path of it"}, "wait", folderName, "--all", "--timeout", "50s")
-	must(t, os.Remove(at(b, "name")))
+	checkFails(t, ctx, a, 1, []string{folderName, "node b", "a path of it"}, "wait", folderName, "--all", "--timeout", "50s")
+	must(t, os.Remove(treePath(b, "name")))
 	lockstep(t, ctx, b, 0, "wait", folderName)
 	must(t, harness.Until(ctx, "b to report that it is in sync", func() error {
 		r, err := a.Run(ctx, "wait", folderName, "--all")
@@ -152,5 +149,5 @@ func TestWaitAllTellsOfAnotherNodesBlock(t *testing.T) {
 		}
 		return err
 	}))
-	everywhere(t, ctx, c, a)
+	waitSynced(t, ctx, c, a)
 }

@@ -3,16 +3,22 @@ package e2e
 import (
 	"fmt"
 	"os"
+	"path/filepath"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-func TestJoinMakesThreeVoters(t *testing.T) {
+// A cluster has one voter until its third node joins, and three from then on. A fourth node
+// adds no voter, pulls the existing files and can commit its own.
+func TestClusterGrowth(t *testing.T) {
 	t.Parallel()
-	ctx := within(t, time.Minute)
+	ctx := testContext(t, 2*time.Minute)
 	c := newCluster(t)
 	roles := func(want map[string]string) {
 		t.Helper()
@@ -55,36 +61,33 @@ func TestJoinMakesThreeVoters(t *testing.T) {
 	if ids[0] == "" || ids[1] != ids[0] || ids[2] != ids[0] {
 		t.Errorf("cluster IDs = %q, want all equal and non-empty", ids)
 	}
-}
 
-func TestFourthNodeIsALearnerAndSyncs(t *testing.T) {
-	t.Parallel()
-	ctx := within(t, 90*time.Second)
-	c := shared(t, ctx, 3)
-	writeFile(t, c.Nodes[0], "before", []byte("it joined"))
-	everywhere(t, ctx, c, c.Nodes[0])
+	must(t, c.Share(ctx, folderName))
+	writeFile(t, c.Nodes[0], "before", []byte("written before d joined"))
+	waitSynced(t, ctx, c, c.Nodes[0])
 	d, err := c.Add(ctx, "d")
 	must(t, err)
 	lockstep(t, ctx, d, 0, "folder", "add", ".", "--name", folderName)
-	everywhere(t, ctx, c, c.Nodes[0])
+	waitSynced(t, ctx, c, c.Nodes[0])
 	writeFile(t, d, "from d", []byte("a learner's edit"))
-	everywhere(t, ctx, c, d)
+	waitSynced(t, ctx, c, d)
+	must(t, c.WaitVoters(ctx, 3))
 }
 
 func TestRestartKeepsAddressAndState(t *testing.T) {
 	t.Parallel()
-	ctx := within(t, 90*time.Second)
-	c := shared(t, ctx, 3)
+	ctx := testContext(t, 90*time.Second)
+	c := startCluster(t, ctx, 3)
 	a, b := c.Nodes[0], c.Nodes[1]
 	writeFile(t, a, "kept", []byte("over a restart"))
-	everywhere(t, ctx, c, a)
+	waitSynced(t, ctx, c, a)
 	before, err := a.Client().Status(ctx, control.StatusRequest{})
 	must(t, err)
 	must(t, c.Stop(ctx))
 
 	// Edit files while all daemons are stopped.
 	writeFile(t, a, "new/from a", []byte("1"))
-	must(t, os.Remove(at(a, "kept")))
+	must(t, os.Remove(treePath(a, "kept")))
 	writeFile(t, b, "new/from b", []byte("2"))
 	for _, n := range c.Nodes {
 		must(t, n.Start(ctx))
@@ -118,28 +121,101 @@ func TestRestartKeepsAddressAndState(t *testing.T) {
 	}
 }
 
-func TestNoQuorumIsExit4(t *testing.T) {
+// If the last two running voters shut down simultaneously, they can commit again after they
+// restart.
+func TestSimultaneousShutdownOfLastTwoVoters(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
-	ctx := within(t, 2*time.Minute)
-	c := shared(t, ctx, 3)
-	a := c.Nodes[0]
+	ctx := testContext(t, 3*time.Minute)
+	c := startCluster(t, ctx, 3)
+	must(t, c.Nodes[2].Stop(ctx))
+	var wg sync.WaitGroup
+	for _, n := range c.Nodes[:2] {
+		wg.Go(func() {
+			if err := n.Stop(ctx); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	wg.Wait()
+	for _, n := range c.Nodes[:2] {
+		must(t, n.Start(ctx))
+	}
+	writeFile(t, c.Nodes[0], "after restart", []byte("1"))
+	lockstep(t, ctx, c.Nodes[0], 0, "wait", folderName, "--timeout", "1m")
+	must(t, c.Nodes[2].Start(ctx))
+	waitSynced(t, ctx, c, c.Nodes[0])
+}
+
+// Without a quorum, commands that need a commit exit with code 4 and state correctly whether
+// they may still take effect.
+func TestCommandsWithoutQuorum(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 3*time.Minute)
+	c := startCluster(t, ctx, 3)
+	a, b := c.Nodes[0], c.Nodes[1]
 	writeFile(t, a, "x", []byte("1"))
 	lockstep(t, ctx, a, 0, "wait", folderName, "--all")
-	must(t, c.Nodes[1].Kill())
+	token := func() string { return strings.TrimSpace(lockstep(t, ctx, a, 0, "invite").Stdout) }
+	early, late := token(), token()
+	d, err := c.NewNode("d")
+	must(t, err)
+	e, err := c.NewNode("e")
+	must(t, err)
+	must(t, b.Kill())
 	must(t, c.Nodes[2].Kill())
-	writeFile(t, a, "x", []byte("2"))
-	lockstep(t, ctx, a, 4, "wait", folderName, "--timeout", "2s")
-	must(t, harness.Until(ctx, "the folder to go offline", func() error {
-		f, err := a.Folder(ctx, folderName)
-		if err == nil && f.State != control.StateOffline {
-			err = fmt.Errorf("state %s", f.State)
-		}
-		return err
-	}))
-	lockstep(t, ctx, a, 5, "status", "--check")
-	// The queued edit is committed when the quorum returns.
-	must(t, c.Nodes[1].Start(ctx))
+
+	// The leader may not have noticed yet, in which case the join is proposed and stays
+	// pending.
+	r := lockstep(t, ctx, d, 4, "join", early, "--name", "d", "--listen", "127.0.0.1:0")
+	if strings.Contains(r.Stderr, "nothing was changed") == strings.Contains(r.Stderr, "becomes a member") {
+		t.Errorf("join does not say what will happen: %q", r.Stderr)
+	}
+	// By now the leader has stepped down, so nothing is proposed. Each command waits several
+	// seconds for a leader, so run them concurrently.
+	var all sync.WaitGroup
+	all.Go(func() {
+		checkFails(t, ctx, e, 4, []string{"no quorum", "still good"}, "join", late, "--name", "e", "--listen", "127.0.0.1:0")
+	})
+	other := filepath.Join(filepath.Dir(a.Tree), "other")
+	must(t, os.Mkdir(other, 0o755))
+	for _, args := range [][]string{
+		{"folder", "add", other}, {"invite"}, {"folder", "rm", folderName, "--everywhere"}, {"rollback", folderName + "@1"},
+		{"status", "--linearizable"},
+	} {
+		all.Go(func() { checkFails(t, ctx, a, 4, []string{"commits need", "nothing was done"}, args...) })
+	}
+	all.Wait()
+
+	must(t, b.Start(ctx))
 	lockstep(t, ctx, a, 0, "wait", folderName, "--timeout", "30s")
-	must(t, c.Nodes[2].Start(ctx))
-	everywhere(t, ctx, c, a)
+	lockstep(t, ctx, a, 0, "status", "--linearizable") // Any pending proposal has now been committed.
+	list, err := a.Client().Folders(ctx)
+	must(t, err)
+	if len(list) != 1 || list[0].Name != folderName {
+		t.Errorf("folders %+v: a refused command was carried out", list)
+	}
+	names := func() (out []string) {
+		nodes, err := a.Client().Nodes(ctx)
+		must(t, err)
+		for _, n := range nodes {
+			out = append(out, n.Name)
+		}
+		return out
+	}
+	for _, n := range names() {
+		if n == "e" {
+			t.Error("a refused join was carried out")
+		}
+	}
+	// Both nodes can retry with their original tokens.
+	for n, tok := range map[*harness.Node]string{d: early, e: late} {
+		lockstep(t, ctx, n, 0, "join", tok, "--name", n.Name, "--listen", "127.0.0.1:0")
+		must(t, n.Start(ctx))
+		lockstep(t, ctx, n, 0, "status", "--linearizable")
+	}
+	if got := strings.Join(names(), " "); got != "a b c d e" {
+		t.Errorf("members %s", got)
+	}
 }

@@ -12,17 +12,20 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
 // A proposal whose leader died before answering is applied once.
 func TestProposalIsAppliedOnceWhenTheLeaderDies(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
-	ctx := within(t, 3*time.Minute)
-	c := shared(t, ctx, 3)
+	ctx := testContext(t, 3*time.Minute)
+	c := startCluster(t, ctx, 3)
 	var written []string
 	for round := range 3 {
-		leader := leads(t, ctx, c)
+		leader := waitLeader(t, ctx, c)
 		author := c.Nodes[0]
 		if author == leader {
 			author = c.Nodes[1]
@@ -43,9 +46,9 @@ func TestProposalIsAppliedOnceWhenTheLeaderDies(t *testing.T) {
 			return err
 		}))
 		must(t, leader.Start(ctx))
-		everywhere(t, ctx, c, author)
+		waitSynced(t, ctx, c, author)
 	}
-	settled(t, ctx, c)
+	waitIdle(t, ctx, c)
 	for _, p := range written {
 		if v := versions(t, ctx, c.Nodes[2], p); len(v) != 1 || v[0].Action != "create" || v[0].Content != hexSum([]byte(p)) {
 			t.Errorf("%s has versions %+v, want a single create", p, v)
@@ -57,7 +60,7 @@ func TestProposalIsAppliedOnceWhenTheLeaderDies(t *testing.T) {
 }
 
 // runPrivateWriter makes random changes in n's private directory until stop is closed.
-func writer(j *harness.Journal, n *harness.Node, seed uint64, stop <-chan struct{}) error {
+func runPrivateWriter(j *harness.Journal, n *harness.Node, seed uint64, stop <-chan struct{}) error {
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	for i := 0; ; i++ {
 		select {
@@ -65,14 +68,14 @@ func writer(j *harness.Journal, n *harness.Node, seed uint64, stop <-chan struct
 			return nil
 		case <-time.After(time.Duration(rnd.IntN(30)) * time.Millisecond):
 		}
-		if err := ownStep(j, n, rnd); err != nil {
+		if err := privateStep(j, n, rnd); err != nil {
 			return fmt.Errorf("write %d on %s: %w", i, n.Name, err)
 		}
 	}
 }
 
 // privateStep makes one random change in n's private directory, which no other node writes to.
-func ownStep(j *harness.Journal, n *harness.Node, rnd *rand.Rand) error {
+func privateStep(j *harness.Journal, n *harness.Node, rnd *rand.Rand) error {
 	content := func() []byte {
 		size := rnd.IntN(20_000)
 		if rnd.IntN(40) == 0 {
@@ -105,24 +108,21 @@ func ownStep(j *harness.Journal, n *harness.Node, rnd *rand.Rand) error {
 // nodes must converge on one history and on a tree that matches the journal. LOCKSTEP_KILLS
 // sets the number of kills.
 func TestKillLoop(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
-	kills := 5
-	if os.Getenv("LOCKSTEP_LONG") != "" {
-		kills = 50
-	}
-	kills = envInt(t, "LOCKSTEP_KILLS", kills)
-	ctx := within(t, time.Minute+time.Duration(kills)*20*time.Second)
-	c := shared(t, ctx, 3)
+	kills := envInt(t, "LOCKSTEP_KILLS", scaleLong(5, 50))
+	ctx := testContext(t, time.Minute+time.Duration(kills)*20*time.Second)
+	c := startCluster(t, ctx, 3)
 	j := harness.NewJournal()
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
 	writers := make([]error, len(c.Nodes))
 	for i, n := range c.Nodes {
-		wg.Go(func() { writers[i] = writer(j, n, uint64(i), stop) })
+		wg.Go(func() { writers[i] = runPrivateWriter(j, n, uint64(i), stop) })
 	}
 	defer wg.Wait()
-	end := sync.OnceFunc(func() { close(stop) })
-	defer end()
+	stopWriters := sync.OnceFunc(func() { close(stop) })
+	defer stopWriters()
 
 	rnd := rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), 2))
 	leaders := 0
@@ -142,12 +142,12 @@ func TestKillLoop(t *testing.T) {
 		must(t, victim.Start(ctx))
 		t.Logf("kill %d of %d: %s", i+1, kills, victim.Name)
 	}
-	end()
+	stopWriters()
 	wg.Wait()
 	must(t, errors.Join(writers...))
 
 	must(t, c.WaitEqual(ctx))
-	head := settled(t, ctx, c)
+	head := waitIdle(t, ctx, c)
 	must(t, c.WaitEqual(ctx)) // The trees must still match once the nodes are idle.
 	for _, n := range c.Nodes {
 		if bad := j.Check(snapshot(t, n)); len(bad) > 0 {
@@ -169,13 +169,13 @@ func TestKillLoop(t *testing.T) {
 
 // A node killed during a transfer exposes no partial file and finishes the transfer after a
 // restart.
-func TestKillInMidTransfer(t *testing.T) {
+func TestKillDuringTransfer(t *testing.T) {
 	t.Parallel()
-	ctx := within(t, 2*time.Minute)
-	c := shared(t, ctx, 2)
+	ctx := testContext(t, 2*time.Minute)
+	c := startCluster(t, ctx, 2)
 	a, b := c.Nodes[0], c.Nodes[1]
 	writeFile(t, a, "first", []byte("1"))
-	everywhere(t, ctx, c, a)
+	waitSynced(t, ctx, c, a)
 	if err := b.Limit(512 << 10); err != nil { // Slow the transfer enough to interrupt it.
 		t.Skipf("cannot control the network: %v", err)
 	}
@@ -193,10 +193,30 @@ func TestKillInMidTransfer(t *testing.T) {
 		return nil
 	}))
 	must(t, b.Kill())
-	if _, err := os.Lstat(at(b, "big")); !errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Lstat(treePath(b, "big")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the incomplete file is visible on the killed node: %v", err)
 	}
 	must(t, b.Limit(0))
 	must(t, b.Start(ctx))
-	everywhere(t, ctx, c, a)
+	waitSynced(t, ctx, c, a)
+}
+
+// A daemon that cannot make chunks durable exits. After a restart it reports the reason and
+// syncs the affected file.
+func TestDaemonExitsAfterFailedFsync(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 2*time.Minute)
+	c := startCluster(t, ctx, 2)
+	a := c.Nodes[0]
+	must(t, a.Stop(ctx))
+	must(t, a.Start(ctx, failpoint.Env+"=chunks.pack.written=error@1"))
+	writeFile(t, a, "new", []byte("written while the disk fails"))
+	must(t, waitExit(ctx, a))
+	must(t, errors.Join(a.Kill(), a.Start(ctx)))                                         // Kill reaps the exited process.
+	status := strings.Join(strings.Fields(lockstep(t, ctx, a, 0, "status").Stdout), " ") // Undo line wrapping.
+	if !strings.Contains(status, "the daemon before ended by itself: chunk store is broken") {
+		t.Errorf("status does not explain the exit: %q", status)
+	}
+	waitSynced(t, ctx, c, a)
 }

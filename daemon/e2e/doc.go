@@ -1,16 +1,28 @@
-// Package e2e tests clusters of real processes from the outside. It has no code
-// of its own; the harness is internal/testutil/harness.
+// Package e2e contains end-to-end tests that run clusters of real lockstep processes, using
+// internal/testutil/harness.
 //
-//	go test ./daemon/e2e                              the short set, no root
-//	LOCKSTEP_LONG=1 go test -timeout 2h ./daemon/e2e  kill loops and measurements
+// The tests decide whether data synced correctly by reading the nodes' files and comparing them
+// with an independent record of what was written. They rely on a daemon's own reports only for
+// waiting, and for state that files do not show, such as conflict records and the history hash.
 //
-// Variables: LOCKSTEP_BINARY (a program to test instead of building one),
-// LOCKSTEP_KILLS (how many kills the loop makes; 5, or 50 in a long run; in upkeep
-// 6, or 100),
-// LOCKSTEP_STORM (how long the storm takes: a duration; one short round, or 30m in
-// a long run), LOCKSTEP_SEED (what a storm does: it prints its own),
-// LOCKSTEP_STORM_LOG (a file for what a storm has committed, which meta/replay reads),
-// LOCKSTEP_LOG (the daemons' log level), LOCKSTEP_KEEP (a directory to which
-// the directory of a failed test is moved), LOCKSTEP_FAULTS and others that begin so
-// (see TestFaults and docs/faults.md).
+// # Tiers
+//
+// The default tier covers common user scenarios. LOCKSTEP_EXTENDED adds crashes, corruption,
+// membership changes and other edge cases. LOCKSTEP_LONG runs those at full size and adds the
+// measurements and fault injection. It takes hours, so select tests with -run.
+//
+//	go test ./daemon/e2e
+//	LOCKSTEP_EXTENDED=1 go test -timeout 15m ./daemon/e2e
+//	LOCKSTEP_LONG=1 go test -timeout 1h -run '^TestChaos$' ./daemon/e2e
+//
+// A test is skipped if it needs root or an external program that is not available.
+//
+// # Environment
+//
+//	LOCKSTEP_BINARY  executable to test, instead of building one
+//	LOCKSTEP_LOG     log level of the daemons
+//	LOCKSTEP_KEEP    directory in which to save the cluster of a failed test
+//	LOCKSTEP_SEED    seed for the randomized tests
+//
+// Individual tests document further variables. See also docs/testing.md.
 package e2e

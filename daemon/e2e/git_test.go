@@ -12,16 +12,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
 // gitChecker repeatedly checks that every object reachable from a repository's refs exists.
-type gitLook struct {
-	looks int
-	bad   []string
+type gitChecker struct {
+	checks   int
+	failures []string
 }
 
-func (g *gitLook) watch(ctx context.Context, repo string, stop <-chan struct{}) {
+func (g *gitChecker) watch(ctx context.Context, repo string, stop <-chan struct{}) {
 	for {
 		select {
 		case <-stop:
@@ -30,25 +31,25 @@ func (g *gitLook) watch(ctx context.Context, repo string, stop <-chan struct{}) 
 		}
 		// git fsck is unsuitable here. It lists objects before it reads refs, so it reports
 		// concurrent commits as missing even without Lockstep.
-		_, err := program(ctx, repo, "git", "rev-list", "--objects", "--quiet", "--all", "HEAD")
-		if err != nil && g.looks == 0 {
+		_, err := runProgram(ctx, repo, "git", "rev-list", "--objects", "--quiet", "--all", "HEAD")
+		if err != nil && g.checks == 0 {
 			time.Sleep(time.Millisecond) // The repository has no commits yet.
 			continue
 		}
-		g.looks++
+		g.checks++
 		if err != nil && ctx.Err() == nil {
-			g.bad = append(g.bad, time.Now().Format(time.TimeOnly)+": "+err.Error())
+			g.failures = append(g.failures, time.Now().Format(time.TimeOnly)+": "+err.Error())
 		}
 	}
 }
 
 // gitWorkload creates commits from through to-1, with occasional branches, merges and garbage
 // collection. It calls pause, if not nil, after each git command.
-func gitWork(t *testing.T, ctx context.Context, a *harness.Node, from, to int, pause func()) {
+func gitWorkload(t *testing.T, ctx context.Context, a *harness.Node, from, to int, pause func()) {
 	t.Helper()
 	git := func(args ...string) {
 		t.Helper()
-		tool(t, ctx, a, "code", "git", args...)
+		runInTree(t, ctx, a, "code", "git", args...)
 		if pause != nil {
 			pause()
 		}
@@ -79,62 +80,63 @@ func gitWork(t *testing.T, ctx context.Context, a *harness.Node, from, to int, p
 // A repository in use on one node is consistent on the others at all times, and identical once
 // they are in sync. With LOCKSTEP_LONG the test does not wait between git commands.
 func TestGitRepository(t *testing.T) {
-	needs(t, "git")
+	testutil.SkipUnlessExtended(t)
+	requirePrograms(t, "git")
 	t.Parallel()
-	commits := count(20, 200)
-	ctx := within(t, 2*time.Minute+time.Duration(commits)*5*time.Second)
-	c := shared(t, ctx, 3)
+	commits := scaleLong(20, 200)
+	ctx := testContext(t, 2*time.Minute+time.Duration(commits)*5*time.Second)
+	c := startCluster(t, ctx, 3)
 	a := c.Nodes[0]
-	must(t, os.Mkdir(at(a, "code"), 0o755))
-	tool(t, ctx, a, "code", "git", "init", "-q", "-b", "main")
-	tool(t, ctx, a, "code", "git", "config", "gc.autoDetach", "false")
-	everywhere(t, ctx, c, a)
+	must(t, os.Mkdir(treePath(a, "code"), 0o755))
+	runInTree(t, ctx, a, "code", "git", "init", "-q", "-b", "main")
+	runInTree(t, ctx, a, "code", "git", "config", "gc.autoDetach", "false")
+	waitSynced(t, ctx, c, a)
 
-	looks := make([]gitLook, len(c.Nodes)) // The author's repository serves as a control.
+	checkers := make([]gitChecker, len(c.Nodes)) // The author's repository serves as a control.
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
 	for i, n := range c.Nodes {
-		wg.Go(func() { looks[i].watch(ctx, at(n, "code"), stop) })
+		wg.Go(func() { checkers[i].watch(ctx, treePath(n, "code"), stop) })
 	}
-	end := sync.OnceFunc(func() { close(stop); wg.Wait() })
-	defer end()
-	begun := time.Now()
+	stopCheckers := sync.OnceFunc(func() { close(stop); wg.Wait() })
+	defer stopCheckers()
+	start := time.Now()
 	pause := func() { lockstep(t, ctx, a, 0, "wait", folderName) }
 	if commits > 20 {
 		pause = nil
 	}
-	gitWork(t, ctx, a, 0, commits, pause)
-	worked := time.Since(begun)
-	everywhere(t, ctx, c, a)
-	end()
-	head := settled(t, ctx, c)
+	gitWorkload(t, ctx, a, 0, commits, pause)
+	worked := time.Since(start)
+	waitSynced(t, ctx, c, a)
+	stopCheckers()
+	head := waitIdle(t, ctx, c)
 	for i, n := range c.Nodes {
-		if g := looks[i]; len(g.bad) > 0 || g.looks == 0 {
-			t.Errorf("%s: %d of %d checks found an inconsistent repository:\n%s", n.Name, len(g.bad), g.looks, strings.Join(g.bad[:min(len(g.bad), 5)], "\n"))
+		if g := checkers[i]; len(g.failures) > 0 || g.checks == 0 {
+			t.Errorf("%s: %d of %d checks found an inconsistent repository:\n%s", n.Name, len(g.failures), g.checks, strings.Join(g.failures[:min(len(g.failures), 5)], "\n"))
 		}
 	}
 	if t.Failed() {
-		t.Log(notWhole(t, ctx, a, int(head.HeadRevision), slices.Concat(looks[0].bad, looks[1].bad, looks[2].bad)))
+		t.Log(diagnoseRepository(t, ctx, a, int(head.HeadRevision), slices.Concat(checkers[0].failures, checkers[1].failures, checkers[2].failures)))
 	}
-	must(t, sameRepository(t, ctx, c))
+	must(t, compareRepositories(t, ctx, c))
 	if got := conflicts(t, ctx, a, "--all"); len(got) > 0 {
 		t.Errorf("a single writer caused conflicts: %+v", got)
 	}
 	t.Logf("%d commits in %.1f s, %d revisions; checks: %d on the author, %d and %d on the peers", commits, worked.Seconds(),
-		head.HeadRevision, looks[0].looks, looks[1].looks, looks[2].looks)
+		head.HeadRevision, checkers[0].checks, checkers[1].checks, checkers[2].checks)
 }
 
 // diagnoseRepository lists the revisions in which the repository is inconsistent, which means
 // that the author committed changes out of order. It also lists the revisions made at the time
 // of a failed check, which a peer may have installed out of order.
-func notWhole(t *testing.T, ctx context.Context, n *harness.Node, head int, bad []string) string {
+func diagnoseRepository(t *testing.T, ctx context.Context, n *harness.Node, head int, bad []string) string {
 	t.Helper()
 	var out strings.Builder
 	for r := 1; r <= head; r++ {
 		rev := fmt.Sprintf("%s@%d", folderName, r)
 		dir := filepath.Join(t.TempDir(), "then")
 		lockstep(t, ctx, n, 0, "restore", rev, "--to", dir)
-		_, err := program(ctx, filepath.Join(dir, "code"), "git", "rev-list", "--objects", "--quiet", "--all", "HEAD")
+		_, err := runProgram(ctx, filepath.Join(dir, "code"), "git", "rev-list", "--objects", "--quiet", "--all", "HEAD")
 		show := lockstep(t, ctx, n, 0, "show", rev).Stdout
 		if err != nil || slices.ContainsFunc(bad, func(b string) bool { return strings.Contains(show, " "+b[:len(time.TimeOnly)]+"\n") }) {
 			fmt.Fprintf(&out, "revision %d: %v\n%s", r, err, show)
@@ -144,16 +146,16 @@ func notWhole(t *testing.T, ctx context.Context, n *harness.Node, head int, bad 
 	return fmt.Sprintf("%d revisions; suspects:\n%s", head, &out)
 }
 
-func sameRepository(t *testing.T, ctx context.Context, c *harness.Cluster) error {
+func compareRepositories(t *testing.T, ctx context.Context, c *harness.Cluster) error {
 	t.Helper()
 	var errs []error
-	refs := tool(t, ctx, c.Nodes[0], "code", "git", "for-each-ref")
+	refs := runInTree(t, ctx, c.Nodes[0], "code", "git", "for-each-ref")
 	for _, n := range c.Nodes {
-		tool(t, ctx, n, "code", "git", "fsck", "--strict")
-		if got := tool(t, ctx, n, "code", "git", "for-each-ref"); got != refs {
+		runInTree(t, ctx, n, "code", "git", "fsck", "--strict")
+		if got := runInTree(t, ctx, n, "code", "git", "for-each-ref"); got != refs {
 			errs = append(errs, fmt.Errorf("%s: refs\n%swant\n%s", n.Name, got, refs))
 		}
-		if got := tool(t, ctx, n, "code", "git", "status", "--porcelain"); got != "" {
+		if got := runInTree(t, ctx, n, "code", "git", "status", "--porcelain"); got != "" {
 			errs = append(errs, fmt.Errorf("%s: status\n%s", n.Name, got))
 		}
 	}
@@ -162,25 +164,26 @@ func sameRepository(t *testing.T, ctx context.Context, c *harness.Cluster) error
 
 // A node killed at any install step leaves a consistent repository and catches up after a
 // restart.
-func TestKilledBetweenSteps(t *testing.T) {
-	needs(t, "git")
+func TestGitRepositorySurvivesKillDuringPull(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	requirePrograms(t, "git")
 	t.Parallel()
-	ctx := within(t, 5*time.Minute)
-	c := shared(t, ctx, 2)
+	ctx := testContext(t, 5*time.Minute)
+	c := startCluster(t, ctx, 2)
 	a, b := c.Nodes[0], c.Nodes[1]
-	must(t, os.Mkdir(at(a, "code"), 0o755))
-	tool(t, ctx, a, "code", "git", "init", "-q", "-b", "main")
-	gitWork(t, ctx, a, 0, 6, nil)
-	everywhere(t, ctx, c, a)
+	must(t, os.Mkdir(treePath(a, "code"), 0o755))
+	runInTree(t, ctx, a, "code", "git", "init", "-q", "-b", "main")
+	gitWorkload(t, ctx, a, 0, 6, nil)
+	waitSynced(t, ctx, c, a)
 	must(t, b.Stop(ctx))
-	gitWork(t, ctx, a, 6, 12, nil)
-	tool(t, ctx, a, "code", "git", "gc", "-q", "--prune=now")
-	gitWork(t, ctx, a, 12, 14, nil)
+	gitWorkload(t, ctx, a, 6, 12, nil)
+	runInTree(t, ctx, a, "code", "git", "gc", "-q", "--prune=now")
+	gitWorkload(t, ctx, a, 12, 14, nil)
 	lockstep(t, ctx, a, 0, "wait", folderName)
 	want := snapshot(t, a)
 
-	kills, most := 0, count(4, 100)
-	for step := 1; kills < most; step += 1 + kills/4 {
+	kills, limit := 0, scaleLong(4, 100)
+	for step := 1; kills < limit; step += 1 + kills/4 {
 		err := b.Start(ctx, fmt.Sprintf("LOCKSTEP_FAILPOINTS=materialize/before-step=kill@%d", step))
 		if err != nil && b.Running() {
 			t.Fatal(err)
@@ -202,13 +205,13 @@ func TestKilledBetweenSteps(t *testing.T) {
 		must(t, b.Kill()) // Kill reaps the exited process.
 		kills++
 		// git fsck would fail if the commit-graph names commits that have not arrived yet.
-		tool(t, ctx, b, "code", "git", "rev-list", "--objects", "--quiet", "--all", "HEAD")
+		runInTree(t, ctx, b, "code", "git", "rev-list", "--objects", "--quiet", "--all", "HEAD")
 	}
 	if !b.Running() {
 		must(t, b.Start(ctx))
 	}
 	must(t, harness.WaitTree(ctx, want, c.Nodes...))
-	settled(t, ctx, c)
+	waitIdle(t, ctx, c)
 	if got := conflicts(t, ctx, a, "--all"); len(got) > 0 || kills == 0 {
 		t.Errorf("%d kills, conflicts %+v", kills, got)
 	}

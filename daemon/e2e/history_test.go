@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,33 +10,35 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
 // The history commands work on either node, including for files that have been renamed or
 // deleted.
-func TestHistoryOfFiles(t *testing.T) {
+func TestHistoryCommands(t *testing.T) {
 	t.Parallel()
-	ctx := within(t, 90*time.Second)
-	c := shared(t, ctx, 2)
+	ctx := testContext(t, 90*time.Second)
+	c := startCluster(t, ctx, 2)
 	a, b := c.Nodes[0], c.Nodes[1]
 	writeFile(t, a, "notes.txt", []byte("one\ntwo\n"))
 	writeFile(t, a, "dir/pic", []byte("\x00\x01"))
-	must(t, os.WriteFile(at(a, "dir/gone.txt"), []byte("was here\n"), 0o600))
-	must(t, os.Mkdir(at(a, "dir/empty"), 0o700))
-	must(t, os.Symlink("../notes.txt", at(a, "dir/link")))
-	everywhere(t, ctx, c, a)
-	settled(t, ctx, c)
+	must(t, os.WriteFile(treePath(a, "dir/gone.txt"), []byte("was here\n"), 0o600))
+	must(t, os.Mkdir(treePath(a, "dir/empty"), 0o700))
+	must(t, os.Symlink("../notes.txt", treePath(a, "dir/link")))
+	waitSynced(t, ctx, c, a)
+	waitIdle(t, ctx, c)
 	tag := decode[control.Tag](t, lockstep(t, ctx, b, 0, "tag", "v1", folderName, "--json").Stdout)
 	then := snapshot(t, a)
 
 	writeFile(t, b, "notes.txt", []byte("one\n2\n"))
-	everywhere(t, ctx, c, b)
-	must(t, os.Rename(at(b, "dir"), at(b, "moved")))
-	everywhere(t, ctx, c, b)
-	must(t, os.Remove(at(b, "moved/gone.txt")))
-	everywhere(t, ctx, c, b)
-	head := settled(t, ctx, c).HeadRevision
+	waitSynced(t, ctx, c, b)
+	must(t, os.Rename(treePath(b, "dir"), treePath(b, "moved")))
+	waitSynced(t, ctx, c, b)
+	must(t, os.Remove(treePath(b, "moved/gone.txt")))
+	waitSynced(t, ctx, c, b)
+	head := waitIdle(t, ctx, c).HeadRevision
 
 	// Node a can find out who deleted the file, under either of its paths.
 	log := versions(t, ctx, a, "moved/gone.txt")
@@ -53,7 +56,7 @@ func TestHistoryOfFiles(t *testing.T) {
 		!strings.Contains(out, fmt.Sprintf("%[1]s@%[2]d to %[1]s@%[3]d: 1 modified, 1 renamed, 1 deleted (3 more moved along)\n", folderName, tag.Revision, head)) {
 		t.Errorf("diff\n%s", out)
 	}
-	if out := lockstep(t, ctx, b, 0, "diff", at(b, "notes.txt")+"@v1", "@head").Stdout; !strings.HasSuffix(out, "--- a/notes.txt\n+++ b/notes.txt\n@@ -1,2 +1,2 @@\n one\n-two\n+2\n") {
+	if out := lockstep(t, ctx, b, 0, "diff", treePath(b, "notes.txt")+"@v1", "@head").Stdout; !strings.HasSuffix(out, "--- a/notes.txt\n+++ b/notes.txt\n@@ -1,2 +1,2 @@\n one\n-two\n+2\n") {
 		t.Errorf("unexpected text diff:\n%s", out)
 	}
 	if out := lockstep(t, ctx, b, 0, "cat", folderName+":dir/gone.txt@v1").Stdout; out != "was here\n" {
@@ -72,9 +75,9 @@ func TestHistoryOfFiles(t *testing.T) {
 		t.Errorf("restored tree differs: %s", harness.Summary(d))
 	}
 	// A file restored into the folder syncs as an ordinary change.
-	lockstep(t, ctx, b, 0, "restore", folderName+":dir/gone.txt@v1", "--to", at(b, "moved")+"/")
-	everywhere(t, ctx, c, b)
-	settled(t, ctx, c)
+	lockstep(t, ctx, b, 0, "restore", folderName+":dir/gone.txt@v1", "--to", treePath(b, "moved")+"/")
+	waitSynced(t, ctx, c, b)
+	waitIdle(t, ctx, c)
 	if log := versions(t, ctx, a, "moved/gone.txt"); log[0].Action != "create" || log[0].Mode != "0600" || log[0].Content != hexSum([]byte("was here\n")) {
 		t.Errorf("unexpected log: %+v", log[0])
 	}
@@ -91,5 +94,30 @@ func TestHistoryOfFiles(t *testing.T) {
 	lockstep(t, ctx, a, 1, "show", folderName+"@3 years ago")
 	if out := lockstep(t, ctx, a, 0, "cat", folderName+":notes.txt@0s ago").Stdout; out != "one\n2\n" {
 		t.Errorf("cat at the current time = %q", out)
+	}
+}
+
+// A version stored only on a peer is readable before the first heartbeat from that peer
+// arrives.
+func TestReadFromPeerBeforeFirstHeartbeat(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 2*time.Minute)
+	c := startCluster(t, ctx, 1)
+	a := c.Nodes[0]
+	for _, text := range []string{"old", "new"} {
+		writeFile(t, a, "file", []byte(text))
+		lockstep(t, ctx, a, 0, "wait")
+	}
+	b, err := c.Add(ctx, "b")
+	must(t, err)
+	addFolder(t, ctx, b)
+	waitSynced(t, ctx, c, a)
+	must(t, errors.Join(b.Stop(ctx), a.Stop(ctx)))
+	for _, n := range c.Nodes {
+		must(t, n.Start(ctx, failpoint.Env+"=peers/heartbeat=error"))
+	}
+	if got := lockstep(t, ctx, b, 0, "cat", folderName+":file@1").Stdout; got != "old" {
+		t.Errorf("got %q", got)
 	}
 }

@@ -3,13 +3,16 @@ package e2e
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	enc "encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -22,6 +25,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/join"
 	"github.com/lockstep-sync/lockstep/daemon/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -30,30 +34,30 @@ import (
 const maxHostileRSS = 256 << 20
 
 // attacker is a malicious cluster member with a valid key.
-type evil struct {
-	t       *testing.T
-	key     *transport.Identity
-	net     *transport.Transport
-	members map[id.Node]meta.NodeRecord
-	session id.Session
-	folder  id.Folder
-	seq     id.Sequence
-	serves  map[id.Digest][]byte // manifest nodes to serve correctly
-	asked   atomic.Int64
+type attacker struct {
+	t         *testing.T
+	key       *transport.Identity
+	net       *transport.Transport
+	members   map[id.Node]meta.NodeRecord
+	session   id.Session
+	folder    id.Folder
+	seq       id.Sequence
+	manifests map[id.Digest][]byte // manifest nodes to serve correctly
+	requests  atomic.Int64
 }
 
 // Address and IsMember implement transport.Members.
-func (e *evil) Address(n id.Node) (string, bool) { r, ok := e.members[n]; return r.Address, ok }
-func (e *evil) IsMember(n id.Node) bool          { _, ok := e.members[n]; return ok }
+func (e *attacker) Address(n id.Node) (string, bool) { r, ok := e.members[n]; return r.Address, ok }
+func (e *attacker) IsMember(n id.Node) bool          { _, ok := e.members[n]; return ok }
 
 // newAttacker joins the cluster with a token from n and starts a malicious peer server.
-func admitted(t *testing.T, ctx context.Context, n *harness.Node) *evil {
+func newAttacker(t *testing.T, ctx context.Context, n *harness.Node) *attacker {
 	t.Helper()
 	token, err := join.ParseToken(lockstep(t, ctx, n, 0, "invite").Stdout)
 	must(t, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
-	e := &evil{t: t, members: map[id.Node]meta.NodeRecord{}, session: id.NewSession(), serves: map[id.Digest][]byte{}}
+	e := &attacker{t: t, members: map[id.Node]meta.NodeRecord{}, session: id.NewSession(), manifests: map[id.Digest][]byte{}}
 	e.key, err = transport.NewIdentity()
 	must(t, err)
 	r, err := join.Request(ctx, e.key, token, "evil", l.Addr().String())
@@ -69,7 +73,7 @@ func admitted(t *testing.T, ctx context.Context, n *harness.Node) *evil {
 	end, stop := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = e.net.Run(end) })
-	s := &http.Server{Handler: http.HandlerFunc(e.answer)}
+	s := &http.Server{Handler: http.HandlerFunc(e.serveHTTP)}
 	wg.Go(func() { _ = s.Serve(e.net.PeerListener()) })
 	t.Cleanup(func() { stop(); _ = s.Close(); wg.Wait() })
 	return e
@@ -77,16 +81,16 @@ func admitted(t *testing.T, ctx context.Context, n *harness.Node) *evil {
 
 // serveHTTP serves forged manifests. It answers chunk requests with wrong data or a
 // decompression bomb.
-func (e *evil) answer(w http.ResponseWriter, r *http.Request) {
+func (e *attacker) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	if r.URL.Path != "/v1/objects" || len(body) < 2 {
 		fmt.Fprintf(w, `{"version":"evil","applied_index":1,"folders":[{"folder":%q,"revision":1,"applied":%d}]}`, e.folder, uint64(1)<<63)
 		return
 	}
-	e.asked.Add(1)
+	e.requests.Add(1)
 	for i := range int(enc.BigEndian.Uint16(body)) {
 		state, data := byte(1), []byte("something else")
-		if node := e.serves[id.Digest(body[2+33*i+1:][:32])]; node != nil {
+		if node := e.manifests[id.Digest(body[2+33*i+1:][:32])]; node != nil {
 			data = node
 		} else if i%2 == 1 {
 			state, data = 2, bomb()
@@ -111,7 +115,7 @@ var bomb = sync.OnceValue(func() []byte {
 })
 
 // client returns an HTTP client that addresses members by node ID.
-func (e *evil) client() *http.Client {
+func (e *attacker) client() *http.Client {
 	return &http.Client{Timeout: 20 * time.Second, Transport: &http.Transport{DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 		host, _, _ := net.SplitHostPort(addr)
 		n, err := id.ParseNode(host)
@@ -123,7 +127,7 @@ func (e *evil) client() *http.Client {
 }
 
 // post sends body to all honest members and returns their concatenated responses.
-func (e *evil) post(c *http.Client, path string, body []byte) (out string) {
+func (e *attacker) post(c *http.Client, path string, body []byte) (out string) {
 	for n := range e.members {
 		if n == e.key.ID() {
 			continue
@@ -139,14 +143,14 @@ func (e *evil) post(c *http.Client, path string, body []byte) (out string) {
 	return out
 }
 
-func (e *evil) envelope(lane id.Folder, s id.Sequence) []byte {
+func (e *attacker) envelope(lane id.Folder, s id.Sequence) []byte {
 	n := e.key.ID()
 	b := append(append(append([]byte(nil), n[:]...), e.session[:]...), lane[:]...)
 	return enc.BigEndian.AppendUint64(b, uint64(s))
 }
 
 // propose submits a command and checks that it gets an outcome.
-func (e *evil) propose(c meta.Command) {
+func (e *attacker) propose(c meta.Command) {
 	e.t.Helper()
 	body, err := meta.EncodeCommand(c)
 	must(e.t, err)
@@ -160,7 +164,7 @@ func (e *evil) propose(c meta.Command) {
 	}
 }
 
-func (e *evil) put(path string, x meta.Entry) {
+func (e *attacker) put(path string, x meta.Entry) {
 	e.t.Helper()
 	x.Mode = 0o644
 	e.propose(meta.CommitCmd{Folder: e.folder, Origin: meta.OriginEdit, Changes: []meta.Change{
@@ -170,7 +174,7 @@ func (e *evil) put(path string, x meta.Entry) {
 
 // forgeManifest builds a manifest in which each level repeats the one below 1,000 times. A few
 // kilobytes can thus describe a file of any size.
-func (e *evil) tree(chunk id.Digest, n uint64, levels int) (root id.Digest, size int64) {
+func (e *attacker) forgeManifest(chunk id.Digest, n uint64, levels int) (root id.Digest, size int64) {
 	for level := range levels {
 		b := []byte{1, byte(level)}
 		for range 1000 {
@@ -182,7 +186,7 @@ func (e *evil) tree(chunk id.Digest, n uint64, levels int) (root id.Digest, size
 			}
 		}
 		chunk, n = chunks.Sum(chunks.Node, b), 1000*n
-		e.serves[chunk] = b
+		e.manifests[chunk] = b
 	}
 	return chunk, int64(n)
 }
@@ -190,37 +194,38 @@ func (e *evil) tree(chunk id.Digest, n uint64, levels int) (root id.Digest, size
 // A malicious member cannot crash the other nodes, exhaust their memory, write outside the
 // folder or stop them from syncing.
 func TestHostileMember(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
-	ctx := within(t, 4*time.Minute)
-	c := shared(t, ctx, 2, direct)
+	ctx := testContext(t, 4*time.Minute)
+	c := startCluster(t, ctx, 2, withoutProxies)
 	a, b := c.Nodes[0], c.Nodes[1]
 	writeFile(t, a, "x", []byte("1"))
-	everywhere(t, ctx, c, a)
+	waitSynced(t, ctx, c, a)
 	pids := [2]int{a.PID(), b.PID()}
 
-	e := admitted(t, ctx, a)
+	e := newAttacker(t, ctx, a)
 	e.propose(meta.Session{})
 	outside := filepath.Join(filepath.Dir(a.Tree), "outside")
-	liar := meta.Entry{Kind: meta.File, Size: 14, Content: id.Sum([]byte("not what it serves"))}
+	forged := meta.Entry{Kind: meta.File, Size: 14, Content: id.Sum([]byte("not what it serves"))}
 	for _, p := range []string{
 		"", "..", "../outside", "/" + outside, outside, "d/../../outside", "d//f", "a\x00b", ".lockstep/folder", ".LOCKSTEP/tmp/x",
 		strings.Repeat("n", 256), strings.Repeat("d/", 3000) + "f",
 	} {
-		e.put(p, liar)
+		e.put(p, forged)
 	}
 	// These commands are valid, but cannot be installed or point outside the folder.
-	e.put("liar", liar)
+	e.put("liar", forged)
 	e.put("out", meta.Entry{Kind: meta.Symlink, Target: filepath.Dir(a.Tree)})
-	e.put("out/outside", liar)
+	e.put("out/outside", forged)
 	e.put("huge", meta.Entry{Kind: meta.File, Size: 1 << 60, Content: id.Digest{1}, Manifest: id.Digest{2}})
 	e.put("one", meta.Entry{Kind: meta.File, Size: 1 << 60, Content: id.Digest{1}})
 	for i, zeros := range []int{256 << 10, 4 << 20} {
 		for levels := 1; levels <= 5; levels++ {
-			root, size := e.tree(id.Sum(make([]byte, zeros)), uint64(zeros), levels)
+			root, size := e.forgeManifest(id.Sum(make([]byte, zeros)), uint64(zeros), levels)
 			e.put(fmt.Sprint("zeros-", i, levels), meta.Entry{Kind: meta.File, Size: size, Content: root, Manifest: root})
 		}
 	}
-	root, size := e.tree(id.Digest{3}, 1, 2)
+	root, size := e.forgeManifest(id.Digest{3}, 1, 2)
 	e.put("tiny-chunks", meta.Entry{Kind: meta.File, Size: size, Content: root, Manifest: root})
 	e.put("wrong-sum", meta.Entry{Kind: meta.File, Size: size - 1, Content: root, Manifest: root})
 
@@ -236,18 +241,18 @@ func TestHostileMember(t *testing.T) {
 			e.post(cl, "/v1/objects?folder="+e.folder.String(), big[:1<<10])
 		})
 	}
-	cross(t, ctx, a, b, 10)
+	exchangeFiles(t, ctx, a, b, 10)
 	floods.Wait()
-	if e.asked.Load() == 0 {
+	if e.requests.Load() == 0 {
 		t.Error("no node requested objects from the attacker")
 	}
 	for i, n := range c.Nodes {
-		unharmed(t, n, pids[i])
+		checkSurvived(t, n, pids[i])
 		if _, err := os.Lstat(filepath.Join(filepath.Dir(n.Tree), "outside")); err == nil {
 			t.Errorf("%s wrote outside of the folder", n.Name)
 		}
 		for _, p := range []string{"liar", "huge", "one", "tiny-chunks", "wrong-sum"} {
-			if st, err := os.Lstat(at(n, p)); err == nil {
+			if st, err := os.Lstat(treePath(n, p)); err == nil {
 				t.Errorf("%s installed forged file %s (%d bytes)", n.Name, p, st.Size())
 			}
 		}
@@ -255,7 +260,7 @@ func TestHostileMember(t *testing.T) {
 }
 
 // exchangeFiles syncs n files in each direction between a and b.
-func cross(t *testing.T, ctx context.Context, a, b *harness.Node, n int) {
+func exchangeFiles(t *testing.T, ctx context.Context, a, b *harness.Node, n int) {
 	t.Helper()
 	for i := range n {
 		writeFile(t, a, fmt.Sprint("a", i), []byte("of a"))
@@ -264,7 +269,7 @@ func cross(t *testing.T, ctx context.Context, a, b *harness.Node, n int) {
 	must(t, harness.Until(ctx, "files to sync in both directions", func() error {
 		for i := range n {
 			for from, to := range map[string]*harness.Node{"a": b, "b": a} {
-				if got, err := os.ReadFile(at(to, fmt.Sprint(from, i))); err != nil || string(got) != "of "+from {
+				if got, err := os.ReadFile(treePath(to, fmt.Sprint(from, i))); err != nil || string(got) != "of "+from {
 					return fmt.Errorf("%q, %v", got, err)
 				}
 			}
@@ -275,7 +280,7 @@ func cross(t *testing.T, ctx context.Context, a, b *harness.Node, n int) {
 
 // checkSurvived checks that n's daemon is still process pid and has stayed within
 // maxHostileRSS.
-func unharmed(t *testing.T, n *harness.Node, pid int) {
+func checkSurvived(t *testing.T, n *harness.Node, pid int) {
 	t.Helper()
 	u, err := n.Usage()
 	must(t, err)
@@ -285,5 +290,270 @@ func unharmed(t *testing.T, n *harness.Node, pid int) {
 	}
 	if n.PID() != pid || !n.Running() {
 		t.Errorf("%s has exited", n.Name)
+	}
+}
+
+// maxChanges returns as many copies of a change as fit in one commit. Their paths are
+// zero-padded numbers in dir, starting at from.
+func maxChanges(dir string, length, from int, template meta.Change) (all []meta.Change) {
+	for weight := 0; ; {
+		template.Path = id.Path(fmt.Sprintf("%s/%0*d", dir, length, from+len(all)))
+		if weight += template.Weight(); weight > meta.MaxWeight {
+			return all
+		}
+		all = append(all, template)
+	}
+}
+
+// nextCommit encodes changes as the attacker's next proposal. It does not acknowledge earlier
+// outcomes.
+func (e *attacker) nextCommit(changes []meta.Change) []byte {
+	e.t.Helper()
+	return e.nextProposal(meta.CommitCmd{Folder: e.folder, Origin: meta.OriginEdit, Changes: changes})
+}
+
+// nextProposal is like nextCommit but takes any folder command.
+func (e *attacker) nextProposal(c meta.Command) []byte {
+	e.t.Helper()
+	body, err := meta.EncodeCommand(c)
+	must(e.t, err)
+	e.seq++
+	return append(e.envelope(e.folder, e.seq), body.Marshal()...)
+}
+
+// These msgpack keys identify the response to an applied proposal and to a rejected one.
+const appliedKey, rejectedKey = "\xa8sequence", "\xa6reason"
+
+// proposeUntil resends a proposal until the response contains want, since applying it may
+// outlast a request.
+func (e *attacker) proposeUntil(ctx context.Context, proposal []byte, want string) {
+	e.t.Helper()
+	cl := e.client()
+	cl.Timeout = 2 * time.Minute
+	defer cl.CloseIdleConnections()
+	must(e.t, harness.Until(ctx, "the expected response", func() error {
+		if got := e.post(cl, "/v1/propose", proposal); !strings.Contains(got, want) || want != rejectedKey && strings.Contains(got, rejectedKey) {
+			return fmt.Errorf("%.300q", got)
+		}
+		return nil
+	}))
+}
+
+// Maximum-size commits, even if they conflict on every path and are replayed, neither exhaust
+// memory nor stop syncing. Larger commits are rejected.
+func TestHostileMaxSizeCommits(t *testing.T) {
+	testutil.SkipUnlessLong(t)
+	file := meta.Change{Op: meta.OpPut, Mask: meta.FieldsAll, Entry: meta.Entry{Kind: meta.File, Mode: 0o644, Content: id.Sum(nil)}}
+	link := meta.Change{Op: meta.OpPut, Mask: meta.FieldsAll, Entry: meta.Entry{Kind: meta.Symlink, Target: "x"}}
+	clash := []meta.Change{file, link, {Op: meta.OpDelete}}
+	deep := "f" + strings.Repeat("/"+strings.Repeat("d", 250), 14)
+	for _, shape := range []struct {
+		name, dir       string
+		length, commits int
+		rounds          []meta.Change // each sent by a new member, so that it conflicts with the earlier ones
+	}{
+		{"short names", "f", 6, 1, clash},
+		{"long names", "f", 200, 1, clash},
+		{"names that collide when truncated", "f", 250, 1, clash},
+		{"long paths", deep, 6, 1, clash},
+		{"240,000 files", "f", 6, 4, clash[:2]},
+	} {
+		t.Run(shape.name, func(t *testing.T) {
+			ctx := testContext(t, 20*time.Minute)
+			c := startCluster(t, ctx, 2, withoutProxies)
+			a, b := c.Nodes[0], c.Nodes[1]
+			writeFile(t, a, "x", []byte("1"))
+			waitSynced(t, ctx, c, a)
+			pids := [2]int{a.PID(), b.PID()}
+			check := func(after string) {
+				t.Helper()
+				t.Log(after)
+				for i, n := range c.Nodes {
+					checkSurvived(t, n, pids[i])
+				}
+			}
+			e := newAttacker(t, ctx, a)
+			e.propose(meta.Session{})
+			e.proposeUntil(ctx, e.nextCommit(append(maxChanges(shape.dir, shape.length, 0, link), maxChanges(shape.dir, shape.length, 0, file)[0])), "too large")
+			e.seq--
+			var last []byte
+			for _, template := range shape.rounds {
+				n := 0
+				for range shape.commits {
+					changes := maxChanges(shape.dir, shape.length, n, template)
+					last, n = e.nextCommit(changes), n+len(changes)
+					e.proposeUntil(ctx, last, appliedKey)
+				}
+				check(fmt.Sprintf("%d changes", n))
+				e = newAttacker(t, ctx, a)
+				e.propose(meta.Session{})
+			}
+			last = e.nextCommit(maxChanges(shape.dir, shape.length, 0, meta.Change{Op: meta.OpDelete}))
+			for range 30 {
+				e.proposeUntil(ctx, last, appliedKey)
+			}
+			check("repeated")
+			exchangeFiles(t, ctx, a, b, 10)
+			waitIdle(t, ctx, c)
+			check("synced")
+			must(t, b.Kill())
+			must(t, b.Start(ctx))
+			pids[1] = b.PID()
+			waitIdle(t, ctx, c)
+			check("restarted")
+		})
+	}
+}
+
+// Small proposals that expand greatly inside the state machine must not exhaust memory.
+func TestHostileAmplification(t *testing.T) {
+	testutil.SkipUnlessLong(t)
+	link := meta.Change{Op: meta.OpPut, Mask: meta.FieldsAll, Entry: meta.Entry{Kind: meta.Symlink, Target: "x"}}
+	gone := meta.Change{Op: meta.OpDelete}
+	at := func(c meta.Change, p string) meta.Change { c.Path = id.Path(p); return c }
+	noOpMove := meta.Change{Op: meta.OpMove, From: "x", Path: "x"}
+	longPath := id.Path("g" + strings.Repeat("/"+strings.Repeat("d", 250), 15))
+	// unacknowledged creates maximum-size outcomes and returns changes that depend on all of
+	// them.
+	unacknowledged := func(ctx context.Context, e *attacker) (built []meta.Change) {
+		for i := range 30 {
+			e.proposeUntil(ctx, e.nextCommit(maxChanges("none", 6, 0, gone)), appliedKey)
+			built = append(built, at(link, fmt.Sprint("own", i)))
+			built[i].Base.Own = id.Sequence(e.seq)
+		}
+		return append(built, at(link, "new/link"), noOpMove)
+	}
+	for name, attack := range map[string]func(context.Context, *attacker){
+		"outcomes that are never acknowledged": func(ctx context.Context, e *attacker) {
+			e.proposeUntil(ctx, e.nextCommit(unacknowledged(ctx, e)), appliedKey)
+		},
+		"directory deleted repeatedly": func(ctx context.Context, e *attacker) {
+			e.proposeUntil(ctx, e.nextCommit(append(unacknowledged(ctx, e), slices.Repeat([]meta.Change{at(gone, "d")}, 60_000)...)), appliedKey)
+		},
+		"directory moved back and forth": func(ctx context.Context, e *attacker) {
+			e.proposeUntil(ctx, e.nextCommit(slices.Repeat([]meta.Change{{Op: meta.OpMove, From: "d", Path: "e"}, {Op: meta.OpMove, From: "e", Path: "d"}}, 30_000)), appliedKey)
+		},
+		"deep paths": func(ctx context.Context, e *attacker) {
+			var all []meta.Change
+			for i := range 1300 {
+				all = append(all, at(link, fmt.Sprint(i, strings.Repeat("/a", 2000))))
+			}
+			e.proposeUntil(ctx, e.nextCommit(all), "too large")
+			e.seq--
+			e.proposeUntil(ctx, e.nextCommit(all[:3]), appliedKey)
+		},
+		"short names that become long": func(ctx context.Context, e *attacker) {
+			notOwn := meta.CommitCmd{Folder: e.folder, Origin: meta.OriginRollback, Changes: maxChanges("d", 6, 0, link)}
+			e.proposeUntil(ctx, e.nextProposal(notOwn), appliedKey)
+			e.proposeUntil(ctx, e.nextCommit([]meta.Change{{Op: meta.OpMove, From: "d", Path: longPath}}), rejectedKey)
+		},
+		"own files moved to a long name": func(ctx context.Context, e *attacker) {
+			e.proposeUntil(ctx, e.nextCommit(maxChanges("f", 6, 0, link)), appliedKey)
+			e.proposeUntil(ctx, e.nextCommit([]meta.Change{{Op: meta.OpMove, From: "f", Path: longPath}}), appliedKey)
+		},
+		"giant names": func(ctx context.Context, e *attacker) {
+			for range 10 {
+				e.proposeUntil(ctx, e.nextProposal(meta.TagCmd{Folder: e.folder, Name: strings.Repeat("\x00", meta.MaxCommand-100)}), rejectedKey)
+			}
+			e.proposeUntil(ctx, e.nextCommit([]meta.Change{at(link, "new/link")}), appliedKey)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ctx := testContext(t, 20*time.Minute)
+			c := startCluster(t, ctx, 2, withoutProxies)
+			a, b := c.Nodes[0], c.Nodes[1]
+			writeFile(t, a, "x", []byte("1"))
+			for i := range 100 {
+				writeFile(t, a, fmt.Sprint("d/", i), []byte("1"))
+			}
+			waitSynced(t, ctx, c, a)
+			pids := [2]int{a.PID(), b.PID()}
+			e := newAttacker(t, ctx, a)
+			e.propose(meta.Session{})
+			attack(ctx, e)
+			exchangeFiles(t, ctx, a, b, 10)
+			waitIdle(t, ctx, c)
+			for i, n := range c.Nodes {
+				checkSurvived(t, n, pids[i])
+			}
+		})
+	}
+}
+
+// A non-member floods the port, stalls handshakes, sends garbage and tries guessed or stolen
+// tokens. Members keep syncing, and a valid token still works.
+func TestHostileNonMember(t *testing.T) {
+	t.Parallel()
+	ctx := testContext(t, 4*time.Minute)
+	c := startCluster(t, ctx, 2, withoutProxies)
+	a, b := c.Nodes[0], c.Nodes[1]
+	pids := [2]int{a.PID(), b.PID()}
+	token, err := join.ParseToken(lockstep(t, ctx, a, 0, "invite", "--ttl", "1ms").Stdout)
+	must(t, err)
+	addr := token.Addresses[0]
+
+	// Hold open 600 connections that send nothing, a partial TLS hello or plain HTTP.
+	var open []net.Conn
+	defer func() {
+		for _, c := range open {
+			_ = c.Close()
+		}
+	}()
+	for i := range 600 {
+		s, err := net.Dial("tcp", addr)
+		must(t, err)
+		open = append(open, s)
+		_, _ = s.Write([][]byte{nil, []byte("\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03half"), []byte("GET / HTTP/1.1\r\n\r\n")}[i%3])
+	}
+	key, err := transport.NewIdentity()
+	must(t, err)
+	for _, p := range []transport.Proto{transport.ProtoRaft, transport.ProtoPeer} {
+		s, err := transport.DialKey(ctx, key, addr, token.Inviter, p)
+		if err == nil { // A rejection may surface only on the first read.
+			_, err = s.Read(make([]byte, 1))
+			_ = s.Close()
+		}
+		if !errors.Is(err, transport.ErrRefused) {
+			t.Errorf("%s: %v", p, err)
+		}
+	}
+	if s, err := tls.Dial("tcp", addr, &tls.Config{InsecureSkipVerify: true}); err == nil {
+		if _, err := s.Read(make([]byte, 1)); err == nil {
+			t.Error("the daemon answered a client without a certificate")
+		}
+		_ = s.Close()
+	}
+	var guesses sync.WaitGroup
+	for range 8 {
+		guesses.Go(func() {
+			for range 10 {
+				guess := token
+				guess.Secret = join.NewSecret()
+				if _, err := join.Request(ctx, key, guess, "guess", "127.0.0.1:1"); !errors.Is(err, join.ErrUnknownToken) && !errors.Is(err, join.ErrUnreachable) {
+					t.Errorf("a guessed token: %v", err)
+				}
+			}
+		})
+	}
+	exchangeFiles(t, ctx, a, b, 5)
+	guesses.Wait()
+	if _, err := join.Request(ctx, key, token, "late", "127.0.0.1:1"); !errors.Is(err, join.ErrExpiredToken) {
+		t.Errorf("an expired token: %v", err)
+	}
+	used, err := join.ParseToken(lockstep(t, ctx, a, 0, "invite", "--role", "learner").Stdout)
+	must(t, err)
+	friend, err := transport.NewIdentity()
+	must(t, err)
+	if _, err := join.Request(ctx, friend, used, "friend", "127.0.0.1:1"); err != nil {
+		t.Errorf("a good token: %v", err)
+	}
+	if _, err := join.Request(ctx, key, used, "thief", "127.0.0.1:1"); !errors.Is(err, join.ErrUsedToken) {
+		t.Errorf("a used token: %v", err)
+	}
+	for i, n := range c.Nodes {
+		checkSurvived(t, n, pids[i])
+		if fds, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.PID())); err == nil && len(fds) > 400 {
+			t.Errorf("%s has %d files open", n.Name, len(fds))
+		}
 	}
 }

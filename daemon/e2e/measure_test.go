@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
@@ -30,12 +31,12 @@ const (
 )
 
 // report collects the results of a measurement.
-type figures struct {
+type report struct {
 	t    *testing.T
 	rows [][2]string
 }
 
-func (f *figures) add(name, unit string, value float64) {
+func (f *report) add(name, unit string, value float64) {
 	f.t.Helper()
 	f.rows = append(f.rows, [2]string{name, fmt.Sprintf("%.6g %s", value, unit)})
 	line, err := json.Marshal(map[string]any{
@@ -53,7 +54,7 @@ func (f *figures) add(name, unit string, value float64) {
 	}
 }
 
-func (f *figures) print() {
+func (f *report) print() {
 	f.t.Helper()
 	var sb strings.Builder
 	for _, r := range f.rows {
@@ -63,7 +64,7 @@ func (f *figures) print() {
 }
 
 // addPeakRSS records each daemon's peak RSS and checks it against maxRSS.
-func (f *figures) peaks(c *harness.Cluster) {
+func (f *report) addPeakRSS(c *harness.Cluster) {
 	f.t.Helper()
 	for _, n := range c.Nodes {
 		u, err := n.Usage()
@@ -84,11 +85,8 @@ func median[T int64 | float64 | time.Duration](v []T) T {
 	return (s[len(s)/2-1] + s[len(s)/2]) / 2
 }
 
-// withoutProxies disables the proxies and most logging, which would distort measurements.
-func direct(o *harness.Options) { o.Direct, o.LogLevel = true, "warn" }
-
 // clusterCPU returns the total CPU time used by the daemons of c.
-func cpu(t *testing.T, c *harness.Cluster) (sum time.Duration) {
+func clusterCPU(t *testing.T, c *harness.Cluster) (sum time.Duration) {
 	t.Helper()
 	for _, n := range c.Nodes {
 		u, err := n.Usage()
@@ -100,7 +98,7 @@ func cpu(t *testing.T, c *harness.Cluster) (sum time.Duration) {
 
 // waitFileCount waits until every node reports that it is idle with the given number of files.
 // It polls status, because walking the trees would distort the measurement.
-func await(ctx context.Context, c *harness.Cluster, files uint64) error {
+func waitFileCount(ctx context.Context, c *harness.Cluster, files uint64) error {
 	for _, n := range c.Nodes {
 		for {
 			f, err := n.Folder(ctx, folderName)
@@ -128,21 +126,21 @@ func sourceTree(t *testing.T) string {
 // TestMeasureSourceTree measures syncing $GOROOT/src to two peers. Runs alternate with `cp -a`
 // and `sync` of the same tree as a baseline.
 func TestMeasureSourceTree(t *testing.T) {
-	long(t)
+	testutil.SkipUnlessLong(t)
 	src := sourceTree(t)
 	tree, err := harness.Snapshot(src)
 	must(t, err)
 	files := uint64(len(tree.Find(func(_ string, e harness.Entry) bool { return e.Kind == "file" })))
-	fig := &figures{t: t}
-	fig.add("files of the tree", "files", float64(files))
-	fig.add("bytes of the tree", "bytes", float64(tree.Bytes()))
+	rep := &report{t: t}
+	rep.add("files of the tree", "files", float64(files))
+	rep.add("bytes of the tree", "bytes", float64(tree.Bytes()))
 	var cpWall, cpCPU, wall, cpuTime, wire []float64
 	for run := range envInt(t, "LOCKSTEP_RUNS", 5) {
 		w, u := copyWithCP(t, src)
 		cpWall, cpCPU = append(cpWall, w), append(cpCPU, u)
 		t.Run(fmt.Sprint("run ", run+1), func(t *testing.T) {
-			ctx := within(t, 10*time.Minute)
-			c := shared(t, ctx, 3, direct)
+			ctx := testContext(t, 10*time.Minute)
+			c := startCluster(t, ctx, 3, withoutProxies)
 			// Move the tree into the folder with one rename, so that copying it is not
 			// measured.
 			staged := filepath.Join(filepath.Dir(c.Nodes[0].Tree), "staged")
@@ -151,11 +149,11 @@ func TestMeasureSourceTree(t *testing.T) {
 				t.Fatalf("cp: %v: %s", err, out)
 			}
 			must(t, exec.Command("sync").Run())
-			before, begin := cpu(t, c), time.Now()
-			must(t, os.Rename(staged, at(c.Nodes[0], "src")))
-			must(t, await(ctx, c, files))
-			wall = append(wall, time.Since(begin).Seconds())
-			cpuTime = append(cpuTime, (cpu(t, c) - before).Seconds())
+			before, start := clusterCPU(t, c), time.Now()
+			must(t, os.Rename(staged, treePath(c.Nodes[0], "src")))
+			must(t, waitFileCount(ctx, c, files))
+			wall = append(wall, time.Since(start).Seconds())
+			cpuTime = append(cpuTime, (clusterCPU(t, c) - before).Seconds())
 			var sent float64
 			for _, n := range c.Nodes {
 				f, err := n.Folder(ctx, folderName)
@@ -169,19 +167,19 @@ func TestMeasureSourceTree(t *testing.T) {
 				want["src/"+p] = e
 			}
 			must(t, harness.WaitTree(ctx, want, c.Nodes...))
-			fig.peaks(c)
+			rep.addPeakRSS(c)
 		})
 		if t.Failed() {
 			return
 		}
 	}
-	fig.add("cp -a and sync, wall, median", "s", median(cpWall))
-	fig.add("cp -a and sync, CPU, median", "s", median(cpCPU))
-	fig.add("Lockstep to two others, wall, median", "s", median(wall))
-	fig.add("Lockstep, CPU of three daemons, median", "s", median(cpuTime))
-	fig.add("Lockstep, bytes sent, median", "bytes", median(wire))
-	fig.add("wall, times cp -a and sync", "x", median(wall)/median(cpWall))
-	fig.print()
+	rep.add("cp -a and sync, wall, median", "s", median(cpWall))
+	rep.add("cp -a and sync, CPU, median", "s", median(cpCPU))
+	rep.add("Lockstep to two others, wall, median", "s", median(wall))
+	rep.add("Lockstep, CPU of three daemons, median", "s", median(cpuTime))
+	rep.add("Lockstep, bytes sent, median", "bytes", median(wire))
+	rep.add("wall, times cp -a and sync", "x", median(wall)/median(cpWall))
+	rep.print()
 }
 
 // copyWithCP measures `cp -a` and `sync` of src.
@@ -191,25 +189,25 @@ func copyWithCP(t *testing.T, src string) (wall, cpu float64) {
 	must(t, err)
 	defer os.RemoveAll(dir)
 	must(t, exec.Command("sync").Run())
-	begin := time.Now()
+	start := time.Now()
 	cmd := exec.Command("sh", "-c", `cp -a "$1" "$2" && sync`, "sh", src, dir)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("cp: %v: %s", err, out)
 	}
-	return time.Since(begin).Seconds(), (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds()
+	return time.Since(start).Seconds(), (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds()
 }
 
 // TestMeasureText measures the traffic and CPU time needed to sync a tar archive of $GOROOT/src
 // to three peers, both unthrottled and at 512 KiB/s per connection.
 func TestMeasureText(t *testing.T) {
-	long(t)
-	t.Run("fast links", func(t *testing.T) { measureText(t, 0, direct) })
+	testutil.SkipUnlessLong(t)
+	t.Run("fast links", func(t *testing.T) { measureText(t, 0, withoutProxies) })
 	t.Run("slow links", func(t *testing.T) { measureText(t, 512<<10) })
 }
 
 func measureText(t *testing.T, limit int64, opts ...func(*harness.Options)) {
-	ctx := within(t, 10*time.Minute)
-	c := shared(t, ctx, 4, opts...)
+	ctx := testContext(t, 10*time.Minute)
+	c := startCluster(t, ctx, 4, opts...)
 	a := c.Nodes[0]
 	for _, n := range c.Nodes {
 		if limit > 0 {
@@ -226,34 +224,34 @@ func measureText(t *testing.T, limit int64, opts ...func(*harness.Options)) {
 	st, err := out.Stat()
 	must(t, err)
 	must(t, out.Close())
-	fig := &figures{t: t}
-	fig.add("one file of text", "bytes", float64(st.Size()))
-	begin, used := time.Now(), cpu(t, c)
-	must(t, os.Rename(staged, at(a, "src.tar")))
-	must(t, await(ctx, c, 1))
-	fig.add("text to three readers, wall", "s", time.Since(begin).Seconds())
-	fig.add("text to three readers, CPU of four daemons", "s", (cpu(t, c) - used).Seconds())
+	rep := &report{t: t}
+	rep.add("one file of text", "bytes", float64(st.Size()))
+	start, used := time.Now(), clusterCPU(t, c)
+	must(t, os.Rename(staged, treePath(a, "src.tar")))
+	must(t, waitFileCount(ctx, c, 1))
+	rep.add("text to three readers, wall", "s", time.Since(start).Seconds())
+	rep.add("text to three readers, CPU of four daemons", "s", (clusterCPU(t, c) - used).Seconds())
 	var sent float64
 	for _, n := range c.Nodes {
 		f, err := n.Folder(ctx, folderName)
 		must(t, err)
 		sent += float64(f.WireBytesSent)
 	}
-	fig.add("text to three readers, bytes sent by all four", "bytes", sent)
+	rep.add("text to three readers, bytes sent by all four", "bytes", sent)
 	must(t, harness.WaitTree(ctx, snapshot(t, a), c.Nodes...))
-	fig.peaks(c)
-	fig.print()
+	rep.addPeakRSS(c)
+	rep.print()
 }
 
 // TestMeasureInsertion measures syncing a 1 GiB random file and then a one-byte insertion at
 // its start.
 func TestMeasureInsertion(t *testing.T) {
-	long(t)
+	testutil.SkipUnlessLong(t)
 	const size = 1 << 30
-	ctx := within(t, 20*time.Minute)
-	c := shared(t, ctx, 3, direct)
+	ctx := testContext(t, 20*time.Minute)
+	c := startCluster(t, ctx, 3, withoutProxies)
 	a := c.Nodes[0]
-	fig := &figures{t: t}
+	rep := &report{t: t}
 	received := func() (n int64) {
 		for _, m := range c.Nodes[1:] {
 			f, err := m.Folder(ctx, folderName)
@@ -264,22 +262,22 @@ func TestMeasureInsertion(t *testing.T) {
 	}
 	staged := filepath.Join(filepath.Dir(a.Tree), "staged")
 	must(t, writeRandom(staged, nil, size))
-	begin, used := time.Now(), cpu(t, c)
-	must(t, os.Rename(staged, at(a, "big")))
-	must(t, await(ctx, c, 1))
-	fig.add("1 GiB random to two others, wall", "s", time.Since(begin).Seconds())
-	fig.add("1 GiB random, CPU of three daemons", "s", (cpu(t, c) - used).Seconds())
+	start, used := time.Now(), clusterCPU(t, c)
+	must(t, os.Rename(staged, treePath(a, "big")))
+	must(t, waitFileCount(ctx, c, 1))
+	rep.add("1 GiB random to two others, wall", "s", time.Since(start).Seconds())
+	rep.add("1 GiB random, CPU of three daemons", "s", (clusterCPU(t, c) - used).Seconds())
 	first := received()
-	fig.add("1 GiB random, bytes received by both", "bytes", float64(first))
+	rep.add("1 GiB random, bytes received by both", "bytes", float64(first))
 	must(t, harness.WaitTree(ctx, snapshot(t, a), c.Nodes...))
 
-	f, err := os.Open(at(a, "big"))
+	f, err := os.Open(treePath(a, "big"))
 	must(t, err)
 	must(t, writeRandom(staged, io.MultiReader(strings.NewReader("x"), f), size+1))
 	must(t, f.Close())
-	rev := settled(t, ctx, c).HeadRevision
-	begin, used = time.Now(), cpu(t, c)
-	must(t, os.Rename(staged, at(a, "big")))
+	rev := waitIdle(t, ctx, c).HeadRevision
+	start, used = time.Now(), clusterCPU(t, c)
+	must(t, os.Rename(staged, treePath(a, "big")))
 	for _, n := range c.Nodes { // A node that has not seen the new revision yet would report itself idle.
 		must(t, harness.Until(ctx, "the next revision", func() error {
 			f, err := n.Folder(ctx, folderName)
@@ -289,53 +287,34 @@ func TestMeasureInsertion(t *testing.T) {
 			return err
 		}))
 	}
-	must(t, await(ctx, c, 1))
-	fig.add("one byte inserted, wall", "s", time.Since(begin).Seconds())
-	fig.add("one byte inserted, CPU of three daemons", "s", (cpu(t, c) - used).Seconds())
+	must(t, waitFileCount(ctx, c, 1))
+	rep.add("one byte inserted, wall", "s", time.Since(start).Seconds())
+	rep.add("one byte inserted, CPU of three daemons", "s", (clusterCPU(t, c) - used).Seconds())
 	second := received() - first
-	fig.add("one byte inserted, bytes received by both", "bytes", float64(second))
+	rep.add("one byte inserted, bytes received by both", "bytes", float64(second))
 	if second == 0 {
 		t.Error("one byte inserted: nothing was received, so this measured nothing")
 	}
 	part := float64(second) / 2 / size
-	fig.add("one byte inserted, part of the file for each", "", part)
+	rep.add("one byte inserted, part of the file for each", "", part)
 	if part >= maxInsertPart {
 		t.Errorf("one byte inserted: %.4f of the file on the wire, bound %.2f", part, maxInsertPart)
 	}
 	must(t, harness.WaitTree(ctx, snapshot(t, a), c.Nodes...))
-	fig.peaks(c)
-	fig.print()
-}
-
-// writeRandom writes size bytes from r to path and fsyncs the file. If r is nil, it writes
-// random bytes.
-func writeRandom(path string, r io.Reader, size int64) error {
-	if r == nil {
-		r = rand.Reader
-	}
-	f, err := os.Create(path)
-	if err != nil {
-		return err
-	}
-	if _, err := io.CopyN(f, r, size); err != nil {
-		return err
-	}
-	if err := f.Sync(); err != nil {
-		return err
-	}
-	return f.Close()
+	rep.addPeakRSS(c)
+	rep.print()
 }
 
 // TestMeasureLargeFile measures peak RSS while syncing a sparse 12 GiB file.
 func TestMeasureLargeFile(t *testing.T) {
-	long(t)
+	testutil.SkipUnlessLong(t)
 	const (
 		size = 12 << 30
 		data = 2 << 30 // random, spread over the file in 64 MiB pieces
 		unit = 64 << 20
 	)
-	ctx := within(t, 60*time.Minute)
-	c := shared(t, ctx, 2, direct)
+	ctx := testContext(t, 60*time.Minute)
+	c := startCluster(t, ctx, 2, withoutProxies)
 	a := c.Nodes[0]
 	staged := filepath.Join(filepath.Dir(a.Tree), "staged")
 	f, err := os.Create(staged)
@@ -347,28 +326,28 @@ func TestMeasureLargeFile(t *testing.T) {
 	}
 	must(t, f.Sync())
 	must(t, f.Close())
-	fig := &figures{t: t}
-	begin, used := time.Now(), cpu(t, c)
-	must(t, os.Rename(staged, at(a, "large")))
-	must(t, await(ctx, c, 1))
-	fig.add("12 GiB, 2 of them data, to one other, wall", "s", time.Since(begin).Seconds())
-	fig.add("12 GiB, CPU of two daemons", "s", (cpu(t, c) - used).Seconds())
+	rep := &report{t: t}
+	start, used := time.Now(), clusterCPU(t, c)
+	must(t, os.Rename(staged, treePath(a, "large")))
+	must(t, waitFileCount(ctx, c, 1))
+	rep.add("12 GiB, 2 of them data, to one other, wall", "s", time.Since(start).Seconds())
+	rep.add("12 GiB, CPU of two daemons", "s", (clusterCPU(t, c) - used).Seconds())
 	b, err := c.Nodes[1].Folder(ctx, folderName)
 	must(t, err)
-	fig.add("12 GiB, bytes received", "bytes", float64(b.WireBytesReceived))
-	fig.peaks(c)
+	rep.add("12 GiB, bytes received", "bytes", float64(b.WireBytesReceived))
+	rep.addPeakRSS(c)
 	must(t, harness.WaitTree(ctx, snapshot(t, a), c.Nodes[1]))
-	fig.peaks(c)
-	fig.print()
+	rep.addPeakRSS(c)
+	rep.print()
 }
 
 // TestMeasureLatency measures how long a new 4 KiB file in a large folder takes to appear on a
 // follower.
 func TestMeasureLatency(t *testing.T) {
-	long(t)
+	testutil.SkipUnlessLong(t)
 	const trials = 20
-	ctx := within(t, 20*time.Minute)
-	c := shared(t, ctx, 3, direct)
+	ctx := testContext(t, 20*time.Minute)
+	c := startCluster(t, ctx, 3, withoutProxies)
 	src := sourceTree(t)
 	tree, err := harness.Snapshot(src)
 	must(t, err)
@@ -376,7 +355,7 @@ func TestMeasureLatency(t *testing.T) {
 	if _, err := harness.CopyTree(c.Nodes[0].Tree, src); err != nil {
 		t.Fatal(err)
 	}
-	must(t, await(ctx, c, files))
+	must(t, waitFileCount(ctx, c, files))
 	must(t, c.WaitVoters(ctx, 3))
 	leader := c.Leader(ctx)
 	var reader, author *harness.Node // the two followers
@@ -385,7 +364,7 @@ func TestMeasureLatency(t *testing.T) {
 			author, reader = reader, n
 		}
 	}
-	fig := &figures{t: t}
+	rep := &report{t: t}
 	for _, w := range []struct {
 		name string
 		n    *harness.Node
@@ -397,28 +376,28 @@ func TestMeasureLatency(t *testing.T) {
 				t.Fatal(err)
 			}
 			name := fmt.Sprintf("net/trial-%s-%d", w.n.Name, i)
-			begin := time.Now()
-			must(t, os.WriteFile(at(w.n, name), content, 0o644))
+			start := time.Now()
+			must(t, os.WriteFile(treePath(w.n, name), content, 0o644))
 			for {
-				if got, err := os.ReadFile(at(reader, name)); err == nil && string(got) == string(content) {
+				if got, err := os.ReadFile(treePath(reader, name)); err == nil && string(got) == string(content) {
 					break
 				}
-				if time.Since(begin) > 30*time.Second {
-					t.Fatalf("trial %d: file still missing after %s", i, time.Since(begin))
+				if time.Since(start) > 30*time.Second {
+					t.Fatalf("trial %d: file still missing after %s", i, time.Since(start))
 				}
 				time.Sleep(200 * time.Microsecond) // the resolution of the measurement
 			}
-			took = append(took, time.Since(begin))
-			settled(t, ctx, c) // trials do not overlap
+			took = append(took, time.Since(start))
+			waitIdle(t, ctx, c) // trials do not overlap
 		}
 		slices.Sort(took)
 		ms := func(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
-		fig.add("one new 4 KiB file, "+w.name+", median", "ms", ms(median(took)))
-		fig.add("one new 4 KiB file, "+w.name+", p95", "ms", ms(took[trials*95/100-1]))
+		rep.add("one new 4 KiB file, "+w.name+", median", "ms", ms(median(took)))
+		rep.add("one new 4 KiB file, "+w.name+", p95", "ms", ms(took[trials*95/100-1]))
 		if m := median(took); m > maxLatency {
 			t.Errorf("%s: median %s, bound %s", w.name, m, maxLatency)
 		}
 	}
-	fig.peaks(c)
-	fig.print()
+	rep.addPeakRSS(c)
+	rep.print()
 }

@@ -14,30 +14,13 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// requirePrograms skips the test unless all the programs are installed.
-func needs(t *testing.T, programs ...string) {
-	t.Helper()
-	for _, p := range programs {
-		if _, err := exec.LookPath(p); err != nil {
-			t.Skipf("%s is not installed", p)
-		}
-	}
-}
-
-// scaleLong returns full if LOCKSTEP_LONG is set, and short otherwise.
-func count(short, full int) int {
-	if os.Getenv("LOCKSTEP_LONG") != "" {
-		return full
-	}
-	return short
-}
-
 // runProgram runs a program in dir without any user configuration and returns its combined
 // output.
-func program(ctx context.Context, dir, name string, args ...string) (string, error) {
+func runProgram(ctx context.Context, dir, name string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "HOME="+os.DevNull, "LC_ALL=C", "TERM=dumb",
@@ -51,9 +34,9 @@ func program(ctx context.Context, dir, name string, args ...string) (string, err
 }
 
 // runInTree runs a program in a subdirectory of n's tree and fails the test on error.
-func tool(t *testing.T, ctx context.Context, n *harness.Node, below, name string, args ...string) string {
+func runInTree(t *testing.T, ctx context.Context, n *harness.Node, subdir, name string, args ...string) string {
 	t.Helper()
-	out, err := program(ctx, at(n, below), name, args...)
+	out, err := runProgram(ctx, treePath(n, subdir), name, args...)
 	must(t, err)
 	return out
 }
@@ -61,24 +44,25 @@ func tool(t *testing.T, ctx context.Context, n *harness.Node, below, name string
 // TestPrograms runs real programs on one node, each in its own directory, and checks the
 // results on the others.
 func TestPrograms(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
-	ctx := within(t, time.Duration(count(3, 15))*time.Minute)
-	c := shared(t, ctx, 3)
+	ctx := testContext(t, time.Duration(scaleLong(3, 15))*time.Minute)
+	c := startCluster(t, ctx, 3)
 	for _, p := range []struct {
 		name string
 		do   func(*testing.T, context.Context, *harness.Cluster, string)
 	}{
-		{"sqlite3", sqlite}, {"vim", vim}, {"emacs", emacs}, {"tar", tar}, {"rsync", rsync},
+		{"sqlite3", testSQLite}, {"vim", testVim}, {"emacs", testEmacs}, {"tar", testTar}, {"rsync", testRsync},
 	} {
 		t.Run(p.name, func(t *testing.T) {
-			needs(t, p.name)
-			must(t, os.Mkdir(at(c.Nodes[0], p.name), 0o755))
-			begun := time.Now()
+			requirePrograms(t, p.name)
+			must(t, os.Mkdir(treePath(c.Nodes[0], p.name), 0o755))
+			start := time.Now()
 			p.do(t, ctx, c, p.name)
-			t.Logf("%.1f s", time.Since(begun).Seconds())
+			t.Logf("%.1f s", time.Since(start).Seconds())
 		})
 	}
-	settled(t, ctx, c)
+	waitIdle(t, ctx, c)
 	if got := conflicts(t, ctx, c.Nodes[0], "--all"); len(got) > 0 {
 		t.Errorf("a single writer caused conflicts: %+v", got)
 	}
@@ -87,36 +71,36 @@ func TestPrograms(t *testing.T) {
 // testSQLite checks that a database that is modified while syncing is intact on every node.
 // With a rollback journal this holds between transactions, and in WAL mode once the database is
 // closed.
-func sqlite(t *testing.T, ctx context.Context, c *harness.Cluster, dir string) {
+func testSQLite(t *testing.T, ctx context.Context, c *harness.Cluster, dir string) {
 	a := c.Nodes[0]
-	rounds := count(4, 40)
+	rounds := scaleLong(4, 40)
 	for _, mode := range []string{"delete", "wal"} {
 		db := mode + ".db"
 		args := []string{"-bail", db, "pragma journal_mode=" + mode, newTable}
 		for i := range rounds {
 			args = append(args, transaction(i), ".shell sleep 0.2") // Leave the database open but idle.
 		}
-		tool(t, ctx, a, dir, "sqlite3", args...)
-		whole(t, ctx, c, dir, db)
+		runInTree(t, ctx, a, dir, "sqlite3", args...)
+		checkDatabase(t, ctx, c, dir, db)
 		t.Logf("%s: %d transactions", mode, rounds)
 	}
-	tool(t, ctx, a, dir, "sqlite3", "-bail", "open.db", newTable)
-	everywhere(t, ctx, c, a) // Sync it first, because a new file that stays open is not ingested for a minute.
+	runInTree(t, ctx, a, dir, "sqlite3", "-bail", "open.db", newTable)
+	waitSynced(t, ctx, c, a) // Sync it first, because a new file that stays open is not ingested for a minute.
 	open := exec.CommandContext(ctx, "sqlite3", "-bail", "open.db")
-	open.Dir = at(a, dir)
+	open.Dir = treePath(a, dir)
 	in, err := open.StdinPipe()
 	must(t, err)
 	out, err := open.StdoutPipe()
 	must(t, err)
 	must(t, open.Start())
-	said := bufio.NewScanner(out)
+	scanner := bufio.NewScanner(out)
 	for i := range rounds {
 		_, err := fmt.Fprintf(in, "%s;\nselect 'done';\n", transaction(i))
 		must(t, err)
-		if !said.Scan() || said.Text() != "done" {
-			t.Fatalf("sqlite3 printed %q, %v; want done", said.Text(), said.Err())
+		if !scanner.Scan() || scanner.Text() != "done" {
+			t.Fatalf("sqlite3 printed %q, %v; want done", scanner.Text(), scanner.Err())
 		}
-		whole(t, ctx, c, dir, "open.db")
+		checkDatabase(t, ctx, c, dir, "open.db")
 	}
 	must(t, in.Close())
 	must(t, open.Wait())
@@ -131,13 +115,13 @@ func transaction(i int) string {
 }
 
 // checkDatabase checks that every node has an intact copy of the first node's database.
-func whole(t *testing.T, ctx context.Context, c *harness.Cluster, dir, db string) {
+func checkDatabase(t *testing.T, ctx context.Context, c *harness.Cluster, dir, db string) {
 	t.Helper()
-	want := tool(t, ctx, c.Nodes[0], dir, "sqlite3", db, "pragma integrity_check", ".dump")
-	everywhere(t, ctx, c, c.Nodes[0])
+	want := runInTree(t, ctx, c.Nodes[0], dir, "sqlite3", db, "pragma integrity_check", ".dump")
+	waitSynced(t, ctx, c, c.Nodes[0])
 	for _, n := range c.Nodes {
 		// Without immutable=1, reading a WAL database creates extra files.
-		got := tool(t, ctx, n, dir, "sqlite3", "file:"+db+"?immutable=1", "pragma integrity_check", ".dump")
+		got := runInTree(t, ctx, n, dir, "sqlite3", "file:"+db+"?immutable=1", "pragma integrity_check", ".dump")
 		if !strings.HasPrefix(got, "ok\n") || got != want {
 			t.Errorf("%s, %s: dump has %d bytes (%.60q), want %d (%.60q)", n.Name, db, len(got), got, len(want), want)
 		}
@@ -146,74 +130,74 @@ func whole(t *testing.T, ctx context.Context, c *harness.Cluster, dir, db string
 
 // checkEditorSaves saves a file repeatedly with each editor setting. Every save must sync and
 // extend the file's history, leaving no extra files except the editor's backup.
-func saves(t *testing.T, ctx context.Context, c *harness.Cluster, dir string, ways []string, save func(file, way, text string)) {
+func checkEditorSaves(t *testing.T, ctx context.Context, c *harness.Cluster, dir string, settings []string, save func(file, setting, text string)) {
 	a := c.Nodes[0]
-	for i, way := range ways {
+	for i, setting := range settings {
 		file := fmt.Sprintf("%s/%d.txt", dir, i)
 		writeFile(t, a, file, []byte("text 0\n"))
-		everywhere(t, ctx, c, a)
-		times := count(3, 25)
+		waitSynced(t, ctx, c, a)
+		times := scaleLong(3, 25)
 		for k := 1; k <= times; k++ {
-			save(filepath.Base(file), way, fmt.Sprint("text ", k))
-			everywhere(t, ctx, c, a)
+			save(filepath.Base(file), setting, fmt.Sprint("text ", k))
+			waitSynced(t, ctx, c, a)
 		}
 		list := versions(t, ctx, a, file)
 		// Some settings change the mode last, which can add a version on a busy machine.
 		list = slices.CompactFunc(list, func(x, y control.LogVersion) bool { return x.Content == y.Content })
 		if len(list) != times+1 || list[len(list)-1].Action != "create" {
-			t.Errorf("%s: %d versions after %d saves: %+v", way, len(list), times, list)
+			t.Errorf("%s: %d versions after %d saves: %+v", setting, len(list), times, list)
 		}
 		for k, v := range list {
 			if want := fmt.Sprintf("text %d\n", times-k); v.Content != hexSum([]byte(want)) || v.Action == "delete" {
-				t.Errorf("%s: version %d is not %q: %+v", way, k, want, v)
+				t.Errorf("%s: version %d is not %q: %+v", setting, k, want, v)
 			}
 		}
 		for _, n := range c.Nodes {
 			for p := range snapshot(t, n) {
 				if strings.HasPrefix(p, file) && p != file && p != file+"~" {
-					t.Errorf("%s: %s has unexpected file %q", way, n.Name, p)
+					t.Errorf("%s: %s has unexpected file %q", setting, n.Name, p)
 				}
 			}
 		}
 	}
 }
 
-func vim(t *testing.T, ctx context.Context, c *harness.Cluster, dir string) {
-	ways := []string{"nobackup writebackup backupcopy=yes", "nobackup writebackup backupcopy=no", "backup backupcopy=yes", "backup backupcopy=no", "nobackup nowritebackup"}
-	saves(t, ctx, c, dir, ways, func(file, way, text string) {
-		tool(t, ctx, c.Nodes[0], dir, "vim", "-es", "-u", "NONE", "-i", "NONE", "-c", "set swapfile "+way, "-c", "%s/.*/"+text+"/", "-c", "wq", file)
+func testVim(t *testing.T, ctx context.Context, c *harness.Cluster, dir string) {
+	settings := []string{"nobackup writebackup backupcopy=yes", "nobackup writebackup backupcopy=no", "backup backupcopy=yes", "backup backupcopy=no", "nobackup nowritebackup"}
+	checkEditorSaves(t, ctx, c, dir, settings, func(file, setting, text string) {
+		runInTree(t, ctx, c.Nodes[0], dir, "vim", "-es", "-u", "NONE", "-i", "NONE", "-c", "set swapfile "+setting, "-c", "%s/.*/"+text+"/", "-c", "wq", file)
 	})
 }
 
-func emacs(t *testing.T, ctx context.Context, c *harness.Cluster, dir string) {
-	ways := []string{"backup-by-copying nil", "backup-by-copying t", "make-backup-files nil", "file-precious-flag t"}
-	saves(t, ctx, c, dir, ways, func(file, way, text string) {
-		tool(t, ctx, c.Nodes[0], dir, "emacs", "-Q", "--batch", file, "--eval",
-			fmt.Sprintf("(progn (setq %s) (erase-buffer) (insert %q) (save-buffer))", way, text+"\n"))
+func testEmacs(t *testing.T, ctx context.Context, c *harness.Cluster, dir string) {
+	settings := []string{"backup-by-copying nil", "backup-by-copying t", "make-backup-files nil", "file-precious-flag t"}
+	checkEditorSaves(t, ctx, c, dir, settings, func(file, setting, text string) {
+		runInTree(t, ctx, c.Nodes[0], dir, "emacs", "-Q", "--batch", file, "--eval",
+			fmt.Sprintf("(progn (setq %s) (erase-buffer) (insert %q) (save-buffer))", setting, text+"\n"))
 	})
 }
 
 // goSourceDir returns the path of dir under $GOROOT/src.
-func source(t *testing.T, ctx context.Context, dir string) string {
+func goSourceDir(t *testing.T, ctx context.Context, dir string) string {
 	t.Helper()
-	root, err := program(ctx, t.TempDir(), "go", "env", "GOROOT")
+	root, err := runProgram(ctx, t.TempDir(), "go", "env", "GOROOT")
 	must(t, err)
 	return filepath.Join(strings.TrimSpace(root), "src", dir)
 }
 
-func tar(t *testing.T, ctx context.Context, c *harness.Cluster, dir string) {
+func testTar(t *testing.T, ctx context.Context, c *harness.Cluster, dir string) {
 	a := c.Nodes[0]
 	archive := filepath.Join(t.TempDir(), "src.tar")
-	part := []string{"encoding", "."}[count(0, 1)]
-	_, err := program(ctx, source(t, ctx, part), "tar", "cf", archive, fmt.Sprintf("--owner=:%d", os.Getuid()), fmt.Sprintf("--group=:%d", os.Getgid()), ".")
+	part := []string{"encoding", "."}[scaleLong(0, 1)]
+	_, err := runProgram(ctx, goSourceDir(t, ctx, part), "tar", "cf", archive, fmt.Sprintf("--owner=:%d", os.Getuid()), fmt.Sprintf("--group=:%d", os.Getgid()), ".")
 	must(t, err)
-	begun := time.Now()
-	tool(t, ctx, a, dir, "tar", "xf", archive)
-	took := time.Since(begun)
+	start := time.Now()
+	runInTree(t, ctx, a, dir, "tar", "xf", archive)
+	took := time.Since(start)
 	must(t, harness.WaitTree(ctx, snapshot(t, a), c.Nodes...))
-	t.Logf("%d paths, extracted in %.2f s, synced after %.2f s", len(snapshot(t, a)), took.Seconds(), time.Since(begun).Seconds())
+	t.Logf("%d paths, extracted in %.2f s, synced after %.2f s", len(snapshot(t, a)), took.Seconds(), time.Since(start).Seconds())
 	for _, n := range c.Nodes {
-		if out := tool(t, ctx, n, dir, "tar", "df", archive); out != "" {
+		if out := runInTree(t, ctx, n, dir, "tar", "df", archive); out != "" {
 			t.Errorf("%s differs from the archive:\n%s", n.Name, out)
 		}
 	}
@@ -221,10 +205,10 @@ func tar(t *testing.T, ctx context.Context, c *harness.Cluster, dir string) {
 
 // testRsync repeatedly mirrors a changing directory into the folder without waiting for it to
 // sync.
-func rsync(t *testing.T, ctx context.Context, c *harness.Cluster, dir string) {
+func testRsync(t *testing.T, ctx context.Context, c *harness.Cluster, dir string) {
 	a := c.Nodes[0]
 	src := filepath.Join(t.TempDir(), "src")
-	must(t, os.CopyFS(src, os.DirFS(source(t, ctx, "encoding"))))
+	must(t, os.CopyFS(src, os.DirFS(goSourceDir(t, ctx, "encoding"))))
 	var files []string
 	must(t, filepath.WalkDir(src, func(p string, d os.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() {
@@ -232,7 +216,7 @@ func rsync(t *testing.T, ctx context.Context, c *harness.Cluster, dir string) {
 		}
 		return err
 	}))
-	for round := range count(4, 20) {
+	for round := range scaleLong(4, 20) {
 		for i, f := range files {
 			var err error
 			switch (i + round) % 20 {
@@ -249,11 +233,11 @@ func rsync(t *testing.T, ctx context.Context, c *harness.Cluster, dir string) {
 				t.Fatal(err)
 			}
 		}
-		tool(t, ctx, a, dir, "rsync", "-a", "--delete", src+"/", "./")
+		runInTree(t, ctx, a, dir, "rsync", "-a", "--delete", src+"/", "./")
 	}
-	everywhere(t, ctx, c, a)
+	waitSynced(t, ctx, c, a)
 	for _, n := range c.Nodes {
-		if out := tool(t, ctx, n, dir, "rsync", "-acniO", "--delete", src+"/", "./"); out != "" {
+		if out := runInTree(t, ctx, n, dir, "rsync", "-acniO", "--delete", src+"/", "./"); out != "" {
 			t.Errorf("%s differs from the source:\n%s", n.Name, out)
 		}
 	}
@@ -263,47 +247,160 @@ func rsync(t *testing.T, ctx context.Context, c *harness.Cluster, dir string) {
 // time to settle must be in history. On a busy machine some versions do not, because the writer
 // was late or the daemon got no CPU time.
 func TestSameSizeOverwrites(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
-	times := count(10, 120)
-	ctx := within(t, time.Minute+time.Duration(times)*2*time.Second)
-	c := shared(t, ctx, 2)
+	times := scaleLong(10, 120)
+	ctx := testContext(t, time.Minute+time.Duration(times)*2*time.Second)
+	c := startCluster(t, ctx, 2)
 	a := c.Nodes[0]
 	text := func(i int) []byte { return fmt.Appendf(nil, "version %04d\n", i) }
 	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()
-	short := count(0, 1) == 0
-	alone := make([]time.Duration, times) // excludes time the daemon spent waiting for a CPU
+	short := scaleLong(0, 1) == 0
+	lifetime := make([]time.Duration, times) // excludes time the daemon spent waiting for a CPU
 	for i := range times {
-		begun := time.Now()
+		start := time.Now()
 		writeFile(t, a, "f", text(i))
-		written, starved := time.Now(), a.Starved()
+		written, cpuWait := time.Now(), a.RunQueueDelay()
 		if short { // Wait for the ingest so that the result does not depend on load.
-			queuedAfter(t, a, "f", begun)
+			waitQueued(t, a, "f", start)
 		}
 		<-tick.C
-		alone[i] = time.Since(written) - (a.Starved() - starved)
+		lifetime[i] = time.Since(written) - (a.RunQueueDelay() - cpuWait)
 	}
-	everywhere(t, ctx, c, a)
-	settled(t, ctx, c)
+	waitSynced(t, ctx, c, a)
+	waitIdle(t, ctx, c)
 	list := versions(t, ctx, c.Nodes[1], "f")
 	slices.Reverse(list)
-	var kept []string
+	var stored []string
 	for _, v := range list {
-		kept = append(kept, lockstep(t, ctx, c.Nodes[1], 0, "cat", fmt.Sprintf("%s:f@%d", folderName, v.Revision)).Stdout)
+		stored = append(stored, lockstep(t, ctx, c.Nodes[1], 0, "cat", fmt.Sprintf("%s:f@%d", folderName, v.Revision)).Stdout)
 	}
-	t.Logf("%d of %d versions are in history; the shortest lifetime was %s", len(kept), times, slices.Min(alone))
-	if len(kept) < times*9/10 {
+	t.Logf("%d of %d versions are in history; the shortest lifetime was %s", len(stored), times, slices.Min(lifetime))
+	if len(stored) < times*9/10 {
 		t.Error("fewer than 90% of the versions are in history")
 	}
 	for i := range times {
 		switch {
-		case len(kept) > 0 && kept[0] == string(text(i)):
-			kept = kept[1:]
-		case short || i == times-1 || alone[i] >= 250*time.Millisecond:
-			t.Errorf("version %d existed for %s but is not in history", i, alone[i])
+		case len(stored) > 0 && stored[0] == string(text(i)):
+			stored = stored[1:]
+		case short || i == times-1 || lifetime[i] >= 250*time.Millisecond:
+			t.Errorf("version %d existed for %s but is not in history", i, lifetime[i])
 		}
 	}
-	if len(kept) > 0 {
-		t.Errorf("unexpected or reordered versions in history: %q", kept)
+	if len(stored) > 0 {
+		t.Errorf("unexpected or reordered versions in history: %q", stored)
 	}
+}
+
+// sed edits the files numbered from through to-1 in place, in batches.
+func sed(ctx context.Context, n *harness.Node, script string, from, to int) error {
+	for from < to {
+		args := []string{"-i", script}
+		for ; from < to && len(args) < 1000; from++ {
+			args = append(args, fmt.Sprintf("%04d", from))
+		}
+		if _, err := runProgram(ctx, treePath(n, "d"), "sed", args...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// One node runs sed -i on all files while another edits half of them. The trees must converge
+// and preserve both edits. A file conflicts exactly when both edits started from the same
+// version, which is always the case during a partition.
+func TestSedOnTwoNodes(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	requirePrograms(t, "sed")
+	t.Parallel()
+	files := scaleLong(100, 5000)
+	for _, partitioned := range []bool{true, false} {
+		t.Run(fmt.Sprintf("partitioned=%v", partitioned), func(t *testing.T) {
+			t.Parallel()
+			ctx := testContext(t, 2*time.Minute+time.Duration(files)*100*time.Millisecond)
+			c := startCluster(t, ctx, 3)
+			a, b := c.Nodes[0], c.Nodes[1]
+			for i := range files {
+				writeFile(t, a, fmt.Sprintf("d/%04d", i), fmt.Appendf(nil, "file %d\nhas a colour\nand an end\n", i))
+			}
+			waitSynced(t, ctx, c, a)
+			waitIdle(t, ctx, c)
+			if partitioned {
+				partition(t, b, harness.Reset)
+			}
+			peerDone := make(chan error, 1)
+			go func() { peerDone <- sed(ctx, b, "s/an end/another end/", 0, files/2) }()
+			must(t, sed(ctx, a, "s/colour/color/", 0, files))
+			must(t, <-peerDone)
+			if partitioned {
+				lockstep(t, ctx, a, 0, "wait", folderName)
+				must(t, harness.Until(ctx, "b to see its own edits", func() error {
+					f, err := b.Folder(ctx, folderName)
+					if err == nil && f.LocalChanges < files/2 {
+						err = fmt.Errorf("%d local changes", f.LocalChanges)
+					}
+					return err
+				}))
+				b.Heal()
+			}
+			for _, n := range c.Nodes {
+				lockstep(t, ctx, n, 0, "wait", folderName, "--all", "--timeout", "10m")
+			}
+			must(t, c.WaitEqual(ctx))
+			waitIdle(t, ctx, c)
+			must(t, c.WaitEqual(ctx))
+			checkBothEdits(t, ctx, c, files, partitioned)
+		})
+	}
+}
+
+func checkBothEdits(t *testing.T, ctx context.Context, c *harness.Cluster, files int, partitioned bool) {
+	t.Helper()
+	copies := make(map[string]string)
+	for _, k := range conflicts(t, ctx, c.Nodes[2], "--all") {
+		if copies[k.Path] != "" || k.CopyPath == "" {
+			t.Errorf("a second conflict, or one without a copy: %+v", k)
+		}
+		copies[k.Path] = k.CopyPath
+	}
+	read := func(p string) string {
+		text, err := os.ReadFile(treePath(c.Nodes[2], p))
+		must(t, err)
+		return string(text)
+	}
+	overwritten := 0
+	for i := range files {
+		p := fmt.Sprintf("d/%04d", i)
+		text := read(p)
+		both := strings.Contains(text, "a color\n") && (i >= files/2 || strings.Contains(text, "another end"))
+		if !partitioned && !both && copies[p] == "" && i < files/2 {
+			was := fmt.Sprintf("file %d\nhas a colour\nand an end\n", i)
+			one, other := strings.Replace(was, "an end", "another end", 1), strings.Replace(was, "colour", "color", 1)
+			if text != one {
+				one, other = other, one
+			}
+			if text == one && slices.ContainsFunc(versions(t, ctx, c.Nodes[2], p), func(v control.LogVersion) bool { return v.Content == hexSum([]byte(other)) }) {
+				overwritten++ // sed read the file before the other edit arrived and then overwrote it.
+				continue
+			}
+		}
+		switch copied := copies[p]; {
+		case both != (copied == ""), partitioned && (i < files/2) != (copied != ""):
+			t.Errorf("%s has content %q and conflict copy %q", p, text, copied)
+		case copied != "":
+			if all := text + read(copied); !strings.Contains(all, "a color\n") || !strings.Contains(all, "another end") {
+				t.Errorf("%s and its conflict copy are missing an edit: %q", p, all)
+			}
+		}
+	}
+	if overwritten > max(2, files/50) {
+		t.Errorf("in %d files one edit overwrote the other without a conflict", overwritten)
+	}
+	names, err := filepath.Glob(treePath(c.Nodes[2], "d/*"))
+	must(t, err)
+	if len(names) != files+len(copies) {
+		t.Errorf("%d files, want %d and %d copies", len(names), files, len(copies))
+	}
+	t.Logf("%d files, %d conflicts", files, len(copies))
 }

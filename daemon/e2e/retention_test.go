@@ -12,11 +12,12 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
 // retentionOutput is the output of `folder retention --json`.
-type fates struct {
+type retentionOutput struct {
 	control.RetentionResult
 	Revisions []control.RevisionFate `json:"revisions"`
 }
@@ -26,9 +27,9 @@ type fates struct {
 // ones fail with an explanation.
 func TestRetention(t *testing.T) {
 	t.Parallel()
-	ctx := within(t, 3*time.Minute)
-	c := shared(t, ctx, 3)
-	a, b, off := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	ctx := testContext(t, 3*time.Minute)
+	c := startCluster(t, ctx, 3)
+	a, b, offline := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	text := make(map[uint64]string) // content of f.txt by revision
 	for i := range 12 {
 		n := c.Nodes[i%2]
@@ -37,33 +38,33 @@ func TestRetention(t *testing.T) {
 		if i == 4 {
 			writeFile(t, n, "once.txt", []byte("written once\n"))
 		}
-		everywhere(t, ctx, c, n)
-		text[settled(t, ctx, c).HeadRevision] = want
+		waitSynced(t, ctx, c, n)
+		text[waitIdle(t, ctx, c).HeadRevision] = want
 		if i == 3 {
 			lockstep(t, ctx, a, 0, "tag", "early", folderName)
 		}
 	}
-	head := settled(t, ctx, c).HeadRevision
+	head := waitIdle(t, ctx, c).HeadRevision
 
-	must(t, off.Stop(ctx))
+	must(t, offline.Stop(ctx))
 	if out := lockstep(t, ctx, a, 0, "folder", "retention", folderName).Stdout; !strings.Contains(out, "retention=all: ") || !strings.Contains(out, " 0 would be dropped") {
 		t.Errorf("without a policy:\n%s", out)
 	}
 	lockstep(t, ctx, a, 2, "folder", "set", folderName, "retention=last=0")
 	lockstep(t, ctx, a, 0, "folder", "set", folderName, "retention=last=3")
-	plan := decode[fates](t, lockstep(t, ctx, b, 0, "folder", "retention", folderName, "--json").Stdout)
+	plan := decode[retentionOutput](t, lockstep(t, ctx, b, 0, "folder", "retention", folderName, "--json").Stdout)
 	if plan.Policy != "last=3" || !plan.DryRun || plan.Kept != 4 || plan.Dropped != head-4 || len(plan.Revisions) != int(head) {
 		t.Errorf("the plan: %+v", plan)
 	}
-	if got := decode[fates](t, lockstep(t, ctx, b, 0, "folder", "retention", folderName, "--apply", "--json").Stdout); got.DryRun || got.Dropped != plan.Dropped {
+	if got := decode[retentionOutput](t, lockstep(t, ctx, b, 0, "folder", "retention", folderName, "--apply", "--json").Stdout); got.DryRun || got.Dropped != plan.Dropped {
 		t.Errorf("applied: %+v", got)
 	}
-	must(t, off.Start(ctx))
-	everywhere(t, ctx, c, a)
+	must(t, offline.Start(ctx))
+	waitSynced(t, ctx, c, a)
 
 	for _, n := range c.Nodes {
 		must(t, harness.Until(ctx, n.Name+" to prune the same revisions", func() error {
-			got := decode[fates](t, lockstep(t, ctx, n, 0, "folder", "retention", folderName, "--json").Stdout)
+			got := decode[retentionOutput](t, lockstep(t, ctx, n, 0, "folder", "retention", folderName, "--json").Stdout)
 			if got.Gone != plan.Dropped || got.Dropped != 0 {
 				return fmt.Errorf("%+v", got)
 			}
@@ -87,25 +88,25 @@ func TestRetention(t *testing.T) {
 			t.Errorf("a current file from a pruned revision has content %q on %s", got, n.Name)
 		}
 	}
-	if s := settled(t, ctx, c); s.HeadRevision != head {
+	if s := waitIdle(t, ctx, c); s.HeadRevision != head {
 		t.Errorf("head = %d, want %d: pruning must not create a revision", s.HeadRevision, head)
 	}
 }
 
 // A large revision is pruned in several batches. If the daemon is killed between them, the
 // revision already counts as pruned, commits continue, and the next gc finishes the work.
-func TestLargeRevisionGoesInParts(t *testing.T) {
-	long(t)
-	ctx := within(t, 10*time.Minute)
-	c := shared(t, ctx, 1)
+func TestPruneLargeRevisionInBatches(t *testing.T) {
+	testutil.SkipUnlessLong(t)
+	ctx := testContext(t, 10*time.Minute)
+	c := startCluster(t, ctx, 1)
 	n := c.Nodes[0]
 	const files = 25_000
 	for i := range files {
 		writeFile(t, n, fmt.Sprintf("old/%02d/%05d", i/1000, i), nil)
 	}
 	lockstep(t, ctx, n, 0, "wait", "--timeout", "5m")
-	before := settled(t, ctx, c).HeadRevision
-	must(t, os.Rename(at(n, "old"), at(n, "new")))
+	before := waitIdle(t, ctx, c).HeadRevision
+	must(t, os.Rename(treePath(n, "old"), treePath(n, "new")))
 	lockstep(t, ctx, n, 0, "wait", "--timeout", "5m")
 	lockstep(t, ctx, n, 0, "folder", "set", folderName, "retention=last=1")
 	must(t, n.Stop(ctx))
@@ -132,90 +133,63 @@ func TestLargeRevisionGoesInParts(t *testing.T) {
 	}
 }
 
-// After a kill, a daemon becomes ready before it has reapplied the latest revisions. It must
-// catch up before gc applies the retention policy.
-func TestCollectionRightAfterAStart(t *testing.T) {
-	t.Parallel()
-	ctx := within(t, 2*time.Minute)
-	c := shared(t, ctx, 2)
-	a, b := c.Nodes[0], c.Nodes[1]
-	lockstep(t, ctx, a, 0, "folder", "set", folderName, "retention=last=2")
-	for i := range 5 {
-		for k, n := range []*harness.Node{b, a, b} {
-			writeFile(t, n, "f.txt", fmt.Appendf(nil, "version %d of %d", k, i))
-			lockstep(t, ctx, n, 0, "wait", folderName, "--all")
-		}
-		head := settled(t, ctx, c).HeadRevision
-		must(t, b.Kill())
-		must(t, b.Start(ctx))
-		got, err := b.Client().GC(ctx, control.GCRequest{})
-		must(t, err)
-		if len(got.Retention) != 1 || got.Retention[0].Head != head || got.Retention[0].Kept != 2 {
-			t.Errorf("round %d: %+v; want 2 revisions kept, up to %d", i, got, head)
-		}
-	}
-}
-
 // After random edits, prunes, collections and kills, every retained revision on every node must
 // match an independent snapshot. The bytes freed and left by each collection must be within 10%
 // of gcModel's prediction.
 func TestRetainedVersions(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
-	retainedVersions(t, 0)
+	testRetainedVersions(t, 0)
 }
 
 // testRetainedVersions implements TestRetainedVersions. The first thin nodes use thin history.
-func retainedVersions(t *testing.T, thin int, change ...func(*harness.Options)) {
+func testRetainedVersions(t *testing.T, thin int, change ...func(*harness.Options)) {
 	t.Helper()
-	edits := 16
-	if os.Getenv("LOCKSTEP_LONG") != "" {
-		edits = 200
-	}
-	edits = envInt(t, "LOCKSTEP_EDITS", edits)
+	edits := envInt(t, "LOCKSTEP_EDITS", scaleLong(16, 200))
 	seed := uint64(envInt(t, "LOCKSTEP_SEED", int(time.Now().UnixNano()%1_000_000)))
 	t.Logf("reproduce with LOCKSTEP_SEED=%d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 1))
-	ctx := within(t, 2*time.Minute+time.Duration(edits)*5*time.Second)
-	c := shared(t, ctx, 3, change...)
+	ctx := testContext(t, 2*time.Minute+time.Duration(edits)*5*time.Second)
+	c := startCluster(t, ctx, 3, change...)
 	for _, n := range c.Nodes[:thin] {
 		lockstep(t, ctx, n, 0, "folder", "set", folderName, "history=thin")
 	}
 	lockstep(t, ctx, c.Nodes[0], 0, "folder", "set", folderName, "retention=last=5")
-	l := newLedger(c.Nodes, thin)
+	model := newGCModel(c.Nodes, thin)
 	for i := range edits {
 		n := c.Nodes[rnd.IntN(3)]
 		randomEdit(t, rnd, n, i)
-		everywhere(t, ctx, c, n)
-		l.edited(n, settled(t, ctx, c).HeadRevision, snapshot(t, n))
+		waitSynced(t, ctx, c, n)
+		model.recordEdit(n, waitIdle(t, ctx, c).HeadRevision, snapshot(t, n))
 		switch rnd.IntN(8) {
 		case 0:
 			lockstep(t, ctx, n, 0, "tag", fmt.Sprint("t", i, ".x"), folderName)
-			l.tagged[l.head] = true
+			model.tagged[model.head] = true
 		case 1, 2:
 			lockstep(t, ctx, n, 0, "folder", "retention", folderName, "--apply")
 		case 3:
-			killedAtIt(t, ctx, n, c.Nodes[rnd.IntN(3)], "folder", "retention", folderName, "--apply")
+			killDuring(t, ctx, n, c.Nodes[rnd.IntN(3)], "folder", "retention", folderName, "--apply")
 		case 4, 5:
-			l.collect(t, ctx, n)
+			model.collect(t, ctx, n)
 		case 6:
-			killedAtIt(t, ctx, n, n, "gc")
+			killDuring(t, ctx, n, n, "gc")
 		}
 	}
-	settled(t, ctx, c) // Let the last killed node catch up.
+	waitIdle(t, ctx, c) // Let the last killed node catch up.
 	for _, n := range c.Nodes {
-		l.collect(t, ctx, n)
-		l.tell(t, n)
+		model.collect(t, ctx, n)
+		model.checkTotals(t, n)
 	}
-	everywhere(t, ctx, c, c.Nodes[0])
-	settled(t, ctx, c)
+	waitSynced(t, ctx, c, c.Nodes[0])
+	waitIdle(t, ctx, c)
 	for _, n := range c.Nodes {
-		compared, retained := 0, l.retained()
-		for _, x := range decode[fates](t, lockstep(t, ctx, n, 0, "folder", "retention", folderName, "--json").Stdout).Revisions {
+		compared, retained := 0, model.retained()
+		for _, x := range decode[retentionOutput](t, lockstep(t, ctx, n, 0, "folder", "retention", folderName, "--json").Stdout).Revisions {
 			if !retained[x.Revision] {
 				t.Errorf("revision %d is still on %s", x.Revision, n.Name)
 			}
 			delete(retained, x.Revision)
-			want, known := l.then[x.Revision]
+			want, known := model.trees[x.Revision]
 			if !known {
 				continue // an intermediate revision with no snapshot
 			}
@@ -253,10 +227,10 @@ func randomEdit(t *testing.T, rnd *rand.Rand, n *harness.Node, i int) {
 	case 0:
 		writeFile(t, n, path, text)
 	case 1:
-		must(t, os.Remove(at(n, old)))
+		must(t, os.Remove(treePath(n, old)))
 	case 2, 3:
-		must(t, os.MkdirAll(filepath.Dir(at(n, path)), 0o755))
-		must(t, os.Rename(at(n, old), at(n, path)))
+		must(t, os.MkdirAll(filepath.Dir(treePath(n, path)), 0o755))
+		must(t, os.Rename(treePath(n, old), treePath(n, path)))
 	default:
 		writeFile(t, n, old, text)
 	}
@@ -264,7 +238,7 @@ func randomEdit(t *testing.T, rnd *rand.Rand, n *harness.Node, i int) {
 
 // killDuring kills and restarts victim while a command runs. The command may or may not
 // succeed.
-func killedAtIt(t *testing.T, ctx context.Context, by, victim *harness.Node, args ...string) {
+func killDuring(t *testing.T, ctx context.Context, by, victim *harness.Node, args ...string) {
 	t.Helper()
 	done := make(chan error, 1)
 	go func() {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
@@ -16,13 +17,14 @@ import (
 // Rolling back many files creates one revision, restores the exact tree on every node, and can
 // itself be rolled back.
 func TestRollbackOfManyFiles(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	files := 1000
 	if os.Getenv("LOCKSTEP_LONG") != "" {
 		files = 10_000
 	}
-	ctx := within(t, 5*time.Minute)
-	c := shared(t, ctx, 3)
+	ctx := testContext(t, 5*time.Minute)
+	c := startCluster(t, ctx, 3)
 	a, b := c.Nodes[0], c.Nodes[1]
 	name := func(i int) string { return fmt.Sprintf("%03d/%05d", i/100, i) }
 	for i := range files {
@@ -30,14 +32,14 @@ func TestRollbackOfManyFiles(t *testing.T) {
 	}
 	first := snapshot(t, a)
 	must(t, harness.WaitTree(ctx, first, c.Nodes...))
-	firstRev := settled(t, ctx, c).HeadRevision
+	firstRev := waitIdle(t, ctx, c).HeadRevision
 
 	for i := range files {
 		switch i % 10 {
 		case 0:
-			must(t, os.Remove(at(b, name(i))))
+			must(t, os.Remove(treePath(b, name(i))))
 		case 1:
-			must(t, os.Chmod(at(b, name(i)), 0o600))
+			must(t, os.Chmod(treePath(b, name(i)), 0o600))
 		default:
 			writeFile(t, b, name(i), fmt.Appendf(nil, "second version of %d\n", i))
 		}
@@ -45,10 +47,10 @@ func TestRollbackOfManyFiles(t *testing.T) {
 			writeFile(t, b, fmt.Sprintf("new/%d", i), []byte("added later"))
 		}
 	}
-	must(t, os.Rename(at(b, "001"), at(b, "moved")))
+	must(t, os.Rename(treePath(b, "001"), treePath(b, "moved")))
 	second := snapshot(t, b)
 	must(t, harness.WaitTree(ctx, second, c.Nodes...))
-	secondRev := settled(t, ctx, c).HeadRevision
+	secondRev := waitIdle(t, ctx, c).HeadRevision
 
 	dry := decode[struct {
 		Changes  uint64                   `json:"changes"`
@@ -62,21 +64,21 @@ func TestRollbackOfManyFiles(t *testing.T) {
 		t.Fatalf("the dry run changed the disk: %s", harness.Summary(d))
 	}
 
-	back := func(n *harness.Node, rev uint64, want harness.Tree, head uint64) {
+	rollBack := func(n *harness.Node, rev uint64, want harness.Tree, head uint64) {
 		t.Helper()
-		begin := time.Now()
+		start := time.Now()
 		r := decode[control.RollbackResult](t, lockstep(t, ctx, n, 0, "rollback", fmt.Sprintf("%s@%d", folderName, rev), "--json").Stdout)
 		if r.Revision != head || r.Target != rev {
 			t.Errorf("rollback made revision %d of target %d, want %d of %d", r.Revision, r.Target, head, rev)
 		}
 		must(t, harness.WaitTree(ctx, want, c.Nodes...))
-		t.Logf("%d changes on three disks after %s", r.Changes, time.Since(begin).Round(time.Millisecond))
-		if got := settled(t, ctx, c).HeadRevision; got != head {
+		t.Logf("%d changes on three disks after %s", r.Changes, time.Since(start).Round(time.Millisecond))
+		if got := waitIdle(t, ctx, c).HeadRevision; got != head {
 			t.Errorf("head = %d after the rollback, want %d (one new revision)", got, head)
 		}
 	}
-	back(c.Nodes[2], firstRev, first, secondRev+1)
-	back(a, secondRev, second, secondRev+2)
+	rollBack(c.Nodes[2], firstRev, first, secondRev+1)
+	rollBack(a, secondRev, second, secondRev+2)
 
 	log := decode[[]control.LogCommit](t, lockstep(t, ctx, a, 0, "log", folderName, "-n", "2", "--json").Stdout)
 	if len(log) != 2 || log[0].Origin != "rollback" || log[1].Origin != "rollback" || log[1].Target != firstRev {
@@ -86,10 +88,11 @@ func TestRollbackOfManyFiles(t *testing.T) {
 
 // A rollback reads old versions from the local store, even on nodes that only pulled them. It
 // does not touch unchanged files.
-func TestRollbackFromOwnDisk(t *testing.T) {
+func TestRollbackUsesLocalChunks(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
-	ctx := within(t, 3*time.Minute)
-	c := shared(t, ctx, 3)
+	ctx := testContext(t, 3*time.Minute)
+	c := startCluster(t, ctx, 3)
 	a, b := c.Nodes[0], c.Nodes[1]
 	const size = 1 << 20
 	random := rand.NewChaCha8([32]byte{21})
@@ -100,15 +103,15 @@ func TestRollbackFromOwnDisk(t *testing.T) {
 			random.Read(data)
 			writeFile(t, n, name, data)
 		}
-		everywhere(t, ctx, c, n)
+		waitSynced(t, ctx, c, n)
 	}
 	photos := []string{"photo0", "photo1", "photo2", "photo3"}
 	write(a, append(photos, "same")...)
-	first, rev := snapshot(t, a), settled(t, ctx, c).HeadRevision
+	first, rev := snapshot(t, a), waitIdle(t, ctx, c).HeadRevision
 	write(b, photos...)
-	settled(t, ctx, c)
+	waitIdle(t, ctx, c)
 
-	look := func(n *harness.Node) (received int64, same vfs.Stat) {
+	stats := func(n *harness.Node) (received int64, same vfs.Stat) {
 		t.Helper()
 		f, err := n.Folder(ctx, folderName)
 		must(t, err)
@@ -120,49 +123,49 @@ func TestRollbackFromOwnDisk(t *testing.T) {
 	}
 	received, same := make([]int64, len(c.Nodes)), make([]vfs.Stat, len(c.Nodes))
 	for i, n := range c.Nodes {
-		received[i], same[i] = look(n)
+		received[i], same[i] = stats(n)
 	}
 	lockstep(t, ctx, b, 0, "rollback", fmt.Sprintf("%s@%d", folderName, rev))
 	must(t, harness.WaitTree(ctx, first, c.Nodes...))
-	settled(t, ctx, c)
+	waitIdle(t, ctx, c)
 	for i, n := range c.Nodes {
-		got, is := look(n)
+		got, stat := stats(n)
 		got -= received[i]
 		t.Logf("%s received %d bytes for a rollback of %d", n.Name, got, len(photos)*size)
 		if n != b && got > size/16 { // Node b overwrote its copies in place, so it may need to fetch them.
 			t.Errorf("%s fetched %d bytes that it already had", n.Name, got)
 		}
-		if !is.Same(same[i]) {
-			t.Errorf("%s touched a file that does not differ: %+v, was %+v", n.Name, is, same[i])
+		if !stat.Same(same[i]) {
+			t.Errorf("%s touched a file that does not differ: %+v, was %+v", n.Name, stat, same[i])
 		}
 	}
 }
 
-func TestRollbackOfAFileAndOfADirectory(t *testing.T) {
+func TestRollbackFileAndDirectory(t *testing.T) {
 	t.Parallel()
-	ctx := within(t, 90*time.Second)
-	c := shared(t, ctx, 2)
+	ctx := testContext(t, 90*time.Second)
+	c := startCluster(t, ctx, 2)
 	a := c.Nodes[0]
 	writeFile(t, a, "d/x", []byte("x1"))
 	writeFile(t, a, "d/sub/y", []byte("y1"))
 	writeFile(t, a, "z", []byte("z1"))
-	everywhere(t, ctx, c, a)
-	first := settled(t, ctx, c).HeadRevision
+	waitSynced(t, ctx, c, a)
+	first := waitIdle(t, ctx, c).HeadRevision
 	writeFile(t, a, "d/x", []byte("x2"))
-	must(t, os.RemoveAll(at(a, "d/sub")))
+	must(t, os.RemoveAll(treePath(a, "d/sub")))
 	writeFile(t, a, "z", []byte("z2"))
-	everywhere(t, ctx, c, a)
-	settled(t, ctx, c)
+	waitSynced(t, ctx, c, a)
+	waitIdle(t, ctx, c)
 
 	content := func(n *harness.Node, path string) string {
-		b, err := os.ReadFile(at(n, path))
+		b, err := os.ReadFile(treePath(n, path))
 		if err != nil {
 			return err.Error()
 		}
 		return string(b)
 	}
 	// The target can be a local path or FOLDER:PATH.
-	lockstep(t, ctx, a, 0, "rollback", fmt.Sprintf("%s@%d", at(a, "d"), first))
+	lockstep(t, ctx, a, 0, "rollback", fmt.Sprintf("%s@%d", treePath(a, "d"), first))
 	must(t, c.WaitEqual(ctx))
 	must(t, harness.Until(ctx, "the directory to be rolled back on b", func() error {
 		n := c.Nodes[1]

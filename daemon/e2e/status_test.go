@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -10,22 +11,23 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// The status, why and events commands reflect the loss and return of the quorum.
-func TestStatusAnswers(t *testing.T) {
+// The status, wait, why and events commands reflect the loss and return of the quorum.
+func TestQuorumLossAndReturn(t *testing.T) {
 	t.Parallel()
-	ctx := within(t, 2*time.Minute)
-	c := shared(t, ctx, 3)
+	ctx := testContext(t, 2*time.Minute)
+	c := startCluster(t, ctx, 3)
 	a, b := c.Nodes[0], c.Nodes[1]
 	writeFile(t, a, "x", []byte("1"))
 	lockstep(t, ctx, a, 0, "wait", folderName, "--all")
-	says(t, ctx, a, "in sync at revision 1 on 3 of 3 nodes")
+	waitSummary(t, ctx, a, "in sync at revision 1 on 3 of 3 nodes")
 	lockstep(t, ctx, a, 0, "status", "--check")
 	var last control.Event
 	must(t, harness.Until(ctx, "the commit event", func() error {
-		seen := seenEvents(t, ctx, a, "0")
+		seen := eventsSince(t, ctx, a, "0")
 		last = seen[len(seen)-1]
 		if !slices.ContainsFunc(seen, func(e control.Event) bool { return e.Kind == "commit" && e.Folder == folderName && e.Revision == 1 }) {
 			return fmt.Errorf("only %+v", seen)
@@ -37,7 +39,7 @@ func TestStatusAnswers(t *testing.T) {
 	must(t, c.Nodes[2].Kill())
 	// Losing the quorum generates an event even if nothing is written.
 	must(t, harness.Until(ctx, "the quorum event", func() error {
-		for _, e := range seenEvents(t, ctx, a, fmt.Sprintf("%s:%d", last.Epoch, last.Seq)) {
+		for _, e := range eventsSince(t, ctx, a, fmt.Sprintf("%s:%d", last.Epoch, last.Seq)) {
 			if e.Seq <= last.Seq {
 				t.Errorf("resumed after %d with %+v", last.Seq, e)
 			}
@@ -49,8 +51,16 @@ func TestStatusAnswers(t *testing.T) {
 	}))
 	t0 := time.Now()
 	writeFile(t, a, "x", []byte("2"))
-	queuedAfter(t, a, "x", t0)
-	says(t, ctx, a, "1 change here waits for b (last seen ")
+	waitQueued(t, a, "x", t0)
+	lockstep(t, ctx, a, 4, "wait", folderName, "--timeout", "2s")
+	must(t, harness.Until(ctx, "the folder to go offline", func() error {
+		f, err := a.Folder(ctx, folderName)
+		if err == nil && f.State != control.StateOffline {
+			err = fmt.Errorf("state %s", f.State)
+		}
+		return err
+	}))
+	waitSummary(t, ctx, a, "1 change here waits for b (last seen ")
 	r := lockstep(t, ctx, a, 5, "status", "--check")
 	if !strings.Contains(r.Stderr, "no quorum") || strings.Contains(r.Stdout, "since its start") {
 		t.Errorf("check: %s%s", r.Stdout, r.Stderr)
@@ -60,8 +70,10 @@ func TestStatusAnswers(t *testing.T) {
 		t.Errorf("why: %+v", w)
 	}
 
+	// The queued edit is committed when the quorum returns.
 	must(t, b.Start(ctx))
-	says(t, ctx, a, "in sync at revision 2 on 2 of 3 nodes (c was last seen ")
+	lockstep(t, ctx, a, 0, "wait", folderName, "--timeout", "30s")
+	waitSummary(t, ctx, a, "in sync at revision 2 on 2 of 3 nodes (c was last seen ")
 	lockstep(t, ctx, a, 0, "status", "--check")
 	must(t, harness.Until(ctx, "the revision on b's disk", func() error {
 		if out := lockstep(t, ctx, b, 0, "why", folderName+":x").Stdout; out != folderName+":x  revision 2 by a is on this disk\n" {
@@ -70,22 +82,25 @@ func TestStatusAnswers(t *testing.T) {
 		return nil
 	}))
 	// Resuming with a cursor from another daemon reports a gap.
-	got := seenEvents(t, ctx, b, fmt.Sprintf("%s:%d", last.Epoch, last.Seq))
+	got := eventsSince(t, ctx, b, fmt.Sprintf("%s:%d", last.Epoch, last.Seq))
 	if len(got) == 0 || got[0].Kind != "gap" || got[0].Epoch == last.Epoch {
 		t.Errorf("events after a foreign cursor = %+v, want a gap first", got)
 	}
-	whyReceiving(t, ctx, a, b)
+	checkWhyDuringPull(t, ctx, a, b)
+
+	must(t, c.Nodes[2].Start(ctx))
+	waitSynced(t, ctx, c, a)
 }
 
 // checkWhyDuringPull checks that `why` reports the progress and source of a large transfer.
-func whyReceiving(t *testing.T, ctx context.Context, from, to *harness.Node) {
+func checkWhyDuringPull(t *testing.T, ctx context.Context, from, to *harness.Node) {
 	t.Helper()
 	if err := to.Limit(512 << 10); err != nil {
 		t.Logf("skipping the transfer progress check: %v", err)
 		return
 	}
 	const size = 24 << 20
-	must(t, writeRandom(at(from, "big"), nil, size))
+	must(t, writeRandom(treePath(from, "big"), nil, size))
 	must(t, harness.Until(ctx, "the transfer to be in progress", func() error {
 		w := decode[control.WhyResult](t, lockstep(t, ctx, to, 0, "why", folderName+":big", "--json").Stdout)
 		if w.Step != "receiving" || w.SizeBytes != size || w.DoneBytes == 0 || w.DoneBytes >= size || !slices.Equal(w.Sources, []string{from.Name}) || w.Since == nil {
@@ -109,7 +124,7 @@ func whyReceiving(t *testing.T, ctx context.Context, from, to *harness.Node) {
 }
 
 // waitSummary waits until the folder's status summary starts with want.
-func says(t *testing.T, ctx context.Context, n *harness.Node, want string) {
+func waitSummary(t *testing.T, ctx context.Context, n *harness.Node, want string) {
 	t.Helper()
 	must(t, harness.Until(ctx, fmt.Sprintf("%q", want), func() error {
 		f, err := n.Folder(ctx, folderName)
@@ -121,7 +136,7 @@ func says(t *testing.T, ctx context.Context, n *harness.Node, want string) {
 }
 
 // eventsSince returns n's buffered events after the given cursor.
-func seenEvents(t *testing.T, ctx context.Context, n *harness.Node, since string) (out []control.Event) {
+func eventsSince(t *testing.T, ctx context.Context, n *harness.Node, since string) (out []control.Event) {
 	t.Helper()
 	for line := range strings.Lines(lockstep(t, ctx, n, 0, "events", "--since", since, "--no-follow").Stdout) {
 		var e control.Event
@@ -129,4 +144,27 @@ func seenEvents(t *testing.T, ctx context.Context, n *harness.Node, since string
 		out = append(out, e)
 	}
 	return out
+}
+
+// `wait --all` includes a peer that has just added the folder, even before a heartbeat
+// announces it.
+func TestWaitAllIncludesNewPeer(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 2*time.Minute)
+	c := newCluster(t)
+	for _, name := range []string{"a", "b"} {
+		_, err := c.Add(ctx, name)
+		must(t, err)
+	}
+	restartAll(t, ctx, c, noHeartbeats)
+	must(t, c.Share(ctx, folderName))
+	a, b := c.Nodes[0], c.Nodes[1]
+	big := make([]byte, 8<<20)
+	_, _ = rand.Read(big)
+	writeFile(t, a, "x", big)
+	lockstep(t, ctx, a, 0, "wait", folderName, "--all")
+	if got := snapshot(t, b); len(got) != 1 {
+		t.Errorf("b has %v", got)
+	}
 }

@@ -13,13 +13,15 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
 // TestUnderSystemd runs the system and user units from `lockstep service print` under a real
 // systemd, booted in a container. It covers readiness, syncing, restarts, the watchdog and
 // shutdown, as an unprivileged user and with unusual characters in paths.
 func TestUnderSystemd(t *testing.T) {
-	long(t)
+	testutil.SkipUnlessLong(t)
 	if os.Geteuid() != 0 {
 		t.Skip("booting systemd in a container needs root")
 	}
@@ -28,16 +30,16 @@ func TestUnderSystemd(t *testing.T) {
 			t.Skipf("%s is not installed", program)
 		}
 	}
-	group := ownCgroup(t)
+	group := newCgroup(t)
 	dir := t.TempDir()
 	in := filepath.Join(dir, "in")
 	must(t, os.Mkdir(in, 0o755))
 	script, err := filepath.Abs("testdata/systemd/container.sh")
 	must(t, err)
-	run(t, "cp", "testdata/systemd/check.sh", in)
-	run(t, "cp", binary, filepath.Join(in, "lockstep"))
+	mustRun(t, "cp", "testdata/systemd/check.sh", in)
+	mustRun(t, "cp", binary, filepath.Join(in, "lockstep"))
 
-	ctx := within(t, 5*time.Minute)
+	ctx := testContext(t, 5*time.Minute)
 	cmd := exec.CommandContext(ctx, "bash", script, dir, group)
 	cmd.WaitDelay = 10 * time.Second
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -48,15 +50,15 @@ func TestUnderSystemd(t *testing.T) {
 		t.Skipf("cannot boot systemd in a container:\n%s", log.String())
 	}
 	code, readErr := os.ReadFile(filepath.Join(in, "code"))
-	said, _ := os.ReadFile(filepath.Join(in, "out"))
-	if readErr != nil || strings.TrimSpace(string(code)) != "0" || !strings.Contains(string(said), "all checks passed") {
-		t.Fatalf("check.sh exited with %q (read: %v, run: %v, context: %v):\n%s\nsystemd:\n%s", code, readErr, err, context.Cause(ctx), said, log.String())
+	output, _ := os.ReadFile(filepath.Join(in, "out"))
+	if readErr != nil || strings.TrimSpace(string(code)) != "0" || !strings.Contains(string(output), "all checks passed") {
+		t.Fatalf("check.sh exited with %q (read: %v, run: %v, context: %v):\n%s\nsystemd:\n%s", code, readErr, err, context.Cause(ctx), output, log.String())
 	}
-	t.Logf("%s", said)
+	t.Logf("%s", output)
 }
 
 // newCgroup creates a cgroup v2 group that is removed when the test finishes.
-func ownCgroup(t *testing.T) string {
+func newCgroup(t *testing.T) string {
 	t.Helper()
 	for _, root := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/unified"} {
 		if _, err := os.Stat(filepath.Join(root, "cgroup.procs")); err != nil {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
@@ -26,10 +27,8 @@ import (
 // skips the test if that is not possible.
 func onXFS(t *testing.T, size string, names ...string) func(*harness.Options) {
 	t.Helper()
-	if os.Getuid() != 0 {
-		t.Skip("SKIPPED: mounting needs root")
-	}
-	needs(t, "mkfs.xfs")
+	requireRoot(t)
+	requirePrograms(t, "mkfs.xfs")
 	base, err := os.MkdirTemp("", "lockstep-thin-")
 	must(t, err)
 	t.Cleanup(func() { // runs after the cluster has been closed
@@ -46,16 +45,16 @@ func onXFS(t *testing.T, size string, names ...string) func(*harness.Options) {
 	for _, name := range names {
 		image, dir := filepath.Join(base, name+".img"), filepath.Join(base, "nodes", name)
 		must(t, os.MkdirAll(dir, 0o755))
-		run(t, "truncate", "-s", size, image)
-		run(t, "mkfs.xfs", "-q", "-m", "reflink=1", image)
-		run(t, "mount", "-o", "loop,discard", image, dir)
+		mustRun(t, "truncate", "-s", size, image)
+		mustRun(t, "mkfs.xfs", "-q", "-m", "reflink=1", image)
+		mustRun(t, "mount", "-o", "loop,discard", image, dir)
 	}
 	return func(o *harness.Options) { o.Dir = filepath.Join(base, "nodes") }
 }
 
 // diskUsage returns the bytes used on n's filesystem. It excludes the stores' write-ahead logs,
 // which are preallocated and vary in number.
-func usedOn(t *testing.T, n *harness.Node) int64 {
+func diskUsage(t *testing.T, n *harness.Node) int64 {
 	t.Helper()
 	dir, err := os.Open(n.Home)
 	must(t, err)
@@ -78,7 +77,7 @@ func usedOn(t *testing.T, n *harness.Node) int64 {
 // writeAt overwrites part of a file in place.
 func writeAt(t *testing.T, n *harness.Node, path string, off int64, b []byte) {
 	t.Helper()
-	f, err := os.OpenFile(at(n, path), os.O_WRONLY, 0)
+	f, err := os.OpenFile(treePath(n, path), os.O_WRONLY, 0)
 	must(t, err)
 	_, err = f.WriteAt(b, off)
 	must(t, errors.Join(err, f.Close()))
@@ -87,11 +86,12 @@ func writeAt(t *testing.T, n *harness.Node, path string, off int64, b []byte) {
 // With history=thin and reflinks, current versions use disk space only once. Every version
 // stays readable on both nodes after edits on either, and each node can read its own versions
 // while the other is offline.
-func TestThin(t *testing.T) {
+func TestThinWithReflinks(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	disks := onXFS(t, "400M", "a", "b")
-	ctx := within(t, 3*time.Minute)
-	c := shared(t, ctx, 2, disks)
+	ctx := testContext(t, 3*time.Minute)
+	c := startCluster(t, ctx, 2, disks)
 	a, b := c.Nodes[0], c.Nodes[1]
 	random := rand.NewChaCha8([32]byte{3})
 	noise := func(size int) []byte {
@@ -100,19 +100,19 @@ func TestThin(t *testing.T) {
 		return x
 	}
 	const large = 12 << 20
-	before := usedOn(t, a)
+	before := diskUsage(t, a)
 	files := map[string][][]byte{"photo": {noise(3 << 20)}, "image": {noise(large)}, "note": {[]byte("small")}}
 	for name, v := range files {
 		writeFile(t, a, name, v[0])
 	}
 	lockstep(t, ctx, a, 0, "wait", folderName, "--all")
-	full := usedOn(t, a) - before
+	full := diskUsage(t, a) - before
 
 	for _, n := range c.Nodes {
 		lockstep(t, ctx, n, 0, "folder", "set", folderName, "history=thin")
 		lockstep(t, ctx, n, 0, "gc")
 	}
-	thin := usedOn(t, a) - before
+	thin := diskUsage(t, a) - before
 	t.Logf("%d bytes of files take %d, thin %d", 15<<20, full, thin)
 	if full-thin < large {
 		t.Errorf("thin saves %d bytes of %d", full-thin, 15<<20)
@@ -127,8 +127,8 @@ func TestThin(t *testing.T) {
 		if inPlace {
 			writeAt(t, n, name, int64(off), next[off:off+1000])
 		} else {
-			must(t, os.WriteFile(at(n, name)+".new", next, 0o644))
-			must(t, os.Rename(at(n, name)+".new", at(n, name)))
+			must(t, os.WriteFile(treePath(n, name)+".new", next, 0o644))
+			must(t, os.Rename(treePath(n, name)+".new", treePath(n, name)))
 		}
 		files[name] = append(v, next)
 		lockstep(t, ctx, n, 0, "wait", folderName, "--all")
@@ -156,14 +156,14 @@ func TestThin(t *testing.T) {
 	check(a)
 	check(b)
 	for _, n := range c.Nodes {
-		noneKept(t, ctx, n) // Displaced files use space for a few more seconds.
+		waitDisplacedPacked(t, ctx, n) // Displaced files use space for a few more seconds.
 		lockstep(t, ctx, n, 0, "gc")
 		r := lockstep(t, ctx, n, 0, "verify", "--json")
 		if v := decode[control.VerifyResult](t, lastLine(r.Stdout)); v.Problems != 0 {
 			t.Errorf("verify on %s: %+v", n.Name, v)
 		}
 	}
-	if more := usedOn(t, a) - before - thin; more > 6<<20 {
+	if more := diskUsage(t, a) - before - thin; more > 6<<20 {
 		t.Errorf("8 edits of 1000 bytes take %d more", more)
 	}
 	check(a)
@@ -189,23 +189,25 @@ func TestThin(t *testing.T) {
 }
 
 // Small files also use disk space only once, and their overwritten versions stay in history.
-func TestThinSmallFiles(t *testing.T) {
+func TestThinClonesSmallFiles(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	disk := onXFS(t, "400M", "a")
-	ctx := within(t, 3*time.Minute)
-	n := shared(t, ctx, 1, disk).Nodes[0]
-	smallFilesOnce(t, ctx, n, 12_000)
+	ctx := testContext(t, 3*time.Minute)
+	n := startCluster(t, ctx, 1, disk).Nodes[0]
+	testThinSmallFiles(t, ctx, n, 12_000)
 	if clones, err := os.ReadDir(filepath.Join(n.Home, "clones")); err != nil || len(clones) != smallFiles {
 		t.Errorf("%d clones for %d files: %v", len(clones), smallFiles, err)
 	}
 }
 
 // A corrupt clone is detected and repaired, and a backup of a thin node contains all versions.
-func TestThinDamagedClone(t *testing.T) {
+func TestThinCorruptClone(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	disks := onXFS(t, "400M", "a", "b")
-	ctx := within(t, 4*time.Minute)
-	c := shared(t, ctx, 2, disks)
+	ctx := testContext(t, 4*time.Minute)
+	c := startCluster(t, ctx, 2, disks)
 	a := c.Nodes[0]
 	lockstep(t, ctx, a, 0, "folder", "set", folderName, "history=thin")
 	random := rand.NewChaCha8([32]byte{17})
@@ -253,11 +255,12 @@ func TestThinDamagedClone(t *testing.T) {
 
 // Killing the daemon while it creates or removes clones loses no version, and the next gc
 // finishes the work.
-func TestThinKilled(t *testing.T) {
+func TestThinKillDuringGC(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	disk := onXFS(t, "400M", "a")
-	ctx := within(t, 4*time.Minute)
-	c := shared(t, ctx, 1, disk)
+	ctx := testContext(t, 4*time.Minute)
+	c := startCluster(t, ctx, 1, disk)
 	n := c.Nodes[0]
 	lockstep(t, ctx, n, 0, "folder", "set", folderName, "history=thin")
 	const size = 2 << 20
@@ -311,30 +314,31 @@ func TestThinKilled(t *testing.T) {
 }
 
 // TestRetainedVersionsThinWithReflinks runs TestRetainedVersions on XFS with two thin nodes.
-func TestRetainedVersionsThin(t *testing.T) {
+func TestRetainedVersionsThinWithReflinks(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	disks := onXFS(t, "400M", "a", "b", "c")
-	retainedVersions(t, 2, disks)
+	testRetainedVersions(t, 2, disks)
 }
 
 // A thin folder with 10 GiB of sparse files uses at most 1.1 times its data size on each node,
 // and all versions stay readable. LOCKSTEP_MIB sets the amount of data.
 func TestThinLarge(t *testing.T) {
-	long(t)
+	testutil.SkipUnlessLong(t)
 	const size = 10 << 30
 	data := int64(envInt(t, "LOCKSTEP_MIB", 2048)) << 20
 	disks := onXFS(t, fmt.Sprint(3*data+(2<<30)), "a", "b")
-	ctx := within(t, time.Hour)
-	c := shared(t, ctx, 2, disks)
+	ctx := testContext(t, time.Hour)
+	c := startCluster(t, ctx, 2, disks)
 	a, b := c.Nodes[0], c.Nodes[1]
 	for _, n := range c.Nodes {
 		lockstep(t, ctx, n, 0, "folder", "set", folderName, "history=thin")
 	}
-	before := []int64{usedOn(t, a), usedOn(t, b)}
+	before := []int64{diskUsage(t, a), diskUsage(t, b)}
 	const files = 10
 	random := rand.NewChaCha8([32]byte{5})
 	for i := range files { // Each file has a hole between two data regions.
-		f, err := os.Create(at(a, fmt.Sprint("disk", i)))
+		f, err := os.Create(treePath(a, fmt.Sprint("disk", i)))
 		must(t, err)
 		must(t, f.Truncate(size/files)) // Otherwise XFS preallocates blocks as the file grows, and keeps them in the hole.
 		_, err = io.CopyN(f, random, data/files/2)
@@ -344,7 +348,7 @@ func TestThinLarge(t *testing.T) {
 		_, err = io.CopyN(f, random, data/files/2)
 		must(t, errors.Join(err, f.Close()))
 	}
-	settle := func() {
+	checkUsage := func() {
 		t.Helper()
 		lockstep(t, ctx, a, 0, "wait", folderName, "--all", "--timeout", "30m")
 		for i, n := range c.Nodes {
@@ -356,17 +360,17 @@ func TestThinLarge(t *testing.T) {
 				return err
 			}))
 			lockstep(t, ctx, n, 0, "gc")
-			used := usedOn(t, n) - before[i]
+			used := diskUsage(t, n) - before[i]
 			t.Logf("%s: %.3f times the data", n.Name, float64(used)/float64(data))
 			if used > data+data/10 {
 				t.Errorf("%s takes %d bytes for %d of data", n.Name, used, data)
 			}
 		}
 	}
-	settle()
+	checkUsage()
 	sums := map[string][]string{}
 	sum := func(n *harness.Node, name string) {
-		f, err := os.Open(at(n, name))
+		f, err := os.Open(treePath(n, name))
 		must(t, err)
 		h := sha256.New()
 		_, err = io.Copy(h, f)
@@ -384,21 +388,21 @@ func TestThinLarge(t *testing.T) {
 			sum(n, name)
 		}
 	}
-	settle()
+	checkUsage()
 	for _, n := range c.Nodes {
 		checkSums(t, ctx, n, sums)
 	}
 }
 
 // A thin folder reclaims duplicate space within minutes, without an explicit gc.
-func TestThinByItself(t *testing.T) {
-	long(t)
+func TestThinReclaimsSpaceAutomatically(t *testing.T) {
+	testutil.SkipUnlessLong(t)
 	disk := onXFS(t, "2G", "a")
-	ctx := within(t, 20*time.Minute)
-	c := shared(t, ctx, 1, disk)
+	ctx := testContext(t, 20*time.Minute)
+	c := startCluster(t, ctx, 1, disk)
 	n := c.Nodes[0]
 	lockstep(t, ctx, n, 0, "folder", "set", folderName, "history=thin")
-	before := usedOn(t, n)
+	before := diskUsage(t, n)
 	const files, size = 40, 8 << 20
 	random := rand.NewChaCha8([32]byte{13})
 	b := make([]byte, size)
@@ -407,15 +411,15 @@ func TestThinByItself(t *testing.T) {
 		writeFile(t, n, fmt.Sprint("photo", i), b)
 	}
 	lockstep(t, ctx, n, 0, "wait", "--timeout", "5m")
-	begun := time.Now()
-	t.Logf("%.3f times the data at first", float64(usedOn(t, n)-before)/(files*size))
+	start := time.Now()
+	t.Logf("%.3f times the data at first", float64(diskUsage(t, n)-before)/(files*size))
 	must(t, harness.Until(ctx, "the folder to be thin", func() error {
-		if used := usedOn(t, n) - before; used > files*size*11/10 {
+		if used := diskUsage(t, n) - before; used > files*size*11/10 {
 			return fmt.Errorf("%d bytes for %d of data", used, files*size)
 		}
 		return nil
 	}))
-	t.Logf("%.3f times the data after %v", float64(usedOn(t, n)-before)/(files*size), time.Since(begun).Round(time.Second))
+	t.Logf("%.3f times the data after %v", float64(diskUsage(t, n)-before)/(files*size), time.Since(start).Round(time.Second))
 }
 
 // checkSums restores every version of the given files and compares their SHA-256 sums.

@@ -58,7 +58,7 @@ func (u *user) shell(ctx context.Context, line string) *exec.Cmd {
 }
 
 // run runs a command line, checks its exit code and returns its output.
-func (u *user) do(t *testing.T, ctx context.Context, want int, line string) (stdout, stderr string) {
+func (u *user) run(t *testing.T, ctx context.Context, want int, line string) (stdout, stderr string) {
 	t.Helper()
 	var out, errs bytes.Buffer
 	cmd := u.shell(ctx, line)
@@ -71,27 +71,27 @@ func (u *user) do(t *testing.T, ctx context.Context, want int, line string) (std
 }
 
 // syncBuffer collects a command's output. It is safe for concurrent use.
-type output struct {
+type syncBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (o *output) Write(b []byte) (int, error) {
+func (o *syncBuffer) Write(b []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.text.Write(b)
 }
 
-func (o *output) String() string {
+func (o *syncBuffer) String() string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.text.String()
 }
 
 // start runs a command line in the background until stop is called or the test finishes.
-func (u *user) stays(t *testing.T, ctx context.Context, line string) (out *output, stop func()) {
+func (u *user) start(t *testing.T, ctx context.Context, line string) (out *syncBuffer, stop func()) {
 	t.Helper()
-	out, errs := new(output), new(output)
+	out, errs := new(syncBuffer), new(syncBuffer)
 	// Detach from ctx so that cleanup can stop the command gracefully.
 	cmd := u.shell(context.WithoutCancel(ctx), line)
 	cmd.Stdout, cmd.Stderr = out, errs
@@ -111,12 +111,12 @@ func (u *user) stays(t *testing.T, ctx context.Context, line string) (out *outpu
 }
 
 // waitLine waits for a complete line with the given prefix and returns it.
-func prints(t *testing.T, ctx context.Context, out *output, begin string) string {
+func waitLine(t *testing.T, ctx context.Context, out *syncBuffer, prefix string) string {
 	t.Helper()
 	found := ""
-	eventually(t, ctx, "a line that begins with "+begin, func() bool {
+	eventually(t, ctx, "a line that begins with "+prefix, func() bool {
 		for line := range strings.Lines(out.String()) {
-			if strings.HasPrefix(line, begin) && strings.HasSuffix(line, "\n") {
+			if strings.HasPrefix(line, prefix) && strings.HasSuffix(line, "\n") {
 				found = strings.TrimSpace(line)
 			}
 		}
@@ -141,11 +141,11 @@ func eventually(t *testing.T, ctx context.Context, what string, ok func() bool) 
 // Running `lockstep up` on one machine and the command it prints on another syncs a folder.
 // Both commands can be repeated. Changes to the name and address in config.toml apply at the
 // next start.
-func TestUpAndOneLine(t *testing.T) {
+func TestUpAndJoin(t *testing.T) {
 	t.Parallel()
-	ctx := within(t, 3*time.Minute)
-	here, there := newUser(t, "a"), newUser(t, "b")
-	folder := filepath.Join(here.dir, "My Files")
+	ctx := testContext(t, 3*time.Minute)
+	desk, laptop := newUser(t, "a"), newUser(t, "b")
+	folder := filepath.Join(desk.dir, "My Files")
 	if err := os.Mkdir(folder, 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -156,45 +156,45 @@ func TestUpAndOneLine(t *testing.T) {
 		}
 	}
 	write(filepath.Join(folder, "a.txt"), "hello")
-	out, stop := here.stays(t, ctx, "lockstep up 'My Files' --node-name desk --listen 127.0.0.1:0")
-	line := prints(t, ctx, out, "lockstep up --join ")
+	out, stop := desk.start(t, ctx, "lockstep up 'My Files' --node-name desk --listen 127.0.0.1:0")
+	line := waitLine(t, ctx, out, "lockstep up --join ")
 	if !strings.HasSuffix(line, " --name my-files ~/'My Files'") {
 		t.Errorf("unexpected join command: %s", line)
 	}
-	prints(t, ctx, out, "my-files: all of it is here at revision 1: 1 file, 5 B")
+	waitLine(t, ctx, out, "my-files: all of it is here at revision 1: 1 file, 5 B")
 
-	got, stopThere := there.stays(t, ctx, line+" --node-name laptop --listen 127.0.0.1:0")
-	prints(t, ctx, got, "my-files: all of it is here at revision 1: 1 file, 5 B")
-	if b, err := os.ReadFile(filepath.Join(there.dir, "My Files", "a.txt")); err != nil || string(b) != "hello" {
+	got, stopLaptop := laptop.start(t, ctx, line+" --node-name laptop --listen 127.0.0.1:0")
+	waitLine(t, ctx, got, "my-files: all of it is here at revision 1: 1 file, 5 B")
+	if b, err := os.ReadFile(filepath.Join(laptop.dir, "My Files", "a.txt")); err != nil || string(b) != "hello" {
 		t.Errorf("synced file = %q, %v; want hello", b, err)
 	}
-	there.do(t, ctx, 0, line) // Running the join command twice is harmless.
-	again, _ := here.do(t, ctx, 0, "lockstep up 'My Files'")
+	laptop.run(t, ctx, 0, line) // Running the join command twice is harmless.
+	again, _ := desk.run(t, ctx, 0, "lockstep up 'My Files'")
 	if next := again[strings.Index(again, "lockstep up --join"):]; strings.Contains(next, line) {
 		t.Errorf("the second join command reuses the first token: %s", again)
 	}
-	_, errs := newUser(t, "c").do(t, ctx, 1, line)
+	_, errs := newUser(t, "c").run(t, ctx, 1, line)
 	if !strings.Contains(errs, "used already") || !strings.Contains(errs, "lockstep invite") {
 		t.Errorf("unexpected error for a used token: %s", errs)
 	}
-	doctor(t, ctx, here, "laptop")
-	doctor(t, ctx, there, "desk")
+	checkDoctor(t, ctx, desk, "laptop")
+	checkDoctor(t, ctx, laptop, "desk")
 
 	// Restart the learner at a new address, which it must announce before the leader can reach
 	// it. Then restart the leader with a new name.
-	stopThere()
-	write(filepath.Join(there.dir, ".local/share/lockstep/config.toml"), "listen = \""+freeAddress(t)+"\"\n")
+	stopLaptop()
+	write(filepath.Join(laptop.dir, ".local/share/lockstep/config.toml"), "listen = \""+freeAddress(t)+"\"\n")
 	write(filepath.Join(folder, "b.txt"), "more")
-	there.stays(t, ctx, "lockstep up")
+	laptop.start(t, ctx, "lockstep up")
 	eventually(t, ctx, "a file at the node that has moved", func() bool {
-		b, err := os.ReadFile(filepath.Join(there.dir, "My Files", "b.txt"))
+		b, err := os.ReadFile(filepath.Join(laptop.dir, "My Files", "b.txt"))
 		return err == nil && string(b) == "more"
 	})
 	stop()
-	write(filepath.Join(here.dir, ".local/share/lockstep/config.toml"), "name = \"table\"\n")
-	here.stays(t, ctx, "lockstep up --log-level warn")
+	write(filepath.Join(desk.dir, ".local/share/lockstep/config.toml"), "name = \"table\"\n")
+	desk.start(t, ctx, "lockstep up --log-level warn")
 	eventually(t, ctx, "the new name at the other node", func() bool {
-		text, _ := there.do(t, ctx, 0, "lockstep node ls --json")
+		text, _ := laptop.run(t, ctx, 0, "lockstep node ls --json")
 		return strings.Contains(text, `"table"`)
 	})
 }
@@ -211,9 +211,9 @@ func freeAddress(t *testing.T) string {
 }
 
 // checkDoctor checks that `lockstep doctor` succeeds and finds the other node reachable.
-func doctor(t *testing.T, ctx context.Context, u *user, other string) {
+func checkDoctor(t *testing.T, ctx context.Context, u *user, other string) {
 	t.Helper()
-	text, _ := u.do(t, ctx, 0, "lockstep doctor --json")
+	text, _ := u.run(t, ctx, 0, "lockstep doctor --json")
 	var rep control.DoctorReport
 	if err := json.Unmarshal([]byte(text), &rep); err != nil {
 		t.Fatal(err)

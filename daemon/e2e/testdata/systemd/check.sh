@@ -1,16 +1,16 @@
-# Runs below systemd, in the container: the units that `lockstep service print` writes, as
-# an unprivileged user, from a path with spaces, with a home of odd characters. /in/code
-# gets the exit code, /in/out what is said.
+# Runs under systemd inside the container. Tests the units from `lockstep service print` as an
+# unprivileged user, with spaces and special characters in the paths. The exit code is written
+# to /in/code and the output to /in/out.
 set -euo pipefail
 trap 'code=$?; echo "$code" >/in/code; systemctl --no-block exit "$code"' EXIT
 
-say() { echo "== $*"; }
-# until_ COMMAND...: repeats it until it succeeds, for a minute at most.
+step() { echo "== $*"; }
+# until_ COMMAND...: retries COMMAND for up to a minute.
 until_() {
   local end=$((SECONDS + 60))
   until "$@"; do
     if [ "$SECONDS" -gt "$end" ]; then
-      echo "in vain: $*" >&2
+      echo "timed out: $*" >&2
       ctl status lockstep --no-pager >&2 || true
       exit 1
     fi
@@ -20,8 +20,8 @@ until_() {
 show() { ctl show lockstep -p "$1" --value; }
 is() { [ "$(show "$1")" = "$2" ]; }
 expect() { is "$1" "$2" || { echo "$1 is $(show "$1"), want $2" >&2; exit 1; }; }
-refused() { if "$@" 2>/dev/null; then echo "succeeded: $*" >&2; exit 1; fi; } # set -e passes over !
-anew() { ! is MainPID "$1" && is ActiveState active; } # another process than $1 is ready
+must_fail() { if "$@" 2>/dev/null; then echo "unexpected success: $*" >&2; exit 1; fi; } # set -e ignores commands negated with !
+restarted() { ! is MainPID "$1" && is ActiveState active; } # a process other than $1 is ready
 
 echo 'anna:x:61234:61234::/home/anna:/bin/sh' >>/etc/passwd
 echo 'anna:x:61234:' >>/etc/group
@@ -38,10 +38,10 @@ anna() {
 }
 lockstep() { anna "/opt/my programs/lock step" "$@"; }
 
-# check: what holds of either unit. The node runs from here on.
+# check UNIT_DIR: runs the checks that apply to both the system unit and the user unit.
 check() {
   ctl daemon-reload
-  ctl start lockstep # Type=notify: it answers when the node is ready
+  ctl start lockstep # Type=notify: returns when the node is ready
   expect ActiveState active
   lockstep status >/dev/null
   local pid
@@ -50,68 +50,68 @@ check() {
   grep -q '^NoNewPrivs:[[:space:]]*1' "/proc/$pid/status"
   grep -q '^Seccomp:[[:space:]]*2' "/proc/$pid/status"
 
-  say "syncs below the unit's restrictions"
+  step "syncs under the unit's restrictions"
   [ -e docs/.lockstep ] || lockstep folder add docs
   anna sh -c 'date +%N >docs/file'
   lockstep wait docs
   lockstep status --check >/dev/null
 
-  say "killed: started again"
+  step "restarts after a kill"
   kill -KILL "$pid"
-  until_ anew "$pid"
+  until_ restarted "$pid"
   expect NRestarts 1
   lockstep wait docs
 
-  say "a node that answers lives on, one that hangs is restarted"
+  step "the watchdog restarts only a hung daemon"
   mkdir -p "$1/lockstep.service.d"
   printf '[Service]\nWatchdogSec=2\n' >"$1/lockstep.service.d/watchdog.conf"
   ctl daemon-reload
   ctl restart lockstep
   pid=$(show MainPID)
   local last round
-  for round in 1 2 3 4 5 6 7; do # more than twice the two seconds
+  for round in 1 2 3 4 5 6 7; do # more than two watchdog periods
     last=$(show WatchdogTimestampMonotonic)
     until_ eval '! is WatchdogTimestampMonotonic '"$last"
   done
   expect MainPID "$pid"
   kill -STOP "$pid"
-  until_ anew "$pid"
+  until_ restarted "$pid"
   expect NRestarts 1
   lockstep wait docs
 
-  say "a start that fails is said, and tried again"
+  step "a failed start is reported and retried"
   ctl stop lockstep
   echo 'nonsense = 1' | anna tee "$home/config.toml" >/dev/null
-  refused ctl start lockstep
+  must_fail ctl start lockstep
   anna rm "$home/config.toml"
   until_ is ActiveState active
 
-  say "SIGTERM is a clean end: no restart"
+  step "exits cleanly on SIGTERM and is not restarted"
   kill -TERM "$(show MainPID)"
   until_ is ActiveState inactive
   expect Result success
   ctl start lockstep
 
-  say "stopped in time"
+  step "stops promptly"
   local begin=$SECONDS
   ctl stop lockstep
   [ $((SECONDS - begin)) -lt 30 ]
   expect Result success
   expect ActiveState inactive
-  refused lockstep status
+  must_fail lockstep status
   ctl reset-failed lockstep 2>/dev/null || true
 }
 
 lockstep init --listen 127.0.0.1:0 --name anna
 
-say "the system's unit"
+step "the system's unit"
 ctl() { systemctl "$@"; }
 lockstep service print --system --run-as anna >/etc/systemd/system/lockstep.service 2>/dev/null
 check /etc/systemd/system
 ctl enable lockstep 2>/dev/null
 [ -L /etc/systemd/system/multi-user.target.wants/lockstep.service ]
 
-say "the user's unit"
+step "the user's unit"
 cat >/etc/systemd/system/manager.service <<'UNIT'
 [Unit]
 DefaultDependencies=no
@@ -131,4 +131,4 @@ check .config/systemd/user
 ctl enable lockstep 2>/dev/null
 [ -L .config/systemd/user/default.target.wants/lockstep.service ]
 systemctl stop manager
-say "all well"
+step "all checks passed"

@@ -1,7 +1,8 @@
-# Boots systemd as process 1 of namespaces of its own, over a copy-on-write view of this
-# system: container.sh DIR CGROUP. DIR is empty but for DIR/in, which is /in there; CGROUP
-# is a cgroup of the unified hierarchy that is ours. Run as root; what it cannot have here
-# is exit 77.
+# Usage: container.sh DIR CGROUP
+#
+# Boots systemd as PID 1 in new namespaces, on a copy-on-write overlay of the root filesystem.
+# DIR must contain only DIR/in, which is mounted at /in. CGROUP is a dedicated cgroup v2 group.
+# Requires root. Exits with 77 if this system cannot run the container.
 set -euo pipefail
 dir=$1 group=$2
 if [ -z "${LOCKSTEP_INSIDE:-}" ]; then
