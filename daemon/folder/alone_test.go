@@ -50,8 +50,9 @@ func number(t *testing.T, name string, otherwise uint64) uint64 {
 // LOCKSTEP_CASES is the number of sessions, LOCKSTEP_SEED that of the first. What they do is
 // the same each time; how it falls in with the nodes' own pace is not.
 func TestOneWriterSessions(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
-	sessions(t, testutil.Scale[uint64](1, 12), oneWriter)
+	sessions(t, 12, oneWriter)
 }
 
 // sessions runs a number of them, each of which returns how many commits it made.

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -109,6 +111,7 @@ func atEachStep(t *testing.T, look func() error) (end func() (int, error)) {
 // What names data is never on another disk without it: neither when commits arrive one by one nor
 // when several do together.
 func TestNamesNeverComeBeforeData(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	for _, together := range []int{1, 7} {
 		t.Run(fmt.Sprint(together, " at once"), func(t *testing.T) {
 			c := startCluster(t, 2)

@@ -16,6 +16,7 @@ import (
 // himself, before or after that, he does to the received one: it neither goes where those bytes go,
 // nor do they go over it.
 func TestChangedWhileBytesAreGivenBack(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	edit := func(n *node) { n.write("f", "newer") }
 	for _, k := range []struct {
@@ -147,6 +148,7 @@ func TestGivenBackThoughRefused(t *testing.T) {
 // TestAppendedToWhatWasDisplaced: a program that had opened the old version of f, as a received one took
 // its place, writes on at its end. What b had of the old version, it has.
 func TestAppendedToWhatWasDisplaced(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for _, mode := range []Mode{ModeBoth, ModeReceive} {
 		t.Run(string(mode), func(t *testing.T) {

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/daemon/trace"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
@@ -13,6 +15,7 @@ import (
 // places, found at once or one after the other. Others' edits made meanwhile follow each
 // file to where it went, though something else is at its old path by then.
 func TestRenamesTogether(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	mv := func(from, to string) step { return func(n *node) { n.rename(from, to) } }
 	for _, k := range []struct {

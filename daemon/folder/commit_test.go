@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/daemon/trace"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -93,6 +95,7 @@ func TestDirectoryInPlaceOfWhatIsRead(t *testing.T) {
 // A version that was read is in history though its file is changed, replaced, renamed or
 // removed before the commit: other files of the batch may take long, or the lock.
 func TestVersionThatWasReadIsCommitted(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for name, then := range map[string]step{
 		"changed":            func(n *node) { n.write("d/f", "two") },

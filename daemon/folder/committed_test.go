@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/trace"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -45,6 +47,7 @@ func (s *store) committedWhole() {
 
 // What names data is in no revision without it, whenever it is written.
 func TestNamesAreNeverCommittedBeforeData(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Run("written while a commit is made", func(t *testing.T) {
 		t.Parallel()
 		c := newCluster(t, t.TempDir(), 1)
@@ -179,6 +182,7 @@ func (n *node) ctime(p id.Path) int64 {
 // A name that was replaced or removed at once was not left alone, however long its batch takes and whatever becomes of
 // the path later: it does not go without what it names.
 func TestNameOfASlowBatchWaits(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	replace := func(s *store) { s.put("s/head", "", 0o644) }
 	remove := func(s *store) { s.n.remove("s/head") }
@@ -198,6 +202,7 @@ func TestNameOfASlowBatchWaits(t *testing.T) {
 
 // Bytes that have stood for a second are in history, though the file is another when its batch is decided on.
 func TestVersionOfASlowBatchThatStoodIsKept(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for name, soon := range map[string]func(string) error{
 		"left alone":   func(string) error { return nil },

@@ -138,6 +138,7 @@ func (c *cluster) noRecords() {
 // A received file's places are known after a kill as before: this node serves it, and
 // history has it once it is replaced.
 func TestKilledNodeKeepsLocations(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	c := startCluster(t, 2)
 	a, b := c.nodes[0], c.nodes[1]
 	a.write("f", "version one")
@@ -195,6 +196,7 @@ func TestKilledWithOlderVersionsKept(t *testing.T) {
 // A received file is replaced, and the user replaces what took its place at the same moment:
 // the displaced one is still the only place of its version here, and history keeps it.
 func TestReplacedWhileItIsPlaced(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	c := startCluster(t, 2)
 	a, b := c.nodes[0], c.nodes[1]
 	a.write("f", "version one")

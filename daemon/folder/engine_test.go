@@ -2,11 +2,14 @@ package folder
 
 import (
 	"testing"
+
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
 // TestOneWriter: whatever one writer does, the others' disks follow, and there is
 // never a conflict: offline, in one batch, in many, or while outcomes are held.
 func TestOneWriter(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for _, k := range oneWriterCases {
 		for _, how := range []string{"at once", "step by step", "offline", "held"} {

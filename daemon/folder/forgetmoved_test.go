@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
@@ -15,6 +17,7 @@ import (
 // directory of, at the same time: history can be read after everybody has overwritten
 // his copy, whoever was first.
 func TestForgetMeetsARename(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for _, k := range []struct {
 		name, forget string

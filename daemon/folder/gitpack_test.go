@@ -7,6 +7,8 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
 // git runs git in the node's directory "code".
@@ -24,6 +26,7 @@ func (n *node) git(args ...string) {
 // What `git gc` packs is not deleted, though its files are most of the folder's. Objects that
 // go with their repository are.
 func TestGarbageCollectionIsNotHeld(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	if _, err := exec.LookPath("git"); err != nil {
 		t.Skip("SKIPPED: there is no git here")
 	}

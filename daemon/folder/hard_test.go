@@ -56,6 +56,7 @@ func TestConflictAndFurtherEdits(t *testing.T) {
 // TestBothSides runs two-sided cases: each side does something to the same tree
 // while cut off from the other; nothing may be lost and all must agree.
 func TestBothSides(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for _, k := range []struct {
 		name string
@@ -114,6 +115,7 @@ func TestBothSides(t *testing.T) {
 // TestDuringFirstSync: what is still to be pulled was never on the disk, so nobody
 // meant to delete it.
 func TestDuringFirstSync(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for _, k := range []struct {
 		name string

@@ -206,6 +206,7 @@ func TestSlowMassDeletion(t *testing.T) {
 // TestMassDeletionOfWhatIsLeft: most of the folder went before, by somebody else's word
 // or by what was allowed here. What is left is what counts.
 func TestMassDeletionOfWhatIsLeft(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for _, how := range []string{"rolled back", "allowed"} {
 		t.Run(how, func(t *testing.T) {
@@ -241,6 +242,7 @@ func TestMassDeletionOfWhatIsLeft(t *testing.T) {
 
 // TestNoMassDeletion: what deletes much and is not held.
 func TestNoMassDeletion(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for _, k := range []struct {
 		name string
@@ -307,6 +309,7 @@ func TestNoMassDeletion(t *testing.T) {
 
 // TestHeldUnderAReplacedDirectory: a file takes the place of a directory of many.
 func TestHeldUnderAReplacedDirectory(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for _, how := range []string{"allow", "revert"} {
 		t.Run(how, func(t *testing.T) {
@@ -377,6 +380,7 @@ func TestTreeMadeAgain(t *testing.T) {
 // TestHeldMovedByOthers: what is held stays held at the name that others give it, also if
 // they edit it there, or rename on; and then goes, or comes back, there.
 func TestHeldMovedByOthers(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for _, k := range []struct {
 		name        string

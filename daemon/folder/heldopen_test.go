@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"os"
 	"testing"
+
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
 // A program that keeps a file open that it has changed does not hold up what others did to the
 // file: its version is committed while it has the file open, and meets theirs.
 func TestChangedByOthersWhileOpen(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	c := startCluster(t, 2)
 	needsLeases(t)

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -12,6 +14,7 @@ import (
 // TestKindsChange: a path becomes something of another kind, and that again, while what it
 // was is edited elsewhere. Nothing that either side wrote is lost, and all disks agree.
 func TestKindsChange(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	kinds := map[string]struct{ as, edit step }{
 		"file":      {func(n *node) { n.write("x", "a file") }, func(n *node) { n.write("x", "edited") }},

@@ -11,12 +11,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"golang.org/x/sys/unix"
 )
 
 // TestB10MappedWrite: the system tells nobody of what is written to a file through a mapping. The timed
 // scan finds it, also where the program keeps the mapping and writes on right after the file was hashed.
 func TestB10MappedWrite(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	const size = 4096
 	text := func(s string) string { return strings.Repeat(s, size) }
@@ -125,6 +128,7 @@ func TestMappedAndWrittenAllTheTime(t *testing.T) {
 
 // TestSyncOfAFileInUseFails: that concerns this file alone, and where the disk cannot sync at all not even it.
 func TestSyncOfAFileInUseFails(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for _, problem := range []syscall.Errno{syscall.EIO, syscall.EINVAL, syscall.ENOTSUP} {
 		t.Run(problem.Error(), func(t *testing.T) {

@@ -35,6 +35,7 @@ func (n *node) movedTo(root string) {
 // times, only other bytes are. What did not come along comes back, whatever of the
 // folder that is, and what the copy holds of an older version is no change.
 func TestRootMoved(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for _, how := range []string{"renamed", "copied", "copied with times"} {
 		t.Run(how, func(t *testing.T) {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs/vfstest"
@@ -138,6 +140,7 @@ var twins = []struct{ fault, one, two string }{
 // TestB21B22NamesThatAreOneElsewhere: where the disk tells two names apart both are there;
 // where it does not the second is blocked, with the reason, and never over the first.
 func TestB21B22NamesThatAreOneElsewhere(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for _, k := range twins {
 		for _, how := range []string{"one after the other", "at once", "in a new directory"} {

@@ -7,12 +7,15 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
 // TestNotKeptInPlaceOfDirectory: a file or symlink that takes the place of a directory
 // which led to what is kept is the user's own. What was kept is deleted, what was not
 // stays with the others, and nothing new is said to them.
 func TestNotKeptInPlaceOfDirectory(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for name, put := range map[string]func(n *node){
 		"file":    func(n *node) { n.write("p", "of b alone") },

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -95,6 +97,7 @@ func (n *node) writes(t *testing.T, p string, write func(*os.File)) (stop func()
 // TestChangesWheneverItIsRead: a file to which a line is added each time that it is read is committed as it was when
 // that began, and a flush ends. So is a large one, whose bytes may be gone when they are packed later.
 func TestChangesWheneverItIsRead(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for name, size := range map[string]int{"small": 1 << 10, "large": chunks.LocateBytes} {
 		t.Run(name, func(t *testing.T) {

@@ -8,12 +8,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
 // A small file that comes while a large one of another commit is being received does
 // not wait for it, and what was received of the large one is not received again.
 func TestSmallCommitOvertakes(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for name, first := range map[string]bool{"a first sync": true, "later": false} {
 		t.Run(name, func(t *testing.T) {
@@ -71,6 +74,7 @@ func TestSmallCommitOvertakes(t *testing.T) {
 // What shares a first component with a large file that is still being received, or is linked with it by a rename, comes
 // with it and not before, while other commits overtake both.
 func TestLinkedCommitWaits(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for name, there := range map[string]bool{"in a new directory": false, "in one that is there": true} {
 		t.Run(name, func(t *testing.T) {

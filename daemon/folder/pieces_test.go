@@ -136,6 +136,7 @@ func TestDeletionInPieces(t *testing.T) {
 // TestAllowedInPieces: what is allowed in several commits, others' edits in between, is
 // allowed as far as it was queued when the node was killed; the rest is held on.
 func TestAllowedInPieces(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	c := smallCommits(t, 2)
 	a, b := c.nodes[0], c.nodes[1]
 	b.least = 20

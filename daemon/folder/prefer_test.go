@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -127,6 +129,7 @@ func TestPreferClusterEmptyDirectories(t *testing.T) {
 // TestPreferClusterThenEdit: an edit that the user makes before the cluster's version has
 // taken its place is no edit of that: both are kept, whatever revision it dates from.
 func TestPreferClusterThenEdit(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for _, later := range []bool{false, true} {
 		for what, edit := range map[string]func(n *node){

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"pgregory.net/rapid"
 
 	"github.com/lockstep-sync/lockstep/daemon/local"
@@ -276,6 +278,7 @@ func randomRun(t *rapid.T, dir string, nodes, writers int, rules, modes, only, r
 // partitions, restarts, pauses and other modes in between: all disks end equal, what was captured is in
 // history, a second run does nothing, and one writer alone makes no conflict.
 func TestRandomEdits(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for _, k := range []struct {
 		nodes, writers int

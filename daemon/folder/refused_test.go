@@ -36,6 +36,7 @@ func cutOff(t *testing.T, steps ...step) *cluster {
 // refuses one of them. All are in history in the end, and the newest is on the disks unless it was
 // deleted.
 func TestRefusedInTheMiddle(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	edit := func(text string) step { return func(n *node) { n.write("f", text) } }
 	for _, k := range []struct {

@@ -42,6 +42,7 @@ func TestRenamedWithOtherAttributes(t *testing.T) {
 // TestRenamedAndChangedByOne: one writer's renames with changes are renames in history, and no conflict,
 // whatever else he did at once, and also where his machine has not heard of what he did before.
 func TestRenamedAndChangedByOne(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for _, k := range []struct {
 		name, to string

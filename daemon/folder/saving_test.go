@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/daemon/trace"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -111,6 +113,7 @@ var saves = []struct {
 // TestSaves: however a program saves a file, history has an edit of that file, and an
 // edit made elsewhere at the same time meets it there, not at a backup.
 func TestSaves(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for _, k := range saves {
 		t.Run(k.name, func(t *testing.T) {

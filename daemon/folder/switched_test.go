@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -39,6 +41,7 @@ func TestSwitchedToAndFro(t *testing.T) {
 // TestSwitchedToAnotherName: the branch that is switched to has all files in a directory of another
 // name. Nothing is lost by that, so nobody is asked.
 func TestSwitchedToAnotherName(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	for _, slow := range []bool{false, true} {
 		t.Run(fmt.Sprint("slowly ", slow), func(t *testing.T) {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
@@ -12,6 +14,7 @@ import (
 // was let go before history had the new name, has one again once it is kept: what he does to it then is no
 // conflict with himself, and what he deletes stays deleted.
 func TestWidenedBelowOwnRename(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	for _, k := range []struct {
 		name string
 		deed func(b *node) // while no outcome comes; it leaves big/new/{f,sub/g}

@@ -1,0 +1,60 @@
+# Shared by .ci/run and .ci/soak. Each defines step_NAME functions and then calls main.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+
+export CI=true HOME="${HOME:-/root}" PATH="$PATH:/usr/local/go/bin"
+export CGO_ENABLED=0 DEBIAN_FRONTEND=noninteractive
+exec </dev/null
+
+tmp=$(mktemp -d)
+trap 'rm -rf "$tmp"' EXIT
+
+# need_debian PACKAGE CHECK... installs a Debian package unless the command CHECK succeeds.
+need_debian() {
+  local package=$1
+  shift
+  "$@" >/dev/null 2>&1 && return
+  if [ "$(id -u)" -ne 0 ] || ! command -v apt-get >/dev/null; then
+    echo "$package is missing; install it, or run this script as root on Debian" >&2
+    return 1
+  fi
+  [ -e "$tmp/updated" ] || { apt-get update -q && touch "$tmp/updated"; }
+  apt-get install -q -y --no-install-recommends "$package"
+}
+
+step_tools() {
+  go version
+  need_debian ca-certificates test -s /etc/ssl/certs/ca-certificates.crt
+  need_debian git command -v git
+  # The race detector needs cgo.
+  need_debian gcc command -v gcc
+  need_debian libc6-dev test -e /usr/include/stdlib.h
+  # Tests that need these skip with a message if they are missing.
+  need_debian strace command -v strace || true
+  need_debian e2fsprogs test -x /sbin/mkfs.ext4 || true
+  need_debian xfsprogs test -x /sbin/mkfs.xfs || true
+  need_debian nftables command -v nft || true
+  need_debian iproute2 command -v ip || true
+  need_debian sqlite3 command -v sqlite3 || true
+  need_debian vim command -v vim || true
+  need_debian emacs-nox command -v emacs || true
+  need_debian rsync command -v rsync || true
+  go mod download
+  go mod verify
+}
+
+# race_test ARGS... runs go test with the race detector, without its one-second sleep at exit.
+race_test() { GORACE=atexit_sleep_ms=0 CGO_ENABLED=1 go test -race -vet=off -timeout 20m "$@"; }
+
+# main [STEP...] runs the given steps, or all of $STEPS, and stops at the first failure.
+main() {
+  local step
+  for step in ${*:-$STEPS}; do
+    if ! declare -F "step_$step" >/dev/null; then
+      echo "usage: $0 [STEP...], where the steps are: $STEPS" >&2
+      exit 2
+    fi
+    echo "== $step (at $SECONDS s) =="
+    "step_$step"
+  done
+}
