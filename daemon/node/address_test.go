@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -14,8 +16,12 @@ import (
 func TestHeardFrom(t *testing.T) {
 	t.Parallel()
 	b, stranger := id.Node{2}, id.Node{3}
+	members, err := cluster.NewMembers(id.Node{1}, nil, localStore(t), []meta.NodeRecord{{ID: b, Address: "192.0.2.2:1"}})
+	if err != nil {
+		t.Fatal(err)
+	}
 	n := &Node{
-		members: &members{nodes: map[id.Node]meta.NodeRecord{b: {ID: b, Address: "192.0.2.2:1"}}},
+		members: members,
 		moves:   make(chan moved, 2), log: slog.New(slog.DiscardHandler),
 	}
 	for _, c := range []moved{{b, ""}, {b, "192.0.2.2:1"}, {b, "nonsense"}, {b, "a b:1"}, {stranger, "192.0.2.3:1"}} {
@@ -36,32 +42,16 @@ func TestHeardFrom(t *testing.T) {
 // looked at again after a while, and kept where there is nothing better.
 func TestAddressOfNow(t *testing.T) {
 	t.Parallel()
-	n := &Node{cfg: config{Listen: ":7", Advertise: "me.example:7"}, log: slog.New(slog.DiscardHandler)}
+	n := &Node{cfg: home.Config{Listen: ":7", Advertise: "me.example:7"}, log: slog.New(slog.DiscardHandler)}
 	if got := n.address(); got != "me.example:7" {
 		t.Errorf("given: %s", got)
 	}
-	n = &Node{cfg: config{Listen: ":7", Advertise: "192.0.2.77:7", Follow: true}, log: slog.New(slog.DiscardHandler)}
+	n = &Node{cfg: home.Config{Listen: ":7", Advertise: "192.0.2.77:7", Follow: true}, log: slog.New(slog.DiscardHandler)}
 	if got := n.address(); got != "192.0.2.77:7" {
 		t.Errorf("at once: %s", got)
 	}
 	n.place.looked = time.Now().Add(-time.Hour)
-	if got, want := n.address(), here("", "7", "192.0.2.77:7"); got != want {
+	if got, want := n.address(), home.DetectAddress("", "7", "192.0.2.77:7"); got != want {
 		t.Errorf("later: %s, want %s", got, want)
-	}
-}
-
-func TestHere(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct{ host, port, was, want string }{
-		{"192.0.2.1", "7", "x:1", "192.0.2.1:7"}, {"desk.example", "7", "", "desk.example:7"}, {"::1", "7", "", "[::1]:7"},
-	} {
-		if got := here(c.host, c.port, c.was); got != c.want {
-			t.Errorf("%+v: got %s", c, got)
-		}
-	}
-	if outward() == nil {
-		if got := here("", "7", "192.0.2.9:1"); got != "192.0.2.9:7" {
-			t.Errorf("without a network: got %s", got)
-		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/join"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -61,12 +62,12 @@ func (a admit) mayReplace(now, old id.Node) error {
 // for its state is lost or old, this node goes on with the cluster: nobody else could commit
 // anything, and the voter itself says that it does not lead any more.
 func (a admit) replace(ctx context.Context, from id.Node, r join.AdmitRequest) (join.Response, error) {
-	wait, cancel := context.WithTimeout(ctx, commitTime)
+	wait, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
-	if err := a.n.led(wait); err != nil {
-		if v := a.n.voters(); len(v) == 1 && v[0] == r.Old {
+	if err := a.n.quorum.WaitLeader(wait); err != nil {
+		if v := a.n.quorum.Voters(); len(v) == 1 && v[0] == r.Old {
 			a.n.log.Warn("the only voter has lost its state and re-joins: this node goes on with the cluster", "voter", r.Old)
-			a.n.end(&cannotGoOn{remedy: alone, why: "the only voter, " + a.n.members.name(r.Old) + ", has lost its state"})
+			a.n.end(&cluster.FatalError{Remedy: cluster.Recover, Reason: "the only voter, " + a.n.members.Name(r.Old) + ", has lost its state"})
 		}
 		return join.Response{}, fmt.Errorf("%w: %w", join.ErrUnavailable, err)
 	}
@@ -83,14 +84,14 @@ func (a admit) replace(ctx context.Context, from id.Node, r join.AdmitRequest) (
 	case out.Kind == meta.Refused:
 		return join.Response{}, fmt.Errorf("%w: %s", join.ErrBadRequest, out.Reason)
 	}
-	if err := a.n.members.refresh(); err != nil {
+	if err := a.n.members.Refresh(); err != nil {
 		return join.Response{}, err
 	}
 	if err := a.readdress(ctx, from, r.Advertise); err != nil {
 		return join.Response{}, err
 	}
 	return join.Response{
-		Cluster: a.n.cfg.Cluster, Name: a.n.members.name(from), Nodes: a.n.members.records(), Index: a.n.machine.AppliedIndex(),
+		Cluster: a.n.cfg.Cluster, Name: a.n.members.Name(from), Nodes: a.n.members.Records(), Index: a.n.machine.AppliedIndex(),
 	}, nil
 }
 
@@ -99,18 +100,18 @@ func (s service) Recover(_ context.Context, r control.RecoverRequest) (control.R
 	const what = "recover"
 	res := control.RecoverResult{DryRun: r.DryRun}
 	for _, m := range s.n.members.Nodes() {
-		res.Others = append(res.Others, s.n.members.name(m))
+		res.Others = append(res.Others, s.n.members.Name(m))
 	}
 	slices.Sort(res.Others)
 	switch {
 	case s.n.raft.Status().HasQuorum:
 		return res, control.Errorf(control.CodeFailed, "%s: the cluster has a quorum, so nothing is lost", what).
 			WithHint("`lockstep node rm NAME` removes a machine that is gone")
-	case s.n.machineEmpty():
+	case s.n.quorum.LogEmpty():
 		return res, control.Errorf(control.CodeFailed, "%s: this node has nothing of its cluster yet", what).WithHint("run it on another machine")
 	}
 	if !r.DryRun {
-		s.n.end(&cannotGoOn{remedy: alone, why: "`lockstep recover`"})
+		s.n.end(&cluster.FatalError{Remedy: cluster.Recover, Reason: "`lockstep recover`"})
 	}
 	return res, nil
 }

@@ -4,65 +4,21 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
 const (
-	// hearTime bounds how long members are waited for that are asked how far they are.
-	hearTime = 3 * time.Second
+
 	// catchUpTime is how long a node that is removed is kept for those who are about to
 	// have what it has.
 	catchUpTime = 5 * time.Second
 )
-
-// hear asks members how far they are, and returns those that say it: of them peers.Last is
-// no older than the call. What they said before may be, by seconds on a busy machine.
-func (n *Node) hear(ctx context.Context, nodes []id.Node) (heard []id.Node) {
-	ctx, cancel := context.WithTimeout(ctx, hearTime)
-	defer cancel()
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for _, m := range nodes {
-		wg.Go(func() {
-			if !n.hearOne(ctx, m) {
-				return
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			heard = append(heard, m)
-		})
-	}
-	wg.Wait()
-	return heard
-}
-
-// hearOne is hear for one. Where this node cannot dial it, its own heartbeats come: one that was on
-// its way counts.
-func (n *Node) hearOne(ctx context.Context, m id.Node) bool {
-	began := time.Now()
-	if n.peers.Greet(ctx, m) == nil {
-		return true
-	}
-	tick := time.NewTicker(pollVotes)
-	defer tick.Stop()
-	for n.peers.Online(m) {
-		if n.peers.Asked(m).After(began) {
-			return true
-		}
-		select {
-		case <-ctx.Done():
-			return false
-		case <-tick.C:
-		}
-	}
-	return false
-}
 
 // onThemAlone looks for what only a node has that is to be removed, and refuses that unless it is forced.
 // Old versions are those after what was looked at before.
@@ -117,13 +73,13 @@ func (s service) onlyThere(ctx context.Context, node id.Node, silent ...id.Node)
 			if slices.ContainsFunc(of, func(st peers.FolderState) bool { return st.Whole(want) && !st.Halted }) {
 				continue
 			}
-			out = append(out, s.folderName(f))
+			out = append(out, s.n.folders.Name(f))
 			soon = soon && slices.ContainsFunc(of, func(st peers.FolderState) bool { return st.Whole(0) && !st.Rests() })
 		}
 		if len(out) == 0 || !soon {
 			break
 		}
-		if pause(ctx, pollVotes) != nil {
+		if ctxutil.Sleep(ctx, pollVotes) != nil {
 			break
 		}
 	}
@@ -131,22 +87,12 @@ func (s service) onlyThere(ctx context.Context, node id.Node, silent ...id.Node)
 	return out, nil
 }
 
-// pause waits, or returns why ctx has ended.
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(d):
-		return nil
-	}
-}
-
 // newest returns, of each folder that node may keep, the newest revision that it may have:
 // what it has committed is on its disk before it says so. Of one that was not heard of
 // since this node's start that is every folder.
 func (s service) newest(ctx context.Context, node id.Node) (map[id.Folder]id.Revision, error) {
 	if s.n.peers.Online(node) {
-		s.n.hear(ctx, []id.Node{node})
+		s.n.quorum.Poll(ctx, []id.Node{node})
 	}
 	h, heard := s.n.peers.Last(node)
 	v := s.n.machine.View()
@@ -185,8 +131,8 @@ func (s service) staying(ctx context.Context, without ...id.Node) []peers.Folder
 			others = append(others, m)
 		}
 	}
-	out := s.n.folders.states()
-	for _, m := range s.n.hear(ctx, others) {
+	out := s.n.folders.States()
+	for _, m := range s.n.quorum.Poll(ctx, others) {
 		h, _ := s.n.peers.Last(m)
 		out = append(out, h.Folders...)
 	}

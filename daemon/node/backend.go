@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/join"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
@@ -92,7 +93,7 @@ func (b backend) State(to id.Node) peers.Heartbeat { return b.n.heartbeat(to) }
 func (n *Node) heartbeat(to id.Node) peers.Heartbeat {
 	h := peers.Heartbeat{Node: n.self, AppliedIndex: n.machine.AppliedIndex(), Version: Version, Level: meta.FeatureLevel, Address: n.address()}
 	if n.folders != nil {
-		h.Folders = n.folders.states()
+		h.Folders = n.folders.States()
 	}
 	h.Past = n.past.tell(to)
 	return h
@@ -137,17 +138,10 @@ func (a admit) Precheck(node id.Node, r join.AdmitRequest) error {
 		return nil
 	case !inv.UsedBy.IsZero():
 		return join.ErrUsedToken
-	case over(inv, a.n.leaderTime()):
+	case over(inv, a.n.quorum.LeaderTime()):
 		return join.ErrExpiredToken
 	}
 	return nil
-}
-
-// leaderTime is what the leader's clock shows, as far as this node knows: it stamps the entries of
-// the log, by which invites expire.
-func (n *Node) leaderTime() time.Time {
-	c, _ := n.peers.Clock(n.raft.Leader()) // none of its own
-	return n.now().Add(c.Ahead)
 }
 
 // over reports whether an invite's time is over. A clock that was set back since by more than that
@@ -169,10 +163,10 @@ func (a admit) Admit(ctx context.Context, from id.Node, r join.AdmitRequest) (jo
 	if rec.Name == "" {
 		rec.Name = "node"
 	}
-	wait, cancel := context.WithTimeout(ctx, commitTime)
+	wait, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
-	if err := a.n.led(wait); err != nil {
-		if a.n.removed() {
+	if err := a.n.quorum.WaitLeader(wait); err != nil {
+		if a.n.quorum.Removed() {
 			return join.Response{}, join.ErrInviterRemoved
 		}
 		return join.Response{}, fmt.Errorf("%w: %w", join.ErrUnavailable, err)
@@ -193,14 +187,14 @@ func (a admit) Admit(ctx context.Context, from id.Node, r join.AdmitRequest) (jo
 		}
 		return join.Response{}, fmt.Errorf("%w: %s", join.ErrBadRequest, out.Reason)
 	}
-	if err := a.n.members.refresh(); err != nil {
+	if err := a.n.members.Refresh(); err != nil {
 		return join.Response{}, err
 	}
 	if err := a.readdress(ctx, from, r.Advertise); err != nil {
 		return join.Response{}, err
 	}
-	resp := join.Response{Cluster: a.n.cfg.Cluster, Nodes: a.n.members.records(), Index: a.n.machine.AppliedIndex()}
-	resp.Name = a.n.members.name(from)
+	resp := join.Response{Cluster: a.n.cfg.Cluster, Nodes: a.n.members.Records(), Index: a.n.machine.AppliedIndex()}
+	resp.Name = a.n.members.Name(from)
 	return resp, nil
 }
 
@@ -220,45 +214,15 @@ func (a admit) readdress(ctx context.Context, node id.Node, address string) erro
 	case out.Kind == meta.Refused:
 		return fmt.Errorf("tell the cluster the node's address: %s", out.Reason)
 	}
-	return a.n.members.refresh()
+	return a.n.members.Refresh()
 }
 
 // locations opens the files that chunk locations name: chunks.FileOpener.
 type locations struct{ n *Node }
 
 func (l locations) OpenLocation(file uint64) (chunks.LocationFile, error) {
-	f, p, ok, err := l.n.local.FilePath(file)
-	if err != nil {
-		return nil, err
+	if l.n.folders == nil {
+		return nil, errors.New("no folder is open")
 	}
-	if !ok || l.n.folders == nil {
-		return nil, fmt.Errorf("file number %d: %w", file, errUnknownFile)
-	}
-	e := l.n.folders.engine(f)
-	if e == nil {
-		return nil, fmt.Errorf("file number %d: %w", file, errUnknownFile)
-	}
-	return e.OpenLocation(p)
-}
-
-// errUnknownFile is for a location whose folder is not running: it may come back.
-var errUnknownFile = errors.New("the folder of this location is not open")
-
-// raftSilence is after how long without an answer to Raft's messages, several of which a leader
-// sends each second, a member does not count as there.
-const raftSilence = 10 * time.Second
-
-// answers reports whether a member is there, for who gives and takes votes. Where this node leads,
-// Raft too must have heard of it: no commit would get past a voter that sends heartbeats alone.
-func (n *Node) answers(ctx context.Context, m id.Node) bool {
-	return n.peers.Answers(ctx, m) && (!n.raft.IsLeader() || time.Since(n.trans.Heard(m)) < raftSilence)
-}
-
-// appliedAt is how far a member's state machine is, as it last said.
-func (n *Node) appliedAt(m id.Node) uint64 {
-	h, ok := n.peers.Last(m)
-	if !ok {
-		return 0
-	}
-	return h.AppliedIndex
+	return l.n.folders.OpenLocation(file)
 }

@@ -31,14 +31,14 @@ const backupFlush = 15 * time.Second
 
 // Backup implements control.Service.
 func (s service) Backup(ctx context.Context, _ control.BackupRequest, start func(control.BackupInfo) io.Writer) (res control.BackupResult, err error) {
-	if s.n.machineEmpty() {
+	if s.n.quorum.LogEmpty() {
 		return res, control.Errorf(control.CodeFailed, "backup: this node has nothing of its cluster yet")
 	}
 	res.Uncommitted = s.flushAll(ctx)
-	if err := os.MkdirAll(s.n.home.backups(), 0o700); err != nil {
+	if err := os.MkdirAll(s.n.home.ScratchDir(), 0o700); err != nil {
 		return res, fmt.Errorf("backup: %w", err)
 	}
-	dir, err := os.MkdirTemp(s.n.home.backups(), "")
+	dir, err := os.MkdirTemp(s.n.home.ScratchDir(), "")
 	if err != nil {
 		return res, fmt.Errorf("backup: %w", err)
 	}
@@ -71,10 +71,10 @@ func (s service) Backup(ctx context.Context, _ control.BackupRequest, start func
 func (s service) flushAll(ctx context.Context) (left []string) {
 	ctx, cancel := context.WithTimeout(ctx, backupFlush)
 	defer cancel()
-	led := s.n.led(ctx) == nil
+	led := s.n.quorum.WaitLeader(ctx) == nil
 	var mu sync.Mutex // guards left
 	var wg sync.WaitGroup
-	for f, e := range s.n.folders.all() {
+	for f, e := range s.n.folders.Engines() {
 		wg.Go(func() {
 			if led && e.Flush(ctx) == nil {
 				return
@@ -84,7 +84,7 @@ func (s service) flushAll(ctx context.Context) (left []string) {
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			left = append(left, s.folderName(f))
+			left = append(left, s.n.folders.Name(f))
 		})
 	}
 	wg.Wait()
@@ -154,7 +154,7 @@ func (b *backing) describe() error {
 	n := b.n
 	b.info = backup.Info{
 		Program: Version, Made: time.Now().UTC(), Cluster: n.cfg.Cluster, Listen: n.cfg.Listen,
-		Node: backup.Member{ID: n.self, Name: n.members.name(n.self), Address: n.cfg.Advertise},
+		Node: backup.Member{ID: n.self, Name: n.members.Name(n.self), Address: n.cfg.Advertise},
 	}
 	nodes, err := b.v.Nodes()
 	if err != nil {
@@ -165,7 +165,7 @@ func (b *backing) describe() error {
 			b.info.Members = append(b.info.Members, backup.Member{ID: r.ID, Name: r.Name, Address: r.Address})
 		}
 	}
-	kept := n.folders.all()
+	kept := n.folders.Engines()
 	return eachFolder(b.v, func(f meta.Folder, head meta.Commit) error {
 		t, err := b.v.Totals(f.ID)
 		x := backup.Folder{Name: f.Name, Revision: head.Revision, Files: int64(t.Files), Bytes: int64(t.Bytes)}
@@ -231,7 +231,7 @@ func (b *backing) writeState(ctx context.Context) error {
 	if err := b.w.Info(b.info); err != nil {
 		return err
 	}
-	if err := b.writeFile(backupKey, filepath.Join(b.n.home.identity(), transport.KeyFile)); err != nil {
+	if err := b.writeFile(backupKey, filepath.Join(b.n.home.IdentityDir(), transport.KeyFile)); err != nil {
 		return err
 	}
 	names, err := os.ReadDir(b.state())
@@ -260,13 +260,4 @@ func (b *backing) writeFile(name, path string) error {
 		return err
 	}
 	return b.w.File(name, st.Size(), f)
-}
-
-// clearBackups removes what a backup has left that a kill has interrupted: its links keep
-// disk space. A restore that was done as the process ended is done.
-func (h home) clearBackups() error {
-	if err := os.RemoveAll(h.backups()); err != nil {
-		return fmt.Errorf("remove what a backup left: %w", err)
-	}
-	return h.clearRestore()
 }

@@ -3,24 +3,16 @@ package node
 import (
 	"context"
 	"errors"
-	"os"
-	"path/filepath"
 
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
-// branches are the metadata stores that re-joins have set aside.
-func (n *Node) branches() []string {
-	all, _ := filepath.Glob(n.home.path(asideName) + "*") // the pattern is good
-	return all
-}
-
 // settleBranches removes what was set aside of a history that the node holds anew. One that
 // went elsewhere stays: it is the only list of the versions that were made there and replaced.
 func (n *Node) settleBranches(ctx context.Context) error {
-	all := n.branches()
-	if len(all) == 0 || n.folders.caught(ctx) != nil {
+	all := n.home.Branches()
+	if len(all) == 0 || n.folders.WaitReplayed(ctx) != nil {
 		return nil
 	}
 	for _, dir := range all {
@@ -31,24 +23,12 @@ func (n *Node) settleBranches(ctx context.Context) error {
 		case !held:
 			n.log.Info("versions that only this node's old history has are listed in what was set aside", "dir", dir)
 		default:
-			if err := n.home.drop(dir); err != nil {
+			if err := n.home.RemoveStore(dir); err != nil {
 				n.log.Warn("remove what was set aside", "dir", dir, "error", err)
 			}
 		}
 	}
 	return nil
-}
-
-// drop removes a directory of the home, by way of one that each start empties: half of a store counts as damaged.
-func (h home) drop(dir string) error {
-	if err := os.MkdirAll(h.backups(), 0o700); err != nil {
-		return err
-	}
-	to := filepath.Join(h.backups(), filepath.Base(dir))
-	if err := os.Rename(dir, to); err != nil {
-		return err
-	}
-	return os.RemoveAll(to)
 }
 
 // holds reports whether this node's history has each folder's head of another store.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -49,19 +50,6 @@ func (c *changes) bump() {
 	c.now = make(chan struct{})
 }
 
-// lost notes that the leader was lost.
-func (c *changes) lost(now time.Time) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.leaderless = now
-}
-
-func (c *changes) lostAt() time.Time {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.leaderless
-}
-
 // newest returns the newest change's number, and what is closed at the next.
 func (c *changes) newest() (uint64, <-chan struct{}) {
 	c.mu.Lock()
@@ -103,12 +91,12 @@ func (s service) awaitChange(ctx context.Context, after uint64) error {
 
 // busy reports whether a folder is at work.
 func (s service) busy() (bool, error) {
-	for _, e := range s.n.folders.all() {
+	for _, e := range s.n.folders.Engines() {
 		in, err := e.Info()
 		if err != nil {
 			return false, err
 		}
-		if st := state(in, true); st == control.StateScanning || st == control.StateSyncing {
+		if st := folders.State(in, true); st == control.StateScanning || st == control.StateSyncing {
 			return true, nil
 		}
 	}

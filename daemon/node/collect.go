@@ -70,7 +70,7 @@ func (s *sparing) leaveEnded() (err error) {
 	defer func() { err = errors.Join(err, v.Close()) }()
 	all, err := v.Folders()
 	for _, f := range all {
-		if f.Removed && s.n.folders.engine(f.ID) == nil {
+		if f.Removed && s.n.folders.Engine(f.ID) == nil {
 			s.thin[f.ID] = needed.Leave{Ended: true}
 		}
 	}
@@ -79,7 +79,7 @@ func (s *sparing) leaveEnded() (err error) {
 
 // leaveDropped has what the folders' policies do not keep count as dropped: a command drops it before it collects.
 func (s *sparing) leaveDropped(ctx context.Context) error {
-	for f := range s.n.folders.all() {
+	for f := range s.n.folders.Engines() {
 		r, err := s.n.planRetention(ctx, f, "", nil)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -98,14 +98,14 @@ func (s *sparing) leaveDropped(ctx context.Context) error {
 // history would have everything look like garbage.
 func (n *Node) mayCollect(ctx context.Context) error {
 	const what = "collect chunks"
-	aside, err := os.ReadDir(n.home.damaged())
+	aside, err := os.ReadDir(n.home.QuarantineDir())
 	if err == nil && len(aside) > 0 {
 		return control.Errorf(control.CodeFailed, "%s: a damaged part of this node's home was set aside, and may be all that names some versions", what).
-			WithHint("once you need nothing of it, remove %s", n.home.damaged())
+			WithHint("once you need nothing of it, remove %s", n.home.QuarantineDir())
 	}
 	wait, cancel := context.WithTimeout(ctx, catchTime)
 	defer cancel()
-	if err := n.known(wait); err != nil {
+	if err := n.folders.WaitReady(wait); err != nil {
 		return control.Errorf(control.CodeTimeout, "%s: this node has not caught up with the cluster's log yet", what).WithHint("run it again when `lockstep status` says that it has")
 	}
 	v := n.machine.View()
@@ -136,7 +136,7 @@ func (n *Node) markNeeded(ctx context.Context, live *chunks.Live, s *sparing) er
 	if err := needed.Mark(ctx, live, n.local, n.machine, s.thin); err != nil {
 		return err
 	}
-	for _, dir := range n.branches() {
+	for _, dir := range n.home.Branches() {
 		if err := n.markBranch(ctx, live, dir); err != nil {
 			return fmt.Errorf("read the history in %s: %w", dir, err)
 		}

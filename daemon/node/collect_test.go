@@ -15,6 +15,8 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/folders"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -25,9 +27,9 @@ import (
 func (p *past) stored() (put func(text string) chunks.File) {
 	p.t.Helper()
 	l := localStore(p.t)
-	p.n.home, p.n.local = home(p.t.TempDir()), l
+	p.n.home, p.n.local = home.Dir(p.t.TempDir()), l
 	var err error
-	if p.n.chunks, err = chunks.Open(chunks.Options{Dir: p.n.home.packs(), KV: l.KV()}); err != nil {
+	if p.n.chunks, err = chunks.Open(chunks.Options{Dir: p.n.home.PacksDir(), KV: l.KV()}); err != nil {
 		p.t.Fatal(err)
 	}
 	p.t.Cleanup(func() { _ = p.n.chunks.Close() })
@@ -84,7 +86,7 @@ func TestNeeded(t *testing.T) {
 		meta.CommitCmd{Folder: gone, Origin: meta.OriginEdit, Changes: []meta.Change{putChange("x", keep["removed"])}})
 	p.apply(meta.Envelope{Node: p.n.self, Session: p.session, Sequence: 6}, meta.FolderCmd{Op: meta.FolderRemove, ID: gone})
 
-	st, err := store.Open(filepath.Join(string(p.n.home), asideName+"0a0a"), store.Options{})
+	st, err := store.Open(filepath.Join(string(p.n.home), home.BranchPrefix+"0a0a"), store.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -158,11 +160,11 @@ func TestCollectNeedsAllHistory(t *testing.T) {
 	}{
 		{"all is known", "", func(*Node, *local.Folder) error { return nil }},
 		{"a damaged part was set aside", "was set aside", func(n *Node, _ *local.Folder) error {
-			return os.MkdirAll(filepath.Join(n.home.damaged(), "meta-1"), 0o700)
+			return os.MkdirAll(filepath.Join(n.home.QuarantineDir(), "meta-1"), 0o700)
 		}},
 		{"the log is not applied", "has not caught up", func(n *Node, _ *local.Folder) error { return n.local.SetCommitted(1000) }},
 		{"folders that the history lacked are not back", "has not caught up", func(n *Node, _ *local.Folder) error {
-			n.remade = make(chan struct{})
+			n.folders = folders.NewManager(folders.Options{Machine: n.machine, Local: n.local})
 			return nil
 		}},
 		{"the cluster's history has not come", "does not have the cluster's history", func(n *Node, _ *local.Folder) error {
@@ -178,8 +180,11 @@ func TestCollectNeedsAllHistory(t *testing.T) {
 			p := newPast(t)
 			garbage := p.stored()("named by nothing that is known here")
 			n := p.n
-			n.log, n.cfg.Cluster, n.remade, n.folders.n = slog.New(slog.DiscardHandler), id.Cluster{1}, make(chan struct{}), n
-			close(n.remade)
+			n.log, n.cfg.Cluster = slog.New(slog.DiscardHandler), id.Cluster{1}
+			n.folders = folders.NewManager(folders.Options{Machine: n.machine, Local: n.local})
+			if err := n.folders.RecreateMissing(t.Context()); err != nil {
+				t.Fatal(err)
+			}
 			m := local.Folder{ID: p.folder, Root: "/docs"}
 			b := n.local.NewBatch()
 			if err := c.change(n, &m); err != nil {

@@ -56,7 +56,7 @@ func newClashing(t *testing.T) *clashing {
 	}
 	_, err = x.c.FolderAdd(ctx, control.FolderAddRequest{Path: control.RawPath(x.root), Name: "docs"})
 	x.must(err)
-	x.f, err = service{x.n}.byName("docs")
+	x.f, err = x.n.folders.ByName("docs")
 	x.must(err)
 	return x
 }
@@ -79,7 +79,7 @@ func (x *clashing) clash(name, wins, loses string) {
 	x.Helper()
 	x.must(os.WriteFile(filepath.Join(x.root, name), []byte(wins), 0o644))
 	x.wait()
-	e := x.n.folders.engine(x.f.ID)
+	e := x.n.folders.Engine(x.f.ID)
 	f, err := e.Store(x.ctx, strings.NewReader(loses), int64(len(loses)))
 	x.must(err)
 	entry := meta.Entry{Kind: meta.File, Mode: 0o600, MTime: 1, Size: f.Size, Content: f.Content, Manifest: f.Manifest}

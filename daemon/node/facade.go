@@ -14,17 +14,24 @@ import (
 	"strings"
 	"time"
 
-	conf "github.com/lockstep-sync/lockstep/daemon/config"
-	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/join"
 	"github.com/lockstep-sync/lockstep/daemon/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/version"
 )
 
 // Version is the program's version.
-const Version = "0.1.0"
+const Version = version.Version
 
-var errInUse = errors.New("another daemon runs on this home")
+// Errors that callers can test for with errors.Is.
+var (
+	// ErrNoNode means that the home directory has not been initialized.
+	ErrNoNode = home.ErrNoNode
+	// ErrUsage means that an option is invalid.
+	ErrUsage = home.ErrUsage
+)
 
 // InitOptions of Init.
 type InitOptions struct {
@@ -37,7 +44,7 @@ type InitOptions struct {
 // Init makes the identity and a new one-node cluster in Home. It refuses where
 // there is a node already, and leaves that as it is.
 func Init(o InitOptions) error {
-	h := home(o.Home)
+	h := home.Dir(o.Home)
 	c, err := prepare(h, o.Name, o.Listen, o.Advertise)
 	if err != nil {
 		return err
@@ -46,16 +53,16 @@ func Init(o InitOptions) error {
 	if err != nil {
 		return err
 	}
-	err = transport.SaveIdentity(h.identity(), ident)
+	err = transport.SaveIdentity(h.IdentityDir(), ident)
 	if errors.Is(err, transport.ErrIdentityExists) {
 		return fmt.Errorf("make a node in %s: an earlier init or join was cut short there, and a cluster may have admitted it; "+
-			"run that join again, or remove %s to start anew", h, h.identity())
+			"run that join again, or remove %s to start anew", h, h.IdentityDir())
 	}
 	if err != nil {
 		return err
 	}
 	c.Cluster, c.First = id.NewCluster(), true
-	return h.finish(c)
+	return h.Finalize(c)
 }
 
 // JoinOptions of Join.
@@ -72,7 +79,7 @@ type JoinOptions struct {
 // cut short can be repeated: the identity is kept, unless the cluster refused it, which
 // leaves the home as it was.
 func Join(ctx context.Context, o JoinOptions) error {
-	h := home(o.Home)
+	h := home.Dir(o.Home)
 	token, err := join.ParseToken(strings.TrimSpace(o.Token))
 	if err != nil {
 		return fmt.Errorf("join: %w; copy the whole token that `lockstep invite` printed", err)
@@ -81,16 +88,16 @@ func Join(ctx context.Context, o JoinOptions) error {
 	if err != nil {
 		return err
 	}
-	release, err := h.lock() // so that no other Join uses an identity that is dropped here
+	release, err := h.Lock() // so that no other Join uses an identity that is dropped here
 	if err != nil {
 		return err
 	}
 	defer release()
-	ident, err := transport.LoadIdentity(h.identity())
+	ident, err := transport.LoadIdentity(h.IdentityDir())
 	fresh := errors.Is(err, os.ErrNotExist)
 	if fresh {
 		if ident, err = transport.NewIdentity(); err == nil {
-			err = transport.SaveIdentity(h.identity(), ident)
+			err = transport.SaveIdentity(h.IdentityDir(), ident)
 		}
 	}
 	if err != nil {
@@ -99,14 +106,14 @@ func Join(ctx context.Context, o JoinOptions) error {
 	r, err := join.Request(ctx, ident, token, c.Name, c.Advertise)
 	if err != nil {
 		if fresh && refused(err) {
-			if rerr := os.RemoveAll(h.identity()); rerr != nil {
+			if rerr := os.RemoveAll(h.IdentityDir()); rerr != nil {
 				err = errors.Join(err, rerr)
 			}
 		}
-		return joinError(o.Home, err)
+		return cluster.JoinError(o.Home, err)
 	}
 	c.Cluster, c.Name, c.Members = r.Cluster, r.Name, r.Nodes
-	return h.finish(c)
+	return h.Finalize(c)
 }
 
 // refused reports whether an error of a Join says that the cluster has not admitted the
@@ -120,103 +127,14 @@ func refused(err error) bool {
 	return false
 }
 
-// joinError gives what time may mend its class, and says what to do.
-func joinError(home string, err error) error {
-	switch {
-	case errors.Is(err, join.ErrUnavailable):
-		return control.Errorf(control.CodeNoQuorum, "join: %w", err).
-			WithHint("nothing was changed and the token is still good: run the same command again when more of the cluster's nodes are online")
-	case errors.Is(err, join.ErrUndecided):
-		return control.Errorf(control.CodeNoQuorum, "join: %w", err).
-			WithHint("this node becomes a member as soon as the cluster commits again, unless the token expires first; to finish, run the same command again with this home (%s)", home)
-	case errors.Is(err, join.ErrUnreachable):
-		return control.Errorf(control.CodeFailed, "join: %w", err).
-			WithHint("is the daemon there running, and does its firewall let the port in? where this machine has to dial another address, set \"advertise\" in config.toml there, restart it, and make a new token")
-	case errors.Is(err, join.ErrExpiredToken), errors.Is(err, join.ErrUsedToken), errors.Is(err, join.ErrUnknownToken):
-		return control.Errorf(control.CodeFailed, "join: %w", err).
-			WithHint("a token is good for one machine and a short time: run `lockstep invite` on the other machine for a new one")
-	case errors.Is(err, join.ErrInviterRemoved):
-		return control.Errorf(control.CodeFailed, "join: %w", err).
-			WithHint("run `lockstep invite` on a machine that is still in the cluster (`lockstep node ls`)")
-	case errors.Is(err, join.ErrBusy):
-		return control.Errorf(control.CodeTimeout, "join: %w", err)
-	case errors.Is(err, context.DeadlineExceeded):
-		return control.Errorf(control.CodeTimeout, "join: %w", err).
-			WithHint("if it was admitted all the same, running the same command again with this home (%s) finishes it", home)
-	}
-	return fmt.Errorf("join: %w", err)
-}
-
 // prepare makes the home and finds its addresses.
-func prepare(h home, name, listen, advertise string) (config, error) {
-	c, err := addresses(h, name, listen, advertise)
+func prepare(h home.Dir, name, listen, advertise string) (home.Config, error) {
+	c, err := h.NewConfig(name, listen, advertise)
 	if errors.Is(err, ErrUsage) {
 		return c, err
 	}
-	return c, cmp.Or(h.create(), err)
+	return c, cmp.Or(h.Create(), err)
 }
-
-// addresses checks what the user gave and binds the address once, to learn the port
-// that the node keeps.
-func addresses(h home, name, listen, advertise string) (config, error) {
-	var c config
-	s, err := conf.Load(string(h))
-	if err != nil {
-		return c, err
-	}
-	if name, err = agreed("name", name, s.Name); err != nil {
-		return c, err
-	}
-	if listen, err = agreed("listen", listen, s.Listen); err != nil {
-		return c, err
-	}
-	c.Follow = advertise == "" // what config.toml says counts as long as it says it
-	if advertise, err = agreed("advertise", advertise, s.Advertise); err != nil {
-		return c, err
-	}
-	if name == "" {
-		host, err := os.Hostname()
-		if err != nil {
-			host = "node"
-		}
-		name = id.MakeName(strings.SplitN(host, ".", 2)[0], "node")
-	}
-	if err := id.CheckName(name); err != nil {
-		return c, fmt.Errorf("%w: %w", ErrUsage, err)
-	}
-	if advertise != "" {
-		if err := join.CheckAddress(advertise); err != nil {
-			return c, fmt.Errorf("%w: --advertise: %w", ErrUsage, err)
-		}
-	}
-	if listen == "" {
-		listen = ":0"
-	}
-	host, port, err := net.SplitHostPort(listen)
-	if err == nil {
-		_, err = net.LookupPort("tcp", port)
-	}
-	if err != nil {
-		return c, fmt.Errorf("%w: --listen %q: %w; give HOST:PORT, such as 0.0.0.0:7417", ErrUsage, listen, err)
-	}
-	l, err := net.Listen("tcp", listen)
-	if err != nil {
-		return c, fmt.Errorf("listen on %q: %w; choose another address with --listen", listen, err)
-	}
-	defer l.Close()
-	_, port, err = net.SplitHostPort(l.Addr().String())
-	if err != nil {
-		return c, fmt.Errorf("listen on %q: %w", listen, err)
-	}
-	c.Name, c.Listen = name, net.JoinHostPort(host, port)
-	if c.Advertise = advertise; advertise == "" {
-		c.Advertise = here(host, port, "")
-	}
-	return c, nil
-}
-
-// ErrUsage is matched where what the user gave cannot be right.
-var ErrUsage = errors.New("wrong usage")
 
 // RunOptions of Run.
 type RunOptions struct {
@@ -245,5 +163,5 @@ func Run(ctx context.Context, o RunOptions) error {
 	if o.now == nil {
 		o.now = time.Now
 	}
-	return run(ctx, home(o.Home), o)
+	return run(ctx, home.Dir(o.Home), o)
 }

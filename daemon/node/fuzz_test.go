@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/backup"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -24,23 +26,17 @@ func FuzzHome(f *testing.F) {
 		f.Add([]byte(s))
 	}
 	n := newPast(f).n
-	n.home, n.local, n.log = home(f.TempDir()), localStore(f), slog.New(slog.DiscardHandler)
+	n.home, n.local, n.log = home.Dir(f.TempDir()), localStore(f), slog.New(slog.DiscardHandler)
 	f.Fuzz(func(t *testing.T, b []byte) {
-		err := errors.Join(os.WriteFile(n.home.config(), b, 0o600), os.WriteFile(n.home.folders(), b, 0o600), n.local.SetMembers(b))
-		for _, key := range []string{knownTimeKey, pastKey, rejoinedKey, endedKey, retainKey, scrubNote} {
+		err := errors.Join(os.WriteFile(n.home.ConfigFile(), b, 0o600), os.WriteFile(n.home.MappingsFile(), b, 0o600), n.local.SetMembers(b))
+		for _, key := range []string{knownTimeKey, pastKey, cluster.RejoinNote, "ended", retainKey, scrubNote} {
 			err = errors.Join(err, n.local.SetNote(key, b, false))
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
-		if c, err := n.home.load(); err == nil && c.Version != configVersion {
-			t.Errorf("a config of version %d is taken", c.Version)
-		}
-		if m, err := n.home.readMappings(); err == nil && m.Version != mappingsVersion {
-			t.Errorf("folders of version %d are taken", m.Version)
-		}
-		if ms, err := newMembers(n.self, n.machine, n.local, nil); err == nil {
-			ms.records()
+		if ms, err := cluster.NewMembers(n.self, n.machine, n.local, nil); err == nil {
+			ms.Records()
 		}
 		if p, err := newRecall(n); err == nil {
 			p.seen[id.Node{1}] = nil // it can be added to
@@ -49,7 +45,7 @@ func FuzzHome(f *testing.F) {
 			t.Errorf("a start can do without these: %v", err)
 		}
 		n.rejoinNotice()
-		n.endedFolders()
+		n.folders.RecentlyRemoved()
 		_, _ = n.duePolicies(time.Now())
 		for _, kind := range []backup.Kind{backup.KindInfo, backup.KindEnd} {
 			_ = new(restoring).part(t.Context(), backup.Part{Kind: kind, Payload: b})

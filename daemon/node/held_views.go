@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -34,13 +35,13 @@ func (h *heldViews) add(v *meta.View, f meta.Folder) (name string, release func(
 // renamed or ended since.
 func (s service) readable(r control.CatRequest) (v *meta.View, f meta.Folder, p id.Path, release func(), err error) {
 	if r.Hold == "" {
-		if f, _, p, err = s.target(r.Target); err != nil {
+		if f, _, p, err = s.n.folders.Resolve(r.Target); err != nil {
 			return nil, f, p, nil, err
 		}
 		v = s.n.machine.View()
 		return v, f, p, func() { v.Close() }, nil
 	}
-	if p, err = relative(string(r.Target.Rel)); err != nil {
+	if p, err = folders.ParseRelative(string(r.Target.Rel)); err != nil {
 		return nil, f, p, nil, err
 	}
 	all, ok := s.n.held.all.Load(r.Hold)

@@ -9,7 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -44,7 +46,12 @@ func newPastIn(t testing.TB, db meta.DBs) *past {
 	}
 	self := id.Node{0xa}
 	rec := meta.NodeRecord{ID: self, Name: "a", Address: "a:1"}
-	n := &Node{self: self, machine: m, members: &members{self: self, nodes: map[id.Node]meta.NodeRecord{self: rec}}, folders: &folders{}}
+	l := localStore(t)
+	members, err := cluster.NewMembers(self, m, l, []meta.NodeRecord{rec})
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := &Node{self: self, machine: m, members: members, folders: folders.NewManager(folders.Options{Machine: m, Local: l})}
 	p := &past{service: service{n}, t: t, folder: id.Folder{0xf0}, session: id.Session{1}, now: time.Date(2026, 11, 23, 10, 0, 0, 0, time.UTC)}
 	p.apply(meta.Envelope{Node: self, Session: p.session}, meta.ClusterCmd{ID: id.Cluster{1}, First: rec, Level: meta.FeatureLevel})
 	p.apply(meta.Envelope{Node: self, Session: p.session}, meta.Session{})

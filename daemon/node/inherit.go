@@ -12,7 +12,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -22,7 +24,7 @@ import (
 // to his own, too: they may have promised to keep that.
 func (n *Node) inherit(gone []id.Node) error {
 	gone, err := n.left(gone)
-	if err != nil || len(gone) == 0 || n.members.removed() {
+	if err != nil || len(gone) == 0 || n.members.SelfRemoved() {
 		return err
 	}
 	return n.takeOver(gone, false)
@@ -45,7 +47,7 @@ func (n *Node) takeOver(gone []id.Node, all bool) error {
 		} else if all || !other {
 			from = gone
 		}
-		if set.History == historyThin && !set.Lossy {
+		if set.History == folders.HistoryThin && !set.Lossy {
 			from = append(slices.Clone(from), n.self)
 		}
 		for _, m := range from {
@@ -54,7 +56,7 @@ func (n *Node) takeOver(gone []id.Node, all bool) error {
 			}
 		}
 		if n.folders != nil {
-			if e := n.folders.engine(f.ID); e != nil && len(from) > 0 {
+			if e := n.folders.Engine(f.ID); e != nil && len(from) > 0 {
 				e.TakeOver()
 			}
 		}
@@ -75,14 +77,14 @@ const bequeathRounds, maxTakingOver = 3, 64
 // takenOver waits until the newest versions of a folder that are to be stored here are, or cannot be.
 func (n *Node) takenOver(ctx context.Context, f id.Folder) error {
 	for {
-		e := n.folders.engine(f)
+		e := n.folders.Engine(f)
 		if e == nil {
 			return nil
 		}
 		if pending, _, err := e.TakingOver(); err != nil || !pending {
 			return err
 		}
-		if err := pause(ctx, takingOverPoll); err != nil {
+		if err := ctxutil.Sleep(ctx, takingOverPoll); err != nil {
 			return err
 		}
 	}
@@ -103,14 +105,14 @@ func (b backend) Inherit(ctx context.Context, leaving id.Node, step peers.Inheri
 	}
 	wait, cancel := context.WithTimeout(ctx, heirTime)
 	defer cancel()
-	for f, e := range b.n.folders.all() {
+	for f, e := range b.n.folders.Engines() {
 		if e.Halted() && !e.Thin() {
 			continue // the others do not count on it: see otherHeir
 		}
 		if err := b.n.takenOver(wait, f); errors.Is(err, context.DeadlineExceeded) {
 			return false, context.Cause(ctx)
 		} else if err != nil {
-			return false, fmt.Errorf("folder %q: %w", service(b).folderName(f), err)
+			return false, fmt.Errorf("folder %q: %w", b.n.folders.Name(f), err)
 		}
 	}
 	return true, nil
@@ -118,7 +120,7 @@ func (b backend) Inherit(ctx context.Context, leaving id.Node, step peers.Inheri
 
 // mayInherit says why another member's word that one is leaving is not acted upon: each is noted, and costs a pass.
 func (n *Node) mayInherit() error {
-	for f := range n.folders.all() {
+	for f := range n.folders.Engines() {
 		if from, err := n.local.TakingOver(f); err != nil {
 			return err
 		} else if len(from) >= maxTakingOver {
@@ -139,7 +141,7 @@ func (s service) bequeath(ctx context.Context, what string, rec meta.NodeRecord)
 		case err != nil || len(only) == 0:
 			return err
 		case len(silent) > 0:
-			return control.Errorf(control.CodeFailed, "%s: %s has not said that it has stored what %s has kept", what, s.n.members.name(silent[0]), rec.Name).
+			return control.Errorf(control.CodeFailed, "%s: %s has not said that it has stored what %s has kept", what, s.n.members.Name(silent[0]), rec.Name).
 				WithHint("run it again, or there; --force removes it all the same")
 		}
 		return nobodyElse(what, rec, only)
@@ -179,7 +181,7 @@ func goesOnCommitting(what, name string) error {
 
 // proposals counts what a member has proposed for folders, as far as the cluster has committed by now.
 func (s service) proposals(ctx context.Context, node id.Node) (id.Sequence, error) {
-	if _, err := s.freshen(ctx, true); err != nil {
+	if _, err := s.n.quorum.Freshness(ctx, true); err != nil {
 		return 0, err
 	}
 	v := s.n.machine.View()
@@ -192,7 +194,7 @@ func (s service) proposals(ctx context.Context, node id.Node) (id.Sequence, erro
 func (s service) askHeirs(ctx context.Context, what string, rec meta.NodeRecord, step peers.InheritStep) (silent []id.Node, err error) {
 	var mu sync.Mutex // guards silent
 	g, ctx := errgroup.WithContext(ctx)
-	for _, m := range s.n.members.records() {
+	for _, m := range s.n.members.Records() {
 		if m.ID == rec.ID || m.ID != s.n.self && !s.n.peers.Online(m.ID) {
 			continue
 		}
@@ -212,7 +214,7 @@ func (s service) askHeirs(ctx context.Context, what string, rec meta.NodeRecord,
 		g.Go(func() error {
 			done, err := ask(ctx, rec.ID, step)
 			for err == nil && !done {
-				if err = pause(ctx, takingOverPoll); err == nil {
+				if err = ctxutil.Sleep(ctx, takingOverPoll); err == nil {
 					done, err = ask(ctx, rec.ID, peers.InheritAsk)
 				}
 			}
@@ -232,7 +234,7 @@ func (n *Node) left(gone []id.Node) (out []id.Node, err error) {
 	v := n.machine.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
 	for _, g := range gone {
-		back := slices.ContainsFunc(n.members.records(), func(m meta.NodeRecord) bool {
+		back := slices.ContainsFunc(n.members.Records(), func(m meta.NodeRecord) bool {
 			same, serr := v.Same(m.ID, g)
 			err = errors.Join(err, serr)
 			return same

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/home"
 )
 
 const (
@@ -57,7 +59,7 @@ type timekeeper struct {
 // loadTime reads what the node knew of the time when it last ran, or else goes by its newest
 // commit. No new one may have been applied since the start: its stamp may be the wrong clock's.
 func (n *Node) loadTime() error {
-	if found, err := n.readNote(knownTimeKey, &n.time.known); errors.Is(err, errNote) {
+	if found, err := home.ReadNote(n.local, knownTimeKey, &n.time.known); errors.Is(err, home.ErrBadNote) {
 		n.log.Warn("it is not known when this node last ran", "error", err)
 		n.time.known = knownTime{}
 	} else if found || err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
@@ -25,14 +26,14 @@ const (
 
 // begin records that a daemon runs, durably, and returns how the last one ended if that was not in
 // order: "" otherwise. The home is locked.
-func (h home) begin(now time.Time) (last string, err error) {
+func begin(h home.Dir, now time.Time) (last string, err error) {
 	boot := vfs.Boot(string(h))
 	if r, ok := control.ReadLastRun(string(h)); ok {
 		last = r.Explain(boot)
 	}
 	r := control.LastRun{Started: now, Boot: boot}
-	if err = h.note(r); err != nil { // written again, the disk may take it
-		err = h.note(r)
+	if err = note(h, r); err != nil { // written again, the disk may take it
+		err = note(h, r)
 	}
 	return last, err
 }
@@ -41,7 +42,7 @@ func (h home) begin(now time.Time) (last string, err error) {
 // home was mended: how the daemon before ended is true of all of them, and how this one ends is
 // known when no other follows.
 type daemonRun struct {
-	home  home
+	home  home.Dir
 	began time.Time // zero before the node has begun
 	last  string    // how the daemon before ended, if not in order
 }
@@ -50,7 +51,7 @@ type daemonRun struct {
 func (r *daemonRun) begin(now time.Time, log *slog.Logger) string {
 	if r.began.IsZero() {
 		var err error
-		if r.last, err = r.home.begin(now); err != nil {
+		if r.last, err = begin(r.home, now); err != nil {
 			log.Warn("a later start will not know how this one ended", "error", err)
 		}
 		r.began = now
@@ -61,12 +62,12 @@ func (r *daemonRun) begin(now time.Time, log *slog.Logger) string {
 // end is for the end of the process.
 func (r *daemonRun) end(err error) {
 	if !r.began.IsZero() {
-		r.home.end(r.began, err)
+		end(r.home, r.began, err)
 	}
 }
 
 // end records how the daemon that began then ends: in order where err is nil.
-func (h home) end(began time.Time, err error) {
+func end(h home.Dir, began time.Time, err error) {
 	var r control.LastRun
 	if err != nil {
 		r = control.LastRun{Started: began, Ended: err.Error()}
@@ -75,7 +76,7 @@ func (h home) end(began time.Time, err error) {
 	done := make(chan struct{})
 	go func() { // ends with the process at the latest
 		defer close(done)
-		_ = h.note(r) // then the next daemon says that this one was killed
+		_ = note(h, r) // then the next daemon says that this one was killed
 	}()
 	select {
 	case <-done:
@@ -83,12 +84,12 @@ func (h home) end(began time.Time, err error) {
 	}
 }
 
-func (h home) note(r control.LastRun) error {
+func note(h home.Dir, r control.LastRun) error {
 	b, err := json.Marshal(r)
 	if err != nil {
 		return err
 	}
-	f, err := os.OpenFile(h.lockFile(), os.O_WRONLY, 0)
+	f, err := os.OpenFile(h.LockFile(), os.O_WRONLY, 0)
 	if err != nil {
 		return fmt.Errorf("record the daemon's start: %w", err)
 	}

@@ -9,34 +9,35 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 )
 
 // A start knows how the daemon before ended, if nobody had asked for that.
 func TestLastRun(t *testing.T) {
 	t.Parallel()
-	h := home(t.TempDir())
-	if err := os.WriteFile(h.lockFile(), nil, 0o600); err != nil {
+	h := home.Dir(t.TempDir())
+	if err := os.WriteFile(h.LockFile(), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	began := time.Now()
 	begin := func(want string) {
 		t.Helper()
-		last, err := h.begin(began)
+		last, err := begin(h, began)
 		if err != nil || (last == "") != (want == "") || !strings.Contains(last, want) {
 			t.Errorf("the last run %q, %v; want %q", last, err, want)
 		}
 	}
 	begin("")
 	begin("was killed")
-	h.end(began, nil)
+	end(h, began, nil)
 	begin("")
-	h.end(began, errors.New("no space\nleft "+strings.Repeat("\x01", 2000)))
+	end(h, began, errors.New("no space\nleft "+strings.Repeat("\x01", 2000)))
 	begin("ended by itself: no space")
-	if err := h.note(control.LastRun{Started: began, Boot: "another/1"}); err != nil {
+	if err := note(h, control.LastRun{Started: began, Boot: "another/1"}); err != nil {
 		t.Fatal(err)
 	}
 	begin("lost its power")
-	if st, err := os.Stat(h.lockFile()); err != nil || st.Size() != runSize {
+	if st, err := os.Stat(h.LockFile()); err != nil || st.Size() != runSize {
 		t.Errorf("the record does not fit: %v, %v", st, err)
 	}
 }
@@ -45,8 +46,8 @@ func TestLastRun(t *testing.T) {
 // the daemon before ended; and where that mending fails, the next daemon knows of it.
 func TestLastRunOfANodeThatBeginsAgain(t *testing.T) {
 	t.Parallel()
-	h := home(t.TempDir())
-	if err := os.WriteFile(h.lockFile(), nil, 0o600); err != nil {
+	h := home.Dir(t.TempDir())
+	if err := os.WriteFile(h.LockFile(), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	run := func(want string, err error) {

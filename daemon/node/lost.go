@@ -208,7 +208,7 @@ func (m *search) needs(ctx context.Context, f chunks.File) bool {
 
 // fromFiles packs the files again that were packed when they were committed, and are still here.
 func (m *search) fromFiles(ctx context.Context) error {
-	for _, e := range m.n.folders.all() {
+	for _, e := range m.n.folders.Engines() {
 		if err := e.Repack(ctx, func(f chunks.File) bool { return m.needs(ctx, f) }); err != nil {
 			m.n.log.Warn("look for lost chunks in a folder", "root", e.Root(), "error", err)
 		}

@@ -8,7 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
@@ -16,7 +18,7 @@ import (
 
 // mend does what c says, telling on the control socket what it does, until that is done
 // or ctx ends. What a person then asks for takes its place.
-func mend(ctx context.Context, h home, o RunOptions, c *cannotGoOn) error {
+func mend(ctx context.Context, h home.Dir, o RunOptions, c *cluster.FatalError) error {
 	m, err := newMending(h, o, c)
 	if err != nil {
 		return errors.Join(c, err)
@@ -36,16 +38,16 @@ func mend(ctx context.Context, h home, o RunOptions, c *cannotGoOn) error {
 
 // mending is a home whose node does not run: control.Halted.
 type mending struct {
-	home    home
-	cfg     config
+	home    home.Dir
+	cfg     home.Config
 	self    id.Node
 	log     *slog.Logger
-	stop    func(error) // of the stores
-	remedy  remedy      // that it began with
+	stop    func(error)    // of the stores
+	remedy  cluster.Remedy // that it began with
 	started time.Time
 	nodes   []meta.NodeRecord
 	folders []control.FolderStatus
-	asked   chan *cannotGoOn // a person wants something else; capacity 1
+	asked   chan *cluster.FatalError // a person wants something else; capacity 1
 
 	mu    sync.Mutex // guards the rest
 	why   string
@@ -53,7 +55,7 @@ type mending struct {
 }
 
 // run carries remedies out until one has worked.
-func (m *mending) run(ctx context.Context, c *cannotGoOn) error {
+func (m *mending) run(ctx context.Context, c *cluster.FatalError) error {
 	for {
 		now, cancel := context.WithCancel(ctx)
 		done := make(chan error, 1)
@@ -70,14 +72,14 @@ func (m *mending) run(ctx context.Context, c *cannotGoOn) error {
 	}
 }
 
-func (m *mending) apply(ctx context.Context, c *cannotGoOn) error {
-	switch c.remedy {
-	case rejoin:
+func (m *mending) apply(ctx context.Context, c *cluster.FatalError) error {
+	switch c.Remedy {
+	case cluster.Rejoin:
 		return m.rejoin(ctx, c)
-	case alone:
+	case cluster.Recover:
 		return m.alone(c)
 	}
-	m.tell(c.why, "its files stay as they are, and changes made here stay here; to have both machines, move this home away and join with a new token")
+	m.tell(c.Reason, "its files stay as they are, and changes made here stay here; to have both machines, move this home away and join with a new token")
 	<-ctx.Done()
 	return nil
 }
@@ -119,7 +121,7 @@ func (m *mending) Status() control.Status {
 // Why implements control.Halted. Where the node mends itself the class is that of what time mends.
 func (m *mending) Why() error {
 	code := control.CodeNoQuorum
-	if m.remedy == halt {
+	if m.remedy == cluster.Halt {
 		code = control.CodeFailed
 	}
 	return control.Errorf(code, "%s", m.said()).WithHint("`lockstep status` says how it goes on")
@@ -127,7 +129,7 @@ func (m *mending) Why() error {
 
 // Recover implements control.Halted.
 func (m *mending) Recover(_ context.Context, r control.RecoverRequest) (control.RecoverResult, error) {
-	if m.remedy == halt { // its key is in use
+	if m.remedy == cluster.Halt { // its key is in use
 		return control.RecoverResult{}, m.Why()
 	}
 	res := control.RecoverResult{DryRun: r.DryRun, Others: m.others()}
@@ -135,40 +137,40 @@ func (m *mending) Recover(_ context.Context, r control.RecoverRequest) (control.
 		return res, nil
 	}
 	select {
-	case m.asked <- &cannotGoOn{remedy: alone, why: "`lockstep recover`"}:
+	case m.asked <- &cluster.FatalError{Remedy: cluster.Recover, Reason: "`lockstep recover`"}:
 	default:
 	}
 	return res, nil
 }
 
 // alone makes this node the cluster's only member.
-func (m *mending) alone(c *cannotGoOn) (err error) {
-	m.tell(c.why, "it makes a cluster of its own data")
-	if err := m.home.beginAlone(c.why); err != nil {
+func (m *mending) alone(c *cluster.FatalError) (err error) {
+	m.tell(c.Reason, "it makes a cluster of its own data")
+	if err := m.home.BeginRecover(c.Reason); err != nil {
 		return err
 	}
-	if err := m.home.dropNext(); err != nil {
+	if err := m.home.EndRejoin(); err != nil {
 		return err
 	}
 	n := &Node{home: m.home, log: m.log, fatal: make(chan error, 1)}
 	closeStores, err := n.openStores()
-	if again, aerr := m.home.without(err, m.log); again {
+	if again, aerr := m.home.QuarantineIfCorrupt(err, m.log); again {
 		return m.alone(c)
 	} else if err != nil {
 		return errors.Join(err, aerr)
 	}
 	defer func() {
 		if err = errors.Join(err, closeStores()); err == nil {
-			err = m.home.endAlone()
+			err = m.home.EndRecover()
 		}
 	}()
 	o := raftnode.Options{
-		Dir: m.home.raft(), Self: m.self, Machine: n.machine, Store: n.metaStore,
+		Dir: m.home.RaftDir(), Self: m.self, Machine: n.machine, Store: n.metaStore,
 		Online: func(id.Node) bool { return false }, Log: m.log,
 	}
 	err = raftnode.Recover(o)
 	if errors.Is(err, raftnode.ErrLogDamaged) { // the store has what was applied
-		if _, err = m.home.putAside("raft"); err == nil {
+		if _, err = m.home.Quarantine("raft"); err == nil {
 			err = raftnode.Recover(o)
 		}
 	}
@@ -178,7 +180,7 @@ func (m *mending) alone(c *cannotGoOn) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := keepRejoined(n.local, rejoined{At: time.Now(), Why: c.why, Alone: true}); err != nil {
+	if err := cluster.SaveRejoinRecord(n.local, cluster.RejoinRecord{At: time.Now(), Why: c.Reason, Alone: true}); err != nil {
 		return err
 	}
 	// What was known to be committed may be of entries that only others have.

@@ -12,10 +12,13 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	conf "github.com/lockstep-sync/lockstep/daemon/config"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/events"
 	"github.com/lockstep-sync/lockstep/daemon/fetch"
+	"github.com/lockstep-sync/lockstep/daemon/folders"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/join"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/needed"
@@ -30,9 +33,9 @@ import (
 
 // Node is a running node.
 type Node struct {
-	home    home
+	home    home.Dir
 	looks   looks
-	cfg     config
+	cfg     home.Config
 	set     conf.Config // what config.toml says
 	self    id.Node
 	ident   *transport.Identity
@@ -46,12 +49,13 @@ type Node struct {
 	local     *local.DB
 	chunks    *chunks.Store
 	share     *fetch.Share
-	members   *members
+	members   *cluster.Members
+	quorum    *cluster.Quorum
 	trans     *transport.Transport
 	raft      *raftnode.Node
 	peers     *peers.Peers
 	propose   *propose.Proposer
-	folders   *folders
+	folders   *folders.Manager
 	events    *events.Log
 	changes   *changes
 	lags      *lags
@@ -65,13 +69,12 @@ type Node struct {
 	place   place
 	moves   chan moved // members at new addresses, for keepAddresses
 
-	fatal  chan error   // capacity 1: see stop
-	ending chan error   // capacity 1: see end
-	spoilt chan *damage // capacity 1: see damaged
+	fatal  chan error              // capacity 1: see stop
+	ending chan error              // capacity 1: see end
+	spoilt chan *home.CorruptError // capacity 1: see damaged
 	taken  lostChunks
 	usage  usage
 	scrubs *scrubs
-	remade chan struct{} // closed by lackedFolders
 
 	promises  needed.Promises
 	manifests manifests
@@ -90,7 +93,7 @@ func (n *Node) stop(err error) {
 // peers, folders, control socket last; the end is the reverse.
 func (n *Node) run(ctx context.Context, o RunOptions) (err error) {
 	h, cfg := n.home, n.cfg
-	if n.ident, err = transport.LoadIdentity(h.identity()); err != nil {
+	if n.ident, err = transport.LoadIdentity(h.IdentityDir()); err != nil {
 		return err
 	}
 	n.self = n.ident.ID()
@@ -105,21 +108,21 @@ func (n *Node) run(ctx context.Context, o RunOptions) (err error) {
 	}()
 	listener, err := net.Listen("tcp", cfg.Listen)
 	if err != nil {
-		return fmt.Errorf("listen on %q: %w; end what uses the address, or change \"listen\" in %s", cfg.Listen, err, h.settings())
+		return fmt.Errorf("listen on %q: %w; end what uses the address, or change \"listen\" in %s", cfg.Listen, err, h.SettingsFile())
 	}
-	if n.members, err = newMembers(n.self, n.machine, n.local, n.told()); err != nil {
+	if n.members, err = cluster.NewMembers(n.self, n.machine, n.local, n.told()); err != nil {
 		return errors.Join(err, listener.Close())
 	}
 	n.trans = transport.New(transport.Options{Identity: n.ident, Listener: listener, Members: n.members, Log: o.Log})
-	n.members.drop, n.members.left = n.trans.Drop, n.inherit
-	if err := n.members.refresh(); err != nil {
+	n.members.Disconnect, n.members.OnLeave = n.trans.Drop, n.inherit
+	if err := n.members.Refresh(); err != nil {
 		return errors.Join(err, listener.Close())
 	}
 	n.peers = peers.New(peers.Options{
 		Transport: n.trans, Backend: backend{n}, Members: n.members, Log: o.Log,
 		LimitUp: n.set.LimitUp, LimitDown: n.set.LimitDown, Now: n.now,
 	})
-	n.members.changed = n.peers.Kick // who has joined is told at once
+	n.members.OnChange = n.peers.Kick // who has joined is told at once
 	committed, err := n.local.Committed()
 	if err != nil {
 		return errors.Join(err, listener.Close())
@@ -135,15 +138,20 @@ func (n *Node) run(ctx context.Context, o RunOptions) (err error) {
 	}
 	gate := newGate(n.trans.Raft(), n.past)
 	n.raft, err = raftnode.Open(raftnode.Options{
-		Dir: h.raft(), Self: n.self, Machine: n.machine, Store: n.metaStore, Stream: gate,
-		Bootstrap: cfg.First, Committed: committed, Online: n.peers.Online, Answers: n.answers, Applied: n.appliedAt, Log: o.Log, Now: n.now,
+		Dir: h.RaftDir(), Self: n.self, Machine: n.machine, Store: n.metaStore, Stream: gate,
+		Bootstrap: cfg.First, Committed: committed, Online: n.peers.Online, Answers: func(ctx context.Context, m id.Node) bool { return n.quorum.Responsive(ctx, m) }, Applied: func(m id.Node) uint64 { return n.quorum.AppliedIndex(m) }, Log: o.Log, Now: n.now,
 	})
 	if err != nil {
 		return errors.Join(err, listener.Close())
 	}
 	n.propose = propose.New(propose.Options{Session: n.past.session, Self: n.self, Local: n.local, Machine: n.machine, Sender: sender{n}, Log: o.Log})
-	n.folders = newFolders(n)
-	if err := n.folders.load(); err != nil {
+	n.quorum = cluster.NewQuorum(cluster.QuorumOptions{Members: n.members, Machine: n.machine, Raft: n.raft, Peers: n.peers, Proposer: n.propose, Transport: n.trans, Now: n.now})
+	n.folders = folders.NewManager(folders.Options{
+		Self: n.self, Home: h, Machine: n.machine, MetaStore: n.metaStore, Local: n.local, Chunks: n.chunks, Share: n.share,
+		Peers: n.peers, Proposer: n.propose, Log: n.log, ScanInterval: n.set.ScanInterval,
+		Changed: n.changes.look,
+	})
+	if err := n.folders.Load(); err != nil {
 		return errors.Join(err, n.raft.Close(), listener.Close())
 	}
 	n.past.begin(n.raft) // from now on raft has others told how this node is
@@ -197,7 +205,7 @@ func (n *Node) serve(ctx context.Context, ctl net.Listener, ready func()) error 
 	work.Go(func() error { return n.retain(workCtx) })
 	work.Go(func() error { return n.thinOut(workCtx) })
 	work.Go(func() error { return n.gaps.run(workCtx) })
-	work.Go(func() error { return control.NewServer(service{n}, n.log).Run(workCtx, ctl) })
+	work.Go(func() error { return control.NewServer(n.api(), n.log).Run(workCtx, ctl) })
 	ready()
 	err := work.Wait()
 	if ctx.Err() != nil && !errors.Is(err, errNetwork) {
@@ -232,7 +240,7 @@ func (n *Node) lead(ctx context.Context) error {
 		}
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return n.lackedFolders(ctx) })
+	g.Go(func() error { return n.folders.RecreateMissing(ctx) })
 	n.past.greetAll(ctx)
 	g.Go(func() error { return n.propose.Run(ctx) })
 	g.Go(func() error { return n.past.Run(ctx) })
@@ -280,12 +288,6 @@ func (n *Node) sign(node id.Node) []byte {
 	return join.SignAdmission(n.ident, n.cfg.Cluster, node)
 }
 
-// removed reports whether the cluster has removed this node, as far as it knows: it
-// is told by the log, or by an answer to what it proposes, or nobody speaks to it.
-func (n *Node) removed() bool {
-	return n.members.removed() || n.propose.NotMember() || n.shutOut()
-}
-
 // openStores opens what the node keeps. The function it returns closes them.
 func (n *Node) openStores() (func() error, error) {
 	var closers []func() error
@@ -295,9 +297,9 @@ func (n *Node) openStores() (func() error, error) {
 		}
 		return err
 	}
-	st, err := store.Open(n.home.meta(), store.Options{Log: n.log, Fatal: n.stop, Damaged: n.damaged(partMeta)})
-	if isDamage(err) {
-		return nil, &damage{partMeta, err}
+	st, err := store.Open(n.home.MetaDir(), store.Options{Log: n.log, Fatal: n.stop, Damaged: n.damaged(home.PartMeta)})
+	if home.IsCorrupt(err) {
+		return nil, &home.CorruptError{Part: home.PartMeta, Err: err}
 	}
 	if err != nil {
 		return nil, err
@@ -312,7 +314,7 @@ func (n *Node) openStores() (func() error, error) {
 		return nil, errors.Join(err, closeAll())
 	}
 	closers = append(closers, n.local.Close)
-	n.chunks, err = chunks.Open(chunks.Options{Dir: n.home.packs(), Clones: n.home.clones(), KV: n.local.KV(), Files: locations{n}, Log: n.log, Broken: n.end})
+	n.chunks, err = chunks.Open(chunks.Options{Dir: n.home.PacksDir(), Clones: n.home.ClonesDir(), KV: n.local.KV(), Files: locations{n}, Log: n.log, Broken: n.end})
 	if err != nil {
 		return nil, errors.Join(err, closeAll())
 	}
@@ -322,18 +324,18 @@ func (n *Node) openStores() (func() error, error) {
 
 // openLocal opens the local store. One that is new has the folders that this node kept before.
 func (n *Node) openLocal() (err error) {
-	if err := os.MkdirAll(n.home.local(), 0o700); err != nil {
+	if err := os.MkdirAll(n.home.LocalDir(), 0o700); err != nil {
 		return err
 	}
-	n.local, err = local.Open(n.home.local(), local.Options{Log: n.log, Fatal: n.stop, Damaged: n.damaged(partLocal)})
-	if isDamage(err) {
-		return &damage{partLocal, err}
+	n.local, err = local.Open(n.home.LocalDir(), local.Options{Log: n.log, Fatal: n.stop, Damaged: n.damaged(home.PartLocal)})
+	if home.IsCorrupt(err) {
+		return &home.CorruptError{Part: home.PartLocal, Err: err}
 	}
 	if err != nil {
 		return err
 	}
-	if err = n.home.loadMappings(n.local, n.log); err == nil {
-		err = n.home.saveMappings(n.local)
+	if err = n.home.LoadMappings(n.local, n.log); err == nil {
+		err = n.home.SaveMappings(n.local)
 	}
 	if err != nil {
 		return errors.Join(err, n.local.Close())
@@ -352,10 +354,14 @@ func (n *Node) told() []meta.NodeRecord {
 	return append(out, meta.NodeRecord{ID: n.self, Name: n.cfg.Name, Address: n.cfg.Advertise})
 }
 
-// lockIfThere locks the home, if there is one to lock.
-func (h home) lockIfThere() (func(), error) {
-	if _, err := h.load(); errors.Is(err, ErrNoNode) {
-		return nil, err
-	}
-	return h.lock()
+func (n *Node) api() control.Service {
+	return struct {
+		service
+		*folders.Service
+	}{service{n}, folders.NewService(n.folders, folders.ServiceOptions{
+		NodeName: n.cfg.Name, Members: n.members, Quorum: n.quorum, Raft: n.raft,
+		CheckThin: n.canThin, WaitPacked: n.takenOver,
+
+		WaitError: service{n}.waitError,
+	})}
 }

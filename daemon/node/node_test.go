@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"os"
 	"path/filepath"
@@ -13,8 +12,9 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/join"
-	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -24,7 +24,7 @@ func TestInitMakesAHomeOnce(t *testing.T) {
 	if err := Init(InitOptions{Home: h, Name: "a", Listen: "127.0.0.1:0"}); err != nil {
 		t.Fatal(err)
 	}
-	c, err := home(h).load()
+	c, err := home.Dir(h).LoadConfig()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,14 +34,14 @@ func TestInitMakesAHomeOnce(t *testing.T) {
 	if st, err := os.Stat(h); err != nil || st.Mode().Perm() != 0o700 {
 		t.Errorf("the home's mode is %v, want 0700 (%v)", st.Mode(), err)
 	}
-	before, err := os.ReadFile(home(h).config())
+	before, err := os.ReadFile(home.Dir(h).ConfigFile())
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := Init(InitOptions{Home: h, Name: "b", Listen: "127.0.0.1:0"}); err == nil || !strings.Contains(err.Error(), "a node is in") {
 		t.Errorf("a second init: %v", err)
 	}
-	if after, err := os.ReadFile(home(h).config()); err != nil || string(after) != string(before) {
+	if after, err := os.ReadFile(home.Dir(h).ConfigFile()); err != nil || string(after) != string(before) {
 		t.Errorf("a refused init changed the home: %v", err)
 	}
 }
@@ -87,159 +87,8 @@ func TestInitRefuses(t *testing.T) {
 		if err == nil || errors.Is(err, ErrUsage) != c.usage || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: %v", name, err)
 		}
-		if _, err := home(c.o.Home).load(); !errors.Is(err, ErrNoNode) {
+		if _, err := home.Dir(c.o.Home).LoadConfig(); !errors.Is(err, ErrNoNode) {
 			t.Errorf("%s: left a node behind: %v", name, err)
-		}
-	}
-}
-
-func TestConfigIsStrict(t *testing.T) {
-	h := home(t.TempDir())
-	for name, text := range map[string]string{
-		"unknown field": `{"version":1,"cluster":"00000000000000000000000000000000","name":"a","listen":"","advertise":"","extra":1}`,
-		"newer version": `{"version":2,"cluster":"00000000000000000000000000000000","name":"a","listen":"","advertise":""}`,
-		"cut short":     `{"version":1`,
-	} {
-		if err := os.WriteFile(h.config(), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := h.load(); err == nil || errors.Is(err, ErrNoNode) {
-			t.Errorf("%s: %v", name, err)
-		}
-	}
-}
-
-func TestOneDaemonOnAHome(t *testing.T) {
-	h := home(t.TempDir())
-	release, err := h.lock()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := h.lock(); !errors.Is(err, errInUse) {
-		t.Errorf("a second lock: %v", err)
-	}
-	release()
-	again, err := h.lock()
-	if err != nil {
-		t.Fatalf("after the release: %v", err)
-	}
-	again()
-}
-
-type oneDB struct{ d *kv.DB }
-
-func (o oneDB) Acquire() (*kv.DB, func()) { return o.d, func() {} }
-
-// TestMembershipSurvivesAnEmptyState: after a crash the replicated state may start
-// from nothing; who was a member must be known, or nobody could send it the log.
-func TestMembershipSurvivesAnEmptyState(t *testing.T) {
-	l := localStore(t)
-	self, other, told := id.Node{1}, id.Node{2}, id.Node{3}
-	machine := func() *meta.Machine {
-		d, err := kv.Open("meta", kv.Options{InMemory: true, NoWAL: true})
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { d.Close() })
-		m, err := meta.NewMachine(oneDB{d}, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return m
-	}
-	m := machine()
-	ms, err := newMembers(self, m, l, []meta.NodeRecord{{ID: self}, {ID: told, Address: "told:1"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := ms.refresh(); err != nil {
-		t.Fatal(err)
-	}
-	if !ms.IsMember(told) {
-		t.Error("what the inviter told does not count while the state is empty")
-	}
-	var dropped []id.Node
-	ms.drop = func(n id.Node) { dropped = append(dropped, n) }
-	apply(t, m, 1, meta.Envelope{Node: self}, meta.ClusterCmd{ID: id.Cluster{9}, First: meta.NodeRecord{ID: self, Name: "a", Address: "a:1"}})
-	session := id.NewSession()
-	apply(t, m, 2, meta.Envelope{Node: self, Session: session}, meta.Session{})
-	invite := id.Sum([]byte("secret"))
-	apply(t, m, 3, meta.Envelope{Node: self, Session: session, Sequence: 1}, meta.InviteCmd{Op: meta.InviteAdd, Hash: invite, Expires: time.Now().Add(time.Hour)})
-	apply(t, m, 4, meta.Envelope{Node: self, Session: session, Sequence: 2}, meta.NodeCmd{Op: meta.NodeAdmit, Invite: invite, Record: meta.NodeRecord{ID: other, Name: "b", Address: "b:1"}})
-	if err := ms.refresh(); err != nil {
-		t.Fatal(err)
-	}
-	if !ms.IsMember(other) || ms.IsMember(told) || len(dropped) != 1 || dropped[0] != told {
-		t.Errorf("after the log: members %v, dropped %v", ms.records(), dropped)
-	}
-	if ms.removed() {
-		t.Error("a member counts as removed")
-	}
-	session = id.NewSession()
-	apply(t, m, 5, meta.Envelope{Node: other, Session: session}, meta.Session{})
-	kept, err := l.Members()
-	if err != nil {
-		t.Fatal(err)
-	}
-	apply(t, m, 6, meta.Envelope{Node: other, Session: session, Sequence: 1}, meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: self}})
-	if err := ms.refresh(); err != nil {
-		t.Fatal(err)
-	}
-	if !ms.removed() {
-		t.Error("a node that was removed does not know it")
-	}
-	if err := l.SetMembers(kept); err != nil {
-		t.Fatal(err)
-	}
-	// The state is gone, the log comes again, entry by entry.
-	m = machine()
-	if ms, err = newMembers(self, m, l, nil); err != nil {
-		t.Fatal(err)
-	}
-	apply(t, m, 1, meta.Envelope{Node: self}, meta.ClusterCmd{ID: id.Cluster{9}, First: meta.NodeRecord{ID: self, Name: "a", Address: "a:1"}})
-	if err := ms.refresh(); err != nil {
-		t.Fatal(err)
-	}
-	if a, ok := ms.Address(other); !ms.IsMember(other) || !ok || a != "b:1" {
-		t.Errorf("a member is forgotten while the log is behind: %v", ms.records())
-	}
-}
-
-func apply(t *testing.T, m *meta.Machine, index uint64, env meta.Envelope, c meta.Command) {
-	t.Helper()
-	body, err := meta.EncodeCommand(c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	entries, err := meta.LogEntries(env, body, time.Now())
-	if err != nil || len(entries) != 1 {
-		t.Fatalf("%d entries, %v", len(entries), err)
-	}
-	if err := m.Apply(index, entries[0]); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// TestJoinErrors: what time may mend is told from what it may not.
-func TestJoinErrors(t *testing.T) {
-	for err, want := range map[error]control.Code{
-		join.ErrUnavailable: control.CodeNoQuorum, join.ErrUndecided: control.CodeNoQuorum, join.ErrBusy: control.CodeTimeout,
-		context.DeadlineExceeded: control.CodeTimeout, join.ErrUsedToken: control.CodeFailed, join.ErrUnreachable: control.CodeFailed,
-	} {
-		got := joinError("/h", fmt.Errorf("wrapped: %w", err))
-		if control.CodeOf(got) != want || !errors.Is(got, err) {
-			t.Errorf("%v: class %q, %v", err, control.CodeOf(got), got)
-		}
-	}
-}
-
-func TestWithin(t *testing.T) {
-	for _, c := range []struct {
-		p, dir string
-		want   bool
-	}{{"/a", "/a", true}, {"/a/b", "/a", true}, {"/ab", "/a", false}, {"/a", "/a/b", false}, {"/a", "/", true}} {
-		if got := within(c.p, c.dir); got != c.want {
-			t.Errorf("within(%q, %q) = %v", c.p, c.dir, got)
 		}
 	}
 }
@@ -299,25 +148,6 @@ func TestNodeRuns(t *testing.T) {
 	}
 }
 
-// TestMarkerOfAnotherFolderStays: a directory that is another folder's is not
-// taken over.
-func TestMarkerOfAnotherFolderStays(t *testing.T) {
-	root := t.TempDir()
-	one, two := id.NewFolder(), id.NewFolder()
-	if err := mark(root, one); err != nil {
-		t.Fatal(err)
-	}
-	if err := mark(root, one); err != nil {
-		t.Errorf("the same folder again: %v", err)
-	}
-	if err := mark(root, two); !errors.Is(err, errMarked) {
-		t.Errorf("another folder: %v", err)
-	}
-	if err := folder.CheckRoot(root, one); err != nil {
-		t.Errorf("the marker after the refusal: %v", err)
-	}
-}
-
 // TestJoinAgain: a join whose answer was lost is repeated with the same home, and
 // then the cluster knows the address that the node has now.
 func TestJoinAgain(t *testing.T) {
@@ -329,12 +159,12 @@ func TestJoinAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := home(filepath.Join(base, "b"))
+	b := home.Dir(filepath.Join(base, "b"))
 	o := JoinOptions{Home: string(b), Token: inv.Token, Name: "b", Listen: "127.0.0.1:0"}
 	if err := Join(ctx, o); err != nil {
 		t.Fatal(err)
 	}
-	first, err := b.load()
+	first, err := b.LoadConfig()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -342,7 +172,7 @@ func TestJoinAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Remove(b.config()); err != nil { // as if the answer had been lost
+	if err := os.Remove(b.ConfigFile()); err != nil { // as if the answer had been lost
 		t.Fatal(err)
 	}
 	err = Join(ctx, o)
@@ -350,7 +180,7 @@ func TestJoinAgain(t *testing.T) {
 	if err != nil {
 		t.Fatalf("again: %v", err)
 	}
-	second, err := b.load()
+	second, err := b.LoadConfig()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -372,7 +202,7 @@ func TestJoinAgain(t *testing.T) {
 		t.Errorf("init after a refused join: %v", err)
 	}
 	// One that was cut short keeps its identity, and says so.
-	if err := os.Remove(home(other.Home).config()); err != nil {
+	if err := os.Remove(home.Dir(other.Home).ConfigFile()); err != nil {
 		t.Fatal(err)
 	}
 	if err := Init(InitOptions{Home: other.Home, Listen: "127.0.0.1:0"}); err == nil || !strings.Contains(err.Error(), "cut short") {
@@ -405,5 +235,35 @@ func startWith(t *testing.T, ctx context.Context, o RunOptions) (end func()) {
 		if err := <-done; err != nil {
 			t.Errorf("run: %v", err)
 		}
+	}
+}
+
+// localStore is a local store that ends with the test.
+func localStore(t testing.TB) *local.DB {
+	t.Helper()
+	db, err := local.Open("local", local.Options{InMemory: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = db.Close() })
+	return db
+}
+
+type oneDB struct{ d *kv.DB }
+
+func (o oneDB) Acquire() (*kv.DB, func()) { return o.d, func() {} }
+
+func apply(t *testing.T, m *meta.Machine, index uint64, env meta.Envelope, c meta.Command) {
+	t.Helper()
+	body, err := meta.EncodeCommand(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	entries, err := meta.LogEntries(env, body, time.Now())
+	if err != nil || len(entries) != 1 {
+		t.Fatalf("%d entries, %v", len(entries), err)
+	}
+	if err := m.Apply(index, entries[0]); err != nil {
+		t.Fatal(err)
 	}
 }

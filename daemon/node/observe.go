@@ -104,7 +104,7 @@ func (n *Node) observe(ctx context.Context) error {
 // follow waits for each running engine's changes in a goroutine of its own.
 func (o *observer) follow(ctx context.Context) {
 	live := make(map[*folder.Engine]bool)
-	for _, e := range o.n.folders.all() {
+	for _, e := range o.n.folders.Engines() {
 		live[e] = true
 		if o.engines[e] != nil {
 			continue
@@ -154,7 +154,7 @@ func (o *observer) look() (now observed, err error) {
 		return now, err
 	}
 	synced := true
-	for f, e := range o.n.folders.all() {
+	for f, e := range o.n.folders.Engines() {
 		st, err := s.folder(v, f, e, c.HasQuorum)
 		if err != nil {
 			return now, err
@@ -203,7 +203,7 @@ func (o *observer) changes(now observed) (out []events.Event, err error) {
 	was := o.last
 	if now.leader != was.leader {
 		if now.leader == "" {
-			o.n.changes.lost(time.Now())
+			o.n.quorum.NoteLeaderLost(time.Now())
 		}
 		out = append(out, events.Event{Kind: "leader", Node: now.leader})
 	}
@@ -297,7 +297,7 @@ func (o *observer) commits(f id.Folder, was, now observedFolder) (out []events.E
 	defer func() { err = errors.Join(err, v.Close()) }()
 	err = v.Commits(f, now.head, oldest, func(c meta.Commit) error {
 		out = append(out, events.Event{
-			Kind: "commit", Folder: now.name, Revision: uint64(c.Revision), Node: o.n.members.name(c.Node), Count: int(c.Changes), Detail: c.Origin.String(),
+			Kind: "commit", Folder: now.name, Revision: uint64(c.Revision), Node: o.n.members.Name(c.Node), Count: int(c.Changes), Detail: c.Origin.String(),
 		})
 		return nil
 	})

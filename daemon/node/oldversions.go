@@ -171,7 +171,7 @@ func (h *inherit) made(r id.Revision) (author, error) {
 		return by, nil
 	}
 	by := authorGone
-	for _, m := range h.n.members.records() {
+	for _, m := range h.n.members.Records() {
 		same, err := h.v.Same(m.ID, c.Node)
 		switch {
 		case err != nil:

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/join"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
 	"github.com/lockstep-sync/lockstep/daemon/propose"
@@ -66,7 +68,7 @@ func newRecall(n *Node) (*recall, error) {
 		met: make(map[id.Node]bool), forked: make(map[id.Node]bool), same: make(map[folderOf]id.Digest), news: make(chan struct{}),
 	}
 	var seen map[id.Node][]seenRun
-	if _, err := n.readNote(pastKey, &seen); err != nil {
+	if _, err := home.ReadNote(n.local, pastKey, &seen); err != nil {
 		return nil, fmt.Errorf("read what is known of the members: %w", err)
 	}
 	maps.Copy(p.seen, seen)
@@ -171,10 +173,10 @@ func (p *recall) heard(from id.Node, beat peers.Heartbeat) {
 			p.n.end(propose.ErrFenced)
 		}
 	case h.Old:
-		p.n.end(&cannotGoOn{remedy: rejoin, why: "its home is an older copy of what it was"})
+		p.n.end(&cluster.FatalError{Remedy: cluster.Rejoin, Reason: "its home is an older copy of what it was"})
 	case forked:
 		if p.outvoted() {
-			p.n.end(&cannotGoOn{remedy: rejoin, why: "its history is another one than that of most voters"})
+			p.n.end(&cluster.FatalError{Remedy: cluster.Rejoin, Reason: "its history is another one than that of most voters"})
 		}
 	default:
 		p.meet(from)
@@ -217,7 +219,7 @@ type folderOf struct {
 
 // outvoted reports whether most voters have another log than this node.
 func (p *recall) outvoted() bool {
-	voters := p.n.voters()
+	voters := p.n.quorum.Voters()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	others := 0
@@ -253,7 +255,7 @@ func (p *recall) may(node id.Node) (bool, <-chan struct{}) {
 // greetAll has the only voter hear of the others that are there before it commits anything:
 // nobody else could stop it if its home is an old copy.
 func (p *recall) greetAll(ctx context.Context) {
-	voters := p.n.voters()
+	voters := p.n.quorum.Voters()
 	if len(voters) != 1 || voters[0] != p.n.self {
 		return
 	}
@@ -341,7 +343,7 @@ func (p *recall) ask(ctx context.Context, m id.Node) error {
 	case st.Replaced:
 		return p.n.propose.Fenced(ctx)
 	case st.Lost && st.Recoveries > c.Recoveries:
-		return &cannotGoOn{remedy: rejoin, why: "the cluster was recovered on " + p.n.members.name(m) + " without it"}
+		return &cluster.FatalError{Remedy: cluster.Rejoin, Reason: "the cluster was recovered on " + p.n.members.Name(m) + " without it"}
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -326,7 +327,7 @@ func TestPreferMine(t *testing.T) {
 // TestPlanStops: where much differs nothing is done, and nothing is left behind.
 func TestPlanStops(t *testing.T) {
 	r := newReturning(t, time.Minute)
-	for i := range planLimit + 1 {
+	for i := range folders.PlanLimit + 1 {
 		r.write(r.was, fmt.Sprintf("d/%03d", i), "theirs")
 		r.write(r.back, fmt.Sprintf("d/%03d", i), "other!")
 	}
@@ -356,7 +357,7 @@ func TestPlanStops(t *testing.T) {
 	}
 	r.ok(r.add(r.back, "both", false))
 	r.committed()
-	if f := r.folder(); f.ConflictsOpen != planLimit+1 || f.Files != 2*(planLimit+1)+1 {
+	if f := r.folder(); f.ConflictsOpen != folders.PlanLimit+1 || f.Files != 2*(folders.PlanLimit+1)+1 {
 		t.Errorf("%d conflicts, %d files", f.ConflictsOpen, f.Files)
 	}
 }

@@ -146,7 +146,7 @@ func (r *reader) ends(ctx context.Context) bool {
 
 // meet greets the members of which this run does not know yet whether they are online.
 func (n *Node) meet(ctx context.Context) {
-	n.hear(ctx, slices.DeleteFunc(n.members.Nodes(), func(m id.Node) bool {
+	n.quorum.Poll(ctx, slices.DeleteFunc(n.members.Nodes(), func(m id.Node) bool {
 		return !n.peers.LastSeen(m).IsZero() || n.peers.LastError(m) != nil
 	}))
 }
@@ -177,7 +177,7 @@ func (n *Node) nobodyReads(ctx context.Context) error {
 		g.Go(func() error {
 			read, ok, err := n.peers.ReadsDropped(asking, m, index)
 			if err != nil && asking.Err() == nil {
-				n.log.Info("a member does not say whether it reads dropped history", "node", n.members.name(m), "error", err)
+				n.log.Info("a member does not say whether it reads dropped history", "node", n.members.Name(m), "error", err)
 			}
 			if !ok {
 				return context.Cause(ctx)
@@ -190,7 +190,7 @@ func (n *Node) nobodyReads(ctx context.Context) error {
 			if read.Unsure {
 				why = ", and is too far behind with the log to tell whether history has dropped that"
 			}
-			return control.Errorf(control.CodeFailed, "nothing was freed: %s is reading %s of folder %q%s", n.members.name(m), what, service{n}.folderName(read.Folder), why).
+			return control.Errorf(control.CodeFailed, "nothing was freed: %s is reading %s of folder %q%s", n.members.Name(m), what, n.folders.Name(read.Folder), why).
 				WithHint("run it again when the restore, cat, bisect or backup there has ended")
 		})
 	}

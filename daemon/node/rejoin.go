@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,7 +13,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/folders"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/join"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/transport"
@@ -24,84 +26,6 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
-// What a mending keeps in the home while it is under way, and after it.
-const (
-	nextName    = "identity.next" // the key that a re-join is for, and why.txt
-	aloneName   = "recovering"    // there while the node is made the only member
-	asideName   = "branch-"       // what the node held of the cluster before it re-joined, and for which key
-	whyName     = "why.txt"
-	rejoinedKey = "rejoined" // a note in the local store: see rejoined
-	foldersKey  = "folders"  // another: see lackedFolder
-)
-
-func (h home) next() string { return h.path(nextName) }
-
-// unfinished returns what a kill or a power cut has interrupted, nil if nothing.
-func (h home) unfinished() *cannotGoOn {
-	if _, err := os.Lstat(filepath.Join(h.next(), transport.KeyFile)); err == nil {
-		why, _ := atomicfile.ReadSmall(filepath.Join(h.next(), whyName)) // for people: without it the re-join is done all the same
-		return &cannotGoOn{remedy: rejoin, why: cmp.Or(strings.TrimSpace(string(why)), "a re-join that was cut short")}
-	}
-	if why, err := atomicfile.ReadSmall(h.path(aloneName)); err == nil {
-		return &cannotGoOn{remedy: alone, why: cmp.Or(strings.TrimSpace(string(why)), "`lockstep recover`")}
-	}
-	return nil
-}
-
-// beginAlone and endAlone enclose what makes the node the only member.
-func (h home) beginAlone(why string) error {
-	return atomicfile.Write(h.path(aloneName), []byte(why+"\n"), 0o600)
-}
-func (h home) endAlone() error { return atomicfile.Remove(h.path(aloneName)) }
-
-// dropNext gives a re-join up that is under way.
-func (h home) dropNext() error {
-	if err := os.RemoveAll(h.next()); err != nil {
-		return fmt.Errorf("give the new key up: %w", err)
-	}
-	return atomicfile.SyncDir(string(h))
-}
-
-// nextIdentity is the key that the node re-joins with: drawn once, and kept until that is
-// done, for the cluster may have admitted it already.
-func (h home) nextIdentity(why string) (*transport.Identity, error) {
-	ident, err := transport.LoadIdentity(h.next())
-	if !errors.Is(err, fs.ErrNotExist) {
-		return ident, err
-	}
-	if ident, err = transport.NewIdentity(); err != nil {
-		return nil, err
-	}
-	if err := os.MkdirAll(h.next(), 0o700); err != nil {
-		return nil, fmt.Errorf("make room for a new key: %w", err)
-	}
-	if err := atomicfile.Write(filepath.Join(h.next(), whyName), []byte(why+"\n"), 0o600); err != nil {
-		return nil, err
-	}
-	if err := transport.SaveIdentity(h.next(), ident); err != nil {
-		return nil, err
-	}
-	return ident, atomicfile.SyncDir(string(h))
-}
-
-// rejoined is what status says after a re-join, for a day.
-type rejoined struct {
-	At    time.Time `json:"at"`
-	Why   string    `json:"why"`
-	Alone bool      `json:"alone,omitempty"` // it went on as the only member instead
-}
-
-// keepRejoined keeps what status is to say.
-func keepRejoined(l *local.DB, r rejoined) error {
-	note, err := json.Marshal(r)
-	if err != nil {
-		return err
-	}
-	return l.SetNote(rejoinedKey, note, true)
-}
-
-const rejoinedTime = 24 * time.Hour
-
 // retryRejoin is how long a node waits after nobody could admit it.
 const retryRejoin = time.Second
 
@@ -110,27 +34,27 @@ const retryRejoin = time.Second
 // metadata and raft's state are set aside and come anew from the cluster; the user's files,
 // the folders, the chunks, and the changes that are not sent yet stay. It returns when that
 // is done, or ctx ends; whatever cuts it short, it goes on at the next start.
-func (m *mending) rejoin(ctx context.Context, c *cannotGoOn) error {
+func (m *mending) rejoin(ctx context.Context, c *cluster.FatalError) error {
 	others := m.list()
 	if len(others) == 0 {
 		return m.alone(c) // nobody else has anything of this cluster
 	}
-	next, err := m.home.nextIdentity(c.why)
+	next, err := m.home.BeginRejoin(c.Reason)
 	if err != nil {
 		return err
 	}
-	m.tell(c.why, "it goes on as a new member; its files and unsent changes stay")
+	m.tell(c.Reason, "it goes on as a new member; its files and unsent changes stay")
 	for {
 		r, err := m.ask(ctx, next, others)
 		if err == nil {
-			return m.adopt(r, c.why)
+			return m.adopt(r, c.Reason)
 		}
 		m.log.Debug("re-join", "error", err)
 		switch {
 		case errors.Is(err, join.ErrRemoved):
-			m.tell(c.why, "nor can it re-join, for "+notMemberNow)
+			m.tell(c.Reason, "nor can it re-join, for "+notMemberNow)
 		default:
-			m.tell(c.why, "it goes on as a new member as soon as "+m.whom()+" can admit it; its files and unsent changes stay")
+			m.tell(c.Reason, "it goes on as a new member as soon as "+m.whom()+" can admit it; its files and unsent changes stay")
 		}
 		select {
 		case <-ctx.Done():
@@ -140,12 +64,12 @@ func (m *mending) rejoin(ctx context.Context, c *cannotGoOn) error {
 	}
 }
 
-const notMemberNow = "it was removed from the cluster; " + staysHere
+const notMemberNow = "it was removed from the cluster; " + cluster.HintFilesUntouched
 
 // ask has the member admit the new key that is furthest: where the old one had the only
 // vote, that one goes on with the cluster.
 func (m *mending) ask(ctx context.Context, next *transport.Identity, others []join.Member) (r join.Response, err error) {
-	old, err := transport.LoadIdentity(m.home.identity())
+	old, err := transport.LoadIdentity(m.home.IdentityDir())
 	if err != nil {
 		return r, err
 	}
@@ -190,14 +114,14 @@ func (m *mending) ask(ctx context.Context, next *transport.Identity, others []jo
 // adopt makes the home that of the new member. Each step may be repeated; the last one
 // puts the new key in the old one's place.
 func (m *mending) adopt(r join.Response, why string) error {
-	l, err := local.Open(m.home.local(), local.Options{Log: m.log, Fatal: m.stop})
-	if isDamage(err) {
-		return &damage{partLocal, err}
+	l, err := local.Open(m.home.LocalDir(), local.Options{Log: m.log, Fatal: m.stop})
+	if home.IsCorrupt(err) {
+		return &home.CorruptError{Part: home.PartLocal, Err: err}
 	}
 	if err != nil {
 		return err
 	}
-	members, err := json.Marshal(kept{Index: r.Index, Nodes: r.Nodes})
+	members, err := json.Marshal(cluster.SavedMembers{Index: r.Index, Nodes: r.Nodes})
 	if err == nil {
 		err = l.SetMembers(members)
 	}
@@ -208,70 +132,51 @@ func (m *mending) adopt(r join.Response, why string) error {
 		err = l.SetNote(pastKey, nil, false)
 	}
 	if err == nil {
-		err = keepRejoined(l, rejoined{At: time.Now(), Why: why})
+		err = cluster.SaveRejoinRecord(l, cluster.RejoinRecord{At: time.Now(), Why: why})
 	}
 	if note, merr := json.Marshal(m.names()); err == nil && merr == nil && len(m.folders) > 0 {
-		err = l.SetNote(foldersKey, note, true)
+		err = l.SetNote(folders.NamesNote, note, true)
 	}
 	if err := errors.Join(err, l.Close()); err != nil {
 		return err
 	}
-	cfg, err := m.home.load()
+	cfg, err := m.home.LoadConfig()
 	if err != nil {
 		return err
 	}
 	cfg.Name, cfg.Members, cfg.First = r.Name, r.Nodes, false
-	if err := m.home.save(cfg); err != nil {
+	if err := m.home.SaveConfig(cfg); err != nil {
 		return err
 	}
-	next, err := transport.LoadIdentity(m.home.next())
+	next, err := transport.LoadIdentity(m.home.NextIdentityDir())
 	if err != nil {
 		return err
 	}
-	if err := m.home.leaveBranch(next.ID()); err != nil {
+	if err := m.home.ArchiveMeta(next.ID()); err != nil {
 		return err
 	}
-	if err := os.Rename(filepath.Join(m.home.next(), transport.KeyFile), filepath.Join(m.home.identity(), transport.KeyFile)); err != nil {
+	if err := os.Rename(filepath.Join(m.home.NextIdentityDir(), transport.KeyFile), filepath.Join(m.home.IdentityDir(), transport.KeyFile)); err != nil {
 		return fmt.Errorf("take the new key: %w", err)
 	}
-	if err := atomicfile.SyncDir(m.home.identity()); err != nil {
+	if err := atomicfile.SyncDir(m.home.IdentityDir()); err != nil {
 		return err
 	}
 	m.log.Info("the node goes on as a new member", "name", r.Name, "reason", why)
-	return m.home.dropNext()
-}
-
-// leaveBranch moves away what the node held of the cluster. Where that is done already, for
-// this is a repetition, only an empty state is there.
-func (h home) leaveBranch(next id.Node) error {
-	aside := h.path(asideName + next.Short())
-	var err error
-	if _, serr := os.Lstat(aside); serr == nil {
-		err = os.RemoveAll(h.meta())
-	} else {
-		err = os.Rename(h.meta(), aside)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("set the old metadata aside: %w", err)
-	}
-	if err := os.RemoveAll(h.raft()); err != nil {
-		return fmt.Errorf("remove the old raft state: %w", err)
-	}
-	return atomicfile.SyncDir(string(h))
+	return m.home.EndRejoin()
 }
 
 // newMending looks at what a home holds. Where its stores cannot be read it does with less.
-func newMending(h home, o RunOptions, c *cannotGoOn) (*mending, error) {
-	cfg, err := h.load()
+func newMending(h home.Dir, o RunOptions, c *cluster.FatalError) (*mending, error) {
+	cfg, err := h.LoadConfig()
 	if err != nil {
 		return nil, err
 	}
-	ident, err := transport.LoadIdentity(h.identity())
+	ident, err := transport.LoadIdentity(h.IdentityDir())
 	if err != nil {
 		return nil, err
 	}
-	m := &mending{remedy: c.remedy, home: h, cfg: cfg, self: ident.ID(), log: o.Log, stop: o.stop, started: time.Now(), asked: make(chan *cannotGoOn, 1), nodes: cfg.Members}
-	m.why, m.doing = c.why, "it looks for what can be done"
+	m := &mending{remedy: c.Remedy, home: h, cfg: cfg, self: ident.ID(), log: o.Log, stop: o.stop, started: time.Now(), asked: make(chan *cluster.FatalError, 1), nodes: cfg.Members}
+	m.why, m.doing = c.Reason, "it looks for what can be done"
 	if err := m.look(); err != nil {
 		o.Log.Warn("look at the stores", "error", err)
 	}
@@ -280,7 +185,7 @@ func newMending(h home, o RunOptions, c *cannotGoOn) (*mending, error) {
 
 // look reads the members and the folders. What one store cannot tell the other may.
 func (m *mending) look() (err error) {
-	l, err := local.Open(m.home.local(), local.Options{Log: m.log, Fatal: m.stop})
+	l, err := local.Open(m.home.LocalDir(), local.Options{Log: m.log, Fatal: m.stop})
 	if err != nil {
 		return err
 	}
@@ -290,8 +195,8 @@ func (m *mending) look() (err error) {
 		return err
 	}
 	if len(data) > 0 {
-		var k kept
-		if err := decodeNote(data, &k); err != nil {
+		var k cluster.SavedMembers
+		if err := home.DecodeNote(data, &k); err != nil {
 			return err
 		}
 		m.nodes = k.Nodes
@@ -314,7 +219,7 @@ func (m *mending) look() (err error) {
 
 // folderNames are those of the folders that the metadata knows.
 func (m *mending) folderNames() (names map[id.Folder]string, err error) {
-	st, err := store.Open(m.home.meta(), store.Options{Log: m.log, Fatal: m.stop})
+	st, err := store.Open(m.home.MetaDir(), store.Options{Log: m.log, Fatal: m.stop})
 	if err != nil {
 		return nil, err
 	}
@@ -365,4 +270,15 @@ func (m *mending) names() map[string]string {
 		}
 	}
 	return out
+}
+
+// Pending returns the rejoin or recovery that a crash interrupted, or nil.
+func Pending(h home.Dir) *cluster.FatalError {
+	if reason, ok := h.PendingRejoin(); ok {
+		return &cluster.FatalError{Remedy: cluster.Rejoin, Reason: cmp.Or(reason, "an earlier rejoin was interrupted")}
+	}
+	if reason, ok := h.PendingRecover(); ok {
+		return &cluster.FatalError{Remedy: cluster.Recover, Reason: cmp.Or(reason, "`lockstep recover`")}
+	}
+	return nil
 }

@@ -28,7 +28,7 @@ func sharedByTwo(t *testing.T, ctx context.Context) (a, b service, root string) 
 	for _, s := range []service{a, b} {
 		root, err := filepath.EvalSymlinks(t.TempDir())
 		if err == nil {
-			_, err = s.FolderAdd(ctx, control.FolderAddRequest{Path: control.RawPath(root), Name: "docs"})
+			_, err = s.n.api().FolderAdd(ctx, control.FolderAddRequest{Path: control.RawPath(root), Name: "docs"})
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -96,7 +96,7 @@ func TestRemoveOfWhoWritesOn(t *testing.T) {
 	}
 	pause := func(paused bool) {
 		t.Helper()
-		_, err := b.FolderPause(ctx, control.FolderPauseRequest{Name: "docs", Paused: paused})
+		_, err := b.n.api().FolderPause(ctx, control.FolderPauseRequest{Name: "docs", Paused: paused})
 		must(err)
 	}
 	write(1)

@@ -53,7 +53,7 @@ func (n *Node) rest(ctx context.Context) error {
 		allocated, reclaimable := heapUse()
 		quiet, burst := allocated-before < restQuiet, allocated-flushed >= restBurst
 		// Not on a full disk: a store that cannot be opened anew ends the daemon.
-		if quiet && burst && n.home.room() == nil {
+		if quiet && burst && n.home.CheckSpace() == nil {
 			err := errors.Join(n.metaStore.Rest(), n.local.KV().Rest())
 			if errors.Is(err, kv.ErrBusy) { // the burst goes on in the stores
 				before = allocated

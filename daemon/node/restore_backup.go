@@ -12,7 +12,9 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/backup"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 )
 
 // RestoreOptions of RestoreBackup.
@@ -66,7 +68,7 @@ type RestoredFolder struct {
 // there in the end; node.json, which makes the home a node's, comes last.
 type restoring struct {
 	o    RestoreOptions
-	home home
+	home home.Dir
 	info backup.Info
 	end  backup.End
 	out  Restored
@@ -85,7 +87,7 @@ type takes interface {
 // a new key, as one whose home is old does, and gets from them what is newer. An attempt that
 // was cut short is begun anew by the next one.
 func RestoreBackup(ctx context.Context, o RestoreOptions) (Restored, error) {
-	r := &restoring{o: o, home: home(o.Home), out: Restored{
+	r := &restoring{o: o, home: home.Dir(o.Home), out: Restored{
 		Home: o.Home, DryRun: o.DryRun, Folders: []RestoredFolder{}, Names: []string{}, Damage: []string{}, Members: []string{},
 	}}
 	do := r.build
@@ -199,10 +201,10 @@ func (r *restoring) damage(err error) {
 
 // build makes the home.
 func (r *restoring) build(ctx context.Context) (err error) {
-	if _, err := addresses(r.home, r.o.Name, r.o.Listen, r.o.Advertise); err != nil {
+	if _, err := r.home.NewConfig(r.o.Name, r.o.Listen, r.o.Advertise); err != nil {
 		return err // what the user gave cannot be right
 	}
-	release, err := r.home.beginRestore()
+	release, err := beginRestore(r.home)
 	if err != nil {
 		return err
 	}
@@ -210,10 +212,10 @@ func (r *restoring) build(ctx context.Context) (err error) {
 	done := false
 	defer func() {
 		if !done && r.o.Token == "" { // nothing is left of what failed; a key that has joined is
-			err = errors.Join(err, r.home.clearRestore())
+			err = errors.Join(err, r.home.ClearRestore())
 		}
 	}()
-	err = r.home.unlessFatal(func(stop func(error)) error {
+	err = r.home.Guard(func(stop func(error)) error {
 		b, err := r.newRebuilt(stop)
 		if err != nil {
 			return err
@@ -230,8 +232,8 @@ func (r *restoring) build(ctx context.Context) (err error) {
 	if err == nil {
 		err = r.settle()
 	}
-	if done = err == nil; done && (r.way.reached || r.way.remedy == alone) {
-		err = r.home.mendRestored(ctx)
+	if done = err == nil; done && (r.way.reached || r.way.remedy == cluster.Recover) {
+		err = mendRestored(r.home, ctx)
 	}
 	return err
 }
@@ -241,7 +243,7 @@ func (r *restoring) judge() error {
 	if r.way == nil {
 		return errors.New("the file is too damaged: it does not say of which node it is")
 	}
-	if r.out.Versions == 0 && r.way.remedy == alone && len(r.out.Damage) > 0 {
+	if r.out.Versions == 0 && r.way.remedy == cluster.Recover && len(r.out.Damage) > 0 {
 		return fmt.Errorf("the file is too damaged: its metadata is not whole (%s)", strings.Join(r.out.Damage, "; "))
 	}
 	if r.o.Partial || len(r.out.Damage) == 0 && r.out.Lacking <= r.end.Lacking {

@@ -51,7 +51,7 @@ func (r *restoring) newRebuilt(stop func(error)) (*rebuilt, error) {
 	return b, nil
 }
 
-func (b *rebuilt) path(name string) string { return filepath.Join(b.r.home.restoring(), name) }
+func (b *rebuilt) path(name string) string { return filepath.Join(b.r.home.RestoreDir(), name) }
 
 func (b *rebuilt) close() error { return errors.Join(b.chunks.Close(), b.local.Close()) }
 

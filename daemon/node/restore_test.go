@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/lockstep-sync/lockstep/daemon/home"
 )
 
 // TestRestorePlaces: whatever a backup file says, nothing is written but what restoring knows.
@@ -37,22 +39,22 @@ func TestRestoreClearsOnlyItsOwn(t *testing.T) {
 		"cut short": {marked: true}, "another's": {left: "identity local meta packs"},
 		"done but for the mark": {marked: true, node: true, left: "identity local meta node.json packs"},
 	} {
-		h := home(t.TempDir())
+		h := home.Dir(t.TempDir())
 		all := parts
 		if tt.marked {
 			all = append(all[:len(all):len(all)], "restoring")
 		}
 		for _, p := range all {
-			if err := os.Mkdir(h.path(p), 0o700); err != nil {
+			if err := os.Mkdir(h.Path(p), 0o700); err != nil {
 				t.Fatal(err)
 			}
 		}
 		if tt.node {
-			if err := h.save(config{Name: "a"}); err != nil {
+			if err := h.SaveConfig(home.Config{Name: "a"}); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if err := h.clearRestore(); err != nil {
+		if err := h.ClearRestore(); err != nil {
 			t.Fatal(err)
 		}
 		left, err := os.ReadDir(string(h))
@@ -73,17 +75,17 @@ func TestRestoreClearsOnlyItsOwn(t *testing.T) {
 func TestRestoreIsRefused(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]string{"node.json": "a node is in", "photos": "holds other things"} {
-		h := home(t.TempDir())
-		if err := os.Mkdir(h.restoring(), 0o700); err != nil { // of an attempt that was killed
+		h := home.Dir(t.TempDir())
+		if err := os.Mkdir(h.RestoreDir(), 0o700); err != nil { // of an attempt that was killed
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(h.path(name), nil, 0o600); err != nil {
+		if err := os.WriteFile(h.Path(name), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := h.beginRestore(); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := beginRestore(h); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("with %s: %v, want %q", name, err, want)
 		}
-		release, err := h.lock()
+		release, err := h.Lock()
 		if err != nil {
 			t.Fatalf("with %s: %v", name, err)
 		}

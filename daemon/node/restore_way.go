@@ -15,7 +15,9 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/backup"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/join"
 	"github.com/lockstep-sync/lockstep/daemon/transport"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
@@ -27,7 +29,7 @@ import (
 type wayIn struct {
 	// remedy is what its first start does: rejoin, alone, or nothing where it has joined
 	// with a token.
-	remedy remedy
+	remedy cluster.Remedy
 	// reached: one of the others has answered.
 	reached bool
 	// joined is what the cluster answered to the token.
@@ -45,16 +47,16 @@ func (w *wayIn) members(v *meta.View) (err error) {
 const joinedName = "joined" // in restoring: the key with which it joined by a token
 
 // beginRestore locks an empty home, and marks it as one that is being restored.
-func (h home) beginRestore() (release func(), err error) {
-	if _, err := os.Lstat(h.restoring()); err != nil {
-		if err := h.create(); err != nil {
+func beginRestore(h home.Dir) (release func(), err error) {
+	if _, err := os.Lstat(h.RestoreDir()); err != nil {
+		if err := h.Create(); err != nil {
 			return nil, err
 		}
 	}
-	if release, err = h.lock(); err != nil {
+	if release, err = h.Lock(); err != nil {
 		return nil, err
 	}
-	if err := h.markRestore(); err != nil {
+	if err := markRestore(h); err != nil {
 		release()
 		return nil, err
 	}
@@ -63,41 +65,21 @@ func (h home) beginRestore() (release func(), err error) {
 
 // markRestore begins in a home that is locked. What an attempt has left that was cut short goes,
 // but for the key with which it has joined: a token admits one.
-func (h home) markRestore() error {
-	joined, jerr := transport.LoadIdentity(filepath.Join(h.restoring(), joinedName))
-	if err := h.clearRestore(); err != nil {
+func markRestore(h home.Dir) error {
+	joined, jerr := transport.LoadIdentity(filepath.Join(h.RestoreDir(), joinedName))
+	if err := h.ClearRestore(); err != nil {
 		return err
 	}
-	if err := h.create(); err != nil { // now that nobody else is at it
+	if err := h.Create(); err != nil { // now that nobody else is at it
 		return err
 	}
-	if err := os.MkdirAll(h.restoring(), 0o700); err != nil {
+	if err := os.MkdirAll(h.RestoreDir(), 0o700); err != nil {
 		return err
 	}
 	if jerr == nil {
-		if err := transport.SaveIdentity(filepath.Join(h.restoring(), joinedName), joined); err != nil {
+		if err := transport.SaveIdentity(filepath.Join(h.RestoreDir(), joinedName), joined); err != nil {
 			return err
 		}
-	}
-	return atomicfile.SyncDir(string(h))
-}
-
-// clearRestore removes what a restore has left that was cut short. Without its directory
-// nothing here is of one; with node.json it was done.
-func (h home) clearRestore() error {
-	if _, err := os.Lstat(h.restoring()); errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if _, err := os.Lstat(h.config()); errors.Is(err, fs.ErrNotExist) {
-		branches, _ := filepath.Glob(h.path(asideName) + "*") // the pattern is good
-		for _, p := range append(branches, h.identity(), h.next(), h.path(aloneName), h.meta(), h.local(), h.packs()) {
-			if err := os.RemoveAll(p); err != nil {
-				return fmt.Errorf("remove what an earlier restore left: %w", err)
-			}
-		}
-	}
-	if err := os.RemoveAll(h.restoring()); err != nil {
-		return fmt.Errorf("remove what an earlier restore left: %w", err)
 	}
 	return atomicfile.SyncDir(string(h))
 }
@@ -111,7 +93,7 @@ func (r *restoring) findWay(ctx context.Context) error {
 	if r.o.Token != "" {
 		return r.join(ctx)
 	}
-	old, err := transport.LoadIdentity(filepath.Join(r.home.restoring(), "identity"))
+	old, err := transport.LoadIdentity(filepath.Join(r.home.RestoreDir(), "identity"))
 	if err != nil {
 		return err
 	}
@@ -128,9 +110,9 @@ func (r *restoring) findWay(ctx context.Context) error {
 		return control.Errorf(control.CodeFailed, "restore the backup: %s is not a member of the cluster any more", r.info.Node.Name).
 			WithHint("make a token with `lockstep invite` on %s, and give it with --join", a.answered[0])
 	}
-	r.way = &wayIn{remedy: rejoin, reached: len(a.answered) > 0}
+	r.way = &wayIn{remedy: cluster.Rejoin, reached: len(a.answered) > 0}
 	if r.o.Alone || len(r.info.Members) == 0 {
-		r.way.remedy, r.out.Alone = alone, true
+		r.way.remedy, r.out.Alone = cluster.Recover, true
 		return nil
 	}
 	for _, m := range r.info.Members {
@@ -143,7 +125,7 @@ func (r *restoring) findWay(ctx context.Context) error {
 // join has the cluster admit a new node. The token is good for a short time, so that comes
 // before the objects are read.
 func (r *restoring) join(ctx context.Context) error {
-	dir := filepath.Join(r.home.restoring(), joinedName)
+	dir := filepath.Join(r.home.RestoreDir(), joinedName)
 	token, err := join.ParseToken(strings.TrimSpace(r.o.Token))
 	if err != nil {
 		return fmt.Errorf("join: %w; copy the whole token that `lockstep invite` printed", err)
@@ -163,7 +145,7 @@ func (r *restoring) join(ctx context.Context) error {
 	}
 	res, err := join.Request(ctx, ident, token, c.Name, c.Advertise)
 	if err != nil {
-		return joinError(r.o.Home, err)
+		return cluster.JoinError(r.o.Home, err)
 	}
 	if res.Cluster != r.info.Cluster {
 		return errors.New("the token is of another cluster than the backup")
@@ -230,21 +212,21 @@ func (r *restoring) askOnce(ctx context.Context, old *transport.Identity) (a ans
 }
 
 // config has the addresses that the node had, where nothing else is said and they are free.
-func (r *restoring) config() (config, error) {
+func (r *restoring) config() (home.Config, error) {
 	s, err := LoadSettings(string(r.home))
 	if err != nil {
-		return config{}, err
+		return home.Config{}, err
 	}
 	name := r.o.Name
 	if s.Name == "" {
 		name = cmp.Or(name, r.info.Node.Name)
 	}
 	if r.o.Listen == "" && s.Listen == "" && r.info.Listen != "" {
-		if c, err := addresses(r.home, name, r.info.Listen, r.o.Advertise); err == nil {
+		if c, err := r.home.NewConfig(name, r.info.Listen, r.o.Advertise); err == nil {
 			return c, nil
 		}
 	}
-	return addresses(r.home, name, r.o.Listen, r.o.Advertise)
+	return r.home.NewConfig(name, r.o.Listen, r.o.Advertise)
 }
 
 // settle moves what was made to its place, and makes the home a node's.
@@ -255,17 +237,17 @@ func (r *restoring) settle() error {
 		return err
 	}
 	c.Cluster, c.Members = r.info.Cluster, r.way.nodes
-	identity, metadata := "identity", h.meta()
+	identity, metadata := "identity", h.MetaDir()
 	if r.way.remedy == 0 {
 		c.Name, c.Members = r.way.joined.Name, r.way.joined.Nodes
 		identity = joinedName
-		metadata = h.path(asideName + "backup") // it comes anew from the cluster; what that lacks stays known
+		metadata = h.Path(home.BranchPrefix + "backup") // it comes anew from the cluster; what that lacks stays known
 	}
-	if err := h.copyIdentity(filepath.Join(h.restoring(), identity)); err != nil {
+	if err := copyIdentity(h, filepath.Join(h.RestoreDir(), identity)); err != nil {
 		return err
 	}
-	for from, to := range map[string]string{"meta": metadata, "local": h.local(), "packs": h.packs()} {
-		err := os.Rename(filepath.Join(h.restoring(), from), to)
+	for from, to := range map[string]string{"meta": metadata, "local": h.LocalDir(), "packs": h.PacksDir()} {
+		err := os.Rename(filepath.Join(h.RestoreDir(), from), to)
 		if err != nil && !(from == "meta" && errors.Is(err, fs.ErrNotExist)) { // a part of a damaged backup
 			return err
 		}
@@ -275,16 +257,16 @@ func (r *restoring) settle() error {
 	}
 	why := "it was restored from the backup of " + r.info.Made.Local().Format("2 January 2006 15:04")
 	switch r.way.remedy {
-	case rejoin:
-		_, err = h.nextIdentity(why)
-	case alone:
-		err = h.beginAlone(why)
+	case cluster.Rejoin:
+		_, err = h.BeginRejoin(why)
+	case cluster.Recover:
+		err = h.BeginRecover(why)
 	}
 	if err == nil {
 		err = atomicfile.SyncDir(string(h))
 	}
 	if err == nil {
-		err = h.finish(c)
+		err = h.Finalize(c)
 	}
 	if err == nil {
 		err = failpoint.Hit("restore/made")
@@ -292,15 +274,15 @@ func (r *restoring) settle() error {
 	if err != nil {
 		return err
 	}
-	return h.clearRestore()
+	return h.ClearRestore()
 }
 
 // copyIdentity takes a key for the node's. It stays where it was, too, until all is done: the next
 // attempt needs the one that has joined.
-func (h home) copyIdentity(from string) error {
+func copyIdentity(h home.Dir, from string) error {
 	ident, err := transport.LoadIdentity(from)
 	if err == nil {
-		err = transport.SaveIdentity(h.identity(), ident)
+		err = transport.SaveIdentity(h.IdentityDir(), ident)
 	}
 	if err != nil {
 		return err
@@ -313,14 +295,14 @@ const mendTime = 20 * time.Second
 
 // mendRestored does now what the first start would do, so that the node then just runs. What
 // is not done in time, for nobody can be reached, that start does.
-func (h home) mendRestored(ctx context.Context) error {
-	c := h.unfinished()
+func mendRestored(h home.Dir, ctx context.Context) error {
+	c := Pending(h)
 	if c == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, mendTime)
 	defer cancel()
-	err := h.unlessFatal(func(stop func(error)) error {
+	err := h.Guard(func(stop func(error)) error {
 		m, err := newMending(h, RunOptions{Log: slog.New(slog.DiscardHandler), stop: stop}, c)
 		if err != nil {
 			return err

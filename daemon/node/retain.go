@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/retention"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -105,7 +106,7 @@ func (n *Node) retainAll(ctx context.Context, now time.Time) error {
 // each is known. A clock that has leapt ahead makes none due.
 func (n *Node) duePolicies(now time.Time) (due []meta.Folder, err error) {
 	old := make(map[id.Folder]seenPolicy)
-	if _, err := n.readNote(retainKey, &old); err != nil {
+	if _, err := home.ReadNote(n.local, retainKey, &old); err != nil {
 		return nil, fmt.Errorf("read since when policies are known: %w", err)
 	}
 	v := n.machine.View()
@@ -152,7 +153,7 @@ func (n *Node) duePolicies(now time.Time) (due []meta.Folder, err error) {
 // leader's if it keeps the folder, else that of the first member that is online and does.
 // Where two think that it is theirs, one finds nothing to drop.
 func (n *Node) prunes(f id.Folder) bool {
-	e := n.folders.engine(f)
+	e := n.folders.Engine(f)
 	if e == nil || e.Paused() || e.Halted() {
 		return false
 	}

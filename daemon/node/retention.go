@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/retention"
@@ -40,7 +41,7 @@ type retaining struct {
 // once: what one has dropped the others leave out.
 func (n *Node) applyRetention(ctx context.Context, f id.Folder, dry bool) (control.RetentionResult, error) {
 	r, err := n.planRetention(ctx, f, "", nil)
-	if err == nil && !dry && n.folders.engine(f) != nil {
+	if err == nil && !dry && n.folders.Engine(f) != nil {
 		err = r.apply(ctx)
 	}
 	return r.res, err
@@ -169,7 +170,7 @@ func (r *retaining) apply(ctx context.Context) (err error) {
 		return err
 	}
 	what := fmt.Sprintf("drop old revisions of folder %q", r.rec.Name)
-	if err := r.n.raiseLevel(ctx, meta.LevelPrune, what); err != nil {
+	if err := r.n.quorum.RaiseFeatureLevel(ctx, meta.LevelPrune, what); err != nil {
 		return err
 	}
 	for left := r.plan.Drop; len(left) > 0; {
@@ -178,7 +179,7 @@ func (r *retaining) apply(ctx context.Context) (err error) {
 			return err
 		}
 		if c.Later {
-			if err := r.n.raiseLevel(ctx, meta.LevelSweep, what); err != nil {
+			if err := r.n.quorum.RaiseFeatureLevel(ctx, meta.LevelSweep, what); err != nil {
 				r.n.log.Info("a large revision is dropped at once, and commits wait for that", "error", err)
 				c.Later = false
 			}
@@ -208,7 +209,7 @@ func (r *retaining) sweep(ctx context.Context) error {
 }
 
 func (r *retaining) engine() (*folder.Engine, error) {
-	if e := r.n.folders.engine(r.rec.ID); e != nil {
+	if e := r.n.folders.Engine(r.rec.ID); e != nil {
 		return e, nil
 	}
 	return nil, control.Errorf(control.CodeFailed, "folder %q is not on this node", r.rec.Name).WithHint("apply its retention on a node that keeps it")
@@ -220,9 +221,9 @@ func (r *retaining) submit(ctx context.Context, c meta.PruneCmd) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, commitTime)
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
-	if err := r.n.led(ctx); err != nil {
+	if err := r.n.quorum.WaitLeader(ctx); err != nil {
 		return err
 	}
 	c.Folder, c.Policy = r.rec.ID, r.rec.Options[retention.Option]

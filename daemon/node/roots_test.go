@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -34,15 +35,6 @@ func minute(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
 	return ctx
-}
-
-func mkdir(t *testing.T, parts ...string) string {
-	t.Helper()
-	dir := filepath.Join(parts...)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	return dir
 }
 
 // TestParallelAdds: of adds of one directory, or of one inside another, that run at
@@ -140,25 +132,6 @@ func TestNestedRoots(t *testing.T) {
 	}
 }
 
-// TestMarkedBelowIsBounded: the walk ends at its limit.
-func TestMarkedBelowIsBounded(t *testing.T) {
-	root := t.TempDir()
-	deep := mkdir(t, root, "a", "b", "c", "d")
-	if err := mark(deep, id.NewFolder()); err != nil {
-		t.Fatal(err)
-	}
-	for limit, want := range map[int]string{maxWalk: deep, 5: deep, 4: "", 0: ""} {
-		if got, err := markedBelow(t.Context(), root, limit); err != nil || got != want {
-			t.Errorf("limit %d: %q, %v, want %q", limit, got, err, want)
-		}
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	if _, err := markedBelow(ctx, root, maxWalk); err == nil {
-		t.Error("a cancelled walk has no error")
-	}
-}
-
 // TestReadyKnowsEveryFolder: whoever asks once the node is ready sees every folder
 // that it keeps.
 func TestReadyKnowsEveryFolder(t *testing.T) {
@@ -207,4 +180,19 @@ func TestReadyKnowsEveryFolder(t *testing.T) {
 			t.Errorf("run: %v", err)
 		}
 	}
+}
+
+func mkdir(t *testing.T, parts ...string) string {
+	t.Helper()
+	dir := filepath.Join(parts...)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+// mark makes root look like the root of folder f.
+func mark(root string, f id.Folder) error {
+	path := folder.MarkerPath(root)
+	return errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(f.String()+"\n"), 0o600))
 }

@@ -8,7 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -56,7 +58,7 @@ var errCommand = errors.New("a command reads everything")
 func (n *Node) loadScrubs() error {
 	n.scrubs = &scrubs{reading: make(chan struct{}, 1)}
 	s := &n.scrubs.state
-	if _, err := n.readNote(scrubNote, s); errors.Is(err, errNote) {
+	if _, err := home.ReadNote(n.local, scrubNote, s); errors.Is(err, home.ErrBadNote) {
 		n.log.Warn("it is not known when everything was read last", "error", err)
 	} else if err != nil {
 		return err
@@ -222,7 +224,7 @@ func (s service) Verify(ctx context.Context, r control.VerifyRequest, emit func(
 		if err = errors.Join(err, view.Close()); err != nil {
 			return v.res, err
 		}
-		if !ok || n.folders.engine(f.ID) == nil {
+		if !ok || n.folders.Engine(f.ID) == nil {
 			return v.res, control.Errorf(control.CodeFailed, "verify: this node keeps no folder %q", r.Folder).WithHint("see `lockstep folder ls`")
 		}
 		v.only = &f
@@ -248,14 +250,14 @@ func (s service) Verify(ctx context.Context, r control.VerifyRequest, emit func(
 	}
 	defer func() { <-sc.reading }()
 	err := v.run(ctx)
-	if isDamage(err) {
+	if home.IsCorrupt(err) {
 		return v.res, v.tables(err)
 	}
 	if err != nil {
 		return v.res, err
 	}
 	if v.anew { // what is wrong then the next one says
-		n.end(&cannotGoOn{remedy: rejoin, why: wrongHistory})
+		n.end(&cluster.FatalError{Remedy: cluster.Rejoin, Reason: wrongHistory})
 		return v.res, nil
 	}
 	return v.res, n.scrubbed(v, v.only)

@@ -8,8 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/daemon/join"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -26,24 +28,24 @@ func (s service) Status(ctx context.Context, r control.StatusRequest) (control.S
 	if err := s.awaitChange(ctx, r.After); err != nil {
 		return control.Status{}, err
 	}
-	fresh, err := s.freshen(ctx, r.Linearizable)
+	fresh, err := s.n.quorum.Freshness(ctx, r.Linearizable)
 	if err != nil {
 		return control.Status{}, err
 	}
-	s.settle(ctx)
+	s.n.folders.WaitKnown(ctx)
 	n := s.n
 	n.gaps.beat()                   // it may have stood still until a moment ago
 	change, _ := n.changes.newest() // before anything is looked at: what changes meanwhile is told next
 	st := control.Status{
 		Node: control.NodeStatus{
-			ID: n.self.String(), Name: n.members.name(n.self), Version: Version, Address: n.address(),
+			ID: n.self.String(), Name: n.members.Name(n.self), Version: Version, Address: n.address(),
 			Listen: n.trans.ListenAddr().String(), UptimeS: time.Since(n.started).Seconds(), PID: os.Getpid(), Notice: n.notice(),
 		},
 		Cluster: s.cluster(), Freshness: fresh, Change: change, Notices: n.notices(), Scrub: n.scrubStatus(),
 	}
 	v := n.machine.View()
 	defer v.Close()
-	for f, e := range n.folders.all() {
+	for f, e := range n.folders.Engines() {
 		fst, err := s.folder(v, f, e, st.Cluster.HasQuorum)
 		if err != nil {
 			return st, err
@@ -62,7 +64,7 @@ func (s service) Status(ctx context.Context, r control.StatusRequest) (control.S
 func (s service) elsewhere(v *meta.View) (names []string, err error) {
 	recs, err := v.Folders()
 	for _, r := range recs {
-		if !r.Removed && s.n.folders.engine(r.ID) == nil {
+		if !r.Removed && s.n.folders.Engine(r.ID) == nil {
 			names = append(names, r.Name)
 		}
 	}
@@ -73,13 +75,13 @@ func (s service) elsewhere(v *meta.View) (names []string, err error) {
 func (s service) cluster() control.ClusterStatus {
 	rs := s.n.raft.Status()
 	c := control.ClusterStatus{
-		ID: s.n.cfg.Cluster.String(), Leader: s.n.members.name(rs.Leader), Term: rs.Term, HasQuorum: rs.HasQuorum,
+		ID: s.n.cfg.Cluster.String(), Leader: s.n.members.Name(rs.Leader), Term: rs.Term, HasQuorum: rs.HasQuorum,
 	}
 	voters := make(map[id.Node]bool)
 	for _, x := range rs.Servers {
 		voters[x.Node] = x.Voter
 	}
-	for _, r := range s.n.members.records() {
+	for _, r := range s.n.members.Records() {
 		m := control.ClusterMember{ID: r.ID.String(), Name: r.Name, Role: "learner", Address: r.Address, Online: r.ID == s.n.self}
 		if voters[r.ID] {
 			m.Role = "voter"
@@ -100,11 +102,11 @@ func (s service) cluster() control.ClusterStatus {
 	slices.SortFunc(c.Nodes, func(a, b control.ClusterMember) int { return strings.Compare(a.Name, b.Name) })
 	heard := slices.ContainsFunc(c.Nodes, func(m control.ClusterMember) bool { return m.Name == c.Leader && m.Online })
 	s.n.gaps.hears(heard, slices.DeleteFunc(slices.Clone(c.Nodes), func(m control.ClusterMember) bool { return m.Role != "voter" }))
-	switch need := s.n.needs(); {
-	case s.n.removed():
+	switch need := s.n.quorum.MissingVoters(); {
+	case s.n.quorum.Removed():
 		c.Removed, c.Notice = true, notMember
-	case need != "":
-		c.Notice = need + "; changes made here are queued"
+	case len(need) > 0:
+		c.Notice = "commits need " + strings.Join(need, " or ") + "; changes made here are queued"
 	default:
 		c.Notice = s.n.news()
 	}
@@ -113,8 +115,7 @@ func (s service) cluster() control.ClusterStatus {
 
 // notMember is said on a node that was removed.
 const (
-	notMember = "this node is not a member of the cluster any more; " + staysHere
-	staysHere = "its files stay as they are, and changes made here stay here"
+	notMember = "this node is not a member of the cluster any more; " + cluster.HintFilesUntouched
 )
 
 func (s service) folder(v *meta.View, f id.Folder, e *folder.Engine, quorum bool) (control.FolderStatus, error) {
@@ -138,7 +139,7 @@ func (s service) folder(v *meta.View, f id.Folder, e *folder.Engine, quorum bool
 		return control.FolderStatus{}, err
 	}
 	out := control.FolderStatus{
-		Name: rec.Name, ID: f.String(), Path: in.Root, State: state(in, quorum),
+		Name: rec.Name, ID: f.String(), Path: in.Root, State: folders.State(in, quorum),
 		HeadRevision: uint64(in.Head.Revision), AppliedRevision: uint64(in.OnDisk), HistoryHash: in.Head.Hash.String(),
 		Files: tot.Files, Bytes: tot.Bytes, Directories: tot.Dirs, Symlinks: tot.Symlinks,
 		LocalChanges: in.LocalChanges, PendingFiles: in.PendingFiles, PendingBytes: in.PendingBytes,
@@ -175,7 +176,7 @@ func (s service) folder(v *meta.View, f id.Folder, e *folder.Engine, quorum bool
 // sources names the members from which something of the folder came of late.
 func (s service) sources(f id.Folder) (out []string) {
 	for _, m := range s.n.peers.Sources(f, sourceTime) {
-		out = append(out, s.n.members.name(m))
+		out = append(out, s.n.members.Name(m))
 	}
 	slices.Sort(out)
 	return out
@@ -183,8 +184,8 @@ func (s service) sources(f id.Folder) (out []string) {
 
 // progress is how far each member is with a folder.
 func (s service) progress(f id.Folder, own id.Revision) (out []control.FolderNode) {
-	self := control.FolderNode{Name: s.n.members.name(s.n.self), AppliedRevision: uint64(own), Online: true}
-	if e := s.n.folders.engine(f); e != nil {
+	self := control.FolderNode{Name: s.n.members.Name(s.n.self), AppliedRevision: uint64(own), Online: true}
+	if e := s.n.folders.Engine(f); e != nil {
 		self.Paused = e.Paused()
 	}
 	out = append(out, self)
@@ -196,65 +197,13 @@ func (s service) progress(f id.Folder, own id.Revision) (out []control.FolderNod
 		for _, st := range h.Folders {
 			if st.Folder == f {
 				out = append(out, control.FolderNode{
-					Name: s.n.members.name(m), AppliedRevision: uint64(st.Applied), Online: s.n.peers.Online(m), Paused: st.Paused,
+					Name: s.n.members.Name(m), AppliedRevision: uint64(st.Applied), Online: s.n.peers.Online(m), Paused: st.Paused,
 				})
 			}
 		}
 	}
 	slices.SortFunc(out, func(a, b control.FolderNode) int { return strings.Compare(a.Name, b.Name) })
 	return out
-}
-
-func state(in folder.Info, quorum bool) control.FolderState {
-	left := len(in.Kept) // local changes that time does not commit
-	if in.Held != nil {
-		left += in.Held.Deletes
-	}
-	switch {
-	case in.Phase == folder.StatePaused:
-		return control.StatePaused
-	case in.Phase == folder.StateHalted:
-		return control.StateHalted
-	case !quorum:
-		return control.StateOffline
-	case in.Phase != folder.StateRunning:
-		return control.StateScanning
-	case in.LocalChanges > left || in.PendingFiles > len(in.Blocked) || in.OnDisk < in.Head.Revision:
-		return control.StateSyncing
-	}
-	return control.StateIdle
-}
-
-// freshen asks the leader first, where the user wants that.
-func (s service) freshen(ctx context.Context, linearizable bool) (control.Freshness, error) {
-	f := control.Freshness{LeaderContactS: -1}
-	if leader := s.n.raft.Leader(); leader == s.n.self {
-		f.LeaderContactS = 0
-	} else if seen := s.n.peers.LastSeen(leader); !seen.IsZero() {
-		f.LeaderContactS = time.Since(seen).Seconds()
-	} else if lost := s.n.changes.lostAt(); leader.IsZero() && !lost.IsZero() {
-		f.LeaderContactS = time.Since(lost).Seconds()
-	}
-	if !linearizable {
-		return f, nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, commitTime)
-	defer cancel()
-	if err := s.n.led(ctx); err != nil {
-		return f, s.asked("ask the leader", err, "")
-	}
-	if err := s.readLog(ctx); err != nil {
-		return f, s.asked("ask the leader", err, "nothing was changed")
-	}
-	f.Linearizable = true
-	return f, nil
-}
-
-// readLog waits until this node's state machine has applied all that was committed
-// before: a command that changes nothing is an entry of the log, and comes after.
-func (s service) readLog(ctx context.Context) error {
-	_, err := s.n.propose.Do(ctx, meta.NodeCmd{Op: meta.NodeUpdate, Record: meta.NodeRecord{ID: s.n.self}})
-	return err
 }
 
 // Nodes implements control.Service.
@@ -272,17 +221,17 @@ func (s service) Invite(ctx context.Context, r control.InviteRequest) (control.I
 	if r.TTL <= 0 {
 		r.TTL = time.Hour
 	}
-	ctx, cancel := context.WithTimeout(ctx, commitTime)
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
 	const what = "make an invite"
-	if err := s.n.led(ctx); err != nil {
-		return control.Invite{}, s.asked(what, err, "")
+	if err := s.n.quorum.WaitLeader(ctx); err != nil {
+		return control.Invite{}, s.n.quorum.CommitError(what, err, "")
 	}
 	secret := join.NewSecret()
-	expires := s.n.leaderTime().Add(r.TTL)
+	expires := s.n.quorum.LeaderTime().Add(r.TTL)
 	out, err := s.n.propose.Do(ctx, meta.InviteCmd{Op: meta.InviteAdd, Hash: secret.Hash(), Role: role, Expires: expires})
 	if err != nil {
-		return control.Invite{}, s.asked(what, err, "no token was made: an invite that is committed later expires unused")
+		return control.Invite{}, s.n.quorum.CommitError(what, err, "no token was made: an invite that is committed later expires unused")
 	}
 	if out.Kind == meta.Refused {
 		return control.Invite{}, errors.New(out.Reason)
@@ -291,20 +240,4 @@ func (s service) Invite(ctx context.Context, r control.InviteRequest) (control.I
 		Cluster: s.n.cfg.Cluster, Addresses: []string{s.n.address()}, Inviter: s.n.self, Secret: secret, Role: role,
 	}
 	return control.Invite{Token: t.String(), Role: role.String(), Expires: s.n.now().Add(r.TTL)}, nil
-}
-
-// Trace implements control.Service.
-func (s service) Trace(ctx context.Context, r control.TraceRequest) ([]control.Step, error) {
-	_, e, p, err := s.target(r.Target)
-	if err != nil {
-		return nil, err
-	}
-	if e == nil {
-		return nil, control.Errorf(control.CodeFailed, "folder %q is not on this node", r.Target.Folder)
-	}
-	var out []control.Step
-	for _, st := range e.Trace(p) {
-		out = append(out, control.Step{Name: st.Name, Time: st.Time})
-	}
-	return out, nil
 }

@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -85,9 +87,9 @@ func (s service) conflict(folder string, c meta.Conflict) control.Conflict {
 	out := control.Conflict{
 		ID: fmt.Sprintf("%s#%d", folder, c.Number), Folder: folder,
 		BaseRevision: uint64(c.Base), WinnerRevision: uint64(c.Winner), LoserRevision: uint64(c.Loser),
-		WinnerNode: s.n.members.name(c.WinnerNode), LoserNode: s.n.members.name(c.LoserNode),
+		WinnerNode: s.n.members.Name(c.WinnerNode), LoserNode: s.n.members.Name(c.LoserNode),
 		Kind: c.Kind.String(), State: c.State.String(), Time: c.Time,
-		ResolvedBy: s.n.members.name(c.ResolvedBy), Resolution: c.Resolution,
+		ResolvedBy: s.n.members.Name(c.ResolvedBy), Resolution: c.Resolution,
 	}
 	out.Path, out.PathB64 = control.EncodePath(string(c.Path))
 	if !c.Hidden {
@@ -98,7 +100,7 @@ func (s service) conflict(folder string, c meta.Conflict) control.Conflict {
 
 // record finds the record that the user named.
 func (s service) record(v *meta.View, r control.ConflictRequest) (meta.Folder, meta.Conflict, error) {
-	f, err := s.byName(r.Folder)
+	f, err := s.n.folders.ByName(r.Folder)
 	if err != nil {
 		return f, meta.Conflict{}, err
 	}
@@ -144,7 +146,7 @@ func (s service) conflictSide(v *meta.View, f id.Folder, y meta.Version) (*contr
 		return nil, err
 	}
 	out := &control.ConflictSide{
-		Revision: uint64(y.Revision), Time: c.Time, Node: s.n.members.name(c.Node), Kind: y.Entry.Kind.String(),
+		Revision: uint64(y.Revision), Time: c.Time, Node: s.n.members.Name(c.Node), Kind: y.Entry.Kind.String(),
 		Size: y.Entry.Size, Mode: fmt.Sprintf("%04o", y.Entry.Mode),
 	}
 	out.Path, out.PathB64 = control.EncodePath(string(y.Path))
@@ -184,11 +186,11 @@ func (s service) ConflictResolve(ctx context.Context, r control.ResolveRequest, 
 		return res, err
 	}
 	what, asked := "resolve "+r.ID(), ctx
-	ctx, cancel := context.WithTimeout(ctx, commitTime)
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
 	out, err := e.Submit(ctx, cmd)
 	if err != nil {
-		return res, s.asked(what, err, carriedOut)
+		return res, s.n.quorum.CommitError(what, err, cluster.HintQueued)
 	}
 	if out.Kind == meta.Refused {
 		return res, control.Errorf(control.CodeFailed, "%s: %s", what, out.Reason).WithHint("see `lockstep conflicts show %s`", r.ID())
@@ -199,7 +201,7 @@ func (s service) ConflictResolve(ctx context.Context, r control.ResolveRequest, 
 		return res, err
 	}
 	return control.ResolveResult{
-		Conflict: s.conflict(f.Name, x), Revision: uint64(out.Revision), OnDisk: s.reached(asked, e, out.Revision),
+		Conflict: s.conflict(f.Name, x), Revision: uint64(out.Revision), OnDisk: folders.WaitApplied(asked, e, out.Revision),
 	}, nil
 }
 
@@ -213,13 +215,13 @@ func (s service) resolvable(r control.ConflictRequest) (meta.Folder, meta.Confli
 	}
 	switch x.State {
 	case meta.ConflictResolved:
-		return f, x, nil, control.Errorf(control.CodeFailed, "resolve %s: it is resolved already, by %s at revision %d: %s", r.ID(), s.n.members.name(x.ResolvedBy), x.ResolvedAt, x.Resolution).
+		return f, x, nil, control.Errorf(control.CodeFailed, "resolve %s: it is resolved already, by %s at revision %d: %s", r.ID(), s.n.members.Name(x.ResolvedBy), x.ResolvedAt, x.Resolution).
 			WithHint("see `lockstep conflicts show %s`", r.ID())
 	case meta.ConflictAutomatic:
 		return f, x, nil, control.Errorf(control.CodeFailed, "resolve %s: it was decided by rule, nothing is open", r.ID()).
 			WithHint("see `lockstep conflicts show %s`", r.ID())
 	}
-	e := s.n.folders.engine(f.ID)
+	e := s.n.folders.Engine(f.ID)
 	if e == nil {
 		return f, x, nil, control.Errorf(control.CodeFailed, "resolve %s: folder %q is not on this node; resolve it on a node that keeps it", r.ID(), f.Name)
 	}
@@ -230,13 +232,13 @@ func (s service) resolvable(r control.ConflictRequest) (meta.Folder, meta.Confli
 // decides: the one that he was shown, unless the changes since are this node's.
 func (s service) decided(ctx context.Context, e *folder.Engine, r control.ResolveRequest, cmd *meta.ResolveCmd) error {
 	what := "resolve " + r.ID()
-	ctx, cancel := context.WithTimeout(ctx, commitTime)
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
-	if err := s.n.led(ctx); err != nil {
-		return s.asked(what, err, "")
+	if err := s.n.quorum.WaitLeader(ctx); err != nil {
+		return s.n.quorum.CommitError(what, err, "")
 	}
 	if err := e.Flush(ctx); err != nil {
-		return s.asked("commit the changes on this disk before "+r.ID()+" is resolved", err, "nothing was resolved")
+		return s.n.quorum.CommitError("commit the changes on this disk before "+r.ID()+" is resolved", err, "nothing was resolved")
 	}
 	v := s.n.machine.View()
 	defer v.Close()
@@ -297,7 +299,7 @@ func (s service) shown(v *meta.View, x meta.Conflict, r control.ResolveRequest, 
 		}
 		if made.Node != s.n.self {
 			text, _ := control.EncodePath(string(p))
-			return c, control.Errorf(control.CodeFailed, "resolve %s: %s has changed since it was looked at, by %s at revision %d", r.ID(), text, s.n.members.name(made.Node), at.Revision).
+			return c, control.Errorf(control.CodeFailed, "resolve %s: %s has changed since it was looked at, by %s at revision %d", r.ID(), text, s.n.members.Name(made.Node), at.Revision).
 				WithHint("look again: `lockstep conflicts show %s`", r.ID())
 		}
 		c = head

@@ -13,7 +13,7 @@ import (
 
 // Show implements control.Service.
 func (s service) Show(ctx context.Context, r control.ShowRequest, emit func(control.ShowItem) error) error {
-	f, _, p, err := s.target(r.Target)
+	f, _, p, err := s.n.folders.Resolve(r.Target)
 	if err != nil {
 		return err
 	}
@@ -205,7 +205,7 @@ func (s service) Diff(ctx context.Context, r control.DiffRequest, emit func(cont
 }
 
 func (s service) side(v *meta.View, t control.Target, r control.Rev, info *control.DiffInfo) (side, error) {
-	f, e, p, err := s.target(t)
+	f, e, p, err := s.n.folders.Resolve(t)
 	if err != nil {
 		return side{}, err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/doctor"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -36,8 +37,8 @@ func (s service) Doctor(ctx context.Context, _ control.DoctorRequest) (control.D
 		Home: doctor.LookAtHome(string(n.home), false, settings),
 		Node: n.ownFacts(),
 	}
-	s.settle(ctx)
-	for x, e := range n.folders.all() {
+	s.n.folders.WaitKnown(ctx)
+	for x, e := range n.folders.Engines() {
 		fact, err := s.folderFacts(ctx, x, e)
 		if err != nil {
 			return control.DoctorReport{}, err
@@ -65,7 +66,7 @@ func DoctorOffline(dir string) control.DoctorReport {
 }
 
 func ownTexts() (out []string) {
-	for _, ip := range ownAddresses() {
+	for _, ip := range home.InterfaceAddresses() {
 		out = append(out, ip.String())
 	}
 	return out
@@ -74,8 +75,8 @@ func ownTexts() (out []string) {
 func (n *Node) ownFacts() doctor.Node {
 	rs := n.raft.Status()
 	d := doctor.Node{
-		Name: n.members.name(n.self), Version: Version, Listen: n.trans.ListenAddr().String(), Advertise: n.address(),
-		Own: ownTexts(), Removed: n.removed(), Leader: n.members.name(rs.Leader), Quorum: rs.HasQuorum,
+		Name: n.members.Name(n.self), Version: Version, Listen: n.trans.ListenAddr().String(), Advertise: n.address(),
+		Own: ownTexts(), Removed: n.quorum.Removed(), Leader: n.members.Name(rs.Leader), Quorum: rs.HasQuorum,
 	}
 	for _, x := range rs.Servers {
 		if !x.Voter {
@@ -86,7 +87,7 @@ func (n *Node) ownFacts() doctor.Node {
 		if x.Online {
 			d.VotersOnline++
 		} else {
-			d.Offline = append(d.Offline, n.members.name(x.Node))
+			d.Offline = append(d.Offline, n.members.Name(x.Node))
 		}
 	}
 	slices.Sort(d.Offline)
@@ -136,14 +137,14 @@ func (s service) folderFacts(ctx context.Context, f id.Folder, e *folder.Engine)
 // memberFacts looks at the other nodes, all at once.
 func (n *Node) memberFacts(ctx context.Context) []doctor.Member {
 	var out []doctor.Member
-	for _, r := range n.members.records() {
+	for _, r := range n.members.Records() {
 		if r.ID != n.self {
 			out = append(out, doctor.Member{Name: r.Name, Address: r.Address})
 		}
 	}
 	slices.SortFunc(out, func(a, b doctor.Member) int { return strings.Compare(a.Name, b.Name) })
 	byName := make(map[string]id.Node, len(out))
-	for _, r := range n.members.records() {
+	for _, r := range n.members.Records() {
 		byName[r.Name] = r.ID
 	}
 	var wg sync.WaitGroup

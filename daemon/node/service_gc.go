@@ -110,7 +110,7 @@ func (n *Node) collectWithout(ctx context.Context, lost []id.Digest, r control.G
 // nobodyHas makes sure that no member has a manifest that is lost here. One that does not answer may, and with
 // it a version that is whole there may be the only one.
 func (n *Node) nobodyHas(ctx context.Context, lost []id.Digest) error {
-	for _, m := range n.members.records() {
+	for _, m := range n.members.Records() {
 		if m.ID == n.self {
 			continue
 		}
@@ -179,10 +179,10 @@ func (s service) catchUp(ctx context.Context) error {
 	if err = errors.Join(err, v.Close()); err != nil {
 		return err
 	}
-	if s.n.removed() || !slices.ContainsFunc(all, func(f meta.Folder) bool { return !f.Removed && policyOf(f) != retention.Everything }) {
+	if s.n.quorum.Removed() || !slices.ContainsFunc(all, func(f meta.Folder) bool { return !f.Removed && policyOf(f) != retention.Everything }) {
 		return nil
 	}
-	if _, err := s.freshen(ctx, true); err != nil && ctx.Err() != nil {
+	if _, err := s.n.quorum.Freshness(ctx, true); err != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	return nil

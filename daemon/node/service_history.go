@@ -8,8 +8,10 @@ import (
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/fetch"
+	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -19,7 +21,7 @@ var errEnough = errors.New("enough")
 
 // Cat implements control.Service.
 func (s service) Cat(ctx context.Context, r control.CatRequest, start func(control.CatInfo) io.Writer) error {
-	fresh, err := s.freshen(ctx, r.Linearizable)
+	fresh, err := s.n.quorum.Freshness(ctx, r.Linearizable)
 	if err != nil {
 		return err
 	}
@@ -79,7 +81,7 @@ func (s service) Cat(ctx context.Context, r control.CatRequest, start func(contr
 
 // missingHint says where the bytes of a version may be that one node made.
 func (s service) missingHint(v *meta.View, f meta.Folder, author id.Node) string {
-	name := s.n.members.name(author)
+	name := s.n.members.Name(author)
 	off := s.n.silentKeepers()
 	lossy, _ := mayLose(v, f, author) // a hint can do without
 	switch {
@@ -100,7 +102,7 @@ func (s service) missingHint(v *meta.View, f meta.Folder, author id.Node) string
 // Rollback implements control.Service.
 func (s service) Rollback(ctx context.Context, r control.RollbackRequest, emit func(control.RollbackChange) error) (control.RollbackResult, error) {
 	var res control.RollbackResult
-	f, e, p, err := s.target(r.Target)
+	f, e, p, err := s.n.folders.Resolve(r.Target)
 	if err != nil {
 		return res, err
 	}
@@ -109,11 +111,11 @@ func (s service) Rollback(ctx context.Context, r control.RollbackRequest, emit f
 	if e != nil && !r.DryRun {
 		// What the user changed before he asked is committed first, so that it is in
 		// history and the rollback goes over it.
-		fctx, cancel := context.WithTimeout(ctx, commitTime)
+		fctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 		err := e.Flush(fctx)
 		cancel()
 		if err != nil {
-			return res, s.asked("commit the changes on this disk before the rollback", err, "nothing was rolled back")
+			return res, s.n.quorum.CommitError("commit the changes on this disk before the rollback", err, "nothing was rolled back")
 		}
 	}
 	v := s.n.machine.View()
@@ -137,19 +139,19 @@ func (s service) Rollback(ctx context.Context, r control.RollbackRequest, emit f
 		return res, rollbackChanges(ctx, v, f.ID, p, &res, emit)
 	}
 	asked := ctx
-	ctx, cancel := context.WithTimeout(ctx, commitTime)
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
 	cmd := meta.RollbackCmd{Folder: f.ID, Path: p, Target: c.Revision, TargetHash: c.Hash.Prefix(), Message: r.Message}
 	if e == nil {
 		return res, control.Errorf(control.CodeFailed, "folder %q is not on this node; roll it back on a node that keeps it", f.Name)
 	}
 	const what = "roll back"
-	if err := s.n.led(ctx); err != nil {
-		return res, s.asked(what, err, "")
+	if err := s.n.quorum.WaitLeader(ctx); err != nil {
+		return res, s.n.quorum.CommitError(what, err, "")
 	}
 	out, err := e.Submit(ctx, cmd)
 	if err != nil {
-		return res, s.asked(what, err, carriedOut)
+		return res, s.n.quorum.CommitError(what, err, cluster.HintQueued)
 	}
 	if out.Kind == meta.Refused {
 		return res, control.Errorf(control.CodeFailed, "roll back %s: %s", r.Target, out.Reason)
@@ -163,7 +165,7 @@ func (s service) Rollback(ctx context.Context, r control.RollbackRequest, emit f
 			return res, err
 		}
 		res.Changes = made.Changes
-		res.OnDisk = s.reached(asked, e, out.Revision)
+		res.OnDisk = folders.WaitApplied(asked, e, out.Revision)
 	}
 	return res, nil
 }

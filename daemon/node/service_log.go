@@ -13,11 +13,11 @@ import (
 
 // Log implements control.Service.
 func (s service) Log(ctx context.Context, r control.LogRequest, emit func(control.LogEntry) error) (control.Freshness, error) {
-	fresh, err := s.freshen(ctx, r.Linearizable)
+	fresh, err := s.n.quorum.Freshness(ctx, r.Linearizable)
 	if err != nil {
 		return fresh, err
 	}
-	f, _, p, err := s.target(r.Target)
+	f, _, p, err := s.n.folders.Resolve(r.Target)
 	if err != nil {
 		return fresh, err
 	}
@@ -112,7 +112,7 @@ func (l *logger) folder() error {
 
 func (s service) logCommit(c meta.Commit) *control.LogCommit {
 	return &control.LogCommit{
-		Revision: uint64(c.Revision), Time: c.Time, Node: s.n.members.name(c.Node), Origin: c.Origin.String(),
+		Revision: uint64(c.Revision), Time: c.Time, Node: s.n.members.Name(c.Node), Origin: c.Origin.String(),
 		Message: c.Message, Changes: c.Changes, Hash: c.Hash.String(), Target: uint64(c.Target),
 	}
 }
@@ -354,7 +354,7 @@ func (s service) logVersion(c meta.Commit, x, before meta.Version) *control.LogV
 		x.Entry = x.Lost
 	}
 	out := &control.LogVersion{
-		Revision: uint64(x.Revision), Time: c.Time, Node: s.n.members.name(c.Node),
+		Revision: uint64(x.Revision), Time: c.Time, Node: s.n.members.Name(c.Node),
 		Action: action(before.Entry, x.Entry, x.From), Kind: x.Entry.Kind.String(), Size: x.Entry.Size,
 		Mode: fmt.Sprintf("%04o", x.Entry.Mode),
 	}

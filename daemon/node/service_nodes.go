@@ -3,12 +3,11 @@ package node
 import (
 	"context"
 	"errors"
-	"slices"
 	"strings"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
-	"github.com/lockstep-sync/lockstep/daemon/transport"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -28,7 +27,7 @@ const (
 // member finds a node by its name, or by the beginning of its ID.
 func (s service) member(what, name string) (meta.NodeRecord, error) {
 	var found []meta.NodeRecord
-	for _, r := range s.n.members.records() {
+	for _, r := range s.n.members.Records() {
 		if r.Name == name {
 			return r, nil
 		}
@@ -62,13 +61,13 @@ func (s service) NodeRemove(ctx context.Context, r control.NodeRemoveRequest) (c
 	if err != nil {
 		return none, err
 	}
-	res := control.NodeRemoveResult{Name: rec.Name, ID: rec.ID.String(), Voter: s.n.votes(rec.ID), DryRun: r.DryRun}
+	res := control.NodeRemoveResult{Name: rec.Name, ID: rec.ID.String(), Voter: s.n.quorum.IsVoter(rec.ID), DryRun: r.DryRun}
 	if rec.ID == s.n.self {
 		return none, control.Errorf(control.CodeUsage, "%s: %s is this node itself", what, rec.Name).
 			WithHint("run it on another node: who is removed is shut out at once and would not hear that it is done")
 	}
 	// What it committed a moment ago may not be known here, and on a busy machine it may not say so in time.
-	if _, err := s.freshen(ctx, true); err != nil && !r.DryRun {
+	if _, err := s.n.quorum.Freshness(ctx, true); err != nil && !r.DryRun {
 		return none, err
 	}
 	v := s.n.machine.View()
@@ -90,10 +89,10 @@ func (s service) NodeRemove(ctx context.Context, r control.NodeRemoveRequest) (c
 
 // remove is NodeRemove once the first look, at history up to looked, has found nothing against it.
 func (s service) remove(ctx context.Context, what string, r control.NodeRemoveRequest, rec meta.NodeRecord, looked map[id.Folder]id.Revision, res control.NodeRemoveResult) (none control.NodeRemoveResult, _ error) {
-	commit, cancel := context.WithTimeout(ctx, commitTime)
+	commit, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
-	if err := s.n.led(commit); err != nil {
-		return none, s.asked(what, err, "")
+	if err := s.n.quorum.WaitLeader(commit); err != nil {
+		return none, s.n.quorum.CommitError(what, err, "")
 	}
 	thin, err := s.n.anyThin()
 	if err != nil {
@@ -137,7 +136,7 @@ func (s service) remove(ctx context.Context, what string, r control.NodeRemoveRe
 
 // takeVote makes a learner of a node that is to be removed.
 func (s service) takeVote(ctx context.Context, what string, rec meta.NodeRecord) error {
-	if err := s.revote(ctx, what, rec, meta.RoleLearner); err != nil || !s.n.votes(rec.ID) {
+	if err := s.revote(ctx, what, rec, meta.RoleLearner); err != nil || !s.n.quorum.IsVoter(rec.ID) {
 		return err
 	}
 	return control.Errorf(control.CodeTimeout, "%s: its vote has not moved to another node yet", what).
@@ -146,18 +145,18 @@ func (s service) takeVote(ctx context.Context, what string, rec meta.NodeRecord)
 
 // change commits a change of the members, and has it seen here.
 func (s service) change(ctx context.Context, what string, cmd meta.NodeCmd) error {
-	ctx, cancel := context.WithTimeout(ctx, commitTime)
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
 	out, err := s.n.propose.Do(ctx, cmd)
 	switch {
 	case err != nil:
-		return s.asked(what, err, carriedOut)
+		return s.n.quorum.CommitError(what, err, cluster.HintQueued)
 	case out.Kind == meta.Refused && out.Reason == meta.ReasonProposedSince:
-		return goesOnCommitting(what, s.n.members.name(cmd.Record.ID))
+		return goesOnCommitting(what, s.n.members.Name(cmd.Record.ID))
 	case out.Kind == meta.Refused:
 		return control.Errorf(control.CodeFailed, "%s: %s", what, out.Reason).WithHint("see `lockstep node ls`")
 	}
-	return s.n.members.refresh()
+	return s.n.members.Refresh()
 }
 
 // NodeRole implements control.Service.
@@ -171,19 +170,19 @@ func (s service) NodeRole(ctx context.Context, r control.NodeRoleRequest) (contr
 	if err != nil {
 		return none, err
 	}
-	if !r.Vote && s.n.votes(rec.ID) && !s.n.successor(rec.ID) {
+	if !r.Vote && s.n.quorum.IsVoter(rec.ID) && !s.n.successor(rec.ID) {
 		return none, s.noSuccessor(what, rec.Name)
 	}
-	commit, cancel := context.WithTimeout(ctx, commitTime)
+	commit, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
-	if err := s.n.led(commit); err != nil {
-		return none, s.asked(what, err, "")
+	if err := s.n.quorum.WaitLeader(commit); err != nil {
+		return none, s.n.quorum.CommitError(what, err, "")
 	}
 	if err := s.revote(ctx, what, rec, role); err != nil {
 		return none, err
 	}
 	out := control.NodeRoleResult{Name: rec.Name, ID: rec.ID.String(), Role: "learner"}
-	if s.n.votes(rec.ID) {
+	if s.n.quorum.IsVoter(rec.ID) {
 		out.Role = "voter"
 	}
 	return out, nil
@@ -205,7 +204,7 @@ func (s service) revote(ctx context.Context, what string, rec meta.NodeRecord, r
 	defer cancel()
 	tick := time.NewTicker(pollVotes)
 	defer tick.Stop()
-	for want := role == meta.RoleVoter; s.n.votes(rec.ID) != want && s.n.mayVote(rec.ID, want); {
+	for want := role == meta.RoleVoter; s.n.quorum.IsVoter(rec.ID) != want && s.n.mayVote(rec.ID, want); {
 		select {
 		case <-ctx.Done():
 			return nil
@@ -213,20 +212,6 @@ func (s service) revote(ctx context.Context, what string, rec meta.NodeRecord, r
 		}
 	}
 	return nil
-}
-
-// votes reports whether a node is a voter, as far as this one's log says.
-func (n *Node) votes(node id.Node) bool {
-	return slices.ContainsFunc(n.voters(), func(v id.Node) bool { return v == node })
-}
-
-func (n *Node) voters() (out []id.Node) {
-	for _, x := range n.raft.Status().Servers {
-		if x.Voter {
-			out = append(out, x.Node)
-		}
-	}
-	return out
 }
 
 // mayVote reports whether waiting for a vote to come may help: one that is to go goes
@@ -239,17 +224,17 @@ func (n *Node) mayVote(node id.Node, vote bool) bool {
 		return false
 	}
 	able := 0
-	for _, r := range n.members.records() {
+	for _, r := range n.members.Records() {
 		if r.Role != meta.RoleLearner && n.peers.Online(r.ID) {
 			able++
 		}
 	}
-	return able >= len(n.voters())+2
+	return able >= len(n.quorum.Voters())+2
 }
 
 // successor reports whether another node that is online could vote in node's place.
 func (n *Node) successor(node id.Node) bool {
-	for _, r := range n.members.records() {
+	for _, r := range n.members.Records() {
 		if r.ID != node && r.Role != meta.RoleLearner && n.peers.Online(r.ID) {
 			return true
 		}
@@ -263,10 +248,10 @@ func (s service) NodeLead(ctx context.Context, r control.NodeLeadRequest) (contr
 	var none control.NodeLeadResult
 	switch leader := s.n.raft.Leader(); {
 	case leader.IsZero():
-		return none, s.asked(what, errNoQuorum, "")
+		return none, s.n.quorum.CommitError(what, cluster.ErrNoQuorum, "")
 	case leader != s.n.self:
 		return none, control.Errorf(control.CodeFailed, "%s: this node does not lead", what).
-			WithHint("%s leads: run it there", s.n.members.name(leader))
+			WithHint("%s leads: run it there", s.n.members.Name(leader))
 	}
 	heir, err := s.heir(what, r.To)
 	if err != nil {
@@ -279,10 +264,10 @@ func (s service) NodeLead(ctx context.Context, r control.NodeLeadRequest) (contr
 		return none, err
 	}
 	if !leads {
-		return none, control.Errorf(control.CodeFailed, "%s: %s has not taken the lead within %v", what, s.n.members.name(heir), voteTime).
+		return none, control.Errorf(control.CodeFailed, "%s: %s has not taken the lead within %v", what, s.n.members.Name(heir), voteTime).
 			WithHint("see `lockstep node ls`, and try again")
 	}
-	return control.NodeLeadResult{Leader: s.n.members.name(heir), ID: heir.String()}, nil
+	return control.NodeLeadResult{Leader: s.n.members.Name(heir), ID: heir.String()}, nil
 }
 
 // leadership is what raft tells of who leads, and how that is changed.
@@ -319,13 +304,13 @@ func (s service) heir(what, to string) (heir id.Node, err error) {
 			return heir, err
 		case rec.ID == s.n.self:
 			return heir, control.Errorf(control.CodeFailed, "%s: %s leads already", what, rec.Name)
-		case !s.n.votes(rec.ID) || !s.n.peers.Online(rec.ID):
+		case !s.n.quorum.IsVoter(rec.ID) || !s.n.peers.Online(rec.ID):
 			return heir, control.Errorf(control.CodeFailed, "%s: %s is not a voter that is online", what, rec.Name).WithHint("see `lockstep node ls`")
 		}
 		return rec.ID, nil
 	}
-	for _, v := range s.n.voters() {
-		if v != s.n.self && s.n.peers.Online(v) && (heir.IsZero() || s.n.appliedAt(v) > s.n.appliedAt(heir)) {
+	for _, v := range s.n.quorum.Voters() {
+		if v != s.n.self && s.n.peers.Online(v) && (heir.IsZero() || s.n.quorum.AppliedIndex(v) > s.n.quorum.AppliedIndex(heir)) {
 			heir = v
 		}
 	}
@@ -334,26 +319,3 @@ func (s service) heir(what, to string) (heir id.Node, err error) {
 	}
 	return heir, nil
 }
-
-// shutOut reports whether every node that answers refuses this one, though it was a
-// member: then it was removed, and whoever could tell it so does not speak to it. Not so
-// where it knows a leader: then those who refuse it were off when it came.
-func (n *Node) shutOut() bool {
-	if !n.raft.Leader().IsZero() {
-		return false
-	}
-	refused := false
-	for _, m := range n.members.Nodes() {
-		if n.peers.Online(m) {
-			return false
-		}
-		if errors.Is(n.peers.LastError(m), transport.ErrRefused) {
-			refused = true
-		}
-	}
-	return refused && !n.machineEmpty()
-}
-
-// machineEmpty reports whether the log has not come here yet: a node that has just
-// joined is refused until the others know of it.
-func (n *Node) machineEmpty() bool { return n.machine.AppliedIndex() == 0 }

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 )
 
@@ -12,7 +13,7 @@ func (s service) Retention(ctx context.Context, r control.RetentionRequest, emit
 		return control.RetentionResult{}, control.Errorf(control.CodeUsage, "retention: a policy that is only tried drops nothing").
 			WithHint("set it first: `lockstep folder set %s retention=%s`", r.Folder, r.Policy)
 	}
-	rec, err := s.byName(r.Folder)
+	rec, err := s.n.folders.ByName(r.Folder)
 	if err != nil {
 		return control.RetentionResult{}, err
 	}
@@ -29,7 +30,7 @@ func (s service) Retention(ctx context.Context, r control.RetentionRequest, emit
 		return x.res, err
 	}
 	if err := x.apply(ctx); err != nil {
-		return x.res, s.asked("retention", err, carriedOut)
+		return x.res, s.n.quorum.CommitError("retention", err, cluster.HintQueued)
 	}
 	return x.res, nil
 }

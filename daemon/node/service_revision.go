@@ -13,7 +13,7 @@ import (
 
 // versionOf finds what PATH@REV names. The caller closes the view.
 func (s service) versionOf(t control.Target, r control.Rev) (v *meta.View, f meta.Folder, p id.Path, c found, err error) {
-	if f, _, p, err = s.target(t); err != nil {
+	if f, _, p, err = s.n.folders.Resolve(t); err != nil {
 		return nil, f, p, c, err
 	}
 	v = s.n.machine.View()
@@ -120,7 +120,7 @@ func (s service) ambiguous(v *meta.View, f meta.Folder, r control.Rev, want id.R
 		}
 		paths = append(paths, control.BlockedPath{
 			Path:   fmt.Sprintf("%s@%d", f.Name, x.r),
-			Reason: fmt.Sprintf("%s by %s, %s", c.Time.Local().Format(time.DateTime), s.n.members.name(c.Node), x.why),
+			Reason: fmt.Sprintf("%s by %s, %s", c.Time.Local().Format(time.DateTime), s.n.members.Name(c.Node), x.why),
 		})
 	}
 	return control.Errorf(control.CodeFailed, "%q names no one revision of folder %q: a clock stood wrong, and older revisions are stamped later than it",
@@ -139,7 +139,7 @@ func (s service) absent(v *meta.View, f meta.Folder, p id.Path, r id.Revision) e
 		if err != nil {
 			return err
 		}
-		who := fmt.Sprintf("in revision %d by %s", x.Revision, s.n.members.name(c.Node))
+		who := fmt.Sprintf("in revision %d by %s", x.Revision, s.n.members.Name(c.Node))
 		if x.To != "" {
 			return control.Errorf(control.CodeFailed, "%s does not exist at revision %d: it was renamed to %s:%s %s", name, r, f.Name, shown(x.To), who)
 		}

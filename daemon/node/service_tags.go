@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -20,7 +21,7 @@ func (s service) Tag(ctx context.Context, r control.TagRequest) (control.Tag, er
 	if r.Name == "head" || strings.Trim(r.Name, "0123456789") == "" {
 		return none, control.Errorf(control.CodeUsage, "tag %q: reads as a revision", r.Name)
 	}
-	f, e, p, err := s.target(r.Target)
+	f, e, p, err := s.n.folders.Resolve(r.Target)
 	if err != nil {
 		return none, err
 	}
@@ -31,12 +32,12 @@ func (s service) Tag(ctx context.Context, r control.TagRequest) (control.Tag, er
 	if e == nil {
 		return none, control.Errorf(control.CodeFailed, "folder %q is not on this node", f.Name).WithHint("tag it on a node that keeps it")
 	}
-	ctx, cancel := context.WithTimeout(ctx, commitTime)
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
 	if !r.Remove && r.Rev.Kind == control.RevHead && r.Rev.Back == 0 {
 		// The head means what the user sees on his disk.
 		if err := e.Flush(ctx); err != nil {
-			return none, s.asked("commit the changes on this disk before the tag", err, "no tag was set")
+			return none, s.n.quorum.CommitError("commit the changes on this disk before the tag", err, "no tag was set")
 		}
 	}
 	cmd := meta.TagCmd{Folder: f.ID, Name: r.Name, Remove: r.Remove}
@@ -45,12 +46,12 @@ func (s service) Tag(ctx context.Context, r control.TagRequest) (control.Tag, er
 		return none, err
 	}
 	const what = "tag"
-	if err := s.n.led(ctx); err != nil {
-		return none, s.asked(what, err, "")
+	if err := s.n.quorum.WaitLeader(ctx); err != nil {
+		return none, s.n.quorum.CommitError(what, err, "")
 	}
 	out, err := e.Submit(ctx, cmd)
 	if err != nil {
-		return none, s.asked(what, err, carriedOut)
+		return none, s.n.quorum.CommitError(what, err, cluster.HintQueued)
 	}
 	if out.Kind == meta.Refused {
 		return none, control.Errorf(control.CodeFailed, "tag: %s", out.Reason).WithHint("see `lockstep tags %s`", f.Name)
@@ -136,7 +137,7 @@ func (s service) tag(v *meta.View, f meta.Folder, t meta.Tag) (control.Tag, erro
 	c, _, err := v.Commit(f.ID, t.Revision)
 	return control.Tag{
 		Name: t.Name, Folder: f.Name, Revision: uint64(t.Revision), Time: t.Time,
-		Node: s.n.members.name(t.Node), RevisionTime: c.Time,
+		Node: s.n.members.Name(t.Node), RevisionTime: c.Time,
 	}, err
 }
 

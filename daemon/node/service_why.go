@@ -15,14 +15,14 @@ import (
 
 // Why implements control.Service.
 func (s service) Why(ctx context.Context, r control.WhyRequest) (out control.WhyResult, err error) {
-	rec, e, p, err := s.target(r.Target)
+	rec, e, p, err := s.n.folders.Resolve(r.Target)
 	if err != nil {
 		return out, err
 	}
 	if e == nil {
 		return out, control.Errorf(control.CodeFailed, "folder %q is not on this node", rec.Name).WithHint("add it with `lockstep folder add PATH --name %s`", rec.Name)
 	}
-	s.settle(ctx)
+	s.n.folders.WaitKnown(ctx)
 	v := s.n.machine.View()
 	defer v.Close()
 	c := s.cluster()
@@ -71,7 +71,7 @@ func (s service) explained(v *meta.View, rec meta.Folder, x folder.Explanation) 
 			return w, err
 		}
 		if ok {
-			w.Node = s.n.members.name(c.Node)
+			w.Node = s.n.members.Name(c.Node)
 		}
 	}
 	if x.Step == folder.Queued {
@@ -92,7 +92,7 @@ func (s service) explained(v *meta.View, rec meta.Folder, x folder.Explanation) 
 // holders lists the other members whose disk held the revision when they were last
 // heard, and those of which nothing is known.
 func (s service) holders(f id.Folder, r id.Revision) (out []control.WhyHolder) {
-	for _, m := range s.n.members.records() {
+	for _, m := range s.n.members.Records() {
 		if m.ID == s.n.self {
 			continue
 		}

@@ -2,7 +2,6 @@ package node
 
 import (
 	"errors"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,32 +9,6 @@ import (
 
 	conf "github.com/lockstep-sync/lockstep/daemon/config"
 )
-
-func TestAddressesOfAStart(t *testing.T) {
-	t.Parallel()
-	own, _, err := net.SplitHostPort(here("", "1", "192.0.2.9:1"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, c := range map[string]struct {
-		made              config
-		set               Settings
-		listen, advertise string
-	}{
-		"as made":                      {config{Listen: ":7000", Advertise: "192.0.2.9:7000"}, Settings{}, ":7000", "192.0.2.9:7000"},
-		"the machine has moved":        {config{Listen: ":7000", Advertise: "192.0.2.9:7000", Follow: true}, Settings{}, ":7000", net.JoinHostPort(own, "7000")},
-		"listen set":                   {config{Listen: ":7000", Advertise: "192.0.2.9:7000", Follow: true}, Settings{Listen: "127.0.0.1:7001"}, "127.0.0.1:7001", "127.0.0.1:7001"},
-		"listen set, advertise given":  {config{Listen: ":7000", Advertise: "me.example:1"}, Settings{Listen: ":7001"}, ":7001", "me.example:1"},
-		"advertise set":                {config{Listen: ":7000", Advertise: "192.0.2.9:7000", Follow: true}, Settings{Advertise: "me.example:1"}, ":7000", "me.example:1"},
-		"a loopback stays one":         {config{Listen: "127.0.0.1:7000", Advertise: "127.0.0.1:7000", Follow: true}, Settings{}, "127.0.0.1:7000", "127.0.0.1:7000"},
-		"a host's name stays as it is": {config{Listen: "desk.example:7000", Follow: true}, Settings{}, "desk.example:7000", "desk.example:7000"},
-	} {
-		got := c.made.with(c.set)
-		if got.Listen != c.listen || got.Advertise != c.advertise {
-			t.Errorf("%s: listen %q, advertise %q; want %q, %q", name, got.Listen, got.Advertise, c.listen, c.advertise)
-		}
-	}
-}
 
 // TestSettingsBeforeInit: a config.toml that was there first is followed and kept;
 // what contradicts it, or is misspelt in it, makes no node.

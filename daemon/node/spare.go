@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/needed"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -112,7 +113,7 @@ type sparing struct {
 // nothing that this node has made.
 func (n *Node) spare(ctx context.Context, dry bool) *sparing {
 	s := &sparing{n: n, dry: dry, thin: make(needed.Thin), over: func() {}, until: time.Now().Add(spareTime)}
-	for f, e := range n.folders.all() {
+	for f, e := range n.folders.Engines() {
 		if e.Thin() && (len(n.members.Nodes()) > 0 || e.Lossy()) {
 			clones := !errors.Is(e.CanThin(), vfs.ErrNotSupported)
 			leave := needed.Leave{Newest: !clones}
@@ -141,13 +142,13 @@ func (n *Node) spare(ctx context.Context, dry bool) *sparing {
 // declareThin has the log say that this node may lack versions of a folder that it has made, and with lossy that
 // everybody may.
 func (n *Node) declareThin(ctx context.Context, f id.Folder, lossy bool) error {
-	ctx, cancel := context.WithTimeout(ctx, commitTime)
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
-	if err := n.led(ctx); err != nil {
+	if err := n.quorum.WaitLeader(ctx); err != nil {
 		return err
 	}
 	// A program that does not know this level would count on what is dropped here.
-	if err := n.raiseLevel(ctx, meta.LevelPrune, "leave old versions to other members"); err != nil {
+	if err := n.quorum.RaiseFeatureLevel(ctx, meta.LevelPrune, "leave old versions to other members"); err != nil {
 		return err
 	}
 	v := n.machine.View()
@@ -194,7 +195,7 @@ func (n *Node) keepers(but ...id.Node) (out []id.Node) {
 
 // silentKeepers names the members that might be keepers, and are offline.
 func (n *Node) silentKeepers() (out []string) {
-	for _, m := range n.members.records() {
+	for _, m := range n.members.Records() {
 		if m.ID != n.self && m.Role != meta.RoleLearner && !n.peers.Online(m.ID) {
 			out = append(out, m.Name)
 		}
@@ -203,27 +204,17 @@ func (n *Node) silentKeepers() (out []string) {
 	return out
 }
 
-// anyThin reports whether this node keeps a folder thin.
-func (fs *folders) anyThin() bool {
-	for _, e := range fs.all() {
-		if e.Thin() {
-			return true
-		}
-	}
-	return false
-}
-
 // kept implements needed.Kept.
 func (s *sparing) kept(ctx context.Context, f id.Folder, upTo id.Revision, ids []id.Digest) []bool {
-	if e := s.n.folders.engine(f); e == nil || !e.Thin() || time.Now().After(s.until) {
+	if e := s.n.folders.Engine(f); e == nil || !e.Thin() || time.Now().After(s.until) {
 		return nil // it is to keep everything now
 	}
 	keepers := s.n.keepers(s.fails...)
 	if time.Since(s.n.declared[f]) < leaveTime {
-		keepers = slices.DeleteFunc(keepers, func(m id.Node) bool { return !s.n.votes(m) })
+		keepers = slices.DeleteFunc(keepers, func(m id.Node) bool { return !s.n.quorum.IsVoter(m) })
 	}
 	return s.n.keptBy(ctx, keepers, f, upTo, ids, s.dry, func(m id.Node, err error) {
-		s.n.log.Info("a member keeps no old versions for this one now", "node", s.n.members.name(m), "error", err)
+		s.n.log.Info("a member keeps no old versions for this one now", "node", s.n.members.Name(m), "error", err)
 		s.fails = append(s.fails, m)
 	})
 }
@@ -263,7 +254,7 @@ var errKeepsNone = errors.New("this node keeps no old versions of the folder for
 // Keeps implements peers.Keeper. What it promises is in this node's packs and named by its history, so it
 // goes only when history drops it, or when another member has promised the same to this one.
 func (b backend) Keeps(ctx context.Context, from id.Node, f id.Folder, upTo id.Revision, want []id.Digest, look bool) (kept []bool, err error) {
-	room := b.n.home.roomForOthers
+	room := b.n.home.CheckSpaceForPeers
 	if look {
 		room = nil
 	}
@@ -285,7 +276,7 @@ func (b backend) Keeps(ctx context.Context, from id.Node, f id.Folder, upTo id.R
 
 // keepsHistory reports whether this node keeps all of a folder's history, and knows it up to a revision.
 func (n *Node) keepsHistory(f id.Folder, upTo id.Revision) bool {
-	e := n.folders.engine(f)
+	e := n.folders.Engine(f)
 	if e == nil || e.Thin() || !e.Whole() {
 		return false
 	}

@@ -16,8 +16,7 @@ import (
 )
 
 const (
-	keyHistory  = "history" // the setting of a folder on one node
-	historyThin = "thin"
+	keyHistory = "history" // the setting of a folder on one node
 
 	thinnedKey = "thinned" // a note in the local store: packs hold what clones do, until a collection
 )
@@ -62,7 +61,7 @@ func (n *Node) thinOut(ctx context.Context) error {
 // canThin refuses history=thin where a folder's disk and this node's home share no blocks, and nobody else
 // keeps old versions.
 func (n *Node) canThin(ctx context.Context, f id.Folder) error {
-	e := n.folders.engine(f)
+	e := n.folders.Engine(f)
 	if e == nil {
 		return nil // refused elsewhere
 	}
@@ -84,7 +83,7 @@ func (n *Node) canThin(ctx context.Context, f id.Folder) error {
 // holds any more. It returns how many bytes packs hold beside a new clone.
 func (n *Node) makeThin(ctx context.Context) (bytes int64, err error) {
 	var thin []*folder.Engine
-	for _, e := range n.folders.all() {
+	for _, e := range n.folders.Engines() {
 		if e.Thin() {
 			thin = append(thin, e)
 		}
@@ -108,7 +107,7 @@ func (n *Node) makeThin(ctx context.Context) (bytes int64, err error) {
 		return nil
 	}}
 	dropped := 0
-	vfs.Gently(func() { dropped, err = n.chunks.DropClones(ctx, now.has, n.home.room) })
+	vfs.Gently(func() { dropped, err = n.chunks.DropClones(ctx, now.has, n.home.CheckSpace) })
 	if errors.Is(err, chunks.ErrCollecting) {
 		err = nil // next time
 	}
@@ -149,7 +148,7 @@ func firstBytes(f chunks.File) uint64 { return binary.BigEndian.Uint64(f.Content
 func (n *Node) keepThin(ctx context.Context) error {
 	_, terr := n.makeThin(ctx)
 	due, err := n.local.Note(thinnedKey)
-	if err == nil && (len(due) > 0 || n.folders.anyThin()) {
+	if err == nil && (len(due) > 0 || n.folders.AnyThin()) {
 		if _, _, err = n.collect(ctx, control.GCRequest{}); err != nil {
 			err = fmt.Errorf("free what clones and other members hold: %w", err)
 		}

@@ -89,7 +89,7 @@ func (s service) Space(ctx context.Context, r control.SpaceRequest) (out control
 		return out, err
 	}
 	for _, f := range all {
-		if r.Folder != "" && f.Name != r.Folder || r.Folder == "" && !f.Removed && s.n.folders.engine(f.ID) == nil {
+		if r.Folder != "" && f.Name != r.Folder || r.Folder == "" && !f.Removed && s.n.folders.Engine(f.ID) == nil {
 			continue
 		}
 		var now meta.Totals // an ended folder has no files

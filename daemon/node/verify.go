@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -132,7 +133,7 @@ func (v *verification) folders() (out []meta.Folder, err error) {
 			continue
 		}
 		out = append(out, f)
-		if v.n.folders.engine(f.ID) == nil {
+		if v.n.folders.Engine(f.ID) == nil {
 			continue
 		}
 		t, err := view.Totals(f.ID)
@@ -144,11 +145,11 @@ func (v *verification) folders() (out []meta.Folder, err error) {
 	if v.only != nil {
 		return out, nil
 	}
-	names, err := os.ReadDir(v.n.home.packs())
+	names, err := os.ReadDir(v.n.home.PacksDir())
 	if err != nil {
 		return nil, err
 	}
-	clones, _ := os.ReadDir(v.n.home.clones()) // mostly there are none
+	clones, _ := os.ReadDir(v.n.home.ClonesDir()) // mostly there are none
 	for _, e := range append(names, clones...) {
 		if st, err := e.Info(); err == nil {
 			v.total += st.Size()
@@ -160,7 +161,7 @@ func (v *verification) folders() (out []meta.Folder, err error) {
 // behind notes of which folders the disk lacks newer versions.
 func (v *verification) behind(all []meta.Folder) error {
 	for _, f := range all {
-		e := v.n.folders.engine(f.ID)
+		e := v.n.folders.Engine(f.ID)
 		if e == nil {
 			continue
 		}
@@ -231,7 +232,7 @@ func (v *verification) problem(p control.VerifyProblem) error {
 
 // files compares the disk with what was recorded of it.
 func (v *verification) files(ctx context.Context, f meta.Folder) error {
-	e := v.n.folders.engine(f.ID)
+	e := v.n.folders.Engine(f.ID)
 	if e == nil {
 		return nil // it is not kept here
 	}
@@ -259,7 +260,7 @@ func (v *verification) files(ctx context.Context, f meta.Folder) error {
 			return v.problem(p)
 		},
 	})
-	if err != nil && ctx.Err() == nil && !isDamage(err) {
+	if err != nil && ctx.Err() == nil && !home.IsCorrupt(err) {
 		return v.problem(control.VerifyProblem{Part: control.PartFile, Folder: f.Name, Message: fmt.Sprintf("its files cannot be compared: %v", err)})
 	}
 	return err
@@ -392,7 +393,7 @@ func (v *verification) mendPacks(ctx context.Context) error {
 // asked says which members were asked, and which could not be.
 func (n *Node) asked() string {
 	var on, off []string
-	for _, m := range n.members.records() {
+	for _, m := range n.members.Records() {
 		switch {
 		case m.ID == n.self:
 		case n.peers.Online(m.ID):

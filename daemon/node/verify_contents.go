@@ -74,7 +74,7 @@ func newContents(v *verification, view *meta.View, f meta.Folder) (*contents, er
 }
 
 func (v *verification) contents(ctx context.Context, f meta.Folder) (err error) {
-	if f.Removed || v.n.folders.engine(f.ID) == nil {
+	if f.Removed || v.n.folders.Engine(f.ID) == nil {
 		return nil
 	}
 	view := v.n.machine.View()
@@ -236,7 +236,7 @@ func (c *contents) ask(ctx context.Context) error {
 		want[i] = l.Want
 	}
 	at, answered := make([]id.Node, len(batch)), make(map[id.Node]bool)
-	for _, m := range c.v.n.members.records() {
+	for _, m := range c.v.n.members.Records() {
 		if m.ID == c.v.n.self || !c.v.n.peers.Online(m.ID) || c.mute[m.ID] {
 			continue
 		}
@@ -285,7 +285,7 @@ func (c *contents) judge(l *lacking) error {
 	}
 	switch {
 	case l.own && !at.IsZero():
-		c.missed = append(c.missed, lackedHere{l, c.v.n.members.name(at)})
+		c.missed = append(c.missed, lackedHere{l, c.v.n.members.Name(at)})
 	case !at.IsZero():
 		c.where[at]++
 		return nil
@@ -316,7 +316,7 @@ func (c *contents) judge(l *lacking) error {
 
 // silent returns a member that has not answered.
 func (c *contents) silent(answered map[id.Node]bool) (id.Node, bool) {
-	for _, m := range c.v.n.members.records() {
+	for _, m := range c.v.n.members.Records() {
 		if m.ID != c.v.n.self && !answered[m.ID] {
 			return m.ID, true
 		}
@@ -329,7 +329,7 @@ func (c *contents) author(n id.Node) (*meta.NodeRecord, error) {
 	if r, ok := c.authors[n]; ok {
 		return r, nil
 	}
-	for _, m := range c.v.n.members.records() {
+	for _, m := range c.v.n.members.Records() {
 		same, err := c.view.Same(m.ID, n)
 		if err != nil {
 			return nil, err
@@ -421,7 +421,7 @@ func (c *contents) seek(ctx context.Context, missed []lackedHere, sought map[id.
 // tellWhere adds what is on other members alone to the result.
 func (c *contents) tellWhere() {
 	add := func(n id.Node, online bool, count int) {
-		name := c.v.n.members.name(n)
+		name := c.v.n.members.Name(n)
 		for i := range c.v.res.Elsewhere {
 			if e := &c.v.res.Elsewhere[i]; e.Node == name && e.Online == online {
 				e.Versions += count

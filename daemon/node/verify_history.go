@@ -6,7 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -56,16 +58,16 @@ func (v *verification) mendHistory(ctx context.Context) (note string) {
 // whyNotAnew says why this node may not take its history anew, "" if it may. The others must be able to commit
 // without it: one that goes while they cannot takes the quorum along, and what only it has of the log.
 func (n *Node) whyNotAnew(ctx context.Context) string {
-	var last rejoined
-	if _, err := n.readNote(rejoinedKey, &last); err != nil && !errors.Is(err, errNote) {
+	var last cluster.RejoinRecord
+	if _, err := home.ReadNote(n.local, cluster.RejoinNote, &last); err != nil && !errors.Is(err, home.ErrBadNote) {
 		return "it is not known whether it was taken anew already"
 	}
-	if last.Why == wrongHistory && time.Since(last.At) < rejoinedTime {
+	if last.Why == wrongHistory && time.Since(last.At) < cluster.RejoinNoticePeriod {
 		return "it was taken anew within the last day: the others have it so too, or this machine's memory changes bytes"
 	}
-	voters := n.voters()
+	voters := n.quorum.Voters()
 	others := slices.DeleteFunc(slices.Clone(voters), func(v id.Node) bool { return v == n.self })
-	if 2*len(n.hear(ctx, others)) <= len(voters) {
+	if 2*len(n.quorum.Poll(ctx, others)) <= len(voters) {
 		return "it is not taken anew from the other members, for those that are online have no quorum without this one"
 	}
 	return ""

@@ -16,6 +16,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/store"
@@ -119,7 +120,7 @@ func commitEach(t *testing.T, ctx context.Context, c *control.Client, file strin
 // onePack is the only pack of a home.
 func onePack(t *testing.T, h string) string {
 	t.Helper()
-	packs, err := filepath.Glob(filepath.Join(home(h).packs(), "*.pack"))
+	packs, err := filepath.Glob(filepath.Join(home.Dir(h).PacksDir(), "*.pack"))
 	if err != nil || len(packs) != 1 {
 		t.Fatal(packs, err)
 	}
@@ -316,11 +317,11 @@ func TestRepairOfManyPieces(t *testing.T) {
 			rand.Read(old)
 			must(nil, os.WriteFile(filepath.Join(root, "file"), old, 0o600))
 			must(a.Wait(ctx, control.WaitRequest{All: true}))
-			must(b.FolderPause(ctx, control.FolderPauseRequest{Name: "docs", Paused: true}))
+			must(b.n.api().FolderPause(ctx, control.FolderPauseRequest{Name: "docs", Paused: true}))
 			must(nil, os.Remove(filepath.Join(root, "file")))
 			must(a.Wait(ctx, control.WaitRequest{}))
 			must(a.n.chunks.Collect(ctx, chunks.Collection{Mark: func(context.Context, *chunks.Live) error { return nil }}))
-			for _, e := range b.n.folders.all() {
+			for _, e := range b.n.folders.Engines() {
 				if !whole {
 					must(nil, os.Truncate(filepath.Join(e.Root(), "file"), 1<<20))
 				}

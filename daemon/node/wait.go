@@ -8,8 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
@@ -18,9 +20,9 @@ import (
 func (s service) Wait(ctx context.Context, r control.WaitRequest) (control.WaitResult, error) {
 	started := time.Now()
 	var res control.WaitResult
-	engines := s.n.folders.all()
+	engines := s.n.folders.Engines()
 	if r.Folder != "" {
-		rec, err := s.byName(r.Folder)
+		rec, err := s.n.folders.ByName(r.Folder)
 		if err != nil {
 			return res, err
 		}
@@ -42,9 +44,9 @@ func (s service) Wait(ctx context.Context, r control.WaitRequest) (control.WaitR
 		}
 	}
 	if c := s.cluster(); c.Removed && !c.HasQuorum {
-		return res, control.Errorf(control.CodeFailed, "wait: this node was removed from the cluster").WithHint("%s", staysHere)
+		return res, control.Errorf(control.CodeFailed, "wait: this node was removed from the cluster").WithHint("%s", cluster.HintFilesUntouched)
 	}
-	if _, err := s.freshen(ctx, r.Linearizable); err != nil {
+	if _, err := s.n.quorum.Freshness(ctx, r.Linearizable); err != nil {
 		return res, err
 	}
 	var online []id.Node
@@ -56,7 +58,7 @@ func (s service) Wait(ctx context.Context, r control.WaitRequest) (control.WaitR
 		if err != nil {
 			return res, s.waitError(f, e, err)
 		}
-		w := control.WaitFolder{Name: s.folderName(f), Revision: uint64(rev)}
+		w := control.WaitFolder{Name: s.n.folders.Name(f), Revision: uint64(rev)}
 		if r.All {
 			dropped, err := s.waitOthers(ctx, f, rev, online)
 			if err != nil {
@@ -92,7 +94,7 @@ func (s service) online(ctx context.Context) []id.Node {
 	return awake(s.n.members.Nodes(), s.n.peers.Online, func(silent []id.Node) {
 		ctx, cancel := context.WithTimeout(ctx, wakeTime)
 		defer cancel()
-		s.n.hear(ctx, silent)
+		s.n.quorum.Poll(ctx, silent)
 	})
 }
 
@@ -127,7 +129,7 @@ func (s service) waitOthers(ctx context.Context, f id.Folder, rev id.Revision, n
 	said := make(map[id.Node]bool) // since the call: one may keep the folder since a moment ago
 	for left := slices.Clone(nodes); ; {
 		if time.Since(asked) >= askAgain { // their news comes by itself, as a rule
-			for _, m := range s.n.hear(ctx, left) {
+			for _, m := range s.n.quorum.Poll(ctx, left) {
 				said[m] = true
 			}
 			asked = time.Now()
@@ -135,7 +137,7 @@ func (s service) waitOthers(ctx context.Context, f id.Folder, rev id.Revision, n
 		var behind []string
 		var next []id.Node
 		for _, m := range left {
-			name := s.n.members.name(m)
+			name := s.n.members.Name(m)
 			if !s.n.peers.Online(m) {
 				dropped = append(dropped, name)
 				continue
@@ -145,15 +147,15 @@ func (s service) waitOthers(ctx context.Context, f id.Folder, rev id.Revision, n
 			there, blocked := reached(h, f, rev)
 			switch {
 			case heard && !there && halted(h, f):
-				return dropped, control.Errorf(control.CodeFailed, "wait for %q: on node %s the folder has halted", s.folderName(f), name).
+				return dropped, control.Errorf(control.CodeFailed, "wait for %q: on node %s the folder has halted", s.n.folders.Name(f), name).
 					WithHint("`lockstep status` there says why; what is committed reaches it when it runs again")
 			case heard && !there && paused(h, f):
-				return dropped, control.Errorf(control.CodeFailed, "wait for %q: the folder is paused on node %s", s.folderName(f), name).
-					WithHint("`lockstep folder resume %s` there lets it go on", s.folderName(f))
+				return dropped, control.Errorf(control.CodeFailed, "wait for %q: the folder is paused on node %s", s.n.folders.Name(f), name).
+					WithHint("`lockstep folder resume %s` there lets it go on", s.n.folders.Name(f))
 			case !heard || !there && blocked == 0:
 				next, behind = append(next, m), append(behind, name)
 			case blocked > 0:
-				return dropped, control.Errorf(control.CodeFailed, "wait for %q: on node %s %s cannot be brought to the disk", s.folderName(f), name, pathsOf(blocked)).
+				return dropped, control.Errorf(control.CodeFailed, "wait for %q: on node %s %s cannot be brought to the disk", s.n.folders.Name(f), name, pathsOf(blocked)).
 					WithHint("`lockstep status` there lists them, each with the reason")
 			}
 		}
@@ -165,7 +167,7 @@ func (s service) waitOthers(ctx context.Context, f id.Folder, rev id.Revision, n
 			err := context.Cause(ctx)
 			if errors.Is(err, context.DeadlineExceeded) {
 				slices.Sort(behind)
-				err = control.Errorf(control.CodeTimeout, "wait for %q: timed out: revision %d is not on the disk of %s yet", s.folderName(f), rev, strings.Join(behind, ", ")).
+				err = control.Errorf(control.CodeTimeout, "wait for %q: timed out: revision %d is not on the disk of %s yet", s.n.folders.Name(f), rev, strings.Join(behind, ", ")).
 					WithHint("see `lockstep status` there")
 			}
 			return dropped, err
@@ -176,7 +178,7 @@ func (s service) waitOthers(ctx context.Context, f id.Folder, rev id.Revision, n
 }
 
 func (s service) waitError(f id.Folder, e *folder.Engine, err error) error {
-	name := s.folderName(f)
+	name := s.n.folders.Name(f)
 	if stopped := stoppedError(name, err); stopped != nil {
 		return stopped
 	}
@@ -254,7 +256,7 @@ func stoppedError(name string, err error) error {
 	var held *folder.HeldError
 	switch {
 	case errors.Is(err, folder.ErrPaused):
-		return pausedError(what, name).WithPaths(root("paused"))
+		return folders.PausedError(what, name).WithPaths(root("paused"))
 	case errors.As(err, &held):
 		return control.Errorf(control.CodeFailed, "%s: %w", what, err).
 			WithHint("`lockstep folder allow %s` lets them go, `lockstep folder revert %s` puts the files back", name, name).

@@ -1,4 +1,4 @@
-package node
+package cluster
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"maps"
 	"sync"
 
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -14,13 +15,13 @@ import (
 
 // members is the membership for the network: the state machine's, or what the
 // inviter told as long as that is empty. It is safe for concurrent use.
-type members struct {
-	self    id.Node
-	machine *meta.Machine
-	local   *local.DB
-	drop    func(id.Node)
-	changed func()                // called after the membership has changed
-	left    func([]id.Node) error // called before it is durable that somebody has gone
+type Members struct {
+	self       id.Node
+	machine    *meta.Machine
+	local      *local.DB
+	Disconnect func(id.Node)
+	OnChange   func()                // called after the membership has changed
+	OnLeave    func([]id.Node) error // called before it is durable that somebody has gone
 
 	mu    sync.RWMutex // guards the rest
 	nodes map[id.Node]meta.NodeRecord
@@ -31,19 +32,19 @@ type members struct {
 }
 
 // kept is how the membership is kept in the local store.
-type kept struct {
+type SavedMembers struct {
 	Index uint64            `json:"index"`
 	Nodes []meta.NodeRecord `json:"nodes"`
 }
 
-func newMembers(self id.Node, m *meta.Machine, l *local.DB, told []meta.NodeRecord) (*members, error) {
-	ms := &members{self: self, machine: m, local: l, drop: func(id.Node) {}, changed: func() {}, left: func([]id.Node) error { return nil }, nodes: make(map[id.Node]meta.NodeRecord)}
+func NewMembers(self id.Node, m *meta.Machine, l *local.DB, told []meta.NodeRecord) (*Members, error) {
+	ms := &Members{self: self, machine: m, local: l, Disconnect: func(id.Node) {}, OnChange: func() {}, OnLeave: func([]id.Node) error { return nil }, nodes: make(map[id.Node]meta.NodeRecord)}
 	data, err := l.Members()
 	if err != nil {
 		return nil, fmt.Errorf("read the kept membership: %w", err)
 	}
-	k := kept{Nodes: told}
-	if err := decodeNote(data, &k); err != nil {
+	k := SavedMembers{Nodes: told}
+	if err := home.DecodeNote(data, &k); err != nil {
 		return nil, fmt.Errorf("read the kept membership: %w", err)
 	}
 	ms.index = k.Index
@@ -54,7 +55,7 @@ func newMembers(self id.Node, m *meta.Machine, l *local.DB, told []meta.NodeReco
 }
 
 // Address implements transport.Members.
-func (m *members) Address(n id.Node) (string, bool) {
+func (m *Members) Address(n id.Node) (string, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	r, ok := m.nodes[n]
@@ -62,7 +63,7 @@ func (m *members) Address(n id.Node) (string, bool) {
 }
 
 // IsMember implements transport.Members.
-func (m *members) IsMember(n id.Node) bool {
+func (m *Members) IsMember(n id.Node) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	_, ok := m.nodes[n]
@@ -70,7 +71,7 @@ func (m *members) IsMember(n id.Node) bool {
 }
 
 // removed reports whether the log says that this node is no member any more.
-func (m *members) removed() bool {
+func (m *Members) SelfRemoved() bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	_, ok := m.nodes[m.self]
@@ -78,7 +79,7 @@ func (m *members) removed() bool {
 }
 
 // Nodes returns the other members: peers.Members.
-func (m *members) Nodes() []id.Node {
+func (m *Members) Nodes() []id.Node {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	out := make([]id.Node, 0, len(m.nodes))
@@ -91,7 +92,7 @@ func (m *members) Nodes() []id.Node {
 }
 
 // name is a member's name, or the short form of its ID.
-func (m *members) name(n id.Node) string {
+func (m *Members) Name(n id.Node) string {
 	if n.IsZero() {
 		return ""
 	}
@@ -104,7 +105,7 @@ func (m *members) name(n id.Node) string {
 }
 
 // records returns every member's record.
-func (m *members) records() []meta.NodeRecord {
+func (m *Members) Records() []meta.NodeRecord {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	out := make([]meta.NodeRecord, 0, len(m.nodes))
@@ -115,7 +116,7 @@ func (m *members) records() []meta.NodeRecord {
 }
 
 // refresh takes over the state machine's membership, and cuts off who left it.
-func (m *members) refresh() error {
+func (m *Members) Refresh() error {
 	v := m.machine.View()
 	defer v.Close()
 	index, err := v.AppliedIndex()
@@ -147,16 +148,16 @@ func (m *members) refresh() error {
 	m.nodes, m.index = next, index
 	m.mu.Unlock()
 	for _, n := range gone {
-		m.drop(n)
+		m.Disconnect(n)
 	}
 	if same {
 		return nil
 	}
-	if err := m.left(gone); err != nil {
+	if err := m.OnLeave(gone); err != nil {
 		return err
 	}
-	m.changed()
-	data, err := json.Marshal(kept{Index: index, Nodes: now})
+	m.OnChange()
+	data, err := json.Marshal(SavedMembers{Index: index, Nodes: now})
 	if err != nil {
 		return fmt.Errorf("keep the membership: %w", err)
 	}
@@ -168,11 +169,11 @@ func sameRecord(a, b meta.NodeRecord) bool {
 }
 
 // Run keeps the membership current.
-func (m *members) Run(ctx context.Context) error {
+func (m *Members) Run(ctx context.Context) error {
 	changed, stop := m.machine.WatchRecords()
 	defer stop()
 	for {
-		if err := m.refresh(); err != nil {
+		if err := m.Refresh(); err != nil {
 			return err
 		}
 		select {
@@ -182,3 +183,6 @@ func (m *members) Run(ctx context.Context) error {
 		}
 	}
 }
+
+// Self returns the ID of this node.
+func (m *Members) Self() id.Node { return m.self }

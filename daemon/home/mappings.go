@@ -1,4 +1,4 @@
-package node
+package home
 
 import (
 	"encoding/json"
@@ -30,7 +30,7 @@ type mapping struct {
 const mappingsVersion = 1
 
 // saveMappings writes folders.json as the local store is, if it is not so already.
-func (h home) saveMappings(db *local.DB) error {
+func (h Dir) SaveMappings(db *local.DB) error {
 	m := mappings{Version: mappingsVersion, Folders: []mapping{}}
 	all, err := db.Folders()
 	if err != nil {
@@ -48,23 +48,16 @@ func (h home) saveMappings(db *local.DB) error {
 		return fmt.Errorf("write the folders' places: %w", err)
 	}
 	data = append(data, '\n')
-	if was, err := atomicfile.ReadSmall(h.folders()); err == nil && string(was) == string(data) {
+	if was, err := atomicfile.ReadSmall(h.MappingsFile()); err == nil && string(was) == string(data) {
 		return nil
 	}
-	return atomicfile.Write(h.folders(), data, 0o600)
-}
-
-// noteMappings is saveMappings after a change: a start does it again.
-func (fs *folders) noteMappings() {
-	if err := fs.n.home.saveMappings(fs.n.local); err != nil {
-		fs.n.log.Warn("keep a second note of where the folders are", "error", err)
-	}
+	return atomicfile.Write(h.MappingsFile(), data, 0o600)
 }
 
 // readMappings reads folders.json; there may be none.
-func (h home) readMappings() (mappings, error) {
+func (h Dir) readMappings() (mappings, error) {
 	m := mappings{Version: mappingsVersion}
-	data, err := atomicfile.ReadSmall(h.folders())
+	data, err := atomicfile.ReadSmall(h.MappingsFile())
 	if errors.Is(err, fs.ErrNotExist) {
 		return m, nil
 	}
@@ -80,18 +73,18 @@ func (h home) readMappings() (mappings, error) {
 // loadMappings puts the folders of folders.json into a local store that was made anew, or that
 // has lost its newest changes: there a folder counts as long as its root is marked. Beside a store
 // that is not new it does without a file that it cannot read.
-func (h home) loadMappings(db *local.DB, log *slog.Logger) error {
+func (h Dir) LoadMappings(db *local.DB, log *slog.Logger) error {
 	begun, err := db.Begun()
 	if err != nil {
 		return err
 	}
 	m, err := h.readMappings()
 	if err != nil && !begun {
-		return fmt.Errorf("read the folders' places %s: %w; if it is damaged, remove it, and `lockstep folder add` each folder again: their files stay", h.folders(), err)
+		return fmt.Errorf("read the folders' places %s: %w; if it is damaged, remove it, and `lockstep folder add` each folder again: their files stay", h.MappingsFile(), err)
 	}
 	if err != nil {
-		log.Warn("the second note of where the folders are cannot be read, and is written anew", "path", h.folders(), "error", err)
-		if _, err := h.putAside(filepath.Base(h.folders())); err != nil {
+		log.Warn("the second note of where the folders are cannot be read, and is written anew", "path", h.MappingsFile(), "error", err)
+		if _, err := h.Quarantine(filepath.Base(h.MappingsFile())); err != nil {
 			log.Warn("keep the note that could not be read", "error", err)
 		}
 		return nil

@@ -1,4 +1,4 @@
-package node
+package folders
 
 import (
 	"context"
@@ -24,13 +24,13 @@ const maxWalk = 1 << 20
 // until release is called: of two that are under way at once, on one directory or
 // one inside the other, the later is refused before it has changed anything. own is
 // the folder that the root is to be of, if it is mapped: where that is now is no matter.
-func (fs *folders) claim(ctx context.Context, root string, own ...id.Folder) (release func(), err error) {
-	fs.change.Lock()
-	defer fs.change.Unlock()
-	if err := fs.checkMapped(root, own...); err != nil {
+func (m *Manager) claim(ctx context.Context, root string, own ...id.Folder) (release func(), err error) {
+	m.change.Lock()
+	defer m.change.Unlock()
+	if err := m.checkMapped(root, own...); err != nil {
 		return nil, err
 	}
-	for other := range fs.claimed {
+	for other := range m.claimed {
 		if other == root {
 			return nil, fmt.Errorf("%s is being added by another command", root)
 		}
@@ -38,15 +38,15 @@ func (fs *folders) claim(ctx context.Context, root string, own ...id.Folder) (re
 			return nil, fmt.Errorf("%s is being added by another command, and %s is inside or around it; a folder cannot be inside another", other, root)
 		}
 	}
-	fs.claimed[root] = struct{}{}
+	m.claimed[root] = struct{}{}
 	release = func() {
-		fs.change.Lock()
-		defer fs.change.Unlock()
-		delete(fs.claimed, root)
+		m.change.Lock()
+		defer m.change.Unlock()
+		delete(m.claimed, root)
 	}
-	fs.change.Unlock() // the walk may take long, and the claim holds
+	m.change.Unlock() // the walk may take long, and the claim holds
 	marked, err := markedBelow(ctx, root, maxWalk)
-	fs.change.Lock()
+	m.change.Lock()
 	if err == nil && marked != "" && len(own) > 0 && folder.CheckRoot(marked, own[0]) == nil {
 		err = fmt.Errorf("the folder's directory is %s, inside %s: name that one", marked, root)
 	}
@@ -55,7 +55,7 @@ func (fs *folders) claim(ctx context.Context, root string, own ...id.Folder) (re
 			marked, root, folder.MarkerPath(marked))
 	}
 	if err != nil {
-		delete(fs.claimed, root)
+		delete(m.claimed, root)
 		return nil, err
 	}
 	return release, nil
@@ -63,26 +63,26 @@ func (fs *folders) claim(ctx context.Context, root string, own ...id.Folder) (re
 
 // claimID keeps a folder for one add until release is called: what an add records
 // before the folder is mapped must not be mixed with another's.
-func (fs *folders) claimID(f id.Folder, name string) (release func(), err error) {
-	fs.change.Lock()
-	defer fs.change.Unlock()
-	if e := fs.engine(f); e != nil {
+func (m *Manager) claimID(f id.Folder, name string) (release func(), err error) {
+	m.change.Lock()
+	defer m.change.Unlock()
+	if e := m.Engine(f); e != nil {
 		return nil, addedAlready(name, e.Root())
 	}
-	if _, busy := fs.joining[f]; busy {
+	if _, busy := m.joining[f]; busy {
 		return nil, control.Errorf(control.CodeFailed, "add folder: %q is being added by another command", name)
 	}
-	fs.joining[f] = struct{}{}
+	m.joining[f] = struct{}{}
 	return func() {
-		fs.change.Lock()
-		defer fs.change.Unlock()
-		delete(fs.joining, f)
+		m.change.Lock()
+		defer m.change.Unlock()
+		delete(m.joining, f)
 	}, nil
 }
 
 // checkMapped says why a directory cannot be a folder's root beside what this node
 // keeps, and what is marked above it; nil if it can. change is held.
-func (fs *folders) checkMapped(root string, own ...id.Folder) error {
+func (m *Manager) checkMapped(root string, own ...id.Folder) error {
 	st, err := os.Stat(root)
 	if errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("%s does not exist; make the directory first", root)
@@ -93,31 +93,31 @@ func (fs *folders) checkMapped(root string, own ...id.Folder) error {
 	if !st.IsDir() {
 		return fmt.Errorf("%s is not a directory", root)
 	}
-	homeDir, err := filepath.EvalSymlinks(string(fs.n.home))
+	homeDir, err := filepath.EvalSymlinks(string(m.opts.Home))
 	if err != nil {
 		return err
 	}
 	if inside(homeDir, root) || inside(root, homeDir) {
 		return fmt.Errorf("%s and the node's home %s are inside one another; a folder must not hold a node's home", root, homeDir)
 	}
-	maps, err := fs.n.local.Folders()
+	maps, err := m.opts.Local.Folders()
 	if err != nil {
 		return err
 	}
-	for _, m := range maps {
-		if slices.Contains(own, m.ID) {
+	for _, mapping := range maps {
+		if slices.Contains(own, mapping.ID) {
 			continue
 		}
-		in, around := inside(root, m.Root), inside(m.Root, root)
+		in, around := inside(root, mapping.Root), inside(mapping.Root, root)
 		switch {
-		case in && around && root == m.Root:
+		case in && around && root == mapping.Root:
 			return fmt.Errorf("%s is a synced folder already", root)
 		case in && around:
-			return fmt.Errorf("%s is the synced folder %s under another path", root, m.Root)
+			return fmt.Errorf("%s is the synced folder %s under another path", root, mapping.Root)
 		case in:
-			return fmt.Errorf("%s is inside the synced folder %s; a folder cannot be inside another", root, m.Root)
+			return fmt.Errorf("%s is inside the synced folder %s; a folder cannot be inside another", root, mapping.Root)
 		case around:
-			return fmt.Errorf("the synced folder %s is inside %s; a folder cannot be inside another", m.Root, root)
+			return fmt.Errorf("the synced folder %s is inside %s; a folder cannot be inside another", mapping.Root, root)
 		}
 	}
 	// A folder of another node's, or of an earlier subscription, above this one.

@@ -1,17 +1,26 @@
-package node
+package folders
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"slices"
 	"strings"
 
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/retention"
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
+
+// HistoryThin is the value of the history setting that selects thin history.
+const HistoryThin = "thin"
+
+const keyHistory = "history"
 
 // setting is one key of `folder set`. A key without get and put is replicated, under
 // its own name, as an option of the folder's record.
@@ -45,7 +54,7 @@ var settings = []setting{
 		put: func(s *local.Settings, v string) { s.Only = v },
 	},
 	{
-		key: keyHistory, values: "full|thin", check: oneOf("full", historyThin), unset: "full",
+		key: keyHistory, values: "full|thin", check: oneOf("full", HistoryThin), unset: "full",
 		get: func(s local.Settings) string {
 			if s.Lossy {
 				return s.History + " --accept-loss"
@@ -96,8 +105,8 @@ func oneOf(values ...string) func(string) bool {
 
 // splitSettings checks what is to be set, and parts what is replicated from what is
 // this node's.
-func splitSettings(set map[string]string) (cluster, own map[string]string, err error) {
-	cluster, own = make(map[string]string), make(map[string]string)
+func splitSettings(set map[string]string) (replicated, own map[string]string, err error) {
+	replicated, own = make(map[string]string), make(map[string]string)
 	for _, key := range slices.Sorted(maps.Keys(set)) {
 		i := slices.IndexFunc(settings, func(s setting) bool { return s.key == key })
 		if i < 0 {
@@ -120,10 +129,10 @@ func splitSettings(set map[string]string) (cluster, own map[string]string, err e
 		if s.ofNode() {
 			own[key] = value
 		} else {
-			cluster[key] = value
+			replicated[key] = value
 		}
 	}
-	return cluster, own, nil
+	return replicated, own, nil
 }
 
 // applySettings puts checked values into this node's settings. A default is kept as
@@ -156,4 +165,109 @@ func showSettings(options map[string]string, own *local.Settings) (out []control
 		out = append(out, control.FolderSetting{Key: s.key, Value: v, Scope: s.scope(), Values: s.values})
 	}
 	return out
+}
+
+// badPolicy tells why a policy is none, and what would be one.
+func badPolicy(text string, err error) error {
+	out := control.Errorf(control.CodeUsage, "retention=%q: %w", text, err)
+	if bad, is := errors.AsType[*retention.SyntaxError](err); is {
+		out = out.WithHint("%s", bad.Hint)
+	}
+	return out
+}
+
+// FolderSet implements control.Service. Everything is checked first; then what is
+// replicated is committed, and this node's own is kept last: it cannot be refused.
+func (s *Service) FolderSet(ctx context.Context, r control.FolderSetRequest) (control.FolderSettings, error) {
+	var res control.FolderSettings
+	replicated, own, err := splitSettings(r.Set)
+	if err != nil {
+		return res, err
+	}
+	rec, err := s.manager.ByName(r.Name)
+	if err != nil {
+		return res, err
+	}
+	if len(own) > 0 && s.manager.Engine(rec.ID) == nil {
+		return res, control.Errorf(control.CodeFailed, "set folder: %q is not on this node, so it has no settings of this node", r.Name).
+			WithHint("add it with `lockstep folder add PATH --name %s`", r.Name)
+	}
+	if r.AcceptLoss && own[keyHistory] != HistoryThin {
+		return res, control.Errorf(control.CodeUsage, "set folder: --accept-loss goes with history=thin")
+	}
+	if own[keyHistory] == HistoryThin && !r.AcceptLoss {
+		if err := s.opts.CheckThin(ctx, rec.ID); err != nil {
+			return res, err
+		}
+	}
+	if len(replicated) > 0 {
+		if err := s.setOptions(ctx, rec, replicated); err != nil {
+			return res, err
+		}
+	}
+	if len(own) > 0 {
+		if err := s.manager.setOwn(ctx, rec.ID, errSettings, func(st *local.Settings) {
+			if _, is := own[keyHistory]; is {
+				st.Lossy = r.AcceptLoss
+			}
+			applySettings(st, own)
+		}); err != nil {
+			if errors.Is(err, folder.ErrPaused) {
+				return res, PausedError("set folder", r.Name)
+			}
+			return res, control.Errorf(control.CodeFailed, "set folder: %w", err)
+		}
+		if history, is := own[keyHistory]; is && !r.AcceptLoss {
+			if e := s.manager.Engine(rec.ID); e != nil {
+				e.TakeOver() // where it has failed before, at once
+			}
+			if err := s.opts.WaitPacked(ctx, rec.ID); err != nil {
+				return res, control.Errorf(control.CodeFailed, "set folder: history=%s holds, but the newest versions are not all in the home yet: %w", history, err).
+					WithHint("it goes on by itself; what you write over while `lockstep status` says so may be missing in history")
+			}
+		}
+		if only, is := own[keyOnly]; is {
+			if err := s.manager.compared(ctx, rec.ID); err != nil && only != "*" {
+				return res, control.Errorf(control.CodeFailed, "set folder: only=%s holds, but what history needs of the rest is not stored yet: %w", only, err).
+					WithHint("remove nothing of the rest before `lockstep status` says that folder %q goes on", r.Name)
+			}
+		}
+	}
+	return s.settingsOf(rec.ID)
+}
+
+// setOptions commits replicated settings.
+func (s *Service) setOptions(ctx context.Context, rec meta.Folder, options map[string]string) error {
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	defer cancel()
+	const what = "set folder"
+	if err := s.opts.Quorum.WaitLeader(ctx); err != nil {
+		return s.opts.Quorum.CommitError(what, err, "nothing was set")
+	}
+	out, err := s.proposer.Do(ctx, meta.FolderCmd{Op: meta.FolderSet, ID: rec.ID, Options: options})
+	if err != nil {
+		return s.opts.Quorum.CommitError(what, err, cluster.HintQueued)
+	}
+	if out.Kind == meta.Refused {
+		return control.Errorf(control.CodeFailed, "set folder: %s", out.Reason)
+	}
+	return nil
+}
+
+func (s *Service) settingsOf(f id.Folder) (res control.FolderSettings, err error) {
+	v := s.machine.View()
+	defer v.Close()
+	rec, _, err := v.Folder(f)
+	if err != nil {
+		return res, err
+	}
+	var own *local.Settings
+	if s.manager.Engine(f) != nil {
+		st, err := s.local.Settings(f)
+		if err != nil {
+			return res, err
+		}
+		own = &st
+	}
+	return control.FolderSettings{Name: rec.Name, ID: f.String(), Settings: showSettings(rec.Options, own)}, nil
 }

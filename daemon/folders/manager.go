@@ -1,9 +1,10 @@
-package node
+package folders
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"slices"
 	"sync"
@@ -11,21 +12,45 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
+	"github.com/lockstep-sync/lockstep/daemon/propose"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/store"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
+// Options holds the dependencies of a Manager. Most are passed on to the engines.
+type Options struct {
+	Self      id.Node
+	Home      home.Dir
+	Machine   *meta.Machine
+	MetaStore *store.Store
+	Local     *local.DB
+	Chunks    *chunks.Store
+	Share     *fetch.Share
+	Peers     *peers.Peers
+	Proposer  *propose.Proposer
+	Log       *slog.Logger
+	// ScanInterval is the time between full scans of a folder.
+	ScanInterval time.Duration
+	// Changed is called when an engine is added, replaced or removed. It must not block.
+	Changed func()
+}
+
 // folders runs an engine for each folder of this node. Lock order: change, then mu.
-type folders struct {
-	n     *Node
-	start chan *running
-	ended chan struct{} // closed when Run takes no more
-	first []*running    // those that were mapped at the start, for Run
+type Manager struct {
+	opts   Options
+	remade chan struct{} // closed by lackedFolders
+	start  chan *running
+	ended  chan struct{} // closed when Run takes no more
+	first  []*running    // those that were mapped at the start, for Run
 
 	// change is held while this node begins or ends to keep a folder, from the last
 	// look at what it keeps to the mapping and the engine. It guards claimed: the
@@ -49,53 +74,62 @@ type running struct {
 	done    chan struct{}
 }
 
-func newFolders(n *Node) *folders {
-	return &folders{n: n, start: make(chan *running), ended: make(chan struct{}), claimed: make(map[string]struct{}), joining: make(map[id.Folder]struct{}), live: make(map[id.Folder]*running)}
+// NewManager returns a Manager without folders. Call Load before Run.
+func NewManager(opts Options) *Manager {
+	return &Manager{
+		opts:    opts,
+		remade:  make(chan struct{}),
+		start:   make(chan *running),
+		ended:   make(chan struct{}),
+		claimed: make(map[string]struct{}),
+		joining: make(map[id.Folder]struct{}),
+		live:    make(map[id.Folder]*running),
+	}
 }
 
 // load registers the mapped folders; Run then runs them. It is called before
 // anybody can ask: a folder that this node keeps must never seem not to be here,
 // neither to a command nor to another node that waits for it.
-func (fs *folders) load() error {
-	maps, err := fs.n.local.Folders()
+func (m *Manager) Load() error {
+	maps, err := m.opts.Local.Folders()
 	if err != nil {
 		return err
 	}
-	for _, m := range maps {
-		r, err := fs.register(m.ID, m.Root)
+	for _, mapping := range maps {
+		r, err := m.register(mapping.ID, mapping.Root)
 		if err != nil {
 			return err
 		}
-		fs.first = append(fs.first, r)
+		m.first = append(m.first, r)
 	}
 	return nil
 }
 
 // Run keeps the mapped folders until ctx ends. A folder that halts does not end
 // the others.
-func (fs *folders) Run(ctx context.Context) error {
+func (m *Manager) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return fs.noteCommitted(ctx) })
+	g.Go(func() error { return m.noteCommitted(ctx) })
 	begin := func(r *running) {
 		g.Go(func() error {
 			defer close(r.done)
 			ectx, cancel := context.WithCancel(ctx)
 			defer cancel()
 			defer context.AfterFunc(r.ctx, cancel)()
-			fs.keep(ectx, r)
+			m.keep(ectx, r)
 			return nil
 		})
 	}
-	for _, r := range fs.first {
+	for _, r := range m.first {
 		begin(r)
 	}
 	g.Go(func() error {
-		defer close(fs.ended)
+		defer close(m.ended)
 		for {
 			select {
 			case <-ctx.Done():
 				return nil
-			case r := <-fs.start:
+			case r := <-m.start:
 				begin(r)
 			}
 		}
@@ -111,15 +145,15 @@ const (
 )
 
 // keep runs a folder's engine; when it halts, a new one once the root is there.
-func (fs *folders) keep(ctx context.Context, r *running) {
+func (m *Manager) keep(ctx context.Context, r *running) {
 	for pause := minRetry; ; pause = min(2*pause, maxRetry) {
-		e := fs.engine(r.id)
+		e := m.Engine(r.id)
 		if e == nil {
 			return // it was removed
 		}
 		began := time.Now()
 		if err := hideFromGit(r.root, r.id); err != nil {
-			fs.n.log.Warn("keep git out of the daemon's directory", "folder", r.id, "root", r.root, "error", err)
+			m.opts.Log.Warn("keep git out of the daemon's directory", "folder", r.id, "root", r.root, "error", err)
 		}
 		_ = e.Run(ctx) // it has logged why it ended, and status says it
 		if time.Since(began) > maxRetry {
@@ -133,26 +167,26 @@ func (fs *folders) keep(ctx context.Context, r *running) {
 			}
 			if err := folder.CheckRoot(r.root, r.id); err != nil {
 				e.StillHalted(err)
-			} else if fs.n.home.room() == nil {
+			} else if m.opts.Home.CheckSpace() == nil {
 				break
 			}
 		}
-		fs.mu.Lock()
-		if fs.live[r.id] == r {
+		m.mu.Lock()
+		if m.live[r.id] == r {
 			r.engine = folder.New(r.options)
 		}
-		fs.mu.Unlock()
-		fs.n.changes.look()
+		m.mu.Unlock()
+		m.opts.Changed()
 	}
 }
 
 // build makes the engine of a folder as this node's settings say.
-func (fs *folders) build(f id.Folder, root string) (*running, error) {
-	lane, err := fs.n.propose.Lane(f)
+func (m *Manager) build(f id.Folder, root string) (*running, error) {
+	lane, err := m.opts.Proposer.Lane(f)
 	if err != nil {
 		return nil, err
 	}
-	set, err := fs.n.local.Settings(f)
+	set, err := m.opts.Local.Settings(f)
 	if err != nil {
 		return nil, err
 	}
@@ -160,14 +194,14 @@ func (fs *folders) build(f id.Folder, root string) (*running, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read what is kept here of the folder at %q: %w", root, err)
 	}
-	wake, unwatch := fs.n.peers.Watch()
+	wake, unwatch := m.opts.Peers.Watch()
 	ctx, stop := context.WithCancel(context.Background())
 	o := folder.Options{
-		ID: f, Root: root, Self: fs.n.self, Machine: fs.n.machine, Local: fs.n.local, Chunks: fs.n.chunks,
-		Lane: lane, Peers: fs.n.peers, Share: fs.n.share, Wake: wake, Caught: fs.n.known, Moved: fs.n.peers.Kick, Room: fs.n.home.room, RoomToPack: fs.n.home.roomToPack, ScanEvery: fs.n.set.ScanInterval, Log: fs.n.log,
-		Mode: folder.Mode(set.Mode), Only: only, Paused: set.Paused, OnDisk: set.OnDisk, Thin: set.History == historyThin, Lossy: set.Lossy,
+		ID: f, Root: root, Self: m.opts.Self, Machine: m.opts.Machine, Local: m.opts.Local, Chunks: m.opts.Chunks,
+		Lane: lane, Peers: m.opts.Peers, Share: m.opts.Share, Wake: wake, Caught: m.WaitReady, Moved: m.opts.Peers.Kick, Room: m.opts.Home.CheckSpace, RoomToPack: m.opts.Home.CheckSpaceToPack, ScanEvery: m.opts.ScanInterval, Log: m.opts.Log,
+		Mode: folder.Mode(set.Mode), Only: only, Paused: set.Paused, OnDisk: set.OnDisk, Thin: set.History == HistoryThin, Lossy: set.Lossy,
 		Taking: func() folder.Taking {
-			return folder.Taking{Sent: fs.n.peers.Traffic(f).Sent, Behind: fs.n.peers.Behind(f)}
+			return folder.Taking{Sent: m.opts.Peers.Traffic(f).Sent, Behind: m.opts.Peers.Behind(f)}
 		},
 	}
 	return &running{
@@ -177,18 +211,18 @@ func (fs *folders) build(f id.Folder, root string) (*running, error) {
 }
 
 // register makes the engine of a folder, which Run has to run.
-func (fs *folders) register(f id.Folder, root string) (*running, error) {
-	r, err := fs.build(f, root)
+func (m *Manager) register(f id.Folder, root string) (*running, error) {
+	r, err := m.build(f, root)
 	if err != nil {
 		return nil, err
 	}
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	if fs.live[f] != nil {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.live[f] != nil {
 		r.cancel()
-		return nil, fmt.Errorf("folder %s is kept at %s already", f, fs.live[f].root)
+		return nil, fmt.Errorf("folder %s is kept at %s already", f, m.live[f].root)
 	}
-	fs.live[f] = r
+	m.live[f] = r
 	return r, nil
 }
 
@@ -197,25 +231,25 @@ func (fs *folders) register(f id.Folder, root string) (*running, error) {
 var errEnding = errors.New("the node is stopping; the folder is synced from its next start on")
 
 // open starts the engine of a folder. change is held.
-func (fs *folders) open(f id.Folder, root string) error {
-	r, err := fs.register(f, root)
+func (m *Manager) open(f id.Folder, root string) error {
+	r, err := m.register(f, root)
 	if err != nil {
 		return err
 	}
-	return fs.run(r)
+	return m.run(r)
 }
 
 // run hands a registered folder to Run. change is held.
-func (fs *folders) run(r *running) error {
-	fs.n.peers.Kick() // the others learn that this node keeps it
-	fs.n.changes.look()
+func (m *Manager) run(r *running) error {
+	m.opts.Peers.Kick() // the others learn that this node keeps it
+	m.opts.Changed()
 	select {
-	case fs.start <- r:
+	case m.start <- r:
 		return nil
-	case <-fs.ended:
-		fs.mu.Lock()
-		defer fs.mu.Unlock()
-		delete(fs.live, r.id)
+	case <-m.ended:
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		delete(m.live, r.id)
 		r.cancel()
 		return errEnding
 	}
@@ -225,34 +259,34 @@ func (fs *folders) run(r *running) error {
 var errRemoved = errors.New("the folder was removed from this node meanwhile")
 
 // close ends the engine of a folder and waits for it. change is held.
-func (fs *folders) close(f id.Folder) {
-	fs.mu.Lock()
-	r := fs.live[f]
-	delete(fs.live, f)
-	fs.mu.Unlock()
+func (m *Manager) close(f id.Folder) {
+	m.mu.Lock()
+	r := m.live[f]
+	delete(m.live, f)
+	m.mu.Unlock()
 	if r != nil {
 		r.cancel()
 		<-r.done
 		r.engine.Retire(errRemoved)
-		fs.n.changes.look()
+		m.opts.Changed()
 	}
 }
 
-func (fs *folders) engine(f id.Folder) *folder.Engine {
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	if r := fs.live[f]; r != nil {
+func (m *Manager) Engine(f id.Folder) *folder.Engine {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if r := m.live[f]; r != nil {
 		return r.engine
 	}
 	return nil
 }
 
 // all returns the engines by folder.
-func (fs *folders) all() map[id.Folder]*folder.Engine {
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	out := make(map[id.Folder]*folder.Engine, len(fs.live))
-	for f, r := range fs.live {
+func (m *Manager) Engines() map[id.Folder]*folder.Engine {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	out := make(map[id.Folder]*folder.Engine, len(m.live))
+	for f, r := range m.live {
 		out[f] = r.engine
 	}
 	return out
@@ -260,12 +294,12 @@ func (fs *folders) all() map[id.Folder]*folder.Engine {
 
 // states is how far each folder is, for the heartbeat. None is left out, for
 // nobody waits for a node that does not list it: what is not known yet is 0.
-func (fs *folders) states() []peers.FolderState {
+func (m *Manager) States() []peers.FolderState {
 	var out []peers.FolderState
-	for f, e := range fs.all() {
+	for f, e := range m.Engines() {
 		head, onDisk, err := e.Progress()
 		if err != nil {
-			fs.n.log.Warn("read a folder's head for the heartbeat", "folder", f, "error", err)
+			m.opts.Log.Warn("read a folder's head for the heartbeat", "folder", f, "error", err)
 		}
 		st := peers.FolderState{Folder: f, Revision: head.Revision, Hash: head.Hash, Applied: onDisk}
 		st.Blocked, st.Lacking = e.Lacking()
@@ -278,8 +312,8 @@ func (fs *folders) states() []peers.FolderState {
 // noteCommitted remembers how far the log was applied, so that a start replays it
 // without waiting for a leader. What was brought to a disk is remembered durably by
 // the folder's engine.
-func (fs *folders) noteCommitted(ctx context.Context) error {
-	changed, stop := fs.n.machine.Watch()
+func (m *Manager) noteCommitted(ctx context.Context) error {
+	changed, stop := m.opts.Machine.Watch()
 	defer stop()
 	for {
 		select {
@@ -287,10 +321,10 @@ func (fs *folders) noteCommitted(ctx context.Context) error {
 			return nil
 		case <-changed:
 		}
-		if err := fs.n.local.SetCommitted(fs.n.machine.AppliedIndex()); err != nil {
+		if err := m.opts.Local.SetCommitted(m.opts.Machine.AppliedIndex()); err != nil {
 			return err
 		}
-		if err := fs.dropRemoved(); err != nil {
+		if err := m.dropRemoved(); err != nil {
 			return err
 		}
 	}
@@ -298,10 +332,10 @@ func (fs *folders) noteCommitted(ctx context.Context) error {
 
 // dropRemoved ends the folders that were removed from the whole cluster. The user's
 // files stay.
-func (fs *folders) dropRemoved() error {
-	v := fs.n.machine.View()
+func (m *Manager) dropRemoved() error {
+	v := m.opts.Machine.View()
 	defer v.Close()
-	for f, e := range fs.all() {
+	for f, e := range m.Engines() {
 		rec, ok, err := v.Folder(f)
 		if err != nil {
 			return err
@@ -309,10 +343,10 @@ func (fs *folders) dropRemoved() error {
 		if !ok || !rec.Removed {
 			continue
 		}
-		fs.n.log.Info("the folder was removed from the cluster; its files stay", "folder", rec.Name, "root", e.Root())
-		if _, err := fs.remove(context.Background(), f, true); err != nil {
-			fs.n.log.Error("end a removed folder", "folder", rec.Name, "error", err)
-		} else if err := fs.n.noteEnded(rec.Name, e.Root()); err != nil {
+		m.opts.Log.Info("the folder was removed from the cluster; its files stay", "folder", rec.Name, "root", e.Root())
+		if _, err := m.remove(context.Background(), f, true); err != nil {
+			m.opts.Log.Error("end a removed folder", "folder", rec.Name, "error", err)
+		} else if err := m.noteEnded(rec.Name, e.Root()); err != nil {
 			return err
 		}
 	}
@@ -320,14 +354,14 @@ func (fs *folders) dropRemoved() error {
 }
 
 // caught waits until the log is applied as far as this node ever knew.
-func (fs *folders) caught(ctx context.Context) error {
-	want, err := fs.n.local.Committed()
+func (m *Manager) WaitReplayed(ctx context.Context) error {
+	want, err := m.opts.Local.Committed()
 	if err != nil {
 		return err
 	}
-	changed, stop := fs.n.machine.Watch()
+	changed, stop := m.opts.Machine.Watch()
 	defer stop()
-	for fs.n.machine.AppliedIndex() < want {
+	for m.opts.Machine.AppliedIndex() < want {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -339,81 +373,81 @@ func (fs *folders) caught(ctx context.Context) error {
 
 // add makes this node keep a folder, or what only says of it, at root, which the caller
 // has claimed.
-func (fs *folders) add(f id.Folder, name, root, only string) error {
-	fs.change.Lock()
-	defer fs.change.Unlock()
-	if e := fs.engine(f); e != nil {
+func (m *Manager) add(f id.Folder, name, root, only string) error {
+	m.change.Lock()
+	defer m.change.Unlock()
+	if e := m.Engine(f); e != nil {
 		return addedAlready(name, e.Root())
 	}
-	if err := fs.checkMapped(root); err != nil { // the directory may have been moved meanwhile
+	if err := m.checkMapped(root); err != nil { // the directory may have been moved meanwhile
 		return control.Errorf(control.CodeFailed, "add folder: %w", err)
 	}
 	if err := mark(root, f); err != nil {
 		return control.Errorf(control.CodeFailed, "add folder: %w", err)
 	}
-	b := fs.n.local.NewBatch()
+	b := m.opts.Local.NewBatch()
 	b.SetFolder(local.Folder{ID: f, Root: root})
 	if only != "" {
 		b.SetSettings(f, local.Settings{Only: only})
 	}
 	// After a crash the log is applied at least to where the folder was made.
-	b.Committed(f, fs.n.machine.AppliedIndex())
+	b.Committed(f, m.opts.Machine.AppliedIndex())
 	if err := b.Commit(true); err != nil {
 		return err
 	}
-	fs.noteMappings()
-	return fs.open(f, root)
+	m.noteMappings()
+	return m.open(f, root)
 }
 
 // mapped reports whether this node keeps a folder, from its next start on at least.
-func (fs *folders) mapped(f id.Folder) bool {
-	maps, err := fs.n.local.Folders()
-	return err != nil || slices.ContainsFunc(maps, func(m local.Folder) bool { return m.ID == f })
+func (m *Manager) mapped(f id.Folder) bool {
+	maps, err := m.opts.Local.Folders()
+	return err != nil || slices.ContainsFunc(maps, func(mapping local.Folder) bool { return mapping.ID == f })
 }
 
 // create makes a folder in the cluster, and returns its ID.
-func (fs *folders) create(ctx context.Context, name string) (id.Folder, error) {
+func (m *Manager) create(ctx context.Context, name string) (id.Folder, error) {
 	f := id.NewFolder()
-	out, err := fs.n.propose.Do(ctx, meta.FolderCmd{Op: meta.FolderCreate, ID: f, Name: name})
+	out, err := m.opts.Proposer.Do(ctx, meta.FolderCmd{Op: meta.FolderCreate, ID: f, Name: name})
 	if err != nil {
 		return f, err
 	}
 	if out.Kind == meta.Refused {
 		return f, errors.New(out.Reason)
 	}
-	return f, fs.n.metaStore.Flush() // or the log alone would know the folder, and its loss end it
+	return f, m.opts.MetaStore.Flush() // or the log alone would know the folder, and its loss end it
 }
 
 // remove ends a folder on this node, if it is kept here: the user's files stay, the
 // marker goes, so that the directory can be added again. What history may need of the
 // files is packed before, unless the folder has ended everywhere; lost is how many could
 // not be read for that. With an error before that is done the folder goes on.
-func (fs *folders) remove(ctx context.Context, f id.Folder, ended bool) (lost int, err error) {
-	if e := fs.engine(f); e != nil && !ended { // it may take long: others need not wait
+func (m *Manager) remove(ctx context.Context, f id.Folder, ended bool) (lost int, err error) {
+	if e := m.Engine(f); e != nil && !ended { // it may take long: others need not wait
 		if _, err := e.Rescue(ctx); err != nil {
 			return 0, err
 		}
 	}
-	fs.change.Lock()
-	defer fs.change.Unlock()
-	e := fs.engine(f)
+	m.change.Lock()
+	defer m.change.Unlock()
+	e := m.Engine(f)
 	if e == nil {
 		return 0, nil
 	}
-	fs.close(f)
+	m.close(f)
 	if !ended {
 		if lost, err = e.Rescue(ctx); err == nil { // what has changed meanwhile
 			err = e.RescueKept(ctx)
 		}
 		if err != nil {
-			return 0, errors.Join(err, fs.open(f, e.Root()))
+			return 0, errors.Join(err, m.open(f, e.Root()))
 		}
 	}
-	fs.n.propose.Release(f) // what is under way is still sent
-	if err := folder.Forget(fs.n.local, fs.n.chunks, f); err != nil {
+	m.opts.Proposer.Release(f) // what is under way is still sent
+	if err := folder.Forget(m.opts.Local, m.opts.Chunks, f); err != nil {
 		return lost, err
 	}
-	fs.noteMappings()
+	m.noteMappings()
 	if err := checkMark(e.Root(), f); errors.Is(err, errMarked) {
 		return lost, nil // another folder's disk is there now, which goes on needing its marker
 	}
@@ -422,3 +456,38 @@ func (fs *folders) remove(ctx context.Context, f id.Folder, ended bool) (lost in
 	}
 	return lost, nil
 }
+
+// noteMappings is saveMappings after a change: a start does it again.
+func (m *Manager) noteMappings() {
+	if err := m.opts.Home.SaveMappings(m.opts.Local); err != nil {
+		m.opts.Log.Warn("keep a second note of where the folders are", "error", err)
+	}
+}
+
+// anyThin reports whether this node keeps a folder thin.
+func (m *Manager) AnyThin() bool {
+	for _, e := range m.Engines() {
+		if e.Thin() {
+			return true
+		}
+	}
+	return false
+}
+
+func (m *Manager) OpenLocation(file uint64) (chunks.LocationFile, error) {
+	f, p, ok, err := m.opts.Local.FilePath(file)
+	if err != nil {
+		return nil, err
+	}
+	if !ok {
+		return nil, fmt.Errorf("file number %d: %w", file, errUnknownFile)
+	}
+	e := m.Engine(f)
+	if e == nil {
+		return nil, fmt.Errorf("file number %d: %w", file, errUnknownFile)
+	}
+	return e.OpenLocation(p)
+}
+
+// errUnknownFile is for a location whose folder is not running: it may come back.
+var errUnknownFile = errors.New("the folder of this location is not open")

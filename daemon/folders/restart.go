@@ -1,4 +1,4 @@
-package node
+package folders
 
 import (
 	"cmp"
@@ -18,35 +18,35 @@ import (
 // restart of the daemon is: what was under way is found again, and the disk is compared
 // with the index by a full scan. The folder never seems not to be here meanwhile.
 // change is held.
-func (fs *folders) restart(f id.Folder, why error, do func() error) error {
-	fs.mu.Lock()
-	r := fs.live[f]
-	fs.mu.Unlock()
+func (m *Manager) restart(f id.Folder, why error, do func() error) error {
+	m.mu.Lock()
+	r := m.live[f]
+	m.mu.Unlock()
 	if r == nil {
 		return control.Errorf(control.CodeFailed, "the folder is not on this node any more")
 	}
-	fs.engine(f).End(why)
+	m.Engine(f).End(why)
 	r.cancel()
 	select {
 	case <-r.done:
-	case <-fs.ended:
+	case <-m.ended:
 		return errEnding
 	}
-	fs.engine(f).Retire(why) // that of a last try again
+	m.Engine(f).Retire(why) // that of a last try again
 	err := do()
-	fs.noteMappings()
-	m, ok, rerr := fs.n.local.Folder(f)
+	m.noteMappings()
+	mapping, ok, rerr := m.opts.Local.Folder(f)
 	if rerr != nil || !ok {
 		return cmp.Or(err, rerr, errors.New("the folder is not mapped any more"))
 	}
-	next, rerr := fs.build(f, m.Root)
+	next, rerr := m.build(f, mapping.Root)
 	if rerr != nil {
 		return errors.Join(err, rerr)
 	}
-	fs.mu.Lock()
-	fs.live[f] = next
-	fs.mu.Unlock()
-	return errors.Join(err, fs.run(next))
+	m.mu.Lock()
+	m.live[f] = next
+	m.mu.Unlock()
+	return errors.Join(err, m.run(next))
 }
 
 // errSettings ends what waits for an engine that is restarted.
@@ -54,10 +54,10 @@ var errSettings = errors.New("the folder's settings were changed meanwhile; run 
 
 // setOwn changes this node's settings of a folder, durably, and makes them hold. Who
 // waits for the folder is told why that ends.
-func (fs *folders) setOwn(ctx context.Context, f id.Folder, why error, change func(*local.Settings)) error {
-	fs.change.Lock()
-	defer fs.change.Unlock()
-	old, err := fs.n.local.Settings(f)
+func (m *Manager) setOwn(ctx context.Context, f id.Folder, why error, change func(*local.Settings)) error {
+	m.change.Lock()
+	defer m.change.Unlock()
+	old, err := m.opts.Local.Settings(f)
 	if err != nil {
 		return err
 	}
@@ -67,51 +67,51 @@ func (fs *folders) setOwn(ctx context.Context, f id.Folder, why error, change fu
 		return nil
 	}
 	if next.Only != old.Only {
-		return fs.setOnly(ctx, f, why, old, next)
+		return m.setOnly(ctx, f, why, old, next)
 	}
-	return fs.restart(f, why, func() error {
-		if err := fs.packAgain(f, old, next); err != nil {
+	return m.restart(f, why, func() error {
+		if err := m.packAgain(f, old, next); err != nil {
 			return err
 		}
-		b := fs.n.local.NewBatch()
+		b := m.opts.Local.NewBatch()
 		b.SetSettings(f, next)
 		return b.Commit(true)
 	})
 }
 
 // packAgain has packs hold what they could do without under the old settings.
-func (fs *folders) packAgain(f id.Folder, old, next local.Settings) error {
-	if old.History == next.History && old.Lossy == next.Lossy || next.Lossy || old.History != historyThin {
+func (m *Manager) packAgain(f id.Folder, old, next local.Settings) error {
+	if old.History == next.History && old.Lossy == next.Lossy || next.Lossy || old.History != HistoryThin {
 		return nil
 	}
-	return fs.n.local.TakeOver(f, fs.n.self)
+	return m.opts.Local.TakeOver(f, m.opts.Self)
 }
 
 // setOnly is setOwn where another part of the folder is to be kept. Before the setting
 // holds, what was changed here is in the queue, and from the beginning on no deletion of
 // what is not kept any more is proposed. The new engine makes its records right. change
 // is held.
-func (fs *folders) setOnly(ctx context.Context, f id.Folder, why error, old, next local.Settings) error {
+func (m *Manager) setOnly(ctx context.Context, f id.Folder, why error, old, next local.Settings) error {
 	only, err := ignore.ParseOnly(next.Only)
 	if err != nil {
 		return err
 	}
-	if e := fs.engine(f); only != nil && e != nil {
+	if e := m.Engine(f); only != nil && e != nil {
 		if err := e.Leave(ctx, only); err != nil {
 			e.Stay()
 			return fmt.Errorf("nothing was set, for changes on this disk could not be taken before: %w", err)
 		}
 	}
-	return fs.restart(f, why, func() error {
-		m, _, err := fs.n.local.Folder(f)
-		if err = errors.Join(err, fs.packAgain(f, old, next)); err != nil {
+	return m.restart(f, why, func() error {
+		mapping, _, err := m.opts.Local.Folder(f)
+		if err = errors.Join(err, m.packAgain(f, old, next)); err != nil {
 			return err
 		}
-		b := fs.n.local.NewBatch()
+		b := m.opts.Local.NewBatch()
 		b.SetSettings(f, next)
 		if old.Only != "" {
-			m.Kept = append(m.Kept, old.Only)
-			b.SetFolder(m)
+			mapping.Kept = append(mapping.Kept, old.Only)
+			b.SetFolder(mapping)
 		}
 		return b.Commit(true)
 	})
@@ -120,8 +120,8 @@ func (fs *folders) setOnly(ctx context.Context, f id.Folder, why error, old, nex
 // compared waits until what is kept here now has its records, and what is not kept any
 // more is let go: what the user does after that is a change of what he sees, or nobody's
 // business. Where the folder is paused that comes later.
-func (fs *folders) compared(ctx context.Context, f id.Folder) error {
-	e := fs.engine(f)
+func (m *Manager) compared(ctx context.Context, f id.Folder) error {
+	e := m.Engine(f)
 	if e == nil {
 		return nil
 	}
@@ -140,28 +140,28 @@ var errNotMoved = errors.New("it is not marked as that")
 
 // move makes root the folder's place on this machine. The directory is there already,
 // with the marker; the engine makes its records right before it compares anything.
-func (fs *folders) move(ctx context.Context, f id.Folder, root string) error {
-	release, err := fs.claim(ctx, root, f)
+func (m *Manager) move(ctx context.Context, f id.Folder, root string) error {
+	release, err := m.claim(ctx, root, f)
 	if err != nil {
 		return err
 	}
 	defer release()
-	fs.change.Lock()
-	defer fs.change.Unlock()
-	if err := fs.checkMapped(root, f); err != nil {
+	m.change.Lock()
+	defer m.change.Unlock()
+	if err := m.checkMapped(root, f); err != nil {
 		return err
 	}
 	if err := folder.CheckRoot(root, f); err != nil {
 		return fmt.Errorf("%w: %w", errNotMoved, err)
 	}
-	return fs.restart(f, errRootMoved, func() error {
-		m, _, err := fs.n.local.Folder(f)
+	return m.restart(f, errRootMoved, func() error {
+		mapping, _, err := m.opts.Local.Folder(f)
 		if err != nil {
 			return err
 		}
-		m.ID, m.Root, m.Moved = f, root, true
-		b := fs.n.local.NewBatch()
-		b.SetFolder(m)
+		mapping.ID, mapping.Root, mapping.Moved = f, root, true
+		b := m.opts.Local.NewBatch()
+		b.SetFolder(mapping)
 		return b.Commit(true)
 	})
 }

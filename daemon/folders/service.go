@@ -1,0 +1,368 @@
+package folders
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/daemon/propose"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/raftnode"
+)
+
+// ServiceOptions holds the dependencies that a Service needs besides its Manager.
+type ServiceOptions struct {
+	NodeName string
+	Members  *cluster.Members
+	Quorum   *cluster.Quorum
+	Raft     *raftnode.Node
+	// CheckThin returns an error if thin history would be unsafe for the folder.
+	CheckThin func(context.Context, id.Folder) error
+	// WaitPacked waits until the folder's latest versions are stored in packs.
+	WaitPacked func(context.Context, id.Folder) error
+	// WaitError converts an error from waiting for an engine to an API error.
+	WaitError func(id.Folder, *folder.Engine, error) error
+}
+
+// Service implements the folder commands of the control API.
+type Service struct {
+	opts     ServiceOptions
+	manager  *Manager
+	machine  *meta.Machine
+	local    *local.DB
+	chunks   *chunks.Store
+	proposer *propose.Proposer
+}
+
+// NewService returns a Service that operates on the folders of m.
+func NewService(m *Manager, opts ServiceOptions) *Service {
+	return &Service{
+		opts: opts, manager: m,
+		machine: m.opts.Machine, local: m.opts.Local, chunks: m.opts.Chunks, proposer: m.opts.Proposer,
+	}
+}
+
+// Folders implements control.Service.
+func (s *Service) Folders(ctx context.Context) ([]control.Folder, error) {
+	s.manager.WaitKnown(ctx)
+	v := s.machine.View()
+	defer v.Close()
+	recs, err := v.Folders()
+	if err != nil {
+		return nil, err
+	}
+	var out []control.Folder
+	quorum := s.opts.Raft.Status().HasQuorum
+	for _, r := range recs {
+		if r.Removed {
+			continue
+		}
+		head, err := v.Head(r.ID)
+		if err != nil {
+			return nil, err
+		}
+		tot, err := v.Totals(r.ID)
+		if err != nil {
+			return nil, err
+		}
+		f := control.Folder{Name: r.Name, ID: r.ID.String(), HeadRevision: uint64(head.Revision), Files: tot.Files, Bytes: tot.Bytes}
+		if e := s.manager.Engine(r.ID); e != nil {
+			in, err := e.Info()
+			if err != nil {
+				return nil, err
+			}
+			f.Path, f.Subscribed, f.State = in.Root, true, State(in, quorum)
+		}
+		set, err := s.settingsOf(r.ID)
+		if err != nil {
+			return nil, err
+		}
+		f.Settings = make(map[string]string, len(set.Settings))
+		for _, k := range set.Settings {
+			f.Settings[k.Key] = k.Value
+		}
+		out = append(out, f)
+	}
+	slices.SortFunc(out, func(a, b control.Folder) int { return strings.Compare(a.Name, b.Name) })
+	return out, nil
+}
+
+// FolderRemove implements control.Service.
+func (s *Service) FolderRemove(ctx context.Context, r control.FolderRemoveRequest) (control.FolderRemoveResult, error) {
+	res := control.FolderRemoveResult{Name: r.Name, Everywhere: r.Everywhere, DryRun: r.DryRun}
+	rec, err := s.manager.ByName(r.Name)
+	if err != nil {
+		return res, err
+	}
+	res.ID = rec.ID.String()
+	e := s.manager.Engine(rec.ID)
+	if e == nil && !r.Everywhere {
+		return res, control.Errorf(control.CodeFailed, "remove folder: %q is not on this node", r.Name).
+			WithHint("--everywhere ends it on all nodes")
+	}
+	if e != nil {
+		res.Path = e.Root()
+	}
+	if r.DryRun {
+		return res, nil
+	}
+	if r.Everywhere {
+		ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+		defer cancel()
+		const what = "remove folder"
+		if err := s.opts.Quorum.WaitLeader(ctx); err != nil {
+			return res, s.opts.Quorum.CommitError(what, err, "")
+		}
+		out, err := s.proposer.Do(ctx, meta.FolderCmd{Op: meta.FolderRemove, ID: rec.ID, Name: rec.Name})
+		if err != nil {
+			return res, s.opts.Quorum.CommitError(what, err, cluster.HintQueued)
+		}
+		if out.Kind == meta.Refused {
+			return res, errors.New(out.Reason)
+		}
+	}
+	if e != nil {
+		if res.NotPacked, err = s.manager.remove(ctx, rec.ID, r.Everywhere); err != nil {
+			return res, control.Errorf(control.CodeFailed, "remove folder: %w", err)
+		}
+	}
+	return res, nil
+}
+
+// kept finds a folder that this node keeps, with its engine.
+func (s *Service) kept(what, name string) (meta.Folder, *folder.Engine, error) {
+	rec, err := s.manager.ByName(name)
+	if err != nil {
+		return rec, nil, err
+	}
+	e := s.manager.Engine(rec.ID)
+	if e == nil {
+		return rec, nil, control.Errorf(control.CodeFailed, "%s: %q is not on this node", what, name).
+			WithHint("see `lockstep folder ls`")
+	}
+	return rec, e, nil
+}
+
+// FolderPause implements control.Service.
+func (s *Service) FolderPause(ctx context.Context, r control.FolderPauseRequest) (control.FolderPauseResult, error) {
+	res := control.FolderPauseResult{Name: r.Name, Paused: r.Paused}
+	what, why := "pause folder", folder.ErrPaused
+	if !r.Paused {
+		what, why = "resume folder", errSettings
+	}
+	rec, e, err := s.kept(what, r.Name)
+	if err != nil {
+		return res, err
+	}
+	res.ID = rec.ID.String()
+	_, onDisk, err := e.Progress()
+	if err != nil {
+		return res, err
+	}
+	err = s.manager.setOwn(ctx, rec.ID, why, func(st *local.Settings) {
+		if st.Paused == r.Paused {
+			return
+		}
+		st.Paused, st.OnDisk = r.Paused, 0
+		if r.Paused {
+			st.OnDisk = onDisk
+		}
+	})
+	if err != nil {
+		return res, control.Errorf(control.CodeFailed, "%s: %w", what, err)
+	}
+	return res, nil
+}
+
+// FolderMove implements control.Service.
+func (s *Service) FolderMove(ctx context.Context, r control.FolderMoveRequest) (control.FolderMoveResult, error) {
+	const what = "move folder"
+	res := control.FolderMoveResult{Name: r.Name}
+	rec, e, err := s.kept(what, r.Name)
+	if err != nil {
+		return res, err
+	}
+	res.ID, res.Previous = rec.ID.String(), e.Root()
+	root, err := filepath.EvalSymlinks(string(r.Path))
+	if err != nil {
+		return res, control.Errorf(control.CodeFailed, "%s: %w", what, err).
+			WithHint("move the directory there first: this only tells the node where it is")
+	}
+	res.Path = root
+	if root == res.Previous {
+		return res, control.Errorf(control.CodeFailed, "%s: %q is at %s already", what, r.Name, root)
+	}
+	if err := s.manager.move(ctx, rec.ID, root); err != nil {
+		if errors.Is(err, errNotMoved) {
+			return res, control.Errorf(control.CodeFailed, "%s: %s is not the directory of folder %q: %w", what, root, r.Name, err).
+				WithHint("the hidden directory .lockstep in it has to come along; for a directory that never was this folder use `lockstep folder rm` and `folder add`")
+		}
+		return res, control.Errorf(control.CodeFailed, "%s: %w", what, err)
+	}
+	res.Left = folder.CheckRoot(res.Previous, rec.ID) == nil
+	return res, nil
+}
+
+// FolderAllow implements control.Service.
+func (s *Service) FolderAllow(ctx context.Context, r control.FolderAllowRequest) (control.FolderAllowResult, error) {
+	const what = "allow deletions"
+	res := control.FolderAllowResult{Name: r.Name, DryRun: r.DryRun}
+	rec, e, err := s.kept(what, r.Name)
+	if err != nil {
+		return res, err
+	}
+	res.ID = rec.ID.String()
+	by := r.By
+	if by == "" {
+		by = "the user"
+	}
+	out, err := e.Allow(ctx, by+" on "+s.opts.Members.Name(s.opts.Members.Self()), r.DryRun)
+	res.Deletes, res.Stay, res.Sent = out.Deletes, out.Stay, out.Sent
+	return res, heldError(what, r.Name, err)
+}
+
+// FolderRevert implements control.Service.
+func (s *Service) FolderRevert(ctx context.Context, r control.FolderRevertRequest) (control.FolderRevertResult, error) {
+	const what = "revert"
+	res := control.FolderRevertResult{Name: r.Name, DryRun: r.DryRun}
+	rec, e, err := s.kept(what, r.Name)
+	if err != nil {
+		return res, err
+	}
+	res.ID = rec.ID.String()
+	out, err := e.Revert(ctx, r.DryRun)
+	res.Restored, res.SetAside = out.Restored, out.SetAside
+	if out.Where != "" {
+		res.Where = filepath.Join(e.Root(), filepath.FromSlash(out.Where))
+	}
+	return res, heldError(what, r.Name, err)
+}
+
+// heldError puts what allow and revert say into the API's words.
+func heldError(what, name string, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, folder.ErrNothingHeld):
+		return control.Errorf(control.CodeFailed, "%s: nothing is held in folder %q", what, name).
+			WithHint("see `lockstep status`")
+	case errors.Is(err, folder.ErrPaused):
+		return PausedError(what, name)
+	}
+	return control.Errorf(control.CodeFailed, "%s: folder %q: %w", what, name, err)
+}
+
+func PausedError(what, name string) *control.Error {
+	return control.Errorf(control.CodeFailed, "%s: folder %q is paused on this node", what, name).
+		WithHint("`lockstep folder resume %s` lets it go on", name)
+}
+
+// forgetTime bounds `folder forget`: before the commit it packs what history has only
+// in the files.
+const forgetTime = 5 * time.Minute
+
+// FolderForget implements control.Service.
+func (s *Service) FolderForget(ctx context.Context, r control.FolderForgetRequest) (control.FolderForgetResult, error) {
+	res := control.FolderForgetResult{DryRun: r.DryRun}
+	f, e, p, err := s.manager.Resolve(r.Target)
+	switch {
+	case err != nil:
+		return res, err
+	case e == nil:
+		return res, control.Errorf(control.CodeFailed, "folder %q is not on this node; forget paths of it on a node that keeps it", f.Name)
+	case p == "":
+		return res, control.Errorf(control.CodeFailed, "forget %s: that is the whole folder", f.Name).WithHint("`lockstep folder rm %s` stops syncing it here", f.Name)
+	}
+	res.Folder = f.Name
+	res.Path, res.PathB64 = control.EncodePath(string(p))
+	const what = "forget"
+	if !r.DryRun {
+		lctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+		err := s.opts.Quorum.WaitLeader(lctx)
+		cancel()
+		if err != nil {
+			return res, s.opts.Quorum.CommitError(what, err, "")
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, forgetTime)
+	defer cancel()
+	rev, n, err := e.Forget(ctx, p, r.DryRun)
+	res.Revision, res.Paths = uint64(rev), n
+	var not *folder.NotForgettableError
+	var blocked *folder.BlockedError
+	var queued *folder.QueuedError
+	switch {
+	case errors.As(err, &not):
+		out := control.Errorf(control.CodeFailed, "forget %s: %s", r.Target, not.Why)
+		if not.Hint != "" {
+			out = out.WithHint("%s", not.Hint)
+		}
+		return res, out
+	case errors.As(err, &blocked):
+		return res, s.opts.WaitError(f.ID, e, err)
+	case errors.As(err, &queued):
+		return res, s.opts.Quorum.CommitError(what, queued.Err, cluster.HintQueued)
+	case err != nil:
+		return res, s.opts.Quorum.CommitError(what, err, "nothing was changed")
+	}
+	return res, nil
+}
+
+// Ignored implements control.Service.
+func (s *Service) Ignored(ctx context.Context, r control.IgnoredRequest, emit func(control.Ignored) error) error {
+	v := s.machine.View()
+	recs, err := v.Folders()
+	if err := errors.Join(err, v.Close()); err != nil {
+		return err
+	}
+	found := r.Folder == ""
+	for _, f := range recs {
+		e := s.manager.Engine(f.ID)
+		if e == nil || r.Folder != "" && f.Name != r.Folder {
+			continue
+		}
+		found = true
+		err := e.Ignored(ctx, func(p folder.IgnoredPath) error { return emit(ignoredItem(f.Name, p)) })
+		if err != nil {
+			return fmt.Errorf("list what is ignored in folder %q: %w", f.Name, err)
+		}
+	}
+	if !found {
+		return control.Errorf(control.CodeFailed, "this node keeps no folder %q", r.Folder).WithHint("see `lockstep folder ls`")
+	}
+	return nil
+}
+
+func ignoredItem(name string, p folder.IgnoredPath) control.Ignored {
+	out := control.Ignored{Folder: name, Kind: p.Kind.String(), RuleLine: p.Line}
+	out.Path, out.PathB64 = control.EncodePath(string(p.Path))
+	out.RuleFile, out.RuleFileB64 = control.EncodePath(string(p.RuleFile))
+	out.RulePattern, out.RulePatternB64 = control.EncodePath(p.Pattern)
+	return out
+}
+
+// Trace implements control.Service.
+func (s *Service) Trace(ctx context.Context, r control.TraceRequest) ([]control.Step, error) {
+	_, e, p, err := s.manager.Resolve(r.Target)
+	if err != nil {
+		return nil, err
+	}
+	if e == nil {
+		return nil, control.Errorf(control.CodeFailed, "folder %q is not on this node", r.Target.Folder)
+	}
+	var out []control.Step
+	for _, st := range e.Trace(p) {
+		out = append(out, control.Step{Name: st.Name, Time: st.Time})
+	}
+	return out, nil
+}

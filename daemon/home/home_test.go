@@ -1,0 +1,222 @@
+package home
+
+import (
+	"errors"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/config"
+	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/golden"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+func TestConfigIsStrict(t *testing.T) {
+	h := Dir(t.TempDir())
+	for name, text := range map[string]string{
+		"unknown field": `{"version":1,"cluster":"00000000000000000000000000000000","name":"a","listen":"","advertise":"","extra":1}`,
+		"newer version": `{"version":2,"cluster":"00000000000000000000000000000000","name":"a","listen":"","advertise":""}`,
+		"cut short":     `{"version":1`,
+	} {
+		if err := os.WriteFile(h.ConfigFile(), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := h.LoadConfig(); err == nil || errors.Is(err, ErrNoNode) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestOneDaemonOnAHome(t *testing.T) {
+	h := Dir(t.TempDir())
+	release, err := h.Lock()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := h.Lock(); !errors.Is(err, ErrLocked) {
+		t.Errorf("a second lock: %v", err)
+	}
+	release()
+	again, err := h.Lock()
+	if err != nil {
+		t.Fatalf("after the release: %v", err)
+	}
+	again()
+}
+
+func goldenConfigs() map[string]Config {
+	return map[string]Config{
+		"node_first.golden":  {Version: 1, Cluster: id.Cluster{0xcc, 15: 1}, Name: "desk", Listen: "0.0.0.0:7417", Advertise: "192.0.2.1:7417", First: true},
+		"node_follow.golden": {Version: 1, Cluster: id.Cluster{0xcc, 15: 1}, Name: "desk", Listen: ":7417", Advertise: "192.0.2.1:7417", First: true, Follow: true},
+		"node_joined.golden": {
+			Version: 1, Cluster: id.Cluster{0xcc, 15: 1}, Name: "laptop-2", Listen: "[::]:7417", Advertise: "[2001:db8::1]:7417",
+			Members: []meta.NodeRecord{
+				{ID: id.Node{1}, Name: "desk", Address: "192.0.2.1:7417", Role: meta.RoleVoter, AdmittedBy: id.Node{1}, Signature: []byte{1, 2, 0xff}, Added: time.Unix(5, 6).UTC()},
+				{ID: id.Node{2}, Name: "laptop-2", Address: "[2001:db8::1]:7417", Role: meta.RoleLearner, AdmittedBy: id.Node{1}, Added: time.Unix(1<<31, 0).UTC()},
+			},
+		},
+	}
+}
+
+// TestGoldenConfig: node.json has no checksum; it is written whole or not at all.
+// What it refuses is a cut, an unknown field and another version.
+func TestGoldenConfig(t *testing.T) {
+	t.Parallel()
+	for name, want := range goldenConfigs() {
+		h := Dir(t.TempDir())
+		if err := h.SaveConfig(want); err != nil {
+			t.Fatal(err)
+		}
+		data, err := os.ReadFile(filepath.Join(string(h), "node.json"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		stored := golden.Text(t, name, string(data))
+		write := func(text string) {
+			t.Helper()
+			if err := os.WriteFile(h.ConfigFile(), []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		write(stored)
+		if got, err := h.LoadConfig(); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %+v, %v; want %+v", name, got, err, want)
+		}
+		for n := range len(stored) - 2 { // the last two are "}\n"
+			write(stored[:n])
+			if _, err := h.LoadConfig(); err == nil || errors.Is(err, ErrNoNode) {
+				t.Fatalf("%s cut to %d bytes: %v", name, n, err)
+			}
+		}
+		for what, text := range map[string]string{
+			"a later version":  strings.Replace(stored, `"version": 1`, `"version": 2`, 1),
+			"no version":       strings.Replace(stored, `"version": 1,`, ``, 1),
+			"an unknown field": strings.Replace(stored, `"name"`, `"nome"`, 1),
+		} {
+			write(text)
+			if _, err := h.LoadConfig(); err == nil {
+				t.Errorf("%s: %s is taken", name, what)
+			}
+		}
+	}
+}
+
+func TestAddressesOfAStart(t *testing.T) {
+	t.Parallel()
+	own, _, err := net.SplitHostPort(DetectAddress("", "1", "192.0.2.9:1"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, c := range map[string]struct {
+		made              Config
+		set               config.Config
+		listen, advertise string
+	}{
+		"as made":                      {Config{Listen: ":7000", Advertise: "192.0.2.9:7000"}, config.Config{}, ":7000", "192.0.2.9:7000"},
+		"the machine has moved":        {Config{Listen: ":7000", Advertise: "192.0.2.9:7000", Follow: true}, config.Config{}, ":7000", net.JoinHostPort(own, "7000")},
+		"listen set":                   {Config{Listen: ":7000", Advertise: "192.0.2.9:7000", Follow: true}, config.Config{Listen: "127.0.0.1:7001"}, "127.0.0.1:7001", "127.0.0.1:7001"},
+		"listen set, advertise given":  {Config{Listen: ":7000", Advertise: "me.example:1"}, config.Config{Listen: ":7001"}, ":7001", "me.example:1"},
+		"advertise set":                {Config{Listen: ":7000", Advertise: "192.0.2.9:7000", Follow: true}, config.Config{Advertise: "me.example:1"}, ":7000", "me.example:1"},
+		"a loopback stays one":         {Config{Listen: "127.0.0.1:7000", Advertise: "127.0.0.1:7000", Follow: true}, config.Config{}, "127.0.0.1:7000", "127.0.0.1:7000"},
+		"a host's name stays as it is": {Config{Listen: "desk.example:7000", Follow: true}, config.Config{}, "desk.example:7000", "desk.example:7000"},
+	} {
+		got := c.made.WithSettings(c.set)
+		if got.Listen != c.listen || got.Advertise != c.advertise {
+			t.Errorf("%s: listen %q, advertise %q; want %q, %q", name, got.Listen, got.Advertise, c.listen, c.advertise)
+		}
+	}
+}
+
+func TestHere(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ host, port, was, want string }{
+		{"192.0.2.1", "7", "x:1", "192.0.2.1:7"}, {"desk.example", "7", "", "desk.example:7"}, {"::1", "7", "", "[::1]:7"},
+	} {
+		if got := DetectAddress(c.host, c.port, c.was); got != c.want {
+			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+	if outward() == nil {
+		if got := DetectAddress("", "7", "192.0.2.9:1"); got != "192.0.2.9:7" {
+			t.Errorf("without a network: got %s", got)
+		}
+	}
+}
+
+// localStore is a local store that ends with the test.
+func localStore(t testing.TB) *local.DB {
+	t.Helper()
+	db, err := local.Open("local", local.Options{InMemory: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = db.Close() })
+	return db
+}
+
+// TestGoldenMappings: a new local store gets the folders that the golden file names, with their
+// settings, and writes the same file.
+func TestGoldenMappings(t *testing.T) {
+	t.Parallel()
+	want := map[id.Folder]local.Settings{
+		{0xfa, 15: 1}: {Mode: "receive", Only: "work", Paused: true, OnDisk: 7},
+		{0xfa, 15: 2}: {},
+	}
+	h := Dir(t.TempDir())
+	db := localStore(t)
+	b := db.NewBatch()
+	b.Begin()
+	for f, set := range want {
+		root := "/home/a/docs"
+		if f[15] == 2 {
+			root = "/srv/b"
+		}
+		b.SetFolder(local.Folder{ID: f, Root: root})
+		b.SetSettings(f, set)
+	}
+	if err := b.Commit(true); err != nil {
+		t.Fatal(err)
+	}
+	if err := h.SaveMappings(db); err != nil {
+		t.Fatal(err)
+	}
+	data, err := os.ReadFile(h.MappingsFile())
+	if err != nil {
+		t.Fatal(err)
+	}
+	stored := golden.Text(t, "folders.golden", string(data))
+	if err := os.WriteFile(h.MappingsFile(), []byte(stored), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	anew := localStore(t)
+	if err := h.LoadMappings(anew, slog.Default()); err != nil {
+		t.Fatal(err)
+	}
+	for f, set := range want {
+		m, ok, err := anew.Folder(f)
+		got, serr := anew.Settings(f)
+		if err != nil || serr != nil || !ok || !m.Anew || m.Root == "" || got != set {
+			t.Errorf("%s: %+v, %+v, %v, %v", f, m, got, err, serr)
+		}
+	}
+	// A folder that was removed since stays so: its root is not marked.
+	b = anew.NewBatch()
+	b.DropFolder(id.Folder{0xfa, 15: 2})
+	if err := b.Commit(true); err != nil {
+		t.Fatal(err)
+	}
+	if err := h.LoadMappings(anew, slog.Default()); err != nil {
+		t.Fatal(err)
+	}
+	if all, err := anew.Folders(); err != nil || len(all) != 1 {
+		t.Errorf("%d folders, want 1: %v", len(all), err)
+	}
+}
