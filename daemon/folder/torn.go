@@ -133,7 +133,7 @@ func giveTornBack(f vfs.FS, k materialize.Kept) error {
 	}
 	dirs := map[id.Path]bool{k.Path.Dir(): true, k.File.Dir(): true}
 	if f.Rename(k.File, k.Path, vfs.NoReplace) != nil {
-		if err := materialize.Beside(f, k.File, k.Path, func(d id.Path) { dirs[d] = true }); err != nil {
+		if err := materialize.MoveToRecoveredName(f, k.File, k.Path, func(d id.Path) { dirs[d] = true }); err != nil {
 			return fmt.Errorf("give back what the user made at %q, now at %q: %w", string(k.Path), string(k.File), err)
 		}
 	}

@@ -14,191 +14,192 @@ import (
 )
 
 const (
-	// maxBatch is the number of steps after which names are made durable and results
-	// recorded: what a crash leaves to be looked at again is about this much.
+	// maxBatch is the number of steps after which directories are synced and results are
+	// recorded. It roughly bounds the work that Recover has after a crash.
 	maxBatch = 4000
-	// groupDirs is the number of directories from which one syncfs costs less than an
-	// fsync a directory, each of which makes the disk write its cache.
-	groupDirs = 24
+	// syncfsMinDirs is the number of directories at which one syncfs becomes cheaper than one
+	// fsync per directory, each of which flushes the disk's cache.
+	syncfsMinDirs = 24
 )
 
 var (
-	// ErrNotConfirmed is a Raced result's error where confirm said no.
+	// ErrNotConfirmed is the error of a Raced result whose item the confirm callback rejected.
 	ErrNotConfirmed = errors.New("no longer wanted")
-	// ErrChanged is a Raced result's error where the disk was not as expected.
-	ErrChanged = errors.New("changed on disk meanwhile")
+	// ErrChanged is the error of a Raced result whose path was not in the expected state.
+	ErrChanged = errors.New("changed on disk while it was being synced")
 )
 
-// commit is one call of Commit.
+// commit holds the state of one call to Commit.
 type commit struct {
-	x    *Executor
-	fs   vfs.FS
-	held vfs.Held // of fs, for what is done to each file
-	s    *Staged
-	res  []Result // one an item; State 0 is "not decided yet"
-	// here is what a step of the item left at its path, for its next step.
-	here []vfs.Stat
-	// last is the step after which the item's result is final.
-	last []int
-	item map[id.Path]int
-	// lifted is where an item's content is between opLift and opPut.
-	lifted map[int]id.Path
-	doubt  map[int]bool        // it was lifted without a lease
-	first  vfs.Stat            // of what an exchange has just put in place
-	goes   map[id.Path]id.Path // where directories are moved; see places
+	x      *Executor
+	fs     vfs.FS
+	dirs   vfs.Held // caches directories of fs for per-file operations
+	staged *Staged
+	res    []Result // indexed by item; a zero State means undecided
+	// current is the stat that each item's latest step left at its path.
+	current []vfs.Stat
+	// lastStep is, for each item, the index of the step that makes its result final.
+	lastStep   []int
+	itemByPath map[id.Path]int
+	// parked maps an item to its temporary path between opPark and opInstall.
+	parked    map[int]id.Path
+	unleased  map[int]bool        // items that were parked without a lease
+	exchanged vfs.Stat            // stat of the new file immediately after the latest exchange
+	dirMoves  map[id.Path]id.Path // source to target of each directory move; built lazily
 
-	// Of the batch under way:
-	batch   string
-	touched map[id.Path]bool
-	opened  map[id.Path]opened // directories made writable for a while
-	records []id.Path          // its files of intents
-	kept    []*keptEntry
-	attrs   int   // files whose attributes were set in place
-	fatal   error // something of the user's is where only Recover will find it
+	// The remaining fields describe the current batch.
+	batch          string
+	dirtyDirs      map[id.Path]bool
+	overrides      map[id.Path]modeOverride // directories made temporarily writable
+	intentLogs     []id.Path
+	displacedFiles []*displacedEntry
+	attrs          int   // number of files whose attributes were set in place
+	fatal          error // set if user data is stranded where only Recover will find it
 }
 
-// Commit moves s into place, under the caller's lock. confirm (nil: always yes)
-// is asked for each item first. The steps are done in bounded batches; after
-// each one its names are made durable and record (nil: not wanted) is called
-// with its results, Done or not. Where ctx ends, the rest has State Failed and is
+// Commit installs the staged items and returns their results in item order. The caller must
+// serialize calls to Commit.
+//
+// If confirm is not nil, it is called for each item first and may reject it. The steps then run
+// in bounded batches. After a batch is durable, record, if not nil, receives its results,
+// including the unsuccessful ones. If ctx is canceled, the remaining items are Failed and are
 // not recorded.
 //
-// It returns all results in the order of the items. An error means that the
-// folder must stop and be opened again with Recover: a sync or record failed.
-// Then only what record accepted counts.
+// After an error, such as a failed fsync or a failed call to record, the caller must stop the
+// folder and call Recover. Only the results that record accepted are valid in that case.
 func (x *Executor) Commit(ctx context.Context, s *Staged, confirm func(*Item) bool, record func([]Result) error) (_ []Result, err error) {
 	fsys, err := x.open()
 	if err != nil {
 		return nil, err
 	}
 	c := &commit{
-		x: x, fs: fsys, held: vfs.HeldOf(fsys), s: s, lifted: map[int]id.Path{}, doubt: map[int]bool{}, item: map[id.Path]int{},
-		res: make([]Result, len(s.at)), here: make([]vfs.Stat, len(s.at)),
+		x: x, fs: fsys, dirs: vfs.HeldOf(fsys), staged: s, parked: map[int]id.Path{}, unleased: map[int]bool{}, itemByPath: map[id.Path]int{},
+		res: make([]Result, len(s.entries)), current: make([]vfs.Stat, len(s.entries)),
 	}
 	defer func() {
-		_ = c.held.Close() // directories
+		_ = c.dirs.Close() // closes only directory descriptors
 		if err == nil {
-			x.discard(fsys, s) // after an error Recover does, which needs what is there
+			x.discard(fsys, s) // After an error, Recover needs the staged files and cleans up.
 		}
 		err = errors.Join(err, fsys.Close())
 	}()
-	c.start(confirm)
-	c.shelter()
+	c.rejectItems(confirm)
+	c.moveStagingToKept()
 	c.assemble()
-	c.setLast()
+	c.findLastSteps()
 	from := 0
 	for _, to := range s.plan.batches(maxBatch) {
 		if err = ctx.Err(); err != nil {
-			c.rest(err)
+			c.failRemaining(err)
 			break
 		}
 		if err := c.runBatch(from, to, record); err != nil {
-			c.rest(err)
-			return c.res, fmt.Errorf("materialize: %w", err)
+			c.failRemaining(err)
+			return c.res, fmt.Errorf("install files: %w", err)
 		}
 		from = to
 	}
 	if x.opts.Ended != nil {
 		if err := x.opts.Ended(c.res); err != nil {
-			return c.res, fmt.Errorf("materialize: %w", err)
+			return c.res, fmt.Errorf("install files: %w", err)
 		}
 	}
 	return c.res, nil
 }
 
-// start decides what cannot be done at all.
-func (c *commit) start(confirm func(*Item) bool) {
-	p := c.s.plan
+// rejectItems sets the result of each item that failed to stage or is not confirmed, and of the
+// items that depend on it.
+func (c *commit) rejectItems(confirm func(*Item) bool) {
+	p := c.staged.plan
 	for i := range c.res {
 		r := &c.res[i]
 		r.Item = &p.items[i]
-		c.item[r.Path] = i
-		switch err := c.s.at[i].err; {
+		c.itemByPath[r.Path] = i
+		switch err := c.staged.entries[i].err; {
 		case errors.Is(err, ErrMissing):
-			c.set(i, Missing, err)
+			c.setResult(i, Missing, err)
 		case err != nil:
-			c.set(i, Failed, fmt.Errorf("stage %q: %w", r.Path, err))
+			c.setResult(i, Failed, fmt.Errorf("stage %q: %w", r.Path, err))
 		case confirm != nil && !confirm(&p.items[i]):
-			c.set(i, Raced, ErrNotConfirmed)
+			c.setResult(i, Raced, ErrNotConfirmed)
 		}
 	}
-	for i := range c.res { // a move concerns all that it brings along, and its old paths
-		if l := p.roles[i].leader; c.res[i].State != 0 && l != i && p.roles[l].stage == meta.Absent {
-			c.set(l, Raced, c.res[i].Err)
+	for i := range c.res { // A move fails with any item that it carries or consumes.
+		if owner := p.roles[i].owner; c.res[i].State != 0 && owner != i && p.roles[owner].stage == meta.Absent {
+			c.setResult(owner, Raced, c.res[i].Err)
 		}
 	}
-	for i := range c.res { // what is not to be replaced stays, so nobody moves it away
-		if j, ok := p.byPath[c.res[i].MoveFrom]; ok && c.res[i].MoveFrom != "" && c.res[j].State != 0 && p.takesFrom(i) {
-			c.set(i, Raced, c.res[j].Err)
+	for i := range c.res { // A rejected item stays in place, so it cannot be the source of a move.
+		if j, ok := p.byPath[c.res[i].MoveFrom]; ok && c.res[i].MoveFrom != "" && c.res[j].State != 0 && p.hasOwnMove(i) {
+			c.setResult(i, Raced, c.res[j].Err)
 		}
 	}
 }
 
-// set decides item i, unless it is decided.
-func (c *commit) set(i int, s State, err error) {
+// setResult sets the result of item i unless it already has one.
+func (c *commit) setResult(i int, s State, err error) {
 	if c.res[i].State == 0 {
 		c.res[i].State, c.res[i].Err = s, err
 	}
 }
 
-// assemble completes the subtrees that are staged whole: big files go to their
-// places in them, what is not to be put in place is taken out. Both are made
-// durable before the subtree moves: a power cut must neither bring a half-written
-// file back in it nor take a big one away.
+// assemble completes the staged subtrees by moving big files into them and removing rejected
+// items. It syncs both changes before a subtree is installed, so that a power loss can neither
+// resurrect a partial file nor lose a big one.
 func (c *commit) assemble() {
-	p := c.s.plan
-	dead := map[id.Path]bool{}
-	changed := map[id.Path]int{} // directories in stages, and their leaders
-	defer func() { c.syncStages(changed) }()
+	p := c.staged.plan
+	rejected := map[id.Path]bool{}
+	changed := map[id.Path]int{} // staged directory to the item at the root of its subtree
+	defer func() { c.syncStagedDirs(changed) }()
 	for _, i := range pathOrder(p.items) {
-		l, st := p.roles[i].leader, &c.s.at[i]
-		if p.roles[i].stage == meta.Absent || l == i || c.res[l].State != 0 {
+		owner, st := p.roles[i].owner, &c.staged.entries[i]
+		if p.roles[i].stage == meta.Absent || owner == i || c.res[owner].State != 0 {
 			continue
 		}
-		if dead[p.items[i].Path.Dir()] {
-			c.set(i, Raced, ErrChanged)
+		if rejected[p.items[i].Path.Dir()] {
+			c.setResult(i, Raced, ErrChanged)
 		}
-		if c.res[i].State == 0 && st.path != st.tree {
-			err := c.inStage(st.tree.Dir(), func() error { return c.fs.Rename(st.path, st.tree, vfs.NoReplace) })
+		if c.res[i].State == 0 && st.path != st.treePath {
+			err := c.modifyStagedDir(st.treePath.Dir(), func() error { return c.fs.Rename(st.path, st.treePath, vfs.NoReplace) })
 			if err == nil {
-				changed[st.tree.Dir()] = l
-				st.stat, err = c.fs.Lstat(st.tree) // its ctime is another now
+				changed[st.treePath.Dir()] = owner
+				st.stat, err = c.fs.Lstat(st.treePath) // The rename changed the ctime.
 			}
 			if err != nil {
-				c.set(i, Failed, err)
+				c.setResult(i, Failed, err)
 			}
 		}
 		if c.res[i].State != 0 {
-			dead[p.items[i].Path] = true
-			changed[st.tree.Dir()] = l
-			if err := c.inStage(st.tree.Dir(), func() error { return removeAll(c.fs, st.tree) }); err != nil {
-				c.set(l, Failed, err)
+			rejected[p.items[i].Path] = true
+			changed[st.treePath.Dir()] = owner
+			if err := c.modifyStagedDir(st.treePath.Dir(), func() error { return removeAll(c.fs, st.treePath) }); err != nil {
+				c.setResult(owner, Failed, err)
 			}
 		}
 	}
 }
 
-// syncStages makes the names in directories of stages durable. A subtree of which
-// that fails is not put in place.
-func (c *commit) syncStages(dirs map[id.Path]int) {
-	if len(dirs) >= groupSync {
+// syncStagedDirs syncs the given staged directories. If a sync fails, the subtree that contains
+// the directory fails.
+func (c *commit) syncStagedDirs(dirs map[id.Path]int) {
+	if len(dirs) >= syncfsMinFiles {
 		if err := c.fs.SyncAll(); err != nil {
-			for _, l := range dirs {
-				c.set(l, Failed, err)
+			for _, owner := range dirs {
+				c.setResult(owner, Failed, err)
 			}
 		}
 		return
 	}
-	for d, l := range dirs {
-		if err := c.fs.SyncDir(d); err != nil && classify(err) != Raced { // taken out itself: its parent is synced
-			c.set(l, Failed, err)
+	for d, owner := range dirs {
+		if err := c.fs.SyncDir(d); err != nil && classify(err) != Raced { // Raced means that d itself was removed.
+			c.setResult(owner, Failed, err)
 		}
 	}
 }
 
-// inStage runs f, which changes dir, in a stage that may have its final,
-// read-only mode.
-func (c *commit) inStage(dir id.Path, f func() error) error {
+// modifyStagedDir runs f with the staged directory dir made writable. The directory may already
+// have its final, read-only mode.
+func (c *commit) modifyStagedDir(dir id.Path, f func() error) error {
 	st, err := c.fs.Lstat(dir)
 	if err != nil || st.Kind != vfs.Dir || writable(st.Mode) {
 		return errors.Join(err, f())
@@ -209,60 +210,60 @@ func (c *commit) inStage(dir id.Path, f func() error) error {
 	return errors.Join(f(), c.fs.Chmod(dir, st.Mode))
 }
 
-func (c *commit) setLast() {
-	p := c.s.plan
-	c.last = make([]int, len(p.items))
+func (c *commit) findLastSteps() {
+	p := c.staged.plan
+	c.lastStep = make([]int, len(p.items))
 	main := make([]int, len(p.items))
-	for i := range c.last {
-		c.last[i], main[i] = -1, -1
+	for i := range c.lastStep {
+		c.lastStep[i], main[i] = -1, -1
 	}
 	for n, s := range p.steps {
-		c.last[s.item] = n
-		if s.op == opPut || s.op == opMove {
+		c.lastStep[s.item] = n
+		if s.op == opInstall || s.op == opMove {
 			main[s.item] = n
 		}
 	}
 	for i, r := range p.roles {
-		c.last[i] = max(c.last[i], main[r.leader])
+		c.lastStep[i] = max(c.lastStep[i], main[r.owner])
 	}
 }
 
-// rest fails what was not reached.
-func (c *commit) rest(err error) {
+// failRemaining marks every undecided item as Failed.
+func (c *commit) failRemaining(err error) {
 	for i := range c.res {
-		c.set(i, Failed, err)
+		c.setResult(i, Failed, err)
 	}
 }
 
-// runBatch does the steps from..to-1, all or none of which are covered by durable
-// intents when the first of them is done.
+// runBatch executes the steps in [from, to). If any of them needs an intent, the intents of all
+// of them are made durable first.
 func (c *commit) runBatch(from, to int, record func([]Result) error) error {
 	c.batch = randomName()
-	c.touched, c.opened, c.records, c.kept, c.attrs = map[id.Path]bool{}, map[id.Path]opened{}, nil, nil, 0
+	c.dirtyDirs, c.overrides, c.intentLogs, c.displacedFiles, c.attrs = map[id.Path]bool{}, map[id.Path]modeOverride{}, nil, nil, 0
 	list, needed := c.intents(from, to)
 	if needed {
 		p := tmpDir + "/" + intentsPrefix + id.Path(c.batch)
 		if err := writeIntents(c.fs, p, list); isNoSpace(err) {
-			// Nothing was done. A full disk is no reason to stop the folder.
-			for _, s := range c.s.plan.steps[from:to] {
-				c.set(s.item, Failed, err)
+			// Nothing has changed yet, so a full disk need not stop the folder.
+			for _, s := range c.staged.plan.steps[from:to] {
+				c.setResult(s.item, Failed, err)
 			}
 			c.results(from, to)
 			return nil
 		} else if err != nil {
 			return err
 		}
-		c.records = append(c.records, p)
+		c.intentLogs = append(c.intentLogs, p)
 	}
 	if err := failpoint.Hit("materialize/intents-durable"); err != nil {
 		return err
 	}
 	for n := from; n < to; n++ {
-		if s := &c.s.plan.steps[n]; c.res[s.item].State == 0 || c.res[s.item].State == Done {
-			c.do(s, &list[n-from])
+		if s := &c.staged.plan.steps[n]; c.res[s.item].State == 0 || c.res[s.item].State == Done {
+			c.runStep(s, &list[n-from])
 		}
 	}
-	c.closeOpened()
+	c.restoreModes()
 	if c.fatal != nil {
 		return c.fatal
 	}
@@ -277,56 +278,56 @@ func (c *commit) runBatch(from, to int, record func([]Result) error) error {
 	}
 	if out := c.results(from, to); record != nil && len(out) > 0 {
 		if err := record(out); err != nil {
-			return fmt.Errorf("record: %w", err)
+			return fmt.Errorf("record results: %w", err)
 		}
 	}
 	if err := failpoint.Hit("materialize/recorded"); err != nil {
 		return err
 	}
-	return c.promote()
+	return c.finishBatch()
 }
 
-// intents lists what the steps are about to do. They are needed unless all steps
-// only create what was not there, or remove empty directories: then a crash
-// leaves either nothing or the whole, and there is nothing to finish or undo.
+// intents returns the intents of the steps in [from, to) and reports whether they must be
+// logged. No log is needed if the steps only create new paths or remove empty directories,
+// because those steps are atomic.
 func (c *commit) intents(from, to int) (list []intent, needed bool) {
-	p := c.s.plan
+	p := c.staged.plan
 	list = make([]intent, 0, to-from)
 	for n := from; n < to; n++ {
 		s := &p.steps[n]
 		it := &p.items[s.item]
 		if st := c.res[s.item].State; st != 0 && st != Done {
-			// It is not going to be done: its stage may be half written, and must mean
-			// nothing to Recover. The place in the list stays, for it numbers the steps.
+			// The step will be skipped and its staged file may be partial. Log an intent that
+			// Recover ignores, so that list indexes still match step numbers.
 			list = append(list, intent{op: opRmdir, path: s.path})
 			continue
 		}
-		in := intent{op: s.op, lifted: s.lifted, path: s.path, from: s.from, expect: s.expect, was: it.Was, wasVer: it.WasVersion}
-		own := keptDir + "/" + id.Path(fmt.Sprintf("%s-%d", c.batch, n-from))
+		in := intent{op: s.op, parked: s.parked, path: s.path, from: s.from, expect: s.expect, was: it.Was, wasVer: it.WasVersion}
+		keptPath := keptDir + "/" + id.Path(fmt.Sprintf("%s-%d", c.batch, n-from))
 		switch s.op {
 		case opRemove:
-			in.kept = own
-		case opLift:
-			in.stage, in.was, in.wasVer = own, it.Want, it.Version
-			c.lifted[s.item] = own
-		case opPut:
-			in.stage, in.new, in.kept, in.content = c.s.at[s.item].tree, c.s.at[s.item].stat, own, it.Want.Content
-			if s.lifted {
-				in.stage, in.new = c.lifted[s.item], it.ExpectFrom
+			in.kept = keptPath
+		case opPark:
+			in.stage, in.was, in.wasVer = keptPath, it.Want, it.Version
+			c.parked[s.item] = keptPath
+		case opInstall:
+			in.stage, in.new, in.kept, in.content = c.staged.entries[s.item].treePath, c.staged.entries[s.item].stat, keptPath, it.Want.Content
+			if s.parked {
+				in.stage, in.new = c.parked[s.item], it.ExpectFrom
 			}
-			if c.s.at[s.item].path != c.s.at[s.item].tree {
-				in.stage = c.s.at[s.item].path
+			if c.staged.entries[s.item].path != c.staged.entries[s.item].treePath {
+				in.stage = c.staged.entries[s.item].path
 			}
 		case opAttr:
 			in.new = vfs.Stat{Kind: vfs.File, Mode: vfs.WithoutSetID(it.Want.Mode), MTime: it.Want.MTime}
 		case opDirMode:
 			in.new = vfs.Stat{Kind: vfs.Dir, Mode: it.Want.Mode}
-			if st := c.s.at[s.item].stat; p.roles[s.item].lateMode {
+			if st := c.staged.entries[s.item].stat; p.roles[s.item].lateMode {
 				in.expect = st
 			}
 		}
 		list = append(list, in)
-		if s.op != opRmdir && (s.op != opPut || s.expect.Kind != vfs.Absent || s.lifted) &&
+		if s.op != opRmdir && (s.op != opInstall || s.expect.Kind != vfs.Absent || s.parked) &&
 			(s.op != opDirMode || in.expect.Mode != in.new.Mode) {
 			needed = true
 		}
@@ -334,16 +335,17 @@ func (c *commit) intents(from, to int) (list []intent, needed bool) {
 	return list, needed
 }
 
-// sync makes the batch's names durable, what was displaced first.
+// sync makes the batch's directory changes durable, starting with the directories that hold
+// displaced files.
 func (c *commit) sync() error {
-	if len(c.touched) >= groupDirs || c.attrs >= groupSync {
+	if len(c.dirtyDirs) >= syncfsMinDirs || c.attrs >= syncfsMinFiles {
 		if err := c.fs.SyncAll(); err != nil {
 			return &syncError{err}
 		}
 		return nil
 	}
-	dirs := make([]id.Path, 0, len(c.touched))
-	for d := range c.touched {
+	dirs := make([]id.Path, 0, len(c.dirtyDirs))
+	for d := range c.dirtyDirs {
 		dirs = append(dirs, d)
 	}
 	sort.Slice(dirs, func(a, b int) bool {
@@ -353,39 +355,39 @@ func (c *commit) sync() error {
 		return dirs[a] < dirs[b]
 	})
 	for _, d := range dirs {
-		if err := c.fs.SyncDir(d); err != nil && classify(err) != Raced { // gone meanwhile: nothing to sync
+		if err := c.fs.SyncDir(d); err != nil && classify(err) != Raced { // Raced means that d no longer exists.
 			return &syncError{err}
 		}
 	}
 	return nil
 }
 
-// results returns what became final with the steps from..to-1.
+// results returns the results that the steps in [from, to) made final.
 func (c *commit) results(from, to int) []Result {
-	final := func(i int) bool { return from <= c.last[i] && c.last[i] < to }
+	final := func(i int) bool { return from <= c.lastStep[i] && c.lastStep[i] < to }
 	n := 0
 	for i := range c.res {
 		if final(i) {
 			n++
 		}
 	}
-	out := make([]Result, 0, n) // a megabyte for some thousand: not to be copied while it grows
+	out := make([]Result, 0, n) // Results are large, so avoid regrowing the slice.
 	for i := range c.res {
 		if !final(i) {
 			continue
 		}
-		c.follow(i)
+		c.inheritResult(i)
 		out = append(out, c.res[i])
 	}
 	return out
 }
 
-// follow completes the result of an item that had no step of its own.
-func (c *commit) follow(i int) {
-	r, role := &c.res[i], c.s.plan.roles[i]
-	if l := &c.res[role.leader]; role.leader != i && l.State != Done {
+// inheritResult derives the result of item i from that of its owner.
+func (c *commit) inheritResult(i int) {
+	r, role := &c.res[i], c.staged.plan.roles[i]
+	if owner := &c.res[role.owner]; role.owner != i && owner.State != Done {
 		if r.State == 0 || r.State == Done {
-			r.State, r.Err, r.Stat = l.State, l.Err, vfs.Stat{}
+			r.State, r.Err, r.Stat = owner.State, owner.Err, vfs.Stat{}
 		}
 		return
 	}
@@ -398,28 +400,28 @@ func (c *commit) follow(i int) {
 	case role.carried:
 		r.Stat = r.ExpectFrom
 	default:
-		r.Stat = c.s.at[i].stat
+		r.Stat = c.staged.entries[i].stat
 	}
 }
 
-// promote ends the batch: its intents are history, or, where something was
-// displaced, the description of what lies in kept.
-func (c *commit) promote() error {
-	for n, p := range c.records {
-		if n == 0 && len(c.kept) > 0 {
+// finishBatch removes the batch's intent logs and hands its displaced files to Sweep. If there
+// are any, the main log moves to the kept directory to describe them.
+func (c *commit) finishBatch() error {
+	for n, p := range c.intentLogs {
+		if n == 0 && len(c.displacedFiles) > 0 {
 			if err := c.fs.Rename(p, batchPath(c.batch), vfs.NoReplace); err != nil {
-				return fmt.Errorf("keep intents: %w", err)
+				return fmt.Errorf("archive intent log: %w", err)
 			}
 			continue
 		}
 		if err := c.fs.Unlink(p); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("remove intents: %w", err)
+			return fmt.Errorf("remove intent log: %w", err)
 		}
 	}
 	c.x.mu.Lock()
 	defer c.x.mu.Unlock()
-	for _, k := range c.kept {
-		c.x.kept[k.File] = k
+	for _, k := range c.displacedFiles {
+		c.x.displaced[k.File] = k
 	}
 	return nil
 }

@@ -14,16 +14,16 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// crashed is the disk as the next start finds it after a crash before op.
-type crashed struct {
+// crashImage is the state of the disk after a simulated crash.
+type crashImage struct {
 	mem      *memfs.FS
 	label    string
-	recorded map[id.Path]Result // what record had had by then
-	wrote    bool               // the user had put his bytes somewhere
+	recorded map[id.Path]Result // results recorded before the crash
+	wrote    bool               // the user wrote userBytes before the crash
 }
 
-// holds reports whether the user's bytes are anywhere on the disk.
-func (cr crashed) holds(t testing.TB) (found bool) {
+// hasUserBytes reports whether any file on the disk contains userBytes.
+func (cr crashImage) hasUserBytes(t testing.TB) (found bool) {
 	m := cr.mem.Plain()
 	walk(t, m, "", func(p id.Path, st vfs.Stat) {
 		found = found || st.Kind == vfs.File && strings.Contains(content(t, m, p), userBytes)
@@ -31,11 +31,11 @@ func (cr crashed) holds(t testing.TB) (found bool) {
 	return found
 }
 
-var crashModes = map[string]memfs.CrashMode{"kill": memfs.Kill, "power cut": memfs.PowerCut, "power cut, some": memfs.PowerCutSome}
+var crashModes = map[string]memfs.CrashMode{"kill": memfs.Kill, "power loss": memfs.PowerCut, "power loss with partial writeback": memfs.PowerCutSome}
 
-// crashes runs f and collects a crash before each operation of it that changes something.
-func crashes(mem *memfs.FS, recorded *map[id.Path]Result, before func(n int), f func()) []crashed {
-	var out []crashed
+// collectCrashes runs f and returns crash images taken before each mutating operation.
+func collectCrashes(mem *memfs.FS, recorded *map[id.Path]Result, before func(n int), f func()) []crashImage {
+	var out []crashImage
 	n := 0
 	mem.Hook(func(c memfs.Call) error {
 		if before != nil {
@@ -51,7 +51,7 @@ func crashes(mem *memfs.FS, recorded *map[id.Path]Result, before func(n int), f 
 				seeds = 3
 			}
 			for seed := range seeds {
-				cr := crashed{mem: mem.Crash(mode, uint64(seed)), label: fmt.Sprintf("%s (%d) before %d: %v", name, seed, n-1, c)}
+				cr := crashImage{mem: mem.Crash(mode, uint64(seed)), label: fmt.Sprintf("%s (%d) before %d: %v", name, seed, n-1, c)}
 				if recorded != nil {
 					cr.recorded = *recorded
 				}
@@ -65,19 +65,19 @@ func crashes(mem *memfs.FS, recorded *map[id.Path]Result, before func(n int), f 
 	return out
 }
 
-// on is s on another disk, after a restart and Recover.
-func (s *scenario) on(t testing.TB, cr crashed) *scenario {
+// recoverFrom returns a copy of the scenario that has restarted and recovered from cr.
+func (s *scenario) recoverFrom(t testing.TB, cr crashImage) *scenario {
 	t.Helper()
-	w := &world{t: labelled{t, cr.label}, mem: cr.mem, fs: cr.mem, user: cr.mem.Plain(), store: newStore()}
-	w.bytes = s.bytes
-	w.restart()
-	w.must(w.x.Recover(context.Background()))
-	return &scenario{world: w, old: s.old, want: s.want, moves: s.moves}
+	fx := &fixture{t: labelled{t, cr.label}, mem: cr.mem, fs: cr.mem, user: cr.mem.Plain(), store: newStore()}
+	fx.bytes = s.bytes
+	fx.restart()
+	fx.must(fx.x.Recover(context.Background()))
+	return &scenario{fixture: fx, old: s.old, want: s.want, moves: s.moves}
 }
 
-// TestCrashAnywhere crashes a commit before each operation. After
-// Recover each path is old or new, what was recorded is so, and the work can be
-// done again to its end, with nothing left over and nothing given back without reason.
+// TestCrashAnywhere crashes a commit before each operation. After Recover, every path must have
+// its old or new version and match any recorded result. A retry must then complete without
+// leaving or reingesting any files.
 func TestCrashAnywhere(t *testing.T) {
 	t.Parallel()
 	for name, o := range map[string]memfs.Options{
@@ -87,7 +87,7 @@ func TestCrashAnywhere(t *testing.T) {
 			t.Parallel()
 			s := newScenario(t, o)
 			var recorded map[id.Path]Result
-			all := crashes(s.mem, &recorded, nil, func() {
+			all := collectCrashes(s.mem, &recorded, nil, func() {
 				staged, err := s.x.Stage(context.Background(), s.items)
 				s.must(err)
 				_, err = s.x.Commit(context.Background(), staged, nil, func(rs []Result) error {
@@ -104,47 +104,47 @@ func TestCrashAnywhere(t *testing.T) {
 				if !longTests() && i%4 != 0 {
 					continue
 				}
-				s.afterCrash(t, cr)
+				s.checkCrash(t, cr)
 			}
 		})
 	}
 }
 
-func (s *scenario) afterCrash(t *testing.T, cr crashed) {
+func (s *scenario) checkCrash(t *testing.T, cr crashImage) {
 	t.Helper()
-	// Crashes within Recover first: each leaves a disk that Recover can deal with.
+	// Recover must also tolerate crashing itself.
 	if strings.HasPrefix(cr.label, "kill") {
 		again := *s
 		inner := cr.mem.Crash(memfs.Kill, 0)
-		w := &world{t: t, mem: inner, fs: inner, user: inner.Plain(), store: newStore()}
-		w.bytes = s.bytes
-		w.restart()
-		list := crashes(inner, nil, nil, func() { w.must(w.x.Recover(context.Background())) })
+		fx := &fixture{t: t, mem: inner, fs: inner, user: inner.Plain(), store: newStore()}
+		fx.bytes = s.bytes
+		fx.restart()
+		list := collectCrashes(inner, nil, nil, func() { fx.must(fx.x.Recover(context.Background())) })
 		for i, c2 := range list {
 			if i%11 == 0 {
 				c2.label = cr.label + ", then in Recover " + c2.label
 				c2.recorded = cr.recorded
-				again.recovered(t, c2)
+				again.checkRecovery(t, c2)
 			}
 		}
 	}
-	s.recovered(t, cr)
+	s.checkRecovery(t, cr)
 }
 
-func (s *scenario) recovered(t *testing.T, cr crashed) {
+func (s *scenario) checkRecovery(t *testing.T, cr crashImage) {
 	t.Helper()
-	r := s.on(t, cr)
+	r := s.recoverFrom(t, cr)
 	got := tree(r.t, r.user)
-	was, will := r.wanted(s.old), r.wanted(s.want)
+	oldTree, newTree := r.treeOf(s.old), r.treeOf(s.want)
 	disk := map[id.Path]meta.Entry{}
-	for _, p := range allPaths(got, was, will) {
+	for _, p := range allPaths(got, oldTree, newTree) {
 		switch got[p] {
-		case will[p]:
+		case newTree[p]:
 			disk[p] = s.want[p]
-		case was[p]:
+		case oldTree[p]:
 			disk[p] = s.old[p]
 		default:
-			r.t.Errorf("%q is %q, neither %q nor %q", p, got[p], was[p], will[p])
+			r.t.Errorf("%q = %q, want %q or %q", p, got[p], oldTree[p], newTree[p])
 		}
 		if disk[p].Kind == meta.Absent {
 			delete(disk, p)
@@ -152,7 +152,7 @@ func (s *scenario) recovered(t *testing.T, cr crashed) {
 	}
 	for p, res := range cr.recorded {
 		if st := r.stat(p); !st.SameIgnoringCTime(res.Stat) {
-			r.t.Errorf("%q was recorded as %+v and is %+v", p, res.Stat, st)
+			r.t.Errorf("%q: recorded stat %+v, actual stat %+v", p, res.Stat, st)
 		}
 	}
 	moves := map[id.Path]id.Path{}
@@ -161,11 +161,11 @@ func (s *scenario) recovered(t *testing.T, cr crashed) {
 			moves[to] = from
 		}
 	}
-	r.allDone(r.run(r.diff(disk, s.want, moves)))
-	sameTree(r.t, tree(r.t, r.user), will)
-	r.clean()
-	if len(r.returned) > 0 {
-		r.t.Errorf("given back without reason: %q", r.returned)
+	r.checkAllDone(r.run(r.diff(disk, s.want, moves)))
+	sameTree(r.t, tree(r.t, r.user), newTree)
+	r.checkClean()
+	if len(r.reingested) > 0 {
+		r.t.Errorf("unexpectedly reingested %q", r.reingested)
 	}
 }
 
@@ -183,8 +183,7 @@ func allPaths(trees ...map[id.Path]string) []id.Path {
 	return out
 }
 
-// TestCrashInRace: a user's action and then a kill, at any two operations: his
-// bytes are still there after Recover and Sweep.
+// A write that races with a commit must survive a subsequent kill, Recover and Sweep.
 func TestCrashInRace(t *testing.T) {
 	t.Parallel()
 	for name, o := range map[string]memfs.Options{"linux": {}, "no exchange": {NoExchange: true, NoLeases: true}} {
@@ -211,29 +210,29 @@ func crashInRace(t *testing.T, o memfs.Options, action string, p id.Path, at int
 	staged, err := s.x.Stage(context.Background(), s.items)
 	s.must(err)
 	n, wrote := 0, false
-	var all []crashed
+	var all []crashImage
 	s.mem.Hook(func(c memfs.Call) error {
 		if n == at {
-			_, wrote = actions[action](s.user.(*memfs.FS), p)
+			_, wrote = memActions[action](s.user.(*memfs.FS), p)
 		}
 		n++
-		// The moments until the race has been dealt with are the interesting ones.
+		// Only crash during the next few operations, while the race is being handled.
 		if c.Op.Changes() && wrote && n < at+12 {
-			all = append(all, crashed{mem: s.mem.Crash(memfs.Kill, 0), label: fmt.Sprintf("%s %s at %d, killed before %d: %v", action, p, at, n-1, c), wrote: true})
+			all = append(all, crashImage{mem: s.mem.Crash(memfs.Kill, 0), label: fmt.Sprintf("%s %s at %d, killed before %d: %v", action, p, at, n-1, c), wrote: true})
 		}
 		return nil
 	})
 	s.commit(staged)
 	s.mem.Hook(nil)
 	for _, cr := range all {
-		if cr.holds(t) { // a writer that still waited for a lease has written nothing
-			s.on(t, cr).check(nil, true)
+		if cr.hasUserBytes(t) { // A writer that was blocked on a lease has not written yet.
+			s.recoverFrom(t, cr).check(nil, true)
 		}
 	}
 }
 
-// TestErrorAnywhere lets each operation of a commit fail once. The
-// results say what is, and nothing is lost.
+// TestErrorAnywhere fails each operation of a commit in turn and checks that the results match
+// the disk and that nothing is lost.
 func TestErrorAnywhere(t *testing.T) {
 	t.Parallel()
 	for _, cause := range []error{syscall.EIO, syscall.ENOSPC} {
@@ -249,27 +248,27 @@ func TestErrorAnywhere(t *testing.T) {
 			s.t = labelled{t, fmt.Sprintf("%v at operation %d", cause, at)}
 			if err != nil {
 				if !errors.Is(err, cause) {
-					s.t.Errorf("another error: %v", err)
+					s.t.Errorf("Commit returned %v, want the injected error", err)
 				}
 				s.restart()
 				s.must(s.x.Recover(context.Background()))
 			}
-			got, was, will := tree(t, s.user), s.wanted(s.old), s.wanted(s.want)
-			for _, p := range allPaths(got, was, will) {
-				if p != "t" && got[p] != was[p] && got[p] != will[p] {
-					s.t.Errorf("%q is %q", p, got[p])
+			got, oldTree, newTree := tree(t, s.user), s.treeOf(s.old), s.treeOf(s.want)
+			for _, p := range allPaths(got, oldTree, newTree) {
+				if p != "t" && got[p] != oldTree[p] && got[p] != newTree[p] {
+					s.t.Errorf("%q = %q, want the old or new version", p, got[p])
 				}
 			}
 			for _, r := range res {
-				if err == nil && r.State == Done && got[r.Path] != will[r.Path] {
-					s.t.Errorf("%q is %q though done", r.Path, got[r.Path])
+				if err == nil && r.State == Done && got[r.Path] != newTree[r.Path] {
+					s.t.Errorf("%q = %q, want the new version for a Done result", r.Path, got[r.Path])
 				}
 			}
 			s.advance(200e9)
 			_, err = s.x.Sweep(context.Background())
 			s.must(err)
-			if len(s.returned) > 0 {
-				s.t.Errorf("given back without reason: %q", s.returned)
+			if len(s.reingested) > 0 {
+				s.t.Errorf("unexpectedly reingested %q", s.reingested)
 			}
 			if end {
 				t.Logf("%v: %d operations", cause, at)
@@ -279,24 +278,23 @@ func TestErrorAnywhere(t *testing.T) {
 	}
 }
 
-// TestCrashWithReadOnlyDirectory: a read-only directory that has to be written to for
-// a while moves, itself or with one above it. It is read-only wherever the commit, or
-// a crash, leaves it.
+// A read-only directory that is made temporarily writable and then moved must end up read-only
+// again, even after a crash.
 func TestCrashWithReadOnlyDirectory(t *testing.T) {
 	t.Parallel()
 	type entries map[id.Path]meta.Entry
-	w := newWorld(t, memfs.Options{})
-	f := w.file("x", 0o644, 1)
+	fx := newFixture(t, memfs.Options{})
+	f := fx.file("x", 0o644, 1)
 	for name, tc := range map[string]struct {
 		old, want entries
 		moves     map[id.Path]id.Path
 	}{
-		"to where a symlink was": {
+		"moved onto a symlink": {
 			entries{"a": dirEntry(0o505), "a/a": dirEntry(0o555), "b": linkEntry("x")},
 			entries{"a": dirEntry(0o505), "b": dirEntry(0o555)},
 			map[id.Path]id.Path{"b": "a/a"},
 		},
-		"with one above it": {
+		"moved with its parent": {
 			entries{"b": dirEntry(0o755), "b/a": dirEntry(0o555), "b/a/a": f},
 			entries{"c": dirEntry(0o755), "c/a": dirEntry(0o555), "c/a/a": dirEntry(0o755)},
 			map[id.Path]id.Path{"c": "b", "c/a": "b/a"},
@@ -305,26 +303,124 @@ func TestCrashWithReadOnlyDirectory(t *testing.T) {
 		for _, noExchange := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s/no exchange %v", name, noExchange), func(t *testing.T) {
 				t.Parallel()
-				w := newWorld(t, memfs.Options{EnforceModes: true, NoExchange: noExchange})
-				w.file("x", 0o644, 1)
-				s := &scenario{world: w, old: tc.old, want: tc.want, moves: tc.moves}
+				fx := newFixture(t, memfs.Options{EnforceModes: true, NoExchange: noExchange})
+				fx.file("x", 0o644, 1)
+				s := &scenario{fixture: fx, old: tc.old, want: tc.want, moves: tc.moves}
 				for _, p := range (&model{entries: s.old}).paths(false) {
 					if e := s.old[p]; e.Kind == meta.Dir {
-						w.make(p, dirEntry(0o700))
+						fx.create(p, dirEntry(0o700))
 					} else {
-						w.make(p, e)
+						fx.create(p, e)
 					}
 				}
 				for _, p := range (&model{entries: s.old}).paths(true) {
-					w.must(w.user.Chmod(p, s.old[p].Mode))
+					fx.must(fx.user.Chmod(p, s.old[p].Mode))
 				}
-				w.must(w.user.SyncAll())
-				all := crashes(s.mem, nil, nil, func() { w.allDone(w.run(w.diff(s.old, s.want, s.moves))) })
-				sameTree(t, tree(t, w.user), w.wanted(s.want))
+				fx.must(fx.user.SyncAll())
+				all := collectCrashes(s.mem, nil, nil, func() { fx.checkAllDone(fx.run(fx.diff(s.old, s.want, s.moves))) })
+				sameTree(t, tree(t, fx.user), fx.treeOf(s.want))
 				for _, cr := range all {
-					s.recovered(t, cr)
+					s.checkRecovery(t, cr)
 				}
 			})
 		}
+	}
+}
+
+// Recover must not mistake a partially staged file for the user's data. It would then install
+// the partial content or reingest it as a local change.
+func TestCrashWithMissingContent(t *testing.T) {
+	t.Parallel()
+	for name, o := range map[string]memfs.Options{
+		"linux": {}, "reused inodes": {ReuseInodes: true}, "no exchange": {NoExchange: true, NoLeases: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			fx := newFixture(t, o)
+			gone := func(n string) meta.Entry {
+				e := fx.file("nobody has "+n, 0o644, 5)
+				fx.missing[e.Content] = true
+				return e
+			}
+			was := map[id.Path]meta.Entry{
+				"a": fx.file("old a", 0o644, 1), "d": dirEntry(0o755), "d/h": fx.file("old h", 0o644, 1), "k": dirEntry(0o755), "z": fx.file("old z", 0o644, 1),
+			}
+			want := map[id.Path]meta.Entry{
+				"a": fx.file("new a", 0o644, 2), "d": dirEntry(0o755), "d/h": gone("h"), "d/new": gone("new"), "k": gone("k"),
+				"sub": dirEntry(0o755), "sub/gone": gone("sub"), "sub/there": fx.file("there", 0o644, 2),
+			}
+			s := &scenario{fixture: fx, old: was, want: want}
+			for _, p := range (&model{entries: was}).paths(false) {
+				fx.create(p, was[p])
+			}
+			fx.must(fx.user.SyncAll())
+			s.items = fx.diff(was, want, nil)
+			all := collectCrashes(fx.mem, nil, nil, func() { fx.run(s.items) })
+			for _, cr := range all {
+				r := s.recoverFrom(t, cr)
+				got, then, now := tree(r.t, r.user), r.treeOf(was), r.treeOf(want)
+				for _, p := range allPaths(got, then, now) {
+					if g := got[p]; g != then[p] && g != now[p] || strings.Contains(g, "part") {
+						r.t.Errorf("%q = %q, want %q or %q", p, g, then[p], now[p])
+					}
+				}
+				r.checkClean()
+				if len(r.reingested) > 0 {
+					r.t.Errorf("unexpectedly reingested %q", r.reingested)
+				}
+			}
+			t.Logf("%d crashes", len(all))
+		})
+	}
+}
+
+// The user replaces a file during the exchange, the daemon is killed, and the user renames the
+// parent directory. Recover must still succeed and preserve the user's file.
+func TestRecoverWithMissingParent(t *testing.T) {
+	t.Parallel()
+	for name, o := range map[string]memfs.Options{"linux": {}, "no exchange": {NoExchange: true, NoLeases: true}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			tried := 0
+			for at := range 120 {
+				s := newScenario(t, o)
+				staged, err := s.x.Stage(context.Background(), s.items)
+				s.must(err)
+				n, wrote := 0, false
+				var all []crashImage
+				s.mem.Hook(func(c memfs.Call) error {
+					if n == at {
+						_, wrote = memActions["replace"](s.user.(*memfs.FS), "d/x")
+					}
+					n++
+					if c.Op.Changes() && wrote && n < at+12 {
+						all = append(all, crashImage{mem: s.mem.Crash(memfs.Kill, 0), label: fmt.Sprintf("at %d, killed before %d: %v", at, n-1, c)})
+					}
+					return nil
+				})
+				s.commit(staged)
+				s.mem.Hook(nil)
+				for _, cr := range all {
+					if !cr.hasUserBytes(t) {
+						continue
+					}
+					if err := cr.mem.Plain().Rename("d", "away", vfs.NoReplace); err != nil {
+						continue
+					}
+					tried++
+					r := s.recoverFrom(t, cr)
+					r.advance(200e9)
+					_, err := r.x.Sweep(context.Background())
+					r.must(err)
+					if !cr.hasUserBytes(t) && !strings.Contains(strings.Join(r.reingested, "\n"), userBytes) {
+						r.t.Errorf("the user's write was lost; reingested %q", r.reingested)
+					}
+				}
+			}
+			if tried == 0 {
+				t.Error("no case was tried")
+			}
+			t.Logf("%d cases", tried)
+		})
 	}
 }

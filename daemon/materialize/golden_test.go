@@ -17,10 +17,10 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// goldenBatch is the batch of the golden intents.
+// goldenBatch is the batch name used in the golden files.
 const goldenBatch = "0123456789abcdef"
 
-// goldenIntents has each op, and each field once.
+// goldenIntents returns intents that cover every op and every field.
 func goldenIntents() []intent {
 	st := vfs.Stat{Kind: vfs.File, Mode: 0o4755, Size: 1 << 40, MTime: -5, CTime: 1 << 60, Ino: 1 << 63}
 	file := meta.Entry{Kind: meta.File, Mode: 0o644, MTime: 2, Size: 8, Content: id.Sum([]byte("the old\n")), Manifest: id.Sum([]byte("m"))}
@@ -28,9 +28,9 @@ func goldenIntents() []intent {
 	return []intent{
 		{op: opRemove, path: "gone", kept: kept + "-0", expect: st, was: file, wasVer: meta.Base{Own: 7, Revision: 300, Hash: [8]byte{1, 2, 8}}},
 		{op: opRmdir, path: "d/e", expect: vfs.Stat{Kind: vfs.Dir, Mode: 0o755}, was: meta.Entry{Kind: meta.Dir, Mode: 0o755}},
-		{op: opLift, path: "to", from: "from", stage: kept + "-1", expect: st, was: file},
+		{op: opPark, path: "to", from: "from", stage: kept + "-1", expect: st, was: file},
 		{op: opMove, path: "b\nc\xff", from: "d", expect: st, was: meta.Entry{Kind: meta.Symlink, Target: "../x"}},
-		{op: opPut, lifted: true, path: "to", from: "from", stage: kept + "-1", kept: kept + "-2", expect: st, new: st, was: file, content: id.Sum([]byte("new"))},
+		{op: opInstall, parked: true, path: "to", from: "from", stage: kept + "-1", kept: kept + "-2", expect: st, new: st, was: file, content: id.Sum([]byte("new"))},
 		{op: opAttr, path: "f", expect: st, new: vfs.Stat{Mode: 0o600, MTime: 9}, was: file},
 		{op: opDirMode, path: "d", new: vfs.Stat{Kind: vfs.Dir, Mode: 0o500}},
 	}
@@ -52,26 +52,27 @@ func TestGoldenIntents(t *testing.T) {
 	b := storedIntents(t)
 	got, err := decodeIntents(b)
 	if err != nil || !reflect.DeepEqual(got, goldenIntents()) {
-		t.Fatalf("got %+v, %v", got, err)
+		t.Fatalf("decodeIntents = %+v, %v; want the original intents", got, err)
 	}
 	for i := range b {
-		if _, err := decodeIntents(b[:i]); !errors.Is(err, errIntents) {
-			t.Fatalf("cut to %d bytes: %v", i, err)
+		if _, err := decodeIntents(b[:i]); !errors.Is(err, errCorruptIntents) {
+			t.Fatalf("truncated to %d bytes: got %v, want errCorruptIntents", i, err)
 		}
 		b[i] ^= 1
-		if _, err := decodeIntents(b); !errors.Is(err, errIntents) {
-			t.Fatalf("byte %d flipped: %v", i, err)
+		if _, err := decodeIntents(b); !errors.Is(err, errCorruptIntents) {
+			t.Fatalf("byte %d flipped: got %v, want errCorruptIntents", i, err)
 		}
 		b[i] ^= 1
 	}
-	// A later version, sound, is no damage: it must not be dropped as such.
+	// An intact log with a newer version must not be reported as corrupt, or Recover would
+	// delete it.
 	b[len(intentsMagic)]++
-	if _, err := decodeIntents(resum(b[:len(b)-32])); err == nil || errors.Is(err, errIntents) {
-		t.Errorf("a later version: %v", err)
+	if _, err := decodeIntents(appendChecksum(b[:len(b)-32])); err == nil || errors.Is(err, errCorruptIntents) {
+		t.Errorf("newer version: got %v, want a version error", err)
 	}
 }
 
-// TestGoldenIntentsOfVersion1: an earlier program may have been killed before this one starts.
+// A log left by an older release must still be readable after an upgrade.
 func TestGoldenIntentsOfVersion1(t *testing.T) {
 	t.Parallel()
 	stored, err := os.ReadFile("testdata/intents.golden")
@@ -87,72 +88,71 @@ func TestGoldenIntentsOfVersion1(t *testing.T) {
 		want[i].content = id.Digest{}
 	}
 	if got, err := decodeIntents(b); err != nil || !reflect.DeepEqual(got, want) {
-		t.Fatalf("got %+v, %v", got, err)
+		t.Fatalf("decodeIntents = %+v, %v; want the original intents", got, err)
 	}
 }
 
-// put writes a file that an earlier run may have left.
-func (w *world) put(p id.Path, b []byte) {
-	w.t.Helper()
-	h, err := w.user.Create(p, 0o600)
-	w.must(err)
+// writeFile creates and syncs the file p.
+func (fx *fixture) writeFile(p id.Path, b []byte) {
+	fx.t.Helper()
+	h, err := fx.user.Create(p, 0o600)
+	fx.must(err)
 	_, err = h.WriteAt(b, 0)
-	w.must(errors.Join(err, h.Sync(), h.Close()))
+	fx.must(errors.Join(err, h.Sync(), h.Close()))
 }
 
-// TestGoldenKept: what an earlier run left in kept is found under the stored names
-// and by the stored intents, and given to the Keeper as what it was.
-func TestGoldenKept(t *testing.T) {
+// Displaced files left by an earlier release must be identified from the stored log and passed
+// to the handler.
+func TestGoldenDisplacedFiles(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, memfs.Options{})
-	w.must(w.user.Mkdir(".lockstep/tmp", 0o700))
-	w.must(w.user.Mkdir(".lockstep/kept", 0o700))
-	w.put(".lockstep/kept/0123456789abcdef.batch", storedIntents(t))
-	w.put(".lockstep/kept/0123456789abcdef-0", []byte("the old\n"))
-	w.put(".lockstep/kept/0123456789abcdef-2", []byte("another"))
-	w.put(".lockstep/tmp/intents-fedcba9876543210", storedIntents(t)[:100]) // never finished
-	w.restart()
-	w.must(w.x.Recover(context.Background()))
-	if n, _ := w.x.KeptFiles(); n != 2 {
-		t.Fatalf("%d displaced files are known, want 2", n)
+	fx := newFixture(t, memfs.Options{})
+	fx.must(fx.user.Mkdir(".lockstep/tmp", 0o700))
+	fx.must(fx.user.Mkdir(".lockstep/kept", 0o700))
+	fx.writeFile(".lockstep/kept/0123456789abcdef.batch", storedIntents(t))
+	fx.writeFile(".lockstep/kept/0123456789abcdef-0", []byte("the old\n"))
+	fx.writeFile(".lockstep/kept/0123456789abcdef-2", []byte("another"))
+	fx.writeFile(".lockstep/tmp/intents-fedcba9876543210", storedIntents(t)[:100]) // truncated log
+	fx.restart()
+	fx.must(fx.x.Recover(context.Background()))
+	if n, _ := fx.x.KeptFiles(); n != 2 {
+		t.Fatalf("got %d displaced files, want 2", n)
 	}
-	if w.stat(".lockstep/tmp/intents-fedcba9876543210").Kind != vfs.Absent {
-		t.Error("unfinished intents are still there")
+	if fx.stat(".lockstep/tmp/intents-fedcba9876543210").Kind != vfs.Absent {
+		t.Error("the truncated intent log was not removed")
 	}
-	w.advance(2 * hashedAge)
-	if _, err := w.x.Sweep(context.Background()); err != nil {
+	fx.advance(2 * unleasedGrace)
+	if _, err := fx.x.Sweep(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	if want := []id.Path{"gone"}; !reflect.DeepEqual(w.rescued, want) {
-		t.Errorf("rescued %q, want %q", w.rescued, want)
+	if want := []id.Path{"gone"}; !reflect.DeepEqual(fx.rescued, want) {
+		t.Errorf("rescued %q, want %q", fx.rescued, want)
 	}
-	if want := []string{"to=another"}; !reflect.DeepEqual(w.returned, want) {
-		t.Errorf("returned %q, want %q", w.returned, want)
+	if want := []string{"to=another"}; !reflect.DeepEqual(fx.reingested, want) {
+		t.Errorf("reingested %q, want %q", fx.reingested, want)
 	}
-	if w.stat(".lockstep/kept/0123456789abcdef.batch").Kind != vfs.Absent {
-		t.Error("the batch of which nothing is kept is still there")
+	if fx.stat(".lockstep/kept/0123456789abcdef.batch").Kind != vfs.Absent {
+		t.Error("the batch log was not removed with its last file")
 	}
 }
 
-// TestGoldenNames: what a batch leaves has names of the forms that TestGoldenKept reads, or
-// is in the directory of the stages.
+// The names inside .lockstep are part of the on-disk format.
 func TestGoldenNames(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, memfs.Options{})
-	e, to := w.file("old", 0o644, 1), w.file("new", 0o644, 2)
-	w.make("f", e)
-	w.restart()
-	w.allDone(w.run(w.diff(map[id.Path]meta.Entry{"f": e}, map[id.Path]meta.Entry{"f": to}, nil)))
-	names, err := w.user.ReadDir(".lockstep/kept")
-	w.must(err)
+	fx := newFixture(t, memfs.Options{})
+	e, to := fx.file("old", 0o644, 1), fx.file("new", 0o644, 2)
+	fx.create("f", e)
+	fx.restart()
+	fx.checkAllDone(fx.run(fx.diff(map[id.Path]meta.Entry{"f": e}, map[id.Path]meta.Entry{"f": to}, nil)))
+	names, err := fx.user.ReadDir(".lockstep/kept")
+	fx.must(err)
 	form := regexp.MustCompile(`^(p-[0-9a-f]{16}|[0-9a-f]{16}\.batch)$`)
 	for _, n := range names {
 		if !form.MatchString(n) {
-			t.Errorf("a name of another form: %q", n)
+			t.Errorf("unexpected name %q in the kept directory", n)
 		}
 	}
 	if len(names) != 2 {
-		t.Errorf("%q in kept, want a directory of displaced files and their batch", names)
+		t.Errorf("kept directory contains %q, want one staging directory and one batch log", names)
 	}
 	got := strings.Join([]string{string(tmpDir + "/" + planPrefix), string(tmpDir + "/" + intentsPrefix), string(batchPath(goldenBatch)), string(bigPath(id.Sum(nil)))}, "\n")
 	golden.Text(t, "names.golden", got+"\n")

@@ -11,24 +11,26 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// errGone is guard's error where nothing is at the path.
-var errGone = fmt.Errorf("is gone: %w", ErrChanged)
+// errGone is returned by guard if the path does not exist.
+var errGone = fmt.Errorf("no longer exists: %w", ErrChanged)
 
-// guard watches a file from its check to its move: a read lease where the system
-// grants one. It is held for microseconds, for it delays the user's own open.
+// A guard detects writers between the check of a file and its rename, using a read lease where
+// one is available. It must be released quickly, because the lease blocks programs that open
+// the file for writing.
 type guard struct {
-	h vfs.Handle
-	l vfs.Lease
+	h     vfs.Handle
+	lease vfs.Lease
 }
 
-// guard checks that path is as expected, with its ctime, under a lease for a file. What is
-// at path may be another file already when it returns: what a rename takes from there is
-// looked at again.
-// The errors are errGone, ErrChanged, vfs.ErrBusy and the filesystem's.
+// guard takes a lease on path if it is a file and checks that it matches expect, including the
+// ctime. The path can still be replaced afterwards, so the caller must verify the entry again
+// after renaming it.
+//
+// It returns errGone, ErrChanged, vfs.ErrBusy or a filesystem error on failure.
 func (c *commit) guard(path id.Path, expect vfs.Stat) (*guard, error) {
 	g := &guard{}
 	if expect.Kind == vfs.File {
-		if err := g.take(c.held, path); err != nil {
+		if err := g.acquire(c.dirs, path); err != nil {
 			return nil, err
 		}
 	}
@@ -37,13 +39,13 @@ func (c *commit) guard(path id.Path, expect vfs.Stat) (*guard, error) {
 	if g.h != nil {
 		st, err = g.h.Stat()
 	} else {
-		st, err = c.held.Lstat(path)
+		st, err = c.dirs.Lstat(path)
 	}
 	switch {
 	case err != nil:
 	case st.Kind == vfs.Absent:
 		err = errGone
-	case !c.closed(path, st).Same(expect):
+	case !c.withOriginalMode(path, st).Same(expect):
 		err = ErrChanged
 	}
 	if err != nil {
@@ -53,16 +55,17 @@ func (c *commit) guard(path id.Path, expect vfs.Stat) (*guard, error) {
 	return g, nil
 }
 
-// take opens path and takes a lease on it. That neither can be had is no error.
-func (g *guard) take(held vfs.Held, path id.Path) error {
-	h, err := held.Open(path)
+// acquire opens path and takes a lease on it. It succeeds without a lease if the file is
+// unreadable or leases are unsupported.
+func (g *guard) acquire(dirs vfs.Held, path id.Path) error {
+	h, err := dirs.Open(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return errGone
 	case errors.Is(err, vfs.ErrBusy):
 		return err
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, vfs.ErrNotSupported):
-		return nil // the stat decides alone
+		return nil // Rely on the stat alone.
 	case err != nil:
 		return err
 	}
@@ -72,13 +75,13 @@ func (g *guard) take(held vfs.Held, path id.Path) error {
 		g.release()
 		return err
 	}
-	g.l = l
+	g.lease = l
 	return nil
 }
 
-// free is vfs.ErrBusy while somebody has the file open for writing: what it holds now
-// is not what it will hold when it is given back.
-func (g *guard) free() error {
+// checkNoWriters returns vfs.ErrBusy if the file is known to be open for writing, which means
+// that its content is not final.
+func (g *guard) checkNoWriters() error {
 	if g.h == nil {
 		return nil
 	}
@@ -92,34 +95,34 @@ func (g *guard) free() error {
 	return nil
 }
 
-func (g *guard) leased() bool { return g.l != nil }
+func (g *guard) leased() bool { return g.lease != nil }
 
-// held reports that nobody has asked to write since the lease was taken, as far
-// as can be known.
-func (g *guard) held() bool { return g.l == nil || g.l.Held() }
+// intact reports whether no writer has tried to break the lease. It is true if there is no
+// lease.
+func (g *guard) intact() bool { return g.lease == nil || g.lease.Held() }
 
 func (g *guard) release() {
 	if g.h != nil {
-		_ = g.h.Close() // opened for reading; it releases the lease too
-		g.h, g.l = nil, nil
+		_ = g.h.Close() // The handle is read-only. Closing it releases the lease.
+		g.h, g.lease = nil, nil
 	}
 }
 
-// attr sets a file's mode and mtime in place: under a lease, so that no write of
-// the user's can hide behind the mtime; without one the result is Dirty.
-func (c *commit) attr(s *step) error {
-	it := &c.s.plan.items[s.item]
-	expect, moved := s.expect, c.here[s.item]
+// updateAttrs sets a file's mode and mtime in place. The lease ensures that the new mtime does
+// not hide a concurrent write. Without a lease, the result is Dirty.
+func (c *commit) updateAttrs(s *step) error {
+	it := &c.staged.plan.items[s.item]
+	expect, moved := s.expect, c.current[s.item]
 	if moved.Kind != vfs.Absent {
-		expect = moved // after a move, with the ctime that the move left
+		expect = moved // An earlier step moved the file and changed its ctime.
 	}
 	g, err := c.guard(s.path, expect)
 	if err != nil {
 		return err
 	}
 	defer g.release()
-	if expect.Kind == vfs.Symlink || attrsAre(expect, it.Want) {
-		c.done(s.item, expect)
+	if expect.Kind == vfs.Symlink || attrsMatch(expect, it.Want) {
+		c.markDone(s.item, expect)
 		return nil
 	}
 	if g.h == nil {
@@ -130,8 +133,8 @@ func (c *commit) attr(s *step) error {
 	if err := failpoint.Hit("materialize/before-attr"); err != nil {
 		return err
 	}
-	// No rename tells here whether the file is still at its path, nor that what is set
-	// hides no attributes that the user has just set.
+	// There is no rename to verify afterwards, so check once more that the file is still at its
+	// path and that the user has not changed its attributes.
 	if st, err := c.fs.Lstat(s.path); err != nil || !st.Same(expect) {
 		return errors.Join(ErrChanged, err)
 	}
@@ -139,22 +142,22 @@ func (c *commit) attr(s *step) error {
 	if err != nil {
 		return err
 	}
-	if c.attrs++; c.attrs < groupSync {
+	if c.attrs++; c.attrs < syncfsMinFiles {
 		if err := g.h.Sync(); err != nil {
-			// Set anew they are written anew: what a disk has failed to write it may not write again.
+			// Restore the old attributes so that a retry dirties the inode again. The kernel
+			// may not retry a failed write by itself.
 			return errors.Join(err, g.h.Chmod(expect.Mode), g.h.SetMTime(expect.MTime))
 		}
 	}
-	c.done(s.item, st)
+	c.markDone(s.item, st)
 	if !g.leased() {
-		c.here[s.item].CTime, c.res[s.item].Stat.CTime = 0, 0
+		c.current[s.item].CTime, c.res[s.item].Stat.CTime = 0, 0
 		c.res[s.item].Dirty = true
 	}
 	return nil
 }
 
-// openUnreadable opens a file that we may not read though it is our own, and returns its
-// stat then.
+// openUnreadable adds owner read permission to p, opens it in g and returns its new stat.
 func (c *commit) openUnreadable(g *guard, p id.Path, expect vfs.Stat, mode uint32) (vfs.Stat, error) {
 	if err := failpoint.Hit("materialize/before-readable"); err != nil {
 		return expect, err
@@ -173,13 +176,13 @@ func (c *commit) openUnreadable(g *guard, p id.Path, expect vfs.Stat, mode uint3
 	return st, err
 }
 
-// setAttrs sets mode and mtime of the open file that was at p just now. If it is not there
-// any more afterwards, the user has moved it, out of the root perhaps: it gets its own back.
+// setAttrs sets the mode and mtime of h, which was opened at p. If the file is no longer at p
+// afterwards, the user may have moved it out of the folder, so its old attributes are restored.
 func (c *commit) setAttrs(h vfs.Handle, p id.Path, was vfs.Stat, want meta.Entry) (st vfs.Stat, err error) {
 	if err := failpoint.Hit("materialize/before-set"); err != nil {
 		return st, err
 	}
-	var set vfs.Stat // its mode may be less than is wanted: some systems take bits off
+	var set vfs.Stat // Some systems clear bits of the requested mode.
 	if err = h.Chmod(vfs.WithoutSetID(want.Mode)); err == nil {
 		set, err = h.Stat()
 	}
@@ -204,20 +207,20 @@ func (c *commit) setAttrs(h vfs.Handle, p id.Path, was vfs.Stat, want meta.Entry
 	return st, err
 }
 
-// dirMode sets a directory's mode, once all in it is done.
-func (c *commit) dirMode(s *step) error {
-	it := &c.s.plan.items[s.item]
+// setDirMode sets a directory's mode. It runs after all steps inside the directory.
+func (c *commit) setDirMode(s *step) error {
+	it := &c.staged.plan.items[s.item]
 	expect := s.expect
-	if st := c.here[s.item]; st.Kind == vfs.Dir {
-		expect = st // as its move left it
-	} else if c.s.plan.roles[s.item].stage == meta.Dir {
-		expect = c.s.at[s.item].stat // it came in a subtree staged whole
+	if st := c.current[s.item]; st.Kind == vfs.Dir {
+		expect = st // An earlier step moved or installed it.
+	} else if c.staged.plan.roles[s.item].stage == meta.Dir {
+		expect = c.staged.entries[s.item].stat // It was installed as part of a staged subtree.
 	}
 	st, err := c.fs.Lstat(s.path)
 	if err != nil {
 		return err
 	}
-	if !c.closed(s.path, st).Same(expect) {
+	if !c.withOriginalMode(s.path, st).Same(expect) {
 		return ErrChanged
 	}
 	if st.Mode != it.Want.Mode {
@@ -227,7 +230,7 @@ func (c *commit) dirMode(s *step) error {
 		if err := c.fs.ChmodSame(s.path, st, it.Want.Mode); err != nil {
 			return err
 		}
-		c.touch(s.path)
+		c.markDirty(s.path)
 		if st, err = c.fs.Lstat(s.path); err != nil {
 			return err
 		}
@@ -235,7 +238,7 @@ func (c *commit) dirMode(s *step) error {
 			return ErrChanged
 		}
 	}
-	delete(c.opened, s.path)
-	c.done(s.item, st)
+	delete(c.overrides, s.path)
+	c.markDone(s.item, st)
 	return nil
 }

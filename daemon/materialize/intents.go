@@ -14,43 +14,43 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// A file of intents is
+// An intent log consists of the magic string, a version byte, a uvarint record count, the
+// records, and a BLAKE3-256 checksum of everything before it. A record is the op byte followed
+// by the fields in the order that encode writes them. Strings have a uvarint length prefix,
+// numbers are varints or uvarints, and digests are raw bytes. Version 1 does not have the
+// content field.
 //
-//	magic "LSINTENT", version byte 2, uvarint count, count records, BLAKE3-256 of all before
-//
-// and a record is the op byte followed by the fields in the order of encode:
-// strings and paths with a uvarint length, numbers as (u)varints, digests as they are.
-// Version 1 had no content.
-// It lies in .lockstep/tmp while its batch is under way; afterwards, if the batch
-// displaced anything, it is renamed into .lockstep/kept, where it tells
-// what the displaced files were until all of them are swept.
+// The log is in .lockstep/tmp while its batch runs. If the batch displaces files, the log then
+// moves to .lockstep/kept and describes them until they are swept.
 const (
 	intentsMagic   = "LSINTENT"
 	intentsVersion = 2
-	// maxIntents bounds a batch with lifts, which cannot be cut (see batches).
+	// maxIntents limits the records in a log. It exceeds maxBatch because a batch cannot end
+	// while an entry is parked.
 	maxIntents = 1 << 22
-	// maxIntentsFile bounds what is read back: four million records of 256 bytes.
+	// maxIntentsFile limits the bytes read from a log. It allows maxIntents records of 256
+	// bytes.
 	maxIntentsFile = 1 << 30
-	minRecord      = 40 // bytes; an encoded record is never shorter
+	minRecord      = 40 // lower bound on the size of a record, in bytes
 )
 
-// errIntents is wrapped for a file that is damaged or was not written to its end.
-var errIntents = errors.New("damaged file of intents")
+// errCorruptIntents indicates a corrupt or incompletely written intent log.
+var errCorruptIntents = errors.New("corrupt intent log")
 
-// intent is a step as it is made durable before it is done.
+// An intent is the write-ahead record of a step.
 type intent struct {
 	op     op
-	lifted bool
+	parked bool
 	path   id.Path
 	from   id.Path
-	stage  id.Path  // opPut: the stage; opLift: where the thing is meanwhile
-	kept   id.Path  // opPut, opRemove: where what is displaced goes
-	expect vfs.Stat // at path (at from for opLift and opMove)
-	new    vfs.Stat // opPut: the stage's; opAttr, opDirMode: mode and mtime to be set
+	stage  id.Path  // opInstall: the staged entry; opPark: the temporary path
+	kept   id.Path  // opInstall, opRemove: destination of the displaced entry
+	expect vfs.Stat // expected stat of path, or of from for opPark and opMove
+	new    vfs.Stat // opInstall: stat of the staged entry; opAttr, opDirMode: attributes to set
 	was    meta.Entry
 	wasVer meta.Base
-	// content is opPut's: a write into the new file that puts size and mtime back shows in it
-	// alone. Zero for other kinds, and where version 1 told the intent.
+	// content is the hash of the file that opInstall installs. It detects writes that preserve
+	// size and mtime. It is zero for other entries and in version 1 logs.
 	content id.Digest
 }
 
@@ -68,7 +68,7 @@ func encodeIntents(list []intent) []byte {
 
 func (in *intent) encode(b []byte) []byte {
 	b = append(b, byte(in.op), 0)
-	if in.lifted {
+	if in.parked {
 		b[len(b)-1] = 1
 	}
 	for _, p := range []id.Path{in.path, in.from, in.stage, in.kept} {
@@ -98,38 +98,39 @@ func appendStat(b []byte, s vfs.Stat) []byte {
 	return binary.AppendUvarint(b, s.Ino)
 }
 
-// decodeIntents reads what encodeIntents wrote. Any other bytes are errIntents.
+// decodeIntents parses an intent log. The error wraps errCorruptIntents unless the log is
+// intact but has an unsupported version.
 func decodeIntents(b []byte) ([]intent, error) {
 	const head, tail = len(intentsMagic) + 1, 32
 	if len(b) < head+tail || string(b[:head-1]) != intentsMagic {
-		return nil, fmt.Errorf("%w: no magic", errIntents)
+		return nil, fmt.Errorf("%w: invalid header", errCorruptIntents)
 	}
 	body := b[:len(b)-tail]
 	if sum := blake3.Sum256(body); string(sum[:]) != string(b[len(body):]) {
-		return nil, fmt.Errorf("%w: checksum", errIntents)
+		return nil, fmt.Errorf("%w: checksum mismatch", errCorruptIntents)
 	}
 	v := b[head-1]
 	if v < 1 || v > intentsVersion {
-		return nil, fmt.Errorf("intents are of version %d, this program knows %d", v, intentsVersion)
+		return nil, fmt.Errorf("intent log has unsupported version %d (newest supported is %d); upgrade Lockstep", v, intentsVersion)
 	}
 	r := fields.NewReader(body[head:])
 	n := r.Uvarint()
 	if n > maxIntents || n > uint64(r.Len()/minRecord) {
-		return nil, fmt.Errorf("%w: %d records in %d bytes", errIntents, n, len(b))
+		return nil, fmt.Errorf("%w: invalid record count %d for %d bytes", errCorruptIntents, n, len(b))
 	}
 	list := make([]intent, n)
 	for i := range list {
 		list[i].decode(r, v)
 	}
 	if !r.Done() {
-		return nil, fmt.Errorf("%w: records", errIntents)
+		return nil, fmt.Errorf("%w: malformed record", errCorruptIntents)
 	}
 	return list, nil
 }
 
 func (in *intent) decode(r *fields.Reader, version byte) {
 	in.op = op(r.Byte())
-	in.lifted = r.Byte() == 1
+	in.parked = r.Byte() == 1
 	for _, p := range []*id.Path{&in.path, &in.from, &in.stage, &in.kept} {
 		*p = id.Path(r.Text(id.MaxPath + 256))
 	}
@@ -152,7 +153,6 @@ func (in *intent) decode(r *fields.Reader, version byte) {
 	}
 }
 
-// readStat reads what appendStat wrote.
 func readStat(r *fields.Reader) (s vfs.Stat) {
 	s.Kind = vfs.Kind(r.Byte())
 	s.Mode = uint32(r.Uvarint())
@@ -161,11 +161,11 @@ func readStat(r *fields.Reader) (s vfs.Stat) {
 	return s
 }
 
-// writeIntents makes list durable at p, which must not exist.
+// writeIntents durably writes an intent log to p, which must not exist.
 func writeIntents(fsys vfs.FS, p id.Path, list []intent) error {
 	h, err := fsys.Create(p, 0o600)
 	if err != nil {
-		return fmt.Errorf("write intents: %w", err)
+		return fmt.Errorf("write intent log: %w", err)
 	}
 	_, err = h.WriteAt(encodeIntents(list), 0)
 	if err == nil {
@@ -178,8 +178,8 @@ func writeIntents(fsys vfs.FS, p id.Path, list []intent) error {
 		err = fsys.SyncDir(p.Dir())
 	}
 	if err != nil {
-		_ = fsys.Unlink(p) // best effort: nothing was done yet, and Recover finds nothing to do
-		return fmt.Errorf("write intents: %w", err)
+		_ = fsys.Unlink(p) // No step has run, so a stray log is harmless.
+		return fmt.Errorf("write intent log: %w", err)
 	}
 	return nil
 }
@@ -187,18 +187,18 @@ func writeIntents(fsys vfs.FS, p id.Path, list []intent) error {
 func readIntents(fsys vfs.FS, p id.Path) ([]intent, error) {
 	h, err := fsys.Open(p)
 	if err != nil {
-		return nil, fmt.Errorf("read intents: %w", err)
+		return nil, fmt.Errorf("read intent log: %w", err)
 	}
 	b, err := io.ReadAll(io.LimitReader(h, maxIntentsFile+1))
 	if cerr := h.Close(); err == nil {
 		err = cerr
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read intents %q: %w", p, err)
+		return nil, fmt.Errorf("read intent log %q: %w", p, err)
 	}
 	list, err := decodeIntents(b)
 	if err != nil {
-		return nil, fmt.Errorf("read intents %q: %w", p, err)
+		return nil, fmt.Errorf("read intent log %q: %w", p, err)
 	}
 	return list, nil
 }

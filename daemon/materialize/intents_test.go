@@ -17,7 +17,7 @@ func sampleIntents() []intent {
 	st := vfs.Stat{Kind: vfs.File, Mode: 0o4755, Size: 1 << 40, MTime: -5, CTime: 1 << 60, Ino: 1 << 63}
 	return []intent{
 		{op: opRemove, path: "a", kept: keptDir + "/x-0", expect: st, was: meta.Entry{Kind: meta.File, Mode: 1, MTime: 2, Size: 3, Content: id.Sum(nil)}},
-		{op: opPut, lifted: true, path: "b\nc", from: "d", stage: "e", new: st, was: meta.Entry{Kind: meta.Symlink, Target: "../x"},
+		{op: opInstall, parked: true, path: "b\nc", from: "d", stage: "e", new: st, was: meta.Entry{Kind: meta.Symlink, Target: "../x"},
 			wasVer: meta.Base{Own: 7, Revision: 9, Hash: [8]byte{1, 2}}, content: id.Sum(nil)},
 	}
 }
@@ -28,15 +28,15 @@ func TestIntentsRoundTrip(t *testing.T) {
 		b := encodeIntents(list)
 		got, err := decodeIntents(b)
 		if err != nil || !reflect.DeepEqual(got, list) {
-			t.Fatalf("got %+v, %v", got, err)
+			t.Fatalf("decodeIntents = %+v, %v; want the original intents", got, err)
 		}
-		for i := range b { // cut short, and each byte damaged
-			if _, err := decodeIntents(b[:i]); !errors.Is(err, errIntents) {
-				t.Fatalf("%d bytes: %v", i, err)
+		for i := range b { // Truncate at, and then corrupt, each byte.
+			if _, err := decodeIntents(b[:i]); !errors.Is(err, errCorruptIntents) {
+				t.Fatalf("truncated to %d bytes: got %v, want errCorruptIntents", i, err)
 			}
 			b[i] ^= 0x40
 			if _, err := decodeIntents(b); err == nil {
-				t.Fatalf("byte %d damaged and accepted", i)
+				t.Fatalf("corruption of byte %d was not detected", i)
 			}
 			b[i] ^= 0x40
 		}
@@ -47,9 +47,9 @@ func FuzzDecodeIntents(f *testing.F) {
 	f.Add(encodeIntents(nil))
 	f.Add(encodeIntents(sampleIntents()))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		// The checksum would keep the fuzzer out: give it one.
+		// Fix the checksum so that the input reaches the record parser.
 		if len(b) > 32 {
-			b = resum(b[:len(b)-32])
+			b = appendChecksum(b[:len(b)-32])
 		}
 		list, err := decodeIntents(b)
 		if err != nil {
@@ -57,12 +57,12 @@ func FuzzDecodeIntents(f *testing.F) {
 		}
 		again, err := decodeIntents(encodeIntents(list))
 		if err != nil || len(list) > 0 && !reflect.DeepEqual(again, list) {
-			t.Fatalf("%+v became %+v, %v", list, again, err)
+			t.Fatalf("round trip of %+v = %+v, %v", list, again, err)
 		}
 	})
 }
 
-func resum(b []byte) []byte {
+func appendChecksum(b []byte) []byte {
 	sum := id.Sum(b)
 	return append(b[:len(b):len(b)], sum[:]...)
 }

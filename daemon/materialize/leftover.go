@@ -2,7 +2,9 @@ package materialize
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -10,75 +12,75 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// leftPrefix begins tmp/left-RANDOM/: the stages of a plan that a crash or the end of
-// the program cut short. Whole files among them need not be pulled again.
+// leftPrefix is the prefix of tmp/left-RANDOM/, which holds the staged files of an interrupted
+// plan. Complete files in it need not be pulled again.
 const leftPrefix = "left-"
 
-// leftover is a whole file of an earlier run.
+// A leftover is a reusable staged file from an interrupted plan.
 type leftover struct {
 	path id.Path
-	stat vfs.Stat // when it was hashed
+	stat vfs.Stat // taken when the file was hashed
 }
 
-// setAside keeps the stages of a plan that was cut short. Its names say nothing of
-// what they hold, so the files are hashed when something is to be staged.
-func setAside(fsys vfs.FS, plan string) error {
+// moveToLeftovers turns the staging directory of an interrupted plan into a leftover directory.
+// Its file names do not identify the content, so indexLeftovers hashes them later.
+func moveToLeftovers(fsys vfs.FS, plan string) error {
 	to := leftPrefix + strings.TrimPrefix(plan, planPrefix)
 	if err := fsys.Rename(tmpDir.Join(plan), tmpDir.Join(to), vfs.NoReplace); err != nil {
-		return fmt.Errorf("set aside stages: %w", err)
+		return fmt.Errorf("save staged files for reuse: %w", err)
 	}
 	return nil
 }
 
-// cutShort keeps what was staged of a plan whose Stage was ended: big files in their
-// places, and the small ones that are whole as leftovers, which this run knows.
-func (x *Executor) cutShort(fsys vfs.FS, s *Staged) {
+// saveInterrupted preserves the work of a canceled Stage. Big files stay where they are, and
+// complete small files become leftovers.
+func (x *Executor) saveInterrupted(fsys vfs.FS, s *Staged) {
 	x.release(s)
 	plan := s.dir.Base()
-	if err := setAside(fsys, plan); err != nil {
-		x.log.Warn("keep stages", "dir", s.dir, "err", err) // Recover does it at the next start
+	if err := moveToLeftovers(fsys, plan); err != nil {
+		x.log.Warn("cannot save staged files for reuse", "dir", s.dir, "err", err) // Recover retries at the next start.
 		return
 	}
 	to := tmpDir.Join(leftPrefix + strings.TrimPrefix(plan, planPrefix))
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.clean = false
-	if x.found == nil {
-		return // what is there has not been looked at yet; it will be, with this
+	x.noLeftovers = false
+	if x.leftovers == nil {
+		return // indexLeftovers has yet to run and will find these files.
 	}
 	for i, r := range s.plan.roles {
-		st := &s.at[i]
-		if r.stage == meta.File && st.path == st.tree && st.err == nil && st.stat.Kind == vfs.File && st.stat.Size > 0 {
-			x.found[s.plan.items[i].Want.Content] = leftover{to + st.path[len(s.dir):], st.stat}
+		st := &s.entries[i]
+		if r.stage == meta.File && st.path == st.treePath && st.err == nil && st.stat.Kind == vfs.File && st.stat.Size > 0 {
+			x.leftovers[s.plan.items[i].Want.Content] = leftover{to + st.path[len(s.dir):], st.stat}
 		}
 	}
 }
 
-// lookForLeftovers hashes, once a run, what earlier ones have left.
-func (x *Executor) lookForLeftovers(ctx context.Context, fsys vfs.FS) {
+// indexLeftovers hashes the leftover files unless they are already indexed.
+func (x *Executor) indexLeftovers(ctx context.Context, fsys vfs.FS) {
 	x.mu.Lock()
-	looked := x.found != nil
+	indexed := x.leftovers != nil
 	x.mu.Unlock()
-	if looked {
+	if indexed {
 		return
 	}
 	found := make(map[id.Digest]leftover)
 	names, err := fsys.ReadDir(tmpDir)
 	for _, n := range names {
 		if strings.HasPrefix(n, leftPrefix) {
-			lookBelow(ctx, fsys, tmpDir.Join(n), found)
+			indexLeftoverDir(ctx, fsys, tmpDir.Join(n), found)
 		}
 	}
 	if err != nil || ctx.Err() != nil {
 		return
 	}
 	x.mu.Lock()
-	x.found = found
+	x.leftovers = found
 	x.mu.Unlock()
 }
 
-// lookBelow adds the files below dir. What cannot be read is of no use.
-func lookBelow(ctx context.Context, fsys vfs.FS, dir id.Path, found map[id.Digest]leftover) {
+// indexLeftoverDir adds the readable files below dir to found.
+func indexLeftoverDir(ctx context.Context, fsys vfs.FS, dir id.Path, found map[id.Digest]leftover) {
 	if fsys.Chmod(dir, 0o700) != nil {
 		return
 	}
@@ -94,7 +96,7 @@ func lookBelow(ctx context.Context, fsys vfs.FS, dir id.Path, found map[id.Diges
 		}
 		switch {
 		case st.Kind == vfs.Dir:
-			lookBelow(ctx, fsys, p, found)
+			indexLeftoverDir(ctx, fsys, p, found)
 		case st.Kind == vfs.File && st.Size > 0 && st.Nlink <= 1:
 			if sum, err := hashPath(fsys, p); err == nil {
 				found[sum] = leftover{p, st}
@@ -112,13 +114,13 @@ func hashPath(fsys vfs.FS, p id.Path) (id.Digest, error) {
 	return hashHandle(h)
 }
 
-// takeLeftover makes a whole file of an earlier run the stage at p, and opens it; nil
-// where there is none.
-func (x *Executor) takeLeftover(fsys vfs.FS, p id.Path, want meta.Entry) vfs.Handle {
+// reuseLeftover moves a leftover with the wanted content to p and opens it. It returns nil if
+// there is no usable leftover.
+func (x *Executor) reuseLeftover(fsys vfs.FS, p id.Path, want meta.Entry) vfs.Handle {
 	x.mu.Lock()
-	l, ok := x.found[want.Content]
+	l, ok := x.leftovers[want.Content]
 	if ok {
-		delete(x.found, want.Content)
+		delete(x.leftovers, want.Content)
 	}
 	x.mu.Unlock()
 	if !ok || l.stat.Size != want.Size {
@@ -128,26 +130,25 @@ func (x *Executor) takeLeftover(fsys vfs.FS, p id.Path, want meta.Entry) vfs.Han
 		return nil
 	}
 	if err := fsys.Rename(l.path, p, vfs.NoReplace); err != nil {
-		x.without("a file that had come before is brought again", err)
+		x.logFallback("cannot reuse staged file; pulling it again", err)
 		return nil
 	}
 	h, err := fsys.Open(p)
 	if err == nil {
 		return h
 	}
-	_ = fsys.Unlink(p) // a file is created there
+	_ = fsys.Unlink(p) // The caller creates a new file at p.
 	return nil
 }
 
-// DropLeftovers removes what was staged and is not used: by earlier runs, for versions
-// that others have replaced meanwhile, or by stages that were cut short. It is called once
-// everything that is wanted is on the disk.
+// DropLeftovers removes unused staged files, such as those of interrupted plans and superseded
+// versions. Call it once all wanted files are installed.
 func (x *Executor) DropLeftovers() error { return x.dropLeftovers(nil) }
 
-// dropLeftovers removes it all but the big files of the items.
+// dropLeftovers is like DropLeftovers but spares the big files that items need.
 func (x *Executor) dropLeftovers(items []Item) error {
 	x.mu.Lock()
-	clean := x.clean
+	clean := x.noLeftovers
 	x.mu.Unlock()
 	if clean {
 		return nil
@@ -159,7 +160,7 @@ func (x *Executor) dropLeftovers(items []Item) error {
 	defer fsys.Close()
 	names, err := fsys.ReadDir(tmpDir)
 	if err != nil {
-		return fmt.Errorf("drop left stages: %w", err)
+		return fmt.Errorf("remove unused staged files: %w", err)
 	}
 	keep := make(map[id.Path]bool)
 	for _, it := range items {
@@ -179,17 +180,17 @@ func (x *Executor) dropLeftovers(items []Item) error {
 			all = all && dropped
 		}
 		if err != nil {
-			return fmt.Errorf("drop left stages: %w", err)
+			return fmt.Errorf("remove unused staged files: %w", err)
 		}
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.found, x.clean = map[id.Digest]leftover{}, all
+	x.leftovers, x.noLeftovers = map[id.Digest]leftover{}, all
 	return nil
 }
 
-// dropBig removes a big file's stage, unless it is in use: whoever wants it says so under
-// the same lock before it is opened.
+// dropBig removes the staged big file p unless it is in use, and reports whether it was unused.
+// Holding x.mu prevents a concurrent Stage from claiming the file.
 func (x *Executor) dropBig(fsys vfs.FS, p id.Path) (bool, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -198,4 +199,77 @@ func (x *Executor) dropBig(fsys vfs.FS, p id.Path) (bool, error) {
 	}
 	delete(x.partial, p)
 	return true, fsys.Unlink(p)
+}
+
+// openStage opens the staged file p, reusing a leftover or an existing big file if possible. It
+// reports whether the file has partial content to resume from or is already complete.
+func (x *Executor) openStage(fsys vfs.FS, dirCache vfs.Near, p id.Path, want meta.Entry) (h vfs.Handle, resume, complete bool, err error) {
+	if h := x.reuseLeftover(fsys, p, want); h != nil {
+		return h, false, true, nil
+	}
+	mode := uint32(0o600)
+	if want.Size < bigFile { // Small files are never reopened, so they can start with their final mode.
+		mode = want.Mode & 0o777
+	}
+	h, err = dirCache.Create(p, mode)
+	if err == nil || !errors.Is(err, fs.ErrExist) {
+		return h, false, false, err
+	}
+	if h, complete := x.reopen(fsys, p, want); h != nil {
+		return h, !complete, complete, nil
+	}
+	if err := fsys.Unlink(p); err != nil {
+		return nil, false, false, err
+	}
+	h, err = fsys.Create(p, mode)
+	return h, false, false, err
+}
+
+// cloneOld seeds a staged big file with a reflink of the file it replaces, so that unchanged
+// blocks need not be written. It reports whether h may now contain data.
+func cloneOld(fsys vfs.FS, h vfs.Handle, it *Item) bool {
+	if it.Want.Size < bigFile || it.Expect.Kind != vfs.File || it.Expect.Size < bigFile {
+		return false
+	}
+	old, err := fsys.Open(it.Path)
+	if err != nil {
+		return false
+	}
+	defer old.Close()
+	if vfs.Clone(h, old) == nil {
+		return true
+	}
+	return h.Truncate(0) != nil
+}
+
+// reopen opens an existing staged big file and reports whether it is complete. It returns a nil
+// handle if the file is unusable.
+func (x *Executor) reopen(fsys vfs.FS, p id.Path, want meta.Entry) (h vfs.Handle, complete bool) {
+	h, err := fsys.Reopen(p)
+	if err != nil {
+		return nil, false
+	}
+	st, err := h.Stat()
+	if err != nil || st.Nlink > 1 { // Writing would also change the user's hard link.
+		_ = h.Close()
+		return nil, false
+	}
+	x.mu.Lock()
+	incomplete := x.partial[p]
+	x.mu.Unlock()
+	if st.Size == want.Size && !incomplete {
+		sum, err := hashHandle(h)
+		complete = err == nil && sum == want.Content
+	}
+	return h, complete
+}
+
+func (x *Executor) setPartial(p id.Path, incomplete bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if incomplete {
+		x.partial[p] = true
+	} else {
+		delete(x.partial, p)
+	}
 }

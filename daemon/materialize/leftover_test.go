@@ -15,14 +15,14 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// stopping is a Content that ends the run after some files.
-type stopping struct {
+// cancelingContent cancels a context after filling a given number of files.
+type cancelingContent struct {
 	*store
 	after int
 	stop  context.CancelFunc
 }
 
-func (s *stopping) Fill(ctx context.Context, reqs []FillRequest) []error {
+func (s *cancelingContent) Fill(ctx context.Context, reqs []FillRequest) []error {
 	errs := s.store.Fill(ctx, reqs)
 	if s.after -= len(reqs); s.after <= 0 {
 		s.stop()
@@ -30,173 +30,168 @@ func (s *stopping) Fill(ctx context.Context, reqs []FillRequest) []error {
 	return errs
 }
 
-// TestLeftoversAreUsed: what a run that was cut short had staged of small files is not
-// pulled again, whether the program ended or the machine; damaged files are.
+// Small files from an interrupted Stage are not pulled again unless they are corrupt.
 func TestLeftoversAreUsed(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"end", "crash", "damage", "twice"} {
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()
-			w := newWorld(t, memfs.Options{EnforceModes: true})
-			want := map[id.Path]meta.Entry{"d": dirEntry(0o755), "d/e": dirEntry(0o500), "f": w.file("top", 0o400, 3)}
+			fx := newFixture(t, memfs.Options{EnforceModes: true})
+			want := map[id.Path]meta.Entry{"d": dirEntry(0o755), "d/e": dirEntry(0o500), "f": fx.file("top", 0o400, 3)}
 			for i := range 300 {
-				want[id.Path(fmt.Sprintf("d/%03d", i))] = w.file(strings.Repeat(fmt.Sprint(i, " "), 2<<10), 0o444, 5)
-				want[id.Path(fmt.Sprintf("d/e/%03d", i))] = w.file(fmt.Sprint("e", i), 0o644, 5)
+				want[id.Path(fmt.Sprintf("d/%03d", i))] = fx.file(strings.Repeat(fmt.Sprint(i, " "), 2<<10), 0o444, 5)
+				want[id.Path(fmt.Sprintf("d/e/%03d", i))] = fx.file(fmt.Sprint("e", i), 0o644, 5)
 			}
-			items := w.diff(nil, want, nil)
+			items := fx.diff(nil, want, nil)
 			ctx, stop := context.WithCancel(context.Background())
-			w.x.opts.Content, w.x.opts.Workers = &stopping{store: w.store, after: 300, stop: stop}, 1
-			w.must(w.x.Recover(context.Background()))
-			if _, err := w.x.Stage(ctx, items); err == nil {
-				t.Fatal("staged to the end")
+			fx.x.opts.Content, fx.x.opts.Workers = &cancelingContent{store: fx.store, after: 300, stop: stop}, 1
+			fx.must(fx.x.Recover(context.Background()))
+			if _, err := fx.x.Stage(ctx, items); err == nil {
+				t.Fatal("Stage succeeded despite cancellation")
 			}
-			first := w.fills
+			first := fx.fills
 			for range map[string]int{"twice": 2}[how] + 1 {
-				w.restart()
-				w.must(w.x.Recover(context.Background()))
+				fx.restart()
+				fx.must(fx.x.Recover(context.Background()))
 			}
 			if how == "damage" {
-				walk(t, root{w.user}, tmpDir, func(p id.Path, st vfs.Stat) {
+				walk(t, strictReadDirFS{fx.user}, tmpDir, func(p id.Path, st vfs.Stat) {
 					if st.Kind == vfs.File {
-						w.must(w.user.Chmod(p, 0o600))
-						h, err := w.user.Reopen(p)
-						w.must(err)
+						fx.must(fx.user.Chmod(p, 0o600))
+						h, err := fx.user.Reopen(p)
+						fx.must(err)
 						_, err = h.WriteAt([]byte("!"), 0)
-						w.must(err)
-						w.must(h.Close())
+						fx.must(err)
+						fx.must(h.Close())
 					}
 				})
 			}
-			w.fills = 0
-			w.allDone(w.run(items))
-			sameTree(t, tree(t, w.user), w.wanted(want))
-			if again := first + w.fills - 601; how != "damage" && again > 0 {
-				t.Errorf("filled %d files, then %d of 601", first, w.fills)
+			fx.fills = 0
+			fx.checkAllDone(fx.run(items))
+			sameTree(t, tree(t, fx.user), fx.treeOf(want))
+			if again := first + fx.fills - 601; how != "damage" && again > 0 {
+				t.Errorf("filled %d files before the restart and %d after, want at most 601 in total", first, fx.fills)
 			}
-			w.clean()
+			fx.checkClean()
 		})
 	}
 }
 
-// TestLeftoversMakeRoom: where the disk is full, they go first.
-func TestLeftoversMakeRoom(t *testing.T) {
+func TestFullDiskDropsLeftovers(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, memfs.Options{Capacity: 10_000})
-	w.must(w.x.Recover(context.Background()))
-	w.must(w.user.Mkdir(tmpDir+"/left-1", 0o700))
-	h, err := w.user.Create(tmpDir+"/left-1/0", 0o600)
-	w.must(err)
+	fx := newFixture(t, memfs.Options{Capacity: 10_000})
+	fx.must(fx.x.Recover(context.Background()))
+	fx.must(fx.user.Mkdir(tmpDir+"/left-1", 0o700))
+	h, err := fx.user.Create(tmpDir+"/left-1/0", 0o600)
+	fx.must(err)
 	_, err = h.WriteAt(make([]byte, 8_000), 0)
-	w.must(err)
-	w.must(h.Close())
-	w.allDone(w.run([]Item{{Path: "f", Want: w.file(strings.Repeat("x", 5_000), 0o644, 1)}}))
-	w.clean()
+	fx.must(err)
+	fx.must(h.Close())
+	fx.checkAllDone(fx.run([]Item{{Path: "f", Want: fx.file(strings.Repeat("x", 5_000), 0o644, 1)}}))
+	fx.checkClean()
 }
 
-// TestBigStageIsGoneOnWith: in place, unless the user has another name of it.
-func TestBigStageIsGoneOnWith(t *testing.T) {
+func TestBigFileResumesInPlace(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, memfs.Options{})
-	w.must(w.x.Recover(context.Background()))
-	seen := &oldSeen{store: w.store}
-	w.x.opts.Content = seen
-	big := w.file(strings.Repeat("b", bigFile), 0o640, 7)
+	fx := newFixture(t, memfs.Options{})
+	fx.must(fx.x.Recover(context.Background()))
+	seen := &resumeRecorder{store: fx.store}
+	fx.x.opts.Content = seen
+	big := fx.file(strings.Repeat("b", bigFile), 0o640, 7)
 	part := func() {
-		h, err := w.user.Create(bigPath(big.Content), 0o600)
-		w.must(err)
+		h, err := fx.user.Create(bigPath(big.Content), 0o600)
+		fx.must(err)
 		_, err = h.WriteAt([]byte("part"), 0)
-		w.must(err)
-		w.must(h.Close())
+		fx.must(err)
+		fx.must(h.Close())
 	}
 	part()
-	before := w.stat(bigPath(big.Content))
-	w.allDone(w.run([]Item{{Path: "big", Want: big}}))
-	if got := w.stat("big"); got.Ino != before.Ino || string(seen.old) != "part" {
-		t.Errorf("inode %d became %d, %d bytes offered", before.Ino, got.Ino, len(seen.old))
+	before := fx.stat(bigPath(big.Content))
+	fx.checkAllDone(fx.run([]Item{{Path: "big", Want: big}}))
+	if got := fx.stat("big"); got.Ino != before.Ino || string(seen.old) != "part" {
+		t.Errorf("partial file was not resumed: inode %d became %d, Fill saw %d bytes", before.Ino, got.Ino, len(seen.old))
 	}
-	w.clean()
+	fx.checkClean()
 }
 
-// A big file's stage of a version that was replaced before it had come goes once nothing
-// is missing, and for want of space, but not while it is in use.
-func TestBigStageOfAReplacedVersionGoes(t *testing.T) {
+// DropLeftovers removes the staged big file of a superseded version but not one that is in use.
+func TestSupersededBigFileIsDropped(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, memfs.Options{})
-	w.must(w.x.Recover(context.Background()))
-	old, now := w.file(strings.Repeat("o", bigFile), 0o640, 7), w.file(strings.Repeat("n", bigFile), 0o640, 8)
-	w.missing[old.Content] = true
-	if res := w.run([]Item{{Path: "big", Want: old}}); res["big"].State != Missing {
-		t.Fatalf("the old version: %v", res["big"].State)
+	fx := newFixture(t, memfs.Options{})
+	fx.must(fx.x.Recover(context.Background()))
+	old, now := fx.file(strings.Repeat("o", bigFile), 0o640, 7), fx.file(strings.Repeat("n", bigFile), 0o640, 8)
+	fx.missing[old.Content] = true
+	if res := fx.run([]Item{{Path: "big", Want: old}}); res["big"].State != Missing {
+		t.Fatalf("old version has state %v, want missing", res["big"].State)
 	}
-	staged, err := w.x.Stage(context.Background(), []Item{{Path: "big", Want: now}})
-	w.must(err)
-	w.must(w.x.DropLeftovers())
-	if _, err := w.fs.Open(bigPath(old.Content)); err == nil {
-		t.Error("the stage of the old version is still there")
+	staged, err := fx.x.Stage(context.Background(), []Item{{Path: "big", Want: now}})
+	fx.must(err)
+	fx.must(fx.x.DropLeftovers())
+	if _, err := fx.fs.Open(bigPath(old.Content)); err == nil {
+		t.Error("the staged file of the old version was not removed")
 	}
-	res, err := w.x.Commit(context.Background(), staged, nil, nil)
-	w.must(err)
+	res, err := fx.x.Commit(context.Background(), staged, nil, nil)
+	fx.must(err)
 	for _, r := range res {
 		if r.State != Done {
 			t.Errorf("%q: %v, %v", r.Item.Path, r.State, r.Err)
 		}
 	}
-	w.must(w.x.DropLeftovers())
-	w.clean()
+	fx.must(fx.x.DropLeftovers())
+	fx.checkClean()
 }
 
-func TestBigStageOfAReplacedVersionMakesRoom(t *testing.T) {
+func TestFullDiskDropsSupersededBigFile(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, memfs.Options{Capacity: 3 * bigFile / 2})
-	w.must(w.x.Recover(context.Background()))
-	old, now := w.file(strings.Repeat("o", bigFile), 0o640, 7), w.file(strings.Repeat("n", bigFile), 0o640, 8)
-	h, err := w.fs.Create(bigPath(old.Content), 0o600)
-	w.must(err)
+	fx := newFixture(t, memfs.Options{Capacity: 3 * bigFile / 2})
+	fx.must(fx.x.Recover(context.Background()))
+	old, now := fx.file(strings.Repeat("o", bigFile), 0o640, 7), fx.file(strings.Repeat("n", bigFile), 0o640, 8)
+	h, err := fx.fs.Create(bigPath(old.Content), 0o600)
+	fx.must(err)
 	_, err = h.WriteAt([]byte(strings.Repeat("o", bigFile)), 0)
-	w.must(err)
-	w.must(h.Close())
-	w.allDone(w.run([]Item{{Path: "big", Want: now}}))
-	w.clean()
+	fx.must(err)
+	fx.must(h.Close())
+	fx.checkAllDone(fx.run([]Item{{Path: "big", Want: now}}))
+	fx.checkClean()
 }
 
-// A big file whose stage was cut short needs only the room for the rest of it.
-func TestRestOfABigStageFits(t *testing.T) {
+func TestResumeNeedsSpaceOnlyForRemainder(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, memfs.Options{Capacity: bigFile + bigFile/4})
-	w.must(w.x.Recover(context.Background()))
-	big := w.file(strings.Repeat("b", bigFile), 0o640, 7)
-	h, err := w.fs.Create(bigPath(big.Content), 0o600)
-	w.must(err)
+	fx := newFixture(t, memfs.Options{Capacity: bigFile + bigFile/4})
+	fx.must(fx.x.Recover(context.Background()))
+	big := fx.file(strings.Repeat("b", bigFile), 0o640, 7)
+	h, err := fx.fs.Create(bigPath(big.Content), 0o600)
+	fx.must(err)
 	_, err = h.WriteAt([]byte(strings.Repeat("b", bigFile/2)), 0)
-	w.must(err)
-	w.must(h.Close())
-	w.allDone(w.run([]Item{{Path: "big", Want: big}}))
-	w.clean()
+	fx.must(err)
+	fx.must(h.Close())
+	fx.checkAllDone(fx.run([]Item{{Path: "big", Want: big}}))
+	fx.checkClean()
 }
 
-// TestDiskErrorsAreTold: where a rename fails that only saves work, all is done without it. But the disk has failed, and the log says so.
-func TestDiskErrorsAreTold(t *testing.T) {
+// An I/O error in an optional rename does not fail the install, but it must be logged.
+func TestFallbackLogsIOError(t *testing.T) {
 	t.Parallel()
 	for _, to := range []string{string(keptDir) + "/" + planPrefix + "*", string(tmpDir) + "/" + planPrefix + "*/*"} {
-		w := newWorld(t, memfs.Options{})
+		fx := newFixture(t, memfs.Options{})
 		text := strings.Repeat("new ", 2<<10)
-		was, want := map[id.Path]meta.Entry{"f": w.file("old", 0o644, 1)}, map[id.Path]meta.Entry{"f": w.file(text, 0o644, 2)}
-		w.must(w.x.Recover(context.Background()))
-		w.allDone(w.run(w.diff(nil, was, nil)))
-		w.must(w.user.Mkdir(tmpDir+"/left-1", 0o700))
-		h, err := w.user.Create(tmpDir+"/left-1/0", 0o600)
-		w.must(err)
+		was, want := map[id.Path]meta.Entry{"f": fx.file("old", 0o644, 1)}, map[id.Path]meta.Entry{"f": fx.file(text, 0o644, 2)}
+		fx.must(fx.x.Recover(context.Background()))
+		fx.checkAllDone(fx.run(fx.diff(nil, was, nil)))
+		fx.must(fx.user.Mkdir(tmpDir+"/left-1", 0o700))
+		h, err := fx.user.Create(tmpDir+"/left-1/0", 0o600)
+		fx.must(err)
 		_, err = h.WriteAt([]byte(text), 0)
-		w.must(errors.Join(err, h.Close()))
-		w.restart()
-		w.must(w.x.Recover(context.Background()))
-		var said strings.Builder
-		w.x.log = slog.New(slog.NewTextHandler(&said, nil))
-		w.mem.Fail(memfs.OpRename, to, 1, syscall.EIO)
-		w.allDone(w.run(w.diff(was, want, nil)))
-		sameTree(t, tree(t, w.user), w.wanted(want))
-		if !strings.Contains(said.String(), syscall.EIO.Error()) {
-			t.Errorf("of a rename to %s the log says %q", to, said.String())
+		fx.must(errors.Join(err, h.Close()))
+		fx.restart()
+		fx.must(fx.x.Recover(context.Background()))
+		var logs strings.Builder
+		fx.x.log = slog.New(slog.NewTextHandler(&logs, nil))
+		fx.mem.Fail(memfs.OpRename, to, 1, syscall.EIO)
+		fx.checkAllDone(fx.run(fx.diff(was, want, nil)))
+		sameTree(t, tree(t, fx.user), fx.treeOf(want))
+		if !strings.Contains(logs.String(), syscall.EIO.Error()) {
+			t.Errorf("rename to %s: log = %q, want the I/O error", to, logs.String())
 		}
 	}
 }

@@ -1,13 +1,3 @@
-// Package materialize puts committed versions on the user's disk and never
-// loses a race against the user. It executes, it does not decide: what should be
-// where, and what must be there now, comes from the caller.
-//
-// The way of a change: Stage writes the new files into .lockstep/tmp and makes
-// them durable, without any lock of the caller's. Commit, under the caller's
-// lock, moves them into place in bounded batches; what they displace goes to
-// .lockstep/kept. Sweep, called from time to time, drops from there what history
-// holds and gives back what it does not. Recover, called once before the first
-// scan after a start, finishes or undoes what a crash cut short.
 package materialize
 
 import (
@@ -22,57 +12,57 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// Item is one path to be brought to Want.
+// An Item describes the desired and the expected state of one path.
 type Item struct {
 	Path id.Path
-	// Want is what the path shall become; the zero Entry (Absent) deletes it. A
-	// directory's delete removes it only when it is empty: each tracked path below
-	// it needs an item of its own in the same Stage call.
+	// Want is the desired entry. The zero Entry deletes the path. A directory is only deleted
+	// if it is empty, so every tracked path below it needs its own item in the same call to
+	// Stage.
 	Want meta.Entry
-	// Version is the version that Want is; not looked at, for the caller's record.
+	// Version identifies Want. It is opaque to this package.
 	Version meta.Base
-	// Revision is when Want was committed: what is older is put in place before, if
-	// nothing else decides.
+	// Revision is the revision that committed Want. Other things being equal, older revisions
+	// are installed first.
 	Revision id.Revision
-	// Expect is what must be on disk now, with the ctime; the zero Stat is absent.
+	// Expect is the stat that the path must have now, including the ctime. The zero Stat means
+	// that the path must not exist.
 	Expect vfs.Stat
-	// Was is the entry whose bytes Expect is recorded to hold, and WasVersion its
-	// base: with them a displaced file that turns out to differ is given back.
+	// Was and WasVersion are the entry and version that the caller has recorded for Expect.
+	// They are used to detect and reingest changes to the displaced file.
 	Was        meta.Entry
 	WasVersion meta.Base
-	// MoveFrom is where the wanted content lies on this disk, empty for none. It
-	// is taken from there only if another item of the same call makes MoveFrom
-	// vanish or become something else; otherwise it is ignored. A file's or
-	// symlink's content there must be Want's by the caller's records; mode and mtime may
-	// differ. For a directory whose MoveFrom item wants no directory any more, the
-	// whole directory is renamed, and items below it whose MoveFrom is the
-	// corresponding path cost nothing.
+	// MoveFrom optionally names a local path that already has the wanted content, and
+	// ExpectFrom is its expected stat. MoveFrom is ignored unless another item in the same call
+	// deletes or replaces that path. The caller vouches that the content matches Want; mode and
+	// mtime may differ.
+	//
+	// A directory is renamed as a whole if no directory is wanted at MoveFrom. Items below it
+	// with a corresponding MoveFrom then need no rename of their own.
 	MoveFrom   id.Path
 	ExpectFrom vfs.Stat
-	// Tag is the caller's.
+	// Tag is arbitrary caller data.
 	Tag any
 }
 
-// State is what became of an Item.
+// State is the outcome of an Item.
 type State uint8
 
-// The states.
 const (
-	// Done: the disk holds Want.
+	// Done means that Want was installed.
 	Done State = iota + 1
-	// Raced: the disk was not as expected, or changed meanwhile, or confirm said
-	// no. The path is as the user made it: look at it again.
+	// Raced means that the path was not in the expected state or that the item was not
+	// confirmed. The user's change is intact, and the caller should rescan the path.
 	Raced
-	// Busy: somebody has the file open for writing, or a directory to be removed is
-	// not empty. Nothing was changed: try again later.
+	// Busy means that the file is open for writing or that a directory to be removed is not
+	// empty. Nothing changed, and the caller should retry later.
 	Busy
-	// Missing: nobody online has the content (Content.Fill returned ErrMissing).
+	// Missing means that Content.Fill returned ErrMissing.
 	Missing
-	// Failed: the operating system refused; Err says why. The path is as it was.
+	// Failed means that an operation failed with Result.Err. The path is unchanged.
 	Failed
 )
 
-// String returns the state in one word.
+// String returns the lowercase name of the state.
 func (s State) String() string {
 	switch s {
 	case Done:
@@ -89,124 +79,121 @@ func (s State) String() string {
 	return "unknown state"
 }
 
-// Result is what became of one Item.
+// Result reports the outcome of one Item.
 type Result struct {
-	// Item is the caller's own, of the slice that was staged.
+	// Item points into the slice that was passed to Stage.
 	*Item
 	State State
-	// Stat is what to record with Version when State is Done (zero for a delete).
+	// Stat is the stat to record with Version if State is Done. It is zero for a deletion.
 	Stat vfs.Stat
-	// Dirty: State is Done, but Stat is known not to be what a stat says now (the
-	// user wrote to the new file at once, or it could not be proven that he did
-	// not): record Stat, then look at the path again.
+	// Dirty is set if State is Done but the user may already have changed the new file. The
+	// caller should record Stat and then rescan the path.
 	Dirty bool
-	// Kept is where the displaced file is until Sweep drops it; empty if none.
+	// Displaced is the location of the displaced file, if any, until Sweep removes it.
 	Kept id.Path
-	// Err says why State is not Done.
+	// Err is the cause if State is not Done.
 	Err error
 }
 
-// FillRequest asks for the bytes of one file.
+// FillRequest asks for the content of one file.
 type FillRequest struct {
-	Path   id.Path // where the file will be, for logs and for choosing a source
+	Path   id.Path // final path, for logging and for choosing a source
 	Entry  meta.Entry
-	Handle vfs.Handle // an empty file, but for Resume
-	// Resume says that Handle holds bytes of an attempt that was cut short, of any part
-	// and any quality: chunks found in it (verified) need not be pulled.
+	Handle vfs.Handle // destination; empty unless Resume is set
+	// Resume is set if Handle already contains untrusted data from an interrupted attempt or an
+	// older version. Chunks in it that pass verification need not be pulled.
 	Resume bool
-	// Stage is where the file is until Commit, for who shares it with other nodes.
+	// Stage is the location of the file until Commit, so that it can be served to peers.
 	Stage id.Path
-	Tag   any // the Item's
+	Tag   any // copied from Item.Tag
 }
 
-// ErrMissing is wrapped by Fill where nobody online has the content.
-var ErrMissing = errors.New("no member that is online has the content")
+// ErrMissing is wrapped by the errors of Content.Fill if no online member has the content.
+var ErrMissing = errors.New("no online member has the content")
 
-// Content provides bytes. Fill writes the whole verified content of each request
-// into its handle and returns one error a request (nil: all Entry.Size bytes are
-// there and are Entry.Content), in the same order. It neither closes the handles
-// nor keeps them. It is called from several goroutines. A request is of one to
-// some dozen files, so that many small files are pulled at once; holes may be left
-// for zeros.
+// Content supplies file content.
+//
+// Fill writes the complete, verified content of each request to its handle and returns one
+// error per request, in order. It may leave holes for runs of zeros. It must not close or
+// retain the handles, and it must be safe for concurrent use. A call covers up to a few dozen
+// files, so that small files can be pulled together.
 type Content interface {
 	Fill(ctx context.Context, reqs []FillRequest) []error
 }
 
-// Kept is a displaced file (or symlink) in .lockstep/kept.
+// DisplacedFile describes a replaced or deleted file or symlink in .lockstep/kept.
 type Kept struct {
-	File id.Path // where it is now
-	Path id.Path // where it was
-	// Was and WasVersion are what history holds of it by the caller's records.
+	File id.Path // current location
+	Path id.Path // original location
+	// Was and WasVersion are the entry and version that the caller had recorded for it.
 	Was        meta.Entry
 	WasVersion meta.Base
-	// Stat is of File.
+	// Stat is the stat of File.
 	Stat vfs.Stat
-	// Target is a symlink's text.
+	// Target is the link target if File is a symlink.
 	Target string
 }
 
-// Keeper decides with Sweep what becomes of displaced files. h is open for
-// reading, nil for a symlink, and closed by the caller.
+// A DisplacedHandler receives displaced files before Sweep deletes them. The handle h is
+// read-only, is nil for a symlink, and is closed by Sweep. If a method returns an error, the
+// file is retried later.
 type Keeper interface {
-	// Rescue may run for several files at a time. It is called before File is dropped, its content being Was: what of it
-	// has no other place (chunks known by location in this file) must be safe when
-	// it returns nil. An error means later. It is also called for a file that a program still has open, and may have
-	// changed: ErrChanged then says that all is safe but what is no longer there.
+	// Rescue is called for a file whose content still matches Was. Before returning nil, it
+	// must durably store every chunk whose only copy is in this file. Calls may be concurrent.
+	//
+	// Rescue is also called for a file that is open for writing and may have changed. It
+	// returns ErrChanged if it stored all chunks except those already overwritten.
 	Rescue(ctx context.Context, k Kept, h vfs.Handle) error
-	// Returned hands over a file whose content is not Was: the user's bytes, which
-	// history does not hold. When it returns nil they must be durable as a local
-	// change of Path made from WasVersion; then File is dropped. An error means
-	// later. It may be called again for the same bytes, or for newer ones.
+	// Reingest is called for a file whose content differs from Was and so is not in the
+	// history. Before returning nil, it must durably record the content as a local change to
+	// Path based on WasVersion. It may be called again with the same or newer content.
 	Returned(ctx context.Context, k Kept, h vfs.Handle) error
 }
 
-// Options of New. FS, Content and Keeper are required.
+// Options configures an Executor. FS, Content and Displaced are required.
 type Options struct {
-	// FS opens the folder's root. It is called for each Stage, Commit, Sweep and
-	// Recover, which close what they opened: nothing is held while idle.
+	// FS opens the folder root. Each operation opens and closes its own filesystem, so an idle
+	// folder does not prevent unmounting.
 	FS      func() (vfs.FS, error)
 	Content Content
 	Keeper  Keeper
-	// Settle is called by Recover, once what a crash cut short is finished or undone
-	// and before any stage is removed, with what lies in kept: the moment to record
-	// what the crash kept from being recorded. nil: not wanted.
+	// OnRecovered, if set, is called by Recover with all displaced files, after interrupted
+	// batches are resolved and before staged files are removed. It lets the caller record
+	// results that the crash left unrecorded.
 	Settle func([]Kept) error
-	// Ended is called by Commit with all results, once what was done is recorded and
-	// before the stages that were not used are removed. nil: not wanted. An error is
-	// Commit's.
+	// OnCommitted, if set, is called by Commit with all results, after they are recorded and
+	// before unused staged files are removed. If it fails, Commit fails.
 	Ended func([]Result) error
-	Log   *slog.Logger     // nil: discarded
-	Now   func() time.Time // nil: time.Now
-	// Reserve is the space in bytes that staging leaves free, or a tenth of what is
-	// free where that is less. 0: 64 MiB.
+	Log   *slog.Logger     // defaults to discarding
+	Now   func() time.Time // defaults to time.Now
+	// Reserve is the number of bytes that staging leaves free, capped at a tenth of the free
+	// space. The default is 64 MiB.
 	Reserve uint64
-	// Workers fill files at the same time. 0: 3.
+	// Workers limits the concurrent Fill calls of one Stage. The default is 3.
 	Workers int
 }
 
-// Executor changes one folder's disk. Stage, Sweep and Commit may run at the
-// same time, Commit with itself not: it runs under the caller's lock. Recover
-// runs alone, before them.
+// An Executor applies changes to one folder on disk. Stage, Commit and Sweep may run
+// concurrently, but only one Commit may run at a time. Recover must run first and alone.
 type Executor struct {
 	opts Options
 	log  *slog.Logger
 	now  func() time.Time
 
-	returning sync.Mutex // held while the Keeper takes a file back: one at a time
+	reingestMu sync.Mutex // serializes calls to Reingest
 
-	mu   sync.Mutex
-	kept map[id.Path]*keptEntry // guarded by mu; by File
-	// partial names the unfinished stages of big files that this run knows to be
-	// incomplete, so that they are not hashed in vain; inUse those that a Staged
-	// owns. Both guarded by mu.
+	mu        sync.Mutex
+	displaced map[id.Path]*displacedEntry // keyed by File; guarded by mu
+	// partial holds the staged big files that are known to be incomplete and so are not worth
+	// hashing. inUse holds those that a Staged owns. Both are guarded by mu.
 	partial, inUse map[id.Path]bool
-	// found are the small stages that an earlier run has left, by content; nil: not
-	// looked at yet. Guarded by mu.
-	found map[id.Digest]leftover
-	clean bool // nothing is left of earlier runs; guarded by mu
+	// leftovers indexes reusable small files by content. It is nil until indexLeftovers has
+	// run, and is guarded by mu.
+	leftovers   map[id.Digest]leftover
+	noLeftovers bool // DropLeftovers has nothing to do; guarded by mu
 }
 
-// New returns an executor. Call Recover first.
+// New returns an Executor. The caller must call Recover before any other method.
 func New(o Options) *Executor {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
@@ -222,6 +209,6 @@ func New(o Options) *Executor {
 	}
 	return &Executor{
 		opts: o, log: o.Log.With("component", "materialize"), now: o.Now,
-		kept: map[id.Path]*keptEntry{}, partial: map[id.Path]bool{}, inUse: map[id.Path]bool{},
+		displaced: map[id.Path]*displacedEntry{}, partial: map[id.Path]bool{}, inUse: map[id.Path]bool{},
 	}
 }

@@ -15,74 +15,74 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// memories are the systems on which a commit is killed.
-var memories = map[string]memfs.Options{
+// memSystems configures the in-memory filesystems, on which kills can be simulated.
+var memSystems = map[string]memfs.Options{
 	"mem": {EnforceModes: true}, "mem without exchange and leases": {EnforceModes: true, NoExchange: true, NoLeases: true},
 }
 
-// dead is the disk as a kill leaves it, and what the user had done by then.
-type dead struct {
-	did   []event // before
-	at    seen    // the window in which it was killed
-	mem   *memfs.FS
-	marks []mark
-	texts int // that he had written; see person.next
+// killImage is the state of the disk and of the simulated user at a kill.
+type killImage struct {
+	events []event // user actions scheduled for the killed commit
+	at     visit   // where the commit was killed
+	mem    *memfs.FS
+	marks  []mark
+	texts  int // number of texts written; see simUser.nextText
 }
 
-func (k dead) String() string {
-	return fmt.Sprintf("%v, killed at %s %d", k.did, strings.TrimPrefix(k.at.window, "materialize/"), k.at.nth)
+func (k killImage) String() string {
+	return fmt.Sprintf("%v, killed at %s %d", k.events, strings.TrimPrefix(k.at.window, "materialize/"), k.at.nth)
 }
 
-// killed has a commit killed in each window, and returns the disks.
-func (m *matrix) killed(r race) (all []dead) {
-	mem := memfs.New(memories[r.system])
+// killImages runs r and returns an image for a kill in each window.
+func (m *matrix) killImages(r race) (all []killImage) {
+	mem := memfs.New(memSystems[r.system])
 	d := memDisk(m.t, mem.Root())
-	m.store.forgets()
-	w := onDisk(labelled{m.t, r.String()}, m.store, d, &world{mem: mem, fs: mem})
-	u := &person{disk: d, t: w.t}
-	items := w.starts(r.change)
-	m.arm(u, r.events, func(at seen) {
-		all = append(all, dead{r.events, at, mem.Crash(memfs.Kill, 0), slices.Clone(u.marks), u.n})
+	m.store.resetCalls()
+	fx := initFixture(labelled{m.t, r.String()}, m.store, d, &fixture{mem: mem, fs: mem})
+	u := &simUser{disk: d, t: fx.t}
+	items := fx.prepare(r.change)
+	m.setFailpoints(u, r.events, func(at visit) {
+		all = append(all, killImage{r.events, at, mem.Crash(memfs.Kill, 0), slices.Clone(u.marks), u.n})
 	})
 	defer failpoint.Reset()
-	s, err := w.x.Stage(context.Background(), items)
-	w.must(err)
-	w.commit(s)
+	s, err := fx.x.Stage(context.Background(), items)
+	fx.must(err)
+	fx.commit(s)
 	return all
 }
 
-// recovers starts on what a kill has left, with the user at work meanwhile, and returns the
-// windows that were open.
-func (m *matrix) recovers(r race, k dead) []seen {
+// runRecovery recovers from k while the user performs the events of r. It returns the windows
+// that it reached.
+func (m *matrix) runRecovery(r race, k killImage) []visit {
 	m.races++
 	mem := k.mem.Crash(memfs.Kill, 0)
 	d := memView(mem.Root())
-	m.store.forgets()
-	w := &world{t: labelled{m.t, fmt.Sprintf("%v, then %v", k, r)}, mem: mem, fs: mem, user: d.in, store: m.store}
-	w.restart()
-	u := &person{disk: d, t: w.t, n: k.texts}
-	texts := allTexts(w.t, d.in)
-	for _, k := range k.marks { // who waited for a lease has written nothing
+	m.store.resetCalls()
+	fx := &fixture{t: labelled{m.t, fmt.Sprintf("%v, then %v", k, r)}, mem: mem, fs: mem, user: d.in, store: m.store}
+	fx.restart()
+	u := &simUser{disk: d, t: fx.t, n: k.texts}
+	texts := allTexts(fx.t, d.in)
+	for _, k := range k.marks { // A writer that was blocked on a lease has not written yet.
 		if k.text == "" || strings.Contains(texts, k.text) {
 			u.marks = append(u.marks, k)
 		}
 	}
-	u.outside = u.outTree()
-	open := m.arm(u, r.events, nil)
+	u.outside = u.outsideTree()
+	visited := m.setFailpoints(u, r.events, nil)
 	defer failpoint.Reset()
 	for _, e := range r.events {
 		if e.window == "" {
-			u.does(e.deed, e.path)
+			u.perform(e.action, e.path)
 		}
 	}
-	w.must(w.x.Recover(context.Background()))
+	fx.must(fx.x.Recover(context.Background()))
 	failpoint.Reset()
-	u.ends()
-	w.sweeps()
-	w.must(w.x.DropLeftovers()) // else what he wrote into a stage would not be missed
-	u.check(w.returned, false)
-	w.converges(r.change.want)
-	return *open
+	u.finish()
+	fx.sweepAll()
+	fx.must(fx.x.DropLeftovers()) // Expose any user data stranded in a staged file.
+	u.check(fx.reingested, false)
+	fx.checkConverges(r.change.want)
+	return *visited
 }
 
 func allTexts(t testing.TB, fsys vfs.FS) string {
@@ -95,8 +95,8 @@ func allTexts(t testing.TB, fsys vfs.FS) string {
 	return all.String()
 }
 
-// readOnly are changes for which the user's directory, or file, is opened up for a while.
-func readOnly(s *store) []change {
+// readOnlyChanges returns changes that require temporarily adding permissions.
+func readOnlyChanges(s *store) []change {
 	type tree = map[id.Path]meta.Entry
 	f, g := s.file("old"+padding, 0o644, 1000), s.file("new"+padding, 0o600, 2000)
 	hidden := f
@@ -108,57 +108,56 @@ func readOnly(s *store) []change {
 	}
 }
 
-// TestB03WindowsAfterKill kills a commit in each of its windows, with and without a deed of
-// the user's before, and has him do everything while the next start puts things right.
-func TestB03WindowsAfterKill(t *testing.T) {
+// TestRecoveryRaceMatrix kills a commit in each window, with and without a preceding user
+// action, and then races every action against the recovery.
+func TestRecoveryRaceMatrix(t *testing.T) {
 	m := newMatrix(t, 311)
-	for _, c := range append(changes(m.store), readOnly(m.store)...) {
+	for _, c := range append(changes(m.store), readOnlyChanges(m.store)...) {
 		if c.name == "big file" && m.stride > 1 {
-			continue // its disks take a hundred times longer
+			continue // These cases are about a hundred times slower.
 		}
-		for _, system := range slices.Sorted(maps.Keys(memories)) {
-			if !m.mine() {
+		for _, system := range slices.Sorted(maps.Keys(memSystems)) {
+			if !m.inShard() {
 				continue
 			}
 			r := race{system: system, change: c}
-			m.known = map[string][]seen{}
-			m.afterKill(r)
+			m.known = map[string][]visit{}
+			m.runAllRecoveries(r)
 			for _, w := range m.run(r) {
-				for _, deed := range slices.Sorted(maps.Keys(deeds)) {
-					if m.turn() {
-						r.events = []event{{w.window, w.nth, deed, c.paths[0]}}
-						m.afterKill(r)
+				for _, action := range slices.Sorted(maps.Keys(userActions)) {
+					if m.sample() {
+						r.events = []event{{w.window, w.nth, action, c.paths[0]}}
+						m.runAllRecoveries(r)
 					}
 				}
 			}
 		}
 	}
-	t.Logf("%d disks after a kill, %d of them not the same as another", m.disks, m.others)
-	m.tells()
+	t.Logf("%d kill images, %d distinct", m.images, m.distinct)
+	m.logCoverage()
 }
 
-// afterKill has the user do everything before and while the next start recovers. Most kills
-// leave a disk as another one did: there too the next start must put things right, but what
-// the user does meanwhile has been tried; see looks.
-func (m *matrix) afterKill(r race) {
-	for _, k := range m.killed(r) {
+// runAllRecoveries recovers from every kill image of r. Most images are equivalent, so it races
+// user actions against the recovery only once per fingerprint.
+func (m *matrix) runAllRecoveries(r race) {
+	for _, k := range m.killImages(r) {
 		r.events = nil
-		m.disks++
-		open, look := m.recovers(r, k), k.looks(m.t)
-		if was, ok := m.known[look]; ok {
-			if !slices.Equal(open, was) {
-				m.t.Errorf("%v, then %v: the next start comes to %v, and on a disk that looks the same to %v", k, r, open, was)
+		m.images++
+		visited, key := m.runRecovery(r, k), k.fingerprint(m.t)
+		if was, ok := m.known[key]; ok {
+			if !slices.Equal(visited, was) {
+				m.t.Errorf("%v, then %v: recovery reached %v, but reached %v for an equivalent image", k, r, visited, was)
 			}
 			continue
 		}
-		m.known[look] = open
-		m.others++
-		for _, w := range append(open, seen{}) {
-			for _, deed := range slices.Sorted(maps.Keys(deeds)) {
+		m.known[key] = visited
+		m.distinct++
+		for _, w := range append(visited, visit{}) {
+			for _, action := range slices.Sorted(maps.Keys(userActions)) {
 				for _, p := range r.change.paths {
-					if m.turn() {
-						r.events = []event{{w.window, w.nth, deed, p}}
-						m.recovers(r, k)
+					if m.sample() {
+						r.events = []event{{w.window, w.nth, action, p}}
+						m.runRecovery(r, k)
 					}
 				}
 			}

@@ -18,50 +18,52 @@ import (
 )
 
 func init() {
-	ways = slices.Sorted(maps.Keys(vfstest.Holds))
-	systems["linux"] = func(t testing.TB, s *store) (*world, disk) {
+	openModes = slices.Sorted(maps.Keys(vfstest.Holds))
+	systems["linux"] = func(t testing.TB, s *store) (*fixture, disk) {
 		d, root := realDisk(t)
-		return onDisk(t, s, d, &world{dir: root, fs: d.in}), d
+		return initFixture(t, s, d, &fixture{dir: root, fs: d.in}), d
 	}
-	systems["linux without exchange and leases"] = func(t testing.TB, s *store) (*world, disk) {
+	systems["linux without exchange and leases"] = func(t testing.TB, s *store) (*fixture, disk) {
 		d, _ := realDisk(t)
-		return onDisk(t, s, d, &world{fs: bare{d.in}}), d
+		return initFixture(t, s, d, &fixture{fs: basicFS{d.in}}), d
 	}
 }
 
-// bare is a filesystem that has neither exchange nor leases.
-type bare struct{ vfs.FS }
+// basicFS is a filesystem without exchange and leases.
+type basicFS struct{ vfs.FS }
 
-func (b bare) Rename(from, to id.Path, m vfs.RenameMode) error {
+func (b basicFS) Rename(from, to id.Path, m vfs.RenameMode) error {
 	if m == vfs.Exchange {
 		return vfs.ErrNotSupported
 	}
 	return b.FS.Rename(from, to, m)
 }
 
-func (b bare) Open(p id.Path) (vfs.Handle, error) {
+func (b basicFS) Open(p id.Path) (vfs.Handle, error) {
 	h, err := b.FS.Open(p)
 	if err != nil {
 		return nil, err
 	}
-	return unleased{h}, nil
+	return noLeaseHandle{h}, nil
 }
 
-type unleased struct{ vfs.Handle }
+type noLeaseHandle struct{ vfs.Handle }
 
-func (unleased) Lease() (vfs.Lease, error) { return nil, vfs.ErrNotSupported }
+func (noLeaseHandle) Lease() (vfs.Lease, error) { return nil, vfs.ErrNotSupported }
 
-// inMemory is where trees are made: on a disk they take tens of times longer.
-func inMemory() string {
+// fastTempDir returns a tmpfs directory, where the matrix runs much faster, or "" if there is
+// none.
+func fastTempDir() string {
 	if st, err := os.Stat("/dev/shm"); err == nil && st.IsDir() {
 		return "/dev/shm"
 	}
 	return ""
 }
 
-// realDisk is the disk of a person on the real filesystem, and the folder's root on it.
+// realDisk creates a folder on the real filesystem and returns the user's view and the root
+// path.
 func realDisk(t testing.TB) (disk, string) {
-	base, err := os.MkdirTemp(inMemory(), "lockstep-races-")
+	base, err := os.MkdirTemp(fastTempDir(), "lockstep-races-")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,38 +86,38 @@ func realDisk(t testing.TB) (disk, string) {
 		}
 	}
 	return disk{
-		done: func() {
+		cleanup: func() {
 			if err := errors.Join(in.Close(), out.Close(), os.RemoveAll(base)); err != nil {
 				t.Fatal(err)
 			}
 		},
 		in: in, out: out, target: outside, wait: writers.Wait, ready: opening.Wait,
 		open: func(p id.Path) (writer, error) { return openWriter(filepath.Join(root, string(p)), &writers, &opening) },
-		hold: func(how string, p id.Path) (func(string, int64), error) {
+		openAs: func(how string, p id.Path) (func(string, int64), error) {
 			return vfstest.Holds[how](filepath.Join(root, string(p)))
 		},
-		moveTo: func(p id.Path, name string) error {
+		moveOutside: func(p id.Path, name string) error {
 			return os.Rename(filepath.Join(root, string(p)), filepath.Join(outside, name))
 		},
 	}, root
 }
 
-// realWriter writes at once where it is let in, and else in a goroutine of its own, once a
-// lease is gone.
+// realWriter implements writer for a real file. If a lease blocks the open, a goroutine runs
+// the queued operations once it is released.
 type realWriter struct {
 	f    *os.File
-	page []byte                      // mapped
-	todo chan func(f *os.File) error // nil: let in
+	page []byte                      // set by Map
+	todo chan func(f *os.File) error // nil if the open did not block
 }
 
 func openWriter(path string, all, opening *sync.WaitGroup) (writer, error) {
-	// The file is chosen now, whatever is at the path when the lease is gone.
+	// Pin the inode now, because the path may name another file once the lease is released.
 	fd, err := unix.Open(path, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, err
 	}
 	file := fmt.Sprintf("/proc/self/fd/%d", fd)
-	now, err := unix.Open(file, unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0) // asks for the lease, if there is one
+	now, err := unix.Open(file, unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0) // This starts breaking any lease.
 	if err != unix.EAGAIN {
 		unix.Close(fd)
 		if err != nil {
@@ -158,7 +160,8 @@ func (w *realWriter) WriteAt(b []byte, off int64) {
 	})
 }
 
-// Map has the next write go through a page that was written to already: no time tells of it.
+// Map makes the next write go through an already dirty mapped page, so that it changes no
+// timestamp.
 func (w *realWriter) Map() {
 	w.do(func(f *os.File) (err error) {
 		w.page, err = unix.Mmap(int(f.Fd()), 0, 64, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)

@@ -20,17 +20,17 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// change is what a commit does in one case of the matrix.
+// A change is the transition that a commit makes in one case of the matrix.
 type change struct {
 	name      string
 	old, want map[id.Path]meta.Entry
 	moves     map[id.Path]id.Path
-	paths     []id.Path // where the user gets in its way
+	paths     []id.Path // paths that the user acts on
 }
 
 const padding = "................................................................" // room for the user's texts
 
-// changes are one for each pair of kinds, and the moves.
+// changes returns a change for each pair of entry kinds, plus moves and special cases.
 func changes(s *store) (out []change) {
 	type tree = map[id.Path]meta.Entry
 	f := func(text string) meta.Entry { return s.file(text+padding, 0o644, 1000) }
@@ -57,7 +57,7 @@ func changes(s *store) (out []change) {
 		if from == "nothing" {
 			continue
 		}
-		// What is at from moves to s/q, where there is nothing, a file or a directory.
+		// Move the entry to s/q, which is absent, a file or an empty directory.
 		for _, at := range []string{"nothing", "file", "empty directory"} {
 			a, b := with(olds[from]), tree{"d": dirEntry(0o755), "s": dirEntry(0o755)}
 			a["s"] = b["s"]
@@ -81,61 +81,63 @@ func changes(s *store) (out []change) {
 	return out
 }
 
-// event is what the user does at the nth time that a window is open.
+// An event is a user action that runs the nth time a window is reached.
 type event struct {
 	window string
 	nth    int
-	deed   string
+	action string
 	path   id.Path
 }
 
 func (e event) String() string {
-	return fmt.Sprintf("%s %s at %s %d", e.deed, e.path, strings.TrimPrefix(e.window, "materialize/"), e.nth)
+	return fmt.Sprintf("%s %s at %s %d", e.action, e.path, strings.TrimPrefix(e.window, "materialize/"), e.nth)
 }
 
 // race is one case of the matrix.
 type race struct {
-	system string
-	change change
-	hold   string
-	events []event
+	system   string
+	change   change
+	openMode string
+	events   []event
 }
 
-// short keeps what a failure says readable.
-func short(s string) string { return strings.ReplaceAll(s, strings.Repeat("b", 1000), "") }
+// abbreviate strips the content of big files from a failure message.
+func abbreviate(s string) string { return strings.ReplaceAll(s, strings.Repeat("b", 1000), "") }
 
 func (r race) String() string {
-	return fmt.Sprintf("%s, %s, %s: %v", r.system, r.change.name, r.hold, r.events)
+	return fmt.Sprintf("%s, %s, %s: %v", r.system, r.change.name, r.openMode, r.events)
 }
 
-// leases reports whether the system tells of who has a file open for writing.
-func (r race) leases() bool { return !strings.HasSuffix(r.system, "without exchange and leases") }
+// hasLeases reports whether the filesystem of r supports leases.
+func (r race) hasLeases() bool { return !strings.HasSuffix(r.system, "without exchange and leases") }
 
-func (r race) has(window, deed string) bool {
-	return slices.ContainsFunc(r.events, func(e event) bool { return e.window == "materialize/"+window && e.deed == deed })
+func (r race) has(window, action string) bool {
+	return slices.ContainsFunc(r.events, func(e event) bool { return e.window == "materialize/"+window && e.action == action })
 }
 
-// matrix runs races one after the other, for failpoints are the process's.
+// matrix runs combinations of filesystem, change, window and user action. A window is the gap
+// between checking a path and modifying it, and is identified by a failpoint. Failpoints are
+// global, so matrix tests cannot run in parallel.
 type matrix struct {
-	t     *testing.T
-	names []string
-	hit   map[string]int // windows in which the user did something
-	store *store
+	t       *testing.T
+	windows []string
+	hit     map[string]int // number of user actions run in each window
+	store   *store
 
-	stride       int // one case of so many is run
-	weight       int // of those of a change that takes long
+	stride       int // one in stride cases is run
+	weight       int // multiplies stride for slow changes
 	races, cases int
 
-	parts, part, of int               // of so many parts, one of so many is run
-	disks, others   int               // after a kill, and those of them that are unlike all before
-	known           map[string][]seen // disks after a kill, by their looks, and what the next start came to there
+	groups, shard, shards int                // sharding state; see inShard
+	images, distinct      int                // numbers of kill images
+	known                 map[string][]visit // windows that recovery reached, by image fingerprint
 }
 
-// ways are how another program has the file; see holds.
-var ways []string
+// openModes lists the keys of vfstest.OpenModes on platforms that have them.
+var openModes []string
 
-// newMatrix runs one of so many cases, unless the long form is asked for, and one part of
-// them if LOCKSTEP_PART says so.
+// newMatrix returns a matrix that runs one in stride cases. LOCKSTEP_LONG=1 runs all cases,
+// LOCKSTEP_STRIDE=N overrides the stride, and LOCKSTEP_PART=I/N selects shard I of N.
 func newMatrix(t *testing.T, stride int) *matrix {
 	if longTests() {
 		stride = 1
@@ -143,37 +145,38 @@ func newMatrix(t *testing.T, stride int) *matrix {
 	if v, err := strconv.Atoi(os.Getenv("LOCKSTEP_STRIDE")); err == nil {
 		stride = v
 	}
-	m := &matrix{t: t, names: windows(t), hit: map[string]int{}, store: newStore(), stride: stride, weight: 1, part: 1, of: 1}
+	m := &matrix{t: t, windows: windows(t), hit: map[string]int{}, store: newStore(), stride: stride, weight: 1, shard: 1, shards: 1}
 	if v := os.Getenv("LOCKSTEP_PART"); v != "" {
-		if _, err := fmt.Sscanf(v, "%d/%d", &m.part, &m.of); err != nil || m.part < 1 || m.part > m.of {
+		if _, err := fmt.Sscanf(v, "%d/%d", &m.shard, &m.shards); err != nil || m.shard < 1 || m.shard > m.shards {
 			t.Fatalf("LOCKSTEP_PART=%s: want I/N, from 1/N to N/N", v)
 		}
 	}
 	return m
 }
 
-// mine reports whether the next change, on the next system, belongs to this run.
-func (m *matrix) mine() bool {
-	m.parts++
-	return m.parts%m.of == m.part%m.of
+// inShard reports whether the next group of cases belongs to the selected shard.
+func (m *matrix) inShard() bool {
+	m.groups++
+	return m.groups%m.shards == m.shard%m.shards
 }
 
-// systems make a folder and a person's view of it.
-var systems = map[string]func(t testing.TB, s *store) (*world, disk){
+// systems maps each filesystem under test to a constructor for a fixture and the user's view of
+// it.
+var systems = map[string]func(t testing.TB, s *store) (*fixture, disk){
 	"mem":                             inMem("mem"),
 	"mem without exchange and leases": inMem("mem without exchange and leases"),
 }
 
-func inMem(name string) func(t testing.TB, s *store) (*world, disk) {
-	return func(t testing.TB, s *store) (*world, disk) {
-		m := memfs.New(memories[name])
+func inMem(name string) func(t testing.TB, s *store) (*fixture, disk) {
+	return func(t testing.TB, s *store) (*fixture, disk) {
+		m := memfs.New(memSystems[name])
 		d := memDisk(t, m.Root())
-		return onDisk(t, s, d, &world{mem: m, fs: m}), d
+		return initFixture(t, s, d, &fixture{mem: m, fs: m}), d
 	}
 }
 
-// memDisk is the disk of a person in memory, where outside is a directory that no change
-// concerns.
+// memDisk returns the user's view of m. The directory "out" represents everything outside the
+// folder.
 func memDisk(t testing.TB, m *memfs.FS) disk {
 	if err := errors.Join(m.Mkdir("out", 0o755), m.Mkdir("out/p", 0o755), m.Mkdir("out/q", 0o755)); err != nil {
 		t.Fatal(err)
@@ -183,47 +186,48 @@ func memDisk(t testing.TB, m *memfs.FS) disk {
 
 func memView(m *memfs.FS) disk {
 	return disk{
-		in: m, out: m, prefix: "out", target: "out", wait: func() {}, ready: func() {}, done: func() {},
-		open:   func(p id.Path) (writer, error) { return m.OpenWriter(p) },
-		moveTo: func(p id.Path, name string) error { return m.Rename(p, id.Path("out").Join(name), vfs.NoReplace) },
+		in: m, out: m, prefix: "out", target: "out", wait: func() {}, ready: func() {}, cleanup: func() {},
+		open:        func(p id.Path) (writer, error) { return m.OpenWriter(p) },
+		moveOutside: func(p id.Path, name string) error { return m.Rename(p, id.Path("out").Join(name), vfs.NoReplace) },
 	}
 }
 
-// onDisk completes a world that a person shares.
-func onDisk(t testing.TB, s *store, d disk, w *world) *world {
+// initFixture finishes setting up fx on the disk d.
+func initFixture(t testing.TB, s *store, d disk, fx *fixture) *fixture {
 	s.clock = time.Now()
-	w.t, w.user, w.store = t, d.in, s
-	w.must(d.in.Mkdir(reserved, 0o755))
-	w.restart()
-	return w
+	fx.t, fx.user, fx.store = t, d.in, s
+	fx.must(d.in.Mkdir(reserved, 0o755))
+	fx.restart()
+	return fx
 }
 
-// seen is a window that was open.
-type seen struct {
+// A visit identifies the nth time that a window was reached.
+type visit struct {
 	window string
 	nth    int
 }
 
-// arm has the events happen, and also called in each window, and returns what was open.
-func (m *matrix) arm(u *person, events []event, also func(seen)) *[]seen {
+// setFailpoints schedules events and, if onVisit is not nil, calls it in every window. Visits
+// are appended to the returned slice as they occur.
+func (m *matrix) setFailpoints(u *simUser, events []event, onVisit func(visit)) *[]visit {
 	var mu sync.Mutex
-	var all []seen
+	var all []visit
 	count := map[string]int{}
-	for _, name := range m.names {
+	for _, name := range m.windows {
 		failpoint.Set(name, func() error {
 			mu.Lock()
 			defer mu.Unlock()
 			count[name]++
-			all = append(all, seen{name, count[name]})
+			all = append(all, visit{name, count[name]})
 			for _, e := range events {
 				if e.window == name && e.nth == count[name] {
 					m.hit[name]++
-					u.half = u.half || name == "materialize/mode-set"
-					u.does(e.deed, e.path)
+					u.ignoreModes = u.ignoreModes || name == "materialize/mode-set"
+					u.perform(e.action, e.path)
 				}
 			}
-			if also != nil {
-				also(seen{name, count[name]})
+			if onVisit != nil {
+				onVisit(visit{name, count[name]})
 			}
 			return nil
 		})
@@ -231,94 +235,94 @@ func (m *matrix) arm(u *person, events []event, also func(seen)) *[]seen {
 	return &all
 }
 
-// run has a race, and returns the windows that were open.
-func (m *matrix) run(r race) []seen {
+// run runs and checks one race, and returns the windows that it reached.
+func (m *matrix) run(r race) []visit {
 	m.races++
 	t := labelled{m.t, r.String()}
-	m.store.forgets()
+	m.store.resetCalls()
 	w, d := systems[r.system](t, m.store)
-	defer d.done()
-	u := &person{disk: d, t: t}
-	items := w.starts(r.change)
-	u.outside = u.outTree()
-	u.first = w.stat(r.change.paths[0]).Ino
-	u.holds(r.hold, r.change.paths[0])
-	open := m.arm(u, r.events, nil)
+	defer d.cleanup()
+	u := &simUser{disk: d, t: t}
+	items := w.prepare(r.change)
+	u.outside = u.outsideTree()
+	u.originalIno = w.stat(r.change.paths[0]).Ino
+	u.keepOpen(r.openMode, r.change.paths[0])
+	visited := m.setFailpoints(u, r.events, nil)
 	defer failpoint.Reset()
 	s, err := w.x.Stage(context.Background(), items)
 	w.must(err)
 	res := w.commit(s)
-	if r.leases() { // what his programs have open or mapped has to wait for them
+	if r.hasLeases() { // Sweep must leave files alone while they are open or mapped.
 		u.ready()
 		w.advance(2 * time.Minute)
 		_, err := w.x.Sweep(context.Background())
 		w.must(err)
 	}
-	u.ends()
-	w.sweeps()
+	u.finish()
+	w.sweepAll()
 	failpoint.Reset()
-	u.ends()
-	w.sweeps()
-	// A mode that is set twice is the user's to lose, and so is one in these windows, as
-	// DESIGN.md says.
-	u.check(w.returned, len(r.events) == 1 && !r.has("before-set", "chmod") && !r.has("before-rmdir", "chmod"))
-	if !r.has("placed", "write behind the mtime") { // as DESIGN.md says
-		w.told(res)
+	u.finish()
+	w.sweepAll()
+	// Skip the mode check if a second action may have overridden the mode, and in the windows
+	// that the package comment lists as limitations.
+	u.check(w.reingested, len(r.events) == 1 && !r.has("before-set", "chmod") && !r.has("before-rmdir", "chmod"))
+	if !r.has("placed", "write preserving mtime") { // This is also a documented limitation.
+		w.checkResults(res)
 	}
-	w.converges(r.change.want)
-	return *open
+	w.checkConverges(r.change.want)
+	return *visited
 }
 
-// starts puts what a change begins with on the disk, and returns its items.
-func (w *world) starts(c change) []Item {
-	w.t.Helper()
+// prepare creates the initial tree of c and returns the items that apply c.
+func (fx *fixture) prepare(c change) []Item {
+	fx.t.Helper()
 	for _, p := range (&model{entries: c.old}).paths(false) {
-		w.make(p, c.old[p])
+		fx.create(p, c.old[p])
 	}
-	return w.diff(c.old, c.want, c.moves)
+	return fx.diff(c.old, c.want, c.moves)
 }
 
-// sweeps until nothing is kept any more.
-func (w *world) sweeps() {
-	w.t.Helper()
+// sweepAll sweeps until no displaced files remain.
+func (fx *fixture) sweepAll() {
+	fx.t.Helper()
 	for range 4 {
-		w.advance(2 * time.Minute)
-		out, err := w.x.Sweep(context.Background())
-		w.must(err)
+		fx.advance(2 * time.Minute)
+		out, err := fx.x.Sweep(context.Background())
+		fx.must(err)
 		if out.Waiting == 0 {
 			return
 		}
 	}
-	w.t.Errorf("files are still kept")
+	fx.t.Errorf("displaced files remain after repeated sweeps")
 }
 
-// told checks that what is recorded hides nothing that the user did.
-func (w *world) told(res map[id.Path]Result) {
-	w.t.Helper()
-	got := tree(w.t, w.user)
+// checkResults checks that no item failed and that no recorded stat hides a change by the user.
+func (fx *fixture) checkResults(res map[id.Path]Result) {
+	fx.t.Helper()
+	got := tree(fx.t, fx.user)
 	for p, r := range res {
-		st := w.stat(p)
+		st := fx.stat(p)
 		if r.State == Done && !r.Dirty && st.Same(r.Stat) {
-			if want := w.wanted(map[id.Path]meta.Entry{p: r.Want})[p]; got[p] != want {
-				w.t.Errorf("%q is recorded as %q and is %q", p, want, got[p])
+			if want := fx.treeOf(map[id.Path]meta.Entry{p: r.Want})[p]; got[p] != want {
+				fx.t.Errorf("%q is recorded as %q, but the disk has %q", p, want, got[p])
 			}
 		}
 		if r.State != Done && st.Same(r.Expect) {
-			if was := w.wanted(map[id.Path]meta.Entry{p: r.Was})[p]; got[p] != was {
-				w.t.Errorf("%q (%v) was recorded as %q and is %q", p, r.State, was, got[p])
+			if was := fx.treeOf(map[id.Path]meta.Entry{p: r.Was})[p]; got[p] != was {
+				fx.t.Errorf("%q (%v) is still recorded as %q, but the disk has %q", p, r.State, was, got[p])
 			}
 		}
 		if r.State == Failed {
-			w.t.Errorf("%q failed: %v", p, r.Err)
+			fx.t.Errorf("%q failed: %v", p, r.Err)
 		}
 	}
 }
 
-// converges brings what is wanted again, once the user's changes are known.
-func (w *world) converges(want map[id.Path]meta.Entry) {
-	w.t.Helper()
+// checkConverges rescans the disk and checks that a second commit produces want.
+func (fx *fixture) checkConverges(want map[id.Path]meta.Entry) {
+	fx.t.Helper()
 	now := map[id.Path]meta.Entry{}
-	walk(w.t, w.user, "", func(p id.Path, st vfs.Stat) {
+	walk(fx.t, fx.user, "", func(p id.Path, st vfs.Stat) {
 		if p.Within(reserved) {
 			return
 		}
@@ -326,74 +330,73 @@ func (w *world) converges(want map[id.Path]meta.Entry) {
 		case vfs.Dir:
 			now[p] = dirEntry(st.Mode)
 		case vfs.Symlink:
-			target, err := w.user.Readlink(p)
-			w.must(err)
+			target, err := fx.user.Readlink(p)
+			fx.must(err)
 			now[p] = linkEntry(target)
 		default:
-			now[p] = w.file(content(w.t, w.user, p), st.Mode, st.MTime)
+			now[p] = fx.file(content(fx.t, fx.user, p), st.Mode, st.MTime)
 		}
 	})
-	w.allDone(w.run(w.diff(now, want, nil)))
-	sameTree(w.t, tree(w.t, w.user), w.wanted(want))
-	w.clean()
+	fx.checkAllDone(fx.run(fx.diff(now, want, nil)))
+	sameTree(fx.t, tree(fx.t, fx.user), fx.treeOf(want))
+	fx.checkClean()
 }
 
-// holds has another program hold the file at p.
-func (u *person) holds(how string, p id.Path) {
+// keepOpen opens p in the given open mode until finish is called.
+func (u *simUser) keepOpen(how string, p id.Path) {
 	if how == "" || how == "nobody" {
 		return
 	}
-	last, err := u.hold(how, p)
+	last, err := u.openAs(how, p)
 	if err != nil {
 		u.t.Fatal(err)
 	}
-	text, at := u.next()
+	text, at := u.nextText()
 	if how == "writing" || how == "mapped" {
-		u.wrote(p, text)
+		u.expectText(p, text)
 	}
 	end := sync.OnceFunc(func() { last(text, at) })
-	u.late = append(u.late, end)
+	u.deferred = append(u.deferred, end)
 	if strings.HasSuffix(how, "lease") {
-		u.held = end // his other programs would wait for it
+		u.releaseLease = end
 	}
 }
 
-// again are what a user does a second time in the same race, while what he did before is
-// being put right.
-var again = []string{"open, write later", "write behind the mtime", "replace", "delete", "away", "chmod", "child", "parent out", "parent a symlink"}
+// secondActions are the actions tried while the effect of a first action is being rolled back.
+var secondActions = []string{"open, write later", "write preserving mtime", "replace", "delete", "rename", "chmod", "child", "move parent outside", "replace parent with symlink"}
 
-// afterwards are the windows in which a file that was at the path may lie in Lockstep's directory.
-var afterwards = []string{
+// displacedWindows are the windows in which the original file may already be in .lockstep.
+var displacedWindows = []string{
 	"materialize/exchanged", "materialize/displaced", "materialize/before-keep", "materialize/moved-aside", "materialize/placed",
 	"materialize/before-sync", "materialize/before-record", "materialize/recorded", "materialize/before-drop",
 }
 
-// firsts are what the user may do first in a window.
-func (r race) firsts(w seen) (out []event) {
-	for _, deed := range slices.Sorted(maps.Keys(deeds)) {
+// firstEvents returns every event that can start a race at w.
+func (r race) firstEvents(w visit) (out []event) {
+	for _, action := range slices.Sorted(maps.Keys(userActions)) {
 		for _, p := range r.change.paths {
-			out = append(out, event{w.window, w.nth, deed, p})
+			out = append(out, event{w.window, w.nth, action, p})
 		}
 	}
-	if r.leases() && r.change.old[r.change.paths[0]].Kind == meta.File && slices.Contains(afterwards, w.window) {
-		for _, deed := range writings {
-			out = append(out, event{w.window, w.nth, deed, displaced})
+	if r.hasLeases() && r.change.old[r.change.paths[0]].Kind == meta.File && slices.Contains(displacedWindows, w.window) {
+		for _, action := range writeActions {
+			out = append(out, event{w.window, w.nth, action, displacedPath})
 		}
 	}
 	return out
 }
 
-// all has the user do everything in every window of one change, and again in those that
-// only his deeds open.
-func (m *matrix) all(r race) {
+// runAll runs every action in every window of r, and a second action in each window that only
+// the first one makes reachable.
+func (m *matrix) runAll(r race) {
 	base := m.run(r)
 	for _, w := range base {
-		for _, first := range r.firsts(w) {
-			if !m.turn() {
+		for _, first := range r.firstEvents(w) {
+			if !m.sample() {
 				continue
 			}
 			at := first.path
-			if at == displaced {
+			if at == displacedPath {
 				at = r.change.paths[0]
 			}
 			r.events = []event{first}
@@ -401,9 +404,9 @@ func (m *matrix) all(r race) {
 				if slices.Contains(base, next) {
 					continue
 				}
-				for _, deed := range again {
+				for _, action := range secondActions {
 					if m.cases++; m.cases%max(1, m.stride/10) == 0 {
-						r.events = []event{first, {next.window, next.nth, deed, at}}
+						r.events = []event{first, {next.window, next.nth, action, at}}
 						m.run(r)
 					}
 				}
@@ -412,41 +415,40 @@ func (m *matrix) all(r race) {
 	}
 }
 
-// turn reports whether the next case is not left out of a short run.
-func (m *matrix) turn() bool {
+// sample reports whether the next case should run.
+func (m *matrix) sample() bool {
 	m.cases++
 	return m.cases%(m.stride*m.weight) == 0
 }
 
-// TestB03Windows has the user do everything in every window between a look at the disk and
-// its change.
-func TestB03Windows(t *testing.T) {
+// TestRaceMatrix races every user action against every window of every change.
+func TestRaceMatrix(t *testing.T) {
 	m := newMatrix(t, 151)
-	for _, c := range append(changes(m.store), readOnly(m.store)...) {
+	for _, c := range append(changes(m.store), readOnlyChanges(m.store)...) {
 		if m.weight = 1; c.name == "big file" && m.stride > 1 {
 			m.weight = 20
 		}
 		for _, system := range slices.Sorted(maps.Keys(systems)) {
-			if m.mine() {
-				m.all(race{system: system, change: c})
+			if m.inShard() {
+				m.runAll(race{system: system, change: c})
 			}
 			if c.old[c.paths[0]].Kind != meta.File || strings.HasPrefix(system, "mem") {
 				continue
 			}
-			for _, hold := range ways {
-				if m.mine() {
-					m.all(race{system: system, change: c, hold: hold})
+			for _, hold := range openModes {
+				if m.inShard() {
+					m.runAll(race{system: system, change: c, openMode: hold})
 				}
 			}
 		}
 	}
-	m.tells()
+	m.logCoverage()
 }
 
-// tells what was run.
-func (m *matrix) tells() {
-	m.t.Logf("%d races of %d, part %d of %d", m.races, m.cases, m.part, m.of)
-	for _, name := range m.names {
+// logCoverage logs how many actions ran in each window.
+func (m *matrix) logCoverage() {
+	m.t.Logf("%d races of %d, part %d of %d", m.races, m.cases, m.shard, m.shards)
+	for _, name := range m.windows {
 		m.t.Logf("%-36s %d", name, m.hit[name])
 	}
 }

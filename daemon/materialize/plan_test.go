@@ -18,24 +18,23 @@ func TestPlanRefusesContradictions(t *testing.T) {
 	t.Parallel()
 	file := meta.Entry{Kind: meta.File}
 	for name, items := range map[string][]Item{
-		"twice":         {{Path: "a", Want: file}, {Path: "a"}},
-		"reserved":      {{Path: ".lockstep/x", Want: file}},
-		"outside":       {{Path: "../x", Want: file}},
-		"below a file":  {{Path: "a", Want: file}, {Path: "a/b", Want: file}},
-		"below nothing": {{Path: "a"}, {Path: "a/b/c", Want: file}},
-		"unknown kind":  {{Path: "a", Want: meta.Entry{Kind: 9}}},
+		"twice":                {{Path: "a", Want: file}, {Path: "a"}},
+		"reserved":             {{Path: ".lockstep/x", Want: file}},
+		"outside":              {{Path: "../x", Want: file}},
+		"below a file":         {{Path: "a", Want: file}, {Path: "a/b", Want: file}},
+		"below a deleted path": {{Path: "a"}, {Path: "a/b/c", Want: file}},
+		"unknown kind":         {{Path: "a", Want: meta.Entry{Kind: 9}}},
 	} {
 		if _, err := newPlan(items); !errors.Is(err, ErrBadPlan) {
-			t.Errorf("%s: got %v", name, err)
+			t.Errorf("%s: got %v, want ErrBadPlan", name, err)
 		}
 	}
 }
 
-// TestPlanSteps shows the plans of the usual cases.
 func TestPlanSteps(t *testing.T) {
 	t.Parallel()
 	file := func(c string) meta.Entry { return meta.Entry{Kind: meta.File, Content: id.Sum([]byte(c))} }
-	names := func(c string) meta.Entry { return meta.Entry{Kind: meta.File, Mode: 0o644, Content: id.Sum([]byte(c))} }
+	refTo := func(c string) meta.Entry { return meta.Entry{Kind: meta.File, Mode: 0o644, Content: id.Sum([]byte(c))} }
 	dir := meta.Entry{Kind: meta.Dir, Mode: 0o755}
 	data := meta.Entry{Kind: meta.File, Mode: 0o444, Content: id.Sum([]byte("data"))}
 	onDisk := func(k vfs.Kind, ino uint64) vfs.Stat {
@@ -51,57 +50,57 @@ func TestPlanSteps(t *testing.T) {
 	}{
 		"a new subtree is one step": {[]Item{
 			{Path: "d", Want: dir}, {Path: "d/e", Want: dir}, {Path: "d/e/f", Want: file("f")}, {Path: "d/g", Want: file("g")},
-		}, "put d; "},
-		"a directory's rename is one step": {[]Item{
+		}, "install d; "},
+		"a directory rename is one step": {[]Item{
 			{Path: "a", Expect: onDisk(vfs.Dir, 1)}, {Path: "a/x", Expect: onDisk(vfs.File, 2)},
 			{Path: "b", Want: dir, MoveFrom: "a", ExpectFrom: onDisk(vfs.Dir, 1)},
 			{Path: "b/x", Want: file("x"), MoveFrom: "a/x", ExpectFrom: onDisk(vfs.File, 2)},
 		}, "move a b; mode b; "},
-		"with a child deleted and one edited": {[]Item{
+		"directory rename with a deleted and an edited child": {[]Item{
 			{Path: "a", Expect: onDisk(vfs.Dir, 1)}, {Path: "a/x", Expect: onDisk(vfs.File, 2)}, {Path: "a/y", Expect: onDisk(vfs.File, 3)},
 			{Path: "b", Want: dir, MoveFrom: "a", ExpectFrom: onDisk(vfs.Dir, 1)},
 			{Path: "b/y", Want: file("y2")},
-		}, "remove a/y; remove a/x; move a b; put b/y; mode b; "},
+		}, "remove a/y; remove a/x; move a b; install b/y; mode b; "},
 		"a swap": {[]Item{
 			{Path: "a", Want: file("b"), Was: file("a"), Expect: onDisk(vfs.File, 1), MoveFrom: "b", ExpectFrom: onDisk(vfs.File, 2)},
 			{Path: "b", Want: file("a"), Was: file("b"), Expect: onDisk(vfs.File, 2), MoveFrom: "a", ExpectFrom: onDisk(vfs.File, 1)},
-		}, "lift b; lift a; put a; put b; "},
+		}, "park b; park a; install a; install b; "},
 		"a directory becomes a file": {[]Item{
 			{Path: "d", Want: file("d"), Expect: onDisk(vfs.Dir, 1)}, {Path: "d/e", Expect: onDisk(vfs.Dir, 2)}, {Path: "d/e/f", Expect: onDisk(vfs.File, 3)},
-		}, "remove d/e/f; rmdir d/e; put d; "},
-		"a directory goes below itself": {[]Item{
+		}, "remove d/e/f; rmdir d/e; install d; "},
+		"a directory moves below itself": {[]Item{
 			{Path: "a", Want: dir, Expect: onDisk(vfs.Dir, 1)},
 			{Path: "a/a", Want: dir, MoveFrom: "a", ExpectFrom: onDisk(vfs.Dir, 1)},
 			{Path: "a/x", Expect: onDisk(vfs.File, 2)},
 			{Path: "a/a/x", Want: file("x"), MoveFrom: "a/x", ExpectFrom: onDisk(vfs.File, 2)},
-		}, "put a/a; move a/x a/a/x; mode a; "},
-		"a directory is replaced in one that moves": {[]Item{
+		}, "install a/a; move a/x a/a/x; mode a; "},
+		"a directory is replaced inside a moved directory": {[]Item{
 			{Path: "a", Expect: onDisk(vfs.Dir, 1)}, {Path: "a/x", Expect: onDisk(vfs.Dir, 2)}, {Path: "b", Expect: onDisk(vfs.Dir, 3)},
 			{Path: "c", Want: dir, MoveFrom: "a", ExpectFrom: onDisk(vfs.Dir, 1)},
 			{Path: "c/x", Want: dir, MoveFrom: "b", ExpectFrom: onDisk(vfs.Dir, 3)},
 		}, "rmdir a/x; move a c; move b c/x; mode c/x; mode c; "},
-		"data comes before what names it, and goes last": {[]Item{
-			{Path: "a", Want: names("z"), Was: names("y"), Expect: onDisk(vfs.File, 1)},
-			{Path: "b", Want: names("z too")},
+		"data is installed before references and removed last": {[]Item{
+			{Path: "a", Want: refTo("z"), Was: refTo("y"), Expect: onDisk(vfs.File, 1)},
+			{Path: "b", Want: refTo("z too")},
 			{Path: "c", Expect: onDisk(vfs.Dir, 2)}, {Path: "c/y", Expect: onDisk(vfs.File, 3)},
-			{Path: "d", Want: dir}, {Path: "d/e", Want: names("d/f")}, {Path: "d/f", Want: data},
+			{Path: "d", Want: dir}, {Path: "d/e", Want: refTo("d/f")}, {Path: "d/f", Want: data},
 			{Path: "z", Want: data},
-		}, "put z; put b; put d; put a; remove c/y; rmdir c; "},
-		"what was written first comes first": {[]Item{
+		}, "install z; install b; install d; install a; remove c/y; rmdir c; "},
+		"older mtime first": {[]Item{
 			{Path: "info/graph", Want: meta.Entry{Kind: meta.File, Mode: 0o444, MTime: 2}}, {Path: "pack/1", Want: meta.Entry{Kind: meta.File, Mode: 0o444, MTime: 1}},
-		}, "put pack/1; put info/graph; "},
-		"an earlier commit before a later one": {[]Item{
-			{Path: "a", Want: names("a2"), Was: file("a1"), Expect: onDisk(vfs.File, 1), Revision: 3},
-			{Path: "b", Want: names("b2"), Was: file("b1"), Expect: onDisk(vfs.File, 2), Revision: 2},
+		}, "install pack/1; install info/graph; "},
+		"older revision first": {[]Item{
+			{Path: "a", Want: refTo("a2"), Was: file("a1"), Expect: onDisk(vfs.File, 1), Revision: 3},
+			{Path: "b", Want: refTo("b2"), Was: file("b1"), Expect: onDisk(vfs.File, 2), Revision: 2},
 			{Path: "c", Want: dir, MoveFrom: "e", ExpectFrom: onDisk(vfs.Dir, 3), Revision: 5},
-			{Path: "c/x", Want: names("x"), Revision: 4}, {Path: "e", Expect: onDisk(vfs.Dir, 3)},
-		}, "move e c; put c/x; put b; put a; mode c; "},
-		"two names for one file on this disk": {[]Item{
+			{Path: "c/x", Want: refTo("x"), Revision: 4}, {Path: "e", Expect: onDisk(vfs.Dir, 3)},
+		}, "move e c; install c/x; install b; install a; mode c; "},
+		"two paths name the same file": {[]Item{
 			{Path: "a", Want: file("new"), Was: file("old"), Expect: onDisk(vfs.File, 1)}, {Path: "A", Was: file("old"), Expect: onDisk(vfs.File, 1)},
-		}, "remove A; put a; "},
-		"a copy's source stays": {[]Item{
+		}, "remove A; install a; "},
+		"the source of a copy is not moved": {[]Item{
 			{Path: "b", Want: file("a"), MoveFrom: "a", ExpectFrom: onDisk(vfs.File, 1)},
-		}, "put b; "},
+		}, "install b; "},
 	} {
 		p, err := newPlan(tc.items)
 		if err != nil {
@@ -110,9 +109,9 @@ func TestPlanSteps(t *testing.T) {
 		}
 		got := ""
 		for _, s := range p.steps {
-			got += fmt.Sprintf("%s ", map[op]string{opRemove: "remove", opRmdir: "rmdir", opLift: "lift", opMove: "move", opPut: "put", opAttr: "attr", opDirMode: "mode"}[s.op])
+			got += fmt.Sprintf("%s ", map[op]string{opRemove: "remove", opRmdir: "rmdir", opPark: "park", opMove: "move", opInstall: "install", opAttr: "attr", opDirMode: "mode"}[s.op])
 			switch s.op {
-			case opLift:
+			case opPark:
 				got += string(s.from)
 			case opMove:
 				got += string(s.from + " " + s.path)
@@ -127,7 +126,7 @@ func TestPlanSteps(t *testing.T) {
 	}
 }
 
-// model is a user's tree: entries by path, each with an identity that survives a rename.
+// model is a directory tree in which each entry has an identity that survives renames.
 type model struct {
 	entries map[id.Path]meta.Entry
 	ident   map[id.Path]int
@@ -223,7 +222,7 @@ func (m *model) mutate(rt *rapid.T, s *store) {
 	}
 }
 
-// moves finds for each path of to where its identity was in from.
+// moves maps the path of each renamed entry in to back to its path in m.
 func (m *model) moves(to *model) map[id.Path]id.Path {
 	was := map[int]id.Path{}
 	for p, n := range m.ident {
@@ -238,45 +237,45 @@ func (m *model) moves(to *model) map[id.Path]id.Path {
 	return out
 }
 
-// TestAnyTreeToAnyTree: for random trees and what a user does to them, the plan
-// makes the one into the other, whatever the filesystem can do.
+// A plan must transform a random tree into a random mutation of it, with any set of filesystem
+// features.
 func TestAnyTreeToAnyTree(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
-		w := newWorld(t, memfs.Options{
+		fx := newFixture(t, memfs.Options{
 			EnforceModes: rapid.Bool().Draw(rt, "modes"), NoExchange: rapid.Bool().Draw(rt, "noexchange"),
 			NoLeases: rapid.Bool().Draw(rt, "noleases"), Umask: 0o077,
 		})
-		w.t = rapidTB{t, rt}
+		fx.t = rapidTB{t, rt}
 		before := &model{entries: map[id.Path]meta.Entry{}, ident: map[id.Path]int{}}
 		for range rapid.IntRange(0, 12).Draw(rt, "before") {
-			before.mutate(rt, w.store)
+			before.mutate(rt, fx.store)
 		}
 		for _, p := range before.paths(false) {
 			if e := before.entries[p]; e.Kind == meta.Dir {
-				w.make(p, dirEntry(0o700))
+				fx.create(p, dirEntry(0o700))
 			} else {
-				w.make(p, e)
+				fx.create(p, e)
 			}
 		}
 		for _, p := range before.paths(true) {
-			w.must(w.user.Chmod(p, before.entries[p].Mode))
+			fx.must(fx.user.Chmod(p, before.entries[p].Mode))
 		}
 		after := before.clone()
 		for range rapid.IntRange(1, 12).Draw(rt, "after") {
-			after.mutate(rt, w.store)
+			after.mutate(rt, fx.store)
 		}
 		moves := map[id.Path]id.Path{}
 		if rapid.Bool().Draw(rt, "moves known") {
 			moves = before.moves(after)
 		}
-		w.allDone(w.run(w.diff(before.entries, after.entries, moves)))
-		if d := diffTree(tree(w.t, root{w.user}), w.wanted(after.entries)); d != "" {
+		fx.checkAllDone(fx.run(fx.diff(before.entries, after.entries, moves)))
+		if d := diffTree(tree(fx.t, strictReadDirFS{fx.user}), fx.treeOf(after.entries)); d != "" {
 			rt.Fatal(d)
 		}
-		w.clean()
-		if len(w.returned) > 0 {
-			rt.Fatalf("given back without reason: %q", w.returned)
+		fx.checkClean()
+		if len(fx.reingested) > 0 {
+			rt.Fatalf("unexpectedly reingested %q", fx.reingested)
 		}
 	})
 }

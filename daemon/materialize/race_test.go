@@ -15,21 +15,21 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// scenario is a plan of one item or more of each sort.
+// scenario is a fixture with items that exercise every kind of step.
 type scenario struct {
-	*world
+	*fixture
 	old, want map[id.Path]meta.Entry
 	moves     map[id.Path]id.Path
 	items     []Item
 }
 
-const old = "old bytes of the file "
+const oldPrefix = "old bytes of the file "
 
 func newScenario(t testing.TB, o memfs.Options) *scenario {
-	w := newWorld(t, o)
-	f := func(name string) meta.Entry { return w.file(old+name, 0o644, 1000) }
-	g := func(name string) meta.Entry { return w.file("new bytes of "+name, 0o600, 2000) }
-	s := &scenario{world: w,
+	fx := newFixture(t, o)
+	f := func(name string) meta.Entry { return fx.file(oldPrefix+name, 0o644, 1000) }
+	g := func(name string) meta.Entry { return fx.file("new bytes of "+name, 0o600, 2000) }
+	s := &scenario{fixture: fx,
 		old: map[id.Path]meta.Entry{
 			"f": f("f"), "g": f("g"), "d": dirEntry(0o755), "d/x": f("dx"), "m": f("m"), "p": dirEntry(0o755), "p/q": f("pq"),
 			"s1": f("s1"), "s2": f("s2"), "k": f("k"), "j": dirEntry(0o755), "j/a": f("ja"), "l": linkEntry("old"), "t": f("t"),
@@ -37,24 +37,24 @@ func newScenario(t testing.TB, o memfs.Options) *scenario {
 		},
 		want: map[id.Path]meta.Entry{
 			"f": g("f"), "h": g("h"), "d": dirEntry(0o755), "d/x": g("dx"), "d/y": g("dy"), "n": f("m"), "r": dirEntry(0o755), "r/q": f("pq"),
-			"s1": f("s2"), "s2": f("s1"), "k": dirEntry(0o755), "k/z": g("kz"), "j": g("j"), "l": linkEntry("new"), "t": w.file(old+"t", 0o755, 1500),
+			"s1": f("s2"), "s2": f("s1"), "k": dirEntry(0o755), "k/z": g("kz"), "j": g("j"), "l": linkEntry("new"), "t": fx.file(oldPrefix+"t", 0o755, 1500),
 			"out": dirEntry(0o755), "out/x": f("out"), "out/q": f("outq"),
 		},
 		moves: map[id.Path]id.Path{"n": "m", "r": "p", "r/q": "p/q", "s1": "s2", "s2": "s1"},
 	}
 	for _, p := range (&model{entries: s.old}).paths(false) {
-		w.make(p, s.old[p])
+		fx.create(p, s.old[p])
 	}
-	w.must(w.user.SyncAll())
-	s.items = w.diff(s.old, s.want, s.moves)
+	fx.must(fx.user.SyncAll())
+	s.items = fx.diff(s.old, s.want, s.moves)
 	return s
 }
 
 const userBytes = "USERBYTES"
 
-// actions are what a user may do to a path at any moment. Each reports whether it
-// put userBytes somewhere. They never block.
-var actions = map[string]func(m *memfs.FS, p id.Path) (end func(), wrote bool){
+// memActions are non-blocking user actions on an in-memory filesystem. Each returns an optional
+// function to call after the commit and reports whether it writes userBytes.
+var memActions = map[string]func(m *memfs.FS, p id.Path) (end func(), wrote bool){
 	"replace": func(m *memfs.FS, p id.Path) (func(), bool) {
 		return nil, userFile(m, "usertmp") && m.Rename("usertmp", p, vfs.Replace) == nil
 	},
@@ -101,9 +101,8 @@ func userFile(m *memfs.FS, p id.Path) bool {
 	return err == nil && h.Close() == nil
 }
 
-// TestRaces does each action to each path before each operation of a commit.
-// Whatever happens, no byte of the user's is lost, none is
-// hidden behind a recorded stat, and nothing else is touched.
+// TestRaces applies each action to each path before each filesystem operation of a commit. No
+// write may be lost or hidden behind a recorded stat, and unrelated paths must not change.
 func TestRaces(t *testing.T) {
 	t.Parallel()
 	for name, o := range map[string]memfs.Options{
@@ -116,10 +115,10 @@ func TestRaces(t *testing.T) {
 				stride = 1
 			}
 			runs := 0
-			for action := range actions {
+			for action := range memActions {
 				for _, p := range racePaths {
 					for at := runs % stride; ; at += stride {
-						if !oneRace(t, o, action, p, at) {
+						if !runRace(t, o, action, p, at) {
 							break
 						}
 						runs++
@@ -133,8 +132,9 @@ func TestRaces(t *testing.T) {
 
 var racePaths = []id.Path{"f", "g", "h", "d", "d/x", "d/y", "m", "n", "p", "p/q", "r", "r/q", "s1", "s2", "k", "k/z", "j", "j/a", "l", "t"}
 
-// oneRace reports whether the commit has an operation number at.
-func oneRace(t *testing.T, o memfs.Options, action string, p id.Path, at int) bool {
+// runRace applies the action before operation number at, and reports whether the commit reached
+// that operation.
+func runRace(t *testing.T, o memfs.Options, action string, p id.Path, at int) bool {
 	s := newScenario(t, o)
 	staged, err := s.x.Stage(context.Background(), s.items)
 	s.must(err)
@@ -144,7 +144,7 @@ func oneRace(t *testing.T, o memfs.Options, action string, p id.Path, at int) bo
 	s.mem.Hook(func(c memfs.Call) error {
 		if n == at {
 			op = c
-			end, wrote = actions[action](s.user.(*memfs.FS), p)
+			end, wrote = memActions[action](s.user.(*memfs.FS), p)
 		}
 		n++
 		return nil
@@ -159,23 +159,23 @@ func oneRace(t *testing.T, o memfs.Options, action string, p id.Path, at int) bo
 	return n > at
 }
 
-// labelled says in each failure which case it is.
+// labelled prefixes test failures with the name of the case.
 type labelled struct {
 	testing.TB
 	label string
 }
 
-// Helper does nothing: the label says enough, and to note the caller takes a tenth of a
-// matrix's time.
+// Helper does nothing. The label identifies the case, and recording callers would take a tenth
+// of the matrix's run time.
 func (l labelled) Helper() {}
 
 func (l labelled) Errorf(f string, a ...any) {
 	l.TB.Helper()
-	l.TB.Error(short(l.label + ": " + fmt.Sprintf(f, a...)))
+	l.TB.Error(abbreviate(l.label + ": " + fmt.Sprintf(f, a...)))
 }
 func (l labelled) Fatal(a ...any) {
 	l.TB.Helper()
-	l.TB.Fatal(short(l.label + ": " + fmt.Sprint(a...)))
+	l.TB.Fatal(abbreviate(l.label + ": " + fmt.Sprint(a...)))
 }
 
 func (s *scenario) check(res map[id.Path]Result, wrote bool) {
@@ -186,23 +186,23 @@ func (s *scenario) check(res map[id.Path]Result, wrote bool) {
 		s.must(err)
 	}
 	got := tree(s.t, s.user)
-	all := strings.Join(s.returned, "\n")
+	all := strings.Join(s.reingested, "\n")
 	for _, c := range got {
 		all += "\n" + c
 	}
 	if wrote && !strings.Contains(all, userBytes) {
-		s.t.Errorf("the user's bytes are lost")
+		s.t.Errorf("the user's write was lost")
 	}
 	for p, r := range res {
 		st := s.stat(p)
 		switch {
 		case r.State == Done && !r.Dirty && st.Same(r.Stat):
-			if want := s.wanted(map[id.Path]meta.Entry{p: r.Want})[p]; got[p] != want {
-				s.t.Errorf("%q is recorded as %q and is %q", p, want, got[p])
+			if want := s.treeOf(map[id.Path]meta.Entry{p: r.Want})[p]; got[p] != want {
+				s.t.Errorf("%q is recorded as %q, but the disk has %q", p, want, got[p])
 			}
 		case r.State != Done && st.Same(r.Expect):
-			if was := s.wanted(map[id.Path]meta.Entry{p: r.Was})[p]; got[p] != was {
-				s.t.Errorf("%q (%v) was recorded as %q and is %q", p, r.State, was, got[p])
+			if was := s.treeOf(map[id.Path]meta.Entry{p: r.Was})[p]; got[p] != was {
+				s.t.Errorf("%q (%v) is still recorded as %q, but the disk has %q", p, r.State, was, got[p])
 			}
 		}
 		if r.State == Failed {
@@ -210,13 +210,13 @@ func (s *scenario) check(res map[id.Path]Result, wrote bool) {
 		}
 	}
 	for _, p := range []id.Path{"out/x", "out/q"} {
-		if want := s.wanted(s.old)[p]; got[p] != want {
-			s.t.Errorf("outside: %q is %q", p, got[p])
+		if want := s.treeOf(s.old)[p]; got[p] != want {
+			s.t.Errorf("unrelated file %q changed to %q", p, got[p])
 		}
 	}
 	for _, p := range []id.Path{"out/y", "out/z"} {
 		if got[p] != "" {
-			s.t.Errorf("outside: %q was made", p)
+			s.t.Errorf("%q was created through a symlink", p)
 		}
 	}
 	if err := s.x.DropLeftovers(); err != nil {
@@ -224,12 +224,12 @@ func (s *scenario) check(res map[id.Path]Result, wrote bool) {
 	}
 	walk(s.t, s.user, reserved, func(p id.Path, _ vfs.Stat) {
 		if p != tmpDir && p != keptDir {
-			s.t.Errorf("left over: %q", p)
+			s.t.Errorf("%q was not cleaned up", p)
 		}
 	})
 }
 
-// TestOpenForWriting: who has a file open for writing keeps it, and all else goes on.
+// A file that is open for writing is left alone and does not block other items.
 func TestOpenForWriting(t *testing.T) {
 	t.Parallel()
 	for _, p := range []id.Path{"f", "g", "d/x", "m", "s1", "k", "t"} {
@@ -244,7 +244,7 @@ func TestOpenForWriting(t *testing.T) {
 			t.Errorf("%q was replaced while open for writing", p)
 		}
 		if p != "f" && res["f"].State != Done {
-			t.Errorf("%q open: f is %v", p, res["f"].State)
+			t.Errorf("with %q open, f has state %v, want done", p, res["f"].State)
 		}
 		wr.WriteAt([]byte(userBytes), 0)
 		wr.Close()
@@ -261,7 +261,7 @@ func indexOf(items []Item, p id.Path) int {
 	return -1
 }
 
-// TestOutsideRootOfParent: a parent that becomes a symlink is never followed.
+// A parent directory that is replaced by a symlink must not be followed.
 func TestParentBecomesSymlink(t *testing.T) {
 	t.Parallel()
 	s := newScenario(t, memfs.Options{})

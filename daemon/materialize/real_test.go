@@ -14,103 +14,102 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// realWorld is a world on the operating system's filesystem.
-func realWorld(t testing.TB, dir string) *world {
+// newRealFixture returns a fixture for the real directory dir.
+func newRealFixture(t testing.TB, dir string) *fixture {
 	fsys, err := vfs.OpenReal(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = fsys.Close() })
-	w := &world{t: t, fs: fsys, user: fsys, dir: dir, store: newStore()}
-	w.clock = time.Now()
-	w.must(fsys.Mkdir(reserved, 0o755))
-	w.restart()
-	return w
+	fx := &fixture{t: t, fs: fsys, user: fsys, dir: dir, store: newStore()}
+	fx.clock = time.Now()
+	fx.must(fsys.Mkdir(reserved, 0o755))
+	fx.restart()
+	return fx
 }
 
 // TestOnRealFilesystem runs every sort of step on the real filesystem.
 func TestOnRealFilesystem(t *testing.T) {
 	t.Parallel()
 	mem := newScenario(t, memfs.Options{})
-	w := realWorld(t, t.TempDir())
-	w.bytes = mem.bytes
+	fx := newRealFixture(t, t.TempDir())
+	fx.bytes = mem.bytes
 	for _, p := range (&model{entries: mem.old}).paths(false) {
-		w.make(p, mem.old[p])
+		fx.create(p, mem.old[p])
 	}
-	w.allDone(w.run(w.diff(mem.old, mem.want, mem.moves)))
-	sameTree(t, tree(t, w.user), w.wanted(mem.want))
-	w.clean()
-	if len(w.returned) > 0 {
-		t.Errorf("given back without reason: %q", w.returned)
+	fx.checkAllDone(fx.run(fx.diff(mem.old, mem.want, mem.moves)))
+	sameTree(t, tree(t, fx.user), fx.treeOf(mem.want))
+	fx.checkClean()
+	if len(fx.reingested) > 0 {
+		t.Errorf("unexpectedly reingested %q", fx.reingested)
 	}
 }
 
-// TestRealRaceWithWriter: somebody has the file open for writing and comes back to it.
+// A write through a descriptor that was opened before the commit must not be lost.
 func TestRealRaceWithWriter(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	w := realWorld(t, dir)
-	was := w.file("old", 0o644, 1)
-	w.make("f", was)
-	items := w.diff(map[id.Path]meta.Entry{"f": was}, map[id.Path]meta.Entry{"f": w.file("new", 0o644, 2)}, nil)
+	fx := newRealFixture(t, dir)
+	was := fx.file("old", 0o644, 1)
+	fx.create("f", was)
+	items := fx.diff(map[id.Path]meta.Entry{"f": was}, map[id.Path]meta.Entry{"f": fx.file("new", 0o644, 2)}, nil)
 	wr, err := os.OpenFile(filepath.Join(dir, "f"), os.O_WRONLY, 0)
-	w.must(err)
-	res := w.run(items)
+	fx.must(err)
+	res := fx.run(items)
 	_, err = wr.WriteString(userBytes)
-	w.must(err)
-	w.must(wr.Close())
-	w.advance(2 * time.Minute)
-	_, err = w.x.Sweep(context.Background())
-	w.must(err)
-	if res["f"].State != Busy { // without leases it is replaced, and given back
-		if len(w.returned) != 1 || w.returned[0] != "f="+userBytes {
-			t.Errorf("%v %v, returned %q", res["f"].State, res["f"].Err, w.returned)
+	fx.must(err)
+	fx.must(wr.Close())
+	fx.advance(2 * time.Minute)
+	_, err = fx.x.Sweep(context.Background())
+	fx.must(err)
+	if res["f"].State != Busy { // Without leases, the file is replaced and then reingested.
+		if len(fx.reingested) != 1 || fx.reingested[0] != "f="+userBytes {
+			t.Errorf("state %v, error %v, reingested %q; want the user's write reingested", res["f"].State, res["f"].Err, fx.reingested)
 		}
-	} else if got := content(t, w.user, "f"); got != userBytes {
-		t.Errorf("f holds %q", got)
+	} else if got := content(t, fx.user, "f"); got != userBytes {
+		t.Errorf("f = %q, want the user's write", got)
 	}
 }
 
-// counted counts what reaches the filesystem.
-type counted struct {
+// countingFS counts filesystem calls. It is not safe for concurrent use.
+type countingFS struct {
 	vfs.FS
 	n map[string]int
 }
 
-func (c *counted) Create(p id.Path, mode uint32) (vfs.Handle, error) {
+func (c *countingFS) Create(p id.Path, mode uint32) (vfs.Handle, error) {
 	c.n["create"]++
 	h, err := c.FS.Create(p, mode)
-	return &countedHandle{h, c}, err
+	return &countingHandle{h, c}, err
 }
-func (c *counted) Rename(a, b id.Path, m vfs.RenameMode) error {
+func (c *countingFS) Rename(a, b id.Path, m vfs.RenameMode) error {
 	c.n["rename"]++
 	return c.FS.Rename(a, b, m)
 }
-func (c *counted) Lstat(p id.Path) (vfs.Stat, error) { c.n["lstat"]++; return c.FS.Lstat(p) }
-func (c *counted) SyncDir(p id.Path) error           { c.n["syncdir"]++; return c.FS.SyncDir(p) }
-func (c *counted) SyncAll() error                    { c.n["syncall"]++; return c.FS.SyncAll() }
+func (c *countingFS) Lstat(p id.Path) (vfs.Stat, error) { c.n["lstat"]++; return c.FS.Lstat(p) }
+func (c *countingFS) SyncDir(p id.Path) error           { c.n["syncdir"]++; return c.FS.SyncDir(p) }
+func (c *countingFS) SyncAll() error                    { c.n["syncall"]++; return c.FS.SyncAll() }
 
-type countedHandle struct {
+type countingHandle struct {
 	vfs.Handle
-	c *counted
+	c *countingFS
 }
 
-func (h *countedHandle) Sync() error { h.c.n["fsync"]++; return h.Handle.Sync() }
+func (h *countingHandle) Sync() error { h.c.n["fsync"]++; return h.Handle.Sync() }
 
-// BenchmarkThousandFiles stages and commits 1000 files of 1 KiB in ten
-// directories that are there, then replaces them all.
+// BenchmarkThousandFiles creates or replaces 1000 files of 1 KiB in ten existing directories.
 func BenchmarkThousandFiles(b *testing.B) {
 	for _, kind := range []string{"create", "replace"} {
 		b.Run(kind, func(b *testing.B) {
 			total := map[string]int{}
 			for range b.N {
 				b.StopTimer()
-				w := realWorld(b, b.TempDir())
+				fx := newRealFixture(b, b.TempDir())
 				old := map[id.Path]meta.Entry{}
 				for d := range 10 {
 					dir := id.Path(fmt.Sprint("d", d))
 					old[dir] = dirEntry(0o755)
-					w.make(dir, old[dir])
+					fx.create(dir, old[dir])
 				}
 				next := func(gen string) map[id.Path]meta.Entry {
 					out := map[id.Path]meta.Entry{}
@@ -118,25 +117,25 @@ func BenchmarkThousandFiles(b *testing.B) {
 						dir := id.Path(fmt.Sprint("d", d))
 						out[dir] = old[dir]
 						for f := range 100 {
-							out[dir.Join(fmt.Sprint(f))] = w.file(fmt.Sprintf("%s %d %d %01000d", gen, d, f, 0), 0o644, 5)
+							out[dir.Join(fmt.Sprint(f))] = fx.file(fmt.Sprintf("%s %d %d %01000d", gen, d, f, 0), 0o644, 5)
 						}
 					}
 					return out
 				}
 				first := next("first")
-				items := w.diff(old, first, nil)
+				items := fx.diff(old, first, nil)
 				if kind == "replace" {
-					w.allDone(w.run(items))
-					items = w.diff(first, next("second"), nil)
+					fx.checkAllDone(fx.run(items))
+					items = fx.diff(first, next("second"), nil)
 				}
-				w.x.workersOne()
-				c := &counted{w.fs, total}
-				w.fs = c
+				fx.x.useSingleWorker()
+				c := &countingFS{fx.fs, total}
+				fx.fs = c
 				b.StartTimer()
-				s, err := w.x.Stage(context.Background(), items)
-				w.must(err)
-				_, err = w.x.Commit(context.Background(), s, nil, nil)
-				w.must(err)
+				s, err := fx.x.Stage(context.Background(), items)
+				fx.must(err)
+				_, err = fx.x.Commit(context.Background(), s, nil, nil)
+				fx.must(err)
 				b.StopTimer()
 			}
 			for k, n := range total {
@@ -146,5 +145,5 @@ func BenchmarkThousandFiles(b *testing.B) {
 	}
 }
 
-// workersOne lets the benchmark count without locks.
-func (x *Executor) workersOne() { x.opts.Workers = 1 }
+// useSingleWorker disables concurrent staging, as countingFS requires.
+func (x *Executor) useSingleWorker() { x.opts.Workers = 1 }

@@ -14,14 +14,12 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// Recover finishes or undoes what a crash cut short, and takes up what is kept.
-// It must be called before the first scan, and after an error of Commit; after a
-// crash within it, again: each step looks at what is there and is idempotent.
-// Stages are kept for the next Stage, which uses what is whole or can be gone on with.
+// Recover completes or rolls back interrupted batches and loads the displaced files. It must be
+// called before the first scan and after Commit returns an error. It is idempotent, so it may
+// itself be interrupted. Staged files remain available to the next Stage.
 //
-// What it leaves is one of: the old version, the new version, or the user's own
-// file at each path. Which versions are there without being recorded is for
-// Options.Settle to find out.
+// Afterwards, each path has the old version, the new version or the user's own change.
+// Options.OnRecovered must find the versions that were installed but not recorded.
 func (x *Executor) Recover(ctx context.Context) (err error) {
 	fsys, err := x.open()
 	if err != nil {
@@ -29,53 +27,53 @@ func (x *Executor) Recover(ctx context.Context) (err error) {
 	}
 	defer func() { err = errors.Join(err, fsys.Close()) }()
 	x.mu.Lock()
-	clear(x.kept)
+	clear(x.displaced)
 	clear(x.inUse)
-	x.found, x.clean = nil, false
+	x.leftovers, x.noLeftovers = nil, false
 	x.mu.Unlock()
 	names, err := fsys.ReadDir(tmpDir)
 	if err != nil {
-		return fmt.Errorf("recover: %w", err)
+		return fmt.Errorf("recover interrupted install: %w", err)
 	}
 	for _, n := range names {
 		if strings.HasPrefix(n, intentsPrefix) && ctx.Err() == nil {
 			if err := x.recoverBatch(fsys, n); err != nil {
-				return fmt.Errorf("recover: %w", err)
+				return fmt.Errorf("recover interrupted install: %w", err)
 			}
 		}
 	}
-	if err := x.takeUpKept(fsys); err != nil {
-		return fmt.Errorf("recover: %w", err)
+	if err := x.loadDisplaced(fsys); err != nil {
+		return fmt.Errorf("recover interrupted install: %w", err)
 	}
 	if err := ctx.Err(); err != nil {
-		return err // some intents were left for the next start: nothing is settled yet
+		return err // Some logs may be unprocessed, so OnRecovered must not run.
 	}
-	if err := x.settle(); err != nil {
-		return fmt.Errorf("recover: %w", err)
+	if err := x.notifyRecovered(); err != nil {
+		return fmt.Errorf("recover interrupted install: %w", err)
 	}
-	// Last, for the intents above tell which names below tmp are not stages.
+	// Clean up tmp last. Until the logs are processed, it may contain the user's files.
 	for _, n := range names {
 		if strings.HasPrefix(n, intentsPrefix) || x.stillUseful(fsys, n) || ctx.Err() != nil {
 			continue
 		}
-		if strings.HasPrefix(n, planPrefix) && setAside(fsys, n) == nil {
+		if strings.HasPrefix(n, planPrefix) && moveToLeftovers(fsys, n) == nil {
 			continue
 		}
 		if err := removeAll(fsys, tmpDir.Join(n)); err != nil {
-			return fmt.Errorf("recover: remove stages: %w", err)
+			return fmt.Errorf("remove old staged files: %w", err)
 		}
 	}
 	return ctx.Err()
 }
 
-// settle lets the caller record what it can, in the order of the kept files' names.
-func (x *Executor) settle() error {
+// notifyRecovered calls Options.OnRecovered with the displaced files sorted by location.
+func (x *Executor) notifyRecovered() error {
 	if x.opts.Settle == nil {
 		return nil
 	}
 	x.mu.Lock()
-	kept := make([]Kept, 0, len(x.kept))
-	for _, k := range x.kept {
+	kept := make([]Kept, 0, len(x.displaced))
+	for _, k := range x.displaced {
 		kept = append(kept, k.Kept)
 	}
 	x.mu.Unlock()
@@ -83,32 +81,32 @@ func (x *Executor) settle() error {
 	return x.opts.Settle(kept)
 }
 
-// bigAge is how long a stage of an earlier run waits to be wanted again.
-const bigAge = 7 * 24 * time.Hour
+// maxLeftoverAge is the age at which Recover removes unused staged files.
+const maxLeftoverAge = 7 * 24 * time.Hour
 
 func (x *Executor) stillUseful(fsys vfs.FS, name string) bool {
 	if !strings.HasPrefix(name, bigPrefix) && !strings.HasPrefix(name, leftPrefix) {
 		return false
 	}
 	st, err := fsys.Lstat(tmpDir.Join(name))
-	return err != nil || x.now().UnixNano()-st.CTime < int64(bigAge)
+	return err != nil || x.now().UnixNano()-st.CTime < int64(maxLeftoverAge)
 }
 
-// recoverBatch deals with one file of intents.
+// recoverBatch processes one intent log.
 func (x *Executor) recoverBatch(fsys vfs.FS, name string) error {
 	p := tmpDir.Join(name)
 	list, err := readIntents(fsys, p)
-	if errors.Is(err, errIntents) {
-		// It was not durable, so nothing of it was done.
-		x.log.Info("drop unfinished intents", "file", p, "err", err)
+	if errors.Is(err, errCorruptIntents) {
+		// The log never became durable, so none of its steps ran.
+		x.log.Info("discarding incomplete intent log", "file", p, "err", err)
 		return fsys.Unlink(p)
 	}
 	if err != nil {
 		return err
 	}
 	touched := map[id.Path]bool{tmpDir: true}
-	r := &recovery{x: x, fs: fsys, touch: func(d id.Path) { touched[d] = true }}
-	for i := len(list) - 1; i >= 0; i-- { // newest first: what was lifted is back before its parent
+	r := &recovery{x: x, fs: fsys, markDirty: func(d id.Path) { touched[d] = true }}
+	for i := len(list) - 1; i >= 0; i-- { // Undo the steps in reverse order.
 		if err := r.step(&list[i]); err != nil {
 			return fmt.Errorf("%v %q: %w", list[i].op, list[i].path, err)
 		}
@@ -120,7 +118,7 @@ func (x *Executor) recoverBatch(fsys vfs.FS, name string) error {
 		return err
 	}
 	batch := strings.TrimPrefix(name, intentsPrefix)
-	if strings.Contains(batch, "-") { // only modes: nothing of it is in kept
+	if strings.Contains(batch, "-") { // A log of mode overrides describes no displaced files.
 		return fsys.Unlink(p)
 	}
 	if err := fsys.Rename(p, batchPath(batch), vfs.NoReplace); err != nil {
@@ -130,13 +128,13 @@ func (x *Executor) recoverBatch(fsys vfs.FS, name string) error {
 }
 
 type recovery struct {
-	x     *Executor
-	fs    vfs.FS
-	touch func(id.Path)
+	x         *Executor
+	fs        vfs.FS
+	markDirty func(id.Path)
 }
 
-// rename and chmod change the user's disk after a look at it: what he does in between is
-// not to be lost. The others here change Lockstep's own or make what is not there.
+// rename renames an entry, making read-only parents temporarily writable as Commit does. Like
+// chmod, it can race with the user and therefore has a failpoint.
 func (r *recovery) rename(from, to id.Path, m vfs.RenameMode) error {
 	if err := failpoint.Hit("materialize/recover-rename"); err != nil {
 		return err
@@ -145,8 +143,7 @@ func (r *recovery) rename(from, to id.Path, m vfs.RenameMode) error {
 	if !errors.Is(err, fs.ErrPermission) {
 		return err
 	}
-	// As in the commit, a read-only directory is writable for a moment.
-	var again []func() error
+	var restore []func() error
 	for _, d := range []id.Path{from.Dir(), to.Dir()} {
 		st, serr := r.lstat(d)
 		if serr != nil || st.Kind != vfs.Dir || writable(st.Mode) {
@@ -155,11 +152,11 @@ func (r *recovery) rename(from, to id.Path, m vfs.RenameMode) error {
 		open := st
 		open.Mode |= 0o300
 		if r.fs.ChmodSame(d, st, open.Mode) == nil {
-			again = append(again, func() error { return unlessRaced(r.fs.ChmodSame(d, open, st.Mode)) })
+			restore = append(restore, func() error { return unlessRaced(r.fs.ChmodSame(d, open, st.Mode)) })
 		}
 	}
 	err = r.fs.Rename(from, to, m)
-	for _, f := range again {
+	for _, f := range restore {
 		err = errors.Join(err, f())
 	}
 	return err
@@ -172,8 +169,8 @@ func (r *recovery) chmod(p id.Path, was vfs.Stat, mode uint32) error {
 	return unlessRaced(r.fs.ChmodSame(p, was, mode))
 }
 
-// lstat finds nothing where a directory on the way has become a symlink, or another
-// filesystem is mounted on it: nothing of what the batch was about is there.
+// lstat is like FS.Lstat but treats a path below a symlink or mount point as absent, because
+// the entry that the batch worked on cannot be there.
 func (r *recovery) lstat(p id.Path) (vfs.Stat, error) {
 	st, err := r.fs.Lstat(p)
 	if errors.Is(err, vfs.ErrEscape) || errors.Is(err, vfs.ErrMount) {
@@ -182,7 +179,8 @@ func (r *recovery) lstat(p id.Path) (vfs.Stat, error) {
 	return st, err
 }
 
-// unlessRaced is err, unless it says that the user was here: what he has done stays so.
+// unlessRaced returns err unless it indicates a concurrent change by the user, which takes
+// precedence.
 func unlessRaced(err error) error {
 	if classify(err) == Raced {
 		return nil
@@ -193,35 +191,35 @@ func unlessRaced(err error) error {
 func (r *recovery) step(in *intent) error {
 	switch in.op {
 	case opRemove:
-		return r.displaced(in)
-	case opPut:
-		if in.lifted {
-			return r.lifted(in)
+		return r.restoreIfUnexpected(in)
+	case opInstall:
+		if in.parked {
+			return r.recoverParkedInstall(in)
 		}
-		return r.put(in)
-	case opLift:
-		return r.lift(in)
+		return r.recoverInstall(in)
+	case opPark:
+		return r.recoverPark(in)
 	case opAttr:
-		return r.attr(in)
+		return r.recoverAttrs(in)
 	case opDirMode:
-		return r.dirMode(in)
+		return r.recoverDirMode(in)
 	}
-	return nil // opMove and opRmdir are one step each: done or not
+	return nil // opMove and opRmdir are atomic.
 }
 
-// displaced puts a file back that was taken from its path and is not what was
-// expected there. What was expected stays in kept.
-func (r *recovery) displaced(in *intent) error {
+// restoreIfUnexpected moves a displaced entry back if it is not the one that the intent
+// expected.
+func (r *recovery) restoreIfUnexpected(in *intent) error {
 	st, err := r.lstat(in.kept)
 	if err != nil || st.Kind == vfs.Absent || st.SameIgnoringCTime(in.expect) {
 		return err
 	}
-	return r.back(in.kept, in.path)
+	return r.putBack(in.kept, in.path)
 }
 
-// back moves p to path if that is free. If not, a file stays in kept,
-// whence Sweep gives it back; anything else goes beside path.
-func (r *recovery) back(p, path id.Path) error {
+// putBack moves p to path if path is available. Otherwise a file or symlink stays at p for
+// Sweep to reingest, and anything else gets a recovered name.
+func (r *recovery) putBack(p, path id.Path) error {
 	err := r.rename(p, path, vfs.NoReplace)
 	if err == nil || classify(err) != Raced {
 		return err
@@ -230,14 +228,14 @@ func (r *recovery) back(p, path id.Path) error {
 	if err != nil || st.Kind == vfs.File || st.Kind == vfs.Symlink || st.Kind == vfs.Absent {
 		return err
 	}
-	return Beside(r.fs, p, path, r.touch)
+	return MoveToRecoveredName(r.fs, p, path, r.markDirty)
 }
 
-// put looks at what is where the stage was: the stage itself (nothing was done,
-// or it was undone), or what it was exchanged with.
-func (r *recovery) put(in *intent) error {
+// recoverInstall recovers an opInstall. If the staging path still has the staged entry, the
+// exchange did not happen or was undone. Any other entry there was displaced by the exchange.
+func (r *recovery) recoverInstall(in *intent) error {
 	if in.new.Kind == vfs.Absent {
-		return nil // there was no stage to put in place: what lies there is half written
+		return nil // Staging failed, so anything at the staging path is partial.
 	}
 	st, err := r.lstat(in.stage)
 	if err != nil {
@@ -245,38 +243,38 @@ func (r *recovery) put(in *intent) error {
 	}
 	isStage := st.Kind == in.new.Kind && st.Ino == in.new.Ino
 	if st.Kind == vfs.Absent || isStage {
-		if err := r.displaced(in); err != nil {
+		if err := r.restoreIfUnexpected(in); err != nil {
 			return err
 		}
 		if isStage {
-			return r.refill(in)
+			return r.restoreVacated(in)
 		}
 		return nil
 	}
 	if st.Kind == vfs.Dir && in.expect.Kind == vfs.Dir && st.Ino == in.expect.Ino {
 		if r.fs.Rmdir(in.stage) == nil {
-			return nil // it was empty, as expected
+			return nil // It was empty, as expected.
 		}
 	} else if st.SameIgnoringCTime(in.expect) {
-		if in.staysThere() {
-			return nil // by that name it may be recorded
+		if in.displacesInPlace() {
+			return nil // The caller may have recorded this location.
 		}
 		return r.rename(in.stage, in.kept, vfs.NoReplace)
 	}
-	// The user's: it was exchanged, and the crash came before the check.
+	// The exchange displaced a change by the user, and the crash prevented the rollback.
 	at, err := r.lstat(in.path)
 	if err != nil {
 		return err
 	}
-	if at.SameIgnoringCTime(in.new) && at.Kind != vfs.Dir { // in a directory he may have worked since
+	if at.SameIgnoringCTime(in.new) && at.Kind != vfs.Dir { // A directory's stat does not reveal changes inside it.
 		if err := unlessRaced(r.rename(in.stage, in.path, vfs.Exchange)); err != nil {
 			return err
 		}
-		if r.unwritten(in) {
-			return nil // a stage again
+		if r.stagedUnmodified(in) {
+			return nil // The rollback is complete.
 		}
-		// Into what came out he may have written; and if he has just removed ours, his own is
-		// still there, perhaps a directory.
+		// Either the user modified the new file, or the exchange failed and the staging path
+		// still has the user's entry, which may be a directory.
 		if st, err = r.lstat(in.stage); err != nil {
 			return err
 		}
@@ -285,17 +283,17 @@ func (r *recovery) put(in *intent) error {
 		if classify(err) != Raced {
 			return err
 		}
-		// Its directory is gone, or is something else now: Sweep gives it back.
+		// The path is no longer available, so leave the entry for Sweep to reingest.
 	}
 	if st.Kind == vfs.File || st.Kind == vfs.Symlink {
 		return r.rename(in.stage, in.kept, vfs.NoReplace)
 	}
-	return r.back(in.stage, in.path)
+	return r.putBack(in.stage, in.path)
 }
 
-// unwritten reports whether what lies where the stage was is the stage, as it was made, and
-// nobody can write to it any more.
-func (r *recovery) unwritten(in *intent) bool {
+// stagedUnmodified reports whether the staging path has the staged entry, unmodified and
+// without writers.
+func (r *recovery) stagedUnmodified(in *intent) bool {
 	st, err := r.lstat(in.stage)
 	if err != nil || st.Ino != in.new.Ino || !st.SameIgnoringCTime(in.new) {
 		return false
@@ -320,17 +318,17 @@ func (r *recovery) unwritten(in *intent) bool {
 	return err == nil && (sum == in.content || in.content.IsZero()) && l.Held()
 }
 
-// refill undoes moving aside, or removing, what was at the path: where there is
-// no exchange, the path is absent for a moment, which must not be taken for the
-// user's delete.
-func (r *recovery) refill(in *intent) error {
+// restoreVacated restores the old entry if the crash came between the two steps of a
+// replacement without exchange. The missing path would otherwise be mistaken for a deletion by
+// the user.
+func (r *recovery) restoreVacated(in *intent) error {
 	at, err := r.lstat(in.path)
 	if err != nil || at.Kind != vfs.Absent || in.expect.Kind == vfs.Absent {
 		return err
 	}
 	if in.expect.Kind == vfs.Dir {
 		err = r.fs.Mkdir(in.path, in.expect.Mode)
-		if err == nil { // the umask may have taken something off
+		if err == nil { // The umask may have cleared some bits.
 			var st vfs.Stat
 			if st, err = r.lstat(in.path); err == nil && st.Kind == vfs.Dir {
 				err = r.chmod(in.path, st, in.expect.Mode)
@@ -339,7 +337,7 @@ func (r *recovery) refill(in *intent) error {
 	} else {
 		st, serr := r.lstat(in.kept)
 		if serr != nil || st.Kind == vfs.Absent {
-			return serr // the user removed it
+			return serr // The user deleted it.
 		}
 		err = r.rename(in.kept, in.path, vfs.NoReplace)
 	}
@@ -349,24 +347,24 @@ func (r *recovery) refill(in *intent) error {
 	return err
 }
 
-// lifted looks at what is where a lifted thing was: the thing itself (lift deals
-// with it), or what it was exchanged with.
-func (r *recovery) lifted(in *intent) error {
+// recoverParkedInstall recovers the opInstall of a parked entry. An entry that is still parked
+// is left for recoverPark.
+func (r *recovery) recoverParkedInstall(in *intent) error {
 	st, err := r.lstat(in.stage)
 	if err != nil || st.Kind == vfs.Absent || st.Kind == in.new.Kind && st.Ino == in.new.Ino {
 		if err == nil {
-			err = r.displaced(in)
+			err = r.restoreIfUnexpected(in)
 		}
 		if err == nil && st.Kind != vfs.Absent {
-			err = r.refill(in)
+			err = r.restoreVacated(in)
 		}
 		return err
 	}
-	return r.put(in)
+	return r.recoverInstall(in)
 }
 
-// lift puts a lifted thing back, or if its old path is taken, at its new one.
-func (r *recovery) lift(in *intent) error {
+// recoverPark moves a parked entry back to its source or, if that is taken, to its target.
+func (r *recovery) recoverPark(in *intent) error {
 	st, err := r.lstat(in.stage)
 	if err != nil || st.Kind == vfs.Absent {
 		return err
@@ -376,11 +374,12 @@ func (r *recovery) lift(in *intent) error {
 			return err
 		}
 	}
-	return r.back(in.stage, in.path)
+	return r.putBack(in.stage, in.path)
 }
 
-// attr finishes setting a file's attributes, unless somebody has written since.
-func (r *recovery) attr(in *intent) error {
+// recoverAttrs sets the mtime of a file whose mode was already set, unless the file has changed
+// since.
+func (r *recovery) recoverAttrs(in *intent) error {
 	st, err := r.lstat(in.path)
 	if err != nil || st.Kind != vfs.File || st.Ino != in.expect.Ino || st.Size != in.expect.Size ||
 		st.MTime != in.expect.MTime || st.Mode != in.new.Mode || st.MTime == in.new.MTime {
@@ -391,18 +390,17 @@ func (r *recovery) attr(in *intent) error {
 	}
 	h, err := r.fs.Open(in.path)
 	if err != nil {
-		return nil // not readable any more, or gone: then the caller sees what was not finished
+		return nil // The caller's scan will see the partial update.
 	}
 	now, err := h.Stat()
 	if err == nil && now.Same(st) {
-		err = h.SetMTime(in.new.MTime) // the mode was set, the mtime not yet
+		err = h.SetMTime(in.new.MTime)
 	}
 	return errors.Join(err, h.Close())
 }
 
-// dirMode gives a directory the mode that it was to have at the end, if it still
-// has the one that it had for a while.
-func (r *recovery) dirMode(in *intent) error {
+// recoverDirMode sets the final mode of a directory that still has its old or temporary mode.
+func (r *recovery) recoverDirMode(in *intent) error {
 	st, err := r.lstat(in.path)
 	if err != nil || st.Kind != vfs.Dir || st.Ino != in.expect.Ino || st.Mode != in.expect.Mode || st.Mode == in.new.Mode {
 		return err
@@ -410,9 +408,9 @@ func (r *recovery) dirMode(in *intent) error {
 	return r.chmod(in.path, st, in.new.Mode)
 }
 
-// takeUpKept registers what lies in kept, by the descriptions that lie beside it.
-// After a restart nothing is proven: contents decide.
-func (x *Executor) takeUpKept(fsys vfs.FS) error {
+// loadDisplaced tracks the files in the kept directory, using the batch logs stored there.
+// Stats are not trusted after a restart, so Sweep will hash these files.
+func (x *Executor) loadDisplaced(fsys vfs.FS) error {
 	names, err := fsys.ReadDir(keptDir)
 	if err != nil {
 		return err
@@ -425,9 +423,9 @@ func (x *Executor) takeUpKept(fsys vfs.FS) error {
 			continue
 		}
 		list, err := readIntents(fsys, keptDir.Join(n))
-		if errors.Is(err, errIntents) {
-			// What it described stays where it is: nobody knows what it was.
-			x.log.Error("the description of displaced files is damaged and set aside; look at the files", "file", keptDir.Join(n), "error", err)
+		if errors.Is(err, errCorruptIntents) {
+			// The batch's files cannot be identified, so leave them in place.
+			x.log.Error("quarantining corrupt record of displaced files; check .lockstep/kept for files you need", "file", keptDir.Join(n), "error", err)
 			if err := fsys.Rename(keptDir.Join(n), keptDir.Join(batch+damagedSuffix), vfs.NoReplace); err != nil {
 				return err
 			}
@@ -439,7 +437,7 @@ func (x *Executor) takeUpKept(fsys vfs.FS) error {
 		}
 		live := false
 		for i := range list {
-			k, err := x.takeUp(fsys, batch, &list[i])
+			k, err := x.loadDisplacedFile(fsys, batch, &list[i])
 			if err != nil {
 				return err
 			}
@@ -455,46 +453,46 @@ func (x *Executor) takeUpKept(fsys vfs.FS) error {
 		}
 	}
 	if !damaged {
-		if err := x.unshelter(fsys, names); err != nil {
+		if err := x.reclaimStaged(fsys, names); err != nil {
 			return err
 		}
 	}
 	for _, n := range names {
 		if p := keptDir.Join(n); !strings.HasSuffix(n, batchSuffix) && !strings.HasPrefix(n, planPrefix) && !known[p] {
-			x.log.Warn("a displaced file that no batch tells about is left alone", "file", p)
+			x.log.Warn("ignoring unknown file in .lockstep/kept; delete it if you do not need it", "file", p)
 		}
 	}
 	return nil
 }
 
-func (x *Executor) takeUp(fsys vfs.FS, batch string, in *intent) (*keptEntry, error) {
+func (x *Executor) loadDisplacedFile(fsys vfs.FS, batch string, in *intent) (*displacedEntry, error) {
 	p, path := in.kept, in.path
-	if in.op == opLift {
+	if in.op == opPark {
 		p, path = in.stage, in.from
 	}
 	if p == "" {
 		return nil, nil
 	}
 	st, err := fsys.Lstat(p)
-	if err == nil && st.Kind == vfs.Absent && in.staysThere() {
+	if err == nil && st.Kind == vfs.Absent && in.displacesInPlace() {
 		p = in.stage
 		if st, err = fsys.Lstat(p); st.Kind == in.new.Kind && st.Ino == in.new.Ino {
-			return nil, err // the stage itself
+			return nil, err // This is the unused staged entry.
 		}
 	}
 	if err != nil || st.Kind != vfs.File && st.Kind != vfs.Symlink {
 		return nil, err
 	}
-	k := &keptEntry{
+	k := &displacedEntry{
 		Kept:  Kept{File: p, Path: path, Was: in.was, WasVersion: in.wasVer, Stat: st, Target: in.was.Target},
 		batch: batch,
-		due:   x.now().Add(hashedAge),
+		due:   x.now().Add(unleasedGrace),
 	}
-	if displaced := time.Unix(0, st.CTime).Add(hashedAge); st.Ino == in.expect.Ino && st.CTime > in.expect.CTime && displaced.Before(k.due) {
-		k.due = displaced // the disk says when; who starts again and again would keep it for ever, with all that it may name
+	if displaced := time.Unix(0, st.CTime).Add(unleasedGrace); st.Ino == in.expect.Ino && st.CTime > in.expect.CTime && displaced.Before(k.due) {
+		k.due = displaced // Count from the rename, so that frequent restarts cannot postpone the sweep forever.
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.kept[p] = k
+	x.displaced[p] = k
 	return k, nil
 }

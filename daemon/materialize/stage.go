@@ -8,11 +8,13 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"slices"
 	"sort"
 	"sync"
 	"syscall"
 
+	"github.com/dustin/go-humanize"
 	"github.com/zeebo/blake3"
 	"golang.org/x/sync/errgroup"
 
@@ -27,49 +29,50 @@ const (
 	tmpDir           = reserved + "/tmp"
 	keptDir          = reserved + "/kept"
 
-	planPrefix    = "p-"       // tmp/p-RANDOM/: the stages of one plan
-	bigPrefix     = "big-"     // tmp/big-CONTENT: a big file's stage, found again after a restart
-	intentsPrefix = "intents-" // tmp/intents-BATCH
-	batchSuffix   = ".batch"   // kept/BATCH.batch: intents of a batch whose displaced files are still there
-	damagedSuffix = ".damaged" // kept/BATCH.damaged: such a description that cannot be read
+	planPrefix    = "p-"       // tmp/p-RANDOM/ is the staging directory of one plan
+	bigPrefix     = "big-"     // tmp/big-CONTENT is a resumable staged file
+	intentsPrefix = "intents-" // tmp/intents-BATCH is the log of a running batch
+	batchSuffix   = ".batch"   // kept/BATCH.batch is the log of a batch with displaced files
+	damagedSuffix = ".damaged" // kept/BATCH.damaged is a quarantined corrupt log
 
-	// bigFile is the size from which a stage that was not finished or not used is
-	// kept over a restart; below it, pulling again costs less than finding it.
+	// bigFile is the size in bytes at which a staged file is named after its content, so that a
+	// partial pull can be resumed.
 	bigFile = 4 << 20
-	// fillFiles and fillBytes bound one Fill request: many small files are pulled in
-	// one go, and few enough are open at once.
+	// fillFiles and fillBytes limit one call to Fill. They batch small files while bounding the
+	// number of open descriptors.
 	fillFiles = 64
 	fillBytes = 8 << 20
-	// groupSync is the number of files from which one syncfs costs less than an
-	// fsync a file.
-	groupSync = 64
+	// syncfsMinFiles is the number of files at which one syncfs becomes cheaper than one fsync
+	// per file.
+	syncfsMinFiles = 64
 )
 
-// Staged is the outcome of Stage: to be given to Commit or Discard, once.
+// Staged is a set of staged items. It must be passed to either Commit or Discard exactly once.
 type Staged struct {
-	plan *plan
-	dir  id.Path // tmp/p-RANDOM; "" if nothing was staged
-	at   []stage // one an item
-	// loose, if not nil: it is not durable yet, and this is the root as it was open before
-	// anything was written. The system tells of a write that failed only who had it open
-	// then, once somebody else was told.
-	loose vfs.FS
+	plan    *plan
+	dir     id.Path       // staging directory, or "" if nothing was staged
+	entries []stagedEntry // indexed by item
+	// unsynced is non-nil until the staged files are durable. It is the filesystem as opened
+	// before the first write. A descriptor opened later would miss any writeback error that
+	// syncfs had already reported to another process.
+	unsynced vfs.FS
 }
 
-// stage is one item's staged file, symlink or directory.
-type stage struct {
-	// path is where it is. tree is where it has to be when its subtree is moved;
-	// it differs from path only for a big file, which Commit moves there first.
-	path, tree id.Path
-	stat       vfs.Stat
-	err        error // why there is none
+// stagedEntry is the staged file, symlink or directory of one item.
+type stagedEntry struct {
+	// path is the current location, and treePath is the location within the staging directory.
+	// They differ only for a big file, which Commit moves into its subtree.
+	path, treePath id.Path
+	stat           vfs.Stat
+	err            error // why staging failed
 }
 
-// Stage writes what items need into .lockstep/tmp and makes it durable. Files
-// that cannot be had are no error: Commit reports them as Missing or Failed.
-// Errors are *NoSpaceError, ErrBadPlan, the context's, and those of the
-// filesystem that concern all files: a full disk, a failed fsync. What was staged
-// when ctx ended is used by the next Stage that wants it, of this run or the next.
+// Stage durably writes the new entries of items to .lockstep/tmp. The failure of a single file
+// is not an error; Commit reports it as Missing or Failed.
+//
+// Stage returns a *NoSpaceError, ErrBadPlan, the context's error, or a filesystem error that
+// affects all files, such as a failed fsync. If ctx is canceled, the files staged so far remain
+// available to a later call, even after a restart.
 func (x *Executor) Stage(ctx context.Context, items []Item) (*Staged, error) {
 	s, err := x.StageLoose(ctx, items)
 	if err == nil {
@@ -81,40 +84,40 @@ func (x *Executor) Stage(ctx context.Context, items []Item) (*Staged, error) {
 	return s, nil
 }
 
-// Settle makes durable what StageLoose wrote. After an error, which is as Stage's, it is
-// discarded.
+// SyncStaged makes the result of StageUnsynced durable. If the sync fails, s is discarded.
 func (x *Executor) Settle(s *Staged) (err error) {
-	fsys := s.loose
+	fsys := s.unsynced
 	if fsys == nil {
 		return nil
 	}
-	s.loose = nil
+	s.unsynced = nil
 	defer func() { err = errors.Join(err, fsys.Close()) }()
 	if err := fsys.SyncAll(); err != nil {
-		x.distrust(fsys, s)
-		return fmt.Errorf("stage: %w", &syncError{err})
+		x.discardAfterSyncError(fsys, s)
+		return fmt.Errorf("stage files: %w", &syncError{err})
 	}
 	return nil
 }
 
-// distrust is discard after a failed sync: big files and what was left go too. The system
-// may still show what it could not write, and say the next time that all is well.
-func (x *Executor) distrust(fsys vfs.FS, s *Staged) {
+// discardAfterSyncError discards s along with all big files and leftovers. After a failed sync,
+// the page cache may serve data that never reached the disk, and a second sync would report
+// success.
+func (x *Executor) discardAfterSyncError(fsys vfs.FS, s *Staged) {
 	x.discard(fsys, s)
 	if err := x.DropLeftovers(); err != nil {
-		x.log.Warn("remove stages that could not be synced", "err", err)
+		x.log.Warn("cannot remove staged files after a failed fsync", "err", err)
 	}
 }
 
-// StageLoose is Stage, but that what it wrote may not be durable: Settle comes before
-// Commit. So the disk can work for one plan while the next one is being staged.
+// StageUnsynced is like Stage, but the caller must call SyncStaged before Commit. This allows
+// one plan to be flushed while the next is being staged.
 func (x *Executor) StageLoose(ctx context.Context, items []Item) (_ *Staged, err error) {
 	p, err := newPlan(items)
 	if err != nil {
 		return nil, err
 	}
-	s := &Staged{plan: p, at: make([]stage, len(items))}
-	if !s.any() {
+	s := &Staged{plan: p, entries: make([]stagedEntry, len(items))}
+	if !s.needsStaging() {
 		return s, nil
 	}
 	fsys, err := x.open()
@@ -122,46 +125,45 @@ func (x *Executor) StageLoose(ctx context.Context, items []Item) (_ *Staged, err
 		return nil, err
 	}
 	defer func() {
-		if s.loose == nil {
+		if s.unsynced == nil {
 			err = errors.Join(err, fsys.Close())
 		}
 	}()
-	if err := x.room(fsys, s.need(fsys), items); err != nil {
+	if err := x.ensureSpace(fsys, s.bytesNeeded(fsys), items); err != nil {
 		return nil, err
 	}
-	x.lookForLeftovers(ctx, fsys)
+	x.indexLeftovers(ctx, fsys)
 	s.dir = tmpDir + "/" + planPrefix + id.Path(randomName())
 	if err := x.stageAll(ctx, fsys, s); err != nil {
 		var failed *syncError
 		switch {
 		case errors.As(err, &failed):
-			x.distrust(fsys, s)
+			x.discardAfterSyncError(fsys, s)
 		case ctx.Err() != nil:
-			x.cutShort(fsys, s)
+			x.saveInterrupted(fsys, s)
 		default:
 			x.discard(fsys, s)
 		}
-		return nil, fmt.Errorf("stage: %w", err)
+		return nil, fmt.Errorf("stage files: %w", err)
 	}
 	return s, nil
 }
 
-// Discard removes what Stage wrote, where Commit will not be called.
+// Discard releases staged items that will not be committed.
 func (x *Executor) Discard(s *Staged) {
-	if s.loose != nil {
-		_ = s.loose.Close() // only read from
-		s.loose = nil
+	if s.unsynced != nil {
+		_ = s.unsynced.Close() // The data is being discarded anyway.
+		s.unsynced = nil
 	}
 	fsys, err := x.open()
 	if err != nil {
-		return // Recover removes it at the next start
+		return // Recover cleans up at the next start.
 	}
 	x.discard(fsys, s)
 	_ = fsys.Close()
 }
 
-// discard removes the plan's directory. Complete big files elsewhere stay for
-// the next Stage; Recover does not remove them either.
+// discard removes the staging directory. Big files outside it remain for reuse.
 func (x *Executor) discard(fsys vfs.FS, s *Staged) {
 	x.release(s)
 	if s.dir == "" {
@@ -169,10 +171,10 @@ func (x *Executor) discard(fsys vfs.FS, s *Staged) {
 	}
 	remove := removeAll
 	if s.dir.Below(keptDir) {
-		remove = x.tidy
+		remove = x.removeUnusedStaged
 	}
 	if err := remove(fsys, s.dir); err != nil {
-		x.log.Warn("remove stages", "dir", s.dir, "err", err)
+		x.log.Warn("cannot remove staged files", "dir", s.dir, "err", err)
 	}
 }
 
@@ -184,7 +186,7 @@ func (x *Executor) open() (vfs.FS, error) {
 	for _, d := range []id.Path{tmpDir, keptDir} {
 		err := fsys.Mkdir(d, 0o700)
 		if err == nil {
-			err = fsys.SyncDir(reserved) // else a power cut takes it with all that is in it
+			err = fsys.SyncDir(reserved) // A power loss must not drop the new directory and its contents.
 		}
 		if err != nil && !errors.Is(err, fs.ErrExist) {
 			return nil, errors.Join(fmt.Errorf("open folder: %w", err), fsys.Close())
@@ -193,21 +195,21 @@ func (x *Executor) open() (vfs.FS, error) {
 	return fsys, nil
 }
 
-// any reports whether anything is to be staged.
-func (s *Staged) any() bool {
+// needsStaging reports whether any item has an entry to stage.
+func (s *Staged) needsStaging() bool {
 	return slices.ContainsFunc(s.plan.roles, func(r role) bool { return r.stage != meta.Absent })
 }
 
-// stageAll makes directories and symlinks, has the files filled, sets the
-// directories' modes deepest first and makes all durable.
+// stageAll creates the directories and symlinks, fills the files and sets the directory modes.
+// It syncs a small plan itself and leaves a large one to SyncStaged.
 func (x *Executor) stageAll(ctx context.Context, fsys vfs.FS, s *Staged) error {
 	if err := fsys.Mkdir(s.dir, 0o700); err != nil {
 		return err
 	}
-	x.place(s)
+	x.assignPaths(s)
 	var dirs, files []int
 	for _, i := range pathOrder(s.plan.items) {
-		it, st := &s.plan.items[i], &s.at[i]
+		it, st := &s.plan.items[i], &s.entries[i]
 		switch s.plan.roles[i].stage {
 		case meta.Dir:
 			dirs = append(dirs, i)
@@ -219,11 +221,11 @@ func (x *Executor) stageAll(ctx context.Context, fsys vfs.FS, s *Staged) error {
 		case meta.File:
 			files = append(files, i)
 		}
-		if fatal(st.err) {
+		if isFatal(st.err) {
 			return st.err
 		}
 	}
-	group := len(files) >= groupSync
+	group := len(files) >= syncfsMinFiles
 	if err := x.fillAll(ctx, fsys, s, files, !group); err != nil {
 		return err
 	}
@@ -236,51 +238,51 @@ func (x *Executor) stageAll(ctx context.Context, fsys vfs.FS, s *Staged) error {
 		return err
 	}
 	if group {
-		s.loose = fsys
+		s.unsynced = fsys
 		return nil
 	}
 	for _, st := range s.plan.steps {
-		if st.op == opPut && !st.lifted && st.expect.Kind != vfs.Absent {
-			// Without exchange the old file is moved aside before the stage takes its
-			// place: Recover must be able to tell by the stage how far that came.
+		if st.op == opInstall && !st.parked && st.expect.Kind != vfs.Absent {
+			// Without exchange, a replacement takes two renames. Recover relies on the presence
+			// of the staged entry to tell whether the second one happened.
 			return fsys.SyncDir(s.dir)
 		}
 	}
 	return nil
 }
 
-// place decides where each stage lies: a subtree staged whole is built in its
-// final shape.
-func (x *Executor) place(s *Staged) {
+// assignPaths chooses the staging path of each item. A new subtree is staged in its final
+// shape, so that one rename installs it.
+func (x *Executor) assignPaths(s *Staged) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for n, i := range pathOrder(s.plan.items) {
-		it, r, st := &s.plan.items[i], &s.plan.roles[i], &s.at[i]
+		it, r, st := &s.plan.items[i], &s.plan.roles[i], &s.entries[i]
 		if r.stage == meta.Absent {
 			continue
 		}
-		if r.leader == i {
+		if r.owner == i {
 			st.path = s.dir.Join(fmt.Sprint(n))
 		} else {
-			st.path = s.at[r.leader].tree + it.Path[len(s.plan.items[r.leader].Path):]
+			st.path = s.entries[r.owner].treePath + it.Path[len(s.plan.items[r.owner].Path):]
 		}
-		st.tree = st.path
+		st.treePath = st.path
 		if r.stage != meta.File || it.Want.Size < bigFile {
 			continue
 		}
 		if b := bigPath(it.Want.Content); !x.inUse[b] {
-			x.inUse[b], x.clean = true, false
+			x.inUse[b], x.noLeftovers = true, false
 			st.path = b
 		}
 	}
 }
 
-// release lets go of the names of big files that s owns.
+// release gives up the claims of s on staged big files.
 func (x *Executor) release(s *Staged) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	for i := range s.at {
-		if st := &s.at[i]; st.path != st.tree {
+	for i := range s.entries {
+		if st := &s.entries[i]; st.path != st.treePath {
 			delete(x.inUse, st.path)
 		}
 	}
@@ -298,7 +300,7 @@ func pathOrder(items []Item) []int {
 func bigPath(c id.Digest) id.Path { return tmpDir + "/" + bigPrefix + id.Path(c.String()) }
 
 func (s *Staged) finishDir(fsys vfs.FS, i int, sync bool) error {
-	st := &s.at[i]
+	st := &s.entries[i]
 	if st.err != nil {
 		return nil
 	}
@@ -316,7 +318,7 @@ func (s *Staged) finishDir(fsys vfs.FS, i int, sync bool) error {
 	return nil
 }
 
-// fillAll has files filled by a few workers, many small ones in one request.
+// fillAll fills the given files in concurrent batches.
 func (x *Executor) fillAll(ctx context.Context, fsys vfs.FS, s *Staged, files []int, sync bool) error {
 	g, gctx := errgroup.WithContext(ctx)
 	g.SetLimit(x.opts.Workers)
@@ -333,32 +335,33 @@ func (x *Executor) fillAll(ctx context.Context, fsys vfs.FS, s *Staged, files []
 	return errors.Join(g.Wait(), ctx.Err())
 }
 
-// fill stages part. Only errors that concern all files are returned.
+// fill stages one batch of files. It returns only errors that affect all files and stores the
+// others in s.
 func (x *Executor) fill(ctx context.Context, fsys vfs.FS, s *Staged, part []int, sync bool) error {
 	var reqs []FillRequest
-	var of []int
+	var reqItems []int
 	handles := make([]vfs.Handle, 0, len(part))
 	defer func() {
 		for _, h := range handles {
-			_ = h.Close() // written and synced before, or given up
+			_ = h.Close() // The sync reports write errors.
 		}
 	}()
-	near := vfs.NearOf(fsys)
-	defer near.Close()
+	dirCache := vfs.NearOf(fsys)
+	defer dirCache.Close()
 	for _, i := range part {
-		it, st := &s.plan.items[i], &s.at[i]
-		h, resume, full, err := x.openStage(fsys, near, st.path, it.Want)
+		it, st := &s.plan.items[i], &s.entries[i]
+		h, resume, complete, err := x.openStage(fsys, dirCache, st.path, it.Want)
 		if err != nil {
-			if fatal(err) {
+			if isFatal(err) {
 				return err
 			}
 			st.err = err
 			continue
 		}
 		handles = append(handles, h)
-		if full || it.Want.Size == 0 {
+		if complete || it.Want.Size == 0 {
 			st.err = x.finishFile(h, s, i, sync)
-			if fatal(st.err) {
+			if isFatal(st.err) {
 				return st.err
 			}
 			continue
@@ -367,32 +370,31 @@ func (x *Executor) fill(ctx context.Context, fsys vfs.FS, s *Staged, part []int,
 			resume = cloneOld(fsys, h, it)
 		}
 		reqs = append(reqs, FillRequest{Path: it.Path, Entry: it.Want, Handle: h, Resume: resume, Stage: st.path, Tag: it.Tag})
-		of = append(of, i)
+		reqItems = append(reqItems, i)
 	}
 	if len(reqs) == 0 {
 		return nil
 	}
 	errs := x.opts.Content.Fill(ctx, reqs)
 	if len(errs) != len(reqs) {
-		return fmt.Errorf("fill: %d answers to %d requests", len(errs), len(reqs))
+		return fmt.Errorf("fill files: got %d results for %d requests", len(errs), len(reqs))
 	}
-	for n, i := range of {
-		st := &s.at[i]
+	for n, i := range reqItems {
+		st := &s.entries[i]
 		if st.err = errs[n]; st.err == nil {
 			st.err = x.finishFile(reqs[n].Handle, s, i, sync)
 		}
-		if st.path != st.tree {
-			x.notePartial(st.path, st.err != nil)
+		if st.path != st.treePath {
+			x.setPartial(st.path, st.err != nil)
 		}
-		if fatal(st.err) {
+		if isFatal(st.err) {
 			return st.err
 		}
 	}
 	return ctx.Err()
 }
 
-// finishFile sets what the content does not: after it the stage is the file that
-// will be seen, and its stat is what will be recorded.
+// finishFile sets the mode and mtime of a filled file, optionally syncs it, and saves its stat.
 func (x *Executor) finishFile(h vfs.Handle, s *Staged, i int, sync bool) error {
 	want := s.plan.items[i].Want
 	want.Mode = vfs.WithoutSetID(want.Mode)
@@ -416,23 +418,23 @@ func (x *Executor) finishFile(h vfs.Handle, s *Staged, i int, sync bool) error {
 			return &syncError{err}
 		}
 	}
-	// Of the time the disk keeps what it can: every 2 s on FAT, until 2038 on an old ext4. It is
-	// recorded as it is there, and no reason to be without the file.
+	// The mtime is not checked because filesystems may round or clamp it. FAT has a resolution
+	// of two seconds, and old ext4 timestamps end in 2038.
 	if st.Size != want.Size || st.Mode != want.Mode {
-		return fmt.Errorf("the stage has size %d, mode %o, not %d, %o as wanted", st.Size, st.Mode, want.Size, want.Mode)
+		return fmt.Errorf("staged file has size %d and mode %o, expected size %d and mode %o", st.Size, st.Mode, want.Size, want.Mode)
 	}
-	s.at[i].stat = st
+	s.entries[i].stat = st
 	return nil
 }
 
-// syncError marks a failed fsync: nothing may be built on what it was to make durable.
+// syncError wraps the error of a failed fsync. The affected data must not be used.
 type syncError struct{ err error }
 
 func (e *syncError) Error() string { return "sync: " + e.err.Error() }
 func (e *syncError) Unwrap() error { return e.err }
 
-// fatal reports an error that will hit the other files too.
-func fatal(err error) bool {
+// isFatal reports whether err would also affect the other files being staged.
+func isFatal(err error) bool {
 	var se *syncError
 	return errors.As(err, &se) || errors.Is(err, fs.ErrClosed) || isNoSpace(err)
 }
@@ -441,7 +443,8 @@ func isNoSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// hashBuffers are used again: to clear a new one takes longer than to hash a small file.
+// hashBuffers pools read buffers, because zeroing a new one takes longer than hashing a small
+// file.
 var hashBuffers = sync.Pool{New: func() any { return new([256 << 10]byte) }}
 
 func hashHandle(h vfs.Handle) (id.Digest, error) {
@@ -458,7 +461,7 @@ func randomName() string {
 	return hex.EncodeToString(b[:])
 }
 
-// removeAll removes p and what is below it. It is used in .lockstep only.
+// removeAll removes p recursively. It must only be used inside .lockstep.
 func removeAll(fsys vfs.FS, p id.Path) error {
 	st, err := fsys.Lstat(p)
 	if err != nil || st.Kind == vfs.Absent {
@@ -482,4 +485,58 @@ func removeAll(fsys vfs.FS, p id.Path) error {
 		}
 	}
 	return fsys.Rmdir(p)
+}
+
+// NoSpaceError is returned by Stage when the disk is too full.
+type NoSpaceError struct {
+	Need uint64 // bytes of the files to be staged
+	Free uint64
+	Keep uint64 // bytes that staging leaves free
+}
+
+func (e *NoSpaceError) Error() string {
+	return fmt.Sprintf("not enough space: the new files need %s, but only %s is free and %s of that is reserved",
+		humanize.IBytes(e.Need), humanize.IBytes(e.Free), humanize.IBytes(e.Keep))
+}
+
+// ensureSpace checks that need bytes fit on the disk, dropping leftovers if necessary. It
+// returns a *NoSpaceError if they still do not fit.
+func (x *Executor) ensureSpace(fsys vfs.FS, need uint64, items []Item) error {
+	for last := false; ; last = true {
+		free, _, err := fsys.Space()
+		if err != nil {
+			return fmt.Errorf("stage files: %w", err)
+		}
+		// Scale down the reserve so that small changes still succeed on a nearly full disk.
+		keep := min(x.opts.Reserve, free/10)
+		if need == 0 || free-keep >= need {
+			return nil
+		}
+		if last || x.dropLeftovers(items) != nil {
+			return &NoSpaceError{Need: need, Free: free, Keep: keep}
+		}
+	}
+}
+
+// bytesNeeded returns the space that staging requires beyond what partial big files already
+// occupy.
+func (s *Staged) bytesNeeded(fsys vfs.FS) (bytes uint64) {
+	counted := make(map[id.Path]bool)
+	for i, r := range s.plan.roles {
+		if r.stage != meta.File {
+			continue
+		}
+		want := s.plan.items[i].Want
+		size := uint64(max(0, want.Size))
+		if p := bigPath(want.Content); want.Size >= bigFile && !counted[p] {
+			counted[p] = true
+			if st, err := fsys.Lstat(p); err == nil && st.Kind == vfs.File {
+				size -= min(size, st.Allocated)
+			}
+		}
+		if bytes += size; bytes < size {
+			return math.MaxUint64 // Sizes come from other nodes and may overflow.
+		}
+	}
+	return bytes
 }

@@ -8,6 +8,8 @@ import (
 	"io"
 	"math"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -19,87 +21,87 @@ import (
 
 func TestMissingContent(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, memfs.Options{})
-	gone := w.file("nobody has it", 0o644, 1)
-	w.missing[gone.Content] = true
-	w.make("old", w.file("old", 0o644, 1))
-	items := w.diff(map[id.Path]meta.Entry{"old": w.file("old", 0o644, 1)}, map[id.Path]meta.Entry{
-		"old": gone, "d": dirEntry(0o755), "d/gone": gone, "d/there": w.file("there", 0o644, 1), "d/e": dirEntry(0o555), "d/e/gone": gone,
+	fx := newFixture(t, memfs.Options{})
+	gone := fx.file("nobody has it", 0o644, 1)
+	fx.missing[gone.Content] = true
+	fx.create("old", fx.file("old", 0o644, 1))
+	items := fx.diff(map[id.Path]meta.Entry{"old": fx.file("old", 0o644, 1)}, map[id.Path]meta.Entry{
+		"old": gone, "d": dirEntry(0o755), "d/gone": gone, "d/there": fx.file("there", 0o644, 1), "d/e": dirEntry(0o555), "d/e/gone": gone,
 	}, nil)
-	res := w.run(items)
+	res := fx.run(items)
 	for p, want := range map[id.Path]State{"old": Missing, "d/gone": Missing, "d/e/gone": Missing, "d": Done, "d/e": Done, "d/there": Done} {
 		if r := res[p]; r.State != want || (want == Missing) != errors.Is(r.Err, ErrMissing) {
 			t.Errorf("%q: %v %v, want %v", p, r.State, r.Err, want)
 		}
 	}
-	sameTree(t, tree(t, w.user), w.wanted(map[id.Path]meta.Entry{
-		"old": w.file("old", 0o644, 1), "d": dirEntry(0o755), "d/e": dirEntry(0o555), "d/there": w.file("there", 0o644, 1),
+	sameTree(t, tree(t, fx.user), fx.treeOf(map[id.Path]meta.Entry{
+		"old": fx.file("old", 0o644, 1), "d": dirEntry(0o755), "d/e": dirEntry(0o555), "d/there": fx.file("there", 0o644, 1),
 	}))
-	w.clean()
+	fx.checkClean()
 }
 
 func TestNoSpace(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, memfs.Options{Capacity: 1000})
-	items := []Item{{Path: "f", Want: w.file(strings.Repeat("x", 2000), 0o644, 1)}}
-	_, err := w.x.Stage(context.Background(), items)
+	fx := newFixture(t, memfs.Options{Capacity: 1000})
+	items := []Item{{Path: "f", Want: fx.file(strings.Repeat("x", 2000), 0o644, 1)}}
+	_, err := fx.x.Stage(context.Background(), items)
 	var full *NoSpaceError
 	if !errors.As(err, &full) || full.Need != 2000 {
-		t.Fatalf("got %v", err)
+		t.Fatalf("wrong or missing error: %v", err)
 	}
-	w.clean()
+	fx.checkClean()
 }
 
-// TestNoSpaceForSizesThatWrap: what another member says of its files adds up to nothing in 64 bits.
+// File sizes come from other members, and their sum may wrap around to zero.
 func TestNoSpaceForSizesThatWrap(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, memfs.Options{Capacity: 1000})
+	fx := newFixture(t, memfs.Options{Capacity: 1000})
 	var items []Item
 	for i := range 4 {
-		e := w.file(fmt.Sprint(i), 0o644, 1)
+		e := fx.file(fmt.Sprint(i), 0o644, 1)
 		e.Size = 1 << 62
 		items = append(items, Item{Path: id.Path(fmt.Sprint(i)), Want: e})
 	}
 	var full *NoSpaceError
-	if _, err := w.x.Stage(context.Background(), items); !errors.As(err, &full) {
-		t.Fatalf("got %v", err)
+	if _, err := fx.x.Stage(context.Background(), items); !errors.As(err, &full) {
+		t.Fatalf("wrong or missing error: %v", err)
 	}
-	w.clean()
+	fx.checkClean()
 }
 
-// TestDiskFullWhileStaging: the disk fills up although there was space before.
+// The disk fills up after the free-space check has passed.
 func TestDiskFullWhileStaging(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, memfs.Options{})
-	w.mem.Fail(memfs.OpWrite, "", 2, errNoSpace)
-	_, err := w.x.Stage(context.Background(), []Item{
-		{Path: "a", Want: w.file("a", 0o644, 1)}, {Path: "b", Want: w.file("b", 0o644, 1)},
+	fx := newFixture(t, memfs.Options{})
+	fx.mem.Fail(memfs.OpWrite, "", 2, errNoSpace)
+	_, err := fx.x.Stage(context.Background(), []Item{
+		{Path: "a", Want: fx.file("a", 0o644, 1)}, {Path: "b", Want: fx.file("b", 0o644, 1)},
 	})
 	if !errors.Is(err, errNoSpace) {
-		t.Fatalf("got %v", err)
+		t.Fatalf("wrong or missing error: %v", err)
 	}
-	w.mem.ClearFaults()
-	w.clean()
+	fx.mem.ClearFaults()
+	fx.checkClean()
 }
 
 func TestSyncFailureStopsStage(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, memfs.Options{})
-	w.mem.Fail(memfs.OpSync, "", 1, nil)
-	if _, err := w.x.Stage(context.Background(), []Item{{Path: "a", Want: w.file("a", 0o644, 1)}}); !errors.Is(err, memfs.ErrInjected) {
-		t.Fatalf("got %v", err)
+	fx := newFixture(t, memfs.Options{})
+	fx.mem.Fail(memfs.OpSync, "", 1, nil)
+	if _, err := fx.x.Stage(context.Background(), []Item{{Path: "a", Want: fx.file("a", 0o644, 1)}}); !errors.Is(err, memfs.ErrInjected) {
+		t.Fatalf("wrong or missing error: %v", err)
 	}
-	w.mem.ClearFaults()
-	w.clean()
+	fx.mem.ClearFaults()
+	fx.checkClean()
 }
 
-// oldSeen is a Content that reports what it was offered of an earlier attempt.
-type oldSeen struct {
+// resumeRecorder is a Content that records the existing data of a resumed file.
+type resumeRecorder struct {
 	*store
 	old []byte
 }
 
-func (o *oldSeen) Fill(ctx context.Context, reqs []FillRequest) []error {
+func (o *resumeRecorder) Fill(ctx context.Context, reqs []FillRequest) []error {
 	for _, r := range reqs {
 		if r.Resume {
 			o.old, _ = io.ReadAll(io.NewSectionReader(r.Handle, 0, 1<<30))
@@ -108,89 +110,88 @@ func (o *oldSeen) Fill(ctx context.Context, reqs []FillRequest) []error {
 	return o.store.Fill(ctx, reqs)
 }
 
-// TestBigStageSurvives: a big file's stage is found by a restart, whole or not.
-func TestBigStageSurvives(t *testing.T) {
+// Both partial and complete staged big files are reused after a restart.
+func TestStagedBigFileSurvivesRestart(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, memfs.Options{})
-	seen := &oldSeen{store: w.store}
+	fx := newFixture(t, memfs.Options{})
+	seen := &resumeRecorder{store: fx.store}
 	restart := func() {
-		w.restart()
-		w.x.opts.Content = seen
-		w.must(w.x.Recover(context.Background()))
+		fx.restart()
+		fx.x.opts.Content = seen
+		fx.must(fx.x.Recover(context.Background()))
 	}
 	restart()
-	big := w.file(strings.Repeat("b", bigFile), 0o640, 7)
+	big := fx.file(strings.Repeat("b", bigFile), 0o640, 7)
 	items := []Item{{Path: "d", Want: dirEntry(0o755)}, {Path: "d/big", Want: big}, {Path: "e", Want: big}}
-	w.missing[big.Content] = true
-	for _, step := range []string{"pulled in part", "whole"} {
-		s, err := w.x.Stage(context.Background(), items)
-		w.must(err)
-		w.x.Discard(s)
+	fx.missing[big.Content] = true
+	for _, step := range []string{"partial", "whole"} {
+		s, err := fx.x.Stage(context.Background(), items)
+		fx.must(err)
+		fx.x.Discard(s)
 		restart()
-		delete(w.missing, big.Content)
+		delete(fx.missing, big.Content)
 		if step == "whole" && !bytes.HasPrefix(seen.old, []byte("part")) {
-			t.Errorf("the part was not offered: %d bytes", len(seen.old))
+			t.Errorf("Fill saw %d bytes, want the partial content", len(seen.old))
 		}
 	}
-	fills := w.fills
-	w.allDone(w.run(items))
-	if got := w.fills - fills; got != 1 { // e's own: one stage cannot be in two places
+	fills := fx.fills
+	fx.checkAllDone(fx.run(items))
+	if got := fx.fills - fills; got != 1 { // Only one of the two paths can reuse the staged file.
 		t.Errorf("filled %d times, want 1", got)
 	}
-	sameTree(t, tree(t, w.user), w.wanted(map[id.Path]meta.Entry{"d": dirEntry(0o755), "d/big": big, "e": big}))
-	w.clean()
+	sameTree(t, tree(t, fx.user), fx.treeOf(map[id.Path]meta.Entry{"d": dirEntry(0o755), "d/big": big, "e": big}))
+	fx.checkClean()
 }
 
-// TestBigStageBeginsAsAClone: where the filesystem shares blocks, a big file's stage begins
-// with what it replaces.
-func TestBigStageBeginsAsAClone(t *testing.T) {
+// On a filesystem with reflinks, a staged big file starts as a clone of the file it replaces.
+func TestBigFileIsClonedFromOldVersion(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, memfs.Options{})
-	seen := &oldSeen{store: w.store}
-	w.x.opts.Content = seen
-	old, now := w.file(strings.Repeat("o", bigFile+1), 0o640, 7), w.file(strings.Repeat("n", bigFile+2), 0o640, 8)
-	w.make("big", old)
-	st, err := w.user.Lstat("big")
-	w.must(err)
-	w.allDone(w.run([]Item{{Path: "big", Want: now, Expect: st, Was: old}}))
-	if string(seen.old) != w.bytes[old.Content] {
-		t.Errorf("the stage began with %d bytes", len(seen.old))
+	fx := newFixture(t, memfs.Options{})
+	seen := &resumeRecorder{store: fx.store}
+	fx.x.opts.Content = seen
+	old, now := fx.file(strings.Repeat("o", bigFile+1), 0o640, 7), fx.file(strings.Repeat("n", bigFile+2), 0o640, 8)
+	fx.create("big", old)
+	st, err := fx.user.Lstat("big")
+	fx.must(err)
+	fx.checkAllDone(fx.run([]Item{{Path: "big", Want: now, Expect: st, Was: old}}))
+	if string(seen.old) != fx.bytes[old.Content] {
+		t.Errorf("Fill saw %d bytes, want the old content", len(seen.old))
 	}
-	sameTree(t, tree(t, w.user), w.wanted(map[id.Path]meta.Entry{"big": now}))
+	sameTree(t, tree(t, fx.user), fx.treeOf(map[id.Path]meta.Entry{"big": now}))
 }
 
-// TestManyFiles: from groupSync files on there is one sync for all.
+// A large plan uses syncfs instead of syncing each file.
 func TestManyFiles(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, memfs.Options{EnforceModes: true, Umask: 0o077})
+	fx := newFixture(t, memfs.Options{EnforceModes: true, Umask: 0o077})
 	want := map[id.Path]meta.Entry{}
 	for d := range 20 {
 		dir := id.Path(fmt.Sprintf("dir%d", d))
 		want[dir] = dirEntry(0o555)
 		for f := range 100 {
-			want[dir.Join(fmt.Sprint(f))] = w.file(fmt.Sprint(d, f), 0o1755, int64(f)+1)
+			want[dir.Join(fmt.Sprint(f))] = fx.file(fmt.Sprint(d, f), 0o1755, int64(f)+1)
 		}
 	}
-	w.allDone(w.run(w.diff(nil, want, nil)))
-	sameTree(t, tree(t, w.user), w.wanted(want))
-	if n := w.mem.OpCount(memfs.OpSync) + w.mem.OpCount(memfs.OpSyncDir); n > 30 { // the read-only directories one by one, no files
-		t.Errorf("%d syncs of single files or directories", n)
+	fx.checkAllDone(fx.run(fx.diff(nil, want, nil)))
+	sameTree(t, tree(t, fx.user), fx.treeOf(want))
+	if n := fx.mem.OpCount(memfs.OpSync) + fx.mem.OpCount(memfs.OpSyncDir); n > 30 { // Only directories are synced individually.
+		t.Errorf("got %d fsyncs, want at most 30", n)
 	}
-	// All of them replaced: several batches, all names durable.
+	// Replace every file and check that the result survives a power loss.
 	next := map[id.Path]meta.Entry{}
 	for p, e := range want {
 		if next[p] = e; e.Kind == meta.File {
-			next[p] = w.file("new "+string(p), 0o600, 5)
+			next[p] = fx.file("new "+string(p), 0o600, 5)
 		}
 	}
-	w.allDone(w.run(w.diff(want, next, nil)))
-	sameTree(t, tree(t, w.mem.Crash(memfs.PowerCut, 0)), w.wanted(next))
-	if n, _ := w.x.KeptFiles(); n != 2000 {
-		t.Errorf("%d files kept", n)
+	fx.checkAllDone(fx.run(fx.diff(want, next, nil)))
+	sameTree(t, tree(t, fx.mem.Crash(memfs.PowerCut, 0)), fx.treeOf(next))
+	if n, _ := fx.x.KeptFiles(); n != 2000 {
+		t.Errorf("got %d displaced files, want 2000", n)
 	}
-	w.clean()
-	if len(w.returned) > 0 || len(w.rescued) != 2000 {
-		t.Errorf("returned %d, rescued %d", len(w.returned), len(w.rescued))
+	fx.checkClean()
+	if len(fx.reingested) > 0 || len(fx.rescued) != 2000 {
+		t.Errorf("reingested %d and rescued %d files, want 0 and 2000", len(fx.reingested), len(fx.rescued))
 	}
 }
 
@@ -199,20 +200,20 @@ func TestConfirm(t *testing.T) {
 	s := newScenario(t, memfs.Options{})
 	staged, err := s.x.Stage(context.Background(), s.items)
 	s.must(err)
-	no := map[id.Path]bool{"f": true, "g": true, "k/z": true, "p/q": true, "s1": true}
-	res, err := s.x.Commit(context.Background(), staged, func(it *Item) bool { return !no[it.Path] }, nil)
+	rejected := map[id.Path]bool{"f": true, "g": true, "k/z": true, "p/q": true, "s1": true}
+	res, err := s.x.Commit(context.Background(), staged, func(it *Item) bool { return !rejected[it.Path] }, nil)
 	s.must(err)
 	for _, r := range res {
-		off := no[r.Path] || r.Path.Within("p") || r.Path.Within("r")
-		if off != (r.State == Raced) && r.Path != "s2" {
+		wantRaced := rejected[r.Path] || r.Path.Within("p") || r.Path.Within("r")
+		if wantRaced != (r.State == Raced) && r.Path != "s2" {
 			t.Errorf("%q: %v %v", r.Path, r.State, r.Err)
 		}
 	}
 	if st := s.stat("k"); st.Kind != vfs.Dir {
-		t.Errorf("k is a %v", st.Kind)
+		t.Errorf("k has kind %v, want directory", st.Kind)
 	}
 	if st := s.stat("p/q"); st.Kind != vfs.File {
-		t.Errorf("p/q is a %v", st.Kind)
+		t.Errorf("p/q has kind %v, want file", st.Kind)
 	}
 	byPath := map[id.Path]Result{}
 	for _, r := range res {
@@ -223,53 +224,113 @@ func TestConfirm(t *testing.T) {
 
 func TestCaseOnlyRename(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, memfs.Options{FoldCase: true})
-	old := map[id.Path]meta.Entry{"Dir": dirEntry(0o755), "Dir/x": w.file("x", 0o644, 1), "File": w.file("f", 0o644, 1)}
+	fx := newFixture(t, memfs.Options{FoldCase: true})
+	old := map[id.Path]meta.Entry{"Dir": dirEntry(0o755), "Dir/x": fx.file("x", 0o644, 1), "File": fx.file("f", 0o644, 1)}
 	for _, p := range []id.Path{"Dir", "Dir/x", "File"} {
-		w.make(p, old[p])
+		fx.create(p, old[p])
 	}
 	want := map[id.Path]meta.Entry{"dir": old["Dir"], "dir/x": old["Dir/x"], "FILE": old["File"]}
-	items := w.diff(old, want, map[id.Path]id.Path{"dir": "Dir", "dir/x": "Dir/x", "FILE": "File"})
-	w.run(items)
-	sameTree(t, tree(t, w.user), w.wanted(want))
-	w.clean()
+	items := fx.diff(old, want, map[id.Path]id.Path{"dir": "Dir", "dir/x": "Dir/x", "FILE": "File"})
+	fx.run(items)
+	sameTree(t, tree(t, fx.user), fx.treeOf(want))
+	fx.checkClean()
 }
 
-func TestDirectoryWithUsersFileStays(t *testing.T) {
+func TestNonEmptyDirectoryIsNotRemoved(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, memfs.Options{})
-	old := map[id.Path]meta.Entry{"d": dirEntry(0o755), "d/x": w.file("x", 0o644, 1), "e": dirEntry(0o755)}
+	fx := newFixture(t, memfs.Options{})
+	old := map[id.Path]meta.Entry{"d": dirEntry(0o755), "d/x": fx.file("x", 0o644, 1), "e": dirEntry(0o755)}
 	for _, p := range []id.Path{"d", "d/x", "e"} {
-		w.make(p, old[p])
+		fx.create(p, old[p])
 	}
-	want := map[id.Path]meta.Entry{"e": w.file("e", 0o644, 1)}
-	items := w.diff(old, want, nil)
-	w.make("d/mine", w.file("mine", 0o644, 1))
-	w.make("e/mine", w.file("mine", 0o644, 1))
-	res := w.run(items)
+	want := map[id.Path]meta.Entry{"e": fx.file("e", 0o644, 1)}
+	items := fx.diff(old, want, nil)
+	fx.create("d/mine", fx.file("mine", 0o644, 1))
+	fx.create("e/mine", fx.file("mine", 0o644, 1))
+	res := fx.run(items)
 	if res["d"].State != Busy || res["e"].State != Busy || res["d/x"].State != Done {
 		t.Errorf("d %v, e %v, d/x %v", res["d"].State, res["e"].State, res["d/x"].State)
 	}
-	if content(t, w.user, "d/mine") != "mine" || content(t, w.user, "e/mine") != "mine" {
+	if content(t, fx.user, "d/mine") != "mine" || content(t, fx.user, "e/mine") != "mine" {
 		t.Error("the user's files are gone")
 	}
-	w.clean()
+	fx.checkClean()
 }
 
-// TestTimesThatTheDiskDoesNotHold: a file of the year 2100 comes to a disk whose times end in
-// 2038, and one of 1700 to one whose begin in 1901, with the nearest that it has.
-func TestTimesThatTheDiskDoesNotHold(t *testing.T) {
+// A file whose mtime is outside the filesystem's range is installed and recorded with the
+// clamped mtime.
+func TestOutOfRangeMTime(t *testing.T) {
 	t.Parallel()
 	const first, last = -1 << 31 * int64(time.Second), (1<<31 - 1) * int64(time.Second)
-	w := newWorld(t, memfs.Options{KeptTime: func(ns int64) int64 { return min(max(ns, first), last) }})
-	res := w.run([]Item{
-		{Path: "late", Want: w.file("late", 0o644, 4102444800*int64(time.Second))},
-		{Path: "early", Want: w.file("early", 0o644, math.MinInt64)},
+	fx := newFixture(t, memfs.Options{KeptTime: func(ns int64) int64 { return min(max(ns, first), last) }})
+	res := fx.run([]Item{
+		{Path: "late", Want: fx.file("late", 0o644, 4102444800*int64(time.Second))},
+		{Path: "early", Want: fx.file("early", 0o644, math.MinInt64)},
 	})
 	for p, want := range map[id.Path]int64{"late": last, "early": first} {
 		if r := res[p]; r.State != Done || r.Stat.MTime != want {
-			t.Errorf("%q: %v %v, recorded with %d, want %d", p, r.State, r.Err, r.Stat.MTime, want)
+			t.Errorf("%q: state %v, error %v, mtime %d; want done with mtime %d", p, r.State, r.Err, r.Stat.MTime, want)
 		}
 	}
-	w.clean()
+	fx.checkClean()
+}
+
+// writebackErrorFS models how Linux reports a writeback error that another process has already
+// seen: syncfs fails only on descriptors that were open when the error occurred.
+type writebackErrorFS struct {
+	noClose
+	failed *atomic.Int32
+	seen   int32
+}
+
+func (f writebackErrorFS) SyncAll() error {
+	if f.failed.Load() != f.seen {
+		return syscall.EIO
+	}
+	return f.noClose.SyncAll()
+}
+
+// writebackErrorContent simulates a writeback error during Fill.
+type writebackErrorContent struct {
+	*store
+	failed atomic.Int32
+}
+
+func (f *writebackErrorContent) Fill(ctx context.Context, reqs []FillRequest) []error {
+	f.failed.Store(1)
+	return f.store.Fill(ctx, reqs)
+}
+
+func TestWritebackErrorFailsStage(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t, memfs.Options{})
+	fx.must(fx.x.Recover(context.Background()))
+	f := &writebackErrorContent{store: fx.store}
+	fx.x.opts.Content = f
+	fx.x.opts.FS = func() (vfs.FS, error) { return writebackErrorFS{noClose{fx.fs}, &f.failed, f.failed.Load()}, nil }
+	var items []Item
+	for i := range syncfsMinFiles {
+		items = append(items, Item{Path: id.Path(fmt.Sprint(i)), Want: fx.file(fmt.Sprint(i), 0o644, 1)})
+	}
+	if _, err := fx.x.Stage(context.Background(), items); !errors.Is(err, syscall.EIO) {
+		t.Errorf("Stage returned %v, want EIO", err)
+	}
+	fx.checkClean()
+}
+
+// After a failed fsync, the page cache may hold data that is not on disk and a second fsync
+// succeeds. The staged file must therefore not be reused.
+func TestBigFileIsDiscardedAfterSyncError(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t, memfs.Options{})
+	fx.must(fx.x.Recover(context.Background()))
+	big := fx.file(strings.Repeat("b", bigFile), 0o640, 7)
+	fx.mem.Fail(memfs.OpSync, "", 1, nil)
+	if _, err := fx.x.Stage(context.Background(), []Item{{Path: "big", Want: big}}); !errors.Is(err, memfs.ErrInjected) {
+		t.Fatalf("wrong or missing error: %v", err)
+	}
+	fx.mem.ClearFaults()
+	fx.checkAllDone(fx.run([]Item{{Path: "big", Want: big}}))
+	after := fx.mem.Crash(memfs.PowerCut, 0)
+	sameTree(t, tree(t, after), fx.treeOf(map[id.Path]meta.Entry{"big": big}))
 }

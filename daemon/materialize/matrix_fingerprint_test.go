@@ -11,13 +11,11 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// looks tells all that the next start, the user's deeds after it and the checks can see of k.
-// What differs by chance alone is told by its order: random names and inode numbers by that
-// in which they come, moments by that of time. So two disks that look the same are the same
-// but for names that nothing compares with others, and what is done to one of them has the
-// same end on the other.
-func (k dead) looks(t testing.TB) string {
-	l := look{inodes: map[uint64]int{}, names: map[string]int{}}
+// fingerprint encodes everything about k that recovery, user actions and checks can observe.
+// Random names and inode numbers are replaced by their order of appearance, and timestamps by
+// their rank. Images with equal fingerprints therefore behave identically.
+func (k killImage) fingerprint(t testing.TB) string {
+	l := fingerprinter{inodes: map[uint64]int{}, names: map[string]int{}}
 	fsys := k.mem.Root()
 	walk(t, fsys, "", func(p id.Path, st vfs.Stat) {
 		l.path(p)
@@ -25,30 +23,32 @@ func (k dead) looks(t testing.TB) string {
 		switch st.Kind {
 		case vfs.Symlink:
 			target, err := fsys.Readlink(p)
-			l.tell("%q %v", target, err)
+			l.printf("%q %v", target, err)
 		case vfs.File:
 			l.content(content(t, fsys, p))
 		}
 	})
 	for _, m := range k.marks {
-		l.tell("%q %o %d", m.text, m.mode, index(l.inodes, m.ino))
+		l.printf("%q %o %d", m.text, m.mode, index(l.inodes, m.ino))
 	}
-	l.tell("%d texts", k.texts)
-	l.moments()
+	l.printf("%d texts", k.texts)
+	l.appendTimes()
 	return string(l.b)
 }
 
-// look is what was told so far.
-type look struct {
+// fingerprinter accumulates a fingerprint.
+type fingerprinter struct {
 	b      []byte
 	inodes map[uint64]int
-	names  map[string]int // random ones
-	times  []int64        // all, as they come
+	names  map[string]int // random name components
+	times  []int64        // timestamps in order of appearance
 }
 
-func (l *look) tell(format string, a ...any) { l.b = fmt.Appendf(append(l.b, '\n'), format, a...) }
+func (l *fingerprinter) printf(format string, a ...any) {
+	l.b = fmt.Appendf(append(l.b, '\n'), format, a...)
+}
 
-// index is the place of v in the order in which values came.
+// index numbers distinct values in order of first appearance and returns the number of v.
 func index[T comparable](all map[T]int, v T) int {
 	if _, ok := all[v]; !ok {
 		all[v] = len(all)
@@ -58,32 +58,32 @@ func index[T comparable](all map[T]int, v T) int {
 
 var randomPart = regexp.MustCompile(`\b[0-9a-f]{16}\b`) // see randomName
 
-func (l *look) path(p id.Path) {
+func (l *fingerprinter) path(p id.Path) {
 	text := string(p)
 	if p.Within(reserved) {
 		text = randomPart.ReplaceAllStringFunc(text, func(s string) string { return fmt.Sprintf("<%d>", index(l.names, s)) })
 	}
-	l.tell("%q", text)
+	l.printf("%q", text)
 }
 
-func (l *look) stat(st vfs.Stat) {
+func (l *fingerprinter) stat(st vfs.Stat) {
 	for _, n := range []uint64{uint64(st.Kind), uint64(st.Mode), uint64(st.Size), uint64(index(l.inodes, st.Ino)), uint64(st.Nlink)} {
 		l.b = binary.AppendUvarint(l.b, n)
 	}
-	if st.Kind != vfs.Dir { // a directory's times say nothing; see vfs.Stat.Same
+	if st.Kind != vfs.Dir { // vfs.Stat.Same ignores the timestamps of directories.
 		l.times = append(l.times, st.MTime, st.CTime)
 	}
 }
 
-// content tells a file, and of intents what they say.
-func (l *look) content(text string) {
+// content adds the hash of a file, or the normalized records if it is an intent log.
+func (l *fingerprinter) content(text string) {
 	list, err := decodeIntents([]byte(text))
 	if err != nil {
-		l.tell("%v", id.Sum([]byte(text)))
+		l.printf("%v", id.Sum([]byte(text)))
 		return
 	}
 	for _, in := range list {
-		l.tell("%v %v %+v %+v %v", in.op, in.lifted, in.was, in.wasVer, in.content)
+		l.printf("%v %v %+v %+v %v", in.op, in.parked, in.was, in.wasVer, in.content)
 		for _, p := range []id.Path{in.path, in.from, in.stage, in.kept} {
 			l.path(p)
 		}
@@ -92,9 +92,9 @@ func (l *look) content(text string) {
 	}
 }
 
-// moments ends what is told with the order of all times. Those that are not of the simulated
-// clock stand for themselves.
-func (l *look) moments() {
+// appendTimes adds the rank of each timestamp. Fixed mtimes, which do not come from the
+// simulated clock, are added by value.
+func (l *fingerprinter) appendTimes() {
 	order := slices.Compact(slices.Sorted(slices.Values(l.times)))
 	for _, at := range l.times {
 		i, _ := slices.BinarySearch(order, at)

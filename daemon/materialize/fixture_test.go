@@ -18,43 +18,43 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// world is a folder's disk, its content store and its executor under test.
-type world struct {
+// fixture combines an Executor with a filesystem and a fake content store.
+type fixture struct {
 	t    testing.TB
 	mem  *memfs.FS // nil on the real filesystem
 	fs   vfs.FS
 	x    *Executor
-	user vfs.FS // the user's own programs
-	dir  string // of a real filesystem, which the executor opens itself
+	user vfs.FS // the user's view, which bypasses fault injection
+	dir  string // if set, the real directory that the Executor opens
 	*store
 }
 
-// store is a Content and a Keeper.
+// store is a fake Content and DisplacedHandler with a manual clock.
 type store struct {
-	mu       sync.Mutex
-	bytes    map[id.Digest]string
-	missing  map[id.Digest]bool
-	fills    int
-	returned []string // "path=content"
-	rescued  []id.Path
-	clock    time.Time
-	keepErr  error
-	onRescue func(Kept) // called without the lock
-	onReturn func(Kept) // likewise, once its bytes were read
+	mu         sync.Mutex
+	bytes      map[id.Digest]string
+	missing    map[id.Digest]bool
+	fills      int
+	reingested []string // "path=content"
+	rescued    []id.Path
+	clock      time.Time
+	handlerErr error
+	onRescue   func(Kept) // called without the lock
+	onReingest func(Kept) // called without the lock, after the file has been read
 }
 
 func newStore() *store {
 	return &store{bytes: map[id.Digest]string{}, missing: map[id.Digest]bool{}, clock: time.Unix(1767225600, 0)}
 }
 
-// forgets what was handed to it, before the next race.
-func (s *store) forgets() { s.returned, s.rescued = nil, nil }
+// resetCalls clears the recorded handler calls.
+func (s *store) resetCalls() { s.reingested, s.rescued = nil, nil }
 
 func (s *store) now() time.Time { s.mu.Lock(); defer s.mu.Unlock(); return s.clock }
 
 func (s *store) advance(d time.Duration) { s.mu.Lock(); defer s.mu.Unlock(); s.clock = s.clock.Add(d) }
 
-// file returns an entry whose content Fill knows.
+// file adds content to the store and returns an entry for it.
 func (s *store) file(content string, mode uint32, mtime int64) meta.Entry {
 	sum := id.Sum([]byte(content))
 	s.mu.Lock()
@@ -94,7 +94,7 @@ func (s *store) Rescue(ctx context.Context, k Kept, h vfs.Handle) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.rescued = append(s.rescued, k.Path)
-	return s.keepErr
+	return s.handlerErr
 }
 
 func (s *store) Returned(ctx context.Context, k Kept, h vfs.Handle) error {
@@ -106,35 +106,35 @@ func (s *store) Returned(ctx context.Context, k Kept, h vfs.Handle) error {
 		}
 		content = string(b)
 	}
-	if s.onReturn != nil {
-		s.onReturn(k)
+	if s.onReingest != nil {
+		s.onReingest(k)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.returned = append(s.returned, string(k.Path)+"="+content)
-	return s.keepErr
+	s.reingested = append(s.reingested, string(k.Path)+"="+content)
+	return s.handlerErr
 }
 
-func newWorld(t testing.TB, o memfs.Options) *world {
+func newFixture(t testing.TB, o memfs.Options) *fixture {
 	mem := memfs.New(o)
-	w := &world{t: t, mem: mem, fs: mem, user: mem.Plain(), store: newStore()}
-	w.must(w.user.Mkdir(reserved, 0o755))
-	w.must(w.user.SyncAll())
-	w.restart()
-	return w
+	fx := &fixture{t: t, mem: mem, fs: mem, user: mem.Plain(), store: newStore()}
+	fx.must(fx.user.Mkdir(reserved, 0o755))
+	fx.must(fx.user.SyncAll())
+	fx.restart()
+	return fx
 }
 
-// restart is a new daemon on the same disk.
-func (w *world) restart() {
-	w.x = New(Options{
+// restart replaces the Executor with a new one on the same filesystem.
+func (fx *fixture) restart() {
+	fx.x = New(Options{
 		FS: func() (vfs.FS, error) {
-			if w.dir != "" {
-				return vfs.OpenReal(w.dir)
+			if fx.dir != "" {
+				return vfs.OpenReal(fx.dir)
 			}
-			return noClose{w.fs}, nil
+			return noClose{fx.fs}, nil
 		},
-		Content: w.store, Keeper: w.store,
-		Now: w.now, Reserve: 1,
+		Content: fx.store, Keeper: fx.store,
+		Now: fx.now, Reserve: 1,
 	})
 }
 
@@ -142,17 +142,17 @@ type noClose struct{ vfs.FS }
 
 func (noClose) Close() error { return nil }
 
-func (w *world) must(err error) {
-	w.t.Helper()
+func (fx *fixture) must(err error) {
+	fx.t.Helper()
 	if err != nil {
-		w.t.Fatal(err)
+		fx.t.Fatal(err)
 	}
 }
 
-// make puts an entry on the disk as the user does it; content of files through the store.
-func (w *world) make(p id.Path, e meta.Entry) {
-	w.t.Helper()
-	w.must(makeEntry(w.user, w.store, p, e))
+// create creates e at p as the user, taking file content from the store.
+func (fx *fixture) create(p id.Path, e meta.Entry) {
+	fx.t.Helper()
+	fx.must(makeEntry(fx.user, fx.store, p, e))
 }
 
 func makeEntry(fsys vfs.FS, s *store, p id.Path, e meta.Entry) error {
@@ -170,17 +170,17 @@ func makeEntry(fsys vfs.FS, s *store, p id.Path, e meta.Entry) error {
 	return errors.Join(err, h.Chmod(e.Mode), h.SetMTime(e.MTime), h.Close())
 }
 
-func (w *world) stat(p id.Path) vfs.Stat {
-	w.t.Helper()
-	st, err := w.user.Lstat(p)
+func (fx *fixture) stat(p id.Path) vfs.Stat {
+	fx.t.Helper()
+	st, err := fx.user.Lstat(p)
 	if errors.Is(err, vfs.ErrEscape) {
-		return vfs.Stat{} // below a symlink is nothing
+		return vfs.Stat{} // Treat paths below a symlink as absent.
 	}
-	w.must(err)
+	fx.must(err)
 	return st
 }
 
-// tree describes all outside .lockstep: path -> kind, attributes, content.
+// tree describes the kind, attributes and content of every path outside .lockstep.
 func tree(t testing.TB, fsys vfs.FS) map[id.Path]string {
 	t.Helper()
 	out := map[id.Path]string{}
@@ -241,8 +241,8 @@ func content(t testing.TB, fsys vfs.FS, p id.Path) string {
 	return string(b)
 }
 
-// wanted is tree of entries.
-func (s *store) wanted(entries map[id.Path]meta.Entry) map[id.Path]string {
+// treeOf describes entries in the same format as tree.
+func (s *store) treeOf(entries map[id.Path]meta.Entry) map[id.Path]string {
 	out := map[id.Path]string{}
 	for p, e := range entries {
 		switch e.Kind {
@@ -266,9 +266,9 @@ func sameTree(t testing.TB, got, want map[id.Path]string) {
 
 func diffTree(got, want map[id.Path]string) string {
 	var out []string
-	for p, w := range want {
-		if got[p] != w {
-			out = append(out, fmt.Sprintf("%q: got %q, want %q", p, got[p], w))
+	for p, desc := range want {
+		if got[p] != desc {
+			out = append(out, fmt.Sprintf("%q: got %q, want %q", p, got[p], desc))
 		}
 	}
 	for p, g := range got {
@@ -280,8 +280,8 @@ func diffTree(got, want map[id.Path]string) string {
 	return strings.Join(out, "\n")
 }
 
-// items is what brings the disk from old to want, moves being target -> source.
-func (w *world) diff(old, want map[id.Path]meta.Entry, moves map[id.Path]id.Path) []Item {
+// diff returns the items that turn old into want. moves maps targets to sources.
+func (fx *fixture) diff(old, want map[id.Path]meta.Entry, moves map[id.Path]id.Path) []Item {
 	sources := map[id.Path]bool{}
 	for _, from := range moves {
 		sources[from] = true
@@ -298,9 +298,9 @@ func (w *world) diff(old, want map[id.Path]meta.Entry, moves map[id.Path]id.Path
 		if old[p] == want[p] && moves[p] == "" && !sources[p] {
 			continue
 		}
-		it := Item{Path: p, Want: want[p], Was: old[p], Expect: w.stat(p)}
+		it := Item{Path: p, Want: want[p], Was: old[p], Expect: fx.stat(p)}
 		if from := moves[p]; from != "" {
-			it.MoveFrom, it.ExpectFrom = from, w.stat(from)
+			it.MoveFrom, it.ExpectFrom = from, fx.stat(from)
 		}
 		out = append(out, it)
 	}
@@ -309,66 +309,66 @@ func (w *world) diff(old, want map[id.Path]meta.Entry, moves map[id.Path]id.Path
 }
 
 // run stages and commits, and returns the results by path.
-func (w *world) run(items []Item) map[id.Path]Result {
-	w.t.Helper()
-	s, err := w.x.Stage(context.Background(), items)
-	w.must(err)
-	return w.commit(s)
+func (fx *fixture) run(items []Item) map[id.Path]Result {
+	fx.t.Helper()
+	s, err := fx.x.Stage(context.Background(), items)
+	fx.must(err)
+	return fx.commit(s)
 }
 
-func (w *world) commit(s *Staged) map[id.Path]Result {
-	w.t.Helper()
+func (fx *fixture) commit(s *Staged) map[id.Path]Result {
+	fx.t.Helper()
 	recorded := map[id.Path]Result{}
-	all, err := w.x.Commit(context.Background(), s, nil, func(rs []Result) error {
+	all, err := fx.x.Commit(context.Background(), s, nil, func(rs []Result) error {
 		for _, r := range rs {
 			if _, dup := recorded[r.Path]; dup {
-				w.t.Errorf("%q was recorded twice", r.Path)
+				fx.t.Errorf("%q was recorded twice", r.Path)
 			}
 			recorded[r.Path] = r
 		}
 		return nil
 	})
-	w.must(err)
+	fx.must(err)
 	for _, r := range all {
 		if recorded[r.Path].State != r.State {
-			w.t.Errorf("%q: recorded as %v, returned as %v", r.Path, recorded[r.Path].State, r.State)
+			fx.t.Errorf("%q: recorded as %v, returned as %v", r.Path, recorded[r.Path].State, r.State)
 		}
 	}
 	return recorded
 }
 
-// allDone checks that all results are Done and their stats true.
-func (w *world) allDone(res map[id.Path]Result) {
-	w.t.Helper()
+// checkAllDone checks that every result is Done and that its stat matches the disk.
+func (fx *fixture) checkAllDone(res map[id.Path]Result) {
+	fx.t.Helper()
 	for p, r := range res {
 		if r.State != Done {
-			w.t.Errorf("%q: %v: %v", p, r.State, r.Err)
+			fx.t.Errorf("%q: %v: %v", p, r.State, r.Err)
 			continue
 		}
-		if st := w.stat(p); !r.Dirty && !st.Same(r.Stat) {
-			w.t.Errorf("%q: result says %+v, disk %+v", p, r.Stat, st)
+		if st := fx.stat(p); !r.Dirty && !st.Same(r.Stat) {
+			fx.t.Errorf("%q: result has stat %+v, disk has %+v", p, r.Stat, st)
 		}
 	}
 }
 
-// clean sweeps, and checks that nothing of the executor's is left over.
-func (w *world) clean() {
-	w.t.Helper()
-	w.advance(2 * time.Minute)
-	out, err := w.x.Sweep(context.Background())
-	w.must(err)
+// checkClean sweeps and then checks that no files remain in .lockstep.
+func (fx *fixture) checkClean() {
+	fx.t.Helper()
+	fx.advance(2 * time.Minute)
+	out, err := fx.x.Sweep(context.Background())
+	fx.must(err)
 	if out.Waiting != 0 {
-		w.t.Errorf("after the sweep: %+v", out)
+		fx.t.Errorf("Sweep = %+v, want no waiting files", out)
 	}
-	w.must(w.x.DropLeftovers())
-	walk(w.t, w.user, reserved, func(p id.Path, _ vfs.Stat) {
+	fx.must(fx.x.DropLeftovers())
+	walk(fx.t, fx.user, reserved, func(p id.Path, _ vfs.Stat) {
 		if p != tmpDir && p != keptDir {
-			w.t.Errorf("left over: %q", p)
+			fx.t.Errorf("%q was not cleaned up", p)
 		}
 	})
 }
 
-// rapidTB makes the helpers report to rapid.
+// rapidTB redirects test failures to rapid.
 type rapidTB struct {
 	testing.TB
 	rt interface {
@@ -382,11 +382,10 @@ func (r rapidTB) Helper()                   {}
 func (r rapidTB) Fatal(a ...any)            { r.rt.Fatal(a...) }
 func (r rapidTB) Errorf(f string, a ...any) { r.rt.Errorf(f, a...) }
 
-// root reads a filesystem with enforced modes as root does: by making readable
-// what is not, and undoing it.
-type root struct{ vfs.FS }
+// strictReadDirFS fails to list any directory that its owner cannot read.
+type strictReadDirFS struct{ vfs.FS }
 
-func (r root) ReadDir(p id.Path) ([]string, error) {
+func (r strictReadDirFS) ReadDir(p id.Path) ([]string, error) {
 	if p == "" {
 		return r.FS.ReadDir(p)
 	}

@@ -12,11 +12,11 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// do does one step and decides its item: State Done with the stat found after
-// it, or anything else, and then the item's later steps are left out.
-func (c *commit) do(s *step, in *intent) {
+// runStep executes one step and updates the result of its item. If the result is not Done, the
+// item's later steps are skipped.
+func (c *commit) runStep(s *step, in *intent) {
 	if err := failpoint.Hit("materialize/before-step"); err != nil {
-		c.set(s.item, Failed, err)
+		c.setResult(s.item, Failed, err)
 		return
 	}
 	var err error
@@ -25,16 +25,16 @@ func (c *commit) do(s *step, in *intent) {
 		err = c.remove(s, in)
 	case opRmdir:
 		err = c.rmdir(s)
-	case opLift:
-		err = c.lift(s, in)
+	case opPark:
+		err = c.park(s, in)
 	case opMove:
 		err = c.move(s)
-	case opPut:
-		err = c.put(s, in)
+	case opInstall:
+		err = c.install(s, in)
 	case opAttr:
-		err = c.attr(s)
+		err = c.updateAttrs(s)
 	case opDirMode:
-		err = c.dirMode(s)
+		err = c.setDirMode(s)
 	}
 	r := &c.res[s.item]
 	if err != nil {
@@ -42,24 +42,24 @@ func (c *commit) do(s *step, in *intent) {
 	}
 }
 
-// String names the operation as messages do.
+// String returns the verb that error messages use for the operation.
 func (o op) String() string {
 	switch o {
 	case opRemove:
 		return "remove"
 	case opRmdir:
 		return "remove directory"
-	case opLift, opMove:
+	case opPark, opMove:
 		return "move to"
-	case opPut:
-		return "put"
+	case opInstall:
+		return "install"
 	case opAttr, opDirMode:
 		return "set attributes of"
 	}
 	return "unknown step at"
 }
 
-// classify says what an error of a step means for its item.
+// classify maps the error of a step to the state of its item.
 func classify(err error) State {
 	switch {
 	case err == nil:
@@ -73,27 +73,27 @@ func classify(err error) State {
 	return Failed
 }
 
-// done notes that item i is at its path with stat st.
-func (c *commit) done(i int, st vfs.Stat) {
+// markDone records that item i is installed and has the stat st.
+func (c *commit) markDone(i int, st vfs.Stat) {
 	c.res[i].State, c.res[i].Stat = Done, st
-	c.here[i] = st
+	c.current[i] = st
 }
 
-// rename renames and notes the directories whose names changed.
+// rename renames from to to and marks both parent directories for syncing.
 func (c *commit) rename(from, to id.Path, m vfs.RenameMode) error {
-	err := c.writableFor([]id.Path{from.Dir(), to.Dir(), from, to}, to, func() error { return c.held.Rename(from, to, m) })
+	err := c.withWritableDirs([]id.Path{from.Dir(), to.Dir(), from, to}, to, func() error { return c.dirs.Rename(from, to, m) })
 	if err == nil {
-		if len(c.opened) > 0 {
-			c.renamed(from, to, m)
+		if len(c.overrides) > 0 {
+			c.rebaseOverrides(from, to, m)
 		}
-		c.touch(from.Dir())
-		c.touch(to.Dir())
+		c.markDirty(from.Dir())
+		c.markDirty(to.Dir())
 	}
 	return err
 }
 
-// renameAt is rename after a failpoint: between what was seen of the paths and it the
-// user may have done anything.
+// renameAt hits the failpoint named window and then renames. Tests use the failpoint to act
+// between the caller's checks and the rename.
 func (c *commit) renameAt(window string, from, to id.Path, m vfs.RenameMode) error {
 	if err := failpoint.Hit(window); err != nil {
 		return err
@@ -101,22 +101,22 @@ func (c *commit) renameAt(window string, from, to id.Path, m vfs.RenameMode) err
 	return c.rename(from, to, m)
 }
 
-// touch notes that names in dir have to be made durable. Those of stages need
-// not: a rename is atomic, and what it left in .lockstep/tmp does not matter.
-func (c *commit) touch(dir id.Path) {
+// markDirty schedules dir to be synced at the end of the batch. Staging directories are skipped
+// because renames are atomic and stale entries in them are harmless.
+func (c *commit) markDirty(dir id.Path) {
 	if !dir.Within(tmpDir) {
-		c.touched[dir] = true
+		c.dirtyDirs[dir] = true
 	}
 }
 
-// remove takes a file or symlink to kept.
+// remove deletes a file or symlink by moving it to the kept directory.
 func (c *commit) remove(s *step, in *intent) error {
 	if s.expect.Kind != vfs.Absent && s.expect.Kind != vfs.File && s.expect.Kind != vfs.Symlink {
-		return fmt.Errorf("a %v is not removed: %w", s.expect.Kind, ErrChanged)
+		return fmt.Errorf("cannot remove a %v: %w", s.expect.Kind, ErrChanged)
 	}
 	g, err := c.guard(s.path, s.expect)
 	if errors.Is(err, errGone) {
-		c.done(s.item, vfs.Stat{})
+		c.markDone(s.item, vfs.Stat{})
 		return nil
 	}
 	if err != nil {
@@ -126,25 +126,25 @@ func (c *commit) remove(s *step, in *intent) error {
 	if err := c.renameAt("materialize/before-remove", s.path, in.kept, vfs.NoReplace); err != nil {
 		return err
 	}
-	if err := c.displaced(g, in, in.kept); err != nil {
+	if err := c.verifyDisplaced(g, in, in.kept); err != nil {
 		return c.putBack(in, in.kept, s.path, err)
 	}
 	c.res[s.item].Kept = in.kept
-	c.done(s.item, vfs.Stat{})
+	c.markDone(s.item, vfs.Stat{})
 	return nil
 }
 
-// displaced checks that what is at p now is what in expected at its path, not
-// touched in between, and registers it as kept if p is its place there.
-func (c *commit) displaced(g *guard, in *intent, p id.Path) error {
+// verifyDisplaced checks that the entry just renamed to p is the expected one and is
+// unmodified. If p is its final location, it is tracked for Sweep.
+func (c *commit) verifyDisplaced(g *guard, in *intent, p id.Path) error {
 	if err := failpoint.Hit("materialize/displaced"); err != nil {
 		return err
 	}
-	st, err := c.held.Lstat(p)
+	st, err := c.dirs.Lstat(p)
 	if err != nil {
 		return err
 	}
-	if !c.closed(p, st).SameIgnoringCTime(in.expect) {
+	if !c.withOriginalMode(p, st).SameIgnoringCTime(in.expect) {
 		return ErrChanged
 	}
 	if st.Kind == vfs.Symlink && in.was.Kind == meta.Symlink {
@@ -152,31 +152,32 @@ func (c *commit) displaced(g *guard, in *intent, p id.Path) error {
 			return errors.Join(ErrChanged, err)
 		}
 	}
-	if !g.held() {
-		return vfs.ErrBusy // somebody waits to write to it
+	if !g.intact() {
+		return vfs.ErrBusy // Another process is waiting to write to it.
 	}
-	if p == in.kept || in.staysThere() {
-		c.keep(in, p, in.path, st, g.leased() || st.Kind == vfs.Symlink)
+	if p == in.kept || in.displacesInPlace() {
+		c.trackDisplaced(in, p, in.path, st, g.leased() || st.Kind == vfs.Symlink)
 	}
 	return nil
 }
 
-// putBack returns what was taken from path wrongly and now is at p. cause is why.
+// putBack moves an entry that should not have been displaced from p back to path. It returns
+// cause, the reason for the rollback.
 func (c *commit) putBack(in *intent, p, path id.Path, cause error) error {
 	switch err := c.renameAt("materialize/before-put-back", p, path, vfs.NoReplace); {
 	case err == nil:
-	case classify(err) == Raced && (!in.lifted || classify(cause) != Failed):
-		c.giveBack(in, p, path)
+	case classify(err) == Raced && (!in.parked || classify(cause) != Failed):
+		c.preserveUserEntry(in, p, path)
 	default:
-		// Nothing may be left absent that the user did not remove: it would be taken
-		// for his delete. Recover tries again, and finds the rest of the batch.
-		c.fatal = fmt.Errorf("put %q back to %q: %w", p, path, errors.Join(cause, err))
+		// A scan would mistake the missing path for a deletion by the user. Fail the commit so
+		// that Recover tries again.
+		c.fatal = fmt.Errorf("move %q back to %q: %w", p, path, errors.Join(cause, err))
 	}
 	return cause
 }
 
-// lift takes an item's source out of the way until it is put in place.
-func (c *commit) lift(s *step, in *intent) error {
+// park moves the source of a move to a temporary name until it can be installed.
+func (c *commit) park(s *step, in *intent) error {
 	g, err := c.guard(s.from, s.expect)
 	if err != nil {
 		return err
@@ -185,14 +186,14 @@ func (c *commit) lift(s *step, in *intent) error {
 	if err := c.renameAt("materialize/before-lift", s.from, in.stage, vfs.NoReplace); err != nil {
 		return err
 	}
-	if err := c.displaced(g, in, in.stage); err != nil {
+	if err := c.verifyDisplaced(g, in, in.stage); err != nil {
 		return c.putBack(in, in.stage, s.from, err)
 	}
-	c.doubt[s.item] = !g.leased()
+	c.unleased[s.item] = !g.leased()
 	return nil
 }
 
-// move is a rename to a path where nothing is.
+// move renames an entry to a path that does not exist.
 func (c *commit) move(s *step) error {
 	g, err := c.guard(s.from, s.expect)
 	if err != nil {
@@ -206,39 +207,40 @@ func (c *commit) move(s *step) error {
 	if err = failpoint.Hit("materialize/moved"); err == nil {
 		st, err = c.fs.Lstat(s.path)
 	}
-	if err == nil && c.wentAtOnce(s, st, s.expect) {
+	if err == nil && c.doneIfVanished(s, st, s.expect) {
 		return nil
 	}
-	if err == nil && !c.closed(s.path, st).SameIgnoringCTime(s.expect) {
+	if err == nil && !c.withOriginalMode(s.path, st).SameIgnoringCTime(s.expect) {
 		err = ErrChanged
-	} else if err == nil && !g.held() {
+	} else if err == nil && !g.intact() {
 		err = vfs.ErrBusy
 	}
 	if err != nil {
-		// Where the old path is taken again the file stays at the new one, as the
-		// user's: nothing is lost, and the scan finds it.
+		// If the old path has been reused, the file stays at the new one. Nothing is lost,
+		// because the next scan finds it as a local change.
 		return errors.Join(err, ignore(c.renameAt("materialize/before-move-back", s.path, s.from, vfs.NoReplace)))
 	}
-	c.done(s.item, c.closed(s.path, st))
-	c.doubted(s.item, !g.leased())
+	c.markDone(s.item, c.withOriginalMode(s.path, st))
+	c.markUnverified(s.item, !g.leased())
 	return nil
 }
 
-// doubted has a file hashed that was moved without a lease: a rename changes the ctime, which
-// alone would tell of a write that keeps the size and puts the mtime back.
-func (c *commit) doubted(i int, doubt bool) {
-	if r := &c.res[i]; doubt && r.Stat.Kind == vfs.File {
+// markUnverified forces the caller to rehash item i if it is a file that was moved without a
+// lease. The rename changed the ctime, which is the only evidence of a write that preserves
+// size and mtime.
+func (c *commit) markUnverified(i int, unleased bool) {
+	if r := &c.res[i]; unleased && r.Stat.Kind == vfs.File {
 		r.Stat.CTime, r.Dirty = 0, true
 	}
 }
 
-// ignore is for an error that the state reported anyway covers.
+// ignore discards an error that the item's reported state already covers.
 func ignore(error) error { return nil }
 
-// put puts a stage, or what was lifted, in place.
-func (c *commit) put(s *step, in *intent) error {
+// install moves a staged or parked entry to its final path.
+func (c *commit) install(s *step, in *intent) error {
 	var err error
-	c.first = vfs.Stat{}
+	c.exchanged = vfs.Stat{}
 	switch s.expect.Kind {
 	case vfs.Absent:
 		err = c.renameAt("materialize/before-create", in.stage, s.path, vfs.NoReplace)
@@ -247,62 +249,62 @@ func (c *commit) put(s *step, in *intent) error {
 	case vfs.Dir:
 		err = c.replaceDir(s, in)
 	default:
-		err = fmt.Errorf("a %v is not replaced: %w", s.expect.Kind, ErrChanged)
+		err = fmt.Errorf("cannot replace a %v: %w", s.expect.Kind, ErrChanged)
 	}
 	if err != nil {
-		if s.lifted {
-			it := &c.s.plan.items[s.item]
+		if s.parked {
+			it := &c.staged.plan.items[s.item]
 			back := *in
 			back.was, back.wasVer, back.kept = it.Want, it.Version, ""
 			return c.putBack(&back, in.stage, s.from, err)
 		}
 		return err
 	}
-	return c.placed(s, in)
+	return c.verifyInstalled(s, in)
 }
 
-// wentAtOnce reports whether the file or symlink that was just put in place is gone: the user removed or
-// renamed it, as a program does that waits for files. It is recorded as done, so that this is a change
-// of the new version; brought again, it would undo that.
-func (c *commit) wentAtOnce(s *step, now, put vfs.Stat) bool {
-	if now.Kind != vfs.Absent || put.Kind == vfs.Dir {
+// doneIfVanished reports whether a newly installed file or symlink is already gone, as happens
+// in a spool directory. If so, it marks the item Done and Dirty, so that the removal counts as
+// a change to the new version. Installing the file again would undo that change.
+func (c *commit) doneIfVanished(s *step, now, installed vfs.Stat) bool {
+	if now.Kind != vfs.Absent || installed.Kind == vfs.Dir {
 		return false
 	}
-	c.done(s.item, put)
+	c.markDone(s.item, installed)
 	c.res[s.item].Dirty = true
 	return true
 }
 
-// placed looks at what was just put in place.
-func (c *commit) placed(s *step, in *intent) error {
+// verifyInstalled checks the newly installed entry and sets the result of its item.
+func (c *commit) verifyInstalled(s *step, in *intent) error {
 	if err := failpoint.Hit("materialize/placed"); err != nil {
 		return err
 	}
-	st, err := c.held.Lstat(s.path)
+	st, err := c.dirs.Lstat(s.path)
 	if err != nil {
 		return err
 	}
-	if c.wentAtOnce(s, st, in.new) {
+	if c.doneIfVanished(s, st, in.new) {
 		return nil
 	}
 	if st.Kind != in.new.Kind || st.Ino != in.new.Ino {
-		// The user replaced it at once: what he has there was not made from this
-		// version, so this version is not recorded.
+		// The user has already replaced it. The replacement is not derived from this version,
+		// so the version must not be recorded.
 		return ErrChanged
 	}
-	written := st.Kind == vfs.File && c.first.Ino == st.Ino && c.first.CTime != st.CTime
-	if st = c.closed(s.path, st); written || !st.SameIgnoringCTime(in.new) {
-		c.done(s.item, in.new) // he wrote into it: a change of this version
+	written := st.Kind == vfs.File && c.exchanged.Ino == st.Ino && c.exchanged.CTime != st.CTime
+	if st = c.withOriginalMode(s.path, st); written || !st.SameIgnoringCTime(in.new) {
+		c.markDone(s.item, in.new) // The user has modified the new version.
 		c.res[s.item].Dirty = true
 		return nil
 	}
-	c.done(s.item, st)
-	c.doubted(s.item, s.lifted && c.doubt[s.item])
+	c.markDone(s.item, st)
+	c.markUnverified(s.item, s.parked && c.unleased[s.item])
 	return nil
 }
 
-// replace exchanges the stage with the file or symlink that is expected, and
-// keeps that.
+// replace exchanges the staged entry with the expected file or symlink, which becomes a
+// displaced file.
 func (c *commit) replace(s *step, in *intent) error {
 	g, err := c.guard(s.path, s.expect)
 	if err != nil {
@@ -311,7 +313,7 @@ func (c *commit) replace(s *step, in *intent) error {
 	defer g.release()
 	err = c.exchange("materialize/before-exchange", s, in)
 	if errors.Is(err, vfs.ErrNotSupported) {
-		return c.moveAside(g, s, in)
+		return c.replaceWithoutExchange(g, s, in)
 	}
 	if err != nil {
 		return err
@@ -319,10 +321,10 @@ func (c *commit) replace(s *step, in *intent) error {
 	if err := failpoint.Hit("materialize/exchanged"); err != nil {
 		return errors.Join(err, c.undoExchange(s, in))
 	}
-	if err := c.displaced(g, in, in.stage); err != nil {
+	if err := c.verifyDisplaced(g, in, in.stage); err != nil {
 		return errors.Join(err, c.undoExchange(s, in))
 	}
-	if in.staysThere() {
+	if in.displacesInPlace() {
 		c.res[s.item].Kept = in.stage
 		return nil
 	}
@@ -330,59 +332,60 @@ func (c *commit) replace(s *step, in *intent) error {
 		return errors.Join(err, c.undoExchange(s, in))
 	}
 	if st, err := c.fs.Lstat(in.kept); err == nil {
-		c.keep(in, in.kept, s.path, st, g.held() && (g.leased() || st.Kind == vfs.Symlink))
+		c.trackDisplaced(in, in.kept, s.path, st, g.intact() && (g.leased() || st.Kind == vfs.Symlink))
 	} else {
-		c.keep(in, in.kept, s.path, s.expect, false)
+		c.trackDisplaced(in, in.kept, s.path, s.expect, false)
 	}
 	c.res[s.item].Kept = in.kept
 	return nil
 }
 
-// exchange puts the stage in place of what is there, and looks at it at once: whoever writes
-// to it from then on changes its ctime.
+// exchange swaps the staged entry with the existing one. It stats the new entry immediately, so
+// that any later write shows up as a change of ctime.
 func (c *commit) exchange(window string, s *step, in *intent) (err error) {
 	if err = c.renameAt(window, in.stage, s.path, vfs.Exchange); err == nil {
-		c.first, _ = c.held.Lstat(s.path) // placed looks again, and tells the error
+		c.exchanged, _ = c.dirs.Lstat(s.path) // verifyInstalled stats again and reports errors.
 	}
 	return err
 }
 
-// moveAside is replace where the system has no exchange: the path is absent for
-// a moment.
-func (c *commit) moveAside(g *guard, s *step, in *intent) error {
+// replaceWithoutExchange replaces an entry using two renames. The path does not exist between
+// them.
+func (c *commit) replaceWithoutExchange(g *guard, s *step, in *intent) error {
 	if err := c.renameAt("materialize/before-aside", s.path, in.kept, vfs.NoReplace); err != nil {
 		return err
 	}
-	if err := c.displaced(g, in, in.kept); err != nil {
+	if err := c.verifyDisplaced(g, in, in.kept); err != nil {
 		return c.putBack(in, in.kept, s.path, err)
 	}
 	if err := c.renameAt("materialize/moved-aside", in.stage, s.path, vfs.NoReplace); err != nil {
-		c.unkeep(in.kept)
+		c.untrackDisplaced(in.kept)
 		return c.putBack(in, in.kept, s.path, err)
 	}
 	c.res[s.item].Kept = in.kept
 	return nil
 }
 
-// replaceDir puts the stage where an empty directory is.
+// replaceDir replaces an empty directory with the staged entry.
 func (c *commit) replaceDir(s *step, in *intent) error {
-	if err := c.emptyDir(s.path, s.expect); err != nil {
+	if err := c.checkEmptyDir(s.path, s.expect); err != nil {
 		return err
 	}
-	// Else what was taken out could be in it again after a power cut, and look like the user's.
+	// Without this sync, removed children could reappear after a power loss and be mistaken for
+	// the user's files.
 	if err := c.fs.SyncDir(s.path); err != nil {
 		return err
 	}
 	err := c.exchange("materialize/before-exchange-dir", s, in)
 	if errors.Is(err, vfs.ErrNotSupported) {
-		if err := c.emptyDir(s.path, s.expect); err != nil {
+		if err := c.checkEmptyDir(s.path, s.expect); err != nil {
 			return err
 		}
 		if err := c.rmdirAt(s.path); err != nil {
 			return err
 		}
 		if err = c.renameAt("materialize/removed-dir", in.stage, s.path, vfs.NoReplace); classify(err) == Failed {
-			c.fatal = fmt.Errorf("replace the directory %q: %w", s.path, err) // as putBack: Recover makes it again
+			c.fatal = fmt.Errorf("replace directory %q: %w", s.path, err) // Recover recreates it; see putBack.
 		}
 		return err
 	}
@@ -393,7 +396,7 @@ func (c *commit) replaceDir(s *step, in *intent) error {
 		return errors.Join(err, c.undoExchange(s, in))
 	}
 	st, err := c.fs.Lstat(in.stage)
-	if err == nil && !c.closed(in.stage, st).Same(s.expect) {
+	if err == nil && !c.withOriginalMode(in.stage, st).Same(s.expect) {
 		err = ErrChanged
 	}
 	if err == nil {
@@ -405,12 +408,12 @@ func (c *commit) replaceDir(s *step, in *intent) error {
 	return nil
 }
 
-func (c *commit) emptyDir(p id.Path, expect vfs.Stat) error {
+func (c *commit) checkEmptyDir(p id.Path, expect vfs.Stat) error {
 	st, err := c.fs.Lstat(p)
 	if err != nil {
 		return err
 	}
-	if !c.closed(p, st).Same(expect) {
+	if !c.withOriginalMode(p, st).Same(expect) {
 		return ErrChanged
 	}
 	names, err := c.fs.ReadDir(p)
@@ -422,36 +425,36 @@ func (c *commit) emptyDir(p id.Path, expect vfs.Stat) error {
 
 var errNotEmpty = fmt.Errorf("directory is not empty: %w", vfs.ErrBusy)
 
-// rmdirAt removes the directory p; errNotEmpty if something is in it.
+// rmdirAt removes the directory p. It returns errNotEmpty if p has entries.
 func (c *commit) rmdirAt(p id.Path) error {
 	if err := failpoint.Hit("materialize/before-rmdir"); err != nil {
 		return err
 	}
-	err := c.writableFor([]id.Path{p.Dir()}, "", func() error { return c.fs.Rmdir(p) })
+	err := c.withWritableDirs([]id.Path{p.Dir()}, "", func() error { return c.fs.Rmdir(p) })
 	if errors.Is(err, fs.ErrExist) {
 		return errNotEmpty
 	}
 	if err == nil {
-		delete(c.opened, p)
-		c.touch(p.Dir())
+		delete(c.overrides, p)
+		c.markDirty(p.Dir())
 	}
 	return err
 }
 
-// rmdir removes a directory if nothing is in it.
+// rmdir removes the step's directory if it is empty and unchanged.
 func (c *commit) rmdir(s *step) error {
 	st, err := c.fs.Lstat(s.path)
 	if err != nil {
 		return err
 	}
 	if st.Kind != vfs.Absent {
-		if !c.closed(s.path, st).Same(s.expect) {
+		if !c.withOriginalMode(s.path, st).Same(s.expect) {
 			return ErrChanged
 		}
 		if err := c.rmdirAt(s.path); err != nil {
 			return err
 		}
 	}
-	c.done(s.item, vfs.Stat{})
+	c.markDone(s.item, vfs.Stat{})
 	return nil
 }

@@ -1,0 +1,113 @@
+package materialize
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// undoExchange rolls back an exchange that displaced an unexpected entry. If the user has
+// changed the path again, the newest entry stays there and the older one is preserved.
+func (c *commit) undoExchange(s *step, in *intent) error {
+	for range 2 {
+		before, _ := c.fs.Lstat(s.path)
+		if err := c.renameAt("materialize/before-undo", in.stage, s.path, vfs.Exchange); err != nil {
+			if errors.Is(err, fs.ErrNotExist) && c.rename(in.stage, s.path, vfs.NoReplace) == nil {
+				return nil // The user removed the new entry, so a plain rename restored the old one.
+			}
+			break
+		}
+		st, err := c.fs.Lstat(in.stage)
+		if err != nil {
+			return err
+		}
+		if st.SameIgnoringCTime(in.new) {
+			return c.preserveRolledBack(s, in, st, before)
+		}
+		// The user changed the new entry too. That change is the newest, so swap it back.
+	}
+	st, err := c.fs.Lstat(in.stage)
+	if err != nil {
+		// The entry may be the user's. Fail the commit so that it survives until Recover.
+		c.fatal = fmt.Errorf("stat file moved from %q to %q: %w", s.path, in.stage, err)
+		return err
+	}
+	if st.Kind == vfs.Absent || st.SameIgnoringCTime(in.new) {
+		return nil
+	}
+	c.preserveUserEntry(in, in.stage, s.path)
+	return nil
+}
+
+// preserveRolledBack handles a staged entry that was briefly visible at its final path, where a
+// program may have opened or modified it. st is its current stat, and before is its stat just
+// before the rollback.
+func (c *commit) preserveRolledBack(s *step, in *intent, st, before vfs.Stat) error {
+	it := &c.staged.plan.items[s.item]
+	switch {
+	case st.Kind == vfs.Dir:
+		if c.subtreeUnmodified(s.item) {
+			return nil
+		}
+		if err := MoveToRecoveredName(c.fs, in.stage, s.path, c.markDirty); err != nil {
+			c.fatal = fmt.Errorf("restore local changes in %q from %q: %w", s.path, in.stage, err)
+		}
+		return nil
+	case st.Kind != vfs.File, st.Size >= bigFile && before.Same(c.exchanged) && c.stagedUnmodified(in):
+		return nil // An intact big file stays staged so that it is not pulled again.
+	}
+	rolledBack := *in
+	rolledBack.was, rolledBack.wasVer = it.Want, it.Version
+	if err := c.rename(in.stage, in.kept, vfs.NoReplace); err != nil {
+		c.fatal = fmt.Errorf("preserve rolled-back version of %q at %q: %w", s.path, in.stage, err)
+		return err
+	}
+	c.trackDisplaced(&rolledBack, in.kept, s.path, st, false)
+	return nil
+}
+
+// stagedUnmodified reports whether the staged file is unmodified and has no writers. It hashes
+// the file because a write may have preserved the size and mtime.
+func (c *commit) stagedUnmodified(in *intent) bool {
+	h, err := c.dirs.Open(in.stage)
+	if err != nil {
+		return false
+	}
+	defer h.Close()
+	l, err := h.Lease()
+	if err != nil {
+		return false
+	}
+	defer l.Release()
+	sum, err := hashHandle(h)
+	return err == nil && sum == in.content && l.Held()
+}
+
+// subtreeUnmodified reports whether the subtree of item top contains exactly what was staged.
+func (c *commit) subtreeUnmodified(top int) bool {
+	names := 0
+	for i, r := range c.staged.plan.roles {
+		if r.owner != top || r.stage == meta.Absent || c.res[i].State != 0 && c.res[i].State != Done {
+			continue
+		}
+		p, was := c.staged.entries[i].treePath, c.staged.entries[i].stat
+		st, err := c.fs.Lstat(p)
+		if err != nil || !st.Same(was) {
+			return false
+		}
+		if st.Kind == vfs.Dir {
+			in, err := c.fs.ReadDir(p)
+			if err != nil {
+				return false
+			}
+			names += len(in)
+		}
+		if i != top {
+			names--
+		}
+	}
+	return names == 0
+}
