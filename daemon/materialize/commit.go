@@ -33,7 +33,7 @@ var (
 type commit struct {
 	x      *Executor
 	fs     vfs.FS
-	dirs   vfs.Held // caches directories of fs for per-file operations
+	dirs   vfs.DirPool // caches directories of fs for per-file operations
 	staged *Staged
 	res    []Result // indexed by item; a zero State means undecided
 	// current is the stat that each item's latest step left at its path.
@@ -73,7 +73,7 @@ func (x *Executor) Commit(ctx context.Context, s *Staged, confirm func(*Item) bo
 		return nil, err
 	}
 	c := &commit{
-		x: x, fs: fsys, dirs: vfs.HeldOf(fsys), staged: s, parked: map[int]id.Path{}, unleased: map[int]bool{}, itemByPath: map[id.Path]int{},
+		x: x, fs: fsys, dirs: vfs.NewDirPool(fsys), staged: s, parked: map[int]id.Path{}, unleased: map[int]bool{}, itemByPath: map[id.Path]int{},
 		res: make([]Result, len(s.entries)), current: make([]vfs.Stat, len(s.entries)),
 	}
 	defer func() {

@@ -196,7 +196,7 @@ func (x *Executor) sweep(ctx context.Context, due []*displacedEntry, out *SweepR
 	defer func() { err = errors.Join(err, fsys.Close()) }()
 	var gone []*displacedEntry
 	var mu sync.Mutex // guards gone and out
-	process := func(dirs vfs.Held, k *displacedEntry) {
+	process := func(dirs vfs.DirPool, k *displacedEntry) {
 		reingested, serr := x.sweepOne(ctx, fsys, dirs, k)
 		mu.Lock()
 		defer mu.Unlock()
@@ -220,7 +220,7 @@ func (x *Executor) sweep(ctx context.Context, due []*displacedEntry, out *SweepR
 	var g sync.WaitGroup
 	for range min(sweepWorkers, len(due)) {
 		g.Go(func() {
-			dirs := vfs.HeldOf(fsys)
+			dirs := vfs.NewDirPool(fsys)
 			defer dirs.Close() // closes only directory descriptors
 			for n := next.Add(1); n <= int64(len(due)) && ctx.Err() == nil; n = next.Add(1) {
 				process(dirs, due[n-1])
@@ -274,7 +274,7 @@ func (x *Executor) forgetSwept(fsys vfs.FS, gone []*displacedEntry) error {
 
 // sweepOne deletes k after rescuing it if it is unmodified, or reingesting it if not. The
 // errors vfs.ErrBusy and ErrChanged mean that it should be retried later.
-func (x *Executor) sweepOne(ctx context.Context, fsys vfs.FS, dirs vfs.Held, k *displacedEntry) (reingested bool, err error) {
+func (x *Executor) sweepOne(ctx context.Context, fsys vfs.FS, dirs vfs.DirPool, k *displacedEntry) (reingested bool, err error) {
 	st, err := dirs.Lstat(k.File)
 	if err != nil || st.Kind == vfs.Absent {
 		return false, err
@@ -354,7 +354,7 @@ func (x *Executor) hasRacyTimestamp(st vfs.Stat) bool {
 }
 
 // openDisplaced opens a displaced file. If it has to add read permission first, it updates st.
-func openDisplaced(fsys vfs.FS, dirs vfs.Held, p id.Path, st *vfs.Stat) (vfs.Handle, error) {
+func openDisplaced(fsys vfs.FS, dirs vfs.DirPool, p id.Path, st *vfs.Stat) (vfs.Handle, error) {
 	h, err := dirs.Open(p)
 	if !errors.Is(err, fs.ErrPermission) {
 		return h, err
@@ -373,7 +373,7 @@ func openDisplaced(fsys vfs.FS, dirs vfs.Held, p id.Path, st *vfs.Stat) (vfs.Han
 }
 
 // unlinkIfUnchanged removes a displaced file if it still matches st and has no writers.
-func unlinkIfUnchanged(dirs vfs.Held, p id.Path, st vfs.Stat, g *guard) error {
+func unlinkIfUnchanged(dirs vfs.DirPool, p id.Path, st vfs.Stat, g *guard) error {
 	if g.h != nil {
 		l, err := g.h.Lease()
 		if err != nil && !errors.Is(err, vfs.ErrNotSupported) {

@@ -57,7 +57,7 @@ func (c *commit) guard(path id.Path, expect vfs.Stat) (*guard, error) {
 
 // acquire opens path and takes a lease on it. It succeeds without a lease if the file is
 // unreadable or leases are unsupported.
-func (g *guard) acquire(dirs vfs.Held, path id.Path) error {
+func (g *guard) acquire(dirs vfs.DirPool, path id.Path) error {
 	h, err := dirs.Open(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

@@ -262,7 +262,7 @@ func TestNonEmptyDirectoryIsNotRemoved(t *testing.T) {
 func TestOutOfRangeMTime(t *testing.T) {
 	t.Parallel()
 	const first, last = -1 << 31 * int64(time.Second), (1<<31 - 1) * int64(time.Second)
-	fx := newFixture(t, memfs.Options{KeptTime: func(ns int64) int64 { return min(max(ns, first), last) }})
+	fx := newFixture(t, memfs.Options{ClampMTime: func(ns int64) int64 { return min(max(ns, first), last) }})
 	res := fx.run([]Item{
 		{Path: "late", Want: fx.file("late", 0o644, 4102444800*int64(time.Second))},
 		{Path: "early", Want: fx.file("early", 0o644, math.MinInt64)},

@@ -8,15 +8,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Boot names the run of this machine and the mount that the directory dir is on: as long as it is
-// the same, nothing that was written there can have been lost. "" is unknown.
+// BootID returns an identifier for the current boot and the mount that contains dir, or "" if
+// it is unknown. While the identifier stays the same, no reboot or remount can have discarded
+// unsynced writes.
 func Boot(dir string) string {
 	run, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
 		return ""
 	}
 	var x unix.Statx_t
-	// The unique number, where the kernel has one (6.8), else one that may be given again.
+	// Linux 6.8 and later return a unique mount ID. Older kernels may reuse IDs.
 	if err := unix.Statx(unix.AT_FDCWD, dir, 0, unix.STATX_MNT_ID|unix.STATX_MNT_ID_UNIQUE, &x); err != nil {
 		return ""
 	}

@@ -2,6 +2,6 @@
 
 package vfs
 
-// Boot names the run of this machine and the mount that the directory dir is on: as long as it is
-// the same, nothing that was written there can have been lost. "" is unknown, here always.
+// BootID identifies the current boot and mount on Linux. On this platform it always returns "",
+// meaning unknown.
 func Boot(dir string) string { return "" }

@@ -13,11 +13,11 @@ import (
 
 func TestConformance(t *testing.T) {
 	for name, open := range map[string]func(t *testing.T) vfs.FS{
-		"real": func(t *testing.T) vfs.FS { return must(t, vfs.OpenReal) },
-		"near": func(t *testing.T) vfs.FS { return nearFS{must(t, vfs.OpenReal)} },
-		"held": func(t *testing.T) vfs.FS {
+		"real":     func(t *testing.T) vfs.FS { return must(t, vfs.OpenReal) },
+		"DirCache": func(t *testing.T) vfs.FS { return dirCacheFS{must(t, vfs.OpenReal)} },
+		"DirPool": func(t *testing.T) vfs.FS {
 			f := must(t, vfs.OpenReal)
-			return &heldFS{FS: f, held: vfs.HeldOf(f)}
+			return &dirPoolFS{FS: f, dirPool: vfs.NewDirPool(f)}
 		},
 		"root": func(t *testing.T) vfs.FS { return must(t, vfs.OpenRootForTest) },
 		"mem":  func(t *testing.T) vfs.FS { return memfs.New(memfs.Options{}) },
@@ -34,70 +34,69 @@ func TestConformance(t *testing.T) {
 	}
 }
 
-// nearFS does what a Near can through one that is new each time.
-type nearFS struct{ vfs.FS }
+// dirCacheFS routes each operation that DirCache supports through a new DirCache.
+type dirCacheFS struct{ vfs.FS }
 
-func (f nearFS) Lstat(p id.Path) (vfs.Stat, error) {
+func (f dirCacheFS) Lstat(p id.Path) (vfs.Stat, error) {
 	n := vfs.NearOf(f.FS)
 	defer n.Close()
 	return n.Lstat(p)
 }
 
-func (f nearFS) Open(p id.Path) (vfs.Handle, error) {
+func (f dirCacheFS) Open(p id.Path) (vfs.Handle, error) {
 	n := vfs.NearOf(f.FS)
 	defer n.Close()
 	return n.Open(p)
 }
 
-func (f nearFS) Create(p id.Path, mode uint32) (vfs.Handle, error) {
+func (f dirCacheFS) Create(p id.Path, mode uint32) (vfs.Handle, error) {
 	n := vfs.NearOf(f.FS)
 	defer n.Close()
 	return n.Create(p, mode)
 }
 
-// heldFS does what a Held can through one that stays.
-type heldFS struct {
+// dirPoolFS routes the operations that DirPool supports through one long-lived DirPool.
+type dirPoolFS struct {
 	vfs.FS
-	mu   sync.Mutex
-	held vfs.Held // guarded by mu
+	mu      sync.Mutex
+	dirPool vfs.DirPool // guarded by mu
 }
 
-func (f *heldFS) Lstat(p id.Path) (vfs.Stat, error) {
+func (f *dirPoolFS) Lstat(p id.Path) (vfs.Stat, error) {
 	if p == "" {
 		return f.FS.Lstat(p)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.held.Lstat(p)
+	return f.dirPool.Lstat(p)
 }
 
-func (f *heldFS) Open(p id.Path) (vfs.Handle, error) {
+func (f *dirPoolFS) Open(p id.Path) (vfs.Handle, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.held.Open(p)
+	return f.dirPool.Open(p)
 }
 
-func (f *heldFS) Rename(from, to id.Path, m vfs.RenameMode) error {
+func (f *dirPoolFS) Rename(from, to id.Path, m vfs.RenameMode) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.held.Rename(from, to, m)
+	return f.dirPool.Rename(from, to, m)
 }
 
-func (f *heldFS) Unlink(p id.Path) error {
+func (f *dirPoolFS) Unlink(p id.Path) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.held.Unlink(p)
+	return f.dirPool.Unlink(p)
 }
 
-func (f *heldFS) Close() error {
+func (f *dirPoolFS) Close() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return errors.Join(f.held.Close(), f.FS.Close())
+	return errors.Join(f.dirPool.Close(), f.FS.Close())
 }
 
-// What a Near answers follows what is done in the directory that it keeps open, and it
-// finds the next one by itself.
-func TestNearFollows(t *testing.T) {
+// A DirCache must see changes in the cached directory and switch directories as needed.
+func TestDirCacheSeesChanges(t *testing.T) {
 	for name, f := range map[string]vfs.FS{"real": must(t, vfs.OpenReal), "mem": memfs.New(memfs.Options{})} {
 		t.Run(name, func(t *testing.T) {
 			defer f.Close()
@@ -107,7 +106,7 @@ func TestNearFollows(t *testing.T) {
 				t.Helper()
 				for i, p := range []id.Path{"d/a", "d/b", "e/a", "a", "d/a/x", "none/x"} {
 					if st, err := n.Lstat(p); err != nil || st.Kind != want[i] {
-						t.Errorf("%s: %s, %v, want %s", p, st.Kind, err, want[i])
+						t.Errorf("Lstat(%s) = %s, %v; want %s", p, st.Kind, err, want[i])
 					}
 				}
 			}
@@ -135,10 +134,10 @@ func TestNearFollows(t *testing.T) {
 				t.Errorf("d/a: %s, %v", st.Kind, err)
 			}
 			if _, err := n.Lstat("d/a/a"); !errors.Is(err, vfs.ErrEscape) {
-				t.Errorf("below a symlink: %v", err)
+				t.Errorf("Lstat below a symlink: got %v, want ErrEscape", err)
 			}
 			if h, err := n.Open("d/a"); !errors.Is(err, vfs.ErrEscape) {
-				t.Errorf("a symlink opened: %v %v", h, err)
+				t.Errorf("Open of a symlink = %v, %v; want ErrEscape", h, err)
 			}
 		})
 	}

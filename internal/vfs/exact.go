@@ -13,13 +13,14 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// Folds reports whether f takes names that differ in case, or in how their letters are
-// composed, for one name. It tries it in dir, where it may make a file for a moment. A single
-// directory that does so below one that does not is not found.
+// FoldsNames reports whether f preserves names but ignores case or Unicode normalization when
+// looking them up. It probes with a temporary file in dir, so it does not detect per-directory
+// folding elsewhere (chattr +F on ext4). It returns false for filesystems that rewrite names,
+// such as HFS+.
 func Folds(f FS, dir id.Path) (bool, error) {
 	const name = "Name-\u00c9"
 	p := dir.Join(name)
-	_ = f.Unlink(p) // of a process that was killed here
+	_ = f.Unlink(p) // A crash may have left the probe file behind.
 	h, err := f.Create(p, 0o600)
 	if err != nil {
 		return false, err
@@ -32,46 +33,46 @@ func Folds(f FS, dir id.Path) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	kept := slices.Contains(names, name)                                       // else it gives names back as other bytes, and none is exact
-	for _, n := range []string{"name-\u00c9", "Name-\u00e9", "Name-E\u0301"} { // case, of any letter, composition
+	preserved := slices.Contains(names, name)
+	for _, n := range []string{"name-\u00c9", "Name-\u00e9", "Name-E\u0301"} { // ASCII case, Unicode case, normalization
 		if st, err := f.Lstat(dir.Join(n)); err != nil || st.Kind != Absent {
-			return kept && err == nil, err
+			return preserved && err == nil, err
 		}
 	}
 	return false, nil
 }
 
 const (
-	// exactFor is how long a listing is believed that has a name: after a rename that
-	// changes no more than its case the old name looks as if it were there so much longer.
-	exactFor = 50 * time.Millisecond
-	// exactShare is how many times longer than it took a listing is believed at least.
-	exactShare = 10
-	// exactDirs bounds the directories whose names are remembered.
-	exactDirs = 64
+	// listingTTL is the minimum time for which a directory listing is cached. After a case-only
+	// rename, the old name appears to exist until the listing expires.
+	listingTTL = 50 * time.Millisecond
+	// listingTTLFactor extends the TTL of a slow listing to this multiple of the time it took.
+	listingTTLFactor = 10
+	// maxListings limits the number of cached listings.
+	maxListings = 64
 )
 
-// Exact returns f, of which Folds says yes, as a filesystem on which a name is itself alone:
-// nothing is at "readme" where "README" is listed. What would be made there is refused with
-// fs.ErrExist, as f does. Without it one file looks like two, and a rename that changes only
-// the case like none. Closing it closes f.
-func Exact(f FS) FS { return &exact{f: f, dirs: make(map[id.Path]listing)} }
+// ExactNames wraps a filesystem that folds names so that lookups match byte for byte. If
+// "README" exists, "readme" appears absent, although creating it still fails with fs.ErrExist.
+// Without the wrapper, one file would look like two and case-only renames would go unnoticed.
+// Closing the wrapper closes f.
+func Exact(f FS) FS { return &exactFS{f: f, dirs: make(map[id.Path]listing)} }
 
-type exact struct {
+type exactFS struct {
 	f    FS
 	mu   sync.Mutex // guards dirs
 	dirs map[id.Path]listing
 }
 
 type listing struct {
-	names map[string]struct{}
-	until time.Time
+	names   map[string]struct{}
+	expires time.Time
 }
 
-// AliasOf returns the path under which f has what it also finds at p, "" where p is its own
-// name or nothing is there. f is any filesystem.
+// AliasOf returns the path of the differently spelled entry that p collides with. It returns ""
+// if there is none or if f was not created by ExactNames.
 func AliasOf(f FS, p id.Path) (id.Path, error) {
-	x, ok := f.(*exact)
+	x, ok := f.(*exactFS)
 	if !ok || p == "" {
 		return "", nil
 	}
@@ -102,9 +103,9 @@ func AliasOf(f FS, p id.Path) (id.Path, error) {
 	return alias, nil
 }
 
-// is reports whether every name of p is one that its directory lists, or may be, where it
-// cannot be listed. The root is.
-func (x *exact) is(p id.Path) bool {
+// matches reports whether every component of p appears verbatim in its parent's listing.
+// Unreadable directories are assumed to match.
+func (x *exactFS) matches(p id.Path) bool {
 	for ; p != ""; p = p.Dir() {
 		if !x.listed(p.Dir(), p.Base()) {
 			return false
@@ -113,12 +114,12 @@ func (x *exact) is(p id.Path) bool {
 	return true
 }
 
-func (x *exact) listed(dir id.Path, name string) bool {
+func (x *exactFS) listed(dir id.Path, name string) bool {
 	x.mu.Lock()
 	l := x.dirs[dir]
 	_, has := l.names[name]
 	x.mu.Unlock()
-	if has && time.Now().Before(l.until) {
+	if has && time.Now().Before(l.expires) {
 		return true
 	}
 	names, err := x.list(dir)
@@ -128,7 +129,7 @@ func (x *exact) listed(dir id.Path, name string) bool {
 	return slices.Contains(names, name)
 }
 
-func (x *exact) list(dir id.Path) ([]string, error) {
+func (x *exactFS) list(dir id.Path) ([]string, error) {
 	start := time.Now()
 	names, err := x.f.ReadDir(dir)
 	if err != nil {
@@ -139,18 +140,18 @@ func (x *exact) list(dir id.Path) ([]string, error) {
 		l.names[n] = struct{}{}
 	}
 	now := time.Now()
-	l.until = now.Add(max(exactFor, exactShare*now.Sub(start)))
+	l.expires = now.Add(max(listingTTL, listingTTLFactor*now.Sub(start)))
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if len(x.dirs) >= exactDirs {
+	if len(x.dirs) >= maxListings {
 		clear(x.dirs)
 	}
 	x.dirs[dir] = l
 	return names, nil
 }
 
-// made notes what this program has made, so that not every file asks for a listing.
-func (x *exact) made(p id.Path, err error) error {
+// cacheAdd adds p to its parent's cached listing if err is nil. It returns err.
+func (x *exactFS) cacheAdd(p id.Path, err error) error {
 	if err == nil {
 		x.mu.Lock()
 		defer x.mu.Unlock()
@@ -161,8 +162,8 @@ func (x *exact) made(p id.Path, err error) error {
 	return err
 }
 
-// went notes what it has taken away, with all that was below it.
-func (x *exact) went(p id.Path, err error) error {
+// cacheRemove removes p and its descendants from the cache if err is nil. It returns err.
+func (x *exactFS) cacheRemove(p id.Path, err error) error {
 	if err == nil {
 		x.mu.Lock()
 		defer x.mu.Unlock()
@@ -178,109 +179,109 @@ func (x *exact) went(p id.Path, err error) error {
 	return err
 }
 
-// hidden reports whether f has something at p that is not there by that name. Of all else
-// f itself says what is wrong.
-func (x *exact) hidden(p id.Path) bool {
-	if x.is(p) {
+// isAlias reports whether p exists only under a different spelling. It ignores errors, which
+// the actual operation will report.
+func (x *exactFS) isAlias(p id.Path) bool {
+	if x.matches(p) {
 		return false
 	}
 	st, err := x.f.Lstat(p)
 	return err == nil && st.Kind != Absent
 }
 
-func notThere(op string, p id.Path) error {
+func notExistError(op string, p id.Path) error {
 	return &fs.PathError{Op: op, Path: string(p), Err: fs.ErrNotExist}
 }
 
-// at runs do unless p is another name of what is there.
-func (x *exact) at(op string, p id.Path, do func() error) error {
-	if x.hidden(p) {
-		return notThere(op, p)
+// unlessAlias calls do, or returns fs.ErrNotExist if p is an alias.
+func (x *exactFS) unlessAlias(op string, p id.Path, do func() error) error {
+	if x.isAlias(p) {
+		return notExistError(op, p)
 	}
 	return do()
 }
 
 // Lstat implements FS.
-func (x *exact) Lstat(p id.Path) (Stat, error) {
+func (x *exactFS) Lstat(p id.Path) (Stat, error) {
 	st, err := x.f.Lstat(p)
-	if err != nil || st.Kind == Absent || x.is(p) {
+	if err != nil || st.Kind == Absent || x.matches(p) {
 		return st, err
 	}
 	return Stat{}, nil
 }
 
 // ReadDir implements FS.
-func (x *exact) ReadDir(p id.Path) ([]string, error) {
-	if x.hidden(p) {
-		return nil, notThere("readdir", p)
+func (x *exactFS) ReadDir(p id.Path) ([]string, error) {
+	if x.isAlias(p) {
+		return nil, notExistError("readdir", p)
 	}
 	return x.list(p)
 }
 
 // Open implements FS.
-func (x *exact) Open(p id.Path) (h Handle, err error) {
+func (x *exactFS) Open(p id.Path) (h Handle, err error) {
 	h, err = x.f.Open(p)
-	if err == nil && !x.is(p) {
-		return nil, errors.Join(notThere("open", p), h.Close())
+	if err == nil && !x.matches(p) {
+		return nil, errors.Join(notExistError("open", p), h.Close())
 	}
 	return h, err
 }
 
 // Reopen implements FS.
-func (x *exact) Reopen(p id.Path) (h Handle, err error) {
+func (x *exactFS) Reopen(p id.Path) (h Handle, err error) {
 	h, err = x.f.Reopen(p)
-	if err == nil && !x.is(p) {
-		return nil, errors.Join(notThere("open", p), h.Close())
+	if err == nil && !x.matches(p) {
+		return nil, errors.Join(notExistError("open", p), h.Close())
 	}
 	return h, err
 }
 
 // Create implements FS.
-func (x *exact) Create(p id.Path, mode uint32) (h Handle, err error) {
-	err = x.at("create", p.Dir(), func() (err error) {
+func (x *exactFS) Create(p id.Path, mode uint32) (h Handle, err error) {
+	err = x.unlessAlias("create", p.Dir(), func() (err error) {
 		h, err = x.f.Create(p, mode)
-		return x.made(p, err)
+		return x.cacheAdd(p, err)
 	})
 	return h, err
 }
 
 // Mkdir implements FS.
-func (x *exact) Mkdir(p id.Path, mode uint32) error {
-	return x.at("mkdir", p.Dir(), func() error { return x.made(p, x.f.Mkdir(p, mode)) })
+func (x *exactFS) Mkdir(p id.Path, mode uint32) error {
+	return x.unlessAlias("mkdir", p.Dir(), func() error { return x.cacheAdd(p, x.f.Mkdir(p, mode)) })
 }
 
 // Symlink implements FS.
-func (x *exact) Symlink(target string, p id.Path) error {
-	return x.at("symlink", p.Dir(), func() error { return x.made(p, x.f.Symlink(target, p)) })
+func (x *exactFS) Symlink(target string, p id.Path) error {
+	return x.unlessAlias("symlink", p.Dir(), func() error { return x.cacheAdd(p, x.f.Symlink(target, p)) })
 }
 
 // Readlink implements FS.
-func (x *exact) Readlink(p id.Path) (target string, err error) {
-	err = x.at("readlink", p, func() (err error) { target, err = x.f.Readlink(p); return err })
+func (x *exactFS) Readlink(p id.Path) (target string, err error) {
+	err = x.unlessAlias("readlink", p, func() (err error) { target, err = x.f.Readlink(p); return err })
 	return target, err
 }
 
 // Unlink implements FS.
-func (x *exact) Unlink(p id.Path) error {
-	return x.at("unlink", p, func() error { return x.went(p, x.f.Unlink(p)) })
+func (x *exactFS) Unlink(p id.Path) error {
+	return x.unlessAlias("unlink", p, func() error { return x.cacheRemove(p, x.f.Unlink(p)) })
 }
 
 // Rmdir implements FS.
-func (x *exact) Rmdir(p id.Path) error {
-	return x.at("rmdir", p, func() error { return x.went(p, x.f.Rmdir(p)) })
+func (x *exactFS) Rmdir(p id.Path) error {
+	return x.unlessAlias("rmdir", p, func() error { return x.cacheRemove(p, x.f.Rmdir(p)) })
 }
 
-// Rename implements FS. A name that only looks like the target's is not replaced.
-func (x *exact) Rename(from, to id.Path, m RenameMode) error {
-	if x.hidden(from) || x.hidden(to.Dir()) || m == Exchange && x.hidden(to) {
-		return notThere("rename", from)
+// Rename implements FS. It never replaces an entry whose name merely folds to the target.
+func (x *exactFS) Rename(from, to id.Path, m RenameMode) error {
+	if x.isAlias(from) || x.isAlias(to.Dir()) || m == Exchange && x.isAlias(to) {
+		return notExistError("rename", from)
 	}
-	if m == Replace && x.hidden(to) {
+	if m == Replace && x.isAlias(to) {
 		a, err := x.f.Lstat(from)
 		if err != nil {
 			return err
 		}
-		if b, err := x.f.Lstat(to); err != nil || b.Ino != a.Ino { // not its own name in another case
+		if b, err := x.f.Lstat(to); err != nil || b.Ino != a.Ino { // This is not a case-only rename.
 			m = NoReplace
 		}
 	}
@@ -291,34 +292,34 @@ func (x *exact) Rename(from, to id.Path, m RenameMode) error {
 		clear(x.dirs)
 		return err
 	}
-	return x.made(to, x.went(from, err))
+	return x.cacheAdd(to, x.cacheRemove(from, err))
 }
 
 // Chmod implements FS.
-func (x *exact) Chmod(p id.Path, mode uint32) error {
-	return x.at("chmod", p, func() error { return x.f.Chmod(p, mode) })
+func (x *exactFS) Chmod(p id.Path, mode uint32) error {
+	return x.unlessAlias("chmod", p, func() error { return x.f.Chmod(p, mode) })
 }
 
 // ChmodSame implements FS.
-func (x *exact) ChmodSame(p id.Path, was Stat, mode uint32) error {
-	return x.at("chmod", p, func() error { return x.f.ChmodSame(p, was, mode) })
+func (x *exactFS) ChmodSame(p id.Path, was Stat, mode uint32) error {
+	return x.unlessAlias("chmod", p, func() error { return x.f.ChmodSame(p, was, mode) })
 }
 
 // SetMTime implements FS.
-func (x *exact) SetMTime(p id.Path, ns int64) error {
-	return x.at("utimes", p, func() error { return x.f.SetMTime(p, ns) })
+func (x *exactFS) SetMTime(p id.Path, ns int64) error {
+	return x.unlessAlias("utimes", p, func() error { return x.f.SetMTime(p, ns) })
 }
 
 // SyncDir implements FS.
-func (x *exact) SyncDir(p id.Path) error {
-	return x.at("sync", p, func() error { return x.f.SyncDir(p) })
+func (x *exactFS) SyncDir(p id.Path) error {
+	return x.unlessAlias("sync", p, func() error { return x.f.SyncDir(p) })
 }
 
 // SyncAll implements FS.
-func (x *exact) SyncAll() error { return x.f.SyncAll() }
+func (x *exactFS) SyncAll() error { return x.f.SyncAll() }
 
 // Space implements FS.
-func (x *exact) Space() (free, total uint64, err error) { return x.f.Space() }
+func (x *exactFS) Space() (free, total uint64, err error) { return x.f.Space() }
 
 // Close implements FS.
-func (x *exact) Close() error { return x.f.Close() }
+func (x *exactFS) Close() error { return x.f.Close() }

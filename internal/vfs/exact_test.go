@@ -12,13 +12,13 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs/vfstest"
 )
 
-func TestFolds(t *testing.T) {
+func TestFoldsNames(t *testing.T) {
 	t.Parallel()
 	for name, k := range map[string]struct {
 		f    vfs.FS
 		want bool
 	}{
-		"real":    {must(t, vfs.OpenReal), false}, // where the tests' own files are, names are exact
+		"real":    {must(t, vfs.OpenReal), false}, // assumes a case-sensitive temporary directory
 		"case":    {memfs.New(memfs.Options{FoldCase: true}), true},
 		"folding": {vfstest.Folding(must(t, vfs.OpenReal)), true},
 		"exact":   {memfs.New(memfs.Options{}), false},
@@ -32,9 +32,9 @@ func TestFolds(t *testing.T) {
 	}
 }
 
-// TestExact: on a disk that takes several names for one, each is itself alone, and none is
-// made, replaced or removed by way of another.
-func TestExact(t *testing.T) {
+// On a case-insensitive filesystem, no entry may be found, replaced or removed through another
+// spelling.
+func TestExactNames(t *testing.T) {
 	t.Parallel()
 	for name, inner := range map[string]vfs.FS{
 		"mem": memfs.New(memfs.Options{FoldCase: true}), "real": vfstest.Folding(must(t, vfs.OpenReal)),
@@ -49,13 +49,13 @@ func TestExact(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			refused := func(err, want error) {
+			checkError := func(err, want error) {
 				t.Helper()
 				if !errors.Is(err, want) {
 					t.Errorf("got error %v, want %v", err, want)
 				}
 			}
-			is := func(p id.Path, want vfs.Kind) {
+			checkKind := func(p id.Path, want vfs.Kind) {
 				t.Helper()
 				if st, err := f.Lstat(p); err != nil || st.Kind != want {
 					t.Errorf("%s is %s (%v), want %s", p, st.Kind, err, want)
@@ -67,29 +67,29 @@ func TestExact(t *testing.T) {
 				ok(err)
 				ok(h.Close())
 			}
-			is("Dir/File", vfs.File)
+			checkKind("Dir/File", vfs.File)
 			for _, p := range []id.Path{"Dir/file", "dir/File", "dir", "DIR/FILE"} {
-				is(p, vfs.Absent)
-				refused(f.Unlink(p), fs.ErrNotExist)
-				refused(f.Rename(p, "gone", vfs.Replace), fs.ErrNotExist)
-				refused(f.Chmod(p, 0o700), fs.ErrNotExist)
+				checkKind(p, vfs.Absent)
+				checkError(f.Unlink(p), fs.ErrNotExist)
+				checkError(f.Rename(p, "gone", vfs.Replace), fs.ErrNotExist)
+				checkError(f.Chmod(p, 0o700), fs.ErrNotExist)
 			}
 			_, err := f.Reopen("Dir/file")
-			refused(err, fs.ErrNotExist)
-			refused(f.Mkdir("dir", 0o755), fs.ErrExist)
-			refused(f.Mkdir("dir/sub", 0o755), fs.ErrNotExist)
-			refused(f.Rename("other", "Dir/file", vfs.Replace), fs.ErrExist)
-			refused(f.Rename("other", "Dir/file", vfs.Exchange), fs.ErrNotExist)
+			checkError(err, fs.ErrNotExist)
+			checkError(f.Mkdir("dir", 0o755), fs.ErrExist)
+			checkError(f.Mkdir("dir/sub", 0o755), fs.ErrNotExist)
+			checkError(f.Rename("other", "Dir/file", vfs.Replace), fs.ErrExist)
+			checkError(f.Rename("other", "Dir/file", vfs.Exchange), fs.ErrNotExist)
 			for p, want := range map[id.Path]id.Path{"Dir/file": "Dir/File", "dir": "Dir", "Dir": "", "dir/File": "", "none": ""} {
 				if got, err := vfs.AliasOf(f, p); err != nil || got != want {
 					t.Errorf("alias of %s: %q, %v, want %q", p, got, err, want)
 				}
 			}
 			ok(f.Rename("Dir/File", "Dir/FILE", vfs.Replace))
-			is("Dir/File", vfs.Absent)
-			is("Dir/FILE", vfs.File)
-			ok(inner.Rename("Dir", "dir", vfs.Replace)) // by the user
-			is("dir/FILE", vfs.File)
+			checkKind("Dir/File", vfs.Absent)
+			checkKind("Dir/FILE", vfs.File)
+			ok(inner.Rename("Dir", "dir", vfs.Replace)) // Bypass the wrapper, as the user would.
+			checkKind("dir/FILE", vfs.File)
 			names, err := f.ReadDir("")
 			ok(err)
 			if want := []string{"dir", "other"}; !slices.Equal(names, want) {

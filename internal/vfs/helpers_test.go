@@ -6,8 +6,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// OpenRootForTest opens the portable implementation on systems that prefer
-// another.
+// OpenRootForTest opens the portable implementation on any platform.
 var OpenRootForTest = openRoot
 
 func idPath(s string) id.Path { return id.Path(s) }
@@ -19,7 +18,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func put(t *testing.T, f FS, p id.Path, content string, sync bool) {
+func writeFile(t *testing.T, f FS, p id.Path, content string, sync bool) {
 	t.Helper()
 	h, err := f.Create(p, 0o644)
 	must(t, err)

@@ -13,14 +13,11 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// OpenReal opens the directory dir, following symlinks on the way to it, and
-// returns the filesystem below it. The directory is opened once: when dir is
-// renamed meanwhile the FS stays with it. While the FS is open the directory's
-// filesystem cannot be unmounted, so it is closed when idle.
+// OpenReal returns an FS rooted at dir. Symlinks in dir itself are followed. The FS keeps the
+// directory open, so it follows renames of dir and prevents unmounting. Close it when idle.
 //
-// On Linux every path is resolved by one openat2 with RESOLVE_BENEATH,
-// RESOLVE_NO_SYMLINKS and RESOLVE_NO_XDEV. A kernel or sandbox that lacks openat2
-// gets the portable implementation, which has no exchange and no leases.
+// If the kernel or sandbox does not provide openat2, OpenReal falls back to the portable
+// implementation, which supports neither Exchange nor leases.
 func OpenReal(dir string) (FS, error) {
 	var fd int
 	err := retry(func() (err error) {
@@ -42,11 +39,11 @@ func OpenReal(dir string) (FS, error) {
 	return &realFS{fd: fd, dev: uint64(st.Dev)}, nil
 }
 
-// realFS is the FS on openat2. No path is ever handed to the system other than
-// as one final name under a directory that openat2 resolved, or whole to openat2.
+// realFS implements FS with openat2. Other system calls only receive a single path component,
+// relative to a directory that openat2 resolved.
 type realFS struct {
-	// mu is held shared by every operation, so that Close cannot hand fd's number
-	// to another file while an operation still uses it.
+	// mu is read-locked by every operation, so that fd cannot be closed and reused while it is
+	// in use.
 	mu  sync.RWMutex
 	fd  int // the root; -1 once closed. Guarded by mu.
 	dev uint64
@@ -54,8 +51,9 @@ type realFS struct {
 
 var _ FS = (*realFS)(nil)
 
-// begin checks p and pins the root for one operation; end undoes it.
-func (r *realFS) begin(op string, p id.Path, rootOK bool) error {
+// lockRoot validates p and keeps the root open until unlockRoot. The empty path is only valid
+// if rootOK is set.
+func (r *realFS) lockRoot(op string, p id.Path, rootOK bool) error {
 	if p != "" || !rootOK {
 		if err := CheckOp(op, p); err != nil {
 			return err
@@ -69,22 +67,22 @@ func (r *realFS) begin(op string, p id.Path, rootOK bool) error {
 	return nil
 }
 
-func (r *realFS) end() { r.mu.RUnlock() }
+func (r *realFS) unlockRoot() { r.mu.RUnlock() }
 
 func (r *realFS) Lstat(p id.Path) (Stat, error) {
-	if err := r.begin("lstat", p, true); err != nil {
+	if err := r.lockRoot("lstat", p, true); err != nil {
 		return Stat{}, err
 	}
-	defer r.end()
+	defer r.unlockRoot()
 	s, err := r.lstat(p)
 	return lstatResult(p, s, err)
 }
 
-// lstatResult puts what the system says into the words of FS.Lstat.
+// lstatResult converts a system call result to the conventions of FS.Lstat.
 func lstatResult(p id.Path, s Stat, err error) (Stat, error) {
 	switch err {
 	case unix.ENOENT, unix.ENOTDIR, unix.ENAMETOOLONG:
-		return Stat{}, nil // a name too long for the filesystem cannot be there
+		return Stat{}, nil // A name that is too long cannot exist either.
 	}
 	return s, pathError("lstat", p, err)
 }
@@ -103,16 +101,16 @@ func (r *realFS) lstat(p id.Path) (Stat, error) {
 	defer unix.Close(fd)
 	s, err := fstat(fd)
 	if err == nil && s.Kind == Dir && s.Dev != r.dev {
-		err = unix.EXDEV // a subvolume: another filesystem without a mount
+		err = unix.EXDEV // A btrfs subvolume is a separate device but not a mount.
 	}
 	return s, err
 }
 
 func (r *realFS) ReadDir(p id.Path) ([]string, error) {
-	if err := r.begin("readdir", p, true); err != nil {
+	if err := r.lockRoot("readdir", p, true); err != nil {
 		return nil, err
 	}
-	defer r.end()
+	defer r.unlockRoot()
 	fd, err := r.openNoAtime(p, unix.O_RDONLY|unix.O_DIRECTORY)
 	if err != nil {
 		return nil, pathError("readdir", p, err)
@@ -132,32 +130,33 @@ func (r *realFS) Open(p id.Path) (Handle, error) { return r.open(p, unix.O_RDONL
 func (r *realFS) Reopen(p id.Path) (Handle, error) { return r.open(p, unix.O_RDWR) }
 
 func (r *realFS) open(p id.Path, access uint64) (Handle, error) {
-	if err := r.begin("open", p, false); err != nil {
+	if err := r.lockRoot("open", p, false); err != nil {
 		return nil, err
 	}
-	defer r.end()
+	defer r.unlockRoot()
 	fd, err := r.openNoAtime(p, access|fileFlags)
-	return opened(p, fd, err)
+	return openResult(p, fd, err)
 }
 
-// fileFlags of a file. O_NONBLOCK: neither a FIFO nor another program's write lease may
-// hold us.
+// fileFlags are the flags for opening existing files. O_NONBLOCK prevents blocking on a FIFO or
+// on another program's write lease.
 const fileFlags = unix.O_NOFOLLOW | unix.O_NONBLOCK | unix.O_NOCTTY
 
-// opened makes a handle of a descriptor that is open on a file.
-func opened(p id.Path, fd int, err error) (Handle, error) {
+// openResult converts the result of an open to a Handle. It rejects anything but a regular
+// file.
+func openResult(p id.Path, fd int, err error) (Handle, error) {
 	switch err {
 	case nil:
 	case unix.EAGAIN: // another program holds a write lease
-		return nil, &fs.PathError{Op: "open", Path: string(p), Err: joined(ErrBusy, err)}
-	case unix.ENXIO, unix.ENODEV: // a socket, a device without driver
-		return nil, &fs.PathError{Op: "open", Path: string(p), Err: joined(ErrNotSupported, err)}
+		return nil, &fs.PathError{Op: "open", Path: string(p), Err: withSentinel(ErrBusy, err)}
+	case unix.ENXIO, unix.ENODEV: // a socket, or a device without a driver
+		return nil, &fs.PathError{Op: "open", Path: string(p), Err: withSentinel(ErrNotSupported, err)}
 	default:
 		return nil, pathError("open", p, err)
 	}
 	s, err := fstat(fd)
 	if err == nil && s.Kind != File {
-		err = joined(ErrNotSupported, errors.New("is a "+s.Kind.String()))
+		err = withSentinel(ErrNotSupported, errors.New("is a "+s.Kind.String()))
 	}
 	if err != nil {
 		unix.Close(fd)
@@ -167,10 +166,10 @@ func opened(p id.Path, fd int, err error) (Handle, error) {
 }
 
 func (r *realFS) Create(p id.Path, mode uint32) (Handle, error) {
-	if err := r.begin("create", p, false); err != nil {
+	if err := r.lockRoot("create", p, false); err != nil {
 		return nil, err
 	}
-	defer r.end()
+	defer r.unlockRoot()
 	dir, err := r.parent(p)
 	if err != nil {
 		return nil, pathError("create", p, err)
@@ -179,7 +178,7 @@ func (r *realFS) Create(p id.Path, mode uint32) (Handle, error) {
 	return createIn(dir, p, mode)
 }
 
-// createIn makes p in its directory.
+// createIn creates p, given the descriptor of its parent.
 func createIn(dir int, p id.Path, mode uint32) (Handle, error) {
 	var fd int
 	err := retry(func() (err error) {
@@ -192,12 +191,12 @@ func createIn(dir int, p id.Path, mode uint32) (Handle, error) {
 	return newHandle(fd, p), nil
 }
 
-// inParent runs f on the directory of p and p's last name, retried on EINTR.
+// inParent calls f with the parent directory and base name of p, retrying on EINTR.
 func (r *realFS) inParent(op string, p id.Path, f func(dir int, name string) error) error {
-	if err := r.begin(op, p, false); err != nil {
+	if err := r.lockRoot(op, p, false); err != nil {
 		return err
 	}
-	defer r.end()
+	defer r.unlockRoot()
 	dir, err := r.parent(p)
 	if err != nil {
 		return pathError(op, p, err)
@@ -242,10 +241,10 @@ func (r *realFS) Rename(from, to id.Path, m RenameMode) error {
 	if err := CheckOp("rename", to); err != nil {
 		return err
 	}
-	if err := r.begin("rename", from, false); err != nil {
+	if err := r.lockRoot("rename", from, false); err != nil {
 		return err
 	}
-	defer r.end()
+	defer r.unlockRoot()
 	src, err := r.parent(from)
 	if err != nil {
 		return pathError("rename", from, err)
@@ -258,38 +257,37 @@ func (r *realFS) Rename(from, to id.Path, m RenameMode) error {
 		}
 		defer r.release(dst)
 	}
-	return r.renameIn(from, heldDir{fd: src}, to, heldDir{fd: dst}, m)
+	return r.renameIn(from, openDir{fd: src}, to, openDir{fd: dst}, m)
 }
 
-// renameIn renames between open directories, those of from and to.
-func (r *realFS) renameIn(from id.Path, src heldDir, to id.Path, dst heldDir, m RenameMode) error {
+// renameIn renames from to to, given their open parent directories.
+func (r *realFS) renameIn(from id.Path, src openDir, to id.Path, dst openDir, m RenameMode) error {
 	err := retry(func() error { return unix.Renameat2(src.fd, from.Base(), dst.fd, to.Base(), renameFlags(m)) })
 	if err == nil && m != Replace {
-		err = r.stayed(from, src, to, dst, m)
+		err = r.verifyRename(from, src, to, dst, m)
 	}
 	if err == unix.EINVAL && m != Replace && !from.Within(to) && !to.Within(from) {
-		err = joined(ErrNotSupported, err) // this filesystem does not know the flag
+		err = withSentinel(ErrNotSupported, err) // The filesystem does not support the flag.
 	}
 	return pathError("rename", from, mountBusy(err))
 }
 
-// stayed undoes a rename whose directories are not at their paths any more: the
-// user moved one, out of the root perhaps, between its resolution and the rename.
-// Then the error is ErrEscape.
-func (r *realFS) stayed(from id.Path, src heldDir, to id.Path, dst heldDir, m RenameMode) error {
+// verifyRename undoes a rename and returns ErrEscape if either parent directory has moved since
+// it was resolved, because it may now be outside the root.
+func (r *realFS) verifyRename(from id.Path, src openDir, to id.Path, dst openDir, m RenameMode) error {
 	if err := failpoint.Hit("vfs/renamed"); err != nil {
 		return err
 	}
 	if r.isAt(from.Dir(), src) && (dst.fd == src.fd || r.isAt(to.Dir(), dst)) {
 		return nil
 	}
-	// An exchange is its own inverse.
+	// The reverse rename undoes both NoReplace and Exchange.
 	err := retry(func() error { return unix.Renameat2(dst.fd, to.Base(), src.fd, from.Base(), renameFlags(m)) })
-	return joined(ErrEscape, errors.Join(errors.New("its directory was moved meanwhile"), err))
+	return withSentinel(ErrEscape, errors.Join(errors.New("parent directory was moved during the rename"), err))
 }
 
 // isAt reports whether the open directory d is at p.
-func (r *realFS) isAt(p id.Path, d heldDir) bool {
+func (r *realFS) isAt(p id.Path, d openDir) bool {
 	if d.fd == r.fd {
 		return true
 	}
@@ -298,7 +296,7 @@ func (r *realFS) isAt(p id.Path, d heldDir) bool {
 		return false
 	}
 	defer unix.Close(now)
-	if d.ino == 0 { // not asked yet
+	if d.ino == 0 { // The identity is not cached.
 		s, err := fstat(d.fd)
 		if err != nil {
 			return false
@@ -324,7 +322,7 @@ func (r *realFS) Chmod(p id.Path, mode uint32) error {
 }
 
 func (r *realFS) ChmodSame(p id.Path, was Stat, mode uint32) error {
-	return other(r.onInode("chmod", p, func(fd int) error {
+	return chmodSameError(r.onInode("chmod", p, func(fd int) error {
 		if now, err := fstat(fd); err != nil || !now.Same(was) {
 			return errors.Join(ErrOther, err)
 		}
@@ -339,10 +337,10 @@ func (r *realFS) SetMTime(p id.Path, ns int64) error {
 // onInode runs f on an O_PATH descriptor of p, which must be a file or directory
 // on the root's filesystem.
 func (r *realFS) onInode(op string, p id.Path, f func(fd int) error) error {
-	if err := r.begin(op, p, false); err != nil {
+	if err := r.lockRoot(op, p, false); err != nil {
 		return err
 	}
-	defer r.end()
+	defer r.unlockRoot()
 	fd, err := r.resolve(p, unix.O_PATH|unix.O_NOFOLLOW)
 	if err != nil {
 		return pathError(op, p, err)
@@ -350,7 +348,7 @@ func (r *realFS) onInode(op string, p id.Path, f func(fd int) error) error {
 	defer unix.Close(fd)
 	s, err := fstat(fd)
 	if err == nil && s.Kind != File && s.Kind != Dir {
-		err = joined(ErrNotSupported, errors.New("is a "+s.Kind.String()))
+		err = withSentinel(ErrNotSupported, errors.New("is a "+s.Kind.String()))
 	}
 	if err == nil {
 		err = retry(func() error { return f(fd) })
@@ -359,15 +357,15 @@ func (r *realFS) onInode(op string, p id.Path, f func(fd int) error) error {
 }
 
 func (r *realFS) SyncDir(p id.Path) error {
-	if err := r.begin("syncdir", p, true); err != nil {
+	if err := r.lockRoot("syncdir", p, true); err != nil {
 		return err
 	}
-	defer r.end()
+	defer r.unlockRoot()
 	if p == "" {
 		return pathError("syncdir", p, retry(func() error { return unix.Fsync(r.fd) }))
 	}
 	fd, err := r.resolve(p, unix.O_RDONLY|unix.O_DIRECTORY)
-	if err == unix.EACCES { // a directory that we may fill but not list
+	if err == unix.EACCES { // An unreadable directory cannot be opened for fsync.
 		return pathError("syncdir", p, retry(func() error { return unix.Syncfs(r.fd) }))
 	}
 	if err != nil {
@@ -378,18 +376,18 @@ func (r *realFS) SyncDir(p id.Path) error {
 }
 
 func (r *realFS) SyncAll() error {
-	if err := r.begin("syncall", "", true); err != nil {
+	if err := r.lockRoot("syncall", "", true); err != nil {
 		return err
 	}
-	defer r.end()
+	defer r.unlockRoot()
 	return pathError("syncall", "", retry(func() error { return unix.Syncfs(r.fd) }))
 }
 
 func (r *realFS) Space() (free, total uint64, err error) {
-	if err := r.begin("statfs", "", true); err != nil {
+	if err := r.lockRoot("statfs", "", true); err != nil {
 		return 0, 0, err
 	}
-	defer r.end()
+	defer r.unlockRoot()
 	var st unix.Statfs_t
 	if err := retry(func() error { return unix.Fstatfs(r.fd, &st) }); err != nil {
 		return 0, 0, pathError("statfs", "", err)

@@ -19,7 +19,7 @@ func openTest(t *testing.T) (FS, string) {
 	return f, dir
 }
 
-func TestClosedFails(t *testing.T) {
+func TestUseAfterClose(t *testing.T) {
 	t.Parallel()
 	f, _ := openTest(t)
 	if err := f.Close(); err != nil {
@@ -36,9 +36,8 @@ func TestClosedFails(t *testing.T) {
 	}
 }
 
-// A link that points outside must neither be read nor written through, whichever
-// place it has in the path.
-func TestNothingOutside(t *testing.T) {
+// A symlink that points outside the root must not be followed in any path component.
+func TestSymlinksCannotEscapeRoot(t *testing.T) {
 	t.Parallel()
 	f, dir := openTest(t)
 	out := t.TempDir()
@@ -47,7 +46,7 @@ func TestNothingOutside(t *testing.T) {
 	}
 	for name, target := range map[string]string{"abs": out, "rel": "../" + filepath.Base(out), "file": filepath.Join(out, "secret")} {
 		if err := os.Symlink(target, filepath.Join(dir, name)); err != nil {
-			t.Skip("no symlinks here:", err)
+			t.Skip("cannot create symlinks:", err)
 		}
 	}
 	before, err := os.Stat(filepath.Join(out, "secret"))
@@ -57,7 +56,7 @@ func TestNothingOutside(t *testing.T) {
 	check := func(what string, err error) {
 		t.Helper()
 		if !errors.Is(err, ErrEscape) && !errors.Is(err, ErrNotSupported) {
-			t.Errorf("%s: got %v", what, err)
+			t.Errorf("%s: got %v, want ErrEscape or ErrNotSupported", what, err)
 		}
 	}
 	for _, p := range []string{"abs/", "rel/"} {
@@ -88,7 +87,7 @@ func TestNothingOutside(t *testing.T) {
 		t.Errorf("the file outside was changed: %v %v", after.Mode(), after.ModTime())
 	}
 	if names, _ := os.ReadDir(out); len(names) != 1 {
-		t.Errorf("outside there is now %v", names)
+		t.Errorf("outside directory contains %v, want only the original file", names)
 	}
 	for _, p := range []string{"../x", "/etc/passwd", "a/../../x", "", "a//b", "."} {
 		if _, err := f.Open(idPath(p)); !errors.Is(err, fs.ErrInvalid) {

@@ -10,12 +10,11 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// confined is how every path is resolved: no way up, no symlink (magic ones
-// included), no other mount. Callers leave O_NOFOLLOW out where they pass
-// O_DIRECTORY: it would answer ENOTDIR for a symlink before this says ELOOP.
+// confined makes openat2 reject paths that leave the root, follow a symlink or cross a mount.
+// Do not combine O_NOFOLLOW with O_DIRECTORY, or a symlink yields ENOTDIR instead of ELOOP.
 const confined = unix.RESOLVE_BENEATH | unix.RESOLVE_NO_SYMLINKS | unix.RESOLVE_NO_XDEV
 
-// maxSyscallPath is the longest path the kernel takes: PATH_MAX less the NUL.
+// maxSyscallPath is PATH_MAX without the terminating NUL.
 const maxSyscallPath = 4095
 
 // probeOpenat2 reports whether this kernel and sandbox have openat2 (Linux 5.6).
@@ -37,7 +36,7 @@ func openat2(dir int, path string, flags uint64) (fd int, err error) {
 	return fd, err
 }
 
-// resolve opens p, "" being the root.
+// resolve opens p. The empty path is the root.
 func (r *realFS) resolve(p id.Path, flags uint64) (int, error) {
 	if p == "" {
 		return openat2(r.fd, ".", flags)
@@ -45,7 +44,7 @@ func (r *realFS) resolve(p id.Path, flags uint64) (int, error) {
 	if len(p) <= maxSyscallPath {
 		return openat2(r.fd, string(p), flags)
 	}
-	dir, err := r.parent(p) // at least two bytes shorter
+	dir, err := r.parent(p) // The parent's path is always short enough.
 	if err != nil {
 		return -1, err
 	}
@@ -53,7 +52,7 @@ func (r *realFS) resolve(p id.Path, flags uint64) (int, error) {
 	return openat2(dir, p.Base(), flags)
 }
 
-// parent returns a descriptor of p's directory; release it.
+// parent returns a descriptor for the parent of p. The caller must pass it to release.
 func (r *realFS) parent(p id.Path) (int, error) {
 	d := p.Dir()
 	if d == "" {
@@ -68,8 +67,7 @@ func (r *realFS) release(dir int) {
 	}
 }
 
-// openNoAtime opens p for reading without leaving a trace in its access time
-// where that is allowed: to the owner and CAP_FOWNER.
+// openNoAtime opens p with O_NOATIME if permitted, which requires ownership or CAP_FOWNER.
 func (r *realFS) openNoAtime(p id.Path, flags uint64) (int, error) {
 	fd, err := r.resolve(p, flags|unix.O_NOATIME)
 	if err == unix.EPERM {
@@ -78,8 +76,9 @@ func (r *realFS) openNoAtime(p id.Path, flags uint64) (int, error) {
 	return fd, err
 }
 
-// statAt is lstat of one name. A mount point is EXDEV, bind mounts included
-// (their device number tells nothing), and so is a subvolume.
+// statAt stats name in dir without following symlinks. It returns EXDEV for mount points,
+// including bind mounts, and for subvolumes. Only the device numbers of directories are
+// compared, because overlayfs gives files different ones.
 func statAt(dir int, name string, dev uint64) (Stat, error) {
 	var x unix.Statx_t
 	err := retry(func() error {
@@ -155,8 +154,8 @@ func readlinkAt(dir int, name string) (string, error) {
 	}
 }
 
-// chmodPathFD is chmod of an O_PATH descriptor that is no symlink. fchmodat2 is
-// Linux 6.6; without it, or in a sandbox that refuses it, the way is through /proc.
+// chmodPathFD changes the mode of an O_PATH descriptor, which must not be a symlink. It falls
+// back to /proc if fchmodat2 (Linux 6.6) is unavailable.
 func chmodPathFD(fd int, mode uint32) error {
 	err := unix.Fchmodat(fd, "", mode, unix.AT_EMPTY_PATH)
 	if err != unix.EOPNOTSUPP && err != unix.EPERM && err != unix.EINVAL {
@@ -165,7 +164,7 @@ func chmodPathFD(fd int, mode uint32) error {
 	return unix.Fchmodat(unix.AT_FDCWD, "/proc/self/fd/"+strconv.Itoa(fd), mode, 0)
 }
 
-// setMTime sets the time of an O_PATH or ordinary descriptor; a symlink's own.
+// setMTime sets the mtime of fd, which may be an O_PATH descriptor.
 func setMTime(fd int, ns int64) error {
 	ts := []unix.Timespec{{Nsec: unix.UTIME_OMIT}, unix.NsecToTimespec(ns)}
 	return unix.UtimesNanoAt(fd, "", ts, unix.AT_EMPTY_PATH) // Linux 5.8
@@ -180,25 +179,24 @@ func retry(f func() error) error {
 	}
 }
 
-// mountBusy turns the EBUSY that a mount point gives to unlink, rmdir and rename
-// into the word for it.
+// mountBusy maps EBUSY from unlink, rmdir or rename to ErrMount.
 func mountBusy(err error) error {
 	if err == unix.EBUSY {
-		return joined(ErrMount, err)
+		return withSentinel(ErrMount, err)
 	}
 	return err
 }
 
-// pathError gives err its path, and our words for what they name. The system
-// says EXDEV for a mount and for "..", which checked paths do not have.
+// pathError wraps err in an *fs.PathError, mapping ELOOP to ErrEscape and EXDEV to ErrMount.
+// EXDEV could also result from "..", but validated paths never contain it.
 func pathError(op string, p id.Path, err error) error {
 	switch err {
 	case nil:
 		return nil
 	case unix.ELOOP:
-		err = joined(ErrEscape, err)
+		err = withSentinel(ErrEscape, err)
 	case unix.EXDEV:
-		err = joined(ErrMount, err)
+		err = withSentinel(ErrMount, err)
 	}
 	return &fs.PathError{Op: op, Path: string(p), Err: err}
 }

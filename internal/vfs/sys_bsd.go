@@ -11,11 +11,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// OpenReal opens the directory dir, following symlinks on the way to it, and
-// returns the filesystem below it. See OpenReal on Linux for the lifetime.
+// OpenReal returns an FS rooted at dir. Symlinks in dir itself are followed. The FS keeps the
+// directory open, which prevents unmounting, so close it when idle.
 func OpenReal(dir string) (FS, error) { return openRoot(dir) }
 
-// openFlags keeps a FIFO from holding an open.
+// openFlags prevents open from blocking on a FIFO.
 const openFlags = syscall.O_NONBLOCK
 
 func statOf(fi fs.FileInfo) Stat {
@@ -29,7 +29,7 @@ func statOf(fi fs.FileInfo) Stat {
 
 func setFileMTime(f *os.File, t time.Time) error {
 	return onFile(f, func(fd int) error {
-		var st unix.Stat_t // these systems have no UTIME_OMIT everywhere: keep the access time by hand
+		var st unix.Stat_t // UTIME_OMIT is not always available, so preserve the atime explicitly.
 		if err := unix.Fstat(fd, &st); err != nil {
 			return err
 		}
@@ -40,7 +40,7 @@ func setFileMTime(f *os.File, t time.Time) error {
 
 func syncDirFile(f *os.File) error { return f.Sync() }
 
-// syncFilesystem syncs all filesystems: these systems cannot sync one.
+// syncFilesystem syncs all filesystems, because these systems have no syncfs.
 func syncFilesystem(*os.File) error { return unix.Sync() }
 
 func space(f *os.File) (free, total uint64, err error) {

@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// What the portable implementation needs of the system.
+// This file contains the platform hooks for rootFS.
 
-// openFlags keeps a FIFO from holding an open.
+// openFlags prevents open from blocking on a FIFO.
 const openFlags = syscall.O_NONBLOCK
 
 func statOf(fi fs.FileInfo) Stat {

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// OpenReal opens the directory dir, following symlinks on the way to it, and
-// returns the filesystem below it. See OpenReal on Linux for the lifetime.
+// OpenReal returns an FS rooted at dir. Symlinks in dir itself are followed. The FS keeps the
+// directory open, which prevents unmounting, so close it when idle.
 func OpenReal(dir string) (FS, error) { return openRoot(dir) }
 
 const openFlags = 0

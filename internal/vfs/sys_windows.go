@@ -8,15 +8,15 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// OpenReal opens the directory dir, following symlinks on the way to it, and
-// returns the filesystem below it. See OpenReal on Linux for the lifetime.
+// OpenReal returns an FS rooted at dir. Symlinks in dir itself are followed. The FS keeps the
+// directory open, which prevents unmounting, so close it when idle.
 func OpenReal(dir string) (FS, error) { return openRoot(dir) }
 
-// openFlags: there are no FIFOs in directories here.
+// openFlags is empty because Windows directories cannot contain FIFOs.
 const openFlags = 0
 
-// statOf has neither inode nor device: FileInfo does not carry them here, and
-// os.SameFile is what compares identities.
+// statOf leaves the inode and device numbers zero, because FileInfo does not expose them on
+// Windows.
 func statOf(fi fs.FileInfo) Stat { return basicStat(fi) }
 
 func setFileMTime(f *os.File, t time.Time) error {
@@ -24,7 +24,7 @@ func setFileMTime(f *os.File, t time.Time) error {
 	return onFile(f, func(fd int) error { return windows.SetFileTime(windows.Handle(fd), nil, nil, &ft) })
 }
 
-// syncDirFile does nothing: NTFS journals names by itself and refuses to flush a
+// syncDirFile does nothing, because NTFS journals directory changes and cannot flush a
 // directory.
 func syncDirFile(*os.File) error { return nil }
 

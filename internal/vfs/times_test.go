@@ -11,9 +11,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// TestTimesFarAway: a time that does not fit into 64 bits of nanoseconds is the nearest that
-// does, and setting that is no error.
-func TestTimesFarAway(t *testing.T) {
+// An mtime that overflows int64 nanoseconds is clamped, and the clamped value can be set again.
+func TestExtremeMTimes(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	name := filepath.Join(dir, "f")
@@ -29,7 +28,7 @@ func TestTimesFarAway(t *testing.T) {
 			t.Fatal(err)
 		}
 		if fi, err := os.Stat(name); err != nil || !fi.ModTime().Equal(at) {
-			t.Skipf("this filesystem does not hold %v: %v", at, err)
+			t.Skipf("the filesystem cannot store %v: %v", at, err)
 		}
 		f, err := vfs.OpenReal(dir)
 		if err != nil {
@@ -37,7 +36,7 @@ func TestTimesFarAway(t *testing.T) {
 		}
 		st, err := f.Lstat("f")
 		if err != nil || st.MTime != want {
-			t.Errorf("%v is %d, want %d (%v)", at, st.MTime, want, err)
+			t.Errorf("%v: Lstat mtime = %d, want %d (error %v)", at, st.MTime, want, err)
 		}
 		h, err := f.Open("f")
 		if err != nil {
@@ -45,7 +44,7 @@ func TestTimesFarAway(t *testing.T) {
 		}
 		open, err := h.Stat()
 		if err != nil || open.MTime != want {
-			t.Errorf("%v of the open file is %d, want %d (%v)", at, open.MTime, want, err)
+			t.Errorf("%v: Stat mtime = %d, want %d (error %v)", at, open.MTime, want, err)
 		}
 		if err := errors.Join(h.SetMTime(want), h.Close(), f.Close()); err != nil {
 			t.Error(err)

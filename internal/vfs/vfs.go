@@ -1,21 +1,32 @@
-// Package vfs is the filesystem as Lockstep uses it: one root directory, every
-// path relative to it, no way out of it and no symlink ever followed. Real is
-// the operating system's; Mem, for tests, loses what was not synced when it is
-// crashed and injects errors.
+// Package vfs provides filesystem access that is confined to one root directory. Paths are
+// relative to the root, symlinks are never followed, and mount points are never crossed.
+//
+// On Linux, [OpenReal] resolves paths using openat2 with RESOLVE_BENEATH, RESOLVE_NO_SYMLINKS
+// and RESOLVE_NO_XDEV. Elsewhere it uses a portable implementation based on [os.Root], which
+// has no atomic exchange and no leases.
+//
+// Descriptors follow inodes. If the user moves a directory out of the root during an operation,
+// the operation completes in the moved directory. No system call can prevent this, but on Linux
+// a NoReplace or Exchange rename detects it and is undone.
+//
+// Package testutil/memfs provides an in-memory implementation for crash tests. Every
+// implementation must pass the conformance suite in package vfstest.
 package vfs
 
 import (
 	"errors"
 	"io"
 	"io/fs"
+	"math"
+	"strings"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// Kind is what a directory entry is.
+// Kind is the type of a directory entry.
 type Kind uint8
 
-// The kinds. Other is what is never synced: FIFO, socket, device.
+// The kinds of entry. Other covers FIFOs, sockets and devices, which are never synced.
 const (
 	Absent Kind = iota
 	File
@@ -39,26 +50,25 @@ func (k Kind) String() string {
 	return "special file"
 }
 
-// Stat is what lstat says of one path. The zero Stat is an absent one.
+// Stat is the result of an lstat. The zero value describes a path that does not exist.
 type Stat struct {
 	Kind  Kind
 	Mode  uint32 // permission bits with setuid, setgid and sticky: 0o7777
-	Size  int64  // bytes; of files and symlinks
-	MTime int64  // nanoseconds since 1970
-	CTime int64  // nanoseconds since 1970; 0 where the system has none
-	Ino   uint64 // inode number; 0 where the system has none
+	Size  int64  // in bytes, for files and symlinks
+	MTime int64  // Unix nanoseconds
+	CTime int64  // Unix nanoseconds; 0 if unavailable
+	Ino   uint64 // inode number; 0 if unavailable
 	Dev   uint64 // device number
 	Nlink uint32
 	UID   uint32
-	// Allocated is what a file takes of the disk in bytes, less than Size where it has
-	// holes; 0 where the system does not tell.
+	// Allocated is the disk usage in bytes, or 0 if unavailable. It is less than Size for a
+	// sparse file.
 	Allocated uint64
 }
 
-// Same reports whether s and t are the same version of the same inode as far as
-// a stat can tell: kind, mode, size, mtime, ctime and inode. The device number
-// is left out, for it changes when a disk is mounted again. Of directories only
-// kind, mode and inode count, since their times and sizes change with children.
+// Same reports whether s and t have the same kind, mode, inode, size, mtime and ctime. It
+// ignores the device number, which can change on remount. For directories it also ignores the
+// size and timestamps, which change with the entries.
 func (s Stat) Same(t Stat) bool {
 	if s.Kind != t.Kind || s.Mode != t.Mode || s.Ino != t.Ino {
 		return false
@@ -69,95 +79,95 @@ func (s Stat) Same(t Stat) bool {
 	return s.Size == t.Size && s.MTime == t.MTime && s.CTime == t.CTime
 }
 
-// MayHaveLeft reports whether the directory t, which is the Same as s, may have had another name since s:
-// its inode has changed, and that after its newest entry.
+// MayHaveMoved reports whether a directory may have been renamed away and back between the
+// stats s and t. That is the case if its ctime changed and is later than the last change to its
+// entries.
 func (s Stat) MayHaveLeft(t Stat) bool {
 	return t.Kind == Dir && t.CTime != s.CTime && t.CTime > t.MTime
 }
 
-// SameIgnoringCTime is Same without the ctime: for an inode that was renamed
-// meanwhile, since a rename changes ctime.
+// SameIgnoringCTime is like Same but ignores the ctime, which a rename changes.
 func (s Stat) SameIgnoringCTime(t Stat) bool {
 	t.CTime = s.CTime
 	return s.Same(t)
 }
 
-// SameFile reports whether s and t are the same inode with the same size: attributes may have
-// changed, or what was written anew has the same length.
+// SameFile reports whether s and t have the same kind, inode and size. The attributes and
+// content may still differ.
 func (s Stat) SameFile(t Stat) bool {
 	return s.Kind == t.Kind && s.Ino == t.Ino && s.Size == t.Size
 }
 
-// RenameMode says what Rename does with an existing target.
+// RenameMode selects how Rename treats an existing target.
 type RenameMode uint8
 
 const (
-	// Replace replaces it, as rename(2).
+	// Replace overwrites the target, as rename(2) does.
 	Replace RenameMode = iota
-	// NoReplace fails with fs.ErrExist.
+	// NoReplace fails with fs.ErrExist if the target exists.
 	NoReplace
-	// Exchange swaps the two, which must both exist.
+	// Exchange atomically swaps the source and target, which must both exist.
 	Exchange
 )
 
 var (
-	// ErrNotSupported is returned where the system lacks an operation: Exchange,
-	// leases, cloning.
+	// ErrNotSupported is returned if the platform, filesystem or kind of entry does not support
+	// an operation.
 	ErrNotSupported = errors.ErrUnsupported
-	// ErrBusy is returned by Lease when somebody has the file open for writing, or
-	// mapped shared and writable.
+	// ErrBusy is returned by Lease if the file is open for writing or has a shared writable
+	// mapping.
 	ErrBusy = errors.New("file is open for writing")
 	// ErrMount is returned when a path would cross into another mounted filesystem.
-	ErrMount = errors.New("is on another filesystem mounted inside the folder")
+	ErrMount = errors.New("path is on another filesystem mounted inside the folder")
 	// ErrEscape is returned when a path component is a symlink or leads outside.
-	ErrEscape = errors.New("leads through a symlink or outside the folder")
-	// ErrOther is returned by ChmodSame where something else is at the path by now.
-	ErrOther = errors.New("is not what was there before")
+	ErrEscape = errors.New("path leads through a symlink or outside the folder")
+	// ErrChanged is returned by ChmodSame if the entry no longer matches the given stat.
+	ErrOther = errors.New("file changed since it was last checked")
 )
 
-// FS is a root-confined filesystem. Paths are relative to the root; "" is the
-// root itself and is allowed for Lstat, ReadDir and SyncDir only. No method
-// follows a symlink, in any component: a symlink in a parent is ErrEscape, as
-// last component of an open too. Errors wrap the usual fs.ErrNotExist,
-// fs.ErrExist, fs.ErrPermission and are *fs.PathError.
-// All methods are safe for concurrent use.
+// FS is a filesystem confined to a root directory. It is safe for concurrent use.
+//
+// Paths are relative to the root. The empty path names the root and is only valid for Lstat,
+// ReadDir and SyncDir. Traversing or opening a symlink fails with ErrEscape. Errors are of type
+// *fs.PathError and wrap the usual errors of package io/fs.
 type FS interface {
-	// Lstat returns the zero Stat and no error where nothing is at p, or where a
-	// parent of p is missing or not a directory.
+	// Lstat returns the stat of p. It returns the zero Stat and no error if p does not exist,
+	// including when a parent is missing or is not a directory.
 	Lstat(p id.Path) (Stat, error)
 	// ReadDir lists the names in p in byte order, without "." and "..".
 	ReadDir(p id.Path) ([]string, error)
-	// Open opens a file for reading; it does not block on a FIFO (ErrNotSupported for anything but files).
+	// Open opens a regular file for reading. It returns ErrNotSupported for directories and
+	// special files. It does not block on a FIFO but may wake its writer, so call Lstat first.
 	Open(p id.Path) (Handle, error)
-	// Create makes a file that must not exist (O_EXCL), opened for reading and writing.
+	// Create creates a new file for reading and writing. It fails if p exists.
 	Create(p id.Path, mode uint32) (Handle, error)
-	// Reopen opens a file that is there for reading and writing: one that this program
-	// made. Otherwise it is Open.
+	// Reopen is like Open but also allows writing. It is meant for files that Lockstep created.
 	Reopen(p id.Path) (Handle, error)
 	Mkdir(p id.Path, mode uint32) error
 	Symlink(target string, p id.Path) error
 	Readlink(p id.Path) (string, error)
 	// Unlink removes a file or symlink, never a directory.
 	Unlink(p id.Path) error
-	// Rmdir removes an empty directory, nothing else.
+	// Rmdir removes an empty directory.
 	Rmdir(p id.Path) error
-	// Rename renames. With NoReplace and Exchange it is undone, and ErrEscape, where a
-	// parent was moved away, out of the root perhaps, while it was done, if the system
-	// can tell.
+	// Rename renames from to to. With NoReplace or Exchange, an implementation that detects a
+	// concurrent move of either parent undoes the rename and returns ErrEscape.
 	Rename(from, to id.Path, m RenameMode) error
 	// Chmod sets the permission bits of a file or directory, never of a symlink's target.
 	Chmod(p id.Path, mode uint32) error
-	// ChmodSame is Chmod of what a stat has shown; ErrOther where p is not the Same by now.
+	// ChmodSame is like Chmod but returns ErrChanged unless p still matches was according to
+	// Stat.Same.
 	ChmodSame(p id.Path, was Stat, mode uint32) error
-	// SetMTime sets the modification time of a file or directory.
+	// SetMTime sets the modification time of a file or directory in Unix nanoseconds.
 	SetMTime(p id.Path, ns int64) error
-	// SyncDir makes the names in p durable.
+	// SyncDir makes the entries of the directory p durable.
 	SyncDir(p id.Path) error
 	// SyncAll makes everything on the root's filesystem durable (syncfs).
 	SyncAll() error
-	// Space is how many bytes an unprivileged user can still fill, and how many the filesystem has in all.
+	// Space returns the bytes available to unprivileged users and the total size of the
+	// filesystem.
 	Space() (free, total uint64, err error)
-	// Close releases what the FS holds open. Methods fail afterwards.
+	// Close releases the root directory. Later operations fail.
 	Close() error
 }
 
@@ -168,30 +178,31 @@ type Handle interface {
 	io.WriterAt
 	io.Writer
 	io.Closer
-	// Stat is fstat.
+	// Stat returns the stat of the open file.
 	Stat() (Stat, error)
 	Truncate(size int64) error
 	Chmod(mode uint32) error
 	SetMTime(ns int64) error
 	// Sync makes content and attributes durable.
 	Sync() error
-	// Lease takes a read lease: it fails with ErrBusy while anybody has the file
-	// open for writing, with ErrNotSupported where the system has no leases or
-	// this process may not take one (not the owner and no CAP_LEASE). While it is
-	// held, others' opens for writing wait until Release or, at most, until the
-	// system's lease-break time; so it is held for microseconds.
+	// Lease takes a read lease; see F_SETLEASE in fcntl(2). It returns ErrBusy if the file is
+	// open for writing. It returns ErrNotSupported if leases are unavailable, or if the process
+	// neither owns the file nor has CAP_LEASE.
+	//
+	// The lease blocks other programs that open the file for writing, up to the system's
+	// lease-break time, so release it promptly.
 	Lease() (Lease, error)
 }
 
-// Lease is a held read lease.
+// Lease is a read lease on an open file.
 type Lease interface {
-	// Held reports whether nobody has asked to break it.
+	// Held reports whether the lease is still active and no writer has tried to break it.
 	Held() bool
 	Release()
 }
 
-// Check is fs.ErrInvalid for a path that names no entry below the root; the
-// reserved directory is allowed, for Lockstep's own files are in it.
+// Check returns an error wrapping fs.ErrInvalid unless p is a valid path below the root. Unlike
+// id.Path.Check, it accepts paths in the reserved .lockstep directory.
 func Check(p id.Path) error {
 	err := p.Check()
 	if err != nil && id.IsReserved(p.First()) {
@@ -210,3 +221,46 @@ func Check(p id.Path) error {
 // sync: an installed file belongs to the user who runs the daemon, so they would give that
 // user's privileges to anyone who can write to the folder on another node.
 func WithoutSetID(mode uint32) uint32 { return mode &^ 0o6000 }
+
+// CheckOp is like Check but names op in the error. It does not allocate if p is valid.
+func CheckOp(op string, p id.Path) error {
+	if wellFormed(string(p)) {
+		return nil
+	}
+	err := Check(p)
+	var pe *fs.PathError
+	if errors.As(err, &pe) {
+		return &fs.PathError{Op: op, Path: pe.Path, Err: pe.Err}
+	}
+	return err
+}
+
+// wellFormed reports whether Check accepts s.
+func wellFormed(s string) bool {
+	if s == "" || len(s) > id.MaxPath || strings.IndexByte(s, 0) >= 0 {
+		return false
+	}
+	for {
+		c, rest, more := strings.Cut(s, "/")
+		if c == "" || c == "." || c == ".." || len(c) > id.MaxComponent {
+			return false
+		}
+		if !more {
+			return true
+		}
+		s = rest
+	}
+}
+
+// nanos converts a timestamp to Unix nanoseconds. Times before 1678 or after 2262 are clamped
+// instead of overflowing.
+func nanos(sec, nsec int64) int64 {
+	const second = 1_000_000_000
+	switch {
+	case sec > math.MaxInt64/second-1:
+		return math.MaxInt64
+	case sec < math.MinInt64/second+1:
+		return math.MinInt64
+	}
+	return sec*second + nsec
+}

@@ -7,11 +7,11 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// The journal of names. A directory's durable names (dents) change only by
-// committing operations from pending. An operation is atomic, as on any
-// journaled filesystem: a rename between two directories is never half there.
+// Directory operations are journaled in disk.pending, and the durable entries of a directory
+// change only when an operation is committed. Each operation is atomic, even a rename between
+// directories.
 
-// slot is one name of one directory, and what it becomes: nil for no entry.
+// A slot is the new value of one directory entry. A nil node removes the entry.
 type slot struct {
 	dir  *inode
 	key  string
@@ -19,18 +19,18 @@ type slot struct {
 	node *inode
 }
 
-func (p place) slot(n *inode) slot { return slot{p.dir, p.key, p.name, n} }
+func (p location) slot(n *inode) slot { return slot{p.dir, p.key, p.name, n} }
 
-// metaOp is one change of names.
+// metaOp is one journaled directory operation.
 type metaOp struct {
 	slots   []slot
-	nodes   []*inode // that were linked, unlinked or moved
-	ctimes  []int64  // of nodes after it
-	emptied []*inode // directories removed: all that left them must go first
-	move    bool     // a rename: must not become durable before its target directory is
-	// above are a rename's directories and all that they lay in: if a move of one of
-	// these is lost, this move could make a ring of directories that hangs nowhere.
-	above []*inode
+	nodes   []*inode // inodes that were linked, unlinked or moved
+	ctimes  []int64  // ctimes of nodes after the operation
+	emptied []*inode // removed directories, whose own operations must commit first
+	move    bool     // set for a rename, which depends on its directories being durable
+	// ancestors holds both directories of a rename and their ancestors. Committing the rename
+	// without their earlier moves could create an unreachable cycle.
+	ancestors []*inode
 }
 
 func (m *FS) journal(op *metaOp) {
@@ -39,7 +39,7 @@ func (m *FS) journal(op *metaOp) {
 	}
 	for _, s := range op.slots {
 		for d := s.dir; op.move && d != m.root; d = d.parent {
-			op.above = append(op.above, d)
+			op.ancestors = append(op.ancestors, d)
 		}
 	}
 	m.pending = append(m.pending, op)
@@ -49,20 +49,20 @@ func (m *FS) journal(op *metaOp) {
 func (op *metaOp) apply() {
 	for _, s := range op.slots {
 		if s.node == nil {
-			delete(s.dir.dents, s.key)
+			delete(s.dir.durableEntries, s.key)
 		} else {
-			s.dir.dents[s.key] = dirent{s.name, s.node}
+			s.dir.durableEntries[s.key] = dirent{s.name, s.node}
 		}
 	}
 	for i, n := range op.nodes {
-		n.dattr.ctime = op.ctimes[i]
+		n.durableAttr.ctime = op.ctimes[i]
 	}
 }
 
-// drop has op lost. What it did to its nodes' times is lost with it, and what was done later.
+// drop discards op in a crash, together with the unsynced changes to its inodes.
 func (op *metaOp) drop() {
 	for _, n := range op.nodes {
-		n.older = true
+		n.lostUpdate = true
 	}
 }
 
@@ -71,25 +71,26 @@ type slotKey struct {
 	key string
 }
 
-// touched is a set of slots, inodes and whole directories.
-type touched struct {
+// depSet is a set of slots, inodes and directories used to track dependencies between
+// operations.
+type depSet struct {
 	slots map[slotKey]bool
 	nodes map[*inode]bool
 	dirs  map[*inode]bool
 }
 
-func newTouched() touched {
-	return touched{map[slotKey]bool{}, map[*inode]bool{}, map[*inode]bool{}}
+func newDepSet() depSet {
+	return depSet{map[slotKey]bool{}, map[*inode]bool{}, map[*inode]bool{}}
 }
 
-// commit makes durable every pending operation that seed chooses, and those
-// earlier ones without which it could not have happened.
+// commit makes the pending operations selected by seed durable, along with the earlier
+// operations that they depend on.
 func (m *FS) commit(seed func(*metaOp) bool) {
-	need := newTouched()
+	need := newDepSet()
 	keep := make([]bool, len(m.pending))
 	for i := len(m.pending) - 1; i >= 0; i-- {
 		op := m.pending[i]
-		pulled := need.hit(op)
+		pulled := need.modifiedBy(op)
 		if !pulled && !seed(op) {
 			continue
 		}
@@ -97,10 +98,10 @@ func (m *FS) commit(seed func(*metaOp) bool) {
 		for _, s := range op.slots {
 			need.slots[slotKey{s.dir, s.key}] = true
 			if pulled {
-				need.nodes[s.dir] = true // else the entry would be lost with its directory
+				need.nodes[s.dir] = true // The entry would be lost without its directory.
 			}
 		}
-		for _, d := range op.above {
+		for _, d := range op.ancestors {
 			need.nodes[d] = true
 		}
 		for _, n := range op.nodes {
@@ -122,8 +123,8 @@ func (m *FS) commit(seed func(*metaOp) bool) {
 	m.pending = rest
 }
 
-// hit reports whether op wrote something in t.
-func (t touched) hit(op *metaOp) bool {
+// modifiedBy reports whether op modified a member of t.
+func (t depSet) modifiedBy(op *metaOp) bool {
 	for _, s := range op.slots {
 		if t.slots[slotKey{s.dir, s.key}] || t.dirs[s.dir] {
 			return true
@@ -137,8 +138,8 @@ func (t touched) hit(op *metaOp) bool {
 	return false
 }
 
-// commitSome makes a random set of pending operations durable that is closed
-// under what they depend on: half of the time a prefix, as a journal does it.
+// commitSome commits a random set of pending operations that is closed under dependencies. Half
+// of the time the set is a prefix, as with a sequential journal.
 func (m *FS) commitSome(rng *rand.Rand) {
 	if rng.IntN(2) == 0 {
 		n := rng.IntN(len(m.pending) + 1)
@@ -151,10 +152,10 @@ func (m *FS) commitSome(rng *rand.Rand) {
 		m.pending = nil
 		return
 	}
-	lost := newTouched() // what dropped operations wrote
+	lost := newDepSet() // everything modified by dropped operations
 	p := []float64{0.1, 0.5, 0.9}[rng.IntN(3)]
 	for _, op := range m.pending {
-		if rng.Float64() < p && !lost.needed(op) {
+		if rng.Float64() < p && !lost.neededBy(op) {
 			op.apply()
 			continue
 		}
@@ -170,8 +171,8 @@ func (m *FS) commitSome(rng *rand.Rand) {
 	m.pending = nil
 }
 
-// needed reports whether op builds on something in t.
-func (t touched) needed(op *metaOp) bool {
+// neededBy reports whether op depends on a member of t.
+func (t depSet) neededBy(op *metaOp) bool {
 	for _, s := range op.slots {
 		if t.slots[slotKey{s.dir, s.key}] || t.nodes[s.dir] {
 			return true
@@ -182,7 +183,7 @@ func (t touched) needed(op *metaOp) bool {
 			return true
 		}
 	}
-	for _, d := range op.above {
+	for _, d := range op.ancestors {
 		if t.nodes[d] {
 			return true
 		}
@@ -195,26 +196,23 @@ func (t touched) needed(op *metaOp) bool {
 	return false
 }
 
-// CrashMode says how much a crash leaves.
+// CrashMode selects which changes survive a simulated crash.
 type CrashMode uint8
 
 const (
-	// Kill is the end of the process: all that was done stays, durable or not, and
-	// the same things are still not durable.
+	// Kill simulates the death of the process. All changes survive, and unsynced changes remain
+	// unsynced.
 	Kill CrashMode = iota
-	// PowerCut leaves what was made durable and nothing else: names by SyncDir of
-	// their directory, content and attributes by Sync, all by SyncAll.
+	// PowerLoss preserves only the changes made durable by Sync, SyncDir or SyncAll.
 	PowerCut
-	// PowerCutSome leaves beside that a random part of the rest: a consistent set of
-	// changed names; attributes; content as it was, as it is, or mixed by pages of
-	// 4 KiB with zeros where a page was not written.
+	// PartialPowerLoss also preserves a random, consistent subset of the unsynced changes. File
+	// content may be old, new, or a mix of old, new and zeroed 4 KiB pages.
 	PowerCutSome
 )
 
-// Crash returns the filesystem as the next start finds it. m itself goes on
-// unharmed: a hook can crash copies at every operation of one run (see Stop for
-// what remains of the old process). Open handles, leases, hooks and injected
-// errors are not in the copy. Seed chooses for PowerCutSome.
+// Crash returns a copy of the filesystem as it would be after a crash. It does not affect m, so
+// a hook can take a copy before every operation. The copy has no open handles, leases, hooks or
+// injected errors. The seed is only used by PartialPowerLoss.
 func (m *FS) Crash(mode CrashMode, seed uint64) *FS {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -228,10 +226,10 @@ func (m *FS) Crash(mode CrashMode, seed uint64) *FS {
 	switch mode {
 	case PowerCut:
 		out.pending = nil
-		out.root.revive(out.root, nil)
+		out.root.revertToDurable(out.root, nil)
 	case PowerCutSome:
 		out.commitSome(rng)
-		out.root.revive(out.root, rng)
+		out.root.revertToDurable(out.root, rng)
 	}
 	if mode == Kill {
 		out.free = append(out.free, m.free...)
@@ -239,7 +237,7 @@ func (m *FS) Crash(mode CrashMode, seed uint64) *FS {
 	return out
 }
 
-// syncDir makes the names in d durable, not d's own.
+// syncDir makes the entries of d durable, but not the entry for d in its parent.
 func (m *FS) syncDir(d *inode) {
 	m.commit(func(op *metaOp) bool {
 		for _, s := range op.slots {
@@ -249,7 +247,7 @@ func (m *FS) syncDir(d *inode) {
 		}
 		return false
 	})
-	d.dattr, d.dirty = d.attr, false
+	d.durableAttr, d.dirty = d.attr, false
 }
 
 func (m *FS) syncAll() {
@@ -262,52 +260,54 @@ func (m *FS) syncAll() {
 
 func (n *inode) syncTree() {
 	n.sync()
-	n.dattr = n.attr
-	for _, e := range n.ents {
+	n.durableAttr = n.attr
+	for _, e := range n.entries {
 		e.node.syncTree()
 	}
 }
 
-// revive makes what is durable what is.
-func (n *inode) revive(parent *inode, rng *rand.Rand) {
+// revertToDurable resets the tree at n to its durable state. If rng is not nil, some unsynced
+// data survives.
+func (n *inode) revertToDurable(parent *inode, rng *rand.Rand) {
 	n.linked, n.parent = true, parent
 	if rng != nil && n.dirty {
-		n.surviveSome(rng)
+		n.persistSome(rng)
 	}
-	n.attr, n.data, n.dirty, n.older = n.dattr, n.ddata, false, false
-	n.ddata = append([]byte(nil), n.data...)
+	n.attr, n.data, n.dirty, n.lostUpdate = n.durableAttr, n.durableData, false, false
+	n.durableData = append([]byte(nil), n.data...)
 	if n.kind != vfs.Dir {
 		return
 	}
-	n.ents = maps.Clone(n.dents)
-	for _, k := range sortedKeys(n.ents) {
-		n.ents[k].node.revive(n, rng)
+	n.entries = maps.Clone(n.durableEntries)
+	for _, k := range sortedKeys(n.entries) {
+		n.entries[k].node.revertToDurable(n, rng)
 	}
 }
 
-// page is the unit in which a power cut mixes old and new content.
-const page = 4096
+// pageSize is the granularity at which a power loss mixes old and new content.
+const pageSize = 4096
 
-func (n *inode) surviveSome(rng *rand.Rand) {
-	// Journals write times within seconds and content after half a minute: none is newer than its time.
-	if n.older || rng.IntN(2) == 0 {
+func (n *inode) persistSome(rng *rand.Rand) {
+	// Journaling filesystems write timestamps long before data, so new data never survives with
+	// old attributes.
+	if n.lostUpdate || rng.IntN(2) == 0 {
 		return
 	}
-	n.dattr = n.attr
+	n.durableAttr = n.attr
 	switch rng.IntN(4) {
-	case 0: // nothing of the content
+	case 0: // Keep the old content.
 	case 1:
-		n.ddata = n.data
+		n.durableData = n.data
 	default:
 		mixed := make([]byte, len(n.data))
-		copy(mixed, n.ddata)
-		for off := 0; off < len(mixed); off += page {
+		copy(mixed, n.durableData)
+		for off := 0; off < len(mixed); off += pageSize {
 			if rng.IntN(2) == 0 {
-				end := min(off+page, len(mixed))
+				end := min(off+pageSize, len(mixed))
 				copy(mixed[off:end], n.data[off:end])
 			}
 		}
-		n.ddata = mixed
+		n.durableData = mixed
 	}
 }
 
@@ -323,12 +323,12 @@ func (c *copier) node(n *inode) *inode {
 	}
 	out := &inode{
 		ino: n.ino, kind: n.kind, linked: n.linked, mount: n.mount, target: n.target,
-		attr: n.attr, dattr: n.dattr, dirty: n.dirty,
-		data: append([]byte(nil), n.data...), ddata: append([]byte(nil), n.ddata...),
+		attr: n.attr, durableAttr: n.durableAttr, dirty: n.dirty,
+		data: append([]byte(nil), n.data...), durableData: append([]byte(nil), n.durableData...),
 	}
 	c.seen[n] = out
 	out.parent = c.node(n.parent)
-	out.ents, out.dents = c.ents(n.ents), c.ents(n.dents)
+	out.entries, out.durableEntries = c.ents(n.entries), c.ents(n.durableEntries)
 	return out
 }
 
@@ -354,8 +354,8 @@ func (c *copier) op(op *metaOp) *metaOp {
 	for _, n := range op.emptied {
 		out.emptied = append(out.emptied, c.node(n))
 	}
-	for _, n := range op.above {
-		out.above = append(out.above, c.node(n))
+	for _, n := range op.ancestors {
+		out.ancestors = append(out.ancestors, c.node(n))
 	}
 	return out
 }

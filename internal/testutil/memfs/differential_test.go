@@ -13,15 +13,15 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// Mem answers as the real filesystem does, over random histories: the same
-// class of error for each operation, the same tree at the end.
-func TestMemAgreesWithReal(t *testing.T) {
+// For random sequences of operations, FS must return the same classes of error as the real
+// filesystem and end up with the same tree.
+func TestMatchesRealFilesystem(t *testing.T) {
 	t.Parallel()
 	probe, dir := openTest(t)
-	put(t, probe, "a", "", false)
-	put(t, probe, "b", "", false)
+	writeFile(t, probe, "a", "", false)
+	writeFile(t, probe, "b", "", false)
 	if err := probe.Rename("a", "b", vfs.Exchange); errors.Is(err, vfs.ErrNotSupported) {
-		t.Skip("SKIPPED, no exchange on", dir)
+		t.Skip("exchange is not supported on", dir)
 	}
 	rapid.Check(t, func(rt *rapid.T) {
 		top, err := os.MkdirTemp(dir, "run")
@@ -40,7 +40,7 @@ func TestMemAgreesWithReal(t *testing.T) {
 		for i := range rapid.IntRange(1, 40).Draw(rt, "ops") {
 			op := rapid.SampledFrom(diffOps).Draw(rt, "op")
 			p, q := path.Draw(rt, "p"), path.Draw(rt, "q")
-			want, got := class(op.do(real, p, q, i)), class(op.do(mem, p, q, i))
+			want, got := errorClass(op.do(real, p, q, i)), errorClass(op.do(mem, p, q, i))
 			if want != got {
 				rt.Fatalf("%s %s %s: real %s, mem %s", op.name, p, q, want, got)
 			}
@@ -53,7 +53,7 @@ func TestMemAgreesWithReal(t *testing.T) {
 		}
 		must(t, mem.SyncAll())
 		if want, got := tree(t, mem), tree(t, mem.Crash(PowerCut, 0)); want == "" && got != "" || want != got {
-			rt.Fatalf("of %q all was synced, %q is left", want, got)
+			rt.Fatalf("synced tree %q became %q after a power loss", want, got)
 		}
 	})
 }
@@ -101,8 +101,8 @@ var diffOps = []diffOp{
 	}},
 }
 
-// class is what callers can tell an error by.
-func class(err error) string {
+// errorClass reduces err to the distinctions that callers rely on.
+func errorClass(err error) string {
 	switch {
 	case err == nil:
 		return "ok"

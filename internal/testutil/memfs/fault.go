@@ -17,8 +17,7 @@ import (
 // Op names an operation for hooks and injected errors.
 type Op string
 
-// The operations: of FS, then of Handle. Chmod, SetMTime and Lstat's sibling Stat
-// have the same name for a path and a handle.
+// The operations of vfs.FS and vfs.Handle. OpChmod and OpSetMTime apply to both.
 const (
 	OpLstat     Op = "lstat"
 	OpReadDir   Op = "readdir"
@@ -44,8 +43,7 @@ const (
 	OpClose     Op = "close"
 )
 
-// Changes reports whether op can change what is on the disk, or what of it is
-// durable: crash tests stop before each of these.
+// Changes reports whether op can modify the filesystem or make changes durable.
 func (op Op) Changes() bool {
 	switch op {
 	case OpCreate, OpMkdir, OpSymlink, OpUnlink, OpRmdir, OpRename, OpChmod, OpSetMTime,
@@ -55,15 +53,15 @@ func (op Op) Changes() bool {
 	return false
 }
 
-// Call is one operation that is about to be done.
+// Call describes one filesystem operation.
 type Call struct {
 	Op   Op
-	Path id.Path // a handle's is the one that it was opened by
-	To   id.Path // of a rename
-	N    int     // how many operations this Mem has seen, this one included
+	Path id.Path // for a handle, the path at which it was opened
+	To   id.Path // target of a rename
+	N    int     // sequence number, starting at 1
 }
 
-// String is "rename a -> b".
+// String formats the call, for example as "rename a -> b".
 func (c Call) String() string {
 	if c.Op == OpRename {
 		return fmt.Sprintf("%s %s -> %s", c.Op, c.Path, c.To)
@@ -71,11 +69,11 @@ func (c Call) String() string {
 	return fmt.Sprintf("%s %s", c.Op, c.Path)
 }
 
-// ErrInjected is the error of Fail when it is given none.
+// ErrInjected is the default error for Fail.
 var ErrInjected = errors.New("injected failure")
 
 type faults struct {
-	mu    sync.Mutex // guards all below
+	mu    sync.Mutex // guards the fields below
 	hook  func(Call) error
 	rules []*rule
 	calls int
@@ -90,29 +88,30 @@ type rule struct {
 	err     error
 }
 
-// Hook sets what is called before each operation, without any lock held: it may
-// use the filesystem (best through Plain), crash a copy, or start a race. An
-// error that it returns becomes the operation's, which is then not done. Hooks
-// of concurrent operations run concurrently. Nil removes it.
+// Hook sets a function to call before each operation, or removes it if f is nil. If f returns
+// an error, the operation fails with it. No lock is held, so f may run concurrently and may
+// call Crash or use the filesystem through Plain.
 func (m *FS) Hook(f func(Call) error) {
 	m.faults.mu.Lock()
 	defer m.faults.mu.Unlock()
 	m.faults.hook = f
 }
 
-// Observe sets what is told of each operation that has changed something, through any view
-// and in their order. It must neither block nor use the filesystem. Nil removes it.
+// Observe sets a function to call after each successful modification through any view, in
+// order, or removes it if f is nil. It must not block or use the filesystem.
 func (m *FS) Observe(f func(Call)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.observe = f
 }
 
-// Fail makes the nth operation from now, counted from 1, that matches op and
-// pattern fail with err; nth 0 is every one. Op "" is any. Pattern is as in
-// path.Match on the path, or a rename's target; "" is any path. A nil err is
-// ErrInjected. Close of a handle fails after closing nothing; Sync that fails
-// leaves the content clean but not durable.
+// Fail makes the nth subsequent matching operation fail with err, counting from 1. If nth is 0,
+// every match fails. A nil err means ErrInjected.
+//
+// The pattern has the syntax of path.Match and is compared with the path and with the target of
+// a rename. An empty op or pattern matches everything.
+//
+// A failed Close leaves the handle open. A failed Sync leaves the file clean but not durable.
 func (m *FS) Fail(op Op, pattern string, nth int, err error) {
 	if _, perr := path.Match(pattern, ""); perr != nil {
 		panic(perr)
@@ -125,30 +124,30 @@ func (m *FS) Fail(op Op, pattern string, nth int, err error) {
 	m.faults.rules = append(m.faults.rules, &rule{op: op, pattern: pattern, nth: nth, err: err})
 }
 
-// ClearFaults removes all that Fail has set.
+// ClearFaults removes all rules added by Fail.
 func (m *FS) ClearFaults() {
 	m.faults.mu.Lock()
 	defer m.faults.mu.Unlock()
 	m.faults.rules = nil
 }
 
-// Ops is how many operations were begun, injected failures included.
+// Ops returns the number of operations attempted, including failed ones.
 func (m *FS) Ops() int {
 	m.faults.mu.Lock()
 	defer m.faults.mu.Unlock()
 	return m.faults.calls
 }
 
-// OpCount is how many of one kind were begun.
+// OpCount returns the number of times that op was attempted.
 func (m *FS) OpCount(op Op) int {
 	m.faults.mu.Lock()
 	defer m.faults.mu.Unlock()
 	return m.faults.count[op]
 }
 
-// Stop makes every later operation fail with err, as if the process had died at
-// this moment: what runs on and comes to an end cannot change the disk. Crash
-// still works. A nil err is fs.ErrClosed.
+// Stop makes all later operations through this view fail with err, or fs.ErrClosed if err is
+// nil. It keeps the goroutines of a simulated dead process from modifying the disk. Crash still
+// works.
 func (m *FS) Stop(err error) {
 	if err == nil {
 		err = fs.ErrClosed
@@ -201,16 +200,16 @@ func (r *rule) matches(c Call) bool {
 	return r.nth == 0 || r.seen == r.nth
 }
 
-// MakeOther puts a special file, a FIFO say, at p.
+// MakeOther creates a special file, such as a FIFO, at p.
 func (m *FS) MakeOther(p id.Path) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	_, err := m.make(p, vfs.Other, 0o644)
+	_, err := m.createInode(p, vfs.Other, 0o644)
 	return err
 }
 
-// Mount makes the directory at p the mount point of another filesystem, or with
-// on false no longer. Paths at or below it are ErrMount.
+// Mount sets whether the directory p is a mount point. Operations at or below a mount point
+// fail with vfs.ErrMount.
 func (m *FS) Mount(p id.Path, on bool) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -218,7 +217,7 @@ func (m *FS) Mount(p id.Path, on bool) error {
 	if err != nil {
 		return err
 	}
-	n := d.ents[m.key(p.Base())].node
+	n := d.entries[m.key(p.Base())].node
 	if n == nil || n.kind != vfs.Dir {
 		return syscall.ENOTDIR
 	}

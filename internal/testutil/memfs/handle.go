@@ -10,15 +10,15 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// memHandle is one open file of a Mem. Its fields are guarded by m.mu.
+// memHandle is an open file. Its fields are guarded by m.mu.
 type memHandle struct {
-	m      *FS
-	node   *inode
-	path   id.Path // when it was opened
-	writes bool
-	pos    int64
-	closed bool
-	lease  *memLease
+	m        *FS
+	node     *inode
+	path     id.Path // as of the open
+	writable bool
+	pos      int64
+	closed   bool
+	lease    *memLease
 }
 
 var _ vfs.Handle = (*memHandle)(nil)
@@ -28,12 +28,12 @@ func (m *FS) newHandle(n *inode, p id.Path, writes bool) *memHandle {
 	if writes {
 		n.writers++
 	}
-	return &memHandle{m: m, node: n, path: p, writes: writes}
+	return &memHandle{m: m, node: n, path: p, writable: writes}
 }
 
-func (h *memHandle) on(op Op, f func() error) error {
+func (h *memHandle) exec(op Op, f func() error) error {
 	var eof bool
-	err := h.m.guarded(Call{Op: op, Path: h.path}, func() error {
+	err := h.m.exec(Call{Op: op, Path: h.path}, func() error {
 		if h.closed {
 			return fs.ErrClosed
 		}
@@ -50,7 +50,7 @@ func (h *memHandle) on(op Op, f func() error) error {
 }
 
 func (h *memHandle) Read(b []byte) (n int, err error) {
-	err = h.on(OpRead, func() error {
+	err = h.exec(OpRead, func() error {
 		n, err = h.node.readAt(b, h.pos)
 		h.pos += int64(n)
 		if n > 0 {
@@ -62,7 +62,7 @@ func (h *memHandle) Read(b []byte) (n int, err error) {
 }
 
 func (h *memHandle) ReadAt(b []byte, off int64) (n int, err error) {
-	err = h.on(OpRead, func() error {
+	err = h.exec(OpRead, func() error {
 		n, err = h.node.readAt(b, off)
 		return err
 	})
@@ -87,7 +87,7 @@ func (n *inode) readAt(b []byte, off int64) (int, error) {
 }
 
 func (h *memHandle) Write(b []byte) (n int, err error) {
-	err = h.on(OpWrite, func() error {
+	err = h.exec(OpWrite, func() error {
 		if err := h.writeAt(b, h.pos); err != nil {
 			return err
 		}
@@ -99,7 +99,7 @@ func (h *memHandle) Write(b []byte) (n int, err error) {
 }
 
 func (h *memHandle) WriteAt(b []byte, off int64) (n int, err error) {
-	err = h.on(OpWrite, func() error {
+	err = h.exec(OpWrite, func() error {
 		if err := h.writeAt(b, off); err != nil {
 			return err
 		}
@@ -110,7 +110,7 @@ func (h *memHandle) WriteAt(b []byte, off int64) (n int, err error) {
 }
 
 func (h *memHandle) writeAt(b []byte, off int64) error {
-	if !h.writes {
+	if !h.writable {
 		return syscall.EBADF
 	}
 	return h.m.writeAt(h.node, b, off)
@@ -122,7 +122,7 @@ func (m *FS) writeAt(n *inode, b []byte, off int64) error {
 	}
 	end := off + int64(len(b))
 	if grow := end - int64(len(n.data)); grow > 0 && len(b) > 0 {
-		if err := m.room(grow); err != nil {
+		if err := m.checkSpace(grow); err != nil {
 			return err
 		}
 		n.data = append(n.data, make([]byte, grow)...)
@@ -133,8 +133,8 @@ func (m *FS) writeAt(n *inode, b []byte, off int64) error {
 }
 
 func (h *memHandle) Truncate(size int64) error {
-	return h.on(OpTruncate, func() error {
-		if !h.writes {
+	return h.exec(OpTruncate, func() error {
+		if !h.writable {
 			return fs.ErrInvalid
 		}
 		return h.m.truncate(h.node, size)
@@ -146,7 +146,7 @@ func (m *FS) truncate(n *inode, size int64) error {
 		return fs.ErrInvalid
 	}
 	grow := size - int64(len(n.data))
-	if err := m.room(grow); err != nil {
+	if err := m.checkSpace(grow); err != nil {
 		return err
 	}
 	if grow > 0 {
@@ -159,7 +159,7 @@ func (m *FS) truncate(n *inode, size int64) error {
 }
 
 func (h *memHandle) Stat() (s vfs.Stat, err error) {
-	err = h.on(OpStat, func() error {
+	err = h.exec(OpStat, func() error {
 		s = h.node.stat()
 		return nil
 	})
@@ -167,7 +167,7 @@ func (h *memHandle) Stat() (s vfs.Stat, err error) {
 }
 
 func (h *memHandle) Chmod(mode uint32) error {
-	return h.on(OpChmod, func() error {
+	return h.exec(OpChmod, func() error {
 		h.node.attr.mode = mode & 0o7777
 		h.node.attr.ctime = h.m.now()
 		h.node.dirty = true
@@ -176,18 +176,18 @@ func (h *memHandle) Chmod(mode uint32) error {
 }
 
 func (h *memHandle) SetMTime(ns int64) error {
-	return h.on(OpSetMTime, func() error {
-		h.node.attr.mtime = h.m.keptTime(ns)
+	return h.exec(OpSetMTime, func() error {
+		h.node.attr.mtime = h.m.clampMTime(ns)
 		h.node.attr.ctime = h.m.now()
 		h.node.dirty = true
 		return nil
 	})
 }
 
-// Sync makes content and attributes durable, but not the name. If an error is
-// injected the content counts as clean afterwards without being durable.
+// Sync makes the content and attributes durable, but not the directory entry. After an injected
+// error, the file is clean but not durable.
 func (h *memHandle) Sync() error {
-	err := h.on(OpSync, func() error {
+	err := h.exec(OpSync, func() error {
 		h.node.sync()
 		return nil
 	})
@@ -201,34 +201,34 @@ func (h *memHandle) Sync() error {
 
 func (n *inode) sync() {
 	if n.dirty {
-		n.ddata = append([]byte(nil), n.data...)
+		n.durableData = append([]byte(nil), n.data...)
 		n.dirty = false
-		n.dattr = n.attr
+		n.durableAttr = n.attr
 	}
 }
 
 func (h *memHandle) Close() error {
-	return h.on(OpClose, func() error {
+	return h.exec(OpClose, func() error {
 		h.closed = true
 		h.node.handles--
-		if h.writes {
+		if h.writable {
 			h.node.writers--
 		}
 		if h.lease != nil {
 			h.lease.drop()
 		}
-		h.m.freed(h.node)
+		h.m.maybeFree(h.node)
 		return nil
 	})
 }
 
-// clone implements cloner.
+// CloneFrom implements vfs.Cloner.
 func (h *memHandle) CloneFrom(from vfs.Handle) error {
 	src, ok := from.(*memHandle)
 	if !ok {
 		return vfs.ErrNotSupported
 	}
-	return h.on(OpWrite, func() error {
+	return h.exec(OpWrite, func() error {
 		if err := h.m.truncate(h.node, 0); err != nil {
 			return err
 		}

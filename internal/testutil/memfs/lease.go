@@ -15,9 +15,9 @@ type memLease struct {
 	done   bool
 }
 
-// Lease implements Handle.
+// Lease implements vfs.Handle.
 func (h *memHandle) Lease() (l vfs.Lease, err error) {
-	err = h.on(OpLease, func() error {
+	err = h.exec(OpLease, func() error {
 		if h.m.opts.NoLeases {
 			return vfs.ErrNotSupported
 		}
@@ -38,21 +38,21 @@ func (h *memHandle) Lease() (l vfs.Lease, err error) {
 	return l, err
 }
 
-// Held implements Lease.
+// Held implements vfs.Lease.
 func (l *memLease) Held() bool {
 	l.h.m.mu.Lock()
 	defer l.h.m.mu.Unlock()
 	return !l.broken && !l.done
 }
 
-// Release implements Lease.
+// Release implements vfs.Lease.
 func (l *memLease) Release() {
 	l.h.m.mu.Lock()
 	defer l.h.m.mu.Unlock()
 	l.drop()
 }
 
-// drop ends the lease and lets in those who waited for it.
+// drop releases the lease. If it was the last one, blocked writers proceed.
 func (l *memLease) drop() {
 	if l.done {
 		return
@@ -71,50 +71,48 @@ func (l *memLease) drop() {
 	}
 }
 
-// Writer is somebody else's program that has a file open for writing: the user
-// in a race. It passes no hooks and no injected errors, so a hook may use it.
+// Writer simulates another program that has a file open for writing. It bypasses hooks and
+// injected errors, so a hook may use it.
 //
-// While the file is leased the open waits, as in the real system; but no method
-// of Writer blocks: what it is told to do is done once the leases are released,
-// to the file that was at the path when it was opened, wherever that is by then.
+// Its methods never block. While a lease delays the open, operations are queued. They apply to
+// the original inode after the release, even if it has been renamed.
 type Writer struct {
 	m       *FS
 	node    *inode
-	path    id.Path // that it was opened by
+	path    id.Path // as of the open
 	granted bool
 	closed  bool
 	todo    []func()
 }
 
-// OpenWriter opens the file p for writing as another program does, without
-// truncating it; see Writer. It asks for held leases to be broken.
+// OpenWriter opens p for writing without truncating it, and starts breaking any leases on it.
 func (m *FS) OpenWriter(p id.Path) (*Writer, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	pl, err := m.there(p)
-	if err == nil && pl.node.kind == vfs.Dir {
+	loc, err := m.lookupExisting(p)
+	if err == nil && loc.node.kind == vfs.Dir {
 		err = syscall.EISDIR
 	}
-	if err == nil && pl.node.kind != vfs.File {
+	if err == nil && loc.node.kind != vfs.File {
 		err = vfs.ErrEscape
 	}
 	if err != nil {
 		return nil, &fs.PathError{Op: "open for writing", Path: string(p), Err: err}
 	}
-	w := &Writer{m: m, node: pl.node, path: p}
-	pl.node.handles++
-	if len(pl.node.leases) == 0 {
+	w := &Writer{m: m, node: loc.node, path: p}
+	loc.node.handles++
+	if len(loc.node.leases) == 0 {
 		w.grant()
 		return w, nil
 	}
-	for l := range pl.node.leases {
+	for l := range loc.node.leases {
 		l.broken = true
 	}
-	pl.node.waiting = append(pl.node.waiting, w)
+	loc.node.waiting = append(loc.node.waiting, w)
 	return w, nil
 }
 
-// Granted reports whether the open has come back to the program.
+// Granted reports whether the open has completed.
 func (w *Writer) Granted() bool {
 	w.m.mu.Lock()
 	defer w.m.mu.Unlock()
@@ -140,7 +138,7 @@ func (w *Writer) do(f func()) {
 	}
 }
 
-// WriteAt writes b at off; there is always room for it.
+// WriteAt writes b at off, ignoring the capacity limit.
 func (w *Writer) WriteAt(b []byte, off int64) {
 	b = append([]byte(nil), b...)
 	w.do(func() {
@@ -149,30 +147,30 @@ func (w *Writer) WriteAt(b []byte, off int64) {
 		}
 		copy(w.node.data[off:], b)
 		w.m.touch(w.node)
-		w.tell(OpWrite)
+		w.notify(OpWrite)
 	})
 }
 
-// tell tells who observes the filesystem.
-func (w *Writer) tell(op Op) {
+// notify reports op to the function set by Observe.
+func (w *Writer) notify(op Op) {
 	if w.m.observe != nil {
 		w.m.observe(Call{Op: op, Path: w.path})
 	}
 }
 
-// Truncate cuts or grows the file.
+// Truncate changes the size of the file.
 func (w *Writer) Truncate(size int64) {
 	w.do(func() {
 		_ = w.m.truncate(w.node, size)
-		w.tell(OpTruncate)
+		w.notify(OpTruncate)
 	})
 }
 
-// SetMTime sets the modification time, as who hides a write does.
+// SetMTime sets the modification time in Unix nanoseconds.
 func (w *Writer) SetMTime(ns int64) {
 	w.do(func() {
 		w.node.attr.mtime, w.node.attr.ctime = ns, w.m.now()
-		w.tell(OpSetMTime)
+		w.notify(OpSetMTime)
 	})
 }
 
@@ -183,7 +181,7 @@ func (w *Writer) Close() {
 			w.closed = true
 			w.node.writers--
 			w.node.handles--
-			w.m.freed(w.node)
+			w.m.maybeFree(w.node)
 		}
 	})
 }

@@ -11,70 +11,69 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// MemOptions says how a Mem behaves. The zero value is a case-sensitive
-// filesystem with exchange and leases, like Linux on ext4, used by root.
+// Options configures an FS. The zero value behaves like ext4 used by root: it is
+// case-sensitive, supports exchange and leases, and ignores permissions.
 type Options struct {
-	// Now is the clock for mtime and ctime in nanoseconds since 1970. Without it
-	// a logical clock starts at 2026-01-01 and goes on by 1 µs at each look. A
-	// clock that stands still simulates a coarse one.
+	// Now returns the time for timestamps in Unix nanoseconds. The default is a logical clock
+	// that starts at 2026-01-01 and advances 1 µs per reading. Returning the same value
+	// repeatedly simulates coarse timestamps.
 	Now func() int64
-	// FoldCase makes names that differ in case alone the same name.
+	// FoldCase makes names case-insensitive.
 	FoldCase bool
-	// NoExchange, NoLeases, NoSyncAll make the operation ErrNotSupported.
+	// NoExchange, NoLeases and NoSyncAll make the respective operation fail with
+	// vfs.ErrNotSupported.
 	NoExchange, NoLeases, NoSyncAll bool
-	// ReuseInodes gives a new entry the number of the inode that was freed last, as
-	// ext4 does. Otherwise numbers are never used twice.
+	// ReuseInodes gives a new entry the most recently freed inode number, as ext4 does.
 	ReuseInodes bool
-	// EnforceModes checks the owner's permission bits as for an unprivileged owner.
+	// EnforceModes enables checks of the owner's permission bits.
 	EnforceModes bool
-	// Capacity is the size of the filesystem in bytes of content; 0 is no limit.
+	// Capacity limits the total size of all files in bytes. Zero means no limit.
 	Capacity uint64
-	// KeptTime is what the filesystem keeps of an mtime that is set; without it everything.
-	KeptTime func(ns int64) int64
-	// Umask is taken off the modes of Create and Mkdir.
+	// ClampMTime, if set, maps a requested mtime to the one that is stored.
+	ClampMTime func(ns int64) int64
+	// Umask is applied to the modes passed to Create and Mkdir.
 	Umask uint32
 }
 
-// Mem is a filesystem in memory for tests. It remembers apart what is durable,
-// and Crash gives what is left after a kill or a power cut. Errors and actions
-// can be injected before each operation: see Hook and Fail.
+// FS is an in-memory vfs.FS that tracks which changes are durable. It is safe for concurrent
+// use.
 type FS struct {
 	*disk
 	stopped error   // set by Stop. Guarded by disk.mu.
-	faults  *faults // nil in a plain view
-	// privileged: no mode holds up this view.
+	faults  *faults // nil in the views returned by Plain and Root
+	// privileged disables permission checks for this view.
 	privileged bool
 }
 
-// disk is what all views of one Mem share.
+// disk is the state shared by all views of an FS.
 type disk struct {
 	opts Options
 
-	mu      sync.Mutex // guards all below, and every inode
+	mu      sync.Mutex // guards the fields below and all inodes
 	root    *inode
 	nextIno uint64
-	free    []uint64  // inode numbers to use again
+	free    []uint64  // inode numbers available for reuse
 	clock   int64     // the logical clock
-	pending []*metaOp // what happened to names since it was made durable, oldest first
+	pending []*metaOp // directory operations that are not yet durable, oldest first
 	observe func(Call)
 }
 
 var _ vfs.FS = (*FS)(nil)
 
-// Plain returns a view of the same filesystem that passes no hooks and no
-// injected errors, is not counted and not stopped: the user's own programs.
+// Plain returns a view of the same filesystem that bypasses hooks, injected errors, counters
+// and Stop. Tests use it to act as the user.
 func (m *FS) Plain() *FS { return &FS{disk: m.disk} }
 
-// Root is Plain for programs that no mode holds up.
+// Root is like Plain but also bypasses permission checks.
 func (m *FS) Root() *FS { return &FS{disk: m.disk, privileged: true} }
 
-// memDev is the device number of every Mem.
+// memDev is the device number of every FS.
 const memDev = 0x4d
 
 // memEpoch is 2026-01-01 in nanoseconds since 1970.
 const memEpoch = 1767225600 * 1e9
 
-// NewMem returns an empty filesystem whose root directory is durable.
+// New returns an empty filesystem whose root directory is durable.
 func New(opts Options) *FS {
 	m := &FS{disk: &disk{opts: opts, nextIno: 2, clock: memEpoch}, faults: &faults{}}
 	m.root = m.newInode(vfs.Dir, 0o755)
@@ -83,20 +82,20 @@ func New(opts Options) *FS {
 	return m
 }
 
-// attr is what a stat says beside content.
+// attr holds the mutable attributes of an inode.
 type attr struct {
 	mode         uint32
 	mtime, ctime int64
 }
 
-// dirent is a name as it was given, whatever the case it is found by.
+// dirent is a directory entry. Its name preserves the original case.
 type dirent struct {
 	name string
 	node *inode
 }
 
-// inode is one file, directory, symlink or special file. The fields d… are what
-// a power cut leaves.
+// inode is a file, directory, symlink or special file. Its durable fields hold the state that
+// survives a power loss.
 type inode struct {
 	ino    uint64
 	kind   vfs.Kind
@@ -105,19 +104,18 @@ type inode struct {
 	mount  bool   // another filesystem is mounted here
 	target string // of a symlink
 
-	attr, dattr attr
-	data, ddata []byte
-	// dirty: data or attr changed since the last successful or failed sync. A sync
-	// that fails leaves the inode clean and not durable, as Linux does: a second
-	// sync succeeds and means nothing.
-	dirty       bool
-	older       bool              // its durable attributes stay: in a crash, for a name of it was lost
-	ents, dents map[string]dirent // of a directory, by folded name
+	attr, durableAttr attr
+	data, durableData []byte
+	// dirty is set if data or attr changed since the last sync. As on Linux, a failed sync also
+	// clears it, so a second sync succeeds without writing anything.
+	dirty                   bool
+	lostUpdate              bool              // the crash lost a directory operation on it, and so all later changes
+	entries, durableEntries map[string]dirent // directory entries, keyed by FS.key
 
 	handles int // open handles of any kind
-	writers int // those open for writing
+	writers int // handles open for writing
 	leases  map[*memLease]struct{}
-	waiting []*Writer // opens for writing that wait for the leases
+	waiting []*Writer // writers blocked on a lease
 }
 
 func (m *FS) newInode(k vfs.Kind, mode uint32) *inode {
@@ -130,9 +128,9 @@ func (m *FS) newInode(k vfs.Kind, mode uint32) *inode {
 	}
 	now := m.now()
 	n.attr = attr{mode: mode & 0o7777, mtime: now, ctime: now}
-	n.dattr = n.attr
+	n.durableAttr = n.attr
 	if k == vfs.Dir {
-		n.ents, n.dents = map[string]dirent{}, map[string]dirent{}
+		n.entries, n.durableEntries = map[string]dirent{}, map[string]dirent{}
 	}
 	return n
 }
@@ -154,8 +152,8 @@ func (m *FS) touch(n *inode) {
 	}
 }
 
-// freed gives back the number of an inode that has neither name nor handle.
-func (m *FS) freed(n *inode) {
+// maybeFree recycles the number of n if it is unlinked and has no open handles.
+func (m *FS) maybeFree(n *inode) {
 	if m.opts.ReuseInodes && !n.linked && n.handles == 0 {
 		m.free = append(m.free, n.ino)
 	}
@@ -184,24 +182,25 @@ func (m *FS) key(name string) string {
 
 var errNotEmpty = fmt.Errorf("directory not empty: %w", fs.ErrExist)
 
-// may checks the owner's bits: 4 read, 2 write, 1 search.
-func (m *FS) may(n *inode, bits uint32) error {
+// checkAccess checks that the owner has the given permissions: 4 is read, 2 is write and 1 is
+// search.
+func (m *FS) checkAccess(n *inode, bits uint32) error {
 	if m.opts.EnforceModes && !m.privileged && n.attr.mode>>6&bits != bits {
 		return fs.ErrPermission
 	}
 	return nil
 }
 
-// dir finds the directory p.
+// dir resolves the directory p.
 func (m *FS) dir(p id.Path) (*inode, error) {
 	cur := m.root
 	for rest := p; rest != ""; {
 		name := rest.First()
 		rest = rest[min(len(name)+1, len(rest)):]
-		if err := m.may(cur, 1); err != nil {
+		if err := m.checkAccess(cur, 1); err != nil {
 			return nil, err
 		}
-		e, ok := cur.ents[m.key(name)]
+		e, ok := cur.entries[m.key(name)]
 		switch {
 		case !ok:
 			return nil, fs.ErrNotExist
@@ -217,54 +216,54 @@ func (m *FS) dir(p id.Path) (*inode, error) {
 	return cur, nil
 }
 
-// place is one name in a directory, and what is there, nil for nothing.
-type place struct {
+// location is a resolved name in a directory. Its node is nil if the name is unused.
+type location struct {
 	dir  *inode
 	name string
 	key  string
 	node *inode
 }
 
-// at finds the place p; its parent must be there.
-func (m *FS) at(p id.Path) (place, error) {
+// lookup resolves p. Only the parent of p has to exist.
+func (m *FS) lookup(p id.Path) (location, error) {
 	if p == "" {
-		return place{dir: m.root, node: m.root}, nil
+		return location{dir: m.root, node: m.root}, nil
 	}
 	d, err := m.dir(p.Dir())
 	if err != nil {
-		return place{}, err
+		return location{}, err
 	}
-	if err := m.may(d, 1); err != nil {
-		return place{}, err
+	if err := m.checkAccess(d, 1); err != nil {
+		return location{}, err
 	}
-	pl := place{dir: d, name: p.Base(), key: m.key(p.Base())}
-	pl.node = d.ents[pl.key].node
-	if pl.node != nil && pl.node.mount {
-		return place{}, vfs.ErrMount
+	loc := location{dir: d, name: p.Base(), key: m.key(p.Base())}
+	loc.node = d.entries[loc.key].node
+	if loc.node != nil && loc.node.mount {
+		return location{}, vfs.ErrMount
 	}
-	return pl, nil
+	return loc, nil
 }
 
-// there is at for an entry that must exist.
-func (m *FS) there(p id.Path) (place, error) {
-	pl, err := m.at(p)
-	if err == nil && pl.node == nil {
+// lookupExisting is like lookup but fails if p does not exist.
+func (m *FS) lookupExisting(p id.Path) (location, error) {
+	loc, err := m.lookup(p)
+	if err == nil && loc.node == nil {
 		err = fs.ErrNotExist
 	}
-	return pl, err
+	return loc, err
 }
 
-// used is the content of all linked files in bytes.
+// used returns the total size in bytes of the files at or below n.
 func (n *inode) used() (sum uint64) {
 	sum = uint64(len(n.data))
-	for _, e := range n.ents {
+	for _, e := range n.entries {
 		sum += e.node.used()
 	}
 	return sum
 }
 
-// room is ENOSPC if the filesystem cannot take more bytes.
-func (m *FS) room(more int64) error {
+// checkSpace returns ENOSPC if growing by more bytes would exceed the capacity.
+func (m *FS) checkSpace(more int64) error {
 	if m.opts.Capacity > 0 && more > 0 && m.root.used()+uint64(more) > m.opts.Capacity {
 		return syscall.ENOSPC
 	}

@@ -21,7 +21,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func put(t *testing.T, f vfs.FS, p id.Path, content string, sync bool) {
+func writeFile(t *testing.T, f vfs.FS, p id.Path, content string, sync bool) {
 	t.Helper()
 	h, err := f.Create(p, 0o644)
 	must(t, err)
@@ -65,78 +65,78 @@ func tree(t *testing.T, f vfs.FS) string {
 	return strings.Join(out, " ")
 }
 
-func TestPowerCut(t *testing.T) {
+func TestPowerLoss(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name string
 		do   func(t *testing.T, m *FS)
 		want string
 	}{
-		{"nothing synced", func(t *testing.T, m *FS) { put(t, m, "f", "x", false) }, ""},
-		{"content alone", func(t *testing.T, m *FS) { put(t, m, "f", "x", true) }, ""},
-		{"name alone", func(t *testing.T, m *FS) { put(t, m, "f", "x", false); must(t, m.SyncDir("")) }, "f="},
-		{"both", func(t *testing.T, m *FS) { put(t, m, "f", "x", true); must(t, m.SyncDir("")) }, "f=x"},
-		{"child without its directory", func(t *testing.T, m *FS) {
+		{"nothing synced", func(t *testing.T, m *FS) { writeFile(t, m, "f", "x", false) }, ""},
+		{"only content synced", func(t *testing.T, m *FS) { writeFile(t, m, "f", "x", true) }, ""},
+		{"only directory synced", func(t *testing.T, m *FS) { writeFile(t, m, "f", "x", false); must(t, m.SyncDir("")) }, "f="},
+		{"both", func(t *testing.T, m *FS) { writeFile(t, m, "f", "x", true); must(t, m.SyncDir("")) }, "f=x"},
+		{"child synced but not its parent", func(t *testing.T, m *FS) {
 			must(t, m.Mkdir("d", 0o755))
-			put(t, m, "d/f", "x", true)
+			writeFile(t, m, "d/f", "x", true)
 			must(t, m.SyncDir("d"))
 		}, ""},
-		{"directory without child", func(t *testing.T, m *FS) {
+		{"parent synced but not its child", func(t *testing.T, m *FS) {
 			must(t, m.Mkdir("d", 0o755))
-			put(t, m, "d/f", "x", true)
+			writeFile(t, m, "d/f", "x", true)
 			must(t, m.SyncDir(""))
 		}, "d/"},
 		{"all", func(t *testing.T, m *FS) {
 			must(t, m.Mkdir("d", 0o755))
-			put(t, m, "d/f", "x", false)
+			writeFile(t, m, "d/f", "x", false)
 			must(t, m.SyncAll())
-			put(t, m, "g", "x", false)
+			writeFile(t, m, "g", "x", false)
 		}, "d/ d/f=x"},
 		{"unlink", func(t *testing.T, m *FS) {
-			put(t, m, "f", "x", true)
+			writeFile(t, m, "f", "x", true)
 			must(t, m.SyncDir(""))
 			must(t, m.Unlink("f"))
 		}, "f=x"},
 		{"rename over, unsynced content", func(t *testing.T, m *FS) {
-			put(t, m, "f", "old", true)
+			writeFile(t, m, "f", "old", true)
 			must(t, m.SyncDir(""))
-			put(t, m, "new", "new", false)
+			writeFile(t, m, "new", "new", false)
 			must(t, m.Rename("new", "f", vfs.Replace))
 			must(t, m.SyncDir(""))
 		}, "f="},
 		{"rename over, names not synced", func(t *testing.T, m *FS) {
-			put(t, m, "f", "old", true)
+			writeFile(t, m, "f", "old", true)
 			must(t, m.SyncDir(""))
-			put(t, m, "new", "new", true)
+			writeFile(t, m, "new", "new", true)
 			must(t, m.Rename("new", "f", vfs.Replace))
 		}, "f=old"},
 		{"rename between directories is atomic", func(t *testing.T, m *FS) {
 			must(t, m.Mkdir("a", 0o755))
 			must(t, m.Mkdir("b", 0o755))
-			put(t, m, "a/f", "f", true)
-			put(t, m, "b/g", "g", true)
+			writeFile(t, m, "a/f", "f", true)
+			writeFile(t, m, "b/g", "g", true)
 			must(t, m.SyncAll())
 			must(t, m.Rename("a/f", "b/g", vfs.Exchange))
 			must(t, m.SyncDir("a"))
 		}, "a/ a/f=g b/ b/g=f"},
 		{"moved into a directory whose own name is not synced", func(t *testing.T, m *FS) {
-			put(t, m, "f", "x", true)
+			writeFile(t, m, "f", "x", true)
 			must(t, m.SyncDir(""))
 			must(t, m.Mkdir("d", 0o755))
 			must(t, m.Rename("f", "d/f", vfs.Replace))
 			must(t, m.SyncDir("d"))
 		}, "d/ d/f=x"},
-		{"removal of a directory takes what left it along", func(t *testing.T, m *FS) {
+		{"rmdir commits earlier moves out of the directory", func(t *testing.T, m *FS) {
 			must(t, m.Mkdir("d", 0o755))
 			must(t, m.Mkdir("e", 0o755))
-			put(t, m, "d/f", "x", true)
+			writeFile(t, m, "d/f", "x", true)
 			must(t, m.SyncAll())
 			must(t, m.Rename("d/f", "e/f", vfs.Replace))
 			must(t, m.Rmdir("d"))
 			must(t, m.SyncDir(""))
 		}, "e/ e/f=x"},
 		{"overwritten after sync", func(t *testing.T, m *FS) {
-			put(t, m, "f", "old", true)
+			writeFile(t, m, "f", "old", true)
 			must(t, m.SyncDir(""))
 			w, err := m.OpenWriter("f")
 			must(t, err)
@@ -149,24 +149,24 @@ func TestPowerCut(t *testing.T) {
 			m := New(Options{})
 			c.do(t, m)
 			before := tree(t, m)
-			cut := m.Crash(PowerCut, 0)
-			if got := tree(t, cut); got != c.want {
-				t.Errorf("left %q, want %q", got, c.want)
+			crashed := m.Crash(PowerCut, 0)
+			if got := tree(t, crashed); got != c.want {
+				t.Errorf("after power loss: got %q, want %q", got, c.want)
 			}
 			if got := tree(t, m.Crash(Kill, 0)); got != before {
-				t.Errorf("kill left %q, want %q", got, before)
+				t.Errorf("after kill: got %q, want %q", got, before)
 			}
 			if got := tree(t, m); got != before {
-				t.Errorf("the original became %q", got)
+				t.Errorf("Crash changed the original to %q", got)
 			}
-			if got := tree(t, cut.Crash(PowerCut, 0)); got != c.want {
-				t.Errorf("a second cut left %q", got)
+			if got := tree(t, crashed.Crash(PowerCut, 0)); got != c.want {
+				t.Errorf("a second power loss changed the tree to %q", got)
 			}
 		})
 	}
 }
 
-func TestFailedSyncIsNotRepeated(t *testing.T) {
+func TestRetriedSyncDoesNotPersistData(t *testing.T) {
 	t.Parallel()
 	m := New(Options{})
 	h, err := m.Create("f", 0o644)
@@ -180,26 +180,25 @@ func TestFailedSyncIsNotRepeated(t *testing.T) {
 	}
 	must(t, h.Sync())
 	if got := tree(t, m.Crash(PowerCut, 0)); got != "f=" {
-		t.Errorf("left %q: a second sync is no repair of the first", got)
+		t.Errorf("got %q, want an empty file after the failed sync", got)
 	}
 	_, err = h.Write([]byte("y"))
 	must(t, err)
 	must(t, h.Sync())
 	if got := tree(t, m.Crash(PowerCut, 0)); got != "f=xy" {
-		t.Errorf("left %q", got)
+		t.Errorf("wrong tree after crash: %q", got)
 	}
 }
 
-// Whatever part of unsynced changes survives: synced files that were only moved
-// about are there exactly once with their content.
-func TestPowerCutSomeKeepsSyncedFiles(t *testing.T) {
+// A synced file that was only renamed must survive any crash exactly once, with its content.
+func TestPartialPowerLossKeepsSyncedFiles(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(300) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		m := New(Options{ReuseInodes: seed%2 == 0})
 		const files, dirs = 4, 3
 		for i := range files {
-			put(t, m, id.Path(fmt.Sprint("f", i)), fmt.Sprint("content", i), true)
+			writeFile(t, m, id.Path(fmt.Sprint("f", i)), fmt.Sprint("content", i), true)
 		}
 		for i := range dirs {
 			must(t, m.Mkdir(id.Path(fmt.Sprint("d", i)), 0o755))
@@ -213,14 +212,14 @@ func TestPowerCutSomeKeepsSyncedFiles(t *testing.T) {
 			for i := range files {
 				want := fmt.Sprint("=content", i)
 				if n := strings.Count(got, want); n != 1 {
-					t.Fatalf("seed %d, mode %d: %q is there %d times in %q (before: %q)", seed, mode, want, n, got, tree(t, m))
+					t.Fatalf("seed %d, mode %d: %q occurs %d times in %q, want once (before: %q)", seed, mode, want, n, got, tree(t, m))
 				}
 			}
 		}
 	}
 }
 
-// shuffle does one random operation that loses no file; most fail.
+// shuffle attempts a random operation that deletes no file. Most attempts fail.
 func shuffle(m *FS, rng *rand.Rand) {
 	var paths []id.Path
 	var walk func(id.Path)
@@ -256,26 +255,26 @@ func shuffle(m *FS, rng *rand.Rand) {
 	}
 }
 
-func TestPowerCutSomeVaries(t *testing.T) {
+func TestPartialPowerLossVariesWithSeed(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
 	for seed := range uint64(200) {
 		m := New(Options{})
-		put(t, m, "a", "old", true)
+		writeFile(t, m, "a", "old", true)
 		must(t, m.SyncAll())
-		put(t, m, "b", "b", true)
+		writeFile(t, m, "b", "b", true)
 		w, err := m.OpenWriter("a")
 		must(t, err)
 		w.WriteAt([]byte("new"), 0)
 		w.Close()
 		seen[tree(t, m.Crash(PowerCutSome, seed))] = true
 		if a, b := m.Crash(PowerCutSome, seed), m.Crash(PowerCutSome, seed); tree(t, a) != tree(t, b) {
-			t.Fatal("the same seed gives two results")
+			t.Fatal("the same seed gave different results")
 		}
 	}
 	for _, want := range []string{"a=old", "a=new", "a=old b=b", "a=new b=b"} {
 		if !seen[want] {
-			t.Errorf("never left %q: %v", want, seen)
+			t.Errorf("no seed produced %q; got %v", want, seen)
 		}
 	}
 }
@@ -284,11 +283,11 @@ func TestHookAndFail(t *testing.T) {
 	t.Parallel()
 	m := New(Options{})
 	var log []string
-	var cut []string
+	var crashed []string
 	m.Hook(func(c Call) error {
 		log = append(log, c.String())
 		if c.Op.Changes() {
-			cut = append(cut, tree(t, m.Crash(Kill, 0)))
+			crashed = append(crashed, tree(t, m.Crash(Kill, 0)))
 		}
 		return nil
 	})
@@ -298,44 +297,44 @@ func TestHookAndFail(t *testing.T) {
 	if got := strings.Join(log, ", "); got != "mkdir d, rename d -> e" {
 		t.Errorf("hook saw %s", got)
 	}
-	if got := fmt.Sprint(cut); got != "[ d/]" {
-		t.Errorf("copies were %s", got)
+	if got := fmt.Sprint(crashed); got != "[ d/]" {
+		t.Errorf("crash copies = %s, want [ d/]", got)
 	}
 	m.Fail(OpMkdir, "e/*", 2, nil)
 	must(t, m.Mkdir("e/1", 0o755))
 	must(t, m.Mkdir("other", 0o755))
 	if err := m.Mkdir("e/2", 0o755); !errors.Is(err, ErrInjected) {
-		t.Errorf("second: %v", err)
+		t.Errorf("second matching Mkdir: got %v, want ErrInjected", err)
 	}
 	must(t, m.Mkdir("e/2", 0o755))
 	m.Fail("", "e/*", 0, syscall.ENOSPC)
 	if err := m.Rename("other", "e/3", vfs.Replace); !errors.Is(err, syscall.ENOSPC) {
-		t.Errorf("rename: %v", err)
+		t.Errorf("Rename: got %v, want ENOSPC", err)
 	}
 	must(t, m.Plain().Rename("other", "e/3", vfs.Replace))
 	m.ClearFaults()
 	must(t, m.Rmdir("e/3"))
 	if m.OpCount(OpMkdir) != 5 {
-		t.Errorf("%d mkdirs", m.OpCount(OpMkdir))
+		t.Errorf("OpCount(OpMkdir) = %d, want 5", m.OpCount(OpMkdir))
 	}
 	dead := errors.New("dead")
 	m.Stop(dead)
 	if err := m.Rmdir("e/2"); !errors.Is(err, dead) {
-		t.Errorf("stopped: %v", err)
+		t.Errorf("Rmdir after Stop: got %v, want the error passed to Stop", err)
 	}
 	if got := tree(t, m.Crash(Kill, 0)); got != "e/ e/1/ e/2/" {
-		t.Errorf("left %q", got)
+		t.Errorf("wrong tree after crash: %q", got)
 	}
 	must(t, m.Plain().Rmdir("e/2"))
 }
 
-// The user opens a leased file for writing while it is exchanged: his bytes go
-// into the inode that he opened, once the lease is released.
+// A write that is blocked on a lease goes to the inode that was opened, even if it has been
+// renamed since.
 func TestWriterWaitsForLease(t *testing.T) {
 	t.Parallel()
 	m := New(Options{})
-	put(t, m, "f", "old", true)
-	put(t, m, "stage", "new", true)
+	writeFile(t, m, "f", "old", true)
+	writeFile(t, m, "stage", "new", true)
 	h, err := m.Open("f")
 	must(t, err)
 	l, err := h.Lease()
@@ -343,7 +342,7 @@ func TestWriterWaitsForLease(t *testing.T) {
 	w, err := m.OpenWriter("f")
 	must(t, err)
 	if w.Granted() || l.Held() {
-		t.Errorf("granted %v, held %v", w.Granted(), l.Held())
+		t.Errorf("Granted = %v, Held = %v; want both false", w.Granted(), l.Held())
 	}
 	w.WriteAt([]byte("my"), 3)
 	must(t, m.Rename("stage", "f", vfs.Exchange))
@@ -355,10 +354,10 @@ func TestWriterWaitsForLease(t *testing.T) {
 		t.Error("not granted after the release")
 	}
 	if got := tree(t, m); got != "f=new stage=oldmy" {
-		t.Errorf("after: %q", got)
+		t.Errorf("wrong tree after release: %q", got)
 	}
 	if _, err := h.Lease(); !errors.Is(err, vfs.ErrBusy) {
-		t.Errorf("lease beside a writer: %v", err)
+		t.Errorf("Lease with an open writer: got %v, want ErrBusy", err)
 	}
 	w.Close()
 	l, err = h.Lease()
@@ -369,10 +368,10 @@ func TestWriterWaitsForLease(t *testing.T) {
 	}
 }
 
-func TestMemOptions(t *testing.T) {
+func TestOptions(t *testing.T) {
 	t.Parallel()
 	m := New(Options{FoldCase: true, Capacity: 10, EnforceModes: true, ReuseInodes: true})
-	put(t, m, "File", "12345", true)
+	writeFile(t, m, "File", "12345", true)
 	if s, err := m.Lstat("fILE"); err != nil || s.Kind != vfs.File {
 		t.Errorf("other case: %+v, %v", s, err)
 	}
@@ -386,7 +385,7 @@ func TestMemOptions(t *testing.T) {
 	h, err := m.Create("g", 0o000)
 	must(t, err)
 	if _, err := h.Write(make([]byte, 6)); !errors.Is(err, syscall.ENOSPC) {
-		t.Errorf("full: %v", err)
+		t.Errorf("Write beyond capacity: got %v, want ENOSPC", err)
 	}
 	if n, _, _ := m.Space(); n != 5 {
 		t.Errorf("%d bytes free", n)
@@ -400,7 +399,7 @@ func TestMemOptions(t *testing.T) {
 	must(t, m.Unlink("g"))
 	must(t, m.Mkdir("d", 0o555))
 	if s, _ := m.Lstat("d"); s.Ino != g.Ino {
-		t.Errorf("inode %d was not used again: %d", g.Ino, s.Ino)
+		t.Errorf("inode %d was not reused; got %d", g.Ino, s.Ino)
 	}
 	if err := m.Mkdir("d/e", 0o755); !errors.Is(err, fs.ErrPermission) {
 		t.Errorf("read-only directory: %v", err)

@@ -11,7 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// run is one operation: checks, hook and injected errors first, f under the lock.
+// run validates the paths of c and then executes the operation.
 func (m *FS) run(c Call, f func() error) error {
 	rootOK := c.Op == OpLstat || c.Op == OpReadDir || c.Op == OpSyncDir || c.Op == OpSyncAll || c.Op == OpFreeBytes
 	if c.Path != "" || !rootOK {
@@ -24,11 +24,11 @@ func (m *FS) run(c Call, f func() error) error {
 			return err
 		}
 	}
-	return m.guarded(c, f)
+	return m.exec(c, f)
 }
 
-// guarded is run without the check of the path, for handles too.
-func (m *FS) guarded(c Call, f func() error) error {
+// exec applies hooks and injected errors and then calls f with m.mu held.
+func (m *FS) exec(c Call, f func() error) error {
 	err := m.before(c)
 	if err == nil {
 		m.mu.Lock()
@@ -46,33 +46,33 @@ func (m *FS) guarded(c Call, f func() error) error {
 	return nil
 }
 
-// Lstat implements FS.
+// Lstat implements vfs.FS.
 func (m *FS) Lstat(p id.Path) (s vfs.Stat, err error) {
 	err = m.run(Call{Op: OpLstat, Path: p}, func() error {
-		pl, err := m.there(p)
+		loc, err := m.lookupExisting(p)
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 			return nil
 		}
 		if err == nil {
-			s = pl.node.stat()
+			s = loc.node.stat()
 		}
 		return err
 	})
 	return s, err
 }
 
-// ReadDir implements FS.
+// ReadDir implements vfs.FS.
 func (m *FS) ReadDir(p id.Path) (names []string, err error) {
 	err = m.run(Call{Op: OpReadDir, Path: p}, func() error {
 		d, err := m.dir(p)
 		if err != nil {
 			return err
 		}
-		if err := m.may(d, 4); err != nil {
+		if err := m.checkAccess(d, 4); err != nil {
 			return err
 		}
-		names = make([]string, 0, len(d.ents))
-		for _, e := range d.ents {
+		names = make([]string, 0, len(d.entries))
+		for _, e := range d.entries {
 			names = append(names, e.name)
 		}
 		slices.Sort(names)
@@ -81,42 +81,42 @@ func (m *FS) ReadDir(p id.Path) (names []string, err error) {
 	return names, err
 }
 
-// Open implements FS.
+// Open implements vfs.FS.
 func (m *FS) Open(p id.Path) (vfs.Handle, error) { return m.open(p, false) }
 
-// Reopen implements FS.
+// Reopen implements vfs.FS.
 func (m *FS) Reopen(p id.Path) (vfs.Handle, error) { return m.open(p, true) }
 
 func (m *FS) open(p id.Path, write bool) (h vfs.Handle, err error) {
 	err = m.run(Call{Op: OpOpen, Path: p}, func() error {
-		pl, err := m.there(p)
+		loc, err := m.lookupExisting(p)
 		if err != nil {
 			return err
 		}
-		switch pl.node.kind {
+		switch loc.node.kind {
 		case vfs.File:
 		case vfs.Symlink:
 			return vfs.ErrEscape
 		default:
-			return fmt.Errorf("%w: is a %s", vfs.ErrNotSupported, pl.node.kind)
+			return fmt.Errorf("%w: is a %s", vfs.ErrNotSupported, loc.node.kind)
 		}
 		access := uint32(4)
 		if write {
 			access |= 2
 		}
-		if err := m.may(pl.node, access); err != nil {
+		if err := m.checkAccess(loc.node, access); err != nil {
 			return err
 		}
-		h = m.newHandle(pl.node, p, write)
+		h = m.newHandle(loc.node, p, write)
 		return nil
 	})
 	return h, err
 }
 
-// Create implements FS.
+// Create implements vfs.FS.
 func (m *FS) Create(p id.Path, mode uint32) (h vfs.Handle, err error) {
 	err = m.run(Call{Op: OpCreate, Path: p}, func() error {
-		n, err := m.make(p, vfs.File, mode&^m.opts.Umask)
+		n, err := m.createInode(p, vfs.File, mode&^m.opts.Umask)
 		if err == nil {
 			h = m.newHandle(n, p, true)
 		}
@@ -125,21 +125,21 @@ func (m *FS) Create(p id.Path, mode uint32) (h vfs.Handle, err error) {
 	return h, err
 }
 
-// Mkdir implements FS.
+// Mkdir implements vfs.FS.
 func (m *FS) Mkdir(p id.Path, mode uint32) error {
 	return m.run(Call{Op: OpMkdir, Path: p}, func() error {
-		_, err := m.make(p, vfs.Dir, mode&^m.opts.Umask)
+		_, err := m.createInode(p, vfs.Dir, mode&^m.opts.Umask)
 		return err
 	})
 }
 
-// Symlink implements FS.
+// Symlink implements vfs.FS.
 func (m *FS) Symlink(target string, p id.Path) error {
 	return m.run(Call{Op: OpSymlink, Path: p}, func() error {
 		if target == "" {
 			return fs.ErrNotExist
 		}
-		n, err := m.make(p, vfs.Symlink, 0o777)
+		n, err := m.createInode(p, vfs.Symlink, 0o777)
 		if err == nil {
 			n.target = target
 		}
@@ -147,48 +147,48 @@ func (m *FS) Symlink(target string, p id.Path) error {
 	})
 }
 
-// make links a new inode at p, where nothing may be.
-func (m *FS) make(p id.Path, k vfs.Kind, mode uint32) (*inode, error) {
-	pl, err := m.at(p)
+// createInode links a new inode at p, which must not exist.
+func (m *FS) createInode(p id.Path, k vfs.Kind, mode uint32) (*inode, error) {
+	loc, err := m.lookup(p)
 	if err != nil {
 		return nil, err
 	}
-	if pl.node != nil {
+	if loc.node != nil {
 		return nil, fs.ErrExist
 	}
-	if err := m.may(pl.dir, 3); err != nil {
+	if err := m.checkAccess(loc.dir, 3); err != nil {
 		return nil, err
 	}
 	n := m.newInode(k, mode)
-	m.link(pl, n)
-	m.journal(&metaOp{slots: []slot{pl.slot(n)}, nodes: []*inode{n}})
+	m.link(loc, n)
+	m.journal(&metaOp{slots: []slot{loc.slot(n)}, nodes: []*inode{n}})
 	return n, nil
 }
 
-// link puts n at pl in the directory as the process sees it.
-func (m *FS) link(pl place, n *inode) {
-	n.linked, n.parent = true, pl.dir
-	pl.dir.ents[pl.key] = dirent{pl.name, n}
-	m.touch(pl.dir)
+// link adds n to a directory without journaling the change.
+func (m *FS) link(loc location, n *inode) {
+	n.linked, n.parent = true, loc.dir
+	loc.dir.entries[loc.key] = dirent{loc.name, n}
+	m.touch(loc.dir)
 }
 
-// Readlink implements FS.
+// Readlink implements vfs.FS.
 func (m *FS) Readlink(p id.Path) (target string, err error) {
 	err = m.run(Call{Op: OpReadlink, Path: p}, func() error {
-		pl, err := m.there(p)
+		loc, err := m.lookupExisting(p)
 		if err != nil {
 			return err
 		}
-		if pl.node.kind != vfs.Symlink {
+		if loc.node.kind != vfs.Symlink {
 			return fs.ErrInvalid
 		}
-		target = pl.node.target
+		target = loc.node.target
 		return nil
 	})
 	return target, err
 }
 
-// Unlink implements FS.
+// Unlink implements vfs.FS.
 func (m *FS) Unlink(p id.Path) error {
 	return m.run(Call{Op: OpUnlink, Path: p}, func() error {
 		return m.remove(p, func(n *inode) error {
@@ -200,14 +200,14 @@ func (m *FS) Unlink(p id.Path) error {
 	})
 }
 
-// Rmdir implements FS.
+// Rmdir implements vfs.FS.
 func (m *FS) Rmdir(p id.Path) error {
 	return m.run(Call{Op: OpRmdir, Path: p}, func() error {
 		return m.remove(p, func(n *inode) error {
 			switch {
 			case n.kind != vfs.Dir:
 				return syscall.ENOTDIR
-			case len(n.ents) > 0:
+			case len(n.entries) > 0:
 				return errNotEmpty
 			}
 			return nil
@@ -216,76 +216,75 @@ func (m *FS) Rmdir(p id.Path) error {
 }
 
 func (m *FS) remove(p id.Path, allowed func(*inode) error) error {
-	pl, err := m.there(p)
+	loc, err := m.lookupExisting(p)
 	if err != nil {
 		return err
 	}
-	if err := allowed(pl.node); err != nil {
+	if err := allowed(loc.node); err != nil {
 		return err
 	}
-	if err := m.may(pl.dir, 3); err != nil {
+	if err := m.checkAccess(loc.dir, 3); err != nil {
 		return err
 	}
-	delete(pl.dir.ents, pl.key)
-	m.touch(pl.dir)
-	pl.node.linked = false
-	pl.node.attr.ctime = m.now()
-	op := &metaOp{slots: []slot{pl.slot(nil)}, nodes: []*inode{pl.node}}
-	if pl.node.kind == vfs.Dir {
-		op.emptied = []*inode{pl.node}
+	delete(loc.dir.entries, loc.key)
+	m.touch(loc.dir)
+	loc.node.linked = false
+	loc.node.attr.ctime = m.now()
+	op := &metaOp{slots: []slot{loc.slot(nil)}, nodes: []*inode{loc.node}}
+	if loc.node.kind == vfs.Dir {
+		op.emptied = []*inode{loc.node}
 	}
 	m.journal(op)
-	m.freed(pl.node)
+	m.maybeFree(loc.node)
 	return nil
 }
 
-// Chmod implements FS.
+// Chmod implements vfs.FS.
 func (m *FS) Chmod(p id.Path, mode uint32) error {
 	return m.run(Call{Op: OpChmod, Path: p}, func() error {
 		return m.onInode(p, func(n *inode) { n.attr.mode = mode & 0o7777 })
 	})
 }
 
-// ChmodSame implements FS.
+// ChmodSame implements vfs.FS.
 func (m *FS) ChmodSame(p id.Path, was vfs.Stat, mode uint32) error {
 	return m.run(Call{Op: OpChmod, Path: p}, func() error {
-		if pl, err := m.there(p); err == nil && !pl.node.stat().Same(was) {
+		if loc, err := m.lookupExisting(p); err == nil && !loc.node.stat().Same(was) {
 			return vfs.ErrOther
 		}
 		return m.onInode(p, func(n *inode) { n.attr.mode = mode & 0o7777 })
 	})
 }
 
-// SetMTime implements FS.
+// SetMTime implements vfs.FS.
 func (m *FS) SetMTime(p id.Path, ns int64) error {
 	return m.run(Call{Op: OpSetMTime, Path: p}, func() error {
-		return m.onInode(p, func(n *inode) { n.attr.mtime = m.keptTime(ns) })
+		return m.onInode(p, func(n *inode) { n.attr.mtime = m.clampMTime(ns) })
 	})
 }
 
-// keptTime is what is left of a time that is set: not every filesystem knows all of them.
-func (d *disk) keptTime(ns int64) int64 {
-	if d.opts.KeptTime == nil {
+func (d *disk) clampMTime(ns int64) int64 {
+	if d.opts.ClampMTime == nil {
 		return ns
 	}
-	return d.opts.KeptTime(ns)
+	return d.opts.ClampMTime(ns)
 }
 
 func (m *FS) onInode(p id.Path, f func(*inode)) error {
-	pl, err := m.there(p)
+	loc, err := m.lookupExisting(p)
 	if err != nil {
 		return err
 	}
-	if pl.node.kind != vfs.File && pl.node.kind != vfs.Dir {
-		return fmt.Errorf("%w: is a %s", vfs.ErrNotSupported, pl.node.kind)
+	if loc.node.kind != vfs.File && loc.node.kind != vfs.Dir {
+		return fmt.Errorf("%w: is a %s", vfs.ErrNotSupported, loc.node.kind)
 	}
-	f(pl.node)
-	pl.node.attr.ctime = m.now()
-	pl.node.dirty = true
+	f(loc.node)
+	loc.node.attr.ctime = m.now()
+	loc.node.dirty = true
 	return nil
 }
 
-// SyncDir implements FS.
+// SyncDir implements vfs.FS.
 func (m *FS) SyncDir(p id.Path) error {
 	return m.run(Call{Op: OpSyncDir, Path: p}, func() error {
 		d, err := m.dir(p)
@@ -296,7 +295,7 @@ func (m *FS) SyncDir(p id.Path) error {
 	})
 }
 
-// SyncAll implements FS.
+// SyncAll implements vfs.FS.
 func (m *FS) SyncAll() error {
 	return m.run(Call{Op: OpSyncAll}, func() error {
 		if m.opts.NoSyncAll {
@@ -307,7 +306,7 @@ func (m *FS) SyncAll() error {
 	})
 }
 
-// Space implements FS. A filesystem without capacity has 1 TiB.
+// Space implements vfs.FS. It reports 1 TiB if no capacity is set.
 func (m *FS) Space() (free, total uint64, err error) {
 	err = m.run(Call{Op: OpFreeBytes}, func() error {
 		if total = m.opts.Capacity; total == 0 {
@@ -320,11 +319,11 @@ func (m *FS) Space() (free, total uint64, err error) {
 	return free, total, err
 }
 
-// Close implements FS by doing nothing: a Mem lasts as long as it is referenced,
-// and stands for the disk, not for one opening of it. See Stop.
+// Close does nothing, because an FS represents the disk and can be opened repeatedly. Use Stop
+// to make operations fail.
 func (m *FS) Close() error { return nil }
 
-// Rename implements FS. It is atomic in a crash: all of it is durable or nothing.
+// Rename implements vfs.FS. It is atomic across crashes.
 func (m *FS) Rename(from, to id.Path, mode vfs.RenameMode) error {
 	return m.run(Call{Op: OpRename, Path: from, To: to}, func() error { return m.rename(from, to, mode) })
 }
@@ -333,11 +332,11 @@ func (m *FS) rename(from, to id.Path, mode vfs.RenameMode) error {
 	if mode == vfs.Exchange && m.opts.NoExchange {
 		return vfs.ErrNotSupported
 	}
-	src, err := m.at(from)
+	src, err := m.lookup(from)
 	if err != nil {
 		return err
 	}
-	dst, err := m.at(to)
+	dst, err := m.lookup(to)
 	if err != nil {
 		return err
 	}
@@ -347,17 +346,17 @@ func (m *FS) rename(from, to id.Path, mode vfs.RenameMode) error {
 	if mode == vfs.NoReplace && dst.node != nil {
 		return fs.ErrExist
 	}
-	if err := errors.Join(m.may(src.dir, 3), m.may(dst.dir, 3)); err != nil {
+	if err := errors.Join(m.checkAccess(src.dir, 3), m.checkAccess(dst.dir, 3)); err != nil {
 		return err
 	}
 	if dst.dir.within(src.node) || mode == vfs.Exchange && src.dir.within(dst.node) {
-		return syscall.EINVAL // a directory into itself
+		return syscall.EINVAL // A directory cannot move into itself.
 	}
 	if src.node == dst.node && src.name == dst.name {
 		return nil
 	}
 	if src.dir.within(dst.node) {
-		return errNotEmpty // of the source, whatever kind that is
+		return errNotEmpty // The target contains the source.
 	}
 	if mode == vfs.Exchange {
 		m.exchange(src, dst)
@@ -366,9 +365,9 @@ func (m *FS) rename(from, to id.Path, mode vfs.RenameMode) error {
 	return m.move(src, dst)
 }
 
-func (m *FS) exchange(src, dst place) {
-	m.link(place{dir: dst.dir, name: dst.name, key: dst.key}, src.node)
-	m.link(place{dir: src.dir, name: src.name, key: src.key}, dst.node)
+func (m *FS) exchange(src, dst location) {
+	m.link(location{dir: dst.dir, name: dst.name, key: dst.key}, src.node)
+	m.link(location{dir: src.dir, name: src.name, key: src.key}, dst.node)
 	now := m.now()
 	src.node.attr.ctime, dst.node.attr.ctime = now, now
 	m.journal(&metaOp{
@@ -377,7 +376,7 @@ func (m *FS) exchange(src, dst place) {
 	})
 }
 
-func (m *FS) move(src, dst place) error {
+func (m *FS) move(src, dst location) error {
 	op := &metaOp{nodes: []*inode{src.node}, move: true}
 	if old := dst.node; old != nil && old != src.node {
 		switch {
@@ -385,7 +384,7 @@ func (m *FS) move(src, dst place) error {
 			return syscall.EISDIR
 		case old.kind != vfs.Dir && src.node.kind == vfs.Dir:
 			return syscall.ENOTDIR
-		case len(old.ents) > 0:
+		case len(old.entries) > 0:
 			return errNotEmpty
 		case old.kind == vfs.Dir:
 			op.emptied = []*inode{old}
@@ -393,11 +392,11 @@ func (m *FS) move(src, dst place) error {
 		op.nodes = append(op.nodes, old)
 		old.linked = false
 		old.attr.ctime = m.now()
-		defer m.freed(old)
+		defer m.maybeFree(old)
 	}
-	delete(src.dir.ents, src.key)
+	delete(src.dir.entries, src.key)
 	m.touch(src.dir)
-	m.link(place{dir: dst.dir, name: dst.name, key: dst.key}, src.node)
+	m.link(location{dir: dst.dir, name: dst.name, key: dst.key}, src.node)
 	src.node.attr.ctime = m.now()
 	if src.dir != dst.dir || src.key != dst.key {
 		op.slots = append(op.slots, src.slot(nil))

@@ -1,21 +1,25 @@
-// Package vfstest is the suite that every vfs.FS must pass, so that what a test
-// on Mem shows holds on a disk too.
+// Package vfstest provides the conformance suite for vfs.FS and helpers for testing races with
+// the user. The real and in-memory filesystems pass the same suite, so that results obtained in
+// memory also apply to a disk. The suite does not cover crashes or disk faults.
 package vfstest
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
+	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// Run runs the suite. Each subtest asks open for a fresh, empty filesystem and
-// skips, loudly, what answers ErrNotSupported: exchange and leases.
+// Run runs the conformance suite. Each subtest calls open to get a new, empty filesystem.
+// Subtests for unsupported features are skipped.
 func Run(t *testing.T, open func(t *testing.T) vfs.FS) {
 	for name, test := range map[string]func(*testing.T, vfs.FS){
 		"Absent": testAbsent, "Files": testFiles, "Handles": testHandles, "Create": testCreate,
@@ -33,15 +37,15 @@ func Run(t *testing.T, open func(t *testing.T) vfs.FS) {
 	}
 }
 
-func ok(t *testing.T, err error) {
+func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-// fails checks that err is want and names its path.
-func fails(t *testing.T, err, want error) {
+// checkError checks that err is an *fs.PathError that wraps want.
+func checkError(t *testing.T, err, want error) {
 	t.Helper()
 	if !errors.Is(err, want) {
 		t.Errorf("got error %v, want %v", err, want)
@@ -49,162 +53,162 @@ func fails(t *testing.T, err, want error) {
 	}
 	var pe *fs.PathError
 	if !errors.As(err, &pe) {
-		t.Errorf("error %v is no *fs.PathError", err)
+		t.Errorf("error %v is not an *fs.PathError", err)
 	}
 }
 
 func write(t *testing.T, f vfs.FS, p id.Path, content string) {
 	t.Helper()
 	h, err := f.Create(p, 0o644)
-	ok(t, err)
+	must(t, err)
 	_, err = io.WriteString(h, content)
-	ok(t, err)
-	ok(t, h.Close())
+	must(t, err)
+	must(t, h.Close())
 }
 
 func read(t *testing.T, f vfs.FS, p id.Path) string {
 	t.Helper()
 	h, err := f.Open(p)
-	ok(t, err)
+	must(t, err)
 	defer h.Close()
 	b, err := io.ReadAll(h)
-	ok(t, err)
+	must(t, err)
 	return string(b)
 }
 
 func stat(t *testing.T, f vfs.FS, p id.Path) vfs.Stat {
 	t.Helper()
 	s, err := f.Lstat(p)
-	ok(t, err)
+	must(t, err)
 	return s
 }
 
-func kind(t *testing.T, f vfs.FS, p id.Path, want vfs.Kind) {
+func checkKind(t *testing.T, f vfs.FS, p id.Path, want vfs.Kind) {
 	t.Helper()
 	if got := stat(t, f, p).Kind; got != want {
 		t.Errorf("%s is %v, want %v", p, got, want)
 	}
 }
 
-func names(t *testing.T, f vfs.FS, p id.Path, want ...string) {
+func checkNames(t *testing.T, f vfs.FS, p id.Path, want ...string) {
 	t.Helper()
 	got, err := f.ReadDir(p)
-	ok(t, err)
+	must(t, err)
 	if !slices.Equal(got, want) {
-		t.Errorf("names in %q: %q, want %q", p, got, want)
+		t.Errorf("ReadDir(%q) = %q, want %q", p, got, want)
 	}
 }
 
-// needSymlinks makes a symlink, or skips where the user may not.
-func needSymlinks(t *testing.T, f vfs.FS, target string, p id.Path) {
+// symlinkOrSkip creates a symlink, or skips the test if that is not permitted.
+func symlinkOrSkip(t *testing.T, f vfs.FS, target string, p id.Path) {
 	t.Helper()
 	err := f.Symlink(target, p)
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, vfs.ErrNotSupported) {
-		t.Skip("no symlinks here:", err)
+		t.Skip("cannot create symlinks:", err)
 	}
-	ok(t, err)
+	must(t, err)
 }
 
 func testAbsent(t *testing.T, f vfs.FS) {
 	write(t, f, "file", "x")
 	for _, p := range []id.Path{"no", "no/no", "file/below", "file/below/more"} {
 		if s := stat(t, f, p); s != (vfs.Stat{}) {
-			t.Errorf("lstat %q: %+v", p, s)
+			t.Errorf("Lstat(%q) = %+v, want the zero Stat", p, s)
 		}
 	}
 	_, err := f.Open("no")
-	fails(t, err, fs.ErrNotExist)
+	checkError(t, err, fs.ErrNotExist)
 	_, err = f.Open("no/no")
-	fails(t, err, fs.ErrNotExist)
+	checkError(t, err, fs.ErrNotExist)
 	_, err = f.ReadDir("no")
-	fails(t, err, fs.ErrNotExist)
+	checkError(t, err, fs.ErrNotExist)
 	_, err = f.Create("no/no", 0o644)
-	fails(t, err, fs.ErrNotExist)
+	checkError(t, err, fs.ErrNotExist)
 	_, err = f.Readlink("no")
-	fails(t, err, fs.ErrNotExist)
-	fails(t, f.Mkdir("no/no", 0o755), fs.ErrNotExist)
-	fails(t, f.Unlink("no"), fs.ErrNotExist)
-	fails(t, f.Rmdir("no"), fs.ErrNotExist)
-	fails(t, f.Chmod("no", 0o644), fs.ErrNotExist)
-	fails(t, f.SetMTime("no", 1), fs.ErrNotExist)
-	fails(t, f.SyncDir("no"), fs.ErrNotExist)
+	checkError(t, err, fs.ErrNotExist)
+	checkError(t, f.Mkdir("no/no", 0o755), fs.ErrNotExist)
+	checkError(t, f.Unlink("no"), fs.ErrNotExist)
+	checkError(t, f.Rmdir("no"), fs.ErrNotExist)
+	checkError(t, f.Chmod("no", 0o644), fs.ErrNotExist)
+	checkError(t, f.SetMTime("no", 1), fs.ErrNotExist)
+	checkError(t, f.SyncDir("no"), fs.ErrNotExist)
 	for _, m := range []vfs.RenameMode{vfs.Replace, vfs.NoReplace} {
-		fails(t, f.Rename("no", "to", m), fs.ErrNotExist)
-		fails(t, f.Rename("file", "no/to", m), fs.ErrNotExist)
+		checkError(t, f.Rename("no", "to", m), fs.ErrNotExist)
+		checkError(t, f.Rename("file", "no/to", m), fs.ErrNotExist)
 	}
-	names(t, f, "", "file")
+	checkNames(t, f, "", "file")
 }
 
 func testFiles(t *testing.T, f vfs.FS) {
 	write(t, f, "b", "hello")
 	write(t, f, "a", "")
-	names(t, f, "", "a", "b")
+	checkNames(t, f, "", "a", "b")
 	if got := read(t, f, "b"); got != "hello" {
-		t.Errorf("b holds %q", got)
+		t.Errorf("b has wrong content %q", got)
 	}
 	a, b := stat(t, f, "a"), stat(t, f, "b")
 	if b.Kind != vfs.File || b.Size != 5 || b.MTime == 0 || b.Nlink != 1 || a.Size != 0 {
-		t.Errorf("a is %+v, b is %+v", a, b)
+		t.Errorf("unexpected stats: a = %+v, b = %+v", a, b)
 	}
 	if a.Ino == b.Ino && a.Ino != 0 {
 		t.Errorf("a and b have inode %d", a.Ino)
 	}
 	root := stat(t, f, "")
 	if root.Kind != vfs.Dir || root.Dev != a.Dev {
-		t.Errorf("root is %+v", root)
+		t.Errorf("root = %+v, want a directory on the same device", root)
 	}
 }
 
 func testHandles(t *testing.T, f vfs.FS) {
 	h, err := f.Create("f", 0o644)
-	ok(t, err)
+	must(t, err)
 	defer h.Close()
 	_, err = h.Write([]byte("abc"))
-	ok(t, err)
+	must(t, err)
 	_, err = h.WriteAt([]byte("XYZ"), 5)
-	ok(t, err)
+	must(t, err)
 	_, err = h.Write([]byte("d"))
-	ok(t, err)
+	must(t, err)
 	if got := read(t, f, "f"); got != "abcd\x00XYZ" {
-		t.Errorf("f holds %q", got)
+		t.Errorf("f has wrong content %q", got)
 	}
-	ok(t, h.Truncate(3))
-	ok(t, h.Truncate(5))
+	must(t, h.Truncate(3))
+	must(t, h.Truncate(5))
 	r, err := f.Open("f")
-	ok(t, err)
+	must(t, err)
 	defer r.Close()
 	buf := make([]byte, 9)
 	n, err := r.ReadAt(buf, 1)
 	if n != 4 || err != io.EOF || string(buf[:4]) != "bc\x00\x00" {
-		t.Errorf("read %d %q, %v", n, buf[:n], err)
+		t.Errorf("ReadAt = %d (%q), %v; want 4, EOF", n, buf[:n], err)
 	}
 	if n, err := r.ReadAt(buf[:2], 0); n != 2 || err != nil {
-		t.Errorf("read %d, %v", n, err)
+		t.Errorf("ReadAt = %d, %v; want 2, nil", n, err)
 	}
 	if n, err := r.ReadAt(buf, 5); n != 0 || err != io.EOF {
-		t.Errorf("read at the end: %d, %v", n, err)
+		t.Errorf("ReadAt at the end = %d, %v; want 0, EOF", n, err)
 	}
 	if _, err := r.Write([]byte("x")); err == nil {
 		t.Error("a handle from Open can write")
 	}
 	hs, err := h.Stat()
-	ok(t, err)
+	must(t, err)
 	if ps := stat(t, f, "f"); !hs.Same(ps) || hs.Size != 5 {
-		t.Errorf("handle says %+v, path %+v", hs, ps)
+		t.Errorf("Stat = %+v, Lstat = %+v; want the same stat with size 5", hs, ps)
 	}
-	ok(t, h.Chmod(0o751))
-	ok(t, r.SetMTime(1234567890123456700))
+	must(t, h.Chmod(0o751))
+	must(t, r.SetMTime(1234567890123456700))
 	if s := stat(t, f, "f"); s.Mode != 0o751 || s.MTime != 1234567890123456700 {
 		t.Errorf("after chmod and setmtime: %+v", s)
 	}
-	ok(t, f.Unlink("f")) // an open file lives on
+	must(t, f.Unlink("f")) // Open handles remain usable.
 	if hs, err = h.Stat(); err != nil || hs.Nlink != 0 {
 		t.Errorf("unlinked: %+v, %v", hs, err)
 	}
 	if n, err := r.Read(buf[:3]); n != 3 || err != nil || string(buf[:3]) != "abc" {
 		t.Errorf("unlinked: read %q, %v", buf[:n], err)
 	}
-	ok(t, h.Close())
+	must(t, h.Close())
 	if _, err := h.Stat(); !errors.Is(err, fs.ErrClosed) {
 		t.Errorf("stat after close: %v", err)
 	}
@@ -215,54 +219,54 @@ func testHandles(t *testing.T, f vfs.FS) {
 
 func testCreate(t *testing.T, f vfs.FS) {
 	write(t, f, "f", "old")
-	ok(t, f.Mkdir("d", 0o755))
+	must(t, f.Mkdir("d", 0o755))
 	_, err := f.Create("f", 0o644)
-	fails(t, err, fs.ErrExist)
+	checkError(t, err, fs.ErrExist)
 	_, err = f.Create("d", 0o644)
-	fails(t, err, fs.ErrExist)
-	fails(t, f.Mkdir("f", 0o755), fs.ErrExist)
-	fails(t, f.Mkdir("d", 0o755), fs.ErrExist)
+	checkError(t, err, fs.ErrExist)
+	checkError(t, f.Mkdir("f", 0o755), fs.ErrExist)
+	checkError(t, f.Mkdir("d", 0o755), fs.ErrExist)
 	if got := read(t, f, "f"); got != "old" {
-		t.Errorf("f holds %q", got)
+		t.Errorf("f has wrong content %q", got)
 	}
-	needSymlinks(t, f, "nowhere", "l")
+	symlinkOrSkip(t, f, "nowhere", "l")
 	_, err = f.Create("l", 0o644)
-	fails(t, err, fs.ErrExist)
-	fails(t, f.Symlink("x", "f"), fs.ErrExist)
-	names(t, f, "", "d", "f", "l")
+	checkError(t, err, fs.ErrExist)
+	checkError(t, f.Symlink("x", "f"), fs.ErrExist)
+	checkNames(t, f, "", "d", "f", "l")
 }
 
 func testDirectories(t *testing.T, f vfs.FS) {
-	ok(t, f.Mkdir("d", 0o755))
-	ok(t, f.Mkdir("d/e", 0o755))
+	must(t, f.Mkdir("d", 0o755))
+	must(t, f.Mkdir("d/e", 0o755))
 	write(t, f, "d/e/f", "x")
-	names(t, f, "", "d")
-	names(t, f, "d", "e")
-	names(t, f, "d/e", "f")
-	kind(t, f, "d/e", vfs.Dir)
+	checkNames(t, f, "", "d")
+	checkNames(t, f, "d", "e")
+	checkNames(t, f, "d/e", "f")
+	checkKind(t, f, "d/e", vfs.Dir)
 	_, err := f.Open("d")
-	fails(t, err, vfs.ErrNotSupported)
+	checkError(t, err, vfs.ErrNotSupported)
 	if _, err := f.ReadDir("d/e/f"); err == nil {
-		t.Error("a file was listed")
+		t.Error("ReadDir succeeded on a file")
 	}
 	many := make([]string, 0, 300)
 	for i := range 300 {
 		n := "n" + string(rune('a'+i%26)) + string(rune('a'+i/26))
 		many = append(many, n)
-		ok(t, f.Mkdir(id.Path("d").Join(n), 0o755))
+		must(t, f.Mkdir(id.Path("d").Join(n), 0o755))
 	}
 	many = append(many, "e")
 	slices.Sort(many)
-	names(t, f, "d", many...)
+	checkNames(t, f, "d", many...)
 }
 
 func testSymlinks(t *testing.T, f vfs.FS) {
-	ok(t, f.Mkdir("d", 0o755))
+	must(t, f.Mkdir("d", 0o755))
 	write(t, f, "d/f", "x")
-	needSymlinks(t, f, "d", "l")
-	ok(t, f.Symlink("d/f", "lf"))
-	ok(t, f.Symlink("no such target/ü", "d/dangling"))
-	kind(t, f, "l", vfs.Symlink)
+	symlinkOrSkip(t, f, "d", "l")
+	must(t, f.Symlink("d/f", "lf"))
+	must(t, f.Symlink("no such target/ü", "d/dangling"))
+	checkKind(t, f, "l", vfs.Symlink)
 	for p, want := range map[id.Path]string{"l": "d", "lf": "d/f", "d/dangling": "no such target/ü"} {
 		got, err := f.Readlink(p)
 		if err != nil || got != want {
@@ -270,80 +274,80 @@ func testSymlinks(t *testing.T, f vfs.FS) {
 		}
 	}
 	if _, err := f.Readlink("d/f"); err == nil {
-		t.Error("a file was read as a link")
+		t.Error("Readlink succeeded on a file")
 	}
 	_, err := f.Lstat("l/f")
-	fails(t, err, vfs.ErrEscape)
+	checkError(t, err, vfs.ErrEscape)
 	_, err = f.Open("l/f")
-	fails(t, err, vfs.ErrEscape)
+	checkError(t, err, vfs.ErrEscape)
 	_, err = f.Open("lf")
-	fails(t, err, vfs.ErrEscape)
+	checkError(t, err, vfs.ErrEscape)
 	_, err = f.ReadDir("l")
-	fails(t, err, vfs.ErrEscape)
+	checkError(t, err, vfs.ErrEscape)
 	_, err = f.Create("l/new", 0o644)
-	fails(t, err, vfs.ErrEscape)
-	fails(t, f.Mkdir("l/new", 0o755), vfs.ErrEscape)
-	fails(t, f.Unlink("l/f"), vfs.ErrEscape)
-	fails(t, f.Rename("l/f", "new", vfs.Replace), vfs.ErrEscape)
-	fails(t, f.Rename("d/f", "l/new", vfs.Replace), vfs.ErrEscape)
-	fails(t, f.Chmod("lf", 0o600), vfs.ErrNotSupported)
-	fails(t, f.SetMTime("lf", 1), vfs.ErrNotSupported)
-	fails(t, f.SyncDir("l"), vfs.ErrEscape)
+	checkError(t, err, vfs.ErrEscape)
+	checkError(t, f.Mkdir("l/new", 0o755), vfs.ErrEscape)
+	checkError(t, f.Unlink("l/f"), vfs.ErrEscape)
+	checkError(t, f.Rename("l/f", "new", vfs.Replace), vfs.ErrEscape)
+	checkError(t, f.Rename("d/f", "l/new", vfs.Replace), vfs.ErrEscape)
+	checkError(t, f.Chmod("lf", 0o600), vfs.ErrNotSupported)
+	checkError(t, f.SetMTime("lf", 1), vfs.ErrNotSupported)
+	checkError(t, f.SyncDir("l"), vfs.ErrEscape)
 	if f.Rmdir("l") == nil {
 		t.Error("rmdir removed a symlink")
 	}
-	names(t, f, "d", "dangling", "f")
-	ok(t, f.Rename("l", "moved", vfs.NoReplace))
-	kind(t, f, "moved", vfs.Symlink)
-	ok(t, f.Unlink("moved"))
-	ok(t, f.Unlink("lf"))
-	names(t, f, "", "d")
-	names(t, f, "d", "dangling", "f")
+	checkNames(t, f, "d", "dangling", "f")
+	must(t, f.Rename("l", "moved", vfs.NoReplace))
+	checkKind(t, f, "moved", vfs.Symlink)
+	must(t, f.Unlink("moved"))
+	must(t, f.Unlink("lf"))
+	checkNames(t, f, "", "d")
+	checkNames(t, f, "d", "dangling", "f")
 }
 
 func testRemove(t *testing.T, f vfs.FS) {
-	ok(t, f.Mkdir("d", 0o755))
+	must(t, f.Mkdir("d", 0o755))
 	write(t, f, "d/f", "x")
-	fails(t, f.Rmdir("d"), fs.ErrExist)
+	checkError(t, f.Rmdir("d"), fs.ErrExist)
 	if f.Unlink("d") == nil {
 		t.Error("unlink removed a directory")
 	}
 	if f.Rmdir("d/f") == nil {
 		t.Error("rmdir removed a file")
 	}
-	kind(t, f, "d/f", vfs.File)
-	ok(t, f.Unlink("d/f"))
+	checkKind(t, f, "d/f", vfs.File)
+	must(t, f.Unlink("d/f"))
 	if f.Unlink("d") == nil {
 		t.Error("unlink removed an empty directory")
 	}
-	ok(t, f.Rmdir("d"))
-	names(t, f, "")
+	must(t, f.Rmdir("d"))
+	checkNames(t, f, "")
 }
 
 func testPaths(t *testing.T, f vfs.FS) {
 	for _, p := range []id.Path{"", "/", "/a", "a/", "a//b", ".", "..", "a/..", "../a", "./a", "a\x00b"} {
 		_, err := f.Open(p)
-		fails(t, err, fs.ErrInvalid)
+		checkError(t, err, fs.ErrInvalid)
 		_, err = f.Create(p, 0o644)
-		fails(t, err, fs.ErrInvalid)
-		fails(t, f.Mkdir(p, 0o755), fs.ErrInvalid)
-		fails(t, f.Unlink(p), fs.ErrInvalid)
-		fails(t, f.Rmdir(p), fs.ErrInvalid)
-		fails(t, f.Chmod(p, 0o755), fs.ErrInvalid)
-		fails(t, f.Rename(p, "x", vfs.Replace), fs.ErrInvalid)
-		fails(t, f.Rename("x", p, vfs.Replace), fs.ErrInvalid)
+		checkError(t, err, fs.ErrInvalid)
+		checkError(t, f.Mkdir(p, 0o755), fs.ErrInvalid)
+		checkError(t, f.Unlink(p), fs.ErrInvalid)
+		checkError(t, f.Rmdir(p), fs.ErrInvalid)
+		checkError(t, f.Chmod(p, 0o755), fs.ErrInvalid)
+		checkError(t, f.Rename(p, "x", vfs.Replace), fs.ErrInvalid)
+		checkError(t, f.Rename("x", p, vfs.Replace), fs.ErrInvalid)
 		if p != "" {
 			_, err = f.Lstat(p)
-			fails(t, err, fs.ErrInvalid)
+			checkError(t, err, fs.ErrInvalid)
 			_, err = f.ReadDir(p)
-			fails(t, err, fs.ErrInvalid)
-			fails(t, f.SyncDir(p), fs.ErrInvalid)
+			checkError(t, err, fs.ErrInvalid)
+			checkError(t, f.SyncDir(p), fs.ErrInvalid)
 		}
 	}
-	ok(t, f.Mkdir(".lockstep", 0o700)) // Lockstep's own files are in it
+	must(t, f.Mkdir(".lockstep", 0o700)) // The reserved directory is a valid path.
 	write(t, f, ".lockstep/folder", "id")
 	if got := read(t, f, ".lockstep/folder"); got != "id" {
-		t.Errorf("marker holds %q", got)
+		t.Errorf("marker contains %q, want id", got)
 	}
 }
 
@@ -351,7 +355,7 @@ func testLongPaths(t *testing.T, f vfs.FS) {
 	long := strings.Repeat("x", 200)
 	p := id.Path(long)
 	for {
-		ok(t, f.Mkdir(p, 0o755))
+		must(t, f.Mkdir(p, 0o755))
 		if len(p)+201 > id.MaxPath-40 {
 			break
 		}
@@ -363,16 +367,268 @@ func testLongPaths(t *testing.T, f vfs.FS) {
 	}
 	h, err := f.Create(last, 0o644)
 	if err != nil {
-		t.Skip("this system does not take the longest path:", err)
+		t.Skip("paths of maximum length are not supported:", err)
 	}
-	ok(t, h.Close())
-	kind(t, f, last, vfs.File)
+	must(t, h.Close())
+	checkKind(t, f, last, vfs.File)
 	if got := read(t, f, last); got != "" {
-		t.Errorf("holds %q", got)
+		t.Errorf("file has wrong content %q", got)
 	}
-	ok(t, f.Chmod(last, 0o600))
-	ok(t, f.Rename(last, "short", vfs.NoReplace))
-	ok(t, f.Rename("short", last, vfs.NoReplace))
-	ok(t, f.SyncDir(p))
-	ok(t, f.Unlink(last))
+	must(t, f.Chmod(last, 0o600))
+	must(t, f.Rename(last, "short", vfs.NoReplace))
+	must(t, f.Rename("short", last, vfs.NoReplace))
+	must(t, f.SyncDir(p))
+	must(t, f.Unlink(last))
+}
+
+func testRenameReplace(t *testing.T, f vfs.FS) {
+	must(t, f.Mkdir("d", 0o755))
+	write(t, f, "a", "a")
+	write(t, f, "d/b", "b")
+	before := stat(t, f, "a")
+	must(t, f.Rename("a", "d/b", vfs.Replace))
+	checkKind(t, f, "a", vfs.Absent)
+	if got := read(t, f, "d/b"); got != "a" {
+		t.Errorf("d/b contains %q, want a", got)
+	}
+	if after := stat(t, f, "d/b"); !after.SameIgnoringCTime(before) {
+		t.Errorf("Rename changed the stat from %+v to %+v", before, after)
+	}
+	must(t, f.Rename("d/b", "d/b", vfs.Replace))
+	checkKind(t, f, "d/b", vfs.File)
+	if f.Rename("d/b", "d", vfs.Replace) == nil {
+		t.Error("a file replaced a directory")
+	}
+	must(t, f.Mkdir("e", 0o755))
+	write(t, f, "g", "g")
+	if f.Rename("e", "g", vfs.Replace) == nil {
+		t.Error("a directory replaced a file")
+	}
+	checkError(t, f.Rename("e", "d", vfs.Replace), fs.ErrExist) // not empty
+	checkNames(t, f, "", "d", "e", "g")
+}
+
+func testRenameNoReplace(t *testing.T, f vfs.FS) {
+	must(t, f.Mkdir("d", 0o755))
+	must(t, f.Mkdir("empty", 0o755))
+	write(t, f, "a", "a")
+	write(t, f, "b", "b")
+	checkError(t, f.Rename("a", "b", vfs.NoReplace), fs.ErrExist)
+	checkError(t, f.Rename("a", "d", vfs.NoReplace), fs.ErrExist)
+	checkError(t, f.Rename("d", "empty", vfs.NoReplace), fs.ErrExist)
+	checkError(t, f.Rename("a", "a", vfs.NoReplace), fs.ErrExist)
+	if got := read(t, f, "b"); got != "b" {
+		t.Errorf("b has wrong content %q", got)
+	}
+	before := stat(t, f, "a")
+	must(t, f.Rename("a", "d/a", vfs.NoReplace))
+	if after := stat(t, f, "d/a"); !after.SameIgnoringCTime(before) || after.Nlink != 1 {
+		t.Errorf("Rename changed the stat from %+v to %+v", before, after)
+	}
+	must(t, f.Rename("d", "empty/d", vfs.NoReplace))
+	checkNames(t, f, "", "b", "empty")
+	checkNames(t, f, "empty/d", "a")
+}
+
+func testRenameExchange(t *testing.T, f vfs.FS) {
+	must(t, f.Mkdir("d", 0o755))
+	write(t, f, "a", "a")
+	write(t, f, "d/b", "b")
+	a, b := stat(t, f, "a"), stat(t, f, "d/b")
+	err := f.Rename("a", "d/b", vfs.Exchange)
+	if errors.Is(err, vfs.ErrNotSupported) {
+		if read(t, f, "a") != "a" || read(t, f, "d/b") != "b" {
+			t.Error("an unsupported exchange modified the files")
+		}
+		t.Skip("exchange is not supported:", err)
+	}
+	must(t, err)
+	if read(t, f, "a") != "b" || read(t, f, "d/b") != "a" {
+		t.Errorf("a = %q, d/b = %q; want them swapped", read(t, f, "a"), read(t, f, "d/b"))
+	}
+	if !stat(t, f, "a").SameIgnoringCTime(b) || !stat(t, f, "d/b").SameIgnoringCTime(a) {
+		t.Error("the inodes were not swapped")
+	}
+	checkError(t, f.Rename("a", "no", vfs.Exchange), fs.ErrNotExist)
+	checkError(t, f.Rename("no", "a", vfs.Exchange), fs.ErrNotExist)
+	if f.Rename("d", "d/b", vfs.Exchange) == nil || f.Rename("d/b", "d", vfs.Exchange) == nil {
+		t.Error("a directory was exchanged with its own child")
+	}
+	must(t, f.Mkdir("e", 0o755))
+	must(t, f.Rename("e", "a", vfs.Exchange)) // kinds may differ
+	checkKind(t, f, "e", vfs.File)
+	checkKind(t, f, "a", vfs.Dir)
+	must(t, f.Rename("d", "a", vfs.Exchange)) // Directories keep their entries.
+	checkNames(t, f, "a", "b")
+	checkNames(t, f, "d")
+}
+
+func testRenameDirectories(t *testing.T, f vfs.FS) {
+	must(t, f.Mkdir("d", 0o755))
+	must(t, f.Mkdir("d/e", 0o755))
+	write(t, f, "d/e/f", "x")
+	for _, m := range []vfs.RenameMode{vfs.Replace, vfs.NoReplace} {
+		if f.Rename("d", "d/e/g", m) == nil {
+			t.Error("a directory was moved into itself")
+		}
+	}
+	must(t, f.Mkdir("to", 0o755))
+	must(t, f.Rename("d", "to/d", vfs.NoReplace))
+	if got := read(t, f, "to/d/e/f"); got != "x" {
+		t.Errorf("file has wrong content %q", got)
+	}
+	checkKind(t, f, "d/e/f", vfs.Absent)
+	must(t, f.Mkdir("d", 0o755))
+	must(t, f.Rename("to/d", "d", vfs.Replace)) // An empty directory can be replaced.
+	checkNames(t, f, "d", "e")
+	checkNames(t, f, "to")
+	must(t, f.Rename("d/e", "e", vfs.Replace))
+	must(t, f.Rename("d", "e/d", vfs.Replace)) // the child becomes the parent
+	checkNames(t, f, "", "e", "to")
+	checkNames(t, f, id.Path("e"), "d", "f")
+}
+
+func testAttributes(t *testing.T, f vfs.FS) {
+	must(t, f.Mkdir("d", 0o755))
+	write(t, f, "d/f", "x")
+	write(t, f, "f", "x")
+	for _, p := range []id.Path{"f", "d/f", "d"} {
+		for _, ns := range []int64{0, 1, 1e18 + 123456789, 1767225600999999999} {
+			want := ns
+			if runtime.GOOS != "linux" {
+				want -= ns % 1000 // Other platforms only support microseconds.
+				ns = want
+			}
+			must(t, f.SetMTime(p, ns))
+			if got := stat(t, f, p).MTime; got != want {
+				t.Errorf("mtime of %s: %d, want %d", p, got, want)
+			}
+		}
+	}
+	if runtime.GOOS == "windows" {
+		return
+	}
+	for _, p := range []id.Path{"f", "d/f", "d"} {
+		before := stat(t, f, p)
+		for _, mode := range []uint32{0o400, 0o777, 0o644, 0o000, 0o1755} {
+			if p != "d" && mode == 0o1755 {
+				continue // Some systems only let root set the sticky bit on files.
+			}
+			must(t, f.Chmod(p, mode))
+			if got := stat(t, f, p).Mode; got != mode {
+				t.Errorf("mode of %s: %o, want %o", p, got, mode)
+			}
+		}
+		must(t, f.Chmod(p, before.Mode))
+		after := stat(t, f, p)
+		if after.MTime != before.MTime || after.Ino != before.Ino || after.Size != before.Size {
+			t.Errorf("chmod changed more than the mode: %+v, %+v", before, after)
+		}
+	}
+	// A rename changes only the ctime.
+	before := stat(t, f, "f")
+	must(t, f.Rename("f", "g", vfs.NoReplace))
+	if after := stat(t, f, "g"); !after.SameIgnoringCTime(before) || after.CTime < before.CTime {
+		t.Errorf("rename changed %+v into %+v", before, after)
+	}
+}
+
+func testLease(t *testing.T, f vfs.FS) {
+	write(t, f, "f", "x")
+	h, err := f.Open("f")
+	must(t, err)
+	defer h.Close()
+	l, err := h.Lease()
+	if errors.Is(err, vfs.ErrNotSupported) {
+		t.Skip("leases are not supported:", err)
+	}
+	must(t, err)
+	if !l.Held() {
+		t.Error("a fresh lease is not held")
+	}
+	if got := read(t, f, "f"); got != "x" || !l.Held() {
+		t.Errorf("a reader broke the lease or read %q", got)
+	}
+	must(t, f.Rename("f", "g", vfs.NoReplace))
+	if !l.Held() {
+		t.Error("a rename broke the lease")
+	}
+	l.Release()
+	if l.Held() {
+		t.Error("Held = true after Release")
+	}
+	l.Release() // Release is idempotent.
+
+	w, err := f.Create("w", 0o644)
+	must(t, err)
+	r, err := f.Open("w")
+	must(t, err)
+	defer r.Close()
+	_, err = r.Lease()
+	checkError(t, err, vfs.ErrBusy)
+	must(t, w.Close())
+	l, err = r.Lease()
+	must(t, err)
+	must(t, r.Close()) // Close releases the lease.
+	if l.Held() {
+		t.Error("Held = true after Close")
+	}
+	l.Release()
+}
+
+func testSync(t *testing.T, f vfs.FS) {
+	must(t, f.Mkdir("d", 0o755))
+	h, err := f.Create("d/f", 0o644)
+	must(t, err)
+	defer h.Close()
+	_, err = h.Write([]byte("x"))
+	must(t, err)
+	must(t, h.Sync())
+	r, err := f.Open("d/f")
+	must(t, err)
+	defer r.Close()
+	must(t, r.Sync()) // Sync also works on a read-only handle.
+	must(t, f.SyncDir("d"))
+	must(t, f.SyncDir(""))
+	if err := f.SyncAll(); err != nil && !errors.Is(err, vfs.ErrNotSupported) {
+		t.Error(err)
+	}
+	if free, total, err := f.Space(); err == nil && (free == 0 || free > total) || err != nil && !errors.Is(err, vfs.ErrNotSupported) {
+		t.Errorf("Space = %d, %d, %v; want 0 < free <= total", free, total, err)
+	}
+	if f.SyncDir("d/f") == nil {
+		t.Error("SyncDir succeeded on a file")
+	}
+}
+
+// testConcurrent renames one file from several goroutines and checks that it ends up at exactly
+// one path.
+func testConcurrent(t *testing.T, f vfs.FS) {
+	const places, rounds = 4, 50
+	for i := range places {
+		must(t, f.Mkdir(id.Path(fmt.Sprint("d", i)), 0o755))
+	}
+	write(t, f, "d0/f", "x")
+	var wg sync.WaitGroup
+	for g := range places {
+		wg.Go(func() {
+			for i := range rounds {
+				from := id.Path(fmt.Sprintf("d%d/f", (g+i)%places))
+				to := id.Path(fmt.Sprintf("d%d/f", (g+i+1)%places))
+				_ = f.Rename(from, to, vfs.NoReplace)
+				_, _ = f.Lstat(to)
+				_, _ = f.ReadDir(to.Dir())
+			}
+		})
+	}
+	wg.Wait()
+	found := 0
+	for i := range places {
+		if stat(t, f, id.Path(fmt.Sprintf("d%d/f", i))).Kind == vfs.File {
+			found++
+		}
+	}
+	if found != 1 {
+		t.Errorf("the file exists at %d paths, want 1", found)
+	}
 }

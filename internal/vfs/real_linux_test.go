@@ -18,11 +18,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// childEnv makes this test binary do one of children and nothing else, in a
-// process of its own: another program, another user, another mount namespace.
+// childEnv makes the test binary run one entry of children instead of the tests. It is used to
+// act as another process or user, or in another mount namespace.
 const childEnv = "LOCKSTEP_VFS_CHILD"
 
 var children = map[string]func(dir string) error{}
@@ -39,36 +40,36 @@ func TestMain(m *testing.M) {
 }
 
 func child(name, dir string, attr *syscall.SysProcAttr) *exec.Cmd {
-	cmd := exec.Command("/proc/self/exe") // also where this user may not enter the binary's directory
+	cmd := exec.Command("/proc/self/exe") // This works even if the binary's directory is inaccessible.
 	cmd.Env = append(os.Environ(), childEnv+"="+name+":"+dir)
 	cmd.SysProcAttr = attr
 	return cmd
 }
 
-// runChild runs it to its end, or skips where the system does not let it start.
+// runChild runs a child process to completion. It skips the test if the process cannot start.
 func runChild(t *testing.T, name, dir string, attr *syscall.SysProcAttr) {
 	t.Helper()
 	out, err := child(name, dir, attr).CombinedOutput()
 	var exit *exec.ExitError
 	if err != nil && !errors.As(err, &exit) {
-		t.Skip("SKIPPED, not permitted here:", err)
+		t.Skip("cannot start child process:", err)
 	}
 	if err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
 
-// A lease break sends SIGIO, whose default would end the process.
+// Breaking a lease sends SIGIO to its holder, which must not terminate the process.
 func TestLeaseBreak(t *testing.T) {
 	t.Parallel()
 	f, dir := openTest(t)
-	put(t, f, "f", "old", false)
+	writeFile(t, f, "f", "old", false)
 	h, err := f.Open("f")
 	must(t, err)
 	defer h.Close()
 	l, err := h.Lease()
 	if errors.Is(err, ErrNotSupported) {
-		t.Skip("SKIPPED, no leases on", dir, err)
+		t.Skip("leases are not supported on", dir, err)
 	}
 	must(t, err)
 	cmd := child("write", filepath.Join(dir, "f"), nil)
@@ -77,34 +78,34 @@ func TestLeaseBreak(t *testing.T) {
 	must(t, cmd.Start())
 	lines := bufio.NewReader(out)
 	if line, err := lines.ReadString('\n'); err != nil || line != "opening\n" {
-		t.Fatalf("child said %q, %v", line, err)
+		t.Fatalf("unexpected child output %q, error %v", line, err)
 	}
 	for deadline := time.Now().Add(20 * time.Second); l.Held(); {
 		if time.Now().After(deadline) {
-			t.Fatal("nobody asked to break the lease")
+			t.Fatal("timed out waiting for the lease to break")
 		}
 	}
 	if got := read(t, f, "f"); got != "old" {
 		t.Errorf("the writer did not wait for the lease: %q", got)
 	}
-	begun := time.Now()
+	start := time.Now()
 	l.Release()
 	rest, err := io.ReadAll(lines)
 	if err != nil || string(rest) != "written\n" {
-		t.Errorf("child said %q, %v", rest, err)
+		t.Errorf("unexpected child output %q, error %v", rest, err)
 	}
 	must(t, cmd.Wait())
-	if d := time.Since(begun); d > 20*time.Second {
+	if d := time.Since(start); d > 20*time.Second {
 		t.Errorf("the writer waited %v after the release", d)
 	}
 	if got := read(t, f, "f"); got != "new" {
-		t.Errorf("f holds %q", got)
+		t.Errorf("f has wrong content %q", got)
 	}
 	if l.Held() {
-		t.Error("a released lease is held")
+		t.Error("Held = true after Release")
 	}
 	if l, err = h.Lease(); err != nil {
-		t.Errorf("a second lease after the writer has gone: %v", err)
+		t.Errorf("Lease after the writer exited: %v", err)
 	} else {
 		l.Release()
 	}
@@ -133,7 +134,7 @@ func init() {
 func TestLeaseSeesMapping(t *testing.T) {
 	t.Parallel()
 	f, dir := openTest(t)
-	put(t, f, "f", "x", false)
+	writeFile(t, f, "f", "x", false)
 	w, err := os.OpenFile(filepath.Join(dir, "f"), os.O_RDWR, 0)
 	must(t, err)
 	m, err := unix.Mmap(int(w.Fd()), 0, 1, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
@@ -143,7 +144,7 @@ func TestLeaseSeesMapping(t *testing.T) {
 	must(t, err)
 	defer h.Close()
 	if _, err := h.Lease(); errors.Is(err, ErrNotSupported) {
-		t.Skip("SKIPPED, no leases on", dir, err)
+		t.Skip("leases are not supported on", dir, err)
 	} else if !errors.Is(err, ErrBusy) {
 		t.Errorf("lease of a mapped file: %v", err)
 	}
@@ -176,10 +177,10 @@ func TestMounts(t *testing.T) {
 	runChild(t, "mounts", t.TempDir(), attr)
 }
 
-func init() { children["mounts"] = mounts }
+func init() { children["mounts"] = checkMounts }
 
-// mounts runs in a mount namespace of its own.
-func mounts(dir string) error {
+// checkMounts checks that mount points are rejected. It runs in a private mount namespace.
+func checkMounts(dir string) error {
 	p := func(name string) string { return filepath.Join(dir, name) }
 	for _, d := range []string{"tmpfs", "bind", "plain"} {
 		if err := os.Mkdir(p(d), 0o755); err != nil {
@@ -206,7 +207,7 @@ func mounts(dir string) error {
 		}
 		for op, err := range mountErrors(f, name == "real") {
 			if !errors.Is(err, ErrMount) {
-				return fmt.Errorf("%s: %s gave %v", name, op, err)
+				return fmt.Errorf("%s: %s returned %v, want ErrMount", name, op, err)
 			}
 		}
 		if err := f.Close(); err != nil {
@@ -221,8 +222,8 @@ func mounts(dir string) error {
 	return nil
 }
 
-// mountErrors does what must be refused. Only the real one sees bind mounts of
-// the same filesystem.
+// mountErrors attempts operations that cross a mount point and returns their errors. If all is
+// set, it includes bind mounts, which only the openat2 implementation detects.
 func mountErrors(f FS, all bool) map[string]error {
 	out := map[string]error{}
 	dirs := []id.Path{"tmpfs"}
@@ -264,11 +265,12 @@ func mountErrors(f FS, all bool) map[string]error {
 	return out
 }
 
-// As another user than the files' owner: no O_NOATIME, no lease, unreadable files.
+// A user who does not own the files cannot use O_NOATIME or leases and is subject to permission
+// checks.
 func TestUnprivileged(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
-		t.Skip("SKIPPED, needs root to become another user")
+		t.Skip("switching users requires root")
 	}
 	dir := t.TempDir()
 	must(t, os.Chmod(filepath.Dir(dir), 0o755))
@@ -293,14 +295,14 @@ func init() {
 		}
 		defer h.Close()
 		if _, err := h.Lease(); !errors.Is(err, ErrNotSupported) {
-			return fmt.Errorf("lease of somebody else's file: %v", err)
+			return fmt.Errorf("Lease on another user's file: got %v, want ErrNotSupported", err)
 		}
 		_, err1 := f.Open("unreadable")
 		_, err2 := f.ReadDir("closed")
 		_, err3 := f.Lstat("closed/x")
 		for i, err := range []error{err1, err2, err3, f.Chmod("readable", 0o600), f.Mkdir("new", 0o755), f.Unlink("readable")} {
 			if !errors.Is(err, fs.ErrPermission) {
-				return fmt.Errorf("refused operation %d: %v", i, err)
+				return fmt.Errorf("operation %d: got %v, want ErrPermission", i, err)
 			}
 		}
 		if s, err := f.Lstat("unreadable"); err != nil || s.Kind != File {
@@ -316,9 +318,9 @@ func init() {
 	}
 }
 
-// While somebody swaps a directory for a symlink, nothing that the symlink leads
-// to is read or changed: for the portable implementation nothing outside the
-// root, for the real one nothing inside either.
+// TestSwapRace repeatedly swaps a directory with a symlink and checks that the link target is
+// never read or modified. The portable implementation only guarantees this for targets outside
+// the root.
 func TestSwapRace(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -381,7 +383,7 @@ func swapRace(t *testing.T, f FS, dir, out string) {
 		if h, err := f.Open("a/f"); err == nil {
 			b, _ := io.ReadAll(h)
 			if string(b) == "secret" {
-				t.Error("read what the link leads to")
+				t.Error("read a file through the symlink")
 			}
 			h.Close()
 		}
@@ -414,5 +416,71 @@ func swapRace(t *testing.T, f FS, dir, out string) {
 	}
 	if done.Load() == 0 || swaps.Load() == 0 {
 		t.Error("the race was not run")
+	}
+}
+
+// A network filesystem without leases must not make files appear permanently busy.
+func TestLeaseError(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		err  error
+		on   uint32
+		want error
+	}{
+		{unix.EAGAIN, unix.EXT4_SUPER_MAGIC, ErrBusy},
+		{unix.EAGAIN, unix.NFS_SUPER_MAGIC, ErrNotSupported},
+		{unix.EAGAIN, unix.SMB2_SUPER_MAGIC, ErrNotSupported},
+		{unix.ENOLCK, unix.NFS_SUPER_MAGIC, ErrNotSupported},
+		{unix.EACCES, unix.EXT4_SUPER_MAGIC, ErrNotSupported},
+		{unix.EIO, unix.EXT4_SUPER_MAGIC, unix.EIO},
+	} {
+		if got := leaseError(tt.err, tt.on); !errors.Is(got, tt.want) {
+			t.Errorf("%v on a filesystem of type %#x: %v, want %v", tt.err, tt.on, got, tt.want)
+		}
+	}
+}
+
+// A rename must be undone if one of its directories is concurrently moved out of the root.
+func TestRenameUnderAMovedDirectory(t *testing.T) {
+	for _, m := range []RenameMode{NoReplace, Exchange} {
+		for _, out := range []bool{false, true} {
+			base := t.TempDir()
+			root, outside := filepath.Join(base, "root"), filepath.Join(base, "outside")
+			must(t, os.MkdirAll(filepath.Join(root, "d"), 0o755))
+			must(t, os.WriteFile(filepath.Join(root, "new"), []byte("new"), 0o600))
+			if m == Exchange {
+				must(t, os.WriteFile(filepath.Join(root, "d", "f"), []byte("old"), 0o600))
+			} else if out {
+				must(t, os.Rename(filepath.Join(root, "new"), filepath.Join(root, "d", "f")))
+			}
+			f, err := OpenReal(root)
+			must(t, err)
+			if _, ok := f.(*realFS); !ok {
+				t.Skip("openat2 is not available")
+			}
+			failpoint.Set("vfs/renamed", func() error { return os.Rename(filepath.Join(root, "d"), outside) })
+			if out {
+				err = f.Rename("d/f", "new", m)
+			} else {
+				err = f.Rename("new", "d/f", m)
+			}
+			failpoint.Set("vfs/renamed", nil)
+			if !errors.Is(err, ErrEscape) {
+				t.Errorf("mode %d, out %v: %v, want ErrEscape", m, out, err)
+			}
+			was := map[string]string{filepath.Join(root, "new"): "new", filepath.Join(outside, "f"): "old"}
+			if m == NoReplace {
+				was = map[string]string{filepath.Join(root, "new"): "new", filepath.Join(outside, "f"): ""}
+				if out {
+					was = map[string]string{filepath.Join(root, "new"): "", filepath.Join(outside, "f"): "new"}
+				}
+			}
+			for p, want := range was {
+				if got, _ := os.ReadFile(p); string(got) != want {
+					t.Errorf("mode %d, out %v: %s contains %q, want %q", m, out, p, got, want)
+				}
+			}
+			must(t, f.Close())
+		}
 	}
 }

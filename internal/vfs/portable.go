@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"slices"
@@ -12,16 +13,14 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// rootFS is the FS on os.Root, for systems without openat2. os.Root keeps every
-// path below the root whatever a race does; on top of it each component is
-// looked at with lstat before it is entered and its identity is compared after,
-// so that a symlink is not followed. Of a race with somebody who swaps a
-// component for a symlink in between it can be said that nothing outside the
-// root is touched, and no more.
+// rootFS implements FS with os.Root for systems without openat2. Because os.Root follows
+// symlinks within the root, rootFS stats each component before opening it and verifies its
+// identity afterwards. A racing symlink can still redirect an operation, but never outside the
+// root.
 type rootFS struct {
 	root *os.Root
 	dev  uint64
-	// renames makes a rename of several steps one to the others of this FS.
+	// renames serializes renames, which may take several system calls.
 	renames sync.Mutex
 }
 
@@ -41,7 +40,7 @@ func openRoot(dir string) (FS, error) {
 	return &rootFS{root: root, dev: statOf(fi).Dev}, nil
 }
 
-// enter opens the directory p; the caller closes what is not r.root.
+// enter opens the directory p. The caller must pass the result to release.
 func (r *rootFS) enter(p id.Path) (*os.Root, error) {
 	cur := r.root
 	for rest := p; rest != ""; {
@@ -91,8 +90,8 @@ func (r *rootFS) release(d *os.Root) {
 	}
 }
 
-// in runs f on the directory of p and p's last name.
-func (r *rootFS) in(op string, p id.Path, f func(dir *os.Root, name string) error) error {
+// inParent calls f with the parent directory and base name of p.
+func (r *rootFS) inParent(op string, p id.Path, f func(dir *os.Root, name string) error) error {
 	if err := CheckOp(op, p); err != nil {
 		return err
 	}
@@ -104,9 +103,9 @@ func (r *rootFS) in(op string, p id.Path, f func(dir *os.Root, name string) erro
 	return rootError(op, p, err)
 }
 
-// on is in for an entry that must be a file or directory of this filesystem.
-func (r *rootFS) on(op string, p id.Path, f func(dir *os.Root, name string, fi fs.FileInfo) error) error {
-	return r.in(op, p, func(dir *os.Root, name string) error {
+// onEntry is like inParent but requires p to be a file or directory on the root's filesystem.
+func (r *rootFS) onEntry(op string, p id.Path, f func(dir *os.Root, name string, fi fs.FileInfo) error) error {
+	return r.inParent(op, p, func(dir *os.Root, name string) error {
 		fi, err := dir.Lstat(name)
 		if err != nil {
 			return err
@@ -129,7 +128,7 @@ func (r *rootFS) Lstat(p id.Path) (s Stat, err error) {
 		}
 		return statOf(fi), nil
 	}
-	err = r.in("lstat", p, func(dir *os.Root, name string) error {
+	err = r.inParent("lstat", p, func(dir *os.Root, name string) error {
 		fi, err := dir.Lstat(name)
 		if err != nil {
 			return err
@@ -181,7 +180,7 @@ func (r *rootFS) Reopen(p id.Path) (Handle, error) { return r.open(p, os.O_RDWR)
 
 func (r *rootFS) open(p id.Path, access int) (Handle, error) {
 	var h Handle
-	err := r.in("open", p, func(dir *os.Root, name string) error {
+	err := r.inParent("open", p, func(dir *os.Root, name string) error {
 		fi, err := dir.Lstat(name)
 		if err != nil {
 			return err
@@ -212,7 +211,7 @@ func (r *rootFS) open(p id.Path, access int) (Handle, error) {
 
 func (r *rootFS) Create(p id.Path, mode uint32) (Handle, error) {
 	var h Handle
-	err := r.in("create", p, func(dir *os.Root, name string) error {
+	err := r.inParent("create", p, func(dir *os.Root, name string) error {
 		f, err := dir.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, os.FileMode(mode&0o777))
 		if err == nil {
 			h = &rootHandle{f}
@@ -223,15 +222,15 @@ func (r *rootFS) Create(p id.Path, mode uint32) (Handle, error) {
 }
 
 func (r *rootFS) Mkdir(p id.Path, mode uint32) error {
-	return r.in("mkdir", p, func(dir *os.Root, name string) error { return dir.Mkdir(name, os.FileMode(mode&0o777)) })
+	return r.inParent("mkdir", p, func(dir *os.Root, name string) error { return dir.Mkdir(name, os.FileMode(mode&0o777)) })
 }
 
 func (r *rootFS) Symlink(target string, p id.Path) error {
-	return r.in("symlink", p, func(dir *os.Root, name string) error { return dir.Symlink(target, name) })
+	return r.inParent("symlink", p, func(dir *os.Root, name string) error { return dir.Symlink(target, name) })
 }
 
 func (r *rootFS) Readlink(p id.Path) (target string, err error) {
-	err = r.in("readlink", p, func(dir *os.Root, name string) error {
+	err = r.inParent("readlink", p, func(dir *os.Root, name string) error {
 		target, err = dir.Readlink(name)
 		return err
 	})
@@ -239,7 +238,7 @@ func (r *rootFS) Readlink(p id.Path) (target string, err error) {
 }
 
 func (r *rootFS) Unlink(p id.Path) error {
-	return r.in("unlink", p, func(dir *os.Root, name string) error {
+	return r.inParent("unlink", p, func(dir *os.Root, name string) error {
 		fi, err := dir.Lstat(name)
 		if err != nil {
 			return err
@@ -252,7 +251,7 @@ func (r *rootFS) Unlink(p id.Path) error {
 }
 
 func (r *rootFS) Rmdir(p id.Path) error {
-	return r.in("rmdir", p, func(dir *os.Root, name string) error {
+	return r.inParent("rmdir", p, func(dir *os.Root, name string) error {
 		fi, err := dir.Lstat(name)
 		if err != nil {
 			return err
@@ -265,13 +264,13 @@ func (r *rootFS) Rmdir(p id.Path) error {
 }
 
 func (r *rootFS) Chmod(p id.Path, mode uint32) error {
-	return r.on("chmod", p, func(dir *os.Root, name string, _ fs.FileInfo) error {
+	return r.onEntry("chmod", p, func(dir *os.Root, name string, _ fs.FileInfo) error {
 		return dir.Chmod(name, fileMode(mode))
 	})
 }
 
 func (r *rootFS) ChmodSame(p id.Path, was Stat, mode uint32) error {
-	return other(r.on("chmod", p, func(dir *os.Root, name string, fi fs.FileInfo) error {
+	return chmodSameError(r.onEntry("chmod", p, func(dir *os.Root, name string, fi fs.FileInfo) error {
 		if !statOf(fi).Same(was) {
 			return ErrOther
 		}
@@ -280,7 +279,7 @@ func (r *rootFS) ChmodSame(p id.Path, was Stat, mode uint32) error {
 }
 
 func (r *rootFS) SetMTime(p id.Path, ns int64) error {
-	return r.on("setmtime", p, func(dir *os.Root, name string, _ fs.FileInfo) error {
+	return r.onEntry("setmtime", p, func(dir *os.Root, name string, _ fs.FileInfo) error {
 		return dir.Chtimes(name, time.Time{}, time.Unix(0, ns))
 	})
 }
@@ -320,7 +319,7 @@ func (r *rootFS) Space() (free, total uint64, err error) {
 
 func (r *rootFS) Close() error { return r.root.Close() }
 
-// fileMode turns the bits of mode(7) into Go's.
+// fileMode converts Unix permission bits to an os.FileMode.
 func fileMode(mode uint32) os.FileMode {
 	m := os.FileMode(mode & 0o777)
 	if mode&0o4000 != 0 {
@@ -335,7 +334,8 @@ func fileMode(mode uint32) os.FileMode {
 	return m
 }
 
-// rootError gives err its path; what os.Root calls an escape is ErrEscape.
+// rootError wraps err in an *fs.PathError for p, mapping ELOOP to ErrEscape and EXDEV to
+// ErrMount.
 func rootError(op string, p id.Path, err error) error {
 	if err == nil {
 		return nil
@@ -350,9 +350,138 @@ func rootError(op string, p id.Path, err error) error {
 	}
 	switch {
 	case errors.Is(err, syscall.ELOOP):
-		err = joined(ErrEscape, err)
+		err = withSentinel(ErrEscape, err)
 	case errors.Is(err, syscall.EXDEV):
-		err = joined(ErrMount, err)
+		err = withSentinel(ErrMount, err)
 	}
 	return &fs.PathError{Op: op, Path: string(p), Err: err}
+}
+
+// Rename validates both parents and then renames by full path, because os.Root cannot rename
+// between two roots. A race in between cannot escape the root.
+//
+// For files, NoReplace uses link and unlink, and returns ErrNotSupported if there are no hard
+// links. For directories, a race can at worst replace an empty directory.
+func (r *rootFS) Rename(from, to id.Path, m RenameMode) error {
+	if err := CheckOp("rename", to); err != nil {
+		return err
+	}
+	// Interleaved link and unlink pairs could leave a file at two paths.
+	r.renames.Lock()
+	defer r.renames.Unlock()
+	return r.inParent("rename", from, func(src *os.Root, name string) error {
+		fi, err := src.Lstat(name)
+		if err != nil {
+			return err
+		}
+		dst, err := r.enter(to.Dir())
+		if err != nil {
+			return err
+		}
+		defer r.release(dst)
+		switch m {
+		case Exchange:
+			if _, err := dst.Lstat(to.Base()); err != nil {
+				return err
+			}
+			return ErrNotSupported
+		case NoReplace:
+			return r.renameNoReplace(from, to, fi, dst)
+		}
+		if old, err := dst.Lstat(to.Base()); err == nil && old.IsDir() && fi.IsDir() && !os.SameFile(old, fi) {
+			if to.Below(from) {
+				return syscall.EINVAL
+			}
+			if err := dst.Remove(to.Base()); err != nil { // os.Root does not replace even an empty directory.
+				return err
+			}
+		}
+		return r.root.Rename(string(from), string(to))
+	})
+}
+
+func (r *rootFS) renameNoReplace(from, to id.Path, fi fs.FileInfo, dst *os.Root) error {
+	if _, err := dst.Lstat(to.Base()); err == nil {
+		return fs.ErrExist
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if fi.IsDir() {
+		return r.root.Rename(string(from), string(to))
+	}
+	if err := r.root.Link(string(from), string(to)); err != nil {
+		if errors.Is(err, fs.ErrExist) || errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return fmt.Errorf("%w: rename without replacing needs a hard link: %w", ErrNotSupported, err)
+	}
+	return r.root.Remove(string(from))
+}
+
+// rootHandle is an open file of rootFS.
+type rootHandle struct{ *os.File }
+
+var _ Handle = (*rootHandle)(nil)
+
+func (h *rootHandle) Stat() (Stat, error) {
+	fi, err := h.File.Stat()
+	if err != nil {
+		return Stat{}, err
+	}
+	return statOf(fi), nil
+}
+
+func (h *rootHandle) Chmod(mode uint32) error { return h.File.Chmod(fileMode(mode)) }
+
+func (h *rootHandle) SetMTime(ns int64) error { return setFileMTime(h.File, time.Unix(0, ns)) }
+
+// Lease always fails with ErrNotSupported.
+func (h *rootHandle) Lease() (Lease, error) {
+	return nil, &fs.PathError{Op: "lease", Path: h.Name(), Err: ErrNotSupported}
+}
+
+// basicStat converts the platform-independent fields of fi.
+func basicStat(fi fs.FileInfo) Stat {
+	s := Stat{Mode: uint32(fi.Mode().Perm()), MTime: nanos(fi.ModTime().Unix(), int64(fi.ModTime().Nanosecond())), Size: fi.Size(), Nlink: 1}
+	for bit, m := range map[uint32]fs.FileMode{0o4000: fs.ModeSetuid, 0o2000: fs.ModeSetgid, 0o1000: fs.ModeSticky} {
+		if fi.Mode()&m != 0 {
+			s.Mode |= bit
+		}
+	}
+	switch fi.Mode().Type() {
+	case 0:
+		s.Kind = File
+	case fs.ModeDir:
+		s.Kind = Dir
+	case fs.ModeSymlink:
+		s.Kind = Symlink
+	default:
+		s.Kind = Other
+	}
+	return s
+}
+
+// chmodSameError adds ErrChanged to ErrNotSupported, which means that the entry is no longer a
+// file or directory.
+func chmodSameError(err error) error {
+	if errors.Is(err, ErrNotSupported) {
+		return withSentinel(ErrOther, err)
+	}
+	return err
+}
+
+// withSentinel returns an error that wraps both sentinel and err.
+func withSentinel(sentinel, err error) error { return fmt.Errorf("%w: %w", sentinel, err) }
+
+// onFile runs fn on f's descriptor.
+func onFile(f *os.File, fn func(fd int) error) error {
+	c, err := f.SyscallConn()
+	if err != nil {
+		return err
+	}
+	var ferr error
+	if err := c.Control(func(fd uintptr) { ferr = fn(int(fd)) }); err != nil {
+		return err
+	}
+	return ferr
 }

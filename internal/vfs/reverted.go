@@ -9,12 +9,13 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// AsideName is the directory, in a folder's own, where what this disk had goes when something
-// else is put in its place: the user's bytes, which no history may hold. Nothing in it is ever
-// removed but by the user.
+// RevertedDir is the directory, relative to a folder root, that receives local files when they
+// are forcibly replaced. Their content may not be in the history, so only the user deletes
+// them.
 const AsideName = id.ReservedName + "/reverted"
 
-// NewAside makes a directory in AsideName that is not there yet. root is the folder's, in f.
+// NewRevertedDir creates a unique, timestamped directory in RevertedDir and returns its path.
+// root is the path of the folder within f.
 func NewAside(f FS, root id.Path) (id.Path, error) {
 	in := id.Path(AsideName).Rebase("", root)
 	if err := Mkdirs(f, in); err != nil {
@@ -32,7 +33,7 @@ func NewAside(f FS, root id.Path) (id.Path, error) {
 	}
 }
 
-// Mkdirs makes the directory p and those above it, where they are missing, for this user alone.
+// Mkdirs creates the directory p and any missing parents with mode 0700.
 func Mkdirs(f FS, p id.Path) error {
 	if p == "" {
 		return nil

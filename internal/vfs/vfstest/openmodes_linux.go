@@ -6,8 +6,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Holds are the ways in which another program has a file while Lockstep changes things around it. Each returns what
-// that program does last, with a text for the file; one that is mapped is written to in its first 64 bytes.
+// OpenModes lists the ways in which another program can have a file open. Each function opens
+// path and returns a function that writes text at the given offset, if the mode allows writing,
+// and closes the file. A mapping covers only the first 64 bytes.
 var Holds = map[string]func(path string) (last func(text string, at int64), err error){
 	"reading": func(path string) (func(string, int64), error) {
 		f, err := os.Open(path)
@@ -36,11 +37,11 @@ var Holds = map[string]func(path string) (last func(text string, at int64), err 
 			}
 		}, err
 	},
-	"read lease":  func(path string) (func(string, int64), error) { return leased(path, unix.F_RDLCK) },
-	"write lease": func(path string) (func(string, int64), error) { return leased(path, unix.F_WRLCK) },
+	"read lease":  func(path string) (func(string, int64), error) { return openLeased(path, unix.F_RDLCK) },
+	"write lease": func(path string) (func(string, int64), error) { return openLeased(path, unix.F_WRLCK) },
 }
 
-func leased(path string, kind int) (func(string, int64), error) {
+func openLeased(path string, kind int) (func(string, int64), error) {
 	f, err := os.Open(path)
 	if err == nil {
 		_, err = unix.FcntlInt(f.Fd(), unix.F_SETLEASE, kind)

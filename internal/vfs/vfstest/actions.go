@@ -11,16 +11,17 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// Deed is what a user does at a file while something is about to take its place. The file is in a directory
-// below root; outside is one elsewhere that has a file of the same name.
+// A UserAction is a change that a user makes while a file is about to be replaced. Do receives
+// the folder root, the path of a file in a subdirectory, an outside directory that contains a
+// file of the same name, and the text to write.
 type Deed struct {
 	Name string
 	Do   func(root, file, outside, text string) error
-	// Removes says that text is nowhere then.
+	// Removes is true if the action deletes the file instead of writing text.
 	Removes bool
 }
 
-// Deeds are those of each kind.
+// UserActions lists one action of each kind.
 var Deeds = []Deed{
 	{Name: "writes into it", Do: func(_, file, _, text string) error { return os.WriteFile(file, []byte(text), 0o600) }},
 	{Name: "replaces it", Do: func(root, file, _, text string) error {
@@ -50,13 +51,14 @@ var Deeds = []Deed{
 	}},
 }
 
-// Texts is all that the files below a directory hold, but for what Lockstep works on.
+// ReadAllFiles returns the concatenated contents of all regular files below dir, except those
+// in .lockstep/tmp.
 func Texts(t testing.TB, dir string) string {
 	t.Helper()
 	var all strings.Builder
 	err := filepath.WalkDir(dir, func(p string, d fs.DirEntry, err error) error {
 		switch {
-		case errors.Is(err, fs.ErrNotExist): // moved meanwhile
+		case errors.Is(err, fs.ErrNotExist): // moved during the walk
 			return nil
 		case err != nil:
 			return err

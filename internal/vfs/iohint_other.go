@@ -1,0 +1,8 @@
+//go:build !linux
+
+package vfs
+
+// DropFileCache does nothing on this platform.
+func Fresh(interface{ Fd() uintptr }) {}
+
+func lowerIOPriority() {}
