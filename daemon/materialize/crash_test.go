@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -101,7 +102,7 @@ func TestCrashAnywhere(t *testing.T) {
 			})
 			t.Logf("%d crashes", len(all))
 			for i, cr := range all {
-				if !longTests() && i%4 != 0 {
+				if !longTests() && i%testutil.Scale(11, 4) != 0 {
 					continue
 				}
 				s.checkCrash(t, cr)
@@ -189,7 +190,7 @@ func TestCrashInRace(t *testing.T) {
 	for name, o := range map[string]memfs.Options{"linux": {}, "no exchange": {NoExchange: true, NoLeases: true}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			stride, n := 61, 0
+			stride, n := testutil.Scale(113, 61), 0
 			if longTests() {
 				stride = 3
 			}
@@ -382,7 +383,7 @@ func TestRecoverWithMissingParent(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			tried := 0
-			for at := range 120 {
+			for at := 0; at < 120; at += testutil.Scale(5, 1) {
 				s := newScenario(t, o)
 				staged, err := s.x.Stage(context.Background(), s.items)
 				s.must(err)

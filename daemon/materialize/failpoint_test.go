@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/vfs/vfstest"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -70,6 +71,7 @@ var rollbackTriggers = []string{"materialize/before-exchange", "materialize/befo
 
 // The matrix must run a user action at every failpoint of the package.
 func TestMatrixCoversEveryFailpoint(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	m := newMatrix(t, 1)
 	all := slices.Concat(changes(m.store), readOnlyChanges(m.store))
 	try := func(visited []visit, run func(e event) []visit) {

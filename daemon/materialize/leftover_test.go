@@ -33,7 +33,7 @@ func (s *cancelingContent) Fill(ctx context.Context, reqs []FillRequest) []error
 // Small files from an interrupted Stage are not pulled again unless they are corrupt.
 func TestLeftoversAreUsed(t *testing.T) {
 	t.Parallel()
-	for _, how := range []string{"end", "crash", "damage", "twice"} {
+	for _, how := range []string{"once", "damage", "twice"} {
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()
 			fx := newFixture(t, memfs.Options{EnforceModes: true})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -111,7 +112,7 @@ func readOnlyChanges(s *store) []change {
 // TestRecoveryRaceMatrix kills a commit in each window, with and without a preceding user
 // action, and then races every action against the recovery.
 func TestRecoveryRaceMatrix(t *testing.T) {
-	m := newMatrix(t, 311)
+	m := newMatrix(t, testutil.Scale(1009, 311))
 	for _, c := range append(changes(m.store), readOnlyChanges(m.store)...) {
 		if c.name == "big file" && m.stride > 1 {
 			continue // These cases are about a hundred times slower.

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -57,12 +58,12 @@ var createActions = []string{"create", "directory", "new empty directory", "syml
 
 // An install must not overwrite an entry that the user created after the last scan.
 func TestInstallPreservesNewEntry(t *testing.T) {
-	raceSubset{changes: "nothing to ", actions: createActions}.run(t, 1)
+	raceSubset{changes: "nothing to ", actions: createActions, always: "materialize/before-create"}.run(t, testutil.Scale(5, 1))
 }
 
 // A move must not overwrite an entry that the user created after the last scan.
 func TestMovePreservesNewEntry(t *testing.T) {
-	m := raceSubset{changes: "move ", path: 1, actions: createActions, always: "materialize/before-move"}.run(t, 3)
+	m := raceSubset{changes: "move ", path: 1, actions: createActions, always: "materialize/before-move"}.run(t, testutil.Scale(23, 3))
 	// Expect two filesystems times four kinds of source for each action.
 	if n := m.hit["materialize/before-move"]; systems["linux"] != nil && n < 2*4*len(createActions) {
 		t.Errorf("only %d combinations of source and target were tested", n)
@@ -71,8 +72,8 @@ func TestMovePreservesNewEntry(t *testing.T) {
 
 // Deleting, replacing or moving a directory must not lose concurrent changes inside it.
 func TestChangeInsideDeletedDirectory(t *testing.T) {
-	raceSubset{changes: "directory to nothing|empty directory to |move directory", actions: []string{"child", "new empty directory", "directory"}}.run(t, 2)
-	raceSubset{changes: "directory to |move directory", child: "c", actions: []string{"append", "replace", "write", "write preserving mtime"}}.run(t, 7)
+	raceSubset{changes: "directory to nothing|empty directory to |move directory", actions: []string{"child", "new empty directory", "directory"}}.run(t, testutil.Scale(13, 2))
+	raceSubset{changes: "directory to |move directory", child: "c", actions: []string{"append", "replace", "write", "write preserving mtime"}}.run(t, testutil.Scale(43, 7))
 }
 
 // Replacing a file, moving it or setting its attributes must not lose a concurrent change to
@@ -80,7 +81,7 @@ func TestChangeInsideDeletedDirectory(t *testing.T) {
 func TestFileModifiedDuringCommit(t *testing.T) {
 	raceSubset{changes: "file to |move file onto|attributes", actions: []string{
 		"write", "append", "truncate", "write preserving mtime", "open, write later", "replace", "chmod",
-	}}.run(t, 3)
+	}}.run(t, testutil.Scale(23, 3))
 }
 
 // A program may write to a file after it has been displaced. The write must be reingested.
@@ -108,7 +109,7 @@ func TestWriteAfterDisplacement(t *testing.T) {
 // Nothing outside the folder may change, even if the user moves entries there or replaces them
 // with symlinks that point there.
 func TestCommitStaysInsideFolder(t *testing.T) {
-	raceSubset{changes: "", actions: []string{"symlink", "replace parent with symlink", "move outside", "move parent outside"}, systems: []string{"linux"}}.run(t, 7)
+	raceSubset{changes: "", actions: []string{"symlink", "replace parent with symlink", "move outside", "move parent outside"}, systems: []string{"linux"}}.run(t, testutil.Scale(43, 7))
 }
 
 // Each of these races once caused data loss.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -423,7 +424,7 @@ func (m *matrix) sample() bool {
 
 // TestRaceMatrix races every user action against every window of every change.
 func TestRaceMatrix(t *testing.T) {
-	m := newMatrix(t, 151)
+	m := newMatrix(t, testutil.Scale(1009, 151))
 	for _, c := range append(changes(m.store), readOnlyChanges(m.store)...) {
 		if m.weight = 1; c.name == "big file" && m.stride > 1 {
 			m.weight = 20

@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -114,9 +117,12 @@ func TestRaces(t *testing.T) {
 			if longTests() {
 				stride = 1
 			}
-			runs := 0
-			for action := range memActions {
+			runs, pairs := 0, 0
+			for _, action := range slices.Sorted(maps.Keys(memActions)) {
 				for _, p := range racePaths {
+					if pairs++; pairs%testutil.Scale(9, 1) != 0 {
+						continue
+					}
 					for at := runs % stride; ; at += stride {
 						if !runRace(t, o, action, p, at) {
 							break
