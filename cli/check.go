@@ -1,10 +1,10 @@
 package cli
 
 import (
-	"strings"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 )
 
 // checkStatus returns an error of class problems that names all that is not well.
@@ -13,6 +13,6 @@ func checkStatus(st control.Status, now time.Time) error {
 	if len(bad) == 0 {
 		return nil
 	}
-	return control.Errorf(control.CodeProblems, "status of node %s: %s", st.Node.Name, strings.Join(bad, "; ")).
+	return control.Errorf(control.CodeProblems, "status of node %s: %s", st.Node.Name, render.Text(bad...)).
 		WithHint("see `lockstep status`")
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 )
 
 // watchGap is the least time between two looks of `status --watch`, which the daemon
@@ -136,12 +137,12 @@ func (a *app) watcher() func(control.Status) error {
 			_, err := fmt.Fprintf(a.Out, "%s  %s  %s\n", when(a.Now()), name, line)
 			return err
 		}
-		tolerance := control.Tolerance(st.Cluster)
+		tolerance := render.Message(control.Tolerance(st.Cluster))
 		if err := tell("cluster", tolerance, tolerance); err != nil {
 			return err
 		}
 		for _, f := range st.Folders {
-			if err := tell(f.Name+":", control.Steady(f, st.Cluster), printable(f.Summary)); err != nil {
+			if err := tell(f.Name+":", render.Text(control.StableSummary(f, st.Cluster)...), printable(f.Summary)); err != nil {
 				return err
 			}
 		}
@@ -177,7 +178,7 @@ func writeStatus(w *strings.Builder, st control.Status, colour bool) error {
 	if leader == "" {
 		leader = "none"
 	}
-	fmt.Fprintf(w, "cluster  %s  leader %s  %s\n", short(st.Cluster.ID), leader, control.Tolerance(st.Cluster))
+	fmt.Fprintf(w, "cluster  %s  leader %s  %s\n", short(st.Cluster.ID), leader, render.Message(control.Tolerance(st.Cluster)))
 	if st.Cluster.Notice != "" {
 		wrapPhrase(w, "         ", 9, oneLine(st.Cluster.Notice))
 	}

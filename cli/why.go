@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 )
 
 func newWhyCommand(a *app) *cobra.Command {
@@ -36,13 +37,13 @@ func runWhy(ctx context.Context, a *app, arg string) error {
 		return printJSON(a.Out, w)
 	}
 	now := a.Now()
-	name, what := w.Folder+":"+w.Path, w.Sentence(now)
+	name, what := w.Folder+":"+w.Path, render.Text(w.Explain(now)...)
 	if w.Path == "" && w.Step == "in-sync" {
 		what = w.Summary
 	}
 	fmt.Fprintf(a.Out, "%s  %s\n", printable(name), printable(what))
 	for _, b := range w.Below {
-		fmt.Fprintf(a.Out, "  %s  %s\n", printable(b.Path), printable(b.Sentence(now)))
+		fmt.Fprintf(a.Out, "  %s  %s\n", printable(b.Path), printable(render.Text(b.Explain(now)...)))
 	}
 	if more := w.Waiting - len(w.Below); more > 0 {
 		fmt.Fprintf(a.Out, "  and %s more\n", count(uint64(more)))

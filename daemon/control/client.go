@@ -176,6 +176,9 @@ func (c *Client) call(ctx context.Context, method, path string, req, resp any, l
 	if err := json.Unmarshal(raw, resp); err != nil {
 		return fmt.Errorf("decode the daemon's answer: %w", err)
 	}
+	if v, ok := resp.(renderable); ok {
+		v.renderText()
+	}
 	return nil
 }
 
@@ -237,6 +240,7 @@ func (c *Client) do(ctx context.Context, hr *http.Request) (*http.Response, erro
 	if json.Unmarshal(raw, e) != nil || e.Message == "" {
 		return nil, fmt.Errorf("the daemon answered %s", resp.Status)
 	}
+	e.renderText()
 	return nil, e
 }
 

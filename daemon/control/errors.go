@@ -4,6 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 )
 
 // Code is the class of an error: it decides the exit code of a command.
@@ -32,11 +35,13 @@ type Error struct {
 	Code    Code   `json:"code"`
 	Message string `json:"message"`
 	Hint    string `json:"hint,omitempty"`
+	// Cause is the specific reason, for errors that have one. Message is then its text.
+	Cause *reason.Reason `json:"cause,omitempty"`
 	// Paths lists what the error is about where that is more than one thing: the
 	// blocked paths of a wait, the plan of a first join.
 	Paths []BlockedPath `json:"paths,omitempty"`
 	// cause is kept on the side where the error was made; it does not travel.
-	cause error
+	wrapped error
 }
 
 // Error returns the message and the hint as one line.
@@ -48,12 +53,17 @@ func (e *Error) Error() string {
 }
 
 // Unwrap returns the cause, on the side where the error was made.
-func (e *Error) Unwrap() error { return e.cause }
+func (e *Error) Unwrap() error { return e.wrapped }
 
 // Errorf makes an Error of a class; %w keeps the cause.
 func Errorf(code Code, format string, args ...any) *Error {
 	err := fmt.Errorf(format, args...)
-	return &Error{Code: code, Message: err.Error(), cause: errors.Unwrap(err)}
+	return &Error{Code: code, Message: err.Error(), wrapped: errors.Unwrap(err)}
+}
+
+// NewError returns an Error of the given class whose message and hint describe cause.
+func NewError(code Code, cause *reason.Reason) *Error {
+	return &Error{Code: code, Cause: cause, Message: render.Message(cause), Hint: render.Hint(cause)}
 }
 
 // WithHint returns a copy of e that says what to do next.
@@ -67,6 +77,7 @@ func (e *Error) WithHint(format string, args ...any) *Error {
 func (e *Error) WithPaths(paths []BlockedPath) *Error {
 	c := *e
 	c.Paths = paths
+	renderPaths(c.Paths)
 	return &c
 }
 
@@ -89,10 +100,10 @@ func asError(err error) *Error {
 			return e
 		}
 		c := *e // wrapped: keep the class, tell the whole story
-		c.Message, c.Hint = err.Error(), ""
+		c.Message, c.Hint, c.Cause = err.Error(), "", nil
 		return &c
 	}
-	return &Error{Code: CodeFailed, Message: err.Error(), cause: err}
+	return &Error{Code: CodeFailed, Message: err.Error(), wrapped: err}
 }
 
 func httpStatus(c Code) int {

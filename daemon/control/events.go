@@ -4,6 +4,8 @@ import (
 	"context"
 	"net/http"
 	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 )
 
 // EventsRequest asks for the node's events.
@@ -33,6 +35,8 @@ type Event struct {
 	Revision uint64 `json:"revision,omitempty"`
 	Count    int    `json:"count,omitempty"`
 	Detail   string `json:"detail,omitempty"`
+	// Cause is set for a blocked path and for a halted folder.
+	Cause *reason.Reason `json:"cause,omitempty"`
 }
 
 // Events implements Service: emit gets the events as they come, until ctx ends.

@@ -7,6 +7,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 )
 
 func FuzzReadStream(f *testing.F) {
@@ -31,8 +33,8 @@ func FuzzLastRun(f *testing.F) {
 		if err := os.WriteFile(LockPath(home), b, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if r, ok := ReadLastRun(home); ok && strings.Contains(r.Explain("b"), "\n") {
-			t.Fatalf("%q is explained as %q", b, r.Explain("b"))
+		if r, ok := ReadLastRun(home); ok && strings.Contains(render.Text(r.Reason("b")), "\n") {
+			t.Fatalf("%q is explained as %q", b, render.Text(r.Reason("b")))
 		}
 	})
 }

@@ -3,10 +3,11 @@ package control
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"path/filepath"
+	"strings"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 )
 
@@ -33,22 +34,15 @@ func ReadLastRun(home string) (r LastRun, ok bool) {
 	return r, !r.Started.IsZero()
 }
 
-// Explain says how it ended, for somebody on a machine whose present run is boot.
-func (r LastRun) Explain(boot string) string {
+// Reason reports how the run ended. boot is the current value of vfs.Boot, or ""
+// if that is unknown.
+func (r LastRun) Reason(boot string) *reason.Reason {
 	switch {
 	case r.Ended != "":
-		return "ended by itself: " + firstLine(r.Ended)
+		firstLine, _, _ := strings.Cut(r.Ended, "\n")
+		return &reason.Reason{Code: reason.DaemonFailed, Detail: firstLine}
 	case r.Boot != boot && r.Boot != "" && boot != "":
-		return "was cut short: the machine lost its power, or the home its disk"
+		return reason.New(reason.DaemonLostPower)
 	}
-	return "was killed, or crashed"
-}
-
-// lastEnd explains why there is no daemon.
-func lastEnd(home string) string {
-	r, ok := ReadLastRun(home)
-	if !ok {
-		return ""
-	}
-	return fmt.Sprintf("; the last one, of %s, %s", r.Started.Local().Format("2006-01-02 15:04"), r.Explain(""))
+	return reason.New(reason.DaemonKilled)
 }

@@ -1,9 +1,10 @@
 package control
 
 import (
-	"strings"
 	"testing"
 	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 )
 
 func TestProblems(t *testing.T) {
@@ -27,7 +28,7 @@ func TestProblems(t *testing.T) {
 	} {
 		st := Status{Cluster: ClusterStatus{HasQuorum: true}, Folders: []FolderStatus{{Name: "docs", State: StateIdle}}}
 		change(&st)
-		if got := strings.Join(Problems(st, now), "; "); got != want {
+		if got := render.Text(Problems(st, now)...); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -1,6 +1,10 @@
 package control
 
-import "time"
+import (
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+)
 
 // Freshness says how current a local answer is.
 type Freshness struct {
@@ -23,6 +27,8 @@ type Status struct {
 	Notices []string `json:"notices,omitempty"`
 	// Scrub is the reading of everything that this node does by itself.
 	Scrub ScrubStatus `json:"scrub"`
+	// Problems lists the conditions that need action. See the Problems function.
+	Problems []*reason.Reason `json:"problems"`
 	// Change numbers the state, for StatusRequest.After.
 	Change uint64 `json:"change"`
 }
@@ -36,6 +42,9 @@ type NodeStatus struct {
 	Listen  string  `json:"listen"`  // what is bound
 	UptimeS float64 `json:"uptime_s"`
 	PID     int     `json:"pid"`
+	// Reasons describes a recent interruption: an unclean shutdown, a suspension or a
+	// loss of connectivity.
+	Reasons []*reason.Reason `json:"reasons,omitempty"`
 	// Notice says for a while that the daemon before did not end in order, that this one stood
 	// still, or that it did not hear the others, and what is done.
 	Notice string `json:"notice,omitempty"`
@@ -48,6 +57,8 @@ type ClusterStatus struct {
 	Term      uint64          `json:"term"`
 	HasQuorum bool            `json:"has_quorum"`
 	Nodes     []ClusterMember `json:"nodes"`
+	// Tolerance reports how many more voters can fail.
+	Tolerance *reason.Reason `json:"tolerance,omitempty"`
 	// Removed: as far as this node knows it is no member any more, so nothing of it
 	// will be committed, whoever comes back.
 	Removed bool `json:"removed,omitempty"`
@@ -87,7 +98,11 @@ type FolderStatus struct {
 	ID    string      `json:"id"`
 	Path  string      `json:"path"`
 	State FolderState `json:"state"`
-	Error string      `json:"error,omitempty"`
+	// Cause is set if the folder is halted. Error is its text.
+	Cause *reason.Reason `json:"cause,omitempty"`
+	Error string         `json:"error,omitempty"`
+	// Reasons describes the state. See Summarize.
+	Reasons []*reason.Reason `json:"reasons"`
 	// Summary is the state in one phrase: see Summarize.
 	Summary string `json:"summary"`
 	// HeadRevision is the newest revision that this node knows; AppliedRevision
@@ -140,24 +155,26 @@ type FolderStatus struct {
 
 // BlockedPath is a path that cannot be synced here, with the reason.
 type BlockedPath struct {
-	Path    string `json:"path"`
-	PathB64 string `json:"path_b64,omitempty"`
-	Reason  string `json:"reason"`
+	Path    string         `json:"path"`
+	PathB64 string         `json:"path_b64,omitempty"`
+	Cause   *reason.Reason `json:"cause,omitempty"`
+	Reason  string         `json:"reason"` // text of Cause, or free text if there is none
 	// Folder is set in lists that mix folders.
 	Folder string `json:"folder,omitempty"`
 }
 
 // NewBlockedPath makes a BlockedPath of a path's bytes.
-func NewBlockedPath(path, reason string) BlockedPath {
+func NewBlockedPath(path, message string) BlockedPath {
 	text, b64 := EncodePath(path)
-	return BlockedPath{Path: text, PathB64: b64, Reason: reason}
+	return BlockedPath{Path: text, PathB64: b64, Reason: message}
 }
 
 // Held is a commit that waits for the user: a mass deletion.
 type Held struct {
-	Reason  string    `json:"reason"`
-	Deletes int       `json:"deletes"`
-	Since   time.Time `json:"since"`
+	Cause   *reason.Reason `json:"cause,omitempty"`
+	Reason  string         `json:"reason"` // text of Cause
+	Deletes int            `json:"deletes"`
+	Since   time.Time      `json:"since"`
 }
 
 // FolderNode is how far one member is with a folder.

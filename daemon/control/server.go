@@ -169,6 +169,7 @@ func (s *Server) wait(ctx context.Context, r WaitRequest) (WaitResult, error) {
 	defer cancel()
 	v, err := s.svc.Wait(ctx, r)
 	v.Folders, v.Dropped, v.Warnings = nonNil(v.Folders), nonNil(v.Dropped), nonNil(v.Warnings)
+	v.renderText()
 	return v, err
 }
 
@@ -272,14 +273,17 @@ func (c *countingWriter) Write(p []byte) (int, error) {
 
 // normal replaces nil lists by empty ones: JSON lists are arrays, never null.
 func normal(st Status) Status {
+	now := time.Now()
 	st.Cluster.Nodes = nonNil(st.Cluster.Nodes)
 	st.Folders, st.Elsewhere, st.Scrub.Found = nonNil(st.Folders), nonNil(st.Elsewhere), nonNil(st.Scrub.Found)
 	for i := range st.Folders {
 		f := &st.Folders[i]
 		f.Blocked, f.Held, f.Nodes, f.Sources = nonNil(f.Blocked), nonNil(f.Held), nonNil(f.Nodes), nonNil(f.Sources)
 		f.Kept = nonNil(f.Kept)
-		f.Summary = Summarize(*f, st.Cluster, time.Now())
+		f.Reasons = Summarize(*f, st.Cluster, now)
 	}
+	st.Cluster.Tolerance, st.Problems = Tolerance(st.Cluster), Problems(st, now)
+	st.renderText()
 	return st
 }
 

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 )
 
@@ -188,13 +189,16 @@ func dial(ctx context.Context, home string) (net.Conn, error) {
 }
 
 func notRunning(home string, cause error) *Error {
-	e := &Error{Code: CodeNotRunning, cause: cause}
+	e := &Error{Code: CodeNotRunning, wrapped: cause}
 	if _, err := os.Stat(home); errors.Is(err, fs.ErrNotExist) {
 		e.Message = fmt.Sprintf("no node in home %q", home)
 		e.Hint = "make one with `lockstep init`, or start with `lockstep up PATH`"
 		return e
 	}
-	e.Message = fmt.Sprintf("the daemon of home %q is not running", home) + lastEnd(home)
+	e.Message = fmt.Sprintf("the daemon of home %q is not running", home)
+	if r, ok := ReadLastRun(home); ok {
+		e.Message += fmt.Sprintf("; %s (it started at %s)", render.Message(r.Reason("")), r.Started.Local().Format("2006-01-02 15:04"))
+	}
 	e.Hint = "start it with `lockstep daemon`"
 	return e
 }

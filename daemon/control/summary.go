@@ -1,62 +1,29 @@
 package control
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/dustin/go-humanize"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 )
 
-// Summarize says in one phrase how a folder is: whether it is in sync and where, or
-// what it does or waits for, on whom, and what to do where a person has to. It is a
-// pure function of the status; now is for how long ago things were.
-func Summarize(f FolderStatus, c ClusterStatus, now time.Time) string {
-	s := summary{f: f, c: c, now: now}
-	main := s.main()
-	if f.State != StateHalted {
-		main = strings.Join(append([]string{main}, s.beside()...), "; ")
+// BehindTime is how long an online member may stay behind before that counts as
+// a problem. It is long because a large initial sync advances the member's
+// applied revision only when it completes.
+const BehindTime = time.Hour
+
+// Summarize derives the reasons for a folder's state. The first is the folder's
+// main activity. The rest give progress and conditions that need attention.
+func Summarize(f FolderStatus, c ClusterStatus, now time.Time) []*reason.Reason {
+	if f.State == StateHalted {
+		return []*reason.Reason{f.halted()}
 	}
-	return main
+	return append(activity(f, c, now), conditions(f)...)
 }
 
-type summary struct {
-	f   FolderStatus
-	c   ClusterStatus
-	now time.Time
-}
-
-// main is what the folder does.
-func (s summary) main() string {
-	f := s.f
-	switch f.State {
-	case StateHalted:
-		return "halted: " + firstLine(f.Error)
-	case StatePaused:
-		return "paused" + s.here(" here") + fmt.Sprintf("; `lockstep folder resume %s` lets it go on", f.Name)
-	case StateOffline:
-		return s.offline()
-	case StateScanning:
-		if f.PendingFiles > 0 {
-			return "looking for changes on this disk; then " + s.receiving()
-		}
-		return "looking for changes on this disk"
-	}
-	switch {
-	case f.PendingFiles > len(f.Blocked):
-		return s.receiving() + s.here(" to look at")
-	case f.LocalChanges > s.waiting():
-		return "looking at " + changes(f.LocalChanges-s.waiting()) + " on this disk"
-	case f.AppliedRevision < f.HeadRevision:
-		return fmt.Sprintf("bringing revision %d to this disk", f.HeadRevision)
-	}
-	return s.synced()
-}
-
-// Steady is Summarize without what time alone changes: ages, rates and bytes that come. Who
-// tells of changes compares it.
-func Steady(f FolderStatus, c ClusterStatus) string {
+// StableSummary is like Summarize but omits ages and transfer progress, so its
+// result changes only when the folder's state does.
+func StableSummary(f FolderStatus, c ClusterStatus) []*reason.Reason {
 	c.Nodes = slices.Clone(c.Nodes)
 	for i := range c.Nodes {
 		c.Nodes[i].LastSeen = nil
@@ -69,230 +36,279 @@ func Steady(f FolderStatus, c ClusterStatus) string {
 	return Summarize(f, c, time.Time{})
 }
 
-// synced is for a disk that holds the head.
-func (s summary) synced() string {
-	f, there := s.f, 0
-	var behind []string
+// reasonList collects reasons and skips those that do not apply.
+type reasonList []*reason.Reason
+
+func (l *reasonList) add(r reason.Reason) { *l = append(*l, &r) }
+
+// addCount adds a reason about n items of a folder, unless there are none.
+func (l *reasonList) addCount(code reason.Code, folder string, n int) {
+	if n > 0 {
+		l.add(reason.Reason{Code: code, Folder: folder, Count: n})
+	}
+}
+
+// addNodes adds a reason about some nodes, unless there are none.
+func (l *reasonList) addNodes(code reason.Code, nodes []string) {
+	if len(nodes) > 0 {
+		l.add(reason.Reason{Code: code, Nodes: nodes})
+	}
+}
+
+// addTimeLeft adds an estimate if the rate, in bytes per second, is known.
+func (l *reasonList) addTimeLeft(bytes, rate int64) {
+	if rate > 0 {
+		l.add(reason.Reason{Code: reason.TimeLeft, Seconds: bytes / rate, Rate: rate})
+	}
+}
+
+func activity(f FolderStatus, c ClusterStatus, now time.Time) (out reasonList) {
+	// Changes that wait for the user are reported by conditions.
+	changes := f.LocalChanges - f.heldDeletions() - len(f.Kept)
+	switch {
+	case f.State == StatePaused:
+		out.add(reason.Reason{Code: reason.Paused, Folder: f.Name})
+		out.addCount(reason.Uncommitted, f.Name, changes)
+	case f.State == StateOffline && changes <= 0:
+		out.add(reason.Reason{Code: reason.CannotCommit, Cause: QuorumCause(c)})
+	case f.State == StateOffline && c.Removed:
+		out.add(reason.Reason{Code: reason.ChangesStranded, Count: changes, Cause: QuorumCause(c)})
+	case f.State == StateOffline:
+		out.add(reason.Reason{Code: reason.ChangesQueued, Count: changes, Cause: QuorumCause(c)})
+	case f.State == StateScanning:
+		out.add(reason.Reason{Code: reason.Scanning})
+		if f.PendingFiles > len(f.Blocked) {
+			out = append(out, receiving(f)...)
+		}
+	case f.PendingFiles > len(f.Blocked):
+		out = receiving(f)
+		out.addCount(reason.Ingesting, f.Name, changes)
+	case changes > 0:
+		out.addCount(reason.Ingesting, f.Name, changes)
+	case f.AppliedRevision < f.HeadRevision:
+		out.add(reason.Reason{Code: reason.Applying, Revision: f.HeadRevision})
+	default:
+		out = inSync(f, c, now)
+	}
+	return out
+}
+
+func receiving(f FolderStatus) (out reasonList) {
+	out.addCount(reason.Receiving, f.Name, f.PendingFiles-len(f.Blocked))
+	if f.PendingBytes > 0 {
+		out.add(reason.Reason{Code: reason.BytesLeft, Bytes: f.PendingBytes})
+		out.addTimeLeft(f.PendingBytes, f.ReceiveRate)
+	}
+	out.addNodes(reason.Sources, f.Sources)
+	return out
+}
+
+// inSync describes a folder that is up to date on this node, and the members on
+// which it is not.
+func inSync(f FolderStatus, c ClusterStatus, now time.Time) (out reasonList) {
+	var paused, behind, offline []string
+	var stalled reasonList
+	current := 0
 	for _, n := range f.Nodes {
-		here := n.AppliedRevision >= f.HeadRevision
-		if here {
-			there++
+		hasHead := n.AppliedRevision >= f.HeadRevision
+		if hasHead {
+			current++
 		}
 		switch {
 		case n.Paused && n.Online:
-			behind = append(behind, "paused on "+n.Name)
-		case here:
-		case n.BehindSince != nil && s.now.Sub(*n.BehindSince) >= time.Minute:
-			behind = append(behind, n.Name+" is behind for "+span(s.now.Sub(*n.BehindSince)))
+			paused = append(paused, n.Name)
+		case hasHead:
+		case n.lag(now) >= time.Minute:
+			stalled.add(n.stalled(now))
 		case n.Online:
-			behind = append(behind, n.Name+" is behind")
+			behind = append(behind, n.Name)
 		default:
-			behind = append(behind, s.away(n.Name))
+			offline = append(offline, n.Name)
 		}
 	}
-	others := ""
-	if len(behind) > 0 {
-		others = " (" + shorten(behind, ", ") + ")"
+	switch {
+	case f.NotBrought > 0:
+		out.add(reason.Reason{Code: reason.AllCommitted})
+	case len(f.Nodes) == 1:
+		out.add(reason.Reason{Code: reason.InSyncAlone, Revision: f.HeadRevision})
+	default:
+		out.add(reason.Reason{Code: reason.InSync, Revision: f.HeadRevision, Count: current, Total: len(f.Nodes)})
 	}
-	if f.NotBrought > 0 { // beside says what is not here
-		return "all that was made here is committed" + others
+	out.addNodes(reason.PausedOnNodes, paused)
+	out.addNodes(reason.NodesBehind, behind)
+	if len(offline) == 1 {
+		out.add(offlineNode(offline[0], c.lastSeen(offline[0]), now))
+	} else {
+		out.addNodes(reason.NodesOffline, offline)
 	}
-	nodes := fmt.Sprintf("%d of %d nodes", there, len(f.Nodes))
-	if len(f.Nodes) == 1 {
-		nodes = "this node alone"
-	}
-	return fmt.Sprintf("in sync at revision %d on %s%s", f.HeadRevision, nodes, others)
+	return append(out, stalled...)
 }
 
-// Lacking says for whom commits wait while there is no quorum.
-func Lacking(c ClusterStatus, now time.Time) string {
-	return summary{f: FolderStatus{}, c: c, now: now}.offline()
+func offlineNode(name string, lastSeen *time.Time, now time.Time) reason.Reason {
+	if lastSeen == nil {
+		return reason.Reason{Code: reason.NodesOffline, Nodes: []string{name}}
+	}
+	return reason.Reason{Code: reason.NodeLastSeen, Nodes: []string{name}, Seconds: int64(now.Sub(*lastSeen).Seconds())}
 }
 
-// offline is for a folder whose commits find no quorum.
-func (s summary) offline() string {
-	if s.c.Removed {
-		if n := s.f.LocalChanges - s.waiting(); n > 0 {
-			return changes(n) + " stay here: this node was removed from the cluster"
-		}
-		return "this node was removed from the cluster"
+// conditions returns what the user should know regardless of the folder's activity.
+func conditions(f FolderStatus) (out reasonList) {
+	out.addCount(reason.DeletionsHeld, f.Name, f.heldDeletions())
+	out.addCount(f.localOnlyCode(), f.Name, len(f.Kept))
+	out.addCount(reason.RemoteChangesSkipped, f.Name, f.NotBrought)
+	out.addCount(reason.PathsBlocked, f.Name, len(f.Blocked))
+	if slices.ContainsFunc(f.Blocked, func(b BlockedPath) bool { return b.Cause.Is(reason.DiskFull) }) {
+		out.add(reason.Reason{Code: reason.SpaceNeeded})
 	}
-	var need []string
-	for _, n := range s.c.Nodes {
-		if n.Role == "voter" && !n.Online {
-			need = append(need, n.Name+" ("+s.seen(n.Name)+")")
-		}
-	}
-	if len(need) == 1 {
-		need[0] = strings.NewReplacer(" (", ", ", ")", "").Replace(need[0])
-	}
-	what := "commits wait"
-	if n := s.f.LocalChanges - s.waiting(); n > 0 {
-		if what = changes(n) + " here wait"; n == 1 {
-			what += "s"
-		}
-	}
-	if len(need) == 0 {
-		return what + " for a leader"
-	}
-	return what + " for " + shorten(need, " or ")
-}
-
-// receiving is for a disk that lacks something.
-func (s summary) receiving() string {
-	f := s.f
-	out := fmt.Sprintf("receiving %s", plural(f.PendingFiles-min(len(f.Blocked), f.PendingFiles), "path"))
-	if f.PendingBytes > 0 {
-		out += ", " + humanize.IBytes(uint64(f.PendingBytes))
-		if f.ReceiveRate > 0 {
-			out += ", about " + span(time.Duration(f.PendingBytes/f.ReceiveRate)*time.Second)
-		}
-	}
-	if len(f.Sources) > 0 {
-		out += ", from " + shorten(f.Sources, " and ")
-	}
-	return out
-}
-
-// beside is what a person should know whatever else happens.
-func (s summary) beside() (out []string) {
-	f := s.f
-	if n := s.held(); n > 0 {
-		out = append(out, fmt.Sprintf("%s held: `lockstep folder allow %s` or `revert %s`", plural(n, "deletion"), f.Name, f.Name))
-	}
-	if n := len(f.Kept); n > 0 && f.Mode != "receive" {
-		out = append(out, fmt.Sprintf("%s held that a power cut may have damaged: `lockstep folder allow %s` or `revert %s`", plural(n, "file"), f.Name, f.Name))
-	} else if n > 0 {
-		out = append(out, fmt.Sprintf("%s made here and not committed, for this node only receives: `lockstep folder revert %s`", changes(n), f.Name))
-	}
-	if n := f.NotBrought; n > 0 {
-		out = append(out, plural(n, "path")+" of others not brought, for this node only sends")
-	}
-	if n := len(f.Blocked); n > 0 {
-		what := plural(n, "path") + " blocked"
-		if slices.ContainsFunc(f.Blocked, wantsSpace) {
-			what += ", for a disk here is full: free some space, and it goes on by itself"
-		}
-		out = append(out, what)
-	}
-	switch n := f.Unwatched; {
-	case n == 1:
-		out = append(out, "1 directory is looked at only now and then, for the system does not watch it: `lockstep doctor`")
-	case n > 1:
-		out = append(out, humanize.Comma(int64(n))+" directories are looked at only now and then, for the system does not watch them: `lockstep doctor`")
-	}
+	out.addCount(reason.Unwatched, f.Name, f.Unwatched)
 	if !f.EventsLost.IsZero() {
-		what := "the whole folder was looked at since"
+		code := reason.Rescanned
 		if f.Unseen {
-			what = "the whole folder is being looked at"
+			code = reason.Rescanning
 		}
-		out = append(out, fmt.Sprintf("the system dropped events at %s: %s", f.EventsLost.Local().Format("15:04:05"), what))
+		out.add(reason.Reason{Code: code, Time: f.EventsLost})
 	}
-	if n := f.ConflictsOpen; n > 0 {
-		out = append(out, plural(n, "conflict")+" open: `lockstep conflicts`")
+	out.addCount(reason.ConflictsOpen, f.Name, f.ConflictsOpen)
+	return out
+}
+
+// QuorumCause explains why a cluster without a quorum cannot commit.
+func QuorumCause(c ClusterStatus) *reason.Reason {
+	if c.Removed {
+		return reason.New(reason.NodeRemoved)
+	}
+	if _, offline := c.voters(); len(offline) > 0 {
+		return &reason.Reason{Code: reason.NodesOffline, Nodes: offline}
+	}
+	return reason.New(reason.NoLeader)
+}
+
+// Tolerance reports how many more voters can fail before commits stop. It
+// returns nil if no voters are known.
+func Tolerance(c ClusterStatus) *reason.Reason {
+	online, offline := c.voters()
+	voters := len(online) + len(offline)
+	margin := (voters-1)/2 - len(offline)
+	switch {
+	case c.Removed:
+		return reason.New(reason.NodeRemoved)
+	case c.Halted:
+		return reason.New(reason.NodeHalted)
+	case voters == 0:
+		return nil
+	case !c.HasQuorum:
+		return reason.New(reason.NoQuorum)
+	case margin < 0:
+		// Raft has not yet noticed that these voters are gone.
+		return &reason.Reason{Code: reason.NodesOffline, Nodes: offline}
+	case margin == 0:
+		return &reason.Reason{Code: reason.VotersRequired, Nodes: online}
+	}
+	return &reason.Reason{Code: reason.FaultTolerant, Count: margin, Total: len(online)}
+}
+
+// Problems returns the conditions that need action from the user. Work in
+// progress is not a problem. Neither is an offline member while there is a
+// quorum, nor a folder paused on another member, which reports that itself.
+func Problems(st Status, now time.Time) []*reason.Reason {
+	out := reasonList{}
+	switch c := st.Cluster; {
+	case c.HasQuorum:
+	case c.Removed:
+		out.add(reason.Reason{Code: reason.NodeRemoved})
+	case c.Halted:
+		out.add(reason.Reason{Code: reason.Halted, Cause: &reason.Reason{Code: reason.Other, Detail: c.Notice}})
+	default:
+		out.add(reason.Reason{Code: reason.NoQuorum})
+	}
+	out.addCount(reason.Corruption, "", st.Scrub.Problems)
+	for _, f := range st.Folders {
+		for _, cause := range folderProblems(f, now) {
+			out.add(reason.Reason{Code: reason.FolderProblem, Folder: f.Name, Cause: cause})
+		}
 	}
 	return out
 }
 
-// wantsSpace reports whether a path is blocked by a full disk, in the words of the system or of
-// who looks at the space first.
-func wantsSpace(b BlockedPath) bool {
-	return strings.Contains(b.Reason, "no space left on device") || strings.Contains(b.Reason, "not enough space: ")
+func folderProblems(f FolderStatus, now time.Time) (out reasonList) {
+	switch f.State {
+	case StateHalted:
+		out = append(out, f.halted())
+	case StatePaused:
+		out.add(reason.Reason{Code: reason.Paused, Folder: f.Name})
+	}
+	out.addCount(reason.PathsBlocked, f.Name, len(f.Blocked))
+	for _, h := range f.Held {
+		out.add(reason.Reason{Code: reason.DeletionsHeld, Folder: f.Name, Count: h.Deletes})
+	}
+	out.addCount(f.localOnlyCode(), f.Name, len(f.Kept))
+	out.addCount(reason.ConflictsOpen, f.Name, f.ConflictsOpen)
+	for _, n := range f.Nodes {
+		if !n.Paused && n.lag(now) >= BehindTime {
+			out.add(n.stalled(now))
+		}
+	}
+	return out
 }
 
-// held counts local changes that wait for a person.
-func (s summary) held() (n int) {
-	for _, h := range s.f.Held {
+func (f FolderStatus) halted() *reason.Reason {
+	return &reason.Reason{Code: reason.Halted, Cause: causeOrText(f.Cause, f.Error)}
+}
+
+// causeOrText returns cause if it is set. Otherwise it wraps text, which is all
+// that an older daemon sends. It returns nil if there is neither.
+func causeOrText(cause *reason.Reason, text string) *reason.Reason {
+	if cause != nil || text == "" {
+		return cause
+	}
+	return &reason.Reason{Code: reason.Other, Detail: text}
+}
+
+func (f FolderStatus) heldDeletions() (n int) {
+	for _, h := range f.Held {
 		n += h.Deletes
 	}
 	return n
 }
 
-func (s summary) waiting() int { return s.held() + len(s.f.Kept) }
-
-// here names the local changes that are not committed, if there are any.
-func (s summary) here(where string) string {
-	if n := s.f.LocalChanges - s.waiting(); n > 0 {
-		return ", " + changes(n) + where
+// localOnlyCode returns the reason that the folder's local-only changes are not committed.
+func (f FolderStatus) localOnlyCode() reason.Code {
+	if f.Mode == "receive" {
+		return reason.LocalOnlyChanges
 	}
-	return ""
+	return reason.SuspectFiles
 }
 
-// away says of a member that is offline how long ago it was seen.
-func (s summary) away(name string) string { return name + " was " + s.seen(name) }
-
-func (s summary) seen(name string) string {
-	i := slices.IndexFunc(s.c.Nodes, func(n ClusterMember) bool { return n.Name == name })
-	if i < 0 || s.c.Nodes[i].LastSeen == nil {
-		return "not seen yet"
+// lag returns how long the member has been behind without making progress.
+func (n FolderNode) lag(now time.Time) time.Duration {
+	if n.BehindSince == nil {
+		return 0
 	}
-	return "last seen " + span(s.now.Sub(*s.c.Nodes[i].LastSeen)) + " ago"
+	return now.Sub(*n.BehindSince)
 }
 
-// span is a duration as people say it, to one unit.
-func span(d time.Duration) string {
-	switch d = max(d, time.Second); {
-	case d < time.Minute:
-		return fmt.Sprintf("%d s", int(d.Seconds()))
-	case d < time.Hour:
-		return fmt.Sprintf("%d min", int(d.Minutes()))
-	case d < 48*time.Hour:
-		return fmt.Sprintf("%d h", int(d.Hours()))
-	}
-	return fmt.Sprintf("%d days", int(d.Hours()/24))
+func (n FolderNode) stalled(now time.Time) reason.Reason {
+	return reason.Reason{Code: reason.NodeStalled, Nodes: []string{n.Name}, Seconds: int64(n.lag(now).Seconds())}
 }
 
-// shorten joins a list, of which at most three are named.
-func shorten(list []string, sep string) string {
-	if n := len(list); n > 3 {
-		list = append(slices.Clone(list[:3]), fmt.Sprintf("%d more", n-3))
-	}
-	return strings.Join(list, sep)
-}
-
-func changes(n int) string { return plural(n, "change") }
-
-func plural(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return humanize.Comma(int64(n)) + " " + what + "s"
-}
-
-func firstLine(s string) string {
-	line, _, _ := strings.Cut(s, "\n")
-	return line
-}
-
-// Tolerance says what may fail without stopping commits, from the members' roles.
-func Tolerance(c ClusterStatus) string {
-	voters := 0
-	var off, on []string
+func (c ClusterStatus) voters() (online, offline []string) {
 	for _, n := range c.Nodes {
-		if n.Role != "voter" {
-			continue
-		}
-		voters++
-		if n.Online {
-			on = append(on, n.Name)
-		} else {
-			off = append(off, n.Name)
+		switch {
+		case n.Role != "voter":
+		case n.Online:
+			online = append(online, n.Name)
+		default:
+			offline = append(offline, n.Name)
 		}
 	}
-	spare := (voters-1)/2 - len(off)
-	switch {
-	case c.Removed:
-		return "this node was removed from it"
-	case c.Halted:
-		return "the node does not run"
-	case voters == 0:
-		return ""
-	case !c.HasQuorum:
-		return "no quorum: changes are kept and committed when enough voters are back"
-	case voters == 1:
-		return "commits need " + shorten(on, " and ")
-	case spare <= 0:
-		return fmt.Sprintf("%d of %d voters online: commits need %s", len(on), voters, shorten(on, " and "))
+	return online, offline
+}
+
+func (c ClusterStatus) lastSeen(name string) *time.Time {
+	for _, n := range c.Nodes {
+		if n.Name == name {
+			return n.LastSeen
+		}
 	}
-	return fmt.Sprintf("any %d of %d voters may fail", spare, len(on))
+	return nil
 }

@@ -3,9 +3,11 @@ package control
 import (
 	"testing"
 	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 )
 
-func TestSummarize(t *testing.T) {
+func TestsummaryText(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
 	lost := time.Date(2026, 11, 25, 15, 4, 5, 0, time.Local)
@@ -13,13 +15,13 @@ func TestSummarize(t *testing.T) {
 	alone := ClusterStatus{Nodes: []ClusterMember{{Name: "b", Role: "voter", LastSeen: &seen}}}
 	gone := alone
 	gone.Removed = true
-	if got := Summarize(FolderStatus{Name: "docs", State: StateOffline, LocalChanges: 12}, gone, now); got != "12 changes stay here: this node was removed from the cluster" {
+	if got := summaryText(FolderStatus{Name: "docs", State: StateOffline, LocalChanges: 12}, gone, now); got != "12 changes stay here: this node was removed from the cluster" {
 		t.Errorf("on a removed node: %q", got)
 	}
-	if got := Tolerance(gone); got != "this node was removed from it" {
+	if got := render.Message(Tolerance(gone)); got != "this node was removed from it" {
 		t.Errorf("on a removed node: %q", got)
 	}
-	if got := Summarize(FolderStatus{Name: "docs", State: StateOffline, LocalChanges: 12}, alone, now); got != "12 changes here wait for b, last seen 2 h ago" {
+	if got := summaryText(FolderStatus{Name: "docs", State: StateOffline, LocalChanges: 12}, alone, now); got != "12 changes here wait for b, last seen 2 h ago" {
 		t.Errorf("one is missing: %s", got)
 	}
 	three := []FolderNode{{Name: "a", AppliedRevision: 42, Online: true}, {Name: "b", AppliedRevision: 42, Online: true}, {Name: "c", AppliedRevision: 42, Online: true}}
@@ -71,7 +73,7 @@ func TestSummarize(t *testing.T) {
 	} {
 		f := idle
 		change(&f)
-		if got := Summarize(f, cluster, now); got != want {
+		if got := summaryText(f, cluster, now); got != want {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}
 	}
@@ -83,13 +85,13 @@ func TestSteady(t *testing.T) {
 	then, later := time.Unix(1000, 0), time.Unix(2000, 0)
 	f := FolderStatus{State: StateSyncing, PendingFiles: 3, PendingBytes: 10, ReceiveRate: 5, Sources: []string{"b"}, Nodes: []FolderNode{{Name: "b", Online: true, BehindSince: &then}}}
 	c := ClusterStatus{Nodes: []ClusterMember{{Name: "b", Role: "voter", LastSeen: &then}}}
-	a := Steady(f, c)
+	a := render.Text(StableSummary(f, c)...)
 	f.PendingBytes, f.ReceiveRate, f.Sources = 5, 6, nil
 	c.Nodes[0].LastSeen, f.Nodes[0].BehindSince = &later, &later
-	if b := Steady(f, c); a != b || f.Nodes[0].BehindSince == nil || c.Nodes[0].LastSeen == nil {
+	if b := render.Text(StableSummary(f, c)...); a != b || f.Nodes[0].BehindSince == nil || c.Nodes[0].LastSeen == nil {
 		t.Errorf("%q, then %q", a, b)
 	}
-	if f.PendingFiles = 2; Steady(f, c) == a {
+	if f.PendingFiles = 2; render.Text(StableSummary(f, c)...) == a {
 		t.Errorf("fewer paths are no change of %q", a)
 	}
 }
@@ -111,8 +113,12 @@ func TestTolerance(t *testing.T) {
 		{[]ClusterMember{voter("a", true), voter("b", false), voter("c", true)}, true, "2 of 3 voters online: commits need a and c"},
 		{[]ClusterMember{voter("a", true), voter("b", false), voter("c", false)}, false, "no quorum: changes are kept and committed when enough voters are back"},
 	} {
-		if got := Tolerance(ClusterStatus{Nodes: c.nodes, HasQuorum: c.quorum}); got != c.want {
+		if got := render.Message(Tolerance(ClusterStatus{Nodes: c.nodes, HasQuorum: c.quorum})); got != c.want {
 			t.Errorf("got %q, want %q", got, c.want)
 		}
 	}
+}
+
+func summaryText(f FolderStatus, c ClusterStatus, now time.Time) string {
+	return render.Text(Summarize(f, c, now)...)
 }

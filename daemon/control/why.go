@@ -2,11 +2,9 @@ package control
 
 import (
 	"context"
-	"fmt"
-	"strings"
 	"time"
 
-	"github.com/dustin/go-humanize"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 )
 
 // WhyRequest asks what a path waits for.
@@ -20,9 +18,13 @@ type WhyPath struct {
 	PathB64 string `json:"path_b64,omitempty"`
 	// Step is one of in-sync, unknown, open, ignored, settling, hashing, queued, missing, receiving,
 	// staging, blocked.
-	Step   string     `json:"step"`
-	Reason string     `json:"reason,omitempty"`
-	Since  *time.Time `json:"since,omitempty"`
+	Step string `json:"step"`
+	// Explanation describes the state in full. See Explain.
+	Explanation []*reason.Reason `json:"explanation"`
+	// Cause is set if Step alone does not explain the state. Reason is its text.
+	Cause  *reason.Reason `json:"cause,omitempty"`
+	Reason string         `json:"reason,omitempty"`
+	Since  *time.Time     `json:"since,omitempty"`
 	// Kind, Revision and Node are of the newest version in history: "" and 0 where
 	// there is none, kind "absent" where it was deleted.
 	Kind     string `json:"kind,omitempty"`
@@ -52,8 +54,9 @@ type WhyHolder struct {
 type WhyResult struct {
 	Folder string `json:"folder"`
 	// State and Summary are the folder's.
-	State   FolderState `json:"state"`
-	Summary string      `json:"summary"`
+	State   FolderState      `json:"state"`
+	Reasons []*reason.Reason `json:"reasons"`
+	Summary string           `json:"summary"`
 	WhyPath
 	// Waiting counts the paths below it that are not in sync; Below has the first.
 	Waiting int       `json:"waiting"`
@@ -70,103 +73,91 @@ func (c *Client) Why(ctx context.Context, r WhyRequest) (v WhyResult, err error)
 func (s *Server) why(ctx context.Context, r WhyRequest) (WhyResult, error) {
 	v, err := s.svc.Why(ctx, r)
 	v.Below, v.Steps = nonNil(v.Below), nonNil(v.Steps)
+	now := time.Now()
+	v.Reasons, v.Explanation = nonNil(v.Reasons), v.Explain(now)
+	for i := range v.Below {
+		v.Below[i].Explanation = v.Below[i].Explain(now)
+	}
+	v.renderText()
 	return v, err
 }
 
-// Sentence says in words what a path waits for, on whom, and since when.
-func (w WhyPath) Sentence(now time.Time) string {
-	version := fmt.Sprintf("revision %d by %s", w.Revision, w.Node)
-	out := ""
-	switch w.Step {
-	case "in-sync":
-		if w.Kind == "" {
-			return "in sync"
-		}
-		if w.Kind == "absent" {
-			return "deleted in " + version
-		}
-		return version + " is on this disk"
-	case "unknown":
-		if w.Kind == "absent" {
-			return "deleted in " + version
-		}
-		return "neither on this disk nor in the folder's history"
-	case "open":
-		out = "a program has it open for writing: it is taken once it is closed, or after a minute without a change (2 s where history knows it)"
-	case "settling":
-		out = "changed here: it is taken once nobody writes to it"
-	case "hashing":
-		out = "changed here, and being read" + w.far(": ")
-		if w.SizeBytes == 0 {
-			out = "changed here, read, and about to be committed"
-		}
-	case "queued":
-		out = "its change is stored here and waits to be committed"
-	case "missing":
-		out = "waits for content that nobody online has"
-		if len(w.Holders) > 0 {
-			out = "waits for content that is on " + holders(w.Holders, now)
-		}
-	case "receiving":
-		out = w.receiving(version)
-	case "staging":
-		out = version + " is being written to this disk" + w.far(": ")
-		if w.DoneBytes == w.SizeBytes {
-			out = version + " is complete on this disk, and about to be moved into its place"
-		}
-	case "blocked":
-		out = "blocked"
-	default:
-		out = w.Step
+// Explain derives the reasons for the path's state: its step, followed by the
+// cause, progress and duration where those are known.
+func (w WhyPath) Explain(now time.Time) []*reason.Reason {
+	step := w.stepReason()
+	out := reasonList{step}
+	if w.Step == "in-sync" || w.Step == "unknown" {
+		return out
 	}
-	if w.Reason != "" {
-		out += ": " + w.Reason
+	if cause := causeOrText(w.Cause, w.Reason); cause != nil && step.Cause == nil {
+		out = append(out, cause)
 	}
+	for _, h := range w.Holders {
+		if !h.Online {
+			out.add(offlineNode(h.Name, h.LastSeen, now))
+		}
+	}
+	if w.SizeBytes > 0 && step.Code != reason.PathStaged {
+		out.add(reason.Reason{Code: reason.BytesDone, Bytes: w.DoneBytes, TotalBytes: w.SizeBytes})
+		out.addTimeLeft(w.SizeBytes-w.DoneBytes, w.Rate)
+	}
+	out.addNodes(reason.Sources, w.Sources)
 	if w.Since != nil {
-		out += " (for " + span(now.Sub(*w.Since)) + ")"
+		out.add(reason.Reason{Code: reason.Elapsed, Seconds: int64(now.Sub(*w.Since).Seconds())})
 	}
 	return out
 }
 
-// receiving says what is brought to this disk, how far that is, and from whom.
-func (w WhyPath) receiving(version string) string {
-	switch {
-	case w.Kind == "absent":
-		return "its deletion in " + version + " is being carried out here"
-	case w.SizeBytes == 0 && len(w.Sources) == 0:
-		return version + " is being brought to this disk"
+func (w WhyPath) stepReason() *reason.Reason {
+	version := func(code reason.Code) *reason.Reason {
+		return &reason.Reason{Code: code, Revision: w.Revision, Nodes: []string{w.Node}}
 	}
-	out := version + " is being received"
-	if len(w.Sources) > 0 {
-		out += " from " + shorten(w.Sources, " and ")
-	}
-	return out + w.far(": ")
-}
-
-// far is how much is done, how fast and how much longer it takes, where that is known.
-func (w WhyPath) far(before string) string {
-	if w.SizeBytes == 0 {
-		return ""
-	}
-	out := fmt.Sprintf("%s%s of %s", before, humanize.IBytes(uint64(w.DoneBytes)), humanize.IBytes(uint64(w.SizeBytes)))
-	if w.Rate > 0 {
-		left := time.Duration((w.SizeBytes-w.DoneBytes)/w.Rate) * time.Second
-		out += fmt.Sprintf(", %s/s, about %s left", humanize.IBytes(uint64(w.Rate)), span(left))
-	}
-	return out
-}
-
-func holders(list []WhyHolder, now time.Time) string {
-	var out []string
-	for _, h := range list {
+	switch w.Step {
+	case "in-sync", "unknown":
 		switch {
-		case h.Online:
-			out = append(out, h.Name+" (online)")
-		case h.LastSeen != nil:
-			out = append(out, h.Name+" (last seen "+span(now.Sub(*h.LastSeen))+" ago)")
-		default:
-			out = append(out, h.Name+" (not seen since the start)")
+		case w.Kind == "absent":
+			return version(reason.PathDeleted)
+		case w.Step == "unknown":
+			return reason.New(reason.PathUnknown)
+		case w.Kind == "":
+			return reason.New(reason.PathInSync)
 		}
+		return version(reason.PathCurrent)
+	case "open":
+		return reason.New(reason.PathOpen)
+	case "settling":
+		return reason.New(reason.PathSettling)
+	case "hashing":
+		if w.SizeBytes == 0 {
+			return reason.New(reason.PathHashed)
+		}
+		return reason.New(reason.PathHashing)
+	case "queued":
+		return reason.New(reason.PathQueued)
+	case "missing":
+		if len(w.Holders) == 0 {
+			return reason.New(reason.ContentUnavailable)
+		}
+		r := reason.New(reason.PathMissing)
+		for _, h := range w.Holders {
+			r.Nodes = append(r.Nodes, h.Name)
+		}
+		return r
+	case "receiving":
+		if w.Kind == "absent" {
+			return version(reason.PathDeleting)
+		}
+		return version(reason.PathReceiving)
+	case "staging":
+		if w.DoneBytes == w.SizeBytes {
+			return version(reason.PathStaged)
+		}
+		return version(reason.PathStaging)
+	case "ignored":
+		return &reason.Reason{Code: reason.PathIgnored, Cause: causeOrText(w.Cause, w.Reason)}
+	case "blocked":
+		return &reason.Reason{Code: reason.PathBlocked, Cause: causeOrText(w.Cause, w.Reason)}
 	}
-	return strings.Join(out, ", ")
+	return &reason.Reason{Code: reason.Other, Detail: w.Step}
 }

@@ -3,6 +3,8 @@ package control
 import (
 	"testing"
 	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 )
 
 func TestWhySentence(t *testing.T) {
@@ -29,7 +31,7 @@ func TestWhySentence(t *testing.T) {
 		"revision 12 by b is being brought to this disk":                                  {Step: "receiving", Kind: "file", Revision: 12, Node: "b"},
 		"its deletion in revision 12 by b is being carried out here":                      {Step: "receiving", Kind: "absent", Revision: 12, Node: "b"},
 	} {
-		if got := w.Sentence(now); got != want {
+		if got := render.Text(w.Explain(now)...); got != want {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"crypto/rand"
 	"sync"
 	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 )
 
 // Event is something that happened. What is stored is never changed.
@@ -23,6 +25,7 @@ type Event struct {
 	Revision uint64
 	Count    int
 	Detail   string
+	Cause    *reason.Reason
 }
 
 // Gap is the kind of the event that a reader gets instead of those that are not kept any more,

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/materialize"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
@@ -220,11 +221,11 @@ func (e *Engine) undecided(f vfs.FS, p id.Path, c choice) {
 		e.watch.Pause(0, p)
 		e.st.postpone(p, postponed{why: whyLocal, at: time.Now().Add(retryLocal)})
 	case c.Why == reconcile.ForAccess:
-		reason := whyUnreadable(f, p)
+		cause := whyUnreadable(f, p)
 		if c.disk.Stat.Kind == vfs.Other {
-			reason = "a special file is in its place"
+			cause = reason.New(reason.SpecialFileInWay)
 		}
-		e.st.postpone(p, postponed{why: reason, blocked: reason, at: time.Now().Add(retryBlocked)})
+		e.st.postpone(p, postponed{why: cause, blocked: cause, at: time.Now().Add(retryBlocked)})
 	case c.Why == reconcile.ForIgnored:
 		e.inTheWay(p, c.disk)
 	default:
@@ -234,11 +235,11 @@ func (e *Engine) undecided(f vfs.FS, p id.Path, c choice) {
 
 // inTheWay blocks a path at which ignored bytes are. mu is held.
 func (e *Engine) inTheWay(p id.Path, d reconcile.Disk) {
-	reason := reasonInTheWay
+	cause := reasonInTheWay
 	if d.Outside {
-		reason = reasonNotKept
+		cause = reasonNotKept
 	}
-	e.st.postpone(p, postponed{why: reason, blocked: reason, at: time.Now().Add(retryBlocked)})
+	e.st.postpone(p, postponed{why: cause, blocked: cause, at: time.Now().Add(retryBlocked)})
 }
 
 func (e *Engine) adopt(b *local.Batch, p id.Path, c choice) {
@@ -413,17 +414,17 @@ func (e *Engine) afterCommit(results []materialize.Result) {
 			}
 		case materialize.Raced:
 			e.watch.Requeue(r.Path)
-			e.st.postpone(r.Path, postponed{why: "changed here meanwhile", at: now.Add(retryLocal)})
+			e.st.postpone(r.Path, postponed{why: reason.New(reason.ChangedDuringPull), at: now.Add(retryLocal)})
 		case materialize.Busy:
 			if e.o.Mode == ModeReceive && r.Want.Kind == meta.Absent && r.Expect.Kind == vfs.Dir {
-				e.st.keep(r.Path, keptHere{reason: whyHolds, disk: reconcile.Disk{
+				e.st.keep(r.Path, keptHere{cause: whyHolds, disk: reconcile.Disk{
 					Stat: r.Expect, Entry: meta.Entry{Kind: meta.Dir, Mode: r.Expect.Mode}, Hashed: true,
 				}})
 				e.leave(r.Path, whyHolds)
 				break
 			}
-			if reason := e.neverGoes(r); reason != "" {
-				e.st.postpone(r.Path, postponed{why: reason, blocked: reason, at: now.Add(retryBlocked)})
+			if cause := e.neverGoes(r); cause != nil {
+				e.st.postpone(r.Path, postponed{why: cause, blocked: cause, at: now.Add(retryBlocked)})
 				break
 			}
 			e.st.postpone(r.Path, postponed{why: busyReason(r), at: now.Add(retryBusy)})
@@ -432,42 +433,42 @@ func (e *Engine) afterCommit(results []materialize.Result) {
 		default:
 			if e.folds.Load() && (errors.Is(r.Err, fs.ErrExist) || errors.Is(r.Err, fs.ErrNotExist)) {
 				// Staged beside another of that name: now that this one is there, it is in the way.
-				e.st.postpone(r.Path, postponed{why: "beside another name", at: now.Add(retryLocal)})
+				e.st.postpone(r.Path, postponed{why: reason.New(reason.PossibleCollision), at: now.Add(retryLocal)})
 				break
 			}
 			if errors.Is(r.Err, vfs.ErrEscape) || errors.Is(r.Err, syscall.ENOTDIR) {
 				// The user put something else where its directory was: his change
 				// is taken first.
-				e.st.postpone(r.Path, postponed{why: "its directory was replaced here", at: now.Add(retryLocal)})
+				e.st.postpone(r.Path, postponed{why: reason.New(reason.ParentReplaced), at: now.Add(retryLocal)})
 				break
 			}
-			reason := fmt.Sprintf("cannot be written: %v", r.Err)
+			cause := ioReason(reason.WriteFailed, r.Err)
 			e.log.Warn("bring a path to the disk", "path", r.Path, "error", r.Err)
-			e.st.postpone(r.Path, postponed{why: reason, blocked: reason, at: now.Add(retryBlocked)})
+			e.st.postpone(r.Path, postponed{why: cause, blocked: cause, at: now.Add(retryBlocked)})
 		}
 	}
 	e.st.touch()
 }
 
 // neverGoes says what keeps a directory that has to go and is never synced, so that nobody
-// else removes it; "" where there is no such thing.
-func (e *Engine) neverGoes(r materialize.Result) string {
+// else removes it; nil where there is no such thing.
+func (e *Engine) neverGoes(r materialize.Result) *reason.Reason {
 	if r.Expect.Kind != vfs.Dir || r.Want.Kind == meta.Dir {
-		return ""
+		return nil
 	}
 	for _, b := range e.watch.Blocked() {
 		if neverSynced(b) && b.Path.Below(r.Path) {
-			return fmt.Sprintf("history has no directory here any more, but %q in it %s", string(b.Path), b.Reason)
+			return &reason.Reason{Code: reason.ChildBlocked, Path: string(b.Path), Cause: scanReason(b)}
 		}
 	}
-	return ""
+	return nil
 }
 
-func busyReason(r materialize.Result) string {
+func busyReason(r materialize.Result) *reason.Reason {
 	if r.Want.Kind == meta.Absent && r.Expect.Kind == vfs.Dir {
-		return "the directory is not empty"
+		return reason.New(reason.DirectoryNotEmpty)
 	}
-	return "a program has it open for writing"
+	return reason.New(reason.FileBusy)
 }
 
 // stageFailed postpones what could not be staged: for want of room, above all.
@@ -475,10 +476,10 @@ func (e *Engine) stageFailed(ctx context.Context, items []materialize.Item, err 
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	e.log.Error("stage", "files", len(items), "error", err)
-	reason := fmt.Sprintf("cannot be staged: %v", err)
+	e.log.Error("failed to stage files", "files", len(items), "error", err)
+	cause := ioReason(reason.StageFailed, err)
 	for _, it := range items {
-		e.st.postpone(it.Path, postponed{why: reason, blocked: reason, lacking: true, size: it.Want.Size, at: time.Now().Add(retryBlocked)})
+		e.st.postpone(it.Path, postponed{why: cause, blocked: cause, lacking: true, size: it.Want.Size, at: time.Now().Add(retryBlocked)})
 	}
 	return nil
 }

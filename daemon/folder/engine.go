@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/materialize"
@@ -372,10 +373,10 @@ type flight struct {
 	// before: an earlier engine queued it, or it was refused before. Its records may have been let go since.
 	before bool
 
-	again   int         // how often it was refused before, under other numbers
-	first   id.Sequence // the first of those
-	refused time.Time   // when it was seen to be refused, while it stays in the queue
-	blocked string      // why, once that is to be told
+	again   int            // how often it was refused before, under other numbers
+	first   id.Sequence    // the first of those
+	refused time.Time      // when it was seen to be refused, while it stays in the queue
+	blocked *reason.Reason // why, once that is to be told
 }
 
 // touched is what is remembered of a change while it is under way: hundreds of thousands

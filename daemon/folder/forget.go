@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -239,7 +241,7 @@ func (e *Engine) letPageGo(ctx context.Context, s *snap, f vfs.FS, paths []id.Pa
 				return nil, ctx.Err()
 			}
 			e.log.Warn("pack a file that is not tracked any more", "path", p, "error", err)
-			e.st.postpone(p, postponed{why: "what history has of it is being packed", letGo: true, at: time.Now().Add(retryBusy)})
+			e.st.postpone(p, postponed{why: reason.New(reason.AwaitingPack), letGo: true, at: time.Now().Add(retryBusy)})
 			continue
 		}
 		ready = append(ready, p)
@@ -342,7 +344,7 @@ func (e *Engine) forgettable(f vfs.FS, p id.Path) (map[id.Path]local.Row, error)
 		return nil, err
 	}
 	if !had && !e.o.Only.Keeps(p, true) {
-		return nil, &NotForgettableError{notKept + "only=" + e.o.Only.String(), "run the command on a node that keeps it"}
+		return nil, &NotForgettableError{render.Message(e.excluded()), "run the command on a node that keeps it"}
 	}
 	if !had {
 		return nil, &NotForgettableError{"it is not tracked: nothing of it is in the folder's history now", ""}

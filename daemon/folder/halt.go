@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/watcher"
@@ -16,12 +18,12 @@ import (
 // HaltError is why a folder whose root or marker is missing, or whose disk is full, has
 // halted, in words that say what to do. It wraps the error that it explains.
 type HaltError struct {
-	Reason string
+	Reason *reason.Reason
 	cause  error
 }
 
 // Error implements error.
-func (e *HaltError) Error() string { return e.Reason }
+func (e *HaltError) Error() string { return render.Text(e.Reason) }
 
 // Unwrap returns the error that is explained.
 func (e *HaltError) Unwrap() error { return e.cause }
@@ -31,34 +33,31 @@ func (e *HaltError) Unwrap() error { return e.cause }
 func explain(root string, f id.Folder, err error) error {
 	switch {
 	case errors.Is(err, syscall.ENOSPC):
-		return &HaltError{Reason: fmt.Sprintf("a disk is full; free some space, or inodes if `df -i` shows none, and it goes on by itself: %v", err), cause: err}
+		return &HaltError{Reason: ioReason(reason.DiskFull, err), cause: err}
 	case !errors.Is(err, watcher.ErrRootMissing):
 		return err
 	}
-	const calm = "nothing is deleted anywhere; it goes on by itself when the folder is back there"
-	const moved = "; where you moved it for good, say so with `lockstep folder move`"
-	say := func(format string, args ...any) error {
-		return &HaltError{Reason: fmt.Sprintf(format, args...) + "; " + calm, cause: err}
+	halt := func(code reason.Code, path, detail string) error {
+		return &HaltError{Reason: &reason.Reason{Code: code, Path: path, Detail: detail}, cause: err}
 	}
 	names, derr := os.ReadDir(root)
 	switch {
 	case errors.Is(derr, fs.ErrNotExist):
-		return say("%s is not there: it was moved or deleted, or the disk that holds it is not mounted"+moved, root)
+		return halt(reason.RootMissing, root, "")
 	case derr != nil:
-		return say("%s cannot be read: %v", root, derr)
+		return halt(reason.RootUnreadable, root, derr.Error())
 	}
 	switch data, merr := atomicfile.ReadSmall(MarkerPath(root)); {
 	case merr == nil && strings.TrimSpace(string(data)) == f.String():
 		return err // it is back already
 	case merr == nil:
-		return say("%s holds another folder (its marker says %.64q): another disk is mounted there, or that folder was copied here with its .lockstep (if that is all, delete %s, then `lockstep folder rm` and `folder add` it again)",
-			root, strings.TrimSpace(string(data)), MarkerPath(root))
+		return halt(reason.MarkerMismatch, MarkerPath(root), fmt.Sprintf("%.64q", strings.TrimSpace(string(data))))
 	case !errors.Is(merr, fs.ErrNotExist):
-		return say("the folder's marker %s cannot be read: %v", MarkerPath(root), merr)
+		return halt(reason.MarkerUnreadable, MarkerPath(root), merr.Error())
 	case len(names) == 0:
-		return say("%s is empty and has no folder's marker: its disk is not mounted, or the folder was moved or emptied"+moved, root)
+		return halt(reason.RootEmpty, root, "")
 	}
-	return say("%s has no folder's marker: another disk is mounted there, or its .lockstep was deleted (if that is all, `lockstep folder rm` and then `folder add` it again: files that are equal stay as they are)", root)
+	return halt(reason.MarkerMissing, root, "")
 }
 
 // Halted reports whether the engine has halted.

@@ -326,7 +326,7 @@ func TestBusyFile(t *testing.T) {
 		return b.engine.until(ctx, func() (bool, error) {
 			b.engine.st.mu.Lock()
 			defer b.engine.st.mu.Unlock()
-			return b.engine.st.later["f"].why != "" && b.engine.st.later["f"].blocked == "", nil
+			return b.engine.st.later["f"].why != nil && b.engine.st.later["f"].blocked == nil, nil
 		})
 	})
 	_, err = h.WriteString("mine")
@@ -353,7 +353,7 @@ func TestAttributesOfABusyFile(t *testing.T) {
 			b.engine.st.mu.Lock()
 			defer b.engine.st.mu.Unlock()
 			d := b.engine.st.later["f"]
-			if d.blocked != "" {
+			if d.blocked != nil {
 				return false, fmt.Errorf("blocked: %s", d.blocked)
 			}
 			return !d.at.IsZero(), nil

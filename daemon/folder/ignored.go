@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
@@ -107,21 +108,23 @@ func (e *Engine) IgnoredBy(ctx context.Context, p id.Path) (by IgnoredPath, is b
 	return e.ignoredBy(p, st.Kind)
 }
 
-// notKept begins the reason of what this node does not keep.
-const notKept = "not kept on this node: "
+// excluded returns the reason for a path that the "only" setting leaves out.
+func (e *Engine) excluded() *reason.Reason {
+	return &reason.Reason{Code: reason.Excluded, Detail: "only=" + e.o.Only.String()}
+}
 
-// ruleOf says in words which rule keeps an ignored path.
-func (e *Engine) ruleOf(p id.Path, kind vfs.Kind) string {
+// ruleOf returns the reason that a path is ignored.
+func (e *Engine) ruleOf(p id.Path, kind vfs.Kind) *reason.Reason {
 	m := e.watch.Rule(p, kind == vfs.Dir)
 	switch {
 	case !m.Ignored():
-		return "it holds ignored names and nothing else"
+		return reason.New(reason.OnlyIgnoredContents)
 	case m.Rule.Only():
-		return notKept + m.Rule.Text
+		return &reason.Reason{Code: reason.Excluded, Detail: m.Rule.Text}
 	case m.Rule.Unusable():
-		return fmt.Sprintf("%s cannot be used: %s", m.Dir.Join(ignore.Name), m.Rule.Text)
+		return &reason.Reason{Code: reason.IgnoreFileInvalid, Path: string(m.Dir.Join(ignore.Name)), Detail: m.Rule.Text}
 	}
-	return fmt.Sprintf("%s:%d:%s", m.Dir.Join(ignore.Name), m.Rule.Line, m.Rule.Text)
+	return &reason.Reason{Code: reason.IgnoreRule, Detail: fmt.Sprintf("%s:%d:%s", m.Dir.Join(ignore.Name), m.Rule.Line, m.Rule.Text)}
 }
 
 func (e *Engine) ignoredBy(p id.Path, kind vfs.Kind) (by IgnoredPath, is bool, err error) {

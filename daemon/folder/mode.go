@@ -3,6 +3,7 @@ package folder
 import (
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -21,48 +22,35 @@ const (
 )
 
 // How status speaks of what is left as it is.
-const (
-	whyHeld    = "its deletion here is held"
-	whyMade    = "made here"
-	whySkipped = "what others made of it is not brought here, for this node only sends"
-	whyInWay   = "something that was made here is in the way of its directory"
-	whyHolds   = "removed by history, and holds what was made here"
+var (
+	whyChanged = reason.New(reason.ChangedLocally)
+	whyDeleted = reason.New(reason.DeletedLocally)
+	whyHeld    = reason.New(reason.DeletionHeld)
+	whyMade    = reason.New(reason.CreatedLocally)
+	whySkipped = reason.New(reason.SendOnly)
+	whyInWay   = reason.New(reason.LocalFileInWay)
+	whyHolds   = reason.New(reason.ContainsLocalFiles)
 )
 
 // keptHere is a change on this disk that a receiving node does not propose.
 type keptHere struct {
-	reason string
+	cause *reason.Reason
 	// disk is what was found there: the file is not read again while it is so.
 	disk reconcile.Disk
 	// cut: it may be no change, but what a power cut has left. See holdSuspects.
 	cut bool
 }
 
-// FolderName stands for the folder's name in what an Explanation says to do: an engine
-// knows its folder by its ID.
-const FolderName = "FOLDER"
-
-// keptWay says what becomes of a change that is kept here.
-func keptWay(k keptHere) string {
-	if k.cut {
-		return "write it again, or `lockstep folder allow " + FolderName + "` sends it as it is, or `lockstep folder revert " + FolderName + "` puts the committed version in its place"
-	}
-	if k.reason == whyMade {
-		return "`lockstep folder revert " + FolderName + "` moves it to .lockstep/reverted in the folder"
-	}
-	return "`lockstep folder revert " + FolderName + "` puts the committed version in its place"
-}
-
 // keepHere notes such a change. mu is held.
 func (e *Engine) keepHere(p id.Path, d reconcile.Disk, c choice) {
-	reason := "changed here"
+	cause := whyChanged
 	switch {
 	case d.Stat.Kind == vfs.Absent:
-		reason = "deleted here"
+		cause = whyDeleted
 	case !c.had:
-		reason = whyMade
+		cause = whyMade
 	}
-	e.st.keep(p, keptHere{reason: reason, disk: d})
+	e.st.keep(p, keptHere{cause: cause, disk: d})
 	if c.had && c.row.Stat.Kind == vfs.Dir && d.Stat.Kind != vfs.Dir {
 		e.st.unkeepGone(p) // it says so of all that was in it
 	}
@@ -87,7 +75,7 @@ func (c *choice) known(head meta.Base) {
 
 // leave postpones a path that stays as it is on this disk: until its disk or its head
 // changes, or the user says otherwise.
-func (e *Engine) leave(p id.Path, why string) {
+func (e *Engine) leave(p id.Path, why *reason.Reason) {
 	e.st.postpone(p, postponed{why: why, blocked: why, kept: true, at: time.Now().Add(retryBlocked)})
 }
 
@@ -102,11 +90,11 @@ func (e *Engine) staysHere(p id.Path, d postponed, x *Explanation) bool {
 	row, had, err := e.o.Local.Get(e.o.ID, p)
 	switch {
 	case kept:
-		x.Step, x.Reason = Stuck, keptReason(k)+"; "+keptWay(k)
+		x.Step, x.Reason = Stuck, k.cause
 	case d.skipped:
 		x.Step, x.Reason = Stuck, d.why
 	case e.brake.on && had && err == nil && e.absent(p, row):
-		x.Step, x.Reason, x.Since = Stuck, whyHeld+"; `lockstep folder allow "+FolderName+"` lets it go, `lockstep folder revert "+FolderName+"` puts it back", e.brake.held.Since
+		x.Step, x.Reason, x.Since = Stuck, whyHeld, e.brake.held.Since
 	default:
 		return false
 	}
@@ -157,7 +145,7 @@ func (e *Engine) leftAlone(p id.Path, c choice) bool {
 		return false
 	case e.keptSinceCut(p):
 		k, _ := e.st.keptAt(p)
-		e.leave(p, k.reason)
+		e.leave(p, k.cause)
 		return true
 	case e.o.Mode == ModeReceive:
 		if c.had && c.row.Stat.Same(c.disk.Stat) {
@@ -165,7 +153,7 @@ func (e *Engine) leftAlone(p id.Path, c choice) bool {
 		}
 		e.keepHere(p, c.disk, c)
 		k, _ := e.st.keptAt(p)
-		e.leave(p, k.reason)
+		e.leave(p, k.cause)
 		return true
 	case e.brake.on && c.disk.Stat.Kind == vfs.Absent:
 		e.leave(p, whyHeld)
@@ -219,7 +207,7 @@ func (e *Engine) keepRest(dir, p id.Path) error {
 	}
 	return e.o.Local.Children(e.o.ID, dir, func(name string, _ local.Row) error {
 		if q := dir.Join(name); !p.Within(q) {
-			e.st.keep(q, keptHere{reason: "deleted here"})
+			e.st.keep(q, keptHere{cause: whyDeleted})
 			e.watch.Requeue(q) // history may not have it any more
 		}
 		return nil

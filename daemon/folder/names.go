@@ -2,10 +2,10 @@ package folder
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -64,8 +64,8 @@ func (e *Engine) nameTaken(s *snap, f vfs.FS, p id.Path) (bool, error) {
 		if head.Entry.Kind == meta.Absent {
 			return false, nil // it goes, or gets this name
 		}
-		reason := fmt.Sprintf("this disk takes its name for that of %q", string(other))
-		e.st.postpone(p, postponed{why: reason, blocked: reason, name: true, at: time.Now().Add(retryBlocked)})
+		cause := &reason.Reason{Code: reason.NameCollision, Path: string(other)}
+		e.st.postpone(p, postponed{why: cause, blocked: cause, name: true, at: time.Now().Add(retryBlocked)})
 		return true, nil
 	}
 	return false, nil

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
@@ -297,7 +298,7 @@ func (e *Engine) leaveOne(ctx context.Context, f vfs.FS, p id.Path, row local.Ro
 	}
 	if err != nil {
 		if ctx.Err() == nil {
-			e.st.postpone(p, postponed{why: "what history has of it is being packed", at: time.Now().Add(retryBusy)})
+			e.st.postpone(p, postponed{why: reason.New(reason.AwaitingPack), at: time.Now().Add(retryBusy)})
 			return nil
 		}
 		return err

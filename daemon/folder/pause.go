@@ -3,10 +3,11 @@ package folder
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 )
 
@@ -36,18 +37,11 @@ func (e *Engine) Paused() bool { return e.o.Paused }
 type HeldError struct{ Held local.Held }
 
 // Error implements error.
-func (e *HeldError) Error() string { return HeldReason(e.Held) }
+func (e *HeldError) Error() string { return render.Message(HeldReason(e.Held)) }
 
-// HeldReason says in words what is held.
-func HeldReason(h local.Held) string {
-	return fmt.Sprintf("%d of %d files were deleted here at once, and wait for you to say whether that was meant", h.Deletes, h.Paths)
-}
-
-func keptReason(k keptHere) string {
-	if k.cut {
-		return k.reason
-	}
-	return k.reason + ", on a node that only receives"
+// HeldReason describes deletions that are held by the mass-delete guard.
+func HeldReason(h local.Held) *reason.Reason {
+	return &reason.Reason{Code: reason.MassDelete, Count: h.Deletes, Total: h.Paths}
 }
 
 // Stopped says at once why there is nothing to wait for: the folder is paused, or

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -36,7 +37,7 @@ type ownVersion struct {
 
 // stays reports whether a refused proposal stays in the queue for now. What it put is given up never,
 // and proposed again ever more seldom; one after the other, for the later ones may be built on it. mu is held.
-func (e *Engine) stays(end *ended, seq id.Sequence, reason string) (bool, error) {
+func (e *Engine) stays(end *ended, seq id.Sequence, cause string) (bool, error) {
 	fl := e.flight[seq]
 	if len(fl.changes) == 0 {
 		return false, nil // a command, whose giver is told
@@ -44,9 +45,9 @@ func (e *Engine) stays(end *ended, seq id.Sequence, reason string) (bool, error)
 	now := time.Now()
 	if fl.refused.IsZero() {
 		fl.refused = now
-		e.log.Error("own proposal was refused", "sequence", uint64(seq), "reason", reason, "changes", len(fl.changes), "before", fl.again)
+		e.log.Error("own proposal was refused", "sequence", uint64(seq), "reason", cause, "changes", len(fl.changes), "before", fl.again)
 		if fl.again >= oftenRefused {
-			fl.blocked = "the cluster refused it: " + reason
+			fl.blocked = &reason.Reason{Code: reason.Rejected, Detail: cause}
 			for _, c := range fl.changes {
 				e.st.postpone(c.Path, postponed{why: whyOutcome, blocked: fl.blocked})
 			}
@@ -92,8 +93,8 @@ func (e *Engine) packs(seq id.Sequence) (bool, error) {
 // since, and no file hold them any more. What was recorded of the rest is forgotten: those bytes are the
 // user's and not in history, so they must not count as known. They are read again; what was deleted or
 // moved away comes back. mu is held.
-func (e *Engine) refused(b *local.Batch, end *ended, seq id.Sequence, reason string) error {
-	d := postponed{why: "the cluster refused it: " + reason}
+func (e *Engine) refused(b *local.Batch, end *ended, seq id.Sequence, cause string) error {
+	d := postponed{why: &reason.Reason{Code: reason.Rejected, Detail: cause}}
 	made, err := e.putAgain(seq)
 	if err != nil {
 		return err
@@ -220,7 +221,7 @@ func (e *Engine) acceptedTo(ctx context.Context, last id.Sequence) error {
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		for seq, fl := range e.flight {
-			if cmp.Or(fl.first, seq) <= last && fl.blocked == "" {
+			if cmp.Or(fl.first, seq) <= last && fl.blocked == nil {
 				return false, nil
 			}
 		}

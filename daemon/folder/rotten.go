@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -26,7 +27,7 @@ import (
 const damagedName = id.ReservedName + "/damaged"
 
 // whyRotten is why the head is brought to a path where it was.
-const whyRotten = "the disk has damaged it, and its committed version is about to be brought"
+var whyRotten = reason.New(reason.AwaitingRepair)
 
 // loadRotten reads what is known of rotten files.
 func (e *Engine) loadRotten() error {

@@ -2,10 +2,10 @@ package folder
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/materialize"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -16,10 +16,10 @@ import (
 
 // reasonInTheWay is for a head that cannot come because only ignored files, which are
 // not in history, are where it belongs.
-const reasonInTheWay = "ignored files are in a directory at its path: move them away or remove them"
+var reasonInTheWay = reason.New(reason.IgnoredFilesInWay)
 
 // reasonNotKept is for a directory that leads to what this node keeps and cannot come.
-const reasonNotKept = "something that this node does not keep is at its path: move it away or remove it"
+var reasonNotKept = reason.New(reason.ExcludedFilesInWay)
 
 // headOf is the head as the watcher asks for it: watcher.Head.
 type headOf struct{ e *Engine }
@@ -150,15 +150,14 @@ func bringsRules(f lstater, p id.Path, c choice) bool {
 
 // missingReason says what waits for a path whose content nobody online has; first: nothing is
 // at the path.
-func missingReason(p id.Path, first bool) string {
-	const reason = "nobody online has its content"
+func missingReason(p id.Path, first bool) *reason.Reason {
 	switch {
 	case p.Base() != ignore.Name:
-		return reason
+		return reason.New(reason.ContentUnavailable)
 	case first:
-		return reason + ", and without its rules nothing new beside or below it is sent"
+		return reason.New(reason.IgnoreFileUnavailable)
 	}
-	return reason + ", and the rules before it hold until then"
+	return reason.New(reason.IgnoreUpdateUnavailable)
 }
 
 // leftOut fills in whether ignore rules leave out what is at a path of which nothing
@@ -230,11 +229,11 @@ func (e *Engine) awaitsRule(s *snap, f vfs.FS, p id.Path, row local.Row, fresh m
 
 // untilRule postpones a forgotten path until a rule file is here.
 func (e *Engine) untilRule(file id.Path) postponed {
-	if d, _, _ := e.st.of(file); d.blocked != "" {
-		reason := fmt.Sprintf("it is not tracked any more, and the rule that ignores it is to come with %q: %s", string(file), d.blocked)
-		return postponed{why: reason, blocked: reason, letGo: true, at: time.Now().Add(retryBlocked)}
+	if d, _, _ := e.st.of(file); d.blocked != nil {
+		cause := &reason.Reason{Code: reason.IgnoreFileBlocked, Path: string(file), Cause: d.blocked}
+		return postponed{why: cause, blocked: cause, letGo: true, at: time.Now().Add(retryBlocked)}
 	}
-	return postponed{why: "the rule that ignores it is not here yet", letGo: true, at: time.Now().Add(retryLocal)}
+	return postponed{why: reason.New(reason.AwaitingIgnoreFile), letGo: true, at: time.Now().Add(retryLocal)}
 }
 
 // rulesBehind returns a rule file at or above the path's directory that is to come to this

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/materialize"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -16,22 +17,22 @@ import (
 // directory above it has a mode that keeps its own owner out, it says so: the daemon could
 // open what it owns, but would have to keep it open to see what is changed in it, and a
 // crash would leave it open.
-func whyUnreadable(f vfs.FS, p id.Path) string {
+func whyUnreadable(f vfs.FS, p id.Path) *reason.Reason {
 	for d := p.Dir(); d != ""; d = d.Dir() {
 		st, err := f.Lstat(d)
 		if err != nil {
 			continue // shut from above
 		}
 		if st.Kind == vfs.Dir && st.Mode&0o100 == 0 {
-			return fmt.Sprintf("cannot be read: the mode %03o of %q keeps even its owner out; chmod u+rwx it, here or on another node", st.Mode, string(d))
+			return &reason.Reason{Code: reason.ParentMode, Path: string(d), Detail: fmt.Sprintf("%03o", st.Mode)}
 		}
 		break
 	}
-	return "cannot be read"
+	return reason.New(reason.Inaccessible)
 }
 
 // whyOpen is why a directory waits: its mode comes last.
-const whyOpen = "mode"
+var whyOpen = reason.New(reason.AwaitingChildren)
 
 // keepOpen leaves a directory whose mode keeps even its owner out open for the owner, who
 // this daemon is, until all below it is there, and reports whether that leaves something

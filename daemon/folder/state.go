@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -34,27 +35,28 @@ const (
 	StateHalted        Phase = "halted"
 )
 
-const (
+// These reasons are compared by identity.
+var (
 	// whyOutcome is the reason of a path that waits for an own proposal's outcome.
-	whyOutcome = "its change here waits to be committed"
+	whyOutcome = reason.New(reason.AwaitingCommit)
 	// whyLocal is that of one that waits for the local loop: the user changed it.
-	whyLocal = "changed here, and not read yet"
+	whyLocal = reason.New(reason.AwaitingIngest)
 	// whyFollow is that of one that the next pass of the follower brings.
-	whyFollow = "about to be brought"
+	whyFollow = reason.New(reason.AwaitingPull)
 	// whyAttributes is that of one whose bytes are here.
-	whyAttributes = "its mode and time are about to be set"
+	whyAttributes = reason.New(reason.AwaitingAttributes)
 )
 
 // postponed is a path whose head is not on the disk yet.
 type postponed struct {
-	why     string
-	blocked string // set when time alone will not mend it
-	missing bool   // waits for another node
-	lacking bool   // blocked, and the disk must not count as being at the head
-	kept    bool   // blocked, and told of otherwise: the user's change stays here
-	skipped bool   // this node does not bring it: it only sends
-	letGo   bool   // forgotten, and its record is to go
-	name    bool   // blocked by something under a name that the disk takes for the same
+	why     *reason.Reason
+	blocked *reason.Reason // set when time alone will not mend it
+	missing bool           // waits for another node
+	lacking bool           // blocked, and the disk must not count as being at the head
+	kept    bool           // blocked, and told of otherwise: the user's change stays here
+	skipped bool           // this node does not bring it: it only sends
+	letGo   bool           // forgotten, and its record is to go
+	name    bool           // blocked by something under a name that the disk takes for the same
 	size    int64
 	at      time.Time // when to look again; zero: at the next occasion
 	since   time.Time
@@ -68,10 +70,10 @@ type state struct {
 	err      error
 	ended    error // what ends those who wait for this engine: it is replaced
 	later    map[id.Path]postponed
-	blocked  map[id.Path]string    // local paths that cannot be read or are refused
-	again    map[id.Path]time.Time // when to look at one of them again
-	kept     map[id.Path]keptHere  // changes that a receiving node does not propose
-	held     *local.Held           // the deletions that are held
+	blocked  map[id.Path]*reason.Reason // local paths that cannot be read or are refused
+	again    map[id.Path]time.Time      // when to look at one of them again
+	kept     map[id.Path]keptHere       // changes that a receiving node does not propose
+	held     *local.Held                // the deletions that are held
 	lineages map[id.Path]id.Sequence
 	coming   map[id.Path]bool // rule files of the head that were never on this disk
 	head     meta.Commit      // newest compared with the whole disk
@@ -92,7 +94,7 @@ type state struct {
 func (s *state) init() {
 	s.phase = StateStarting
 	s.later = make(map[id.Path]postponed)
-	s.blocked = make(map[id.Path]string)
+	s.blocked = make(map[id.Path]*reason.Reason)
 	s.again = make(map[id.Path]time.Time)
 	s.kept = make(map[id.Path]keptHere)
 	s.lineages = make(map[id.Path]id.Sequence)
@@ -159,10 +161,10 @@ func (s *state) stopped() bool {
 
 // block lists a local path. It is looked at again after a time: a failing disk, say,
 // makes no event when it works again.
-func (s *state) block(p id.Path, reason string) {
+func (s *state) block(p id.Path, cause *reason.Reason) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.blocked[p] = reason
+	s.blocked[p] = cause
 	s.again[p] = time.Now().Add(retryBlocked)
 	s.bump()
 }
@@ -219,7 +221,7 @@ func (s *state) askPass() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for p, d := range s.later {
-		if d.blocked != "" {
+		if d.blocked != nil {
 			d.at = time.Time{}
 			s.later[p] = d
 		}
@@ -466,7 +468,7 @@ func (s *state) seen(head meta.Commit) bool {
 	defer s.mu.Unlock()
 	s.head = head
 	for _, d := range s.later {
-		if d.blocked == "" && !d.skipped || d.lacking {
+		if d.blocked == nil && !d.skipped || d.lacking {
 			s.bump()
 			return false
 		}

@@ -7,15 +7,16 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
 // How a power cut may have left what the user was writing.
-const (
-	whyEmptied = "is empty since the power was cut"
-	whyZeros   = "ends in zeros since the power was cut"
+var (
+	whyEmptied = reason.New(reason.EmptyAfterPowerLoss)
+	whyZeros   = reason.New(reason.ZerosAfterPowerLoss)
 )
 
 // holdSuspects takes out what the user may have been writing when the power was cut, if it is
@@ -33,30 +34,30 @@ func (e *Engine) holdSuspects(ctx context.Context, f vfs.FS, all []*found) ([]*f
 		if err != nil || !fd.disk.Hashed || fd.disk.Stat.Kind != vfs.File || fd.disk.Stat.CTime > cut {
 			return false
 		}
-		var why string
-		if why, err = e.suspect(ctx, f, fd); why == "" {
+		var why *reason.Reason
+		if why, err = e.suspect(ctx, f, fd); why == nil {
 			return false
 		}
-		e.st.keep(fd.path, keptHere{reason: why, disk: fd.disk, cut: true})
+		e.st.keep(fd.path, keptHere{cause: why, disk: fd.disk, cut: true})
 		return true
 	})
 	return all, err
 }
 
-func (e *Engine) suspect(ctx context.Context, f vfs.FS, fd *found) (why string, err error) {
+func (e *Engine) suspect(ctx context.Context, f vfs.FS, fd *found) (why *reason.Reason, err error) {
 	row, had, err := e.o.Local.Get(e.o.ID, fd.path)
 	switch {
 	case err != nil || !had || lostToCut(row) && !newer(fd.disk.Stat, row) || row.Entry.Kind != meta.File || row.Entry.SameContent(fd.disk.Entry):
-		return "", err
+		return nil, err
 	case fd.disk.Entry.Size == 0:
 		return whyEmptied, nil
 	}
 	zeros, err := endsInZeros(f, fd.path, fd.disk.Entry.Size)
 	if err != nil || !zeros {
-		return "", nil // it has changed meanwhile, and is looked at again
+		return nil, nil // it has changed meanwhile, and is looked at again
 	}
 	if zeros, err = e.endedInZeros(ctx, row.Entry); err != nil || zeros {
-		return "", err
+		return nil, err
 	}
 	return whyZeros, nil
 }

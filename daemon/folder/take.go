@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/materialize"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
@@ -191,7 +192,7 @@ func (e *Engine) setAside(all []*found) []*found {
 		case fd.early:
 			e.comesNext(fd)
 		case fd.problem != nil:
-			e.st.block(fd.path, fmt.Sprintf("cannot be read: %v", fd.problem))
+			e.st.block(fd.path, ioReason(reason.ReadFailed, fd.problem))
 		default:
 			e.st.unblock(fd.path)
 			return false

@@ -13,6 +13,7 @@ import (
 	"github.com/zeebo/blake3"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -227,8 +228,8 @@ func (e *Engine) mended(ctx context.Context, p id.Path) (ok bool, why string, er
 			return true, nil
 		}
 		d, _, is := e.st.of(p)
-		if is && (d.missing || d.blocked != "" || time.Since(begun) > mendTime && d.why != whyFollow) {
-			why = d.why
+		if is && (d.missing || d.blocked != nil || time.Since(begun) > mendTime && d.why != whyFollow) {
+			why = render.Text(d.why)
 			return true, nil
 		}
 		return false, nil

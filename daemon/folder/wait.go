@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/trace"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -23,9 +25,9 @@ type BlockedError struct{ Paths []Blocked }
 // Error implements error.
 func (e *BlockedError) Error() string {
 	if len(e.Paths) == 1 {
-		return fmt.Sprintf("%q is blocked: %s", string(e.Paths[0].Path), e.Paths[0].Reason)
+		return fmt.Sprintf("%q is blocked: %s", string(e.Paths[0].Path), render.Message(e.Paths[0].Reason))
 	}
-	return fmt.Sprintf("%d paths are blocked, the first %q: %s", len(e.Paths), string(e.Paths[0].Path), e.Paths[0].Reason)
+	return fmt.Sprintf("%d paths are blocked, the first %q: %s", len(e.Paths), string(e.Paths[0].Path), render.Message(e.Paths[0].Reason))
 }
 
 // Flush returns when every change that was on this disk at the time of the call
@@ -109,7 +111,7 @@ func (e *Engine) WaitFor(ctx context.Context, want id.Revision) error {
 	var unreadable []Blocked
 	for _, b := range e.watch.Blocked() {
 		if !neverSynced(b) {
-			unreadable = append(unreadable, Blocked{b.Path, b.Reason})
+			unreadable = append(unreadable, Blocked{b.Path, scanReason(b)})
 		}
 	}
 	return e.until(ctx, func() (bool, error) {
@@ -127,17 +129,17 @@ func (e *Engine) WaitFor(ctx context.Context, want id.Revision) error {
 			if d.kept || d.skipped {
 				continue // told of below, or not this node's to have
 			}
-			if d.blocked != "" {
+			if d.blocked != nil {
 				blocked = append(blocked, Blocked{Path: p, Reason: d.blocked})
 			} else {
 				waiting = true
 			}
 		}
-		for p, reason := range e.st.blocked {
-			blocked = append(blocked, Blocked{Path: p, Reason: reason})
+		for p, cause := range e.st.blocked {
+			blocked = append(blocked, Blocked{Path: p, Reason: cause})
 		}
 		for p, k := range e.st.kept {
-			blocked = append(blocked, Blocked{p, keptReason(k)})
+			blocked = append(blocked, Blocked{p, k.cause})
 		}
 		if len(blocked) > 0 {
 			sortBlocked(blocked)
@@ -283,7 +285,7 @@ func (e *Engine) Root() string { return e.o.Root }
 func (e *Engine) NeverSynced() (out []Blocked) {
 	for _, b := range e.watch.Blocked() {
 		if neverSynced(b) {
-			out = append(out, Blocked{b.Path, b.Reason})
+			out = append(out, Blocked{b.Path, scanReason(b)})
 		}
 	}
 	return out
@@ -295,7 +297,7 @@ func neverSynced(b watcher.BlockedPath) bool { return watcher.NeverSynced(b.Reas
 // Blocked is a path that is not in sync, and why time alone will not mend it.
 type Blocked struct {
 	Path   id.Path
-	Reason string
+	Reason *reason.Reason
 }
 
 // Info is what status shows of a folder on this node.
@@ -354,7 +356,7 @@ func (e *Engine) Lacking() (blocked, keeping int) {
 		case d.skipped:
 		case d.lacking:
 			keeping++
-		case d.blocked != "":
+		case d.blocked != nil:
 			blocked++
 		}
 	}
@@ -388,7 +390,7 @@ func (e *Engine) Info() (Info, error) {
 	defer e.st.mu.Unlock()
 	in.Mode, in.Only = e.o.Mode, e.o.Only.String()
 	for _, p := range slices.Sorted(maps.Keys(e.st.kept)) {
-		in.Kept = append(in.Kept, Blocked{p, keptReason(e.st.kept[p])})
+		in.Kept = append(in.Kept, Blocked{p, e.st.kept[p].cause})
 	}
 	in.LocalChanges += len(in.Kept)
 	if e.st.held != nil {
@@ -397,8 +399,8 @@ func (e *Engine) Info() (Info, error) {
 		in.LocalChanges += h.Deletes
 	}
 	for _, b := range unseen {
-		if e.st.later[b.Path].blocked == "" { // else it is listed below, with what that means here
-			in.Blocked = append(in.Blocked, Blocked{b.Path, b.Reason})
+		if e.st.later[b.Path].blocked == nil { // else it is listed below, with what that means here
+			in.Blocked = append(in.Blocked, Blocked{b.Path, scanReason(b)})
 		}
 	}
 	in.Phase, in.Err, in.OnDisk = e.st.phase, e.st.err, onDisk
@@ -424,7 +426,7 @@ func (e *Engine) Info() (Info, error) {
 			own++
 		}
 		switch {
-		case d.blocked != "":
+		case d.blocked != nil:
 			in.Blocked = append(in.Blocked, Blocked{p, d.blocked})
 		case d.missing && p.Base() == ignore.Name: // more than itself waits for it
 			in.Blocked = append(in.Blocked, Blocked{p, d.why})
@@ -437,8 +439,8 @@ func (e *Engine) Info() (Info, error) {
 		}
 	}
 	in.PendingFiles = max(e.st.ahead.files-e.st.ahead.done, len(e.st.later)-in.Skipped-in.Left-own)
-	for p, reason := range e.st.blocked {
-		in.Blocked = append(in.Blocked, Blocked{p, reason})
+	for p, cause := range e.st.blocked {
+		in.Blocked = append(in.Blocked, Blocked{p, cause})
 	}
 	sortBlocked(in.Blocked)
 	return in, err

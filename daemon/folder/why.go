@@ -1,11 +1,14 @@
 package folder
 
 import (
-	"fmt"
+	"errors"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/materialize"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -35,8 +38,8 @@ const (
 type Explanation struct {
 	Path   id.Path
 	Step   Step
-	Reason string    // in words, where the step does not say it
-	Since  time.Time // zero where it is not known
+	Reason *reason.Reason // nil if Step alone explains the state
+	Since  time.Time      // zero where it is not known
 	// Head is the path's newest version in this node's history, OnDisk what is there.
 	Head   meta.Version
 	OnDisk vfs.Kind
@@ -118,7 +121,7 @@ func (s *state) unsettled(add func(id.Path)) {
 }
 
 // of returns why a path is postponed or blocked, if it is.
-func (s *state) of(p id.Path) (d postponed, blocked string, is bool) {
+func (s *state) of(p id.Path) (d postponed, blocked *reason.Reason, is bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	d, is = s.later[p]
@@ -127,16 +130,16 @@ func (s *state) of(p id.Path) (d postponed, blocked string, is bool) {
 }
 
 // unwatched says why the watcher cannot look at a path: itself, or a directory above it.
-func unwatched(p id.Path, blocked []watcher.BlockedPath) (reason string) {
+func unwatched(p id.Path, blocked []watcher.BlockedPath) (cause *reason.Reason) {
 	for _, b := range blocked {
 		switch {
 		case b.Path == p:
-			return b.Reason
+			return scanReason(b)
 		case b.Path != "" && p.Below(b.Path):
-			reason = fmt.Sprintf("%s above it is blocked: %s", b.Path, b.Reason)
+			cause = &reason.Reason{Code: reason.ParentBlocked, Path: string(b.Path), Cause: scanReason(b)}
 		}
 	}
-	return reason
+	return cause
 }
 
 // explain tells the first thing, in the order of a path's way, that it waits for. mu
@@ -151,15 +154,15 @@ func (e *Engine) explain(s *snap, p id.Path, busy []id.Path) (x Explanation, err
 	x.Queued = e.pendingSeq(p)
 	d, blocked, later := e.st.of(p)
 	x.Since = d.since
-	if reason := unwatched(p, e.watch.Blocked()); reason != "" {
-		blocked = reason
+	if cause := unwatched(p, e.watch.Blocked()); cause != nil {
+		blocked = cause
 	}
 	switch {
 	case e.staysHere(p, d, &x):
 	case e.atWork(p, &x):
-	case d.blocked != "":
+	case d.blocked != nil:
 		x.Step, x.Reason = Stuck, d.blocked
-	case blocked != "":
+	case blocked != nil:
 		x.Step, x.Reason = Stuck, blocked
 	case slices.Contains(busy, p):
 		x.Step = Open
@@ -218,7 +221,7 @@ func (e *Engine) explainDisk(s *snap, p id.Path, x *Explanation) error {
 	same := c.had && c.row.Stat.Same(disk.Stat)
 	switch {
 	case !c.had && e.outside(x.Head):
-		x.Step, x.Reason = Ignored, notKept+"only="+e.o.Only.String()
+		x.Step, x.Reason = Ignored, e.excluded()
 	case c.disk.Ignored && c.Action == reconcile.Nothing:
 		x.Step, x.Reason = Ignored, e.ruleOf(p, disk.Stat.Kind)
 	case !c.had && disk.Stat.Kind == vfs.Absent && x.Head.Entry.Kind == meta.Absent:
@@ -238,4 +241,21 @@ func (e *Engine) Changed() <-chan struct{} {
 	e.st.mu.Lock()
 	defer e.st.mu.Unlock()
 	return e.st.changed
+}
+
+// scanReason returns the reason for a path that the watcher reports as blocked.
+func scanReason(b watcher.BlockedPath) *reason.Reason {
+	if neverSynced(b) {
+		return &reason.Reason{Code: reason.NeverSynced, Detail: b.Reason}
+	}
+	return &reason.Reason{Code: reason.ScanFailed, Detail: b.Reason}
+}
+
+// ioReason returns the reason for an I/O error: DiskFull if that is the cause,
+// and code otherwise.
+func ioReason(code reason.Code, err error) *reason.Reason {
+	if _, ok := errors.AsType[*materialize.NoSpaceError](err); ok || errors.Is(err, syscall.ENOSPC) {
+		code = reason.DiskFull
+	}
+	return &reason.Reason{Code: code, Detail: err.Error()}
 }

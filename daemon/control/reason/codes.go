@@ -1,0 +1,189 @@
+package reason
+
+// The activity of a folder. A folder's summary starts with one of these codes.
+const (
+	InSync          Code = "in_sync"       // Revision, Count, Total
+	InSyncAlone     Code = "in_sync_alone" // Revision
+	AllCommitted    Code = "all_committed"
+	Scanning        Code = "scanning"
+	Ingesting       Code = "ingesting"        // Count
+	Receiving       Code = "receiving"        // Count
+	Applying        Code = "applying"         // Revision
+	ChangesQueued   Code = "changes_queued"   // Cause, Count
+	CannotCommit    Code = "cannot_commit"    // Cause
+	ChangesStranded Code = "changes_stranded" // Cause, Count
+	Paused          Code = "paused"           // Folder
+	Halted          Code = "halted"           // Cause
+)
+
+// The progress of a transfer.
+const (
+	BytesLeft Code = "bytes_left" // Bytes
+	BytesDone Code = "bytes_done" // Bytes, TotalBytes
+	TimeLeft  Code = "time_left"  // Seconds, Rate
+	Sources   Code = "sources"    // Nodes
+)
+
+// Conditions that a folder's summary reports in addition to its activity.
+const (
+	Uncommitted          Code = "uncommitted"            // Count
+	DeletionsHeld        Code = "deletions_held"         // Count, Folder
+	SuspectFiles         Code = "suspect_files"          // Count, Folder
+	LocalOnlyChanges     Code = "local_only_changes"     // Count, Folder
+	RemoteChangesSkipped Code = "remote_changes_skipped" // Count
+	PathsBlocked         Code = "paths_blocked"          // Count
+	SpaceNeeded          Code = "space_needed"
+	Unwatched            Code = "unwatched"      // Count
+	Rescanning           Code = "rescanning"     // Time
+	Rescanned            Code = "rescanned"      // Time
+	ConflictsOpen        Code = "conflicts_open" // Count
+)
+
+// The state of other nodes.
+const (
+	NodesOffline  Code = "nodes_offline"   // Nodes
+	NodeLastSeen  Code = "node_last_seen"  // Nodes, Seconds
+	NodesBehind   Code = "nodes_behind"    // Nodes
+	NodeStalled   Code = "node_stalled"    // Nodes, Seconds
+	PausedOnNodes Code = "paused_on_nodes" // Nodes
+)
+
+// The ability of the cluster to commit.
+const (
+	FaultTolerant  Code = "fault_tolerant"  // Count, Total
+	VotersRequired Code = "voters_required" // Nodes
+	NoQuorum       Code = "no_quorum"
+	NoLeader       Code = "no_leader"
+	NodeRemoved    Code = "node_removed"
+	NodeHalted     Code = "node_halted"
+)
+
+// Problems that fail "status --check", in addition to NoQuorum and NodeRemoved.
+const (
+	FolderProblem Code = "folder_problem" // Folder, Cause
+	Corruption    Code = "corruption"     // Count
+)
+
+// Recent interruptions of this node.
+const (
+	DaemonFailed    Code = "daemon_failed" // Detail
+	DaemonLostPower Code = "daemon_lost_power"
+	DaemonKilled    Code = "daemon_killed"
+	Recovering      Code = "recovering"
+	MachineSlept    Code = "machine_slept"    // Seconds, Time
+	DaemonSuspended Code = "daemon_suspended" // Seconds, Time
+	DaemonStarved   Code = "daemon_starved"   // Seconds, Time
+	Disconnected    Code = "disconnected"     // Nodes, Seconds, Time
+	CatchingUp      Code = "catching_up"
+	CaughtUp        Code = "caught_up"
+)
+
+// Causes of a halted folder.
+const (
+	DiskFull         Code = "disk_full"         // Detail
+	RootMissing      Code = "root_missing"      // Path
+	RootEmpty        Code = "root_empty"        // Path
+	RootUnreadable   Code = "root_unreadable"   // Path, Detail
+	MarkerMissing    Code = "marker_missing"    // Path
+	MarkerUnreadable Code = "marker_unreadable" // Path, Detail
+	MarkerMismatch   Code = "marker_mismatch"   // Path, Detail
+)
+
+// Causes of a blocked path, which needs action from the user. DiskFull is also
+// one.
+const (
+	NeverSynced        Code = "never_synced" // Detail
+	ScanFailed         Code = "scan_failed"  // Detail
+	Inaccessible       Code = "inaccessible"
+	ReadFailed         Code = "read_failed"    // Detail
+	WriteFailed        Code = "write_failed"   // Detail
+	StageFailed        Code = "stage_failed"   // Detail
+	ParentMode         Code = "parent_mode"    // Path, Detail
+	ParentBlocked      Code = "parent_blocked" // Path, Cause
+	ChildBlocked       Code = "child_blocked"  // Path, Cause
+	SpecialFileInWay   Code = "special_file_in_way"
+	IgnoredFilesInWay  Code = "ignored_files_in_way"
+	ExcludedFilesInWay Code = "excluded_files_in_way"
+	NameCollision      Code = "name_collision"      // Path
+	Rejected           Code = "rejected"            // Detail
+	IgnoreFileBlocked  Code = "ignore_file_blocked" // Path, Cause
+)
+
+// Causes of a deliberate difference between the disk and the head revision.
+const (
+	MassDelete          Code = "mass_delete"          // Count, Total, Folder
+	DeletionHeld        Code = "deletion_held"        // Folder
+	CreatedLocally      Code = "created_locally"      // Folder
+	ChangedLocally      Code = "changed_locally"      // Folder
+	DeletedLocally      Code = "deleted_locally"      // Folder
+	ContainsLocalFiles  Code = "contains_local_files" // Folder
+	LocalFileInWay      Code = "local_file_in_way"
+	SendOnly            Code = "send_only"
+	EmptyAfterPowerLoss Code = "empty_after_power_loss" // Folder
+	ZerosAfterPowerLoss Code = "zeros_after_power_loss" // Folder
+)
+
+// Causes of a delay that normally ends without action from the user.
+const (
+	AwaitingIngest          Code = "awaiting_ingest"
+	AwaitingCommit          Code = "awaiting_commit"
+	AwaitingPull            Code = "awaiting_pull"
+	AwaitingAttributes      Code = "awaiting_attributes"
+	AwaitingChildren        Code = "awaiting_children"
+	AwaitingPack            Code = "awaiting_pack"
+	AwaitingRepair          Code = "awaiting_repair"
+	AwaitingIgnoreFile      Code = "awaiting_ignore_file"
+	ChangedDuringPull       Code = "changed_during_pull"
+	ParentReplaced          Code = "parent_replaced"
+	PossibleCollision       Code = "possible_collision"
+	DirectoryNotEmpty       Code = "directory_not_empty"
+	FileBusy                Code = "file_busy"
+	ContentUnavailable      Code = "content_unavailable"
+	IgnoreFileUnavailable   Code = "ignore_file_unavailable"
+	IgnoreUpdateUnavailable Code = "ignore_update_unavailable"
+)
+
+// Causes of an ignored path.
+const (
+	IgnoreRule          Code = "ignore_rule"         // Detail
+	IgnoreFileInvalid   Code = "ignore_file_invalid" // Path, Detail
+	OnlyIgnoredContents Code = "only_ignored_contents"
+	Excluded            Code = "excluded" // Detail
+)
+
+// The state of one path, as reported by "why".
+const (
+	PathInSync    Code = "path_in_sync"
+	PathCurrent   Code = "path_current" // Revision, Nodes
+	PathDeleted   Code = "path_deleted" // Revision, Nodes
+	PathUnknown   Code = "path_unknown"
+	PathOpen      Code = "path_open"
+	PathSettling  Code = "path_settling"
+	PathHashing   Code = "path_hashing"
+	PathHashed    Code = "path_hashed"
+	PathQueued    Code = "path_queued"
+	PathMissing   Code = "path_missing"   // Nodes
+	PathReceiving Code = "path_receiving" // Revision, Nodes
+	PathDeleting  Code = "path_deleting"  // Revision, Nodes
+	PathStaging   Code = "path_staging"   // Revision, Nodes
+	PathStaged    Code = "path_staged"    // Revision, Nodes
+	PathIgnored   Code = "path_ignored"   // Cause
+	PathBlocked   Code = "path_blocked"   // Cause
+	Elapsed       Code = "elapsed"        // Seconds
+)
+
+// Causes of a failed request.
+const (
+	FolderNotLocal Code = "folder_not_local" // Folder
+	WaitTimedOut   Code = "wait_timed_out"   // Folder, Cause
+	WaitFailed     Code = "wait_failed"      // Folder, Cause
+	PeersPending   Code = "peers_pending"    // Revision, Nodes
+	PeerHalted     Code = "peer_halted"      // Nodes
+	PeerPaused     Code = "peer_paused"      // Nodes, Folder
+	PeerBlocked    Code = "peer_blocked"     // Nodes, Count
+)
+
+// Other is a condition that has no code of its own. Detail describes it.
+const (
+	Other Code = "other" // Detail
+)

@@ -1,0 +1,54 @@
+// Package reason defines the machine-readable explanations that the control API
+// returns: what a folder is doing, why a path is blocked, why a wait failed.
+//
+// Programs make decisions on a reason's code and data. Package render turns a
+// reason into a sentence for people. To add a reason, declare its code here and
+// give it a message there.
+package reason
+
+import "time"
+
+// Code identifies a kind of reason. Codes are part of the API, so their values
+// must not change. The comment beside each code lists the fields that it uses.
+type Code string
+
+// Reason is a code with the data needed to describe it. Reasons are shared
+// between goroutines and must not be modified once they are published.
+type Reason struct {
+	Code Code `json:"code"`
+
+	Folder     string    `json:"folder,omitempty"` // folder name
+	Path       string    `json:"path,omitempty"`   // for display only: JSON does not preserve invalid UTF-8
+	Nodes      []string  `json:"nodes,omitempty"`  // node names
+	Count      int       `json:"count,omitempty"`
+	Total      int       `json:"total,omitempty"` // the whole of which Count is a part
+	Revision   uint64    `json:"revision,omitempty"`
+	Bytes      int64     `json:"bytes,omitempty"`
+	TotalBytes int64     `json:"total_bytes,omitempty"`
+	Rate       int64     `json:"rate,omitempty"` // bytes per second
+	Seconds    int64     `json:"seconds,omitempty"`
+	Time       time.Time `json:"time,omitzero"`
+	// Detail is free text, such as an error from the operating system.
+	Detail string `json:"detail,omitempty"`
+	// Cause is the underlying reason.
+	Cause *Reason `json:"cause,omitempty"`
+}
+
+// New returns a reason that has no data.
+func New(code Code) *Reason { return &Reason{Code: code} }
+
+// Is reports whether r or one of its causes has the given code. r may be nil.
+func (r *Reason) Is(code Code) bool {
+	return r != nil && (r.Code == code || r.Cause.Is(code))
+}
+
+// InFolder returns a copy of r in which r and its causes name the given folder.
+// It returns nil if r is nil.
+func (r *Reason) InFolder(name string) *Reason {
+	if r == nil {
+		return nil
+	}
+	c := *r
+	c.Folder, c.Cause = name, r.Cause.InFolder(name)
+	return &c
+}

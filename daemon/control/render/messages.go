@@ -1,0 +1,291 @@
+package render
+
+import "github.com/lockstep-sync/lockstep/daemon/control/reason"
+
+// message is the English wording of one reason code. A placeholder such as
+// {count} is the JSON name of a field of reason.Reason.
+type message struct {
+	text string
+	one  string // singular form of text, if it differs
+	hint string // what the user can do or expect next
+}
+
+var messages = map[reason.Code]message{
+	reason.InSync:       {text: "in sync at revision {revision} on {count} of {total} nodes"},
+	reason.InSyncAlone:  {text: "in sync at revision {revision} on this node only"},
+	reason.AllCommitted: {text: "all local changes are committed"},
+	reason.Scanning:     {text: "scanning for local changes"},
+	reason.Ingesting: {
+		text: "processing {count} local changes",
+		one:  "processing 1 local change",
+	},
+	reason.Receiving: {
+		text: "receiving {count} paths",
+		one:  "receiving 1 path",
+	},
+	reason.Applying: {text: "applying revision {revision}"},
+	reason.ChangesQueued: {
+		text: "{count} local changes are queued because {cause}",
+		one:  "1 local change is queued because {cause}",
+	},
+	reason.CannotCommit: {text: "changes cannot be committed because {cause}"},
+	reason.ChangesStranded: {
+		text: "{count} local changes cannot be committed because {cause}",
+		one:  "1 local change cannot be committed because {cause}",
+	},
+	reason.Paused: {
+		text: "syncing is paused on this node",
+		hint: "resume it with `lockstep folder resume {folder}`",
+	},
+	reason.Halted: {text: "halted: {cause}"},
+
+	reason.BytesLeft: {text: "{bytes} left"},
+	reason.BytesDone: {text: "{bytes} of {total_bytes} done"},
+	reason.TimeLeft:  {text: "about {seconds} to go at {rate}"},
+	reason.Sources:   {text: "downloading from {nodes}"},
+
+	reason.Uncommitted: {
+		text: "{count} local changes are not committed",
+		one:  "1 local change is not committed",
+	},
+	reason.DeletionsHeld: {
+		text: "{count} deletions are held for approval",
+		one:  "1 deletion is held for approval",
+		hint: "run `lockstep folder allow {folder}` or `lockstep folder revert {folder}`",
+	},
+	reason.SuspectFiles: {
+		text: "{count} files are not committed because a power loss may have damaged them",
+		one:  "1 file is not committed because a power loss may have damaged it",
+		hint: "run `lockstep folder allow {folder}` or `lockstep folder revert {folder}`",
+	},
+	reason.LocalOnlyChanges: {
+		text: "{count} local changes are not committed because this node is receive-only",
+		one:  "1 local change is not committed because this node is receive-only",
+		hint: "to undo local changes, run `lockstep folder revert {folder}`",
+	},
+	reason.RemoteChangesSkipped: {
+		text: "{count} remote changes are not applied because this node is send-only",
+		one:  "1 remote change is not applied because this node is send-only",
+	},
+	reason.PathsBlocked: {
+		text: "{count} paths are blocked",
+		one:  "1 path is blocked",
+	},
+	reason.SpaceNeeded: {
+		text: "a disk is full",
+		hint: "free some space and syncing will resume",
+	},
+	reason.Unwatched: {
+		text: "{count} directories cannot be watched and are scanned periodically",
+		one:  "1 directory cannot be watched and is scanned periodically",
+		hint: "see `lockstep doctor`",
+	},
+	reason.Rescanning: {text: "the system dropped file events at {time}, so the folder is being rescanned"},
+	reason.Rescanned:  {text: "the system dropped file events at {time}, so the folder was rescanned"},
+	reason.ConflictsOpen: {
+		text: "{count} conflicts are open",
+		one:  "1 conflict is open",
+		hint: "see `lockstep conflicts`",
+	},
+
+	reason.NodesOffline: {
+		text: "{nodes} are offline",
+		one:  "{nodes} is offline",
+	},
+	reason.NodeLastSeen: {text: "{nodes} is offline (last seen {seconds} ago)"},
+	reason.NodesBehind: {
+		text: "{nodes} are behind",
+		one:  "{nodes} is behind",
+	},
+	reason.NodeStalled:   {text: "{nodes} has been behind for {seconds}"},
+	reason.PausedOnNodes: {text: "syncing is paused on {nodes}"},
+
+	reason.FaultTolerant:  {text: "any {count} of the {total} online voters can fail"},
+	reason.VotersRequired: {text: "commits require {nodes} to be online"},
+	reason.NoQuorum: {
+		text: "no quorum",
+		hint: "changes are queued until enough voters are online",
+	},
+	reason.NoLeader: {text: "this node cannot reach a leader"},
+	reason.NodeRemoved: {
+		text: "this node was removed from the cluster",
+		hint: "its files remain on disk but are no longer synced",
+	},
+	reason.NodeHalted: {text: "this node is halted"},
+
+	reason.FolderProblem: {text: "{folder}: {cause}"},
+	reason.Corruption: {
+		text: "{count} corrupt items have not been repaired",
+		one:  "1 corrupt item has not been repaired",
+		hint: "run `lockstep verify --repair`",
+	},
+
+	reason.DaemonFailed:    {text: "the previous daemon stopped with an error: {detail}"},
+	reason.DaemonLostPower: {text: "the previous daemon was interrupted by a power loss or a disconnected disk"},
+	reason.DaemonKilled:    {text: "the previous daemon was killed or crashed"},
+	reason.Recovering:      {text: "interrupted work is recovered automatically and all files are rescanned"},
+	reason.MachineSlept:    {text: "this machine slept for {seconds} until {time}"},
+	reason.DaemonSuspended: {text: "this daemon was suspended for {seconds} until {time}"},
+	reason.DaemonStarved:   {text: "this daemon got no CPU time for {seconds} until {time}"},
+	reason.Disconnected:    {text: "{nodes} could not be reached for {seconds} until {time}"},
+	reason.CatchingUp:      {text: "this node is catching up"},
+	reason.CaughtUp:        {text: "this node has caught up"},
+
+	reason.DiskFull: {
+		text: "a disk is full: {detail}",
+		hint: "free some space (or inodes, if `df -i` shows none) and syncing will resume",
+	},
+	reason.RootMissing: {
+		text: "the directory {path} is missing: it was moved or deleted, or its disk is not mounted",
+		hint: "no files are deleted on other nodes, and syncing resumes when the folder is back; if you moved it, run `lockstep folder move`",
+	},
+	reason.RootEmpty: {
+		text: "the directory {path} is empty and has no folder marker: its disk is not mounted, or it was moved or emptied",
+		hint: "no files are deleted on other nodes, and syncing resumes when the folder is back; if you moved it, run `lockstep folder move`",
+	},
+	reason.RootUnreadable: {
+		text: "the directory {path} cannot be read: {detail}",
+		hint: "no files are deleted on other nodes, and syncing resumes when the folder is back",
+	},
+	reason.MarkerMissing: {
+		text: "the directory {path} has no folder marker: another disk is mounted there, or its .lockstep directory was deleted",
+		hint: "no files are deleted on other nodes, and syncing resumes when the folder is back; if only .lockstep was deleted, run `lockstep folder rm` and then `lockstep folder add`, which leaves identical files untouched",
+	},
+	reason.MarkerUnreadable: {
+		text: "the folder marker {path} cannot be read: {detail}",
+		hint: "no files are deleted on other nodes, and syncing resumes when the folder is back",
+	},
+	reason.MarkerMismatch: {
+		text: "the marker {path} belongs to another folder ({detail}): another disk is mounted there, or that folder was copied there with its .lockstep directory",
+		hint: "no files are deleted on other nodes, and syncing resumes when the folder is back; if it is a copy, delete the marker, then run `lockstep folder rm` and `lockstep folder add`",
+	},
+
+	reason.NeverSynced:  {text: "{detail}"},
+	reason.ScanFailed:   {text: "{detail}"},
+	reason.Inaccessible: {text: "it cannot be read"},
+	reason.ReadFailed:   {text: "it cannot be read: {detail}"},
+	reason.WriteFailed:  {text: "it cannot be written: {detail}"},
+	reason.StageFailed:  {text: "it cannot be staged: {detail}"},
+	reason.ParentMode: {
+		text: "it cannot be read because the directory {path} has mode {detail}",
+		hint: "run `chmod u+rwx` on that directory, on this node or another",
+	},
+	reason.ParentBlocked:    {text: "the parent directory {path} is blocked: {cause}"},
+	reason.ChildBlocked:     {text: "the directory cannot be removed because it contains {path}: {cause}"},
+	reason.SpecialFileInWay: {text: "a special file is in the way"},
+	reason.IgnoredFilesInWay: {
+		text: "a directory that contains ignored files is in the way",
+		hint: "move or delete them",
+	},
+	reason.ExcludedFilesInWay: {
+		text: "files excluded by this node's \"only\" setting are in the way",
+		hint: "move or delete them",
+	},
+	reason.NameCollision:     {text: "this filesystem cannot distinguish its name from {path}"},
+	reason.Rejected:          {text: "the cluster rejected the change: {detail}"},
+	reason.IgnoreFileBlocked: {text: "it is no longer tracked, but the ignore file {path} that covers it is blocked: {cause}"},
+
+	reason.MassDelete: {
+		text: "{count} of {total} files were deleted at once, so the deletions are held for approval",
+		hint: "commit them with `lockstep folder allow {folder}`, or restore the files with `lockstep folder revert {folder}`",
+	},
+	reason.DeletionHeld: {
+		text: "its deletion is held for approval",
+		hint: "commit it with `lockstep folder allow {folder}`, or restore it with `lockstep folder revert {folder}`",
+	},
+	reason.CreatedLocally: {
+		text: "it was created on this receive-only node",
+		hint: "`lockstep folder revert {folder}` moves it to .lockstep/reverted",
+	},
+	reason.ChangedLocally: {
+		text: "it was changed on this receive-only node",
+		hint: "`lockstep folder revert {folder}` restores the committed version",
+	},
+	reason.DeletedLocally: {
+		text: "it was deleted on this receive-only node",
+		hint: "`lockstep folder revert {folder}` restores the committed version",
+	},
+	reason.ContainsLocalFiles: {
+		text: "it was deleted on another node but contains files created on this receive-only node",
+		hint: "`lockstep folder revert {folder}` restores the committed version",
+	},
+	reason.LocalFileInWay: {text: "a locally created file is in the way of its parent directory"},
+	reason.SendOnly:       {text: "the remote change is not applied because this node is send-only"},
+	reason.EmptyAfterPowerLoss: {
+		text: "it has been empty since a power loss",
+		hint: "save it again, commit it as it is with `lockstep folder allow {folder}`, or restore the committed version with `lockstep folder revert {folder}`",
+	},
+	reason.ZerosAfterPowerLoss: {
+		text: "it has ended in zero bytes since a power loss",
+		hint: "save it again, commit it as it is with `lockstep folder allow {folder}`, or restore the committed version with `lockstep folder revert {folder}`",
+	},
+
+	reason.AwaitingIngest:          {text: "a local change has not been read yet"},
+	reason.AwaitingCommit:          {text: "a local change is waiting to be committed"},
+	reason.AwaitingPull:            {text: "it is about to be updated"},
+	reason.AwaitingAttributes:      {text: "its mode and modification time are about to be set"},
+	reason.AwaitingChildren:        {text: "the directory's mode will be set once its contents have arrived"},
+	reason.AwaitingPack:            {text: "its committed content is being copied to the chunk store"},
+	reason.AwaitingRepair:          {text: "it is corrupt and about to be replaced with the committed version"},
+	reason.AwaitingIgnoreFile:      {text: "the ignore file that covers it has not arrived yet"},
+	reason.ChangedDuringPull:       {text: "it was changed locally during the update"},
+	reason.ParentReplaced:          {text: "its parent directory was replaced locally"},
+	reason.PossibleCollision:       {text: "its name may collide with another name on this filesystem"},
+	reason.DirectoryNotEmpty:       {text: "the directory is not empty"},
+	reason.FileBusy:                {text: "a program has it open for writing"},
+	reason.ContentUnavailable:      {text: "no online node has its content"},
+	reason.IgnoreFileUnavailable:   {text: "no online node has this ignore file, so new files in and below its directory are not committed yet"},
+	reason.IgnoreUpdateUnavailable: {text: "no online node has the new version of this ignore file, so the previous rules still apply"},
+
+	reason.IgnoreRule:          {text: "it matches the rule {detail}"},
+	reason.IgnoreFileInvalid:   {text: "the ignore file {path} cannot be used: {detail}"},
+	reason.OnlyIgnoredContents: {text: "it contains only ignored files"},
+	reason.Excluded:            {text: "it is excluded on this node by {detail}"},
+
+	reason.PathInSync:  {text: "in sync"},
+	reason.PathCurrent: {text: "in sync at revision {revision}, committed by {nodes}"},
+	reason.PathDeleted: {text: "deleted in revision {revision} by {nodes}"},
+	reason.PathUnknown: {text: "it exists neither on this node nor in the folder's history"},
+	reason.PathOpen: {
+		text: "a program has it open for writing",
+		hint: "it is committed once it is closed, or has not changed for a minute (2 s if it is already tracked)",
+	},
+	reason.PathSettling:  {text: "it was changed locally and will be committed once writes stop"},
+	reason.PathHashing:   {text: "it was changed locally and is being read"},
+	reason.PathHashed:    {text: "it was changed locally and is about to be committed"},
+	reason.PathQueued:    {text: "the local change is queued"},
+	reason.PathMissing:   {text: "waiting for content stored on {nodes}"},
+	reason.PathReceiving: {text: "receiving revision {revision}, committed by {nodes}"},
+	reason.PathDeleting:  {text: "applying the deletion from revision {revision}, committed by {nodes}"},
+	reason.PathStaging:   {text: "writing revision {revision}, committed by {nodes}"},
+	reason.PathStaged:    {text: "revision {revision}, committed by {nodes}, is about to be moved into place"},
+	reason.PathIgnored:   {text: "ignored: {cause}"},
+	reason.PathBlocked:   {text: "blocked: {cause}"},
+	reason.Elapsed:       {text: "this started {seconds} ago"},
+
+	reason.FolderNotLocal: {
+		text: "folder \"{folder}\" is not on this node",
+		hint: "add it with `lockstep folder add PATH --name {folder}`",
+	},
+	reason.WaitTimedOut: {text: "timed out waiting for folder \"{folder}\": {cause}"},
+	reason.WaitFailed:   {text: "folder \"{folder}\" cannot finish syncing: {cause}"},
+	reason.PeersPending: {
+		text: "revision {revision} has not reached {nodes} yet",
+		hint: "run `lockstep status` there for details",
+	},
+	reason.PeerHalted: {
+		text: "it is halted on {nodes}",
+		hint: "run `lockstep status` there to see why",
+	},
+	reason.PeerPaused: {
+		text: "it is paused on {nodes}",
+		hint: "run `lockstep folder resume {folder}` there",
+	},
+	reason.PeerBlocked: {
+		text: "{count} paths are blocked on {nodes}",
+		one:  "1 path is blocked on {nodes}",
+		hint: "run `lockstep status` there to see why",
+	},
+
+	reason.Other: {text: "{detail}"},
+}

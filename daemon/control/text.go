@@ -1,0 +1,65 @@
+package control
+
+import (
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
+)
+
+// renderable is a response with text fields that are derived from its reasons.
+//
+// The Client renders them, so wording and time zone are the client's. The
+// Server also fills them in as a fallback for clients that do not know a code,
+// such as curl or an older CLI.
+type renderable interface{ renderText() }
+
+// setText renders reasons into dst, unless they are absent or unknown.
+func setText(dst *string, reasons ...*reason.Reason) {
+	if render.Known(reasons...) {
+		*dst = render.Text(reasons...)
+	}
+}
+
+// setMessage is like setText but omits the hint.
+func setMessage(dst *string, r *reason.Reason) {
+	if render.Known(r) {
+		*dst = render.Message(r)
+	}
+}
+
+func renderPaths(paths []BlockedPath) {
+	for i := range paths {
+		setText(&paths[i].Reason, paths[i].Cause)
+	}
+}
+
+func (st *Status) renderText() {
+	setText(&st.Node.Notice, st.Node.Reasons...)
+	for i := range st.Folders {
+		f := &st.Folders[i]
+		setText(&f.Summary, f.Reasons...)
+		setText(&f.Error, f.Cause)
+		renderPaths(f.Blocked)
+		// The summary already has the hints for these.
+		for j := range f.Kept {
+			setMessage(&f.Kept[j].Reason, f.Kept[j].Cause)
+		}
+		for j := range f.Held {
+			setMessage(&f.Held[j].Reason, f.Held[j].Cause)
+		}
+	}
+}
+
+func (w *WhyResult) renderText() {
+	setText(&w.Summary, w.Reasons...)
+	setText(&w.Reason, w.Cause)
+	for i := range w.Below {
+		setText(&w.Below[i].Reason, w.Below[i].Cause)
+	}
+}
+
+func (w *WaitResult) renderText() { renderPaths(w.Warnings) }
+
+func (e *Error) renderText() {
+	setMessage(&e.Message, e.Cause)
+	renderPaths(e.Paths)
+}
