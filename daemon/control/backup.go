@@ -10,30 +10,30 @@ import (
 	"time"
 )
 
-// BackupRequest asks for the whole node as one stream.
+// BackupRequest asks for a backup of the node as a single stream.
 type BackupRequest struct{}
 
-// BackupInfo is sent before the bytes.
+// BackupInfo precedes the backup data.
 type BackupInfo struct {
-	// Bytes is about how many come: what only files hold is not counted.
+	// Bytes is the estimated size. It excludes content that is stored only in working files.
 	Bytes int64 `json:"bytes"`
 }
 
-// BackupResult says what a backup holds.
+// BackupResult describes a completed backup.
 type BackupResult struct {
 	Made    time.Time      `json:"time"`
 	Bytes   int64          `json:"bytes"`
 	Folders []BackupFolder `json:"folders"`
-	// Uncommitted are the folders in which this disk has changes that no revision has yet:
-	// the backup lacks those.
+	// Uncommitted names the folders with uncommitted local changes, which are not in the
+	// backup.
 	Uncommitted []string `json:"uncommitted"`
-	// Lacking counts the versions whose bytes no member that is online has; Names are the
-	// first of them.
+	// Missing counts the versions whose content no online member has. Names lists the first
+	// few.
 	Lacking uint64   `json:"lacking"`
 	Names   []string `json:"lacking_names"`
 }
 
-// BackupFolder is a folder's history as a backup has it.
+// BackupFolder describes one folder in a backup.
 type BackupFolder struct {
 	Name     string `json:"name"`
 	Revision uint64 `json:"revision"`
@@ -46,13 +46,13 @@ const (
 	backupResultTrailer = "Lockstep-Backup-Result"
 )
 
-// backupEnd is the trailer: one of the two.
-type backupEnd struct {
+// backupTrailer follows the backup data. Exactly one field is set.
+type backupTrailer struct {
 	Result *BackupResult `json:"result,omitempty"`
 	Error  *Error        `json:"error,omitempty"`
 }
 
-// backup streams a backup: BackupInfo in a header, the outcome in a trailer.
+// backup streams a backup, with BackupInfo in a header and the outcome in a trailer.
 func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 	req, ok := decode[BackupRequest](s, w, r)
 	if !ok {
@@ -60,7 +60,7 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 	}
 	var sent *countingWriter
 	res, err := s.svc.Backup(r.Context(), req, func(info BackupInfo) io.Writer {
-		raw, _ := json.Marshal(info) // no value in it can fail
+		raw, _ := json.Marshal(info) // cannot fail for this type
 		h := w.Header()
 		h.Set("Content-Type", typeBytes)
 		h.Set(backupInfoHeader, asciiJSON(raw))
@@ -71,22 +71,22 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 	})
 	if sent == nil {
 		if err == nil {
-			err = errors.New("backup: the node wrote nothing and gave no error")
+			err = errors.New("backup: the service returned neither data nor an error")
 		}
 		s.fail(w, err)
 		return
 	}
 	res.Bytes = sent.n
 	res.Folders, res.Uncommitted, res.Names = nonNil(res.Folders), nonNil(res.Uncommitted), nonNil(res.Names)
-	end := backupEnd{Result: &res}
+	end := backupTrailer{Result: &res}
 	if err != nil {
-		end = backupEnd{Error: asError(err)}
+		end = backupTrailer{Error: asError(err)}
 	}
 	raw, _ := json.Marshal(end)
 	w.Header().Set(backupResultTrailer, asciiJSON(raw))
 }
 
-// Backup implements Service. An error after start means that what was written is no backup.
+// Backup implements Service. If it returns an error, any data already written is unusable.
 func (c *Client) Backup(ctx context.Context, r BackupRequest, start func(BackupInfo) io.Writer) (v BackupResult, err error) {
 	resp, err := c.send(ctx, "POST", "/v1/backup", r)
 	if err != nil {
@@ -95,24 +95,24 @@ func (c *Client) Backup(ctx context.Context, r BackupRequest, start func(BackupI
 	defer resp.Body.Close()
 	var info BackupInfo
 	if err := json.Unmarshal([]byte(resp.Header.Get(backupInfoHeader)), &info); err != nil {
-		return v, fmt.Errorf("decode the daemon's answer: %w", err)
+		return v, fmt.Errorf("decode daemon response: %w", err)
 	}
 	n, err := io.Copy(start(info), resp.Body)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return v, fmt.Errorf("%w after %d bytes", errCutOff, n)
+		return v, fmt.Errorf("%w after %d bytes", errTruncated, n)
 	}
 	if err != nil {
 		return v, err
 	}
-	var end backupEnd
+	var end backupTrailer
 	if json.Unmarshal([]byte(resp.Trailer.Get(backupResultTrailer)), &end) != nil || end.Result == nil && end.Error == nil {
-		return v, fmt.Errorf("%w after %d bytes", errCutOff, n)
+		return v, fmt.Errorf("%w after %d bytes", errTruncated, n)
 	}
 	if end.Error != nil {
 		return v, end.Error
 	}
 	if end.Result.Bytes != n {
-		return v, fmt.Errorf("%w: %d bytes of %d", errCutOff, n, end.Result.Bytes)
+		return v, fmt.Errorf("%w: received %d of %d bytes", errTruncated, n, end.Result.Bytes)
 	}
 	return *end.Result, nil
 }

@@ -10,29 +10,29 @@ import (
 	"time"
 )
 
-// ConflictRequest names one conflict: FOLDER#n.
+// ConflictRequest identifies a conflict.
 type ConflictRequest struct {
 	Folder string `json:"folder"`
 	Number uint64 `json:"number"`
 }
 
-// ID returns the conflict's name.
+// ID returns the conflict's identifier in the form FOLDER#n.
 func (r ConflictRequest) ID() string { return fmt.Sprintf("%s#%d", r.Folder, r.Number) }
 
-// ConflictDetail is a record with the versions that it is about.
+// ConflictDetail is a conflict together with the versions involved.
 type ConflictDetail struct {
 	Conflict
-	// Revision is the head that was looked at.
+	// Revision is the head at the time of the request.
 	Revision uint64 `json:"revision"`
 	// Resolved is the revision at which it was resolved, 0 while it is open.
 	Resolved uint64 `json:"resolved_revision"`
-	// The sides; nil where there is none, because it was deleted or never was.
+	// A side is nil if it was deleted or never existed.
 	Base    *ConflictSide `json:"base"`
 	Current *ConflictSide `json:"current"`
 	Other   *ConflictSide `json:"other"`
 }
 
-// ConflictSide is one version in a conflict. `cat FOLDER:PATH@REVISION` writes it.
+// ConflictSide is one version in a conflict. Pass its Path and Revision to Cat to read it.
 type ConflictSide struct {
 	Path     string     `json:"path"`
 	PathB64  string     `json:"path_b64,omitempty"`
@@ -46,8 +46,8 @@ type ConflictSide struct {
 	Content  string     `json:"content"`
 }
 
-// The ways to resolve a conflict: the path's side stays; the other takes its place; both
-// stay; a file that is given takes the place.
+// Values of ResolveRequest.Keep. KeepCurrent keeps the version at the original path, KeepOther
+// replaces it with the conflict copy, KeepBoth keeps both, and KeepWith uses an uploaded file.
 const (
 	KeepCurrent = "current"
 	KeepOther   = "other"
@@ -59,45 +59,86 @@ const (
 type ResolveRequest struct {
 	ConflictRequest
 	Keep string `json:"keep"`
-	// Seen is the revision that the user looked at: what others changed since is a
-	// reason to refuse. 0: that of the last ConflictShow of it on this node, else now.
+	// Seen is the revision that the user reviewed. The request fails if another node has
+	// changed the files since. Zero means the revision of the last ConflictShow on this node,
+	// or else the head.
 	Seen    uint64 `json:"seen,omitempty"`
 	Message string `json:"message,omitempty"`
-	// With describes the file whose bytes are given; with KeepWith only.
+	// With describes the uploaded file. It is set only for KeepWith.
 	With *WithFile `json:"with,omitempty"`
 }
 
-// WithFile is a file that is given for a path.
+// WithFile describes a file uploaded to resolve a conflict.
 type WithFile struct {
 	Size  int64  `json:"size"`
-	Mode  uint32 `json:"mode"`  // used where no side has one
-	MTime int64  `json:"mtime"` // in nanoseconds since 1970
+	Mode  uint32 `json:"mode"`  // used if neither side has a mode
+	MTime int64  `json:"mtime"` // Unix time in nanoseconds
 }
 
-// ResolveResult is the record as it is now.
+// ResolveResult is the conflict after its resolution.
 type ResolveResult struct {
 	Conflict
-	// Revision is the one that the resolution made, 0 if no file changed.
+	// Revision is the resulting revision, or 0 if no file changed.
 	Revision uint64 `json:"revision"`
-	// OnDisk: Revision, or a later one, is on this node's disk.
+	// OnDisk is true if this node has applied Revision.
 	OnDisk bool `json:"on_disk"`
 }
 
-// requestHeader carries the request where the body is a file's bytes.
+// requestHeader carries the JSON request when the body is file content.
 const requestHeader = "Lockstep-Request"
+
+// errorRecorder records a read error, which the HTTP transport would obscure.
+type errorRecorder struct {
+	r   io.Reader
+	err error
+}
+
+func (s *errorRecorder) Read(p []byte) (int, error) {
+	n, err := s.r.Read(p)
+	if err != nil && err != io.EOF {
+		s.err = err
+	}
+	return n, err
+}
+
+// ConflictsRequest lists conflicts.
+type ConflictsRequest struct {
+	Folder string `json:"folder,omitempty"` // empty for all folders
+	All    bool   `json:"all,omitempty"`    // include resolved and automatically merged conflicts
+}
+
+// Conflict records concurrent changes to one path.
+type Conflict struct {
+	ID             string    `json:"id"` // FOLDER#n
+	Folder         string    `json:"folder"`
+	Path           string    `json:"path"`
+	PathB64        string    `json:"path_b64,omitempty"`
+	BaseRevision   uint64    `json:"base_revision"` // 0 if there is no common ancestor
+	WinnerRevision uint64    `json:"winner_revision"`
+	LoserRevision  uint64    `json:"loser_revision"`
+	WinnerNode     string    `json:"winner_node"`
+	LoserNode      string    `json:"loser_node"`
+	CopyPath       string    `json:"copy_path"` // empty if there is no conflict copy
+	CopyPathB64    string    `json:"copy_path_b64,omitempty"`
+	Kind           string    `json:"kind"`
+	State          string    `json:"state"`
+	Time           time.Time `json:"time"`
+	ResolvedBy     string    `json:"resolved_by"`
+	Resolution     string    `json:"resolution"`
+}
 
 // ConflictShow implements Service.
 func (c *Client) ConflictShow(ctx context.Context, r ConflictRequest) (v ConflictDetail, err error) {
 	return v, c.call(ctx, "POST", "/v1/conflicts/show", r, &v, c.Timeout)
 }
 
-// ConflictResolve implements Service. It takes as long as the file's bytes take.
+// ConflictResolve implements Service. It has no timeout because the upload may be large.
 func (c *Client) ConflictResolve(ctx context.Context, r ResolveRequest, with io.Reader) (v ResolveResult, err error) {
 	raw, err := json.Marshal(r)
 	if err != nil {
 		return v, err
 	}
-	src := &source{r: with}
+	src := &errorRecorder{r: with}
 	body := io.Reader(http.NoBody)
 	if r.With != nil && r.With.Size > 0 {
 		body = src
@@ -121,23 +162,14 @@ func (c *Client) ConflictResolve(ctx context.Context, r ResolveRequest, with io.
 	}
 	defer resp.Body.Close()
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxLine)).Decode(&v); err != nil {
-		return v, fmt.Errorf("decode the daemon's answer: %w", err)
+		return v, fmt.Errorf("decode daemon response: %w", err)
 	}
 	return v, nil
 }
 
-// source remembers why reading failed: the transport tells it in words of its own.
-type source struct {
-	r   io.Reader
-	err error
-}
-
-func (s *source) Read(p []byte) (int, error) {
-	n, err := s.r.Read(p)
-	if err != nil && err != io.EOF {
-		s.err = err
-	}
-	return n, err
+// Conflicts implements Service.
+func (c *Client) Conflicts(ctx context.Context, r ConflictsRequest, emit func(Conflict) error) error {
+	return list(ctx, c, "/v1/conflicts", r, emit, &struct{}{}, 0)
 }
 
 // resolve serves ConflictResolve.

@@ -11,8 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control/controltest"
 )
 
-// The bytes of a file go to the daemon as a stream, after it has asked for them.
-func TestResolveStream(t *testing.T) {
+func TestConflictResolveUpload(t *testing.T) {
 	t.Parallel()
 	home := t.TempDir()
 	refuse, read := false, int64(0)
@@ -25,14 +24,14 @@ func TestResolveStream(t *testing.T) {
 		return res, err
 	}})
 	c := control.NewClient(home)
-	ask := func(size int64, r io.Reader) (control.ResolveResult, error) {
+	resolve := func(size int64, r io.Reader) (control.ResolveResult, error) {
 		return c.ConflictResolve(t.Context(), control.ResolveRequest{
 			ConflictRequest: control.ConflictRequest{Folder: "docs", Number: 1}, Keep: control.KeepWith, With: &control.WithFile{Size: size}, Message: "größer",
 		}, r)
 	}
 	const large = 20 << 20
 	for _, n := range []int64{0, 1, large} {
-		res, err := ask(n, bytes.NewReader(make([]byte, n)))
+		res, err := resolve(n, bytes.NewReader(make([]byte, n)))
 		if err != nil || read != n || res.ID != "docs#1" || res.Resolution != control.KeepWith {
 			t.Errorf("%d: read %d, %+v, %v", n, read, res, err)
 		}
@@ -40,17 +39,17 @@ func TestResolveStream(t *testing.T) {
 	if res, err := c.ConflictResolve(t.Context(), control.ResolveRequest{ConflictRequest: control.ConflictRequest{Folder: "docs", Number: 1}, Keep: "both"}, nil); err != nil || res.Resolution != "both" {
 		t.Errorf("%+v %v", res, err)
 	}
-	// What the reader says reaches the caller, and nothing is taken for whole.
+	// A read error must reach the caller, and a partial upload must not succeed.
 	bad := errors.New("it changed while it was read")
-	if _, err := ask(large, io.MultiReader(bytes.NewReader(make([]byte, large/2)), failing{bad})); !errors.Is(err, bad) {
+	if _, err := resolve(large, io.MultiReader(bytes.NewReader(make([]byte, large/2)), failingReader{bad})); !errors.Is(err, bad) {
 		t.Errorf("%v", err)
 	}
 	refuse = true
-	if _, err := ask(large, bytes.NewReader(make([]byte, large))); err == nil || !strings.Contains(err.Error(), "resolved already") {
+	if _, err := resolve(large, bytes.NewReader(make([]byte, large))); err == nil || !strings.Contains(err.Error(), "resolved already") {
 		t.Errorf("%v", err)
 	}
 }
 
-type failing struct{ err error }
+type failingReader struct{ err error }
 
-func (f failing) Read([]byte) (int, error) { return 0, f.err }
+func (f failingReader) Read([]byte) (int, error) { return 0, f.err }

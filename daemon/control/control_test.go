@@ -21,7 +21,8 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control/controltest"
 )
 
-// home returns a home with a short path, whatever TMPDIR is.
+// home returns a temporary home directory. Its path is shorter than t.TempDir's, so that it can
+// hold a socket.
 func home(t *testing.T) string {
 	t.Helper()
 	h, err := os.MkdirTemp("", "ls")
@@ -32,7 +33,7 @@ func home(t *testing.T) string {
 	return h
 }
 
-func TestStatusKeysAreTheContract(t *testing.T) {
+func TestStatusJSONKeys(t *testing.T) {
 	t.Parallel()
 	h := home(t)
 	controltest.Serve(t, h, &controltest.Fake{
@@ -118,7 +119,7 @@ func TestNotRunning(t *testing.T) {
 	}
 	check("no home", filepath.Join(h, "missing"))
 	check("no socket", h)
-	// A daemon that was killed leaves its socket.
+	// A killed daemon leaves its socket behind.
 	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: filepath.Join(h, "control.sock"), Net: "unix"})
 	if err != nil {
 		t.Fatal(err)
@@ -148,7 +149,7 @@ func TestTimeout(t *testing.T) {
 	}
 }
 
-func TestB35ControlIsTheOwnersAlone(t *testing.T) {
+func TestSocketIsPrivate(t *testing.T) {
 	t.Parallel()
 	long := filepath.Join(home(t), strings.Repeat("long/", 20))
 	if err := os.MkdirAll(long, 0o700); err != nil {
@@ -205,7 +206,7 @@ func TestStreams(t *testing.T) {
 	if err != nil || got != n || f.LeaderContactS != 1.5 {
 		t.Errorf("got %d entries, freshness %v, %v", got, f, err)
 	}
-	fail = control.Errorf(control.CodeNoQuorum, "lost it in the middle")
+	fail = control.Errorf(control.CodeNoQuorum, "quorum lost mid-stream")
 	if _, err := c.Log(t.Context(), control.LogRequest{}, count); control.CodeOf(err) != control.CodeNoQuorum {
 		t.Errorf("error in mid-stream: %v", err)
 	}
@@ -250,7 +251,7 @@ func TestCat(t *testing.T) {
 	}
 	send = len(body) / 2
 	if _, _, err := cat("a\xff"); err == nil {
-		t.Error("half the bytes and no error")
+		t.Error("truncated content did not cause an error")
 	}
 	fail = control.Errorf(control.CodeFailed, "chunk é is missing")
 	if _, _, err := cat("a\xff"); err == nil || !strings.Contains(err.Error(), "chunk é") {
@@ -289,7 +290,7 @@ func TestShutdownEndsRequests(t *testing.T) {
 	}
 }
 
-func TestProfileAndUnknown(t *testing.T) {
+func TestDebugRoutes(t *testing.T) {
 	t.Parallel()
 	h := home(t)
 	controltest.Serve(t, h, &controltest.Fake{

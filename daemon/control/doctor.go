@@ -2,35 +2,35 @@ package control
 
 import "context"
 
-// DoctorRequest asks for a check of the machine and of the way to the other nodes.
+// DoctorRequest asks for a check of this machine and its connections to other nodes.
 type DoctorRequest struct{}
 
-// Level says how a finding of the doctor's is meant.
+// Level is the severity of a Finding.
 type Level string
 
-// The levels. Only a problem makes `lockstep doctor` exit 5.
+// Severity levels. Only LevelProblem makes `lockstep doctor` fail.
 const (
 	LevelOK      Level = "ok"
 	LevelNote    Level = "note"    // worth knowing; nothing is broken
-	LevelProblem Level = "problem" // something does not work, or soon will not
-	LevelSkipped Level = "skipped" // not checked, and why
+	LevelProblem Level = "problem" // something is broken or about to break
+	LevelSkipped Level = "skipped" // the check could not be run
 )
 
-// Finding is what one check found about one thing.
+// Finding is one result of a check.
 type Finding struct {
 	Check string `json:"check"`
 	Level Level  `json:"level"`
-	// Subject is what it is about, where that is one of several: a folder, a node.
+	// Subject names the folder or node concerned, if any.
 	Subject string `json:"subject,omitempty"`
 	Message string `json:"message"`
-	// Fix is what to do about it; Command the command for it, as a shell takes it.
+	// Fix is advice for the user. Command is a shell command that goes with it.
 	Fix     string `json:"fix,omitempty"`
 	Command string `json:"command,omitempty"`
 }
 
-// DoctorReport is what the checks found.
+// DoctorReport holds the results of all checks.
 type DoctorReport struct {
-	// Running says whether the daemon took part: without it less can be checked.
+	// Running is false if the daemon was not running, in which case some checks were skipped.
 	Running  bool      `json:"running"`
 	Findings []Finding `json:"findings"`
 }

@@ -9,38 +9,36 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control/render"
 )
 
-// Code is the class of an error: it decides the exit code of a command.
+// Code is the class of an error. The CLI maps it to an exit code.
 type Code string
 
-// The classes. Their exit codes are in the command line's table.
+// Error classes.
 const (
-	// CodeFailed is everything that no other class names.
+	// CodeFailed is any error that has no more specific class.
 	CodeFailed Code = "failed"
-	// CodeUsage is a request that cannot be right whatever the node's state:
-	// a malformed name, an option that does not exist.
+	// CodeUsage means that the request is invalid regardless of the node's state.
 	CodeUsage Code = "usage"
-	// CodeNotRunning is returned by the Client when no daemon serves the home.
+	// CodeNotRunning is returned by the Client if the daemon is not running.
 	CodeNotRunning Code = "not_running"
-	// CodeTimeout is a wait that ended at its deadline.
+	// CodeTimeout means that a deadline expired.
 	CodeTimeout Code = "timeout"
-	// CodeNoQuorum is a commit that too few voters are online for.
+	// CodeNoQuorum means that too few voters are online to commit.
 	CodeNoQuorum Code = "no_quorum"
-	// CodeProblems is a check that was carried out and found problems.
+	// CodeProblems means that a check completed and found problems.
 	CodeProblems Code = "problems"
 )
 
-// Error is an error with a class, carried over the wire as it is. Message says
-// what failed, on what and why; Hint what to do next.
+// Error is an API error. Message describes the failure, and Hint says what the user can do
+// next.
 type Error struct {
 	Code    Code   `json:"code"`
 	Message string `json:"message"`
 	Hint    string `json:"hint,omitempty"`
 	// Cause is the specific reason, for errors that have one. Message is then its text.
 	Cause *reason.Reason `json:"cause,omitempty"`
-	// Paths lists what the error is about where that is more than one thing: the
-	// blocked paths of a wait, the plan of a first join.
+	// Paths lists the affected paths, such as those that block a wait.
 	Paths []BlockedPath `json:"paths,omitempty"`
-	// cause is kept on the side where the error was made; it does not travel.
+	// wrapped is not sent to the client.
 	wrapped error
 }
 
@@ -52,10 +50,10 @@ func (e *Error) Error() string {
 	return e.Message + "; " + e.Hint
 }
 
-// Unwrap returns the cause, on the side where the error was made.
+// Unwrap returns the wrapped error. It is nil for an error received from the daemon.
 func (e *Error) Unwrap() error { return e.wrapped }
 
-// Errorf makes an Error of a class; %w keeps the cause.
+// Errorf returns an Error of the given class. The format may wrap one error with %w.
 func Errorf(code Code, format string, args ...any) *Error {
 	err := fmt.Errorf(format, args...)
 	return &Error{Code: code, Message: err.Error(), wrapped: errors.Unwrap(err)}
@@ -66,7 +64,7 @@ func NewError(code Code, cause *reason.Reason) *Error {
 	return &Error{Code: code, Cause: cause, Message: render.Message(cause), Hint: render.Hint(cause)}
 }
 
-// WithHint returns a copy of e that says what to do next.
+// WithHint returns a copy of e with the given hint.
 func (e *Error) WithHint(format string, args ...any) *Error {
 	c := *e
 	c.Hint = fmt.Sprintf(format, args...)
@@ -81,8 +79,8 @@ func (e *Error) WithPaths(paths []BlockedPath) *Error {
 	return &c
 }
 
-// CodeOf returns the class of err: that of the first *Error in its chain, else
-// CodeFailed. It is "" for nil.
+// CodeOf returns the code of the first *Error in err's chain, or CodeFailed if there is none.
+// It returns "" for nil.
 func CodeOf(err error) Code {
 	if err == nil {
 		return ""
@@ -93,13 +91,13 @@ func CodeOf(err error) Code {
 	return CodeFailed
 }
 
-// asError returns err as an *Error that can travel.
+// asError converts err into an *Error for sending to the client.
 func asError(err error) *Error {
 	if e, ok := errors.AsType[*Error](err); ok {
 		if e.Error() == err.Error() {
 			return e
 		}
-		c := *e // wrapped: keep the class, tell the whole story
+		c := *e // keep the class, but include the wrapping context in the message
 		c.Message, c.Hint, c.Cause = err.Error(), "", nil
 		return &c
 	}

@@ -10,16 +10,15 @@ import (
 
 // EventsRequest asks for the node's events.
 type EventsRequest struct {
-	// Since is the number of the last event that is not wanted: those after it are
-	// sent first. nil: only what happens from now on. Epoch is that event's; "" is the
-	// running daemon's.
+	// Since and Epoch identify the last event that the client has seen. If Since is nil, only
+	// new events are sent. An empty Epoch means the current one.
 	Since *uint64 `json:"since,omitempty"`
 	Epoch string  `json:"epoch,omitempty"`
-	// NoFollow ends the stream after what there is now.
+	// NoFollow ends the stream after the stored events.
 	NoFollow bool `json:"no_follow,omitempty"`
 }
 
-// Event is something that happened on this node. What does not apply is left out.
+// Event is a change in the node's state. Fields that do not apply to Kind are omitted.
 type Event struct {
 	Seq   uint64    `json:"seq"`
 	Epoch string    `json:"epoch"`
@@ -39,7 +38,7 @@ type Event struct {
 	Cause *reason.Reason `json:"cause,omitempty"`
 }
 
-// Events implements Service: emit gets the events as they come, until ctx ends.
+// Events implements Service. It returns nil when ctx is done.
 func (c *Client) Events(ctx context.Context, r EventsRequest, emit func([]Event) error) error {
 	err := list(ctx, c, "/v1/events", r, func(e Event) error { return emit([]Event{e}) }, &struct{}{}, 0)
 	if ctx.Err() != nil {
@@ -48,14 +47,14 @@ func (c *Client) Events(ctx context.Context, r EventsRequest, emit func([]Event)
 	return err
 }
 
-// events streams events, each batch at once.
+// events streams events and flushes after each batch.
 func (s *Server) events(w http.ResponseWriter, r *http.Request) {
 	req, ok := decode[EventsRequest](s, w, r)
 	if !ok {
 		return
 	}
 	out := newStreamWriter(w)
-	err := out.flush() // the head: the client knows that it listens
+	err := out.flush() // send the headers without waiting for an event
 	if err == nil {
 		err = s.svc.Events(r.Context(), req, func(list []Event) error {
 			for _, e := range list {

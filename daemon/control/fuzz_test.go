@@ -20,12 +20,12 @@ func FuzzReadStream(f *testing.F) {
 		var end map[string]any
 		err := readStream(bytes.NewReader(b), func(json.RawMessage) error { items++; return nil }, &end)
 		if err == nil && !bytes.Contains(b, []byte(`"`)) {
-			t.Fatalf("%q: taken for a whole list", b)
+			t.Fatalf("%q was accepted as a complete list", b)
 		}
 	})
 }
 
-// FuzzLastRun: whatever the lock file holds is explained in one line, or not at all.
+// FuzzLastRun checks that any lock file is either ignored or described in a single line.
 func FuzzLastRun(f *testing.F) {
 	f.Add([]byte(`{"started":"2026-11-25T13:00:00Z","boot":"b","ended":"one\ntwo"}   ` + "\n"))
 	home := f.TempDir()
@@ -57,13 +57,13 @@ func FuzzASCIIJSON(f *testing.F) {
 	})
 }
 
-// FuzzPaths: any bytes come through both forms of a path as they are.
+// FuzzPaths checks that arbitrary bytes survive both path encodings.
 func FuzzPaths(f *testing.F) {
 	f.Add("a/é", `{"b64":"/w=="}`)
 	f.Add("\xff\\\n", `"a"`)
 	f.Fuzz(func(t *testing.T, s, raw string) {
 		if got, err := DecodePath(EncodePath(s)); err != nil || got != s {
-			t.Errorf("%q comes back as %q, %v", s, got, err)
+			t.Errorf("%q round-trips to %q, %v", s, got, err)
 		}
 		var p, q RawPath
 		if json.Unmarshal([]byte(raw), &p) != nil {
@@ -71,7 +71,7 @@ func FuzzPaths(f *testing.F) {
 		}
 		b, err := json.Marshal(p)
 		if err != nil || json.Unmarshal(b, &q) != nil || p != q {
-			t.Errorf("%q comes back as %q, %v", p, q, err)
+			t.Errorf("%q round-trips to %q, %v", p, q, err)
 		}
 	})
 }
@@ -89,7 +89,7 @@ func TestTruncatedStreamIsNotAShortList(t *testing.T) {
 	for n := range whole {
 		err := readStream(bytes.NewReader(whole[:n]), func(json.RawMessage) error { return nil }, &struct{}{})
 		if err == nil && n < len(whole)-1 {
-			t.Fatalf("%d bytes of %d taken for the whole", n, len(whole))
+			t.Fatalf("a stream truncated to %d of %d bytes was accepted", n, len(whole))
 		}
 	}
 }

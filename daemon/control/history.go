@@ -2,16 +2,19 @@ package control
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
+	"io"
 	"net/http"
 	"time"
 )
 
 // ShowRequest asks for one commit and what it changed.
 type ShowRequest struct {
-	Target Target `json:"target"` // a folder, or a path in it: only changes within that
+	Target Target `json:"target"` // limits the changes to a folder or a path in it
 	Rev    Rev    `json:"rev"`
-	// Limit is how many changes to list; 0 is all.
+	// Limit is the maximum number of changes. Zero means no limit.
 	Limit int `json:"limit,omitempty"`
 }
 
@@ -23,16 +26,16 @@ type DiffRequest struct {
 	NewRev Rev    `json:"new_rev"`
 }
 
-// TreeRequest lists what a path was at a revision.
+// TreeRequest lists a path and its descendants at a revision.
 type TreeRequest struct {
 	Target Target `json:"target"`
 	Rev    Rev    `json:"rev"`
-	// Hold keeps what is listed readable for Cat, dropped or not, until emit has returned
-	// from a last item with End set.
+	// Lease protects the listed versions from pruning and garbage collection until emit returns
+	// from a final item with End set.
 	Hold bool `json:"hold,omitempty"`
 }
 
-// TagRequest names a revision, or drops the name.
+// TagRequest creates or removes a tag.
 type TagRequest struct {
 	Name string `json:"name"`
 	// Target is the folder.
@@ -43,7 +46,7 @@ type TagRequest struct {
 
 // TagsRequest lists tags.
 type TagsRequest struct {
-	Folder string `json:"folder,omitempty"` // "": all folders
+	Folder string `json:"folder,omitempty"` // empty for all folders
 }
 
 // ShowItem is one item of `show`. Exactly one field is set: Commit in the first
@@ -53,49 +56,50 @@ type ShowItem struct {
 	Change *PathChange `json:"change,omitempty"`
 }
 
-// ShowCommit is a commit with its folder and its names.
+// ShowCommit is a commit with its folder and tags.
 type ShowCommit struct {
 	Folder string `json:"folder"`
 	LogCommit
 	Tags []string `json:"tags"`
-	// Notice says why another revision was taken than was asked for: that one was dropped.
+	// Notice is set if a different revision was used than the one requested, for example
+	// because that one was pruned.
 	Notice string `json:"notice,omitempty"`
 }
 
-// PathState is what a path is at a revision.
+// PathState describes a path at a revision.
 type PathState struct {
 	Kind string `json:"kind"`
 	Size int64  `json:"size"`
 	Mode string `json:"mode"` // octal: "0644"
-	// MTime and Content (BLAKE3-256 in hex) are a file's, Target a symlink's.
+	// MTime and Content (BLAKE3-256 in hex) are set for files, and Target for symlinks.
 	MTime   *time.Time `json:"mtime"`
 	Content string     `json:"content"`
 	Target  string     `json:"target,omitempty"`
-	// TargetB64 is set where the target is not UTF-8.
+	// TargetB64 is set if Target is not valid UTF-8.
 	TargetB64 string `json:"target_b64,omitempty"`
-	// Revision made this version.
+	// Revision is the revision that created this version.
 	Revision uint64 `json:"revision"`
 }
 
-// PathChange is how one path differs between two revisions.
+// PathChange describes how a path differs between two revisions.
 type PathChange struct {
 	// Action is "create", "modify", "attributes", "rename" or "delete".
 	Action  string `json:"action"`
 	Path    string `json:"path"`
 	PathB64 string `json:"path_b64,omitempty"`
-	// From is where it was before a rename, or what a conflict copy was made of.
+	// From is the source of a rename, or the original path of a conflict copy.
 	From    string `json:"from,omitempty"`
 	FromB64 string `json:"from_b64,omitempty"`
-	// Edited is set on a rename whose content changed too; Carried on what moved
-	// with a directory above it and did not change.
+	// Edited marks a rename that also changed the content. Carried marks an unchanged path that
+	// moved with a parent directory.
 	Edited  bool `json:"edited,omitempty"`
 	Carried bool `json:"carried,omitempty"`
-	// Old and New are what was and what is there; null where nothing.
+	// Old and New are nil if the path does not exist on that side.
 	Old *PathState `json:"old"`
 	New *PathState `json:"new"`
 }
 
-// DiffInfo is what was compared.
+// DiffInfo identifies the two sides of a diff.
 type DiffInfo struct {
 	Folder      string `json:"folder"`
 	OldPath     string `json:"old_path"` // "" for the whole folder
@@ -105,12 +109,11 @@ type DiffInfo struct {
 	NewPath     string `json:"new_path"`
 	NewPathB64  string `json:"new_path_b64,omitempty"`
 	NewRevision uint64 `json:"new_revision"`
-	// File is set where one file or symlink was compared, no directory.
+	// File is true if a single file or symlink was compared.
 	File bool `json:"file"`
-	// LocalChanges counts paths of the folder on this disk that are not committed
-	// yet, which no revision shows.
+	// LocalChanges counts the folder's uncommitted paths, which the diff does not include.
 	LocalChanges int `json:"local_changes"`
-	// Notices say why other revisions were taken than were asked for: those were dropped.
+	// Notices explains any substitution of the requested revisions.
 	Notices []string `json:"notices,omitempty"`
 }
 
@@ -120,7 +123,7 @@ type DiffItem struct {
 	Change *PathChange `json:"change,omitempty"`
 }
 
-// TreeInfo is what a tree holds.
+// TreeInfo summarizes a tree.
 type TreeInfo struct {
 	Folder   string `json:"folder"`
 	Path     string `json:"path"`
@@ -131,20 +134,21 @@ type TreeInfo struct {
 	Dirs     uint64 `json:"directories"`
 	Symlinks uint64 `json:"symlinks"`
 	Bytes    int64  `json:"bytes"`
-	// Notice says why another revision was taken than was asked for: that one was dropped.
+	// Notice is set if a different revision was used than the one requested, for example
+	// because that one was pruned.
 	Notice string `json:"notice,omitempty"`
-	// Hold is what Cat names to read what a TreeRequest with Hold keeps.
+	// Lease identifies the requested lease. Pass it in CatRequest.
 	Hold string `json:"hold,omitempty"`
 }
 
-// TreeItem is one item of a tree: Info in the first, then the entries, each
-// directory before what is in it. Path is relative to the folder.
+// TreeItem is one item of a tree listing. The first has only Info. The entries follow, with
+// each directory before its contents. Path is relative to the folder.
 type TreeItem struct {
 	Info    *TreeInfo  `json:"info,omitempty"`
 	Path    string     `json:"path,omitempty"`
 	PathB64 string     `json:"path_b64,omitempty"`
 	State   *PathState `json:"state,omitempty"`
-	// End is set, alone, in the last item where the request has Hold.
+	// End marks an extra, final item that is sent if a lease was requested.
 	End bool `json:"end,omitempty"`
 }
 
@@ -157,7 +161,140 @@ type Tag struct {
 	Node     string    `json:"node"`
 	// RevisionTime is when the revision was committed.
 	RevisionTime time.Time `json:"revision_time"`
-	// Notice says why another revision was taken than was asked for: that one was dropped.
+	// Notice is set if a different revision was used than the one requested, for example
+	// because that one was pruned.
+	Notice string `json:"notice,omitempty"`
+}
+
+// errTreeDone stops reading a leased tree. Closing the connection releases the lease.
+var errTreeDone = errors.New("end of tree")
+
+// withoutResult adapts a list method that has no final result for use with stream.
+func withoutResult[Req, Item any](do func(context.Context, Req, func(Item) error) error) func(context.Context, Req, func(Item) error) (struct{}, error) {
+	return func(ctx context.Context, r Req, emit func(Item) error) (struct{}, error) {
+		return struct{}{}, do(ctx, r, emit)
+	}
+}
+
+// LogRequest lists commits of a folder, or versions of a path, newest first.
+type LogRequest struct {
+	Target Target `json:"target"`
+	// Limit is the maximum number of entries. Zero means no limit.
+	Limit        int       `json:"limit,omitempty"`
+	Since        time.Time `json:"since,omitzero"`
+	Linearizable bool      `json:"linearizable,omitempty"`
+	// Until excludes entries with a later timestamp.
+	Until time.Time `json:"until,omitzero"`
+	// Match restricts the log to paths that match one of the patterns. If it is set, or Target
+	// is a directory, the log lists versions of the paths within Target.
+	Match []RawPath `json:"match,omitempty"`
+}
+
+// LogEntry is one line of `log`: a commit of a folder, or a version of a path.
+// Exactly one field is set.
+type LogEntry struct {
+	Commit  *LogCommit  `json:"commit,omitempty"`
+	Version *LogVersion `json:"version,omitempty"`
+}
+
+// LogCommit is one commit.
+type LogCommit struct {
+	Revision uint64    `json:"revision"`
+	Time     time.Time `json:"time"`
+	Node     string    `json:"node"`
+	Origin   string    `json:"origin"`
+	Message  string    `json:"message"`
+	Changes  uint64    `json:"changes"`
+	Hash     string    `json:"hash"`
+	// Target is the revision that a rollback restored.
+	Target uint64 `json:"target,omitempty"`
+	// DroppedBefore counts the pruned revisions that immediately precede this one.
+	DroppedBefore uint64 `json:"dropped_before,omitempty"`
+}
+
+// LogVersion is one version of a path.
+type LogVersion struct {
+	Revision uint64    `json:"revision"`
+	Time     time.Time `json:"time"`
+	Node     string    `json:"node"`
+	// Action is "create", "modify", "attributes", "rename" or "delete".
+	Action string `json:"action"`
+	// Path is the path at that revision. The log follows renames.
+	Path    string     `json:"path"`
+	PathB64 string     `json:"path_b64,omitempty"`
+	Kind    string     `json:"kind"`
+	Size    int64      `json:"size"`
+	Mode    string     `json:"mode"` // octal: "0644"
+	MTime   *time.Time `json:"mtime"`
+	Content string     `json:"content"` // BLAKE3-256 in hex; empty unless Kind is "file"
+	From    string     `json:"from,omitempty"`
+	FromB64 string     `json:"from_b64,omitempty"`
+	// To is the destination of a rename. It is set on the last version of the old path.
+	To    string `json:"to,omitempty"`
+	ToB64 string `json:"to_b64,omitempty"`
+}
+
+// CatRequest asks for the content of one version.
+type CatRequest struct {
+	Target       Target `json:"target"`
+	Rev          Rev    `json:"rev"`
+	Linearizable bool   `json:"linearizable,omitempty"`
+	// Lease is a value from TreeInfo. It allows reading a version of that tree even if it has
+	// since been pruned.
+	Hold string `json:"hold,omitempty"`
+}
+
+// CatInfo precedes a version's content.
+type CatInfo struct {
+	Folder   string    `json:"folder"`
+	Path     string    `json:"path"`
+	PathB64  string    `json:"path_b64,omitempty"`
+	Revision uint64    `json:"revision"` // the revision that made this version
+	Size     int64     `json:"size"`
+	Content  string    `json:"content"`
+	Fresh    Freshness `json:"freshness"`
+	// Notice is set if a different revision was used than the one requested, for example
+	// because that one was pruned.
+	Notice string `json:"notice,omitempty"`
+}
+
+// RollbackRequest commits, as one new revision, the state of Target at Rev.
+type RollbackRequest struct {
+	Target  Target `json:"target"`
+	Rev     Rev    `json:"rev"`
+	Message string `json:"message,omitempty"`
+	DryRun  bool   `json:"dry_run,omitempty"`
+}
+
+// RollbackChange is one path that a rollback changes.
+type RollbackChange struct {
+	Path    string `json:"path"`
+	PathB64 string `json:"path_b64,omitempty"`
+	// Action is "create", "modify", "attributes" or "delete".
+	Action string `json:"action"`
+	Kind   string `json:"kind"`
+	Size   int64  `json:"size"`
+}
+
+// RollbackResult describes a rollback or its dry run.
+type RollbackResult struct {
+	Folder  string `json:"folder"`
+	Path    string `json:"path"` // "" for the whole folder
+	PathB64 string `json:"path_b64,omitempty"`
+	// Target is the restored revision. Previous is the former head, so rolling back to it
+	// undoes the rollback. Revision is the new revision, or 0 if nothing was committed.
+	Target   uint64 `json:"target"`
+	Previous uint64 `json:"previous"`
+	Revision uint64 `json:"revision"`
+	Changes  uint64 `json:"changes"`
+	DryRun   bool   `json:"dry_run"`
+	// OnDisk is true if this node has applied Revision. A large rollback continues after the
+	// response.
+	OnDisk bool `json:"on_disk"`
+	// Counts is the number of changes by action. It is set only in a dry run.
+	Counts map[string]uint64 `json:"counts,omitempty"`
+	// Notice is set if a different revision was used than the one requested, for example
+	// because that one was pruned.
 	Notice string `json:"notice,omitempty"`
 }
 
@@ -177,16 +314,13 @@ func (c *Client) Tree(ctx context.Context, r TreeRequest, emit func(TreeItem) er
 		if err := emit(it); err != nil || !it.End {
 			return err
 		}
-		return errRead
+		return errTreeDone
 	}, &struct{}{}, 0)
-	if errors.Is(err, errRead) {
+	if errors.Is(err, errTreeDone) {
 		return nil
 	}
 	return err
 }
-
-// errRead leaves a tree that is held: the daemon waits for that.
-var errRead = errors.New("all of the tree was read")
 
 // Tag implements Service.
 func (c *Client) Tag(ctx context.Context, r TagRequest) (v Tag, err error) {
@@ -198,17 +332,60 @@ func (c *Client) Tags(ctx context.Context, r TagsRequest) (v []Tag, err error) {
 	return v, c.call(ctx, "POST", "/v1/tags", r, &v, c.Timeout)
 }
 
+// Log implements Service.
+func (c *Client) Log(ctx context.Context, r LogRequest, emit func(LogEntry) error) (f Freshness, err error) {
+	return f, list(ctx, c, "/v1/log", r, emit, &f, 0)
+}
+
+// Cat implements Service. If it returns an error, any data already written is incomplete or
+// invalid.
+func (c *Client) Cat(ctx context.Context, r CatRequest, start func(CatInfo) io.Writer) error {
+	resp, err := c.send(ctx, "POST", "/v1/cat", r)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	var info CatInfo
+	if err := json.Unmarshal([]byte(resp.Header.Get(catInfoHeader)), &info); err != nil {
+		return fmt.Errorf("decode daemon response: %w", err)
+	}
+	n, err := io.Copy(start(info), resp.Body)
+	switch {
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		return fmt.Errorf("%w: received %d of %d bytes", errTruncated, n, info.Size)
+	case err != nil:
+		return err
+	}
+	switch res := resp.Trailer.Get(catResultTrailer); {
+	case res == "ok" && n == info.Size:
+		return nil
+	case res == "" || res == "ok":
+		return fmt.Errorf("%w: received %d of %d bytes", errTruncated, n, info.Size)
+	default:
+		e := new(Error)
+		if err := json.Unmarshal([]byte(res), e); err != nil {
+			return fmt.Errorf("decode daemon response: %w", err)
+		}
+		return e
+	}
+}
+
+// Rollback implements Service.
+func (c *Client) Rollback(ctx context.Context, r RollbackRequest, emit func(RollbackChange) error) (v RollbackResult, err error) {
+	return v, list(ctx, c, "/v1/rollback", r, emit, &v, scanTimeout)
+}
+
 func (s *Server) historyRoutes() {
-	s.mux.HandleFunc("POST /v1/show", stream(s, endless(s.svc.Show)))
-	s.mux.HandleFunc("POST /v1/diff", stream(s, endless(s.svc.Diff)))
+	s.mux.HandleFunc("POST /v1/show", stream(s, withoutResult(s.svc.Show)))
+	s.mux.HandleFunc("POST /v1/diff", stream(s, withoutResult(s.svc.Diff)))
 	s.mux.HandleFunc("POST /v1/tree", s.tree)
 	s.mux.HandleFunc("POST /v1/retention", stream(s, func(ctx context.Context, r RetentionRequest, emit func(RevisionFate) error) (RetentionResult, error) {
 		v, err := s.svc.Retention(ctx, r, emit)
 		v.Rules = nonNil(v.Rules)
 		return v, err
 	}))
-	s.mux.HandleFunc("POST /v1/tag", plain(s, s.svc.Tag))
-	s.mux.HandleFunc("POST /v1/tags", plain(s, func(ctx context.Context, r TagsRequest) ([]Tag, error) {
+	s.mux.HandleFunc("POST /v1/tag", unary(s, s.svc.Tag))
+	s.mux.HandleFunc("POST /v1/tags", unary(s, func(ctx context.Context, r TagsRequest) ([]Tag, error) {
 		v, err := s.svc.Tags(ctx, r)
 		return nonNil(v), err
 	}))
@@ -227,7 +404,7 @@ func (s *Server) tree(w http.ResponseWriter, r *http.Request) {
 		if err := out.flush(); err != nil {
 			return err
 		}
-		<-r.Context().Done() // the client leaves when it has read what it wants
+		<-r.Context().Done() // keep the lease until the client disconnects
 		return nil
 	})
 	if err != nil && out.n == 0 {
@@ -237,9 +414,39 @@ func (s *Server) tree(w http.ResponseWriter, r *http.Request) {
 	out.finish(struct{}{}, err)
 }
 
-// endless makes of a list without a result one with an empty result.
-func endless[Req, Item any](do func(context.Context, Req, func(Item) error) error) func(context.Context, Req, func(Item) error) (struct{}, error) {
-	return func(ctx context.Context, r Req, emit func(Item) error) (struct{}, error) {
-		return struct{}{}, do(ctx, r, emit)
+// cat streams a version's content, with CatInfo in a header and the outcome in a trailer.
+func (s *Server) cat(w http.ResponseWriter, r *http.Request) {
+	req, ok := decode[CatRequest](s, w, r)
+	if !ok {
+		return
 	}
+	var sent *countingWriter
+	var want int64
+	err := s.svc.Cat(r.Context(), req, func(info CatInfo) io.Writer {
+		want = info.Size
+		raw, _ := json.Marshal(info) // cannot fail for this type
+		h := w.Header()
+		h.Set("Content-Type", typeBytes)
+		h.Set(catInfoHeader, asciiJSON(raw))
+		h.Set("Trailer", catResultTrailer)
+		w.WriteHeader(http.StatusOK)
+		sent = &countingWriter{w: w}
+		return sent
+	})
+	if sent == nil {
+		if err == nil {
+			err = errors.New("cat: the service returned neither data nor an error")
+		}
+		s.fail(w, err)
+		return
+	}
+	if err == nil && sent.n != want {
+		err = fmt.Errorf("cat: the service wrote %d of %d bytes", sent.n, want)
+	}
+	result := "ok"
+	if err != nil {
+		raw, _ := json.Marshal(asError(err))
+		result = asciiJSON(raw)
+	}
+	w.Header().Set(catResultTrailer, result)
 }

@@ -11,21 +11,21 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 )
 
-// LastRun is what a daemon leaves in its home's lock file: from its start on, and after an end
-// that nobody asked for. The next daemon, and commands while there is none, say what happened.
+// LastRun is the record that a daemon writes to its lock file at startup and clears on a clean
+// shutdown. If it is still present later, the daemon stopped unexpectedly.
 type LastRun struct {
 	Started time.Time `json:"started"`
-	// Boot names the run of the machine and the mount of the home's disk: see vfs.Boot.
+	// Boot identifies the system boot and the mount of the home directory. See vfs.Boot.
 	Boot string `json:"boot,omitempty"`
-	// Ended is the error that the daemon ended with.
+	// Ended is the error that stopped the daemon, if it could be recorded.
 	Ended string `json:"ended,omitempty"`
 }
 
-// LockPath is the file that a home's daemon keeps locked.
+// LockPath returns the path of the daemon's lock file.
 func LockPath(home string) string { return filepath.Join(home, "lock") }
 
-// ReadLastRun returns what the last daemon left, or the one that runs. ok is false after an end
-// in order, and where nothing is known.
+// ReadLastRun returns the record of the current or most recent daemon. ok is false after a
+// clean shutdown, or if the record cannot be read.
 func ReadLastRun(home string) (r LastRun, ok bool) {
 	b, err := atomicfile.ReadSmall(LockPath(home))
 	if err != nil || json.Unmarshal(bytes.TrimRight(b, " \n"), &r) != nil {

@@ -4,4 +4,4 @@ package control
 
 import "io/fs"
 
-func ownedByUs(fs.FileInfo) bool { return true }
+func ownedByCurrentUser(fs.FileInfo) bool { return true }

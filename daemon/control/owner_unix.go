@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-func ownedByUs(st fs.FileInfo) bool {
+func ownedByCurrentUser(st fs.FileInfo) bool {
 	sys, ok := st.Sys().(*syscall.Stat_t)
 	return ok && int(sys.Uid) == os.Getuid()
 }

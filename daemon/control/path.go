@@ -8,9 +8,9 @@ import (
 	"unicode/utf8"
 )
 
-// EncodePath returns how a path is shown in JSON: itself where it is UTF-8, with
-// b64 empty; otherwise text has each byte that is not UTF-8 as \xNN and each
-// backslash doubled, and b64 is the path's bytes in base64.
+// EncodePath encodes a path for JSON. Valid UTF-8 is returned unchanged, with b64 empty.
+// Otherwise text has invalid bytes escaped as \xNN and backslashes doubled, and b64 holds the
+// original bytes.
 func EncodePath(p string) (text, b64 string) {
 	if utf8.ValidString(p) {
 		return p, ""
@@ -38,13 +38,13 @@ func DecodePath(text, b64 string) (string, error) {
 	}
 	raw, err := base64.StdEncoding.DecodeString(b64)
 	if err != nil {
-		return "", fmt.Errorf("path_b64 of %q: %w", text, err)
+		return "", fmt.Errorf("decode path_b64 of %q: %w", text, err)
 	}
 	return string(raw), nil
 }
 
-// RawPath is a path in a request: any bytes. In JSON it is a string, or
-// {"b64": "…"} where it is not UTF-8.
+// RawPath is a path in a request, and may contain any bytes. Its JSON form is a string, or
+// {"b64": "..."} if it is not valid UTF-8.
 type RawPath string
 
 type rawB64 struct {

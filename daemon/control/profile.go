@@ -1,6 +1,8 @@
 package control
 
 import (
+	"context"
+	"io"
 	"net/http"
 	"net/http/pprof"
 	"runtime"
@@ -8,18 +10,17 @@ import (
 )
 
 const (
-	// blockRate is the blocked time in nanoseconds that is sampled once on average:
-	// everything that waits 10 us is seen, and taking a profile hardly slows the daemon.
+	// blockRate is the block profile's sampling interval in nanoseconds. It captures every wait
+	// of 10 µs or more with little overhead.
 	blockRate = 10_000
-	// mutexFraction is which share of contended unlocks is seen: all, for they are few.
+	// mutexFraction samples every contention event, because they are rare.
 	mutexFraction = 1
-	// waitSeconds is how long block and mutex profiles are taken, if the request does
-	// not say.
+	// waitSeconds is the default duration of block and mutex profiles.
 	waitSeconds = "10"
 )
 
-// recording counts the requests for which the runtime records where goroutines wait.
-// Otherwise it does not: it costs each goroutine that blocks.
+// recording enables a runtime profiler only while requests are using it, because profiling
+// slows every goroutine that blocks.
 type recording struct {
 	set func(on bool)
 
@@ -28,11 +29,11 @@ type recording struct {
 }
 
 var (
-	blocked   = &recording{set: func(on bool) { runtime.SetBlockProfileRate(pick(on, blockRate)) }}
-	contended = &recording{set: func(on bool) { runtime.SetMutexProfileFraction(pick(on, mutexFraction)) }}
+	blockProfiler = &recording{set: func(on bool) { runtime.SetBlockProfileRate(rateIf(on, blockRate)) }}
+	mutexProfiler = &recording{set: func(on bool) { runtime.SetMutexProfileFraction(rateIf(on, mutexFraction)) }}
 )
 
-func pick(on bool, n int) int {
+func rateIf(on bool, n int) int {
 	if on {
 		return n
 	}
@@ -49,22 +50,21 @@ func (r *recording) add(n int) {
 	}
 }
 
-// profileRoutes serve what the runtime tells of itself. Profiles of some seconds hold
-// what happened in them.
+// profileRoutes registers the pprof handlers.
 func (s *Server) profileRoutes() {
 	s.mux.HandleFunc("GET /v1/debug/pprof/", func(w http.ResponseWriter, r *http.Request) {
-		r.URL.Path = r.URL.Path[len("/v1"):] // pprof.Index insists on its own prefix
+		r.URL.Path = r.URL.Path[len("/v1"):] // pprof.Index requires the prefix /debug/pprof/
 		pprof.Index(w, r)
 	})
-	s.mux.HandleFunc("GET /v1/debug/pprof/block", recorded("block", blocked))
-	s.mux.HandleFunc("GET /v1/debug/pprof/mutex", recorded("mutex", contended))
+	s.mux.HandleFunc("GET /v1/debug/pprof/block", recorded("block", blockProfiler))
+	s.mux.HandleFunc("GET /v1/debug/pprof/mutex", recorded("mutex", mutexProfiler))
 	s.mux.HandleFunc("GET /v1/debug/pprof/profile", pprof.Profile)
 	s.mux.HandleFunc("GET /v1/debug/pprof/trace", pprof.Trace)
 	s.mux.HandleFunc("GET /v1/debug/pprof/cmdline", pprof.Cmdline)
 	s.mux.HandleFunc("GET /v1/debug/pprof/symbol", pprof.Symbol)
 }
 
-// recorded serves a profile for which the runtime records as long as the request takes.
+// recorded serves a profile that is enabled for the duration of the request.
 func recorded(name string, rec *recording) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		q := r.URL.Query()
@@ -76,4 +76,17 @@ func recorded(name string, rec *recording) http.HandlerFunc {
 		defer rec.add(-1)
 		pprof.Handler(name).ServeHTTP(w, r)
 	}
+}
+
+// Profile copies one of the daemon's pprof profiles ("heap", "goroutine", "allocs",
+// "profile?seconds=5", "block?seconds=5", "mutex?seconds=5"), or an execution trace
+// ("trace?seconds=1"), to w.
+func (c *Client) Profile(ctx context.Context, name string, w io.Writer) error {
+	resp, err := c.send(ctx, "GET", "/v1/debug/pprof/"+name, nil)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	_, err = io.Copy(w, resp.Body)
+	return err
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control/controltest"
 )
 
-// waitsHere waits for a channel and for a mutex again and again until end is closed.
-func waitsHere(end <-chan struct{}) {
+// contend repeatedly blocks on a channel and a mutex until end is closed.
+func contend(end <-chan struct{}) {
 	var mu sync.Mutex
 	turn := make(chan struct{})
 	var all sync.WaitGroup
@@ -25,7 +25,7 @@ func waitsHere(end <-chan struct{}) {
 		defer close(turn)
 		for {
 			mu.Lock()
-			time.Sleep(time.Millisecond) // what the other one waits for
+			time.Sleep(time.Millisecond) // make the other goroutine wait
 			mu.Unlock()
 			select {
 			case turn <- struct{}{}:
@@ -41,19 +41,18 @@ func waitsHere(end <-chan struct{}) {
 	}
 }
 
-// TestProfilesOfWaiting: block and mutex profiles hold what happened while they were
-// taken, and nothing is recorded otherwise.
-func TestProfilesOfWaiting(t *testing.T) {
+// Block and mutex profiling must be enabled only during a request.
+func TestBlockAndMutexProfiles(t *testing.T) {
 	h := home(t)
 	controltest.Serve(t, h, &controltest.Fake{})
 	c := control.NewClient(h)
 	end := make(chan struct{})
 	var all sync.WaitGroup
-	all.Go(func() { waitsHere(end) })
+	all.Go(func() { contend(end) })
 	for _, name := range []string{"block", "mutex"} {
 		all.Go(func() {
-			if got := profile(t, c, name+"?seconds=1"); !strings.Contains(got, "waitsHere") {
-				t.Errorf("%s: %d bytes without the function that waits", name, len(got))
+			if got := profile(t, c, name+"?seconds=1"); !strings.Contains(got, "control_test.contend") {
+				t.Errorf("%s profile (%d bytes) does not mention the blocking function", name, len(got))
 			}
 		})
 	}
@@ -64,7 +63,7 @@ func TestProfilesOfWaiting(t *testing.T) {
 	if err := c.Profile(t.Context(), "trace?seconds=0.1", &trace); err != nil || !strings.HasPrefix(trace.String(), "go 1.") {
 		t.Errorf("trace: %d bytes, %v", trace.Len(), err)
 	}
-	// Those above wait a second; when they are through the one that waits may end.
+	// Keep contending for as long as the profiles above run.
 	go func() {
 		defer close(end)
 		profile(t, c, "block?seconds=1")
@@ -79,7 +78,7 @@ func TestProfilesOfWaiting(t *testing.T) {
 	}
 	again := make(chan struct{})
 	time.AfterFunc(20*time.Millisecond, func() { close(again) })
-	waitsHere(again)
+	contend(again)
 	if err := pprof.Lookup("block").WriteTo(&after, 1); err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +87,7 @@ func TestProfilesOfWaiting(t *testing.T) {
 	}
 }
 
-// profile takes one and returns it unpacked: names stand in it as they are.
+// profile fetches and decompresses a profile, so that it can be searched for function names.
 func profile(t *testing.T, c *control.Client, name string) string {
 	var buf bytes.Buffer
 	if err := c.Profile(t.Context(), name, &buf); err != nil {

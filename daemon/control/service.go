@@ -5,93 +5,113 @@ import (
 	"io"
 )
 
-// Service is a running node as the control API needs it. Every method is called
-// concurrently, ends when ctx does, and returns *Error where the class of the
-// error is not CodeFailed. A method that hands items to a callback stops and
-// returns the callback's error when that fails: the caller has gone.
+// Service is the control API of a running node.
+//
+// Methods may be called concurrently and must return when ctx is done. An error
+// that is not an *Error has the class CodeFailed. If an emit callback fails, the
+// method stops and returns that error.
 type Service interface {
-	Status(ctx context.Context, r StatusRequest) (Status, error)
+	StatusService
+	FolderService
+	HistoryService
+	ConflictService
+	StorageService
+	ClusterService
+}
 
-	FolderAdd(ctx context.Context, r FolderAddRequest) (FolderAddResult, error)
+// StatusService reports the state of the node.
+type StatusService interface {
+	Status(ctx context.Context, r StatusRequest) (Status, error)
+	// Wait blocks until the folders are in sync. After r.Timeout it fails with CodeTimeout. If
+	// user action is needed, it fails immediately with CodeFailed. Error.Paths lists the paths
+	// concerned.
+	Wait(ctx context.Context, r WaitRequest) (WaitResult, error)
+	// Why explains the sync state of a path.
+	Why(ctx context.Context, r WhyRequest) (WhyResult, error)
+	// Trace returns the steps of a path's most recent sync, oldest first.
+	Trace(ctx context.Context, r TraceRequest) ([]Step, error)
+	// Events emits batches of events. It returns nil when ctx is done.
+	Events(ctx context.Context, r EventsRequest, emit func([]Event) error) error
+	// Doctor checks this machine and its connections, which can take several seconds.
+	Doctor(ctx context.Context, r DoctorRequest) (DoctorReport, error)
+}
+
+// FolderService manages folders.
+type FolderService interface {
 	Folders(ctx context.Context) ([]Folder, error)
+	FolderAdd(ctx context.Context, r FolderAddRequest) (FolderAddResult, error)
 	FolderRemove(ctx context.Context, r FolderRemoveRequest) (FolderRemoveResult, error)
-	// FolderForget ends the tracking of a path; everybody's files stay.
+	// FolderForget stops tracking a path without deleting it on any node.
 	FolderForget(ctx context.Context, r FolderForgetRequest) (FolderForgetResult, error)
-	// FolderSet changes settings, all or none of those of one scope, and returns all.
+	// FolderSet changes settings and returns all of them. The changes within each scope are
+	// atomic.
 	FolderSet(ctx context.Context, r FolderSetRequest) (FolderSettings, error)
 	FolderPause(ctx context.Context, r FolderPauseRequest) (FolderPauseResult, error)
 	FolderMove(ctx context.Context, r FolderMoveRequest) (FolderMoveResult, error)
 	FolderAllow(ctx context.Context, r FolderAllowRequest) (FolderAllowResult, error)
 	FolderRevert(ctx context.Context, r FolderRevertRequest) (FolderRevertResult, error)
+	// Ignored emits the ignored paths on this node, folder by folder.
+	Ignored(ctx context.Context, r IgnoredRequest, emit func(Ignored) error) error
+}
 
-	// Wait returns a result on success; CodeTimeout with Paths saying what is
-	// missing at the timeout; CodeFailed with Paths at once where time alone cannot
-	// mend it. The Server bounds ctx by r.Timeout plus some grace; the method is to
-	// return at r.Timeout.
-	Wait(ctx context.Context, r WaitRequest) (WaitResult, error)
-
+// HistoryService reads, tags and restores revisions.
+type HistoryService interface {
 	// Log emits entries newest first.
 	Log(ctx context.Context, r LogRequest, emit func(LogEntry) error) (Freshness, error)
-	// Cat finds the version, calls start once, and writes exactly CatInfo.Size
-	// bytes to the writer that it returns. An error after start reaches the client
-	// as an error after the bytes.
+	// Cat calls start once and writes exactly CatInfo.Size bytes to the returned writer. It can
+	// still fail after calling start.
 	Cat(ctx context.Context, r CatRequest, start func(CatInfo) io.Writer) error
-	// Rollback emits the changes in path order when r.DryRun, else none.
-	Rollback(ctx context.Context, r RollbackRequest, emit func(RollbackChange) error) (RollbackResult, error)
 	// Show emits the commit, then its changes in path order.
 	Show(ctx context.Context, r ShowRequest, emit func(ShowItem) error) error
-	// Diff emits what is compared, then each path that differs; in path order where
-	// both sides are one path.
+	// Diff emits a DiffInfo and then each changed path. The paths are sorted if both sides have
+	// the same root.
 	Diff(ctx context.Context, r DiffRequest, emit func(DiffItem) error) error
-	// Tree emits what the tree holds, then its entries.
+	// Tree emits a TreeInfo and then the tree's entries.
 	Tree(ctx context.Context, r TreeRequest, emit func(TreeItem) error) error
+	// Rollback restores an earlier state as a new revision. In a dry run it emits the changes
+	// in path order.
+	Rollback(ctx context.Context, r RollbackRequest, emit func(RollbackChange) error) (RollbackResult, error)
 	Tag(ctx context.Context, r TagRequest) (Tag, error)
 	Tags(ctx context.Context, r TagsRequest) ([]Tag, error)
-	// Retention emits what becomes of each revision when r.Each, newest first, else none.
-	Retention(ctx context.Context, r RetentionRequest, emit func(RevisionFate) error) (RetentionResult, error)
+}
+
+// ConflictService lists and resolves conflicts.
+type ConflictService interface {
 	// Conflicts emits records, newest first within a folder.
 	Conflicts(ctx context.Context, r ConflictsRequest, emit func(Conflict) error) error
 	ConflictShow(ctx context.Context, r ConflictRequest) (ConflictDetail, error)
-	// ConflictResolve reads exactly r.With.Size bytes of with where r.With is set, once
-	// it knows that the conflict can be resolved.
+	// ConflictResolve resolves a conflict. If r.With is set, it validates the request and then
+	// reads exactly r.With.Size bytes from with.
 	ConflictResolve(ctx context.Context, r ResolveRequest, with io.Reader) (ResolveResult, error)
-	// Ignored emits what is on this node's disks and ignored, folder by folder.
-	Ignored(ctx context.Context, r IgnoredRequest, emit func(Ignored) error) error
+}
 
-	// Space says what the folders take here.
+// StorageService maintains the node's stored data.
+type StorageService interface {
+	// Space reports disk usage.
 	Space(ctx context.Context, r SpaceRequest) (Space, error)
-	// GC frees what no retained version needs. What it freed before ctx ended stays freed.
+	// Retention previews or applies a policy. With r.Each it emits a decision for each
+	// revision, newest first.
+	Retention(ctx context.Context, r RetentionRequest, emit func(RevisionFate) error) (RetentionResult, error)
+	// GC frees data that no retained version needs. Canceling it does not undo its progress.
 	GC(ctx context.Context, r GCRequest) (GCResult, error)
+	// Verify checks the integrity of this node's data and emits progress and problems.
+	Verify(ctx context.Context, r VerifyRequest, emit func(VerifyItem) error) (VerifyResult, error)
+	// Backup calls start once and writes a consistent backup to the returned writer while the
+	// node keeps running. After an error the output is unusable.
+	Backup(ctx context.Context, r BackupRequest, start func(BackupInfo) io.Writer) (BackupResult, error)
+}
 
+// ClusterService manages cluster membership.
+type ClusterService interface {
 	Nodes(ctx context.Context) ([]ClusterMember, error)
 	Invite(ctx context.Context, r InviteRequest) (Invite, error)
-	// NodeRemove ends the membership of another node, whose vote moves first.
+	// NodeRemove removes another node from the cluster, after transferring its vote.
 	NodeRemove(ctx context.Context, r NodeRemoveRequest) (NodeRemoveResult, error)
-	// NodeRole gives a node a vote or takes it, and waits some seconds for it.
+	// NodeRole promotes or demotes a node and waits a few seconds for the change.
 	NodeRole(ctx context.Context, r NodeRoleRequest) (NodeRoleResult, error)
-	// NodeLead hands over this node's leadership.
+	// NodeLead transfers this node's leadership.
 	NodeLead(ctx context.Context, r NodeLeadRequest) (NodeLeadResult, error)
-
-	// Recover has the node go on as the only member, with all that it has. It returns
-	// before that is done: the node starts anew for it.
+	// Recover makes this node the only member of its cluster. It returns before the node
+	// restarts to do so.
 	Recover(ctx context.Context, r RecoverRequest) (RecoverResult, error)
-
-	// Backup calls start once, and writes the whole node to the writer that it returns,
-	// consistent while everything goes on. After an error what was written is no backup.
-	Backup(ctx context.Context, r BackupRequest, start func(BackupInfo) io.Writer) (BackupResult, error)
-
-	// Events emits what happens, in batches, until ctx ends, and returns nil then.
-	Events(ctx context.Context, r EventsRequest, emit func([]Event) error) error
-
-	// Why says what a path waits for.
-	Why(ctx context.Context, r WhyRequest) (WhyResult, error)
-
-	// Trace returns the last known steps of a path's way, oldest first.
-	Trace(ctx context.Context, r TraceRequest) ([]Step, error)
-
-	// Doctor checks the machine and the way to the other nodes; that takes seconds.
-	Doctor(ctx context.Context, r DoctorRequest) (DoctorReport, error)
-
-	// Verify reads all that the node keeps, or one folder, and emits how far it is and what is wrong.
-	Verify(ctx context.Context, r VerifyRequest, emit func(VerifyItem) error) (VerifyResult, error)
 }

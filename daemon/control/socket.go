@@ -19,25 +19,24 @@ import (
 )
 
 const (
-	// maxSocketPath is the longest socket path used directly, in bytes. The systems
-	// allow 103 (macOS) to 107 (Linux); some room is left.
+	// maxSocketPath is the longest socket path, in bytes. It is slightly below the limits of
+	// macOS (103) and Linux (107).
 	maxSocketPath = 100
 	socketName    = "control.sock"
-	// pointerName is the file in the home that holds the socket's path where that
-	// is not HOME/control.sock. A client cannot compute it, for its environment may
-	// differ from the daemon's.
+	// pointerName is a file in the home directory that holds the socket's path if that is not
+	// the default. Clients cannot compute the path, because their environment may differ from
+	// the daemon's.
 	pointerName = "control.path"
-	// bindName is the private directory in which the socket is bound before it is
-	// moved into place: nobody can reach it before its mode is 0600.
+	// bindName is a private directory in which the socket is created, so that it is unreachable
+	// until its mode is 0600.
 	bindName = ".ctl"
 )
 
-// ErrInUse is returned by Listen when a daemon already serves the home.
-var ErrInUse = errors.New("another daemon is running on this home")
+// ErrInUse is returned by Listen if a daemon is already listening.
+var ErrInUse = errors.New("another daemon is running in this home directory")
 
-// SocketPath returns where the daemon of home listens: HOME/control.sock, or a
-// path in a short run directory where that is over 100 bytes. It reads what the
-// last daemon left.
+// SocketPath returns the socket path that the most recent daemon chose. It is
+// HOME/control.sock, or a path in a runtime directory if that would be too long.
 func SocketPath(home string) string {
 	direct := filepath.Join(home, socketName)
 	b, err := atomicfile.ReadSmall(filepath.Join(home, pointerName))
@@ -50,9 +49,8 @@ func SocketPath(home string) string {
 	return direct
 }
 
-// Listen opens the control socket of home with mode 0600. A socket that nobody
-// serves any more is replaced. Closing the listener removes the socket. The
-// caller holds the home's lock, so that no two Listen at once.
+// Listen opens the control socket of a home directory with mode 0600, replacing a stale one.
+// Closing the listener removes the socket. The caller must hold the home directory's lock.
 func Listen(home string) (net.Listener, error) {
 	home, err := filepath.Abs(home)
 	if err != nil {
@@ -73,8 +71,7 @@ func Listen(home string) (net.Listener, error) {
 	return l, nil
 }
 
-// choosePath returns the socket's path and leaves a pointer to it in the home
-// where a client could not guess it.
+// choosePath returns the socket's path and updates the pointer file.
 func choosePath(home string) (string, error) {
 	pointer := filepath.Join(home, pointerName)
 	direct := filepath.Join(home, socketName)
@@ -96,7 +93,7 @@ func choosePath(home string) (string, error) {
 	return path, atomicfile.Write(pointer, []byte(path+"\n"), 0o600)
 }
 
-// runDir makes and checks this user's private run directory.
+// runDir creates and validates this user's private runtime directory.
 func runDir() (string, error) {
 	base := os.Getenv("XDG_RUNTIME_DIR")
 	name := "lockstep"
@@ -115,24 +112,24 @@ func runDir() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	// In a shared /tmp somebody else may have made it: then it is not ours to trust.
-	if !st.IsDir() || !ownedByUs(st) || (runtime.GOOS != "windows" && st.Mode().Perm()&0o077 != 0) {
-		return "", fmt.Errorf("run directory %q is not a private directory of this user: remove it or set XDG_RUNTIME_DIR", dir)
+	// Another user may have created the directory in a shared /tmp.
+	if !st.IsDir() || !ownedByCurrentUser(st) || (runtime.GOOS != "windows" && st.Mode().Perm()&0o077 != 0) {
+		return "", fmt.Errorf("runtime directory %q is not private to this user: remove it or set XDG_RUNTIME_DIR", dir)
 	}
 	return dir, nil
 }
 
-// bind makes the socket in a private directory, sets its mode, then moves it into
-// place, which also replaces one that a killed daemon left.
+// bind creates the socket in a private directory, sets its mode, and renames it to path. The
+// rename also replaces a stale socket.
 func bind(path string) (net.Listener, error) {
-	if runtime.GOOS == "windows" { // no modes and no rename of sockets: the home's ACL guards it
+	if runtime.GOOS == "windows" { // sockets cannot be renamed; the directory's ACL protects them
 		os.Remove(path)
 		return net.Listen("unix", path)
 	}
 	dir := filepath.Join(filepath.Dir(path), bindName)
 	if name := filepath.Base(path); name != socketName {
-		// The run directory is shared by this user's nodes, some of which start now. No
-		// longer than the socket's own name.
+		// Several nodes may be starting in the same runtime directory, so each needs its own
+		// name. The temporary path must not be longer than the final one.
 		dir = filepath.Join(filepath.Dir(path), "."+strings.TrimSuffix(name, ".sock"))
 	}
 	tmp := filepath.Join(dir, "s")
@@ -170,7 +167,7 @@ func (l *listener) Close() error {
 	return err
 }
 
-// dial connects to home's daemon. Where none serves, the error is CodeNotRunning.
+// dial connects to the daemon. The error has CodeNotRunning if none is listening.
 func dial(ctx context.Context, home string) (net.Conn, error) {
 	var d net.Dialer
 	path := SocketPath(home)
@@ -182,7 +179,7 @@ func dial(ctx context.Context, home string) (net.Conn, error) {
 		return nil, err
 	}
 	if errors.Is(err, fs.ErrPermission) {
-		return nil, Errorf(CodeFailed, "connect to the daemon of home %q: the control socket belongs to another user: %w", home, fs.ErrPermission).
+		return nil, Errorf(CodeFailed, "connect to the daemon for home directory %q: the control socket belongs to another user: %w", home, fs.ErrPermission).
 			WithHint("run the command as the user who runs the daemon")
 	}
 	return nil, notRunning(home, err)
@@ -191,11 +188,11 @@ func dial(ctx context.Context, home string) (net.Conn, error) {
 func notRunning(home string, cause error) *Error {
 	e := &Error{Code: CodeNotRunning, wrapped: cause}
 	if _, err := os.Stat(home); errors.Is(err, fs.ErrNotExist) {
-		e.Message = fmt.Sprintf("no node in home %q", home)
-		e.Hint = "make one with `lockstep init`, or start with `lockstep up PATH`"
+		e.Message = fmt.Sprintf("no node in home directory %q", home)
+		e.Hint = "create one with `lockstep up PATH` or `lockstep init`"
 		return e
 	}
-	e.Message = fmt.Sprintf("the daemon of home %q is not running", home)
+	e.Message = fmt.Sprintf("the daemon for home directory %q is not running", home)
 	if r, ok := ReadLastRun(home); ok {
 		e.Message += fmt.Sprintf("; %s (it started at %s)", render.Message(r.Reason("")), r.Started.Local().Format("2006-01-02 15:04"))
 	}

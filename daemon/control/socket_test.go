@@ -11,9 +11,9 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control"
 )
 
-// TestNodesThatStartTogether: sockets of homes with long paths are made in one
-// directory; nodes that start at the same time are not in each other's way.
-func TestNodesThatStartTogether(t *testing.T) {
+// Nodes with long home paths share a runtime directory. They must be able to create their
+// sockets concurrently.
+func TestConcurrentListen(t *testing.T) {
 	t.Parallel()
 	long := filepath.Join(t.TempDir(), strings.Repeat("long", 25))
 	var all sync.WaitGroup

@@ -1,9 +1,11 @@
 package control
 
 import (
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/control/render"
 )
 
@@ -15,14 +17,14 @@ func TestsummaryText(t *testing.T) {
 	alone := ClusterStatus{Nodes: []ClusterMember{{Name: "b", Role: "voter", LastSeen: &seen}}}
 	gone := alone
 	gone.Removed = true
-	if got := summaryText(FolderStatus{Name: "docs", State: StateOffline, LocalChanges: 12}, gone, now); got != "12 changes stay here: this node was removed from the cluster" {
+	if got := summaryText(FolderStatus{Name: "docs", State: StateOffline, LocalChanges: 12}, gone, now); got != "12 local changes cannot be committed because this node was removed from the cluster; its files remain on disk but are no longer synced" {
 		t.Errorf("on a removed node: %q", got)
 	}
-	if got := render.Message(Tolerance(gone)); got != "this node was removed from it" {
+	if got := render.Message(Tolerance(gone)); got != "this node was removed from the cluster" {
 		t.Errorf("on a removed node: %q", got)
 	}
-	if got := summaryText(FolderStatus{Name: "docs", State: StateOffline, LocalChanges: 12}, alone, now); got != "12 changes here wait for b, last seen 2 h ago" {
-		t.Errorf("one is missing: %s", got)
+	if got := summaryText(FolderStatus{Name: "docs", State: StateOffline, LocalChanges: 12}, alone, now); got != `12 local changes are queued because "b" is offline` {
+		t.Errorf("with one voter offline: %s", got)
 	}
 	three := []FolderNode{{Name: "a", AppliedRevision: 42, Online: true}, {Name: "b", AppliedRevision: 42, Online: true}, {Name: "c", AppliedRevision: 42, Online: true}}
 	cluster := ClusterStatus{HasQuorum: true, Nodes: []ClusterMember{
@@ -30,46 +32,75 @@ func TestsummaryText(t *testing.T) {
 	}}
 	idle := FolderStatus{Name: "docs", State: StateIdle, HeadRevision: 42, AppliedRevision: 42, Nodes: three}
 	for want, change := range map[string]func(*FolderStatus){
-		"in sync at revision 42 on 3 of 3 nodes":    func(f *FolderStatus) {},
-		"in sync at revision 42 on this node alone": func(f *FolderStatus) { f.Nodes = three[:1] },
-		"in sync at revision 42 on 1 of 3 nodes (b was last seen 2 h ago, c is behind)": func(f *FolderStatus) {
+		"in sync at revision 42 on 3 of 3 nodes": func(f *FolderStatus) {},
+		"in sync at revision 42 on this node only": func(f *FolderStatus) {
+			f.Nodes = three[:1]
+		},
+		`in sync at revision 42 on 1 of 3 nodes; "c" is behind; "b" is offline (last seen 2 h ago)`: func(f *FolderStatus) {
 			f.Nodes = []FolderNode{{Name: "a", AppliedRevision: 42, Online: true}, {Name: "b", AppliedRevision: 40, Online: false}, {Name: "c", AppliedRevision: 40, Online: true}}
 		},
-		"in sync at revision 42 on 3 of 3 nodes; 1 path blocked; 2 conflicts open: `lockstep conflicts`":                                                func(f *FolderStatus) { f.Blocked = make([]BlockedPath, 1); f.ConflictsOpen = 2 },
-		"in sync at revision 42 on 3 of 3 nodes; 24 directories are looked at only now and then, for the system does not watch them: `lockstep doctor`": func(f *FolderStatus) { f.Unwatched = 24 },
-		"in sync at revision 42 on 3 of 3 nodes; the system dropped events at 15:04:05: the whole folder was looked at since":                           func(f *FolderStatus) { f.EventsLost = lost },
-		"looking at 12 changes on this disk; the system dropped events at 15:04:05: the whole folder is being looked at": func(f *FolderStatus) {
+		"in sync at revision 42 on 3 of 3 nodes; 1 path is blocked; 2 conflicts are open; see `lockstep conflicts`": func(f *FolderStatus) {
+			f.Blocked = make([]BlockedPath, 1)
+			f.ConflictsOpen = 2
+		},
+		"in sync at revision 42 on 3 of 3 nodes; 24 directories cannot be watched and are scanned periodically; see `lockstep doctor`": func(f *FolderStatus) {
+			f.Unwatched = 24
+		},
+		"in sync at revision 42 on 3 of 3 nodes; the system dropped file events at 15:04:05, so the folder was rescanned": func(f *FolderStatus) {
+			f.EventsLost = lost
+		},
+		"processing 12 local changes; the system dropped file events at 15:04:05, so the folder is being rescanned": func(f *FolderStatus) {
 			f.EventsLost, f.Unseen, f.LocalChanges = lost, true, 12
 		},
-		"bringing revision 42 to this disk; 2 paths blocked, for a disk here is full: free some space, and it goes on by itself": func(f *FolderStatus) {
-			f.AppliedRevision, f.Blocked = 41, []BlockedPath{{Reason: "is no file"}, {Reason: "not enough space: the new files need 3 KiB"}}
+		"applying revision 42; 2 paths are blocked; a disk is full; free some space and syncing will resume": func(f *FolderStatus) {
+			f.AppliedRevision, f.Blocked = 41, []BlockedPath{{Cause: reason.New(reason.NeverSynced)}, {Cause: reason.New(reason.DiskFull)}}
 		},
-		"in sync at revision 42 on 1 of 2 nodes (c is behind for 2 h)": func(f *FolderStatus) {
+		`in sync at revision 42 on 1 of 2 nodes; "c" has been behind for 2 h`: func(f *FolderStatus) {
 			f.Nodes = []FolderNode{{Name: "a", AppliedRevision: 42, Online: true}, {Name: "c", AppliedRevision: 40, Online: true, BehindSince: &seen}}
 		},
-		"in sync at revision 42 on 2 of 4 nodes (paused on b, paused on c, d was not seen yet)": func(f *FolderStatus) {
+		`in sync at revision 42 on 2 of 4 nodes; syncing is paused on "b" and "c"; "d" is offline`: func(f *FolderStatus) {
 			f.Nodes = []FolderNode{{Name: "a", AppliedRevision: 42, Online: true}, {Name: "b", AppliedRevision: 42, Online: true, Paused: true},
 				{Name: "c", AppliedRevision: 40, Online: true, Paused: true}, {Name: "d", AppliedRevision: 40, Paused: true}}
 		},
-		"receiving 312 paths, 1.2 GiB, about 40 s, from b and c": func(f *FolderStatus) {
+		`receiving 312 paths; 1.2 GiB left; about 40 s to go at 31 MiB/s; downloading from "b" and "c"`: func(f *FolderStatus) {
 			f.PendingFiles, f.PendingBytes, f.ReceiveRate, f.Sources = 312, 1<<30*6/5, 1<<30*3/100, []string{"b", "c"}
 		},
-		"receiving 1 path, 1 change to look at":                                                                     func(f *FolderStatus) { f.PendingFiles, f.LocalChanges = 1, 1 },
-		"looking at 12 changes on this disk":                                                                        func(f *FolderStatus) { f.LocalChanges = 12 },
-		"bringing revision 42 to this disk":                                                                         func(f *FolderStatus) { f.AppliedRevision = 41 },
-		"12 changes here wait for b (last seen 2 h ago) or c (not seen yet)":                                        func(f *FolderStatus) { f.State, f.LocalChanges = StateOffline, 12 },
-		"commits wait for b (last seen 2 h ago) or c (not seen yet)":                                                func(f *FolderStatus) { f.State = StateOffline },
-		"looking for changes on this disk":                                                                          func(f *FolderStatus) { f.State = StateScanning },
-		"paused, 3 changes here; `lockstep folder resume docs` lets it go on":                                       func(f *FolderStatus) { f.State, f.LocalChanges = StatePaused, 3 },
-		"halted: the root is missing":                                                                               func(f *FolderStatus) { f.State, f.Error, f.ConflictsOpen = StateHalted, "the root is missing\nmore", 1 },
-		"in sync at revision 42 on 3 of 3 nodes; 812 deletions held: `lockstep folder allow docs` or `revert docs`": func(f *FolderStatus) { f.LocalChanges, f.Held = 812, []Held{{Deletes: 812}} },
-		"in sync at revision 42 on 3 of 3 nodes; 2 changes made here and not committed, for this node only receives: `lockstep folder revert docs`": func(f *FolderStatus) {
+		"receiving 1 path; processing 1 local change": func(f *FolderStatus) {
+			f.PendingFiles, f.LocalChanges = 1, 1
+		},
+		"processing 12 local changes": func(f *FolderStatus) {
+			f.LocalChanges = 12
+		},
+		"applying revision 42": func(f *FolderStatus) {
+			f.AppliedRevision = 41
+		},
+		`12 local changes are queued because "b" and "c" are offline`: func(f *FolderStatus) {
+			f.State, f.LocalChanges = StateOffline, 12
+		},
+		`changes cannot be committed because "b" and "c" are offline`: func(f *FolderStatus) {
+			f.State = StateOffline
+		},
+		"scanning for local changes": func(f *FolderStatus) {
+			f.State = StateScanning
+		},
+		"syncing is paused on this node; resume it with `lockstep folder resume docs`; 3 local changes are not committed": func(f *FolderStatus) {
+			f.State, f.LocalChanges = StatePaused, 3
+		},
+		"halted: the root is missing; more": func(f *FolderStatus) {
+			f.State, f.Error, f.ConflictsOpen = StateHalted, "the root is missing\nmore", 1
+		},
+		"in sync at revision 42 on 3 of 3 nodes; 812 deletions are held for approval; run `lockstep folder allow docs` or `lockstep folder revert docs`": func(f *FolderStatus) {
+			f.LocalChanges, f.Held = 812, []Held{{Deletes: 812}}
+		},
+		"in sync at revision 42 on 3 of 3 nodes; 2 local changes are not committed because this node is receive-only; to undo local changes, run `lockstep folder revert docs`": func(f *FolderStatus) {
 			f.LocalChanges, f.Kept, f.Mode = 2, make([]BlockedPath, 2), "receive"
 		},
-		"all that was made here is committed (c is behind); 2 paths of others not brought, for this node only sends": func(f *FolderStatus) {
+		`all local changes are committed; "c" is behind; 2 remote changes are not applied because this node is send-only`: func(f *FolderStatus) {
 			f.NotBrought, f.Nodes = 2, []FolderNode{{Name: "a", AppliedRevision: 42, Online: true}, {Name: "c", AppliedRevision: 40, Online: true}}
 		},
-		"looking at 1 change on this disk; 1 path of others not brought, for this node only sends": func(f *FolderStatus) { f.LocalChanges, f.NotBrought = 1, 1 },
+		"processing 1 local change; 1 remote change is not applied because this node is send-only": func(f *FolderStatus) {
+			f.LocalChanges, f.NotBrought = 1, 1
+		},
 	} {
 		f := idle
 		change(&f)
@@ -79,8 +110,7 @@ func TestsummaryText(t *testing.T) {
 	}
 }
 
-// What only grows older is no change.
-func TestSteady(t *testing.T) {
+func TestStableSummaryIgnoresProgress(t *testing.T) {
 	t.Parallel()
 	then, later := time.Unix(1000, 0), time.Unix(2000, 0)
 	f := FolderStatus{State: StateSyncing, PendingFiles: 3, PendingBytes: 10, ReceiveRate: 5, Sources: []string{"b"}, Nodes: []FolderNode{{Name: "b", Online: true, BehindSince: &then}}}
@@ -89,10 +119,10 @@ func TestSteady(t *testing.T) {
 	f.PendingBytes, f.ReceiveRate, f.Sources = 5, 6, nil
 	c.Nodes[0].LastSeen, f.Nodes[0].BehindSince = &later, &later
 	if b := render.Text(StableSummary(f, c)...); a != b || f.Nodes[0].BehindSince == nil || c.Nodes[0].LastSeen == nil {
-		t.Errorf("%q, then %q", a, b)
+		t.Errorf("summary changed from %q to %q, or its input was modified", a, b)
 	}
 	if f.PendingFiles = 2; render.Text(StableSummary(f, c)...) == a {
-		t.Errorf("fewer paths are no change of %q", a)
+		t.Errorf("summary %q did not change with the number of pending paths", a)
 	}
 }
 
@@ -108,10 +138,10 @@ func TestTolerance(t *testing.T) {
 		want   string
 	}{
 		{nil, true, ""},
-		{[]ClusterMember{voter("a", true), learner}, true, "commits need a"},
-		{[]ClusterMember{voter("a", true), voter("b", true), voter("c", true)}, true, "any 1 of 3 voters may fail"},
-		{[]ClusterMember{voter("a", true), voter("b", false), voter("c", true)}, true, "2 of 3 voters online: commits need a and c"},
-		{[]ClusterMember{voter("a", true), voter("b", false), voter("c", false)}, false, "no quorum: changes are kept and committed when enough voters are back"},
+		{[]ClusterMember{voter("a", true), learner}, true, `commits require "a" to be online`},
+		{[]ClusterMember{voter("a", true), voter("b", true), voter("c", true)}, true, "any 1 of the 3 online voters can fail"},
+		{[]ClusterMember{voter("a", true), voter("b", false), voter("c", true)}, true, `commits require "a" and "c" to be online`},
+		{[]ClusterMember{voter("a", true), voter("b", false), voter("c", false)}, false, "no quorum"},
 	} {
 		if got := render.Message(Tolerance(ClusterStatus{Nodes: c.nodes, HasQuorum: c.quorum})); got != c.want {
 			t.Errorf("got %q, want %q", got, c.want)
@@ -121,4 +151,57 @@ func TestTolerance(t *testing.T) {
 
 func summaryText(f FolderStatus, c ClusterStatus, now time.Time) string {
 	return render.Text(Summarize(f, c, now)...)
+}
+
+func TestProblems(t *testing.T) {
+	t.Parallel()
+	now := time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
+	old, recent := now.Add(-61*time.Minute), now.Add(-59*time.Minute)
+	for want, change := range map[string]func(*Status){
+		"": func(st *Status) {
+			st.Folders[0].State = StateSyncing
+		},
+		"no quorum": func(st *Status) {
+			st.Cluster.HasQuorum = false
+			st.Folders[0].State = StateOffline
+		},
+		"docs: halted: no disk; more": func(st *Status) {
+			st.Folders[0].State, st.Folders[0].Error = StateHalted, "no disk\nmore"
+		},
+		"docs: syncing is paused on this node": func(st *Status) {
+			st.Folders[0].State = StatePaused
+		},
+		"docs: 1 path is blocked": func(st *Status) {
+			st.Folders[0].Blocked = make([]BlockedPath, 1)
+		},
+		"docs: 812 deletions are held for approval": func(st *Status) {
+			st.Folders[0].Held = []Held{{Deletes: 812}}
+		},
+		"docs: 1 file is not committed because a power loss may have damaged it": func(st *Status) {
+			st.Folders[0].Kept = make([]BlockedPath, 1)
+		},
+		"docs: 2 conflicts are open": func(st *Status) {
+			st.Folders[0].ConflictsOpen = 2
+		},
+		`docs: "c" has been behind for 1 h`: func(st *Status) {
+			st.Folders[0].Nodes = []FolderNode{{Name: "b", BehindSince: &recent}, {Name: "c", BehindSince: &old}, {Name: "d", BehindSince: &old, Paused: true}}
+		},
+		"1 corrupt item has not been repaired": func(st *Status) {
+			st.Scrub.Problems = 1
+		},
+		"no quorum; docs: 1 path is blocked": func(st *Status) {
+			st.Cluster.HasQuorum = false
+			st.Folders[0].Blocked = make([]BlockedPath, 1)
+		},
+	} {
+		st := Status{Cluster: ClusterStatus{HasQuorum: true}, Folders: []FolderStatus{{Name: "docs", State: StateIdle}}}
+		change(&st)
+		var messages []string
+		for _, p := range Problems(st, now) {
+			messages = append(messages, render.Message(p))
+		}
+		if got := strings.Join(messages, "; "); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
 }

@@ -6,105 +6,108 @@ import (
 	"time"
 )
 
-// VerifyRequest has every byte read that this node keeps.
+// VerifyRequest checks the integrity of this node's data.
 type VerifyRequest struct {
-	// Folder is a folder's name: its files, its history, and the contents that its versions name. "" is all
-	// folders, and all packs.
+	// Folder limits the check to one folder's files, history and content. If it is empty, all
+	// folders and packs are checked.
 	Folder string `json:"folder,omitempty"`
-	// Repair brings back what is damaged from where it still is.
+	// Repair restores corrupt data from intact copies.
 	Repair bool `json:"repair,omitempty"`
 }
 
-// VerifyItem is something to tell meanwhile. One field is set.
+// VerifyItem is a streamed update. Exactly one field is set.
 type VerifyItem struct {
 	Progress *VerifyProgress `json:"progress,omitempty"`
 	Problem  *VerifyProblem  `json:"problem,omitempty"`
 }
 
-// VerifyProgress says how far it is, in bytes.
+// VerifyProgress reports progress in bytes.
 type VerifyProgress struct {
 	Doing string `json:"doing"`
 	Done  int64  `json:"done"`
-	Total int64  `json:"total"` // about
+	Total int64  `json:"total"` // estimated
 }
 
-// The parts of a node's data in which something can be wrong.
+// Values of VerifyProblem.Part.
 const (
-	PartFile    = "file"    // a file of the disk
-	PartPack    = "pack"    // where chunks are stored
-	PartIndex   = "index"   // what says where they are, and the node's other tables
+	PartFile    = "file"    // a working file
+	PartPack    = "pack"    // a pack file in the chunk store
+	PartIndex   = "index"   // the chunk index or another local table
 	PartHistory = "history" // the hash chain
-	PartContent = "content" // what a version names
+	PartContent = "content" // the content that a version refers to
 )
 
-// VerifyProblem is something that is not as it should be.
+// VerifyProblem describes corrupt or missing data.
 type VerifyProblem struct {
 	Part string `json:"part"`
-	// Folder, Path and Revision are set where they are known. Pack is a pack's name.
+	// Folder, Path, Revision and Pack locate the problem, as far as they are known.
 	Folder   string `json:"folder,omitempty"`
 	Path     string `json:"path,omitempty"`
 	PathB64  string `json:"path_b64,omitempty"`
 	Revision uint64 `json:"revision,omitempty"`
 	Pack     string `json:"pack,omitempty"`
 	Message  string `json:"message"`
-	// Mended: nothing is wrong any more. Note says how, or why not.
+	// Repaired is true if the problem was fixed. Note says how, or why it was not.
 	Mended bool   `json:"mended"`
 	Note   string `json:"note,omitempty"`
 }
 
-// VerifyResult is what was looked at.
+// VerifyResult counts what was checked.
 type VerifyResult struct {
 	Folder string `json:"folder"` // "" for all
 	Files  int    `json:"files"`
 	Bytes  int64  `json:"bytes"`
-	// Changed counts files that somebody was changing: they are no problem, and were not compared.
+	// Changed counts files that were skipped because they were being modified.
 	Changed   int `json:"changed"`
 	Packs     int `json:"packs"`
 	Objects   int `json:"objects"`
 	Revisions int `json:"revisions"`
-	// HeadersOnly are revisions of which not all versions are here: their headers were proven.
+	// HeadersOnly counts revisions for which only the header was verified, because some of
+	// their versions are not on this node.
 	HeadersOnly int `json:"headers_only"`
 	Versions    int `json:"versions"`
-	// Elsewhere counts versions of which this node lacks something that another member has.
+	// Elsewhere counts, by member, the versions whose content is stored there but is incomplete
+	// on this node.
 	Elsewhere []VerifyElsewhere `json:"elsewhere"`
-	// GivenUp counts contents that nobody has, as their author has accepted with --accept-loss: no problem.
+	// Abandoned counts content whose loss was accepted with --accept-loss. It is not a problem.
 	GivenUp int `json:"given_up,omitempty"`
-	// Behind are the folders that are not on this disk as they are now: files are compared with what was
-	// recorded of them here, so that is no problem.
+	// Behind lists the folders that are not up to date on this node. That is not a problem,
+	// because files are compared with the local index.
 	Behind   []VerifyBehind `json:"behind"`
 	Problems int            `json:"problems"`
-	Left     int            `json:"left"` // of them, those that are not mended
+	Left     int            `json:"left"` // problems that were not repaired
 }
 
-// VerifyBehind is a folder of which this disk lacks newer versions.
+// VerifyBehind describes a folder that is not up to date on this node.
 type VerifyBehind struct {
 	Folder string `json:"folder"`
-	// Paths counts those that are not at their newest version: they are to come, blocked, or not brought
-	// here. It is 0 where they were not counted, as in a paused folder.
+	// Paths counts pending, blocked and skipped paths. It is 0 if they were not counted, as in
+	// a paused folder.
 	Paths int `json:"paths"`
-	// OnDisk is the revision that is on this disk, 0 if that is not known yet; Head the newest there is.
+	// OnDisk is the applied revision, or 0 if it is not yet known.
 	OnDisk uint64 `json:"on_disk"`
 	Head   uint64 `json:"head"`
 }
 
-// VerifyElsewhere is a member that has what this node has not.
+// VerifyElsewhere names a member that stores content that this node is missing.
 type VerifyElsewhere struct {
 	Node     string `json:"node"`
-	Online   bool   `json:"online"` // else it made them, and had them then
+	Online   bool   `json:"online"` // if false, it is assumed to have the versions that it committed
 	Versions int    `json:"versions"`
 }
 
-// ScrubStatus is how far the reading of everything is that the node does by itself.
+// ScrubStatus describes the periodic background verification.
 type ScrubStatus struct {
-	// Last is when everything was last read to the end, by itself or by a command.
+	// Last is when the last full verification finished, whether scheduled or manual.
 	Last *time.Time `json:"last,omitempty"`
-	// Next is when it begins again; not set while it runs, and where it is turned off.
+	// Next is when the next scrub starts. It is nil while one is running or if scrubbing is
+	// disabled.
 	Next    *time.Time `json:"next,omitempty"`
 	Running bool       `json:"running"`
 	Begun   *time.Time `json:"begun,omitempty"`
-	// Share of what is to be read that was, from 0 to 1, while it runs.
+	// Share is the completed fraction of a running scrub, from 0 to 1.
 	Share float64 `json:"share,omitempty"`
-	// Problems counts what was found then and is not mended; Found are the first of them.
+	// Problems counts unrepaired problems. Found lists the first few.
 	Problems int             `json:"problems"`
 	Found    []VerifyProblem `json:"found"`
 }

@@ -7,12 +7,12 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 )
 
-// WhyRequest asks what a path waits for.
+// WhyRequest asks why a path is or is not in sync.
 type WhyRequest struct {
 	Target Target `json:"target"`
 }
 
-// WhyPath is where one path stands between this disk and the history.
+// WhyPath is the sync state of one path.
 type WhyPath struct {
 	Path    string `json:"path"`
 	PathB64 string `json:"path_b64,omitempty"`
@@ -25,43 +25,42 @@ type WhyPath struct {
 	Cause  *reason.Reason `json:"cause,omitempty"`
 	Reason string         `json:"reason,omitempty"`
 	Since  *time.Time     `json:"since,omitempty"`
-	// Kind, Revision and Node are of the newest version in history: "" and 0 where
-	// there is none, kind "absent" where it was deleted.
+	// Kind, Revision and Node describe the newest committed version, and are zero if there is
+	// none. Kind is "absent" for a deletion.
 	Kind     string `json:"kind,omitempty"`
 	Revision uint64 `json:"revision"`
 	Node     string `json:"node,omitempty"`
-	// Holders are the members that have it, for the step missing.
+	// Holders lists the members that may have the content, if Step is "missing".
 	Holders []WhyHolder `json:"holders,omitempty"`
-	// DoneBytes of SizeBytes are done, at Rate bytes a second (0: not known), for the
-	// steps hashing, receiving and staging; SizeBytes is 0 where that is not known, as
-	// before a file's turn has come.
+	// DoneBytes, SizeBytes and Rate (bytes per second) give the progress of hashing, receiving
+	// or staging. SizeBytes and Rate are 0 if unknown.
 	DoneBytes int64 `json:"done_bytes,omitempty"`
 	SizeBytes int64 `json:"size_bytes,omitempty"`
 	Rate      int64 `json:"rate,omitempty"`
-	// Sources are the members from which something of the folder came in the last
-	// seconds, for the step receiving.
+	// Sources names the members that recently supplied data for the folder, if Step is
+	// "receiving".
 	Sources []string `json:"sources,omitempty"`
 }
 
-// WhyHolder is a member that has what is missing here.
+// WhyHolder is a member that may have content that this node is missing.
 type WhyHolder struct {
 	Name     string     `json:"name"`
 	Online   bool       `json:"online"`
 	LastSeen *time.Time `json:"last_seen,omitempty"`
 }
 
-// WhyResult says what a path waits for.
+// WhyResult explains the sync state of a path and its descendants.
 type WhyResult struct {
 	Folder string `json:"folder"`
-	// State and Summary are the folder's.
+	// State, Reasons and Summary describe the folder, as in FolderStatus.
 	State   FolderState      `json:"state"`
 	Reasons []*reason.Reason `json:"reasons"`
 	Summary string           `json:"summary"`
 	WhyPath
-	// Waiting counts the paths below it that are not in sync; Below has the first.
+	// Waiting counts the descendants that are not in sync. Below lists the first few.
 	Waiting int       `json:"waiting"`
 	Below   []WhyPath `json:"below"`
-	// Steps are the times of its last way, oldest first.
+	// Steps is the trace of the path's most recent sync, oldest first.
 	Steps []Step `json:"steps"`
 }
 

@@ -10,31 +10,30 @@ import (
 )
 
 const (
-	// maxRequest bounds a request's body in bytes: a few paths, never a list.
+	// maxRequest is the maximum size of a JSON request, in bytes.
 	maxRequest = 1 << 20
-	// maxLine bounds one line of a stream, and a whole plain response, in bytes.
-	// A status with 100,000 blocked paths stays below.
+	// maxLine is the maximum size of a single response or one line of a stream, in bytes. It
+	// allows a status with 100,000 blocked paths.
 	maxLine = 64 << 20
 
 	typeJSON   = "application/json"
 	typeStream = "application/x-ndjson"
 	typeBytes  = "application/octet-stream"
 
-	// catInfoHeader carries CatInfo before the bytes, catResultTrailer "ok" or an
-	// Error after them.
+	// catInfoHeader carries a CatInfo. catResultTrailer carries "ok" or an Error.
 	catInfoHeader    = "Lockstep-Info"
 	catResultTrailer = "Lockstep-Result"
 )
 
-// line is one line of a streamed list. The last line has Error or End set; a
-// stream without one was cut off.
+// line is one line of a streamed list. A complete stream ends with a line that has End or Error
+// set.
 type line struct {
 	Item  json.RawMessage `json:"item,omitempty"`
 	End   json.RawMessage `json:"end,omitempty"`
 	Error *Error          `json:"error,omitempty"`
 }
 
-var errCutOff = errors.New("the connection to the daemon broke before the answer was whole")
+var errTruncated = errors.New("the connection to the daemon closed before the response was complete")
 
 // streamWriter writes a streamed list.
 type streamWriter struct {
@@ -55,10 +54,10 @@ func (s *streamWriter) item(v any) error {
 		return err
 	}
 	s.n++
-	if s.err == nil { // as line{Item: raw}, without reading raw again: most of a long list's time
+	if s.err == nil { // equivalent to line{Item: raw}, but avoids validating raw again
 		s.bw.WriteString(`{"item":`)
 		s.bw.Write(raw)
-		_, s.err = s.bw.WriteString("}\n") // a bufio.Writer's error stays
+		_, s.err = s.bw.WriteString("}\n") // bufio.Writer errors are sticky
 	}
 	return s.err
 }
@@ -95,21 +94,22 @@ func (s *streamWriter) write(l line) error {
 	return err
 }
 
-// readStream reads a streamed list: item gets each element, end the result.
+// readStream calls item for each element of a streamed list and decodes the final result into
+// end.
 func readStream(r io.Reader, item func(json.RawMessage) error, end any) error {
 	sc := bufio.NewScanner(r)
 	sc.Buffer(make([]byte, 64<<10), maxLine)
 	for sc.Scan() {
 		var l line
 		if err := json.Unmarshal(sc.Bytes(), &l); err != nil {
-			return fmt.Errorf("decode the daemon's answer: %w", err)
+			return fmt.Errorf("decode daemon response: %w", err)
 		}
 		switch {
 		case l.Error != nil:
 			return l.Error
 		case l.End != nil:
 			if err := json.Unmarshal(l.End, end); err != nil {
-				return fmt.Errorf("decode the daemon's answer: %w", err)
+				return fmt.Errorf("decode daemon response: %w", err)
 			}
 			return nil
 		case l.Item != nil:
@@ -117,11 +117,11 @@ func readStream(r io.Reader, item func(json.RawMessage) error, end any) error {
 				return err
 			}
 		default:
-			return errors.New("decode the daemon's answer: empty line")
+			return errors.New("decode daemon response: empty line")
 		}
 	}
 	if err := sc.Err(); err != nil {
-		return fmt.Errorf("%w: %w", errCutOff, err)
+		return fmt.Errorf("%w: %w", errTruncated, err)
 	}
-	return errCutOff
+	return errTruncated
 }

@@ -1,6 +1,8 @@
-// Package doctor checks a machine and a node's place in its cluster, and says of
-// each thing that is not well how to mend it. What it looks at is gathered into
-// Facts; the checks are functions of that value alone.
+// Package doctor diagnoses problems with a machine and with a node's connection to its cluster.
+//
+// The caller collects Facts, using helpers such as Probe and SystemLimits. The checks are pure
+// functions of those facts. Every problem comes with a fix. A check that lacks the facts it
+// needs reports "skipped" rather than "ok".
 package doctor
 
 import (
@@ -9,134 +11,134 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control"
 )
 
-// Facts are what the checks look at. What is nil or empty was not learnt.
+// Facts is the input to the checks. A nil or empty field is unknown.
 type Facts struct {
-	OS   string // as runtime.GOOS has it
+	OS   string // runtime.GOOS
 	Home Home
-	// Running: the daemon gathered these facts. Without it there are no members and
-	// no folders in them.
+	// Running is true if the daemon collected the facts. Otherwise Folders and Members are
+	// empty.
 	Running bool
 	Node    Node
 	Limits  Limits
 	Folders []Folder
-	Members []Member // the others
+	Members []Member // excludes this node
 }
 
-// Home is the node's directory.
+// Home describes the node's home directory.
 type Home struct {
 	Path string
-	// Missing: there is no node in it. Err: why it cannot be read.
+	// Missing is true if the directory contains no node. Err is set if it cannot be read.
 	Missing bool
 	Err     error
-	// Settings is why config.toml is refused.
+	// Settings is the error from loading config.toml.
 	Settings error
-	// Open: others than the user may read it.
-	Open bool
-	Disk Disk
+	// Exposed is true if other users have access to the directory.
+	Exposed bool
+	Disk    Disk
 }
 
-// Disk is the filesystem that something is on.
+// Disk describes a mounted filesystem.
 type Disk struct {
 	Known bool
-	Free  uint64 // bytes that this user can still fill
-	Type  string // "ext4", "nfs", …; "" if not known
-	// Network: its files are on another machine.
+	Free  uint64 // bytes available to this user
+	Type  string // such as "ext4"; empty if unknown
+	// Network is true for a network filesystem.
 	Network bool
 }
 
-// Node is this node's place.
+// Node describes this node's addresses and its view of the cluster.
 type Node struct {
 	Name, Version     string
 	Listen, Advertise string
-	Own               []string // the machine's addresses that others may dial
+	LocalIPs          []string // the machine's global unicast addresses
 	Removed           bool
 	Leader            string
 	Voter             bool
-	// Voters and VotersOnline count this node too.
+	// Voters and VotersOnline include this node if it votes.
 	Voters, VotersOnline int
 	Offline              []string // names of the voters that are offline
 	Quorum               bool
 }
 
-// Limits are the system's for this user and this process.
+// Limits holds the operating system's limits for this user and process.
 type Limits struct {
 	Inotify *Inotify
 	Files   *Files
 }
 
-// Inotify is how many watches and instances a user may have, and has in other
-// programs than the daemon.
+// Inotify holds the per-user inotify limits and the usage by other processes.
 type Inotify struct {
 	MaxWatches, MaxInstances     int
 	OtherWatches, OtherInstances int
 }
 
-// Files are open files: the limit now, the most that it can be raised to, and how
-// many are open.
+// Files holds the process's file descriptor limits and usage.
 type Files struct {
 	Soft, Hard uint64
 	Open       int
 }
 
-// Folder is one folder of this node.
+// Folder describes a folder that this node syncs.
 type Folder struct {
 	Name, Root string
-	Err        error // why nothing could be learnt of its directory
+	Err        error // set if the root is missing or inaccessible
 	Halted     string
 	Dirs       uint64
-	// Unwatched counts the directories without events, and Why says why.
+	// Unwatched counts the directories that cannot be watched, and WatchError gives the cause.
 	Unwatched    int
-	Why          string
+	WatchError   string
 	PendingBytes int64
 	Disk         Disk
 	FS           *Features
-	FSErr        error // why FS could not be tried
+	FSErr        error // error from Probe
 	Clashes      []Clash
-	// MoreClashes: the list is cut.
+	// MoreClashes is true if Clashes is truncated.
 	MoreClashes bool
 }
 
-// Features are what a filesystem can do.
+// Features lists the capabilities of a filesystem.
 type Features struct {
 	Exchange, NoReplace, Reflink, Lease bool
-	IgnoresCase                         bool // A and a are one name
-	Composes                            bool // é in one character and in two are one name
+	IgnoresCase                         bool // "A" and "a" name the same file
+	NormalizesUnicode                   bool // NFC and NFD spellings name the same file
 }
 
-// Clash is names of one directory that some systems hold for one.
+// Clash is a set of names in one directory that some filesystems treat as equal.
 type Clash struct {
 	Paths   []string
 	Unicode bool // they differ in more than case
 }
 
-// Member is another node.
+// Member describes another node.
 type Member struct {
 	Name, Address, Version string
 	Online                 bool
 	LastSeen               time.Time
-	// Dial is why this node cannot dial it. Dialled is why it cannot dial this one,
-	// if DialledKnown; DialledWhy says why that is not known.
-	Dial, Dialled error
-	DialledKnown  bool
-	DialledWhy    error
-	// Heard: it sent a heartbeat by itself a moment ago, so it can reach this node.
-	Heard bool
-	// Ahead is by how much its clock is ahead, to within Within.
+	// OutboundErr is the result of connecting to the member. InboundErr is the result of the
+	// member connecting back, and is valid only if InboundTested. Otherwise InboundTestErr says
+	// why the test could not be run.
+	OutboundErr, InboundErr error
+	InboundTested           bool
+	InboundTestErr          error
+	// RecentHeartbeat is true if the member recently initiated a heartbeat, which proves that
+	// it can reach this node.
+	RecentHeartbeat bool
+	// If ClockKnown, the member's clock is ahead by Ahead, plus or minus Within.
 	ClockKnown    bool
 	Ahead, Within time.Duration
 }
 
-// check is one of the doctor's. It returns at least one finding.
+// check is one diagnostic. Its run function returns at least one finding.
 type check struct {
 	name string
-	// linux: it is about something that only Linux has.
+	// linux is true if the check applies only to Linux.
 	linux bool
-	// daemon: it needs a running daemon.
+	// daemon is true if the check needs a running daemon.
 	daemon bool
 	run    func(Facts) []control.Finding
 }
 
-// checks are in the order in which a person mends things: what the rest needs first.
+// checks is ordered so that the user fixes prerequisites first.
 var checks = []check{
 	{name: "settings", run: checkSettings},
 	{name: "home", run: checkHome},
@@ -148,22 +150,22 @@ var checks = []check{
 	{name: "filesystem", daemon: true, run: checkFilesystem},
 	{name: "names", daemon: true, run: checkNames},
 	{name: "address", run: checkAddress},
-	{name: "reachability", daemon: true, run: checkReach},
+	{name: "reachability", daemon: true, run: checkReachability},
 	{name: "clock", daemon: true, run: checkClock},
 	{name: "version", daemon: true, run: checkVersion},
 	{name: "quorum", daemon: true, run: checkQuorum},
 }
 
-// Run makes every check.
+// Run runs all checks.
 func Run(f Facts) control.DoctorReport {
 	r := control.DoctorReport{Running: f.Running}
 	for _, c := range checks {
 		var found []control.Finding
 		switch {
 		case c.linux && f.OS != "linux":
-			found = []control.Finding{skipped("not on this system (%s)", f.OS)}
+			found = []control.Finding{skipped("not applicable on %s", f.OS)}
 		case c.daemon && !f.Running:
-			found = []control.Finding{skipped("needs the daemon, which is not running")}
+			found = []control.Finding{skipped("this check needs a running daemon")}
 		default:
 			found = c.run(f)
 		}

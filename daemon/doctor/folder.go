@@ -11,7 +11,7 @@ func checkDisk(f Facts) []control.Finding {
 	var out []control.Finding
 	for _, x := range f.Folders {
 		if x.Err != nil {
-			out = append(out, about(x.Name, fixed(problem("its directory cannot be looked at: %v", x.Err), "mount the disk, or put the directory back at %s", x.Root)))
+			out = append(out, about(x.Name, withFix(problem("the directory is not accessible: %v", x.Err), "mount the disk, or put the directory back at %s", x.Root)))
 			continue
 		}
 		if low, bad := lowSpace(x.Disk, uint64(max(x.PendingBytes, 0)), x.Root); bad {
@@ -19,12 +19,12 @@ func checkDisk(f Facts) []control.Finding {
 			continue
 		}
 		if !x.Disk.Known {
-			out = append(out, about(x.Name, skipped("this system does not tell how much is free")))
+			out = append(out, about(x.Name, skipped("this system does not report free space")))
 			continue
 		}
 		out = append(out, about(x.Name, ok("%s free at %s", size(x.Disk.Free), x.Root)))
 	}
-	return one(out, ok("no folders"))
+	return orDefault(out, ok("no folders"))
 }
 
 func checkFilesystem(f Facts) []control.Finding {
@@ -32,62 +32,62 @@ func checkFilesystem(f Facts) []control.Finding {
 	for _, x := range f.Folders {
 		switch {
 		case x.Err != nil || x.FS == nil && x.FSErr == nil:
-			out = append(out, about(x.Name, skipped("its directory cannot be tried")))
+			out = append(out, about(x.Name, skipped("the directory cannot be tested")))
 		case x.FSErr != nil:
-			out = append(out, about(x.Name, fixed(problem("no file can be made in %s: %v", x.Root, x.FSErr),
-				"run the daemon as the owner of the directory; or mount it for writing, or free some space, whichever it is")))
+			out = append(out, about(x.Name, withFix(problem("cannot create files in %s: %v", x.Root, x.FSErr),
+				"check that the daemon's user owns the directory, and that the disk is writable and has free space")))
 		default:
 			out = append(out, features(f.OS, x)...)
 		}
 	}
-	return one(out, ok("no folders"))
+	return orDefault(out, ok("no folders"))
 }
 
-// features says what a folder's filesystem cannot do, and what follows from it.
+// features reports the limitations of a folder's filesystem and their effects.
 func features(os string, x Folder) (out []control.Finding) {
-	say := func(f control.Finding) { out = append(out, about(x.Name, f)) }
+	add := func(f control.Finding) { out = append(out, about(x.Name, f)) }
 	kind := x.Disk.Type
 	if kind == "" {
-		kind = "its filesystem"
+		kind = "the filesystem"
 	}
 	if x.Disk.Network {
-		say(fixed(note("%s is on a network (%s): changes made on other machines give no notice, and are found by scans", x.Root, kind),
-			"keep the folder on the machine that has the disk, or set a short scan_interval in config.toml"))
+		add(withFix(note("%s is on a network filesystem (%s), so changes made by other machines are found only by periodic scans", x.Root, kind),
+			"run Lockstep on the file server, or set a short scan_interval in config.toml"))
 	}
 	if !x.FS.Exchange && !x.FS.NoReplace {
-		say(note("%s cannot move files into place without a gap: each is moved aside first, under a note that a restart finishes", kind))
+		add(note("%s cannot swap files atomically, so a file is briefly moved aside while it is updated; an interrupted update is completed on restart", kind))
 	}
 	if os == "linux" && !x.FS.Lease {
-		say(fixed(note("%s gives no leases to this user: a file counts as finished by quiet time alone", kind),
+		add(withFix(note("%s does not grant file leases to this user, so a file may be committed while a program still has it open", kind),
 			"run the daemon as the owner of the files"))
 	}
 	switch {
-	case x.FS.IgnoresCase && x.FS.Composes:
-		say(note("%s holds names that differ in case, or in how accents are written, for one: of two such the second is blocked here", kind))
+	case x.FS.IgnoresCase && x.FS.NormalizesUnicode:
+		add(note("%s ignores case and the encoding of accents in names; if two names collide, the second is blocked on this node", kind))
 	case x.FS.IgnoresCase:
-		say(note("%s holds names that differ in case for one: of two such the second is blocked here", kind))
-	case x.FS.Composes:
-		say(note("%s holds names that differ in how accents are written for one: of two such the second is blocked here", kind))
+		add(note("%s ignores case in names; if two names collide, the second is blocked on this node", kind))
+	case x.FS.NormalizesUnicode:
+		add(note("%s ignores the encoding of accents in names; if two names collide, the second is blocked on this node", kind))
 	}
-	var can []string
+	var supported []string
 	for _, c := range []struct {
 		has  bool
 		name string
-	}{{x.FS.Exchange, "exchange"}, {x.FS.Reflink, "reflinks"}, {x.FS.Lease, "leases"}} {
+	}{{x.FS.Exchange, "atomic exchange"}, {x.FS.Reflink, "reflinks"}, {x.FS.Lease, "leases"}} {
 		if c.has {
-			can = append(can, c.name)
+			supported = append(supported, c.name)
 		}
 	}
 	if len(out) == 0 {
-		if len(can) == 0 {
-			can = []string{"what is needed"}
+		if len(supported) == 0 {
+			supported = []string{"all required operations"}
 		}
-		say(ok("%s has %s", kind, join(can)))
+		add(ok("%s supports %s", kind, join(supported)))
 	}
 	return out
 }
 
-// shownClashes is how many a finding lists.
+// shownClashes is the maximum number of clashes listed in a finding.
 const shownClashes = 5
 
 func checkNames(f Facts) []control.Finding {
@@ -96,11 +96,9 @@ func checkNames(f Facts) []control.Finding {
 		if len(x.Clashes) == 0 {
 			continue
 		}
-		blocked := x.FS != nil && (x.FS.IgnoresCase || x.FS.Composes)
+		blocked := x.FS != nil && (x.FS.IgnoresCase || x.FS.NormalizesUnicode)
 		var list []string
-		unicode := false
 		for i, c := range x.Clashes {
-			unicode = unicode || c.Unicode
 			if i < shownClashes {
 				list = append(list, quoted(c))
 			}
@@ -112,21 +110,17 @@ func checkNames(f Facts) []control.Finding {
 				more = "; and many more"
 			}
 		}
-		how := "only in case"
-		if unicode {
-			how = "only in case or in how accents are written"
-		}
-		what := fmt.Sprintf("names that differ %s, which macOS and Windows hold for one: %s%s", how, strings.Join(list, "; "), more)
+		what := fmt.Sprintf("these names differ only in case or in the encoding of accents, so they collide on macOS or Windows: %s%s", strings.Join(list, "; "), more)
 		finding := note("%s", what)
 		if blocked {
-			finding = problem("%s; this disk holds only one of each", what)
+			finding = problem("%s; this disk can store only one name from each group", what)
 		}
-		out = append(out, about(x.Name, fixed(finding, "rename one of each")))
+		out = append(out, about(x.Name, withFix(finding, "rename the files so that their names are distinct")))
 	}
-	return one(out, ok("no two names differ only in case or in how accents are written"))
+	return orDefault(out, ok("no names differ only in case or in the encoding of accents"))
 }
 
-// quoted shows the names; where they look alike, by the numbers of what differs.
+// quoted lists the names in c. It escapes characters that might look identical.
 func quoted(c Clash) string {
 	form := "%q"
 	if c.Unicode {

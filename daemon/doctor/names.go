@@ -11,12 +11,13 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// Clashes finds the names of one directory that some systems hold for one, at most
-// limit of them; more says that there are others. walk calls its argument with every
-// path of a folder, directories too; it is called twice, so that what is kept in
-// memory is a number a path, and the text of the clashing ones alone.
+// Clashes finds sibling names that are equal after case folding and NFC normalization. It
+// returns at most limit groups, and more reports whether there are others.
+//
+// walk must call its argument with every path in the folder, including directories. It may be
+// called twice: to save memory, the first pass stores only a hash of each path.
 func Clashes(walk func(func(path string) error) error, limit int) (list []Clash, more bool, err error) {
-	f := folder{fold: cases.Fold(), seed: maphash.MakeSeed()}
+	f := nameFolder{fold: cases.Fold(), seed: maphash.MakeSeed()}
 	seen, twice := make(map[uint64]struct{}), make(map[uint64]struct{})
 	err = walk(func(p string) error {
 		h := maphash.String(f.seed, f.key(p))
@@ -46,22 +47,22 @@ func Clashes(walk func(func(path string) error) error, limit int) (list []Clash,
 		return nil, false, err
 	}
 	for _, key := range slices.Sorted(maps.Keys(groups)) {
-		if g := groups[key]; len(g) > 1 { // else two numbers were equal by chance
+		if g := groups[key]; len(g) > 1 { // a group of one is a hash collision
 			list = append(list, Clash{Paths: g, Unicode: !caseOnly(g)})
 		}
 	}
 	return list, more, nil
 }
 
-// folder makes keys that are equal for names that some system holds for one.
-type folder struct {
+// nameFolder maps clashing names to the same key.
+type nameFolder struct {
 	fold cases.Caser
 	seed maphash.Seed
 }
 
-// key leaves the parent as it is: where two directories clash, they are listed, and
-// not all that is in them.
-func (f folder) key(p string) string {
+// key folds only the last element of p, so that a clash between directories is not reported
+// again for their contents.
+func (f nameFolder) key(p string) string {
 	dir, name := "", p
 	if i := strings.LastIndexByte(p, '/'); i >= 0 {
 		dir, name = p[:i+1], p[i+1:]
@@ -70,7 +71,7 @@ func (f folder) key(p string) string {
 		return dir + strings.ToLower(name)
 	}
 	if !utf8.ValidString(name) {
-		return p // such a name cannot be on those systems at all
+		return p // such filesystems do not allow invalid UTF-8
 	}
 	return dir + norm.NFC.String(f.fold.String(norm.NFC.String(name)))
 }

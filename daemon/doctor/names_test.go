@@ -29,13 +29,13 @@ func TestClashes(t *testing.T) {
 		paths []string
 		want  []Clash
 	}{
-		"none":                    {[]string{"a", "b", "a/b", "b/a", "é", "e"}, nil},
-		"case":                    {[]string{"README", "d", "readme", "ReadMe", "x"}, []Clash{{Paths: []string{"README", "readme", "ReadMe"}}}},
-		"accents":                 {[]string{"d/e\u0301", "d/\u00e9"}, []Clash{{Paths: []string{"d/e\u0301", "d/\u00e9"}, Unicode: true}}},
-		"sharp s":                 {[]string{"strasse", "straße"}, []Clash{{Paths: []string{"strasse", "straße"}, Unicode: true}}},
-		"only the topmost":        {[]string{"Docs", "Docs/a", "docs", "docs/a"}, []Clash{{Paths: []string{"Docs", "docs"}}}},
-		"same name, two places":   {[]string{"x/a", "y/A"}, nil},
-		"bytes that are no UTF-8": {[]string{"\xff", "\xfe", "\xffA", "\xffa"}, nil},
+		"none":                  {[]string{"a", "b", "a/b", "b/a", "é", "e"}, nil},
+		"case":                  {[]string{"README", "d", "readme", "ReadMe", "x"}, []Clash{{Paths: []string{"README", "readme", "ReadMe"}}}},
+		"accents":               {[]string{"d/e\u0301", "d/\u00e9"}, []Clash{{Paths: []string{"d/e\u0301", "d/\u00e9"}, Unicode: true}}},
+		"sharp s":               {[]string{"strasse", "straße"}, []Clash{{Paths: []string{"strasse", "straße"}, Unicode: true}}},
+		"only the topmost":      {[]string{"Docs", "Docs/a", "docs", "docs/a"}, []Clash{{Paths: []string{"Docs", "docs"}}}},
+		"same name, two places": {[]string{"x/a", "y/A"}, nil},
+		"invalid UTF-8":         {[]string{"\xff", "\xfe", "\xffA", "\xffa"}, nil},
 	} {
 		got, more, err := Clashes(walkOf(c.paths...), 10)
 		if err != nil || more || !reflect.DeepEqual(got, c.want) {
@@ -47,7 +47,7 @@ func TestClashes(t *testing.T) {
 		many = append(many, fmt.Sprintf("a%d", i), fmt.Sprintf("A%d", i))
 	}
 	if got, more, err := Clashes(walkOf(many...), 10); err != nil || !more || len(got) != 10 {
-		t.Errorf("%d of 20, more %v, %v", len(got), more, err)
+		t.Errorf("got %d clashes, more = %v, err = %v; want 10 and more", len(got), more, err)
 	}
 	broken := errors.New("broken")
 	if _, _, err := Clashes(func(func(string) error) error { return broken }, 10); !errors.Is(err, broken) {
@@ -55,8 +55,7 @@ func TestClashes(t *testing.T) {
 	}
 }
 
-// TestClashesAgainstAll compares every pair, as the definition does.
-func TestClashesAgainstAll(t *testing.T) {
+func TestClashesMatchesPairwiseComparison(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		name := rapid.StringOfN(rapid.RuneFrom([]rune("aAéÉe\u0301ſsSßK\u212a")), 1, 3, -1)

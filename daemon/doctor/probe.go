@@ -11,14 +11,15 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// probing keeps two probes of one folder apart: they use the same names, so that
-// nothing is left over for long when a daemon is killed in the middle of one.
+// probing serializes probes. They all use the same file names, so that a probe cleans up after
+// one that was interrupted.
 var probing sync.Mutex
 
 const probeDir = id.ReservedName + "/probe"
 
-// Probe tries what the filesystem of a folder's root can do, with files of its own in
-// the reserved directory, which must be there.
+// Probe detects the features of the filesystem at a folder's root. It creates temporary files
+// in the folder's .lockstep directory, which must exist, and does not follow symlinks out of
+// the root.
 func Probe(root string) (*Features, error) {
 	probing.Lock()
 	defer probing.Unlock()
@@ -31,7 +32,7 @@ func Probe(root string) (*Features, error) {
 		return nil, err
 	}
 	if err := fsys.Mkdir(probeDir, 0o700); err != nil {
-		return nil, fmt.Errorf("try the filesystem: %w", err)
+		return nil, fmt.Errorf("probe filesystem: %w", err)
 	}
 	f, err := probe(fsys, root)
 	return f, errors.Join(err, clearProbe(fsys))
@@ -43,11 +44,11 @@ func clearProbe(fsys vfs.FS) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("clean up after trying the filesystem: %w", err)
+		return fmt.Errorf("remove probe files: %w", err)
 	}
 	for _, n := range names {
 		if err := fsys.Unlink(id.Path(probeDir + "/" + n)); err != nil {
-			return fmt.Errorf("clean up after trying the filesystem: %w", err)
+			return fmt.Errorf("remove probe files: %w", err)
 		}
 	}
 	return fsys.Rmdir(probeDir)
@@ -63,11 +64,11 @@ func probe(fsys vfs.FS, root string) (*Features, error) {
 	for _, p := range []id.Path{a, b, accent} {
 		h, err := fsys.Create(p, 0o600)
 		if err != nil {
-			return nil, fmt.Errorf("try the filesystem: %w", err)
+			return nil, fmt.Errorf("probe filesystem: %w", err)
 		}
 		_, err = h.Write([]byte("lockstep"))
 		if err := errors.Join(err, h.Close()); err != nil {
-			return nil, fmt.Errorf("try the filesystem: %w", err)
+			return nil, fmt.Errorf("probe filesystem: %w", err)
 		}
 	}
 	var f Features
@@ -75,11 +76,11 @@ func probe(fsys vfs.FS, root string) (*Features, error) {
 	f.NoReplace = fsys.Rename(b, c, vfs.NoReplace) == nil
 	upper, err := fsys.Lstat(probeDir + "/A")
 	if err != nil {
-		return nil, fmt.Errorf("try the filesystem: %w", err)
+		return nil, fmt.Errorf("probe filesystem: %w", err)
 	}
 	f.IgnoresCase = upper != vfs.Stat{}
 	if two, err := fsys.Lstat(probeDir + "/e\u0301"); err == nil {
-		f.Composes = two != vfs.Stat{}
+		f.NormalizesUnicode = two != vfs.Stat{}
 	}
 	if h, err := fsys.Open(a); err == nil {
 		if l, err := h.Lease(); err == nil {
@@ -92,8 +93,7 @@ func probe(fsys vfs.FS, root string) (*Features, error) {
 	return &f, nil
 }
 
-// reflinks tries a clone of one of the probe's files. Nothing is followed out of the
-// root on the way to it.
+// reflinks reports whether one of the probe's files can be cloned.
 func reflinks(root string) bool {
 	r, err := os.OpenRoot(root)
 	if err != nil {
@@ -113,8 +113,8 @@ func reflinks(root string) bool {
 	return clone(to, from) == nil
 }
 
-// LookAtHome gathers what is to be known of a home without its daemon.
-func LookAtHome(path string, missing bool, settings error) Home {
+// InspectHome collects the facts about a home directory. It does not need the daemon.
+func InspectHome(path string, missing bool, settings error) Home {
 	h := Home{Path: path, Missing: missing, Settings: settings}
 	st, err := os.Stat(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -124,17 +124,17 @@ func LookAtHome(path string, missing bool, settings error) Home {
 		h.Err = err
 		return h
 	}
-	h.Open = privateMatters && st.Mode().Perm()&0o077 != 0
+	h.Exposed = hasUnixModes && st.Mode().Perm()&0o077 != 0
 	if _, err := os.ReadDir(path); err != nil {
 		h.Err = err
 		return h
 	}
-	h.Disk = LookAtDisk(path)
+	h.Disk = InspectDisk(path)
 	return h
 }
 
-// LookAtDisk says what a directory is on.
-func LookAtDisk(dir string) (d Disk) {
+// InspectDisk describes the filesystem that contains dir.
+func InspectDisk(dir string) (d Disk) {
 	fsys, err := vfs.OpenReal(dir)
 	if err != nil {
 		return d

@@ -13,10 +13,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// privateMatters: the mode of a directory says who may read it.
-const privateMatters = true
+// hasUnixModes is true if permission bits control access to a directory.
+const hasUnixModes = true
 
-// SystemLimits asks the system. What it does not tell is left out.
+// SystemLimits returns the limits of this process. Those that cannot be read are nil.
 func SystemLimits() Limits {
 	return Limits{Inotify: inotify("/proc", os.Getuid(), os.Getpid()), Files: openFiles()}
 }
@@ -33,10 +33,11 @@ func openFiles() *Files {
 	return &Files{Soft: l.Cur, Hard: l.Max, Open: len(open)}
 }
 
-// inotify reads the limits, and what the user's other processes use of them.
+// inotify reads the inotify limits and the usage by the user's other processes from the procfs
+// mounted at proc.
 func inotify(proc string, uid, self int) *Inotify {
-	watches, err1 := number(filepath.Join(proc, "sys/fs/inotify/max_user_watches"))
-	instances, err2 := number(filepath.Join(proc, "sys/fs/inotify/max_user_instances"))
+	watches, err1 := readInt(filepath.Join(proc, "sys/fs/inotify/max_user_watches"))
+	instances, err2 := readInt(filepath.Join(proc, "sys/fs/inotify/max_user_instances"))
 	if err1 != nil || err2 != nil {
 		return nil
 	}
@@ -85,7 +86,7 @@ func usedBy(dir string) (instances, watches int) {
 	return instances, watches
 }
 
-func number(path string) (int, error) {
+func readInt(path string) (int, error) {
 	b, err := os.ReadFile(path)
 	if err != nil {
 		return 0, err
@@ -93,15 +94,14 @@ func number(path string) (int, error) {
 	return strconv.Atoi(strings.TrimSpace(string(b)))
 }
 
-// networkTypes are the filesystems whose files are on another machine. FUSE's own
-// ones are told by their subtype.
+// networkTypes is the set of network filesystems. FUSE filesystems are identified by subtype.
 var networkTypes = map[string]bool{
 	"nfs": true, "nfs4": true, "cifs": true, "smb3": true, "smbfs": true, "ncpfs": true, "afs": true, "ceph": true, "9p": true,
 	"glusterfs": true, "lustre": true, "gpfs": true, "ocfs2": true, "gfs2": true,
 	"fuse.sshfs": true, "fuse.rclone": true, "fuse.s3fs": true, "fuse.glusterfs": true, "fuse.ceph": true, "fuse.gvfsd-fuse": true, "fuse.davfs2": true,
 }
 
-// filesystemType is what is mounted where dir is.
+// filesystemType returns the type of the filesystem that contains dir.
 func filesystemType(dir string) (name string, network bool) {
 	f, err := os.Open("/proc/self/mountinfo")
 	if err != nil {
@@ -114,8 +114,9 @@ func filesystemType(dir string) (name string, network bool) {
 	}
 	best := -1
 	for s := bufio.NewScanner(f); s.Scan(); {
-		at, kind, ok := mountLine(s.Text())
-		// The longest way that leads to dir; of equal ones the last mounted.
+		at, kind, ok := parseMountLine(s.Text())
+		// The longest matching mount point wins. A later mount hides an earlier one at the same
+		// place.
 		if ok && len(at) >= best && (at == "/" || real == at || strings.HasPrefix(real, at+"/")) {
 			best, name = len(at), kind
 		}
@@ -123,8 +124,8 @@ func filesystemType(dir string) (name string, network bool) {
 	return name, networkTypes[name]
 }
 
-// mountLine reads one line of mountinfo: see proc_pid_mountinfo(5).
-func mountLine(line string) (at, kind string, ok bool) {
+// parseMountLine parses a line of mountinfo. See proc_pid_mountinfo(5).
+func parseMountLine(line string) (at, kind string, ok bool) {
 	left, right, found := strings.Cut(line, " - ")
 	fields, after := strings.Fields(left), strings.Fields(right)
 	if !found || len(fields) < 5 || len(after) < 1 {
@@ -133,7 +134,7 @@ func mountLine(line string) (at, kind string, ok bool) {
 	return unescape(fields[4]), after[0], true
 }
 
-// unescape undoes \ooo, which stands for blanks and the like.
+// unescape decodes the octal escapes (\ooo) that mountinfo uses for whitespace.
 func unescape(s string) string {
 	var sb strings.Builder
 	for i := 0; i < len(s); i++ {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestInotify reads a /proc of its own making.
+// TestInotify uses a fake /proc.
 func TestInotify(t *testing.T) {
 	t.Parallel()
 	proc := t.TempDir()
@@ -43,7 +43,7 @@ func TestInotify(t *testing.T) {
 	}
 	want.OtherWatches, want.OtherInstances = 0, 0
 	if got := inotify(proc, os.Getuid()+1, 7); got == nil || *got != want {
-		t.Errorf("another user's: got %+v, want %+v", got, want)
+		t.Errorf("as another user: got %+v, want %+v", got, want)
 	}
 }
 
@@ -54,7 +54,7 @@ func TestSystem(t *testing.T) {
 		t.Errorf("files: %+v", l.Files)
 	}
 	if name, _ := filesystemType(t.TempDir()); name == "" {
-		t.Error("the filesystem of a temporary directory has no name")
+		t.Error("found no filesystem type for a temporary directory")
 	}
 }
 
@@ -66,7 +66,7 @@ func TestMountLine(t *testing.T) {
 		`nonsense`: {},
 		``:         {},
 	} {
-		at, kind, ok := mountLine(line)
+		at, kind, ok := parseMountLine(line)
 		if at != want[0] || kind != want[1] || ok != (want[1] != "") {
 			t.Errorf("%q: got %q, %q, %v", line, at, kind, ok)
 		}

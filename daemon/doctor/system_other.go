@@ -8,13 +8,12 @@ import (
 	"runtime"
 )
 
-// privateMatters: the mode of a directory says who may read it.
-const privateMatters = runtime.GOOS != "windows"
+// hasUnixModes is true if permission bits control access to a directory.
+const hasUnixModes = runtime.GOOS != "windows"
 
-// SystemLimits asks the system; this one is not asked.
+// SystemLimits reports no limits on this platform.
 func SystemLimits() Limits { return Limits{} }
 
-// filesystemType is not known here.
 func filesystemType(string) (name string, network bool) { return "", false }
 
 func clone(_, _ *os.File) error { return errors.ErrUnsupported }

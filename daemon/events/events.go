@@ -1,5 +1,8 @@
-// Package events keeps the newest events of a node in memory, numbered, for readers
-// that may come back.
+// Package events stores a node's recent events in an in-memory ring buffer.
+//
+// Events are numbered consecutively so that a reader can resume. Writers never wait for
+// readers. A reader that falls too far behind, or resumes after a daemon restart, receives a
+// Gap event and so never misses events silently.
 package events
 
 import (
@@ -11,14 +14,14 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 )
 
-// Event is something that happened. What is stored is never changed.
+// Event is a change in a node's state. It is immutable once added to a Log.
 type Event struct {
-	// Seq counts from 1 since the daemon's start; Epoch names that start.
+	// Seq starts at 1 in each Log. Epoch is a random string that identifies the Log.
 	Seq   uint64
 	Epoch string
 	Time  time.Time
 	Kind  string
-	// The rest says what it is about; what does not apply is zero.
+	// The remaining fields are zero unless they apply to Kind.
 	Folder   string
 	Path     string
 	Node     string
@@ -28,19 +31,19 @@ type Event struct {
 	Cause    *reason.Reason
 }
 
-// Gap is the kind of the event that a reader gets instead of those that are not kept any more,
-// or when it resumes in another epoch. Its Seq is that of the last one missed.
+// Gap is the kind of the event that replaces discarded events, or those from another epoch. Its
+// Seq is that of the last missed event.
 const Gap = "gap"
 
-// Log is a ring of events. It is safe for concurrent use.
+// Log is a ring buffer of events. It is safe for concurrent use.
 type Log struct {
 	epoch string
 	now   func() time.Time
 
-	mu      sync.Mutex // guards the rest
+	mu      sync.Mutex // guards the fields below
 	ring    []Event
-	last    uint64        // the newest event's number
-	changed chan struct{} // closed and replaced at each event
+	last    uint64        // Seq of the newest event
+	changed chan struct{} // closed and replaced by Add
 }
 
 // New returns a log that keeps the newest n events.
@@ -48,7 +51,7 @@ func New(n int) *Log {
 	return &Log{epoch: rand.Text()[:8], now: time.Now, ring: make([]Event, n), changed: make(chan struct{})}
 }
 
-// Add numbers and keeps events. It never waits for readers.
+// Add assigns sequence numbers to events and appends them. It never waits for readers.
 func (l *Log) Add(list ...Event) {
 	if len(list) == 0 {
 		return
@@ -67,21 +70,21 @@ func (l *Log) Add(list ...Event) {
 	l.changed = make(chan struct{})
 }
 
-// Cursor is a place in a log. The zero Cursor is before the oldest event that is kept.
+// Cursor is a position in a Log. The zero Cursor precedes the oldest stored event.
 type Cursor struct {
 	Epoch string
 	Seq   uint64
 }
 
-// Newest is the place after the newest event.
+// Newest returns the position after the newest event.
 func (l *Log) Newest() Cursor {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return Cursor{l.epoch, l.last}
 }
 
-// Next returns the events after c, at least one, and waits for it until ctx ends: its
-// error then. What is missed is told by a first event of kind Gap.
+// Next returns the events after c and the position that follows them. If there are none, it
+// waits for one or returns ctx.Err(). If events were missed, the first event is a Gap.
 func (l *Log) Next(ctx context.Context, c Cursor) ([]Event, Cursor, error) {
 	for {
 		l.mu.Lock()
@@ -98,7 +101,7 @@ func (l *Log) Next(ctx context.Context, c Cursor) ([]Event, Cursor, error) {
 	}
 }
 
-// after returns what is kept after c. mu is held.
+// after returns the stored events after c. The caller holds l.mu.
 func (l *Log) after(c Cursor) (out []Event) {
 	oldest := uint64(1)
 	if n := uint64(len(l.ring)); l.last > n {
@@ -107,11 +110,11 @@ func (l *Log) after(c Cursor) (out []Event) {
 	from := c.Seq + 1
 	switch other := c.Epoch != "" && c.Epoch != l.epoch || from > l.last+1; {
 	case other:
-		out = append(out, l.gap(oldest-1, "the daemon was started anew"))
+		out = append(out, l.gap(oldest-1, "the daemon was restarted"))
 		from = oldest
 	case from < oldest:
 		if c.Seq > 0 || c.Epoch != "" {
-			out = append(out, l.gap(oldest-1, "older events are not kept"))
+			out = append(out, l.gap(oldest-1, "older events were discarded"))
 		}
 		from = oldest
 	}

@@ -13,7 +13,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// show is "kind:seq …" of what a reader gets at once.
+// show formats the events that are available after c as "kind:seq ...".
 func show(t *testing.T, l *Log, c Cursor) (s string, next Cursor) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -66,7 +66,7 @@ func TestResume(t *testing.T) {
 		t.Errorf("from the future: %s", got)
 	}
 	if got, c := show(t, New(4), Cursor{Epoch: "another", Seq: 3}); got != "gap:0 " || c.Seq != 0 {
-		t.Errorf("of a new daemon: %s, %+v", got, c)
+		t.Errorf("after a restart: %s, %+v", got, c)
 	}
 }
 
@@ -88,7 +88,7 @@ func TestNextWaits(t *testing.T) {
 	})
 }
 
-// Many writers and readers: each reader sees each number once, in order, or a gap.
+// Each reader must see every event once and in order, or else a gap.
 func TestConcurrent(t *testing.T) {
 	t.Parallel()
 	const writers, each = 4, 500

@@ -12,7 +12,7 @@ import (
 )
 
 // ErrNothingHeld is returned where there is nothing to allow or to revert.
-var ErrNothingHeld = errors.New("nothing is held")
+var ErrNothingHeld = errors.New("no changes are held for approval")
 
 // Allowed counts what Allow lets go, or would: files and symlinks.
 type Allowed struct {
@@ -68,7 +68,7 @@ func (e *Engine) Allow(ctx context.Context, who string, dry bool) (out Allowed, 
 		}
 		all = all[n:]
 	}
-	e.log.Warn("held deletions were allowed", "deletes", out.Deletes, "stay", out.Stay, "by", who)
+	e.log.Warn("held deletions were approved", "deletes", out.Deletes, "stay", out.Stay, "by", who)
 	return out, e.release(e.o.Local.NewBatch(), again)
 }
 

@@ -40,7 +40,7 @@ func TestRemovedAsItComes(t *testing.T) {
 				b.committed()
 				eventually(t, "it to be gone", func() error {
 					if _, there := c.tree()[p]; there || c.head().Node != a.id {
-						return fmt.Errorf("history has\n%s", render(c.tree()))
+						return fmt.Errorf("history has\n%s", renderTree(c.tree()))
 					}
 					return nil
 				})

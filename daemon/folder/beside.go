@@ -194,7 +194,7 @@ func (e *Engine) giveUp(p id.Path, r *besideRead) {
 			b := e.o.Local.NewBatch()
 			e.dropFile(b, r.fd.file)
 			if err := b.Commit(false); err != nil {
-				e.log.Warn("drop unused chunk locations", "error", err)
+				e.log.Warn("failed to remove unused chunk locations", "error", err)
 			}
 		}
 		r.release()

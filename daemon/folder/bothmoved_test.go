@@ -43,7 +43,7 @@ func TestRenamedOnTwoAtOnce(t *testing.T) {
 			_, mine := c.tree()["mine"]
 			_, theirs := c.tree()["theirs"]
 			if mine == theirs {
-				t.Errorf("want one of the two names\n%s%s", render(c.tree()), c.story())
+				t.Errorf("want one of the two names\n%s%s", renderTree(c.tree()), c.story())
 			}
 		})
 	}

@@ -385,7 +385,7 @@ func (e *Engine) locate(row local.Row) (local.Row, error) {
 	err := e.o.Chunks.AddFile(context.Background(), n, fileOf(row.Entry))
 	switch {
 	case errors.Is(err, chunks.ErrMissing), errors.Is(err, chunks.ErrCorrupt):
-		e.log.Warn("index the chunks of a received file", "error", err)
+		e.log.Warn("failed to index the chunks of a received file", "error", err)
 		row.Stat.CTime = 0
 		return row, nil
 	case err != nil:
@@ -443,7 +443,7 @@ func (e *Engine) afterCommit(results []materialize.Result) {
 				break
 			}
 			cause := ioReason(reason.WriteFailed, r.Err)
-			e.log.Warn("bring a path to the disk", "path", r.Path, "error", r.Err)
+			e.log.Warn("failed to install a path", "path", r.Path, "error", r.Err)
 			e.st.postpone(r.Path, postponed{why: cause, blocked: cause, at: now.Add(retryBlocked)})
 		}
 	}

@@ -128,11 +128,11 @@ func TestVersionThatWasReadIsCommitted(t *testing.T) {
 					return nil
 				})
 				then(a)
-				want := render(a.disk())
+				want := renderTree(a.disk())
 				a.engine.mu.Unlock()
 				c.settled()
 				for _, n := range c.nodes {
-					if got := render(n.disk()); got != want {
+					if got := renderTree(n.disk()); got != want {
 						t.Errorf("%s:\n%swant\n%s%s", n.root, got, want, c.story())
 					}
 				}

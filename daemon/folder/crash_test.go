@@ -113,11 +113,11 @@ func TestKilledBeforeRecording(t *testing.T) {
 					k.then(a)
 					a.committed()
 				}
-				want := render(last.disk())
+				want := renderTree(last.disk())
 				b.start()
 				c.settled()
 				for _, n := range c.nodes {
-					if got := render(n.disk()); got != want {
+					if got := renderTree(n.disk()); got != want {
 						t.Errorf("%s:\n%swant\n%s%s", filepath.Base(n.root), got, want, c.story())
 					}
 				}
@@ -349,7 +349,7 @@ func TestKilledWhileReverting(t *testing.T) {
 	b.write("f", "mine")
 	b.write("new", "mine too")
 	c.ok(os.Rename(b.path("gone"), b.root+".gone")) // at once: no batch has only what was in it
-	b.blockedAt("f: changed", "gone: deleted", "new: made")
+	b.blockedAt("f: changed", "gone: deleted", "new: created")
 	killed := errors.New("killed")
 	failpoint.Set("folder/reverting", func() error { return killed })
 	t.Cleanup(func() { failpoint.Set("folder/reverting", nil) })
@@ -363,7 +363,7 @@ func TestKilledWhileReverting(t *testing.T) {
 	}
 	revert(killed)
 	b.restart()
-	b.blockedAt("f: made", "new: made")
+	b.blockedAt("f: created", "new: created")
 	b.has("f", "mine")
 	failpoint.Set("folder/reverting", nil)
 	revert(nil)
@@ -403,7 +403,7 @@ func TestKilledThenMoved(t *testing.T) {
 			c.ok(os.Rename(b.root, to))
 			b.movedTo(to)
 			c.settled()
-			if got, want := render(b.disk()), render(a.disk()); got != want {
+			if got, want := renderTree(b.disk()), renderTree(a.disk()); got != want {
 				t.Errorf("got\n%swant\n%s", got, want)
 			}
 			c.noRecords()

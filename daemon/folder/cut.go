@@ -98,7 +98,7 @@ func (e *Engine) afterCut() (err error) {
 	b := c.b
 	c.b = e.o.Local.NewBatch()
 	if c.lost > 0 {
-		e.log.Warn("the power was cut: what was written shortly before is read again", "paths", c.lost)
+		e.log.Warn("power loss detected; rereading recently written files", "paths", c.lost)
 	}
 	return b.Commit(true)
 }

@@ -97,7 +97,7 @@ func (c *cut) putBack(p id.Path) (done bool, err error) {
 		return false, err
 	}
 	c.placed[st.Ino], c.placed[there.Ino] = true, true
-	c.e.log.Warn("a power cut has given a directory another name: it has its own again", "path", at, "was at", p)
+	c.e.log.Warn("restored the name of a directory that a power loss had changed", "path", at, "found_at", p)
 	return true, nil
 }
 

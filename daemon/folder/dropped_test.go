@@ -51,7 +51,7 @@ func TestRenamedFromWhatWasDropped(t *testing.T) {
 				}
 			}
 			if copies != 1 {
-				t.Errorf("%d copies of what b renamed\n%s%s", copies, c.story(), render(a.disk()))
+				t.Errorf("%d copies of what b renamed\n%s%s", copies, c.story(), renderTree(a.disk()))
 			}
 		})
 	}

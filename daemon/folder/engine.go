@@ -303,13 +303,13 @@ func (e *Engine) prepare(ctx context.Context) error {
 	}
 	e.findFolding()
 	if err := e.leftBehindPlacements(); err != nil {
-		return fmt.Errorf("compare the moved root %q: %w", e.o.Root, err)
+		return fmt.Errorf("reconcile moved folder %q: %w", e.o.Root, err)
 	}
 	if err := e.exec.Recover(ctx); err != nil {
-		return fmt.Errorf("finish interrupted changes of %q: %w", e.o.Root, err)
+		return fmt.Errorf("finish interrupted changes in %q: %w", e.o.Root, err)
 	}
 	if err := e.settleMoved(); err != nil {
-		return fmt.Errorf("compare the moved root %q: %w", e.o.Root, err)
+		return fmt.Errorf("reconcile moved folder %q: %w", e.o.Root, err)
 	}
 	e.measureClock()
 	if err := e.loadQueue(); err != nil {
@@ -323,16 +323,16 @@ func (e *Engine) prepare(ctx context.Context) error {
 		return err
 	}
 	if err := e.settleStrange(); err != nil {
-		return fmt.Errorf("compare the records of %q with another history: %w", e.o.Root, err)
+		return fmt.Errorf("reconcile the index of %q with a diverged history: %w", e.o.Root, err)
 	}
 	if err := e.beginSession(); err != nil {
-		return fmt.Errorf("find out what a power cut may have taken of %q: %w", e.o.Root, err)
+		return fmt.Errorf("check %q for damage from a power loss: %w", e.o.Root, err)
 	}
 	if err := e.letOutsideGo(ctx); err != nil {
 		return err
 	}
 	if err := e.surveyWidened(ctx); err != nil {
-		return fmt.Errorf("compare what is kept here from now on: %w", err)
+		return fmt.Errorf("reconcile newly included paths: %w", err)
 	}
 	if err := e.findComing(); err != nil {
 		return err
@@ -454,7 +454,7 @@ func (e *Engine) sweepLoop(ctx context.Context) error {
 	begun := time.Now()
 	// A directory that had another name while nobody kept the folder is as it was; the disk may lose its way back.
 	if _, err := e.makeFirm(false); err != nil {
-		return fmt.Errorf("make durable what is in %q: %w", e.o.Root, err)
+		return fmt.Errorf("flush %q to disk: %w", e.o.Root, err)
 	}
 	if e.unclean { // once more when all is brought: what a disk failed to write it may have lost since
 		e.o.Local.TouchAll(e.o.ID)
@@ -470,17 +470,17 @@ func (e *Engine) sweepLoop(ctx context.Context) error {
 		}
 		s, err := e.exec.Sweep(ctx)
 		if err != nil && ctx.Err() == nil && !errors.Is(err, vfs.ErrMount) {
-			e.log.Warn("sweep of displaced files", "error", err)
+			e.log.Warn("failed to clean up displaced files", "error", err)
 		}
 		e.lookAtTorn(ctx)
 		if time.Since(begun) > leftoverTime && e.st.nothingAhead() {
 			if err := e.exec.DropLeftovers(); err != nil && ctx.Err() == nil {
-				e.log.Warn("remove what an earlier run had staged", "error", err)
+				e.log.Warn("failed to remove files staged by a previous run", "error", err)
 			}
 		}
 		soon, err := e.keepFirm(&firm)
 		if err != nil && ctx.Err() == nil {
-			return fmt.Errorf("make durable what is in %q: %w", e.o.Root, err)
+			return fmt.Errorf("flush %q to disk: %w", e.o.Root, err)
 		}
 		next := 2 * time.Second
 		if s.Next.IsZero() {

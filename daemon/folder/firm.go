@@ -64,12 +64,12 @@ func (e *Engine) makeFirm(few bool) (done bool, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if len(bad) > 0 || serr != nil {
-		e.log.Warn("the disk failed to write what is in the folder; it is committed, and looked at after a power cut", "paths", slices.Sorted(maps.Keys(bad)), "error", serr)
+		e.log.Warn("failed to flush files to disk; they are committed and will be checked after a power loss", "paths", slices.Sorted(maps.Keys(bad)), "error", serr)
 		if err := e.doubt(bad, serr != nil); err != nil {
 			return false, err
 		}
 	}
-	e.log.Debug("what was recorded is durable on the disk", "paths", len(t.Paths), "and more", t.Many)
+	e.log.Debug("flushed indexed files to disk", "paths", len(t.Paths), "truncated", t.Many)
 	e.session.Firm, e.session.Seen = ended, seen
 	return true, e.keepSession()
 }
@@ -191,7 +191,7 @@ func (e *Engine) firmItems(f vfs.FS, items []materialize.Item) {
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		if err := errors.Join(e.doubt(bad, serr != nil), e.keepSession()); err != nil {
-			e.log.Warn("note that the disk failed to write files", "error", err)
+			e.log.Warn("failed to record a disk write error", "error", err)
 		}
 	}
 }
@@ -255,7 +255,7 @@ func (e *Engine) endSession() {
 		err = e.keepSession()
 	}
 	if err != nil {
-		e.log.Warn("make the folder's files durable at the end", "error", err)
+		e.log.Warn("failed to flush the folder to disk during shutdown", "error", err)
 	}
 }
 

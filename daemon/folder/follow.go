@@ -42,7 +42,7 @@ func (e *Engine) followLoop(ctx context.Context, changed <-chan struct{}) error 
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("follow the history of %q: %w", e.o.Root, err)
+			return fmt.Errorf("pull changes into %q: %w", e.o.Root, err)
 		}
 		retry.Reset(next)
 		select {

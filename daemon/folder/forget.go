@@ -29,7 +29,7 @@ func (e *NotForgettableError) Error() string { return e.Why }
 type QueuedError struct{ Err error }
 
 // Error implements error.
-func (e *QueuedError) Error() string { return "queued: " + e.Err.Error() }
+func (e *QueuedError) Error() string { return "the command is still queued: " + e.Err.Error() }
 
 // Unwrap returns why.
 func (e *QueuedError) Unwrap() error { return e.Err }
@@ -240,7 +240,7 @@ func (e *Engine) letPageGo(ctx context.Context, s *snap, f vfs.FS, paths []id.Pa
 			if ctx.Err() != nil {
 				return nil, ctx.Err()
 			}
-			e.log.Warn("pack a file that is not tracked any more", "path", p, "error", err)
+			e.log.Warn("failed to store the content of an untracked file", "path", p, "error", err)
 			e.st.postpone(p, postponed{why: reason.New(reason.AwaitingPack), letGo: true, at: time.Now().Add(retryBusy)})
 			continue
 		}
@@ -305,7 +305,7 @@ func (e *Engine) Forget(ctx context.Context, p id.Path, dryRun bool) (rev id.Rev
 	}
 	for q, row := range rows {
 		if err := e.packKept(ctx, f, q, row, e.o.Room); err != nil {
-			return 0, 0, fmt.Errorf("keep the history of %q: %w", string(q), err)
+			return 0, 0, fmt.Errorf("store the committed content of %q: %w", string(q), err)
 		}
 	}
 	if err := e.o.Chunks.Sync(ctx); err != nil {
@@ -327,9 +327,9 @@ func (e *Engine) Forget(ctx context.Context, p id.Path, dryRun bool) (rev id.Rev
 		switch {
 		case c.Proposed != p || c.Kind != meta.Dropped || c.Path == p:
 		case c.Path == "":
-			return 0, 0, &NotForgettableError{"another node has renamed it meanwhile", "forget it by its new name, if a rule ignores it there too; `lockstep log` shows the rename"}
+			return 0, 0, &NotForgettableError{"another node renamed it in the meantime", "find the new name with `lockstep log`, and forget that if an ignore rule matches it"}
 		default:
-			return 0, 0, &NotForgettableError{fmt.Sprintf("another node has moved it to %q meanwhile", string(c.Path)), "forget that, if its rule ignores it there too"}
+			return 0, 0, &NotForgettableError{fmt.Sprintf("another node moved it to %q in the meantime", string(c.Path)), "forget the new path if an ignore rule matches it"}
 		}
 	}
 	return out.Revision, len(rows), nil
@@ -344,10 +344,10 @@ func (e *Engine) forgettable(f vfs.FS, p id.Path) (map[id.Path]local.Row, error)
 		return nil, err
 	}
 	if !had && !e.o.Only.Keeps(p, true) {
-		return nil, &NotForgettableError{render.Message(e.excluded()), "run the command on a node that keeps it"}
+		return nil, &NotForgettableError{render.Message(e.excluded()), "run the command on a node that syncs it"}
 	}
 	if !had {
-		return nil, &NotForgettableError{"it is not tracked: nothing of it is in the folder's history now", ""}
+		return nil, &NotForgettableError{"it is not tracked in the folder's current revision", ""}
 	}
 	e.watch.Refresh(f, p)
 	m := e.watch.Rule(p, row.Stat.Kind == vfs.Dir)
@@ -356,7 +356,7 @@ func (e *Engine) forgettable(f vfs.FS, p id.Path) (map[id.Path]local.Row, error)
 		if row.Stat.Kind == vfs.Dir {
 			line += "/"
 		}
-		return nil, &NotForgettableError{"no ignore rule matches it, so every node would take it for new again",
+		return nil, &NotForgettableError{"no ignore rule matches it, so it would be committed again as a new file",
 			fmt.Sprintf("add the line %s to %s at the folder's root first", line, ignore.Name)}
 	}
 	file := m.Dir.Join(ignore.Name)
@@ -368,7 +368,7 @@ func (e *Engine) forgettable(f vfs.FS, p id.Path) (map[id.Path]local.Row, error)
 	if whole, err := e.whollyKept(s, p); err != nil {
 		return nil, err
 	} else if !whole {
-		return nil, &NotForgettableError{"this node keeps only a part of it", "run the command on a node that keeps all of it"}
+		return nil, &NotForgettableError{"this node syncs only part of it", "run the command on a node that syncs all of it"}
 	}
 	v, err := s.version(file)
 	if err != nil {
@@ -379,8 +379,8 @@ func (e *Engine) forgettable(f vfs.FS, p id.Path) (map[id.Path]local.Row, error)
 		return nil, err
 	}
 	if !had || rules.Entry != v.Entry {
-		return nil, &NotForgettableError{fmt.Sprintf("the rule that ignores it, in %q, is not in the folder's history, so that others do not have it", string(file)),
-			"let that file be synced first"}
+		return nil, &NotForgettableError{fmt.Sprintf("the matching ignore rule in %q is not committed, so other nodes do not have it", string(file)),
+			"wait for that file to sync, then try again"}
 	}
 	rows[p] = row
 	return rows, e.o.Local.Below(e.o.ID, p, func(q id.Path, r local.Row) error {
@@ -413,7 +413,7 @@ func (e *Engine) enqueueForget(f vfs.FS, p id.Path, rows map[id.Path]local.Row) 
 	if err := e.over(); err != nil { // packing may have taken long
 		return 0, err
 	}
-	busy := &NotForgettableError{"it is changing, here or at another node", "try again"}
+	busy := &NotForgettableError{"it is being changed on this node or another", "try again"}
 	s, err := e.snap()
 	if err != nil {
 		return 0, err

@@ -66,7 +66,7 @@ func TestForget(t *testing.T) {
 	b.forget("one.log")
 	c.done()
 	if c.inHead("out") || c.inHead("out/x/f") || c.inHead("one.log") {
-		t.Errorf("still tracked:\n%s", render(c.tree()))
+		t.Errorf("still tracked:\n%s", renderTree(c.tree()))
 	}
 	for _, n := range c.nodes {
 		n.has("out/x/f", "from a")
@@ -106,7 +106,7 @@ func TestForgetFromAfar(t *testing.T) {
 	d.start()
 	c.done()
 	if c.inHead("out/still") || !c.inHead("out/edited") {
-		t.Errorf("want only the edited file tracked:\n%s", render(c.tree()))
+		t.Errorf("want only the edited file tracked:\n%s", renderTree(c.tree()))
 	}
 	for _, n := range c.nodes {
 		n.has("out/edited", "by b") // the edit won
@@ -136,7 +136,7 @@ func TestB17UnignoredIsNoDeletion(t *testing.T) {
 	a.has("out/f", "1")
 	b.has("out/"+ignore.Name, "x\n")
 	if !c.inHead("out/f") || !c.inHead("out/"+ignore.Name) {
-		t.Errorf("not synced again:\n%s", render(c.tree()))
+		t.Errorf("not synced again:\n%s", renderTree(c.tree()))
 	}
 }
 
@@ -154,7 +154,7 @@ func TestForgetIsRefused(t *testing.T) {
 	c.settled()
 	before := c.head()
 	for p, want := range map[id.Path]string{
-		"line\nend": `add the line /line?end to`, "d [1]/f": `add the line /d\ \[1]/f to .lockstepignore`, "d [1]": `add the line /d\ \[1]/ to`, "nothing": "not tracked", "sub": "no ignore rule", "sub/x": "others do not have it",
+		"line\nend": `add the line /line?end to`, "d [1]/f": `add the line /d\ \[1]/f to .lockstepignore`, "d [1]": `add the line /d\ \[1]/ to`, "nothing": "not tracked", "sub": "no ignore rule", "sub/x": "other nodes do not have it",
 	} {
 		within(t, "forgetting", func(ctx ctxt) error {
 			_, _, err := a.engine.Forget(ctx, p, false)
@@ -288,7 +288,7 @@ func TestForgetOverAConflict(t *testing.T) {
 	a.forget("x.log")
 	c.settled()
 	if c.inHead("x.log") {
-		t.Errorf("it is tracked again:\n%s", render(c.tree()))
+		t.Errorf("it is tracked again:\n%s", renderTree(c.tree()))
 	}
 	a.has("x.log", "a")
 	b.has("x.log", "b")

@@ -85,7 +85,7 @@ func TestForgetMeetsARename(t *testing.T) {
 				c.settled()
 				for range 2 {
 					for _, n := range c.nodes {
-						disk := render(n.disk())
+						disk := renderTree(n.disk())
 						for _, text := range []string{"x", "y"} {
 							if !strings.Contains(disk, "old text of "+text) {
 								t.Errorf("%s has lost %s:\n%s%s", n.root, text, disk, c.story())
@@ -189,7 +189,7 @@ func TestUnignoredInARenamedDirectory(t *testing.T) {
 	a.committed()
 	c.done()
 	if c.inHead("c/f.o") || !c.inHead("b/f.o") {
-		t.Errorf("the head is\n%s%s", render(c.tree()), c.story())
+		t.Errorf("the head is\n%s%s", renderTree(c.tree()), c.story())
 	}
 	b.has("b/f.o", "one")
 	c.conflicts(0)

@@ -22,12 +22,12 @@ func TestExplain(t *testing.T) {
 		name, say string
 		make      func(root string) error
 	}{
-		{"no root", "is not there", func(string) error { return nil }},
+		{"no root", "is missing", func(string) error { return nil }},
 		{"an empty mount point", "not mounted", func(root string) error { return os.Mkdir(root, 0o755) }},
-		{"no marker", "no folder's marker", func(root string) error { return os.MkdirAll(filepath.Join(root, "d"), 0o755) }},
+		{"no marker", "no folder marker", func(root string) error { return os.MkdirAll(filepath.Join(root, "d"), 0o755) }},
 		{"another folder's", other.String(), func(root string) error { return mark(root, other) }},
-		{"a copy of another folder", "if that is all, delete ", func(root string) error { return mark(root, other) }},
-		{"a marker of garbage", `holds another folder (its marker says "\x00")`, func(root string) error {
+		{"a copy of another folder", "delete the marker", func(root string) error { return mark(root, other) }},
+		{"a marker of garbage", `belongs to another folder ("\x00")`, func(root string) error {
 			return errors.Join(mark(root, ours), os.WriteFile(MarkerPath(root), []byte{0}, 0o600))
 		}},
 	} {
@@ -47,7 +47,7 @@ func TestExplain(t *testing.T) {
 		})
 	}
 	full := &os.PathError{Op: "write", Path: "packs/1", Err: syscall.ENOSPC}
-	if err := explain("/", ours, full); !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "goes on by itself") || !strings.Contains(err.Error(), "packs/1") {
+	if err := explain("/", ours, full); !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "syncing will resume") || !strings.Contains(err.Error(), "packs/1") {
 		t.Errorf("a full disk is explained as %v", err)
 	}
 	if err := errors.New("another"); explain("/", ours, err) != err {

@@ -3,6 +3,7 @@ package folder
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"os"
 	"strings"
 	"testing"
@@ -10,6 +11,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -49,7 +52,7 @@ func TestConflictAndFurtherEdits(t *testing.T) {
 		}
 	}
 	if n != 1 {
-		t.Errorf("%d copies, want 1\n%s", n, render(a.disk()))
+		t.Errorf("%d copies, want 1\n%s", n, renderTree(a.disk()))
 	}
 }
 
@@ -156,7 +159,7 @@ func TestDuringFirstSync(t *testing.T) {
 			close(b.gate)
 			c.settled()
 			for _, text := range []string{"bbb", "ccc"} {
-				if got := render(a.disk()); !strings.Contains(got, text) {
+				if got := renderTree(a.disk()); !strings.Contains(got, text) {
 					t.Errorf("%q is deleted, and never was on the disk of who deleted\n%s", text, got)
 				}
 			}
@@ -354,7 +357,7 @@ func TestAttributesOfABusyFile(t *testing.T) {
 			defer b.engine.st.mu.Unlock()
 			d := b.engine.st.later["f"]
 			if d.blocked != nil {
-				return false, fmt.Errorf("blocked: %s", d.blocked)
+				return false, fmt.Errorf("blocked: %s", render.Text(d.blocked))
 			}
 			return !d.at.IsZero(), nil
 		})
@@ -390,7 +393,7 @@ func TestBlockedPathThatGoes(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	a := c.nodes[0]
-	a.engine.st.block("ghost", "cannot be read: permission denied")
+	a.engine.st.block("ghost", ioReason(reason.ReadFailed, fs.ErrPermission))
 	c.done()
 }
 

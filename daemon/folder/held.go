@@ -303,7 +303,7 @@ func (e *Engine) hold(h local.Held) error {
 		return err
 	}
 	e.setHeld(h)
-	e.log.Warn("deletions are held", "deletes", h.Deletes, "paths", h.Paths)
+	e.log.Warn("mass deletion detected; deletions are held for approval", "deletes", h.Deletes, "paths", h.Paths)
 	return nil
 }
 
@@ -378,7 +378,7 @@ func (e *Engine) brakeLoop(ctx context.Context) error {
 		}
 		began := time.Now()
 		if err := e.recountHeld(); err != nil && ctx.Err() == nil {
-			e.log.Warn("count held deletions", "error", err) // a root that is gone halts the watcher
+			e.log.Warn("failed to count held deletions", "error", err) // a root that is gone halts the watcher
 		}
 		e.mu.Lock()
 		if !e.brake.few.IsZero() {
@@ -421,7 +421,7 @@ func (e *Engine) recountHeld() error {
 		e.brake.few = now
 	}
 	if few := e.brake.few; m.files == 0 || !few.IsZero() && now.Sub(few) >= brakeWindow {
-		e.log.Info("held deletions are undone: the files are back, or were only moved", "missing", m.files)
+		e.log.Info("deletions are no longer held because the files were restored or only moved", "missing", m.files)
 		if err := e.release(e.o.Local.NewBatch(), m.tops); err != nil {
 			return err
 		}

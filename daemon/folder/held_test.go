@@ -20,7 +20,7 @@ func (n *node) holds(want int) {
 		_, err := n.engine.Wait(ctx)
 		var he *HeldError
 		if !errors.As(err, &he) {
-			return errors.Join(errors.New("nothing is held"), err)
+			return errors.Join(errors.New("no changes are held for approval"), err)
 		}
 		if he.Held.Deletes != want || he.Held.Since.IsZero() {
 			return fmt.Errorf("held: %+v", he.Held)
@@ -192,7 +192,7 @@ func TestSlowMassDeletion(t *testing.T) {
 				_, err := b.engine.Wait(ctx)
 				var he *HeldError
 				if !errors.As(err, &he) {
-					return errors.Join(errors.New("nothing is held"), err)
+					return errors.Join(errors.New("no changes are held for approval"), err)
 				}
 				if gone := 400 + k.first - he.Held.Deletes; gone > k.let {
 					return fmt.Errorf("%d have gone through", gone)
@@ -324,7 +324,7 @@ func TestHeldUnderAReplacedDirectory(t *testing.T) {
 				_, err := b.engine.Wait(ctx)
 				var he *HeldError
 				if !errors.As(err, &he) {
-					return errors.Join(errors.New("nothing is held"), err)
+					return errors.Join(errors.New("no changes are held for approval"), err)
 				}
 				return nil
 			})

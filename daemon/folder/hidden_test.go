@@ -114,7 +114,7 @@ func TestUnsyncedEditsAgainstAResolution(t *testing.T) {
 				}
 			}
 			if found != 2 {
-				t.Errorf("%d of d's two edits are on a's disk\n%s", found, render(a.disk()))
+				t.Errorf("%d of d's two edits are on a's disk\n%s", found, renderTree(a.disk()))
 			}
 		})
 	}

@@ -37,7 +37,7 @@ func inTurns(s *session) (commits uint64) {
 	want := map[string]string{}
 	same := func(n *node) {
 		if got := n.disk(); !maps.Equal(got, want) {
-			s.Fatalf("%s has\n%swant, as it was left\n%s%s", filepath.Base(n.root), render(got), render(want), c.story())
+			s.Fatalf("%s has\n%swant, as it was left\n%s%s", filepath.Base(n.root), renderTree(got), renderTree(want), c.story())
 		}
 	}
 	all := func() {

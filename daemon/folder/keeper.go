@@ -141,7 +141,7 @@ func (k keeper) Returned(ctx context.Context, kept materialize.Kept, h vfs.Handl
 	p := &proposal{tx: tx, rows: e.o.Local.NewBatch()}
 	p.changes.puts = []meta.Change{{Op: meta.OpPut, Path: kept.Path, Base: base, Entry: entry, Mask: meta.FieldsAll}}
 	p.rows.GivenBack(e.o.ID, kept.File, content)
-	e.log.Info("a change that raced with the sync was given back as a version", "path", kept.Path)
+	e.log.Info("a local change raced with an update and was queued as a new version", "path", kept.Path)
 	// The row of the path names what took its place: compare it after the outcome.
 	e.st.postpone(kept.Path, postponed{why: whyOutcome})
 	return e.send(p, nil)
@@ -220,7 +220,7 @@ func (e *Engine) openFile(p id.Path) (vfs.Handle, error) {
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
-		return nil, fmt.Errorf("open the place of a chunk: %w", err)
+		return nil, fmt.Errorf("open the file that contains a chunk: %w", err)
 	}
 	return h, cerr
 }

@@ -95,7 +95,7 @@ func (n *node) holdsLink(to string) {
 			return
 		}
 	}
-	n.c.t.Fatalf("no link to %s is on %s\n%s%s", to, n.root, render(n.disk()), n.c.story())
+	n.c.t.Fatalf("no link to %s is on %s\n%s%s", to, n.root, renderTree(n.disk()), n.c.story())
 }
 
 // holdsText fails unless some file on the node's disk has the text.
@@ -106,5 +106,5 @@ func (n *node) holdsText(text string) {
 			return
 		}
 	}
-	n.c.t.Fatalf("%q is not on %s\n%s%s", text, n.root, render(n.disk()), n.c.story())
+	n.c.t.Fatalf("%q is not on %s\n%s%s", text, n.root, renderTree(n.disk()), n.c.story())
 }

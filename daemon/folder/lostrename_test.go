@@ -48,7 +48,7 @@ func TestLostThenRenamed(t *testing.T) {
 				}
 			}
 			if copies != 1 {
-				t.Errorf("%d copies of what lost\n%s%s", copies, c.story(), render(a.disk()))
+				t.Errorf("%d copies of what lost\n%s%s", copies, c.story(), renderTree(a.disk()))
 			}
 			a.has("g", "taken")
 			b.remove("f") // known to b, whatever it is now

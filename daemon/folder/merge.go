@@ -66,7 +66,7 @@ func (e *Engine) askMerge(s *snap) error {
 func (m *merger) run(ctx context.Context) time.Duration {
 	next := time.Hour
 	if err := m.list(); err != nil {
-		m.e.log.Warn("look for conflicts to merge", "error", err)
+		m.e.log.Warn("failed to list conflicts to merge", "error", err)
 		return retryBlocked
 	}
 	for _, n := range slices.Sorted(maps.Keys(m.todo)) {
@@ -79,7 +79,7 @@ func (m *merger) run(ctx context.Context) time.Duration {
 			return next
 		}
 		if err != nil {
-			m.e.log.Warn("merge the versions of a conflict", "conflict", n, "error", err)
+			m.e.log.Warn("failed to merge conflicting versions", "conflict", n, "error", err)
 			then = tryLater
 		}
 		switch then {
@@ -174,7 +174,7 @@ func (m *merger) try(ctx context.Context, n uint64) (verdict, error) {
 		return forPeople, nil
 	}
 	cmd := meta.ResolveCmd{Folder: e.o.ID, Conflict: n, Keep: meta.KeepMerged, Seen: head.Base(), Entry: mergedAttributes(s, time.Now()),
-		Message: fmt.Sprintf("merged the texts of revisions %d and %d", s.Current.Revision, s.Other.Revision)}
+		Message: fmt.Sprintf("merged revisions %d and %d", s.Current.Revision, s.Other.Revision)}
 	release := e.o.Chunks.Hold() // until the queue names the text
 	defer release()
 	file, err := e.Store(ctx, bytes.NewReader(text), int64(len(text)))
@@ -255,7 +255,7 @@ func (e *Engine) readText(ctx context.Context, x meta.Entry) ([]byte, error) {
 	defer r.Close()
 	b, err := io.ReadAll(io.LimitReader(r, diff3.MaxSize+1))
 	if err == nil && len(b) <= diff3.MaxSize && id.Sum(b) != x.Content {
-		err = fmt.Errorf("%w: the bytes of version %s are others", chunks.ErrMissing, x.Content.Short())
+		err = fmt.Errorf("%w: the content of version %s does not match its hash", chunks.ErrMissing, x.Content.Short())
 	}
 	return b, err
 }
@@ -307,7 +307,7 @@ func (e *Engine) proposeMerge(ctx context.Context, cmd meta.ResolveCmd, current 
 	defer e.heard(seq)
 	out, err := e.outcomeIn(ctx, seq)
 	if err == nil {
-		e.log.Info("merged the versions of a conflict", "conflict", cmd.Conflict, "path", string(current.Path), "revision", uint64(out.Revision), "refused", out.Reason)
+		e.log.Info("merged conflicting versions", "conflict", cmd.Conflict, "path", string(current.Path), "revision", uint64(out.Revision), "refused", out.Reason)
 	}
 	return err
 }

@@ -71,7 +71,7 @@ func mergeRandom(t *rapid.T, dir string, rng *rand.Rand) {
 	defer v.Close()
 	open, err := v.OpenConflicts(c.folder)
 	c.ok(err)
-	on := render(c.nodes[0].disk())
+	on := renderTree(c.nodes[0].disk())
 	for _, l := range last {
 		if b, _ := os.ReadFile(c.nodes[0].path("f")); !strings.Contains(string(b), l+"\n") && open == 0 {
 			t.Errorf("%q is not in the file, and no conflict is open:\n%s\n%s", l, on, c.story())

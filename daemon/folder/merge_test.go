@@ -1,6 +1,7 @@
 package folder
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -41,7 +42,7 @@ func (c *cluster) merged(text string) {
 	eventually(c.t, "the merge", func() error {
 		for _, n := range c.nodes {
 			if b, err := os.ReadFile(n.path("f")); err != nil || string(b) != text {
-				return &BlockedError{[]Blocked{{"f", string(b)}}}
+				return fmt.Errorf("f contains %q", b)
 			}
 		}
 		return nil
@@ -51,7 +52,7 @@ func (c *cluster) merged(text string) {
 	for _, n := range c.nodes {
 		n.has("f", text)
 		if d := n.disk(); len(d) != 1 {
-			c.t.Fatalf("more than one file:\n%s\n%s", render(d), c.story())
+			c.t.Fatalf("more than one file:\n%s\n%s", renderTree(d), c.story())
 		}
 	}
 }

@@ -28,7 +28,7 @@ func (n *node) blockedAt(want ...string) {
 		}
 		var got []string
 		for _, p := range be.Paths {
-			got = append(got, string(p.Path)+": "+p.Reason)
+			got = append(got, string(p.Path)+": "+string(p.Reason.Code))
 		}
 		ok := len(got) == len(want)
 		for i := 0; ok && i < len(want); i++ {
@@ -84,7 +84,7 @@ func TestReceive(t *testing.T) {
 	b.remove("e")
 	b.write("e", "a file")
 	mine := []string{"both: changed", "chmod: changed", "d: deleted", "deleted: deleted", "e: changed", "edited: changed",
-		"new: made", "newdir: made", "newdir/deep: made", "newdir/deep/f: made", "r: deleted", "r2: made", "r2/x: made"}
+		"new: created", "newdir: created", "newdir/deep: created", "newdir/deep/f: created", "r: deleted", "r2: created", "r2/x: created"}
 	b.blockedAt(mine...)
 	a.write("same", "a")
 	a.write("both", "a")
@@ -93,7 +93,7 @@ func TestReceive(t *testing.T) {
 	a.write("fresh", "a")
 	a.committed()
 	b.blockedAt("both: changed", "chmod: changed", "d/x: deleted", "d/y: deleted", "deleted: deleted", "e: changed", "edited: changed",
-		"new: made", "newdir: made", "newdir/deep: made", "newdir/deep/f: made", "r: deleted", "r2: made", "r2/x: made")
+		"new: created", "newdir: created", "newdir/deep: created", "newdir/deep/f: created", "r: deleted", "r2: created", "r2/x: created")
 	b.has("same", "a")
 	b.has("fresh", "a")
 	b.has("both", "b")
@@ -221,7 +221,7 @@ func TestReceiveKeepsARemovedDirectory(t *testing.T) {
 	b.blockedAt("d/mine")
 	a.remove("d")
 	a.committed()
-	b.blockedAt("d: removed by history", "d/mine: made")
+	b.blockedAt("d: contains_local_files", "d/mine: created")
 	b.gone("d/x")
 	b.has("d/mine", "b")
 	within(t, "revert", func(ctx context.Context) error { _, err := b.engine.Revert(ctx, false); return err })

@@ -75,7 +75,7 @@ func (e *Engine) settleMoved() (err error) {
 	}
 	m.Moved = false
 	s.b.SetFolder(m)
-	e.log.Info("the folder's root has moved", "root", e.o.Root, "copied", s.copied, "missing", s.missing)
+	e.log.Info("the folder was moved", "root", e.o.Root, "copied", s.copied, "missing", s.missing)
 	return s.b.Commit(true)
 }
 

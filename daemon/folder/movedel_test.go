@@ -49,6 +49,6 @@ func TestRemovedWhereADirectoryCame(t *testing.T) {
 	a.has("d/f/g", "theirs")
 	c.inHistory("mine")
 	if all := a.disk(); len(all) != 3 {
-		t.Errorf("want d, d/f and d/f/g\n%s", render(all))
+		t.Errorf("want d, d/f and d/f/g\n%s", renderTree(all))
 	}
 }

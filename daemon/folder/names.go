@@ -26,7 +26,7 @@ func (e *Engine) findFolding() {
 	}
 	folds, err := vfs.Folds(f, tmp)
 	if err != nil {
-		e.log.Warn("try whether names that differ in case are one", "error", err)
+		e.log.Warn("failed to test whether the filesystem is case-sensitive", "error", err)
 		return
 	}
 	e.folds.Store(folds)

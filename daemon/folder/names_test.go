@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/testutil"
 
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs/vfstest"
@@ -225,11 +225,11 @@ func (n *node) oneOf(one, two, text1, text2 string) func() error {
 				return fmt.Errorf("%s is there too: %v", k[1], err)
 			}
 			for _, b := range in.Blocked {
-				if string(b.Path) == k[1] && strings.Contains(b.Reason, "takes its name for that of") {
+				if string(b.Path) == k[1] && b.Reason.Is(reason.NameCollision) {
 					return nil
 				}
 			}
 		}
-		return fmt.Errorf("on disk:\n%s%s", render(n.disk()), n.state())
+		return fmt.Errorf("on disk:\n%s%s", renderTree(n.disk()), n.state())
 	}
 }

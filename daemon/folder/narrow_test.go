@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/testutil"
 
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
@@ -270,11 +271,11 @@ func TestOutsideIsNoTrouble(t *testing.T) {
 	if got := strings.Join(list, "; "); got != "big  only=/docs; docs/t.o docs/.lockstepignore *.o" {
 		t.Errorf("ignored are %q", got)
 	}
-	for p, want := range map[id.Path]string{"big/y": notKept + "only=/docs", "big/own": notKept + "only=/docs", "big": notKept + "only=/docs", "docs/x": ""} {
+	for p, want := range map[id.Path]string{"big/y": "it is excluded on this node by only=/docs", "big/own": "it is excluded on this node by only=/docs", "big": "it is excluded on this node by only=/docs", "docs/x": ""} {
 		x, _, _, err := b.engine.Why(p)
 		c.ok(err)
-		if x.Reason != want || (want != "") != (x.Step == Ignored) {
-			t.Errorf("%s is %s: %q", p, x.Step, x.Reason)
+		if render.Text(x.Reason) != want || (want != "") != (x.Step == Ignored) {
+			t.Errorf("%s is %s: %q", p, x.Step, render.Text(x.Reason))
 		}
 	}
 }
@@ -297,7 +298,7 @@ func TestNarrowWhatIsHeld(t *testing.T) {
 		t.Fatalf("nothing is held: %v", err)
 	}
 	b.keep("/docs")
-	eventually(t, "nothing is held", func() error {
+	eventually(t, "no changes are held for approval", func() error {
 		if in, err := b.engine.Info(); err != nil || in.Held != nil {
 			return fmt.Errorf("held: %v %v", in.Held, err)
 		}
@@ -361,7 +362,7 @@ func TestForgetOfAPart(t *testing.T) {
 	c.settled()
 	b.keep("*,!y,!/f")
 	c.done()
-	for p, want := range map[id.Path]string{"d": "only a part", "f": notKept, "e": ""} {
+	for p, want := range map[id.Path]string{"d": "only part", "f": "it is excluded on this node by ", "e": ""} {
 		within(t, "forget", func(ctx context.Context) error {
 			_, _, err := b.engine.Forget(ctx, p, false)
 			if got := fmt.Sprint(err); want == "" && err != nil || !strings.Contains(got, want) {

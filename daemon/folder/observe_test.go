@@ -76,7 +76,7 @@ func (n *node) disk() map[string]string {
 	return out
 }
 
-func render(d map[string]string) string {
+func renderTree(d map[string]string) string {
 	var b strings.Builder
 	for _, p := range slices.Sorted(maps.Keys(d)) {
 		fmt.Fprintf(&b, "  %s: %s\n", p, d[p])
@@ -135,7 +135,7 @@ func (c *cluster) equal() {
 		got, want := n.disk(), n.within(all)
 		n.withoutIgnored(got, want)
 		if !maps.Equal(got, want) {
-			c.t.Fatalf("the disk of %s:\n%swant the head:\n%s%s\n%s", filepath.Base(n.root), render(got), render(want), n.state(), c.story())
+			c.t.Fatalf("the disk of %s:\n%swant the head:\n%s%s\n%s", filepath.Base(n.root), renderTree(got), renderTree(want), n.state(), c.story())
 		}
 	}
 }
@@ -201,7 +201,7 @@ func (c *cluster) conflicts(want int) {
 	got, err := v.OpenConflicts(c.folder)
 	c.ok(err)
 	if got != want {
-		c.t.Fatalf("%d open conflicts, want %d\n%s%s", got, want, c.story(), render(c.tree()))
+		c.t.Fatalf("%d open conflicts, want %d\n%s%s", got, want, c.story(), renderTree(c.tree()))
 	}
 }
 

@@ -166,7 +166,7 @@ func (e *Engine) letOutsideGo(ctx context.Context) (err error) {
 	}
 	if l.count > 0 {
 		e.askRecount() // what is held may have been among them
-		e.log.Info("paths that this node does not keep any more are let go", "paths", l.count)
+		e.log.Info("stopped tracking paths that are now excluded on this node", "paths", l.count)
 	}
 	return nil
 }
@@ -192,7 +192,7 @@ func (l *leaver) one(ctx context.Context, p id.Path, r local.Row) error {
 	}
 	place, err := l.e.rescue(ctx, l.f, p, r)
 	if err != nil {
-		return fmt.Errorf("keep what history has of %q, which is not kept on this node any more: %w", string(p), err)
+		return fmt.Errorf("store the committed content of excluded path %q: %w", string(p), err)
 	}
 	l.list = append(l.list, leaving{p, r, place})
 	if len(l.list) < outsideBatch {
@@ -246,7 +246,7 @@ func (e *Engine) rescue(ctx context.Context, f vfs.FS, p id.Path, r local.Row) (
 	case noPlace(err):
 		return false, err
 	}
-	e.log.Warn("pack a file that is not kept on this node any more", "path", p, "error", err)
+	e.log.Warn("failed to store the content of an excluded file", "path", p, "error", err)
 	return true, nil
 }
 
@@ -334,7 +334,7 @@ func (e *Engine) surveyWidened(ctx context.Context) (err error) {
 	for _, text := range m.Kept {
 		was, err := ignore.ParseOnly(text)
 		if err != nil {
-			return fmt.Errorf("read what this node kept before: %w", err)
+			return fmt.Errorf("read the previous \"only\" setting: %w", err)
 		}
 		o.Kept = append(o.Kept, was)
 	}
@@ -348,7 +348,7 @@ func (e *Engine) surveyWidened(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, s.Close()) }()
 	plan, err := s.Run(ctx)
 	if err == nil && m.Anew {
-		e.log.Warn("what was recorded of this disk was lost, and is found out again", "equal", plan.By[reconcile.Equal], "differ", plan.By[reconcile.Different])
+		e.log.Warn("the local index was lost; rebuilding it from the files on disk", "equal", plan.By[reconcile.Equal], "differ", plan.By[reconcile.Different])
 		err = s.OwnMine()
 	}
 	if err != nil {

@@ -57,7 +57,7 @@ func (e *Engine) outcomes(s *snap) (ended, error) {
 			// The sequence was used by a state of this node that the local store has
 			// lost, and its outcome may be forgotten: it says nothing of these bytes.
 			e.o.Lane.Distrust(seq)
-			out = meta.Outcome{Kind: meta.Refused, Reason: "this node has proposed something else under the same number before: its home is an older copy; join as a new node"}
+			out = meta.Outcome{Kind: meta.Refused, Reason: "this node already used the sequence number for another proposal, so its home directory is an outdated copy; join as a new node"}
 		}
 		if out.Kind == meta.Refused {
 			if stays, err := e.stays(&end, seq, out.Reason); err != nil {

@@ -24,7 +24,7 @@ const (
 )
 
 // errOvertaken says that a stage was cut short for a commit that need not wait for it.
-var errOvertaken = errors.New("overtaken by another commit")
+var errOvertaken = errors.New("preempted by another commit")
 
 // haste is what the follower needs for cutting large stages short, so that small
 // changes that come meanwhile need not wait for them: the pass ends, and the next one
@@ -122,7 +122,7 @@ func (e *Engine) overtaken(ctx context.Context, s *snap, items []materialize.Ite
 	for from := s.head.Revision; ; {
 		free, to, err := e.unlinked(from, linked)
 		if err != nil {
-			e.log.Warn("look whether a commit overtakes", "error", err)
+			e.log.Warn("failed to check for a higher-priority commit", "error", err)
 			return false // it waits
 		}
 		if from = to; free {

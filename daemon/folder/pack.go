@@ -40,7 +40,7 @@ func (e *Engine) packLoop(ctx context.Context) error {
 			return err
 		}
 		if err != nil && ctx.Err() == nil {
-			e.log.Warn("pack large files", "error", err)
+			e.log.Warn("failed to store large files", "error", err)
 		}
 		if left {
 			t.Reset(10 * time.Second)
@@ -119,7 +119,7 @@ func (e *Engine) packAll(ctx context.Context) (left bool, err error) {
 		case errors.Is(err, chunks.ErrChanged), errors.Is(err, fs.ErrNotExist):
 			// The user has changed it: the watcher takes it from here.
 		case err != nil:
-			e.log.Warn("pack a large file", "path", j.path, "error", err)
+			e.log.Warn("failed to store a large file", "path", j.path, "error", err)
 			left = true
 			continue
 		}
@@ -158,7 +158,7 @@ func (e *Engine) packOne(ctx context.Context, j packJob) error {
 }
 
 // errNoRoom is for what cannot be packed because the home's disk would be too full.
-var errNoRoom = errors.New("no room to keep it")
+var errNoRoom = errors.New("not enough space to store the content")
 
 // sparedStep is after how many bytes packed it is asked again whether there is room.
 const sparedStep = 4 << 20

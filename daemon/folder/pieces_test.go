@@ -119,7 +119,7 @@ func TestDeletionInPieces(t *testing.T) {
 						a.gone(p)
 					}
 				}
-				disk := render(a.disk())
+				disk := renderTree(a.disk())
 				if n := strings.Count(disk, ` "a" `); n != 2 {
 					t.Errorf("%d files are as they were made meanwhile\n%s%s", n, disk, c.story())
 				}

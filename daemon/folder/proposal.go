@@ -252,7 +252,7 @@ func (e *Engine) send(p *proposal, all []*found) error {
 		return rows.Commit(false)
 	}
 	if e.o.Mode == ModeReceive && p.again == 0 {
-		return fmt.Errorf("propose %d changes: this node only receives", len(changes)) // never: all keep to it
+		return fmt.Errorf("propose %d changes: this node is receive-only", len(changes)) // never: all keep to it
 	}
 	cmd := meta.CommitCmd{
 		Folder: e.o.ID, Origin: meta.OriginEdit, Message: p.message, Changes: changes,

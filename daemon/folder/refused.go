@@ -45,7 +45,7 @@ func (e *Engine) stays(end *ended, seq id.Sequence, cause string) (bool, error) 
 	now := time.Now()
 	if fl.refused.IsZero() {
 		fl.refused = now
-		e.log.Error("own proposal was refused", "sequence", uint64(seq), "reason", cause, "changes", len(fl.changes), "before", fl.again)
+		e.log.Error("the cluster rejected a proposal from this node", "sequence", uint64(seq), "reason", cause, "changes", len(fl.changes), "before", fl.again)
 		if fl.again >= oftenRefused {
 			fl.blocked = &reason.Reason{Code: reason.Rejected, Detail: cause}
 			for _, c := range fl.changes {

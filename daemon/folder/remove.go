@@ -41,7 +41,7 @@ func (e *Engine) Rescue(ctx context.Context) (lost int, err error) {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case noPlace(err):
-			return fmt.Errorf("keep what history has of %q: %w", string(p), err)
+			return fmt.Errorf("store the committed content of %q: %w", string(p), err)
 		}
 		if n, uerr := e.o.Chunks.Unpacked(ctx, fileOf(r.Entry)); uerr == nil && n == 0 {
 			return nil
@@ -55,7 +55,7 @@ func (e *Engine) Rescue(ctx context.Context) (lost int, err error) {
 		return lost, err
 	}
 	if lost > 0 {
-		e.log.Warn("what history has of some files is only in them, and they cannot be read as they were", "files", lost, "first", first, "error", why)
+		e.log.Warn("cannot store the committed content of files that have changed or are unreadable; this node has no other copy", "files", lost, "first", first, "error", why)
 	}
 	return lost, e.o.Chunks.Sync(ctx)
 }
@@ -80,13 +80,13 @@ func (e *Engine) RescueKept(ctx context.Context) error {
 	for p, n := range all {
 		h, err := f.Open(p)
 		if err != nil {
-			e.log.Warn("open a displaced file to pack what only it holds", "path", p, "error", err)
+			e.log.Warn("failed to open a displaced file to store its content", "path", p, "error", err)
 			continue
 		}
 		err = e.o.Chunks.Rescue(ctx, n, h)
 		h.Close()
 		if err != nil && !errors.Is(err, chunks.ErrChanged) {
-			return fmt.Errorf("keep what history has of the displaced file %q: %w", string(p), err)
+			return fmt.Errorf("store the committed content of displaced file %q: %w", string(p), err)
 		}
 	}
 	return e.o.Chunks.Sync(ctx)

@@ -80,7 +80,7 @@ func TestRenamedAndChangedByOne(t *testing.T) {
 				a.atOnce(func() { k.do(a); want = a.disk() })
 				c.done()
 				if got := c.nodes[1].disk(); !maps.Equal(got, want) {
-					t.Errorf("got\n%swant\n%s%s", render(got), render(want), c.story())
+					t.Errorf("got\n%swant\n%s%s", renderTree(got), renderTree(want), c.story())
 				}
 				c.moved("d/f", k.to)
 				c.noRecords()
@@ -178,7 +178,7 @@ func TestManyRenamedAndChanged(t *testing.T) {
 	c.done()
 	c.moved("t/0/f0", "t/0/f0-x")
 	if got, want := b.disk(), a.disk(); !maps.Equal(got, want) {
-		t.Errorf("got\n%swant\n%s", render(got), render(want))
+		t.Errorf("got\n%swant\n%s", renderTree(got), renderTree(want))
 	}
 	c.noRecords()
 }

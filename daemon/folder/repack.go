@@ -35,10 +35,10 @@ func (e *Engine) Repack(ctx context.Context, lost func(chunks.File) bool) (err e
 		}
 		_, err = e.o.Chunks.Ingest(ctx, h, r.Entry.Size, chunks.Pack)
 		if cerr := h.Close(); cerr != nil {
-			e.log.Debug("close a file that was packed again", "path", p, "error", cerr)
+			e.log.Debug("failed to close a repacked file", "path", p, "error", cerr)
 		}
 		if errors.Is(err, chunks.ErrBroken) || errors.Is(err, chunks.ErrClosed) || diskFull(err) {
-			return fmt.Errorf("pack %q again: %w", string(p), err)
+			return fmt.Errorf("repack %q: %w", string(p), err)
 		}
 		return nil
 	})

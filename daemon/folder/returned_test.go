@@ -47,7 +47,7 @@ func TestReturnedWhileItsDeletionIsCommitted(t *testing.T) {
 			cl.ok(os.Rename(a.path("d"), filepath.Join(a.root, c.to)))
 			eventually(t, "the directory to be there again", func() error {
 				if got := cl.tree(); cl.head() == first || got["d/x"] == "" || got["d/s/y"] == "" {
-					return fmt.Errorf("history has\n%s", render(got))
+					return fmt.Errorf("history has\n%s", renderTree(got))
 				}
 				return nil
 			})

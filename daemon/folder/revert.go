@@ -75,7 +75,7 @@ func (e *Engine) revertHeld(dry bool) (out Reverted, err error) {
 		e.st.settle(p)
 		again = append(again, p.Dir()) // where something else took a directory's place
 	}
-	e.log.Info("held deletions are reverted", "deletes", m.files)
+	e.log.Info("reverted held deletions", "deletes", m.files)
 	return out, e.release(b, again)
 }
 
@@ -143,7 +143,7 @@ func (e *Engine) revertKept(dry bool) (out Reverted, err error) {
 	e.watch.Requeue(all...)
 	e.compareAll = true
 	e.lookAgain()
-	e.log.Info("changes that were kept on this node are reverted", "paths", len(all), "set aside", len(aside))
+	e.log.Info("reverted local-only changes", "paths", len(all), "moved_aside", len(aside))
 	out.Where, err = e.putAside(f, aside)
 	return out, err
 }
@@ -232,6 +232,6 @@ func (e *Engine) returnAside(kept materialize.Kept, h vfs.Handle) (err error) {
 	if _, err := io.Copy(w, io.NewSectionReader(h, 0, 1<<62)); err != nil {
 		return err
 	}
-	e.log.Warn("a change that raced with the sync was set aside", "path", kept.Path, "at", string(to))
+	e.log.Warn("a local change raced with an update and was moved aside", "path", kept.Path, "at", string(to))
 	return f.SyncAll()
 }

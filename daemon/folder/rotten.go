@@ -109,7 +109,7 @@ func (e *Engine) recordRotten(row local.Row, r local.Rotten, is meta.Entry, file
 	e.putRow(b, r.Path, now, &row)
 	b.SetRotten(e.o.ID, r)
 	if err := b.Commit(true); err != nil {
-		return fmt.Errorf("record the rotten file %q: %w", string(r.Path), err)
+		return fmt.Errorf("record corrupt file %q: %w", string(r.Path), err)
 	}
 	e.rotten[r.Is] = r
 	return nil
@@ -123,7 +123,7 @@ func (e *Engine) copyDamaged(f vfs.FS, p id.Path, h vfs.Handle) (to id.Path, err
 		return err
 	})
 	if err != nil {
-		return to, fmt.Errorf("keep what is left of %q: %w", string(p), err)
+		return to, fmt.Errorf("save a copy of corrupt file %q: %w", string(p), err)
 	}
 	if err = vfs.Clone(w, h); err != nil { // the filesystem cannot, or not of this file
 		if err = w.Truncate(0); err == nil {
@@ -131,11 +131,11 @@ func (e *Engine) copyDamaged(f vfs.FS, p id.Path, h vfs.Handle) (to id.Path, err
 		}
 	}
 	if err = errors.Join(err, w.Sync(), w.Close()); err != nil {
-		return to, fmt.Errorf("keep what is left of %q: %w", string(p), errors.Join(err, f.Unlink(to)))
+		return to, fmt.Errorf("save a copy of corrupt file %q: %w", string(p), errors.Join(err, f.Unlink(to)))
 	}
 	for d := to.Dir(); d != ""; d = d.Dir() {
 		if err := f.SyncDir(d); err != nil {
-			return to, fmt.Errorf("keep what is left of %q: %w", string(p), err)
+			return to, fmt.Errorf("save a copy of corrupt file %q: %w", string(p), err)
 		}
 	}
 	return to, nil
@@ -199,7 +199,7 @@ func (e *Engine) replaceRotten(ctx context.Context, f vfs.FS, p id.Path, row loc
 		return "", false, nil
 	}
 	if err != nil {
-		return "", false, fmt.Errorf("read the rotten file %q: %w", string(p), err)
+		return "", false, fmt.Errorf("read corrupt file %q: %w", string(p), err)
 	}
 	if aside, err = e.copyDamaged(f, p, h); err != nil {
 		return "", false, err
@@ -241,6 +241,6 @@ func (e *Engine) dropNumber(n uint64) {
 	b := e.o.Local.NewBatch()
 	e.dropFile(b, n)
 	if err := b.Commit(false); err != nil {
-		e.log.Warn("drop unused chunk locations", "error", err)
+		e.log.Warn("failed to remove unused chunk locations", "error", err)
 	}
 }

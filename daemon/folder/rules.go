@@ -205,7 +205,7 @@ func (e *Engine) leftBehind(results []materialize.Result) map[id.Path]bool {
 			e.dropRow(b, r.Path, *t.row)
 		}
 		if err := b.Commit(false); err != nil {
-			e.log.Warn("forget a directory of ignored files", "path", r.Path, "error", err)
+			e.log.Warn("failed to untrack a directory of ignored files", "path", r.Path, "error", err)
 			continue
 		}
 		e.st.settle(r.Path)

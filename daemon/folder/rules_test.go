@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -233,8 +235,8 @@ func TestListIgnored(t *testing.T) {
 		t.Errorf("d/local/deep is ignored by %+v (%v, %v)", by, is, err)
 	}
 	for p, want := range map[id.Path]string{"new.o": ".lockstepignore:1:*.o", "d/e/f.o": ".lockstepignore:1:*.o", "d/local": "d/.lockstepignore:2:/local"} {
-		if x, _, _, err := a.engine.Why(p); err != nil || x.Step != Ignored || x.Reason != want {
-			t.Errorf("why %s: %s, %s (%v), want %s", p, x.Step, x.Reason, err, want)
+		if x, _, _, err := a.engine.Why(p); err != nil || x.Step != Ignored || !x.Reason.Is(reason.IgnoreRule) || x.Reason.Detail != want {
+			t.Errorf("why %s: %s, %s (%v), want %s", p, x.Step, render.Text(x.Reason), err, want)
 		}
 	}
 	for _, p := range []id.Path{"tracked.o", "out/tracked", "d", "nowhere.o"} {

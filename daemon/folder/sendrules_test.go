@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
@@ -157,10 +158,10 @@ func TestRulesThatNobodyHas(t *testing.T) {
 	a.end()
 	b.set(false, false)
 	b.caught()
-	want := Blocked{ignore.Name, missingReason(ignore.Name, true)}
+	want := func(b Blocked) bool { return b.Path == ignore.Name && b.Reason.Is(reason.IgnoreFileUnavailable) }
 	eventually(t, "status to name the rule file", func() error {
 		in, err := b.engine.Info()
-		if err == nil && !(slices.Contains(in.Blocked, want) && slices.Contains(in.Waiting, want)) {
+		if err == nil && !(slices.ContainsFunc(in.Blocked, want) && slices.ContainsFunc(in.Waiting, want)) {
 			err = fmt.Errorf("blocked %v, waiting %v", in.Blocked, in.Waiting)
 		}
 		return err

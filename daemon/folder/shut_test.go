@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -30,7 +31,7 @@ func (d denying) Lstat(p id.Path) (vfs.Stat, error) {
 // blocked with that directory, its mode and what to do.
 func TestUnreadableNamesTheDirectory(t *testing.T) {
 	t.Parallel()
-	const shut = `cannot be read: the mode 000 of "c" keeps even its owner out; chmod u+rwx it, here or on another node`
+	const shut = `it cannot be read because the directory "c" has mode 000; ` + "run `chmod u+rwx` on that directory, on this node or another"
 	m := memfs.New(memfs.Options{})
 	for _, d := range []id.Path{"c", "c/sub", "open"} {
 		if err := m.Mkdir(d, 0o755); err != nil {
@@ -40,8 +41,8 @@ func TestUnreadableNamesTheDirectory(t *testing.T) {
 	if err := m.Chmod("c", 0); err != nil {
 		t.Fatal(err)
 	}
-	for p, want := range map[id.Path]string{"c/in": shut, "c/sub/x": shut, "open/x": "cannot be read", "x": "cannot be read"} {
-		if got := whyUnreadable(denying{m, "c"}, p); got != want {
+	for p, want := range map[id.Path]string{"c/in": shut, "c/sub/x": shut, "open/x": "it cannot be read", "x": "it cannot be read"} {
+		if got := render.Text(whyUnreadable(denying{m, "c"}, p)); got != want {
 			t.Errorf("%s: %q, want %q", p, got, want)
 		}
 	}

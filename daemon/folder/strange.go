@@ -64,7 +64,7 @@ func (e *Engine) settleStrange() error {
 	}
 	m.Strange, m.Ahead = false, false
 	b.SetFolder(m)
-	e.log.Info("compared with another history", "head", head.Revision, "records of revisions that it lacks", n)
+	e.log.Info("reconciled the index with a diverged history", "head", head.Revision, "diverged_entries", n)
 	return b.Commit(true)
 }
 

@@ -36,7 +36,7 @@ func (e *Engine) localLoop(ctx context.Context) error {
 				return nil
 			}
 			if err != nil {
-				return fmt.Errorf("take local changes of %q: %w", e.o.Root, err)
+				return fmt.Errorf("ingest local changes in %q: %w", e.o.Root, err)
 			}
 			e.st.touch()
 		}
@@ -176,7 +176,7 @@ func (e *Engine) dropUnused(all []*found) {
 		}
 	}
 	if err := b.Commit(false); err != nil {
-		e.log.Warn("drop unused chunk locations", "error", err)
+		e.log.Warn("failed to remove unused chunk locations", "error", err)
 	}
 }
 
@@ -408,6 +408,6 @@ func (e *Engine) dropFile(b *local.Batch, file uint64) {
 	b.DropFile(file)
 	if err := e.o.Chunks.DropFile(file); err != nil {
 		// A location that stays behind fails its verification and goes then.
-		e.log.Debug("drop chunk locations", "file", file, "error", err)
+		e.log.Debug("failed to remove chunk locations", "file", file, "error", err)
 	}
 }

@@ -43,7 +43,7 @@ func (e *Engine) TakingOver() (pending bool, files int, err error) {
 	if failed := e.taking.failed.Load(); failed != nil {
 		err = *failed
 	} else if e.Halted() {
-		err = errors.New("the folder has halted")
+		err = errors.New("the folder is halted")
 	}
 	return true, int(e.taking.left.Load()), err
 }
@@ -90,7 +90,7 @@ func (e *Engine) takeOverLoop(ctx context.Context) error {
 		if len(x.paths) < left {
 			pause = takeOverPause
 		}
-		e.log.Warn("keep what was left to the folder's files", "error", err, "again in", pause)
+		e.log.Warn("failed to copy current versions to the chunk store", "error", err, "retry_in", pause)
 		t.Reset(pause)
 		pause = min(2*pause, takeOverMost)
 	}
@@ -134,9 +134,9 @@ func (e *Engine) takeOverAll(ctx context.Context, x *takingOver) error {
 		return err
 	}
 	if len(x.failed) > 0 {
-		return fmt.Errorf("%d of %d files could be neither read nor fetched, one is %q", len(x.failed), x.files, string(x.failed[0]))
+		return fmt.Errorf("%d of %d files could not be read or fetched, including %q", len(x.failed), x.files, string(x.failed[0]))
 	}
-	e.log.Info("newest versions were taken over", "files", x.files)
+	e.log.Info("copied current versions to the chunk store", "files", x.files)
 	return e.o.Local.TookOver(e.o.ID, from)
 }
 

@@ -80,9 +80,9 @@ func (e *Engine) MakeThin(ctx context.Context) (bytes int64, err error) {
 		switch err := e.cloneOne(ctx, clones, f, p, r); {
 		case err == nil, errors.Is(err, chunks.ErrChanged), errors.Is(err, chunks.ErrMissing), errors.Is(err, fs.ErrNotExist):
 		case ctx.Err() != nil, errors.Is(err, chunks.ErrBroken), errors.Is(err, chunks.ErrClosed), errors.Is(err, vfs.ErrNotSupported), diskFull(err):
-			return fmt.Errorf("keep %q thin: %w", string(p), err)
+			return fmt.Errorf("apply thin history to %q: %w", string(p), err)
 		default:
-			e.log.Warn("keep a file thin", "path", p, "error", err)
+			e.log.Warn("failed to apply thin history to a file", "path", p, "error", err)
 		}
 		if clones.Full() {
 			return flush()
@@ -123,7 +123,7 @@ func (e *Engine) protect(ctx context.Context, file chunks.File, h vfs.Handle) er
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
-		e.log.Debug("a large file is packed instead of cloned", "error", err)
+		e.log.Debug("cannot clone a large file; copying it instead", "error", err)
 	}
 	return e.o.Chunks.PackFile(ctx, file, h)
 }
@@ -150,7 +150,7 @@ func (e *Engine) useFiles(ctx context.Context) (err error) {
 			return context.Cause(ctx)
 		}
 		if err := e.useFile(ctx, f, p); err != nil {
-			return fmt.Errorf("keep %q thin: %w", string(p), err)
+			return fmt.Errorf("apply thin history to %q: %w", string(p), err)
 		}
 	}
 	return nil

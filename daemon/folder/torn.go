@@ -113,12 +113,12 @@ func (e *Engine) setTorn(f vfs.FS, k materialize.Kept, mine func(at id.Path) boo
 	}
 	now, err := f.Lstat(k.File)
 	if err != nil {
-		return false, fmt.Errorf("look at %q, moved aside: %w", string(k.Path), err)
+		return false, fmt.Errorf("stat displaced file %q: %w", string(k.Path), err)
 	}
 	if !now.SameIgnoringCTime(k.Stat) || mine != nil && mine(k.File) {
 		return false, giveTornBack(f, k)
 	}
-	e.log.Warn("a power cut has torn a file: its committed version comes back", "path", k.Path, "what was left", k.File)
+	e.log.Warn("a power loss damaged a file; restoring its committed version", "path", k.Path, "damaged_copy", k.File)
 	if k.Stat = now; now.Kind == vfs.File {
 		e.tornLately = append(e.tornLately, &tornFile{Kept: k, moved: time.Now(), due: time.Now().Add(tornSoon)})
 	}
@@ -134,7 +134,7 @@ func giveTornBack(f vfs.FS, k materialize.Kept) error {
 	dirs := map[id.Path]bool{k.Path.Dir(): true, k.File.Dir(): true}
 	if f.Rename(k.File, k.Path, vfs.NoReplace) != nil {
 		if err := materialize.MoveToRecoveredName(f, k.File, k.Path, func(d id.Path) { dirs[d] = true }); err != nil {
-			return fmt.Errorf("give back what the user made at %q, now at %q: %w", string(k.Path), string(k.File), err)
+			return fmt.Errorf("restore the local version of %q from %q: %w", string(k.Path), string(k.File), err)
 		}
 	}
 	for d := range dirs {
@@ -197,13 +197,13 @@ func (e *Engine) setKeptTorn(ctx context.Context, k materialize.Kept, h vfs.Hand
 	from := k.File
 	k.File, err = keepUnder(f, tornName, k.Path, func(to id.Path) error { return f.Rename(from, to, vfs.NoReplace) })
 	if err != nil {
-		return false, fmt.Errorf("move what was at %q, now at %q, aside: %w", string(k.Path), string(from), err)
+		return false, fmt.Errorf("move aside the previous version of %q at %q: %w", string(k.Path), string(from), err)
 	}
 	if k.Stat, err = f.Lstat(k.File); err != nil {
 		return false, err
 	}
 	k.Was = meta.Entry{Kind: meta.File, Content: left.Content}
-	e.log.Warn("a power cut has torn a file that others' version had just replaced", "path", k.Path, "what was left", k.File)
+	e.log.Warn("a power loss damaged a file that had just been replaced by a remote version", "path", k.Path, "damaged_copy", k.File)
 	e.mu.Lock()
 	e.tornLately = append(e.tornLately, &tornFile{Kept: k, moved: time.Now(), due: time.Now().Add(tornSoon)})
 	e.mu.Unlock()
@@ -252,7 +252,7 @@ func (e *Engine) lookAtTorn(ctx context.Context) {
 			return
 		}
 		if err != nil {
-			e.log.Warn("look at a torn file again", "file", t.File, "path", t.Path, "error", err)
+			e.log.Warn("failed to recheck a file damaged by a power loss", "file", t.File, "path", t.Path, "error", err)
 			again = tornBusy
 		}
 		t.due = time.Now().Add(again)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -48,14 +49,14 @@ func TestUnseenBelowADirectory(t *testing.T) {
 				b.captured()
 				c.settled()
 				for _, n := range c.nodes {
-					got := render(n.disk())
+					got := renderTree(n.disk())
 					for _, text := range []string{"edited", "created"} {
 						if !strings.Contains(got, text) {
 							t.Errorf("%q is gone from %s\n%s%s", text, n.root, got, c.story())
 						}
 					}
 				}
-				if a, b := render(a.disk()), render(b.disk()); a != b {
+				if a, b := renderTree(a.disk()), renderTree(b.disk()); a != b {
 					t.Errorf("the disks differ:\n%s\n%s", a, b)
 				}
 			})
@@ -107,7 +108,7 @@ func TestLocalChangesAreNotLacked(t *testing.T) {
 	t.Parallel()
 	var s state
 	s.init()
-	for p, why := range map[id.Path]string{"a/deleted": whyLocal, "b/waits": whyOutcome, "c/comes": whyFollow} {
+	for p, why := range map[id.Path]*reason.Reason{"a/deleted": whyLocal, "b/waits": whyOutcome, "c/comes": whyFollow} {
 		s.postpone(p, postponed{why: why})
 	}
 	for dir, want := range map[id.Path]bool{"a": false, "b": false, "c": true} {
@@ -135,7 +136,7 @@ func TestMoveIntoNewDirectories(t *testing.T) {
 	a.captured()
 	c.settled()
 	for _, n := range c.nodes {
-		if got, want := render(n.disk()), "  new: dir 700\n  new/deep: dir 700\n  new/deep/p: dir 755\n"; !strings.HasPrefix(got, want) {
+		if got, want := renderTree(n.disk()), "  new: dir 700\n  new/deep: dir 700\n  new/deep/p: dir 755\n"; !strings.HasPrefix(got, want) {
 			t.Errorf("%s: got\n%s\nwant first\n%s", n.root, got, want)
 		}
 	}

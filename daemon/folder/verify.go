@@ -171,7 +171,7 @@ func (v *verifying) one(ctx context.Context, x recorded) error {
 	d := DamagedFile{Path: x.path, Reason: reason}
 	if state == fileDamaged && v.o.Repair {
 		if d.Why, d.Aside, err = v.e.beginMending(ctx, v.fs, x); err != nil {
-			return fmt.Errorf("mend %q: %w", string(x.path), err)
+			return fmt.Errorf("repair %q: %w", string(x.path), err)
 		}
 	}
 	v.mu.Lock()
@@ -203,11 +203,11 @@ func (e *Engine) beginMending(ctx context.Context, f vfs.FS, x recorded) (why st
 	aside, ok, err := e.replaceRotten(ctx, f, x.path, x.row)
 	switch {
 	case diskFull(err):
-		return "there is no room to keep what it holds", "", nil
+		return "there is not enough space to save a copy of the corrupt file", "", nil
 	case err != nil:
 		return "", "", err
 	case !ok:
-		return "it was changed meanwhile", aside, nil
+		return "it was changed during the repair", aside, nil
 	}
 	return "", aside, nil
 }
@@ -292,7 +292,7 @@ func (e *Engine) verifyFile(ctx context.Context, f vfs.FS, x recorded, pace chun
 	e.mu.Unlock()
 	switch {
 	case sum == x.row.Entry.Content && known:
-		return fileDamaged, "the disk has damaged it, and its committed version is not here yet", nil
+		return fileDamaged, "it is corrupt, and its committed version has not arrived yet", nil
 	case sum == x.row.Entry.Content:
 		return fileSound, "", e.soundAgain(x)
 	}
@@ -317,7 +317,7 @@ func (e *Engine) confirmRotten(ctx context.Context, h vfs.Handle, x recorded, su
 		return fileChanged, "", errors.Join(context.Cause(ctx), pacedOnly(err))
 	}
 	if again == x.row.Entry.Content {
-		e.log.Warn("a file gave other bytes when it was read again: its disk, or the machine's memory, may be failing", "path", x.path)
+		e.log.Warn("two reads of a file returned different data; the disk or memory may be failing", "path", x.path)
 		return fileSound, "", nil
 	}
 	if again != sum || !unused(h) || !unchanged(h, x.row) {
@@ -336,8 +336,8 @@ func (e *Engine) confirmRotten(ctx context.Context, h vfs.Handle, x recorded, su
 		return 0, "", err
 	}
 	e.rotten[sum] = r
-	e.log.Error("the disk has changed a file that nobody wrote to", "path", x.path, "was", r.Was, "is", r.Is)
-	return fileDamaged, "its bytes have changed, and nobody wrote to it: the disk has damaged it", nil
+	e.log.Error("a file is corrupt: its content changed without a write", "path", x.path, "was", r.Was, "is", r.Is)
+	return fileDamaged, "it is corrupt: its content changed without a write", nil
 }
 
 // soundAgain forgets that a file was rotten, if it is as it was by now.
@@ -374,7 +374,7 @@ func unused(h vfs.Handle) bool {
 }
 
 // errPaced is matched by what the pace returned.
-var errPaced = errors.New("ended while a file was read")
+var errPaced = errors.New("interrupted while reading a file")
 
 func pacedOnly(err error) error {
 	if errors.Is(err, errPaced) {

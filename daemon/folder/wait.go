@@ -27,7 +27,7 @@ func (e *BlockedError) Error() string {
 	if len(e.Paths) == 1 {
 		return fmt.Sprintf("%q is blocked: %s", string(e.Paths[0].Path), render.Message(e.Paths[0].Reason))
 	}
-	return fmt.Sprintf("%d paths are blocked, the first %q: %s", len(e.Paths), string(e.Paths[0].Path), render.Message(e.Paths[0].Reason))
+	return fmt.Sprintf("%d paths are blocked, including %q: %s", len(e.Paths), string(e.Paths[0].Path), render.Message(e.Paths[0].Reason))
 }
 
 // Flush returns when every change that was on this disk at the time of the call

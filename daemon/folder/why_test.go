@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -16,7 +17,7 @@ func (n *node) why(p id.Path, want Step) Explanation {
 	x, _, _, err := n.engine.Why(p)
 	n.c.ok(err)
 	if x.Step != want {
-		n.c.t.Fatalf("%s is %s (%s), want %s", p, x.Step, x.Reason, want)
+		n.c.t.Fatalf("%s is %s (%s), want %s", p, x.Step, render.Text(x.Reason), want)
 	}
 	return x
 }

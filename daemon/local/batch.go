@@ -142,7 +142,7 @@ func (b *Batch) SetFolder(f Folder) { setFolder(b.b, f) }
 func setFolder(b *kv.Batch, f Folder) {
 	v, err := json.Marshal(f)
 	if err != nil {
-		panic("local: encode a folder's mapping: " + err.Error()) // no field can fail
+		panic("local: encode folder mapping: " + err.Error()) // no field can fail
 	}
 	b.Set(folderKey(keyFolder, f.ID), v)
 }

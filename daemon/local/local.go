@@ -42,7 +42,7 @@ type Options struct {
 func Open(dir string, o Options) (*DB, error) {
 	k, err := kv.Open(dir, kv.Options{InMemory: o.InMemory, FS: o.FS, Log: o.Log, Fatal: o.Fatal, Damaged: o.Damaged, MemtableBytes: o.MemtableBytes})
 	if err != nil {
-		return nil, fmt.Errorf("local index: %w", err)
+		return nil, fmt.Errorf("open local index: %w", err)
 	}
 	d := &DB{kv: k, touched: make(map[id.Folder]*Touched)}
 	last, err := d.lastFile()
@@ -56,7 +56,7 @@ func Open(dir string, o Options) (*DB, error) {
 			fs = vfs.Default
 		}
 		if err := d.countOpening(fs, dir); err != nil {
-			return nil, errors.Join(fmt.Errorf("local index: %w", err), k.Close())
+			return nil, errors.Join(fmt.Errorf("open local index: %w", err), k.Close())
 		}
 	}
 	if err := d.firstEpoch(); err != nil {
@@ -101,7 +101,7 @@ func (d *DB) Children(f id.Folder, dir id.Path, fn func(name string, r Row) erro
 }
 
 // errEnough ends a walk over rows.
-var errEnough = errors.New("enough rows")
+var errEnough = errors.New("row limit reached")
 
 // ChildrenAfter is Children for the names after one in byte order, until fn returns false.
 func (d *DB) ChildrenAfter(f id.Folder, dir id.Path, after string, fn func(name string, r Row) bool) error {
@@ -294,7 +294,7 @@ func (d *DB) Folders() (out []Folder, err error) {
 	for it.Next() {
 		var f Folder
 		if err := json.Unmarshal(it.Value(), &f); err != nil {
-			return nil, fmt.Errorf("decode the mapping of a folder: %w", err)
+			return nil, fmt.Errorf("decode folder mapping: %w", err)
 		}
 		out = append(out, f)
 	}

@@ -31,7 +31,7 @@ type Placement struct {
 const placementVersion = 1
 
 // errPlacement is wrapped by every refusal to decode a placement.
-var errPlacement = errors.New("damaged placement in the local index")
+var errPlacement = errors.New("corrupt placement in the local index")
 
 func (p Placement) encode() []byte {
 	row := Row{Base: p.Version, Entry: p.Want}.encode()

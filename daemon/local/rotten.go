@@ -35,7 +35,7 @@ func (d *DB) Rotten(f id.Folder) (out []Rotten, err error) {
 	for it.Next() {
 		r := Rotten{Path: id.Path(it.Key()[len(prefix):])}
 		if err := json.Unmarshal(it.Value(), &r); err != nil {
-			return nil, fmt.Errorf("decode what is known of the rotten file %q: %w", string(r.Path), err)
+			return nil, fmt.Errorf("decode the record of corrupt file %q: %w", string(r.Path), err)
 		}
 		out = append(out, r)
 	}
@@ -46,7 +46,7 @@ func (d *DB) Rotten(f id.Folder) (out []Rotten, err error) {
 func (b *Batch) SetRotten(f id.Folder, r Rotten) {
 	v, err := json.Marshal(r)
 	if err != nil {
-		panic("local: encode a rotten file: " + err.Error()) // no field can fail
+		panic("local: encode corrupt file record: " + err.Error()) // no field can fail
 	}
 	b.b.Set(rottenKey(f, r.Path), v)
 }

@@ -39,7 +39,7 @@ const Doubtful = 1<<64 - 1
 const rowVersion = 1
 
 // errRow is wrapped by every refusal to decode a row.
-var errRow = errors.New("damaged row of the local index")
+var errRow = errors.New("corrupt row in the local index")
 
 func (r Row) encode() []byte {
 	b := make([]byte, 0, 192)

@@ -55,7 +55,7 @@ func (d *DB) Session(f id.Folder) (s Session, ok bool, err error) {
 		return s, false, err
 	}
 	if err := json.Unmarshal(v, &s); err != nil {
-		return s, false, fmt.Errorf("decode the session of a folder: %w", err)
+		return s, false, fmt.Errorf("decode folder session: %w", err)
 	}
 	return s, true, nil
 }
@@ -64,7 +64,7 @@ func (d *DB) Session(f id.Folder) (s Session, ok bool, err error) {
 func (b *Batch) SetSession(f id.Folder, s Session) {
 	v, err := json.Marshal(s)
 	if err != nil {
-		panic("local: encode a folder's session: " + err.Error()) // no field can fail
+		panic("local: encode folder session: " + err.Error()) // no field can fail
 	}
 	b.b.Set(folderKey(keySession, f), v)
 }

@@ -32,7 +32,7 @@ func (d *DB) Settings(f id.Folder) (s Settings, err error) {
 		return s, err
 	}
 	if err := json.Unmarshal(v, &s); err != nil {
-		return s, fmt.Errorf("decode the settings of a folder: %w", err)
+		return s, fmt.Errorf("decode folder settings: %w", err)
 	}
 	return s, nil
 }
@@ -41,7 +41,7 @@ func (d *DB) Settings(f id.Folder) (s Settings, err error) {
 func (b *Batch) SetSettings(f id.Folder, s Settings) {
 	v, err := json.Marshal(s)
 	if err != nil {
-		panic("local: encode a folder's settings: " + err.Error()) // no field can fail
+		panic("local: encode folder settings: " + err.Error()) // no field can fail
 	}
 	b.b.Set(folderKey(keySettings, f), v)
 }
@@ -61,7 +61,7 @@ func (d *DB) Held(f id.Folder) (h Held, ok bool, err error) {
 		return h, false, err
 	}
 	if err := json.Unmarshal(v, &h); err != nil {
-		return h, false, fmt.Errorf("decode the held deletions of a folder: %w", err)
+		return h, false, fmt.Errorf("decode held deletions: %w", err)
 	}
 	return h, true, nil
 }
@@ -94,7 +94,7 @@ func (d *DB) Folder(f id.Folder) (m Folder, ok bool, err error) {
 		return m, false, err
 	}
 	if err := json.Unmarshal(v, &m); err != nil {
-		return m, false, fmt.Errorf("decode the mapping of a folder: %w", err)
+		return m, false, fmt.Errorf("decode folder mapping: %w", err)
 	}
 	return m, true, nil
 }

@@ -1,5 +1,4 @@
-// Package controltest has a Service for tests whose answers the test sets, and a
-// server of it on a socket of its own.
+// Package controltest provides a fake control.Service for testing API clients.
 package controltest
 
 import (
@@ -12,7 +11,8 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control"
 )
 
-// Fake answers with what its fields return. A nil field is an error.
+// Fake is a control.Service that delegates each method to a function field. A method fails if
+// its field is nil.
 type Fake struct {
 	OnStatus       func(control.StatusRequest) (control.Status, error)
 	OnFolderAdd    func(control.FolderAddRequest) (control.FolderAddResult, error)
@@ -49,7 +49,7 @@ type Fake struct {
 	HistoryAnswers
 }
 
-var errUnset = errors.New("the test set no answer for this request")
+var errUnset = errors.New("controltest: no handler is set for this request")
 
 // Serve serves f on the socket of home until the test ends.
 func Serve(tb testing.TB, home string, f *Fake) {
@@ -294,3 +294,94 @@ func (f *Fake) Space(_ context.Context, r control.SpaceRequest) (control.Space, 
 }
 
 var _ control.Service = (*Fake)(nil)
+
+// HistoryAnswers holds a Fake's handlers for history requests.
+type HistoryAnswers struct {
+	OnShow func(control.ShowRequest, func(control.ShowItem) error) error
+	OnDiff func(control.DiffRequest, func(control.DiffItem) error) error
+	OnTree func(control.TreeRequest, func(control.TreeItem) error) error
+	OnTag  func(control.TagRequest) (control.Tag, error)
+	OnTags func(control.TagsRequest) ([]control.Tag, error)
+
+	OnRetention func(control.RetentionRequest, func(control.RevisionFate) error) (control.RetentionResult, error)
+}
+
+// Retention implements control.Service.
+func (f *HistoryAnswers) Retention(_ context.Context, r control.RetentionRequest, emit func(control.RevisionFate) error) (control.RetentionResult, error) {
+	if f.OnRetention == nil {
+		return control.RetentionResult{}, errUnset
+	}
+	return f.OnRetention(r, emit)
+}
+
+// Show implements control.Service.
+func (f *HistoryAnswers) Show(_ context.Context, r control.ShowRequest, emit func(control.ShowItem) error) error {
+	if f.OnShow == nil {
+		return errUnset
+	}
+	return f.OnShow(r, emit)
+}
+
+// Diff implements control.Service.
+func (f *HistoryAnswers) Diff(_ context.Context, r control.DiffRequest, emit func(control.DiffItem) error) error {
+	if f.OnDiff == nil {
+		return errUnset
+	}
+	return f.OnDiff(r, emit)
+}
+
+// Tree implements control.Service.
+func (f *HistoryAnswers) Tree(_ context.Context, r control.TreeRequest, emit func(control.TreeItem) error) error {
+	if f.OnTree == nil {
+		return errUnset
+	}
+	return f.OnTree(r, emit)
+}
+
+// Tag implements control.Service.
+func (f *HistoryAnswers) Tag(_ context.Context, r control.TagRequest) (control.Tag, error) {
+	if f.OnTag == nil {
+		return control.Tag{}, errUnset
+	}
+	return f.OnTag(r)
+}
+
+// Tags implements control.Service.
+func (f *HistoryAnswers) Tags(_ context.Context, r control.TagsRequest) ([]control.Tag, error) {
+	if f.OnTags == nil {
+		return nil, errUnset
+	}
+	return f.OnTags(r)
+}
+
+// NodeRemove implements control.Service.
+func (f *Fake) NodeRemove(_ context.Context, r control.NodeRemoveRequest) (control.NodeRemoveResult, error) {
+	if f.OnNodeRemove == nil {
+		return control.NodeRemoveResult{}, errUnset
+	}
+	return f.OnNodeRemove(r)
+}
+
+// NodeRole implements control.Service.
+func (f *Fake) NodeRole(_ context.Context, r control.NodeRoleRequest) (control.NodeRoleResult, error) {
+	if f.OnNodeRole == nil {
+		return control.NodeRoleResult{}, errUnset
+	}
+	return f.OnNodeRole(r)
+}
+
+// NodeLead implements control.Service.
+func (f *Fake) NodeLead(_ context.Context, r control.NodeLeadRequest) (control.NodeLeadResult, error) {
+	if f.OnNodeLead == nil {
+		return control.NodeLeadResult{}, errUnset
+	}
+	return f.OnNodeLead(r)
+}
+
+// Backup implements control.Service.
+func (f *Fake) Backup(_ context.Context, _ control.BackupRequest, start func(control.BackupInfo) io.Writer) (control.BackupResult, error) {
+	if f.OnBackup == nil {
+		return control.BackupResult{}, errUnset
+	}
+	return f.OnBackup(start)
+}

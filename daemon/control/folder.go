@@ -1,0 +1,313 @@
+package control
+
+import (
+	"context"
+	"net/http"
+)
+
+// FolderAddRequest starts syncing a directory.
+type FolderAddRequest struct {
+	Path RawPath `json:"path"` // absolute
+	Name string  `json:"name,omitempty"`
+	// Prefer is "", "cluster", "mine" or "both".
+	Prefer string `json:"prefer,omitempty"`
+	// Only holds the patterns of the paths to sync on this node. Empty means all paths.
+	Only string `json:"only,omitempty"`
+	// DryRun returns the plan without adding the folder.
+	DryRun bool `json:"dry_run,omitempty"`
+}
+
+// FolderAddResult describes an added folder.
+type FolderAddResult struct {
+	Name string `json:"name"`
+	ID   string `json:"id"`
+	Path string `json:"path"`
+	// Joined is true if the folder already existed in the cluster.
+	Joined bool `json:"joined"`
+	DryRun bool `json:"dry_run"`
+	// Plan compares the directory with the existing folder. It is nil for a new folder.
+	Plan *FolderPlan `json:"plan,omitempty"`
+	// Saved locates the local files replaced because of --prefer cluster.
+	Kept *KeptMine `json:"kept,omitempty"`
+}
+
+// Folder summarizes a folder of the cluster.
+type Folder struct {
+	Name string `json:"name"`
+	ID   string `json:"id"`
+	// Path is the local root, or empty if this node does not sync the folder.
+	Path         string      `json:"path"`
+	Subscribed   bool        `json:"subscribed"`
+	State        FolderState `json:"state,omitempty"`
+	HeadRevision uint64      `json:"head_revision"`
+	Files        uint64      `json:"files"`
+	Bytes        uint64      `json:"bytes"`
+	// Settings holds the effective settings on this node.
+	Settings map[string]string `json:"settings"`
+}
+
+// FolderRemoveRequest removes a folder from this node, or from the whole cluster.
+type FolderRemoveRequest struct {
+	Name       string `json:"name"`
+	Everywhere bool   `json:"everywhere,omitempty"`
+	DryRun     bool   `json:"dry_run,omitempty"`
+}
+
+// FolderRemoveResult describes the folder that was removed, or would be in a dry run.
+type FolderRemoveResult struct {
+	Name       string `json:"name"`
+	ID         string `json:"id"`
+	Path       string `json:"path"`
+	Everywhere bool   `json:"everywhere"`
+	DryRun     bool   `json:"dry_run"`
+	// NotPacked counts files whose committed content could not be copied to the chunk store
+	// because they had changed or were unreadable.
+	NotPacked int `json:"not_packed,omitempty"`
+}
+
+// FolderPlan compares a local directory with the existing folder that it is about to join. It
+// counts files and symlinks. A directory counts only if the folder has another kind of entry at
+// its path.
+type FolderPlan struct {
+	// Equal paths match the folder's head.
+	Equal PlanPaths `json:"equal"`
+	// Older paths match an earlier version and will be updated.
+	Older PlanPaths `json:"older"`
+	// DeletedThere paths match a version that was later deleted or moved, and will be removed.
+	DeletedThere PlanPaths `json:"deleted_there"`
+	// OnlyThere paths will be downloaded, and OnlyHere paths committed.
+	OnlyThere PlanPaths `json:"only_there"`
+	OnlyHere  PlanPaths `json:"only_here"`
+	// Different paths match no version in history. Prefer decides which side wins.
+	Different PlanPaths `json:"different"`
+	// Unread paths were unreadable or changing, and will be compared later.
+	Unread PlanPaths `json:"unread"`
+	// MayBeOld is true if OnlyHere or Different paths might match pruned revisions.
+	MayBeOld bool `json:"may_be_old,omitempty"`
+	// Limit is the number of paths that may differ without a preference. Stops is true if a
+	// preference is required but missing, because of Limit or MayBeOld.
+	Limit  int    `json:"limit"`
+	Stops  bool   `json:"stops"`
+	Prefer string `json:"prefer,omitempty"`
+}
+
+// PlanPaths counts the paths in one category of a plan and lists the first few.
+type PlanPaths struct {
+	Count int        `json:"count"`
+	First []PlanPath `json:"first"`
+}
+
+// PlanPath is a path encoded with EncodePath.
+type PlanPath struct {
+	Path    string `json:"path"`
+	PathB64 string `json:"path_b64,omitempty"`
+}
+
+// SavedFiles locates the local files that were replaced by the cluster's versions. They exist
+// in history under the directory Path at Revision, after which the directory was deleted.
+type KeptMine struct {
+	Path     string `json:"path"`
+	Revision uint64 `json:"revision"`
+	Files    int    `json:"files"`
+}
+
+// FolderPauseRequest pauses or resumes a folder on this node.
+type FolderPauseRequest struct {
+	Name   string `json:"name"`
+	Paused bool   `json:"paused"`
+}
+
+// FolderPauseResult reports whether the folder is now paused.
+type FolderPauseResult struct {
+	Name   string `json:"name"`
+	ID     string `json:"id"`
+	Paused bool   `json:"paused"`
+}
+
+// FolderMoveRequest records that a folder's root has moved on this machine.
+type FolderMoveRequest struct {
+	Name string  `json:"name"`
+	Path RawPath `json:"path"` // absolute
+}
+
+// FolderMoveResult reports the folder's old and new roots.
+type FolderMoveResult struct {
+	Name     string `json:"name"`
+	ID       string `json:"id"`
+	Path     string `json:"path"`
+	Previous string `json:"previous"`
+	// Left is true if the previous root still exists and has this folder's marker.
+	Left bool `json:"left"`
+}
+
+// FolderAllowRequest approves held changes.
+type FolderAllowRequest struct {
+	Name string `json:"name"`
+	// By names the approving user in the commit message.
+	By     string `json:"by"`
+	DryRun bool   `json:"dry_run,omitempty"`
+}
+
+// FolderAllowResult counts the changes that were approved, or would be in a dry run.
+type FolderAllowResult struct {
+	Name    string `json:"name"`
+	ID      string `json:"id"`
+	Deletes int    `json:"deletes"`
+	// Stay counts files that are restored instead of deleted because another node has changed
+	// them.
+	Stay int `json:"stay"`
+	// Sent counts files that are committed even though a power loss may have damaged them.
+	Sent   int  `json:"sent,omitempty"`
+	DryRun bool `json:"dry_run"`
+}
+
+// FolderRevertRequest undoes held deletions and local-only changes.
+type FolderRevertRequest struct {
+	Name   string `json:"name"`
+	DryRun bool   `json:"dry_run,omitempty"`
+}
+
+// FolderRevertResult counts the changes that were undone, or would be in a dry run.
+type FolderRevertResult struct {
+	Name string `json:"name"`
+	ID   string `json:"id"`
+	// Restored counts paths that are reset to their committed version.
+	Restored int `json:"restored"`
+	// SetAside counts paths that are moved into the directory Where.
+	SetAside int    `json:"set_aside"`
+	Where    string `json:"where,omitempty"`
+	DryRun   bool   `json:"dry_run"`
+}
+
+// FolderForgetRequest stops tracking a path.
+type FolderForgetRequest struct {
+	Target Target `json:"target"`
+	DryRun bool   `json:"dry_run,omitempty"`
+}
+
+// FolderForgetResult describes the paths that were untracked, or would be in a dry run.
+type FolderForgetResult struct {
+	Folder  string `json:"folder"`
+	Path    string `json:"path"`
+	PathB64 string `json:"path_b64,omitempty"`
+	// Revision is the resulting revision, or 0 in a dry run.
+	Revision uint64 `json:"revision"`
+	Paths    int    `json:"paths"`
+	DryRun   bool   `json:"dry_run"`
+}
+
+// FolderSetRequest changes a folder's settings. If Set is empty, it only reads them.
+type FolderSetRequest struct {
+	Name string            `json:"name"`
+	Set  map[string]string `json:"set,omitempty"`
+	// AcceptLoss applies to history=thin. It accepts that overwriting a file may lose a version
+	// that no other member stores.
+	AcceptLoss bool `json:"accept_loss,omitempty"`
+}
+
+// Scopes of a FolderSetting.
+const (
+	ScopeCluster = "cluster" // replicated: the same on every node
+	ScopeNode    = "node"    // local to this node
+)
+
+// FolderSetting is one setting and its effective value.
+type FolderSetting struct {
+	Key   string `json:"key"`
+	Value string `json:"value"`
+	Scope string `json:"scope"`
+	// Values describes the accepted values.
+	Values string `json:"values"`
+}
+
+// FolderSettings lists a folder's settings. Node-scoped settings are omitted if this node does
+// not sync the folder.
+type FolderSettings struct {
+	Name     string          `json:"name"`
+	ID       string          `json:"id"`
+	Settings []FolderSetting `json:"settings"`
+}
+
+// IgnoredRequest lists the ignored paths on this node.
+type IgnoredRequest struct {
+	// Folder is a folder name, or empty for all folders on this node.
+	Folder string `json:"folder,omitempty"`
+}
+
+// Ignored is a local path that a rule excludes from syncing. The contents of an ignored
+// directory are not listed.
+type Ignored struct {
+	Folder  string `json:"folder"`
+	Path    string `json:"path"`
+	PathB64 string `json:"path_b64,omitempty"`
+	Kind    string `json:"kind"` // file, directory, symlink, special file
+	// RuleFile and RuleLine locate the rule within the folder. If RuleFile is empty,
+	// RulePattern is this node's "only=" setting. Otherwise a RuleLine of 0 means that the file
+	// is unusable, and RulePattern says why.
+	RuleFile       string `json:"rule_file"`
+	RuleFileB64    string `json:"rule_file_b64,omitempty"`
+	RuleLine       int    `json:"rule_line"`
+	RulePattern    string `json:"rule_pattern"`
+	RulePatternB64 string `json:"rule_pattern_b64,omitempty"`
+}
+
+// FolderAdd implements Service.
+func (c *Client) FolderAdd(ctx context.Context, r FolderAddRequest) (v FolderAddResult, err error) {
+	return v, c.call(ctx, "POST", "/v1/folder/add", r, &v, scanTimeout)
+}
+
+// Folders implements Service.
+func (c *Client) Folders(ctx context.Context) (v []Folder, err error) {
+	return v, c.call(ctx, "GET", "/v1/folder", nil, &v, c.Timeout)
+}
+
+// FolderRemove implements Service.
+func (c *Client) FolderRemove(ctx context.Context, r FolderRemoveRequest) (v FolderRemoveResult, err error) {
+	return v, c.call(ctx, "POST", "/v1/folder/rm", r, &v, scanTimeout)
+}
+
+// FolderPause implements Service.
+func (c *Client) FolderPause(ctx context.Context, r FolderPauseRequest) (v FolderPauseResult, err error) {
+	return v, c.call(ctx, "POST", "/v1/folder/pause", r, &v, c.Timeout)
+}
+
+// FolderMove implements Service.
+func (c *Client) FolderMove(ctx context.Context, r FolderMoveRequest) (v FolderMoveResult, err error) {
+	return v, c.call(ctx, "POST", "/v1/folder/move", r, &v, scanTimeout)
+}
+
+// FolderAllow implements Service.
+func (c *Client) FolderAllow(ctx context.Context, r FolderAllowRequest) (v FolderAllowResult, err error) {
+	return v, c.call(ctx, "POST", "/v1/folder/allow", r, &v, scanTimeout)
+}
+
+// FolderRevert implements Service.
+func (c *Client) FolderRevert(ctx context.Context, r FolderRevertRequest) (v FolderRevertResult, err error) {
+	return v, c.call(ctx, "POST", "/v1/folder/revert", r, &v, scanTimeout)
+}
+
+// FolderForget implements Service.
+func (c *Client) FolderForget(ctx context.Context, r FolderForgetRequest) (v FolderForgetResult, err error) {
+	return v, c.call(ctx, "POST", "/v1/folder/forget", r, &v, scanTimeout)
+}
+
+// FolderSet implements Service.
+func (c *Client) FolderSet(ctx context.Context, r FolderSetRequest) (v FolderSettings, err error) {
+	limit := scanTimeout
+	if _, ok := r.Set["history"]; ok {
+		limit = storeTimeout
+	}
+	return v, c.call(ctx, "POST", "/v1/folder/set", r, &v, limit)
+}
+
+// Ignored implements Service.
+func (c *Client) Ignored(ctx context.Context, r IgnoredRequest, emit func(Ignored) error) error {
+	return list(ctx, c, "/v1/ignored", r, emit, &struct{}{}, 0)
+}
+
+// ignored serves Service.Ignored.
+func (s *Server) ignored() http.HandlerFunc {
+	return stream(s, func(ctx context.Context, r IgnoredRequest, emit func(Ignored) error) (struct{}, error) {
+		return struct{}{}, s.svc.Ignored(ctx, r, emit)
+	})
+}

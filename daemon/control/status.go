@@ -1,0 +1,306 @@
+package control
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+)
+
+// StatusRequest asks for the node's state.
+type StatusRequest struct {
+	Linearizable bool `json:"linearizable,omitempty"`
+	// After is the Change value of an earlier response. If it is set, the request waits for the
+	// state to change. It waits at most 20 seconds, or 1 second while a folder is busy, so that
+	// ages and progress stay current.
+	After uint64 `json:"after,omitempty"`
+}
+
+// Status describes a node, its cluster and its folders.
+type Status struct {
+	Node    NodeStatus     `json:"node"`
+	Cluster ClusterStatus  `json:"cluster"`
+	Folders []FolderStatus `json:"folders"`
+	// Elsewhere names the cluster's folders that this node does not sync.
+	Elsewhere []string  `json:"elsewhere"`
+	Freshness Freshness `json:"freshness"`
+	// Notices describes recent damage to this node's data and its repair.
+	Notices []string    `json:"notices,omitempty"`
+	Scrub   ScrubStatus `json:"scrub"`
+	// Problems lists the conditions that need action. See the Problems function.
+	Problems []*reason.Reason `json:"problems"`
+	// Change is a counter of state changes, for use in StatusRequest.After.
+	Change uint64 `json:"change"`
+}
+
+// Freshness indicates how up to date a response is.
+type Freshness struct {
+	// Linearizable is true if the node caught up with the leader before responding.
+	Linearizable bool `json:"linearizable"`
+	// LeaderContactS is the number of seconds since the last contact with the leader. It is 0
+	// on the leader, and -1 if there has been no contact since startup.
+	LeaderContactS float64 `json:"leader_contact_s"`
+}
+
+// NodeStatus describes the node that serves the request.
+type NodeStatus struct {
+	ID      string  `json:"id"`
+	Name    string  `json:"name"`
+	Version string  `json:"version"`
+	Address string  `json:"address"` // advertised address
+	Listen  string  `json:"listen"`  // bound address
+	UptimeS float64 `json:"uptime_s"`
+	PID     int     `json:"pid"`
+	// Reasons describes a recent interruption: an unclean shutdown, a suspension or a
+	// loss of connectivity.
+	Reasons []*reason.Reason `json:"reasons,omitempty"`
+	// Notice is the text of Reasons.
+	Notice string `json:"notice,omitempty"`
+}
+
+// ClusterStatus is the cluster as this node sees it.
+type ClusterStatus struct {
+	ID        string          `json:"id"`
+	Leader    string          `json:"leader"` // name; "" if none is known
+	Term      uint64          `json:"term"`
+	HasQuorum bool            `json:"has_quorum"`
+	Nodes     []ClusterMember `json:"nodes"`
+	// Tolerance reports how many more voters can fail.
+	Tolerance *reason.Reason `json:"tolerance,omitempty"`
+	// Removed is true if this node believes that it was removed from the cluster.
+	Removed bool `json:"removed,omitempty"`
+	// Halted is true if the node has stopped syncing. Notice says why.
+	Halted bool `json:"halted,omitempty"`
+	// Notice describes a lost quorum or a recent change to the cluster.
+	Notice string `json:"notice,omitempty"`
+}
+
+// ClusterMember describes one member of the cluster.
+type ClusterMember struct {
+	ID       string     `json:"id"`
+	Name     string     `json:"name"`
+	Role     string     `json:"role"` // "voter" or "learner"
+	Online   bool       `json:"online"`
+	Address  string     `json:"address"`
+	Version  string     `json:"version,omitempty"`
+	LastSeen *time.Time `json:"last_seen,omitempty"`
+}
+
+// FolderState is the current activity of a folder.
+type FolderState string
+
+// Folder states.
+const (
+	StateScanning FolderState = "scanning"
+	StateSyncing  FolderState = "syncing"
+	StateIdle     FolderState = "idle"
+	StatePaused   FolderState = "paused"
+	StateOffline  FolderState = "offline" // no quorum: local changes are queued
+	StateHalted   FolderState = "halted"  // see FolderStatus.Cause
+)
+
+// FolderStatus describes a folder that this node syncs.
+type FolderStatus struct {
+	Name  string      `json:"name"`
+	ID    string      `json:"id"`
+	Path  string      `json:"path"`
+	State FolderState `json:"state"`
+	// Cause is set if the folder is halted. Error is its text.
+	Cause *reason.Reason `json:"cause,omitempty"`
+	Error string         `json:"error,omitempty"`
+	// Reasons describes the state. See Summarize.
+	Reasons []*reason.Reason `json:"reasons"`
+	// Summary is the text of Reasons.
+	Summary string `json:"summary"`
+	// HeadRevision is the newest revision known to this node. AppliedRevision is the one on its
+	// disk.
+	HeadRevision    uint64 `json:"head_revision"`
+	AppliedRevision uint64 `json:"applied_revision"`
+	HistoryHash     string `json:"history_hash"`
+	Files           uint64 `json:"files"`
+	Bytes           uint64 `json:"bytes"`
+	Directories     uint64 `json:"directories"`
+	Symlinks        uint64 `json:"symlinks"`
+	// LocalChanges counts uncommitted paths. PendingFiles and PendingBytes measure what remains
+	// to be pulled.
+	LocalChanges  int           `json:"local_changes"`
+	PendingFiles  int           `json:"pending_files"`
+	PendingBytes  int64         `json:"pending_bytes"`
+	ConflictsOpen int           `json:"conflicts_open"`
+	Blocked       []BlockedPath `json:"blocked"`
+	Held          []Held        `json:"held"`
+	// Mode is the sync direction on this node: "both", "send" or "receive".
+	Mode string `json:"mode"`
+	// Only holds the patterns of the paths that this node syncs. Empty means all paths.
+	Only string `json:"only,omitempty"`
+	// LocalOnly lists changes that are not committed, either because the node is receive-only
+	// or because a power loss may have damaged the files.
+	Kept []BlockedPath `json:"kept"`
+	// Skipped counts remote changes that are not applied because the node is send-only.
+	NotBrought int `json:"not_brought"`
+	// Unwatched counts the directory trees that cannot be watched and are scanned periodically
+	// instead.
+	Unwatched int `json:"unwatched,omitempty"`
+	// EventsLost is the time of a recent overflow of the file event queue. Rescanning is true
+	// until the resulting full scan completes.
+	EventsLost time.Time `json:"events_lost,omitzero"`
+	Unseen     bool      `json:"unseen,omitempty"`
+	// Storing counts files whose current versions must still be copied into this node's chunk
+	// store, because the node that stored them no longer does.
+	Storing int `json:"storing,omitempty"`
+	// UnprotectedBytes is the size of committed content that exists only in this node's working
+	// files.
+	UnprotectedBytes  int64        `json:"unprotected_bytes"`
+	WireBytesSent     int64        `json:"wire_bytes_sent"`
+	WireBytesReceived int64        `json:"wire_bytes_received"`
+	Nodes             []FolderNode `json:"nodes"`
+	// ReceiveRate is the recent download rate in bytes per second, or 0 if unknown. Sources
+	// names the members that supplied the data.
+	ReceiveRate int64    `json:"receive_rate"`
+	Sources     []string `json:"sources"`
+}
+
+// BlockedPath is a path that cannot be synced on this node, with the reason.
+type BlockedPath struct {
+	Path    string         `json:"path"`
+	PathB64 string         `json:"path_b64,omitempty"`
+	Cause   *reason.Reason `json:"cause,omitempty"`
+	Reason  string         `json:"reason"` // text of Cause, or free text if there is none
+	// Folder is set in lists that mix folders.
+	Folder string `json:"folder,omitempty"`
+}
+
+// NewBlockedPath returns a BlockedPath with a free-text reason. path may contain any bytes.
+func NewBlockedPath(path, message string) BlockedPath {
+	text, b64 := EncodePath(path)
+	return BlockedPath{Path: text, PathB64: b64, Reason: message}
+}
+
+// Held is a mass deletion that awaits the user's approval.
+type Held struct {
+	Cause   *reason.Reason `json:"cause,omitempty"`
+	Reason  string         `json:"reason"` // text of Cause
+	Deletes int            `json:"deletes"`
+	Since   time.Time      `json:"since"`
+}
+
+// FolderNode is one member's progress in syncing a folder.
+type FolderNode struct {
+	Name            string `json:"name"`
+	AppliedRevision uint64 `json:"applied_revision"`
+	Online          bool   `json:"online"`
+	// Paused is true if the member last reported the folder as paused.
+	Paused bool `json:"paused"`
+	// BehindSince is when this node first saw the member lagging at AppliedRevision. It is nil
+	// if the member is up to date, offline or paused.
+	BehindSince *time.Time `json:"behind_since,omitempty"`
+}
+
+// WaitRequest waits until all local changes made before the call are committed and the
+// resulting revision is applied on this node. With All, it also waits for the members that are
+// online at the time of the call.
+type WaitRequest struct {
+	Folder       string        `json:"folder,omitempty"` // empty for all folders on this node
+	Timeout      time.Duration `json:"timeout_ns"`
+	All          bool          `json:"all,omitempty"`
+	Linearizable bool          `json:"linearizable,omitempty"`
+}
+
+// WaitResult describes a successful wait.
+type WaitResult struct {
+	Folders []WaitFolder `json:"folders"`
+	// Dropped names the members that went offline during a wait with All.
+	Dropped []string `json:"dropped"`
+	// Warnings lists paths that are never synced: FIFOs, sockets, devices and mount points.
+	Warnings []BlockedPath `json:"warnings"`
+	ElapsedS float64       `json:"elapsed_s"`
+}
+
+// WaitFolder reports the revision that a folder reached.
+type WaitFolder struct {
+	Name     string       `json:"name"`
+	Revision uint64       `json:"revision"`
+	Nodes    []FolderNode `json:"nodes"`
+	// Skipped counts remote changes that are not applied because the node is send-only.
+	NotBrought int `json:"not_brought"`
+}
+
+// TraceRequest asks for the timing of a path's most recent sync.
+type TraceRequest struct {
+	Target Target `json:"target"`
+}
+
+// Step records when a path reached one stage of syncing.
+type Step struct {
+	// Name is event, settled, hashed, left, queued or outcome on the sending node, and arrived,
+	// staged, on-disk or recorded on a receiving node.
+	Name string    `json:"name"`
+	Time time.Time `json:"time"`
+	// Detail is optional context, such as a revision or peer.
+	Detail string `json:"detail,omitempty"`
+}
+
+// Status implements Service.
+func (c *Client) Status(ctx context.Context, r StatusRequest) (v Status, err error) {
+	return v, c.call(ctx, "POST", "/v1/status", r, &v, c.Timeout)
+}
+
+// Wait implements Service.
+func (c *Client) Wait(ctx context.Context, r WaitRequest) (v WaitResult, err error) {
+	return v, c.call(ctx, "POST", "/v1/wait", r, &v, r.Timeout+2*waitGrace)
+}
+
+// Trace implements Service.
+func (c *Client) Trace(ctx context.Context, r TraceRequest) (v []Step, err error) {
+	q := url.Values{}
+	if r.Target.Folder != "" {
+		q.Set("folder", r.Target.Folder)
+		q.Set("path", string(r.Target.Rel))
+	} else {
+		q.Set("path", string(r.Target.Local))
+	}
+	return v, c.call(ctx, "GET", "/v1/debug/trace?"+q.Encode(), nil, &v, c.Timeout)
+}
+
+// completeStatus fills in the derived fields of st and replaces nil slices, so that lists are
+// never encoded as null.
+func completeStatus(st Status) Status {
+	now := time.Now()
+	st.Cluster.Nodes = nonNil(st.Cluster.Nodes)
+	st.Folders, st.Elsewhere, st.Scrub.Found = nonNil(st.Folders), nonNil(st.Elsewhere), nonNil(st.Scrub.Found)
+	for i := range st.Folders {
+		f := &st.Folders[i]
+		f.Blocked, f.Held, f.Nodes, f.Sources = nonNil(f.Blocked), nonNil(f.Held), nonNil(f.Nodes), nonNil(f.Sources)
+		f.Kept = nonNil(f.Kept)
+		f.Reasons = Summarize(*f, st.Cluster, now)
+	}
+	st.Cluster.Tolerance, st.Problems = Tolerance(st.Cluster), Problems(st, now)
+	st.renderText()
+	return st
+}
+
+func (s *Server) wait(ctx context.Context, r WaitRequest) (WaitResult, error) {
+	if r.Timeout <= 0 {
+		return WaitResult{}, Errorf(CodeUsage, "wait: the timeout must be positive, got %s", r.Timeout)
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout+waitGrace)
+	defer cancel()
+	v, err := s.svc.Wait(ctx, r)
+	v.Folders, v.Dropped, v.Warnings = nonNil(v.Folders), nonNil(v.Dropped), nonNil(v.Warnings)
+	v.renderText()
+	return v, err
+}
+
+func (s *Server) trace(w http.ResponseWriter, r *http.Request) {
+	q := r.URL.Query()
+	t := Target{Folder: q.Get("folder")}
+	if t.Folder != "" {
+		t.Rel = RawPath(q.Get("path"))
+	} else {
+		t.Local = RawPath(q.Get("path"))
+	}
+	v, err := s.svc.Trace(r.Context(), TraceRequest{Target: t})
+	s.reply(w, nonNil(v), err)
+}

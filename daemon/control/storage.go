@@ -1,0 +1,153 @@
+package control
+
+import (
+	"context"
+	"time"
+)
+
+// SpaceRequest asks for the disk usage of folders.
+type SpaceRequest struct {
+	// Folder is a folder name, or empty for all folders on this node.
+	Folder string `json:"folder,omitempty"`
+}
+
+// Space reports disk usage on this node, in bytes.
+type Space struct {
+	Folders []FolderSpace `json:"folders"`
+	// Packs is the total size of the pack files.
+	Packs int64 `json:"packs_bytes"`
+}
+
+// FolderSpace is the disk usage of one folder. Shared chunks count toward every folder that
+// uses them.
+type FolderSpace struct {
+	Name string `json:"name"`
+	// Ended is true if the folder was removed from the cluster but some of its data remains.
+	Ended bool `json:"ended,omitempty"`
+	// Working is the size of the current files. History is the size of all other versions,
+	// before deduplication.
+	Working int64 `json:"working_bytes"`
+	History int64 `json:"history_bytes"`
+	// DedupSaved is the part of Working and History that deduplication saves.
+	DedupSaved int64 `json:"dedup_saved_bytes"`
+	// Stored is the folder's size in this node's packs. CompressionSaved is how much larger it
+	// would be uncompressed.
+	Stored           int64 `json:"stored_bytes"`
+	CompressionSaved int64 `json:"compression_saved_bytes"`
+}
+
+// RetentionRequest previews or applies a folder's retention policy.
+type RetentionRequest struct {
+	Folder string `json:"folder"`
+	// Policy is previewed instead of the folder's own policy. It is never applied.
+	Policy string `json:"policy,omitempty"`
+	// Apply prunes the revisions that the policy does not retain.
+	Apply bool `json:"apply,omitempty"`
+	// Each requests a RevisionDecision for every remaining revision.
+	Each bool `json:"each,omitempty"`
+}
+
+// RevisionDecision reports whether a revision is retained.
+type RevisionFate struct {
+	Revision uint64    `json:"revision"`
+	Time     time.Time `json:"time"`
+	// KeptBy lists the reasons to retain the revision, such as "head", "daily=30d", "tag NAME"
+	// or "open conflict". It is empty if the revision is pruned.
+	KeptBy []string `json:"kept_by"`
+}
+
+// RetentionRule summarizes the revisions that one rule retains.
+type RetentionRule struct {
+	// Rule is a rule of the policy, or "head", "tags" or "open conflict".
+	Rule string `json:"rule"`
+	// Keeps counts the revisions, including those that other rules also retain.
+	Keeps uint64 `json:"keeps"`
+	// Oldest and OldestTime identify the oldest of them.
+	Oldest     uint64    `json:"oldest"`
+	OldestTime time.Time `json:"oldest_time"`
+}
+
+// RetentionResult describes the effect of a policy on a folder's history.
+type RetentionResult struct {
+	Folder string `json:"folder"`
+	Policy string `json:"policy"`
+	// Head is the newest revision. Kept and Dropped count the revisions that this run retains
+	// and prunes. Gone counts those that were pruned earlier.
+	Head    uint64 `json:"head"`
+	Kept    uint64 `json:"kept"`
+	Dropped uint64 `json:"dropped"`
+	Gone    uint64 `json:"gone"`
+	DryRun  bool   `json:"dry_run"`
+	// Rules are in the order of the policy.
+	Rules []RetentionRule `json:"rules"`
+	// Notice is set if revisions were treated as younger than they appear because this
+	// machine's clock may be wrong.
+	Notice string `json:"notice,omitempty"`
+}
+
+// GCRequest runs garbage collection on this node.
+type GCRequest struct {
+	// DryRun reports what would be freed without freeing it.
+	DryRun bool `json:"dry_run,omitempty"`
+	// AcceptLoss abandons versions whose chunk lists are lost and not available from any online
+	// member. Such versions otherwise prevent collection.
+	AcceptLoss bool `json:"accept_loss,omitempty"`
+	// Ended also frees the data of folders that were removed from the cluster.
+	Ended bool `json:"ended,omitempty"`
+}
+
+// GCResult reports what was freed, or would be in a dry run.
+type GCResult struct {
+	DryRun bool `json:"dry_run"`
+	// Retention lists the folders that were pruned before collection. The totals below include
+	// the effect of pruning.
+	Retention []RetentionResult `json:"retention"`
+	// NotApplied lists the retention policies that could not be applied, for example for lack
+	// of a quorum.
+	NotApplied []NotApplied `json:"not_applied"`
+	// Notice has the same meaning as RetentionResult.Notice.
+	Notice string `json:"notice,omitempty"`
+	// Objects counts unreferenced objects. Their stored size is Freed plus Kept.
+	Objects int64 `json:"objects"`
+	// Freed is the disk space reclaimed, in bytes.
+	Freed int64 `json:"freed_bytes"`
+	// Kept is the size of the garbage that remains in packs that are mostly live.
+	Kept int64 `json:"kept_bytes"`
+	// Needed is the size of the live data.
+	Needed int64 `json:"needed_bytes"`
+	// Abandoned lists the first few versions abandoned under AcceptLoss, as FOLDER:PATH@REV.
+	GivenUp []string `json:"given_up"`
+}
+
+// NotApplied says why a folder's policy was not applied.
+type NotApplied struct {
+	Folder string `json:"folder"`
+	Reason string `json:"reason"`
+}
+
+// Space implements Service. The first call can be slow if the history is long.
+func (c *Client) Space(ctx context.Context, r SpaceRequest) (v Space, err error) {
+	return v, c.call(ctx, "POST", "/v1/space", r, &v, scanTimeout)
+}
+
+// Retention implements Service.
+func (c *Client) Retention(ctx context.Context, r RetentionRequest, emit func(RevisionFate) error) (v RetentionResult, err error) {
+	return v, list(ctx, c, "/v1/retention", r, emit, &v, 0)
+}
+
+// GC implements Service. It has no timeout; cancel ctx to stop it.
+func (c *Client) GC(ctx context.Context, r GCRequest) (v GCResult, err error) {
+	return v, list(ctx, c, "/v1/gc", r, func(struct{}) error { return nil }, &v, 0)
+}
+
+func (s *Server) space(ctx context.Context, r SpaceRequest) (Space, error) {
+	v, err := s.svc.Space(ctx, r)
+	v.Folders = nonNil(v.Folders)
+	return v, err
+}
+
+func (s *Server) gc(ctx context.Context, r GCRequest, _ func(struct{}) error) (GCResult, error) {
+	v, err := s.svc.GC(ctx, r)
+	v.Retention, v.NotApplied, v.GivenUp = nonNil(v.Retention), nonNil(v.NotApplied), nonNil(v.GivenUp)
+	return v, err
+}
