@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
-	"github.com/lockstep-sync/lockstep/daemon/node"
+	"github.com/lockstep-sync/lockstep/daemon/status"
 )
 
 func newDoctorCommand(a *app) *cobra.Command {
@@ -34,7 +34,7 @@ func runDoctor(ctx context.Context, a *app, all bool) error {
 	}
 	rep, err := a.Service(home).Doctor(ctx, control.DoctorRequest{})
 	if control.CodeOf(err) == control.CodeNotRunning {
-		rep, err = node.DoctorOffline(home), nil
+		rep, err = status.DoctorOffline(home), nil
 	}
 	if err != nil {
 		return err

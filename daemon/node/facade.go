@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/join"
+	"github.com/lockstep-sync/lockstep/daemon/status"
 	"github.com/lockstep-sync/lockstep/daemon/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/version"
@@ -147,8 +148,8 @@ type RunOptions struct {
 	now  func() time.Time // time.Now, but in tests; what members compare and judge by
 	ctl  func() (net.Listener, error)
 	stop func(error) // ends a mending from its stores
-	run  *daemonRun
-	disk *diskErrors
+	run  *status.RunRecord
+	disk *status.DiskErrors
 }
 
 // Run runs the node until ctx ends, and returns when all that it started has

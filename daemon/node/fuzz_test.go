@@ -44,7 +44,6 @@ func FuzzHome(f *testing.F) {
 		if err := errors.Join(n.loadScrubs(), n.loadTime()); err != nil {
 			t.Errorf("a start can do without these: %v", err)
 		}
-		n.rejoinNotice()
 		n.folders.RecentlyRemoved()
 		_, _ = n.duePolicies(time.Now())
 		for _, kind := range []backup.Kind{backup.KindInfo, backup.KindEnd} {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 )
 
@@ -123,5 +124,5 @@ func (n *Node) earliest(now time.Time) (at time.Time, notice string) {
 	}
 	return k.Time, fmt.Sprintf("this machine's clock is %d days ahead of what this node knows, and no other member is online to confirm it: "+
 		"until the node has run for %s more, revisions are as old as they were on %s; if the clock is wrong, set it",
-		at.Sub(k.Time)/(24*time.Hour), lasted((clockWait - k.Ran).Round(time.Minute)), k.Time.Local().Format(time.DateOnly))
+		at.Sub(k.Time)/(24*time.Hour), render.Duration((clockWait - k.Ran).Round(time.Minute)), k.Time.Local().Format(time.DateOnly))
 }

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"slices"
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -34,20 +33,5 @@ func TestHeirLeadsBeforeThatIsSaid(t *testing.T) {
 	leads, err := handOver(t.Context(), h, heir)
 	if now := h.Leader(); err != nil || !leads || now != heir {
 		t.Errorf("said to lead: %v, %v; the leader is %s", leads, err, now.Short())
-	}
-}
-
-// TestAwakeAfterASleep: who was silent because this machine slept is online, who does not answer is not.
-func TestAwakeAfterASleep(t *testing.T) {
-	self, other, off := id.Node{1}, id.Node{2}, id.Node{3}
-	heard := []id.Node{self}
-	online := func(m id.Node) bool { return slices.Contains(heard, m) }
-	got := awake([]id.Node{self, other, off}, online, func(silent []id.Node) {
-		if slices.Contains(silent, other) {
-			heard = append(heard, other)
-		}
-	})
-	if !slices.Equal(got, []id.Node{self, other}) {
-		t.Errorf("online are %v", got)
 	}
 }

@@ -131,7 +131,7 @@ func (n *Node) mendOnce(ctx context.Context) (left int, err error) {
 	n.taken.back, n.taken.left, n.taken.files, n.taken.stuck = n.taken.back+m.back, len(m.ids), files, stuck
 	n.taken.mu.Unlock()
 	if m.back > 0 {
-		n.changes.look()
+		n.changes.Notify()
 	}
 	return len(m.ids), nil
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	conf "github.com/lockstep-sync/lockstep/daemon/config"
 	"github.com/lockstep-sync/lockstep/daemon/control"
-	"github.com/lockstep-sync/lockstep/daemon/events"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/daemon/home"
@@ -24,6 +24,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/needed"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
 	"github.com/lockstep-sync/lockstep/daemon/propose"
+	"github.com/lockstep-sync/lockstep/daemon/status"
 	"github.com/lockstep-sync/lockstep/daemon/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -42,7 +43,7 @@ type Node struct {
 	log     *slog.Logger
 	now     func() time.Time // its clock, as far as members compare and judge by it
 	started time.Time
-	lastEnd string // how the daemon before ended, if not in order
+	lastEnd *reason.Reason // why the previous daemon stopped; nil after a clean shutdown
 
 	metaStore *store.Store
 	machine   *meta.Machine
@@ -56,11 +57,8 @@ type Node struct {
 	peers     *peers.Peers
 	propose   *propose.Proposer
 	folders   *folders.Manager
-	events    *events.Log
-	changes   *changes
-	lags      *lags
-	gaps      *gaps
-	disk      *diskErrors
+	changes   *status.Notifier
+	status    statusComponents
 	time      timekeeper
 
 	held    heldViews
@@ -149,11 +147,12 @@ func (n *Node) run(ctx context.Context, o RunOptions) (err error) {
 	n.folders = folders.NewManager(folders.Options{
 		Self: n.self, Home: h, Machine: n.machine, MetaStore: n.metaStore, Local: n.local, Chunks: n.chunks, Share: n.share,
 		Peers: n.peers, Proposer: n.propose, Log: n.log, ScanInterval: n.set.ScanInterval,
-		Changed: n.changes.look,
+		Changed: n.changes.Notify,
 	})
 	if err := n.folders.Load(); err != nil {
 		return errors.Join(err, n.raft.Close(), listener.Close())
 	}
+	n.status = n.newStatus(o.disk)
 	n.past.begin(n.raft) // from now on raft has others told how this node is
 	ctl, err := o.ctl()
 	if err != nil {
@@ -200,11 +199,11 @@ func (n *Node) serve(ctx context.Context, ctl net.Listener, ready func()) error 
 		}).Run(workCtx)
 	})
 	work.Go(func() error { return n.folders.Run(workCtx) })
-	work.Go(func() error { return n.observe(workCtx) })
+	work.Go(func() error { return n.status.Observer.Run(workCtx) })
 	work.Go(func() error { return n.rest(workCtx) })
 	work.Go(func() error { return n.retain(workCtx) })
 	work.Go(func() error { return n.thinOut(workCtx) })
-	work.Go(func() error { return n.gaps.run(workCtx) })
+	work.Go(func() error { return n.status.Interruptions.Run(workCtx) })
 	work.Go(func() error { return control.NewServer(n.api(), n.log).Run(workCtx, ctl) })
 	ready()
 	err := work.Wait()
@@ -357,11 +356,12 @@ func (n *Node) told() []meta.NodeRecord {
 func (n *Node) api() control.Service {
 	return struct {
 		service
+		statusComponents
 		*folders.Service
-	}{service{n}, folders.NewService(n.folders, folders.ServiceOptions{
+	}{service{n}, n.status, folders.NewService(n.folders, folders.ServiceOptions{
 		NodeName: n.cfg.Name, Members: n.members, Quorum: n.quorum, Raft: n.raft,
 		CheckThin: n.canThin, WaitPacked: n.takenOver,
 
-		WaitError: service{n}.waitError,
+		WaitError: n.status.WaitError,
 	})}
 }

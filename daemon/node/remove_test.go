@@ -47,7 +47,7 @@ func TestRemoveOfWhoCommitsMeanwhile(t *testing.T) {
 	write := func() error {
 		text := strconv.FormatInt(files.Add(1), 10)
 		err := os.WriteFile(filepath.Join(root, text), []byte(text), 0o600)
-		_, werr := a.Wait(ctx, control.WaitRequest{All: true})
+		_, werr := a.n.status.Wait(ctx, control.WaitRequest{All: true})
 		return errors.Join(err, werr)
 	}
 	if err := write(); err != nil {
@@ -91,7 +91,7 @@ func TestRemoveOfWhoWritesOn(t *testing.T) {
 	write := func(i int) {
 		t.Helper()
 		must(os.WriteFile(filepath.Join(root, "x"), []byte(strconv.Itoa(i)), 0o600))
-		_, err := a.Wait(ctx, control.WaitRequest{})
+		_, err := a.n.status.Wait(ctx, control.WaitRequest{})
 		must(err)
 	}
 	pause := func(paused bool) {
@@ -100,7 +100,7 @@ func TestRemoveOfWhoWritesOn(t *testing.T) {
 		must(err)
 	}
 	write(1)
-	_, err := a.Wait(ctx, control.WaitRequest{All: true})
+	_, err := a.n.status.Wait(ctx, control.WaitRequest{All: true})
 	must(err)
 	failpoint.Set("node/remove", func() error {
 		pause(true)
@@ -108,7 +108,7 @@ func TestRemoveOfWhoWritesOn(t *testing.T) {
 			write(i)
 		}
 		pause(false)
-		_, err := b.Wait(ctx, control.WaitRequest{})
+		_, err := b.n.status.Wait(ctx, control.WaitRequest{})
 		if b.n.chunks.Has([]id.Digest{chunks.Sum(chunks.Chunk, []byte("2"))})[0] {
 			t.Error("it was received while it was not the newest: the test shows nothing")
 		}

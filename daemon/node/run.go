@@ -11,10 +11,10 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	conf "github.com/lockstep-sync/lockstep/daemon/config"
 	"github.com/lockstep-sync/lockstep/daemon/control"
-	"github.com/lockstep-sync/lockstep/daemon/events"
 	"github.com/lockstep-sync/lockstep/daemon/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/propose"
+	"github.com/lockstep-sync/lockstep/daemon/status"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 )
 
@@ -39,9 +39,9 @@ func run(ctx context.Context, h home.Dir, o RunOptions) (err error) {
 	if err := h.ClearScratch(); err != nil {
 		return err
 	}
-	o.run, o.disk = &daemonRun{home: h}, &diskErrors{}
-	o.Log = slog.New(diskLog{o.Log.Handler(), o.disk})
-	defer func() { o.run.end(err) }()
+	o.run, o.disk = status.NewRunRecord(string(h)), &status.DiskErrors{}
+	o.Log = slog.New(o.disk.Handler(o.Log.Handler()))
+	defer func() { o.run.Stop(err) }()
 	var once sync.Once
 	ready := o.Ready
 	o.Ready = func(addr string) { once.Do(func() { ready(addr) }) }
@@ -110,13 +110,13 @@ func runOnce(ctx context.Context, h home.Dir, o RunOptions) error {
 	}
 	n := &Node{
 		home: h, cfg: cfg.WithSettings(set), set: set, log: o.Log, now: o.now, started: time.Now(), fatal: make(chan error, 1), ending: make(chan error, 1), spoilt: make(chan *home.CorruptError, 1),
-		share: fetch.NewShare(), events: events.New(keptEvents), moves: make(chan moved, 16),
-		changes: newChanges(), lags: newLags(), gaps: newGaps(), disk: o.disk,
+		share: fetch.NewShare(), moves: make(chan moved, 16),
+		changes: status.NewNotifier(),
 	}
 	if o.made != nil {
 		o.made(n)
 	}
-	n.lastEnd = o.run.begin(n.started, o.Log)
+	n.lastEnd = o.run.Start(n.started, o.Log)
 	ended := make(chan error, 1)
 	go func() { ended <- n.run(ctx, o) }()
 	select {

@@ -185,7 +185,7 @@ func (n *Node) scrubbed(v *verification, only *meta.Folder) error {
 	if v.res.Left > 0 {
 		n.log.Error("damage was found that is not mended; `lockstep status` lists it", "problems", v.res.Left)
 	}
-	n.changes.look()
+	n.changes.Notify()
 	return n.keepScrubs(true)
 }
 

@@ -15,6 +15,7 @@ import (
 
 	conf "github.com/lockstep-sync/lockstep/daemon/config"
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/status"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
@@ -147,7 +148,7 @@ func TestScrubEachMonth(t *testing.T) {
 		p := newPastIn(t, st)
 		put := p.stored()
 		n := p.n
-		n.metaStore, n.changes, n.log = st, newChanges(), slog.New(slog.DiscardHandler)
+		n.metaStore, n.changes, n.log = st, status.NewNotifier(), slog.New(slog.DiscardHandler)
 		n.set = conf.Default()
 		n.set.ScrubRate = rate
 		if err := n.loadScrubs(); err != nil {

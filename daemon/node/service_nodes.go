@@ -319,3 +319,20 @@ func (s service) heir(what, to string) (heir id.Node, err error) {
 	}
 	return heir, nil
 }
+
+// heads returns the newest revision of each folder.
+func heads(v *meta.View) (map[id.Folder]id.Revision, error) {
+	list, err := v.Folders()
+	if err != nil {
+		return nil, err
+	}
+	out := make(map[id.Folder]id.Revision, len(list))
+	for _, f := range list {
+		c, err := v.Head(f.ID)
+		if err != nil {
+			return nil, err
+		}
+		out[f.ID] = c.Revision
+	}
+	return out, nil
+}

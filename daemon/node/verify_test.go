@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/status"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/store"
@@ -210,7 +211,7 @@ func TestVerifyReadsTheHistory(t *testing.T) {
 			t.Cleanup(func() { _ = st.Close() })
 			p := newPastIn(t, st)
 			put := p.stored()
-			p.n.metaStore, p.n.changes, p.n.log = st, newChanges(), slog.New(slog.DiscardHandler)
+			p.n.metaStore, p.n.changes, p.n.log = st, status.NewNotifier(), slog.New(slog.DiscardHandler)
 			if err := p.n.loadScrubs(); err != nil {
 				t.Fatal(err)
 			}
@@ -316,10 +317,10 @@ func TestRepairOfManyPieces(t *testing.T) {
 			old := make([]byte, 2<<20)
 			rand.Read(old)
 			must(nil, os.WriteFile(filepath.Join(root, "file"), old, 0o600))
-			must(a.Wait(ctx, control.WaitRequest{All: true}))
+			must(a.n.status.Wait(ctx, control.WaitRequest{All: true}))
 			must(b.n.api().FolderPause(ctx, control.FolderPauseRequest{Name: "docs", Paused: true}))
 			must(nil, os.Remove(filepath.Join(root, "file")))
-			must(a.Wait(ctx, control.WaitRequest{}))
+			must(a.n.status.Wait(ctx, control.WaitRequest{}))
 			must(a.n.chunks.Collect(ctx, chunks.Collection{Mark: func(context.Context, *chunks.Live) error { return nil }}))
 			for _, e := range b.n.folders.Engines() {
 				if !whole {

@@ -1,0 +1,188 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	conf "github.com/lockstep-sync/lockstep/daemon/config"
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/doctor"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/version"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+const (
+	// recentHeartbeat is the maximum age of a heartbeat that shows that its sender can
+	// reach this node. It allows for a few lost ones.
+	recentHeartbeat = 10 * time.Second
+	// maxClashes limits the name clashes reported for one folder.
+	maxClashes = 100
+)
+
+// Diagnostics collects facts about a running node and runs the checks of package doctor
+// on them. All fields are required.
+type Diagnostics struct {
+	Home    home.Dir
+	Process Process
+	Cluster *ClusterReporter
+	Machine *meta.Machine
+	Folders Folders
+}
+
+// Doctor implements control.Service.
+func (d *Diagnostics) Doctor(ctx context.Context, _ control.DoctorRequest) (control.DoctorReport, error) {
+	_, settingsErr := conf.Load(string(d.Home)) // reload the file that the next start will use
+	f := doctor.Facts{
+		OS: runtime.GOOS, Running: true, Limits: doctor.SystemLimits(),
+		Home: doctor.InspectHome(string(d.Home), false, settingsErr),
+		Node: d.nodeFacts(),
+	}
+	d.Folders.WaitKnown(ctx)
+	for x, e := range d.Folders.Engines() {
+		fact, err := d.folderFacts(ctx, x, e)
+		if err != nil {
+			return control.DoctorReport{}, err
+		}
+		f.Folders = append(f.Folders, fact)
+	}
+	slices.SortFunc(f.Folders, func(a, b doctor.Folder) int { return strings.Compare(a.Name, b.Name) })
+	f.Members = d.memberFacts(ctx)
+	if err := ctx.Err(); err != nil {
+		return control.DoctorReport{}, fmt.Errorf("probe other nodes: %w", err)
+	}
+	return doctor.Run(f), nil
+}
+
+// DoctorOffline runs the checks that do not need a running daemon.
+func DoctorOffline(dir string) control.DoctorReport {
+	cfg, err := home.Dir(dir).LoadConfig()
+	settings, settingsErr := conf.Load(dir)
+	var listen, advertise string
+	if err == nil && settingsErr == nil {
+		cfg = cfg.WithSettings(settings)
+		listen, advertise = cfg.Listen, cfg.Advertise
+	}
+	f := doctor.Facts{OS: runtime.GOOS, Limits: doctor.SystemLimits(), Home: doctor.InspectHome(dir, errors.Is(err, home.ErrNoNode), settingsErr)}
+	f.Node = doctor.Node{Version: version.Version, Listen: listen, Advertise: advertise, LocalIPs: localIPs()}
+	if f.Home.Err == nil && settingsErr == nil && err != nil && !errors.Is(err, home.ErrNoNode) && !errors.Is(err, fs.ErrPermission) {
+		f.Home.Err = err
+	}
+	return doctor.Run(f)
+}
+
+func localIPs() (out []string) {
+	for _, ip := range home.InterfaceAddresses() {
+		out = append(out, ip.String())
+	}
+	return out
+}
+
+func (d *Diagnostics) nodeFacts() doctor.Node {
+	rs := d.Cluster.Raft.Status()
+	facts := doctor.Node{
+		Name: d.Cluster.Members.Name(d.Cluster.Members.Self()), Version: version.Version, Listen: d.Process.Listen, Advertise: d.Process.Address(),
+		LocalIPs: localIPs(), Removed: d.Cluster.Quorum.Removed(), Leader: d.Cluster.Members.Name(rs.Leader), Quorum: rs.HasQuorum,
+	}
+	for _, x := range rs.Servers {
+		if !x.Voter {
+			continue
+		}
+		facts.Voters++
+		facts.Voter = facts.Voter || x.Node == d.Cluster.Members.Self()
+		if x.Online {
+			facts.VotersOnline++
+		} else {
+			facts.Offline = append(facts.Offline, d.Cluster.Members.Name(x.Node))
+		}
+	}
+	slices.Sort(facts.Offline)
+	return facts
+}
+
+func (d *Diagnostics) folderFacts(ctx context.Context, f id.Folder, e *folder.Engine) (doctor.Folder, error) {
+	v := d.Machine.View()
+	defer v.Close()
+	rec, ok, err := v.Folder(f)
+	if err != nil {
+		return doctor.Folder{}, err
+	}
+	if !ok {
+		rec.Name = f.String()
+	}
+	info, err := e.Info()
+	if err != nil {
+		return doctor.Folder{}, err
+	}
+	totals, err := v.Totals(f)
+	if err != nil {
+		return doctor.Folder{}, err
+	}
+	w := e.Watching()
+	facts := doctor.Folder{
+		Name: rec.Name, Root: info.Root, Dirs: totals.Dirs, Unwatched: w.Unwatched, WatchError: w.Why, PendingBytes: info.PendingBytes,
+	}
+	if info.Phase == folder.StateHalted && info.Err != nil {
+		facts.Halted = info.Err.Error()
+	}
+	if facts.Err = folder.CheckRoot(info.Root, f); facts.Err == nil { // never write to a directory that has no folder marker
+		facts.Disk = doctor.InspectDisk(info.Root)
+		facts.FS, facts.FSErr = doctor.Probe(info.Root)
+	}
+	facts.Clashes, facts.MoreClashes, err = doctor.Clashes(func(each func(string) error) error {
+		return v.Tree(f, "", info.Head.Revision, func(x meta.Version) error {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			return each(string(x.Path))
+		})
+	}, maxClashes)
+	return facts, err
+}
+
+// memberFacts probes all peers concurrently.
+func (d *Diagnostics) memberFacts(ctx context.Context) []doctor.Member {
+	var out []doctor.Member
+	for _, r := range d.Cluster.Members.Records() {
+		if r.ID != d.Cluster.Members.Self() {
+			out = append(out, doctor.Member{Name: r.Name, Address: r.Address})
+		}
+	}
+	slices.SortFunc(out, func(a, b doctor.Member) int { return strings.Compare(a.Name, b.Name) })
+	byName := make(map[string]id.Node, len(out))
+	for _, r := range d.Cluster.Members.Records() {
+		byName[r.Name] = r.ID
+	}
+	var wg sync.WaitGroup
+	for i := range out {
+		wg.Go(func() { d.probeMember(ctx, byName[out[i].Name], &out[i]) })
+	}
+	wg.Wait()
+	return out
+}
+
+func (d *Diagnostics) probeMember(ctx context.Context, node id.Node, m *doctor.Member) {
+	p := d.Cluster.Peers
+	m.OutboundErr = p.Reach(ctx, node)
+	if m.OutboundErr == nil {
+		m.InboundErr, m.InboundTestErr = p.Reached(ctx, node)
+		m.InboundTested = m.InboundTestErr == nil
+	}
+	m.Online, m.LastSeen = p.Online(node), p.LastSeen(node)
+	m.RecentHeartbeat = time.Since(p.Asked(node)) < recentHeartbeat
+	if h, ok := p.Last(node); ok {
+		m.Version = h.Version
+	}
+	if c, ok := p.Clock(node); ok && m.Online {
+		m.ClockKnown, m.Ahead, m.Within = true, c.Ahead, c.Within
+	}
+}

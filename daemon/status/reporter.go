@@ -1,0 +1,268 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folders"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/version"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+const (
+	// idlePoll limits how long a status request waits for a change, so that ages
+	// such as "last seen" stay current. It is shorter than the client's timeout.
+	idlePoll = 20 * time.Second
+	// busyPoll replaces idlePoll while a folder is busy, because transfer and scan
+	// progress is not signaled as a change.
+	busyPoll = time.Second
+	// noticePeriod is how long an incident is reported after it occurred.
+	noticePeriod = 10 * time.Minute
+)
+
+// Folders provides read access to the folders that this node syncs. It is
+// implemented by *folders.Manager.
+type Folders interface {
+	Engines() map[id.Folder]*folder.Engine
+	Name(id.Folder) string
+	ByName(name string) (meta.Folder, error)
+	Resolve(control.Target) (meta.Folder, *folder.Engine, id.Path, error)
+	WaitKnown(context.Context)
+}
+
+// Process describes the running daemon.
+type Process struct {
+	Started time.Time
+	Listen  string        // bound address
+	Address func() string // advertised address, which can change
+	// PreviousExit is why the previous daemon stopped, or nil after a clean shutdown.
+	PreviousExit *reason.Reason
+}
+
+// Reporter serves the status and why requests. All exported fields are required.
+type Reporter struct {
+	Process Process
+	Cluster *ClusterReporter
+	Machine *meta.Machine
+	Folders Folders
+	Changes *Notifier
+	Scrub   func() control.ScrubStatus
+	// Notices describes recent storage incidents. See Notices.Storage.
+	Notices func() []string
+
+	lag lagTracker
+}
+
+// Status implements control.Service.
+func (r *Reporter) Status(ctx context.Context, req control.StatusRequest) (control.Status, error) {
+	if err := r.awaitChange(ctx, req.After); err != nil {
+		return control.Status{}, err
+	}
+	fresh, err := r.Cluster.Quorum.Freshness(ctx, req.Linearizable)
+	if err != nil {
+		return control.Status{}, err
+	}
+	r.Folders.WaitKnown(ctx)
+	r.Cluster.Interruptions.tick() // the process may have only just resumed
+	// Read the counter before the state, so that a concurrent change wakes the next request.
+	change, _ := r.Changes.current()
+	self, uptime := r.Cluster.Members.Self(), time.Since(r.Process.Started)
+	st := control.Status{
+		Node: control.NodeStatus{
+			ID: self.String(), Name: r.Cluster.Members.Name(self), Version: version.Version,
+			Address: r.Process.Address(), Listen: r.Process.Listen, UptimeS: uptime.Seconds(), PID: os.Getpid(),
+		},
+		Cluster: r.Cluster.snapshot(), Freshness: fresh, Change: change, Notices: r.Notices(), Scrub: r.Scrub(),
+	}
+	v := r.Machine.View()
+	defer v.Close()
+	engines := r.Folders.Engines()
+	for f, e := range engines {
+		fst, err := r.folderStatus(v, f, e, st.Cluster.HasQuorum)
+		if err != nil {
+			return st, err
+		}
+		st.Folders = append(st.Folders, fst)
+	}
+	slices.SortFunc(st.Folders, func(a, b control.FolderStatus) int { return strings.Compare(a.Name, b.Name) })
+	if exit := r.Process.PreviousExit; exit != nil && uptime <= noticePeriod {
+		st.Node.Reasons = []*reason.Reason{exit, reason.New(reason.Recovering)}
+	} else {
+		st.Node.Reasons = r.Cluster.Interruptions.reasons(st.Folders)
+	}
+	all, err := v.Folders()
+	for _, rec := range all {
+		if !rec.Removed && engines[rec.ID] == nil {
+			st.Elsewhere = append(st.Elsewhere, rec.Name)
+		}
+	}
+	slices.Sort(st.Elsewhere)
+	return st, err
+}
+
+// awaitChange implements long polling. See control.StatusRequest.After.
+func (r *Reporter) awaitChange(ctx context.Context, after uint64) error {
+	if after == 0 {
+		return nil
+	}
+	for _, e := range r.Folders.Engines() {
+		info, err := e.Info()
+		if err != nil {
+			return err
+		}
+		if st := folders.State(info, true); st == control.StateScanning || st == control.StateSyncing {
+			return r.Changes.wait(ctx, after, busyPoll)
+		}
+	}
+	return r.Changes.wait(ctx, after, idlePoll)
+}
+
+func (r *Reporter) folderStatus(v *meta.View, f id.Folder, e *folder.Engine, hasQuorum bool) (st control.FolderStatus, err error) {
+	rec, ok, err := v.Folder(f)
+	if err != nil {
+		return st, err
+	}
+	if !ok {
+		rec.Name = f.String() // log replay has not reached the folder's creation yet
+	}
+	info, err := e.Info()
+	if err != nil {
+		return st, err
+	}
+	totals, err := v.Totals(f)
+	if err != nil {
+		return st, err
+	}
+	conflicts, err := v.OpenConflicts(f)
+	if err != nil {
+		return st, err
+	}
+	watch, traffic := e.Watching(), r.Cluster.Peers.Traffic(f)
+	st = control.FolderStatus{
+		Name: rec.Name, ID: f.String(), Path: info.Root, Mode: string(info.Mode), Only: info.Only,
+		State: folders.State(info, hasQuorum), Cause: haltCause(info.Err),
+		HeadRevision: uint64(info.Head.Revision), AppliedRevision: uint64(info.OnDisk), HistoryHash: info.Head.Hash.String(),
+		Files: totals.Files, Bytes: totals.Bytes, Directories: totals.Dirs, Symlinks: totals.Symlinks,
+		LocalChanges: info.LocalChanges, PendingFiles: info.PendingFiles, PendingBytes: info.PendingBytes,
+		Blocked: blockedPaths(rec.Name, info.Blocked), Kept: blockedPaths(rec.Name, info.Kept), NotBrought: info.Skipped,
+		ConflictsOpen: conflicts, UnprotectedBytes: info.UnprotectedBytes, Unwatched: watch.Unwatched,
+		WireBytesSent: int64(traffic.Sent), WireBytesReceived: int64(traffic.Received), ReceiveRate: info.ReceiveRate,
+		Nodes: r.Cluster.progress(f, info.OnDisk, e.Paused()),
+	}
+	_, st.Storing, _ = e.TakingOver() // the engine logs the error
+	if time.Since(watch.Dropped) < noticePeriod {
+		st.EventsLost, st.Unseen = watch.Dropped, watch.Unseen
+	}
+	if h := info.Held; h != nil {
+		st.Held = []control.Held{{Cause: folder.HeldReason(*h).InFolder(rec.Name), Deletes: h.Deletes, Since: h.Since}}
+	}
+	if info.PendingFiles > 0 {
+		st.Sources = r.Cluster.sources(f)
+	}
+	r.lag.annotate(f, st.Nodes)
+	return st, nil
+}
+
+// haltCause converts the error that halted a folder into a reason. err may be nil.
+func haltCause(err error) *reason.Reason {
+	if err == nil {
+		return nil
+	}
+	if halt, ok := errors.AsType[*folder.HaltError](err); ok {
+		return halt.Reason
+	}
+	return &reason.Reason{Code: reason.Other, Detail: err.Error()}
+}
+
+func blockedPaths(folderName string, list []folder.Blocked) (out []control.BlockedPath) {
+	for _, b := range list {
+		p := control.BlockedPath{Cause: b.Reason.InFolder(folderName)}
+		p.Path, p.PathB64 = control.EncodePath(string(b.Path))
+		out = append(out, p)
+	}
+	return out
+}
+
+func notLocalError(folderName string) error {
+	return control.NewError(control.CodeFailed, &reason.Reason{Code: reason.FolderNotLocal, Folder: folderName})
+}
+
+// Why implements control.Service.
+func (r *Reporter) Why(ctx context.Context, req control.WhyRequest) (res control.WhyResult, err error) {
+	rec, e, path, err := r.Folders.Resolve(req.Target)
+	if err != nil {
+		return res, err
+	}
+	if e == nil {
+		return res, notLocalError(rec.Name)
+	}
+	r.Folders.WaitKnown(ctx)
+	v := r.Machine.View()
+	defer v.Close()
+	c := r.Cluster.snapshot()
+	st, err := r.folderStatus(v, rec.ID, e, c.HasQuorum)
+	if err != nil {
+		return res, err
+	}
+	res.Folder, res.State, res.Reasons = rec.Name, st.State, control.Summarize(st, c, time.Now())
+	if st.State == control.StateHalted || st.State == control.StatePaused {
+		res.Path, res.PathB64 = control.EncodePath(string(path))
+		res.Step, res.Cause = string(folder.Stuck), res.Reasons[0]
+		return res, nil
+	}
+	target, below, waiting, err := e.Why(path)
+	if err != nil {
+		return res, err
+	}
+	if res.WhyPath, err = r.whyPath(v, rec, c, target); err != nil {
+		return res, err
+	}
+	res.Waiting = waiting
+	for _, x := range below {
+		w, err := r.whyPath(v, rec, c, x)
+		if err != nil {
+			return res, err
+		}
+		res.Below = append(res.Below, w)
+	}
+	for _, step := range e.Trace(path) {
+		res.Steps = append(res.Steps, control.Step{Name: step.Name, Time: step.Time})
+	}
+	return res, nil
+}
+
+// whyPath combines an engine's explanation with the relevant cluster state.
+func (r *Reporter) whyPath(v *meta.View, rec meta.Folder, c control.ClusterStatus, x folder.Explanation) (control.WhyPath, error) {
+	w := control.WhyPath{
+		Step: string(x.Step), Cause: x.Reason.InFolder(rec.Name), Since: optionalTime(x.Since),
+		DoneBytes: x.Work.Done, SizeBytes: x.Work.Size, Rate: x.Work.Rate,
+	}
+	w.Path, w.PathB64 = control.EncodePath(string(x.Path))
+	if x.Head.Revision != 0 {
+		w.Kind, w.Revision = x.Head.Entry.Kind.String(), uint64(x.Head.Revision)
+		commit, ok, err := v.Commit(rec.ID, x.Head.Revision)
+		if err != nil {
+			return w, err
+		}
+		if ok {
+			w.Node = r.Cluster.Members.Name(commit.Node)
+		}
+	}
+	switch {
+	case x.Step == folder.Queued && !c.HasQuorum:
+		w.Cause = &reason.Reason{Code: reason.CannotCommit, Cause: control.QuorumCause(c)}
+	case x.Step == folder.Receiving && x.Head.Entry.Kind != meta.Absent:
+		w.Sources = r.Cluster.sources(rec.ID)
+	case x.Step == folder.Missing:
+		w.Holders = r.Cluster.holders(rec.ID, x.Head.Revision)
+	}
+	return w, nil
+}

@@ -1,0 +1,256 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/peers"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+const (
+	// probeTimeout is how long a peer that appears to be offline has to respond.
+	probeTimeout = time.Second
+	// peerPollInterval is how often the peers being waited for are polled.
+	peerPollInterval = 100 * time.Millisecond
+	// maxPendingPaths limits the paths listed in a timeout error.
+	maxPendingPaths = 100
+)
+
+// Waiter serves the wait request.
+type Waiter struct {
+	reporter *Reporter
+	cluster  *ClusterReporter
+	folders  Folders
+}
+
+// NewWaiter returns a Waiter for the folders that r reports on.
+func NewWaiter(r *Reporter) *Waiter {
+	return &Waiter{reporter: r, cluster: r.Cluster, folders: r.Folders}
+}
+
+// Wait implements control.Service.
+func (w *Waiter) Wait(ctx context.Context, req control.WaitRequest) (res control.WaitResult, err error) {
+	start := time.Now()
+	engines := w.folders.Engines()
+	if req.Folder != "" {
+		rec, err := w.folders.ByName(req.Folder)
+		if err != nil {
+			return res, err
+		}
+		if engines[rec.ID] == nil {
+			return res, notLocalError(req.Folder)
+		}
+		engines = map[id.Folder]*folder.Engine{rec.ID: engines[rec.ID]}
+	}
+	if req.Timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, req.Timeout)
+		defer cancel()
+	}
+
+	// Fail early on conditions that waiting cannot resolve.
+	for f, e := range engines {
+		if err := e.Stopped(); err != nil {
+			return res, w.WaitError(f, e, err)
+		}
+	}
+	if c := w.cluster.snapshot(); c.Removed && !c.HasQuorum {
+		return res, control.NewError(control.CodeFailed, reason.New(reason.NodeRemoved))
+	}
+	if _, err := w.cluster.Quorum.Freshness(ctx, req.Linearizable); err != nil {
+		return res, err
+	}
+
+	var online []id.Node
+	if req.All {
+		online = onlineAfterProbe(w.cluster.Members.Nodes(), w.cluster.Peers.Online, func(silent []id.Node) {
+			ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+			defer cancel()
+			w.cluster.Quorum.Poll(ctx, silent)
+		})
+	}
+	for f, e := range engines {
+		if err := w.waitFolder(ctx, f, e, online, &res); err != nil {
+			return res, w.WaitError(f, e, err)
+		}
+	}
+	slices.SortFunc(res.Folders, func(a, b control.WaitFolder) int { return strings.Compare(a.Name, b.Name) })
+	slices.Sort(res.Dropped)
+	res.Dropped = slices.Compact(res.Dropped)
+	res.ElapsedS = time.Since(start).Seconds()
+	return res, nil
+}
+
+// onlineAfterProbe returns the nodes that are online. It first probes those that
+// appear offline, because this machine may have missed their heartbeats while it
+// was asleep or overloaded.
+func onlineAfterProbe(nodes []id.Node, online func(id.Node) bool, probe func(silent []id.Node)) []id.Node {
+	probe(slices.DeleteFunc(slices.Clone(nodes), online))
+	return slices.DeleteFunc(slices.Clone(nodes), func(n id.Node) bool { return !online(n) })
+}
+
+// waitFolder waits for one folder on this node and on the given peers, and adds
+// the outcome to res.
+func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, nodes []id.Node, res *control.WaitResult) error {
+	rev, err := e.Wait(ctx)
+	if err != nil {
+		return err
+	}
+	if len(nodes) > 0 {
+		dropped, err := w.waitPeers(ctx, f, rev, nodes)
+		if err != nil {
+			return err
+		}
+		res.Dropped = append(res.Dropped, dropped...)
+	}
+	info, err := e.Info()
+	if err != nil {
+		return err
+	}
+	name := w.folders.Name(f)
+	res.Folders = append(res.Folders, control.WaitFolder{
+		Name: name, Revision: uint64(rev), Nodes: w.cluster.progress(f, rev, e.Paused()), NotBrought: info.Skipped,
+	})
+	res.Warnings = append(res.Warnings, qualifiedPaths(name, e.NeverSynced())...)
+	return nil
+}
+
+// waitPeers waits until each pending node has applied rev or gone offline. It
+// returns the names of those that went offline.
+func (w *Waiter) waitPeers(ctx context.Context, f id.Folder, rev id.Revision, pending []id.Node) (dropped []string, err error) {
+	c := w.cluster
+	changed, stop := c.Peers.Watch()
+	defer stop()
+	var polled time.Time
+	// Trust only heartbeats received during this call. An older one may not list
+	// a folder that the peer has just added.
+	responded := make(map[id.Node]bool)
+	for {
+		if time.Since(polled) >= peerPollInterval {
+			for _, m := range c.Quorum.Poll(ctx, pending) {
+				responded[m] = true
+			}
+			polled = time.Now()
+		}
+		var behind []id.Node
+		var behindNames []string
+		for _, m := range pending {
+			name := c.Members.Name(m)
+			if !c.Peers.Online(m) {
+				dropped = append(dropped, name)
+				continue
+			}
+			if h, ok := c.Peers.Last(m); ok && responded[m] {
+				done, obstacle := peerProgress(name, h, f, rev)
+				if obstacle != nil {
+					return dropped, waitFailed(w.folders.Name(f), obstacle)
+				}
+				if done {
+					continue
+				}
+			}
+			behind, behindNames = append(behind, m), append(behindNames, name)
+		}
+		if pending = behind; len(pending) == 0 {
+			return dropped, nil
+		}
+		select {
+		case <-ctx.Done():
+			if err := context.Cause(ctx); !errors.Is(err, context.DeadlineExceeded) {
+				return dropped, err
+			}
+			slices.Sort(behindNames)
+			return dropped, waitTimedOut(w.folders.Name(f), &reason.Reason{Code: reason.PeersPending, Revision: uint64(rev), Nodes: behindNames})
+		case <-changed:
+		case <-time.After(peerPollInterval):
+		}
+	}
+}
+
+// peerProgress interprets a peer's heartbeat. done is true if the peer has applied
+// all of rev or does not sync the folder. obstacle is set if it cannot get there
+// without action from the user.
+func peerProgress(name string, h peers.Heartbeat, f id.Folder, rev id.Revision) (done bool, obstacle *reason.Reason) {
+	stuck := func(code reason.Code, paths int) (bool, *reason.Reason) {
+		return false, &reason.Reason{Code: code, Nodes: []string{name}, Count: paths}
+	}
+	switch st, ok := folderState(h, f); {
+	case !ok, st.Applied >= rev && st.Blocked == 0:
+		return true, nil
+	case st.Applied >= rev:
+		return stuck(reason.PeerBlocked, st.Blocked)
+	case st.Halted:
+		return stuck(reason.PeerHalted, 0)
+	case st.Paused:
+		return stuck(reason.PeerPaused, 0)
+	case st.Lacking > 0:
+		return stuck(reason.PeerBlocked, st.Lacking)
+	}
+	return false, nil
+}
+
+// WaitError converts an error from waiting on a folder's engine into an API
+// error that gives the cause and the affected paths.
+func (w *Waiter) WaitError(f id.Folder, e *folder.Engine, err error) error {
+	name := w.folders.Name(f)
+	if errors.Is(err, folder.ErrPaused) {
+		return waitFailed(name, reason.New(reason.Paused)).WithPaths([]control.BlockedPath{{Folder: name, Reason: "paused"}})
+	}
+	if held, ok := errors.AsType[*folder.HeldError](err); ok {
+		return waitFailed(name, folder.HeldReason(held.Held)).WithPaths([]control.BlockedPath{{Folder: name, Reason: "held"}})
+	}
+	if blocked, ok := errors.AsType[*folder.BlockedError](err); ok {
+		cause := &reason.Reason{Code: reason.PathsBlocked, Count: len(blocked.Paths)}
+		return waitFailed(name, cause).WithPaths(qualifiedPaths(name, blocked.Paths))
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return w.timeoutError(name, f, e)
+	}
+	if _, ok := errors.AsType[*control.Error](err); ok || errors.Is(err, context.Canceled) {
+		return err
+	}
+	return waitFailed(name, haltCause(err))
+}
+
+// timeoutError reports what the folder was doing when the wait timed out.
+func (w *Waiter) timeoutError(name string, f id.Folder, e *folder.Engine) error {
+	c := w.cluster.snapshot()
+	v := w.reporter.Machine.View()
+	defer v.Close()
+	timeout := control.Errorf(control.CodeTimeout, "timed out waiting for folder %q", name)
+	if st, err := w.reporter.folderStatus(v, f, e, c.HasQuorum); err == nil && st.State != control.StateIdle {
+		timeout = waitTimedOut(name, control.Summarize(st, c, time.Now())[0])
+	}
+	info, err := e.Info()
+	if err != nil || !c.HasQuorum {
+		return timeout
+	}
+	if c.Notice != "" {
+		timeout = timeout.WithHint("%s", c.Notice)
+	}
+	return timeout.WithPaths(qualifiedPaths(name, info.Waiting[:min(len(info.Waiting), maxPendingPaths)]))
+}
+
+func waitFailed(name string, cause *reason.Reason) *control.Error {
+	return control.NewError(control.CodeFailed, &reason.Reason{Code: reason.WaitFailed, Folder: name, Cause: cause.InFolder(name)})
+}
+
+func waitTimedOut(name string, cause *reason.Reason) *control.Error {
+	return control.NewError(control.CodeTimeout, &reason.Reason{Code: reason.WaitTimedOut, Folder: name, Cause: cause})
+}
+
+// qualifiedPaths is like blockedPaths but labels each path with its folder.
+func qualifiedPaths(folderName string, list []folder.Blocked) []control.BlockedPath {
+	paths := blockedPaths(folderName, list)
+	for i := range paths {
+		paths[i].Folder = folderName
+	}
+	return paths
+}

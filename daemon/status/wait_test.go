@@ -1,0 +1,48 @@
+package status
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/peers"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// After this machine has slept, a peer appears offline until it is probed.
+func TestOnlineAfterProbe(t *testing.T) {
+	known, responsive, offline := id.Node{1}, id.Node{2}, id.Node{3}
+	online := map[id.Node]bool{known: true}
+	got := onlineAfterProbe([]id.Node{known, responsive, offline},
+		func(n id.Node) bool { return online[n] },
+		func(silent []id.Node) { online[responsive] = slices.Contains(silent, responsive) })
+	if want := []id.Node{known, responsive}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestPeerProgress(t *testing.T) {
+	f := id.Folder{1}
+	for _, tt := range []struct {
+		state    peers.FolderState
+		done     bool
+		obstacle reason.Code
+	}{
+		{peers.FolderState{Folder: id.Folder{2}}, true, ""},
+		{peers.FolderState{Folder: f, Applied: 5, Paused: true, Lacking: 1}, true, ""},
+		{peers.FolderState{Folder: f, Applied: 5, Blocked: 1}, false, reason.PeerBlocked},
+		{peers.FolderState{Folder: f, Applied: 4, Blocked: 1}, false, ""},
+		{peers.FolderState{Folder: f, Applied: 4, Lacking: 1}, false, reason.PeerBlocked},
+		{peers.FolderState{Folder: f, Applied: 4, Paused: true, Lacking: 1}, false, reason.PeerPaused},
+		{peers.FolderState{Folder: f, Applied: 4, Halted: true}, false, reason.PeerHalted},
+	} {
+		done, obstacle := peerProgress("b", peers.Heartbeat{Folders: []peers.FolderState{tt.state}}, f, 5)
+		var code reason.Code
+		if obstacle != nil {
+			code = obstacle.Code
+		}
+		if done != tt.done || code != tt.obstacle {
+			t.Errorf("%+v: got %v, %q; want %v, %q", tt.state, done, code, tt.done, tt.obstacle)
+		}
+	}
+}
