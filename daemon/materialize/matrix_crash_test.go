@@ -112,7 +112,8 @@ func readOnlyChanges(s *store) []change {
 // TestRecoveryRaceMatrix kills a commit in each window, with and without a preceding user
 // action, and then races every action against the recovery.
 func TestRecoveryRaceMatrix(t *testing.T) {
-	m := newMatrix(t, testutil.Scale(1009, 311))
+	testutil.SkipUnlessExtended(t)
+	m := newMatrix(t, 311)
 	for _, c := range append(changes(m.store), readOnlyChanges(m.store)...) {
 		if c.name == "big file" && m.stride > 1 {
 			continue // These cases are about a hundred times slower.

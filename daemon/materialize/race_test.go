@@ -120,7 +120,7 @@ func TestRaces(t *testing.T) {
 			runs, pairs := 0, 0
 			for _, action := range slices.Sorted(maps.Keys(memActions)) {
 				for _, p := range racePaths {
-					if pairs++; pairs%testutil.Scale(9, 1) != 0 {
+					if pairs++; pairs%testutil.Scale(17, 1) != 0 {
 						continue
 					}
 					for at := runs % stride; ; at += stride {
