@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/daemon/backup"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 )
@@ -32,7 +33,7 @@ type Node struct {
 	Init    func(node.InitOptions) error
 	Join    func(context.Context, node.JoinOptions) error
 	Run     func(context.Context, node.RunOptions) error
-	Restore func(context.Context, node.RestoreOptions) (node.Restored, error)
+	Restore func(context.Context, backup.RestoreOptions) (backup.RestoreResult, error)
 	Version string
 }
 

@@ -10,12 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/daemon/backup"
 	"github.com/lockstep-sync/lockstep/daemon/control"
-	"github.com/lockstep-sync/lockstep/daemon/node"
 )
 
 func newRestoreBackupCommand(a *app) *cobra.Command {
-	var o node.RestoreOptions
+	var o backup.RestoreOptions
 	var n nodeOptions
 	cmd := &cobra.Command{
 		Use:   "restore-backup FILE",
@@ -49,7 +49,7 @@ brings all files of NAME to PATH. What is there already is compared, as always.`
 	return cmd
 }
 
-func runRestoreBackup(ctx context.Context, a *app, name string, o node.RestoreOptions) (err error) {
+func runRestoreBackup(ctx context.Context, a *app, name string, o backup.RestoreOptions) (err error) {
 	if o.Token != "" && o.Alone {
 		return badUsage("restore-backup: --join is for a cluster that is there, --i-know-the-others-are-gone for one that is not")
 	}
@@ -96,7 +96,7 @@ func runRestoreBackup(ctx context.Context, a *app, name string, o node.RestoreOp
 	return err
 }
 
-func (a *app) printRestored(res node.Restored) error {
+func (a *app) printRestored(res backup.RestoreResult) error {
 	fmt.Fprintf(a.Out, "backup of %s, %s: %s of %s\n", res.Node, when(res.Made), plural(res.Objects, "object", "objects"), size(res.Bytes))
 	for _, f := range res.Folders {
 		was := ""

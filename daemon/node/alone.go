@@ -35,7 +35,7 @@ func (s service) onThemAlone(ctx context.Context, what string, r control.NodeRem
 		ctx, cancel = context.WithTimeout(ctx, takeTime)
 		defer cancel()
 	}
-	old, err := s.oldVersionsOf(ctx, rec.ID, looked, !r.DryRun)
+	old, err := s.n.thin.OldVersions(ctx, rec.ID, looked, !r.DryRun)
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// clashing is a node whose folder docs has conflicts.
+// conflictFixture is a running node with a folder named docs.
 type clashing struct {
 	*testing.T
 	ctx  context.Context
@@ -74,7 +74,7 @@ func (x *clashing) wait() {
 	x.must(err)
 }
 
-// clash has one version of a path on the disk and another, made without knowing it, lose.
+// makeConflict writes a file and then commits a concurrent version that loses to it.
 func (x *clashing) clash(name, wins, loses string) {
 	x.Helper()
 	x.must(os.WriteFile(filepath.Join(x.root, name), []byte(wins), 0o644))
@@ -110,7 +110,7 @@ func (x *clashing) resolve(n uint64, keep string, with *control.WithFile, r io.R
 	return x.c.ConflictResolve(x.ctx, control.ResolveRequest{ConflictRequest: control.ConflictRequest{Folder: "docs", Number: n}, Keep: keep, With: with}, r)
 }
 
-// disk is what is in the folder's root.
+// listRoot returns the folder's files as name=content pairs.
 func (x *clashing) disk() string {
 	x.Helper()
 	x.wait()
@@ -148,9 +148,9 @@ func TestResolveWithAFile(t *testing.T) {
 			t.Errorf("%+v: %v", bad, err)
 		}
 	}
-	// A body that ends early is no file.
+	// A truncated body must be rejected.
 	if _, err := (service{x.n}).ConflictResolve(x.ctx, control.ResolveRequest{ConflictRequest: control.ConflictRequest{Folder: "docs", Number: 1}, Keep: "with",
-		With: &control.WithFile{Size: 10}}, strings.NewReader("short")); err == nil || !strings.Contains(err.Error(), "5 bytes came, 10 were announced") {
+		With: &control.WithFile{Size: 10}}, strings.NewReader("short")); err == nil || !strings.Contains(err.Error(), "received 5 bytes, expected 10") {
 		t.Errorf("%v", err)
 	}
 	if _, err := x.resolve(2, "both", nil, nil); err == nil || !strings.Contains(err.Error(), "there is no conflict docs#2") {
@@ -172,16 +172,17 @@ func TestResolveWithAFile(t *testing.T) {
 	if x.cat(d.Current) != "two" || x.cat(d.Other) != "three" || d.Base != nil || d.Resolved != 3 {
 		t.Errorf("%+v", d)
 	}
-	if _, err := x.resolve(1, "other", nil, nil); err == nil || !strings.Contains(err.Error(), "resolved already, by a at revision 3: with") {
+	if _, err := x.resolve(1, "other", nil, nil); err == nil || !strings.Contains(err.Error(), "already resolved by a at revision 3: with") {
 		t.Errorf("%v", err)
 	}
 	left, err := filepath.Glob(filepath.Join(string(x.n.home), ".given*"))
 	if err != nil || len(left) != 0 {
-		t.Errorf("left in the home: %q %v", left, err)
+		t.Errorf("temporary files remain in the home directory: %q, %v", left, err)
 	}
 }
 
-// With conflicts=history the loser is on no disk, and all that knows its address reads it.
+// With conflicts=history, the losing version gets no conflict copy but can still be read and
+// chosen.
 func TestConflictsInHistory(t *testing.T) {
 	x := newClashing(t)
 	out, err := x.n.propose.Do(x.ctx, meta.FolderCmd{Op: meta.FolderSet, ID: x.f.ID, Options: map[string]string{"conflicts": "history"}})

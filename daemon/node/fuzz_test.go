@@ -5,12 +5,11 @@ import (
 	"log/slog"
 	"os"
 	"testing"
-	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/backup"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/historytest"
 )
 
 // FuzzHome has the same bytes in each small file of a home, in each note of its local store, and for what a
@@ -25,11 +24,12 @@ func FuzzHome(f *testing.F) {
 	} {
 		f.Add([]byte(s))
 	}
-	n := newPast(f).n
-	n.home, n.local, n.log = home.Dir(f.TempDir()), localStore(f), slog.New(slog.DiscardHandler)
+	h := historytest.New(f)
+	n := &Node{self: h.Self, machine: h.Machine, members: h.Members, folders: h.Folders}
+	n.home, n.local, n.log = home.Dir(f.TempDir()), h.Local, slog.New(slog.DiscardHandler)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		err := errors.Join(os.WriteFile(n.home.ConfigFile(), b, 0o600), os.WriteFile(n.home.MappingsFile(), b, 0o600), n.local.SetMembers(b))
-		for _, key := range []string{knownTimeKey, pastKey, cluster.RejoinNote, "ended", retainKey, scrubNote} {
+		for _, key := range []string{pastKey, cluster.RejoinNote, "ended"} {
 			err = errors.Join(err, n.local.SetNote(key, b, false))
 		}
 		if err != nil {
@@ -41,13 +41,6 @@ func FuzzHome(f *testing.F) {
 		if p, err := newRecall(n); err == nil {
 			p.seen[id.Node{1}] = nil // it can be added to
 		}
-		if err := errors.Join(n.loadScrubs(), n.loadTime()); err != nil {
-			t.Errorf("a start can do without these: %v", err)
-		}
 		n.folders.RecentlyRemoved()
-		_, _ = n.duePolicies(time.Now())
-		for _, kind := range []backup.Kind{backup.KindInfo, backup.KindEnd} {
-			_ = new(restoring).part(t.Context(), backup.Part{Kind: kind, Payload: b})
-		}
 	})
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control"
 )
 
-// TestDroppedWhileRestored: a revision that is dropped, and whose chunks are to be collected, comes
-// whole to who had begun to restore it.
+// A restore in progress can read its revision even after it is pruned and a collection has
+// started.
 func TestDroppedWhileRestored(t *testing.T) {
 	t.Parallel()
 	_, root, ctx, c, end := startWithFolder(t)
@@ -51,8 +51,8 @@ func TestDroppedWhileRestored(t *testing.T) {
 			first, err = c.GC(ctx, control.GCRequest{})
 			collected <- err
 		}()
-		if _, err := read(""); err == nil || !strings.Contains(err.Error(), "was dropped") {
-			t.Errorf("read without the hold: %v", err)
+		if _, err := read(""); err == nil || !strings.Contains(err.Error(), "was pruned") {
+			t.Errorf("read without the lease: got %v, want a pruned-revision error", err)
 		}
 		got, err := read(hold)
 		if err == nil && got != "dropped" {
@@ -60,7 +60,7 @@ func TestDroppedWhileRestored(t *testing.T) {
 		}
 		select {
 		case err := <-collected:
-			t.Errorf("collected while it is held: %v", err)
+			t.Errorf("GC finished during the lease: %v", err)
 			collected <- err
 		default:
 		}
@@ -69,14 +69,14 @@ func TestDroppedWhileRestored(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := <-collected; err != nil { // it waited for the hold
+	if err := <-collected; err != nil {
 		t.Fatal(err)
 	}
-	// What was read while the first one ran may be left to the next.
+	// Chunks read during the first collection may survive until the second.
 	if next, err := c.GC(ctx, control.GCRequest{}); err != nil || first.Objects+next.Objects == 0 {
 		t.Errorf("%+v, %+v, %v", first, next, err)
 	}
-	if _, err := read(hold); err == nil || !strings.Contains(err.Error(), "not held") {
-		t.Errorf("read after the end: %v", err)
+	if _, err := read(hold); err == nil || !strings.Contains(err.Error(), "has expired") {
+		t.Errorf("read after release: got %v, want an expired lease", err)
 	}
 }

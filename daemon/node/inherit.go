@@ -1,10 +1,8 @@
 package node
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -12,123 +10,17 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
-	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
 	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// inherit has newest versions packed here that were in the packs of members that have gone: what only files hold is
-// lost to history when somebody writes over them. One member does that for each folder. Who keeps a folder thin sees
-// to his own, too: they may have promised to keep that.
-func (n *Node) inherit(gone []id.Node) error {
-	gone, err := n.left(gone)
-	if err != nil || len(gone) == 0 || n.members.SelfRemoved() {
-		return err
-	}
-	return n.takeOver(gone, false)
-}
-
-// takeOver begins this node's part of that, for members that have gone or are about to. all: it leaves no folder to another.
-func (n *Node) takeOver(gone []id.Node, all bool) error {
-	maps, err := n.local.Folders()
-	if err != nil {
-		return err
-	}
-	for _, f := range maps {
-		set, err := n.local.Settings(f.ID)
-		if err != nil {
-			return err
-		}
-		var from []id.Node
-		if other, err := n.otherHeir(f.ID, gone); err != nil {
-			return err
-		} else if all || !other {
-			from = gone
-		}
-		if set.History == folders.HistoryThin && !set.Lossy {
-			from = append(slices.Clone(from), n.self)
-		}
-		for _, m := range from {
-			if err := n.local.TakeOver(f.ID, m); err != nil {
-				return err
-			}
-		}
-		if n.folders != nil {
-			if e := n.folders.Engine(f.ID); e != nil && len(from) > 0 {
-				e.TakeOver()
-			}
-		}
-	}
-	return nil
-}
-
-// takingOverPoll is how often who waits for newest versions to be stored looks, and heirTime for how long before it answers another member.
 const (
+	bequeathRounds = 3
 	takingOverPoll = 20 * time.Millisecond
-	heirTime       = 2 * time.Second
+	takeTime       = 20 * time.Second
 )
-
-// bequeathRounds is how often those who stay store what a member has kept, where it goes on committing, and maxTakingOver how
-// many requests for that a folder notes.
-const bequeathRounds, maxTakingOver = 3, 64
-
-// takenOver waits until the newest versions of a folder that are to be stored here are, or cannot be.
-func (n *Node) takenOver(ctx context.Context, f id.Folder) error {
-	for {
-		e := n.folders.Engine(f)
-		if e == nil {
-			return nil
-		}
-		if pending, _, err := e.TakingOver(); err != nil || !pending {
-			return err
-		}
-		if err := ctxutil.Sleep(ctx, takingOverPoll); err != nil {
-			return err
-		}
-	}
-}
-
-// Inherit implements peers.Heir.
-func (b backend) Inherit(ctx context.Context, leaving id.Node, step peers.InheritStep) (done bool, err error) {
-	if leaving == b.n.self || !slices.Contains(b.n.members.Nodes(), leaving) {
-		return true, nil // it has nothing of one that it does not know yet
-	}
-	if step != peers.InheritAsk {
-		if err := b.n.mayInherit(); err != nil {
-			return false, err
-		}
-		if err := b.n.takeOver([]id.Node{leaving}, step == peers.InheritAll); err != nil {
-			return false, err
-		}
-	}
-	wait, cancel := context.WithTimeout(ctx, heirTime)
-	defer cancel()
-	for f, e := range b.n.folders.Engines() {
-		if e.Halted() && !e.Thin() {
-			continue // the others do not count on it: see otherHeir
-		}
-		if err := b.n.takenOver(wait, f); errors.Is(err, context.DeadlineExceeded) {
-			return false, context.Cause(ctx)
-		} else if err != nil {
-			return false, fmt.Errorf("folder %q: %w", b.n.folders.Name(f), err)
-		}
-	}
-	return true, nil
-}
-
-// mayInherit says why another member's word that one is leaving is not acted upon: each is noted, and costs a pass.
-func (n *Node) mayInherit() error {
-	for f := range n.folders.Engines() {
-		if from, err := n.local.TakingOver(f); err != nil {
-			return err
-		} else if len(from) >= maxTakingOver {
-			return fmt.Errorf("it was asked %d times, and is not done with that", len(from))
-		}
-	}
-	return nil
-}
 
 // bequeath has those who stay store the newest versions that a member has kept, while it can still give what is written over
 // meanwhile. That takes as long as it takes, and is done again for what that member commits in the meantime. It returns
@@ -227,42 +119,4 @@ func (s service) askHeirs(ctx context.Context, what string, rec meta.NodeRecord,
 	}
 	err = g.Wait()
 	return silent, err
-}
-
-// left returns those of gone that are members under no new key.
-func (n *Node) left(gone []id.Node) (out []id.Node, err error) {
-	v := n.machine.View()
-	defer func() { err = errors.Join(err, v.Close()) }()
-	for _, g := range gone {
-		back := slices.ContainsFunc(n.members.Records(), func(m meta.NodeRecord) bool {
-			same, serr := v.Same(m.ID, g)
-			err = errors.Join(err, serr)
-			return same
-		})
-		if !back {
-			out = append(out, g)
-		}
-	}
-	return out, err
-}
-
-// otherHeir reports whether another member that stays and has all of a folder comes before this one.
-func (n *Node) otherHeir(f id.Folder, gone []id.Node) (is bool, err error) {
-	if n.peers == nil {
-		return false, nil // it does not know them yet
-	}
-	v := n.machine.View()
-	head, err := v.Head(f)
-	if err = errors.Join(err, v.Close()); err != nil {
-		return false, err
-	}
-	return slices.ContainsFunc(n.members.Nodes(), func(m id.Node) bool {
-		if bytes.Compare(m[:], n.self[:]) > 0 || !n.peers.Online(m) || slices.Contains(gone, m) {
-			return false
-		}
-		h, ok := n.peers.Last(m)
-		return ok && slices.ContainsFunc(h.Folders, func(st peers.FolderState) bool {
-			return st.Folder == f && st.Whole(head.Revision) && !st.Rests()
-		})
-	}), nil
 }

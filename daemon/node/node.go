@@ -12,19 +12,23 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/backup"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	conf "github.com/lockstep-sync/lockstep/daemon/config"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folders"
+	"github.com/lockstep-sync/lockstep/daemon/gc"
+	"github.com/lockstep-sync/lockstep/daemon/history"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/join"
 	"github.com/lockstep-sync/lockstep/daemon/local"
-	"github.com/lockstep-sync/lockstep/daemon/needed"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
 	"github.com/lockstep-sync/lockstep/daemon/propose"
+	"github.com/lockstep-sync/lockstep/daemon/scrub"
 	"github.com/lockstep-sync/lockstep/daemon/status"
+	"github.com/lockstep-sync/lockstep/daemon/thin"
 	"github.com/lockstep-sync/lockstep/daemon/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -35,7 +39,6 @@ import (
 // Node is a running node.
 type Node struct {
 	home    home.Dir
-	looks   looks
 	cfg     home.Config
 	set     conf.Config // what config.toml says
 	self    id.Node
@@ -59,24 +62,26 @@ type Node struct {
 	folders   *folders.Manager
 	changes   *status.Notifier
 	status    statusComponents
-	time      timekeeper
 
-	held    heldViews
-	readers readers
-	past    *recall
-	place   place
-	moves   chan moved // members at new addresses, for keepAddresses
+	past  *recall
+	place place
+	moves chan moved // members at new addresses, for keepAddresses
 
 	fatal  chan error              // capacity 1: see stop
 	ending chan error              // capacity 1: see end
 	spoilt chan *home.CorruptError // capacity 1: see damaged
-	taken  lostChunks
-	usage  usage
-	scrubs *scrubs
 
-	promises  needed.Promises
-	manifests manifests
-	declared  map[id.Folder]time.Time // since when the log says that this node keeps a folder thin; a collection's alone
+	history   *history.Service
+	conflicts *history.ConflictService
+	leases    *history.Leases
+	thin      *thin.Manager
+	drainer   *thin.Drainer
+	collector *gc.Collector
+	pruner    *gc.Pruner
+	usage     *gc.Usage
+	scrubber  *scrub.Scrubber
+	repairer  *scrub.Repairer
+	backup    *backup.Service
 }
 
 // stop ends the process from a place that cannot return.
@@ -112,7 +117,9 @@ func (n *Node) run(ctx context.Context, o RunOptions) (err error) {
 		return errors.Join(err, listener.Close())
 	}
 	n.trans = transport.New(transport.Options{Identity: n.ident, Listener: listener, Members: n.members, Log: o.Log})
-	n.members.Disconnect, n.members.OnLeave = n.trans.Drop, n.inherit
+	n.members.Disconnect = n.trans.Drop
+	// The first refresh may find removed members before peers and folders exist.
+	n.members.OnLeave = thin.NewDrainer(thin.DrainerOptions{Machine: n.machine, Local: n.local, Members: n.members}).MembersLeft
 	if err := n.members.Refresh(); err != nil {
 		return errors.Join(err, listener.Close())
 	}
@@ -125,10 +132,9 @@ func (n *Node) run(ctx context.Context, o RunOptions) (err error) {
 	if err != nil {
 		return errors.Join(err, listener.Close())
 	}
-	if err := n.loadScrubs(); err != nil {
-		return errors.Join(err, listener.Close())
-	}
-	if err := n.loadTime(); err != nil { // before raft applies anything
+	// The clock must be loaded before Raft applies any entries.
+	clock, err := gc.NewClock(gc.ClockOptions{Machine: n.machine, Local: n.local, Members: n.members, Peers: n.peers, Log: n.log})
+	if err != nil {
 		return errors.Join(err, listener.Close())
 	}
 	if n.past, err = newRecall(n); err != nil {
@@ -150,6 +156,9 @@ func (n *Node) run(ctx context.Context, o RunOptions) (err error) {
 		Changed: n.changes.Notify,
 	})
 	if err := n.folders.Load(); err != nil {
+		return errors.Join(err, n.raft.Close(), listener.Close())
+	}
+	if err := n.wireData(clock); err != nil {
 		return errors.Join(err, n.raft.Close(), listener.Close())
 	}
 	n.status = n.newStatus(o.disk)
@@ -182,8 +191,8 @@ func (n *Node) serve(ctx context.Context, ctl net.Listener, ready func()) error 
 		}
 	})
 	work.Go(func() error { return n.awaitDamage(workCtx) })
-	work.Go(func() error { return n.mendChunks(workCtx) })
-	work.Go(func() error { return n.scrub(workCtx) })
+	work.Go(func() error { return n.repairer.Run(workCtx) })
+	work.Go(func() error { return n.scrubber.Run(workCtx) })
 	work.Go(func() error {
 		select {
 		case <-workCtx.Done():
@@ -201,8 +210,7 @@ func (n *Node) serve(ctx context.Context, ctl net.Listener, ready func()) error 
 	work.Go(func() error { return n.folders.Run(workCtx) })
 	work.Go(func() error { return n.status.Observer.Run(workCtx) })
 	work.Go(func() error { return n.rest(workCtx) })
-	work.Go(func() error { return n.retain(workCtx) })
-	work.Go(func() error { return n.thinOut(workCtx) })
+	work.Go(func() error { return n.collector.Run(workCtx) })
 	work.Go(func() error { return n.status.Interruptions.Run(workCtx) })
 	work.Go(func() error { return control.NewServer(n.api(), n.log).Run(workCtx, ctl) })
 	ready()
@@ -308,7 +316,7 @@ func (n *Node) openStores() (func() error, error) {
 	if n.machine, err = meta.NewMachine(st, n.log); err != nil {
 		return nil, errors.Join(err, closeAll())
 	}
-	n.machine.Pruned = n.pruned
+	n.machine.Pruned = n.pruneFailpoints
 	if err := n.openLocal(); err != nil {
 		return nil, errors.Join(err, closeAll())
 	}
@@ -360,7 +368,7 @@ func (n *Node) api() control.Service {
 		*folders.Service
 	}{service{n}, n.status, folders.NewService(n.folders, folders.ServiceOptions{
 		NodeName: n.cfg.Name, Members: n.members, Quorum: n.quorum, Raft: n.raft,
-		CheckThin: n.canThin, WaitPacked: n.takenOver,
+		CheckThin: n.thin.CheckSupported, WaitPacked: n.drainer.WaitPacked,
 
 		WaitError: n.status.WaitError,
 	})}

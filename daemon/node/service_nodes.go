@@ -94,7 +94,7 @@ func (s service) remove(ctx context.Context, what string, r control.NodeRemoveRe
 	if err := s.n.quorum.WaitLeader(commit); err != nil {
 		return none, s.n.quorum.CommitError(what, err, "")
 	}
-	thin, err := s.n.anyThin()
+	thin, err := s.n.thin.UsedInCluster()
 	if err != nil {
 		return none, err
 	}
@@ -125,7 +125,7 @@ func (s service) remove(ctx context.Context, what string, r control.NodeRemoveRe
 	if err := s.onThemAlone(ctx, what, r, rec, looked, &res); err != nil {
 		return none, err
 	}
-	if now, err := s.n.anyThin(); err != nil || now && !thin {
+	if now, err := s.n.thin.UsedInCluster(); err != nil || now && !thin {
 		return none, errors.Join(err, control.Errorf(control.CodeFailed, "%s: a folder has just become thin on a member", what).WithHint("run it again"))
 	}
 	if err := failpoint.Hit("node/removing"); err != nil {

@@ -16,7 +16,7 @@ func (n *Node) newStatus(disk *status.DiskErrors) statusComponents {
 	process := status.Process{Started: n.started, Listen: n.trans.ListenAddr().String(), Address: n.address, PreviousExit: n.lastEnd}
 	notices := &status.Notices{
 		Home: n.home, Local: n.local, Machine: n.machine, Raft: n.raft, Folders: n.folders,
-		DiskErrors: disk, Repair: n.taken.notice,
+		DiskErrors: disk, Repair: n.repairer.Notice,
 	}
 	members := &status.ClusterReporter{
 		ID: n.cfg.Cluster, Raft: n.raft, Members: n.members, Peers: n.peers, Quorum: n.quorum,
@@ -24,7 +24,7 @@ func (n *Node) newStatus(disk *status.DiskErrors) statusComponents {
 	}
 	reporter := &status.Reporter{
 		Process: process, Cluster: members, Machine: n.machine, Folders: n.folders,
-		Changes: n.changes, Scrub: n.scrubStatus, Notices: notices.Storage,
+		Changes: n.changes, Scrub: n.scrubber.Status, Notices: notices.Storage,
 	}
 	return statusComponents{
 		Reporter:        reporter,

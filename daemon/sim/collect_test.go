@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
-	"github.com/lockstep-sync/lockstep/daemon/needed"
+	"github.com/lockstep-sync/lockstep/daemon/liveset"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -30,7 +30,7 @@ func (p *process) collects(ctx context.Context, rng *rand.Rand) error {
 		}
 		had := p.named()
 		_, err := p.chunks.Collect(ctx, chunks.Collection{Mark: func(ctx context.Context, l *chunks.Live) error {
-			return needed.Mark(ctx, l, p.local, p.machine, nil)
+			return liveset.Mark(ctx, l, p.local, p.machine, nil)
 		}})
 		if err != nil {
 			continue // its disk fails, or it ends

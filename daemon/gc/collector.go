@@ -1,0 +1,325 @@
+package gc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/folders"
+	"github.com/lockstep-sync/lockstep/daemon/liveset"
+	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/daemon/peers"
+	"github.com/lockstep-sync/lockstep/daemon/thin"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/raftnode"
+)
+
+// Repairer recovers lost manifests. It is implemented by *scrub.Repairer.
+type Repairer interface {
+	RepairNow(ctx context.Context) (missing int, err error)
+	Pause() (resume func())
+	LossAccepted()
+	AffectedVersions(ctx context.Context, ids []id.Digest) ([]string, error)
+	PeerSummary() string
+}
+
+// maxNamed limits the versions named in an error message.
+const maxNamed = 5
+
+// Options holds the dependencies of a Collector.
+type Options struct {
+	Machine  *meta.Machine
+	Local    *local.DB
+	Chunks   *chunks.Store
+	Raft     *raftnode.Node
+	Members  *cluster.Members
+	Peers    *peers.Peers
+	Folders  *folders.Manager
+	Thin     *thin.Manager
+	Marker   *Marker
+	Pruner   *Pruner
+	Usage    *Usage
+	Repairer Repairer
+	Connect  func(context.Context) // establishes which peers are online
+	Log      *slog.Logger
+}
+
+// Collector frees unreferenced chunks. It is safe for concurrent use; the chunk
+// store allows only one collection at a time.
+type Collector struct {
+	self     id.Node
+	machine  *meta.Machine
+	local    *local.DB
+	chunks   *chunks.Store
+	raft     *raftnode.Node
+	members  *cluster.Members
+	peers    *peers.Peers
+	folders  *folders.Manager
+	thin     *thin.Manager
+	marker   *Marker
+	pruner   *Pruner
+	usage    *Usage
+	repairer Repairer
+	connect  func(context.Context)
+	log      *slog.Logger
+}
+
+// New returns a Collector.
+func New(o Options) *Collector {
+	return &Collector{
+		self:     o.Members.Self(),
+		machine:  o.Machine,
+		local:    o.Local,
+		chunks:   o.Chunks,
+		raft:     o.Raft,
+		members:  o.Members,
+		peers:    o.Peers,
+		folders:  o.Folders,
+		thin:     o.Thin,
+		marker:   o.Marker,
+		pruner:   o.Pruner,
+		usage:    o.Usage,
+		repairer: o.Repairer,
+		connect:  o.Connect,
+		log:      o.Log,
+	}
+}
+
+// GC applies the retention policies and then frees unreferenced chunks. It fails if a manifest
+// is lost, unless r.AcceptLoss is set and no member has a copy.
+func (c *Collector) GC(ctx context.Context, r control.GCRequest) (res control.GCResult, err error) {
+	res.DryRun = r.DryRun
+	if !r.DryRun {
+		if err := c.pruner.catchUp(ctx); err != nil {
+			return res, err
+		}
+	}
+	if err := c.pruner.retainNow(ctx, &res); err != nil {
+		return res, err
+	}
+	if !r.DryRun {
+		if _, err := c.thin.UpdateClones(ctx); err != nil {
+			if ctx.Err() != nil {
+				return res, context.Cause(ctx)
+			}
+			c.log.Warn("could not compact thin folders", "error", err)
+		}
+	}
+	first := r
+	first.AcceptLoss = false
+	stats, lost, err := c.collect(ctx, first)
+	if r.AcceptLoss && len(lost) > 0 && errors.Is(err, chunks.ErrUnsure) {
+		stats, lost, err = c.collectWithout(ctx, lost, first)
+	}
+	if r.Ended && !r.DryRun {
+		c.usage.reset()
+	}
+	res.Objects, res.Freed, res.Kept, res.Needed = stats.Objects, max(0, stats.Freed), stats.Kept, stats.Live
+	unsure := errors.Is(err, chunks.ErrUnsure)
+	if unsure && len(lost) == 0 {
+		return res, control.Errorf(control.CodeFailed, "%w", err).WithHint("try again, or run `lockstep verify` to find the unreadable data")
+	}
+	if err != nil && !unsure || len(lost) == 0 {
+		return res, err
+	}
+	named, nerr := c.repairer.AffectedVersions(ctx, lost)
+	if !unsure {
+		res.GivenUp = named
+		return res, nerr
+	}
+	of := "some versions"
+	if len(named) > 0 {
+		of = strings.Join(named[:min(len(named), maxNamed)], ", ")
+	}
+	if len(named) > maxNamed {
+		of += " and others"
+	}
+	return res, control.Errorf(control.CodeFailed, "nothing can be freed: the chunk list of %s is missing on this node, so the chunks in use cannot be determined", of).
+		WithHint("it will be repaired automatically from any member that has it (%s); if none does, run `lockstep gc --accept-loss`", c.repairer.PeerSummary())
+}
+
+// collect frees unreferenced chunks. lost lists the missing manifest nodes that prevented the
+// collection or, with r.AcceptLoss, were abandoned.
+func (c *Collector) collect(ctx context.Context, r control.GCRequest) (stats chunks.Collected, lost []id.Digest, err error) {
+	if err := c.marker.CheckReady(ctx); err != nil {
+		return stats, nil, err
+	}
+	over := func() {}
+	searched := func() {}
+	defer func() { searched() }()
+	var refusal error
+	stats, err = c.chunks.Collect(ctx, chunks.Collection{DryRun: r.DryRun, GiveUp: r.AcceptLoss, Mark: func(ctx context.Context, live *chunks.Live) error {
+		if r.AcceptLoss { // a manifest repaired during the collection would lose its chunks
+			searched = c.repairer.Pause()
+		}
+		s := c.thin.StartEviction(ctx, r.DryRun)
+		over = s.Done
+		if r.Ended {
+			if err := c.leaveEnded(s.Exemptions); err != nil {
+				return err
+			}
+		}
+		if r.DryRun {
+			if err := c.leaveDropped(ctx, s.Exemptions); err != nil {
+				return err
+			}
+		}
+		err := c.marker.Mark(ctx, live, s.Exemptions)
+		if err == nil {
+			err = s.MarkUnreplicated(ctx, live)
+		}
+		lost = live.Lost()
+		if err != nil || r.DryRun {
+			return err
+		}
+		refusal = c.nobodyReads(ctx) // after marking, so that it covers every prune the mark saw
+		return refusal
+	}})
+	over()
+	if refusal != nil {
+		return stats, nil, refusal
+	}
+	if err == nil && !r.DryRun {
+		err = c.thin.Collected()
+		c.log.Info("garbage collection finished", "objects", stats.Objects, "freed", stats.Freed, "kept", stats.Kept, "needed", stats.Live)
+	}
+	return stats, lost, err
+}
+
+// exemptRemoved lets the collection free the history of folders that were removed from the
+// cluster and have stopped on this node.
+func (c *Collector) leaveEnded(exempt liveset.Thin) (err error) {
+	v := c.machine.View()
+	defer func() { err = errors.Join(err, v.Close()) }()
+	all, err := v.Folders()
+	for _, f := range all {
+		if f.Removed && c.folders.Engine(f.ID) == nil {
+			exempt[f.ID] = liveset.Leave{Ended: true}
+		}
+	}
+	return err
+}
+
+// exemptPrunable makes a dry run account for the revisions that a real run would prune first.
+func (c *Collector) leaveDropped(ctx context.Context, exempt liveset.Thin) error {
+	for f := range c.folders.Engines() {
+		r, err := c.pruner.planRetention(ctx, f, "", nil)
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if err != nil || r.rec.Removed || len(r.plan.Drop) == 0 {
+			continue // applyPolicies reports policy errors
+		}
+		leave, isThin := exempt[f]
+		leave.Whole, leave.Drop = !isThin, r.plan.Drop
+		exempt[f] = leave
+	}
+	return nil
+}
+
+// checkPeerLeases returns an error if a peer is still reading pruned history. Unreachable peers
+// are ignored; otherwise no space could be freed while any machine is off.
+func (c *Collector) nobodyReads(ctx context.Context) error {
+	others := c.members.Nodes()
+	if len(others) == 0 {
+		return nil
+	}
+	c.connect(ctx)
+	index := max(c.machine.AppliedIndex(), c.raft.Committed().Index) // a prune is partly visible before it counts as applied
+	g, asking := errgroup.WithContext(ctx)
+	for _, m := range others {
+		if !c.peers.Online(m) {
+			continue
+		}
+		g.Go(func() error {
+			read, ok, err := c.peers.ReadsDropped(asking, m, index)
+			if err != nil && asking.Err() == nil {
+				c.log.Info("could not ask peer whether it is reading pruned history", "node", c.members.Name(m), "error", err)
+			}
+			if !ok {
+				return context.Cause(ctx)
+			}
+			source := c.folders.Name(read.Folder)
+			if read.Revision != 0 {
+				source = fmt.Sprintf("%s@%d", source, read.Revision)
+			}
+			format := "nothing was freed: %s is still reading pruned history of %s and may need chunks from this node"
+			if read.Unsure {
+				format = "nothing was freed: %s is reading the history of %s and is too far behind to know whether it was pruned"
+			}
+			return control.Errorf(control.CodeFailed, format, c.members.Name(m), source).
+				WithHint("try again when the restore, cat, bisect or backup on that node has finished")
+		})
+	}
+	return g.Wait()
+}
+
+// collectAcceptingLoss repairs as many lost manifests as it can and collects without the rest.
+// It loops because a repaired manifest node may reference further lost ones.
+func (c *Collector) collectWithout(ctx context.Context, lost []id.Digest, r control.GCRequest) (stats chunks.Collected, _ []id.Digest, err error) {
+	for sought := make(map[id.Digest]bool); ; {
+		var miss []chunks.Lost
+		for _, d := range lost {
+			if !sought[d] {
+				sought[d] = true
+				miss = append(miss, chunks.Lost{Kind: chunks.Node, ID: d})
+			}
+		}
+		if len(miss) == 0 {
+			break
+		}
+		if err := c.chunks.Miss(miss); err != nil {
+			return stats, nil, err
+		}
+		if _, err := c.repairer.RepairNow(ctx); err != nil {
+			return stats, nil, err
+		}
+		if stats, lost, err = c.collect(ctx, r); !errors.Is(err, chunks.ErrUnsure) {
+			return stats, lost, err
+		}
+	}
+	if err := c.nobodyHas(ctx, lost); err != nil {
+		return stats, nil, err
+	}
+	r.AcceptLoss = true
+	stats, lost, err = c.collect(ctx, r)
+	if err == nil && !r.DryRun {
+		c.repairer.LossAccepted()
+	}
+	return stats, lost, err
+}
+
+// confirmUnrecoverable returns an error unless every peer confirms that it has none of the lost
+// manifest nodes.
+func (c *Collector) nobodyHas(ctx context.Context, lost []id.Digest) error {
+	for _, m := range c.members.Records() {
+		if m.ID == c.self {
+			continue
+		}
+		for part := range slices.Chunk(lost, peers.MaxBatch) {
+			want := make([]peers.Want, len(part))
+			for i, d := range part {
+				want[i] = peers.Want{Kind: chunks.Node, ID: d}
+			}
+			has, err := c.peers.Has(ctx, m.ID, want)
+			if err != nil {
+				return control.Errorf(control.CodeFailed, "nothing was discarded: %s may have the missing data but is not responding: %w", m.Name, err).
+					WithHint("start that node or, if it is gone for good, run `lockstep node rm %s` first", m.Name)
+			}
+			if slices.Contains(has, true) {
+				return control.Errorf(control.CodeFailed, "nothing was discarded: %s has some of the missing data", m.Name).
+					WithHint("it will be repaired automatically; try again in a minute")
+			}
+		}
+	}
+	return nil
+}

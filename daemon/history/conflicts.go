@@ -1,0 +1,377 @@
+package history
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folders"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// ConflictOptions holds the dependencies of a ConflictService.
+type ConflictOptions struct {
+	Home    home.Dir
+	Machine *meta.Machine
+	Chunks  *chunks.Store
+	Members *cluster.Members
+	Folders *folders.Manager
+	Quorum  Quorum
+}
+
+// ConflictService lists, shows and resolves conflicts. It is safe for concurrent use.
+type ConflictService struct {
+	self    id.Node
+	home    home.Dir
+	machine *meta.Machine
+	chunks  *chunks.Store
+	members *cluster.Members
+	folders *folders.Manager
+	quorum  Quorum
+
+	looks looks
+}
+
+// NewConflictService returns a ConflictService.
+func NewConflictService(o ConflictOptions) *ConflictService {
+	return &ConflictService{
+		self:    o.Members.Self(),
+		home:    o.Home,
+		machine: o.Machine,
+		chunks:  o.Chunks,
+		members: o.Members,
+		folders: o.Folders,
+		quorum:  o.Quorum,
+	}
+}
+
+// shownRevisions remembers the head revision at which each conflict was last shown, so that a
+// resolution cannot overwrite changes the user has not seen.
+type looks struct {
+	mu sync.Mutex
+	at map[look]id.Revision
+}
+
+type look struct {
+	folder id.Folder
+	number uint64
+}
+
+// maxShown limits shownRevisions. When the limit is reached the map is cleared, which only
+// skips the check for unseen changes.
+const maxLooks = 10000
+
+func (l *looks) set(k look, r id.Revision) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.at == nil || len(l.at) >= maxLooks {
+		l.at = make(map[look]id.Revision)
+	}
+	l.at[k] = r
+}
+
+func (l *looks) get(k look) id.Revision {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.at[k]
+}
+
+// Conflicts emits each folder's open conflicts, newest first. With r.All it includes closed
+// ones.
+func (s *ConflictService) Conflicts(ctx context.Context, r control.ConflictsRequest, emit func(control.Conflict) error) error {
+	v := s.machine.View()
+	defer v.Close()
+	recs, err := v.Folders()
+	if err != nil {
+		return err
+	}
+	found := r.Folder == ""
+	for _, f := range recs {
+		if f.Removed || r.Folder != "" && f.Name != r.Folder {
+			continue
+		}
+		found = true
+		var all []meta.Conflict
+		err := v.Conflicts(f.ID, func(c meta.Conflict) error {
+			if r.All || c.State == meta.ConflictOpen {
+				all = append(all, c)
+			}
+			return ctx.Err()
+		})
+		if err != nil {
+			return err
+		}
+		for i := len(all) - 1; i >= 0; i-- {
+			if err := emit(s.conflict(f.Name, all[i])); err != nil {
+				return err
+			}
+		}
+	}
+	if !found {
+		return control.Errorf(control.CodeFailed, "there is no folder %q", r.Folder).WithHint("see `lockstep folder ls`")
+	}
+	return nil
+}
+
+func (s *ConflictService) conflict(folder string, c meta.Conflict) control.Conflict {
+	out := control.Conflict{
+		ID: fmt.Sprintf("%s#%d", folder, c.Number), Folder: folder,
+		BaseRevision: uint64(c.Base), WinnerRevision: uint64(c.Winner), LoserRevision: uint64(c.Loser),
+		WinnerNode: s.members.Name(c.WinnerNode), LoserNode: s.members.Name(c.LoserNode),
+		Kind: c.Kind.String(), State: c.State.String(), Time: c.Time,
+		ResolvedBy: s.members.Name(c.ResolvedBy), Resolution: c.Resolution,
+	}
+	out.Path, out.PathB64 = control.EncodePath(string(c.Path))
+	if !c.Hidden {
+		out.CopyPath, out.CopyPathB64 = control.EncodePath(string(c.CopyPath))
+	}
+	return out
+}
+
+func (s *ConflictService) record(v *meta.View, r control.ConflictRequest) (meta.Folder, meta.Conflict, error) {
+	f, err := s.folders.ByName(r.Folder)
+	if err != nil {
+		return f, meta.Conflict{}, err
+	}
+	x, ok, err := v.Conflict(f.ID, r.Number)
+	if err == nil && !ok {
+		err = control.Errorf(control.CodeFailed, "there is no conflict %s", r.ID()).WithHint("see `lockstep conflicts --all`")
+	}
+	return f, x, err
+}
+
+// ConflictShow returns a conflict with its base, current and other versions, and remembers the
+// revision at which the user saw them.
+func (s *ConflictService) ConflictShow(_ context.Context, r control.ConflictRequest) (d control.ConflictDetail, err error) {
+	v := s.machine.View()
+	defer v.Close()
+	f, x, err := s.record(v, r)
+	if err != nil {
+		return d, err
+	}
+	sides, err := v.Sides(x)
+	if err != nil {
+		return d, err
+	}
+	head, err := v.Head(f.ID)
+	if err != nil {
+		return d, err
+	}
+	d = control.ConflictDetail{Conflict: s.conflict(f.Name, x), Revision: uint64(head.Revision), Resolved: uint64(x.ResolvedAt)}
+	for to, y := range map[**control.ConflictSide]meta.Version{&d.Base: sides.Base, &d.Current: sides.Current, &d.Other: sides.Other} {
+		if *to, err = s.conflictSide(v, f.ID, y); err != nil {
+			return d, err
+		}
+	}
+	s.looks.set(look{f.ID, x.Number}, head.Revision)
+	return d, nil
+}
+
+func (s *ConflictService) conflictSide(v *meta.View, f id.Folder, y meta.Version) (*control.ConflictSide, error) {
+	if y.Entry.Kind == meta.Absent {
+		return nil, nil
+	}
+	c, _, err := v.Commit(f, y.Revision)
+	if err != nil {
+		return nil, err
+	}
+	out := &control.ConflictSide{
+		Revision: uint64(y.Revision), Time: c.Time, Node: s.members.Name(c.Node), Kind: y.Entry.Kind.String(),
+		Size: y.Entry.Size, Mode: fmt.Sprintf("%04o", y.Entry.Mode),
+	}
+	out.Path, out.PathB64 = control.EncodePath(string(y.Path))
+	switch y.Entry.Kind {
+	case meta.File:
+		t := time.Unix(0, y.Entry.MTime)
+		out.MTime, out.Content = &t, y.Entry.Content.String()
+	case meta.Symlink:
+		out.Size = int64(len(y.Entry.Target))
+	}
+	return out, nil
+}
+
+var keeps = map[string]meta.Keep{
+	control.KeepCurrent: meta.KeepWinner, control.KeepOther: meta.KeepLoser,
+	control.KeepBoth: meta.KeepBoth, control.KeepWith: meta.KeepWith,
+}
+
+// ConflictResolve commits the user's resolution of an open conflict. If r.With is set, with
+// supplies the replacement content. It fails if another node has changed the file since the
+// conflict was shown.
+func (s *ConflictService) ConflictResolve(ctx context.Context, r control.ResolveRequest, with io.Reader) (res control.ResolveResult, err error) {
+	keep, ok := keeps[r.Keep]
+	if !ok || (keep == meta.KeepWith) != (r.With != nil) {
+		return res, control.Errorf(control.CodeUsage, "resolve %s: invalid choice %q; keep current, other or both, or supply a file", r.ID(), r.Keep)
+	}
+	f, x, e, err := s.resolvable(r.ConflictRequest)
+	if err != nil {
+		return res, err
+	}
+	cmd := meta.ResolveCmd{Folder: f.ID, Conflict: x.Number, Keep: keep, Message: r.Message}
+	if r.With != nil {
+		defer s.chunks.Hold()() // protect the new chunks from GC until the command references them
+		if cmd.Entry, err = s.given(ctx, e, *r.With, with); err != nil {
+			return res, fmt.Errorf("resolve %s: %w", r.ID(), err)
+		}
+	}
+	if err := s.decided(ctx, e, r, &cmd); err != nil {
+		return res, err
+	}
+	what, asked := "resolve "+r.ID(), ctx
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	defer cancel()
+	out, err := e.Submit(ctx, cmd)
+	if err != nil {
+		return res, s.quorum.CommitError(what, err, cluster.HintQueued)
+	}
+	if out.Kind == meta.Refused {
+		return res, control.Errorf(control.CodeFailed, "%s: %s", what, out.Reason).WithHint("see `lockstep conflicts show %s`", r.ID())
+	}
+	v := s.machine.View()
+	defer v.Close()
+	if x, _, err = v.Conflict(f.ID, x.Number); err != nil {
+		return res, err
+	}
+	return control.ResolveResult{
+		Conflict: s.conflict(f.Name, x), Revision: uint64(out.Revision), OnDisk: folders.WaitApplied(asked, e, out.Revision),
+	}, nil
+}
+
+// findOpen returns the requested conflict, provided it is open and this node syncs its folder.
+func (s *ConflictService) resolvable(r control.ConflictRequest) (meta.Folder, meta.Conflict, *folder.Engine, error) {
+	v := s.machine.View()
+	defer v.Close()
+	f, x, err := s.record(v, r)
+	if err != nil {
+		return f, x, nil, err
+	}
+	switch x.State {
+	case meta.ConflictResolved:
+		return f, x, nil, control.Errorf(control.CodeFailed, "resolve %s: already resolved by %s at revision %d: %s", r.ID(), s.members.Name(x.ResolvedBy), x.ResolvedAt, x.Resolution).
+			WithHint("see `lockstep conflicts show %s`", r.ID())
+	case meta.ConflictAutomatic:
+		return f, x, nil, control.Errorf(control.CodeFailed, "resolve %s: the conflict was resolved automatically", r.ID()).
+			WithHint("see `lockstep conflicts show %s`", r.ID())
+	}
+	e := s.folders.Engine(f.ID)
+	if e == nil {
+		return f, x, nil, control.Errorf(control.CodeFailed, "resolve %s: folder %q is not on this node; resolve it on a node that syncs it", r.ID(), f.Name)
+	}
+	return f, x, e, nil
+}
+
+// prepare commits local changes and sets the revision that cmd is based on. A replacement file
+// inherits the mode of the file it replaces.
+func (s *ConflictService) decided(ctx context.Context, e *folder.Engine, r control.ResolveRequest, cmd *meta.ResolveCmd) error {
+	what := "resolve " + r.ID()
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	defer cancel()
+	if err := s.quorum.WaitLeader(ctx); err != nil {
+		return s.quorum.CommitError(what, err, "")
+	}
+	if err := e.Flush(ctx); err != nil {
+		return s.quorum.CommitError("commit local changes before resolving "+r.ID(), err, "nothing was resolved")
+	}
+	v := s.machine.View()
+	defer v.Close()
+	x, _, err := v.Conflict(cmd.Folder, cmd.Conflict)
+	if err != nil {
+		return err
+	}
+	seen, err := v.Head(cmd.Folder)
+	if err != nil {
+		return err
+	}
+	shown := id.Revision(r.Seen)
+	if shown == 0 {
+		shown = s.looks.get(look{cmd.Folder, cmd.Conflict})
+	}
+	if shown != 0 {
+		if seen, err = s.shown(v, x, r, seen, shown); err != nil {
+			return err
+		}
+	}
+	cmd.Seen = seen.Base()
+	if cmd.Keep != meta.KeepWith {
+		return nil
+	}
+	sides, err := v.Sides(x)
+	if err != nil {
+		return err
+	}
+	for _, y := range []meta.Version{sides.Other, sides.Current} {
+		if y.Entry.Kind == meta.File {
+			cmd.Entry.Mode = y.Entry.Mode
+		}
+	}
+	return nil
+}
+
+// baseCommit returns the commit to base a resolution on, given that the user saw revision rev.
+// That is head if this node has since changed the file or its conflict copy. A change by
+// another node is an error.
+func (s *ConflictService) shown(v *meta.View, x meta.Conflict, r control.ResolveRequest, head meta.Commit, rev id.Revision) (meta.Commit, error) {
+	c, ok, err := v.Commit(x.Folder, rev)
+	if err != nil {
+		return c, err
+	}
+	if !ok {
+		return c, control.Errorf(control.CodeFailed, "resolve %s: there is no revision %d; the latest is %d", r.ID(), rev, head.Revision)
+	}
+	for _, p := range []id.Path{x.Path, x.CopyPath} {
+		at, _, err := v.At(x.Folder, p, head.Revision)
+		if err != nil {
+			return c, err
+		}
+		if at.Revision <= rev {
+			continue
+		}
+		made, _, err := v.Commit(x.Folder, at.Revision)
+		if err != nil {
+			return c, err
+		}
+		if made.Node != s.self {
+			text, _ := control.EncodePath(string(p))
+			return c, control.Errorf(control.CodeFailed, "resolve %s: %s was changed by %s at revision %d, after you viewed the conflict", r.ID(), text, s.members.Name(made.Node), at.Revision).
+				WithHint("review it again with `lockstep conflicts show %s`", r.ID())
+		}
+		c = head
+	}
+	return c, nil
+}
+
+// storeReplacement durably stores a user-supplied file and returns its entry. The content is
+// streamed because the daemon may lack permission to read the client's files.
+func (s *ConflictService) given(ctx context.Context, e *folder.Engine, w control.WithFile, r io.Reader) (out meta.Entry, err error) {
+	if w.Size < 0 {
+		return out, control.Errorf(control.CodeUsage, "invalid file size %d", w.Size)
+	}
+	spool, err := os.CreateTemp(string(s.home), ".given-*")
+	if err != nil {
+		return out, fmt.Errorf("store replacement file: %w", err)
+	}
+	_ = os.Remove(spool.Name()) // where the OS allows it, unlink now so that a crash leaves nothing behind
+	defer func() { _ = os.Remove(spool.Name()) }()
+	defer spool.Close()
+	n, err := io.Copy(spool, io.LimitReader(r, w.Size+1))
+	if err != nil {
+		return out, fmt.Errorf("store replacement file: %w", err)
+	}
+	if n != w.Size {
+		return out, fmt.Errorf("store replacement file: received %d bytes, expected %d", n, w.Size)
+	}
+	var f chunks.File
+	if f, err = e.Store(ctx, spool, n); err != nil {
+		return out, fmt.Errorf("store replacement file: %w", err)
+	}
+	return meta.Entry{Kind: meta.File, Mode: w.Mode & 0o7777, MTime: w.MTime, Size: f.Size, Content: f.Content, Manifest: f.Manifest}, nil
+}

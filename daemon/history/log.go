@@ -1,0 +1,393 @@
+package history
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// Log emits the commits of a folder, or the versions of a file or directory, newest first. It
+// follows renames and omits pruned revisions.
+func (s *Service) Log(ctx context.Context, r control.LogRequest, emit func(control.LogEntry) error) (control.Freshness, error) {
+	fresh, err := s.quorum.Freshness(ctx, r.Linearizable)
+	if err != nil {
+		return fresh, err
+	}
+	f, _, p, err := s.folders.Resolve(r.Target)
+	if err != nil {
+		return fresh, err
+	}
+	match, err := compilePatterns(r.Match)
+	if err != nil {
+		return fresh, err
+	}
+	v := s.machine.View()
+	defer v.Close()
+	l := &logger{s: s, v: v, f: f, match: match, r: r, left: r.Limit, send: func(e control.LogEntry) error {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		return emit(e)
+	}}
+	k, err := kind(v, f.ID, p)
+	switch {
+	case err != nil:
+	case p == "" && len(r.Match) == 0:
+		err = l.folder()
+	case k == meta.Absent:
+		err = noHistory(f, p)
+	case k == meta.Dir:
+		err = l.tree(p)
+	default:
+		err = l.path(p)
+	}
+	return fresh, enough(err)
+}
+
+// logQuery holds the state of one Log call.
+type logger struct {
+	s     *Service
+	v     *meta.View
+	f     meta.Folder
+	match patterns
+	r     control.LogRequest
+	left  int
+	send  func(control.LogEntry) error
+	last  meta.Commit // caches the most recently read commit
+}
+
+// emit builds and sends an entry if at is within the requested time range. It returns errStop
+// once the limit is reached.
+func (l *logger) emit(at time.Time, e func() (control.LogEntry, error)) error {
+	if !l.r.Since.IsZero() && at.Before(l.r.Since) || !l.r.Until.IsZero() && at.After(l.r.Until) {
+		return nil
+	}
+	x, err := e()
+	if err != nil {
+		return err
+	}
+	if err := l.send(x); err != nil {
+		return err
+	}
+	if l.left--; l.left == 0 {
+		return errStop
+	}
+	return nil
+}
+
+func (l *logger) folder() error {
+	head, err := l.v.Head(l.f.ID)
+	if err != nil || head.Revision == 0 {
+		return err
+	}
+	gone, err := l.v.Dropped(l.f.ID)
+	if err != nil {
+		return err
+	}
+	newest := head.Revision
+	for i := len(gone) - 1; i >= -1; i-- {
+		run := meta.RevisionRange{} // the pruned range just before the revisions to list
+		if i >= 0 {
+			run = gone[i]
+		}
+		err := l.v.CommitsStamped(l.f.ID, newest, run.Last+1, l.r.Since, l.r.Until, func(c meta.Commit) error {
+			return l.emit(c.Time, func() (control.LogEntry, error) {
+				x := l.s.logCommit(c)
+				if c.Revision == run.Last+1 && i >= 0 {
+					x.DroppedBefore = uint64(run.Last - run.First + 1)
+				}
+				return control.LogEntry{Commit: x}, nil
+			})
+		})
+		if err != nil {
+			return err
+		}
+		newest = run.First - 1
+	}
+	return nil
+}
+
+func (s *Service) logCommit(c meta.Commit) *control.LogCommit {
+	return &control.LogCommit{
+		Revision: uint64(c.Revision), Time: c.Time, Node: s.members.Name(c.Node), Origin: c.Origin.String(),
+		Message: c.Message, Changes: c.Changes, Hash: c.Hash.String(), Target: uint64(c.Target),
+	}
+}
+
+func (l *logger) commit(r id.Revision) (meta.Commit, error) {
+	if l.last.Revision == r {
+		return l.last, nil
+	}
+	c, ok, err := l.v.Commit(l.f.ID, r)
+	if err == nil && !ok {
+		err = fmt.Errorf("read revision %d of folder %q: commit not found", r, l.f.Name)
+	}
+	l.last = c
+	return c, err
+}
+
+func (l *logger) version(x meta.Version) error {
+	c, err := l.commit(x.Revision)
+	if err != nil {
+		return err
+	}
+	return l.emit(c.Time, func() (control.LogEntry, error) {
+		old, err := before(l.v, l.f.ID, x.Path, x.Revision)
+		if err == nil && old.Entry.Kind == meta.Absent {
+			err = l.notNew(x, &old)
+		}
+		return control.LogEntry{Version: l.s.logVersion(c, x, old)}, err
+	})
+}
+
+// inferPredecessor fills in old's kind if all earlier versions of x were pruned, so that x is
+// not reported as a creation.
+func (l *logger) notNew(x meta.Version, old *meta.Version) error {
+	kept, err := keptBefore(l.v, l.f.ID, x.Revision)
+	if err != nil || kept != 0 {
+		return err
+	}
+	gap, err := l.v.Gap(l.f.ID, x.Path, x.Revision)
+	if gap {
+		old.Entry.Kind = x.Entry.Kind
+	}
+	return err
+}
+
+// oldest returns the oldest revision that can match the request's Since time.
+func (l *logger) oldest() (id.Revision, error) {
+	if l.r.Since.IsZero() {
+		return 1, nil
+	}
+	r, err := l.v.OldestSince(l.f.ID, l.r.Since)
+	if r == 0 {
+		r = ^r // nothing matches, so return the maximum revision
+	}
+	return r, err
+}
+
+// start returns the newest revision that can match the request's Until time, and the path that
+// p had at that revision.
+func (l *logger) start(p id.Path, came func(meta.Version) (id.Path, id.Revision, error)) (id.Path, id.Revision, error) {
+	newest := ^id.Revision(0)
+	if l.r.Until.IsZero() {
+		return p, newest, nil
+	}
+	until, err := l.v.NewestUntil(l.f.ID, l.r.Until)
+	if err != nil || until == 0 {
+		return p, 0, err
+	}
+	for {
+		err := l.v.Arrivals(l.f.ID, p, newest, until+1, func(x meta.Version) error {
+			from, at, err := came(x)
+			if err != nil || from == "" {
+				return err
+			}
+			p, newest = from, at-1
+			return errMoved
+		})
+		if !errors.Is(err, errMoved) {
+			return p, min(newest, until), err
+		}
+	}
+}
+
+// renamedFrom returns the path that x was renamed from and the revision of the rename, or "" if
+// there was none.
+func (l *logger) came(x meta.Version) (from id.Path, at id.Revision, err error) {
+	switch {
+	case x.Entry.Kind == meta.Absent:
+		return "", 0, nil
+	case x.From != "":
+		return x.From, x.Revision, nil
+	}
+	return l.v.Came(l.f.ID, x.Path, x.Revision)
+}
+
+// dirRenamedFrom is like renamedFrom, but for directories.
+func dirCame(x meta.Version) (from id.Path, at id.Revision, err error) {
+	if x.Entry.Kind != meta.Dir {
+		return "", 0, nil
+	}
+	return x.From, x.Revision, nil
+}
+
+// listFile emits the versions of p, newest first, following renames.
+func (l *logger) path(p id.Path) error {
+	oldest, err := l.oldest()
+	if err != nil {
+		return err
+	}
+	p, newest, err := l.start(p, l.came)
+	if err != nil {
+		return err
+	}
+	for p != "" {
+		next := id.Path("")
+		err := l.v.HistoryUpTo(l.f.ID, p, newest, func(x meta.Version) error {
+			if x.Revision < oldest {
+				return errStop
+			}
+			from, at, err := l.came(x)
+			if err != nil {
+				return err
+			}
+			if from != "" { // a pruned rename is reported with the next retained edit
+				x.From = from
+			}
+			if err := l.version(x); err != nil {
+				return err
+			}
+			if from != "" {
+				next, newest = from, at-1
+				return errMoved // older versions at this path belong to a different file
+			}
+			return nil
+		})
+		if err != nil && !errors.Is(err, errMoved) {
+			return err
+		}
+		p = next
+	}
+	return nil
+}
+
+// errMoved stops an iteration so that it can restart at the path before a rename.
+var errMoved = errors.New("moved")
+
+// listDir emits the versions of all paths in a directory, newest first, following renames of
+// the directory. It omits entries that merely moved with their parent.
+func (l *logger) tree(under id.Path) error {
+	oldest, err := l.oldest()
+	if err != nil {
+		return err
+	}
+	under, newest, err := l.start(under, dirCame)
+	if err != nil {
+		return err
+	}
+	for {
+		var next id.Path
+		var at id.Revision // the revision that renamed next to under
+		var c carrier
+		err := l.v.Versions(l.f.ID, under, newest, oldest, func(x meta.Version) error {
+			if at != 0 && x.Revision < at {
+				return errMoved
+			}
+			if x.Revision != c.revision {
+				c = carrier{revision: x.Revision, dirs: map[id.Path]id.Path{}}
+			}
+			if x.Path == under {
+				if from, r, _ := dirCame(x); from != "" {
+					next, at = from, r
+				}
+			}
+			return l.within(x, under, c)
+		})
+		if err != nil && !errors.Is(err, errMoved) {
+			return err
+		}
+		if at == 0 {
+			return nil
+		}
+		under, newest = next, at-1
+	}
+}
+
+// emitMatching emits x if it is in the directory under and matches the request's patterns.
+func (l *logger) within(x meta.Version, under id.Path, c carrier) error {
+	shows := func(p id.Path) bool { return p.Within(under) && l.match.any(p, under) }
+	if x.To != "" && shows(x.To) {
+		return nil // reported at its new path
+	}
+	other := x.From
+	if x.Entry.Kind == meta.Absent {
+		other = x.To
+	}
+	if other != "" {
+		was, err := before(l.v, l.f.ID, x.Path, x.Revision)
+		if x.Entry.Kind != meta.Absent && err == nil {
+			was, err = before(l.v, l.f.ID, other, x.Revision)
+		}
+		if err != nil {
+			return err
+		}
+		same := x.Entry.Kind == meta.Absent || was.Entry == x.Entry
+		if c.along(x.Path, other, was.Entry.Kind == meta.Dir, same) {
+			return nil
+		}
+	}
+	if !shows(x.Path) {
+		return nil
+	}
+	return l.version(x)
+}
+
+// dirMoves tracks directory renames in order to recognize entries that merely moved with their
+// parent. Directories must be visited before their contents.
+type carrier struct {
+	revision id.Revision
+	dirs     map[id.Path]id.Path // maps one end of each rename to the other
+}
+
+// movedWithParent reports whether an ancestor's rename fully explains the rename between p and
+// other. If not, and p is a directory, it records the rename.
+func (c carrier) along(p, other id.Path, dir, same bool) bool {
+	for q := p.Dir(); q != "" && same; q = q.Dir() {
+		if o, ok := c.dirs[q]; ok && other == p.Rebase(q, o) {
+			return true
+		}
+	}
+	if dir {
+		c.dirs[p] = other
+	}
+	return false
+}
+
+func (s *Service) logVersion(c meta.Commit, x, before meta.Version) *control.LogVersion {
+	lost := x.Lost.Kind != meta.Absent
+	if lost {
+		x.Entry = x.Lost
+	}
+	out := &control.LogVersion{
+		Revision: uint64(x.Revision), Time: c.Time, Node: s.members.Name(c.Node),
+		Action: action(before.Entry, x.Entry, x.From), Kind: x.Entry.Kind.String(), Size: x.Entry.Size,
+		Mode: fmt.Sprintf("%04o", x.Entry.Mode),
+	}
+	switch {
+	case lost:
+		out.Action = actionConflict
+	case x.To != "":
+		out.Action = "rename"
+	}
+	out.Path, out.PathB64 = control.EncodePath(string(x.Path))
+	out.From, out.FromB64 = control.EncodePath(string(x.From))
+	out.To, out.ToB64 = control.EncodePath(string(x.To))
+	if x.Entry.Kind == meta.File {
+		t := time.Unix(0, x.Entry.MTime)
+		out.MTime, out.Content = &t, x.Entry.Content.String()
+	}
+	return out
+}
+
+// actionConflict labels a version that lost a conflict and exists only in history.
+const actionConflict = "conflict"
+
+func action(was, is meta.Entry, from id.Path) string {
+	switch {
+	case is.Kind == meta.Absent:
+		return "delete"
+	case from != "":
+		return "rename"
+	case was.Kind == meta.Absent:
+		return "create"
+	case was.SameContent(is):
+		return "attributes"
+	}
+	return "modify"
+}

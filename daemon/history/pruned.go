@@ -1,0 +1,120 @@
+package history
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// PruneState describes how far a folder has been pruned. It is comparable and changes whenever
+// a version is deleted.
+type PruneState struct {
+	Revisions uint64        // number of pruned revisions
+	next      meta.Position // sweep position, or zero if nothing is left to sweep
+}
+
+// PruneStateOf returns the prune state of folder f.
+func PruneStateOf(v *meta.View, f id.Folder) (PruneState, error) {
+	dropped, err := v.Dropped(f)
+	if err != nil {
+		return PruneState{}, err
+	}
+	next, _, err := v.Unswept(f, 1)
+	return PruneState{CountRevisions(dropped), next}, err
+}
+
+// SweepPending reports whether versions of pruned revisions remain to be deleted.
+func (t PruneState) SweepPending() bool { return t.next != meta.Position{} }
+
+// CountRevisions returns the total length of the ranges.
+func CountRevisions(list []meta.RevisionRange) (n uint64) {
+	for _, x := range list {
+		n += uint64(x.Last - x.First + 1)
+	}
+	return n
+}
+
+// substitute returns a retained revision to use in place of a pruned one, and a notice for the
+// user. It prefers a revision with the same version of p. For a time it falls back to the
+// preceding retained revision. Otherwise the error names the nearest retained revisions.
+func (s *Service) instead(v *meta.View, f meta.Folder, p id.Path, r control.Rev, gone id.Revision) (id.Revision, string, error) {
+	_, before, after, err := v.Kept(f.ID, gone)
+	if err != nil {
+		return 0, "", err
+	}
+	same, err := sameAt(v, f.ID, p, gone, before, after)
+	if err != nil {
+		return 0, "", err
+	}
+	if same != 0 {
+		return same, fmt.Sprintf("revision %d of folder %q was pruned by its retention policy; using revision %d, where %s is identical", gone, f.Name, same, shown(p)), nil
+	}
+	if r.Kind == control.RevTime && before != 0 {
+		c, _, err := v.Commit(f.ID, before)
+		return before, fmt.Sprintf("revision %d of folder %q, the latest at that time, was pruned by its retention policy; using the preceding retained revision, %d from %s",
+			gone, f.Name, before, c.Time.Local().Format(time.DateTime)), err
+	}
+	near := fmt.Sprintf("the nearest retained revisions are %d and %d", before, after)
+	if before == 0 {
+		near = fmt.Sprintf("the oldest retained revision is %d", after)
+	}
+	return 0, "", control.Errorf(control.CodeFailed, "revision %d of folder %q was pruned by its retention policy; %s", gone, f.Name, near).
+		WithHint("see `lockstep log %s`", f.Name)
+}
+
+// sameAt returns whichever of before and after has the version of p that the pruned revision
+// had, or 0 if neither is known to. Directories always yield 0, because their contents at a
+// pruned revision are unknown.
+func sameAt(v *meta.View, f id.Folder, p id.Path, gone, before, after id.Revision) (id.Revision, error) {
+	if p == "" {
+		return 0, nil
+	}
+	was, ok, err := v.At(f, p, gone)
+	if err != nil || !ok || was.Entry.Kind == meta.Dir || was.Lost.Kind != meta.Absent {
+		return 0, err
+	}
+	if was.Revision <= before {
+		return before, nil
+	}
+	is, _, err := v.At(f, p, after)
+	if err != nil || is.Revision != was.Revision {
+		return 0, err
+	}
+	return after, nil
+}
+
+// retainedBefore returns the newest retained revision before r, or 0.
+func keptBefore(v *meta.View, f id.Folder, r id.Revision) (id.Revision, error) {
+	if r <= 1 {
+		return 0, nil
+	}
+	_, kept, _, err := v.Kept(f, r-1)
+	return kept, err
+}
+
+// previousVersion returns the version of p at the newest retained revision before r.
+func before(v *meta.View, f id.Folder, p id.Path, r id.Revision) (meta.Version, error) {
+	kept, err := keptBefore(v, f, r)
+	if err != nil || kept == 0 {
+		return meta.Version{}, err
+	}
+	old, _, err := v.At(f, p, kept)
+	return old, err
+}
+
+// filterRetained returns the revisions in list that have not been pruned.
+func keptOf(v *meta.View, f id.Folder, list []id.Revision) (out []id.Revision, err error) {
+	for _, r := range list {
+		ok, _, _, err := v.Kept(f, r)
+		if err != nil {
+			return nil, err
+		}
+		if ok {
+			out = append(out, r)
+		}
+	}
+	return out, nil
+}

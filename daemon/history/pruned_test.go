@@ -1,0 +1,211 @@
+package history
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// prunedSample returns a history in which revisions 2-4 and 6-7 are pruned.
+func thinned(t *testing.T) *fixture {
+	p := newFixture(t)
+	p.Commit("put f one", "put g one", "dir d", "put d/a one") // 1
+	p.Commit("put f two")                                      // 2
+	p.Commit("put f three", "mv g h")                          // 3
+	p.Commit("put new one")                                    // 4
+	p.Commit("put f five")                                     // 5
+	p.Commit("put f six")                                      // 6
+	p.Commit("put new seven")                                  // 7
+	p.Commit("put f eight")                                    // 8
+	p.Prune(2, 4)
+	p.Prune(6, 7)
+	return p
+}
+
+// Every command rejects a pruned revision and names the nearest retained ones.
+func TestDroppedIsRefusedByName(t *testing.T) {
+	t.Parallel()
+	p := thinned(t)
+	ctx := context.Background()
+	back := control.Rev{Kind: control.RevHead, Back: 5, Text: "head~5"} // 3
+	for name, ask := range map[string]func(control.Rev) error{
+		"show": func(r control.Rev) error {
+			return p.Show(ctx, control.ShowRequest{Target: docs(""), Rev: r}, func(control.ShowItem) error { return nil })
+		},
+		"show of a path": func(r control.Rev) error {
+			return p.Show(ctx, control.ShowRequest{Target: docs("f"), Rev: r}, func(control.ShowItem) error { return nil })
+		},
+		"diff": func(r control.Rev) error {
+			_, _, err := p.diff(control.DiffRequest{Old: docs(""), OldRev: r, New: docs(""), NewRev: headRev})
+			return err
+		},
+		"diff, new side": func(r control.Rev) error {
+			_, _, err := p.diff(control.DiffRequest{Old: docs(""), OldRev: number(1), New: docs(""), NewRev: r})
+			return err
+		},
+		"cat": func(r control.Rev) error {
+			v, _, _, _, err := p.versionOf(docs("f"), r)
+			if err == nil {
+				err = v.Close()
+			}
+			return err
+		},
+		"restore": func(r control.Rev) error {
+			return p.Tree(ctx, control.TreeRequest{Target: docs("d"), Rev: r}, func(control.TreeItem) error { return nil })
+		},
+		"rollback": func(r control.Rev) error {
+			_, err := p.Rollback(ctx, control.RollbackRequest{Target: docs(""), Rev: r, DryRun: true}, func(control.RollbackChange) error { return nil })
+			return err
+		},
+		"tag": func(r control.Rev) error {
+			v := p.Machine.View()
+			defer v.Close()
+			f, _, _ := v.Folder(p.Folder)
+			_, err := p.toTag(f, control.TagRequest{Name: "t", Rev: r}, new(meta.TagCmd))
+			return err
+		},
+	} {
+		for _, r := range []control.Rev{number(3), back} {
+			if err := ask(r); err == nil || !strings.Contains(err.Error(), `revision 3 of folder "docs" was pruned by its retention policy; the nearest retained revisions are 1 and 5`) {
+				t.Errorf("%s@%s: %v", name, r, err)
+			}
+		}
+		if err := ask(number(5)); err != nil && strings.Contains(err.Error(), "dropped") {
+			t.Errorf("%s of retained revision 5: %v", name, err)
+		}
+	}
+	p.Prune(1, 1)
+	if _, _, err := p.diff(control.DiffRequest{Old: docs(""), OldRev: number(2), New: docs(""), NewRev: headRev}); err == nil || !strings.Contains(err.Error(), "the oldest retained revision is 5") {
+		t.Error(err)
+	}
+}
+
+// A time resolves to the newest retained revision up to it, with a notice if that is a
+// substitute.
+func TestTimeNamesWhatIsKept(t *testing.T) {
+	t.Parallel()
+	p := thinned(t)
+	first := p.Now.Add(-7 * time.Minute) // time of revision 1; commits are a minute apart
+	for _, c := range []struct {
+		minutes int
+		want    uint64
+		notice  string
+	}{
+		{0, 1, ""},
+		{2, 1, "revision 3 of folder \"docs\""},
+		{4, 5, ""},
+		{6, 5, "revision 7 of folder \"docs\""},
+		{7, 8, ""},
+	} {
+		at := first.Add(time.Duration(c.minutes) * time.Minute)
+		head, _ := p.show("", control.Rev{Kind: control.RevTime, Time: at, Text: "then"}, 0)
+		if head.Revision != c.want || c.notice == "" != (head.Notice == "") || !strings.HasPrefix(head.Notice, c.notice) {
+			t.Errorf("after %d minutes: revision %d, %q", c.minutes, head.Revision, head.Notice)
+		}
+	}
+}
+
+// A file can be addressed by a pruned revision if a retained one has the same version.
+func TestVersionOfADroppedRevision(t *testing.T) {
+	t.Parallel()
+	p := thinned(t)
+	for _, c := range []struct {
+		path   string
+		rev    uint64
+		target uint64 // expected substitute
+	}{
+		{"h", 3, 5},   // created in the pruned revision and still current
+		{"new", 4, 5}, // likewise
+		{"d/a", 3, 1}, // unchanged since an earlier revision
+		{"new", 7, 8},
+	} {
+		res, err := p.Rollback(context.Background(), control.RollbackRequest{Target: docs(c.path), Rev: number(c.rev), DryRun: true}, func(control.RollbackChange) error { return nil })
+		if err != nil || res.Target != c.target || res.Notice == "" {
+			t.Errorf("%s@%d: revision %d, %q, %v", c.path, c.rev, res.Target, res.Notice, err)
+		}
+	}
+}
+
+// The log skips and counts pruned revisions, still follows renames, and does not report an edit
+// as a creation.
+func TestLogOfWhatIsKept(t *testing.T) {
+	t.Parallel()
+	p := thinned(t)
+	var got []string
+	_, err := p.Log(t.Context(), control.LogRequest{Target: docs("")}, func(e control.LogEntry) error {
+		got = append(got, fmt.Sprint(e.Commit.Revision, " ", e.Commit.DroppedBefore))
+		return nil
+	})
+	if want := []string{"8 2", "5 3", "1 0"}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("log: %q, %v; want %q", got, err, want)
+	}
+	for path, want := range map[string][]string{
+		"f":   {"8 modify f", "5 modify f", "1 create f"},
+		"h":   {"3 rename h <- g", "1 create g"},
+		"new": {"7 modify new", "4 create new"},
+	} {
+		if got, err := p.log(path, control.LogRequest{}); err != nil || !slices.Equal(got, want) {
+			t.Errorf("log %s: %q, %v; want %q", path, got, err, want)
+		}
+	}
+	p.Prune(1, 1)
+	if got, err := p.log("f", control.LogRequest{}); err != nil || !slices.Equal(got, []string{"8 modify f", "5 modify f"}) {
+		t.Errorf("log f after pruning its creation: %q, %v", got, err)
+	}
+	if _, got := p.show("", number(8), 0); !slices.Equal(got, []string{"modify f"}) {
+		t.Errorf("show 8: %q", got)
+	}
+}
+
+// Log and diff follow a rename even if its revision was pruned and the file was edited
+// afterwards.
+func TestLogPastADroppedRename(t *testing.T) {
+	t.Parallel()
+	p := newFixture(t)
+	p.Commit("put f one")    // 1
+	p.Commit("mv f g")       // 2
+	p.Commit("put g two")    // 3
+	p.Commit("put g three")  // 4
+	p.Commit("put other x")  // 5
+	p.Commit("put g fourth") // 6
+	p.Prune(2, 3)
+	for range 2 {
+		got, err := p.log("g", control.LogRequest{})
+		if want := []string{"6 modify g", "4 rename g <- f", "1 create f"}; err != nil || !slices.Equal(got, want) {
+			t.Errorf("%q, want %q: %v", got, want, err)
+		}
+		p.Prune(5, 5)
+	}
+	_, got, err := p.diff(control.DiffRequest{Old: docs(""), OldRev: number(1), New: docs(""), NewRev: headRev})
+	if want := []string{"rename g <- f edited", "create other"}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("%q, want %q: %v", got, want, err)
+	}
+}
+
+// A backup that starts between a prune and its sweep still needs the unswept versions.
+func TestLeaseCoversUnsweptVersions(t *testing.T) {
+	t.Parallel()
+	p := newFixture(t)
+	p.Commit("put f one", "put g one")
+	p.Commit("put f two", "put g two")
+	p.Do(meta.PruneCmd{Folder: p.Folder, Drop: []meta.RevisionRange{{First: 1, Last: 1}}, Later: true})
+	scopes, err := NewLeases(p.Machine, nil, nil).allHistory()
+	if err != nil || len(scopes) != 1 {
+		t.Fatal(scopes, err)
+	}
+	for i, until := range []meta.Position{{}, {Revision: 2, Path: "g"}, {Revision: 3}} {
+		p.Do(meta.PruneCmd{Folder: p.Folder, Until: until})
+		v := p.Machine.View()
+		pruned, err := scopes[0].dropped(v)
+		if err := errors.Join(err, v.Close()); err != nil || pruned != (i > 0) {
+			t.Errorf("swept until %v: pruned = %v, %v", until, pruned, err)
+		}
+	}
+}

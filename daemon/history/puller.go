@@ -1,0 +1,37 @@
+package history
+
+import (
+	"context"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/peers"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// Puller is a fetch.Puller for callers that do not retry. It contacts peers first, because they
+// all appear offline just after startup.
+type Puller struct {
+	members *cluster.Members
+	quorum  *cluster.Quorum
+	peers   *peers.Peers
+}
+
+// NewPuller returns a Puller.
+func NewPuller(m *cluster.Members, q *cluster.Quorum, p *peers.Peers) *Puller {
+	return &Puller{members: m, quorum: q, peers: p}
+}
+
+// Connect polls the members that have not been contacted since startup, so that their online
+// state is known.
+func (p *Puller) Connect(ctx context.Context) {
+	p.quorum.Poll(ctx, slices.DeleteFunc(p.members.Nodes(), func(m id.Node) bool {
+		return !p.peers.LastSeen(m).IsZero() || p.peers.LastError(m) != nil
+	}))
+}
+
+// Pull implements fetch.Puller.
+func (p *Puller) Pull(ctx context.Context, f id.Folder, prefer []id.Node, want []peers.Want, got func(int, []byte) error) ([]int, error) {
+	p.Connect(ctx)
+	return p.peers.Pull(ctx, f, prefer, want, got)
+}

@@ -1,0 +1,205 @@
+package history
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/fetch"
+	"github.com/lockstep-sync/lockstep/daemon/folders"
+	"github.com/lockstep-sync/lockstep/daemon/thin"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// Tree emits a summary followed by every entry under the target at a revision. With r.Hold, the
+// revision is leased to the client, and readable through Cat, until the final call to emit
+// returns.
+func (s *Service) Tree(ctx context.Context, r control.TreeRequest, emit func(control.TreeItem) error) error {
+	var reading *Lease
+	if r.Hold {
+		reading = s.leases.Acquire()
+		defer reading.Release()
+	}
+	v, f, p, c, err := s.versionOf(r.Target, r.Rev)
+	if err != nil {
+		return err
+	}
+	defer v.Close()
+	if r.Hold {
+		reading.reads(revisionOf(f.ID, c.Revision))
+	}
+	info := control.TreeInfo{Folder: f.Name, Revision: uint64(c.Revision), Kind: meta.Dir.String(), Notice: c.notice}
+	info.Path, info.PathB64 = control.EncodePath(string(p))
+	err = v.Tree(f.ID, p, c.Revision, func(x meta.Version) error {
+		if x.Path == p {
+			info.Kind = x.Entry.Kind.String()
+		}
+		switch x.Entry.Kind {
+		case meta.File:
+			info.Files++
+			info.Bytes += x.Entry.Size
+		case meta.Dir:
+			info.Dirs++
+		case meta.Symlink:
+			info.Symlinks++
+		}
+		return ctx.Err()
+	})
+	if err != nil {
+		return err
+	}
+	if p != "" && info.Files+info.Dirs+info.Symlinks == 0 {
+		return s.absent(v, f, p, c.Revision)
+	}
+	if r.Hold {
+		var release func()
+		info.Hold, release = s.views.add(v, f)
+		defer release()
+	}
+	if err := emit(control.TreeItem{Info: &info}); err != nil {
+		return err
+	}
+	err = v.Tree(f.ID, p, c.Revision, func(x meta.Version) error {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		it := control.TreeItem{State: pathState(x)}
+		it.Path, it.PathB64 = control.EncodePath(string(x.Path))
+		return emit(it)
+	})
+	if err != nil || !r.Hold {
+		return err
+	}
+	return emit(control.TreeItem{End: true})
+}
+
+// Cat writes a version of a file to the writer returned by start, fetching missing chunks from
+// peers. For a symlink it writes the target.
+func (s *Service) Cat(ctx context.Context, r control.CatRequest, start func(control.CatInfo) io.Writer) error {
+	fresh, err := s.quorum.Freshness(ctx, r.Linearizable)
+	if err != nil {
+		return err
+	}
+	reading := s.leases.Acquire()
+	defer reading.Release()
+	v, f, p, release, err := s.readable(r)
+	if err != nil {
+		return err
+	}
+	defer release()
+	c, err := s.revision(v, f, p, r.Rev)
+	if err != nil {
+		return err
+	}
+	if r.Hold == "" {
+		reading.reads(revisionOf(f.ID, c.Revision))
+	} else {
+		reading.reads() // the Tree call's lease covers this read
+	}
+	x, ok, err := v.At(f.ID, p, c.Revision)
+	if err != nil {
+		return err
+	}
+	if p == "" || x.Entry.Kind == meta.Dir {
+		return control.Errorf(control.CodeFailed, "%s@%s is a directory", r.Target, r.Rev).
+			WithHint("specify a file, or use `lockstep restore` for a directory")
+	}
+	if x.Lost.Kind != meta.Absent && x.Revision == c.Revision {
+		x.Entry = x.Lost // a conflict loser without a conflict copy is addressed by this path
+	}
+	if !ok || x.Entry.Kind == meta.Absent {
+		return s.absent(v, f, p, c.Revision)
+	}
+	info := control.CatInfo{Folder: f.Name, Revision: uint64(x.Revision), Size: x.Entry.Size, Fresh: fresh, Notice: c.notice}
+	info.Path, info.PathB64 = control.EncodePath(string(p))
+	if x.Entry.Kind == meta.Symlink {
+		info.Size = int64(len(x.Entry.Target))
+		_, err := io.WriteString(start(info), x.Entry.Target)
+		return err
+	}
+	info.Content = x.Entry.Content.String()
+	author, _, err := v.Commit(f.ID, x.Revision)
+	if err != nil {
+		return err
+	}
+	src := fetch.Reader(ctx, s.chunks, s.puller, f.ID, []id.Node{author.Node}, chunks.File{
+		Size: x.Entry.Size, Content: x.Entry.Content, Manifest: x.Entry.Manifest,
+	})
+	defer src.Close()
+	_, err = io.Copy(start(info), src)
+	if errors.Is(err, chunks.ErrMissing) {
+		err = control.Errorf(control.CodeFailed, "the content is not available on this node or any reachable member: %w", err).
+			WithHint("%s", s.missingHint(v, f, author.Node))
+	}
+	return err
+}
+
+// missingHint suggests where to find the content of a version that author committed.
+func (s *Service) missingHint(v *meta.View, f meta.Folder, author id.Node) string {
+	name := s.members.Name(author)
+	off := thin.OfflineKeepers(s.members, s.peers)
+	lossy, _ := thin.AcceptsLoss(v, f, author) // on error, fall back to a less specific hint
+	switch {
+	case thin.EverThin(f) && len(off) > 0:
+		return fmt.Sprintf("%s committed this version, but it may now be stored only on a member with history=full; start %s and try again", name, strings.Join(off, " or "))
+	case !s.members.IsMember(author) && author != s.self:
+		return fmt.Sprintf("%s committed this version but is no longer a member", name)
+	case lossy:
+		return fmt.Sprintf("%s committed this version and may have discarded it because of history=thin --accept-loss", name)
+	case author == s.self:
+		return "this node committed this version; run `lockstep verify` to check for corruption"
+	case s.peers.Online(author):
+		return fmt.Sprintf("%s committed this version and is online; try again shortly, or run the command on that node", name)
+	}
+	return fmt.Sprintf("%s committed this version; start that node and try again", name)
+}
+
+// leasedViews holds the views that Tree calls have leased to clients. Reading through one lets
+// a restore finish even if its revision is pruned in the meantime.
+type leasedViews struct{ all sync.Map } // token -> *leasedView
+
+type leasedView struct {
+	v       *meta.View
+	f       meta.Folder
+	reading sync.RWMutex // write-locked permanently on release
+}
+
+// add registers v under a random token. release unregisters it and waits for reads in progress,
+// after which v may be closed.
+func (h *leasedViews) add(v *meta.View, f meta.Folder) (name string, release func()) {
+	name = rand.Text()
+	x := &leasedView{v: v, f: f}
+	h.all.Store(name, x)
+	return name, func() {
+		h.all.Delete(name)
+		x.reading.Lock()
+	}
+}
+
+// viewFor returns the view, folder and path for a Cat request. A leased view supplies its own
+// folder record, because the folder may since have been renamed or removed.
+func (s *Service) readable(r control.CatRequest) (v *meta.View, f meta.Folder, p id.Path, release func(), err error) {
+	if r.Hold == "" {
+		if f, _, p, err = s.folders.Resolve(r.Target); err != nil {
+			return nil, f, p, nil, err
+		}
+		v = s.machine.View()
+		return v, f, p, func() { v.Close() }, nil
+	}
+	if p, err = folders.ParseRelative(string(r.Target.Rel)); err != nil {
+		return nil, f, p, nil, err
+	}
+	all, ok := s.views.all.Load(r.Hold)
+	if !ok || !all.(*leasedView).reading.TryRLock() {
+		return nil, f, p, nil, control.Errorf(control.CodeFailed, "read %s@%s: the lease on this revision has expired", r.Target, r.Rev)
+	}
+	x := all.(*leasedView)
+	return x.v, x.f, p, x.reading.RUnlock, nil
+}

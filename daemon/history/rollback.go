@@ -1,0 +1,135 @@
+package history
+
+import (
+	"context"
+
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/folders"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// Rollback commits a new revision that returns the target to an earlier state. With r.DryRun it
+// emits the changes instead.
+func (s *Service) Rollback(ctx context.Context, r control.RollbackRequest, emit func(control.RollbackChange) error) (control.RollbackResult, error) {
+	var res control.RollbackResult
+	f, e, p, err := s.folders.Resolve(r.Target)
+	if err != nil {
+		return res, err
+	}
+	res.Folder, res.DryRun = f.Name, r.DryRun
+	res.Path, res.PathB64 = control.EncodePath(string(p))
+	if e != nil && !r.DryRun {
+		// Commit local changes first, so that history preserves what the rollback replaces.
+		fctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+		err := e.Flush(fctx)
+		cancel()
+		if err != nil {
+			return res, s.quorum.CommitError("commit local changes before the rollback", err, "nothing was rolled back")
+		}
+	}
+	v := s.machine.View()
+	defer v.Close()
+	c, err := s.revision(v, f, p, r.Rev)
+	if err != nil {
+		return res, err
+	}
+	head, err := v.Head(f.ID)
+	if err != nil {
+		return res, err
+	}
+	res.Target, res.Previous, res.Notice = uint64(c.Revision), uint64(head.Revision), c.notice
+	if err := known(v, f, p); err != nil {
+		return res, err
+	}
+	if err := s.checker.CheckRestorable(ctx, v, f, p, c.Revision, head.Revision); err != nil {
+		return res, err
+	}
+	if r.DryRun {
+		return res, rollbackChanges(ctx, v, f.ID, p, &res, emit)
+	}
+	asked := ctx
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	defer cancel()
+	cmd := meta.RollbackCmd{Folder: f.ID, Path: p, Target: c.Revision, TargetHash: c.Hash.Prefix(), Message: r.Message}
+	if e == nil {
+		return res, control.Errorf(control.CodeFailed, "folder %q is not on this node; roll it back on a node that syncs it", f.Name)
+	}
+	const what = "roll back"
+	if err := s.quorum.WaitLeader(ctx); err != nil {
+		return res, s.quorum.CommitError(what, err, "")
+	}
+	out, err := e.Submit(ctx, cmd)
+	if err != nil {
+		return res, s.quorum.CommitError(what, err, cluster.HintQueued)
+	}
+	if out.Kind == meta.Refused {
+		return res, control.Errorf(control.CodeFailed, "roll back %s: %s", r.Target, out.Reason)
+	}
+	res.Revision = uint64(out.Revision)
+	if out.Revision != 0 {
+		now := s.machine.View()
+		defer now.Close()
+		made, _, err := now.Commit(f.ID, out.Revision)
+		if err != nil {
+			return res, err
+		}
+		res.Changes = made.Changes
+		res.OnDisk = folders.WaitApplied(asked, e, out.Revision)
+	}
+	return res, nil
+}
+
+// rollbackChanges emits and counts the changes that a rollback of p would make.
+func rollbackChanges(ctx context.Context, v *meta.View, f id.Folder, p id.Path, res *control.RollbackResult, emit func(control.RollbackChange) error) error {
+	head, target := id.Revision(res.Previous), id.Revision(res.Target)
+	res.Counts = map[string]uint64{"create": 0, "modify": 0, "attributes": 0, "delete": 0}
+	one := func(path id.Path, was, is meta.Entry) error {
+		res.Changes++
+		c := control.RollbackChange{Action: action(was, is, ""), Kind: is.Kind.String(), Size: is.Size}
+		if is.Kind == meta.Absent {
+			c.Kind, c.Size = was.Kind.String(), was.Size
+		}
+		res.Counts[c.Action]++
+		c.Path, c.PathB64 = control.EncodePath(string(path))
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		return emit(c)
+	}
+	if err := rollbackParents(v, f, p, head, target, one); err != nil {
+		return err
+	}
+	return v.Compare(f, p, target, head, func(then, now meta.Version) error { return one(then.Path, now.Entry, then.Entry) })
+}
+
+// rollbackParents reports the parent directories that a rollback of p would recreate.
+func rollbackParents(v *meta.View, f id.Folder, p id.Path, head, target id.Revision, one func(id.Path, meta.Entry, meta.Entry) error) error {
+	if p == "" {
+		return nil
+	}
+	if then, _, err := v.At(f, p, target); err != nil || then.Entry.Kind == meta.Absent {
+		return err
+	}
+	for i, c := range []byte(p) {
+		if c != '/' {
+			continue
+		}
+		now, _, err := v.At(f, p[:i], head)
+		if err != nil {
+			return err
+		}
+		switch now.Entry.Kind {
+		case meta.Dir:
+		case meta.Absent:
+			if err := one(p[:i], meta.Entry{}, meta.Entry{Kind: meta.Dir}); err != nil {
+				return err
+			}
+		default:
+			return control.Errorf(control.CodeFailed, "roll back %s: %s is now a %s", shown(p), shown(p[:i]), now.Entry.Kind).
+				WithHint("roll back %s instead", shown(p[:i]))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,88 @@
+package history
+
+import (
+	"context"
+	"errors"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/fetch"
+	"github.com/lockstep-sync/lockstep/daemon/folders"
+	"github.com/lockstep-sync/lockstep/daemon/peers"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// Quorum is the part of *cluster.Quorum that this package uses.
+type Quorum interface {
+	WaitLeader(ctx context.Context) error
+	CommitError(action string, err error, hint string) error
+	Freshness(ctx context.Context, linearizable bool) (control.Freshness, error)
+}
+
+// RestoreChecker reports whether the content needed for a rollback still exists.
+type RestoreChecker interface {
+	CheckRestorable(ctx context.Context, v *meta.View, f meta.Folder, p id.Path, target, head id.Revision) error
+}
+
+// Options holds the dependencies of a Service.
+type Options struct {
+	Machine *meta.Machine
+	Chunks  *chunks.Store
+	Members *cluster.Members
+	Peers   *peers.Peers
+	Folders *folders.Manager
+	Quorum  Quorum
+	Leases  *Leases
+	Puller  fetch.Puller
+	Checker RestoreChecker
+}
+
+// Service implements the history commands. It is safe for concurrent use.
+type Service struct {
+	self    id.Node
+	machine *meta.Machine
+	chunks  *chunks.Store
+	members *cluster.Members
+	peers   *peers.Peers
+	folders *folders.Manager
+	quorum  Quorum
+	leases  *Leases
+	puller  fetch.Puller
+	checker RestoreChecker
+
+	views leasedViews
+}
+
+// New returns a Service.
+func New(o Options) *Service {
+	return &Service{
+		self:    o.Members.Self(),
+		machine: o.Machine,
+		chunks:  o.Chunks,
+		members: o.Members,
+		peers:   o.Peers,
+		folders: o.Folders,
+		quorum:  o.Quorum,
+		leases:  o.Leases,
+		puller:  o.Puller,
+		checker: o.Checker,
+	}
+}
+
+// errStop ends an iteration early.
+var errStop = errors.New("stop iteration")
+
+func enough(err error) error {
+	if errors.Is(err, errStop) {
+		return nil
+	}
+	return err
+}
+
+// displayPath escapes p for use in messages.
+func shown(p id.Path) string {
+	text, _ := control.EncodePath(string(p))
+	return text
+}

@@ -1,0 +1,354 @@
+package history
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/historytest"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// fixture is a Service over a history that the test writes directly.
+type fixture struct {
+	*historytest.Fixture
+	*Service
+}
+
+func newFixture(t testing.TB) *fixture { return withService(historytest.New(t)) }
+
+func withService(h *historytest.Fixture) *fixture {
+	return &fixture{h, New(Options{
+		Machine: h.Machine, Members: h.Members, Folders: h.Folders, Quorum: localQuorum{}, Checker: allRestorable{},
+	})}
+}
+
+// localQuorum supports only reads.
+type localQuorum struct{ Quorum }
+
+func (localQuorum) Freshness(context.Context, bool) (control.Freshness, error) {
+	return control.Freshness{}, nil
+}
+
+type allRestorable struct{}
+
+func (allRestorable) CheckRestorable(context.Context, *meta.View, meta.Folder, id.Path, id.Revision, id.Revision) error {
+	return nil
+}
+
+func number(r uint64) control.Rev {
+	return control.Rev{Kind: control.RevNumber, Number: r, Text: fmt.Sprint(r)}
+}
+
+func docs(path string) control.Target {
+	return control.Target{Folder: "docs", Rel: control.RawPath(path)}
+}
+
+var headRev = control.Rev{Kind: control.RevHead, Text: "head"}
+
+func line(x control.PathChange) string {
+	s := x.Action + " " + x.Path
+	if x.From != "" {
+		s += " <- " + x.From
+	}
+	if x.Edited {
+		s += " edited"
+	}
+	if x.Carried {
+		s += " carried"
+	}
+	return s
+}
+
+func (p *fixture) show(path string, r control.Rev, limit int) (control.ShowCommit, []string) {
+	p.T.Helper()
+	var c control.ShowCommit
+	var got []string
+	err := p.Show(context.Background(), control.ShowRequest{Target: docs(path), Rev: r, Limit: limit}, func(it control.ShowItem) error {
+		if it.Commit != nil {
+			c = *it.Commit
+		} else {
+			got = append(got, line(*it.Change))
+		}
+		return nil
+	})
+	if err != nil {
+		p.T.Error(err)
+	}
+	return c, got
+}
+
+func (p *fixture) log(path string, r control.LogRequest) (got []string, err error) {
+	p.T.Helper()
+	r.Target = docs(path)
+	if path == "" && len(r.Match) == 0 {
+		r.Match = []control.RawPath{"*"} // list versions instead of commits
+	}
+	_, err = p.Log(p.T.Context(), r, func(e control.LogEntry) error {
+		x := e.Version
+		s := fmt.Sprintf("%d %s %s", x.Revision, x.Action, x.Path)
+		if x.From != "" {
+			s += " <- " + x.From
+		}
+		if x.To != "" {
+			s += " -> " + x.To
+		}
+		got = append(got, s)
+		return nil
+	})
+	return got, err
+}
+
+func sample(t *testing.T) *fixture {
+	p := newFixture(t)
+	p.Commit("dir d", "put d/a one", "put d/b two", "put f one") // 1
+	p.Commit("put d/a three", "del f")                           // 2
+	p.Commit("mv d e")                                           // 3
+	p.Commit("mv e/a top", "put e/c new")                        // 4
+	p.Commit("mv top last")                                      // 5
+	p.Commit("put last four")                                    // 6
+	return p
+}
+
+func TestShow(t *testing.T) {
+	t.Parallel()
+	p := sample(t)
+	p.Do(meta.TagCmd{Folder: p.Folder, Name: "v3", Revision: 3})
+	for _, c := range []struct {
+		path  string
+		rev   control.Rev
+		limit int
+		want  []string
+	}{
+		{"", number(1), 0, []string{"create d", "create d/a", "create d/b", "create f"}},
+		{"", number(2), 0, []string{"modify d/a", "delete f"}},
+		{"", control.Rev{Kind: control.RevTag, Text: "v3"}, 0, []string{"rename e <- d", "rename e/a <- d/a carried", "rename e/b <- d/b carried"}},
+		{"", number(4), 0, []string{"create e/c", "rename top <- e/a"}},
+		{"", number(5), 0, []string{"rename last <- top"}},
+		{"", headRev, 0, []string{"modify last"}},
+		{"", number(1), 2, []string{"create d", "create d/a"}},
+		{"d", number(2), 0, []string{"modify d/a"}},
+		{"e", number(4), 0, []string{"rename top <- e/a", "create e/c"}}, // moved out of the scope
+		{"f", number(1), 0, []string{"create f"}},
+	} {
+		head, got := p.show(c.path, c.rev, c.limit)
+		if !slices.Equal(got, c.want) {
+			t.Errorf("show %q@%s: %q, want %q", c.path, c.rev, got, c.want)
+		}
+		if head.Folder != "docs" || head.Node != "a" || head.Origin != "edit" || slices.Equal(head.Tags, []string{"v3"}) != (head.Revision == 3) {
+			t.Errorf("%+v", head)
+		}
+	}
+}
+
+func (p *fixture) diff(r control.DiffRequest) (info control.DiffInfo, got []string, err error) {
+	err = p.Diff(context.Background(), r, func(it control.DiffItem) error {
+		if it.Info != nil {
+			info = *it.Info
+		} else {
+			got = append(got, line(*it.Change))
+		}
+		return nil
+	})
+	return info, got, err
+}
+
+func TestDiffService(t *testing.T) {
+	t.Parallel()
+	p := sample(t)
+	for _, c := range []struct {
+		old  string
+		a    uint64
+		is   string
+		b    uint64
+		file bool
+		want []string
+	}{
+		{"", 1, "", 6, false, []string{"rename e <- d", "rename e/b <- d/b carried", "create e/c", "delete f", "rename last <- d/a edited"}},
+		{"", 6, "", 1, false, []string{"rename d <- e", "rename d/b <- e/b carried", "delete e/c", "create f", "rename d/a <- last edited"}},
+		{"last", 1, "last", 6, true, []string{"rename last <- d/a edited"}},
+		{"d/a", 1, "d/a", 6, true, []string{"rename last <- d/a edited"}},
+		{"f", 1, "f", 6, true, []string{"delete f"}},
+		{"d", 1, "e", 3, false, []string{"modify e/a <- d/a"}},
+		{"d", 2, "e", 4, false, []string{"delete d/a", "create e/c"}},
+		{"f", 1, "last", 6, true, []string{"modify last <- f"}},
+		{"", 6, "", 6, false, nil},
+	} {
+		info, got, err := p.diff(control.DiffRequest{Old: docs(c.old), OldRev: number(c.a), New: docs(c.is), NewRev: number(c.b)})
+		if err != nil {
+			t.Error(err)
+			continue
+		}
+		slices.Sort(got)
+		slices.Sort(c.want)
+		if !slices.Equal(got, c.want) || info.File != c.file {
+			t.Errorf("diff %q@%d %q@%d: file %t, %q, want %q", c.old, c.a, c.is, c.b, info.File, got, c.want)
+		}
+	}
+	for _, r := range []control.DiffRequest{
+		{Old: docs("nothing"), OldRev: number(1), New: docs("nothing"), NewRev: headRev},
+		{Old: docs("f"), OldRev: number(2), New: docs("f"), NewRev: number(3)},
+		{Old: docs("f"), OldRev: number(1), New: docs("nothing"), NewRev: headRev},
+	} {
+		if _, _, err := p.diff(r); err == nil {
+			t.Errorf("%+v: no error", r)
+		}
+	}
+}
+
+// Swapping two files appears as two renames, and each file's history follows it.
+func TestExchangedNames(t *testing.T) {
+	t.Parallel()
+	p := newFixture(t)
+	p.Commit("dir d", "put d/a one", "put d/b two") // 1
+	p.Commit("mv d/a t", "mv d/b d/a", "mv t d/b")  // 2
+	p.Commit("put d/a three")                       // 3
+	if _, got := p.show("", number(2), 0); !slices.Equal(got, []string{"rename d/a <- d/b", "rename d/b <- d/a"}) {
+		t.Errorf("show: %q", got)
+	}
+	for path, want := range map[string][]string{
+		"d/a": {"3 modify d/a", "2 rename d/a <- d/b", "1 create d/b"},
+		"d/b": {"2 rename d/b <- d/a", "1 create d/a"},
+		"d":   {"3 modify d/a", "2 rename d/a <- d/b", "2 rename d/b <- d/a", "1 create d", "1 create d/a", "1 create d/b"},
+	} {
+		if got, err := p.log(path, control.LogRequest{}); err != nil || !slices.Equal(got, want) {
+			t.Errorf("log %s: %q (%v), want %q", path, got, err, want)
+		}
+	}
+	_, got, err := p.diff(control.DiffRequest{Old: docs(""), OldRev: number(1), New: docs(""), NewRev: headRev})
+	if want := []string{"rename d/a <- d/b edited", "rename d/b <- d/a"}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("diff: %q (%v), want %q", got, err, want)
+	}
+}
+
+func TestAbsentSaysWhy(t *testing.T) {
+	t.Parallel()
+	p := sample(t)
+	v := p.Machine.View()
+	defer v.Close()
+	f := meta.Folder{ID: p.Folder, Name: "docs"}
+	for _, c := range []struct {
+		path id.Path
+		r    id.Revision
+		want string
+	}{
+		{"f", 5, "docs:f does not exist at revision 5: it was deleted in revision 2 by a; the previous version is docs:f@1"},
+		{"d/a", 4, "docs:d/a does not exist at revision 4: it was renamed to docs:e/a in revision 3 by a"},
+		{"last", 2, "docs:last does not exist at revision 2: it first appears in revision 5; use its earlier name, docs:d/a@2"},
+		{"e/c", 2, "docs:e/c does not exist at revision 2: it first appears in revision 4; see `lockstep log docs:e/c`"},
+		{"no", 2, `folder "docs" has no history of "no"; the path after the colon is relative to the folder's root, which ` + "`lockstep status` shows"},
+	} {
+		if err := p.absent(v, f, c.path, c.r); err == nil || err.Error() != c.want {
+			t.Errorf("%v\nwant %s", err, c.want)
+		}
+	}
+}
+
+// A time that falls among out-of-order timestamps is rejected with a list of candidates.
+func TestAmbiguousTime(t *testing.T) {
+	t.Parallel()
+	p := newFixture(t)
+	start := p.Now
+	p.Commit("put f 1")
+	p.Now = start.Add(time.Hour) // the clock jumps ahead
+	p.CommitNow("put f 2")
+	p.CommitNow("put f 3")
+	p.Now = start.Add(2 * time.Minute)
+	p.CommitNow("put f 4")
+	v := p.Machine.View()
+	defer v.Close()
+	f := meta.Folder{ID: p.Folder, Name: "docs"}
+	at := func(m time.Duration) (meta.Commit, error) {
+		c, err := p.revision(v, f, "", control.Rev{Kind: control.RevTime, Time: start.Add(m * time.Minute), Text: "then"})
+		return c.Commit, err
+	}
+	_, err := at(3)
+	e, ok := errors.AsType[*control.Error](err)
+	if !ok || e.Code != control.CodeFailed {
+		t.Fatalf("%v", err)
+	}
+	var got []string
+	for _, x := range e.Paths {
+		got = append(got, x.Path)
+	}
+	if want := []string{"docs@4", "docs@3", "docs@2", "docs@1"}; !slices.Equal(got, want) {
+		t.Errorf("candidates %q, want %q", got, want)
+	}
+	if c, err := at(120); err != nil || c.Revision != 4 {
+		t.Errorf("after all timestamps: got revision %d, %v; want 4", c.Revision, err)
+	}
+	if c, err := at(1); err != nil || c.Revision != 1 {
+		t.Errorf("before the jump: got revision %d, %v; want 1", c.Revision, err)
+	}
+	if _, err := at(0); err == nil {
+		t.Error("a time before the first revision was accepted")
+	}
+}
+
+func TestRollbackDryRunIsTheRollback(t *testing.T) {
+	t.Parallel()
+	for _, path := range []id.Path{"", "d", "d/a", "e", "last", "f"} {
+		for target := uint64(1); target <= 6; target++ {
+			p := sample(t)
+			var listed []string
+			res, err := p.Rollback(context.Background(), control.RollbackRequest{Target: docs(string(path)), Rev: number(target), DryRun: true},
+				func(c control.RollbackChange) error { listed = append(listed, c.Path); return nil })
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !slices.IsSorted(listed) {
+				t.Errorf("not in path order: %q", listed)
+			}
+			v := p.Machine.View()
+			c, _, err := v.Commit(p.Folder, id.Revision(target))
+			v.Close()
+			if err != nil {
+				t.Fatal(err)
+			}
+			out := p.Do(meta.RollbackCmd{Folder: p.Folder, Path: path, Target: c.Revision, TargetHash: c.Hash.Prefix()})
+			var done []string
+			if out.Revision != 0 {
+				_, done = p.show("", number(uint64(out.Revision)), 0)
+			}
+			var n uint64
+			for _, x := range res.Counts {
+				n += x
+			}
+			if len(done) != len(listed) || n != res.Changes || int(n) != len(listed) {
+				t.Errorf("rollback %q to %d: listed %q (%d, counts %v), did %q", path, target, listed, res.Changes, res.Counts, done)
+			}
+		}
+	}
+}
+
+func TestTreeService(t *testing.T) {
+	t.Parallel()
+	p := sample(t)
+	tree := func(path string, r uint64) (info control.TreeInfo, got []string, err error) {
+		err = p.Tree(context.Background(), control.TreeRequest{Target: docs(path), Rev: number(r)}, func(it control.TreeItem) error {
+			if it.Info != nil {
+				info = *it.Info
+			} else {
+				got = append(got, it.Path)
+			}
+			return nil
+		})
+		return info, got, err
+	}
+	info, got, err := tree("d", 1)
+	if err != nil || info.Kind != "directory" || info.Files != 2 || info.Bytes != 6 || !slices.Equal(got, []string{"d", "d/a", "d/b"}) {
+		t.Errorf("%+v %q %v", info, got, err)
+	}
+	if info, got, err = tree("f", 1); err != nil || info.Kind != "file" || !slices.Equal(got, []string{"f"}) {
+		t.Errorf("%+v %q %v", info, got, err)
+	}
+	if _, _, err := tree("f", 3); err == nil || !strings.Contains(err.Error(), "deleted in revision 2") {
+		t.Errorf("%v", err)
+	}
+}

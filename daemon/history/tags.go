@@ -1,0 +1,143 @@
+package history
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// Tag creates or removes a tag. Tagged revisions are never pruned.
+func (s *Service) Tag(ctx context.Context, r control.TagRequest) (control.Tag, error) {
+	var none control.Tag
+	if err := id.CheckName(r.Name); err != nil {
+		return none, control.Errorf(control.CodeUsage, "tag: %w", err)
+	}
+	if r.Name == "head" || strings.Trim(r.Name, "0123456789") == "" {
+		return none, control.Errorf(control.CodeUsage, "invalid tag name %q: it would be mistaken for a revision", r.Name)
+	}
+	f, e, p, err := s.folders.Resolve(r.Target)
+	if err != nil {
+		return none, err
+	}
+	if p != "" {
+		return none, control.Errorf(control.CodeUsage, "tag %s: only a whole folder can be tagged", r.Name).
+			WithHint("omit the path %q", shown(p))
+	}
+	if e == nil {
+		return none, control.Errorf(control.CodeFailed, "folder %q is not on this node", f.Name).WithHint("tag it on a node that syncs it")
+	}
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	defer cancel()
+	if !r.Remove && r.Rev.Kind == control.RevHead && r.Rev.Back == 0 {
+		// The user expects a tag of the head to include the files as they are now.
+		if err := e.Flush(ctx); err != nil {
+			return none, s.quorum.CommitError("commit local changes before tagging", err, "no tag was set")
+		}
+	}
+	cmd := meta.TagCmd{Folder: f.ID, Name: r.Name, Remove: r.Remove}
+	tag, err := s.toTag(f, r, &cmd)
+	if err != nil {
+		return none, err
+	}
+	const what = "tag"
+	if err := s.quorum.WaitLeader(ctx); err != nil {
+		return none, s.quorum.CommitError(what, err, "")
+	}
+	out, err := e.Submit(ctx, cmd)
+	if err != nil {
+		return none, s.quorum.CommitError(what, err, cluster.HintQueued)
+	}
+	if out.Kind == meta.Refused {
+		return none, control.Errorf(control.CodeFailed, "tag: %s", out.Reason).WithHint("see `lockstep tags %s`", f.Name)
+	}
+	if r.Remove {
+		return tag, nil
+	}
+	v := s.machine.View()
+	defer v.Close()
+	set, ok, err := v.Tag(f.ID, r.Name)
+	if err == nil && !ok {
+		err = errors.New("the tag was created, but another command has already removed it")
+	}
+	if err != nil {
+		return none, err
+	}
+	notice := tag.Notice
+	tag, err = s.tag(v, f, set)
+	tag.Notice = notice
+	return tag, err
+}
+
+// prepareTag validates r and sets cmd.Revision. For a removal it returns the existing tag;
+// otherwise only the result's Notice is set.
+func (s *Service) toTag(f meta.Folder, r control.TagRequest, cmd *meta.TagCmd) (control.Tag, error) {
+	v := s.machine.View()
+	defer v.Close()
+	old, ok, err := v.Tag(f.ID, r.Name)
+	switch {
+	case err != nil:
+		return control.Tag{}, err
+	case r.Remove && !ok:
+		return control.Tag{}, control.Errorf(control.CodeFailed, "folder %q has no tag %q", f.Name, r.Name).
+			WithHint("see `lockstep tags %s`", f.Name)
+	case r.Remove:
+		return s.tag(v, f, old)
+	case ok:
+		return control.Tag{}, control.Errorf(control.CodeFailed, "folder %q already has a tag %q, at revision %d", f.Name, r.Name, old.Revision).
+			WithHint("choose another name, or run `lockstep tag --delete %s %s` first", r.Name, f.Name)
+	}
+	c, err := s.revision(v, f, "", r.Rev)
+	if err == nil && c.Revision == 0 {
+		err = control.Errorf(control.CodeFailed, "folder %q has no revisions yet", f.Name)
+	}
+	cmd.Revision = c.Revision
+	return control.Tag{Notice: c.notice}, err
+}
+
+// Tags lists the tags of one folder, or of all folders sorted by folder name.
+func (s *Service) Tags(ctx context.Context, r control.TagsRequest) ([]control.Tag, error) {
+	v := s.machine.View()
+	defer v.Close()
+	recs, err := v.Folders()
+	if err != nil {
+		return nil, err
+	}
+	var out []control.Tag
+	found := r.Folder == ""
+	for _, f := range recs {
+		if f.Removed || r.Folder != "" && f.Name != r.Folder {
+			continue
+		}
+		found = true
+		tags, err := v.Tags(f.ID)
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range tags {
+			x, err := s.tag(v, f, t)
+			if err != nil {
+				return nil, err
+			}
+			out = append(out, x)
+		}
+	}
+	if !found {
+		return nil, control.Errorf(control.CodeFailed, "there is no folder %q", r.Folder).WithHint("see `lockstep folder ls`")
+	}
+	slices.SortStableFunc(out, func(a, b control.Tag) int { return strings.Compare(a.Folder, b.Folder) })
+	return out, nil
+}
+
+func (s *Service) tag(v *meta.View, f meta.Folder, t meta.Tag) (control.Tag, error) {
+	c, _, err := v.Commit(f.ID, t.Revision)
+	return control.Tag{
+		Name: t.Name, Folder: f.Name, Revision: uint64(t.Revision), Time: t.Time,
+		Node: s.members.Name(t.Node), RevisionTime: c.Time,
+	}, err
+}

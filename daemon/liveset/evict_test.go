@@ -1,0 +1,214 @@
+package liveset
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/historytest"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// A chunk is evicted only if a peer promises it and only old versions of thin folders need it.
+func TestSpared(t *testing.T) {
+	p := historytest.New(t)
+	put := p.OpenChunks()
+	files := map[string]chunks.File{}
+	for _, text := range []string{"promised", "not promised", "head", "also in a full folder"} {
+		files[text] = put(text)
+	}
+	long := make([]byte, 700_000)
+	rand.NewChaCha8([32]byte{1}).Read(long)
+	before := put(string(long))
+	after := put(string(long[:500_000]) + "the end")
+
+	commit := func(f id.Folder, seq id.Sequence, path string, file chunks.File) {
+		change := historytest.Put(path, file)
+		if seq > 1 {
+			change.Base = meta.Base{Own: seq - 1} // based on the previous version
+		}
+		p.Apply(meta.Envelope{Node: p.Self, Session: p.Session, Lane: f, Sequence: seq},
+			meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Changes: []meta.Change{change}})
+	}
+	full := id.Folder{0xf1}
+	p.Apply(meta.Envelope{Node: p.Self, Session: p.Session, Sequence: 2}, meta.FolderCmd{Op: meta.FolderCreate, ID: full, Name: "full"})
+	commit(full, 1, "x", files["also in a full folder"])
+	commit(full, 2, "x", files["head"])
+	for i, f := range []chunks.File{files["promised"], files["also in a full folder"], files["not promised"], before, after} {
+		commit(p.Folder, id.Sequence(i+1), "f", f)
+	}
+	ctx := context.Background()
+	if err := p.Chunks.Sync(ctx); err != nil {
+		t.Fatal(err)
+	}
+	asked := map[id.Digest]bool{}
+	thin := Thin{p.Folder: {}}
+	kept := func(_ context.Context, f id.Folder, upTo id.Revision, ids []id.Digest) []bool {
+		if f != p.Folder || upTo != 5 {
+			t.Errorf("asked about folder %s up to %d", f, upTo)
+		}
+		out := make([]bool, len(ids))
+		for i, d := range ids {
+			if asked[d] && d != files["not promised"].Content {
+				t.Errorf("chunk %s was offered twice", d.Short())
+			}
+			asked[d] = true
+			out[i] = d != files["not promised"].Content
+		}
+		return out
+	}
+	missing := func(f chunks.File) (n, all int) {
+		for r, err := range p.Chunks.Rows(ctx, f, nil) {
+			if err != nil {
+				t.Fatalf("manifest is incomplete: %v", err)
+			}
+			all++
+			if _, err := p.Chunks.Get(ctx, r.ID, chunks.Chunk, nil); errors.Is(err, chunks.ErrMissing) {
+				n++
+			}
+		}
+		return n, all
+	}
+	for range 2 {
+		_, err := p.Chunks.Collect(ctx, chunks.Collection{Mark: func(ctx context.Context, live *chunks.Live) error {
+			if err := Mark(ctx, live, p.Local, p.Machine, thin); err != nil {
+				return err
+			}
+			return Spare(ctx, live, p.Local, p.Machine, thin, kept)
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for text, want := range map[string]int{"promised": 1, "not promised": 0, "head": 0, "also in a full folder": 0} {
+			if n, _ := missing(files[text]); n != want {
+				t.Errorf("%q: %d chunks are missing, want %d", text, n, want)
+			}
+		}
+		if n, _ := missing(after); n != 0 {
+			t.Errorf("current version is missing %d chunks", n)
+		}
+		if n, all := missing(before); n == 0 || n == all {
+			t.Errorf("previous version is missing %d of %d chunks, want only the unshared ones", n, all)
+		}
+	}
+	if asked[files["also in a full folder"].Content] {
+		t.Error("offered a chunk that a folder with full history needs")
+	}
+}
+
+// Without clones, a current version that is on disk is evicted if a peer promises it or its
+// author accepts loss.
+func TestSparedNewest(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		author id.Node // node that accepts loss
+		kept   bool    // whether a peer promises every chunk
+		gone   string
+	}{
+		{"not promised", id.Node{}, false, ""},
+		{"promised", id.Node{}, true, "filed shared"},
+		{"author accepts loss", id.Node{0xa}, false, "filed"},
+		{"another node accepts loss", id.Node{0xb}, false, ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			p := historytest.New(t)
+			put := p.OpenChunks()
+			p.Commit("put other shared")
+			p.Commit("put other now")
+			files := map[string]chunks.File{"now": put("now")}
+			b := p.Local.NewBatch()
+			b.SetFolder(local.Folder{ID: p.Folder, Root: "/docs"})
+			for i, text := range []string{"filed", "shared", "packed", "pending", "dropped"} {
+				files[text] = put(text)
+				row := local.Row{Entry: historytest.Put("", files[text]).Entry, File: uint64(i + 1)}
+				switch text {
+				case "packed":
+					row.File = 0
+				case "pending":
+					row.Unpacked = true
+				}
+				b.Put(p.Folder, id.Path(text), row, nil)
+				if text != "dropped" { // this record has no version in history
+					p.Commit("put " + text + " " + text)
+				}
+			}
+			ctx := context.Background()
+			if err := errors.Join(b.Commit(true), p.Chunks.Sync(ctx)); err != nil {
+				t.Fatal(err)
+			}
+			thin := Thin{p.Folder: {Newest: true, Author: c.author, InFile: func(id.Path, local.Row) bool { return true }}}
+			_, err := p.Chunks.Collect(ctx, chunks.Collection{Mark: func(ctx context.Context, live *chunks.Live) error {
+				if err := Mark(ctx, live, p.Local, p.Machine, thin); err != nil {
+					return err
+				}
+				return Spare(ctx, live, p.Local, p.Machine, thin, func(_ context.Context, _ id.Folder, _ id.Revision, ids []id.Digest) []bool {
+					return slices.Repeat([]bool{c.kept}, len(ids))
+				})
+			}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			var gone []string
+			for text, f := range files {
+				if _, err := p.Chunks.Get(ctx, f.Content, chunks.Chunk, nil); errors.Is(err, chunks.ErrMissing) {
+					gone = append(gone, text)
+				}
+			}
+			slices.Sort(gone)
+			if got := strings.Join(gone, " "); got != c.gone {
+				t.Errorf("evicted %q, want %q", got, c.gone)
+			}
+		})
+	}
+}
+
+// A promise for one folder does not cover the same chunk in another, which the peer may not
+// sync.
+func TestSparedInTwoFolders(t *testing.T) {
+	p := historytest.New(t)
+	put := p.OpenChunks()
+	long := make([]byte, 700_000)
+	rand.NewChaCha8([32]byte{1}).Read(long)
+	both, other := put(string(long)), id.Folder{0xf1}
+	p.Apply(meta.Envelope{Node: p.Self, Session: p.Session, Sequence: 2}, meta.FolderCmd{Op: meta.FolderCreate, ID: other, Name: "other"})
+	for _, f := range []id.Folder{p.Folder, other} {
+		for i, file := range []chunks.File{both, put("now")} {
+			change := historytest.Put("f", file)
+			if i > 0 {
+				change.Base = meta.Base{Own: id.Sequence(i)}
+			}
+			p.Apply(meta.Envelope{Node: p.Self, Session: p.Session, Lane: f, Sequence: id.Sequence(i + 1)},
+				meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Changes: []meta.Change{change}})
+		}
+	}
+	ctx := context.Background()
+	if err := p.Chunks.Sync(ctx); err != nil {
+		t.Fatal(err)
+	}
+	thin := Thin{p.Folder: {}, other: {}}
+	_, err := p.Chunks.Collect(ctx, chunks.Collection{Mark: func(ctx context.Context, live *chunks.Live) error {
+		if err := Mark(ctx, live, p.Local, p.Machine, thin); err != nil {
+			return err
+		}
+		return Spare(ctx, live, p.Local, p.Machine, thin, func(_ context.Context, f id.Folder, _ id.Revision, ids []id.Digest) []bool {
+			return slices.Repeat([]bool{f == p.Folder}, len(ids))
+		})
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for r, err := range p.Chunks.Rows(ctx, both, nil) {
+		if err == nil {
+			_, err = p.Chunks.Get(ctx, r.ID, chunks.Chunk, nil)
+		}
+		if err != nil {
+			t.Fatalf("chunk was evicted without a promise for both folders: %v", err)
+		}
+	}
+}

@@ -1,0 +1,165 @@
+package liveset
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// Mark marks the content referenced by the proposal queue, the local file records and the
+// history, except as listed in exempt. If exempt is not empty, the caller must call
+// MarkUnreplicated afterwards.
+//
+// The queue is read first, so a proposal that commits during the scan is found in the history.
+// The caller must ensure that the history is complete.
+func Mark(ctx context.Context, live *chunks.Live, l *local.DB, m *meta.Machine, exempt Thin) error {
+	if err := markQueue(ctx, live, l); err != nil {
+		return fmt.Errorf("scan proposal queue: %w", err)
+	}
+	if err := markRecords(ctx, live, l, exempt); err != nil {
+		return fmt.Errorf("scan local file records: %w", err)
+	}
+	return History(ctx, live, l, m, exempt)
+}
+
+// MarkHistory marks the content of every version of every folder, including removed folders,
+// except as listed in exempt. l may be nil if exempt is empty.
+func History(ctx context.Context, live *chunks.Live, l *local.DB, m *meta.Machine, exempt Thin) (err error) {
+	v := m.View()
+	defer func() { err = errors.Join(err, v.Close()) }()
+	c, err := newClassifier(v, l, exempt)
+	if err != nil {
+		return err
+	}
+	err = c.contents(func(f id.Folder, x meta.Version) error {
+		if exempt[f].Ended {
+			return nil
+		}
+		if err := markEntry(ctx, live, x.Lost); err != nil {
+			return err
+		}
+		if cls, err := c.classify(f, x); cls != required || err != nil {
+			return err
+		}
+		return markEntry(ctx, live, x.Entry)
+	})
+	if err != nil {
+		return fmt.Errorf("scan history: %w", err)
+	}
+	return nil
+}
+
+// markEntry marks the content of e. Missing content is not an error, because a node that joins
+// late never receives old versions. If a manifest was lost to corruption, the store itself
+// aborts the collection after marking.
+func markEntry(ctx context.Context, live *chunks.Live, e meta.Entry) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if e.Kind != meta.File {
+		return nil
+	}
+	return ignoreMissing(live.File(ctx, fileOf(e)))
+}
+
+func fileOf(e meta.Entry) chunks.File {
+	return chunks.File{Size: e.Size, Content: e.Content, Manifest: e.Manifest}
+}
+
+func ignoreMissing(err error) error {
+	if errors.Is(err, chunks.ErrMissing) {
+		return nil
+	}
+	return err
+}
+
+// markQueue marks the content of proposals that are not yet in the local history.
+func markQueue(ctx context.Context, live *chunks.Live, l *local.DB) error {
+	lanes, err := l.Lanes()
+	if err != nil {
+		return err
+	}
+	for _, lane := range lanes {
+		err := l.Queue(lane, 0, func(it local.Item) error {
+			body, err := meta.UnmarshalBody(it.Body)
+			if err != nil {
+				return err
+			}
+			cmd, err := body.Command()
+			if err != nil {
+				return err
+			}
+			return walkEntries(reflect.ValueOf(cmd), func(e meta.Entry) error { return markEntry(ctx, live, e) })
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// walkEntries calls fn for each meta.Entry in a command. It uses reflection so that a new
+// command type cannot be overlooked.
+func walkEntries(v reflect.Value, fn func(meta.Entry) error) error {
+	if !v.IsValid() {
+		return nil
+	}
+	if e, ok := v.Interface().(meta.Entry); ok {
+		return fn(e)
+	}
+	switch v.Kind() {
+	case reflect.Pointer, reflect.Interface:
+		if !v.IsNil() {
+			return walkEntries(v.Elem(), fn)
+		}
+	case reflect.Struct:
+		for i := range v.NumField() {
+			if !v.Type().Field(i).IsExported() {
+				continue
+			}
+			if err := walkEntries(v.Field(i), fn); err != nil {
+				return err
+			}
+		}
+	case reflect.Slice, reflect.Array:
+		switch v.Type().Elem().Kind() {
+		case reflect.Struct, reflect.Pointer, reflect.Interface, reflect.Slice:
+		default:
+			return nil
+		}
+		for i := range v.Len() {
+			if err := walkEntries(v.Index(i), fn); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// markRecords marks the versions that are recorded as being on disk. A paused or lagging folder
+// may still have a version that was pruned from history. Records covered by Exemption.Newest
+// are left to MarkUnreplicated.
+func markRecords(ctx context.Context, live *chunks.Live, l *local.DB, exempt Thin) error {
+	folders, err := l.Folders()
+	if err != nil {
+		return err
+	}
+	for _, f := range folders {
+		err := l.Below(f.ID, "", func(_ id.Path, r local.Row) error {
+			if exempt[f.ID].Newest && inFile(r) {
+				return nil
+			}
+			return markEntry(ctx, live, r.Entry)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

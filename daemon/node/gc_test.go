@@ -1,0 +1,200 @@
+package node
+
+import (
+	"bytes"
+	"errors"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/chunks/pack"
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// An unrecoverable manifest blocks collection until the user accepts the loss. Later
+// collections succeed, even after verify has found the loss again.
+func TestCollectWithoutAManifest(t *testing.T) {
+	t.Parallel()
+	h, root, ctx, c, end := startWithFolder(t)
+	old := make([]byte, 700_000)
+	rand.NewChaCha8([32]byte{1}).Read(old)
+	commitEach(t, ctx, c, filepath.Join(root, "big"), old, []byte("now"))
+	end()
+	var n *Node
+	end = startNode(t, ctx, h, func(x *Node) { n = x })
+	v := n.machine.View()
+	var manifest id.Digest
+	err := v.Contents(func(_ id.Folder, x meta.Version) error {
+		if !x.Entry.Manifest.IsZero() {
+			manifest = x.Entry.Manifest
+		}
+		return nil
+	})
+	if err = errors.Join(err, v.Close()); err != nil || manifest.IsZero() {
+		t.Fatal(manifest, err)
+	}
+	end()
+	pack := onePack(t, h)
+	data, err := os.ReadFile(pack)
+	if err != nil {
+		t.Fatal(err)
+	}
+	at := bytes.Index(data, manifest[:]) // finds the record header
+	if at < 0 {
+		t.Fatal("the manifest is not in the pack")
+	}
+	data[at+100] ^= 1
+	if err := os.WriteFile(pack, data, 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	defer startNode(t, ctx, h)()
+	if _, err := c.GC(ctx, control.GCRequest{}); err == nil || !strings.Contains(err.Error(), "docs:big@1") || !strings.Contains(err.Error(), "--accept-loss") {
+		t.Errorf("GC with a lost manifest: got %v, want an error naming the version and --accept-loss", err)
+	}
+	inv, err := c.Invite(ctx, control.InviteRequest{Role: "learner"})
+	if err == nil {
+		err = tokenJoin(ctx, filepath.Dir(h), "offline", inv)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.GC(ctx, control.GCRequest{AcceptLoss: true}); err == nil || !strings.Contains(err.Error(), "offline may have") {
+		t.Errorf("GC with an offline member: got %v, want a refusal", err)
+	}
+	if _, err := c.NodeRemove(ctx, control.NodeRemoveRequest{Name: "offline", Force: true}); err != nil {
+		t.Fatal(err)
+	}
+	for _, dry := range []bool{true, false} {
+		res, err := c.GC(ctx, control.GCRequest{AcceptLoss: true, DryRun: dry})
+		if err != nil || !slices.Equal(res.GivenUp, []string{"docs:big@1"}) || res.Freed < int64(len(old)) {
+			t.Errorf("GC accepting loss, dry run %v: %+v, %v", dry, res, err)
+		}
+	}
+	if _, err := c.Verify(ctx, control.VerifyRequest{Repair: true}, func(control.VerifyItem) error { return nil }); err != nil {
+		t.Fatal(err)
+	}
+	if res, err := c.GC(ctx, control.GCRequest{}); err != nil || len(res.GivenUp) > 0 {
+		t.Errorf("subsequent GC: %+v, %v", res, err)
+	}
+}
+
+// The history of a removed folder is reported as used space and freed only on request.
+func TestEndedFolder(t *testing.T) {
+	t.Parallel()
+	_, root, ctx, c, end := startWithFolder(t)
+	defer end()
+	old := make([]byte, 700_000)
+	rand.NewChaCha8([32]byte{1}).Read(old)
+	commitEach(t, ctx, c, filepath.Join(root, "big"), old, []byte("now"))
+	if _, err := c.FolderRemove(ctx, control.FolderRemoveRequest{Name: "docs", Everywhere: true}); err != nil {
+		t.Fatal(err)
+	}
+	space := func(want int) {
+		t.Helper()
+		s, err := c.Space(ctx, control.SpaceRequest{})
+		if err != nil || len(s.Folders) != want || want > 0 && (!s.Folders[0].Ended || s.Folders[0].Stored < int64(len(old))) {
+			t.Errorf("%+v, %v", s, err)
+		}
+	}
+	space(1)
+	if res, err := c.GC(ctx, control.GCRequest{}); err != nil || res.Needed < int64(len(old)) {
+		t.Errorf("plain GC must keep the history: %+v, %v", res, err)
+	}
+	space(1)
+	for _, dry := range []bool{true, false} {
+		if res, err := c.GC(ctx, control.GCRequest{Ended: true, DryRun: dry}); err != nil || res.Freed < int64(len(old)) {
+			t.Errorf("dry run %v: %+v, %v", dry, res, err)
+		}
+	}
+	space(0)
+	if res, err := c.GC(ctx, control.GCRequest{}); err != nil || res.Freed > 0 {
+		t.Errorf("subsequent GC: %+v, %v", res, err)
+	}
+}
+
+// A dry run must include the space that pruning would free.
+func TestDryRunCountsWhatIsDropped(t *testing.T) {
+	t.Parallel()
+	_, root, ctx, c, end := startWithFolder(t)
+	defer end()
+	texts := make([][]byte, 4)
+	for i := range texts {
+		texts[i] = make([]byte, 50_000)
+		rand.NewChaCha8([32]byte{byte(i)}).Read(texts[i])
+	}
+	commitEach(t, ctx, c, filepath.Join(root, "file"), texts...)
+	if _, err := c.FolderSet(ctx, control.FolderSetRequest{Name: "docs", Set: map[string]string{"retention": "last=2"}}); err != nil {
+		t.Fatal(err)
+	}
+	look, err := c.GC(ctx, control.GCRequest{DryRun: true})
+	if err != nil || len(look.Retention) != 1 || look.Freed < 2*50_000 {
+		t.Errorf("dry run: %+v, %v", look, err)
+	}
+	done, err := c.GC(ctx, control.GCRequest{})
+	if err != nil || done.Objects != look.Objects || done.Needed != look.Needed || done.Freed-look.Freed > 100 || done.Freed < look.Freed { // a pack header is freed as well
+		t.Errorf("GC = %+v, %v; dry run predicted %+v", done, err, look)
+	}
+}
+
+// Space must report exact figures for duplicate files, an old version and a compressible file.
+func TestSpace(t *testing.T) {
+	t.Parallel()
+	h, root, ctx, c, end := startWithFolder(t)
+	defer end()
+	other := mkdir(t, filepath.Dir(h), "other")
+	if _, err := c.FolderAdd(ctx, control.FolderAddRequest{Path: control.RawPath(other)}); err != nil {
+		t.Fatal(err)
+	}
+	photo, old := make([]byte, 700_000), make([]byte, 300_000)
+	random := rand.NewChaCha8([32]byte{25})
+	random.Read(photo)
+	random.Read(old)
+	words := bytes.Repeat([]byte("the same words again\n"), 500) // one chunk
+	commitEach(t, ctx, c, filepath.Join(root, "photo"), old, photo)
+	commitEach(t, ctx, c, filepath.Join(root, "copy"), photo)
+	commitEach(t, ctx, c, filepath.Join(other, "photo"), photo)
+	commitEach(t, ctx, c, filepath.Join(other, "words"), words)
+
+	f, err := os.Open(onePack(t, h))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	st, err := f.Stat()
+	if err != nil {
+		t.Fatal(err)
+	}
+	packed := int64(0) // compressed size of words
+	all, err := pack.Scan(f, pack.HeaderLen, st.Size(), func(k uint8) int { return chunks.Kind(k).MaxLen() }, func(r pack.Found) error {
+		if r.ID == id.Sum(words) {
+			packed += int64(r.Stored)
+		}
+		return nil
+	})
+	if err != nil || packed == 0 || packed > 1000 {
+		t.Fatalf("%d repetitive bytes compressed to %d: %v", len(words), packed, err)
+	}
+	got, err := c.Space(ctx, control.SpaceRequest{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := map[string]control.FolderSpace{
+		"docs":  {Name: "docs", Working: 1_400_000, History: 300_000, DedupSaved: 700_000, Stored: 1_000_000},
+		"other": {Name: "other", Working: 710_500, Stored: 700_000 + packed, CompressionSaved: 10_500 - packed},
+	}
+	for _, f := range got.Folders {
+		if f != want[f.Name] {
+			t.Errorf("got  %+v\nwant %+v", f, want[f.Name])
+		}
+	}
+	if len(got.Folders) != len(want) || got.Packs != all.End {
+		t.Errorf("%d folders, packs of %d bytes; want %d and %d", len(got.Folders), got.Packs, len(want), all.End)
+	}
+}

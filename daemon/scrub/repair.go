@@ -1,0 +1,382 @@
+package scrub
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folders"
+	"github.com/lockstep-sync/lockstep/daemon/liveset"
+	"github.com/lockstep-sync/lockstep/daemon/peers"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+const (
+	// minBackoff and maxBackoff bound the delay between attempts to recover missing objects.
+	minMend = time.Second
+	maxMend = 5 * time.Minute
+	// lostBatch is the maximum number of objects per request to a peer.
+	lostBatch = 256
+	// maxLost limits the lost objects that are tracked in memory.
+	maxLost = 100_000
+	// maxNamed limits the versions named in a notice.
+	maxNamed = 5
+)
+
+// Marker finds the chunks that the node references. It is implemented by *gc.Marker.
+type Marker interface {
+	CheckReady(ctx context.Context) error
+	Mark(ctx context.Context, live *chunks.Live, exempt liveset.Thin) error
+}
+
+// markTimeout limits the check of whether lost objects are still referenced.
+const markTimeout = 10 * time.Second
+
+// RepairerOptions holds the dependencies of a Repairer.
+type RepairerOptions struct {
+	Machine *meta.Machine
+	Chunks  *chunks.Store
+	Members *cluster.Members
+	Peers   *peers.Peers
+	Folders *folders.Manager
+	Marker  Marker
+	Changed func() // called when the status has changed
+	Log     *slog.Logger
+}
+
+// Repairer recovers chunks and manifest nodes that were lost to corruption, from local files
+// and from peers. It is safe for concurrent use.
+type Repairer struct {
+	self    id.Node
+	machine *meta.Machine
+	chunks  *chunks.Store
+	members *cluster.Members
+	peers   *peers.Peers
+	folders *folders.Manager
+	marker  Marker
+	changed func()
+	log     *slog.Logger
+
+	search sync.Mutex // held during a repair pass; acquired before mu
+	// needed is the set of lost objects at the last reference check. It is guarded by passMu.
+	needed map[id.Digest]bool
+
+	mu    sync.Mutex
+	back  int      // objects recovered since startup
+	left  int      // objects still missing
+	files []string // the first few affected versions
+	stuck bool     // a lost manifest prevents garbage collection
+}
+
+// NewRepairer returns a Repairer.
+func NewRepairer(o RepairerOptions) *Repairer {
+	return &Repairer{
+		self:    o.Members.Self(),
+		machine: o.Machine,
+		chunks:  o.Chunks,
+		members: o.Members,
+		peers:   o.Peers,
+		folders: o.Folders,
+		marker:  o.Marker,
+		changed: o.Changed,
+		log:     o.Log,
+	}
+}
+
+// Run repairs objects as the chunk store reports them lost, until ctx is canceled.
+func (r *Repairer) Run(ctx context.Context) error {
+	for pause := minMend; ; {
+		left, err := r.RepairNow(ctx)
+		if err != nil && ctx.Err() == nil {
+			r.log.Warn("could not repair corrupt packs", "error", err)
+		}
+		var again <-chan time.Time
+		if left > 0 || err != nil {
+			again = time.After(pause)
+			pause = min(2*pause, maxMend)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-r.chunks.Damaged():
+			pause = minMend
+		case <-again: // a peer with a copy may have come online
+		}
+	}
+}
+
+// RepairNow tries once to recover every lost object. It returns the number that are still
+// missing and needed.
+func (r *Repairer) RepairNow(ctx context.Context) (left int, err error) {
+	r.search.Lock()
+	defer r.search.Unlock()
+	if err := r.chunks.Check(ctx); err != nil {
+		return 0, err
+	}
+	m := search{r: r, ids: make(map[id.Digest]bool)}
+	if err := r.chunks.Lost(func(l chunks.Lost) error { return m.one(ctx, l) }); err != nil {
+		return 0, err
+	}
+	if err := m.pull(ctx); err != nil {
+		return 0, err
+	}
+	if len(m.ids) > 0 {
+		if err := m.fromFiles(ctx); err != nil {
+			return 0, err
+		}
+	}
+	if len(m.ids) > 0 && !maps.Equal(m.ids, r.needed) {
+		if err := m.forget(ctx); err != nil {
+			return 0, err
+		}
+	}
+	if m.back > 0 {
+		if err := r.chunks.Sync(ctx); err != nil {
+			return 0, err
+		}
+		r.log.Warn("recovered chunks from corrupt packs", "chunks", m.back, "missing", len(m.ids))
+	}
+	var files []string
+	stuck := false
+	if len(m.ids) > 0 {
+		if files, err = m.name(ctx, maxNamed); err != nil {
+			return 0, err
+		}
+		err = r.chunks.Lost(func(l chunks.Lost) error { stuck = stuck || l.Kind == chunks.Node && !l.GivenUp; return nil })
+		if err != nil {
+			return 0, err
+		}
+	}
+	r.mu.Lock()
+	r.back, r.left, r.files, r.stuck = r.back+m.back, len(m.ids), files, stuck
+	r.mu.Unlock()
+	if m.back > 0 {
+		r.changed()
+	}
+	return len(m.ids), nil
+}
+
+// Pause waits for the current repair pass and blocks new ones until resume is called.
+func (r *Repairer) Pause() (resume func()) {
+	r.search.Lock()
+	return r.search.Unlock
+}
+
+// LossAccepted records that lost manifests no longer block garbage collection.
+func (r *Repairer) LossAccepted() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.stuck = false
+}
+
+// Notice describes the corruption found since startup, or returns "" if there was none.
+func (r *Repairer) Notice() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case r.left > 0:
+		notice := fmt.Sprintf("corrupt packs were found: %d chunks were recovered and %d are not on any online member; they will be fetched when a member that has them comes online", r.back, r.left)
+		if len(r.files) > 0 {
+			notice += fmt.Sprintf("; affected versions include %s", strings.Join(r.files, ", "))
+		}
+		if r.stuck {
+			notice += "; no space can be freed until then unless you run `lockstep gc --accept-loss`"
+		}
+		return notice
+	case r.back > 0:
+		return fmt.Sprintf("corrupt packs were repaired: all %d affected chunks were recovered from local files and other members", r.back)
+	}
+	return ""
+}
+
+// PeerSummary lists the peers that can and cannot be asked for missing data, for use in
+// messages.
+func (r *Repairer) PeerSummary() string {
+	var on, off []string
+	for _, m := range r.members.Records() {
+		switch {
+		case m.ID == r.self:
+		case r.peers.Online(m.ID):
+			on = append(on, m.Name)
+		default:
+			off = append(off, m.Name)
+		}
+	}
+	slices.Sort(on)
+	slices.Sort(off)
+	out := "no other member is online"
+	if len(on) > 0 {
+		out = "asked: " + strings.Join(on, ", ")
+	}
+	if len(off) > 0 {
+		out += "; offline: " + strings.Join(off, ", ")
+	}
+	return out
+}
+
+// AffectedVersions returns the names of up to 100 versions that need any of the given objects.
+func (r *Repairer) AffectedVersions(ctx context.Context, ids []id.Digest) ([]string, error) {
+	m := search{r: r, ids: make(map[id.Digest]bool, len(ids))}
+	for _, d := range ids {
+		m.ids[d] = true
+	}
+	return m.name(ctx, maxFound)
+}
+
+// repairPass holds the state of one RepairNow call.
+type search struct {
+	r    *Repairer
+	want []peers.Want
+	ids  map[id.Digest]bool // objects not recovered so far
+	back int
+}
+
+func (m *search) one(ctx context.Context, l chunks.Lost) error {
+	ok, err := m.r.chunks.Restore(ctx, l)
+	if err != nil {
+		return err
+	}
+	if ok {
+		m.back++
+		return nil
+	}
+	w := peers.Want{Kind: l.Kind, ID: l.ID}
+	if l.Kind == chunks.Chunk {
+		w.Len = l.Len
+	}
+	if m.want = append(m.want, w); len(m.want) < lostBatch {
+		return nil
+	}
+	return m.pull(ctx)
+}
+
+// pull requests the batch from peers, which serve objects regardless of folder.
+func (m *search) pull(ctx context.Context) error {
+	want := m.want
+	m.want = nil
+	missing, err := m.r.peers.Pull(ctx, id.Folder{}, nil, want, func(i int, data []byte) error {
+		return m.r.chunks.Put(ctx, want[i].Kind, want[i].ID, data)
+	})
+	if err != nil {
+		return err
+	}
+	m.back += len(want) - len(missing)
+	for _, i := range missing {
+		if len(m.ids) < maxLost {
+			m.ids[want[i].ID] = true
+		}
+	}
+	return nil
+}
+
+// affects reports whether f needs a lost object.
+func (m *search) needs(ctx context.Context, f chunks.File) bool {
+	if f.Manifest.IsZero() {
+		return m.ids[f.Content]
+	}
+	for r, err := range m.r.chunks.Rows(ctx, f, nil) {
+		if missing, ok := errors.AsType[*chunks.MissingError](err); ok {
+			return m.ids[missing.ID]
+		}
+		if err != nil {
+			return false
+		}
+		if m.ids[r.ID] {
+			return true
+		}
+	}
+	return false
+}
+
+// repackFiles recovers objects by packing affected files that are still on disk.
+func (m *search) fromFiles(ctx context.Context) error {
+	for _, e := range m.r.folders.Engines() {
+		if err := e.Repack(ctx, func(f chunks.File) bool { return m.needs(ctx, f) }); err != nil {
+			m.r.log.Warn("could not recover chunks from folder", "root", e.Root(), "error", err)
+		}
+	}
+	if err := m.r.chunks.Sync(ctx); err != nil {
+		return err
+	}
+	was := len(m.ids)
+	err := m.still()
+	m.back += max(0, was-len(m.ids))
+	return err
+}
+
+// reload refreshes the set of lost objects from the store.
+func (m *search) still() error {
+	clear(m.ids)
+	return m.r.chunks.Lost(func(l chunks.Lost) error {
+		if len(m.ids) < maxLost {
+			m.ids[l.ID] = true
+		}
+		return nil
+	})
+}
+
+// dropUnreferenced stops tracking lost objects that nothing references, since peers may have
+// collected them. If the check fails or times out, all of them stay tracked.
+func (m *search) forget(ctx context.Context) error {
+	soon, cancel := context.WithTimeout(ctx, markTimeout)
+	defer cancel()
+	err := m.r.marker.CheckReady(soon)
+	if err == nil {
+		m.r.needed = maps.Clone(m.ids) // even on failure, because the check reads all history
+		_, err = m.r.chunks.Collect(soon, chunks.Collection{Lost: true, Mark: func(ctx context.Context, live *chunks.Live) error {
+			return m.r.marker.Mark(ctx, live, nil)
+		}})
+	}
+	if errors.Is(err, chunks.ErrCollecting) {
+		m.r.needed = nil // the check never started, so retry it
+	}
+	if err != nil {
+		m.r.log.Debug("could not determine whether lost chunks are still needed", "error", err)
+		return context.Cause(ctx)
+	}
+	err = m.still()
+	m.r.needed = maps.Clone(m.ids)
+	return err
+}
+
+// affectedVersions returns the sorted names of up to limit versions that need a lost object.
+func (m *search) name(ctx context.Context, most int) (out []string, err error) {
+	v := m.r.machine.View()
+	defer func() { err = errors.Join(err, v.Close()) }()
+	all, err := v.Folders()
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range all {
+		head, err := v.Head(f.ID)
+		if err != nil {
+			return nil, err
+		}
+		for rev := head.Revision; rev > 0 && len(out) < most; rev-- {
+			if ctx.Err() != nil {
+				return nil, context.Cause(ctx)
+			}
+			err := v.Changes(f.ID, rev, func(x meta.Version) error {
+				if x.Entry.Kind == meta.File && len(out) < most && m.needs(ctx, folder.FileOf(x.Entry)) {
+					out = append(out, fmt.Sprintf("%s:%s@%d", f.Name, x.Path, rev))
+				}
+				return nil
+			})
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	slices.Sort(out)
+	return out, nil
+}

@@ -1,0 +1,334 @@
+package scrub
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/folders"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/daemon/peers"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/store"
+)
+
+const (
+	// stateNote is the key of scrubState in the local store.
+	scrubNote = "scrub"
+	// startDelay postpones a scrub after startup or an interruption, when the node is likely to
+	// be busy.
+	scrubRest = 2 * time.Minute
+	// retryDelay is the wait after a failed scrub.
+	scrubRetry = time.Hour
+	// saveInterval is how often progress is saved.
+	scrubKeep = 10 * time.Second
+	// maxShown limits the problems listed by Status.
+	maxShown = 5
+)
+
+// scrubState is the persistent schedule and progress of scrubbing.
+type scrubState struct {
+	Since time.Time `json:"since"` // first startup; schedules the first scrub
+	Last  time.Time `json:"last"`
+	// Problems counts the unrepaired problems from the last scrub. Found lists the first of
+	// them.
+	Problems int                     `json:"problems"`
+	Found    []control.VerifyProblem `json:"found,omitempty"`
+	// The remaining fields describe the unfinished scrub. Started is zero if there is none.
+	Begun    time.Time               `json:"begun"`
+	At       readSoFar               `json:"at"`
+	NewCount int                     `json:"new_count,omitempty"`
+	New      []control.VerifyProblem `json:"new,omitempty"`
+}
+
+// Options holds the dependencies of a Scrubber.
+type Options struct {
+	Home         home.Dir
+	Machine      *meta.Machine
+	MetaStore    *store.Store
+	Local        *local.DB
+	Chunks       *chunks.Store
+	Members      *cluster.Members
+	Quorum       *cluster.Quorum
+	Peers        *peers.Peers
+	Folders      *folders.Manager
+	Repairer     *Repairer
+	IntervalDays int         // days between scrubs; 0 disables them
+	Rate         int64       // read limit of a scrub in bytes per second; 0 means none
+	RepairBatch  int         // incomplete versions to repair at once; 0 means 100,000
+	Fail         func(error) // stops the node so that it can rejoin
+	Changed      func()      // called when the status has changed
+	Log          *slog.Logger
+}
+
+// Scrubber verifies all of a node's data, periodically and on request. Only one verification
+// runs at a time. It is safe for concurrent use.
+type Scrubber struct {
+	self         id.Node
+	home         home.Dir
+	machine      *meta.Machine
+	metaStore    *store.Store
+	local        *local.DB
+	chunks       *chunks.Store
+	members      *cluster.Members
+	quorum       *cluster.Quorum
+	peers        *peers.Peers
+	folders      *folders.Manager
+	repairer     *Repairer
+	intervalDays int
+	rate         int64
+	repairBatch  int
+	fail         func(error)
+	changed      func()
+	log          *slog.Logger
+
+	reading chan struct{} // semaphore held during a verification
+
+	mu    sync.Mutex // guards the fields below
+	state scrubState
+	stop  context.CancelCauseFunc // cancels the background scrub; nil if none is running
+	total int64                   // bytes that the background scrub has to read
+}
+
+// New returns a Scrubber with its schedule and progress loaded from the local store.
+func New(o Options) (*Scrubber, error) {
+	s := &Scrubber{
+		self:         o.Members.Self(),
+		home:         o.Home,
+		machine:      o.Machine,
+		metaStore:    o.MetaStore,
+		local:        o.Local,
+		chunks:       o.Chunks,
+		members:      o.Members,
+		quorum:       o.Quorum,
+		peers:        o.Peers,
+		folders:      o.Folders,
+		repairer:     o.Repairer,
+		intervalDays: o.IntervalDays,
+		rate:         o.Rate,
+		repairBatch:  o.RepairBatch,
+		fail:         o.Fail,
+		changed:      o.Changed,
+		log:          o.Log,
+		reading:      make(chan struct{}, 1),
+	}
+	if err := s.loadScrubs(); err != nil {
+		return nil, fmt.Errorf("load scrub state: %w", err)
+	}
+	return s, nil
+}
+
+// errPreempted cancels the background scrub in favor of Verify.
+var errCommand = errors.New("scrub preempted by the verify command")
+
+func (s *Scrubber) loadScrubs() error {
+	st := &s.state
+	if _, err := home.ReadNote(s.local, scrubNote, st); errors.Is(err, home.ErrBadNote) {
+		s.log.Warn("ignoring unreadable scrub state", "error", err)
+	} else if err != nil {
+		return err
+	}
+	if st.Since.IsZero() {
+		st.Since = time.Now()
+		return s.keepScrubs(false)
+	}
+	return nil
+}
+
+// save persists the state. s.mu must be held once s is shared.
+func (s *Scrubber) keepScrubs(sync bool) error {
+	b, err := json.Marshal(s.state)
+	if err != nil {
+		return fmt.Errorf("encode scrub state: %w", err)
+	}
+	return s.local.SetNote(scrubNote, b, sync)
+}
+
+// nextScrub returns when the next scrub is due, and false if scrubbing is disabled.
+func (s *Scrubber) nextScrub() (time.Time, bool) {
+	st := &s.state
+	from := st.Last
+	if from.IsZero() {
+		from = st.Since
+	}
+	return from.Add(time.Duration(s.intervalDays) * 24 * time.Hour), s.intervalDays > 0
+}
+
+// Run scrubs on schedule until ctx is canceled. An interrupted scrub resumes where it stopped.
+func (s *Scrubber) Run(ctx context.Context) error {
+	for rest := scrubRest; ; {
+		s.mu.Lock()
+		at, on := s.nextScrub()
+		under := !s.state.Begun.IsZero()
+		s.mu.Unlock()
+		if !on {
+			<-ctx.Done()
+			return nil
+		}
+		if !under {
+			rest = max(rest, min(time.Until(at), time.Hour)) // wake hourly in case the clock changes
+		}
+		t := time.NewTimer(rest)
+		select {
+		case <-ctx.Done():
+			t.Stop()
+			return nil
+		case <-t.C:
+		}
+		if rest = scrubRest; !under && time.Now().Before(at) {
+			continue
+		}
+		if err := s.ScrubNow(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, errCommand) {
+			s.log.Warn("scrub failed", "error", err)
+			rest = scrubRetry
+		}
+	}
+}
+
+// ScrubNow starts or resumes a rate-limited scrub regardless of the schedule, and waits for it.
+func (s *Scrubber) ScrubNow(ctx context.Context) error {
+	select {
+	case s.reading <- struct{}{}:
+	case <-ctx.Done():
+		return nil
+	}
+	defer func() { <-s.reading }()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	v := &verification{s: s, rate: pacer{rate: s.rate}}
+	s.mu.Lock()
+	if s.state.Begun.IsZero() {
+		s.state.Begun, s.state.At, s.state.New, s.state.NewCount = time.Now(), readSoFar{}, nil, 0
+	}
+	v.at, v.found, v.res.Left = s.state.At, s.state.New, s.state.NewCount
+	s.stop = cancel
+	s.mu.Unlock()
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.stop = nil
+	}()
+	s.log.Info("scrubbing stored data to detect corruption", "from", v.at.Step)
+	kept := time.Now()
+	v.keep = func(at readSoFar) error {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.state.At, s.state.New, s.state.NewCount, s.total = at, v.found, v.res.Left, v.total
+		if time.Since(kept) < scrubKeep {
+			return nil
+		}
+		kept = time.Now()
+		return s.keepScrubs(false)
+	}
+	if err := v.run(ctx); err != nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return errors.Join(err, s.keepScrubs(false))
+	}
+	return s.scrubbed(v, nil)
+}
+
+// recordResult saves the outcome of v. If only is not nil, it replaces just that folder's
+// problems.
+func (s *Scrubber) scrubbed(v *verification, only *meta.Folder) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if only == nil {
+		s.state = scrubState{Since: s.state.Since, Last: time.Now(), Problems: v.res.Left, Found: v.found}
+	} else {
+		var others []control.VerifyProblem
+		for _, p := range s.state.Found {
+			if p.Folder != only.Name {
+				others = append(others, p)
+			}
+		}
+		s.state.Problems += len(others) - len(s.state.Found) + v.res.Left
+		s.state.Found = append(others, v.found...)
+	}
+	if v.res.Left > 0 {
+		s.log.Error("found corruption that was not repaired; see `lockstep status`", "problems", v.res.Left)
+	}
+	s.changed()
+	return s.keepScrubs(true)
+}
+
+// Status returns the schedule, progress and unrepaired problems.
+func (s *Scrubber) Status() (out control.ScrubStatus) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	st := s.state
+	out.Problems, out.Found = st.Problems, st.Found
+	if out.Running = s.stop != nil; out.Running {
+		out.Begun = &st.Begun
+		out.Problems, out.Found = out.Problems+st.NewCount, append(out.Found[:len(out.Found):len(out.Found)], st.New...)
+		if s.total > 0 {
+			out.Share = min(1, float64(st.At.Read)/float64(s.total))
+		}
+	}
+	out.Found = out.Found[:min(len(out.Found), maxShown)]
+	if !st.Last.IsZero() {
+		out.Last = &st.Last
+	}
+	if at, on := s.nextScrub(); on && !out.Running {
+		out.Next = &at
+	}
+	return out
+}
+
+// Verify checks one folder or the whole node at full speed, emitting progress and problems. It
+// preempts a background scrub, and fails if another Verify is running.
+func (s *Scrubber) Verify(ctx context.Context, r control.VerifyRequest, emit func(control.VerifyItem) error) (control.VerifyResult, error) {
+	v := &verification{s: s, repair: r.Repair, emit: emit}
+	v.res.Folder = r.Folder
+	if r.Folder != "" {
+		view := s.machine.View()
+		f, ok, err := view.FolderByName(r.Folder)
+		if err = errors.Join(err, view.Close()); err != nil {
+			return v.res, err
+		}
+		if !ok || s.folders.Engine(f.ID) == nil {
+			return v.res, control.Errorf(control.CodeFailed, "verify: folder %q is not on this node", r.Folder).WithHint("see `lockstep folder ls`")
+		}
+		v.only = &f
+	}
+	s.mu.Lock()
+	own := s.stop != nil
+	if own {
+		s.stop(errCommand)
+	}
+	s.mu.Unlock()
+	select {
+	case s.reading <- struct{}{}:
+	default:
+		if !own {
+			return v.res, control.Errorf(control.CodeFailed, "verify: another `lockstep verify` is already running on this node")
+		}
+		select {
+		case s.reading <- struct{}{}:
+		case <-ctx.Done():
+			return v.res, context.Cause(ctx)
+		}
+	}
+	defer func() { <-s.reading }()
+	err := v.run(ctx)
+	if home.IsCorrupt(err) {
+		return v.res, v.tables(err)
+	}
+	if err != nil {
+		return v.res, err
+	}
+	if v.anew { // the result is not saved, because the rejoin makes it obsolete
+		s.fail(&cluster.FatalError{Remedy: cluster.Rejoin, Reason: wrongHistory})
+		return v.res, nil
+	}
+	return v.res, s.scrubbed(v, v.only)
+}

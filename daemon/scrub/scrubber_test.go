@@ -1,0 +1,248 @@
+package scrub
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	conf "github.com/lockstep-sync/lockstep/daemon/config"
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/internal/testutil/historytest"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/store"
+)
+
+func newTestScrubber(t testing.TB, p *historytest.Fixture, st *store.Store, rate int64) *Scrubber {
+	t.Helper()
+	s, err := New(Options{
+		Home: p.Home, Machine: p.Machine, MetaStore: st, Local: p.Local, Chunks: p.Chunks, Members: p.Members, Folders: p.Folders,
+		IntervalDays: conf.Default().ScrubDays, Rate: rate, Changed: func() {}, Log: slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// onePack returns the path of the only pack in home directory h.
+func onePack(t *testing.T, h string) string {
+	t.Helper()
+	packs, err := filepath.Glob(filepath.Join(home.Dir(h).PacksDir(), "*.pack"))
+	if err != nil || len(packs) != 1 {
+		t.Fatal(packs, err)
+	}
+	return packs[0]
+}
+
+func TestNextScrub(t *testing.T) {
+	t.Parallel()
+	day := func(n int) time.Time { return time.Date(2026, 1, n, 10, 0, 0, 0, time.UTC) }
+	usual := conf.Default().ScrubDays
+	for _, c := range []struct {
+		name  string
+		days  int
+		state scrubState
+		want  time.Time // zero if disabled
+	}{
+		{"first scrub", usual, scrubState{Since: day(1)}, day(31)},
+		{"later scrub", usual, scrubState{Since: day(1), Last: day(33)}, day(63)},
+		{"interrupted scrub", usual, scrubState{Since: day(1), Last: day(33), Begun: day(63)}, day(63)},
+		{"weekly", 7, scrubState{Since: day(1), Last: day(10)}, day(17)},
+		{"off", 0, scrubState{Since: day(1), Last: day(10)}, time.Time{}},
+	} {
+		scrubber := &Scrubber{state: c.state, intervalDays: c.days}
+		if got, on := scrubber.nextScrub(); on == c.want.IsZero() || on && !got.Equal(c.want) {
+			t.Errorf("%s: %v, %v; want %v", c.name, got, on, c.want)
+		}
+	}
+}
+
+// Run scrubs once a month within the rate limit, and Status reports what it finds.
+func TestScrubEachMonth(t *testing.T) {
+	t.Parallel()
+	// The files are too short to be compressed, because the compressors are shared with tests
+	// outside the synctest bubble.
+	const files, size, rate = 50, 50, 100 // rate is in bytes per second
+	synctest.Test(t, func(t *testing.T) {
+		st, err := store.Open(t.TempDir(), store.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer st.Close()
+		p := historytest.NewIn(t, st)
+		put := p.OpenChunks()
+		scrubber := newTestScrubber(t, p, st, rate)
+		for i := range files {
+			f := put(fmt.Sprintf("%0*d", size, i))
+			p.Do(meta.CommitCmd{Folder: p.Folder, Origin: meta.OriginEdit, Changes: []meta.Change{historytest.Put(fmt.Sprint(i), f)}})
+		}
+		if err := scrubber.chunks.Sync(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		ended := make(chan error, 1)
+		go func() { ended <- scrubber.Run(ctx) }()
+		defer func() {
+			cancel()
+			if err := <-ended; err != nil {
+				t.Error(err)
+			}
+		}()
+		const day = 24 * time.Hour
+		month := time.Duration(scrubber.intervalDays) * day
+		begun := time.Now()
+		time.Sleep(month - time.Minute)
+		if s := scrubber.Status(); s.Last != nil || s.Running || s.Next == nil || !s.Next.Equal(begun.Add(month)) {
+			t.Errorf("within the first month: %+v", s)
+		}
+		time.Sleep(day)
+		s := scrubber.Status()
+		if s.Last == nil || s.Problems != 0 {
+			t.Fatalf("after a month: %+v", s)
+		}
+		if took := s.Last.Sub(begun.Add(month)); took < files*size/rate*time.Second {
+			t.Errorf("read %d bytes in %s, exceeding the limit of %d per second", files*size, took, rate)
+		}
+		pack, err := os.OpenFile(onePack(t, string(scrubber.home)), os.O_WRONLY, 0)
+		if err == nil {
+			_, err = pack.WriteAt([]byte{'?'}, 0)
+			err = errors.Join(err, pack.Close())
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		first := *s.Last
+		time.Sleep(month + day)
+		if s := scrubber.Status(); s.Last == nil || s.Last.Before(first.Add(month)) || s.Problems != 1 || len(s.Found) != 1 || s.Found[0].Part != control.PartPack {
+			t.Errorf("status a month after corrupting a pack: %+v", s)
+		}
+	})
+}
+
+func TestVerifyReadsTheHistory(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name  string
+		spoil func(t *testing.T, db *kv.DB, dir string)
+		want  control.VerifyProblem // Message is a prefix
+	}{
+		{"altered version", exchangeVersions, control.VerifyProblem{Part: control.PartHistory, Folder: "docs", Revision: 2, Message: "the versions that it made are not"}},
+		{"corrupt table", spoilTables, control.VerifyProblem{Part: control.PartIndex, Message: "a database on this node is corrupt: "}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			st, err := store.Open(dir, store.Options{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { _ = st.Close() })
+			p := historytest.NewIn(t, st)
+			put := p.OpenChunks()
+			scrubber := newTestScrubber(t, p, st, 0)
+			for _, text := range []string{"one", "two", "three"} {
+				v := p.Machine.View()
+				head, err := v.Head(p.Folder)
+				if err = errors.Join(err, v.Close()); err != nil {
+					t.Fatal(err)
+				}
+				change := historytest.Put("file", put(text))
+				change.Base = head.Base()
+				p.Do(meta.CommitCmd{Folder: p.Folder, Origin: meta.OriginEdit, Changes: []meta.Change{change}})
+			}
+			if err := p.Chunks.Sync(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			verify := func() (found []control.VerifyProblem) {
+				t.Helper()
+				res, err := scrubber.Verify(t.Context(), control.VerifyRequest{}, func(x control.VerifyItem) error {
+					if x.Problem != nil {
+						found = append(found, *x.Problem)
+					}
+					return nil
+				})
+				if err != nil || res.Left != len(found) {
+					t.Errorf("%+v, %v", res, err)
+				}
+				return found
+			}
+			if found := verify(); len(found) != 0 {
+				t.Fatalf("problems before corruption: %+v", found)
+			}
+			db, release := st.Acquire()
+			c.spoil(t, db, dir)
+			release()
+			found := verify()
+			if len(found) != 1 || found[0].Part != c.want.Part || found[0].Folder != c.want.Folder || found[0].Revision != c.want.Revision ||
+				!strings.HasPrefix(found[0].Message, c.want.Message) {
+				t.Errorf("found %+v, want %+v", found, c.want)
+			}
+		})
+	}
+}
+
+// overwriteVersion replaces the only path's version at revision 2 with the one from revision 1.
+func exchangeVersions(t *testing.T, db *kv.DB, _ string) {
+	t.Helper()
+	it, err := db.Iter([]byte("v"), []byte("w"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var keys, rows [][]byte // newest first
+	for it.Next() {
+		keys, rows = append(keys, slices.Clone(it.Key())), append(rows, slices.Clone(it.Value()))
+	}
+	if err := it.Close(); err != nil || len(keys) != 3 {
+		t.Fatal(len(keys), err)
+	}
+	b := db.NewBatch()
+	b.Set(keys[1], rows[2])
+	if err := b.Commit(false); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// corruptTables overwrites part of each SSTable.
+func spoilTables(t *testing.T, db *kv.DB, dir string) {
+	t.Helper()
+	if err := db.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	tables, err := filepath.Glob(filepath.Join(dir, "gen-*", "*.sst"))
+	if err != nil || len(tables) == 0 {
+		t.Fatal(tables, err)
+	}
+	for _, name := range tables {
+		f, err := os.OpenFile(name, os.O_WRONLY, 0)
+		if err == nil {
+			_, err = f.WriteAt([]byte("damage"), 3)
+			err = errors.Join(err, f.Close())
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// Malformed saved state must not prevent startup.
+func FuzzState(f *testing.F) {
+	f.Add([]byte(`null`))
+	f.Add([]byte(`{"at":"2026-11-25T13:00:00Z"}`))
+	p := historytest.New(f)
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if err := p.Local.SetNote(scrubNote, b, false); err != nil {
+			t.Fatal(err)
+		}
+		newTestScrubber(t, p, nil, 0)
+	})
+}

@@ -1,0 +1,428 @@
+package scrub
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// Verification steps, in order. Contents come last, once all lost objects are known. The names
+// are persisted.
+const (
+	stepFiles    = "files"
+	stepPacks    = "packs"
+	stepIndex    = "index"
+	stepHistory  = "history"
+	stepContents = "contents"
+)
+
+// progressInterval is the minimum time between progress reports.
+const progressEvery = 200 * time.Millisecond
+
+// cursor is the position from which a verification can resume.
+type readSoFar struct {
+	Step   string    `json:"step"`
+	Folder id.Folder `json:"folder"` // current folder; those with lower IDs are done
+	Path   []byte    `json:"path,omitempty"`
+	Pack   uint32    `json:"pack,omitempty"`
+	Clone  uint64    `json:"clone,omitempty"`
+	// Indexed counts, per pack, the objects found at their indexed location.
+	Indexed map[uint32]int `json:"indexed,omitempty"`
+	Read    int64          `json:"read"` // bytes
+}
+
+// verification is a single pass over the node's data.
+type verification struct {
+	s      *Scrubber
+	only   *meta.Folder // nil to verify the whole node
+	repair bool
+	most   int // overrides Options.RepairBatch if not zero
+	rate   pacer
+	at     readSoFar
+	// save, if not nil, receives each position from which the pass can resume.
+	keep func(readSoFar) error
+	emit func(control.VerifyItem) error
+
+	// rejoin is set if the node must rejoin after the pass to replace a corrupt history.
+	anew bool
+
+	res   control.VerifyResult
+	found []control.VerifyProblem // the first unrepaired problems
+	packs []control.VerifyProblem // reported after a repair has been attempted
+
+	mu    sync.Mutex // guards the fields below and calls to emit
+	doing string
+	total int64
+	told  time.Time
+}
+
+// maxFound limits the problems that are remembered.
+const maxFound = 100
+
+// run verifies everything from v.at onwards.
+func (v *verification) run(ctx context.Context) error {
+	all, err := v.folders()
+	if err != nil {
+		return err
+	}
+	if v.at.Indexed == nil {
+		v.at.Indexed = make(map[uint32]int)
+	}
+	for _, s := range []struct {
+		name string
+		do   func(context.Context) error              // for node-wide steps
+		each func(context.Context, meta.Folder) error // for per-folder steps
+	}{
+		{stepFiles, nil, v.files}, {stepPacks, v.allPacks, nil}, {stepIndex, v.index, nil},
+		{stepHistory, nil, v.history}, {stepContents, nil, v.contents},
+	} {
+		if v.at.Step != "" && v.at.Step != s.name || s.each == nil && v.only != nil {
+			continue
+		}
+		if v.at.Step == "" {
+			v.at.Folder = id.Folder{}
+		}
+		v.at.Step = s.name
+		if err := v.step(); err != nil {
+			return err
+		}
+		if s.do != nil {
+			err = s.do(ctx)
+		}
+		for _, f := range all {
+			if s.each == nil || err != nil || strings.Compare(f.ID.String(), v.at.Folder.String()) < 0 {
+				continue
+			}
+			if f.ID != v.at.Folder {
+				v.at.Folder, v.at.Path = f.ID, nil
+			}
+			v.say(s.name + " of " + f.Name)
+			err = s.each(ctx, f)
+		}
+		if err != nil {
+			return err
+		}
+		v.at.Step, v.at.Path = "", nil
+	}
+	return v.behind(all)
+}
+
+// listFolders returns the folders to verify in ID order and computes v.total.
+func (v *verification) folders() (out []meta.Folder, err error) {
+	view := v.s.machine.View()
+	defer func() { err = errors.Join(err, view.Close()) }()
+	all, err := view.Folders()
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range all {
+		if v.only != nil && v.only.ID != f.ID {
+			continue
+		}
+		out = append(out, f)
+		if v.s.folders.Engine(f.ID) == nil {
+			continue
+		}
+		t, err := view.Totals(f.ID)
+		if err != nil {
+			return nil, err
+		}
+		v.total += int64(t.Bytes)
+	}
+	if v.only != nil {
+		return out, nil
+	}
+	names, err := os.ReadDir(v.s.home.PacksDir())
+	if err != nil {
+		return nil, err
+	}
+	clones, _ := os.ReadDir(v.s.home.ClonesDir()) // the directory usually does not exist
+	for _, e := range append(names, clones...) {
+		if st, err := e.Info(); err == nil {
+			v.total += st.Size()
+		}
+	}
+	return out, nil
+}
+
+// reportBehind records the folders whose files are older than the head.
+func (v *verification) behind(all []meta.Folder) error {
+	for _, f := range all {
+		e := v.s.folders.Engine(f.ID)
+		if e == nil {
+			continue
+		}
+		in, err := e.Info()
+		if err != nil {
+			return err
+		}
+		if n := in.PendingFiles + in.Left + in.Skipped; n > 0 || in.OnDisk < in.Head.Revision {
+			v.res.Behind = append(v.res.Behind, control.VerifyBehind{Folder: f.Name, Paths: n, OnDisk: uint64(in.OnDisk), Head: uint64(in.Head.Revision)})
+		}
+	}
+	return nil
+}
+
+// pace accounts for n bytes read, applying the rate limit and reporting progress.
+func (v *verification) pace(ctx context.Context, n int64) error {
+	if err := v.rate.wait(ctx, n); err != nil {
+		return err
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.at.Read += n
+	return v.progress()
+}
+
+// progress emits a progress report if one is due. v.mu must be held.
+func (v *verification) progress() error {
+	if v.emit == nil || time.Since(v.told) < progressEvery {
+		return nil
+	}
+	v.told = time.Now()
+	return v.emit(control.VerifyItem{Progress: &control.VerifyProgress{Doing: v.doing, Done: v.at.Read, Total: max(v.total, v.at.Read)}})
+}
+
+func (v *verification) say(doing string) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.doing = doing
+}
+
+func (v *verification) step() error {
+	if v.keep == nil {
+		return nil
+	}
+	v.mu.Lock()
+	at := v.at
+	v.mu.Unlock()
+	return v.keep(at)
+}
+
+// report counts and emits a problem.
+func (v *verification) problem(p control.VerifyProblem) error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.res.Problems++
+	if !p.Mended {
+		v.res.Left++
+		if len(v.found) < maxFound {
+			v.found = append(v.found, p)
+		}
+	}
+	if v.emit == nil {
+		return nil
+	}
+	return v.emit(control.VerifyItem{Problem: &p})
+}
+
+// checkFiles compares a folder's files with their recorded hashes.
+func (v *verification) files(ctx context.Context, f meta.Folder) error {
+	e := v.s.folders.Engine(f.ID)
+	if e == nil {
+		return nil
+	}
+	err := e.Verify(ctx, folder.VerifyOptions{
+		After: id.Path(v.at.Path), Repair: v.repair, Pace: v.pace,
+		Page: func(p folder.VerifiedPage) error {
+			v.res.Files, v.res.Bytes, v.res.Changed = v.res.Files+p.Files, v.res.Bytes+p.Bytes, v.res.Changed+p.Changed
+			v.mu.Lock()
+			v.at.Path = []byte(p.Last)
+			v.mu.Unlock()
+			return v.step()
+		},
+		Found: func(d folder.DamagedFile) error {
+			p := control.VerifyProblem{Part: control.PartFile, Folder: f.Name, Message: d.Reason, Mended: d.Mended, Note: d.Why}
+			p.Path, p.PathB64 = control.EncodePath(string(d.Path))
+			switch {
+			case d.Mended && d.Aside != "":
+				aside, _ := control.EncodePath(string(d.Aside))
+				p.Note = "restored the committed version; the corrupt file was moved to " + aside
+			case d.Mended:
+				p.Note = "restored the committed version"
+			case d.Why != "":
+				p.Note = d.Why + " (" + v.s.repairer.PeerSummary() + ")"
+			}
+			return v.problem(p)
+		},
+	})
+	if err != nil && ctx.Err() == nil && !home.IsCorrupt(err) {
+		return v.problem(control.VerifyProblem{Part: control.PartFile, Folder: f.Name, Message: fmt.Sprintf("cannot verify the folder's files: %v", err)})
+	}
+	return err
+}
+
+// checkPacks reads every pack and then every clone.
+func (v *verification) allPacks(ctx context.Context) (err error) {
+	vfs.Gently(func() {
+		for {
+			var c chunks.PackCheck
+			var ok bool
+			v.say("packs")
+			if c, ok, err = v.s.chunks.VerifyPack(ctx, v.at.Pack, v.pace); err != nil || !ok {
+				return
+			}
+			if err = v.onePack(c); err != nil {
+				return
+			}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return v.clones(ctx)
+}
+
+// checkClones reads the reflink clones of thin folders.
+func (v *verification) clones(ctx context.Context) (err error) {
+	v.say("clones")
+	lost, damaged := 0, 0
+	vfs.Gently(func() {
+		for {
+			n, bad, ok, verr := v.s.chunks.VerifyClone(ctx, v.at.Clone, v.pace)
+			if bad > 0 {
+				lost, damaged = lost+bad, damaged+1
+			}
+			if err = verr; err != nil || !ok {
+				return
+			}
+			v.mu.Lock()
+			v.at.Clone = n
+			v.mu.Unlock()
+			if err = v.step(); err != nil {
+				return
+			}
+		}
+	})
+	if damaged > 0 {
+		v.packs = append(v.packs, control.VerifyProblem{Part: control.PartPack, Pack: "clones", Message: fmt.Sprintf("corruption in %s affects %s needed by history", plural(damaged, "clone"), plural(lost, "chunk"))})
+	}
+	return err
+}
+
+func (v *verification) onePack(c chunks.PackCheck) error {
+	v.res.Packs, v.res.Objects = v.res.Packs+1, v.res.Objects+c.Objects
+	if c.Header {
+		p := control.VerifyProblem{Part: control.PartPack, Pack: c.Name(), Message: "the header is corrupt, but the contents are readable"}
+		if v.repair {
+			if err := v.s.chunks.MendHeader(c.Pack); err != nil {
+				return err
+			}
+			p.Mended, p.Note = true, "rewrote the header"
+		}
+		if err := v.problem(p); err != nil {
+			return err
+		}
+	}
+	if c.Lost > 0 {
+		v.packs = append(v.packs, control.VerifyProblem{Part: control.PartPack, Pack: c.Name(), Message: fmt.Sprintf("corruption in %s affects %s needed by history", plural(c.Damaged, "place"), plural(c.Lost, "chunk"))})
+	}
+	v.mu.Lock()
+	v.at.Pack, v.at.Indexed[c.Pack] = c.Pack, c.Indexed
+	v.mu.Unlock()
+	return v.step()
+}
+
+// checkIndex compares the chunk index with the packs, verifies both databases and repairs lost
+// objects.
+func (v *verification) index(ctx context.Context) error {
+	v.say("index")
+	lost, err := v.s.chunks.VerifyIndex(ctx, v.at.Indexed)
+	if err != nil {
+		return err
+	}
+	if lost > 0 {
+		v.packs = append(v.packs, control.VerifyProblem{Part: control.PartIndex, Message: fmt.Sprintf("the index has the wrong location for %s", plural(lost, "chunk"))})
+	}
+	if err := v.s.local.KV().Verify(ctx, v.pace); err != nil {
+		return err
+	}
+	db, release := v.s.metaStore.Acquire()
+	err = db.Verify(ctx, v.pace)
+	release()
+	if err != nil {
+		return err
+	}
+	return v.mendPacks(ctx)
+}
+
+// reportCorruptStore reports a corrupt database. The store has already notified the node, which
+// quarantines it and restarts.
+func (v *verification) tables(err error) error {
+	return v.problem(control.VerifyProblem{
+		Part: control.PartIndex, Message: fmt.Sprintf("a database on this node is corrupt: %v", err),
+		Note: "the node is quarantining and rebuilding it; verify again when `lockstep status` shows that it has finished",
+	})
+}
+
+// repairPacks runs a repair pass and reports the deferred pack problems with its outcome.
+func (v *verification) mendPacks(ctx context.Context) error {
+	if len(v.packs) == 0 {
+		return nil
+	}
+	v.say("repairing chunks")
+	left, err := v.s.repairer.RepairNow(ctx)
+	if err != nil {
+		return err
+	}
+	for _, p := range v.packs {
+		p.Mended, p.Note = left == 0, "recovered all chunks from local files and other members; the pack itself is unchanged"
+		if left > 0 {
+			p.Note = fmt.Sprintf("could not recover %s (%s)", plural(left, "chunk"), v.s.repairer.PeerSummary())
+		}
+		if err := v.problem(p); err != nil {
+			return err
+		}
+	}
+	v.packs = nil
+	return nil
+}
+
+func plural(n int, what string) string {
+	if n == 1 {
+		return "1 " + what
+	}
+	return fmt.Sprintf("%d %ss", n, what)
+}
+
+// pacer limits reading to rate bytes per second, or not at all if rate is 0. Unlike a token
+// bucket it allows no burst and accepts reads of any size.
+type pacer struct {
+	rate int64
+	mu   sync.Mutex
+	next time.Time // when the bytes read so far are paid for
+}
+
+func (p *pacer) wait(ctx context.Context, n int64) error {
+	if p.rate <= 0 {
+		return context.Cause(ctx)
+	}
+	p.mu.Lock()
+	now := time.Now()
+	if p.next.Before(now) {
+		p.next = now
+	}
+	p.next = p.next.Add(time.Duration(float64(n) / float64(p.rate) * float64(time.Second)))
+	rest := p.next.Sub(now)
+	p.mu.Unlock()
+	t := time.NewTimer(rest)
+	defer t.Stop()
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-t.C:
+		return nil
+	}
+}

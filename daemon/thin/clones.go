@@ -1,0 +1,92 @@
+package thin
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+)
+
+// thinnedKey is a local note that is set while packs duplicate cloned data.
+const thinnedKey = "thinned"
+
+// CollectionDue reports whether a garbage collection could free space because of
+// thin history.
+func (t *Manager) CollectionDue() (bool, error) {
+	note, err := t.local.Note(thinnedKey)
+	return err == nil && (len(note) > 0 || t.folders.AnyThin()), err
+}
+
+// Collected records that a garbage collection has completed.
+func (t *Manager) Collected() error { return t.local.SetNote(thinnedKey, nil, false) }
+
+// UpdateClones creates reflink clones of the files in thin folders and drops the clones of
+// content that is no longer in any of them. It returns the number of packed bytes that new
+// clones made redundant.
+func (t *Manager) UpdateClones(ctx context.Context) (bytes int64, err error) {
+	var thin []*folder.Engine
+	for _, e := range t.folders.Engines() {
+		if e.Thin() {
+			thin = append(thin, e)
+		}
+	}
+	var errs []error
+	for _, e := range thin {
+		vfs.Gently(func() {
+			got, err := e.MakeThin(ctx)
+			bytes, errs = bytes+got, append(errs, err)
+		})
+	}
+	if bytes > 0 {
+		errs = append(errs, t.local.SetNote(thinnedKey, []byte{1}, false))
+	}
+	now := &onDisks{list: func(fn func(chunks.File) error) error {
+		for _, e := range thin {
+			if err := e.ThinRecords(fn); err != nil {
+				return err
+			}
+		}
+		return nil
+	}}
+	dropped := 0
+	vfs.Gently(func() { dropped, err = t.chunks.DropClones(ctx, now.has, t.home.CheckSpace) })
+	if errors.Is(err, chunks.ErrCollecting) {
+		err = nil // retry on the next pass
+	}
+	if bytes > 0 || dropped > 0 {
+		t.log.Info("updated clones of thin folders", "cloned", bytes, "dropped", dropped)
+	}
+	return bytes, errors.Join(append(errs, err)...)
+}
+
+// contentSet is the set of file contents recorded as being on disk. It stores only hash
+// prefixes, since a collision merely keeps a clone longer.
+type onDisks struct {
+	list func(func(chunks.File) error) error
+	read bool
+	all  []uint64
+}
+
+// has reports whether f is in the set. The records are loaded on first use, after the clones
+// were listed, so that a new clone is not mistaken for an obsolete one.
+func (o *onDisks) has(f chunks.File) (bool, error) {
+	if !o.read {
+		err := o.list(func(f chunks.File) error {
+			o.all = append(o.all, firstBytes(f))
+			return nil
+		})
+		if err != nil {
+			return false, err
+		}
+		slices.Sort(o.all)
+		o.read = true
+	}
+	_, found := slices.BinarySearch(o.all, firstBytes(f))
+	return found, nil
+}
+
+func firstBytes(f chunks.File) uint64 { return binary.BigEndian.Uint64(f.Content[:]) }

@@ -1,0 +1,214 @@
+package thin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/peers"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// keepers returns the online peers that may act as keepers. Members with the learner role are
+// excluded because they may be about to be removed.
+func (t *Manager) keepers(but ...id.Node) (out []id.Node) {
+	v := t.machine.View()
+	defer v.Close()
+	all, err := v.Nodes()
+	if err != nil {
+		return nil
+	}
+	for _, m := range all {
+		if m.ID != t.self && m.Role != meta.RoleLearner && t.peers.Online(m.ID) && !slices.Contains(but, m.ID) {
+			out = append(out, m.ID)
+		}
+	}
+	return out
+}
+
+// OfflineKeepers returns the sorted names of potential keepers that are offline.
+func OfflineKeepers(members *cluster.Members, p *peers.Peers) (out []string) {
+	for _, m := range members.Records() {
+		if m.ID != members.Self() && m.Role != meta.RoleLearner && !p.Online(m.ID) {
+			out = append(out, m.Name)
+		}
+	}
+	slices.Sort(out)
+	return out
+}
+
+// hasKeeper reports whether an online peer confirms that it stores f's full history.
+func (t *Manager) hasKeeper(ctx context.Context, f id.Folder) bool {
+	for _, m := range t.keepers() {
+		if _, err := t.peers.Keeps(ctx, m, f, 0, []id.Digest{{}}, true); err == nil {
+			return true
+		}
+	}
+	return false
+}
+
+// askKeepers reports for each chunk whether one of the keepers promises to store it. With
+// dryRun they answer without storing anything.
+func (t *Manager) keptBy(ctx context.Context, keepers []id.Node, f id.Folder, upTo id.Revision, ids []id.Digest, look bool, failed func(id.Node, error)) []bool {
+	out := make([]bool, len(ids))
+	for _, m := range keepers {
+		var left []int
+		for i := range ids {
+			if !out[i] {
+				left = append(left, i)
+			}
+		}
+		for len(left) > 0 {
+			want := make([]id.Digest, len(left))
+			for i, at := range left {
+				want[i] = ids[at]
+			}
+			kept, err := t.peers.Keeps(ctx, m, f, upTo, want, look)
+			if err != nil {
+				failed(m, err)
+				break
+			}
+			for i, is := range kept {
+				out[left[i]] = is
+			}
+			left = left[len(kept):]
+		}
+	}
+	return out
+}
+
+var errKeepsNone = errors.New("this node cannot store the folder's old versions for other members right now")
+
+// Keeps answers a peer's request to store chunks of old versions. A promised chunk is packed
+// and referenced by this node's history, so it stays until it is pruned or another keeper
+// promises it in turn.
+func (t *Manager) Keeps(ctx context.Context, from id.Node, f id.Folder, upTo id.Revision, want []id.Digest, look bool) (kept []bool, err error) {
+	room := t.home.CheckSpaceForPeers
+	if look {
+		room = nil
+	}
+	if t.keepsHistory(f, upTo) {
+		if err := t.bringManifests(ctx, from, f, upTo); err != nil {
+			return nil, errors.Join(errKeepsNone, err)
+		}
+	}
+	err = errKeepsNone
+	t.promises.Give(f, func() bool {
+		if !t.keepsHistory(f, upTo) {
+			return false
+		}
+		vfs.Gently(func() { kept, err = t.chunks.Held(ctx, want, promiseTime, room) })
+		return err == nil
+	})
+	return kept, err
+}
+
+// keepsHistory reports whether this node stores f's full history and has applied revision upTo.
+func (t *Manager) keepsHistory(f id.Folder, upTo id.Revision) bool {
+	e := t.folders.Engine(f)
+	if e == nil || e.Thin() || !e.Whole() {
+		return false
+	}
+	v := t.machine.View()
+	defer v.Close()
+	self, ok, err := v.Node(t.self)
+	if err != nil || !ok || self.Role == meta.RoleLearner {
+		return false
+	}
+	head, err := v.Head(f)
+	return err == nil && head.Revision >= upTo
+}
+
+// manifests records, per folder and peer, the revision up to which this node has all of the
+// peer's manifests.
+type manifests struct {
+	mu    sync.Mutex // held while fetching
+	whole map[sharedWith]id.Revision
+}
+
+type sharedWith struct {
+	folder id.Folder
+	member id.Node
+}
+
+// manifestStep is the number of revisions between progress updates.
+const manifestStep = 256
+
+// fetchManifests fetches the manifests of f's versions up to upTo from a peer. Without them,
+// garbage collection would not mark the chunks promised to that peer.
+func (t *Manager) bringManifests(ctx context.Context, from id.Node, f id.Folder, upTo id.Revision) (err error) {
+	if upTo == 0 {
+		return nil
+	}
+	if !t.manifests.mu.TryLock() {
+		return errors.New("already fetching manifests for another member")
+	}
+	defer t.manifests.mu.Unlock()
+	if t.manifests.whole == nil {
+		t.manifests.whole = make(map[sharedWith]id.Revision)
+	}
+	of := sharedWith{f, from}
+	if t.manifests.whole[of] >= upTo {
+		return nil
+	}
+	fetch := func(ctx context.Context, ids []id.Digest) error {
+		want := make([]peers.Want, len(ids))
+		for i, d := range ids {
+			want[i] = peers.Want{Kind: chunks.Node, ID: d}
+		}
+		missing, err := t.pull(ctx, f, []id.Node{from}, want)
+		if err != nil || len(missing) == 0 {
+			return err
+		}
+		for i, at := range missing {
+			want[i] = want[at]
+		}
+		has, err := t.peers.Has(ctx, from, want[:len(missing)])
+		if err == nil && slices.Contains(has, true) {
+			err = errors.New("peer has manifests that it did not send")
+		}
+		return err
+	}
+	v := t.machine.View()
+	defer func() { err = errors.Join(err, v.Close()) }()
+	for t.manifests.whole[of] < upTo {
+		last := min(t.manifests.whole[of]+manifestStep, upTo)
+		err := v.Versions(f, "", last, t.manifests.whole[of]+1, func(x meta.Version) error {
+			for _, e := range []meta.Entry{x.Entry, x.Lost} {
+				if err := t.bringManifest(ctx, e, fetch); err != nil {
+					return fmt.Errorf("revision %d of %q: %w", x.Revision, string(x.Path), err)
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return fmt.Errorf("fetch manifests of old versions: %w", err)
+		}
+		t.manifests.whole[of] = last
+	}
+	return nil
+}
+
+// fetchManifest fetches the manifest of e. If the peer lacks it too, the peer cannot ask for a
+// promise on its chunks, so that is not an error.
+func (t *Manager) bringManifest(ctx context.Context, e meta.Entry, fetch chunks.Fetch) error {
+	if e.Kind != meta.File || e.Manifest.IsZero() {
+		return nil
+	}
+	for _, err := range t.chunks.Rows(ctx, folder.FileOf(e), fetch) {
+		if errors.Is(err, chunks.ErrMissing) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return context.Cause(ctx)
+}
