@@ -17,7 +17,7 @@ import (
 )
 
 // conflictFixture is a running node with a folder named docs.
-type clashing struct {
+type conflictFixture struct {
 	*testing.T
 	ctx  context.Context
 	n    *Node
@@ -26,14 +26,14 @@ type clashing struct {
 	f    meta.Folder
 }
 
-func newClashing(t *testing.T) *clashing {
+func newConflictFixture(t *testing.T) *conflictFixture {
 	t.Helper()
 	base, err := filepath.EvalSymlinks(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
 	h := filepath.Join(base, "home")
-	x := &clashing{T: t, c: control.NewClient(h), root: filepath.Join(base, "docs")}
+	x := &conflictFixture{T: t, c: control.NewClient(h), root: filepath.Join(base, "docs")}
 	x.must(os.Mkdir(x.root, 0o755))
 	x.must(Init(InitOptions{Home: h, Name: "a", Listen: "127.0.0.1:0"}))
 	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
@@ -61,21 +61,21 @@ func newClashing(t *testing.T) *clashing {
 	return x
 }
 
-func (x *clashing) must(err error) {
+func (x *conflictFixture) must(err error) {
 	x.Helper()
 	if err != nil {
 		x.Fatal(err)
 	}
 }
 
-func (x *clashing) wait() {
+func (x *conflictFixture) wait() {
 	x.Helper()
 	_, err := x.c.Wait(x.ctx, control.WaitRequest{Timeout: time.Minute})
 	x.must(err)
 }
 
 // makeConflict writes a file and then commits a concurrent version that loses to it.
-func (x *clashing) clash(name, wins, loses string) {
+func (x *conflictFixture) makeConflict(name, wins, loses string) {
 	x.Helper()
 	x.must(os.WriteFile(filepath.Join(x.root, name), []byte(wins), 0o644))
 	x.wait()
@@ -91,14 +91,14 @@ func (x *clashing) clash(name, wins, loses string) {
 	x.wait()
 }
 
-func (x *clashing) show(n uint64) control.ConflictDetail {
+func (x *conflictFixture) show(n uint64) control.ConflictDetail {
 	x.Helper()
 	d, err := x.c.ConflictShow(x.ctx, control.ConflictRequest{Folder: "docs", Number: n})
 	x.must(err)
 	return d
 }
 
-func (x *clashing) cat(s *control.ConflictSide) string {
+func (x *conflictFixture) cat(s *control.ConflictSide) string {
 	x.Helper()
 	var buf bytes.Buffer
 	x.must(x.c.Cat(x.ctx, control.CatRequest{Target: control.Target{Folder: "docs", Rel: control.RawPath(s.Path)},
@@ -106,12 +106,12 @@ func (x *clashing) cat(s *control.ConflictSide) string {
 	return buf.String()
 }
 
-func (x *clashing) resolve(n uint64, keep string, with *control.WithFile, r io.Reader) (control.ResolveResult, error) {
+func (x *conflictFixture) resolve(n uint64, keep string, with *control.WithFile, r io.Reader) (control.ResolveResult, error) {
 	return x.c.ConflictResolve(x.ctx, control.ResolveRequest{ConflictRequest: control.ConflictRequest{Folder: "docs", Number: n}, Keep: keep, With: with}, r)
 }
 
 // listRoot returns the folder's files as name=content pairs.
-func (x *clashing) disk() string {
+func (x *conflictFixture) listRoot() string {
 	x.Helper()
 	x.wait()
 	list, err := os.ReadDir(x.root)
@@ -127,10 +127,10 @@ func (x *clashing) disk() string {
 	return strings.Join(out, " ")
 }
 
-func TestResolveWithAFile(t *testing.T) {
-	x := newClashing(t)
-	x.clash("f", "two", "three")
-	if got := x.disk(); got != "f=two f (conflict a r2)=three" {
+func TestResolveConflictWithFile(t *testing.T) {
+	x := newConflictFixture(t)
+	x.makeConflict("f", "two", "three")
+	if got := x.listRoot(); got != "f=two f (conflict a r2)=three" {
 		t.Fatal(got)
 	}
 	for _, bad := range []struct {
@@ -161,7 +161,7 @@ func TestResolveWithAFile(t *testing.T) {
 	if res.State != "resolved" || res.Resolution != "with" || res.ResolvedBy != "a" || res.Revision != 3 {
 		t.Errorf("%+v", res)
 	}
-	if got := x.disk(); got != "f=merged" {
+	if got := x.listRoot(); got != "f=merged" {
 		t.Error(got)
 	}
 	st, err := os.Stat(filepath.Join(x.root, "f"))
@@ -184,16 +184,16 @@ func TestResolveWithAFile(t *testing.T) {
 // With conflicts=history, the losing version gets no conflict copy but can still be read and
 // chosen.
 func TestConflictsInHistory(t *testing.T) {
-	x := newClashing(t)
+	x := newConflictFixture(t)
 	out, err := x.n.propose.Do(x.ctx, meta.FolderCmd{Op: meta.FolderSet, ID: x.f.ID, Options: map[string]string{"conflicts": "history"}})
 	if err != nil || out.Kind == meta.Refused {
 		t.Fatalf("%+v %v", out, err)
 	}
 	for _, p := range []string{"f", "g", "h"} {
-		x.clash(p, "two", "three")
+		x.makeConflict(p, "two", "three")
 	}
 	const two = "f=two g=two h=two"
-	if got := x.disk(); got != two {
+	if got := x.listRoot(); got != two {
 		t.Fatal(got)
 	}
 	d := x.show(1)
@@ -208,7 +208,7 @@ func TestConflictsInHistory(t *testing.T) {
 			t.Errorf("keep %s: %+v", keep, d)
 		}
 	}
-	if got := x.disk(); got != "f=three g=two g (conflict a r4)=three h=two" {
+	if got := x.listRoot(); got != "f=three g=two g (conflict a r4)=three h=two" {
 		t.Error(got)
 	}
 }

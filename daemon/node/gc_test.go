@@ -19,15 +19,15 @@ import (
 
 // An unrecoverable manifest blocks collection until the user accepts the loss. Later
 // collections succeed, even after verify has found the loss again.
-func TestCollectWithoutAManifest(t *testing.T) {
+func TestGCWithLostManifest(t *testing.T) {
 	t.Parallel()
-	h, root, ctx, c, end := startWithFolder(t)
+	h, root, ctx, c, stop := startWithFolder(t)
 	old := make([]byte, 700_000)
 	rand.NewChaCha8([32]byte{1}).Read(old)
 	commitEach(t, ctx, c, filepath.Join(root, "big"), old, []byte("now"))
-	end()
+	stop()
 	var n *Node
-	end = startNode(t, ctx, h, func(x *Node) { n = x })
+	stop = startNode(t, ctx, h, func(x *Node) { n = x })
 	v := n.machine.View()
 	var manifest id.Digest
 	err := v.Contents(func(_ id.Folder, x meta.Version) error {
@@ -39,7 +39,7 @@ func TestCollectWithoutAManifest(t *testing.T) {
 	if err = errors.Join(err, v.Close()); err != nil || manifest.IsZero() {
 		t.Fatal(manifest, err)
 	}
-	end()
+	stop()
 	pack := onePack(t, h)
 	data, err := os.ReadFile(pack)
 	if err != nil {
@@ -86,10 +86,10 @@ func TestCollectWithoutAManifest(t *testing.T) {
 }
 
 // The history of a removed folder is reported as used space and freed only on request.
-func TestEndedFolder(t *testing.T) {
+func TestGCOfRemovedFolder(t *testing.T) {
 	t.Parallel()
-	_, root, ctx, c, end := startWithFolder(t)
-	defer end()
+	_, root, ctx, c, stop := startWithFolder(t)
+	defer stop()
 	old := make([]byte, 700_000)
 	rand.NewChaCha8([32]byte{1}).Read(old)
 	commitEach(t, ctx, c, filepath.Join(root, "big"), old, []byte("now"))
@@ -120,10 +120,10 @@ func TestEndedFolder(t *testing.T) {
 }
 
 // A dry run must include the space that pruning would free.
-func TestDryRunCountsWhatIsDropped(t *testing.T) {
+func TestGCDryRunIncludesPruning(t *testing.T) {
 	t.Parallel()
-	_, root, ctx, c, end := startWithFolder(t)
-	defer end()
+	_, root, ctx, c, stop := startWithFolder(t)
+	defer stop()
 	texts := make([][]byte, 4)
 	for i := range texts {
 		texts[i] = make([]byte, 50_000)
@@ -133,21 +133,21 @@ func TestDryRunCountsWhatIsDropped(t *testing.T) {
 	if _, err := c.FolderSet(ctx, control.FolderSetRequest{Name: "docs", Set: map[string]string{"retention": "last=2"}}); err != nil {
 		t.Fatal(err)
 	}
-	look, err := c.GC(ctx, control.GCRequest{DryRun: true})
-	if err != nil || len(look.Retention) != 1 || look.Freed < 2*50_000 {
-		t.Errorf("dry run: %+v, %v", look, err)
+	dryRun, err := c.GC(ctx, control.GCRequest{DryRun: true})
+	if err != nil || len(dryRun.Retention) != 1 || dryRun.Freed < 2*50_000 {
+		t.Errorf("dry run: %+v, %v", dryRun, err)
 	}
 	done, err := c.GC(ctx, control.GCRequest{})
-	if err != nil || done.Objects != look.Objects || done.Needed != look.Needed || done.Freed-look.Freed > 100 || done.Freed < look.Freed { // a pack header is freed as well
-		t.Errorf("GC = %+v, %v; dry run predicted %+v", done, err, look)
+	if err != nil || done.Objects != dryRun.Objects || done.Needed != dryRun.Needed || done.Freed-dryRun.Freed > 100 || done.Freed < dryRun.Freed { // a pack header is freed as well
+		t.Errorf("GC = %+v, %v; dry run predicted %+v", done, err, dryRun)
 	}
 }
 
 // Space must report exact figures for duplicate files, an old version and a compressible file.
 func TestSpace(t *testing.T) {
 	t.Parallel()
-	h, root, ctx, c, end := startWithFolder(t)
-	defer end()
+	h, root, ctx, c, stop := startWithFolder(t)
+	defer stop()
 	other := mkdir(t, filepath.Dir(h), "other")
 	if _, err := c.FolderAdd(ctx, control.FolderAddRequest{Path: control.RawPath(other)}); err != nil {
 		t.Fatal(err)

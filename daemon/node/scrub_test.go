@@ -19,14 +19,14 @@ import (
 
 func TestScrubResumesAfterRestart(t *testing.T) {
 	t.Parallel()
-	h, root, ctx, c, end := startWithFolder(t)
+	h, root, ctx, c, stop := startWithFolder(t)
 	for i := range 300 { // more than one batch
 		if err := os.WriteFile(filepath.Join(root, fmt.Sprintf("f%03d", i)), make([]byte, 100), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
 	commitEach(t, ctx, c, filepath.Join(root, "large"), make([]byte, 4<<20))
-	end()
+	stop()
 
 	type progress struct {
 		Begun string
@@ -77,13 +77,13 @@ func TestScrubResumesAfterRestart(t *testing.T) {
 }
 
 // A scrub finds a newly corrupted chunk, and status names the affected version.
-func TestScrubFindsDamage(t *testing.T) {
+func TestScrubFindsCorruption(t *testing.T) {
 	t.Parallel()
-	h, root, ctx, c, end := startWithFolder(t)
+	h, root, ctx, c, stop := startWithFolder(t)
 	old := make([]byte, 5000)
 	rand.Read(old)
 	commitEach(t, ctx, c, filepath.Join(root, "file"), old, []byte("current version"))
-	end()
+	stop()
 	var n *Node
 	defer startNode(t, ctx, h, func(x *Node) { n, x.set.ScrubRate = x, 0 })()
 	scrubbed := func() control.ScrubStatus {
@@ -125,39 +125,39 @@ func TestScrubFindsDamage(t *testing.T) {
 
 // The repairer cannot check whether a lost chunk is referenced while a collection runs. It must
 // check again afterwards.
-func TestLostWhileCollecting(t *testing.T) {
+func TestRepairDuringCollection(t *testing.T) {
 	t.Parallel()
 	_, h := newHome(t)
 	ctx := minute(t)
 	var n *Node
 	defer startNode(t, ctx, h, func(x *Node) { n = x })()
-	marks, goOn, ended := make(chan struct{}), make(chan struct{}), make(chan error, 1)
-	cut := errors.New("interrupted")
+	marking, proceed, done := make(chan struct{}), make(chan struct{}), make(chan error, 1)
+	errInterrupted := errors.New("interrupted")
 	go func() {
 		_, err := n.chunks.Collect(ctx, chunks.Collection{Mark: func(context.Context, *chunks.Live) error {
-			close(marks)
-			<-goOn
-			return cut
+			close(marking)
+			<-proceed
+			return errInterrupted
 		}})
-		ended <- err
+		done <- err
 	}()
 	select {
-	case <-marks:
-	case err := <-ended:
+	case <-marking:
+	case err := <-done:
 		t.Fatal(err)
 	}
 	unneeded := []byte("unreferenced")
 	if err := n.chunks.Miss([]chunks.Lost{{Kind: chunks.Chunk, ID: id.Sum(unneeded), Len: len(unneeded)}}); err != nil {
 		t.Error(err)
 	}
-	if left, err := n.repairer.RepairNow(ctx); left != 1 || err != nil {
-		t.Errorf("during the collection: %d chunks missing, %v; want 1", left, err)
+	if missing, err := n.repairer.RepairNow(ctx); missing != 1 || err != nil {
+		t.Errorf("during the collection: %d chunks missing, %v; want 1", missing, err)
 	}
-	close(goOn)
-	if err := <-ended; !errors.Is(err, cut) {
+	close(proceed)
+	if err := <-done; !errors.Is(err, errInterrupted) {
 		t.Error(err)
 	}
-	if left, err := n.repairer.RepairNow(ctx); left != 0 || err != nil {
-		t.Errorf("after the collection: %d chunks missing, %v; want 0", left, err)
+	if missing, err := n.repairer.RepairNow(ctx); missing != 0 || err != nil {
+		t.Errorf("after the collection: %d chunks missing, %v; want 0", missing, err)
 	}
 }

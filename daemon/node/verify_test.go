@@ -20,11 +20,11 @@ import (
 // Verifying a single folder reads the content of old versions, including single-chunk files.
 func TestVerifyOneFolder(t *testing.T) {
 	t.Parallel()
-	h, root, ctx, c, end := startWithFolder(t)
+	h, root, ctx, c, stop := startWithFolder(t)
 	old := make([]byte, 5000)
 	rand.Read(old)
 	commitEach(t, ctx, c, filepath.Join(root, "file"), old, []byte("current version"))
-	end()
+	stop()
 	pack := onePack(t, h)
 	data, err := os.ReadFile(pack)
 	if err != nil {
@@ -53,14 +53,14 @@ func TestVerifyOneFolder(t *testing.T) {
 }
 
 // Every incomplete version is reported, even if there are more than fit in one repair batch.
-func TestVerifyFindsMoreThanItKeeps(t *testing.T) {
+func TestVerifyReportsAllBatches(t *testing.T) {
 	t.Parallel()
-	h, root, ctx, c, end := startWithFolder(t)
+	h, root, ctx, c, stop := startWithFolder(t)
 	const versions = 6
 	for i := range versions {
 		commitEach(t, ctx, c, filepath.Join(root, "file"), fmt.Appendf(nil, "version %d", i))
 	}
-	end()
+	stop()
 	if err := os.Remove(onePack(t, h)); err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func TestVerifyFindsMoreThanItKeeps(t *testing.T) {
 		t.Fatal(err)
 	}
 	reported := 0
-	for reported != versions-1 { // the newest is in the file, and comes back by itself
+	for reported != versions-1 { // the current version is repaired from its file in the background
 		reported = 0
 		res, err := scrubber.Verify(ctx, control.VerifyRequest{}, func(x control.VerifyItem) error {
 			if p := x.Problem; p != nil && p.Part == control.PartContent && !p.Mended {
@@ -92,16 +92,16 @@ func TestVerifyFindsMoreThanItKeeps(t *testing.T) {
 }
 
 // startWithFolder starts a node that syncs an empty folder named docs.
-func startWithFolder(t *testing.T) (h, root string, ctx context.Context, c *control.Client, end func()) {
+func startWithFolder(t *testing.T) (h, root string, ctx context.Context, c *control.Client, stop func()) {
 	t.Helper()
 	base, h := newHome(t)
 	root, ctx = mkdir(t, base, "docs"), minute(t)
 	c = control.NewClient(h)
-	end = startNode(t, ctx, h)
+	stop = startNode(t, ctx, h)
 	if _, err := c.FolderAdd(ctx, control.FolderAddRequest{Path: control.RawPath(root)}); err != nil {
 		t.Fatal(err)
 	}
-	return h, root, ctx, c, end
+	return h, root, ctx, c, stop
 }
 
 // commitEach writes each text to file in turn and waits for it to be committed.
@@ -118,9 +118,9 @@ func commitEach(t *testing.T, ctx context.Context, c *control.Client, file strin
 }
 
 // Losing chunks that only pruned versions needed is not a problem.
-func TestVerifyUnneeded(t *testing.T) {
+func TestVerifyIgnoresUnreferencedLoss(t *testing.T) {
 	t.Parallel()
-	h, root, ctx, c, end := startWithFolder(t)
+	h, root, ctx, c, stop := startWithFolder(t)
 	commitEach(t, ctx, c, filepath.Join(root, "file"), []byte("dropped"), []byte("kept"))
 	if _, err := c.FolderSet(ctx, control.FolderSetRequest{Name: "docs", Set: map[string]string{"retention": "last=1"}}); err != nil {
 		t.Fatal(err)
@@ -128,7 +128,7 @@ func TestVerifyUnneeded(t *testing.T) {
 	if res, err := c.Retention(ctx, control.RetentionRequest{Folder: "docs", Apply: true}, nil); err != nil || res.Dropped == 0 {
 		t.Fatalf("%+v, %v", res, err)
 	}
-	end()
+	stop()
 	if err := os.Remove(onePack(t, h)); err != nil {
 		t.Fatal(err)
 	}
@@ -143,10 +143,10 @@ func TestVerifyUnneeded(t *testing.T) {
 }
 
 // Verify reports files that are intact but older than the head.
-func TestVerifySaysWhatIsBehind(t *testing.T) {
+func TestVerifyReportsOutdatedFiles(t *testing.T) {
 	t.Parallel()
-	_, root, ctx, c, end := startWithFolder(t)
-	defer end()
+	_, root, ctx, c, stop := startWithFolder(t)
+	defer stop()
 	commitEach(t, ctx, c, filepath.Join(root, "file"), []byte("one"), []byte("two"))
 	verify := func() []control.VerifyBehind {
 		res, err := c.Verify(ctx, control.VerifyRequest{Folder: "docs"}, func(control.VerifyItem) error { return nil })
@@ -179,10 +179,10 @@ func TestVerifySaysWhatIsBehind(t *testing.T) {
 
 // Repair recovers all missing chunks of a version, even if none was recorded as lost. It
 // reports failure if any is unavailable.
-func TestRepairOfManyPieces(t *testing.T) {
+func TestRepairMultipleChunks(t *testing.T) {
 	t.Parallel()
-	for _, whole := range []bool{true, false} {
-		t.Run(fmt.Sprint("peer has all chunks: ", whole), func(t *testing.T) {
+	for _, complete := range []bool{true, false} {
+		t.Run(fmt.Sprint("peer has all chunks: ", complete), func(t *testing.T) {
 			t.Parallel()
 			ctx := minute(t)
 			a, b, root := sharedByTwo(t, ctx)
@@ -201,15 +201,15 @@ func TestRepairOfManyPieces(t *testing.T) {
 			must(a.n.status.Wait(ctx, control.WaitRequest{}))
 			must(a.n.chunks.Collect(ctx, chunks.Collection{Mark: func(context.Context, *chunks.Live) error { return nil }}))
 			for _, e := range b.n.folders.Engines() {
-				if !whole {
+				if !complete {
 					must(nil, os.Truncate(filepath.Join(e.Root(), "file"), 1<<20))
 				}
 			}
 			res, err := a.Verify(ctx, control.VerifyRequest{Repair: true}, func(control.VerifyItem) error { return nil })
-			if err != nil || (res.Left == 0) != whole {
+			if err != nil || (res.Left == 0) != complete {
 				t.Fatalf("%+v, %v", res, err)
 			}
-			if !whole {
+			if !complete {
 				return
 			}
 			n, err := a.n.chunks.PackBytes()

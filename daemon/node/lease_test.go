@@ -13,10 +13,10 @@ import (
 
 // A restore in progress can read its revision even after it is pruned and a collection has
 // started.
-func TestDroppedWhileRestored(t *testing.T) {
+func TestLeaseProtectsPrunedRevision(t *testing.T) {
 	t.Parallel()
-	_, root, ctx, c, end := startWithFolder(t)
-	defer end()
+	_, root, ctx, c, stop := startWithFolder(t)
+	defer stop()
 	file := filepath.Join(root, "file")
 	commitEach(t, ctx, c, file, []byte("dropped"))
 	st, err := c.Status(ctx, control.StatusRequest{})
