@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/daemon/backup"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
@@ -23,24 +24,24 @@ func newBackupCommand(a *app) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
-		Short: "Write the whole node, with all history, into one file",
-		Long: `Writes everything that this node has into FILE: the history of all folders, the
-contents of every version, and what makes this machine a member. The backup alone
-brings all of it back, with ` + "`lockstep restore-backup`" + `. It is of one moment, while
-everything goes on; what is changed on this disk is committed first.
+		Short: "Back up this node and all history to one file",
+		Long: `Write a consistent backup of this node to FILE, or to stdout if FILE is "-". It
+contains the history of every folder, the contents of every version and the
+node's identity. Local changes are committed first, and syncing continues during
+the backup. FILE appears only once it is complete. Use "lockstep restore-backup"
+to restore it.
 
-FILE appears when it is whole and on the disk. - writes to stdout, for a pipe to
-another machine or an encrypting program. Whoever has the file can read all folders
-and take this machine's place in the cluster: keep it as you keep a password.
+The backup is not encrypted. Anyone who has it can read all folders and take
+this node's place in the cluster, so protect it like a password.
 
-Where versions are on no machine that is online it says which, and the exit code is
-5: the backup has everything else.`,
+If some versions are not available from any online node, the backup is written
+without them and the exit code is 5.`,
 		Example: `  lockstep backup /mnt/usb/lockstep.backup
   lockstep backup - | ssh nas 'cat > lockstep.backup'`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return runBackup(cmd.Context(), a, args[0], force) },
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "replace FILE if it is there")
+	cmd.Flags().BoolVar(&force, "force", false, "overwrite FILE if it exists")
 	return cmd
 }
 
@@ -51,49 +52,49 @@ func runBackup(ctx context.Context, a *app, name string, force bool) error {
 	}
 	if name == "-" {
 		if a.terminal(a.Out) {
-			return badUsage("backup: - writes the backup to stdout, which is a terminal; give a FILE, or a pipe")
+			return badUsage("backup: refusing to write a backup to the terminal; redirect stdout or specify a FILE")
 		}
-		res, err := a.takeBackup(ctx, svc, a.Out)
+		res, err := a.streamBackup(ctx, svc, a.Out)
 		if err != nil {
 			return err
 		}
-		return a.backupDone(a.Err, name, res)
+		return a.reportBackup(a.Err, name, res)
 	}
 	f, err := newBackupFile(a, name, force)
 	if err != nil {
 		return err
 	}
-	res, err := a.takeBackup(ctx, svc, f)
-	if err = errors.Join(err, f.end(err == nil)); err != nil {
+	res, err := a.streamBackup(ctx, svc, f)
+	if err = errors.Join(err, f.finish(err == nil)); err != nil {
 		return err
 	}
-	return a.backupDone(a.Out, f.path, res)
+	return a.reportBackup(a.Out, f.path, res)
 }
 
-func (a *app) takeBackup(ctx context.Context, svc control.Service, w io.Writer) (control.BackupResult, error) {
+func (a *app) streamBackup(ctx context.Context, svc control.Service, w io.Writer) (control.BackupResult, error) {
 	bar := a.progress("backup")
 	defer bar.clear()
 	return svc.Backup(ctx, control.BackupRequest{}, func(i control.BackupInfo) io.Writer {
-		return &barWriter{w: w, bar: bar}
+		return &backupProgressWriter{w: w, bar: bar}
 	})
 }
 
-// barWriter tells a bar how much was written. How much comes is not known before.
-type barWriter struct {
+// backupProgressWriter reports progress for a stream of unknown length.
+type backupProgressWriter struct {
 	w   io.Writer
 	bar *progress
 	n   int64
 }
 
-func (b *barWriter) Write(p []byte) (int, error) {
+func (b *backupProgressWriter) Write(p []byte) (int, error) {
 	n, err := b.w.Write(p)
 	b.n += int64(n)
 	b.bar.show(b.n, 0, size(b.n))
 	return n, err
 }
 
-// backupDone says what the backup has, to w, and what it lacks.
-func (a *app) backupDone(w io.Writer, name string, res control.BackupResult) error {
+// reportBackup prints a summary to w. It returns an error if the backup is missing versions.
+func (a *app) reportBackup(w io.Writer, name string, res control.BackupResult) error {
 	if a.json && w == a.Out {
 		if err := printJSON(w, res); err != nil {
 			return err
@@ -103,20 +104,21 @@ func (a *app) backupDone(w io.Writer, name string, res control.BackupResult) err
 			fmt.Fprintf(w, "%s: all versions up to revision %d (%s, %s)\n", f.Name, f.Revision, plural(uint64(f.Files), "file", "files"), size(f.Size))
 		}
 		if name != "-" {
-			fmt.Fprintf(w, "%s in %s; whoever has it can read all folders, and take this machine's place\n", size(res.Bytes), printable(name))
+			fmt.Fprintf(w, "wrote %s to %s\nkeep this file secret: it gives access to all folders and to this node's identity\n", size(res.Bytes), printable(name))
 		}
 	}
 	if len(res.Uncommitted) > 0 {
-		fmt.Fprintf(a.Err, "not in it: what was changed on this disk and is not committed yet, in %s\n", strings.Join(res.Uncommitted, ", "))
+		fmt.Fprintf(a.Err, "warning: the backup does not include uncommitted local changes in %s\n", strings.Join(res.Uncommitted, ", "))
 	}
 	if res.Lacking > 0 {
-		return control.Errorf(control.CodeProblems, "backup: %s on no machine that is online, the first %s", plural(res.Lacking, "version is", "versions are"), printable(strings.Join(res.Names, ", "))).
-			WithHint("the backup was written, and has everything else; run it again when more machines are on")
+		return control.Errorf(control.CodeProblems, "the backup is missing %s that no online node has, including %s",
+			plural(res.Lacking, "version", "versions"), printable(strings.Join(res.Names, ", "))).
+			WithHint("everything else was backed up; run the command again when more nodes are online")
 	}
 	return nil
 }
 
-// backupFile is a file that appears when it is whole.
+// backupFile writes to a temporary file and gives it its final name once it is complete.
 type backupFile struct {
 	*bufio.Writer
 	f     *os.File
@@ -126,59 +128,58 @@ type backupFile struct {
 
 func newBackupFile(a *app, name string, force bool) (*backupFile, error) {
 	if !filepath.IsAbs(name) {
-		wd, err := a.Getwd()
-		if err != nil {
+		var err error
+		if name, err = a.absolute(name); err != nil {
 			return nil, err
 		}
-		name = filepath.Join(wd, name)
 	}
 	st, err := os.Lstat(name)
 	switch {
 	case err == nil && st.IsDir():
-		return nil, badUsage("backup: %s is a directory; name a file in it", printable(name))
+		return nil, badUsage("backup: %s is a directory; specify a file name", printable(name))
 	case err == nil && !force:
 		return nil, errorf("backup: %s exists; choose another name, or replace it with --force", printable(name))
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return nil, errorf("backup: %w", err)
 	}
 	part := "." + filepath.Base(name) + ".part-"
-	removeOldParts(filepath.Join(filepath.Dir(name), part))
-	f, err := os.CreateTemp(filepath.Dir(name), part+"*") // nobody else may read it
+	removeStaleParts(filepath.Join(filepath.Dir(name), part))
+	f, err := os.CreateTemp(filepath.Dir(name), part+"*") // mode 0600
 	if err != nil {
 		return nil, errorf("backup: %w", err)
 	}
 	return &backupFile{Writer: bufio.NewWriterSize(f, 1<<20), f: f, path: name, force: force}, nil
 }
 
-// oldPart is when a part is of a backup that was killed: one under way is written to all the time.
-const oldPart = 24 * time.Hour
+// stalePartAge is how long a partial backup must be unmodified before it counts as abandoned.
+const stalePartAge = 24 * time.Hour
 
-// removeOldParts removes what backups to the same name have left. One that cannot be removed is
-// in nobody's way but the disk's.
-func removeOldParts(prefix string) {
+// removeStaleParts deletes abandoned partial backups whose path starts with prefix. Errors are
+// ignored because a leftover only wastes space.
+func removeStaleParts(prefix string) {
 	all, _ := os.ReadDir(filepath.Dir(prefix))
 	for _, e := range all {
 		if !strings.HasPrefix(e.Name(), filepath.Base(prefix)) {
 			continue
 		}
-		if st, err := e.Info(); err == nil && st.Mode().IsRegular() && time.Since(st.ModTime()) > oldPart {
+		if st, err := e.Info(); err == nil && st.Mode().IsRegular() && time.Since(st.ModTime()) > stalePartAge {
 			_ = os.Remove(filepath.Join(filepath.Dir(prefix), e.Name()))
 		}
 	}
 }
 
-// end gives the file its name if it is whole, else removes it.
-func (b *backupFile) end(whole bool) error {
+// finish syncs and publishes the file if it is complete, and deletes it otherwise.
+func (b *backupFile) finish(complete bool) error {
 	var err error
-	if whole {
+	if complete {
 		err = b.Flush()
 		if err == nil {
 			err = b.f.Sync()
 		}
 	}
 	err = errors.Join(err, b.f.Close())
-	if whole && err == nil {
-		if err = b.name(); err == nil {
+	if complete && err == nil {
+		if err = b.publish(); err == nil {
 			return nil
 		}
 	}
@@ -191,8 +192,8 @@ func (b *backupFile) end(whole bool) error {
 	return nil
 }
 
-// name puts the file at its name, over another one only by force.
-func (b *backupFile) name() error {
+// publish moves the file to its final path. It replaces an existing file only if force is set.
+func (b *backupFile) publish() error {
 	if err := failpoint.Hit("cli/before-backup"); err != nil {
 		return err
 	}
@@ -200,14 +201,120 @@ func (b *backupFile) name() error {
 		if err := os.Link(b.f.Name(), b.path); err == nil {
 			return errors.Join(os.Remove(b.f.Name()), atomicfile.SyncDir(filepath.Dir(b.path)))
 		} else if errors.Is(err, fs.ErrExist) {
-			return fmt.Errorf("%s was made meanwhile; choose another name, or replace it with --force", printable(b.path))
+			return fmt.Errorf("%s was created during the backup; choose another name, or replace it with --force", printable(b.path))
 		}
-		if _, err := os.Lstat(b.path); err == nil { // no hard links here
-			return fmt.Errorf("%s was made meanwhile; choose another name, or replace it with --force", printable(b.path))
+		if _, err := os.Lstat(b.path); err == nil { // the filesystem has no hard links
+			return fmt.Errorf("%s was created during the backup; choose another name, or replace it with --force", printable(b.path))
 		}
 	}
 	if err := os.Rename(b.f.Name(), b.path); err != nil {
 		return err
 	}
 	return atomicfile.SyncDir(filepath.Dir(b.path))
+}
+
+func newRestoreBackupCommand(a *app) *cobra.Command {
+	var o backup.RestoreOptions
+	var n nodeOptions
+	cmd := &cobra.Command{
+		Use:   "restore-backup FILE",
+		Short: "Recreate a node from a backup",
+		Long: `Create a node in an empty home directory from a file written by
+"lockstep backup", or from stdin if FILE is "-". The node is created only after
+the whole backup has been verified. The exit code is 5 if the backup is damaged
+or is missing some versions.
+
+When its daemon starts, the node takes the original node's place in the cluster
+and catches up. If the original is still running or was removed, pass an invite
+token with --join. If all other nodes are permanently lost, use
+--i-know-the-others-are-gone.
+
+To get a folder's files back, start the daemon and run
+"lockstep folder add PATH --name NAME".`,
+		Example: `  lockstep restore-backup /mnt/usb/lockstep.backup
+  ssh nas cat lockstep.backup | lockstep restore-backup -`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o.Name, o.Listen, o.Advertise = n.name, n.listen, n.advertise
+			return runRestoreBackup(cmd.Context(), a, args[0], o)
+		},
+	}
+	n.flags(cmd, "name")
+	f := cmd.Flags()
+	f.StringVar(&o.Token, "join", "", "join with a `TOKEN` from \"lockstep invite\"")
+	f.BoolVar(&o.Alone, "i-know-the-others-are-gone", false, "continue as the cluster's only node")
+	f.BoolVar(&o.Partial, "partial", false, "restore the intact parts of a damaged backup")
+	f.BoolVar(&o.DryRun, "dry-run", false, "only verify the backup")
+	return cmd
+}
+
+func runRestoreBackup(ctx context.Context, a *app, name string, o backup.RestoreOptions) (err error) {
+	if o.Token != "" && o.Alone {
+		return badUsage("restore-backup: --join cannot be combined with --i-know-the-others-are-gone")
+	}
+	if o.Home, err = a.home(); err != nil {
+		return err
+	}
+	in, total := io.Reader(os.Stdin), int64(0)
+	if name != "-" {
+		if !filepath.IsAbs(name) {
+			if name, err = a.absolute(name); err != nil {
+				return err
+			}
+		}
+		f, err := os.Open(name)
+		if err != nil {
+			return errorf("restore-backup: %w", err)
+		}
+		defer f.Close()
+		if st, err := f.Stat(); err == nil {
+			total = st.Size()
+		}
+		in = f
+	}
+	bar := a.progress("restore-backup")
+	o.In = in
+	o.Progress = func(n int64) { bar.show(n, total, size(n)) }
+	res, err := a.Node.Restore(ctx, o)
+	bar.clear()
+	if err != nil {
+		return err
+	}
+	if a.json {
+		err = printJSON(a.Out, res)
+	} else {
+		err = a.printRestored(res)
+	}
+	if err == nil && res.Lacking > 0 {
+		return control.Errorf(control.CodeProblems, "restore-backup: the backup is missing %s, including %s",
+			plural(res.Lacking, "version", "versions"), printable(strings.Join(res.Names, ", "))).
+			WithHint("all other versions are present")
+	}
+	return err
+}
+
+func (a *app) printRestored(res backup.RestoreResult) error {
+	fmt.Fprintf(a.Out, "backup of node %s, created %s: %s, %s\n", res.Node, when(res.Made), plural(res.Objects, "object", "objects"), size(res.Bytes))
+	for _, f := range res.Folders {
+		was := ""
+		if f.Path != "" {
+			was = ", originally at " + printable(f.Path)
+		}
+		fmt.Fprintf(a.Out, "  %s: all versions up to revision %d (%s, %s%s)\n", f.Name, f.Revision, plural(uint64(f.Files), "file", "files"), size(f.Size), was)
+	}
+	for _, d := range res.Damage {
+		fmt.Fprintf(a.Err, "damage in the backup: %s\n", d)
+	}
+	if res.DryRun {
+		_, err := fmt.Fprintln(a.Out, "finished verifying the backup; nothing was changed")
+		return err
+	}
+	fmt.Fprintf(a.Out, "restored the node to %s\n", printable(res.Home))
+	if res.Alone {
+		fmt.Fprintln(a.Out, "it is the only member of its cluster")
+	} else {
+		fmt.Fprintf(a.Out, "it will rejoin the cluster as soon as it reaches one of: %s\n", strings.Join(res.Members, ", "))
+	}
+	_, err := fmt.Fprintln(a.Out, "next: run `lockstep daemon`, then `lockstep folder add PATH --name FOLDER` to get your files back")
+	return err
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 )
 
-// TestBackupFile: the file has its name once it is whole; a backup that fails leaves what was
-// there, and nothing else.
+// A backup appears only when it is complete. A failed backup leaves the previous file intact
+// and no temporary files.
 func TestBackupFile(t *testing.T) {
 	w := newWorld(t)
 	text, fail := "one", error(nil)
@@ -23,7 +23,7 @@ func TestBackupFile(t *testing.T) {
 	}
 	dir := t.TempDir()
 	file := filepath.Join(dir, "it")
-	is := func(want string) {
+	wantFile := func(want string) {
 		t.Helper()
 		got, err := os.ReadFile(file)
 		left, _ := os.ReadDir(dir)
@@ -32,31 +32,31 @@ func TestBackupFile(t *testing.T) {
 		}
 	}
 	if out := w.run(t, 0, "backup", file); !strings.Contains(out, "docs: all versions up to revision 7") {
-		t.Errorf("it says %s", out)
+		t.Errorf("unexpected output: %s", out)
 	}
-	is("one")
+	wantFile("one")
 	text = "two"
 	if w.run(t, 1, "backup", file); !strings.Contains(w.err.String(), "--force") {
-		t.Errorf("it says %s", w.err.String())
+		t.Errorf("unexpected output: %s", w.err.String())
 	}
-	is("one")
-	fail = errors.New("the disk fails")
-	if w.run(t, 1, "backup", file, "--force"); !strings.Contains(w.err.String(), "the disk fails") {
-		t.Errorf("it says %s", w.err.String())
+	wantFile("one")
+	fail = errors.New("disk failure")
+	if w.run(t, 1, "backup", file, "--force"); !strings.Contains(w.err.String(), "disk failure") {
+		t.Errorf("unexpected output: %s", w.err.String())
 	}
-	is("one")
+	wantFile("one")
 	fail = nil
 	w.run(t, 0, "backup", file, "--force")
-	is("two")
-	// What somebody else makes at the name just before the backup gets it stays.
+	wantFile("two")
+	// A file created at the same path just before the final rename is not overwritten.
 	file = filepath.Join(t.TempDir(), "other")
 	dir = filepath.Dir(file)
 	t.Cleanup(failpoint.Reset)
 	failpoint.Set("cli/before-backup", func() error { return os.WriteFile(file, []byte("his"), 0o600) })
-	if w.run(t, 1, "backup", file); !strings.Contains(w.err.String(), "was made meanwhile") {
-		t.Errorf("it says %s", w.err.String())
+	if w.run(t, 1, "backup", file); !strings.Contains(w.err.String(), "was created during the backup") {
+		t.Errorf("unexpected output: %s", w.err.String())
 	}
-	is("his")
+	wantFile("his")
 	failpoint.Reset()
 	if out := w.run(t, 0, "backup", "-"); out != "two" {
 		t.Errorf("stdout has %q", out)

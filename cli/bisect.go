@@ -13,6 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/bisect"
+	"github.com/lockstep-sync/lockstep/cli/restore"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 )
 
@@ -25,27 +27,27 @@ func newBisectCommand(a *app) *cobra.Command {
 	var o bisectOptions
 	cmd := &cobra.Command{
 		Use:   "bisect FOLDER --good REV [--bad REV] -- CMD...",
-		Short: "Find the commit that broke a command",
-		Long: `Runs CMD on revisions of FOLDER, half of what is left at a time, and names the first
-one at which it fails. Both ends are tried first. CMD runs in a scratch directory that
-holds the folder as it was, never in the folder itself; what CMD leaves there is gone
-before the next revision comes.
+		Short: "Find the revision that broke a command",
+		Long: `Use binary search to find the first revision of FOLDER at which CMD fails. The
+good and bad revisions are tested first. Revisions pruned by the retention
+policy are skipped.
 
-CMD says how a revision is by its exit code, as for "git bisect run":
-  0           good
-  1 to 127    bad, but
-  125         it cannot be told: another one is tried
-  any other   ends the search, as does a signal
+CMD runs in a scratch copy of the folder, and its output goes to stderr. Files
+and processes that it leaves behind are removed after each run. As with
+"git bisect run", its exit code classifies the revision:
 
-Only what differs from one revision to the next is written, and where the filesystem can
-share blocks between files (btrfs, xfs) what the folder still has takes no space. What CMD
-prints goes to stderr. ^C ends all, and removes the scratch directory.
-` + "`lockstep help revisions`" + ` says what REV can be.`,
+  0            good
+  125          cannot be tested; try another revision
+  other 1-127  bad
+  above 127    abort the search (so does being killed by a signal)
+
+The exit code is 1 if untestable revisions leave more than one candidate. See
+"lockstep help revisions" for the syntax of REV.`,
 		Example: `  lockstep bisect site --good 12 -- make test
   lockstep bisect site --good "monday" --bad head~3 -- sh -c '! grep -q draft index.html'`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if cmd.ArgsLenAtDash() != 1 || len(args) < 2 {
-				return errorf("want a folder, then -- and a command")
+				return errorf("expected a folder, then -- and a command")
 			}
 			return nil
 		},
@@ -55,17 +57,17 @@ prints goes to stderr. ^C ends all, and removes the scratch directory.
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.good, "good", "", "a revision at which CMD works: `REV`")
-	f.StringVar(&o.bad, "bad", "head", "a later one at which it fails: `REV`")
-	f.StringVar(&o.scratch, "scratch", "", "make the scratch directory in `DIR` (default: in the node's home)")
+	f.StringVar(&o.good, "good", "", "a revision `REV` at which CMD succeeds (required)")
+	f.StringVar(&o.bad, "bad", "head", "a later revision `REV` at which CMD fails")
+	f.StringVar(&o.scratch, "scratch", "", "create the scratch copy in `DIR` (default: node's home)")
 	return cmd
 }
 
 // bisectStep is one run of the command.
 type bisectStep struct {
-	Revision uint64  `json:"revision"`
-	Verdict  verdict `json:"verdict"`
-	Exit     int     `json:"exit"`
+	Revision uint64         `json:"revision"`
+	Verdict  bisect.Verdict `json:"verdict"`
+	Exit     int            `json:"exit"`
 }
 
 // bisectResult is what `bisect --json` prints.
@@ -74,8 +76,8 @@ type bisectResult struct {
 	// Good is the newest revision known to be good, Bad the oldest known to be bad.
 	Good uint64 `json:"good"`
 	Bad  uint64 `json:"bad"`
-	// Suspects are those of which one is the first bad: Bad alone, or with those before it
-	// that could not be told. Dropped counts those between Good and Bad that history does not keep.
+	// Suspects lists the candidates for the first bad revision: Bad and the skipped revisions
+	// just before it. Dropped counts the pruned revisions between Good and Bad.
 	Suspects []uint64     `json:"suspects"`
 	Dropped  uint64       `json:"dropped"`
 	Steps    []bisectStep `json:"steps"`
@@ -83,11 +85,11 @@ type bisectResult struct {
 
 func runBisect(ctx context.Context, a *app, o bisectOptions) (err error) {
 	if o.good == "" {
-		return badUsage("bisect: --good REV says at which revision the command still worked; see `lockstep log %s`", o.folder)
+		return badUsage("bisect: --good is required; use `lockstep log %s` to find a revision at which the command succeeded", o.folder)
 	}
 	if !strings.ContainsAny(o.command[0], `/\`) {
 		if _, err := exec.LookPath(o.command[0]); err != nil {
-			return badUsage("bisect: no program %q: give its path, or `sh -c '...'` for a line of shell", o.command[0])
+			return badUsage("bisect: program %q not found; specify its path, or use `sh -c '...'` for a shell command", o.command[0])
 		}
 	}
 	svc, target, err := a.serviceOf(strings.TrimSuffix(o.folder, ":"))
@@ -104,19 +106,19 @@ func runBisect(ctx context.Context, a *app, o bisectOptions) (err error) {
 		return err
 	}
 	if good.Revision >= bad.Revision {
-		return badUsage("bisect: the good revision, %d, is not older than the bad one, %d; to find what mended a command, exchange them and run `sh -c '! CMD'`",
+		return badUsage("bisect: the good revision (%d) must be older than the bad one (%d); to find a fix instead, swap them and use `sh -c '! CMD'`",
 			good.Revision, bad.Revision)
 	}
 	b.res.Folder = bad.Folder
-	revs, err := b.kept(good.Revision, bad.Revision)
+	revs, err := b.retainedRevisions(good.Revision, bad.Revision)
 	if err != nil {
 		return err
 	}
-	if err := b.open(o.scratch); err != nil {
+	if err := b.createScratch(o.scratch); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, b.scratch.remove()) }()
-	if err := b.search(newBisection(revs)); err != nil {
+	defer func() { err = errors.Join(err, b.scratch.Close()) }()
+	if err := b.search(bisect.New(revs)); err != nil {
 		return err
 	}
 	return b.print()
@@ -128,11 +130,11 @@ type bisector struct {
 	a       *app
 	svc     control.Service
 	command []string
-	scratch *scratch
+	scratch *restore.Scratch
 	res     bisectResult
 }
 
-// revision finds the commit that a user names.
+// revision resolves a REV argument to a commit.
 func (b *bisector) revision(t control.Target, text string) (c control.ShowCommit, err error) {
 	r := control.ShowRequest{Target: t, Limit: 1}
 	if r.Rev, err = ParseRev(text, b.a.Now()); err != nil {
@@ -148,33 +150,33 @@ func (b *bisector) revision(t control.Target, text string) (c control.ShowCommit
 	return c, err
 }
 
-// errOlder ends a list.
-var errOlder = errors.New("older than what is asked for")
+// errStopLog stops the log stream once it reaches the good revision.
+var errStopLog = errors.New("reached the oldest requested revision")
 
-// kept lists the revisions from good to bad that history keeps, the oldest first.
-func (b *bisector) kept(good, bad uint64) (revs []uint64, err error) {
+// retainedRevisions lists the retained revisions from good to bad inclusive, oldest first.
+func (b *bisector) retainedRevisions(good, bad uint64) (revs []uint64, err error) {
 	r := control.LogRequest{Target: control.Target{Folder: b.res.Folder}}
 	_, err = b.svc.Log(b.ctx, r, func(e control.LogEntry) error {
 		if e.Commit.Revision <= bad {
 			revs = append(revs, e.Commit.Revision)
 		}
 		if e.Commit.Revision <= good {
-			return errOlder
+			return errStopLog
 		}
 		return nil
 	})
-	if err != nil && !errors.Is(err, errOlder) {
+	if err != nil && !errors.Is(err, errStopLog) {
 		return nil, err
 	}
 	slices.Reverse(revs)
 	if len(revs) < 2 || revs[0] != good || revs[len(revs)-1] != bad {
-		return nil, errorf("bisect: revision %d or %d was dropped from history meanwhile; see `lockstep log %s`", good, bad, b.res.Folder)
+		return nil, errorf("bisect: revision %d or %d has just been pruned; see `lockstep log %s`", good, bad, b.res.Folder)
 	}
 	return revs, nil
 }
 
-// open makes the scratch directory.
-func (b *bisector) open(parent string) error {
+// createScratch creates the scratch directory in parent, or in the home directory if parent is empty.
+func (b *bisector) createScratch(parent string) error {
 	if parent == "" {
 		home, err := b.a.home()
 		if err != nil {
@@ -184,7 +186,7 @@ func (b *bisector) open(parent string) error {
 	}
 	parent, err := filepath.Abs(parent)
 	if err == nil {
-		parent, err = resolvedPath(parent)
+		parent, err = restore.ResolvePath(parent)
 	}
 	if err != nil {
 		return errorf("bisect: %w", err)
@@ -199,102 +201,93 @@ func (b *bisector) open(parent string) error {
 			root = f.Path
 		}
 		if f.Path != "" && strings.HasPrefix(parent+string(filepath.Separator), f.Path+string(filepath.Separator)) {
-			return badUsage("bisect: --scratch %s is in the synced folder %q, which would take it for changes; choose another place", printable(parent), f.Name)
+			return badUsage("bisect: --scratch %s is in the synced folder %q; choose a directory that is not synced", printable(parent), f.Name)
 		}
 	}
-	b.scratch, err = newScratch(b.a, b.svc, parent, b.res.Folder, root)
+	b.scratch, err = restore.NewScratch(b.svc, parent, b.res.Folder, root)
 	return err
 }
 
-// search tries both ends, then what is between them.
-func (b *bisector) search(s *bisection) error {
-	good, bad := s.revs[0], s.revs[len(s.revs)-1]
+// search verifies both endpoints and then bisects the range between them.
+func (b *bisector) search(s *bisect.Search) error {
+	good, bad := s.Bounds()
 	for _, end := range []struct {
 		rev  uint64
-		want verdict
-	}{{good, isGood}, {bad, isBad}} {
-		v, err := b.try(end.rev)
+		want bisect.Verdict
+	}{{good, bisect.Good}, {bad, bisect.Bad}} {
+		v, err := b.testRevision(end.rev)
 		if err != nil {
 			return err
 		}
-		b.told(s)
+		b.printStep(s)
 		if v != end.want {
 			last := b.res.Steps[len(b.res.Steps)-1]
-			return control.Errorf(control.CodeFailed, "bisect: %s@%d was to be %s, and the command exits with %d there", b.res.Folder, end.rev, end.want, last.Exit).
-				WithHint("it runs in a copy of the folder: does it need what is not in it? Else name another revision with --%s", end.want)
+			return control.Errorf(control.CodeFailed, "bisect: expected %s@%d to be %s, but the command exited with code %d", b.res.Folder, end.rev, end.want, last.Exit).
+				WithHint("check that the command works in a copy of the folder, or choose another --%s revision", end.want)
 		}
 	}
 	for {
-		rev, ok := s.next()
+		rev, ok := s.Next()
 		if !ok {
 			break
 		}
-		v, err := b.try(rev)
+		v, err := b.testRevision(rev)
 		if err != nil {
 			return err
 		}
-		s.tried(rev, v)
-		b.told(s)
+		s.Record(rev, v)
+		b.printStep(s)
 	}
-	b.res.Good, b.res.Bad, b.res.Suspects, b.res.Dropped = s.revs[s.good], s.revs[s.bad], s.suspects(), s.dropped()
+	b.res.Good, b.res.Bad = s.Bounds()
+	b.res.Suspects, b.res.Dropped = s.Suspects(), s.Pruned()
 	return nil
 }
 
-// try runs the command on a revision.
-func (b *bisector) try(rev uint64) (verdict, error) {
-	if err := b.scratch.put(b.ctx, b.res.Folder, rev); err != nil {
+// testRevision runs the command on a revision.
+func (b *bisector) testRevision(rev uint64) (bisect.Verdict, error) {
+	bar := b.a.progress("bisect")
+	err := b.scratch.Checkout(b.ctx, b.res.Folder, rev, bar.showRestore)
+	bar.clear()
+	if err != nil {
 		return "", err
 	}
 	exit, err := b.run()
 	if err != nil {
 		return "", err
 	}
-	v, ok := judged(exit)
+	v, ok := bisect.VerdictForExit(exit)
 	if !ok {
-		return "", errorf("bisect: the command ended with exit code %d at %s@%d: only 0 to 127 say how a revision is", exit, b.res.Folder, rev)
+		return "", errorf("bisect: aborted because the command exited with code %d at %s@%d; expected 0 to 127", exit, b.res.Folder, rev)
 	}
 	b.res.Steps = append(b.res.Steps, bisectStep{rev, v, exit})
 	return v, nil
 }
 
-// told says how the last run ended, and how much is left.
-func (b *bisector) told(s *bisection) {
+// printStep prints the latest verdict and an estimate of the remaining steps.
+func (b *bisector) printStep(s *bisect.Search) {
 	last, left := b.res.Steps[len(b.res.Steps)-1], ""
-	if n := uint64(len(s.open())); n > 0 {
+	if n := uint64(s.Remaining()); n > 0 {
 		left = fmt.Sprintf("; %s left, about %s", plural(n, "revision", "revisions"), plural(uint64(bits.Len64(n)), "step", "steps"))
 	}
 	fmt.Fprintf(b.a.Err, "bisect: %s@%d: %s (exit %d)%s\n", b.res.Folder, last.Revision, last.Verdict, last.Exit, left)
 }
 
-// judged is what an exit code says, as `git bisect run` takes it.
-func judged(exit int) (v verdict, ok bool) {
-	switch {
-	case exit == 0:
-		return isGood, true
-	case exit == 125:
-		return skipped, true
-	case exit > 0 && exit <= 127:
-		return isBad, true
-	}
-	return "", false
-}
-
-// killAfter is how long a command may take to end when it is asked to.
+// killAfter is the grace period between asking the command to stop and killing it.
 const killAfter = 5 * time.Second
 
 // run runs the command in the scratch directory and returns its exit code.
 func (b *bisector) run() (int, error) {
 	cmd := exec.CommandContext(b.ctx, b.command[0], b.command[1:]...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = b.scratch.tree, b.a.Err, b.a.Err, killAfter
-	ownGroup(cmd)
+	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = b.scratch.Dir(), b.a.Err, b.a.Err, killAfter
+	setProcessGroup(cmd)
 	if err := cmd.Start(); err != nil {
 		if b.ctx.Err() != nil {
 			return 0, context.Cause(b.ctx)
 		}
 		fmt.Fprintf(b.a.Err, "bisect: %v\n", err)
-		return 127, nil // as a shell says that there is no such program: it may be in later revisions
+		return 127, nil // the shell's "not found"; the program may exist in other revisions
 	}
-	defer endGroup(cmd)
+	defer killProcessGroup(cmd)
 	err := cmd.Wait()
 	if b.ctx.Err() != nil {
 		return 0, context.Cause(b.ctx)
@@ -305,7 +298,7 @@ func (b *bisector) run() (int, error) {
 	if code := cmd.ProcessState.ExitCode(); code >= 0 {
 		return code, nil
 	}
-	return 0, errorf("bisect: %s ended with %s, which says nothing of the revision", b.command[0], cmd.ProcessState)
+	return 0, errorf("bisect: aborted because %s was terminated (%s)", b.command[0], cmd.ProcessState)
 }
 
 func (b *bisector) print() error {
@@ -314,34 +307,34 @@ func (b *bisector) print() error {
 	if b.a.json {
 		err = printJSON(b.a.Out, r)
 	} else {
-		err = b.tell()
+		err = b.printCulprit()
 	}
 	if err == nil && len(r.Suspects) > 1 {
-		err = control.Errorf(control.CodeFailed, "bisect: the first bad revision is one of %s: all but the last could not be tried", numbers(r.Suspects)).
+		err = control.Errorf(control.CodeFailed, "bisect: the first bad revision is one of %s; only the last could be tested", joinNumbers(r.Suspects)).
 			WithHint("see `lockstep diff %s@%d @%d`", r.Folder, r.Good, r.Bad)
 	}
 	return err
 }
 
-// tell prints the result for people: the commit that is to blame, and what it changed.
-func (b *bisector) tell() error {
+// printCulprit prints the first bad commit and its changes.
+func (b *bisector) printCulprit() error {
 	r := b.res
 	if len(r.Suspects) > 1 {
-		return nil // the error says it
+		return nil // the caller returns an error that lists the candidates
 	}
 	fmt.Fprintf(b.a.Out, "%s@%d is the first bad revision\n\n", r.Folder, r.Bad)
 	if err := runShow(b.ctx, b.a, control.ShowRequest{Target: control.Target{Folder: r.Folder}, Rev: revNumber(r.Bad)}); err != nil {
 		return err
 	}
 	if r.Dropped > 0 {
-		_, err := fmt.Fprintf(b.a.Out, "\n%s before it that history does not keep may be to blame as well: `lockstep diff %s@%d @%d` shows what all changed\n",
+		_, err := fmt.Fprintf(b.a.Out, "\nthe cause may also be in %s pruned just before it; `lockstep diff %s@%d @%d` shows the combined changes\n",
 			plural(r.Dropped, "revision", "revisions"), r.Folder, r.Good, r.Bad)
 		return err
 	}
 	return nil
 }
 
-func numbers(list []uint64) string {
+func joinNumbers(list []uint64) string {
 	var out []string
 	for _, n := range list {
 		out = append(out, fmt.Sprint(n))

@@ -13,22 +13,22 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control"
 )
 
-// treeFile is a file as Tree lists it.
+// treeFile returns the tree listing item for a file.
 func treeFile(path, text string, rev uint64) (it control.TreeItem) {
 	sum := blake3.Sum256([]byte(text))
 	it.Path = path
-	it.State = &control.PathState{Kind: "file", Mode: "0644", Revision: rev, Size: int64(len(text)), MTime: &storedTime, Content: fmt.Sprintf("%x", sum)}
+	it.State = &control.PathState{Kind: "file", Mode: "0644", Revision: rev, Size: int64(len(text)), MTime: &treeTime, Content: fmt.Sprintf("%x", sum)}
 	return it
 }
 
-// TestBisectFetchesDifferences: from one step to the next only the contents are asked for that differ.
+// Each bisect step fetches only the files that differ from the previous step.
 func TestBisectFetchesDifferences(t *testing.T) {
 	t.Parallel()
 	if runtime.GOOS == "windows" {
 		t.Skip("SKIPPED: needs sh")
 	}
 	const files, head, bug = 20, 12, 8
-	// Revision 1 makes all files, each later one changes the file of its number.
+	// Revision 1 creates all files. Each later revision N changes file N.
 	version := func(file int, at uint64) uint64 {
 		if file > 1 && uint64(file) <= at {
 			return uint64(file)
@@ -51,11 +51,11 @@ func TestBisectFetchesDifferences(t *testing.T) {
 		}
 		return f, err
 	}
-	var mu sync.Mutex // guards asked: contents are asked for side by side
-	var asked []int   // at each step
+	var mu sync.Mutex // guards fetches
+	var fetches []int // number of files fetched per step
 	w.fake.OnTree = func(r control.TreeRequest, emit func(control.TreeItem) error) error {
 		mu.Lock()
-		asked = append(asked, 0)
+		fetches = append(fetches, 0)
 		mu.Unlock()
 		if err := emit(control.TreeItem{Info: &control.TreeInfo{Folder: "docs", Revision: r.Rev.Number, Kind: "directory"}}); err != nil {
 			return err
@@ -69,7 +69,7 @@ func TestBisectFetchesDifferences(t *testing.T) {
 	}
 	w.fake.OnCat = func(r control.CatRequest, start func(control.CatInfo) io.Writer) error {
 		mu.Lock()
-		asked[len(asked)-1]++
+		fetches[len(fetches)-1]++
 		mu.Unlock()
 		var file int
 		if _, err := fmt.Sscan(string(r.Target.Rel), &file); err != nil {
@@ -80,8 +80,8 @@ func TestBisectFetchesDifferences(t *testing.T) {
 	}
 	var got bisectResult
 	out := w.run(t, 0, "bisect", "docs", "--good", "1", "--json", "--", "sh", "-c", fmt.Sprintf(`test "$(cat %d)" = "%s"`, bug, text(bug, 1)))
-	if err := json.Unmarshal([]byte(out), &got); err != nil || got.Bad != bug || len(got.Steps) < 4 || len(asked) != len(got.Steps) {
-		t.Fatalf("%+v, asked %v: %v", got, asked, err)
+	if err := json.Unmarshal([]byte(out), &got); err != nil || got.Bad != bug || len(got.Steps) < 4 || len(fetches) != len(got.Steps) {
+		t.Fatalf("result %+v, fetches %v, error %v", got, fetches, err)
 	}
 	for i, step := range got.Steps {
 		want := files
@@ -93,8 +93,8 @@ func TestBisectFetchesDifferences(t *testing.T) {
 				}
 			}
 		}
-		if asked[i] != want {
-			t.Errorf("step %d, to revision %d: %d contents asked for, %d differ", i, step.Revision, asked[i], want)
+		if fetches[i] != want {
+			t.Errorf("step %d (revision %d) fetched %d files, want %d", i, step.Revision, fetches[i], want)
 		}
 	}
 }

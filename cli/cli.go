@@ -1,7 +1,3 @@
-// Package cli is the command line: it parses arguments, asks the daemon through
-// daemon/control or starts a node through daemon/node, and prints. It decides
-// nothing about files or history itself. The contract of its commands is
-// docs/cli.md.
 package cli
 
 import (
@@ -17,18 +13,18 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/node"
 )
 
-// Deps is the world as the commands see it. Tests set their own.
+// Deps holds the external dependencies of the commands, so that tests can replace them.
 type Deps struct {
 	Out, Err io.Writer
 	Getenv   func(string) string
 	Getwd    func() (string, error)
 	Now      func() time.Time
-	// Service returns a client of the daemon of a home.
+	// Service returns a client for the daemon that uses the given home directory.
 	Service func(home string) control.Service
 	Node    Node
 }
 
-// Node is the facade of a whole node.
+// Node holds the operations that run in this process rather than through the control API.
 type Node struct {
 	Init    func(node.InitOptions) error
 	Join    func(context.Context, node.JoinOptions) error
@@ -37,7 +33,7 @@ type Node struct {
 	Version string
 }
 
-// System returns the real world.
+// System returns the dependencies used in production.
 func System() Deps {
 	return Deps{
 		Out: os.Stdout, Err: os.Stderr,
@@ -47,13 +43,13 @@ func System() Deps {
 	}
 }
 
-// app is one invocation: its world and its global flags.
+// app holds the dependencies and global flags of one invocation.
 type app struct {
 	Deps
 	homeFlag string
 	json     bool
-	// started is set once arguments and flags are accepted: an error before that
-	// is wrong usage.
+	// started is set once the arguments and flags are accepted. Any earlier error is a usage
+	// error.
 	started bool
 }
 
@@ -64,7 +60,7 @@ func Main(ctx context.Context, d Deps, args []string) int {
 	root.SetArgs(args)
 	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {
-		return exitDone
+		return exitOK
 	}
 	if !a.started {
 		err = usageError(cmd, err)
@@ -76,15 +72,15 @@ func Main(ctx context.Context, d Deps, args []string) int {
 func newRootCommand(a *app) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "lockstep",
-		Short: "Keep folders on several machines at one committed version",
-		Long: `Lockstep keeps folders on several machines at one committed version.
-Every change is committed to one history that all machines share; nothing that
-was ever committed is lost.
+		Short: "Sync folders between machines, with version history",
+		Long: `Lockstep syncs folders between your machines and keeps their history. Each
+machine runs a node, and the nodes form a cluster. Every change is committed as
+a numbered revision that you can inspect, restore or roll back.
 
-Start:        lockstep up PATH
-Next machine: paste there the line that it prints
-Not well?     lockstep doctor
-Look first:   lockstep demo`,
+  Start syncing:    lockstep up PATH
+  Add a machine:    run the join command that "lockstep up" prints
+  Troubleshoot:     lockstep doctor
+  See it in action: lockstep demo`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		PersistentPreRun: func(*cobra.Command, []string) {
@@ -96,26 +92,38 @@ Look first:   lockstep demo`,
 	root.SetOut(a.Out)
 	root.SetErr(a.Err)
 	f := root.PersistentFlags()
-	f.StringVar(&a.homeFlag, "home", "", "the node's directory, `DIR` (default $LOCKSTEP_HOME, else the XDG data directory)")
-	f.BoolVar(&a.json, "json", false, "print JSON")
-	root.AddCommand(
-		newInitCommand(a), newDaemonCommand(a), newUpCommand(a), newInviteCommand(a), newJoinCommand(a),
-		newFolderCommand(a), newStatusCommand(a), newWaitCommand(a), newLogCommand(a), newCatCommand(a),
-		newRollbackCommand(a), newConflictsCommand(a), newNodeCommand(a), newRecoverCommand(a), newDemoCommand(a),
-		newVersionCommand(a), newDebugCommand(a), newWhyCommand(a), newEventsCommand(a),
-		newDoctorCommand(a), newVerifyCommand(a), newConfigCommand(a), newPathsCommand(a), newServiceCommand(a), newManCommand(a),
-		newShowCommand(a), newDiffCommand(a), newRestoreCommand(a), newTagCommand(a), newTagsCommand(a), newGCCommand(a),
-		newBackupCommand(a), newRestoreBackupCommand(a), newBisectCommand(a),
-	)
-	root.AddCommand(newRevisionsTopic())
+	f.StringVar(&a.homeFlag, "home", "", "node's home directory `DIR`, for its settings and history\n(default: $LOCKSTEP_HOME or the XDG data directory)")
+	f.BoolVar(&a.json, "json", false, "print the result as JSON")
+	addGroup := func(id, title string, cmds ...*cobra.Command) {
+		root.AddGroup(&cobra.Group{ID: id, Title: title})
+		for _, cmd := range cmds {
+			cmd.GroupID = id
+			root.AddCommand(cmd)
+		}
+	}
+	addGroup("start", "Getting started:", newUpCommand(a), newDemoCommand(a))
+	addGroup("sync", "Syncing:",
+		newStatusCommand(a), newFolderCommand(a), newConflictsCommand(a), newWaitCommand(a))
+	addGroup("history", "History:",
+		newLogCommand(a), newShowCommand(a), newDiffCommand(a), newCatCommand(a), newRestoreCommand(a),
+		newRollbackCommand(a), newTagCommand(a), newTagsCommand(a), newBisectCommand(a))
+	addGroup("cluster", "Nodes and cluster:",
+		newInitCommand(a), newInviteCommand(a), newJoinCommand(a), newDaemonCommand(a),
+		newServiceCommand(a), newNodeCommand(a), newConfigCommand(a))
+	addGroup("maintenance", "Maintenance and recovery:",
+		newGCCommand(a), newVerifyCommand(a), newBackupCommand(a), newRestoreBackupCommand(a), newRecoverCommand(a))
+	addGroup("troubleshooting", "Troubleshooting:",
+		newDoctorCommand(a), newWhyCommand(a), newEventsCommand(a), newPathsCommand(a))
+	root.AddCommand(newVersionCommand(a), newDebugCommand(a), newManCommand(a), newRevisionsTopic())
+
 	a.addCompletions(root)
-	splitAtInBash(root)
-	countArguments(root)
-	return group(root)
+	patchBashCompletion(root)
+	improveArgErrors(root)
+	return requireSubcommand(root)
 }
 
-// group makes cmd, which has subcommands only, refuse to be called by itself.
-func group(cmd *cobra.Command) *cobra.Command {
+// requireSubcommand makes it a usage error to run cmd without a valid subcommand.
+func requireSubcommand(cmd *cobra.Command) *cobra.Command {
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 {
 			return unknownCommand(cmd, args[0])
@@ -124,13 +132,13 @@ func group(cmd *cobra.Command) *cobra.Command {
 		if err := cmd.Help(); err != nil {
 			return err
 		}
-		return errorf("which command?")
+		return errorf("no command specified")
 	}
-	cmd.RunE = func(*cobra.Command, []string) error { return nil } // never called: Args refuses all
+	cmd.RunE = func(*cobra.Command, []string) error { return nil } // unreachable: Args always fails
 	return cmd
 }
 
-// service returns the client of this invocation's home.
+// service returns a client for the selected node's daemon.
 func (a *app) service() (control.Service, error) {
 	home, err := a.home()
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/node"
 )
 
-// world is a Deps whose daemon is a fake.
+// world runs commands in process against a fake daemon and captures their output.
 type world struct {
 	Deps
 	fake     *controltest.Fake
@@ -43,7 +43,7 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
-// run runs one command and checks its exit code.
+// run runs a command, checks its exit code and returns its stdout.
 func (w *world) run(t *testing.T, want int, args ...string) string {
 	t.Helper()
 	w.out.Reset()
@@ -62,10 +62,10 @@ func TestExitCodes(t *testing.T) {
 		control.CodeTimeout: 4, control.CodeNoQuorum: 4, control.CodeProblems: 5, "unheard-of": 1,
 	} {
 		w.fake.OnNodes = func() ([]control.ClusterMember, error) {
-			return nil, control.Errorf(code, "list nodes: it\nbroke").WithHint("mend it")
+			return nil, control.Errorf(code, "list nodes: it\nbroke").WithHint("fix it")
 		}
 		out := w.run(t, exit, "node", "ls")
-		if got := w.err.String(); out != "" || got != "lockstep: list nodes: it; broke; mend it\n" {
+		if got := w.err.String(); out != "" || got != "lockstep: list nodes: it; broke; fix it\n" {
 			t.Errorf("%s: stdout %q, stderr %q", code, out, got)
 		}
 	}
@@ -276,7 +276,7 @@ func TestCatStreams(t *testing.T) {
 	}
 	fail = errors.New("chunk lost")
 	w.run(t, 1, "cat", "a/b@head~1")
-	if !strings.Contains(w.err.String(), "not whole") {
+	if !strings.Contains(w.err.String(), "the output is incomplete") {
 		t.Errorf("stderr %q", w.err.String())
 	}
 }
@@ -307,7 +307,7 @@ func TestDaemon(t *testing.T) {
 	buf := make([]byte, 64)
 	n, err := l.Read(buf)
 	if err != nil || string(buf[:n]) != "READY=1" {
-		t.Errorf("systemd was told %q, %v", buf[:n], err)
+		t.Errorf("systemd received %q, %v; want READY=1", buf[:n], err)
 	}
 	cancel()
 	if code := <-done; code != 0 {
@@ -315,36 +315,4 @@ func TestDaemon(t *testing.T) {
 	}
 	w.Node.Run = func(context.Context, node.RunOptions) error { return errors.New("lock home: taken") }
 	w.run(t, 1, "daemon")
-}
-
-func TestPrintable(t *testing.T) {
-	t.Parallel()
-	for in, want := range map[string]string{
-		"plain é 日": "plain é 日", "a\nb": `a\nb`, "a\xffb": `a\xffb`, "\x1b[31m": `\u001b[31m`, "a\tb": `a\tb`,
-	} {
-		if got := printable(in); got != want {
-			t.Errorf("%q: got %s, want %s", in, got, want)
-		}
-	}
-}
-
-func TestTableAligns(t *testing.T) {
-	t.Parallel()
-	var buf bytes.Buffer
-	tab := newTable("A", "N", "LAST")
-	tab.right = map[int]bool{1: true}
-	tab.paint = func(_ int, s string) string { return green + s + plain }
-	for range blockRows {
-		if err := tab.addTo(&buf, "é", "1", "x"); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := tab.print(&buf); err != nil {
-		t.Fatal(err)
-	}
-	text := strings.NewReplacer(green, "", plain, "").Replace(buf.String())
-	lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
-	if len(lines) != blockRows+1 || lines[0] != "A  N  LAST" || lines[1] != "é  1  x" {
-		t.Errorf("%d lines, %q, %q", len(lines), lines[0], lines[1])
-	}
 }

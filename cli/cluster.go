@@ -8,10 +8,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/timespec"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 )
 
-// maxTTL bounds an invite's life: a week is as long as a secret should lie about.
+// maxTTL limits how long a leaked invite token can be used.
 const maxTTL = 7 * 24 * time.Hour
 
 func newInviteCommand(a *app) *cobra.Command {
@@ -19,19 +20,24 @@ func newInviteCommand(a *app) *cobra.Command {
 	var ttl string
 	cmd := &cobra.Command{
 		Use:   "invite",
-		Short: "Print a token with which one machine can join",
-		Args:  cobra.NoArgs,
+		Short: "Create a token that lets one machine join the cluster",
+		Long: `Print a single-use token. On the new machine, pass it to "lockstep up --join" or
+"lockstep join". Anyone who has the token can join and read all folders.
+
+With --role auto, the cluster decides whether the new node votes. See
+"lockstep node --help" for the roles.`,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			d, ok := parseAge(ttl)
+			d, ok := timespec.ParseAge(ttl)
 			if !ok || d <= 0 || d > maxTTL {
-				return badUsage("--ttl %q: want a time such as 1h, at most 7d", ttl)
+				return badUsage("invalid --ttl %q: use a duration such as 1h, up to 7d", ttl)
 			}
 			r.TTL = d
 			return runInvite(cmd.Context(), a, r)
 		},
 	}
-	cmd.Flags().StringVar(&r.Role, "role", "auto", "what the machine may become: `auto, voter or learner`")
-	cmd.Flags().StringVar(&ttl, "ttl", "1h", "the token can be used once, and for `TIME` only, such as 30m or 2d")
+	cmd.Flags().StringVar(&r.Role, "role", "auto", "`ROLE` of the new node: auto, voter or learner")
+	cmd.Flags().StringVar(&ttl, "ttl", "1h", "token expires after `TIME`, such as 30m; at most 7d")
 	return cmd
 }
 
@@ -39,7 +45,7 @@ func runInvite(ctx context.Context, a *app, r control.InviteRequest) error {
 	switch r.Role {
 	case "auto", "voter", "learner":
 	default:
-		return badUsage("--role %q: want auto, voter or learner", r.Role)
+		return badUsage("invalid --role %q: use auto, voter or learner", r.Role)
 	}
 	svc, err := a.service()
 	if err != nil {
@@ -52,7 +58,7 @@ func runInvite(ctx context.Context, a *app, r control.InviteRequest) error {
 	if a.json {
 		return printJSON(a.Out, inv)
 	}
-	fmt.Fprintf(a.Err, "usable once, until %s; there: lockstep up --join TOKEN PATH\n", when(inv.Expires))
+	fmt.Fprintf(a.Err, "this token works once and expires at %s\non the new machine, run: lockstep up --join TOKEN PATH\n", when(inv.Expires))
 	_, err = fmt.Fprintln(a.Out, inv.Token)
 	return err
 }

@@ -1,8 +1,11 @@
 package cli
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"fmt"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -13,17 +16,17 @@ import (
 )
 
 const (
-	// completeTime bounds what a press of the tab key waits for the daemon.
-	completeTime = 300 * time.Millisecond
-	// maxComplete is how many words are offered.
-	maxComplete = 200
+	// completionTimeout limits how long shell completion waits for the daemon.
+	completionTimeout = 300 * time.Millisecond
+	// maxCompletions limits the number of suggestions.
+	maxCompletions = 200
 )
 
-// completer offers words to a shell. Without an answer in time there are none.
+// completer returns shell completions for an argument or flag.
 type completer = func(cmd *cobra.Command, args []string, toComplete string) ([]string, cobra.ShellCompDirective)
 
-// addCompletions gives every command the completion that its Use line asks for: each
-// word in it that stands for a value has one meaning in all commands.
+// addCompletions derives completions for cmd and its descendants from the placeholders in their
+// Use lines, such as FOLDER and PATH@REV.
 func (a *app) addCompletions(cmd *cobra.Command) {
 	words := strings.Fields(cmd.Use)[1:]
 	if cmd.ValidArgsFunction == nil && len(cmd.ValidArgs) == 0 && !cmd.HasSubCommands() && len(words) > 0 {
@@ -39,7 +42,7 @@ func (a *app) addCompletions(cmd *cobra.Command) {
 	}
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		if c := a.completeFlag(f.Name); c != nil {
-			_ = cmd.RegisterFlagCompletionFunc(f.Name, c) // an error says that it has one already
+			_ = cmd.RegisterFlagCompletionFunc(f.Name, c) // fails only if already registered
 		}
 	})
 	for _, sub := range cmd.Commands() {
@@ -57,7 +60,7 @@ func (a *app) completeWord(cmd *cobra.Command, word string, args []string, toCom
 		return a.completeSetting(args, toComplete)
 	case word == "NAME" && cmd.Name() == "tag":
 		if remove, err := cmd.Flags().GetBool("delete"); err != nil || !remove {
-			return nil, cobra.ShellCompDirectiveNoFileComp // a new one
+			return nil, cobra.ShellCompDirectiveNoFileComp // the name of a new tag
 		}
 		return a.complete(toComplete, a.tagNames)
 	case strings.HasPrefix(word, "PATH@"), strings.HasPrefix(word, "FOLDER@"), strings.HasPrefix(word, "FOLDER[@"):
@@ -76,7 +79,7 @@ func (a *app) completeWord(cmd *cobra.Command, word string, args []string, toCom
 	return nil, cobra.ShellCompDirectiveNoFileComp
 }
 
-// completePath offers folders' names where the word may be one, else files.
+// completePath suggests matching folder names, and falls back to file names.
 func (a *app) completePath(toComplete string) ([]string, cobra.ShellCompDirective) {
 	if toComplete == "" || strings.ContainsAny(toComplete, "/.:@") {
 		return nil, cobra.ShellCompDirectiveDefault
@@ -101,7 +104,7 @@ func (a *app) completeFlag(name string) completer {
 	case name == "folder", name == "name":
 		return func(cmd *cobra.Command, _ []string, toComplete string) ([]string, cobra.ShellCompDirective) {
 			if name == "name" && cmd.Name() != "up" && cmd.Name() != "add" {
-				return nil, cobra.ShellCompDirectiveNoFileComp // a node's, which is new
+				return nil, cobra.ShellCompDirectiveNoFileComp // the name of a new node
 			}
 			return a.complete(toComplete, a.folderNames)
 		}
@@ -113,15 +116,15 @@ func (a *app) completeFlag(name string) completer {
 	return nil
 }
 
-// complete asks the daemon for words, and keeps those that go on from toComplete. It
-// is silent when there is no answer: a shell's prompt is no place for an error.
+// complete returns the daemon's suggestions that start with toComplete. It ignores errors,
+// because printing them would garble the prompt.
 func (a *app) complete(toComplete string, ask func(context.Context, control.Service) ([]string, error)) ([]string, cobra.ShellCompDirective) {
 	const none = cobra.ShellCompDirectiveNoFileComp
 	home, err := a.home()
 	if err != nil {
 		return nil, none
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), completeTime)
+	ctx, cancel := context.WithTimeout(context.Background(), completionTimeout)
 	defer cancel()
 	words, err := ask(ctx, a.Service(home))
 	if err != nil {
@@ -129,7 +132,7 @@ func (a *app) complete(toComplete string, ask func(context.Context, control.Serv
 	}
 	var out []string
 	for _, w := range words {
-		if strings.HasPrefix(w, toComplete) && len(out) < maxComplete {
+		if strings.HasPrefix(w, toComplete) && len(out) < maxCompletions {
 			out = append(out, w)
 		}
 	}
@@ -152,19 +155,137 @@ func (a *app) nodeNames(ctx context.Context, svc control.Service) (out []string,
 	return out, err
 }
 
-var errEnough = errors.New("enough")
+var errCompletionLimit = errors.New("enough")
 
-// conflictIDs have what each is about behind a tab, which shells show.
+// conflictIDs lists the open conflicts. Shells show the text after the tab as a description.
 func (a *app) conflictIDs(ctx context.Context, svc control.Service) (out []string, err error) {
 	err = svc.Conflicts(ctx, control.ConflictsRequest{}, func(c control.Conflict) error {
 		out = append(out, c.ID+"\t"+printable(c.Path))
-		if len(out) == maxComplete {
-			return errEnough
+		if len(out) == maxCompletions {
+			return errCompletionLimit
 		}
 		return nil
 	})
-	if errors.Is(err, errEnough) {
+	if errors.Is(err, errCompletionLimit) {
 		err = nil
 	}
 	return out, err
 }
+
+// completeVersion completes PATH@REV: paths before the @, and tags or head after it.
+func (a *app) completeVersion(word, toComplete string) ([]string, cobra.ShellCompDirective) {
+	at := strings.LastIndexByte(toComplete, '@')
+	switch {
+	case at >= 0:
+		return a.complete(toComplete, func(ctx context.Context, svc control.Service) ([]string, error) {
+			return a.revisionsOf(ctx, svc, toComplete[:at])
+		})
+	case strings.HasPrefix(word, "PATH"):
+		return a.completePath(toComplete)
+	}
+	names, _ := a.complete(toComplete, a.folderNames)
+	return names, cobra.ShellCompDirectiveNoSpace | cobra.ShellCompDirectiveNoFileComp // an @ may follow
+}
+
+// revisionsOf suggests PATH@REV for each tag of path's folder, and for head and head~1.
+func (a *app) revisionsOf(ctx context.Context, svc control.Service, path string) (out []string, err error) {
+	t, err := a.target(path)
+	if err != nil {
+		return nil, err
+	}
+	list, err := svc.Folders(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range list {
+		if t.Folder != "" && f.Name != t.Folder || t.Folder == "" && !inside(f.Path, string(t.Local)) {
+			continue
+		}
+		tags, err := svc.Tags(ctx, control.TagsRequest{Folder: f.Name})
+		if err != nil {
+			return nil, err
+		}
+		for _, tag := range tags {
+			out = append(out, fmt.Sprintf("%s@%s\trevision %d, committed %s", path, tag.Name, tag.Revision, when(tag.RevisionTime)))
+		}
+		out = append(out, fmt.Sprintf("%s@head\trevision %d", path, f.HeadRevision))
+		if f.HeadRevision > 1 {
+			out = append(out, fmt.Sprintf("%s@head~1\trevision %d", path, f.HeadRevision-1))
+		}
+		return out, nil
+	}
+	return nil, nil
+}
+
+// inside reports whether path is root or lies under it. Both paths must be clean.
+func inside(root, path string) bool {
+	return root != "" && (path == root || strings.HasPrefix(path, strings.TrimSuffix(root, string(filepath.Separator))+string(filepath.Separator)))
+}
+
+// tagNames lists all folders' tags.
+func (a *app) tagNames(ctx context.Context, svc control.Service) (out []string, err error) {
+	tags, err := svc.Tags(ctx, control.TagsRequest{})
+	for _, t := range tags {
+		out = append(out, fmt.Sprintf("%s\t%s revision %d", t.Name, t.Folder, t.Revision))
+	}
+	return out, err
+}
+
+// completeSetting completes KEY=VALUE for `folder set`. args holds the folder name followed by
+// the settings already typed.
+func (a *app) completeSetting(args []string, toComplete string) ([]string, cobra.ShellCompDirective) {
+	key, _, valued := strings.Cut(toComplete, "=")
+	words, directive := a.complete(toComplete, func(ctx context.Context, svc control.Service) (out []string, err error) {
+		res, err := svc.FolderSet(ctx, control.FolderSetRequest{Name: args[0]})
+		for _, s := range res.Settings {
+			switch {
+			case valued && s.Key == key:
+				for v := range strings.SplitSeq(s.Values, "|") {
+					if isName(v) { // skip placeholders such as PATTERNS
+						out = append(out, key+"="+v)
+					}
+				}
+			case !valued && !hasSetting(args[1:], s.Key):
+				out = append(out, s.Key+"=\t"+s.Values)
+			}
+		}
+		return out, err
+	})
+	if !valued {
+		directive |= cobra.ShellCompDirectiveNoSpace
+	}
+	return words, directive
+}
+
+func hasSetting(pairs []string, key string) bool {
+	for _, p := range pairs {
+		if strings.HasPrefix(p, key+"=") {
+			return true
+		}
+	}
+	return false
+}
+
+// patchBashCompletion patches cobra's bash script to treat PATH@REV as one word. Bash splits words at
+// "@", "=" and ":", but the script handles only the last two.
+func patchBashCompletion(root *cobra.Command) {
+	root.InitDefaultCompletionCmd()
+	cmd, _, err := root.Find([]string{"completion", "bash"})
+	if err != nil || cmd.Name() != "bash" {
+		return
+	}
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		bare, _ := cmd.Flags().GetBool("no-descriptions")
+		var script bytes.Buffer
+		if err := cmd.Root().GenBashCompletionV2(&script, !bare); err != nil {
+			return err
+		}
+		_, err := bashPatch.WriteString(cmd.OutOrStdout(), script.String())
+		return err
+	}
+}
+
+var bashPatch = strings.NewReplacer(
+	"_init_completion -n =: ", "_init_completion -n =:@ ",
+	`    __lockstep_handle_special_char "$cur" =`+"\n", `    __lockstep_handle_special_char "$cur" =`+"\n"+`    __lockstep_handle_special_char "$cur" @`+"\n",
+)

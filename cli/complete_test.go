@@ -15,7 +15,7 @@ func TestCompletion(t *testing.T) {
 	w.fake.OnFolders = func() ([]control.Folder, error) { return []control.Folder{{Name: "docs"}, {Name: "photos"}}, nil }
 	w.fake.OnNodes = func() ([]control.ClusterMember, error) { return []control.ClusterMember{{Name: "desk"}}, nil }
 	w.fake.OnConflicts = func(_ control.ConflictsRequest, emit func(control.Conflict) error) error {
-		for range 2 * maxComplete {
+		for range 2 * maxCompletions {
 			if err := emit(control.Conflict{ID: "docs#7", Path: "a\nb"}); err != nil {
 				return err
 			}
@@ -71,7 +71,7 @@ func TestCompletion(t *testing.T) {
 		return control.FolderSettings{Settings: []control.FolderSetting{{Key: "conflicts", Values: "copy|history"}, {Key: "only", Values: "PATTERN,..."}}}, nil
 	}
 	const moreOnly = ":6"
-	v1, w4 := "\trevision 3, of "+when(time.Time{}), "\trevision 4, of "+when(time.Time{})
+	v1, w4 := "\trevision 3, committed "+when(time.Time{}), "\trevision 4, committed "+when(time.Time{})
 	for line, want := range map[string][]string{
 		"rollback docs@":              {"docs@v1" + v1, "docs@w" + w4, "docs@head\trevision 12", "docs@head~1\trevision 11", noFiles},
 		"rollback docs@v":             {"docs@v1" + v1, noFiles},
@@ -105,24 +105,24 @@ func TestCompletion(t *testing.T) {
 	if words, _ := a.complete("", a.nodeNames); len(words) != 1 || words[0] != "desk" {
 		t.Errorf("nodes: %q", words)
 	}
-	if words, _ := a.complete("docs#", a.conflictIDs); len(words) != maxComplete || words[0] != "docs#7\ta\\nb" {
+	if words, _ := a.complete("docs#", a.conflictIDs); len(words) != maxCompletions || words[0] != "docs#7\ta\\nb" {
 		t.Errorf("conflicts: %d words, the first %q", len(words), words[0])
 	}
-	// No answer, no words, and no complaint on the prompt.
+	// Without a daemon, completion suggests nothing and reports no error.
 	w.fake.OnFolders = func() ([]control.Folder, error) { return nil, errors.New("not running") }
 	check("folder rm ", noFiles)
 	check("log do", files)
 	check("cat docs@", noFiles)
 }
 
-// The script for bash takes PATH@REV for one word.
+// The bash script must treat PATH@REV as one word.
 func TestBashCompletionScript(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	for _, args := range [][]string{{"completion", "bash"}, {"completion", "bash", "--no-descriptions"}} {
 		s := w.run(t, 0, args...)
 		if !strings.Contains(s, "_init_completion -n =:@ ||") || strings.Contains(s, "_init_completion -n =: ") || !strings.Contains(s, `special_char "$cur" @`) {
-			t.Errorf("%q is not as it should be", args)
+			t.Errorf("%q: the script was not patched to handle @", args)
 		}
 	}
 }

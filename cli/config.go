@@ -15,10 +15,10 @@ func newConfigCommand(a *app) *cobra.Command {
 	var sample bool
 	cmd := &cobra.Command{
 		Use:   "config",
-		Short: "Show the settings that a start of the daemon would use, and where they are from",
-		Long: `Shows the settings in force at the daemon's next start: those of config.toml in
-the node's home, those that the node was made with, and the defaults. A file that
-is not well formed is refused with the line, as the daemon would refuse it.`,
+		Short: "Show this node's settings",
+		Long: `Show the settings that the daemon will use when it next starts, and where each
+comes from: config.toml in the node's home directory, the node's saved state, or
+the defaults. An invalid config.toml is reported with its line number.`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			if sample {
@@ -28,12 +28,12 @@ is not well formed is refused with the line, as the daemon would refuse it.`,
 			return runConfig(a)
 		},
 	}
-	cmd.Flags().BoolVar(&sample, "sample", false, "print a config.toml that explains every key and sets none")
+	cmd.Flags().BoolVar(&sample, "sample", false, "print a commented sample config.toml")
 	return cmd
 }
 
-// settingsJSON is the document of `config`; empty texts are left to the node, which
-// none is made yet.
+// settingsJSON is the output of `config --json`. The name and addresses may be empty if the
+// node has not been created yet.
 type settingsJSON struct {
 	Path          string  `json:"path"`
 	Exists        bool    `json:"exists"`
@@ -65,30 +65,30 @@ func runConfig(a *app) error {
 	if _, err := os.Stat(doc.Path); err == nil {
 		doc.Exists = true
 	}
-	made := true
+	nodeExists := true
 	if doc.Name, doc.Listen, doc.Advertise, err = node.Addresses(home); errors.Is(err, node.ErrNoNode) {
-		made, doc.Name, doc.Listen, doc.Advertise = false, s.Name, s.Listen, s.Advertise
+		nodeExists, doc.Name, doc.Listen, doc.Advertise = false, s.Name, s.Listen, s.Advertise
 	} else if err != nil {
 		return err
 	}
 	if a.json {
 		return printJSON(a.Out, doc)
 	}
-	return printConfig(a, doc, s, made)
+	return printConfig(a, doc, s, nodeExists)
 }
 
-func printConfig(a *app, doc settingsJSON, s node.Settings, made bool) error {
+func printConfig(a *app, doc settingsJSON, s node.Settings, nodeExists bool) error {
 	d := node.DefaultSettings()
-	t := newTable("KEY", "VALUE", "FROM")
+	t := newTable("KEY", "VALUE", "SOURCE")
 	add := func(key, value string, file bool) {
 		from := "default"
 		switch {
 		case file:
 			from = "config.toml"
 		case value == "":
-			value, from = "-", "chosen when the node is made"
+			value, from = "-", "chosen when the node is created"
 		case key == "name" || key == "listen" || key == "advertise":
-			from = "the node"
+			from = "node state"
 		}
 		t.add(key, printable(value), from)
 	}
@@ -105,21 +105,21 @@ func printConfig(a *app, doc settingsJSON, s node.Settings, made bool) error {
 	if err := t.print(a.Out); err != nil {
 		return err
 	}
-	where := "to change them, edit " + printable(doc.Path)
+	format := "\nto change these settings, edit %s\n"
 	switch {
 	case !doc.Exists:
-		where += ", which `lockstep config --sample` begins"
-	case made:
-		where += " and restart the daemon"
+		format = "\nto change these settings, create %s; `lockstep config --sample` prints a template\n"
+	case nodeExists:
+		format = "\nto change these settings, edit %s and restart the daemon\n"
 	}
-	_, err := fmt.Fprintf(a.Out, "\n%s\n", where)
+	_, err := fmt.Fprintf(a.Out, format, printable(doc.Path))
 	return err
 }
 
 func newPathsCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "paths",
-		Short: "Show where everything of the node is: home, settings, socket, data, logs",
+		Short: "Show where this node stores its settings, data and logs",
 		Args:  cobra.NoArgs,
 		RunE:  func(*cobra.Command, []string) error { return runPaths(a) },
 	}
@@ -137,17 +137,17 @@ func runPaths(a *app) error {
 			Logs string `json:"logs"`
 		}{p, "stderr"})
 	}
-	t := newTable("WHAT", "WHERE")
+	t := newTable("ITEM", "LOCATION")
 	for _, row := range [][2]string{
-		{"home", p.Home}, {"settings", p.Config}, {"this node", p.Node}, {"its key", p.Identity}, {"socket", p.Socket},
+		{"home", p.Home}, {"settings", p.Config}, {"node state", p.Node}, {"private key", p.Identity}, {"socket", p.Socket},
 		{"metadata", p.Metadata}, {"raft log", p.Raft}, {"local index", p.Local}, {"chunks", p.Chunks},
 	} {
 		where := printable(row[1])
 		if _, err := os.Lstat(row[1]); errors.Is(err, os.ErrNotExist) {
-			where += "  (not there)"
+			where += "  (does not exist)"
 		}
 		t.add(row[0], where)
 	}
-	t.add("logs", "the daemon's stderr; of a systemd unit: journalctl --user -u lockstep")
+	t.add("logs", "the daemon's stderr; under systemd: journalctl --user -u lockstep")
 	return t.print(a.Out)
 }

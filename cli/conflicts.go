@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -17,23 +16,28 @@ import (
 func newConflictsCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "conflicts",
-		Short: "List, show and resolve conflicts",
-		Long: `A file that was changed on two machines at once is kept in both versions: the
-one that was committed first stays, the other is put beside it as
-"name (conflict NODE rREVISION).ext", and a conflict is open until you say which
-one it is to be.
+		Short: "List, inspect and resolve conflicts",
+		Long: `When a file is changed on two machines at once, Lockstep keeps both versions.
+The one committed first stays in place and is called "current". The "other"
+version is saved next to it as a conflict copy, named
+"name (conflict NODE rREVISION).ext".
 
-Without a subcommand: lists the open conflicts. Deleting the copy, moving it over
-the file, or giving it a name of its own resolves a conflict too.`,
+Without a subcommand, this lists the open conflicts. You can also resolve a
+conflict by hand: delete the copy to keep the current version, move it over the
+file to keep the other one, or rename it to keep both.`,
 		Args: cobra.NoArgs,
 	}
 	var r control.ConflictsRequest
 	add := func(c *cobra.Command) {
-		c.Flags().BoolVar(&r.All, "all", false, "list those that are settled too")
-		c.Flags().StringVar(&r.Folder, "folder", "", "list those of one `FOLDER`")
+		c.Flags().BoolVar(&r.All, "all", false, "include resolved conflicts")
+		c.Flags().StringVar(&r.Folder, "folder", "", "list only the conflicts in `FOLDER`")
 		c.RunE = func(cmd *cobra.Command, _ []string) error { return runConflicts(cmd.Context(), a, r) }
 	}
-	ls := &cobra.Command{Use: "ls", Short: "List open conflicts", Args: cobra.NoArgs}
+	ls := &cobra.Command{
+		Use:   "ls",
+		Short: "List open conflicts",
+		Args:  cobra.NoArgs,
+	}
 	add(ls)
 	add(cmd)
 	cmd.AddCommand(ls, newConflictsShowCommand(a), newConflictsResolveCommand(a))
@@ -54,15 +58,15 @@ func runConflicts(ctx context.Context, a *app, r control.ConflictsRequest) error
 	}
 	head := []string{"ID", "KIND", "CURRENT", "OTHER", "SINCE", "PATH"}
 	if r.All {
-		head = []string{"ID", "KIND", "CURRENT", "OTHER", "STATE", "PATH"}
+		head = []string{"ID", "KIND", "CURRENT", "OTHER", "RESOLUTION", "PATH"}
 	}
-	t, n, open := conflictTable{table: newTable(head...)}, 0, false
+	t, n, open := conflictTable{table: newTable(head...), maxWidth: terminalWidth(a.Out)}, 0, false
 	err = svc.Conflicts(ctx, r, func(c control.Conflict) error {
 		n++
 		open = open || c.State == "open"
-		row := []string{c.ID, c.Kind, side(c.WinnerNode, c.WinnerRevision), side(c.LoserNode, c.LoserRevision), c.Time.Local().Format("Jan _2 15:04")}
+		row := []string{c.ID, c.Kind, formatSide(c.WinnerNode, c.WinnerRevision), formatSide(c.LoserNode, c.LoserRevision), c.Time.Local().Format("Jan _2 15:04")}
 		if r.All {
-			row[4] = stateOf(c)
+			row[4] = formatResolution(c)
 		}
 		return t.addTo(a.Out, append(row, printable(c.Path))...)
 	})
@@ -81,15 +85,18 @@ func runConflicts(ctx context.Context, a *app, r control.ConflictsRequest) error
 		return err
 	}
 	_, err = io.WriteString(a.Out, `
-look:    lockstep conflicts show ID
+inspect: lockstep conflicts show ID
 resolve: lockstep conflicts resolve ID --keep current|other|both
          (or --with FILE)
 `)
 	return err
 }
 
-// conflictTable cuts its last column, the path, so that a row fits.
-type conflictTable struct{ *table }
+// conflictTable truncates its last column, the path, to fit rows into maxWidth.
+type conflictTable struct {
+	*table
+	maxWidth int // in terminal columns
+}
 
 func (t conflictTable) addTo(w io.Writer, cells ...string) error {
 	t.add(cells...)
@@ -108,75 +115,55 @@ func (t conflictTable) print(w io.Writer) error {
 			if i >= len(wide) {
 				wide = append(wide, 0)
 			}
-			wide[i] = max(wide[i], utf8.RuneCountInString(c))
+			wide[i] = max(wide[i], displayWidth(c))
 		}
 	}
-	left := tableWidth
+	left := t.maxWidth
 	for _, n := range wide[:last] {
 		left -= n + 2
 	}
 	for _, r := range t.rows {
-		r[last] = cutLeft(r[last], max(left, shortestPath))
+		r[last] = truncateLeft(r[last], max(left, minPathWidth))
 	}
 	return t.table.print(w)
 }
 
 const (
-	// tableWidth is what a table should fit in.
-	tableWidth = 80
-	// shortestPath is what is shown of a path however wide the rest is.
-	shortestPath = 12
-	// longestNode is what is shown of a node's name in a table.
-	longestNode = 10
+	// minPathWidth is the minimum width of the path column.
+	minPathWidth = 12
+	// maxNodeWidth is the width to which node names are truncated.
+	maxNodeWidth = 10
 )
 
-func side(node string, rev uint64) string {
+func formatSide(node string, rev uint64) string {
 	switch {
 	case rev == 0:
 		return "-"
 	case node == "":
 		return fmt.Sprintf("r%d", rev)
 	}
-	return fmt.Sprintf("%s r%d", cutRight(node, longestNode), rev)
+	return fmt.Sprintf("%s r%d", truncateRight(node, maxNodeWidth), rev)
 }
 
-func stateOf(c control.Conflict) string {
-	switch c.State {
-	case "resolved":
-		what := c.Resolution
-		if what == control.KeepWith {
-			what = "file"
+func formatResolution(c control.Conflict) string {
+	if c.State == "resolved" {
+		kept := c.Resolution
+		if kept == control.KeepWith {
+			kept = "file"
 		}
-		return what + " by " + cutRight(c.ResolvedBy, longestNode)
-	case "automatic":
-		return "by rule"
+		return fmt.Sprintf("%s (%s)", kept, truncateRight(c.ResolvedBy, maxNodeWidth))
 	}
 	return c.State
 }
 
-// cutLeft shortens s to n runes, keeping its end.
-func cutLeft(s string, n int) string {
-	if r := []rune(s); len(r) > n {
-		return "…" + string(r[len(r)-n+1:])
-	}
-	return s
-}
-
-func cutRight(s string, n int) string {
-	if r := []rune(s); len(r) > n {
-		return string(r[:n-1]) + "…"
-	}
-	return s
-}
-
-// conflictID reads FOLDER#n, or n where this node has one folder only.
+// conflictID parses FOLDER#N. The folder is optional if this node syncs only one.
 func (a *app) conflictID(ctx context.Context, svc control.Service, verb, arg string) (r control.ConflictRequest, err error) {
 	name, number, ok := strings.Cut(arg, "#")
 	if !ok {
 		name, number = "", arg
 	}
 	if r.Number, err = strconv.ParseUint(number, 10, 64); err != nil || !isDigits(number) || r.Number == 0 || name != "" && !isName(name) {
-		return r, badUsage("%s: %q is no conflict: want FOLDER#n as `lockstep conflicts` lists it, such as docs#1", verb, arg)
+		return r, badUsage("%s: invalid conflict ID %q: use FOLDER#N as listed by `lockstep conflicts`, such as docs#1", verb, arg)
 	}
 	if r.Folder = name; name == "" {
 		t, err := onlyFolder(ctx, svc, verb)

@@ -24,16 +24,19 @@ func newConflictsResolveCommand(a *app) *cobra.Command {
 	var o resolveOptions
 	cmd := &cobra.Command{
 		Use:   "resolve ID (--keep current|other|both | --with FILE)",
-		Short: "Resolve a conflict, on all nodes, in one commit",
-		Long: `Resolves a conflict as one commit that is the same on all nodes:
-  --keep current  the file stays as it is, the copy goes
-  --keep other    the copy's version takes the file's place, the copy goes
-  --keep both     both stay; the copy is a file like others from now on
-  --with FILE     FILE's content takes the file's place, the copy goes
-Every version stays in history. What this disk has not committed yet is committed
-first. It is refused where another node has changed the file or the copy since
-` + "`conflicts show`" + ` showed it here (or since --seen).
-ID is FOLDER#n, or n where this node has one folder only.`,
+		Short: "Resolve a conflict on all nodes",
+		Long: `Resolve a conflict on all nodes, in one commit:
+
+  --keep current  keep the file as it is and delete the conflict copy
+  --keep other    replace the file with the conflict copy
+  --keep both     keep the conflict copy as an ordinary file
+  --with FILE     use the contents of FILE and delete the conflict copy
+
+Local changes are committed first, and every version stays in history. The
+command fails if another node has changed the file or the copy since you ran
+"lockstep conflicts show" on this node, or since the revision given by --seen.
+
+ID has the form FOLDER#N. If this node syncs only one folder, N is enough.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runConflictsResolve(cmd.Context(), a, args[0], o)
@@ -41,9 +44,9 @@ ID is FOLDER#n, or n where this node has one folder only.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.keep, "keep", "", "`SIDE` to keep: current, other or both")
-	f.StringVar(&o.with, "with", "", "`FILE` whose content resolves it")
-	f.Uint64Var(&o.seen, "seen", 0, "refuse if path or copy changed after revision `N`")
-	f.StringVarP(&o.message, "message", "m", "", "say why, for the log: `TEXT`")
+	f.StringVar(&o.with, "with", "", "resolve the conflict with the contents of `FILE`")
+	f.Uint64Var(&o.seen, "seen", 0, "fail if the file or its copy changed after revision `N`")
+	f.StringVarP(&o.message, "message", "m", "", "use `TEXT` as the commit message")
 	return cmd
 }
 
@@ -51,10 +54,10 @@ func runConflictsResolve(ctx context.Context, a *app, id string, o resolveOption
 	switch o.keep {
 	case "", control.KeepCurrent, control.KeepOther, control.KeepBoth:
 	default:
-		return badUsage("conflicts resolve: --keep %q is none of current, other, both", o.keep)
+		return badUsage("invalid --keep %q: use current, other or both", o.keep)
 	}
 	if (o.keep == "") == (o.with == "") {
-		return badUsage("conflicts resolve: say either --keep current|other|both or --with FILE")
+		return badUsage("conflicts resolve: specify either --keep current|other|both or --with FILE")
 	}
 	svc, err := a.service()
 	if err != nil {
@@ -66,7 +69,7 @@ func runConflictsResolve(ctx context.Context, a *app, id string, o resolveOption
 	}
 	var with io.Reader
 	if o.with != "" {
-		f, err := a.openSteady(o.with)
+		f, err := a.openStable(o.with)
 		if err != nil {
 			return err
 		}
@@ -90,46 +93,47 @@ func runConflictsResolve(ctx context.Context, a *app, id string, o resolveOption
 		return printJSON(a.Out, res)
 	}
 	what := map[string]string{
-		control.KeepCurrent: "the current version stays", control.KeepOther: "the other version took its place",
-		control.KeepBoth: "both versions stay", control.KeepWith: printable(o.with) + " took its place",
+		control.KeepCurrent: "kept the current version",
+		control.KeepOther:   "kept the other version",
+		control.KeepBoth:    "kept both versions",
+		control.KeepWith:    "used the contents of " + printable(o.with),
 	}[r.Keep]
 	if res.Revision != 0 {
-		what += fmt.Sprintf(", revision %d", res.Revision)
+		what += fmt.Sprintf(" (revision %d)", res.Revision)
 	}
-	_, err = fmt.Fprintf(a.Out, "%s is resolved: %s: %s\n", res.ID, printable(res.Path), what)
+	_, err = fmt.Fprintf(a.Out, "resolved %s (%s): %s\n", res.ID, printable(res.Path), what)
 	if err == nil && !res.OnDisk {
 		err = a.arrived(ctx, svc, label, res.Folder, res.Revision)
 	}
 	return err
 }
 
-// steadyFile reads a file that must not change meanwhile: before the last byte is given
-// away the file is looked at again, for what was read of a file being written is no
-// version of it.
-type steadyFile struct {
-	path string
-	file *os.File
-	stat fs.FileInfo
-	left int64
+// stableFile is a reader that fails if the file changes while it is read. It checks before
+// returning the last bytes, so the daemon never receives a complete but inconsistent copy.
+type stableFile struct {
+	path      string
+	file      *os.File
+	stat      fs.FileInfo
+	remaining int64
 }
 
-// quiet is how long a file must have been left alone: a younger change could be part of
-// a longer write that the clock of the filesystem does not tell apart.
-const quiet = 50 * time.Millisecond
+// racyWindow is the minimum age at which a modification time is trusted. Timestamps are coarse, so
+// writes in quick succession can share one.
+const racyWindow = 50 * time.Millisecond
 
-// openSteady opens a regular file.
-func (a *app) openSteady(path string) (*steadyFile, error) {
+// openStable opens a regular file.
+func (a *app) openStable(path string) (*stableFile, error) {
 	full := path
 	if !filepath.IsAbs(full) {
 		wd, err := a.Getwd()
 		if err != nil {
-			return nil, errorf("--with %s: relative, and the working directory is not known: %w", printable(path), err)
+			return nil, errorf("--with %s: get working directory: %w", printable(path), err)
 		}
 		full = filepath.Join(wd, path)
 	}
-	st, err := os.Stat(full) // before the open: that of a FIFO would wait for a writer
+	st, err := os.Stat(full) // stat first, because opening a FIFO would block
 	if err == nil && !st.Mode().IsRegular() {
-		return nil, errorf("--with %s: not a file", printable(path))
+		return nil, errorf("--with %s: not a regular file", printable(path))
 	}
 	var f *os.File
 	if err == nil {
@@ -142,13 +146,13 @@ func (a *app) openSteady(path string) (*steadyFile, error) {
 		return nil, errorf("--with %s: %w", printable(path), err)
 	}
 	if st, err = f.Stat(); err == nil && !st.Mode().IsRegular() {
-		err = errors.New("not a file")
+		err = errors.New("not a regular file")
 	}
 	if err != nil {
 		return nil, errors.Join(errorf("--with %s: %w", printable(path), err), f.Close())
 	}
-	s := &steadyFile{path: path, file: f, stat: st, left: st.Size()}
-	if s.left == 0 {
+	s := &stableFile{path: path, file: f, stat: st, remaining: st.Size()}
+	if s.remaining == 0 {
 		if err := s.check(); err != nil {
 			return nil, errors.Join(err, f.Close())
 		}
@@ -157,12 +161,12 @@ func (a *app) openSteady(path string) (*steadyFile, error) {
 }
 
 // Read implements io.Reader.
-func (s *steadyFile) Read(p []byte) (int, error) {
-	if s.left == 0 {
+func (s *stableFile) Read(p []byte) (int, error) {
+	if s.remaining == 0 {
 		return 0, io.EOF
 	}
-	n, err := s.file.Read(p[:min(int64(len(p)), s.left)])
-	if s.left -= int64(n); s.left == 0 {
+	n, err := s.file.Read(p[:min(int64(len(p)), s.remaining)])
+	if s.remaining -= int64(n); s.remaining == 0 {
 		err = s.check()
 	}
 	switch {
@@ -174,10 +178,10 @@ func (s *steadyFile) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// check fails if the file is not what it was when it was opened.
-func (s *steadyFile) check() error {
-	if age := time.Since(s.stat.ModTime()); age >= 0 && age < quiet {
-		time.Sleep(quiet - age)
+// check returns an error if the size or modification time changed since the file was opened.
+func (s *stableFile) check() error {
+	if age := time.Since(s.stat.ModTime()); age >= 0 && age < racyWindow {
+		time.Sleep(racyWindow - age)
 	}
 	st, err := s.file.Stat()
 	if err != nil {
@@ -189,6 +193,6 @@ func (s *steadyFile) check() error {
 	return nil
 }
 
-func (s *steadyFile) changed() error {
-	return errorf("--with %s: it changed while it was read; nothing was resolved: run it again when it is complete", printable(s.path))
+func (s *stableFile) changed() error {
+	return errorf("--with %s: the file changed while it was read, so the conflict is still open; try again", printable(s.path))
 }

@@ -14,38 +14,39 @@ import (
 )
 
 func newConflictsShowCommand(a *app) *cobra.Command {
-	var one string
+	var sideName string
 	cmd := &cobra.Command{
 		Use:   "show ID",
-		Short: "Show a conflict: its base, both sides, and how they differ",
-		Long: `Shows the version that both sides were made from (base), the one that is at the
-path (current), the one that lost (other), and text diffs between them.
-ID is FOLDER#n, or n where this node has one folder only.`,
+		Short: "Compare the versions involved in a conflict",
+		Long: `Show the version that both sides started from (base), the version now at the
+path (current) and the conflicting version (other), with diffs for text files.
+
+ID has the form FOLDER#N. If this node syncs only one folder, N is enough.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			switch one {
+			switch sideName {
 			case "", "base", control.KeepCurrent, control.KeepOther:
-				return runConflictsShow(cmd.Context(), a, args[0], one)
+				return runConflictsShow(cmd.Context(), a, args[0], sideName)
 			}
-			return badUsage("conflicts show: --side %q is none of base, current, other", one)
+			return badUsage("invalid --side %q: use base, current or other", sideName)
 		},
 	}
-	cmd.Flags().StringVar(&one, "side", "", "write only the bytes of one `SIDE`: base, current or other")
+	cmd.Flags().StringVar(&sideName, "side", "", "print only the contents of `SIDE`: base, current or other")
 	return cmd
 }
 
-// conflictDiff is how one side differs from another.
+// conflictDiff is the difference between two sides of a conflict.
 type conflictDiff struct {
 	From string `json:"from"`
 	To   string `json:"to"`
-	// Text is a unified diff, "" where Note says why there is none.
+	// Text is a unified diff. If none can be produced, Note gives the reason.
 	Text string `json:"text"`
 	Note string `json:"note"`
 }
 
-func runConflictsShow(ctx context.Context, a *app, id, one string) error {
-	if a.json && one != "" {
-		return badUsage("conflicts show --side: prints the bytes of a file, which have no JSON form")
+func runConflictsShow(ctx context.Context, a *app, id, sideName string) error {
+	if a.json && sideName != "" {
+		return badUsage("conflicts show: --side prints raw file contents and cannot be combined with --json")
 	}
 	svc, err := a.service()
 	if err != nil {
@@ -60,9 +61,9 @@ func runConflictsShow(ctx context.Context, a *app, id, one string) error {
 		return err
 	}
 	sides := []*conflictText{{name: "base", side: d.Base}, {name: "current", side: d.Current}, {name: "other", side: d.Other}}
-	if one != "" {
+	if sideName != "" {
 		for _, s := range sides {
-			if s.name == one {
+			if s.name == sideName {
 				return s.write(ctx, a, svc, d)
 			}
 		}
@@ -80,7 +81,7 @@ func runConflictsShow(ctx context.Context, a *app, id, one string) error {
 	return writeConflict(a, d, sides, diffs)
 }
 
-// conflictText is one side with its content, read when it is first asked for.
+// conflictText is one side of a conflict, with lazily loaded content.
 type conflictText struct {
 	name string
 	side *control.ConflictSide
@@ -89,7 +90,7 @@ type conflictText struct {
 	note string // why there is no text
 }
 
-// cat asks for the side's bytes.
+// cat streams the side's content from the daemon.
 func (s *conflictText) cat(ctx context.Context, svc control.Service, d control.ConflictDetail, start func(control.CatInfo) io.Writer) error {
 	p, err := control.DecodePath(s.side.Path, s.side.PathB64)
 	if err != nil {
@@ -101,10 +102,10 @@ func (s *conflictText) cat(ctx context.Context, svc control.Service, d control.C
 	}, start)
 }
 
-// write is `show --side`.
+// write implements `conflicts show --side`.
 func (s *conflictText) write(ctx context.Context, a *app, svc control.Service, d control.ConflictDetail) error {
 	if s.side == nil {
-		return errorf("conflicts show %s: it has no %s version", d.ID, s.name)
+		return errorf("conflict %s has no %s version", d.ID, s.name)
 	}
 	started := false
 	err := s.cat(ctx, svc, d, func(control.CatInfo) io.Writer {
@@ -112,7 +113,7 @@ func (s *conflictText) write(ctx context.Context, a *app, svc control.Service, d
 		return a.Out
 	})
 	if err != nil && started {
-		return errorf("conflicts show %s: what was written is not whole: %w", d.ID, err)
+		return errorf("conflicts show %s: the output is incomplete: %w", d.ID, err)
 	}
 	return err
 }
@@ -153,12 +154,12 @@ func (s *conflictText) load(ctx context.Context, svc control.Service, d control.
 	return nil
 }
 
-// label names the side in a diff's two first lines.
+// label returns the side's name for a diff header.
 func (s *conflictText) label() string {
 	return fmt.Sprintf("%s\t%s revision %d by %s", s.name, printable(s.side.Path), s.side.Revision, s.side.Node)
 }
 
-// conflictDiffs are base against each side, and the sides against one another.
+// conflictDiffs compares the base with each side, and the two sides with each other.
 func conflictDiffs(ctx context.Context, svc control.Service, d control.ConflictDetail, sides []*conflictText) ([]conflictDiff, error) {
 	out := []conflictDiff{}
 	for _, pair := range [][2]int{{0, 1}, {0, 2}, {1, 2}} {
@@ -168,7 +169,7 @@ func conflictDiffs(ctx context.Context, svc control.Service, d control.ConflictD
 		}
 		c := conflictDiff{From: x.name, To: y.name}
 		if x.side != nil && y.side != nil && x.side.Content != "" && x.side.Content == y.side.Content {
-			c.Note = "the same content"
+			c.Note = "identical content"
 			out = append(out, c)
 			continue
 		}
@@ -188,18 +189,18 @@ func conflictDiffs(ctx context.Context, svc control.Service, d control.ConflictD
 	return out, nil
 }
 
-// writeConflict prints a conflict for people.
+// writeConflict prints the text form of `conflicts show`.
 func writeConflict(a *app, d control.ConflictDetail, sides []*conflictText, diffs []conflictDiff) error {
 	var sb strings.Builder
 	fmt.Fprintf(&sb, "%s: %s, %s\n", d.ID, d.Kind, conflictState(d))
 	fmt.Fprintf(&sb, "path: %s\n", printable(d.Path))
 	switch {
 	case d.CopyPath != "" && d.State == "resolved" && d.Resolution != control.KeepBoth:
-		fmt.Fprintf(&sb, "copy: %s (gone)\n", printable(d.CopyPath))
+		fmt.Fprintf(&sb, "copy: %s (removed)\n", printable(d.CopyPath))
 	case d.CopyPath != "":
 		fmt.Fprintf(&sb, "copy: %s\n", printable(d.CopyPath))
 	case d.State != "automatic":
-		sb.WriteString("copy: none on any disk (conflicts=history): the other side is in history only\n")
+		sb.WriteString("copy: none; the other version is only in history (conflicts=history)\n")
 	}
 	sb.WriteByte('\n')
 	t := newTable("SIDE", "REVISION", "TIME", "NODE", "KIND", "SIZE")
@@ -209,11 +210,11 @@ func writeConflict(a *app, d control.ConflictDetail, sides []*conflictText, diff
 		case s.side == nil && s.name == "base":
 			t.add(s.name, "-", "-", "-", "none", "-")
 		case s.side == nil && s.name == "other" && d.Kind == "edit/delete":
-			at := "-" // it was dropped, and is in no revision
+			at := "-" // a discarded deletion has no revision
 			if d.LoserRevision > 0 {
 				at = fmt.Sprint(d.LoserRevision)
 			}
-			t.add(s.name, at, "-", cutRight(d.LoserNode, 20), "deleted", "-")
+			t.add(s.name, at, "-", truncateRight(d.LoserNode, 20), "deleted", "-")
 		case s.side == nil:
 			t.add(s.name, "-", "-", "-", "absent", "-")
 		default:
@@ -221,7 +222,7 @@ func writeConflict(a *app, d control.ConflictDetail, sides []*conflictText, diff
 			if s.side.Kind == "directory" {
 				length = "-"
 			}
-			t.add(s.name, fmt.Sprint(s.side.Revision), when(s.side.Time), cutRight(s.side.Node, 20), s.side.Kind, length)
+			t.add(s.name, fmt.Sprint(s.side.Revision), when(s.side.Time), truncateRight(s.side.Node, 20), s.side.Kind, length)
 		}
 	}
 	if err := t.print(&sb); err != nil {
@@ -237,7 +238,7 @@ func writeConflict(a *app, d control.ConflictDetail, sides []*conflictText, diff
 		writeDiff(&sb, x.Text, a.terminal(a.Out))
 	}
 	if d.State == "open" {
-		fmt.Fprintf(&sb, "\none side's bytes: lockstep conflicts show %s --side base|current|other\n", d.ID)
+		fmt.Fprintf(&sb, "\nview:    lockstep conflicts show %s --side base|current|other\n", d.ID)
 		fmt.Fprintf(&sb, "resolve: lockstep conflicts resolve %s --keep current|other|both\n      or lockstep conflicts resolve %s --with FILE\n", d.ID, d.ID)
 	}
 	_, err := io.WriteString(a.Out, sb.String())
@@ -249,13 +250,13 @@ func conflictState(d control.ConflictDetail) string {
 	case "open":
 		return "open since " + when(d.Time)
 	case "automatic":
-		return "decided by rule, " + when(d.Time)
+		return "resolved automatically at " + when(d.Time)
 	}
 	return fmt.Sprintf("resolved by %s at revision %d: %s", d.ResolvedBy, d.Resolved, d.Resolution)
 }
 
-// writeDiff writes a diff; on a terminal, control characters that a file has are
-// escaped, for they would be carried out there.
+// writeDiff writes a diff. For a terminal it escapes control characters, so that file contents
+// cannot inject escape sequences.
 func writeDiff(sb *strings.Builder, text string, terminal bool) {
 	if !terminal {
 		sb.WriteString(text)

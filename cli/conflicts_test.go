@@ -17,7 +17,7 @@ import (
 
 var conflictTime = time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)
 
-func record() control.Conflict {
+func sampleConflict() control.Conflict {
 	return control.Conflict{
 		ID: "docs#1", Folder: "docs", Path: "a.txt", CopyPath: "a (conflict b r3).txt", Kind: "edit/edit", State: "open",
 		BaseRevision: 1, WinnerRevision: 2, LoserRevision: 3, WinnerNode: "a", LoserNode: "b", Time: conflictTime,
@@ -27,7 +27,7 @@ func record() control.Conflict {
 func TestConflictsTable(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	list := []control.Conflict{record()}
+	list := []control.Conflict{sampleConflict()}
 	w.fake.OnConflicts = func(r control.ConflictsRequest, emit func(control.Conflict) error) error {
 		for _, c := range list {
 			if err := emit(c); err != nil {
@@ -39,15 +39,15 @@ func TestConflictsTable(t *testing.T) {
 	if out := w.run(t, 0, "conflicts"); !strings.Contains(out, "docs#1  edit/edit  a r2     b r3   Nov 23") || !strings.Contains(out, "--keep current|other|both") {
 		t.Error(out)
 	}
-	c := record()
+	c := sampleConflict()
 	c.Folder, c.ID = "photographs", "photographs#1234"
 	c.Path, c.Kind, c.WinnerNode, c.LoserNode = strings.Repeat("päth/", 40)+"end\x1b[31m", "rename/rename", strings.Repeat("n", 63), "a-long-name-too"
 	c.State, c.Resolution, c.ResolvedBy = "resolved", "with", strings.Repeat("n", 63)
 	list = append(list, c)
-	x := record()
+	x := sampleConflict()
 	x.ID, x.Path, x.WinnerNode, x.LoserNode = "photos#12", c.Path, "workstation", "laptop"
 	x.State, x.Resolution, x.ResolvedBy = "resolved", "current", "laptop"
-	for list, limit := range map[*control.Conflict]int{&x: tableWidth, &c: tableWidth + 22} {
+	for list, limit := range map[*control.Conflict]int{&x: defaultWidth, &c: defaultWidth + 22} {
 		one := w.oneConflict(*list)
 		for line := range strings.Lines(w.run(t, 0, "conflicts", "--all")) {
 			if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > limit || strings.Contains(line, "\x1b") {
@@ -59,7 +59,7 @@ func TestConflictsTable(t *testing.T) {
 	c.ID, c.State, c.WinnerRevision = "photographs#1235", "automatic", 0
 	list = append(list, c)
 	out := w.run(t, 0, "conflicts", "--all")
-	if !strings.Contains(out, "file by nnnnnnnnn…") || !strings.Contains(out, "by rule") {
+	if !strings.Contains(out, "file (nnnnnnnnn…)") || !strings.Contains(out, "automatic") {
 		t.Error(out)
 	}
 	list = nil
@@ -68,22 +68,23 @@ func TestConflictsTable(t *testing.T) {
 	}
 }
 
-// oneConflict makes the fake list one, and returns what it did before.
+// oneConflict makes the fake daemon list only c, and returns the previous handler.
 func (w *world) oneConflict(c control.Conflict) func(control.ConflictsRequest, func(control.Conflict) error) error {
 	before := w.fake.OnConflicts
 	w.fake.OnConflicts = func(_ control.ConflictsRequest, emit func(control.Conflict) error) error { return emit(c) }
 	return before
 }
 
-// shown makes the fake show one conflict with these contents; "" is no such side.
-func shown(w *world, base, current, other string) {
+// serveConflict makes the fake daemon serve one conflict with the given contents. An empty string means
+// that the side is absent.
+func serveConflict(w *world, base, current, other string) {
 	file := func(path string, rev uint64, text string) *control.ConflictSide {
 		if text == "" {
 			return nil
 		}
 		return &control.ConflictSide{Path: path, Revision: rev, Node: "a", Kind: "file", Size: int64(len(text)), Mode: "0644", Time: conflictTime, Content: fmt.Sprint(text)}
 	}
-	d := control.ConflictDetail{Conflict: record(), Revision: 3,
+	d := control.ConflictDetail{Conflict: sampleConflict(), Revision: 3,
 		Base: file("a.txt", 1, base), Current: file("a.txt", 2, current), Other: file("a (conflict b r3).txt", 3, other)}
 	w.fake.OnConflict = func(r control.ConflictRequest) (control.ConflictDetail, error) {
 		if r.ID() != "docs#1" {
@@ -94,7 +95,7 @@ func shown(w *world, base, current, other string) {
 	w.fake.OnCat = func(r control.CatRequest, start func(control.CatInfo) io.Writer) error {
 		text := map[uint64]string{1: base, 2: current, 3: other}[r.Rev.Number]
 		if r.Target.Folder != "docs" || text == "unreadable" {
-			return errors.New("nobody online has its content")
+			return errors.New("content unavailable")
 		}
 		_, err := io.WriteString(start(control.CatInfo{Size: int64(len(text))}), text)
 		return err
@@ -114,11 +115,11 @@ func TestConflictsShow(t *testing.T) {
 		{"no base", "", "two\n", "three\n", []string{"-two\n+three\n", "none"}, []string{"from base"}},
 		{"binary", "one\n", "t\x00o\n", "three\n", []string{"from base to current: current is binary", "-one\n+three", "from current to other: current is binary"}, nil},
 		{"large", "one\n", strings.Repeat("x", 4<<20+1), "three\n", []string{"current is larger than 4 MiB"}, nil},
-		{"equal", "one\n", "two\n", "two\n", []string{"from current to other: the same content"}, nil},
+		{"equal", "one\n", "two\n", "two\n", []string{"from current to other: identical content"}, nil},
 		{"a side is gone", "one\n", "", "three\n", []string{"from base to current: current is absent", "absent"}, nil},
-		{"not to be had", "one\n", "unreadable", "three\n", []string{"current cannot be read: nobody online has its content", "-one\n+three"}, nil},
+		{"content unavailable", "one\n", "unreadable", "three\n", []string{"current cannot be read: content unavailable", "-one\n+three"}, nil},
 	} {
-		shown(w, tc.base, tc.current, tc.other)
+		serveConflict(w, tc.base, tc.current, tc.other)
 		out := w.run(t, 0, "conflicts", "show", "docs#1")
 		for _, s := range tc.want {
 			if !strings.Contains(out, s) {
@@ -138,13 +139,13 @@ func TestConflictsShow(t *testing.T) {
 			t.Errorf("%s: %+v %v", tc.name, doc, err)
 		}
 	}
-	shown(w, "one", "two", "three")
+	serveConflict(w, "one", "two", "three")
 	for side, want := range map[string]string{"base": "one", "current": "two", "other": "three"} {
 		if out := w.run(t, 0, "conflicts", "show", "docs#1", "--side", side); out != want {
 			t.Errorf("%s: %q", side, out)
 		}
 	}
-	shown(w, "", "two", "three")
+	serveConflict(w, "", "two", "three")
 	w.run(t, 1, "conflicts", "show", "docs#1", "--side", "base")
 	w.run(t, 1, "conflicts", "show", "docs#2")
 	w.run(t, 2, "conflicts", "show", "docs#1", "--side", "base", "--json")
@@ -162,11 +163,11 @@ func TestConflictsResolve(t *testing.T) {
 				return res, err
 			}
 		}
-		res.Conflict, res.Revision, res.OnDisk = record(), 7, true
+		res.Conflict, res.Revision, res.OnDisk = sampleConflict(), 7, true
 		res.State, res.Resolution = "resolved", r.Keep
 		return res, nil
 	}
-	if out := w.run(t, 0, "conflicts", "resolve", "docs#1", "--keep", "other", "--seen", "5", "-m", "why"); out != "docs#1 is resolved: a.txt: the other version took its place, revision 7\n" {
+	if out := w.run(t, 0, "conflicts", "resolve", "docs#1", "--keep", "other", "--seen", "5", "-m", "why"); out != "resolved docs#1 (a.txt): kept the other version (revision 7)\n" {
 		t.Error(out)
 	}
 	if got.ID() != "docs#1" || got.Keep != "other" || got.Seen != 5 || got.Message != "why" || got.With != nil {
@@ -187,8 +188,8 @@ func TestConflictsResolve(t *testing.T) {
 	w.run(t, 1, "conflicts", "resolve", "docs#1", "--with", name+"x")
 }
 
-// A file that grows, shrinks or is rewritten while it is read is no version.
-func TestSteadyFile(t *testing.T) {
+// Reading fails if the file grows, shrinks or is rewritten in the meantime.
+func TestStableFileDetectsChanges(t *testing.T) {
 	t.Parallel()
 	a := &app{Deps: newWorld(t).Deps}
 	name := filepath.Join(t.TempDir(), "f")
@@ -200,7 +201,7 @@ func TestSteadyFile(t *testing.T) {
 		if err := os.WriteFile(name, make([]byte, 100), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		f, err := a.openSteady(name)
+		f, err := a.openStable(name)
 		if err != nil {
 			t.Fatal(err)
 		}

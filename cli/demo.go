@@ -13,11 +13,11 @@ func newDemoCommand(a *app) *cobra.Command {
 	var o demo.Options
 	cmd := &cobra.Command{
 		Use:   "demo [DIR]",
-		Short: "Run three real nodes on this machine and check what they promise",
-		Long: `Starts three nodes (own processes, own homes, TLS on loopback), syncs a copy of
-DIR's files (or a small tree of its own) through them, and shows and checks an edit,
-a delete, a directory rename, a conflict, a rollback, and a node killed in
-mid-transfer. Each step is checked by comparing the disks. DIR is not changed.`,
+		Short: "Try Lockstep with three temporary nodes on this machine",
+		Long: `Start three temporary nodes and sync a copy of DIR, or some sample files,
+between them. The demo then shows an edit, a deletion, a rename, a conflict, a
+rollback and recovery from a crash. It checks each step by comparing the files
+on all three nodes, and fails if they differ. DIR is never modified.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
@@ -26,7 +26,7 @@ mid-transfer. Each step is checked by comparing the disks. DIR is not changed.`,
 			return runDemo(cmd.Context(), a, o)
 		},
 	}
-	cmd.Flags().BoolVar(&o.Keep, "keep", false, "leave the nodes running, and say how to use them")
+	cmd.Flags().BoolVar(&o.Keep, "keep", false, "keep the nodes running until Ctrl-C, so that you can explore")
 	return cmd
 }
 
@@ -37,7 +37,7 @@ func runDemo(ctx context.Context, a *app, o demo.Options) error {
 			return err
 		}
 		if st, err := os.Stat(dir); err != nil || !st.IsDir() {
-			return errorf("demo: %s is no directory that can be read; give one, or none to use the demo's own files", dir)
+			return errorf("demo: %s is not a readable directory; omit DIR to use sample files", dir)
 		}
 		o.Dir = dir
 	}

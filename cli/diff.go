@@ -1,13 +1,16 @@
 package cli
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/internal/textdiff"
 )
 
 type diffOptions struct {
@@ -18,22 +21,24 @@ func newDiffCommand(a *app) *cobra.Command {
 	var o diffOptions
 	cmd := &cobra.Command{
 		Use:   "diff PATH@REV [PATH@REV]",
-		Short: "Compare two versions: what changed in a folder, or the lines of a text file",
-		Long: `Compares two versions in history. Without the second: with the newest revision;
-what this disk has not committed yet is in no revision, and a note says so.
-@REV alone as the second is another version of the same path.
+		Short: "Compare two versions of a file, directory or folder",
+		Long: `Compare two committed versions. The second defaults to the latest revision of
+the same path, and can be shortened to @REV. Uncommitted local changes are not
+included.
 
-For a folder or directory it lists the paths that differ; --patch shows the lines
-of text files too, as patch and git apply take them. For one file it shows its
-lines. Renames are what history knows as moves; nothing is guessed from content.
-Two different paths, or folders, are compared name by name.`,
+For a file, diff shows the changed lines. For a directory or folder, it lists
+the changed paths; add --patch for a unified diff of text files up to 4 MiB.
+Renames come from history and are never guessed from content. Two different
+directories are compared by file name.
+
+See "lockstep help revisions" for the syntax of PATH@REV.`,
 		Example: `  lockstep diff docs@12
   lockstep diff "docs@yesterday 14:00" @head
   lockstep diff docs:notes.txt@head~1`,
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.patch && o.stat || o.patch && o.nameOnly || o.stat && o.nameOnly {
-				return badUsage("diff: of --patch, --stat and --name-only only one")
+				return badUsage("diff: use only one of --patch, --stat and --name-only")
 			}
 			r, err := a.diffRequest(args)
 			if err != nil {
@@ -43,9 +48,9 @@ Two different paths, or folders, are compared name by name.`,
 		},
 	}
 	f := cmd.Flags()
-	f.BoolVarP(&o.patch, "patch", "p", false, "show the lines of text files in a folder's diff too")
-	f.BoolVar(&o.stat, "stat", false, "show how many lines of each text file differ")
-	f.BoolVar(&o.nameOnly, "name-only", false, "show the paths alone, one a line")
+	f.BoolVarP(&o.patch, "patch", "p", false, "show a unified diff of each text file")
+	f.BoolVar(&o.stat, "stat", false, "show the number of changed lines in each text file")
+	f.BoolVar(&o.nameOnly, "name-only", false, "list only the changed paths")
 	return cmd
 }
 
@@ -74,14 +79,14 @@ func runDiff(ctx context.Context, a *app, r control.DiffRequest, o diffOptions) 
 	d.stat.right = map[int]bool{1: true, 2: true}
 	err = svc.Diff(ctx, r, func(it control.DiffItem) error {
 		if it.Info != nil {
-			return d.begin(*it.Info)
+			return d.start(*it.Info)
 		}
 		return d.change(*it.Change)
 	})
 	if err != nil {
 		return err
 	}
-	return d.end(r)
+	return d.finish(r)
 }
 
 // differ prints one diff.
@@ -102,11 +107,11 @@ type differ struct {
 // diffJSON is one element of `diff --json`.
 type diffJSON struct {
 	control.PathChange
-	// Patch is the unified diff; null where it was not asked for, or is none of texts.
+	// Patch is the unified diff. It is null if none was requested or the file is not text.
 	Patch *string `json:"patch"`
 }
 
-func (d *differ) begin(info control.DiffInfo) (err error) {
+func (d *differ) start(info control.DiffInfo) (err error) {
 	d.info = info
 	d.a.notice(info.Notices...)
 	if info.File && !d.o.stat && !d.o.nameOnly {
@@ -156,7 +161,7 @@ func (d *differ) addStat(x control.PathChange) error {
 	if err != nil {
 		return err
 	}
-	lines := p.why
+	lines := p.reason
 	if p.text {
 		add, del := p.lines()
 		d.added, d.removed = d.added+add, d.removed+del
@@ -165,7 +170,7 @@ func (d *differ) addStat(x control.PathChange) error {
 	return d.stat.addTo(d.a.Out, changePath(x), lines, changeSize(x))
 }
 
-func (d *differ) end(r control.DiffRequest) error {
+func (d *differ) finish(r control.DiffRequest) error {
 	if d.a.json {
 		return d.doc.close()
 	}
@@ -185,7 +190,8 @@ func (d *differ) end(r control.DiffRequest) error {
 		fmt.Fprintf(d.a.Out, "%s to %s: %s\n", from, to, d.t.summary())
 	}
 	if n := d.info.LocalChanges; n > 0 && r.NewRev.Kind == control.RevHead && r.NewRev.Back == 0 {
-		fmt.Fprintf(d.a.Err, "%s here not committed yet and not compared; see `lockstep wait`\n", plural(uint64(n), "change is", "changes are"))
+		fmt.Fprintf(d.a.Err, "this diff excludes %s; run `lockstep wait` first\n",
+			plural(uint64(n), "uncommitted local change", "uncommitted local changes"))
 	}
 	return nil
 }
@@ -195,4 +201,175 @@ func (d *differ) name(folder, path string, rev uint64) string {
 		folder += ":" + printable(path)
 	}
 	return fmt.Sprintf("%s@%d", folder, rev)
+}
+
+// patch is the textual difference between two versions of a path.
+type patch struct {
+	text   bool   // body is a unified diff, "" if only attributes differ
+	body   string // ends in a newline if it is not ""
+	reason string // why there is no diff, such as "binary"
+}
+
+// lines counts the added and removed lines.
+func (p patch) lines() (add, del uint64) {
+	for i, l := range strings.Split(p.body, "\n") {
+		switch {
+		case i < 2: // the --- and +++ headers
+		case strings.HasPrefix(l, "+"):
+			add++
+		case strings.HasPrefix(l, "-"):
+			del++
+		}
+	}
+	return add, del
+}
+
+// patch fetches and compares both versions, unless either exceeds textdiff.MaxSize.
+func (d *differ) patch(x control.PathChange) (patch, error) {
+	if x.Old != nil && x.New != nil && x.Old.Content == x.New.Content && x.Old.Target == x.New.Target {
+		return patch{text: x.New.Kind == "file", reason: x.New.Kind}, nil
+	}
+	for _, s := range []*control.PathState{x.Old, x.New} {
+		switch {
+		case s == nil:
+		case s.Kind == "directory":
+			return patch{reason: "directory"}, nil
+		case s.Kind == "symlink": // patch(1) does not follow or create symlinks
+			return patch{reason: "symlink" + symlinkTargets(x)}, nil
+		case s.Size > textdiff.MaxSize:
+			return patch{reason: "large"}, nil
+		}
+	}
+	oldPath, oldB64 := x.Path, x.PathB64
+	if x.From != "" && x.Old != nil {
+		oldPath, oldB64 = x.From, x.FromB64
+	}
+	a, err := d.content(d.info.Folder, oldPath, oldB64, x.Old)
+	if err != nil {
+		return patch{}, err
+	}
+	b, err := d.content(d.info.NewFolder, x.Path, x.PathB64, x.New)
+	if err != nil {
+		return patch{}, err
+	}
+	if !textdiff.IsText(a) || !textdiff.IsText(b) {
+		return patch{reason: "binary"}, nil
+	}
+	from, to := "/dev/null", "/dev/null"
+	if x.Old != nil {
+		from = patchLabel("a/", oldPath, oldB64)
+	}
+	if x.New != nil {
+		to = patchLabel("b/", x.Path, x.PathB64)
+	}
+	return patch{text: true, body: textdiff.Unified(from, to, a, b)}, nil
+}
+
+// symlinkTargets formats the old and new targets of a symlink.
+func symlinkTargets(x control.PathChange) (s string) {
+	if x.Old != nil && x.Old.Kind == "symlink" {
+		s = " " + printable(x.Old.Target)
+	}
+	if x.New != nil && x.New.Kind == "symlink" {
+		s += " -> " + printable(x.New.Target)
+	}
+	return s
+}
+
+// content fetches the content of a version. It returns nil if s is nil.
+func (d *differ) content(folder, path, b64 string, s *control.PathState) ([]byte, error) {
+	if s == nil {
+		return nil, nil
+	}
+	raw, err := control.DecodePath(path, b64)
+	if err != nil {
+		return nil, err
+	}
+	var buf bytes.Buffer
+	err = d.svc.Cat(d.ctx, control.CatRequest{
+		Target: control.Target{Folder: folder, Rel: control.RawPath(raw)}, Rev: revNumber(s.Revision),
+	}, func(control.CatInfo) io.Writer { return &buf })
+	if err != nil {
+		return nil, errorf("read %s@%d: %w", printable(path), s.Revision, err)
+	}
+	return buf.Bytes(), nil
+}
+
+func revNumber(r uint64) control.Rev {
+	return control.Rev{Kind: control.RevNumber, Number: r, Text: fmt.Sprint(r)}
+}
+
+// patchLabel formats a path for a diff header, with the quoting and octal escapes that git and patch
+// use.
+func patchLabel(side, path, b64 string) string {
+	if raw, err := control.DecodePath(path, b64); err == nil {
+		path = raw
+	}
+	if !strings.ContainsAny(path, "\"\\") && printable(path) == path {
+		return side + path
+	}
+	var sb strings.Builder
+	for _, c := range []byte(path) {
+		switch {
+		case c == '"' || c == '\\':
+			sb.WriteByte('\\')
+			sb.WriteByte(c)
+		case c < ' ' || c >= 0x7f:
+			fmt.Fprintf(&sb, "\\%03o", c)
+		default:
+			sb.WriteByte(c)
+		}
+	}
+	return `"` + side + sb.String() + `"`
+}
+
+func (d *differ) printPatch(x control.PathChange, p patch) error {
+	if x.Carried {
+		return nil
+	}
+	var sb strings.Builder
+	fmt.Fprintf(&sb, "# %s %s", x.Action, changePath(x))
+	switch {
+	case p.text && p.body != "":
+		if x.Old != nil && x.New != nil && x.Old.Mode != x.New.Mode {
+			fmt.Fprintf(&sb, " (mode %s -> %s)", x.Old.Mode, x.New.Mode)
+		}
+	case p.text && changeSize(x) != "":
+		fmt.Fprintf(&sb, " (%s)", changeSize(x))
+	case p.text:
+	default:
+		fmt.Fprintf(&sb, ": %s", p.reason)
+		if s := changeSize(x); s != "" {
+			sb.WriteString(", " + s)
+		}
+	}
+	sb.WriteByte('\n')
+	if d.a.colour(d.a.Out) {
+		p.body = colourPatch(p.body)
+	}
+	sb.WriteString(p.body)
+	_, err := io.WriteString(d.a.Out, sb.String())
+	return err
+}
+
+// colourPatch colours a patch's lines.
+func colourPatch(s string) string {
+	var sb strings.Builder
+	for l := range strings.Lines(s) {
+		c := ""
+		switch l[0] {
+		case '+':
+			c = green
+		case '-':
+			c = red
+		case '@':
+			c = yellow
+		}
+		if c == "" {
+			sb.WriteString(l)
+			continue
+		}
+		sb.WriteString(c + strings.TrimSuffix(l, "\n") + plain + "\n")
+	}
+	return sb.String()
 }

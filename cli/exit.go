@@ -13,17 +13,17 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/node"
 )
 
-// The exit codes, part of the contract of docs/cli.md.
+// Exit codes. Scripts depend on these values; see docs/cli.md.
 const (
-	exitDone       = 0
+	exitOK         = 0
 	exitFailed     = 1
 	exitUsage      = 2
 	exitNotRunning = 3
 	exitTimeout    = 4 // or no quorum
-	exitProblems   = 5 // a check was carried out and found problems
+	exitProblems   = 5 // a check ran and found problems
 )
 
-// exitCodes is the one table from classes of errors to exit codes.
+// exitCodes maps control API error codes to exit codes.
 var exitCodes = map[control.Code]int{
 	control.CodeFailed:     exitFailed,
 	control.CodeUsage:      exitUsage,
@@ -36,7 +36,7 @@ var exitCodes = map[control.Code]int{
 // exitCode returns the exit code of a command that ended with err.
 func exitCode(err error) int {
 	if err == nil {
-		return exitDone
+		return exitOK
 	}
 	if errors.Is(err, node.ErrUsage) {
 		return exitUsage
@@ -44,10 +44,10 @@ func exitCode(err error) int {
 	if code, ok := exitCodes[control.CodeOf(err)]; ok {
 		return code
 	}
-	return exitFailed // a class that a newer daemon knows
+	return exitFailed // an unknown code from a newer daemon
 }
 
-// usageError gives err the class of wrong usage and says where the help is.
+// usageError marks err as a usage error and adds a pointer to cmd's help.
 func usageError(cmd *cobra.Command, err error) error {
 	if control.CodeOf(err) == control.CodeUsage {
 		return err
@@ -55,14 +55,14 @@ func usageError(cmd *cobra.Command, err error) error {
 	return control.Errorf(control.CodeUsage, "%w", err).WithHint("see `%s --help`", cmd.CommandPath())
 }
 
-// badUsage is an error of class usage found after the flags were parsed.
+// badUsage returns a usage error for a mistake found after flag parsing.
 func badUsage(format string, args ...any) error {
 	return control.Errorf(control.CodeUsage, format, args...)
 }
 
 func errorf(format string, args ...any) error { return fmt.Errorf(format, args...) }
 
-// printError prints err as one line, and below it the paths that it lists.
+// printError prints err on one line, followed by any paths that it carries.
 func printError(w io.Writer, err error) {
 	msg := err.Error()
 	if errors.Is(err, context.Canceled) {

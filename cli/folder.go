@@ -3,6 +3,8 @@ package cli
 import (
 	"context"
 	"fmt"
+	"os/user"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -10,11 +12,16 @@ import (
 )
 
 func newFolderCommand(a *app) *cobra.Command {
-	cmd := &cobra.Command{Use: "folder", Short: "Manage the synced folders of this node"}
+	cmd := &cobra.Command{
+		Use:   "folder",
+		Short: "Add, configure and remove synced folders",
+		Long: `A folder is a named directory tree that the cluster keeps in sync. Each node
+chooses which folders to sync and where to put them.`,
+	}
 	cmd.AddCommand(newFolderAddCommand(a), newFolderLsCommand(a), newFolderRmCommand(a),
 		newFolderSetCommand(a), newFolderPauseCommand(a), newFolderResumeCommand(a), newFolderMoveCommand(a),
 		newFolderAllowCommand(a), newFolderRevertCommand(a), newFolderForgetCommand(a), newFolderRetentionCommand(a))
-	return group(cmd)
+	return requireSubcommand(cmd)
 }
 
 func (a *app) addRequest(path, name, prefer string) (control.FolderAddRequest, error) {
@@ -25,7 +32,7 @@ func (a *app) addRequest(path, name, prefer string) (control.FolderAddRequest, e
 		return control.FolderAddRequest{}, err
 	}
 	if name != "" && !isName(name) {
-		return control.FolderAddRequest{}, badUsage("folder name %q: use a-z, 0-9, and after the first character also . _ -; at most 63", name)
+		return control.FolderAddRequest{}, badUsage("invalid folder name %q: use up to 63 characters from a-z, 0-9, '.', '_' and '-', starting with a letter or digit", name)
 	}
 	abs, err := a.absolute(path)
 	return control.FolderAddRequest{Path: control.RawPath(abs), Name: name, Prefer: prefer}, err
@@ -36,13 +43,13 @@ func checkPrefer(s string) error {
 	case "", "cluster", "mine", "both":
 		return nil
 	}
-	return badUsage("--prefer %q: want cluster, mine or both", s)
+	return badUsage("invalid --prefer %q: use cluster, mine or both", s)
 }
 
 func newFolderLsCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "ls",
-		Short: "List the cluster's folders and where they are on this node",
+		Short: "List the cluster's folders and their paths on this node",
 		Args:  cobra.NoArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return runFolderLs(cmd.Context(), a) },
 	}
@@ -82,14 +89,20 @@ func newFolderRmCommand(a *app) *cobra.Command {
 	var everywhere, dryRun bool
 	cmd := &cobra.Command{
 		Use:   "rm NAME",
-		Short: "Stop syncing a folder on this node; the files stay",
-		Args:  cobra.ExactArgs(1),
+		Short: "Stop syncing a folder without deleting its files",
+		Long: `Stop syncing a folder on this node. Your files are never deleted. File contents
+that history still needs are first copied to the node's home directory; if there
+is not enough space, nothing is changed.
+
+With --everywhere, the folder is removed from all nodes and nothing is copied.
+Its stored history uses disk space until you run "lockstep gc --ended".`,
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runFolderRm(cmd.Context(), a, control.FolderRemoveRequest{Name: args[0], Everywhere: everywhere, DryRun: dryRun})
 		},
 	}
-	cmd.Flags().BoolVar(&everywhere, "everywhere", false, "end the folder on all nodes; everybody's files stay")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only say what would be done")
+	cmd.Flags().BoolVar(&everywhere, "everywhere", false, "stop syncing the folder on all nodes")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would happen without changing anything")
 	return cmd
 }
 
@@ -105,19 +118,342 @@ func runFolderRm(ctx context.Context, a *app, r control.FolderRemoveRequest) err
 	if a.json {
 		return printJSON(a.Out, res)
 	}
-	verb := "stopped syncing"
-	if res.DryRun {
-		verb = "would stop syncing"
+	format := "stopped syncing %s on this node; no files were deleted\n"
+	switch {
+	case res.DryRun && res.Everywhere:
+		format = "would stop syncing %s on all nodes; no files would be deleted\n"
+	case res.DryRun:
+		format = "would stop syncing %s on this node; no files would be deleted\n"
+	case res.Everywhere:
+		format = "stopped syncing %s on all nodes; no files were deleted\n"
 	}
-	where := "on this node"
-	if res.Everywhere {
-		where = "on all nodes"
-	}
-	_, err = fmt.Fprintf(a.Out, "%s %s %s; no file is deleted\n", verb, res.Name, where)
+	_, err = fmt.Fprintf(a.Out, format, res.Name)
 	if n := res.NotPacked; n > 0 {
-		fmt.Fprintf(a.Err, "warning: what history has of %s was only in %s on this node, and could not be read\n"+
-			"hint: unless other nodes have it, make %s as it was and `folder add` it again\n",
+		fmt.Fprintf(a.Err, "warning: could not read %s in %s, so this node's history is incomplete\n"+
+			"hint: unless another node has the data, put %s back as it was and run `lockstep folder add` again\n",
 			plural(uint64(n), "file", "files"), printable(res.Path), printable(res.Path))
 	}
+	return err
+}
+
+func newFolderPauseCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "pause NAME",
+		Short: "Pause syncing a folder on this node",
+		Long: `Stop sending and receiving a folder's changes on this node until you run
+"lockstep folder resume". The folder stays paused across restarts. Other nodes
+keep syncing.`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error { return runFolderPause(cmd.Context(), a, args[0], true) },
+	}
+}
+
+func newFolderResumeCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "resume NAME",
+		Short: "Resume syncing a paused folder",
+		Args:  cobra.ExactArgs(1),
+		RunE:  func(cmd *cobra.Command, args []string) error { return runFolderPause(cmd.Context(), a, args[0], false) },
+	}
+}
+
+func runFolderPause(ctx context.Context, a *app, name string, paused bool) error {
+	svc, err := a.service()
+	if err != nil {
+		return err
+	}
+	res, err := svc.FolderPause(ctx, control.FolderPauseRequest{Name: name, Paused: paused})
+	if err != nil {
+		return err
+	}
+	if a.json {
+		return printJSON(a.Out, res)
+	}
+	if res.Paused {
+		_, err = fmt.Fprintf(a.Out, "paused %s on this node; run `lockstep folder resume %s` to continue\n", res.Name, res.Name)
+	} else {
+		_, err = fmt.Fprintf(a.Out, "resumed %s\n", res.Name)
+	}
+	return err
+}
+
+func newFolderMoveCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "move NAME NEWPATH",
+		Short: "Update a folder's path after moving its directory",
+		Long: `Record that a folder's directory is now at NEWPATH. Move the directory yourself
+first, including its .lockstep subdirectory. Files missing from NEWPATH are
+restored from history; nothing is deleted anywhere.`,
+		Args: cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runFolderMove(cmd.Context(), a, args[0], args[1])
+		},
+	}
+}
+
+func runFolderMove(ctx context.Context, a *app, name, path string) error {
+	if path == "" {
+		return badUsage("folder move: the path is empty")
+	}
+	svc, err := a.service()
+	if err != nil {
+		return err
+	}
+	abs, err := a.absolute(path)
+	if err != nil {
+		return err
+	}
+	res, err := svc.FolderMove(ctx, control.FolderMoveRequest{Name: name, Path: control.RawPath(abs)})
+	if err != nil {
+		return err
+	}
+	if a.json {
+		return printJSON(a.Out, res)
+	}
+	fmt.Fprintf(a.Out, "%s is now at %s\n", res.Name, printable(res.Path))
+	if res.Left {
+		fmt.Fprintf(a.Out, "%s still exists but is no longer synced\n", printable(res.Previous))
+	}
+	return nil
+}
+
+func newFolderAllowCommand(a *app) *cobra.Command {
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use:   "allow NAME",
+		Short: "Approve changes that are held for confirmation",
+		Long: `Approve a folder's held changes and sync them to all nodes.
+
+If more than half of a folder's files, and at least 50, disappear at once,
+Lockstep holds the deletions in case they were an accident. It also holds files
+that a power loss may have damaged. Other changes keep syncing. To undo the held
+changes instead, use "lockstep folder revert".
+
+Deleted files remain in history. A file that another node has edited in the
+meantime is restored rather than deleted.`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runFolderAllow(cmd.Context(), a, control.FolderAllowRequest{Name: args[0], By: userName(), DryRun: dryRun})
+		},
+	}
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would happen without changing anything")
+	return cmd
+}
+
+// userName returns the current user's name for a commit message, or "" if it is unknown.
+func userName() string {
+	if u, err := user.Current(); err == nil {
+		return u.Username
+	}
+	return ""
+}
+
+func runFolderAllow(ctx context.Context, a *app, r control.FolderAllowRequest) error {
+	svc, err := a.service()
+	if err != nil {
+		return err
+	}
+	res, err := svc.FolderAllow(ctx, r)
+	if err != nil {
+		return err
+	}
+	if a.json {
+		return printJSON(a.Out, res)
+	}
+	sent := "%s: sent %s held after a power loss\n"
+	deleted := "%s: deleted %s on all nodes (still available in history)\n"
+	if res.DryRun {
+		sent = "%s: would send %s held after a power loss\n"
+		deleted = "%s: would delete %s on all nodes (still available in history)\n"
+	}
+	if res.Sent > 0 {
+		fmt.Fprintf(a.Out, sent, res.Name, plural(uint64(res.Sent), "file", "files"))
+		if res.Deletes+res.Stay == 0 {
+			return nil
+		}
+	}
+	_, err = fmt.Fprintf(a.Out, deleted, res.Name, plural(uint64(res.Deletes), "file", "files"))
+	if err == nil && res.Stay > 0 {
+		_, err = fmt.Fprintf(a.Out, "%s: keeping %s that another node has since changed\n", res.Name, plural(uint64(res.Stay), "file", "files"))
+	}
+	return err
+}
+
+func newFolderRevertCommand(a *app) *cobra.Command {
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use:   "revert NAME",
+		Short: "Undo held or local-only changes",
+		Long: `Restore the committed versions of files whose deletion is held, files that a
+power loss may have damaged, and files changed on a receive-only node.
+
+Local files that are replaced are moved to .lockstep/reverted in the folder, and
+stay there until you delete them.`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runFolderRevert(cmd.Context(), a, control.FolderRevertRequest{Name: args[0], DryRun: dryRun})
+		},
+	}
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would happen without changing anything")
+	return cmd
+}
+
+func runFolderRevert(ctx context.Context, a *app, r control.FolderRevertRequest) error {
+	svc, err := a.service()
+	if err != nil {
+		return err
+	}
+	res, err := svc.FolderRevert(ctx, r)
+	if err != nil {
+		return err
+	}
+	if a.json {
+		return printJSON(a.Out, res)
+	}
+	format := "%s: restored %s from history\n"
+	if res.DryRun {
+		format = "%s: would restore %s from history\n"
+	}
+	fmt.Fprintf(a.Out, format, res.Name, plural(uint64(res.Restored), "path", "paths"))
+	switch {
+	case res.SetAside > 0 && res.DryRun:
+		fmt.Fprintf(a.Out, "%s: would move %s with local changes to .lockstep/reverted\n", res.Name, plural(uint64(res.SetAside), "path", "paths"))
+	case res.SetAside > 0:
+		fmt.Fprintf(a.Out, "%s: moved %s with local changes to %s\n", res.Name, plural(uint64(res.SetAside), "path", "paths"), printable(res.Where))
+	}
+	return nil
+}
+
+func newFolderSetCommand(a *app) *cobra.Command {
+	acceptLoss := false
+	c := &cobra.Command{
+		Use:   "set NAME [KEY=VALUE]...",
+		Short: "Show or change a folder's settings",
+		Long: `Change a folder's settings, or show them if no KEY=VALUE is given.
+
+Settings shared by all nodes:
+
+  conflicts=copy|history
+      Save the losing side of a conflict as a conflict copy (the default), or
+      only in history.
+  merge=none|text
+      With text, merge conflicting edits to a text file automatically, unless
+      they touch the same or adjacent lines. The default is none.
+  retention=all|RULES
+      Keep every revision (the default), or only those that RULES select. See
+      "lockstep folder retention --help".
+
+Settings for this node only:
+
+  mode=both|send|receive
+      With send, other nodes' changes are not applied here, except to ignore
+      rules. With receive, local changes are neither sent nor overwritten.
+  only=PATTERNS
+      Sync only the paths that match these comma-separated .gitignore-style
+      patterns. "!" excludes, and the last match wins. Excluded files stay on
+      disk, and are safe to delete once the command returns. An empty value
+      syncs everything.
+  history=full|thin
+      With thin, save space by leaving old versions to nodes with full history
+      and by not storing a second copy of current files. This needs such a
+      node, or the folder and the node's home directory on the same XFS or
+      Btrfs filesystem. --accept-loss lifts that requirement, but versions that
+      you overwrite or delete may then be lost for good.`,
+		Example: `  lockstep folder set docs mode=receive
+  lockstep folder set docs 'only=letters,/photos/2026'
+  lockstep folder set docs 'only=*,!/videos'
+  lockstep folder set docs retention=all=30d,daily=1y,monthly=all`,
+		Args: cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runFolderSet(cmd.Context(), a, args[0], args[1:], acceptLoss)
+		},
+	}
+	c.Flags().BoolVar(&acceptLoss, "accept-loss", false, "allow history=thin even if old versions may be lost")
+	return c
+}
+
+func runFolderSet(ctx context.Context, a *app, name string, pairs []string, acceptLoss bool) error {
+	svc, err := a.service()
+	if err != nil {
+		return err
+	}
+	r := control.FolderSetRequest{Name: name, Set: make(map[string]string), AcceptLoss: acceptLoss}
+	for _, p := range pairs {
+		k, v, ok := strings.Cut(p, "=")
+		if !ok || k == "" || v == "" && k != "only" {
+			return badUsage("folder set: invalid setting %q: use KEY=VALUE; see `lockstep folder set --help`", p)
+		}
+		if _, twice := r.Set[k]; twice {
+			return badUsage("folder set: %s is given twice", k)
+		}
+		r.Set[k] = v
+	}
+	done := a.noticeIfSlow("still working: the node may be copying files into history; see `lockstep status` for progress")
+	res, err := svc.FolderSet(ctx, r)
+	done()
+	if err != nil {
+		return err
+	}
+	if a.json {
+		return printJSON(a.Out, res)
+	}
+	t := newTable("SETTING", "VALUE", "SCOPE", "ALLOWED VALUES")
+	for _, s := range res.Settings {
+		scope := "all nodes"
+		if s.Scope == control.ScopeNode {
+			scope = "this node"
+		}
+		t.add(s.Key, printable(s.Value), scope, s.Values)
+	}
+	if err := t.print(a.Out); err != nil {
+		return err
+	}
+	if p := r.Set["retention"]; p != "" && p != "all" {
+		a.notice(fmt.Sprintf("revisions outside this policy will be pruned on all nodes after a day; preview them with `lockstep folder retention %s`, and add --apply to prune now", name))
+	}
+	return nil
+}
+
+func newFolderForgetCommand(a *app) *cobra.Command {
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use:   "forget PATH",
+		Short: "Stop syncing an ignored path without deleting it",
+		Long: `Stop syncing PATH and everything below it. Every node keeps its own copy, and
+earlier versions remain in history. Local changes are committed first.
+
+PATH must match a rule in a synced .lockstepignore file. Otherwise the nodes
+would add it again as a new file.`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runFolderForget(cmd.Context(), a, args[0], dryRun)
+		},
+	}
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would happen without changing anything")
+	return cmd
+}
+
+func runFolderForget(ctx context.Context, a *app, path string, dryRun bool) error {
+	svc, t, err := a.serviceOf(path)
+	if err != nil {
+		return err
+	}
+	res, err := svc.FolderForget(ctx, control.FolderForgetRequest{Target: t, DryRun: dryRun})
+	if err != nil {
+		return err
+	}
+	if a.json {
+		return printJSON(a.Out, res)
+	}
+	name, err := control.DecodePath(res.Path, res.PathB64)
+	if err != nil {
+		return err
+	}
+	paths := plural(uint64(res.Paths), "path", "paths")
+	if res.DryRun {
+		_, err = fmt.Fprintf(a.Out, "would stop tracking %s:%s (%s); no files would be deleted\n", res.Folder, printable(name), paths)
+		return err
+	}
+	_, err = fmt.Fprintf(a.Out, "stopped tracking %s:%s (%s) in revision %d; every node keeps its copy\n", res.Folder, printable(name), paths, res.Revision)
 	return err
 }

@@ -15,32 +15,33 @@ func newFolderAddCommand(a *app) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "add PATH",
-		Short: "Start syncing a directory, or join the cluster's folder of that name with it",
-		Long: `Start syncing a directory, or join the cluster's folder of that name with it.
+		Short: "Start syncing a directory",
+		Long: `Start syncing the directory PATH, which must not overlap another synced
+directory. If the cluster already has a folder with the same name, PATH joins
+that folder. Otherwise a new folder is created.
 
-The directory may have content. What is equal to the folder's stays; an older
-version of a file is brought up to date, and one that the folder has deleted
-since goes here too, for history has both; what only one side has goes to the
-other. A file that is neither equal nor in the folder's history differs: both
-are kept, as a conflict. Where more than 100 do, or the directory has files that
-a retention policy may have dropped from history, nothing is done before you say
-which to prefer:
+When joining, existing files are compared with the folder's history. Identical
+files are left alone, and outdated ones are updated. Files that the cluster has
+since deleted are deleted locally and remain in history. Files that exist on one
+side only are copied to the other. Use --prefer to decide about files that
+differ and match no earlier version:
 
-  --prefer cluster  the folder's take their place; yours are kept in history
-  --prefer mine     yours become the newest version; the folder's stay in history
-  --prefer both     both stay on the disk, as conflicts
+  --prefer cluster  use the cluster's versions and save yours in history
+  --prefer mine     use your versions; the cluster's remain in history
+  --prefer both     keep both on disk, as conflicts (the default)
 
---only keeps a part of the folder on this disk; see "lockstep folder set --help".
---dry-run shows how the two compare, and changes nothing.`,
-		Args: cobra.ExactArgs(1),
+Without --prefer, the command stops and changes nothing if more than 100 files
+differ, or if local files may be old versions that were pruned from history.`,
+		Example: `  lockstep folder add ~/Documents --name docs --dry-run`,
+		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runFolderAdd(cmd.Context(), a, args[0], name, prefer, only, dryRun)
 		},
 	}
-	cmd.Flags().StringVar(&name, "name", "", "the folder's `NAME` (default: the directory's, lower-cased, other characters as -)")
-	cmd.Flags().StringVar(&prefer, "prefer", "", "what differs on the two sides: `cluster, mine or both`")
-	cmd.Flags().StringVar(&only, "only", "", "keep what `PATTERNS` say of the folder on this disk")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only compare the directory with the folder")
+	cmd.Flags().StringVar(&name, "name", "", "folder `NAME` (default: based on the directory name)")
+	cmd.Flags().StringVar(&prefer, "prefer", "", "`SIDE` to keep if files differ: cluster, mine or both")
+	cmd.Flags().StringVar(&only, "only", "", "sync only paths that match `PATTERNS` (see \"folder set\")")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the comparison without changing anything")
 	return cmd
 }
 
@@ -69,23 +70,22 @@ func printAdded(a *app, res control.FolderAddResult) error {
 	if a.json {
 		return printJSON(a.Out, res)
 	}
-	what := "new folder"
-	if res.Joined {
-		what = "joined folder"
+	format := "created folder %s at %s\n"
+	switch {
+	case res.DryRun && res.Joined:
+		format = "would join folder %s at %s\n"
+	case res.DryRun:
+		format = "would create folder %s at %s\n"
+	case res.Joined:
+		format = "joined folder %s at %s\n"
 	}
-	if res.DryRun {
-		what = "would make the new folder"
-		if res.Joined {
-			what = "would join folder"
-		}
-	}
-	if _, err := fmt.Fprintf(a.Out, "%s %s at %s\n", what, res.Name, printable(res.Path)); err != nil {
+	if _, err := fmt.Fprintf(a.Out, format, res.Name, printable(res.Path)); err != nil {
 		return err
 	}
 	return printJoined(a.Out, res)
 }
 
-// printJoined prints what becomes of the content that a joining directory has.
+// printJoined reports what happens to the existing files of a directory that joins a folder.
 func printJoined(w io.Writer, res control.FolderAddResult) error {
 	if res.Plan != nil {
 		if err := printPlan(w, *res.Plan, res.DryRun); err != nil {
@@ -94,7 +94,7 @@ func printJoined(w io.Writer, res control.FolderAddResult) error {
 	}
 	if k := res.Kept; k != nil {
 		at := fmt.Sprintf("%s:%s@%d", res.Name, printable(k.Path), k.Revision)
-		_, err := fmt.Fprintf(w, "kept in history: %s of yours; to have them back:\n  lockstep rollback %s\n", plural(uint64(k.Files), "file", "files"), at)
+		_, err := fmt.Fprintf(w, "saved your version of %s in history; to recover, run:\n  lockstep rollback %s\n", plural(uint64(k.Files), "file", "files"), at)
 		return err
 	}
 	return nil
@@ -102,63 +102,63 @@ func printJoined(w io.Writer, res control.FolderAddResult) error {
 
 // planRow is one line of a plan.
 type planRow struct {
-	what, then string
-	of         control.PlanPaths
+	status, action string
+	paths          control.PlanPaths
 }
 
-// printPlan prints how a directory stands to the folder; all says that nothing is left
-// out and that the first paths are named.
-func printPlan(w io.Writer, p control.FolderPlan, all bool) error {
+// printPlan prints how a directory compares with the folder. If verbose is set, it includes
+// empty categories and sample paths.
+func printPlan(w io.Writer, p control.FolderPlan, verbose bool) error {
 	differ := map[string]string{
-		"":        "kept, beside the folder's, as conflicts",
-		"both":    "kept, beside the folder's, as conflicts",
-		"cluster": "replaced by the folder's; yours stay in history",
-		"mine":    "sent as the newest; the folder's stay in history",
+		"":        "keep both versions as conflicts",
+		"both":    "keep both versions as conflicts",
+		"cluster": "use the cluster's version; save yours in history",
+		"mine":    "use your version; the cluster's stays in history",
 	}[p.Prefer]
-	here := "sent"
+	localOnly := "upload"
 	if p.Stops {
 		differ = fmt.Sprintf("more than %d: choose with --prefer", p.Limit)
 	}
 	if p.Stops && p.MayBeOld {
-		differ, here = "perhaps old: choose with --prefer", "perhaps deleted there: sent only with --prefer"
+		differ, localOnly = "may be outdated: choose with --prefer", "may have been deleted: upload only with --prefer"
 	}
 	rows := []planRow{
-		{"equal", "left as they are", p.Equal},
-		{"older", "brought up to date", p.Older},
-		{"deleted there", "deleted here too; history has them", p.DeletedThere},
-		{"only there", "received", p.OnlyThere},
-		{"only here", here, p.OnlyHere},
+		{"identical", "none", p.Equal},
+		{"outdated", "update", p.Older},
+		{"deleted in cluster", "delete locally (still available in history)", p.DeletedThere},
+		{"cluster only", "download", p.OnlyThere},
+		{"local only", localOnly, p.OnlyHere},
 		{"different", differ, p.Different},
-		{"not read", "compared later", p.Unread},
+		{"not read", "compare later", p.Unread},
 	}
-	t := newTable("FILES", "ARE", "AND WILL BE")
+	t := newTable("FILES", "STATUS", "ACTION")
 	t.right = map[int]bool{0: true}
 	rowsAdded := false
 	for _, r := range rows {
-		if all && r.what != "not read" || r.of.Count > 0 {
-			t.add(count(uint64(r.of.Count)), r.what, r.then)
+		if verbose && r.status != "not read" || r.paths.Count > 0 {
+			t.add(count(uint64(r.paths.Count)), r.status, r.action)
 			rowsAdded = true
 		}
 	}
 	if !rowsAdded {
 		return nil
 	}
-	if err := t.print(w); err != nil || !all {
+	if err := t.print(w); err != nil || !verbose {
 		return err
 	}
 	for _, r := range rows {
-		if r.of.Count == 0 || r.what == "equal" {
+		if r.paths.Count == 0 || r.status == "identical" {
 			continue
 		}
-		if _, err := fmt.Fprintf(w, "\n%s:\n", r.what); err != nil {
+		if _, err := fmt.Fprintf(w, "\n%s:\n", r.status); err != nil {
 			return err
 		}
-		for _, f := range r.of.First {
+		for _, f := range r.paths.First {
 			if _, err := fmt.Fprintf(w, "  %s\n", printable(f.Path)); err != nil {
 				return err
 			}
 		}
-		if more := r.of.Count - len(r.of.First); more > 0 {
+		if more := r.paths.Count - len(r.paths.First); more > 0 {
 			if _, err := fmt.Fprintf(w, "  and %s more\n", count(uint64(more))); err != nil {
 				return err
 			}

@@ -19,7 +19,7 @@ func TestFolderOperations(t *testing.T) {
 	}
 	w.fake.OnFolderAllow = func(r control.FolderAllowRequest) (control.FolderAllowResult, error) {
 		if r.By == "" {
-			t.Error("allow does not say who")
+			t.Error("the allow request has no user name")
 		}
 		return control.FolderAllowResult{Name: r.Name, Deletes: 812, DryRun: r.DryRun}, nil
 	}
@@ -27,16 +27,16 @@ func TestFolderOperations(t *testing.T) {
 		return control.FolderRevertResult{Name: r.Name, Restored: 1, SetAside: 2, Where: "/w/.lockstep/reverted/x", DryRun: r.DryRun}, nil
 	}
 	for _, c := range []struct{ args, want string }{
-		{"pause docs", "docs is paused on this node; `lockstep folder resume docs` lets it go on\n"},
+		{"pause docs", "paused docs on this node; run `lockstep folder resume docs` to continue\n"},
 		{"pause docs --json", `{"name":"docs","id":"","paused":true}` + "\n"},
-		{"resume docs", "docs goes on\n"},
-		{"move docs new", "docs is at /w/new now\n/old is still there: it is not synced any more\n"},
+		{"resume docs", "resumed docs\n"},
+		{"move docs new", "docs is now at /w/new\n/old still exists but is no longer synced\n"},
 		{"move docs new --json", `{"name":"docs","id":"","path":"/w/new","previous":"/old","left":true}` + "\n"},
-		{"allow docs", "docs: 812 files deleted on all nodes; history keeps them\n"},
-		{"allow docs --dry-run", "docs: 812 files would be deleted on all nodes; history keeps them\n"},
+		{"allow docs", "docs: deleted 812 files on all nodes (still available in history)\n"},
+		{"allow docs --dry-run", "docs: would delete 812 files on all nodes (still available in history)\n"},
 		{"allow docs --json", `{"name":"docs","id":"","deletes":812,"stay":0,"dry_run":false}` + "\n"},
-		{"revert docs", "docs: 1 path put back from history\ndocs: 2 paths set aside in /w/.lockstep/reverted/x\n"},
-		{"revert docs --dry-run", "docs: 1 path would be put back from history\ndocs: 2 paths would be set aside and replaced\n"},
+		{"revert docs", "docs: restored 1 path from history\ndocs: moved 2 paths with local changes to /w/.lockstep/reverted/x\n"},
+		{"revert docs --dry-run", "docs: would restore 1 path from history\ndocs: would move 2 paths with local changes to .lockstep/reverted\n"},
 		{"revert docs --json", `{"name":"docs","id":"","restored":1,"set_aside":2,"where":"/w/.lockstep/reverted/x","dry_run":false}` + "\n"},
 	} {
 		if got := w.run(t, 0, append([]string{"folder"}, strings.Fields(c.args)...)...); got != c.want {

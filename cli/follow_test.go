@@ -31,7 +31,7 @@ func TestRollbackFollows(t *testing.T) {
 				return control.FolderStatus{Name: "docs", State: control.StateIdle, AppliedRevision: 13}
 			}
 			return coming(int64(1000 - n))
-		}, "it is on this disk now\n", "rollback: 2% revision 12 is committed; receiving 5 paths\n", 3 * time.Minute},
+		}, "the local files are up to date\n", "rollback: 2% revision 12 is committed; receiving 5 paths\n", 3 * time.Minute},
 		"stands": {func(int, func()) control.FolderStatus { return coming(1000) },
 			"it is still on its way to this disk, and nothing has moved for a minute; it goes on by itself: lockstep wait docs\n",
 			"rollback: 0% revision 12 is committed; receiving 5 paths\n", 62 * time.Second},
@@ -79,7 +79,7 @@ func TestRollbackFollows(t *testing.T) {
 				if code := Main(ctx, w.Deps, []string{"rollback", "docs@3"}); code != 0 {
 					t.Errorf("exit %d", code)
 				}
-				const done = "docs is as at revision 3: 9 paths, revision 12\nundo: lockstep rollback docs@11\n"
+				const done = "rolled back docs to revision 3: 9 paths changed in revision 12\nundo: lockstep rollback docs@11\n"
 				if got := w.out.String(); got != done+c.out {
 					t.Errorf("got %q", got)
 				}
@@ -102,7 +102,7 @@ func TestRollbackInterrupted(t *testing.T) {
 		return control.RollbackResult{}, context.Canceled
 	}
 	w.run(t, 1, "rollback", "docs@3")
-	if got := w.err.String(); got != "lockstep: roll back docs: interrupted; it may be committed already, and then goes on: see `lockstep log`\n" {
+	if got := w.err.String(); got != "lockstep: roll back docs: interrupted, but the rollback may already be committed; check `lockstep log`\n" {
 		t.Errorf("%q", got)
 	}
 }

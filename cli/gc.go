@@ -13,22 +13,21 @@ func newGCCommand(a *app) *cobra.Command {
 	var r control.GCRequest
 	cmd := &cobra.Command{
 		Use:   "gc",
-		Short: "Free what no retained version needs",
-		Long: `Drops the revisions that the folders' retention policies do not keep, if they have
-any, then frees the space of what nothing on this node needs any more: no version in any
-folder's history, no change that is still to be sent, no file that is being received.
-The node goes on with its work meanwhile. To end it early is harmless.
+		Short: "Free disk space that history no longer needs",
+		Long: `Apply each folder's retention policy, then delete stored data on this node that
+no version, queued change or transfer needs. Syncing continues, and it is safe
+to interrupt the command.
 
-Where damage has taken the list of what an old version is made of, and no member that is
-online has it, nothing can be freed: the error names the versions. Start the members that may
-have it. If none has, --accept-loss goes on without it: what only those versions need is freed.
-It asks every member, and gives up nothing while one does not answer.`,
+If a version's manifest (the list of its chunks) is damaged and no online node
+has a copy, nothing is freed and the error names the version. Start any nodes
+that may have it. As a last resort, --accept-loss discards such versions, but
+only after every node has confirmed that it has no copy.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runGC(cmd.Context(), a, r) },
 	}
-	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "only say what would be freed")
-	cmd.Flags().BoolVar(&r.Ended, "ended", false, "free the history of folders too that were ended with `folder rm --everywhere`: see `status --space`")
-	cmd.Flags().BoolVar(&r.AcceptLoss, "accept-loss", false, "give up versions on this machine of which damage has taken the list of their pieces, where no member that is online has it")
+	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "show how much would be freed without changing anything")
+	cmd.Flags().BoolVar(&r.Ended, "ended", false, "also free folders removed with \"folder rm --everywhere\"")
+	cmd.Flags().BoolVar(&r.AcceptLoss, "accept-loss", false, "discard versions whose manifest is lost on all nodes")
 	return cmd
 }
 
@@ -45,17 +44,21 @@ func runGC(ctx context.Context, a *app, r control.GCRequest) error {
 		return printJSON(a.Out, res)
 	}
 	a.notice(res.Notice)
-	did, dropped, gave := "freed", "dropped", "gave up"
+	discarded := "discarded %s because its manifest is lost\n"
+	pruned := "%s: pruned %s (retention=%s)\n"
+	freed := "freed %s; %s is still in use\n"
 	if r.DryRun {
-		did, dropped, gave = "would free", "would drop", "would give up"
+		discarded = "would discard %s because its manifest is lost\n"
+		pruned = "%s: would prune %s (retention=%s)\n"
+		freed = "would free %s; %s is still in use\n"
 	}
 	for _, x := range res.GivenUp {
-		if _, err := fmt.Fprintf(a.Out, "%s %s: the list of its pieces is lost\n", gave, x); err != nil {
+		if _, err := fmt.Fprintf(a.Out, discarded, x); err != nil {
 			return err
 		}
 	}
 	for _, x := range res.Retention {
-		if _, err := fmt.Fprintf(a.Out, "%s: %s %d revisions that retention=%s does not keep\n", x.Folder, dropped, x.Dropped, x.Policy); err != nil {
+		if _, err := fmt.Fprintf(a.Out, pruned, x.Folder, plural(x.Dropped, "revision", "revisions"), x.Policy); err != nil {
 			return err
 		}
 	}
@@ -64,18 +67,17 @@ func runGC(ctx context.Context, a *app, r control.GCRequest) error {
 			return err
 		}
 	}
-	kept := ""
-	if res.Kept > 0 {
-		kept = fmt.Sprintf("; %s more will go once less is needed of what is stored beside it", size(res.Kept))
+	_, err = fmt.Fprintf(a.Out, freed, size(res.Freed), size(res.Needed))
+	if err == nil && res.Kept > 0 {
+		_, err = fmt.Fprintf(a.Out, "%s of unused data remains in pack files that are not yet worth rewriting\n", size(res.Kept))
 	}
-	_, err = fmt.Fprintf(a.Out, "%s %s; %s are needed%s\n", did, size(res.Freed), size(res.Needed), kept)
 	return err
 }
 
-// runSpace shows what the folders take.
+// runSpace implements `status --space`.
 func runSpace(ctx context.Context, a *app, o statusOptions) error {
 	if o.watch || o.check || o.linearizable || o.ignored {
-		return badUsage("status: --space is a list of its own: it cannot --watch, --check, list what is --ignored or be --linearizable")
+		return badUsage("status: --space cannot be combined with --watch, --check, --ignored or --linearizable")
 	}
 	svc, err := a.service()
 	if err != nil {
@@ -88,13 +90,13 @@ func runSpace(ctx context.Context, a *app, o statusOptions) error {
 	if a.json {
 		return printJSON(a.Out, s)
 	}
-	t := newTable("FOLDER", "FILES", "OLDER VERSIONS", "STORED ONCE SAVES", "COMPRESSION SAVES", "IN THE HOME")
+	t := newTable("FOLDER", "FILES", "OLDER VERSIONS", "SAVED BY DEDUP", "SAVED BY COMPRESSION", "STORED")
 	t.right = map[int]bool{1: true, 2: true, 3: true, 4: true, 5: true}
 	ended := false
 	for _, f := range s.Folders {
 		name := f.Name
 		if f.Ended {
-			name, ended = name+" (ended)", true
+			name, ended = name+" (removed)", true
 		}
 		t.add(name, size(f.Working), size(f.History), size(f.DedupSaved), size(f.CompressionSaved), size(f.Stored))
 	}
@@ -102,10 +104,10 @@ func runSpace(ctx context.Context, a *app, o statusOptions) error {
 		return err
 	}
 	if ended {
-		if _, err := fmt.Fprintln(a.Out, "the history of folders that were ended on all nodes stays here until `lockstep gc --ended`"); err != nil {
+		if _, err := fmt.Fprintln(a.Out, "run `lockstep gc --ended` to free the history of removed folders"); err != nil {
 			return err
 		}
 	}
-	_, err = fmt.Fprintf(a.Out, "all chunks in the home take %s\n", size(s.Packs))
+	_, err = fmt.Fprintf(a.Out, "total stored in the node's home directory: %s\n", size(s.Packs))
 	return err
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockstep-sync/lockstep/cli/timespec"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 )
 
@@ -24,15 +25,13 @@ func newLogCommand(a *app) *cobra.Command {
 	var o logCmdOptions
 	cmd := &cobra.Command{
 		Use:   "log [PATH]",
-		Short: "List commits, newest first; for a path its versions, renames followed",
-		Long: `Lists the commits of a folder, newest first, or the versions of one path: when
-it was made, changed, renamed and deleted, and by whom. A path that is gone has
-its log still. For a directory it lists the versions of all that was in it.
-Without PATH: the folder of this node, if it has only one.
+		Short: "List the history of a folder or path",
+		Long: `List a folder's commits or a path's versions, newest first. Renames are
+followed, and deleted paths still have a log. For a directory, the log covers
+everything in it. You can omit PATH if this node syncs only one folder.
 
---match keeps the versions of paths that match: *.go by the last name of a path,
-a pattern with a slash (src/*.go, **/old/*) by the whole path below PATH. It can be
-given several times.`,
+A --match pattern without a slash, such as '*.go', matches file names. One with
+a slash, such as 'src/*.go' or '**/old/*', matches paths relative to PATH.`,
 		Example: `  lockstep log docs -n 10
   lockstep log docs:gone.txt
   lockstep log docs --match '*.go' --since "monday"`,
@@ -45,11 +44,11 @@ given several times.`,
 		},
 	}
 	f := cmd.Flags()
-	f.IntVarP(&o.limit, "number", "n", 0, "list at most `N` (default: all)")
-	f.StringVar(&o.since, "since", "", "list those stamped at `T` or later: a time, or an age such as 2h")
-	f.StringVar(&o.until, "until", "", "list those stamped at `T` or earlier")
-	f.StringArrayVar(&o.match, "match", nil, "list the versions of paths that match `PATTERN`")
-	f.BoolVar(&o.linearizable, "linearizable", false, "ask the leader first")
+	f.IntVarP(&o.limit, "number", "n", 0, "list at most `N` entries (default: all)")
+	f.StringVar(&o.since, "since", "", "list entries from `TIME` on, such as monday or 2h")
+	f.StringVar(&o.until, "until", "", "list entries up to `TIME`")
+	f.StringArrayVar(&o.match, "match", nil, "list only paths that match `PATTERN` (repeatable)")
+	f.BoolVar(&o.linearizable, "linearizable", false, "check with the leader so that the result is up to date")
 	return cmd
 }
 
@@ -63,12 +62,12 @@ func runLog(ctx context.Context, a *app, o logCmdOptions, hasPath bool) error {
 		r.Match = append(r.Match, control.RawPath(m))
 	}
 	if o.limit < 0 {
-		return badUsage("log: -n %d: want 0 (all) or more", o.limit)
+		return badUsage("log: invalid -n %d: use a positive number, or 0 for all", o.limit)
 	}
-	if r.Since, err = a.sinceTime("since", o.since); err != nil {
+	if r.Since, err = a.parseTimeFlag("since", o.since); err != nil {
 		return err
 	}
-	if r.Until, err = a.sinceTime("until", o.until); err != nil {
+	if r.Until, err = a.parseTimeFlag("until", o.until); err != nil {
 		return err
 	}
 	if hasPath {
@@ -94,7 +93,7 @@ func runLog(ctx context.Context, a *app, o logCmdOptions, hasPath bool) error {
 		if err := t.addTo(a.Out, logRow(e)...); err != nil || e.Commit == nil || e.Commit.DroppedBefore == 0 {
 			return err
 		}
-		return t.addTo(a.Out, droppedRow(*e.Commit)...)
+		return t.addTo(a.Out, prunedRow(*e.Commit)...)
 	})
 	if err != nil {
 		return err
@@ -108,60 +107,17 @@ func runLog(ctx context.Context, a *app, o logCmdOptions, hasPath bool) error {
 	return nil
 }
 
-func (a *app) sinceTime(flag, s string) (time.Time, error) {
+func (a *app) parseTimeFlag(flag, s string) (time.Time, error) {
 	if s == "" {
 		return time.Time{}, nil
 	}
-	if d, ok := parseAge(s); ok {
+	if d, ok := timespec.ParseAge(s); ok {
 		return a.Now().Add(-d), nil
 	}
-	if t, ok := parseTime(s, a.Now()); ok {
+	if t, ok := timespec.Parse(s, a.Now()); ok {
 		return t, nil
 	}
-	return time.Time{}, badUsage("--%s %q: want a time such as 2026-11-23T10:00 or \"yesterday 14:00\", or an age such as 2h or 3d", flag, s)
-}
-
-// serviceOf returns the daemon's client, and what a PATH argument names.
-func (a *app) serviceOf(arg string) (control.Service, control.Target, error) {
-	svc, err := a.service()
-	if err != nil {
-		return nil, control.Target{}, err
-	}
-	t, err := a.target(arg)
-	return svc, t, err
-}
-
-func (a *app) target(arg string) (control.Target, error) {
-	wd, _ := a.Getwd() // without one, only relative paths fail, and say so
-	return ParseTarget(arg, wd)
-}
-
-func (a *app) targetRev(arg string) (control.Target, control.Rev, error) {
-	wd, _ := a.Getwd()
-	return ParseTargetRev(arg, wd, a.Now())
-}
-
-// onlyFolder returns this node's one folder, where a command may leave it out.
-func onlyFolder(ctx context.Context, svc control.Service, verb string) (control.Target, error) {
-	list, err := svc.Folders(ctx)
-	if err != nil {
-		return control.Target{}, err
-	}
-	var name string
-	n := 0
-	for _, f := range list {
-		if f.Subscribed {
-			name = f.Name
-			n++
-		}
-	}
-	switch n {
-	case 0:
-		return control.Target{}, errorf("%s: this node syncs no folder; add one with `lockstep folder add PATH`", verb)
-	case 1:
-		return control.Target{Folder: name}, nil
-	}
-	return control.Target{}, badUsage("%s: this node syncs %d folders: which one? see `lockstep folder ls`", verb, n)
+	return time.Time{}, badUsage("invalid --%s %q: use a time such as 2026-11-23T10:00 or \"yesterday 14:00\", or an age such as 2h or 3d", flag, s)
 }
 
 func logItem(e control.LogEntry) any {
@@ -208,10 +164,10 @@ func logRow(e control.LogEntry) []string {
 	return []string{fmt.Sprint(c.Revision), when(c.Time), c.Node, c.Origin, count(c.Changes), short(c.Hash), msg}
 }
 
-// droppedRow stands for the revisions before c that were dropped.
-func droppedRow(c control.LogCommit) []string {
+// prunedRow returns a placeholder row for the pruned revisions just before c.
+func prunedRow(c control.LogCommit) []string {
 	which := revisionRange(c.Revision-c.DroppedBefore, c.Revision-1)
-	return []string{which, "-", "-", "dropped", "-", "-", "by the retention policy"}
+	return []string{which, "-", "-", "pruned", "-", "-", "by the retention policy"}
 }
 
 func revisionRange(first, last uint64) string {
@@ -225,22 +181,23 @@ func newCatCommand(a *app) *cobra.Command {
 	var linearizable bool
 	cmd := &cobra.Command{
 		Use:   "cat PATH@REV",
-		Short: "Write a version's bytes to stdout",
-		Long: "Writes what a file was at REV to stdout. An exit code other than 0 means that\n" +
-			"what was written is not whole. `lockstep help revisions` says what REV can be.",
+		Short: "Print a version of a file",
+		Long: `Write the contents of a file at revision REV to stdout. A nonzero exit code
+means that the output is incomplete. See "lockstep help revisions" for the
+syntax of PATH@REV.`,
 		Example: `  lockstep cat docs:letters/tax.txt@12 > tax-then.txt`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runCat(cmd.Context(), a, args[0], linearizable)
 		},
 	}
-	cmd.Flags().BoolVar(&linearizable, "linearizable", false, "ask the leader first")
+	cmd.Flags().BoolVar(&linearizable, "linearizable", false, "check with the leader so that the result is up to date")
 	return cmd
 }
 
 func runCat(ctx context.Context, a *app, arg string, linearizable bool) error {
 	if a.json {
-		return badUsage("cat: prints the bytes of a file, which have no JSON form")
+		return badUsage("cat prints raw file contents and does not support --json")
 	}
 	svc, err := a.service()
 	if err != nil {
@@ -263,7 +220,7 @@ func runCat(ctx context.Context, a *app, arg string, linearizable bool) error {
 	})
 	bar.clear()
 	if err != nil && started {
-		return errorf("cat %s: what was written is not whole: %w", printable(arg), err)
+		return errorf("cat %s: the output is incomplete: %w", printable(arg), err)
 	}
 	return err
 }
@@ -272,12 +229,14 @@ func newRollbackCommand(a *app) *cobra.Command {
 	var r control.RollbackRequest
 	cmd := &cobra.Command{
 		Use:   "rollback PATH@REV",
-		Short: "Commit, as one new revision, the state of a file, directory or folder at REV",
-		Long: `Brings a file, a directory or a whole folder back to what it was at REV, on all
-machines, as one new revision: nothing is lost, what is there now stays in history,
-and the command that undoes it is printed. What this disk has not committed yet is
-committed first. To get an old version beside the new one, use restore.
-` + "`lockstep help revisions`" + ` says what REV can be.`,
+		Short: "Roll back a file, directory or folder on all nodes",
+		Long: `Return PATH to its state at revision REV, on all nodes. Local changes are
+committed first. The rollback is one new revision, so the current state stays in
+history, and the output shows how to undo it.
+
+The command waits for the local files to be updated, unless there is no progress
+for a minute. To get a separate copy of an old version, use "lockstep restore".
+See "lockstep help revisions" for the syntax of PATH@REV.`,
 		Example: `  lockstep rollback docs:letters/tax.txt@head~1
   lockstep rollback "docs@2h ago" --dry-run`,
 		Args: cobra.ExactArgs(1),
@@ -288,8 +247,8 @@ committed first. To get an old version beside the new one, use restore.
 			return runRollback(cmd.Context(), a, r)
 		},
 	}
-	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "only list the changes")
-	cmd.Flags().StringVarP(&r.Message, "message", "m", "", "say why, for the log: `TEXT`")
+	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "list the changes without making them")
+	cmd.Flags().StringVarP(&r.Message, "message", "m", "", "use `TEXT` as the commit message")
 	return cmd
 }
 
@@ -323,7 +282,7 @@ func runRollback(ctx context.Context, a *app, r control.RollbackRequest) error {
 		err = a.meanwhile(ctx, svc, "rollback", r.Target.Folder, roll)
 	}
 	if err != nil {
-		return interrupted(err, r)
+		return explainInterruptedRollback(err, r)
 	}
 	a.notice(res.Notice)
 	if a.json {
@@ -346,14 +305,14 @@ func runRollback(ctx context.Context, a *app, r control.RollbackRequest) error {
 	n := plural(res.Changes, "path", "paths")
 	switch {
 	case res.DryRun && res.Changes == 0, res.Revision == 0 && !res.DryRun:
-		_, err = fmt.Fprintf(a.Out, "%s is as at revision %d already: nothing to do\n", what, res.Target)
+		_, err = fmt.Fprintf(a.Out, "%s already matches revision %d; nothing to do\n", what, res.Target)
 	case res.DryRun:
 		if err := t.print(a.Out); err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(a.Out, "would bring %s back to revision %d: %s (%s)\n", what, res.Target, n, summary(res.Counts, 0))
+		_, err = fmt.Fprintf(a.Out, "would roll back %s to revision %d: %s (%s)\n", what, res.Target, n, summary(res.Counts, 0))
 	default:
-		_, err = fmt.Fprintf(a.Out, "%s is as at revision %d: %s, revision %d\nundo: lockstep rollback %s@%d\n",
+		_, err = fmt.Fprintf(a.Out, "rolled back %s to revision %d: %s changed in revision %d\nundo: lockstep rollback %s@%d\n",
 			what, res.Target, n, res.Revision, what, res.Previous)
 		if err == nil && !res.OnDisk {
 			err = a.arrived(ctx, svc, "rollback", res.Folder, res.Revision)
@@ -362,19 +321,20 @@ func runRollback(ctx context.Context, a *app, r control.RollbackRequest) error {
 	return err
 }
 
-// interrupted says what an interrupted rollback may have done.
-func interrupted(err error, r control.RollbackRequest) error {
+// explainInterruptedRollback replaces a cancellation error with a warning that the rollback may still take
+// effect. It returns other errors unchanged.
+func explainInterruptedRollback(err error, r control.RollbackRequest) error {
 	if r.DryRun || !errors.Is(err, context.Canceled) {
 		return err
 	}
-	return errorf("roll back %s: interrupted; it may be committed already, and then goes on: see `lockstep log`", r.Target)
+	return errorf("roll back %s: interrupted, but the rollback may already be committed; check `lockstep log`", r.Target)
 }
 
-// arrived is follow, told to people: that what was committed has come, or why not.
+// arrived waits for a committed revision to be applied locally and prints the outcome.
 func (a *app) arrived(ctx context.Context, svc control.Service, label, folder string, rev uint64) error {
 	say := a.follow(ctx, svc, label, folder, rev)
 	if say == "" {
-		say = "it is on this disk now"
+		say = "the local files are up to date"
 	}
 	_, err := fmt.Fprintln(a.Out, say)
 	return err

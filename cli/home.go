@@ -6,8 +6,8 @@ import (
 	"runtime"
 )
 
-// home returns the absolute path of the node's directory: --home, else
-// $LOCKSTEP_HOME, else below the XDG data directory.
+// home returns the absolute path of the node's home directory. It tries --home, $LOCKSTEP_HOME
+// and the user's data directory, in that order.
 func (a *app) home() (string, error) {
 	dir := a.homeFlag
 	if dir == "" {
@@ -20,18 +20,11 @@ func (a *app) home() (string, error) {
 		}
 		return filepath.Join(base, "lockstep"), nil
 	}
-	if filepath.IsAbs(dir) {
-		return filepath.Clean(dir), nil
-	}
-	wd, err := a.Getwd()
-	if err != nil {
-		return "", err
-	}
-	return filepath.Join(wd, dir), nil
+	return a.absolute(dir)
 }
 
-// dataDir is $XDG_DATA_HOME, else the system's place for such data. The XDG rule
-// has relative values ignored.
+// dataDir returns $XDG_DATA_HOME or the platform's default. The XDG specification requires
+// relative values to be ignored.
 func (a *app) dataDir() (string, error) {
 	if dir := a.Getenv("XDG_DATA_HOME"); filepath.IsAbs(dir) {
 		return dir, nil
@@ -47,12 +40,24 @@ func (a *app) dataDir() (string, error) {
 		}
 		return filepath.Join(dir, ".local", "share"), nil
 	}
-	return "", badUsage("no home: $HOME is not set; give --home DIR or set LOCKSTEP_HOME")
+	return "", badUsage("cannot locate the node's home directory because $HOME is not set; use --home DIR or set LOCKSTEP_HOME")
 }
 
-// hasNode reports whether a home holds a node already: its config is written last,
-// so an init or a join that was cut short does not count.
+// hasNode reports whether home contains a node. node.json is written last, so an interrupted
+// init or join does not count.
 func hasNode(home string) bool {
 	_, err := os.Stat(filepath.Join(home, "node.json"))
 	return err == nil
+}
+
+// absolute makes path absolute without resolving symlinks.
+func (a *app) absolute(path string) (string, error) {
+	if filepath.IsAbs(path) {
+		return filepath.Clean(path), nil
+	}
+	wd, err := a.Getwd()
+	if err != nil {
+		return "", err
+	}
+	return filepath.Join(wd, path), nil
 }

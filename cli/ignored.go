@@ -7,10 +7,10 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control"
 )
 
-// runIgnored lists what rules keep from being synced, as it is found.
+// runIgnored implements `status --ignored`.
 func runIgnored(ctx context.Context, a *app, o statusOptions) error {
 	if o.watch || o.check || o.linearizable {
-		return badUsage("status: --ignored is a list of its own: it cannot --watch, --check or be --linearizable")
+		return badUsage("status: --ignored cannot be combined with --watch, --check or --linearizable")
 	}
 	svc, err := a.service()
 	if err != nil {
@@ -27,7 +27,7 @@ func runIgnored(ctx context.Context, a *app, o statusOptions) error {
 	var t *table
 	err = svc.Ignored(ctx, r, func(i control.Ignored) error {
 		if t == nil {
-			t = newTable("IGNORED", "BY")
+			t = newTable("IGNORED", "RULE")
 		}
 		cells, err := ignoredRow(i)
 		if err != nil {
@@ -45,7 +45,8 @@ func runIgnored(ctx context.Context, a *app, o statusOptions) error {
 	return t.print(a.Out)
 }
 
-// ignoredRow shows a path, a directory with a slash, and its rule as FILE:LINE:PATTERN.
+// ignoredRow formats a path and its rule as FILE:LINE:PATTERN. Directories get a trailing
+// slash.
 func ignoredRow(i control.Ignored) ([]string, error) {
 	path, err := control.DecodePath(i.Path, i.PathB64)
 	if err != nil {

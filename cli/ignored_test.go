@@ -28,15 +28,15 @@ func TestStatusIgnored(t *testing.T) {
 	odd := control.Ignored{Folder: "docs", Kind: "file", RuleFile: "sub/.lockstepignore", RulePattern: "is larger than 1 MiB"}
 	odd.Path, odd.PathB64 = control.EncodePath("sub/\xff\n")
 	items = []control.Ignored{{Folder: "docs", Path: "modules", Kind: "directory", RuleFile: ".lockstepignore", RuleLine: 3, RulePattern: "modules/"}, odd}
-	want := "IGNORED          BY\n" +
+	want := "IGNORED          RULE\n" +
 		"docs:modules/    .lockstepignore:3:modules/\n" +
 		"docs:sub/\\xff\\n  sub/.lockstepignore cannot be used: is larger than 1 MiB\n"
 	if got := w.run(t, 0, "status", "--ignored"); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
-	var back []control.Ignored
-	if err := json.Unmarshal([]byte(w.run(t, 0, "status", "--ignored", "--json")), &back); err != nil || len(back) != 2 || back[0] != items[0] || back[1] != items[1] {
-		t.Errorf("JSON gives back %+v (%v)", back, err)
+	var decoded []control.Ignored
+	if err := json.Unmarshal([]byte(w.run(t, 0, "status", "--ignored", "--json")), &decoded); err != nil || len(decoded) != 2 || decoded[0] != items[0] || decoded[1] != items[1] {
+		t.Errorf("decoded JSON = %+v, %v", decoded, err)
 	}
 	w.run(t, 2, "status", "--ignored", "--check")
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -12,17 +11,24 @@ import (
 )
 
 func newNodeCommand(a *app) *cobra.Command {
-	cmd := &cobra.Command{Use: "node", Short: "Show and change the members of the cluster"}
+	cmd := &cobra.Command{
+		Use:   "node",
+		Short: "List and manage the nodes in the cluster",
+		Long: `Every node syncs files. One, three or five of them are also voters: a change is
+committed once a majority of the voters, called a quorum, has recorded it. The
+voters elect a leader to order the commits. The remaining nodes are learners,
+which can be offline without delaying commits.`,
+	}
 	cmd.AddCommand(
 		&cobra.Command{
 			Use:   "ls",
-			Short: "List the members: role, whether they are online, address",
+			Short: "List the nodes with their roles, status and addresses",
 			Args:  cobra.NoArgs,
 			RunE:  func(cmd *cobra.Command, _ []string) error { return runNodeLs(cmd.Context(), a) },
 		},
 		newNodeRmCommand(a), newNodePromoteCommand(a), newNodeDemoteCommand(a), newNodeTransferCommand(a),
 	)
-	return group(cmd)
+	return requireSubcommand(cmd)
 }
 
 func runNodeLs(ctx context.Context, a *app) error {
@@ -44,19 +50,25 @@ func newNodeRmCommand(a *app) *cobra.Command {
 	var r control.NodeRemoveRequest
 	cmd := &cobra.Command{
 		Use:   "rm NAME",
-		Short: "Remove a machine from the cluster: sold, lost, stolen",
-		Long: `Remove a machine from the cluster. From then on every other node refuses it: it
-gets nothing new, what is changed on it stays there, and tokens that it made and
-nobody used are void. Its files, and the history in its home, stay on it. Its vote
-goes to another node first. Run it on any other node.`,
+		Short: "Remove a node from the cluster",
+		Long: `Remove a node, for example because the machine was retired or stolen. Run this
+on any other node. NAME can also be the first 8 characters of the node's ID.
+
+The cluster then rejects the node's connections and its unused invite tokens.
+Its files and history are not erased. If it is a voter, another node must be
+able to take over its vote.
+
+Data that only this node stores is first copied to the remaining nodes. If that
+cannot be completed, the command fails; run it again to continue, or use
+--force. If the node keeps committing changes, pause its folders first.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.Name = args[0]
 			return runNodeRm(cmd.Context(), a, r)
 		},
 	}
-	cmd.Flags().BoolVar(&r.Force, "force", false, "remove it although only it may have what others lack, old versions too")
-	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "only say what would be done")
+	cmd.Flags().BoolVar(&r.Force, "force", false, "remove the node even if data stored only there is lost")
+	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "show what would happen without changing anything")
 	return cmd
 }
 
@@ -65,7 +77,7 @@ func runNodeRm(ctx context.Context, a *app, r control.NodeRemoveRequest) error {
 	if err != nil {
 		return err
 	}
-	done := a.ifSlow("still at work: the machines that stay may be storing what it has kept; `lockstep status` there says how far they are")
+	done := a.noticeIfSlow("still working: the remaining nodes may be copying this node's data; run `lockstep status` on them for progress")
 	res, err := svc.NodeRemove(ctx, r)
 	done()
 	if err != nil {
@@ -74,48 +86,34 @@ func runNodeRm(ctx context.Context, a *app, r control.NodeRemoveRequest) error {
 	if a.json {
 		return printJSON(a.Out, res)
 	}
-	is, loses := "is removed", ""
-	if res.DryRun {
-		is = "would be removed"
-		if res.Voter {
-			loses = "; its vote would go to another node first"
-		}
+	format := "removed node %s (%s)\n"
+	switch {
+	case res.DryRun && res.Voter:
+		format = "would remove node %s (%s) after transferring its vote to another node\n"
+	case res.DryRun:
+		format = "would remove node %s (%s)\n"
 	}
-	fmt.Fprintf(a.Out, "%s (%s) %s%s\n", res.Name, short(res.ID), is, loses)
+	fmt.Fprintf(a.Out, format, res.Name, short(res.ID))
 	if len(res.Only) > 0 {
-		fmt.Fprintf(a.Out, "no other node that is online is known to have all that it has of %s\n", strings.Join(res.Only, ", "))
+		fmt.Fprintf(a.Out, "warning: this node may have data in %s that no other online node has\n", strings.Join(res.Only, ", "))
 	}
 	if len(res.History) > 0 {
-		fmt.Fprintf(a.Out, "old versions of %s may be on it alone\n", strings.Join(res.History, ", "))
+		fmt.Fprintf(a.Out, "warning: this node may have the only copy of old versions in %s\n", strings.Join(res.History, ", "))
 	}
 	if !res.DryRun {
-		fmt.Fprintf(a.Out, "the others refuse it from now on; its files stay on it\n")
+		fmt.Fprintf(a.Out, "the cluster now rejects its connections; its files were not deleted\n")
 	}
 	return nil
-}
-
-// slow is after how long a command says what it may be waiting for.
-const slow = 20 * time.Second
-
-// ifSlow has a notice printed unless done is called soon. Nothing else may be printed until then.
-func (a *app) ifSlow(text string) (done func()) {
-	printed := make(chan struct{})
-	t := time.AfterFunc(slow, func() {
-		defer close(printed)
-		a.notice(text)
-	})
-	return func() {
-		if !t.Stop() {
-			<-printed
-		}
-	}
 }
 
 func newNodePromoteCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "promote NAME",
-		Short: "Let a machine vote, before others that may",
-		Args:  cobra.ExactArgs(1),
+		Short: "Make a node a voter",
+		Long: `Prefer this node when choosing voters. Pick machines that are usually online.
+The cluster has one, three or five voters, so the promotion may take effect only
+when another node is available.`,
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runNodeRole(cmd.Context(), a, control.NodeRoleRequest{Name: args[0], Vote: true})
 		},
@@ -125,8 +123,10 @@ func newNodePromoteCommand(a *app) *cobra.Command {
 func newNodeDemoteCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "demote NAME",
-		Short: "Take a machine's vote: it syncs as before, and is not needed for commits",
-		Args:  cobra.ExactArgs(1),
+		Short: "Make a node a learner (non-voter)",
+		Long: `Stop a node from voting. It keeps syncing, but commits no longer depend on it
+being online.`,
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runNodeRole(cmd.Context(), a, control.NodeRoleRequest{Name: args[0]})
 		},
@@ -149,9 +149,9 @@ func runNodeRole(ctx context.Context, a *app, r control.NodeRoleRequest) error {
 	case (res.Role == "voter") == r.Vote:
 		_, err = fmt.Fprintf(a.Out, "%s is a %s\n", res.Name, res.Role)
 	case r.Vote:
-		_, err = fmt.Fprintf(a.Out, "%s will vote once there is a third machine with it that is online (or a fifth): an odd number votes\n", res.Name)
+		_, err = fmt.Fprintf(a.Out, "%s will become a voter when enough nodes are online to have three or five voters\n", res.Name)
 	default:
-		_, err = fmt.Fprintf(a.Out, "%s will lose its vote once another node has taken it over\n", res.Name)
+		_, err = fmt.Fprintf(a.Out, "%s will become a learner when another node can take over its vote\n", res.Name)
 	}
 	return err
 }
@@ -159,8 +159,10 @@ func runNodeRole(ctx context.Context, a *app, r control.NodeRoleRequest) error {
 func newNodeTransferCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "transfer-leadership [NAME]",
-		Short: "Let another voter lead, before this machine rests",
-		Args:  cobra.MaximumNArgs(1),
+		Short: "Make another voter the leader",
+		Long: `Hand leadership to NAME, or to any other online voter, for example before
+maintenance. Run this on the current leader.`,
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runNodeTransfer(cmd.Context(), a, strings.Join(args, ""))
 		},
@@ -179,6 +181,6 @@ func runNodeTransfer(ctx context.Context, a *app, to string) error {
 	if a.json {
 		return printJSON(a.Out, res)
 	}
-	_, err = fmt.Fprintf(a.Out, "%s leads\n", res.Leader)
+	_, err = fmt.Fprintf(a.Out, "%s is now the leader\n", res.Leader)
 	return err
 }

@@ -11,6 +11,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/dustin/go-humanize"
+	"github.com/mattn/go-runewidth"
+	"golang.org/x/term"
 )
 
 // printJSON prints one document on one line.
@@ -20,8 +22,7 @@ func printJSON(w io.Writer, v any) error {
 	return enc.Encode(v)
 }
 
-// jsonArray prints a long list as one JSON array, one element a line, without
-// holding it in memory.
+// jsonArray streams a JSON array with one element per line.
 type jsonArray struct {
 	w io.Writer
 	n int
@@ -61,12 +62,12 @@ func printArray[T any](w io.Writer, list []T) error {
 	return j.close()
 }
 
-// table prints aligned columns. Cells hold no colour: paint is asked for each
-// cell as it is printed, so that escapes do not count as width.
+// table prints aligned columns. Cells must not contain escape sequences; paint adds colour
+// after the widths are measured.
 type table struct {
 	rows  [][]string
 	width []int
-	right map[int]bool // columns of numbers
+	right map[int]bool // right-aligned columns
 	paint func(col int, s string) string
 }
 
@@ -95,13 +96,13 @@ func (t *table) print(w io.Writer) error {
 			if i == len(width) {
 				width = append(width, 0)
 			}
-			width[i] = max(width[i], utf8.RuneCountInString(c))
+			width[i] = max(width[i], displayWidth(c))
 		}
 	}
 	var sb strings.Builder
 	for _, r := range t.rows {
 		for i, c := range r {
-			pad := strings.Repeat(" ", width[i]-utf8.RuneCountInString(c))
+			pad := strings.Repeat(" ", width[i]-displayWidth(c))
 			shown := c
 			if t.paint != nil {
 				shown = t.paint(i, c)
@@ -124,20 +125,47 @@ func (t *table) print(w io.Writer) error {
 	return err
 }
 
-// colour says whether a writer shows colours: a terminal, and no NO_COLOR.
+// colour reports whether output to w should be coloured.
 func (a *app) colour(w io.Writer) bool { return a.Getenv("NO_COLOR") == "" && a.terminal(w) }
 
-// terminal says whether a writer is a terminal on which a line can be drawn over.
+// terminal reports whether w is a terminal that supports escape sequences.
 func (a *app) terminal(w io.Writer) bool {
 	f, ok := w.(*os.File)
-	if !ok || a.Getenv("TERM") == "dumb" {
-		return false
-	}
-	st, err := f.Stat()
-	return err == nil && st.Mode()&os.ModeCharDevice != 0
+	return ok && a.Getenv("TERM") != "dumb" && term.IsTerminal(int(f.Fd()))
 }
 
-// The colours, for what is well, what is under way, and what is wrong.
+// defaultWidth is the line width for output that does not go to a terminal.
+const defaultWidth = 80
+
+// terminalWidth returns the number of columns of w, or defaultWidth if it is unknown.
+func terminalWidth(w io.Writer) int {
+	if f, ok := w.(*os.File); ok {
+		if width, _, err := term.GetSize(int(f.Fd())); err == nil && width > 0 {
+			return width
+		}
+	}
+	return defaultWidth
+}
+
+// widths treats characters of ambiguous width as narrow, so that the layout does not
+// depend on the locale.
+var widths = &runewidth.Condition{StrictEmojiNeutral: true}
+
+// displayWidth returns the number of terminal columns that s occupies.
+func displayWidth(s string) int { return widths.StringWidth(s) }
+
+// truncateLeft shortens s to at most n columns by replacing its start with an ellipsis.
+func truncateLeft(s string, n int) string {
+	if excess := displayWidth(s) - n; excess > 0 {
+		return widths.TruncateLeft(s, excess+1, "…")
+	}
+	return s
+}
+
+// truncateRight shortens s to at most n columns by replacing its end with an ellipsis.
+func truncateRight(s string, n int) string { return widths.Truncate(s, n, "…") }
+
+// ANSI colour sequences.
 const (
 	green  = "\x1b[32m"
 	yellow = "\x1b[33m"
@@ -145,8 +173,8 @@ const (
 	plain  = "\x1b[0m"
 )
 
-// printable makes a name safe for a terminal: control characters and what is not
-// UTF-8 are escaped.
+// printable escapes control characters and invalid UTF-8, so that s is safe to print on a
+// terminal.
 func printable(s string) string {
 	if !strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }) && utf8.ValidString(s) {
 		return s
@@ -173,7 +201,7 @@ func printable(s string) string {
 
 func size(n int64) string { return humanize.IBytes(uint64(max(n, 0))) }
 
-// notice tells what the daemon has to say beside a result.
+// notice prints each non-empty message to stderr.
 func (a *app) notice(list ...string) {
 	for _, s := range list {
 		if s != "" {

@@ -5,29 +5,26 @@ import (
 	"io"
 	"strings"
 	"time"
-	"unicode/utf8"
 )
 
 const (
-	// barEvery is how often a bar is drawn again: often enough to look alive.
-	barEvery = 100 * time.Millisecond
-	// lineEvery is how often a plain line is written where no terminal reads: seldom
-	// enough for a log.
-	lineEvery = 5 * time.Second
-	barWidth  = 24
+	// barInterval is the minimum time between redraws on a terminal.
+	barInterval = 100 * time.Millisecond
+	// lineInterval is the minimum time between progress lines when stderr is not a terminal.
+	lineInterval = 5 * time.Second
+	barWidth     = 24
 )
 
-// progress tells on stderr how far a long command is: one line that is drawn over
-// on a terminal, a plain line now and then elsewhere. It draws only when it is told
-// of something, starts nothing, and is not safe for concurrent use. A quick command shows
-// nothing: the first plain line comes after lineEvery, the first bar after barEvery.
+// progress reports a command's progress on stderr, as a bar on a terminal and as occasional
+// lines elsewhere. It prints nothing during the first interval, so quick commands stay silent.
+// It is not safe for concurrent use.
 type progress struct {
 	w     io.Writer
 	now   func() time.Time
 	term  bool
 	label string
-	next  time.Time // when it is drawn again
-	shown bool      // a bar stands on the terminal's line
+	next  time.Time // earliest time of the next update
+	shown bool      // a bar is on the screen
 }
 
 func (a *app) progress(label string) *progress {
@@ -38,13 +35,13 @@ func (a *app) progress(label string) *progress {
 
 func (p *progress) every() time.Duration {
 	if p.term {
-		return barEvery
+		return barInterval
 	}
-	return lineEvery
+	return lineInterval
 }
 
-// show says that done of total units (bytes, say) are done; total 0 is not known.
-// detail is for people: "12 of 40 files".
+// show reports that done of total units are complete. A total of 0 means unknown. detail is
+// text such as "12 of 40 files".
 func (p *progress) show(done, total int64, detail string) {
 	now := p.now()
 	if now.Before(p.next) {
@@ -63,11 +60,11 @@ func (p *progress) show(done, total int64, detail string) {
 		n := int(barWidth * min(done, total) / total)
 		share += "[" + strings.Repeat("#", n) + strings.Repeat(".", barWidth-n) + "] "
 	}
-	fmt.Fprintf(p.w, "\r\x1b[K%s", cut(p.label+": "+share+detail, 79))
+	fmt.Fprintf(p.w, "\r\x1b[K%s", truncateRight(p.label+": "+share+detail, terminalWidth(p.w)-1))
 	p.shown = true
 }
 
-// clear takes the bar off the terminal: before other output, and at the end.
+// clear erases the bar. Call it before printing anything else, and when finished.
 func (p *progress) clear() {
 	if p.shown {
 		fmt.Fprint(p.w, "\r\x1b[K")
@@ -75,10 +72,20 @@ func (p *progress) clear() {
 	}
 }
 
-// cut shortens s to at most n runes, so that a bar stays on its line.
-func cut(s string, n int) string {
-	if utf8.RuneCountInString(s) <= n {
-		return s
+// slowNoticeDelay is how long a command runs before it explains the delay.
+const slowNoticeDelay = 20 * time.Second
+
+// noticeIfSlow prints text unless done is called within slowNoticeDelay. The caller must not print
+// anything until done returns.
+func (a *app) noticeIfSlow(text string) (done func()) {
+	printed := make(chan struct{})
+	t := time.AfterFunc(slowNoticeDelay, func() {
+		defer close(printed)
+		a.notice(text)
+	})
+	return func() {
+		if !t.Stop() {
+			<-printed
+		}
 	}
-	return string([]rune(s)[:n-1]) + "…"
 }

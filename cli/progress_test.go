@@ -15,13 +15,13 @@ func TestProgress(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(0, 0)
 	var out bytes.Buffer
-	p := &progress{w: &out, now: func() time.Time { return now }, label: "restore", next: now.Add(lineEvery)}
+	p := &progress{w: &out, now: func() time.Time { return now }, label: "restore", next: now.Add(lineInterval)}
 	p.show(1, 4, "1 of 4 files")
 	if out.Len() > 0 {
-		t.Errorf("a quick command says %q", out.String())
+		t.Errorf("printed %q before the first interval elapsed", out.String())
 	}
 	for i := range 100 {
-		now = now.Add(lineEvery / 10)
+		now = now.Add(lineInterval / 10)
 		p.show(int64(i), 100, "files")
 	}
 	p.clear()
@@ -40,18 +40,17 @@ func TestProgress(t *testing.T) {
 	}
 }
 
-// TestRestoreShowsProgress: a restore that takes long tells how far it is.
 func TestRestoreShowsProgress(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	text := strings.Repeat("x", 1<<20)
-	w.tree("", []stored{{"f", "file", "0644", text}})
-	began := w.Now()
+	w.serveTree("", []treeEntry{{"f", "file", "0644", text}})
+	start := w.Now()
 	var passed atomic.Int64
-	w.Now = func() time.Time { return began.Add(time.Duration(passed.Load())) }
+	w.Now = func() time.Time { return start.Add(time.Duration(passed.Load())) }
 	w.fake.OnCat = func(_ control.CatRequest, start func(control.CatInfo) io.Writer) error {
 		out := start(control.CatInfo{Size: int64(len(text))})
-		passed.Store(int64(lineEvery))
+		passed.Store(int64(lineInterval))
 		_, err := io.WriteString(out, text[:len(text)/2])
 		if err == nil {
 			_, err = io.WriteString(out, text[len(text)/2:])

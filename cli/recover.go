@@ -11,34 +11,35 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control"
 )
 
-// recoverTime bounds how long recover waits until the node has begun again.
-const recoverTime = 30 * time.Second
+// recoverTimeout limits how long recover waits for the node to restart.
+const recoverTimeout = 30 * time.Second
 
-type recoverOptions struct{ sure, dryRun bool }
+type recoverOptions struct{ confirmed, dryRun bool }
 
 func newRecoverCommand(a *app) *cobra.Command {
 	var o recoverOptions
 	cmd := &cobra.Command{
 		Use:   "recover --i-know-the-others-are-gone",
-		Short: "Go on with this machine alone, after a lasting loss of quorum",
-		Long: `Makes a cluster of this machine alone out of all that it has, so that changes are
-committed again. It is for when so many machines are lost for good that no quorum
-will ever be there; run it on one machine only, the one that was online last.
+		Short: "Continue with this node alone after losing the others",
+		Long: `Make this node the cluster's only member, so that it can commit changes again.
+Use this when so many voters are permanently lost that a majority can never be
+online. Run it on one node only: the one that was online most recently. It is
+refused while a majority is online.
 
-The others are left out. One that does come back re-joins by itself when it reaches
-this machine: its files stay, and what it had that this machine lacks is committed,
-as conflicts where both sides changed a file. ` + "`lockstep node rm NAME`" + ` keeps one out.`,
+If an excluded node comes back, it rejoins automatically and keeps its files.
+Its changes are committed, as conflicts if both sides changed a file. Use
+"lockstep node rm NAME" to keep it out.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runRecover(cmd.Context(), a, o) },
 	}
-	cmd.Flags().BoolVar(&o.sure, "i-know-the-others-are-gone", false, "the other voters will not come back")
-	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "only say who would be left out")
+	cmd.Flags().BoolVar(&o.confirmed, "i-know-the-others-are-gone", false, "confirm that the other voters are lost")
+	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "only list the nodes that would be excluded")
 	return cmd
 }
 
 func runRecover(ctx context.Context, a *app, o recoverOptions) error {
-	if !o.sure && !o.dryRun {
-		return badUsage("recover: it leaves the other machines out; give --i-know-the-others-are-gone if they are, or --dry-run")
+	if !o.confirmed && !o.dryRun {
+		return badUsage("recover excludes all other nodes from the cluster; confirm with --i-know-the-others-are-gone, or preview with --dry-run")
 	}
 	svc, err := a.service()
 	if err != nil {
@@ -49,7 +50,7 @@ func runRecover(ctx context.Context, a *app, o recoverOptions) error {
 		return err
 	}
 	if !o.dryRun {
-		if err := awaitAlone(ctx, svc); err != nil {
+		if err := waitForRecovery(ctx, svc); err != nil {
 			return err
 		}
 	}
@@ -59,23 +60,24 @@ func runRecover(ctx context.Context, a *app, o recoverOptions) error {
 		}
 		return printJSON(a.Out, res)
 	}
-	others, verb := "nobody", "is"
+	others := "none"
 	if len(res.Others) > 0 {
 		others = strings.Join(res.Others, ", ")
 	}
+	format := "this node is now the only member; excluded nodes: %s\n"
 	if o.dryRun {
-		verb = "would be"
+		format = "this node would become the only member; excluded nodes: %s\n"
 	}
-	_, err = fmt.Fprintf(a.Out, "this machine %s the only member now; left out: %s\n", verb, others)
+	_, err = fmt.Fprintf(a.Out, format, others)
 	if err == nil && !o.dryRun && len(res.Others) > 0 {
-		_, err = fmt.Fprintln(a.Out, "one that comes back re-joins by itself; `lockstep node rm NAME` keeps it out")
+		_, err = fmt.Fprintln(a.Out, "an excluded node rejoins automatically if it comes back; use `lockstep node rm NAME` to prevent that")
 	}
 	return err
 }
 
-// awaitAlone returns when the node commits again: it starts anew for that.
-func awaitAlone(ctx context.Context, svc control.Service) error {
-	ctx, cancel := context.WithTimeout(ctx, recoverTime)
+// waitForRecovery waits until the node has restarted as a single-node cluster with a quorum.
+func waitForRecovery(ctx context.Context, svc control.Service) error {
+	ctx, cancel := context.WithTimeout(ctx, recoverTimeout)
 	defer cancel()
 	for {
 		st, err := svc.Status(ctx, control.StatusRequest{})
@@ -84,7 +86,7 @@ func awaitAlone(ctx context.Context, svc control.Service) error {
 		}
 		select {
 		case <-ctx.Done():
-			return control.Errorf(control.CodeTimeout, "recover: the node has not begun again in %s", recoverTime).WithHint("see `lockstep status`")
+			return control.Errorf(control.CodeTimeout, "recover: the node did not restart within %s", recoverTimeout).WithHint("see `lockstep status`")
 		case <-time.After(100 * time.Millisecond):
 		}
 	}

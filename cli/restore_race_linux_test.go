@@ -7,31 +7,31 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs/vfstest"
 )
 
-// TestB03RestoreWindowInUse: a program that gets hold of a file as restore changes it, or replaces it, goes on with it:
-// at its path, or where it was set aside.
-func TestB03RestoreWindowInUse(t *testing.T) {
-	for _, in := range windows {
+// If a program opens a file just as restore changes or replaces it, the program's later writes
+// survive, in place or in .lockstep/reverted.
+func TestRestoreRacesWithOpenFile(t *testing.T) {
+	for _, race := range raceWindows {
 		for how, hold := range vfstest.Holds {
-			if !in.synced {
+			if !race.synced {
 				continue
 			}
-			t.Run(in.name+" "+how, func(t *testing.T) {
+			t.Run(race.name+" "+how, func(t *testing.T) {
 				var last func(string, int64)
-				root := restoresDuring(t, in, func(_, file string) {
+				root := restoreWithRace(t, race, func(_, file string) {
 					var err error
 					if last, err = hold(file); err != nil {
 						t.Fatal(err)
 					}
 				})
 				last("new", 0)
-				want := in.was
+				want := race.initial
 				if how == "writing" || how == "mapped" {
 					want = "new" + want[3:]
 				}
-				if in.was != "version" {
-					equalAside(t, root, map[string]string{"d/f": want})
+				if race.initial != "version" {
+					checkReverted(t, root, map[string]string{"d/f": want})
 				} else if all := vfstest.Texts(t, root); !strings.Contains(all, want) {
-					t.Errorf("no %q: there is %q", want, all)
+					t.Errorf("%q not found in %q", want, all)
 				}
 			})
 		}

@@ -12,59 +12,59 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs/vfstest"
 )
 
-// window is a moment between a look of restore's and its change.
-type window struct {
-	name   string
-	tree   []stored // what comes
-	was    string   // what d/f holds
-	synced bool     // the folder is: what restore displaces there is kept
+// raceWindow is a failpoint between restore's check of a path and its change to that path.
+type raceWindow struct {
+	name    string
+	tree    []treeEntry // the tree to restore
+	initial string      // initial content of d/f
+	synced  bool        // whether the destination is a synced folder
 }
 
-var windows = []window{
+var raceWindows = []raceWindow{
 	{"cli/before-exchange", asFile, "old edit", true},
 	{"cli/before-away", asDirectory, "old edit", true},
 	{"cli/before-replace", asFile, "old edit", false},
 	{"cli/before-unlink", asDirectory, "old edit", false},
 	{"cli/before-attributes", asFile, "version", true},
-	{"cli/before-mode", []stored{{"d", "directory", "0750", ""}, asFile[1]}, "version", true},
+	{"cli/before-mode", []treeEntry{{"d", "directory", "0750", ""}, asFile[1]}, "version", true},
 }
 
-// asFile and asDirectory are what comes to d/f.
+// asFile and asDirectory restore d/f as a file and as a directory.
 var (
-	asFile      = []stored{{"d", "directory", "0755", ""}, {"d/f", "file", "0644", "version"}}
-	asDirectory = []stored{{"d", "directory", "0755", ""}, {"d/f", "directory", "0755", ""}, {"d/f/x", "file", "0644", "version"}}
+	asFile      = []treeEntry{{"d", "directory", "0755", ""}, {"d/f", "file", "0644", "version"}}
+	asDirectory = []treeEntry{{"d", "directory", "0755", ""}, {"d/f", "directory", "0755", ""}, {"d/f/x", "file", "0644", "version"}}
 )
 
-// restoresDuring has restore --force change d/f, whose user does something to it in a window. It returns the folder.
-// Failpoints are the process's, so its tests do not run beside others.
-func restoresDuring(t *testing.T, in window, deed func(root, file string)) (root string) {
+// restoreWithRace runs restore --force over d/f, calls interfere at the failpoint, and returns
+// the destination. Failpoints are global, so callers must not run in parallel.
+func restoreWithRace(t *testing.T, race raceWindow, interfere func(root, file string)) (root string) {
 	t.Helper()
 	w := newWorld(t)
-	w.tree("", in.tree)
-	root = dest(t)
-	if in.synced {
-		write(t, filepath.Join(root, ".lockstep/id"), "")
+	w.serveTree("", race.tree)
+	root = tempDest(t)
+	if race.synced {
+		writeFile(t, filepath.Join(root, ".lockstep/id"), "")
 	}
-	write(t, filepath.Join(root, "d/f"), in.was)
+	writeFile(t, filepath.Join(root, "d/f"), race.initial)
 	hit := false
 	t.Cleanup(failpoint.Reset)
-	failpoint.Set(in.name, func() error {
+	failpoint.Set(race.name, func() error {
 		if !hit {
 			hit = true
-			deed(root, filepath.Join(root, "d/f"))
+			interfere(root, filepath.Join(root, "d/f"))
 		}
 		return nil
 	})
 	Main(t.Context(), w.Deps, []string{"restore", "docs@7", "--to", root, "--force"})
 	if !hit {
-		t.Fatalf("it did not come to %s: %s", in.name, w.err.String())
+		t.Fatalf("failpoint %s was not reached: %s", race.name, w.err.String())
 	}
-	noTemp(t, root)
+	checkNoTempFiles(t, root)
 	return root
 }
 
-// looks are the names, modes and times in a directory.
-func looks(t *testing.T, dir string) (all string) {
+// describeMetadata lists the names, modes and modification times under dir.
+func describeMetadata(t *testing.T, dir string) (all string) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(p string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -80,32 +80,32 @@ func looks(t *testing.T, dir string) (all string) {
 	return all
 }
 
-// TestB03RestoreWindow: what the user does between restore's last look and its change is there or set aside, and
-// nothing outside the folder is touched.
-func TestB03RestoreWindow(t *testing.T) {
-	posix(t)
-	for _, in := range windows {
+// A change made between restore's check and its write survives, and nothing outside the
+// destination is touched.
+func TestRestoreRacesWithUser(t *testing.T) {
+	requirePOSIX(t)
+	for _, race := range raceWindows {
 		for _, k := range vfstest.Deeds {
-			t.Run(in.name+" "+k.Name, func(t *testing.T) {
-				outside := dest(t)
-				write(t, filepath.Join(outside, "f"), "outside")
-				before := looks(t, outside)
-				root := restoresDuring(t, in, func(root, file string) {
+			t.Run(race.name+" "+k.Name, func(t *testing.T) {
+				outside := tempDest(t)
+				writeFile(t, filepath.Join(outside, "f"), "outside")
+				before := describeMetadata(t, outside)
+				root := restoreWithRace(t, race, func(root, file string) {
 					if err := k.Do(root, file, outside, "newest"); err != nil {
 						t.Error(err)
 					}
 				})
-				forced := !in.synced && (k.Name == "writes into it" || k.Name == "replaces it") // he asked for it
+				forced := !race.synced && (k.Name == "writes into it" || k.Name == "replaces it") // --force may overwrite outside synced folders
 				if all := vfstest.Texts(t, root); !k.Removes && !forced && !strings.Contains(all, "newest") {
-					t.Errorf("the newest is lost; there is %q", all)
+					t.Errorf("the concurrent write was lost; found only %q", all)
 				}
-				if all, now := vfstest.Texts(t, outside), looks(t, outside); all != "outside\n" || now != before {
+				if all, now := vfstest.Texts(t, outside), describeMetadata(t, outside); all != "outside\n" || now != before {
 					t.Errorf("outside: %q, %s, was %s", all, now, before)
 				}
 				file := filepath.Join(root, "d/f")
 				if b, _ := os.ReadFile(file); string(b) == "newest" {
-					if st, err := os.Stat(file); err != nil || in.name == "cli/before-attributes" && st.ModTime().Equal(storedTime) {
-						t.Errorf("the newest looks as old as the version: %v", err)
+					if st, err := os.Stat(file); err != nil || race.name == "cli/before-attributes" && st.ModTime().Equal(treeTime) {
+						t.Errorf("the concurrent write was backdated: %v", err)
 					}
 				}
 			})
@@ -113,22 +113,21 @@ func TestB03RestoreWindow(t *testing.T) {
 	}
 }
 
-// A file that has the version's content and that a program has open for writing gets the mode, and keeps its time: what is
-// written next is newer.
-func TestRestoreOfAFileInUse(t *testing.T) {
+// A matching file gets its mode restored even while it is open for writing.
+func TestRestoreModeOfOpenFile(t *testing.T) {
 	t.Parallel()
-	posix(t)
+	requirePOSIX(t)
 	w := newWorld(t)
-	w.tree("", []stored{{"log", "file", "0640", "version"}})
-	to := dest(t)
-	write(t, to+"/log", "version")
+	w.serveTree("", []treeEntry{{"log", "file", "0640", "version"}})
+	to := tempDest(t)
+	writeFile(t, to+"/log", "version")
 	f, err := os.OpenFile(to+"/log", os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
 	w.run(t, 0, "restore", "docs@7", "--to", to, "--force")
-	if got := disk(t, to); !strings.Contains(got, `640 "version"`) {
+	if got := describeTree(t, to); !strings.Contains(got, `640 "version"`) {
 		t.Errorf("got\n%s", got)
 	}
 }

@@ -17,17 +17,21 @@ func newFolderRetentionCommand(a *app) *cobra.Command {
 	var dryRun, list bool
 	cmd := &cobra.Command{
 		Use:   "retention NAME",
-		Short: "Show which old revisions a folder's policy keeps, and which go",
-		Long: `Shows what a folder's retention policy keeps of its history, rule by rule, and how
-many revisions it drops. Nothing is changed, unless --apply says so.
+		Short: "Preview or apply a folder's retention policy",
+		Long: `Show which revisions a folder's retention policy retains and how many it would
+prune. Nothing changes without --apply. Set the policy with
+"lockstep folder set NAME retention=RULES". RULES is a comma-separated list:
 
-The policy is set with "lockstep folder set NAME retention=RULES", for all machines.
-With --policy another one is tried. A revision is as old as the time for which it has been
-replaced: all=30d brings back whatever was in the folder within 30 days. What no rule
-keeps goes, but never the newest revision, nor those with a tag or an open conflict.
---list names each revision that is left, the newest first, and what keeps it: those in
-a row that the same rules keep are one line.`,
-		Example: `  lockstep folder retention docs --policy all=30d,daily=1y,monthly=all,last=100`,
+  all=AGE    retain every revision for AGE
+  daily=AGE  retain the last revision of each day for AGE; hourly, weekly,
+             monthly and yearly work the same way
+  last=N     retain the latest N revisions
+
+AGE is a period such as 7d, 8w, 6m or 2y, or "all" for no limit. A revision's
+age counts from when it was superseded, so all=30d lets you restore any state
+from the last 30 days. The latest revision, tagged revisions and those with open
+conflicts are always retained.`,
+		Example: `  lockstep folder retention docs --policy all=30d,daily=1y,monthly=all`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.Folder = args[0]
@@ -36,10 +40,10 @@ a row that the same rules keep are one line.`,
 			return runRetention(cmd.Context(), a, r)
 		},
 	}
-	cmd.Flags().StringVar(&r.Policy, "policy", "", "show what `RULES` would keep")
-	cmd.Flags().BoolVar(&r.Apply, "apply", false, "drop now what the policy does not keep, on all machines")
-	cmd.Flags().BoolVar(&list, "list", false, "list the revisions, with what keeps each")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "change nothing, as without --apply")
+	cmd.Flags().StringVar(&r.Policy, "policy", "", "preview `RULES` instead of the folder's policy")
+	cmd.Flags().BoolVar(&r.Apply, "apply", false, "prune the revisions now, on all nodes")
+	cmd.Flags().BoolVar(&list, "list", false, "list the revisions and the rules that retain them")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "change nothing, even with --apply")
 	return cmd
 }
 
@@ -55,16 +59,16 @@ func runRetention(ctx context.Context, a *app, r control.RetentionRequest) error
 		return err
 	}
 	doc := retentionJSON{Revisions: []control.RevisionFate{}}
-	fates := fateList{w: a.Out, t: newTable("REVISIONS", "FROM", "TO", "KEPT BY")}
+	list := retentionList{w: a.Out, t: newTable("REVISIONS", "FROM", "TO", "RETAINED BY")}
 	doc.RetentionResult, err = svc.Retention(ctx, r, func(x control.RevisionFate) error {
 		if !a.json {
-			return fates.add(x)
+			return list.add(x)
 		}
 		doc.Revisions = append(doc.Revisions, x)
 		return nil
 	})
 	if err == nil {
-		err = fates.end()
+		err = list.finish()
 	}
 	if err != nil {
 		return err
@@ -74,7 +78,7 @@ func runRetention(ctx context.Context, a *app, r control.RetentionRequest) error
 	}
 	res := doc.RetentionResult
 	a.notice(res.Notice)
-	t := newTable("RULE", "KEEPS", "BACK TO", "COMMITTED")
+	t := newTable("RULE", "RETAINS", "OLDEST", "COMMITTED")
 	t.right = map[int]bool{1: true, 2: true}
 	for _, x := range res.Rules {
 		t.add(printable(x.Rule), count(x.Keeps), fmt.Sprint(x.Oldest), when(x.OldestTime))
@@ -84,38 +88,34 @@ func runRetention(ctx context.Context, a *app, r control.RetentionRequest) error
 			return err
 		}
 	}
-	went := "would be dropped"
-	if !res.DryRun {
-		went = "were dropped"
+	format := "%s, retention=%s: %s retained, %s pruned, %s pruned earlier\n"
+	if res.DryRun {
+		format = "%s, retention=%s: %s retained, %s would be pruned, %s pruned earlier\n"
 	}
-	before := ""
-	if res.Gone > 0 {
-		before = fmt.Sprintf(", %s before", count(res.Gone))
-	}
-	_, err = fmt.Fprintf(a.Out, "%s, retention=%s: %s kept, %s %s%s\n", res.Folder, res.Policy,
-		plural(res.Kept, "revision is", "revisions are"), count(res.Dropped), went, before)
+	_, err = fmt.Fprintf(a.Out, format, res.Folder, res.Policy,
+		plural(res.Kept, "revision", "revisions"), count(res.Dropped), count(res.Gone))
 	return err
 }
 
-// fateList prints what becomes of revisions, the newest first. Those in a row that the same rules keep
-// are one line.
-type fateList struct {
+// retentionList prints revisions, newest first, with the rules that retain them. Consecutive
+// revisions with the same rules share a row.
+type retentionList struct {
 	w           io.Writer
 	t           *table
-	first, last control.RevisionFate // of the line that is not printed yet
+	first, last control.RevisionFate // range of the pending row
 }
 
-func (l *fateList) add(x control.RevisionFate) error {
+func (l *retentionList) add(x control.RevisionFate) error {
 	if x.Revision+1 == l.first.Revision && slices.Equal(x.KeptBy, l.first.KeptBy) {
 		l.first = x
 		return nil
 	}
-	err := l.line()
+	err := l.flushRow()
 	l.first, l.last = x, x
 	return err
 }
 
-func (l *fateList) line() error {
+func (l *retentionList) flushRow() error {
 	if l.last.Revision == 0 {
 		return nil
 	}
@@ -126,12 +126,12 @@ func (l *fateList) line() error {
 	return l.t.addTo(l.w, revisionRange(l.first.Revision, l.last.Revision), when(l.first.Time), when(l.last.Time), why)
 }
 
-// end prints what is left, and a line between it and what follows.
-func (l *fateList) end() error {
+// finish prints the remaining rows and a blank line.
+func (l *retentionList) finish() error {
 	if l.last.Revision == 0 {
 		return nil
 	}
-	if err := l.line(); err != nil {
+	if err := l.flushRow(); err != nil {
 		return err
 	}
 	if err := l.t.print(l.w); err != nil {

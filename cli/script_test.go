@@ -8,12 +8,10 @@ import (
 	"os/signal"
 	"regexp"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
-	"github.com/spf13/cobra"
 )
 
 func TestMain(m *testing.M) {
@@ -26,11 +24,13 @@ func TestMain(m *testing.M) {
 	})
 }
 
-// TestScripts runs the real commands, as their own processes, where no daemon is
-// needed, and in others with one or with two. The scripts know three commands more:
-// `exits CODE COMMAND…`; `eventually [-stdout REGEXP] COMMAND…`, which repeats it until it
-// succeeds, and prints what is wanted; and `capture NAME REGEXP`, which sets a variable to
-// what the first group matches in the last stdout.
+// TestScripts runs the scripts in testdata against real lockstep processes. They can use three
+// extra commands:
+//
+//   - `exits CODE COMMAND...` checks a command's exit code.
+//   - `eventually [-stdout REGEXP] COMMAND...` retries until the command succeeds and its
+//     output matches.
+//   - `capture NAME REGEXP` sets a variable to the first submatch in the last stdout.
 func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata",
@@ -70,28 +70,6 @@ func capture(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("capture: no match, or not one group, of %q in stdout", args[1])
 	}
 	ts.Setenv(args[0], m[1])
-}
-
-// TestEveryCommandIsInAScript: a new command needs lines in testdata.
-func TestEveryCommandIsInAScript(t *testing.T) {
-	t.Parallel()
-	text, err := os.ReadFile("testdata/every_command.txtar")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var walk func(cmd *cobra.Command)
-	walk = func(cmd *cobra.Command) {
-		for _, c := range cmd.Commands() {
-			if c.Hidden && c.Name() != "man" || c.Name() == "help" {
-				continue
-			}
-			if !strings.Contains(string(text), "exits 0 "+c.CommandPath()+" --help\n") {
-				t.Errorf("`%s` is in no script", c.CommandPath())
-			}
-			walk(c)
-		}
-	}
-	walk(newRootCommand(&app{Deps: newWorld(t).Deps}))
 }
 
 func exits(ts *testscript.TestScript, neg bool, args []string) {

@@ -1,21 +1,26 @@
 package cli
 
 import (
-	"fmt"
+	"context"
+	"errors"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/node"
 )
 
-// TestUnits: systemd finds nothing to complain of, where it is there to be asked; what
-// can be told without it is checked everywhere.
-func TestUnits(t *testing.T) {
+// The units are well formed and, if systemd-analyze is installed, pass its verification.
+func TestSystemdUnits(t *testing.T) {
 	t.Parallel()
 	analyze, err := exec.LookPath("systemd-analyze")
 	if err != nil {
-		t.Logf("systemd-analyze is not here: the units are checked for their form only")
+		t.Logf("systemd-analyze is not installed; checking syntax only")
 	}
 	for _, kind := range []string{"--user", "--system"} {
 		w := newWorld(t)
@@ -40,8 +45,7 @@ func TestUnits(t *testing.T) {
 	}
 }
 
-// unitKeys are those that a unit of ours may have, by section: a misspelt one is
-// ignored by systemd.
+// unitKeys lists the expected keys by section. systemd would ignore a misspelled key.
 var unitKeys = map[string]string{
 	"Unit": "Description Documentation Wants After",
 	"Service": "Type ExecStart User Restart RestartSec TimeoutStartSec TimeoutStopSec WatchdogSec LimitNOFILE NoNewPrivileges LockPersonality " +
@@ -71,74 +75,93 @@ func checkUnit(t *testing.T, text string) {
 	}
 }
 
-// TestManPages: every command has a page, and no section of one is empty.
-func TestManPages(t *testing.T) {
+// Keep-alives are sent only while the daemon answers status requests.
+func TestWatchdog(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	dir := t.TempDir()
-	w.run(t, 0, "man", dir)
-	a := &app{Deps: w.Deps}
-	root := newRootCommand(a)
-	root.InitDefaultCompletionCmd()
-	want := documented(root)
-	files, err := filepath.Glob(filepath.Join(dir, "*.1"))
-	if err != nil || len(files) != len(want) || len(want) < 20 {
-		t.Errorf("%d pages for %d commands, %v", len(files), len(want), err)
+	l, sock := notifySocket(t)
+	w.env["NOTIFY_SOCKET"], w.env["WATCHDOG_USEC"] = sock, "30000"
+	if err := os.WriteFile(filepath.Join(w.env["LOCKSTEP_HOME"], "node.json"), nil, 0o600); err != nil {
+		t.Fatal(err)
 	}
-	for _, cmd := range want {
-		path := filepath.Join(dir, pageName(cmd)+".1")
-		text, err := os.ReadFile(path)
+	probed := make(chan struct{})
+	answer := make(chan error)
+	w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) {
+		probed <- struct{}{}
+		return control.Status{}, <-answer
+	}
+	w.Node.Run = func(ctx context.Context, o node.RunOptions) error {
+		o.Ready("192.0.2.1:1")
+		<-ctx.Done()
+		return nil
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan int, 1)
+	go func() { done <- Main(ctx, w.Deps, []string{"daemon"}) }()
+	receive := func() string {
+		buf := make([]byte, 64)
+		if err := l.SetReadDeadline(time.Now().Add(10 * time.Second)); err != nil {
+			t.Fatal(err)
+		}
+		n, err := l.Read(buf)
 		if err != nil {
-			t.Error(err)
-			continue
+			t.Fatal(err)
 		}
-		if err := emptySection(string(text)); err != nil {
-			t.Errorf("%s: %v", path, err)
-		}
-		if cmd.Short == "" {
-			t.Errorf("%s says nothing of itself", cmd.CommandPath())
+		return string(buf[:n])
+	}
+	if got := receive(); got != "READY=1" {
+		t.Errorf("first notification = %q, want READY=1", got)
+	}
+	for range 2 {
+		<-probed
+		answer <- nil
+		if got := receive(); got != "WATCHDOG=1" {
+			t.Errorf("healthy node sent %q, want WATCHDOG=1", got)
 		}
 	}
-	groff, err := exec.LookPath("groff")
+	for range 3 { // failed probes must not send keep-alives
+		<-probed
+		answer <- errors.New("hangs")
+	}
+	<-probed
+	cancel()
+	answer <- errors.New("hangs")
+	if got := receive(); got != "STOPPING=1" {
+		t.Errorf("hung node sent %q, want STOPPING=1", got)
+	}
+	if code := <-done; code != 0 || !strings.Contains(w.err.String(), "missed a systemd watchdog keep-alive") {
+		t.Errorf("exit %d, stderr %s", code, w.err.String())
+	}
+}
+
+// notifySocket returns a stand-in for systemd's notification socket, and its path.
+func notifySocket(t *testing.T) (*net.UnixConn, string) {
+	t.Helper()
+	dir, err := os.MkdirTemp("", "ls") // t.TempDir may exceed the limit on socket paths
 	if err != nil {
-		t.Logf("groff is not here: the pages are not read by it")
-		return
+		t.Fatal(err)
 	}
-	out, err := exec.Command(groff, append([]string{"-man", "-Tutf8", "-ww", "-z"}, files...)...).CombinedOutput()
-	if err != nil || len(out) > 0 {
-		t.Errorf("groff: %v\n%s", err, out)
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	sock := filepath.Join(dir, "notify")
+	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: sock, Net: "unixgram"})
+	if err != nil {
+		t.Skipf("SKIPPED: no Unix datagram sockets on this system: %v", err)
 	}
+	t.Cleanup(func() { l.Close() })
+	return l, sock
 }
 
-func emptySection(text string) error {
-	var section string
-	full := true
-	for line := range strings.Lines(text) {
-		if name, ok := strings.CutPrefix(line, ".SH "); ok {
-			if !full {
-				return fmt.Errorf("section %s is empty", strings.TrimSpace(section))
-			}
-			section, full = name, false
-			continue
-		}
-		full = full || strings.TrimSpace(line) != ""
-	}
-	if !full {
-		return fmt.Errorf("section %s is empty", strings.TrimSpace(section))
-	}
-	return nil
-}
-
-func TestRoff(t *testing.T) {
+func TestWatchdogTimeout(t *testing.T) {
 	t.Parallel()
-	for in, want := range map[string]string{
-		"plain": "plain", "--json": `\-\-json`, `a\b`: `a\eb`, ".lockstep": `\&.lockstep`, "'tis": `\&'tis`, "": "",
+	for _, c := range []struct {
+		usec, pid, socket string
+		want              time.Duration
+	}{
+		{"3000000", "", "/s", 3 * time.Second}, {"3000000", "1", "/s", 0}, {"3000000", "", "", 0}, {"", "", "/s", 0}, {"x", "", "/s", 0}, {"-1", "", "/s", 0},
 	} {
-		if got := escapeRoff(in); got != want {
-			t.Errorf("%q: got %s, want %s", in, got, want)
+		env := map[string]string{"WATCHDOG_USEC": c.usec, "WATCHDOG_PID": c.pid, "NOTIFY_SOCKET": c.socket}
+		if got := watchdogTimeout(func(k string) string { return env[k] }); got != c.want {
+			t.Errorf("%+v: got %s", c, got)
 		}
-	}
-	if err := emptySection(".SH \"A\"\n.SH \"B\"\nx\n"); err == nil {
-		t.Error("an empty section was not found")
 	}
 }

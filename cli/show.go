@@ -2,7 +2,10 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
+	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -13,9 +16,9 @@ func newShowCommand(a *app) *cobra.Command {
 	var r control.ShowRequest
 	cmd := &cobra.Command{
 		Use:   "show FOLDER@REV",
-		Short: "Show one commit: who, when, why, and each path that it changed",
-		Long: `Shows one commit of a folder: who made it, when and why, and each path that it
-changed. With a PATH in the folder: only what it changed within that.`,
+		Short: "Show the details of one commit",
+		Long: `Show a commit's time, node, message and changed paths. Use FOLDER:path@REV to
+list only the changes under that path.`,
 		Example: `  lockstep show docs@head
   lockstep show docs:letters@12 -n 20`,
 		Args: cobra.ExactArgs(1),
@@ -24,7 +27,7 @@ changed. With a PATH in the folder: only what it changed within that.`,
 				return err
 			}
 			if r.Limit < 0 {
-				return badUsage("show: -n %d: want 0 (all) or more", r.Limit)
+				return badUsage("show: invalid -n %d: use a positive number, or 0 for all", r.Limit)
 			}
 			return runShow(cmd.Context(), a, r)
 		},
@@ -101,4 +104,120 @@ func showJSON(ctx context.Context, a *app, svc control.Service, r control.ShowRe
 		return err
 	}
 	return doc.close()
+}
+
+// changeTable prints changed paths. Paths that only moved with a renamed directory are counted
+// but not listed.
+type changeTable struct {
+	t       *table
+	carried uint64
+	counts  map[string]uint64
+}
+
+// actions lists the kinds of change, with their labels, in summary order.
+var actions = []struct{ action, done string }{
+	{"create", "created"}, {"modify", "modified"}, {"attributes", "attribute-only"}, {"rename", "renamed"}, {"delete", "deleted"},
+}
+
+func newChangeTable() *changeTable {
+	t := newTable("ACTION", "KIND", "SIZE", "PATH")
+	t.right = map[int]bool{2: true}
+	return &changeTable{t: t, counts: map[string]uint64{}}
+}
+
+func (c *changeTable) add(w io.Writer, x control.PathChange) error {
+	if x.Carried {
+		c.carried++
+		return nil
+	}
+	c.counts[x.Action]++
+	return c.t.addTo(w, x.Action, changeKind(x), changeSize(x), changePath(x))
+}
+
+// summary returns a line such as "2 created, 1 renamed".
+func (c *changeTable) summary() string { return summary(c.counts, c.carried) }
+
+func summary(counts map[string]uint64, carried uint64) string {
+	var parts []string
+	for _, x := range actions {
+		if n := counts[x.action]; n > 0 {
+			parts = append(parts, count(n)+" "+x.done)
+		}
+	}
+	s := strings.Join(parts, ", ")
+	if carried > 0 {
+		s += fmt.Sprintf(" (%s more moved with a parent)", count(carried))
+	}
+	return s
+}
+
+func changeKind(x control.PathChange) string {
+	switch {
+	case x.New == nil && x.Old == nil:
+		return ""
+	case x.New == nil:
+		return x.Old.Kind
+	case x.Old != nil && x.Old.Kind != x.New.Kind && x.Action != "create":
+		return x.Old.Kind + " -> " + x.New.Kind
+	}
+	return x.New.Kind
+}
+
+// changeSize formats the SIZE column: the size, the change in size, or the changed attribute.
+func changeSize(x control.PathChange) string {
+	file := func(s *control.PathState) bool { return s != nil && s.Kind == "file" }
+	switch {
+	case x.Action == "attributes" && x.Old != nil && x.New != nil && x.Old.Mode != x.New.Mode:
+		return x.Old.Mode + " -> " + x.New.Mode
+	case x.Action == "attributes" && file(x.New):
+		return "mtime"
+	case file(x.Old) && file(x.New) && x.Old.Size != x.New.Size:
+		return size(x.Old.Size) + " -> " + size(x.New.Size)
+	case file(x.New):
+		return size(x.New.Size)
+	case file(x.Old) && x.New == nil:
+		return size(x.Old.Size)
+	}
+	return ""
+}
+
+func changePath(x control.PathChange) string {
+	s := printable(x.Path)
+	switch {
+	case x.From == "":
+	case x.Action == "rename" && x.Edited:
+		s += " <- " + printable(x.From) + " (edited)"
+	case x.Action == "rename":
+		s += " <- " + printable(x.From)
+	case x.Action == "create":
+		s += " (copy of " + printable(x.From) + ")"
+	default:
+		s += " (compared with " + printable(x.From) + ")"
+	}
+	return s
+}
+
+// jsonDoc streams a JSON object whose last field is a long array.
+type jsonDoc struct {
+	w     io.Writer
+	items jsonArray
+}
+
+// newJSONDoc prints head's fields; the list follows under the key "list".
+func newJSONDoc(w io.Writer, head any) (*jsonDoc, error) {
+	raw, err := json.Marshal(head)
+	if err != nil {
+		return nil, err
+	}
+	_, err = fmt.Fprintf(w, "%s,\"list\":", raw[:len(raw)-1])
+	return &jsonDoc{w: w, items: jsonArray{w: w}}, err
+}
+
+func (d *jsonDoc) close() error {
+	end := "\n]}\n"
+	if d.items.n == 0 {
+		end = "[]}\n"
+	}
+	_, err := io.WriteString(d.w, end)
+	return err
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
@@ -14,25 +13,27 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/node"
 )
 
-// nodeOptions are the flags of the commands that make an identity.
+// nodeOptions holds the flags of the commands that create a node.
 type nodeOptions struct {
 	name, listen, advertise string
 }
 
 func (o *nodeOptions) flags(cmd *cobra.Command, nameFlag string) {
 	f := cmd.Flags()
-	f.StringVar(&o.name, nameFlag, "", "the node's `NAME` (default: the host's)")
-	f.StringVar(&o.listen, "listen", "", "listen on `ADDR`, such as 0.0.0.0:7417 (default: any free port; the port bound is kept)")
-	f.StringVar(&o.advertise, "advertise", "", "tell the others to dial `ADDR` (default: the machine's own address, with the port bound)")
+	f.StringVar(&o.name, nameFlag, "", "`NAME` of this node (default: the host name)")
+	f.StringVar(&o.listen, "listen", "", "listen on `ADDR`, such as 0.0.0.0:7417\n(default: a free port, reused on restart)")
+	f.StringVar(&o.advertise, "advertise", "", "address `ADDR` that other nodes connect to\n(default: this machine's address)")
 }
 
 func newInitCommand(a *app) *cobra.Command {
 	var o nodeOptions
 	cmd := &cobra.Command{
 		Use:   "init",
-		Short: "Make this machine's identity and a new one-node cluster",
-		Args:  cobra.NoArgs,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return runInit(a, o) },
+		Short: "Create a new cluster with this machine as its first node",
+		Long: `Create a node and a new cluster, without starting the daemon. The home directory
+must not already contain a node. "lockstep up" does this for you.`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return runInit(a, o) },
 	}
 	o.flags(cmd, "name")
 	return cmd
@@ -46,16 +47,21 @@ func runInit(a *app, o nodeOptions) error {
 	if err := a.Node.Init(node.InitOptions{Home: home, Name: o.name, Listen: o.listen, Advertise: o.advertise}); err != nil {
 		return err
 	}
-	return a.printMade(home, "made a new cluster of this one node")
+	return a.printNodeCreated(home, "created a new cluster")
 }
 
 func newJoinCommand(a *app) *cobra.Command {
 	var o nodeOptions
 	cmd := &cobra.Command{
 		Use:   "join TOKEN",
-		Short: "Make this machine's identity and join the cluster of a token",
-		Args:  cobra.ExactArgs(1),
-		RunE:  func(cmd *cobra.Command, args []string) error { return runJoin(cmd.Context(), a, args[0], o) },
+		Short: "Join an existing cluster with an invite token",
+		Long: `Create a node and join the cluster that issued TOKEN, without starting the
+daemon. "lockstep up --join" does this for you.
+
+The exit code is 4 if too few of the cluster's voters are online. Run the same
+command again when they are back.`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error { return runJoin(cmd.Context(), a, args[0], o) },
 	}
 	o.flags(cmd, "name")
 	return cmd
@@ -70,26 +76,25 @@ func runJoin(ctx context.Context, a *app, token string, o nodeOptions) error {
 	if err != nil {
 		return err
 	}
-	return a.printMade(home, "joined the cluster")
+	return a.printNodeCreated(home, "joined the cluster")
 }
 
-func (a *app) printMade(home, what string) error {
+func (a *app) printNodeCreated(home, what string) error {
 	if a.json {
 		return printJSON(a.Out, struct {
 			Home string `json:"home"`
 		}{home})
 	}
-	_, err := fmt.Fprintf(a.Out, "%s (home %s)\nnext: lockstep daemon, then lockstep folder add PATH\n", what, home)
+	_, err := fmt.Fprintf(a.Out, "%s (home directory: %s)\nnext: run `lockstep daemon`, then `lockstep folder add PATH`\n", what, home)
 	return err
 }
 
-// logOptions are the flags of the commands that run a node; what they leave empty
-// config.toml says.
+// logOptions holds the logging flags. Empty values fall back to config.toml.
 type logOptions struct{ level, format string }
 
 func (o *logOptions) flags(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&o.level, "log-level", "", "what to log on stderr: `LEVEL` debug, info, warn or error (default: config.toml's)")
-	cmd.Flags().StringVar(&o.format, "log-format", "", "how to log: `FORM` text or json (default: config.toml's)")
+	cmd.Flags().StringVar(&o.level, "log-level", "", "log `LEVEL`: debug, info, warn or error")
+	cmd.Flags().StringVar(&o.format, "log-format", "", "log `FORMAT`: text or json")
 }
 
 func (o *logOptions) logger(w io.Writer, set node.Settings) (*slog.Logger, error) {
@@ -106,7 +111,7 @@ func (o *logOptions) logger(w io.Writer, set node.Settings) (*slog.Logger, error
 			return nil, err
 		}
 	default:
-		return nil, badUsage("--log-level %q: want debug, info, warn or error", o.level)
+		return nil, badUsage("invalid --log-level %q: use debug, info, warn or error", o.level)
 	}
 	opts := &slog.HandlerOptions{Level: level}
 	switch o.format {
@@ -115,23 +120,26 @@ func (o *logOptions) logger(w io.Writer, set node.Settings) (*slog.Logger, error
 	case "json":
 		return slog.New(slog.NewJSONHandler(w, opts)), nil
 	}
-	return nil, badUsage("--log-format %q: want text or json", o.format)
+	return nil, badUsage("invalid --log-format %q: use text or json", o.format)
 }
 
 func newDaemonCommand(a *app) *cobra.Command {
 	var o logOptions
 	cmd := &cobra.Command{
 		Use:   "daemon",
-		Short: "Run the node in the foreground until SIGINT or SIGTERM",
-		Args:  cobra.NoArgs,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return runDaemon(cmd.Context(), a, o, nil) },
+		Short: "Run this node in the foreground",
+		Long: `Run this node until it receives SIGINT (Ctrl-C) or SIGTERM. Logs go to stderr.
+Most other commands need the daemon to be running. To run it in the background,
+see "lockstep service print".`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return runDaemon(cmd.Context(), a, o, nil) },
 	}
 	o.flags(cmd)
 	return cmd
 }
 
-// runDaemon runs the node until ctx ends. Once it serves, the ready line is on
-// stderr, systemd is told, and ready is called, whose error ends the node.
+// runDaemon runs the node until parent is canceled. Once the node is serving, it notifies
+// systemd and calls ready, if non-nil. An error from ready stops the node.
 func runDaemon(parent context.Context, a *app, o logOptions, ready func(ctx context.Context) error) error {
 	home, err := a.home()
 	if err != nil {
@@ -146,7 +154,7 @@ func runDaemon(parent context.Context, a *app, o logOptions, ready func(ctx cont
 		return err
 	}
 	if !hasNode(home) {
-		return errorf("run the node: no node in home %q; make one with `lockstep init`, or join one with `lockstep join TOKEN`", home)
+		return errorf("no node in home directory %q; create one with `lockstep init` or `lockstep join TOKEN`", home)
 	}
 	g, ctx := errgroup.WithContext(parent)
 	serving, ended := make(chan struct{}), make(chan struct{})
@@ -165,7 +173,7 @@ func runDaemon(parent context.Context, a *app, o logOptions, ready func(ctx cont
 		}
 		socket := a.Getenv("NOTIFY_SOCKET")
 		if err := notifySystemd(socket, "READY=1"); err != nil {
-			log.Warn("systemd was not told that the node is ready", "err", err)
+			log.Warn("failed to notify systemd of readiness", "err", err)
 		}
 		g.Go(func() error { a.watchdog(ctx, home, log); return nil })
 		if ready != nil {
@@ -175,26 +183,14 @@ func runDaemon(parent context.Context, a *app, o logOptions, ready func(ctx cont
 		}
 		select {
 		case <-ctx.Done():
-			_ = notifySystemd(socket, "STOPPING=1") // of use to systemd only; the node stops anyway
+			_ = notifySystemd(socket, "STOPPING=1") // best effort
 		case <-ended:
 		}
 		return nil
 	})
 	err = g.Wait()
 	if context.Cause(parent) != nil && errors.Is(err, context.Canceled) {
-		return nil // stopped by a signal, as asked
+		return nil // a signal is the normal way to stop
 	}
 	return err
-}
-
-// absolute returns path made absolute, symlinks not resolved.
-func (a *app) absolute(path string) (string, error) {
-	if filepath.IsAbs(path) {
-		return filepath.Clean(path), nil
-	}
-	wd, err := a.Getwd()
-	if err != nil {
-		return "", err
-	}
-	return filepath.Join(wd, path), nil
 }

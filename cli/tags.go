@@ -15,11 +15,13 @@ func newTagCommand(a *app) *cobra.Command {
 	var remove bool
 	cmd := &cobra.Command{
 		Use:   "tag NAME [FOLDER[@REV]]",
-		Short: "Name a revision of a folder, or drop the name",
-		Long: `Names a revision of a folder, for all nodes; the name can then stand wherever a
-revision can: lockstep rollback docs@NAME. Without @REV it is what the folder
-holds now, what this disk has not committed yet included. Without FOLDER: this
-node's one folder. A tag is never moved: delete it first.`,
+		Short: "Create or delete a name for a revision",
+		Long: `Give a revision a name that works as REV on every node, as in
+"lockstep rollback docs@NAME". Without @REV, local changes are committed and the
+result is tagged. You can omit FOLDER if this node syncs only one folder.
+
+NAME must not look like a revision number or a time. To move a tag, delete it
+and create it again.`,
 		Example: `  lockstep tag before-the-move docs
   lockstep tag v1 "docs@yesterday 14:00"
   lockstep tag --delete v1 docs`,
@@ -28,7 +30,7 @@ node's one folder. A tag is never moved: delete it first.`,
 			return runTag(cmd.Context(), a, args, remove)
 		},
 	}
-	cmd.Flags().BoolVar(&remove, "delete", false, "drop the name; the revision stays")
+	cmd.Flags().BoolVar(&remove, "delete", false, "delete the tag, but not its revision")
 	return cmd
 }
 
@@ -45,7 +47,7 @@ func runTag(ctx context.Context, a *app, args []string, remove bool) error {
 	case len(args) == 1:
 		r.Target, err = onlyFolder(ctx, svc, "tag")
 	case remove && strings.Contains(args[1], "@"):
-		return badUsage("tag: --delete %s %s: name the folder alone", args[0], args[1])
+		return badUsage("tag --delete %s %s: specify the folder without @REV", args[0], args[1])
 	case strings.Contains(args[1], "@"):
 		r.Target, r.Rev, err = a.targetRev(args[1])
 	default:
@@ -63,36 +65,36 @@ func runTag(ctx context.Context, a *app, args []string, remove bool) error {
 		return printJSON(a.Out, t)
 	}
 	if remove {
-		_, err = fmt.Fprintf(a.Out, "removed %s@%s; it was revision %d\n", t.Folder, t.Name, t.Revision)
+		_, err = fmt.Fprintf(a.Out, "deleted tag %s@%s (revision %d)\n", t.Folder, t.Name, t.Revision)
 		return err
 	}
-	_, err = fmt.Fprintf(a.Out, "%s@%s is revision %d, of %s\n", t.Folder, t.Name, t.Revision, when(t.RevisionTime))
+	_, err = fmt.Fprintf(a.Out, "%s@%s is revision %d, committed %s\n", t.Folder, t.Name, t.Revision, when(t.RevisionTime))
 	return err
 }
 
-// checkTag refuses a tag's name that would read as another revision.
+// checkTag rejects names that are invalid or would parse as another kind of revision.
 func checkTag(name string, now time.Time) error {
 	r, err := ParseRev(name, now)
 	if err == nil && r.Kind == control.RevTag {
 		return nil
 	}
 	if err == nil || strings.HasPrefix(name, "head~") {
-		return badUsage("tag %q: reads as a revision or a time: choose another name", name)
+		return badUsage("tag name %q looks like a revision or a time; choose another name", name)
 	}
-	return badUsage("tag %q: use a-z, 0-9, and after the first character also . _ -, at most 63", name)
+	return badUsage("invalid tag name %q: use up to 63 characters from a-z, 0-9, '.', '_' and '-', starting with a letter or digit", name)
 }
 
 func newTagsCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "tags [FOLDER]",
-		Short: "List the named revisions",
+		Short: "List tagged revisions",
 		Args:  cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var r control.TagsRequest
 			if len(args) == 1 {
 				r.Folder = strings.TrimSuffix(args[0], ":")
 				if !isName(r.Folder) {
-					return badUsage("tags %q: want a folder's name; see `lockstep folder ls`", args[0])
+					return badUsage("tags: %q is not a folder name; see `lockstep folder ls`", args[0])
 				}
 			}
 			return runTags(cmd.Context(), a, r)
@@ -113,7 +115,7 @@ func runTags(ctx context.Context, a *app, r control.TagsRequest) error {
 		return printArray(a.Out, list)
 	}
 	if len(list) == 0 {
-		_, err := fmt.Fprintln(a.Err, "no tags; make one with `lockstep tag NAME FOLDER@REV`")
+		_, err := fmt.Fprintln(a.Err, "no tags; create one with `lockstep tag NAME FOLDER@REV`")
 		return err
 	}
 	t := newTable("TAG", "REVISION", "COMMITTED", "TAGGED BY", "TAGGED")

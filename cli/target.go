@@ -1,27 +1,31 @@
 package cli
 
 import (
+	"context"
 	"math"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
+	"github.com/lockstep-sync/lockstep/cli/timespec"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 )
 
-// ParseTarget reads a PATH argument. It is a path on this machine, absolute or
-// relative to cwd, or FOLDER:relative/path. `FOLDER:` and a bare FOLDER are the
-// whole folder. A bare word that could be both a folder and a file in cwd is
-// returned with both set: the node takes the folder if there is one. `./name` is
-// always a file.
+// ParseTarget parses a PATH argument: a local path, absolute or relative to cwd, or
+// FOLDER:relative/path. Invalid input is a usage error.
+//
+// A bare word can name either a folder or a file in cwd, so both fields are set and the daemon
+// prefers the folder. "FOLDER:" is always a folder, and "./name" is always a file.
 func ParseTarget(arg, cwd string) (control.Target, error) {
 	var t control.Target
 	switch {
 	case arg == "":
-		return t, badUsage("path: empty")
+		return t, badUsage("the path is empty")
 	case strings.IndexByte(arg, 0) >= 0:
-		return t, badUsage("path %q: NUL byte", arg)
+		return t, badUsage("path %q contains a NUL byte", arg)
 	case filepath.IsAbs(arg):
 		t.Local = control.RawPath(filepath.Clean(arg))
 		return t, nil
@@ -34,7 +38,7 @@ func ParseTarget(arg, cwd string) (control.Target, error) {
 		return control.Target{Folder: name, Rel: control.RawPath(rel)}, nil
 	}
 	if !filepath.IsAbs(cwd) {
-		return t, badUsage("path %q: relative, and the working directory is not known", arg)
+		return t, badUsage("cannot resolve relative path %q: the working directory is unknown", arg)
 	}
 	t.Local = control.RawPath(filepath.Join(cwd, arg))
 	if isName(arg) {
@@ -43,11 +47,11 @@ func ParseTarget(arg, cwd string) (control.Target, error) {
 	return t, nil
 }
 
-// ParseTargetRev reads PATH@REV: REV stands after the last @.
+// ParseTargetRev parses PATH@REV, splitting at the last @.
 func ParseTargetRev(arg, cwd string, now time.Time) (control.Target, control.Rev, error) {
 	i := strings.LastIndexByte(arg, '@')
 	if i < 0 {
-		return control.Target{}, control.Rev{}, badUsage("%q: which version? write PATH@REV, such as %s@head~1", arg, arg)
+		return control.Target{}, control.Rev{}, badUsage("%q has no revision: use PATH@REV, such as %s@head~1", arg, arg)
 	}
 	t, err := ParseTarget(arg[:i], cwd)
 	if err != nil {
@@ -60,16 +64,16 @@ func ParseTargetRev(arg, cwd string, now time.Time) (control.Target, control.Rev
 	return t, r, nil
 }
 
-// ParseRev reads a revision: a number, head, head~N, a time, or a tag.
+// ParseRev parses a revision: a number, head, head~N, a time relative to now, or a tag.
 func ParseRev(s string, now time.Time) (control.Rev, error) {
 	r := control.Rev{Text: s}
 	switch {
 	case s == "":
-		return r, badUsage("revision: empty: want a number, head, head~N, a tag or a time")
+		return r, badUsage("the revision is empty: use a number, head, head~N, a tag or a time")
 	case isDigits(s):
 		n, err := strconv.ParseUint(s, 10, 64)
 		if err != nil || n > math.MaxInt64 {
-			return r, badUsage("revision %q: too large a number", s)
+			return r, badUsage("revision number %q is too large", s)
 		}
 		r.Kind, r.Number = control.RevNumber, n
 		return r, nil
@@ -80,12 +84,12 @@ func ParseRev(s string, now time.Time) (control.Rev, error) {
 	if back, ok := strings.CutPrefix(s, "head~"); ok {
 		n, err := strconv.ParseUint(back, 10, 63)
 		if err != nil || !isDigits(back) {
-			return r, badUsage("revision %q: want head~N with N a number", s)
+			return r, badUsage("invalid revision %q: the N in head~N must be a number", s)
 		}
 		r.Kind, r.Back = control.RevHead, n
 		return r, nil
 	}
-	if t, ok := parseTime(s, now); ok {
+	if t, ok := timespec.Parse(s, now); ok {
 		r.Kind, r.Time = control.RevTime, t
 		return r, nil
 	}
@@ -93,20 +97,20 @@ func ParseRev(s string, now time.Time) (control.Rev, error) {
 		r.Kind = control.RevTag
 		return r, nil
 	}
-	return r, badUsage("revision %q: want a number, head, head~N, a tag, or a time such as 2026-11-23T10:00, \"2h ago\", \"yesterday 14:00\", \"monday 9am\"", s)
+	return r, badUsage("invalid revision %q: use a number, head, head~N, a tag, or a time such as \"2h ago\"; see `lockstep help revisions`", s)
 }
 
-// cleanRel checks and normalises the part after FOLDER: - slashes, no way out.
+// cleanRel normalizes the path after "FOLDER:". It rejects absolute paths and "..".
 func cleanRel(rel string) (string, error) {
 	if strings.HasPrefix(rel, "/") {
-		return "", errorf("the part after the colon is relative to the folder: leave the first / out")
+		return "", errorf("the part after the colon is relative to the folder; remove the leading /")
 	}
 	var out []string
 	for c := range strings.SplitSeq(rel, "/") {
 		switch c {
 		case "", ".":
 		case "..":
-			return "", errorf("\"..\" leads out of the folder")
+			return "", errorf("\"..\" is not allowed after the folder name")
 		default:
 			out = append(out, c)
 		}
@@ -137,4 +141,73 @@ func isDigits(s string) bool {
 		}
 	}
 	return s != ""
+}
+
+// serviceOf returns the daemon client and the parsed PATH argument.
+func (a *app) serviceOf(arg string) (control.Service, control.Target, error) {
+	svc, err := a.service()
+	if err != nil {
+		return nil, control.Target{}, err
+	}
+	t, err := a.target(arg)
+	return svc, t, err
+}
+
+func (a *app) target(arg string) (control.Target, error) {
+	wd, _ := a.Getwd() // only relative paths need it, and the parser reports that
+	return ParseTarget(arg, wd)
+}
+
+func (a *app) targetRev(arg string) (control.Target, control.Rev, error) {
+	wd, _ := a.Getwd()
+	return ParseTargetRev(arg, wd, a.Now())
+}
+
+// onlyFolder returns the default folder for commands whose folder is optional. It fails unless
+// this node syncs exactly one.
+func onlyFolder(ctx context.Context, svc control.Service, verb string) (control.Target, error) {
+	list, err := svc.Folders(ctx)
+	if err != nil {
+		return control.Target{}, err
+	}
+	var name string
+	n := 0
+	for _, f := range list {
+		if f.Subscribed {
+			name = f.Name
+			n++
+		}
+	}
+	switch n {
+	case 0:
+		return control.Target{}, errorf("%s: this node has no folders; add one with `lockstep folder add PATH`", verb)
+	case 1:
+		return control.Target{Folder: name}, nil
+	}
+	return control.Target{}, badUsage("%s: this node syncs %d folders, so you must specify one; see `lockstep folder ls`", verb, n)
+}
+
+// newRevisionsTopic returns the `lockstep help revisions` page.
+func newRevisionsTopic() *cobra.Command {
+	return &cobra.Command{
+		Use:   "revisions",
+		Short: "How to specify paths and revisions",
+		Long: `PATH is either a local path inside a synced folder (~/notes/plan.txt) or
+FOLDER:path, which works on every node (notes:plan.txt). A folder name alone
+means the whole folder; write ./notes for a file with the same name.
+
+PATH@REV means PATH as it was at a revision:
+
+  notes@12                    revision 12, as numbered by "lockstep log"
+  notes@head                  the latest revision
+  notes@head~3                three revisions before the latest
+  notes:plan.txt@before-move  a tag created with "lockstep tag"
+  "notes@2h ago"              also "30m ago", "3 days ago", "1 month ago"
+  "notes@yesterday 14:00"     also "9:30", "monday", "last friday 9am", "nov 23"
+  "notes@2026-11-23 10:00"    local time; RFC 3339 is also accepted
+
+A time selects the latest revision committed at or before it. A day without a
+time means the start of that day. REV follows the last @ in the argument. Quote
+arguments that contain spaces.`,
+	}
 }

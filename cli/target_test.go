@@ -47,7 +47,7 @@ func TestParseTarget(t *testing.T) {
 			got, err := ParseTarget(arg, cwd)
 			if w.bad {
 				if control.CodeOf(err) != control.CodeUsage {
-					t.Errorf("got %+v, %v, want wrong usage", got, err)
+					t.Errorf("got %+v, %v, want a usage error", got, err)
 				}
 				return
 			}
@@ -83,23 +83,23 @@ func TestParseTargetRev(t *testing.T) {
 		"docs@3d ago":                 {folder: "docs", rev: control.Rev{Kind: control.RevTime, Time: now.Add(-72 * time.Hour)}},
 		"docs@yesterday 14:00":        {folder: "docs", rev: control.Rev{Kind: control.RevTime, Time: at(2026, 11, 22, 14, 0)}},
 		"docs@today":                  {folder: "docs", rev: control.Rev{Kind: control.RevTime, Time: at(2026, 11, 23, 0, 0)}},
-		"docs":                        {bad: "which version"},
+		"docs":                        {bad: "has no revision"},
 		"docs@":                       {bad: "empty"},
-		"@12":                         {bad: "path: empty"},
+		"@12":                         {bad: "the path is empty"},
 		"docs@head~":                  {bad: "head~N"},
 		"docs@head~-1":                {bad: "head~N"},
 		"docs@head~+1":                {bad: "head~N"},
-		"docs@-1":                     {bad: "want a number"},
+		"docs@-1":                     {bad: "use a number"},
 		"docs@99999999999999999999":   {bad: "too large"},
-		"docs@tomorrow at noon":       {bad: "want a number"},
-		"docs@yesterday 25:00":        {bad: "want a number"},
-		"docs@70000000000000000h ago": {bad: "want a number"},
+		"docs@tomorrow at noon":       {bad: "use a number"},
+		"docs@yesterday 25:00":        {bad: "use a number"},
+		"docs@70000000000000000h ago": {bad: "use a number"},
 	} {
 		t.Run(arg, func(t *testing.T) {
 			got, rev, err := ParseTargetRev(arg, "/w", now)
 			if w.bad != "" {
 				if control.CodeOf(err) != control.CodeUsage || !strings.Contains(err.Error(), w.bad) {
-					t.Errorf("got %v, %v, %v, want wrong usage with %q", got, rev, err, w.bad)
+					t.Errorf("got %v, %v, %v, want a usage error containing %q", got, rev, err, w.bad)
 				}
 				return
 			}
@@ -125,12 +125,12 @@ func FuzzParseTargetRev(f *testing.F) {
 		got, rev, err := ParseTargetRev(arg, "/w", now)
 		if err != nil {
 			if control.CodeOf(err) != control.CodeUsage {
-				t.Fatalf("%q: error of class %q", arg, control.CodeOf(err))
+				t.Fatalf("%q: unexpected error code %q", arg, control.CodeOf(err))
 			}
 			return
 		}
 		if got.Folder == "" && got.Local == "" {
-			t.Fatalf("%q: names nothing", arg)
+			t.Fatalf("%q: empty target", arg)
 		}
 		if l := string(got.Local); l != "" && (!filepath.IsAbs(l) || filepath.Clean(l) != l) {
 			t.Fatalf("%q: local path %q is not absolute and clean", arg, l)
@@ -141,7 +141,7 @@ func FuzzParseTargetRev(f *testing.F) {
 			}
 		}
 		if rev.Kind == control.RevTime && rev.Time.IsZero() && !strings.HasPrefix(rev.Text, "0001-01-01") {
-			t.Fatalf("%q: a time without a time", arg)
+			t.Fatalf("%q: RevTime with a zero time", arg)
 		}
 		if !strings.HasSuffix(arg, "@"+rev.Text) {
 			t.Fatalf("%q: revision text %q", arg, rev.Text)

@@ -2,11 +2,15 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,15 +23,19 @@ func newUpCommand(a *app) *cobra.Command {
 	var o upOptions
 	cmd := &cobra.Command{
 		Use:   "up [PATH]",
-		Short: "Start in one command: init or join if need be, add PATH as a folder, run",
-		Long: `Makes the node if there is none (with --join: joins the cluster of a token),
-adds PATH as a folder if it is given, prints the line that adds the next machine,
-and runs until SIGINT or SIGTERM. Where the node runs already, it only adds the
-folder and prints the line. Repeating it does no harm.
+		Short: "Set up this machine and start syncing a directory",
+		Long: `Create a node if there is none, add PATH as a synced folder, print the command
+to run on the next machine, and keep syncing until you press Ctrl-C. If the
+daemon is already running, only add the folder and print the command. It is safe
+to run this again.
 
-PATH is made if it does not exist and its parent does, or it is in your home
-directory. With --join, --name says which of the cluster's folders PATH is to
-hold; without it, the one that is called like PATH.`,
+With --join, the new node joins an existing cluster, and --name selects the
+folder to sync. See "lockstep folder add --help" for what happens to files that
+are already in PATH.
+
+A missing PATH is created if its parent exists or it is under $HOME.`,
+		Example: `  lockstep up ~/notes
+  lockstep up --join TOKEN --name notes ~/notes`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
@@ -39,9 +47,9 @@ hold; without it, the one that is called like PATH.`,
 	o.node.flags(cmd, "node-name")
 	o.log.flags(cmd)
 	f := cmd.Flags()
-	f.StringVar(&o.token, "join", "", "the `TOKEN` that `lockstep up` or `lockstep invite` printed on another machine")
-	f.StringVar(&o.folder, "name", "", "the `FOLDER`'s name (default: the directory's)")
-	f.StringVar(&o.prefer, "prefer", "", "what differs on the two sides: `cluster, mine or both`")
+	f.StringVar(&o.token, "join", "", "join a cluster with a `TOKEN` from another machine")
+	f.StringVar(&o.folder, "name", "", "name of the `FOLDER` (default: the directory name)")
+	f.StringVar(&o.prefer, "prefer", "", "`SIDE` to keep if files differ: cluster, mine or both")
 	return cmd
 }
 
@@ -51,11 +59,11 @@ type upOptions struct {
 	token, folder, prefer, path string
 }
 
-// upDone is what up did before the node served.
-type upDone struct {
-	home         string
-	made, joined bool // the cluster; this node to one
-	runs         bool // the node ran already
+// upState records how up found or created the node.
+type upState struct {
+	home            string
+	created, joined bool // created a new cluster, or joined an existing one
+	running         bool // the daemon was already running
 }
 
 func runUp(ctx context.Context, a *app, o upOptions) error {
@@ -64,81 +72,80 @@ func runUp(ctx context.Context, a *app, o upOptions) error {
 		return err
 	}
 	if o.path == "" && (o.folder != "" || o.prefer != "") {
-		return badUsage("up: --name and --prefer are about a folder: give its PATH")
+		return badUsage("up: --name and --prefer require a PATH")
 	}
-	if o.path != "" { // before a token is used up
+	if o.path != "" { // validate before spending the single-use token
 		r, err := a.addRequest(o.path, o.folder, o.prefer)
 		if err != nil {
 			return err
 		}
-		if err := a.canBeRoot(string(r.Path), home); err != nil {
+		if err := a.checkFolderPath(string(r.Path), home); err != nil {
 			return err
 		}
 	}
-	done := upDone{home: home}
+	state := upState{home: home}
 	if hasNode(home) {
-		if err := a.foundNode(ctx, &done, o); err != nil {
+		if err := a.checkExistingNode(ctx, &state, o); err != nil {
 			return err
 		}
-	} else if err := a.makeNode(ctx, &done, o); err != nil {
+	} else if err := a.createNode(ctx, &state, o); err != nil {
 		return err
 	}
 	svc := a.Service(home)
-	if done.runs {
-		return a.upReady(ctx, svc, o, done)
+	if state.running {
+		return a.upReady(ctx, svc, o, state)
 	}
-	return runDaemon(ctx, a, o.log, func(ctx context.Context) error { return a.upReady(ctx, svc, o, done) })
+	return runDaemon(ctx, a, o.log, func(ctx context.Context) error { return a.upReady(ctx, svc, o, state) })
 }
 
-// makeNode makes the node of a home that has none.
-func (a *app) makeNode(ctx context.Context, done *upDone, o upOptions) error {
+// createNode creates a node, in a new cluster or in the cluster of the token.
+func (a *app) createNode(ctx context.Context, state *upState, o upOptions) error {
 	n := o.node
 	if o.token == "" {
-		done.made = true
-		return a.Node.Init(node.InitOptions{Home: done.home, Name: n.name, Listen: n.listen, Advertise: n.advertise})
+		state.created = true
+		return a.Node.Init(node.InitOptions{Home: state.home, Name: n.name, Listen: n.listen, Advertise: n.advertise})
 	}
-	done.joined = true
-	return a.Node.Join(ctx, node.JoinOptions{Home: done.home, Token: o.token, Name: n.name, Listen: n.listen, Advertise: n.advertise})
+	state.joined = true
+	return a.Node.Join(ctx, node.JoinOptions{Home: state.home, Token: o.token, Name: n.name, Listen: n.listen, Advertise: n.advertise})
 }
 
-// foundNode looks at the node that a home has already. The line of another machine
-// may be pasted twice: a token of this node's own cluster is no error.
-func (a *app) foundNode(ctx context.Context, done *upDone, o upOptions) error {
+// checkExistingNode checks the options against an existing node and detects whether it is running. A
+// token for the node's own cluster is accepted, so that a join command can be repeated.
+func (a *app) checkExistingNode(ctx context.Context, state *upState, o upOptions) error {
 	if o.token != "" {
-		same, err := node.TokenIsOf(done.home, o.token)
+		same, err := node.TokenIsOf(state.home, o.token)
 		if err != nil {
-			return errorf("join: home %q holds a node already (%w); leave --join out to run it, or give another --home", done.home, err)
+			return errorf("join: home directory %q already contains a node (%w); omit --join to run it, or use a different --home", state.home, err)
 		}
 		if !same {
-			return errorf("join: home %q holds a node of another cluster; give another --home for a second one", done.home)
+			return errorf("join: home directory %q contains a node of another cluster; use a different --home", state.home)
 		}
-		fmt.Fprintf(a.Err, "up: this node is in that cluster already; the token is not needed, and was not used\n")
+		fmt.Fprintf(a.Err, "up: this node is already in that cluster, so the token was not used\n")
 	}
 	if o.node != (nodeOptions{}) {
-		fmt.Fprintf(a.Err, "up: the node is there already, so --node-name, --listen and --advertise do nothing: set name, listen or advertise in %s and restart it\n",
-			printable(node.Paths(done.home).Config))
+		fmt.Fprintf(a.Err, "up: the node already exists, so --node-name, --listen and --advertise are ignored; edit %s and restart the daemon instead\n",
+			printable(node.Paths(state.home).Config))
 	}
-	_, err := a.Service(done.home).Status(ctx, control.StatusRequest{})
-	done.runs = err == nil
+	_, err := a.Service(state.home).Status(ctx, control.StatusRequest{})
+	state.running = err == nil
 	return nil
 }
 
-// canBeRoot says why nothing can be synced at dir: it is no directory, cannot be
-// made, or would hold the node's home. What is missing is made later, when the node has said that no folder of its
-// own belongs there, whose disk may just not be mounted.
-func (a *app) canBeRoot(dir, home string) error {
+// checkFolderPath checks that dir is, or can become, a directory that does not overlap home. It does
+// not create dir, which may belong to an existing folder on an unmounted disk.
+func (a *app) checkFolderPath(dir, home string) error {
 	if isBelow(dir, home) {
-		return errorf("up: %s is inside the node's home %s; give a directory outside of it, or another --home", dir, home)
+		return errorf("up: %s is inside the node's home directory %s; choose another directory or a different --home", dir, home)
 	}
 	if isBelow(home, dir) {
-		return errorf("up: the node's home %s is inside %s; give a directory in there, such as %s, or another --home", home, dir, filepath.Join(dir, "Sync"))
+		return errorf("up: the node's home directory %s is inside %s; choose a subdirectory such as %s, or a different --home", home, dir, filepath.Join(dir, "Sync"))
 	}
 	st, err := os.Stat(dir)
 	switch {
 	case err == nil && st.IsDir():
 		return nil
 	case err == nil:
-		return errorf("up: %s is no directory; give one", dir)
+		return errorf("up: %s is not a directory", dir)
 	case !errors.Is(err, fs.ErrNotExist):
 		return errorf("up: %s cannot be read: %w", dir, err)
 	}
@@ -146,12 +153,13 @@ func (a *app) canBeRoot(dir, home string) error {
 		return nil
 	}
 	if st, err := os.Stat(filepath.Dir(dir)); err != nil || !st.IsDir() {
-		return errorf("up: %s does not exist, and neither does the directory that it would be in; make it first", dir)
+		return errorf("up: neither %s nor its parent directory exists; create it first", dir)
 	}
 	return nil
 }
 
-// isBelow reports whether p is dir or in it, symlinks resolved as far as they are there.
+// isBelow reports whether p is dir or lies under it, after resolving symlinks. The paths need
+// not exist.
 func isBelow(p, dir string) bool {
 	rel, err := filepath.Rel(realPath(dir), realPath(p))
 	return err == nil && filepath.IsLocal(rel)
@@ -159,8 +167,8 @@ func isBelow(p, dir string) bool {
 
 func realPath(p string) string {
 	for rest := ""; ; {
-		if real, err := filepath.EvalSymlinks(p); err == nil {
-			return filepath.Join(real, rest)
+		if resolved, err := filepath.EvalSymlinks(p); err == nil {
+			return filepath.Join(resolved, rest)
 		}
 		up := filepath.Dir(p)
 		if up == p {
@@ -170,7 +178,7 @@ func realPath(p string) string {
 	}
 }
 
-// belowUserHome returns dir relative to the user's home directory, if it is in there.
+// belowUserHome returns dir relative to $HOME and reports whether it lies inside $HOME.
 func (a *app) belowUserHome(dir string) (rel string, in bool) {
 	user := a.Getenv("HOME")
 	if !filepath.IsAbs(user) || filepath.Clean(user) == string(filepath.Separator) {
@@ -186,14 +194,14 @@ func (a *app) belowUserHome(dir string) (rel string, in bool) {
 	return rel, true
 }
 
-// upReady adds the folder to the running node and says how to go on.
-func (a *app) upReady(ctx context.Context, svc control.Service, o upOptions, done upDone) error {
+// upReady adds the folder to the running node and prints the next steps.
+func (a *app) upReady(ctx context.Context, svc control.Service, o upOptions, state upState) error {
 	st, err := svc.Status(ctx, control.StatusRequest{})
 	if err != nil {
 		return err
 	}
-	rep := upReport{out: a.Out, json: a.json, done: done, Home: done.home, Node: st.Node.Name, Address: st.Node.Address}
-	if err := rep.begin(); err != nil {
+	rep := upReport{out: a.Out, json: a.json, state: state, Home: state.home, Node: st.Node.Name, Address: st.Node.Address}
+	if err := rep.printNode(); err != nil {
 		return err
 	}
 	if o.path != "" {
@@ -201,72 +209,307 @@ func (a *app) upReady(ctx context.Context, svc control.Service, o upOptions, don
 		if err != nil {
 			return err
 		}
-		res, known, err := addUnlessThere(ctx, a, svc, r)
+		res, known, err := ensureFolder(ctx, a, svc, r)
 		if err != nil {
-			return a.notAdded(ctx, svc, done, err)
+			return a.explainAddError(ctx, svc, state, err)
 		}
-		if err := rep.folder(res, known); err != nil {
+		if err := rep.printFolder(res, known); err != nil {
 			return err
 		}
 	}
-	if err := rep.others(ctx, a, svc); err != nil {
+	if err := rep.printOtherFolders(ctx, a, svc); err != nil {
 		return err
 	}
-	warnAddress(a.Err, st.Node, node.Paths(done.home).Config)
-	if !done.joined {
+	warnAddress(a.Err, st.Node, node.Paths(state.home).Config)
+	if !state.joined {
 		rep.invite(ctx, a, svc)
 	}
-	if err := rep.end(); err != nil || a.json || done.runs {
+	if err := rep.printNextSteps(); err != nil || a.json || state.running {
 		return err
 	}
 	if rep.Name == "" {
-		if done.joined {
-			return rep.othersLater(ctx, a, svc)
+		if state.joined {
+			return rep.waitForOtherFolders(ctx, a, svc)
 		}
 		return nil
 	}
-	return rep.follow(ctx, svc)
+	return rep.waitForSync(ctx, svc)
 }
 
-// notAdded says what may be wrong where a node that has just joined hears nothing of
-// its cluster: the others cannot dial it, most likely.
-func (a *app) notAdded(ctx context.Context, svc control.Service, done upDone, err error) error {
-	if e, ok := errors.AsType[*control.Error](err); ok && done.joined && e.Code == control.CodeNoQuorum {
+// explainAddError adds a hint to a no-quorum error on a node that has just joined. The usual cause is
+// that its peers cannot connect to it.
+func (a *app) explainAddError(ctx context.Context, svc control.Service, state upState, err error) error {
+	if e, ok := errors.AsType[*control.Error](err); ok && state.joined && e.Code == control.CodeNoQuorum {
 		if st, serr := svc.Status(ctx, control.StatusRequest{}); serr == nil {
-			return e.WithHint("this node has joined, but hears nothing of the cluster: can the others dial it at %s? else set \"advertise\" in %s; then run `lockstep up PATH` again",
-				st.Node.Address, node.Paths(done.home).Config)
+			return e.WithHint("this node joined but has not heard from the cluster; check that other nodes can reach %s, or set \"advertise\" in %s, then run `lockstep up PATH` again",
+				st.Node.Address, node.Paths(state.home).Config)
 		}
 	}
 	return err
 }
 
-// addUnlessThere adds a folder, whose directory it makes if it is missing. That this
-// node syncs the same directory already is no error (known), so that the same `up`
-// starts a node again.
-func addUnlessThere(ctx context.Context, a *app, svc control.Service, r control.FolderAddRequest) (res control.FolderAddResult, known bool, err error) {
+// ensureFolder adds a folder, creating its directory if necessary. If the node already syncs
+// the directory, it changes nothing and sets known.
+func ensureFolder(ctx context.Context, a *app, svc control.Service, r control.FolderAddRequest) (res control.FolderAddResult, known bool, err error) {
 	list, err := svc.Folders(ctx)
 	if err != nil {
 		return res, false, err
 	}
 	path := string(r.Path)
-	real, err := filepath.EvalSymlinks(path)
+	resolved, err := filepath.EvalSymlinks(path)
 	if err != nil {
-		real = path // the node says what is wrong with it
+		resolved = path // let the daemon report the problem
 	}
 	for _, f := range list {
-		if f.Subscribed && (f.Path == real || f.Path == path) && (r.Name == "" || r.Name == f.Name) {
+		if f.Subscribed && (f.Path == resolved || f.Path == path) && (r.Name == "" || r.Name == f.Name) {
 			return control.FolderAddResult{Name: f.Name, ID: f.ID, Path: f.Path, Joined: true}, true, nil
 		}
 	}
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		if err := os.MkdirAll(path, 0o777); err != nil { // the umask decides
-			return res, false, errorf("up: make the folder's directory: %w", err)
+		if err := os.MkdirAll(path, 0o777); err != nil { // subject to the umask
+			return res, false, errorf("up: create the folder's directory: %w", err)
 		}
 	}
 	res, err = svc.FolderAdd(ctx, r)
 	return res, false, err
 }
 
-// inviteTime is how long the line for the next machine is good: long enough to walk
-// there, short enough that one left in a scrollback is of no use.
-const inviteTime = time.Hour
+// upInviteTTL is the lifetime of the token that up prints. It is short because the token stays
+// in the terminal's scrollback.
+const upInviteTTL = time.Hour
+
+// upReport prints the output of up. Its JSON form extends the result of `folder add`.
+type upReport struct {
+	out          io.Writer
+	json         bool
+	state        upState
+	listedOthers bool // the folders not synced on this node have been listed
+
+	control.FolderAddResult
+	Home    string    `json:"home"`
+	Node    string    `json:"node"`
+	Address string    `json:"address"`
+	Line    string    `json:"line,omitempty"`
+	Expires time.Time `json:"expires,omitzero"`
+}
+
+func (u *upReport) printLine(format string, args ...any) error {
+	if u.json {
+		return nil
+	}
+	_, err := fmt.Fprintf(u.out, format+"\n", args...)
+	return err
+}
+
+func (u *upReport) printNode() error {
+	format := "started node %s"
+	switch {
+	case u.state.created:
+		format = "created a new cluster with node %s"
+	case u.state.joined:
+		format = "joined the cluster as node %s"
+	case u.state.running:
+		format = "node %s is already running"
+	}
+	return u.printLine(format+"\nhome directory: %s", u.Node, printable(u.Home))
+}
+
+func (u *upReport) printFolder(res control.FolderAddResult, known bool) error {
+	u.FolderAddResult = res
+	format := "created folder %s at %s"
+	switch {
+	case known:
+		format = "folder %s is synced at %s"
+	case res.Joined:
+		format = "joined folder %s at %s"
+	}
+	if err := u.printLine(format, res.Name, printable(res.Path)); err != nil || u.json {
+		return err
+	}
+	return printJoined(u.out, res)
+}
+
+// printOtherFolders lists the cluster's folders that this node does not sync. If no PATH was given and the
+// node syncs exactly one folder, it selects that folder for the join command.
+func (u *upReport) printOtherFolders(ctx context.Context, a *app, svc control.Service) error {
+	list, err := svc.Folders(ctx)
+	if err != nil {
+		return err
+	}
+	var here []control.Folder
+	var names []string
+	for _, f := range list {
+		if f.Subscribed {
+			here = append(here, f)
+		} else if f.Name != u.Name {
+			names = append(names, f.Name)
+		}
+	}
+	if u.Name == "" && len(here) == 1 {
+		u.FolderAddResult = control.FolderAddResult{Name: here[0].Name, ID: here[0].ID, Path: here[0].Path, Joined: true}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	u.listedOthers = true
+	return u.printLine("folders not on this node: %s; to sync one, run:\n  lockstep up --name %s %s", strings.Join(names, ", "), names[0], a.suggestPath(names[0]))
+}
+
+// suggestPath returns an example local path for a folder.
+func (a *app) suggestPath(name string) string {
+	if a.Getenv("HOME") != "" {
+		return "~/" + name
+	}
+	return name
+}
+
+// invite builds the join command for the next machine. A failure is only a warning, because the
+// node is running.
+func (u *upReport) invite(ctx context.Context, a *app, svc control.Service) {
+	inv, err := svc.Invite(ctx, control.InviteRequest{Role: "auto", TTL: upInviteTTL})
+	if err != nil {
+		fmt.Fprintf(a.Err, "warning: could not create a join command: %s; run `lockstep invite` later\n", oneLine(err.Error()))
+		return
+	}
+	u.Line, u.Expires = "lockstep up --join "+inv.Token, inv.Expires
+	if u.Name != "" {
+		// Without --name, changing the path would create a separate folder.
+		u.Line += " --name " + u.Name + " " + a.portablePath(u.Path)
+	}
+}
+
+// portablePath quotes path for a shell on another machine. It abbreviates $HOME to ~, which may be
+// a different directory there.
+func (a *app) portablePath(path string) string {
+	rel, in := a.belowUserHome(path)
+	if resolved, err := filepath.EvalSymlinks(a.Getenv("HOME")); !in && err == nil {
+		if r, err := filepath.Rel(resolved, path); err == nil && filepath.IsLocal(r) {
+			rel, in = r, true
+		}
+	}
+	switch {
+	case !in:
+		return shellQuote(path)
+	case rel == "" || rel == ".":
+		return "~"
+	}
+	return "~/" + shellQuote(filepath.ToSlash(rel))
+}
+
+// shellQuote quotes s for a POSIX shell, if necessary.
+func shellQuote(s string) string {
+	if s != "" && !strings.ContainsFunc(s, func(r rune) bool {
+		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("/._-+:,@%", r))
+	}) && s[0] != '-' {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}
+
+func (u *upReport) printNextSteps() error {
+	if u.json {
+		return printJSON(u.out, u)
+	}
+	if u.Line != "" {
+		if err := u.printLine("\nto add another machine, run this command on it (it works once, until %s;\n`lockstep invite` creates a new token):\n\n%s\n", u.Expires.Local().Format("15:04"), u.Line); err != nil {
+			return err
+		}
+	} else if u.state.joined {
+		if err := u.printLine("to add another machine: lockstep invite"); err != nil {
+			return err
+		}
+	}
+	if u.state.running {
+		return nil
+	}
+	return u.printLine("running; press Ctrl-C to stop (`lockstep service print` helps run it as a service)")
+}
+
+// MarshalJSON omits the folder fields if there is no folder.
+func (u *upReport) MarshalJSON() ([]byte, error) {
+	type doc upReport // avoids infinite recursion
+	if u.Name != "" {
+		return json.Marshal((*doc)(u))
+	}
+	return json.Marshal(struct {
+		Home    string    `json:"home"`
+		Node    string    `json:"node"`
+		Address string    `json:"address"`
+		Line    string    `json:"line,omitempty"`
+		Expires time.Time `json:"expires,omitzero"`
+	}{u.Home, u.Node, u.Address, u.Line, u.Expires})
+}
+
+// upPollInterval is the polling interval during the initial sync.
+const upPollInterval = 200 * time.Millisecond
+
+// folderDiscoveryTimeout limits how long a new node waits to learn of the cluster's folders. There may be
+// none.
+const folderDiscoveryTimeout = time.Minute
+
+// waitForOtherFolders polls until a newly joined node learns of the cluster's folders, and lists them.
+func (u *upReport) waitForOtherFolders(ctx context.Context, a *app, svc control.Service) error {
+	for end := a.Now().Add(folderDiscoveryTimeout); !u.listedOthers && a.Now().Before(end); {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(upPollInterval):
+		}
+		if err := u.printOtherFolders(ctx, a, svc); err != nil {
+			return nil // the daemon is stopping and reports its own error
+		}
+	}
+	return nil
+}
+
+// waitForSync waits for the folder's initial sync and prints the outcome. It returns nil if ctx is
+// canceled.
+func (u *upReport) waitForSync(ctx context.Context, svc control.Service) error {
+	for {
+		st, err := svc.Status(ctx, control.StatusRequest{})
+		if err != nil {
+			return nil // the daemon is stopping and reports its own error
+		}
+		for _, f := range st.Folders {
+			switch {
+			case f.Name != u.Name:
+			case f.State == control.StateHalted:
+				return u.printLine("%s is halted: %s", f.Name, oneLine(f.Error))
+			case f.State == control.StateIdle && f.AppliedRevision == f.HeadRevision && len(f.Blocked) > 0:
+				return u.printLine("%s: %s cannot be synced here: see `lockstep status`", f.Name, plural(uint64(len(f.Blocked)), "path", "paths"))
+			case f.State == control.StateIdle && f.HeadRevision == 0:
+				return u.printLine("%s is empty; files that you add to %s will be synced", f.Name, printable(f.Path))
+			case f.State == control.StateIdle && f.AppliedRevision == f.HeadRevision:
+				return u.printLine("%s: in sync at revision %s: %s, %s", f.Name, count(f.HeadRevision), plural(f.Files, "file", "files"), size(int64(f.Bytes)))
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(upPollInterval):
+		}
+	}
+}
+
+// warnAddress prints a warning if the node's address is a loopback address.
+func warnAddress(w io.Writer, n control.NodeStatus, config string) {
+	host, _, err := net.SplitHostPort(n.Address)
+	if err != nil || !loopback(host) {
+		return
+	}
+	cause := fmt.Sprintf("this node advertises a loopback address (%s)", n.Address)
+	set := `advertise = "HOST:PORT"`
+	if listen, _, err := net.SplitHostPort(n.Listen); err == nil && loopback(listen) {
+		cause = fmt.Sprintf("this node listens on loopback only (%s)", n.Listen)
+		set = `listen = "0.0.0.0:7417"`
+	}
+	var sb strings.Builder
+	wrap(&sb, "", 0, fmt.Sprintf("warning: %s. Other machines cannot reach it. To fix this, add the following line to %s and restart the daemon:",
+		cause, printable(config)))
+	fmt.Fprintf(w, "%s  %s\n", sb.String(), set)
+}
+
+func loopback(host string) bool {
+	ip := net.ParseIP(host)
+	return host == "localhost" || ip != nil && ip.IsLoopback()
+}

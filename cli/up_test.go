@@ -14,9 +14,9 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/node"
 )
 
-// upWorld is a world whose node is made and run by the fake, in a working directory
-// that is the user's home too. steps tells what was done.
-type upWorld struct {
+// upFixture fakes creating and running a node, and records the calls in steps. Its working
+// directory is also $HOME.
+type upFixture struct {
 	*world
 	home, wd string
 	steps    []string
@@ -24,23 +24,23 @@ type upWorld struct {
 	state    control.FolderStatus
 }
 
-func newUpWorld(t *testing.T) *upWorld {
-	w := &upWorld{world: newWorld(t), wd: t.TempDir()}
+func newUpFixture(t *testing.T) *upFixture {
+	w := &upFixture{world: newWorld(t), wd: t.TempDir()}
 	w.home = w.env["LOCKSTEP_HOME"]
 	w.env["HOME"] = w.wd
 	w.Getwd = func() (string, error) { return w.wd, nil }
-	did := func(s string) { w.steps = append(w.steps, s) }
+	addStep := func(s string) { w.steps = append(w.steps, s) }
 	w.Node.Init = func(o node.InitOptions) error {
-		did("init " + o.Name)
+		addStep("init " + o.Name)
 		return os.WriteFile(filepath.Join(o.Home, "node.json"), nil, 0o600)
 	}
 	w.Node.Join = func(_ context.Context, o node.JoinOptions) error {
-		did("join " + o.Token)
+		addStep("join " + o.Token)
 		return os.WriteFile(filepath.Join(o.Home, "node.json"), nil, 0o600)
 	}
 	running := false
 	w.Node.Run = func(ctx context.Context, o node.RunOptions) error {
-		did("run")
+		addStep("run")
 		running = true
 		o.Ready("192.0.2.1:7417")
 		<-ctx.Done()
@@ -62,33 +62,33 @@ func newUpWorld(t *testing.T) *upWorld {
 	w.state = control.FolderStatus{State: control.StateIdle, HeadRevision: 3, AppliedRevision: 3, Files: 2, Bytes: 7}
 	w.fake.OnFolders = func() ([]control.Folder, error) { return w.folders, nil }
 	w.fake.OnFolderAdd = func(r control.FolderAddRequest) (control.FolderAddResult, error) {
-		did("add " + strings.TrimPrefix(string(r.Path), w.wd) + " " + r.Name)
+		addStep("add " + strings.TrimPrefix(string(r.Path), w.wd) + " " + r.Name)
 		name := r.Name
 		if name == "" {
 			name = filepath.Base(string(r.Path))
 		}
 		if st, err := os.Stat(string(r.Path)); err != nil || !st.IsDir() {
-			t.Errorf("added before it was there: %v", err)
+			t.Errorf("the folder was added before its directory existed: %v", err)
 		}
 		w.folders = append(w.folders, control.Folder{Name: name, Path: string(r.Path), Subscribed: true})
 		return control.FolderAddResult{Name: name, Path: string(r.Path)}, nil
 	}
 	w.fake.OnInvite = func(r control.InviteRequest) (control.Invite, error) {
-		did("invite " + r.Role + " " + r.TTL.String())
+		addStep("invite " + r.Role + " " + r.TTL.String())
 		return control.Invite{Token: "lockstep1-T", Expires: time.Date(2026, 11, 23, 11, 0, 0, 0, time.Local)}, nil
 	}
 	return w
 }
 
-// up runs `up` until it says that all is here, or ends.
-func (w *upWorld) up(t *testing.T, want int, args ...string) {
+// up runs `lockstep up` until it exits or reports that the folder is in sync.
+func (w *upFixture) up(t *testing.T, want int, args ...string) {
 	t.Helper()
 	w.out.Reset()
 	w.err.Reset()
 	w.steps = nil
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	out := &stopWriter{buf: &w.out, at: "all of it is here", stop: cancel}
+	out := &stopWriter{buf: &w.out, at: "in sync at revision", stop: cancel}
 	d := w.Deps
 	d.Out = out
 	if code := Main(ctx, d, append([]string{"up"}, args...)); code != want {
@@ -109,35 +109,35 @@ func (w *stopWriter) Write(b []byte) (int, error) {
 	return w.buf.Write(b)
 }
 
-func (w *upWorld) did(t *testing.T, want ...string) {
+func (w *upFixture) checkSteps(t *testing.T, want ...string) {
 	t.Helper()
 	if got := strings.Join(w.steps, ", "); got != strings.Join(want, ", ") {
-		t.Errorf("did: %s; want: %s", got, strings.Join(want, ", "))
+		t.Errorf("steps = %s; want %s", got, strings.Join(want, ", "))
 	}
 }
 
 func TestUpFirstMachine(t *testing.T) {
 	t.Parallel()
-	w := newUpWorld(t)
+	w := newUpFixture(t)
 	w.up(t, 0, "My Notes", "--name", "notes", "--node-name", "desk")
-	w.did(t, "init desk", "run", "add /My Notes notes", "invite auto 1h0m0s")
+	w.checkSteps(t, "init desk", "run", "add /My Notes notes", "invite auto 1h0m0s")
 	for _, want := range []string{
-		"made a new cluster of this one node, desk\nits home is ", "new folder notes at ", "good once, until 11:00",
-		"\nlockstep up --join lockstep1-T --name notes ~/'My Notes'\n", "notes: all of it is here at revision 3: 2 files, 7 B\n",
+		"created a new cluster with node desk\nhome directory: ", "created folder notes at ", "works once, until 11:00",
+		"\nlockstep up --join lockstep1-T --name notes ~/'My Notes'\n", "notes: in sync at revision 3: 2 files, 7 B\n",
 	} {
 		if !strings.Contains(w.out.String(), want) {
-			t.Errorf("stdout lacks %q:\n%s", want, w.out.String())
+			t.Errorf("stdout does not contain %q:\n%s", want, w.out.String())
 		}
 	}
 	if !strings.Contains(w.err.String(), "ready on 192.0.2.1:7417") || strings.Contains(w.err.String(), "warning") {
 		t.Errorf("stderr %q", w.err.String())
 	}
-	// The same again starts the node again; a folder that is there is not added twice.
+	// Repeating the command starts the node without adding the folder again.
 	w.up(t, 0, "My Notes", "--name", "notes")
-	w.did(t, "run", "invite auto 1h0m0s")
-	// Without a path the one folder is in the line.
+	w.checkSteps(t, "run", "invite auto 1h0m0s")
+	// Without PATH, the join command names the node's only folder.
 	w.up(t, 0)
-	w.did(t, "run", "invite auto 1h0m0s")
+	w.checkSteps(t, "run", "invite auto 1h0m0s")
 	if !strings.Contains(w.out.String(), "--name notes ~/'My Notes'\n") {
 		t.Errorf("stdout %s", w.out.String())
 	}
@@ -145,33 +145,33 @@ func TestUpFirstMachine(t *testing.T) {
 
 func TestUpNextMachine(t *testing.T) {
 	t.Parallel()
-	w := newUpWorld(t)
+	w := newUpFixture(t)
 	w.folders = []control.Folder{{Name: "photos"}}
 	w.up(t, 0, "--join", "lockstep1-T", "--name", "sync", "a/Sync")
-	w.did(t, "join lockstep1-T", "run", "add /a/Sync sync") // and no token that nobody asked for
+	w.checkSteps(t, "join lockstep1-T", "run", "add /a/Sync sync") // a joining node creates no invite
 	for _, want := range []string{"joined the cluster as node desk", "not on this node: photos", "lockstep up --name photos ~/photos", "lockstep invite"} {
 		if !strings.Contains(w.out.String(), want) {
-			t.Errorf("stdout lacks %q:\n%s", want, w.out.String())
+			t.Errorf("stdout does not contain %q:\n%s", want, w.out.String())
 		}
 	}
-	// A token for a home that has a node: refused, whatever it is; nothing runs.
+	// An existing node rejects a token that is not for its own cluster, and does not start.
 	w.up(t, 1, "--join", "lockstep1-T")
-	w.did(t)
+	w.checkSteps(t)
 	if !strings.Contains(w.err.String(), w.home) {
 		t.Errorf("stderr %q", w.err.String())
 	}
 }
 
-func TestUpRefusesFirst(t *testing.T) {
+func TestUpValidatesBeforeJoining(t *testing.T) {
 	t.Parallel()
-	w := newUpWorld(t)
+	w := newUpFixture(t)
 	if err := os.WriteFile(filepath.Join(w.wd, "file"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	elsewhere := filepath.Join(t.TempDir(), "no", "where")
 	for _, path := range []string{elsewhere, "file"} {
 		w.up(t, 1, "--join", "lockstep1-T", path)
-		w.did(t)
+		w.checkSteps(t)
 		if !strings.Contains(w.err.String(), path) {
 			t.Errorf("stderr %q", w.err.String())
 		}
@@ -181,48 +181,47 @@ func TestUpRefusesFirst(t *testing.T) {
 	}
 	for _, path := range []string{w.home, filepath.Dir(w.home), filepath.Join(w.home, "new"), "link", "link/" + filepath.Base(w.home)} {
 		w.up(t, 1, "--join", "lockstep1-T", path)
-		w.did(t)
+		w.checkSteps(t)
 		if !strings.Contains(w.err.String(), "the node's home") {
 			t.Errorf("%s: stderr %q", path, w.err.String())
 		}
 	}
 	w.up(t, 2, "--name", "N", "file")
 	w.up(t, 2, "--prefer", "both")
-	w.did(t)
+	w.checkSteps(t)
 }
 
-// TestUpUnmounted: the directory of a folder that the node keeps is never made: its
-// disk may just not be mounted.
+// The directory of an existing folder is never recreated, because its disk may be unmounted.
 func TestUpUnmounted(t *testing.T) {
 	t.Parallel()
-	w := newUpWorld(t)
+	w := newUpFixture(t)
 	w.up(t, 0, "sync")
 	if err := os.Remove(filepath.Join(w.wd, "sync")); err != nil {
 		t.Fatal(err)
 	}
 	w.up(t, 0, "sync")
-	w.did(t, "run", "invite auto 1h0m0s")
+	w.checkSteps(t, "run", "invite auto 1h0m0s")
 	if _, err := os.Stat(filepath.Join(w.wd, "sync")); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("the missing root was made: %v", err)
+		t.Errorf("the missing directory was recreated: %v", err)
 	}
 }
 
-func TestUpWhereItRuns(t *testing.T) {
+func TestUpWithRunningDaemon(t *testing.T) {
 	t.Parallel()
-	w := newUpWorld(t)
+	w := newUpFixture(t)
 	if err := os.WriteFile(filepath.Join(w.home, "node.json"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	node := control.NodeStatus{Name: "desk", Address: "127.0.0.1:7417", Listen: "127.0.0.1:7417"}
 	w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) { return control.Status{Node: node}, nil }
 	w.up(t, 0, "more", "--listen", ":1")
-	w.did(t, "add /more ", "invite auto 1h0m0s")
-	for _, want := range []string{"loopback only (127.0.0.1:7417)", "--listen and --advertise do nothing", "config.toml"} {
+	w.checkSteps(t, "add /more ", "invite auto 1h0m0s")
+	for _, want := range []string{"loopback only (127.0.0.1:7417)", "--listen and --advertise are ignored", "config.toml"} {
 		if !strings.Contains(w.err.String(), want) {
-			t.Errorf("stderr lacks %q: %s", want, w.err.String())
+			t.Errorf("stderr does not contain %q: %s", want, w.err.String())
 		}
 	}
-	// With --json there is one document, which begins with the folder's.
+	// --json prints one document that includes the folder's fields.
 	for range 2 {
 		w.up(t, 0, "more", "--json")
 		var res struct {
@@ -234,12 +233,12 @@ func TestUpWhereItRuns(t *testing.T) {
 			t.Errorf("up --json: %+v, %v", res, err)
 		}
 	}
-	// No quorum for a token: told, and no failure.
+	// Failing to create a token is only a warning.
 	w.fake.OnInvite = func(control.InviteRequest) (control.Invite, error) {
-		return control.Invite{}, control.Errorf(control.CodeNoQuorum, "make an invite: commits need b")
+		return control.Invite{}, control.Errorf(control.CodeNoQuorum, "no quorum")
 	}
 	w.up(t, 0, "more")
-	if !strings.Contains(w.err.String(), "no line for the next machine yet: make an invite: commits need b; later: lockstep invite") {
+	if !strings.Contains(w.err.String(), "could not create a join command: no quorum; run `lockstep invite` later") {
 		t.Errorf("stderr %s", w.err.String())
 	}
 }
@@ -251,21 +250,6 @@ func TestShellQuote(t *testing.T) {
 	} {
 		if got := shellQuote(in); got != want {
 			t.Errorf("%q: got %s, want %s", in, got, want)
-		}
-	}
-}
-
-func TestWatchdogTime(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		usec, pid, socket string
-		want              time.Duration
-	}{
-		{"3000000", "", "/s", 3 * time.Second}, {"3000000", "1", "/s", 0}, {"3000000", "", "", 0}, {"", "", "/s", 0}, {"x", "", "/s", 0}, {"-1", "", "/s", 0},
-	} {
-		env := map[string]string{"WATCHDOG_USEC": c.usec, "WATCHDOG_PID": c.pid, "NOTIFY_SOCKET": c.socket}
-		if got := watchdogTime(func(k string) string { return env[k] }); got != c.want {
-			t.Errorf("%+v: got %s", c, got)
 		}
 	}
 }

@@ -6,35 +6,30 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// countArguments makes every command below root say how it is used where the number of
-// its arguments is wrong.
-func countArguments(root *cobra.Command) {
+// improveArgErrors replaces cobra's argument errors, for all commands under root, with ones that
+// show the expected syntax.
+func improveArgErrors(root *cobra.Command) {
 	for _, cmd := range root.Commands() {
-		countArguments(cmd)
+		improveArgErrors(cmd)
 		if cmd.HasSubCommands() || cmd.Args == nil {
 			continue
 		}
-		fits := cmd.Args
+		validate := cmd.Args
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
-			if fits(cmd, args) == nil {
+			if validate(cmd, args) == nil {
 				return nil
 			}
-			given := "no argument was given"
-			if len(args) > 0 {
-				given = plural(uint64(len(args)), "argument was given", "arguments were given")
+			if _, syntax, ok := strings.Cut(cmd.Use, " "); ok {
+				return errorf("wrong arguments; usage: `%s %s`", cmd.CommandPath(), syntax)
 			}
-			if _, takes, ok := strings.Cut(cmd.Use, " "); ok {
-				return errorf("%s: %s: write `%s %s`", cmd.Name(), given, cmd.CommandPath(), takes)
-			}
-			return errorf("%s: %s, and it takes none, %q", cmd.Name(), given, args[0])
+			return errorf("%s takes no arguments, but got %q", cmd.Name(), args[0])
 		}
 	}
 }
 
-// unknownCommand is the error for a word that is no command, with those that may have
-// been meant.
+// unknownCommand returns the error for an unknown command, with suggestions.
 func unknownCommand(cmd *cobra.Command, word string) error {
-	switch list := meant(cmd, word); len(list) {
+	switch list := suggestCommands(cmd, word); len(list) {
 	case 0:
 		return errorf("unknown command %q", word)
 	case 1:
@@ -45,15 +40,15 @@ func unknownCommand(cmd *cobra.Command, word string) error {
 	}
 }
 
-// meant lists what does what other programs call word, else the commands of that name in
-// other groups, else those that look like it.
-func meant(cmd *cobra.Command, word string) (out []string) {
+// suggestCommands suggests commands for word. It tries synonyms, then commands of that name under another
+// parent, then similar spellings.
+func suggestCommands(cmd *cobra.Command, word string) (out []string) {
 	add := func(path string) { out = append(out, "`"+path+"`") }
-	if path, ok := elsewhere[word]; ok {
+	if path, ok := commandSynonyms[word]; ok {
 		add(cmd.Root().Name() + " " + path)
 		return out
 	}
-	for _, c := range documented(cmd.Root()) {
+	for _, c := range visibleCommands(cmd.Root()) {
 		if c.Name() == word && c != cmd.Root() {
 			add(c.CommandPath())
 		}
@@ -61,15 +56,15 @@ func meant(cmd *cobra.Command, word string) (out []string) {
 	if len(out) > 0 {
 		return out
 	}
-	cmd.SuggestionsMinimumDistance = min(2, len(word)/3) // any short word is like any other
+	cmd.SuggestionsMinimumDistance = min(2, len(word)/3) // short words would match almost anything
 	for _, name := range cmd.SuggestionsFor(word) {
 		add(cmd.CommandPath() + " " + name)
 	}
 	return out
 }
 
-// elsewhere is what other programs call what some commands do.
-var elsewhere = map[string]string{
+// commandSynonyms maps command names from other tools to their Lockstep equivalents.
+var commandSynonyms = map[string]string{
 	"delete": "folder rm", "history": "log", "ignore": "status --ignored", "ignored": "status --ignored", "info": "status",
 	"list": "folder ls", "members": "node ls", "remove": "folder rm",
 	"run": "up", "share": "up", "snapshot": "tag", "start": "up", "stop": "folder pause", "sync": "wait", "undo": "rollback",

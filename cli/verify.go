@@ -14,17 +14,16 @@ func newVerifyCommand(a *app) *cobra.Command {
 	var r control.VerifyRequest
 	cmd := &cobra.Command{
 		Use:   "verify [FOLDER]",
-		Short: "Read every byte that this node keeps, and find what the disk has damaged",
-		Long: `Reads the files of the folders and compares them with the hashes that were
-recorded; the packs of chunks, their index and the node's tables; the hash chain of
-the history; and looks for the content of every version, here or on other members.
-Files that somebody is changing are left alone. With FOLDER only that folder's
-files, history and contents are read. ^C ends it at any time.
+		Short: "Check files and history for corruption",
+		Long: `Check this node's synced files, stored data and history against their hashes,
+and check that every version is available on some node. With FOLDER, check only
+that folder. Files that are being modified are skipped. It is safe to interrupt
+the command.
 
---repair brings back what is damaged from where it still is. What a damaged file
-held is kept in .lockstep/damaged in its folder.
+With --repair, corrupt data is replaced from an intact copy on this or another
+node. Corrupt files are saved in .lockstep/damaged in their folder.
 
-Exit 5 if something is wrong; with --repair, if something is left.`,
+The exit code is 5 if problems are found or, with --repair, if any remain.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
@@ -33,11 +32,11 @@ Exit 5 if something is wrong; with --repair, if something is left.`,
 			return runVerify(cmd.Context(), a, r)
 		},
 	}
-	cmd.Flags().BoolVar(&r.Repair, "repair", false, "bring back what is damaged, from this disk and from other members")
+	cmd.Flags().BoolVar(&r.Repair, "repair", false, "repair corrupt data from intact copies")
 	return cmd
 }
 
-// verifyJSON is the document of `verify`.
+// verifyJSON is the output of `verify --json`.
 type verifyJSON struct {
 	control.VerifyResult
 	Found []control.VerifyProblem `json:"found"`
@@ -81,20 +80,20 @@ func runVerify(ctx context.Context, a *app, r control.VerifyRequest) error {
 	return verifyOutcome(doc.VerifyResult, r.Repair)
 }
 
-// verifyOutcome is the error of a check that has found problems.
+// verifyOutcome returns an error if problems were found or, with repair, if any remain.
 func verifyOutcome(v control.VerifyResult, repair bool) error {
 	switch {
 	case v.Problems == 0 || repair && v.Left == 0:
 		return nil
 	case repair:
-		return control.Errorf(control.CodeProblems, "verify: %s, %d of them not mended", plural(uint64(v.Problems), "problem", "problems"), v.Left)
+		return control.Errorf(control.CodeProblems, "verify: %s found, %d not repaired", plural(uint64(v.Problems), "problem", "problems"), v.Left)
 	case v.Left == 0:
-		return control.Errorf(control.CodeProblems, "verify: %s, mended by now", plural(uint64(v.Problems), "problem", "problems"))
+		return control.Errorf(control.CodeProblems, "verify: %s found and already repaired", plural(uint64(v.Problems), "problem", "problems"))
 	}
-	return control.Errorf(control.CodeProblems, "verify: %s", plural(uint64(v.Problems), "problem", "problems")).WithHint("`lockstep verify --repair` mends what can be mended")
+	return control.Errorf(control.CodeProblems, "verify: %s found", plural(uint64(v.Problems), "problem", "problems")).WithHint("run `lockstep verify --repair`")
 }
 
-// problemSubject is what a problem is about, as a PATH@REV where it can be one.
+// problemSubject names the object of a problem, as PATH@REV if possible.
 func problemSubject(p control.VerifyProblem) string {
 	s := p.Pack
 	if p.Folder != "" {
@@ -112,11 +111,11 @@ func problemSubject(p control.VerifyProblem) string {
 	return p.Part + " " + s
 }
 
-// verifyText is one problem for people.
+// verifyText formats one problem.
 func verifyText(p control.VerifyProblem, colour bool) string {
-	word, paint := "damaged  ", red
+	word, paint := "corrupt  ", red
 	if p.Mended {
-		word, paint = "mended   ", green
+		word, paint = "repaired ", green
 	}
 	if colour {
 		word = paint + word + plain
@@ -129,55 +128,59 @@ func verifyText(p control.VerifyProblem, colour bool) string {
 	return sb.String()
 }
 
-// verifySummary says what was looked at.
+// verifySummary describes what was checked and what was skipped.
 func verifySummary(v control.VerifyResult) string {
 	var sb strings.Builder
-	read := []string{fmt.Sprintf("%s with %s", plural(uint64(v.Files), "file", "files"), size(v.Bytes))}
+	line := func(format string, args ...any) { wrap(&sb, "", 0, fmt.Sprintf(format, args...)) }
+	checked := []string{fmt.Sprintf("%s (%s)", plural(uint64(v.Files), "file", "files"), size(v.Bytes))}
 	if v.Packs > 0 {
-		read = append(read, fmt.Sprintf("%s with %s", plural(uint64(v.Packs), "pack", "packs"), plural(uint64(v.Objects), "piece", "pieces")))
+		checked = append(checked, fmt.Sprintf("%s (%s)", plural(uint64(v.Packs), "pack", "packs"), plural(uint64(v.Objects), "object", "objects")))
 	}
-	read = append(read, plural(uint64(v.Revisions), "revision", "revisions"), plural(uint64(v.Versions), "version", "versions"))
-	wrap(&sb, "", 0, "read "+strings.Join(read, ", "))
+	checked = append(checked, plural(uint64(v.Revisions), "revision", "revisions"), plural(uint64(v.Versions), "version", "versions"))
+	line("checked %s", strings.Join(checked, ", "))
 	if v.Changed > 0 {
-		wrap(&sb, "", 0, plural(uint64(v.Changed), "file was", "files were")+" being changed, and left alone")
+		line("skipped %s being modified", plural(uint64(v.Changed), "file", "files"))
 	}
 	if v.HeadersOnly > 0 {
-		wrap(&sb, "", 0, plural(uint64(v.HeadersOnly), "revision", "revisions")+" proven by the header alone, for not all of their versions are here")
+		line("checked only the commit headers of %s, because some versions are not on this node",
+			plural(uint64(v.HeadersOnly), "revision", "revisions"))
 	}
 	for _, e := range v.Elsewhere {
-		where := " on " + e.Node
-		if !e.Online {
-			where += ", which made them and is offline"
+		versions := plural(uint64(e.Versions), "old version", "old versions")
+		if e.Online {
+			line("node %s has %s not fully stored on this node", e.Node, versions)
+		} else {
+			line("node %s is offline, but created %s not fully stored on this node", e.Node, versions)
 		}
-		wrap(&sb, "", 0, plural(uint64(e.Versions), "old version", "old versions")+" not whole here, but"+where)
 	}
 	if v.GivenUp > 0 {
-		wrap(&sb, "", 0, plural(uint64(v.GivenUp), "old version", "old versions")+" on no machine, as history=thin --accept-loss allows")
+		line("no node has the contents of %s, as permitted by history=thin --accept-loss",
+			plural(uint64(v.GivenUp), "old version", "old versions"))
 	}
 	for _, b := range v.Behind {
-		what := fmt.Sprintf("revision %d is not on this disk yet", b.Head)
 		if b.Paths > 0 {
-			what = plural(uint64(b.Paths), "path", "paths") + " not at the newest version"
+			line("%s: %s not synced yet (not corruption; see `lockstep status`)", b.Folder, plural(uint64(b.Paths), "path", "paths"))
+		} else {
+			line("%s: revision %d not synced yet (not corruption; see `lockstep status`)", b.Folder, b.Head)
 		}
-		wrap(&sb, "", 0, b.Folder+": "+what+" (`lockstep status`), which is no damage")
 	}
 	if v.Problems == 0 {
-		sb.WriteString("no problems\n")
+		sb.WriteString("no problems found\n")
 	}
 	return sb.String()
 }
 
-// writeScrub says when everything was read last, and what was wrong.
+// writeScrub prints the state and findings of the background integrity check.
 func writeScrub(w *strings.Builder, s control.ScrubStatus) {
 	var text string
 	switch {
 	case s.Running:
-		text = fmt.Sprintf("everything is being read since %s, to find damage: %d%%", when(*s.Begun), int(100*s.Share))
+		text = fmt.Sprintf("integrity check running since %s: %d%%", when(*s.Begun), int(100*s.Share))
 	case s.Last != nil:
-		text = "everything was read last on " + when(*s.Last)
+		text = "last integrity check: " + when(*s.Last)
 	}
 	if s.Problems > 0 {
-		text += fmt.Sprintf("; %s not mended (`lockstep verify --repair`):", plural(uint64(s.Problems), "damaged thing", "damaged things"))
+		text += fmt.Sprintf("; %s (run `lockstep verify --repair`):", plural(uint64(s.Problems), "corrupt item", "corrupt items"))
 	}
 	if text == "" {
 		return

@@ -1,5 +1,9 @@
-// Package demo shows on three real nodes what Lockstep promises, and checks each
-// step by comparing the disks.
+// Package demo implements `lockstep demo`, which runs three real nodes on one machine and takes
+// them through edits, a conflict, a rollback and a crash.
+//
+// Each step changes one node's files and waits until all three directories match. The daemons
+// are queried only for what the files cannot show: conflicts, revision numbers and history
+// hashes. The demo works on a temporary copy and never modifies the user's directory.
 package demo
 
 import (
@@ -17,39 +21,38 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// stepTimeout bounds one step. The whole takes some ten seconds; a step that takes
-// this long has failed.
+// stepTimeout limits each step. The whole demo normally takes about ten seconds.
 const stepTimeout = 60 * time.Second
 
 // folderName is the folder that the three nodes share.
 const folderName = "demo"
 
-// Options of Run.
+// Options configures Run.
 type Options struct {
-	// Dir is copied and synced; "" is a small tree of the demo's own. It is only read.
+	// Dir is the directory to copy and sync. If it is empty, sample files are generated.
 	Dir string
-	// Keep leaves the nodes running, after the checks, until ctx ends.
+	// Keep leaves the nodes running after the last step, until the context is canceled.
 	Keep bool
-	// JSON prints one object a step instead of text.
+	// JSON prints one JSON object per step instead of text.
 	JSON   bool
 	Out    io.Writer
 	Colour bool
 }
 
-// run is one demonstration.
+// run holds the state of one demo run.
 type run struct {
 	opts    Options
-	dir     string // ours, removed at the end
+	dir     string // temporary directory, removed on exit
 	cluster *harness.Cluster
 	a, b, c *harness.Node
-	begin   time.Time
+	started time.Time
 
-	want     harness.Tree // what every disk has to hold now
-	original harness.Tree // what it held after the first sync
+	want     harness.Tree // the tree that every node should have now
+	original harness.Tree // the tree after the initial sync
 	firstRev uint64       // the revision of original
-	place    places
-	// rolledFrom is what the disks held before the last rollback.
-	rolledFrom harness.Tree
+	paths    stepPaths
+	// beforeRollback is the tree before the latest rollback.
+	beforeRollback harness.Tree
 }
 
 type step struct {
@@ -58,29 +61,30 @@ type step struct {
 }
 
 var steps = []step{
-	{"three daemons, each with its own home, joined over TLS", (*run).start},
-	{"the tree is on all three disks", (*run).sync},
-	{"an edit on b", (*run).edit},
-	{"a delete on c", (*run).remove},
-	{"a directory renamed on a", (*run).rename},
-	{"c cut off, one file edited on a and on c, c back: both sides kept", (*run).conflict},
-	{"the whole folder rolled back to its first state", (*run).rollback},
-	{"the rollback undone by another", (*run).undo},
-	{"c killed with -9 in mid-transfer, and back", (*run).kill},
-	{"one history on all three nodes", (*run).history},
+	{"Start nodes a, b and c, connected over TLS", (*run).start},
+	{"Sync the files from node a to the others", (*run).sync},
+	{"Edit a file on node b", (*run).edit},
+	{"Delete a file on node c", (*run).remove},
+	{"Rename a directory on node a", (*run).rename},
+	{"Cause a conflict by editing one file on two disconnected nodes", (*run).conflict},
+	{"Roll back the whole folder to its original state", (*run).rollback},
+	{"Undo the rollback", (*run).undo},
+	{"Kill node c during a transfer, then restart it", (*run).kill},
+	{"Check that all nodes have the same history", (*run).history},
 }
 
-// Run runs the demonstration: nil only if every check held.
+// Run runs the demo and returns an error if any step fails. It stops the nodes and deletes
+// their files before it returns.
 func Run(ctx context.Context, o Options) (err error) {
 	exe, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("demo: find this program: %w", err)
+		return fmt.Errorf("demo: locate the lockstep executable: %w", err)
 	}
 	dir, err := os.MkdirTemp("", "lockstep-demo-")
 	if err != nil {
 		return fmt.Errorf("demo: %w", err)
 	}
-	r := &run{opts: o, dir: dir, begin: time.Now()}
+	r := &run{opts: o, dir: dir, started: time.Now()}
 	defer func() { err = errors.Join(err, removeAll(dir)) }()
 	r.cluster, err = harness.New(harness.Options{Binary: exe, Dir: dir})
 	if err != nil {
@@ -94,9 +98,9 @@ func Run(ctx context.Context, o Options) (err error) {
 		}
 	}
 	if o.Keep {
-		r.say("\nall checks held. The nodes run until you press ^C; to look at one:\n")
+		r.printf("\nAll checks passed. The nodes keep running until you press Ctrl-C. Try:\n")
 		for _, n := range r.cluster.Nodes {
-			r.say("  lockstep --home %s status      files in %s\n", n.Home, n.Tree)
+			r.printf("  lockstep --home %s status   # files are in %s\n", n.Home, n.Tree)
 		}
 		<-ctx.Done()
 	}
@@ -106,7 +110,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		return fmt.Errorf("demo: %w", err)
 	}
 	if !o.Keep {
-		r.say("\nall %d checks held, in %s\n", len(steps), took(r.begin))
+		r.printf("\nAll %d checks passed in %s.\n", len(steps), elapsed(r.started))
 	}
 	return nil
 }
@@ -114,28 +118,28 @@ func Run(ctx context.Context, o Options) (err error) {
 func (r *run) step(ctx context.Context, i int, s step) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	begin := time.Now()
-	r.say("%2d  %s\n", i+1, s.title)
+	start := time.Now()
+	r.printf("%2d  %s\n", i+1, s.title)
 	detail, err := s.do(r, ctx)
 	if r.opts.JSON {
-		if jerr := r.line(s.title, detail, err, time.Since(begin)); jerr != nil {
+		if jerr := r.printStepJSON(s.title, detail, err, time.Since(start)); jerr != nil {
 			return jerr
 		}
 	}
 	if err == nil {
-		r.say("    %s  %s  (%s)\n", r.paint("\x1b[32m", "ok"), detail, took(begin))
+		r.printf("    %s  %s  (%s)\n", r.paint("\x1b[32m", "ok"), detail, elapsed(start))
 		return nil
 	}
-	r.say("    %s\n", r.paint("\x1b[31m", "FAILED"))
+	r.printf("    %s\n", r.paint("\x1b[31m", "FAILED"))
 	for _, n := range r.cluster.Nodes {
 		if tail := n.Tail(8); tail != "" {
-			r.say("    the log of %s ends with:\n      %s\n", n.Name, strings.ReplaceAll(tail, "\n", "\n      "))
+			r.printf("    last log lines of node %s:\n      %s\n", n.Name, strings.ReplaceAll(tail, "\n", "\n      "))
 		}
 	}
-	return fmt.Errorf("demo: step %d, %s: %w", i+1, s.title, err)
+	return fmt.Errorf("demo: step %d (%s): %w", i+1, s.title, err)
 }
 
-func (r *run) line(title, detail string, err error, d time.Duration) error {
+func (r *run) printStepJSON(title, detail string, err error, d time.Duration) error {
 	v := struct {
 		Step    string  `json:"step"`
 		OK      bool    `json:"ok"`
@@ -149,15 +153,15 @@ func (r *run) line(title, detail string, err error, d time.Duration) error {
 	return json.NewEncoder(r.opts.Out).Encode(v)
 }
 
-// say prints to people. That the reader has gone must not end the checks.
-func (r *run) say(format string, args ...any) {
+// printf prints text unless JSON output is selected. Write errors do not abort the demo.
+func (r *run) printf(format string, args ...any) {
 	if !r.opts.JSON {
 		fmt.Fprintf(r.opts.Out, format, args...)
 	}
 }
 
 func (r *run) note(format string, args ...any) {
-	r.say("    "+format+"\n", args...)
+	r.printf("    "+format+"\n", args...)
 }
 
 func (r *run) paint(colour, s string) string {
@@ -167,7 +171,7 @@ func (r *run) paint(colour, s string) string {
 	return colour + s + "\x1b[0m"
 }
 
-// command runs a lockstep command on a node as a user would, and shows it.
+// command echoes a lockstep command and runs it on n.
 func (r *run) command(ctx context.Context, n *harness.Node, args ...string) (harness.Result, error) {
 	r.note("%s$ lockstep %s", n.Name, strings.Join(args, " "))
 	res, err := n.Run(ctx, args...)
@@ -177,27 +181,27 @@ func (r *run) command(ctx context.Context, n *harness.Node, args ...string) (har
 	return res, err
 }
 
-// everywhere waits until all three disks hold r.want, and says how long that took.
-func (r *run) everywhere(ctx context.Context, begin time.Time) (string, error) {
+// waitForSync waits until every node has r.want, and describes how long that took.
+func (r *run) waitForSync(ctx context.Context, start time.Time) (string, error) {
 	if err := harness.WaitTree(ctx, r.want, r.cluster.Nodes...); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("on all three disks after %s", took(begin)), nil
+	return fmt.Sprintf("in sync on all nodes after %s", elapsed(start)), nil
 }
 
-func took(begin time.Time) string {
-	d := time.Since(begin)
+func elapsed(start time.Time) string {
+	d := time.Since(start)
 	if d < time.Second {
 		return d.Round(time.Millisecond).String()
 	}
 	return d.Round(10 * time.Millisecond).String()
 }
 
-// removeAll removes our own directory, read-only parts of it too.
+// removeAll is like os.RemoveAll, but also handles read-only directories.
 func removeAll(dir string) error {
 	_ = filepath.WalkDir(dir, func(p string, d fs.DirEntry, err error) error {
 		if d != nil && d.IsDir() {
-			_ = os.Chmod(p, 0o700) // what this misses RemoveAll reports
+			_ = os.Chmod(p, 0o700) // RemoveAll reports any resulting failure
 		}
 		return nil
 	})

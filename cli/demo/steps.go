@@ -29,67 +29,67 @@ func (r *run) start(ctx context.Context) (string, error) {
 		if *n.node, err = r.cluster.Add(ctx, n.name); err != nil {
 			return "", err
 		}
-		r.note("%s runs: process %d, home %s", n.name, (*n.node).PID(), (*n.node).Home)
+		r.note("started node %s (PID %d, home directory %s)", n.name, (*n.node).PID(), (*n.node).Home)
 	}
 	if err := r.cluster.WaitVoters(ctx, 3); err != nil {
 		return "", err
 	}
-	return "three voters", nil
+	return "the cluster has three voting nodes", nil
 }
 
 func (r *run) sync(ctx context.Context) (string, error) {
-	if err := r.fill(); err != nil {
+	if err := r.populate(); err != nil {
 		return "", err
 	}
-	begin := time.Now()
+	start := time.Now()
 	if err := r.cluster.Share(ctx, folderName); err != nil {
 		return "", err
 	}
 	files := r.want.Find(func(_ string, e harness.Entry) bool { return e.Kind == "file" })
-	detail, err := r.everywhere(ctx, begin)
+	detail, err := r.waitForSync(ctx, start)
 	if err != nil {
 		return "", err
 	}
 	r.original = r.want
-	if r.firstRev, err = r.settled(ctx); err != nil {
+	if r.firstRev, err = r.waitForHead(ctx); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("%d files, %s %s", len(files), humanize.IBytes(uint64(r.want.Bytes())), detail), nil
+	return fmt.Sprintf("%d files (%s) %s", len(files), humanize.IBytes(uint64(r.want.Bytes())), detail), nil
 }
 
-// fill puts the tree into a's directory.
-func (r *run) fill() error {
+// populate creates the initial files on node a.
+func (r *run) populate() error {
 	if r.opts.Dir == "" {
-		if err := ownTree(r.a.Tree); err != nil {
+		if err := writeSampleTree(r.a.Tree); err != nil {
 			return err
 		}
 	} else {
-		left, err := harness.CopyTree(r.a.Tree, r.opts.Dir)
+		skipped, err := harness.CopyTree(r.a.Tree, r.opts.Dir)
 		if err != nil {
 			return fmt.Errorf("copy %q: %w", r.opts.Dir, err)
 		}
-		if len(left) > 0 {
-			r.note("left out, not a readable file, directory or symlink: %s", harness.Summary(left))
+		if len(skipped) > 0 {
+			r.note("skipped unreadable or special files: %s", harness.Summary(skipped))
 		}
 	}
 	t, err := harness.Snapshot(r.a.Tree)
 	if err != nil {
 		return err
 	}
-	var made bool
-	if r.place, made, err = choose(r.a.Tree, t); err != nil {
+	var created bool
+	if r.paths, created, err = choosePaths(r.a.Tree, t); err != nil {
 		return err
 	}
-	if made {
-		r.note("added a few small files of the demo's own, for the steps that follow")
+	if created {
+		r.note("added a few sample files to the copy for the later steps")
 	}
 	r.want, err = harness.Snapshot(r.a.Tree)
 	return err
 }
 
-// settled waits until every node's disk is at the head, and returns its revision.
-func (r *run) settled(ctx context.Context) (rev uint64, err error) {
-	err = harness.Until(ctx, "one revision on all nodes", func() error {
+// waitForHead waits until every node has applied the same head revision, and returns it.
+func (r *run) waitForHead(ctx context.Context) (rev uint64, err error) {
+	err = harness.Until(ctx, "all nodes to reach the same revision", func() error {
 		rev = 0
 		for _, n := range r.cluster.Nodes {
 			f, err := n.Folder(ctx, folderName)
@@ -109,10 +109,9 @@ func (r *run) settled(ctx context.Context) (rev uint64, err error) {
 	return rev, err
 }
 
-// change runs do on n's tree, takes what it made as what every disk has to hold,
-// and waits for that.
+// change calls do on n's directory and waits until the other nodes match the result.
 func (r *run) change(ctx context.Context, n *harness.Node, do func(root string) error) (string, error) {
-	begin := time.Now()
+	start := time.Now()
 	if err := do(n.Tree); err != nil {
 		return "", err
 	}
@@ -120,91 +119,91 @@ func (r *run) change(ctx context.Context, n *harness.Node, do func(root string) 
 	if r.want, err = harness.Snapshot(n.Tree); err != nil {
 		return "", err
 	}
-	return r.everywhere(ctx, begin)
+	return r.waitForSync(ctx, start)
 }
 
 func (r *run) edit(ctx context.Context) (string, error) {
-	r.note("b writes to %s", r.place.edited)
+	r.note("appending a line to %s", r.paths.edited)
 	return r.change(ctx, r.b, func(root string) error {
-		return appendTo(filepath.Join(root, filepath.FromSlash(r.place.edited)), "edited on b\n")
+		return appendTo(filepath.Join(root, filepath.FromSlash(r.paths.edited)), "edited on b\n")
 	})
 }
 
 func (r *run) remove(ctx context.Context) (string, error) {
-	r.note("c removes %s", r.place.removed)
+	r.note("deleting %s", r.paths.removed)
 	detail, err := r.change(ctx, r.c, func(root string) error {
-		return os.Remove(filepath.Join(root, filepath.FromSlash(r.place.removed)))
+		return os.Remove(filepath.Join(root, filepath.FromSlash(r.paths.removed)))
 	})
-	if _, there := r.want[r.place.removed]; err == nil && there {
-		return "", fmt.Errorf("%s is still there", r.place.removed)
+	if _, exists := r.want[r.paths.removed]; err == nil && exists {
+		return "", fmt.Errorf("%s still exists", r.paths.removed)
 	}
 	return detail, err
 }
 
 func (r *run) rename(ctx context.Context) (string, error) {
-	r.note("a renames %s to %s", r.place.dir, r.place.newDir)
+	r.note("renaming %q to %q", r.paths.dir, r.paths.newDir)
 	in := r.b.WireIn() + r.c.WireIn()
 	detail, err := r.change(ctx, r.a, func(root string) error {
-		return os.Rename(filepath.Join(root, filepath.FromSlash(r.place.dir)), filepath.Join(root, filepath.FromSlash(r.place.newDir)))
+		return os.Rename(filepath.Join(root, filepath.FromSlash(r.paths.dir)), filepath.Join(root, filepath.FromSlash(r.paths.newDir)))
 	})
 	sent := r.b.WireIn() + r.c.WireIn() - in
-	return fmt.Sprintf("%s, %s on the wire to b and c", detail, humanize.IBytes(uint64(sent))), err
+	return fmt.Sprintf("%s; %s sent over the network", detail, humanize.IBytes(uint64(sent))), err
 }
 
 func (r *run) conflict(ctx context.Context) (string, error) {
-	name := filepath.FromSlash(r.place.fought)
-	ours, theirs := []byte("this is a's side\n"), []byte("and this is c's side\n")
+	name := filepath.FromSlash(r.paths.conflicted)
+	fromA, fromC := []byte("written on node a\n"), []byte("written on node c while offline\n")
 	err := r.c.Cut(harness.Reset)
-	cut := err == nil
+	disconnected := err == nil
 	switch {
-	case cut:
-		r.note("c is cut off")
+	case disconnected:
+		r.note("disconnected node c")
 	case errors.Is(err, harness.ErrUnsupported):
-		r.note("c is stopped: this system does not let one process be cut off")
+		r.note("stopped node c, because this system cannot simulate a network failure")
 		if err := r.c.Stop(ctx); err != nil {
 			return "", err
 		}
 	default:
 		return "", err
 	}
-	if err := os.WriteFile(filepath.Join(r.c.Tree, name), theirs, 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(r.c.Tree, name), fromC, 0o644); err != nil {
 		return "", err
 	}
-	if err := os.WriteFile(filepath.Join(r.a.Tree, name), ours, 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(r.a.Tree, name), fromA, 0o644); err != nil {
 		return "", err
 	}
-	r.note("a and c both write %s", r.place.fought)
+	r.note("edited %s on both node a and node c", r.paths.conflicted)
 	want, err := harness.Snapshot(r.a.Tree)
 	if err != nil {
 		return "", err
 	}
 	if err := harness.WaitTree(ctx, want, r.a, r.b); err != nil {
-		return "", fmt.Errorf("a and b go on without c: %w", err)
+		return "", fmt.Errorf("sync nodes a and b while c is offline: %w", err)
 	}
-	if got, err := os.ReadFile(filepath.Join(r.c.Tree, name)); err != nil || !bytes.Equal(got, theirs) {
-		return "", fmt.Errorf("c's own edit was overwritten while it was cut off: %q, %w", got, err)
+	if got, err := os.ReadFile(filepath.Join(r.c.Tree, name)); err != nil || !bytes.Equal(got, fromC) {
+		return "", fmt.Errorf("the edit on node c was overwritten while it was offline: %q, %w", got, err)
 	}
-	r.note("c is back")
-	begin := time.Now()
-	if cut {
+	r.note("reconnecting node c")
+	start := time.Now()
+	if disconnected {
 		r.c.Heal()
 	} else if err := r.c.Start(ctx); err != nil {
 		return "", err
 	}
-	if err := r.bothKept(ctx, ours, theirs); err != nil {
+	if err := r.waitForBothVersions(ctx, fromA, fromC); err != nil {
 		return "", err
 	}
-	after := took(begin)
-	if err := r.listed(ctx); err != nil {
+	after := elapsed(start)
+	if err := r.checkConflictListed(ctx); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("both sides on all three disks after %s, and listed", after), nil
+	return fmt.Sprintf("all nodes have both versions after %s and list the conflict", after), nil
 }
 
-// bothKept waits until all disks are equal and hold both sides of the conflict.
-func (r *run) bothKept(ctx context.Context, ours, theirs []byte) error {
-	sums := [2][32]byte{harness.Sum(ours), harness.Sum(theirs)}
-	return harness.Until(ctx, "both sides on every disk", func() error {
+// waitForBothVersions waits until all nodes have identical trees that contain both versions.
+func (r *run) waitForBothVersions(ctx context.Context, fromA, fromC []byte) error {
+	sums := [2][32]byte{harness.Sum(fromA), harness.Sum(fromC)}
+	return harness.Until(ctx, "both versions to reach every node", func() error {
 		var first harness.Tree
 		for _, n := range r.cluster.Nodes {
 			t, err := harness.Snapshot(n.Tree)
@@ -216,12 +215,12 @@ func (r *run) bothKept(ctx context.Context, ours, theirs []byte) error {
 				have[i] = len(t.Find(func(_ string, e harness.Entry) bool { return e.Kind == "file" && e.Sum == sum }))
 			}
 			if have != [2]int{1, 1} {
-				return fmt.Errorf("%s holds a's side %d times and c's side %d times", n.Name, have[0], have[1])
+				return fmt.Errorf("node %s has %d copies of a's version and %d of c's; expected one of each", n.Name, have[0], have[1])
 			}
 			if first == nil {
 				first = t
 			} else if d := harness.Diff(first, t); len(d) > 0 {
-				return fmt.Errorf("a against %s: %s", n.Name, harness.Summary(d))
+				return fmt.Errorf("nodes a and %s differ: %s", n.Name, harness.Summary(d))
 			}
 		}
 		r.want = first
@@ -229,8 +228,8 @@ func (r *run) bothKept(ctx context.Context, ours, theirs []byte) error {
 	})
 }
 
-// listed checks that `conflicts` names the file on every node, with its copy.
-func (r *run) listed(ctx context.Context) error {
+// checkConflictListed checks that every node lists the conflict and that its conflict copy exists.
+func (r *run) checkConflictListed(ctx context.Context) error {
 	for _, n := range r.cluster.Nodes {
 		res, err := r.command(ctx, n, "conflicts", "--json")
 		if err != nil {
@@ -240,15 +239,15 @@ func (r *run) listed(ctx context.Context) error {
 		if err := json.Unmarshal([]byte(res.Stdout), &list); err != nil {
 			return fmt.Errorf("conflicts --json: %w", err)
 		}
-		i := slices.IndexFunc(list, func(c control.Conflict) bool { return c.Path == r.place.fought && c.State == "open" })
+		i := slices.IndexFunc(list, func(c control.Conflict) bool { return c.Path == r.paths.conflicted && c.State == "open" })
 		if i < 0 || len(list) != 1 {
-			return fmt.Errorf("%s lists %d conflicts, want the one of %s", n.Name, len(list), r.place.fought)
+			return fmt.Errorf("node %s lists %d conflicts; expected one, for %s", n.Name, len(list), r.paths.conflicted)
 		}
-		if _, there := r.want[list[i].CopyPath]; !there {
-			return fmt.Errorf("%s lists the copy %q, which is not on the disks", n.Name, list[i].CopyPath)
+		if _, exists := r.want[list[i].CopyPath]; !exists {
+			return fmt.Errorf("node %s lists the conflict copy %q, which does not exist", n.Name, list[i].CopyPath)
 		}
 		if n == r.a {
-			r.note("  %s: %s, copy %s", list[i].ID, list[i].Path, list[i].CopyPath)
+			r.note("  %s: the other version of %s is saved as %q", list[i].ID, list[i].Path, list[i].CopyPath)
 		}
 	}
 	return nil
@@ -259,45 +258,45 @@ func (r *run) rollback(ctx context.Context) (string, error) {
 }
 
 func (r *run) undo(ctx context.Context) (string, error) {
-	rev, err := r.settled(ctx)
+	rev, err := r.waitForHead(ctx)
 	if err != nil {
 		return "", err
 	}
-	if len(harness.Diff(r.rolledFrom, r.want)) == 0 {
+	if len(harness.Diff(r.beforeRollback, r.want)) == 0 {
 		return "", errors.New("the rollback changed nothing, so there is nothing to undo")
 	}
-	return r.rollTo(ctx, rev-1, r.rolledFrom)
+	return r.rollTo(ctx, rev-1, r.beforeRollback)
 }
 
 // rollTo rolls the folder back to rev, and expects want on every disk and one new
 // revision.
 func (r *run) rollTo(ctx context.Context, rev uint64, want harness.Tree) (string, error) {
-	head, err := r.settled(ctx)
+	head, err := r.waitForHead(ctx)
 	if err != nil {
 		return "", err
 	}
-	r.rolledFrom = r.want
-	begin := time.Now()
+	r.beforeRollback = r.want
+	start := time.Now()
 	if _, err := r.command(ctx, r.b, "rollback", fmt.Sprintf("%s@%d", folderName, rev)); err != nil {
 		return "", err
 	}
 	r.want = want
-	detail, err := r.everywhere(ctx, begin)
+	detail, err := r.waitForSync(ctx, start)
 	if err != nil {
 		return "", err
 	}
-	now, err := r.settled(ctx)
+	now, err := r.waitForHead(ctx)
 	if err != nil {
 		return "", err
 	}
 	if now != head+1 {
-		return "", fmt.Errorf("the head went from revision %d to %d: want exactly one more", head, now)
+		return "", fmt.Errorf("the head moved from revision %d to %d; expected exactly one new revision", head, now)
 	}
-	return fmt.Sprintf("exact %s, as one revision: %d", detail, now), nil
+	return fmt.Sprintf("%s; the rollback is revision %d", detail, now), nil
 }
 
-// The file that c is killed over: 64 MiB at 24 MiB a second take long enough to be
-// sure of the middle, and little enough of anybody's time.
+// The size in bytes and rate in bytes per second of the interrupted transfer. It lasts just
+// long enough to kill the node partway through reliably.
 const (
 	killSize = 64 << 20
 	killRate = 24 << 20
@@ -311,7 +310,7 @@ func (r *run) kill(ctx context.Context) (string, error) {
 		return "", err
 	}
 	var got int64
-	err := harness.Until(ctx, "the transfer to be in its middle", func() error {
+	err := harness.Until(ctx, "the transfer to start", func() error {
 		if got = r.received(ctx) - before; got < killSize/8 {
 			return fmt.Errorf("c has received %d bytes", got)
 		}
@@ -324,30 +323,30 @@ func (r *run) kill(ctx context.Context) (string, error) {
 		return "", err
 	}
 	if _, err := os.Lstat(filepath.Join(r.c.Tree, name)); !errors.Is(err, os.ErrNotExist) {
-		return "", fmt.Errorf("c was to be killed in mid-transfer, but has the file already (%w)", err)
+		return "", fmt.Errorf("node c finished the transfer before it could be killed (%w)", err)
 	}
-	r.note("c is dead, with %s of %s received; its disk shows nothing of the file", humanize.IBytes(uint64(got)), humanize.IBytes(killSize))
+	r.note("killed node c after %s of %s; no partial file is visible", humanize.IBytes(uint64(got)), humanize.IBytes(killSize))
 	if r.want, err = harness.Snapshot(r.a.Tree); err != nil {
 		return "", err
 	}
 	if err := harness.WaitTree(ctx, r.want, r.a, r.b); err != nil {
-		return "", fmt.Errorf("a and b go on without c: %w", err)
+		return "", fmt.Errorf("sync nodes a and b while c is offline: %w", err)
 	}
 	if limited {
 		if err := r.c.Limit(0); err != nil {
 			return "", err
 		}
 	}
-	begin := time.Now()
+	start := time.Now()
 	if err := r.c.Start(ctx); err != nil {
 		return "", err
 	}
-	r.note("c runs again: process %d", r.c.PID())
-	return r.everywhere(ctx, begin)
+	r.note("restarted node c (PID %d)", r.c.PID())
+	return r.waitForSync(ctx, start)
 }
 
-// received is how many bytes have gone to c: what the proxies carried, or where
-// they cannot tell, what c says.
+// received returns the number of bytes sent to node c. It uses the node's own counter if the
+// proxies cannot measure it.
 func (r *run) received(ctx context.Context) int64 {
 	if n := r.c.WireIn(); n > 0 {
 		return n
@@ -360,7 +359,7 @@ func (r *run) received(ctx context.Context) int64 {
 }
 
 func (r *run) history(ctx context.Context) (string, error) {
-	rev, err := r.settled(ctx)
+	rev, err := r.waitForHead(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -388,7 +387,7 @@ func (r *run) history(ctx context.Context) (string, error) {
 	if err := harness.WaitTree(ctx, r.want, r.cluster.Nodes...); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("%d revisions, hash %s…", rev, hash[:min(16, len(hash))]), nil
+	return fmt.Sprintf("%d revisions, history hash %s…", rev, hash[:min(16, len(hash))]), nil
 }
 
 func appendTo(p, text string) error {
@@ -400,7 +399,7 @@ func appendTo(p, text string) error {
 	return errors.Join(err, f.Close())
 }
 
-// writeRandom writes bytes that neither compress nor are known already.
+// writeRandom writes a file that can be neither compressed nor deduplicated.
 func writeRandom(p string, size int64) error {
 	f, err := os.Create(p)
 	if err != nil {

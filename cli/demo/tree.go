@@ -14,17 +14,17 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// places are the paths of the tree that the steps work on.
-type places struct {
-	edited, removed, fought string // files
-	dir, newDir             string // a directory with files, and its new name
+// stepPaths holds the paths that the steps operate on.
+type stepPaths struct {
+	edited, removed, conflicted string // files
+	dir, newDir                 string // a directory with files, and its new name
 }
 
-// seed makes the demo's own tree the same in each run.
+// seed makes the sample files reproducible.
 const seed = 20261123
 
-// ownTree makes a small tree with one of each thing that is synced.
-func ownTree(root string) error {
+// writeSampleTree creates a small tree with every kind of entry that Lockstep syncs.
+func writeSampleTree(root string) error {
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	old := time.Date(2025, 3, 14, 15, 9, 26, 535897932, time.UTC)
 	put := func(name string, mode os.FileMode, content []byte) error {
@@ -78,34 +78,34 @@ func ownTree(root string) error {
 	return os.Mkdir(filepath.Join(root, "empty directory"), 0o755)
 }
 
-// choose picks the paths for the steps from a tree: small files that can be
-// written, in directories that can be changed. What it lacks is made.
-func choose(root string, t harness.Tree) (places, bool, error) {
+// choosePaths picks three small writable files and a directory from t. It creates any that are
+// missing, and reports whether it did.
+func choosePaths(root string, t harness.Tree) (stepPaths, bool, error) {
 	files := t.Find(func(p string, e harness.Entry) bool {
 		return e.Kind == "file" && e.Size < 1<<20 && e.Mode&0o200 != 0 && writable(t, path.Dir(p))
 	})
 	dirs := t.Find(func(p string, e harness.Entry) bool {
 		return e.Kind == "dir" && e.Mode&0o200 != 0 && !strings.Contains(p, "/")
 	})
-	// The directory with the most files is the best to see renamed.
-	sort.SliceStable(dirs, func(i, j int) bool { return below(files, dirs[i]) > below(files, dirs[j]) })
-	made := false
-	make1 := func(p string) error {
-		made = true
+	// Rename the directory with the most files.
+	sort.SliceStable(dirs, func(i, j int) bool { return countUnder(files, dirs[i]) > countUnder(files, dirs[j]) })
+	created := false
+	create := func(p string) error {
+		created = true
 		full := filepath.Join(root, filepath.FromSlash(p))
 		if err := os.MkdirAll(filepath.Dir(full), 0o755); err != nil {
 			return err
 		}
 		return os.WriteFile(full, []byte("made by lockstep demo\n"), 0o644)
 	}
-	if len(dirs) == 0 || below(files, dirs[0]) == 0 {
-		if err := make1("lockstep-demo-dir/in.txt"); err != nil {
-			return places{}, false, err
+	if len(dirs) == 0 || countUnder(files, dirs[0]) == 0 {
+		if err := create("lockstep-demo-dir/in.txt"); err != nil {
+			return stepPaths{}, false, err
 		}
 		dirs = []string{"lockstep-demo-dir"}
 	}
-	pl := places{dir: dirs[0], newDir: dirs[0] + " (renamed)"}
-	var outside []string // the steps' files stay where they are when the directory moves
+	pl := stepPaths{dir: dirs[0], newDir: dirs[0] + " (renamed)"}
+	var outside []string // files that the rename does not affect
 	for _, f := range files {
 		if !strings.HasPrefix(f, pl.dir+"/") {
 			outside = append(outside, f)
@@ -113,20 +113,20 @@ func choose(root string, t harness.Tree) (places, bool, error) {
 	}
 	for i := 0; len(outside) < 3; i++ {
 		p := fmt.Sprintf("lockstep-demo-%d.txt", i)
-		if err := make1(p); err != nil {
-			return places{}, false, err
+		if err := create(p); err != nil {
+			return stepPaths{}, false, err
 		}
 		outside = append(outside, p)
 	}
-	pl.edited, pl.removed, pl.fought = outside[0], outside[1], outside[2]
-	return pl, made, nil
+	pl.edited, pl.removed, pl.conflicted = outside[0], outside[1], outside[2]
+	return pl, created, nil
 }
 
 func writable(t harness.Tree, dir string) bool {
 	return dir == "." || (t[dir].Mode&0o200 != 0 && writable(t, path.Dir(dir)))
 }
 
-func below(files []string, dir string) (n int) {
+func countUnder(files []string, dir string) (n int) {
 	for _, f := range files {
 		if strings.HasPrefix(f, dir+"/") {
 			n++

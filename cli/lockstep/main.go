@@ -1,4 +1,4 @@
-// Command lockstep keeps folders on several machines at one committed version.
+// Command lockstep syncs folders between machines and keeps their version history.
 package main
 
 import (
@@ -13,7 +13,7 @@ import (
 func main() {
 	relaxTimers(os.Args[1:])
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	// The first signal asks for a clean end; a second one kills, as by default.
+	// The first signal starts a graceful shutdown. A second one kills the process.
 	context.AfterFunc(ctx, stop)
 	os.Exit(cli.Main(ctx, cli.System(), os.Args[1:]))
 }

@@ -10,24 +10,24 @@ import (
 )
 
 const (
-	// timerSlack is how many nanoseconds later than asked the system may wake a thread of the
-	// node. Its default is 50,000. The runtime's monitor asks for 20,000 again and again
-	// whenever anything runs, so with the default a fifth of the CPU that a small change or
-	// an idle node takes is its wake-ups. Nothing in the node needs to be woken more exactly: the shortest
-	// of its own waits is 3 ms.
+	// timerSlack is how late, in nanoseconds, the kernel may wake a thread. The Go runtime's
+	// sysmon thread sleeps for 20 µs at a time. With the default slack of 50 µs, its wakeups
+	// use a fifth of a lightly loaded node's CPU time. The daemon's shortest timer is 3 ms, so
+	// it does not need that precision.
 	timerSlack = 500_000
-	// relaxed is set in the environment of the program that was begun anew, so that it
-	// happens once whatever the system makes of it.
-	relaxed = "LOCKSTEP_TIMERS_RELAXED"
+	// relaxedEnv marks the re-executed process, to prevent an exec loop.
+	relaxedEnv = "LOCKSTEP_TIMERS_RELAXED"
 )
 
-// relaxTimers begins the program anew with more timer slack if it is to run a node. The
-// monitor has its thread before any code of ours runs, a thread's slack is what it got when it
-// was made, and only root may change another's; but the first one keeps its own when it
-// begins a program. The process stays the same one. Where it fails, all goes on as it is.
+// relaxTimers re-executes the program with more timer slack if args may start a daemon.
+// Failures are ignored.
+//
+// The exec is needed because sysmon starts before main, and changing another thread's slack
+// requires privileges. The calling thread keeps its slack across exec, and new threads inherit
+// it.
 func relaxTimers(args []string) {
-	if os.Getenv(relaxed) != "" {
-		_ = os.Unsetenv(relaxed)
+	if os.Getenv(relaxedEnv) != "" {
+		_ = os.Unsetenv(relaxedEnv)
 		return
 	}
 	if !slices.Contains(args, "daemon") && !slices.Contains(args, "up") {
@@ -39,9 +39,9 @@ func relaxTimers(args []string) {
 	}
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	was, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
-	if err != nil || was >= timerSlack || unix.Prctl(unix.PR_SET_TIMERSLACK, timerSlack, 0, 0, 0) != nil {
+	current, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
+	if err != nil || current >= timerSlack || unix.Prctl(unix.PR_SET_TIMERSLACK, timerSlack, 0, 0, 0) != nil {
 		return
 	}
-	_ = syscall.Exec(exe, os.Args, append(os.Environ(), relaxed+"=1"))
+	_ = syscall.Exec(exe, os.Args, append(os.Environ(), relaxedEnv+"=1"))
 }

@@ -10,18 +10,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestMain is the program itself where a test runs it so.
+// TestMain acts as the program under test when TEST_RELAX is set.
 func TestMain(m *testing.M) {
 	if os.Getenv("TEST_RELAX") == "" {
 		os.Exit(m.Run())
 	}
 	relaxTimers(os.Args[1:])
 	slack, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
-	fmt.Println(os.Getpid(), slack, err, os.Args[1:], os.Getenv(relaxed))
+	fmt.Println(os.Getpid(), slack, err, os.Args[1:], os.Getenv(relaxedEnv))
 }
 
-// TestRelaxTimers: who runs a node has the slack in all threads, as the same process with
-// the same arguments, and once; other commands begin only once.
+// Only the daemon gets the larger slack. It keeps its PID and arguments, and the marker
+// variable is cleared.
 func TestRelaxTimers(t *testing.T) {
 	for _, tc := range []struct {
 		args  []string

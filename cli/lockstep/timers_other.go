@@ -2,5 +2,5 @@
 
 package main
 
-// relaxTimers has nothing to do: only Linux has a timer slack of a process.
+// relaxTimers does nothing, because timer slack is specific to Linux.
 func relaxTimers([]string) {}

@@ -1,6 +1,9 @@
-// Package config reads config.toml, the settings of one node that a person may
-// change: strictly, for a misspelt key that is passed over is a setting that
-// its author believes in.
+// Package config reads config.toml, the user-editable settings of a node.
+//
+// The daemon reads the file once, at startup. Its values override those that the node saved in
+// node.json. Parsing is strict: an unknown key, an invalid value or an unreadable file is an
+// error, so a typo can never silently disable a setting. sample.toml documents every key, and
+// is installed in each new home directory.
 package config
 
 import (
@@ -16,27 +19,28 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 )
 
-// FileName is the file's name in a node's home.
+// FileName is the name of the file in a node's home directory.
 const FileName = "config.toml"
 
-// maxFile bounds the file in bytes: the sample has 2,000.
-const maxFile = 1 << 20
+// maxFileSize is the size limit of config.toml in bytes.
+const maxFileSize = 1 << 20
 
-// Config is what config.toml says, and the defaults where it says nothing. Text
-// that is empty leaves the choice to the node.
+// Config holds a node's settings. If Name, Listen or Advertise is empty, the node chooses the
+// value.
 type Config struct {
-	// Name of the node in its cluster.
+	// Name is the node's name in the cluster.
 	Name string
 	// Listen and Advertise are HOST:PORT.
 	Listen, Advertise string
-	// LimitUp and LimitDown are in bytes per second for the whole node; 0 is none.
+	// LimitUp and LimitDown limit the node's total bandwidth in bytes per second. Zero means
+	// unlimited.
 	LimitUp, LimitDown int64
-	// LogLevel is debug, info, warn or error; LogFormat text or json.
+	// LogLevel is debug, info, warn or error. LogFormat is text or json.
 	LogLevel, LogFormat string
-	// ScanInterval is the shortest time between two timed scans of a folder.
+	// ScanInterval is the minimum time between periodic full scans of a folder.
 	ScanInterval time.Duration
-	// ScrubDays is after how many days everything is read once more, 0 for never, and ScrubRate how
-	// fast, in bytes per second; 0 is no limit.
+	// ScrubDays is the number of days between integrity checks; zero disables them. ScrubRate
+	// limits their reads in bytes per second; zero means unlimited.
 	ScrubDays int
 	ScrubRate int64
 }
@@ -52,11 +56,11 @@ var sample string
 // Sample returns a config.toml that explains every key and sets none.
 func Sample() string { return sample }
 
-// Path returns where a home's config.toml is.
+// Path returns the path of config.toml in the given home directory.
 func Path(home string) string { return filepath.Join(home, FileName) }
 
-// Load reads the settings of a home: the defaults where it has no config.toml.
-// The error names the file, the line, and what to write instead.
+// Load reads config.toml from home. It returns the defaults if the file does not exist. Parse
+// errors include the path and line number.
 func Load(home string) (Config, error) {
 	path := Path(home)
 	f, err := os.Open(path)
@@ -64,31 +68,31 @@ func Load(home string) (Config, error) {
 		return Default(), nil
 	}
 	if err != nil {
-		return Config{}, fmt.Errorf("read the settings: %w", err)
+		return Config{}, fmt.Errorf("read config: %w", err)
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxFile+1))
+	text, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))
 	if err != nil {
-		return Config{}, fmt.Errorf("read the settings: %w", err)
+		return Config{}, fmt.Errorf("read config: %w", err)
 	}
-	if len(text) > maxFile {
-		return Config{}, fmt.Errorf("read the settings %s: the file is longer than %d bytes", path, maxFile)
+	if len(text) > maxFileSize {
+		return Config{}, fmt.Errorf("read config %s: the file is longer than %d bytes", path, maxFileSize)
 	}
 	c, err := Parse(text)
 	if err != nil {
-		return Config{}, fmt.Errorf("read the settings %s: %w", path, err)
+		return Config{}, fmt.Errorf("read config %s: %w", path, err)
 	}
 	return c, nil
 }
 
-// WriteSample puts the sample into a home that has no config.toml yet.
+// WriteSample writes the sample config.toml to home, unless the file already exists.
 func WriteSample(home string) error {
 	path := Path(home)
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	if err := atomicfile.Write(path, []byte(sample), 0o600); err != nil {
-		return fmt.Errorf("write the sample of settings: %w", err)
+		return fmt.Errorf("write sample config: %w", err)
 	}
 	return nil
 }

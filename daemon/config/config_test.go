@@ -12,12 +12,12 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestSample: what the sample shows behind a # is each key once, and the default.
+// The sample lists every key exactly once, commented out, with its default value.
 func TestSample(t *testing.T) {
 	t.Parallel()
 	got, err := Parse([]byte(Sample()))
 	if err != nil || got != Default() {
-		t.Errorf("as it is: %+v, %v; want the defaults %+v", got, err, Default())
+		t.Errorf("sample = %+v, %v; want the defaults %+v", got, err, Default())
 	}
 	key := regexp.MustCompile(`(?m)^#([a-z_]+) = `)
 	var keys []string
@@ -29,7 +29,7 @@ func TestSample(t *testing.T) {
 	}
 	got, err = Parse([]byte(key.ReplaceAllString(Sample(), "$1 = ")))
 	if err != nil || got != Default() {
-		t.Errorf("with every # taken away: %+v, %v; want the defaults %+v", got, err, Default())
+		t.Errorf("uncommented sample = %+v, %v; want the defaults %+v", got, err, Default())
 	}
 	for line := range strings.Lines(Sample()) {
 		if n := len(strings.TrimRight(line, "\n")); n > 80 {
@@ -49,27 +49,27 @@ func TestParse(t *testing.T) {
 	}
 }
 
-func TestRefused(t *testing.T) {
+func TestParseErrors(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		"\n\nlimitup = \"1 MiB/s\"":       `line 3: there is no key "limitup"; did you mean "limit_up"?`,
-		"log-level = \"info\"":            `line 1: there is no key "log-level"; did you mean "log_level"?`,
-		"colour = \"red\"":                `line 1: there is no key "colour"; the keys are name, listen,`,
-		"[log]\nlevel = \"info\"":         `line 1: there is no key "log"; the keys are name`,
-		"listen = \"7417\"":               `line 1: listen: "7417" is no address: write HOST:PORT`,
-		"listen = \"0.0.0.0:0\"":          `line 1: listen: "0.0.0.0:0" is no address`,
-		"#\nadvertise = \"0.0.0.0:7417\"": `line 2: advertise: "0.0.0.0:7417": nobody can dial that`,
-		"advertise = \":7417\"":           `nobody can dial that`,
-		"limit_up = \"fast\"":             `line 1: limit_up: "fast" is no rate`,
+		"\n\nlimitup = \"1 MiB/s\"":       `line 3: unknown key "limitup"; did you mean "limit_up"?`,
+		"log-level = \"info\"":            `line 1: unknown key "log-level"; did you mean "log_level"?`,
+		"colour = \"red\"":                `line 1: unknown key "colour"; valid keys are name, listen,`,
+		"[log]\nlevel = \"info\"":         `line 1: unknown key "log"; valid keys are name`,
+		"listen = \"7417\"":               `line 1: listen: invalid address "7417": use HOST:PORT`,
+		"listen = \"0.0.0.0:0\"":          `line 1: listen: invalid address "0.0.0.0:0"`,
+		"#\nadvertise = \"0.0.0.0:7417\"": `line 2: advertise: other nodes cannot connect to "0.0.0.0:7417"`,
+		"advertise = \":7417\"":           `other nodes cannot connect`,
+		"limit_up = \"fast\"":             `line 1: limit_up: invalid rate "fast"`,
 		"limit_up = 12":                   `line 1: limit_up: "12" is less than 1 KiB/s`,
-		"limit_up = -5":                   `is no rate`,
+		"limit_up = -5":                   `invalid rate`,
 		"limit_up = [1]":                  `line 1, column`,
-		"log_level = \"loud\"":            `line 1: log_level: "loud" is none of debug, info, warn, error`,
-		"log_format = true":               `line 1: log_format: "true" is none of text, json`,
+		"log_level = \"loud\"":            `line 1: log_level: invalid value "loud": use one of debug, info, warn, error`,
+		"log_format = true":               `line 1: log_format: invalid value "true": use one of text, json`,
 		"name = \"Desk Top\"":             `line 1: name: `,
 		"scan_interval = \"1s\"":          `line 1: scan_interval: 1s is not between 10s and 168h0m0s`,
-		"scrub_days = 4000":               `line 1: scrub_days: "4000" is no number of days from 1 to 3650`,
-		"scan_interval = 300":             `"300" is no time: write such as "90s"`,
+		"scrub_days = 4000":               `line 1: scrub_days: invalid value "4000": use a number of days from 1 to 3650`,
+		"scan_interval = 300":             `invalid duration "300": use a value such as "90s"`,
 		"name = \"a\"\nname = \"b\"":      `line 2`,
 		"name = \"a":                      `line 1`,
 		"name":                            `line 1`,
@@ -99,7 +99,7 @@ func TestRates(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.Int64Range(minRate, 1<<50).Draw(t, "n")
 		if got, err := ParseRate(FormatRate(n)); err != nil || got != n {
-			t.Fatalf("%d is shown as %q, which is read as %d, %v", n, FormatRate(n), got, err)
+			t.Fatalf("%d formats as %q, which parses as %d, %v", n, FormatRate(n), got, err)
 		}
 	})
 }
@@ -126,7 +126,7 @@ func TestLoad(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), filepath.Join(home, "config.toml")+": line 1: ") {
 		t.Errorf("the user's file was not kept, or the error does not name it: %v", err)
 	}
-	if err := os.WriteFile(Path(home), make([]byte, maxFile+1), 0o600); err != nil {
+	if err := os.WriteFile(Path(home), make([]byte, maxFileSize+1), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Load(home); err == nil || !strings.Contains(err.Error(), "longer than") {

@@ -16,7 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// document is the file.
+// document holds the unvalidated contents of config.toml.
 type document struct {
 	Name         scalar `toml:"name"`
 	Listen       scalar `toml:"listen"`
@@ -30,7 +30,7 @@ type document struct {
 	ScrubRate    scalar `toml:"scrub_rate"`
 }
 
-// scalar is a value as it is written: text, or a number.
+// scalar holds the text of a TOML value, so that a setting can be a string or a number.
 type scalar struct {
 	text string
 	set  bool
@@ -42,35 +42,36 @@ func (s *scalar) UnmarshalText(b []byte) error {
 	return nil
 }
 
-// Parse reads the text of a config.toml. The error names the line.
+// Parse parses the contents of config.toml and fills in defaults. Errors include the line
+// number.
 func Parse(text []byte) (Config, error) {
 	var d document
 	dec := toml.NewDecoder(bytes.NewReader(text))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(&d); err != nil {
-		return Config{}, explain(err)
+		return Config{}, describeDecodeError(err)
 	}
 	c := Default()
 	for _, k := range []struct {
-		key  string
-		from scalar
-		take func(string) error
+		key   string
+		from  scalar
+		apply func(string) error
 	}{
-		{"name", d.Name, c.takeName},
-		{"listen", d.Listen, takeAddress(&c.Listen)},
-		{"advertise", d.Advertise, c.takeAdvertise},
-		{"limit_up", d.LimitUp, takeRate(&c.LimitUp)},
-		{"limit_down", d.LimitDown, takeRate(&c.LimitDown)},
-		{"log_level", d.LogLevel, takeOneOf(&c.LogLevel, "debug", "info", "warn", "error")},
-		{"log_format", d.LogFormat, takeOneOf(&c.LogFormat, "text", "json")},
-		{"scan_interval", d.ScanInterval, c.takeScanInterval},
-		{"scrub_days", d.ScrubDays, c.takeScrubDays},
-		{"scrub_rate", d.ScrubRate, takeRate(&c.ScrubRate)},
+		{"name", d.Name, c.setName},
+		{"listen", d.Listen, addressSetter(&c.Listen)},
+		{"advertise", d.Advertise, c.setAdvertise},
+		{"limit_up", d.LimitUp, rateSetter(&c.LimitUp)},
+		{"limit_down", d.LimitDown, rateSetter(&c.LimitDown)},
+		{"log_level", d.LogLevel, enumSetter(&c.LogLevel, "debug", "info", "warn", "error")},
+		{"log_format", d.LogFormat, enumSetter(&c.LogFormat, "text", "json")},
+		{"scan_interval", d.ScanInterval, c.setScanInterval},
+		{"scrub_days", d.ScrubDays, c.setScrubDays},
+		{"scrub_rate", d.ScrubRate, rateSetter(&c.ScrubRate)},
 	} {
 		if !k.from.set {
 			continue
 		}
-		if err := k.take(k.from.text); err != nil {
+		if err := k.apply(k.from.text); err != nil {
 			return Config{}, fmt.Errorf("line %d: %s: %w", lineOf(text, k.key), k.key, err)
 		}
 	}
@@ -79,15 +80,15 @@ func Parse(text []byte) (Config, error) {
 
 // lineOf returns the number of the line that sets key.
 func lineOf(text []byte, key string) int {
-	at := 0
+	n := 0
 	for line := range bytes.Lines(text) {
-		at++
+		n++
 		left, _, ok := bytes.Cut(line, []byte("="))
 		if ok && strings.Trim(string(left), " \t\"'\ufeff") == key {
-			return at
+			return n
 		}
 	}
-	return at
+	return n
 }
 
 func unspecified(host string) bool {
@@ -105,16 +106,16 @@ func Keys() []string {
 	return keys
 }
 
-// explain makes one line of what the decoder says, with the place.
-func explain(err error) error {
+// describeDecodeError turns a TOML decoder error into a one-line error with its position.
+func describeDecodeError(err error) error {
 	if strict, ok := errors.AsType[*toml.StrictMissingError](err); ok && len(strict.Errors) > 0 {
 		e := strict.Errors[0]
 		row, _ := e.Position()
 		key := strings.Join(e.Key(), ".")
-		if best := nearest(key); best != "" {
-			return fmt.Errorf("line %d: there is no key %q; did you mean %q?", row, key, best)
+		if best := nearestKey(key); best != "" {
+			return fmt.Errorf("line %d: unknown key %q; did you mean %q?", row, key, best)
 		}
-		return fmt.Errorf("line %d: there is no key %q; the keys are %s", row, key, strings.Join(Keys(), ", "))
+		return fmt.Errorf("line %d: unknown key %q; valid keys are %s", row, key, strings.Join(Keys(), ", "))
 	}
 	if e, ok := errors.AsType[*toml.DecodeError](err); ok {
 		row, col := e.Position()
@@ -127,21 +128,20 @@ func explain(err error) error {
 	return err
 }
 
-// nearest returns the key that key was most likely meant to be, "" if none is near.
-func nearest(key string) string {
-	best, at := "", 4 // three slips of the finger
+// nearestKey returns the valid key most similar to key, or "" if none is close.
+func nearestKey(key string) string {
+	best, bestDistance := "", 4 // allow at most three edits
 	for _, k := range Keys() {
-		plain := strings.NewReplacer("-", "_", ".", "_").Replace(strings.ToLower(key))
-		if d := distance(plain, k); d < at && d <= len(k)/2 {
-			best, at = k, d
+		normalized := strings.NewReplacer("-", "_", ".", "_").Replace(strings.ToLower(key))
+		if d := editDistance(normalized, k); d < bestDistance && d <= len(k)/2 {
+			best, bestDistance = k, d
 		}
 	}
 	return best
 }
 
-// distance is how many bytes have to be put in, taken out or replaced to make b of
-// a (Levenshtein's).
-func distance(a, b string) int {
+// editDistance returns the Levenshtein distance between a and b, in bytes.
+func editDistance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j
@@ -161,7 +161,7 @@ func distance(a, b string) int {
 	return row[len(b)]
 }
 
-func (c *Config) takeName(s string) error {
+func (c *Config) setName(s string) error {
 	c.Name = s
 	if s == "" {
 		return nil
@@ -169,7 +169,7 @@ func (c *Config) takeName(s string) error {
 	return id.CheckName(s)
 }
 
-func takeAddress(to *string) func(string) error {
+func addressSetter(to *string) func(string) error {
 	return func(s string) error {
 		*to = s
 		if s == "" {
@@ -177,52 +177,52 @@ func takeAddress(to *string) func(string) error {
 		}
 		host, port, err := net.SplitHostPort(s)
 		if n, perr := strconv.ParseUint(port, 10, 16); err != nil || perr != nil || n == 0 || strings.ContainsFunc(host, unprintable) {
-			return fmt.Errorf(`%q is no address: write HOST:PORT with a port from 1 to 65535, such as "0.0.0.0:7417"`, s)
+			return fmt.Errorf(`invalid address %q: use HOST:PORT with a port from 1 to 65535, such as "0.0.0.0:7417"`, s)
 		}
 		return nil
 	}
 }
 
-func (c *Config) takeAdvertise(s string) error {
-	if err := takeAddress(&c.Advertise)(s); err != nil || s == "" {
+func (c *Config) setAdvertise(s string) error {
+	if err := addressSetter(&c.Advertise)(s); err != nil || s == "" {
 		return err
 	}
 	if host, _, err := net.SplitHostPort(s); err == nil && unspecified(host) {
-		return fmt.Errorf("%q: nobody can dial that; name the address at which the other nodes reach this machine", s)
+		return fmt.Errorf("other nodes cannot connect to %q; use this machine's host name or IP address", s)
 	}
 	return nil
 }
 
 func unprintable(r rune) bool { return r <= ' ' || r > '~' }
 
-func takeRate(to *int64) func(string) error {
+func rateSetter(to *int64) func(string) error {
 	return func(s string) (err error) {
 		*to, err = ParseRate(s)
 		return err
 	}
 }
 
-func takeOneOf(to *string, words ...string) func(string) error {
+func enumSetter(to *string, words ...string) func(string) error {
 	return func(s string) error {
 		*to = s
 		if slices.Contains(words, s) {
 			return nil
 		}
-		return fmt.Errorf("%q is none of %s", s, strings.Join(words, ", "))
+		return fmt.Errorf("invalid value %q: use one of %s", s, strings.Join(words, ", "))
 	}
 }
 
-// The bounds of a scan's interval: below, scanning would be all that a node does;
-// above, what the notices missed would never be found.
+// Limits on scan_interval. A shorter one would keep the node scanning constantly, and a longer
+// one would leave missed changes unsynced for too long.
 const (
 	minScan = 10 * time.Second
 	maxScan = 7 * 24 * time.Hour
 )
 
-func (c *Config) takeScanInterval(s string) error {
+func (c *Config) setScanInterval(s string) error {
 	d, err := time.ParseDuration(s)
 	if err != nil {
-		return fmt.Errorf(`%q is no time: write such as "90s", "10m" or "1h30m"`, s)
+		return fmt.Errorf(`invalid duration %q: use a value such as "90s", "10m" or "1h30m"`, s)
 	}
 	if d < minScan || d > maxScan {
 		return fmt.Errorf("%s is not between %s and %s", d, minScan, maxScan)
@@ -231,13 +231,13 @@ func (c *Config) takeScanInterval(s string) error {
 	return nil
 }
 
-// maxScrub bounds the days between two readings of everything: more is a slip of the finger.
-const maxScrub = 3650
+// maxScrubDays limits scrub_days. A larger value is probably a typo.
+const maxScrubDays = 3650
 
-func (c *Config) takeScrubDays(s string) error {
+func (c *Config) setScrubDays(s string) error {
 	n, err := strconv.Atoi(s)
-	if err != nil || n < 0 || n > maxScrub {
-		return fmt.Errorf("%q is no number of days from 1 to %d, nor 0 for never", s, maxScrub)
+	if err != nil || n < 0 || n > maxScrubDays {
+		return fmt.Errorf("invalid value %q: use a number of days from 1 to %d, or 0 for never", s, maxScrubDays)
 	}
 	c.ScrubDays = n
 	return nil

@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// minRate is the smallest limit in bytes per second: below it a single chunk would
-// take longer than the other side waits.
+// minRate is the lowest allowed limit in bytes per second. Below it, a peer would time out
+// waiting for a single chunk.
 const minRate = 1 << 10
 
-// units of a rate, in bytes per second.
+// units maps each unit suffix to its size in bytes.
 var units = map[string]float64{
 	"": 1, "b": 1,
 	"kb": 1e3, "mb": 1e6, "gb": 1e9,
@@ -19,8 +19,9 @@ var units = map[string]float64{
 	"kbit": 1e3 / 8, "mbit": 1e6 / 8, "gbit": 1e9 / 8,
 }
 
-// ParseRate reads a number of bytes per second: "0" (no limit), "2 MiB/s",
-// "500 kB/s", "20 Mbit/s"; a number alone is bytes.
+// ParseRate converts a rate such as "2 MiB/s", "500 kB/s" or "20 Mbit/s" to bytes per second,
+// which is also the default unit. Zero means unlimited. Any other rate below 1 KiB/s is an
+// error.
 func ParseRate(s string) (int64, error) {
 	text := strings.TrimSpace(s)
 	i := strings.LastIndexAny(text, "0123456789.") + 1
@@ -28,21 +29,21 @@ func ParseRate(s string) (int64, error) {
 	factor, ok := units[strings.TrimSuffix(unit, "/s")]
 	n, err := strconv.ParseFloat(text[:i], 64)
 	if err != nil || !ok || strings.ContainsAny(text[:i], "+-xXeEpP_") {
-		return 0, fmt.Errorf(`%q is no rate: write such as "500 KiB/s", "2 MiB/s" or "20 Mbit/s", or "0" for no limit`, s)
+		return 0, fmt.Errorf(`invalid rate %q: use a value such as "500 KiB/s" or "20 Mbit/s", or "0" for no limit`, s)
 	}
 	v := math.Round(n * factor)
 	switch {
 	case v == 0 && n == 0:
 		return 0, nil
 	case v < minRate:
-		return 0, fmt.Errorf(`%q is less than 1 KiB/s; "0" is no limit`, s)
+		return 0, fmt.Errorf(`%q is less than 1 KiB/s; use "0" for no limit`, s)
 	case v > math.MaxInt64/2:
-		return 0, fmt.Errorf(`%q is too much; "0" is no limit`, s)
+		return 0, fmt.Errorf(`%q is too large; use "0" for no limit`, s)
 	}
 	return int64(v), nil
 }
 
-// FormatRate is what ParseRate reads: in the largest unit that loses nothing.
+// FormatRate formats n bytes per second exactly, in a form that ParseRate accepts.
 func FormatRate(n int64) string {
 	if n == 0 {
 		return "0"

@@ -1,4 +1,6 @@
-package cli
+// Package timespec parses the times and ages that users type on the command line, such as
+// "2h ago" and "yesterday 14:00".
+package timespec
 
 import (
 	"math"
@@ -7,8 +9,7 @@ import (
 	"time"
 )
 
-// timeLayouts are the written forms of a time. Without a zone it is local time; a
-// date alone is its first moment.
+// timeLayouts lists the accepted absolute formats.
 var timeLayouts = []string{
 	time.RFC3339Nano,
 	"2006-01-02T15:04:05", "2006-01-02T15:04",
@@ -16,11 +17,15 @@ var timeLayouts = []string{
 	"2006-01-02",
 }
 
-// parseTime reads a time relative to now, in now's zone: one of timeLayouts, "2h
-// ago", "3 days ago", or a day, a time of the day, or both: "yesterday 14:00",
-// "monday", "last friday 9am", "nov 23 noon", "14:00". A weekday is the last one
-// before today; a time of the day alone the last moment when the clock showed it.
-func parseTime(s string, now time.Time) (time.Time, bool) {
+// Parse parses s relative to now and reports whether it is valid. It accepts:
+//
+//   - absolute times, such as "2026-11-23 10:00" or RFC 3339;
+//   - ages, such as "2h ago" or "3 days ago";
+//   - a day, a time of day or both, such as "yesterday 14:00", "last friday 9am" or "nov 23".
+//
+// The time zone defaults to that of now. A day alone means its start, a weekday means the most
+// recent one before today, and a time of day alone means its most recent occurrence.
+func Parse(s string, now time.Time) (time.Time, bool) {
 	for _, layout := range timeLayouts {
 		if t, err := time.ParseInLocation(layout, s, now.Location()); err == nil {
 			return t, true
@@ -56,14 +61,14 @@ func parseTime(s string, now time.Time) (time.Time, bool) {
 	return onDay(day, 0, clock), true
 }
 
-// onDay is the time of day clock, days after the day of t: by the calendar, so that
-// a day on which the clocks change is right.
+// onDay returns the given time of day, days after t. It counts calendar days, which is correct
+// across daylight saving changes.
 func onDay(t time.Time, days int, clock time.Time) time.Time {
 	y, m, d := t.Date()
 	return time.Date(y, m, d+days, clock.Hour(), clock.Minute(), clock.Second(), 0, t.Location())
 }
 
-// parseClock reads a time of the day: 15:04, 15:04:05, 9am, 2:30pm, noon, midnight.
+// parseClock parses a time of day: 15:04, 15:04:05, 9am, 2:30pm, noon or midnight.
 func parseClock(s string) (time.Time, bool) {
 	switch s {
 	case "noon":
@@ -79,7 +84,7 @@ func parseClock(s string) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// parseDay reads today, yesterday, a weekday, a date, or a day of a month.
+// parseDay parses "today", "yesterday", a weekday, or a date with or without a year.
 func parseDay(words []string, now time.Time) (time.Time, bool) {
 	if len(words) == 2 && words[0] == "last" {
 		if d, ok := weekday(words[1]); ok {
@@ -122,7 +127,7 @@ func lastWeekday(d time.Weekday, now time.Time) time.Time {
 	return onDay(now, -back-1, time.Time{})
 }
 
-// weekday reads a day's name, whole or its first three letters.
+// weekday parses a weekday name or its three-letter abbreviation.
 func weekday(s string) (time.Weekday, bool) {
 	for d := time.Sunday; d <= time.Saturday; d++ {
 		if name := strings.ToLower(d.String()); s == name || s == name[:3] {
@@ -132,11 +137,11 @@ func weekday(s string) (time.Weekday, bool) {
 	return 0, false
 }
 
-// parseAgo reads what stands before "ago": "2h", "1h30m", "3 days", "an hour",
-// "1 year 2 months". Months and years are the calendar's, a day is 24 hours.
+// parseAgo parses the words before "ago", such as "2h", "an hour" or "1 year 2 months". Months
+// and years follow the calendar, and a day is 24 hours.
 func parseAgo(words []string, now time.Time) (time.Time, bool) {
 	if len(words) == 1 {
-		d, ok := parseAge(words[0])
+		d, ok := ParseAge(words[0])
 		return now.Add(-d), ok
 	}
 	if len(words) == 0 || len(words)%2 != 0 {
@@ -174,8 +179,9 @@ func parseAgo(words []string, now time.Time) (time.Time, bool) {
 	return t, true
 }
 
-// parseAge reads "2h", "1h30m", "3d", "1w".
-func parseAge(s string) (time.Duration, bool) {
+// ParseAge parses a non-negative duration in the syntax of time.ParseDuration, or a whole
+// number of days or weeks such as "3d" or "1w". It reports whether s is valid.
+func ParseAge(s string) (time.Duration, bool) {
 	unit := time.Duration(0)
 	switch {
 	case strings.HasSuffix(s, "d"):

@@ -1,4 +1,4 @@
-package cli
+package restore
 
 import (
 	"errors"
@@ -11,21 +11,22 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// aside keeps what a restore displaces in one synced folder: it may be an edit that the
-// daemon has not read yet, and then no history holds it.
+// archive preserves the files that a restore displaces in one synced folder. They may hold edits
+// that the daemon has not committed yet.
 //
-// Invariant: what was at a path is there or in dir, whole, whenever the restore is cut short.
-type aside struct {
-	root   string // the folder's
-	fs     vfs.FS // of the folder or of DEST, whichever holds the other
+// Whenever the restore is interrupted, a displaced file is intact either at its original path
+// or under dir.
+type archive struct {
+	root   string // absolute path of the synced folder
+	fs     vfs.FS // rooted at the folder or the destination, whichever contains the other
 	folder id.Path
-	dest   id.Path // both in fs
-	dir    id.Path // in fs, below vfs.AsideName; "" before it is needed
-	kept   int     // what was moved there
+	dest   id.Path // like folder, relative to fs
+	dir    id.Path // a subdirectory of .lockstep/reverted, created on first use
+	count  int     // number of entries moved to dir
 }
 
-// asideFor returns where to keep what is displaced at p, nil outside of synced folders.
-func (w *restorer) asideFor(p id.Path) (*aside, error) {
+// archiveFor returns the archive for the synced folder that contains p, or nil if there is none.
+func (w *restorer) archiveFor(p id.Path) (*archive, error) {
 	if w.scratch != nil {
 		return nil, nil
 	}
@@ -33,7 +34,7 @@ func (w *restorer) asideFor(p id.Path) (*aside, error) {
 	for {
 		st, err := os.Lstat(filepath.Join(dir, id.ReservedName))
 		if err == nil && st.IsDir() {
-			return w.openAside(dir)
+			return w.openArchive(dir)
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
@@ -46,11 +47,11 @@ func (w *restorer) asideFor(p id.Path) (*aside, error) {
 	}
 }
 
-func (w *restorer) openAside(folder string) (*aside, error) {
-	if a, ok := w.asides[folder]; ok {
+func (w *restorer) openArchive(folder string) (*archive, error) {
+	if a, ok := w.archives[folder]; ok {
 		return a, nil
 	}
-	a := &aside{root: folder}
+	a := &archive{root: folder}
 	top, below, in := folder, w.root, &a.dest
 	if rel, err := filepath.Rel(folder, w.root); err != nil || !filepath.IsLocal(rel) {
 		top, below, in = w.root, folder, &a.folder
@@ -65,43 +66,42 @@ func (w *restorer) openAside(folder string) (*aside, error) {
 	if a.fs, err = vfs.OpenReal(top); err != nil {
 		return nil, err
 	}
-	if _, err := a.fs.Lstat(a.dest); errors.Is(err, vfs.ErrMount) { // what is mounted in a folder is not synced
+	if _, err := a.fs.Lstat(a.dest); errors.Is(err, vfs.ErrMount) { // mounts inside a folder are not synced
 		err = a.fs.Close()
 		a = nil
 		if err != nil {
 			return nil, err
 		}
 	}
-	w.asides[folder] = a
+	w.archives[folder] = a
 	return a, nil
 }
 
-// closeAsides ends the use of them, and says what is where.
-func (w *restorer) closeAsides() (err error) {
-	for _, a := range w.asides {
+// closeArchives closes the archives and records where displaced files were moved.
+func (w *restorer) closeArchives() (err error) {
+	for _, a := range w.archives {
 		if a == nil {
 			continue
 		}
-		if a.kept > 0 {
+		if a.count > 0 {
 			dir := filepath.Join(a.root, filepath.FromSlash(string(a.dir.Rebase(a.folder, ""))))
 			w.res.SetAsideIn = append(w.res.SetAsideIn, dir)
-			w.a.notice("what was replaced in " + a.root + " is in " + dir + "; remove it once you need nothing of it")
 		}
 		err = errors.Join(err, a.fs.Close())
 	}
 	return err
 }
 
-// replace gives temp the name p, which something else has.
+// replace renames temp over the existing entry at p.
 func (w *restorer) replace(temp, p id.Path) error {
-	there, err := w.fs.Lstat(p)
+	existing, err := w.fs.Lstat(p)
 	if err != nil {
 		return err
 	}
-	if err := w.mayReplace(there); err != nil { // it may be a directory by now
+	if err := w.mayReplace(existing); err != nil { // it may have become a directory
 		return err
 	}
-	a, err := w.asideFor(p)
+	a, err := w.archiveFor(p)
 	if err != nil {
 		return err
 	}
@@ -114,9 +114,10 @@ func (w *restorer) replace(temp, p id.Path) error {
 	return a.exchange(temp.Rebase("", a.dest), p.Rebase("", a.dest))
 }
 
-// away makes room at p. back returns what was there, if it was kept.
-func (w *restorer) away(p id.Path) (back func(), err error) {
-	a, err := w.asideFor(p)
+// displace removes the entry at p, archiving it if it is in a synced folder. undo moves an archived
+// entry back.
+func (w *restorer) displace(p id.Path) (undo func(), err error) {
+	a, err := w.archiveFor(p)
 	if err != nil {
 		return nil, err
 	}
@@ -126,29 +127,30 @@ func (w *restorer) away(p id.Path) (back func(), err error) {
 		}
 		return func() {}, w.fs.Unlink(p)
 	}
-	return a.away(p.Rebase("", a.dest))
+	return a.displace(p.Rebase("", a.dest))
 }
 
-// enter moves temp to where what is at p is to be kept.
-func (a *aside) enter(temp, p id.Path) (to id.Path, err error) {
-	if to, err = a.place(p); err != nil {
+// stage moves temp to the archive location for p.
+func (a *archive) stage(temp, p id.Path) (to id.Path, err error) {
+	if to, err = a.pathFor(p); err != nil {
 		return "", err
 	}
 	return to, a.fs.Rename(temp, to, vfs.NoReplace)
 }
 
-// exchange puts temp at p. It goes first to where the old one is to be, so that one exchange does
-// it: a kill before that leaves a copy of the version there, and nothing else.
-func (a *aside) exchange(temp, p id.Path) error {
-	to, err := a.enter(temp, p)
+// exchange installs temp at p and archives the old entry. It first moves temp into the archive,
+// so that one atomic exchange does both. A crash before the exchange leaves only a spare copy
+// of the restored version. Filesystems without atomic exchange fall back to two renames.
+func (a *archive) exchange(temp, p id.Path) error {
+	to, err := a.stage(temp, p)
 	if err != nil {
 		return err
 	}
 	if err = failpoint.Hit("cli/before-exchange"); err == nil {
 		err = a.fs.Rename(to, p, vfs.Exchange)
 	}
-	if err == nil || errors.Is(err, vfs.ErrEscape) { // then it may be either of the two, and stays
-		a.kept++
+	if err == nil || errors.Is(err, vfs.ErrEscape) { // after ErrEscape the archive may hold either file
+		a.count++
 		return err
 	}
 	if berr := a.fs.Rename(to, temp, vfs.NoReplace); berr != nil {
@@ -157,20 +159,21 @@ func (a *aside) exchange(temp, p id.Path) error {
 	if !errors.Is(err, vfs.ErrNotSupported) && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	back, err := a.away(p)
+	undo, err := a.displace(p)
 	if err != nil {
 		return err
 	}
 	if err := a.fs.Rename(temp, p, vfs.NoReplace); err != nil {
-		back()
+		undo()
 		return err
 	}
 	return nil
 }
 
-// away moves what is at p aside, if anything is. back undoes it, unless p was taken meanwhile.
-func (a *aside) away(p id.Path) (back func(), err error) {
-	to, err := a.place(p)
+// displace moves the entry at p, if any, into the archive. undo moves it back unless p has been
+// recreated.
+func (a *archive) displace(p id.Path) (undo func(), err error) {
+	to, err := a.pathFor(p)
 	if err != nil {
 		return nil, err
 	}
@@ -183,16 +186,16 @@ func (a *aside) away(p id.Path) (back func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	a.kept++
+	a.count++
 	return func() {
 		if a.fs.Rename(to, p, vfs.NoReplace) == nil {
-			a.kept--
+			a.count--
 		}
 	}, nil
 }
 
-// place is where what is at p goes; its directory is made.
-func (a *aside) place(p id.Path) (to id.Path, err error) {
+// pathFor returns the archive location for p and creates its parent directories.
+func (a *archive) pathFor(p id.Path) (to id.Path, err error) {
 	if a.dir == "" {
 		if a.dir, err = vfs.NewAside(a.fs, a.folder); err != nil {
 			a.dir = ""

@@ -1,4 +1,4 @@
-package cli
+package timespec
 
 import (
 	"testing"
@@ -6,7 +6,7 @@ import (
 	_ "time/tzdata"
 )
 
-func TestParseTimeAsPeopleWrite(t *testing.T) {
+func TestParse(t *testing.T) {
 	t.Parallel()
 	zone, err := time.LoadLocation("Europe/Berlin")
 	if err != nil {
@@ -28,37 +28,37 @@ func TestParseTimeAsPeopleWrite(t *testing.T) {
 		"last friday 9am": "2026-11-20T09:00:00+01:00", "Saturday 23:59": "2026-11-21T23:59:00+01:00",
 		"nov 20": "2026-11-20T00:00:00+01:00", "24 nov": "2025-11-24T00:00:00+01:00", "October 25 2:30pm": "2026-10-25T14:30:00+01:00",
 		"2 jan 2025 midnight": "2025-01-02T00:00:00+01:00", "2026-11-20 3pm": "2026-11-20T15:00:00+01:00",
-		// The clock alone: the last time it showed that.
+		// A time of day alone means its most recent occurrence.
 		"10:00": "2026-11-23T10:00:00+01:00", "14:00": "2026-11-22T14:00:00+01:00", "noon": "2026-11-22T12:00:00+01:00", "9am": "2026-11-23T09:00:00+01:00",
-		// Written out.
+		// Absolute times.
 		"2026-11-20": "2026-11-20T00:00:00+01:00", "2026-11-20T10:00:00Z": "2026-11-20T11:00:00+01:00", "2026-07-01 08:00": "2026-07-01T08:00:00+02:00",
 	} {
-		got, ok := parseTime(s, now)
+		got, ok := Parse(s, now)
 		if !ok || got.In(zone).Format(time.RFC3339) != want {
 			t.Errorf("%q: %s, %t, want %s", s, got.In(zone).Format(time.RFC3339), ok, want)
 		}
 	}
 	for _, s := range []string{"", " ", "ago", "x ago", "-2h ago", "2 ago", "2 hours", "3 fortnights ago", "yesterday 25:00", "yesterday tomorrow",
 		"last", "last 14:00", "last today", "feb 30", "at 14:00", "monday tuesday", "now 14:00", "99999999 days ago", "13pm", "24:00"} {
-		if got, ok := parseTime(s, now); ok {
-			t.Errorf("%q is %s, want no time", s, got)
+		if got, ok := Parse(s, now); ok {
+			t.Errorf("%q parsed as %s, want it rejected", s, got)
 		}
 	}
 }
 
-// A day on which the clocks change is as long as it is.
-func TestYesterdayAcrossAClockChange(t *testing.T) {
+// Across a daylight saving change, "yesterday" follows the calendar and "24h ago" does not.
+func TestParseAcrossDST(t *testing.T) {
 	t.Parallel()
 	zone, err := time.LoadLocation("Europe/Berlin")
 	if err != nil {
 		t.Fatal(err)
 	}
 	now := time.Date(2026, 10, 26, 1, 0, 0, 0, zone) // the day before had 25 hours
-	got, _ := parseTime("yesterday 1:00", now)
+	got, _ := Parse("yesterday 1:00", now)
 	if want := time.Date(2026, 10, 25, 1, 0, 0, 0, zone); !got.Equal(want) {
 		t.Errorf("%s, want %s", got, want)
 	}
-	got, _ = parseTime("24h ago", now)
+	got, _ = Parse("24h ago", now)
 	if want := now.Add(-24 * time.Hour); !got.Equal(want) {
 		t.Errorf("%s, want %s", got, want)
 	}

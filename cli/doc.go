@@ -1,0 +1,20 @@
+// Package cli implements the lockstep command line.
+//
+// Most commands parse their arguments, call the daemon through daemon/control and print
+// the result. Those that create or run a node call daemon/node instead. Main takes both as
+// Deps, so that tests can substitute fakes.
+//
+// Each command has a newXCommand constructor, which defines its help and flags, and
+// usually a runX function. Shell completions are derived from the placeholders in its Use
+// line. The man pages and docs/commands.md are generated from the help; after changing it,
+// run "go generate ./cli".
+//
+// Commands follow these rules, which docs/cli.md describes for users:
+//
+//   - Results go to stdout. Progress, warnings and errors go to stderr.
+//   - A command that printed an incomplete result never exits with 0.
+//   - Long lists are streamed, not buffered.
+//   - File names are escaped with printable before they reach a terminal.
+package cli
+
+//go:generate go test -run=^TestCommandReference$ -update

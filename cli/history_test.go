@@ -1,0 +1,27 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+)
+
+func TestLogFlags(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	var req control.LogRequest
+	w.fake.OnLog = func(r control.LogRequest, emit func(control.LogEntry) error) (control.Freshness, error) {
+		req = r
+		return control.Freshness{}, emit(control.LogEntry{Version: &control.LogVersion{Revision: 3, Action: "rename", Path: "old", To: "new"}})
+	}
+	out := w.run(t, 0, "log", "docs", "--match", "*.go", "--match", "src/**", "--since", "2h", "--until", "yesterday at 9am", "-n", "5")
+	if len(req.Match) != 2 || req.Limit != 5 || !req.Since.Equal(commitTime.Add(-time.Hour)) || req.Until.Hour() != 9 {
+		t.Errorf("unexpected request %+v", req)
+	}
+	if !strings.Contains(out, "old -> new") {
+		t.Errorf("%q", out)
+	}
+	w.run(t, 2, "log", "docs", "--until", "some day")
+}

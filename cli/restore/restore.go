@@ -1,0 +1,171 @@
+// Package restore writes a file or tree from a folder's history to a local directory.
+// The daemon streams the listing and the contents, and this package writes them with the
+// calling user's permissions.
+//
+// A file appears under its final name only once its content is complete, verified and
+// durable. Files are written in batches under temporary names, synced together and then
+// renamed. All writes go through one open directory, and never follow symlinks in it.
+//
+// Existing entries are replaced only with Options.Force. In a synced folder they are moved
+// to .lockstep/reverted instead of deleted, because they may hold uncommitted edits.
+//
+// A killed restore can leave temporary files, which a later restore to the same
+// destination deletes. On filesystems without atomic exchange, it can also leave a path
+// empty, with its previous content in .lockstep/reverted.
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+)
+
+// Source is the part of control.Service that a restore reads from. Cat is called
+// concurrently, and while Tree is in progress.
+type Source interface {
+	Tree(context.Context, control.TreeRequest, func(control.TreeItem) error) error
+	Cat(context.Context, control.CatRequest, func(control.CatInfo) io.Writer) error
+}
+
+// Options configures Run. All the functions are required. They are never called
+// concurrently.
+type Options struct {
+	// Dest is the destination, absolute or relative to WorkDir. A single file is written
+	// inside Dest if Dest is a directory or ends in a slash.
+	Dest    string
+	WorkDir string
+	// Home is the absolute path of the node's home directory. Dest must be outside it.
+	Home string
+	// Force allows replacing existing files and symlinks.
+	Force bool
+	// DryRun passes each entry to Planned instead of writing it.
+	DryRun bool
+
+	Now      func() time.Time
+	Planned  func(PlannedEntry)
+	Progress func(Progress)
+	// Notice receives the daemon's remark about the chosen revision, which may be empty.
+	Notice func(string)
+}
+
+// Progress describes how much of a tree has been processed. Symlinks count as files.
+type Progress struct {
+	Files, TotalFiles uint64
+	Bytes, TotalBytes int64
+}
+
+// Run restores the tree that req selects. Failures of individual paths are recorded in the
+// result. An error, such as a full disk or a canceled context, means that the restore
+// stopped early; the result then describes what was done up to that point.
+func Run(ctx context.Context, src Source, req control.TreeRequest, opts Options) (Result, error) {
+	req.Hold = !opts.DryRun
+	w := newRestorer(ctx, src, opts)
+	err := w.finish(src.Tree(ctx, req, w.handleItem))
+	err = errors.Join(err, w.closeArchives())
+	if w.fs != nil {
+		err = errors.Join(err, w.fs.Close())
+	}
+	return w.res, err
+}
+
+// open resolves the destination, creates any missing directories and opens the root under which
+// everything is written.
+func (w *restorer) open(info control.TreeInfo) error {
+	w.opts.Notice(info.Notice)
+	wd := w.opts.WorkDir
+	dest := w.opts.Dest
+	if !filepath.IsAbs(dest) {
+		if !filepath.IsAbs(wd) {
+			return control.Errorf(control.CodeUsage, "cannot resolve relative path %q: the working directory is unknown", dest)
+		}
+		dest = filepath.Join(wd, dest)
+	}
+	dest = filepath.Clean(dest)
+	slash := strings.HasSuffix(w.opts.Dest, "/") || strings.HasSuffix(w.opts.Dest, string(filepath.Separator))
+	st, err := os.Stat(dest)
+	isDir := err == nil && st.IsDir()
+	root := dest
+	if info.Kind != "directory" {
+		w.name = filepath.Base(dest)
+		if isDir || slash {
+			w.name = string(w.source.Base())
+		} else {
+			root = filepath.Dir(dest)
+		}
+		dest = filepath.Join(root, w.name)
+		w.to = id.Path(w.name)
+	}
+	w.res.To = dest
+	if st, err := os.Stat(root); err == nil && !st.IsDir() {
+		return fmt.Errorf("restore to %q: the destination is a file; specify a directory", root)
+	} else if _, lerr := os.Lstat(root); err != nil && lerr == nil {
+		return fmt.Errorf("restore to %q: the destination is a broken symlink", root)
+	}
+	resolved, err := ResolvePath(root)
+	if err != nil {
+		return fmt.Errorf("restore to %q: %w", root, err)
+	}
+	if err := w.checkDestination(filepath.Join(resolved, w.name)); err != nil {
+		return err
+	}
+	if _, err := os.Lstat(resolved); errors.Is(err, os.ErrNotExist) {
+		w.createdRoot = true
+		if w.opts.DryRun {
+			return nil // w.fs stays nil, so every entry counts as new
+		}
+	}
+	if err := os.MkdirAll(resolved, 0o777); err != nil {
+		return fmt.Errorf("restore: %w", err)
+	}
+	w.root = resolved
+	if w.rootInfo, err = os.Lstat(resolved); err != nil {
+		return fmt.Errorf("restore: %w", err)
+	}
+	if w.fs, err = vfs.OpenReal(resolved); err != nil {
+		return fmt.Errorf("restore to %q: %w", resolved, err)
+	}
+	return nil
+}
+
+// checkDestination rejects destinations inside a .lockstep directory or the node's home directory.
+func (w *restorer) checkDestination(resolved string) error {
+	for c := range strings.SplitSeq(filepath.ToSlash(resolved), "/") {
+		if id.IsReserved(c) {
+			return control.Errorf(control.CodeFailed, "restore to %q: %s is reserved for Lockstep", resolved, id.ReservedName).WithHint("choose another destination")
+		}
+	}
+	home, err := ResolvePath(w.opts.Home)
+	if err != nil {
+		return err
+	}
+	if resolved == home || strings.HasPrefix(resolved, home+string(filepath.Separator)) {
+		return control.Errorf(control.CodeFailed, "restore to %q: the destination is inside the node's home directory", resolved).WithHint("choose another destination")
+	}
+	return nil
+}
+
+// ResolvePath is like filepath.EvalSymlinks for an absolute path whose last components may not
+// exist.
+func ResolvePath(path string) (string, error) {
+	resolved, err := filepath.EvalSymlinks(path)
+	if !errors.Is(err, os.ErrNotExist) {
+		return resolved, err
+	}
+	parent := filepath.Dir(path)
+	if parent == path {
+		return path, nil
+	}
+	if resolved, err = ResolvePath(parent); err != nil {
+		return "", err
+	}
+	return filepath.Join(resolved, filepath.Base(path)), nil
+}
