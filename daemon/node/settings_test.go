@@ -22,7 +22,7 @@ func TestSettingsBeforeInit(t *testing.T) {
 		}
 	}
 	write("nme = \"desk\"\n")
-	if err := Init(InitOptions{Home: home, Listen: "127.0.0.1:0"}); err == nil || !strings.Contains(err.Error(), `line 1: there is no key "nme"; did you mean "name"?`) {
+	if err := Init(InitOptions{Home: home, Listen: "127.0.0.1:0"}); err == nil || !strings.Contains(err.Error(), `line 1: unknown key "nme"; did you mean "name"?`) {
 		t.Errorf("a misspelt key: %v", err)
 	}
 	write("name = \"desk\"\nadvertise = \"desk.example:7000\"\n")

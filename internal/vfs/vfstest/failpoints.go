@@ -78,6 +78,7 @@ func unguardedCalls(fn *ast.FuncDecl, prefix string, mutating []string) (calls [
 			case *ast.SelectorExpr:
 				name = f.Sel.Name
 			}
+			guarded = guarded || name == "Hit" // a subpackage may use its parent's failpoint prefix
 			if !guarded && slices.Contains(mutating, name) {
 				calls = append(calls, name)
 			}
