@@ -35,7 +35,7 @@ const (
 )
 
 // flushTimeout limits how long a backup waits for local changes to be committed.
-const backupFlush = 15 * time.Second
+const flushTimeout = 15 * time.Second
 
 // maxNamed limits the incomplete versions that a result names.
 const maxNamed = 5
@@ -109,33 +109,33 @@ func (s *Service) Backup(ctx context.Context, _ control.BackupRequest, start fun
 		return res, fmt.Errorf("backup: %w", err)
 	}
 	defer lease.Release()
-	b := &backing{s: s, dir: dir}
+	b := &backupJob{s: s, dir: dir}
 	defer func() { err = errors.Join(err, b.close()) }()
-	if err := b.freeze(ctx); err != nil {
+	if err := b.snapshot(ctx); err != nil {
 		return res, fmt.Errorf("backup: %w", err)
 	}
-	res.Made, res.Folders = b.info.Made, []control.BackupFolder{}
+	res.Made, res.Folders = b.info.Created, []control.BackupFolder{}
 	for _, f := range b.info.Folders {
 		res.Folders = append(res.Folders, control.BackupFolder{Name: f.Name, Revision: uint64(f.Revision), Files: f.Files, Size: f.Bytes})
 	}
 	if err := b.write(ctx, start(control.BackupInfo{Bytes: b.packs.Size()})); err != nil {
 		return res, fmt.Errorf("backup: %w", err)
 	}
-	res.Lacking, res.Names = b.end.Lacking, b.end.Names
+	res.Lacking, res.Names = b.trailer.Incomplete, b.trailer.Names
 	return res, nil
 }
 
 // flushAll commits local changes so that the backup includes them. It returns the names of the
 // folders for which that failed.
-func (s *Service) flushAll(ctx context.Context) (left []string) {
-	ctx, cancel := context.WithTimeout(ctx, backupFlush)
+func (s *Service) flushAll(ctx context.Context) (uncommitted []string) {
+	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
-	led := s.quorum.WaitLeader(ctx) == nil
+	haveLeader := s.quorum.WaitLeader(ctx) == nil
 	var mu sync.Mutex // guards uncommitted
 	var wg sync.WaitGroup
 	for f, e := range s.folders.Engines() {
 		wg.Go(func() {
-			if led && e.Flush(ctx) == nil {
+			if haveLeader && e.Flush(ctx) == nil {
 				return
 			}
 			if in, err := e.Info(); err == nil && in.LocalChanges == 0 {
@@ -143,32 +143,32 @@ func (s *Service) flushAll(ctx context.Context) (left []string) {
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			left = append(left, s.folders.Name(f))
+			uncommitted = append(uncommitted, s.folders.Name(f))
 		})
 	}
 	wg.Wait()
-	slices.Sort(left)
-	return left
+	slices.Sort(uncommitted)
+	return uncommitted
 }
 
 // backupJob holds the state of one Backup call.
-type backing struct {
-	s     *Service
-	dir   string
-	packs *chunks.Export
-	st    *store.Store
-	v     *meta.View // view of the checkpoint
-	info  archive.Info
-	end   archive.End
-	w     *archive.Writer
+type backupJob struct {
+	s       *Service
+	dir     string
+	packs   *chunks.Export
+	st      *store.Store
+	v       *meta.View // view of the checkpoint
+	info    archive.Info
+	trailer archive.Trailer
+	w       *archive.Writer
 }
 
-func (b *backing) state() string { return filepath.Join(b.dir, "state") }
+func (b *backupJob) stateDir() string { return filepath.Join(b.dir, "state") }
 
 // snapshot captures the metadata and packs using hard links. Packs are linked after the
 // checkpoint, because content is stored before its commit. They are also linked before it, in
 // case a collection removes some in between.
-func (b *backing) freeze(ctx context.Context) error {
+func (b *backupJob) snapshot(ctx context.Context) error {
 	links := filepath.Join(b.dir, "packs")
 	if err := os.Mkdir(links, 0o700); err != nil {
 		return err
@@ -177,7 +177,7 @@ func (b *backing) freeze(ctx context.Context) error {
 	if err := b.packs.Freeze(ctx); err != nil {
 		return err
 	}
-	if err := b.s.metaStore.Checkpoint(b.state()); err != nil {
+	if err := b.s.metaStore.Checkpoint(b.stateDir()); err != nil {
 		return err
 	}
 	if err := b.packs.Freeze(ctx); err != nil {
@@ -187,7 +187,7 @@ func (b *backing) freeze(ctx context.Context) error {
 	if b.st, err = store.Open(filepath.Join(b.dir, "meta"), store.Options{Log: b.s.log, Fatal: b.s.fatal}); err != nil {
 		return err
 	}
-	if err := b.st.Restore(b.state()); err != nil {
+	if err := b.st.Restore(b.stateDir()); err != nil {
 		return err
 	}
 	m, err := meta.NewMachine(b.st, b.s.log)
@@ -198,7 +198,7 @@ func (b *backing) freeze(ctx context.Context) error {
 	return b.describe()
 }
 
-func (b *backing) close() (err error) {
+func (b *backupJob) close() (err error) {
 	if b.v != nil {
 		err = b.v.Close()
 	}
@@ -209,10 +209,10 @@ func (b *backing) close() (err error) {
 }
 
 // describe fills in b.info.
-func (b *backing) describe() error {
+func (b *backupJob) describe() error {
 	s := b.s
 	b.info = archive.Info{
-		Program: version.Version, Made: time.Now().UTC(), Cluster: s.config.Cluster, Listen: s.config.Listen,
+		Program: version.Version, Created: time.Now().UTC(), Cluster: s.config.Cluster, Listen: s.config.Listen,
 		Node: archive.Member{ID: s.self, Name: s.members.Name(s.self), Address: s.config.Advertise},
 	}
 	nodes, err := b.v.Nodes()
@@ -224,11 +224,11 @@ func (b *backing) describe() error {
 			b.info.Members = append(b.info.Members, archive.Member{ID: r.ID, Name: r.Name, Address: r.Address})
 		}
 	}
-	kept := s.folders.Engines()
+	engines := s.folders.Engines()
 	return eachFolder(b.v, func(f meta.Folder, head meta.Commit) error {
 		t, err := b.v.Totals(f.ID)
 		x := archive.Folder{Name: f.Name, Revision: head.Revision, Files: int64(t.Files), Bytes: int64(t.Bytes)}
-		if e := kept[f.ID]; e != nil {
+		if e := engines[f.ID]; e != nil {
 			x.Path = e.Root()
 		}
 		b.info.Folders = append(b.info.Folders, x)
@@ -258,7 +258,7 @@ func eachFolder(v *meta.View, fn func(f meta.Folder, head meta.Commit) error) er
 }
 
 // write writes the state, all objects, and a second copy of the state.
-func (b *backing) write(ctx context.Context, out io.Writer) (err error) {
+func (b *backupJob) write(ctx context.Context, out io.Writer) (err error) {
 	if b.w, err = archive.NewWriter(out); err != nil {
 		return err
 	}
@@ -283,17 +283,17 @@ func (b *backing) write(ctx context.Context, out io.Writer) (err error) {
 	if err := b.writeState(ctx); err != nil {
 		return err
 	}
-	return b.w.Close(b.end)
+	return b.w.Close(b.trailer)
 }
 
-func (b *backing) writeState(ctx context.Context) error {
+func (b *backupJob) writeState(ctx context.Context) error {
 	if err := b.w.Info(b.info); err != nil {
 		return err
 	}
 	if err := b.writeFile(backupKey, filepath.Join(b.s.home.IdentityDir(), transport.KeyFile)); err != nil {
 		return err
 	}
-	names, err := os.ReadDir(b.state())
+	names, err := os.ReadDir(b.stateDir())
 	if err != nil {
 		return err
 	}
@@ -301,14 +301,14 @@ func (b *backing) writeState(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if err := b.writeFile(backupMeta+e.Name(), filepath.Join(b.state(), e.Name())); err != nil {
+		if err := b.writeFile(backupMeta+e.Name(), filepath.Join(b.stateDir(), e.Name())); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (b *backing) writeFile(name, path string) error {
+func (b *backupJob) writeFile(name, path string) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err

@@ -21,12 +21,12 @@ const gatherBatch = 256
 
 // gather writes the referenced objects that were not in the packs, reading them from synced
 // files or from peers.
-func (b *backing) gather(ctx context.Context) (err error) {
+func (b *backupJob) gather(ctx context.Context) (err error) {
 	seen, err := kv.Open(filepath.Join(b.dir, "seen"), kv.Options{NoWAL: true, Log: b.s.log, Fatal: b.s.fatal})
 	if err != nil {
 		return err
 	}
-	g := &gathering{backing: b, seen: seen, r: b.s.chunks.Reader(), lacking: make(map[string]bool)}
+	g := &gatherer{backupJob: b, seen: seen, r: b.s.chunks.Reader(), counted: make(map[string]bool)}
 	defer func() { err = errors.Join(err, g.r.Close(), seen.Close()) }()
 	return eachFolder(b.v, func(f meta.Folder, head meta.Commit) error {
 		g.folder = f
@@ -37,20 +37,20 @@ func (b *backing) gather(ctx context.Context) (err error) {
 	})
 }
 
-type gathering struct {
-	*backing
+type gatherer struct {
+	*backupJob
 	seen   *kv.DB // objects already handled; may not fit in memory
 	r      *chunks.Reader
 	buf    []byte
 	folder meta.Folder
 
-	want    []peers.Want
-	of      []string        // name of the version that needs each entry of want
-	now     string          // name of the version being visited
-	lacking map[string]bool // versions in this batch that were already counted as incomplete
+	want     []peers.Want
+	neededBy []string        // name of the version that needs each entry of want
+	current  string          // name of the version being visited
+	counted  map[string]bool // versions in this batch that were already counted as incomplete
 }
 
-func (g *gathering) version(ctx context.Context, x meta.Version) error {
+func (g *gatherer) version(ctx context.Context, x meta.Version) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -59,7 +59,7 @@ func (g *gathering) version(ctx context.Context, x meta.Version) error {
 			continue
 		}
 		name := versionName(g.folder, x)
-		g.now = name
+		g.current = name
 		author := func() []id.Node {
 			c, _, err := g.v.Commit(g.folder.ID, x.Revision)
 			if err != nil {
@@ -74,7 +74,7 @@ func (g *gathering) version(ctx context.Context, x meta.Version) error {
 			return g.object(ctx, name, peers.Want{Kind: k, ID: d, Len: length})
 		})
 		if errors.Is(err, chunks.ErrMissing) && ctx.Err() == nil {
-			g.lack(name) // the manifest is unavailable
+			g.markIncomplete(name) // the manifest is unavailable
 			continue
 		}
 		if err != nil {
@@ -86,21 +86,21 @@ func (g *gathering) version(ctx context.Context, x meta.Version) error {
 
 // Values in gatherer.seen.
 const (
-	written = "+"
-	nowhere = "-"
+	written     = "+"
+	unavailable = "-"
 )
 
 func seenKey(w peers.Want) []byte { return append([]byte{byte(w.Kind)}, w.ID[:]...) }
 
 // object writes an object if it is available locally, and otherwise adds it to the batch.
-func (g *gathering) object(ctx context.Context, name string, w peers.Want) error {
-	was, ok, err := g.seen.Get(seenKey(w))
+func (g *gatherer) object(ctx context.Context, name string, w peers.Want) error {
+	state, ok, err := g.seen.Get(seenKey(w))
 	if err != nil {
 		return err
 	}
 	if ok {
-		if string(was) == nowhere {
-			g.lack(name)
+		if string(state) == unavailable {
+			g.markIncomplete(name)
 		}
 		return nil
 	}
@@ -112,30 +112,30 @@ func (g *gathering) object(ctx context.Context, name string, w peers.Want) error
 	if !errors.Is(err, chunks.ErrMissing) {
 		return err
 	}
-	g.want, g.of = append(g.want, w), append(g.of, name)
+	g.want, g.neededBy = append(g.want, w), append(g.neededBy, name)
 	if len(g.want) < gatherBatch {
 		return nil
 	}
 	return g.pull(ctx)
 }
 
-func (g *gathering) put(w peers.Want, data []byte) error {
+func (g *gatherer) put(w peers.Want, data []byte) error {
 	if err := g.w.Object(chunks.AppendRecord(nil, w.Kind, w.ID, data)); err != nil {
 		return err
 	}
-	return g.note(w, written)
+	return g.markSeen(w, written)
 }
 
-func (g *gathering) note(w peers.Want, what string) error {
+func (g *gatherer) markSeen(w peers.Want, what string) error {
 	b := g.seen.NewBatch()
 	b.Set(seenKey(w), []byte(what))
 	return b.Commit(false)
 }
 
 // pull fetches the batch from peers and writes it.
-func (g *gathering) pull(ctx context.Context) error {
-	want, of := g.want, g.of
-	g.want, g.of = nil, nil
+func (g *gatherer) pull(ctx context.Context) error {
+	want, of := g.want, g.neededBy
+	g.want, g.neededBy = nil, nil
 	if len(want) == 0 {
 		return nil
 	}
@@ -149,25 +149,25 @@ func (g *gathering) pull(ctx context.Context) error {
 		return err
 	}
 	for _, i := range missing {
-		g.lack(of[i])
-		if err := g.note(want[i], nowhere); err != nil {
+		g.markIncomplete(of[i])
+		if err := g.markSeen(want[i], unavailable); err != nil {
 			return err
 		}
 	}
-	again := g.lacking[g.now] // only the current version can span batches
-	clear(g.lacking)
-	g.lacking[g.now] = again
+	again := g.counted[g.current] // only the current version can span batches
+	clear(g.counted)
+	g.counted[g.current] = again
 	return nil
 }
 
 // markIncomplete counts a version whose content is not fully in the backup.
-func (g *gathering) lack(name string) {
-	if g.lacking[name] {
+func (g *gatherer) markIncomplete(name string) {
+	if g.counted[name] {
 		return
 	}
-	g.lacking[name] = true
-	g.end.Lacking++
-	if len(g.end.Names) < maxNamed {
-		g.end.Names = append(g.end.Names, name)
+	g.counted[name] = true
+	g.trailer.Incomplete++
+	if len(g.trailer.Names) < maxNamed {
+		g.trailer.Names = append(g.trailer.Names, name)
 	}
 }

@@ -18,7 +18,7 @@ import (
 const joinedName = "joined" // staging subdirectory for the key admitted by a token
 
 // startRestore locks an empty home directory and creates the restore directory in it.
-func beginRestore(h home.Dir) (release func(), err error) {
+func startRestore(h home.Dir) (release func(), err error) {
 	if _, err := os.Lstat(h.RestoreDir()); err != nil {
 		if err := h.Create(); err != nil {
 			return nil, err
@@ -27,7 +27,7 @@ func beginRestore(h home.Dir) (release func(), err error) {
 	if release, err = h.Lock(); err != nil {
 		return nil, err
 	}
-	if err := markRestore(h); err != nil {
+	if err := resetRestoreDir(h); err != nil {
 		release()
 		return nil, err
 	}
@@ -36,7 +36,7 @@ func beginRestore(h home.Dir) (release func(), err error) {
 
 // resetRestoreDir discards an interrupted restore in a locked home directory. It preserves a
 // key that has already joined, because a token admits only one.
-func markRestore(h home.Dir) error {
+func resetRestoreDir(h home.Dir) error {
 	joined, jerr := transport.LoadIdentity(filepath.Join(h.RestoreDir(), joinedName))
 	if err := h.ClearRestore(); err != nil {
 		return err
@@ -57,35 +57,35 @@ func markRestore(h home.Dir) error {
 
 // config returns the node's configuration. It reuses the old name and listen address unless
 // they are overridden or the address is unavailable.
-func (r *restoring) config() (home.Config, error) {
+func (r *restoreJob) config() (home.Config, error) {
 	s, err := conf.Load(string(r.home))
 	if err != nil {
 		return home.Config{}, err
 	}
-	name := r.o.Name
+	name := r.opts.Name
 	if s.Name == "" {
 		name = cmp.Or(name, r.info.Node.Name)
 	}
-	if r.o.Listen == "" && s.Listen == "" && r.info.Listen != "" {
-		if c, err := r.home.NewConfig(name, r.info.Listen, r.o.Advertise); err == nil {
+	if r.opts.Listen == "" && s.Listen == "" && r.info.Listen != "" {
+		if c, err := r.home.NewConfig(name, r.info.Listen, r.opts.Advertise); err == nil {
 			return c, nil
 		}
 	}
-	return r.home.NewConfig(name, r.o.Listen, r.o.Advertise)
+	return r.home.NewConfig(name, r.opts.Listen, r.opts.Advertise)
 }
 
 // install moves the staged stores into place. It writes node.json last, so that a crash never
 // leaves a partial node.
-func (r *restoring) settle() error {
+func (r *restoreJob) install() error {
 	h := r.home
 	c, err := r.config()
 	if err != nil {
 		return err
 	}
-	c.Cluster, c.Members = r.info.Cluster, r.way.nodes
+	c.Cluster, c.Members = r.info.Cluster, r.membership.nodes
 	identity, metadata := "identity", h.MetaDir()
-	if r.way.remedy == 0 {
-		c.Name, c.Members = r.way.joined.Name, r.way.joined.Nodes
+	if r.membership.remedy == 0 {
+		c.Name, c.Members = r.membership.joined.Name, r.membership.joined.Nodes
 		identity = joinedName
 		metadata = h.Path(home.BranchPrefix + "backup") // archive it; the cluster supplies the live history
 	}
@@ -101,12 +101,12 @@ func (r *restoring) settle() error {
 			return err
 		}
 	}
-	why := "this node was restored from the backup of " + r.info.Made.Local().Format("2 January 2006 15:04")
-	switch r.way.remedy {
+	reason := "this node was restored from the backup of " + r.info.Created.Local().Format("2 January 2006 15:04")
+	switch r.membership.remedy {
 	case cluster.Rejoin:
-		_, err = h.BeginRejoin(why)
+		_, err = h.BeginRejoin(reason)
 	case cluster.Recover:
-		err = h.BeginRecover(why)
+		err = h.BeginRecover(reason)
 	}
 	if err == nil {
 		err = atomicfile.SyncDir(string(h))

@@ -20,7 +20,7 @@ import (
 )
 
 // membership describes how a restored node returns to its cluster.
-type wayIn struct {
+type membership struct {
 	// remedy is cluster.Rejoin, cluster.Recover, or zero if the node joined with a token.
 	remedy cluster.Remedy
 	// reached is true if a peer answered.
@@ -33,53 +33,53 @@ type wayIn struct {
 
 // loadMembers replaces nodes with the metadata's records, which include the admission
 // signatures.
-func (w *wayIn) members(v *meta.View) (err error) {
+func (w *membership) loadMembers(v *meta.View) (err error) {
 	w.nodes, err = v.Nodes()
 	return err
 }
 
 // planMembership decides how the node returns to its cluster. It refuses to replace a running
 // node or to abandon reachable peers.
-func (r *restoring) findWay(ctx context.Context) error {
-	if r.info.Made.IsZero() {
+func (r *restoreJob) planMembership(ctx context.Context) error {
+	if r.info.Created.IsZero() {
 		return nil // wait for the second copy of the info frame
 	}
-	if r.o.Token != "" {
+	if r.opts.Token != "" {
 		return r.join(ctx)
 	}
 	old, err := transport.LoadIdentity(filepath.Join(r.home.RestoreDir(), "identity"))
 	if err != nil {
 		return err
 	}
-	a := r.askAll(ctx, old)
+	a := r.probe(ctx, old)
 	switch {
-	case a.runs:
+	case a.running:
 		return control.Errorf(control.CodeFailed, "restore backup: the backup was made on %s, which is still running and would be replaced by this node", r.info.Node.Name).
 			WithHint("stop it first, or to run both, create a token there with `lockstep invite` and pass it with --join")
-	case r.o.Alone && len(a.answered) > 0:
+	case r.opts.Alone && len(a.answered) > 0:
 		return control.Errorf(control.CodeFailed, "restore backup: the cluster still exists (reachable: %s)", strings.Join(a.answered, ", ")).
 			WithHint("omit --i-know-the-others-are-gone to rejoin the cluster and receive its newer changes")
 	case len(a.answered) > 0 && !a.member:
 		return control.Errorf(control.CodeFailed, "restore backup: %s is no longer a member of the cluster", r.info.Node.Name).
 			WithHint("run `lockstep invite` on %s and pass the token with --join", a.answered[0])
 	}
-	r.way = &wayIn{remedy: cluster.Rejoin, reached: len(a.answered) > 0}
-	if r.o.Alone || len(r.info.Members) == 0 {
-		r.way.remedy, r.out.Alone = cluster.Recover, true
+	r.membership = &membership{remedy: cluster.Rejoin, reached: len(a.answered) > 0}
+	if r.opts.Alone || len(r.info.Members) == 0 {
+		r.membership.remedy, r.result.Alone = cluster.Recover, true
 		return nil
 	}
 	for _, m := range r.info.Members {
-		r.out.Members = append(r.out.Members, m.Name)
-		r.way.nodes = append(r.way.nodes, meta.NodeRecord{ID: m.ID, Name: m.Name, Address: m.Address})
+		r.result.Members = append(r.result.Members, m.Name)
+		r.membership.nodes = append(r.membership.nodes, meta.NodeRecord{ID: m.ID, Name: m.Name, Address: m.Address})
 	}
 	return nil
 }
 
 // join joins the cluster under a new key. It runs before the objects are read because tokens
 // expire.
-func (r *restoring) join(ctx context.Context) error {
+func (r *restoreJob) join(ctx context.Context) error {
 	dir := filepath.Join(r.home.RestoreDir(), joinedName)
-	token, err := join.ParseToken(strings.TrimSpace(r.o.Token))
+	token, err := join.ParseToken(strings.TrimSpace(r.opts.Token))
 	if err != nil {
 		return fmt.Errorf("join: %w; copy the whole token that `lockstep invite` printed", err)
 	}
@@ -98,39 +98,39 @@ func (r *restoring) join(ctx context.Context) error {
 	}
 	res, err := join.Request(ctx, ident, token, c.Name, c.Advertise)
 	if err != nil {
-		return cluster.JoinError(r.o.Home, err)
+		return cluster.JoinError(r.opts.Home, err)
 	}
 	if res.Cluster != r.info.Cluster {
 		return errors.New("the token and the backup belong to different clusters")
 	}
-	r.way = &wayIn{joined: res}
+	r.membership = &membership{joined: res}
 	for _, m := range res.Nodes {
 		if m.ID != ident.ID() {
-			r.out.Members = append(r.out.Members, m.Name)
+			r.result.Members = append(r.result.Members, m.Name)
 		}
 	}
 	return nil
 }
 
 // probeResult is what the members report about the node that created the backup.
-type answers struct {
-	runs     bool     // a daemon is running with its key
+type probeResult struct {
+	running  bool     // a daemon is running with its key
 	member   bool     // it is a member or is allowed to rejoin
 	answered []string // names of the peers that answered
 }
 
 // offlineDelay is how long peers may still report a stopped node as online.
-const stillTime = 10 * time.Second
+const offlineDelay = 10 * time.Second
 
 // probeInterval is the delay between probes.
 const probeInterval = time.Second
 
 // probe queries every member in the backup. If only peers claim that the original node is
 // running, it retries for up to offlineDelay.
-func (r *restoring) askAll(ctx context.Context, old *transport.Identity) answers {
-	for began := time.Now(); ; {
-		a, itself := r.askOnce(ctx, old)
-		if !a.runs || itself || time.Since(began) > stillTime {
+func (r *restoreJob) probe(ctx context.Context, old *transport.Identity) probeResult {
+	for start := time.Now(); ; {
+		a, itself := r.probeOnce(ctx, old)
+		if !a.running || itself || time.Since(start) > offlineDelay {
 			return a
 		}
 		select {
@@ -141,7 +141,7 @@ func (r *restoring) askAll(ctx context.Context, old *transport.Identity) answers
 	}
 }
 
-func (r *restoring) askOnce(ctx context.Context, old *transport.Identity) (a answers, itself bool) {
+func (r *restoreJob) probeOnce(ctx context.Context, old *transport.Identity) (a probeResult, itself bool) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	var mu sync.Mutex // guards a and itself
@@ -155,11 +155,11 @@ func (r *restoring) askOnce(ctx context.Context, old *transport.Identity) (a ans
 			mu.Lock()
 			defer mu.Unlock()
 			if m.ID == r.info.Node.ID {
-				a.runs, itself = true, true
+				a.running, itself = true, true
 				return
 			}
 			a.answered = append(a.answered, m.Name)
-			a.runs = a.runs || st.Online
+			a.running = a.running || st.Online
 			a.member = a.member || st.Member || st.Lost
 		})
 	}
@@ -169,14 +169,14 @@ func (r *restoring) askOnce(ctx context.Context, old *transport.Identity) (a ans
 }
 
 // resumeTimeout limits how long a restore tries to rejoin.
-const mendTime = 20 * time.Second
+const resumeTimeout = 20 * time.Second
 
 // resumeMembership performs the pending rejoin or recovery. If it runs out of time, the daemon
 // finishes the work at its first start.
-func (r *restoring) resumeMembership(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, mendTime)
+func (r *restoreJob) resumeMembership(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, resumeTimeout)
 	defer cancel()
-	if err := r.o.Resume(ctx, r.home); err != nil {
+	if err := r.opts.Resume(ctx, r.home); err != nil {
 		return fmt.Errorf("the data was restored, but rejoining failed and will be retried when the daemon starts: %w", err)
 	}
 	return nil

@@ -69,18 +69,18 @@ type RestoredFolder struct {
 }
 
 // restoreJob holds the state of one Restore call.
-type restoring struct {
-	o    RestoreOptions
-	home home.Dir
-	info archive.Info
-	end  archive.End
-	out  RestoreResult
-	to   takes
-	way  *wayIn // nil until the node's key has been read
+type restoreJob struct {
+	opts       RestoreOptions
+	home       home.Dir
+	info       archive.Info
+	trailer    archive.Trailer
+	result     RestoreResult
+	sink       sink
+	membership *membership // nil until the node's key has been read
 }
 
 // sink receives the contents of an archive.
-type takes interface {
+type sink interface {
 	objects(ctx context.Context, records []byte) (int, error)
 	piece(p archive.Piece) error
 }
@@ -89,7 +89,7 @@ type takes interface {
 // refuses if the original node is still running. An interrupted restore starts over on the next
 // call. The result is partly filled in even on error.
 func Restore(ctx context.Context, o RestoreOptions) (RestoreResult, error) {
-	r := &restoring{o: o, home: home.Dir(o.Home), out: RestoreResult{
+	r := &restoreJob{opts: o, home: home.Dir(o.Home), result: RestoreResult{
 		Home: o.Home, DryRun: o.DryRun, Folders: []RestoredFolder{}, Names: []string{}, Damage: []string{}, Members: []string{},
 	}}
 	do := r.build
@@ -97,34 +97,34 @@ func Restore(ctx context.Context, o RestoreOptions) (RestoreResult, error) {
 		do = r.check
 	}
 	err := do(ctx)
-	if _, said := errors.AsType[*control.Error](err); err != nil && !said {
+	if _, ok := errors.AsType[*control.Error](err); err != nil && !ok {
 		err = fmt.Errorf("restore backup: %w", err)
 	}
-	return r.out, err
+	return r.result, err
 }
 
 // check verifies the archive without storing anything.
-func (r *restoring) check(ctx context.Context) error {
-	r.to = checked{}
-	if err := r.parts(ctx); err != nil {
+func (r *restoreJob) check(ctx context.Context) error {
+	r.sink = verifySink{}
+	if err := r.readArchive(ctx); err != nil {
 		return err
 	}
-	if len(r.out.Damage) > 0 {
-		return control.Errorf(control.CodeProblems, "restore backup: the file is corrupt: %s", strings.Join(r.out.Damage, "; "))
+	if len(r.result.Damage) > 0 {
+		return control.Errorf(control.CodeProblems, "restore backup: the file is corrupt: %s", strings.Join(r.result.Damage, "; "))
 	}
-	r.out.Lacking, r.out.Names = r.end.Lacking, append(r.out.Names, r.end.Names...)
+	r.result.Lacking, r.result.Names = r.trailer.Incomplete, append(r.result.Names, r.trailer.Names...)
 	return nil
 }
 
-type checked struct{}
+type verifySink struct{}
 
-func (checked) objects(_ context.Context, b []byte) (int, error) { return chunks.CheckRecords(b) }
+func (verifySink) objects(_ context.Context, b []byte) (int, error) { return chunks.CheckRecords(b) }
 
-func (checked) piece(archive.Piece) error { return nil }
+func (verifySink) piece(archive.Piece) error { return nil }
 
 // readArchive passes every intact frame to the sink and records the corrupt ones.
-func (r *restoring) parts(ctx context.Context) error {
-	in, err := archive.NewReader(r.o.In)
+func (r *restoreJob) readArchive(ctx context.Context) error {
+	in, err := archive.NewReader(r.opts.In)
 	if in == nil {
 		return err
 	}
@@ -134,125 +134,125 @@ func (r *restoring) parts(ctx context.Context) error {
 			return context.Cause(ctx)
 		case errors.Is(err, io.EOF):
 			return nil
-		case errors.Is(err, archive.ErrDamaged), errors.Is(err, chunks.ErrCorrupt), errors.Is(err, archive.ErrCutOff):
-			r.damage(err)
+		case errors.Is(err, archive.ErrCorrupt), errors.Is(err, chunks.ErrCorrupt), errors.Is(err, archive.ErrTruncated):
+			r.noteCorruption(err)
 		case err != nil:
 			return err
 		}
-		if errors.Is(err, archive.ErrCutOff) {
+		if errors.Is(err, archive.ErrTruncated) {
 			return nil
 		}
 		var p archive.Part
 		if p, err = in.Next(); err == nil {
-			err = r.part(ctx, p)
+			err = r.handleFrame(ctx, p)
 		}
-		r.out.Bytes = in.Offset()
-		if r.o.Progress != nil {
-			r.o.Progress(r.out.Bytes)
+		r.result.Bytes = in.Offset()
+		if r.opts.Progress != nil {
+			r.opts.Progress(r.result.Bytes)
 		}
 	}
 }
 
-func (r *restoring) part(ctx context.Context, p archive.Part) error {
+func (r *restoreJob) handleFrame(ctx context.Context, p archive.Part) error {
 	switch p.Kind {
 	case archive.KindInfo:
-		return r.describe(p.Payload)
+		return r.readInfo(p.Payload)
 	case archive.KindObjects:
-		n, err := r.to.objects(ctx, p.Payload)
-		r.out.Objects += uint64(n)
+		n, err := r.sink.objects(ctx, p.Payload)
+		r.result.Objects += uint64(n)
 		return err
 	case archive.KindFile:
 		piece, err := archive.ParsePiece(p.Payload)
 		if err == nil {
-			err = r.to.piece(piece)
+			err = r.sink.piece(piece)
 		}
-		if err == nil && piece.Name == backupKey && !r.o.DryRun && r.way == nil {
-			return r.findWay(ctx) // fail early, since the rest may take hours to read
+		if err == nil && piece.Name == backupKey && !r.opts.DryRun && r.membership == nil {
+			return r.planMembership(ctx) // fail early, since the rest may take hours to read
 		}
 		return err
-	case archive.KindEnd:
-		return json.Unmarshal(p.Payload, &r.end)
+	case archive.KindTrailer:
+		return json.Unmarshal(p.Payload, &r.trailer)
 	}
 	return nil // ignore frame kinds from newer releases
 }
 
-func (r *restoring) describe(payload []byte) error {
-	if !r.info.Made.IsZero() {
+func (r *restoreJob) readInfo(payload []byte) error {
+	if !r.info.Created.IsZero() {
 		return nil // this is the second copy
 	}
 	if err := json.Unmarshal(payload, &r.info); err != nil {
 		return fmt.Errorf("decode backup info: %w", err)
 	}
-	r.out.Made, r.out.Node = r.info.Made, r.info.Node.Name
+	r.result.Made, r.result.Node = r.info.Created, r.info.Node.Name
 	for _, f := range r.info.Folders {
-		r.out.Folders = append(r.out.Folders, RestoredFolder{Name: f.Name, Revision: uint64(f.Revision), Files: f.Files, Size: f.Bytes, Path: f.Path})
+		r.result.Folders = append(r.result.Folders, RestoredFolder{Name: f.Name, Revision: uint64(f.Revision), Files: f.Files, Size: f.Bytes, Path: f.Path})
 	}
 	return nil
 }
 
 // maxCorruption limits the corrupt parts that are listed.
-const maxDamage = 5
+const maxCorruption = 5
 
-func (r *restoring) damage(err error) {
-	switch n := len(r.out.Damage); {
-	case n < maxDamage:
-		r.out.Damage = append(r.out.Damage, err.Error())
-	case n == maxDamage:
-		r.out.Damage = append(r.out.Damage, "and more")
+func (r *restoreJob) noteCorruption(err error) {
+	switch n := len(r.result.Damage); {
+	case n < maxCorruption:
+		r.result.Damage = append(r.result.Damage, err.Error())
+	case n == maxCorruption:
+		r.result.Damage = append(r.result.Damage, "and more")
 	}
 }
 
 // build restores the archive into the home directory.
-func (r *restoring) build(ctx context.Context) (err error) {
-	if _, err := r.home.NewConfig(r.o.Name, r.o.Listen, r.o.Advertise); err != nil {
+func (r *restoreJob) build(ctx context.Context) (err error) {
+	if _, err := r.home.NewConfig(r.opts.Name, r.opts.Listen, r.opts.Advertise); err != nil {
 		return err
 	}
-	release, err := beginRestore(r.home)
+	release, err := startRestore(r.home)
 	if err != nil {
 		return err
 	}
 	defer release()
 	done := false
 	defer func() {
-		if !done && r.o.Token == "" { // with a token, the next attempt needs the admitted key
+		if !done && r.opts.Token == "" { // with a token, the next attempt needs the admitted key
 			err = errors.Join(err, r.home.ClearRestore())
 		}
 	}()
-	err = r.home.Guard(func(stop func(error)) error {
-		b, err := r.newRebuilt(stop)
+	err = r.home.Guard(func(fatal func(error)) error {
+		b, err := r.newStaging(fatal)
 		if err != nil {
 			return err
 		}
-		r.to = b
-		if err = r.parts(ctx); err == nil {
+		r.sink = b
+		if err = r.readArchive(ctx); err == nil {
 			err = b.finish(ctx)
 		}
 		return errors.Join(err, b.close())
 	})
 	if err == nil {
-		err = r.judge()
+		err = r.validate()
 	}
 	if err == nil {
-		err = r.settle()
+		err = r.install()
 	}
-	if done = err == nil; done && (r.way.reached || r.way.remedy == cluster.Recover) {
+	if done = err == nil; done && (r.membership.reached || r.membership.remedy == cluster.Recover) {
 		err = r.resumeMembership(ctx)
 	}
 	return err
 }
 
 // validate rejects an unusable archive, and an incomplete one unless Partial is set.
-func (r *restoring) judge() error {
-	if r.way == nil {
+func (r *restoreJob) validate() error {
+	if r.membership == nil {
 		return errors.New("the file is too corrupt to use: the node's identity is missing")
 	}
-	if r.out.Versions == 0 && r.way.remedy == cluster.Recover && len(r.out.Damage) > 0 {
-		return fmt.Errorf("the file is too corrupt to use: the metadata is incomplete (%s)", strings.Join(r.out.Damage, "; "))
+	if r.result.Versions == 0 && r.membership.remedy == cluster.Recover && len(r.result.Damage) > 0 {
+		return fmt.Errorf("the file is too corrupt to use: the metadata is incomplete (%s)", strings.Join(r.result.Damage, "; "))
 	}
-	if r.o.Partial || len(r.out.Damage) == 0 && r.out.Lacking <= r.end.Lacking {
+	if r.opts.Partial || len(r.result.Damage) == 0 && r.result.Lacking <= r.trailer.Incomplete {
 		return nil
 	}
-	what := cmp.Or(strings.Join(r.out.Damage, "; "), "objects are missing")
-	return control.Errorf(control.CodeProblems, "restore backup: the file is incomplete (%s); of %d file versions, %d are intact", what, r.out.Versions, r.out.Versions-r.out.Lacking).
+	what := cmp.Or(strings.Join(r.result.Damage, "; "), "objects are missing")
+	return control.Errorf(control.CodeProblems, "restore backup: the file is incomplete (%s); of %d file versions, %d are intact", what, r.result.Versions, r.result.Versions-r.result.Lacking).
 		WithHint("nothing was restored; try another copy of the file, or use --partial to restore the intact parts")
 }

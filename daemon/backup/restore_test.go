@@ -11,9 +11,9 @@ import (
 )
 
 // File names in an archive must not be able to escape the restore directory.
-func TestRestorePlaces(t *testing.T) {
+func TestRestoreRejectsUnsafeNames(t *testing.T) {
 	t.Parallel()
-	b := &rebuilt{r: &restoring{home: "/home"}}
+	b := &staging{job: &restoreJob{home: "/home"}}
 	for name, want := range map[string]string{
 		"identity/key.pem":    "/home/restoring/identity/key.pem",
 		"meta/000012.sst":     "/home/restoring/state/000012.sst",
@@ -21,7 +21,7 @@ func TestRestorePlaces(t *testing.T) {
 		"meta/../x":           "", "meta/..": "", "meta/.": "", "meta/": "", "meta/a/b": "", "meta/a\\b": "", "meta/c:x": "", "meta/a\x00": "",
 		"identity/../key.pem": "", "/etc/passwd": "", "config.toml": "", "node.json": "",
 	} {
-		got, ok := b.place(name)
+		got, ok := b.destination(name)
 		if ok != (want != "") || ok && got != filepath.FromSlash(want) {
 			t.Errorf("destination(%q) = %q, %v", name, got, ok)
 		}
@@ -29,7 +29,7 @@ func TestRestorePlaces(t *testing.T) {
 }
 
 // Cleanup removes an interrupted restore, but never a finished node or unrelated files.
-func TestRestoreClearsOnlyItsOwn(t *testing.T) {
+func TestClearRestore(t *testing.T) {
 	t.Parallel()
 	parts := []string{"identity", "meta", "local", "packs"}
 	for name, tt := range map[string]struct {
@@ -72,7 +72,7 @@ func TestRestoreClearsOnlyItsOwn(t *testing.T) {
 }
 
 // Restoring into an occupied home directory fails and releases the lock.
-func TestRestoreIsRefused(t *testing.T) {
+func TestRestoreRefusesOccupiedHome(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]string{"node.json": "a node is in", "photos": "holds other things"} {
 		h := home.Dir(t.TempDir())
@@ -82,7 +82,7 @@ func TestRestoreIsRefused(t *testing.T) {
 		if err := os.WriteFile(h.Path(name), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := beginRestore(h); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := startRestore(h); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("with %s: %v, want %q", name, err, want)
 		}
 		release, err := h.Lock()
@@ -98,8 +98,8 @@ func FuzzRestoreFrames(f *testing.F) {
 	f.Add([]byte(`null`))
 	f.Add([]byte(`{"made":"2026-11-25T13:00:00Z","folders":[{"name":"docs"}]}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		for _, kind := range []archive.Kind{archive.KindInfo, archive.KindEnd} {
-			_ = new(restoring).part(t.Context(), archive.Part{Kind: kind, Payload: b})
+		for _, kind := range []archive.Kind{archive.KindInfo, archive.KindTrailer} {
+			_ = new(restoreJob).handleFrame(t.Context(), archive.Part{Kind: kind, Payload: b})
 		}
 	})
 }

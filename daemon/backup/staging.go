@@ -18,76 +18,76 @@ import (
 )
 
 // staging is a sink that builds the node's stores in the restore directory.
-type rebuilt struct {
-	r      *restoring
-	stop   func(error) // receives fatal store errors
+type staging struct {
+	job    *restoreJob
+	fatal  func(error) // receives fatal store errors
 	local  *local.DB
 	chunks *chunks.Store
-	files  map[string]*rebuiltFile
+	files  map[string]*stagedFile
 }
 
 // stagedFile tracks which pieces of a state file have been written. The archive has two copies
 // of each.
-type rebuiltFile struct {
+type stagedFile struct {
 	size int64
 	have map[int64]bool
 }
 
-func (r *restoring) newRebuilt(stop func(error)) (*rebuilt, error) {
-	b := &rebuilt{r: r, stop: stop, files: make(map[string]*rebuiltFile)}
-	for _, dir := range []string{b.path("state"), b.path("identity"), b.path("local")} {
+func (r *restoreJob) newStaging(fatal func(error)) (*staging, error) {
+	s := &staging{job: r, fatal: fatal, files: make(map[string]*stagedFile)}
+	for _, dir := range []string{s.path("state"), s.path("identity"), s.path("local")} {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return nil, err
 		}
 	}
 	var err error
-	if b.local, err = local.Open(b.path("local"), local.Options{Fatal: stop}); err != nil {
+	if s.local, err = local.Open(s.path("local"), local.Options{Fatal: fatal}); err != nil {
 		return nil, err
 	}
-	b.chunks, err = chunks.Open(chunks.Options{Dir: b.path("packs"), KV: b.local.KV()})
+	s.chunks, err = chunks.Open(chunks.Options{Dir: s.path("packs"), KV: s.local.KV()})
 	if err != nil {
-		return nil, errors.Join(err, b.local.Close())
+		return nil, errors.Join(err, s.local.Close())
 	}
-	return b, nil
+	return s, nil
 }
 
-func (b *rebuilt) path(name string) string { return filepath.Join(b.r.home.RestoreDir(), name) }
+func (s *staging) path(name string) string { return filepath.Join(s.job.home.RestoreDir(), name) }
 
-func (b *rebuilt) close() error { return errors.Join(b.chunks.Close(), b.local.Close()) }
+func (s *staging) close() error { return errors.Join(s.chunks.Close(), s.local.Close()) }
 
-func (b *rebuilt) objects(ctx context.Context, records []byte) (int, error) {
-	return b.chunks.Import(ctx, records)
+func (s *staging) objects(ctx context.Context, records []byte) (int, error) {
+	return s.chunks.Import(ctx, records)
 }
 
 // maxStateFiles limits the number of state files. A 100 GB store has about 10,000.
-const maxState = 1 << 20
+const maxStateFiles = 1 << 20
 
 // destination returns the path for a state file. The archive is untrusted, so unexpected names
 // are rejected.
-func (b *rebuilt) place(name string) (string, bool) {
+func (s *staging) destination(name string) (string, bool) {
 	if name == backupKey {
-		return b.path(name), true
+		return s.path(name), true
 	}
 	base, ok := strings.CutPrefix(name, backupMeta)
-	odd := func(c rune) bool {
+	invalid := func(c rune) bool {
 		return !(c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || strings.ContainsRune("-_.", c))
 	}
-	ok = ok && base != "" && base[0] != '.' && !strings.ContainsFunc(base, odd)
-	return filepath.Join(b.path("state"), base), ok
+	ok = ok && base != "" && base[0] != '.' && !strings.ContainsFunc(base, invalid)
+	return filepath.Join(s.path("state"), base), ok
 }
 
-func (b *rebuilt) piece(p archive.Piece) (err error) {
-	path, ok := b.place(p.Name)
+func (s *staging) piece(p archive.Piece) (err error) {
+	path, ok := s.destination(p.Name)
 	if !ok {
 		return nil // possibly written by a newer release
 	}
-	f := b.files[p.Name]
+	f := s.files[p.Name]
 	if f == nil {
-		if len(b.files) == maxState {
+		if len(s.files) == maxStateFiles {
 			return errors.New("the backup has too many files")
 		}
-		f = &rebuiltFile{size: p.Size, have: make(map[int64]bool)}
-		b.files[p.Name] = f
+		f = &stagedFile{size: p.Size, have: make(map[int64]bool)}
+		s.files[p.Name] = f
 	}
 	if f.have[p.Number()] || f.size != p.Size {
 		return nil
@@ -97,7 +97,7 @@ func (b *rebuilt) piece(p archive.Piece) (err error) {
 		return err
 	}
 	_, err = out.WriteAt(p.Data, p.Offset)
-	if err == nil && int64(len(f.have)) == archive.Pieces(f.size)-1 {
+	if err == nil && int64(len(f.have)) == archive.PieceCount(f.size)-1 {
 		err = out.Sync()
 	}
 	f.have[p.Number()] = err == nil
@@ -105,10 +105,10 @@ func (b *rebuilt) piece(p archive.Piece) (err error) {
 }
 
 // complete reports whether there are metadata files and no file lacks a piece.
-func (b *rebuilt) whole() bool {
+func (s *staging) complete() bool {
 	n := 0
-	for name, f := range b.files {
-		if int64(len(f.have)) < archive.Pieces(f.size) {
+	for name, f := range s.files {
+		if int64(len(f.have)) < archive.PieceCount(f.size) {
 			return false
 		}
 		if strings.HasPrefix(name, backupMeta) {
@@ -120,34 +120,34 @@ func (b *rebuilt) whole() bool {
 
 // finish syncs the chunk store and checks the metadata against it. Corrupt metadata is reported
 // and discarded.
-func (b *rebuilt) finish(ctx context.Context) (err error) {
-	if err := b.chunks.Sync(ctx); err != nil {
+func (s *staging) finish(ctx context.Context) (err error) {
+	if err := s.chunks.Sync(ctx); err != nil {
 		return err
 	}
-	if w := b.r.way; w != nil && w.remedy == 0 { // the archived history is compared once the cluster's has arrived
-		if err := b.local.NewHistory(w.joined.Index); err != nil {
+	if w := s.job.membership; w != nil && w.remedy == 0 { // the archived history is compared once the cluster's has arrived
+		if err := s.local.NewHistory(w.joined.Index); err != nil {
 			return err
 		}
 	}
-	if b.whole() {
-		err = b.versions(ctx)
+	if s.complete() {
+		err = s.checkVersions(ctx)
 	}
-	if !b.whole() || errors.Is(err, kv.ErrDamaged) { // an entire file may be missing
-		b.r.damage(errors.New("the metadata is incomplete"))
-		b.r.out.Versions, b.r.out.Lacking, b.r.out.Names = 0, 0, []string{}
-		return os.RemoveAll(b.path("meta"))
+	if !s.complete() || errors.Is(err, kv.ErrDamaged) { // an entire file may be missing
+		s.job.noteCorruption(errors.New("the metadata is incomplete"))
+		s.job.result.Versions, s.job.result.Lacking, s.job.result.Names = 0, 0, []string{}
+		return os.RemoveAll(s.path("meta"))
 	}
 	return err
 }
 
 // checkVersions opens the restored metadata and checks the content of every version.
-func (b *rebuilt) versions(ctx context.Context) (err error) {
-	st, err := store.Open(b.path("meta"), store.Options{Fatal: b.stop})
+func (s *staging) checkVersions(ctx context.Context) (err error) {
+	st, err := store.Open(s.path("meta"), store.Options{Fatal: s.fatal})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, st.Close()) }()
-	if err := st.Restore(b.path("state")); err != nil {
+	if err := st.Restore(s.path("state")); err != nil {
 		return err
 	}
 	m, err := meta.NewMachine(st, nil)
@@ -156,36 +156,36 @@ func (b *rebuilt) versions(ctx context.Context) (err error) {
 	}
 	v := m.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
-	if b.r.way != nil {
-		if err := b.r.way.members(v); err != nil {
+	if s.job.membership != nil {
+		if err := s.job.membership.loadMembers(v); err != nil {
 			return err
 		}
 	}
 	return eachFolder(v, func(f meta.Folder, head meta.Commit) error {
-		return v.Versions(f.ID, "", head.Revision, 1, func(x meta.Version) error { return b.version(ctx, f, x) })
+		return v.Versions(f.ID, "", head.Revision, 1, func(x meta.Version) error { return s.checkVersion(ctx, f, x) })
 	})
 }
 
 // checkVersion counts x and records whether any of its content is missing.
-func (b *rebuilt) version(ctx context.Context, f meta.Folder, x meta.Version) error {
-	files, whole := 0, true
+func (s *staging) checkVersion(ctx context.Context, f meta.Folder, x meta.Version) error {
+	files, complete := 0, true
 	for _, e := range []meta.Entry{x.Entry, x.Lost} {
 		if e.Kind != meta.File {
 			continue
 		}
 		files++
-		ok, err := b.has(ctx, folder.FileOf(e))
+		ok, err := s.has(ctx, folder.FileOf(e))
 		if err != nil {
 			return err
 		}
-		whole = whole && ok
+		complete = complete && ok
 	}
 	if files > 0 {
-		b.r.out.Versions++
+		s.job.result.Versions++
 	}
-	if !whole {
-		if b.r.out.Lacking++; len(b.r.out.Names) < maxNamed {
-			b.r.out.Names = append(b.r.out.Names, versionName(f, x))
+	if !complete {
+		if s.job.result.Lacking++; len(s.job.result.Names) < maxNamed {
+			s.job.result.Names = append(s.job.result.Names, versionName(f, x))
 		}
 	}
 	return context.Cause(ctx)
@@ -196,8 +196,8 @@ func versionName(f meta.Folder, x meta.Version) string {
 	return fmt.Sprintf("%s:%s@%d", f.Name, x.Path, x.Revision)
 }
 
-func (b *rebuilt) has(ctx context.Context, f chunks.File) (bool, error) {
-	for p, err := range b.chunks.Assemble(ctx, f, nil) {
+func (s *staging) has(ctx context.Context, f chunks.File) (bool, error) {
+	for p, err := range s.chunks.Assemble(ctx, f, nil) {
 		if errors.Is(err, chunks.ErrMissing) {
 			return false, nil
 		}

@@ -17,42 +17,42 @@ import (
 )
 
 const (
-	knownTimeKey = "time" // local note: trustedTime
+	trustedTimeKey = "time" // local note: trustedTime
 	// maxClockJump is the largest clock change that is trusted immediately. It allows for
 	// machines that are off overnight. Revisions can be pruned early by at most this much.
-	clockLeap = 24 * time.Hour
+	maxClockJump = 24 * time.Hour
 	// clockWait is the uptime after which a larger jump is trusted. It gives the user or NTP
 	// time to correct the clock.
 	clockWait = 24 * time.Hour
 )
 
 // trustedTime is a persistent estimate of the time that resists clock jumps.
-type knownTime struct {
+type trustedTime struct {
 	// Time is the last trusted reading, advanced by the uptime since.
 	Time time.Time `json:"time"`
 	// Pending is an untrusted reading, advanced likewise, or zero. Further forward jumps do not
 	// replace it, so a machine that runs only briefly each week still makes progress.
-	Shown time.Time `json:"shown,omitzero"`
+	Pending time.Time `json:"shown,omitzero"`
 	// Waited is the uptime since Pending was first seen.
-	Ran time.Duration `json:"ran,omitempty"`
+	Waited time.Duration `json:"ran,omitempty"`
 }
 
 // advance returns the state after elapsed uptime, given the clock reading now. confirmed means
 // that a peer's clock shows at least now.
-func (k knownTime) pass(ran time.Duration, now time.Time, confirmed bool) knownTime {
-	known, shown, waited := k.Time.Add(ran), k.Shown.Add(ran), k.Ran+ran
+func (k trustedTime) advance(elapsed time.Duration, now time.Time, confirmed bool) trustedTime {
+	trusted, pending, waited := k.Time.Add(elapsed), k.Pending.Add(elapsed), k.Waited+elapsed
 	switch {
-	case confirmed, k.Time.IsZero(), now.Sub(known).Abs() <= clockLeap:
-		return knownTime{Time: now}
-	case k.Shown.IsZero(), now.Before(shown.Add(-clockLeap)):
-		return knownTime{Time: known, Shown: now}
-	case now.Before(shown.Add(clockLeap)):
-		shown = now
+	case confirmed, k.Time.IsZero(), now.Sub(trusted).Abs() <= maxClockJump:
+		return trustedTime{Time: now}
+	case k.Pending.IsZero(), now.Before(pending.Add(-maxClockJump)):
+		return trustedTime{Time: trusted, Pending: now}
+	case now.Before(pending.Add(maxClockJump)):
+		pending = now
 	}
 	if waited >= clockWait {
-		return knownTime{Time: shown}
+		return trustedTime{Time: pending}
 	}
-	return knownTime{Time: known, Shown: shown, Ran: waited}
+	return trustedTime{Time: trusted, Pending: pending, Waited: waited}
 }
 
 // ClockOptions holds the dependencies of a Clock.
@@ -73,9 +73,9 @@ type Clock struct {
 	peers   *peers.Peers
 	log     *slog.Logger
 
-	mu     sync.Mutex // guards the fields below
-	known  knownTime
-	looked time.Time // monotonic time of the last update to state
+	mu      sync.Mutex // guards the fields below
+	state   trustedTime
+	updated time.Time // monotonic time of the last update to state
 }
 
 // NewClock loads the trusted time. It must be called before Raft applies new
@@ -88,17 +88,17 @@ func NewClock(o ClockOptions) (*Clock, error) {
 		peers:   o.Peers,
 		log:     o.Log,
 	}
-	if err := c.loadTime(); err != nil {
+	if err := c.load(); err != nil {
 		return nil, fmt.Errorf("load trusted time: %w", err)
 	}
 	return c, nil
 }
 
 // load restores the saved state, falling back to the time of the newest commit.
-func (c *Clock) loadTime() error {
-	if found, err := home.ReadNote(c.local, knownTimeKey, &c.known); errors.Is(err, home.ErrBadNote) {
+func (c *Clock) load() error {
+	if found, err := home.ReadNote(c.local, trustedTimeKey, &c.state); errors.Is(err, home.ErrBadNote) {
 		c.log.Warn("ignoring unreadable record of the last trusted time", "error", err)
-		c.known = knownTime{}
+		c.state = trustedTime{}
 	} else if found || err != nil {
 		return err
 	}
@@ -106,30 +106,30 @@ func (c *Clock) loadTime() error {
 	all, err := v.Folders()
 	for _, f := range all {
 		head, herr := v.Head(f.ID)
-		if err = errors.Join(err, herr); head.Revision > 0 && head.Time.After(c.known.Time) {
-			c.known.Time = head.Time
+		if err = errors.Join(err, herr); head.Revision > 0 && head.Time.After(c.state.Time) {
+			c.state.Time = head.Time
 		}
 	}
-	if err = errors.Join(err, v.Close()); err != nil || c.known.Time.IsZero() {
+	if err = errors.Join(err, v.Close()); err != nil || c.state.Time.IsZero() {
 		return err
 	}
-	return c.noteTime(true)
+	return c.save(true)
 }
 
-func (c *Clock) noteTime(sync bool) error {
+func (c *Clock) save(sync bool) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	note, err := json.Marshal(c.known)
+	note, err := json.Marshal(c.state)
 	if err != nil {
 		return fmt.Errorf("encode trusted time: %w", err)
 	}
-	return c.local.SetNote(knownTimeKey, note, sync)
+	return c.local.SetNote(trustedTimeKey, note, sync)
 }
 
 // checkpoint updates and saves the state. It returns the notice from safeNow.
-func (c *Clock) keepTime(now time.Time) (notice string) {
-	_, notice = c.earliest(now)
-	if err := c.noteTime(false); err != nil {
+func (c *Clock) checkpoint(now time.Time) (notice string) {
+	_, notice = c.safeNow(now)
+	if err := c.save(false); err != nil {
 		c.log.Warn("could not save the trusted time", "error", err)
 	}
 	return notice
@@ -137,26 +137,26 @@ func (c *Clock) keepTime(now time.Time) (notice string) {
 
 // safeNow returns the earliest of now and the clocks of online peers. If no peer is online and
 // the clock has jumped ahead, it returns the trusted time and a notice for the user.
-func (c *Clock) earliest(now time.Time) (at time.Time, notice string) {
-	ahead, heard := time.Duration(0), false
+func (c *Clock) safeNow(now time.Time) (at time.Time, notice string) {
+	ahead, confirmed := time.Duration(0), false
 	for _, m := range c.members.Nodes() {
 		if peer, ok := c.peers.Clock(m); ok && c.peers.Online(m) {
-			ahead, heard = min(ahead, peer.Ahead), true
+			ahead, confirmed = min(ahead, peer.Ahead), true
 		}
 	}
 	at = now.Add(ahead).Round(0) // strip the monotonic reading so that jumps are visible
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	ran := time.Duration(0)
-	if !c.looked.IsZero() {
-		ran = max(0, now.Sub(c.looked))
+	elapsed := time.Duration(0)
+	if !c.updated.IsZero() {
+		elapsed = max(0, now.Sub(c.updated))
 	}
-	c.known, c.looked = c.known.pass(ran, at, heard), now
-	k := c.known
+	c.state, c.updated = c.state.advance(elapsed, at, confirmed), now
+	k := c.state
 	if !k.Time.Before(at) {
 		return at, ""
 	}
 	return k.Time, fmt.Sprintf("the system clock is %d days ahead of the last trusted time and no other member is online to confirm it; "+
 		"for the next %s of uptime, revision ages are computed as of %s; correct the clock if it is wrong",
-		at.Sub(k.Time)/(24*time.Hour), render.Duration((clockWait - k.Ran).Round(time.Minute)), k.Time.Local().Format(time.DateOnly))
+		at.Sub(k.Time)/(24*time.Hour), render.Duration((clockWait - k.Waited).Round(time.Minute)), k.Time.Local().Format(time.DateOnly))
 }

@@ -103,7 +103,7 @@ func (c *Collector) GC(ctx context.Context, r control.GCRequest) (res control.GC
 			return res, err
 		}
 	}
-	if err := c.pruner.retainNow(ctx, &res); err != nil {
+	if err := c.pruner.applyPolicies(ctx, &res); err != nil {
 		return res, err
 	}
 	if !r.DryRun {
@@ -118,7 +118,7 @@ func (c *Collector) GC(ctx context.Context, r control.GCRequest) (res control.GC
 	first.AcceptLoss = false
 	stats, lost, err := c.collect(ctx, first)
 	if r.AcceptLoss && len(lost) > 0 && errors.Is(err, chunks.ErrUnsure) {
-		stats, lost, err = c.collectWithout(ctx, lost, first)
+		stats, lost, err = c.collectAcceptingLoss(ctx, lost, first)
 	}
 	if r.Ended && !r.DryRun {
 		c.usage.reset()
@@ -131,19 +131,19 @@ func (c *Collector) GC(ctx context.Context, r control.GCRequest) (res control.GC
 	if err != nil && !unsure || len(lost) == 0 {
 		return res, err
 	}
-	named, nerr := c.repairer.AffectedVersions(ctx, lost)
+	affected, nerr := c.repairer.AffectedVersions(ctx, lost)
 	if !unsure {
-		res.GivenUp = named
+		res.GivenUp = affected
 		return res, nerr
 	}
-	of := "some versions"
-	if len(named) > 0 {
-		of = strings.Join(named[:min(len(named), maxNamed)], ", ")
+	versions := "some versions"
+	if len(affected) > 0 {
+		versions = strings.Join(affected[:min(len(affected), maxNamed)], ", ")
 	}
-	if len(named) > maxNamed {
-		of += " and others"
+	if len(affected) > maxNamed {
+		versions += " and others"
 	}
-	return res, control.Errorf(control.CodeFailed, "nothing can be freed: the chunk list of %s is missing on this node, so the chunks in use cannot be determined", of).
+	return res, control.Errorf(control.CodeFailed, "nothing can be freed: the chunk list of %s is missing on this node, so the chunks in use cannot be determined", versions).
 		WithHint("it will be repaired automatically from any member that has it (%s); if none does, run `lockstep gc --accept-loss`", c.repairer.PeerSummary())
 }
 
@@ -153,40 +153,40 @@ func (c *Collector) collect(ctx context.Context, r control.GCRequest) (stats chu
 	if err := c.marker.CheckReady(ctx); err != nil {
 		return stats, nil, err
 	}
-	over := func() {}
-	searched := func() {}
-	defer func() { searched() }()
-	var refusal error
+	endEviction := func() {}
+	resumeRepair := func() {}
+	defer func() { resumeRepair() }()
+	var leaseErr error
 	stats, err = c.chunks.Collect(ctx, chunks.Collection{DryRun: r.DryRun, GiveUp: r.AcceptLoss, Mark: func(ctx context.Context, live *chunks.Live) error {
 		if r.AcceptLoss { // a manifest repaired during the collection would lose its chunks
-			searched = c.repairer.Pause()
+			resumeRepair = c.repairer.Pause()
 		}
-		s := c.thin.StartEviction(ctx, r.DryRun)
-		over = s.Done
+		eviction := c.thin.StartEviction(ctx, r.DryRun)
+		endEviction = eviction.Done
 		if r.Ended {
-			if err := c.leaveEnded(s.Exemptions); err != nil {
+			if err := c.exemptRemoved(eviction.Exemptions); err != nil {
 				return err
 			}
 		}
 		if r.DryRun {
-			if err := c.leaveDropped(ctx, s.Exemptions); err != nil {
+			if err := c.exemptPrunable(ctx, eviction.Exemptions); err != nil {
 				return err
 			}
 		}
-		err := c.marker.Mark(ctx, live, s.Exemptions)
+		err := c.marker.Mark(ctx, live, eviction.Exemptions)
 		if err == nil {
-			err = s.MarkUnreplicated(ctx, live)
+			err = eviction.MarkUnreplicated(ctx, live)
 		}
 		lost = live.Lost()
 		if err != nil || r.DryRun {
 			return err
 		}
-		refusal = c.nobodyReads(ctx) // after marking, so that it covers every prune the mark saw
-		return refusal
+		leaseErr = c.checkPeerLeases(ctx) // after marking, so that it covers every prune the mark saw
+		return leaseErr
 	}})
-	over()
-	if refusal != nil {
-		return stats, nil, refusal
+	endEviction()
+	if leaseErr != nil {
+		return stats, nil, leaseErr
 	}
 	if err == nil && !r.DryRun {
 		err = c.thin.Collected()
@@ -197,52 +197,52 @@ func (c *Collector) collect(ctx context.Context, r control.GCRequest) (stats chu
 
 // exemptRemoved lets the collection free the history of folders that were removed from the
 // cluster and have stopped on this node.
-func (c *Collector) leaveEnded(exempt liveset.Thin) (err error) {
+func (c *Collector) exemptRemoved(exempt liveset.Exemptions) (err error) {
 	v := c.machine.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
 	all, err := v.Folders()
 	for _, f := range all {
 		if f.Removed && c.folders.Engine(f.ID) == nil {
-			exempt[f.ID] = liveset.Leave{Ended: true}
+			exempt[f.ID] = liveset.Exemption{Removed: true}
 		}
 	}
 	return err
 }
 
 // exemptPrunable makes a dry run account for the revisions that a real run would prune first.
-func (c *Collector) leaveDropped(ctx context.Context, exempt liveset.Thin) error {
+func (c *Collector) exemptPrunable(ctx context.Context, exempt liveset.Exemptions) error {
 	for f := range c.folders.Engines() {
-		r, err := c.pruner.planRetention(ctx, f, "", nil)
+		r, err := c.pruner.plan(ctx, f, "", nil)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if err != nil || r.rec.Removed || len(r.plan.Drop) == 0 {
+		if err != nil || r.folder.Removed || len(r.plan.Drop) == 0 {
 			continue // applyPolicies reports policy errors
 		}
-		leave, isThin := exempt[f]
-		leave.Whole, leave.Drop = !isThin, r.plan.Drop
-		exempt[f] = leave
+		exemption, isThin := exempt[f]
+		exemption.FullHistory, exemption.Drop = !isThin, r.plan.Drop
+		exempt[f] = exemption
 	}
 	return nil
 }
 
 // checkPeerLeases returns an error if a peer is still reading pruned history. Unreachable peers
 // are ignored; otherwise no space could be freed while any machine is off.
-func (c *Collector) nobodyReads(ctx context.Context) error {
+func (c *Collector) checkPeerLeases(ctx context.Context) error {
 	others := c.members.Nodes()
 	if len(others) == 0 {
 		return nil
 	}
 	c.connect(ctx)
 	index := max(c.machine.AppliedIndex(), c.raft.Committed().Index) // a prune is partly visible before it counts as applied
-	g, asking := errgroup.WithContext(ctx)
+	g, groupCtx := errgroup.WithContext(ctx)
 	for _, m := range others {
 		if !c.peers.Online(m) {
 			continue
 		}
 		g.Go(func() error {
-			read, ok, err := c.peers.ReadsDropped(asking, m, index)
-			if err != nil && asking.Err() == nil {
+			read, ok, err := c.peers.ReadsDropped(groupCtx, m, index)
+			if err != nil && groupCtx.Err() == nil {
 				c.log.Info("could not ask peer whether it is reading pruned history", "node", c.members.Name(m), "error", err)
 			}
 			if !ok {
@@ -265,12 +265,12 @@ func (c *Collector) nobodyReads(ctx context.Context) error {
 
 // collectAcceptingLoss repairs as many lost manifests as it can and collects without the rest.
 // It loops because a repaired manifest node may reference further lost ones.
-func (c *Collector) collectWithout(ctx context.Context, lost []id.Digest, r control.GCRequest) (stats chunks.Collected, _ []id.Digest, err error) {
-	for sought := make(map[id.Digest]bool); ; {
+func (c *Collector) collectAcceptingLoss(ctx context.Context, lost []id.Digest, r control.GCRequest) (stats chunks.Collected, _ []id.Digest, err error) {
+	for tried := make(map[id.Digest]bool); ; {
 		var miss []chunks.Lost
 		for _, d := range lost {
-			if !sought[d] {
-				sought[d] = true
+			if !tried[d] {
+				tried[d] = true
 				miss = append(miss, chunks.Lost{Kind: chunks.Node, ID: d})
 			}
 		}
@@ -287,7 +287,7 @@ func (c *Collector) collectWithout(ctx context.Context, lost []id.Digest, r cont
 			return stats, lost, err
 		}
 	}
-	if err := c.nobodyHas(ctx, lost); err != nil {
+	if err := c.confirmUnrecoverable(ctx, lost); err != nil {
 		return stats, nil, err
 	}
 	r.AcceptLoss = true
@@ -300,7 +300,7 @@ func (c *Collector) collectWithout(ctx context.Context, lost []id.Digest, r cont
 
 // confirmUnrecoverable returns an error unless every peer confirms that it has none of the lost
 // manifest nodes.
-func (c *Collector) nobodyHas(ctx context.Context, lost []id.Digest) error {
+func (c *Collector) confirmUnrecoverable(ctx context.Context, lost []id.Digest) error {
 	for _, m := range c.members.Records() {
 		if m.ID == c.self {
 			continue

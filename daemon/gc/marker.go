@@ -19,7 +19,7 @@ import (
 )
 
 // readyTimeout limits how long a collection waits for the Raft log to be applied.
-const catchTime = 10 * time.Second
+const readyTimeout = 10 * time.Second
 
 // MarkerOptions holds the dependencies of a Marker.
 type MarkerOptions struct {
@@ -59,33 +59,33 @@ func NewMarker(o MarkerOptions) *Marker {
 // CheckReady returns an error unless the node knows every reference to its chunks. With an
 // empty or outdated history, live chunks would look like garbage.
 func (mk *Marker) CheckReady(ctx context.Context) error {
-	const what = "collect garbage"
-	aside, err := os.ReadDir(mk.home.QuarantineDir())
-	if err == nil && len(aside) > 0 {
-		return control.Errorf(control.CodeFailed, "%s: a corrupt store was quarantined and may hold the only references to some versions", what).
+	const op = "collect garbage"
+	archived, err := os.ReadDir(mk.home.QuarantineDir())
+	if err == nil && len(archived) > 0 {
+		return control.Errorf(control.CodeFailed, "%s: a corrupt store was quarantined and may hold the only references to some versions", op).
 			WithHint("remove %s once you no longer need anything from it", mk.home.QuarantineDir())
 	}
-	wait, cancel := context.WithTimeout(ctx, catchTime)
+	wait, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	if err := mk.waitReady(wait); err != nil {
-		return control.Errorf(control.CodeTimeout, "%s: this node has not caught up with the cluster's log yet", what).WithHint("try again when `lockstep status` shows that it is in sync")
+		return control.Errorf(control.CodeTimeout, "%s: this node has not caught up with the cluster's log yet", op).WithHint("try again when `lockstep status` shows that it is in sync")
 	}
 	v := mk.machine.View()
 	defer v.Close()
 	if c, err := v.Cluster(); err != nil || c.ID != mk.clusterID {
-		return errors.Join(err, control.Errorf(control.CodeFailed, "%s: this node does not have the cluster's history yet", what))
+		return errors.Join(err, control.Errorf(control.CodeFailed, "%s: this node does not have the cluster's history yet", op))
 	}
-	maps, err := mk.local.Folders()
+	mappings, err := mk.local.Folders()
 	if err != nil {
 		return err
 	}
-	for _, m := range maps {
+	for _, m := range mappings {
 		f, ok, err := v.Folder(m.ID)
 		if err != nil {
 			return err
 		}
 		if !ok || m.Strange || m.Anew {
-			return control.Errorf(control.CodeFailed, "%s: the folder at %s has not been compared with its history yet", what, m.Root).
+			return control.Errorf(control.CodeFailed, "%s: the folder at %s has not been compared with its history yet", op, m.Root).
 				WithHint("try again when `lockstep status %s` shows that it is in sync", f.Name)
 		}
 	}
@@ -94,7 +94,7 @@ func (mk *Marker) CheckReady(ctx context.Context) error {
 
 // Mark marks every chunk that the node references, including through histories that were
 // archived by a rejoin. exempt may be nil.
-func (mk *Marker) Mark(ctx context.Context, live *chunks.Live, exempt liveset.Thin) error {
+func (mk *Marker) Mark(ctx context.Context, live *chunks.Live, exempt liveset.Exemptions) error {
 	if err := liveset.Mark(ctx, live, mk.local, mk.machine, exempt); err != nil {
 		return err
 	}
@@ -112,9 +112,9 @@ func (mk *Marker) markBranch(ctx context.Context, live *chunks.Live, dir string)
 		return err
 	}
 	defer func() { err = errors.Join(err, st.Close()) }()
-	was, err := meta.NewMachine(st, mk.log)
+	prev, err := meta.NewMachine(st, mk.log)
 	if err != nil {
 		return err
 	}
-	return liveset.History(ctx, live, nil, was, nil)
+	return liveset.MarkHistory(ctx, live, nil, prev, nil)
 }

@@ -26,70 +26,70 @@ const (
 )
 
 // pruneJob is a retention plan for one folder.
-type retaining struct {
-	pruner *Pruner
-	rec    meta.Folder
-	policy retention.Policy
-	plan   retention.Plan
-	res    control.RetentionResult
-	most   uint64 // pruneChanges, except in tests
+type pruneJob struct {
+	pruner     *Pruner
+	folder     meta.Folder
+	policy     retention.Policy
+	plan       retention.Plan
+	res        control.RetentionResult
+	maxChanges uint64 // pruneChanges, except in tests
 }
 
 // applyPolicy prunes the revisions that f's policy does not retain. For a dry run, or a folder
 // that is not on this node, it only reports the plan. Several members may run it concurrently.
-func (p *Pruner) applyRetention(ctx context.Context, f id.Folder, dry bool) (control.RetentionResult, error) {
-	r, err := p.planRetention(ctx, f, "", nil)
+func (p *Pruner) applyPolicy(ctx context.Context, f id.Folder, dry bool) (control.RetentionResult, error) {
+	job, err := p.plan(ctx, f, "", nil)
 	if err == nil && !dry && p.folders.Engine(f) != nil {
-		err = r.apply(ctx)
+		err = job.apply(ctx)
 	}
-	return r.res, err
+	return job.res, err
 }
 
 // plan evaluates f's policy, or trial if it is not empty. each may be nil. The job is non-nil
 // even on error.
-func (p *Pruner) planRetention(ctx context.Context, f id.Folder, trial string, each func(control.RevisionFate) error) (r *retaining, err error) {
-	r = &retaining{pruner: p, most: pruneChanges}
+func (p *Pruner) plan(ctx context.Context, f id.Folder, trial string, each func(control.RevisionFate) error) (job *pruneJob, err error) {
+	job = &pruneJob{pruner: p, maxChanges: pruneChanges}
 	v := p.machine.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
 	var ok bool
-	if r.rec, ok, err = v.Folder(f); err != nil || !ok {
-		return r, errors.Join(err, fmt.Errorf("there is no folder %s", f))
+	if job.folder, ok, err = v.Folder(f); err != nil || !ok {
+		return job, errors.Join(err, fmt.Errorf("there is no folder %s", f))
 	}
 	text := trial
 	if text == "" {
-		text = policyOf(r.rec)
+		text = policyOf(job.folder)
 	}
-	if r.policy, err = retention.Parse(text); err != nil {
-		return r, PolicyError(text, err)
+	if job.policy, err = retention.Parse(text); err != nil {
+		return job, policyError(text, err)
 	}
-	r.res = control.RetentionResult{Folder: r.rec.Name, Policy: r.policy.String(), DryRun: true}
+	job.res = control.RetentionResult{Folder: job.folder.Name, Policy: job.policy.String(), DryRun: true}
 	head, err := v.Head(f)
 	if err != nil {
-		return r, err
+		return job, err
 	}
 	h := retention.History{}
 	if h.Dropped, err = v.Dropped(f); err != nil {
-		return r, err
+		return job, err
 	}
-	r.res.Head, r.res.Gone = uint64(head.Revision), history.CountRevisions(h.Dropped)
-	if r.policy.Everything() && each == nil { // no need to read every revision
-		r.res.Kept = r.res.Head - r.res.Gone
-		return r, nil
+	job.res.Head, job.res.Gone = uint64(head.Revision), history.CountRevisions(h.Dropped)
+	if job.policy.Everything() && each == nil { // no need to read every revision
+		job.res.Kept = job.res.Head - job.res.Gone
+		return job, nil
 	}
-	if err := r.history(ctx, v, head.Revision, &h); err != nil {
-		return r, err
+	if err := job.loadHistory(ctx, v, head.Revision, &h); err != nil {
+		return job, err
 	}
 	var now time.Time
-	now, r.res.Notice = p.clock.earliest(time.Now())
-	r.plan, err = r.policy.Plan(now, h, func(x retention.Verdict) error {
-		r.count(x)
+	now, job.res.Notice = p.clock.safeNow(time.Now())
+	job.plan, err = job.policy.Plan(now, h, func(x retention.Verdict) error {
+		job.count(x)
 		if each == nil {
 			return nil
 		}
-		return each(control.RevisionFate{Revision: uint64(x.Revision), Time: x.Time, KeptBy: append([]string{}, x.Why...)})
+		return each(control.RevisionFate{Revision: uint64(x.Revision), Time: x.Time, KeptBy: append([]string{}, x.Reasons...)})
 	})
-	r.res.Kept, r.res.Dropped = r.plan.Keeps, r.plan.Drops
-	return r, err
+	job.res.Kept, job.res.Dropped = job.plan.Keeps, job.plan.Drops
+	return job, err
 }
 
 // policyOf returns the text of f's policy.
@@ -100,18 +100,18 @@ func policyOf(f meta.Folder) string {
 	return retention.Everything
 }
 
-// PolicyError converts an error from retention.Parse into a usage error with a hint.
-func PolicyError(text string, err error) error {
+// policyError converts an error from retention.Parse into a usage error with a hint.
+func policyError(text string, err error) error {
 	out := control.Errorf(control.CodeUsage, "retention=%q: %w", text, err)
-	if bad, is := errors.AsType[*retention.SyntaxError](err); is {
+	if bad, ok := errors.AsType[*retention.SyntaxError](err); ok {
 		out = out.WithHint("%s", bad.Hint)
 	}
 	return out
 }
 
 // loadHistory fills in h.Times and h.Pins.
-func (r *retaining) history(ctx context.Context, v *meta.View, head id.Revision, h *retention.History) error {
-	f := r.rec.ID
+func (job *pruneJob) loadHistory(ctx context.Context, v *meta.View, head id.Revision, h *retention.History) error {
+	f := job.folder.ID
 	h.Times = make([]int64, head)
 	err := v.Commits(f, head, 1, func(c meta.Commit) error {
 		h.Times[c.Revision-1] = c.Time.UnixNano()
@@ -126,13 +126,13 @@ func (r *retaining) history(ctx context.Context, v *meta.View, head id.Revision,
 	}
 	tagged := make(map[id.Revision]bool)
 	for _, t := range tags {
-		h.Pins, tagged[t.Revision] = append(h.Pins, retention.Pin{Revision: t.Revision, Why: tagPrefix + t.Name}), true
+		h.Pins, tagged[t.Revision] = append(h.Pins, retention.Pin{Revision: t.Revision, Reason: tagPrefix + t.Name}), true
 	}
-	staying, err := v.Staying(f)
-	slices.Sort(staying)
-	for _, rev := range slices.Compact(staying) {
+	pinned, err := v.Staying(f)
+	slices.Sort(pinned)
+	for _, rev := range slices.Compact(pinned) {
 		if rev > 0 && !tagged[rev] {
-			h.Pins = append(h.Pins, retention.Pin{Revision: rev, Why: "open conflict"})
+			h.Pins = append(h.Pins, retention.Pin{Revision: rev, Reason: "open conflict"})
 		}
 	}
 	return err
@@ -142,17 +142,17 @@ func (r *retaining) history(ctx context.Context, v *meta.View, head id.Revision,
 const tagPrefix = "tag "
 
 // count adds a verdict to the per-rule totals. Verdicts arrive newest first.
-func (r *retaining) count(x retention.Verdict) {
-	for _, why := range x.Why {
-		if strings.HasPrefix(why, tagPrefix) {
-			why = "tags" // all tags share one total
+func (job *pruneJob) count(x retention.Verdict) {
+	for _, reason := range x.Reasons {
+		if strings.HasPrefix(reason, tagPrefix) {
+			reason = "tags" // all tags share one total
 		}
-		i := slices.IndexFunc(r.res.Rules, func(x control.RetentionRule) bool { return x.Rule == why })
+		i := slices.IndexFunc(job.res.Rules, func(x control.RetentionRule) bool { return x.Rule == reason })
 		if i < 0 {
-			i = len(r.res.Rules)
-			r.res.Rules = append(r.res.Rules, control.RetentionRule{Rule: why})
+			i = len(job.res.Rules)
+			job.res.Rules = append(job.res.Rules, control.RetentionRule{Rule: reason})
 		}
-		rule := &r.res.Rules[i]
+		rule := &job.res.Rules[i]
 		rule.Keeps++
 		rule.Oldest, rule.OldestTime = uint64(x.Revision), x.Time
 	}
@@ -160,34 +160,34 @@ func (r *retaining) count(x retention.Verdict) {
 
 // apply prunes the planned revisions in batches. Completed batches stay pruned if a later one
 // fails.
-func (r *retaining) apply(ctx context.Context) (err error) {
-	r.res.DryRun, r.res.Dropped = false, 0
-	if err := r.sweep(ctx); err != nil || len(r.plan.Drop) == 0 { // finish any interrupted prune first
+func (job *pruneJob) apply(ctx context.Context) (err error) {
+	job.res.DryRun, job.res.Dropped = false, 0
+	if err := job.sweep(ctx); err != nil || len(job.plan.Drop) == 0 { // finish any interrupted prune first
 		return err
 	}
-	defer func() { err = errors.Join(err, r.dropped()) }()
-	if _, err := r.engine(); err != nil {
+	defer func() { err = errors.Join(err, job.updateResult()) }()
+	if _, err := job.engine(); err != nil {
 		return err
 	}
-	what := fmt.Sprintf("prune folder %q", r.rec.Name)
-	if err := r.pruner.quorum.RaiseFeatureLevel(ctx, meta.LevelPrune, what); err != nil {
+	op := fmt.Sprintf("prune folder %q", job.folder.Name)
+	if err := job.pruner.quorum.RaiseFeatureLevel(ctx, meta.LevelPrune, op); err != nil {
 		return err
 	}
-	for left := r.plan.Drop; len(left) > 0; {
+	for remaining := job.plan.Drop; len(remaining) > 0; {
 		var c meta.PruneCmd
-		if c, left, err = r.piece(left); err != nil {
+		if c, remaining, err = job.nextBatch(remaining); err != nil {
 			return err
 		}
 		if c.Later {
-			if err := r.pruner.quorum.RaiseFeatureLevel(ctx, meta.LevelSweep, what); err != nil {
-				r.pruner.log.Info("pruning a large revision in one step, which will delay commits", "error", err)
+			if err := job.pruner.quorum.RaiseFeatureLevel(ctx, meta.LevelSweep, op); err != nil {
+				job.pruner.log.Info("pruning a large revision in one step, which will delay commits", "error", err)
 				c.Later = false
 			}
 		}
-		if err := r.submit(ctx, c); err != nil {
+		if err := job.submit(ctx, c); err != nil {
 			return err
 		}
-		if err := r.sweep(ctx); err != nil {
+		if err := job.sweep(ctx); err != nil {
 			return err
 		}
 	}
@@ -196,70 +196,70 @@ func (r *retaining) apply(ctx context.Context) (err error) {
 
 // sweep deletes the versions that earlier prune commands deferred. It works in batches so that
 // commits can interleave.
-func (r *retaining) sweep(ctx context.Context) error {
+func (job *pruneJob) sweep(ctx context.Context) error {
 	for {
-		v := r.pruner.machine.View()
-		until, more, err := v.Unswept(r.rec.ID, r.most)
+		v := job.pruner.machine.View()
+		until, more, err := v.Unswept(job.folder.ID, job.maxChanges)
 		if err = errors.Join(err, v.Close()); err != nil || !more {
 			return err
 		}
-		if err := r.submit(ctx, meta.PruneCmd{Until: until}); err != nil {
+		if err := job.submit(ctx, meta.PruneCmd{Until: until}); err != nil {
 			return err
 		}
 	}
 }
 
-func (r *retaining) engine() (*folder.Engine, error) {
-	if e := r.pruner.folders.Engine(r.rec.ID); e != nil {
+func (job *pruneJob) engine() (*folder.Engine, error) {
+	if e := job.pruner.folders.Engine(job.folder.ID); e != nil {
 		return e, nil
 	}
-	return nil, control.Errorf(control.CodeFailed, "folder %q is not on this node", r.rec.Name).WithHint("apply its retention policy on a node that syncs it")
+	return nil, control.Errorf(control.CodeFailed, "folder %q is not on this node", job.folder.Name).WithHint("apply its retention policy on a node that syncs it")
 }
 
 // submit commits c. The command names the planned policy, so it is refused if the policy has
 // changed.
-func (r *retaining) submit(ctx context.Context, c meta.PruneCmd) error {
-	e, err := r.engine()
+func (job *pruneJob) submit(ctx context.Context, c meta.PruneCmd) error {
+	e, err := job.engine()
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
-	if err := r.pruner.quorum.WaitLeader(ctx); err != nil {
+	if err := job.pruner.quorum.WaitLeader(ctx); err != nil {
 		return err
 	}
-	c.Folder, c.Policy = r.rec.ID, r.rec.Options[retention.Option]
+	c.Folder, c.Policy = job.folder.ID, job.folder.Options[retention.Option]
 	out, err := e.Submit(ctx, c)
 	if err == nil && out.Kind == meta.Refused {
-		return control.Errorf(control.CodeFailed, "prune folder %q: %s", r.rec.Name, out.Reason)
+		return control.Errorf(control.CodeFailed, "prune folder %q: %s", job.folder.Name, out.Reason)
 	}
 	return err
 }
 
 // updateResult counts the revisions pruned since the plan was made.
-func (r *retaining) dropped() error {
-	v := r.pruner.machine.View()
-	gone, err := v.Dropped(r.rec.ID)
-	r.res.Dropped = history.CountRevisions(gone) - r.res.Gone
-	r.res.Kept = r.res.Head - history.CountRevisions(gone)
+func (job *pruneJob) updateResult() error {
+	v := job.pruner.machine.View()
+	pruned, err := v.Dropped(job.folder.ID)
+	job.res.Dropped = history.CountRevisions(pruned) - job.res.Gone
+	job.res.Kept = job.res.Head - history.CountRevisions(pruned)
 	return errors.Join(err, v.Close())
 }
 
 // nextBatch splits the oldest revisions of drop off into one command.
-func (r *retaining) piece(drop []meta.RevisionRange) (c meta.PruneCmd, rest []meta.RevisionRange, err error) {
-	v := r.pruner.machine.View()
+func (job *pruneJob) nextBatch(drop []meta.RevisionRange) (c meta.PruneCmd, rest []meta.RevisionRange, err error) {
+	v := job.pruner.machine.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
 	changes := uint64(0)
 	for i, x := range drop {
 		for rev := x.First; rev <= x.Last; rev++ {
-			more, err := r.work(v, rev)
+			more, err := job.cost(v, rev)
 			if err != nil {
 				return c, nil, err
 			}
-			if changes += more; changes < r.most && i < pruneRanges {
+			if changes += more; changes < job.maxChanges && i < pruneRanges {
 				continue
 			}
-			c = meta.PruneCmd{Drop: append(slices.Clone(drop[:i]), meta.RevisionRange{First: x.First, Last: rev}), Later: more >= r.most}
+			c = meta.PruneCmd{Drop: append(slices.Clone(drop[:i]), meta.RevisionRange{First: x.First, Last: rev}), Later: more >= job.maxChanges}
 			rest = slices.Clone(drop[i:])
 			if rest[0].First = rev + 1; rest[0].First > x.Last {
 				rest = rest[1:]
@@ -272,11 +272,11 @@ func (r *retaining) piece(drop []meta.RevisionRange) (c meta.PruneCmd, rest []me
 
 // cost returns an upper bound on the paths that the state machine examines to prune rev: all
 // changes after it, up to the next retained revision. Counting stops at the batch limit.
-func (r *retaining) work(v *meta.View, rev id.Revision) (changes uint64, err error) {
-	_, _, next, err := v.Kept(r.rec.ID, rev+1)
-	for at := rev + 1; err == nil && at <= next && changes < r.most; at++ {
+func (job *pruneJob) cost(v *meta.View, rev id.Revision) (changes uint64, err error) {
+	_, _, next, err := v.Kept(job.folder.ID, rev+1)
+	for at := rev + 1; err == nil && at <= next && changes < job.maxChanges; at++ {
 		var c meta.Commit
-		c, _, err = v.Commit(r.rec.ID, at)
+		c, _, err = v.Commit(job.folder.ID, at)
 		changes += c.Changes
 	}
 	return changes, err

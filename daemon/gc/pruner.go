@@ -86,7 +86,7 @@ func (p *Pruner) Retention(ctx context.Context, r control.RetentionRequest, emit
 			return control.RetentionResult{}, err
 		}
 	}
-	x, err := p.planRetention(ctx, rec.ID, r.Policy, emit)
+	x, err := p.plan(ctx, rec.ID, r.Policy, emit)
 	if err != nil || !r.Apply {
 		return x.res, err
 	}
@@ -98,7 +98,7 @@ func (p *Pruner) Retention(ctx context.Context, r control.RetentionRequest, emit
 
 // applyPolicies applies every folder's policy and records the outcome in res. A failure only
 // retains more history, so it does not stop the collection.
-func (p *Pruner) retainNow(ctx context.Context, res *control.GCResult) error {
+func (p *Pruner) applyPolicies(ctx context.Context, res *control.GCResult) error {
 	v := p.machine.View()
 	all, err := v.Folders()
 	if err = errors.Join(err, v.Close()); err != nil {
@@ -108,7 +108,7 @@ func (p *Pruner) retainNow(ctx context.Context, res *control.GCResult) error {
 		if f.Removed {
 			continue
 		}
-		got, err := p.applyRetention(ctx, f.ID, res.DryRun)
+		got, err := p.applyPolicy(ctx, f.ID, res.DryRun)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -150,16 +150,16 @@ type seenPolicy struct {
 }
 
 // pruneDue applies the due policies of the folders that this node is responsible for.
-func (p *Pruner) retainAll(ctx context.Context, now time.Time) error {
+func (p *Pruner) pruneDue(ctx context.Context, now time.Time) error {
 	due, err := p.duePolicies(now)
 	if err != nil {
 		return err
 	}
 	for _, f := range due {
-		if !p.prunes(f.ID) {
+		if !p.responsibleFor(f.ID) {
 			continue
 		}
-		res, err := p.applyRetention(ctx, f.ID, false)
+		res, err := p.applyPolicy(ctx, f.ID, false)
 		if err != nil {
 			if ctx.Err() != nil {
 				return nil
@@ -179,7 +179,7 @@ func (p *Pruner) retainAll(ctx context.Context, now time.Time) error {
 // jump does not shorten the grace period.
 func (p *Pruner) duePolicies(now time.Time) (due []meta.Folder, err error) {
 	old := make(map[id.Folder]seenPolicy)
-	if _, err := home.ReadNote(p.local, retainKey, &old); err != nil {
+	if _, err := home.ReadNote(p.local, policiesKey, &old); err != nil {
 		return nil, fmt.Errorf("load retention policy timestamps: %w", err)
 	}
 	v := p.machine.View()
@@ -188,7 +188,7 @@ func (p *Pruner) duePolicies(now time.Time) (due []meta.Folder, err error) {
 	if err != nil {
 		return nil, err
 	}
-	sure, _ := p.clock.earliest(now)
+	trustedNow, _ := p.clock.safeNow(now)
 	seen := make(map[id.Folder]seenPolicy)
 	for _, f := range all {
 		policy := f.Options[retention.Option]
@@ -208,7 +208,7 @@ func (p *Pruner) duePolicies(now time.Time) (due []meta.Folder, err error) {
 			s = seenPolicy{policy, now}
 		}
 		seen[f.ID] = s
-		if sure.Sub(s.Since) >= retainGrace {
+		if trustedNow.Sub(s.Since) >= policyGrace {
 			due = append(due, f)
 		}
 	}
@@ -219,13 +219,13 @@ func (p *Pruner) duePolicies(now time.Time) (due []meta.Folder, err error) {
 	if err != nil {
 		return due, err
 	}
-	return due, p.local.SetNote(retainKey, note, false)
+	return due, p.local.SetNote(policiesKey, note, false)
 }
 
 // responsibleFor reports whether this node should prune f. That falls to the leader if it syncs
 // the folder, and otherwise to the online member with the lowest ID that does. It is harmless
 // if two nodes both prune.
-func (p *Pruner) prunes(f id.Folder) bool {
+func (p *Pruner) responsibleFor(f id.Folder) bool {
 	e := p.folders.Engine(f)
 	if e == nil || e.Paused() || e.Halted() {
 		return false
@@ -235,7 +235,7 @@ func (p *Pruner) prunes(f id.Folder) bool {
 		return true
 	}
 	for _, m := range p.members.Nodes() {
-		if (m == leader || bytes.Compare(m[:], p.self[:]) < 0) && p.peers.Online(m) && p.keeps(m, f) {
+		if (m == leader || bytes.Compare(m[:], p.self[:]) < 0) && p.peers.Online(m) && p.peerSyncs(m, f) {
 			return false
 		}
 	}
@@ -243,7 +243,7 @@ func (p *Pruner) prunes(f id.Folder) bool {
 }
 
 // peerSyncs reports whether m was actively syncing f at its last heartbeat.
-func (p *Pruner) keeps(m id.Node, f id.Folder) bool {
+func (p *Pruner) peerSyncs(m id.Node, f id.Folder) bool {
 	h, _ := p.peers.Last(m)
 	for _, s := range h.Folders {
 		if s.Folder == f {

@@ -25,35 +25,35 @@ type fixture struct {
 }
 
 func newFixture(t testing.TB) *fixture {
-	p := &fixture{Fixture: historytest.New(t)}
-	p.restart(t)
-	return p
+	fx := &fixture{Fixture: historytest.New(t)}
+	fx.restart(t)
+	return fx
 }
 
 // restart replaces the Pruner and its Clock, as a daemon restart would.
-func (p *fixture) restart(t testing.TB) {
+func (fx *fixture) restart(t testing.TB) {
 	t.Helper()
-	clock, err := NewClock(ClockOptions{Machine: p.Machine, Local: p.Local, Members: p.Members, Log: discard})
+	clock, err := NewClock(ClockOptions{Machine: fx.Machine, Local: fx.Local, Members: fx.Members, Log: discard})
 	if err != nil {
 		t.Fatal(err)
 	}
-	p.Pruner = NewPruner(PrunerOptions{
-		Machine: p.Machine, Local: p.Local, Members: p.Members, Folders: p.Folders, Clock: clock, Log: discard,
+	fx.Pruner = NewPruner(PrunerOptions{
+		Machine: fx.Machine, Local: fx.Local, Members: fx.Members, Folders: fx.Folders, Clock: clock, Log: discard,
 	})
 }
 
 func TestRetentionReport(t *testing.T) {
 	t.Parallel()
-	p := newFixture(t)
+	fx := newFixture(t)
 	for i := range 8 {
-		p.Commit(fmt.Sprint("put f ", i))
+		fx.Commit(fmt.Sprint("put f ", i))
 	}
-	p.Prune(2, 4)
-	p.Prune(6, 7)
-	p.Do(meta.TagCmd{Folder: p.Folder, Name: "v1", Revision: 1})
+	fx.Prune(2, 4)
+	fx.Prune(6, 7)
+	fx.Do(meta.TagCmd{Folder: fx.Folder, Name: "v1", Revision: 1})
 	var each []string
 	r := control.RetentionRequest{Folder: "docs", Policy: "last=1", Each: true}
-	res, err := p.Retention(context.Background(), r, func(x control.RevisionFate) error {
+	res, err := fx.Retention(context.Background(), r, func(x control.RevisionFate) error {
 		each = append(each, fmt.Sprint(x.Revision, x.KeptBy))
 		return nil
 	})
@@ -64,28 +64,28 @@ func TestRetentionReport(t *testing.T) {
 		t.Errorf("%+v", res)
 	}
 	for _, bad := range []control.RetentionRequest{{Folder: "docs", Policy: "daily=30"}, {Folder: "docs", Policy: "last=1", Apply: true}} {
-		if _, err := p.Retention(context.Background(), bad, nil); err == nil {
+		if _, err := fx.Retention(context.Background(), bad, nil); err == nil {
 			t.Errorf("%+v: no error", bad)
 		}
 	}
 }
 
 // A prune is split into ordered commands of bounded cost.
-func TestPiecesOfAPrune(t *testing.T) {
+func TestPruneBatches(t *testing.T) {
 	t.Parallel()
-	p := newFixture(t)
+	fx := newFixture(t)
 	for i := range 8 {
-		p.Commit(fmt.Sprint("put f ", i), fmt.Sprint("put g ", i))
+		fx.Commit(fmt.Sprint("put f ", i), fmt.Sprint("put g ", i))
 	}
-	r := &retaining{pruner: p.Pruner, rec: meta.Folder{ID: p.Folder}, most: 5}
-	left := []meta.RevisionRange{{First: 1, Last: 4}, {First: 6, Last: 7}}
+	r := &pruneJob{pruner: fx.Pruner, folder: meta.Folder{ID: fx.Folder}, maxChanges: 5}
+	remaining := []meta.RevisionRange{{First: 1, Last: 4}, {First: 6, Last: 7}}
 	var got []string
-	for len(left) > 0 {
-		piece, rest, err := r.piece(left)
-		if err != nil || len(piece.Drop) == 0 || piece.Later {
-			t.Fatal(piece, err)
+	for len(remaining) > 0 {
+		batch, rest, err := r.nextBatch(remaining)
+		if err != nil || len(batch.Drop) == 0 || batch.Later {
+			t.Fatal(batch, err)
 		}
-		got, left = append(got, fmt.Sprint(piece.Drop)), rest
+		got, remaining = append(got, fmt.Sprint(batch.Drop)), rest
 	}
 	if want := []string{"[{1 3}]", "[{4 4} {6 7}]"}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
@@ -94,51 +94,51 @@ func TestPiecesOfAPrune(t *testing.T) {
 
 // The cost of pruning a revision includes all changes up to the next retained one, however
 // small the revision itself is.
-func TestPiecesOfAThinning(t *testing.T) {
+func TestPruneCostIncludesPrunedSuccessors(t *testing.T) {
 	t.Parallel()
-	p := newFixture(t)
-	var left []meta.RevisionRange
+	fx := newFixture(t)
+	var remaining []meta.RevisionRange
 	for i := range id.Revision(3) {
-		p.Commit(fmt.Sprint("put note ", i))
-		p.Commit(fmt.Sprint("put f ", i), fmt.Sprint("put g ", i))
-		p.Commit(fmt.Sprint("put h ", i), fmt.Sprint("put i ", i))
-		p.Commit(fmt.Sprint("put kept ", i))
-		p.Prune(uint64(4*i+2), uint64(4*i+3))
-		left = append(left, meta.RevisionRange{First: 4*i + 1, Last: 4*i + 1})
+		fx.Commit(fmt.Sprint("put note ", i))
+		fx.Commit(fmt.Sprint("put f ", i), fmt.Sprint("put g ", i))
+		fx.Commit(fmt.Sprint("put h ", i), fmt.Sprint("put i ", i))
+		fx.Commit(fmt.Sprint("put kept ", i))
+		fx.Prune(uint64(4*i+2), uint64(4*i+3))
+		remaining = append(remaining, meta.RevisionRange{First: 4*i + 1, Last: 4*i + 1})
 	}
-	r := &retaining{pruner: p.Pruner, rec: meta.Folder{ID: p.Folder}, most: 5}
-	if piece, rest, err := r.piece(left); err != nil || len(piece.Drop) != 1 || !piece.Later || len(rest) != 2 {
-		t.Errorf("nextBatch = %v, %v, %v; want one deferred range and two remaining", piece, rest, err)
+	r := &pruneJob{pruner: fx.Pruner, folder: meta.Folder{ID: fx.Folder}, maxChanges: 5}
+	if batch, rest, err := r.nextBatch(remaining); err != nil || len(batch.Drop) != 1 || !batch.Later || len(rest) != 2 {
+		t.Errorf("nextBatch = %v, %v, %v; want one deferred range and two remaining", batch, rest, err)
 	}
 }
 
 // A new or changed policy is applied automatically only after the grace period.
-func TestPolicyIsKnownForADay(t *testing.T) {
+func TestPolicyGracePeriod(t *testing.T) {
 	t.Parallel()
-	p := newFixture(t)
+	fx := newFixture(t)
 	seq := id.Sequence(1)
 	set := func(policy string) {
 		seq++
-		p.Apply(meta.Envelope{Node: p.Self, Session: p.Session, Sequence: seq}, meta.FolderCmd{Op: meta.FolderSet, ID: p.Folder, Options: map[string]string{retention.Option: policy}})
+		fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: seq}, meta.FolderCmd{Op: meta.FolderSet, ID: fx.Folder, Options: map[string]string{retention.Option: policy}})
 	}
 	due := func(now time.Time) int {
 		t.Helper()
-		list, err := p.duePolicies(now)
+		list, err := fx.duePolicies(now)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return len(list)
 	}
-	now := p.Now
-	if due(now) != 0 || due(now.Add(100*retainGrace)) != 0 {
+	now := fx.Now
+	if due(now) != 0 || due(now.Add(100*policyGrace)) != 0 {
 		t.Error("a folder without a policy is due")
 	}
 	set("last=1")
-	if due(now) != 0 || due(now.Add(retainGrace-1)) != 0 || due(now.Add(retainGrace)) != 1 {
+	if due(now) != 0 || due(now.Add(policyGrace-1)) != 0 || due(now.Add(policyGrace)) != 1 {
 		t.Error("a new policy must become due exactly after the grace period")
 	}
 	set("last=2")
-	if due(now.Add(retainGrace)) != 0 || due(now.Add(2*retainGrace)) != 1 {
+	if due(now.Add(policyGrace)) != 0 || due(now.Add(2*policyGrace)) != 1 {
 		t.Error("a changed policy must become due exactly after the grace period")
 	}
 	if due(now) != 0 { // the clock was set back
@@ -149,13 +149,13 @@ func TestPolicyIsKnownForADay(t *testing.T) {
 // An interrupted prune is finished even if the folder no longer has a policy.
 func TestUnfinishedSweepIsDue(t *testing.T) {
 	t.Parallel()
-	p := newFixture(t)
-	p.Commit("put f one", "put g one")
-	p.Commit("put f two", "put g two")
-	p.Do(meta.PruneCmd{Folder: p.Folder, Drop: []meta.RevisionRange{{First: 1, Last: 1}}, Later: true})
+	fx := newFixture(t)
+	fx.Commit("put f one", "put g one")
+	fx.Commit("put f two", "put g two")
+	fx.Do(meta.PruneCmd{Folder: fx.Folder, Drop: []meta.RevisionRange{{First: 1, Last: 1}}, Later: true})
 	for i, until := range []meta.Position{{}, {Revision: 2, Path: "g"}, {Revision: 3}} {
-		p.Do(meta.PruneCmd{Folder: p.Folder, Until: until})
-		if due, err := p.duePolicies(p.Now); err != nil || len(due) != 1-i/2 {
+		fx.Do(meta.PruneCmd{Folder: fx.Folder, Until: until})
+		if due, err := fx.duePolicies(fx.Now); err != nil || len(due) != 1-i/2 {
 			t.Errorf("swept until %v: %d folders are due, %v", until, len(due), err)
 		}
 	}
@@ -166,26 +166,26 @@ func FuzzNotes(f *testing.F) {
 	f.Add([]byte(`null`))
 	f.Add([]byte(`{"time":1}`))
 	f.Add([]byte(`{"f0000000000000000000000000000000":{"since":"2026-11-25T13:00:00Z"}}`))
-	p := newFixture(f)
+	fx := newFixture(f)
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if err := errors.Join(p.Local.SetNote(knownTimeKey, b, false), p.Local.SetNote(retainKey, b, false)); err != nil {
+		if err := errors.Join(fx.Local.SetNote(trustedTimeKey, b, false), fx.Local.SetNote(policiesKey, b, false)); err != nil {
 			t.Fatal(err)
 		}
-		p.restart(t)
-		_, _ = p.duePolicies(time.Now())
+		fx.restart(t)
+		_, _ = fx.duePolicies(time.Now())
 	})
 }
 
 // BenchmarkRetention measures planning over a long history that is fully retained.
 func BenchmarkRetention(b *testing.B) {
-	p := newFixture(b)
+	fx := newFixture(b)
 	const revisions = 50_000
 	for i := range revisions {
-		p.Commit(fmt.Sprint("put f ", i))
+		fx.Commit(fmt.Sprint("put f ", i))
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := p.planRetention(context.Background(), p.Folder, "all=99y", nil); err != nil {
+		if _, err := fx.plan(context.Background(), fx.Folder, "all=99y", nil); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -16,84 +16,84 @@ import (
 )
 
 const (
-	retainKey = "retain" // local note: map[id.Folder]seenPolicy
+	policiesKey = "retain" // local note: map[id.Folder]seenPolicy
 	// pruneDelay gives peers time to connect after startup. pruneInterval is long because
 	// planning reads the header of every revision.
-	retainFirst = 5 * time.Minute
-	retainEvery = 6 * time.Hour
+	pruneDelay    = 5 * time.Minute
+	pruneInterval = 6 * time.Hour
 	// clockCheckInterval replaces pruneInterval while the clock is untrusted. Each pass saves
 	// the uptime, so even a machine that is powered off abruptly every hour eventually trusts
 	// its clock.
-	retainDoubt = 30 * time.Minute
+	clockCheckInterval = 30 * time.Minute
 	// policyGrace is how long a new policy waits before it is applied automatically. It gives
 	// the user time to notice a mistake.
-	retainGrace = 24 * time.Hour
+	policyGrace = 24 * time.Hour
 )
 
 const (
 	// The pack size is checked every thinInterval. Thin folders are compacted when it has grown
 	// by thinGrowth bytes, and at least every pruneInterval.
-	thinEvery  = 5 * time.Minute
-	thinGrowth = 256 << 20
+	thinInterval = 5 * time.Minute
+	thinGrowth   = 256 << 20
 )
 
 // Run applies retention policies and compacts thin folders in the background until
 // ctx is canceled. Failures are logged and retried on the next pass.
 func (c *Collector) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return c.retain(ctx) })
-	g.Go(func() error { return c.thinOut(ctx) })
+	g.Go(func() error { return c.pruneLoop(ctx) })
+	g.Go(func() error { return c.thinLoop(ctx) })
 	return g.Wait()
 }
 
 // pruneLoop periodically applies retention policies and collects the resulting garbage.
-func (c *Collector) retain(ctx context.Context) error {
-	next := time.NewTimer(retainFirst)
+func (c *Collector) pruneLoop(ctx context.Context) error {
+	next := time.NewTimer(pruneDelay)
 	defer next.Stop()
 	var collections sync.WaitGroup
 	defer collections.Wait()
 	var collecting atomic.Bool
-	told := false
+	warned := false
 	for {
 		select {
 		case <-ctx.Done():
-			c.pruner.clock.keepTime(time.Now())
+			c.pruner.clock.checkpoint(time.Now())
 			return nil
 		case <-next.C:
 		}
-		if err := c.pruner.retainAll(ctx, time.Now()); err != nil && ctx.Err() == nil {
+		if err := c.pruner.pruneDue(ctx, time.Now()); err != nil && ctx.Err() == nil {
 			c.log.Warn("could not apply retention policies", "error", err)
 		}
 		if collecting.CompareAndSwap(false, true) {
 			collections.Go(func() { // a collection may wait for a restore, which must not delay pruning
 				defer collecting.Store(false)
-				if err := c.collectDropped(ctx); err != nil && ctx.Err() == nil {
+				if err := c.collectPruned(ctx); err != nil && ctx.Err() == nil {
 					c.log.Warn("garbage collection failed", "error", err)
 				}
 			})
 		}
-		next.Reset(retainEvery)
-		notice := c.pruner.clock.keepTime(time.Now())
+		next.Reset(pruneInterval)
+		notice := c.pruner.clock.checkpoint(time.Now())
 		if notice != "" {
-			next.Reset(retainDoubt)
-			if !told {
+			next.Reset(clockCheckInterval)
+			if !warned {
 				c.log.Warn("the system clock may be wrong", "notice", notice)
 			}
 		}
-		told = notice != ""
+		warned = notice != ""
 	}
 }
 
 const collectedKey = "collected" // local note: total number of pruned revisions at the last collection
 
 // collectPruned collects garbage if revisions were pruned since it last did.
-func (c *Collector) collectDropped(ctx context.Context) error {
+func (c *Collector) collectPruned(ctx context.Context) error {
 	v := c.machine.View()
 	all, err := v.Folders()
-	gone, whole := uint64(0), true
+	pruned, swept := uint64(0), true
 	for _, f := range all {
 		t, terr := history.PruneStateOf(v, f.ID)
-		gone, whole, err = gone+t.Revisions, whole && (f.Removed || !t.SweepPending()), errors.Join(err, terr)
+		pruned, swept, err = pruned+t.Revisions, swept && (f.Removed || !t.SweepPending()), errors.Join(err, terr)
 	}
 	if err = errors.Join(err, v.Close()); err != nil {
 		return err
@@ -102,37 +102,37 @@ func (c *Collector) collectDropped(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if before, _ := strconv.ParseUint(string(note), 10, 64); gone == before {
+	if before, _ := strconv.ParseUint(string(note), 10, 64); pruned == before {
 		return nil
 	}
 	if _, _, err := c.collect(ctx, control.GCRequest{}); err != nil {
 		return fmt.Errorf("collect garbage after pruning: %w", err)
 	}
-	if !whole {
+	if !swept {
 		return nil // more versions will be swept, so collect again next time
 	}
-	return c.local.SetNote(collectedKey, strconv.AppendUint(nil, gone, 10), false)
+	return c.local.SetNote(collectedKey, strconv.AppendUint(nil, pruned, 10), false)
 }
 
 // thinLoop periodically frees the pack data that thin folders do not need.
-func (c *Collector) thinOut(ctx context.Context) error {
-	every := time.NewTicker(thinEvery)
-	defer every.Stop()
+func (c *Collector) thinLoop(ctx context.Context) error {
+	ticker := time.NewTicker(thinInterval)
+	defer ticker.Stop()
 	var last time.Time
 	var size int64 // pack size after the last compaction
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-every.C:
+		case <-ticker.C:
 		}
 		now, err := c.chunks.PackBytes()
-		if err == nil && now < size+thinGrowth && time.Since(last) < retainEvery {
+		if err == nil && now < size+thinGrowth && time.Since(last) < pruneInterval {
 			size = min(size, now)
 			continue
 		}
 		if err == nil {
-			err = c.keepThin(ctx)
+			err = c.compactThin(ctx)
 		}
 		if err != nil && ctx.Err() == nil {
 			c.log.Warn("could not compact thin folders", "error", err)
@@ -145,7 +145,7 @@ func (c *Collector) thinOut(ctx context.Context) error {
 }
 
 // compactThin updates clones and then frees pack data that clones or keepers also store.
-func (c *Collector) keepThin(ctx context.Context) error {
+func (c *Collector) compactThin(ctx context.Context) error {
 	_, terr := c.thin.UpdateClones(ctx)
 	due, err := c.thin.CollectionDue()
 	if due {

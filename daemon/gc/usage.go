@@ -22,7 +22,7 @@ type Usage struct {
 	folders *folders.Manager
 
 	mu    sync.Mutex // guards cache and serializes queries
-	cache map[id.Folder]*counted
+	cache map[id.Folder]*cachedTally
 }
 
 // NewUsage returns a Usage with an empty cache.
@@ -38,31 +38,31 @@ func (u *Usage) reset() {
 }
 
 // cachedTally is a folder's usage up to a commit.
-type counted struct {
-	tally   *chunks.Tally
-	until   meta.Commit
-	thinned history.PruneState
+type cachedTally struct {
+	tally      *chunks.Tally
+	until      meta.Commit
+	pruneState history.PruneState
 }
 
 // tally returns the usage of f up to its head. u.mu must be held.
-func (u *Usage) of(ctx context.Context, v *meta.View, f id.Folder) (*chunks.Tally, error) {
-	thinned, err := history.PruneStateOf(v, f)
+func (u *Usage) tally(ctx context.Context, v *meta.View, f id.Folder) (*chunks.Tally, error) {
+	pruneState, err := history.PruneStateOf(v, f)
 	if err != nil {
 		return nil, err
 	}
 	c := u.cache[f]
 	if c != nil {
 		// The cache is stale if the history was pruned or replaced.
-		was, ok, err := v.Commit(f, c.until.Revision)
+		prev, ok, err := v.Commit(f, c.until.Revision)
 		if err != nil {
 			return nil, err
 		}
-		if c.thinned != thinned || c.until.Revision != 0 && (!ok || was.Hash != c.until.Hash) {
+		if c.pruneState != pruneState || c.until.Revision != 0 && (!ok || prev.Hash != c.until.Hash) {
 			c = nil
 		}
 	}
 	if c == nil {
-		c = &counted{tally: u.chunks.NewTally(), thinned: thinned}
+		c = &cachedTally{tally: u.chunks.NewTally(), pruneState: pruneState}
 	}
 	head, err := v.Head(f)
 	if err != nil {
@@ -89,7 +89,7 @@ func (u *Usage) of(ctx context.Context, v *meta.View, f id.Folder) (*chunks.Tall
 		c.until = head
 	}
 	if u.cache == nil {
-		u.cache = make(map[id.Folder]*counted)
+		u.cache = make(map[id.Folder]*cachedTally)
 	}
 	u.cache[f] = c
 	return c.tally, nil
@@ -116,7 +116,7 @@ func (u *Usage) Space(ctx context.Context, r control.SpaceRequest) (out control.
 				return out, err
 			}
 		}
-		t, err := u.of(ctx, v, f.ID)
+		t, err := u.tally(ctx, v, f.ID)
 		if err != nil {
 			return out, err
 		}

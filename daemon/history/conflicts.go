@@ -38,7 +38,7 @@ type ConflictService struct {
 	folders *folders.Manager
 	quorum  Quorum
 
-	looks looks
+	lastShown shownRevisions
 }
 
 // NewConflictService returns a ConflictService.
@@ -56,30 +56,30 @@ func NewConflictService(o ConflictOptions) *ConflictService {
 
 // shownRevisions remembers the head revision at which each conflict was last shown, so that a
 // resolution cannot overwrite changes the user has not seen.
-type looks struct {
+type shownRevisions struct {
 	mu sync.Mutex
-	at map[look]id.Revision
+	at map[conflictKey]id.Revision
 }
 
-type look struct {
+type conflictKey struct {
 	folder id.Folder
 	number uint64
 }
 
 // maxShown limits shownRevisions. When the limit is reached the map is cleared, which only
 // skips the check for unseen changes.
-const maxLooks = 10000
+const maxShown = 10000
 
-func (l *looks) set(k look, r id.Revision) {
+func (l *shownRevisions) set(k conflictKey, r id.Revision) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.at == nil || len(l.at) >= maxLooks {
-		l.at = make(map[look]id.Revision)
+	if l.at == nil || len(l.at) >= maxShown {
+		l.at = make(map[conflictKey]id.Revision)
 	}
 	l.at[k] = r
 }
 
-func (l *looks) get(k look) id.Revision {
+func (l *shownRevisions) get(k conflictKey) id.Revision {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.at[k]
@@ -111,7 +111,7 @@ func (s *ConflictService) Conflicts(ctx context.Context, r control.ConflictsRequ
 			return err
 		}
 		for i := len(all) - 1; i >= 0; i-- {
-			if err := emit(s.conflict(f.Name, all[i])); err != nil {
+			if err := emit(s.describe(f.Name, all[i])); err != nil {
 				return err
 			}
 		}
@@ -122,7 +122,7 @@ func (s *ConflictService) Conflicts(ctx context.Context, r control.ConflictsRequ
 	return nil
 }
 
-func (s *ConflictService) conflict(folder string, c meta.Conflict) control.Conflict {
+func (s *ConflictService) describe(folder string, c meta.Conflict) control.Conflict {
 	out := control.Conflict{
 		ID: fmt.Sprintf("%s#%d", folder, c.Number), Folder: folder,
 		BaseRevision: uint64(c.Base), WinnerRevision: uint64(c.Winner), LoserRevision: uint64(c.Loser),
@@ -137,7 +137,7 @@ func (s *ConflictService) conflict(folder string, c meta.Conflict) control.Confl
 	return out
 }
 
-func (s *ConflictService) record(v *meta.View, r control.ConflictRequest) (meta.Folder, meta.Conflict, error) {
+func (s *ConflictService) find(v *meta.View, r control.ConflictRequest) (meta.Folder, meta.Conflict, error) {
 	f, err := s.folders.ByName(r.Folder)
 	if err != nil {
 		return f, meta.Conflict{}, err
@@ -154,7 +154,7 @@ func (s *ConflictService) record(v *meta.View, r control.ConflictRequest) (meta.
 func (s *ConflictService) ConflictShow(_ context.Context, r control.ConflictRequest) (d control.ConflictDetail, err error) {
 	v := s.machine.View()
 	defer v.Close()
-	f, x, err := s.record(v, r)
+	f, x, err := s.find(v, r)
 	if err != nil {
 		return d, err
 	}
@@ -166,13 +166,13 @@ func (s *ConflictService) ConflictShow(_ context.Context, r control.ConflictRequ
 	if err != nil {
 		return d, err
 	}
-	d = control.ConflictDetail{Conflict: s.conflict(f.Name, x), Revision: uint64(head.Revision), Resolved: uint64(x.ResolvedAt)}
+	d = control.ConflictDetail{Conflict: s.describe(f.Name, x), Revision: uint64(head.Revision), Resolved: uint64(x.ResolvedAt)}
 	for to, y := range map[**control.ConflictSide]meta.Version{&d.Base: sides.Base, &d.Current: sides.Current, &d.Other: sides.Other} {
 		if *to, err = s.conflictSide(v, f.ID, y); err != nil {
 			return d, err
 		}
 	}
-	s.looks.set(look{f.ID, x.Number}, head.Revision)
+	s.lastShown.set(conflictKey{f.ID, x.Number}, head.Revision)
 	return d, nil
 }
 
@@ -199,7 +199,7 @@ func (s *ConflictService) conflictSide(v *meta.View, f id.Folder, y meta.Version
 	return out, nil
 }
 
-var keeps = map[string]meta.Keep{
+var keepChoices = map[string]meta.Keep{
 	control.KeepCurrent: meta.KeepWinner, control.KeepOther: meta.KeepLoser,
 	control.KeepBoth: meta.KeepBoth, control.KeepWith: meta.KeepWith,
 }
@@ -208,33 +208,33 @@ var keeps = map[string]meta.Keep{
 // supplies the replacement content. It fails if another node has changed the file since the
 // conflict was shown.
 func (s *ConflictService) ConflictResolve(ctx context.Context, r control.ResolveRequest, with io.Reader) (res control.ResolveResult, err error) {
-	keep, ok := keeps[r.Keep]
+	keep, ok := keepChoices[r.Keep]
 	if !ok || (keep == meta.KeepWith) != (r.With != nil) {
 		return res, control.Errorf(control.CodeUsage, "resolve %s: invalid choice %q; keep current, other or both, or supply a file", r.ID(), r.Keep)
 	}
-	f, x, e, err := s.resolvable(r.ConflictRequest)
+	f, x, e, err := s.findOpen(r.ConflictRequest)
 	if err != nil {
 		return res, err
 	}
 	cmd := meta.ResolveCmd{Folder: f.ID, Conflict: x.Number, Keep: keep, Message: r.Message}
 	if r.With != nil {
 		defer s.chunks.Hold()() // protect the new chunks from GC until the command references them
-		if cmd.Entry, err = s.given(ctx, e, *r.With, with); err != nil {
+		if cmd.Entry, err = s.storeReplacement(ctx, e, *r.With, with); err != nil {
 			return res, fmt.Errorf("resolve %s: %w", r.ID(), err)
 		}
 	}
-	if err := s.decided(ctx, e, r, &cmd); err != nil {
+	if err := s.prepare(ctx, e, r, &cmd); err != nil {
 		return res, err
 	}
-	what, asked := "resolve "+r.ID(), ctx
+	op, requestCtx := "resolve "+r.ID(), ctx
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
 	out, err := e.Submit(ctx, cmd)
 	if err != nil {
-		return res, s.quorum.CommitError(what, err, cluster.HintQueued)
+		return res, s.quorum.CommitError(op, err, cluster.HintQueued)
 	}
 	if out.Kind == meta.Refused {
-		return res, control.Errorf(control.CodeFailed, "%s: %s", what, out.Reason).WithHint("see `lockstep conflicts show %s`", r.ID())
+		return res, control.Errorf(control.CodeFailed, "%s: %s", op, out.Reason).WithHint("see `lockstep conflicts show %s`", r.ID())
 	}
 	v := s.machine.View()
 	defer v.Close()
@@ -242,15 +242,15 @@ func (s *ConflictService) ConflictResolve(ctx context.Context, r control.Resolve
 		return res, err
 	}
 	return control.ResolveResult{
-		Conflict: s.conflict(f.Name, x), Revision: uint64(out.Revision), OnDisk: folders.WaitApplied(asked, e, out.Revision),
+		Conflict: s.describe(f.Name, x), Revision: uint64(out.Revision), OnDisk: folders.WaitApplied(requestCtx, e, out.Revision),
 	}, nil
 }
 
 // findOpen returns the requested conflict, provided it is open and this node syncs its folder.
-func (s *ConflictService) resolvable(r control.ConflictRequest) (meta.Folder, meta.Conflict, *folder.Engine, error) {
+func (s *ConflictService) findOpen(r control.ConflictRequest) (meta.Folder, meta.Conflict, *folder.Engine, error) {
 	v := s.machine.View()
 	defer v.Close()
-	f, x, err := s.record(v, r)
+	f, x, err := s.find(v, r)
 	if err != nil {
 		return f, x, nil, err
 	}
@@ -271,12 +271,12 @@ func (s *ConflictService) resolvable(r control.ConflictRequest) (meta.Folder, me
 
 // prepare commits local changes and sets the revision that cmd is based on. A replacement file
 // inherits the mode of the file it replaces.
-func (s *ConflictService) decided(ctx context.Context, e *folder.Engine, r control.ResolveRequest, cmd *meta.ResolveCmd) error {
-	what := "resolve " + r.ID()
+func (s *ConflictService) prepare(ctx context.Context, e *folder.Engine, r control.ResolveRequest, cmd *meta.ResolveCmd) error {
+	op := "resolve " + r.ID()
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
 	if err := s.quorum.WaitLeader(ctx); err != nil {
-		return s.quorum.CommitError(what, err, "")
+		return s.quorum.CommitError(op, err, "")
 	}
 	if err := e.Flush(ctx); err != nil {
 		return s.quorum.CommitError("commit local changes before resolving "+r.ID(), err, "nothing was resolved")
@@ -293,10 +293,10 @@ func (s *ConflictService) decided(ctx context.Context, e *folder.Engine, r contr
 	}
 	shown := id.Revision(r.Seen)
 	if shown == 0 {
-		shown = s.looks.get(look{cmd.Folder, cmd.Conflict})
+		shown = s.lastShown.get(conflictKey{cmd.Folder, cmd.Conflict})
 	}
 	if shown != 0 {
-		if seen, err = s.shown(v, x, r, seen, shown); err != nil {
+		if seen, err = s.baseCommit(v, x, r, seen, shown); err != nil {
 			return err
 		}
 	}
@@ -319,7 +319,7 @@ func (s *ConflictService) decided(ctx context.Context, e *folder.Engine, r contr
 // baseCommit returns the commit to base a resolution on, given that the user saw revision rev.
 // That is head if this node has since changed the file or its conflict copy. A change by
 // another node is an error.
-func (s *ConflictService) shown(v *meta.View, x meta.Conflict, r control.ResolveRequest, head meta.Commit, rev id.Revision) (meta.Commit, error) {
+func (s *ConflictService) baseCommit(v *meta.View, x meta.Conflict, r control.ResolveRequest, head meta.Commit, rev id.Revision) (meta.Commit, error) {
 	c, ok, err := v.Commit(x.Folder, rev)
 	if err != nil {
 		return c, err
@@ -335,13 +335,13 @@ func (s *ConflictService) shown(v *meta.View, x meta.Conflict, r control.Resolve
 		if at.Revision <= rev {
 			continue
 		}
-		made, _, err := v.Commit(x.Folder, at.Revision)
+		commit, _, err := v.Commit(x.Folder, at.Revision)
 		if err != nil {
 			return c, err
 		}
-		if made.Node != s.self {
+		if commit.Node != s.self {
 			text, _ := control.EncodePath(string(p))
-			return c, control.Errorf(control.CodeFailed, "resolve %s: %s was changed by %s at revision %d, after you viewed the conflict", r.ID(), text, s.members.Name(made.Node), at.Revision).
+			return c, control.Errorf(control.CodeFailed, "resolve %s: %s was changed by %s at revision %d, after you viewed the conflict", r.ID(), text, s.members.Name(commit.Node), at.Revision).
 				WithHint("review it again with `lockstep conflicts show %s`", r.ID())
 		}
 		c = head
@@ -351,7 +351,7 @@ func (s *ConflictService) shown(v *meta.View, x meta.Conflict, r control.Resolve
 
 // storeReplacement durably stores a user-supplied file and returns its entry. The content is
 // streamed because the daemon may lack permission to read the client's files.
-func (s *ConflictService) given(ctx context.Context, e *folder.Engine, w control.WithFile, r io.Reader) (out meta.Entry, err error) {
+func (s *ConflictService) storeReplacement(ctx context.Context, e *folder.Engine, w control.WithFile, r io.Reader) (out meta.Entry, err error) {
 	if w.Size < 0 {
 		return out, control.Errorf(control.CodeUsage, "invalid file size %d", w.Size)
 	}

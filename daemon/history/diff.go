@@ -19,11 +19,11 @@ func (s *Service) Show(ctx context.Context, r control.ShowRequest, emit func(con
 	}
 	v := s.machine.View()
 	defer v.Close()
-	c, err := s.revision(v, f, "", r.Rev) // resolve for the whole folder: no other commit can substitute
+	c, err := s.resolve(v, f, "", r.Rev) // resolve for the whole folder: no other commit can substitute
 	if err != nil {
 		return err
 	}
-	if err := known(v, f, p); err != nil {
+	if err := checkKnown(v, f, p); err != nil {
 		return err
 	}
 	tags, err := v.Tags(f.ID)
@@ -39,7 +39,7 @@ func (s *Service) Show(ctx context.Context, r control.ShowRequest, emit func(con
 	if err := emit(control.ShowItem{Commit: &head}); err != nil {
 		return err
 	}
-	left := r.Limit
+	remaining := r.Limit
 	err = commitChanges(v, f.ID, p, c.Revision, func(x control.PathChange) error {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -50,17 +50,17 @@ func (s *Service) Show(ctx context.Context, r control.ShowRequest, emit func(con
 		if x.Carried {
 			return nil // does not count toward the limit
 		}
-		if left--; left == 0 {
+		if remaining--; remaining == 0 {
 			return errStop
 		}
 		return nil
 	})
-	return enough(err)
+	return ignoreStop(err)
 }
 
 // commitChanges calls fn for each change that revision r made within p.
 func commitChanges(v *meta.View, f id.Folder, p id.Path, r id.Revision, fn func(control.PathChange) error) error {
-	c := carrier{dirs: map[id.Path]id.Path{}}
+	c := dirMoves{dirs: map[id.Path]id.Path{}}
 	return v.Versions(f, p, r, r, func(x meta.Version) error {
 		var from id.Path
 		if x.To != "" {
@@ -75,47 +75,47 @@ func commitChanges(v *meta.View, f id.Folder, p id.Path, r id.Revision, fn func(
 				x = to
 			}
 		}
-		was := x.Path
+		prev := x.Path
 		if x.From != "" && x.Entry.Kind != meta.Absent {
-			left, _, err := v.At(f, x.From, r)
+			source, _, err := v.At(f, x.From, r)
 			if err != nil {
 				return err
 			}
 			from = x.From
-			if left.Entry.Kind == meta.Absent || left.Revision == r {
-				was = x.From // the source was vacated, so this is a rename and not a copy
+			if source.Entry.Kind == meta.Absent || source.Revision == r {
+				prev = x.From // the source was vacated, so this is a rename and not a copy
 			}
 		}
-		old, err := before(v, f, was, r)
+		old, err := previousVersion(v, f, prev, r)
 		if err != nil {
 			return err
 		}
-		old.Path = was
+		old.Path = prev
 		return fn(c.change(old, x, from))
 	})
 }
 
 // change describes the difference between old and cur. from is the source of a copy, if any.
-func (c carrier) change(old, is meta.Version, from id.Path) control.PathChange {
-	lost := is.Lost.Kind != meta.Absent
+func (c dirMoves) change(old, cur meta.Version, from id.Path) control.PathChange {
+	lost := cur.Lost.Kind != meta.Absent
 	if lost {
-		is.Entry = is.Lost
+		cur.Entry = cur.Lost
 	}
-	moved := old.Path != is.Path && old.Entry.Kind != meta.Absent && is.Entry.Kind != meta.Absent
-	out := control.PathChange{Old: pathState(old), New: pathState(is)}
+	moved := old.Path != cur.Path && old.Entry.Kind != meta.Absent && cur.Entry.Kind != meta.Absent
+	out := control.PathChange{Old: pathState(old), New: pathState(cur)}
 	if moved {
 		from = old.Path
-		same := old.Entry == is.Entry
-		out.Action, out.Edited = "rename", !old.Entry.SameContent(is.Entry)
-		out.Carried = c.along(is.Path, from, is.Entry.Kind == meta.Dir, same)
+		same := old.Entry == cur.Entry
+		out.Action, out.Edited = "rename", !old.Entry.SameContent(cur.Entry)
+		out.Carried = c.movedWithParent(cur.Path, from, cur.Entry.Kind == meta.Dir, same)
 	} else {
-		out.Action = action(old.Entry, is.Entry, "")
+		out.Action = action(old.Entry, cur.Entry, "")
 	}
 	if lost {
 		out.Action = actionConflict
 	}
-	p := is.Path
-	if is.Entry.Kind == meta.Absent {
+	p := cur.Path
+	if cur.Entry.Kind == meta.Absent {
 		p = old.Path
 	}
 	out.Path, out.PathB64 = control.EncodePath(string(p))
@@ -140,10 +140,10 @@ func pathState(x meta.Version) *control.PathState {
 }
 
 // diffSide is one side of a diff. Revision 0 is the empty folder.
-type side struct {
-	f meta.Folder
-	p id.Path
-	r id.Revision
+type diffSide struct {
+	folder meta.Folder
+	path   id.Path
+	rev    id.Revision
 	// notice explains why a different revision was substituted, if one was.
 	notice string
 }
@@ -155,92 +155,111 @@ func (s *Service) Diff(ctx context.Context, r control.DiffRequest, emit func(con
 	v := s.machine.View()
 	defer v.Close()
 	var info control.DiffInfo
-	old, err := s.side(v, r.Old, r.OldRev, nil)
+	old, err := s.resolveSide(v, r.Old, r.OldRev, nil)
 	if err != nil {
 		return err
 	}
-	is, err := s.side(v, r.New, r.NewRev, &info)
+	cur, err := s.resolveSide(v, r.New, r.NewRev, &info)
 	if err != nil {
 		return err
 	}
-	info.Folder, info.OldRevision, info.NewFolder, info.NewRevision = old.f.Name, uint64(old.r), is.f.Name, uint64(is.r)
-	info.Notices = slices.DeleteFunc([]string{old.notice, is.notice}, func(s string) bool { return s == "" })
-	info.OldPath, info.OldPathB64 = control.EncodePath(string(old.p))
-	info.NewPath, info.NewPathB64 = control.EncodePath(string(is.p))
+	info.Folder, info.OldRevision, info.NewFolder, info.NewRevision = old.folder.Name, uint64(old.rev), cur.folder.Name, uint64(cur.rev)
+	info.Notices = slices.DeleteFunc([]string{old.notice, cur.notice}, func(s string) bool { return s == "" })
+	info.OldPath, info.OldPathB64 = control.EncodePath(string(old.path))
+	info.NewPath, info.NewPathB64 = control.EncodePath(string(cur.path))
 	a, err := old.kind(v)
 	if err != nil {
 		return err
 	}
-	b, err := is.kind(v)
+	b, err := cur.kind(v)
 	if err != nil {
 		return err
 	}
-	same := old.f.ID == is.f.ID && old.p == is.p
+	same := old.folder.ID == cur.folder.ID && old.path == cur.path
 	if a == meta.Absent && (!same || b == meta.Absent) {
-		return s.absent(v, old.f, old.p, old.r)
+		return s.notExistError(v, old.folder, old.path, old.rev)
 	}
 	if b == meta.Absent && !same {
-		return s.absent(v, is.f, is.p, is.r)
+		return s.notExistError(v, cur.folder, cur.path, cur.rev)
 	}
 	info.File = a != meta.Dir && b != meta.Dir
 	if err := emit(control.DiffItem{Info: &info}); err != nil {
 		return err
 	}
-	c := carrier{dirs: map[id.Path]id.Path{}}
-	one := func(old, is meta.Version, from id.Path) error {
+	c := dirMoves{dirs: map[id.Path]id.Path{}}
+	report := func(old, cur meta.Version, from id.Path) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		x := c.change(old, is, from)
+		x := c.change(old, cur, from)
 		return emit(control.DiffItem{Change: &x})
 	}
 	if !same {
-		return cross(v, old, is, one)
+		return diffByName(v, old, cur, report)
 	}
-	then, now := min(old.r, is.r), max(old.r, is.r)
-	return v.Diff(old.f.ID, old.p, then, now, func(x, y meta.Version) error {
-		if old.r > is.r {
+	then, now := min(old.rev, cur.rev), max(old.rev, cur.rev)
+	return v.Diff(old.folder.ID, old.path, then, now, func(x, y meta.Version) error {
+		if old.rev > cur.rev {
 			x, y = y, x
 		}
-		return one(x, y, "")
+		return report(x, y, "")
 	})
 }
 
-func (s *Service) side(v *meta.View, t control.Target, r control.Rev, info *control.DiffInfo) (side, error) {
+func (s *Service) resolveSide(v *meta.View, t control.Target, r control.Rev, info *control.DiffInfo) (diffSide, error) {
 	f, e, p, err := s.folders.Resolve(t)
 	if err != nil {
-		return side{}, err
+		return diffSide{}, err
 	}
-	c, err := s.revision(v, f, p, r)
+	c, err := s.resolveOrEmpty(v, f, p, r)
 	if err != nil {
-		return side{}, err
+		return diffSide{}, err
 	}
 	if e != nil && info != nil {
 		in, err := e.Info()
 		if err != nil {
-			return side{}, err
+			return diffSide{}, err
 		}
 		info.LocalChanges = in.LocalChanges
 	}
-	return side{f, p, c.Revision, c.notice}, nil
+	return diffSide{f, p, c.Revision, c.notice}, nil
 }
 
-func (x side) kind(v *meta.View) (meta.Kind, error) {
-	if x.p == "" {
+// resolveOrEmpty is like resolve, but returns revision 0 if r refers to a point
+// before the folder's first commit.
+func (s *Service) resolveOrEmpty(v *meta.View, f meta.Folder, p id.Path, r control.Rev) (resolved, error) {
+	switch {
+	case r.Kind == control.RevTime:
+		rev, err := v.NewestUntil(f.ID, r.Time)
+		if err != nil {
+			return resolved{}, err
+		}
+		if rev == 0 {
+			return resolved{notice: fmt.Sprintf("%q is before the first revision of folder %q; comparing with an empty folder", r.Text, f.Name)}, nil
+		}
+	case r.Kind == control.RevHead && r.Back == 0:
+		head, err := v.Head(f.ID)
+		return resolved{Commit: head}, err
+	}
+	return s.resolve(v, f, p, r)
+}
+
+func (x diffSide) kind(v *meta.View) (meta.Kind, error) {
+	if x.path == "" {
 		return meta.Dir, nil
 	}
-	y, _, err := v.At(x.f.ID, x.p, x.r)
+	y, _, err := v.At(x.folder.ID, x.path, x.rev)
 	return y.Entry.Kind, err
 }
 
 // diffByName compares two different paths or folders entry by entry, without detecting renames.
-func cross(v *meta.View, old, is side, fn func(old, is meta.Version, from id.Path) error) error {
-	err := v.Tree(old.f.ID, old.p, old.r, func(x meta.Version) error {
-		p := x.Path.Rebase(old.p, is.p)
+func diffByName(v *meta.View, old, cur diffSide, fn func(old, cur meta.Version, from id.Path) error) error {
+	err := v.Tree(old.folder.ID, old.path, old.rev, func(x meta.Version) error {
+		p := x.Path.Rebase(old.path, cur.path)
 		y := meta.Version{}
 		if p != "" {
 			var err error
-			if y, _, err = v.At(is.f.ID, p, is.r); err != nil {
+			if y, _, err = v.At(cur.folder.ID, p, cur.rev); err != nil {
 				return err
 			}
 		}
@@ -259,9 +278,9 @@ func cross(v *meta.View, old, is side, fn func(old, is meta.Version, from id.Pat
 	if err != nil {
 		return err
 	}
-	return v.Tree(is.f.ID, is.p, is.r, func(y meta.Version) error {
-		if p := y.Path.Rebase(is.p, old.p); p != "" {
-			if x, _, err := v.At(old.f.ID, p, old.r); err != nil || x.Entry.Kind != meta.Absent {
+	return v.Tree(cur.folder.ID, cur.path, cur.rev, func(y meta.Version) error {
+		if p := y.Path.Rebase(cur.path, old.path); p != "" {
+			if x, _, err := v.At(old.folder.ID, p, old.rev); err != nil || x.Entry.Kind != meta.Absent {
 				return err
 			}
 		}

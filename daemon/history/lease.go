@@ -16,7 +16,7 @@ import (
 )
 
 // leaseWait is how long ReadsDropped waits for reads to finish. Most take less.
-const readersTime = 3 * time.Second
+const leaseWait = 3 * time.Second
 
 // Leases tracks reads of history on this node and protects their content from garbage
 // collection. Local collections wait for all leases. Collections on peers, which may store the
@@ -26,76 +26,76 @@ type Leases struct {
 	chunks  *chunks.Store
 	raft    *raftnode.Node
 
-	mu  sync.Mutex // guards active
-	all map[*Lease]struct{}
+	mu     sync.Mutex // guards active
+	active map[*Lease]struct{}
 }
 
 // NewLeases returns an empty set of leases.
-func NewLeases(m *meta.Machine, c *chunks.Store, r *raftnode.Node) *Leases {
-	return &Leases{machine: m, chunks: c, raft: r, all: make(map[*Lease]struct{})}
+func NewLeases(m *meta.Machine, c *chunks.Store, lease *raftnode.Node) *Leases {
+	return &Leases{machine: m, chunks: c, raft: lease, active: make(map[*Lease]struct{})}
 }
 
 // A Lease covers one cat, restore, bisect step or backup.
 type Lease struct {
-	needs []need        // valid once declared is closed
-	known chan struct{} // closed by declare
-	done  chan struct{} // closed by Release
-	end   func()
+	scopes   []readScope   // valid once declared is closed
+	declared chan struct{} // closed by declare
+	done     chan struct{} // closed by Release
+	release  func()
 }
 
 // readScope is one revision of a folder or, if Revision is 0, its whole history as of the given
 // prune state.
-type need struct {
+type readScope struct {
 	peers.Read
-	thinned PruneState
+	state PruneState
 }
 
 // Acquire starts a lease. The caller must open its view afterwards, promptly declare what it
 // reads, and eventually call Release.
 func (ls *Leases) Acquire() *Lease {
-	r := &Lease{known: make(chan struct{}), done: make(chan struct{})}
+	lease := &Lease{declared: make(chan struct{}), done: make(chan struct{})}
 	release := ls.chunks.Hold()
-	r.end = func() {
+	lease.release = func() {
 		release()
 		ls.mu.Lock()
 		defer ls.mu.Unlock()
-		delete(ls.all, r)
-		close(r.done)
+		delete(ls.active, lease)
+		close(lease.done)
 	}
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
-	ls.all[r] = struct{}{}
-	return r
+	ls.active[lease] = struct{}{}
+	return lease
 }
 
 // Release ends the lease. It must be called exactly once.
-func (r *Lease) Release() { r.end() }
+func (lease *Lease) Release() { lease.release() }
 
 // AcquireAll leases the current history of every folder. The caller must open its
 // view afterwards.
 func (ls *Leases) AcquireAll() (*Lease, error) {
-	r := ls.Acquire()
+	lease := ls.Acquire()
 	scopes, err := ls.allHistory()
 	if err != nil {
-		r.Release()
+		lease.Release()
 		return nil, err
 	}
-	r.reads(scopes...)
-	return r, nil
+	lease.declare(scopes...)
+	return lease, nil
 }
 
 // declare records what the lease covers. It may be called only once.
-func (r *Lease) reads(needs ...need) {
-	r.needs = needs
-	close(r.known)
+func (lease *Lease) declare(scopes ...readScope) {
+	lease.scopes = scopes
+	close(lease.declared)
 }
 
-func revisionOf(f id.Folder, r id.Revision) need {
-	return need{Read: peers.Read{Folder: f, Revision: r}}
+func revisionScope(f id.Folder, lease id.Revision) readScope {
+	return readScope{Read: peers.Read{Folder: f, Revision: lease}}
 }
 
 // allHistory returns scopes that cover the current history of every folder.
-func (ls *Leases) allHistory() (needs []need, err error) {
+func (ls *Leases) allHistory() (scopes []readScope, err error) {
 	v := ls.machine.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
 	all, err := v.Folders()
@@ -110,51 +110,51 @@ func (ls *Leases) allHistory() (needs []need, err error) {
 		if err != nil {
 			return nil, err
 		}
-		needs = append(needs, need{peers.Read{Folder: f.ID}, state})
+		scopes = append(scopes, readScope{peers.Read{Folder: f.ID}, state})
 	}
-	return needs, nil
+	return scopes, nil
 }
 
 // pruned reports whether any part of x is no longer in history.
-func (x need) dropped(v *meta.View) (bool, error) {
+func (x readScope) pruned(v *meta.View) (bool, error) {
 	if f, ok, err := v.Folder(x.Folder); err != nil || !ok || f.Removed {
 		return true, err
 	}
 	if x.Revision != 0 {
-		kept, _, _, err := v.Kept(x.Folder, x.Revision)
-		return !kept, err
+		retained, _, _, err := v.Kept(x.Folder, x.Revision)
+		return !retained, err
 	}
 	now, err := PruneStateOf(v, x.Folder)
-	return now != x.thinned, err
+	return now != x.state, err
 }
 
 // ReadsDropped reports a read in progress whose history has been pruned, if there is one. It
 // first waits for the Raft log to be applied up to index, so later reads cannot start on
 // revisions pruned by then. If that times out, it reports any read in progress as Unsure.
 func (ls *Leases) ReadsDropped(ctx context.Context, index uint64) (_ peers.Read, _ bool, err error) {
-	wait, cancel := context.WithTimeout(ctx, readersTime)
+	wait, cancel := context.WithTimeout(ctx, leaseWait)
 	defer cancel()
 	behind := ls.raft.AppliedReached(wait, index) != nil
 	ls.mu.Lock()
-	all := slices.Collect(maps.Keys(ls.all))
+	all := slices.Collect(maps.Keys(ls.active))
 	ls.mu.Unlock()
 	v := ls.machine.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
-	for _, r := range all {
+	for _, lease := range all {
 		select {
-		case <-r.done:
+		case <-lease.done:
 			continue
-		case <-r.known: // does not depend on a client, so this wait is short
+		case <-lease.declared: // does not depend on a client, so this wait is short
 		case <-ctx.Done():
 			return peers.Read{}, false, context.Cause(ctx)
 		}
-		for _, x := range r.needs {
-			gone, err := x.dropped(v)
+		for _, x := range lease.scopes {
+			pruned, err := x.pruned(v)
 			if err != nil {
 				return x.Read, false, err
 			}
-			if (gone || behind) && !r.ends(wait) {
-				x.Unsure = !gone
+			if (pruned || behind) && !lease.waitReleased(wait) {
+				x.Unsure = !pruned
 				return x.Read, true, nil
 			}
 		}
@@ -164,13 +164,13 @@ func (ls *Leases) ReadsDropped(ctx context.Context, index uint64) (_ peers.Read,
 
 // waitReleased waits until the lease is released or ctx is done, and reports whether it was
 // released.
-func (r *Lease) ends(ctx context.Context) bool {
+func (lease *Lease) waitReleased(ctx context.Context) bool {
 	select {
-	case <-r.done:
+	case <-lease.done:
 	case <-ctx.Done():
 	}
 	select {
-	case <-r.done:
+	case <-lease.done:
 		return true
 	default:
 		return false

@@ -28,43 +28,43 @@ func (s *Service) Log(ctx context.Context, r control.LogRequest, emit func(contr
 	}
 	v := s.machine.View()
 	defer v.Close()
-	l := &logger{s: s, v: v, f: f, match: match, r: r, left: r.Limit, send: func(e control.LogEntry) error {
+	l := &logQuery{s: s, v: v, f: f, match: match, req: r, remaining: r.Limit, send: func(e control.LogEntry) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 		return emit(e)
 	}}
-	k, err := kind(v, f.ID, p)
+	k, err := lastKind(v, f.ID, p)
 	switch {
 	case err != nil:
 	case p == "" && len(r.Match) == 0:
-		err = l.folder()
+		err = l.listCommits()
 	case k == meta.Absent:
-		err = noHistory(f, p)
+		err = noHistoryError(f, p)
 	case k == meta.Dir:
-		err = l.tree(p)
+		err = l.listDir(p)
 	default:
-		err = l.path(p)
+		err = l.listFile(p)
 	}
-	return fresh, enough(err)
+	return fresh, ignoreStop(err)
 }
 
 // logQuery holds the state of one Log call.
-type logger struct {
-	s     *Service
-	v     *meta.View
-	f     meta.Folder
-	match patterns
-	r     control.LogRequest
-	left  int
-	send  func(control.LogEntry) error
-	last  meta.Commit // caches the most recently read commit
+type logQuery struct {
+	s         *Service
+	v         *meta.View
+	f         meta.Folder
+	match     patterns
+	req       control.LogRequest
+	remaining int
+	send      func(control.LogEntry) error
+	last      meta.Commit // caches the most recently read commit
 }
 
 // emit builds and sends an entry if at is within the requested time range. It returns errStop
 // once the limit is reached.
-func (l *logger) emit(at time.Time, e func() (control.LogEntry, error)) error {
-	if !l.r.Since.IsZero() && at.Before(l.r.Since) || !l.r.Until.IsZero() && at.After(l.r.Until) {
+func (l *logQuery) emit(at time.Time, e func() (control.LogEntry, error)) error {
+	if !l.req.Since.IsZero() && at.Before(l.req.Since) || !l.req.Until.IsZero() && at.After(l.req.Until) {
 		return nil
 	}
 	x, err := e()
@@ -74,28 +74,28 @@ func (l *logger) emit(at time.Time, e func() (control.LogEntry, error)) error {
 	if err := l.send(x); err != nil {
 		return err
 	}
-	if l.left--; l.left == 0 {
+	if l.remaining--; l.remaining == 0 {
 		return errStop
 	}
 	return nil
 }
 
-func (l *logger) folder() error {
+func (l *logQuery) listCommits() error {
 	head, err := l.v.Head(l.f.ID)
 	if err != nil || head.Revision == 0 {
 		return err
 	}
-	gone, err := l.v.Dropped(l.f.ID)
+	pruned, err := l.v.Dropped(l.f.ID)
 	if err != nil {
 		return err
 	}
 	newest := head.Revision
-	for i := len(gone) - 1; i >= -1; i-- {
+	for i := len(pruned) - 1; i >= -1; i-- {
 		run := meta.RevisionRange{} // the pruned range just before the revisions to list
 		if i >= 0 {
-			run = gone[i]
+			run = pruned[i]
 		}
-		err := l.v.CommitsStamped(l.f.ID, newest, run.Last+1, l.r.Since, l.r.Until, func(c meta.Commit) error {
+		err := l.v.CommitsStamped(l.f.ID, newest, run.Last+1, l.req.Since, l.req.Until, func(c meta.Commit) error {
 			return l.emit(c.Time, func() (control.LogEntry, error) {
 				x := l.s.logCommit(c)
 				if c.Revision == run.Last+1 && i >= 0 {
@@ -119,7 +119,7 @@ func (s *Service) logCommit(c meta.Commit) *control.LogCommit {
 	}
 }
 
-func (l *logger) commit(r id.Revision) (meta.Commit, error) {
+func (l *logQuery) commit(r id.Revision) (meta.Commit, error) {
 	if l.last.Revision == r {
 		return l.last, nil
 	}
@@ -131,15 +131,15 @@ func (l *logger) commit(r id.Revision) (meta.Commit, error) {
 	return c, err
 }
 
-func (l *logger) version(x meta.Version) error {
+func (l *logQuery) emitVersion(x meta.Version) error {
 	c, err := l.commit(x.Revision)
 	if err != nil {
 		return err
 	}
 	return l.emit(c.Time, func() (control.LogEntry, error) {
-		old, err := before(l.v, l.f.ID, x.Path, x.Revision)
+		old, err := previousVersion(l.v, l.f.ID, x.Path, x.Revision)
 		if err == nil && old.Entry.Kind == meta.Absent {
-			err = l.notNew(x, &old)
+			err = l.inferPredecessor(x, &old)
 		}
 		return control.LogEntry{Version: l.s.logVersion(c, x, old)}, err
 	})
@@ -147,9 +147,9 @@ func (l *logger) version(x meta.Version) error {
 
 // inferPredecessor fills in old's kind if all earlier versions of x were pruned, so that x is
 // not reported as a creation.
-func (l *logger) notNew(x meta.Version, old *meta.Version) error {
-	kept, err := keptBefore(l.v, l.f.ID, x.Revision)
-	if err != nil || kept != 0 {
+func (l *logQuery) inferPredecessor(x meta.Version, old *meta.Version) error {
+	retained, err := retainedBefore(l.v, l.f.ID, x.Revision)
+	if err != nil || retained != 0 {
 		return err
 	}
 	gap, err := l.v.Gap(l.f.ID, x.Path, x.Revision)
@@ -160,11 +160,11 @@ func (l *logger) notNew(x meta.Version, old *meta.Version) error {
 }
 
 // oldest returns the oldest revision that can match the request's Since time.
-func (l *logger) oldest() (id.Revision, error) {
-	if l.r.Since.IsZero() {
+func (l *logQuery) oldest() (id.Revision, error) {
+	if l.req.Since.IsZero() {
 		return 1, nil
 	}
-	r, err := l.v.OldestSince(l.f.ID, l.r.Since)
+	r, err := l.v.OldestSince(l.f.ID, l.req.Since)
 	if r == 0 {
 		r = ^r // nothing matches, so return the maximum revision
 	}
@@ -173,18 +173,18 @@ func (l *logger) oldest() (id.Revision, error) {
 
 // start returns the newest revision that can match the request's Until time, and the path that
 // p had at that revision.
-func (l *logger) start(p id.Path, came func(meta.Version) (id.Path, id.Revision, error)) (id.Path, id.Revision, error) {
+func (l *logQuery) start(p id.Path, renamedFrom func(meta.Version) (id.Path, id.Revision, error)) (id.Path, id.Revision, error) {
 	newest := ^id.Revision(0)
-	if l.r.Until.IsZero() {
+	if l.req.Until.IsZero() {
 		return p, newest, nil
 	}
-	until, err := l.v.NewestUntil(l.f.ID, l.r.Until)
+	until, err := l.v.NewestUntil(l.f.ID, l.req.Until)
 	if err != nil || until == 0 {
 		return p, 0, err
 	}
 	for {
 		err := l.v.Arrivals(l.f.ID, p, newest, until+1, func(x meta.Version) error {
-			from, at, err := came(x)
+			from, at, err := renamedFrom(x)
 			if err != nil || from == "" {
 				return err
 			}
@@ -199,7 +199,7 @@ func (l *logger) start(p id.Path, came func(meta.Version) (id.Path, id.Revision,
 
 // renamedFrom returns the path that x was renamed from and the revision of the rename, or "" if
 // there was none.
-func (l *logger) came(x meta.Version) (from id.Path, at id.Revision, err error) {
+func (l *logQuery) renamedFrom(x meta.Version) (from id.Path, at id.Revision, err error) {
 	switch {
 	case x.Entry.Kind == meta.Absent:
 		return "", 0, nil
@@ -210,7 +210,7 @@ func (l *logger) came(x meta.Version) (from id.Path, at id.Revision, err error) 
 }
 
 // dirRenamedFrom is like renamedFrom, but for directories.
-func dirCame(x meta.Version) (from id.Path, at id.Revision, err error) {
+func dirRenamedFrom(x meta.Version) (from id.Path, at id.Revision, err error) {
 	if x.Entry.Kind != meta.Dir {
 		return "", 0, nil
 	}
@@ -218,12 +218,12 @@ func dirCame(x meta.Version) (from id.Path, at id.Revision, err error) {
 }
 
 // listFile emits the versions of p, newest first, following renames.
-func (l *logger) path(p id.Path) error {
+func (l *logQuery) listFile(p id.Path) error {
 	oldest, err := l.oldest()
 	if err != nil {
 		return err
 	}
-	p, newest, err := l.start(p, l.came)
+	p, newest, err := l.start(p, l.renamedFrom)
 	if err != nil {
 		return err
 	}
@@ -233,14 +233,14 @@ func (l *logger) path(p id.Path) error {
 			if x.Revision < oldest {
 				return errStop
 			}
-			from, at, err := l.came(x)
+			from, at, err := l.renamedFrom(x)
 			if err != nil {
 				return err
 			}
 			if from != "" { // a pruned rename is reported with the next retained edit
 				x.From = from
 			}
-			if err := l.version(x); err != nil {
+			if err := l.emitVersion(x); err != nil {
 				return err
 			}
 			if from != "" {
@@ -262,32 +262,32 @@ var errMoved = errors.New("moved")
 
 // listDir emits the versions of all paths in a directory, newest first, following renames of
 // the directory. It omits entries that merely moved with their parent.
-func (l *logger) tree(under id.Path) error {
+func (l *logQuery) listDir(under id.Path) error {
 	oldest, err := l.oldest()
 	if err != nil {
 		return err
 	}
-	under, newest, err := l.start(under, dirCame)
+	under, newest, err := l.start(under, dirRenamedFrom)
 	if err != nil {
 		return err
 	}
 	for {
 		var next id.Path
 		var at id.Revision // the revision that renamed next to under
-		var c carrier
+		var c dirMoves
 		err := l.v.Versions(l.f.ID, under, newest, oldest, func(x meta.Version) error {
 			if at != 0 && x.Revision < at {
 				return errMoved
 			}
 			if x.Revision != c.revision {
-				c = carrier{revision: x.Revision, dirs: map[id.Path]id.Path{}}
+				c = dirMoves{revision: x.Revision, dirs: map[id.Path]id.Path{}}
 			}
 			if x.Path == under {
-				if from, r, _ := dirCame(x); from != "" {
+				if from, r, _ := dirRenamedFrom(x); from != "" {
 					next, at = from, r
 				}
 			}
-			return l.within(x, under, c)
+			return l.emitMatching(x, under, c)
 		})
 		if err != nil && !errors.Is(err, errMoved) {
 			return err
@@ -300,9 +300,9 @@ func (l *logger) tree(under id.Path) error {
 }
 
 // emitMatching emits x if it is in the directory under and matches the request's patterns.
-func (l *logger) within(x meta.Version, under id.Path, c carrier) error {
-	shows := func(p id.Path) bool { return p.Within(under) && l.match.any(p, under) }
-	if x.To != "" && shows(x.To) {
+func (l *logQuery) emitMatching(x meta.Version, under id.Path, c dirMoves) error {
+	matches := func(p id.Path) bool { return p.Within(under) && l.match.match(p, under) }
+	if x.To != "" && matches(x.To) {
 		return nil // reported at its new path
 	}
 	other := x.From
@@ -310,34 +310,34 @@ func (l *logger) within(x meta.Version, under id.Path, c carrier) error {
 		other = x.To
 	}
 	if other != "" {
-		was, err := before(l.v, l.f.ID, x.Path, x.Revision)
+		prev, err := previousVersion(l.v, l.f.ID, x.Path, x.Revision)
 		if x.Entry.Kind != meta.Absent && err == nil {
-			was, err = before(l.v, l.f.ID, other, x.Revision)
+			prev, err = previousVersion(l.v, l.f.ID, other, x.Revision)
 		}
 		if err != nil {
 			return err
 		}
-		same := x.Entry.Kind == meta.Absent || was.Entry == x.Entry
-		if c.along(x.Path, other, was.Entry.Kind == meta.Dir, same) {
+		same := x.Entry.Kind == meta.Absent || prev.Entry == x.Entry
+		if c.movedWithParent(x.Path, other, prev.Entry.Kind == meta.Dir, same) {
 			return nil
 		}
 	}
-	if !shows(x.Path) {
+	if !matches(x.Path) {
 		return nil
 	}
-	return l.version(x)
+	return l.emitVersion(x)
 }
 
 // dirMoves tracks directory renames in order to recognize entries that merely moved with their
 // parent. Directories must be visited before their contents.
-type carrier struct {
+type dirMoves struct {
 	revision id.Revision
 	dirs     map[id.Path]id.Path // maps one end of each rename to the other
 }
 
 // movedWithParent reports whether an ancestor's rename fully explains the rename between p and
 // other. If not, and p is a directory, it records the rename.
-func (c carrier) along(p, other id.Path, dir, same bool) bool {
+func (c dirMoves) movedWithParent(p, other id.Path, dir, same bool) bool {
 	for q := p.Dir(); q != "" && same; q = q.Dir() {
 		if o, ok := c.dirs[q]; ok && other == p.Rebase(q, o) {
 			return true
@@ -378,15 +378,15 @@ func (s *Service) logVersion(c meta.Commit, x, before meta.Version) *control.Log
 // actionConflict labels a version that lost a conflict and exists only in history.
 const actionConflict = "conflict"
 
-func action(was, is meta.Entry, from id.Path) string {
+func action(prev, cur meta.Entry, from id.Path) string {
 	switch {
-	case is.Kind == meta.Absent:
+	case cur.Kind == meta.Absent:
 		return "delete"
 	case from != "":
 		return "rename"
-	case was.Kind == meta.Absent:
+	case prev.Kind == meta.Absent:
 		return "create"
-	case was.SameContent(is):
+	case prev.SameContent(cur):
 		return "attributes"
 	}
 	return "modify"

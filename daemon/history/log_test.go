@@ -20,9 +20,9 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-func TestLogOfPathsGoneMovedAndMatched(t *testing.T) {
+func TestLogPaths(t *testing.T) {
 	t.Parallel()
-	p := sample(t)
+	fx := sample(t)
 	for _, c := range []struct {
 		path string
 		r    control.LogRequest
@@ -35,9 +35,9 @@ func TestLogOfPathsGoneMovedAndMatched(t *testing.T) {
 		{"d", control.LogRequest{}, []string{"3 rename d -> e", "2 modify d/a", "1 create d", "1 create d/a", "1 create d/b"}},
 		{"", control.LogRequest{Match: []control.RawPath{"f", "la*"}}, []string{"6 modify last", "5 rename last <- top", "2 delete f", "1 create f"}},
 		{"e", control.LogRequest{Match: []control.RawPath{"*"}, Limit: 2}, []string{"4 rename e/a -> top", "4 create e/c"}},
-		{"e", control.LogRequest{Since: p.Now.Add(-4 * time.Minute), Until: p.Now.Add(-3 * time.Minute)}, []string{"3 rename e <- d", "2 modify d/a"}},
+		{"e", control.LogRequest{Since: fx.Now.Add(-4 * time.Minute), Until: fx.Now.Add(-3 * time.Minute)}, []string{"3 rename e <- d", "2 modify d/a"}},
 	} {
-		got, err := p.log(c.path, c.r)
+		got, err := fx.log(c.path, c.r)
 		if err != nil || !slices.Equal(got, c.want) {
 			t.Errorf("log %q %+v: %q (%v), want %q", c.path, c.r, got, err, c.want)
 		}
@@ -52,23 +52,23 @@ func TestLogSinceReadsNothingOlder(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = db.Close() })
-	p := withService(historytest.NewIn(t, historytest.SingleDB{DB: db}))
-	p.Commit("dir d", "put d/f 1", "put d/gone x")
-	p.Commit("put d/f 2", "del d/gone")
+	fx := withService(historytest.NewIn(t, historytest.SingleDB{DB: db}))
+	fx.Commit("dir d", "put d/f 1", "put d/gone x")
+	fx.Commit("put d/f 2", "del d/gone")
 	for i := 3; i <= 200; i++ {
-		p.Commit(fmt.Sprint("put d/f ", i))
+		fx.Commit(fmt.Sprint("put d/f ", i))
 	}
-	spoilVersions(t, db, "d/f", 11, 200)
-	r := control.LogRequest{Since: p.Now.Add(-2 * time.Minute)}
+	truncateVersions(t, db, "d/f", 11, 200)
+	r := control.LogRequest{Since: fx.Now.Add(-2 * time.Minute)}
 	for _, path := range []string{"d/f", "d", ""} {
-		got, err := p.log(path, r)
+		got, err := fx.log(path, r)
 		if want := []string{"200 modify d/f", "199 modify d/f", "198 modify d/f"}; err != nil || !slices.Equal(got, want) {
 			t.Errorf("log %q: %q (%v), want %q", path, got, err, want)
 		}
 	}
-	r = control.LogRequest{Since: p.Now.Add(time.Minute)}
+	r = control.LogRequest{Since: fx.Now.Add(time.Minute)}
 	for _, path := range []string{"d/f", "d/gone", "d"} {
-		if got, err := p.log(path, r); err != nil || len(got) > 0 {
+		if got, err := fx.log(path, r); err != nil || len(got) > 0 {
 			t.Errorf("log %q since a future time: %q (%v), want nothing", path, got, err)
 		}
 	}
@@ -83,33 +83,33 @@ func TestLogUntilReadsNothingNewer(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = db.Close() })
-	p := withService(historytest.NewIn(t, historytest.SingleDB{DB: db}))
-	p.Commit("dir c", "put c/e 1")
-	p.Commit("put c/e 2")
-	r := control.LogRequest{Until: p.Now}
+	fx := withService(historytest.NewIn(t, historytest.SingleDB{DB: db}))
+	fx.Commit("dir c", "put c/e 1")
+	fx.Commit("put c/e 2")
+	r := control.LogRequest{Until: fx.Now}
 	for i := 3; i <= 100; i++ {
-		p.Commit(fmt.Sprint("put c/e ", i))
+		fx.Commit(fmt.Sprint("put c/e ", i))
 	}
-	p.Commit("mv c d")
-	p.Commit("mv d/e d/f")
+	fx.Commit("mv c d")
+	fx.Commit("mv d/e d/f")
 	for i := 103; i <= 200; i++ {
-		p.Commit(fmt.Sprint("put d/f ", i))
+		fx.Commit(fmt.Sprint("put d/f ", i))
 	}
-	spoilVersions(t, db, "d/f", 2, 98)
-	spoilVersions(t, db, "c/e", 3, 99) // keep the versions that record the rename
+	truncateVersions(t, db, "d/f", 2, 98)
+	truncateVersions(t, db, "c/e", 3, 99) // keep the versions that record the rename
 	for path, want := range map[string][]string{
 		"d/f": {"2 modify c/e", "1 create c/e"},
 		"d":   {"2 modify c/e", "1 create c", "1 create c/e"},
 		"c":   {"2 modify c/e", "1 create c", "1 create c/e"},
 		"":    {"2 modify c/e", "1 create c", "1 create c/e"},
 	} {
-		if got, err := p.log(path, r); err != nil || !slices.Equal(got, want) {
+		if got, err := fx.log(path, r); err != nil || !slices.Equal(got, want) {
 			t.Errorf("log %q: %q (%v), want %q", path, got, err, want)
 		}
 	}
 	r = control.LogRequest{Until: r.Until.Add(-time.Hour)}
 	for _, path := range []string{"d/f", "c/e", "d"} {
-		if got, err := p.log(path, r); err != nil || len(got) > 0 {
+		if got, err := fx.log(path, r); err != nil || len(got) > 0 {
 			t.Errorf("log %q until before the first revision: %q (%v), want nothing", path, got, err)
 		}
 	}
@@ -117,7 +117,7 @@ func TestLogUntilReadsNothingNewer(t *testing.T) {
 
 // truncateVersions cuts the stored versions first to last of a path down to their flags. The
 // newest version is number 1.
-func spoilVersions(t *testing.T, db *kv.DB, path string, first, last int) {
+func truncateVersions(t *testing.T, db *kv.DB, path string, first, last int) {
 	t.Helper()
 	it, err := db.Iter([]byte("v"), []byte("w"))
 	if err != nil {
@@ -141,21 +141,21 @@ func spoilVersions(t *testing.T, db *kv.DB, path string, first, last int) {
 }
 
 // BenchmarkLogTimeRange lists the newest and oldest hours of a long history.
-func BenchmarkLogOfATime(b *testing.B) {
-	p := newFixture(b)
-	p.Commit("dir d", "put d/f 0")
-	first := p.Now
+func BenchmarkLogTimeRange(b *testing.B) {
+	fx := newFixture(b)
+	fx.Commit("dir d", "put d/f 0")
+	first := fx.Now
 	for i := range 20000 {
-		p.Commit(fmt.Sprint("put d/f ", i))
+		fx.Commit(fmt.Sprint("put d/f ", i))
 	}
 	for name, r := range map[string]control.LogRequest{
-		"since": {Since: p.Now.Add(-2 * time.Hour), Limit: 60},
+		"since": {Since: fx.Now.Add(-2 * time.Hour), Limit: 60},
 		"until": {Until: first.Add(2 * time.Hour), Limit: 60},
 	} {
 		for _, path := range []string{"d/f", "d"} {
 			b.Run(name+" "+path, func(b *testing.B) {
 				for b.Loop() {
-					if got, err := p.log(path, r); err != nil || len(got) != r.Limit {
+					if got, err := fx.log(path, r); err != nil || len(got) != r.Limit {
 						b.Fatal(len(got), err)
 					}
 				}
@@ -166,16 +166,16 @@ func BenchmarkLogOfATime(b *testing.B) {
 
 // The log of a time range must equal the full log filtered by time, despite renames, pruning
 // and clocks that go backwards.
-func TestLogOfATimeIsPartOfTheWhole(t *testing.T) {
+func TestLogTimeRangeMatchesFullLog(t *testing.T) {
 	t.Parallel()
 	cases, _ := strconv.Atoi(os.Getenv("LOCKSTEP_CASES"))
-	some := 0
+	listed := 0
 	for seed := range uint64(cmp.Or(cases, testutil.Scale(8, 20))) {
 		rnd := rand.New(rand.NewPCG(seed, 0))
-		p := newFixture(t)
-		stamps, paths := p.wander(rnd, 40)
+		fx := newFixture(t)
+		stamps, paths := fx.randomHistory(rnd, 40)
 		for _, path := range paths {
-			whole, err := p.log(path, control.LogRequest{})
+			full, err := fx.log(path, control.LogRequest{})
 			if err != nil {
 				t.Fatalf("seed %d: log %q: %v", seed, path, err)
 			}
@@ -185,7 +185,7 @@ func TestLogOfATimeIsPartOfTheWhole(t *testing.T) {
 					r.Since = r.Until.Add(-time.Duration(rnd.IntN(20)) * time.Minute)
 				}
 				var want []string
-				for _, l := range whole {
+				for _, l := range full {
 					n, _, _ := strings.Cut(l, " ")
 					i, err := strconv.Atoi(n)
 					if err != nil {
@@ -195,30 +195,30 @@ func TestLogOfATimeIsPartOfTheWhole(t *testing.T) {
 						want = append(want, l)
 					}
 				}
-				some += len(want)
-				if got, err := p.log(path, r); err != nil || !slices.Equal(got, want) {
-					t.Fatalf("seed %d: log %q from %v until %v:\n%q (%v), want\n%q\nof %q", seed, path, r.Since, r.Until, got, err, want, whole)
+				listed += len(want)
+				if got, err := fx.log(path, r); err != nil || !slices.Equal(got, want) {
+					t.Fatalf("seed %d: log %q from %v until %v:\n%q (%v), want\n%q\nof %q", seed, path, r.Since, r.Until, got, err, want, full)
 				}
 			}
 		}
 	}
-	if some == 0 {
+	if listed == 0 {
 		t.Error("nothing was listed")
 	}
 }
 
 // randomHistory commits random revisions and may prune some. It returns the commit times,
 // indexed by revision, and the paths it used.
-func (p *fixture) wander(rnd *rand.Rand, revisions int) (stamps []time.Time, paths []string) {
-	p.T.Helper()
-	v := p.Machine.View()
+func (fx *fixture) randomHistory(rnd *rand.Rand, revisions int) (stamps []time.Time, paths []string) {
+	fx.T.Helper()
+	v := fx.Machine.View()
 	defer func() { v.Close() }()
 	seen := map[string]bool{"": true}
 	for i := range revisions {
-		p.Now = p.Now.Add(time.Duration(rnd.IntN(9)-2) * time.Minute)
+		fx.Now = fx.Now.Add(time.Duration(rnd.IntN(9)-2) * time.Minute)
 		var files, dirs []string
 		kinds := map[string]meta.Kind{}
-		if err := v.Tree(p.Folder, "", ^id.Revision(0), func(x meta.Version) error {
+		if err := v.Tree(fx.Folder, "", ^id.Revision(0), func(x meta.Version) error {
 			path := string(x.Path)
 			kinds[path], seen[path] = x.Entry.Kind, true
 			if x.Entry.Kind == meta.Dir {
@@ -228,27 +228,27 @@ func (p *fixture) wander(rnd *rand.Rand, revisions int) (stamps []time.Time, pat
 			}
 			return nil
 		}); err != nil {
-			p.T.Fatal(err)
+			fx.T.Fatal(err)
 		}
-		p.CommitNow(step(rnd, i, files, dirs, kinds)...)
+		fx.CommitNow(randomChanges(rnd, i, files, dirs, kinds)...)
 		v.Close()
-		v = p.Machine.View()
+		v = fx.Machine.View()
 	}
 	stamps = []time.Time{{}}
-	head, err := v.Head(p.Folder)
+	head, err := v.Head(fx.Folder)
 	if err != nil {
-		p.T.Fatal(err)
+		fx.T.Fatal(err)
 	}
 	for r := id.Revision(1); r <= head.Revision; r++ {
-		c, _, err := v.Commit(p.Folder, r)
+		c, _, err := v.Commit(fx.Folder, r)
 		if err != nil {
-			p.T.Fatal(err)
+			fx.T.Fatal(err)
 		}
 		stamps = append(stamps, c.Time)
 	}
 	if n := uint64(head.Revision); rnd.IntN(2) == 0 && n > 12 {
 		first := 2 + rnd.Uint64N(n-10)
-		p.Prune(first, first+rnd.Uint64N(7))
+		fx.Prune(first, first+rnd.Uint64N(7))
 	}
 	for path := range seen {
 		paths = append(paths, path)
@@ -258,18 +258,18 @@ func (p *fixture) wander(rnd *rand.Rand, revisions int) (stamps []time.Time, pat
 }
 
 // randomChanges returns the changes for one random commit.
-func step(rnd *rand.Rand, i int, files, dirs []string, kinds map[string]meta.Kind) []string {
-	one := func(of []string) string { return of[rnd.IntN(len(of))] }
+func randomChanges(rnd *rand.Rand, i int, files, dirs []string, kinds map[string]meta.Kind) []string {
+	report := func(of []string) string { return of[rnd.IntN(len(of))] }
 	name := string(rune('a' + rnd.IntN(4)))
 	if len(dirs) > 0 && rnd.IntN(3) > 0 {
-		name = one(dirs) + "/" + name
+		name = report(dirs) + "/" + name
 	}
 	all := append(slices.Clone(files), dirs...)
 	switch n := rnd.IntN(12); {
 	case n < 4 && len(files) > 0:
-		return []string{fmt.Sprintf("put %s %d", one(files), i)}
+		return []string{fmt.Sprintf("put %s %d", report(files), i)}
 	case n < 8 && len(all) > 0:
-		from := one(all)
+		from := report(all)
 		switch {
 		case kinds[name] == meta.Absent && !id.Path(name).Within(id.Path(from)):
 			return []string{"mv " + from + " " + name}
@@ -277,7 +277,7 @@ func step(rnd *rand.Rand, i int, files, dirs []string, kinds map[string]meta.Kin
 			return []string{"mv " + from + " t", "mv " + name + " " + from, "mv t " + name}
 		}
 	case n == 8 && len(files) > 0:
-		return []string{"del " + one(files)}
+		return []string{"del " + report(files)}
 	}
 	switch {
 	case kinds[name] == meta.Dir:

@@ -20,13 +20,13 @@ type pattern struct {
 
 // match reports whether any pattern matches p, which must be within under. An empty list
 // matches everything.
-func (ps patterns) any(p, under id.Path) bool {
+func (ps patterns) match(p, under id.Path) bool {
 	for _, x := range ps {
 		s := string(p.Rebase(under, ""))
 		if x.base {
 			s = p.Base()
 		}
-		if x.re.MatchString(latin(s)) {
+		if x.re.MatchString(latin1(s)) {
 			return true
 		}
 	}
@@ -45,7 +45,7 @@ func compilePatterns(list []control.RawPath) (out patterns, err error) {
 }
 
 // latin1 maps each byte to a rune, so that regexp can match paths that are not valid UTF-8.
-func latin(s string) string {
+func latin1(s string) string {
 	out := make([]rune, len(s))
 	for i, c := range []byte(s) {
 		out[i] = rune(c)
@@ -55,8 +55,8 @@ func latin(s string) string {
 
 // anyChar matches one character: a byte other than a slash, plus any UTF-8 continuation bytes.
 const (
-	follow = `[\x{80}-\x{bf}]*`
-	one    = `[^/]` + follow
+	continuation = `[\x{80}-\x{bf}]*`
+	anyChar      = `[^/]` + continuation
 )
 
 func compilePattern(s string) (pattern, bool) {
@@ -81,9 +81,9 @@ func compilePattern(s string) (pattern, bool) {
 				sb.WriteString(`[^/]*`)
 			}
 		case '?':
-			sb.WriteString(one)
+			sb.WriteString(anyChar)
 		case '[':
-			set, n := class(s[i:])
+			set, n := compileClass(s[i:])
 			if n == 0 {
 				return pattern{}, false
 			}
@@ -95,7 +95,7 @@ func compilePattern(s string) (pattern, bool) {
 			}
 			fallthrough
 		default:
-			sb.WriteString(regexp.QuoteMeta(latin(s[i : i+1])))
+			sb.WriteString(regexp.QuoteMeta(latin1(s[i : i+1])))
 		}
 	}
 	sb.WriteString(`$`)
@@ -105,7 +105,7 @@ func compilePattern(s string) (pattern, bool) {
 
 // compileClass translates the character class at the start of s, such as "[!a-z]". It returns
 // the regexp and the number of bytes consumed, or 0 if the class is invalid.
-func class(s string) (string, int) {
+func compileClass(s string) (string, int) {
 	end := strings.IndexByte(s[1:], ']')
 	if end < 0 {
 		return "", 0
@@ -122,11 +122,11 @@ func class(s string) (string, int) {
 		not, body = `^/`, body[1:]
 	}
 	var sb strings.Builder
-	for _, c := range latin(body) {
+	for _, c := range latin1(body) {
 		if strings.ContainsRune(`\[]^&~`, c) {
 			sb.WriteByte('\\')
 		}
 		sb.WriteRune(c)
 	}
-	return "[" + not + sb.String() + "]" + follow, end + 2
+	return "[" + not + sb.String() + "]" + continuation, end + 2
 }

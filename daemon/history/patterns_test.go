@@ -35,12 +35,12 @@ func TestPatterns(t *testing.T) {
 			continue
 		}
 		for _, p := range c.yes {
-			if !ps.any(p, "") {
+			if !ps.match(p, "") {
 				t.Errorf("%q does not match %q", c.pattern, p)
 			}
 		}
 		for _, p := range c.no {
-			if ps.any(p, "") {
+			if ps.match(p, "") {
 				t.Errorf("%q matches %q", c.pattern, p)
 			}
 		}
@@ -51,7 +51,7 @@ func TestPatterns(t *testing.T) {
 		}
 	}
 	ps, err := compilePatterns([]control.RawPath{"a/*.c", "*.h"})
-	if err != nil || !ps.any("src/a/x.c", "src") || !ps.any("src/y.h", "src") || ps.any("src/x.c", "src") {
+	if err != nil || !ps.match("src/a/x.c", "src") || !ps.match("src/y.h", "src") || ps.match("src/x.c", "src") {
 		t.Errorf("patterns relative to a directory do not match as expected: %v", err)
 	}
 }
@@ -64,7 +64,7 @@ func FuzzPattern(f *testing.F) {
 			return
 		}
 		if ps, err := compilePatterns([]control.RawPath{control.RawPath(pattern)}); err == nil {
-			ps.any(p, "")
+			ps.match(p, "")
 		}
 	})
 }

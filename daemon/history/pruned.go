@@ -40,73 +40,73 @@ func CountRevisions(list []meta.RevisionRange) (n uint64) {
 // substitute returns a retained revision to use in place of a pruned one, and a notice for the
 // user. It prefers a revision with the same version of p. For a time it falls back to the
 // preceding retained revision. Otherwise the error names the nearest retained revisions.
-func (s *Service) instead(v *meta.View, f meta.Folder, p id.Path, r control.Rev, gone id.Revision) (id.Revision, string, error) {
-	_, before, after, err := v.Kept(f.ID, gone)
+func (s *Service) substitute(v *meta.View, f meta.Folder, p id.Path, r control.Rev, pruned id.Revision) (id.Revision, string, error) {
+	_, before, after, err := v.Kept(f.ID, pruned)
 	if err != nil {
 		return 0, "", err
 	}
-	same, err := sameAt(v, f.ID, p, gone, before, after)
+	same, err := sameAt(v, f.ID, p, pruned, before, after)
 	if err != nil {
 		return 0, "", err
 	}
 	if same != 0 {
-		return same, fmt.Sprintf("revision %d of folder %q was pruned by its retention policy; using revision %d, where %s is identical", gone, f.Name, same, shown(p)), nil
+		return same, fmt.Sprintf("revision %d of folder %q was pruned by its retention policy; using revision %d, where %s is identical", pruned, f.Name, same, displayPath(p)), nil
 	}
 	if r.Kind == control.RevTime && before != 0 {
 		c, _, err := v.Commit(f.ID, before)
 		return before, fmt.Sprintf("revision %d of folder %q, the latest at that time, was pruned by its retention policy; using the preceding retained revision, %d from %s",
-			gone, f.Name, before, c.Time.Local().Format(time.DateTime)), err
+			pruned, f.Name, before, c.Time.Local().Format(time.DateTime)), err
 	}
 	near := fmt.Sprintf("the nearest retained revisions are %d and %d", before, after)
 	if before == 0 {
 		near = fmt.Sprintf("the oldest retained revision is %d", after)
 	}
-	return 0, "", control.Errorf(control.CodeFailed, "revision %d of folder %q was pruned by its retention policy; %s", gone, f.Name, near).
+	return 0, "", control.Errorf(control.CodeFailed, "revision %d of folder %q was pruned by its retention policy; %s", pruned, f.Name, near).
 		WithHint("see `lockstep log %s`", f.Name)
 }
 
 // sameAt returns whichever of before and after has the version of p that the pruned revision
 // had, or 0 if neither is known to. Directories always yield 0, because their contents at a
 // pruned revision are unknown.
-func sameAt(v *meta.View, f id.Folder, p id.Path, gone, before, after id.Revision) (id.Revision, error) {
+func sameAt(v *meta.View, f id.Folder, p id.Path, pruned, before, after id.Revision) (id.Revision, error) {
 	if p == "" {
 		return 0, nil
 	}
-	was, ok, err := v.At(f, p, gone)
-	if err != nil || !ok || was.Entry.Kind == meta.Dir || was.Lost.Kind != meta.Absent {
+	prev, ok, err := v.At(f, p, pruned)
+	if err != nil || !ok || prev.Entry.Kind == meta.Dir || prev.Lost.Kind != meta.Absent {
 		return 0, err
 	}
-	if was.Revision <= before {
+	if prev.Revision <= before {
 		return before, nil
 	}
-	is, _, err := v.At(f, p, after)
-	if err != nil || is.Revision != was.Revision {
+	cur, _, err := v.At(f, p, after)
+	if err != nil || cur.Revision != prev.Revision {
 		return 0, err
 	}
 	return after, nil
 }
 
 // retainedBefore returns the newest retained revision before r, or 0.
-func keptBefore(v *meta.View, f id.Folder, r id.Revision) (id.Revision, error) {
+func retainedBefore(v *meta.View, f id.Folder, r id.Revision) (id.Revision, error) {
 	if r <= 1 {
 		return 0, nil
 	}
-	_, kept, _, err := v.Kept(f, r-1)
-	return kept, err
+	_, retained, _, err := v.Kept(f, r-1)
+	return retained, err
 }
 
 // previousVersion returns the version of p at the newest retained revision before r.
-func before(v *meta.View, f id.Folder, p id.Path, r id.Revision) (meta.Version, error) {
-	kept, err := keptBefore(v, f, r)
-	if err != nil || kept == 0 {
+func previousVersion(v *meta.View, f id.Folder, p id.Path, r id.Revision) (meta.Version, error) {
+	retained, err := retainedBefore(v, f, r)
+	if err != nil || retained == 0 {
 		return meta.Version{}, err
 	}
-	old, _, err := v.At(f, p, kept)
+	old, _, err := v.At(f, p, retained)
 	return old, err
 }
 
 // filterRetained returns the revisions in list that have not been pruned.
-func keptOf(v *meta.View, f id.Folder, list []id.Revision) (out []id.Revision, err error) {
+func filterRetained(v *meta.View, f id.Folder, list []id.Revision) (out []id.Revision, err error) {
 	for _, r := range list {
 		ok, _, _, err := v.Kept(f, r)
 		if err != nil {

@@ -14,85 +14,85 @@ import (
 )
 
 // prunedSample returns a history in which revisions 2-4 and 6-7 are pruned.
-func thinned(t *testing.T) *fixture {
-	p := newFixture(t)
-	p.Commit("put f one", "put g one", "dir d", "put d/a one") // 1
-	p.Commit("put f two")                                      // 2
-	p.Commit("put f three", "mv g h")                          // 3
-	p.Commit("put new one")                                    // 4
-	p.Commit("put f five")                                     // 5
-	p.Commit("put f six")                                      // 6
-	p.Commit("put new seven")                                  // 7
-	p.Commit("put f eight")                                    // 8
-	p.Prune(2, 4)
-	p.Prune(6, 7)
-	return p
+func prunedSample(t *testing.T) *fixture {
+	fx := newFixture(t)
+	fx.Commit("put f one", "put g one", "dir d", "put d/a one") // 1
+	fx.Commit("put f two")                                      // 2
+	fx.Commit("put f three", "mv g h")                          // 3
+	fx.Commit("put new one")                                    // 4
+	fx.Commit("put f five")                                     // 5
+	fx.Commit("put f six")                                      // 6
+	fx.Commit("put new seven")                                  // 7
+	fx.Commit("put f eight")                                    // 8
+	fx.Prune(2, 4)
+	fx.Prune(6, 7)
+	return fx
 }
 
 // Every command rejects a pruned revision and names the nearest retained ones.
-func TestDroppedIsRefusedByName(t *testing.T) {
+func TestPrunedRevisionIsRejected(t *testing.T) {
 	t.Parallel()
-	p := thinned(t)
+	fx := prunedSample(t)
 	ctx := context.Background()
 	back := control.Rev{Kind: control.RevHead, Back: 5, Text: "head~5"} // 3
-	for name, ask := range map[string]func(control.Rev) error{
+	for name, run := range map[string]func(control.Rev) error{
 		"show": func(r control.Rev) error {
-			return p.Show(ctx, control.ShowRequest{Target: docs(""), Rev: r}, func(control.ShowItem) error { return nil })
+			return fx.Show(ctx, control.ShowRequest{Target: docs(""), Rev: r}, func(control.ShowItem) error { return nil })
 		},
 		"show of a path": func(r control.Rev) error {
-			return p.Show(ctx, control.ShowRequest{Target: docs("f"), Rev: r}, func(control.ShowItem) error { return nil })
+			return fx.Show(ctx, control.ShowRequest{Target: docs("f"), Rev: r}, func(control.ShowItem) error { return nil })
 		},
 		"diff": func(r control.Rev) error {
-			_, _, err := p.diff(control.DiffRequest{Old: docs(""), OldRev: r, New: docs(""), NewRev: headRev})
+			_, _, err := fx.diff(control.DiffRequest{Old: docs(""), OldRev: r, New: docs(""), NewRev: headRev})
 			return err
 		},
 		"diff, new side": func(r control.Rev) error {
-			_, _, err := p.diff(control.DiffRequest{Old: docs(""), OldRev: number(1), New: docs(""), NewRev: r})
+			_, _, err := fx.diff(control.DiffRequest{Old: docs(""), OldRev: number(1), New: docs(""), NewRev: r})
 			return err
 		},
 		"cat": func(r control.Rev) error {
-			v, _, _, _, err := p.versionOf(docs("f"), r)
+			v, _, _, _, err := fx.openRevision(docs("f"), r)
 			if err == nil {
 				err = v.Close()
 			}
 			return err
 		},
 		"restore": func(r control.Rev) error {
-			return p.Tree(ctx, control.TreeRequest{Target: docs("d"), Rev: r}, func(control.TreeItem) error { return nil })
+			return fx.Tree(ctx, control.TreeRequest{Target: docs("d"), Rev: r}, func(control.TreeItem) error { return nil })
 		},
 		"rollback": func(r control.Rev) error {
-			_, err := p.Rollback(ctx, control.RollbackRequest{Target: docs(""), Rev: r, DryRun: true}, func(control.RollbackChange) error { return nil })
+			_, err := fx.Rollback(ctx, control.RollbackRequest{Target: docs(""), Rev: r, DryRun: true}, func(control.RollbackChange) error { return nil })
 			return err
 		},
 		"tag": func(r control.Rev) error {
-			v := p.Machine.View()
+			v := fx.Machine.View()
 			defer v.Close()
-			f, _, _ := v.Folder(p.Folder)
-			_, err := p.toTag(f, control.TagRequest{Name: "t", Rev: r}, new(meta.TagCmd))
+			f, _, _ := v.Folder(fx.Folder)
+			_, err := fx.prepareTag(f, control.TagRequest{Name: "t", Rev: r}, new(meta.TagCmd))
 			return err
 		},
 	} {
 		for _, r := range []control.Rev{number(3), back} {
-			if err := ask(r); err == nil || !strings.Contains(err.Error(), `revision 3 of folder "docs" was pruned by its retention policy; the nearest retained revisions are 1 and 5`) {
+			if err := run(r); err == nil || !strings.Contains(err.Error(), `revision 3 of folder "docs" was pruned by its retention policy; the nearest retained revisions are 1 and 5`) {
 				t.Errorf("%s@%s: %v", name, r, err)
 			}
 		}
-		if err := ask(number(5)); err != nil && strings.Contains(err.Error(), "dropped") {
+		if err := run(number(5)); err != nil && strings.Contains(err.Error(), "dropped") {
 			t.Errorf("%s of retained revision 5: %v", name, err)
 		}
 	}
-	p.Prune(1, 1)
-	if _, _, err := p.diff(control.DiffRequest{Old: docs(""), OldRev: number(2), New: docs(""), NewRev: headRev}); err == nil || !strings.Contains(err.Error(), "the oldest retained revision is 5") {
+	fx.Prune(1, 1)
+	if _, _, err := fx.diff(control.DiffRequest{Old: docs(""), OldRev: number(2), New: docs(""), NewRev: headRev}); err == nil || !strings.Contains(err.Error(), "the oldest retained revision is 5") {
 		t.Error(err)
 	}
 }
 
 // A time resolves to the newest retained revision up to it, with a notice if that is a
 // substitute.
-func TestTimeNamesWhatIsKept(t *testing.T) {
+func TestTimeResolvesToRetainedRevision(t *testing.T) {
 	t.Parallel()
-	p := thinned(t)
-	first := p.Now.Add(-7 * time.Minute) // time of revision 1; commits are a minute apart
+	fx := prunedSample(t)
+	first := fx.Now.Add(-7 * time.Minute) // time of revision 1; commits are a minute apart
 	for _, c := range []struct {
 		minutes int
 		want    uint64
@@ -105,7 +105,7 @@ func TestTimeNamesWhatIsKept(t *testing.T) {
 		{7, 8, ""},
 	} {
 		at := first.Add(time.Duration(c.minutes) * time.Minute)
-		head, _ := p.show("", control.Rev{Kind: control.RevTime, Time: at, Text: "then"}, 0)
+		head, _ := fx.show("", control.Rev{Kind: control.RevTime, Time: at, Text: "then"}, 0)
 		if head.Revision != c.want || c.notice == "" != (head.Notice == "") || !strings.HasPrefix(head.Notice, c.notice) {
 			t.Errorf("after %d minutes: revision %d, %q", c.minutes, head.Revision, head.Notice)
 		}
@@ -113,9 +113,9 @@ func TestTimeNamesWhatIsKept(t *testing.T) {
 }
 
 // A file can be addressed by a pruned revision if a retained one has the same version.
-func TestVersionOfADroppedRevision(t *testing.T) {
+func TestFileAtPrunedRevision(t *testing.T) {
 	t.Parallel()
-	p := thinned(t)
+	fx := prunedSample(t)
 	for _, c := range []struct {
 		path   string
 		rev    uint64
@@ -126,7 +126,7 @@ func TestVersionOfADroppedRevision(t *testing.T) {
 		{"d/a", 3, 1}, // unchanged since an earlier revision
 		{"new", 7, 8},
 	} {
-		res, err := p.Rollback(context.Background(), control.RollbackRequest{Target: docs(c.path), Rev: number(c.rev), DryRun: true}, func(control.RollbackChange) error { return nil })
+		res, err := fx.Rollback(context.Background(), control.RollbackRequest{Target: docs(c.path), Rev: number(c.rev), DryRun: true}, func(control.RollbackChange) error { return nil })
 		if err != nil || res.Target != c.target || res.Notice == "" {
 			t.Errorf("%s@%d: revision %d, %q, %v", c.path, c.rev, res.Target, res.Notice, err)
 		}
@@ -135,11 +135,11 @@ func TestVersionOfADroppedRevision(t *testing.T) {
 
 // The log skips and counts pruned revisions, still follows renames, and does not report an edit
 // as a creation.
-func TestLogOfWhatIsKept(t *testing.T) {
+func TestLogSkipsPrunedRevisions(t *testing.T) {
 	t.Parallel()
-	p := thinned(t)
+	fx := prunedSample(t)
 	var got []string
-	_, err := p.Log(t.Context(), control.LogRequest{Target: docs("")}, func(e control.LogEntry) error {
+	_, err := fx.Log(t.Context(), control.LogRequest{Target: docs("")}, func(e control.LogEntry) error {
 		got = append(got, fmt.Sprint(e.Commit.Revision, " ", e.Commit.DroppedBefore))
 		return nil
 	})
@@ -151,39 +151,39 @@ func TestLogOfWhatIsKept(t *testing.T) {
 		"h":   {"3 rename h <- g", "1 create g"},
 		"new": {"7 modify new", "4 create new"},
 	} {
-		if got, err := p.log(path, control.LogRequest{}); err != nil || !slices.Equal(got, want) {
+		if got, err := fx.log(path, control.LogRequest{}); err != nil || !slices.Equal(got, want) {
 			t.Errorf("log %s: %q, %v; want %q", path, got, err, want)
 		}
 	}
-	p.Prune(1, 1)
-	if got, err := p.log("f", control.LogRequest{}); err != nil || !slices.Equal(got, []string{"8 modify f", "5 modify f"}) {
+	fx.Prune(1, 1)
+	if got, err := fx.log("f", control.LogRequest{}); err != nil || !slices.Equal(got, []string{"8 modify f", "5 modify f"}) {
 		t.Errorf("log f after pruning its creation: %q, %v", got, err)
 	}
-	if _, got := p.show("", number(8), 0); !slices.Equal(got, []string{"modify f"}) {
+	if _, got := fx.show("", number(8), 0); !slices.Equal(got, []string{"modify f"}) {
 		t.Errorf("show 8: %q", got)
 	}
 }
 
 // Log and diff follow a rename even if its revision was pruned and the file was edited
 // afterwards.
-func TestLogPastADroppedRename(t *testing.T) {
+func TestLogFollowsPrunedRename(t *testing.T) {
 	t.Parallel()
-	p := newFixture(t)
-	p.Commit("put f one")    // 1
-	p.Commit("mv f g")       // 2
-	p.Commit("put g two")    // 3
-	p.Commit("put g three")  // 4
-	p.Commit("put other x")  // 5
-	p.Commit("put g fourth") // 6
-	p.Prune(2, 3)
+	fx := newFixture(t)
+	fx.Commit("put f one")    // 1
+	fx.Commit("mv f g")       // 2
+	fx.Commit("put g two")    // 3
+	fx.Commit("put g three")  // 4
+	fx.Commit("put other x")  // 5
+	fx.Commit("put g fourth") // 6
+	fx.Prune(2, 3)
 	for range 2 {
-		got, err := p.log("g", control.LogRequest{})
+		got, err := fx.log("g", control.LogRequest{})
 		if want := []string{"6 modify g", "4 rename g <- f", "1 create f"}; err != nil || !slices.Equal(got, want) {
 			t.Errorf("%q, want %q: %v", got, want, err)
 		}
-		p.Prune(5, 5)
+		fx.Prune(5, 5)
 	}
-	_, got, err := p.diff(control.DiffRequest{Old: docs(""), OldRev: number(1), New: docs(""), NewRev: headRev})
+	_, got, err := fx.diff(control.DiffRequest{Old: docs(""), OldRev: number(1), New: docs(""), NewRev: headRev})
 	if want := []string{"rename g <- f edited", "create other"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("%q, want %q: %v", got, want, err)
 	}
@@ -192,18 +192,18 @@ func TestLogPastADroppedRename(t *testing.T) {
 // A backup that starts between a prune and its sweep still needs the unswept versions.
 func TestLeaseCoversUnsweptVersions(t *testing.T) {
 	t.Parallel()
-	p := newFixture(t)
-	p.Commit("put f one", "put g one")
-	p.Commit("put f two", "put g two")
-	p.Do(meta.PruneCmd{Folder: p.Folder, Drop: []meta.RevisionRange{{First: 1, Last: 1}}, Later: true})
-	scopes, err := NewLeases(p.Machine, nil, nil).allHistory()
+	fx := newFixture(t)
+	fx.Commit("put f one", "put g one")
+	fx.Commit("put f two", "put g two")
+	fx.Do(meta.PruneCmd{Folder: fx.Folder, Drop: []meta.RevisionRange{{First: 1, Last: 1}}, Later: true})
+	scopes, err := NewLeases(fx.Machine, nil, nil).allHistory()
 	if err != nil || len(scopes) != 1 {
 		t.Fatal(scopes, err)
 	}
 	for i, until := range []meta.Position{{}, {Revision: 2, Path: "g"}, {Revision: 3}} {
-		p.Do(meta.PruneCmd{Folder: p.Folder, Until: until})
-		v := p.Machine.View()
-		pruned, err := scopes[0].dropped(v)
+		fx.Do(meta.PruneCmd{Folder: fx.Folder, Until: until})
+		v := fx.Machine.View()
+		pruned, err := scopes[0].pruned(v)
 		if err := errors.Join(err, v.Close()); err != nil || pruned != (i > 0) {
 			t.Errorf("swept until %v: pruned = %v, %v", until, pruned, err)
 		}

@@ -22,18 +22,18 @@ import (
 // revision is leased to the client, and readable through Cat, until the final call to emit
 // returns.
 func (s *Service) Tree(ctx context.Context, r control.TreeRequest, emit func(control.TreeItem) error) error {
-	var reading *Lease
+	var lease *Lease
 	if r.Hold {
-		reading = s.leases.Acquire()
-		defer reading.Release()
+		lease = s.leases.Acquire()
+		defer lease.Release()
 	}
-	v, f, p, c, err := s.versionOf(r.Target, r.Rev)
+	v, f, p, c, err := s.openRevision(r.Target, r.Rev)
 	if err != nil {
 		return err
 	}
 	defer v.Close()
 	if r.Hold {
-		reading.reads(revisionOf(f.ID, c.Revision))
+		lease.declare(revisionScope(f.ID, c.Revision))
 	}
 	info := control.TreeInfo{Folder: f.Name, Revision: uint64(c.Revision), Kind: meta.Dir.String(), Notice: c.notice}
 	info.Path, info.PathB64 = control.EncodePath(string(p))
@@ -56,7 +56,7 @@ func (s *Service) Tree(ctx context.Context, r control.TreeRequest, emit func(con
 		return err
 	}
 	if p != "" && info.Files+info.Dirs+info.Symlinks == 0 {
-		return s.absent(v, f, p, c.Revision)
+		return s.notExistError(v, f, p, c.Revision)
 	}
 	if r.Hold {
 		var release func()
@@ -87,21 +87,21 @@ func (s *Service) Cat(ctx context.Context, r control.CatRequest, start func(cont
 	if err != nil {
 		return err
 	}
-	reading := s.leases.Acquire()
-	defer reading.Release()
-	v, f, p, release, err := s.readable(r)
+	lease := s.leases.Acquire()
+	defer lease.Release()
+	v, f, p, release, err := s.viewFor(r)
 	if err != nil {
 		return err
 	}
 	defer release()
-	c, err := s.revision(v, f, p, r.Rev)
+	c, err := s.resolve(v, f, p, r.Rev)
 	if err != nil {
 		return err
 	}
 	if r.Hold == "" {
-		reading.reads(revisionOf(f.ID, c.Revision))
+		lease.declare(revisionScope(f.ID, c.Revision))
 	} else {
-		reading.reads() // the Tree call's lease covers this read
+		lease.declare() // the Tree call's lease covers this read
 	}
 	x, ok, err := v.At(f.ID, p, c.Revision)
 	if err != nil {
@@ -115,7 +115,7 @@ func (s *Service) Cat(ctx context.Context, r control.CatRequest, start func(cont
 		x.Entry = x.Lost // a conflict loser without a conflict copy is addressed by this path
 	}
 	if !ok || x.Entry.Kind == meta.Absent {
-		return s.absent(v, f, p, c.Revision)
+		return s.notExistError(v, f, p, c.Revision)
 	}
 	info := control.CatInfo{Folder: f.Name, Revision: uint64(x.Revision), Size: x.Entry.Size, Fresh: fresh, Notice: c.notice}
 	info.Path, info.PathB64 = control.EncodePath(string(p))
@@ -144,11 +144,11 @@ func (s *Service) Cat(ctx context.Context, r control.CatRequest, start func(cont
 // missingHint suggests where to find the content of a version that author committed.
 func (s *Service) missingHint(v *meta.View, f meta.Folder, author id.Node) string {
 	name := s.members.Name(author)
-	off := thin.OfflineKeepers(s.members, s.peers)
+	offline := thin.OfflineKeepers(s.members, s.peers)
 	lossy, _ := thin.AcceptsLoss(v, f, author) // on error, fall back to a less specific hint
 	switch {
-	case thin.EverThin(f) && len(off) > 0:
-		return fmt.Sprintf("%s committed this version, but it may now be stored only on a member with history=full; start %s and try again", name, strings.Join(off, " or "))
+	case thin.EverThin(f) && len(offline) > 0:
+		return fmt.Sprintf("%s committed this version, but it may now be stored only on a member with history=full; start %s and try again", name, strings.Join(offline, " or "))
 	case !s.members.IsMember(author) && author != s.self:
 		return fmt.Sprintf("%s committed this version but is no longer a member", name)
 	case lossy:
@@ -185,7 +185,7 @@ func (h *leasedViews) add(v *meta.View, f meta.Folder) (name string, release fun
 
 // viewFor returns the view, folder and path for a Cat request. A leased view supplies its own
 // folder record, because the folder may since have been renamed or removed.
-func (s *Service) readable(r control.CatRequest) (v *meta.View, f meta.Folder, p id.Path, release func(), err error) {
+func (s *Service) viewFor(r control.CatRequest) (v *meta.View, f meta.Folder, p id.Path, release func(), err error) {
 	if r.Hold == "" {
 		if f, _, p, err = s.folders.Resolve(r.Target); err != nil {
 			return nil, f, p, nil, err

@@ -11,19 +11,19 @@ import (
 )
 
 // resolved is the result of resolving a revision argument.
-type found struct {
+type resolved struct {
 	meta.Commit
 	// notice is a message for the user if Commit substitutes for a pruned revision.
 	notice string
 }
 
 // openRevision resolves PATH@REV. On success the caller must close the view.
-func (s *Service) versionOf(t control.Target, r control.Rev) (v *meta.View, f meta.Folder, p id.Path, c found, err error) {
+func (s *Service) openRevision(t control.Target, r control.Rev) (v *meta.View, f meta.Folder, p id.Path, c resolved, err error) {
 	if f, _, p, err = s.folders.Resolve(t); err != nil {
 		return nil, f, p, c, err
 	}
 	v = s.machine.View()
-	if c, err = s.revision(v, f, p, r); err != nil {
+	if c, err = s.resolve(v, f, p, r); err != nil {
 		return nil, f, p, c, errors.Join(err, v.Close())
 	}
 	return v, f, p, c, nil
@@ -31,24 +31,24 @@ func (s *Service) versionOf(t control.Target, r control.Rev) (v *meta.View, f me
 
 // resolve returns the commit to read for path p at r, substituting a retained revision for a
 // pruned one where possible. An empty p means the whole folder.
-func (s *Service) revision(v *meta.View, f meta.Folder, p id.Path, r control.Rev) (found, error) {
-	c, err := s.named(v, f, r)
+func (s *Service) resolve(v *meta.View, f meta.Folder, p id.Path, r control.Rev) (resolved, error) {
+	c, err := s.lookupCommit(v, f, r)
 	if err != nil || c.Revision == 0 {
-		return found{Commit: c}, err
+		return resolved{Commit: c}, err
 	}
-	if kept, _, _, err := v.Kept(f.ID, c.Revision); err != nil || kept {
-		return found{Commit: c}, err
+	if retained, _, _, err := v.Kept(f.ID, c.Revision); err != nil || retained {
+		return resolved{Commit: c}, err
 	}
-	other, notice, err := s.instead(v, f, p, r, c.Revision)
+	other, notice, err := s.substitute(v, f, p, r, c.Revision)
 	if err != nil {
-		return found{}, err
+		return resolved{}, err
 	}
 	c, _, err = v.Commit(f.ID, other)
-	return found{c, notice}, err
+	return resolved{c, notice}, err
 }
 
 // lookupCommit returns the commit that r refers to, even if it was pruned.
-func (s *Service) named(v *meta.View, f meta.Folder, r control.Rev) (meta.Commit, error) {
+func (s *Service) lookupCommit(v *meta.View, f meta.Folder, r control.Rev) (meta.Commit, error) {
 	head, err := v.Head(f.ID)
 	if err != nil {
 		return head, err
@@ -67,11 +67,11 @@ func (s *Service) named(v *meta.View, f meta.Folder, r control.Rev) (meta.Commit
 		if want, later, err = v.RevisionAt(f.ID, r.Time); err != nil {
 			return head, err
 		}
-		if later, err = keptOf(v, f.ID, later); err != nil {
+		if later, err = filterRetained(v, f.ID, later); err != nil {
 			return head, err
 		}
 		if len(later) > 0 {
-			return head, s.ambiguous(v, f, r, want, later)
+			return head, s.ambiguousTimeError(v, f, r, want, later)
 		}
 	case control.RevTag:
 		t, ok, err := v.Tag(f.ID, r.Text)
@@ -88,36 +88,36 @@ func (s *Service) named(v *meta.View, f meta.Folder, r control.Rev) (meta.Commit
 	}
 	c, ok, err := v.Commit(f.ID, want)
 	if err == nil && !ok {
-		none := control.Errorf(control.CodeFailed, "folder %q has no revision %s; the latest is %d", f.Name, r.Text, head.Revision)
+		notFound := control.Errorf(control.CodeFailed, "folder %q has no revision %s; the latest is %d", f.Name, r.Text, head.Revision)
 		if r.Kind == control.RevTime {
-			none = control.Errorf(control.CodeFailed, "folder %q has no revision that was made by then (%s, %s)", f.Name, r.Text, r.Time.Format(time.DateTime))
+			notFound = control.Errorf(control.CodeFailed, "%s@%s: %s is before the folder's first revision", f.Name, r.Text, r.Time.Format(time.DateTime))
 		}
-		err = none.WithHint("see `lockstep log %s`", f.Name)
+		err = notFound.WithHint("see `lockstep log %s`", f.Name)
 	}
 	return c, err
 }
 
 // maxCandidates limits the revisions listed for an ambiguous time.
-const maxListed = 20
+const maxCandidates = 20
 
 // ambiguousTimeError lists the revisions that a time could mean when timestamps are out of
 // order. want is the newest revision with a timestamp up to that time, and later holds older
 // revisions with timestamps after it.
-func (s *Service) ambiguous(v *meta.View, f meta.Folder, r control.Rev, want id.Revision, later []id.Revision) error {
+func (s *Service) ambiguousTimeError(v *meta.View, f meta.Folder, r control.Rev, want id.Revision, later []id.Revision) error {
 	type candidate struct {
-		r   id.Revision
-		why string
+		r      id.Revision
+		reason string
 	}
 	list := []candidate{{want, "latest revision with a timestamp up to that time"}}
 	for i := len(later) - 1; i >= 0; i-- {
 		list = append(list, candidate{later[i], "older revision with a later timestamp"})
 	}
-	if before := later[0] - 1; before > 0 && len(list) <= maxListed {
+	if before := later[0] - 1; before > 0 && len(list) <= maxCandidates {
 		list = append(list, candidate{before, "last revision before the inconsistent timestamps"})
 	}
 	var paths []control.BlockedPath
 	for i, x := range list {
-		if i == maxListed {
+		if i == maxCandidates {
 			paths = append(paths, control.BlockedPath{Path: f.Name, Reason: fmt.Sprintf("%d more, back to revision %d", len(list)-i, later[0])})
 			break
 		}
@@ -127,7 +127,7 @@ func (s *Service) ambiguous(v *meta.View, f meta.Folder, r control.Rev, want id.
 		}
 		paths = append(paths, control.BlockedPath{
 			Path:   fmt.Sprintf("%s@%d", f.Name, x.r),
-			Reason: fmt.Sprintf("%s by %s, %s", c.Time.Local().Format(time.DateTime), s.members.Name(c.Node), x.why),
+			Reason: fmt.Sprintf("%s by %s, %s", c.Time.Local().Format(time.DateTime), s.members.Name(c.Node), x.reason),
 		})
 	}
 	return control.Errorf(control.CodeFailed, "%q is ambiguous in folder %q because a wrong clock left timestamps out of order",
@@ -135,8 +135,8 @@ func (s *Service) ambiguous(v *meta.View, f meta.Folder, r control.Rev, want id.
 }
 
 // notExistError explains why p does not exist at revision r.
-func (s *Service) absent(v *meta.View, f meta.Folder, p id.Path, r id.Revision) error {
-	name := f.Name + ":" + shown(p)
+func (s *Service) notExistError(v *meta.View, f meta.Folder, p id.Path, r id.Revision) error {
+	name := f.Name + ":" + displayPath(p)
 	x, ok, err := v.At(f.ID, p, r)
 	if err != nil {
 		return err
@@ -146,19 +146,19 @@ func (s *Service) absent(v *meta.View, f meta.Folder, p id.Path, r id.Revision) 
 		if err != nil {
 			return err
 		}
-		who := fmt.Sprintf("in revision %d by %s", x.Revision, s.members.Name(c.Node))
+		author := s.members.Name(c.Node)
 		if x.To != "" {
-			return control.Errorf(control.CodeFailed, "%s does not exist at revision %d: it was renamed to %s:%s %s", name, r, f.Name, shown(x.To), who)
+			return control.Errorf(control.CodeFailed, "%s does not exist at revision %d: it was renamed to %s:%s in revision %d by %s", name, r, f.Name, displayPath(x.To), x.Revision, author)
 		}
-		none := control.Errorf(control.CodeFailed, "%s does not exist at revision %d: it was deleted %s", name, r, who)
-		kept, err := keptBefore(v, f.ID, x.Revision)
+		notFound := control.Errorf(control.CodeFailed, "%s does not exist at revision %d: it was deleted in revision %d by %s", name, r, x.Revision, author)
+		retained, err := retainedBefore(v, f.ID, x.Revision)
 		if err != nil {
 			return err
 		}
-		if old, _, err := v.At(f.ID, p, kept); err != nil || old.Entry.Kind == meta.Absent {
-			return errors.Join(none, err)
+		if old, _, err := v.At(f.ID, p, retained); err != nil || old.Entry.Kind == meta.Absent {
+			return errors.Join(notFound, err)
 		}
-		return none.WithHint("the previous version is %s@%d", name, kept)
+		return notFound.WithHint("the previous version is %s@%d", name, retained)
 	}
 	var first meta.Version
 	err = v.History(f.ID, p, func(x meta.Version) error { first = x; return nil })
@@ -166,26 +166,26 @@ func (s *Service) absent(v *meta.View, f meta.Folder, p id.Path, r id.Revision) 
 		return err
 	}
 	if first.Path == "" {
-		return noHistory(f, p)
+		return noHistoryError(f, p)
 	}
-	none := control.Errorf(control.CodeFailed, "%s does not exist at revision %d: it first appears in revision %d", name, r, first.Revision)
-	was, err := v.Was(f.ID, p, r, ^id.Revision(0))
+	notFound := control.Errorf(control.CodeFailed, "%s does not exist at revision %d: it first appears in revision %d", name, r, first.Revision)
+	prev, err := v.Was(f.ID, p, r, ^id.Revision(0))
 	if err != nil {
 		return err
 	}
-	if was != "" {
-		return none.WithHint("use its earlier name, %s:%s@%d", f.Name, shown(was), r)
+	if prev != "" {
+		return notFound.WithHint("use its earlier name, %s:%s@%d", f.Name, displayPath(prev), r)
 	}
-	return none.WithHint("see `lockstep log %s`", name)
+	return notFound.WithHint("see `lockstep log %s`", name)
 }
 
-func noHistory(f meta.Folder, p id.Path) error {
+func noHistoryError(f meta.Folder, p id.Path) error {
 	return control.Errorf(control.CodeFailed, "folder %q has no history of %q", f.Name, string(p)).
 		WithHint("the path after the colon is relative to the folder's root, which `lockstep status` shows")
 }
 
 // lastKind returns the kind that p had when it last existed, or meta.Absent if it never did.
-func kind(v *meta.View, f id.Folder, p id.Path) (k meta.Kind, err error) {
+func lastKind(v *meta.View, f id.Folder, p id.Path) (k meta.Kind, err error) {
 	if p == "" {
 		return meta.Dir, nil
 	}
@@ -195,12 +195,12 @@ func kind(v *meta.View, f id.Folder, p id.Path) (k meta.Kind, err error) {
 		}
 		return nil
 	})
-	return k, enough(err)
+	return k, ignoreStop(err)
 }
 
 // checkKnown returns an error if p has no history. That is probably a typo, which an empty
 // result would hide.
-func known(v *meta.View, f meta.Folder, p id.Path) error {
+func checkKnown(v *meta.View, f meta.Folder, p id.Path) error {
 	if p == "" {
 		return nil
 	}
@@ -211,5 +211,5 @@ func known(v *meta.View, f meta.Folder, p id.Path) error {
 	if err != nil {
 		return err
 	}
-	return noHistory(f, p)
+	return noHistoryError(f, p)
 }

@@ -31,7 +31,7 @@ func (s *Service) Rollback(ctx context.Context, r control.RollbackRequest, emit 
 	}
 	v := s.machine.View()
 	defer v.Close()
-	c, err := s.revision(v, f, p, r.Rev)
+	c, err := s.resolve(v, f, p, r.Rev)
 	if err != nil {
 		return res, err
 	}
@@ -40,7 +40,7 @@ func (s *Service) Rollback(ctx context.Context, r control.RollbackRequest, emit 
 		return res, err
 	}
 	res.Target, res.Previous, res.Notice = uint64(c.Revision), uint64(head.Revision), c.notice
-	if err := known(v, f, p); err != nil {
+	if err := checkKnown(v, f, p); err != nil {
 		return res, err
 	}
 	if err := s.checker.CheckRestorable(ctx, v, f, p, c.Revision, head.Revision); err != nil {
@@ -49,20 +49,20 @@ func (s *Service) Rollback(ctx context.Context, r control.RollbackRequest, emit 
 	if r.DryRun {
 		return res, rollbackChanges(ctx, v, f.ID, p, &res, emit)
 	}
-	asked := ctx
+	requestCtx := ctx
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
 	cmd := meta.RollbackCmd{Folder: f.ID, Path: p, Target: c.Revision, TargetHash: c.Hash.Prefix(), Message: r.Message}
 	if e == nil {
 		return res, control.Errorf(control.CodeFailed, "folder %q is not on this node; roll it back on a node that syncs it", f.Name)
 	}
-	const what = "roll back"
+	const op = "roll back"
 	if err := s.quorum.WaitLeader(ctx); err != nil {
-		return res, s.quorum.CommitError(what, err, "")
+		return res, s.quorum.CommitError(op, err, "")
 	}
 	out, err := e.Submit(ctx, cmd)
 	if err != nil {
-		return res, s.quorum.CommitError(what, err, cluster.HintQueued)
+		return res, s.quorum.CommitError(op, err, cluster.HintQueued)
 	}
 	if out.Kind == meta.Refused {
 		return res, control.Errorf(control.CodeFailed, "roll back %s: %s", r.Target, out.Reason)
@@ -71,12 +71,12 @@ func (s *Service) Rollback(ctx context.Context, r control.RollbackRequest, emit 
 	if out.Revision != 0 {
 		now := s.machine.View()
 		defer now.Close()
-		made, _, err := now.Commit(f.ID, out.Revision)
+		commit, _, err := now.Commit(f.ID, out.Revision)
 		if err != nil {
 			return res, err
 		}
-		res.Changes = made.Changes
-		res.OnDisk = folders.WaitApplied(asked, e, out.Revision)
+		res.Changes = commit.Changes
+		res.OnDisk = folders.WaitApplied(requestCtx, e, out.Revision)
 	}
 	return res, nil
 }
@@ -85,11 +85,11 @@ func (s *Service) Rollback(ctx context.Context, r control.RollbackRequest, emit 
 func rollbackChanges(ctx context.Context, v *meta.View, f id.Folder, p id.Path, res *control.RollbackResult, emit func(control.RollbackChange) error) error {
 	head, target := id.Revision(res.Previous), id.Revision(res.Target)
 	res.Counts = map[string]uint64{"create": 0, "modify": 0, "attributes": 0, "delete": 0}
-	one := func(path id.Path, was, is meta.Entry) error {
+	report := func(path id.Path, prev, cur meta.Entry) error {
 		res.Changes++
-		c := control.RollbackChange{Action: action(was, is, ""), Kind: is.Kind.String(), Size: is.Size}
-		if is.Kind == meta.Absent {
-			c.Kind, c.Size = was.Kind.String(), was.Size
+		c := control.RollbackChange{Action: action(prev, cur, ""), Kind: cur.Kind.String(), Size: cur.Size}
+		if cur.Kind == meta.Absent {
+			c.Kind, c.Size = prev.Kind.String(), prev.Size
 		}
 		res.Counts[c.Action]++
 		c.Path, c.PathB64 = control.EncodePath(string(path))
@@ -98,14 +98,14 @@ func rollbackChanges(ctx context.Context, v *meta.View, f id.Folder, p id.Path, 
 		}
 		return emit(c)
 	}
-	if err := rollbackParents(v, f, p, head, target, one); err != nil {
+	if err := rollbackParents(v, f, p, head, target, report); err != nil {
 		return err
 	}
-	return v.Compare(f, p, target, head, func(then, now meta.Version) error { return one(then.Path, now.Entry, then.Entry) })
+	return v.Compare(f, p, target, head, func(then, now meta.Version) error { return report(then.Path, now.Entry, then.Entry) })
 }
 
 // rollbackParents reports the parent directories that a rollback of p would recreate.
-func rollbackParents(v *meta.View, f id.Folder, p id.Path, head, target id.Revision, one func(id.Path, meta.Entry, meta.Entry) error) error {
+func rollbackParents(v *meta.View, f id.Folder, p id.Path, head, target id.Revision, report func(id.Path, meta.Entry, meta.Entry) error) error {
 	if p == "" {
 		return nil
 	}
@@ -123,12 +123,12 @@ func rollbackParents(v *meta.View, f id.Folder, p id.Path, head, target id.Revis
 		switch now.Entry.Kind {
 		case meta.Dir:
 		case meta.Absent:
-			if err := one(p[:i], meta.Entry{}, meta.Entry{Kind: meta.Dir}); err != nil {
+			if err := report(p[:i], meta.Entry{}, meta.Entry{Kind: meta.Dir}); err != nil {
 				return err
 			}
 		default:
-			return control.Errorf(control.CodeFailed, "roll back %s: %s is now a %s", shown(p), shown(p[:i]), now.Entry.Kind).
-				WithHint("roll back %s instead", shown(p[:i]))
+			return control.Errorf(control.CodeFailed, "roll back %s: %s is now a %s", displayPath(p), displayPath(p[:i]), now.Entry.Kind).
+				WithHint("roll back %s instead", displayPath(p[:i]))
 		}
 	}
 	return nil

@@ -74,7 +74,7 @@ func New(o Options) *Service {
 // errStop ends an iteration early.
 var errStop = errors.New("stop iteration")
 
-func enough(err error) error {
+func ignoreStop(err error) error {
 	if errors.Is(err, errStop) {
 		return nil
 	}
@@ -82,7 +82,7 @@ func enough(err error) error {
 }
 
 // displayPath escapes p for use in messages.
-func shown(p id.Path) string {
+func displayPath(p id.Path) string {
 	text, _ := control.EncodePath(string(p))
 	return text
 }

@@ -52,7 +52,7 @@ func docs(path string) control.Target {
 
 var headRev = control.Rev{Kind: control.RevHead, Text: "head"}
 
-func line(x control.PathChange) string {
+func formatChange(x control.PathChange) string {
 	s := x.Action + " " + x.Path
 	if x.From != "" {
 		s += " <- " + x.From
@@ -66,31 +66,31 @@ func line(x control.PathChange) string {
 	return s
 }
 
-func (p *fixture) show(path string, r control.Rev, limit int) (control.ShowCommit, []string) {
-	p.T.Helper()
+func (fx *fixture) show(path string, r control.Rev, limit int) (control.ShowCommit, []string) {
+	fx.T.Helper()
 	var c control.ShowCommit
 	var got []string
-	err := p.Show(context.Background(), control.ShowRequest{Target: docs(path), Rev: r, Limit: limit}, func(it control.ShowItem) error {
+	err := fx.Show(context.Background(), control.ShowRequest{Target: docs(path), Rev: r, Limit: limit}, func(it control.ShowItem) error {
 		if it.Commit != nil {
 			c = *it.Commit
 		} else {
-			got = append(got, line(*it.Change))
+			got = append(got, formatChange(*it.Change))
 		}
 		return nil
 	})
 	if err != nil {
-		p.T.Error(err)
+		fx.T.Error(err)
 	}
 	return c, got
 }
 
-func (p *fixture) log(path string, r control.LogRequest) (got []string, err error) {
-	p.T.Helper()
+func (fx *fixture) log(path string, r control.LogRequest) (got []string, err error) {
+	fx.T.Helper()
 	r.Target = docs(path)
 	if path == "" && len(r.Match) == 0 {
 		r.Match = []control.RawPath{"*"} // list versions instead of commits
 	}
-	_, err = p.Log(p.T.Context(), r, func(e control.LogEntry) error {
+	_, err = fx.Log(fx.T.Context(), r, func(e control.LogEntry) error {
 		x := e.Version
 		s := fmt.Sprintf("%d %s %s", x.Revision, x.Action, x.Path)
 		if x.From != "" {
@@ -106,20 +106,20 @@ func (p *fixture) log(path string, r control.LogRequest) (got []string, err erro
 }
 
 func sample(t *testing.T) *fixture {
-	p := newFixture(t)
-	p.Commit("dir d", "put d/a one", "put d/b two", "put f one") // 1
-	p.Commit("put d/a three", "del f")                           // 2
-	p.Commit("mv d e")                                           // 3
-	p.Commit("mv e/a top", "put e/c new")                        // 4
-	p.Commit("mv top last")                                      // 5
-	p.Commit("put last four")                                    // 6
-	return p
+	fx := newFixture(t)
+	fx.Commit("dir d", "put d/a one", "put d/b two", "put f one") // 1
+	fx.Commit("put d/a three", "del f")                           // 2
+	fx.Commit("mv d e")                                           // 3
+	fx.Commit("mv e/a top", "put e/c new")                        // 4
+	fx.Commit("mv top last")                                      // 5
+	fx.Commit("put last four")                                    // 6
+	return fx
 }
 
 func TestShow(t *testing.T) {
 	t.Parallel()
-	p := sample(t)
-	p.Do(meta.TagCmd{Folder: p.Folder, Name: "v3", Revision: 3})
+	fx := sample(t)
+	fx.Do(meta.TagCmd{Folder: fx.Folder, Name: "v3", Revision: 3})
 	for _, c := range []struct {
 		path  string
 		rev   control.Rev
@@ -137,7 +137,7 @@ func TestShow(t *testing.T) {
 		{"e", number(4), 0, []string{"rename top <- e/a", "create e/c"}}, // moved out of the scope
 		{"f", number(1), 0, []string{"create f"}},
 	} {
-		head, got := p.show(c.path, c.rev, c.limit)
+		head, got := fx.show(c.path, c.rev, c.limit)
 		if !slices.Equal(got, c.want) {
 			t.Errorf("show %q@%s: %q, want %q", c.path, c.rev, got, c.want)
 		}
@@ -147,25 +147,25 @@ func TestShow(t *testing.T) {
 	}
 }
 
-func (p *fixture) diff(r control.DiffRequest) (info control.DiffInfo, got []string, err error) {
-	err = p.Diff(context.Background(), r, func(it control.DiffItem) error {
+func (fx *fixture) diff(r control.DiffRequest) (info control.DiffInfo, got []string, err error) {
+	err = fx.Diff(context.Background(), r, func(it control.DiffItem) error {
 		if it.Info != nil {
 			info = *it.Info
 		} else {
-			got = append(got, line(*it.Change))
+			got = append(got, formatChange(*it.Change))
 		}
 		return nil
 	})
 	return info, got, err
 }
 
-func TestDiffService(t *testing.T) {
+func TestDiff(t *testing.T) {
 	t.Parallel()
-	p := sample(t)
+	fx := sample(t)
 	for _, c := range []struct {
 		old  string
 		a    uint64
-		is   string
+		cur  string
 		b    uint64
 		file bool
 		want []string
@@ -180,7 +180,7 @@ func TestDiffService(t *testing.T) {
 		{"f", 1, "last", 6, true, []string{"modify last <- f"}},
 		{"", 6, "", 6, false, nil},
 	} {
-		info, got, err := p.diff(control.DiffRequest{Old: docs(c.old), OldRev: number(c.a), New: docs(c.is), NewRev: number(c.b)})
+		info, got, err := fx.diff(control.DiffRequest{Old: docs(c.old), OldRev: number(c.a), New: docs(c.cur), NewRev: number(c.b)})
 		if err != nil {
 			t.Error(err)
 			continue
@@ -188,7 +188,7 @@ func TestDiffService(t *testing.T) {
 		slices.Sort(got)
 		slices.Sort(c.want)
 		if !slices.Equal(got, c.want) || info.File != c.file {
-			t.Errorf("diff %q@%d %q@%d: file %t, %q, want %q", c.old, c.a, c.is, c.b, info.File, got, c.want)
+			t.Errorf("diff %q@%d %q@%d: file %t, %q, want %q", c.old, c.a, c.cur, c.b, info.File, got, c.want)
 		}
 	}
 	for _, r := range []control.DiffRequest{
@@ -196,20 +196,20 @@ func TestDiffService(t *testing.T) {
 		{Old: docs("f"), OldRev: number(2), New: docs("f"), NewRev: number(3)},
 		{Old: docs("f"), OldRev: number(1), New: docs("nothing"), NewRev: headRev},
 	} {
-		if _, _, err := p.diff(r); err == nil {
+		if _, _, err := fx.diff(r); err == nil {
 			t.Errorf("%+v: no error", r)
 		}
 	}
 }
 
 // Swapping two files appears as two renames, and each file's history follows it.
-func TestExchangedNames(t *testing.T) {
+func TestSwappedNames(t *testing.T) {
 	t.Parallel()
-	p := newFixture(t)
-	p.Commit("dir d", "put d/a one", "put d/b two") // 1
-	p.Commit("mv d/a t", "mv d/b d/a", "mv t d/b")  // 2
-	p.Commit("put d/a three")                       // 3
-	if _, got := p.show("", number(2), 0); !slices.Equal(got, []string{"rename d/a <- d/b", "rename d/b <- d/a"}) {
+	fx := newFixture(t)
+	fx.Commit("dir d", "put d/a one", "put d/b two") // 1
+	fx.Commit("mv d/a t", "mv d/b d/a", "mv t d/b")  // 2
+	fx.Commit("put d/a three")                       // 3
+	if _, got := fx.show("", number(2), 0); !slices.Equal(got, []string{"rename d/a <- d/b", "rename d/b <- d/a"}) {
 		t.Errorf("show: %q", got)
 	}
 	for path, want := range map[string][]string{
@@ -217,22 +217,22 @@ func TestExchangedNames(t *testing.T) {
 		"d/b": {"2 rename d/b <- d/a", "1 create d/a"},
 		"d":   {"3 modify d/a", "2 rename d/a <- d/b", "2 rename d/b <- d/a", "1 create d", "1 create d/a", "1 create d/b"},
 	} {
-		if got, err := p.log(path, control.LogRequest{}); err != nil || !slices.Equal(got, want) {
+		if got, err := fx.log(path, control.LogRequest{}); err != nil || !slices.Equal(got, want) {
 			t.Errorf("log %s: %q (%v), want %q", path, got, err, want)
 		}
 	}
-	_, got, err := p.diff(control.DiffRequest{Old: docs(""), OldRev: number(1), New: docs(""), NewRev: headRev})
+	_, got, err := fx.diff(control.DiffRequest{Old: docs(""), OldRev: number(1), New: docs(""), NewRev: headRev})
 	if want := []string{"rename d/a <- d/b edited", "rename d/b <- d/a"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("diff: %q (%v), want %q", got, err, want)
 	}
 }
 
-func TestAbsentSaysWhy(t *testing.T) {
+func TestNotExistError(t *testing.T) {
 	t.Parallel()
-	p := sample(t)
-	v := p.Machine.View()
+	fx := sample(t)
+	v := fx.Machine.View()
 	defer v.Close()
-	f := meta.Folder{ID: p.Folder, Name: "docs"}
+	f := meta.Folder{ID: fx.Folder, Name: "docs"}
 	for _, c := range []struct {
 		path id.Path
 		r    id.Revision
@@ -244,7 +244,7 @@ func TestAbsentSaysWhy(t *testing.T) {
 		{"e/c", 2, "docs:e/c does not exist at revision 2: it first appears in revision 4; see `lockstep log docs:e/c`"},
 		{"no", 2, `folder "docs" has no history of "no"; the path after the colon is relative to the folder's root, which ` + "`lockstep status` shows"},
 	} {
-		if err := p.absent(v, f, c.path, c.r); err == nil || err.Error() != c.want {
+		if err := fx.notExistError(v, f, c.path, c.r); err == nil || err.Error() != c.want {
 			t.Errorf("%v\nwant %s", err, c.want)
 		}
 	}
@@ -253,19 +253,19 @@ func TestAbsentSaysWhy(t *testing.T) {
 // A time that falls among out-of-order timestamps is rejected with a list of candidates.
 func TestAmbiguousTime(t *testing.T) {
 	t.Parallel()
-	p := newFixture(t)
-	start := p.Now
-	p.Commit("put f 1")
-	p.Now = start.Add(time.Hour) // the clock jumps ahead
-	p.CommitNow("put f 2")
-	p.CommitNow("put f 3")
-	p.Now = start.Add(2 * time.Minute)
-	p.CommitNow("put f 4")
-	v := p.Machine.View()
+	fx := newFixture(t)
+	start := fx.Now
+	fx.Commit("put f 1")
+	fx.Now = start.Add(time.Hour) // the clock jumps ahead
+	fx.CommitNow("put f 2")
+	fx.CommitNow("put f 3")
+	fx.Now = start.Add(2 * time.Minute)
+	fx.CommitNow("put f 4")
+	v := fx.Machine.View()
 	defer v.Close()
-	f := meta.Folder{ID: p.Folder, Name: "docs"}
+	f := meta.Folder{ID: fx.Folder, Name: "docs"}
 	at := func(m time.Duration) (meta.Commit, error) {
-		c, err := p.revision(v, f, "", control.Rev{Kind: control.RevTime, Time: start.Add(m * time.Minute), Text: "then"})
+		c, err := fx.resolve(v, f, "", control.Rev{Kind: control.RevTime, Time: start.Add(m * time.Minute), Text: "then"})
 		return c.Commit, err
 	}
 	_, err := at(3)
@@ -291,13 +291,13 @@ func TestAmbiguousTime(t *testing.T) {
 	}
 }
 
-func TestRollbackDryRunIsTheRollback(t *testing.T) {
+func TestRollbackMatchesDryRun(t *testing.T) {
 	t.Parallel()
 	for _, path := range []id.Path{"", "d", "d/a", "e", "last", "f"} {
 		for target := uint64(1); target <= 6; target++ {
-			p := sample(t)
+			fx := sample(t)
 			var listed []string
-			res, err := p.Rollback(context.Background(), control.RollbackRequest{Target: docs(string(path)), Rev: number(target), DryRun: true},
+			res, err := fx.Rollback(context.Background(), control.RollbackRequest{Target: docs(string(path)), Rev: number(target), DryRun: true},
 				func(c control.RollbackChange) error { listed = append(listed, c.Path); return nil })
 			if err != nil {
 				t.Fatal(err)
@@ -305,16 +305,16 @@ func TestRollbackDryRunIsTheRollback(t *testing.T) {
 			if !slices.IsSorted(listed) {
 				t.Errorf("not in path order: %q", listed)
 			}
-			v := p.Machine.View()
-			c, _, err := v.Commit(p.Folder, id.Revision(target))
+			v := fx.Machine.View()
+			c, _, err := v.Commit(fx.Folder, id.Revision(target))
 			v.Close()
 			if err != nil {
 				t.Fatal(err)
 			}
-			out := p.Do(meta.RollbackCmd{Folder: p.Folder, Path: path, Target: c.Revision, TargetHash: c.Hash.Prefix()})
+			out := fx.Do(meta.RollbackCmd{Folder: fx.Folder, Path: path, Target: c.Revision, TargetHash: c.Hash.Prefix()})
 			var done []string
 			if out.Revision != 0 {
-				_, done = p.show("", number(uint64(out.Revision)), 0)
+				_, done = fx.show("", number(uint64(out.Revision)), 0)
 			}
 			var n uint64
 			for _, x := range res.Counts {
@@ -327,11 +327,11 @@ func TestRollbackDryRunIsTheRollback(t *testing.T) {
 	}
 }
 
-func TestTreeService(t *testing.T) {
+func TestTree(t *testing.T) {
 	t.Parallel()
-	p := sample(t)
+	fx := sample(t)
 	tree := func(path string, r uint64) (info control.TreeInfo, got []string, err error) {
-		err = p.Tree(context.Background(), control.TreeRequest{Target: docs(path), Rev: number(r)}, func(it control.TreeItem) error {
+		err = fx.Tree(context.Background(), control.TreeRequest{Target: docs(path), Rev: number(r)}, func(it control.TreeItem) error {
 			if it.Info != nil {
 				info = *it.Info
 			} else {
@@ -350,5 +350,53 @@ func TestTreeService(t *testing.T) {
 	}
 	if _, _, err := tree("f", 3); err == nil || !strings.Contains(err.Error(), "deleted in revision 2") {
 		t.Errorf("%v", err)
+	}
+}
+
+// A time before the first revision means the empty folder to commands that only
+// compare. Commands that would change files must refuse it.
+func TestTimeBeforeFirstRevision(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t)
+	early := control.Rev{Kind: control.RevTime, Time: fx.Now.Add(-2 * time.Hour), Text: "2h ago"}
+	if _, got, err := fx.diff(control.DiffRequest{Old: docs(""), OldRev: early, New: docs(""), NewRev: headRev}); err != nil || len(got) != 0 {
+		t.Errorf("diff of a folder without revisions = %q, %v; want no changes", got, err)
+	}
+	fx.Commit("dir d", "put d/a one", "put f one")
+	fx.Commit("mv f g")
+	fx.Commit("put d/a two")
+
+	if got, err := fx.log("g", control.LogRequest{Since: early.Time}); err != nil || len(got) != 2 {
+		t.Errorf("log since then = %q, %v; want both versions", got, err)
+	}
+	for _, pruned := range []bool{false, true} {
+		if pruned {
+			fx.Prune(1, 2)
+		}
+		for _, c := range []struct {
+			path     string
+			from, to control.Rev
+			want     []string
+		}{
+			{"", early, headRev, []string{"create d", "create d/a", "create g"}},
+			{"d", early, headRev, []string{"create d", "create d/a"}},
+			{"g", early, headRev, []string{"create g"}},
+			{"", headRev, early, []string{"delete d", "delete d/a", "delete g"}},
+			{"", early, early, nil},
+		} {
+			info, got, err := fx.diff(control.DiffRequest{Old: docs(c.path), OldRev: c.from, New: docs(c.path), NewRev: c.to})
+			if err != nil || !slices.Equal(got, c.want) || len(info.Notices) == 0 {
+				t.Errorf("pruned=%t: diff %q from %s to %s = %q, notices %q, %v; want %q and a notice",
+					pruned, c.path, c.from, c.to, got, info.Notices, err, c.want)
+			}
+		}
+	}
+
+	_, rollbackErr := fx.Rollback(t.Context(), control.RollbackRequest{Target: docs(""), Rev: early}, nil)
+	restoreErr := fx.Tree(t.Context(), control.TreeRequest{Target: docs(""), Rev: early}, nil)
+	for name, err := range map[string]error{"rollback": rollbackErr, "restore": restoreErr} {
+		if err == nil || !strings.Contains(err.Error(), "before the folder's first revision") {
+			t.Errorf("%s: got %v, want a refusal", name, err)
+		}
 	}
 }

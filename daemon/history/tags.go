@@ -27,7 +27,7 @@ func (s *Service) Tag(ctx context.Context, r control.TagRequest) (control.Tag, e
 	}
 	if p != "" {
 		return none, control.Errorf(control.CodeUsage, "tag %s: only a whole folder can be tagged", r.Name).
-			WithHint("omit the path %q", shown(p))
+			WithHint("omit the path %q", displayPath(p))
 	}
 	if e == nil {
 		return none, control.Errorf(control.CodeFailed, "folder %q is not on this node", f.Name).WithHint("tag it on a node that syncs it")
@@ -41,17 +41,17 @@ func (s *Service) Tag(ctx context.Context, r control.TagRequest) (control.Tag, e
 		}
 	}
 	cmd := meta.TagCmd{Folder: f.ID, Name: r.Name, Remove: r.Remove}
-	tag, err := s.toTag(f, r, &cmd)
+	tag, err := s.prepareTag(f, r, &cmd)
 	if err != nil {
 		return none, err
 	}
-	const what = "tag"
+	const op = "tag"
 	if err := s.quorum.WaitLeader(ctx); err != nil {
-		return none, s.quorum.CommitError(what, err, "")
+		return none, s.quorum.CommitError(op, err, "")
 	}
 	out, err := e.Submit(ctx, cmd)
 	if err != nil {
-		return none, s.quorum.CommitError(what, err, cluster.HintQueued)
+		return none, s.quorum.CommitError(op, err, cluster.HintQueued)
 	}
 	if out.Kind == meta.Refused {
 		return none, control.Errorf(control.CodeFailed, "tag: %s", out.Reason).WithHint("see `lockstep tags %s`", f.Name)
@@ -69,14 +69,14 @@ func (s *Service) Tag(ctx context.Context, r control.TagRequest) (control.Tag, e
 		return none, err
 	}
 	notice := tag.Notice
-	tag, err = s.tag(v, f, set)
+	tag, err = s.describeTag(v, f, set)
 	tag.Notice = notice
 	return tag, err
 }
 
 // prepareTag validates r and sets cmd.Revision. For a removal it returns the existing tag;
 // otherwise only the result's Notice is set.
-func (s *Service) toTag(f meta.Folder, r control.TagRequest, cmd *meta.TagCmd) (control.Tag, error) {
+func (s *Service) prepareTag(f meta.Folder, r control.TagRequest, cmd *meta.TagCmd) (control.Tag, error) {
 	v := s.machine.View()
 	defer v.Close()
 	old, ok, err := v.Tag(f.ID, r.Name)
@@ -87,12 +87,12 @@ func (s *Service) toTag(f meta.Folder, r control.TagRequest, cmd *meta.TagCmd) (
 		return control.Tag{}, control.Errorf(control.CodeFailed, "folder %q has no tag %q", f.Name, r.Name).
 			WithHint("see `lockstep tags %s`", f.Name)
 	case r.Remove:
-		return s.tag(v, f, old)
+		return s.describeTag(v, f, old)
 	case ok:
 		return control.Tag{}, control.Errorf(control.CodeFailed, "folder %q already has a tag %q, at revision %d", f.Name, r.Name, old.Revision).
 			WithHint("choose another name, or run `lockstep tag --delete %s %s` first", r.Name, f.Name)
 	}
-	c, err := s.revision(v, f, "", r.Rev)
+	c, err := s.resolve(v, f, "", r.Rev)
 	if err == nil && c.Revision == 0 {
 		err = control.Errorf(control.CodeFailed, "folder %q has no revisions yet", f.Name)
 	}
@@ -120,7 +120,7 @@ func (s *Service) Tags(ctx context.Context, r control.TagsRequest) ([]control.Ta
 			return nil, err
 		}
 		for _, t := range tags {
-			x, err := s.tag(v, f, t)
+			x, err := s.describeTag(v, f, t)
 			if err != nil {
 				return nil, err
 			}
@@ -134,7 +134,7 @@ func (s *Service) Tags(ctx context.Context, r control.TagsRequest) ([]control.Ta
 	return out, nil
 }
 
-func (s *Service) tag(v *meta.View, f meta.Folder, t meta.Tag) (control.Tag, error) {
+func (s *Service) describeTag(v *meta.View, f meta.Folder, t meta.Tag) (control.Tag, error) {
 	c, _, err := v.Commit(f.ID, t.Revision)
 	return control.Tag{
 		Name: t.Name, Folder: f.Name, Revision: uint64(t.Revision), Time: t.Time,

@@ -19,13 +19,13 @@ const (
 )
 
 // Exemptions lists the folders whose history need not be stored in full.
-type Thin map[id.Folder]Leave
+type Exemptions map[id.Folder]Exemption
 
 // Exemption describes which of a folder's content may be collected. The zero value means a thin
 // folder, whose old versions may be evicted if a peer stores them.
-type Leave struct {
+type Exemption struct {
 	// FullHistory is true if the folder is not thin, so that only Drop applies.
-	Whole bool
+	FullHistory bool
 	// Drop lists revisions to treat as already pruned, for a dry run.
 	Drop []meta.RevisionRange
 	// Newest also allows evicting current versions that exist as files in the folder.
@@ -36,16 +36,16 @@ type Leave struct {
 	Author id.Node
 	InFile func(id.Path, local.Row) bool
 	// Removed allows collecting the folder's entire history without asking peers.
-	Ended bool
+	Removed bool
 }
 
 // PromiseFunc asks peers to store chunks of folder f that belong to revisions up to upTo. It
 // reports for each chunk whether a peer promised to, and must report false when in doubt.
-type Kept func(ctx context.Context, f id.Folder, upTo id.Revision, ids []id.Digest) []bool
+type PromiseFunc func(ctx context.Context, f id.Folder, upTo id.Revision, ids []id.Digest) []bool
 
 // MarkUnreplicated marks the exempt chunks that no peer promises to store. It must run after
 // all other marking, with the exemptions that were passed to Mark.
-func Spare(ctx context.Context, live *chunks.Live, l *local.DB, m *meta.Machine, exempt Thin, promise Kept) (err error) {
+func MarkUnreplicated(ctx context.Context, live *chunks.Live, l *local.DB, m *meta.Machine, exempt Exemptions, promise PromiseFunc) (err error) {
 	if len(exempt) == 0 {
 		return nil
 	}
@@ -104,7 +104,7 @@ func markStaleRecords(ctx context.Context, live *chunks.Live, c *classifier) err
 // evictor batches eviction candidates and asks peers about them.
 type evictor struct {
 	live    *chunks.Live
-	promise Kept
+	promise PromiseFunc
 	heads   map[id.Folder]id.Revision
 	folder  id.Folder // folder that ids belong to
 	ids     []id.Digest
@@ -117,7 +117,7 @@ func (s *evictor) pass(ctx context.Context, c *classifier) error {
 	c.folder, c.path, c.sawNewest = id.Folder{}, "", false // reset, since the first path may equal the previous pass's last
 	s.folder = id.Folder{}
 	err := c.contents(func(f id.Folder, x meta.Version) error {
-		if exemption, exempt := c.exempt[f]; !exempt || exemption.Ended || exemption.Whole {
+		if exemption, exempt := c.exempt[f]; !exempt || exemption.Removed || exemption.FullHistory {
 			return nil
 		}
 		cls, err := c.classify(f, x)
@@ -177,17 +177,17 @@ func (s *evictor) flush(ctx context.Context) {
 type classifier struct {
 	v         *meta.View
 	l         *local.DB
-	exempt    Thin
+	exempt    Exemptions
 	heads     map[id.Folder]id.Revision // thin folders only
 	folder    id.Folder
 	path      id.Path
 	sawNewest bool // the current version of path has been visited
 }
 
-func newClassifier(v *meta.View, l *local.DB, exempt Thin) (*classifier, error) {
+func newClassifier(v *meta.View, l *local.DB, exempt Exemptions) (*classifier, error) {
 	c := &classifier{v: v, l: l, exempt: exempt, heads: make(map[id.Folder]id.Revision, len(exempt))}
 	for f, exemption := range exempt {
-		if exemption.Whole {
+		if exemption.FullHistory {
 			continue
 		}
 		head, err := v.Head(f)

@@ -16,9 +16,9 @@ import (
 )
 
 // A chunk is evicted only if a peer promises it and only old versions of thin folders need it.
-func TestSpared(t *testing.T) {
-	p := historytest.New(t)
-	put := p.OpenChunks()
+func TestEvictOldVersions(t *testing.T) {
+	fx := historytest.New(t)
+	put := fx.OpenChunks()
 	files := map[string]chunks.File{}
 	for _, text := range []string{"promised", "not promised", "head", "also in a full folder"} {
 		files[text] = put(text)
@@ -33,24 +33,24 @@ func TestSpared(t *testing.T) {
 		if seq > 1 {
 			change.Base = meta.Base{Own: seq - 1} // based on the previous version
 		}
-		p.Apply(meta.Envelope{Node: p.Self, Session: p.Session, Lane: f, Sequence: seq},
+		fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Lane: f, Sequence: seq},
 			meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Changes: []meta.Change{change}})
 	}
 	full := id.Folder{0xf1}
-	p.Apply(meta.Envelope{Node: p.Self, Session: p.Session, Sequence: 2}, meta.FolderCmd{Op: meta.FolderCreate, ID: full, Name: "full"})
+	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 2}, meta.FolderCmd{Op: meta.FolderCreate, ID: full, Name: "full"})
 	commit(full, 1, "x", files["also in a full folder"])
 	commit(full, 2, "x", files["head"])
 	for i, f := range []chunks.File{files["promised"], files["also in a full folder"], files["not promised"], before, after} {
-		commit(p.Folder, id.Sequence(i+1), "f", f)
+		commit(fx.Folder, id.Sequence(i+1), "f", f)
 	}
 	ctx := context.Background()
-	if err := p.Chunks.Sync(ctx); err != nil {
+	if err := fx.Chunks.Sync(ctx); err != nil {
 		t.Fatal(err)
 	}
 	asked := map[id.Digest]bool{}
-	thin := Thin{p.Folder: {}}
-	kept := func(_ context.Context, f id.Folder, upTo id.Revision, ids []id.Digest) []bool {
-		if f != p.Folder || upTo != 5 {
+	exempt := Exemptions{fx.Folder: {}}
+	promised := func(_ context.Context, f id.Folder, upTo id.Revision, ids []id.Digest) []bool {
+		if f != fx.Folder || upTo != 5 {
 			t.Errorf("asked about folder %s up to %d", f, upTo)
 		}
 		out := make([]bool, len(ids))
@@ -64,23 +64,23 @@ func TestSpared(t *testing.T) {
 		return out
 	}
 	missing := func(f chunks.File) (n, all int) {
-		for r, err := range p.Chunks.Rows(ctx, f, nil) {
+		for r, err := range fx.Chunks.Rows(ctx, f, nil) {
 			if err != nil {
 				t.Fatalf("manifest is incomplete: %v", err)
 			}
 			all++
-			if _, err := p.Chunks.Get(ctx, r.ID, chunks.Chunk, nil); errors.Is(err, chunks.ErrMissing) {
+			if _, err := fx.Chunks.Get(ctx, r.ID, chunks.Chunk, nil); errors.Is(err, chunks.ErrMissing) {
 				n++
 			}
 		}
 		return n, all
 	}
 	for range 2 {
-		_, err := p.Chunks.Collect(ctx, chunks.Collection{Mark: func(ctx context.Context, live *chunks.Live) error {
-			if err := Mark(ctx, live, p.Local, p.Machine, thin); err != nil {
+		_, err := fx.Chunks.Collect(ctx, chunks.Collection{Mark: func(ctx context.Context, live *chunks.Live) error {
+			if err := Mark(ctx, live, fx.Local, fx.Machine, exempt); err != nil {
 				return err
 			}
-			return Spare(ctx, live, p.Local, p.Machine, thin, kept)
+			return MarkUnreplicated(ctx, live, fx.Local, fx.Machine, exempt, promised)
 		}})
 		if err != nil {
 			t.Fatal(err)
@@ -104,12 +104,12 @@ func TestSpared(t *testing.T) {
 
 // Without clones, a current version that is on disk is evicted if a peer promises it or its
 // author accepts loss.
-func TestSparedNewest(t *testing.T) {
+func TestEvictCurrentVersions(t *testing.T) {
 	for _, c := range []struct {
-		name   string
-		author id.Node // node that accepts loss
-		kept   bool    // whether a peer promises every chunk
-		gone   string
+		name     string
+		author   id.Node // node that accepts loss
+		promised bool    // whether a peer promises every chunk
+		evicted  string
 	}{
 		{"not promised", id.Node{}, false, ""},
 		{"promised", id.Node{}, true, "filed shared"},
@@ -117,13 +117,13 @@ func TestSparedNewest(t *testing.T) {
 		{"another node accepts loss", id.Node{0xb}, false, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			p := historytest.New(t)
-			put := p.OpenChunks()
-			p.Commit("put other shared")
-			p.Commit("put other now")
+			fx := historytest.New(t)
+			put := fx.OpenChunks()
+			fx.Commit("put other shared")
+			fx.Commit("put other now")
 			files := map[string]chunks.File{"now": put("now")}
-			b := p.Local.NewBatch()
-			b.SetFolder(local.Folder{ID: p.Folder, Root: "/docs"})
+			b := fx.Local.NewBatch()
+			b.SetFolder(local.Folder{ID: fx.Folder, Root: "/docs"})
 			for i, text := range []string{"filed", "shared", "packed", "pending", "dropped"} {
 				files[text] = put(text)
 				row := local.Row{Entry: historytest.Put("", files[text]).Entry, File: uint64(i + 1)}
@@ -133,36 +133,36 @@ func TestSparedNewest(t *testing.T) {
 				case "pending":
 					row.Unpacked = true
 				}
-				b.Put(p.Folder, id.Path(text), row, nil)
+				b.Put(fx.Folder, id.Path(text), row, nil)
 				if text != "dropped" { // this record has no version in history
-					p.Commit("put " + text + " " + text)
+					fx.Commit("put " + text + " " + text)
 				}
 			}
 			ctx := context.Background()
-			if err := errors.Join(b.Commit(true), p.Chunks.Sync(ctx)); err != nil {
+			if err := errors.Join(b.Commit(true), fx.Chunks.Sync(ctx)); err != nil {
 				t.Fatal(err)
 			}
-			thin := Thin{p.Folder: {Newest: true, Author: c.author, InFile: func(id.Path, local.Row) bool { return true }}}
-			_, err := p.Chunks.Collect(ctx, chunks.Collection{Mark: func(ctx context.Context, live *chunks.Live) error {
-				if err := Mark(ctx, live, p.Local, p.Machine, thin); err != nil {
+			exempt := Exemptions{fx.Folder: {Newest: true, Author: c.author, InFile: func(id.Path, local.Row) bool { return true }}}
+			_, err := fx.Chunks.Collect(ctx, chunks.Collection{Mark: func(ctx context.Context, live *chunks.Live) error {
+				if err := Mark(ctx, live, fx.Local, fx.Machine, exempt); err != nil {
 					return err
 				}
-				return Spare(ctx, live, p.Local, p.Machine, thin, func(_ context.Context, _ id.Folder, _ id.Revision, ids []id.Digest) []bool {
-					return slices.Repeat([]bool{c.kept}, len(ids))
+				return MarkUnreplicated(ctx, live, fx.Local, fx.Machine, exempt, func(_ context.Context, _ id.Folder, _ id.Revision, ids []id.Digest) []bool {
+					return slices.Repeat([]bool{c.promised}, len(ids))
 				})
 			}})
 			if err != nil {
 				t.Fatal(err)
 			}
-			var gone []string
+			var evicted []string
 			for text, f := range files {
-				if _, err := p.Chunks.Get(ctx, f.Content, chunks.Chunk, nil); errors.Is(err, chunks.ErrMissing) {
-					gone = append(gone, text)
+				if _, err := fx.Chunks.Get(ctx, f.Content, chunks.Chunk, nil); errors.Is(err, chunks.ErrMissing) {
+					evicted = append(evicted, text)
 				}
 			}
-			slices.Sort(gone)
-			if got := strings.Join(gone, " "); got != c.gone {
-				t.Errorf("evicted %q, want %q", got, c.gone)
+			slices.Sort(evicted)
+			if got := strings.Join(evicted, " "); got != c.evicted {
+				t.Errorf("evicted %q, want %q", got, c.evicted)
 			}
 		})
 	}
@@ -170,42 +170,42 @@ func TestSparedNewest(t *testing.T) {
 
 // A promise for one folder does not cover the same chunk in another, which the peer may not
 // sync.
-func TestSparedInTwoFolders(t *testing.T) {
-	p := historytest.New(t)
-	put := p.OpenChunks()
+func TestPromiseCoversOneFolder(t *testing.T) {
+	fx := historytest.New(t)
+	put := fx.OpenChunks()
 	long := make([]byte, 700_000)
 	rand.NewChaCha8([32]byte{1}).Read(long)
 	both, other := put(string(long)), id.Folder{0xf1}
-	p.Apply(meta.Envelope{Node: p.Self, Session: p.Session, Sequence: 2}, meta.FolderCmd{Op: meta.FolderCreate, ID: other, Name: "other"})
-	for _, f := range []id.Folder{p.Folder, other} {
+	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 2}, meta.FolderCmd{Op: meta.FolderCreate, ID: other, Name: "other"})
+	for _, f := range []id.Folder{fx.Folder, other} {
 		for i, file := range []chunks.File{both, put("now")} {
 			change := historytest.Put("f", file)
 			if i > 0 {
 				change.Base = meta.Base{Own: id.Sequence(i)}
 			}
-			p.Apply(meta.Envelope{Node: p.Self, Session: p.Session, Lane: f, Sequence: id.Sequence(i + 1)},
+			fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Lane: f, Sequence: id.Sequence(i + 1)},
 				meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Changes: []meta.Change{change}})
 		}
 	}
 	ctx := context.Background()
-	if err := p.Chunks.Sync(ctx); err != nil {
+	if err := fx.Chunks.Sync(ctx); err != nil {
 		t.Fatal(err)
 	}
-	thin := Thin{p.Folder: {}, other: {}}
-	_, err := p.Chunks.Collect(ctx, chunks.Collection{Mark: func(ctx context.Context, live *chunks.Live) error {
-		if err := Mark(ctx, live, p.Local, p.Machine, thin); err != nil {
+	exempt := Exemptions{fx.Folder: {}, other: {}}
+	_, err := fx.Chunks.Collect(ctx, chunks.Collection{Mark: func(ctx context.Context, live *chunks.Live) error {
+		if err := Mark(ctx, live, fx.Local, fx.Machine, exempt); err != nil {
 			return err
 		}
-		return Spare(ctx, live, p.Local, p.Machine, thin, func(_ context.Context, f id.Folder, _ id.Revision, ids []id.Digest) []bool {
-			return slices.Repeat([]bool{f == p.Folder}, len(ids))
+		return MarkUnreplicated(ctx, live, fx.Local, fx.Machine, exempt, func(_ context.Context, f id.Folder, _ id.Revision, ids []id.Digest) []bool {
+			return slices.Repeat([]bool{f == fx.Folder}, len(ids))
 		})
 	}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for r, err := range p.Chunks.Rows(ctx, both, nil) {
+	for r, err := range fx.Chunks.Rows(ctx, both, nil) {
 		if err == nil {
-			_, err = p.Chunks.Get(ctx, r.ID, chunks.Chunk, nil)
+			_, err = fx.Chunks.Get(ctx, r.ID, chunks.Chunk, nil)
 		}
 		if err != nil {
 			t.Fatalf("chunk was evicted without a promise for both folders: %v", err)

@@ -18,19 +18,19 @@ import (
 //
 // The queue is read first, so a proposal that commits during the scan is found in the history.
 // The caller must ensure that the history is complete.
-func Mark(ctx context.Context, live *chunks.Live, l *local.DB, m *meta.Machine, exempt Thin) error {
+func Mark(ctx context.Context, live *chunks.Live, l *local.DB, m *meta.Machine, exempt Exemptions) error {
 	if err := markQueue(ctx, live, l); err != nil {
 		return fmt.Errorf("scan proposal queue: %w", err)
 	}
 	if err := markRecords(ctx, live, l, exempt); err != nil {
 		return fmt.Errorf("scan local file records: %w", err)
 	}
-	return History(ctx, live, l, m, exempt)
+	return MarkHistory(ctx, live, l, m, exempt)
 }
 
 // MarkHistory marks the content of every version of every folder, including removed folders,
 // except as listed in exempt. l may be nil if exempt is empty.
-func History(ctx context.Context, live *chunks.Live, l *local.DB, m *meta.Machine, exempt Thin) (err error) {
+func MarkHistory(ctx context.Context, live *chunks.Live, l *local.DB, m *meta.Machine, exempt Exemptions) (err error) {
 	v := m.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
 	c, err := newClassifier(v, l, exempt)
@@ -38,7 +38,7 @@ func History(ctx context.Context, live *chunks.Live, l *local.DB, m *meta.Machin
 		return err
 	}
 	err = c.contents(func(f id.Folder, x meta.Version) error {
-		if exempt[f].Ended {
+		if exempt[f].Removed {
 			return nil
 		}
 		if err := markEntry(ctx, live, x.Lost); err != nil {
@@ -145,7 +145,7 @@ func walkEntries(v reflect.Value, fn func(meta.Entry) error) error {
 // markRecords marks the versions that are recorded as being on disk. A paused or lagging folder
 // may still have a version that was pruned from history. Records covered by Exemption.Newest
 // are left to MarkUnreplicated.
-func markRecords(ctx context.Context, live *chunks.Live, l *local.DB, exempt Thin) error {
+func markRecords(ctx context.Context, live *chunks.Live, l *local.DB, exempt Exemptions) error {
 	folders, err := l.Folders()
 	if err != nil {
 		return err

@@ -17,7 +17,7 @@ type Promises struct {
 
 // Suspend blocks new promises for the given folders until resume is called. It waits for
 // running calls to Give to finish.
-func (p *Promises) Drop(folders Thin) (resume func()) {
+func (p *Promises) Suspend(folders Exemptions) (resume func()) {
 	folders = maps.Clone(folders)
 	add := func(n int) {
 		p.mu.Lock()

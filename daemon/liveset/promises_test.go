@@ -103,7 +103,7 @@ func (c *cluster) collect(i int, rng *rand.Rand, note func(string, ...any)) {
 	switch r := m.run; {
 	case r == nil:
 		if m.thin {
-			m.run = &collection{resume: m.Drop(Thin{testFolder: {}})}
+			m.run = &collection{resume: m.Suspend(Exemptions{testFolder: {}})}
 			note("starts collection")
 		}
 	case !r.declared:

@@ -23,7 +23,7 @@ type History struct {
 // Pin is a revision that must be retained, with a reason such as "tag v1".
 type Pin struct {
 	Revision id.Revision
-	Why      string
+	Reason   string
 }
 
 // Verdict is the decision for one revision.
@@ -32,7 +32,7 @@ type Verdict struct {
 	Time     time.Time // commit time
 	// Reasons lists what retains the revision, such as "daily=30d" or "tag v1". It is empty if
 	// the revision is to be pruned, and valid only during the callback.
-	Why []string
+	Reasons []string
 }
 
 // Plan is the result of applying a policy to a history.
@@ -140,7 +140,7 @@ func (w *planner) visit(r id.Revision, pruned bool) []string {
 	}
 	for ; len(w.pins) > 0 && w.pins[0].Revision >= r; w.pins = w.pins[1:] {
 		if w.pins[0].Revision == r {
-			w.buf = append(w.buf, w.pins[0].Why)
+			w.buf = append(w.buf, w.pins[0].Reason)
 		}
 	}
 	t := w.times[r-1]

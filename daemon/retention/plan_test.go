@@ -48,7 +48,7 @@ func times(t testing.TB, list ...string) (out []int64) {
 func verdicts(t testing.TB, p Policy, now time.Time, h History) (out []string) {
 	t.Helper()
 	_, err := p.Plan(now, h, func(v Verdict) error {
-		reasons := strings.Join(v.Why, " ")
+		reasons := strings.Join(v.Reasons, " ")
 		if reasons == "" {
 			reasons = "-"
 		}
@@ -202,11 +202,11 @@ func TestRepeatedPlansAreStable(t *testing.T) {
 			h.apply(plan.Drop)
 			wanted := 0
 			_, err = p.Plan(now, History{Times: h.Times}, func(v Verdict) error {
-				if len(v.Why) == 0 {
+				if len(v.Reasons) == 0 {
 					return nil
 				}
 				if wanted++; !h.remaining[v.Revision] {
-					t.Fatalf("%s at %s: revision %d was pruned, but %q retains it", p, now, v.Revision, v.Why)
+					t.Fatalf("%s at %s: revision %d was pruned, but %q retains it", p, now, v.Revision, v.Reasons)
 				}
 				return nil
 			})
@@ -249,8 +249,8 @@ func TestImplausibleTimestamps(t *testing.T) {
 			}
 			wrong.apply(plan.Drop)
 			_, err = p.Plan(now, right.History, func(v Verdict) error {
-				if len(v.Why) > 0 && !wrong.remaining[v.Revision] {
-					t.Fatalf("%s at %s: revision %d was pruned, but %q retains it", p, now, v.Revision, v.Why)
+				if len(v.Reasons) > 0 && !wrong.remaining[v.Revision] {
+					t.Fatalf("%s at %s: revision %d was pruned, but %q retains it", p, now, v.Revision, v.Reasons)
 				}
 				return nil
 			})

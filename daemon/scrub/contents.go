@@ -25,63 +25,63 @@ const maxSeen = 1 << 17
 
 // contentCheck verifies that the content of a folder's versions is available. It is normal for
 // old versions to exist only on peers, because a joining node receives only current ones.
-type contents struct {
-	v       *verification
-	f       meta.Folder
-	view    *meta.View
-	spared  bool // this node may have evicted its own old versions
-	seen    map[id.Digest]bool
-	batch   []lackedPiece
-	authors map[id.Node]*meta.NodeRecord // nil for former members
-	where   map[id.Node]int              // per peer, the versions for which it has the missing chunks
-	offline map[id.Node]int              // per unreachable peer, the versions that it may have
-	missed  []lackedHere
-	mute    map[id.Node]bool // peers that failed to answer and are not asked again
-	fetch   chunks.Fetch     // if nil, missing manifests are not fetched
-	givenUp id.Path          // first version found to be discarded under --accept-loss
+type contentCheck struct {
+	v              *verification
+	f              meta.Folder
+	view           *meta.View
+	evicted        bool // this node may have evicted its own old versions
+	seen           map[id.Digest]bool
+	batch          []missingObject
+	authors        map[id.Node]*meta.NodeRecord // nil for former members
+	remote         map[id.Node]int              // per peer, the versions for which it has the missing chunks
+	offline        map[id.Node]int              // per unreachable peer, the versions that it may have
+	toRepair       []repairItem
+	unresponsive   map[id.Node]bool // peers that failed to answer and are not asked again
+	fetch          chunks.Fetch     // if nil, missing manifests are not fetched
+	firstDiscarded id.Path          // first version found to be discarded under --accept-loss
 }
 
 // incomplete is a version with objects that are missing on this node.
-type lacking struct {
-	file chunks.File
-	path id.Path
-	rev  id.Revision
-	by   id.Node
-	own  bool // this node committed the content, so it should have all of it
+type incomplete struct {
+	file   chunks.File
+	path   id.Path
+	rev    id.Revision
+	author id.Node
+	own    bool // this node committed the content, so it should have all of it
 
-	at       id.Node          // a peer that has one of the missing objects
+	source   id.Node          // a peer that has one of the missing objects
 	answered map[id.Node]bool // if some object was on no peer, the peers that answered; otherwise nil
 }
 
 // missingObject is an object that an incomplete version needs. last marks the version's final
 // one.
-type lackedPiece struct {
+type missingObject struct {
 	peers.Want
-	of   *lacking
-	last bool
+	version *incomplete
+	last    bool
 }
 
 // repairItem is an incomplete version that counts as a problem.
-type lackedHere struct {
-	*lacking
+type repairItem struct {
+	*incomplete
 	from string // name of an online peer that has it, or ""
 }
 
-func newContents(v *verification, view *meta.View, f meta.Folder) (*contents, error) {
-	spared, err := thin.MayHaveEvicted(view, f, v.s.self)
-	return &contents{
-		v: v, f: f, view: view, spared: spared, seen: make(map[id.Digest]bool), authors: make(map[id.Node]*meta.NodeRecord),
-		where: make(map[id.Node]int), offline: make(map[id.Node]int), mute: make(map[id.Node]bool),
+func newContentCheck(v *verification, view *meta.View, f meta.Folder) (*contentCheck, error) {
+	evicted, err := thin.MayHaveEvicted(view, f, v.s.self)
+	return &contentCheck{
+		v: v, f: f, view: view, evicted: evicted, seen: make(map[id.Digest]bool), authors: make(map[id.Node]*meta.NodeRecord),
+		remote: make(map[id.Node]int), offline: make(map[id.Node]int), unresponsive: make(map[id.Node]bool),
 	}, err
 }
 
-func (v *verification) contents(ctx context.Context, f meta.Folder) (err error) {
+func (v *verification) checkContents(ctx context.Context, f meta.Folder) (err error) {
 	if f.Removed || v.s.folders.Engine(f.ID) == nil {
 		return nil
 	}
 	view := v.s.machine.View()
 	defer func() { err = errors.Join(err, view.Close()) }()
-	c, err := newContents(v, view, f)
+	c, err := newContentCheck(v, view, f)
 	if err != nil {
 		return err
 	}
@@ -93,15 +93,15 @@ func (v *verification) contents(ctx context.Context, f meta.Folder) (err error) 
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		return c.version(ctx, x)
+		return c.checkVersion(ctx, x)
 	})
 	if err == nil {
-		err = c.ask(ctx)
+		err = c.queryPeers(ctx)
 	}
 	if err == nil {
-		err = c.bringBack(ctx)
+		err = c.repairAndReport(ctx)
 	}
-	c.tellWhere()
+	c.reportRemote()
 	return err
 }
 
@@ -112,7 +112,7 @@ func (s *Scrubber) CheckRestorable(ctx context.Context, view *meta.View, f meta.
 	if !thin.EverLossy(f) {
 		return nil
 	}
-	c, err := newContents(&verification{s: s, most: math.MaxInt}, view, f)
+	c, err := newContentCheck(&verification{s: s, repairBatch: math.MaxInt}, view, f)
 	if err != nil {
 		return err
 	}
@@ -122,25 +122,25 @@ func (s *Scrubber) CheckRestorable(ctx context.Context, view *meta.View, f meta.
 			return ctx.Err()
 		}
 		then.Lost = meta.Entry{} // rollbacks do not restore conflict losers
-		return cmp.Or(ctx.Err(), c.version(ctx, then))
+		return cmp.Or(ctx.Err(), c.checkVersion(ctx, then))
 	})
 	if err == nil {
-		err = c.ask(ctx)
+		err = c.queryPeers(ctx)
 	}
 	if err != nil {
 		return err
 	}
 	count := c.v.res.GivenUp
-	for _, l := range c.missed { // after a rename, the author is not the node that discarded the content
+	for _, l := range c.toRepair { // after a rename, the author is not the node that discarded the content
 		if l.from == "" {
-			count, c.givenUp = count+1, cmp.Or(c.givenUp, l.path)
+			count, c.firstDiscarded = count+1, cmp.Or(c.firstDiscarded, l.path)
 		}
 	}
 	if count == 0 {
 		return nil
 	}
 	path, _ := control.EncodePath(string(p))
-	what, _ := control.EncodePath(string(c.givenUp))
+	what, _ := control.EncodePath(string(c.firstDiscarded))
 	if count > 1 {
 		what += fmt.Sprintf(" and %d more", count-1)
 	}
@@ -149,27 +149,27 @@ func (s *Scrubber) CheckRestorable(ctx context.Context, view *meta.View, f meta.
 }
 
 // checkVersion adds the missing objects of x to the batch.
-func (c *contents) version(ctx context.Context, x meta.Version) error {
+func (c *contentCheck) checkVersion(ctx context.Context, x meta.Version) error {
 	c.v.res.Versions++
 	e := x.Entry
 	if x.Lost.Kind != meta.Absent {
 		e = x.Lost // a conflict loser without a conflict copy
 	}
-	if e.Kind != meta.File || e.Size == 0 || !c.first(e.Content) {
+	if e.Kind != meta.File || e.Size == 0 || !c.firstVisit(e.Content) {
 		return nil
 	}
-	var l *lacking
+	var l *incomplete
 	for w, err := range c.missing(ctx, folder.FileOf(e), c.v.only != nil) {
 		if err == nil && l == nil {
-			l, err = c.lacks(x, e)
+			l, err = c.newIncomplete(x, e)
 		}
 		if err == nil && len(c.batch) == peers.MaxBatch {
-			err = c.ask(ctx)
+			err = c.queryPeers(ctx)
 		}
 		if err != nil || l == nil {
 			return err
 		}
-		c.batch = append(c.batch, lackedPiece{Want: w, of: l})
+		c.batch = append(c.batch, missingObject{Want: w, version: l})
 	}
 	if l != nil {
 		c.batch[len(c.batch)-1].last = true
@@ -178,18 +178,18 @@ func (c *contents) version(ctx context.Context, x meta.Version) error {
 }
 
 // pullNodes implements chunks.Fetch.
-func (c *contents) pullNodes(ctx context.Context, ids []id.Digest) error {
+func (c *contentCheck) pullNodes(ctx context.Context, ids []id.Digest) error {
 	return fetch.PullNodes(ctx, c.v.s.chunks, c.v.s.peers, c.f.ID, nil, ids)
 }
 
 // missing yields the objects of f that are not stored locally, stopping at the first missing
 // manifest node. With read it also verifies each chunk, which is needed when the pack step is
 // skipped.
-func (c *contents) missing(ctx context.Context, f chunks.File, read bool) iter.Seq2[peers.Want, error] {
+func (c *contentCheck) missing(ctx context.Context, f chunks.File, read bool) iter.Seq2[peers.Want, error] {
 	return func(yield func(peers.Want, error) bool) {
 		var buf []byte
 		for p, err := range c.v.s.chunks.Assemble(ctx, f, c.fetch) {
-			if err == nil && read && (p.ID == f.Content || c.first(p.ID)) { // checkVersion has already marked a single-chunk file as seen
+			if err == nil && read && (p.ID == f.Content || c.firstVisit(p.ID)) { // checkVersion has already marked a single-chunk file as seen
 				if buf, err = c.v.s.chunks.Get(ctx, p.ID, chunks.Chunk, buf); err == nil {
 					p.Local, err = true, c.v.pace(ctx, int64(p.Len))
 				}
@@ -207,7 +207,7 @@ func (c *contents) missing(ctx context.Context, f chunks.File, read bool) iter.S
 
 // firstVisit marks d as seen and reports whether it was new. The set is bounded, so repeats are
 // possible.
-func (c *contents) first(d id.Digest) bool {
+func (c *contentCheck) firstVisit(d id.Digest) bool {
 	if c.seen[d] {
 		return false
 	}
@@ -219,20 +219,20 @@ func (c *contents) first(d id.Digest) bool {
 }
 
 // newIncomplete describes version x, or returns nil if its commit is unknown.
-func (c *contents) lacks(x meta.Version, e meta.Entry) (*lacking, error) {
-	made, ok, err := c.view.Commit(c.f.ID, x.Revision)
+func (c *contentCheck) newIncomplete(x meta.Version, e meta.Entry) (*incomplete, error) {
+	commit, ok, err := c.view.Commit(c.f.ID, x.Revision)
 	if err != nil || !ok {
 		return nil, err
 	}
-	own, err := c.view.Same(c.v.s.self, made.Node)
+	own, err := c.view.Same(c.v.s.self, commit.Node)
 	// The author of a rename or rollback need not have the content, nor need a thin node.
-	own = own && made.Origin == meta.OriginEdit && x.From == "" && !c.spared
-	return &lacking{file: folder.FileOf(e), path: x.Path, rev: x.Revision, by: made.Node, own: own}, err
+	own = own && commit.Origin == meta.OriginEdit && x.From == "" && !c.evicted
+	return &incomplete{file: folder.FileOf(e), path: x.Path, rev: x.Revision, author: commit.Node, own: own}, err
 }
 
 // queryPeers asks the online peers about the batch and classifies the versions that it
 // completes.
-func (c *contents) ask(ctx context.Context) error {
+func (c *contentCheck) queryPeers(ctx context.Context) error {
 	batch := c.batch
 	c.batch = nil
 	if len(batch) == 0 {
@@ -242,9 +242,9 @@ func (c *contents) ask(ctx context.Context) error {
 	for i, l := range batch {
 		want[i] = l.Want
 	}
-	at, answered := make([]id.Node, len(batch)), make(map[id.Node]bool)
+	source, answered := make([]id.Node, len(batch)), make(map[id.Node]bool)
 	for _, m := range c.v.s.members.Records() {
-		if m.ID == c.v.s.self || !c.v.s.peers.Online(m.ID) || c.mute[m.ID] {
+		if m.ID == c.v.s.self || !c.v.s.peers.Online(m.ID) || c.unresponsive[m.ID] {
 			continue
 		}
 		has, err := c.v.s.peers.Has(ctx, m.ID, want)
@@ -253,30 +253,30 @@ func (c *contents) ask(ctx context.Context) error {
 		}
 		if err != nil {
 			c.v.s.log.Warn("could not ask peer for missing chunks", "node", m.Name, "error", err)
-			c.mute[m.ID] = true
+			c.unresponsive[m.ID] = true
 			continue
 		}
 		answered[m.ID] = true
 		for i := range has {
-			if has[i] && at[i].IsZero() {
-				at[i] = m.ID
+			if has[i] && source[i].IsZero() {
+				source[i] = m.ID
 			}
 		}
 	}
 	for i, p := range batch {
-		l := p.of
-		l.at = cmp.Or(l.at, at[i])
-		if at[i].IsZero() {
+		l := p.version
+		l.source = cmp.Or(l.source, source[i])
+		if source[i].IsZero() {
 			l.answered = answered
 		}
 		if !p.last {
 			continue
 		}
-		if err := c.judge(l); err != nil {
+		if err := c.classify(l); err != nil {
 			return err
 		}
-		if len(c.missed) >= cmp.Or(c.v.most, c.v.s.repairBatch, maxLost) {
-			if err := c.bringBack(ctx); err != nil {
+		if len(c.toRepair) >= cmp.Or(c.v.repairBatch, c.v.s.repairBatch, maxLost) {
+			if err := c.repairAndReport(ctx); err != nil {
 				return err
 			}
 		}
@@ -286,44 +286,44 @@ func (c *contents) ask(ctx context.Context) error {
 
 // classify decides whether l is a problem, after peers were asked about all of its missing
 // objects.
-func (c *contents) judge(l *lacking) error {
-	at, answered := l.at, l.answered
+func (c *contentCheck) classify(l *incomplete) error {
+	source, answered := l.source, l.answered
 	if answered != nil {
-		at = id.Node{}
+		source = id.Node{}
 	}
 	switch {
-	case l.own && !at.IsZero():
-		c.missed = append(c.missed, lackedHere{l, c.v.s.members.Name(at)})
-	case !at.IsZero():
-		c.where[at]++
+	case l.own && !source.IsZero():
+		c.toRepair = append(c.toRepair, repairItem{l, c.v.s.members.Name(source)})
+	case !source.IsZero():
+		c.remote[source]++
 		return nil
 	case !l.own:
-		by, err := c.author(l.by)
+		author, err := c.author(l.author)
 		if err != nil {
 			return err
 		}
-		if by != nil && by.ID != c.v.s.self && !answered[by.ID] {
-			c.offline[by.ID]++
+		if author != nil && author.ID != c.v.s.self && !answered[author.ID] {
+			c.offline[author.ID]++
 			return nil
 		}
-		if m, ok := c.silent(answered); ok && thin.EverThin(c.f) { // that peer may store what the author evicted
+		if m, ok := c.unansweredPeer(answered); ok && thin.EverThin(c.f) { // that peer may store what the author evicted
 			c.offline[m]++
 			return nil
 		}
-		if lost, err := thin.AcceptsLoss(c.view, c.f, l.by); lost || err != nil {
+		if lost, err := thin.AcceptsLoss(c.view, c.f, l.author); lost || err != nil {
 			c.v.res.GivenUp++
-			c.givenUp = cmp.Or(c.givenUp, l.path)
+			c.firstDiscarded = cmp.Or(c.firstDiscarded, l.path)
 			return err // the user accepted this loss
 		}
 		fallthrough
 	default:
-		c.missed = append(c.missed, lackedHere{lacking: l})
+		c.toRepair = append(c.toRepair, repairItem{incomplete: l})
 	}
 	return nil
 }
 
 // unansweredPeer returns a peer that is not in answered.
-func (c *contents) silent(answered map[id.Node]bool) (id.Node, bool) {
+func (c *contentCheck) unansweredPeer(answered map[id.Node]bool) (id.Node, bool) {
 	for _, m := range c.v.s.members.Records() {
 		if m.ID != c.v.s.self && !answered[m.ID] {
 			return m.ID, true
@@ -333,7 +333,7 @@ func (c *contents) silent(answered map[id.Node]bool) (id.Node, bool) {
 }
 
 // author returns the current member record of n, following rejoins, or nil if it was removed.
-func (c *contents) author(n id.Node) (*meta.NodeRecord, error) {
+func (c *contentCheck) author(n id.Node) (*meta.NodeRecord, error) {
 	if r, ok := c.authors[n]; ok {
 		return r, nil
 	}
@@ -353,20 +353,20 @@ func (c *contents) author(n id.Node) (*meta.NodeRecord, error) {
 
 // repairAndReport hands the problem versions to the Repairer and reports them. With --repair it
 // waits for the outcome.
-func (c *contents) bringBack(ctx context.Context) error {
-	missed := c.missed
-	c.missed = nil
-	if len(missed) == 0 {
+func (c *contentCheck) repairAndReport(ctx context.Context) error {
+	items := c.toRepair
+	c.toRepair = nil
+	if len(items) == 0 {
 		return nil
 	}
-	sought := make(map[id.Digest]bool)
+	tried := make(map[id.Digest]bool)
 	for again := true; again; {
 		var err error
-		if again, err = c.seek(ctx, missed, sought); err != nil {
+		if again, err = c.recoverObjects(ctx, items, tried); err != nil {
 			return err
 		}
 	}
-	for _, l := range missed {
+	for _, l := range items {
 		p := control.VerifyProblem{Part: control.PartContent, Folder: c.f.Name, Revision: uint64(l.rev), Message: "the content is incomplete on this node"}
 		p.Path, p.PathB64 = control.EncodePath(string(l.path))
 		p.Mended = c.v.repair
@@ -382,7 +382,7 @@ func (c *contents) bringBack(ctx context.Context) error {
 		default:
 			p.Note = fmt.Sprintf("no member has a copy (%s)", c.v.s.repairer.PeerSummary())
 		}
-		if err := c.v.problem(p); err != nil {
+		if err := c.v.report(p); err != nil {
 			return err
 		}
 	}
@@ -392,14 +392,14 @@ func (c *contents) bringBack(ctx context.Context) error {
 // recoverObjects records the missing objects as lost. With --repair it also searches the packs,
 // in case the index is wrong, and runs a repair pass. It then returns true, because a recovered
 // manifest may reveal more missing objects.
-func (c *contents) seek(ctx context.Context, missed []lackedHere, sought map[id.Digest]bool) (again bool, err error) {
+func (c *contentCheck) recoverObjects(ctx context.Context, items []repairItem, tried map[id.Digest]bool) (again bool, err error) {
 	if c.v.repair {
 		c.fetch = c.pullNodes
 		defer func() { c.fetch = nil }()
 	}
 	var lost []chunks.Lost
-	gone := make(map[id.Digest]bool)
-	for _, l := range missed {
+	wanted := make(map[id.Digest]bool)
+	for _, l := range items {
 		for w, err := range c.missing(ctx, l.file, false) {
 			if err != nil {
 				return false, err
@@ -407,8 +407,8 @@ func (c *contents) seek(ctx context.Context, missed []lackedHere, sought map[id.
 			if len(lost) == maxLost {
 				break
 			}
-			if !sought[w.ID] {
-				sought[w.ID], gone[w.ID], lost = true, true, append(lost, chunks.Lost{Kind: w.Kind, ID: w.ID, Len: w.Len})
+			if !tried[w.ID] {
+				tried[w.ID], wanted[w.ID], lost = true, true, append(lost, chunks.Lost{Kind: w.Kind, ID: w.ID, Len: w.Len})
 			}
 		}
 	}
@@ -416,8 +416,8 @@ func (c *contents) seek(ctx context.Context, missed []lackedHere, sought map[id.
 	if len(lost) == 0 || !c.v.repair {
 		return false, errors.Join(s.Miss(lost), s.Sync(ctx)) // persist any fetched manifests
 	}
-	c.v.say("searching packs for missing chunks")
-	if _, err := s.Find(ctx, func(_ chunks.Kind, d id.Digest) bool { return gone[d] }, c.v.pace); err != nil {
+	c.v.setActivity("searching packs for missing chunks")
+	if _, err := s.Find(ctx, func(_ chunks.Kind, d id.Digest) bool { return wanted[d] }, c.v.pace); err != nil {
 		return false, err
 	}
 	if err := s.Miss(lost); err != nil {
@@ -428,7 +428,7 @@ func (c *contents) seek(ctx context.Context, missed []lackedHere, sought map[id.
 }
 
 // reportRemote adds the counts of versions stored only on peers to the result.
-func (c *contents) tellWhere() {
+func (c *contentCheck) reportRemote() {
 	add := func(n id.Node, online bool, count int) {
 		name := c.v.s.members.Name(n)
 		for i := range c.v.res.Elsewhere {
@@ -439,7 +439,7 @@ func (c *contents) tellWhere() {
 		}
 		c.v.res.Elsewhere = append(c.v.res.Elsewhere, control.VerifyElsewhere{Node: name, Online: online, Versions: count})
 	}
-	for n, count := range c.where {
+	for n, count := range c.remote {
 		add(n, true, count)
 	}
 	for n, count := range c.offline {

@@ -14,10 +14,10 @@ import (
 )
 
 // reasonCorruptHistory is the rejoin reason after a failed hash chain check.
-const wrongHistory = "the local history failed its hash check"
+const reasonCorruptHistory = "the local history failed its hash check"
 
 // checkHistory recomputes a folder's hash chain.
-func (v *verification) history(ctx context.Context, f meta.Folder) (err error) {
+func (v *verification) checkHistory(ctx context.Context, f meta.Folder) (err error) {
 	view := v.s.machine.View()
 	defer func() { err = errors.Join(err, view.Close()) }()
 	note := ""
@@ -33,24 +33,24 @@ func (v *verification) history(ctx context.Context, f meta.Folder) (err error) {
 			return nil
 		}
 		if note == "" {
-			note = v.mendHistory(ctx)
+			note = v.repairHistory(ctx)
 		}
-		return v.problem(control.VerifyProblem{Part: control.PartHistory, Folder: f.Name, Revision: uint64(c.Revision), Message: c.Fault, Note: note})
+		return v.report(control.VerifyProblem{Part: control.PartHistory, Folder: f.Name, Revision: uint64(c.Revision), Message: c.Fault, Note: note})
 	})
 }
 
 // repairHistory schedules a rejoin if that is requested and safe. It returns a note for the
 // user.
-func (v *verification) mendHistory(ctx context.Context) (note string) {
-	const byHand = "; if the problem persists, stop the daemon, move HOME/meta elsewhere and restart to rebuild it from the other members"
+func (v *verification) repairHistory(ctx context.Context) (note string) {
+	const manualFix = "; if the problem persists, stop the daemon, move HOME/meta elsewhere and restart to rebuild it from the other members"
 	if !v.repair {
-		return "run `lockstep verify --repair` to fetch the history from the other members, which need a quorum without this node" + byHand
+		return "run `lockstep verify --repair` to fetch the history from the other members, which need a quorum without this node" + manualFix
 	}
-	if !v.anew {
-		if why := v.s.whyNotAnew(ctx); why != "" {
-			return why + byHand
+	if !v.rejoin {
+		if reason := v.s.rejoinBlocker(ctx); reason != "" {
+			return reason + manualFix
 		}
-		v.anew = true
+		v.rejoin = true
 	}
 	return "after this check the node will rejoin and fetch the history from the other members; its files and queued changes are preserved, and the old history is archived in its home directory. " +
 		"Verify again when `lockstep status` shows that it has rejoined"
@@ -59,12 +59,12 @@ func (v *verification) mendHistory(ctx context.Context) (note string) {
 // rejoinBlocker returns the reason why the node must not rejoin, or "". The other voters need a
 // quorum without it. Otherwise discarding its Raft state would lose the quorum and possibly
 // committed entries.
-func (s *Scrubber) whyNotAnew(ctx context.Context) string {
+func (s *Scrubber) rejoinBlocker(ctx context.Context) string {
 	var last cluster.RejoinRecord
 	if _, err := home.ReadNote(s.local, cluster.RejoinNote, &last); err != nil && !errors.Is(err, home.ErrBadNote) {
 		return "cannot determine whether the history was already fetched again"
 	}
-	if last.Why == wrongHistory && time.Since(last.At) < cluster.RejoinNoticePeriod {
+	if last.Why == reasonCorruptHistory && time.Since(last.At) < cluster.RejoinNoticePeriod {
 		return "the history was already fetched again within the last day, so either the other members have the same corruption or this machine's memory is faulty"
 	}
 	voters := s.quorum.Voters()

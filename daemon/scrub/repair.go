@@ -23,8 +23,8 @@ import (
 
 const (
 	// minBackoff and maxBackoff bound the delay between attempts to recover missing objects.
-	minMend = time.Second
-	maxMend = 5 * time.Minute
+	minBackoff = time.Second
+	maxBackoff = 5 * time.Minute
 	// lostBatch is the maximum number of objects per request to a peer.
 	lostBatch = 256
 	// maxLost limits the lost objects that are tracked in memory.
@@ -36,7 +36,7 @@ const (
 // Marker finds the chunks that the node references. It is implemented by *gc.Marker.
 type Marker interface {
 	CheckReady(ctx context.Context) error
-	Mark(ctx context.Context, live *chunks.Live, exempt liveset.Thin) error
+	Mark(ctx context.Context, live *chunks.Live, exempt liveset.Exemptions) error
 }
 
 // markTimeout limits the check of whether lost objects are still referenced.
@@ -67,15 +67,15 @@ type Repairer struct {
 	changed func()
 	log     *slog.Logger
 
-	search sync.Mutex // held during a repair pass; acquired before mu
+	passMu sync.Mutex // held during a repair pass; acquired before mu
 	// needed is the set of lost objects at the last reference check. It is guarded by passMu.
 	needed map[id.Digest]bool
 
-	mu    sync.Mutex
-	back  int      // objects recovered since startup
-	left  int      // objects still missing
-	files []string // the first few affected versions
-	stuck bool     // a lost manifest prevents garbage collection
+	mu        sync.Mutex
+	recovered int      // objects recovered since startup
+	missing   int      // objects still missing
+	affected  []string // the first few affected versions
+	blocksGC  bool     // a lost manifest prevents garbage collection
 }
 
 // NewRepairer returns a Repairer.
@@ -95,21 +95,21 @@ func NewRepairer(o RepairerOptions) *Repairer {
 
 // Run repairs objects as the chunk store reports them lost, until ctx is canceled.
 func (r *Repairer) Run(ctx context.Context) error {
-	for pause := minMend; ; {
-		left, err := r.RepairNow(ctx)
+	for backoff := minBackoff; ; {
+		missing, err := r.RepairNow(ctx)
 		if err != nil && ctx.Err() == nil {
 			r.log.Warn("could not repair corrupt packs", "error", err)
 		}
 		var again <-chan time.Time
-		if left > 0 || err != nil {
-			again = time.After(pause)
-			pause = min(2*pause, maxMend)
+		if missing > 0 || err != nil {
+			again = time.After(backoff)
+			backoff = min(2*backoff, maxBackoff)
 		}
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-r.chunks.Damaged():
-			pause = minMend
+			backoff = minBackoff
 		case <-again: // a peer with a copy may have come online
 		}
 	}
@@ -117,66 +117,66 @@ func (r *Repairer) Run(ctx context.Context) error {
 
 // RepairNow tries once to recover every lost object. It returns the number that are still
 // missing and needed.
-func (r *Repairer) RepairNow(ctx context.Context) (left int, err error) {
-	r.search.Lock()
-	defer r.search.Unlock()
+func (r *Repairer) RepairNow(ctx context.Context) (missing int, err error) {
+	r.passMu.Lock()
+	defer r.passMu.Unlock()
 	if err := r.chunks.Check(ctx); err != nil {
 		return 0, err
 	}
-	m := search{r: r, ids: make(map[id.Digest]bool)}
-	if err := r.chunks.Lost(func(l chunks.Lost) error { return m.one(ctx, l) }); err != nil {
+	m := repairPass{r: r, lost: make(map[id.Digest]bool)}
+	if err := r.chunks.Lost(func(l chunks.Lost) error { return m.recoverObject(ctx, l) }); err != nil {
 		return 0, err
 	}
 	if err := m.pull(ctx); err != nil {
 		return 0, err
 	}
-	if len(m.ids) > 0 {
-		if err := m.fromFiles(ctx); err != nil {
+	if len(m.lost) > 0 {
+		if err := m.repackFiles(ctx); err != nil {
 			return 0, err
 		}
 	}
-	if len(m.ids) > 0 && !maps.Equal(m.ids, r.needed) {
-		if err := m.forget(ctx); err != nil {
+	if len(m.lost) > 0 && !maps.Equal(m.lost, r.needed) {
+		if err := m.dropUnreferenced(ctx); err != nil {
 			return 0, err
 		}
 	}
-	if m.back > 0 {
+	if m.recovered > 0 {
 		if err := r.chunks.Sync(ctx); err != nil {
 			return 0, err
 		}
-		r.log.Warn("recovered chunks from corrupt packs", "chunks", m.back, "missing", len(m.ids))
+		r.log.Warn("recovered chunks from corrupt packs", "chunks", m.recovered, "missing", len(m.lost))
 	}
 	var files []string
-	stuck := false
-	if len(m.ids) > 0 {
-		if files, err = m.name(ctx, maxNamed); err != nil {
+	blocksGC := false
+	if len(m.lost) > 0 {
+		if files, err = m.affectedVersions(ctx, maxNamed); err != nil {
 			return 0, err
 		}
-		err = r.chunks.Lost(func(l chunks.Lost) error { stuck = stuck || l.Kind == chunks.Node && !l.GivenUp; return nil })
+		err = r.chunks.Lost(func(l chunks.Lost) error { blocksGC = blocksGC || l.Kind == chunks.Node && !l.GivenUp; return nil })
 		if err != nil {
 			return 0, err
 		}
 	}
 	r.mu.Lock()
-	r.back, r.left, r.files, r.stuck = r.back+m.back, len(m.ids), files, stuck
+	r.recovered, r.missing, r.affected, r.blocksGC = r.recovered+m.recovered, len(m.lost), files, blocksGC
 	r.mu.Unlock()
-	if m.back > 0 {
+	if m.recovered > 0 {
 		r.changed()
 	}
-	return len(m.ids), nil
+	return len(m.lost), nil
 }
 
 // Pause waits for the current repair pass and blocks new ones until resume is called.
 func (r *Repairer) Pause() (resume func()) {
-	r.search.Lock()
-	return r.search.Unlock
+	r.passMu.Lock()
+	return r.passMu.Unlock
 }
 
 // LossAccepted records that lost manifests no longer block garbage collection.
 func (r *Repairer) LossAccepted() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.stuck = false
+	r.blocksGC = false
 }
 
 // Notice describes the corruption found since startup, or returns "" if there was none.
@@ -184,17 +184,17 @@ func (r *Repairer) Notice() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
-	case r.left > 0:
-		notice := fmt.Sprintf("corrupt packs were found: %d chunks were recovered and %d are not on any online member; they will be fetched when a member that has them comes online", r.back, r.left)
-		if len(r.files) > 0 {
-			notice += fmt.Sprintf("; affected versions include %s", strings.Join(r.files, ", "))
+	case r.missing > 0:
+		notice := fmt.Sprintf("corrupt packs were found: %d chunks were recovered and %d are not on any online member; they will be fetched when a member that has them comes online", r.recovered, r.missing)
+		if len(r.affected) > 0 {
+			notice += fmt.Sprintf("; affected versions include %s", strings.Join(r.affected, ", "))
 		}
-		if r.stuck {
+		if r.blocksGC {
 			notice += "; no space can be freed until then unless you run `lockstep gc --accept-loss`"
 		}
 		return notice
-	case r.back > 0:
-		return fmt.Sprintf("corrupt packs were repaired: all %d affected chunks were recovered from local files and other members", r.back)
+	case r.recovered > 0:
+		return fmt.Sprintf("corrupt packs were repaired: all %d affected chunks were recovered from local files and other members", r.recovered)
 	}
 	return ""
 }
@@ -226,28 +226,28 @@ func (r *Repairer) PeerSummary() string {
 
 // AffectedVersions returns the names of up to 100 versions that need any of the given objects.
 func (r *Repairer) AffectedVersions(ctx context.Context, ids []id.Digest) ([]string, error) {
-	m := search{r: r, ids: make(map[id.Digest]bool, len(ids))}
+	m := repairPass{r: r, lost: make(map[id.Digest]bool, len(ids))}
 	for _, d := range ids {
-		m.ids[d] = true
+		m.lost[d] = true
 	}
-	return m.name(ctx, maxFound)
+	return m.affectedVersions(ctx, maxFound)
 }
 
 // repairPass holds the state of one RepairNow call.
-type search struct {
-	r    *Repairer
-	want []peers.Want
-	ids  map[id.Digest]bool // objects not recovered so far
-	back int
+type repairPass struct {
+	r         *Repairer
+	want      []peers.Want
+	lost      map[id.Digest]bool // objects not recovered so far
+	recovered int
 }
 
-func (m *search) one(ctx context.Context, l chunks.Lost) error {
+func (m *repairPass) recoverObject(ctx context.Context, l chunks.Lost) error {
 	ok, err := m.r.chunks.Restore(ctx, l)
 	if err != nil {
 		return err
 	}
 	if ok {
-		m.back++
+		m.recovered++
 		return nil
 	}
 	w := peers.Want{Kind: l.Kind, ID: l.ID}
@@ -261,7 +261,7 @@ func (m *search) one(ctx context.Context, l chunks.Lost) error {
 }
 
 // pull requests the batch from peers, which serve objects regardless of folder.
-func (m *search) pull(ctx context.Context) error {
+func (m *repairPass) pull(ctx context.Context) error {
 	want := m.want
 	m.want = nil
 	missing, err := m.r.peers.Pull(ctx, id.Folder{}, nil, want, func(i int, data []byte) error {
@@ -270,28 +270,28 @@ func (m *search) pull(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m.back += len(want) - len(missing)
+	m.recovered += len(want) - len(missing)
 	for _, i := range missing {
-		if len(m.ids) < maxLost {
-			m.ids[want[i].ID] = true
+		if len(m.lost) < maxLost {
+			m.lost[want[i].ID] = true
 		}
 	}
 	return nil
 }
 
 // affects reports whether f needs a lost object.
-func (m *search) needs(ctx context.Context, f chunks.File) bool {
+func (m *repairPass) affects(ctx context.Context, f chunks.File) bool {
 	if f.Manifest.IsZero() {
-		return m.ids[f.Content]
+		return m.lost[f.Content]
 	}
 	for r, err := range m.r.chunks.Rows(ctx, f, nil) {
 		if missing, ok := errors.AsType[*chunks.MissingError](err); ok {
-			return m.ids[missing.ID]
+			return m.lost[missing.ID]
 		}
 		if err != nil {
 			return false
 		}
-		if m.ids[r.ID] {
+		if m.lost[r.ID] {
 			return true
 		}
 	}
@@ -299,27 +299,27 @@ func (m *search) needs(ctx context.Context, f chunks.File) bool {
 }
 
 // repackFiles recovers objects by packing affected files that are still on disk.
-func (m *search) fromFiles(ctx context.Context) error {
+func (m *repairPass) repackFiles(ctx context.Context) error {
 	for _, e := range m.r.folders.Engines() {
-		if err := e.Repack(ctx, func(f chunks.File) bool { return m.needs(ctx, f) }); err != nil {
+		if err := e.Repack(ctx, func(f chunks.File) bool { return m.affects(ctx, f) }); err != nil {
 			m.r.log.Warn("could not recover chunks from folder", "root", e.Root(), "error", err)
 		}
 	}
 	if err := m.r.chunks.Sync(ctx); err != nil {
 		return err
 	}
-	was := len(m.ids)
-	err := m.still()
-	m.back += max(0, was-len(m.ids))
+	before := len(m.lost)
+	err := m.reload()
+	m.recovered += max(0, before-len(m.lost))
 	return err
 }
 
 // reload refreshes the set of lost objects from the store.
-func (m *search) still() error {
-	clear(m.ids)
+func (m *repairPass) reload() error {
+	clear(m.lost)
 	return m.r.chunks.Lost(func(l chunks.Lost) error {
-		if len(m.ids) < maxLost {
-			m.ids[l.ID] = true
+		if len(m.lost) < maxLost {
+			m.lost[l.ID] = true
 		}
 		return nil
 	})
@@ -327,13 +327,13 @@ func (m *search) still() error {
 
 // dropUnreferenced stops tracking lost objects that nothing references, since peers may have
 // collected them. If the check fails or times out, all of them stay tracked.
-func (m *search) forget(ctx context.Context) error {
-	soon, cancel := context.WithTimeout(ctx, markTimeout)
+func (m *repairPass) dropUnreferenced(ctx context.Context) error {
+	markCtx, cancel := context.WithTimeout(ctx, markTimeout)
 	defer cancel()
-	err := m.r.marker.CheckReady(soon)
+	err := m.r.marker.CheckReady(markCtx)
 	if err == nil {
-		m.r.needed = maps.Clone(m.ids) // even on failure, because the check reads all history
-		_, err = m.r.chunks.Collect(soon, chunks.Collection{Lost: true, Mark: func(ctx context.Context, live *chunks.Live) error {
+		m.r.needed = maps.Clone(m.lost) // even on failure, because the check reads all history
+		_, err = m.r.chunks.Collect(markCtx, chunks.Collection{Lost: true, Mark: func(ctx context.Context, live *chunks.Live) error {
 			return m.r.marker.Mark(ctx, live, nil)
 		}})
 	}
@@ -344,13 +344,13 @@ func (m *search) forget(ctx context.Context) error {
 		m.r.log.Debug("could not determine whether lost chunks are still needed", "error", err)
 		return context.Cause(ctx)
 	}
-	err = m.still()
-	m.r.needed = maps.Clone(m.ids)
+	err = m.reload()
+	m.r.needed = maps.Clone(m.lost)
 	return err
 }
 
 // affectedVersions returns the sorted names of up to limit versions that need a lost object.
-func (m *search) name(ctx context.Context, most int) (out []string, err error) {
+func (m *repairPass) affectedVersions(ctx context.Context, limit int) (out []string, err error) {
 	v := m.r.machine.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
 	all, err := v.Folders()
@@ -362,12 +362,12 @@ func (m *search) name(ctx context.Context, most int) (out []string, err error) {
 		if err != nil {
 			return nil, err
 		}
-		for rev := head.Revision; rev > 0 && len(out) < most; rev-- {
+		for rev := head.Revision; rev > 0 && len(out) < limit; rev-- {
 			if ctx.Err() != nil {
 				return nil, context.Cause(ctx)
 			}
 			err := v.Changes(f.ID, rev, func(x meta.Version) error {
-				if x.Entry.Kind == meta.File && len(out) < most && m.needs(ctx, folder.FileOf(x.Entry)) {
+				if x.Entry.Kind == meta.File && len(out) < limit && m.affects(ctx, folder.FileOf(x.Entry)) {
 					out = append(out, fmt.Sprintf("%s:%s@%d", f.Name, x.Path, rev))
 				}
 				return nil

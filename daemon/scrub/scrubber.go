@@ -23,14 +23,14 @@ import (
 
 const (
 	// stateNote is the key of scrubState in the local store.
-	scrubNote = "scrub"
+	stateNote = "scrub"
 	// startDelay postpones a scrub after startup or an interruption, when the node is likely to
 	// be busy.
-	scrubRest = 2 * time.Minute
+	startDelay = 2 * time.Minute
 	// retryDelay is the wait after a failed scrub.
-	scrubRetry = time.Hour
+	retryDelay = time.Hour
 	// saveInterval is how often progress is saved.
-	scrubKeep = 10 * time.Second
+	saveInterval = 10 * time.Second
 	// maxShown limits the problems listed by Status.
 	maxShown = 5
 )
@@ -44,8 +44,8 @@ type scrubState struct {
 	Problems int                     `json:"problems"`
 	Found    []control.VerifyProblem `json:"found,omitempty"`
 	// The remaining fields describe the unfinished scrub. Started is zero if there is none.
-	Begun    time.Time               `json:"begun"`
-	At       readSoFar               `json:"at"`
+	Started  time.Time               `json:"begun"`
+	At       cursor                  `json:"at"`
 	NewCount int                     `json:"new_count,omitempty"`
 	New      []control.VerifyProblem `json:"new,omitempty"`
 }
@@ -91,7 +91,7 @@ type Scrubber struct {
 	changed      func()
 	log          *slog.Logger
 
-	reading chan struct{} // semaphore held during a verification
+	running chan struct{} // semaphore held during a verification
 
 	mu    sync.Mutex // guards the fields below
 	state scrubState
@@ -119,38 +119,38 @@ func New(o Options) (*Scrubber, error) {
 		fail:         o.Fail,
 		changed:      o.Changed,
 		log:          o.Log,
-		reading:      make(chan struct{}, 1),
+		running:      make(chan struct{}, 1),
 	}
-	if err := s.loadScrubs(); err != nil {
+	if err := s.load(); err != nil {
 		return nil, fmt.Errorf("load scrub state: %w", err)
 	}
 	return s, nil
 }
 
 // errPreempted cancels the background scrub in favor of Verify.
-var errCommand = errors.New("scrub preempted by the verify command")
+var errPreempted = errors.New("scrub preempted by the verify command")
 
-func (s *Scrubber) loadScrubs() error {
+func (s *Scrubber) load() error {
 	st := &s.state
-	if _, err := home.ReadNote(s.local, scrubNote, st); errors.Is(err, home.ErrBadNote) {
+	if _, err := home.ReadNote(s.local, stateNote, st); errors.Is(err, home.ErrBadNote) {
 		s.log.Warn("ignoring unreadable scrub state", "error", err)
 	} else if err != nil {
 		return err
 	}
 	if st.Since.IsZero() {
 		st.Since = time.Now()
-		return s.keepScrubs(false)
+		return s.save(false)
 	}
 	return nil
 }
 
 // save persists the state. s.mu must be held once s is shared.
-func (s *Scrubber) keepScrubs(sync bool) error {
+func (s *Scrubber) save(sync bool) error {
 	b, err := json.Marshal(s.state)
 	if err != nil {
 		return fmt.Errorf("encode scrub state: %w", err)
 	}
-	return s.local.SetNote(scrubNote, b, sync)
+	return s.local.SetNote(stateNote, b, sync)
 }
 
 // nextScrub returns when the next scrub is due, and false if scrubbing is disabled.
@@ -165,31 +165,31 @@ func (s *Scrubber) nextScrub() (time.Time, bool) {
 
 // Run scrubs on schedule until ctx is canceled. An interrupted scrub resumes where it stopped.
 func (s *Scrubber) Run(ctx context.Context) error {
-	for rest := scrubRest; ; {
+	for delay := startDelay; ; {
 		s.mu.Lock()
 		at, on := s.nextScrub()
-		under := !s.state.Begun.IsZero()
+		unfinished := !s.state.Started.IsZero()
 		s.mu.Unlock()
 		if !on {
 			<-ctx.Done()
 			return nil
 		}
-		if !under {
-			rest = max(rest, min(time.Until(at), time.Hour)) // wake hourly in case the clock changes
+		if !unfinished {
+			delay = max(delay, min(time.Until(at), time.Hour)) // wake hourly in case the clock changes
 		}
-		t := time.NewTimer(rest)
+		t := time.NewTimer(delay)
 		select {
 		case <-ctx.Done():
 			t.Stop()
 			return nil
 		case <-t.C:
 		}
-		if rest = scrubRest; !under && time.Now().Before(at) {
+		if delay = startDelay; !unfinished && time.Now().Before(at) {
 			continue
 		}
-		if err := s.ScrubNow(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, errCommand) {
+		if err := s.ScrubNow(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, errPreempted) {
 			s.log.Warn("scrub failed", "error", err)
-			rest = scrubRetry
+			delay = retryDelay
 		}
 	}
 }
@@ -197,17 +197,17 @@ func (s *Scrubber) Run(ctx context.Context) error {
 // ScrubNow starts or resumes a rate-limited scrub regardless of the schedule, and waits for it.
 func (s *Scrubber) ScrubNow(ctx context.Context) error {
 	select {
-	case s.reading <- struct{}{}:
+	case s.running <- struct{}{}:
 	case <-ctx.Done():
 		return nil
 	}
-	defer func() { <-s.reading }()
+	defer func() { <-s.running }()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	v := &verification{s: s, rate: pacer{rate: s.rate}}
 	s.mu.Lock()
-	if s.state.Begun.IsZero() {
-		s.state.Begun, s.state.At, s.state.New, s.state.NewCount = time.Now(), readSoFar{}, nil, 0
+	if s.state.Started.IsZero() {
+		s.state.Started, s.state.At, s.state.New, s.state.NewCount = time.Now(), cursor{}, nil, 0
 	}
 	v.at, v.found, v.res.Left = s.state.At, s.state.New, s.state.NewCount
 	s.stop = cancel
@@ -218,28 +218,28 @@ func (s *Scrubber) ScrubNow(ctx context.Context) error {
 		s.stop = nil
 	}()
 	s.log.Info("scrubbing stored data to detect corruption", "from", v.at.Step)
-	kept := time.Now()
-	v.keep = func(at readSoFar) error {
+	lastSave := time.Now()
+	v.save = func(at cursor) error {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.state.At, s.state.New, s.state.NewCount, s.total = at, v.found, v.res.Left, v.total
-		if time.Since(kept) < scrubKeep {
+		if time.Since(lastSave) < saveInterval {
 			return nil
 		}
-		kept = time.Now()
-		return s.keepScrubs(false)
+		lastSave = time.Now()
+		return s.save(false)
 	}
 	if err := v.run(ctx); err != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		return errors.Join(err, s.keepScrubs(false))
+		return errors.Join(err, s.save(false))
 	}
-	return s.scrubbed(v, nil)
+	return s.recordResult(v, nil)
 }
 
 // recordResult saves the outcome of v. If only is not nil, it replaces just that folder's
 // problems.
-func (s *Scrubber) scrubbed(v *verification, only *meta.Folder) error {
+func (s *Scrubber) recordResult(v *verification, only *meta.Folder) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if only == nil {
@@ -258,7 +258,7 @@ func (s *Scrubber) scrubbed(v *verification, only *meta.Folder) error {
 		s.log.Error("found corruption that was not repaired; see `lockstep status`", "problems", v.res.Left)
 	}
 	s.changed()
-	return s.keepScrubs(true)
+	return s.save(true)
 }
 
 // Status returns the schedule, progress and unrepaired problems.
@@ -268,7 +268,7 @@ func (s *Scrubber) Status() (out control.ScrubStatus) {
 	st := s.state
 	out.Problems, out.Found = st.Problems, st.Found
 	if out.Running = s.stop != nil; out.Running {
-		out.Begun = &st.Begun
+		out.Begun = &st.Started
 		out.Problems, out.Found = out.Problems+st.NewCount, append(out.Found[:len(out.Found):len(out.Found)], st.New...)
 		if s.total > 0 {
 			out.Share = min(1, float64(st.At.Read)/float64(s.total))
@@ -301,34 +301,34 @@ func (s *Scrubber) Verify(ctx context.Context, r control.VerifyRequest, emit fun
 		v.only = &f
 	}
 	s.mu.Lock()
-	own := s.stop != nil
-	if own {
-		s.stop(errCommand)
+	preempted := s.stop != nil
+	if preempted {
+		s.stop(errPreempted)
 	}
 	s.mu.Unlock()
 	select {
-	case s.reading <- struct{}{}:
+	case s.running <- struct{}{}:
 	default:
-		if !own {
+		if !preempted {
 			return v.res, control.Errorf(control.CodeFailed, "verify: another `lockstep verify` is already running on this node")
 		}
 		select {
-		case s.reading <- struct{}{}:
+		case s.running <- struct{}{}:
 		case <-ctx.Done():
 			return v.res, context.Cause(ctx)
 		}
 	}
-	defer func() { <-s.reading }()
+	defer func() { <-s.running }()
 	err := v.run(ctx)
 	if home.IsCorrupt(err) {
-		return v.res, v.tables(err)
+		return v.res, v.reportCorruptStore(err)
 	}
 	if err != nil {
 		return v.res, err
 	}
-	if v.anew { // the result is not saved, because the rejoin makes it obsolete
-		s.fail(&cluster.FatalError{Remedy: cluster.Rejoin, Reason: wrongHistory})
+	if v.rejoin { // the result is not saved, because the rejoin makes it obsolete
+		s.fail(&cluster.FatalError{Remedy: cluster.Rejoin, Reason: reasonCorruptHistory})
 		return v.res, nil
 	}
-	return v.res, s.scrubbed(v, v.only)
+	return v.res, s.recordResult(v, v.only)
 }

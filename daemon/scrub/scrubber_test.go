@@ -22,10 +22,10 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
-func newTestScrubber(t testing.TB, p *historytest.Fixture, st *store.Store, rate int64) *Scrubber {
+func newTestScrubber(t testing.TB, fx *historytest.Fixture, st *store.Store, rate int64) *Scrubber {
 	t.Helper()
 	s, err := New(Options{
-		Home: p.Home, Machine: p.Machine, MetaStore: st, Local: p.Local, Chunks: p.Chunks, Members: p.Members, Folders: p.Folders,
+		Home: fx.Home, Machine: fx.Machine, MetaStore: st, Local: fx.Local, Chunks: fx.Chunks, Members: fx.Members, Folders: fx.Folders,
 		IntervalDays: conf.Default().ScrubDays, Rate: rate, Changed: func() {}, Log: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
@@ -56,7 +56,7 @@ func TestNextScrub(t *testing.T) {
 	}{
 		{"first scrub", usual, scrubState{Since: day(1)}, day(31)},
 		{"later scrub", usual, scrubState{Since: day(1), Last: day(33)}, day(63)},
-		{"interrupted scrub", usual, scrubState{Since: day(1), Last: day(33), Begun: day(63)}, day(63)},
+		{"interrupted scrub", usual, scrubState{Since: day(1), Last: day(33), Started: day(63)}, day(63)},
 		{"weekly", 7, scrubState{Since: day(1), Last: day(10)}, day(17)},
 		{"off", 0, scrubState{Since: day(1), Last: day(10)}, time.Time{}},
 	} {
@@ -79,12 +79,12 @@ func TestScrubEachMonth(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer st.Close()
-		p := historytest.NewIn(t, st)
-		put := p.OpenChunks()
-		scrubber := newTestScrubber(t, p, st, rate)
+		fx := historytest.NewIn(t, st)
+		put := fx.OpenChunks()
+		scrubber := newTestScrubber(t, fx, st, rate)
 		for i := range files {
 			f := put(fmt.Sprintf("%0*d", size, i))
-			p.Do(meta.CommitCmd{Folder: p.Folder, Origin: meta.OriginEdit, Changes: []meta.Change{historytest.Put(fmt.Sprint(i), f)}})
+			fx.Do(meta.CommitCmd{Folder: fx.Folder, Origin: meta.OriginEdit, Changes: []meta.Change{historytest.Put(fmt.Sprint(i), f)}})
 		}
 		if err := scrubber.chunks.Sync(t.Context()); err != nil {
 			t.Fatal(err)
@@ -100,9 +100,9 @@ func TestScrubEachMonth(t *testing.T) {
 		}()
 		const day = 24 * time.Hour
 		month := time.Duration(scrubber.intervalDays) * day
-		begun := time.Now()
+		start := time.Now()
 		time.Sleep(month - time.Minute)
-		if s := scrubber.Status(); s.Last != nil || s.Running || s.Next == nil || !s.Next.Equal(begun.Add(month)) {
+		if s := scrubber.Status(); s.Last != nil || s.Running || s.Next == nil || !s.Next.Equal(start.Add(month)) {
 			t.Errorf("within the first month: %+v", s)
 		}
 		time.Sleep(day)
@@ -110,7 +110,7 @@ func TestScrubEachMonth(t *testing.T) {
 		if s.Last == nil || s.Problems != 0 {
 			t.Fatalf("after a month: %+v", s)
 		}
-		if took := s.Last.Sub(begun.Add(month)); took < files*size/rate*time.Second {
+		if took := s.Last.Sub(start.Add(month)); took < files*size/rate*time.Second {
 			t.Errorf("read %d bytes in %s, exceeding the limit of %d per second", files*size, took, rate)
 		}
 		pack, err := os.OpenFile(onePack(t, string(scrubber.home)), os.O_WRONLY, 0)
@@ -129,15 +129,15 @@ func TestScrubEachMonth(t *testing.T) {
 	})
 }
 
-func TestVerifyReadsTheHistory(t *testing.T) {
+func TestVerifyDetectsCorruptMetadata(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		name  string
-		spoil func(t *testing.T, db *kv.DB, dir string)
-		want  control.VerifyProblem // Message is a prefix
+		name    string
+		corrupt func(t *testing.T, db *kv.DB, dir string)
+		want    control.VerifyProblem // Message is a prefix
 	}{
-		{"altered version", exchangeVersions, control.VerifyProblem{Part: control.PartHistory, Folder: "docs", Revision: 2, Message: "the versions that it made are not"}},
-		{"corrupt table", spoilTables, control.VerifyProblem{Part: control.PartIndex, Message: "a database on this node is corrupt: "}},
+		{"altered version", overwriteVersion, control.VerifyProblem{Part: control.PartHistory, Folder: "docs", Revision: 2, Message: "the versions that it made are not"}},
+		{"corrupt table", corruptTables, control.VerifyProblem{Part: control.PartIndex, Message: "a database on this node is corrupt: "}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -147,20 +147,20 @@ func TestVerifyReadsTheHistory(t *testing.T) {
 				t.Fatal(err)
 			}
 			t.Cleanup(func() { _ = st.Close() })
-			p := historytest.NewIn(t, st)
-			put := p.OpenChunks()
-			scrubber := newTestScrubber(t, p, st, 0)
+			fx := historytest.NewIn(t, st)
+			put := fx.OpenChunks()
+			scrubber := newTestScrubber(t, fx, st, 0)
 			for _, text := range []string{"one", "two", "three"} {
-				v := p.Machine.View()
-				head, err := v.Head(p.Folder)
+				v := fx.Machine.View()
+				head, err := v.Head(fx.Folder)
 				if err = errors.Join(err, v.Close()); err != nil {
 					t.Fatal(err)
 				}
 				change := historytest.Put("file", put(text))
 				change.Base = head.Base()
-				p.Do(meta.CommitCmd{Folder: p.Folder, Origin: meta.OriginEdit, Changes: []meta.Change{change}})
+				fx.Do(meta.CommitCmd{Folder: fx.Folder, Origin: meta.OriginEdit, Changes: []meta.Change{change}})
 			}
-			if err := p.Chunks.Sync(t.Context()); err != nil {
+			if err := fx.Chunks.Sync(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			verify := func() (found []control.VerifyProblem) {
@@ -180,7 +180,7 @@ func TestVerifyReadsTheHistory(t *testing.T) {
 				t.Fatalf("problems before corruption: %+v", found)
 			}
 			db, release := st.Acquire()
-			c.spoil(t, db, dir)
+			c.corrupt(t, db, dir)
 			release()
 			found := verify()
 			if len(found) != 1 || found[0].Part != c.want.Part || found[0].Folder != c.want.Folder || found[0].Revision != c.want.Revision ||
@@ -192,7 +192,7 @@ func TestVerifyReadsTheHistory(t *testing.T) {
 }
 
 // overwriteVersion replaces the only path's version at revision 2 with the one from revision 1.
-func exchangeVersions(t *testing.T, db *kv.DB, _ string) {
+func overwriteVersion(t *testing.T, db *kv.DB, _ string) {
 	t.Helper()
 	it, err := db.Iter([]byte("v"), []byte("w"))
 	if err != nil {
@@ -213,7 +213,7 @@ func exchangeVersions(t *testing.T, db *kv.DB, _ string) {
 }
 
 // corruptTables overwrites part of each SSTable.
-func spoilTables(t *testing.T, db *kv.DB, dir string) {
+func corruptTables(t *testing.T, db *kv.DB, dir string) {
 	t.Helper()
 	if err := db.Flush(); err != nil {
 		t.Fatal(err)
@@ -238,11 +238,11 @@ func spoilTables(t *testing.T, db *kv.DB, dir string) {
 func FuzzState(f *testing.F) {
 	f.Add([]byte(`null`))
 	f.Add([]byte(`{"at":"2026-11-25T13:00:00Z"}`))
-	p := historytest.New(f)
+	fx := historytest.New(f)
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if err := p.Local.SetNote(scrubNote, b, false); err != nil {
+		if err := fx.Local.SetNote(stateNote, b, false); err != nil {
 			t.Fatal(err)
 		}
-		newTestScrubber(t, p, nil, 0)
+		newTestScrubber(t, fx, nil, 0)
 	})
 }

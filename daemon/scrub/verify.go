@@ -29,10 +29,10 @@ const (
 )
 
 // progressInterval is the minimum time between progress reports.
-const progressEvery = 200 * time.Millisecond
+const progressInterval = 200 * time.Millisecond
 
 // cursor is the position from which a verification can resume.
-type readSoFar struct {
+type cursor struct {
 	Step   string    `json:"step"`
 	Folder id.Folder `json:"folder"` // current folder; those with lower IDs are done
 	Path   []byte    `json:"path,omitempty"`
@@ -45,27 +45,27 @@ type readSoFar struct {
 
 // verification is a single pass over the node's data.
 type verification struct {
-	s      *Scrubber
-	only   *meta.Folder // nil to verify the whole node
-	repair bool
-	most   int // overrides Options.RepairBatch if not zero
-	rate   pacer
-	at     readSoFar
+	s           *Scrubber
+	only        *meta.Folder // nil to verify the whole node
+	repair      bool
+	repairBatch int // overrides Options.RepairBatch if not zero
+	rate        pacer
+	at          cursor
 	// save, if not nil, receives each position from which the pass can resume.
-	keep func(readSoFar) error
+	save func(cursor) error
 	emit func(control.VerifyItem) error
 
 	// rejoin is set if the node must rejoin after the pass to replace a corrupt history.
-	anew bool
+	rejoin bool
 
-	res   control.VerifyResult
-	found []control.VerifyProblem // the first unrepaired problems
-	packs []control.VerifyProblem // reported after a repair has been attempted
+	res          control.VerifyResult
+	found        []control.VerifyProblem // the first unrepaired problems
+	packProblems []control.VerifyProblem // reported after a repair has been attempted
 
-	mu    sync.Mutex // guards the fields below and calls to emit
-	doing string
-	total int64
-	told  time.Time
+	mu           sync.Mutex // guards the fields below and calls to emit
+	activity     string
+	total        int64
+	lastProgress time.Time
 }
 
 // maxFound limits the problems that are remembered.
@@ -73,7 +73,7 @@ const maxFound = 100
 
 // run verifies everything from v.at onwards.
 func (v *verification) run(ctx context.Context) error {
-	all, err := v.folders()
+	all, err := v.listFolders()
 	if err != nil {
 		return err
 	}
@@ -85,8 +85,8 @@ func (v *verification) run(ctx context.Context) error {
 		do   func(context.Context) error              // for node-wide steps
 		each func(context.Context, meta.Folder) error // for per-folder steps
 	}{
-		{stepFiles, nil, v.files}, {stepPacks, v.allPacks, nil}, {stepIndex, v.index, nil},
-		{stepHistory, nil, v.history}, {stepContents, nil, v.contents},
+		{stepFiles, nil, v.checkFiles}, {stepPacks, v.checkPacks, nil}, {stepIndex, v.checkIndex, nil},
+		{stepHistory, nil, v.checkHistory}, {stepContents, nil, v.checkContents},
 	} {
 		if v.at.Step != "" && v.at.Step != s.name || s.each == nil && v.only != nil {
 			continue
@@ -95,7 +95,7 @@ func (v *verification) run(ctx context.Context) error {
 			v.at.Folder = id.Folder{}
 		}
 		v.at.Step = s.name
-		if err := v.step(); err != nil {
+		if err := v.saveCursor(); err != nil {
 			return err
 		}
 		if s.do != nil {
@@ -108,7 +108,7 @@ func (v *verification) run(ctx context.Context) error {
 			if f.ID != v.at.Folder {
 				v.at.Folder, v.at.Path = f.ID, nil
 			}
-			v.say(s.name + " of " + f.Name)
+			v.setActivity(s.name + " of " + f.Name)
 			err = s.each(ctx, f)
 		}
 		if err != nil {
@@ -116,11 +116,11 @@ func (v *verification) run(ctx context.Context) error {
 		}
 		v.at.Step, v.at.Path = "", nil
 	}
-	return v.behind(all)
+	return v.reportBehind(all)
 }
 
 // listFolders returns the folders to verify in ID order and computes v.total.
-func (v *verification) folders() (out []meta.Folder, err error) {
+func (v *verification) listFolders() (out []meta.Folder, err error) {
 	view := v.s.machine.View()
 	defer func() { err = errors.Join(err, view.Close()) }()
 	all, err := view.Folders()
@@ -158,7 +158,7 @@ func (v *verification) folders() (out []meta.Folder, err error) {
 }
 
 // reportBehind records the folders whose files are older than the head.
-func (v *verification) behind(all []meta.Folder) error {
+func (v *verification) reportBehind(all []meta.Folder) error {
 	for _, f := range all {
 		e := v.s.folders.Engine(f.ID)
 		if e == nil {
@@ -188,31 +188,31 @@ func (v *verification) pace(ctx context.Context, n int64) error {
 
 // progress emits a progress report if one is due. v.mu must be held.
 func (v *verification) progress() error {
-	if v.emit == nil || time.Since(v.told) < progressEvery {
+	if v.emit == nil || time.Since(v.lastProgress) < progressInterval {
 		return nil
 	}
-	v.told = time.Now()
-	return v.emit(control.VerifyItem{Progress: &control.VerifyProgress{Doing: v.doing, Done: v.at.Read, Total: max(v.total, v.at.Read)}})
+	v.lastProgress = time.Now()
+	return v.emit(control.VerifyItem{Progress: &control.VerifyProgress{Doing: v.activity, Done: v.at.Read, Total: max(v.total, v.at.Read)}})
 }
 
-func (v *verification) say(doing string) {
+func (v *verification) setActivity(activity string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.doing = doing
+	v.activity = activity
 }
 
-func (v *verification) step() error {
-	if v.keep == nil {
+func (v *verification) saveCursor() error {
+	if v.save == nil {
 		return nil
 	}
 	v.mu.Lock()
 	at := v.at
 	v.mu.Unlock()
-	return v.keep(at)
+	return v.save(at)
 }
 
 // report counts and emits a problem.
-func (v *verification) problem(p control.VerifyProblem) error {
+func (v *verification) report(p control.VerifyProblem) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.res.Problems++
@@ -229,7 +229,7 @@ func (v *verification) problem(p control.VerifyProblem) error {
 }
 
 // checkFiles compares a folder's files with their recorded hashes.
-func (v *verification) files(ctx context.Context, f meta.Folder) error {
+func (v *verification) checkFiles(ctx context.Context, f meta.Folder) error {
 	e := v.s.folders.Engine(f.ID)
 	if e == nil {
 		return nil
@@ -241,40 +241,40 @@ func (v *verification) files(ctx context.Context, f meta.Folder) error {
 			v.mu.Lock()
 			v.at.Path = []byte(p.Last)
 			v.mu.Unlock()
-			return v.step()
+			return v.saveCursor()
 		},
 		Found: func(d folder.DamagedFile) error {
 			p := control.VerifyProblem{Part: control.PartFile, Folder: f.Name, Message: d.Reason, Mended: d.Mended, Note: d.Why}
 			p.Path, p.PathB64 = control.EncodePath(string(d.Path))
 			switch {
 			case d.Mended && d.Aside != "":
-				aside, _ := control.EncodePath(string(d.Aside))
-				p.Note = "restored the committed version; the corrupt file was moved to " + aside
+				movedTo, _ := control.EncodePath(string(d.Aside))
+				p.Note = "restored the committed version; the corrupt file was moved to " + movedTo
 			case d.Mended:
 				p.Note = "restored the committed version"
 			case d.Why != "":
 				p.Note = d.Why + " (" + v.s.repairer.PeerSummary() + ")"
 			}
-			return v.problem(p)
+			return v.report(p)
 		},
 	})
 	if err != nil && ctx.Err() == nil && !home.IsCorrupt(err) {
-		return v.problem(control.VerifyProblem{Part: control.PartFile, Folder: f.Name, Message: fmt.Sprintf("cannot verify the folder's files: %v", err)})
+		return v.report(control.VerifyProblem{Part: control.PartFile, Folder: f.Name, Message: fmt.Sprintf("cannot verify the folder's files: %v", err)})
 	}
 	return err
 }
 
 // checkPacks reads every pack and then every clone.
-func (v *verification) allPacks(ctx context.Context) (err error) {
+func (v *verification) checkPacks(ctx context.Context) (err error) {
 	vfs.Gently(func() {
 		for {
 			var c chunks.PackCheck
 			var ok bool
-			v.say("packs")
+			v.setActivity("packs")
 			if c, ok, err = v.s.chunks.VerifyPack(ctx, v.at.Pack, v.pace); err != nil || !ok {
 				return
 			}
-			if err = v.onePack(c); err != nil {
+			if err = v.recordPack(c); err != nil {
 				return
 			}
 		}
@@ -282,18 +282,18 @@ func (v *verification) allPacks(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	return v.clones(ctx)
+	return v.checkClones(ctx)
 }
 
 // checkClones reads the reflink clones of thin folders.
-func (v *verification) clones(ctx context.Context) (err error) {
-	v.say("clones")
-	lost, damaged := 0, 0
+func (v *verification) checkClones(ctx context.Context) (err error) {
+	v.setActivity("clones")
+	lost, corrupt := 0, 0
 	vfs.Gently(func() {
 		for {
 			n, bad, ok, verr := v.s.chunks.VerifyClone(ctx, v.at.Clone, v.pace)
 			if bad > 0 {
-				lost, damaged = lost+bad, damaged+1
+				lost, corrupt = lost+bad, corrupt+1
 			}
 			if err = verr; err != nil || !ok {
 				return
@@ -301,18 +301,18 @@ func (v *verification) clones(ctx context.Context) (err error) {
 			v.mu.Lock()
 			v.at.Clone = n
 			v.mu.Unlock()
-			if err = v.step(); err != nil {
+			if err = v.saveCursor(); err != nil {
 				return
 			}
 		}
 	})
-	if damaged > 0 {
-		v.packs = append(v.packs, control.VerifyProblem{Part: control.PartPack, Pack: "clones", Message: fmt.Sprintf("corruption in %s affects %s needed by history", plural(damaged, "clone"), plural(lost, "chunk"))})
+	if corrupt > 0 {
+		v.packProblems = append(v.packProblems, control.VerifyProblem{Part: control.PartPack, Pack: "clones", Message: fmt.Sprintf("corruption in %s affects %s needed by history", plural(corrupt, "clone"), plural(lost, "chunk"))})
 	}
 	return err
 }
 
-func (v *verification) onePack(c chunks.PackCheck) error {
+func (v *verification) recordPack(c chunks.PackCheck) error {
 	v.res.Packs, v.res.Objects = v.res.Packs+1, v.res.Objects+c.Objects
 	if c.Header {
 		p := control.VerifyProblem{Part: control.PartPack, Pack: c.Name(), Message: "the header is corrupt, but the contents are readable"}
@@ -322,29 +322,29 @@ func (v *verification) onePack(c chunks.PackCheck) error {
 			}
 			p.Mended, p.Note = true, "rewrote the header"
 		}
-		if err := v.problem(p); err != nil {
+		if err := v.report(p); err != nil {
 			return err
 		}
 	}
 	if c.Lost > 0 {
-		v.packs = append(v.packs, control.VerifyProblem{Part: control.PartPack, Pack: c.Name(), Message: fmt.Sprintf("corruption in %s affects %s needed by history", plural(c.Damaged, "place"), plural(c.Lost, "chunk"))})
+		v.packProblems = append(v.packProblems, control.VerifyProblem{Part: control.PartPack, Pack: c.Name(), Message: fmt.Sprintf("corruption in %s affects %s needed by history", plural(c.Damaged, "place"), plural(c.Lost, "chunk"))})
 	}
 	v.mu.Lock()
 	v.at.Pack, v.at.Indexed[c.Pack] = c.Pack, c.Indexed
 	v.mu.Unlock()
-	return v.step()
+	return v.saveCursor()
 }
 
 // checkIndex compares the chunk index with the packs, verifies both databases and repairs lost
 // objects.
-func (v *verification) index(ctx context.Context) error {
-	v.say("index")
+func (v *verification) checkIndex(ctx context.Context) error {
+	v.setActivity("index")
 	lost, err := v.s.chunks.VerifyIndex(ctx, v.at.Indexed)
 	if err != nil {
 		return err
 	}
 	if lost > 0 {
-		v.packs = append(v.packs, control.VerifyProblem{Part: control.PartIndex, Message: fmt.Sprintf("the index has the wrong location for %s", plural(lost, "chunk"))})
+		v.packProblems = append(v.packProblems, control.VerifyProblem{Part: control.PartIndex, Message: fmt.Sprintf("the index has the wrong location for %s", plural(lost, "chunk"))})
 	}
 	if err := v.s.local.KV().Verify(ctx, v.pace); err != nil {
 		return err
@@ -355,38 +355,38 @@ func (v *verification) index(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return v.mendPacks(ctx)
+	return v.repairPacks(ctx)
 }
 
 // reportCorruptStore reports a corrupt database. The store has already notified the node, which
 // quarantines it and restarts.
-func (v *verification) tables(err error) error {
-	return v.problem(control.VerifyProblem{
+func (v *verification) reportCorruptStore(err error) error {
+	return v.report(control.VerifyProblem{
 		Part: control.PartIndex, Message: fmt.Sprintf("a database on this node is corrupt: %v", err),
 		Note: "the node is quarantining and rebuilding it; verify again when `lockstep status` shows that it has finished",
 	})
 }
 
 // repairPacks runs a repair pass and reports the deferred pack problems with its outcome.
-func (v *verification) mendPacks(ctx context.Context) error {
-	if len(v.packs) == 0 {
+func (v *verification) repairPacks(ctx context.Context) error {
+	if len(v.packProblems) == 0 {
 		return nil
 	}
-	v.say("repairing chunks")
-	left, err := v.s.repairer.RepairNow(ctx)
+	v.setActivity("repairing chunks")
+	missing, err := v.s.repairer.RepairNow(ctx)
 	if err != nil {
 		return err
 	}
-	for _, p := range v.packs {
-		p.Mended, p.Note = left == 0, "recovered all chunks from local files and other members; the pack itself is unchanged"
-		if left > 0 {
-			p.Note = fmt.Sprintf("could not recover %s (%s)", plural(left, "chunk"), v.s.repairer.PeerSummary())
+	for _, p := range v.packProblems {
+		p.Mended, p.Note = missing == 0, "recovered all chunks from local files and other members; the pack itself is unchanged"
+		if missing > 0 {
+			p.Note = fmt.Sprintf("could not recover %s (%s)", plural(missing, "chunk"), v.s.repairer.PeerSummary())
 		}
-		if err := v.problem(p); err != nil {
+		if err := v.report(p); err != nil {
 			return err
 		}
 	}
-	v.packs = nil
+	v.packProblems = nil
 	return nil
 }
 
@@ -415,9 +415,9 @@ func (p *pacer) wait(ctx context.Context, n int64) error {
 		p.next = now
 	}
 	p.next = p.next.Add(time.Duration(float64(n) / float64(p.rate) * float64(time.Second)))
-	rest := p.next.Sub(now)
+	delay := p.next.Sub(now)
 	p.mu.Unlock()
-	t := time.NewTimer(rest)
+	t := time.NewTimer(delay)
 	defer t.Stop()
 	select {
 	case <-ctx.Done():

@@ -44,7 +44,7 @@ func (t *Manager) UpdateClones(ctx context.Context) (bytes int64, err error) {
 	if bytes > 0 {
 		errs = append(errs, t.local.SetNote(thinnedKey, []byte{1}, false))
 	}
-	now := &onDisks{list: func(fn func(chunks.File) error) error {
+	now := &contentSet{list: func(fn func(chunks.File) error) error {
 		for _, e := range thin {
 			if err := e.ThinRecords(fn); err != nil {
 				return err
@@ -65,7 +65,7 @@ func (t *Manager) UpdateClones(ctx context.Context) (bytes int64, err error) {
 
 // contentSet is the set of file contents recorded as being on disk. It stores only hash
 // prefixes, since a collision merely keeps a clone longer.
-type onDisks struct {
+type contentSet struct {
 	list func(func(chunks.File) error) error
 	read bool
 	all  []uint64
@@ -73,10 +73,10 @@ type onDisks struct {
 
 // has reports whether f is in the set. The records are loaded on first use, after the clones
 // were listed, so that a new clone is not mistaken for an obsolete one.
-func (o *onDisks) has(f chunks.File) (bool, error) {
+func (o *contentSet) has(f chunks.File) (bool, error) {
 	if !o.read {
 		err := o.list(func(f chunks.File) error {
-			o.all = append(o.all, firstBytes(f))
+			o.all = append(o.all, hashPrefix(f))
 			return nil
 		})
 		if err != nil {
@@ -85,8 +85,8 @@ func (o *onDisks) has(f chunks.File) (bool, error) {
 		slices.Sort(o.all)
 		o.read = true
 	}
-	_, found := slices.BinarySearch(o.all, firstBytes(f))
+	_, found := slices.BinarySearch(o.all, hashPrefix(f))
 	return found, nil
 }
 
-func firstBytes(f chunks.File) uint64 { return binary.BigEndian.Uint64(f.Content[:]) }
+func hashPrefix(f chunks.File) uint64 { return binary.BigEndian.Uint64(f.Content[:]) }

@@ -9,12 +9,12 @@ import (
 )
 
 // The set loads its records on first use and retries after an error.
-func TestOnDisks(t *testing.T) {
+func TestContentSet(t *testing.T) {
 	t.Parallel()
 	file := func(s string) chunks.File { return chunks.File{Size: int64(len(s)), Content: id.Sum([]byte(s))} }
 	recorded := []chunks.File{file("c"), file("a")}
 	fails := errors.New("read failed")
-	o := &onDisks{list: func(fn func(chunks.File) error) error {
+	o := &contentSet{list: func(fn func(chunks.File) error) error {
 		if fails != nil {
 			return fails
 		}

@@ -52,17 +52,17 @@ func NewDrainer(o DrainerOptions) *Drainer {
 // Content that exists only as a file would be lost to history when the file is overwritten. One
 // member does this per folder. A thin node also packs its own versions, since a removed member
 // may have been its keeper.
-func (d *Drainer) MembersLeft(gone []id.Node) error {
-	gone, err := d.left(gone)
-	if err != nil || len(gone) == 0 || d.members.SelfRemoved() {
+func (d *Drainer) MembersLeft(departed []id.Node) error {
+	departed, err := d.withoutRejoined(departed)
+	if err != nil || len(departed) == 0 || d.members.SelfRemoved() {
 		return err
 	}
-	return d.takeOver(gone, false)
+	return d.takeOver(departed, false)
 }
 
 // takeOver schedules this node's share of the packing for departing members. With all, it
 // leaves no folder to another member.
-func (d *Drainer) takeOver(gone []id.Node, all bool) error {
+func (d *Drainer) takeOver(departed []id.Node, all bool) error {
 	maps, err := d.local.Folders()
 	if err != nil {
 		return err
@@ -73,10 +73,10 @@ func (d *Drainer) takeOver(gone []id.Node, all bool) error {
 			return err
 		}
 		var from []id.Node
-		if other, err := d.otherHeir(f.ID, gone); err != nil {
+		if other, err := d.peerTakesOver(f.ID, departed); err != nil {
 			return err
 		} else if all || !other {
-			from = gone
+			from = departed
 		}
 		if set.History == folders.HistoryThin && !set.Lossy {
 			from = append(slices.Clone(from), d.self)
@@ -98,8 +98,8 @@ func (d *Drainer) takeOver(gone []id.Node, all bool) error {
 // takeOverPoll is the polling interval of WaitPacked. takeOverWait is how long Inherit waits
 // before it answers.
 const (
-	takingOverPoll = 20 * time.Millisecond
-	heirTime       = 2 * time.Second
+	takeOverPoll = 20 * time.Millisecond
+	takeOverWait = 2 * time.Second
 )
 
 // maxTakingOver limits the pending re-replication requests per folder.
@@ -115,7 +115,7 @@ func (d *Drainer) WaitPacked(ctx context.Context, f id.Folder) error {
 		if pending, _, err := e.TakingOver(); err != nil || !pending {
 			return err
 		}
-		if err := ctxutil.Sleep(ctx, takingOverPoll); err != nil {
+		if err := ctxutil.Sleep(ctx, takeOverPoll); err != nil {
 			return err
 		}
 	}
@@ -128,14 +128,14 @@ func (d *Drainer) Inherit(ctx context.Context, leaving id.Node, step peers.Inher
 		return true, nil // an unknown member has no versions here
 	}
 	if step != peers.InheritAsk {
-		if err := d.mayInherit(); err != nil {
+		if err := d.checkBacklog(); err != nil {
 			return false, err
 		}
 		if err := d.takeOver([]id.Node{leaving}, step == peers.InheritAll); err != nil {
 			return false, err
 		}
 	}
-	wait, cancel := context.WithTimeout(ctx, heirTime)
+	wait, cancel := context.WithTimeout(ctx, takeOverWait)
 	defer cancel()
 	for f, e := range d.folders.Engines() {
 		if e.Halted() && !e.Thin() {
@@ -152,7 +152,7 @@ func (d *Drainer) Inherit(ctx context.Context, leaving id.Node, step peers.Inher
 
 // checkBacklog rejects further requests while too many are pending, since each costs a pass
 // over the folder.
-func (d *Drainer) mayInherit() error {
+func (d *Drainer) checkBacklog() error {
 	for f := range d.folders.Engines() {
 		if from, err := d.local.TakingOver(f); err != nil {
 			return err
@@ -164,16 +164,16 @@ func (d *Drainer) mayInherit() error {
 }
 
 // withoutRejoined filters out the nodes that have rejoined under a new key.
-func (d *Drainer) left(gone []id.Node) (out []id.Node, err error) {
+func (d *Drainer) withoutRejoined(departed []id.Node) (out []id.Node, err error) {
 	v := d.machine.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
-	for _, g := range gone {
-		back := slices.ContainsFunc(d.members.Records(), func(m meta.NodeRecord) bool {
+	for _, g := range departed {
+		rejoined := slices.ContainsFunc(d.members.Records(), func(m meta.NodeRecord) bool {
 			same, serr := v.Same(m.ID, g)
 			err = errors.Join(err, serr)
 			return same
 		})
-		if !back {
+		if !rejoined {
 			out = append(out, g)
 		}
 	}
@@ -181,7 +181,7 @@ func (d *Drainer) left(gone []id.Node) (out []id.Node, err error) {
 }
 
 // peerTakesOver reports whether a remaining online member with a lower ID has all of f.
-func (d *Drainer) otherHeir(f id.Folder, gone []id.Node) (is bool, err error) {
+func (d *Drainer) peerTakesOver(f id.Folder, departed []id.Node) (is bool, err error) {
 	if d.peers == nil {
 		return false, nil
 	}
@@ -191,7 +191,7 @@ func (d *Drainer) otherHeir(f id.Folder, gone []id.Node) (is bool, err error) {
 		return false, err
 	}
 	return slices.ContainsFunc(d.members.Nodes(), func(m id.Node) bool {
-		if bytes.Compare(m[:], d.self[:]) > 0 || !d.peers.Online(m) || slices.Contains(gone, m) {
+		if bytes.Compare(m[:], d.self[:]) > 0 || !d.peers.Online(m) || slices.Contains(departed, m) {
 			return false
 		}
 		h, ok := d.peers.Last(m)

@@ -21,16 +21,16 @@ const (
 	// optionThin prefixes the folder options that name members which may have evicted their own
 	// old versions. The options are never removed. lossySuffix marks a member that accepts data
 	// loss.
-	optionThin = "thin."
-	loses      = " loses"
+	optionThin  = "thin."
+	lossySuffix = " loses"
 	// promiseTime is how long a keeper checks chunks before it returns a partial answer.
 	promiseTime = 2 * time.Second
 	// evictTimeout limits how long a collection queries keepers. Remaining chunks stay.
-	spareTime = 10 * time.Minute
+	evictTimeout = 10 * time.Minute
 	// nonVoterDelay is how long after a folder becomes thin only voters are used as keepers. A
 	// removal demotes a non-voter first only if it knows of a thin folder, so removals already
 	// in progress need time to finish.
-	leaveTime = 5 * time.Minute
+	nonVoterDelay = 5 * time.Minute
 )
 
 // thinKey returns the folder option that records n's use of thin history.
@@ -42,11 +42,11 @@ func MayHaveEvicted(v *meta.View, f meta.Folder, n id.Node) (bool, error) {
 		if !strings.HasPrefix(key, optionThin) {
 			continue
 		}
-		was, err := hex.DecodeString(strings.TrimSuffix(f.Options[key], loses))
-		if err != nil || len(was) != len(id.Node{}) {
+		nodeID, err := hex.DecodeString(strings.TrimSuffix(f.Options[key], lossySuffix))
+		if err != nil || len(nodeID) != len(id.Node{}) {
 			return true, nil // unknown format: assume the worst
 		}
-		if same, err := v.Same(n, id.Node(was)); same || err != nil {
+		if same, err := v.Same(n, id.Node(nodeID)); same || err != nil {
 			return true, err
 		}
 	}
@@ -56,12 +56,12 @@ func MayHaveEvicted(v *meta.View, f meta.Folder, n id.Node) (bool, error) {
 // AcceptsLoss reports whether member n has ever used --accept-loss for f.
 func AcceptsLoss(v *meta.View, f meta.Folder, n id.Node) (bool, error) {
 	for key, name := range f.Options {
-		if name, lossy := strings.CutSuffix(name, loses); lossy && strings.HasPrefix(key, optionThin) {
-			was, err := hex.DecodeString(name)
-			if err != nil || len(was) != len(id.Node{}) {
+		if name, lossy := strings.CutSuffix(name, lossySuffix); lossy && strings.HasPrefix(key, optionThin) {
+			nodeID, err := hex.DecodeString(name)
+			if err != nil || len(nodeID) != len(id.Node{}) {
 				continue
 			}
-			if same, err := v.Same(n, id.Node(was)); same || err != nil {
+			if same, err := v.Same(n, id.Node(nodeID)); same || err != nil {
 				return same, err
 			}
 		}
@@ -82,7 +82,7 @@ func EverThin(f meta.Folder) bool {
 // EverLossy reports whether any member has ever used --accept-loss for f.
 func EverLossy(f meta.Folder) bool {
 	for key, name := range f.Options {
-		if strings.HasPrefix(key, optionThin) && strings.HasSuffix(name, loses) {
+		if strings.HasPrefix(key, optionThin) && strings.HasSuffix(name, lossySuffix) {
 			return true
 		}
 	}
@@ -93,31 +93,31 @@ func EverLossy(f meta.Folder) bool {
 type Eviction struct {
 	mgr        *Manager
 	dry        bool
-	Exemptions liveset.Thin // content that the collection need not mark
-	Done       func()       // resumes promises; call it after the collection
-	until      time.Time    // deadline for querying keepers
-	fails      []id.Node    // keepers that failed and are not asked again
+	Exemptions liveset.Exemptions // content that the collection need not mark
+	Done       func()             // resumes promises; call it after the collection
+	until      time.Time          // deadline for querying keepers
+	failed     []id.Node          // keepers that failed and are not asked again
 }
 
 // StartEviction suspends this node's promises for its thin folders and then records in the Raft
 // log that it may evict their old versions. The package comment explains the order. Only one
 // eviction may run at a time.
 func (t *Manager) StartEviction(ctx context.Context, dry bool) *Eviction {
-	s := &Eviction{mgr: t, dry: dry, Exemptions: make(liveset.Thin), Done: func() {}, until: time.Now().Add(spareTime)}
+	s := &Eviction{mgr: t, dry: dry, Exemptions: make(liveset.Exemptions), Done: func() {}, until: time.Now().Add(evictTimeout)}
 	for f, e := range t.folders.Engines() {
 		if e.Thin() && (len(t.members.Nodes()) > 0 || e.Lossy()) {
 			clones := !errors.Is(e.CanThin(), vfs.ErrNotSupported)
-			leave := liveset.Leave{Newest: !clones}
+			exemption := liveset.Exemption{Newest: !clones}
 			if !clones && e.Lossy() {
-				leave.Author, leave.InFile = t.self, e.Has
+				exemption.Author, exemption.InFile = t.self, e.Has
 			}
-			s.Exemptions[f] = leave
+			s.Exemptions[f] = exemption
 		}
 	}
 	if len(s.Exemptions) == 0 {
 		return s
 	}
-	s.Done = t.promises.Drop(s.Exemptions)
+	s.Done = t.promises.Suspend(s.Exemptions)
 	if dry {
 		return s
 	}
@@ -148,8 +148,8 @@ func (t *Manager) declareThin(ctx context.Context, f id.Folder, lossy bool) erro
 		return err
 	}
 	name := t.self.String()
-	if lossy || strings.HasSuffix(rec.Options[thinKey(t.self)], loses) {
-		name += loses
+	if lossy || strings.HasSuffix(rec.Options[thinKey(t.self)], lossySuffix) {
+		name += lossySuffix
 	}
 	out, err := t.proposer.Do(ctx, meta.FolderCmd{Op: meta.FolderSet, ID: f, Options: map[string]string{thinKey(t.self): name}})
 	if err == nil && out.Kind == meta.Refused {
@@ -168,24 +168,24 @@ func (t *Manager) declareThin(ctx context.Context, f id.Folder, lossy bool) erro
 }
 
 // requestPromises implements liveset.PromiseFunc.
-func (s *Eviction) kept(ctx context.Context, f id.Folder, upTo id.Revision, ids []id.Digest) []bool {
+func (s *Eviction) requestPromises(ctx context.Context, f id.Folder, upTo id.Revision, ids []id.Digest) []bool {
 	if e := s.mgr.folders.Engine(f); e == nil || !e.Thin() || time.Now().After(s.until) {
 		return nil // evict nothing more
 	}
-	keepers := s.mgr.keepers(s.fails...)
-	if time.Since(s.mgr.declared[f]) < leaveTime {
+	keepers := s.mgr.keepers(s.failed...)
+	if time.Since(s.mgr.declared[f]) < nonVoterDelay {
 		keepers = slices.DeleteFunc(keepers, func(m id.Node) bool { return !s.mgr.quorum.IsVoter(m) })
 	}
-	return s.mgr.keptBy(ctx, keepers, f, upTo, ids, s.dry, func(m id.Node, err error) {
+	return s.mgr.askKeepers(ctx, keepers, f, upTo, ids, s.dry, func(m id.Node, err error) {
 		s.mgr.log.Info("peer cannot store old versions for this node right now", "node", s.mgr.members.Name(m), "error", err)
-		s.fails = append(s.fails, m)
+		s.failed = append(s.failed, m)
 	})
 }
 
 // MarkUnreplicated marks the exempt chunks that no keeper promises to store. It must run after
 // all other marking.
 func (s *Eviction) MarkUnreplicated(ctx context.Context, live *chunks.Live) error {
-	if err := liveset.Spare(ctx, live, s.mgr.local, s.mgr.machine, s.Exemptions, s.kept); err != nil {
+	if err := liveset.MarkUnreplicated(ctx, live, s.mgr.local, s.mgr.machine, s.Exemptions, s.requestPromises); err != nil {
 		return fmt.Errorf("ask peers to store old versions: %w", err)
 	}
 	return nil

@@ -18,7 +18,7 @@ import (
 
 // keepers returns the online peers that may act as keepers. Members with the learner role are
 // excluded because they may be about to be removed.
-func (t *Manager) keepers(but ...id.Node) (out []id.Node) {
+func (t *Manager) keepers(exclude ...id.Node) (out []id.Node) {
 	v := t.machine.View()
 	defer v.Close()
 	all, err := v.Nodes()
@@ -26,7 +26,7 @@ func (t *Manager) keepers(but ...id.Node) (out []id.Node) {
 		return nil
 	}
 	for _, m := range all {
-		if m.ID != t.self && m.Role != meta.RoleLearner && t.peers.Online(m.ID) && !slices.Contains(but, m.ID) {
+		if m.ID != t.self && m.Role != meta.RoleLearner && t.peers.Online(m.ID) && !slices.Contains(exclude, m.ID) {
 			out = append(out, m.ID)
 		}
 	}
@@ -56,7 +56,7 @@ func (t *Manager) hasKeeper(ctx context.Context, f id.Folder) bool {
 
 // askKeepers reports for each chunk whether one of the keepers promises to store it. With
 // dryRun they answer without storing anything.
-func (t *Manager) keptBy(ctx context.Context, keepers []id.Node, f id.Folder, upTo id.Revision, ids []id.Digest, look bool, failed func(id.Node, error)) []bool {
+func (t *Manager) askKeepers(ctx context.Context, keepers []id.Node, f id.Folder, upTo id.Revision, ids []id.Digest, dryRun bool, failed func(id.Node, error)) []bool {
 	out := make([]bool, len(ids))
 	for _, m := range keepers {
 		var left []int
@@ -70,7 +70,7 @@ func (t *Manager) keptBy(ctx context.Context, keepers []id.Node, f id.Folder, up
 			for i, at := range left {
 				want[i] = ids[at]
 			}
-			kept, err := t.peers.Keeps(ctx, m, f, upTo, want, look)
+			kept, err := t.peers.Keeps(ctx, m, f, upTo, want, dryRun)
 			if err != nil {
 				failed(m, err)
 				break
@@ -84,22 +84,22 @@ func (t *Manager) keptBy(ctx context.Context, keepers []id.Node, f id.Folder, up
 	return out
 }
 
-var errKeepsNone = errors.New("this node cannot store the folder's old versions for other members right now")
+var errNotKeeper = errors.New("this node cannot store the folder's old versions for other members right now")
 
 // Keeps answers a peer's request to store chunks of old versions. A promised chunk is packed
 // and referenced by this node's history, so it stays until it is pruned or another keeper
 // promises it in turn.
-func (t *Manager) Keeps(ctx context.Context, from id.Node, f id.Folder, upTo id.Revision, want []id.Digest, look bool) (kept []bool, err error) {
+func (t *Manager) Keeps(ctx context.Context, from id.Node, f id.Folder, upTo id.Revision, want []id.Digest, dryRun bool) (kept []bool, err error) {
 	room := t.home.CheckSpaceForPeers
-	if look {
+	if dryRun {
 		room = nil
 	}
 	if t.keepsHistory(f, upTo) {
-		if err := t.bringManifests(ctx, from, f, upTo); err != nil {
-			return nil, errors.Join(errKeepsNone, err)
+		if err := t.fetchManifests(ctx, from, f, upTo); err != nil {
+			return nil, errors.Join(errNotKeeper, err)
 		}
 	}
-	err = errKeepsNone
+	err = errNotKeeper
 	t.promises.Give(f, func() bool {
 		if !t.keepsHistory(f, upTo) {
 			return false
@@ -129,11 +129,11 @@ func (t *Manager) keepsHistory(f id.Folder, upTo id.Revision) bool {
 // manifests records, per folder and peer, the revision up to which this node has all of the
 // peer's manifests.
 type manifests struct {
-	mu    sync.Mutex // held while fetching
-	whole map[sharedWith]id.Revision
+	mu      sync.Mutex // held while fetching
+	fetched map[folderPeer]id.Revision
 }
 
-type sharedWith struct {
+type folderPeer struct {
 	folder id.Folder
 	member id.Node
 }
@@ -143,7 +143,7 @@ const manifestStep = 256
 
 // fetchManifests fetches the manifests of f's versions up to upTo from a peer. Without them,
 // garbage collection would not mark the chunks promised to that peer.
-func (t *Manager) bringManifests(ctx context.Context, from id.Node, f id.Folder, upTo id.Revision) (err error) {
+func (t *Manager) fetchManifests(ctx context.Context, from id.Node, f id.Folder, upTo id.Revision) (err error) {
 	if upTo == 0 {
 		return nil
 	}
@@ -151,11 +151,11 @@ func (t *Manager) bringManifests(ctx context.Context, from id.Node, f id.Folder,
 		return errors.New("already fetching manifests for another member")
 	}
 	defer t.manifests.mu.Unlock()
-	if t.manifests.whole == nil {
-		t.manifests.whole = make(map[sharedWith]id.Revision)
+	if t.manifests.fetched == nil {
+		t.manifests.fetched = make(map[folderPeer]id.Revision)
 	}
-	of := sharedWith{f, from}
-	if t.manifests.whole[of] >= upTo {
+	key := folderPeer{f, from}
+	if t.manifests.fetched[key] >= upTo {
 		return nil
 	}
 	fetch := func(ctx context.Context, ids []id.Digest) error {
@@ -178,11 +178,11 @@ func (t *Manager) bringManifests(ctx context.Context, from id.Node, f id.Folder,
 	}
 	v := t.machine.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
-	for t.manifests.whole[of] < upTo {
-		last := min(t.manifests.whole[of]+manifestStep, upTo)
-		err := v.Versions(f, "", last, t.manifests.whole[of]+1, func(x meta.Version) error {
+	for t.manifests.fetched[key] < upTo {
+		last := min(t.manifests.fetched[key]+manifestStep, upTo)
+		err := v.Versions(f, "", last, t.manifests.fetched[key]+1, func(x meta.Version) error {
 			for _, e := range []meta.Entry{x.Entry, x.Lost} {
-				if err := t.bringManifest(ctx, e, fetch); err != nil {
+				if err := t.fetchManifest(ctx, e, fetch); err != nil {
 					return fmt.Errorf("revision %d of %q: %w", x.Revision, string(x.Path), err)
 				}
 			}
@@ -191,14 +191,14 @@ func (t *Manager) bringManifests(ctx context.Context, from id.Node, f id.Folder,
 		if err != nil {
 			return fmt.Errorf("fetch manifests of old versions: %w", err)
 		}
-		t.manifests.whole[of] = last
+		t.manifests.fetched[key] = last
 	}
 	return nil
 }
 
 // fetchManifest fetches the manifest of e. If the peer lacks it too, the peer cannot ask for a
 // promise on its chunks, so that is not an error.
-func (t *Manager) bringManifest(ctx context.Context, e meta.Entry, fetch chunks.Fetch) error {
+func (t *Manager) fetchManifest(ctx context.Context, e meta.Entry, fetch chunks.Fetch) error {
 	if e.Kind != meta.File || e.Manifest.IsZero() {
 		return nil
 	}

@@ -16,25 +16,25 @@ import (
 var errStop = errors.New("stop iteration")
 
 // fetchBatch is the maximum number of objects per request.
-const takeBatch = 256
+const fetchBatch = 256
 
 // oldVersionScan finds old versions that may exist only on a departing member. Nodes that join
 // late or fall behind never receive superseded versions.
-type inherit struct {
-	mgr  *Manager
-	from id.Node
-	take bool // fetch missing versions instead of only detecting them
-	v    *meta.View
+type oldVersionScan struct {
+	mgr   *Manager
+	from  id.Node
+	fetch bool // fetch missing versions instead of only detecting them
+	v     *meta.View
 
-	folder  id.Folder
-	record  meta.Folder
-	head    id.Revision
-	now     *meta.Paths
-	authors map[id.Node]author
-	want    []peers.Want
-	of      []author // parallel to want
-	took    int
-	lacks   bool
+	folder      id.Folder
+	record      meta.Folder
+	head        id.Revision
+	paths       *meta.Paths
+	authors     map[id.Node]author
+	want        []peers.Want
+	wantAuthors []author // parallel to want
+	fetched     int
+	missing     bool
 }
 
 // author classifies the node that committed a version.
@@ -49,8 +49,8 @@ const (
 // OldVersions returns the names of folders with old versions that may exist only on node.
 // Revisions up to those in checked are skipped. With pull, it first fetches as many of the
 // versions as it can.
-func (t *Manager) OldVersions(ctx context.Context, node id.Node, looked map[id.Folder]id.Revision, take bool) (out []string, err error) {
-	h := &inherit{mgr: t, from: node, take: take, v: t.machine.View(), authors: make(map[id.Node]author)}
+func (t *Manager) OldVersions(ctx context.Context, node id.Node, checked map[id.Folder]id.Revision, pull bool) (out []string, err error) {
+	h := &oldVersionScan{mgr: t, from: node, fetch: pull, v: t.machine.View(), authors: make(map[id.Node]author)}
 	defer func() { err = errors.Join(err, h.v.Close()) }()
 	all, err := h.v.Folders()
 	if err != nil {
@@ -60,27 +60,27 @@ func (t *Manager) OldVersions(ctx context.Context, node id.Node, looked map[id.F
 		if f.Removed {
 			continue
 		}
-		lacks, err := h.look(ctx, f.ID, looked[f.ID])
+		missing, err := h.scanFolder(ctx, f.ID, checked[f.ID])
 		if err != nil { // a full disk, for example, must not block a forced removal
 			t.log.Warn("could not fetch old versions", "folder", f.Name, "from", node, "error", err)
 		}
-		if lacks || err != nil {
+		if missing || err != nil {
 			out = append(out, f.Name)
 		}
 	}
-	if h.took > 0 {
+	if h.fetched > 0 {
 		if err := t.chunks.Sync(context.WithoutCancel(ctx)); err != nil {
 			return nil, err
 		}
-		t.log.Info("fetched old versions from departing member", "from", node, "pieces", h.took)
+		t.log.Info("fetched old versions from departing member", "from", node, "chunks", h.fetched)
 	}
 	slices.Sort(out)
 	return out, nil
 }
 
 // scanFolder reports whether any old version of f remains missing.
-func (h *inherit) look(ctx context.Context, f id.Folder, looked id.Revision) (lacks bool, err error) {
-	h.folder, h.want, h.of, h.lacks = f, nil, nil, false
+func (h *oldVersionScan) scanFolder(ctx context.Context, f id.Folder, checked id.Revision) (missing bool, err error) {
+	h.folder, h.want, h.wantAuthors, h.missing = f, nil, nil, false
 	clear(h.authors) // thin history is a per-folder setting
 	head, err := h.v.Head(f)
 	if err != nil {
@@ -90,15 +90,15 @@ func (h *inherit) look(ctx context.Context, f id.Folder, looked id.Revision) (la
 	if h.record, _, err = h.v.Folder(f); err != nil {
 		return false, err
 	}
-	if h.now, err = h.v.Paths(f); err != nil {
+	if h.paths, err = h.v.Paths(f); err != nil {
 		return false, err
 	}
-	defer func() { err = errors.Join(err, h.now.Close()) }()
-	err = h.v.Versions(f, "", head.Revision, looked+1, func(x meta.Version) error {
+	defer func() { err = errors.Join(err, h.paths.Close()) }()
+	err = h.v.Versions(f, "", head.Revision, checked+1, func(x meta.Version) error {
 		if err := h.version(ctx, x, head.Revision); err != nil {
 			return err
 		}
-		if h.lacks && !h.take {
+		if h.missing && !h.fetch {
 			return errStop
 		}
 		return context.Cause(ctx)
@@ -109,11 +109,11 @@ func (h *inherit) look(ctx context.Context, f id.Folder, looked id.Revision) (la
 	if errors.Is(err, errStop) {
 		err = nil
 	}
-	return h.lacks, err
+	return h.missing, err
 }
 
 // version checks one old version. Current versions are handled by Inherit.
-func (h *inherit) version(ctx context.Context, x meta.Version, head id.Revision) error {
+func (h *oldVersionScan) version(ctx context.Context, x meta.Version, head id.Revision) error {
 	e := x.Entry
 	if x.Lost.Kind != meta.Absent {
 		e = x.Lost // a conflict loser without a conflict copy
@@ -121,16 +121,16 @@ func (h *inherit) version(ctx context.Context, x meta.Version, head id.Revision)
 	if e.Kind != meta.File || e.Size == 0 {
 		return nil
 	}
-	if now, ok, err := h.now.At(x.Path, head); err != nil || ok && now.Revision == x.Revision && x.Entry.Kind == meta.File {
+	if now, ok, err := h.paths.At(x.Path, head); err != nil || ok && now.Revision == x.Revision && x.Entry.Kind == meta.File {
 		return err // skip current versions
 	}
-	by, err := h.made(x.Revision)
+	by, err := h.authorOf(x.Revision)
 	if err != nil || by == authorStays {
 		return err
 	}
 	var fetch chunks.Fetch
-	if h.take {
-		fetch = h.nodes
+	if h.fetch {
+		fetch = h.fetchManifests
 	}
 	for p, err := range h.mgr.chunks.Assemble(ctx, folder.FileOf(e), fetch) {
 		if err == nil && p.Local {
@@ -139,13 +139,13 @@ func (h *inherit) version(ctx context.Context, x meta.Version, head id.Revision)
 		if err != nil && !errors.Is(err, chunks.ErrMissing) {
 			return err
 		}
-		if err != nil || !h.take && !EverThin(h.record) {
-			h.lacks = h.lacks || !h.take || h.may(by)
+		if err != nil || !h.fetch && !EverThin(h.record) {
+			h.missing = h.missing || !h.fetch || h.leaverMayHave(by)
 			return nil
 		}
-		h.of = append(h.of, by)
+		h.wantAuthors = append(h.wantAuthors, by)
 		h.want = append(h.want, peers.Want{Kind: chunks.Chunk, ID: p.ID, Len: p.Len})
-		if len(h.want) == takeBatch {
+		if len(h.want) == fetchBatch {
 			if err := h.pull(ctx); err != nil {
 				return err
 			}
@@ -156,10 +156,12 @@ func (h *inherit) version(ctx context.Context, x meta.Version, head id.Revision)
 
 // leaverMayHave reports whether the departing member may have content that could not be
 // fetched.
-func (h *inherit) may(by author) bool { return by == authorLeaves || !h.mgr.peers.Online(h.from) }
+func (h *oldVersionScan) leaverMayHave(by author) bool {
+	return by == authorLeaves || !h.mgr.peers.Online(h.from)
+}
 
 // authorOf classifies the author of revision r.
-func (h *inherit) made(r id.Revision) (author, error) {
+func (h *oldVersionScan) authorOf(r id.Revision) (author, error) {
 	c, ok, err := h.v.Commit(h.folder, r)
 	if err != nil || !ok {
 		return authorGone, err
@@ -180,11 +182,11 @@ func (h *inherit) made(r id.Revision) (author, error) {
 				by = authorLeaves
 			}
 		case same:
-			lacks, err := MayHaveEvicted(h.v, h.record, m.ID)
+			missing, err := MayHaveEvicted(h.v, h.record, m.ID)
 			if err != nil {
 				return authorGone, err
 			}
-			if !lacks {
+			if !missing {
 				by = authorStays
 			}
 		}
@@ -194,7 +196,7 @@ func (h *inherit) made(r id.Revision) (author, error) {
 }
 
 // fetchManifests implements chunks.Fetch.
-func (h *inherit) nodes(ctx context.Context, ids []id.Digest) error {
+func (h *oldVersionScan) fetchManifests(ctx context.Context, ids []id.Digest) error {
 	want := make([]peers.Want, len(ids))
 	for i, d := range ids {
 		want[i] = peers.Want{Kind: chunks.Node, ID: d}
@@ -204,40 +206,40 @@ func (h *inherit) nodes(ctx context.Context, ids []id.Digest) error {
 }
 
 // pull fetches the current batch of missing chunks.
-func (h *inherit) pull(ctx context.Context) error {
-	want, of := h.want, h.of
-	h.want, h.of = nil, nil
+func (h *oldVersionScan) pull(ctx context.Context) error {
+	want, authors := h.want, h.wantAuthors
+	h.want, h.wantAuthors = nil, nil
 	if EverThin(h.record) {
-		want, of = h.unkept(ctx, want, of)
+		want, authors = h.withoutPromised(ctx, want, authors)
 	}
-	if !h.take {
-		h.lacks = h.lacks || len(want) > 0
+	if !h.fetch {
+		h.missing = h.missing || len(want) > 0
 		return nil
 	}
 	missing, err := h.get(ctx, want)
 	for _, i := range missing {
-		h.lacks = h.lacks || h.may(of[i])
+		h.missing = h.missing || h.leaverMayHave(authors[i])
 	}
 	return err
 }
 
 // withoutPromised filters out the chunks that a remaining keeper promises to store.
-func (h *inherit) unkept(ctx context.Context, want []peers.Want, of []author) (w []peers.Want, o []author) {
+func (h *oldVersionScan) withoutPromised(ctx context.Context, want []peers.Want, authors []author) (w []peers.Want, o []author) {
 	ids := make([]id.Digest, len(want))
 	for i := range want {
 		ids[i] = want[i].ID
 	}
-	kept := h.mgr.keptBy(ctx, h.mgr.keepers(h.from), h.folder, h.head, ids, !h.take, func(id.Node, error) {})
+	kept := h.mgr.askKeepers(ctx, h.mgr.keepers(h.from), h.folder, h.head, ids, !h.fetch, func(id.Node, error) {})
 	for i := range want {
 		if !kept[i] {
-			w, o = append(w, want[i]), append(o, of[i])
+			w, o = append(w, want[i]), append(o, authors[i])
 		}
 	}
 	return w, o
 }
 
-func (h *inherit) get(ctx context.Context, want []peers.Want) (missing []int, err error) {
+func (h *oldVersionScan) get(ctx context.Context, want []peers.Want) (missing []int, err error) {
 	missing, err = h.mgr.pull(ctx, h.folder, []id.Node{h.from}, want)
-	h.took += len(want) - len(missing)
+	h.fetched += len(want) - len(missing)
 	return missing, err
 }

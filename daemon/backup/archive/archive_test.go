@@ -54,7 +54,7 @@ func sample(t testing.TB) ([]byte, parts) {
 		t.Fatal(err)
 	}
 	state()
-	if err := w.Close(End{}); err != nil {
+	if err := w.Close(Trailer{}); err != nil {
 		t.Fatal(err)
 	}
 	return out.Bytes(), want
@@ -65,7 +65,7 @@ func read(t testing.TB, in io.Reader) (parts, error) {
 	t.Helper()
 	got := parts{files: make(map[string][]byte)}
 	r, err := NewReader(in)
-	if errors.Is(err, ErrDamaged) {
+	if errors.Is(err, ErrCorrupt) {
 		got.corrupt++
 	} else if err != nil {
 		return got, err
@@ -75,7 +75,7 @@ func read(t testing.TB, in io.Reader) (parts, error) {
 		switch {
 		case errors.Is(err, io.EOF):
 			return got, nil
-		case errors.Is(err, ErrDamaged):
+		case errors.Is(err, ErrCorrupt):
 			got.corrupt++
 			continue
 		case err != nil:
@@ -86,7 +86,7 @@ func read(t testing.TB, in io.Reader) (parts, error) {
 			got.info++
 		case KindObjects:
 			got.objects = append(got.objects, p.Payload...)
-		case KindEnd:
+		case KindTrailer:
 			got.end = true
 		case KindFile:
 			f, err := ParsePiece(p.Payload)
@@ -148,7 +148,7 @@ func TestTruncated(t *testing.T) {
 	t.Parallel()
 	b, _ := sample(t)
 	for _, n := range []int{headerLen, headerLen + 1, headerLen + frameLen, len(b) / 2, len(b) - 1} {
-		if _, err := read(t, bytes.NewReader(b[:n])); !errors.Is(err, ErrCutOff) {
+		if _, err := read(t, bytes.NewReader(b[:n])); !errors.Is(err, ErrTruncated) {
 			t.Errorf("truncated to %d bytes: got %v, want ErrTruncated", n, err)
 		}
 	}
@@ -167,7 +167,7 @@ func TestResyncSkipsNestedArchive(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(w.Object(inner[:2*pieceLen]), w.Flush(), w.Close(End{})); err != nil {
+	if err := errors.Join(w.Object(inner[:2*pieceLen]), w.Flush(), w.Close(Trailer{})); err != nil {
 		t.Fatal(err)
 	}
 	b := out.Bytes()
@@ -183,8 +183,8 @@ func TestFormat(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
 	w, err := newWriter(&out, 0x0123456789abcdef)
-	info := Info{Program: "0.1.0", Made: time.Unix(1_800_000_000, 0).UTC(), Node: Member{Name: "a"}, Folders: []Folder{{Name: "docs", Revision: 3}}}
-	err = errors.Join(err, w.Info(info), w.File("a", 3, bytes.NewReader([]byte("abc"))), w.Object([]byte("x")), w.Close(End{Lacking: 1, Names: []string{"f"}}))
+	info := Info{Program: "0.1.0", Created: time.Unix(1_800_000_000, 0).UTC(), Node: Member{Name: "a"}, Folders: []Folder{{Name: "docs", Revision: 3}}}
+	err = errors.Join(err, w.Info(info), w.File("a", 3, bytes.NewReader([]byte("abc"))), w.Object([]byte("x")), w.Close(Trailer{Incomplete: 1, Names: []string{"f"}}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -198,7 +198,7 @@ func TestFormat(t *testing.T) {
 func FuzzRead(f *testing.F) {
 	var out bytes.Buffer
 	w, err := NewWriter(&out)
-	if err := errors.Join(err, w.Info(Info{}), w.File("a", 3, bytes.NewReader([]byte("abc"))), w.Object([]byte("x")), w.Close(End{})); err != nil {
+	if err := errors.Join(err, w.Info(Info{}), w.File("a", 3, bytes.NewReader([]byte("abc"))), w.Object([]byte("x")), w.Close(Trailer{})); err != nil {
 		f.Fatal(err)
 	}
 	f.Add(out.Bytes())
@@ -207,7 +207,7 @@ func FuzzRead(f *testing.F) {
 		if r == nil {
 			return
 		}
-		for err == nil || errors.Is(err, ErrDamaged) {
+		for err == nil || errors.Is(err, ErrCorrupt) {
 			var p Part
 			if p, err = r.Next(); err == nil && p.Kind == KindFile {
 				_, _ = ParsePiece(p.Payload)

@@ -18,7 +18,7 @@ const (
 	KindInfo Kind = iota + 1
 	KindFile
 	KindObjects
-	KindEnd
+	KindTrailer
 )
 
 const (
@@ -43,9 +43,9 @@ var (
 	ErrVersion = errors.New("unsupported backup format version")
 	// ErrCorrupt means that part of the archive failed validation. Reading can continue after
 	// it.
-	ErrDamaged = errors.New("corrupt data")
+	ErrCorrupt = errors.New("corrupt data")
 	// ErrTruncated means that the input ended before the trailer.
-	ErrCutOff = errors.New("backup file is truncated")
+	ErrTruncated = errors.New("backup file is truncated")
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -53,7 +53,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // Info describes a backup and the node that created it.
 type Info struct {
 	Program string     `json:"program"` // Lockstep version
-	Made    time.Time  `json:"made"`
+	Created time.Time  `json:"made"`
 	Cluster id.Cluster `json:"cluster"`
 	Node    Member     `json:"node"`
 	Listen  string     `json:"listen"`
@@ -80,12 +80,12 @@ type Folder struct {
 }
 
 // Trailer is the payload of the last frame.
-type End struct {
+type Trailer struct {
 	Objects uint64 `json:"objects"`
 	// Incomplete counts the versions whose content was not available from any online member.
 	// Names lists the first few.
-	Lacking uint64   `json:"lacking"`
-	Names   []string `json:"names,omitempty"`
+	Incomplete uint64   `json:"lacking"`
+	Names      []string `json:"names,omitempty"`
 	// Sum is the hex-encoded BLAKE3-256 hash of all bytes before the trailer frame.
 	Sum string `json:"sum"`
 }
@@ -113,7 +113,7 @@ func parseHeader(b []byte) (uint64, error) {
 		return 0, ErrNotBackup
 	}
 	if crc32.Checksum(b[:headerLen-4], castagnoli) != binary.LittleEndian.Uint32(b[headerLen-4:]) {
-		return 0, fmt.Errorf("%w: bytes 0 to %d", ErrDamaged, headerLen)
+		return 0, fmt.Errorf("%w: bytes 0 to %d", ErrCorrupt, headerLen)
 	}
 	if v := binary.LittleEndian.Uint32(b[8:]); v != version {
 		return 0, fmt.Errorf("%w %d; upgrade Lockstep to read this file", ErrVersion, v)
@@ -163,7 +163,7 @@ func (p Piece) append(b []byte) []byte {
 // ParsePiece decodes the payload of a KindFile frame. The returned Data aliases b. Errors match
 // ErrCorrupt.
 func ParsePiece(b []byte) (Piece, error) {
-	bad := fmt.Errorf("%w: invalid file segment", ErrDamaged)
+	bad := fmt.Errorf("%w: invalid file segment", ErrCorrupt)
 	if len(b) < 2 {
 		return Piece{}, bad
 	}
@@ -183,7 +183,7 @@ func ParsePiece(b []byte) (Piece, error) {
 }
 
 // PieceCount returns the number of pieces in a file of size bytes. An empty file has one.
-func Pieces(size int64) int64 { return max(1, (size+pieceLen-1)/pieceLen) }
+func PieceCount(size int64) int64 { return max(1, (size+pieceLen-1)/pieceLen) }
 
 // Number returns the zero-based index of p within its file.
 func (p Piece) Number() int64 { return p.Offset / pieceLen }

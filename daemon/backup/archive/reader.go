@@ -42,7 +42,7 @@ func NewReader(r io.Reader) (*Reader, error) {
 		return nil, err
 	}
 	in.archiveID, err = parseHeader(b)
-	if err != nil && !errors.Is(err, ErrDamaged) {
+	if err != nil && !errors.Is(err, ErrCorrupt) {
 		return nil, err
 	}
 	in.haveID, in.corrupt = err == nil, err != nil
@@ -80,7 +80,7 @@ func (r *Reader) Next() (Part, error) {
 		}
 		if f = &got; r.off != at+frameLen || f.number != r.next {
 			r.pending, r.next, r.corrupt = f, f.number, true
-			return Part{}, fmt.Errorf("%w: bytes %d to %d", ErrDamaged, at, r.off-frameLen)
+			return Part{}, fmt.Errorf("%w: bytes %d to %d", ErrCorrupt, at, r.off-frameLen)
 		}
 	}
 	return r.readPayload(*f)
@@ -104,11 +104,11 @@ func (r *Reader) readPayload(f frame) (Part, error) {
 	}
 	if crc32.Checksum(p, castagnoli) != f.sum {
 		r.corrupt = true
-		return Part{}, fmt.Errorf("%w: bytes %d to %d", ErrDamaged, at, r.off)
+		return Part{}, fmt.Errorf("%w: bytes %d to %d", ErrCorrupt, at, r.off)
 	}
-	if f.kind == KindEnd {
+	if f.kind == KindTrailer {
 		r.ended = true
-		return Part{KindEnd, p}, r.checkTrailer(p)
+		return Part{KindTrailer, p}, r.checkTrailer(p)
 	}
 	if !r.corrupt { // after corruption the overall hash cannot match anyway
 		_, _ = r.hash.Write(f.append(nil))
@@ -117,15 +117,15 @@ func (r *Reader) readPayload(f frame) (Part, error) {
 	return Part{f.kind, p}, nil
 }
 
-func (r *Reader) truncated(at int64) error { return fmt.Errorf("%w at byte %d", ErrCutOff, at) }
+func (r *Reader) truncated(at int64) error { return fmt.Errorf("%w at byte %d", ErrTruncated, at) }
 
 func (r *Reader) checkTrailer(p []byte) error {
-	var e End
+	var e Trailer
 	if err := json.Unmarshal(p, &e); err != nil {
-		return fmt.Errorf("%w: decode trailer: %w", ErrDamaged, err)
+		return fmt.Errorf("%w: decode trailer: %w", ErrCorrupt, err)
 	}
 	if !r.corrupt && e.Sum != hex.EncodeToString(r.hash.Sum(nil)) {
-		return fmt.Errorf("%w: checksum of the whole file does not match", ErrDamaged)
+		return fmt.Errorf("%w: checksum of the whole file does not match", ErrCorrupt)
 	}
 	return nil
 }

@@ -67,7 +67,7 @@ func (w *Writer) File(name string, size int64, r io.Reader) error {
 		return fmt.Errorf("write file %q: name is empty or too long", name)
 	}
 	data := make([]byte, min(pieceLen, size))
-	for n := range Pieces(size) {
+	for n := range PieceCount(size) {
 		p := Piece{Name: name, Size: size, Offset: n * pieceLen}
 		p.Data = data[:min(pieceLen, size-p.Offset)]
 		if _, err := io.ReadFull(r, p.Data); err != nil {
@@ -105,7 +105,7 @@ func (w *Writer) Flush() error {
 
 // Close flushes the archive and writes e as its trailer, filling in Objects and Sum. It does
 // not close the underlying writer.
-func (w *Writer) Close(e End) error {
+func (w *Writer) Close(e Trailer) error {
 	if err := w.Flush(); err != nil {
 		return err
 	}
@@ -114,5 +114,5 @@ func (w *Writer) Close(e End) error {
 	if err != nil {
 		return err
 	}
-	return w.writeFrame(KindEnd, b)
+	return w.writeFrame(KindTrailer, b)
 }

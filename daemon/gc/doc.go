@@ -1,0 +1,19 @@
+// Package gc prunes old revisions and frees the chunks that nothing references.
+//
+// Pruning is cluster-wide. The [Pruner] on one member evaluates a folder's
+// retention policy and commits the result through Raft in bounded batches. A new
+// policy is applied automatically only after a day, and the [Clock] keeps a jump
+// of the system clock from making history look old.
+//
+// Collection is local to each node. The [Collector] proceeds in this order:
+//
+//  1. The [Marker] checks that the node knows its complete history.
+//  2. Package thin decides which folders may evict old versions.
+//  3. The Marker marks all referenced chunks (see package liveset).
+//  4. Online peers confirm that they are not reading pruned history.
+//  5. The chunk store frees the unmarked chunks.
+//
+// An error before the last step frees nothing. A lost manifest is such an error,
+// because the chunks that it references are unknown. Without a retention policy
+// or a thin folder, garbage is collected only on request.
+package gc

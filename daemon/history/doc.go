@@ -1,0 +1,23 @@
+// Package history implements the commands that read and edit a folder's history:
+// log, show, diff, cat, restore, rollback, tags and conflict resolution.
+//
+// Each query reads one consistent view of the local state machine and works
+// offline. Commands that change history are submitted through the folder's
+// engine, so they need a quorum and a node that syncs the folder.
+//
+// # Revisions
+//
+// Users name a revision by number, tag, offset from the head, or time. If that
+// revision was pruned, a retained one is substituted where that is meaningful,
+// and the result carries a notice. A time before the first revision means the
+// empty folder in a diff. Other commands reject it, so that a mistyped time
+// cannot make a rollback delete everything.
+//
+// # Leases
+//
+// Any member may prune a revision while it is being read, and its content may be
+// stored on any member. A reader therefore acquires a [Lease] before it opens its
+// view. Local garbage collection waits for the lease. Peers call
+// [Leases.ReadsDropped] after marking and free nothing while pruned history is
+// being read.
+package history
