@@ -39,7 +39,7 @@ func System() Deps {
 		Out: os.Stdout, Err: os.Stderr,
 		Getenv: os.Getenv, Getwd: os.Getwd, Now: time.Now,
 		Service: func(home string) control.Service { return control.NewClient(home) },
-		Node:    Node{Init: node.Init, Join: node.Join, Run: node.Run, Restore: node.RestoreBackup, Version: node.Version},
+		Node:    Node{Init: node.Init, Join: node.Join, Run: node.Run, Restore: backup.Restore, Version: node.Version},
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/backup/archive"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/recovery"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/join"
 	"github.com/lockstep-sync/lockstep/daemon/transport"
@@ -176,7 +177,7 @@ const resumeTimeout = 20 * time.Second
 func (r *restoreJob) resumeMembership(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, resumeTimeout)
 	defer cancel()
-	if err := r.opts.Resume(ctx, r.home); err != nil {
+	if err := recovery.Resume(ctx, r.home); err != nil {
 		return fmt.Errorf("the data was restored, but rejoining failed and will be retried when the daemon starts: %w", err)
 	}
 	return nil

@@ -34,8 +34,6 @@ type RestoreOptions struct {
 	DryRun bool
 	// Progress, if set, receives the total number of bytes read so far.
 	Progress func(int64)
-	// Resume performs the pending rejoin or recovery.
-	Resume func(context.Context, home.Dir) error
 }
 
 // RestoreResult describes a backup and the node restored from it.

@@ -10,23 +10,22 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
 
-// remedy is what is done about a node that cannot go on as it is.
+// Remedy is the action that the daemon takes after a FatalError.
 type Remedy uint8
 
 const (
-	// rejoin: it takes up its membership under a new key, with a new raft state, and keeps
-	// its files, what it has queued, and its folders.
+	// Rejoin replaces the node's key and Raft state. Files, folders and queued changes are
+	// preserved.
 	Rejoin Remedy = iota + 1
-	// alone: it goes on as the only member, with all that it has.
+	// Recover makes the node the only member of the cluster, with the data it has.
 	Recover
-	// halt: only a person can say what to do. It tells why, and does nothing else.
+	// Halt leaves the node stopped until the user intervenes.
 	Halt
 )
 
-// cannotGoOn ends a run of the node. The home is mended then, and the node runs again in
-// the same process: whoever finds that what the home holds of the cluster is damaged,
-// old, or of another history returns one with rejoin from anything that ends the run, or
-// gives it to Node.end. why completes the sentence "this node stopped, for …".
+// FatalError means that the node cannot continue with its current cluster state. The daemon
+// stops the node, applies Remedy and starts it again in the same process. Reason is a complete
+// lower-case clause that is shown to the user.
 type FatalError struct {
 	Remedy Remedy
 	Reason string
@@ -42,30 +41,30 @@ func (c *FatalError) Error() string {
 
 func (c *FatalError) Unwrap() error { return c.Err }
 
-// remedyFor finds what can be done about what ended a run, nil if nothing can.
+// AsFatal returns the FatalError that err is or implies, or nil if there is no remedy for err.
 func AsFatal(err error) *FatalError {
 	if c, ok := errors.AsType[*FatalError](err); ok {
 		return c
 	}
 	switch {
 	case errors.Is(err, propose.ErrFenced):
-		return &FatalError{Remedy: Halt, Reason: takenOver, Err: err}
+		return &FatalError{Remedy: Halt, Reason: reasonSuperseded, Err: err}
 	case errors.Is(err, raftnode.ErrStateBehind), errors.Is(err, raftnode.ErrLogGap), errors.Is(err, raftnode.ErrLogDamaged):
-		return &FatalError{Remedy: Rejoin, Reason: "its record of the cluster's log was damaged or old", Err: err}
+		return &FatalError{Remedy: Rejoin, Reason: "its Raft log was corrupt or out of date", Err: err}
 	}
 	return nil
 }
 
-const takenOver = "another daemon with a copy of this home has started since, and goes on in its place"
+const reasonSuperseded = "another daemon started from a copy of this home directory and replaced it"
 
-// rejoined is what status says after a re-join, for a day.
+// RejoinRecord describes the last rejoin or recovery, for display in the status.
 type RejoinRecord struct {
 	At    time.Time `json:"at"`
 	Why   string    `json:"why"`
-	Alone bool      `json:"alone,omitempty"` // it went on as the only member instead
+	Alone bool      `json:"alone,omitempty"` // true for a recovery
 }
 
-// keepRejoined keeps what status is to say.
+// SaveRejoinRecord durably stores r under RejoinNote.
 func SaveRejoinRecord(l *local.DB, r RejoinRecord) error {
 	note, err := json.Marshal(r)
 	if err != nil {
@@ -74,6 +73,7 @@ func SaveRejoinRecord(l *local.DB, r RejoinRecord) error {
 	return l.SetNote(RejoinNote, note, true)
 }
 
+// RejoinNoticePeriod is how long the status mentions a rejoin.
 const RejoinNoticePeriod = 24 * time.Hour
 
 // RejoinNote is the key of the RejoinRecord in the local store.

@@ -13,39 +13,47 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// members is the membership for the network: the state machine's, or what the
-// inviter told as long as that is empty. It is safe for concurrent use.
+// Members is this node's view of the cluster membership. It follows the state machine and is
+// cached in the local store, so peers can connect before the log is replayed. It is safe for
+// concurrent use, but the callbacks must be set before the first Refresh.
 type Members struct {
-	self       id.Node
-	machine    *meta.Machine
-	local      *local.DB
-	Disconnect func(id.Node)
-	OnChange   func()                // called after the membership has changed
-	OnLeave    func([]id.Node) error // called before it is durable that somebody has gone
+	self    id.Node
+	machine *meta.Machine
+	local   *local.DB
 
-	mu    sync.RWMutex // guards the rest
+	Disconnect func(id.Node)         // closes the connections to a removed member
+	OnChange   func()                // called after the membership changes
+	OnLeave    func([]id.Node) error // called with the removed members before the change is saved
+
+	mu    sync.RWMutex // guards the fields below
 	nodes map[id.Node]meta.NodeRecord
-	// index is the log index of the state that nodes is from, 0 for what the inviter
-	// told. After a crash the state machine may start at an older one: then what
-	// was kept counts until the log has come there again.
+	// index is the log index that nodes reflects, or 0 for the inviter's list. After a crash
+	// the state machine may be behind it, and is ignored until it catches up.
 	index uint64
 }
 
-// kept is how the membership is kept in the local store.
+// SavedMembers is the format of the membership cached in the local store.
 type SavedMembers struct {
 	Index uint64            `json:"index"`
 	Nodes []meta.NodeRecord `json:"nodes"`
 }
 
-func NewMembers(self id.Node, m *meta.Machine, l *local.DB, told []meta.NodeRecord) (*Members, error) {
-	ms := &Members{self: self, machine: m, local: l, Disconnect: func(id.Node) {}, OnChange: func() {}, OnLeave: func([]id.Node) error { return nil }, nodes: make(map[id.Node]meta.NodeRecord)}
+// NewMembers returns the membership cached in l, or initial if there is none.
+func NewMembers(self id.Node, m *meta.Machine, l *local.DB, initial []meta.NodeRecord) (*Members, error) {
+	ms := &Members{
+		self: self, machine: m, local: l,
+		Disconnect: func(id.Node) {},
+		OnChange:   func() {},
+		OnLeave:    func([]id.Node) error { return nil },
+		nodes:      make(map[id.Node]meta.NodeRecord),
+	}
 	data, err := l.Members()
 	if err != nil {
-		return nil, fmt.Errorf("read the kept membership: %w", err)
+		return nil, fmt.Errorf("load membership: %w", err)
 	}
-	k := SavedMembers{Nodes: told}
+	k := SavedMembers{Nodes: initial}
 	if err := home.DecodeNote(data, &k); err != nil {
-		return nil, fmt.Errorf("read the kept membership: %w", err)
+		return nil, fmt.Errorf("load membership: %w", err)
 	}
 	ms.index = k.Index
 	for _, n := range k.Nodes {
@@ -70,7 +78,7 @@ func (m *Members) IsMember(n id.Node) bool {
 	return ok
 }
 
-// removed reports whether the log says that this node is no member any more.
+// SelfRemoved reports whether this node has applied its own removal. See also Quorum.Removed.
 func (m *Members) SelfRemoved() bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -78,7 +86,7 @@ func (m *Members) SelfRemoved() bool {
 	return !ok
 }
 
-// Nodes returns the other members: peers.Members.
+// Nodes returns the members other than this node, in no particular order.
 func (m *Members) Nodes() []id.Node {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -91,7 +99,7 @@ func (m *Members) Nodes() []id.Node {
 	return out
 }
 
-// name is a member's name, or the short form of its ID.
+// Name returns a member's name, the short ID of an unknown node, or "" for the zero ID.
 func (m *Members) Name(n id.Node) string {
 	if n.IsZero() {
 		return ""
@@ -104,7 +112,7 @@ func (m *Members) Name(n id.Node) string {
 	return n.Short()
 }
 
-// records returns every member's record.
+// Records returns all members, including this node, in no particular order.
 func (m *Members) Records() []meta.NodeRecord {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -115,7 +123,7 @@ func (m *Members) Records() []meta.NodeRecord {
 	return out
 }
 
-// refresh takes over the state machine's membership, and cuts off who left it.
+// Refresh reloads the membership from the state machine and disconnects removed members.
 func (m *Members) Refresh() error {
 	v := m.machine.View()
 	defer v.Close()
@@ -123,43 +131,43 @@ func (m *Members) Refresh() error {
 	if err != nil {
 		return err
 	}
-	now, err := v.Nodes()
-	if err != nil || len(now) == 0 {
+	records, err := v.Nodes()
+	if err != nil || len(records) == 0 {
 		return err
 	}
-	next := make(map[id.Node]meta.NodeRecord, len(now))
-	for _, n := range now {
+	next := make(map[id.Node]meta.NodeRecord, len(records))
+	for _, n := range records {
 		next[n.ID] = n
 	}
 	m.mu.Lock()
 	if _, ok := next[m.self]; index < m.index || !ok && m.index == 0 {
-		// The log has not come to what is known already: to this node's own
-		// admission, or to where the state machine was before a crash.
+		// The state machine has not yet reached this node's admission, or the index it had
+		// before a crash.
 		m.mu.Unlock()
 		return nil
 	}
 	same := m.index != 0 && maps.EqualFunc(m.nodes, next, sameRecord)
-	var gone []id.Node
+	var removed []id.Node
 	for n := range m.nodes {
 		if _, ok := next[n]; !ok {
-			gone = append(gone, n)
+			removed = append(removed, n)
 		}
 	}
 	m.nodes, m.index = next, index
 	m.mu.Unlock()
-	for _, n := range gone {
+	for _, n := range removed {
 		m.Disconnect(n)
 	}
 	if same {
 		return nil
 	}
-	if err := m.OnLeave(gone); err != nil {
+	if err := m.OnLeave(removed); err != nil {
 		return err
 	}
 	m.OnChange()
-	data, err := json.Marshal(SavedMembers{Index: index, Nodes: now})
+	data, err := json.Marshal(SavedMembers{Index: index, Nodes: records})
 	if err != nil {
-		return fmt.Errorf("keep the membership: %w", err)
+		return fmt.Errorf("encode membership: %w", err)
 	}
 	return m.local.SetMembers(data)
 }
@@ -168,7 +176,7 @@ func sameRecord(a, b meta.NodeRecord) bool {
 	return a.ID == b.ID && a.Name == b.Name && a.Address == b.Address && a.Role == b.Role
 }
 
-// Run keeps the membership current.
+// Run refreshes the membership on every change until ctx is done.
 func (m *Members) Run(ctx context.Context) error {
 	changed, stop := m.machine.WatchRecords()
 	defer stop()

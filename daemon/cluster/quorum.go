@@ -55,25 +55,25 @@ func (q *Quorum) lostAt() time.Time {
 }
 
 const (
-	// commitTime bounds how long a command waits for a commit before it says that
-	// there is no quorum: longer than an election takes.
+	// CommitTimeout limits how long a command waits for a commit. It is longer than an
+	// election.
 	CommitTimeout = 15 * time.Second
-	// leaderTime is how long it waits for a leader while too few voters are online
-	// for one: they may be known as offline only because this node has just started.
-	leaderTime = 5 * time.Second
+	// leaderGrace is how long WaitLeader waits even though too few voters are online. Just
+	// after startup, all peers appear to be offline.
+	leaderGrace = 5 * time.Second
 	// pollTimeout limits how long Poll waits for answers.
 	pollTimeout  = 3 * time.Second
 	pollInterval = 50 * time.Millisecond
 )
 
-// led waits until a leader is known; else the error is errNoQuorum. It is asked
-// before a command is queued: what is in the durable queue cannot be taken back, so
-// where nothing commits now nothing is put there. ctx bounds it.
+// WaitLeader waits until a leader is known. It returns ErrNoQuorum if ctx is done or too few
+// voters are online. Call it before proposing a user's command, because a queued proposal
+// cannot be withdrawn.
 func (q *Quorum) WaitLeader(ctx context.Context) error {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
-	for began := time.Now(); q.opts.Raft.Leader().IsZero(); {
-		if time.Since(began) > leaderTime && q.lacksVoters() {
+	for start := time.Now(); q.opts.Raft.Leader().IsZero(); {
+		if time.Since(start) > leaderGrace && q.tooFewVotersOnline() {
 			return ErrNoQuorum
 		}
 		select {
@@ -85,8 +85,7 @@ func (q *Quorum) WaitLeader(ctx context.Context) error {
 	return nil
 }
 
-// lacksVoters reports whether too few of the voters that this node knows are online.
-func (q *Quorum) lacksVoters() bool {
+func (q *Quorum) tooFewVotersOnline() bool {
 	voters, online := 0, 0
 	for _, s := range q.opts.Raft.Status().Servers {
 		if s.Voter {
@@ -99,10 +98,11 @@ func (q *Quorum) lacksVoters() bool {
 	return voters > 0 && 2*online <= voters
 }
 
-// errNoQuorum says that no leader is known, so that nothing can be committed.
+// ErrNoQuorum means that no leader is known, so nothing can be committed.
 var ErrNoQuorum = errors.New("no quorum")
 
-// needs names the voters whose return would make a quorum, "" where there is one.
+// MissingVoters returns the sorted names of the offline voters that could restore the quorum,
+// or nil if there is a quorum.
 func (q *Quorum) MissingVoters() []string {
 	rs := q.opts.Raft.Status()
 	if rs.HasQuorum || len(rs.Missing) == 0 {
@@ -116,34 +116,35 @@ func (q *Quorum) MissingVoters() []string {
 	return names
 }
 
-// asked is for a command whose commit did not come, with err: where there was no
-// quorum to begin with nothing was done, else it was queued by then, and giving up
-// on the answer does not take it back. later says what may become of it.
-func (q *Quorum) CommitError(what string, err error, later string) error {
-	hint := later + "; see `lockstep node ls`"
+// CommitError converts an error from WaitLeader or from a proposal into an API error for the
+// given action. A proposal that timed out stays queued, and timeoutHint tells the user what
+// will become of it. Unrelated errors are returned unchanged.
+func (q *Quorum) CommitError(action string, err error, timeoutHint string) error {
+	hint := timeoutHint + "; see `lockstep node ls`"
 	switch {
 	case !errors.Is(err, ErrNoQuorum) && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, folder.ErrPaused):
 		return err
 	case q.Removed():
-		return control.Errorf(control.CodeFailed, "%s: this node was removed from the cluster", what).WithHint("%s", HintFilesUntouched)
+		return control.Errorf(control.CodeFailed, "%s: this node was removed from the cluster", action).WithHint("%s", HintFilesUntouched)
 	case errors.Is(err, ErrNoQuorum):
-		hint = "nothing was done: run it again when `lockstep status` shows a quorum"
+		hint = "nothing was changed; try again when `lockstep status` shows a quorum"
 	case errors.Is(err, folder.ErrPaused):
-		return control.Errorf(control.CodeFailed, "%s: %w", what, err).WithHint("`lockstep folder resume NAME` lets it go on")
+		return control.Errorf(control.CodeFailed, "%s: %w", action, err).WithHint("resume it with `lockstep folder resume NAME`")
 	}
 	if missing := q.MissingVoters(); len(missing) > 0 {
-		return control.Errorf(control.CodeNoQuorum, "%s: no quorum; %s must be online to commit", what, strings.Join(missing, " or ")).WithHint("%s", hint)
+		return control.Errorf(control.CodeNoQuorum, "%s: no quorum; %s must be online to commit", action, strings.Join(missing, " or ")).WithHint("%s", hint)
 	}
-	return control.Errorf(control.CodeNoQuorum, "%s: the cluster did not commit in time", what).WithHint("%s", hint)
+	return control.Errorf(control.CodeNoQuorum, "%s: the cluster did not commit in time", action).WithHint("%s", hint)
 }
 
-// carriedOut is what becomes of most commands in the queue.
-const HintQueued = "the command is queued and will be carried out once the cluster commits again"
+// HintQueued is the usual timeout hint for CommitError.
+const HintQueued = "the command is queued and will take effect when the cluster has a quorum"
 
 // HintFilesUntouched is the hint shown on a node that is no longer a member.
 const HintFilesUntouched = "your files are untouched, but changes made here are no longer synced"
 
-// freshen asks the leader first, where the user wants that.
+// Freshness reports how current this node's state is. If linearizable is set, it first catches
+// up with the leader.
 func (q *Quorum) Freshness(ctx context.Context, linearizable bool) (control.Freshness, error) {
 	f := control.Freshness{LeaderContactS: -1}
 	if leader := q.opts.Raft.Leader(); leader == q.opts.Members.Self() {
@@ -159,22 +160,23 @@ func (q *Quorum) Freshness(ctx context.Context, linearizable bool) (control.Fres
 	ctx, cancel := context.WithTimeout(ctx, CommitTimeout)
 	defer cancel()
 	if err := q.WaitLeader(ctx); err != nil {
-		return f, q.CommitError("ask the leader", err, "")
+		return f, q.CommitError("contact the leader", err, "")
 	}
 	if err := q.Barrier(ctx); err != nil {
-		return f, q.CommitError("ask the leader", err, "nothing was changed")
+		return f, q.CommitError("contact the leader", err, "nothing was changed")
 	}
 	f.Linearizable = true
 	return f, nil
 }
 
-// readLog waits until this node's state machine has applied all that was committed
-// before: a command that changes nothing is an entry of the log, and comes after.
+// Barrier waits until this node has applied everything committed before the call. It does so by
+// committing a no-op.
 func (q *Quorum) Barrier(ctx context.Context) error {
 	_, err := q.opts.Proposer.Do(ctx, meta.NodeCmd{Op: meta.NodeUpdate, Record: meta.NodeRecord{ID: q.opts.Members.Self()}})
 	return err
 }
 
+// Voters returns the voters in this node's Raft configuration.
 func (q *Quorum) Voters() (out []id.Node) {
 	for _, x := range q.opts.Raft.Status().Servers {
 		if x.Voter {
@@ -184,21 +186,20 @@ func (q *Quorum) Voters() (out []id.Node) {
 	return out
 }
 
-// votes reports whether a node is a voter, as far as this one's log says.
+// IsVoter reports whether node is one of Voters.
 func (q *Quorum) IsVoter(node id.Node) bool {
 	return slices.ContainsFunc(q.Voters(), func(v id.Node) bool { return v == node })
 }
 
-// removed reports whether the cluster has removed this node, as far as it knows: it
-// is told by the log, or by an answer to what it proposes, or nobody speaks to it.
+// Removed reports whether this node appears to have been removed from the cluster. A removed
+// node may never receive that log entry, so rejected proposals and connections count too.
 func (q *Quorum) Removed() bool {
-	return q.opts.Members.SelfRemoved() || q.opts.Proposer.NotMember() || q.shutOut()
+	return q.opts.Members.SelfRemoved() || q.opts.Proposer.NotMember() || q.rejectedByAll()
 }
 
-// shutOut reports whether every node that answers refuses this one, though it was a
-// member: then it was removed, and whoever could tell it so does not speak to it. Not so
-// where it knows a leader: then those who refuse it were off when it came.
-func (q *Quorum) shutOut() bool {
+// rejectedByAll reports whether every reachable peer refuses this node's connections. If a
+// leader is known, refusals only mean that those peers were offline when this node joined.
+func (q *Quorum) rejectedByAll() bool {
 	if !q.opts.Raft.Leader().IsZero() {
 		return false
 	}
@@ -214,42 +215,42 @@ func (q *Quorum) shutOut() bool {
 	return refused && !q.LogEmpty()
 }
 
-// machineEmpty reports whether the log has not come here yet: a node that has just
-// joined is refused until the others know of it.
+// LogEmpty reports whether no log entry has been applied yet, as on a node that has just
+// joined.
 func (q *Quorum) LogEmpty() bool { return q.opts.Machine.AppliedIndex() == 0 }
 
-// hear asks members how far they are, and returns those that say it: of them peers.Last is
-// no older than the call. What they said before may be, by seconds on a busy machine.
-func (q *Quorum) Poll(ctx context.Context, nodes []id.Node) (heard []id.Node) {
+// Poll requests a heartbeat from each of nodes and returns those that answered. For them,
+// Peers.Last is no older than the call. Otherwise it can be several seconds old.
+func (q *Quorum) Poll(ctx context.Context, nodes []id.Node) (answered []id.Node) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for _, m := range nodes {
 		wg.Go(func() {
-			if !q.hearOne(ctx, m) {
+			if !q.pollOne(ctx, m) {
 				return
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			heard = append(heard, m)
+			answered = append(answered, m)
 		})
 	}
 	wg.Wait()
-	return heard
+	return answered
 }
 
-// hearOne is hear for one. Where this node cannot dial it, its own heartbeats come: one that was on
-// its way counts.
-func (q *Quorum) hearOne(ctx context.Context, m id.Node) bool {
-	began := time.Now()
+// pollOne polls one member. If the member cannot be dialed, an incoming heartbeat counts as an
+// answer.
+func (q *Quorum) pollOne(ctx context.Context, m id.Node) bool {
+	start := time.Now()
 	if q.opts.Peers.Greet(ctx, m) == nil {
 		return true
 	}
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for q.opts.Peers.Online(m) {
-		if q.opts.Peers.Asked(m).After(began) {
+		if q.opts.Peers.Asked(m).After(start) {
 			return true
 		}
 		select {
@@ -261,17 +262,17 @@ func (q *Quorum) hearOne(ctx context.Context, m id.Node) bool {
 	return false
 }
 
-// raftSilence is after how long without an answer to Raft's messages, several of which a leader
-// sends each second, a member does not count as there.
+// raftSilence is how long a member may leave Raft messages unanswered before it counts as
+// unresponsive.
 const raftSilence = 10 * time.Second
 
-// answers reports whether a member is there, for who gives and takes votes. Where this node leads,
-// Raft too must have heard of it: no commit would get past a voter that sends heartbeats alone.
+// Responsive reports whether a member is fit to vote. On the leader, the member must also
+// answer Raft messages, because a voter that only sends heartbeats would block commits.
 func (q *Quorum) Responsive(ctx context.Context, m id.Node) bool {
 	return q.opts.Peers.Answers(ctx, m) && (!q.opts.Raft.IsLeader() || time.Since(q.opts.Transport.Heard(m)) < raftSilence)
 }
 
-// appliedAt is how far a member's state machine is, as it last said.
+// AppliedIndex returns the log index from a member's last heartbeat, or 0.
 func (q *Quorum) AppliedIndex(m id.Node) uint64 {
 	h, ok := q.opts.Peers.Last(m)
 	if !ok {
@@ -280,25 +281,26 @@ func (q *Quorum) AppliedIndex(m id.Node) uint64 {
 	return h.AppliedIndex
 }
 
-// leaderTime is what the leader's clock shows, as far as this node knows: it stamps the entries of
-// the log, by which invites expire.
+// LeaderTime estimates the time on the leader's clock, which stamps log entries and so decides
+// when invites expire.
 func (q *Quorum) LeaderTime() time.Time {
-	c, _ := q.opts.Peers.Clock(q.opts.Raft.Leader()) // none of its own
+	c, _ := q.opts.Peers.Clock(q.opts.Raft.Leader()) // zero if this node is the leader
 	return q.opts.Now().Add(c.Ahead)
 }
 
-// raiseLevel has the cluster use a feature level, which what needs it. A member that does not
-// know the level would stop at the first command of it: so each has to have said that it does.
-func (q *Quorum) RaiseFeatureLevel(ctx context.Context, level uint32, what string) error {
+// RaiseFeatureLevel raises the cluster's feature level to at least level, on behalf of action.
+// Every member must have reported support for it, since an older node would stop at the first
+// command it does not know.
+func (q *Quorum) RaiseFeatureLevel(ctx context.Context, level uint32, action string) error {
 	v := q.opts.Machine.View()
 	c, err := v.Cluster()
 	if err = errors.Join(err, v.Close()); err != nil || c.FeatureLevel >= level {
 		return err
 	}
 	for _, m := range q.opts.Members.Nodes() {
-		h, heard := q.opts.Peers.Last(m)
-		if err := knowsLevel(q.opts.Members.Name(m), h, heard, level); err != nil {
-			return control.Errorf(control.CodeFailed, "%s: %s", what, err.Message).WithHint("%s", err.Hint)
+		h, seen := q.opts.Peers.Last(m)
+		if err := checkFeatureLevel(q.opts.Members.Name(m), h, seen, level); err != nil {
+			return control.Errorf(control.CodeFailed, "%s: %s", action, err.Message).WithHint("%s", err.Hint)
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, CommitTimeout)
@@ -308,20 +310,21 @@ func (q *Quorum) RaiseFeatureLevel(ctx context.Context, level uint32, what strin
 	}
 	out, err := q.opts.Proposer.Do(ctx, meta.FeatureCmd{Level: level})
 	if err == nil && out.Kind == meta.Refused {
-		err = control.Errorf(control.CodeFailed, "%s: %s", what, out.Reason)
+		err = control.Errorf(control.CodeFailed, "%s: %s", action, out.Reason)
 	}
 	return err
 }
 
-// knowsLevel says why a member may not know a feature level, by what was heard of it last.
-func knowsLevel(name string, h peers.Heartbeat, heard bool, level uint32) *control.Error {
+// checkFeatureLevel returns an error unless a member's last heartbeat shows that it supports
+// level.
+func checkFeatureLevel(name string, h peers.Heartbeat, seen bool, level uint32) *control.Error {
 	switch {
-	case !heard:
-		return control.Errorf(control.CodeFailed, "%s may run an older version, which could not go on after it: it was not heard of since this daemon started", name).
-			WithHint("start it, or end its membership with `lockstep node rm %s`", name)
+	case !seen:
+		return control.Errorf(control.CodeFailed, "%s may run an older version without this feature; it has been offline since this daemon started", name).
+			WithHint("start it, or remove it with `lockstep node rm %s`", name)
 	case h.Level < level:
-		return control.Errorf(control.CodeFailed, "%s runs an older version (%s), which could not go on after it", name, h.Version).
-			WithHint("update it first")
+		return control.Errorf(control.CodeFailed, "%s runs an older version (%s) without this feature", name, h.Version).
+			WithHint("upgrade it first")
 	}
 	return nil
 }

@@ -16,21 +16,22 @@ import (
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
-// FolderAdd implements control.Service.
+// FolderAdd starts syncing a directory. It joins the folder with the requested name, or creates
+// it.
 func (s *Service) FolderAdd(ctx context.Context, r control.FolderAddRequest) (control.FolderAddResult, error) {
 	res := control.FolderAddResult{DryRun: r.DryRun}
 	switch r.Prefer {
 	case "", "cluster", "mine", "both":
 	default:
-		return res, control.Errorf(control.CodeUsage, "add folder: --prefer %q is none of cluster, mine, both", r.Prefer)
+		return res, control.Errorf(control.CodeUsage, "add folder: invalid --prefer %q: use cluster, mine or both", r.Prefer)
 	}
-	only, err := onlyOf(r.Only)
+	only, err := parseOnly(r.Only)
 	if err != nil {
 		return res, err
 	}
 	root, err := filepath.EvalSymlinks(string(r.Path))
 	if err != nil {
-		return res, control.Errorf(control.CodeFailed, "add folder: %w", err).WithHint("make the directory first, or let `lockstep up PATH` make it; --name says which of the cluster's folders it is to hold")
+		return res, control.Errorf(control.CodeFailed, "add folder: %w", err).WithHint("create the directory first, or use `lockstep up PATH`, which creates it; --name selects the folder to sync")
 	}
 	name := r.Name
 	if name == "" {
@@ -39,17 +40,17 @@ func (s *Service) FolderAdd(ctx context.Context, r control.FolderAddRequest) (co
 	if err := id.CheckName(name); err != nil {
 		return res, control.Errorf(control.CodeUsage, "add folder: %w", err)
 	}
-	release, err := s.manager.claim(ctx, root)
+	release, err := s.manager.claimRoot(ctx, root)
 	if err != nil {
 		return res, control.Errorf(control.CodeFailed, "add folder: %w", err)
 	}
 	defer release()
-	f, joined, err := s.findOrCreateSoon(ctx, name, root, r.DryRun)
+	f, joined, err := s.findOrCreate(ctx, name, root, r.DryRun)
 	if err != nil {
 		return res, err
 	}
 	if e := s.manager.Engine(f); e != nil {
-		return res, addedAlready(name, e.Root())
+		return res, alreadyAddedError(name, e.Root())
 	}
 	res.Name, res.Path, res.Joined = name, root, joined
 	if !f.IsZero() {
@@ -64,49 +65,44 @@ func (s *Service) FolderAdd(ctx context.Context, r control.FolderAddRequest) (co
 	return res, err
 }
 
-// onlyOf checks the patterns of what is to be kept, "" for everything.
-func onlyOf(patterns string) (string, error) {
-	v, err := mendOnly(patterns)
+// parseOnly normalizes "only" patterns and returns "" if they select everything.
+func parseOnly(patterns string) (string, error) {
+	v, err := normalizeOnly(patterns)
 	if v == "*" {
 		v = ""
 	}
 	return v, err
 }
 
-// findOrCreateSoon is findOrCreate within the time of a commit.
-func (s *Service) findOrCreateSoon(ctx context.Context, name, root string, dryRun bool) (id.Folder, bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
-	defer cancel()
-	return s.findOrCreate(ctx, name, root, dryRun)
-}
-
-func addedAlready(name, root string) error {
-	return control.Errorf(control.CodeFailed, "add folder: %q is on this node already, at %s", name, root).
+func alreadyAddedError(name, root string) error {
+	return control.Errorf(control.CodeFailed, "add folder: %q is already on this node, at %s", name, root).
 		WithHint("see `lockstep folder ls`; choose another name with --name")
 }
 
-// findOrCreate returns the cluster's folder of a name, made if there is none. The
-// leader is asked first, so that two nodes that add one name share one folder.
-// A root that is marked as another folder makes none, nor does a dry run.
+// findOrCreate returns the folder with the given name, creating it unless this is a dry run or
+// root belongs to another folder. It catches up with the leader first, so that nodes adding the
+// same name share one folder.
 func (s *Service) findOrCreate(ctx context.Context, name, root string, dryRun bool) (f id.Folder, joined bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	defer cancel()
 	find := func() (id.Folder, bool, error) {
 		v := s.machine.View()
 		defer v.Close()
 		rec, ok, err := v.FolderByName(name)
 		return rec.ID, ok, err
 	}
-	const what = "add folder"
+	const action = "add folder"
 	if err := s.opts.Quorum.WaitLeader(ctx); err != nil {
-		return f, false, s.opts.Quorum.CommitError(what, err, "")
+		return f, false, s.opts.Quorum.CommitError(action, err, "")
 	}
 	if err := s.opts.Quorum.Barrier(ctx); err != nil {
-		return f, false, s.opts.Quorum.CommitError(what, err, "nothing was done: run it again later")
+		return f, false, s.opts.Quorum.CommitError(action, err, "nothing was changed; try again later")
 	}
 	f, joined, err = find()
 	if err != nil {
 		return f, false, err
 	}
-	if err := checkMark(root, f); err != nil {
+	if err := checkMarker(root, f); err != nil {
 		return f, false, control.Errorf(control.CodeFailed, "add folder: %w", err)
 	}
 	if joined || dryRun {
@@ -116,30 +112,29 @@ func (s *Service) findOrCreate(ctx context.Context, name, root string, dryRun bo
 		return f, false, nil
 	}
 	if g, ok, ferr := find(); ferr == nil && ok {
-		return g, true, nil // another node was first
+		return g, true, nil // another node created it first
 	}
-	return f, false, s.opts.Quorum.CommitError(what, err, fmt.Sprintf("this node does not keep the folder; the cluster may still make %q, empty, and running this again then joins it", name))
+	return f, false, s.opts.Quorum.CommitError(action, err, fmt.Sprintf("the folder was not added here, but the cluster may still create %q as an empty folder; run the command again to join it", name))
 }
 
-// planLimit is how many differing paths a first join takes without asking: more
-// is likely a wrong directory, and would litter it with conflict copies.
+// PlanLimit is the number of differing paths above which joining a folder requires --prefer.
+// More than that suggests a wrong directory, which would fill up with conflict copies.
 const PlanLimit = 100
 
-// joinFolder makes this node keep a folder of the cluster at a directory that may
-// have content. What history holds is taken as known; what it does not hold is kept
-// as prefer says, and where that is much and nothing is said nothing is done.
+// joinFolder starts syncing an existing folder into a directory that may have content. Files
+// that match a version in history are adopted, and prefer decides about the rest.
 func (s *Service) joinFolder(ctx context.Context, f id.Folder, res control.FolderAddResult, prefer, only string) (_ control.FolderAddResult, err error) {
 	release, err := s.manager.claimID(f, res.Name)
 	if err != nil {
 		return res, err
 	}
 	defer release()
-	kept, err := ignore.ParseOnly(only)
+	selection, err := ignore.ParseOnly(only)
 	if err != nil {
 		return res, err
 	}
-	defer s.chunks.Hold()() // until records and commits name what is read
-	o := folder.SurveyOptions{ID: f, Root: res.Path, Machine: s.machine, Local: s.local, Self: s.opts.Members.Self(), Only: kept}
+	defer s.chunks.Hold()() // prevent garbage collection until the new chunks are referenced
+	o := folder.SurveyOptions{ID: f, Root: res.Path, Machine: s.machine, Local: s.local, Self: s.opts.Members.Self(), Only: selection}
 	if !res.DryRun {
 		o.Chunks = s.chunks
 	}
@@ -153,25 +148,25 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res control.Folde
 		}
 		err = withCleanup(err, sv.Close())
 	}()
-	// Comparing reads files: it is bounded by the caller, not by the time of a commit.
+	// This reads every file, so the commit timeout does not apply.
 	plan, err := sv.Run(ctx)
 	if err != nil {
 		return res, control.Errorf(control.CodeFailed, "add folder: compare %s with the folder: %w", res.Path, err)
 	}
 	v := s.machine.View()
-	dropped, err := v.Dropped(f)
+	pruned, err := v.Dropped(f)
 	if err = errors.Join(err, v.Close()); err != nil {
 		return res, err
 	}
-	res.Plan = planOf(plan, prefer, len(dropped) > 0)
+	res.Plan = planOf(plan, prefer, len(pruned) > 0)
 	if res.DryRun {
 		return res, nil
 	}
 	if res.Plan.Stops {
-		return res, stopped(res)
+		return res, needsPreferenceError(res)
 	}
 	if res.Plan.Different.Count > 0 {
-		if res.Kept, err = s.prefer(ctx, f, sv, prefer); err != nil {
+		if res.Kept, err = s.applyPreference(ctx, f, sv, prefer); err != nil {
 			return res, err
 		}
 	}
@@ -181,7 +176,7 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res control.Folde
 	return res, s.manager.add(f, res.Name, res.Path, only)
 }
 
-// withCleanup keeps an error as it is, with its class, where cleaning up worked.
+// withCleanup is like errors.Join, but returns err itself if cleanup is nil.
 func withCleanup(err, cleanup error) error {
 	if cleanup == nil {
 		return err
@@ -189,35 +184,34 @@ func withCleanup(err, cleanup error) error {
 	return errors.Join(err, cleanup)
 }
 
-// prefer settles what is neither equal nor in history, before the folder runs.
-func (s *Service) prefer(ctx context.Context, f id.Folder, sv *folder.Survey, prefer string) (*control.KeptMine, error) {
+// applyPreference resolves the differing paths before the engine starts.
+func (s *Service) applyPreference(ctx context.Context, f id.Folder, sv *folder.Survey, prefer string) (*control.KeptMine, error) {
 	switch prefer {
 	case "mine":
 		return nil, sv.PreferMine()
 	case "cluster":
-		kept, err := s.keepMine(ctx, f, sv)
+		archived, err := s.archiveLocal(ctx, f, sv)
 		if err != nil {
 			return nil, err
 		}
-		return kept, sv.PreferCluster()
+		return archived, sv.PreferCluster()
 	}
-	return nil, nil // the folder's engine makes conflicts of them
+	return nil, nil // the engine will create conflict copies
 }
 
-// keepMine gives what differs to history: commits that put it below a new directory,
-// and one right behind them that deletes it, so that it is restorable and on nobody's
-// disk.
-func (s *Service) keepMine(ctx context.Context, f id.Folder, sv *folder.Survey) (*control.KeptMine, error) {
+// archiveLocal saves the differing local files in history. It commits them under a new
+// directory and immediately deletes it, so they can be restored but stay on no node's disk.
+func (s *Service) archiveLocal(ctx context.Context, f id.Folder, sv *folder.Survey) (*control.KeptMine, error) {
 	dir := id.Path(fmt.Sprintf("replaced-on-%s-%s", s.opts.NodeName, time.Now().UTC().Format("20060102-150405")))
 	changes, err := sv.Mine(ctx, dir)
 	if err != nil || len(changes) == 0 {
 		return nil, err
 	}
-	parts := split(changes)
+	parts := splitChanges(changes)
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
 	outs, err := s.proposer.Series(ctx, f, len(parts)+1, func(i int, before id.Sequence) meta.Command {
-		cmd := meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Message: "kept before the folder was joined with --prefer cluster"}
+		cmd := meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Message: "local files saved before joining with --prefer cluster"}
 		if i < len(parts) {
 			cmd.Changes = parts[i]
 		} else {
@@ -226,19 +220,19 @@ func (s *Service) keepMine(ctx context.Context, f id.Folder, sv *folder.Survey) 
 		return cmd
 	})
 	if err != nil {
-		return nil, s.opts.Quorum.CommitError("add folder", err, "nothing here was changed: run it again later")
+		return nil, s.opts.Quorum.CommitError("add folder", err, "no local files were changed; try again later")
 	}
 	for _, o := range outs {
 		if o.Kind == meta.Refused {
-			return nil, control.Errorf(control.CodeFailed, "add folder: keep in history what differs: the cluster refused it: %s", o.Reason)
+			return nil, control.Errorf(control.CodeFailed, "add folder: the cluster refused to save the differing files in history: %s", o.Reason)
 		}
 	}
 	last := outs[len(parts)-1]
 	return &control.KeptMine{Path: string(dir), Revision: uint64(last.Revision), Files: len(changes)}, nil
 }
 
-// split cuts changes into commits that a leader takes.
-func split(all []meta.Change) (out [][]meta.Change) {
+// splitChanges divides changes into batches that fit the commit size limit.
+func splitChanges(all []meta.Change) (out [][]meta.Change) {
 	weight, from := 0, 0
 	for i, c := range all {
 		if weight += c.Weight(); weight > meta.MaxWeight && i > from {
@@ -248,8 +242,9 @@ func split(all []meta.Change) (out [][]meta.Change) {
 	return append(out, all[from:])
 }
 
-// planOf puts a survey's plan into the control API's words. dropped: some of the folder's revisions were.
-func planOf(p folder.Plan, prefer string, dropped bool) *control.FolderPlan {
+// planOf converts a plan to its API form. pruned is true if the folder's history has been
+// pruned.
+func planOf(p folder.Plan, prefer string, pruned bool) *control.FolderPlan {
 	by := func(st reconcile.Standing) control.PlanPaths { return planPaths(p.By[st], p.First[st]) }
 	out := &control.FolderPlan{
 		Equal: by(reconcile.Equal), Older: by(reconcile.Older), DeletedThere: by(reconcile.Gone),
@@ -257,7 +252,7 @@ func planOf(p folder.Plan, prefer string, dropped bool) *control.FolderPlan {
 		Different: by(reconcile.Different), Unread: planPaths(p.Unread, p.FirstUnread),
 		Limit: PlanLimit, Prefer: prefer,
 	}
-	out.MayBeOld = dropped && out.Different.Count+out.OnlyHere.Count > 0
+	out.MayBeOld = pruned && out.Different.Count+out.OnlyHere.Count > 0
 	out.Stops = prefer == "" && (out.Different.Count > PlanLimit || out.MayBeOld)
 	return out
 }
@@ -271,8 +266,8 @@ func planPaths(n int, first []id.Path) control.PlanPaths {
 	return out
 }
 
-// stopped is why a join was not carried out.
-func stopped(res control.FolderAddResult) error {
+// needsPreferenceError explains why a join requires --prefer.
+func needsPreferenceError(res control.FolderAddResult) error {
 	p := res.Plan
 	var paths []control.BlockedPath
 	add := func(of control.PlanPaths, what string) {
@@ -280,21 +275,21 @@ func stopped(res control.FolderAddResult) error {
 			paths = append(paths, control.BlockedPath{Path: f.Path, PathB64: f.PathB64, Reason: what})
 		}
 	}
-	add(p.Different, "differs from every version of it in the folder")
-	add(p.OnlyHere, "only here")
-	add(p.OnlyThere, "only in the folder")
-	add(p.DeletedThere, "deleted in the folder since")
+	add(p.Different, "differs from every version in history")
+	add(p.OnlyHere, "only on this node")
+	add(p.OnlyThere, "only in the cluster")
+	add(p.DeletedThere, "deleted in the cluster")
 	add(p.Older, "an older version")
 	if p.MayBeOld && p.Different.Count <= PlanLimit {
 		return control.Errorf(control.CodeFailed,
-			"add folder: %d paths in %s are not in the history of folder %q, of which its retention policy has dropped some: they may be old versions, or files that were deleted since; nothing was changed",
+			"add folder: %d paths in %s are not in the history of folder %q; the history has been pruned, so they may be old versions or deleted files; nothing was changed",
 			p.Different.Count+p.OnlyHere.Count, res.Path, res.Name).
-			WithHint("move away what is old. With --prefer what is only here is sent, and of what differs stays: cluster (theirs; yours in history), mine (yours) or both (a conflict each)").
+			WithHint("move outdated files away, then choose --prefer cluster (your versions go to history), mine (yours win) or both (create conflict copies); files that exist only here are synced in each case").
 			WithPaths(paths)
 	}
 	return control.Errorf(control.CodeFailed,
-		"add folder: %d paths in %s differ from folder %q (%d equal, %d older, %d deleted there, %d only there, %d only here); nothing was changed",
+		"add folder: %d paths in %s differ from folder %q (%d equal, %d older, %d deleted in the cluster, %d only in the cluster, %d only here); nothing was changed",
 		p.Different.Count, res.Path, res.Name, p.Equal.Count, p.Older.Count, p.DeletedThere.Count, p.OnlyThere.Count, p.OnlyHere.Count).
-		WithHint("is this the right directory? then --prefer cluster (theirs; yours stay in history), mine (yours; theirs stay in history) or both (a conflict each)").
+		WithHint("if this is the right directory, choose --prefer cluster (your versions go to history), mine (the cluster's stay in history) or both (create conflict copies)").
 		WithPaths(paths)
 }

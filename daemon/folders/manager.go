@@ -44,30 +44,30 @@ type Options struct {
 	Changed func()
 }
 
-// folders runs an engine for each folder of this node. Lock order: change, then mu.
+// Manager runs an engine for each folder synced on this node. It is safe for concurrent use.
 type Manager struct {
-	opts   Options
-	remade chan struct{} // closed by lackedFolders
-	start  chan *running
-	ended  chan struct{} // closed when Run takes no more
-	first  []*running    // those that were mapped at the start, for Run
+	opts      Options
+	recreated chan struct{} // closed by RecreateMissing
+	start     chan *runner
+	stopped   chan struct{} // closed when Run stops receiving from start
+	initial   []*runner     // registered by Load, started by Run
 
-	// change is held while this node begins or ends to keep a folder, from the last
-	// look at what it keeps to the mapping and the engine. It guards claimed: the
-	// roots that an add is under way for.
-	change  sync.Mutex
-	claimed map[string]struct{}
-	joining map[id.Folder]struct{} // guarded by change: see claimID
+	// changeMu serializes adding, removing and restarting folders, from the final validation
+	// until the engine is running. It guards claimed and joining, the roots and IDs reserved by
+	// commands in progress. Lock it before mu.
+	changeMu sync.Mutex
+	claimed  map[string]struct{}
+	joining  map[id.Folder]struct{}
 
 	mu   sync.Mutex // guards live
-	live map[id.Folder]*running
+	live map[id.Folder]*runner
 }
 
-// running is one engine and how to end it.
-type running struct {
+// runner holds a folder's current engine and controls the goroutine that runs it.
+type runner struct {
 	id      id.Folder
 	options folder.Options
-	engine  *folder.Engine // guarded by folders.mu
+	engine  *folder.Engine // guarded by Manager.mu
 	root    string
 	cancel  context.CancelFunc
 	ctx     context.Context
@@ -77,93 +77,92 @@ type running struct {
 // NewManager returns a Manager without folders. Call Load before Run.
 func NewManager(opts Options) *Manager {
 	return &Manager{
-		opts:    opts,
-		remade:  make(chan struct{}),
-		start:   make(chan *running),
-		ended:   make(chan struct{}),
-		claimed: make(map[string]struct{}),
-		joining: make(map[id.Folder]struct{}),
-		live:    make(map[id.Folder]*running),
+		opts:      opts,
+		recreated: make(chan struct{}),
+		start:     make(chan *runner),
+		stopped:   make(chan struct{}),
+		claimed:   make(map[string]struct{}),
+		joining:   make(map[id.Folder]struct{}),
+		live:      make(map[id.Folder]*runner),
 	}
 }
 
-// load registers the mapped folders; Run then runs them. It is called before
-// anybody can ask: a folder that this node keeps must never seem not to be here,
-// neither to a command nor to another node that waits for it.
+// Load creates the engines of the folders in the local store. Call it before serving commands
+// or peers, so that a folder never appears to be missing.
 func (m *Manager) Load() error {
-	maps, err := m.opts.Local.Folders()
+	mappings, err := m.opts.Local.Folders()
 	if err != nil {
 		return err
 	}
-	for _, mapping := range maps {
+	for _, mapping := range mappings {
 		r, err := m.register(mapping.ID, mapping.Root)
 		if err != nil {
 			return err
 		}
-		m.first = append(m.first, r)
+		m.initial = append(m.initial, r)
 	}
 	return nil
 }
 
-// Run keeps the mapped folders until ctx ends. A folder that halts does not end
-// the others.
+// Run runs the engines until ctx is done. A halted folder does not affect the others.
 func (m *Manager) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return m.noteCommitted(ctx) })
-	begin := func(r *running) {
+	g.Go(func() error { return m.followLog(ctx) })
+	spawn := func(r *runner) {
 		g.Go(func() error {
 			defer close(r.done)
 			ectx, cancel := context.WithCancel(ctx)
 			defer cancel()
 			defer context.AfterFunc(r.ctx, cancel)()
-			m.keep(ectx, r)
+			m.supervise(ectx, r)
 			return nil
 		})
 	}
-	for _, r := range m.first {
-		begin(r)
+	for _, r := range m.initial {
+		spawn(r)
 	}
 	g.Go(func() error {
-		defer close(m.ended)
+		defer close(m.stopped)
 		for {
 			select {
 			case <-ctx.Done():
 				return nil
 			case r := <-m.start:
-				begin(r)
+				spawn(r)
 			}
 		}
 	})
 	return g.Wait()
 }
 
-// How often a folder that has halted is tried again: a disk may be mounted again,
-// or have space again. Its status says why it halted until it runs.
+// Backoff limits for restarting a halted folder, whose disk may be remounted or have space
+// again.
 const (
 	minRetry = 2 * time.Second
 	maxRetry = time.Minute
 )
 
-// keep runs a folder's engine; when it halts, a new one once the root is there.
-func (m *Manager) keep(ctx context.Context, r *running) {
-	for pause := minRetry; ; pause = min(2*pause, maxRetry) {
+// supervise runs a folder's engine. If the engine halts, supervise starts a new one as soon as
+// the root and disk space are available.
+func (m *Manager) supervise(ctx context.Context, r *runner) {
+	for backoff := minRetry; ; backoff = min(2*backoff, maxRetry) {
 		e := m.Engine(r.id)
 		if e == nil {
 			return // it was removed
 		}
-		began := time.Now()
+		started := time.Now()
 		if err := hideFromGit(r.root, r.id); err != nil {
-			m.opts.Log.Warn("keep git out of the daemon's directory", "folder", r.id, "root", r.root, "error", err)
+			m.opts.Log.Warn("cannot write .lockstep/.gitignore", "folder", r.id, "root", r.root, "error", err)
 		}
-		_ = e.Run(ctx) // it has logged why it ended, and status says it
-		if time.Since(began) > maxRetry {
-			pause = minRetry // a disk that is unplugged once a day is no failing one
+		_ = e.Run(ctx) // the engine logs the error and reports it in the status
+		if time.Since(started) > maxRetry {
+			backoff = minRetry // reset the backoff after a healthy run
 		}
 		for {
 			select {
 			case <-ctx.Done():
 				return
-			case <-time.After(pause):
+			case <-time.After(backoff):
 			}
 			if err := folder.CheckRoot(r.root, r.id); err != nil {
 				e.StillHalted(err)
@@ -180,8 +179,8 @@ func (m *Manager) keep(ctx context.Context, r *running) {
 	}
 }
 
-// build makes the engine of a folder as this node's settings say.
-func (m *Manager) build(f id.Folder, root string) (*running, error) {
+// newRunner creates an engine with the folder's current local settings.
+func (m *Manager) newRunner(f id.Folder, root string) (*runner, error) {
 	lane, err := m.opts.Proposer.Lane(f)
 	if err != nil {
 		return nil, err
@@ -192,27 +191,28 @@ func (m *Manager) build(f id.Folder, root string) (*running, error) {
 	}
 	only, err := ignore.ParseOnly(set.Only)
 	if err != nil {
-		return nil, fmt.Errorf("read what is kept here of the folder at %q: %w", root, err)
+		return nil, fmt.Errorf("parse the \"only\" setting of the folder at %q: %w", root, err)
 	}
 	wake, unwatch := m.opts.Peers.Watch()
 	ctx, stop := context.WithCancel(context.Background())
 	o := folder.Options{
 		ID: f, Root: root, Self: m.opts.Self, Machine: m.opts.Machine, Local: m.opts.Local, Chunks: m.opts.Chunks,
-		Lane: lane, Peers: m.opts.Peers, Share: m.opts.Share, Wake: wake, Caught: m.WaitReady, Moved: m.opts.Peers.Kick, Room: m.opts.Home.CheckSpace, RoomToPack: m.opts.Home.CheckSpaceToPack, ScanEvery: m.opts.ScanInterval, Log: m.opts.Log,
+		Lane: lane, Peers: m.opts.Peers, Share: m.opts.Share, Wake: wake, Caught: m.WaitReady, Moved: m.opts.Peers.Kick,
+		Room: m.opts.Home.CheckSpace, RoomToPack: m.opts.Home.CheckSpaceToPack, ScanEvery: m.opts.ScanInterval, Log: m.opts.Log,
 		Mode: folder.Mode(set.Mode), Only: only, Paused: set.Paused, OnDisk: set.OnDisk, Thin: set.History == HistoryThin, Lossy: set.Lossy,
 		Taking: func() folder.Taking {
 			return folder.Taking{Sent: m.opts.Peers.Traffic(f).Sent, Behind: m.opts.Peers.Behind(f)}
 		},
 	}
-	return &running{
+	return &runner{
 		id: f, options: o, engine: folder.New(o), root: root,
 		cancel: func() { unwatch(); stop() }, ctx: ctx, done: make(chan struct{}),
 	}, nil
 }
 
-// register makes the engine of a folder, which Run has to run.
-func (m *Manager) register(f id.Folder, root string) (*running, error) {
-	r, err := m.build(f, root)
+// register creates a folder's engine and makes it visible without starting it.
+func (m *Manager) register(f id.Folder, root string) (*runner, error) {
+	r, err := m.newRunner(f, root)
 	if err != nil {
 		return nil, err
 	}
@@ -220,45 +220,44 @@ func (m *Manager) register(f id.Folder, root string) (*running, error) {
 	defer m.mu.Unlock()
 	if m.live[f] != nil {
 		r.cancel()
-		return nil, fmt.Errorf("folder %s is kept at %s already", f, m.live[f].root)
+		return nil, fmt.Errorf("folder %s is already synced at %s", f, m.live[f].root)
 	}
 	m.live[f] = r
 	return r, nil
 }
 
-// errEnding is for a folder that is added while the node ends: it is mapped, and
-// runs from the next start on.
-var errEnding = errors.New("the node is stopping; the folder is synced from its next start on")
+// errStopping is returned for a folder that is added or restarted during shutdown.
+var errStopping = errors.New("the node is stopping; the folder will sync after the next start")
 
-// open starts the engine of a folder. change is held.
+// open registers and starts a folder's engine. The caller must hold changeMu.
 func (m *Manager) open(f id.Folder, root string) error {
 	r, err := m.register(f, root)
 	if err != nil {
 		return err
 	}
-	return m.run(r)
+	return m.launch(r)
 }
 
-// run hands a registered folder to Run. change is held.
-func (m *Manager) run(r *running) error {
-	m.opts.Peers.Kick() // the others learn that this node keeps it
+// launch passes a registered folder to Run. The caller must hold changeMu.
+func (m *Manager) launch(r *runner) error {
+	m.opts.Peers.Kick() // announce the folder to peers
 	m.opts.Changed()
 	select {
 	case m.start <- r:
 		return nil
-	case <-m.ended:
+	case <-m.stopped:
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		delete(m.live, r.id)
 		r.cancel()
-		return errEnding
+		return errStopping
 	}
 }
 
-// errRemoved ends what waits for a folder that is removed from this node.
-var errRemoved = errors.New("the folder was removed from this node meanwhile")
+// errRemoved is returned to callers that were waiting on a removed folder.
+var errRemoved = errors.New("the folder was removed from this node")
 
-// close ends the engine of a folder and waits for it. change is held.
+// close stops a folder's engine and waits for it. The caller must hold changeMu.
 func (m *Manager) close(f id.Folder) {
 	m.mu.Lock()
 	r := m.live[f]
@@ -272,6 +271,7 @@ func (m *Manager) close(f id.Folder) {
 	}
 }
 
+// Engine returns a folder's current engine, or nil if it is not synced on this node.
 func (m *Manager) Engine(f id.Folder) *folder.Engine {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -281,7 +281,7 @@ func (m *Manager) Engine(f id.Folder) *folder.Engine {
 	return nil
 }
 
-// all returns the engines by folder.
+// Engines returns a snapshot of the current engines.
 func (m *Manager) Engines() map[id.Folder]*folder.Engine {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -292,14 +292,14 @@ func (m *Manager) Engines() map[id.Folder]*folder.Engine {
 	return out
 }
 
-// states is how far each folder is, for the heartbeat. None is left out, for
-// nobody waits for a node that does not list it: what is not known yet is 0.
+// States returns each folder's progress for heartbeats. Unknown progress is reported as
+// revision 0, because peers do not wait for a folder that is omitted.
 func (m *Manager) States() []peers.FolderState {
 	var out []peers.FolderState
 	for f, e := range m.Engines() {
 		head, onDisk, err := e.Progress()
 		if err != nil {
-			m.opts.Log.Warn("read a folder's head for the heartbeat", "folder", f, "error", err)
+			m.opts.Log.Warn("cannot read folder head for heartbeat", "folder", f, "error", err)
 		}
 		st := peers.FolderState{Folder: f, Revision: head.Revision, Hash: head.Hash, Applied: onDisk}
 		st.Blocked, st.Lacking = e.Lacking()
@@ -309,10 +309,9 @@ func (m *Manager) States() []peers.FolderState {
 	return out
 }
 
-// noteCommitted remembers how far the log was applied, so that a start replays it
-// without waiting for a leader. What was brought to a disk is remembered durably by
-// the folder's engine.
-func (m *Manager) noteCommitted(ctx context.Context) error {
+// followLog stops folders that are removed from the cluster. It also saves the applied log
+// index, so that the next start can replay the log without a leader.
+func (m *Manager) followLog(ctx context.Context) error {
 	changed, stop := m.opts.Machine.Watch()
 	defer stop()
 	for {
@@ -330,8 +329,7 @@ func (m *Manager) noteCommitted(ctx context.Context) error {
 	}
 }
 
-// dropRemoved ends the folders that were removed from the whole cluster. The user's
-// files stay.
+// dropRemoved stops syncing the folders that were removed from the cluster.
 func (m *Manager) dropRemoved() error {
 	v := m.opts.Machine.View()
 	defer v.Close()
@@ -343,17 +341,18 @@ func (m *Manager) dropRemoved() error {
 		if !ok || !rec.Removed {
 			continue
 		}
-		m.opts.Log.Info("the folder was removed from the cluster; its files stay", "folder", rec.Name, "root", e.Root())
+		m.opts.Log.Info("folder was removed from the cluster; leaving its files in place", "folder", rec.Name, "root", e.Root())
 		if _, err := m.remove(context.Background(), f, true); err != nil {
-			m.opts.Log.Error("end a removed folder", "folder", rec.Name, "error", err)
-		} else if err := m.noteEnded(rec.Name, e.Root()); err != nil {
+			m.opts.Log.Error("cannot stop removed folder", "folder", rec.Name, "error", err)
+		} else if err := m.recordRemoved(rec.Name, e.Root()); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// caught waits until the log is applied as far as this node ever knew.
+// WaitReplayed waits until the log is applied up to the highest index this node has known to be
+// committed.
 func (m *Manager) WaitReplayed(ctx context.Context) error {
 	want, err := m.opts.Local.Committed()
 	if err != nil {
@@ -371,18 +370,18 @@ func (m *Manager) WaitReplayed(ctx context.Context) error {
 	return nil
 }
 
-// add makes this node keep a folder, or what only says of it, at root, which the caller
-// has claimed.
+// add starts syncing a folder at root, restricted to the patterns in only. The caller must have
+// claimed root.
 func (m *Manager) add(f id.Folder, name, root, only string) error {
-	m.change.Lock()
-	defer m.change.Unlock()
+	m.changeMu.Lock()
+	defer m.changeMu.Unlock()
 	if e := m.Engine(f); e != nil {
-		return addedAlready(name, e.Root())
+		return alreadyAddedError(name, e.Root())
 	}
-	if err := m.checkMapped(root); err != nil { // the directory may have been moved meanwhile
+	if err := m.checkRoot(root); err != nil { // it may have moved since it was claimed
 		return control.Errorf(control.CodeFailed, "add folder: %w", err)
 	}
-	if err := mark(root, f); err != nil {
+	if err := writeMarker(root, f); err != nil {
 		return control.Errorf(control.CodeFailed, "add folder: %w", err)
 	}
 	b := m.opts.Local.NewBatch()
@@ -390,22 +389,22 @@ func (m *Manager) add(f id.Folder, name, root, only string) error {
 	if only != "" {
 		b.SetSettings(f, local.Settings{Only: only})
 	}
-	// After a crash the log is applied at least to where the folder was made.
+	// Ensure that replay after a crash reaches the folder's creation.
 	b.Committed(f, m.opts.Machine.AppliedIndex())
 	if err := b.Commit(true); err != nil {
 		return err
 	}
-	m.noteMappings()
+	m.saveMappings()
 	return m.open(f, root)
 }
 
-// mapped reports whether this node keeps a folder, from its next start on at least.
+// mapped reports whether the folder is in the local store. It assumes so on error.
 func (m *Manager) mapped(f id.Folder) bool {
-	maps, err := m.opts.Local.Folders()
-	return err != nil || slices.ContainsFunc(maps, func(mapping local.Folder) bool { return mapping.ID == f })
+	mappings, err := m.opts.Local.Folders()
+	return err != nil || slices.ContainsFunc(mappings, func(mapping local.Folder) bool { return mapping.ID == f })
 }
 
-// create makes a folder in the cluster, and returns its ID.
+// create creates a folder in the cluster and returns its ID.
 func (m *Manager) create(ctx context.Context, name string) (id.Folder, error) {
 	f := id.NewFolder()
 	out, err := m.opts.Proposer.Do(ctx, meta.FolderCmd{Op: meta.FolderCreate, ID: f, Name: name})
@@ -415,56 +414,58 @@ func (m *Manager) create(ctx context.Context, name string) (id.Folder, error) {
 	if out.Kind == meta.Refused {
 		return f, errors.New(out.Reason)
 	}
-	return f, m.opts.MetaStore.Flush() // or the log alone would know the folder, and its loss end it
+	return f, m.opts.MetaStore.Flush() // so that the folder survives losing the log
 }
 
-// remove ends a folder on this node, if it is kept here: the user's files stay, the
-// marker goes, so that the directory can be added again. What history may need of the
-// files is packed before, unless the folder has ended everywhere; lost is how many could
-// not be read for that. With an error before that is done the folder goes on.
-func (m *Manager) remove(ctx context.Context, f id.Folder, ended bool) (lost int, err error) {
-	if e := m.Engine(f); e != nil && !ended { // it may take long: others need not wait
+// remove stops syncing a folder on this node. It leaves the files and deletes the marker, so
+// the directory can be added again.
+//
+// Unless the folder was removed everywhere, file contents that history needs are packed first,
+// and lost counts the files that could not be read. If packing fails, the folder keeps syncing.
+func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere bool) (lost int, err error) {
+	if e := m.Engine(f); e != nil && !everywhere { // slow, so do most of it without the lock
 		if _, err := e.Rescue(ctx); err != nil {
 			return 0, err
 		}
 	}
-	m.change.Lock()
-	defer m.change.Unlock()
+	m.changeMu.Lock()
+	defer m.changeMu.Unlock()
 	e := m.Engine(f)
 	if e == nil {
 		return 0, nil
 	}
 	m.close(f)
-	if !ended {
-		if lost, err = e.Rescue(ctx); err == nil { // what has changed meanwhile
+	if !everywhere {
+		if lost, err = e.Rescue(ctx); err == nil { // changes since the first pass
 			err = e.RescueKept(ctx)
 		}
 		if err != nil {
 			return 0, errors.Join(err, m.open(f, e.Root()))
 		}
 	}
-	m.opts.Proposer.Release(f) // what is under way is still sent
+	m.opts.Proposer.Release(f) // queued proposals are still sent
 	if err := folder.Forget(m.opts.Local, m.opts.Chunks, f); err != nil {
 		return lost, err
 	}
-	m.noteMappings()
-	if err := checkMark(e.Root(), f); errors.Is(err, errMarked) {
-		return lost, nil // another folder's disk is there now, which goes on needing its marker
+	m.saveMappings()
+	if err := checkMarker(e.Root(), f); errors.Is(err, errMarked) {
+		return lost, nil // the marker now belongs to another folder
 	}
 	if err := os.Remove(folder.MarkerPath(e.Root())); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return lost, fmt.Errorf("remove the folder's marker: %w", err)
+		return lost, fmt.Errorf("remove folder marker: %w", err)
 	}
 	return lost, nil
 }
 
-// noteMappings is saveMappings after a change: a start does it again.
-func (m *Manager) noteMappings() {
+// saveMappings updates folders.json. A failure is only logged, because the next start writes it
+// again.
+func (m *Manager) saveMappings() {
 	if err := m.opts.Home.SaveMappings(m.opts.Local); err != nil {
-		m.opts.Log.Warn("keep a second note of where the folders are", "error", err)
+		m.opts.Log.Warn("cannot update folders.json", "error", err)
 	}
 }
 
-// anyThin reports whether this node keeps a folder thin.
+// AnyThin reports whether any folder on this node uses thin history.
 func (m *Manager) AnyThin() bool {
 	for _, e := range m.Engines() {
 		if e.Thin() {
@@ -473,21 +474,3 @@ func (m *Manager) AnyThin() bool {
 	}
 	return false
 }
-
-func (m *Manager) OpenLocation(file uint64) (chunks.LocationFile, error) {
-	f, p, ok, err := m.opts.Local.FilePath(file)
-	if err != nil {
-		return nil, err
-	}
-	if !ok {
-		return nil, fmt.Errorf("file number %d: %w", file, errUnknownFile)
-	}
-	e := m.Engine(f)
-	if e == nil {
-		return nil, fmt.Errorf("file number %d: %w", file, errUnknownFile)
-	}
-	return e.OpenLocation(p)
-}
-
-// errUnknownFile is for a location whose folder is not running: it may come back.
-var errUnknownFile = errors.New("the folder of this location is not open")

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -16,16 +15,17 @@ import (
 // names. A rejoin writes it and RecreateMissing consumes it.
 const NamesNote = "folders"
 
-// lackedFolders makes the folders again that this node keeps and that the history which
-// it took up does not have: they were made in the one that it left.
+// RecreateMissing creates the local folders that the cluster does not know after a rejoin,
+// because they were created in the abandoned history. It must be called exactly once, and
+// unblocks WaitReady.
 func (m *Manager) RecreateMissing(ctx context.Context) error {
-	defer close(m.remade)
+	defer close(m.recreated)
 	var names map[string]string
 	if found, err := home.ReadNote(m.opts.Local, NamesNote, &names); err != nil || !found {
 		return err
 	}
 	if err := m.WaitReplayed(ctx); err != nil {
-		return nil // it ends
+		return nil // shutting down
 	}
 	for f := range m.Engines() {
 		v := m.opts.Machine.View()
@@ -37,7 +37,7 @@ func (m *Manager) RecreateMissing(ctx context.Context) error {
 		for i := 2; !ok && name != "" && i < 100; i++ {
 			out, err := m.opts.Proposer.Do(ctx, meta.FolderCmd{Op: meta.FolderCreate, ID: f, Name: name})
 			if err != nil {
-				return nil // it ends; the next start does it
+				return nil // shutting down; the next start retries
 			}
 			ok = out.Kind != meta.Refused
 			name = fmt.Sprintf("%s-%d", names[f.String()], i)
@@ -46,51 +46,51 @@ func (m *Manager) RecreateMissing(ctx context.Context) error {
 	return m.opts.Local.SetNote(NamesNote, nil, true)
 }
 
-// known waits until the log is applied as far as this node ever knew, and the folders that
-// it keeps are there.
+// WaitReady waits until the log is replayed and RecreateMissing has returned.
 func (m *Manager) WaitReady(ctx context.Context) error {
 	if err := m.WaitReplayed(ctx); err != nil {
 		return err
 	}
 	select {
-	case <-m.remade:
+	case <-m.recreated:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-// endedFolder is one that this node kept until it was removed from the cluster.
+// RemovedFolder is a folder that this node synced until it was removed from the cluster.
 type RemovedFolder struct {
 	Name string    `json:"name"`
 	Root string    `json:"root"`
 	At   time.Time `json:"at"`
 }
 
-const endedKey = "ended" // a note in the local store: []endedFolder
+const removedNote = "ended" // key of a []RemovedFolder in the local store
 
-// endedFolders are those of the last day. One whose directory is kept again is no news.
+// RecentlyRemoved returns the folders removed in the last day, except those whose root is
+// synced again.
 func (m *Manager) RecentlyRemoved() (out []RemovedFolder) {
 	var all []RemovedFolder
-	if found, err := home.ReadNote(m.opts.Local, endedKey, &all); err != nil || !found {
+	if found, err := home.ReadNote(m.opts.Local, removedNote, &all); err != nil || !found {
 		return nil
 	}
-	kept := make(map[string]bool)
+	synced := make(map[string]bool)
 	for _, e := range m.Engines() {
-		kept[e.Root()] = true
+		synced[e.Root()] = true
 	}
 	for _, e := range all {
-		if time.Since(e.At) < cluster.RejoinNoticePeriod && !kept[e.Root] {
+		if time.Since(e.At) < 24*time.Hour && !synced[e.Root] {
 			out = append(out, e)
 		}
 	}
 	return out
 }
 
-func (m *Manager) noteEnded(name, root string) error {
+func (m *Manager) recordRemoved(name, root string) error {
 	data, err := json.Marshal(append(m.RecentlyRemoved(), RemovedFolder{Name: name, Root: root, At: time.Now()}))
 	if err != nil {
 		return err
 	}
-	return m.opts.Local.SetNote(endedKey, data, true)
+	return m.opts.Local.SetNote(removedNote, data, true)
 }

@@ -13,19 +13,18 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// byName finds a folder of the cluster.
+// ByName returns the cluster's folder with the given name, or an API error.
 func (m *Manager) ByName(name string) (meta.Folder, error) {
-	rec, ok, err := m.lookUp(name)
+	rec, ok, err := m.lookup(name)
 	if err == nil && !ok {
 		err = control.Errorf(control.CodeFailed, "there is no folder %q", name).WithHint("see `lockstep folder ls`")
 	}
 	return rec, err
 }
 
-// lookUp finds a folder by its name. Right after a start the log may not be
-// applied as far as this node knew it: then it waits for that, within bounds,
-// before it says that there is none.
-func (m *Manager) lookUp(name string) (rec meta.Folder, ok bool, err error) {
+// lookup finds a folder by name. Before reporting it missing, it waits up to replayTimeout for
+// log replay.
+func (m *Manager) lookup(name string) (rec meta.Folder, ok bool, err error) {
 	for range 2 {
 		v := m.opts.Machine.View()
 		rec, ok, err = v.FolderByName(name)
@@ -33,7 +32,7 @@ func (m *Manager) lookUp(name string) (rec meta.Folder, ok bool, err error) {
 		if ok || err != nil {
 			return rec, ok, err
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), lookUpTime)
+		ctx, cancel := context.WithTimeout(context.Background(), replayTimeout)
 		cerr := m.WaitReplayed(ctx)
 		cancel()
 		if cerr != nil {
@@ -43,8 +42,8 @@ func (m *Manager) lookUp(name string) (rec meta.Folder, ok bool, err error) {
 	return rec, false, nil
 }
 
-// settle waits, within bounds, until the state machine knows the folders that this
-// node keeps: right after a crash it may not, though the log does.
+// WaitKnown waits a few seconds for the state machine to know all local folders, which it may
+// not just after a crash.
 func (m *Manager) WaitKnown(ctx context.Context) {
 	v := m.opts.Machine.View()
 	defer v.Close()
@@ -52,21 +51,21 @@ func (m *Manager) WaitKnown(ctx context.Context) {
 		if _, ok, err := v.Folder(f); ok || err != nil {
 			continue
 		}
-		ctx, cancel := context.WithTimeout(ctx, lookUpTime)
+		ctx, cancel := context.WithTimeout(ctx, replayTimeout)
 		defer cancel()
-		_ = m.WaitReplayed(ctx) // what is known by then is shown
+		_ = m.WaitReplayed(ctx) // on timeout, callers show what is known
 		return
 	}
 }
 
-// lookUpTime bounds how long a look-up waits for the log: longer than an election.
-const lookUpTime = 8 * time.Second
+// replayTimeout limits how long a lookup waits for log replay. It is longer than an election.
+const replayTimeout = 8 * time.Second
 
-// target finds the folder and the path that the user named. The engine is nil
-// where this node does not keep the folder.
+// Resolve returns the folder and path that t refers to. The engine is nil if the folder is not
+// synced on this node.
 func (m *Manager) Resolve(t control.Target) (meta.Folder, *folder.Engine, id.Path, error) {
 	if t.Folder != "" {
-		rec, ok, err := m.lookUp(t.Folder)
+		rec, ok, err := m.lookup(t.Folder)
 		if err != nil {
 			return rec, nil, "", err
 		}
@@ -80,18 +79,17 @@ func (m *Manager) Resolve(t control.Target) (meta.Folder, *folder.Engine, id.Pat
 		}
 	}
 	f, e, p, err := m.localTarget(string(t.Local))
-	if err != nil && t.Folder != "" && errors.Is(err, errNowhere) {
-		err = control.Errorf(control.CodeFailed, "there is no folder %q, and %s is in no folder of this node", t.Folder, string(t.Local)).
+	if err != nil && t.Folder != "" && errors.Is(err, errNotInFolder) {
+		err = control.Errorf(control.CodeFailed, "there is no folder %q, and %s is not in a synced folder", t.Folder, string(t.Local)).
 			WithHint("see `lockstep folder ls`")
 	}
 	return f, e, p, err
 }
 
-// errNowhere is for a path that is in no folder of this node.
-var errNowhere = errors.New("is in no folder of this node")
+var errNotInFolder = errors.New("is not in a synced folder")
 
 func (m *Manager) localTarget(path string) (meta.Folder, *folder.Engine, id.Path, error) {
-	for _, p := range []string{path, resolved(path)} {
+	for _, p := range []string{path, resolveParent(path)} {
 		for f, e := range m.Engines() {
 			if !within(p, e.Root()) {
 				continue
@@ -113,12 +111,12 @@ func (m *Manager) localTarget(path string) (meta.Folder, *folder.Engine, id.Path
 			return rec, e, q, err
 		}
 	}
-	return meta.Folder{}, nil, "", control.Errorf(control.CodeFailed, "%s %w", path, errNowhere).WithHint("see `lockstep folder ls`")
+	return meta.Folder{}, nil, "", control.Errorf(control.CodeFailed, "%s %w", path, errNotInFolder).WithHint("see `lockstep folder ls`")
 }
 
-// resolved is the path with symlinks in its parent resolved: the last component
-// may be gone, or be a symlink that is meant itself.
-func resolved(path string) string {
+// resolveParent resolves symlinks in the parent of path. The last element may be deleted, or be
+// the symlink that the user means.
+func resolveParent(path string) string {
 	dir, err := filepath.EvalSymlinks(filepath.Dir(path))
 	if err != nil {
 		return path
@@ -126,6 +124,7 @@ func resolved(path string) string {
 	return filepath.Join(dir, filepath.Base(path))
 }
 
+// ParseRelative parses a path relative to a folder root. The root itself is "".
 func ParseRelative(rel string) (id.Path, error) {
 	rel = strings.Trim(rel, "/")
 	if rel == "" {
@@ -138,6 +137,7 @@ func ParseRelative(rel string) (id.Path, error) {
 	return p, nil
 }
 
+// Name returns a folder's name, or its ID if the name is unknown.
 func (m *Manager) Name(f id.Folder) string {
 	v := m.opts.Machine.View()
 	defer v.Close()

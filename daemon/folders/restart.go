@@ -13,50 +13,48 @@ import (
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
-// restart ends a folder's engine, does what must not be done beside it, and runs a new
-// one as the mapping and the settings are by then. For the folder that is what a
-// restart of the daemon is: what was under way is found again, and the disk is compared
-// with the index by a full scan. The folder never seems not to be here meanwhile.
-// change is held.
-func (m *Manager) restart(f id.Folder, why error, do func() error) error {
+// restart stops a folder's engine, calls update, and starts a new engine from the local store,
+// which performs a full scan. The folder stays visible throughout. Callers waiting on the old
+// engine receive cause. The caller must hold changeMu.
+func (m *Manager) restart(f id.Folder, cause error, update func() error) error {
 	m.mu.Lock()
 	r := m.live[f]
 	m.mu.Unlock()
 	if r == nil {
-		return control.Errorf(control.CodeFailed, "the folder is not on this node any more")
+		return control.Errorf(control.CodeFailed, "the folder is no longer on this node")
 	}
-	m.Engine(f).End(why)
+	m.Engine(f).End(cause)
 	r.cancel()
 	select {
 	case <-r.done:
-	case <-m.ended:
-		return errEnding
+	case <-m.stopped:
+		return errStopping
 	}
-	m.Engine(f).Retire(why) // that of a last try again
-	err := do()
-	m.noteMappings()
+	m.Engine(f).Retire(cause) // supervise may have replaced the engine since End
+	err := update()
+	m.saveMappings()
 	mapping, ok, rerr := m.opts.Local.Folder(f)
 	if rerr != nil || !ok {
-		return cmp.Or(err, rerr, errors.New("the folder is not mapped any more"))
+		return cmp.Or(err, rerr, errors.New("the folder is no longer on this node"))
 	}
-	next, rerr := m.build(f, mapping.Root)
+	next, rerr := m.newRunner(f, mapping.Root)
 	if rerr != nil {
 		return errors.Join(err, rerr)
 	}
 	m.mu.Lock()
 	m.live[f] = next
 	m.mu.Unlock()
-	return errors.Join(err, m.run(next))
+	return errors.Join(err, m.launch(next))
 }
 
-// errSettings ends what waits for an engine that is restarted.
-var errSettings = errors.New("the folder's settings were changed meanwhile; run it again")
+// errSettingsChanged is returned to callers that were waiting on a reconfigured folder.
+var errSettingsChanged = errors.New("the folder's settings changed while the command was running; try again")
 
-// setOwn changes this node's settings of a folder, durably, and makes them hold. Who
-// waits for the folder is told why that ends.
-func (m *Manager) setOwn(ctx context.Context, f id.Folder, why error, change func(*local.Settings)) error {
-	m.change.Lock()
-	defer m.change.Unlock()
+// updateSettings durably changes a folder's local settings and restarts its engine with the
+// given cause.
+func (m *Manager) updateSettings(ctx context.Context, f id.Folder, cause error, change func(*local.Settings)) error {
+	m.changeMu.Lock()
+	defer m.changeMu.Unlock()
 	old, err := m.opts.Local.Settings(f)
 	if err != nil {
 		return err
@@ -67,10 +65,10 @@ func (m *Manager) setOwn(ctx context.Context, f id.Folder, why error, change fun
 		return nil
 	}
 	if next.Only != old.Only {
-		return m.setOnly(ctx, f, why, old, next)
+		return m.updateOnly(ctx, f, cause, old, next)
 	}
-	return m.restart(f, why, func() error {
-		if err := m.packAgain(f, old, next); err != nil {
+	return m.restart(f, cause, func() error {
+		if err := m.scheduleRepack(f, old, next); err != nil {
 			return err
 		}
 		b := m.opts.Local.NewBatch()
@@ -79,19 +77,19 @@ func (m *Manager) setOwn(ctx context.Context, f id.Folder, why error, change fun
 	})
 }
 
-// packAgain has packs hold what they could do without under the old settings.
-func (m *Manager) packAgain(f id.Folder, old, next local.Settings) error {
+// scheduleRepack schedules packing of the data that thin history left out, if the new settings
+// need it.
+func (m *Manager) scheduleRepack(f id.Folder, old, next local.Settings) error {
 	if old.History == next.History && old.Lossy == next.Lossy || next.Lossy || old.History != HistoryThin {
 		return nil
 	}
 	return m.opts.Local.TakeOver(f, m.opts.Self)
 }
 
-// setOnly is setOwn where another part of the folder is to be kept. Before the setting
-// holds, what was changed here is in the queue, and from the beginning on no deletion of
-// what is not kept any more is proposed. The new engine makes its records right. change
-// is held.
-func (m *Manager) setOnly(ctx context.Context, f id.Folder, why error, old, next local.Settings) error {
+// updateOnly applies settings whose "only" patterns changed. The old engine first queues
+// pending local changes and stops proposing deletions of excluded paths. The new engine then
+// updates the index. The caller must hold changeMu.
+func (m *Manager) updateOnly(ctx context.Context, f id.Folder, cause error, old, next local.Settings) error {
 	only, err := ignore.ParseOnly(next.Only)
 	if err != nil {
 		return err
@@ -99,12 +97,12 @@ func (m *Manager) setOnly(ctx context.Context, f id.Folder, why error, old, next
 	if e := m.Engine(f); only != nil && e != nil {
 		if err := e.Leave(ctx, only); err != nil {
 			e.Stay()
-			return fmt.Errorf("nothing was set, for changes on this disk could not be taken before: %w", err)
+			return fmt.Errorf("cannot queue local changes first, so the setting was not changed: %w", err)
 		}
 	}
-	return m.restart(f, why, func() error {
+	return m.restart(f, cause, func() error {
 		mapping, _, err := m.opts.Local.Folder(f)
-		if err = errors.Join(err, m.packAgain(f, old, next)); err != nil {
+		if err = errors.Join(err, m.scheduleRepack(f, old, next)); err != nil {
 			return err
 		}
 		b := m.opts.Local.NewBatch()
@@ -117,10 +115,9 @@ func (m *Manager) setOnly(ctx context.Context, f id.Folder, why error, old, next
 	})
 }
 
-// compared waits until what is kept here now has its records, and what is not kept any
-// more is let go: what the user does after that is a change of what he sees, or nobody's
-// business. Where the folder is paused that comes later.
-func (m *Manager) compared(ctx context.Context, f id.Folder) error {
+// waitReconciled waits until newly included paths are indexed and excluded ones are untracked,
+// after which the user can safely delete the latter. It does not wait for a paused folder.
+func (m *Manager) waitReconciled(ctx context.Context, f id.Folder) error {
 	e := m.Engine(f)
 	if e == nil {
 		return nil
@@ -132,27 +129,27 @@ func (m *Manager) compared(ctx context.Context, f id.Folder) error {
 	return err
 }
 
-// errRootMoved ends what waits for an engine whose root has moved.
-var errRootMoved = errors.New("the folder's root was moved meanwhile; run it again")
+// errRootMoved is returned to callers that were waiting on a moved folder.
+var errRootMoved = errors.New("the folder was moved while the command was running; try again")
 
-// errNotMoved is for a directory that is not marked as the folder.
-var errNotMoved = errors.New("it is not marked as that")
+// errNoMarker means that the destination of a move does not have the folder's marker.
+var errNoMarker = errors.New("no matching marker")
 
-// move makes root the folder's place on this machine. The directory is there already,
-// with the marker; the engine makes its records right before it compares anything.
+// move changes a folder's root. The user must already have moved the directory, including its
+// marker.
 func (m *Manager) move(ctx context.Context, f id.Folder, root string) error {
-	release, err := m.claim(ctx, root, f)
+	release, err := m.claimRoot(ctx, root, f)
 	if err != nil {
 		return err
 	}
 	defer release()
-	m.change.Lock()
-	defer m.change.Unlock()
-	if err := m.checkMapped(root, f); err != nil {
+	m.changeMu.Lock()
+	defer m.changeMu.Unlock()
+	if err := m.checkRoot(root, f); err != nil {
 		return err
 	}
 	if err := folder.CheckRoot(root, f); err != nil {
-		return fmt.Errorf("%w: %w", errNotMoved, err)
+		return fmt.Errorf("%w: %w", errNoMarker, err)
 	}
 	return m.restart(f, errRootMoved, func() error {
 		mapping, _, err := m.opts.Local.Folder(f)

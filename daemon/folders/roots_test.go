@@ -23,18 +23,16 @@ func TestWithin(t *testing.T) {
 	}
 }
 
-// TestMarkerOfAnotherFolderStays: a directory that is another folder's is not
-// taken over.
-func TestMarkerOfAnotherFolderStays(t *testing.T) {
+func TestForeignMarkerIsNotOverwritten(t *testing.T) {
 	root := t.TempDir()
 	one, two := id.NewFolder(), id.NewFolder()
-	if err := mark(root, one); err != nil {
+	if err := writeMarker(root, one); err != nil {
 		t.Fatal(err)
 	}
-	if err := mark(root, one); err != nil {
+	if err := writeMarker(root, one); err != nil {
 		t.Errorf("the same folder again: %v", err)
 	}
-	if err := mark(root, two); !errors.Is(err, errMarked) {
+	if err := writeMarker(root, two); !errors.Is(err, errMarked) {
 		t.Errorf("another folder: %v", err)
 	}
 	if err := folder.CheckRoot(root, one); err != nil {
@@ -42,30 +40,29 @@ func TestMarkerOfAnotherFolderStays(t *testing.T) {
 	}
 }
 
-// TestMarkedBelowIsBounded: the walk ends at its limit.
-func TestMarkedBelowIsBounded(t *testing.T) {
+func TestMarkerSearchIsBounded(t *testing.T) {
 	root := t.TempDir()
 	deep := mkdir(t, root, "a", "b", "c", "d")
-	if err := mark(deep, id.NewFolder()); err != nil {
+	if err := writeMarker(deep, id.NewFolder()); err != nil {
 		t.Fatal(err)
 	}
 	for limit, want := range map[int]string{maxWalk: deep, 5: deep, 4: "", 0: ""} {
-		if got, err := markedBelow(t.Context(), root, limit); err != nil || got != want {
+		if got, err := findMarkerBelow(t.Context(), root, limit); err != nil || got != want {
 			t.Errorf("limit %d: %q, %v, want %q", limit, got, err, want)
 		}
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := markedBelow(ctx, root, maxWalk); err == nil {
-		t.Error("a cancelled walk has no error")
+	if _, err := findMarkerBelow(ctx, root, maxWalk); err == nil {
+		t.Error("a canceled walk returned no error")
 	}
 }
 
-// TestGoldenMarker holds the marker of a folder's root.
+// The marker format is fixed, and a corrupt marker is neither accepted nor overwritten.
 func TestGoldenMarker(t *testing.T) {
 	t.Parallel()
 	root, f := t.TempDir(), id.Folder{0xf0, 1, 15: 0xff}
-	if err := mark(root, f); err != nil {
+	if err := writeMarker(root, f); err != nil {
 		t.Fatal(err)
 	}
 	path := filepath.Join(root, ".lockstep", "folder")
@@ -77,7 +74,7 @@ func TestGoldenMarker(t *testing.T) {
 	if err := folder.CheckRoot(root, f); err != nil {
 		t.Error(err)
 	}
-	if err := mark(root, f); err != nil {
+	if err := writeMarker(root, f); err != nil {
 		t.Errorf("mark again: %v", err)
 	}
 	for at := range len(stored) - 1 { // the last is the newline
@@ -89,10 +86,10 @@ func TestGoldenMarker(t *testing.T) {
 				t.Fatal(err)
 			}
 			if err := folder.CheckRoot(root, f); err == nil {
-				t.Errorf("marker %q is taken for %s", bad, f)
+				t.Errorf("marker %q was accepted for %s", bad, f)
 			}
-			if err := mark(root, f); !errors.Is(err, errMarked) {
-				t.Errorf("marker %q is written over: %v", bad, err)
+			if err := writeMarker(root, f); !errors.Is(err, errMarked) {
+				t.Errorf("overwriting marker %q: got %v, want errMarked", bad, err)
 			}
 		}
 	}

@@ -52,7 +52,7 @@ func NewService(m *Manager, opts ServiceOptions) *Service {
 	}
 }
 
-// Folders implements control.Service.
+// Folders lists the cluster's folders, sorted by name.
 func (s *Service) Folders(ctx context.Context) ([]control.Folder, error) {
 	s.manager.WaitKnown(ctx)
 	v := s.machine.View()
@@ -97,7 +97,7 @@ func (s *Service) Folders(ctx context.Context) ([]control.Folder, error) {
 	return out, nil
 }
 
-// FolderRemove implements control.Service.
+// FolderRemove stops syncing a folder on this node or on all nodes. It deletes no files.
 func (s *Service) FolderRemove(ctx context.Context, r control.FolderRemoveRequest) (control.FolderRemoveResult, error) {
 	res := control.FolderRemoveResult{Name: r.Name, Everywhere: r.Everywhere, DryRun: r.DryRun}
 	rec, err := s.manager.ByName(r.Name)
@@ -108,7 +108,7 @@ func (s *Service) FolderRemove(ctx context.Context, r control.FolderRemoveReques
 	e := s.manager.Engine(rec.ID)
 	if e == nil && !r.Everywhere {
 		return res, control.Errorf(control.CodeFailed, "remove folder: %q is not on this node", r.Name).
-			WithHint("--everywhere ends it on all nodes")
+			WithHint("use --everywhere to remove it from all nodes")
 	}
 	if e != nil {
 		res.Path = e.Root()
@@ -119,13 +119,13 @@ func (s *Service) FolderRemove(ctx context.Context, r control.FolderRemoveReques
 	if r.Everywhere {
 		ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 		defer cancel()
-		const what = "remove folder"
+		const action = "remove folder"
 		if err := s.opts.Quorum.WaitLeader(ctx); err != nil {
-			return res, s.opts.Quorum.CommitError(what, err, "")
+			return res, s.opts.Quorum.CommitError(action, err, "")
 		}
 		out, err := s.proposer.Do(ctx, meta.FolderCmd{Op: meta.FolderRemove, ID: rec.ID, Name: rec.Name})
 		if err != nil {
-			return res, s.opts.Quorum.CommitError(what, err, cluster.HintQueued)
+			return res, s.opts.Quorum.CommitError(action, err, cluster.HintQueued)
 		}
 		if out.Kind == meta.Refused {
 			return res, errors.New(out.Reason)
@@ -139,28 +139,28 @@ func (s *Service) FolderRemove(ctx context.Context, r control.FolderRemoveReques
 	return res, nil
 }
 
-// kept finds a folder that this node keeps, with its engine.
-func (s *Service) kept(what, name string) (meta.Folder, *folder.Engine, error) {
+// localFolder returns a folder that is synced on this node, and its engine.
+func (s *Service) localFolder(action, name string) (meta.Folder, *folder.Engine, error) {
 	rec, err := s.manager.ByName(name)
 	if err != nil {
 		return rec, nil, err
 	}
 	e := s.manager.Engine(rec.ID)
 	if e == nil {
-		return rec, nil, control.Errorf(control.CodeFailed, "%s: %q is not on this node", what, name).
+		return rec, nil, control.Errorf(control.CodeFailed, "%s: %q is not on this node", action, name).
 			WithHint("see `lockstep folder ls`")
 	}
 	return rec, e, nil
 }
 
-// FolderPause implements control.Service.
+// FolderPause pauses or resumes a folder on this node. The state survives restarts.
 func (s *Service) FolderPause(ctx context.Context, r control.FolderPauseRequest) (control.FolderPauseResult, error) {
 	res := control.FolderPauseResult{Name: r.Name, Paused: r.Paused}
-	what, why := "pause folder", folder.ErrPaused
+	action, cause := "pause folder", folder.ErrPaused
 	if !r.Paused {
-		what, why = "resume folder", errSettings
+		action, cause = "resume folder", errSettingsChanged
 	}
-	rec, e, err := s.kept(what, r.Name)
+	rec, e, err := s.localFolder(action, r.Name)
 	if err != nil {
 		return res, err
 	}
@@ -169,7 +169,7 @@ func (s *Service) FolderPause(ctx context.Context, r control.FolderPauseRequest)
 	if err != nil {
 		return res, err
 	}
-	err = s.manager.setOwn(ctx, rec.ID, why, func(st *local.Settings) {
+	err = s.manager.updateSettings(ctx, rec.ID, cause, func(st *local.Settings) {
 		if st.Paused == r.Paused {
 			return
 		}
@@ -179,45 +179,45 @@ func (s *Service) FolderPause(ctx context.Context, r control.FolderPauseRequest)
 		}
 	})
 	if err != nil {
-		return res, control.Errorf(control.CodeFailed, "%s: %w", what, err)
+		return res, control.Errorf(control.CodeFailed, "%s: %w", action, err)
 	}
 	return res, nil
 }
 
-// FolderMove implements control.Service.
+// FolderMove records that the user has moved a folder's root.
 func (s *Service) FolderMove(ctx context.Context, r control.FolderMoveRequest) (control.FolderMoveResult, error) {
-	const what = "move folder"
+	const action = "move folder"
 	res := control.FolderMoveResult{Name: r.Name}
-	rec, e, err := s.kept(what, r.Name)
+	rec, e, err := s.localFolder(action, r.Name)
 	if err != nil {
 		return res, err
 	}
 	res.ID, res.Previous = rec.ID.String(), e.Root()
 	root, err := filepath.EvalSymlinks(string(r.Path))
 	if err != nil {
-		return res, control.Errorf(control.CodeFailed, "%s: %w", what, err).
-			WithHint("move the directory there first: this only tells the node where it is")
+		return res, control.Errorf(control.CodeFailed, "%s: %w", action, err).
+			WithHint("move the directory first; this command only records its new location")
 	}
 	res.Path = root
 	if root == res.Previous {
-		return res, control.Errorf(control.CodeFailed, "%s: %q is at %s already", what, r.Name, root)
+		return res, control.Errorf(control.CodeFailed, "%s: %q is already at %s", action, r.Name, root)
 	}
 	if err := s.manager.move(ctx, rec.ID, root); err != nil {
-		if errors.Is(err, errNotMoved) {
-			return res, control.Errorf(control.CodeFailed, "%s: %s is not the directory of folder %q: %w", what, root, r.Name, err).
-				WithHint("the hidden directory .lockstep in it has to come along; for a directory that never was this folder use `lockstep folder rm` and `folder add`")
+		if errors.Is(err, errNoMarker) {
+			return res, control.Errorf(control.CodeFailed, "%s: %s is not the directory of folder %q: %w", action, root, r.Name, err).
+				WithHint("move the hidden .lockstep directory too; to sync a different directory, use `lockstep folder rm` and `lockstep folder add`")
 		}
-		return res, control.Errorf(control.CodeFailed, "%s: %w", what, err)
+		return res, control.Errorf(control.CodeFailed, "%s: %w", action, err)
 	}
 	res.Left = folder.CheckRoot(res.Previous, rec.ID) == nil
 	return res, nil
 }
 
-// FolderAllow implements control.Service.
+// FolderAllow approves the deletions held by the mass-delete guard.
 func (s *Service) FolderAllow(ctx context.Context, r control.FolderAllowRequest) (control.FolderAllowResult, error) {
-	const what = "allow deletions"
+	const action = "allow deletions"
 	res := control.FolderAllowResult{Name: r.Name, DryRun: r.DryRun}
-	rec, e, err := s.kept(what, r.Name)
+	rec, e, err := s.localFolder(action, r.Name)
 	if err != nil {
 		return res, err
 	}
@@ -228,14 +228,14 @@ func (s *Service) FolderAllow(ctx context.Context, r control.FolderAllowRequest)
 	}
 	out, err := e.Allow(ctx, by+" on "+s.opts.Members.Name(s.opts.Members.Self()), r.DryRun)
 	res.Deletes, res.Stay, res.Sent = out.Deletes, out.Stay, out.Sent
-	return res, heldError(what, r.Name, err)
+	return res, heldError(action, r.Name, err)
 }
 
-// FolderRevert implements control.Service.
+// FolderRevert undoes held deletions and local-only changes.
 func (s *Service) FolderRevert(ctx context.Context, r control.FolderRevertRequest) (control.FolderRevertResult, error) {
-	const what = "revert"
+	const action = "revert"
 	res := control.FolderRevertResult{Name: r.Name, DryRun: r.DryRun}
-	rec, e, err := s.kept(what, r.Name)
+	rec, e, err := s.localFolder(action, r.Name)
 	if err != nil {
 		return res, err
 	}
@@ -245,33 +245,33 @@ func (s *Service) FolderRevert(ctx context.Context, r control.FolderRevertReques
 	if out.Where != "" {
 		res.Where = filepath.Join(e.Root(), filepath.FromSlash(out.Where))
 	}
-	return res, heldError(what, r.Name, err)
+	return res, heldError(action, r.Name, err)
 }
 
-// heldError puts what allow and revert say into the API's words.
-func heldError(what, name string, err error) error {
+// heldError converts an error from Allow or Revert to an API error.
+func heldError(action, name string, err error) error {
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, folder.ErrNothingHeld):
-		return control.Errorf(control.CodeFailed, "%s: nothing is held in folder %q", what, name).
+		return control.Errorf(control.CodeFailed, "%s: nothing is held in folder %q", action, name).
 			WithHint("see `lockstep status`")
 	case errors.Is(err, folder.ErrPaused):
-		return PausedError(what, name)
+		return PausedError(action, name)
 	}
-	return control.Errorf(control.CodeFailed, "%s: folder %q: %w", what, name, err)
+	return control.Errorf(control.CodeFailed, "%s: folder %q: %w", action, name, err)
 }
 
-func PausedError(what, name string) *control.Error {
-	return control.Errorf(control.CodeFailed, "%s: folder %q is paused on this node", what, name).
-		WithHint("`lockstep folder resume %s` lets it go on", name)
+// PausedError returns the API error for an action attempted on a paused folder.
+func PausedError(action, name string) *control.Error {
+	return control.Errorf(control.CodeFailed, "%s: folder %q is paused on this node", action, name).
+		WithHint("resume it with `lockstep folder resume %s`", name)
 }
 
-// forgetTime bounds `folder forget`: before the commit it packs what history has only
-// in the files.
-const forgetTime = 5 * time.Minute
+// forgetTimeout is long because FolderForget first packs the file contents that history needs.
+const forgetTimeout = 5 * time.Minute
 
-// FolderForget implements control.Service.
+// FolderForget stops tracking a path without deleting its files.
 func (s *Service) FolderForget(ctx context.Context, r control.FolderForgetRequest) (control.FolderForgetResult, error) {
 	res := control.FolderForgetResult{DryRun: r.DryRun}
 	f, e, p, err := s.manager.Resolve(r.Target)
@@ -279,46 +279,46 @@ func (s *Service) FolderForget(ctx context.Context, r control.FolderForgetReques
 	case err != nil:
 		return res, err
 	case e == nil:
-		return res, control.Errorf(control.CodeFailed, "folder %q is not on this node; forget paths of it on a node that keeps it", f.Name)
+		return res, control.Errorf(control.CodeFailed, "folder %q is not on this node; run this command on a node that syncs it", f.Name)
 	case p == "":
-		return res, control.Errorf(control.CodeFailed, "forget %s: that is the whole folder", f.Name).WithHint("`lockstep folder rm %s` stops syncing it here", f.Name)
+		return res, control.Errorf(control.CodeFailed, "forget %s: cannot forget the whole folder", f.Name).WithHint("`lockstep folder rm %s` stops syncing it here", f.Name)
 	}
 	res.Folder = f.Name
 	res.Path, res.PathB64 = control.EncodePath(string(p))
-	const what = "forget"
+	const action = "forget"
 	if !r.DryRun {
 		lctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 		err := s.opts.Quorum.WaitLeader(lctx)
 		cancel()
 		if err != nil {
-			return res, s.opts.Quorum.CommitError(what, err, "")
+			return res, s.opts.Quorum.CommitError(action, err, "")
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, forgetTime)
+	ctx, cancel := context.WithTimeout(ctx, forgetTimeout)
 	defer cancel()
 	rev, n, err := e.Forget(ctx, p, r.DryRun)
 	res.Revision, res.Paths = uint64(rev), n
-	var not *folder.NotForgettableError
+	var refused *folder.NotForgettableError
 	var blocked *folder.BlockedError
 	var queued *folder.QueuedError
 	switch {
-	case errors.As(err, &not):
-		out := control.Errorf(control.CodeFailed, "forget %s: %s", r.Target, not.Why)
-		if not.Hint != "" {
-			out = out.WithHint("%s", not.Hint)
+	case errors.As(err, &refused):
+		out := control.Errorf(control.CodeFailed, "forget %s: %s", r.Target, refused.Why)
+		if refused.Hint != "" {
+			out = out.WithHint("%s", refused.Hint)
 		}
 		return res, out
 	case errors.As(err, &blocked):
 		return res, s.opts.WaitError(f.ID, e, err)
 	case errors.As(err, &queued):
-		return res, s.opts.Quorum.CommitError(what, queued.Err, cluster.HintQueued)
+		return res, s.opts.Quorum.CommitError(action, queued.Err, cluster.HintQueued)
 	case err != nil:
-		return res, s.opts.Quorum.CommitError(what, err, "nothing was changed")
+		return res, s.opts.Quorum.CommitError(action, err, "nothing was changed")
 	}
 	return res, nil
 }
 
-// Ignored implements control.Service.
+// Ignored streams the ignored paths of one or all local folders.
 func (s *Service) Ignored(ctx context.Context, r control.IgnoredRequest, emit func(control.Ignored) error) error {
 	v := s.machine.View()
 	recs, err := v.Folders()
@@ -334,11 +334,11 @@ func (s *Service) Ignored(ctx context.Context, r control.IgnoredRequest, emit fu
 		found = true
 		err := e.Ignored(ctx, func(p folder.IgnoredPath) error { return emit(ignoredItem(f.Name, p)) })
 		if err != nil {
-			return fmt.Errorf("list what is ignored in folder %q: %w", f.Name, err)
+			return fmt.Errorf("list ignored paths in folder %q: %w", f.Name, err)
 		}
 	}
 	if !found {
-		return control.Errorf(control.CodeFailed, "this node keeps no folder %q", r.Folder).WithHint("see `lockstep folder ls`")
+		return control.Errorf(control.CodeFailed, "folder %q is not on this node", r.Folder).WithHint("see `lockstep folder ls`")
 	}
 	return nil
 }
@@ -351,7 +351,7 @@ func ignoredItem(name string, p folder.IgnoredPath) control.Ignored {
 	return out
 }
 
-// Trace implements control.Service.
+// Trace returns the recorded sync steps for a path.
 func (s *Service) Trace(ctx context.Context, r control.TraceRequest) ([]control.Step, error) {
 	_, e, p, err := s.manager.Resolve(r.Target)
 	if err != nil {

@@ -22,39 +22,37 @@ const HistoryThin = "thin"
 
 const keyHistory = "history"
 
-// setting is one key of `folder set`. A key without get and put is replicated, under
-// its own name, as an option of the folder's record.
+// setting describes one key of `folder set`. Keys with get and put are local to the node. The
+// others are replicated as options of the folder record.
 type setting struct {
 	key    string
-	values string // what it can be, for people; the default first
-	// check says whether the value is one that has an effect.
+	values string // allowed values for display, default first
+	// check reports whether a value is valid.
 	check func(value string) bool
-	// mend, if not nil, is check with words, and the value as it is kept.
-	mend func(value string) (string, error)
-	// unset is the value where nothing is set.
-	unset string
-	get   func(s local.Settings) string
-	put   func(s *local.Settings, value string)
+	// normalize, if set, replaces check. It validates a value and returns its canonical form.
+	normalize    func(value string) (string, error)
+	defaultValue string
+	get          func(s local.Settings) string
+	put          func(s *local.Settings, value string)
 }
 
-// settings is every key that is known, in the order in which they are shown. What is
-// not here is refused: a setting without effect would be a promise.
+// settings lists all valid keys in display order.
 var settings = []setting{
-	{key: "conflicts", values: "copy|history", check: oneOf("copy", "history"), unset: "copy"},
-	{key: meta.OptionMerge, values: "none|text", check: oneOf("none", meta.MergeText), unset: "none"},
-	{key: retention.Option, values: "all|RULES, such as all=30d,daily=1y", mend: mendRetention, unset: retention.Everything},
+	{key: "conflicts", values: "copy|history", check: oneOf("copy", "history"), defaultValue: "copy"},
+	{key: meta.OptionMerge, values: "none|text", check: oneOf("none", meta.MergeText), defaultValue: "none"},
+	{key: retention.Option, values: "all|RULES, such as all=30d,daily=1y", normalize: normalizeRetention, defaultValue: retention.Everything},
 	{
-		key: "mode", values: "both|send|receive", check: oneOf("both", "send", "receive"), unset: "both",
+		key: "mode", values: "both|send|receive", check: oneOf("both", "send", "receive"), defaultValue: "both",
 		get: func(s local.Settings) string { return s.Mode },
 		put: func(s *local.Settings, v string) { s.Mode = v },
 	},
 	{
-		key: keyOnly, values: "PATTERNS, such as docs,/photos/2026 or *,!/big", mend: mendOnly, unset: "*",
+		key: keyOnly, values: "PATTERNS, such as docs,/photos/2026 or *,!/big", normalize: normalizeOnly, defaultValue: "*",
 		get: func(s local.Settings) string { return s.Only },
 		put: func(s *local.Settings, v string) { s.Only = v },
 	},
 	{
-		key: keyHistory, values: "full|thin", check: oneOf("full", HistoryThin), unset: "full",
+		key: keyHistory, values: "full|thin", check: oneOf("full", HistoryThin), defaultValue: "full",
 		get: func(s local.Settings) string {
 			if s.Lossy {
 				return s.History + " --accept-loss"
@@ -65,13 +63,13 @@ var settings = []setting{
 	},
 }
 
-// keyOnly is the setting that restricts what a node keeps.
+// keyOnly is the setting that selects the paths a node syncs.
 const keyOnly = "only"
 
-// mendOnly checks patterns; those of everything are kept as "*".
-func mendOnly(v string) (string, error) {
+// normalizeOnly validates "only" patterns. Patterns that select everything become "*".
+func normalizeOnly(v string) (string, error) {
 	o, err := ignore.ParseOnly(v)
-	if bad, is := errors.AsType[*ignore.OnlyError](err); is {
+	if bad, ok := errors.AsType[*ignore.OnlyError](err); ok {
 		return "", control.Errorf(control.CodeUsage, "only=%q: %w", v, err).WithHint("%s", bad.Hint)
 	}
 	if o == nil {
@@ -80,9 +78,9 @@ func mendOnly(v string) (string, error) {
 	return o.String(), err
 }
 
-// mendRetention checks a policy here, where it is set: the state machine takes any text, so
-// that members of different versions never judge one differently.
-func mendRetention(v string) (string, error) {
+// normalizeRetention validates a retention policy. The state machine accepts any text, so that
+// different Lockstep versions cannot disagree about a command.
+func normalizeRetention(v string) (string, error) {
 	p, err := retention.Parse(v)
 	if err != nil {
 		return "", badPolicy(v, err)
@@ -90,10 +88,10 @@ func mendRetention(v string) (string, error) {
 	return p.String(), nil
 }
 
-func (s setting) ofNode() bool { return s.put != nil }
+func (s setting) isLocal() bool { return s.put != nil }
 
 func (s setting) scope() string {
-	if s.ofNode() {
+	if s.isLocal() {
 		return control.ScopeNode
 	}
 	return control.ScopeCluster
@@ -103,8 +101,7 @@ func oneOf(values ...string) func(string) bool {
 	return func(v string) bool { return slices.Contains(values, v) }
 }
 
-// splitSettings checks what is to be set, and parts what is replicated from what is
-// this node's.
+// splitSettings validates settings and separates replicated from local ones.
 func splitSettings(set map[string]string) (replicated, own map[string]string, err error) {
 	replicated, own = make(map[string]string), make(map[string]string)
 	for _, key := range slices.Sorted(maps.Keys(set)) {
@@ -114,19 +111,19 @@ func splitSettings(set map[string]string) (replicated, own map[string]string, er
 			for _, s := range settings {
 				known = append(known, s.key)
 			}
-			return nil, nil, control.Errorf(control.CodeUsage, "set folder: there is no setting %q", key).
-				WithHint("there are %s", strings.Join(known, ", "))
+			return nil, nil, control.Errorf(control.CodeUsage, "set folder: unknown setting %q", key).
+				WithHint("valid settings are %s", strings.Join(known, ", "))
 		}
 		s := settings[i]
 		value := set[key]
-		if s.mend != nil {
-			if value, err = s.mend(value); err != nil {
+		if s.normalize != nil {
+			if value, err = s.normalize(value); err != nil {
 				return nil, nil, err
 			}
 		} else if !s.check(value) {
-			return nil, nil, control.Errorf(control.CodeUsage, "set folder: %s=%q: want %s", key, value, s.values)
+			return nil, nil, control.Errorf(control.CodeUsage, "set folder: invalid value %s=%q: use %s", key, value, s.values)
 		}
-		if s.ofNode() {
+		if s.isLocal() {
 			own[key] = value
 		} else {
 			replicated[key] = value
@@ -135,12 +132,11 @@ func splitSettings(set map[string]string) (replicated, own map[string]string, er
 	return replicated, own, nil
 }
 
-// applySettings puts checked values into this node's settings. A default is kept as
-// nothing, so that it stays the default.
+// applySettings copies validated local settings into s. Defaults are stored as empty strings.
 func applySettings(s *local.Settings, set map[string]string) {
 	for _, k := range settings {
-		if v, ok := set[k.key]; ok && k.ofNode() {
-			if v == k.unset {
+		if v, ok := set[k.key]; ok && k.isLocal() {
+			if v == k.defaultValue {
 				v = ""
 			}
 			k.put(s, v)
@@ -148,36 +144,36 @@ func applySettings(s *local.Settings, set map[string]string) {
 	}
 }
 
-// showSettings lists the settings that hold. own is nil where this node does not keep
-// the folder.
+// showSettings lists the effective settings. own is nil if the folder is not synced on this
+// node.
 func showSettings(options map[string]string, own *local.Settings) (out []control.FolderSetting) {
 	for _, s := range settings {
 		v := options[s.key]
-		if s.ofNode() {
+		if s.isLocal() {
 			if own == nil {
 				continue
 			}
 			v = s.get(*own)
 		}
 		if v == "" {
-			v = s.unset
+			v = s.defaultValue
 		}
 		out = append(out, control.FolderSetting{Key: s.key, Value: v, Scope: s.scope(), Values: s.values})
 	}
 	return out
 }
 
-// badPolicy tells why a policy is none, and what would be one.
+// badPolicy converts a retention syntax error to an API error.
 func badPolicy(text string, err error) error {
 	out := control.Errorf(control.CodeUsage, "retention=%q: %w", text, err)
-	if bad, is := errors.AsType[*retention.SyntaxError](err); is {
+	if bad, ok := errors.AsType[*retention.SyntaxError](err); ok {
 		out = out.WithHint("%s", bad.Hint)
 	}
 	return out
 }
 
-// FolderSet implements control.Service. Everything is checked first; then what is
-// replicated is committed, and this node's own is kept last: it cannot be refused.
+// FolderSet changes settings. It validates all of them first, and commits the replicated ones
+// before the local ones, because the cluster may reject them.
 func (s *Service) FolderSet(ctx context.Context, r control.FolderSetRequest) (control.FolderSettings, error) {
 	var res control.FolderSettings
 	replicated, own, err := splitSettings(r.Set)
@@ -189,11 +185,11 @@ func (s *Service) FolderSet(ctx context.Context, r control.FolderSetRequest) (co
 		return res, err
 	}
 	if len(own) > 0 && s.manager.Engine(rec.ID) == nil {
-		return res, control.Errorf(control.CodeFailed, "set folder: %q is not on this node, so it has no settings of this node", r.Name).
+		return res, control.Errorf(control.CodeFailed, "set folder: %q is not on this node, so it has no local settings", r.Name).
 			WithHint("add it with `lockstep folder add PATH --name %s`", r.Name)
 	}
 	if r.AcceptLoss && own[keyHistory] != HistoryThin {
-		return res, control.Errorf(control.CodeUsage, "set folder: --accept-loss goes with history=thin")
+		return res, control.Errorf(control.CodeUsage, "set folder: --accept-loss requires history=thin")
 	}
 	if own[keyHistory] == HistoryThin && !r.AcceptLoss {
 		if err := s.opts.CheckThin(ctx, rec.ID); err != nil {
@@ -206,8 +202,8 @@ func (s *Service) FolderSet(ctx context.Context, r control.FolderSetRequest) (co
 		}
 	}
 	if len(own) > 0 {
-		if err := s.manager.setOwn(ctx, rec.ID, errSettings, func(st *local.Settings) {
-			if _, is := own[keyHistory]; is {
+		if err := s.manager.updateSettings(ctx, rec.ID, errSettingsChanged, func(st *local.Settings) {
+			if _, ok := own[keyHistory]; ok {
 				st.Lossy = r.AcceptLoss
 			}
 			applySettings(st, own)
@@ -217,19 +213,19 @@ func (s *Service) FolderSet(ctx context.Context, r control.FolderSetRequest) (co
 			}
 			return res, control.Errorf(control.CodeFailed, "set folder: %w", err)
 		}
-		if history, is := own[keyHistory]; is && !r.AcceptLoss {
+		if history, ok := own[keyHistory]; ok && !r.AcceptLoss {
 			if e := s.manager.Engine(rec.ID); e != nil {
-				e.TakeOver() // where it has failed before, at once
+				e.TakeOver() // retry now if an earlier attempt failed
 			}
 			if err := s.opts.WaitPacked(ctx, rec.ID); err != nil {
-				return res, control.Errorf(control.CodeFailed, "set folder: history=%s holds, but the newest versions are not all in the home yet: %w", history, err).
-					WithHint("it goes on by itself; what you write over while `lockstep status` says so may be missing in history")
+				return res, control.Errorf(control.CodeFailed, "set folder: history=%s is set, but the latest versions are not all stored yet: %w", history, err).
+					WithHint("storing continues in the background; files you overwrite before `lockstep status` shows it finished may be missing from history")
 			}
 		}
-		if only, is := own[keyOnly]; is {
-			if err := s.manager.compared(ctx, rec.ID); err != nil && only != "*" {
-				return res, control.Errorf(control.CodeFailed, "set folder: only=%s holds, but what history needs of the rest is not stored yet: %w", only, err).
-					WithHint("remove nothing of the rest before `lockstep status` says that folder %q goes on", r.Name)
+		if only, ok := own[keyOnly]; ok {
+			if err := s.manager.waitReconciled(ctx, rec.ID); err != nil && only != "*" {
+				return res, control.Errorf(control.CodeFailed, "set folder: only=%s is set, but the excluded files are not stored in history yet: %w", only, err).
+					WithHint("do not delete excluded files until `lockstep status` shows that folder %q is syncing again", r.Name)
 			}
 		}
 	}
@@ -240,13 +236,13 @@ func (s *Service) FolderSet(ctx context.Context, r control.FolderSetRequest) (co
 func (s *Service) setOptions(ctx context.Context, rec meta.Folder, options map[string]string) error {
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
-	const what = "set folder"
+	const action = "set folder"
 	if err := s.opts.Quorum.WaitLeader(ctx); err != nil {
-		return s.opts.Quorum.CommitError(what, err, "nothing was set")
+		return s.opts.Quorum.CommitError(action, err, "nothing was changed")
 	}
 	out, err := s.proposer.Do(ctx, meta.FolderCmd{Op: meta.FolderSet, ID: rec.ID, Options: options})
 	if err != nil {
-		return s.opts.Quorum.CommitError(what, err, cluster.HintQueued)
+		return s.opts.Quorum.CommitError(action, err, cluster.HintQueued)
 	}
 	if out.Kind == meta.Refused {
 		return control.Errorf(control.CodeFailed, "set folder: %s", out.Reason)

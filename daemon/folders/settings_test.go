@@ -12,7 +12,7 @@ func TestSplitSettings(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		key, value string
-		scope      string // "" is wrong usage
+		scope      string // empty if the setting is invalid
 	}{
 		{"conflicts", "copy", control.ScopeCluster},
 		{"conflicts", "history", control.ScopeCluster},
@@ -39,7 +39,7 @@ func TestSplitSettings(t *testing.T) {
 		switch {
 		case err != nil:
 			if control.CodeOf(err) != control.CodeUsage {
-				t.Errorf("%s=%s: %v is no usage error", c.key, c.value, err)
+				t.Errorf("%s=%s: got %v, want a usage error", c.key, c.value, err)
 			}
 		case cluster[c.key] == c.value:
 			got = control.ScopeCluster
@@ -52,8 +52,8 @@ func TestSplitSettings(t *testing.T) {
 	}
 }
 
-// A value that is set is shown; the default is kept as nothing, and shown all the same.
-func TestSettingsAreShownAsTheyWereSet(t *testing.T) {
+// Defaults are stored as empty strings but shown by name.
+func TestSettingsRoundTrip(t *testing.T) {
 	t.Parallel()
 	show := func(options map[string]string, own *local.Settings) map[string]string {
 		out := make(map[string]string)
@@ -67,7 +67,7 @@ func TestSettingsAreShownAsTheyWereSet(t *testing.T) {
 		t.Errorf("the defaults are %v", got)
 	}
 	if got := show(map[string]string{"conflicts": "history"}, nil); got["conflicts"] != "history" || got["merge"] != "none" || got["retention"] != "all" || len(got) != 3 {
-		t.Errorf("of a folder that is not here: %v", got)
+		t.Errorf("settings of a remote folder: %v", got)
 	}
 	applySettings(&st, map[string]string{"mode": "receive", "conflicts": "history"})
 	if got := show(nil, &st); got["mode"] != "receive" {

@@ -9,8 +9,9 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
+// State summarizes an engine's state for the control API.
 func State(in folder.Info, quorum bool) control.FolderState {
-	left := len(in.Kept) // local changes that time does not commit
+	left := len(in.Kept) // local changes that wait for the user
 	if in.Held != nil {
 		left += in.Held.Deletes
 	}
@@ -29,18 +30,17 @@ func State(in folder.Info, quorum bool) control.FolderState {
 	return control.StateIdle
 }
 
-// reachTime is how long a command that has committed something waits until this disk
-// holds it: who asks for a version looks at his files next. A larger change goes on by
-// itself.
-const reachTime = 5 * time.Second
+// applyTimeout limits how long a command waits for its commit to appear on disk. Larger changes
+// finish in the background.
+const applyTimeout = 5 * time.Second
 
-// reached waits until the revision, or a later one, is on this node's disk, and reports
-// whether it is. It gives up at once where the folder does not bring anything.
+// WaitApplied waits a few seconds for revision r to be on this node's disk and reports whether
+// it is. It returns at once if the engine is not running.
 func WaitApplied(ctx context.Context, e *folder.Engine, r id.Revision) bool {
 	if r == 0 {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, reachTime)
+	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
 	for {
 		changed := e.Changed()
@@ -50,7 +50,7 @@ func WaitApplied(ctx context.Context, e *folder.Engine, r id.Revision) bool {
 			return false
 		case onDisk >= r:
 			in, err := e.Info()
-			return err == nil && in.Skipped == 0 && in.Left == 0 // what the folder's mode leaves as it is counts there, but not for who looks
+			return err == nil && in.Skipped == 0 && in.Left == 0 // onDisk also covers changes that the folder's mode skips
 		}
 		in, err := e.Info()
 		if err != nil || in.Phase != folder.StateRunning {

@@ -4,25 +4,26 @@ import (
 	"net"
 )
 
-// here is the address at which a listener on host and port is reached, as far as
-// this machine can tell: the host of was, else loopback, where it has no network now.
-func DetectAddress(host, port, was string) string {
+// DetectAddress returns the address at which peers can probably reach a listener on host and
+// port. Without a network, it falls back to the host of the previous address and then to
+// loopback.
+func DetectAddress(host, port, previous string) string {
 	if !unspecified(host) {
 		return net.JoinHostPort(host, port)
 	}
-	if ip := outward(); ip != nil {
+	if ip := outboundIP(); ip != nil {
 		return net.JoinHostPort(ip.String(), port)
 	}
-	if old, _, err := net.SplitHostPort(was); err == nil {
+	if old, _, err := net.SplitHostPort(previous); err == nil {
 		return net.JoinHostPort(old, port)
 	}
 	return net.JoinHostPort("127.0.0.1", port)
 }
 
-// outward is the machine's address that faces the network's way out: the first in
-// the system's list may be a container bridge's. It is nil where there is none.
-func outward() net.IP {
-	for _, target := range []string{"192.0.2.1:9", "[2001:db8::1]:9"} { // of no one; nothing is sent
+// outboundIP returns the source address of the default route, or nil if there is no network.
+// The first interface address is only a fallback, since it may belong to a container bridge.
+func outboundIP() net.IP {
+	for _, target := range []string{"192.0.2.1:9", "[2001:db8::1]:9"} { // reserved addresses; no packet is sent
 		c, err := net.Dial("udp", target)
 		if err != nil {
 			continue
@@ -39,13 +40,13 @@ func outward() net.IP {
 	return nil
 }
 
-// ownAddresses are the machine's that others may dial, IPv4 first.
+// InterfaceAddresses returns the machine's global unicast addresses, IPv4 first.
 func InterfaceAddresses() (out []net.IP) {
 	addrs, err := net.InterfaceAddrs()
 	if err != nil {
 		return nil
 	}
-	var six []net.IP
+	var ipv6 []net.IP
 	for _, a := range addrs {
 		n, ok := a.(*net.IPNet)
 		switch {
@@ -53,10 +54,10 @@ func InterfaceAddresses() (out []net.IP) {
 		case n.IP.To4() != nil:
 			out = append(out, n.IP)
 		default:
-			six = append(six, n.IP)
+			ipv6 = append(ipv6, n.IP)
 		}
 	}
-	return append(out, six...)
+	return append(out, ipv6...)
 }
 
 func unspecified(host string) bool {

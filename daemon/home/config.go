@@ -17,60 +17,63 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// configVersion is the version of node.json.
+// configVersion is the format version of node.json.
 const configVersion = 1
 
-// config is what a home remembers of its place in the cluster: node.json.
+// Config is the content of node.json, which records how the node was set up.
 type Config struct {
 	Version int        `json:"version"`
 	Cluster id.Cluster `json:"cluster"`
 	Name    string     `json:"name"`
-	// Listen is the address bound, with the port that the first start was given.
+	// Listen is the address to bind. A requested port 0 is replaced by a real port at setup.
 	Listen string `json:"listen"`
-	// Advertise is what others are told to dial.
+	// Advertise is the address that peers dial.
 	Advertise string `json:"advertise"`
-	// First: this node made the cluster, and bootstraps it at its first start.
+	// First is true if this node created the cluster and must bootstrap it.
 	First bool `json:"first,omitempty"`
-	// Members are those that the inviter told of: they count until the replicated
-	// membership has come.
+	// Members is the member list received from the inviter. It is used until the replicated
+	// membership arrives.
 	Members []meta.NodeRecord `json:"members,omitempty"`
-	// Follow: Advertise was not given by the user, so each start takes the machine's
-	// address of that time.
+	// Follow is true if the user did not choose Advertise, which then tracks the machine's
+	// current address.
 	Follow bool `json:"follow,omitempty"`
 }
 
-// ErrNoNode is returned by Run where the home holds no node.
-var ErrNoNode = errors.New("no node in this home")
+// ErrNoNode means that the home directory has not been initialized.
+var ErrNoNode = errors.New("home directory is not initialized")
 
+// LoadConfig reads node.json. It returns ErrNoNode if the file does not exist.
 func (h Dir) LoadConfig() (c Config, err error) {
 	data, err := atomicfile.ReadSmall(h.ConfigFile())
 	if errors.Is(err, fs.ErrNotExist) {
-		return c, fmt.Errorf("%w: %s; run `lockstep init` for a new cluster or `lockstep join TOKEN`", ErrNoNode, h)
+		return c, fmt.Errorf("%w: %s; run `lockstep init` to create a cluster or `lockstep join TOKEN` to join one", ErrNoNode, h)
 	}
 	if err != nil {
-		return c, fmt.Errorf("read the node's config: %w", err)
+		return c, fmt.Errorf("read node configuration: %w", err)
 	}
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&c); err != nil {
-		return c, fmt.Errorf("read the node's config %s: %w", h.ConfigFile(), err)
+		return c, fmt.Errorf("read node configuration %s: %w", h.ConfigFile(), err)
 	}
 	if c.Version != configVersion {
-		return c, fmt.Errorf("read the node's config %s: version %d is not known to this program; use the one that wrote it or a newer one", h.ConfigFile(), c.Version)
+		return c, fmt.Errorf("read node configuration %s: unsupported format version %d; upgrade Lockstep", h.ConfigFile(), c.Version)
 	}
 	return c, nil
 }
 
+// SaveConfig writes node.json atomically.
 func (h Dir) SaveConfig(c Config) error {
 	c.Version = configVersion
 	data, err := json.MarshalIndent(c, "", "  ")
 	if err != nil {
-		return fmt.Errorf("write the node's config: %w", err)
+		return fmt.Errorf("encode node configuration: %w", err)
 	}
 	return atomicfile.Write(h.ConfigFile(), append(data, '\n'), 0o600)
 }
 
-// finish writes what makes the home a node's, the sample of settings before it.
+// Finalize writes a sample config.toml and then node.json, which marks the directory as
+// initialized.
 func (h Dir) Finalize(c Config) error {
 	if err := config.WriteSample(string(h)); err != nil {
 		return err
@@ -78,8 +81,8 @@ func (h Dir) Finalize(c Config) error {
 	return h.SaveConfig(c)
 }
 
-// with is the config of a start: what config.toml sets counts, and an address that
-// nobody set is the machine's of now.
+// WithSettings returns the effective configuration. Values from config.toml take precedence,
+// and an advertised address that the user did not choose is detected again.
 func (c Config) WithSettings(s config.Config) Config {
 	if s.Listen != "" {
 		c.Listen = s.Listen
@@ -98,25 +101,25 @@ func (c Config) WithSettings(s config.Config) Config {
 	return c
 }
 
-// ErrUsage is matched where what the user gave cannot be right.
-var ErrUsage = errors.New("wrong usage")
+// ErrUsage is wrapped by errors about invalid options.
+var ErrUsage = errors.New("invalid usage")
 
-// addresses checks what the user gave and binds the address once, to learn the port
-// that the node keeps.
+// NewConfig validates the options for a new node and fills in defaults. It briefly binds the
+// listen address to choose a permanent port.
 func (h Dir) NewConfig(name, listen, advertise string) (Config, error) {
 	var c Config
 	s, err := config.Load(string(h))
 	if err != nil {
 		return c, err
 	}
-	if name, err = agreed("name", name, s.Name); err != nil {
+	if name, err = mergeOption("name", name, s.Name); err != nil {
 		return c, err
 	}
-	if listen, err = agreed("listen", listen, s.Listen); err != nil {
+	if listen, err = mergeOption("listen", listen, s.Listen); err != nil {
 		return c, err
 	}
-	c.Follow = advertise == "" // what config.toml says counts as long as it says it
-	if advertise, err = agreed("advertise", advertise, s.Advertise); err != nil {
+	c.Follow = advertise == "" // detection resumes if the config.toml key is removed
+	if advertise, err = mergeOption("advertise", advertise, s.Advertise); err != nil {
 		return c, err
 	}
 	if name == "" {
@@ -142,7 +145,7 @@ func (h Dir) NewConfig(name, listen, advertise string) (Config, error) {
 		_, err = net.LookupPort("tcp", port)
 	}
 	if err != nil {
-		return c, fmt.Errorf("%w: --listen %q: %w; give HOST:PORT, such as 0.0.0.0:7417", ErrUsage, listen, err)
+		return c, fmt.Errorf("%w: --listen %q: %w; use HOST:PORT, such as 0.0.0.0:7417", ErrUsage, listen, err)
 	}
 	l, err := net.Listen("tcp", listen)
 	if err != nil {
@@ -160,11 +163,11 @@ func (h Dir) NewConfig(name, listen, advertise string) (Config, error) {
 	return c, nil
 }
 
-// agreed is what a flag or config.toml says; that they contradict each other is
-// refused, for at the next start only the file would count.
-func agreed(key, flag, file string) (string, error) {
+// mergeOption returns the value from a flag or from config.toml. It rejects different values,
+// because the file would override the flag at the next start.
+func mergeOption(key, flag, file string) (string, error) {
 	if flag != "" && file != "" && flag != file {
-		return "", fmt.Errorf("%w: the %s given is %q, and config.toml says %q: change one of them", ErrUsage, key, flag, file)
+		return "", fmt.Errorf("%w: --%s is %q, but config.toml sets it to %q; change one of them", ErrUsage, key, flag, file)
 	}
 	if flag == "" {
 		return file, nil

@@ -14,72 +14,99 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 )
 
-// home is the directory that holds everything a node owns.
+// Dir is the path of a node's home directory.
 type Dir string
 
+// Path returns the path of an entry in the home directory.
 func (h Dir) Path(name string) string { return filepath.Join(string(h), name) }
 
-func (h Dir) IdentityDir() string   { return h.Path("identity") }
-func (h Dir) ConfigFile() string    { return h.Path("node.json") }
-func (h Dir) LockFile() string      { return control.LockPath(string(h)) }
-func (h Dir) MetaDir() string       { return h.Path("meta") }
-func (h Dir) RaftDir() string       { return h.Path("raft") }
-func (h Dir) LocalDir() string      { return h.Path("local") }
-func (h Dir) PacksDir() string      { return h.Path("packs") }
-func (h Dir) ClonesDir() string     { return h.Path("clones") }
-func (h Dir) MappingsFile() string  { return h.Path("folders.json") }
-func (h Dir) QuarantineDir() string { return h.Path("damaged") }
-func (h Dir) SettingsFile() string  { return config.Path(string(h)) }
+// IdentityDir holds the node's private key.
+func (h Dir) IdentityDir() string { return h.Path("identity") }
 
-// backups holds what backups under way need; restoring what a restore of one has so far.
+// ConfigFile is node.json; see Config.
+func (h Dir) ConfigFile() string { return h.Path("node.json") }
+
+// LockFile is locked by the daemon and records how its last run ended.
+func (h Dir) LockFile() string { return control.LockPath(string(h)) }
+
+// MetaDir holds the replicated metadata.
+func (h Dir) MetaDir() string { return h.Path("meta") }
+
+// RaftDir holds the Raft log and snapshots.
+func (h Dir) RaftDir() string { return h.Path("raft") }
+
+// LocalDir holds the local store: the file index and the proposal queue.
+func (h Dir) LocalDir() string { return h.Path("local") }
+
+// PacksDir holds the chunk packs.
+func (h Dir) PacksDir() string { return h.Path("packs") }
+
+// ClonesDir holds copy-on-write clones of synced files.
+func (h Dir) ClonesDir() string { return h.Path("clones") }
+
+// MappingsFile is folders.json, a backup of the folder roots and settings.
+func (h Dir) MappingsFile() string { return h.Path("folders.json") }
+
+// QuarantineDir holds stores that were found to be corrupt.
+func (h Dir) QuarantineDir() string { return h.Path("damaged") }
+
+// SettingsFile is config.toml, which the user edits.
+func (h Dir) SettingsFile() string { return config.Path(string(h)) }
+
+// ScratchDir holds backups in progress and stores being deleted. It is emptied at startup.
 func (h Dir) ScratchDir() string { return h.Path("backing-up") }
+
+// RestoreDir holds a backup while it is being restored.
 func (h Dir) RestoreDir() string { return h.Path("restoring") }
 
-// create makes an empty home, or says that one is there.
+// Create creates the directory and makes it private to the user. It fails if the directory
+// already contains a node or unrelated files.
 func (h Dir) Create() error {
 	if err := os.MkdirAll(string(h), 0o700); err != nil {
-		return fmt.Errorf("make the home: %w; choose another with --home", err)
+		return fmt.Errorf("create home directory: %w; choose another one with --home", err)
 	}
 	if _, err := os.Lstat(h.ConfigFile()); err == nil {
-		return fmt.Errorf("a node is in %s already; run `lockstep daemon`, or choose another home with --home", h)
+		return fmt.Errorf("%s already contains a node; run `lockstep daemon`, or choose another directory with --home", h)
 	} else if !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("look into the home: %w", err)
+		return fmt.Errorf("read home directory: %w", err)
 	}
-	if err := h.own(); err != nil {
+	if err := h.checkUnused(); err != nil {
 		return err
 	}
-	// A home that was there already may be open to others.
+	// MkdirAll does not change the mode of an existing directory.
 	if err := os.Chmod(string(h), 0o700); err != nil {
-		return fmt.Errorf("close the home to others: %w", err)
+		return fmt.Errorf("make home directory private: %w", err)
 	}
 	return nil
 }
 
-// own refuses a directory that holds something else than a node's: closing it to
-// others, and filling it, would be done to whatever it is, /tmp say.
-func (h Dir) own() error {
+// checkUnused rejects a directory that contains unrelated files, so that Create never changes
+// the permissions of a directory such as /tmp.
+func (h Dir) checkUnused() error {
 	names, err := os.ReadDir(string(h))
 	if err != nil {
-		return fmt.Errorf("look into the home: %w", err)
+		return fmt.Errorf("read home directory: %w", err)
 	}
 	for _, n := range names {
 		switch h.Path(n.Name()) {
 		case h.IdentityDir(), h.ConfigFile(), h.LockFile(), h.MetaDir(), h.RaftDir(), h.LocalDir(), h.PacksDir(), h.ClonesDir(), h.MappingsFile(), h.QuarantineDir(), h.SettingsFile(), h.Path("lost+found"):
 		case h.RestoreDir():
-			return fmt.Errorf("%s holds a part of what was restored from a backup: run that `lockstep restore-backup` again, or remove the directory", h)
+			return fmt.Errorf("%s contains a partly restored backup; run `lockstep restore-backup` again, or remove the directory", h)
 		default:
 			if atomicfile.IsTemp(n.Name()) {
-				continue // of an attempt that was cut short
+				continue // left by an interrupted attempt
 			}
-			return fmt.Errorf("%s holds other things (%q): choose an empty or a new directory with --home", h, n.Name())
+			return fmt.Errorf("%s is not empty (it contains %q); choose an empty or new directory with --home", h, n.Name())
 		}
 	}
 	return nil
 }
 
-func (h Dir) NextIdentityDir() string { return h.Path(nextName) }
+// NextIdentityDir holds the new key during a rejoin.
+func (h Dir) NextIdentityDir() string { return h.Path(nextIdentityName) }
 
-var ErrLocked = errors.New("another daemon runs on this home")
+// ErrLocked means that another process holds the lock.
+var ErrLocked = errors.New("another daemon is using this home directory")
 
 // Lock takes the advisory lock that allows one daemon per home directory. It
 // returns ErrLocked if another process holds it. The operating system releases
@@ -96,7 +123,7 @@ func (h Dir) Lock() (release func(), err error) {
 	return func() { _ = l.Unlock() }, nil
 }
 
-// lockIfThere locks the home, if there is one to lock.
+// LockExisting is like Lock, but returns ErrNoNode if the directory is not initialized.
 func (h Dir) LockExisting() (func(), error) {
 	if _, err := h.LoadConfig(); errors.Is(err, ErrNoNode) {
 		return nil, err
@@ -104,7 +131,8 @@ func (h Dir) LockExisting() (func(), error) {
 	return h.Lock()
 }
 
-// drop removes a directory of the home, by way of one that each start empties: half of a store counts as damaged.
+// RemoveStore deletes a store. It first moves the store to ScratchDir, because a crash would
+// otherwise leave a partial store that looks corrupt.
 func (h Dir) RemoveStore(dir string) error {
 	if err := os.MkdirAll(h.ScratchDir(), 0o700); err != nil {
 		return err
@@ -116,31 +144,30 @@ func (h Dir) RemoveStore(dir string) error {
 	return os.RemoveAll(to)
 }
 
-// clearBackups removes what a backup has left that a kill has interrupted: its links keep
-// disk space. A restore that was done as the process ended is done.
+// ClearScratch removes the leftovers of interrupted backups and restores.
 func (h Dir) ClearScratch() error {
 	if err := os.RemoveAll(h.ScratchDir()); err != nil {
-		return fmt.Errorf("remove what a backup left: %w", err)
+		return fmt.Errorf("remove temporary backup files: %w", err)
 	}
 	return h.ClearRestore()
 }
 
-// clearRestore removes what a restore has left that was cut short. Without its directory
-// nothing here is of one; with node.json it was done.
+// ClearRestore removes RestoreDir. If the restore was interrupted before it wrote
+// node.json, the parts it had already installed are removed too.
 func (h Dir) ClearRestore() error {
 	if _, err := os.Lstat(h.RestoreDir()); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if _, err := os.Lstat(h.ConfigFile()); errors.Is(err, fs.ErrNotExist) {
-		branches, _ := filepath.Glob(h.Path(BranchPrefix) + "*") // the pattern is good
-		for _, p := range append(branches, h.IdentityDir(), h.NextIdentityDir(), h.Path(aloneName), h.MetaDir(), h.LocalDir(), h.PacksDir()) {
+
+		for _, p := range append(h.Branches(), h.IdentityDir(), h.NextIdentityDir(), h.Path(recoveringName), h.MetaDir(), h.LocalDir(), h.PacksDir()) {
 			if err := os.RemoveAll(p); err != nil {
-				return fmt.Errorf("remove what an earlier restore left: %w", err)
+				return fmt.Errorf("clean up earlier restore: %w", err)
 			}
 		}
 	}
 	if err := os.RemoveAll(h.RestoreDir()); err != nil {
-		return fmt.Errorf("remove what an earlier restore left: %w", err)
+		return fmt.Errorf("clean up earlier restore: %w", err)
 	}
 	return atomicfile.SyncDir(string(h))
 }

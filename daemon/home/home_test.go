@@ -23,7 +23,7 @@ func TestConfigIsStrict(t *testing.T) {
 	for name, text := range map[string]string{
 		"unknown field": `{"version":1,"cluster":"00000000000000000000000000000000","name":"a","listen":"","advertise":"","extra":1}`,
 		"newer version": `{"version":2,"cluster":"00000000000000000000000000000000","name":"a","listen":"","advertise":""}`,
-		"cut short":     `{"version":1`,
+		"truncated":     `{"version":1`,
 	} {
 		if err := os.WriteFile(h.ConfigFile(), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -34,7 +34,7 @@ func TestConfigIsStrict(t *testing.T) {
 	}
 }
 
-func TestOneDaemonOnAHome(t *testing.T) {
+func TestLockIsExclusive(t *testing.T) {
 	h := Dir(t.TempDir())
 	release, err := h.Lock()
 	if err != nil {
@@ -65,8 +65,8 @@ func goldenConfigs() map[string]Config {
 	}
 }
 
-// TestGoldenConfig: node.json has no checksum; it is written whole or not at all.
-// What it refuses is a cut, an unknown field and another version.
+// node.json is written atomically and has no checksum. Truncation, unknown fields and unknown
+// versions must still be rejected.
 func TestGoldenConfig(t *testing.T) {
 	t.Parallel()
 	for name, want := range goldenConfigs() {
@@ -92,7 +92,7 @@ func TestGoldenConfig(t *testing.T) {
 		for n := range len(stored) - 2 { // the last two are "}\n"
 			write(stored[:n])
 			if _, err := h.LoadConfig(); err == nil || errors.Is(err, ErrNoNode) {
-				t.Fatalf("%s cut to %d bytes: %v", name, n, err)
+				t.Fatalf("%s truncated to %d bytes: %v", name, n, err)
 			}
 		}
 		for what, text := range map[string]string{
@@ -102,39 +102,39 @@ func TestGoldenConfig(t *testing.T) {
 		} {
 			write(text)
 			if _, err := h.LoadConfig(); err == nil {
-				t.Errorf("%s: %s is taken", name, what)
+				t.Errorf("%s: accepted %s", name, what)
 			}
 		}
 	}
 }
 
-func TestAddressesOfAStart(t *testing.T) {
+func TestWithSettings(t *testing.T) {
 	t.Parallel()
 	own, _, err := net.SplitHostPort(DetectAddress("", "1", "192.0.2.9:1"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name, c := range map[string]struct {
-		made              Config
+		config            Config
 		set               config.Config
 		listen, advertise string
 	}{
-		"as made":                      {Config{Listen: ":7000", Advertise: "192.0.2.9:7000"}, config.Config{}, ":7000", "192.0.2.9:7000"},
-		"the machine has moved":        {Config{Listen: ":7000", Advertise: "192.0.2.9:7000", Follow: true}, config.Config{}, ":7000", net.JoinHostPort(own, "7000")},
-		"listen set":                   {Config{Listen: ":7000", Advertise: "192.0.2.9:7000", Follow: true}, config.Config{Listen: "127.0.0.1:7001"}, "127.0.0.1:7001", "127.0.0.1:7001"},
-		"listen set, advertise given":  {Config{Listen: ":7000", Advertise: "me.example:1"}, config.Config{Listen: ":7001"}, ":7001", "me.example:1"},
-		"advertise set":                {Config{Listen: ":7000", Advertise: "192.0.2.9:7000", Follow: true}, config.Config{Advertise: "me.example:1"}, ":7000", "me.example:1"},
-		"a loopback stays one":         {Config{Listen: "127.0.0.1:7000", Advertise: "127.0.0.1:7000", Follow: true}, config.Config{}, "127.0.0.1:7000", "127.0.0.1:7000"},
-		"a host's name stays as it is": {Config{Listen: "desk.example:7000", Follow: true}, config.Config{}, "desk.example:7000", "desk.example:7000"},
+		"no settings":                 {Config{Listen: ":7000", Advertise: "192.0.2.9:7000"}, config.Config{}, ":7000", "192.0.2.9:7000"},
+		"address changed":             {Config{Listen: ":7000", Advertise: "192.0.2.9:7000", Follow: true}, config.Config{}, ":7000", net.JoinHostPort(own, "7000")},
+		"listen set":                  {Config{Listen: ":7000", Advertise: "192.0.2.9:7000", Follow: true}, config.Config{Listen: "127.0.0.1:7001"}, "127.0.0.1:7001", "127.0.0.1:7001"},
+		"listen set, advertise given": {Config{Listen: ":7000", Advertise: "me.example:1"}, config.Config{Listen: ":7001"}, ":7001", "me.example:1"},
+		"advertise set":               {Config{Listen: ":7000", Advertise: "192.0.2.9:7000", Follow: true}, config.Config{Advertise: "me.example:1"}, ":7000", "me.example:1"},
+		"loopback address":            {Config{Listen: "127.0.0.1:7000", Advertise: "127.0.0.1:7000", Follow: true}, config.Config{}, "127.0.0.1:7000", "127.0.0.1:7000"},
+		"host name":                   {Config{Listen: "desk.example:7000", Follow: true}, config.Config{}, "desk.example:7000", "desk.example:7000"},
 	} {
-		got := c.made.WithSettings(c.set)
+		got := c.config.WithSettings(c.set)
 		if got.Listen != c.listen || got.Advertise != c.advertise {
 			t.Errorf("%s: listen %q, advertise %q; want %q, %q", name, got.Listen, got.Advertise, c.listen, c.advertise)
 		}
 	}
 }
 
-func TestHere(t *testing.T) {
+func TestDetectAddress(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ host, port, was, want string }{
 		{"192.0.2.1", "7", "x:1", "192.0.2.1:7"}, {"desk.example", "7", "", "desk.example:7"}, {"::1", "7", "", "[::1]:7"},
@@ -143,14 +143,14 @@ func TestHere(t *testing.T) {
 			t.Errorf("%+v: got %s", c, got)
 		}
 	}
-	if outward() == nil {
+	if outboundIP() == nil {
 		if got := DetectAddress("", "7", "192.0.2.9:1"); got != "192.0.2.9:7" {
 			t.Errorf("without a network: got %s", got)
 		}
 	}
 }
 
-// localStore is a local store that ends with the test.
+// localStore returns an in-memory local store.
 func localStore(t testing.TB) *local.DB {
 	t.Helper()
 	db, err := local.Open("local", local.Options{InMemory: true})
@@ -161,8 +161,7 @@ func localStore(t testing.TB) *local.DB {
 	return db
 }
 
-// TestGoldenMappings: a new local store gets the folders that the golden file names, with their
-// settings, and writes the same file.
+// A new local store recovers its folders and their settings from folders.json.
 func TestGoldenMappings(t *testing.T) {
 	t.Parallel()
 	want := map[id.Folder]local.Settings{
@@ -196,27 +195,46 @@ func TestGoldenMappings(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	anew := localStore(t)
-	if err := h.LoadMappings(anew, slog.Default()); err != nil {
+	rebuilt := localStore(t)
+	if err := h.loadMappings(rebuilt, slog.Default()); err != nil {
 		t.Fatal(err)
 	}
 	for f, set := range want {
-		m, ok, err := anew.Folder(f)
-		got, serr := anew.Settings(f)
+		m, ok, err := rebuilt.Folder(f)
+		got, serr := rebuilt.Settings(f)
 		if err != nil || serr != nil || !ok || !m.Anew || m.Root == "" || got != set {
 			t.Errorf("%s: %+v, %+v, %v, %v", f, m, got, err, serr)
 		}
 	}
-	// A folder that was removed since stays so: its root is not marked.
-	b = anew.NewBatch()
+	// A removed folder has no marker, so it is not added again.
+	b = rebuilt.NewBatch()
 	b.DropFolder(id.Folder{0xfa, 15: 2})
 	if err := b.Commit(true); err != nil {
 		t.Fatal(err)
 	}
-	if err := h.LoadMappings(anew, slog.Default()); err != nil {
+	if err := h.loadMappings(rebuilt, slog.Default()); err != nil {
 		t.Fatal(err)
 	}
-	if all, err := anew.Folders(); err != nil || len(all) != 1 {
+	if all, err := rebuilt.Folders(); err != nil || len(all) != 1 {
 		t.Errorf("%d folders, want 1: %v", len(all), err)
 	}
+}
+
+// FuzzHomeFiles checks that node.json and folders.json are either understood or rejected.
+func FuzzHomeFiles(f *testing.F) {
+	f.Add([]byte(`null`))
+	f.Add([]byte(`{"version":1,"name":"a","listen":":1","members":[{"Name":"b"}]}`))
+	f.Add([]byte(`{"version":1,"folders":[{"id":"f0010000000000000000000000000000","root":"/a","settings":{"mode":"receive"}}]}`))
+	h := Dir(f.TempDir())
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if err := errors.Join(os.WriteFile(h.ConfigFile(), data, 0o600), os.WriteFile(h.MappingsFile(), data, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		if c, err := h.LoadConfig(); err == nil && c.Version != configVersion {
+			t.Errorf("accepted node.json version %d", c.Version)
+		}
+		if m, err := h.readMappings(); err == nil && m.Version != mappingsVersion {
+			t.Errorf("accepted folders.json version %d", m.Version)
+		}
+	})
 }

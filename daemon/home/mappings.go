@@ -14,8 +14,9 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// mappings is folders.json: which folders this node keeps where, and how. The local store has
-// them, too, and counts; this is for when that is damaged, for nothing else knows.
+// mappings is the content of folders.json: the root and settings of each folder on this node.
+// The local store is authoritative. This copy exists because the information cannot be
+// recovered from anywhere else if that store is lost.
 type mappings struct {
 	Version int       `json:"version"`
 	Folders []mapping `json:"folders"`
@@ -29,7 +30,7 @@ type mapping struct {
 
 const mappingsVersion = 1
 
-// saveMappings writes folders.json as the local store is, if it is not so already.
+// SaveMappings updates folders.json from the local store.
 func (h Dir) SaveMappings(db *local.DB) error {
 	m := mappings{Version: mappingsVersion, Folders: []mapping{}}
 	all, err := db.Folders()
@@ -45,16 +46,16 @@ func (h Dir) SaveMappings(db *local.DB) error {
 	}
 	data, err := json.MarshalIndent(m, "", "  ")
 	if err != nil {
-		return fmt.Errorf("write the folders' places: %w", err)
+		return fmt.Errorf("encode folders.json: %w", err)
 	}
 	data = append(data, '\n')
-	if was, err := atomicfile.ReadSmall(h.MappingsFile()); err == nil && string(was) == string(data) {
+	if previous, err := atomicfile.ReadSmall(h.MappingsFile()); err == nil && string(previous) == string(data) {
 		return nil
 	}
 	return atomicfile.Write(h.MappingsFile(), data, 0o600)
 }
 
-// readMappings reads folders.json; there may be none.
+// readMappings reads folders.json. A missing file counts as empty.
 func (h Dir) readMappings() (mappings, error) {
 	m := mappings{Version: mappingsVersion}
 	data, err := atomicfile.ReadSmall(h.MappingsFile())
@@ -65,32 +66,34 @@ func (h Dir) readMappings() (mappings, error) {
 		err = json.Unmarshal(data, &m)
 	}
 	if err == nil && m.Version != mappingsVersion {
-		err = fmt.Errorf("version %d is not known to this program", m.Version)
+		err = fmt.Errorf("unsupported format version %d", m.Version)
 	}
 	return m, err
 }
 
-// loadMappings puts the folders of folders.json into a local store that was made anew, or that
-// has lost its newest changes: there a folder counts as long as its root is marked. Beside a store
-// that is not new it does without a file that it cannot read.
-func (h Dir) LoadMappings(db *local.DB, log *slog.Logger) error {
-	begun, err := db.Begun()
+// loadMappings adds the folders in folders.json that are missing from the local store.
+//
+// A new store receives all of them. An existing store may have lost its latest writes, and
+// receives those whose root still has a marker. An unreadable file is an error only if the
+// store is new.
+func (h Dir) loadMappings(db *local.DB, log *slog.Logger) error {
+	initialized, err := db.Begun()
 	if err != nil {
 		return err
 	}
 	m, err := h.readMappings()
-	if err != nil && !begun {
-		return fmt.Errorf("read the folders' places %s: %w; if it is damaged, remove it, and `lockstep folder add` each folder again: their files stay", h.MappingsFile(), err)
+	if err != nil && !initialized {
+		return fmt.Errorf("read %s: %w; if it is corrupt, remove it and run `lockstep folder add` for each folder (your files are not affected)", h.MappingsFile(), err)
 	}
 	if err != nil {
-		log.Warn("the second note of where the folders are cannot be read, and is written anew", "path", h.MappingsFile(), "error", err)
+		log.Warn("cannot read folders.json; rewriting it", "path", h.MappingsFile(), "error", err)
 		if _, err := h.Quarantine(filepath.Base(h.MappingsFile())); err != nil {
-			log.Warn("keep the note that could not be read", "error", err)
+			log.Warn("cannot quarantine folders.json", "error", err)
 		}
 		return nil
 	}
 	b := db.NewBatch()
-	if !begun {
+	if !initialized {
 		b.Begin()
 	}
 	for _, f := range m.Folders {
@@ -99,7 +102,7 @@ func (h Dir) LoadMappings(db *local.DB, log *slog.Logger) error {
 			b.Discard()
 			return err
 		}
-		if ok || begun && folder.CheckRoot(f.Root, f.ID) != nil {
+		if ok || initialized && folder.CheckRoot(f.Root, f.ID) != nil {
 			continue
 		}
 		b.SetFolder(local.Folder{ID: f.ID, Root: f.Root, Anew: true})

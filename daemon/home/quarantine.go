@@ -14,31 +14,31 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
-// What of a home can be damaged and made anew, as its directory is called.
+// The parts of a home directory that can be quarantined and rebuilt.
 const (
 	PartLocal    = "local"
 	PartMeta     = "meta"
 	PartMappings = "folders" // folders.json
 )
 
-// damage is why a node ends that is to begin again at once, without a part of its home.
+// CorruptError reports that a part of the home directory is corrupt. The daemon quarantines the
+// part and restarts the node.
 type CorruptError struct {
 	Part string
 	Err  error
 }
 
-// Error implements error.
-func (d *CorruptError) Error() string { return fmt.Sprintf("%s is damaged: %v", d.Part, d.Err) }
+func (d *CorruptError) Error() string { return fmt.Sprintf("%s store is corrupt: %v", d.Part, d.Err) }
 
-// Unwrap returns what was found.
 func (d *CorruptError) Unwrap() error { return d.Err }
 
-// isDamage reports whether a store could not be opened, or read, for what is on the disk.
+// IsCorrupt reports whether err was caused by corrupt data in a store.
 func IsCorrupt(err error) bool {
 	return errors.Is(err, kv.ErrDamaged) || errors.Is(err, store.ErrDamaged)
 }
 
-// without sets aside the part of the home whose damage has ended a run. False: it was not that.
+// QuarantineIfCorrupt quarantines the affected part if err is a *CorruptError, and reports
+// whether it did.
 func (h Dir) QuarantineIfCorrupt(err error, log *slog.Logger) (bool, error) {
 	d, ok := errors.AsType[*CorruptError](err)
 	if !ok {
@@ -48,24 +48,25 @@ func (h Dir) QuarantineIfCorrupt(err error, log *slog.Logger) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	log.Error("a part of this node's home is damaged: it is set aside and made anew", "part", d.Part, "now", to, "error", d.Err)
+	log.Error("quarantined a corrupt store; rebuilding it", "part", d.Part, "path", to, "error", d.Err)
 	return true, nil
 }
 
-// asideTime is how the names in the directory of damaged parts begin.
+// QuarantineTimeFormat is the layout of the timestamp that starts each name in QuarantineDir.
 const QuarantineTimeFormat = "20060102T150405Z"
 
-// putAside moves a part of the home to where nothing but a person removes it.
+// Quarantine moves a part into QuarantineDir and returns its new path. Only the user deletes
+// quarantined parts.
 func (h Dir) Quarantine(part string) (string, error) {
 	if err := os.MkdirAll(h.QuarantineDir(), 0o700); err != nil {
-		return "", fmt.Errorf("set aside what is damaged: %w", err)
+		return "", fmt.Errorf("quarantine corrupt data: %w", err)
 	}
 	name := time.Now().UTC().Format(QuarantineTimeFormat) + "-" + part
 	for n := 2; ; n++ {
 		to := filepath.Join(h.QuarantineDir(), name)
 		if _, err := os.Lstat(to); errors.Is(err, fs.ErrNotExist) {
 			if err := os.Rename(h.Path(part), to); err != nil {
-				return "", fmt.Errorf("set aside what is damaged: %w", err)
+				return "", fmt.Errorf("quarantine corrupt data: %w", err)
 			}
 			return to, errors.Join(atomicfile.SyncDir(h.QuarantineDir()), atomicfile.SyncDir(string(h)))
 		}

@@ -15,9 +15,9 @@ import (
 
 // Names of the entries that a rejoin or recovery creates in the home directory.
 const (
-	nextName  = "identity.next" // the new key, while a rejoin is in progress
-	whyName   = "why.txt"       // the reason for the rejoin, next to the new key
-	aloneName = "recovering"    // exists while a recovery is in progress
+	nextIdentityName = "identity.next" // the new key, while a rejoin is in progress
+	reasonName       = "why.txt"       // the reason for the rejoin, next to the new key
+	recoveringName   = "recovering"    // exists while a recovery is in progress
 
 	// BranchPrefix starts the name of a metadata store archived by a rejoin.
 	BranchPrefix = "branch-"
@@ -29,19 +29,19 @@ func (h Dir) PendingRejoin() (reason string, ok bool) {
 	if _, err := os.Lstat(filepath.Join(h.NextIdentityDir(), transport.KeyFile)); err != nil {
 		return "", false
 	}
-	data, _ := atomicfile.ReadSmall(filepath.Join(h.NextIdentityDir(), whyName))
+	data, _ := atomicfile.ReadSmall(filepath.Join(h.NextIdentityDir(), reasonName))
 	return strings.TrimSpace(string(data)), true
 }
 
 // PendingRecover reports whether a recovery was started but not finished.
 func (h Dir) PendingRecover() (reason string, ok bool) {
-	data, err := atomicfile.ReadSmall(h.Path(aloneName))
+	data, err := atomicfile.ReadSmall(h.Path(recoveringName))
 	return strings.TrimSpace(string(data)), err == nil
 }
 
-// nextIdentity is the key that the node re-joins with: drawn once, and kept until that is
-// done, for the cluster may have admitted it already.
-func (h Dir) BeginRejoin(why string) (*transport.Identity, error) {
+// BeginRejoin durably records that a rejoin is in progress and returns the new key. Until
+// EndRejoin it always returns the same key, because the cluster may already have admitted it.
+func (h Dir) BeginRejoin(reason string) (*transport.Identity, error) {
 	ident, err := transport.LoadIdentity(h.NextIdentityDir())
 	if !errors.Is(err, fs.ErrNotExist) {
 		return ident, err
@@ -50,9 +50,9 @@ func (h Dir) BeginRejoin(why string) (*transport.Identity, error) {
 		return nil, err
 	}
 	if err := os.MkdirAll(h.NextIdentityDir(), 0o700); err != nil {
-		return nil, fmt.Errorf("make room for a new key: %w", err)
+		return nil, fmt.Errorf("create directory for new key: %w", err)
 	}
-	if err := atomicfile.Write(filepath.Join(h.NextIdentityDir(), whyName), []byte(why+"\n"), 0o600); err != nil {
+	if err := atomicfile.Write(filepath.Join(h.NextIdentityDir(), reasonName), []byte(reason+"\n"), 0o600); err != nil {
 		return nil, err
 	}
 	if err := transport.SaveIdentity(h.NextIdentityDir(), ident); err != nil {
@@ -61,35 +61,38 @@ func (h Dir) BeginRejoin(why string) (*transport.Identity, error) {
 	return ident, atomicfile.SyncDir(string(h))
 }
 
-// dropNext gives a re-join up that is under way.
+// EndRejoin removes the record of a finished or abandoned rejoin.
 func (h Dir) EndRejoin() error {
 	if err := os.RemoveAll(h.NextIdentityDir()); err != nil {
-		return fmt.Errorf("give the new key up: %w", err)
+		return fmt.Errorf("remove pending key: %w", err)
 	}
 	return atomicfile.SyncDir(string(h))
 }
 
-// beginAlone and endAlone enclose what makes the node the only member.
-func (h Dir) BeginRecover(why string) error {
-	return atomicfile.Write(h.Path(aloneName), []byte(why+"\n"), 0o600)
+// BeginRecover durably records that a recovery is in progress.
+func (h Dir) BeginRecover(reason string) error {
+	return atomicfile.Write(h.Path(recoveringName), []byte(reason+"\n"), 0o600)
 }
-func (h Dir) EndRecover() error { return atomicfile.Remove(h.Path(aloneName)) }
 
-// leaveBranch moves away what the node held of the cluster. Where that is done already, for
-// this is a repetition, only an empty state is there.
+// EndRecover removes the record written by BeginRecover.
+func (h Dir) EndRecover() error { return atomicfile.Remove(h.Path(recoveringName)) }
+
+// ArchiveMeta turns the metadata store into a branch named after the new key and deletes the
+// Raft state. It is idempotent: if the branch exists, the current store is an empty one from an
+// interrupted attempt.
 func (h Dir) ArchiveMeta(next id.Node) error {
-	aside := h.Path(BranchPrefix + next.Short())
+	branch := h.Path(BranchPrefix + next.Short())
 	var err error
-	if _, serr := os.Lstat(aside); serr == nil {
+	if _, serr := os.Lstat(branch); serr == nil {
 		err = os.RemoveAll(h.MetaDir())
 	} else {
-		err = os.Rename(h.MetaDir(), aside)
+		err = os.Rename(h.MetaDir(), branch)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("set the old metadata aside: %w", err)
+		return fmt.Errorf("archive old metadata: %w", err)
 	}
 	if err := os.RemoveAll(h.RaftDir()); err != nil {
-		return fmt.Errorf("remove the old raft state: %w", err)
+		return fmt.Errorf("remove old Raft state: %w", err)
 	}
 	return atomicfile.SyncDir(string(h))
 }

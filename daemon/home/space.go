@@ -10,40 +10,42 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// minFree is what a node leaves free on its home's disk, in bytes: its stores and the
-// Raft log write there even while no folder does, and cannot go on when they cannot.
+// minFree is the number of bytes reserved for the stores and the Raft log, which must be able
+// to write even when no folder is syncing.
 const minFree = 16 << 20
 
-// advice says what to do about a store that cannot be written.
-func (h Dir) advice(err error) string {
+// diskHint tells the user what to do about a failed write.
+func (h Dir) diskHint(err error) string {
 	if errors.Is(err, syscall.EIO) || errors.Is(err, syscall.EROFS) {
-		return fmt.Sprintf("the disk of %s fails: see what the system's log says of it before you start again", h)
+		return fmt.Sprintf("the disk holding %s is failing; check the system log before you restart", h)
 	}
-	return fmt.Sprintf("is the disk of %s full? free some space and start again", h)
+	return fmt.Sprintf("the disk holding %s may be full; free some space and restart", h)
 }
 
-// advised adds the advice to an error that the disk has caused.
+// WithDiskHint adds advice to an error caused by a full or failing disk. It returns other
+// errors unchanged.
 func (h Dir) WithDiskHint(err error) error {
 	for _, e := range []error{syscall.EIO, syscall.EROFS, syscall.ENOSPC, syscall.EDQUOT} {
 		if errors.Is(err, e) {
-			return fmt.Errorf("%w; %s", err, h.advice(err))
+			return fmt.Errorf("%w; %s", err, h.diskHint(err))
 		}
 	}
 	return err
 }
 
-// room says why nothing more can be kept in the home, nil while there is space.
-func (h Dir) CheckSpace() error { return h.spare(0) }
+// CheckSpace returns an error if the disk is too full to store more data.
+func (h Dir) CheckSpace() error { return h.checkFree(0) }
 
-// roomToPack is room for what the disk has already, in a file that its user may write over.
-func (h Dir) CheckSpaceToPack() error { return h.spare(100) }
+// CheckSpaceToPack is like CheckSpace but reserves 1% of the disk. Use it before packing data
+// that a synced file still contains.
+func (h Dir) CheckSpaceToPack() error { return h.checkFree(100) }
 
-// roomForOthers is room for what this node keeps only because others want to do without: its own user's files come
-// first.
-func (h Dir) CheckSpaceForPeers() error { return h.spare(10) }
+// CheckSpaceForPeers is like CheckSpace but reserves 10% of the disk. Use it before storing
+// data on behalf of peers.
+func (h Dir) CheckSpaceForPeers() error { return h.checkFree(10) }
 
-// spare is room with a part of the disk that must stay free: 1/part, at least minFree.
-func (h Dir) spare(part uint64) error {
+// checkFree requires minFree bytes and, unless divisor is 0, 1/divisor of the disk to be free.
+func (h Dir) checkFree(divisor uint64) error {
 	f, err := vfs.OpenReal(string(h))
 	if err != nil {
 		return err
@@ -51,23 +53,25 @@ func (h Dir) spare(part uint64) error {
 	defer f.Close()
 	free, total, err := f.Space()
 	if errors.Is(err, vfs.ErrNotSupported) {
-		return nil // the stores will say so
+		return nil // a full disk will show up as a write error
 	}
 	need := uint64(minFree)
-	if part > 0 {
-		need = max(need, total/part)
+	if divisor > 0 {
+		need = max(need, total/divisor)
 	}
 	if err == nil && free < need {
-		err = fmt.Errorf("the disk of the node's home %s is full: %s are free, %s are needed; free some space", h, humanize.IBytes(free), humanize.IBytes(need))
+		err = fmt.Errorf("the disk holding the home directory %s is full (%s free, %s needed); free some space", h, humanize.IBytes(free), humanize.IBytes(need))
 	}
 	return err
 }
 
-// unlessFatal does something with the home's stores, whose Options.Fatal is stop.
-func (h Dir) Guard(do func(stop func(error)) error) error {
+// Guard runs fn, which must pass fatal as the Fatal option of any store it opens. If fatal is
+// called, Guard returns without waiting for fn, which is then blocked forever, and the process
+// must exit.
+func (h Dir) Guard(fn func(fatal func(error)) error) error {
 	fatal, done := make(chan error, 1), make(chan error, 1)
 	go func() {
-		done <- do(func(err error) {
+		done <- fn(func(err error) {
 			select {
 			case fatal <- err:
 			default:
@@ -78,12 +82,11 @@ func (h Dir) Guard(do func(stop func(error)) error) error {
 	case err := <-done:
 		return h.WithDiskHint(err)
 	case err := <-fatal:
-		return h.AbortError(err)
+		return h.abortError(err)
 	}
 }
 
-// stopped is the error to end with where a store's writer hangs for good, so that nothing can be
-// ended in order: the process has to end now, as if it were killed.
-func (h Dir) AbortError(err error) error {
-	return fmt.Errorf("stopped at once, nothing is lost: %w; %s", err, h.advice(err))
+// abortError wraps a store error that makes an orderly shutdown impossible.
+func (h Dir) abortError(err error) error {
+	return fmt.Errorf("stopped immediately, no data was lost: %w; %s", err, h.diskHint(err))
 }

@@ -38,7 +38,7 @@ func voterCluster(b testing.TB) []*Node {
 			err = Init(InitOptions{Home: h, Name: "n0", Listen: "127.0.0.1:0"})
 		} else {
 			var inv control.Invite
-			if inv, err = (service{nodes[0]}).Invite(ctx, control.InviteRequest{Role: "voter"}); err == nil {
+			if inv, err = nodes[0].api().Invite(ctx, control.InviteRequest{Role: "voter"}); err == nil {
 				err = Join(ctx, JoinOptions{Home: h, Token: inv.Token, Name: fmt.Sprint("n", i), Listen: "127.0.0.1:0"})
 			}
 		}

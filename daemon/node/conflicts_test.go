@@ -149,7 +149,7 @@ func TestResolveConflictWithFile(t *testing.T) {
 		}
 	}
 	// A truncated body must be rejected.
-	if _, err := (service{x.n}).ConflictResolve(x.ctx, control.ResolveRequest{ConflictRequest: control.ConflictRequest{Folder: "docs", Number: 1}, Keep: "with",
+	if _, err := x.n.api().ConflictResolve(x.ctx, control.ResolveRequest{ConflictRequest: control.ConflictRequest{Folder: "docs", Number: 1}, Keep: "with",
 		With: &control.WithFile{Size: 10}}, strings.NewReader("short")); err == nil || !strings.Contains(err.Error(), "received 5 bytes, expected 10") {
 		t.Errorf("%v", err)
 	}

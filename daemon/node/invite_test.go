@@ -10,7 +10,6 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/join"
-	"github.com/lockstep-sync/lockstep/meta"
 )
 
 // TestInviteWithOtherClocks: a token is good for as long as its inviter said, whatever the
@@ -33,7 +32,7 @@ func TestInviteWithOtherClocks(t *testing.T) {
 			leader := run(h, shifted(ahead))
 			admitted := func(by *Node, name string) error {
 				t.Helper()
-				inv, err := service{by}.Invite(ctx, control.InviteRequest{Role: "learner"})
+				inv, err := by.admission.Invite(ctx, control.InviteRequest{Role: "learner"})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -55,7 +54,7 @@ func TestInviteWithOtherClocks(t *testing.T) {
 			if err := admitted(inviter, "c"); err != nil {
 				t.Errorf("a fresh token: %v", err)
 			}
-			inv, err := service{inviter}.Invite(ctx, control.InviteRequest{TTL: time.Hour})
+			inv, err := inviter.admission.Invite(ctx, control.InviteRequest{TTL: time.Hour})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -66,7 +65,7 @@ func TestInviteWithOtherClocks(t *testing.T) {
 			if err := tokenJoin(ctx, base, "d", inv); err != nil {
 				t.Errorf("after 50 minutes: %v", err)
 			}
-			if inv, err = (service{inviter}).Invite(ctx, control.InviteRequest{TTL: time.Hour}); err != nil {
+			if inv, err = inviter.admission.Invite(ctx, control.InviteRequest{TTL: time.Hour}); err != nil {
 				t.Fatal(err)
 			}
 			pass(70 * time.Minute)
@@ -79,23 +78,4 @@ func TestInviteWithOtherClocks(t *testing.T) {
 
 func tokenJoin(ctx context.Context, base, name string, inv control.Invite) error {
 	return Join(ctx, JoinOptions{Home: filepath.Join(base, name), Token: inv.Token, Name: name, Listen: "127.0.0.1:0"})
-}
-
-// TestInviteAndAClockThatIsSet: an invite that was made while the leader's clock was years ahead
-// is not good for years once that is set right.
-func TestInviteAndAClockThatIsSet(t *testing.T) {
-	made := time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC)
-	inv := meta.Invite{Added: made, Expires: made.Add(time.Hour)}
-	for now, want := range map[time.Time]bool{
-		made:                        false,
-		made.Add(59 * time.Minute):  false,
-		made.Add(61 * time.Minute):  true,
-		made.Add(-59 * time.Minute): false, // another leader, whose clock is a little behind
-		made.Add(-61 * time.Minute): true,
-		made.AddDate(-3, 0, 0):      true,
-	} {
-		if got := over(inv, now); got != want {
-			t.Errorf("at %s: over %v", now, got)
-		}
-	}
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"os"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -14,9 +13,9 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/backup"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
-	conf "github.com/lockstep-sync/lockstep/daemon/config"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/recovery"
+	"github.com/lockstep-sync/lockstep/daemon/config"
 	"github.com/lockstep-sync/lockstep/daemon/control"
-	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/daemon/gc"
@@ -24,8 +23,10 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/join"
 	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/daemon/memory"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
 	"github.com/lockstep-sync/lockstep/daemon/propose"
+	"github.com/lockstep-sync/lockstep/daemon/replication"
 	"github.com/lockstep-sync/lockstep/daemon/scrub"
 	"github.com/lockstep-sync/lockstep/daemon/status"
 	"github.com/lockstep-sync/lockstep/daemon/thin"
@@ -33,343 +34,228 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
-	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
-// Node is a running node.
+// shutdownTimeout limits the leadership transfer at shutdown. It allows for several elections.
+const shutdownTimeout = 8 * time.Second
+
+// errNetworkStopped stops the services after a network component has failed.
+var errNetworkStopped = errors.New("network stopped")
+
+// Node holds the components of one run. They are created in wire.go, and each
+// receives only its own dependencies.
 type Node struct {
 	home    home.Dir
 	cfg     home.Config
-	set     conf.Config // what config.toml says
-	self    id.Node
+	set     config.Config // config.toml
 	ident   *transport.Identity
+	self    id.Node
 	log     *slog.Logger
-	now     func() time.Time // its clock, as far as members compare and judge by it
+	now     func() time.Time
 	started time.Time
-	lastEnd *reason.Reason // why the previous daemon stopped; nil after a clean shutdown
 
-	metaStore *store.Store
+	// Callbacks that cannot return an error use these to stop the node.
+	failed  signal[error]              // stops it in order
+	corrupt signal[*home.CorruptError] // also quarantines a store
+	fatal   func(error)                // abandons it; see home.Dir.Guard
+
+	// Stores.
+	stores    *home.Stores
 	machine   *meta.Machine
 	local     *local.DB
 	chunks    *chunks.Store
-	share     *fetch.Share
-	members   *cluster.Members
-	quorum    *cluster.Quorum
-	trans     *transport.Transport
-	raft      *raftnode.Node
-	peers     *peers.Peers
-	propose   *propose.Proposer
-	folders   *folders.Manager
-	changes   *status.Notifier
-	status    statusComponents
+	locations *folders.Locations
 
-	past  *recall
-	place place
-	moves chan moved // members at new addresses, for keepAddresses
+	// Network and cluster.
+	members    *cluster.Members
+	trans      *transport.Transport
+	backend    *replication.Backend
+	peers      *peers.Peers
+	detector   *recovery.Detector
+	raft       *raftnode.Node
+	propose    *propose.Proposer
+	quorum     *cluster.Quorum
+	advertiser *cluster.Advertiser
+	admission  *cluster.Admission
 
-	fatal  chan error              // capacity 1: see stop
-	ending chan error              // capacity 1: see end
-	spoilt chan *home.CorruptError // capacity 1: see damaged
+	// Folders.
+	share   *fetch.Share
+	folders *folders.Manager
 
+	// History and storage.
 	history   *history.Service
 	conflicts *history.ConflictService
 	leases    *history.Leases
 	thin      *thin.Manager
 	drainer   *thin.Drainer
+	clock     *gc.Clock
 	collector *gc.Collector
 	pruner    *gc.Pruner
 	usage     *gc.Usage
 	scrubber  *scrub.Scrubber
 	repairer  *scrub.Repairer
 	backup    *backup.Service
+
+	// Status.
+	changes     *status.Notifier
+	reporter    *status.Reporter
+	observer    *status.Observer
+	waiter      *status.Waiter
+	diagnostics *status.Diagnostics
 }
 
-// stop ends the process from a place that cannot return.
-func (n *Node) stop(err error) {
-	select {
-	case n.fatal <- err:
-	default: // it is ending
-	}
-}
-
-// run opens what the node keeps, and serves. It reads as a list: stores, network, raft,
-// peers, folders, control socket last; the end is the reverse.
-func (n *Node) run(ctx context.Context, o RunOptions) (err error) {
-	h, cfg := n.home, n.cfg
-	if n.ident, err = transport.LoadIdentity(h.IdentityDir()); err != nil {
+// run creates the components and runs them until ctx is done or one fails.
+func (n *Node) run(ctx context.Context, d *daemon) (err error) {
+	previousExit := d.record.Start(n.started, n.log)
+	if n.ident, err = transport.LoadIdentity(n.home.IdentityDir()); err != nil {
 		return err
 	}
 	n.self = n.ident.ID()
-	closeStores, err := n.openStores()
-	if err != nil {
+	if err := n.openStores(); err != nil {
 		return err
 	}
 	defer func() {
-		if cerr := closeStores(); !errors.Is(err, chunks.ErrBroken) { // it would say so once more
+		// Closing a broken chunk store would only repeat the error.
+		if cerr := n.stores.Close(); !errors.Is(err, chunks.ErrBroken) {
 			err = errors.Join(err, cerr)
 		}
 	}()
-	listener, err := net.Listen("tcp", cfg.Listen)
+	listener, err := net.Listen("tcp", n.cfg.Listen)
 	if err != nil {
-		return fmt.Errorf("listen on %q: %w; end what uses the address, or change \"listen\" in %s", cfg.Listen, err, h.SettingsFile())
+		return fmt.Errorf("listen on %q: %w; stop the program that uses this address, or change \"listen\" in %s", n.cfg.Listen, err, n.home.SettingsFile())
 	}
-	if n.members, err = cluster.NewMembers(n.self, n.machine, n.local, n.told()); err != nil {
+	// Once they are running, Raft and the transport close themselves.
+	abort := func(err error) error {
+		if n.raft != nil {
+			err = errors.Join(err, n.raft.Close())
+		}
 		return errors.Join(err, listener.Close())
 	}
-	n.trans = transport.New(transport.Options{Identity: n.ident, Listener: listener, Members: n.members, Log: o.Log})
-	n.members.Disconnect = n.trans.Drop
-	// The first refresh may find removed members before peers and folders exist.
-	n.members.OnLeave = thin.NewDrainer(thin.DrainerOptions{Machine: n.machine, Local: n.local, Members: n.members}).MembersLeft
-	if err := n.members.Refresh(); err != nil {
-		return errors.Join(err, listener.Close())
+
+	if err := n.wireNetwork(listener); err != nil {
+		return abort(err)
 	}
-	n.peers = peers.New(peers.Options{
-		Transport: n.trans, Backend: backend{n}, Members: n.members, Log: o.Log,
-		LimitUp: n.set.LimitUp, LimitDown: n.set.LimitDown, Now: n.now,
-	})
-	n.members.OnChange = n.peers.Kick // who has joined is told at once
-	committed, err := n.local.Committed()
+	if err := n.wireCluster(); err != nil {
+		return abort(err)
+	}
+	if err := n.wireFolders(); err != nil {
+		return abort(err)
+	}
+	if err := n.wireStorage(); err != nil {
+		return abort(err)
+	}
+	n.wireStatus(d.diskErrors, previousExit)
+	n.wireBackend()
+	n.detector.Start(n.raft, n.quorum, n.propose) // Raft may now trigger heartbeats, which use the backend
+
+	socket, err := d.listenControl(ctx)
 	if err != nil {
-		return errors.Join(err, listener.Close())
+		return abort(err)
 	}
-	// The clock must be loaded before Raft applies any entries.
-	clock, err := gc.NewClock(gc.ClockOptions{Machine: n.machine, Local: n.local, Members: n.members, Peers: n.peers, Log: n.log})
-	if err != nil {
-		return errors.Join(err, listener.Close())
-	}
-	if n.past, err = newRecall(n); err != nil {
-		return errors.Join(err, listener.Close())
-	}
-	gate := newGate(n.trans.Raft(), n.past)
-	n.raft, err = raftnode.Open(raftnode.Options{
-		Dir: h.RaftDir(), Self: n.self, Machine: n.machine, Store: n.metaStore, Stream: gate,
-		Bootstrap: cfg.First, Committed: committed, Online: n.peers.Online, Answers: func(ctx context.Context, m id.Node) bool { return n.quorum.Responsive(ctx, m) }, Applied: func(m id.Node) uint64 { return n.quorum.AppliedIndex(m) }, Log: o.Log, Now: n.now,
-	})
-	if err != nil {
-		return errors.Join(err, listener.Close())
-	}
-	n.propose = propose.New(propose.Options{Session: n.past.session, Self: n.self, Local: n.local, Machine: n.machine, Sender: sender{n}, Log: o.Log})
-	n.quorum = cluster.NewQuorum(cluster.QuorumOptions{Members: n.members, Machine: n.machine, Raft: n.raft, Peers: n.peers, Proposer: n.propose, Transport: n.trans, Now: n.now})
-	n.folders = folders.NewManager(folders.Options{
-		Self: n.self, Home: h, Machine: n.machine, MetaStore: n.metaStore, Local: n.local, Chunks: n.chunks, Share: n.share,
-		Peers: n.peers, Proposer: n.propose, Log: n.log, ScanInterval: n.set.ScanInterval,
-		Changed: n.changes.Notify,
-	})
-	if err := n.folders.Load(); err != nil {
-		return errors.Join(err, n.raft.Close(), listener.Close())
-	}
-	if err := n.wireData(clock); err != nil {
-		return errors.Join(err, n.raft.Close(), listener.Close())
-	}
-	n.status = n.newStatus(o.disk)
-	n.past.begin(n.raft) // from now on raft has others told how this node is
-	ctl, err := o.ctl()
-	if err != nil {
-		return errors.Join(err, n.raft.Close(), listener.Close())
-	}
-	return n.serve(ctx, ctl, func() { o.Ready(listener.Addr().String()) })
+	return n.serve(ctx, socket, func() { d.ready(listener.Addr().String()) })
 }
 
-// serve runs everything until ctx ends or a part fails. What commits and moves
-// files ends first; then leadership is handed over; then the network ends.
-func (n *Node) serve(ctx context.Context, ctl net.Listener, ready func()) error {
-	base, stopBase := context.WithCancel(context.WithoutCancel(ctx))
-	defer stopBase()
-	net, netCtx := errgroup.WithContext(base)
-	net.Go(func() error { return n.trans.Run(netCtx) })
-	net.Go(func() error { return n.peers.Run(netCtx) })
-	net.Go(func() error { return n.members.Run(netCtx) })
-	net.Go(func() error { return n.raft.Run(netCtx) })
+// serve runs the components. The network outlives the services, so that they
+// can finish their work and leadership can be transferred.
+func (n *Node) serve(ctx context.Context, socket net.Listener, ready func()) error {
+	networkCtx, stopNetwork := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopNetwork()
+	network, networkCtx := errgroup.WithContext(networkCtx)
+	startAll(networkCtx, network,
+		n.trans.Run,
+		n.peers.Run,
+		n.members.Run,
+		n.raft.Run,
+	)
 
-	work, workCtx := errgroup.WithContext(ctx)
-	work.Go(func() error { // a part of the network that fails ends the work too
-		select {
-		case <-workCtx.Done():
-			return nil
-		case <-netCtx.Done():
-			return errNetwork
-		}
+	joinServer := join.NewServer(join.ServerOptions{
+		Listener: n.trans.JoinListener(), Cluster: n.cfg.Cluster, Admit: n.admission, Log: n.log,
 	})
-	work.Go(func() error { return n.awaitDamage(workCtx) })
-	work.Go(func() error { return n.repairer.Run(workCtx) })
-	work.Go(func() error { return n.scrubber.Run(workCtx) })
-	work.Go(func() error {
-		select {
-		case <-workCtx.Done():
-			return nil
-		case err := <-n.ending:
-			return err
-		}
-	})
-	work.Go(func() error { return n.lead(workCtx) })
-	work.Go(func() error {
-		return join.NewServer(join.ServerOptions{
-			Listener: n.trans.JoinListener(), Cluster: n.cfg.Cluster, Admit: admit{n}, Log: n.log,
-		}).Run(workCtx)
-	})
-	work.Go(func() error { return n.folders.Run(workCtx) })
-	work.Go(func() error { return n.status.Observer.Run(workCtx) })
-	work.Go(func() error { return n.rest(workCtx) })
-	work.Go(func() error { return n.collector.Run(workCtx) })
-	work.Go(func() error { return n.status.Interruptions.Run(workCtx) })
-	work.Go(func() error { return control.NewServer(n.api(), n.log).Run(workCtx, ctl) })
+	trimmer := &memory.Trimmer{Home: n.home, Stores: n.stores, Log: n.log}
+	controlServer := control.NewServer(n.api(), n.log)
+	services, servicesCtx := errgroup.WithContext(ctx)
+	startAll(servicesCtx, services,
+		func(ctx context.Context) error { return n.waitForFailure(ctx, networkCtx.Done()) },
+		n.runCluster,
+		joinServer.Run,
+		n.folders.Run,
+		n.repairer.Run,
+		n.scrubber.Run,
+		n.collector.Run,
+		n.observer.Run,
+		n.reporter.Cluster.Interruptions.Run,
+		trimmer.Run,
+		func(ctx context.Context) error { return controlServer.Run(ctx, socket) },
+	)
 	ready()
-	err := work.Wait()
-	if ctx.Err() != nil && !errors.Is(err, errNetwork) {
-		down, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTime)
-		if serr := n.raft.Shutdown(down); serr != nil {
-			n.log.Warn("hand over leadership", "error", serr)
+
+	err := services.Wait()
+	if ctx.Err() != nil && !errors.Is(err, errNetworkStopped) {
+		shutdownCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
+		if err := n.raft.Shutdown(shutdownCtx); err != nil {
+			n.log.Warn("cannot transfer leadership", "error", err)
 		}
 		cancel()
 	}
-	stopBase()
-	nerr := net.Wait()
-	if errors.Is(err, errNetwork) {
-		err = nerr
+	stopNetwork()
+	if networkErr := network.Wait(); errors.Is(err, errNetworkStopped) {
+		err = networkErr
 	}
-	if ctx.Err() != nil && (errors.Is(err, context.Canceled) || err == nil) {
+	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		return nil
 	}
 	return err
 }
 
-// errNetwork says that a part of the network has ended; its own error says why.
-var errNetwork = errors.New("the network ended")
-
-// shutdownTime bounds a clean end's handing over: some elections.
-const shutdownTime = 8 * time.Second
-
-// lead begins the cluster if this node made it, then the session and proposals.
-func (n *Node) lead(ctx context.Context) error {
+// runCluster runs the components that must wait until the cluster exists and
+// peers have had a chance to detect stale state on this node.
+func (n *Node) runCluster(ctx context.Context) error {
 	if n.cfg.First {
-		if err := n.found(ctx); err != nil {
+		if err := cluster.Bootstrap(ctx, n.cfg, n.ident, n.stores, n.raft, n.log); err != nil {
 			return err
 		}
 	}
+	branches := &recovery.BranchCleaner{Home: n.home, Machine: n.machine, Folders: n.folders, Log: n.log, Fatal: n.fatal}
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return n.folders.RecreateMissing(ctx) })
-	n.past.greetAll(ctx)
-	g.Go(func() error { return n.propose.Run(ctx) })
-	g.Go(func() error { return n.past.Run(ctx) })
-	g.Go(func() error { return n.keepRecord(ctx) })
-	g.Go(func() error { return n.settleBranches(ctx) })
-	g.Go(func() error { return n.keepAddresses(ctx) })
+	startAll(ctx, g, n.folders.RecreateMissing) // the engines wait for this, so it goes first
+	n.detector.GreetPeers(ctx)
+	startAll(ctx, g,
+		n.propose.Run,
+		n.detector.Run,
+		n.advertiser.Run,
+		branches.Run,
+	)
 	return g.Wait()
 }
 
-// found commits the cluster's first command, once in its life.
-func (n *Node) found(ctx context.Context) error {
-	for {
-		v := n.machine.View()
-		c, err := v.Cluster()
-		if cerr := v.Close(); err == nil {
-			err = cerr
-		}
-		if err != nil {
-			return err
-		}
-		if !c.ID.IsZero() {
-			return n.metaStore.Flush() // with an empty store a node that has lost its log would found the cluster again
-		}
-		body, err := meta.EncodeCommand(meta.ClusterCmd{ID: n.cfg.Cluster, Level: meta.FeatureLevel, First: meta.NodeRecord{
-			ID: n.self, Name: n.cfg.Name, Address: n.cfg.Advertise, Role: meta.RoleAuto,
-			AdmittedBy: n.self, Signature: n.sign(n.self),
-		}})
-		if err != nil {
-			return err
-		}
-		env := meta.Envelope{Node: n.self}
-		if _, err := n.raft.Propose(ctx, env, body); err != nil {
-			n.log.Debug("found the cluster", "error", err)
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(10 * time.Millisecond):
-		}
-	}
-}
-
-// sign admits a node.
-func (n *Node) sign(node id.Node) []byte {
-	return join.SignAdmission(n.ident, n.cfg.Cluster, node)
-}
-
-// openStores opens what the node keeps. The function it returns closes them.
-func (n *Node) openStores() (func() error, error) {
-	var closers []func() error
-	closeAll := func() (err error) {
-		for i := len(closers) - 1; i >= 0; i-- {
-			err = errors.Join(err, closers[i]())
-		}
+// waitForFailure returns the first failure that is reported outside the services' Run methods.
+func (n *Node) waitForFailure(ctx context.Context, networkDone <-chan struct{}) error {
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-networkDone:
+		return errNetworkStopped
+	case err := <-n.corrupt:
+		return err
+	case err := <-n.failed:
 		return err
 	}
-	st, err := store.Open(n.home.MetaDir(), store.Options{Log: n.log, Fatal: n.stop, Damaged: n.damaged(home.PartMeta)})
-	if home.IsCorrupt(err) {
-		return nil, &home.CorruptError{Part: home.PartMeta, Err: err}
-	}
-	if err != nil {
-		return nil, err
-	}
-	n.metaStore = st
-	closers = append(closers, st.Close)
-	if n.machine, err = meta.NewMachine(st, n.log); err != nil {
-		return nil, errors.Join(err, closeAll())
-	}
-	n.machine.Pruned = n.pruneFailpoints
-	if err := n.openLocal(); err != nil {
-		return nil, errors.Join(err, closeAll())
-	}
-	closers = append(closers, n.local.Close)
-	n.chunks, err = chunks.Open(chunks.Options{Dir: n.home.PacksDir(), Clones: n.home.ClonesDir(), KV: n.local.KV(), Files: locations{n}, Log: n.log, Broken: n.end})
-	if err != nil {
-		return nil, errors.Join(err, closeAll())
-	}
-	closers = append(closers, n.chunks.Close)
-	return closeAll, nil
 }
 
-// openLocal opens the local store. One that is new has the folders that this node kept before.
-func (n *Node) openLocal() (err error) {
-	if err := os.MkdirAll(n.home.LocalDir(), 0o700); err != nil {
-		return err
+// startAll runs each component in its own goroutine of g.
+func startAll(ctx context.Context, g *errgroup.Group, components ...func(context.Context) error) {
+	for _, run := range components {
+		g.Go(func() error { return run(ctx) })
 	}
-	n.local, err = local.Open(n.home.LocalDir(), local.Options{Log: n.log, Fatal: n.stop, Damaged: n.damaged(home.PartLocal)})
-	if home.IsCorrupt(err) {
-		return &home.CorruptError{Part: home.PartLocal, Err: err}
-	}
-	if err != nil {
-		return err
-	}
-	if err = n.home.LoadMappings(n.local, n.log); err == nil {
-		err = n.home.SaveMappings(n.local)
-	}
-	if err != nil {
-		return errors.Join(err, n.local.Close())
-	}
-	return nil
 }
 
-// told is who the inviter said is a member; this node itself is one in any case.
-func (n *Node) told() []meta.NodeRecord {
-	out := append([]meta.NodeRecord(nil), n.cfg.Members...)
-	for _, r := range out {
-		if r.ID == n.self {
-			return out
-		}
+// signal is a channel of capacity 1 that keeps the first value sent to it.
+type signal[T any] chan T
+
+// send never blocks.
+func (s signal[T]) send(v T) {
+	select {
+	case s <- v:
+	default:
 	}
-	return append(out, meta.NodeRecord{ID: n.self, Name: n.cfg.Name, Address: n.cfg.Advertise})
-}
-
-func (n *Node) api() control.Service {
-	return struct {
-		service
-		statusComponents
-		*folders.Service
-	}{service{n}, n.status, folders.NewService(n.folders, folders.ServiceOptions{
-		NodeName: n.cfg.Name, Members: n.members, Quorum: n.quorum, Raft: n.raft,
-		CheckThin: n.thin.CheckSupported, WaitPacked: n.drainer.WaitPacked,
-
-		WaitError: n.status.WaitError,
-	})}
 }

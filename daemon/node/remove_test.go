@@ -20,15 +20,15 @@ import (
 )
 
 // sharedByTwo has two of a cluster's voters keep the folder docs, and returns its root on the first.
-func sharedByTwo(t *testing.T, ctx context.Context) (a, b service, root string) {
+func sharedByTwo(t *testing.T, ctx context.Context) (a, b *Node, root string) {
 	t.Helper()
 	nodes := voterCluster(t)
-	a, b = service{nodes[0]}, service{nodes[1]}
+	a, b = nodes[0], nodes[1]
 	var roots []string
-	for _, s := range []service{a, b} {
+	for _, s := range []*Node{a, b} {
 		root, err := filepath.EvalSymlinks(t.TempDir())
 		if err == nil {
-			_, err = s.n.api().FolderAdd(ctx, control.FolderAddRequest{Path: control.RawPath(root), Name: "docs"})
+			_, err = s.api().FolderAdd(ctx, control.FolderAddRequest{Path: control.RawPath(root), Name: "docs"})
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -47,7 +47,7 @@ func TestRemoveOfWhoCommitsMeanwhile(t *testing.T) {
 	write := func() error {
 		text := strconv.FormatInt(files.Add(1), 10)
 		err := os.WriteFile(filepath.Join(root, text), []byte(text), 0o600)
-		_, werr := a.n.status.Wait(ctx, control.WaitRequest{All: true})
+		_, werr := a.waiter.Wait(ctx, control.WaitRequest{All: true})
 		return errors.Join(err, werr)
 	}
 	if err := write(); err != nil {
@@ -55,23 +55,23 @@ func TestRemoveOfWhoCommitsMeanwhile(t *testing.T) {
 	}
 	defer failpoint.Set("takeover/file", nil)
 	failpoint.Set("takeover/file", write)
-	if _, err := b.NodeRemove(ctx, control.NodeRemoveRequest{Name: "n0"}); err == nil || !strings.Contains(err.Error(), "goes on committing") {
+	if _, err := b.api().NodeRemove(ctx, control.NodeRemoveRequest{Name: "n0"}); err == nil || !strings.Contains(err.Error(), "goes on committing") {
 		t.Fatalf("of one that never ceases: %v", err)
 	}
 	failpoint.Set("takeover/file", nil)
 	defer failpoint.Set("node/removing", nil)
 	failpoint.Set("node/removing", write)
-	if _, err := b.NodeRemove(ctx, control.NodeRemoveRequest{Name: "n0"}); err == nil || !strings.Contains(err.Error(), "goes on committing") {
+	if _, err := b.api().NodeRemove(ctx, control.NodeRemoveRequest{Name: "n0"}); err == nil || !strings.Contains(err.Error(), "goes on committing") {
 		t.Fatalf("of one that commits in the last moment: %v", err)
 	}
 	failpoint.Set("node/removing", nil)
 	failpoint.Set("takeover/file", sync.OnceValue(write))
-	if _, err := b.NodeRemove(ctx, control.NodeRemoveRequest{Name: "n0"}); err != nil {
+	if _, err := b.api().NodeRemove(ctx, control.NodeRemoveRequest{Name: "n0"}); err != nil {
 		t.Fatal(err)
 	}
 	for i := range files.Load() {
 		text := []byte(strconv.FormatInt(i+1, 10))
-		if n, err := b.n.chunks.Unpacked(ctx, chunks.File{Size: int64(len(text)), Content: id.Sum(text)}); err != nil || n != 0 {
+		if n, err := b.chunks.Unpacked(ctx, chunks.File{Size: int64(len(text)), Content: id.Sum(text)}); err != nil || n != 0 {
 			t.Errorf("%s is in its file alone: %v", text, err)
 		}
 	}
@@ -91,16 +91,16 @@ func TestRemoveOfWhoWritesOn(t *testing.T) {
 	write := func(i int) {
 		t.Helper()
 		must(os.WriteFile(filepath.Join(root, "x"), []byte(strconv.Itoa(i)), 0o600))
-		_, err := a.n.status.Wait(ctx, control.WaitRequest{})
+		_, err := a.waiter.Wait(ctx, control.WaitRequest{})
 		must(err)
 	}
 	pause := func(paused bool) {
 		t.Helper()
-		_, err := b.n.api().FolderPause(ctx, control.FolderPauseRequest{Name: "docs", Paused: paused})
+		_, err := b.api().FolderPause(ctx, control.FolderPauseRequest{Name: "docs", Paused: paused})
 		must(err)
 	}
 	write(1)
-	_, err := a.n.status.Wait(ctx, control.WaitRequest{All: true})
+	_, err := a.waiter.Wait(ctx, control.WaitRequest{All: true})
 	must(err)
 	failpoint.Set("node/remove", func() error {
 		pause(true)
@@ -108,18 +108,18 @@ func TestRemoveOfWhoWritesOn(t *testing.T) {
 			write(i)
 		}
 		pause(false)
-		_, err := b.n.status.Wait(ctx, control.WaitRequest{})
-		if b.n.chunks.Has([]id.Digest{chunks.Sum(chunks.Chunk, []byte("2"))})[0] {
+		_, err := b.waiter.Wait(ctx, control.WaitRequest{})
+		if b.chunks.Has([]id.Digest{chunks.Sum(chunks.Chunk, []byte("2"))})[0] {
 			t.Error("it was received while it was not the newest: the test shows nothing")
 		}
 		return err
 	})
 	defer failpoint.Set("node/remove", nil)
-	_, err = b.NodeRemove(ctx, control.NodeRemoveRequest{Name: "n0"})
+	_, err = b.api().NodeRemove(ctx, control.NodeRemoveRequest{Name: "n0"})
 	must(err)
 	for i := 1; i <= 4; i++ {
 		var got bytes.Buffer
-		err := b.Cat(ctx, control.CatRequest{Target: docs("x"), Rev: number(uint64(i))}, func(control.CatInfo) io.Writer { return &got })
+		err := b.api().Cat(ctx, control.CatRequest{Target: docs("x"), Rev: number(uint64(i))}, func(control.CatInfo) io.Writer { return &got })
 		if err != nil || got.String() != strconv.Itoa(i) {
 			t.Errorf("revision %d is %q: %v", i, &got, err)
 		}

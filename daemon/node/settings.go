@@ -1,33 +1,32 @@
 package node
 
 import (
-	conf "github.com/lockstep-sync/lockstep/daemon/config"
+	"github.com/lockstep-sync/lockstep/daemon/config"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/join"
 )
 
-// Settings are what a home's config.toml says, and the defaults.
-type Settings = conf.Config
+// Settings is the content of config.toml, with defaults filled in.
+type Settings = config.Config
 
-// LoadSettings reads a home's config.toml; the error names the line.
-func LoadSettings(home string) (Settings, error) { return conf.Load(home) }
+// LoadSettings reads config.toml from a home directory.
+func LoadSettings(dir string) (Settings, error) { return config.Load(dir) }
 
-// SampleSettings is a config.toml that explains every key and sets none.
-func SampleSettings() string { return conf.Sample() }
+// SampleSettings returns a config.toml that documents every key and sets none.
+func SampleSettings() string { return config.Sample() }
 
-// FormatRate shows a limit as config.toml takes it.
-func FormatRate(n int64) string { return conf.FormatRate(n) }
+// FormatRate formats bytes per second in the syntax of config.toml.
+func FormatRate(n int64) string { return config.FormatRate(n) }
 
-// Addresses are where a home's node listens and what the others are told to dial,
-// by node.json and config.toml together.
+// Addresses returns a node's effective name and addresses, from node.json and config.toml.
 func Addresses(dir string) (name, listen, advertise string, err error) {
 	h := home.Dir(dir)
 	c, err := h.LoadConfig()
 	if err != nil {
 		return "", "", "", err
 	}
-	s, err := conf.Load(dir)
+	s, err := config.Load(dir)
 	if err != nil {
 		return "", "", "", err
 	}
@@ -35,7 +34,7 @@ func Addresses(dir string) (name, listen, advertise string, err error) {
 	return c.Name, c.Listen, c.Advertise, nil
 }
 
-// PathSet is where everything of a node is.
+// PathSet lists the locations of a node's files.
 type PathSet struct {
 	Home     string `json:"home"`
 	Config   string `json:"config"`
@@ -48,7 +47,7 @@ type PathSet struct {
 	Chunks   string `json:"chunks"`
 }
 
-// Paths returns where everything of the node in a home is, whether it is there or not.
+// Paths returns the locations for a home directory. They need not exist.
 func Paths(dir string) PathSet {
 	h := home.Dir(dir)
 	return PathSet{
@@ -57,7 +56,7 @@ func Paths(dir string) PathSet {
 	}
 }
 
-// TokenIsOf reports whether a token is one of the cluster that a home's node is in.
+// TokenIsOf reports whether token was issued by the cluster of the node in dir.
 func TokenIsOf(dir, token string) (bool, error) {
 	t, err := join.ParseToken(token)
 	if err != nil {
@@ -67,5 +66,5 @@ func TokenIsOf(dir, token string) (bool, error) {
 	return err == nil && c.Cluster == t.Cluster, err
 }
 
-// DefaultSettings are those of a home without a config.toml.
-func DefaultSettings() Settings { return conf.Default() }
+// DefaultSettings returns the settings that apply without a config.toml.
+func DefaultSettings() Settings { return config.Default() }

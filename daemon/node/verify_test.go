@@ -195,24 +195,24 @@ func TestRepairMultipleChunks(t *testing.T) {
 			old := make([]byte, 2<<20)
 			rand.Read(old)
 			must(nil, os.WriteFile(filepath.Join(root, "file"), old, 0o600))
-			must(a.n.status.Wait(ctx, control.WaitRequest{All: true}))
-			must(b.n.api().FolderPause(ctx, control.FolderPauseRequest{Name: "docs", Paused: true}))
+			must(a.waiter.Wait(ctx, control.WaitRequest{All: true}))
+			must(b.api().FolderPause(ctx, control.FolderPauseRequest{Name: "docs", Paused: true}))
 			must(nil, os.Remove(filepath.Join(root, "file")))
-			must(a.n.status.Wait(ctx, control.WaitRequest{}))
-			must(a.n.chunks.Collect(ctx, chunks.Collection{Mark: func(context.Context, *chunks.Live) error { return nil }}))
-			for _, e := range b.n.folders.Engines() {
+			must(a.waiter.Wait(ctx, control.WaitRequest{}))
+			must(a.chunks.Collect(ctx, chunks.Collection{Mark: func(context.Context, *chunks.Live) error { return nil }}))
+			for _, e := range b.folders.Engines() {
 				if !complete {
 					must(nil, os.Truncate(filepath.Join(e.Root(), "file"), 1<<20))
 				}
 			}
-			res, err := a.Verify(ctx, control.VerifyRequest{Repair: true}, func(control.VerifyItem) error { return nil })
+			res, err := a.api().Verify(ctx, control.VerifyRequest{Repair: true}, func(control.VerifyItem) error { return nil })
 			if err != nil || (res.Left == 0) != complete {
 				t.Fatalf("%+v, %v", res, err)
 			}
 			if !complete {
 				return
 			}
-			n, err := a.n.chunks.PackBytes()
+			n, err := a.chunks.PackBytes()
 			if err != nil || n < int64(len(old)) {
 				t.Errorf("the packs hold %d bytes of %d: %v", n, len(old), err)
 			}

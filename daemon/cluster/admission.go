@@ -1,0 +1,253 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/join"
+	"github.com/lockstep-sync/lockstep/daemon/peers"
+	"github.com/lockstep-sync/lockstep/daemon/propose"
+	"github.com/lockstep-sync/lockstep/daemon/transport"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// AdmissionOptions holds the dependencies of an Admission.
+type AdmissionOptions struct {
+	Cluster  id.Cluster
+	Identity *transport.Identity
+	Members  *Members
+	Quorum   *Quorum
+	Machine  *meta.Machine
+	Peers    *peers.Peers
+	Proposer *propose.Proposer
+	Log      *slog.Logger
+	Now      func() time.Time
+	// Address returns the address to put into invite tokens.
+	Address func() string
+	// Fail stops the node with an error.
+	Fail func(error)
+}
+
+// Admission issues invites and admits joining and rejoining nodes. It
+// implements join.Admit.
+type Admission struct{ opts AdmissionOptions }
+
+// NewAdmission returns an Admission.
+func NewAdmission(opts AdmissionOptions) *Admission { return &Admission{opts} }
+
+func (a *Admission) sign(node id.Node) []byte {
+	return join.SignAdmission(a.opts.Identity, a.opts.Cluster, node)
+}
+
+// Invite commits a single-use invite and returns its token.
+func (a *Admission) Invite(ctx context.Context, r control.InviteRequest) (control.Invite, error) {
+	roles := map[string]meta.Role{"": meta.RoleAuto, "auto": meta.RoleAuto, "voter": meta.RoleVoter, "learner": meta.RoleLearner}
+	role, ok := roles[r.Role]
+	if !ok {
+		return control.Invite{}, control.Errorf(control.CodeUsage, "invalid role %q: use auto, voter or learner", r.Role)
+	}
+	if r.TTL <= 0 {
+		r.TTL = time.Hour
+	}
+	ctx, cancel := context.WithTimeout(ctx, CommitTimeout)
+	defer cancel()
+	const action = "create invite"
+	if err := a.opts.Quorum.WaitLeader(ctx); err != nil {
+		return control.Invite{}, a.opts.Quorum.CommitError(action, err, "")
+	}
+	secret := join.NewSecret()
+	expires := a.opts.Quorum.LeaderTime().Add(r.TTL)
+	out, err := a.opts.Proposer.Do(ctx, meta.InviteCmd{Op: meta.InviteAdd, Hash: secret.Hash(), Role: role, Expires: expires})
+	if err != nil {
+		return control.Invite{}, a.opts.Quorum.CommitError(action, err, "no token was issued; try again later")
+	}
+	if out.Kind == meta.Refused {
+		return control.Invite{}, errors.New(out.Reason)
+	}
+	t := join.Token{
+		Cluster: a.opts.Cluster, Addresses: []string{a.opts.Address()}, Inviter: a.opts.Members.Self(), Secret: secret, Role: role,
+	}
+	return control.Invite{Token: t.String(), Role: role.String(), Expires: a.opts.Now().Add(r.TTL)}, nil
+}
+
+// Precheck validates a join request against local state, without committing anything.
+func (a *Admission) Precheck(node id.Node, r join.AdmitRequest) error {
+	if !r.Old.IsZero() {
+		return a.checkReplace(node, r.Old)
+	}
+	secret := r.Secret.Hash()
+	v := a.opts.Machine.View()
+	defer v.Close()
+	inv, ok, err := v.Invite(secret)
+	switch {
+	case err != nil:
+		return err
+	case !ok || inv.Revoked:
+		return join.ErrUnknownToken
+	case inv.UsedBy == node:
+		return nil
+	case !inv.UsedBy.IsZero():
+		return join.ErrUsedToken
+	case inviteExpired(inv, a.opts.Quorum.LeaderTime()):
+		return join.ErrExpiredToken
+	}
+	return nil
+}
+
+// inviteExpired reports whether an invite has expired. It also expires if the clock has been
+// set back by more than its lifetime, since it could otherwise stay valid for years.
+func inviteExpired(inv meta.Invite, now time.Time) bool {
+	return now.After(inv.Expires) || inv.Added.Sub(now) > inv.Expires.Sub(inv.Added)
+}
+
+// Admit adds a member. A single log entry admits the node and consumes the invite.
+func (a *Admission) Admit(ctx context.Context, from id.Node, r join.AdmitRequest) (join.Response, error) {
+	if !r.Old.IsZero() {
+		return a.replace(ctx, from, r)
+	}
+	rec := meta.NodeRecord{
+		ID: from, Name: r.Name, Address: r.Advertise,
+		AdmittedBy: a.opts.Members.Self(), Signature: a.sign(from),
+	}
+	if rec.Name == "" {
+		rec.Name = "node"
+	}
+	wait, cancel := context.WithTimeout(ctx, CommitTimeout)
+	defer cancel()
+	if err := a.opts.Quorum.WaitLeader(wait); err != nil {
+		if a.opts.Quorum.Removed() {
+			return join.Response{}, join.ErrInviterRemoved
+		}
+		return join.Response{}, fmt.Errorf("%w: %w", join.ErrUnavailable, err)
+	}
+	out, err := a.opts.Proposer.Do(ctx, meta.NodeCmd{Op: meta.NodeAdmit, Record: rec, Invite: r.Secret.Hash()})
+	if errors.Is(err, context.DeadlineExceeded) {
+		return join.Response{}, fmt.Errorf("%w: %w", join.ErrUndecided, err)
+	}
+	if err != nil {
+		return join.Response{}, err
+	}
+	if out.Kind == meta.Refused {
+		if out.Reason == meta.ReasonExpiredInvite {
+			return join.Response{}, join.ErrExpiredToken
+		}
+		if err := a.Precheck(from, r); err != nil {
+			return join.Response{}, err
+		}
+		return join.Response{}, fmt.Errorf("%w: %s", join.ErrBadRequest, out.Reason)
+	}
+	if err := a.opts.Members.Refresh(); err != nil {
+		return join.Response{}, err
+	}
+	if err := a.updateAddress(ctx, from, r.Advertise); err != nil {
+		return join.Response{}, err
+	}
+	resp := join.Response{Cluster: a.opts.Cluster, Nodes: a.opts.Members.Records(), Index: a.opts.Machine.AppliedIndex()}
+	resp.Name = a.opts.Members.Name(from)
+	return resp, nil
+}
+
+// updateAddress records the address of a node that repeats its join request. It may have chosen
+// a different port, and would never receive the log at the old one.
+func (a *Admission) updateAddress(ctx context.Context, node id.Node, address string) error {
+	if current, ok := a.opts.Members.Address(node); ok && current == address {
+		return nil
+	}
+	out, err := a.opts.Proposer.Do(ctx, meta.NodeCmd{Op: meta.NodeUpdate, Record: meta.NodeRecord{ID: node, Address: address}})
+	switch {
+	case errors.Is(err, context.DeadlineExceeded): // already a member; a retry completes the join
+		return fmt.Errorf("%w: %w", join.ErrUndecided, err)
+	case err != nil:
+		return err
+	case out.Kind == meta.Refused:
+		return fmt.Errorf("update node address: %s", out.Reason)
+	}
+	return a.opts.Members.Refresh()
+}
+
+// Standing reports whether a node is a member, was dropped by a recovery or was replaced.
+func (a *Admission) Standing(from id.Node) (st join.Standing, err error) {
+	v := a.opts.Machine.View()
+	defer v.Close()
+	c, err := v.Cluster()
+	if err != nil {
+		return st, err
+	}
+	st.Recoveries, st.Online = c.Recoveries, a.opts.Peers.Online(from)
+	if _, st.Member, err = v.Node(from); err != nil || st.Member {
+		st.Applied = a.opts.Machine.AppliedIndex()
+		return st, err
+	}
+	lost, err := v.Lost()
+	if err != nil {
+		return st, err
+	}
+	for _, r := range lost {
+		if r.ID == from {
+			st.Lost, st.Applied = true, a.opts.Machine.AppliedIndex()
+		}
+	}
+	all, err := v.Nodes()
+	for _, r := range all {
+		same, serr := v.Same(r.ID, from)
+		st.Replaced = st.Replaced || same
+		err = errors.Join(err, serr)
+	}
+	return st, err
+}
+
+// checkReplace returns join.ErrRemoved unless the old key is entitled to rejoin.
+func (a *Admission) checkReplace(next, old id.Node) error {
+	st, err := a.Standing(old)
+	if err != nil || st.Member || st.Lost {
+		return err
+	}
+	v := a.opts.Machine.View()
+	defer v.Close()
+	if same, err := v.Same(next, old); err != nil || same { // a repeated request
+		return err
+	}
+	return join.ErrRemoved
+}
+
+// replace admits a rejoining member under its new key. If that member was the only voter,
+// nothing can be committed, so this node recovers the cluster first. That is safe because the
+// voter itself has given up its state.
+func (a *Admission) replace(ctx context.Context, from id.Node, r join.AdmitRequest) (join.Response, error) {
+	wait, cancel := context.WithTimeout(ctx, CommitTimeout)
+	defer cancel()
+	if err := a.opts.Quorum.WaitLeader(wait); err != nil {
+		if v := a.opts.Quorum.Voters(); len(v) == 1 && v[0] == r.Old {
+			a.opts.Log.Warn("the only voter lost its state and is rejoining; recovering the cluster on this node", "voter", r.Old)
+			a.opts.Fail(&FatalError{Remedy: Recover, Reason: fmt.Sprintf("the only voter, %s, lost its state", a.opts.Members.Name(r.Old))})
+		}
+		return join.Response{}, fmt.Errorf("%w: %w", join.ErrUnavailable, err)
+	}
+	out, err := a.opts.Proposer.Do(wait, meta.NodeCmd{Op: meta.NodeReplace, Old: r.Old, Record: meta.NodeRecord{
+		ID: from, Address: r.Advertise, AdmittedBy: a.opts.Members.Self(), Signature: a.sign(from),
+	}})
+	switch {
+	case errors.Is(err, context.DeadlineExceeded):
+		return join.Response{}, fmt.Errorf("%w: %w", join.ErrUndecided, err)
+	case err != nil:
+		return join.Response{}, err
+	case out.Kind == meta.Refused && out.Reason == meta.ReasonNotMember:
+		return join.Response{}, join.ErrRemoved
+	case out.Kind == meta.Refused:
+		return join.Response{}, fmt.Errorf("%w: %s", join.ErrBadRequest, out.Reason)
+	}
+	if err := a.opts.Members.Refresh(); err != nil {
+		return join.Response{}, err
+	}
+	if err := a.updateAddress(ctx, from, r.Advertise); err != nil {
+		return join.Response{}, err
+	}
+	return join.Response{
+		Cluster: a.opts.Cluster, Name: a.opts.Members.Name(from), Nodes: a.opts.Members.Records(), Index: a.opts.Machine.AppliedIndex(),
+	}, nil
+}

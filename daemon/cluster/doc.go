@@ -1,0 +1,10 @@
+// Package cluster tracks a node's membership in its cluster.
+//
+//   - [Members] is the member list that authorizes connections.
+//   - [Quorum] reports whether commands can be committed.
+//   - [Advertiser] publishes address changes.
+//   - [Admission] issues invites and admits nodes.
+//
+// A component that finds the node's cluster state unusable returns a [FatalError],
+// which package recovery handles. Package admin removes members and changes roles.
+package cluster

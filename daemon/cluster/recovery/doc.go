@@ -1,0 +1,18 @@
+// Package recovery detects and repairs unusable cluster state.
+//
+// Raft assumes that a node never forgets what it has acknowledged. Restoring a home
+// directory from an old copy breaks that assumption. [Detector] notices this from
+// heartbeats, keeps such a node out of Raft, and stops it with a
+// [cluster.FatalError].
+//
+// [Run] then applies one of three remedies:
+//
+//   - Rejoin gives the node a new key, archives its metadata as a branch and drops
+//     its Raft state. Files, folders, chunks and queued changes are preserved.
+//   - Recover makes the node the only member. It keeps its key, so that former
+//     members can find it and rejoin.
+//   - Halt waits for the user, who must choose between two copies of a node.
+//
+// A rejoin or recovery is recorded in the home directory before it starts, and each
+// step is idempotent. After a crash, [Pending] returns the unfinished work.
+package recovery

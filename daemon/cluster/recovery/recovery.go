@@ -1,0 +1,317 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/folders"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/daemon/transport"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/version"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/raftnode"
+	"github.com/lockstep-sync/lockstep/meta/store"
+)
+
+// Options configures Run.
+type Options struct {
+	Log *slog.Logger
+	// Fatal is called when a store can be neither written nor closed.
+	Fatal func(error)
+	// Listen returns a listener for the control socket.
+	Listen func() (net.Listener, error)
+	// Ready is called with the node's listen address once the socket is served.
+	Ready func(addr string)
+}
+
+// Pending returns the rejoin or recovery that a crash interrupted, or nil.
+func Pending(h home.Dir) *cluster.FatalError {
+	if reason, ok := h.PendingRejoin(); ok {
+		return &cluster.FatalError{Remedy: cluster.Rejoin, Reason: cmp.Or(reason, "an earlier rejoin was interrupted")}
+	}
+	if reason, ok := h.PendingRecover(); ok {
+		return &cluster.FatalError{Remedy: cluster.Recover, Reason: cmp.Or(reason, "`lockstep recover` was run")}
+	}
+	return nil
+}
+
+// Resume carries out a pending rejoin or recovery without serving the control
+// socket. If ctx is done first, it returns nil and the work stays pending.
+func Resume(ctx context.Context, h home.Dir) error {
+	c := Pending(h)
+	if c == nil {
+		return nil
+	}
+	return h.Guard(func(fatal func(error)) error {
+		n, err := newStoppedNode(h, Options{Log: slog.New(slog.DiscardHandler), Fatal: fatal}, c)
+		if err != nil {
+			return err
+		}
+		return n.apply(ctx, c)
+	})
+}
+
+// Run applies the remedy of c to a stopped node and returns when that is finished or ctx is
+// done. Meanwhile it serves status and recover requests on the control socket. The caller must
+// hold the home directory's lock.
+func Run(ctx context.Context, h home.Dir, o Options, c *cluster.FatalError) error {
+	n, err := newStoppedNode(h, o, c)
+	if err != nil {
+		return errors.Join(c, err)
+	}
+	ctl, err := o.Listen()
+	if err != nil {
+		return errors.Join(c, err)
+	}
+	serving, stop := context.WithCancel(ctx)
+	served := make(chan error, 1)
+	go func() { served <- control.NewHalted(n, o.Log).Run(serving, ctl) }()
+	o.Ready(n.cfg.Listen)
+	err = n.run(ctx, c)
+	stop()
+	return errors.Join(err, <-served)
+}
+
+// stoppedNode applies remedies while the node is not running. It implements control.Halted.
+type stoppedNode struct {
+	home      home.Dir
+	cfg       home.Config
+	self      id.Node
+	log       *slog.Logger
+	fatal     func(error)    // see Options.Fatal
+	remedy    cluster.Remedy // the initial remedy
+	started   time.Time
+	nodes     []meta.NodeRecord
+	folders   []control.FolderStatus
+	requested chan *cluster.FatalError // a remedy requested by the user; capacity 1
+
+	mu       sync.Mutex // guards the fields below
+	reason   string
+	progress string
+}
+
+// newStoppedNode reads the node's configuration and as much as possible from its stores.
+func newStoppedNode(h home.Dir, o Options, c *cluster.FatalError) (*stoppedNode, error) {
+	cfg, err := h.LoadConfig()
+	if err != nil {
+		return nil, err
+	}
+	ident, err := transport.LoadIdentity(h.IdentityDir())
+	if err != nil {
+		return nil, err
+	}
+	n := &stoppedNode{
+		remedy: c.Remedy, home: h, cfg: cfg, self: ident.ID(), nodes: cfg.Members,
+		log: o.Log, fatal: o.Fatal, started: time.Now(), requested: make(chan *cluster.FatalError, 1),
+	}
+	n.reason, n.progress = c.Reason, "It is preparing to repair its state"
+	if err := n.load(); err != nil {
+		o.Log.Warn("cannot read the stores of the stopped node", "error", err)
+	}
+	return n, nil
+}
+
+// load reads the members and folders. If the metadata store is unreadable, folders are named by
+// their IDs.
+func (n *stoppedNode) load() (err error) {
+	l, err := local.Open(n.home.LocalDir(), local.Options{Log: n.log, Fatal: n.fatal})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, l.Close()) }()
+	data, err := l.Members()
+	if err != nil {
+		return err
+	}
+	if len(data) > 0 {
+		var k cluster.SavedMembers
+		if err := home.DecodeNote(data, &k); err != nil {
+			return err
+		}
+		n.nodes = k.Nodes
+	}
+	maps, err := l.Folders()
+	if err != nil {
+		return err
+	}
+	names, err := n.readFolderNames()
+	for _, f := range maps {
+		st := control.FolderStatus{Name: names[f.ID], ID: f.ID.String(), Path: f.Root, State: control.StateHalted}
+		if st.Name == "" {
+			st.Name = st.ID
+		}
+		n.folders = append(n.folders, st)
+	}
+	slices.SortFunc(n.folders, func(a, b control.FolderStatus) int { return strings.Compare(a.Name, b.Name) })
+	return err
+}
+
+// readFolderNames reads the folder names from the metadata store.
+func (n *stoppedNode) readFolderNames() (names map[id.Folder]string, err error) {
+	st, err := store.Open(n.home.MetaDir(), store.Options{Log: n.log, Fatal: n.fatal})
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, st.Close()) }()
+	machine, err := meta.NewMachine(st, n.log)
+	if err != nil {
+		return nil, err
+	}
+	v := machine.View()
+	defer func() { err = errors.Join(err, v.Close()) }()
+	all, err := v.Folders()
+	names = make(map[id.Folder]string)
+	for _, f := range all {
+		names[f.ID] = f.Name
+	}
+	return names, err
+}
+
+// run applies a remedy, switching to another if the user requests one.
+func (n *stoppedNode) run(ctx context.Context, c *cluster.FatalError) error {
+	for {
+		attemptCtx, cancel := context.WithCancel(ctx)
+		done := make(chan error, 1)
+		go func() { done <- n.apply(attemptCtx, c) }()
+		select {
+		case err := <-done:
+			cancel()
+			return err
+		case next := <-n.requested:
+			cancel()
+			<-done
+			c = next
+		}
+	}
+}
+
+func (n *stoppedNode) apply(ctx context.Context, c *cluster.FatalError) error {
+	switch c.Remedy {
+	case cluster.Rejoin:
+		return n.rejoin(ctx, c)
+	case cluster.Recover:
+		return n.recoverAlone(c)
+	}
+	n.setStatus(c.Reason, "Your files are untouched, but changes made here are no longer synced. To use both machines, move this home directory away and join with a new token")
+	<-ctx.Done()
+	return nil
+}
+
+// setStatus records why the node stopped and what happens next.
+func (n *stoppedNode) setStatus(reason, progress string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.reason != reason || n.progress != progress {
+		n.log.Info("the node is not running", "reason", reason, "status", progress)
+	}
+	n.reason, n.progress = reason, progress
+}
+
+func (n *stoppedNode) notice() string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return fmt.Sprintf("this node stopped: %s. %s", n.reason, n.progress)
+}
+
+// Status implements control.Halted.
+func (n *stoppedNode) Status() control.Status {
+	notice := n.notice()
+	st := control.Status{
+		Node: control.NodeStatus{
+			ID: n.self.String(), Name: n.cfg.Name, Version: version.Version, Address: n.cfg.Advertise, Listen: n.cfg.Listen,
+			UptimeS: time.Since(n.started).Seconds(), PID: os.Getpid(),
+		},
+		Cluster:   control.ClusterStatus{ID: n.cfg.Cluster.String(), Halted: true, Notice: notice},
+		Freshness: control.Freshness{LeaderContactS: -1},
+	}
+	for _, f := range n.folders {
+		f.Error = "the node is not running"
+		st.Folders = append(st.Folders, f)
+	}
+	return st
+}
+
+// Why returns the error for unavailable commands. Its code marks the failure as temporary
+// unless the node is halted.
+func (n *stoppedNode) Why() error {
+	code := control.CodeNoQuorum
+	if n.remedy == cluster.Halt {
+		code = control.CodeFailed
+	}
+	return control.Errorf(code, "%s", n.notice()).WithHint("see `lockstep status` for progress")
+}
+
+// Recover implements control.Halted.
+func (n *stoppedNode) Recover(_ context.Context, r control.RecoverRequest) (control.RecoverResult, error) {
+	if n.remedy == cluster.Halt { // another daemon is using this key
+		return control.RecoverResult{}, n.Why()
+	}
+	res := control.RecoverResult{DryRun: r.DryRun, Others: n.peerNames()}
+	if r.DryRun {
+		return res, nil
+	}
+	select {
+	case n.requested <- &cluster.FatalError{Remedy: cluster.Recover, Reason: "`lockstep recover` was run"}:
+	default:
+	}
+	return res, nil
+}
+
+// recoverAlone makes this node the only member of the cluster.
+func (n *stoppedNode) recoverAlone(c *cluster.FatalError) (err error) {
+	n.setStatus(c.Reason, "It is recovering the cluster from its own data")
+	if err := n.home.BeginRecover(c.Reason); err != nil {
+		return err
+	}
+	if err := n.home.EndRejoin(); err != nil {
+		return err
+	}
+	stores, err := n.home.OpenStores(home.StoreOptions{
+		Log: n.log, Files: &folders.Locations{}, Fatal: n.fatal,
+		Corrupt: func(*home.CorruptError) {}, Broken: func(error) {},
+	})
+	if again, aerr := n.home.QuarantineIfCorrupt(err, n.log); again {
+		return n.recoverAlone(c)
+	} else if err != nil {
+		return errors.Join(err, aerr)
+	}
+	defer func() {
+		if err = errors.Join(err, stores.Close()); err == nil {
+			err = n.home.EndRecover()
+		}
+	}()
+	o := raftnode.Options{
+		Dir: n.home.RaftDir(), Self: n.self, Machine: stores.Machine, Store: stores.Meta,
+		Online: func(id.Node) bool { return false }, Log: n.log,
+	}
+	err = raftnode.Recover(o)
+	if errors.Is(err, raftnode.ErrLogDamaged) { // the metadata store still has the applied entries
+		if _, err = n.home.Quarantine("raft"); err == nil {
+			err = raftnode.Recover(o)
+		}
+	}
+	if err == nil {
+		err = stores.Local.SetNote(peerRunsNote, nil, false)
+	}
+	if err != nil {
+		return err
+	}
+	if err := cluster.SaveRejoinRecord(stores.Local, cluster.RejoinRecord{At: time.Now(), Why: c.Reason, Alone: true}); err != nil {
+		return err
+	}
+	// The saved commit index may refer to entries that only other members had.
+	return stores.Local.ShorterHistory(stores.Machine.AppliedIndex())
+}

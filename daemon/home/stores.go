@@ -1,0 +1,100 @@
+package home
+
+import (
+	"errors"
+	"io"
+	"log/slog"
+	"os"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/store"
+)
+
+// Stores holds the open databases of a home directory.
+type Stores struct {
+	Meta    *store.Store
+	Machine *meta.Machine // the replicated state machine, stored in Meta
+	Local   *local.DB
+	Chunks  *chunks.Store
+
+	closers []io.Closer
+}
+
+// StoreOptions configures OpenStores. All fields are required, and the
+// callbacks must not block.
+type StoreOptions struct {
+	Log *slog.Logger
+	// Files opens the synced files that chunk locations refer to.
+	Files chunks.FileOpener
+	// Fatal is called when a store can be neither written nor closed.
+	Fatal func(error)
+	// Corrupt is called when an open store detects corruption.
+	Corrupt func(*CorruptError)
+	// Broken is called when the chunk store can no longer be written.
+	Broken func(error)
+}
+
+// OpenStores opens or creates the stores. It returns a *CorruptError for a
+// store that must be quarantined. The caller must hold the lock.
+func (h Dir) OpenStores(o StoreOptions) (_ *Stores, err error) {
+	s := &Stores{}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, s.Close())
+		}
+	}()
+	report := func(part string) func(error) {
+		return func(err error) { o.Corrupt(&CorruptError{Part: part, Err: err}) }
+	}
+
+	s.Meta, err = store.Open(h.MetaDir(), store.Options{Log: o.Log, Fatal: o.Fatal, Damaged: report(PartMeta)})
+	if err != nil {
+		return nil, wrapCorrupt(PartMeta, err)
+	}
+	s.closers = append(s.closers, s.Meta)
+	if s.Machine, err = meta.NewMachine(s.Meta, o.Log); err != nil {
+		return nil, err
+	}
+
+	if err := os.MkdirAll(h.LocalDir(), 0o700); err != nil {
+		return nil, err
+	}
+	s.Local, err = local.Open(h.LocalDir(), local.Options{Log: o.Log, Fatal: o.Fatal, Damaged: report(PartLocal)})
+	if err != nil {
+		return nil, wrapCorrupt(PartLocal, err)
+	}
+	s.closers = append(s.closers, s.Local)
+	if err := h.loadMappings(s.Local, o.Log); err != nil {
+		return nil, err
+	}
+	if err := h.SaveMappings(s.Local); err != nil {
+		return nil, err
+	}
+
+	s.Chunks, err = chunks.Open(chunks.Options{
+		Dir: h.PacksDir(), Clones: h.ClonesDir(), KV: s.Local.KV(), Files: o.Files, Log: o.Log, Broken: o.Broken,
+	})
+	if err != nil {
+		return nil, err
+	}
+	s.closers = append(s.closers, s.Chunks)
+	return s, nil
+}
+
+// Close closes the stores in reverse dependency order.
+func (s *Stores) Close() (err error) {
+	for _, c := range slices.Backward(s.closers) {
+		err = errors.Join(err, c.Close())
+	}
+	return err
+}
+
+func wrapCorrupt(part string, err error) error {
+	if IsCorrupt(err) {
+		return &CorruptError{Part: part, Err: err}
+	}
+	return err
+}

@@ -1,0 +1,60 @@
+package memory
+
+import (
+	"context"
+	"math"
+	"runtime"
+	"runtime/debug"
+	"testing"
+)
+
+// Garbage counts as reclaimable until it is released.
+func TestHeapUse(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // disable automatic collection
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(math.MaxInt64))
+	debug.FreeOSMemory()
+	before, _ := heapUse()
+	b := make([]byte, 64<<20)
+	runtime.KeepAlive(b)
+	allocated, reclaimable := heapUse()
+	if got := allocated - before; got < uint64(len(b)) {
+		t.Errorf("allocated %d bytes, want at least %d", got, len(b))
+	}
+	if reclaimable < 32<<20 {
+		t.Errorf("reclaimable %d bytes with 64 MiB of garbage", reclaimable)
+	}
+	debug.FreeOSMemory()
+	if _, after := heapUse(); after >= reclaimable {
+		t.Errorf("reclaimable %d bytes after FreeOSMemory, %d before", after, reclaimable)
+	}
+}
+
+// The limit grows smoothly, always leaves an eighth as headroom, and exceeds targetLimit only
+// when it must.
+func TestMemoryLimit(t *testing.T) {
+	t.Parallel()
+	last := memoryLimit(0)
+	for live := int64(0); live < 4<<30; live += 1 << 20 {
+		limit := memoryLimit(live)
+		if limit < live+live/8 || limit < last || limit > last+2<<20 || live+live/8 <= targetLimit && limit > targetLimit {
+			t.Fatalf("%d MiB in use: %d MiB, after %d", live>>20, limit>>20, last>>20)
+		}
+		last = limit
+	}
+}
+
+func TestLimitFollowsCollections(t *testing.T) {
+	t.Setenv("GOMEMLIMIT", "")
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	limitMemory(ctx)
+	live := make([]byte, 2*targetLimit) // never touched
+	for range 1000 {
+		if runtime.GC(); debug.SetMemoryLimit(-1) > int64(len(live)) {
+			runtime.KeepAlive(live)
+			return
+		}
+	}
+	t.Errorf("the limit stays at %d MiB", debug.SetMemoryLimit(-1)>>20)
+}

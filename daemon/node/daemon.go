@@ -1,0 +1,168 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/recovery"
+	"github.com/lockstep-sync/lockstep/daemon/config"
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/folders"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/propose"
+	"github.com/lockstep-sync/lockstep/daemon/status"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
+)
+
+// RunOptions configures Run.
+type RunOptions struct {
+	Home string
+	Log  *slog.Logger // nil discards the log
+	// Ready, if set, is called once, when the daemon first accepts commands.
+	// addr is its listen address.
+	Ready func(addr string)
+
+	// Test hooks.
+	made func(*Node)      // called before each run
+	now  func() time.Time // the clock that peers see
+}
+
+// Run runs the node in o.Home until ctx is done or an unrecoverable error occurs.
+// A clean shutdown transfers leadership and waits for all components. After an
+// error the process should exit, because a failed store may still be open.
+func Run(ctx context.Context, o RunOptions) error {
+	if o.Log == nil {
+		o.Log = slog.New(slog.DiscardHandler)
+	}
+	if o.now == nil {
+		o.now = time.Now
+	}
+	if err := failpoint.Check(); err != nil {
+		return err
+	}
+	h := home.Dir(o.Home)
+	release, err := h.LockExisting()
+	if err != nil {
+		return err
+	}
+	defer release()
+	if err := h.ClearScratch(); err != nil {
+		return err
+	}
+
+	d := &daemon{opts: o, home: h, record: status.NewRunRecord(o.Home), diskErrors: &status.DiskErrors{}}
+	d.log = slog.New(d.diskErrors.Handler(o.Log.Handler()))
+	err = d.run(ctx)
+	if d.socket != nil {
+		err = errors.Join(err, d.socket.Close())
+	}
+	d.record.Stop(err)
+	return err
+}
+
+// daemon holds the state that survives restarts of the node within one process.
+type daemon struct {
+	opts       RunOptions
+	home       home.Dir
+	log        *slog.Logger
+	record     *status.RunRecord
+	diskErrors *status.DiskErrors
+	socket     *control.Door // nil until listenControl is called
+	readyOnce  sync.Once
+}
+
+// run restarts the node for as long as it stops for a reason that can be repaired.
+func (d *daemon) run(ctx context.Context) error {
+	for {
+		restart, err := d.runOnce(ctx)
+		quarantined, qerr := d.home.QuarantineIfCorrupt(err, d.log)
+		switch {
+		case qerr != nil:
+			return errors.Join(err, qerr)
+		case !restart && !quarantined:
+			return err
+		case ctx.Err() != nil:
+			return nil
+		}
+	}
+}
+
+// runOnce runs the node and then repairs its cluster state if necessary. If a
+// repair is already pending, it only finishes that.
+func (d *daemon) runOnce(ctx context.Context) (restart bool, err error) {
+	cause := recovery.Pending(d.home)
+	if cause == nil {
+		err := d.home.Guard(func(fatal func(error)) error { return d.runNode(ctx, fatal) })
+		if _, corrupt := errors.AsType[*home.CorruptError](err); corrupt || ctx.Err() != nil {
+			return false, err
+		}
+		if errors.Is(err, propose.ErrLate) {
+			d.log.Warn("restarting the node", "reason", err)
+			return true, nil
+		}
+		if cause = cluster.AsFatal(err); cause == nil {
+			return false, err
+		}
+	}
+	d.log.Error("node cannot continue with its current cluster state", "reason", cause.Reason, "error", cause.Err)
+	err = d.home.Guard(func(fatal func(error)) error {
+		return recovery.Run(ctx, d.home, recovery.Options{
+			Log: d.log, Fatal: fatal, Ready: d.ready,
+			Listen: func() (net.Listener, error) { return d.listenControl(ctx) },
+		}, cause)
+	})
+	return err == nil, err
+}
+
+// runNode runs a new node with the current configuration.
+func (d *daemon) runNode(ctx context.Context, fatal func(error)) error {
+	cfg, err := d.home.LoadConfig()
+	if err != nil {
+		return err
+	}
+	settings, err := config.Load(string(d.home))
+	if err != nil {
+		return err
+	}
+	n := &Node{
+		home: d.home, cfg: cfg.WithSettings(settings), set: settings,
+		log: d.log, now: d.opts.now, started: time.Now(), locations: &folders.Locations{},
+		failed: make(signal[error], 1), corrupt: make(signal[*home.CorruptError], 1), fatal: fatal,
+	}
+	if d.opts.made != nil {
+		d.opts.made(n)
+	}
+	err = n.run(ctx, d)
+	select {
+	case corrupt := <-n.corrupt: // the corruption may have surfaced as another error first
+		corrupt.Err = errors.Join(corrupt.Err, err)
+		return corrupt
+	default:
+		return err
+	}
+}
+
+// listenControl returns a listener for the control socket. The socket stays open
+// across restarts, and closes as soon as ctx is done so that new clients fail fast.
+func (d *daemon) listenControl(ctx context.Context) (net.Listener, error) {
+	if d.socket == nil {
+		l, err := control.Listen(string(d.home))
+		if err != nil {
+			return nil, err
+		}
+		d.socket = control.NewDoor(l)
+		context.AfterFunc(ctx, func() { _ = d.socket.Close() })
+	}
+	return d.socket.Listener(), nil
+}
+
+func (d *daemon) ready(addr string) {
+	if d.opts.Ready != nil {
+		d.readyOnce.Do(func() { d.opts.Ready(addr) })
+	}
+}

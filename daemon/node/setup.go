@@ -1,0 +1,129 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/join"
+	"github.com/lockstep-sync/lockstep/daemon/transport"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/version"
+)
+
+// Version is the program's version.
+const Version = version.Version
+
+// Errors that callers can test for with errors.Is.
+var (
+	// ErrNoNode means that the home directory has not been initialized.
+	ErrNoNode = home.ErrNoNode
+	// ErrUsage means that an option is invalid.
+	ErrUsage = home.ErrUsage
+)
+
+// InitOptions configures Init.
+type InitOptions struct {
+	Home      string
+	Name      string // defaults to the host name
+	Listen    string // host:port; defaults to a free port on all interfaces
+	Advertise string // host:port that peers dial; detected by default
+}
+
+// Init creates an identity and a new single-node cluster in o.Home. It fails without changing
+// anything if the directory already contains a node.
+func Init(o InitOptions) error {
+	h := home.Dir(o.Home)
+	c, err := prepare(h, o.Name, o.Listen, o.Advertise)
+	if err != nil {
+		return err
+	}
+	ident, err := transport.NewIdentity()
+	if err != nil {
+		return err
+	}
+	err = transport.SaveIdentity(h.IdentityDir(), ident)
+	if errors.Is(err, transport.ErrIdentityExists) {
+		return fmt.Errorf("create node in %s: an earlier init or join was interrupted, and a cluster may already have admitted this node; "+
+			"run the join again, or remove %s to start over", h, h.IdentityDir())
+	}
+	if err != nil {
+		return err
+	}
+	c.Cluster, c.First = id.NewCluster(), true
+	return h.Finalize(c)
+}
+
+// JoinOptions configures Join. Apart from Token, the fields are as in InitOptions.
+type JoinOptions struct {
+	Home      string
+	Token     string
+	Name      string
+	Listen    string
+	Advertise string
+}
+
+// Join creates an identity and joins the token's cluster as a learner. Its errors wrap those of
+// package join. An interrupted Join can be repeated, because the identity is only discarded if
+// the cluster rejects it.
+func Join(ctx context.Context, o JoinOptions) error {
+	h := home.Dir(o.Home)
+	token, err := join.ParseToken(strings.TrimSpace(o.Token))
+	if err != nil {
+		return fmt.Errorf("join: %w; copy the whole token that `lockstep invite` printed", err)
+	}
+	c, err := prepare(h, o.Name, o.Listen, o.Advertise)
+	if err != nil {
+		return err
+	}
+	release, err := h.Lock() // a concurrent Join must not use an identity that is discarded below
+	if err != nil {
+		return err
+	}
+	defer release()
+	ident, err := transport.LoadIdentity(h.IdentityDir())
+	fresh := errors.Is(err, os.ErrNotExist)
+	if fresh {
+		if ident, err = transport.NewIdentity(); err == nil {
+			err = transport.SaveIdentity(h.IdentityDir(), ident)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	r, err := join.Request(ctx, ident, token, c.Name, c.Advertise)
+	if err != nil {
+		if fresh && refused(err) {
+			if rerr := os.RemoveAll(h.IdentityDir()); rerr != nil {
+				err = errors.Join(err, rerr)
+			}
+		}
+		return cluster.JoinError(o.Home, err)
+	}
+	c.Cluster, c.Name, c.Members = r.Cluster, r.Name, r.Nodes
+	return h.Finalize(c)
+}
+
+// refused reports whether err means that the cluster has definitely not admitted the node.
+func refused(err error) bool {
+	for _, e := range []error{join.ErrUsedToken, join.ErrExpiredToken, join.ErrUnknownToken, join.ErrWrongCluster, join.ErrInviterRemoved} {
+		if errors.Is(err, e) {
+			return true
+		}
+	}
+	return false
+}
+
+// prepare validates the options and creates the home directory.
+func prepare(h home.Dir, name, listen, advertise string) (home.Config, error) {
+	c, err := h.NewConfig(name, listen, advertise)
+	if errors.Is(err, ErrUsage) {
+		return c, err
+	}
+	return c, cmp.Or(h.Create(), err)
+}

@@ -1,0 +1,266 @@
+package node
+
+import (
+	"context"
+	"net"
+
+	"github.com/lockstep-sync/lockstep/daemon/api"
+	"github.com/lockstep-sync/lockstep/daemon/backup"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/admin"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/recovery"
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/fetch"
+	"github.com/lockstep-sync/lockstep/daemon/folders"
+	"github.com/lockstep-sync/lockstep/daemon/gc"
+	"github.com/lockstep-sync/lockstep/daemon/history"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/peers"
+	"github.com/lockstep-sync/lockstep/daemon/propose"
+	"github.com/lockstep-sync/lockstep/daemon/replication"
+	"github.com/lockstep-sync/lockstep/daemon/scrub"
+	"github.com/lockstep-sync/lockstep/daemon/status"
+	"github.com/lockstep-sync/lockstep/daemon/thin"
+	"github.com/lockstep-sync/lockstep/daemon/transport"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/raftnode"
+)
+
+// openStores opens the stores in the home directory.
+func (n *Node) openStores() (err error) {
+	n.stores, err = n.home.OpenStores(home.StoreOptions{
+		Log: n.log, Files: n.locations, Fatal: n.fatal, Broken: n.failed.send, Corrupt: n.corrupt.send,
+	})
+	if err != nil {
+		return err
+	}
+	n.machine, n.local, n.chunks = n.stores.Machine, n.stores.Local, n.stores.Chunks
+	n.machine.Pruned = n.pruneFailpoints
+	return nil
+}
+
+// wireNetwork creates the member list and the connections to peers.
+func (n *Node) wireNetwork(listener net.Listener) (err error) {
+	if n.members, err = cluster.NewMembers(n.self, n.machine, n.local, n.initialMembers()); err != nil {
+		return err
+	}
+	n.trans = transport.New(transport.Options{Identity: n.ident, Listener: listener, Members: n.members, Log: n.log})
+	n.members.Disconnect = n.trans.Drop
+	// The first refresh may find removed members before peers and folders exist.
+	n.members.OnLeave = thin.NewDrainer(thin.DrainerOptions{Machine: n.machine, Local: n.local, Members: n.members}).MembersLeft
+	if err := n.members.Refresh(); err != nil {
+		return err
+	}
+	n.backend = &replication.Backend{} // filled in by wireBackend
+	n.peers = peers.New(peers.Options{
+		Transport: n.trans, Backend: n.backend, Members: n.members, Log: n.log,
+		LimitUp: n.set.LimitUp, LimitDown: n.set.LimitDown, Now: n.now,
+	})
+	n.members.OnChange = n.peers.Kick
+	return nil
+}
+
+// initialMembers returns the inviter's member list, including this node.
+func (n *Node) initialMembers() []meta.NodeRecord {
+	out := append([]meta.NodeRecord(nil), n.cfg.Members...)
+	for _, r := range out {
+		if r.ID == n.self {
+			return out
+		}
+	}
+	return append(out, meta.NodeRecord{ID: n.self, Name: n.cfg.Name, Address: n.cfg.Advertise})
+}
+
+// wireCluster opens Raft and creates the components that manage membership.
+func (n *Node) wireCluster() error {
+	committed, err := n.local.Committed()
+	if err != nil {
+		return err
+	}
+	// The clock must be loaded before Raft applies any entries.
+	n.clock, err = gc.NewClock(gc.ClockOptions{Machine: n.machine, Local: n.local, Members: n.members, Peers: n.peers, Log: n.log})
+	if err != nil {
+		return err
+	}
+	session := id.NewSession()
+	n.detector, err = recovery.NewDetector(recovery.DetectorOptions{
+		Cluster: n.cfg.Cluster, Identity: n.ident, Session: session, Members: n.members,
+		Machine: n.machine, Local: n.local, Peers: n.peers, Log: n.log, Fail: n.failed.send,
+	})
+	if err != nil {
+		return err
+	}
+	n.raft, err = raftnode.Open(raftnode.Options{
+		Dir: n.home.RaftDir(), Self: n.self, Machine: n.machine, Store: n.stores.Meta,
+		Stream: n.detector.Gate(n.trans.Raft()), Bootstrap: n.cfg.First, Committed: committed,
+		Online: n.peers.Online, Log: n.log, Now: n.now,
+		// Raft calls these only once it runs, by which time n.quorum is set.
+		Answers: func(ctx context.Context, m id.Node) bool { return n.quorum.Responsive(ctx, m) },
+		Applied: func(m id.Node) uint64 { return n.quorum.AppliedIndex(m) },
+	})
+	if err != nil {
+		return err
+	}
+	n.propose = propose.New(propose.Options{
+		Session: session, Self: n.self, Local: n.local, Machine: n.machine, Log: n.log,
+		Sender: replication.Sender{Self: n.self, Raft: n.raft, Peers: n.peers},
+	})
+	n.quorum = cluster.NewQuorum(cluster.QuorumOptions{
+		Members: n.members, Machine: n.machine, Raft: n.raft, Peers: n.peers,
+		Proposer: n.propose, Transport: n.trans, Now: n.now,
+	})
+	n.advertiser = cluster.NewAdvertiser(cluster.AdvertiserOptions{
+		Config: n.cfg, Name: n.set.Name, Members: n.members, Machine: n.machine,
+		Raft: n.raft, Proposer: n.propose, Log: n.log,
+	})
+	n.admission = cluster.NewAdmission(cluster.AdmissionOptions{
+		Cluster: n.cfg.Cluster, Identity: n.ident, Members: n.members, Quorum: n.quorum, Machine: n.machine,
+		Peers: n.peers, Proposer: n.propose, Log: n.log, Now: n.now, Address: n.advertiser.Address, Fail: n.failed.send,
+	})
+	return nil
+}
+
+// wireFolders creates the folder manager and its engines.
+func (n *Node) wireFolders() error {
+	n.share = fetch.NewShare()
+	n.changes = status.NewNotifier()
+	n.folders = folders.NewManager(folders.Options{
+		Self: n.self, Home: n.home, Machine: n.machine, MetaStore: n.stores.Meta, Local: n.local,
+		Chunks: n.chunks, Share: n.share, Peers: n.peers, Proposer: n.propose, Log: n.log,
+		ScanInterval: n.set.ScanInterval, Changed: n.changes.Notify,
+	})
+	n.locations.Manager = n.folders
+	return n.folders.Load()
+}
+
+// wireStorage creates the components that read, verify and free stored history.
+func (n *Node) wireStorage() (err error) {
+	puller := history.NewPuller(n.members, n.quorum, n.peers)
+	n.leases = history.NewLeases(n.machine, n.chunks, n.raft)
+	n.thin = thin.New(thin.Options{
+		Home: n.home, Machine: n.machine, Local: n.local, Chunks: n.chunks, Members: n.members,
+		Quorum: n.quorum, Peers: n.peers, Proposer: n.propose, Folders: n.folders, Log: n.log,
+	})
+	n.drainer = thin.NewDrainer(thin.DrainerOptions{
+		Machine: n.machine, Local: n.local, Members: n.members, Peers: n.peers, Folders: n.folders,
+	})
+	n.members.OnLeave = n.drainer.MembersLeft
+	marker := gc.NewMarker(gc.MarkerOptions{
+		ClusterID: n.cfg.Cluster, Home: n.home, Machine: n.machine, Local: n.local,
+		WaitReady: n.folders.WaitReady, Fatal: n.fatal, Log: n.log,
+	})
+	n.repairer = scrub.NewRepairer(scrub.RepairerOptions{
+		Machine: n.machine, Chunks: n.chunks, Members: n.members, Peers: n.peers, Folders: n.folders,
+		Marker: marker, Changed: n.changes.Notify, Log: n.log,
+	})
+	if n.scrubber, err = scrub.New(n.scrubOptions()); err != nil {
+		return err
+	}
+	n.pruner = gc.NewPruner(gc.PrunerOptions{
+		Machine: n.machine, Local: n.local, Raft: n.raft, Members: n.members, Quorum: n.quorum,
+		Peers: n.peers, Folders: n.folders, Clock: n.clock, Log: n.log,
+	})
+	n.usage = gc.NewUsage(n.machine, n.chunks, n.folders)
+	n.collector = gc.New(gc.Options{
+		Machine: n.machine, Local: n.local, Chunks: n.chunks, Raft: n.raft, Members: n.members,
+		Peers: n.peers, Folders: n.folders, Thin: n.thin, Marker: marker, Pruner: n.pruner,
+		Usage: n.usage, Repairer: n.repairer, Connect: puller.Connect, Log: n.log,
+	})
+	n.history = history.New(history.Options{
+		Machine: n.machine, Chunks: n.chunks, Members: n.members, Peers: n.peers, Folders: n.folders,
+		Quorum: n.quorum, Leases: n.leases, Puller: puller, Checker: n.scrubber,
+	})
+	n.conflicts = history.NewConflictService(history.ConflictOptions{
+		Home: n.home, Machine: n.machine, Chunks: n.chunks, Members: n.members, Folders: n.folders, Quorum: n.quorum,
+	})
+	n.backup = backup.New(backup.Options{
+		Home: n.home, Config: n.cfg, MetaStore: n.stores.Meta, Chunks: n.chunks, Members: n.members,
+		Quorum: n.quorum, Folders: n.folders, Leases: n.leases, Puller: puller, Fatal: n.fatal, Log: n.log,
+	})
+	return nil
+}
+
+func (n *Node) scrubOptions() scrub.Options {
+	return scrub.Options{
+		Home: n.home, Machine: n.machine, MetaStore: n.stores.Meta, Local: n.local, Chunks: n.chunks,
+		Members: n.members, Quorum: n.quorum, Peers: n.peers, Folders: n.folders, Repairer: n.repairer,
+		IntervalDays: n.set.ScrubDays, Rate: n.set.ScrubRate, Fail: n.failed.send, Changed: n.changes.Notify, Log: n.log,
+	}
+}
+
+// pruneFailpoints runs between the batches of a prune. It lets crash tests flush a half-applied
+// prune to disk before they kill the daemon.
+func (n *Node) pruneFailpoints() error {
+	if failpoint.Hit("prune/flush") != nil {
+		if err := n.stores.Meta.Flush(); err != nil {
+			return err
+		}
+	}
+	return failpoint.Hit("prune/written")
+}
+
+// wireStatus creates the components that report on the node.
+func (n *Node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) {
+	process := status.Process{
+		Started: n.started, Listen: n.trans.ListenAddr().String(), Address: n.advertiser.Address, PreviousExit: previousExit,
+	}
+	notices := &status.Notices{
+		Home: n.home, Local: n.local, Machine: n.machine, Raft: n.raft, Folders: n.folders,
+		DiskErrors: disk, Repair: n.repairer.Notice,
+	}
+	members := &status.ClusterReporter{
+		ID: n.cfg.Cluster, Raft: n.raft, Members: n.members, Peers: n.peers, Quorum: n.quorum,
+		Interruptions: status.NewInterruptions(), Notice: notices.Cluster,
+	}
+	reporter := &status.Reporter{
+		Process: process, Cluster: members, Machine: n.machine, Folders: n.folders,
+		Changes: n.changes, Scrub: n.scrubber.Status, Notices: notices.Storage,
+	}
+	n.reporter = reporter
+	n.observer = status.NewObserver(reporter, n.log)
+	n.waiter = status.NewWaiter(reporter)
+	n.diagnostics = &status.Diagnostics{Home: n.home, Process: process, Cluster: members, Machine: n.machine, Folders: n.folders}
+}
+
+// wireBackend routes requests from peers to the components.
+func (n *Node) wireBackend() {
+	*n.backend = replication.Backend{
+		Self: n.self, Machine: n.machine, Raft: n.raft, Chunks: n.chunks, Share: n.share,
+		Folders: n.folders, Advertiser: n.advertiser, Detector: n.detector,
+		Keeper: n.thin, Heir: n.drainer, HistoryReader: n.leases,
+	}
+}
+
+// api routes control requests to the components.
+func (n *Node) api() control.Service {
+	folderService := folders.NewService(n.folders, folders.ServiceOptions{
+		NodeName: n.cfg.Name, Members: n.members, Quorum: n.quorum, Raft: n.raft,
+		CheckThin: n.thin.CheckSupported, WaitPacked: n.drainer.WaitPacked, WaitError: n.waiter.WaitError,
+	})
+	memberAdmin := admin.New(admin.Options{
+		Members: n.members, Quorum: n.quorum, Machine: n.machine, Raft: n.raft, Peers: n.peers,
+		Proposer: n.propose, Folders: n.folders, Fail: n.failed.send,
+		AnyThin: n.thin.UsedInCluster, FetchOldVersions: n.thin.OldVersions, Drain: n.drainer.Inherit,
+	})
+	return &api.Service{
+		FolderService:   folderService,
+		HistoryService:  n.history,
+		ConflictService: n.conflicts,
+		Reporter:        n.reporter,
+		Waiter:          n.waiter,
+		Tracer:          folderService,
+		EventSource:     n.observer,
+		Diagnostics:     n.diagnostics,
+		MemberLister:    n.reporter.Cluster,
+		Inviter:         n.admission,
+		MemberAdmin:     memberAdmin,
+		UsageReporter:   n.usage,
+		Pruner:          n.pruner,
+		Collector:       n.collector,
+		Verifier:        n.scrubber,
+		BackupWriter:    n.backup,
+	}
+}
