@@ -33,17 +33,20 @@ type clones struct {
 	dir vfs.FS     // nil: not there
 }
 
-// cloneBit is in the file numbers of clones, and in none that a daemon gives.
+// cloneBit is set in the file number of every clone. The daemon never assigns numbers with this
+// bit.
 const cloneBit = 1 << 63
 
 func isClone(file uint64) bool { return file&cloneBit != 0 }
 
-// cloneNumber is the number of f's clone, never the highest there is.
+// cloneNumber returns the file number of f's clone. The lowest bit is cleared because
+// math.MaxUint64 is reserved as an iterator bound.
 func cloneNumber(f File) uint64 {
 	return cloneBit | binary.BigEndian.Uint64(f.Content[:])>>1&^1
 }
 
-// cloneName tells all that is needed to make the index anew.
+// cloneName returns the file name of f's clone. The name contains everything needed to rebuild
+// the clone's index rows.
 func cloneName(f File) id.Path {
 	return id.Path(fmt.Sprintf("%x-%x-%d", f.Content[:], f.Manifest[:], f.Size))
 }
@@ -63,7 +66,7 @@ func parseCloneName(name id.Path) (f File, ok bool) {
 	return f, err == nil && cloneName(f) == name
 }
 
-const cloneTemp = "new-" // begins the names of clones that are being made
+const cloneTemp = "new-" // name prefix of unfinished clones
 
 func (s *Store) cloneTemp() id.Path {
 	return id.Path(fmt.Sprint(cloneTemp, s.clones.temps.Add(1)))
@@ -76,7 +79,7 @@ func cloneValue(f File) []byte {
 	return binary.LittleEndian.AppendUint64(b, uint64(f.Size))
 }
 
-// cloned returns what clone n holds.
+// content returns the content of clone n. ok is false unless the clone is registered.
 func (s *Store) cloned(n uint64) (f File, ok bool, err error) {
 	v, ok, err := s.kv.Get(cloneKey(n))
 	if err != nil || !ok {
@@ -93,7 +96,7 @@ func decodeClone(v []byte) (f File, ok bool, err error) {
 	return f, true, nil
 }
 
-// eachClone calls fn with all clones, in the order of their numbers.
+// each calls fn for every registered clone in numerical order.
 func (s *Store) eachClone(ctx context.Context, fn func(n uint64, f File) error) (err error) {
 	it, err := s.kv.Iter([]byte(prefixClone), kv.PrefixEnd([]byte(prefixClone)))
 	if err != nil {
@@ -107,7 +110,7 @@ func (s *Store) eachClone(ctx context.Context, fn func(n uint64, f File) error) 
 		k := it.Key()
 		f, ok, err := decodeClone(it.Value())
 		if !ok || len(k) != len(prefixClone)+8 {
-			s.log.Error("chunk index: a clone", "error", err)
+			s.log.Error("skipping a malformed clone entry in the chunk index", "error", err)
 			continue
 		}
 		if err := fn(binary.BigEndian.Uint64(k[len(prefixClone):]), f); err != nil {
@@ -139,13 +142,14 @@ func (s *Store) recoverClones(ctx context.Context) error {
 	return s.loseClones(ctx, there)
 }
 
-// loseClones forgets the clones that are not there: what only they held is lost.
+// forgetAbsent unregisters the clones that are not in present and records the chunks that no
+// pack contains as lost.
 func (s *Store) loseClones(ctx context.Context, there map[uint64]bool) error {
 	return s.eachClone(ctx, func(n uint64, f File) error {
 		if there[n] {
 			return nil
 		}
-		s.log.Error("a clone is gone", "content", f.Content)
+		s.log.Error("clone file is missing", "content", f.Content)
 		for r, err := range s.fileRows(n) {
 			if err != nil {
 				return err
@@ -156,7 +160,8 @@ func (s *Store) loseClones(ctx context.Context, there map[uint64]bool) error {
 	})
 }
 
-// clonesThere has a collection rely on no clone that somebody has removed.
+// checkPresent unregisters clones whose files have been deleted, so that garbage collection
+// does not rely on them.
 func (s *Store) clonesThere(ctx context.Context) error {
 	if !s.clones.any.Load() {
 		return nil
@@ -191,7 +196,7 @@ func (s *Store) findClones(ctx context.Context, dir vfs.FS, there map[uint64]boo
 			}
 			continue
 		case !ok:
-			s.log.Warn("unknown file beside the clones", "name", name)
+			s.log.Warn("ignoring an unknown file in the clone directory", "name", name)
 			continue
 		}
 		n := cloneNumber(f)
@@ -202,11 +207,11 @@ func (s *Store) findClones(ctx context.Context, dir vfs.FS, there map[uint64]boo
 			}
 			continue
 		}
-		// It was verified before it got its name.
+		// The clone was verified before it got its final name.
 		if err := s.AddFile(ctx, n, f); err == nil {
 			found = append(found, f)
 		} else if errors.Is(err, ErrMissing) {
-			s.log.Warn("a clone is of no use without its manifest", "content", f.Content, "error", err)
+			s.log.Warn("ignoring a clone whose manifest is missing", "content", f.Content, "error", err)
 		} else {
 			return err
 		}
@@ -214,7 +219,7 @@ func (s *Store) findClones(ctx context.Context, dir vfs.FS, there map[uint64]boo
 	return s.noteClones(found)
 }
 
-// clonesDir opens the directory of clones, and makes it if need be.
+// ensureDir returns the clone directory, creating it if necessary.
 func (s *Store) clonesDir() (vfs.FS, error) {
 	s.clones.mu.Lock()
 	defer s.clones.mu.Unlock()
@@ -224,7 +229,7 @@ func (s *Store) clonesDir() (vfs.FS, error) {
 	if s.o.Clones == "" {
 		return nil, vfs.ErrNotSupported
 	}
-	// A power cut must not take its name, and so all that is in it.
+	// Sync the parent, or a power loss could drop the whole directory.
 	if err := errors.Join(os.MkdirAll(s.o.Clones, 0o700), syncDir(filepath.Dir(s.o.Clones))); err != nil {
 		return nil, err
 	}
@@ -235,7 +240,7 @@ func (s *Store) clonesDir() (vfs.FS, error) {
 	return dir, err
 }
 
-// Cloned reports whether there is a clone of f.
+// Has reports whether there is a clone of f.
 func (s *Store) Cloned(f File) (bool, error) {
 	if !s.clones.any.Load() {
 		return false, nil
@@ -244,7 +249,8 @@ func (s *Store) Cloned(f File) (bool, error) {
 	return ok && is == f, err
 }
 
-// noteClones says that clones are whole, whose names are durable and whose chunks have their rows.
+// register durably marks clones as complete. Their names must be durable and their location
+// rows must have been written.
 func (s *Store) noteClones(all []File) error {
 	if len(all) == 0 {
 		return nil
@@ -253,14 +259,15 @@ func (s *Store) noteClones(all []File) error {
 	for _, f := range all {
 		b.Set(cloneKey(cloneNumber(f)), cloneValue(f))
 	}
-	if err := b.Commit(true); err != nil { // the rows before it too
+	if err := b.Commit(true); err != nil { // also syncs the location rows
 		return err
 	}
 	s.clones.any.Store(true)
 	return nil
 }
 
-// forgetClones removes the rows of clones, those first that say they are whole.
+// unregister removes clones from the index. The registration is deleted first, so that a
+// registered clone never has only some of its locations.
 func (s *Store) forgetClones(ns ...uint64) error {
 	b := s.kv.NewBatch()
 	for _, n := range ns {
@@ -298,7 +305,7 @@ func (s *Store) openFile(n uint64) (LocationFile, error) {
 	return dir.Open(cloneName(f))
 }
 
-// cloneLocations lists the clones that hold chunk d.
+// locationsOf lists the locations of chunk d in clones.
 func (s *Store) cloneLocations(d id.Digest) (out []location, err error) {
 	if !s.clones.any.Load() {
 		return nil, nil
@@ -306,8 +313,9 @@ func (s *Store) cloneLocations(d id.Digest) (out []location, err error) {
 	return s.locationsFrom(d, cloneBit)
 }
 
-// readClones is readLocations of clones alone: files of work trees that are noted and hold the chunk no
-// more may be many. A chunk that left its clone for a pack meanwhile is read there.
+// readClones reads a chunk from a clone. Clones are tried separately because stale locations in
+// working files could use up maxLocations. If no clone has the chunk, the packs are checked
+// again, since Clones.Drop may just have moved it there.
 func (s *Store) readClones(k key, buf []byte, open openFunc) ([]byte, error) {
 	if !s.clones.any.Load() {
 		return nil, errNowhere
@@ -330,8 +338,8 @@ func (s *Store) readClones(k key, buf []byte, open openFunc) ([]byte, error) {
 	return nil, err
 }
 
-// inClone reports whether a clone that is not among but holds a sound copy of a chunk. As with packs, what this
-// run has not seen to be sound is read.
+// inClone reports whether a clone that is not in exclude has an intact copy of a chunk. The
+// copy is read unless it has been verified since Open.
 func (s *Store) inClone(k key, but ...uint64) (bool, error) {
 	if k.kind != Chunk {
 		return false, nil
@@ -347,7 +355,7 @@ func (s *Store) inClone(k key, but ...uint64) (bool, error) {
 		if _, whole, err := s.cloned(l.file); err != nil {
 			return false, err
 		} else if !whole {
-			continue // it is coming or going, and nobody can read it
+			continue // being added or dropped, and so unreadable
 		}
 		if s.clones.known.has(k) {
 			return true, nil
@@ -363,8 +371,9 @@ func (s *Store) inClone(k key, but ...uint64) (bool, error) {
 	return false, nil
 }
 
-// loseCloned notes that a clone does not hold a chunk any more: unless a pack does it is lost, and brought
-// back as what packs have lost. False: that is known, or the clone itself is just coming or going.
+// markDamaged records that a chunk cannot be read from a clone. The chunk is lost unless a pack
+// contains it. The result is false if the damage is already known or the clone is not
+// registered.
 func (s *Store) loseCloned(l location, why error) bool {
 	k := key{Chunk, l.ID}
 	s.rowMu.Lock()
@@ -376,7 +385,7 @@ func (s *Store) loseCloned(l location, why error) bool {
 	if _, ok, err := s.cloned(l.file); err != nil || !ok {
 		return false
 	}
-	s.log.Error("a clone is damaged", "chunk", l.ID, "error", why)
+	s.log.Error("clone is corrupt", "chunk", l.ID, "error", why)
 	s.clones.known.forget(k)
 	b := s.kv.NewBatch()
 	if gone(why) {
@@ -387,7 +396,7 @@ func (s *Store) loseCloned(l location, why error) bool {
 		s.setLost(b, k, l.Len)
 	}
 	if err := b.Commit(false); err != nil {
-		s.log.Error("drop index row", "error", err)
+		s.log.Error("cannot delete a chunk index entry", "error", err)
 	}
 	s.tellDamaged()
 	return true

@@ -12,7 +12,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// So many clones, or as many as have so many bytes, come or go together: for small files the syncs are all the work.
+// Clones are added and dropped in batches of at most this many files or bytes, because fsync
+// dominates the cost for small files.
 const (
 	clonesAtOnce     = 256
 	cloneBytesAtOnce = 64 << 20
@@ -25,7 +26,7 @@ type Cloning struct {
 	bytes int64 // of made
 }
 
-// newClone was read and found right, and has neither its name nor is it durable.
+// A pendingClone still has a temporary name and has not been fsynced.
 type newClone struct {
 	f    File
 	temp id.Path
@@ -35,9 +36,11 @@ type newClone struct {
 // Cloning begins to make clones.
 func (s *Store) Cloning() *Cloning { return &Cloning{s: s} }
 
-// Clone keeps f, whose bytes are in from, as a clone: its chunks then count as stored as those in packs
-// do, and the next collection drops those from the packs. ErrNotSupported: the filesystems of from
-// and of the store share no blocks. ErrChanged: from holds something else. The manifest must be here.
+// Add stores f as a clone of the open file from. Its chunks then count as stored, and the next
+// garbage collection removes them from the packs. The manifest of f must be in the store.
+//
+// Add returns vfs.ErrNotSupported if from cannot be reflinked into the clone directory, and
+// ErrChanged if its content is not f.
 func (s *Store) Clone(ctx context.Context, f File, from vfs.Handle) error {
 	c := s.Cloning()
 	if err := c.Add(ctx, f, from); err != nil {
@@ -49,10 +52,10 @@ func (s *Store) Clone(ctx context.Context, f File, from vfs.Handle) error {
 	if ok, err := s.Cloned(f); ok || err != nil || f.Size == 0 {
 		return err
 	}
-	return fmt.Errorf("clone file %s: its manifest cannot be read, or another content has its number", f.Content.Short())
+	return fmt.Errorf("clone file %s: the manifest is unreadable or the clone number is already in use", f.Content.Short())
 }
 
-// TryClone returns ErrNotSupported where an open file cannot have a clone here, nil where it can.
+// Probe checks whether from can be cloned. It returns vfs.ErrNotSupported if not.
 func (s *Store) TryClone(from vfs.Handle) error {
 	x, err := s.newClone(from)
 	if err != nil {
@@ -61,7 +64,8 @@ func (s *Store) TryClone(from vfs.Handle) error {
 	return s.endClone(x)
 }
 
-// Add is Store.Clone, but the clone counts only after the next Flush. from may be closed before.
+// Add is like Clones.Add, but the clone takes effect only at the next Flush. The caller may
+// close from as soon as Add returns.
 func (c *Cloning) Add(ctx context.Context, f File, from vfs.Handle) error {
 	if ok, err := c.s.Cloned(f); ok || err != nil || f.Size == 0 {
 		return err
@@ -83,11 +87,11 @@ func (c *Cloning) Add(ctx context.Context, f File, from vfs.Handle) error {
 	return nil
 }
 
-// Full reports whether it is time for a Flush: each clone is an open file until then.
+// Full reports whether the batch should be flushed. Each pending clone uses a file descriptor.
 func (c *Cloning) Full() bool { return len(c.made) >= clonesAtOnce || c.bytes >= cloneBytesAtOnce }
 
-// Flush has the clones count that were added, durably, and returns how many bytes they hold. One whose manifest
-// cannot be read any more is left out, and that is no error. It is not ended by ctx.
+// Flush makes the pending clones durable and returns their total size. It skips clones whose
+// manifests have become unreadable. Canceling ctx does not interrupt it.
 func (c *Cloning) Flush(ctx context.Context) (bytes int64, err error) {
 	made := c.made
 	if c.made, c.bytes = nil, 0; len(made) == 0 {
@@ -105,12 +109,12 @@ func (c *Cloning) Flush(ctx context.Context) (bytes int64, err error) {
 		err = errors.Join(err, c.s.endClone(x))
 	}
 	if err != nil {
-		return bytes, fmt.Errorf("keep %d clones: %w", len(made), err)
+		return bytes, fmt.Errorf("store %d clones: %w", len(made), err)
 	}
 	return bytes, nil
 }
 
-// newClone shares the blocks of from with a file that has no clone's name.
+// create reflinks from into a temporary file.
 func (s *Store) newClone(from vfs.Handle) (x newClone, err error) {
 	dir, err := s.clonesDir()
 	if err != nil {
@@ -130,7 +134,7 @@ func (s *Store) newClone(from vfs.Handle) (x newClone, err error) {
 	return x, nil
 }
 
-// endClone closes a new clone, and removes it unless it has got its name.
+// release closes a pending clone and removes it if it still has its temporary name.
 func (s *Store) endClone(x newClone) error {
 	dir, err := s.clonesDir()
 	if err == nil {
@@ -141,14 +145,15 @@ func (s *Store) endClone(x newClone) error {
 	return errors.Join(x.h.Close(), err)
 }
 
-// checkClone reads all of a clone: what it was made of may have been written.
+// checkContent verifies that the new clone h contains f. The source file may have been modified
+// since it was ingested.
 func (s *Store) checkClone(ctx context.Context, f File, h vfs.Handle) error {
 	st, err := h.Stat()
 	if err != nil {
 		return err
 	}
 	if st.Size != f.Size {
-		return fmt.Errorf("%w: it has %d bytes, not %d", ErrChanged, st.Size, f.Size)
+		return fmt.Errorf("%w: size is %d bytes, expected %d", ErrChanged, st.Size, f.Size)
 	}
 	buf := getBuf(MaxChunk)
 	defer putBuf(buf)
@@ -157,14 +162,14 @@ func (s *Store) checkClone(ctx context.Context, f File, h vfs.Handle) error {
 			return err
 		}
 		if IsZero(r.ID, r.Len) {
-			continue // no place of it is noted
+			continue // zero chunks are never read from a clone
 		}
 		b := (*buf)[:r.Len]
 		if err = pack.ReadFull(h, b, r.Offset); err == nil {
 			err = Verify(Chunk, r.ID, b)
 		}
 		if gone(err) {
-			return fmt.Errorf("%w: other bytes are at %d", ErrChanged, r.Offset)
+			return fmt.Errorf("%w: content differs at offset %d", ErrChanged, r.Offset)
 		}
 		if err != nil {
 			return err
@@ -174,8 +179,8 @@ func (s *Store) checkClone(ctx context.Context, f File, h vfs.Handle) error {
 	return nil
 }
 
-// keepClones gives whole and durable clones their names and their rows. What an error leaves counts for nobody
-// until the next Open.
+// install renames and registers verified, fsynced clones. Any that an error leaves unregistered
+// are unused until the next Open.
 func (s *Store) keepClones(ctx context.Context, made []newClone) (bytes int64, err error) {
 	s.clones.work.Lock()
 	defer s.clones.work.Unlock()
@@ -186,7 +191,7 @@ func (s *Store) keepClones(ctx context.Context, made []newClone) (bytes int64, e
 	named := make(map[uint64]File, len(made))
 	for _, x := range made {
 		n := cloneNumber(x.f)
-		_, taken, err := s.cloned(n) // by this content, or once in an age by another
+		_, taken, err := s.cloned(n) // by the same content or, rarely, a colliding one
 		if _, twice := named[n]; err == nil && !taken && !twice {
 			named[n], err = x.f, dir.Rename(x.temp, cloneName(x.f), vfs.Replace)
 		}
@@ -207,8 +212,8 @@ func (s *Store) keepClones(ctx context.Context, made []newClone) (bytes int64, e
 			whole, bytes = append(whole, f), bytes+f.Size
 			continue
 		}
-		if !errors.Is(err, ErrMissing) { // else history has dropped it since it was read
-			s.log.Warn("a clone is not kept", "content", f.Content, "error", err)
+		if !errors.Is(err, ErrMissing) { // ErrMissing means that the version was pruned meanwhile
+			s.log.Warn("discarding a clone that cannot be indexed", "content", f.Content, "error", err)
 		}
 		if err := errors.Join(s.DropFile(n), dir.Unlink(cloneName(f))); err != nil {
 			return 0, err

@@ -12,46 +12,48 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
-// ErrCollecting is returned by Collect while another collection runs.
-var ErrCollecting = errors.New("a collection is running already")
+// ErrCollecting is returned by Store.Collect and Clones.Drop while a garbage collection or
+// another exclusive operation is running.
+var ErrCollecting = errors.New("garbage collection is already running")
 
-// Collection says what Collect is to do.
+// CollectOptions configures a garbage collection.
 type Collection struct {
-	// Mark tells what is needed: everything that anything durable names when it is called.
-	// It must be whole; after an error of it nothing is freed.
+	// Mark must mark every file that has a durable reference at the time of the call. If it
+	// returns an error, nothing is freed.
 	Mark func(ctx context.Context, l *Live) error
-	// DryRun: count only.
+	// DryRun computes the statistics without freeing anything.
 	DryRun bool
-	// Lost: free nothing, and only forget that something is lost which nothing needs.
+	// LostOnly frees nothing. It only removes unreferenced objects from the list of lost
+	// objects.
 	Lost bool
-	// GiveUp: what only manifests name that are lost is not needed, now and later, unless they come back before.
+	// GiveUp frees chunks that only lost manifest nodes refer to. Later collections ignore
+	// those nodes too, until they are stored again.
 	GiveUp bool
 }
 
-// Collected is what a collection did, or would do.
+// CollectStats describes what a garbage collection did or, in a dry run, would do.
 type Collected struct {
-	Objects int64 // that nothing needed, and the index knew
-	Dead    int64 // bytes of records in packs that nothing needed, second copies too
-	Freed   int64 // bytes that the packs have become less, but for the headers of new ones
-	Kept    int64 // bytes of Dead that stay for now: their packs hold too much that is needed
-	Live    int64 // bytes of records that are needed
+	Objects int64 // number of unreferenced objects in the index
+	Dead    int64 // bytes of unreferenced and duplicate records
+	Freed   int64 // bytes by which the packs shrank, ignoring new pack headers
+	Kept    int64 // dead bytes left in packs that were not worth rewriting
+	Live    int64 // bytes of referenced records
 }
 
 const (
-	// A pack is written anew where one part in worthParts of it is dead: it costs at most
-	// seven times what it frees.
+	// A pack is rewritten if at least 1/rewriteRatio of it is dead. That copies at most seven
+	// times as much as it frees.
 	worthParts = 8
-	// cheapBytes may be copied in any case, a second or two of work, where one part in
-	// cheapParts is dead: in a small store all garbage goes.
+	// Until cheapBytes have been copied, which takes a second or two, the threshold is
+	// 1/cheapRatio instead. A small store thus loses nearly all its garbage.
 	cheapBytes = 256 << 20
 	cheapParts = 64
-	// roundBytes are copied before the packs they came from are removed: so much room a
-	// collection needs at most.
+	// roundBytes is how much is copied before the source packs are removed. It bounds the free
+	// space that a collection needs.
 	roundBytes = 1 << 30
 )
 
-// Collect frees what nothing needs. Everything else goes on meanwhile. It may be cut short at
-// any moment; what it freed until then is in the result, which comes with an error too.
+// collect implements Store.Collect.
 func (s *Store) Collect(ctx context.Context, o Collection) (c Collected, err error) {
 	if !s.pins.run.TryLock() {
 		return c, ErrCollecting
@@ -60,7 +62,7 @@ func (s *Store) Collect(ctx context.Context, o Collection) (c Collected, err err
 	if err := s.writable(); err != nil {
 		return c, err
 	}
-	if err := s.bury(ctx); err != nil { // what one that was cut short has left
+	if err := s.bury(ctx); err != nil { // left by an interrupted collection
 		return c, fmt.Errorf("collect chunks: %w", err)
 	}
 	w, err := s.mark(ctx, o)
@@ -81,7 +83,7 @@ func (s *Store) Collect(ctx context.Context, o Collection) (c Collected, err err
 	return c, nil
 }
 
-// mark finds out what is needed, and sweeps the rows of everything else.
+// markAndSweep marks the live objects and deletes the index rows of all others.
 func (s *Store) mark(ctx context.Context, o Collection) (*sweep, error) {
 	n, err := s.countRows(ctx)
 	if err == nil && o.Lost {
@@ -96,7 +98,8 @@ func (s *Store) mark(ctx context.Context, o Collection) (*sweep, error) {
 	if err := s.Sync(ctx); err != nil {
 		return nil, err
 	}
-	// Who stored something before it was pinned has it named by now.
+	// Objects stored before pinning started have durable references once the current leases
+	// end.
 	if err := s.pins.quiet(ctx); err != nil {
 		return nil, err
 	}
@@ -108,9 +111,9 @@ func (s *Store) mark(ctx context.Context, o Collection) (*sweep, error) {
 		err = l.settle(o)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("find out what is needed: %w", err)
+		return nil, fmt.Errorf("mark live objects: %w", err)
 	}
-	// Who reads what was named until a moment ago may end.
+	// Wait for readers of versions that were pruned just before the mark.
 	if err := s.pins.quiet(ctx); err != nil {
 		return nil, err
 	}
@@ -124,13 +127,13 @@ func (s *Store) mark(ctx context.Context, o Collection) (*sweep, error) {
 	return w, w.run(ctx)
 }
 
-// countRows counts the objects in packs.
+// count returns the number of packed objects that have index rows.
 func (s *Store) countRows(ctx context.Context) (n int64, err error) {
 	err = s.eachPlace(ctx, func(key, place) error { n++; return nil })
 	return n, err
 }
 
-// eachPlace calls fn with all objects in packs, in the order of their IDs.
+// each calls fn for every pack row, ordered by kind and ID.
 func (s *Store) eachPlace(ctx context.Context, fn func(key, place) error) (err error) {
 	it, err := s.kv.Iter([]byte(prefixPack), kv.PrefixEnd([]byte(prefixPack)))
 	if err != nil {
@@ -143,7 +146,7 @@ func (s *Store) eachPlace(ctx context.Context, fn func(key, place) error) (err e
 		}
 		k, p, err := decodePackRow(it.Key(), it.Value())
 		if err != nil {
-			continue // a look-up reports and drops it
+			continue // find logs and deletes malformed rows
 		}
 		if err := fn(k, p); err != nil {
 			return err
@@ -152,24 +155,24 @@ func (s *Store) eachPlace(ctx context.Context, fn func(key, place) error) (err e
 	return nil
 }
 
-// packUse says how much of a pack is needed.
+// packUsage records how much of a pack is live.
 type packUse struct {
 	n    uint32
-	size int64 // up to its watermark when the sweep began; what came later is needed
-	live int64 // bytes of records that a row names and something needs
+	size int64 // watermark at the start of the sweep; later records are live
+	live int64 // bytes of indexed, referenced records
 }
 
-// dead is how much nothing needs: swept records, and second copies that no row names.
+// dead returns the size in bytes of the swept records and unindexed duplicates.
 func (u *packUse) dead() int64 { return max(0, u.size-pack.HeaderLen-u.live) }
 
-// victims chooses the packs that are worth to be written anew, those that are dead first, and
-// returns what is dead in all others.
+// victims returns the packs that are worth rewriting, emptiest first, and the number of dead
+// bytes in the others.
 func (w *sweep) victims() (out []*packUse, kept int64) {
 	all := make([]*packUse, 0, len(w.packs))
 	for _, u := range w.packs {
 		all = append(all, u)
 	}
-	slices.SortFunc(all, func(a, b *packUse) int { // by the part that is dead
+	slices.SortFunc(all, func(a, b *packUse) int {
 		return cmp.Or(cmp.Compare(float64(b.dead())/float64(b.size), float64(a.dead())/float64(a.size)), cmp.Compare(a.n, b.n))
 	})
 	copied := int64(0)

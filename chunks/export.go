@@ -24,7 +24,7 @@ type Export struct {
 	gaps map[uint32][]span
 }
 
-// span is a part of a pack: from, to.
+// A span is a half-open range of offsets in a pack.
 type span [2]int64
 
 // Export begins an export. dir exists and is empty, best on the packs' filesystem; it is
@@ -33,14 +33,14 @@ func (s *Store) Export(dir string) *Export {
 	return &Export{s: s, dir: dir, ends: make(map[uint32]int64), gaps: make(map[uint32][]span)}
 }
 
-// Freeze takes in what the packs hold now, beside what an earlier call took: packs only
-// grow, or go as a whole, and hard links keep those that go. Where there are no such links
-// a pack that goes too early makes Records fail.
+// Freeze adds the current content of the packs to the export. It may be called more than once.
+// Packs only grow or are deleted whole, so a hard link and a length capture each one. If hard
+// links are unavailable, Records fails when a pack has been collected in the meantime.
 func (x *Export) Freeze(ctx context.Context) error {
 	if err := x.s.Sync(ctx); err != nil {
 		return err
 	}
-	x.s.app.mu.Lock() // nothing is half written
+	x.s.app.mu.Lock() // so that no record is half written
 	defer x.s.app.mu.Unlock()
 	numbers, err := x.s.packNumbers()
 	if err != nil {
@@ -58,7 +58,7 @@ func (x *Export) take(n uint32) error {
 	name := filepath.Join(x.s.o.Dir, packName(n))
 	if x.s.o.FS == nil {
 		if err := os.Link(name, filepath.Join(x.dir, packName(n))); errors.Is(err, fs.ErrNotExist) {
-			return nil // collected just now: nothing needs it
+			return nil // just collected, and so not needed
 		}
 	}
 	f, err := x.s.o.fs.OpenRead(name)
@@ -70,7 +70,7 @@ func (x *Export) take(n uint32) error {
 	return errors.Join(err, f.Close())
 }
 
-// Size is how many bytes Records reads.
+// Size returns the number of bytes that Records will read.
 func (x *Export) Size() (n int64) {
 	for _, end := range x.ends {
 		n += end
@@ -78,8 +78,8 @@ func (x *Export) Size() (n int64) {
 	return n
 }
 
-// Records gives every sound record of the packs as it is stored; it is valid until emit
-// returns. Damage is left out: Lacks tells of it.
+// Records calls emit with every intact record in its stored form. The slice is valid until emit
+// returns. Corrupt records are skipped; Missing reports them.
 func (x *Export) Records(ctx context.Context, emit func(record []byte) error) error {
 	numbers := make([]uint32, 0, len(x.ends))
 	for n := range x.ends {
@@ -136,10 +136,10 @@ func (x *Export) gap(n uint32, from, to int64) {
 	}
 }
 
-// gave reports whether Records gave the object: its place is in what was frozen, and sound.
+// includes reports whether Records emitted the object.
 func (x *Export) gave(k key) (bool, error) {
 	if n, ok := zeroChunks()[k.id]; ok && k.kind == Chunk && n > 0 {
-		return true, nil // known everywhere
+		return true, nil // zero chunks are implicit
 	}
 	p, ok, err := x.s.lookup(k)
 	if err != nil || !ok {
@@ -151,9 +151,9 @@ func (x *Export) gave(k key) (bool, error) {
 	return !slices.ContainsFunc(x.gaps[p.pack], func(g span) bool { return int64(p.off) >= g[0] && int64(p.off) < g[1] }), nil
 }
 
-// Lacks tells of each object of f that Records did not give: what only files of work trees
-// hold, what was stored since, what is damaged, or is not here. Manifest nodes that are
-// missing are asked of fetch, as Rows does. Length is 0 for a node.
+// Missing calls report for each object of f that Records did not emit, because it is not in a
+// pack, is corrupt or was stored after Freeze. The length of a manifest node is reported as 0.
+// fetch is used as in Store.Rows.
 func (x *Export) Lacks(ctx context.Context, f File, fetch Fetch, tell func(k Kind, d id.Digest, length int) error) error {
 	one := func(k Kind, d id.Digest, length int) error {
 		if ok, err := x.gave(key{k, d}); ok || err != nil {
@@ -172,20 +172,21 @@ func (x *Export) Lacks(ctx context.Context, f File, fetch Fetch, tell func(k Kin
 	return nil
 }
 
-// AppendRecord appends object d, whose bytes are data, as packs hold it and Import reads it.
+// AppendRecord appends a pack record for object d with the given content to b. Store.Import
+// accepts the result.
 func AppendRecord(b []byte, k Kind, d id.Digest, data []byte) []byte {
 	t := batch{buf: b}
 	t.add(key{k, d}, data, nil)
 	return t.buf
 }
 
-// eachRecord verifies the records in b, one after the other, and hands each to fn.
+// eachRecord verifies the concatenated records in b and calls fn for each.
 func eachRecord(b []byte, fn func(k key, r pack.Record, whole []byte) error) (n int, err error) {
 	var buf []byte
 	for ; len(b) > 0; n++ {
 		r, err := pack.ParseRecord(b, maxLen)
 		if err != nil || int64(len(b)) < r.Len() {
-			return n, fmt.Errorf("object %d: %w: no sound record", n, ErrCorrupt)
+			return n, fmt.Errorf("object %d: %w: invalid record", n, ErrCorrupt)
 		}
 		whole := b[:r.Len()]
 		b = b[r.Len():]
@@ -198,7 +199,7 @@ func eachRecord(b []byte, fn func(k key, r pack.Record, whole []byte) error) (n 
 		if err != nil {
 			return n, err
 		}
-		if r.Zstd() { // else it is b's own
+		if r.Zstd() { // otherwise data aliases b
 			buf = data
 		}
 		if err := fn(k, r, whole); err != nil {
@@ -208,14 +209,12 @@ func eachRecord(b []byte, fn func(k key, r pack.Record, whole []byte) error) (n 
 	return n, nil
 }
 
-// CheckRecords verifies what Import takes, and stores nothing.
+// CheckRecords verifies and counts records like Store.Import, without storing them.
 func CheckRecords(b []byte) (n int, err error) {
 	return eachRecord(b, func(key, pack.Record, []byte) error { return nil })
 }
 
-// Import stores records of another store's packs, one after the other in b, after
-// verifying each object. It returns how many there are. What is not sound is ErrCorrupt,
-// and then nothing of b was stored. Durable after Sync.
+// importRecords implements Store.Import.
 func (s *Store) Import(ctx context.Context, b []byte) (n int, err error) {
 	t := getBatch()
 	defer putBatch(t)

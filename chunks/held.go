@@ -8,9 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// Held reports for the first of some chunks, one at least and as many as there is time for, whether a pack or
-// a clone holds a sound copy that is durable. Whoever asks is going to rely on it: what this run has not
-// seen is read. What only files of work trees hold is packed first, as long as room, if it is not nil, returns nil.
+// ensureStored implements Store.EnsureStored.
 func (s *Store) Held(ctx context.Context, ids []id.Digest, within time.Duration, room func() error) (held []bool, err error) {
 	for end := time.Now().Add(within); len(held) < len(ids) && (len(held) == 0 || time.Now().Before(end)); {
 		if ctx.Err() != nil {
@@ -29,7 +27,8 @@ func (s *Store) Held(ctx context.Context, ids []id.Digest, within time.Duration,
 	return held, s.Sync(ctx)
 }
 
-// packFiled packs a chunk that only files of work trees hold. False: none does, or there is no room.
+// packLocated copies a chunk from a working file into a pack. It returns false if no file
+// contains the chunk or there is no space.
 func (s *Store) packFiled(ctx context.Context, k key, room func() error) (bool, error) {
 	if room == nil || !s.has(k) || room() != nil {
 		return false, nil

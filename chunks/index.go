@@ -12,23 +12,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
-// Keys in the shared store, all below 'C'. Numbers in keys are big-endian, so
-// that they sort; in values little-endian.
-//
-//	C p kind ID[32]               -> pack u32, offset u32, stored u32, raw u32, flags u8
-//	C l ID[32] file u64 offset u64 -> length u32
-//	C f file u64 offset u64        -> ID[32], length u32
-//	C v                            -> version u8 = 1 of these rows
-//	C k pack u32                   -> watermark u64: all records below it have rows
-//	C d kind ID[32]                -> length u32: a pack held it, and damage has taken it; and a byte 1 once it is given up
-//	C x pack u32                   -> nothing: no row names the pack any more, it is to be removed
-//	C u                            -> nothing: the index was lost, and damage may have taken what nobody knows of
-//	C c file u64                   -> content[32], manifest[32], size u64: what a clone holds; its C l and C f rows are there
-//	C n                            -> u32: no pack of this number or a higher one was ever made and removed
-//
-// Invariant: a C p row is written only after the fsync of the pack bytes that it
-// names, in one batch with the watermark. So after any crash a row names durable
-// bytes, and what has no row lies above a watermark, where Open finds it.
+// The index uses the keys that start with 'C' in the node's key-value store. Numbers are
+// big-endian in keys, so that they sort, and little-endian in values.
 const (
 	prefixPack     = "Cp"
 	prefixLocation = "Cl"
@@ -44,13 +29,13 @@ const (
 	formatIndex = 1
 )
 
-// key names an object.
+// A key identifies an object.
 type key struct {
 	kind Kind
 	id   id.Digest
 }
 
-// place is where a pack holds an object.
+// A packEntry describes the record of an object in a pack.
 type place struct {
 	pack   uint32
 	off    uint32
@@ -82,7 +67,8 @@ func (p place) encode() []byte {
 	return append(b, p.flags)
 }
 
-// decodePlace reads a row. Its lengths are bounded by the kind.
+// decodePackEntry decodes the value of a pack row and checks its lengths against the limit for
+// kind k.
 func decodePlace(k Kind, b []byte) (place, error) {
 	if len(b) != placeLen {
 		return place{}, fmt.Errorf("%w: pack row of %d bytes", errRow, len(b))
@@ -100,7 +86,7 @@ func decodePlace(k Kind, b []byte) (place, error) {
 	return p, nil
 }
 
-// decodePackRow reads a C p row with its key.
+// decodePackRow decodes the key and value of a pack row.
 func decodePackRow(row, v []byte) (key, place, error) {
 	if len(row) != len(prefixPack)+1+32 || string(row[:len(prefixPack)]) != prefixPack {
 		return key{}, place{}, fmt.Errorf("%w: key of %d bytes", errRow, len(row))
@@ -114,7 +100,7 @@ func appendLocationPrefix(b []byte, d id.Digest) []byte {
 	return append(append(b, prefixLocation...), d[:]...)
 }
 
-// scratch is what a look-up needs for its time.
+// scratch has reusable buffers that keep lookups from allocating.
 type scratch struct {
 	key, end, value []byte
 	header          [pack.RecordHeaderLen]byte
@@ -124,11 +110,11 @@ var scratches = sync.Pool{New: func() any {
 	return &scratch{key: make([]byte, 0, 64), end: make([]byte, 0, 64), value: make([]byte, 0, 64)}
 }}
 
-// locations returns an iterator over the places of chunk d in the files from number from on,
-// which is to be closed before c is used again.
+// locations returns an iterator over the locations of chunk d in files numbered from or higher.
+// It must be closed before c is reused.
 func (c *scratch) locations(db *kv.DB, d id.Digest, from uint64) (*kv.Iter, error) {
 	c.key = appendLocationPrefix(c.key[:0], d)
-	// Behind all keys that go on with a file and an offset, as no file has this number.
+	// No file has the number MaxUint64, so this bound excludes nothing.
 	c.end = binary.BigEndian.AppendUint64(append(c.end[:0], c.key...), math.MaxUint64)
 	c.key = binary.BigEndian.AppendUint64(c.key, from)
 	return db.Iter(c.key, c.end)
@@ -158,7 +144,7 @@ func fileValue(r Row) []byte {
 
 func lengthValue(n int) []byte { return binary.LittleEndian.AppendUint32(nil, uint32(n)) }
 
-// decodeLocation reads a C l row.
+// decodeLocation decodes a prefixLocation row.
 func decodeLocation(k, v []byte) (file uint64, r Row, err error) {
 	if len(k) != 50 || len(v) != 4 {
 		return 0, Row{}, fmt.Errorf("%w: location of %d and %d bytes", errRow, len(k), len(v))
@@ -170,7 +156,7 @@ func decodeLocation(k, v []byte) (file uint64, r Row, err error) {
 	}.bounded(&err), err
 }
 
-// decodeFileRow reads a C f row.
+// decodeFileRow decodes a prefixFile row.
 func decodeFileRow(k, v []byte) (r Row, err error) {
 	if len(k) != 18 || len(v) != 36 {
 		return Row{}, fmt.Errorf("%w: file row of %d and %d bytes", errRow, len(k), len(v))

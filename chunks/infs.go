@@ -5,7 +5,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// inFS keeps packs at the root of a vfs.FS.
+// virtualFS stores packs at the root of a vfs.FS.
 type inFS struct{ fs vfs.FS }
 
 type fileInFS struct{ vfs.Handle }

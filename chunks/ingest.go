@@ -13,24 +13,22 @@ import (
 )
 
 const (
-	// maxWorkers bounds the goroutines that hash one file, since each holds a block.
+	// maxWorkers limits the goroutines that hash one file, since each uses a block of memory.
 	maxWorkers = 4
-	// blockBytes is how much of a file is read at once with the small class of
-	// chunks: with up to 7 blocks of it and maxWorkers batches, an Ingest stays
-	// under 32 MiB.
+	// blockBytes is the read size for files in the small chunk class. With up to 7 blocks and
+	// maxWorkers batches, an Ingest uses less than 32 MiB.
 	blockBytes = 2 << 20
-	// outBytes is when a worker writes the records it has collected.
+	// flushBytes is the size at which a batch of records is written.
 	outBytes = 512 << 10
 )
 
-// Buffers of three sizes are pooled: small files, a chunk of the small class and
-// a block.
+// bufPools has buffers for a small file, a chunk of the small class and a block of each class.
 var bufPools = [...]struct {
 	size int
 	pool sync.Pool
 }{{size: 64 << 10}, {size: 256 << 10}, {size: blockBytes + 256<<10}, {size: 2 * MaxChunk}}
 
-// getBuf returns a buffer of at least n bytes; give it back with putBuf.
+// getBuf returns a buffer of at least n bytes. Release it with putBuf.
 func getBuf(n int) *[]byte {
 	for i := range bufPools {
 		if p := &bufPools[i]; n <= p.size {
@@ -53,13 +51,7 @@ func putBuf(b *[]byte) {
 	}
 }
 
-// Ingest reads the size bytes of r, cuts and hashes them, and keeps the chunks as
-// m says; the manifest goes to the packs. It is readable at once and durable
-// after Sync. Chunks that are stored are verified once a run and not stored
-// again. Memory is bounded, below 32 MiB whatever the size; several may run at
-// once. ErrChanged: r is shorter. Whether r changed while it was read is the
-// caller's to find out. After an error nothing refers to what was stored. Who relies on it
-// later holds (Hold) until something durable names the file.
+// ingest implements Store.Ingest.
 func (s *Store) Ingest(ctx context.Context, r io.ReaderAt, size int64, m Mode) (File, error) {
 	if err := s.writable(); err != nil {
 		return File{}, err
@@ -79,7 +71,7 @@ func (s *Store) Ingest(ctx context.Context, r io.ReaderAt, size int64, m Mode) (
 	return s.ingestLarge(ctx, r, size, m, cdc.For(size))
 }
 
-// ingestSmall handles a file of one block in the caller's goroutine.
+// ingestSmall ingests a file that fits in one block, without starting goroutines.
 func (s *Store) ingestSmall(ctx context.Context, r io.ReaderAt, size int64, m Mode) (File, error) {
 	buf := getBuf(int(size))
 	defer putBuf(buf)
@@ -127,7 +119,7 @@ func (s *Store) ingestSmall(ctx context.Context, r io.ReaderAt, size int64, m Mo
 	return f, nil
 }
 
-// newTree is a builder whose nodes go to the packs.
+// newTree returns a manifest builder that writes its nodes to the packs.
 func (s *Store) newTree(ctx context.Context) *treeBuilder {
 	return &treeBuilder{put: func(b []byte) (id.Digest, error) {
 		d := Sum(Node, b)
@@ -135,7 +127,7 @@ func (s *Store) newTree(ctx context.Context) *treeBuilder {
 	}}
 }
 
-// chunkID is Sum(Chunk, b), quick for the longest runs of zeros.
+// chunkID is Sum(Chunk, b) with a fast path for zero chunks.
 func chunkID(b []byte) id.Digest {
 	if d, ok := zeroIDs()[len(b)]; ok && cdc.Zeros(b) {
 		return d
@@ -143,8 +135,8 @@ func chunkID(b []byte) id.Digest {
 	return id.Sum(b)
 }
 
-// storeChunks sets the IDs of rows, which lie in data, whose first byte is at
-// offset base, and packs those that no pack holds unless m is Locate.
+// storeChunks fills in the IDs of rows and, unless m.Locate is set, packs the new chunks. data
+// is the file's content starting at offset base.
 func (s *Store) storeChunks(ctx context.Context, data []byte, base int64, rows []Row, m Mode, g *gauge) error {
 	b := getBatch()
 	defer putBatch(b)
@@ -171,14 +163,14 @@ func (s *Store) storeChunks(ctx context.Context, data []byte, base int64, rows [
 	return s.flush(ctx, b)
 }
 
-// readBlock fills b from off.
+// readBlock fills b from offset off. It returns ErrChanged if the file is too short.
 func readBlock(r io.ReaderAt, b []byte, off int64) error {
 	n, err := r.ReadAt(b, off)
 	if n == len(b) {
 		return nil
 	}
 	if err == nil || err == io.EOF {
-		return fmt.Errorf("%w: it ends at byte %d", ErrChanged, off+int64(n))
+		return fmt.Errorf("%w: unexpected end of file at byte %d", ErrChanged, off+int64(n))
 	}
 	return fmt.Errorf("read at %d: %w", off, err)
 }

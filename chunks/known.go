@@ -5,11 +5,10 @@ import (
 	"sync"
 )
 
-// verified remembers which stored objects were seen to be sound in this run:
-// written by it, or read and hashed. It holds 64-bit hashes under a random seed
-// in two generations of maxKnown, so it is bounded and may forget; then the
-// object is read again. A false hit (one in 2^45 for a full set) merely trusts a
-// stored object unread.
+// A verifiedSet remembers which objects have been written or verified since Open. It keeps two
+// generations of up to maxVerified randomly seeded 64-bit hashes. An object that is evicted is
+// simply verified again. A false positive (one in 2^45 when the set is full) means that a
+// stored object is trusted without being read.
 type verified struct {
 	seed maphash.Seed
 	mu   sync.Mutex

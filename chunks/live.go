@@ -12,28 +12,29 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// ErrUnsure is matched by the error of Live.File, and of Collect, when something that is
-// needed cannot be read here although it should be: what it needs in turn is not known, so
-// nothing may be freed. It passes once that is back, or given up: see Lost and Collection.GiveUp.
-var ErrUnsure = errors.New("not all that is needed can be read")
+// ErrIncompleteMark is returned by Marker.File and Store.Collect when a live manifest node that
+// should be in the store is unreadable. The objects it refers to are unknown, so nothing is
+// freed until the node is repaired or given up with CollectOptions.GiveUp.
+var ErrUnsure = errors.New("some referenced data cannot be read")
 
-// filterBits is how many bits of a filter there are for an object: about one in a thousand
-// of those that were not added is taken for one that was.
+// filterBits is the number of filter bits per object. It gives a false positive rate of about
+// 0.1%.
 const filterBits = 16
 
-// filter is a set of objects that may say yes to one that was not added, never no to one
-// that was: a Bloom filter of blocks of 256 bits, with one bit in each of a block's eight
-// words (Putze, Sanders, Singler 2007). It is safe for concurrent use.
+// A bloomFilter is a set of objects with false positives but no false negatives. It uses
+// 256-bit blocks and sets one bit in each of a block's eight words (Putze, Sanders and Singler,
+// 2007). It is safe for concurrent use.
 type filter struct {
 	seed   maphash.Seed
 	blocks [][8]uint32
 }
 
-// salts spread one half of a hash over the words of a block: odd numbers, as in the
-// split block filters of Apache Parquet.
+// salts are the odd multipliers of Apache Parquet's split block Bloom filter. Each selects the
+// bit for one word.
 var salts = [8]uint32{0x47b6137b, 0x44974d91, 0x8824ad5b, 0xa2b7289d, 0x705495c7, 0x2df1424b, 0x9efc4947, 0x5c6bfb31}
 
-// newFilter returns one for n objects. More only make it say yes more often.
+// newBloomFilter returns a filter sized for n objects. Adding more raises the false positive
+// rate.
 func newFilter(n int64) *filter {
 	return &filter{seed: maphash.MakeSeed(), blocks: make([][8]uint32, n*filterBits/256+64)}
 }
@@ -47,7 +48,7 @@ func (f *filter) add(k key) {
 	b, h := f.block(k)
 	for i, salt := range salts {
 		bit := uint32(1) << (h * salt >> 27)
-		if atomic.LoadUint32(&b[i])&bit == 0 { // most are there: shared lines stay shared
+		if atomic.LoadUint32(&b[i])&bit == 0 { // avoid dirtying a shared cache line
 			atomic.OrUint32(&b[i], bit)
 		}
 	}
@@ -63,11 +64,11 @@ func (f *filter) has(k key) bool {
 	return true
 }
 
-// maxWalked bounds the nodes of one generation that a Live remembers: two are about 20 MB.
+// maxVisited is the size of one generation of a visitedSet. Two generations take about 20 MB.
 const maxWalked = 1 << 18
 
-// walked are nodes that were walked, the newest of them. A filter would not do: where it erred, what is
-// needed would be left out.
+// A visitedSet remembers the most recently visited manifest nodes. It cannot be a Bloom filter,
+// because a false positive would leave live chunks unmarked.
 type walked struct{ cur, old map[id.Digest]struct{} }
 
 func (w *walked) has(d id.Digest) bool {
@@ -95,13 +96,16 @@ type Live struct {
 	lost    map[id.Digest]bool
 }
 
-// Lost lists the nodes of manifests that were found to be lost so far, but for those that were given up before. While there are
-// any nothing is freed: see Collection.GiveUp.
+// Lost lists the lost manifest nodes found so far, except those already given up. If there are
+// any, nothing is freed unless CollectOptions.GiveUp is set.
 func (l *Live) Lost() []id.Digest { return slices.Collect(maps.Keys(l.lost)) }
 
-// File marks all that f is made of. An error that matches ErrMissing says that a part of its
-// manifest is not here; all else of it is marked, and who marks may go on. Where it matches ErrUnsure too that
-// part is lost, and Collect will end with that, unless it is to give it up. After ErrUnsure alone nothing can be collected.
+// File marks the manifest nodes and chunks of f.
+//
+// If the error matches ErrMissing, part of the manifest is absent. The rest has been marked and
+// the caller may continue. If it also matches ErrIncompleteMark, that part was lost to
+// corruption and Collect will fail unless GiveUp is set. After any other error the caller must
+// abandon the mark.
 func (l *Live) File(ctx context.Context, f File) error {
 	switch {
 	case f.Size == 0:
@@ -118,8 +122,9 @@ func (l *Live) chunk(d id.Digest) error {
 	return nil
 }
 
-// Spare marks the manifest of f, and offers its chunks that packs hold here and that nothing marked so far
-// needs. Those that are not kept (Keep) may be freed. Errors are those of File, and of offer.
+// OfferEviction marks the manifest nodes of f and calls offer for each of its chunks that is
+// packed and not yet marked. Such a chunk may be freed unless the caller passes it to Keep.
+// Errors come from offer or are as for File.
 func (l *Live) Spare(ctx context.Context, f File, offer func(id.Digest) error) error {
 	one := func(d id.Digest) error {
 		k := key{Chunk, d}
@@ -140,13 +145,14 @@ func (l *Live) Spare(ctx context.Context, f File, offer func(id.Digest) error) e
 	return l.node(ctx, f.Manifest, &l.offered, one)
 }
 
-// OfferAgain has Spare offer again what it has: who keeps a chunk does so for one folder.
+// ResetOffers makes OfferEviction revisit manifests that it has already seen. Call it between
+// folders, since each folder decides separately what to keep.
 func (l *Live) OfferAgain() { l.offered = walked{} }
 
-// Keep marks a chunk that was offered.
+// Keep marks a chunk that was offered for eviction.
 func (l *Live) Keep(d id.Digest) { l.filter.add(key{Chunk, d}) }
 
-// node marks a node and those below it, and calls chunk with their chunks.
+// node marks node d and its descendants and calls chunk for each chunk below it.
 func (l *Live) node(ctx context.Context, d id.Digest, seen *walked, chunk func(id.Digest) error) error {
 	if l.marked.has(d) || seen.has(d) {
 		return nil
@@ -176,8 +182,7 @@ func (l *Live) node(ctx context.Context, d id.Digest, seen *walked, chunk func(i
 	return missing
 }
 
-// load reads a node. One that the store knows nothing of, or that was given up, is missing, and one that is known
-// to be lost is noted.
+// load reads a manifest node and classifies a failure as described for File.
 func (l *Live) load(ctx context.Context, d id.Digest) (DecodedNode, error) {
 	k := key{Node, d}
 	b, err := l.s.get(ctx, k, l.buf, nil)
@@ -204,7 +209,7 @@ func (l *Live) load(ctx context.Context, d id.Digest) (DecodedNode, error) {
 	case lost || l.doubt && !known:
 		l.lost[d] = true
 		return DecodedNode{}, fmt.Errorf("%w: %w", ErrUnsure, err)
-	case known: // it is not damaged: another time it can be read
+	case known: // a transient read error
 		return DecodedNode{}, fmt.Errorf("%w: %v", ErrUnsure, err)
 	}
 	return DecodedNode{}, err

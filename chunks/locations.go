@@ -16,7 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
-// locator writes location rows of one file in bounded batches.
+// A locationWriter writes the location rows of one file in batches of bounded size.
 type locator struct {
 	s    *Store
 	file uint64
@@ -25,7 +25,7 @@ type locator struct {
 
 func (l *locator) add(r Row) error {
 	if IsZero(r.ID, r.Len) {
-		return nil // known everywhere
+		return nil // zero chunks are implicit
 	}
 	if l.b == nil {
 		l.b = l.s.kv.NewBatch()
@@ -59,9 +59,8 @@ func (l *locator) discard() {
 	}
 }
 
-// AddLocations records that file number n holds these chunks. Rows that the file
-// has stay; call DropFile first for a file that was replaced. Durable after Sync;
-// it is a hint all the same, since every read is verified.
+// AddLocations records that file n contains the given chunks. Existing locations remain, so
+// call Drop first if the file was replaced. The rows are durable after Store.Sync.
 func (s *Store) AddLocations(n uint64, rows []Row) error {
 	if err := s.writable(); err != nil {
 		return err
@@ -99,12 +98,13 @@ func (s *Store) AddFile(ctx context.Context, n uint64, f File) error {
 	return l.flush()
 }
 
-// maxSingly is how many rows are deleted one by one. Each range makes every later read
-// of the store slower until it is flushed: thousands of small files, removed at once,
-// would take minutes.
+// maxPointDeletes is the number of rows above which a range deletion is used. Each range
+// deletion slows all reads until the key-value store is flushed, so using one for each of
+// thousands of small files would take minutes.
 const maxSingly = 64
 
-// dropFileRows removes the rows of file n, whatever is in them.
+// deleteFileRows adds the deletion of all prefixFile rows of file n to b, including malformed
+// ones.
 func (s *Store) dropFileRows(b *kv.Batch, n uint64) (err error) {
 	lo := filePrefix(n)
 	it, err := s.kv.Iter(lo, kv.PrefixEnd(lo))
@@ -122,7 +122,7 @@ func (s *Store) dropFileRows(b *kv.Batch, n uint64) (err error) {
 	return nil
 }
 
-// fileRows walks the locations recorded in file n, in order of their offset.
+// inFile iterates over the chunks recorded for file n in offset order.
 func (s *Store) fileRows(n uint64) iter.Seq2[Row, error] {
 	return func(yield func(Row, error) bool) {
 		lo := filePrefix(n)
@@ -134,11 +134,11 @@ func (s *Store) fileRows(n uint64) iter.Seq2[Row, error] {
 		for it.Next() {
 			r, err := decodeFileRow(it.Key(), it.Value())
 			if err != nil {
-				s.log.Error("chunk index", "file", n, "error", err)
+				s.log.Error("ignoring a malformed chunk index entry", "file", n, "error", err)
 				continue
 			}
 			if !yield(r, nil) {
-				_ = it.Close() // the consumer has its own error or enough
+				_ = it.Close() // there is no consumer left to report to
 				return
 			}
 		}
@@ -148,8 +148,7 @@ func (s *Store) fileRows(n uint64) iter.Seq2[Row, error] {
 	}
 }
 
-// DropFile forgets all locations in file number n: the file is gone or was
-// replaced. What only it held is then missing here: see Rescue.
+// drop deletes all locations in file n.
 func (s *Store) DropFile(n uint64) error {
 	b := s.kv.NewBatch()
 	defer func() { b.Discard() }()
@@ -177,8 +176,7 @@ func (s *Store) DropFile(n uint64) error {
 	return nil
 }
 
-// DropFiles is DropFile for many files at once: their rows are deleted one by one,
-// for thousands of deleted ranges would slow every read of the index down.
+// dropAll is like drop for many files. It avoids range deletions; see maxPointDeletes.
 func (s *Store) DropFiles(ns []uint64) error {
 	b := s.kv.NewBatch()
 	defer func() { b.Discard() }()
@@ -207,11 +205,13 @@ func (s *Store) DropFiles(ns []uint64) error {
 	return flush()
 }
 
-// Retire is for a file that is about to go: what only it holds is packed from r, then
-// Sync and DropFile. Files that are being retired at the same time share a Sync, and do
-// not rely on each other for a chunk that two of them hold. After an error the file counts
-// as a place again; after ErrChanged all that is still in it is packed too. r is nil where
-// nothing can be read any more.
+// Retire prepares for the removal of file n. It packs the chunks that exist nowhere else,
+// reading them from r, then syncs and drops the file's locations. r is nil if the file can no
+// longer be read. Files that are retired concurrently never rely on each other for a shared
+// chunk.
+//
+// After an error the locations remain. If the error is ErrChanged, all chunks that the file
+// still contains have been packed.
 func (s *Store) Retire(ctx context.Context, n uint64, r io.ReaderAt) error {
 	s.mu.Lock()
 	s.retiring[n]++
@@ -226,7 +226,7 @@ func (s *Store) Retire(ctx context.Context, n uint64, r io.ReaderAt) error {
 	if r != nil {
 		packed := s.packOnly(ctx, n, r)
 		changed := errors.Is(packed, ErrChanged)
-		if changed { // who writes to it may write over what other files rely on it for
+		if changed { // further writes could destroy chunks that other files rely on
 			if err := s.Rescue(ctx, n, r); err != nil && !errors.Is(err, ErrChanged) {
 				return err
 			}
@@ -244,10 +244,9 @@ func (s *Store) Retire(ctx context.Context, n uint64, r io.ReaderAt) error {
 	return s.DropFile(n)
 }
 
-// Rescue packs all chunks of file number n that no pack holds, read from r. It relies on no
-// other file, so that after a Sync this one may go at any time, whatever else is being
-// retired. Chunks that r no longer holds are left out and make the error ErrChanged; all
-// others are packed. Memory is bounded.
+// Rescue packs every chunk of file n that is not in a pack or clone, reading it from r. It does
+// not rely on other working files, so after Store.Sync the file may be removed at any time. If
+// some chunks have changed, Rescue packs the others and returns ErrChanged.
 func (s *Store) Rescue(ctx context.Context, n uint64, r io.ReaderAt) error {
 	if err := s.packRows(ctx, s.fileRows(n), r, nil); err != nil {
 		return fmt.Errorf("rescue chunks of file %d: %w", n, err)
@@ -255,8 +254,8 @@ func (s *Store) Rescue(ctx context.Context, n uint64, r io.ReaderAt) error {
 	return nil
 }
 
-// packOnly is Rescue of those chunks that no other file holds that stays. It is for
-// Retire, which tells others that this one does not.
+// packUnique is like Rescue but skips chunks that another working file will continue to
+// provide. The caller must have marked n as retiring.
 func (s *Store) packOnly(ctx context.Context, n uint64, r io.ReaderAt) error {
 	elsewhere := func(row Row) bool {
 		locs, err := s.locations(row.ID)
@@ -282,9 +281,8 @@ func (s *Store) packOnly(ctx context.Context, n uint64, r io.ReaderAt) error {
 	return nil
 }
 
-// stays reports whether a place that was read is still one, in a file that is not about
-// to go. The order matters: a file whose Retire has ended meanwhile has lost its rows
-// before that.
+// willRemain reports whether l is still indexed and its file is not being retired. The order of
+// the checks matters: Retire deletes a file's rows before it clears the retiring mark.
 func (s *Store) stays(d id.Digest, l location) bool {
 	s.mu.RLock()
 	retires := s.retiring[l.file] > 0
@@ -296,9 +294,7 @@ func (s *Store) stays(d id.Digest, l location) bool {
 	return ok && err == nil
 }
 
-// PackFile packs every chunk of f that no pack holds, read from r, which holds
-// f's bytes: what Ingest with Locate left undone. ErrChanged where r holds other
-// bytes meanwhile; the chunks that it still holds are packed. Memory is bounded.
+// packFile implements Store.PackFile.
 func (s *Store) PackFile(ctx context.Context, f File, r io.ReaderAt) error {
 	if err := s.packRows(ctx, s.Rows(ctx, f, nil), r, nil); err != nil {
 		return fmt.Errorf("pack file %s: %w", f.Content.Short(), err)
@@ -306,11 +302,11 @@ func (s *Store) PackFile(ctx context.Context, f File, r io.ReaderAt) error {
 	return nil
 }
 
-// packTask is about how many bytes one task of packRows reads.
+// packTaskBytes is the approximate amount that one task of packRows reads.
 const packTask = 1 << 20
 
-// packRows packs the chunks of rows, read from r, unless a pack holds them or
-// skip says so.
+// packRows reads the given chunks from r and packs them, except those that are already stored
+// or for which skip returns true. skip may be nil.
 func (s *Store) packRows(ctx context.Context, rows iter.Seq2[Row, error], r io.ReaderAt, skip func(Row) bool) error {
 	if err := s.writable(); err != nil {
 		return err
@@ -318,7 +314,7 @@ func (s *Store) packRows(ctx context.Context, rows iter.Seq2[Row, error], r io.R
 	var (
 		g       gauge
 		mu      sync.Mutex
-		changed []id.Digest // the first few
+		changed []id.Digest // a sample for the error message
 		count   int
 	)
 	eg, gctx := errgroup.WithContext(ctx)
@@ -353,11 +349,11 @@ func (s *Store) packRows(ctx context.Context, rows iter.Seq2[Row, error], r io.R
 	if err := eg.Wait(); err != nil {
 		return err
 	}
-	if ctx.Err() != nil { // perhaps between two tasks, and the rest is not packed
+	if ctx.Err() != nil { // the loop may have stopped early without any task failing
 		return context.Cause(ctx)
 	}
 	if count > 0 {
-		return fmt.Errorf("%w: %d chunks, the first %v", ErrChanged, count, changed)
+		return fmt.Errorf("%w: %d chunks differ, including %v", ErrChanged, count, changed)
 	}
 	return nil
 }

@@ -14,39 +14,39 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
-// Lost is an object that a pack held and that damage has taken: history may need it, and
-// nothing else here is sure to have it.
+// Lost describes an object whose stored copy is corrupt or missing and needs repair.
 type Lost struct {
 	Kind Kind
 	ID   id.Digest
 	Len  int
-	// GivenUp: collections go on without it: see Collection.GiveUp. It is sought all the same.
+	// GivenUp is true if garbage collection proceeds without the object; see
+	// CollectOptions.GiveUp. It should still be repaired if possible.
 	GivenUp bool
 }
 
-// stretch is a part of a pack that is not known to be sound.
+// A packRange is a half-open range of bytes in a pack.
 type stretch struct {
 	pack     uint32
 	from, to int64
 }
 
-// wholePack is the end of a stretch that ends with its pack.
+// packEnd is the upper bound of a packRange that extends to the end of the pack.
 const wholePack = 1 << 62
 
 func lostKey(k key) []byte { return append([]byte(prefixLost+string(rune(k.kind))), k.id[:]...) }
 
-// givenUp reports whether the row of a lost object says so: there is a byte behind its length.
+// givenUp reports whether the value of a prefixLost row has the trailing given-up flag.
 func givenUp(row []byte) bool { return len(row) == 5 }
 
-// setLost adds to a batch that an object is lost. One that was given up stays so.
+// setLost adds a row to b that records k as lost. It preserves the given-up flag.
 func (s *Store) setLost(b *kv.Batch, k key, n int) {
 	if v, _, err := s.kv.Get(lostKey(k)); err != nil || !givenUp(v) {
 		b.Set(lostKey(k), lengthValue(n))
 	}
 }
 
-// spoilt reports whether err says that stored bytes are damaged, for good or as far as the
-// disk can tell, and not that this process lacks something.
+// isDamage reports whether err indicates corrupt data or a failing disk, as opposed to a
+// problem such as running out of file descriptors.
 func spoilt(err error) bool { return gone(err) || errors.Is(err, syscall.EIO) }
 
 // Damaged gets a token whenever something more is lost, or may be: Check finds out.
@@ -59,7 +59,7 @@ func (s *Store) tellDamaged() {
 	}
 }
 
-// suspect has Check look at a part of a pack.
+// suspect queues a range for Verifier.Check.
 func (s *Store) suspect(x stretch) {
 	s.mu.Lock()
 	if !slices.Contains(s.suspects, x) {
@@ -69,8 +69,8 @@ func (s *Store) suspect(x stretch) {
 	s.tellDamaged()
 }
 
-// suspectPack is suspect of a whole pack in which something damaged was read: damage seldom
-// comes alone. Once in a run is enough.
+// suspectPack queues a whole pack after one corrupt object was found in it, since corruption is
+// rarely isolated. Each pack is queued this way only once per Open.
 func (s *Store) suspectPack(n uint32) {
 	s.mu.Lock()
 	seen := s.spoilt[n]
@@ -103,11 +103,11 @@ func (s *Store) findGone(there []uint32) (last uint32, err error) {
 	return last, err
 }
 
-// errEnough ends a walk.
+// errStop ends an iteration early.
 var errEnough = errors.New("enough")
 
-// lose notes that object k is not at p any more. Where it is gone for good its row goes with
-// the same batch, unless it was stored again meanwhile.
+// markLost records that object k cannot be read at p, unless it has since been stored
+// elsewhere. If permanent is true, its pack row is deleted in the same batch.
 func (s *Store) lose(k key, p place, forGood bool) {
 	s.rowMu.Lock()
 	defer s.rowMu.Unlock()
@@ -123,19 +123,19 @@ func (s *Store) lose(k key, p place, forGood bool) {
 	}
 	s.setLost(b, k, int(p.raw))
 	if err := b.Commit(false); err != nil {
-		s.log.Error("drop index row", "error", err)
+		s.log.Error("cannot delete a chunk index entry", "error", err)
 	}
 	s.tellDamaged()
 }
 
-// found takes back that objects are lost: the batch says where they are.
+// clearLost adds the deletion of k's lost row to b.
 func (s *Store) found(b *kv.Batch, k key) {
 	if s.anyLost.Load() {
 		b.Delete(lostKey(k))
 	}
 }
 
-// Lost calls fn with what is lost, until it returns an error.
+// eachLost calls fn for every lost object and stops at the first error.
 func (s *Store) Lost(fn func(Lost) error) (err error) {
 	lo := []byte(prefixLost)
 	it, err := s.kv.Iter(lo, kv.PrefixEnd(lo))
@@ -156,9 +156,9 @@ func (s *Store) Lost(fn func(Lost) error) (err error) {
 	return nil
 }
 
-// Restore packs a lost object again if a file in a work tree still holds it, or it was stored
-// meanwhile. False: its bytes have to come from elsewhere, by Put. Either is durable, and the
-// object no longer lost, after Sync.
+// Restore repairs a lost object from local data. It returns false if there is no local copy;
+// the caller must then fetch the object and call Store.Put. In both cases the object stops
+// being lost at the next Store.Sync.
 func (s *Store) Restore(ctx context.Context, l Lost) (bool, error) {
 	k := key{l.Kind, l.ID}
 	if ok, err := s.stored(k); err != nil {
@@ -178,8 +178,8 @@ func (s *Store) Restore(ctx context.Context, l Lost) (bool, error) {
 	return true, s.put(ctx, k, data)
 }
 
-// Check looks through what is suspected of damage, and finds out which objects are lost. It
-// reads the packs concerned once, and the whole index if there is damage.
+// Check scans the packs that are suspected of corruption and records which objects are lost. If
+// it finds corruption, it also reads the whole index.
 func (s *Store) Check(ctx context.Context) error {
 	s.mu.Lock()
 	all := s.suspects
@@ -206,7 +206,7 @@ func (s *Store) Check(ctx context.Context) error {
 	return nil
 }
 
-// again keeps for the next Check what this one did not finish.
+// requeue returns unchecked ranges to the queue.
 func (s *Store) again(all []stretch, err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -214,7 +214,7 @@ func (s *Store) again(all []stretch, err error) error {
 	return err
 }
 
-// marks lists the packs that the index knows, each with its watermark, by number.
+// watermarks returns the indexed range of each pack, ordered by pack number.
 func (s *Store) marks() (out []stretch, err error) {
 	it, err := s.kv.Iter([]byte(prefixMark), kv.PrefixEnd([]byte(prefixMark)))
 	if err != nil {
@@ -229,15 +229,15 @@ func (s *Store) marks() (out []stretch, err error) {
 	return out, nil
 }
 
-// unsound returns the parts of a stretch in which there is no sound record. each, if not nil, is
-// called with every sound one; where it returns ErrCorrupt the record is none.
+// scanPack returns the ranges of x's pack that contain no intact record. If each is not nil, it
+// is called for every record with valid checksums and may reject the record by returning
+// ErrCorrupt.
 func (s *Store) unsound(ctx context.Context, x stretch, each func(pack.Found) error) (bad []stretch, err error) {
 	f, err := s.o.fs.OpenRead(filepath.Join(s.o.Dir, packName(x.pack)))
 	if gone(err) {
-		// Where somebody has removed the file it may still be open here: no byte is read from it or
-		// written to it any more.
+		// The file was deleted but may still be open. Stop writing to it and reading from it.
 		s.app.end(x.pack)
-		if err := s.Sync(ctx); err != nil { // what was written to it last has rows then, and is lost with the rest
+		if err := s.Sync(ctx); err != nil { // index its last records so that they are reported as lost
 			return nil, err
 		}
 		s.read.letGo(x.pack)
@@ -281,15 +281,15 @@ func (s *Store) unsound(ctx context.Context, x stretch, each func(pack.Found) er
 	if ended != nil {
 		return nil, ended
 	}
-	// Behind a place that cannot be read each object is looked at by itself.
+	// After a read error, every remaining object must be checked individually.
 	if err != nil || at < mark {
 		bad = append(bad, stretch{x.pack, at, wholePack})
 	}
 	return bad, nil
 }
 
-// checkRows reads every object that the index has in one of the stretches: what is not there
-// is lost. It returns how many are.
+// checkRows reads every indexed object that overlaps one of the ranges. It records the
+// unreadable ones as lost and returns their number.
 func (s *Store) checkRows(ctx context.Context, bad []stretch) (lost int, err error) {
 	it, err := s.kv.Iter([]byte(prefixPack), kv.PrefixEnd([]byte(prefixPack)))
 	if err != nil {
@@ -324,7 +324,8 @@ func (s *Store) checkRows(ctx context.Context, bad []stretch) (lost int, err err
 	return lost, nil
 }
 
-// checked notes that what a pack has lost is known: the next start need not look again.
+// finishCheck adjusts the watermark of a missing or truncated pack, so that the next Open does
+// not suspect it again.
 func (s *Store) checked(x stretch) error {
 	f, err := s.o.fs.OpenRead(filepath.Join(s.o.Dir, packName(x.pack)))
 	if gone(err) {

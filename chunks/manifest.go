@@ -30,18 +30,18 @@ const (
 
 // NodeRow is one row of a decoded manifest node.
 type NodeRow struct {
-	ID  id.Digest // of a chunk at level 0, else of a node one level below
-	Len int64     // bytes of the file below this row
+	ID  id.Digest // a chunk at level 0, otherwise a child node
+	Len int64     // number of file bytes that the row covers
 }
 
-// DecodedNode is a manifest node.
+// DecodedNode is the decoded form of a manifest node.
 type DecodedNode struct {
 	Level int
 	Rows  []NodeRow
-	Total int64 // bytes of the file below this node
+	Total int64 // number of file bytes that the node covers
 }
 
-// DecodeNode reads a node's encoding. Every error matches ErrCorrupt.
+// DecodeNode decodes a manifest node. Every error matches ErrCorrupt.
 func DecodeNode(b []byte) (DecodedNode, error) {
 	if len(b) < nodeHeader || len(b) > MaxNode {
 		return DecodedNode{}, fmt.Errorf("manifest node: %w: %d bytes", ErrCorrupt, len(b))
@@ -74,10 +74,10 @@ func DecodeNode(b []byte) (DecodedNode, error) {
 	return n, nil
 }
 
-// treeBuilder makes the manifest of rows given in order, with memory for one
-// node a level.
+// A treeBuilder builds a manifest from chunks added in file order. It keeps one node per level
+// in memory.
 type treeBuilder struct {
-	// put stores a node and returns its ID; b is the builder's.
+	// put stores a node and returns its ID. It must not retain b.
 	put    func(b []byte) (id.Digest, error)
 	levels []*treeLevel
 }
@@ -113,7 +113,7 @@ func (t *treeBuilder) push(level int, r NodeRow) error {
 	return nil
 }
 
-// flush stores the node under construction and hands it to the level above.
+// flush stores the current node of a level and adds it to its parent.
 func (t *treeBuilder) flush(level int) error {
 	l := t.levels[level]
 	d, err := t.put(l.buf)
@@ -125,13 +125,14 @@ func (t *treeBuilder) flush(level int) error {
 	return t.push(level+1, row)
 }
 
-// finish stores what is left and returns the root. Rows were added.
+// finish stores the remaining nodes and returns the root's ID. At least one chunk must have
+// been added.
 func (t *treeBuilder) finish() (id.Digest, error) {
 	for level := 0; ; level++ {
 		l := t.levels[level]
 		if level == len(t.levels)-1 {
 			if level > 0 && l.count == 1 {
-				// A node with one child is left out: the child is the root.
+				// Omit a root that would have only one child.
 				return id.Digest(l.buf[nodeHeader : nodeHeader+32]), nil
 			}
 			return t.put(l.buf)

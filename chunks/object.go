@@ -14,13 +14,14 @@ import (
 )
 
 const (
-	// MaxChunk is the longest chunk in bytes.
+	// MaxChunk is the maximum size of a chunk in bytes.
 	MaxChunk = cdc.MaxChunk
-	// MaxNode is the longest manifest node in bytes.
+	// MaxNode is the maximum size of a manifest node in bytes.
 	MaxNode = 64 << 10
 )
 
-// nodeContext separates manifest nodes from chunks: part of the format.
+// nodeContext is the BLAKE3 key derivation context that separates node IDs from chunk IDs. It
+// is part of the storage format.
 const nodeContext = "lockstep 2026 manifest node v1"
 
 // A hasher is 11 KB, so they are reused.
@@ -29,8 +30,7 @@ var (
 	fileHashers = sync.Pool{New: func() any { return blake3.New() }}
 )
 
-// Sum is the ID of data as an object of kind k, the zero digest for an unknown
-// kind.
+// Sum returns the ID of data as an object of kind k, or the zero digest if k is unknown.
 func Sum(k Kind, data []byte) (d id.Digest) {
 	switch k {
 	case Chunk:
@@ -45,16 +45,17 @@ func Sum(k Kind, data []byte) (d id.Digest) {
 	return d
 }
 
-// Verify reports ErrCorrupt where data is not object d.
+// Verify returns an error matching ErrCorrupt unless data is the content of object d.
 func Verify(k Kind, d id.Digest, data []byte) error {
 	if len(data) == 0 || len(data) > k.MaxLen() || Sum(k, data) != d {
-		return fmt.Errorf("%s %s: %w: %d bytes of something else", k, d.Short(), ErrCorrupt, len(data))
+		return fmt.Errorf("%s %s: %w: content (%d bytes) does not match the hash", k, d.Short(), ErrCorrupt, len(data))
 	}
 	return nil
 }
 
-// zeroChunks are the chunks that a run of zeros is cut into: the longest of each
-// class. They are known everywhere and stored nowhere. Part of the format.
+// zeroChunks maps the IDs of the zero chunks to their lengths. A long run of zeros splits into
+// chunks of its class's maximum size. Every node knows these chunks, so they are never stored.
+// This is part of the storage format.
 var zeroChunks = sync.OnceValue(func() map[id.Digest]int {
 	m := make(map[id.Digest]int)
 	for _, size := range []int64{0, 1 << 62} {
@@ -64,7 +65,7 @@ var zeroChunks = sync.OnceValue(func() map[id.Digest]int {
 	return m
 })
 
-// zeroIDs is zeroChunks the other way round.
+// zeroIDs is the inverse of zeroChunks.
 var zeroIDs = sync.OnceValue(func() map[int]id.Digest {
 	m := make(map[int]id.Digest)
 	for d, n := range zeroChunks() {
@@ -73,19 +74,17 @@ var zeroIDs = sync.OnceValue(func() map[int]id.Digest {
 	return m
 })
 
-// IsZero reports whether chunk d of n bytes is known to be all zeros, so that a
-// hole will do. It knows the chunks that runs of zeros are cut into, not the
-// shorter piece at a run's end.
+// IsZero reports whether chunk d of n bytes is a zero chunk, which can be written as a hole. It
+// does not recognize the shorter chunk at the end of a run of zeros.
 func IsZero(d id.Digest, n int) bool { m, ok := zeroChunks()[d]; return ok && m == n }
 
-// The coders are shared: EncodeAll and DecodeAll are safe for concurrent use and
-// wait for one of GOMAXPROCS inner coders.
+// The encoder and decoder are shared. Each serves up to GOMAXPROCS calls concurrently.
 var (
 	encoder = sync.OnceValue(func() *zstd.Encoder {
 		e, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderCRC(false),
 			zstd.WithEncoderConcurrency(runtime.GOMAXPROCS(0)), zstd.WithWindowSize(256<<10), zstd.WithSingleSegment(true))
 		if err != nil {
-			panic(err) // fixed options: a bug
+			panic(err) // the options are constant
 		}
 		return e
 	})
@@ -99,12 +98,11 @@ var (
 	})
 )
 
-// minCompress is the length in bytes below which compression is not tried: the
-// frame's own bytes eat what it could save.
+// minCompress is the size in bytes below which zstd's frame overhead outweighs any saving.
 const minCompress = 64
 
-// compress appends the zstd form of data to dst and returns true where it is
-// shorter by at least a sixteenth; otherwise it returns dst as it was.
+// compress appends the zstd encoding of data to dst if that saves at least a sixteenth.
+// Otherwise it returns dst unchanged and false.
 func compress(dst, data []byte) ([]byte, bool) {
 	if len(data) < minCompress {
 		return dst, false
@@ -116,21 +114,20 @@ func compress(dst, data []byte) ([]byte, bool) {
 	return out, true
 }
 
-// Compress returns the stored form of data that Decode reads, where it is shorter by at
-// least a sixteenth: for who sends what lies uncompressed in a file.
+// Compress returns data compressed in the form that Decode accepts. It returns false if
+// compression saves less than a sixteenth.
 func Compress(data []byte) ([]byte, bool) { return compress(nil, data) }
 
 const (
-	// samplePieces of samplePiece bytes each, evenly spread, are looked at by Dense:
-	// 2 KiB tell random bytes (1.00 +- 0.01 of what is expected) from all that shrinks.
+	// LooksIncompressible samples evenly spaced pieces, 2 KiB in total. That is enough to
+	// estimate the collision rate of random bytes to within 1%.
 	samplePieces = 16
 	samplePiece  = 128
 )
 
-// Dense reports whether a sample of data has bytes spread as evenly as those of
-// compressed, encrypted and random data are: Compress is then not worth a try. It takes
-// a microsecond or two, compressing a chunk of text 300. Repeats of what is dense itself
-// it does not see.
+// LooksIncompressible reports whether a sample of data has the uniform byte distribution of
+// compressed, encrypted or random data. It takes 1-2 µs, compared with about 300 µs to
+// compress a chunk of text. It does not detect repetitions of random data.
 func Dense(data []byte) bool {
 	const n = samplePieces * samplePiece
 	if len(data) < 2*n {
@@ -143,8 +140,8 @@ func Dense(data []byte) bool {
 			count[b]++
 		}
 	}
-	// Pairs of equal bytes: of even ones there are n*(n-1)/256. Up to 15 % more is
-	// 7.8 bits a byte (Renyi's entropy, which Shannon's is not below).
+	// Uniform data has n*(n-1)/256 ordered pairs of equal bytes. Up to 15% more corresponds to
+	// a Rényi entropy of 7.8 bits per byte, which is a lower bound on the Shannon entropy.
 	pairs := 0
 	for _, c := range count {
 		pairs += c * (c - 1)
@@ -152,8 +149,8 @@ func Dense(data []byte) bool {
 	return pairs*256 < n*(n-1)*115/100
 }
 
-// decompress appends the object of at most n bytes to dst. The result never
-// grows past n, whatever the frame says.
+// decompress appends the decompressed data to dst. It fails rather than produce more than n
+// bytes, whatever the frame header claims.
 func decompress(dst, data []byte, n int) ([]byte, error) {
 	if cap(dst)-len(dst) < n {
 		dst = append(make([]byte, 0, len(dst)+n), dst...)
@@ -162,12 +159,12 @@ func decompress(dst, data []byte, n int) ([]byte, error) {
 	if err != nil {
 		return dst, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
-	return dst[:len(out)], nil // with all its room, for the next one may be longer
+	return dst[:len(out)], nil // keep the full capacity for reuse
 }
 
-// Decode undoes what Raw did and verifies: data is the stored form of object d,
-// n its length where it is known, else 0. The result is in buf if that has the
-// room, or in data itself when it was not compressed.
+// Decode decompresses and verifies object d as returned by Store.Raw. n is the uncompressed
+// length, or 0 if unknown. The result aliases data if that was not compressed, and otherwise
+// uses buf if it is large enough.
 func Decode(k Kind, d id.Digest, data []byte, zstd bool, n int, buf []byte) ([]byte, error) {
 	limit := k.MaxLen()
 	if n < 0 || n > limit {
@@ -186,8 +183,8 @@ func Decode(k Kind, d id.Digest, data []byte, zstd bool, n int, buf []byte) ([]b
 	return data, Verify(k, d, data)
 }
 
-// gauge decides whether compressing is worth a try: after four chunks of a file
-// in a row that did not shrink, every eighth is tried.
+// A compressProbe avoids compressing incompressible files. After four consecutive chunks fail
+// to shrink, only every eighth is tried. A nil probe always tries.
 type gauge struct{ misses, calls atomic.Uint32 }
 
 func (g *gauge) try() bool {

@@ -13,8 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// packFile and packFS are what packs need of the operating system; tests put
-// failures in between.
+// packFile and packFS abstract the filesystem so that tests can inject failures.
 type packFile interface {
 	io.ReaderAt
 	io.WriterAt
@@ -25,8 +24,8 @@ type packFile interface {
 }
 
 type packFS interface {
-	Create(name string) (packFile, error) // must not exist
-	Open(name string) (packFile, error)   // to read and write
+	Create(name string) (packFile, error) // fails if the file exists
+	Open(name string) (packFile, error)   // opens for reading and writing
 	OpenRead(name string) (packFile, error)
 	Remove(name string) error
 	SyncDir(dir string) error
@@ -45,8 +44,8 @@ func (f osFile) Size() (int64, error) {
 	return fi.Size(), nil
 }
 
-// fresh has what is read of f next come from the disk rather than from memory, where a disk that
-// has gone bad since does not show. What was not written yet stays.
+// dropPageCache evicts the clean pages of f, so that later reads show what is really on the
+// disk.
 func fresh(f packFile) {
 	if x, ok := f.(osFile); ok {
 		vfs.Fresh(x.File)
@@ -81,7 +80,7 @@ func (osFS) Names(dir string) ([]string, error) {
 
 func packName(n uint32) string { return fmt.Sprintf("%08x.pack", n) }
 
-// parsePackName returns false for a name that packName does not make.
+// parsePackName is the inverse of packName.
 func parsePackName(name string) (n uint32, ok bool) {
 	if len(name) != 13 {
 		return 0, false
@@ -90,34 +89,34 @@ func parsePackName(name string) (n uint32, ok bool) {
 	return n, err == nil && packName(n) == name
 }
 
-// packWriter is a pack with bytes that may not be durable yet.
+// An openPack is a pack that is open for writing and may have unsynced records.
 type packWriter struct {
 	n      uint32
 	f      packFile
-	end    int64 // behind the last whole record
-	synced int64 // all below is durable and has index rows
+	end    int64 // offset after the last complete record
+	synced int64 // records below this offset are durable and indexed
 }
 
-// appender writes records. Lock order: mu before Store.mu.
+// An appender appends records to the active pack and starts a new pack when that is full.
 type appender struct {
 	dir    string
 	fs     packFS
 	rollAt int64
 
 	mu     sync.Mutex
-	active *packWriter   // nil: the next append begins a pack
-	sealed []*packWriter // full, not synced yet
+	active *packWriter   // nil if the next write must create a pack
+	sealed []*packWriter // closed to new records but not yet synced
 	next   uint32        // number of the next pack
-	newDir bool          // a pack was made since the directory was synced
+	newDir bool          // a pack was created since the last directory sync
 }
 
-// maxSealed is how many full packs may wait for an fsync before the writer that
-// filled one pays for it: it bounds what a later Sync has to wait for.
+// maxSealed is the number of unsynced full packs at which a write triggers a sync. It bounds
+// the latency of later syncs.
 const maxSealed = 3
 
-// write appends whole records to the active pack and calls done, with mu held,
-// with the pack's number and the offset of the first. full says that Sync is due.
-// After a failed write that pack takes no more records: its tail is unknown.
+// write appends the records in b and calls done, with mu held, with the pack number and offset
+// at which they start. full reports that a sync is due. A failed write seals the pack, because
+// the state of its tail is unknown.
 func (a *appender) write(b []byte, done func(n uint32, off int64)) (full bool, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -131,7 +130,7 @@ func (a *appender) write(b []byte, done func(n uint32, off int64)) (full bool, e
 	}
 	w := a.active
 	if _, err := w.f.WriteAt(b, w.end); err != nil {
-		// What was written of it would be a torn tail: take it back if possible.
+		// Try to remove the partial record.
 		_ = w.f.Truncate(w.end)
 		a.seal()
 		return false, fmt.Errorf("write pack %q: %w", packName(w.n), err)
@@ -141,22 +140,22 @@ func (a *appender) write(b []byte, done func(n uint32, off int64)) (full bool, e
 	return len(a.sealed) >= maxSealed, nil
 }
 
-// seal ends the active pack.
+// seal closes the active pack to new records. The caller must hold mu.
 func (a *appender) seal() {
 	a.sealed = append(a.sealed, a.active)
 	a.active = nil
 }
 
-// begin makes the next pack.
+// create starts the next pack. The caller must hold mu.
 func (a *appender) begin() error {
 	name := packName(a.next)
 	f, err := a.fs.Create(filepath.Join(a.dir, name))
 	if errors.Is(err, fs.ErrExist) {
-		a.next++ // left by an attempt that failed
-		return fmt.Errorf("make pack %q: %w", name, err)
+		a.next++ // skip the file left by a failed attempt
+		return fmt.Errorf("create pack %q: %w", name, err)
 	}
 	if err != nil {
-		return fmt.Errorf("make pack %q: %w", name, err)
+		return fmt.Errorf("create pack %q: %w", name, err)
 	}
 	a.next++
 	if _, err := f.WriteAt(pack.AppendHeader(nil, uint64(a.next-1)), 0); err != nil {
@@ -168,7 +167,7 @@ func (a *appender) begin() error {
 	return nil
 }
 
-// handles keeps some packs open for reading.
+// A handleCache is an LRU cache of packs that are open for reading.
 type handles struct {
 	dir string
 	fs  packFS
@@ -176,8 +175,8 @@ type handles struct {
 	mu    sync.Mutex
 	open  map[uint32]*handle
 	tick  uint64
-	users map[uint32]int // by pack, of evicted handles too
-	idle  sync.Cond      // a pack has no user any more; its lock is mu
+	users map[uint32]int // readers per pack, including those of evicted handles
+	idle  sync.Cond      // signaled when a pack's last reader leaves; uses mu
 }
 
 func newHandles(dir string, fs packFS) *handles {
@@ -189,15 +188,15 @@ func newHandles(dir string, fs packFS) *handles {
 type handle struct {
 	n    uint32
 	f    packFile
-	refs int    // users now
+	refs int    // current readers
 	used uint64 // tick of the last use
-	gone bool   // evicted: the last user closes it
+	gone bool   // the last reader closes the file
 }
 
 // maxHandles bounds the packs open for reading.
 const maxHandles = 64
 
-// acquire opens pack n; the caller releases it.
+// acquire returns a handle for pack n. The caller must release it.
 func (h *handles) acquire(n uint32) (*handle, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -225,7 +224,7 @@ func (h *handles) release(x *handle) {
 	defer h.mu.Unlock()
 	x.refs--
 	if x.gone && x.refs == 0 {
-		_ = x.f.Close() // opened for reading: nothing to lose
+		_ = x.f.Close() // read-only
 	}
 	if h.users[x.n]--; h.users[x.n] == 0 {
 		delete(h.users, x.n)
@@ -233,8 +232,8 @@ func (h *handles) release(x *handle) {
 	}
 }
 
-// letGo closes a pack that no place names any more, once nobody reads in it: each reads one
-// object and then lets it go.
+// closeWhenIdle waits until pack n has no readers and closes it. The wait is short, since
+// readers acquire a handle for one object at a time.
 func (h *handles) letGo(n uint32) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -246,7 +245,7 @@ func (h *handles) letGo(n uint32) {
 	}
 }
 
-// evict closes the handle that was not used for longest. mu is held.
+// evict drops the least recently used handle. The caller must hold mu.
 func (h *handles) evict() {
 	var oldest *handle
 	var n uint32

@@ -11,20 +11,20 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks/cdc"
 )
 
-// block is one stretch of a file on its way through the pipeline.
+// A block is a part of a file that passes through the pipeline.
 type block struct {
 	buf  *[]byte
-	data []byte // from the first byte not yet cut
-	base int64  // its offset in the file
-	old  int    // so many bytes at its begin were in the block before
-	rows []Row  // the chunks that begin and end in data
+	data []byte // starts at a chunk boundary
+	base int64  // file offset of data
+	old  int    // number of leading bytes carried over from the previous block
+	rows []Row  // the chunks that lie entirely within data
 	done chan struct{}
-	uses atomic.Int32 // of buf: the content hash and the chunks
+	uses atomic.Int32 // number of stages that still need buf
 }
 
-// pipeline ingests one large file. The caller's goroutine reads and cuts; one
-// hashes the content in order; workers hash and pack chunks; one builds the
-// manifest in order. A fixed number of blocks goes round.
+// A pipeline ingests one large file. One goroutine reads the file and finds chunk boundaries,
+// one computes the content hash, several hash and pack the chunks, and one builds the manifest.
+// A fixed set of buffers bounds its memory use.
 type pipeline struct {
 	s     *Store
 	r     io.ReaderAt
@@ -44,7 +44,7 @@ func (s *Store) ingestLarge(ctx context.Context, r io.ReaderAt, size int64, m Mo
 	workers := min(s.o.Workers, maxWorkers)
 	blocks, length := workers+3, blockBytes+p.class.Max
 	if p.class.Max > 1<<20 {
-		// Four blocks of 8 MiB would pass the bound, three do not.
+		// Only three 8 MiB blocks fit in the memory limit.
 		workers, blocks, length = min(workers, 2), 3, 2*MaxChunk
 	}
 	p.free = make(chan *[]byte, blocks)
@@ -53,7 +53,7 @@ func (s *Store) ingestLarge(ctx context.Context, r io.ReaderAt, size int64, m Mo
 	}
 	p.content = make(chan *block, blocks)
 	p.work = make(chan *block, blocks)
-	// Blocks wait here without their buffers, so this bounds only rows.
+	// Blocks in this queue may have released their buffers, so it can be longer.
 	p.order = make(chan *block, 2*blocks)
 
 	f := File{Size: size}
@@ -74,13 +74,13 @@ func (s *Store) ingestLarge(ctx context.Context, r io.ReaderAt, size int64, m Mo
 	return f, nil
 }
 
-// read fills blocks, cuts them and sends them on. The bytes behind the last cut
-// of a block begin the next one.
+// read reads blocks, splits them into chunks and passes them to the other stages. The bytes
+// after a block's last boundary are carried over to the next block.
 func (p *pipeline) read(ctx context.Context) error {
 	defer close(p.content)
 	defer close(p.work)
 	defer close(p.order)
-	var carry []byte // a copy: the block that it was in may be released meanwhile
+	var carry []byte // copied, because the previous block's buffer may be reused
 	for off := int64(0); off < p.size; {
 		var buf *[]byte
 		select {
@@ -99,7 +99,7 @@ func (p *pipeline) read(ctx context.Context) error {
 		at := p.cut(b, off == p.size)
 		carry = append(carry[:0], b.data[at:]...)
 		b.uses.Store(2)
-		p.content <- b // never blocks: there are no more blocks than room
+		p.content <- b // never blocks: the channel has room for every buffer
 		p.work <- b
 		select {
 		case p.order <- b:
@@ -128,7 +128,7 @@ func (p *pipeline) release(b *block) {
 	}
 }
 
-// hash makes the content hash.
+// hash computes the content hash.
 func (p *pipeline) hash(f *File) {
 	h := fileHashers.Get().(*blake3.Hasher)
 	defer fileHashers.Put(h)
@@ -156,7 +156,7 @@ func (p *pipeline) pack(ctx context.Context) error {
 	return nil
 }
 
-// build makes the manifest and records locations.
+// build builds the manifest and records locations.
 func (p *pipeline) build(ctx context.Context) (root [32]byte, err error) {
 	t := p.s.newTree(ctx)
 	l := locator{s: p.s, file: p.m.File}

@@ -16,16 +16,15 @@ import (
 // maxLocations bounds how many files are tried for one chunk.
 const maxLocations = 16
 
-// Get returns object d, verified, in buf if that has the room. It asks the packs,
-// then the files that are known to hold it; a place whose bytes are not the
-// object is forgotten. ErrMissing: nothing here has it.
+// Get returns the verified content of object d, using buf if it is large enough. It tries
+// packs, clones and working files in that order, and forgets copies that turn out to be
+// corrupt. It returns a *MissingError if there is no intact copy.
 func (s *Store) Get(ctx context.Context, d id.Digest, k Kind, buf []byte) ([]byte, error) {
 	return s.get(ctx, key{k, d}, buf, s.openLocation)
 }
 
-// Raw returns object d in a form that Decode reads: as it is stored, compressed
-// or not. Packed bytes are only checked against their checksum, since the other
-// side verifies them; bytes from a file are verified.
+// Raw returns object d in its stored form, which Decode accepts. For packed objects only the
+// checksum is verified, because the receiver verifies the hash.
 func (s *Store) Raw(ctx context.Context, d id.Digest, k Kind) (data []byte, zstd bool, err error) {
 	return s.raw(ctx, key{k, d}, nil, s.openLocation)
 }
@@ -49,19 +48,18 @@ func (s *Store) raw(ctx context.Context, k key, buf []byte, open openFunc) (data
 		}
 	}
 	why := err
-	// get reports and forgets the bad place, and tries the files.
+	// get handles the bad record and falls back to clones and working files.
 	data, err = s.get(ctx, k, buf, open)
-	if err == nil && errors.Is(why, syscall.EIO) { // the next time it may not pass
-		s.log.Warn("a stored object could not be read at first", "kind", k.kind, "id", k.id, "error", why)
+	if err == nil && errors.Is(why, syscall.EIO) { // the disk may be failing
+		s.log.Warn("reading a stored object succeeded only after a retry", "kind", k.kind, "id", k.id, "error", why)
 	}
 	return data, false, err
 }
 
-// Has reports for each chunk whether a place of it is known here. The bytes are
-// not looked at.
+// Has reports for each chunk whether it is indexed. It does not read the data.
 func (s *Store) Has(ids []id.Digest) []bool { return s.HasKind(Chunk, ids) }
 
-// HasKind is Has for objects of kind k.
+// HasKind is like Has for objects of kind k.
 func (s *Store) HasKind(k Kind, ids []id.Digest) []bool {
 	out := make([]bool, len(ids))
 	for i, d := range ids {
@@ -90,7 +88,8 @@ func (s *Store) has(k key) bool {
 	return it.Close() == nil && ok
 }
 
-// find is lookup for who neither uses the object nor relies on it.
+// find returns the pack entry of an object without pinning it. Callers that rely on the object
+// staying in the store must use pinSet.lookup.
 func (s *Store) find(k key) (place, bool, error) {
 	s.mu.RLock()
 	p, ok := s.fresh[k]
@@ -114,7 +113,7 @@ func (s *Store) find(k key) (place, bool, error) {
 	c.value = v
 	p, err = decodePlace(k.kind, v)
 	if err != nil {
-		s.log.Error("chunk index", "object", k.id, "error", err)
+		s.log.Error("ignoring a malformed chunk index entry", "object", k.id, "error", err)
 		s.dropRow(packKey(k), v)
 		return place{}, false, nil
 	}
@@ -160,8 +159,8 @@ func (s *Store) get(ctx context.Context, k key, buf []byte, open openFunc) ([]by
 	return nil, &MissingError{Kind: k.kind, ID: k.id, Err: why}
 }
 
-// follow reads an object at p, and where that fails at the place that it has by now: a
-// collection may have moved it. It returns the place that was read last.
+// follow calls read with p. If that fails because garbage collection has moved the object, it
+// retries with the new entry. It returns the last entry tried.
 func (s *Store) follow(k key, p place, read func(place) error) (place, error) {
 	for {
 		err := read(p)
@@ -176,10 +175,10 @@ func (s *Store) follow(k key, p place, read func(place) error) (place, error) {
 	}
 }
 
-// payloads are buffers for compressed payloads.
+// payloads pools buffers for compressed payloads.
 var payloads = sync.Pool{New: func() any { return new([]byte) }}
 
-// readPlace reads and verifies an object from a pack.
+// readObject reads, decompresses and verifies the object at p.
 func (s *Store) readPlace(k key, p place, buf []byte) ([]byte, error) {
 	if !p.zstd() {
 		data, err := s.readPayload(k, p, buf)
@@ -198,8 +197,8 @@ func (s *Store) readPlace(k key, p place, buf []byte) ([]byte, error) {
 	return Decode(k.kind, k.id, data, true, int(p.raw), grow(buf, int(p.raw)))
 }
 
-// readPayload reads the record at p and checks that it is object k's and that
-// its payload is sound. The result is in buf if that has the room.
+// readPayload returns the stored form of object k after checking the record's header and
+// checksum. It uses buf if that is large enough.
 func (s *Store) readPayload(k key, p place, buf []byte) ([]byte, error) {
 	h, err := s.read.acquire(p.pack)
 	if err != nil {
@@ -215,7 +214,7 @@ func (s *Store) readPayload(k key, p place, buf []byte) ([]byte, error) {
 	}
 	rec, err := pack.ParseRecord(hdr[:], maxLen)
 	if err != nil || rec.ID != k.id || Kind(rec.Kind) != k.kind || rec.Stored != p.stored || rec.Raw != p.raw || rec.Flags != p.flags {
-		return nil, fmt.Errorf("pack %q at %d: %w: not the record that the index says", packName(p.pack), p.off, ErrCorrupt)
+		return nil, fmt.Errorf("pack %q at %d: %w: record does not match the index", packName(p.pack), p.off, ErrCorrupt)
 	}
 	data := grow(buf, int(p.stored))
 	if err := pack.ReadFull(f, data, int64(p.off)+pack.RecordHeaderLen); err != nil {
@@ -227,37 +226,37 @@ func (s *Store) readPayload(k key, p place, buf []byte) ([]byte, error) {
 	return data, nil
 }
 
-// unread returns the error of a read. One of the disk is told here: whoever reads tries again, or elsewhere, and
-// where that goes well nobody would know that the disk begins to fail.
+// readError wraps an error from reading pack n. It also logs I/O errors, because a successful
+// retry would otherwise hide a failing disk.
 func (s *Store) unread(n uint32, err error) error {
 	err = fmt.Errorf("read pack %q: %w", packName(n), err)
 	if errors.Is(err, syscall.EIO) {
-		s.log.Warn("read a pack of chunks", "error", err)
+		s.log.Warn("I/O error while reading a pack; the disk may be failing", "error", err)
 	}
 	return err
 }
 
-// gone reports whether err says that the bytes are not there for good, rather
-// than that they could not be read now.
+// isPermanent reports whether err means that the data is gone, so that retrying cannot help.
 func gone(err error) bool {
 	return errors.Is(err, ErrCorrupt) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
-// badPlace forgets a place whose bytes are not the object, so that good ones are
-// stored when they come. After a mere read error it is kept.
+// handleFailure invalidates an entry that could not be read and, if the cause is damage, queues
+// its pack for checking.
 func (s *Store) badPlace(k key, p place, err error) {
 	if s.dropPlace(k, p, err) && spoilt(err) {
 		s.suspectPack(p.pack)
 	}
 }
 
-// dropPlace is badPlace for who looks through the whole pack anyway. False: it is not the
-// object's place any more.
+// invalidate records that reading k at p failed with err. After a permanent failure it removes
+// the entry, so that a good copy can be stored. It returns false if p is no longer the object's
+// entry.
 func (s *Store) dropPlace(k key, p place, err error) bool {
 	if now, ok, ferr := s.find(k); ferr == nil && (!ok || now != p) {
 		return false
 	}
-	s.log.Error("stored object cannot be used", "kind", k.kind, "id", k.id, "error", err)
+	s.log.Error("cannot read a stored object", "kind", k.kind, "id", k.id, "error", err)
 	s.known.forget(k)
 	if !spoilt(err) {
 		return true
@@ -274,7 +273,7 @@ func (s *Store) dropPlace(k key, p place, err error) bool {
 	return true
 }
 
-// dropRow deletes an index row while it says what.
+// deleteIfEqual deletes a row if it still has the given value.
 func (s *Store) dropRow(row, what []byte) {
 	s.rowMu.Lock()
 	defer s.rowMu.Unlock()
@@ -285,11 +284,12 @@ func (s *Store) dropRow(row, what []byte) {
 	b := s.kv.NewBatch()
 	b.Delete(row)
 	if err := b.Commit(false); err != nil {
-		s.log.Error("drop index row", "error", err)
+		s.log.Error("cannot delete a chunk index entry", "error", err)
 	}
 }
 
-// openFunc opens a located file; done is called after its use.
+// An openFunc opens a clone or working file by number. The caller calls done when it has
+// finished reading.
 type openFunc func(file uint64) (r io.ReaderAt, done func(), err error)
 
 func (s *Store) openLocation(file uint64) (io.ReaderAt, func(), error) {
@@ -297,21 +297,21 @@ func (s *Store) openLocation(file uint64) (io.ReaderAt, func(), error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	return f, func() { _ = f.Close() }, nil // read only: nothing to lose
+	return f, func() { _ = f.Close() }, nil // read-only
 }
 
-// location is one place of a chunk in a file.
+// A location is the position of a chunk in a clone or working file.
 type location struct {
 	file uint64
 	Row
 }
 
-// locations lists the files that may hold chunk d.
+// find returns up to maxLocations locations of chunk d.
 func (s *Store) locations(d id.Digest) (out []location, err error) {
 	return s.locationsFrom(d, 0)
 }
 
-// locationsFrom is locations of the files from number from on.
+// findFrom is like find but considers only files numbered from or higher.
 func (s *Store) locationsFrom(d id.Digest, from uint64) (out []location, err error) {
 	c := scratches.Get().(*scratch)
 	defer scratches.Put(c)
@@ -323,7 +323,7 @@ func (s *Store) locationsFrom(d id.Digest, from uint64) (out []location, err err
 	for len(out) < maxLocations && it.Next() {
 		file, r, err := decodeLocation(it.Key(), it.Value())
 		if err != nil {
-			s.log.Error("chunk index", "object", d, "error", err)
+			s.log.Error("ignoring a malformed chunk index entry", "object", d, "error", err)
 			continue
 		}
 		out = append(out, location{file, r})
@@ -350,16 +350,16 @@ func (s *Store) readLocations(d id.Digest, buf []byte, open openFunc) ([]byte, e
 	return nil, why
 }
 
-var errNowhere = errors.New("no place is known")
+var errNowhere = errors.New("no known location")
 
-// readLocation reads and verifies a chunk in a file, and forgets the location
-// where the file is gone or holds other bytes now.
+// readLocation reads and verifies the chunk at l. It deletes the location if the file is gone
+// or has changed.
 func (s *Store) readLocation(l location, buf []byte, open openFunc) ([]byte, error) {
 	r, done, err := open(l.file)
 	if err == nil {
 		b := grow(buf, l.Len)
 		err = pack.ReadFull(r, b, l.Offset)
-		if f, ok := r.(served); err == nil && !(ok && f.Unchanged.Unchanged()) { // asked after the read
+		if f, ok := r.(served); err == nil && !(ok && f.Unchanged.Unchanged()) { // must be checked after the read
 			err = Verify(Chunk, l.ID, b)
 		}
 		done()
@@ -376,7 +376,7 @@ func (s *Store) readLocation(l location, buf []byte, open openFunc) ([]byte, err
 	return nil, fmt.Errorf("file %d at %d: %w", l.file, l.Offset, err)
 }
 
-// grow returns n bytes, in buf if that has the room.
+// grow returns a slice of n bytes, reusing buf if it is large enough.
 func grow(buf []byte, n int) []byte {
 	if cap(buf) >= n {
 		return buf[:n]

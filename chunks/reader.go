@@ -9,7 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// maxReaderFiles bounds the located files that a Reader keeps open.
+// maxReaderFiles limits the number of files that a Reader keeps open.
 const maxReaderFiles = 16
 
 // Reader is Get for many objects in a row: it keeps the located files open that
@@ -24,18 +24,18 @@ type Reader struct {
 // Reader returns a Reader; the caller closes it.
 func (s *Store) Reader() *Reader { return &Reader{s: s, files: make(map[uint64]LocationFile)} }
 
-// Get is Store.Get.
+// Get is like Store.Get.
 func (r *Reader) Get(ctx context.Context, d id.Digest, k Kind, buf []byte) ([]byte, error) {
 	return r.s.get(ctx, key{k, d}, buf, r.open)
 }
 
-// Raw is Store.Raw; data is in buf if that has the room. Bytes from a file that is
-// Unchanged are not verified.
+// Raw is like Store.Raw but uses buf if it is large enough. It skips verification for files
+// that report being Unchanged, so the receiver must verify the data.
 func (r *Reader) Raw(ctx context.Context, d id.Digest, k Kind, buf []byte) (data []byte, zstd bool, err error) {
 	return r.s.raw(ctx, key{k, d}, buf, r.openServed)
 }
 
-// open hands out a kept file, or one to be closed after use where enough are kept.
+// open is an openFunc that caches up to maxReaderFiles files.
 func (r *Reader) open(n uint64) (io.ReaderAt, func(), error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -53,7 +53,7 @@ func (r *Reader) open(n uint64) (io.ReaderAt, func(), error) {
 	return f, func() {}, nil
 }
 
-// openServed is open for bytes that the other side verifies.
+// openTrusted is like open but allows unchanged files to be read without verification.
 func (r *Reader) openServed(n uint64) (io.ReaderAt, func(), error) {
 	f, done, err := r.open(n)
 	if u, ok := f.(Unchanged); ok && err == nil {
@@ -62,10 +62,10 @@ func (r *Reader) openServed(n uint64) (io.ReaderAt, func(), error) {
 	return f, done, err
 }
 
-// served is a file whose bytes need no hash while it is unchanged.
+// A trustedFile is read without verification for as long as it is unchanged.
 type served struct{ Unchanged }
 
-// Close closes the files. The caller has ended all calls of Get and Raw.
+// Close closes the cached files. No other calls may be in progress.
 func (r *Reader) Close() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -14,11 +14,11 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
-// rowBatchBytes is when a batch of index rows is committed: it bounds memory.
+// rowBatchBytes is the size at which a batch of index rows is committed, to bound memory use.
 const rowBatchBytes = 1 << 20
 
-// recover brings the index up to date with the packs and decides where the next
-// record goes. It runs before anything else uses the store.
+// run brings the index up to date with the packs and sets where the next record is written. It
+// must finish before the store is used.
 func (s *Store) recover(ctx context.Context) error {
 	if err := s.bury(ctx); err != nil {
 		return err
@@ -27,8 +27,8 @@ func (s *Store) recover(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// A killed process may have left names that are not durable, the directory's
-	// own among them; rows must not precede them.
+	// A killed process may have left unsynced directory entries, including that of the pack
+	// directory. They must be durable before index rows refer to them.
 	for _, dir := range []string{s.o.Dir, filepath.Dir(s.o.Dir)} {
 		if err := s.o.fs.SyncDir(dir); err != nil {
 			return fmt.Errorf("sync directory %q: %w", dir, err)
@@ -41,13 +41,13 @@ func (s *Store) recover(ctx context.Context) error {
 	if s.app.next, err = s.nextNumber(last); err != nil {
 		return err
 	}
-	if last == 0 && len(numbers) > maxSealed+1 { // the last ones may never have been synced
+	if last == 0 && len(numbers) > maxSealed+1 { // the index was lost; only the newest packs can be unsynced
 		s.anew = numbers[len(numbers)-maxSealed-1]
 	}
 	for i, n := range numbers {
 		s.app.next = max(s.app.next, n+1)
 		w, err := s.recoverPack(ctx, n)
-		if errors.Is(err, syscall.EIO) { // the others are of use all the same
+		if errors.Is(err, syscall.EIO) { // the other packs are still usable
 			s.log.Error("pack cannot be read", "pack", packName(n), "error", err)
 			s.suspect(stretch{n, 0, wholePack})
 			continue
@@ -67,7 +67,7 @@ func (s *Store) recover(ctx context.Context) error {
 	return nil
 }
 
-// packNumbers lists the packs that are there, without those that are to be removed.
+// listPacks returns the sorted numbers of the packs on disk, excluding condemned ones.
 func (s *Store) packNumbers() ([]uint32, error) {
 	names, err := s.o.fs.Names(s.o.Dir)
 	if err != nil {
@@ -84,28 +84,28 @@ func (s *Store) packNumbers() ([]uint32, error) {
 				numbers = append(numbers, n)
 			}
 		} else {
-			s.log.Warn("unknown file beside the packs", "name", name)
+			s.log.Warn("ignoring an unknown file in the pack directory", "name", name)
 		}
 	}
 	slices.Sort(numbers)
 	return numbers, nil
 }
 
-// watermark returns below which offset all records of the pack have rows.
+// watermark returns the offset up to which pack n has been indexed, or 0 if there is none.
 func (s *Store) watermark(n uint32) (int64, error) {
 	v, ok, err := s.kv.Get(markKey(n))
 	if err != nil || !ok {
 		return 0, err
 	}
 	if len(v) != 8 {
-		s.log.Error("chunk index: a pack is read again", "pack", packName(n), "error", errRow)
+		s.log.Error("ignoring a malformed watermark; the pack will be reindexed", "pack", packName(n), "error", errRow)
 		return 0, nil
 	}
 	return int64(binary.LittleEndian.Uint64(v)), nil
 }
 
-// recoverPack indexes what is above the watermark. It returns the pack opened
-// for appending, or nil where it must not be appended to.
+// recoverPack indexes the records above the watermark and truncates a torn tail. It returns the
+// open pack, or nil if the pack must not be appended to.
 func (s *Store) recoverPack(ctx context.Context, n uint32) (w *packWriter, err error) {
 	name := filepath.Join(s.o.Dir, packName(n))
 	f, err := s.o.fs.Open(name)
@@ -130,7 +130,7 @@ func (s *Store) recoverPack(ctx context.Context, n uint32) (w *packWriter, err e
 		return nil, err
 	}
 	if size < mark {
-		s.log.Error("pack is shorter than what was synced", "pack", packName(n), "bytes", size, "synced", mark)
+		s.log.Error("pack is shorter than its synced length", "pack", packName(n), "bytes", size, "synced", mark)
 		s.suspect(stretch{n, 0, wholePack})
 		return nil, nil
 	}
@@ -148,7 +148,7 @@ func (s *Store) recoverPack(ctx context.Context, n uint32) (w *packWriter, err e
 		return nil, s.leaveHeadless(name, n, mark, res.End)
 	}
 	if res.End < size {
-		s.log.Warn("cut a torn tail off a pack", "pack", packName(n), "bytes", size-res.End)
+		s.log.Warn("truncating an incomplete write at the end of a pack", "pack", packName(n), "bytes", size-res.End)
 		if err := errors.Join(f.Truncate(res.End), f.Sync()); err != nil {
 			return nil, err
 		}
@@ -156,8 +156,8 @@ func (s *Store) recoverPack(ctx context.Context, n uint32) (w *packWriter, err e
 	return &packWriter{n: n, f: f, end: res.End, synced: res.End}, nil
 }
 
-// checkPackHeader reports whether the header is sound. One of a newer version is
-// an error, for this program must not touch such a store.
+// checkPackHeader reports whether f has a valid header for pack n. A newer format version is an
+// error, because this program must not modify such a store.
 func (s *Store) checkPackHeader(f packFile, n uint32, size int64) (bool, error) {
 	var b [pack.HeaderLen]byte
 	if size < pack.HeaderLen {
@@ -173,11 +173,11 @@ func (s *Store) checkPackHeader(f packFile, n uint32, size int64) (bool, error) 
 	return err == nil && got == uint64(n), nil
 }
 
-// leaveHeadless deals with a pack whose header is bad. One that holds nothing is
-// what a crash leaves of a pack just begun: it goes. Any other stays as it is.
+// handleBadHeader removes a pack with an invalid header if it is empty, which is the result of
+// a crash during its creation. Other packs are left alone.
 func (s *Store) leaveHeadless(name string, n uint32, mark, end int64) error {
 	if mark == 0 && end <= pack.HeaderLen {
-		s.log.Warn("remove a pack that was never begun", "pack", packName(n))
+		s.log.Warn("removing an empty pack left by a crash", "pack", packName(n))
 		return s.o.fs.Remove(name)
 	}
 	s.log.Error("pack has a damaged header", "pack", packName(n))
@@ -190,14 +190,14 @@ func (s *Store) setMark(n uint32, end int64) error {
 	return b.Commit(false)
 }
 
-// indexPack makes rows for the sound records between from and size, after an
-// fsync: a record that survived a killed process may not be on the disk yet. The
-// watermark is moved last.
+// indexPack indexes the intact records between from and size and then advances the watermark.
+// It fsyncs first, because records written by a killed process may exist only in the page
+// cache.
 func (s *Store) indexPack(ctx context.Context, f packFile, n uint32, from, size int64) (pack.Result, error) {
 	if err := f.Sync(); err != nil {
 		return pack.Result{}, err
 	}
-	fresh(f) // one that failed before leaves in memory what the disk has not, and this one says that all is well
+	fresh(f) // after an earlier failed fsync, the cache can have data that the disk does not
 	b := s.kv.NewBatch()
 	defer func() { b.Discard() }()
 	res, err := pack.Scan(f, from, size, maxLen, func(r pack.Found) error {
@@ -235,12 +235,10 @@ func (s *Store) verifyFound(k key, r pack.Found) error {
 	return err
 }
 
-// maxLen bounds records for the pack format.
+// maxLen adapts Kind.MaxLen for package pack.
 func maxLen(kind uint8) int { return Kind(kind).MaxLen() }
 
-// RebuildIndex makes the index anew from all packs: for an index that is lost or
-// in doubt. Locations in files stay. Reads meanwhile may miss objects; nothing
-// is written meanwhile, which the caller sees to.
+// rebuild implements Store.RebuildIndex.
 func (s *Store) RebuildIndex(ctx context.Context) error {
 	s.pins.run.Lock()
 	defer s.pins.run.Unlock()

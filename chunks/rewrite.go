@@ -14,8 +14,9 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
-// rewriteAll copies what is needed out of the packs and removes them, some at a time, and
-// returns how much less there is on the disk.
+// rewriteAll moves the live records out of victims and removes those packs, in rounds of about
+// roundBytes. Entirely dead packs get a round of their own first, so that a full disk gains
+// space before any is needed. It returns the net number of bytes freed.
 func (s *Store) rewriteAll(ctx context.Context, victims []*packUse) (freed int64, err error) {
 	for len(victims) > 0 {
 		n, bytes := 0, int64(0)
@@ -33,14 +34,14 @@ func (s *Store) rewriteAll(ctx context.Context, victims []*packUse) (freed int64
 	return freed, nil
 }
 
-// rewrite is one round of rewriteAll.
+// rewrite performs one round of rewriteAll.
 func (s *Store) rewrite(ctx context.Context, victims []*packUse) (freed int64, err error) {
-	round := make(map[uint32]int64, len(victims)) // to the length of each
+	round := make(map[uint32]int64, len(victims)) // pack number to size
 	for _, u := range victims {
 		s.app.end(u.n)
 		round[u.n] = 0
 	}
-	if err := s.Sync(ctx); err != nil { // all that is in them has rows
+	if err := s.Sync(ctx); err != nil { // index all their records
 		return 0, err
 	}
 	copied := int64(0)
@@ -55,7 +56,7 @@ func (s *Store) rewrite(ctx context.Context, victims []*packUse) (freed int64, e
 		}
 		if !sound {
 			if lost, err := s.anythingLost(); err != nil || lost {
-				s.log.Warn("a damaged pack stays while something is lost", "pack", packName(n))
+				s.log.Warn("keeping a corrupt pack until all lost objects are repaired", "pack", packName(n))
 				delete(round, n)
 			}
 		}
@@ -78,7 +79,7 @@ func (s *Store) rewrite(ctx context.Context, victims []*packUse) (freed int64, e
 	return freed - copied, s.bury(ctx)
 }
 
-// end has the next record begin another pack, if n is the one that is written to.
+// sealIfActive ensures that no more records are appended to pack n.
 func (a *appender) end(n uint32) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -87,13 +88,13 @@ func (a *appender) end(n uint32) {
 	}
 }
 
-// copyNeeded appends to the active pack what rows name in pack n. What cannot be read, or is
-// not what its row says, stays where it is: its row keeps the pack. sound is false where the
-// pack is damaged anywhere.
+// copyLive appends the indexed records of pack n to the active pack. A record that fails
+// verification is not copied, and its row then prevents the pack's removal. intact is false if
+// the scan found any damage.
 func (s *Store) copyNeeded(ctx context.Context, n uint32) (copied int64, sound bool, err error) {
 	f, err := s.o.fs.OpenRead(filepath.Join(s.o.Dir, packName(n)))
 	if err != nil {
-		s.log.Warn("a pack cannot be collected", "pack", packName(n), "error", err)
+		s.log.Warn("cannot open a pack for garbage collection", "pack", packName(n), "error", err)
 		return 0, false, nil
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
@@ -104,7 +105,7 @@ func (s *Store) copyNeeded(ctx context.Context, n uint32) (copied int64, sound b
 	b := getBatch()
 	defer putBatch(b)
 	var buf []byte
-	var werr error // of ours, not of the pack
+	var werr error // an error that is not caused by the source pack
 	res, err := pack.Scan(f, pack.HeaderLen, mark, maxLen, func(r pack.Found) error {
 		if ctx.Err() != nil {
 			werr = context.Cause(ctx)
@@ -140,7 +141,7 @@ func (s *Store) copyNeeded(ctx context.Context, n uint32) (copied int64, sound b
 	return copied, err == nil && res.Damaged == 0 && res.End >= mark, werr
 }
 
-// copy appends a record as it is.
+// copy appends an already encoded record.
 func (b *batch) copy(r pack.Record, payload []byte) {
 	start := len(b.buf)
 	b.buf = append(b.buf, make([]byte, pack.RecordHeaderLen)...)
@@ -149,8 +150,8 @@ func (b *batch) copy(r pack.Record, payload []byte) {
 	b.objs = append(b.objs, object{key{Kind(r.Kind), r.ID}, place{off: uint32(start), stored: r.Stored, raw: r.Raw, flags: r.Flags}})
 }
 
-// condemn notes, durably, that packs are to be removed. Those that a row or anything in memory
-// names, against all expectation, are taken out of the round.
+// condemn durably schedules the packs in round for removal. Packs that the index still refers
+// to are deleted from round instead.
 func (s *Store) condemn(ctx context.Context, round map[uint32]int64) error {
 	if err := s.unnamed(ctx, round); err != nil {
 		return err
@@ -167,20 +168,21 @@ func (s *Store) condemn(ctx context.Context, round map[uint32]int64) error {
 		b.Set(deadKey(n), nil)
 	}
 	b.Set([]byte(keyNext), binary.LittleEndian.AppendUint32(nil, next))
-	// Synced, and with it every row before it: those that say where the records are now.
+	// Syncing this batch also makes the earlier rows of the moved records durable.
 	if err := b.Commit(true); err != nil {
 		return fmt.Errorf("write chunk index: %w", err)
 	}
 	return failpoint.Hit("chunks.gc.condemned")
 }
 
-// unnamed takes those packs out of the round that anything names.
+// excludeReferenced deletes from round every pack that an index entry refers to, whether synced
+// or not.
 func (s *Store) unnamed(ctx context.Context, round map[uint32]int64) error {
 	was := len(round)
 	s.mu.Lock()
 	for k, p := range s.recent {
 		if _, ok := round[p.pack]; ok {
-			delete(s.recent, k) // only remembered: the row says where it is now
+			delete(s.recent, k) // only a cache of the rows
 		}
 	}
 	for _, m := range []map[key]place{s.fresh, s.syncing} {
@@ -194,12 +196,12 @@ func (s *Store) unnamed(ctx context.Context, round map[uint32]int64) error {
 		return nil
 	})
 	if n := was - len(round); n > 0 {
-		s.log.Warn("packs stay that hold what could not be copied", "packs", n)
+		s.log.Warn("keeping packs that contain objects that could not be copied", "packs", n)
 	}
 	return err
 }
 
-// condemned lists the packs that are to be removed.
+// condemned returns the packs that are scheduled for removal, as the keys of a map.
 func (s *Store) condemned() (out map[uint32]int64, err error) {
 	it, err := s.kv.Iter([]byte(prefixDead), kv.PrefixEnd([]byte(prefixDead)))
 	if err != nil {
@@ -215,9 +217,9 @@ func (s *Store) condemned() (out map[uint32]int64, err error) {
 	return out, nil
 }
 
-// bury removes condemned packs, after all that held them has ended. At Open it does what a
-// killed process has left. The index is looked through once more: a pack that it names again,
-// for a repair may have found something in it, is a pack like any.
+// removeCondemned waits for the current leases and deletes the condemned packs. It checks the
+// index again first, because a repair may have reindexed an object in one of them. Such a pack
+// is reinstated.
 func (s *Store) bury(ctx context.Context) error {
 	dead, err := s.condemned()
 	if err != nil || len(dead) == 0 {
@@ -234,14 +236,14 @@ func (s *Store) bury(ctx context.Context) error {
 	defer func() { b.Discard() }()
 	for n := range named {
 		if _, ok := dead[n]; !ok {
-			b.Delete(deadKey(n)) // without a watermark the next Open reads it whole
+			b.Delete(deadKey(n)) // it has no watermark, so the next Open reindexes it
 		}
 	}
 	for n := range dead {
 		s.read.letGo(n)
 		err := s.o.fs.Remove(filepath.Join(s.o.Dir, packName(n)))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			s.log.Warn("a pack that nothing needs cannot be removed; it is tried again", "pack", packName(n), "error", err)
+			s.log.Warn("cannot remove an unused pack; will retry later", "pack", packName(n), "error", err)
 			continue
 		}
 		b.Delete(deadKey(n))
@@ -257,7 +259,7 @@ func (s *Store) bury(ctx context.Context) error {
 	return full.Commit(false)
 }
 
-// nextNumber is the number of the next pack, where last is the highest that is known of.
+// nextPackNumber returns a number greater than last and than that of any collected pack.
 func (s *Store) nextNumber(last uint32) (uint32, error) {
 	v, ok, err := s.kv.Get([]byte(keyNext))
 	if err != nil || !ok || len(v) != 4 {

@@ -9,19 +9,15 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// fetchAhead is how many missing nodes are asked for at once.
+// fetchAhead is the maximum number of manifest nodes in one call to a Fetch.
 const fetchAhead = 64
 
-// Rows walks the chunks of f in order, reading the manifest from the store with
-// memory for one node a level. Missing nodes are asked of fetch, a batch at a
-// time; without one, or when it does not bring them, the walk ends with a
-// *MissingError. A manifest that does not fit f ends it with ErrCorrupt. An error
-// is the last pair.
+// rows implements Store.Rows.
 func (s *Store) Rows(ctx context.Context, f File, fetch Fetch) iter.Seq2[Row, error] {
 	return s.rows(ctx, f, fetch, nil)
 }
 
-// rows is Rows that tells of each manifest node, too, before what is below it.
+// walk is like rows but also calls node, if it is not nil, for each manifest node in preorder.
 func (s *Store) rows(ctx context.Context, f File, fetch Fetch, node func(id.Digest) error) iter.Seq2[Row, error] {
 	return func(yield func(Row, error) bool) {
 		if f.Size == 0 {
@@ -48,13 +44,13 @@ var errStop = errors.New("stop")
 type walker struct {
 	s     *Store
 	fetch Fetch
-	told  func(id.Digest) error // of each node; may be nil
+	told  func(id.Digest) error // may be nil
 	yield func(Row, error) bool
 	off   int64
 }
 
-// node walks the subtree of node d, which must be of the level (-1: any) and of
-// total bytes.
+// node walks the subtree rooted at d, which must cover total bytes and have the given level. A
+// level of -1 matches any.
 func (w *walker) node(ctx context.Context, d id.Digest, level int, total int64) error {
 	n, err := w.load(ctx, d)
 	if err == nil && w.told != nil {
@@ -67,7 +63,7 @@ func (w *walker) node(ctx context.Context, d id.Digest, level int, total int64) 
 		return fmt.Errorf("manifest node %s: %w: level %d with %d bytes, want level %d with %d",
 			d.Short(), ErrCorrupt, n.Level, n.Total, level, total)
 	}
-	ahead := 0 // rows before it were seen to be here or fetched
+	ahead := 0 // children before this index have been prefetched
 	for i, r := range n.Rows {
 		if n.Level == 0 {
 			if !w.yield(Row{ID: r.ID, Offset: w.off, Len: int(r.Len)}, nil) {
@@ -89,7 +85,7 @@ func (w *walker) node(ctx context.Context, d id.Digest, level int, total int64) 
 	return nil
 }
 
-// load reads a node, with the help of fetch.
+// load reads a node, fetching it if it is missing.
 func (w *walker) load(ctx context.Context, d id.Digest) (DecodedNode, error) {
 	b, err := w.s.Get(ctx, d, Node, nil)
 	if errors.Is(err, ErrMissing) && w.fetch != nil {
@@ -124,8 +120,8 @@ func (w *walker) fetchMissing(ctx context.Context, rows []NodeRow) error {
 	return nil
 }
 
-// Assemble is Rows with what is known here of each chunk: what a receiver copies
-// locally, leaves as a hole, or pulls.
+// Assemble is like Rows but also reports whether each chunk is available locally, can be left
+// as a hole or must be pulled.
 func (s *Store) Assemble(ctx context.Context, f File, fetch Fetch) iter.Seq2[Piece, error] {
 	return func(yield func(Piece, error) bool) {
 		for r, err := range s.Rows(ctx, f, fetch) {
@@ -141,8 +137,8 @@ func (s *Store) Assemble(ctx context.Context, f File, fetch Fetch) iter.Seq2[Pie
 	}
 }
 
-// Unpacked returns how many bytes of f are in no pack here: what is lost when
-// the file that holds them is. The manifest must be here.
+// Unpacked returns the number of bytes of f that are not in any pack. The manifest of f must be
+// in the store.
 func (s *Store) Unpacked(ctx context.Context, f File) (int64, error) {
 	var n int64
 	for r, err := range s.Rows(ctx, f, nil) {

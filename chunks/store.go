@@ -21,15 +21,15 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
-// defaultPackBytes is where a pack is full: large enough that a terabyte is some
-// thousands of files, small enough to be rewritten by a collection.
+// defaultPackBytes is large enough that a terabyte needs only a few thousand packs, and small
+// enough that one is quick to rewrite.
 const defaultPackBytes = 256 << 20
 
 // maxPackBytes keeps offsets within 32 bits.
 const maxPackBytes = 1 << 30
 
-// maxFresh bounds the objects that wait for a Sync in memory, about 100 bytes
-// each; the writer that reaches it pays for a Sync.
+// maxPending is the number of unsynced objects at which a write triggers a sync. Each takes
+// about 100 bytes of memory.
 const maxFresh = 1 << 16
 
 // Store is one node's chunk store. It is safe for concurrent use. The directory
@@ -143,7 +143,7 @@ func (s *Store) Close() error {
 	return errors.Join(err, s.closeClones())
 }
 
-// writable reports why nothing can be written.
+// writable returns ErrClosed or ErrBroken if the store does not accept writes.
 func (s *Store) writable() error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -156,13 +156,13 @@ func (s *Store) writable() error {
 	return nil
 }
 
-// object is one record to be written: its bytes are in a batch's buffer.
+// A batchEntry describes one record in a batch.
 type object struct {
 	key
 	place // off is relative to the batch
 }
 
-// batch collects records that are written at once.
+// A batch accumulates records for a single write.
 type batch struct {
 	buf  []byte
 	objs []object
@@ -170,8 +170,7 @@ type batch struct {
 
 func (b *batch) reset() { b.buf, b.objs = b.buf[:0], b.objs[:0] }
 
-// has reports whether the batch holds the object: within one it is a few dozen
-// at most.
+// has reports whether the batch contains k. Batches are small enough for a linear search.
 func (b *batch) has(k key) bool {
 	for i := range b.objs {
 		if b.objs[i].key == k {
@@ -181,7 +180,7 @@ func (b *batch) has(k key) bool {
 	return false
 }
 
-// add appends the record of one object; g may be nil.
+// add appends a record for an object, compressing it if that pays off. g may be nil.
 func (b *batch) add(k key, data []byte, g *gauge) {
 	start := len(b.buf)
 	var hdr [pack.RecordHeaderLen]byte

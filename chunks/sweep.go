@@ -9,24 +9,25 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 )
 
-// sweepBatch is how many rows are deleted at once: look-ups wait that long, some milliseconds.
+// sweepBatch is the number of rows deleted at a time. Each batch blocks lookups for a few
+// milliseconds.
 const sweepBatch = 2048
 
-// sweep deletes the rows of what is neither marked nor pinned, or is in a clone, and counts what each
-// pack holds.
+// A sweep deletes the pack rows of objects that are dead or duplicated in a clone, and measures
+// the live bytes in each pack.
 type sweep struct {
 	s     *Store
 	live  *filter
 	dry   bool
 	packs map[uint32]*packUse
 	dead  []sweptRow
-	count int64 // objects that were swept
+	count int64 // dead objects found
 }
 
 type sweptRow struct {
 	key
 	place
-	cloned bool // it is needed, and a clone holds it
+	cloned bool // live, but also stored in a clone
 }
 
 func (w *sweep) run(ctx context.Context) error {
@@ -66,7 +67,7 @@ func (w *sweep) run(ctx context.Context) error {
 	return err
 }
 
-// keep counts a record that stays.
+// keep counts a record as live.
 func (w *sweep) keep(p place) {
 	if u := w.packs[p.pack]; u != nil && int64(p.off) < u.size {
 		u.live += pack.RecordHeaderLen + int64(p.stored)
@@ -110,7 +111,7 @@ func (w *sweep) drop() error {
 	return nil
 }
 
-// dropLost forgets that something is lost which nothing needs.
+// dropLost removes unreferenced objects from the list of lost objects.
 func (w *sweep) dropLost(ctx context.Context) error {
 	s := w.s
 	if w.dry || !s.anyLost.Load() {
@@ -141,7 +142,7 @@ func (w *sweep) result() (c Collected) {
 	return c
 }
 
-// anythingLost reports whether something that is needed is lost, and was not given up.
+// needsRepair reports whether any lost object has not been given up.
 func (s *Store) anythingLost() (bool, error) {
 	err := s.Lost(func(l Lost) error {
 		if l.GivenUp {

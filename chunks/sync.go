@@ -13,8 +13,8 @@ import (
 // syncGroup lets concurrent callers of Sync share one fsync.
 type syncGroup struct {
 	mu   sync.Mutex
-	next *syncRound // what callers join; nil: nobody waits
-	run  sync.Mutex // held by the round that runs
+	next *syncRound // the round that new callers join, or nil
+	run  sync.Mutex // held while a round runs
 }
 
 type syncRound struct {
@@ -23,9 +23,7 @@ type syncRound struct {
 	callers int // guarded by syncGroup.mu; for tests
 }
 
-// Sync makes durable everything that was added by calls that had returned
-// before. Concurrent callers share one round. After it failed the store only
-// reads: see ErrBroken. A caller whose ctx ends may leave while the round goes on.
+// sync implements Store.Sync.
 func (s *Store) Sync(ctx context.Context) error {
 	g := &s.group
 	g.mu.Lock()
@@ -46,7 +44,7 @@ func (s *Store) Sync(ctx context.Context) error {
 
 	g.run.Lock()
 	g.mu.Lock()
-	g.next = nil // later callers may have added what this round does not see
+	g.next = nil // this round could miss the writes of later callers
 	g.mu.Unlock()
 	r.err = s.syncRound()
 	g.run.Unlock()
@@ -54,17 +52,17 @@ func (s *Store) Sync(ctx context.Context) error {
 	return r.err
 }
 
-// dirtyPack is a pack with bytes below end that a round makes durable.
+// A dirtyPack is a pack that a sync round makes durable up to end.
 type dirtyPack struct {
 	*packWriter
 	end    int64
 	sealed bool
 }
 
-// unsynced is what one round makes durable.
+// syncWork is the work of one sync round.
 type unsynced struct {
 	packs  []dirtyPack
-	newDir bool // a pack was made
+	newDir bool // a pack was created
 	rows   bool // location rows were written
 }
 
@@ -120,11 +118,12 @@ func (s *Store) syncRound() error {
 	return nil
 }
 
-// maxRecent bounds the places that are remembered after their rows were written, about
-// 100 bytes each: what was just committed is what other nodes ask for now.
+// maxRecent is the target size of the cache of recently synced entries, which peers are likely
+// to request. Each takes about 100 bytes.
 const maxRecent = 1 << 15
 
-// remember keeps the places of the newest rounds. mu is held.
+// cacheRecent adds newly synced entries to the cache and may retain the map. The caller must
+// hold mu.
 func (s *Store) remember(places map[key]place) {
 	switch n := len(places); {
 	case n == 0 || n > 2*maxRecent:
@@ -135,15 +134,14 @@ func (s *Store) remember(places map[key]place) {
 	}
 }
 
-// Rest gives back the memory of what is only remembered: nothing is to be done for a
-// while.
+// releaseCache empties the cache of recently synced entries.
 func (s *Store) Rest() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.recent = make(map[key]place)
 }
 
-// persist does the writing of a round.
+// persist fsyncs the packs, then their directory, and only then writes the index rows.
 func (s *Store) persist(u unsynced) error {
 	if err := failpoint.Hit("chunks.pack.written"); err != nil {
 		return err
@@ -162,7 +160,7 @@ func (s *Store) persist(u unsynced) error {
 		return err
 	}
 	b := s.kv.NewBatch()
-	for k, p := range s.syncing { // only the round that runs writes the map
+	for k, p := range s.syncing {
 		b.Set(packKey(k), p.encode())
 		s.found(b, k)
 	}
@@ -170,11 +168,11 @@ func (s *Store) persist(u unsynced) error {
 		b.Set(markKey(p.n), markValue(p.end))
 	}
 	if u.rows {
-		// An empty batch would not reach the log, nor sync what is in it already.
+		// Ensure that the batch is not empty, so that committing it syncs the log.
 		b.Set([]byte(keyFormat), []byte{formatIndex})
 	}
-	// Pack rows need no sync of their own: Open finds what they would say behind
-	// the watermark, which is in the same batch. Location rows have no other source.
+	// Pack rows need no fsync: if they are lost, so is the watermark, and Open recreates them.
+	// Location rows cannot be recreated.
 	s.rowMu.Lock()
 	err := b.Commit(u.rows)
 	s.rowMu.Unlock()
@@ -184,13 +182,13 @@ func (s *Store) persist(u unsynced) error {
 	return failpoint.Hit("chunks.index.written")
 }
 
-// breakDown ends all writing: after a failed fsync the kernel may have dropped
-// the bytes and will say that all is well next time. Objects stay readable.
+// fail makes the store read-only. After a failed fsync the kernel may discard the dirty pages
+// and report success next time, so retrying is unsafe.
 func (s *Store) breakDown(err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.broken = err
-	s.log.Error("chunk store cannot write any more", "error", err)
+	s.log.Error("chunk store is now read-only because a sync failed", "error", err)
 	err = fmt.Errorf("%w: %w", ErrBroken, err)
 	if s.o.Broken != nil {
 		s.o.Broken(err)

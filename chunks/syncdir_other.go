@@ -2,6 +2,6 @@
 
 package chunks
 
-// syncDir does nothing: this system has no fsync for directories; the names are
-// durable with its journal.
+// syncDir does nothing. This platform cannot fsync a directory and relies on the filesystem's
+// journal.
 func syncDir(string) error { return nil }

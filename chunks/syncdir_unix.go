@@ -7,7 +7,7 @@ import (
 	"os"
 )
 
-// syncDir makes the names in dir durable.
+// syncDir makes the entries of dir durable.
 func syncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {

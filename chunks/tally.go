@@ -7,28 +7,28 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// Tally counts what files take together. It is exact but for about one object in a thousand,
-// which it takes for one that it has counted, and keeps some 2 bytes in memory for each. It is
-// one goroutine's.
+// A Tally measures the deduplicated size of a set of files. It uses Bloom filters of about 2
+// bytes per object and so misses about one object in a thousand. It is not safe for concurrent
+// use.
 type Tally struct {
 	s    *Store
-	seen []*filter // each for twice as many objects as the one before
-	room int64     // in the last one
+	seen []*filter // each twice the size of the previous one
+	room int64     // remaining capacity of the last filter
 
-	// Files is the length of all files that were added.
+	// Files is the total size in bytes of the files added.
 	Files int64
-	// Distinct is the length of their different chunks, Packed of those that packs here
-	// hold, and Stored how long those are there.
+	// Distinct is the size in bytes of their distinct chunks. Packed is the part of that in
+	// local packs, and Stored is its size after compression.
 	Distinct, Packed, Stored int64
 }
 
-// tallyFirst is for how many objects the first filter is.
+// firstTallyFilter is the capacity of the first filter, in objects.
 const tallyFirst = 1 << 12
 
 // NewTally returns one that has counted nothing.
 func (s *Store) NewTally() *Tally { return &Tally{s: s} }
 
-// first reports whether an object is met for the first time.
+// first records k and reports whether it is new.
 func (t *Tally) first(k key) bool {
 	for _, f := range t.seen {
 		if f.has(k) {
@@ -44,7 +44,7 @@ func (t *Tally) first(k key) bool {
 	return true
 }
 
-// Add counts a file. What is not here is left out.
+// Add counts f, skipping the chunks below missing manifest nodes.
 func (t *Tally) Add(ctx context.Context, f File) error {
 	t.Files += f.Size
 	switch {
@@ -86,7 +86,7 @@ func (t *Tally) node(ctx context.Context, d id.Digest) error {
 	}
 	n, err := DecodeNode(b)
 	if err != nil {
-		return nil // a look at space is no check
+		return nil // reporting corruption is the Verifier's job
 	}
 	for _, r := range n.Rows {
 		if n.Level == 0 {
@@ -101,7 +101,7 @@ func (t *Tally) node(ctx context.Context, d id.Digest) error {
 	return nil
 }
 
-// PackBytes is how many bytes the packs take on the disk.
+// PackBytes returns the total synced size of the packs in bytes.
 func (s *Store) PackBytes() (n int64, err error) {
 	marks, err := s.marks()
 	for _, m := range marks {

@@ -12,15 +12,14 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// Kind is what an object is. The numbers are part of the format.
+// Kind is the type of an object. The values are part of the storage and wire formats.
 type Kind uint8
 
 const (
-	// Chunk is a piece of a file's bytes. Its ID is their plain BLAKE3-256.
+	// Chunk is a piece of a file. Its ID is the BLAKE3-256 hash of its content.
 	Chunk Kind = 1
-	// Node is a node of a manifest, the tree of a file's chunks. Its ID is the
-	// BLAKE3-256 of its encoding under a derive-key context of its own, so that no
-	// file's content can pose as one.
+	// Node is a node of a manifest, the tree that lists a file's chunks. Its ID is hashed in a
+	// separate BLAKE3 context, so that file content cannot impersonate a node.
 	Node Kind = 2
 )
 
@@ -35,8 +34,8 @@ func (k Kind) String() string {
 	return fmt.Sprintf("object of unknown kind %d", uint8(k))
 }
 
-// MaxLen is the longest object of the kind in bytes, 0 for an unknown kind.
-// Whoever reads a length from the wire or the disk checks it against this.
+// MaxLen returns the maximum size in bytes of an object of kind k, or 0 if k is unknown. Check
+// lengths from the network or disk against it before allocating.
 func (k Kind) MaxLen() int {
 	switch k {
 	case Chunk:
@@ -48,26 +47,26 @@ func (k Kind) MaxLen() int {
 }
 
 var (
-	// ErrMissing is matched by the error of Get, Raw and Rows when no verified copy
-	// of an object is here; it then is a *MissingError, which names the object.
-	ErrMissing = errors.New("not stored here")
-	// ErrChanged is returned by Ingest and PackFile when the file does not hold
-	// what it should: it is shorter than said, or was changed since it was hashed.
+	// ErrMissing means that the store has no intact copy of an object. Get, Raw and Rows return
+	// it as a *MissingError.
+	ErrMissing = errors.New("not stored on this node")
+	// ErrChanged means that a source file is shorter than expected or has been modified since
+	// it was hashed.
 	ErrChanged = errors.New("file changed while it was read")
-	// ErrCorrupt is matched when bytes are not what their ID or checksum says.
+	// ErrCorrupt means that data does not match its ID or checksum.
 	ErrCorrupt = errors.New("corrupt")
-	// ErrBroken is matched by every write after a failed fsync: what the disk then
-	// holds is unknown, so the store only reads until it is opened again.
-	ErrBroken = errors.New("chunk store is broken for writing since a sync failed")
+	// ErrBroken is returned by all writes after a failed fsync. The state of the disk is
+	// unknown, so the store is read-only until it is reopened.
+	ErrBroken = errors.New("chunk store is read-only because a sync failed")
 	// ErrClosed is returned after Close.
 	ErrClosed = errors.New("chunk store is closed")
 )
 
-// MissingError names the object that is not here. It matches ErrMissing.
+// MissingError identifies a missing object. It matches ErrMissing.
 type MissingError struct {
 	Kind Kind
 	ID   id.Digest
-	Err  error // why a copy that was known could not be used; may be nil
+	Err  error // why a known copy was unusable; may be nil
 }
 
 // Error implements error.
@@ -84,37 +83,35 @@ func (e *MissingError) Is(target error) bool { return target == ErrMissing }
 // Unwrap returns the reason.
 func (e *MissingError) Unwrap() error { return e.Err }
 
-// LocationFile is an open file that holds chunks. A vfs.Handle is one.
+// A LocationFile is an open file that contains chunks. vfs.Handle implements it.
 type LocationFile interface {
 	io.ReaderAt
 	io.Closer
 }
 
-// Unchanged is what a LocationFile may be besides.
+// Unchanged is an optional interface of a LocationFile that lets Reader.Raw skip verification.
 type Unchanged interface {
 	LocationFile
-	// Unchanged reports whether the file was hashed a short time ago and has not been
-	// written since. What was read before the call then needs no hash for who has it
-	// verified anyway. Only for a short time, since a disk may go bad.
+	// Unchanged reports whether the file was hashed recently and has not been modified since.
+	// The time limit ensures that disk corruption is eventually detected.
 	Unchanged() bool
 }
 
-// FileOpener resolves the numbers that the daemon gave to files in work trees.
+// A FileOpener opens working files by the numbers that the daemon assigned to them.
 type FileOpener interface {
-	// OpenLocation opens file number n for reading. An error that matches
-	// fs.ErrNotExist says that the file is gone for good: its location is dropped.
-	// It is called from many goroutines.
+	// OpenLocation opens file n for reading. If the error matches fs.ErrNotExist, the store
+	// forgets the location. It must be safe for concurrent use.
 	OpenLocation(n uint64) (LocationFile, error)
 }
 
-// File names a file's content: what metadata holds of it.
+// File identifies the content of a file.
 type File struct {
-	// Size in bytes.
+	// Size is the length in bytes.
 	Size int64
-	// Content is the plain BLAKE3-256 of the bytes.
+	// Content is the BLAKE3-256 hash of the whole file.
 	Content id.Digest
-	// Manifest is the root of the tree of chunks; zero for a file of one chunk,
-	// whose ID is Content, and for an empty one.
+	// Manifest is the ID of the root manifest node. It is zero if the file is empty or consists
+	// of one chunk, whose ID is then Content.
 	Manifest id.Digest
 }
 
@@ -125,36 +122,35 @@ type Row struct {
 	Len    int   // 1 to MaxChunk
 }
 
-// Piece is a Row with what is known of it here.
+// A Piece is a Row together with its local availability.
 type Piece struct {
 	Row
-	// Local: the store knows a place of it here. Get may still find the bytes bad
-	// and answer ErrMissing: then it must be pulled after all.
+	// Local is true if the chunk is indexed. Get can still return ErrMissing if the copy turns
+	// out to be corrupt.
 	Local bool
-	// Zero: the bytes are all zero, a hole may be left. Zero implies Local.
+	// Zero is true for a zero chunk, which may be written as a hole. It implies Local.
 	Zero bool
 }
 
-// Mode says where Ingest keeps the chunks. The zero Mode is Pack.
+// Mode selects where Ingest stores chunks. The zero value is Pack.
 type Mode struct {
-	// Locate: chunks stay in the file that is read, known by File's number; only
-	// the manifest goes to the packs.
+	// Locate leaves the chunks in the source file, whose number is File. Only the manifest is
+	// packed.
 	Locate bool
 	File   uint64
 }
 
-// Pack is the mode that copies every chunk that no pack holds into one.
+// Pack is the mode that copies new chunks into packs.
 var Pack = Mode{}
 
-// Locate is the mode that leaves the chunks in file number n.
+// Locate returns the mode that leaves the chunks in file n.
 func Locate(n uint64) Mode { return Mode{Locate: true, File: n} }
 
-// LocateBytes is the size from which a file is committed by location after an
-// fsync and packed afterwards (PackFile): 64 MiB, so that the commit does not
-// wait until that much was written a second time.
+// LocateBytes is the size from which a file is fsynced, committed by location and packed later
+// with PackFile, so that the commit does not wait for the copy.
 const LocateBytes = 64 << 20
 
-// ModeFor is the protection rule: Pack below LocateBytes, Locate(n) from there.
+// ModeFor returns Pack for files smaller than LocateBytes and Locate(n) otherwise.
 func ModeFor(size int64, n uint64) Mode {
 	if size >= LocateBytes {
 		return Locate(n)
@@ -162,33 +158,35 @@ func ModeFor(size int64, n uint64) Mode {
 	return Pack
 }
 
-// Fetch is called with manifest nodes that are missing. It stores them (Put,
-// PutNodes), or returns an error. It may leave some out: ErrMissing follows only
-// for those that are needed.
+// A Fetch retrieves missing manifest nodes and stores them with Put or PutNodes. It may omit
+// nodes; the walk fails with ErrMissing only when it reaches one.
 type Fetch func(ctx context.Context, ids []id.Digest) error
 
-// Options of Open.
+// Options configures a Store.
 type Options struct {
-	// Dir holds the packs and nothing else. It is made if missing.
+	// Dir is the directory reserved for packs. Open creates it if necessary.
 	Dir string
-	// FS holds the packs at its root in place of Dir, for simulations.
+	// FS, if set, is used instead of Dir. It is meant for simulations.
 	FS vfs.FS
-	// Clones is a directory for files that share their blocks with those of work trees, made when
-	// it is needed; "": there are none. See Clone.
+	// Clones is the directory for clones, which is created on demand. If it is empty, cloning
+	// is disabled.
 	Clones string
-	// KV is the node's local store, with a WAL. Keys begin with the byte 'C'.
+	// KV stores the index under keys that start with 'C'. It is required and must have a
+	// write-ahead log.
 	KV *kv.DB
-	// Files resolves file numbers; nil: none can be opened.
+	// Files opens working files. If it is nil, their locations cannot be read.
 	Files FileOpener
-	// Log; nil discards.
+	// Log receives diagnostics. If it is nil, they are discarded.
 	Log *slog.Logger
-	// Broken is told, once, why the store only reads from then on (ErrBroken). It does not block. nil: nobody is told.
+	// Broken, if set, is called once when a failed sync makes the store read-only. It must not
+	// block or call the store.
 	Broken func(error)
-	// PackBytes is the size at which a new pack is begun; 0 means 256 MiB.
+	// PackBytes is the size at which a new pack is started. The default is 256 MiB and the
+	// maximum is 1 GiB.
 	PackBytes int64
-	// Workers bounds the goroutines of one Ingest; 0 means one a core.
+	// Workers limits the hashing goroutines of one Ingest. The default is GOMAXPROCS.
 	Workers int
 
-	fs    packFS                          // tests replace it; nil means the operating system's
-	clone func(to, from vfs.Handle) error // tests replace it; nil means vfs.Clone
+	fs    packFS                          // test hook; defaults to osFS
+	clone func(to, from vfs.Handle) error // test hook; defaults to vfs.Clone
 }

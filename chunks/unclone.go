@@ -11,8 +11,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// HoldsSome reports whether packs or clones hold something of f: a clone of it saves that, now or when the
-// other clone goes.
+// WouldSaveSpace reports whether any chunk of f is in a pack or clone. If so, cloning f saves
+// space, either at the next collection or when the other clone is dropped.
 func (s *Store) HoldsSome(ctx context.Context, f File) (bool, error) {
 	for r, err := range s.Rows(ctx, f, nil) {
 		if err != nil {
@@ -31,15 +31,18 @@ func (s *Store) HoldsSome(ctx context.Context, f File) (bool, error) {
 	return false, nil
 }
 
-// DropClones gives up the clones of what keep does not want, which is first asked after the clones were
-// listed. What nothing but such a clone holds is packed before, so nothing is lost, and a collection
-// frees what nothing needs. room, if not nil, is asked as that goes on: an error of it ends the work,
-// and the clone stays. ErrCollecting: a collection runs.
+// Drop removes the clones for which keep returns false and returns their number. The clones are
+// listed before keep is first called. Chunks that exist only in those clones are packed first,
+// so no data is lost.
+//
+// If checkSpace is not nil, it is called periodically while packing. An error from it stops
+// Drop and leaves the current clone in place. Drop returns ErrCollecting during a garbage
+// collection.
 func (s *Store) DropClones(ctx context.Context, keep func(File) (bool, error), room func() error) (dropped int, err error) {
 	if !s.clones.any.Load() {
 		return 0, nil
 	}
-	// A collection relies on clones as they are.
+	// A running collection relies on the existing clones.
 	if !s.pins.run.TryLock() {
 		return 0, ErrCollecting
 	}
@@ -56,8 +59,8 @@ func (s *Store) DropClones(ctx context.Context, keep func(File) (bool, error), r
 			return err
 		}
 		err := d.add(ctx, n, f)
-		if errors.Is(err, ErrCorrupt) { // it stays until what it has lost is back
-			s.log.Warn("a damaged clone stays for now", "content", f.Content, "error", err)
+		if errors.Is(err, ErrCorrupt) {
+			s.log.Warn("keeping a corrupt clone until its chunks are repaired", "content", f.Content, "error", err)
 			return nil
 		}
 		if err != nil || len(d.numbers) < clonesAtOnce && d.bytes < cloneBytesAtOnce {
@@ -65,24 +68,26 @@ func (s *Store) DropClones(ctx context.Context, keep func(File) (bool, error), r
 		}
 		return d.flush(ctx)
 	})
-	if err = errors.Join(err, d.flush(ctx)); err != nil { // who lacks room gets that of those before
+	if err = errors.Join(err, d.flush(ctx)); err != nil { // flush even after an error, to free space
 		return d.dropped, fmt.Errorf("drop clones: %w", err)
 	}
 	return d.dropped, nil
 }
 
-// dropping are clones that go together. What they alone hold is in packs, and not durable yet.
+// A dropBatch is a group of clones that are removed together. Their unique chunks have been
+// packed but not yet synced.
 type dropping struct {
 	s       *Store
 	room    func() error
 	numbers []uint64
 	names   []id.Path
 	bytes   int64
-	dropped int // before these
-	packed  int // bytes since room was asked
+	dropped int // clones removed by earlier flushes
+	packed  int // bytes packed since the last space check
 }
 
-// add packs what clone n alone holds, so that it can go with the others. Those count as gone already.
+// add packs the unique chunks of clone n and adds it to the batch. Clones already in the batch
+// do not count as copies.
 func (d *dropping) add(ctx context.Context, n uint64, f File) error {
 	dir, err := d.s.clonesDir()
 	if err != nil {
@@ -132,8 +137,8 @@ func (d *dropping) flush(ctx context.Context) error {
 	return dir.SyncDir("")
 }
 
-// pack packs what neither a pack nor a clone that is not going holds. Files of work trees do not
-// count: their users write them.
+// pack packs the chunks of clone n that are in no pack and in no clone outside dropping.
+// Working files do not count, since the user can modify them.
 func (d *dropping) pack(ctx context.Context, n uint64, h vfs.Handle, going []uint64) error {
 	s := d.s
 	if err := s.writable(); err != nil {
@@ -196,8 +201,9 @@ func (d *dropping) pack(ctx context.Context, n uint64, h vfs.Handle, going []uin
 	return nil
 }
 
-// VerifyClone reads the whole clone that follows number after, and returns its number and how many chunks
-// it does not hold any more: those are lost, see Check. False: there is none.
+// VerifyClone verifies the first clone whose number is greater than after. It returns the
+// clone's number and how many of its chunks were newly found corrupt. ok is false if there is
+// no such clone.
 func (s *Store) VerifyClone(ctx context.Context, after uint64, pace Pace) (n uint64, lost int, ok bool, err error) {
 	err = s.eachClone(ctx, func(at uint64, _ File) error {
 		if at <= after {
@@ -243,7 +249,7 @@ func closeIf(h LocationFile) error {
 	return h.Close()
 }
 
-// verifyCloned reads one chunk of an opened clone; why is the error where it could not be.
+// verifyCloneChunk verifies one chunk of clone h. cause is the error from opening h, if any.
 func (s *Store) verifyCloned(l location, h LocationFile, why error) (bad bool, err error) {
 	buf := getBuf(l.Len)
 	defer putBuf(buf)

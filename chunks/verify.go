@@ -10,32 +10,34 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// PackCheck is what VerifyPack found in one pack.
+// PackCheck is the result of verifying one pack.
 type PackCheck struct {
 	Pack    uint32
-	Objects int // sound ones, each hashed
-	// Indexed are those of them that the index has at their places: for VerifyIndex.
+	Objects int // number of intact objects
+	// Indexed is the number of intact objects that the index points to. VerifyIndex takes it as
+	// input.
 	Indexed int
-	// Damaged counts the places without a sound record, and Lost the objects that the index
-	// had there. What is damaged and not lost is needed by nobody, or is elsewhere by now.
+	// Damaged is the number of corrupt ranges, and Lost the number of indexed objects in them.
+	// A corrupt range may contain only garbage or duplicates.
 	Damaged, Lost int
-	// Header: the pack's own header is damaged. Nothing that it holds depends on it.
+	// Header is true if the pack header is corrupt. That does not affect the records.
 	Header bool
 }
 
-// Name is the pack's file name.
+// Name returns the pack's file name.
 func (c PackCheck) Name() string { return packName(c.Pack) }
 
-// Pace is told how many bytes were read, and may wait. Its error ends what reads.
+// A Pace is called after n bytes have been read and may block to limit the rate. Returning an
+// error stops the scan.
 type Pace func(ctx context.Context, n int64) error
 
-// VerifyPack reads the whole pack that follows number after, also what was added last, and hashes
-// every object in it. False: there is none. What turns out to be gone is lost: see Check.
+// VerifyPack hashes every object in the first pack whose number is greater than after, and
+// records the corrupt ones as lost. ok is false if there is no such pack.
 func (s *Store) VerifyPack(ctx context.Context, after uint32, pace Pace) (c PackCheck, ok bool, err error) {
-	if err := s.Sync(ctx); err != nil { // what is behind a pack's durable end is not looked at
+	if err := s.Sync(ctx); err != nil { // the scan stops at the watermark
 		return c, false, err
 	}
-	defer s.Hold()() // no collection removes it meanwhile
+	defer s.Hold()() // keep garbage collection from removing the pack
 	marks, err := s.marks()
 	if err != nil {
 		return c, false, err
@@ -80,11 +82,11 @@ func (s *Store) verifyPack(ctx context.Context, c *PackCheck, pace Pace) error {
 	return err
 }
 
-// headless reports whether the header of a pack that is there is damaged.
+// headerCorrupt reports whether pack n exists and has a corrupt header.
 func (s *Store) headless(n uint32) (bad bool, err error) {
 	f, err := s.o.fs.OpenRead(filepath.Join(s.o.Dir, packName(n)))
 	if gone(err) {
-		return false, nil // all of it is damaged
+		return false, nil // scanPack reports the missing pack
 	}
 	if err != nil {
 		return false, err
@@ -102,22 +104,22 @@ func (s *Store) headless(n uint32) (bad bool, err error) {
 	return !sound, err
 }
 
-// MendHeader writes the header of a pack anew: all of it is known.
+// RepairHeader rewrites the header of pack n, which depends only on its number.
 func (s *Store) MendHeader(n uint32) error {
 	f, err := s.o.fs.Open(filepath.Join(s.o.Dir, packName(n)))
 	if err != nil {
-		return fmt.Errorf("mend the header of pack %q: %w", packName(n), err)
+		return fmt.Errorf("repair header of pack %q: %w", packName(n), err)
 	}
 	_, err = f.WriteAt(pack.AppendHeader(nil, uint64(n)), 0)
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return fmt.Errorf("mend the header of pack %q: %w", packName(n), err)
+		return fmt.Errorf("repair header of pack %q: %w", packName(n), err)
 	}
 	return nil
 }
 
-// VerifyIndex reads the whole index of packed objects. Where it has more of a pack than was found
-// there (indexed: see PackCheck), each object of that pack is looked at: what is not where the index
-// says is lost. It returns how many are.
+// VerifyIndex looks for index entries that have no matching record. indexed maps each pack to
+// its PackCheck.Indexed count. If a pack has more entries than that, each of them is read.
+// VerifyIndex returns the number of objects that it recorded as lost.
 func (s *Store) VerifyIndex(ctx context.Context, indexed map[uint32]int) (lost int, err error) {
 	rows := make(map[uint32]int)
 	if err := s.eachPlace(ctx, func(_ key, p place) error { rows[p.pack]++; return nil }); err != nil {
@@ -135,10 +137,11 @@ func (s *Store) VerifyIndex(ctx context.Context, indexed map[uint32]int) (lost i
 	return s.checkRows(ctx, doubtful)
 }
 
-// Find looks in the packs themselves for objects that the index does not have, though history needs
-// them, and gives those that it finds their rows. It returns how many it found, and reads all packs.
+// Reindex scans all packs for wanted objects that are missing from the index, adds them and
+// returns their number. This never happens automatically, since an unindexed record is usually
+// garbage.
 func (s *Store) Find(ctx context.Context, wanted func(Kind, id.Digest) bool, pace Pace) (found int, err error) {
-	defer s.Hold()() // no pack is removed that gets a row here
+	defer s.Hold()() // keep garbage collection from removing a pack that gains a row
 	marks, err := s.marks()
 	if err != nil {
 		return 0, err
@@ -159,13 +162,14 @@ func (s *Store) Find(ctx context.Context, wanted func(Kind, id.Digest) bool, pac
 			return pace(ctx, r.Len())
 		})
 		if err != nil {
-			return found, fmt.Errorf("look through pack %q: %w", packName(m.pack), err)
+			return found, fmt.Errorf("scan pack %q: %w", packName(m.pack), err)
 		}
 	}
 	return found, nil
 }
 
-// addRow gives an object that has no row the one that it lacks.
+// addIfAbsent indexes an object that has no pack row and clears its lost row. It reports
+// whether it did so.
 func (s *Store) addRow(k key, p place) (bool, error) {
 	s.rowMu.Lock()
 	defer s.rowMu.Unlock()
@@ -178,12 +182,13 @@ func (s *Store) addRow(k key, p place) (bool, error) {
 	return true, b.Commit(false)
 }
 
-// Miss notes objects that history needs and nothing here holds, as damage would: see Damaged.
+// MarkLost records referenced objects that the caller found missing as lost, except those that
+// are in a pack, and signals Damaged.
 func (s *Store) Miss(all []Lost) error {
 	if len(all) == 0 {
 		return nil
 	}
-	s.anyLost.Store(true) // what is stored while this looks is taken back by Restore
+	s.anyLost.Store(true) // Restore clears any object that is stored concurrently
 	b := s.kv.NewBatch()
 	for _, l := range all {
 		k := key{l.Kind, l.ID}
@@ -195,7 +200,7 @@ func (s *Store) Miss(all []Lost) error {
 		}
 	}
 	if err := b.Commit(false); err != nil {
-		return fmt.Errorf("note what is missing: %w", err)
+		return fmt.Errorf("record missing objects: %w", err)
 	}
 	s.tellDamaged()
 	return nil

@@ -7,10 +7,10 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// batches are reused: their buffers grow to a few hundred KB.
+// batches pools batches, whose buffers grow to a few hundred KB.
 var batches = sync.Pool{New: func() any { return new(batch) }}
 
-// maxPooled is the largest buffer in bytes that goes back to a pool.
+// maxPooled is the capacity in bytes above which a batch is not reused.
 const maxPooled = 2 << 20
 
 func getBatch() *batch { return batches.Get().(*batch) }
@@ -22,8 +22,8 @@ func putBatch(b *batch) {
 	}
 }
 
-// Put verifies that data is object d and packs it unless a pack holds it. data
-// stays the caller's. It is readable at once, durable after Sync.
+// Put verifies that data is the content of object d and packs it unless it is already stored.
+// It does not retain data. The object is readable immediately and durable after Sync.
 func (s *Store) Put(ctx context.Context, k Kind, d id.Digest, data []byte) error {
 	if err := Verify(k, d, data); err != nil {
 		return err
@@ -31,8 +31,7 @@ func (s *Store) Put(ctx context.Context, k Kind, d id.Digest, data []byte) error
 	return s.put(ctx, key{k, d}, data)
 }
 
-// PutNodes packs manifest nodes after checking that each is one, and returns
-// their IDs.
+// putNodes implements Store.PutNodes.
 func (s *Store) PutNodes(ctx context.Context, nodes [][]byte) ([]id.Digest, error) {
 	ids := make([]id.Digest, len(nodes))
 	b := getBatch()
@@ -57,7 +56,7 @@ func (s *Store) PutNodes(ctx context.Context, nodes [][]byte) ([]id.Digest, erro
 	return ids, s.flush(ctx, b)
 }
 
-// put packs an object whose ID is known to be right.
+// put packs an already verified object unless it is stored.
 func (s *Store) put(ctx context.Context, k key, data []byte) error {
 	if ok, err := s.stored(k); ok || err != nil {
 		return err
@@ -68,9 +67,8 @@ func (s *Store) put(ctx context.Context, k key, data []byte) error {
 	return s.flush(ctx, b)
 }
 
-// stored reports whether a pack or a clone holds a sound copy of the object. A copy that
-// this run has not written or seen is read and hashed before it is trusted; one
-// that is bad is forgotten, so that the good bytes at hand get stored.
+// stored reports whether a pack or clone has an intact copy of the object. It is the
+// deduplication check, so working files do not count.
 func (s *Store) stored(k key) (bool, error) {
 	if ok, err := s.packed(k); ok || err != nil {
 		return ok, err
@@ -78,7 +76,9 @@ func (s *Store) stored(k key) (bool, error) {
 	return s.inClone(k)
 }
 
-// packed is stored for packs alone.
+// hasIntact reports whether a pack has an intact copy of the object, and pins it. A copy that
+// has not been verified since Open is read first. Otherwise a corrupt copy would keep good data
+// from ever being stored again.
 func (s *Store) packed(k key) (bool, error) {
 	if _, ok := zeroChunks()[k.id]; ok && k.kind == Chunk {
 		return true, nil
