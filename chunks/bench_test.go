@@ -42,7 +42,7 @@ func BenchmarkIngest(b *testing.B) {
 				b.StartTimer()
 				r.ingest2(c.data, c.m)
 				b.StopTimer()
-				// Deleted at once: fresh page cache is slow on a virtual machine.
+				// Free the page cache now. Growing it is slow on a virtual machine.
 				_ = r.Close()
 				_ = os.RemoveAll(r.o.Dir)
 				b.StartTimer()
@@ -51,7 +51,6 @@ func BenchmarkIngest(b *testing.B) {
 	}
 }
 
-// BenchmarkSum hashes objects, as every way in and out does.
 func BenchmarkSum(b *testing.B) {
 	for _, c := range []struct {
 		name string
@@ -69,8 +68,7 @@ func BenchmarkSum(b *testing.B) {
 	}
 }
 
-// BenchmarkHas asks an index of 200,000 chunks, half in packs and half in files, which
-// of 1,000 are there.
+// BenchmarkHas looks up 1,000 chunks in an index of 200,000, half packed and half located.
 func BenchmarkHas(b *testing.B) {
 	r := benchRig(b)
 	const objects, asked = 200_000, 1000
@@ -119,7 +117,7 @@ func (r *rig) ingest2(b []byte, m Mode) {
 	}
 }
 
-// BenchmarkIngestAgain is the dedup path: every chunk is there and verified.
+// BenchmarkIngestAgain measures deduplication, including verification of the stored copies.
 func BenchmarkIngestAgain(b *testing.B) {
 	data := noise(1, 64<<20)
 	r := benchRig(b)
@@ -128,7 +126,7 @@ func BenchmarkIngestAgain(b *testing.B) {
 	b.SetBytes(int64(len(data)))
 	b.ReportAllocs()
 	for b.Loop() {
-		r.known.init()
+		clear(r.writer.verified.cur)
 		r.ingest2(data, Pack)
 	}
 }
@@ -176,8 +174,7 @@ func BenchmarkGet(b *testing.B) {
 	}
 }
 
-// BenchmarkAssemble is what a receiver asks before it pulls: all missing, or all
-// in a file that it has.
+// BenchmarkAssemble measures the local lookups that precede a pull.
 func BenchmarkAssemble(b *testing.B) {
 	for _, m := range []Mode{Pack, Locate(1)} {
 		name := map[bool]string{false: "packed", true: "located"}[m.Locate]
@@ -199,14 +196,15 @@ func BenchmarkAssemble(b *testing.B) {
 	}
 }
 
-// benchObjects are enough to tell what one costs; ten million cost a hundred times as much.
+// benchObjects is the index size for the garbage collection benchmarks, whose cost is linear in
+// it.
 const benchObjects = 100_000
 
 func benchKey(i int) key { return key{Chunk, id.Sum([]byte{byte(i), byte(i >> 8), byte(i >> 16)})} }
 
-// fillRows gives the index rows of objects that no pack has.
+// fillRows adds index rows for a pack that does not exist.
 func (r *rig) fillRows(from, to int) {
-	b := r.kv.NewBatch()
+	b := r.o.KV.NewBatch()
 	for i := from; i < to; i++ {
 		b.Set(packKey(benchKey(i)), place{pack: 9, off: uint32(i) * 100, stored: 44, raw: 44}.encode())
 	}
@@ -216,7 +214,7 @@ func (r *rig) fillRows(from, to int) {
 	}
 }
 
-// BenchmarkMark counts the objects, marks them as small files, and looks what is dead.
+// BenchmarkMark measures a dry run over many single-chunk files.
 func BenchmarkMark(b *testing.B) {
 	r := newRig(b)
 	r.fillRows(0, benchObjects)
@@ -239,7 +237,7 @@ func BenchmarkMark(b *testing.B) {
 // BenchmarkMarkLarge walks the manifest of a file of 1 GiB.
 func BenchmarkMarkLarge(b *testing.B) {
 	r := newRig(b)
-	t := r.newTree(context.Background())
+	t := r.ingester.newTree(context.Background())
 	const chunk = 64 << 10
 	for i := range (1 << 30) / chunk {
 		if err := t.add(benchKey(i).id, chunk); err != nil {
@@ -252,7 +250,7 @@ func BenchmarkMarkLarge(b *testing.B) {
 	}
 	f := File{Size: 1 << 30, Manifest: root}
 	for b.Loop() {
-		l, err := newLive(r.Store, newFilter(20_000))
+		l, err := r.collector.newMarker(newFilter(20_000))
 		if err == nil {
 			err = l.File(context.Background(), f)
 		}
@@ -275,7 +273,7 @@ func BenchmarkSweep(b *testing.B) {
 		b.StopTimer()
 		r.fillRows(0, benchObjects/10)
 		b.StartTimer()
-		w := sweep{s: r.Store, live: live}
+		w := sweep{gc: r.collector, live: live}
 		if err := w.run(context.Background()); err != nil {
 			b.Fatal(err)
 		}
@@ -283,7 +281,7 @@ func BenchmarkSweep(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/benchObjects, "ns/object")
 }
 
-// BenchmarkRewrite copies what is needed of packs of which half is.
+// BenchmarkRewrite rewrites packs that are half live.
 func BenchmarkRewrite(b *testing.B) {
 	r := newRig(b, func(o *Options) { o.PackBytes = 16 << 20 })
 	const files = 64

@@ -2,402 +2,342 @@ package chunks
 
 import (
 	"context"
-	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"slices"
-	"strconv"
-	"strings"
+	"log/slog"
 	"sync"
-	"sync/atomic"
 
+	"github.com/lockstep-sync/lockstep/chunks/pack"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// clones are files of the store's own that share their blocks with files of work trees: they
-// take no room while those stay as they are, and hold what was there when those are written.
-// Lock order: pins.run, work, mu.
-type clones struct {
-	any   atomic.Bool // there may be some
-	known verified    // chunks that were read and found sound in a clone
-	work  sync.Mutex  // held while one gets or loses its name and its rows
-	temps atomic.Uint64
+// Clones are added and dropped in batches of at most this many files or bytes, because fsync
+// dominates the cost for small files.
+const (
+	clonesAtOnce     = 256
+	cloneBytesAtOnce = 64 << 20
+)
 
-	mu  sync.Mutex // guards dir
-	dir vfs.FS     // nil: not there
-}
-
-// cloneBit is set in the file number of every clone. The daemon never assigns numbers with this
-// bit.
-const cloneBit = 1 << 63
-
-func isClone(file uint64) bool { return file&cloneBit != 0 }
-
-// cloneNumber returns the file number of f's clone. The lowest bit is cleared because
-// math.MaxUint64 is reserved as an iterator bound.
-func cloneNumber(f File) uint64 {
-	return cloneBit | binary.BigEndian.Uint64(f.Content[:])>>1&^1
-}
-
-// cloneName returns the file name of f's clone. The name contains everything needed to rebuild
-// the clone's index rows.
-func cloneName(f File) id.Path {
-	return id.Path(fmt.Sprintf("%x-%x-%d", f.Content[:], f.Manifest[:], f.Size))
-}
-
-func parseCloneName(name id.Path) (f File, ok bool) {
-	parts := strings.Split(string(name), "-")
-	if len(parts) != 3 {
-		return f, false
-	}
-	for i, d := range []*id.Digest{&f.Content, &f.Manifest} {
-		if b, err := hex.DecodeString(parts[i]); err != nil || copy(d[:], b) != len(d) {
-			return f, false
-		}
-	}
-	var err error
-	f.Size, err = strconv.ParseInt(parts[2], 10, 64)
-	return f, err == nil && cloneName(f) == name
-}
-
-const cloneTemp = "new-" // name prefix of unfinished clones
-
-func (s *Store) cloneTemp() id.Path {
-	return id.Path(fmt.Sprint(cloneTemp, s.clones.temps.Add(1)))
-}
-
-func cloneKey(n uint64) []byte { return binary.BigEndian.AppendUint64([]byte(prefixClone), n) }
-
-func cloneValue(f File) []byte {
-	b := append(append([]byte(nil), f.Content[:]...), f.Manifest[:]...)
-	return binary.LittleEndian.AppendUint64(b, uint64(f.Size))
-}
-
-// content returns the content of clone n. ok is false unless the clone is registered.
-func (s *Store) cloned(n uint64) (f File, ok bool, err error) {
-	v, ok, err := s.kv.Get(cloneKey(n))
-	if err != nil || !ok {
-		return f, false, err
-	}
-	return decodeClone(v)
-}
-
-func decodeClone(v []byte) (f File, ok bool, err error) {
-	if len(v) != 72 {
-		return f, false, fmt.Errorf("%w: clone of %d bytes", errRow, len(v))
-	}
-	f = File{Content: id.Digest(v[:32]), Manifest: id.Digest(v[32:64]), Size: int64(binary.LittleEndian.Uint64(v[64:]))}
-	return f, true, nil
-}
-
-// each calls fn for every registered clone in numerical order.
-func (s *Store) eachClone(ctx context.Context, fn func(n uint64, f File) error) (err error) {
-	it, err := s.kv.Iter([]byte(prefixClone), kv.PrefixEnd([]byte(prefixClone)))
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, it.Close()) }()
-	for it.Next() {
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		k := it.Key()
-		f, ok, err := decodeClone(it.Value())
-		if !ok || len(k) != len(prefixClone)+8 {
-			s.log.Error("skipping a malformed clone entry in the chunk index", "error", err)
-			continue
-		}
-		if err := fn(binary.BigEndian.Uint64(k[len(prefixClone):]), f); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// recoverClones brings the index up to date with the clones that are there: it may have been lost, and
-// so may they.
-func (s *Store) recoverClones(ctx context.Context) error {
-	s.clones.known.init()
-	if s.o.Clones == "" {
-		return nil
-	}
-	there := make(map[uint64]bool)
-	dir, err := vfs.OpenReal(s.o.Clones)
-	if err == nil {
-		s.clones.dir = dir
-		err = s.findClones(ctx, dir, there)
-	} else if errors.Is(err, fs.ErrNotExist) {
-		err = nil
-	}
-	if err != nil {
-		return err
-	}
-	s.clones.any.Store(len(there) > 0)
-	return s.loseClones(ctx, there)
-}
-
-// forgetAbsent unregisters the clones that are not in present and records the chunks that no
-// pack contains as lost.
-func (s *Store) loseClones(ctx context.Context, there map[uint64]bool) error {
-	return s.eachClone(ctx, func(n uint64, f File) error {
-		if there[n] {
-			return nil
-		}
-		s.log.Error("clone file is missing", "content", f.Content)
-		for r, err := range s.fileRows(n) {
-			if err != nil {
-				return err
-			}
-			s.loseCloned(location{n, r}, fs.ErrNotExist)
-		}
-		return s.forgetClones(n)
-	})
-}
-
-// checkPresent unregisters clones whose files have been deleted, so that garbage collection
-// does not rely on them.
-func (s *Store) clonesThere(ctx context.Context) error {
-	if !s.clones.any.Load() {
-		return nil
-	}
-	s.clones.work.Lock()
-	defer s.clones.work.Unlock()
-	there := make(map[uint64]bool)
-	names, err := os.ReadDir(s.o.Clones)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	for _, e := range names {
-		if f, ok := parseCloneName(id.Path(e.Name())); ok {
-			there[cloneNumber(f)] = true
-		}
-	}
-	return s.loseClones(ctx, there)
-}
-
-func (s *Store) findClones(ctx context.Context, dir vfs.FS, there map[uint64]bool) error {
-	names, err := dir.ReadDir("")
-	if err != nil {
-		return err
-	}
-	var found []File
-	for _, name := range names {
-		f, ok := parseCloneName(id.Path(name))
-		switch {
-		case strings.HasPrefix(name, cloneTemp):
-			if err := dir.Unlink(id.Path(name)); err != nil {
-				return err
-			}
-			continue
-		case !ok:
-			s.log.Warn("ignoring an unknown file in the clone directory", "name", name)
-			continue
-		}
-		n := cloneNumber(f)
-		there[n] = true
-		if _, ok, err := s.cloned(n); err != nil || ok {
-			if err != nil {
-				return err
-			}
-			continue
-		}
-		// The clone was verified before it got its final name.
-		if err := s.AddFile(ctx, n, f); err == nil {
-			found = append(found, f)
-		} else if errors.Is(err, ErrMissing) {
-			s.log.Warn("ignoring a clone whose manifest is missing", "content", f.Content, "error", err)
-		} else {
-			return err
-		}
-	}
-	return s.noteClones(found)
-}
-
-// ensureDir returns the clone directory, creating it if necessary.
-func (s *Store) clonesDir() (vfs.FS, error) {
-	s.clones.mu.Lock()
-	defer s.clones.mu.Unlock()
-	if s.clones.dir != nil {
-		return s.clones.dir, nil
-	}
-	if s.o.Clones == "" {
-		return nil, vfs.ErrNotSupported
-	}
-	// Sync the parent, or a power loss could drop the whole directory.
-	if err := errors.Join(os.MkdirAll(s.o.Clones, 0o700), syncDir(filepath.Dir(s.o.Clones))); err != nil {
-		return nil, err
-	}
-	dir, err := vfs.OpenReal(s.o.Clones)
-	if err == nil {
-		s.clones.dir = dir
-	}
-	return dir, err
+// Clones stores files as reflinks. A clone shares its blocks with a working file,
+// so it takes no space until that file is modified, and then preserves the old
+// content. Clones is safe for concurrent use.
+type Clones struct {
+	log         *slog.Logger
+	maintenance *sync.Mutex // see collector.maintenance
+	state       *writeState
+	index       *index
+	locations   *locationIndex
+	cloneSet    *cloneSet
+	writer      *writer
+	packReader  *packReader
+	fileReader  *fileReader
+	objects     *objectReader
 }
 
 // Has reports whether there is a clone of f.
-func (s *Store) Cloned(f File) (bool, error) {
-	if !s.clones.any.Load() {
+func (cl *Clones) Has(f File) (bool, error) {
+	if !cl.cloneSet.inUse.Load() {
 		return false, nil
 	}
-	is, ok, err := s.cloned(cloneNumber(f))
+	is, ok, err := cl.cloneSet.content(cloneNumber(f))
 	return ok && is == f, err
 }
 
-// register durably marks clones as complete. Their names must be durable and their location
-// rows must have been written.
-func (s *Store) noteClones(all []File) error {
-	if len(all) == 0 {
-		return nil
-	}
-	b := s.kv.NewBatch()
-	for _, f := range all {
-		b.Set(cloneKey(cloneNumber(f)), cloneValue(f))
-	}
-	if err := b.Commit(true); err != nil { // also syncs the location rows
-		return err
-	}
-	s.clones.any.Store(true)
-	return nil
-}
-
-// unregister removes clones from the index. The registration is deleted first, so that a
-// registered clone never has only some of its locations.
-func (s *Store) forgetClones(ns ...uint64) error {
-	b := s.kv.NewBatch()
-	for _, n := range ns {
-		b.Delete(cloneKey(n))
-	}
-	if err := b.Commit(true); err != nil {
-		return err
-	}
-	for _, n := range ns {
-		if err := s.DropFile(n); err != nil {
-			return err
+// WouldSaveSpace reports whether any chunk of f is in a pack or clone. If so, cloning f saves
+// space, either at the next collection or when the other clone is dropped.
+func (cl *Clones) WouldSaveSpace(ctx context.Context, f File) (bool, error) {
+	for r, err := range cl.objects.rows(ctx, f, nil) {
+		if err != nil {
+			return false, err
 		}
-	}
-	return nil
-}
-
-// openFile opens a clone or a file of a work tree.
-func (s *Store) openFile(n uint64) (LocationFile, error) {
-	if !isClone(n) {
-		if s.o.Files == nil {
-			return nil, errors.New("no files can be opened")
-		}
-		return s.o.Files.OpenLocation(n)
-	}
-	f, ok, err := s.cloned(n)
-	if err != nil {
-		return nil, err
-	}
-	s.clones.mu.Lock()
-	dir := s.clones.dir
-	s.clones.mu.Unlock()
-	if !ok || dir == nil {
-		return nil, fmt.Errorf("clone %x: %w", n, fs.ErrNotExist)
-	}
-	return dir.Open(cloneName(f))
-}
-
-// locationsOf lists the locations of chunk d in clones.
-func (s *Store) cloneLocations(d id.Digest) (out []location, err error) {
-	if !s.clones.any.Load() {
-		return nil, nil
-	}
-	return s.locationsFrom(d, cloneBit)
-}
-
-// readClones reads a chunk from a clone. Clones are tried separately because stale locations in
-// working files could use up maxLocations. If no clone has the chunk, the packs are checked
-// again, since Clones.Drop may just have moved it there.
-func (s *Store) readClones(k key, buf []byte, open openFunc) ([]byte, error) {
-	if !s.clones.any.Load() {
-		return nil, errNowhere
-	}
-	locs, err := s.cloneLocations(k.id)
-	for _, l := range locs {
-		var b []byte
-		if b, err = s.readLocation(l, buf, open); err == nil {
-			return b, nil
-		}
-	}
-	if p, ok, ferr := s.find(k); ferr == nil && ok {
-		if b, rerr := s.readPlace(k, p, buf); rerr == nil {
-			return b, nil
-		}
-	}
-	if err == nil {
-		err = errNowhere
-	}
-	return nil, err
-}
-
-// inClone reports whether a clone that is not in exclude has an intact copy of a chunk. The
-// copy is read unless it has been verified since Open.
-func (s *Store) inClone(k key, but ...uint64) (bool, error) {
-	if k.kind != Chunk {
-		return false, nil
-	}
-	locs, err := s.cloneLocations(k.id)
-	if err != nil {
-		return false, err
-	}
-	for _, l := range locs {
-		if slices.Contains(but, l.file) {
+		if IsZero(r.ID, r.Len) {
 			continue
 		}
-		if _, whole, err := s.cloned(l.file); err != nil {
-			return false, err
-		} else if !whole {
-			continue // being added or dropped, and so unreadable
+		if _, ok, err := cl.index.find(key{Chunk, r.ID}); ok || err != nil {
+			return ok, err
 		}
-		if s.clones.known.has(k) {
-			return true, nil
-		}
-		buf := getBuf(l.Len)
-		_, err := s.readLocation(l, *buf, s.openLocation)
-		putBuf(buf)
-		if err == nil {
-			s.clones.known.add(k)
-			return true, nil
+		if locs, err := cl.cloneSet.locationsOf(r.ID); len(locs) > 0 || err != nil {
+			return len(locs) > 0, err
 		}
 	}
 	return false, nil
 }
 
-// markDamaged records that a chunk cannot be read from a clone. The chunk is lost unless a pack
-// contains it. The result is false if the damage is already known or the clone is not
-// registered.
-func (s *Store) loseCloned(l location, why error) bool {
-	k := key{Chunk, l.ID}
-	s.rowMu.Lock()
-	defer s.rowMu.Unlock()
-	row := locationKey(l.ID, l.file, l.Offset)
-	if _, ok, err := s.kv.Get(row); err != nil || !ok {
-		return false
+// Probe checks whether from can be cloned. It returns vfs.ErrNotSupported if not.
+func (cl *Clones) Probe(from vfs.Handle) error {
+	x, err := cl.cloneSet.create(from)
+	if err != nil {
+		return err
 	}
-	if _, ok, err := s.cloned(l.file); err != nil || !ok {
-		return false
+	return cl.cloneSet.release(x)
+}
+
+// Add stores f as a clone of the open file from. Its chunks then count as stored, and the next
+// garbage collection removes them from the packs. The manifest of f must be in the store.
+//
+// Add returns vfs.ErrNotSupported if from cannot be reflinked into the clone directory, and
+// ErrChanged if its content is not f.
+func (cl *Clones) Add(ctx context.Context, f File, from vfs.Handle) error {
+	c := cl.NewBatch()
+	if err := c.Add(ctx, f, from); err != nil {
+		return err
 	}
-	s.log.Error("clone is corrupt", "chunk", l.ID, "error", why)
-	s.clones.known.forget(k)
-	b := s.kv.NewBatch()
-	if gone(why) {
-		b.Delete(row)
+	if _, err := c.Flush(ctx); err != nil {
+		return err
 	}
-	if _, ok, err := s.find(k); err == nil && !ok {
-		s.anyLost.Store(true)
-		s.setLost(b, k, l.Len)
+	if ok, err := cl.Has(f); ok || err != nil || f.Size == 0 {
+		return err
 	}
-	if err := b.Commit(false); err != nil {
-		s.log.Error("cannot delete a chunk index entry", "error", err)
+	return fmt.Errorf("clone file %s: the manifest is unreadable or the clone number is already in use", f.Content.Short())
+}
+
+// checkContent verifies that the new clone h contains f. The source file may have been modified
+// since it was ingested.
+func (cl *Clones) checkContent(ctx context.Context, f File, h vfs.Handle) error {
+	st, err := h.Stat()
+	if err != nil {
+		return err
 	}
-	s.tellDamaged()
-	return true
+	if st.Size != f.Size {
+		return fmt.Errorf("%w: size is %d bytes, expected %d", ErrChanged, st.Size, f.Size)
+	}
+	buf := getBuf(MaxChunk)
+	defer putBuf(buf)
+	for r, err := range cl.objects.rows(ctx, f, nil) {
+		if err != nil {
+			return err
+		}
+		if IsZero(r.ID, r.Len) {
+			continue // zero chunks are never read from a clone
+		}
+		b := (*buf)[:r.Len]
+		if err = pack.ReadFull(h, b, r.Offset); err == nil {
+			err = Verify(Chunk, r.ID, b)
+		}
+		if gone(err) {
+			return fmt.Errorf("%w: content differs at offset %d", ErrChanged, r.Offset)
+		}
+		if err != nil {
+			return err
+		}
+		cl.cloneSet.verified.add(key{Chunk, r.ID})
+	}
+	return nil
+}
+
+// A CloneBatch adds clones that share their fsyncs. The caller must finish with
+// Flush. It is not safe for concurrent use.
+type Cloning struct {
+	clones *Clones
+	made   []newClone
+	bytes  int64 // total size of the pending clones
+}
+
+// NewBatch returns an empty batch.
+func (cl *Clones) NewBatch() *Cloning { return &Cloning{clones: cl} }
+
+// Add is like Clones.Add, but the clone takes effect only at the next Flush. The caller may
+// close from as soon as Add returns.
+func (c *Cloning) Add(ctx context.Context, f File, from vfs.Handle) error {
+	if ok, err := c.clones.Has(f); ok || err != nil || f.Size == 0 {
+		return err
+	}
+	if err := c.clones.state.writable(); err != nil {
+		return err
+	}
+	x, err := c.clones.cloneSet.create(from)
+	if err == nil {
+		if err = c.clones.checkContent(ctx, f, x.h); err != nil {
+			err = errors.Join(err, c.clones.cloneSet.release(x))
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("clone file %s: %w", f.Content.Short(), err)
+	}
+	x.f = f
+	c.made, c.bytes = append(c.made, x), c.bytes+f.Size
+	return nil
+}
+
+// Full reports whether the batch should be flushed. Each pending clone uses a file descriptor.
+func (c *Cloning) Full() bool { return len(c.made) >= clonesAtOnce || c.bytes >= cloneBytesAtOnce }
+
+// Flush makes the pending clones durable and returns their total size. It skips clones whose
+// manifests have become unreadable. Canceling ctx does not interrupt it.
+func (c *Cloning) Flush(ctx context.Context) (bytes int64, err error) {
+	made := c.made
+	if c.made, c.bytes = nil, 0; len(made) == 0 {
+		return 0, nil
+	}
+	for _, x := range made {
+		if err == nil {
+			err = x.h.Sync()
+		}
+	}
+	if err == nil {
+		bytes, err = c.clones.cloneSet.install(context.WithoutCancel(ctx), made, c.clones.objects.rows)
+	}
+	for _, x := range made {
+		err = errors.Join(err, c.clones.cloneSet.release(x))
+	}
+	if err != nil {
+		return bytes, fmt.Errorf("store %d clones: %w", len(made), err)
+	}
+	return bytes, nil
+}
+
+// Drop removes the clones for which keep returns false and returns their number. The clones are
+// listed before keep is first called. Chunks that exist only in those clones are packed first,
+// so no data is lost.
+//
+// If checkSpace is not nil, it is called periodically while packing. An error from it stops
+// Drop and leaves the current clone in place. Drop returns ErrCollecting during a garbage
+// collection.
+func (cl *Clones) Drop(ctx context.Context, keep func(File) (bool, error), room func() error) (dropped int, err error) {
+	if !cl.cloneSet.inUse.Load() {
+		return 0, nil
+	}
+	// A running collection relies on the existing clones.
+	if !cl.maintenance.TryLock() {
+		return 0, ErrCollecting
+	}
+	defer cl.maintenance.Unlock()
+	if err := cl.cloneSet.checkPresent(ctx); err != nil {
+		return 0, fmt.Errorf("drop clones: %w", err)
+	}
+	d := &dropping{clones: cl, room: room}
+	if room == nil {
+		d.room = func() error { return nil }
+	}
+	err = cl.cloneSet.each(ctx, func(n uint64, f File) error {
+		if ok, err := keep(f); ok || err != nil {
+			return err
+		}
+		err := d.add(ctx, n, f)
+		if errors.Is(err, ErrCorrupt) {
+			cl.log.Warn("keeping a corrupt clone until its chunks are repaired", "content", f.Content, "error", err)
+			return nil
+		}
+		if err != nil || len(d.numbers) < clonesAtOnce && d.bytes < cloneBytesAtOnce {
+			return err
+		}
+		return d.flush(ctx)
+	})
+	if err = errors.Join(err, d.flush(ctx)); err != nil { // flush even after an error, to free space
+		return d.dropped, fmt.Errorf("drop clones: %w", err)
+	}
+	return d.dropped, nil
+}
+
+// A dropBatch is a group of clones that are removed together. Their unique chunks have been
+// packed but not yet synced.
+type dropping struct {
+	clones  *Clones
+	room    func() error
+	numbers []uint64
+	names   []id.Path
+	bytes   int64
+	dropped int // clones removed by earlier flushes
+	packed  int // bytes packed since the last space check
+}
+
+// add packs the unique chunks of clone n and adds it to the batch. Clones already in the batch
+// do not count as copies.
+func (d *dropping) add(ctx context.Context, n uint64, f File) error {
+	dir, err := d.clones.cloneSet.ensureDir()
+	if err != nil {
+		return err
+	}
+	h, err := dir.Open(cloneName(f))
+	if err != nil {
+		return err
+	}
+	going := append(d.numbers, n)
+	if err := errors.Join(d.pack(ctx, n, h, going), h.Close()); err != nil {
+		return err
+	}
+	d.numbers, d.names, d.bytes = going, append(d.names, cloneName(f)), d.bytes+f.Size
+	return nil
+}
+
+// flush makes the packed chunks durable and then removes the clones.
+func (d *dropping) flush(ctx context.Context) error {
+	numbers, names := d.numbers, d.names
+	if d.numbers, d.names, d.bytes = nil, nil, 0; len(numbers) == 0 {
+		return nil
+	}
+	if err := d.clones.writer.sync(ctx); err != nil {
+		return err
+	}
+	if err := failpoint.Hit("chunks.clone.packed"); err != nil {
+		return err
+	}
+	removed, err := d.clones.cloneSet.remove(numbers, names)
+	d.dropped += removed
+	return err
+}
+
+// pack packs the chunks of clone n that are in no pack and in no clone outside dropping.
+// Working files do not count, since the user can modify them.
+func (d *dropping) pack(ctx context.Context, n uint64, h vfs.Handle, going []uint64) error {
+	if err := d.clones.state.writable(); err != nil {
+		return err
+	}
+	b := getBatch()
+	defer putBatch(b)
+	buf := getBuf(MaxChunk)
+	defer putBuf(buf)
+	var g gauge
+	damaged := 0
+	for r, err := range d.clones.locations.inFile(n) {
+		if err == nil && ctx.Err() != nil {
+			err = context.Cause(ctx)
+		}
+		if err != nil {
+			return err
+		}
+		k := key{Chunk, r.ID}
+		ok, err := d.clones.packReader.hasIntact(k)
+		if err == nil && !ok && !b.has(k) {
+			ok, err = d.clones.fileReader.inClone(k, going...)
+		}
+		if err != nil {
+			return err
+		}
+		if ok || b.has(k) {
+			continue
+		}
+		data := (*buf)[:r.Len]
+		if err = pack.ReadFull(h, data, r.Offset); err == nil {
+			err = Verify(Chunk, r.ID, data)
+		}
+		if spoilt(err) {
+			damaged++
+			d.clones.cloneSet.markDamaged(location{n, r}, err)
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		b.add(k, data, &g)
+		if d.packed += r.Len; d.packed >= outBytes {
+			d.packed = 0
+			err := d.room()
+			if err == nil {
+				err = d.clones.writer.flush(ctx, b)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	if err := d.clones.writer.flush(ctx, b); err != nil {
+		return err
+	}
+	if damaged > 0 {
+		return fmt.Errorf("%w: %d chunks of a clone", ErrCorrupt, damaged)
+	}
+	return nil
 }

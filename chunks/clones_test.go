@@ -5,19 +5,22 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// withClones gives a store clones on any filesystem: they are copies, which only takes more room.
+// withClones enables clones on any filesystem by copying instead of reflinking.
 func withClones(o *Options) {
 	o.Clones = filepath.Join(filepath.Dir(o.Dir), "clones")
 	o.clone = func(to, from vfs.Handle) error {
@@ -29,7 +32,7 @@ func withClones(o *Options) {
 	}
 }
 
-// userFile is a file of a work tree with these bytes.
+// userFile returns an open file that contains b.
 func userFile(t testing.TB, b []byte) vfs.Handle {
 	t.Helper()
 	f, err := vfs.OpenReal(t.TempDir())
@@ -49,14 +52,14 @@ func userFile(t testing.TB, b []byte) vfs.Handle {
 
 func (r *rig) clone(f File, b []byte) {
 	r.t.Helper()
-	if err := r.Clone(context.Background(), f, userFile(r.t, b)); err != nil {
+	if err := r.Clones().Add(context.Background(), f, userFile(r.t, b)); err != nil {
 		r.t.Fatal(err)
 	}
 }
 
 func (r *rig) dropClones(keep ...File) int {
 	r.t.Helper()
-	n, err := r.DropClones(context.Background(), func(f File) (bool, error) {
+	n, err := r.Clones().Drop(context.Background(), func(f File) (bool, error) {
 		for _, k := range keep {
 			if k == f {
 				return true, nil
@@ -70,11 +73,11 @@ func (r *rig) dropClones(keep ...File) int {
 	return n
 }
 
-// verifyClones reads all clones and returns how many chunks they have lost.
+// verifyClones verifies all clones and returns the number of corrupt chunks.
 func (r *rig) verifyClones() (lost int) {
 	r.t.Helper()
 	for at := uint64(0); ; {
-		n, bad, ok, err := r.VerifyClone(context.Background(), at, func(context.Context, int64) error { return nil })
+		n, bad, ok, err := r.Verifier().VerifyClone(context.Background(), at, func(context.Context, int64) error { return nil })
 		if err != nil {
 			r.t.Fatal(err)
 		}
@@ -85,15 +88,15 @@ func (r *rig) verifyClones() (lost int) {
 	}
 }
 
-// changed is b with some bytes in its middle written over.
+// changed returns a copy of b with 100 bytes in the middle overwritten.
 func changed(b []byte, seed int) []byte {
 	b = append([]byte(nil), b...)
 	copy(b[len(b)/2:], noise(seed, 100))
 	return b
 }
 
-// TestClones: what a clone holds leaves the packs, and comes back into them when the clone goes, but
-// for what the next one holds.
+// Cloned chunks leave the packs. They return when the clone is dropped, unless another clone
+// has them.
 func TestClones(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, withClones)
@@ -104,7 +107,7 @@ func TestClones(t *testing.T) {
 		r.clone(f, one)
 		r.collect(f)
 		if n := r.disk(); n > int64(size)/50 {
-			t.Errorf("%d bytes are still in packs beside a clone of %d", n, size)
+			t.Errorf("packs still use %d bytes after cloning a file of %d", n, size)
 		}
 		r.mustHold(f, one)
 		r.reopen()
@@ -113,8 +116,8 @@ func TestClones(t *testing.T) {
 		two := changed(one, 1)
 		g := r.ingest(two, Pack)
 		r.sync()
-		if some, err := r.HoldsSome(context.Background(), g); size > 1<<20 && !some || err != nil {
-			t.Errorf("of an edited file something is held: %v, %v", some, err)
+		if some, err := r.Clones().WouldSaveSpace(context.Background(), g); size > 1<<20 && !some || err != nil {
+			t.Errorf("WouldSaveSpace(edited file) = %v, %v; want true", some, err)
 		}
 		if n := r.disk(); n > int64(size)/50+300_000 {
 			t.Errorf("an edit packed %d bytes of %d", n, size)
@@ -141,18 +144,17 @@ func TestClones(t *testing.T) {
 	}
 }
 
-// TestCloneOfOtherBytes: a file that was written since is no clone of what it was.
 func TestCloneOfOtherBytes(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, withClones)
 	b := noise(1, 400_000)
 	f := r.ingest(b, Pack)
 	for _, other := range [][]byte{changed(b, 2), append(b, 1), b[:300_000]} {
-		if err := r.Clone(context.Background(), f, userFile(t, other)); !errors.Is(err, ErrChanged) {
-			t.Errorf("clone of other bytes: %v", err)
+		if err := r.Clones().Add(context.Background(), f, userFile(t, other)); !errors.Is(err, ErrChanged) {
+			t.Errorf("cloning a modified file: got %v, want ErrChanged", err)
 		}
 	}
-	if ok, err := r.Cloned(f); ok || err != nil {
+	if ok, err := r.Clones().Has(f); ok || err != nil {
 		t.Errorf("cloned: %v, %v", ok, err)
 	}
 	r.collect(f)
@@ -162,7 +164,7 @@ func TestCloneOfOtherBytes(t *testing.T) {
 	}
 }
 
-// TestClonesWithoutIndex: the clones are enough to make their part of the index anew.
+// Open rebuilds the index of clones from their files.
 func TestClonesWithoutIndex(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, withClones)
@@ -180,8 +182,7 @@ func TestClonesWithoutIndex(t *testing.T) {
 	other.mustHold(f, b)
 }
 
-// TestDamagedClone: what a clone has lost is known as lost, found by a look at all of them, and taken
-// back in from elsewhere; a clone that is gone is relied on no more.
+// The chunks of a corrupt or deleted clone are reported as lost and can be repaired.
 func TestDamagedClone(t *testing.T) {
 	t.Parallel()
 	for name, harm := range map[string]func(file string) error{
@@ -193,8 +194,8 @@ func TestDamagedClone(t *testing.T) {
 			}
 			return err
 		},
-		"cut off": func(file string) error { return os.Truncate(file, 700_000) },
-		"gone":    os.Remove,
+		"truncated": func(file string) error { return os.Truncate(file, 700_000) },
+		"gone":      os.Remove,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -209,11 +210,11 @@ func TestDamagedClone(t *testing.T) {
 			r.reopen()
 			r.verifyClones()
 			var lost []Lost
-			if err := r.Lost(func(l Lost) error { lost = append(lost, l); return nil }); err != nil || len(lost) == 0 {
+			if err := r.Verifier().Lost(func(l Lost) error { lost = append(lost, l); return nil }); err != nil || len(lost) == 0 {
 				t.Fatalf("lost: %v, %v", lost, err)
 			}
 			r.mustMiss(f)
-			for _, row := range r.rows(f) { // another member gives them
+			for _, row := range r.rows(f) { // as if pulled from a peer
 				if err := r.Put(context.Background(), Chunk, row.ID, b[row.Offset:][:row.Len]); err != nil {
 					t.Fatal(err)
 				}
@@ -221,20 +222,20 @@ func TestDamagedClone(t *testing.T) {
 			r.sync()
 			r.mustHold(f, b)
 			if again := r.verifyClones(); again > 0 {
-				t.Errorf("%d chunks that are back count as lost", again)
+				t.Errorf("%d repaired chunks are still reported as lost", again)
 			}
 			r.collect(f)
 			r.dropClones()
 			r.collect(f)
 			r.mustHold(f, b)
-			if err := r.Lost(func(l Lost) error { return errors.New("something is lost") }); err != nil {
+			if err := r.Verifier().Lost(func(l Lost) error { return errors.New("unexpected lost object") }); err != nil {
 				t.Error(err)
 			}
 		})
 	}
 }
 
-// TestCloneRemovedBeforeCollection: packs are not thinned out for a clone that somebody has removed.
+// Garbage collection must not rely on a clone whose file has been deleted.
 func TestCloneRemovedBeforeCollection(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, withClones)
@@ -248,8 +249,8 @@ func TestCloneRemovedBeforeCollection(t *testing.T) {
 	r.mustHold(f, b)
 }
 
-// TestClonesCutShort: whatever step fails, all versions stay readable, at once and after a restart, and
-// the next round ends the work.
+// Whichever step fails, all versions stay readable before and after a restart, and the next
+// round completes the work.
 func TestClonesCutShort(t *testing.T) {
 	points := []string{
 		"chunks.clone.made", "chunks.clone.packed", "chunks.clone.forgotten",
@@ -265,8 +266,8 @@ func TestClonesCutShort(t *testing.T) {
 			b := noise(1, 800_000)
 			round := func() error {
 				f := all[len(all)-1]
-				_, err := r.DropClones(ctx, func(x File) (bool, error) { return x == f, nil }, nil)
-				if cerr := r.Clone(ctx, f, userFile(t, held[len(held)-1])); cerr != nil {
+				_, err := r.Clones().Drop(ctx, func(x File) (bool, error) { return x == f, nil }, nil)
+				if cerr := r.Clones().Add(ctx, f, userFile(t, held[len(held)-1])); cerr != nil {
 					return cerr
 				}
 				if err == nil {
@@ -284,7 +285,7 @@ func TestClonesCutShort(t *testing.T) {
 				err := round()
 				failpoint.Reset()
 				if i == 2 && !errors.Is(err, failpoint.ErrInjected) {
-					t.Fatalf("it did not fail: %v", err)
+					t.Fatalf("got %v, want the injected error", err)
 				}
 				if i != 2 && err != nil {
 					t.Fatal(err)
@@ -303,11 +304,10 @@ func TestClonesCutShort(t *testing.T) {
 	}
 }
 
-// TestClonesRandom compares a store with what was put into it, through random edits, clones, collections
-// and restarts.
+// All content survives a random sequence of edits, clones, collections and restarts.
 func TestClonesRandom(t *testing.T) {
 	t.Parallel()
-	cases := 2
+	cases := testutil.Scale(1, 2)
 	if n, err := strconv.Atoi(os.Getenv("LOCKSTEP_CASES")); err == nil {
 		cases = n
 	}
@@ -318,7 +318,7 @@ func TestClonesRandom(t *testing.T) {
 		var all []File
 		held := map[id.Digest][]byte{}
 		now := [][]byte{noise(1, 300_000), noise(2, 90_000), noise(3, 1_500_000)}
-		for range 60 {
+		for range testutil.Scale(30, 60) {
 			i := random.IntN(len(now))
 			f := r.ingest(now[i], Pack)
 			if _, ok := held[f.Content]; !ok {
@@ -352,8 +352,7 @@ func TestClonesRandom(t *testing.T) {
 	}
 }
 
-// TestClonesAtOnce: whoever reads, writes or looks for something while clones come and go and packs are
-// collected finds all of it, and nothing ever counts as lost.
+// Reads and writes succeed while clones are added and dropped and packs are collected.
 func TestClonesAtOnce(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, withClones, func(o *Options) { o.PackBytes = 1 << 20 })
@@ -393,7 +392,7 @@ func TestClonesAtOnce(t *testing.T) {
 			}
 		})
 	}
-	for i := range 16 {
+	for i := range testutil.Scale(4, 16) {
 		r.clone(all[i%len(all)], held[i%len(all)])
 		r.collect(all...)
 		r.dropClones(all[(i+3)%len(all)], all[i%len(all)])
@@ -404,7 +403,106 @@ func TestClonesAtOnce(t *testing.T) {
 	for i, f := range all {
 		r.mustHold(f, held[i])
 	}
-	if err := r.Lost(func(Lost) error { return errors.New("something counts as lost") }); err != nil {
+	if err := r.Verifier().Lost(func(Lost) error { return errors.New("unexpected lost object") }); err != nil {
 		t.Error(err)
+	}
+}
+
+// A batch tolerates duplicates and pruned files. Clones that are dropped together do not rely
+// on each other for shared chunks.
+func TestClonesTogether(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, withClones)
+	ctx := context.Background()
+	one := noise(1, 600_000)
+	held := [][]byte{one, changed(one, 2), one, noise(3, 5000)}
+	c := r.Clones().NewBatch()
+	var all []File
+	for _, b := range append(held, noise(4, 600_000)) {
+		all = append(all, r.ingest(b, Pack))
+		if err := c.Add(ctx, all[len(all)-1], userFile(t, b)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	all = all[:len(held)]
+	r.sync()
+	r.collect(all...) // frees the last file's manifest
+	if kept, err := c.Flush(ctx); err != nil || kept != 1_205_000 {
+		t.Errorf("Flush with one pruned file = %d, %v; want 1205000", kept, err)
+	}
+	r.collect(all...)
+	if names, err := os.ReadDir(r.o.Clones); err != nil || len(names) != 3 || r.disk() > 5000 {
+		t.Errorf("clones %v, %d bytes in packs: %v", names, r.disk(), err)
+	}
+	if n := r.dropClones(); n != 3 {
+		t.Errorf("%d were dropped", n)
+	}
+	r.reopen()
+	for i, f := range all {
+		r.mustHold(f, held[i])
+	}
+}
+
+// cloneMany ingests n files of the given size and adds them to c.
+func (r *rig) cloneMany(c *Cloning, n, size int) map[File][]byte {
+	r.t.Helper()
+	held := make(map[File][]byte)
+	for i := range n {
+		b := noise(size+i, size)
+		f := r.ingest(b, Pack)
+		held[f] = b
+		if err := c.Add(context.Background(), f, userFile(r.t, b)); err != nil {
+			r.t.Fatal(err)
+		}
+	}
+	r.sync()
+	return held
+}
+
+// Garbage collection must not rely on a partly indexed clone, such as one that a canceled Flush
+// might leave.
+func TestClonesHalfNoted(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, withClones)
+	first := noise(1, 5000)
+	r.clone(r.ingest(first, Pack), first)
+	c := r.Clones().NewBatch()
+	held := r.cloneMany(c, 20, 5000)
+	maps.Copy(held, r.cloneMany(c, 3, 600_000))
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	_, _ = c.Flush(ctx) // either outcome is acceptable
+	for f, b := range r.cloneMany(c, 1, 7000) {
+		if err := r.Files().Add(context.Background(), cloneNumber(f), f); err != nil {
+			t.Fatal(err)
+		}
+		held[f] = b
+	}
+	r.collect(slices.Collect(maps.Keys(held))...)
+	for f, b := range held {
+		r.mustHold(f, b)
+	}
+	if _, err := c.Flush(context.Background()); err != nil {
+		t.Error(err)
+	}
+}
+
+// The space check applies even if each dropped clone is small.
+func TestSmallClonesNeedRoom(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, withClones)
+	ctx, c := context.Background(), r.Clones().NewBatch()
+	held := r.cloneMany(c, 40, 50_000)
+	if _, err := c.Flush(ctx); err != nil {
+		t.Fatal(err)
+	}
+	r.collect(slices.Collect(maps.Keys(held))...)
+	full := errors.New("full")
+	n, err := r.Clones().Drop(ctx, func(File) (bool, error) { return false, nil }, func() error { return full })
+	if !errors.Is(err, full) || r.disk() > 2*outBytes {
+		t.Errorf("%d were dropped, packs have %d bytes: %v", n, r.disk(), err)
+	}
+	for f, b := range held {
+		r.mustHold(f, b)
 	}
 }

@@ -1,11 +1,14 @@
 package chunks
 
 import (
-	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"sync"
 
 	"github.com/lockstep-sync/lockstep/chunks/pack"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
@@ -53,19 +56,39 @@ const (
 	roundBytes = 1 << 30
 )
 
+// The collector runs garbage collections. The package comment describes the steps.
+type collector struct {
+	// maintenance makes garbage collection, Clones.Drop and Store.RebuildIndex
+	// mutually exclusive.
+	maintenance *sync.Mutex
+
+	db         *kv.DB
+	log        *slog.Logger
+	state      *writeState
+	packs      *packSet
+	index      *index
+	pins       *pinSet
+	leases     *leaseSet
+	damage     *damageLog
+	cloneSet   *cloneSet
+	writer     *writer
+	fileReader *fileReader
+	objects    *objectReader
+}
+
 // collect implements Store.Collect.
-func (s *Store) Collect(ctx context.Context, o Collection) (c Collected, err error) {
-	if !s.pins.run.TryLock() {
+func (gc *collector) collect(ctx context.Context, o Collection) (c Collected, err error) {
+	if !gc.maintenance.TryLock() {
 		return c, ErrCollecting
 	}
-	defer s.pins.run.Unlock()
-	if err := s.writable(); err != nil {
+	defer gc.maintenance.Unlock()
+	if err := gc.state.writable(); err != nil {
 		return c, err
 	}
-	if err := s.bury(ctx); err != nil { // left by an interrupted collection
+	if err := gc.removeCondemned(ctx); err != nil { // left by an interrupted collection
 		return c, fmt.Errorf("collect chunks: %w", err)
 	}
-	w, err := s.mark(ctx, o)
+	w, err := gc.markAndSweep(ctx, o)
 	if err == nil && !o.Lost {
 		c = w.result()
 		var victims []*packUse
@@ -74,7 +97,7 @@ func (s *Store) Collect(ctx context.Context, o Collection) (c Collected, err err
 			c.Freed = c.Dead - c.Kept
 			return c, nil
 		}
-		c.Freed, err = s.rewriteAll(ctx, victims)
+		c.Freed, err = gc.rewriteAll(ctx, victims)
 		c.Kept = max(0, c.Dead-c.Freed)
 	}
 	if err != nil {
@@ -84,108 +107,228 @@ func (s *Store) Collect(ctx context.Context, o Collection) (c Collected, err err
 }
 
 // markAndSweep marks the live objects and deletes the index rows of all others.
-func (s *Store) mark(ctx context.Context, o Collection) (*sweep, error) {
-	n, err := s.countRows(ctx)
+func (gc *collector) markAndSweep(ctx context.Context, o Collection) (*sweep, error) {
+	n, err := gc.index.count(ctx)
 	if err == nil && o.Lost {
-		err = s.Lost(func(Lost) error { n++; return nil })
+		err = gc.damage.eachLost(func(Lost) error { n++; return nil })
 	}
 	if err != nil {
 		return nil, err
 	}
 	live := newFilter(n)
-	s.beginPins(live)
-	defer s.endPins()
-	if err := s.Sync(ctx); err != nil {
+	gc.pins.start(live)
+	defer gc.pins.stop()
+	if err := gc.writer.sync(ctx); err != nil {
 		return nil, err
 	}
 	// Objects stored before pinning started have durable references once the current leases
 	// end.
-	if err := s.pins.quiet(ctx); err != nil {
+	if err := gc.leases.wait(ctx); err != nil {
 		return nil, err
 	}
-	l, err := newLive(s, live)
+	l, err := gc.newMarker(live)
 	if err == nil {
 		err = o.Mark(ctx, l)
 	}
 	if err == nil {
-		err = l.settle(o)
+		err = l.finish(o)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("mark live objects: %w", err)
 	}
 	// Wait for readers of versions that were pruned just before the mark.
-	if err := s.pins.quiet(ctx); err != nil {
+	if err := gc.leases.wait(ctx); err != nil {
 		return nil, err
 	}
 	if err := failpoint.Hit("chunks.gc.marked"); err != nil {
 		return nil, err
 	}
-	w := &sweep{s: s, live: live, dry: o.DryRun}
+	w := &sweep{gc: gc, live: live, dry: o.DryRun}
 	if o.Lost {
 		return w, w.dropLost(ctx)
 	}
 	return w, w.run(ctx)
 }
 
-// count returns the number of packed objects that have index rows.
-func (s *Store) countRows(ctx context.Context) (n int64, err error) {
-	err = s.eachPlace(ctx, func(key, place) error { n++; return nil })
-	return n, err
+// rewriteAll moves the live records out of victims and removes those packs, in rounds of about
+// roundBytes. Entirely dead packs get a round of their own first, so that a full disk gains
+// space before any is needed. It returns the net number of bytes freed.
+func (gc *collector) rewriteAll(ctx context.Context, victims []*packUse) (freed int64, err error) {
+	for len(victims) > 0 {
+		n, bytes := 0, int64(0)
+		for n < len(victims) && (n == 0 || bytes+victims[n].live <= roundBytes && (victims[n].live == 0 || bytes > 0)) {
+			bytes += victims[n].live
+			n++
+		}
+		got, err := gc.rewrite(ctx, victims[:n])
+		freed += got
+		if err != nil {
+			return freed, err
+		}
+		victims = victims[n:]
+	}
+	return freed, nil
 }
 
-// each calls fn for every pack row, ordered by kind and ID.
-func (s *Store) eachPlace(ctx context.Context, fn func(key, place) error) (err error) {
-	it, err := s.kv.Iter([]byte(prefixPack), kv.PrefixEnd([]byte(prefixPack)))
+// rewrite performs one round of rewriteAll.
+func (gc *collector) rewrite(ctx context.Context, victims []*packUse) (freed int64, err error) {
+	round := make(map[uint32]int64, len(victims)) // pack number to size
+	for _, u := range victims {
+		gc.writer.appender.end(u.n)
+		round[u.n] = 0
+	}
+	if err := gc.writer.sync(ctx); err != nil { // index all their records
+		return 0, err
+	}
+	copied := int64(0)
+	for n := range round {
+		c, sound, err := gc.copyLive(ctx, n)
+		copied += c
+		if err != nil {
+			return -copied, err
+		}
+		if round[n], err = gc.index.watermark(n); err != nil {
+			return -copied, err
+		}
+		if !sound {
+			if lost, err := gc.damage.needsRepair(); err != nil || lost {
+				gc.log.Warn("keeping a corrupt pack until all lost objects are repaired", "pack", packName(n))
+				delete(round, n)
+			}
+		}
+	}
+	if err := failpoint.Hit("chunks.gc.copied"); err != nil {
+		return -copied, err
+	}
+	if err := gc.writer.sync(ctx); err != nil {
+		return -copied, err
+	}
+	if err := failpoint.Hit("chunks.gc.moved"); err != nil {
+		return -copied, err
+	}
+	if err := gc.condemn(ctx, round); err != nil {
+		return -copied, err
+	}
+	for _, size := range round {
+		freed += size
+	}
+	return freed - copied, gc.removeCondemned(ctx)
+}
+
+// copyLive appends the indexed records of pack n to the active pack. A record that fails
+// verification is not copied, and its row then prevents the pack's removal. intact is false if
+// the scan found any damage.
+func (gc *collector) copyLive(ctx context.Context, n uint32) (copied int64, sound bool, err error) {
+	f, err := gc.packs.openRead(n)
 	if err != nil {
+		gc.log.Warn("cannot open a pack for garbage collection", "pack", packName(n), "error", err)
+		return 0, false, nil
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	mark, err := gc.index.watermark(n)
+	if err != nil {
+		return 0, false, err
+	}
+	b := getBatch()
+	defer putBatch(b)
+	var buf []byte
+	var werr error // an error that is not caused by the source pack
+	res, err := pack.Scan(f, pack.HeaderLen, mark, maxLen, func(r pack.Found) error {
+		if ctx.Err() != nil {
+			werr = context.Cause(ctx)
+			return werr
+		}
+		k := key{Kind(r.Kind), r.ID}
+		p := place{pack: n, off: uint32(r.Offset), stored: r.Stored, raw: r.Raw, flags: r.Flags}
+		now, ok, err := gc.index.find(k)
+		if err != nil {
+			werr = err
+			return werr
+		}
+		if !ok || now != p {
+			return nil
+		}
+		data, err := Decode(k.kind, k.id, r.Payload, r.Zstd(), int(r.Raw), buf)
+		if err != nil {
+			return nil
+		}
+		if r.Zstd() {
+			buf = data
+		}
+		b.copy(r.Record, r.Payload)
+		copied += r.Len()
+		if len(b.buf) >= outBytes {
+			werr = gc.writer.flush(ctx, b)
+		}
+		return werr
+	})
+	if werr == nil {
+		werr = gc.writer.flush(ctx, b)
+	}
+	return copied, err == nil && res.Damaged == 0 && res.End >= mark, werr
+}
+
+// condemn durably schedules the packs in round for removal. Packs that the index still refers
+// to are deleted from round instead.
+func (gc *collector) condemn(ctx context.Context, round map[uint32]int64) error {
+	if err := gc.index.excludeReferenced(ctx, round); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, it.Close()) }()
-	for i := 0; it.Next(); i++ {
-		if i%1024 == 0 && ctx.Err() != nil {
-			return context.Cause(ctx)
+	if len(round) == 0 {
+		return nil
+	}
+	next := gc.writer.appender.nextNumber()
+	b := gc.db.NewBatch()
+	for n := range round {
+		b.Delete(markKey(n))
+		b.Set(deadKey(n), nil)
+	}
+	b.Set([]byte(keyNext), binary.LittleEndian.AppendUint32(nil, next))
+	// Syncing this batch also makes the earlier rows of the moved records durable.
+	if err := b.Commit(true); err != nil {
+		return fmt.Errorf("write chunk index: %w", err)
+	}
+	return failpoint.Hit("chunks.gc.condemned")
+}
+
+// removeCondemned waits for the current leases and deletes the condemned packs. It checks the
+// index again first, because a repair may have reindexed an object in one of them. Such a pack
+// is reinstated.
+func (gc *collector) removeCondemned(ctx context.Context) error {
+	dead, err := gc.index.condemned()
+	if err != nil || len(dead) == 0 {
+		return err
+	}
+	if err := gc.leases.wait(ctx); err != nil {
+		return err
+	}
+	named := maps.Clone(dead)
+	if err := gc.index.excludeReferenced(ctx, dead); err != nil {
+		return err
+	}
+	b := gc.db.NewBatch()
+	defer func() { b.Discard() }()
+	for n := range named {
+		if _, ok := dead[n]; !ok {
+			b.Delete(deadKey(n)) // it has no watermark, so the next Open reindexes it
 		}
-		k, p, err := decodePackRow(it.Key(), it.Value())
-		if err != nil {
-			continue // find logs and deletes malformed rows
+	}
+	for n := range dead {
+		gc.packs.handles.letGo(n)
+		err := gc.packs.remove(n)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			gc.log.Warn("cannot remove an unused pack; will retry later", "pack", packName(n), "error", err)
+			continue
 		}
-		if err := fn(k, p); err != nil {
+		b.Delete(deadKey(n))
+		if err := failpoint.Hit("chunks.gc.removed"); err != nil {
 			return err
 		}
 	}
-	return nil
-}
-
-// packUsage records how much of a pack is live.
-type packUse struct {
-	n    uint32
-	size int64 // watermark at the start of the sweep; later records are live
-	live int64 // bytes of indexed, referenced records
-}
-
-// dead returns the size in bytes of the swept records and unindexed duplicates.
-func (u *packUse) dead() int64 { return max(0, u.size-pack.HeaderLen-u.live) }
-
-// victims returns the packs that are worth rewriting, emptiest first, and the number of dead
-// bytes in the others.
-func (w *sweep) victims() (out []*packUse, kept int64) {
-	all := make([]*packUse, 0, len(w.packs))
-	for _, u := range w.packs {
-		all = append(all, u)
+	if err := gc.packs.syncDir(); err != nil {
+		return err
 	}
-	slices.SortFunc(all, func(a, b *packUse) int {
-		return cmp.Or(cmp.Compare(float64(b.dead())/float64(b.size), float64(a.dead())/float64(a.size)), cmp.Compare(a.n, b.n))
-	})
-	copied := int64(0)
-	for _, u := range all {
-		dead := u.dead()
-		switch {
-		case dead > 0 && dead >= u.size/worthParts,
-			dead > 0 && dead >= u.size/cheapParts && copied+u.live <= cheapBytes:
-			out = append(out, u)
-			copied += u.live
-		default:
-			kept += dead
-		}
-	}
-	return out, kept
+	full := b
+	b = gc.db.NewBatch()
+	return full.Commit(false)
 }

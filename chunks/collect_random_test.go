@@ -19,15 +19,16 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
-// collectPoints are the places at which a collection is cut short.
+// collectPoints lists the failpoints that a collection passes.
 var collectPoints = []string{
 	"chunks.gc.marked", "chunks.gc.swept", "chunks.gc.copied", "chunks.gc.moved", "chunks.gc.condemned", "chunks.gc.removed",
 	"chunks.pack.written", "chunks.pack.synced", "chunks.index.written",
 }
 
-// history stands for what names files: it is durable at once.
+// history models the durable references to files.
 type history struct {
 	mu    sync.Mutex
 	files []version
@@ -38,7 +39,7 @@ type version struct {
 	seed [3]int
 }
 
-// bytes makes the version's content again: three pieces, which others have too.
+// bytes regenerates the version's content from three pieces that other versions may share.
 func (v version) bytes() []byte {
 	var b []byte
 	for i, s := range v.seed {
@@ -83,7 +84,7 @@ func (h *history) mark(ctx context.Context, l *Live) error {
 	return nil
 }
 
-// write stores a new version and names it, as who commits does.
+// write stores a new version and adds it to h, like a commit.
 func (r *rig) write(h *history, rnd *rand.Rand) error {
 	defer r.Hold()()
 	v := version{seed: [3]int{rnd.IntN(40), rnd.IntN(40), rnd.IntN(400)}}
@@ -102,7 +103,7 @@ func (r *rig) write(h *history, rnd *rand.Rand) error {
 	return nil
 }
 
-// look reads a version that may be dropped meanwhile.
+// readRandom reads a random version, which may be pruned concurrently.
 func (r *rig) look(h *history, rnd *rand.Rand) error {
 	defer r.Hold()()
 	v, ok := h.pick(rnd)
@@ -111,19 +112,19 @@ func (r *rig) look(h *history, rnd *rand.Rand) error {
 	}
 	got, err := r.read(v.File)
 	if err != nil {
-		return fmt.Errorf("a version that is needed: %w", err)
+		return fmt.Errorf("read live version: %w", err)
 	}
 	if !bytes.Equal(got, v.bytes()) {
-		return errors.New("a version that is needed has other bytes")
+		return errors.New("live version has the wrong content")
 	}
 	return nil
 }
 
-// TestCollectRandom: files come, are named, dropped and collected, others are read and written
-// meanwhile, and the power fails at any step. What is named is always there, bit for bit, and what
-// a collection leaves on the disk is what a store has that never held anything else.
-func TestCollectRandom(t *testing.T) { // alone: failpoints are the process's
-	cases, first := 30, 0
+// TestCollectRandom mixes writes, reads, pruning, collections and power losses. Live versions
+// must always be readable, and a collected store must be about as small as a new one with the
+// same versions.
+func TestCollectRandom(t *testing.T) { // not parallel: failpoints are global
+	cases, first := testutil.Scale(3, 30), 0
 	if n, err := strconv.Atoi(os.Getenv("LOCKSTEP_CASES")); err == nil {
 		cases = n
 	}
@@ -135,7 +136,7 @@ func TestCollectRandom(t *testing.T) { // alone: failpoints are the process's
 		k, c := collectRandom(t, uint64(seed))
 		kills, compared = kills+k, compared+c
 	}
-	t.Logf("%d collections were cut short, %d compared with a new store", kills, compared)
+	t.Logf("%d collections were interrupted, %d compared with a new store", kills, compared)
 }
 
 func collectRandom(t *testing.T, seed uint64) (kills, compared int) {
@@ -193,9 +194,8 @@ func collectRandom(t *testing.T, seed uint64) (kills, compared int) {
 	return kills, compared
 }
 
-// TestCollectInterrupted: a collection whose user gives up at any step leaves a store that works, and the next one
-// does the rest.
-func TestCollectInterrupted(t *testing.T) { // alone: failpoints are the process's
+// A collection can be canceled at any step, and the next one completes its work.
+func TestCollectInterrupted(t *testing.T) { // not parallel: failpoints are global
 	defer failpoint.Reset()
 	rnd, h, ended := rand.New(rand.NewPCG(1, 7)), &history{}, 0
 	db, err := kv.Open("kv", kv.Options{InMemory: true})
@@ -223,7 +223,8 @@ func TestCollectInterrupted(t *testing.T) { // alone: failpoints are the process
 		} else if err != nil {
 			t.Fatalf("at %s: %v", point, err)
 		}
-		// Packs that it had given up go first, and are not counted as freed again.
+		// Remove already condemned packs now, since the next collection would not count them as
+		// freed.
 		if _, err := r.Collect(t.Context(), Collection{Mark: h.mark, DryRun: true}); err != nil {
 			t.Fatal(err)
 		}
@@ -231,13 +232,13 @@ func TestCollectInterrupted(t *testing.T) { // alone: failpoints are the process
 		r.compareWithNew(h)
 	}
 	if ended < len(collectPoints)/2 {
-		t.Errorf("%d of %d ended when they were told to", ended, len(collectPoints))
+		t.Errorf("only %d of %d collections stopped when canceled", ended, len(collectPoints))
 	}
 }
 
 var errKilled = errors.New("killed")
 
-// atHit is a failpoint at which everything ends, from the n-th hit on.
+// atHit returns a failpoint action that fails from the nth hit on.
 func atHit(n int) func() error {
 	var hits atomic.Int64
 	return func() error {
@@ -248,7 +249,8 @@ func atHit(n int) func() error {
 	}
 }
 
-// collectBeside collects while others read, write and drop.
+// collectUnderLoad runs a collection, in half of the cases with concurrent reads, writes and
+// pruning.
 func (r *rig) collectBeside(h *history, rnd *rand.Rand) error {
 	var eg errgroup.Group
 	stop := make(chan struct{})
@@ -290,7 +292,7 @@ func (r *rig) mustHoldAll(h *history) {
 	}
 }
 
-// compareWithNew collects while nothing else happens, and compares with a new store.
+// compareWithNew collects the idle store and compares its size with that of a new one.
 func (r *rig) compareWithNew(h *history) {
 	r.t.Helper()
 	before := r.disk()
@@ -299,8 +301,8 @@ func (r *rig) compareWithNew(h *history) {
 		r.t.Fatal(err)
 	}
 	is := r.disk()
-	if d := c.Freed - (before - is); d < 0 || d > 1000 || d%32 != 0 { // the headers of packs that were begun
-		r.t.Errorf("freed %d bytes, said %d", before-is, c.Freed)
+	if d := c.Freed - (before - is); d < 0 || d > 1000 || d%32 != 0 { // allow for new pack headers
+		r.t.Errorf("freed %d bytes, reported %d", before-is, c.Freed)
 	}
 	model := newRig(r.t)
 	for _, v := range h.files {

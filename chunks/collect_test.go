@@ -13,7 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// marks is a Mark of these files.
+// marks returns a Mark function that marks files.
 func marks(files ...File) func(context.Context, *Live) error {
 	return func(ctx context.Context, l *Live) error {
 		for _, f := range files {
@@ -34,7 +34,7 @@ func (r *rig) collect(files ...File) Collected {
 	return c
 }
 
-// disk is how many bytes the packs take.
+// diskUsage returns the total size of the pack files.
 func (r *rig) disk() (n int64) {
 	r.t.Helper()
 	names, err := filepath.Glob(filepath.Join(r.o.Dir, "*.pack"))
@@ -54,7 +54,7 @@ func (r *rig) disk() (n int64) {
 func (r *rig) mustMiss(f File) {
 	r.t.Helper()
 	if _, err := r.read(f); !errors.Is(err, ErrMissing) {
-		r.t.Errorf("file of %d bytes that nothing needs: %v", f.Size, err)
+		r.t.Errorf("read file of %d bytes: got %v, want ErrMissing", f.Size, err)
 	}
 }
 
@@ -73,14 +73,14 @@ func TestCollect(t *testing.T) {
 	}
 	r.mustHold(fd, drop)
 	c := r.collect(fk)
-	if dry.Freed -= c.Freed; dry.Freed < -200 || dry.Freed > 0 { // the headers of packs
-		t.Errorf("the dry run said %d bytes more", dry.Freed)
+	if dry.Freed -= c.Freed; dry.Freed < -200 || dry.Freed > 0 { // allow for pack headers
+		t.Errorf("dry run is off by %d bytes", dry.Freed)
 	}
 	if dry.Freed = c.Freed; dry != c {
-		t.Errorf("the dry run said %+v, it was %+v", dry, c)
+		t.Errorf("dry run reported %+v, real run %+v", dry, c)
 	}
 	if freed := before - r.disk(); freed < 850_000 || c.Freed != freed {
-		t.Errorf("%d bytes less on the disk, said %+v", freed, c)
+		t.Errorf("freed %d bytes, reported %+v", freed, c)
 	}
 	r.mustHold(fk, keep)
 	r.mustMiss(fd)
@@ -90,7 +90,7 @@ func TestCollect(t *testing.T) {
 	r.reopen()
 	r.checkRows()
 	r.mustHold(fk, keep)
-	r.mustHold(r.ingest(drop, Pack), drop) // it comes back
+	r.mustHold(r.ingest(drop, Pack), drop) // collected content can be stored again
 	if err := r.RebuildIndex(context.Background()); err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +98,7 @@ func TestCollect(t *testing.T) {
 	r.mustHold(fd, drop)
 }
 
-// TestCollectEverything: the number of a pack that is gone does not come again.
+// The number of a collected pack is not reused.
 func TestCollectEverything(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -112,12 +112,11 @@ func TestCollectEverything(t *testing.T) {
 	r.reopen()
 	f := r.ingest(b, Pack)
 	r.mustHold(f, b)
-	if n := r.app.active.n; n != 2 {
+	if n := r.writer.appender.active.n; n != 2 {
 		t.Errorf("pack %d follows pack 1", n)
 	}
 }
 
-// TestPinned: what is stored, found or looked for while a collection marks is not swept.
 func TestPinned(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -133,7 +132,7 @@ func TestPinned(t *testing.T) {
 		r.ingest(hit, Pack)
 		r.mustHold(files[1], read)
 		if !r.Has([]id.Digest{files[2].Content})[0] {
-			t.Error("not here before the sweep")
+			t.Error("chunk is missing before the sweep")
 		}
 		files = append(files, r.ingest(fresh, Pack))
 		return r.Sync(ctx)
@@ -149,7 +148,7 @@ func TestPinned(t *testing.T) {
 	}
 }
 
-// waiting is a context that tells when somebody begins to wait.
+// waitSpy is a context that calls onWait whenever Done is called.
 type waiting struct {
 	context.Context
 	told func()
@@ -160,7 +159,6 @@ func (c waiting) Done() <-chan struct{} {
 	return c.Context.Done()
 }
 
-// TestHeld: a collection marks only once whoever stored something before has it named.
 func TestHeld(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -178,19 +176,19 @@ func TestHeld(t *testing.T) {
 			case f := <-named:
 				return l.File(ctx, f)
 			default:
-				return errors.New("it did not wait")
+				return errors.New("marking started before the lease was released")
 			}
 		}})
 		done <- err
 	}()
 	select {
-	case <-waits: // for the hold
+	case <-waits:
 	case err := <-done:
-		t.Fatalf("it did not wait: %v", err)
+		t.Fatalf("Collect did not wait for the lease: %v", err)
 	}
 	named <- f
 	release()
-	release() // twice is no harm
+	release() // must be idempotent
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -200,14 +198,15 @@ func TestHeld(t *testing.T) {
 	ended, cancel := context.WithCancelCause(context.Background())
 	cancel(errEnough)
 	if _, err := r.Collect(ended, Collection{Mark: marks()}); !errors.Is(err, errEnough) {
-		t.Errorf("a collection that is cancelled while it waits: %v", err)
+		t.Errorf("Collect canceled while waiting: got %v, want the cause", err)
 	}
 }
 
-// spoil flips a bit of an object in its pack, and returns the pack and what flips it back.
+// corrupt flips a bit in an object's record. It returns the pack's path and a function that
+// undoes the change.
 func (r *rig) spoil(k key) (pack string, mend func()) {
 	r.t.Helper()
-	p, ok, err := r.find(k)
+	p, ok, err := r.index.find(k)
 	if !ok || err != nil {
 		r.t.Fatal(ok, err)
 	}
@@ -227,8 +226,8 @@ func (r *rig) spoil(k key) (pack string, mend func()) {
 	return pack, flip
 }
 
-// TestUnsure: where a manifest of something needed is damaged nothing is freed; where it never
-// was here the marker is told.
+// Nothing is freed if a live manifest is corrupt. A manifest that was never stored is reported
+// as merely missing.
 func TestUnsure(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -236,27 +235,27 @@ func TestUnsure(t *testing.T) {
 	f, dead := r.ingest(big, Pack), r.ingest(other, Pack)
 	r.sync()
 	r.spoil(key{Node, f.Manifest})
-	for range 2 { // its row is there, then it is known as lost
+	for range 2 { // first while indexed, then while recorded as lost
 		if _, err := r.Collect(context.Background(), Collection{Mark: marks(f)}); !errors.Is(err, ErrUnsure) {
-			t.Errorf("a damaged manifest: %v", err)
+			t.Errorf("corrupt manifest: got %v, want ErrIncompleteMark", err)
 		}
 	}
 	r.mustHold(dead, other)
 	never := File{Size: 1 << 20, Content: id.Sum(other), Manifest: id.Sum(big)}
 	if _, err := r.Collect(context.Background(), Collection{Mark: marks(never)}); !errors.Is(err, ErrMissing) || errors.Is(err, ErrUnsure) {
-		t.Errorf("a manifest that never was here: %v", err)
+		t.Errorf("unknown manifest: got %v, want only ErrMissing", err)
 	}
 	r.mustHold(dead, other)
 
-	// The bytes come again: nothing is lost any more, and the damaged pack can go.
+	// Ingesting the file again repairs the manifest and unblocks collection.
 	r.mustHold(r.ingest(big, Pack), big)
 	r.collect(f)
 	r.mustHold(f, big)
 	r.mustMiss(dead)
 }
 
-// TestGiveUp: lost manifests end no collection any more once they are given up, also when they are missed again; until
-// then all that is needed is looked at, and they are named. One that is back is needed again.
+// Lost manifests block collection until they are given up. That decision survives MarkLost but
+// ends when the manifest is stored again.
 func TestGiveUp(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -294,7 +293,7 @@ func TestGiveUp(t *testing.T) {
 	lost(Collection{GiveUp: true}, both, nil)
 	r.mustMiss(dead)
 	r.mustHold(kept, small)
-	if err := r.Miss([]Lost{{Kind: Node, ID: f.Manifest}}); err != nil {
+	if err := r.Verifier().MarkLost([]Lost{{Kind: Node, ID: f.Manifest}}); err != nil {
 		t.Fatal(err)
 	}
 	lost(Collection{}, nil, nil)
@@ -307,7 +306,7 @@ func TestGiveUp(t *testing.T) {
 	lost(Collection{}, []id.Digest{f.Manifest}, ErrUnsure)
 }
 
-// TestDamagedPackStays: a needed record that cannot be copied keeps its pack, and is mended from there on.
+// A pack is not removed while it has a live record that cannot be copied.
 func TestDamagedPackStays(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -322,18 +321,18 @@ func TestDamagedPackStays(t *testing.T) {
 	if _, err := os.Stat(name); err != nil {
 		t.Errorf("the damaged pack: %v", err)
 	}
-	mend() // it was the cable
+	mend() // the fault was transient
 	r.mustHold(fa, a)
 	r.collect(fa, fb)
 	r.reopen()
 	r.mustHold(fa, a)
 	r.mustHold(fb, b)
 	if _, err := os.Stat(name); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("the pack is sound, and stays: %v", err)
+		t.Errorf("repaired pack was not collected: %v", err)
 	}
 }
 
-// TestNamedAgain: what a repair finds in a pack that is to be removed keeps it.
+// A condemned pack is reinstated if a repair indexes an object in it.
 func TestNamedAgain(t *testing.T) {
 	t.Parallel()
 	for _, killed := range []bool{false, true} {
@@ -343,12 +342,12 @@ func TestNamedAgain(t *testing.T) {
 		r.ingest(b, Pack)
 		r.sync()
 		k := key{Chunk, fa.Content}
-		p, _, _ := r.find(k)
-		r.dropRow(packKey(k), p.encode())
-		delete(r.recent, k)
-		r.app.end(p.pack)
+		p, _, _ := r.index.find(k)
+		r.index.deleteIfEqual(packKey(k), p.encode())
+		delete(r.index.recent, k)
+		r.writer.appender.end(p.pack)
 		r.sync()
-		batch := r.kv.NewBatch()
+		batch := r.o.KV.NewBatch()
 		batch.Set(deadKey(p.pack), nil)
 		batch.Delete(markKey(p.pack))
 		batch.Set(packKey(k), p.encode())
@@ -376,17 +375,17 @@ func TestFilter(t *testing.T) {
 	wrong := 0
 	for i := range 2 * n {
 		if has := f.has(of(i)); i < n && !has {
-			t.Fatalf("%d was added", i)
+			t.Fatalf("false negative for key %d", i)
 		} else if i >= n && has {
 			wrong++
 		}
 	}
 	if wrong > n/300 {
-		t.Errorf("%d of %d that were not added", wrong, n)
+		t.Errorf("%d false positives in %d lookups", wrong, n)
 	}
 }
 
-// TestMovedWhileRead: a place that was looked up before its pack died is no loss.
+// A reader with a stale entry follows the object to its new pack.
 func TestMovedWhileRead(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -395,21 +394,21 @@ func TestMovedWhileRead(t *testing.T) {
 	r.ingest(dead, Pack)
 	r.sync()
 	k := key{Chunk, f.Content}
-	old, _, err := r.find(k)
+	old, _, err := r.index.find(k)
 	if err != nil {
 		t.Fatal(err)
 	}
 	r.collect(f)
 	var got []byte
-	now, err := r.follow(k, old, func(p place) (err error) {
-		got, err = r.readPlace(k, p, nil)
+	now, err := r.objects.packReader.follow(k, old, func(p place) (err error) {
+		got, err = r.packs.readObject(k, p, nil)
 		return err
 	})
 	if err != nil || !bytes.Equal(got, a) || now == old {
-		t.Errorf("read at a place that is gone: %v", err)
+		t.Errorf("read with a stale entry: %v", err)
 	}
-	if r.dropPlace(k, old, os.ErrNotExist) {
-		t.Error("a place that is gone counts as a loss")
+	if r.objects.packReader.invalidate(k, old, os.ErrNotExist) {
+		t.Error("a stale entry was treated as data loss")
 	}
 	r.mustHold(f, a)
 }

@@ -47,7 +47,7 @@ func TestManyAtOnce(t *testing.T) {
 					return errors.New("wrong bytes")
 				}
 				if m.Locate {
-					if err := errors.Join(r.PackFile(ctx, f, bytes.NewReader(b)), r.DropFile(m.File)); err != nil {
+					if err := errors.Join(r.PackFile(ctx, f, bytes.NewReader(b)), r.Files().Drop(m.File)); err != nil {
 						return err
 					}
 				}
@@ -69,7 +69,7 @@ func TestLargeClass(t *testing.T) {
 	ctx := context.Background()
 	b := append(noise(1, 12<<20), make([]byte, 9<<20)...)
 	b = append(b, noise(2, 3<<20)...)
-	f, err := r.ingestLarge(ctx, bytes.NewReader(b), int64(len(b)), Pack, cdc.For(1<<40))
+	f, err := r.ingester.ingestLarge(ctx, bytes.NewReader(b), int64(len(b)), Pack, cdc.For(1<<40))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +79,7 @@ func TestLargeClass(t *testing.T) {
 	}
 }
 
-// TestSyncWithNothingToDo costs nothing, and works after Close.
+// Sync succeeds on an empty store and on a closed one.
 func TestSyncWithNothingToDo(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -96,7 +96,7 @@ func TestSyncWithNothingToDo(t *testing.T) {
 	}
 }
 
-// TestSyncIsShared: all who come while a sync runs share the next one.
+// All callers that arrive during a sync share the next one.
 func TestSyncIsShared(t *testing.T) {
 	t.Parallel()
 	const callers = 20
@@ -121,23 +121,23 @@ func TestSyncIsShared(t *testing.T) {
 			if err := r.Sync(context.Background()); err != nil {
 				return err
 			}
-			if _, ok, err := r.kv.Get(packKey(key{Chunk, f.Content})); !ok || err != nil {
-				return errors.New("synced without a row")
+			if _, ok, err := r.o.KV.Get(packKey(key{Chunk, f.Content})); !ok || err != nil {
+				return errors.New("object has no index row after Sync")
 			}
 			return nil
 		})
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	for joined := 0; joined < callers; runtime.Gosched() {
-		r.group.mu.Lock()
-		if r.group.next != nil {
-			joined = r.group.next.callers
+		r.writer.group.mu.Lock()
+		if r.writer.group.next != nil {
+			joined = r.writer.group.next.callers
 		}
-		r.group.mu.Unlock()
+		r.writer.group.mu.Unlock()
 	}
 	cancel()
 	if err := r.Sync(ctx); !errors.Is(err, context.Canceled) {
-		t.Errorf("a caller that may leave: %v", err)
+		t.Errorf("canceled Sync: got %v, want context.Canceled", err)
 	}
 	close(release)
 	if err := eg.Wait(); err != nil {

@@ -16,12 +16,14 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks/pack"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+	"github.com/lockstep-sync/lockstep/internal/testutil/lossydisk"
 )
 
-// checkRows: every index row must name bytes that are the object.
+// checkRows checks that every pack row points to an intact record.
 func (r *rig) checkRows() {
 	r.t.Helper()
-	it, err := r.kv.Iter([]byte(prefixPack), kv.PrefixEnd([]byte(prefixPack)))
+	it, err := r.o.KV.Iter([]byte(prefixPack), kv.PrefixEnd([]byte(prefixPack)))
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -32,15 +34,15 @@ func (r *rig) checkRows() {
 		if err != nil {
 			r.t.Fatal(err)
 		}
-		if _, err := r.readPlace(k, p, nil); err != nil {
-			r.t.Fatalf("row without its bytes: %v", err)
+		if _, err := r.packs.readObject(k, p, nil); err != nil {
+			r.t.Fatalf("index row points to an unreadable record: %v", err)
 		}
 	}
 }
 
 func TestB25PowerCuts(t *testing.T) {
 	t.Parallel()
-	rounds := 40
+	rounds := testutil.Scale(8, 40)
 	if os.Getenv("LOCKSTEP_LONG") != "" {
 		rounds = 1000
 	}
@@ -49,8 +51,8 @@ func TestB25PowerCuts(t *testing.T) {
 	}
 }
 
-// powerCut runs a store until the power fails, several times over, at random
-// moments within syncs too. What a Sync said is durable must be readable.
+// runPowerLoss simulates three power losses, some during a Sync. Everything that was synced
+// must remain readable.
 func powerCut(t *testing.T, seed uint64) {
 	r := rand.New(rand.NewPCG(seed, 1))
 	mem := pvfs.NewCrashableMem()
@@ -83,11 +85,11 @@ func powerCut(t *testing.T, seed uint64) {
 				}
 				pending = append(pending, version{rg.ingest(b, Pack), b})
 			}
-			if r.IntN(6) == 0 { // the machine dies within this Sync
+			if r.IntN(6) == 0 { // lose power during this Sync
 				left := r.IntN(3)
 				cfs.fail = func(op, _ string) error {
 					if left--; (op == "sync" || op == "syncdir") && left < 0 {
-						return errors.New("power cut")
+						return errors.New("power loss")
 					}
 					return nil
 				}
@@ -102,14 +104,14 @@ func powerCut(t *testing.T, seed uint64) {
 				break
 			}
 		}
-		if r.IntN(2) == 0 { // the daemon syncs rows of its own in the same store
+		if r.IntN(2) == 0 { // other users of the database also sync it
 			kb := db.NewBatch()
 			kb.Set([]byte("D"), []byte{1})
 			if err := kb.Commit(true); err != nil {
 				t.Fatal(err)
 			}
 		}
-		// kv and packs die at the same moment.
+		// The database and the packs lose power together.
 		clone := mem.CrashClone(pvfs.CrashCloneCfg{UnsyncedDataPercent: r.IntN(101), RNG: r})
 		_ = db.Close()
 		rg.read0()
@@ -118,8 +120,8 @@ func powerCut(t *testing.T, seed uint64) {
 	}
 }
 
-// read0 closes the handles without a sync: the process is dead.
-func (r *rig) read0() { r.Store.read.closeAll() }
+// kill abandons the store without syncing, as if the process had died.
+func (r *rig) read0() { r.packs.handles.closeAll() }
 
 func TestB25FailedSyncBreaksTheStore(t *testing.T) {
 	t.Parallel()
@@ -139,7 +141,7 @@ func TestB25FailedSyncBreaksTheStore(t *testing.T) {
 		if err := r.Sync(ctx); !errors.Is(err, boom) || !errors.Is(err, ErrBroken) {
 			t.Fatalf("sync: %v", err)
 		}
-		cfs.setFail(nil) // the next fsync would succeed, as kernels have it
+		cfs.setFail(nil) // like a real kernel, let the next fsync succeed
 		if err := r.Sync(ctx); !errors.Is(err, ErrBroken) {
 			t.Errorf("second sync: %v", err)
 		}
@@ -149,10 +151,10 @@ func TestB25FailedSyncBreaksTheStore(t *testing.T) {
 		if err := r.Put(ctx, Chunk, id.Sum(b[:9]), b[:9]); !errors.Is(err, ErrBroken) {
 			t.Errorf("put: %v", err)
 		}
-		if err := r.AddLocations(1, []Row{{Len: 1}}); !errors.Is(err, ErrBroken) {
+		if err := r.Files().AddLocations(1, []Row{{Len: 1}}); !errors.Is(err, ErrBroken) {
 			t.Errorf("add locations: %v", err)
 		}
-		r.mustHold(f, b) // it still reads
+		r.mustHold(f, b) // reads still work
 		if n := r.countRows(prefixPack); n != 0 {
 			t.Errorf("%d index rows for bytes that were not synced", n)
 		}
@@ -189,7 +191,7 @@ func TestB26DiskFullPasses(t *testing.T) {
 	r.mustHold(fb, b)
 }
 
-// TestLocationsSurviveAPowerCut: they have no source but the index.
+// Locations cannot be rebuilt from the packs, so Sync must fsync the database for them.
 func TestLocationsSurviveAPowerCut(t *testing.T) {
 	t.Parallel()
 	mem := pvfs.NewCrashableMem()
@@ -202,7 +204,7 @@ func TestLocationsSurviveAPowerCut(t *testing.T) {
 	r.open()
 	b := noise(1, 5000)
 	files.set(3, b)
-	f := r.ingest(b, Locate(3)) // one chunk: no node goes to a pack
+	f := r.ingest(b, Locate(3)) // a single chunk, so nothing is packed
 	r.sync()
 	clone := mem.CrashClone(pvfs.CrashCloneCfg{})
 	if err := errors.Join(r.Close(), db.Close()); err != nil {
@@ -224,26 +226,25 @@ func TestKilledBetweenPackAndIndex(t *testing.T) {
 	a, b := noise(1, 50000), text(2, 50000)
 	fa := r.ingest(a, Pack)
 	r.sync()
-	fb := r.ingest(b, Pack) // written, no row
-	r.Store.read.closeAll()
-	r.open() // as a new process finds it
+	fb := r.ingest(b, Pack) // written but not indexed
+	r.packs.handles.closeAll()
+	r.open()
 	r.mustHold(fa, a)
 	r.mustHold(fb, b)
-	if len(r.fresh) != 0 {
-		t.Error("what was found is held as unsynced")
+	if len(r.index.pending) != 0 {
+		t.Error("recovered objects are still pending")
 	}
-	if n := r.app.active.n; n != 1 {
+	if n := r.writer.appender.active.n; n != 1 {
 		t.Errorf("appending to pack %d, the first one has room", n)
 	}
 }
 
-// TestB28DamagedChunkIsStoredAgain: good bytes replace bad ones of the same
-// name, and bad ones are never handed out.
+// A corrupt chunk is never returned, and ingesting the same content replaces it.
 func TestB28DamagedChunkIsStoredAgain(t *testing.T) {
 	t.Parallel()
 	for _, make := range []func(int, int) []byte{noise, text} {
 		for _, at := range []int{5, 20, 50, pack.RecordHeaderLen + 100, -1} {
-			for _, look := range []bool{false, true} { // the dedup check finds it, or a read
+			for _, look := range []bool{false, true} { // detected by deduplication or by a read
 				damageAndIngest(t, make(1, 9000), at, look)
 			}
 		}
@@ -277,7 +278,7 @@ func damageAndIngest(t *testing.T, b []byte, at int, look bool) {
 			t.Errorf("damage at %d: %v", at, err)
 		}
 		if r.Has([]id.Digest{f.Content})[0] {
-			t.Errorf("damage at %d: still said to be here", at)
+			t.Errorf("corruption at %d: Has still returns true", at)
 		}
 	}
 	r.ingest(b, Pack)
@@ -311,7 +312,7 @@ func TestMissingAndForeignPacks(t *testing.T) {
 	if err := r.Close(); err != nil {
 		t.Fatal(err)
 	}
-	// A pack of a version to come must not be touched.
+	// Open must refuse a pack with a newer format version.
 	p := pack.AppendHeader(nil, 9)
 	p[8] = 2
 	binaryCRC(p)
@@ -327,7 +328,7 @@ func TestMissingAndForeignPacks(t *testing.T) {
 	r.open()
 	r.mustHold(f, b)
 	if _, err := os.Stat(filepath.Join(r.o.Dir, packName(9))); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("a pack that was never begun is still there: %v", err)
+		t.Errorf("empty pack was not removed: %v", err)
 	}
 }
 
@@ -335,5 +336,19 @@ func binaryCRC(h []byte) {
 	s := pack.Checksum(h[:pack.HeaderLen-4])
 	for i := range 4 {
 		h[pack.HeaderLen-4+i] = byte(s >> (8 * i))
+	}
+}
+
+// Recovery must read from the disk, not from the page cache.
+func TestOpenReadsTheDisk(t *testing.T) {
+	d := lossydisk.New(t)
+	r := newRig(t, func(o *Options) { o.Dir = filepath.Join(d.Dir, "packs") })
+	b := noise(1, 100_000)
+	f := r.ingest(b, Pack)
+	r.read0()
+	d.Lose(b[9000:9100])
+	r.open()
+	if _, err := r.read(f); err == nil {
+		t.Error("recovery indexed a chunk that never reached the disk")
 	}
 }

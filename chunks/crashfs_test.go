@@ -10,12 +10,13 @@ import (
 	"testing"
 )
 
-// crashFS is the system's files with a memory of what was synced, and failures.
+// crashFS wraps the real filesystem. It injects errors and tracks what has been synced in order
+// to simulate power loss.
 type crashFS struct {
 	osFS
 	mu     sync.Mutex
-	synced map[string]int64 // bytes of each file; missing: the name is not durable
-	names  map[string]bool  // names that are durable
+	synced map[string]int64 // durable length of each file
+	names  map[string]bool  // durable directory entries
 	fail   func(op, name string) error
 }
 
@@ -100,13 +101,13 @@ func (f crashFile) Sync() error {
 
 func (f crashFile) WriteAt(b []byte, off int64) (int, error) {
 	if err := f.c.hit("write", f.name); err != nil {
-		n, _ := f.packFile.WriteAt(b[:len(b)/2], off) // a part gets there
+		n, _ := f.packFile.WriteAt(b[:len(b)/2], off) // short write
 		return n, err
 	}
 	return f.packFile.WriteAt(b, off)
 }
 
-// removed is the ending of what is gone as soon as its directory is synced.
+// removedSuffix marks files whose removal is not yet durable.
 const removed = ".removed"
 
 func (c *crashFS) Remove(name string) error {
@@ -116,7 +117,7 @@ func (c *crashFS) Remove(name string) error {
 	return os.Rename(name, name+removed)
 }
 
-// comeBack has a crash undo some removals that were not synced.
+// undoRemovals restores a random subset of the files whose removal was not synced.
 func comeBack(t testing.TB, dir string, r *rand.Rand) {
 	names, err := filepath.Glob(filepath.Join(dir, "*"+removed))
 	if err != nil {
@@ -134,7 +135,7 @@ func comeBack(t testing.TB, dir string, r *rand.Rand) {
 	}
 }
 
-// crash is a power cut: of what was not synced, any part is there or not.
+// crash simulates a power loss by discarding random parts of the unsynced data.
 func (c *crashFS) crash(t testing.TB, dir string, r *rand.Rand) {
 	comeBack(t, dir, r)
 	names, err := filepath.Glob(filepath.Join(dir, "*.pack"))
@@ -154,14 +155,14 @@ func (c *crashFS) crash(t testing.TB, dir string, r *rand.Rand) {
 		}
 		tail := b[min(int64(len(b)), c.synced[name]):]
 		switch r.IntN(5) {
-		case 0: // all of it
+		case 0: // everything survives
 		case 1:
 			tail = tail[:0]
 		case 2:
 			tail = tail[:r.IntN(len(tail)+1)]
-		case 3: // length there, data not
+		case 3: // the length survives but not all of the data
 			clear(tail[r.IntN(len(tail)+1):])
-		case 4: // a page in the middle not written
+		case 4: // one page is lost
 			if len(tail) > 0 {
 				i := r.IntN(len(tail))
 				clear(tail[i:min(len(tail), i+4096)])

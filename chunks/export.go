@@ -13,36 +13,32 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// Export gives what the packs of a running store held at one moment, whatever is written
-// or collected meanwhile. It is used by one goroutine.
+// An Export is a snapshot of the packs of a running store. Later writes and
+// garbage collections do not affect it. It is not safe for concurrent use.
 type Export struct {
-	s   *Store
-	dir string
-	// ends of the packs, by number: what lies behind is not of this moment.
-	ends map[uint32]int64
-	// gaps are the parts of packs in which Records found no sound record.
-	gaps map[uint32][]span
+	packs   *packSet
+	index   *index
+	pins    *pinSet
+	writer  *writer
+	objects *objectReader
+
+	dir  string            // contains hard links to the packs
+	ends map[uint32]int64  // length of each pack at the time of Freeze
+	gaps map[uint32][]span // corrupt ranges found by Records
 }
 
 // A span is a half-open range of offsets in a pack.
 type span [2]int64
 
-// Export begins an export. dir exists and is empty, best on the packs' filesystem; it is
-// the caller's, who removes it in the end.
-func (s *Store) Export(dir string) *Export {
-	return &Export{s: s, dir: dir, ends: make(map[uint32]int64), gaps: make(map[uint32][]span)}
-}
-
 // Freeze adds the current content of the packs to the export. It may be called more than once.
 // Packs only grow or are deleted whole, so a hard link and a length capture each one. If hard
 // links are unavailable, Records fails when a pack has been collected in the meantime.
 func (x *Export) Freeze(ctx context.Context) error {
-	if err := x.s.Sync(ctx); err != nil {
+	if err := x.writer.sync(ctx); err != nil {
 		return err
 	}
-	x.s.app.mu.Lock() // so that no record is half written
-	defer x.s.app.mu.Unlock()
-	numbers, err := x.s.packNumbers()
+	defer x.writer.appender.block()() // so that no record is half written
+	numbers, err := x.packs.list(x.index)
 	if err != nil {
 		return fmt.Errorf("freeze packs: %w", err)
 	}
@@ -55,13 +51,13 @@ func (x *Export) Freeze(ctx context.Context) error {
 }
 
 func (x *Export) take(n uint32) error {
-	name := filepath.Join(x.s.o.Dir, packName(n))
-	if x.s.o.FS == nil {
+	name := x.packs.path(n)
+	if _, virtual := x.packs.fs.(inFS); !virtual {
 		if err := os.Link(name, filepath.Join(x.dir, packName(n))); errors.Is(err, fs.ErrNotExist) {
 			return nil // just collected, and so not needed
 		}
 	}
-	f, err := x.s.o.fs.OpenRead(name)
+	f, err := x.packs.fs.OpenRead(name)
 	if err != nil {
 		return err
 	}
@@ -111,7 +107,7 @@ func (x *Export) scan(n uint32, fn func(pack.Found) error) error {
 	}
 	end, size := int64(pack.HeaderLen), x.ends[n]
 	_, err = pack.Scan(f, end, size, maxLen, func(r pack.Found) error {
-		if r.Resync && x.s.verifyFound(key{Kind(r.Kind), r.ID}, r) != nil {
+		if r.Resync && verifyRecord(key{Kind(r.Kind), r.ID}, r) != nil {
 			return nil
 		}
 		x.gap(n, end, r.Offset)
@@ -123,9 +119,9 @@ func (x *Export) scan(n uint32, fn func(pack.Found) error) error {
 }
 
 func (x *Export) open(n uint32) (packFile, error) {
-	f, err := x.s.o.fs.OpenRead(filepath.Join(x.dir, packName(n)))
+	f, err := x.packs.fs.OpenRead(filepath.Join(x.dir, packName(n)))
 	if errors.Is(err, fs.ErrNotExist) {
-		return x.s.o.fs.OpenRead(filepath.Join(x.s.o.Dir, packName(n)))
+		return x.packs.openRead(n)
 	}
 	return f, err
 }
@@ -141,7 +137,7 @@ func (x *Export) gave(k key) (bool, error) {
 	if n, ok := zeroChunks()[k.id]; ok && k.kind == Chunk && n > 0 {
 		return true, nil // zero chunks are implicit
 	}
-	p, ok, err := x.s.lookup(k)
+	p, ok, err := x.pins.lookup(k)
 	if err != nil || !ok {
 		return false, err
 	}
@@ -161,7 +157,7 @@ func (x *Export) Lacks(ctx context.Context, f File, fetch Fetch, tell func(k Kin
 		}
 		return tell(k, d, length)
 	}
-	for r, err := range x.s.rows(ctx, f, fetch, func(d id.Digest) error { return one(Node, d, 0) }) {
+	for r, err := range x.objects.walk(ctx, f, fetch, func(d id.Digest) error { return one(Node, d, 0) }) {
 		if err == nil {
 			err = one(Chunk, r.ID, r.Len)
 		}
@@ -212,22 +208,4 @@ func eachRecord(b []byte, fn func(k key, r pack.Record, whole []byte) error) (n 
 // CheckRecords verifies and counts records like Store.Import, without storing them.
 func CheckRecords(b []byte) (n int, err error) {
 	return eachRecord(b, func(key, pack.Record, []byte) error { return nil })
-}
-
-// importRecords implements Store.Import.
-func (s *Store) Import(ctx context.Context, b []byte) (n int, err error) {
-	t := getBatch()
-	defer putBatch(t)
-	n, err = eachRecord(b, func(k key, r pack.Record, whole []byte) error {
-		if ok, err := s.stored(k); ok || err != nil || t.has(k) {
-			return err
-		}
-		t.objs = append(t.objs, object{k, place{off: uint32(len(t.buf)), stored: r.Stored, raw: r.Raw, flags: r.Flags}})
-		t.buf = append(t.buf, whole...)
-		return nil
-	})
-	if err != nil {
-		return 0, fmt.Errorf("import: %w", err)
-	}
-	return n, s.flush(ctx, t)
 }

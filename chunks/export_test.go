@@ -11,7 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// records collects what an export gives, as one store's objects for another.
+// records returns the concatenated records of x and their number.
 func records(t *testing.T, x *Export) (all []byte, n int) {
 	t.Helper()
 	err := x.Records(t.Context(), func(b []byte) error {
@@ -25,7 +25,7 @@ func records(t *testing.T, x *Export) (all []byte, n int) {
 	return all, n
 }
 
-// lacks adds to records what the export did not give of a file.
+// appendMissing appends records for the objects of f that x did not emit, and counts them.
 func lacks(t *testing.T, r *rig, x *Export, f File, all []byte) ([]byte, int) {
 	t.Helper()
 	n := 0
@@ -41,8 +41,8 @@ func lacks(t *testing.T, r *rig, x *Export, f File, all []byte) ([]byte, int) {
 	return all, n
 }
 
-// TestExport: another store has, of what was frozen, everything: from packs, one of which is
-// gone by then, and from a file. What was stored later is told as lacking.
+// An export includes packs deleted after Freeze. It reports located chunks and later writes as
+// missing.
 func TestExport(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, func(o *Options) { o.PackBytes = 1 << 20 })
@@ -64,13 +64,13 @@ func TestExport(t *testing.T) {
 	all, _ := records(t, x)
 	all, n := lacks(t, r, x, fp, all)
 	if n != 0 {
-		t.Errorf("%d objects of a packed file are told as lacking", n)
+		t.Errorf("%d objects of a packed file reported missing, want 0", n)
 	}
 	if all, n = lacks(t, r, x, fl, all); n == 0 {
-		t.Error("nothing of a located file is told as lacking")
+		t.Error("located chunks were not reported missing")
 	}
 	if _, n = lacks(t, r, x, later, nil); n == 0 {
-		t.Error("what was stored later is not told as lacking")
+		t.Error("objects stored after Freeze were not reported missing")
 	}
 	to := newRig(t)
 	if _, err := to.Import(t.Context(), all); err != nil {
@@ -81,7 +81,6 @@ func TestExport(t *testing.T) {
 	to.mustHold(fl, located)
 }
 
-// TestExportOfADamagedPack: what is damaged is left out, and told.
 func TestExportOfADamagedPack(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -108,7 +107,7 @@ func TestExportOfADamagedPack(t *testing.T) {
 		return nil
 	})
 	if err != nil || len(told) != 1 {
-		t.Fatalf("%d objects are told as lacking, want the damaged one: %v", len(told), err)
+		t.Fatalf("%d objects reported missing, want 1: %v", len(told), err)
 	}
 	to := newRig(t)
 	if _, err := to.Import(t.Context(), all); err != nil {
@@ -116,20 +115,19 @@ func TestExportOfADamagedPack(t *testing.T) {
 	}
 	for p, err := range to.Assemble(t.Context(), f, nil) {
 		if err != nil || p.Local == (p.ID == told[0]) {
-			t.Errorf("chunk %s is here: %v, %v", p.ID.Short(), p.Local, err)
+			t.Errorf("chunk %s: Local = %v, error %v", p.ID.Short(), p.Local, err)
 		}
 	}
 }
 
-// TestImportTakesNothingWrong: records that are not what they say are refused as a whole.
 func TestImportTakesNothingWrong(t *testing.T) {
 	t.Parallel()
 	good, other := text(1, 5000), noise(2, 5000)
 	records := AppendRecord(AppendRecord(nil, Chunk, id.Sum(good), good), Chunk, id.Sum(other), other)
-	lie := AppendRecord(nil, Chunk, id.Sum(good), other) // sound checksums, other bytes
+	lie := AppendRecord(nil, Chunk, id.Sum(good), other) // valid checksums but the wrong hash
 	flip := bytes.Clone(records)
 	flip[len(flip)-1] ^= 1
-	for name, b := range map[string][]byte{"a lie": lie, "a flipped bit": flip, "cut off": records[:len(records)-1]} {
+	for name, b := range map[string][]byte{"wrong hash": lie, "a flipped bit": flip, "truncated": records[:len(records)-1]} {
 		r := newRig(t)
 		if _, err := r.Import(t.Context(), b); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("%s: %v", name, err)
@@ -142,7 +140,7 @@ func TestImportTakesNothingWrong(t *testing.T) {
 		}
 	}
 	r := newRig(t)
-	for range 2 { // the second time all is there
+	for range 2 { // the second import is fully deduplicated
 		if n, err := r.Import(context.Background(), records); n != 2 || err != nil {
 			t.Errorf("%d objects, %v", n, err)
 		}

@@ -11,13 +11,13 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// fixtureObjects are what the packs in testdata hold, in this order.
+// fixtureObjects returns the objects in the testdata packs, in order.
 func fixtureObjects() [][]byte {
 	return [][]byte{noise(1, 1000), text(2, 8000), noise(3, 3000), {42}, text(4, 3000)}
 }
 
-// TestOldPacks reads the packs that version 1 wrote, sound and damaged, with no
-// index. With -update it writes them; never do that once they were released.
+// TestOldPacks opens intact and corrupt version 1 packs without an index. The -update flag
+// regenerates them, which must not be done for a released format.
 func TestOldPacks(t *testing.T) {
 	t.Parallel()
 	sound := filepath.Join("testdata", "v1", "sound.pack")
@@ -30,8 +30,8 @@ func TestOldPacks(t *testing.T) {
 		missing map[int]bool
 	}{
 		{sound, nil},
-		// A bit flipped in the second object, the header of the third overwritten,
-		// the last one cut short.
+		// The second record has a flipped bit, the third has an overwritten header and the last
+		// is truncated.
 		{damaged, map[int]bool{1: true, 2: true, 4: true}},
 	} {
 		b, err := os.ReadFile(c.file)
@@ -55,7 +55,7 @@ func TestOldPacks(t *testing.T) {
 				t.Errorf("%s: object %d: %v", c.file, i, err)
 			}
 		}
-		// The store goes on behind it.
+		// The store must still accept writes.
 		for _, b := range fixtureObjects() {
 			r.mustHold(r.ingest(b, Pack), b)
 		}
@@ -73,7 +73,7 @@ func writeFixtures(t *testing.T, sound, damaged string) {
 		if err := r.Put(context.Background(), Chunk, id.Sum(b), b); err != nil {
 			t.Fatal(err)
 		}
-		at[i+1] = r.app.active.end
+		at[i+1] = r.writer.appender.active.end
 	}
 	r.sync()
 	b, err := os.ReadFile(filepath.Join(r.o.Dir, packName(1)))
@@ -87,7 +87,7 @@ func writeFixtures(t *testing.T, sound, damaged string) {
 		t.Fatal(err)
 	}
 	b[at[2]-1] ^= 1
-	copy(b[at[2]:], bytes.Repeat([]byte{0x58}, 16)) // the third record loses its head
+	copy(b[at[2]:], bytes.Repeat([]byte{0x58}, 16)) // overwrite the third record's header
 	if err := os.WriteFile(damaged, b[:len(b)-5], 0o644); err != nil {
 		t.Fatal(err)
 	}

@@ -1,181 +1,319 @@
 package chunks
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math"
+	"log/slog"
+	"maps"
 	"sync"
 
-	"github.com/lockstep-sync/lockstep/chunks/pack"
-	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
-// The index uses the keys that start with 'C' in the node's key-value store. Numbers are
-// big-endian in keys, so that they sort, and little-endian in values.
-const (
-	prefixPack     = "Cp"
-	prefixLocation = "Cl"
-	prefixFile     = "Cf"
-	prefixMark     = "Ck"
-	prefixLost     = "Cd"
-	prefixDead     = "Cx"
-	prefixClone    = "Cc"
-	keyNext        = "Cn"
-	keyDoubt       = "Cu"
-	keyFormat      = "Cv"
+// rowBatchBytes is the size at which a batch of index rows is committed, to bound memory use.
+const rowBatchBytes = 1 << 20
 
-	formatIndex = 1
-)
+// maxRecent is the target size of the cache of recently synced entries, which peers are likely
+// to request. Each takes about 100 bytes.
+const maxRecent = 1 << 15
 
-// A key identifies an object.
-type key struct {
-	kind Kind
-	id   id.Digest
+// The index maps objects to pack records and tracks how far each pack has been
+// indexed. A written object is always in pending, in syncing or in the database.
+type index struct {
+	db  *kv.DB
+	log *slog.Logger
+
+	// rowMu serializes row updates, so that a row can be read and then deleted
+	// without losing a concurrent write.
+	rowMu sync.Mutex
+
+	mu             sync.RWMutex
+	pending        map[key]place // written and waiting for a sync round
+	syncing        map[key]place // being made durable by the current round
+	recent         map[key]place // cache of recently written rows
+	locationsDirty bool          // location rows were written since the last round
 }
 
-// A packEntry describes the record of an object in a pack.
-type place struct {
-	pack   uint32
-	off    uint32
-	stored uint32
-	raw    uint32
-	flags  uint8
+func newIndex(db *kv.DB, log *slog.Logger) *index {
+	return &index{db: db, log: log, pending: make(map[key]place), recent: make(map[key]place)}
 }
 
-func (p place) zstd() bool { return p.flags&pack.FlagZstd != 0 }
-
-var errRow = errors.New("index row is malformed")
-
-const placeLen = 17
-
-func packKey(k key) []byte { return appendPackKey(make([]byte, 0, 35), k) }
-
-func appendPackKey(b []byte, k key) []byte {
-	b = append(b, prefixPack...)
-	b = append(b, byte(k.kind))
-	return append(b, k.id[:]...)
-}
-
-func (p place) encode() []byte {
-	b := make([]byte, 0, placeLen)
-	b = binary.LittleEndian.AppendUint32(b, p.pack)
-	b = binary.LittleEndian.AppendUint32(b, p.off)
-	b = binary.LittleEndian.AppendUint32(b, p.stored)
-	b = binary.LittleEndian.AppendUint32(b, p.raw)
-	return append(b, p.flags)
-}
-
-// decodePackEntry decodes the value of a pack row and checks its lengths against the limit for
-// kind k.
-func decodePlace(k Kind, b []byte) (place, error) {
-	if len(b) != placeLen {
-		return place{}, fmt.Errorf("%w: pack row of %d bytes", errRow, len(b))
+// find returns the pack entry of an object without pinning it. Callers that rely on the object
+// staying in the store must use pinSet.lookup.
+func (ix *index) find(k key) (place, bool, error) {
+	ix.mu.RLock()
+	p, ok := ix.pending[k]
+	if !ok {
+		p, ok = ix.syncing[k]
 	}
-	p := place{
-		pack:   binary.LittleEndian.Uint32(b),
-		off:    binary.LittleEndian.Uint32(b[4:]),
-		stored: binary.LittleEndian.Uint32(b[8:]),
-		raw:    binary.LittleEndian.Uint32(b[12:]),
-		flags:  b[16],
+	if !ok {
+		p, ok = ix.recent[k]
 	}
-	if p.raw == 0 || int64(p.raw) > int64(k.MaxLen()) || p.stored > p.raw {
-		return place{}, fmt.Errorf("%w: %d bytes stored as %d", errRow, p.raw, p.stored)
+	ix.mu.RUnlock()
+	if ok {
+		return p, true, nil
 	}
-	return p, nil
-}
-
-// decodePackRow decodes the key and value of a pack row.
-func decodePackRow(row, v []byte) (key, place, error) {
-	if len(row) != len(prefixPack)+1+32 || string(row[:len(prefixPack)]) != prefixPack {
-		return key{}, place{}, fmt.Errorf("%w: key of %d bytes", errRow, len(row))
+	c := scratches.Get().(*scratch)
+	defer scratches.Put(c)
+	c.key = appendPackKey(c.key[:0], k)
+	v, ok, err := ix.db.Read(c.key, c.value)
+	if err != nil || !ok {
+		return place{}, false, err
 	}
-	k := key{Kind(row[2]), id.Digest(row[3:])}
-	p, err := decodePlace(k.kind, v)
-	return k, p, err
-}
-
-func appendLocationPrefix(b []byte, d id.Digest) []byte {
-	return append(append(b, prefixLocation...), d[:]...)
-}
-
-// scratch has reusable buffers that keep lookups from allocating.
-type scratch struct {
-	key, end, value []byte
-	header          [pack.RecordHeaderLen]byte
-}
-
-var scratches = sync.Pool{New: func() any {
-	return &scratch{key: make([]byte, 0, 64), end: make([]byte, 0, 64), value: make([]byte, 0, 64)}
-}}
-
-// locations returns an iterator over the locations of chunk d in files numbered from or higher.
-// It must be closed before c is reused.
-func (c *scratch) locations(db *kv.DB, d id.Digest, from uint64) (*kv.Iter, error) {
-	c.key = appendLocationPrefix(c.key[:0], d)
-	// No file has the number MaxUint64, so this bound excludes nothing.
-	c.end = binary.BigEndian.AppendUint64(append(c.end[:0], c.key...), math.MaxUint64)
-	c.key = binary.BigEndian.AppendUint64(c.key, from)
-	return db.Iter(c.key, c.end)
-}
-
-func locationKey(d id.Digest, file uint64, off int64) []byte {
-	b := make([]byte, 0, 50)
-	b = append(b, prefixLocation...)
-	b = append(b, d[:]...)
-	b = binary.BigEndian.AppendUint64(b, file)
-	return binary.BigEndian.AppendUint64(b, uint64(off))
-}
-
-func filePrefix(file uint64) []byte {
-	return binary.BigEndian.AppendUint64([]byte(prefixFile), file)
-}
-
-func fileKey(file uint64, off int64) []byte {
-	return binary.BigEndian.AppendUint64(filePrefix(file), uint64(off))
-}
-
-func fileValue(r Row) []byte {
-	b := make([]byte, 0, 36)
-	b = append(b, r.ID[:]...)
-	return binary.LittleEndian.AppendUint32(b, uint32(r.Len))
-}
-
-func lengthValue(n int) []byte { return binary.LittleEndian.AppendUint32(nil, uint32(n)) }
-
-// decodeLocation decodes a prefixLocation row.
-func decodeLocation(k, v []byte) (file uint64, r Row, err error) {
-	if len(k) != 50 || len(v) != 4 {
-		return 0, Row{}, fmt.Errorf("%w: location of %d and %d bytes", errRow, len(k), len(v))
+	c.value = v
+	p, err = decodePlace(k.kind, v)
+	if err != nil {
+		ix.log.Error("ignoring a malformed chunk index entry", "object", k.id, "error", err)
+		ix.deleteIfEqual(packKey(k), v)
+		return place{}, false, nil
 	}
-	file = binary.BigEndian.Uint64(k[34:])
-	return file, Row{
-		ID: id.Digest(k[2:34]), Offset: int64(binary.BigEndian.Uint64(k[42:])),
-		Len: int(binary.LittleEndian.Uint32(v)),
-	}.bounded(&err), err
+	return p, true, nil
 }
 
-// decodeFileRow decodes a prefixFile row.
-func decodeFileRow(k, v []byte) (r Row, err error) {
-	if len(k) != 18 || len(v) != 36 {
-		return Row{}, fmt.Errorf("%w: file row of %d and %d bytes", errRow, len(k), len(v))
+// each calls fn for every pack row, ordered by kind and ID.
+func (ix *index) each(ctx context.Context, fn func(key, place) error) (err error) {
+	it, err := ix.db.Iter([]byte(prefixPack), kv.PrefixEnd([]byte(prefixPack)))
+	if err != nil {
+		return err
 	}
-	return Row{
-		ID: id.Digest(v[:32]), Offset: int64(binary.BigEndian.Uint64(k[10:])),
-		Len: int(binary.LittleEndian.Uint32(v[32:])),
-	}.bounded(&err), err
-}
-
-func (r Row) bounded(err *error) Row {
-	if r.Len < 1 || r.Len > MaxChunk || r.Offset < 0 {
-		*err = fmt.Errorf("%w: chunk of %d bytes at %d", errRow, r.Len, r.Offset)
+	defer func() { err = errors.Join(err, it.Close()) }()
+	for i := 0; it.Next(); i++ {
+		if i%1024 == 0 && ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		k, p, err := decodePackRow(it.Key(), it.Value())
+		if err != nil {
+			continue // find logs and deletes malformed rows
+		}
+		if err := fn(k, p); err != nil {
+			return err
+		}
 	}
-	return r
+	return nil
 }
 
-func markKey(n uint32) []byte { return binary.BigEndian.AppendUint32([]byte(prefixMark), n) }
+// count returns the number of packed objects that have index rows.
+func (ix *index) count(ctx context.Context) (n int64, err error) {
+	err = ix.each(ctx, func(key, place) error { n++; return nil })
+	return n, err
+}
 
-func deadKey(n uint32) []byte { return binary.BigEndian.AppendUint32([]byte(prefixDead), n) }
+// addPending adds the records of a batch that was written to pack n at offset
+// off. It returns the number of pending objects.
+func (ix *index) addPending(objs []object, n uint32, off int64) int {
+	ix.mu.Lock()
+	defer ix.mu.Unlock()
+	for _, o := range objs {
+		o.pack, o.off = n, o.off+uint32(off)
+		ix.pending[o.key] = o.place
+	}
+	return len(ix.pending)
+}
 
-func markValue(end int64) []byte { return binary.LittleEndian.AppendUint64(nil, uint64(end)) }
+// eachUnsynced calls fn, with mu held, for every object that is not yet durable.
+func (ix *index) eachUnsynced(fn func(key)) {
+	ix.mu.RLock()
+	defer ix.mu.RUnlock()
+	for k := range ix.pending {
+		fn(k)
+	}
+	for k := range ix.syncing {
+		fn(k)
+	}
+}
+
+// markLocationsDirty makes the next sync round fsync the database.
+func (ix *index) markLocationsDirty() {
+	ix.mu.Lock()
+	defer ix.mu.Unlock()
+	ix.locationsDirty = true
+}
+
+// startSync hands the pending entries to a sync round. The round may read the
+// map until it calls finishSync.
+func (ix *index) startSync() (entries map[key]place, locationsDirty bool) {
+	ix.mu.Lock()
+	defer ix.mu.Unlock()
+	ix.syncing, ix.pending = ix.pending, make(map[key]place)
+	locationsDirty, ix.locationsDirty = ix.locationsDirty, false
+	return ix.syncing, locationsDirty
+}
+
+// finishSync records that the current round has written its rows.
+func (ix *index) finishSync() {
+	ix.mu.Lock()
+	defer ix.mu.Unlock()
+	ix.cacheRecent(ix.syncing)
+	ix.syncing = nil
+}
+
+// cacheRecent adds newly synced entries to the cache and may retain the map. The caller must
+// hold mu.
+func (ix *index) cacheRecent(places map[key]place) {
+	switch n := len(places); {
+	case n == 0 || n > 2*maxRecent:
+	case n+len(ix.recent) > maxRecent:
+		ix.recent = places
+	default:
+		maps.Copy(ix.recent, places)
+	}
+}
+
+// releaseCache empties the cache of recently synced entries.
+func (ix *index) releaseCache() {
+	ix.mu.Lock()
+	defer ix.mu.Unlock()
+	ix.recent = make(map[key]place)
+}
+
+// forget removes the in-memory entries for the corrupt copy of k at p.
+func (ix *index) forget(k key, p place) {
+	ix.mu.Lock()
+	defer ix.mu.Unlock()
+	if ix.pending[k] == p {
+		delete(ix.pending, k)
+	}
+	delete(ix.recent, k)
+}
+
+// lockRows blocks other row updates for the duration of a read-modify-write.
+func (ix *index) lockRows() (unlock func()) {
+	ix.rowMu.Lock()
+	return ix.rowMu.Unlock
+}
+
+// commit commits a batch that contains pack rows.
+func (ix *index) commit(b *kv.Batch, fsync bool) error {
+	defer ix.lockRows()()
+	return b.Commit(fsync)
+}
+
+// remove deletes the pack rows of the given objects.
+func (ix *index) remove(keys []key) error {
+	b := ix.db.NewBatch()
+	defer ix.lockRows()()
+	ix.mu.Lock()
+	for _, k := range keys {
+		delete(ix.recent, k)
+		b.Delete(packKey(k))
+	}
+	ix.mu.Unlock()
+	if err := b.Commit(false); err != nil {
+		return fmt.Errorf("drop index rows: %w", err)
+	}
+	return nil
+}
+
+// addIfAbsent indexes an object that has no pack row and clears its lost row. It reports
+// whether it did so.
+func (ix *index) addIfAbsent(k key, p place) (bool, error) {
+	defer ix.lockRows()()
+	if _, ok, err := ix.db.Get(packKey(k)); ok || err != nil {
+		return false, err
+	}
+	b := ix.db.NewBatch()
+	b.Set(packKey(k), p.encode())
+	b.Delete(lostKey(k))
+	return true, b.Commit(false)
+}
+
+// deleteIfEqual deletes a row if it still has the given value.
+func (ix *index) deleteIfEqual(row, what []byte) {
+	defer ix.lockRows()()
+	v, ok, err := ix.db.Get(row)
+	if err != nil || !ok || string(v) != string(what) {
+		return
+	}
+	b := ix.db.NewBatch()
+	b.Delete(row)
+	if err := b.Commit(false); err != nil {
+		ix.log.Error("cannot delete a chunk index entry", "error", err)
+	}
+}
+
+// watermark returns the offset up to which pack n has been indexed, or 0 if there is none.
+func (ix *index) watermark(n uint32) (int64, error) {
+	v, ok, err := ix.db.Get(markKey(n))
+	if err != nil || !ok {
+		return 0, err
+	}
+	if len(v) != 8 {
+		ix.log.Error("ignoring a malformed watermark; the pack will be reindexed", "pack", packName(n), "error", errRow)
+		return 0, nil
+	}
+	return int64(binary.LittleEndian.Uint64(v)), nil
+}
+
+// watermarks returns the indexed range of each pack, ordered by pack number.
+func (ix *index) watermarks() (out []stretch, err error) {
+	it, err := ix.db.Iter([]byte(prefixMark), kv.PrefixEnd([]byte(prefixMark)))
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, it.Close()) }()
+	for it.Next() {
+		if k, v := it.Key(), it.Value(); len(k) == len(prefixMark)+4 && len(v) == 8 {
+			out = append(out, stretch{pack: binary.BigEndian.Uint32(k[len(prefixMark):]), to: int64(binary.LittleEndian.Uint64(v))})
+		}
+	}
+	return out, nil
+}
+
+func (ix *index) setWatermark(n uint32, end int64) error {
+	b := ix.db.NewBatch()
+	b.Set(markKey(n), markValue(end))
+	return b.Commit(false)
+}
+
+// condemned returns the packs that are scheduled for removal, as the keys of a map.
+func (ix *index) condemned() (out map[uint32]int64, err error) {
+	it, err := ix.db.Iter([]byte(prefixDead), kv.PrefixEnd([]byte(prefixDead)))
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, it.Close()) }()
+	out = make(map[uint32]int64)
+	for it.Next() {
+		if k := it.Key(); len(k) == len(prefixDead)+4 {
+			out[binary.BigEndian.Uint32(k[len(prefixDead):])] = 0
+		}
+	}
+	return out, nil
+}
+
+// excludeReferenced deletes from round every pack that an index entry refers to, whether synced
+// or not.
+func (ix *index) excludeReferenced(ctx context.Context, round map[uint32]int64) error {
+	was := len(round)
+	ix.mu.Lock()
+	for k, p := range ix.recent {
+		if _, ok := round[p.pack]; ok {
+			delete(ix.recent, k) // only a cache of the rows
+		}
+	}
+	for _, m := range []map[key]place{ix.pending, ix.syncing} {
+		for _, p := range m {
+			delete(round, p.pack)
+		}
+	}
+	ix.mu.Unlock()
+	err := ix.each(ctx, func(_ key, p place) error {
+		delete(round, p.pack)
+		return nil
+	})
+	if n := was - len(round); n > 0 {
+		ix.log.Warn("keeping packs that contain objects that could not be copied", "packs", n)
+	}
+	return err
+}
+
+// nextPackNumber returns a number greater than last and than that of any collected pack.
+func (ix *index) nextPackNumber(last uint32) (uint32, error) {
+	v, ok, err := ix.db.Get([]byte(keyNext))
+	if err != nil || !ok || len(v) != 4 {
+		return last + 1, err
+	}
+	return max(last+1, binary.LittleEndian.Uint32(v)), nil
+}

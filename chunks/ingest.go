@@ -2,13 +2,18 @@ package chunks
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"sync"
+	"time"
 
 	"github.com/zeebo/blake3"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/lockstep-sync/lockstep/chunks/cdc"
+	"github.com/lockstep-sync/lockstep/chunks/pack"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -22,57 +27,38 @@ const (
 	outBytes = 512 << 10
 )
 
-// bufPools has buffers for a small file, a chunk of the small class and a block of each class.
-var bufPools = [...]struct {
-	size int
-	pool sync.Pool
-}{{size: 64 << 10}, {size: 256 << 10}, {size: blockBytes + 256<<10}, {size: 2 * MaxChunk}}
-
-// getBuf returns a buffer of at least n bytes. Release it with putBuf.
-func getBuf(n int) *[]byte {
-	for i := range bufPools {
-		if p := &bufPools[i]; n <= p.size {
-			if b, ok := p.pool.Get().(*[]byte); ok {
-				return b
-			}
-			b := make([]byte, p.size)
-			return &b
-		}
-	}
-	b := make([]byte, n)
-	return &b
-}
-
-func putBuf(b *[]byte) {
-	for i := range bufPools {
-		if p := &bufPools[i]; len(*b) == p.size {
-			p.pool.Put(b)
-		}
-	}
+// The ingester deduplicates incoming data and passes new objects to the writer.
+type ingester struct {
+	workers   int
+	state     *writeState
+	leases    *leaseSet
+	locations *locationIndex
+	writer    *writer
+	objects   *objectReader
 }
 
 // ingest implements Store.Ingest.
-func (s *Store) Ingest(ctx context.Context, r io.ReaderAt, size int64, m Mode) (File, error) {
-	if err := s.writable(); err != nil {
+func (in *ingester) ingest(ctx context.Context, r io.ReaderAt, size int64, m Mode) (File, error) {
+	if err := in.state.writable(); err != nil {
 		return File{}, err
 	}
 	if err := ctx.Err(); err != nil {
 		return File{}, context.Cause(ctx)
 	}
-	defer s.Hold()()
+	defer in.leases.acquire()()
 	switch {
 	case size < 0:
 		return File{}, fmt.Errorf("ingest %d bytes: negative size", size)
 	case size == 0:
 		return File{Content: id.Sum(nil)}, nil
 	case size <= blockBytes:
-		return s.ingestSmall(ctx, r, size, m)
+		return in.ingestSmall(ctx, r, size, m)
 	}
-	return s.ingestLarge(ctx, r, size, m, cdc.For(size))
+	return in.ingestLarge(ctx, r, size, m, cdc.For(size))
 }
 
 // ingestSmall ingests a file that fits in one block, without starting goroutines.
-func (s *Store) ingestSmall(ctx context.Context, r io.ReaderAt, size int64, m Mode) (File, error) {
+func (in *ingester) ingestSmall(ctx context.Context, r io.ReaderAt, size int64, m Mode) (File, error) {
 	buf := getBuf(int(size))
 	defer putBuf(buf)
 	data := (*buf)[:size]
@@ -85,9 +71,9 @@ func (s *Store) ingestSmall(ctx context.Context, r io.ReaderAt, size int64, m Mo
 	if n == len(data) {
 		f.Content = chunkID(data)
 		if m.Locate {
-			return f, s.AddLocations(m.File, []Row{{ID: f.Content, Len: n}})
+			return f, in.locations.add(m.File, []Row{{ID: f.Content, Len: n}})
 		}
-		return f, s.put(ctx, key{Chunk, f.Content}, data)
+		return f, in.put(ctx, key{Chunk, f.Content}, data)
 	}
 	h := fileHashers.Get().(*blake3.Hasher)
 	defer fileHashers.Put(h)
@@ -100,10 +86,10 @@ func (s *Store) ingestSmall(ctx context.Context, r io.ReaderAt, size int64, m Mo
 		n = class.Cut(data[off:])
 		rows = append(rows, Row{Offset: int64(off), Len: n})
 	}
-	if err := s.storeChunks(ctx, data, 0, rows, m, nil); err != nil {
+	if err := in.storeChunks(ctx, data, 0, rows, m, nil); err != nil {
 		return File{}, err
 	}
-	t := s.newTree(ctx)
+	t := in.newTree(ctx)
 	for _, r := range rows {
 		if err := t.add(r.ID, r.Len); err != nil {
 			return File{}, err
@@ -114,30 +100,22 @@ func (s *Store) ingestSmall(ctx context.Context, r io.ReaderAt, size int64, m Mo
 		return File{}, err
 	}
 	if m.Locate {
-		return f, s.AddLocations(m.File, rows)
+		return f, in.locations.add(m.File, rows)
 	}
 	return f, nil
 }
 
 // newTree returns a manifest builder that writes its nodes to the packs.
-func (s *Store) newTree(ctx context.Context) *treeBuilder {
+func (in *ingester) newTree(ctx context.Context) *treeBuilder {
 	return &treeBuilder{put: func(b []byte) (id.Digest, error) {
 		d := Sum(Node, b)
-		return d, s.put(ctx, key{Node, d}, b)
+		return d, in.put(ctx, key{Node, d}, b)
 	}}
-}
-
-// chunkID is Sum(Chunk, b) with a fast path for zero chunks.
-func chunkID(b []byte) id.Digest {
-	if d, ok := zeroIDs()[len(b)]; ok && cdc.Zeros(b) {
-		return d
-	}
-	return id.Sum(b)
 }
 
 // storeChunks fills in the IDs of rows and, unless m.Locate is set, packs the new chunks. data
 // is the file's content starting at offset base.
-func (s *Store) storeChunks(ctx context.Context, data []byte, base int64, rows []Row, m Mode, g *gauge) error {
+func (in *ingester) storeChunks(ctx context.Context, data []byte, base int64, rows []Row, m Mode, g *gauge) error {
 	b := getBatch()
 	defer putBatch(b)
 	for i := range rows {
@@ -148,19 +126,27 @@ func (s *Store) storeChunks(ctx context.Context, data []byte, base int64, rows [
 			continue
 		}
 		k := key{Chunk, r.ID}
-		if ok, err := s.stored(k); err != nil {
+		if ok, err := in.objects.stored(k); err != nil {
 			return err
 		} else if ok || b.has(k) {
 			continue
 		}
 		b.add(k, c, g)
 		if len(b.buf) >= outBytes {
-			if err := s.flush(ctx, b); err != nil {
+			if err := in.writer.flush(ctx, b); err != nil {
 				return err
 			}
 		}
 	}
-	return s.flush(ctx, b)
+	return in.writer.flush(ctx, b)
+}
+
+// chunkID is Sum(Chunk, b) with a fast path for zero chunks.
+func chunkID(b []byte) id.Digest {
+	if d, ok := zeroIDs()[len(b)]; ok && cdc.Zeros(b) {
+		return d
+	}
+	return id.Sum(b)
 }
 
 // readBlock fills b from offset off. It returns ErrChanged if the file is too short.
@@ -173,4 +159,199 @@ func readBlock(r io.ReaderAt, b []byte, off int64) error {
 		return fmt.Errorf("%w: unexpected end of file at byte %d", ErrChanged, off+int64(n))
 	}
 	return fmt.Errorf("read at %d: %w", off, err)
+}
+
+// put packs an already verified object unless it is stored.
+func (in *ingester) put(ctx context.Context, k key, data []byte) error {
+	if ok, err := in.objects.stored(k); ok || err != nil {
+		return err
+	}
+	b := getBatch()
+	defer putBatch(b)
+	b.add(k, data, nil)
+	return in.writer.flush(ctx, b)
+}
+
+// putNodes implements Store.PutNodes.
+func (in *ingester) putNodes(ctx context.Context, nodes [][]byte) ([]id.Digest, error) {
+	ids := make([]id.Digest, len(nodes))
+	b := getBatch()
+	defer putBatch(b)
+	for i, data := range nodes {
+		if _, err := DecodeNode(data); err != nil {
+			return nil, err
+		}
+		ids[i] = Sum(Node, data)
+		k := key{Node, ids[i]}
+		if ok, err := in.objects.stored(k); err != nil {
+			return nil, err
+		} else if !ok && !b.has(k) {
+			b.add(k, data, nil)
+		}
+		if len(b.buf) >= outBytes {
+			if err := in.writer.flush(ctx, b); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return ids, in.writer.flush(ctx, b)
+}
+
+// importRecords implements Store.Import.
+func (in *ingester) importRecords(ctx context.Context, b []byte) (n int, err error) {
+	t := getBatch()
+	defer putBatch(t)
+	n, err = eachRecord(b, func(k key, r pack.Record, whole []byte) error {
+		if ok, err := in.objects.stored(k); ok || err != nil || t.has(k) {
+			return err
+		}
+		t.objs = append(t.objs, object{k, place{off: uint32(len(t.buf)), stored: r.Stored, raw: r.Raw, flags: r.Flags}})
+		t.buf = append(t.buf, whole...)
+		return nil
+	})
+	if err != nil {
+		return 0, fmt.Errorf("import: %w", err)
+	}
+	return n, in.writer.flush(ctx, t)
+}
+
+// ensureStored implements Store.EnsureStored.
+func (in *ingester) ensureStored(ctx context.Context, ids []id.Digest, within time.Duration, room func() error) (held []bool, err error) {
+	for end := time.Now().Add(within); len(held) < len(ids) && (len(held) == 0 || time.Now().Before(end)); {
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+		k := key{Chunk, ids[len(held)]}
+		is, err := in.objects.stored(k)
+		if err == nil && !is {
+			is, err = in.packLocated(ctx, k, room)
+		}
+		if err != nil {
+			return nil, err
+		}
+		held = append(held, is)
+	}
+	return held, in.writer.sync(ctx)
+}
+
+// packLocated copies a chunk from a working file into a pack. It returns false if no file
+// contains the chunk or there is no space.
+func (in *ingester) packLocated(ctx context.Context, k key, room func() error) (bool, error) {
+	if room == nil || !in.objects.has(k) || room() != nil {
+		return false, nil
+	}
+	buf := getBuf(MaxChunk)
+	defer putBuf(buf)
+	data, err := in.objects.get(ctx, k, *buf)
+	if errors.Is(err, ErrMissing) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	return true, in.put(ctx, k, data)
+}
+
+// packFile implements Store.PackFile.
+func (in *ingester) packFile(ctx context.Context, f File, r io.ReaderAt) error {
+	if err := in.packRows(ctx, in.objects.rows(ctx, f, nil), r, nil); err != nil {
+		return fmt.Errorf("pack file %s: %w", f.Content.Short(), err)
+	}
+	return nil
+}
+
+// packTaskBytes is the approximate amount that one task of packRows reads.
+const packTask = 1 << 20
+
+// packRows reads the given chunks from r and packs them, except those that are already stored
+// or for which skip returns true. skip may be nil.
+func (in *ingester) packRows(ctx context.Context, rows iter.Seq2[Row, error], r io.ReaderAt, skip func(Row) bool) error {
+	if err := in.state.writable(); err != nil {
+		return err
+	}
+	var (
+		g       gauge
+		mu      sync.Mutex
+		changed []id.Digest // a sample for the error message
+		count   int
+	)
+	eg, gctx := errgroup.WithContext(ctx)
+	eg.SetLimit(min(in.workers, maxWorkers))
+	start := func(task []Row) {
+		eg.Go(func() error {
+			return in.packTask(gctx, task, r, skip, &g, func(d id.Digest) {
+				mu.Lock()
+				defer mu.Unlock()
+				if count++; len(changed) < 3 {
+					changed = append(changed, d)
+				}
+			})
+		})
+	}
+	var task []Row
+	bytes := 0
+	for row, err := range rows {
+		if err != nil {
+			return errors.Join(err, eg.Wait())
+		}
+		if gctx.Err() != nil {
+			break
+		}
+		task = append(task, row)
+		if bytes += row.Len; bytes >= packTask {
+			start(task)
+			task, bytes = nil, 0
+		}
+	}
+	start(task)
+	if err := eg.Wait(); err != nil {
+		return err
+	}
+	if ctx.Err() != nil { // the loop may have stopped early without any task failing
+		return context.Cause(ctx)
+	}
+	if count > 0 {
+		return fmt.Errorf("%w: %d chunks differ, including %v", ErrChanged, count, changed)
+	}
+	return nil
+}
+
+// packTask packs one group of rows for packRows. It calls changed for each chunk
+// that r no longer contains.
+func (in *ingester) packTask(ctx context.Context, rows []Row, r io.ReaderAt, skip func(Row) bool, g *gauge, changed func(id.Digest)) error {
+	b := getBatch()
+	defer putBatch(b)
+	for _, row := range rows {
+		if err := ctx.Err(); err != nil {
+			return context.Cause(ctx)
+		}
+		k := key{Chunk, row.ID}
+		if ok, err := in.objects.stored(k); err != nil {
+			return err
+		} else if ok || b.has(k) || skip != nil && skip(row) {
+			continue
+		}
+		buf := getBuf(row.Len)
+		data := (*buf)[:row.Len]
+		err := pack.ReadFull(r, data, row.Offset)
+		if err == nil {
+			err = Verify(Chunk, row.ID, data)
+		}
+		if err == nil {
+			b.add(k, data, g)
+		}
+		putBuf(buf)
+		switch {
+		case gone(err):
+			changed(row.ID)
+		case err != nil:
+			return fmt.Errorf("read chunk at %d: %w", row.Offset, err)
+		}
+		if len(b.buf) >= outBytes {
+			if err := in.writer.flush(ctx, b); err != nil {
+				return err
+			}
+		}
+	}
+	return in.writer.flush(ctx, b)
 }

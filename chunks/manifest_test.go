@@ -14,9 +14,10 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
-var update = flag.Bool("update", false, "write the golden files anew")
+var update = flag.Bool("update", false, "regenerate the golden files")
 
 // nodeStore collects nodes.
 type nodeStore map[id.Digest][]byte
@@ -42,7 +43,7 @@ func build(t interface{ Fatal(...any) }, rows []NodeRow) (id.Digest, nodeStore) 
 	return root, n
 }
 
-// fakeRows are n rows with random IDs; every cut is likelier than in life.
+// fakeRows returns n pseudorandom rows, which are all equal if constant is true.
 func fakeRows(seed, n int, constant bool) []NodeRow {
 	rows := make([]NodeRow, n)
 	b := noise(seed, 4*n+4)
@@ -88,7 +89,7 @@ func walkNodes(t interface{ Fatal(...any) }, n nodeStore, d id.Digest, level int
 func TestTreeHoldsItsRows(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		n := rapid.OneOf(rapid.IntRange(1, 3000), rapid.IntRange(1, 100000)).Draw(t, "n")
+		n := rapid.OneOf(rapid.IntRange(1, 3000), rapid.IntRange(1, testutil.Scale(10_000, 100_000))).Draw(t, "n")
 		rows := fakeRows(rapid.IntRange(0, 1<<30).Draw(t, "seed"), n, rapid.Bool().Draw(t, "constant"))
 		root, nodes := build(t, rows)
 		got := walkNodes(t, nodes, root, -1)
@@ -100,7 +101,7 @@ func TestTreeHoldsItsRows(t *testing.T) {
 				t.Fatalf("row %d differs", i)
 			}
 		}
-		// One row inserted: a few nodes a level are new.
+		// Inserting a row must change only a few nodes per level.
 		at := rapid.IntRange(0, n).Draw(t, "at")
 		more := append(append(append([]NodeRow{}, rows[:at]...), NodeRow{id.Digest{7}, 5}), rows[at:]...)
 		_, after := build(t, more)
@@ -169,15 +170,14 @@ func TestRowsFetchesMissingNodes(t *testing.T) {
 	}
 	for _, err := range c.Rows(ctx, f, func(context.Context, []id.Digest) error { return nil }) {
 		if !errors.Is(err, ErrMissing) {
-			t.Errorf("fetch brought nothing: %v", err)
+			t.Errorf("fetch stored nothing: got %v, want ErrMissing", err)
 		}
 	}
 	for range b.Rows(ctx, f, nil) {
-		break // a consumer may leave
+		break // stopping early must not panic
 	}
 }
 
-// TestRowsRefusesLies: a manifest that does not fit the file, or itself.
 func TestRowsRefusesLies(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
@@ -202,7 +202,7 @@ func TestRowsRefusesLies(t *testing.T) {
 	}
 	wrongLevel := append([]byte{nodeVersion, 2}, make([]byte, innerRow)...)
 	copy(wrongLevel[2:], root[:])
-	wrongLevel[2+32] = 9 // bytes that the node below does not have
+	wrongLevel[2+32] = 9 // does not match the child's size
 	lie, err := put(wrongLevel)
 	if err != nil {
 		t.Fatal(err)
@@ -247,7 +247,7 @@ func FuzzDecodeNode(f *testing.F) {
 				t.Fatalf("row of %d bytes", r.Len)
 			}
 			total += r.Len
-			l.count = -1 << 30 // never cut
+			l.count = -1 << 30 // prevent the node from being split
 			if err := tb.push(n.Level, r); err != nil {
 				t.Fatal(err)
 			}
@@ -296,8 +296,8 @@ func FuzzDecodeRows(f *testing.F) {
 	})
 }
 
-// TestGolden holds content IDs, manifests and the zero chunks: a change makes
-// every version in every history unreadable.
+// TestGolden pins content IDs, manifests and zero chunks. Changing them would make existing
+// history unreadable.
 func TestGolden(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

@@ -9,10 +9,9 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
-// TestCompress: what is sent compressed is what shrinks, and comes back as it was; what
-// is compressed already is not tried.
 func TestCompress(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("object.go")
@@ -47,7 +46,7 @@ func TestCompress(t *testing.T) {
 		{"zeros", make([]byte, 64<<10), false, true},
 		{"machine code", executable[len(executable)/4:][:64<<10], false, true},
 		{"random", random, true, false},
-		{"little that is random", random[:1000], false, false},
+		{"short random", random[:1000], false, false},
 		{"gzip", packed.Bytes()[:64<<10], true, false},
 		{"half random, half zeros", append(random[:32<<10:32<<10], make([]byte, 32<<10)...), false, true},
 	} {
@@ -74,16 +73,15 @@ func TestCompress(t *testing.T) {
 	}
 }
 
-// TestDenseIsSteady: no random chunk, of any length, is taken for one that shrinks.
 func TestDenseIsSteady(t *testing.T) {
 	t.Parallel()
 	src := rand.NewChaCha8([32]byte{2})
 	r := rand.New(src)
-	for range 2000 {
+	for range testutil.Scale(200, 2000) {
 		data := make([]byte, 4096+r.IntN(256<<10))
 		_, _ = src.Read(data)
 		if !Dense(data) {
-			t.Fatalf("%d random bytes are not taken for such", len(data))
+			t.Fatalf("%d random bytes look compressible", len(data))
 		}
 	}
 }

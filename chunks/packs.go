@@ -3,80 +3,14 @@ package chunks
 import (
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
-	"os"
+	"log/slog"
 	"path/filepath"
+	"slices"
 	"sync"
+	"syscall"
 
 	"github.com/lockstep-sync/lockstep/chunks/pack"
-	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
-
-// packFile and packFS abstract the filesystem so that tests can inject failures.
-type packFile interface {
-	io.ReaderAt
-	io.WriterAt
-	io.Closer
-	Sync() error
-	Truncate(size int64) error
-	Size() (int64, error)
-}
-
-type packFS interface {
-	Create(name string) (packFile, error) // fails if the file exists
-	Open(name string) (packFile, error)   // opens for reading and writing
-	OpenRead(name string) (packFile, error)
-	Remove(name string) error
-	SyncDir(dir string) error
-	Names(dir string) ([]string, error)
-}
-
-type osFS struct{}
-
-type osFile struct{ *os.File }
-
-func (f osFile) Size() (int64, error) {
-	fi, err := f.Stat()
-	if err != nil {
-		return 0, err
-	}
-	return fi.Size(), nil
-}
-
-// dropPageCache evicts the clean pages of f, so that later reads show what is really on the
-// disk.
-func fresh(f packFile) {
-	if x, ok := f.(osFile); ok {
-		vfs.Fresh(x.File)
-	}
-}
-
-func wrap(f *os.File, err error) (packFile, error) {
-	if err != nil {
-		return nil, err
-	}
-	return osFile{f}, nil
-}
-
-func (osFS) Create(name string) (packFile, error) {
-	return wrap(os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600))
-}
-func (osFS) Open(name string) (packFile, error)     { return wrap(os.OpenFile(name, os.O_RDWR, 0)) }
-func (osFS) OpenRead(name string) (packFile, error) { return wrap(os.Open(name)) }
-func (osFS) Remove(name string) error               { return os.Remove(name) }
-func (osFS) SyncDir(dir string) error               { return syncDir(dir) }
-func (osFS) Names(dir string) ([]string, error) {
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return nil, err
-	}
-	names := make([]string, len(entries))
-	for i, e := range entries {
-		names[i] = e.Name()
-	}
-	return names, nil
-}
 
 func packName(n uint32) string { return fmt.Sprintf("%08x.pack", n) }
 
@@ -89,82 +23,167 @@ func parsePackName(name string) (n uint32, ok bool) {
 	return n, err == nil && packName(n) == name
 }
 
-// An openPack is a pack that is open for writing and may have unsynced records.
-type packWriter struct {
-	n      uint32
-	f      packFile
-	end    int64 // offset after the last complete record
-	synced int64 // records below this offset are durable and indexed
+// A packRange is a half-open range of bytes in a pack.
+type stretch struct {
+	pack     uint32
+	from, to int64
 }
 
-// An appender appends records to the active pack and starts a new pack when that is full.
-type appender struct {
-	dir    string
-	fs     packFS
-	rollAt int64
+// packEnd is the upper bound of a packRange that extends to the end of the pack.
+const wholePack = 1 << 62
 
-	mu     sync.Mutex
-	active *packWriter   // nil if the next write must create a pack
-	sealed []*packWriter // closed to new records but not yet synced
-	next   uint32        // number of the next pack
-	newDir bool          // a pack was created since the last directory sync
+// maxLen adapts Kind.MaxLen for package pack.
+func maxLen(kind uint8) int { return Kind(kind).MaxLen() }
+
+// A packSet provides access to the pack files in a directory.
+type packSet struct {
+	dir     string
+	fs      packFS
+	log     *slog.Logger
+	handles *handles
 }
 
-// maxSealed is the number of unsynced full packs at which a write triggers a sync. It bounds
-// the latency of later syncs.
-const maxSealed = 3
+func (s *packSet) path(n uint32) string { return filepath.Join(s.dir, packName(n)) }
 
-// write appends the records in b and calls done, with mu held, with the pack number and offset
-// at which they start. full reports that a sync is due. A failed write seals the pack, because
-// the state of its tail is unknown.
-func (a *appender) write(b []byte, done func(n uint32, off int64)) (full bool, err error) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.active != nil && a.active.end+int64(len(b)) > a.rollAt && a.active.end > pack.HeaderLen {
-		a.seal()
+func (s *packSet) openRead(n uint32) (packFile, error) { return s.fs.OpenRead(s.path(n)) }
+
+func (s *packSet) openWrite(n uint32) (packFile, error) { return s.fs.Open(s.path(n)) }
+
+func (s *packSet) remove(n uint32) error { return s.fs.Remove(s.path(n)) }
+
+// syncDir makes the creation and removal of packs durable.
+func (s *packSet) syncDir() error {
+	if err := s.fs.SyncDir(s.dir); err != nil {
+		return fmt.Errorf("sync directory %q: %w", s.dir, err)
 	}
-	if a.active == nil {
-		if err := a.begin(); err != nil {
-			return false, err
+	return nil
+}
+
+// list returns the sorted numbers of the packs on disk, excluding condemned ones.
+func (s *packSet) list(ix *index) ([]uint32, error) {
+	names, err := s.fs.Names(s.dir)
+	if err != nil {
+		return nil, err
+	}
+	dead, err := ix.condemned()
+	if err != nil {
+		return nil, err
+	}
+	var numbers []uint32
+	for _, name := range names {
+		if n, ok := parsePackName(name); ok {
+			if _, gone := dead[n]; !gone {
+				numbers = append(numbers, n)
+			}
+		} else {
+			s.log.Warn("ignoring an unknown file in the pack directory", "name", name)
 		}
 	}
-	w := a.active
-	if _, err := w.f.WriteAt(b, w.end); err != nil {
-		// Try to remove the partial record.
-		_ = w.f.Truncate(w.end)
-		a.seal()
-		return false, fmt.Errorf("write pack %q: %w", packName(w.n), err)
+	slices.Sort(numbers)
+	return numbers, nil
+}
+
+// readObject reads, decompresses and verifies the object at p.
+func (s *packSet) readObject(k key, p place, buf []byte) ([]byte, error) {
+	if !p.zstd() {
+		data, err := s.readPayload(k, p, buf)
+		if err != nil {
+			return nil, err
+		}
+		return data, Verify(k.kind, k.id, data)
 	}
-	done(w.n, w.end)
-	w.end += int64(len(b))
-	return len(a.sealed) >= maxSealed, nil
+	tmp := payloads.Get().(*[]byte)
+	defer payloads.Put(tmp)
+	data, err := s.readPayload(k, p, *tmp)
+	if err != nil {
+		return nil, err
+	}
+	*tmp = data
+	return Decode(k.kind, k.id, data, true, int(p.raw), grow(buf, int(p.raw)))
 }
 
-// seal closes the active pack to new records. The caller must hold mu.
-func (a *appender) seal() {
-	a.sealed = append(a.sealed, a.active)
-	a.active = nil
+// readPayload returns the stored form of object k after checking the record's header and
+// checksum. It uses buf if that is large enough.
+func (s *packSet) readPayload(k key, p place, buf []byte) ([]byte, error) {
+	h, err := s.handles.acquire(p.pack)
+	if err != nil {
+		return nil, fmt.Errorf("open pack %q: %w", packName(p.pack), err)
+	}
+	defer s.handles.release(h)
+	f := h.f
+	c := scratches.Get().(*scratch)
+	defer scratches.Put(c)
+	hdr := &c.header
+	if err := pack.ReadFull(f, hdr[:], int64(p.off)); err != nil {
+		return nil, s.readError(p.pack, err)
+	}
+	rec, err := pack.ParseRecord(hdr[:], maxLen)
+	if err != nil || rec.ID != k.id || Kind(rec.Kind) != k.kind || rec.Stored != p.stored || rec.Raw != p.raw || rec.Flags != p.flags {
+		return nil, fmt.Errorf("pack %q at %d: %w: record does not match the index", packName(p.pack), p.off, ErrCorrupt)
+	}
+	data := grow(buf, int(p.stored))
+	if err := pack.ReadFull(f, data, int64(p.off)+pack.RecordHeaderLen); err != nil {
+		return nil, s.readError(p.pack, err)
+	}
+	if err := rec.CheckPayload(data); err != nil {
+		return nil, fmt.Errorf("pack %q at %d: %w: %w", packName(p.pack), p.off, ErrCorrupt, err)
+	}
+	return data, nil
 }
 
-// create starts the next pack. The caller must hold mu.
-func (a *appender) begin() error {
-	name := packName(a.next)
-	f, err := a.fs.Create(filepath.Join(a.dir, name))
-	if errors.Is(err, fs.ErrExist) {
-		a.next++ // skip the file left by a failed attempt
-		return fmt.Errorf("create pack %q: %w", name, err)
+// readError wraps an error from reading pack n. It also logs I/O errors, because a successful
+// retry would otherwise hide a failing disk.
+func (s *packSet) readError(n uint32, err error) error {
+	err = fmt.Errorf("read pack %q: %w", packName(n), err)
+	if errors.Is(err, syscall.EIO) {
+		s.log.Warn("I/O error while reading a pack; the disk may be failing", "error", err)
+	}
+	return err
+}
+
+// headerCorrupt reports whether pack n exists and has a corrupt header.
+func (s *packSet) headerCorrupt(n uint32) (bad bool, err error) {
+	f, err := s.openRead(n)
+	if gone(err) {
+		return false, nil // scanPack reports the missing pack
 	}
 	if err != nil {
-		return fmt.Errorf("create pack %q: %w", name, err)
+		return false, err
 	}
-	a.next++
-	if _, err := f.WriteAt(pack.AppendHeader(nil, uint64(a.next-1)), 0); err != nil {
-		err = errors.Join(err, f.Close(), a.fs.Remove(filepath.Join(a.dir, name)))
-		return fmt.Errorf("write pack %q: %w", name, err)
+	defer func() { err = errors.Join(err, f.Close()) }()
+	fresh(f)
+	size, err := f.Size()
+	if err != nil {
+		return false, err
 	}
-	a.newDir = true
-	a.active = &packWriter{n: a.next - 1, f: f, end: pack.HeaderLen, synced: 0}
-	return nil
+	sound, err := checkPackHeader(f, n, size)
+	if spoilt(err) {
+		return true, nil
+	}
+	return !sound, err
+}
+
+// checkPackHeader reports whether f has a valid header for pack n. A newer format version is an
+// error, because this program must not modify such a store.
+func checkPackHeader(f packFile, n uint32, size int64) (bool, error) {
+	var b [pack.HeaderLen]byte
+	if size < pack.HeaderLen {
+		return false, nil
+	}
+	if _, err := f.ReadAt(b[:], 0); err != nil {
+		return false, err
+	}
+	got, err := pack.CheckHeader(b[:])
+	if errors.Is(err, pack.ErrVersion) {
+		return false, err
+	}
+	return err == nil && got == uint64(n), nil
+}
+
+// verifyRecord checks that the payload of r hashes to k.
+func verifyRecord(k key, r pack.Found) error {
+	_, err := Decode(k.kind, k.id, r.Payload, r.Zstd(), int(r.Raw), nil)
+	return err
 }
 
 // A handleCache is an LRU cache of packs that are open for reading.

@@ -26,12 +26,12 @@ type block struct {
 // one computes the content hash, several hash and pack the chunks, and one builds the manifest.
 // A fixed set of buffers bounds its memory use.
 type pipeline struct {
-	s     *Store
-	r     io.ReaderAt
-	size  int64
-	m     Mode
-	class cdc.Class
-	gauge gauge
+	ingester *ingester
+	r        io.ReaderAt
+	size     int64
+	m        Mode
+	class    cdc.Class
+	gauge    gauge
 
 	free    chan *[]byte
 	content chan *block
@@ -39,9 +39,10 @@ type pipeline struct {
 	order   chan *block
 }
 
-func (s *Store) ingestLarge(ctx context.Context, r io.ReaderAt, size int64, m Mode, class cdc.Class) (File, error) {
-	p := &pipeline{s: s, r: r, size: size, m: m, class: class}
-	workers := min(s.o.Workers, maxWorkers)
+// ingestLarge ingests a file through a pipeline.
+func (in *ingester) ingestLarge(ctx context.Context, r io.ReaderAt, size int64, m Mode, class cdc.Class) (File, error) {
+	p := &pipeline{ingester: in, r: r, size: size, m: m, class: class}
+	workers := min(in.workers, maxWorkers)
 	blocks, length := workers+3, blockBytes+p.class.Max
 	if p.class.Max > 1<<20 {
 		// Only three 8 MiB blocks fit in the memory limit.
@@ -143,7 +144,7 @@ func (p *pipeline) hash(f *File) {
 // pack hashes chunks and packs them.
 func (p *pipeline) pack(ctx context.Context) error {
 	for b := range p.work {
-		err := p.s.storeChunks(ctx, b.data, b.base, b.rows, p.m, &p.gauge)
+		err := p.ingester.storeChunks(ctx, b.data, b.base, b.rows, p.m, &p.gauge)
 		p.release(b)
 		if err != nil {
 			return err
@@ -158,8 +159,8 @@ func (p *pipeline) pack(ctx context.Context) error {
 
 // build builds the manifest and records locations.
 func (p *pipeline) build(ctx context.Context) (root [32]byte, err error) {
-	t := p.s.newTree(ctx)
-	l := locator{s: p.s, file: p.m.File}
+	t := p.ingester.newTree(ctx)
+	l := locator{locations: p.ingester.locations, file: p.m.File}
 	defer l.discard()
 	for b := range p.order {
 		select {

@@ -1,24 +1,20 @@
-// Package chunks is content-addressed storage: it cuts files into chunks by
-// content, names each by its BLAKE3 hash, and keeps every chunk once, in
-// append-only packs or where it lies in a file of a work tree.
-//
-// Order of use: Ingest (any number, at once), Sync, and only then is a version
-// committed that names what was ingested. Everything is readable at once; it is
-// durable when Sync returned. Bytes are verified each time they are read.
 package chunks
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"iter"
 	"log/slog"
 	"os"
 	"runtime"
 	"sync"
-	"sync/atomic"
+	"time"
 
-	"github.com/lockstep-sync/lockstep/chunks/pack"
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
 // defaultPackBytes is large enough that a terabyte needs only a few thousand packs, and small
@@ -28,66 +24,41 @@ const defaultPackBytes = 256 << 20
 // maxPackBytes keeps offsets within 32 bits.
 const maxPackBytes = 1 << 30
 
-// maxPending is the number of unsynced objects at which a write triggers a sync. Each takes
-// about 100 bytes of memory.
-const maxFresh = 1 << 16
+// Options configures a Store.
+type Options struct {
+	// Dir is the directory reserved for packs. Open creates it if necessary.
+	Dir string
+	// FS, if set, is used instead of Dir. It is meant for simulations.
+	FS vfs.FS
+	// Clones is the directory for clones, which is created on demand. If it is empty, cloning
+	// is disabled.
+	Clones string
+	// KV stores the index under keys that start with 'C'. It is required and must have a
+	// write-ahead log.
+	KV *kv.DB
+	// Files opens working files. If it is nil, their locations cannot be read.
+	Files FileOpener
+	// Log receives diagnostics. If it is nil, they are discarded.
+	Log *slog.Logger
+	// Broken, if set, is called once when a failed sync makes the store read-only. It must not
+	// block or call the store.
+	Broken func(error)
+	// PackBytes is the size at which a new pack is started. The default is 256 MiB and the
+	// maximum is 1 GiB.
+	PackBytes int64
+	// Workers limits the hashing goroutines of one Ingest. The default is GOMAXPROCS.
+	Workers int
 
-// Store is one node's chunk store. It is safe for concurrent use. The directory
-// belongs to one Store at a time; the daemon's lock file sees to that.
-type Store struct {
-	o     Options
-	log   *slog.Logger
-	kv    *kv.DB
-	app   appender
-	read  *handles
-	known verified
-	pins  pins
-
-	clones clones
-
-	anew uint32 // packs below it were synced and had rows, which were lost: see keyDoubt
-
-	// rowMu orders the writers of C p rows, so that a row is only dropped while it
-	// says what the dropper saw.
-	rowMu sync.Mutex
-
-	// mu guards what follows. Lock order: app.mu, pins.mu, rowMu, mu.
-	mu sync.RWMutex
-	// fresh are objects written and not synced; syncing those that the running
-	// Sync makes durable. Invariant: an object that was written is in fresh, in
-	// syncing or has a row, at every moment.
-	fresh, syncing map[key]place
-	// retiring counts, by file number, the calls of Retire that run.
-	retiring map[uint64]int
-	// recent are places of the newest rows.
-	recent map[key]place
-	// unsyncedRows: location rows were written that are not durable yet.
-	unsyncedRows bool
-	broken       error // after a failed fsync
-	closed       bool
-	// suspects are parts of packs that Check has to look at.
-	suspects []stretch
-	spoilt   map[uint32]bool // packs in which something damaged was read
-
-	damaged chan struct{} // see Damaged; capacity 1
-	anyLost atomic.Bool   // there may be rows of lost objects
-
-	group syncGroup
+	fs    packFS                          // test hook; defaults to osFS
+	clone func(to, from vfs.Handle) error // test hook; defaults to vfs.Clone
 }
 
-// Open opens the store in o.Dir, makes it if there is none, and brings the index
-// up to date with the packs: what a crash left behind the last synced record of
-// each is indexed, and a torn tail is cut off.
-func Open(o Options) (*Store, error) {
-	if o.KV == nil {
-		return nil, errors.New("open chunk store: no key-value store given")
-	}
+// withDefaults returns o with its unset fields filled in.
+func (o Options) withDefaults() Options {
 	if o.PackBytes == 0 {
 		o.PackBytes = defaultPackBytes
 	}
-	if o.PackBytes > maxPackBytes {
-		o.PackBytes = maxPackBytes
-	}
+	o.PackBytes = min(o.PackBytes, maxPackBytes)
 	if o.Workers <= 0 {
 		o.Workers = runtime.GOMAXPROCS(0)
 	}
@@ -96,23 +67,56 @@ func Open(o Options) (*Store, error) {
 	}
 	if o.FS != nil {
 		o.Dir, o.fs = "", inFS{o.FS}
-	} else if err := os.MkdirAll(o.Dir, 0o700); err != nil {
-		return nil, fmt.Errorf("open chunk store: %w", err)
 	}
 	if o.fs == nil {
 		o.fs = osFS{}
 	}
-	s := &Store{
-		o: o, log: o.Log, kv: o.KV,
-		app:   appender{dir: o.Dir, fs: o.fs, rollAt: o.PackBytes, next: 1},
-		read:  newHandles(o.Dir, o.fs),
-		fresh: make(map[key]place), recent: make(map[key]place), retiring: make(map[uint64]int),
-		damaged: make(chan struct{}, 1), spoilt: make(map[uint32]bool),
+	if o.clone == nil {
+		o.clone = vfs.Clone
 	}
-	s.known.init()
-	err := s.recover(context.Background())
+	return o
+}
+
+// Store is a node's chunk store. It is safe for concurrent use. Only one Store
+// may use a directory at a time, which the daemon's lock file ensures.
+type Store struct {
+	state      *writeState
+	packs      *packSet
+	index      *index
+	pins       *pinSet
+	leases     *leaseSet
+	cloneSet   *cloneSet
+	writer     *writer
+	fileReader *fileReader
+	objects    *objectReader
+	ingester   *ingester
+	collector  *collector
+	recovery   *recovery
+	files      *Files
+	clones     *Clones
+	verifier   *Verifier
+}
+
+// Open opens or creates the store in o.Dir. It recovers from a crash by indexing
+// the records written since the last sync and truncating incomplete ones.
+func Open(o Options) (*Store, error) {
+	if o.KV == nil {
+		return nil, errors.New("open chunk store: no key-value store given")
+	}
+	o = o.withDefaults()
+	if o.FS == nil {
+		if err := os.MkdirAll(o.Dir, 0o700); err != nil {
+			return nil, fmt.Errorf("open chunk store: %w", err)
+		}
+	}
+	s := newStore(o)
+	ctx := context.Background()
+	err := s.collector.removeCondemned(ctx)
 	if err == nil {
-		err = s.recoverClones(context.Background())
+		err = s.recovery.run(ctx)
+	}
+	if err == nil {
+		err = s.cloneSet.recover(ctx, s.Rows) // needs the manifests in the packs
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open chunk store %q: %w", o.Dir, err)
@@ -120,113 +124,257 @@ func Open(o Options) (*Store, error) {
 	return s, nil
 }
 
-// Close syncs what is not durable and releases the files. The caller has ended
-// all other calls.
+// newStore creates the components in dependency order.
+func newStore(o Options) *Store {
+	db, log := o.KV, o.Log
+	maintenance := new(sync.Mutex)
+	verified := newVerifiedSet()
+	state := &writeState{log: log, onBroken: o.Broken}
+	leases := newLeaseSet()
+	packs := &packSet{dir: o.Dir, fs: o.fs, log: log, handles: newHandles(o.Dir, o.fs)}
+	index := newIndex(db, log)
+	pins := &pinSet{index: index}
+	damage := newDamageLog(db, log, index)
+	locations := &locationIndex{db: db, log: log, state: state, index: index}
+	cloneSet := &cloneSet{
+		db: db, log: log, index: index, damage: damage, locations: locations,
+		path: o.Clones, reflink: o.clone, verified: newVerifiedSet(),
+	}
+
+	appender := &appender{dir: o.Dir, fs: o.fs, rollAt: o.PackBytes, log: log}
+	writer := &writer{
+		db: db, state: state, packs: packs, appender: appender,
+		index: index, pins: pins, damage: damage, verified: verified,
+	}
+	packReader := &packReader{log: log, packs: packs, index: index, pins: pins, damage: damage, verified: verified}
+	fileReader := &fileReader{opener: o.Files, index: index, locations: locations, cloneSet: cloneSet}
+	objects := &objectReader{
+		log: log, packs: packs, index: index, pins: pins, locations: locations,
+		cloneSet: cloneSet, packReader: packReader, fileReader: fileReader,
+	}
+	ingester := &ingester{
+		workers: o.Workers, state: state, leases: leases,
+		locations: locations, writer: writer, objects: objects,
+	}
+
+	return &Store{
+		state: state, packs: packs, index: index, pins: pins, leases: leases, cloneSet: cloneSet,
+		writer: writer, fileReader: fileReader, objects: objects, ingester: ingester,
+		collector: &collector{
+			db: db, log: log, maintenance: maintenance, state: state, packs: packs,
+			index: index, pins: pins, leases: leases, damage: damage, cloneSet: cloneSet,
+			writer: writer, fileReader: fileReader, objects: objects,
+		},
+		recovery: &recovery{
+			db: db, log: log, maintenance: maintenance, packBytes: o.PackBytes,
+			packs: packs, index: index, damage: damage, writer: writer,
+		},
+		files: &Files{
+			locations: locations, writer: writer, fileReader: fileReader,
+			objects: objects, ingester: ingester, retiring: make(map[uint64]int),
+		},
+		clones: &Clones{
+			log: log, maintenance: maintenance, state: state, index: index,
+			locations: locations, cloneSet: cloneSet, writer: writer,
+			packReader: packReader, fileReader: fileReader, objects: objects,
+		},
+		verifier: &Verifier{
+			db: db, packs: packs, index: index, pins: pins, leases: leases,
+			damage: damage, locations: locations, cloneSet: cloneSet, writer: writer,
+			packReader: packReader, objects: objects, ingester: ingester,
+		},
+	}
+}
+
+// Close syncs the store and closes its files. No other calls may be in progress.
 func (s *Store) Close() error {
 	err := s.Sync(context.Background())
-	s.mu.Lock()
-	if s.closed {
-		s.mu.Unlock()
+	if !s.state.close() {
 		return nil
 	}
-	s.closed = true
-	s.mu.Unlock()
-	s.app.mu.Lock()
-	defer s.app.mu.Unlock()
-	for _, w := range append(s.app.sealed, s.app.active) {
-		if w != nil {
-			err = errors.Join(err, w.f.Close())
-		}
-	}
-	s.app.sealed, s.app.active = nil, nil
-	s.read.closeAll()
-	return errors.Join(err, s.closeClones())
+	err = errors.Join(err, s.writer.appender.close())
+	s.packs.handles.closeAll()
+	return errors.Join(err, s.cloneSet.close())
 }
 
-// writable returns ErrClosed or ErrBroken if the store does not accept writes.
-func (s *Store) writable() error {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	switch {
-	case s.closed:
-		return ErrClosed
-	case s.broken != nil:
-		return fmt.Errorf("%w: %w", ErrBroken, s.broken)
-	}
-	return nil
+// Files returns the component that tracks chunks in working files.
+func (s *Store) Files() *Files { return s.files }
+
+// Clones returns the component that stores files as reflinks.
+func (s *Store) Clones() *Clones { return s.clones }
+
+// Verifier returns the component that finds and repairs corruption.
+func (s *Store) Verifier() *Verifier { return s.verifier }
+
+// Ingest splits the first size bytes of r into chunks, stores the new ones as m
+// specifies and packs the manifest. The file is readable immediately and durable
+// after Sync. Each call uses less than 32 MiB of memory.
+//
+// Ingest returns ErrChanged if r is too short. Detecting other concurrent changes
+// to r is up to the caller, which must also hold a Lease until it has stored a
+// durable reference to the file.
+func (s *Store) Ingest(ctx context.Context, r io.ReaderAt, size int64, m Mode) (File, error) {
+	return s.ingester.ingest(ctx, r, size, m)
 }
 
-// A batchEntry describes one record in a batch.
-type object struct {
-	key
-	place // off is relative to the batch
+// PackFile packs the chunks of f that are not yet stored, reading them from r.
+// It completes an Ingest in Locate mode. If some chunks have changed, it packs
+// the others and returns ErrChanged.
+func (s *Store) PackFile(ctx context.Context, f File, r io.ReaderAt) error {
+	return s.ingester.packFile(ctx, f, r)
 }
 
-// A batch accumulates records for a single write.
-type batch struct {
-	buf  []byte
-	objs []object
-}
-
-func (b *batch) reset() { b.buf, b.objs = b.buf[:0], b.objs[:0] }
-
-// has reports whether the batch contains k. Batches are small enough for a linear search.
-func (b *batch) has(k key) bool {
-	for i := range b.objs {
-		if b.objs[i].key == k {
-			return true
-		}
-	}
-	return false
-}
-
-// add appends a record for an object, compressing it if that pays off. g may be nil.
-func (b *batch) add(k key, data []byte, g *gauge) {
-	start := len(b.buf)
-	var hdr [pack.RecordHeaderLen]byte
-	b.buf = append(b.buf, hdr[:]...)
-	shrunk := false
-	if g.try() {
-		b.buf, shrunk = compress(b.buf, data)
-		g.saw(shrunk)
-	}
-	rec := pack.Record{Kind: uint8(k.kind), Raw: uint32(len(data)), ID: k.id}
-	if shrunk {
-		rec.Flags = pack.FlagZstd
-	} else {
-		b.buf = append(b.buf, data...)
-	}
-	payload := b.buf[start+pack.RecordHeaderLen:]
-	rec.Stored, rec.Sum = uint32(len(payload)), pack.Checksum(payload)
-	rec.Put(b.buf[start:])
-	b.objs = append(b.objs, object{k, place{off: uint32(start), stored: rec.Stored, raw: rec.Raw, flags: rec.Flags}})
-}
-
-// flush writes the batch's records and empties it.
-func (s *Store) flush(ctx context.Context, b *batch) error {
-	if len(b.objs) == 0 {
-		return nil
-	}
-	if err := s.writable(); err != nil {
+// Put verifies that data is the content of object d and packs it unless it is already stored.
+// It does not retain data. The object is readable immediately and durable after Sync.
+func (s *Store) Put(ctx context.Context, k Kind, d id.Digest, data []byte) error {
+	if err := Verify(k, d, data); err != nil {
 		return err
 	}
-	waiting := 0
-	full, err := s.app.write(b.buf, func(n uint32, off int64) {
-		s.mu.Lock()
-		for _, o := range b.objs {
-			o.pack, o.off = n, o.off+uint32(off)
-			s.fresh[o.key] = o.place
-		}
-		waiting = len(s.fresh)
-		s.mu.Unlock()
-		for _, o := range b.objs {
-			s.pins.pin(o.key) // behind the map: a collection that begins between finds it there
-			s.known.add(o.key)
-		}
-	})
-	b.reset()
-	if err == nil && (full || waiting >= maxFresh) {
-		err = s.Sync(ctx)
-	}
-	return err
+	return s.ingester.put(ctx, key{k, d}, data)
 }
+
+// PutNodes validates and packs encoded manifest nodes and returns their IDs.
+func (s *Store) PutNodes(ctx context.Context, nodes [][]byte) ([]id.Digest, error) {
+	return s.ingester.putNodes(ctx, nodes)
+}
+
+// Import verifies and stores the concatenated pack records in b and returns
+// their number. If any is invalid, it stores none and returns ErrCorrupt. The
+// objects are durable after Sync.
+func (s *Store) Import(ctx context.Context, b []byte) (n int, err error) {
+	return s.ingester.importRecords(ctx, b)
+}
+
+// EnsureStored reports for each chunk whether a pack or clone has a verified,
+// durable copy that another node may rely on. It stops once the time limit has
+// passed, so the result covers a prefix of ids with at least one element.
+//
+// A chunk that exists only in working files is packed first, provided that
+// checkSpace is not nil and returns nil.
+func (s *Store) Held(ctx context.Context, ids []id.Digest, limit time.Duration, checkSpace func() error) ([]bool, error) {
+	return s.ingester.ensureStored(ctx, ids, limit, checkSpace)
+}
+
+// Sync makes all completed writes durable. Concurrent callers share one round of
+// fsyncs, which continues even if a waiting caller's ctx is canceled. If the
+// round fails, the store becomes read-only; see ErrBroken.
+func (s *Store) Sync(ctx context.Context) error { return s.writer.sync(ctx) }
+
+// Get returns the verified content of object d, using buf if it is large enough. It tries
+// packs, clones and working files in that order, and forgets copies that turn out to be
+// corrupt. It returns a *MissingError if there is no intact copy.
+func (s *Store) Get(ctx context.Context, d id.Digest, k Kind, buf []byte) ([]byte, error) {
+	return s.objects.get(ctx, key{k, d}, buf)
+}
+
+// Raw returns object d in its stored form, which Decode accepts. For packed objects only the
+// checksum is verified, because the receiver verifies the hash.
+func (s *Store) Raw(ctx context.Context, d id.Digest, k Kind) (data []byte, zstd bool, err error) {
+	return s.objects.raw(ctx, key{k, d}, nil, s.fileReader.open)
+}
+
+// Has reports for each chunk whether it is indexed. It does not read the data.
+func (s *Store) Has(ids []id.Digest) []bool { return s.HasKind(Chunk, ids) }
+
+// HasKind is like Has for objects of kind k.
+func (s *Store) HasKind(k Kind, ids []id.Digest) []bool {
+	out := make([]bool, len(ids))
+	for i, d := range ids {
+		out[i] = s.objects.has(key{k, d})
+	}
+	return out
+}
+
+// Reader returns a new Reader, which the caller must close.
+func (s *Store) Reader() *Reader {
+	return &Reader{objects: s.objects, fileReader: s.fileReader, files: make(map[uint64]LocationFile)}
+}
+
+// Rows iterates over the chunks of f in order, keeping one manifest node per
+// level in memory. If fetch is not nil, it is called with batches of missing
+// nodes. The iteration ends at the first error: a *MissingError if a node is
+// unavailable, or ErrCorrupt if the manifest is inconsistent with f.
+func (s *Store) Rows(ctx context.Context, f File, fetch Fetch) iter.Seq2[Row, error] {
+	return s.objects.rows(ctx, f, fetch)
+}
+
+// Assemble is like Rows but also reports whether each chunk is available locally, can be left
+// as a hole or must be pulled.
+func (s *Store) Assemble(ctx context.Context, f File, fetch Fetch) iter.Seq2[Piece, error] {
+	return func(yield func(Piece, error) bool) {
+		for r, err := range s.objects.rows(ctx, f, fetch) {
+			p := Piece{Row: r}
+			if err == nil {
+				p.Zero = IsZero(r.ID, r.Len)
+				p.Local = p.Zero || s.objects.has(key{Chunk, r.ID})
+			}
+			if !yield(p, err) {
+				return
+			}
+		}
+	}
+}
+
+// Unpacked returns the number of bytes of f that are not in any pack. The manifest of f must be
+// in the store.
+func (s *Store) Unpacked(ctx context.Context, f File) (int64, error) {
+	var n int64
+	for r, err := range s.objects.rows(ctx, f, nil) {
+		if err != nil {
+			return 0, err
+		}
+		if IsZero(r.ID, r.Len) {
+			continue
+		}
+		if _, ok, err := s.pins.lookup(key{Chunk, r.ID}); err != nil {
+			return 0, err
+		} else if !ok {
+			n += int64(r.Len)
+		}
+	}
+	return n, nil
+}
+
+// PackBytes returns the total synced size of the packs in bytes.
+func (s *Store) PackBytes() (n int64, err error) {
+	marks, err := s.index.watermarks()
+	for _, m := range marks {
+		n += m.to
+	}
+	return n, err
+}
+
+// NewTally returns an empty Tally.
+func (s *Store) NewTally() *Tally { return &Tally{index: s.index, objects: s.objects} }
+
+// Export starts an export. dir must be an empty directory, preferably on the same
+// filesystem as the packs. The caller removes it afterwards.
+func (s *Store) Export(dir string) *Export {
+	return &Export{
+		packs: s.packs, index: s.index, pins: s.pins, writer: s.writer, objects: s.objects,
+		dir: dir, ends: make(map[uint32]int64), gaps: make(map[uint32][]span),
+	}
+}
+
+// Lease protects the existing packs, and the objects that the caller stores or
+// finds, from garbage collection until release is called. Take a lease before
+// Ingest or Put and release it once the objects have a durable reference.
+//
+// Lease never blocks. Collect waits for leases, so the holder of one must not
+// wait for Collect. release may be called more than once.
+func (s *Store) Hold() (release func()) { return s.leases.acquire() }
+
+// Collect frees unreferenced objects while reads and writes continue. It can be
+// interrupted safely at any point, and the statistics cover the work done even
+// if it returns an error.
+func (s *Store) Collect(ctx context.Context, o Collection) (Collected, error) {
+	return s.collector.collect(ctx, o)
+}
+
+// RebuildIndex recreates the index of packed objects from the packs. Locations
+// are not affected. The caller must prevent concurrent writes, and concurrent
+// reads may miss objects.
+func (s *Store) RebuildIndex(ctx context.Context) error { return s.recovery.rebuild(ctx) }
+
+// ReleaseCache frees cached index entries. Call it when the node becomes idle.
+func (s *Store) Rest() { s.index.releaseCache() }

@@ -9,17 +9,21 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"path/filepath"
+	"runtime"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/zeebo/blake3"
 
 	"github.com/lockstep-sync/lockstep/chunks/cdc"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
-// noise is n reproducible random bytes.
+// noise returns n reproducible random bytes.
 func noise(seed, n int) []byte {
 	h := blake3.NewDeriveKey("lockstep test noise")
 	var s [8]byte
@@ -30,7 +34,7 @@ func noise(seed, n int) []byte {
 	return b
 }
 
-// text is n bytes that compress.
+// text returns n reproducible, compressible bytes.
 func text(seed, n int) []byte {
 	r := rand.New(rand.NewPCG(uint64(seed), 0))
 	var b bytes.Buffer
@@ -40,7 +44,7 @@ func text(seed, n int) []byte {
 	return b.Bytes()[:n]
 }
 
-// memFiles are located files.
+// memFiles is an in-memory FileOpener.
 type memFiles struct {
 	mu    sync.Mutex
 	files map[uint64][]byte
@@ -115,7 +119,7 @@ func (r *rig) open() {
 	r.Store = s
 }
 
-// reopen closes and opens again: all that is known in memory is forgotten.
+// reopen closes and reopens the store, which discards its in-memory state.
 func (r *rig) reopen() {
 	r.t.Helper()
 	if err := r.Close(); err != nil {
@@ -143,7 +147,7 @@ func (r *rig) sync() {
 	}
 }
 
-// read puts a file together again.
+// read reassembles the content of f.
 func (r *rig) read(f File) ([]byte, error) {
 	var out, buf []byte
 	for row, err := range r.Rows(context.Background(), f, nil) {
@@ -188,7 +192,7 @@ func (r *rig) rows(f File) (rows []Row) {
 	return rows
 }
 
-var sizes = []int{0, 1, 63, 64, 1000, 16 << 10, 16<<10 + 1, 100000, 256 << 10, 256<<10 + 1, 1 << 20, 2 << 20, 2<<20 + 1, 5 << 20, 12345678}
+var sizes = []int{0, 1, 63, 64, 1000, 16 << 10, 16<<10 + 1, 100000, 256 << 10, 256<<10 + 1, 1 << 20, 2 << 20, 2<<20 + 1, 5 << 20, testutil.Scale(3456789, 12345678)}
 
 func TestIngestAndRead(t *testing.T) {
 	t.Parallel()
@@ -223,7 +227,7 @@ func TestIngestAndRead(t *testing.T) {
 					t.Errorf("%d bytes ingested again: %+v, was %+v", n, g, files[i])
 				}
 			}
-			if n := len(r.fresh); n != 0 {
+			if n := len(r.index.pending); n != 0 {
 				t.Errorf("%d objects stored twice", n)
 			}
 			if err := r.RebuildIndex(context.Background()); err != nil {
@@ -236,22 +240,21 @@ func TestIngestAndRead(t *testing.T) {
 	}
 }
 
-// TestIngestSmallAndLargeAgree: the pipeline and the short way give one result.
 func TestIngestSmallAndLargeAgree(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	b := append(noise(1, 700000), make([]byte, 900000)...)
 	b = append(b, text(2, 400000)...)
-	want, err := r.ingestSmall(context.Background(), bytes.NewReader(b), int64(len(b)), Pack)
+	want, err := r.ingester.ingestSmall(context.Background(), bytes.NewReader(b), int64(len(b)), Pack)
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := r.ingestLarge(context.Background(), bytes.NewReader(b), int64(len(b)), Pack, cdc.For(0))
+	got, err := r.ingester.ingestLarge(context.Background(), bytes.NewReader(b), int64(len(b)), Pack, cdc.For(0))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if got != want {
-		t.Fatalf("%+v, the other way %+v", got, want)
+		t.Fatalf("ingestLarge = %+v, ingestSmall = %+v", got, want)
 	}
 }
 
@@ -261,7 +264,7 @@ func TestIngestShortFile(t *testing.T) {
 	for _, n := range []int{10, 3 << 20} {
 		_, err := r.Ingest(context.Background(), bytes.NewReader(noise(1, n)), int64(n)+1, Pack)
 		if !errors.Is(err, ErrChanged) {
-			t.Errorf("%d bytes, one said too many: %v", n, err)
+			t.Errorf("file of %d bytes, one too short: got %v, want ErrChanged", n, err)
 		}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -276,9 +279,9 @@ func TestInsertionChangesLittle(t *testing.T) {
 	r := newRig(t)
 	b := noise(5, 48<<20)
 	f := r.ingest(b, Locate(1))
-	nodes := len(r.fresh)
+	nodes := len(r.index.pending)
 	g := r.ingest(append([]byte{1}, b...), Locate(2))
-	if n := len(r.fresh) - nodes; n > 4 {
+	if n := len(r.index.pending) - nodes; n > 4 {
 		t.Errorf("one byte inserted: %d new manifest nodes of %d", n, nodes)
 	}
 	old := map[id.Digest]bool{}
@@ -322,11 +325,11 @@ func TestPutAndRaw(t *testing.T) {
 		}
 		if z {
 			if _, err := Decode(Chunk, d, raw, z, len(b)-1, nil); !errors.Is(err, ErrCorrupt) {
-				t.Errorf("decode into too little room: %v", err)
+				t.Errorf("Decode with too small a length: got %v, want ErrCorrupt", err)
 			}
 		}
 		if _, err := r.Get(ctx, d, Node, nil); !errors.Is(err, ErrMissing) {
-			t.Errorf("a chunk posed as a node: %v", err)
+			t.Errorf("Get of a chunk as a node: got %v, want ErrMissing", err)
 		}
 	}
 	var me *MissingError
@@ -358,8 +361,8 @@ func TestZeroChunksAreEverywhere(t *testing.T) {
 	if zero != 64<<20 {
 		t.Errorf("%d bytes known as zeros", zero)
 	}
-	if r.app.active.end > 20<<10 {
-		t.Errorf("64 MiB of zeros take %d bytes", r.app.active.end)
+	if r.writer.appender.active.end > 20<<10 {
+		t.Errorf("64 MiB of zeros take %d bytes", r.writer.appender.active.end)
 	}
 	for n, d := range zeroIDs() {
 		raw, z, err := r.Raw(ctx, d, Chunk)
@@ -370,7 +373,74 @@ func TestZeroChunksAreEverywhere(t *testing.T) {
 			t.Errorf("decode zeros: %v", err)
 		}
 		if !r.Has([]id.Digest{d})[0] || !IsZero(d, n) || IsZero(d, n-1) {
-			t.Errorf("%d zeros are not known", n)
+			t.Errorf("zero chunk of %d bytes is not recognized", n)
 		}
+	}
+}
+
+// sparse is a file of zeros with random data at every multiple of step.
+type sparse struct {
+	step  int64
+	noise []byte
+}
+
+func (s sparse) ReadAt(b []byte, off int64) (int, error) {
+	clear(b)
+	for at := off / s.step * s.step; at < off+int64(len(b)); at += s.step {
+		if at >= off {
+			copy(b[at-off:], s.noise)
+		} else if off-at < int64(len(s.noise)) {
+			copy(b, s.noise[off-at:])
+		}
+	}
+	return len(b), nil
+}
+
+// TestHugeFile checks that memory stays bounded for huge files of both chunk classes.
+func TestHugeFile(t *testing.T) {
+	testutil.SkipUnlessLong(t)
+	var peak atomic.Uint64
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for ctx.Err() == nil {
+			var m runtime.MemStats
+			runtime.ReadMemStats(&m)
+			peak.Store(max(peak.Load(), m.HeapInuse))
+			select {
+			case <-ctx.Done():
+			case <-time.After(20 * time.Millisecond):
+			}
+		}
+	}()
+	r := newRig(t)
+	for _, size := range []int64{12 << 30, 20 << 30} {
+		src := sparse{64 << 20, noise(1, 3<<20)}
+		start := time.Now()
+		f, err := r.Ingest(ctx, src, size, Pack)
+		if err != nil {
+			t.Fatal(err)
+		}
+		took := time.Since(start)
+		var n int64
+		count := 0
+		for row, err := range r.Rows(ctx, f, nil) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			n += int64(row.Len)
+			count++
+		}
+		if n != size {
+			t.Errorf("rows hold %d bytes", n)
+		}
+		t.Logf("%d GiB: %v, %d chunks", size>>30, took, count)
+	}
+	cancel()
+	<-done
+	t.Logf("peak heap %d MiB", peak.Load()>>20)
+	if peak.Load() > 128<<20 {
+		t.Errorf("peak heap %d MiB", peak.Load()>>20)
 	}
 }

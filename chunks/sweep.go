@@ -1,9 +1,9 @@
 package chunks
 
 import (
+	"cmp"
 	"context"
-	"errors"
-	"fmt"
+	"slices"
 
 	"github.com/lockstep-sync/lockstep/chunks/pack"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
@@ -16,7 +16,7 @@ const sweepBatch = 2048
 // A sweep deletes the pack rows of objects that are dead or duplicated in a clone, and measures
 // the live bytes in each pack.
 type sweep struct {
-	s     *Store
+	gc    *collector
 	live  *filter
 	dry   bool
 	packs map[uint32]*packUse
@@ -31,10 +31,10 @@ type sweptRow struct {
 }
 
 func (w *sweep) run(ctx context.Context) error {
-	if err := w.s.clonesThere(ctx); err != nil {
+	if err := w.gc.cloneSet.checkPresent(ctx); err != nil {
 		return err
 	}
-	marks, err := w.s.marks()
+	marks, err := w.gc.index.watermarks()
 	if err != nil {
 		return err
 	}
@@ -42,10 +42,10 @@ func (w *sweep) run(ctx context.Context) error {
 	for _, m := range marks {
 		w.packs[m.pack] = &packUse{n: m.pack, size: m.to}
 	}
-	err = w.s.eachPlace(ctx, func(k key, p place) error {
+	err = w.gc.index.each(ctx, func(k key, p place) error {
 		cloned := false
 		if w.live.has(k) {
-			if cloned, err = w.s.inClone(k); err != nil {
+			if cloned, err = w.gc.fileReader.inClone(k); err != nil {
 				return err
 			}
 			if !cloned {
@@ -74,22 +74,17 @@ func (w *sweep) keep(p place) {
 	}
 }
 
-// drop deletes the rows that were collected, but for what was pinned meanwhile: whatever
-// changes an object's row pins it, so all others still say what was read.
+// drop deletes the queued rows, except those of objects pinned in the meantime.
+// Writing an object pins it, so the other rows are unchanged since they were read.
 func (w *sweep) drop() error {
 	if len(w.dead) == 0 {
 		return nil
 	}
-	s := w.s
 	if err := failpoint.Hit("chunks.gc.swept"); err != nil {
 		return err
 	}
-	s.pins.mu.Lock()
-	defer s.pins.mu.Unlock()
-	b := s.kv.NewBatch()
-	s.rowMu.Lock()
-	defer s.rowMu.Unlock()
-	s.mu.Lock()
+	defer w.gc.pins.block()()
+	keys := make([]key, 0, len(w.dead))
 	for _, r := range w.dead {
 		if !r.cloned && w.live.has(r.key) {
 			w.keep(r.place)
@@ -99,28 +94,21 @@ func (w *sweep) drop() error {
 			w.count++
 		}
 		if !w.dry {
-			delete(s.recent, r.key)
-			b.Delete(packKey(r.key))
+			keys = append(keys, r.key)
 		}
 	}
-	s.mu.Unlock()
 	w.dead = w.dead[:0]
-	if err := b.Commit(false); err != nil {
-		return fmt.Errorf("drop index rows: %w", err)
-	}
-	return nil
+	return w.gc.index.remove(keys)
 }
 
 // dropLost removes unreferenced objects from the list of lost objects.
 func (w *sweep) dropLost(ctx context.Context) error {
-	s := w.s
-	if w.dry || !s.anyLost.Load() {
+	if w.dry || !w.gc.damage.anyLost.Load() {
 		return nil
 	}
-	s.pins.mu.Lock()
-	defer s.pins.mu.Unlock()
-	b := s.kv.NewBatch()
-	err := s.Lost(func(l Lost) error {
+	defer w.gc.pins.block()()
+	b := w.gc.db.NewBatch()
+	err := w.gc.damage.eachLost(func(l Lost) error {
 		if k := (key{l.Kind, l.ID}); !w.live.has(k) {
 			b.Delete(lostKey(k))
 		}
@@ -142,16 +130,37 @@ func (w *sweep) result() (c Collected) {
 	return c
 }
 
-// needsRepair reports whether any lost object has not been given up.
-func (s *Store) anythingLost() (bool, error) {
-	err := s.Lost(func(l Lost) error {
-		if l.GivenUp {
-			return nil
-		}
-		return errEnough
-	})
-	if errors.Is(err, errEnough) {
-		return true, nil
+// packUsage records how much of a pack is live.
+type packUse struct {
+	n    uint32
+	size int64 // watermark at the start of the sweep; later records are live
+	live int64 // bytes of indexed, referenced records
+}
+
+// dead returns the size in bytes of the swept records and unindexed duplicates.
+func (u *packUse) dead() int64 { return max(0, u.size-pack.HeaderLen-u.live) }
+
+// victims returns the packs that are worth rewriting, emptiest first, and the number of dead
+// bytes in the others.
+func (w *sweep) victims() (out []*packUse, kept int64) {
+	all := make([]*packUse, 0, len(w.packs))
+	for _, u := range w.packs {
+		all = append(all, u)
 	}
-	return false, err
+	slices.SortFunc(all, func(a, b *packUse) int {
+		return cmp.Or(cmp.Compare(float64(b.dead())/float64(b.size), float64(a.dead())/float64(a.size)), cmp.Compare(a.n, b.n))
+	})
+	copied := int64(0)
+	for _, u := range all {
+		dead := u.dead()
+		switch {
+		case dead > 0 && dead >= u.size/worthParts,
+			dead > 0 && dead >= u.size/cheapParts && copied+u.live <= cheapBytes:
+			out = append(out, u)
+			copied += u.live
+		default:
+			kept += dead
+		}
+	}
+	return out, kept
 }

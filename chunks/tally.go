@@ -11,9 +11,10 @@ import (
 // bytes per object and so misses about one object in a thousand. It is not safe for concurrent
 // use.
 type Tally struct {
-	s    *Store
-	seen []*filter // each twice the size of the previous one
-	room int64     // remaining capacity of the last filter
+	index   *index
+	objects *objectReader
+	seen    []*filter // each twice the size of the previous one
+	room    int64     // remaining capacity of the last filter
 
 	// Files is the total size in bytes of the files added.
 	Files int64
@@ -24,9 +25,6 @@ type Tally struct {
 
 // firstTallyFilter is the capacity of the first filter, in objects.
 const tallyFirst = 1 << 12
-
-// NewTally returns one that has counted nothing.
-func (s *Store) NewTally() *Tally { return &Tally{s: s} }
 
 // first records k and reports whether it is new.
 func (t *Tally) first(k key) bool {
@@ -60,7 +58,7 @@ func (t *Tally) object(k key, n int64) error {
 	if k.kind == Chunk && IsZero(k.id, int(n)) || !t.first(k) {
 		return nil
 	}
-	p, ok, err := t.s.find(k)
+	p, ok, err := t.index.find(k)
 	if err != nil {
 		return err
 	}
@@ -77,7 +75,7 @@ func (t *Tally) node(ctx context.Context, d id.Digest) error {
 	if !t.first(k) {
 		return nil
 	}
-	b, err := t.s.get(ctx, k, nil, nil)
+	b, err := t.objects.get(ctx, k, nil)
 	if errors.Is(err, ErrMissing) {
 		return nil
 	}
@@ -99,13 +97,4 @@ func (t *Tally) node(ctx context.Context, d id.Digest) error {
 		}
 	}
 	return nil
-}
-
-// PackBytes returns the total synced size of the packs in bytes.
-func (s *Store) PackBytes() (n int64, err error) {
-	marks, err := s.marks()
-	for _, m := range marks {
-		n += m.to
-	}
-	return n, err
 }

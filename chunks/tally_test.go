@@ -29,10 +29,10 @@ func TestTally(t *testing.T) {
 		t.Errorf("%d bytes are distinct, want %d to %d", c.Distinct, least, most)
 	}
 	if c.Packed != c.Distinct-100_000 || c.Stored > c.Packed-100_000 || c.Stored < 1<<20 {
-		t.Errorf("of %d distinct bytes %d are in packs, as %d", c.Distinct, c.Packed, c.Stored)
+		t.Errorf("Distinct = %d, Packed = %d, Stored = %d", c.Distinct, c.Packed, c.Stored)
 	}
 	packs, err := r.PackBytes()
 	if err != nil || packs < c.Stored || packs > c.Stored+10_000 || packs != r.disk() {
-		t.Errorf("the packs take %d bytes, their chunks %d, the disk says %d (%v)", packs, c.Stored, r.disk(), err)
+		t.Errorf("PackBytes = %d, Stored = %d, size on disk = %d (%v)", packs, c.Stored, r.disk(), err)
 	}
 }

@@ -5,11 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
+	"io/fs"
+	"syscall"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/kv"
-	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
 // Kind is the type of an object. The values are part of the storage and wire formats.
@@ -162,31 +161,14 @@ func ModeFor(size int64, n uint64) Mode {
 // nodes; the walk fails with ErrMissing only when it reaches one.
 type Fetch func(ctx context.Context, ids []id.Digest) error
 
-// Options configures a Store.
-type Options struct {
-	// Dir is the directory reserved for packs. Open creates it if necessary.
-	Dir string
-	// FS, if set, is used instead of Dir. It is meant for simulations.
-	FS vfs.FS
-	// Clones is the directory for clones, which is created on demand. If it is empty, cloning
-	// is disabled.
-	Clones string
-	// KV stores the index under keys that start with 'C'. It is required and must have a
-	// write-ahead log.
-	KV *kv.DB
-	// Files opens working files. If it is nil, their locations cannot be read.
-	Files FileOpener
-	// Log receives diagnostics. If it is nil, they are discarded.
-	Log *slog.Logger
-	// Broken, if set, is called once when a failed sync makes the store read-only. It must not
-	// block or call the store.
-	Broken func(error)
-	// PackBytes is the size at which a new pack is started. The default is 256 MiB and the
-	// maximum is 1 GiB.
-	PackBytes int64
-	// Workers limits the hashing goroutines of one Ingest. The default is GOMAXPROCS.
-	Workers int
+// errStop ends an iteration early.
+var errEnough = errors.New("enough")
 
-	fs    packFS                          // test hook; defaults to osFS
-	clone func(to, from vfs.Handle) error // test hook; defaults to vfs.Clone
+// isPermanent reports whether err means that the data is gone, so that retrying cannot help.
+func gone(err error) bool {
+	return errors.Is(err, ErrCorrupt) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, io.ErrUnexpectedEOF)
 }
+
+// isDamage reports whether err indicates corrupt data or a failing disk, as opposed to a
+// problem such as running out of file descriptors.
+func spoilt(err error) bool { return gone(err) || errors.Is(err, syscall.EIO) }

@@ -4,11 +4,231 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
+	"slices"
 
 	"github.com/lockstep-sync/lockstep/chunks/pack"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/kv"
 )
+
+// Verifier finds corruption in packs, clones and the index, lists the objects
+// that it has destroyed and repairs them from local data. It is safe for
+// concurrent use.
+type Verifier struct {
+	db         *kv.DB
+	packs      *packSet
+	index      *index
+	pins       *pinSet
+	leases     *leaseSet
+	damage     *damageLog
+	locations  *locationIndex
+	cloneSet   *cloneSet
+	writer     *writer
+	packReader *packReader
+	objects    *objectReader
+	ingester   *ingester
+}
+
+// Damaged returns a channel that receives a value when an object is lost or a
+// pack is suspected of corruption. The receiver should call Check and then Lost.
+// Notifications are coalesced.
+func (vf *Verifier) Damaged() <-chan struct{} { return vf.damage.changed }
+
+// Lost calls fn for every lost object and stops at the first error.
+func (vf *Verifier) Lost(fn func(Lost) error) error { return vf.damage.eachLost(fn) }
+
+// MarkLost records referenced objects that the caller found missing as lost, except those that
+// are in a pack, and signals Damaged.
+func (vf *Verifier) MarkLost(all []Lost) error {
+	if len(all) == 0 {
+		return nil
+	}
+	vf.damage.anyLost.Store(true) // Restore clears any object that is stored concurrently
+	b := vf.db.NewBatch()
+	for _, l := range all {
+		k := key{l.Kind, l.ID}
+		if _, ok, err := vf.pins.lookup(k); err != nil {
+			b.Discard()
+			return err
+		} else if !ok {
+			vf.damage.setLost(b, k, l.Len)
+		}
+	}
+	if err := b.Commit(false); err != nil {
+		return fmt.Errorf("record missing objects: %w", err)
+	}
+	vf.damage.notify()
+	return nil
+}
+
+// Restore repairs a lost object from local data. It returns false if there is no local copy;
+// the caller must then fetch the object and call Store.Put. In both cases the object stops
+// being lost at the next Store.Sync.
+func (vf *Verifier) Restore(ctx context.Context, l Lost) (bool, error) {
+	k := key{l.Kind, l.ID}
+	if ok, err := vf.objects.stored(k); err != nil {
+		return false, err
+	} else if ok {
+		b := vf.db.NewBatch()
+		vf.damage.clearLost(b, k)
+		return true, b.Commit(false)
+	}
+	data, err := vf.objects.get(ctx, k, nil)
+	if errors.Is(err, ErrMissing) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	return true, vf.ingester.put(ctx, k, data)
+}
+
+// Check scans the packs that are suspected of corruption and records which objects are lost. If
+// it finds corruption, it also reads the whole index.
+func (vf *Verifier) Check(ctx context.Context) (err error) {
+	all := vf.damage.takeSuspects()
+	defer func() {
+		if err != nil {
+			vf.damage.requeue(all)
+		}
+	}()
+	var bad []stretch
+	for _, x := range all {
+		found, err := vf.scanPack(ctx, x, nil)
+		if err != nil {
+			return fmt.Errorf("check pack %q: %w", packName(x.pack), err)
+		}
+		bad = append(bad, found...)
+	}
+	if len(bad) > 0 {
+		if _, err := vf.checkRows(ctx, bad); err != nil {
+			return fmt.Errorf("check packs: %w", err)
+		}
+	}
+	for _, x := range all {
+		if err := vf.finishCheck(x); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// scanPack returns the ranges of x's pack that contain no intact record. If each is not nil, it
+// is called for every record with valid checksums and may reject the record by returning
+// ErrCorrupt.
+func (vf *Verifier) scanPack(ctx context.Context, x stretch, each func(pack.Found) error) (bad []stretch, err error) {
+	f, err := vf.packs.openRead(x.pack)
+	if gone(err) {
+		// The file was deleted but may still be open. Stop writing to it and reading from it.
+		vf.writer.appender.end(x.pack)
+		if err := vf.writer.sync(ctx); err != nil { // index its last records so that they are reported as lost
+			return nil, err
+		}
+		vf.packs.handles.letGo(x.pack)
+		return []stretch{{x.pack, 0, wholePack}}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	if each != nil {
+		fresh(f)
+	}
+	mark, err := vf.index.watermark(x.pack)
+	if err != nil {
+		return nil, err
+	}
+	size, err := f.Size()
+	if err != nil {
+		return nil, err
+	}
+	at := int64(pack.HeaderLen)
+	var ended error
+	_, err = pack.Scan(f, at, min(size, mark), maxLen, func(r pack.Found) error {
+		if each != nil {
+			if err := each(r); errors.Is(err, ErrCorrupt) {
+				return nil
+			} else if err != nil {
+				ended = err
+				return err
+			}
+		}
+		if r.Offset > at {
+			bad = append(bad, stretch{x.pack, at, r.Offset})
+		}
+		at = r.Offset + r.Len()
+		return ctx.Err()
+	})
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	if ended != nil {
+		return nil, ended
+	}
+	// After a read error, every remaining object must be checked individually.
+	if err != nil || at < mark {
+		bad = append(bad, stretch{x.pack, at, wholePack})
+	}
+	return bad, nil
+}
+
+// checkRows reads every indexed object that overlaps one of the ranges. It records the
+// unreadable ones as lost and returns their number.
+func (vf *Verifier) checkRows(ctx context.Context, bad []stretch) (lost int, err error) {
+	it, err := vf.db.Iter([]byte(prefixPack), kv.PrefixEnd([]byte(prefixPack)))
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, it.Close()) }()
+	var buf []byte
+	for it.Next() {
+		k, p, err := decodePackRow(it.Key(), it.Value())
+		if err != nil || !slices.ContainsFunc(bad, func(x stretch) bool {
+			return x.pack == p.pack && int64(p.off) < x.to && int64(p.off)+pack.RecordHeaderLen+int64(p.stored) > x.from
+		}) {
+			continue
+		}
+		if err := ctx.Err(); err != nil {
+			return lost, context.Cause(ctx)
+		}
+		p, err = vf.packReader.follow(k, p, func(p place) error {
+			data, err := vf.packs.readObject(k, p, buf)
+			if err == nil {
+				buf = data
+			}
+			return err
+		})
+		if err != nil {
+			vf.packReader.invalidate(k, p, err)
+			if spoilt(err) {
+				lost++
+			}
+		}
+	}
+	return lost, nil
+}
+
+// finishCheck adjusts the watermark of a missing or truncated pack, so that the next Open does
+// not suspect it again.
+func (vf *Verifier) finishCheck(x stretch) error {
+	f, err := vf.packs.openRead(x.pack)
+	if gone(err) {
+		b := vf.db.NewBatch()
+		b.Delete(markKey(x.pack))
+		return b.Commit(false)
+	}
+	if err != nil {
+		return err
+	}
+	size, err := f.Size()
+	if err = errors.Join(err, f.Close()); err != nil {
+		return err
+	}
+	if mark, err := vf.index.watermark(x.pack); err != nil || size >= mark {
+		return err
+	}
+	return vf.index.setWatermark(x.pack, size)
+}
 
 // PackCheck is the result of verifying one pack.
 type PackCheck struct {
@@ -33,19 +253,19 @@ type Pace func(ctx context.Context, n int64) error
 
 // VerifyPack hashes every object in the first pack whose number is greater than after, and
 // records the corrupt ones as lost. ok is false if there is no such pack.
-func (s *Store) VerifyPack(ctx context.Context, after uint32, pace Pace) (c PackCheck, ok bool, err error) {
-	if err := s.Sync(ctx); err != nil { // the scan stops at the watermark
+func (vf *Verifier) VerifyPack(ctx context.Context, after uint32, pace Pace) (c PackCheck, ok bool, err error) {
+	if err := vf.writer.sync(ctx); err != nil { // the scan stops at the watermark
 		return c, false, err
 	}
-	defer s.Hold()() // keep garbage collection from removing the pack
-	marks, err := s.marks()
+	defer vf.leases.acquire()() // keep garbage collection from removing the pack
+	marks, err := vf.index.watermarks()
 	if err != nil {
 		return c, false, err
 	}
 	for _, m := range marks {
 		if m.pack > after {
 			c.Pack = m.pack
-			if err := s.verifyPack(ctx, &c, pace); err != nil {
+			if err := vf.verifyPack(ctx, &c, pace); err != nil {
 				return c, true, fmt.Errorf("verify pack %q: %w", c.Name(), err)
 			}
 			return c, true, nil
@@ -54,17 +274,17 @@ func (s *Store) VerifyPack(ctx context.Context, after uint32, pace Pace) (c Pack
 	return c, false, nil
 }
 
-func (s *Store) verifyPack(ctx context.Context, c *PackCheck, pace Pace) error {
+func (vf *Verifier) verifyPack(ctx context.Context, c *PackCheck, pace Pace) error {
 	var err error
-	if c.Header, err = s.headless(c.Pack); err != nil {
+	if c.Header, err = vf.packs.headerCorrupt(c.Pack); err != nil {
 		return err
 	}
-	bad, err := s.unsound(ctx, stretch{c.Pack, 0, wholePack}, func(r pack.Found) error {
+	bad, err := vf.scanPack(ctx, stretch{c.Pack, 0, wholePack}, func(r pack.Found) error {
 		k := key{Kind(r.Kind), r.ID}
-		if err := s.verifyFound(k, r); err != nil {
+		if err := verifyRecord(k, r); err != nil {
 			return err
 		}
-		v, _, err := s.kv.Get(packKey(k))
+		v, _, err := vf.db.Get(packKey(k))
 		if err != nil {
 			return err
 		}
@@ -78,35 +298,13 @@ func (s *Store) verifyPack(ctx context.Context, c *PackCheck, pace Pace) error {
 		return err
 	}
 	c.Damaged = len(bad)
-	c.Lost, err = s.checkRows(ctx, bad)
+	c.Lost, err = vf.checkRows(ctx, bad)
 	return err
 }
 
-// headerCorrupt reports whether pack n exists and has a corrupt header.
-func (s *Store) headless(n uint32) (bad bool, err error) {
-	f, err := s.o.fs.OpenRead(filepath.Join(s.o.Dir, packName(n)))
-	if gone(err) {
-		return false, nil // scanPack reports the missing pack
-	}
-	if err != nil {
-		return false, err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	fresh(f)
-	size, err := f.Size()
-	if err != nil {
-		return false, err
-	}
-	sound, err := s.checkPackHeader(f, n, size)
-	if spoilt(err) {
-		return true, nil
-	}
-	return !sound, err
-}
-
 // RepairHeader rewrites the header of pack n, which depends only on its number.
-func (s *Store) MendHeader(n uint32) error {
-	f, err := s.o.fs.Open(filepath.Join(s.o.Dir, packName(n)))
+func (vf *Verifier) RepairHeader(n uint32) error {
+	f, err := vf.packs.openWrite(n)
 	if err != nil {
 		return fmt.Errorf("repair header of pack %q: %w", packName(n), err)
 	}
@@ -120,9 +318,9 @@ func (s *Store) MendHeader(n uint32) error {
 // VerifyIndex looks for index entries that have no matching record. indexed maps each pack to
 // its PackCheck.Indexed count. If a pack has more entries than that, each of them is read.
 // VerifyIndex returns the number of objects that it recorded as lost.
-func (s *Store) VerifyIndex(ctx context.Context, indexed map[uint32]int) (lost int, err error) {
+func (vf *Verifier) VerifyIndex(ctx context.Context, indexed map[uint32]int) (lost int, err error) {
 	rows := make(map[uint32]int)
-	if err := s.eachPlace(ctx, func(_ key, p place) error { rows[p.pack]++; return nil }); err != nil {
+	if err := vf.index.each(ctx, func(_ key, p place) error { rows[p.pack]++; return nil }); err != nil {
 		return 0, fmt.Errorf("verify the chunk index: %w", err)
 	}
 	var doubtful []stretch
@@ -134,24 +332,24 @@ func (s *Store) VerifyIndex(ctx context.Context, indexed map[uint32]int) (lost i
 	if len(doubtful) == 0 {
 		return 0, nil
 	}
-	return s.checkRows(ctx, doubtful)
+	return vf.checkRows(ctx, doubtful)
 }
 
 // Reindex scans all packs for wanted objects that are missing from the index, adds them and
 // returns their number. This never happens automatically, since an unindexed record is usually
 // garbage.
-func (s *Store) Find(ctx context.Context, wanted func(Kind, id.Digest) bool, pace Pace) (found int, err error) {
-	defer s.Hold()() // keep garbage collection from removing a pack that gains a row
-	marks, err := s.marks()
+func (vf *Verifier) Reindex(ctx context.Context, wanted func(Kind, id.Digest) bool, pace Pace) (found int, err error) {
+	defer vf.leases.acquire()() // keep garbage collection from removing a pack that gains a row
+	marks, err := vf.index.watermarks()
 	if err != nil {
 		return 0, err
 	}
 	for _, m := range marks {
-		_, err := s.unsound(ctx, stretch{m.pack, 0, wholePack}, func(r pack.Found) error {
+		_, err := vf.scanPack(ctx, stretch{m.pack, 0, wholePack}, func(r pack.Found) error {
 			k := key{Kind(r.Kind), r.ID}
-			if wanted(k.kind, k.id) && s.verifyFound(k, r) == nil {
+			if wanted(k.kind, k.id) && verifyRecord(k, r) == nil {
 				p := place{pack: m.pack, off: uint32(r.Offset), stored: r.Stored, raw: r.Raw, flags: r.Flags}
-				added, err := s.addRow(k, p)
+				added, err := vf.index.addIfAbsent(k, p)
 				if err != nil {
 					return err
 				}
@@ -168,40 +366,66 @@ func (s *Store) Find(ctx context.Context, wanted func(Kind, id.Digest) bool, pac
 	return found, nil
 }
 
-// addIfAbsent indexes an object that has no pack row and clears its lost row. It reports
-// whether it did so.
-func (s *Store) addRow(k key, p place) (bool, error) {
-	s.rowMu.Lock()
-	defer s.rowMu.Unlock()
-	if _, ok, err := s.kv.Get(packKey(k)); ok || err != nil {
-		return false, err
+// VerifyClone verifies the first clone whose number is greater than after. It returns the
+// clone's number and how many of its chunks were newly found corrupt. ok is false if there is
+// no such clone.
+func (vf *Verifier) VerifyClone(ctx context.Context, after uint64, pace Pace) (n uint64, lost int, ok bool, err error) {
+	err = vf.cloneSet.each(ctx, func(at uint64, _ File) error {
+		if at <= after {
+			return nil
+		}
+		n, ok = at, true
+		return errEnough
+	})
+	if errors.Is(err, errEnough) {
+		lost, err = vf.verifyClone(ctx, n, pace)
 	}
-	b := s.kv.NewBatch()
-	b.Set(packKey(k), p.encode())
-	b.Delete(lostKey(k))
-	return true, b.Commit(false)
+	if err != nil {
+		return n, lost, ok, fmt.Errorf("verify clone %x: %w", n, err)
+	}
+	return n, lost, ok, nil
 }
 
-// MarkLost records referenced objects that the caller found missing as lost, except those that
-// are in a pack, and signals Damaged.
-func (s *Store) Miss(all []Lost) error {
-	if len(all) == 0 {
-		return nil
-	}
-	s.anyLost.Store(true) // Restore clears any object that is stored concurrently
-	b := s.kv.NewBatch()
-	for _, l := range all {
-		k := key{l.Kind, l.ID}
-		if _, ok, err := s.lookup(k); err != nil {
-			b.Discard()
-			return err
-		} else if !ok {
-			s.setLost(b, k, l.Len)
+func (vf *Verifier) verifyClone(ctx context.Context, n uint64, pace Pace) (lost int, err error) {
+	h, why := vf.cloneSet.open(n)
+	defer func() { err = errors.Join(err, closeIf(h)) }()
+	for r, err := range vf.locations.inFile(n) {
+		if err != nil {
+			return lost, err
+		}
+		bad, err := vf.verifyCloneChunk(location{n, r}, h, why)
+		if bad {
+			lost++
+		}
+		if err == nil {
+			err = pace(ctx, int64(r.Len))
+		}
+		if err != nil {
+			return lost, err
 		}
 	}
-	if err := b.Commit(false); err != nil {
-		return fmt.Errorf("record missing objects: %w", err)
+	return lost, nil
+}
+
+// verifyCloneChunk verifies one chunk of clone h. cause is the error from opening h, if any.
+func (vf *Verifier) verifyCloneChunk(l location, h LocationFile, why error) (bad bool, err error) {
+	buf := getBuf(l.Len)
+	defer putBuf(buf)
+	if why == nil {
+		data := (*buf)[:l.Len]
+		if why = pack.ReadFull(h, data, l.Offset); why == nil {
+			why = Verify(Chunk, l.ID, data)
+		}
 	}
-	s.tellDamaged()
-	return nil
+	if why == nil || !spoilt(why) {
+		return false, why
+	}
+	return vf.cloneSet.markDamaged(l, why), nil
+}
+
+func closeIf(h LocationFile) error {
+	if h == nil {
+		return nil
+	}
+	return h.Close()
 }

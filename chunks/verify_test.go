@@ -10,17 +10,18 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks/pack"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
 func unpaced(context.Context, int64) error { return nil }
 
-// verified is what a look through all packs and the index finds.
+// verifyAll verifies every pack and then the index.
 func (r *rig) verified() (all []PackCheck, lost int) {
 	r.t.Helper()
 	ctx := context.Background()
 	indexed := make(map[uint32]int)
 	for at := uint32(0); ; {
-		c, ok, err := r.VerifyPack(ctx, at, unpaced)
+		c, ok, err := r.Verifier().VerifyPack(ctx, at, unpaced)
 		if err != nil {
 			r.t.Fatal(err)
 		}
@@ -31,18 +32,19 @@ func (r *rig) verified() (all []PackCheck, lost int) {
 		all = append(all, c)
 		lost += c.Lost
 	}
-	n, err := r.VerifyIndex(ctx, indexed)
+	n, err := r.Verifier().VerifyIndex(ctx, indexed)
 	if err != nil {
 		r.t.Fatal(err)
 	}
 	return all, lost + n
 }
 
-// TestVerifyEveryByte: whichever byte of a pack flips, it is found, and what it was of is lost.
+// A bit flip in any byte of a pack is detected and loses only the object that contains it. The
+// quick tier samples the bytes.
 func TestVerifyEveryByte(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
-	// The last one has two chunks, and a manifest; they compress to next to nothing.
+	// The last file has two chunks and a manifest, and compresses very well.
 	data := [][]byte{noise(1, 300), text(2, 900), {7}, bytes.Repeat([]byte("the same line again\n"), 15_000)}
 	var files []File
 	for _, b := range data {
@@ -52,7 +54,7 @@ func TestVerifyEveryByte(t *testing.T) {
 		t.Fatal("no file has a manifest")
 	}
 	if all, lost := r.verified(); len(all) != 1 || all[0] != (PackCheck{Pack: 1, Objects: 6, Indexed: 6}) || lost != 0 {
-		t.Fatalf("a sound store: %+v, %d lost", all, lost)
+		t.Fatalf("intact store: %+v, %d lost", all, lost)
 	}
 	name := filepath.Join(r.o.Dir, packName(1))
 	sound, err := os.ReadFile(name)
@@ -69,22 +71,22 @@ func TestVerifyEveryByte(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for i := range sound {
+	for i := 0; i < len(sound); i += testutil.Scale(13, 1) {
 		put([]byte{sound[i] ^ 1<<(i%8)}, i)
 		all, lost := r.verified()
 		if head := i < pack.HeaderLen; all[0].Header != head || (all[0].Damaged != 0) == head || (lost != 1) != head || len(r.lost()) != lost {
 			t.Fatalf("byte %d flipped: %+v, %d lost", i, all, lost)
 		}
 		if i < pack.HeaderLen {
-			if err := r.MendHeader(1); err != nil {
+			if err := r.Verifier().RepairHeader(1); err != nil {
 				t.Fatal(err)
 			}
 		}
 		put(sound, 0)
-		// The object is where it was, and the index does not know.
-		found, err := r.Find(context.Background(), func(_ Kind, d id.Digest) bool { _, ok := r.lost()[d]; return ok }, unpaced)
+		// The record is intact again but no longer indexed.
+		found, err := r.Verifier().Reindex(context.Background(), func(_ Kind, d id.Digest) bool { _, ok := r.lost()[d]; return ok }, unpaced)
 		if err != nil || found != lost || len(r.lost()) != 0 {
-			t.Fatalf("byte %d put right: %d found of %d: %v", i, found, lost, err)
+			t.Fatalf("byte %d restored: reindexed %d of %d objects: %v", i, found, lost, err)
 		}
 	}
 	for i, f := range files {
@@ -92,7 +94,6 @@ func TestVerifyEveryByte(t *testing.T) {
 	}
 }
 
-// TestVerifyWhatWasAddedLast: damage is found in what no sync has made durable yet.
 func TestVerifyWhatWasAddedLast(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -107,7 +108,7 @@ func TestVerifyWhatWasAddedLast(t *testing.T) {
 	}
 	at := bytes.Index(all, b)
 	if at < 0 {
-		t.Fatal("the pack does not hold it")
+		t.Fatal("chunk not found in the pack")
 	}
 	all[at] ^= 1
 	if err := os.WriteFile(name, all, 0o600); err != nil {
@@ -118,13 +119,13 @@ func TestVerifyWhatWasAddedLast(t *testing.T) {
 	}
 }
 
-// TestVerifyIndex: what the index has and no pack is lost, and what history lacks can be noted.
+// An index row without a record is reported as lost. MarkLost ignores packed objects.
 func TestVerifyIndex(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	f := r.ingest(noise(1, 3000), Pack)
 	k := key{Chunk, id.Digest{1}}
-	b := r.kv.NewBatch()
+	b := r.o.KV.NewBatch()
 	b.Set(packKey(k), place{pack: 1, off: pack.HeaderLen, stored: 3000, raw: 3000}.encode())
 	if err := b.Commit(false); err != nil {
 		t.Fatal(err)
@@ -133,20 +134,19 @@ func TestVerifyIndex(t *testing.T) {
 	if _, ok := r.lost()[k.id]; lost != 1 || !ok {
 		t.Errorf("%d lost", lost)
 	}
-	if err := r.Miss([]Lost{{Kind: Chunk, ID: id.Digest{2}, Len: 5}, {Kind: Chunk, ID: f.Content, Len: 3000}}); err != nil {
+	if err := r.Verifier().MarkLost([]Lost{{Kind: Chunk, ID: id.Digest{2}, Len: 5}, {Kind: Chunk, ID: f.Content, Len: 3000}}); err != nil {
 		t.Fatal(err)
 	}
 	if all := r.lost(); len(all) != 2 || all[id.Digest{2}].Len != 5 {
 		t.Errorf("missing: %v", all)
 	}
 	ended := errors.New("enough")
-	if _, _, err := r.VerifyPack(context.Background(), 0, func(context.Context, int64) error { return ended }); !errors.Is(err, ended) {
+	if _, _, err := r.Verifier().VerifyPack(context.Background(), 0, func(context.Context, int64) error { return ended }); !errors.Is(err, ended) {
 		t.Error(err)
 	}
 }
 
-// TestVerifyRemovedPack: a pack whose file somebody has removed is lost, though it is still open, and
-// what is stored from then on is not.
+// Deleting a pack that is still open loses its objects but does not affect later writes.
 func TestVerifyRemovedPack(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -169,7 +169,7 @@ func TestVerifyRemovedPack(t *testing.T) {
 	r.mustHold(f, data)
 }
 
-// TestForgetUnneeded: what is lost and needed by nothing can be forgotten, and nothing else goes.
+// A LostOnly collection forgets unreferenced lost objects and frees nothing.
 func TestForgetUnneeded(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -189,7 +189,163 @@ func TestForgetUnneeded(t *testing.T) {
 	}
 	all := r.lost()
 	if _, ok := all[needed.Content]; !ok || len(all) != 1 {
-		t.Errorf("lost are %v; %s is needed, %s is not", all, needed.Content.Short(), dropped.Content.Short())
+		t.Errorf("lost = %v, want %s and not %s", all, needed.Content.Short(), dropped.Content.Short())
 	}
 	r.mustHold(garbage, data)
+}
+
+// corruptions lists ways to damage the pack with the given name and content.
+var spoils = map[string]func(name string, b []byte) error{
+	"flipped": func(name string, b []byte) error {
+		for i := len(b) / 3; i < len(b); i += len(b) / 5 {
+			b[i] ^= 0x20
+		}
+		return os.WriteFile(name, b, 0o600)
+	},
+	"header flipped": func(name string, b []byte) error {
+		b[3] ^= 0x20
+		b[pack.HeaderLen+7] ^= 0x20 // the first record's header
+		b[len(b)-1] ^= 0x20         // the last record's payload
+		return os.WriteFile(name, b, 0o600)
+	},
+	"zeros": func(name string, b []byte) error {
+		clear(b[len(b)/4 : len(b)/2])
+		return os.WriteFile(name, b, 0o600)
+	},
+	"truncated": func(name string, b []byte) error { return os.Truncate(name, int64(len(b)/2)) },
+	"gone":      func(name string, _ []byte) error { return os.Remove(name) },
+}
+
+// Exactly the destroyed objects are reported as lost, and Restore or Put repairs them.
+func TestDamagedPack(t *testing.T) {
+	t.Parallel()
+	for name, spoil := range spoils {
+		for _, found := range []string{"start", "read", "scan"} {
+			t.Run(name+" found by a "+found, func(t *testing.T) {
+				t.Parallel()
+				damagePack(t, spoil, found)
+			})
+		}
+	}
+}
+
+func damagePack(t *testing.T, spoil func(string, []byte) error, found string) {
+	ctx := context.Background()
+	r := newRig(t)
+	const n = 20
+	var data [n][]byte
+	var files [n]File
+	for i := range n {
+		data[i] = noise(i, 9000+i)
+		files[i] = r.ingest(data[i], Pack)
+		if i%2 == 0 { // also in a working file
+			r.files.set(uint64(i+1), data[i])
+			if err := r.Files().Add(ctx, uint64(i+1), files[i]); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	if err := r.Close(); err != nil {
+		t.Fatal(err)
+	}
+	name := filepath.Join(r.o.Dir, packName(1))
+	b, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := spoil(name, b); err != nil {
+		t.Fatal(err)
+	}
+	r.open()
+	switch found {
+	case "read":
+		for _, f := range files[1:] {
+			_, _ = r.read(f)
+		}
+	case "scan":
+		if _, _, err := r.Verifier().VerifyPack(ctx, 0, unpaced); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := r.Verifier().Check(ctx); err != nil {
+		t.Fatal(err)
+	}
+	lost := r.lost()
+	if found == "start" && len(lost) == 0 { // Open detects only missing and truncated packs
+		return
+	}
+	if len(lost) == 0 {
+		t.Fatal("no lost objects were reported")
+	}
+	r.reopen() // the list is persistent
+	if again := r.lost(); len(again) != len(lost) {
+		t.Errorf("%d lost objects before reopening, %d after", len(lost), len(again))
+	}
+	for i, f := range files {
+		_, gone := lost[f.Content]
+		_, err := r.read(f)
+		if odd := i%2 == 1; gone && odd != errors.Is(err, ErrMissing) || !gone && err != nil {
+			t.Errorf("file %d, lost %v: %v", i, gone, err)
+		}
+	}
+	for i, f := range files {
+		l, gone := lost[f.Content]
+		if !gone {
+			continue
+		}
+		ok, err := r.Verifier().Restore(ctx, l)
+		if err != nil || ok != (i%2 == 0) {
+			t.Errorf("Restore of file %d = %v, %v", i, ok, err)
+		}
+		if !ok {
+			if err := r.Put(ctx, l.Kind, l.ID, data[i]); err != nil {
+				t.Fatal(err)
+			}
+		}
+		r.files.set(uint64(i+1), nil)
+	}
+	r.sync()
+	if err := r.Verifier().Check(ctx); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		if left := r.lost(); len(left) > 0 {
+			t.Errorf("%d of %d objects are still lost", len(left), len(lost))
+		}
+		for i, f := range files {
+			r.mustHold(f, data[i])
+		}
+		r.reopen()
+		if err := r.RebuildIndex(ctx); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func (r *rig) lost() map[[32]byte]Lost {
+	r.t.Helper()
+	out := make(map[[32]byte]Lost)
+	if err := r.Verifier().Lost(func(l Lost) error { out[l.ID] = l; return nil }); err != nil {
+		r.t.Fatal(err)
+	}
+	return out
+}
+
+// A new pack must not reuse the number, and with it the watermark, of a missing one.
+func TestNumberOfALostPack(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.ingest(noise(1, 90000), Pack)
+	if err := r.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Remove(filepath.Join(r.o.Dir, packName(1))); err != nil {
+		t.Fatal(err)
+	}
+	r.open()
+	b := noise(2, 9000)
+	f := r.ingest(b, Pack)
+	// Killed before the index is written.
+	r.open()
+	r.mustHold(f, b)
 }

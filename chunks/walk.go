@@ -13,12 +13,12 @@ import (
 const fetchAhead = 64
 
 // rows implements Store.Rows.
-func (s *Store) Rows(ctx context.Context, f File, fetch Fetch) iter.Seq2[Row, error] {
-	return s.rows(ctx, f, fetch, nil)
+func (rd *objectReader) rows(ctx context.Context, f File, fetch Fetch) iter.Seq2[Row, error] {
+	return rd.walk(ctx, f, fetch, nil)
 }
 
 // walk is like rows but also calls node, if it is not nil, for each manifest node in preorder.
-func (s *Store) rows(ctx context.Context, f File, fetch Fetch, node func(id.Digest) error) iter.Seq2[Row, error] {
+func (rd *objectReader) walk(ctx context.Context, f File, fetch Fetch, node func(id.Digest) error) iter.Seq2[Row, error] {
 	return func(yield func(Row, error) bool) {
 		if f.Size == 0 {
 			return
@@ -31,22 +31,20 @@ func (s *Store) rows(ctx context.Context, f File, fetch Fetch, node func(id.Dige
 			yield(Row{ID: f.Content, Len: int(f.Size)}, nil)
 			return
 		}
-		w := walker{s: s, fetch: fetch, told: node, yield: yield}
-		if err := w.node(ctx, f.Manifest, -1, f.Size); err != nil && !errors.Is(err, errStop) {
+		w := walker{objects: rd, fetch: fetch, told: node, yield: yield}
+		if err := w.node(ctx, f.Manifest, -1, f.Size); err != nil && !errors.Is(err, errEnough) {
 			yield(Row{}, err)
 		}
 	}
 }
 
-// errStop ends a walk whose consumer has enough.
-var errStop = errors.New("stop")
-
+// A walker traverses a manifest depth first.
 type walker struct {
-	s     *Store
-	fetch Fetch
-	told  func(id.Digest) error // may be nil
-	yield func(Row, error) bool
-	off   int64
+	objects *objectReader
+	fetch   Fetch
+	told    func(id.Digest) error // may be nil
+	yield   func(Row, error) bool
+	off     int64
 }
 
 // node walks the subtree rooted at d, which must cover total bytes and have the given level. A
@@ -67,7 +65,7 @@ func (w *walker) node(ctx context.Context, d id.Digest, level int, total int64) 
 	for i, r := range n.Rows {
 		if n.Level == 0 {
 			if !w.yield(Row{ID: r.ID, Offset: w.off, Len: int(r.Len)}, nil) {
-				return errStop
+				return errEnough
 			}
 			w.off += r.Len
 			continue
@@ -87,12 +85,12 @@ func (w *walker) node(ctx context.Context, d id.Digest, level int, total int64) 
 
 // load reads a node, fetching it if it is missing.
 func (w *walker) load(ctx context.Context, d id.Digest) (DecodedNode, error) {
-	b, err := w.s.Get(ctx, d, Node, nil)
+	b, err := w.objects.get(ctx, key{Node, d}, nil)
 	if errors.Is(err, ErrMissing) && w.fetch != nil {
 		if err := w.fetch(ctx, []id.Digest{d}); err != nil {
 			return DecodedNode{}, fmt.Errorf("fetch manifest node %s: %w", d.Short(), err)
 		}
-		b, err = w.s.Get(ctx, d, Node, nil)
+		b, err = w.objects.get(ctx, key{Node, d}, nil)
 	}
 	if err != nil {
 		return DecodedNode{}, err
@@ -107,7 +105,7 @@ func (w *walker) load(ctx context.Context, d id.Digest) (DecodedNode, error) {
 func (w *walker) fetchMissing(ctx context.Context, rows []NodeRow) error {
 	var ids []id.Digest
 	for _, r := range rows {
-		if !w.s.has(key{Node, r.ID}) {
+		if !w.objects.has(key{Node, r.ID}) {
 			ids = append(ids, r.ID)
 		}
 	}
@@ -118,41 +116,4 @@ func (w *walker) fetchMissing(ctx context.Context, rows []NodeRow) error {
 		return fmt.Errorf("fetch %d manifest nodes: %w", len(ids), err)
 	}
 	return nil
-}
-
-// Assemble is like Rows but also reports whether each chunk is available locally, can be left
-// as a hole or must be pulled.
-func (s *Store) Assemble(ctx context.Context, f File, fetch Fetch) iter.Seq2[Piece, error] {
-	return func(yield func(Piece, error) bool) {
-		for r, err := range s.Rows(ctx, f, fetch) {
-			p := Piece{Row: r}
-			if err == nil {
-				p.Zero = IsZero(r.ID, r.Len)
-				p.Local = p.Zero || s.has(key{Chunk, r.ID})
-			}
-			if !yield(p, err) {
-				return
-			}
-		}
-	}
-}
-
-// Unpacked returns the number of bytes of f that are not in any pack. The manifest of f must be
-// in the store.
-func (s *Store) Unpacked(ctx context.Context, f File) (int64, error) {
-	var n int64
-	for r, err := range s.Rows(ctx, f, nil) {
-		if err != nil {
-			return 0, err
-		}
-		if IsZero(r.ID, r.Len) {
-			continue
-		}
-		if _, ok, err := s.lookup(key{Chunk, r.ID}); err != nil {
-			return 0, err
-		} else if !ok {
-			n += int64(r.Len)
-		}
-	}
-	return n, nil
 }

@@ -1,0 +1,172 @@
+package chunks
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"path/filepath"
+	"sync"
+
+	"github.com/lockstep-sync/lockstep/chunks/pack"
+)
+
+// An openPack is a pack that is open for writing and may have unsynced records.
+type packWriter struct {
+	n      uint32
+	f      packFile
+	end    int64 // offset after the last complete record
+	synced int64 // records below this offset are durable and indexed
+}
+
+// An appender appends records to the active pack and starts a new pack when that is full.
+type appender struct {
+	dir    string
+	fs     packFS
+	log    *slog.Logger
+	rollAt int64 // pack size limit in bytes
+
+	mu     sync.Mutex
+	active *packWriter   // nil if the next write must create a pack
+	sealed []*packWriter // closed to new records but not yet synced
+	next   uint32        // number of the next pack
+	newDir bool          // a pack was created since the last directory sync
+}
+
+// maxSealed is the number of unsynced full packs at which a write triggers a sync. It bounds
+// the latency of later syncs.
+const maxSealed = 3
+
+// resume sets the state found by recovery. active may be nil.
+func (a *appender) resume(active *packWriter, next uint32) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.active, a.next = active, next
+}
+
+// write appends the records in b and calls done, with mu held, with the pack number and offset
+// at which they start. full reports that a sync is due. A failed write seals the pack, because
+// the state of its tail is unknown.
+func (a *appender) write(b []byte, done func(n uint32, off int64)) (full bool, err error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.active != nil && a.active.end+int64(len(b)) > a.rollAt && a.active.end > pack.HeaderLen {
+		a.seal()
+	}
+	if a.active == nil {
+		if err := a.begin(); err != nil {
+			return false, err
+		}
+	}
+	w := a.active
+	if _, err := w.f.WriteAt(b, w.end); err != nil {
+		// Try to remove the partial record.
+		_ = w.f.Truncate(w.end)
+		a.seal()
+		return false, fmt.Errorf("write pack %q: %w", packName(w.n), err)
+	}
+	done(w.n, w.end)
+	w.end += int64(len(b))
+	return len(a.sealed) >= maxSealed, nil
+}
+
+// seal closes the active pack to new records. The caller must hold mu.
+func (a *appender) seal() {
+	a.sealed = append(a.sealed, a.active)
+	a.active = nil
+}
+
+// create starts the next pack. The caller must hold mu.
+func (a *appender) begin() error {
+	name := packName(a.next)
+	f, err := a.fs.Create(filepath.Join(a.dir, name))
+	if errors.Is(err, fs.ErrExist) {
+		a.next++ // skip the file left by a failed attempt
+		return fmt.Errorf("create pack %q: %w", name, err)
+	}
+	if err != nil {
+		return fmt.Errorf("create pack %q: %w", name, err)
+	}
+	a.next++
+	if _, err := f.WriteAt(pack.AppendHeader(nil, uint64(a.next-1)), 0); err != nil {
+		err = errors.Join(err, f.Close(), a.fs.Remove(filepath.Join(a.dir, name)))
+		return fmt.Errorf("write pack %q: %w", name, err)
+	}
+	a.newDir = true
+	a.active = &packWriter{n: a.next - 1, f: f, end: pack.HeaderLen, synced: 0}
+	return nil
+}
+
+// sealIfActive ensures that no more records are appended to pack n.
+func (a *appender) end(n uint32) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.active != nil && a.active.n == n {
+		a.seal()
+	}
+}
+
+// A dirtyPack is a pack that a sync round makes durable up to end.
+type dirtyPack struct {
+	*packWriter
+	end    int64
+	sealed bool
+}
+
+// takeDirty returns the packs that need an fsync and whether the directory needs
+// one. It calls snapshot before any further record can be written.
+func (a *appender) takeDirty(snapshot func()) (packs []dirtyPack, dirDirty bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, w := range a.sealed {
+		packs = append(packs, dirtyPack{w, w.end, true})
+	}
+	if w := a.active; w != nil && w.end > w.synced {
+		packs = append(packs, dirtyPack{w, w.end, false})
+	}
+	a.sealed = nil
+	dirDirty, a.newDir = a.newDir, false
+	snapshot()
+	return packs, dirDirty
+}
+
+// markSynced records that packs are durable and closes the sealed ones.
+func (a *appender) markSynced(packs []dirtyPack) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, p := range packs {
+		p.synced = p.end
+		if p.sealed {
+			if err := p.f.Close(); err != nil {
+				// The fsync succeeded, so the data is safe.
+				a.log.Warn("cannot close a pack", "pack", packName(p.n), "error", err)
+			}
+		}
+	}
+}
+
+// nextNumber returns the number that the next pack will get.
+func (a *appender) nextNumber() uint32 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.next
+}
+
+// block stops all writes until unblock is called.
+func (a *appender) block() (unblock func()) {
+	a.mu.Lock()
+	return a.mu.Unlock
+}
+
+// close closes the open packs without syncing them.
+func (a *appender) close() (err error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, w := range append(a.sealed, a.active) {
+		if w != nil {
+			err = errors.Join(err, w.f.Close())
+		}
+	}
+	a.sealed, a.active = nil, nil
+	return err
+}
