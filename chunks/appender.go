@@ -12,7 +12,7 @@ import (
 )
 
 // An openPack is a pack that is open for writing and may have unsynced records.
-type packWriter struct {
+type openPack struct {
 	n      uint32
 	f      packFile
 	end    int64 // offset after the last complete record
@@ -21,16 +21,16 @@ type packWriter struct {
 
 // An appender appends records to the active pack and starts a new pack when that is full.
 type appender struct {
-	dir    string
-	fs     packFS
-	log    *slog.Logger
-	rollAt int64 // pack size limit in bytes
+	dir      string
+	fs       packFS
+	log      *slog.Logger
+	maxBytes int64 // pack size limit in bytes
 
-	mu     sync.Mutex
-	active *packWriter   // nil if the next write must create a pack
-	sealed []*packWriter // closed to new records but not yet synced
-	next   uint32        // number of the next pack
-	newDir bool          // a pack was created since the last directory sync
+	mu       sync.Mutex
+	active   *openPack   // nil if the next write must create a pack
+	sealed   []*openPack // closed to new records but not yet synced
+	next     uint32      // number of the next pack
+	dirDirty bool        // a pack was created since the last directory sync
 }
 
 // maxSealed is the number of unsynced full packs at which a write triggers a sync. It bounds
@@ -38,7 +38,7 @@ type appender struct {
 const maxSealed = 3
 
 // resume sets the state found by recovery. active may be nil.
-func (a *appender) resume(active *packWriter, next uint32) {
+func (a *appender) resume(active *openPack, next uint32) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.active, a.next = active, next
@@ -50,11 +50,11 @@ func (a *appender) resume(active *packWriter, next uint32) {
 func (a *appender) write(b []byte, done func(n uint32, off int64)) (full bool, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.active != nil && a.active.end+int64(len(b)) > a.rollAt && a.active.end > pack.HeaderLen {
+	if a.active != nil && a.active.end+int64(len(b)) > a.maxBytes && a.active.end > pack.HeaderLen {
 		a.seal()
 	}
 	if a.active == nil {
-		if err := a.begin(); err != nil {
+		if err := a.create(); err != nil {
 			return false, err
 		}
 	}
@@ -77,7 +77,7 @@ func (a *appender) seal() {
 }
 
 // create starts the next pack. The caller must hold mu.
-func (a *appender) begin() error {
+func (a *appender) create() error {
 	name := packName(a.next)
 	f, err := a.fs.Create(filepath.Join(a.dir, name))
 	if errors.Is(err, fs.ErrExist) {
@@ -92,13 +92,13 @@ func (a *appender) begin() error {
 		err = errors.Join(err, f.Close(), a.fs.Remove(filepath.Join(a.dir, name)))
 		return fmt.Errorf("write pack %q: %w", name, err)
 	}
-	a.newDir = true
-	a.active = &packWriter{n: a.next - 1, f: f, end: pack.HeaderLen, synced: 0}
+	a.dirDirty = true
+	a.active = &openPack{n: a.next - 1, f: f, end: pack.HeaderLen, synced: 0}
 	return nil
 }
 
 // sealIfActive ensures that no more records are appended to pack n.
-func (a *appender) end(n uint32) {
+func (a *appender) sealIfActive(n uint32) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.active != nil && a.active.n == n {
@@ -108,7 +108,7 @@ func (a *appender) end(n uint32) {
 
 // A dirtyPack is a pack that a sync round makes durable up to end.
 type dirtyPack struct {
-	*packWriter
+	*openPack
 	end    int64
 	sealed bool
 }
@@ -125,7 +125,7 @@ func (a *appender) takeDirty(snapshot func()) (packs []dirtyPack, dirDirty bool)
 		packs = append(packs, dirtyPack{w, w.end, false})
 	}
 	a.sealed = nil
-	dirDirty, a.newDir = a.newDir, false
+	dirDirty, a.dirDirty = a.dirDirty, false
 	snapshot()
 	return packs, dirDirty
 }

@@ -7,15 +7,15 @@ import (
 )
 
 // A batchEntry describes one record in a batch.
-type object struct {
+type batchEntry struct {
 	key
-	place // off is relative to the batch
+	packEntry // off is relative to the batch
 }
 
 // A batch accumulates records for a single write.
 type batch struct {
 	buf  []byte
-	objs []object
+	objs []batchEntry
 }
 
 // batches pools batches, whose buffers grow to a few hundred KB.
@@ -39,7 +39,7 @@ func (b *batch) copy(r pack.Record, payload []byte) {
 	b.buf = append(b.buf, make([]byte, pack.RecordHeaderLen)...)
 	b.buf = append(b.buf, payload...)
 	r.Put(b.buf[start:])
-	b.objs = append(b.objs, object{key{Kind(r.Kind), r.ID}, place{off: uint32(start), stored: r.Stored, raw: r.Raw, flags: r.Flags}})
+	b.objs = append(b.objs, batchEntry{key{Kind(r.Kind), r.ID}, packEntry{off: uint32(start), stored: r.Stored, raw: r.Raw, flags: r.Flags}})
 }
 
 func (b *batch) reset() { b.buf, b.objs = b.buf[:0], b.objs[:0] }
@@ -55,14 +55,14 @@ func (b *batch) has(k key) bool {
 }
 
 // add appends a record for an object, compressing it if that pays off. g may be nil.
-func (b *batch) add(k key, data []byte, g *gauge) {
+func (b *batch) add(k key, data []byte, g *compressProbe) {
 	start := len(b.buf)
 	var hdr [pack.RecordHeaderLen]byte
 	b.buf = append(b.buf, hdr[:]...)
 	shrunk := false
-	if g.try() {
+	if g.shouldTry() {
 		b.buf, shrunk = compress(b.buf, data)
-		g.saw(shrunk)
+		g.record(shrunk)
 	}
 	rec := pack.Record{Kind: uint8(k.kind), Raw: uint32(len(data)), ID: k.id}
 	if shrunk {
@@ -73,5 +73,5 @@ func (b *batch) add(k key, data []byte, g *gauge) {
 	payload := b.buf[start+pack.RecordHeaderLen:]
 	rec.Stored, rec.Sum = uint32(len(payload)), pack.Checksum(payload)
 	rec.Put(b.buf[start:])
-	b.objs = append(b.objs, object{k, place{off: uint32(start), stored: rec.Stored, raw: rec.Raw, flags: rec.Flags}})
+	b.objs = append(b.objs, batchEntry{k, packEntry{off: uint32(start), stored: rec.Stored, raw: rec.Raw, flags: rec.Flags}})
 }

@@ -12,13 +12,13 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
-func benchRig(b *testing.B) *rig {
+func newBenchStore(b *testing.B) *testStore {
 	db, err := kv.Open(filepath.Join(b.TempDir(), "kv"), kv.Options{})
 	if err != nil {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = db.Close() })
-	return newRig(b, func(o *Options) { o.KV = db })
+	return newTestStore(b, func(o *Options) { o.KV = db })
 }
 
 func BenchmarkIngest(b *testing.B) {
@@ -38,9 +38,9 @@ func BenchmarkIngest(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				b.StopTimer()
-				r := benchRig(b)
+				r := newBenchStore(b)
 				b.StartTimer()
-				r.ingest2(c.data, c.m)
+				r.ingestUnchecked(c.data, c.m)
 				b.StopTimer()
 				// Free the page cache now. Growing it is slow on a virtual machine.
 				_ = r.Close()
@@ -70,13 +70,13 @@ func BenchmarkSum(b *testing.B) {
 
 // BenchmarkHas looks up 1,000 chunks in an index of 200,000, half packed and half located.
 func BenchmarkHas(b *testing.B) {
-	r := benchRig(b)
+	r := newBenchStore(b)
 	const objects, asked = 200_000, 1000
 	name := func(n int) id.Digest { return id.Sum(fmt.Append(nil, n)) }
 	batch := r.o.KV.NewBatch()
 	for n := range objects {
 		if n%2 == 0 {
-			batch.Set(packKey(key{Chunk, name(n)}), place{pack: 1, off: uint32(n), stored: 100, raw: 100}.encode())
+			batch.Set(packKey(key{Chunk, name(n)}), packEntry{pack: 1, off: uint32(n), stored: 100, raw: 100}.encode())
 		} else {
 			batch.Set(locationKey(name(n), 1, int64(n)), lengthValue(100))
 		}
@@ -111,7 +111,7 @@ func BenchmarkHas(b *testing.B) {
 	}
 }
 
-func (r *rig) ingest2(b []byte, m Mode) {
+func (r *testStore) ingestUnchecked(b []byte, m Mode) {
 	if _, err := r.Ingest(context.Background(), bytes.NewReader(b), int64(len(b)), m); err != nil {
 		r.t.Fatal(err)
 	}
@@ -120,26 +120,26 @@ func (r *rig) ingest2(b []byte, m Mode) {
 // BenchmarkIngestAgain measures deduplication, including verification of the stored copies.
 func BenchmarkIngestAgain(b *testing.B) {
 	data := noise(1, 64<<20)
-	r := benchRig(b)
-	r.ingest2(data, Pack)
+	r := newBenchStore(b)
+	r.ingestUnchecked(data, Pack)
 	r.sync()
 	b.SetBytes(int64(len(data)))
 	b.ReportAllocs()
 	for b.Loop() {
 		clear(r.writer.verified.cur)
-		r.ingest2(data, Pack)
+		r.ingestUnchecked(data, Pack)
 	}
 }
 
 func BenchmarkIngestSmallFiles(b *testing.B) {
 	src := text(3, 64<<20)
-	r := benchRig(b)
+	r := newBenchStore(b)
 	n := 0
 	b.SetBytes(9 << 10)
 	b.ReportAllocs()
 	for b.Loop() {
 		off := n * 7919 % (len(src) - 9<<10)
-		r.ingest2(src[off:off+9<<10], Pack)
+		r.ingestUnchecked(src[off:off+9<<10], Pack)
 		n++
 	}
 	r.sync()
@@ -153,7 +153,7 @@ func BenchmarkGet(b *testing.B) {
 		m    Mode
 	}{{"noise/packed", noise(1, 64<<20), Pack}, {"text/packed", text(1, 64<<20), Pack}, {"noise/located", noise(1, 64<<20), Locate(1)}} {
 		b.Run(c.name, func(b *testing.B) {
-			r := benchRig(b)
+			r := newBenchStore(b)
 			r.files.set(1, c.data)
 			f := r.ingest(c.data, c.m)
 			r.sync()
@@ -179,7 +179,7 @@ func BenchmarkAssemble(b *testing.B) {
 	for _, m := range []Mode{Pack, Locate(1)} {
 		name := map[bool]string{false: "packed", true: "located"}[m.Locate]
 		b.Run(name, func(b *testing.B) {
-			r := benchRig(b)
+			r := newBenchStore(b)
 			data := noise(1, 256<<20)
 			f := r.ingest(data, m)
 			r.sync()
@@ -203,12 +203,12 @@ const benchObjects = 100_000
 func benchKey(i int) key { return key{Chunk, id.Sum([]byte{byte(i), byte(i >> 8), byte(i >> 16)})} }
 
 // fillRows adds index rows for a pack that does not exist.
-func (r *rig) fillRows(from, to int) {
+func (r *testStore) fillRows(from, to int) {
 	b := r.o.KV.NewBatch()
 	for i := from; i < to; i++ {
-		b.Set(packKey(benchKey(i)), place{pack: 9, off: uint32(i) * 100, stored: 44, raw: 44}.encode())
+		b.Set(packKey(benchKey(i)), packEntry{pack: 9, off: uint32(i) * 100, stored: 44, raw: 44}.encode())
 	}
-	b.Set(markKey(9), markValue(benchObjects*100+32))
+	b.Set(watermarkKey(9), watermarkValue(benchObjects*100+32))
 	if err := b.Commit(false); err != nil {
 		r.t.Fatal(err)
 	}
@@ -216,7 +216,7 @@ func (r *rig) fillRows(from, to int) {
 
 // BenchmarkMark measures a dry run over many single-chunk files.
 func BenchmarkMark(b *testing.B) {
-	r := newRig(b)
+	r := newTestStore(b)
 	r.fillRows(0, benchObjects)
 	for b.Loop() {
 		c, err := r.Collect(context.Background(), Collection{DryRun: true, Mark: func(ctx context.Context, l *Live) error {
@@ -236,7 +236,7 @@ func BenchmarkMark(b *testing.B) {
 
 // BenchmarkMarkLarge walks the manifest of a file of 1 GiB.
 func BenchmarkMarkLarge(b *testing.B) {
-	r := newRig(b)
+	r := newTestStore(b)
 	t := r.ingester.newTree(context.Background())
 	const chunk = 64 << 10
 	for i := range (1 << 30) / chunk {
@@ -250,7 +250,7 @@ func BenchmarkMarkLarge(b *testing.B) {
 	}
 	f := File{Size: 1 << 30, Manifest: root}
 	for b.Loop() {
-		l, err := r.collector.newMarker(newFilter(20_000))
+		l, err := r.collector.newMarker(newBloomFilter(20_000))
 		if err == nil {
 			err = l.File(context.Background(), f)
 		}
@@ -263,9 +263,9 @@ func BenchmarkMarkLarge(b *testing.B) {
 
 // BenchmarkSweep deletes the rows of a tenth of the objects.
 func BenchmarkSweep(b *testing.B) {
-	r := newRig(b)
+	r := newTestStore(b)
 	r.fillRows(0, benchObjects)
-	live := newFilter(benchObjects)
+	live := newBloomFilter(benchObjects)
 	for i := benchObjects / 10; i < benchObjects; i++ {
 		live.add(benchKey(i))
 	}
@@ -283,7 +283,7 @@ func BenchmarkSweep(b *testing.B) {
 
 // BenchmarkRewrite rewrites packs that are half live.
 func BenchmarkRewrite(b *testing.B) {
-	r := newRig(b, func(o *Options) { o.PackBytes = 16 << 20 })
+	r := newTestStore(b, func(o *Options) { o.PackBytes = 16 << 20 })
 	const files = 64
 	for b.Loop() {
 		b.StopTimer()

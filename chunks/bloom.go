@@ -12,7 +12,7 @@ const filterBits = 16
 // A bloomFilter is a set of objects with false positives but no false negatives. It uses
 // 256-bit blocks and sets one bit in each of a block's eight words (Putze, Sanders and Singler,
 // 2007). It is safe for concurrent use.
-type filter struct {
+type bloomFilter struct {
 	seed   maphash.Seed
 	blocks [][8]uint32
 }
@@ -23,16 +23,16 @@ var salts = [8]uint32{0x47b6137b, 0x44974d91, 0x8824ad5b, 0xa2b7289d, 0x705495c7
 
 // newBloomFilter returns a filter sized for n objects. Adding more raises the false positive
 // rate.
-func newFilter(n int64) *filter {
-	return &filter{seed: maphash.MakeSeed(), blocks: make([][8]uint32, n*filterBits/256+64)}
+func newBloomFilter(n int64) *bloomFilter {
+	return &bloomFilter{seed: maphash.MakeSeed(), blocks: make([][8]uint32, n*filterBits/256+64)}
 }
 
-func (f *filter) block(k key) (b *[8]uint32, h uint32) {
+func (f *bloomFilter) block(k key) (b *[8]uint32, h uint32) {
 	sum := maphash.Comparable(f.seed, k)
 	return &f.blocks[(sum>>32)*uint64(len(f.blocks))>>32], uint32(sum)
 }
 
-func (f *filter) add(k key) {
+func (f *bloomFilter) add(k key) {
 	b, h := f.block(k)
 	for i, salt := range salts {
 		bit := uint32(1) << (h * salt >> 27)
@@ -42,7 +42,7 @@ func (f *filter) add(k key) {
 	}
 }
 
-func (f *filter) has(k key) bool {
+func (f *bloomFilter) has(k key) bool {
 	b, h := f.block(k)
 	for i, salt := range salts {
 		if atomic.LoadUint32(&b[i])&(1<<(h*salt>>27)) == 0 {

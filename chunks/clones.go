@@ -16,8 +16,8 @@ import (
 // Clones are added and dropped in batches of at most this many files or bytes, because fsync
 // dominates the cost for small files.
 const (
-	clonesAtOnce     = 256
-	cloneBytesAtOnce = 64 << 20
+	cloneBatchFiles = 256
+	cloneBatchBytes = 64 << 20
 )
 
 // Clones stores files as reflinks. A clone shares its blocks with a working file,
@@ -41,8 +41,8 @@ func (cl *Clones) Has(f File) (bool, error) {
 	if !cl.cloneSet.inUse.Load() {
 		return false, nil
 	}
-	is, ok, err := cl.cloneSet.content(cloneNumber(f))
-	return ok && is == f, err
+	content, ok, err := cl.cloneSet.content(cloneNumber(f))
+	return ok && content == f, err
 }
 
 // WouldSaveSpace reports whether any chunk of f is in a pack or clone. If so, cloning f saves
@@ -116,7 +116,7 @@ func (cl *Clones) checkContent(ctx context.Context, f File, h vfs.Handle) error 
 		if err = pack.ReadFull(h, b, r.Offset); err == nil {
 			err = Verify(Chunk, r.ID, b)
 		}
-		if gone(err) {
+		if isPermanent(err) {
 			return fmt.Errorf("%w: content differs at offset %d", ErrChanged, r.Offset)
 		}
 		if err != nil {
@@ -130,9 +130,9 @@ func (cl *Clones) checkContent(ctx context.Context, f File, h vfs.Handle) error 
 // A CloneBatch adds clones that share their fsyncs. The caller must finish with
 // Flush. It is not safe for concurrent use.
 type Cloning struct {
-	clones *Clones
-	made   []newClone
-	bytes  int64 // total size of the pending clones
+	clones  *Clones
+	pending []pendingClone
+	bytes   int64 // total size of the pending clones
 }
 
 // NewBatch returns an empty batch.
@@ -157,33 +157,33 @@ func (c *Cloning) Add(ctx context.Context, f File, from vfs.Handle) error {
 		return fmt.Errorf("clone file %s: %w", f.Content.Short(), err)
 	}
 	x.f = f
-	c.made, c.bytes = append(c.made, x), c.bytes+f.Size
+	c.pending, c.bytes = append(c.pending, x), c.bytes+f.Size
 	return nil
 }
 
 // Full reports whether the batch should be flushed. Each pending clone uses a file descriptor.
-func (c *Cloning) Full() bool { return len(c.made) >= clonesAtOnce || c.bytes >= cloneBytesAtOnce }
+func (c *Cloning) Full() bool { return len(c.pending) >= cloneBatchFiles || c.bytes >= cloneBatchBytes }
 
 // Flush makes the pending clones durable and returns their total size. It skips clones whose
 // manifests have become unreadable. Canceling ctx does not interrupt it.
 func (c *Cloning) Flush(ctx context.Context) (bytes int64, err error) {
-	made := c.made
-	if c.made, c.bytes = nil, 0; len(made) == 0 {
+	pending := c.pending
+	if c.pending, c.bytes = nil, 0; len(pending) == 0 {
 		return 0, nil
 	}
-	for _, x := range made {
+	for _, x := range pending {
 		if err == nil {
 			err = x.h.Sync()
 		}
 	}
 	if err == nil {
-		bytes, err = c.clones.cloneSet.install(context.WithoutCancel(ctx), made, c.clones.objects.rows)
+		bytes, err = c.clones.cloneSet.install(context.WithoutCancel(ctx), pending, c.clones.objects.rows)
 	}
-	for _, x := range made {
+	for _, x := range pending {
 		err = errors.Join(err, c.clones.cloneSet.release(x))
 	}
 	if err != nil {
-		return bytes, fmt.Errorf("store %d clones: %w", len(made), err)
+		return bytes, fmt.Errorf("store %d clones: %w", len(pending), err)
 	}
 	return bytes, nil
 }
@@ -195,7 +195,7 @@ func (c *Cloning) Flush(ctx context.Context) (bytes int64, err error) {
 // If checkSpace is not nil, it is called periodically while packing. An error from it stops
 // Drop and leaves the current clone in place. Drop returns ErrCollecting during a garbage
 // collection.
-func (cl *Clones) Drop(ctx context.Context, keep func(File) (bool, error), room func() error) (dropped int, err error) {
+func (cl *Clones) Drop(ctx context.Context, keep func(File) (bool, error), checkSpace func() error) (dropped int, err error) {
 	if !cl.cloneSet.inUse.Load() {
 		return 0, nil
 	}
@@ -207,9 +207,9 @@ func (cl *Clones) Drop(ctx context.Context, keep func(File) (bool, error), room 
 	if err := cl.cloneSet.checkPresent(ctx); err != nil {
 		return 0, fmt.Errorf("drop clones: %w", err)
 	}
-	d := &dropping{clones: cl, room: room}
-	if room == nil {
-		d.room = func() error { return nil }
+	d := &dropBatch{clones: cl, checkSpace: checkSpace}
+	if checkSpace == nil {
+		d.checkSpace = func() error { return nil }
 	}
 	err = cl.cloneSet.each(ctx, func(n uint64, f File) error {
 		if ok, err := keep(f); ok || err != nil {
@@ -220,7 +220,7 @@ func (cl *Clones) Drop(ctx context.Context, keep func(File) (bool, error), room 
 			cl.log.Warn("keeping a corrupt clone until its chunks are repaired", "content", f.Content, "error", err)
 			return nil
 		}
-		if err != nil || len(d.numbers) < clonesAtOnce && d.bytes < cloneBytesAtOnce {
+		if err != nil || len(d.numbers) < cloneBatchFiles && d.bytes < cloneBatchBytes {
 			return err
 		}
 		return d.flush(ctx)
@@ -233,19 +233,19 @@ func (cl *Clones) Drop(ctx context.Context, keep func(File) (bool, error), room 
 
 // A dropBatch is a group of clones that are removed together. Their unique chunks have been
 // packed but not yet synced.
-type dropping struct {
-	clones  *Clones
-	room    func() error
-	numbers []uint64
-	names   []id.Path
-	bytes   int64
-	dropped int // clones removed by earlier flushes
-	packed  int // bytes packed since the last space check
+type dropBatch struct {
+	clones     *Clones
+	checkSpace func() error
+	numbers    []uint64
+	names      []id.Path
+	bytes      int64
+	dropped    int // clones removed by earlier flushes
+	packed     int // bytes packed since the last space check
 }
 
 // add packs the unique chunks of clone n and adds it to the batch. Clones already in the batch
 // do not count as copies.
-func (d *dropping) add(ctx context.Context, n uint64, f File) error {
+func (d *dropBatch) add(ctx context.Context, n uint64, f File) error {
 	dir, err := d.clones.cloneSet.ensureDir()
 	if err != nil {
 		return err
@@ -254,16 +254,16 @@ func (d *dropping) add(ctx context.Context, n uint64, f File) error {
 	if err != nil {
 		return err
 	}
-	going := append(d.numbers, n)
-	if err := errors.Join(d.pack(ctx, n, h, going), h.Close()); err != nil {
+	dropping := append(d.numbers, n)
+	if err := errors.Join(d.pack(ctx, n, h, dropping), h.Close()); err != nil {
 		return err
 	}
-	d.numbers, d.names, d.bytes = going, append(d.names, cloneName(f)), d.bytes+f.Size
+	d.numbers, d.names, d.bytes = dropping, append(d.names, cloneName(f)), d.bytes+f.Size
 	return nil
 }
 
 // flush makes the packed chunks durable and then removes the clones.
-func (d *dropping) flush(ctx context.Context) error {
+func (d *dropBatch) flush(ctx context.Context) error {
 	numbers, names := d.numbers, d.names
 	if d.numbers, d.names, d.bytes = nil, nil, 0; len(numbers) == 0 {
 		return nil
@@ -281,7 +281,7 @@ func (d *dropping) flush(ctx context.Context) error {
 
 // pack packs the chunks of clone n that are in no pack and in no clone outside dropping.
 // Working files do not count, since the user can modify them.
-func (d *dropping) pack(ctx context.Context, n uint64, h vfs.Handle, going []uint64) error {
+func (d *dropBatch) pack(ctx context.Context, n uint64, h vfs.Handle, dropping []uint64) error {
 	if err := d.clones.state.writable(); err != nil {
 		return err
 	}
@@ -289,7 +289,7 @@ func (d *dropping) pack(ctx context.Context, n uint64, h vfs.Handle, going []uin
 	defer putBatch(b)
 	buf := getBuf(MaxChunk)
 	defer putBuf(buf)
-	var g gauge
+	var g compressProbe
 	damaged := 0
 	for r, err := range d.clones.locations.inFile(n) {
 		if err == nil && ctx.Err() != nil {
@@ -301,7 +301,7 @@ func (d *dropping) pack(ctx context.Context, n uint64, h vfs.Handle, going []uin
 		k := key{Chunk, r.ID}
 		ok, err := d.clones.packReader.hasIntact(k)
 		if err == nil && !ok && !b.has(k) {
-			ok, err = d.clones.fileReader.inClone(k, going...)
+			ok, err = d.clones.fileReader.inClone(k, dropping...)
 		}
 		if err != nil {
 			return err
@@ -313,7 +313,7 @@ func (d *dropping) pack(ctx context.Context, n uint64, h vfs.Handle, going []uin
 		if err = pack.ReadFull(h, data, r.Offset); err == nil {
 			err = Verify(Chunk, r.ID, data)
 		}
-		if spoilt(err) {
+		if isDamage(err) {
 			damaged++
 			d.clones.cloneSet.markDamaged(location{n, r}, err)
 			continue
@@ -322,9 +322,9 @@ func (d *dropping) pack(ctx context.Context, n uint64, h vfs.Handle, going []uin
 			return err
 		}
 		b.add(k, data, &g)
-		if d.packed += r.Len; d.packed >= outBytes {
+		if d.packed += r.Len; d.packed >= flushBytes {
 			d.packed = 0
-			err := d.room()
+			err := d.checkSpace()
 			if err == nil {
 				err = d.clones.writer.flush(ctx, b)
 			}

@@ -50,14 +50,14 @@ func userFile(t testing.TB, b []byte) vfs.Handle {
 	return h
 }
 
-func (r *rig) clone(f File, b []byte) {
+func (r *testStore) clone(f File, b []byte) {
 	r.t.Helper()
 	if err := r.Clones().Add(context.Background(), f, userFile(r.t, b)); err != nil {
 		r.t.Fatal(err)
 	}
 }
 
-func (r *rig) dropClones(keep ...File) int {
+func (r *testStore) dropClones(keep ...File) int {
 	r.t.Helper()
 	n, err := r.Clones().Drop(context.Background(), func(f File) (bool, error) {
 		for _, k := range keep {
@@ -74,7 +74,7 @@ func (r *rig) dropClones(keep ...File) int {
 }
 
 // verifyClones verifies all clones and returns the number of corrupt chunks.
-func (r *rig) verifyClones() (lost int) {
+func (r *testStore) verifyClones() (lost int) {
 	r.t.Helper()
 	for at := uint64(0); ; {
 		n, bad, ok, err := r.Verifier().VerifyClone(context.Background(), at, func(context.Context, int64) error { return nil })
@@ -99,19 +99,19 @@ func changed(b []byte, seed int) []byte {
 // has them.
 func TestClones(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, withClones)
+	r := newTestStore(t, withClones)
 	for _, size := range []int{50_000, 3_000_000} {
 		one := noise(size, size)
 		f := r.ingest(one, Pack)
 		r.sync()
 		r.clone(f, one)
 		r.collect(f)
-		if n := r.disk(); n > int64(size)/50 {
+		if n := r.diskUsage(); n > int64(size)/50 {
 			t.Errorf("packs still use %d bytes after cloning a file of %d", n, size)
 		}
-		r.mustHold(f, one)
+		r.checkContent(f, one)
 		r.reopen()
-		r.mustHold(f, one)
+		r.checkContent(f, one)
 
 		two := changed(one, 1)
 		g := r.ingest(two, Pack)
@@ -119,7 +119,7 @@ func TestClones(t *testing.T) {
 		if some, err := r.Clones().WouldSaveSpace(context.Background(), g); size > 1<<20 && !some || err != nil {
 			t.Errorf("WouldSaveSpace(edited file) = %v, %v; want true", some, err)
 		}
-		if n := r.disk(); n > int64(size)/50+300_000 {
+		if n := r.diskUsage(); n > int64(size)/50+300_000 {
 			t.Errorf("an edit packed %d bytes of %d", n, size)
 		}
 		r.clone(g, two)
@@ -127,26 +127,26 @@ func TestClones(t *testing.T) {
 			t.Errorf("%d clones were dropped", n)
 		}
 		r.collect(f, g)
-		if n := r.disk(); n > int64(size)/50+300_000 {
+		if n := r.diskUsage(); n > int64(size)/50+300_000 {
 			t.Errorf("an old version packed %d bytes of %d", n, size)
 		}
-		r.mustHold(f, one)
-		r.mustHold(g, two)
+		r.checkContent(f, one)
+		r.checkContent(g, two)
 		r.dropClones()
 		r.collect(f, g)
 		if names, err := os.ReadDir(r.o.Clones); err != nil || len(names) > 0 {
 			t.Errorf("clones are left: %v, %v", names, err)
 		}
 		r.reopen()
-		r.mustHold(f, one)
-		r.mustHold(g, two)
+		r.checkContent(f, one)
+		r.checkContent(g, two)
 		r.collect()
 	}
 }
 
-func TestCloneOfOtherBytes(t *testing.T) {
+func TestCloneRejectsModifiedFile(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, withClones)
+	r := newTestStore(t, withClones)
 	b := noise(1, 400_000)
 	f := r.ingest(b, Pack)
 	for _, other := range [][]byte{changed(b, 2), append(b, 1), b[:300_000]} {
@@ -158,7 +158,7 @@ func TestCloneOfOtherBytes(t *testing.T) {
 		t.Errorf("cloned: %v, %v", ok, err)
 	}
 	r.collect(f)
-	r.mustHold(f, b)
+	r.checkContent(f, b)
 	if names, err := os.ReadDir(r.o.Clones); err != nil || len(names) > 0 {
 		t.Errorf("clones are left: %v, %v", names, err)
 	}
@@ -167,7 +167,7 @@ func TestCloneOfOtherBytes(t *testing.T) {
 // Open rebuilds the index of clones from their files.
 func TestClonesWithoutIndex(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, withClones)
+	r := newTestStore(t, withClones)
 	b := noise(1, 2_000_000)
 	f := r.ingest(b, Pack)
 	r.clone(f, b)
@@ -176,16 +176,16 @@ func TestClonesWithoutIndex(t *testing.T) {
 	if err := r.Close(); err != nil {
 		t.Fatal(err)
 	}
-	other := newRig(t, func(o *Options) { withClones(o); o.Dir, o.Clones = r.o.Dir, r.o.Clones })
-	other.mustHold(f, b)
+	other := newTestStore(t, func(o *Options) { withClones(o); o.Dir, o.Clones = r.o.Dir, r.o.Clones })
+	other.checkContent(f, b)
 	other.collect(f)
-	other.mustHold(f, b)
+	other.checkContent(f, b)
 }
 
 // The chunks of a corrupt or deleted clone are reported as lost and can be repaired.
 func TestDamagedClone(t *testing.T) {
 	t.Parallel()
-	for name, harm := range map[string]func(file string) error{
+	for name, corrupt := range map[string]func(file string) error{
 		"flipped": func(file string) error {
 			b, err := os.ReadFile(file)
 			if err == nil {
@@ -199,12 +199,12 @@ func TestDamagedClone(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := newRig(t, withClones)
+			r := newTestStore(t, withClones)
 			b := noise(1, 1_000_000)
 			f := r.ingest(b, Pack)
 			r.clone(f, b)
 			r.collect(f)
-			if err := harm(filepath.Join(r.o.Clones, string(cloneName(f)))); err != nil {
+			if err := corrupt(filepath.Join(r.o.Clones, string(cloneName(f)))); err != nil {
 				t.Fatal(err)
 			}
 			r.reopen()
@@ -213,21 +213,21 @@ func TestDamagedClone(t *testing.T) {
 			if err := r.Verifier().Lost(func(l Lost) error { lost = append(lost, l); return nil }); err != nil || len(lost) == 0 {
 				t.Fatalf("lost: %v, %v", lost, err)
 			}
-			r.mustMiss(f)
+			r.checkMissing(f)
 			for _, row := range r.rows(f) { // as if pulled from a peer
 				if err := r.Put(context.Background(), Chunk, row.ID, b[row.Offset:][:row.Len]); err != nil {
 					t.Fatal(err)
 				}
 			}
 			r.sync()
-			r.mustHold(f, b)
+			r.checkContent(f, b)
 			if again := r.verifyClones(); again > 0 {
 				t.Errorf("%d repaired chunks are still reported as lost", again)
 			}
 			r.collect(f)
 			r.dropClones()
 			r.collect(f)
-			r.mustHold(f, b)
+			r.checkContent(f, b)
 			if err := r.Verifier().Lost(func(l Lost) error { return errors.New("unexpected lost object") }); err != nil {
 				t.Error(err)
 			}
@@ -238,7 +238,7 @@ func TestDamagedClone(t *testing.T) {
 // Garbage collection must not rely on a clone whose file has been deleted.
 func TestCloneRemovedBeforeCollection(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, withClones)
+	r := newTestStore(t, withClones)
 	b := noise(1, 1_000_000)
 	f := r.ingest(b, Pack)
 	r.clone(f, b)
@@ -246,12 +246,12 @@ func TestCloneRemovedBeforeCollection(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.collect(f)
-	r.mustHold(f, b)
+	r.checkContent(f, b)
 }
 
 // Whichever step fails, all versions stay readable before and after a restart, and the next
 // round completes the work.
-func TestClonesCutShort(t *testing.T) {
+func TestClonesInterrupted(t *testing.T) {
 	points := []string{
 		"chunks.clone.made", "chunks.clone.packed", "chunks.clone.forgotten",
 		"chunks.gc.marked", "chunks.gc.swept", "chunks.gc.copied", "chunks.gc.moved", "chunks.gc.condemned", "chunks.gc.removed",
@@ -259,15 +259,15 @@ func TestClonesCutShort(t *testing.T) {
 	for _, point := range points {
 		t.Run(point, func(t *testing.T) {
 			defer failpoint.Reset()
-			r := newRig(t, withClones)
+			r := newTestStore(t, withClones)
 			ctx := context.Background()
 			var all []File
-			var held [][]byte
+			var contents [][]byte
 			b := noise(1, 800_000)
 			round := func() error {
 				f := all[len(all)-1]
 				_, err := r.Clones().Drop(ctx, func(x File) (bool, error) { return x == f, nil }, nil)
-				if cerr := r.Clones().Add(ctx, f, userFile(t, held[len(held)-1])); cerr != nil {
+				if cerr := r.Clones().Add(ctx, f, userFile(t, contents[len(contents)-1])); cerr != nil {
 					return cerr
 				}
 				if err == nil {
@@ -277,7 +277,7 @@ func TestClonesCutShort(t *testing.T) {
 			}
 			for i := range 4 {
 				b = changed(b, i)
-				all, held = append(all, r.ingest(b, Pack)), append(held, b)
+				all, contents = append(all, r.ingest(b, Pack)), append(contents, b)
 				r.sync()
 				if i == 2 {
 					failpoint.Set(point, func() error { return failpoint.ErrInjected })
@@ -292,12 +292,12 @@ func TestClonesCutShort(t *testing.T) {
 				}
 				for range 2 {
 					for j, f := range all {
-						r.mustHold(f, held[j])
+						r.checkContent(f, contents[j])
 					}
 					r.reopen()
 				}
 			}
-			if n := r.disk(); n > 900_000 {
+			if n := r.diskUsage(); n > 900_000 {
 				t.Errorf("%d bytes are in packs in the end", n)
 			}
 		})
@@ -313,18 +313,18 @@ func TestClonesRandom(t *testing.T) {
 	}
 	for seed := range uint64(cases) {
 		random := rand.New(rand.NewPCG(seed, 1))
-		r := newRig(t, withClones, func(o *Options) { o.PackBytes = 1 << 20 })
+		r := newTestStore(t, withClones, func(o *Options) { o.PackBytes = 1 << 20 })
 		ctx := context.Background()
 		var all []File
-		held := map[id.Digest][]byte{}
+		contents := map[id.Digest][]byte{}
 		now := [][]byte{noise(1, 300_000), noise(2, 90_000), noise(3, 1_500_000)}
 		for range testutil.Scale(30, 60) {
 			i := random.IntN(len(now))
 			f := r.ingest(now[i], Pack)
-			if _, ok := held[f.Content]; !ok {
+			if _, ok := contents[f.Content]; !ok {
 				all = append(all, f)
 			}
-			held[f.Content] = now[i]
+			contents[f.Content] = now[i]
 			r.sync()
 			switch random.IntN(6) {
 			case 0, 1:
@@ -342,26 +342,26 @@ func TestClonesRandom(t *testing.T) {
 				r.reopen()
 			}
 			some := all[random.IntN(len(all))]
-			r.mustHold(some, held[some.Content])
+			r.checkContent(some, contents[some.Content])
 		}
 		r.collect(all...)
 		r.reopen()
 		for _, f := range all {
-			r.mustHold(f, held[f.Content])
+			r.checkContent(f, contents[f.Content])
 		}
 	}
 }
 
 // Reads and writes succeed while clones are added and dropped and packs are collected.
-func TestClonesAtOnce(t *testing.T) {
+func TestClonesConcurrent(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, withClones, func(o *Options) { o.PackBytes = 1 << 20 })
+	r := newTestStore(t, withClones, func(o *Options) { o.PackBytes = 1 << 20 })
 	ctx := context.Background()
 	b := noise(1, 600_000)
 	all := make([]File, 8)
-	held := make([][]byte, len(all))
+	contents := make([][]byte, len(all))
 	for i := range all {
-		held[i] = b
+		contents[i] = b
 		all[i] = r.ingest(b, Pack)
 		b = changed(b, i)
 	}
@@ -376,7 +376,7 @@ func TestClonesAtOnce(t *testing.T) {
 					return
 				default:
 				}
-				f, want := all[i%len(all)], held[i%len(all)]
+				f, want := all[i%len(all)], contents[i%len(all)]
 				got, err := r.read(f)
 				if err != nil || !bytes.Equal(got, want) {
 					t.Errorf("version %d cannot be read: %v", i%len(all), err)
@@ -393,7 +393,7 @@ func TestClonesAtOnce(t *testing.T) {
 		})
 	}
 	for i := range testutil.Scale(4, 16) {
-		r.clone(all[i%len(all)], held[i%len(all)])
+		r.clone(all[i%len(all)], contents[i%len(all)])
 		r.collect(all...)
 		r.dropClones(all[(i+3)%len(all)], all[i%len(all)])
 	}
@@ -401,7 +401,7 @@ func TestClonesAtOnce(t *testing.T) {
 	readers.Wait()
 	r.reopen()
 	for i, f := range all {
-		r.mustHold(f, held[i])
+		r.checkContent(f, contents[i])
 	}
 	if err := r.Verifier().Lost(func(Lost) error { return errors.New("unexpected lost object") }); err != nil {
 		t.Error(err)
@@ -410,65 +410,65 @@ func TestClonesAtOnce(t *testing.T) {
 
 // A batch tolerates duplicates and pruned files. Clones that are dropped together do not rely
 // on each other for shared chunks.
-func TestClonesTogether(t *testing.T) {
+func TestCloneBatch(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, withClones)
+	r := newTestStore(t, withClones)
 	ctx := context.Background()
 	one := noise(1, 600_000)
-	held := [][]byte{one, changed(one, 2), one, noise(3, 5000)}
+	contents := [][]byte{one, changed(one, 2), one, noise(3, 5000)}
 	c := r.Clones().NewBatch()
 	var all []File
-	for _, b := range append(held, noise(4, 600_000)) {
+	for _, b := range append(contents, noise(4, 600_000)) {
 		all = append(all, r.ingest(b, Pack))
 		if err := c.Add(ctx, all[len(all)-1], userFile(t, b)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	all = all[:len(held)]
+	all = all[:len(contents)]
 	r.sync()
 	r.collect(all...) // frees the last file's manifest
 	if kept, err := c.Flush(ctx); err != nil || kept != 1_205_000 {
 		t.Errorf("Flush with one pruned file = %d, %v; want 1205000", kept, err)
 	}
 	r.collect(all...)
-	if names, err := os.ReadDir(r.o.Clones); err != nil || len(names) != 3 || r.disk() > 5000 {
-		t.Errorf("clones %v, %d bytes in packs: %v", names, r.disk(), err)
+	if names, err := os.ReadDir(r.o.Clones); err != nil || len(names) != 3 || r.diskUsage() > 5000 {
+		t.Errorf("clones %v, %d bytes in packs: %v", names, r.diskUsage(), err)
 	}
 	if n := r.dropClones(); n != 3 {
 		t.Errorf("%d were dropped", n)
 	}
 	r.reopen()
 	for i, f := range all {
-		r.mustHold(f, held[i])
+		r.checkContent(f, contents[i])
 	}
 }
 
 // cloneMany ingests n files of the given size and adds them to c.
-func (r *rig) cloneMany(c *Cloning, n, size int) map[File][]byte {
+func (r *testStore) cloneMany(c *Cloning, n, size int) map[File][]byte {
 	r.t.Helper()
-	held := make(map[File][]byte)
+	contents := make(map[File][]byte)
 	for i := range n {
 		b := noise(size+i, size)
 		f := r.ingest(b, Pack)
-		held[f] = b
+		contents[f] = b
 		if err := c.Add(context.Background(), f, userFile(r.t, b)); err != nil {
 			r.t.Fatal(err)
 		}
 	}
 	r.sync()
-	return held
+	return contents
 }
 
 // Garbage collection must not rely on a partly indexed clone, such as one that a canceled Flush
 // might leave.
-func TestClonesHalfNoted(t *testing.T) {
+func TestPartlyIndexedClone(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, withClones)
+	r := newTestStore(t, withClones)
 	first := noise(1, 5000)
 	r.clone(r.ingest(first, Pack), first)
 	c := r.Clones().NewBatch()
-	held := r.cloneMany(c, 20, 5000)
-	maps.Copy(held, r.cloneMany(c, 3, 600_000))
+	contents := r.cloneMany(c, 20, 5000)
+	maps.Copy(contents, r.cloneMany(c, 3, 600_000))
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	_, _ = c.Flush(ctx) // either outcome is acceptable
@@ -476,11 +476,11 @@ func TestClonesHalfNoted(t *testing.T) {
 		if err := r.Files().Add(context.Background(), cloneNumber(f), f); err != nil {
 			t.Fatal(err)
 		}
-		held[f] = b
+		contents[f] = b
 	}
-	r.collect(slices.Collect(maps.Keys(held))...)
-	for f, b := range held {
-		r.mustHold(f, b)
+	r.collect(slices.Collect(maps.Keys(contents))...)
+	for f, b := range contents {
+		r.checkContent(f, b)
 	}
 	if _, err := c.Flush(context.Background()); err != nil {
 		t.Error(err)
@@ -488,21 +488,21 @@ func TestClonesHalfNoted(t *testing.T) {
 }
 
 // The space check applies even if each dropped clone is small.
-func TestSmallClonesNeedRoom(t *testing.T) {
+func TestDropClonesChecksSpace(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, withClones)
+	r := newTestStore(t, withClones)
 	ctx, c := context.Background(), r.Clones().NewBatch()
-	held := r.cloneMany(c, 40, 50_000)
+	contents := r.cloneMany(c, 40, 50_000)
 	if _, err := c.Flush(ctx); err != nil {
 		t.Fatal(err)
 	}
-	r.collect(slices.Collect(maps.Keys(held))...)
+	r.collect(slices.Collect(maps.Keys(contents))...)
 	full := errors.New("full")
 	n, err := r.Clones().Drop(ctx, func(File) (bool, error) { return false, nil }, func() error { return full })
-	if !errors.Is(err, full) || r.disk() > 2*outBytes {
-		t.Errorf("%d were dropped, packs have %d bytes: %v", n, r.disk(), err)
+	if !errors.Is(err, full) || r.diskUsage() > 2*flushBytes {
+		t.Errorf("%d were dropped, packs have %d bytes: %v", n, r.diskUsage(), err)
 	}
-	for f, b := range held {
-		r.mustHold(f, b)
+	for f, b := range contents {
+		r.checkContent(f, b)
 	}
 }

@@ -55,7 +55,7 @@ func parseCloneName(name id.Path) (f File, ok bool) {
 	return f, err == nil && cloneName(f) == name
 }
 
-const cloneTemp = "new-" // name prefix of unfinished clones
+const cloneTempPrefix = "new-" // name prefix of unfinished clones
 
 // A cloneSet manages the clone directory and the index rows that register clones.
 // Only registered clones count as copies of their chunks.
@@ -69,7 +69,7 @@ type cloneSet struct {
 	reflink   func(to, from vfs.Handle) error
 
 	inUse    atomic.Bool   // false only if there are no clones
-	verified *verified     // chunks verified in some clone
+	verified *verifiedSet  // chunks verified in some clone
 	temps    atomic.Uint64 // counter for temporary names
 
 	// changeMu is held while clones are installed or removed, when the directory
@@ -105,7 +105,7 @@ type rowsFunc func(context.Context, File, Fetch) iter.Seq2[Row, error]
 
 // scanDir removes unfinished clones, registers those that the index does not know
 // and adds the number of every clone to present.
-func (s *cloneSet) scanDir(ctx context.Context, dir vfs.FS, there map[uint64]bool, rows rowsFunc) error {
+func (s *cloneSet) scanDir(ctx context.Context, dir vfs.FS, present map[uint64]bool, rows rowsFunc) error {
 	names, err := dir.ReadDir("")
 	if err != nil {
 		return err
@@ -114,7 +114,7 @@ func (s *cloneSet) scanDir(ctx context.Context, dir vfs.FS, there map[uint64]boo
 	for _, name := range names {
 		f, ok := parseCloneName(id.Path(name))
 		switch {
-		case strings.HasPrefix(name, cloneTemp):
+		case strings.HasPrefix(name, cloneTempPrefix):
 			if err := dir.Unlink(id.Path(name)); err != nil {
 				return err
 			}
@@ -124,7 +124,7 @@ func (s *cloneSet) scanDir(ctx context.Context, dir vfs.FS, there map[uint64]boo
 			continue
 		}
 		n := cloneNumber(f)
-		there[n] = true
+		present[n] = true
 		if _, ok, err := s.content(n); err != nil || ok {
 			if err != nil {
 				return err
@@ -151,24 +151,24 @@ func (s *cloneSet) checkPresent(ctx context.Context) error {
 	}
 	s.changeMu.Lock()
 	defer s.changeMu.Unlock()
-	there := make(map[uint64]bool)
+	present := make(map[uint64]bool)
 	names, err := os.ReadDir(s.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	for _, e := range names {
 		if f, ok := parseCloneName(id.Path(e.Name())); ok {
-			there[cloneNumber(f)] = true
+			present[cloneNumber(f)] = true
 		}
 	}
-	return s.forgetAbsent(ctx, there)
+	return s.forgetAbsent(ctx, present)
 }
 
 // forgetAbsent unregisters the clones that are not in present and records the chunks that no
 // pack contains as lost.
-func (s *cloneSet) forgetAbsent(ctx context.Context, there map[uint64]bool) error {
+func (s *cloneSet) forgetAbsent(ctx context.Context, present map[uint64]bool) error {
 	return s.each(ctx, func(n uint64, f File) error {
-		if there[n] {
+		if present[n] {
 			return nil
 		}
 		s.log.Error("clone file is missing", "content", f.Content)
@@ -271,18 +271,18 @@ func (s *cloneSet) open(n uint64) (LocationFile, error) {
 }
 
 // A pendingClone still has a temporary name and has not been fsynced.
-type newClone struct {
+type pendingClone struct {
 	f    File
 	temp id.Path
 	h    vfs.Handle
 }
 
 func (s *cloneSet) tempName() id.Path {
-	return id.Path(fmt.Sprint(cloneTemp, s.temps.Add(1)))
+	return id.Path(fmt.Sprint(cloneTempPrefix, s.temps.Add(1)))
 }
 
 // create reflinks from into a temporary file.
-func (s *cloneSet) create(from vfs.Handle) (x newClone, err error) {
+func (s *cloneSet) create(from vfs.Handle) (x pendingClone, err error) {
 	dir, err := s.ensureDir()
 	if err != nil {
 		return x, err
@@ -298,7 +298,7 @@ func (s *cloneSet) create(from vfs.Handle) (x newClone, err error) {
 }
 
 // release closes a pending clone and removes it if it still has its temporary name.
-func (s *cloneSet) release(x newClone) error {
+func (s *cloneSet) release(x pendingClone) error {
 	dir, err := s.ensureDir()
 	if err == nil {
 		if err = dir.Unlink(x.temp); errors.Is(err, fs.ErrNotExist) {
@@ -310,18 +310,18 @@ func (s *cloneSet) release(x newClone) error {
 
 // install renames and registers verified, fsynced clones. Any that an error leaves unregistered
 // are unused until the next Open.
-func (s *cloneSet) install(ctx context.Context, made []newClone, rows rowsFunc) (bytes int64, err error) {
+func (s *cloneSet) install(ctx context.Context, pending []pendingClone, rows rowsFunc) (bytes int64, err error) {
 	s.changeMu.Lock()
 	defer s.changeMu.Unlock()
 	dir, err := s.ensureDir()
 	if err != nil {
 		return 0, err
 	}
-	named := make(map[uint64]File, len(made))
-	for _, x := range made {
+	named := make(map[uint64]File, len(pending))
+	for _, x := range pending {
 		n := cloneNumber(x.f)
 		_, taken, err := s.content(n) // by the same content or, rarely, a colliding one
-		if _, twice := named[n]; err == nil && !taken && !twice {
+		if _, duplicate := named[n]; err == nil && !taken && !duplicate {
 			named[n], err = x.f, dir.Rename(x.temp, cloneName(x.f), vfs.Replace)
 		}
 		if err != nil {
@@ -334,11 +334,11 @@ func (s *cloneSet) install(ctx context.Context, made []newClone, rows rowsFunc) 
 	if err := failpoint.Hit("chunks.clone.made"); err != nil {
 		return 0, err
 	}
-	var whole []File
+	var indexed []File
 	for n, f := range named {
 		err := s.locations.addAll(n, rows(ctx, f, nil))
 		if err == nil {
-			whole, bytes = append(whole, f), bytes+f.Size
+			indexed, bytes = append(indexed, f), bytes+f.Size
 			continue
 		}
 		if !errors.Is(err, ErrMissing) { // ErrMissing means that the version was pruned meanwhile
@@ -348,7 +348,7 @@ func (s *cloneSet) install(ctx context.Context, made []newClone, rows rowsFunc) 
 			return 0, err
 		}
 	}
-	return bytes, s.register(whole)
+	return bytes, s.register(indexed)
 }
 
 // register durably marks clones as complete. Their names must be durable and their location
@@ -413,7 +413,7 @@ func (s *cloneSet) remove(numbers []uint64, names []id.Path) (removed int, err e
 // markDamaged records that a chunk cannot be read from a clone. The chunk is lost unless a pack
 // contains it. The result is false if the damage is already known or the clone is not
 // registered.
-func (s *cloneSet) markDamaged(l location, why error) bool {
+func (s *cloneSet) markDamaged(l location, cause error) bool {
 	k := key{Chunk, l.ID}
 	defer s.index.lockRows()()
 	row := locationKey(l.ID, l.file, l.Offset)
@@ -423,10 +423,10 @@ func (s *cloneSet) markDamaged(l location, why error) bool {
 	if _, ok, err := s.content(l.file); err != nil || !ok {
 		return false
 	}
-	s.log.Error("clone is corrupt", "chunk", l.ID, "error", why)
+	s.log.Error("clone is corrupt", "chunk", l.ID, "error", cause)
 	s.verified.forget(k)
 	b := s.db.NewBatch()
-	if gone(why) {
+	if isPermanent(cause) {
 		b.Delete(row)
 	}
 	if _, ok, err := s.index.find(k); err == nil && !ok {

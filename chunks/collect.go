@@ -46,11 +46,11 @@ type Collected struct {
 const (
 	// A pack is rewritten if at least 1/rewriteRatio of it is dead. That copies at most seven
 	// times as much as it frees.
-	worthParts = 8
+	rewriteRatio = 8
 	// Until cheapBytes have been copied, which takes a second or two, the threshold is
 	// 1/cheapRatio instead. A small store thus loses nearly all its garbage.
 	cheapBytes = 256 << 20
-	cheapParts = 64
+	cheapRatio = 64
 	// roundBytes is how much is copied before the source packs are removed. It bounds the free
 	// space that a collection needs.
 	roundBytes = 1 << 30
@@ -91,7 +91,7 @@ func (gc *collector) collect(ctx context.Context, o Collection) (c Collected, er
 	w, err := gc.markAndSweep(ctx, o)
 	if err == nil && !o.Lost {
 		c = w.result()
-		var victims []*packUse
+		var victims []*packUsage
 		victims, c.Kept = w.victims()
 		if o.DryRun {
 			c.Freed = c.Dead - c.Kept
@@ -115,7 +115,7 @@ func (gc *collector) markAndSweep(ctx context.Context, o Collection) (*sweep, er
 	if err != nil {
 		return nil, err
 	}
-	live := newFilter(n)
+	live := newBloomFilter(n)
 	gc.pins.start(live)
 	defer gc.pins.stop()
 	if err := gc.writer.sync(ctx); err != nil {
@@ -153,7 +153,7 @@ func (gc *collector) markAndSweep(ctx context.Context, o Collection) (*sweep, er
 // rewriteAll moves the live records out of victims and removes those packs, in rounds of about
 // roundBytes. Entirely dead packs get a round of their own first, so that a full disk gains
 // space before any is needed. It returns the net number of bytes freed.
-func (gc *collector) rewriteAll(ctx context.Context, victims []*packUse) (freed int64, err error) {
+func (gc *collector) rewriteAll(ctx context.Context, victims []*packUsage) (freed int64, err error) {
 	for len(victims) > 0 {
 		n, bytes := 0, int64(0)
 		for n < len(victims) && (n == 0 || bytes+victims[n].live <= roundBytes && (victims[n].live == 0 || bytes > 0)) {
@@ -171,10 +171,10 @@ func (gc *collector) rewriteAll(ctx context.Context, victims []*packUse) (freed 
 }
 
 // rewrite performs one round of rewriteAll.
-func (gc *collector) rewrite(ctx context.Context, victims []*packUse) (freed int64, err error) {
+func (gc *collector) rewrite(ctx context.Context, victims []*packUsage) (freed int64, err error) {
 	round := make(map[uint32]int64, len(victims)) // pack number to size
 	for _, u := range victims {
-		gc.writer.appender.end(u.n)
+		gc.writer.appender.sealIfActive(u.n)
 		round[u.n] = 0
 	}
 	if err := gc.writer.sync(ctx); err != nil { // index all their records
@@ -182,7 +182,7 @@ func (gc *collector) rewrite(ctx context.Context, victims []*packUse) (freed int
 	}
 	copied := int64(0)
 	for n := range round {
-		c, sound, err := gc.copyLive(ctx, n)
+		c, intact, err := gc.copyLive(ctx, n)
 		copied += c
 		if err != nil {
 			return -copied, err
@@ -190,7 +190,7 @@ func (gc *collector) rewrite(ctx context.Context, victims []*packUse) (freed int
 		if round[n], err = gc.index.watermark(n); err != nil {
 			return -copied, err
 		}
-		if !sound {
+		if !intact {
 			if lost, err := gc.damage.needsRepair(); err != nil || lost {
 				gc.log.Warn("keeping a corrupt pack until all lost objects are repaired", "pack", packName(n))
 				delete(round, n)
@@ -218,7 +218,7 @@ func (gc *collector) rewrite(ctx context.Context, victims []*packUse) (freed int
 // copyLive appends the indexed records of pack n to the active pack. A record that fails
 // verification is not copied, and its row then prevents the pack's removal. intact is false if
 // the scan found any damage.
-func (gc *collector) copyLive(ctx context.Context, n uint32) (copied int64, sound bool, err error) {
+func (gc *collector) copyLive(ctx context.Context, n uint32) (copied int64, intact bool, err error) {
 	f, err := gc.packs.openRead(n)
 	if err != nil {
 		gc.log.Warn("cannot open a pack for garbage collection", "pack", packName(n), "error", err)
@@ -239,7 +239,7 @@ func (gc *collector) copyLive(ctx context.Context, n uint32) (copied int64, soun
 			return werr
 		}
 		k := key{Kind(r.Kind), r.ID}
-		p := place{pack: n, off: uint32(r.Offset), stored: r.Stored, raw: r.Raw, flags: r.Flags}
+		p := packEntry{pack: n, off: uint32(r.Offset), stored: r.Stored, raw: r.Raw, flags: r.Flags}
 		now, ok, err := gc.index.find(k)
 		if err != nil {
 			werr = err
@@ -257,7 +257,7 @@ func (gc *collector) copyLive(ctx context.Context, n uint32) (copied int64, soun
 		}
 		b.copy(r.Record, r.Payload)
 		copied += r.Len()
-		if len(b.buf) >= outBytes {
+		if len(b.buf) >= flushBytes {
 			werr = gc.writer.flush(ctx, b)
 		}
 		return werr
@@ -280,10 +280,10 @@ func (gc *collector) condemn(ctx context.Context, round map[uint32]int64) error 
 	next := gc.writer.appender.nextNumber()
 	b := gc.db.NewBatch()
 	for n := range round {
-		b.Delete(markKey(n))
-		b.Set(deadKey(n), nil)
+		b.Delete(watermarkKey(n))
+		b.Set(condemnedKey(n), nil)
 	}
-	b.Set([]byte(keyNext), binary.LittleEndian.AppendUint32(nil, next))
+	b.Set([]byte(keyNextPack), binary.LittleEndian.AppendUint32(nil, next))
 	// Syncing this batch also makes the earlier rows of the moved records durable.
 	if err := b.Commit(true); err != nil {
 		return fmt.Errorf("write chunk index: %w", err)
@@ -302,25 +302,25 @@ func (gc *collector) removeCondemned(ctx context.Context) error {
 	if err := gc.leases.wait(ctx); err != nil {
 		return err
 	}
-	named := maps.Clone(dead)
+	condemned := maps.Clone(dead)
 	if err := gc.index.excludeReferenced(ctx, dead); err != nil {
 		return err
 	}
 	b := gc.db.NewBatch()
 	defer func() { b.Discard() }()
-	for n := range named {
+	for n := range condemned {
 		if _, ok := dead[n]; !ok {
-			b.Delete(deadKey(n)) // it has no watermark, so the next Open reindexes it
+			b.Delete(condemnedKey(n)) // it has no watermark, so the next Open reindexes it
 		}
 	}
 	for n := range dead {
-		gc.packs.handles.letGo(n)
+		gc.packs.handles.closeWhenIdle(n)
 		err := gc.packs.remove(n)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			gc.log.Warn("cannot remove an unused pack; will retry later", "pack", packName(n), "error", err)
 			continue
 		}
-		b.Delete(deadKey(n))
+		b.Delete(condemnedKey(n))
 		if err := failpoint.Hit("chunks.gc.removed"); err != nil {
 			return err
 		}

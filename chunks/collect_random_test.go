@@ -85,7 +85,7 @@ func (h *history) mark(ctx context.Context, l *Live) error {
 }
 
 // write stores a new version and adds it to h, like a commit.
-func (r *rig) write(h *history, rnd *rand.Rand) error {
+func (r *testStore) write(h *history, rnd *rand.Rand) error {
 	defer r.Hold()()
 	v := version{seed: [3]int{rnd.IntN(40), rnd.IntN(40), rnd.IntN(400)}}
 	b := v.bytes()
@@ -104,7 +104,7 @@ func (r *rig) write(h *history, rnd *rand.Rand) error {
 }
 
 // readRandom reads a random version, which may be pruned concurrently.
-func (r *rig) look(h *history, rnd *rand.Rand) error {
+func (r *testStore) readRandom(h *history, rnd *rand.Rand) error {
 	defer r.Hold()()
 	v, ok := h.pick(rnd)
 	if !ok {
@@ -156,10 +156,10 @@ func collectRandom(t *testing.T, seed uint64) (kills, compared int) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := &rig{t: t, o: Options{Dir: dir, KV: db, PackBytes: 300 << 10, fs: cfs}}
+		r := &testStore{t: t, o: Options{Dir: dir, KV: db, PackBytes: 300 << 10, fs: cfs}}
 		r.open()
 		r.checkRows()
-		r.mustHoldAll(h)
+		r.checkHistory(h)
 		for range 1 + rnd.IntN(4) {
 			for range rnd.IntN(8) {
 				if err := r.write(h, rnd); err != nil {
@@ -170,7 +170,7 @@ func collectRandom(t *testing.T, seed uint64) (kills, compared int) {
 			if rnd.IntN(3) == 0 {
 				failpoint.Set(collectPoints[rnd.IntN(len(collectPoints))], atHit(1+rnd.IntN(3)))
 			}
-			err := r.collectBeside(h, rnd)
+			err := r.collectUnderLoad(h, rnd)
 			failpoint.Reset()
 			if errors.Is(err, errKilled) {
 				kills++
@@ -179,7 +179,7 @@ func collectRandom(t *testing.T, seed uint64) (kills, compared int) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			r.mustHoldAll(h)
+			r.checkHistory(h)
 			if rnd.IntN(3) == 0 {
 				r.compareWithNew(h)
 				compared++
@@ -187,7 +187,7 @@ func collectRandom(t *testing.T, seed uint64) (kills, compared int) {
 		}
 		clone := mem.CrashClone(pvfs.CrashCloneCfg{UnsyncedDataPercent: rnd.IntN(101), RNG: rnd})
 		_ = db.Close()
-		r.read0()
+		r.kill()
 		mem = clone
 		cfs.crash(t, dir, rnd)
 	}
@@ -203,7 +203,7 @@ func TestCollectInterrupted(t *testing.T) { // not parallel: failpoints are glob
 		t.Fatal(err)
 	}
 	defer db.Close()
-	r := &rig{t: t, o: Options{Dir: filepath.Join(t.TempDir(), "packs"), KV: db, PackBytes: 300 << 10}}
+	r := &testStore{t: t, o: Options{Dir: filepath.Join(t.TempDir(), "packs"), KV: db, PackBytes: 300 << 10}}
 	r.open()
 	defer r.Close()
 	for _, point := range collectPoints {
@@ -228,7 +228,7 @@ func TestCollectInterrupted(t *testing.T) { // not parallel: failpoints are glob
 		if _, err := r.Collect(t.Context(), Collection{Mark: h.mark, DryRun: true}); err != nil {
 			t.Fatal(err)
 		}
-		r.mustHoldAll(h)
+		r.checkHistory(h)
 		r.compareWithNew(h)
 	}
 	if ended < len(collectPoints)/2 {
@@ -251,10 +251,10 @@ func atHit(n int) func() error {
 
 // collectUnderLoad runs a collection, in half of the cases with concurrent reads, writes and
 // pruning.
-func (r *rig) collectBeside(h *history, rnd *rand.Rand) error {
+func (r *testStore) collectUnderLoad(h *history, rnd *rand.Rand) error {
 	var eg errgroup.Group
 	stop := make(chan struct{})
-	beside := func(do func(*history, *rand.Rand) error) {
+	spawn := func(do func(*history, *rand.Rand) error) {
 		own := rand.New(rand.NewPCG(rnd.Uint64(), 1))
 		eg.Go(func() error {
 			for range 40 {
@@ -271,13 +271,13 @@ func (r *rig) collectBeside(h *history, rnd *rand.Rand) error {
 		})
 	}
 	if rnd.IntN(2) == 0 {
-		beside(r.look)
-		beside(r.write)
-		beside(func(h *history, own *rand.Rand) error {
+		spawn(r.readRandom)
+		spawn(r.write)
+		spawn(func(h *history, own *rand.Rand) error {
 			if own.IntN(20) == 0 {
 				h.drop(own)
 			}
-			return r.look(h, own)
+			return r.readRandom(h, own)
 		})
 	}
 	_, err := r.Collect(context.Background(), Collection{Mark: h.mark})
@@ -285,31 +285,31 @@ func (r *rig) collectBeside(h *history, rnd *rand.Rand) error {
 	return errors.Join(err, eg.Wait())
 }
 
-func (r *rig) mustHoldAll(h *history) {
+func (r *testStore) checkHistory(h *history) {
 	r.t.Helper()
 	for _, v := range h.files {
-		r.mustHold(v.File, v.bytes())
+		r.checkContent(v.File, v.bytes())
 	}
 }
 
 // compareWithNew collects the idle store and compares its size with that of a new one.
-func (r *rig) compareWithNew(h *history) {
+func (r *testStore) compareWithNew(h *history) {
 	r.t.Helper()
-	before := r.disk()
+	before := r.diskUsage()
 	c, err := r.Collect(context.Background(), Collection{Mark: h.mark})
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	is := r.disk()
-	if d := c.Freed - (before - is); d < 0 || d > 1000 || d%32 != 0 { // allow for new pack headers
-		r.t.Errorf("freed %d bytes, reported %d", before-is, c.Freed)
+	after := r.diskUsage()
+	if d := c.Freed - (before - after); d < 0 || d > 1000 || d%32 != 0 { // allow for new pack headers
+		r.t.Errorf("freed %d bytes, reported %d", before-after, c.Freed)
 	}
-	model := newRig(r.t)
+	model := newTestStore(r.t)
 	for _, v := range h.files {
 		model.ingest(v.bytes(), Pack)
 	}
 	model.sync()
-	if want := model.disk(); is < want-want/10-2000 || is > want+want/10+2000 {
-		r.t.Errorf("%d bytes are left on the disk, a new store has %d", is, want)
+	if want := model.diskUsage(); after < want-want/10-2000 || after > want+want/10+2000 {
+		r.t.Errorf("%d bytes are left on the disk, a new store has %d", after, want)
 	}
 }

@@ -25,7 +25,7 @@ func marks(files ...File) func(context.Context, *Live) error {
 	}
 }
 
-func (r *rig) collect(files ...File) Collected {
+func (r *testStore) collect(files ...File) Collected {
 	r.t.Helper()
 	c, err := r.Collect(context.Background(), Collection{Mark: marks(files...)})
 	if err != nil {
@@ -35,7 +35,7 @@ func (r *rig) collect(files ...File) Collected {
 }
 
 // diskUsage returns the total size of the pack files.
-func (r *rig) disk() (n int64) {
+func (r *testStore) diskUsage() (n int64) {
 	r.t.Helper()
 	names, err := filepath.Glob(filepath.Join(r.o.Dir, "*.pack"))
 	if err != nil {
@@ -51,7 +51,7 @@ func (r *rig) disk() (n int64) {
 	return n
 }
 
-func (r *rig) mustMiss(f File) {
+func (r *testStore) checkMissing(f File) {
 	r.t.Helper()
 	if _, err := r.read(f); !errors.Is(err, ErrMissing) {
 		r.t.Errorf("read file of %d bytes: got %v, want ErrMissing", f.Size, err)
@@ -60,18 +60,18 @@ func (r *rig) mustMiss(f File) {
 
 func TestCollect(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, func(o *Options) { o.PackBytes = 1 << 20 })
+	r := newTestStore(t, func(o *Options) { o.PackBytes = 1 << 20 })
 	a, b, both := noise(1, 700_000), noise(2, 900_000), noise(3, 300_000)
 	keep, drop := append(a, both...), append(b, both...)
 	fk, fd := r.ingest(keep, Pack), r.ingest(drop, Pack)
 	r.sync()
-	before := r.disk()
+	before := r.diskUsage()
 
 	dry, err := r.Collect(context.Background(), Collection{Mark: marks(fk), DryRun: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.mustHold(fd, drop)
+	r.checkContent(fd, drop)
 	c := r.collect(fk)
 	if dry.Freed -= c.Freed; dry.Freed < -200 || dry.Freed > 0 { // allow for pack headers
 		t.Errorf("dry run is off by %d bytes", dry.Freed)
@@ -79,47 +79,47 @@ func TestCollect(t *testing.T) {
 	if dry.Freed = c.Freed; dry != c {
 		t.Errorf("dry run reported %+v, real run %+v", dry, c)
 	}
-	if freed := before - r.disk(); freed < 850_000 || c.Freed != freed {
+	if freed := before - r.diskUsage(); freed < 850_000 || c.Freed != freed {
 		t.Errorf("freed %d bytes, reported %+v", freed, c)
 	}
-	r.mustHold(fk, keep)
-	r.mustMiss(fd)
+	r.checkContent(fk, keep)
+	r.checkMissing(fd)
 	if c := r.collect(fk); c != (Collected{Live: c.Live}) {
 		t.Errorf("a second collection found %+v", c)
 	}
 	r.reopen()
 	r.checkRows()
-	r.mustHold(fk, keep)
-	r.mustHold(r.ingest(drop, Pack), drop) // collected content can be stored again
+	r.checkContent(fk, keep)
+	r.checkContent(r.ingest(drop, Pack), drop) // collected content can be stored again
 	if err := r.RebuildIndex(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	r.mustHold(fk, keep)
-	r.mustHold(fd, drop)
+	r.checkContent(fk, keep)
+	r.checkContent(fd, drop)
 }
 
 // The number of a collected pack is not reused.
 func TestCollectEverything(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	b := noise(1, 50_000)
 	r.ingest(b, Pack)
 	r.sync()
 	r.collect()
-	if n := r.disk(); n != 0 {
+	if n := r.diskUsage(); n != 0 {
 		t.Errorf("%d bytes are left", n)
 	}
 	r.reopen()
 	f := r.ingest(b, Pack)
-	r.mustHold(f, b)
+	r.checkContent(f, b)
 	if n := r.writer.appender.active.n; n != 2 {
 		t.Errorf("pack %d follows pack 1", n)
 	}
 }
 
-func TestPinned(t *testing.T) {
+func TestCollectPinsObjectsInUse(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	ctx := context.Background()
 	hit, read, has, gone := noise(1, 5000), noise(2, 5000), noise(3, 5000), noise(4, 5000)
 	var files []File
@@ -130,7 +130,7 @@ func TestPinned(t *testing.T) {
 	fresh := noise(5, 5000)
 	_, err := r.Collect(ctx, Collection{Mark: func(context.Context, *Live) error {
 		r.ingest(hit, Pack)
-		r.mustHold(files[1], read)
+		r.checkContent(files[1], read)
 		if !r.Has([]id.Digest{files[2].Content})[0] {
 			t.Error("chunk is missing before the sweep")
 		}
@@ -140,28 +140,28 @@ func TestPinned(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.mustMiss(files[3])
+	r.checkMissing(files[3])
 	for i, b := range [][]byte{hit, read, has, nil, fresh} {
 		if b != nil {
-			r.mustHold(files[i], b)
+			r.checkContent(files[i], b)
 		}
 	}
 }
 
 // waitSpy is a context that calls onWait whenever Done is called.
-type waiting struct {
+type waitSpy struct {
 	context.Context
-	told func()
+	onWait func()
 }
 
-func (c waiting) Done() <-chan struct{} {
-	c.told()
+func (c waitSpy) Done() <-chan struct{} {
+	c.onWait()
 	return c.Context.Done()
 }
 
-func TestHeld(t *testing.T) {
+func TestCollectWaitsForLeases(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	release := r.Hold()
 	b := noise(1, 5000)
 	f := r.ingest(b, Pack)
@@ -169,7 +169,7 @@ func TestHeld(t *testing.T) {
 	named := make(chan File, 1)
 	done := make(chan error, 1)
 	waits := make(chan struct{})
-	ctx := waiting{context.Background(), sync.OnceFunc(func() { close(waits) })}
+	ctx := waitSpy{context.Background(), sync.OnceFunc(func() { close(waits) })}
 	go func() {
 		_, err := r.Collect(ctx, Collection{Mark: func(ctx context.Context, l *Live) error {
 			select {
@@ -192,19 +192,19 @@ func TestHeld(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	r.mustHold(f, b)
+	r.checkContent(f, b)
 
 	defer r.Hold()()
 	ended, cancel := context.WithCancelCause(context.Background())
-	cancel(errEnough)
-	if _, err := r.Collect(ended, Collection{Mark: marks()}); !errors.Is(err, errEnough) {
+	cancel(errStop)
+	if _, err := r.Collect(ended, Collection{Mark: marks()}); !errors.Is(err, errStop) {
 		t.Errorf("Collect canceled while waiting: got %v, want the cause", err)
 	}
 }
 
 // corrupt flips a bit in an object's record. It returns the pack's path and a function that
 // undoes the change.
-func (r *rig) spoil(k key) (pack string, mend func()) {
+func (r *testStore) corrupt(k key) (pack string, undo func()) {
 	r.t.Helper()
 	p, ok, err := r.index.find(k)
 	if !ok || err != nil {
@@ -228,43 +228,43 @@ func (r *rig) spoil(k key) (pack string, mend func()) {
 
 // Nothing is freed if a live manifest is corrupt. A manifest that was never stored is reported
 // as merely missing.
-func TestUnsure(t *testing.T) {
+func TestCollectWithUnreadableManifest(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	big, other := noise(1, 600_000), noise(2, 9000)
 	f, dead := r.ingest(big, Pack), r.ingest(other, Pack)
 	r.sync()
-	r.spoil(key{Node, f.Manifest})
+	r.corrupt(key{Node, f.Manifest})
 	for range 2 { // first while indexed, then while recorded as lost
 		if _, err := r.Collect(context.Background(), Collection{Mark: marks(f)}); !errors.Is(err, ErrUnsure) {
 			t.Errorf("corrupt manifest: got %v, want ErrIncompleteMark", err)
 		}
 	}
-	r.mustHold(dead, other)
+	r.checkContent(dead, other)
 	never := File{Size: 1 << 20, Content: id.Sum(other), Manifest: id.Sum(big)}
 	if _, err := r.Collect(context.Background(), Collection{Mark: marks(never)}); !errors.Is(err, ErrMissing) || errors.Is(err, ErrUnsure) {
 		t.Errorf("unknown manifest: got %v, want only ErrMissing", err)
 	}
-	r.mustHold(dead, other)
+	r.checkContent(dead, other)
 
 	// Ingesting the file again repairs the manifest and unblocks collection.
-	r.mustHold(r.ingest(big, Pack), big)
+	r.checkContent(r.ingest(big, Pack), big)
 	r.collect(f)
-	r.mustHold(f, big)
-	r.mustMiss(dead)
+	r.checkContent(f, big)
+	r.checkMissing(dead)
 }
 
 // Lost manifests block collection until they are given up. That decision survives MarkLost but
 // ends when the manifest is stored again.
 func TestGiveUp(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	ctx := context.Background()
 	big, more, small := noise(1, 600_000), noise(2, 700_000), noise(3, 9000)
 	f, g, kept, dead := r.ingest(big, Pack), r.ingest(more, Pack), r.ingest(small, Pack), r.ingest(noise(4, 9000), Pack)
 	r.sync()
-	r.spoil(key{Node, f.Manifest})
-	r.spoil(key{Node, g.Manifest})
+	r.corrupt(key{Node, f.Manifest})
+	r.corrupt(key{Node, g.Manifest})
 	both := []id.Digest{f.Manifest, g.Manifest}
 	order := func(a, b id.Digest) int { return bytes.Compare(a[:], b[:]) }
 	slices.SortFunc(both, order)
@@ -289,54 +289,54 @@ func TestGiveUp(t *testing.T) {
 	lost(Collection{}, both, ErrUnsure)
 	lost(Collection{GiveUp: true, DryRun: true}, both, nil)
 	lost(Collection{}, both, ErrUnsure)
-	r.mustHold(dead, noise(4, 9000))
+	r.checkContent(dead, noise(4, 9000))
 	lost(Collection{GiveUp: true}, both, nil)
-	r.mustMiss(dead)
-	r.mustHold(kept, small)
+	r.checkMissing(dead)
+	r.checkContent(kept, small)
 	if err := r.Verifier().MarkLost([]Lost{{Kind: Node, ID: f.Manifest}}); err != nil {
 		t.Fatal(err)
 	}
 	lost(Collection{}, nil, nil)
 
-	r.mustHold(r.ingest(big, Pack), big)
+	r.checkContent(r.ingest(big, Pack), big)
 	r.sync()
 	lost(Collection{}, nil, nil)
-	r.mustHold(f, big)
-	r.spoil(key{Node, f.Manifest})
+	r.checkContent(f, big)
+	r.corrupt(key{Node, f.Manifest})
 	lost(Collection{}, []id.Digest{f.Manifest}, ErrUnsure)
 }
 
 // A pack is not removed while it has a live record that cannot be copied.
-func TestDamagedPackStays(t *testing.T) {
+func TestCollectKeepsCorruptPack(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	a, b, dead := noise(1, 9000), noise(2, 9000), noise(3, 90_000)
 	fa := r.ingest(a, Pack)
 	fb, fd := r.ingest(b, Pack), r.ingest(dead, Pack)
 	r.sync()
-	name, mend := r.spoil(key{Chunk, fa.Content})
+	name, undo := r.corrupt(key{Chunk, fa.Content})
 	r.collect(fa, fb)
-	r.mustHold(fb, b)
-	r.mustMiss(fd)
+	r.checkContent(fb, b)
+	r.checkMissing(fd)
 	if _, err := os.Stat(name); err != nil {
 		t.Errorf("the damaged pack: %v", err)
 	}
-	mend() // the fault was transient
-	r.mustHold(fa, a)
+	undo() // the fault was transient
+	r.checkContent(fa, a)
 	r.collect(fa, fb)
 	r.reopen()
-	r.mustHold(fa, a)
-	r.mustHold(fb, b)
+	r.checkContent(fa, a)
+	r.checkContent(fb, b)
 	if _, err := os.Stat(name); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("repaired pack was not collected: %v", err)
 	}
 }
 
 // A condemned pack is reinstated if a repair indexes an object in it.
-func TestNamedAgain(t *testing.T) {
+func TestCondemnedPackIsReinstated(t *testing.T) {
 	t.Parallel()
 	for _, killed := range []bool{false, true} {
-		r := newRig(t)
+		r := newTestStore(t)
 		a, b := noise(1, 9000), noise(2, 9000)
 		fa := r.ingest(a, Pack)
 		r.ingest(b, Pack)
@@ -345,11 +345,11 @@ func TestNamedAgain(t *testing.T) {
 		p, _, _ := r.index.find(k)
 		r.index.deleteIfEqual(packKey(k), p.encode())
 		delete(r.index.recent, k)
-		r.writer.appender.end(p.pack)
+		r.writer.appender.sealIfActive(p.pack)
 		r.sync()
 		batch := r.o.KV.NewBatch()
-		batch.Set(deadKey(p.pack), nil)
-		batch.Delete(markKey(p.pack))
+		batch.Set(condemnedKey(p.pack), nil)
+		batch.Delete(watermarkKey(p.pack))
 		batch.Set(packKey(k), p.encode())
 		if err := batch.Commit(true); err != nil {
 			t.Fatal(err)
@@ -358,16 +358,16 @@ func TestNamedAgain(t *testing.T) {
 			r.reopen()
 		}
 		r.collect(fa)
-		r.mustHold(fa, a)
+		r.checkContent(fa, a)
 		r.reopen()
-		r.mustHold(fa, a)
+		r.checkContent(fa, a)
 	}
 }
 
-func TestFilter(t *testing.T) {
+func TestBloomFilter(t *testing.T) {
 	t.Parallel()
 	const n = 200_000
-	f := newFilter(n)
+	f := newBloomFilter(n)
 	of := func(i int) key { return key{Chunk, id.Sum([]byte{byte(i), byte(i >> 8), byte(i >> 16)})} }
 	for i := range n {
 		f.add(of(i))
@@ -388,7 +388,7 @@ func TestFilter(t *testing.T) {
 // A reader with a stale entry follows the object to its new pack.
 func TestMovedWhileRead(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	a, dead := noise(1, 9000), noise(2, 9000)
 	f := r.ingest(a, Pack)
 	r.ingest(dead, Pack)
@@ -400,7 +400,7 @@ func TestMovedWhileRead(t *testing.T) {
 	}
 	r.collect(f)
 	var got []byte
-	now, err := r.objects.packReader.follow(k, old, func(p place) (err error) {
+	now, err := r.objects.packReader.follow(k, old, func(p packEntry) (err error) {
 		got, err = r.packs.readObject(k, p, nil)
 		return err
 	})
@@ -410,5 +410,5 @@ func TestMovedWhileRead(t *testing.T) {
 	if r.objects.packReader.invalidate(k, old, os.ErrNotExist) {
 		t.Error("a stale entry was treated as data loss")
 	}
-	r.mustHold(f, a)
+	r.checkContent(f, a)
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks/cdc"
 )
 
-func TestManyAtOnce(t *testing.T) {
+func TestConcurrentIngest(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, func(o *Options) { o.PackBytes = 1 << 20 })
+	r := newTestStore(t, func(o *Options) { o.PackBytes = 1 << 20 })
 	ctx := context.Background()
 	var eg errgroup.Group
 	for g := range 8 {
@@ -65,7 +65,7 @@ func TestManyAtOnce(t *testing.T) {
 
 func TestLargeClass(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	ctx := context.Background()
 	b := append(noise(1, 12<<20), make([]byte, 9<<20)...)
 	b = append(b, noise(2, 3<<20)...)
@@ -73,7 +73,7 @@ func TestLargeClass(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.mustHold(f, b)
+	r.checkContent(f, b)
 	if n := len(r.rows(f)); n > 30 {
 		t.Errorf("%d chunks", n)
 	}
@@ -82,7 +82,7 @@ func TestLargeClass(t *testing.T) {
 // Sync succeeds on an empty store and on a closed one.
 func TestSyncWithNothingToDo(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	r.sync()
 	if err := r.Close(); err != nil {
 		t.Fatal(err)
@@ -101,7 +101,7 @@ func TestSyncIsShared(t *testing.T) {
 	t.Parallel()
 	const callers = 20
 	cfs := newCrashFS()
-	r := newRig(t, func(o *Options) { o.fs = cfs })
+	r := newTestStore(t, func(o *Options) { o.fs = cfs })
 	started, release := make(chan struct{}), make(chan struct{})
 	var syncs atomic.Int32
 	cfs.setFail(func(op, _ string) error {

@@ -21,7 +21,7 @@ import (
 )
 
 // checkRows checks that every pack row points to an intact record.
-func (r *rig) checkRows() {
+func (r *testStore) checkRows() {
 	r.t.Helper()
 	it, err := r.o.KV.Iter([]byte(prefixPack), kv.PrefixEnd([]byte(prefixPack)))
 	if err != nil {
@@ -30,7 +30,7 @@ func (r *rig) checkRows() {
 	defer it.Close()
 	for it.Next() {
 		k := key{Kind(it.Key()[2]), id.Digest(it.Key()[3:])}
-		p, err := decodePlace(k.kind, it.Value())
+		p, err := decodePackEntry(k.kind, it.Value())
 		if err != nil {
 			r.t.Fatal(err)
 		}
@@ -40,20 +40,20 @@ func (r *rig) checkRows() {
 	}
 }
 
-func TestB25PowerCuts(t *testing.T) {
+func TestSyncSurvivesPowerLoss(t *testing.T) {
 	t.Parallel()
 	rounds := testutil.Scale(8, 40)
 	if os.Getenv("LOCKSTEP_LONG") != "" {
 		rounds = 1000
 	}
 	for seed := range rounds {
-		powerCut(t, uint64(seed))
+		runPowerLoss(t, uint64(seed))
 	}
 }
 
 // runPowerLoss simulates three power losses, some during a Sync. Everything that was synced
 // must remain readable.
-func powerCut(t *testing.T, seed uint64) {
+func runPowerLoss(t *testing.T, seed uint64) {
 	r := rand.New(rand.NewPCG(seed, 1))
 	mem := pvfs.NewCrashableMem()
 	dir := filepath.Join(t.TempDir(), "packs")
@@ -69,11 +69,11 @@ func powerCut(t *testing.T, seed uint64) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		rg := &rig{t: t, o: Options{Dir: dir, KV: db, PackBytes: 60 << 10, fs: cfs}}
+		rg := &testStore{t: t, o: Options{Dir: dir, KV: db, PackBytes: 60 << 10, fs: cfs}}
 		rg.open()
 		rg.checkRows()
 		for _, v := range durable {
-			rg.mustHold(v.f, v.b)
+			rg.checkContent(v.f, v.b)
 		}
 		var pending []version
 		var crash error
@@ -114,20 +114,20 @@ func powerCut(t *testing.T, seed uint64) {
 		// The database and the packs lose power together.
 		clone := mem.CrashClone(pvfs.CrashCloneCfg{UnsyncedDataPercent: r.IntN(101), RNG: r})
 		_ = db.Close()
-		rg.read0()
+		rg.kill()
 		mem = clone
 		cfs.crash(t, dir, r)
 	}
 }
 
 // kill abandons the store without syncing, as if the process had died.
-func (r *rig) read0() { r.packs.handles.closeAll() }
+func (r *testStore) kill() { r.packs.handles.closeAll() }
 
-func TestB25FailedSyncBreaksTheStore(t *testing.T) {
+func TestFailedSyncMakesStoreReadOnly(t *testing.T) {
 	t.Parallel()
 	for _, op := range []string{"sync", "syncdir"} {
 		cfs := newCrashFS()
-		r := newRig(t, func(o *Options) { o.fs = cfs })
+		r := newTestStore(t, func(o *Options) { o.fs = cfs })
 		ctx := context.Background()
 		boom := errors.New("disk on fire")
 		b := noise(1, 100000)
@@ -154,7 +154,7 @@ func TestB25FailedSyncBreaksTheStore(t *testing.T) {
 		if err := r.Files().AddLocations(1, []Row{{Len: 1}}); !errors.Is(err, ErrBroken) {
 			t.Errorf("add locations: %v", err)
 		}
-		r.mustHold(f, b) // reads still work
+		r.checkContent(f, b) // reads still work
 		if n := r.countRows(prefixPack); n != 0 {
 			t.Errorf("%d index rows for bytes that were not synced", n)
 		}
@@ -162,14 +162,14 @@ func TestB25FailedSyncBreaksTheStore(t *testing.T) {
 			t.Errorf("close: %v", err)
 		}
 		r.open()
-		r.mustHold(f, b)
+		r.checkContent(f, b)
 	}
 }
 
-func TestB26DiskFullPasses(t *testing.T) {
+func TestWritesResumeAfterDiskFull(t *testing.T) {
 	t.Parallel()
 	cfs := newCrashFS()
-	r := newRig(t, func(o *Options) { o.fs = cfs })
+	r := newTestStore(t, func(o *Options) { o.fs = cfs })
 	a, b := noise(1, 50000), noise(2, 50000)
 	fa := r.ingest(a, Pack)
 	for _, op := range []string{"write", "create"} {
@@ -187,12 +187,12 @@ func TestB26DiskFullPasses(t *testing.T) {
 	fb := r.ingest(b, Pack)
 	r.sync()
 	r.reopen()
-	r.mustHold(fa, a)
-	r.mustHold(fb, b)
+	r.checkContent(fa, a)
+	r.checkContent(fb, b)
 }
 
 // Locations cannot be rebuilt from the packs, so Sync must fsync the database for them.
-func TestLocationsSurviveAPowerCut(t *testing.T) {
+func TestLocationsSurvivePowerLoss(t *testing.T) {
 	t.Parallel()
 	mem := pvfs.NewCrashableMem()
 	db, err := kv.Open("kv", kv.Options{FS: mem})
@@ -200,7 +200,7 @@ func TestLocationsSurviveAPowerCut(t *testing.T) {
 		t.Fatal(err)
 	}
 	files := &memFiles{}
-	r := &rig{t: t, files: files, o: Options{Dir: filepath.Join(t.TempDir(), "packs"), KV: db, Files: files}}
+	r := &testStore{t: t, files: files, o: Options{Dir: filepath.Join(t.TempDir(), "packs"), KV: db, Files: files}}
 	r.open()
 	b := noise(1, 5000)
 	files.set(3, b)
@@ -214,7 +214,7 @@ func TestLocationsSurviveAPowerCut(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.open()
-	r.mustHold(f, b)
+	r.checkContent(f, b)
 	if err := errors.Join(r.Close(), r.o.KV.Close()); err != nil {
 		t.Fatal(err)
 	}
@@ -222,15 +222,15 @@ func TestLocationsSurviveAPowerCut(t *testing.T) {
 
 func TestKilledBetweenPackAndIndex(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	a, b := noise(1, 50000), text(2, 50000)
 	fa := r.ingest(a, Pack)
 	r.sync()
 	fb := r.ingest(b, Pack) // written but not indexed
 	r.packs.handles.closeAll()
 	r.open()
-	r.mustHold(fa, a)
-	r.mustHold(fb, b)
+	r.checkContent(fa, a)
+	r.checkContent(fb, b)
 	if len(r.index.pending) != 0 {
 		t.Error("recovered objects are still pending")
 	}
@@ -240,20 +240,20 @@ func TestKilledBetweenPackAndIndex(t *testing.T) {
 }
 
 // A corrupt chunk is never returned, and ingesting the same content replaces it.
-func TestB28DamagedChunkIsStoredAgain(t *testing.T) {
+func TestCorruptChunkIsStoredAgain(t *testing.T) {
 	t.Parallel()
 	for _, make := range []func(int, int) []byte{noise, text} {
 		for _, at := range []int{5, 20, 50, pack.RecordHeaderLen + 100, -1} {
-			for _, look := range []bool{false, true} { // detected by deduplication or by a read
-				damageAndIngest(t, make(1, 9000), at, look)
+			for _, readFirst := range []bool{false, true} { // detected by deduplication or by a read
+				damageAndIngest(t, make(1, 9000), at, readFirst)
 			}
 		}
 	}
 }
 
-func damageAndIngest(t *testing.T, b []byte, at int, look bool) {
+func damageAndIngest(t *testing.T, b []byte, at int, readFirst bool) {
 	ctx := context.Background()
-	r := newRig(t)
+	r := newTestStore(t)
 	f := r.ingest(b, Pack)
 	if err := r.Close(); err != nil {
 		t.Fatal(err)
@@ -273,7 +273,7 @@ func damageAndIngest(t *testing.T, b []byte, at int, look bool) {
 		t.Fatal(err)
 	}
 	r.open()
-	if look {
+	if readFirst {
 		if _, err := r.Get(ctx, f.Content, Chunk, nil); !errors.Is(err, ErrMissing) {
 			t.Errorf("damage at %d: %v", at, err)
 		}
@@ -282,18 +282,18 @@ func damageAndIngest(t *testing.T, b []byte, at int, look bool) {
 		}
 	}
 	r.ingest(b, Pack)
-	r.mustHold(f, b)
+	r.checkContent(f, b)
 	r.reopen()
-	r.mustHold(f, b)
+	r.checkContent(f, b)
 	if err := r.RebuildIndex(ctx); err != nil {
 		t.Fatal(err)
 	}
-	r.mustHold(f, b)
+	r.checkContent(f, b)
 }
 
 func TestMissingAndForeignPacks(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	b := noise(1, 9000)
 	f := r.ingest(b, Pack)
 	if err := r.Close(); err != nil {
@@ -308,14 +308,14 @@ func TestMissingAndForeignPacks(t *testing.T) {
 		t.Errorf("pack gone: %v", err)
 	}
 	r.ingest(b, Pack)
-	r.mustHold(f, b)
+	r.checkContent(f, b)
 	if err := r.Close(); err != nil {
 		t.Fatal(err)
 	}
 	// Open must refuse a pack with a newer format version.
 	p := pack.AppendHeader(nil, 9)
 	p[8] = 2
-	binaryCRC(p)
+	updateHeaderChecksum(p)
 	if err := os.WriteFile(filepath.Join(r.o.Dir, packName(9)), p, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -326,13 +326,13 @@ func TestMissingAndForeignPacks(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.open()
-	r.mustHold(f, b)
+	r.checkContent(f, b)
 	if _, err := os.Stat(filepath.Join(r.o.Dir, packName(9))); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("empty pack was not removed: %v", err)
 	}
 }
 
-func binaryCRC(h []byte) {
+func updateHeaderChecksum(h []byte) {
 	s := pack.Checksum(h[:pack.HeaderLen-4])
 	for i := range 4 {
 		h[pack.HeaderLen-4+i] = byte(s >> (8 * i))
@@ -342,10 +342,10 @@ func binaryCRC(h []byte) {
 // Recovery must read from the disk, not from the page cache.
 func TestOpenReadsTheDisk(t *testing.T) {
 	d := lossydisk.New(t)
-	r := newRig(t, func(o *Options) { o.Dir = filepath.Join(d.Dir, "packs") })
+	r := newTestStore(t, func(o *Options) { o.Dir = filepath.Join(d.Dir, "packs") })
 	b := noise(1, 100_000)
 	f := r.ingest(b, Pack)
-	r.read0()
+	r.kill()
 	d.Lose(b[9000:9100])
 	r.open()
 	if _, err := r.read(f); err == nil {

@@ -73,7 +73,7 @@ func (c *crashFS) SyncDir(dir string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	names, err := filepath.Glob(filepath.Join(dir, "*.pack"))
-	dead, gerr := filepath.Glob(filepath.Join(dir, "*"+removed))
+	dead, gerr := filepath.Glob(filepath.Join(dir, "*"+removedSuffix))
 	if err = errors.Join(err, gerr); err != nil {
 		return err
 	}
@@ -108,18 +108,18 @@ func (f crashFile) WriteAt(b []byte, off int64) (int, error) {
 }
 
 // removedSuffix marks files whose removal is not yet durable.
-const removed = ".removed"
+const removedSuffix = ".removed"
 
 func (c *crashFS) Remove(name string) error {
 	if err := c.hit("remove", name); err != nil {
 		return err
 	}
-	return os.Rename(name, name+removed)
+	return os.Rename(name, name+removedSuffix)
 }
 
 // undoRemovals restores a random subset of the files whose removal was not synced.
-func comeBack(t testing.TB, dir string, r *rand.Rand) {
-	names, err := filepath.Glob(filepath.Join(dir, "*"+removed))
+func undoRemovals(t testing.TB, dir string, r *rand.Rand) {
+	names, err := filepath.Glob(filepath.Join(dir, "*"+removedSuffix))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,7 +127,7 @@ func comeBack(t testing.TB, dir string, r *rand.Rand) {
 		if r.IntN(2) == 0 {
 			err = os.Remove(name)
 		} else {
-			err = os.Rename(name, strings.TrimSuffix(name, removed))
+			err = os.Rename(name, strings.TrimSuffix(name, removedSuffix))
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -137,7 +137,7 @@ func comeBack(t testing.TB, dir string, r *rand.Rand) {
 
 // crash simulates a power loss by discarding random parts of the unsynced data.
 func (c *crashFS) crash(t testing.TB, dir string, r *rand.Rand) {
-	comeBack(t, dir, r)
+	undoRemovals(t, dir, r)
 	names, err := filepath.Glob(filepath.Join(dir, "*.pack"))
 	if err != nil {
 		t.Fatal(err)

@@ -34,7 +34,7 @@ type damageLog struct {
 	anyLost atomic.Bool   // false only if there are no lost rows
 
 	mu        sync.Mutex
-	suspects  []stretch
+	suspects  []packRange
 	suspected map[uint32]bool // packs already queued by suspectPack
 }
 
@@ -44,9 +44,9 @@ func newDamageLog(db *kv.DB, log *slog.Logger, ix *index) *damageLog {
 
 // load initializes anyLost from the database.
 func (dl *damageLog) load() error {
-	err := dl.eachLost(func(Lost) error { return errEnough })
+	err := dl.eachLost(func(Lost) error { return errStop })
 	dl.anyLost.Store(err != nil)
-	if errors.Is(err, errEnough) {
+	if errors.Is(err, errStop) {
 		return nil
 	}
 	return err
@@ -60,7 +60,7 @@ func (dl *damageLog) notify() {
 }
 
 // suspect queues a range for Verifier.Check.
-func (dl *damageLog) suspect(x stretch) {
+func (dl *damageLog) suspect(x packRange) {
 	dl.mu.Lock()
 	if !slices.Contains(dl.suspects, x) {
 		dl.suspects = append(dl.suspects, x)
@@ -77,12 +77,12 @@ func (dl *damageLog) suspectPack(n uint32) {
 	dl.suspected[n] = true
 	dl.mu.Unlock()
 	if !seen {
-		dl.suspect(stretch{n, 0, wholePack})
+		dl.suspect(packRange{n, 0, packEnd})
 	}
 }
 
 // takeSuspects empties the queue and returns its content.
-func (dl *damageLog) takeSuspects() []stretch {
+func (dl *damageLog) takeSuspects() []packRange {
 	dl.mu.Lock()
 	defer dl.mu.Unlock()
 	suspects := dl.suspects
@@ -91,7 +91,7 @@ func (dl *damageLog) takeSuspects() []stretch {
 }
 
 // requeue returns unchecked ranges to the queue.
-func (dl *damageLog) requeue(all []stretch) {
+func (dl *damageLog) requeue(all []packRange) {
 	dl.mu.Lock()
 	defer dl.mu.Unlock()
 	dl.suspects = append(dl.suspects, all...)
@@ -99,7 +99,7 @@ func (dl *damageLog) requeue(all []stretch) {
 
 // markLost records that object k cannot be read at p, unless it has since been stored
 // elsewhere. If permanent is true, its pack row is deleted in the same batch.
-func (dl *damageLog) markLost(k key, p place, forGood bool) {
+func (dl *damageLog) markLost(k key, p packEntry, permanent bool) {
 	defer dl.index.lockRows()()
 	row := packKey(k)
 	v, ok, err := dl.db.Get(row)
@@ -108,7 +108,7 @@ func (dl *damageLog) markLost(k key, p place, forGood bool) {
 	}
 	dl.anyLost.Store(true)
 	b := dl.db.NewBatch()
-	if forGood {
+	if permanent {
 		b.Delete(row)
 	}
 	dl.setLost(b, k, int(p.raw))
@@ -159,9 +159,9 @@ func (dl *damageLog) needsRepair() (bool, error) {
 		if l.GivenUp {
 			return nil
 		}
-		return errEnough
+		return errStop
 	})
-	if errors.Is(err, errEnough) {
+	if errors.Is(err, errStop) {
 		return true, nil
 	}
 	return false, err
@@ -175,7 +175,7 @@ func (dl *damageLog) lostState(k key) (lost, abandoned bool, err error) {
 
 // hasUnknownLoss reports whether the list of lost objects may be incomplete.
 func (dl *damageLog) hasUnknownLoss() (bool, error) {
-	_, ok, err := dl.db.Get([]byte(keyDoubt))
+	_, ok, err := dl.db.Get([]byte(keyUnknownLoss))
 	return ok, err
 }
 
@@ -185,7 +185,7 @@ func (dl *damageLog) giveUp(nodes []id.Digest, clearUnknown bool) error {
 	defer dl.index.lockRows()()
 	b := dl.db.NewBatch()
 	if clearUnknown {
-		b.Delete([]byte(keyDoubt))
+		b.Delete([]byte(keyUnknownLoss))
 	}
 	for _, d := range nodes {
 		k := lostKey(key{Node, d})

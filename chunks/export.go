@@ -43,16 +43,16 @@ func (x *Export) Freeze(ctx context.Context) error {
 		return fmt.Errorf("freeze packs: %w", err)
 	}
 	for _, n := range numbers {
-		if err := x.take(n); err != nil {
+		if err := x.freezePack(n); err != nil {
 			return fmt.Errorf("freeze pack %q: %w", packName(n), err)
 		}
 	}
 	return nil
 }
 
-func (x *Export) take(n uint32) error {
+func (x *Export) freezePack(n uint32) error {
 	name := x.packs.path(n)
-	if _, virtual := x.packs.fs.(inFS); !virtual {
+	if _, virtual := x.packs.fs.(virtualFS); !virtual {
 		if err := os.Link(name, filepath.Join(x.dir, packName(n))); errors.Is(err, fs.ErrNotExist) {
 			return nil // just collected, and so not needed
 		}
@@ -110,11 +110,11 @@ func (x *Export) scan(n uint32, fn func(pack.Found) error) error {
 		if r.Resync && verifyRecord(key{Kind(r.Kind), r.ID}, r) != nil {
 			return nil
 		}
-		x.gap(n, end, r.Offset)
+		x.addGap(n, end, r.Offset)
 		end = r.Offset + r.Len()
 		return fn(r)
 	})
-	x.gap(n, end, size)
+	x.addGap(n, end, size)
 	return errors.Join(err, f.Close())
 }
 
@@ -126,14 +126,14 @@ func (x *Export) open(n uint32) (packFile, error) {
 	return f, err
 }
 
-func (x *Export) gap(n uint32, from, to int64) {
+func (x *Export) addGap(n uint32, from, to int64) {
 	if from < to {
 		x.gaps[n] = append(x.gaps[n], span{from, to})
 	}
 }
 
 // includes reports whether Records emitted the object.
-func (x *Export) gave(k key) (bool, error) {
+func (x *Export) includes(k key) (bool, error) {
 	if n, ok := zeroChunks()[k.id]; ok && k.kind == Chunk && n > 0 {
 		return true, nil // zero chunks are implicit
 	}
@@ -150,12 +150,12 @@ func (x *Export) gave(k key) (bool, error) {
 // Missing calls report for each object of f that Records did not emit, because it is not in a
 // pack, is corrupt or was stored after Freeze. The length of a manifest node is reported as 0.
 // fetch is used as in Store.Rows.
-func (x *Export) Lacks(ctx context.Context, f File, fetch Fetch, tell func(k Kind, d id.Digest, length int) error) error {
+func (x *Export) Lacks(ctx context.Context, f File, fetch Fetch, report func(k Kind, d id.Digest, length int) error) error {
 	one := func(k Kind, d id.Digest, length int) error {
-		if ok, err := x.gave(key{k, d}); ok || err != nil {
+		if ok, err := x.includes(key{k, d}); ok || err != nil {
 			return err
 		}
-		return tell(k, d, length)
+		return report(k, d, length)
 	}
 	for r, err := range x.objects.walk(ctx, f, fetch, func(d id.Digest) error { return one(Node, d, 0) }) {
 		if err == nil {

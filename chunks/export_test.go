@@ -26,7 +26,7 @@ func records(t *testing.T, x *Export) (all []byte, n int) {
 }
 
 // appendMissing appends records for the objects of f that x did not emit, and counts them.
-func lacks(t *testing.T, r *rig, x *Export, f File, all []byte) ([]byte, int) {
+func appendMissing(t *testing.T, r *testStore, x *Export, f File, all []byte) ([]byte, int) {
 	t.Helper()
 	n := 0
 	err := x.Lacks(t.Context(), f, nil, func(k Kind, d id.Digest, _ int) error {
@@ -45,7 +45,7 @@ func lacks(t *testing.T, r *rig, x *Export, f File, all []byte) ([]byte, int) {
 // missing.
 func TestExport(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, func(o *Options) { o.PackBytes = 1 << 20 })
+	r := newTestStore(t, func(o *Options) { o.PackBytes = 1 << 20 })
 	packed, located := noise(1, 3<<20), append(text(2, 3<<20), make([]byte, 1<<20)...)
 	fp := r.ingest(packed, Pack)
 	r.files.set(7, located)
@@ -62,28 +62,28 @@ func TestExport(t *testing.T) {
 		t.Fatal(err)
 	}
 	all, _ := records(t, x)
-	all, n := lacks(t, r, x, fp, all)
+	all, n := appendMissing(t, r, x, fp, all)
 	if n != 0 {
 		t.Errorf("%d objects of a packed file reported missing, want 0", n)
 	}
-	if all, n = lacks(t, r, x, fl, all); n == 0 {
+	if all, n = appendMissing(t, r, x, fl, all); n == 0 {
 		t.Error("located chunks were not reported missing")
 	}
-	if _, n = lacks(t, r, x, later, nil); n == 0 {
+	if _, n = appendMissing(t, r, x, later, nil); n == 0 {
 		t.Error("objects stored after Freeze were not reported missing")
 	}
-	to := newRig(t)
+	to := newTestStore(t)
 	if _, err := to.Import(t.Context(), all); err != nil {
 		t.Fatal(err)
 	}
 	to.reopen()
-	to.mustHold(fp, packed)
-	to.mustHold(fl, located)
+	to.checkContent(fp, packed)
+	to.checkContent(fl, located)
 }
 
-func TestExportOfADamagedPack(t *testing.T) {
+func TestExportReportsCorruptRecords(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	data := noise(1, 1<<20)
 	f := r.ingest(data, Pack)
 	r.sync()
@@ -101,34 +101,34 @@ func TestExportOfADamagedPack(t *testing.T) {
 		t.Fatal(err)
 	}
 	all, _ := records(t, x)
-	var told []id.Digest
+	var missing []id.Digest
 	err = x.Lacks(t.Context(), f, nil, func(_ Kind, d id.Digest, _ int) error {
-		told = append(told, d)
+		missing = append(missing, d)
 		return nil
 	})
-	if err != nil || len(told) != 1 {
-		t.Fatalf("%d objects reported missing, want 1: %v", len(told), err)
+	if err != nil || len(missing) != 1 {
+		t.Fatalf("%d objects reported missing, want 1: %v", len(missing), err)
 	}
-	to := newRig(t)
+	to := newTestStore(t)
 	if _, err := to.Import(t.Context(), all); err != nil {
 		t.Fatal(err)
 	}
 	for p, err := range to.Assemble(t.Context(), f, nil) {
-		if err != nil || p.Local == (p.ID == told[0]) {
+		if err != nil || p.Local == (p.ID == missing[0]) {
 			t.Errorf("chunk %s: Local = %v, error %v", p.ID.Short(), p.Local, err)
 		}
 	}
 }
 
-func TestImportTakesNothingWrong(t *testing.T) {
+func TestImportRejectsInvalidRecords(t *testing.T) {
 	t.Parallel()
 	good, other := text(1, 5000), noise(2, 5000)
 	records := AppendRecord(AppendRecord(nil, Chunk, id.Sum(good), good), Chunk, id.Sum(other), other)
-	lie := AppendRecord(nil, Chunk, id.Sum(good), other) // valid checksums but the wrong hash
+	forged := AppendRecord(nil, Chunk, id.Sum(good), other) // valid checksums but the wrong hash
 	flip := bytes.Clone(records)
 	flip[len(flip)-1] ^= 1
-	for name, b := range map[string][]byte{"wrong hash": lie, "a flipped bit": flip, "truncated": records[:len(records)-1]} {
-		r := newRig(t)
+	for name, b := range map[string][]byte{"wrong hash": forged, "a flipped bit": flip, "truncated": records[:len(records)-1]} {
+		r := newTestStore(t)
 		if _, err := r.Import(t.Context(), b); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -139,7 +139,7 @@ func TestImportTakesNothingWrong(t *testing.T) {
 			t.Errorf("%s: a part was stored", name)
 		}
 	}
-	r := newRig(t)
+	r := newTestStore(t)
 	for range 2 { // the second import is fully deduplicated
 		if n, err := r.Import(context.Background(), records); n != 2 || err != nil {
 			t.Errorf("%d objects, %v", n, err)

@@ -10,14 +10,14 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-var errNowhere = errors.New("no known location")
+var errNoLocation = errors.New("no known location")
 
 // An openFunc opens a clone or working file by number. The caller calls done when it has
 // finished reading.
 type openFunc func(file uint64) (r io.ReaderAt, done func(), err error)
 
 // A trustedFile is read without verification for as long as it is unchanged.
-type served struct{ Unchanged }
+type trustedFile struct{ Unchanged }
 
 // The fileReader reads chunks from clones and working files.
 type fileReader struct {
@@ -53,18 +53,18 @@ func (fr *fileReader) readAny(d id.Digest, buf []byte, open openFunc) ([]byte, e
 	if err != nil {
 		return nil, err
 	}
-	var why error
+	var cause error
 	for _, l := range locs {
 		b, err := fr.readLocation(l, buf, open)
 		if err == nil {
 			return b, nil
 		}
-		why = err
+		cause = err
 	}
-	if why == nil {
-		why = errNowhere
+	if cause == nil {
+		cause = errNoLocation
 	}
-	return nil, why
+	return nil, cause
 }
 
 // readLocation reads and verifies the chunk at l. It deletes the location if the file is gone
@@ -74,7 +74,7 @@ func (fr *fileReader) readLocation(l location, buf []byte, open openFunc) ([]byt
 	if err == nil {
 		b := grow(buf, l.Len)
 		err = pack.ReadFull(r, b, l.Offset)
-		if f, ok := r.(served); err == nil && !(ok && f.Unchanged.Unchanged()) { // must be checked after the read
+		if f, ok := r.(trustedFile); err == nil && !(ok && f.Unchanged.Unchanged()) { // must be checked after the read
 			err = Verify(Chunk, l.ID, b)
 		}
 		done()
@@ -83,9 +83,9 @@ func (fr *fileReader) readLocation(l location, buf []byte, open openFunc) ([]byt
 		}
 	}
 	switch {
-	case isClone(l.file) && spoilt(err):
+	case isClone(l.file) && isDamage(err):
 		fr.cloneSet.markDamaged(l, err)
-	case gone(err):
+	case isPermanent(err):
 		fr.index.deleteIfEqual(locationKey(l.ID, l.file, l.Offset), lengthValue(l.Len))
 	}
 	return nil, fmt.Errorf("file %d at %d: %w", l.file, l.Offset, err)
@@ -93,7 +93,7 @@ func (fr *fileReader) readLocation(l location, buf []byte, open openFunc) ([]byt
 
 // inClone reports whether a clone that is not in exclude has an intact copy of a chunk. The
 // copy is read unless it has been verified since Open.
-func (fr *fileReader) inClone(k key, but ...uint64) (bool, error) {
+func (fr *fileReader) inClone(k key, exclude ...uint64) (bool, error) {
 	if k.kind != Chunk {
 		return false, nil
 	}
@@ -102,12 +102,12 @@ func (fr *fileReader) inClone(k key, but ...uint64) (bool, error) {
 		return false, err
 	}
 	for _, l := range locs {
-		if slices.Contains(but, l.file) {
+		if slices.Contains(exclude, l.file) {
 			continue
 		}
-		if _, whole, err := fr.cloneSet.content(l.file); err != nil {
+		if _, registered, err := fr.cloneSet.content(l.file); err != nil {
 			return false, err
-		} else if !whole {
+		} else if !registered {
 			continue // being added or dropped, and so unreadable
 		}
 		if fr.cloneSet.verified.has(k) {

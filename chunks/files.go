@@ -119,7 +119,7 @@ func (wf *Files) packUnique(ctx context.Context, n uint64, r io.ReaderAt) error 
 // the checks matters: Retire deletes a file's rows before it clears the retiring mark.
 func (wf *Files) willRemain(l location) bool {
 	wf.mu.RLock()
-	retires := wf.retiring[l.file] > 0
+	retiring := wf.retiring[l.file] > 0
 	wf.mu.RUnlock()
-	return !retires && wf.locations.contains(l)
+	return !retiring && wf.locations.contains(l)
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
-func (r *rig) countRows(prefix string) (n int) {
+func (r *testStore) countRows(prefix string) (n int) {
 	it, err := r.o.KV.Iter([]byte(prefix), kv.PrefixEnd([]byte(prefix)))
 	if err != nil {
 		r.t.Fatal(err)
@@ -28,7 +28,7 @@ func (r *rig) countRows(prefix string) (n int) {
 	return n
 }
 
-func (r *rig) unpacked(f File) int64 {
+func (r *testStore) unpacked(f File) int64 {
 	r.t.Helper()
 	n, err := r.Unpacked(context.Background(), f)
 	if err != nil {
@@ -41,17 +41,17 @@ func TestLocate(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
 	for _, n := range []int{1, 50000, 6 << 20} {
-		r := newRig(t)
+		r := newTestStore(t)
 		b := noise(n, n)
 		r.files.set(9, b)
 		f := r.ingest(b, Locate(9))
 		if got := r.unpacked(f); got != int64(n) {
 			t.Errorf("%d of %d bytes unpacked", got, n)
 		}
-		r.mustHold(f, b)
+		r.checkContent(f, b)
 		r.sync()
 		r.reopen()
-		r.mustHold(f, b)
+		r.checkContent(f, b)
 
 		rd := r.Reader()
 		opens := r.files.opens
@@ -82,13 +82,13 @@ func TestLocate(t *testing.T) {
 			t.Error("Drop left rows in the index")
 		}
 		r.reopen()
-		r.mustHold(f, b)
+		r.checkContent(f, b)
 	}
 }
 
 func TestDropFiles(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	b := noise(3, 300<<10)
 	var drop []uint64
 	for n := uint64(1); n <= 20; n++ {
@@ -114,12 +114,12 @@ func TestDropFiles(t *testing.T) {
 
 func TestChangedLocationIsForgotten(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	b := noise(1, 1<<20)
 	r.files.set(1, b)
 	f := r.ingest(b, Locate(1))
 	rows := r.rows(f)
-	was := r.countRows(prefixLocation)
+	before := r.countRows(prefixLocation)
 
 	bad := slices.Clone(b)
 	bad[rows[2].Offset+5] ^= 1
@@ -133,8 +133,8 @@ func TestChangedLocationIsForgotten(t *testing.T) {
 			t.Errorf("Has still returns true for chunk %d", i)
 		}
 	}
-	if got := r.countRows(prefixLocation); got != was-2 {
-		t.Errorf("%d locations, were %d", got, was)
+	if got := r.countRows(prefixLocation); got != before-2 {
+		t.Errorf("%d locations, were %d", got, before)
 	}
 	if _, err := r.Get(context.Background(), rows[0].ID, Chunk, nil); err != nil {
 		t.Errorf("a chunk that did not change: %v", err)
@@ -144,9 +144,9 @@ func TestChangedLocationIsForgotten(t *testing.T) {
 	if err := r.Files().Add(context.Background(), 2, f); err != nil {
 		t.Fatal(err)
 	}
-	r.mustHold(f, b)
+	r.checkContent(f, b)
 	r.files.set(1, nil)
-	r.mustHold(f, b)
+	r.checkContent(f, b)
 	if err := r.PackFile(context.Background(), f, bytes.NewReader(bad)); !errors.Is(err, ErrChanged) {
 		t.Errorf("pack a changed file: %v", err)
 	}
@@ -155,10 +155,10 @@ func TestChangedLocationIsForgotten(t *testing.T) {
 	}
 }
 
-func TestPackOnly(t *testing.T) {
+func TestPackUnique(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
-	r := newRig(t)
+	r := newTestStore(t)
 	a, b := noise(1, 3<<20), noise(2, 3<<20)
 	r.files.set(1, slices.Concat(a, b))
 	f1 := r.ingest(slices.Concat(a, b), Locate(1))
@@ -177,7 +177,7 @@ func TestPackOnly(t *testing.T) {
 	if err := r.Files().Drop(1); err != nil {
 		t.Fatal(err)
 	}
-	r.mustHold(f1, slices.Concat(a, b))
+	r.checkContent(f1, slices.Concat(a, b))
 	// Remove file 2 as well, after one of its chunks has changed.
 	bad := slices.Clone(a)
 	bad[1<<20] ^= 1
@@ -204,7 +204,7 @@ func TestPackOnly(t *testing.T) {
 
 func TestPackModeDoesNotTrustLocations(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	b := noise(1, 300000)
 	r.files.set(1, b)
 	r.ingest(b, Locate(1))
@@ -214,9 +214,9 @@ func TestPackModeDoesNotTrustLocations(t *testing.T) {
 	}
 }
 
-func TestAddLocationsRefusesNonsense(t *testing.T) {
+func TestAddLocationsRejectsInvalidRows(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	for _, row := range []Row{{Len: 0}, {Len: MaxChunk + 1}, {Len: 1, Offset: -1}} {
 		if err := r.Files().AddLocations(1, []Row{row}); err == nil {
 			t.Errorf("%+v accepted", row)
@@ -225,43 +225,43 @@ func TestAddLocationsRefusesNonsense(t *testing.T) {
 }
 
 // Files that share chunks can be retired concurrently without losing any.
-func TestRetireTogether(t *testing.T) {
+func TestRetireConcurrent(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
 	for seed := range testutil.Scale(4, 20) {
-		r := newRig(t)
+		r := newTestStore(t)
 		a, b := noise(2*seed+1, 300<<10), noise(2*seed+2, 300<<10)
-		held := make([][]byte, 8)
-		files := make([]File, len(held))
-		for i := range held {
-			held[i] = slices.Concat(a, b)
+		contents := make([][]byte, 8)
+		files := make([]File, len(contents))
+		for i := range contents {
+			contents[i] = slices.Concat(a, b)
 			if i%2 == 1 {
-				held[i] = slices.Concat(b, a)
+				contents[i] = slices.Concat(b, a)
 			}
-			r.files.set(uint64(i+1), held[i])
-			files[i] = r.ingest(held[i], Locate(uint64(i+1)))
+			r.files.set(uint64(i+1), contents[i])
+			files[i] = r.ingest(contents[i], Locate(uint64(i+1)))
 		}
 		var g sync.WaitGroup
-		for i := range held {
+		for i := range contents {
 			g.Go(func() {
-				if err := r.Files().Retire(ctx, uint64(i+1), bytes.NewReader(held[i])); err != nil {
+				if err := r.Files().Retire(ctx, uint64(i+1), bytes.NewReader(contents[i])); err != nil {
 					t.Error(err)
 				}
 				r.files.set(uint64(i+1), nil)
 			})
 		}
 		g.Wait()
-		for i := range held {
-			r.mustHold(files[i], held[i])
+		for i := range contents {
+			r.checkContent(files[i], contents[i])
 		}
 	}
 }
 
 // Retire must not rely on a file whose own retirement finishes while it is being read.
-func TestRetireSeesTheOtherGo(t *testing.T) {
+func TestRetireIgnoresJustRetiredFile(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
-	r := newRig(t)
+	r := newTestStore(t)
 	b := noise(1, 300<<10)
 	for n := uint64(1); n <= 2; n++ {
 		r.files.set(n, b)
@@ -287,7 +287,7 @@ func TestRetireSeesTheOtherGo(t *testing.T) {
 	r.files.opened = nil
 	r.files.set(1, nil)
 	r.files.set(2, nil)
-	r.mustHold(f, b)
+	r.checkContent(f, b)
 }
 
 // Rescue packs the intact chunks of a modified file even if another file has them, since that
@@ -295,7 +295,7 @@ func TestRetireSeesTheOtherGo(t *testing.T) {
 func TestRescueReliesOnNoFile(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
-	r := newRig(t)
+	r := newTestStore(t)
 	a, b := noise(1, 9000), noise(2, 9000) // a chunk each
 	both := slices.Concat(a, b)
 	r.files.set(1, both)
@@ -318,16 +318,16 @@ func TestRescueReliesOnNoFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.files.set(1, nil)
-	r.mustHold(f, b)
+	r.checkContent(f, b)
 }
 
 // hookReader calls once on reads after the start of the file.
-type goneMeanwhile struct {
+type hookReader struct {
 	io.ReaderAt
 	once func()
 }
 
-func (g goneMeanwhile) ReadAt(b []byte, off int64) (int, error) {
+func (g hookReader) ReadAt(b []byte, off int64) (int, error) {
 	if off > 0 {
 		g.once()
 	}
@@ -335,16 +335,16 @@ func (g goneMeanwhile) ReadAt(b []byte, off int64) (int, error) {
 }
 
 // Retiring a file does not lose the chunks that it shares with a running Ingest.
-func TestB27SharedFileGoesDuringIngest(t *testing.T) {
+func TestRetireDuringIngest(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
 	b := noise(1, 6<<20)
 	for name, m := range map[string]Mode{"packed": Pack, "located": Locate(2)} {
-		r := newRig(t)
+		r := newTestStore(t)
 		r.files.set(1, b)
 		r.files.set(2, b)
 		r.ingest(b, Locate(1))
-		f, err := r.Ingest(ctx, goneMeanwhile{bytes.NewReader(b), sync.OnceFunc(func() {
+		f, err := r.Ingest(ctx, hookReader{bytes.NewReader(b), sync.OnceFunc(func() {
 			if err := errors.Join(r.Files().Retire(ctx, 1, bytes.NewReader(b)), r.Files().Drop(1)); err != nil {
 				t.Errorf("%s: %v", name, err)
 			}
@@ -353,19 +353,19 @@ func TestB27SharedFileGoesDuringIngest(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		r.mustHold(f, b)
+		r.checkContent(f, b)
 		if m == Pack {
 			r.files.set(2, nil)
-			r.mustHold(f, b)
+			r.checkContent(f, b)
 		}
 	}
 }
 
 // Retire packs all intact chunks of a file that is still being written. Another file may rely
 // on them when it is retired next.
-func TestRetireOfAFileInUse(t *testing.T) {
+func TestRetireModifiedFile(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	a, b := noise(1, 9000), noise(2, 9000)
 	both := slices.Concat(a, b)
 	r.files.set(1, both)

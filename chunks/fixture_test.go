@@ -20,16 +20,16 @@ func fixtureObjects() [][]byte {
 // regenerates them, which must not be done for a released format.
 func TestOldPacks(t *testing.T) {
 	t.Parallel()
-	sound := filepath.Join("testdata", "v1", "sound.pack")
+	intact := filepath.Join("testdata", "v1", "sound.pack")
 	damaged := filepath.Join("testdata", "v1", "damaged.pack")
 	if *update {
-		writeFixtures(t, sound, damaged)
+		writeFixtures(t, intact, damaged)
 	}
 	for _, c := range []struct {
 		file    string
 		missing map[int]bool
 	}{
-		{sound, nil},
+		{intact, nil},
 		// The second record has a flipped bit, the third has an overwritten header and the last
 		// is truncated.
 		{damaged, map[int]bool{1: true, 2: true, 4: true}},
@@ -38,7 +38,7 @@ func TestOldPacks(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := newRig(t, func(o *Options) {
+		r := newTestStore(t, func(o *Options) {
 			if err := os.Mkdir(o.Dir, 0o700); err != nil {
 				t.Fatal(err)
 			}
@@ -57,17 +57,17 @@ func TestOldPacks(t *testing.T) {
 		}
 		// The store must still accept writes.
 		for _, b := range fixtureObjects() {
-			r.mustHold(r.ingest(b, Pack), b)
+			r.checkContent(r.ingest(b, Pack), b)
 		}
 		r.reopen()
 		for _, b := range fixtureObjects() {
-			r.mustHold(r.ingest(b, Pack), b)
+			r.checkContent(r.ingest(b, Pack), b)
 		}
 	}
 }
 
-func writeFixtures(t *testing.T, sound, damaged string) {
-	r := newRig(t)
+func writeFixtures(t *testing.T, intact, damaged string) {
+	r := newTestStore(t)
 	at := map[int]int64{}
 	for i, b := range fixtureObjects() {
 		if err := r.Put(context.Background(), Chunk, id.Sum(b), b); err != nil {
@@ -80,10 +80,10 @@ func writeFixtures(t *testing.T, sound, damaged string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.MkdirAll(filepath.Dir(sound), 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Dir(intact), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(sound, b, 0o644); err != nil {
+	if err := os.WriteFile(intact, b, 0o644); err != nil {
 		t.Fatal(err)
 	}
 	b[at[2]-1] ^= 1

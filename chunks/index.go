@@ -30,19 +30,19 @@ type index struct {
 	rowMu sync.Mutex
 
 	mu             sync.RWMutex
-	pending        map[key]place // written and waiting for a sync round
-	syncing        map[key]place // being made durable by the current round
-	recent         map[key]place // cache of recently written rows
-	locationsDirty bool          // location rows were written since the last round
+	pending        map[key]packEntry // written and waiting for a sync round
+	syncing        map[key]packEntry // being made durable by the current round
+	recent         map[key]packEntry // cache of recently written rows
+	locationsDirty bool              // location rows were written since the last round
 }
 
 func newIndex(db *kv.DB, log *slog.Logger) *index {
-	return &index{db: db, log: log, pending: make(map[key]place), recent: make(map[key]place)}
+	return &index{db: db, log: log, pending: make(map[key]packEntry), recent: make(map[key]packEntry)}
 }
 
 // find returns the pack entry of an object without pinning it. Callers that rely on the object
 // staying in the store must use pinSet.lookup.
-func (ix *index) find(k key) (place, bool, error) {
+func (ix *index) find(k key) (packEntry, bool, error) {
 	ix.mu.RLock()
 	p, ok := ix.pending[k]
 	if !ok {
@@ -60,20 +60,20 @@ func (ix *index) find(k key) (place, bool, error) {
 	c.key = appendPackKey(c.key[:0], k)
 	v, ok, err := ix.db.Read(c.key, c.value)
 	if err != nil || !ok {
-		return place{}, false, err
+		return packEntry{}, false, err
 	}
 	c.value = v
-	p, err = decodePlace(k.kind, v)
+	p, err = decodePackEntry(k.kind, v)
 	if err != nil {
 		ix.log.Error("ignoring a malformed chunk index entry", "object", k.id, "error", err)
 		ix.deleteIfEqual(packKey(k), v)
-		return place{}, false, nil
+		return packEntry{}, false, nil
 	}
 	return p, true, nil
 }
 
 // each calls fn for every pack row, ordered by kind and ID.
-func (ix *index) each(ctx context.Context, fn func(key, place) error) (err error) {
+func (ix *index) each(ctx context.Context, fn func(key, packEntry) error) (err error) {
 	it, err := ix.db.Iter([]byte(prefixPack), kv.PrefixEnd([]byte(prefixPack)))
 	if err != nil {
 		return err
@@ -96,18 +96,18 @@ func (ix *index) each(ctx context.Context, fn func(key, place) error) (err error
 
 // count returns the number of packed objects that have index rows.
 func (ix *index) count(ctx context.Context) (n int64, err error) {
-	err = ix.each(ctx, func(key, place) error { n++; return nil })
+	err = ix.each(ctx, func(key, packEntry) error { n++; return nil })
 	return n, err
 }
 
 // addPending adds the records of a batch that was written to pack n at offset
 // off. It returns the number of pending objects.
-func (ix *index) addPending(objs []object, n uint32, off int64) int {
+func (ix *index) addPending(objs []batchEntry, n uint32, off int64) int {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
 	for _, o := range objs {
 		o.pack, o.off = n, o.off+uint32(off)
-		ix.pending[o.key] = o.place
+		ix.pending[o.key] = o.packEntry
 	}
 	return len(ix.pending)
 }
@@ -133,10 +133,10 @@ func (ix *index) markLocationsDirty() {
 
 // startSync hands the pending entries to a sync round. The round may read the
 // map until it calls finishSync.
-func (ix *index) startSync() (entries map[key]place, locationsDirty bool) {
+func (ix *index) startSync() (entries map[key]packEntry, locationsDirty bool) {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
-	ix.syncing, ix.pending = ix.pending, make(map[key]place)
+	ix.syncing, ix.pending = ix.pending, make(map[key]packEntry)
 	locationsDirty, ix.locationsDirty = ix.locationsDirty, false
 	return ix.syncing, locationsDirty
 }
@@ -151,7 +151,7 @@ func (ix *index) finishSync() {
 
 // cacheRecent adds newly synced entries to the cache and may retain the map. The caller must
 // hold mu.
-func (ix *index) cacheRecent(places map[key]place) {
+func (ix *index) cacheRecent(places map[key]packEntry) {
 	switch n := len(places); {
 	case n == 0 || n > 2*maxRecent:
 	case n+len(ix.recent) > maxRecent:
@@ -165,11 +165,11 @@ func (ix *index) cacheRecent(places map[key]place) {
 func (ix *index) releaseCache() {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
-	ix.recent = make(map[key]place)
+	ix.recent = make(map[key]packEntry)
 }
 
 // forget removes the in-memory entries for the corrupt copy of k at p.
-func (ix *index) forget(k key, p place) {
+func (ix *index) forget(k key, p packEntry) {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
 	if ix.pending[k] == p {
@@ -208,7 +208,7 @@ func (ix *index) remove(keys []key) error {
 
 // addIfAbsent indexes an object that has no pack row and clears its lost row. It reports
 // whether it did so.
-func (ix *index) addIfAbsent(k key, p place) (bool, error) {
+func (ix *index) addIfAbsent(k key, p packEntry) (bool, error) {
 	defer ix.lockRows()()
 	if _, ok, err := ix.db.Get(packKey(k)); ok || err != nil {
 		return false, err
@@ -220,10 +220,10 @@ func (ix *index) addIfAbsent(k key, p place) (bool, error) {
 }
 
 // deleteIfEqual deletes a row if it still has the given value.
-func (ix *index) deleteIfEqual(row, what []byte) {
+func (ix *index) deleteIfEqual(row, value []byte) {
 	defer ix.lockRows()()
 	v, ok, err := ix.db.Get(row)
-	if err != nil || !ok || string(v) != string(what) {
+	if err != nil || !ok || string(v) != string(value) {
 		return
 	}
 	b := ix.db.NewBatch()
@@ -235,27 +235,27 @@ func (ix *index) deleteIfEqual(row, what []byte) {
 
 // watermark returns the offset up to which pack n has been indexed, or 0 if there is none.
 func (ix *index) watermark(n uint32) (int64, error) {
-	v, ok, err := ix.db.Get(markKey(n))
+	v, ok, err := ix.db.Get(watermarkKey(n))
 	if err != nil || !ok {
 		return 0, err
 	}
 	if len(v) != 8 {
-		ix.log.Error("ignoring a malformed watermark; the pack will be reindexed", "pack", packName(n), "error", errRow)
+		ix.log.Error("ignoring a malformed watermark; the pack will be reindexed", "pack", packName(n), "error", errMalformedRow)
 		return 0, nil
 	}
 	return int64(binary.LittleEndian.Uint64(v)), nil
 }
 
 // watermarks returns the indexed range of each pack, ordered by pack number.
-func (ix *index) watermarks() (out []stretch, err error) {
-	it, err := ix.db.Iter([]byte(prefixMark), kv.PrefixEnd([]byte(prefixMark)))
+func (ix *index) watermarks() (out []packRange, err error) {
+	it, err := ix.db.Iter([]byte(prefixWatermark), kv.PrefixEnd([]byte(prefixWatermark)))
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
 	for it.Next() {
-		if k, v := it.Key(), it.Value(); len(k) == len(prefixMark)+4 && len(v) == 8 {
-			out = append(out, stretch{pack: binary.BigEndian.Uint32(k[len(prefixMark):]), to: int64(binary.LittleEndian.Uint64(v))})
+		if k, v := it.Key(), it.Value(); len(k) == len(prefixWatermark)+4 && len(v) == 8 {
+			out = append(out, packRange{pack: binary.BigEndian.Uint32(k[len(prefixWatermark):]), to: int64(binary.LittleEndian.Uint64(v))})
 		}
 	}
 	return out, nil
@@ -263,21 +263,21 @@ func (ix *index) watermarks() (out []stretch, err error) {
 
 func (ix *index) setWatermark(n uint32, end int64) error {
 	b := ix.db.NewBatch()
-	b.Set(markKey(n), markValue(end))
+	b.Set(watermarkKey(n), watermarkValue(end))
 	return b.Commit(false)
 }
 
 // condemned returns the packs that are scheduled for removal, as the keys of a map.
 func (ix *index) condemned() (out map[uint32]int64, err error) {
-	it, err := ix.db.Iter([]byte(prefixDead), kv.PrefixEnd([]byte(prefixDead)))
+	it, err := ix.db.Iter([]byte(prefixCondemned), kv.PrefixEnd([]byte(prefixCondemned)))
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
 	out = make(map[uint32]int64)
 	for it.Next() {
-		if k := it.Key(); len(k) == len(prefixDead)+4 {
-			out[binary.BigEndian.Uint32(k[len(prefixDead):])] = 0
+		if k := it.Key(); len(k) == len(prefixCondemned)+4 {
+			out[binary.BigEndian.Uint32(k[len(prefixCondemned):])] = 0
 		}
 	}
 	return out, nil
@@ -286,24 +286,24 @@ func (ix *index) condemned() (out map[uint32]int64, err error) {
 // excludeReferenced deletes from round every pack that an index entry refers to, whether synced
 // or not.
 func (ix *index) excludeReferenced(ctx context.Context, round map[uint32]int64) error {
-	was := len(round)
+	before := len(round)
 	ix.mu.Lock()
 	for k, p := range ix.recent {
 		if _, ok := round[p.pack]; ok {
 			delete(ix.recent, k) // only a cache of the rows
 		}
 	}
-	for _, m := range []map[key]place{ix.pending, ix.syncing} {
+	for _, m := range []map[key]packEntry{ix.pending, ix.syncing} {
 		for _, p := range m {
 			delete(round, p.pack)
 		}
 	}
 	ix.mu.Unlock()
-	err := ix.each(ctx, func(_ key, p place) error {
+	err := ix.each(ctx, func(_ key, p packEntry) error {
 		delete(round, p.pack)
 		return nil
 	})
-	if n := was - len(round); n > 0 {
+	if n := before - len(round); n > 0 {
 		ix.log.Warn("keeping packs that contain objects that could not be copied", "packs", n)
 	}
 	return err
@@ -311,7 +311,7 @@ func (ix *index) excludeReferenced(ctx context.Context, round map[uint32]int64) 
 
 // nextPackNumber returns a number greater than last and than that of any collected pack.
 func (ix *index) nextPackNumber(last uint32) (uint32, error) {
-	v, ok, err := ix.db.Get([]byte(keyNext))
+	v, ok, err := ix.db.Get([]byte(keyNextPack))
 	if err != nil || !ok || len(v) != 4 {
 		return last + 1, err
 	}

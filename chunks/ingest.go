@@ -24,7 +24,7 @@ const (
 	// maxWorkers batches, an Ingest uses less than 32 MiB.
 	blockBytes = 2 << 20
 	// flushBytes is the size at which a batch of records is written.
-	outBytes = 512 << 10
+	flushBytes = 512 << 10
 )
 
 // The ingester deduplicates incoming data and passes new objects to the writer.
@@ -115,7 +115,7 @@ func (in *ingester) newTree(ctx context.Context) *treeBuilder {
 
 // storeChunks fills in the IDs of rows and, unless m.Locate is set, packs the new chunks. data
 // is the file's content starting at offset base.
-func (in *ingester) storeChunks(ctx context.Context, data []byte, base int64, rows []Row, m Mode, g *gauge) error {
+func (in *ingester) storeChunks(ctx context.Context, data []byte, base int64, rows []Row, m Mode, g *compressProbe) error {
 	b := getBatch()
 	defer putBatch(b)
 	for i := range rows {
@@ -132,7 +132,7 @@ func (in *ingester) storeChunks(ctx context.Context, data []byte, base int64, ro
 			continue
 		}
 		b.add(k, c, g)
-		if len(b.buf) >= outBytes {
+		if len(b.buf) >= flushBytes {
 			if err := in.writer.flush(ctx, b); err != nil {
 				return err
 			}
@@ -188,7 +188,7 @@ func (in *ingester) putNodes(ctx context.Context, nodes [][]byte) ([]id.Digest, 
 		} else if !ok && !b.has(k) {
 			b.add(k, data, nil)
 		}
-		if len(b.buf) >= outBytes {
+		if len(b.buf) >= flushBytes {
 			if err := in.writer.flush(ctx, b); err != nil {
 				return nil, err
 			}
@@ -205,7 +205,7 @@ func (in *ingester) importRecords(ctx context.Context, b []byte) (n int, err err
 		if ok, err := in.objects.stored(k); ok || err != nil || t.has(k) {
 			return err
 		}
-		t.objs = append(t.objs, object{k, place{off: uint32(len(t.buf)), stored: r.Stored, raw: r.Raw, flags: r.Flags}})
+		t.objs = append(t.objs, batchEntry{k, packEntry{off: uint32(len(t.buf)), stored: r.Stored, raw: r.Raw, flags: r.Flags}})
 		t.buf = append(t.buf, whole...)
 		return nil
 	})
@@ -216,28 +216,28 @@ func (in *ingester) importRecords(ctx context.Context, b []byte) (n int, err err
 }
 
 // ensureStored implements Store.EnsureStored.
-func (in *ingester) ensureStored(ctx context.Context, ids []id.Digest, within time.Duration, room func() error) (held []bool, err error) {
-	for end := time.Now().Add(within); len(held) < len(ids) && (len(held) == 0 || time.Now().Before(end)); {
+func (in *ingester) ensureStored(ctx context.Context, ids []id.Digest, limit time.Duration, checkSpace func() error) (stored []bool, err error) {
+	for end := time.Now().Add(limit); len(stored) < len(ids) && (len(stored) == 0 || time.Now().Before(end)); {
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		k := key{Chunk, ids[len(held)]}
-		is, err := in.objects.stored(k)
-		if err == nil && !is {
-			is, err = in.packLocated(ctx, k, room)
+		k := key{Chunk, ids[len(stored)]}
+		ok, err := in.objects.stored(k)
+		if err == nil && !ok {
+			ok, err = in.packLocated(ctx, k, checkSpace)
 		}
 		if err != nil {
 			return nil, err
 		}
-		held = append(held, is)
+		stored = append(stored, ok)
 	}
-	return held, in.writer.sync(ctx)
+	return stored, in.writer.sync(ctx)
 }
 
 // packLocated copies a chunk from a working file into a pack. It returns false if no file
 // contains the chunk or there is no space.
-func (in *ingester) packLocated(ctx context.Context, k key, room func() error) (bool, error) {
-	if room == nil || !in.objects.has(k) || room() != nil {
+func (in *ingester) packLocated(ctx context.Context, k key, checkSpace func() error) (bool, error) {
+	if checkSpace == nil || !in.objects.has(k) || checkSpace() != nil {
 		return false, nil
 	}
 	buf := getBuf(MaxChunk)
@@ -261,7 +261,7 @@ func (in *ingester) packFile(ctx context.Context, f File, r io.ReaderAt) error {
 }
 
 // packTaskBytes is the approximate amount that one task of packRows reads.
-const packTask = 1 << 20
+const packTaskBytes = 1 << 20
 
 // packRows reads the given chunks from r and packs them, except those that are already stored
 // or for which skip returns true. skip may be nil.
@@ -270,7 +270,7 @@ func (in *ingester) packRows(ctx context.Context, rows iter.Seq2[Row, error], r 
 		return err
 	}
 	var (
-		g       gauge
+		g       compressProbe
 		mu      sync.Mutex
 		changed []id.Digest // a sample for the error message
 		count   int
@@ -298,7 +298,7 @@ func (in *ingester) packRows(ctx context.Context, rows iter.Seq2[Row, error], r 
 			break
 		}
 		task = append(task, row)
-		if bytes += row.Len; bytes >= packTask {
+		if bytes += row.Len; bytes >= packTaskBytes {
 			start(task)
 			task, bytes = nil, 0
 		}
@@ -318,7 +318,7 @@ func (in *ingester) packRows(ctx context.Context, rows iter.Seq2[Row, error], r 
 
 // packTask packs one group of rows for packRows. It calls changed for each chunk
 // that r no longer contains.
-func (in *ingester) packTask(ctx context.Context, rows []Row, r io.ReaderAt, skip func(Row) bool, g *gauge, changed func(id.Digest)) error {
+func (in *ingester) packTask(ctx context.Context, rows []Row, r io.ReaderAt, skip func(Row) bool, g *compressProbe, changed func(id.Digest)) error {
 	b := getBatch()
 	defer putBatch(b)
 	for _, row := range rows {
@@ -342,12 +342,12 @@ func (in *ingester) packTask(ctx context.Context, rows []Row, r io.ReaderAt, ski
 		}
 		putBuf(buf)
 		switch {
-		case gone(err):
+		case isPermanent(err):
 			changed(row.ID)
 		case err != nil:
 			return fmt.Errorf("read chunk at %d: %w", row.Offset, err)
 		}
-		if len(b.buf) >= outBytes {
+		if len(b.buf) >= flushBytes {
 			if err := in.writer.flush(ctx, b); err != nil {
 				return err
 			}

@@ -22,19 +22,19 @@ const (
 	// file u64, offset u64 -> ID, length u32
 	prefixFile = "Cf"
 	// pack u32 -> offset u64 up to which the pack has been indexed
-	prefixMark = "Ck"
+	prefixWatermark = "Ck"
 	// kind u8, ID -> length u32, followed by the byte 1 if given up
 	prefixLost = "Cd"
 	// pack u32 -> empty; the pack is scheduled for removal
-	prefixDead = "Cx"
+	prefixCondemned = "Cx"
 	// file u64 -> content hash, manifest ID, size u64 of a fully indexed clone
 	prefixClone = "Cc"
 
 	// keyNextPack stores a u32 greater than the number of every collected pack.
-	keyNext = "Cn"
+	keyNextPack = "Cn"
 	// keyUnknownLoss exists if corruption was found while the index was being
 	// rebuilt, so that the list of lost objects may be incomplete.
-	keyDoubt = "Cu"
+	keyUnknownLoss = "Cu"
 	// keyFormat stores formatIndex as one byte.
 	keyFormat = "Cv"
 
@@ -48,7 +48,7 @@ type key struct {
 }
 
 // A packEntry describes the record of an object in a pack.
-type place struct {
+type packEntry struct {
 	pack   uint32
 	off    uint32
 	stored uint32
@@ -56,11 +56,11 @@ type place struct {
 	flags  uint8
 }
 
-func (p place) zstd() bool { return p.flags&pack.FlagZstd != 0 }
+func (p packEntry) zstd() bool { return p.flags&pack.FlagZstd != 0 }
 
-var errRow = errors.New("index row is malformed")
+var errMalformedRow = errors.New("index row is malformed")
 
-const placeLen = 17
+const packEntryLen = 17
 
 func packKey(k key) []byte { return appendPackKey(make([]byte, 0, 35), k) }
 
@@ -70,8 +70,8 @@ func appendPackKey(b []byte, k key) []byte {
 	return append(b, k.id[:]...)
 }
 
-func (p place) encode() []byte {
-	b := make([]byte, 0, placeLen)
+func (p packEntry) encode() []byte {
+	b := make([]byte, 0, packEntryLen)
 	b = binary.LittleEndian.AppendUint32(b, p.pack)
 	b = binary.LittleEndian.AppendUint32(b, p.off)
 	b = binary.LittleEndian.AppendUint32(b, p.stored)
@@ -81,11 +81,11 @@ func (p place) encode() []byte {
 
 // decodePackEntry decodes the value of a pack row and checks its lengths against the limit for
 // kind k.
-func decodePlace(k Kind, b []byte) (place, error) {
-	if len(b) != placeLen {
-		return place{}, fmt.Errorf("%w: pack row of %d bytes", errRow, len(b))
+func decodePackEntry(k Kind, b []byte) (packEntry, error) {
+	if len(b) != packEntryLen {
+		return packEntry{}, fmt.Errorf("%w: pack row of %d bytes", errMalformedRow, len(b))
 	}
-	p := place{
+	p := packEntry{
 		pack:   binary.LittleEndian.Uint32(b),
 		off:    binary.LittleEndian.Uint32(b[4:]),
 		stored: binary.LittleEndian.Uint32(b[8:]),
@@ -93,18 +93,18 @@ func decodePlace(k Kind, b []byte) (place, error) {
 		flags:  b[16],
 	}
 	if p.raw == 0 || int64(p.raw) > int64(k.MaxLen()) || p.stored > p.raw {
-		return place{}, fmt.Errorf("%w: %d bytes stored as %d", errRow, p.raw, p.stored)
+		return packEntry{}, fmt.Errorf("%w: %d bytes stored as %d", errMalformedRow, p.raw, p.stored)
 	}
 	return p, nil
 }
 
 // decodePackRow decodes the key and value of a pack row.
-func decodePackRow(row, v []byte) (key, place, error) {
+func decodePackRow(row, v []byte) (key, packEntry, error) {
 	if len(row) != len(prefixPack)+1+32 || string(row[:len(prefixPack)]) != prefixPack {
-		return key{}, place{}, fmt.Errorf("%w: key of %d bytes", errRow, len(row))
+		return key{}, packEntry{}, fmt.Errorf("%w: key of %d bytes", errMalformedRow, len(row))
 	}
 	k := key{Kind(row[2]), id.Digest(row[3:])}
-	p, err := decodePlace(k.kind, v)
+	p, err := decodePackEntry(k.kind, v)
 	return k, p, err
 }
 
@@ -159,7 +159,7 @@ func lengthValue(n int) []byte { return binary.LittleEndian.AppendUint32(nil, ui
 // decodeLocation decodes a prefixLocation row.
 func decodeLocation(k, v []byte) (file uint64, r Row, err error) {
 	if len(k) != 50 || len(v) != 4 {
-		return 0, Row{}, fmt.Errorf("%w: location of %d and %d bytes", errRow, len(k), len(v))
+		return 0, Row{}, fmt.Errorf("%w: location of %d and %d bytes", errMalformedRow, len(k), len(v))
 	}
 	file = binary.BigEndian.Uint64(k[34:])
 	return file, Row{
@@ -171,7 +171,7 @@ func decodeLocation(k, v []byte) (file uint64, r Row, err error) {
 // decodeFileRow decodes a prefixFile row.
 func decodeFileRow(k, v []byte) (r Row, err error) {
 	if len(k) != 18 || len(v) != 36 {
-		return Row{}, fmt.Errorf("%w: file row of %d and %d bytes", errRow, len(k), len(v))
+		return Row{}, fmt.Errorf("%w: file row of %d and %d bytes", errMalformedRow, len(k), len(v))
 	}
 	return Row{
 		ID: id.Digest(v[:32]), Offset: int64(binary.BigEndian.Uint64(k[10:])),
@@ -181,16 +181,16 @@ func decodeFileRow(k, v []byte) (r Row, err error) {
 
 func (r Row) bounded(err *error) Row {
 	if r.Len < 1 || r.Len > MaxChunk || r.Offset < 0 {
-		*err = fmt.Errorf("%w: chunk of %d bytes at %d", errRow, r.Len, r.Offset)
+		*err = fmt.Errorf("%w: chunk of %d bytes at %d", errMalformedRow, r.Len, r.Offset)
 	}
 	return r
 }
 
-func markKey(n uint32) []byte { return binary.BigEndian.AppendUint32([]byte(prefixMark), n) }
+func watermarkKey(n uint32) []byte { return binary.BigEndian.AppendUint32([]byte(prefixWatermark), n) }
 
-func deadKey(n uint32) []byte { return binary.BigEndian.AppendUint32([]byte(prefixDead), n) }
+func condemnedKey(n uint32) []byte { return binary.BigEndian.AppendUint32([]byte(prefixCondemned), n) }
 
-func markValue(end int64) []byte { return binary.LittleEndian.AppendUint64(nil, uint64(end)) }
+func watermarkValue(end int64) []byte { return binary.LittleEndian.AppendUint64(nil, uint64(end)) }
 
 func lostKey(k key) []byte { return append([]byte(prefixLost+string(rune(k.kind))), k.id[:]...) }
 
@@ -206,7 +206,7 @@ func cloneValue(f File) []byte {
 
 func decodeClone(v []byte) (f File, ok bool, err error) {
 	if len(v) != 72 {
-		return f, false, fmt.Errorf("%w: clone of %d bytes", errRow, len(v))
+		return f, false, fmt.Errorf("%w: clone of %d bytes", errMalformedRow, len(v))
 	}
 	f = File{Content: id.Digest(v[:32]), Manifest: id.Digest(v[32:64]), Size: int64(binary.LittleEndian.Uint64(v[64:]))}
 	return f, true, nil

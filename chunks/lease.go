@@ -54,12 +54,12 @@ type pinSet struct {
 	// mu is held for reading while an object is pinned and looked up, and for
 	// writing while rows are swept. An object that was found is thus never swept.
 	mu   sync.RWMutex
-	live *filter // nil unless a collection is marking or sweeping
+	live *bloomFilter // nil unless a collection is marking or sweeping
 }
 
 // start pins all unsynced objects, and every object that is looked up or written
 // until stop is called.
-func (s *pinSet) start(live *filter) {
+func (s *pinSet) start(live *bloomFilter) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.live = live
@@ -82,7 +82,7 @@ func (s *pinSet) pin(k key) {
 }
 
 // lookup pins k and returns its pack entry.
-func (s *pinSet) lookup(k key) (place, bool, error) {
+func (s *pinSet) lookup(k key) (packEntry, bool, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if s.live != nil {

@@ -103,7 +103,7 @@ func (li *locationIndex) add(n uint64, rows []Row) error {
 	if err := li.state.writable(); err != nil {
 		return err
 	}
-	l := locator{locations: li, file: n}
+	l := locationWriter{locations: li, file: n}
 	defer l.discard()
 	for _, r := range rows {
 		var err error
@@ -122,7 +122,7 @@ func (li *locationIndex) addAll(n uint64, rows iter.Seq2[Row, error]) error {
 	if err := li.state.writable(); err != nil {
 		return err
 	}
-	l := locator{locations: li, file: n}
+	l := locationWriter{locations: li, file: n}
 	defer l.discard()
 	for r, err := range rows {
 		if err != nil {
@@ -195,7 +195,7 @@ func (li *locationIndex) dropAll(ns []uint64) error {
 // maxPointDeletes is the number of rows above which a range deletion is used. Each range
 // deletion slows all reads until the key-value store is flushed, so using one for each of
 // thousands of small files would take minutes.
-const maxSingly = 64
+const maxPointDeletes = 64
 
 // deleteFileRows adds the deletion of all prefixFile rows of file n to b, including malformed
 // ones.
@@ -207,7 +207,7 @@ func (li *locationIndex) deleteFileRows(b *kv.Batch, n uint64) (err error) {
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
 	for i := 0; it.Next(); i++ {
-		if i == maxSingly {
+		if i == maxPointDeletes {
 			b.DeleteRange(lo, kv.PrefixEnd(lo))
 			return nil
 		}
@@ -217,13 +217,13 @@ func (li *locationIndex) deleteFileRows(b *kv.Batch, n uint64) (err error) {
 }
 
 // A locationWriter writes the location rows of one file in batches of bounded size.
-type locator struct {
+type locationWriter struct {
 	locations *locationIndex
 	file      uint64
 	b         *kv.Batch
 }
 
-func (l *locator) add(r Row) error {
+func (l *locationWriter) add(r Row) error {
 	if IsZero(r.ID, r.Len) {
 		return nil // zero chunks are implicit
 	}
@@ -238,7 +238,7 @@ func (l *locator) add(r Row) error {
 	return nil
 }
 
-func (l *locator) flush() error {
+func (l *locationWriter) flush() error {
 	if l.b == nil {
 		return nil
 	}
@@ -251,7 +251,7 @@ func (l *locator) flush() error {
 	return nil
 }
 
-func (l *locator) discard() {
+func (l *locationWriter) discard() {
 	if l.b != nil {
 		l.b.Discard()
 	}

@@ -14,10 +14,10 @@ import (
 //	level 0:   chunk ID [32], length u32
 //	level 1…7: node ID [32], bytes u64
 //
-// Numbers are little-endian. Nodes are cut by content: a node ends behind a row
-// whose ID begins with eight zero bits once it has 64 rows, and at 1024 rows at
-// the latest, so that an insertion changes a node or two a level. All of this is
-// part of the format: equal content must give equal manifests.
+// Numbers are little-endian. Node boundaries are content-defined, so an insertion
+// changes only one or two nodes per level. A node with at least 64 rows ends after
+// a row whose ID starts with a zero byte, and no node exceeds 1024 rows. These
+// rules are part of the format: equal content must give equal manifests.
 const (
 	nodeVersion  = 1
 	nodeHeader   = 2
@@ -50,9 +50,9 @@ func DecodeNode(b []byte) (DecodedNode, error) {
 		return DecodedNode{}, fmt.Errorf("manifest node: %w: version %d, level %d", ErrCorrupt, b[0], b[1])
 	}
 	n := DecodedNode{Level: int(b[1])}
-	size, most := leafRow, uint64(MaxChunk)
+	size, limit := leafRow, uint64(MaxChunk)
 	if n.Level > 0 {
-		size, most = innerRow, 1<<62
+		size, limit = innerRow, 1<<62
 	}
 	count := (len(b) - nodeHeader) / size
 	if count < 1 || count > maxNodeRows || nodeHeader+count*size != len(b) {
@@ -65,7 +65,7 @@ func DecodeNode(b []byte) (DecodedNode, error) {
 		if n.Level > 0 {
 			v = binary.LittleEndian.Uint64(r[32:])
 		}
-		if v == 0 || v > most || uint64(n.Total)+v > 1<<62 {
+		if v == 0 || v > limit || uint64(n.Total)+v > 1<<62 {
 			return DecodedNode{}, fmt.Errorf("manifest node: %w: row %d of %d bytes", ErrCorrupt, i, v)
 		}
 		n.Rows[i] = NodeRow{ID: id.Digest(r[:32]), Len: int64(v)}

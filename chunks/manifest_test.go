@@ -86,7 +86,7 @@ func walkNodes(t interface{ Fatal(...any) }, n nodeStore, d id.Digest, level int
 	return out
 }
 
-func TestTreeHoldsItsRows(t *testing.T) {
+func TestManifestRoundTrip(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.OneOf(rapid.IntRange(1, 3000), rapid.IntRange(1, testutil.Scale(10_000, 100_000))).Draw(t, "n")
@@ -120,7 +120,7 @@ func TestTreeHoldsItsRows(t *testing.T) {
 func TestRowsFetchesMissingNodes(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
-	a, b := newRig(t), newRig(t)
+	a, b := newTestStore(t), newTestStore(t)
 	data := noise(3, 40<<20) // two levels
 	f := a.ingest(data, Pack)
 	var me *MissingError
@@ -162,7 +162,7 @@ func TestRowsFetchesMissingNodes(t *testing.T) {
 		t.Errorf("%d bytes, %d chunks in %d calls", off, count, calls)
 	}
 	boom := errors.New("boom")
-	c := newRig(t)
+	c := newTestStore(t)
 	for _, err := range c.Rows(ctx, f, func(context.Context, []id.Digest) error { return boom }) {
 		if !errors.Is(err, boom) {
 			t.Errorf("fetch failed: %v", err)
@@ -178,10 +178,10 @@ func TestRowsFetchesMissingNodes(t *testing.T) {
 	}
 }
 
-func TestRowsRefusesLies(t *testing.T) {
+func TestRowsRejectsInconsistentManifest(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
-	r := newRig(t)
+	r := newTestStore(t)
 	var last id.Digest
 	put := func(b []byte) (id.Digest, error) {
 		ids, err := r.PutNodes(ctx, [][]byte{b})
@@ -203,13 +203,13 @@ func TestRowsRefusesLies(t *testing.T) {
 	wrongLevel := append([]byte{nodeVersion, 2}, make([]byte, innerRow)...)
 	copy(wrongLevel[2:], root[:])
 	wrongLevel[2+32] = 9 // does not match the child's size
-	lie, err := put(wrongLevel)
+	forged, err := put(wrongLevel)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, f := range []File{
 		{Size: 1, Manifest: root},
-		{Size: 9, Manifest: lie},
+		{Size: 9, Manifest: forged},
 		{Size: MaxChunk + 1, Content: id.Digest{1}},
 		{Size: -1, Content: id.Digest{1}},
 	} {
@@ -277,11 +277,11 @@ func FuzzDecode(f *testing.F) {
 }
 
 func FuzzDecodeRows(f *testing.F) {
-	f.Add(place{1, 2, 3, 4, 1}.encode(), []byte("k"))
+	f.Add(packEntry{1, 2, 3, 4, 1}.encode(), []byte("k"))
 	f.Add(fileValue(Row{Len: 5}), fileKey(1, 2))
 	f.Add(lengthValue(9), locationKey(id.Digest{}, 1, 2))
 	f.Fuzz(func(t *testing.T, v, k []byte) {
-		if p, err := decodePlace(Chunk, v); err == nil && (p.raw > MaxChunk || p.stored > p.raw || !bytes.Equal(p.encode(), v)) {
+		if p, err := decodePackEntry(Chunk, v); err == nil && (p.raw > MaxChunk || p.stored > p.raw || !bytes.Equal(p.encode(), v)) {
 			t.Fatalf("%+v", p)
 		}
 		if x, p, err := decodePackRow(k, v); err == nil && (!bytes.Equal(packKey(x), k) || !bytes.Equal(p.encode(), v)) {
@@ -300,7 +300,7 @@ func FuzzDecodeRows(f *testing.F) {
 // history unreadable.
 func TestGolden(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	var out strings.Builder
 	for _, n := range []int{256 << 10, 4 << 20} {
 		fmt.Fprintf(&out, "zero chunk %d %s\n", n, zeroIDs()[n])

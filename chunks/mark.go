@@ -22,20 +22,20 @@ type Live struct {
 	damage  *damageLog
 	objects *objectReader
 
-	filter  *filter
-	marked  walked // nodes whose subtrees are fully marked
-	offered walked // nodes whose chunks have been offered for eviction
-	buf     []byte
-	doubt   bool // see keyUnknownLoss
-	missing bool // some manifest node could not be read
-	lost    map[id.Digest]bool
+	filter      *bloomFilter
+	marked      visitedSet // nodes whose subtrees are fully marked
+	offered     visitedSet // nodes whose chunks have been offered for eviction
+	buf         []byte
+	unknownLoss bool // see keyUnknownLoss
+	missing     bool // some manifest node could not be read
+	lost        map[id.Digest]bool
 }
 
-func (gc *collector) newMarker(live *filter) (*Live, error) {
+func (gc *collector) newMarker(live *bloomFilter) (*Live, error) {
 	unknownLoss, err := gc.damage.hasUnknownLoss()
 	return &Live{
 		index: gc.index, damage: gc.damage, objects: gc.objects,
-		filter: live, doubt: unknownLoss, lost: make(map[id.Digest]bool),
+		filter: live, unknownLoss: unknownLoss, lost: make(map[id.Digest]bool),
 	}, err
 }
 
@@ -74,7 +74,7 @@ func (l *Live) Spare(ctx context.Context, f File, offer func(id.Digest) error) e
 		if l.filter.has(k) {
 			return nil
 		}
-		if _, here, err := l.index.find(k); err != nil || !here {
+		if _, packed, err := l.index.find(k); err != nil || !packed {
 			return err
 		}
 		return offer(d)
@@ -90,13 +90,13 @@ func (l *Live) Spare(ctx context.Context, f File, offer func(id.Digest) error) e
 
 // ResetOffers makes OfferEviction revisit manifests that it has already seen. Call it between
 // folders, since each folder decides separately what to keep.
-func (l *Live) OfferAgain() { l.offered = walked{} }
+func (l *Live) OfferAgain() { l.offered = visitedSet{} }
 
 // Keep marks a chunk that was offered for eviction.
 func (l *Live) Keep(d id.Digest) { l.filter.add(key{Chunk, d}) }
 
 // node marks node d and its descendants and calls chunk for each chunk below it.
-func (l *Live) node(ctx context.Context, d id.Digest, seen *walked, chunk func(id.Digest) error) error {
+func (l *Live) node(ctx context.Context, d id.Digest, seen *visitedSet, chunk func(id.Digest) error) error {
 	if l.marked.has(d) || seen.has(d) {
 		return nil
 	}
@@ -149,7 +149,7 @@ func (l *Live) load(ctx context.Context, d id.Digest) (DecodedNode, error) {
 	switch {
 	case abandoned:
 		return DecodedNode{}, err
-	case lost || l.doubt && !known:
+	case lost || l.unknownLoss && !known:
 		l.lost[d] = true
 		return DecodedNode{}, fmt.Errorf("%w: %w", ErrUnsure, err)
 	case known: // a transient read error
@@ -167,24 +167,24 @@ func (l *Live) finish(o Collection) error {
 	if o.DryRun {
 		return nil
 	}
-	return l.damage.giveUp(l.Lost(), l.doubt && (!l.missing || o.GiveUp))
+	return l.damage.giveUp(l.Lost(), l.unknownLoss && (!l.missing || o.GiveUp))
 }
 
 // maxVisited is the size of one generation of a visitedSet. Two generations take about 20 MB.
-const maxWalked = 1 << 18
+const maxVisited = 1 << 18
 
 // A visitedSet remembers the most recently visited manifest nodes. It cannot be a Bloom filter,
 // because a false positive would leave live chunks unmarked.
-type walked struct{ cur, old map[id.Digest]struct{} }
+type visitedSet struct{ cur, old map[id.Digest]struct{} }
 
-func (w *walked) has(d id.Digest) bool {
+func (w *visitedSet) has(d id.Digest) bool {
 	_, cur := w.cur[d]
 	_, old := w.old[d]
 	return cur || old
 }
 
-func (w *walked) add(d id.Digest) {
-	if w.cur == nil || len(w.cur) >= maxWalked {
+func (w *visitedSet) add(d id.Digest) {
+	if w.cur == nil || len(w.cur) >= maxVisited {
 		w.cur, w.old = make(map[id.Digest]struct{}), w.cur
 	}
 	w.cur[d] = struct{}{}

@@ -185,13 +185,13 @@ func Decode(k Kind, d id.Digest, data []byte, zstd bool, n int, buf []byte) ([]b
 
 // A compressProbe avoids compressing incompressible files. After four consecutive chunks fail
 // to shrink, only every eighth is tried. A nil probe always tries.
-type gauge struct{ misses, calls atomic.Uint32 }
+type compressProbe struct{ misses, calls atomic.Uint32 }
 
-func (g *gauge) try() bool {
+func (g *compressProbe) shouldTry() bool {
 	return g == nil || g.misses.Load() < 4 || g.calls.Add(1)%8 == 0
 }
 
-func (g *gauge) saw(shrunk bool) {
+func (g *compressProbe) record(shrunk bool) {
 	if g == nil {
 		return
 	}

@@ -73,7 +73,7 @@ func TestCompress(t *testing.T) {
 	}
 }
 
-func TestDenseIsSteady(t *testing.T) {
+func TestRandomDataLooksIncompressible(t *testing.T) {
 	t.Parallel()
 	src := rand.NewChaCha8([32]byte{2})
 	r := rand.New(src)

@@ -41,13 +41,13 @@ func (f osFile) Size() (int64, error) {
 
 // dropPageCache evicts the clean pages of f, so that later reads show what is really on the
 // disk.
-func fresh(f packFile) {
+func dropPageCache(f packFile) {
 	if x, ok := f.(osFile); ok {
 		vfs.Fresh(x.File)
 	}
 }
 
-func wrap(f *os.File, err error) (packFile, error) {
+func wrapOSFile(f *os.File, err error) (packFile, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -55,12 +55,12 @@ func wrap(f *os.File, err error) (packFile, error) {
 }
 
 func (osFS) Create(name string) (packFile, error) {
-	return wrap(os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600))
+	return wrapOSFile(os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600))
 }
 
-func (osFS) Open(name string) (packFile, error) { return wrap(os.OpenFile(name, os.O_RDWR, 0)) }
+func (osFS) Open(name string) (packFile, error) { return wrapOSFile(os.OpenFile(name, os.O_RDWR, 0)) }
 
-func (osFS) OpenRead(name string) (packFile, error) { return wrap(os.Open(name)) }
+func (osFS) OpenRead(name string) (packFile, error) { return wrapOSFile(os.Open(name)) }
 
 func (osFS) Remove(name string) error { return os.Remove(name) }
 
@@ -79,32 +79,34 @@ func (osFS) Names(dir string) ([]string, error) {
 }
 
 // virtualFS stores packs at the root of a vfs.FS.
-type inFS struct{ fs vfs.FS }
+type virtualFS struct{ fs vfs.FS }
 
-type fileInFS struct{ vfs.Handle }
+type virtualFile struct{ vfs.Handle }
 
-func (f fileInFS) Size() (int64, error) {
+func (f virtualFile) Size() (int64, error) {
 	st, err := f.Stat()
 	return st.Size, err
 }
 
-func inHandle(h vfs.Handle, err error) (packFile, error) {
+func wrapHandle(h vfs.Handle, err error) (packFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	return fileInFS{h}, nil
+	return virtualFile{h}, nil
 }
 
-func (f inFS) Create(name string) (packFile, error) {
-	return inHandle(f.fs.Create(id.Path(name), 0o600))
+func (f virtualFS) Create(name string) (packFile, error) {
+	return wrapHandle(f.fs.Create(id.Path(name), 0o600))
 }
 
-func (f inFS) Open(name string) (packFile, error) { return inHandle(f.fs.Reopen(id.Path(name))) }
+func (f virtualFS) Open(name string) (packFile, error) { return wrapHandle(f.fs.Reopen(id.Path(name))) }
 
-func (f inFS) OpenRead(name string) (packFile, error) { return inHandle(f.fs.Open(id.Path(name))) }
+func (f virtualFS) OpenRead(name string) (packFile, error) {
+	return wrapHandle(f.fs.Open(id.Path(name)))
+}
 
-func (f inFS) Remove(name string) error { return f.fs.Unlink(id.Path(name)) }
+func (f virtualFS) Remove(name string) error { return f.fs.Unlink(id.Path(name)) }
 
-func (f inFS) Names(string) ([]string, error) { return f.fs.ReadDir("") }
+func (f virtualFS) Names(string) ([]string, error) { return f.fs.ReadDir("") }
 
-func (f inFS) SyncDir(string) error { return f.fs.SyncDir("") }
+func (f virtualFS) SyncDir(string) error { return f.fs.SyncDir("") }

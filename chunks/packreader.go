@@ -14,7 +14,7 @@ type packReader struct {
 	index    *index
 	pins     *pinSet
 	damage   *damageLog
-	verified *verified
+	verified *verifiedSet
 }
 
 // hasIntact reports whether a pack has an intact copy of the object, and pins it. A copy that
@@ -34,7 +34,7 @@ func (pr *packReader) hasIntact(k key) (bool, error) {
 	tmp := payloads.Get().(*[]byte)
 	defer payloads.Put(tmp)
 	var data []byte
-	p, err = pr.follow(k, p, func(p place) (err error) {
+	p, err = pr.follow(k, p, func(p packEntry) (err error) {
 		data, err = pr.packs.readObject(k, p, *tmp)
 		return err
 	})
@@ -49,7 +49,7 @@ func (pr *packReader) hasIntact(k key) (bool, error) {
 
 // follow calls read with p. If that fails because garbage collection has moved the object, it
 // retries with the new entry. It returns the last entry tried.
-func (pr *packReader) follow(k key, p place, read func(place) error) (place, error) {
+func (pr *packReader) follow(k key, p packEntry, read func(packEntry) error) (packEntry, error) {
 	for {
 		err := read(p)
 		if err == nil {
@@ -65,8 +65,8 @@ func (pr *packReader) follow(k key, p place, read func(place) error) (place, err
 
 // handleFailure invalidates an entry that could not be read and, if the cause is damage, queues
 // its pack for checking.
-func (pr *packReader) handleFailure(k key, p place, err error) {
-	if pr.invalidate(k, p, err) && spoilt(err) {
+func (pr *packReader) handleFailure(k key, p packEntry, err error) {
+	if pr.invalidate(k, p, err) && isDamage(err) {
 		pr.damage.suspectPack(p.pack)
 	}
 }
@@ -74,19 +74,19 @@ func (pr *packReader) handleFailure(k key, p place, err error) {
 // invalidate records that reading k at p failed with err. After a permanent failure it removes
 // the entry, so that a good copy can be stored. It returns false if p is no longer the object's
 // entry.
-func (pr *packReader) invalidate(k key, p place, err error) bool {
+func (pr *packReader) invalidate(k key, p packEntry, err error) bool {
 	if now, ok, ferr := pr.index.find(k); ferr == nil && (!ok || now != p) {
 		return false
 	}
 	pr.log.Error("cannot read a stored object", "kind", k.kind, "id", k.id, "error", err)
 	pr.verified.forget(k)
-	if !spoilt(err) {
+	if !isDamage(err) {
 		return true
 	}
-	if gone(err) {
+	if isPermanent(err) {
 		pr.index.forget(k, p)
 	}
-	pr.damage.markLost(k, p, gone(err))
+	pr.damage.markLost(k, p, isPermanent(err))
 	return true
 }
 
@@ -94,30 +94,30 @@ func (pr *packReader) invalidate(k key, p place, err error) bool {
 // generations of up to maxVerified randomly seeded 64-bit hashes. An object that is evicted is
 // simply verified again. A false positive (one in 2^45 when the set is full) means that a
 // stored object is trusted without being read.
-type verified struct {
+type verifiedSet struct {
 	seed maphash.Seed
 	mu   sync.Mutex
 	cur  map[uint64]struct{}
 	old  map[uint64]struct{}
 }
 
-const maxKnown = 1 << 17
+const maxVerified = 1 << 17
 
-func newVerifiedSet() *verified {
-	return &verified{seed: maphash.MakeSeed(), cur: make(map[uint64]struct{})}
+func newVerifiedSet() *verifiedSet {
+	return &verifiedSet{seed: maphash.MakeSeed(), cur: make(map[uint64]struct{})}
 }
 
-func (v *verified) add(k key) {
+func (v *verifiedSet) add(k key) {
 	h := maphash.Comparable(v.seed, k)
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if len(v.cur) >= maxKnown {
+	if len(v.cur) >= maxVerified {
 		v.old, v.cur = v.cur, make(map[uint64]struct{})
 	}
 	v.cur[h] = struct{}{}
 }
 
-func (v *verified) has(k key) bool {
+func (v *verifiedSet) has(k key) bool {
 	h := maphash.Comparable(v.seed, k)
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -128,7 +128,7 @@ func (v *verified) has(k key) bool {
 	return ok
 }
 
-func (v *verified) forget(k key) {
+func (v *verifiedSet) forget(k key) {
 	h := maphash.Comparable(v.seed, k)
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -24,13 +24,13 @@ func parsePackName(name string) (n uint32, ok bool) {
 }
 
 // A packRange is a half-open range of bytes in a pack.
-type stretch struct {
+type packRange struct {
 	pack     uint32
 	from, to int64
 }
 
 // packEnd is the upper bound of a packRange that extends to the end of the pack.
-const wholePack = 1 << 62
+const packEnd = 1 << 62
 
 // maxLen adapts Kind.MaxLen for package pack.
 func maxLen(kind uint8) int { return Kind(kind).MaxLen() }
@@ -40,7 +40,7 @@ type packSet struct {
 	dir     string
 	fs      packFS
 	log     *slog.Logger
-	handles *handles
+	handles *handleCache
 }
 
 func (s *packSet) path(n uint32) string { return filepath.Join(s.dir, packName(n)) }
@@ -84,7 +84,7 @@ func (s *packSet) list(ix *index) ([]uint32, error) {
 }
 
 // readObject reads, decompresses and verifies the object at p.
-func (s *packSet) readObject(k key, p place, buf []byte) ([]byte, error) {
+func (s *packSet) readObject(k key, p packEntry, buf []byte) ([]byte, error) {
 	if !p.zstd() {
 		data, err := s.readPayload(k, p, buf)
 		if err != nil {
@@ -104,7 +104,7 @@ func (s *packSet) readObject(k key, p place, buf []byte) ([]byte, error) {
 
 // readPayload returns the stored form of object k after checking the record's header and
 // checksum. It uses buf if that is large enough.
-func (s *packSet) readPayload(k key, p place, buf []byte) ([]byte, error) {
+func (s *packSet) readPayload(k key, p packEntry, buf []byte) ([]byte, error) {
 	h, err := s.handles.acquire(p.pack)
 	if err != nil {
 		return nil, fmt.Errorf("open pack %q: %w", packName(p.pack), err)
@@ -144,23 +144,23 @@ func (s *packSet) readError(n uint32, err error) error {
 // headerCorrupt reports whether pack n exists and has a corrupt header.
 func (s *packSet) headerCorrupt(n uint32) (bad bool, err error) {
 	f, err := s.openRead(n)
-	if gone(err) {
+	if isPermanent(err) {
 		return false, nil // scanPack reports the missing pack
 	}
 	if err != nil {
 		return false, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	fresh(f)
+	dropPageCache(f)
 	size, err := f.Size()
 	if err != nil {
 		return false, err
 	}
-	sound, err := checkPackHeader(f, n, size)
-	if spoilt(err) {
+	intact, err := checkPackHeader(f, n, size)
+	if isDamage(err) {
 		return true, nil
 	}
-	return !sound, err
+	return !intact, err
 }
 
 // checkPackHeader reports whether f has a valid header for pack n. A newer format version is an
@@ -187,7 +187,7 @@ func verifyRecord(k key, r pack.Found) error {
 }
 
 // A handleCache is an LRU cache of packs that are open for reading.
-type handles struct {
+type handleCache struct {
 	dir string
 	fs  packFS
 
@@ -198,25 +198,25 @@ type handles struct {
 	idle  sync.Cond      // signaled when a pack's last reader leaves; uses mu
 }
 
-func newHandles(dir string, fs packFS) *handles {
-	h := &handles{dir: dir, fs: fs, open: make(map[uint32]*handle), users: make(map[uint32]int)}
+func newHandleCache(dir string, fs packFS) *handleCache {
+	h := &handleCache{dir: dir, fs: fs, open: make(map[uint32]*handle), users: make(map[uint32]int)}
 	h.idle.L = &h.mu
 	return h
 }
 
 type handle struct {
-	n    uint32
-	f    packFile
-	refs int    // current readers
-	used uint64 // tick of the last use
-	gone bool   // the last reader closes the file
+	n       uint32
+	f       packFile
+	refs    int    // current readers
+	used    uint64 // tick of the last use
+	evicted bool   // the last reader closes the file
 }
 
 // maxHandles bounds the packs open for reading.
 const maxHandles = 64
 
 // acquire returns a handle for pack n. The caller must release it.
-func (h *handles) acquire(n uint32) (*handle, error) {
+func (h *handleCache) acquire(n uint32) (*handle, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	x := h.open[n]
@@ -238,11 +238,11 @@ func (h *handles) acquire(n uint32) (*handle, error) {
 	return x, nil
 }
 
-func (h *handles) release(x *handle) {
+func (h *handleCache) release(x *handle) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	x.refs--
-	if x.gone && x.refs == 0 {
+	if x.evicted && x.refs == 0 {
 		_ = x.f.Close() // read-only
 	}
 	if h.users[x.n]--; h.users[x.n] == 0 {
@@ -253,7 +253,7 @@ func (h *handles) release(x *handle) {
 
 // closeWhenIdle waits until pack n has no readers and closes it. The wait is short, since
 // readers acquire a handle for one object at a time.
-func (h *handles) letGo(n uint32) {
+func (h *handleCache) closeWhenIdle(n uint32) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for h.users[n] > 0 {
@@ -265,7 +265,7 @@ func (h *handles) letGo(n uint32) {
 }
 
 // evict drops the least recently used handle. The caller must hold mu.
-func (h *handles) evict() {
+func (h *handleCache) evict() {
 	var oldest *handle
 	var n uint32
 	for i, x := range h.open {
@@ -276,15 +276,15 @@ func (h *handles) evict() {
 	h.drop(n, oldest)
 }
 
-func (h *handles) drop(n uint32, x *handle) {
+func (h *handleCache) drop(n uint32, x *handle) {
 	delete(h.open, n)
-	x.gone = true
+	x.evicted = true
 	if x.refs == 0 {
 		_ = x.f.Close()
 	}
 }
 
-func (h *handles) closeAll() {
+func (h *handleCache) closeAll() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for n, x := range h.open {

@@ -13,13 +13,13 @@ import (
 
 // A block is a part of a file that passes through the pipeline.
 type block struct {
-	buf  *[]byte
-	data []byte // starts at a chunk boundary
-	base int64  // file offset of data
-	old  int    // number of leading bytes carried over from the previous block
-	rows []Row  // the chunks that lie entirely within data
-	done chan struct{}
-	uses atomic.Int32 // number of stages that still need buf
+	buf     *[]byte
+	data    []byte // starts at a chunk boundary
+	base    int64  // file offset of data
+	carried int    // number of leading bytes carried over from the previous block
+	rows    []Row  // the chunks that lie entirely within data
+	done    chan struct{}
+	refs    atomic.Int32 // number of stages that still need buf
 }
 
 // A pipeline ingests one large file. One goroutine reads the file and finds chunk boundaries,
@@ -31,7 +31,7 @@ type pipeline struct {
 	size     int64
 	m        Mode
 	class    cdc.Class
-	gauge    gauge
+	probe    compressProbe
 
 	free    chan *[]byte
 	content chan *block
@@ -89,17 +89,17 @@ func (p *pipeline) read(ctx context.Context) error {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
-		b := &block{buf: buf, base: off - int64(len(carry)), old: len(carry), done: make(chan struct{})}
+		b := &block{buf: buf, base: off - int64(len(carry)), carried: len(carry), done: make(chan struct{})}
 		n := copy(*buf, carry)
 		n += int(min(int64(len(*buf)-n), p.size-off))
 		b.data = (*buf)[:n]
-		if err := readBlock(p.r, b.data[b.old:], off); err != nil {
+		if err := readBlock(p.r, b.data[b.carried:], off); err != nil {
 			return err
 		}
 		off = b.base + int64(n)
 		at := p.cut(b, off == p.size)
 		carry = append(carry[:0], b.data[at:]...)
-		b.uses.Store(2)
+		b.refs.Store(2)
 		p.content <- b // never blocks: the channel has room for every buffer
 		p.work <- b
 		select {
@@ -123,7 +123,7 @@ func (p *pipeline) cut(b *block, last bool) int {
 }
 
 func (p *pipeline) release(b *block) {
-	if b.uses.Add(-1) == 0 {
+	if b.refs.Add(-1) == 0 {
 		b.data = nil
 		p.free <- b.buf
 	}
@@ -135,7 +135,7 @@ func (p *pipeline) hash(f *File) {
 	defer fileHashers.Put(h)
 	h.Reset()
 	for b := range p.content {
-		_, _ = h.Write(b.data[b.old:])
+		_, _ = h.Write(b.data[b.carried:])
 		p.release(b)
 	}
 	h.Sum(f.Content[:0])
@@ -144,7 +144,7 @@ func (p *pipeline) hash(f *File) {
 // pack hashes chunks and packs them.
 func (p *pipeline) pack(ctx context.Context) error {
 	for b := range p.work {
-		err := p.ingester.storeChunks(ctx, b.data, b.base, b.rows, p.m, &p.gauge)
+		err := p.ingester.storeChunks(ctx, b.data, b.base, b.rows, p.m, &p.probe)
 		p.release(b)
 		if err != nil {
 			return err
@@ -160,7 +160,7 @@ func (p *pipeline) pack(ctx context.Context) error {
 // build builds the manifest and records locations.
 func (p *pipeline) build(ctx context.Context) (root [32]byte, err error) {
 	t := p.ingester.newTree(ctx)
-	l := locator{locations: p.ingester.locations, file: p.m.File}
+	l := locationWriter{locations: p.ingester.locations, file: p.m.File}
 	defer l.discard()
 	for b := range p.order {
 		select {

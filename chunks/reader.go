@@ -43,10 +43,10 @@ func (rd *objectReader) read(ctx context.Context, k key, buf []byte, open openFu
 	if err != nil {
 		return nil, fmt.Errorf("look up %s %s: %w", k.kind, k.id.Short(), err)
 	}
-	var why error
+	var cause error
 	if ok {
 		var b []byte
-		p, err := rd.packReader.follow(k, p, func(p place) (err error) {
+		p, err := rd.packReader.follow(k, p, func(p packEntry) (err error) {
 			b, err = rd.packs.readObject(k, p, buf)
 			return err
 		})
@@ -54,7 +54,7 @@ func (rd *objectReader) read(ctx context.Context, k key, buf []byte, open openFu
 			return b, nil
 		}
 		rd.packReader.handleFailure(k, p, err)
-		why = err
+		cause = err
 	}
 	if k.kind == Chunk {
 		b, err := rd.readClones(k, buf, open)
@@ -64,9 +64,9 @@ func (rd *objectReader) read(ctx context.Context, k key, buf []byte, open openFu
 		if err == nil {
 			return b, nil
 		}
-		why = errors.Join(why, err)
+		cause = errors.Join(cause, err)
 	}
-	return nil, &MissingError{Kind: k.kind, ID: k.id, Err: why}
+	return nil, &MissingError{Kind: k.kind, ID: k.id, Err: cause}
 }
 
 // readClones reads a chunk from a clone. Clones are tried separately because stale locations in
@@ -74,7 +74,7 @@ func (rd *objectReader) read(ctx context.Context, k key, buf []byte, open openFu
 // again, since Clones.Drop may just have moved it there.
 func (rd *objectReader) readClones(k key, buf []byte, open openFunc) ([]byte, error) {
 	if !rd.cloneSet.inUse.Load() {
-		return nil, errNowhere
+		return nil, errNoLocation
 	}
 	locs, err := rd.cloneSet.locationsOf(k.id)
 	for _, l := range locs {
@@ -89,7 +89,7 @@ func (rd *objectReader) readClones(k key, buf []byte, open openFunc) ([]byte, er
 		}
 	}
 	if err == nil {
-		err = errNowhere
+		err = errNoLocation
 	}
 	return nil, err
 }
@@ -105,7 +105,7 @@ func (rd *objectReader) raw(ctx context.Context, k key, buf []byte, open openFun
 		return nil, false, err
 	}
 	if ok {
-		p, err = rd.packReader.follow(k, p, func(p place) (err error) {
+		p, err = rd.packReader.follow(k, p, func(p packEntry) (err error) {
 			data, err = rd.packs.readPayload(k, p, buf)
 			return err
 		})
@@ -113,11 +113,11 @@ func (rd *objectReader) raw(ctx context.Context, k key, buf []byte, open openFun
 			return data, p.zstd(), nil
 		}
 	}
-	why := err
+	cause := err
 	// get handles the bad record and falls back to clones and working files.
 	data, err = rd.read(ctx, k, buf, open)
-	if err == nil && errors.Is(why, syscall.EIO) { // the disk may be failing
-		rd.log.Warn("reading a stored object succeeded only after a retry", "kind", k.kind, "id", k.id, "error", why)
+	if err == nil && errors.Is(cause, syscall.EIO) { // the disk may be failing
+		rd.log.Warn("reading a stored object succeeded only after a retry", "kind", k.kind, "id", k.id, "error", cause)
 	}
 	return data, false, err
 }
@@ -164,7 +164,7 @@ func (r *Reader) Get(ctx context.Context, d id.Digest, k Kind, buf []byte) ([]by
 // Raw is like Store.Raw but uses buf if it is large enough. It skips verification for files
 // that report being Unchanged, so the receiver must verify the data.
 func (r *Reader) Raw(ctx context.Context, d id.Digest, k Kind, buf []byte) (data []byte, zstd bool, err error) {
-	return r.objects.raw(ctx, key{k, d}, buf, r.openServed)
+	return r.objects.raw(ctx, key{k, d}, buf, r.openTrusted)
 }
 
 // open is an openFunc that caches up to maxReaderFiles files.
@@ -186,10 +186,10 @@ func (r *Reader) open(n uint64) (io.ReaderAt, func(), error) {
 }
 
 // openTrusted is like open but allows unchanged files to be read without verification.
-func (r *Reader) openServed(n uint64) (io.ReaderAt, func(), error) {
+func (r *Reader) openTrusted(n uint64) (io.ReaderAt, func(), error) {
 	f, done, err := r.open(n)
 	if u, ok := f.(Unchanged); ok && err == nil {
-		return served{u}, done, nil
+		return trustedFile{u}, done, nil
 	}
 	return f, done, err
 }

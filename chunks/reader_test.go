@@ -14,29 +14,29 @@ import (
 )
 
 // unchangedOpener opens files that implement Unchanged.
-type stating struct {
+type unchangedOpener struct {
 	FileOpener
 	same bool
 }
 
-func (s *stating) OpenLocation(n uint64) (LocationFile, error) {
+func (s *unchangedOpener) OpenLocation(n uint64) (LocationFile, error) {
 	f, err := s.FileOpener.OpenLocation(n)
-	return stated{f, s}, err
+	return unchangedFile{f, s}, err
 }
 
-type stated struct {
+type unchangedFile struct {
 	LocationFile
-	s *stating
+	s *unchangedOpener
 }
 
-func (f stated) Unchanged() bool { return f.s.same }
+func (f unchangedFile) Unchanged() bool { return f.s.same }
 
 // Verification is skipped only by Reader.Raw, and only for an unchanged file.
-func TestRawOfAnUnchangedFile(t *testing.T) {
+func TestRawTrustsUnchangedFile(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
-	var files *stating
-	r := newRig(t, func(o *Options) { files = &stating{FileOpener: o.Files}; o.Files = files })
+	var files *unchangedOpener
+	r := newTestStore(t, func(o *Options) { files = &unchangedOpener{FileOpener: o.Files}; o.Files = files })
 	b, other := noise(1, 5000), noise(2, 5000)
 	r.files.set(9, b)
 	f := r.ingest(b, Locate(9))
@@ -89,7 +89,7 @@ func TestReadError(t *testing.T) {
 	t.Parallel()
 	var left atomic.Int32
 	var log bytes.Buffer
-	r := newRig(t, func(o *Options) {
+	r := newTestStore(t, func(o *Options) {
 		o.fs, o.Log = failingFS{osFS{}, &left}, slog.New(slog.NewTextHandler(&log, nil))
 	})
 	want := noise(1, 1000)

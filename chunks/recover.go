@@ -59,13 +59,13 @@ func (rc *recovery) run(ctx context.Context) error {
 	if last == 0 && len(numbers) > maxSealed+1 { // the index was lost; only the newest packs can be unsynced
 		rc.syncedBelow = numbers[len(numbers)-maxSealed-1]
 	}
-	var active *packWriter
+	var active *openPack
 	for i, n := range numbers {
 		next = max(next, n+1)
 		w, err := rc.recoverPack(ctx, n)
 		if errors.Is(err, syscall.EIO) { // the other packs are still usable
 			rc.log.Error("pack cannot be read", "pack", packName(n), "error", err)
-			rc.damage.suspect(stretch{n, 0, wholePack})
+			rc.damage.suspect(packRange{n, 0, packEnd})
 			continue
 		}
 		if err != nil {
@@ -95,7 +95,7 @@ func (rc *recovery) suspectMissing(present []uint32) (last uint32, err error) {
 		last = max(last, m.pack)
 		if !slices.Contains(present, m.pack) {
 			rc.log.Error("pack is missing", "pack", packName(m.pack))
-			rc.damage.suspect(stretch{m.pack, 0, wholePack})
+			rc.damage.suspect(packRange{m.pack, 0, packEnd})
 		}
 	}
 	return last, nil
@@ -103,7 +103,7 @@ func (rc *recovery) suspectMissing(present []uint32) (last uint32, err error) {
 
 // recoverPack indexes the records above the watermark and truncates a torn tail. It returns the
 // open pack, or nil if the pack must not be appended to.
-func (rc *recovery) recoverPack(ctx context.Context, n uint32) (w *packWriter, err error) {
+func (rc *recovery) recoverPack(ctx context.Context, n uint32) (w *openPack, err error) {
 	f, err := rc.packs.openWrite(n)
 	if err != nil {
 		return nil, err
@@ -121,17 +121,17 @@ func (rc *recovery) recoverPack(ctx context.Context, n uint32) (w *packWriter, e
 	if err != nil {
 		return nil, err
 	}
-	sound, err := checkPackHeader(f, n, size)
+	intact, err := checkPackHeader(f, n, size)
 	if err != nil {
 		return nil, err
 	}
 	if size < mark {
 		rc.log.Error("pack is shorter than its synced length", "pack", packName(n), "bytes", size, "synced", mark)
-		rc.damage.suspect(stretch{n, 0, wholePack})
+		rc.damage.suspect(packRange{n, 0, packEnd})
 		return nil, nil
 	}
-	if sound && size == mark {
-		return &packWriter{n: n, f: f, end: size, synced: size}, nil
+	if intact && size == mark {
+		return &openPack{n: n, f: f, end: size, synced: size}, nil
 	}
 	res, err := rc.indexPack(ctx, f, n, max(mark, pack.HeaderLen), size)
 	if err != nil {
@@ -140,7 +140,7 @@ func (rc *recovery) recoverPack(ctx context.Context, n uint32) (w *packWriter, e
 	if res.Damaged > 0 {
 		rc.log.Error("pack is damaged", "pack", packName(n), "places", res.Damaged)
 	}
-	if !sound {
+	if !intact {
 		return nil, rc.handleBadHeader(n, mark, res.End)
 	}
 	if res.End < size {
@@ -149,7 +149,7 @@ func (rc *recovery) recoverPack(ctx context.Context, n uint32) (w *packWriter, e
 			return nil, err
 		}
 	}
-	return &packWriter{n: n, f: f, end: res.End, synced: res.End}, nil
+	return &openPack{n: n, f: f, end: res.End, synced: res.End}, nil
 }
 
 // handleBadHeader removes a pack with an invalid header if it is empty, which is the result of
@@ -170,7 +170,7 @@ func (rc *recovery) indexPack(ctx context.Context, f packFile, n uint32, from, s
 	if err := f.Sync(); err != nil {
 		return pack.Result{}, err
 	}
-	fresh(f) // after an earlier failed fsync, the cache can have data that the disk does not
+	dropPageCache(f) // after an earlier failed fsync, the cache can have data that the disk does not
 	b := rc.db.NewBatch()
 	defer func() { b.Discard() }()
 	res, err := pack.Scan(f, from, size, maxLen, func(r pack.Found) error {
@@ -181,7 +181,7 @@ func (rc *recovery) indexPack(ctx context.Context, f packFile, n uint32, from, s
 		if r.Resync && verifyRecord(k, r) != nil {
 			return nil
 		}
-		p := place{pack: n, off: uint32(r.Offset), stored: r.Stored, raw: r.Raw, flags: r.Flags}
+		p := packEntry{pack: n, off: uint32(r.Offset), stored: r.Stored, raw: r.Raw, flags: r.Flags}
 		b.Set(packKey(k), p.encode())
 		rc.damage.clearLost(b, k)
 		if b.Len() < rowBatchBytes {
@@ -195,9 +195,9 @@ func (rc *recovery) indexPack(ctx context.Context, f packFile, n uint32, from, s
 		return res, err
 	}
 	if from == pack.HeaderLen && res.Damaged > 0 && n < rc.syncedBelow {
-		b.Set([]byte(keyDoubt), nil)
+		b.Set([]byte(keyUnknownLoss), nil)
 	}
-	b.Set(markKey(n), markValue(res.End))
+	b.Set(watermarkKey(n), watermarkValue(res.End))
 	full := b
 	b = rc.db.NewBatch()
 	return res, full.Commit(false)
@@ -216,7 +216,7 @@ func (rc *recovery) rebuild(ctx context.Context) error {
 	}
 	b := rc.db.NewBatch()
 	b.DeleteRange([]byte(prefixPack), kv.PrefixEnd([]byte(prefixPack)))
-	b.DeleteRange([]byte(prefixMark), kv.PrefixEnd([]byte(prefixMark)))
+	b.DeleteRange([]byte(prefixWatermark), kv.PrefixEnd([]byte(prefixWatermark)))
 	if err := b.Commit(true); err != nil {
 		return fmt.Errorf("rebuild chunk index: %w", err)
 	}

@@ -66,7 +66,7 @@ func (o Options) withDefaults() Options {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
 	if o.FS != nil {
-		o.Dir, o.fs = "", inFS{o.FS}
+		o.Dir, o.fs = "", virtualFS{o.FS}
 	}
 	if o.fs == nil {
 		o.fs = osFS{}
@@ -131,7 +131,7 @@ func newStore(o Options) *Store {
 	verified := newVerifiedSet()
 	state := &writeState{log: log, onBroken: o.Broken}
 	leases := newLeaseSet()
-	packs := &packSet{dir: o.Dir, fs: o.fs, log: log, handles: newHandles(o.Dir, o.fs)}
+	packs := &packSet{dir: o.Dir, fs: o.fs, log: log, handles: newHandleCache(o.Dir, o.fs)}
 	index := newIndex(db, log)
 	pins := &pinSet{index: index}
 	damage := newDamageLog(db, log, index)
@@ -141,7 +141,7 @@ func newStore(o Options) *Store {
 		path: o.Clones, reflink: o.clone, verified: newVerifiedSet(),
 	}
 
-	appender := &appender{dir: o.Dir, fs: o.fs, rollAt: o.PackBytes, log: log}
+	appender := &appender{dir: o.Dir, fs: o.fs, maxBytes: o.PackBytes, log: log}
 	writer := &writer{
 		db: db, state: state, packs: packs, appender: appender,
 		index: index, pins: pins, damage: damage, verified: verified,

@@ -85,22 +85,22 @@ func (m *memFiles) OpenLocation(n uint64) (LocationFile, error) {
 	return memFile{bytes.NewReader(b)}, nil
 }
 
-type rig struct {
+type testStore struct {
 	*Store
 	t     testing.TB
 	o     Options
 	files *memFiles
 }
 
-// newRig opens a store with an in-memory index.
-func newRig(t testing.TB, mod ...func(*Options)) *rig {
+// newTestStore opens a store with an in-memory index.
+func newTestStore(t testing.TB, mod ...func(*Options)) *testStore {
 	t.Helper()
 	db, err := kv.Open("local", kv.Options{InMemory: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = db.Close() })
-	r := &rig{t: t, files: &memFiles{}}
+	r := &testStore{t: t, files: &memFiles{}}
 	r.o = Options{Dir: filepath.Join(t.TempDir(), "packs"), KV: db, Files: r.files}
 	for _, m := range mod {
 		m(&r.o)
@@ -110,7 +110,7 @@ func newRig(t testing.TB, mod ...func(*Options)) *rig {
 	return r
 }
 
-func (r *rig) open() {
+func (r *testStore) open() {
 	r.t.Helper()
 	s, err := Open(r.o)
 	if err != nil {
@@ -120,7 +120,7 @@ func (r *rig) open() {
 }
 
 // reopen closes and reopens the store, which discards its in-memory state.
-func (r *rig) reopen() {
+func (r *testStore) reopen() {
 	r.t.Helper()
 	if err := r.Close(); err != nil {
 		r.t.Fatal(err)
@@ -128,7 +128,7 @@ func (r *rig) reopen() {
 	r.open()
 }
 
-func (r *rig) ingest(b []byte, m Mode) File {
+func (r *testStore) ingest(b []byte, m Mode) File {
 	r.t.Helper()
 	f, err := r.Ingest(context.Background(), bytes.NewReader(b), int64(len(b)), m)
 	if err != nil {
@@ -140,7 +140,7 @@ func (r *rig) ingest(b []byte, m Mode) File {
 	return f
 }
 
-func (r *rig) sync() {
+func (r *testStore) sync() {
 	r.t.Helper()
 	if err := r.Sync(context.Background()); err != nil {
 		r.t.Fatal(err)
@@ -148,7 +148,7 @@ func (r *rig) sync() {
 }
 
 // read reassembles the content of f.
-func (r *rig) read(f File) ([]byte, error) {
+func (r *testStore) read(f File) ([]byte, error) {
 	var out, buf []byte
 	for row, err := range r.Rows(context.Background(), f, nil) {
 		if err != nil {
@@ -170,7 +170,7 @@ func (r *rig) read(f File) ([]byte, error) {
 	return out, nil
 }
 
-func (r *rig) mustHold(f File, want []byte) {
+func (r *testStore) checkContent(f File, want []byte) {
 	r.t.Helper()
 	got, err := r.read(f)
 	if err != nil {
@@ -181,7 +181,7 @@ func (r *rig) mustHold(f File, want []byte) {
 	}
 }
 
-func (r *rig) rows(f File) (rows []Row) {
+func (r *testStore) rows(f File) (rows []Row) {
 	r.t.Helper()
 	for row, err := range r.Rows(context.Background(), f, nil) {
 		if err != nil {
@@ -205,7 +205,7 @@ func TestIngestAndRead(t *testing.T) {
 	} {
 		t.Run(kind.name, func(t *testing.T) {
 			t.Parallel()
-			r := newRig(t, func(o *Options) { o.PackBytes = 3 << 20 })
+			r := newTestStore(t, func(o *Options) { o.PackBytes = 3 << 20 })
 			var files []File
 			for _, n := range sizes {
 				b := kind.make(n, n)
@@ -213,16 +213,16 @@ func TestIngestAndRead(t *testing.T) {
 				if (f.Manifest.IsZero()) != (n <= 16<<10 || len(r.rows(f)) == 1) {
 					t.Errorf("%d bytes: manifest %s", n, f.Manifest)
 				}
-				r.mustHold(f, b) // before any sync
+				r.checkContent(f, b) // before any sync
 				files = append(files, f)
 			}
 			r.sync()
 			for i, n := range sizes {
-				r.mustHold(files[i], kind.make(n, n))
+				r.checkContent(files[i], kind.make(n, n))
 			}
 			r.reopen()
 			for i, n := range sizes {
-				r.mustHold(files[i], kind.make(n, n))
+				r.checkContent(files[i], kind.make(n, n))
 				if g := r.ingest(kind.make(n, n), Pack); g != files[i] {
 					t.Errorf("%d bytes ingested again: %+v, was %+v", n, g, files[i])
 				}
@@ -234,7 +234,7 @@ func TestIngestAndRead(t *testing.T) {
 				t.Fatal(err)
 			}
 			for i, n := range sizes {
-				r.mustHold(files[i], kind.make(n, n))
+				r.checkContent(files[i], kind.make(n, n))
 			}
 		})
 	}
@@ -242,7 +242,7 @@ func TestIngestAndRead(t *testing.T) {
 
 func TestIngestSmallAndLargeAgree(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	b := append(noise(1, 700000), make([]byte, 900000)...)
 	b = append(b, text(2, 400000)...)
 	want, err := r.ingester.ingestSmall(context.Background(), bytes.NewReader(b), int64(len(b)), Pack)
@@ -260,7 +260,7 @@ func TestIngestSmallAndLargeAgree(t *testing.T) {
 
 func TestIngestShortFile(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	for _, n := range []int{10, 3 << 20} {
 		_, err := r.Ingest(context.Background(), bytes.NewReader(noise(1, n)), int64(n)+1, Pack)
 		if !errors.Is(err, ErrChanged) {
@@ -276,7 +276,7 @@ func TestIngestShortFile(t *testing.T) {
 
 func TestInsertionChangesLittle(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	b := noise(5, 48<<20)
 	f := r.ingest(b, Locate(1))
 	nodes := len(r.index.pending)
@@ -301,7 +301,7 @@ func TestInsertionChangesLittle(t *testing.T) {
 
 func TestPutAndRaw(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	ctx := context.Background()
 	for _, b := range [][]byte{noise(1, 5000), text(1, 50000), {7}} {
 		d := id.Sum(b)
@@ -344,9 +344,9 @@ func TestPutAndRaw(t *testing.T) {
 	}
 }
 
-func TestZeroChunksAreEverywhere(t *testing.T) {
+func TestZeroChunksAreImplicit(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	ctx := context.Background()
 	f := r.ingest(make([]byte, 64<<20), Pack)
 	zero := 0
@@ -414,7 +414,7 @@ func TestHugeFile(t *testing.T) {
 			}
 		}
 	}()
-	r := newRig(t)
+	r := newTestStore(t)
 	for _, size := range []int64{12 << 30, 20 << 30} {
 		src := sparse{64 << 20, noise(1, 3<<20)}
 		start := time.Now()

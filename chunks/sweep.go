@@ -17,16 +17,16 @@ const sweepBatch = 2048
 // the live bytes in each pack.
 type sweep struct {
 	gc    *collector
-	live  *filter
+	live  *bloomFilter
 	dry   bool
-	packs map[uint32]*packUse
+	packs map[uint32]*packUsage
 	dead  []sweptRow
 	count int64 // dead objects found
 }
 
 type sweptRow struct {
 	key
-	place
+	packEntry
 	cloned bool // live, but also stored in a clone
 }
 
@@ -38,11 +38,11 @@ func (w *sweep) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w.packs = make(map[uint32]*packUse, len(marks))
+	w.packs = make(map[uint32]*packUsage, len(marks))
 	for _, m := range marks {
-		w.packs[m.pack] = &packUse{n: m.pack, size: m.to}
+		w.packs[m.pack] = &packUsage{n: m.pack, size: m.to}
 	}
-	err = w.gc.index.each(ctx, func(k key, p place) error {
+	err = w.gc.index.each(ctx, func(k key, p packEntry) error {
 		cloned := false
 		if w.live.has(k) {
 			if cloned, err = w.gc.fileReader.inClone(k); err != nil {
@@ -68,7 +68,7 @@ func (w *sweep) run(ctx context.Context) error {
 }
 
 // keep counts a record as live.
-func (w *sweep) keep(p place) {
+func (w *sweep) keep(p packEntry) {
 	if u := w.packs[p.pack]; u != nil && int64(p.off) < u.size {
 		u.live += pack.RecordHeaderLen + int64(p.stored)
 	}
@@ -87,7 +87,7 @@ func (w *sweep) drop() error {
 	keys := make([]key, 0, len(w.dead))
 	for _, r := range w.dead {
 		if !r.cloned && w.live.has(r.key) {
-			w.keep(r.place)
+			w.keep(r.packEntry)
 			continue
 		}
 		if !r.cloned {
@@ -131,31 +131,31 @@ func (w *sweep) result() (c Collected) {
 }
 
 // packUsage records how much of a pack is live.
-type packUse struct {
+type packUsage struct {
 	n    uint32
 	size int64 // watermark at the start of the sweep; later records are live
 	live int64 // bytes of indexed, referenced records
 }
 
 // dead returns the size in bytes of the swept records and unindexed duplicates.
-func (u *packUse) dead() int64 { return max(0, u.size-pack.HeaderLen-u.live) }
+func (u *packUsage) dead() int64 { return max(0, u.size-pack.HeaderLen-u.live) }
 
 // victims returns the packs that are worth rewriting, emptiest first, and the number of dead
 // bytes in the others.
-func (w *sweep) victims() (out []*packUse, kept int64) {
-	all := make([]*packUse, 0, len(w.packs))
+func (w *sweep) victims() (out []*packUsage, kept int64) {
+	all := make([]*packUsage, 0, len(w.packs))
 	for _, u := range w.packs {
 		all = append(all, u)
 	}
-	slices.SortFunc(all, func(a, b *packUse) int {
+	slices.SortFunc(all, func(a, b *packUsage) int {
 		return cmp.Or(cmp.Compare(float64(b.dead())/float64(b.size), float64(a.dead())/float64(a.size)), cmp.Compare(a.n, b.n))
 	})
 	copied := int64(0)
 	for _, u := range all {
 		dead := u.dead()
 		switch {
-		case dead > 0 && dead >= u.size/worthParts,
-			dead > 0 && dead >= u.size/cheapParts && copied+u.live <= cheapBytes:
+		case dead > 0 && dead >= u.size/rewriteRatio,
+			dead > 0 && dead >= u.size/cheapRatio && copied+u.live <= cheapBytes:
 			out = append(out, u)
 			copied += u.live
 		default:

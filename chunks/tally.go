@@ -11,10 +11,10 @@ import (
 // bytes per object and so misses about one object in a thousand. It is not safe for concurrent
 // use.
 type Tally struct {
-	index   *index
-	objects *objectReader
-	seen    []*filter // each twice the size of the previous one
-	room    int64     // remaining capacity of the last filter
+	index     *index
+	objects   *objectReader
+	seen      []*bloomFilter // each twice the size of the previous one
+	remaining int64          // remaining capacity of the last filter
 
 	// Files is the total size in bytes of the files added.
 	Files int64
@@ -24,7 +24,7 @@ type Tally struct {
 }
 
 // firstTallyFilter is the capacity of the first filter, in objects.
-const tallyFirst = 1 << 12
+const firstTallyFilter = 1 << 12
 
 // first records k and reports whether it is new.
 func (t *Tally) first(k key) bool {
@@ -33,12 +33,12 @@ func (t *Tally) first(k key) bool {
 			return false
 		}
 	}
-	if t.room == 0 {
-		t.room = tallyFirst << len(t.seen)
-		t.seen = append(t.seen, newFilter(t.room))
+	if t.remaining == 0 {
+		t.remaining = firstTallyFilter << len(t.seen)
+		t.seen = append(t.seen, newBloomFilter(t.remaining))
 	}
 	t.seen[len(t.seen)-1].add(k)
-	t.room--
+	t.remaining--
 	return true
 }
 

@@ -8,7 +8,7 @@ import (
 
 func TestTally(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	ctx := context.Background()
 	a, b := noise(1, 1<<20), text(2, 200_000)
 	r.files.set(1, noise(3, 100_000))
@@ -25,14 +25,14 @@ func TestTally(t *testing.T) {
 	if want := int64(4<<20 + 300_000 + 8); c.Files != want {
 		t.Errorf("%d bytes of files, want %d", c.Files, want)
 	}
-	if least, most := int64(1<<20+300_000), int64(1<<20+300_000+MaxChunk/16); c.Distinct < least || c.Distinct > most {
-		t.Errorf("%d bytes are distinct, want %d to %d", c.Distinct, least, most)
+	if least, limit := int64(1<<20+300_000), int64(1<<20+300_000+MaxChunk/16); c.Distinct < least || c.Distinct > limit {
+		t.Errorf("%d bytes are distinct, want %d to %d", c.Distinct, least, limit)
 	}
 	if c.Packed != c.Distinct-100_000 || c.Stored > c.Packed-100_000 || c.Stored < 1<<20 {
 		t.Errorf("Distinct = %d, Packed = %d, Stored = %d", c.Distinct, c.Packed, c.Stored)
 	}
 	packs, err := r.PackBytes()
-	if err != nil || packs < c.Stored || packs > c.Stored+10_000 || packs != r.disk() {
-		t.Errorf("PackBytes = %d, Stored = %d, size on disk = %d (%v)", packs, c.Stored, r.disk(), err)
+	if err != nil || packs < c.Stored || packs > c.Stored+10_000 || packs != r.diskUsage() {
+		t.Errorf("PackBytes = %d, Stored = %d, size on disk = %d (%v)", packs, c.Stored, r.diskUsage(), err)
 	}
 }

@@ -162,13 +162,13 @@ func ModeFor(size int64, n uint64) Mode {
 type Fetch func(ctx context.Context, ids []id.Digest) error
 
 // errStop ends an iteration early.
-var errEnough = errors.New("enough")
+var errStop = errors.New("enough")
 
 // isPermanent reports whether err means that the data is gone, so that retrying cannot help.
-func gone(err error) bool {
+func isPermanent(err error) bool {
 	return errors.Is(err, ErrCorrupt) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 // isDamage reports whether err indicates corrupt data or a failing disk, as opposed to a
 // problem such as running out of file descriptors.
-func spoilt(err error) bool { return gone(err) || errors.Is(err, syscall.EIO) }
+func isDamage(err error) bool { return isPermanent(err) || errors.Is(err, syscall.EIO) }

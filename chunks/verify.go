@@ -92,7 +92,7 @@ func (vf *Verifier) Check(ctx context.Context) (err error) {
 			vf.damage.requeue(all)
 		}
 	}()
-	var bad []stretch
+	var bad []packRange
 	for _, x := range all {
 		found, err := vf.scanPack(ctx, x, nil)
 		if err != nil {
@@ -116,23 +116,23 @@ func (vf *Verifier) Check(ctx context.Context) (err error) {
 // scanPack returns the ranges of x's pack that contain no intact record. If each is not nil, it
 // is called for every record with valid checksums and may reject the record by returning
 // ErrCorrupt.
-func (vf *Verifier) scanPack(ctx context.Context, x stretch, each func(pack.Found) error) (bad []stretch, err error) {
+func (vf *Verifier) scanPack(ctx context.Context, x packRange, each func(pack.Found) error) (bad []packRange, err error) {
 	f, err := vf.packs.openRead(x.pack)
-	if gone(err) {
+	if isPermanent(err) {
 		// The file was deleted but may still be open. Stop writing to it and reading from it.
-		vf.writer.appender.end(x.pack)
+		vf.writer.appender.sealIfActive(x.pack)
 		if err := vf.writer.sync(ctx); err != nil { // index its last records so that they are reported as lost
 			return nil, err
 		}
-		vf.packs.handles.letGo(x.pack)
-		return []stretch{{x.pack, 0, wholePack}}, nil
+		vf.packs.handles.closeWhenIdle(x.pack)
+		return []packRange{{x.pack, 0, packEnd}}, nil
 	}
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	if each != nil {
-		fresh(f)
+		dropPageCache(f)
 	}
 	mark, err := vf.index.watermark(x.pack)
 	if err != nil {
@@ -143,18 +143,18 @@ func (vf *Verifier) scanPack(ctx context.Context, x stretch, each func(pack.Foun
 		return nil, err
 	}
 	at := int64(pack.HeaderLen)
-	var ended error
+	var callbackErr error
 	_, err = pack.Scan(f, at, min(size, mark), maxLen, func(r pack.Found) error {
 		if each != nil {
 			if err := each(r); errors.Is(err, ErrCorrupt) {
 				return nil
 			} else if err != nil {
-				ended = err
+				callbackErr = err
 				return err
 			}
 		}
 		if r.Offset > at {
-			bad = append(bad, stretch{x.pack, at, r.Offset})
+			bad = append(bad, packRange{x.pack, at, r.Offset})
 		}
 		at = r.Offset + r.Len()
 		return ctx.Err()
@@ -162,19 +162,19 @@ func (vf *Verifier) scanPack(ctx context.Context, x stretch, each func(pack.Foun
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	if ended != nil {
-		return nil, ended
+	if callbackErr != nil {
+		return nil, callbackErr
 	}
 	// After a read error, every remaining object must be checked individually.
 	if err != nil || at < mark {
-		bad = append(bad, stretch{x.pack, at, wholePack})
+		bad = append(bad, packRange{x.pack, at, packEnd})
 	}
 	return bad, nil
 }
 
 // checkRows reads every indexed object that overlaps one of the ranges. It records the
 // unreadable ones as lost and returns their number.
-func (vf *Verifier) checkRows(ctx context.Context, bad []stretch) (lost int, err error) {
+func (vf *Verifier) checkRows(ctx context.Context, bad []packRange) (lost int, err error) {
 	it, err := vf.db.Iter([]byte(prefixPack), kv.PrefixEnd([]byte(prefixPack)))
 	if err != nil {
 		return 0, err
@@ -183,7 +183,7 @@ func (vf *Verifier) checkRows(ctx context.Context, bad []stretch) (lost int, err
 	var buf []byte
 	for it.Next() {
 		k, p, err := decodePackRow(it.Key(), it.Value())
-		if err != nil || !slices.ContainsFunc(bad, func(x stretch) bool {
+		if err != nil || !slices.ContainsFunc(bad, func(x packRange) bool {
 			return x.pack == p.pack && int64(p.off) < x.to && int64(p.off)+pack.RecordHeaderLen+int64(p.stored) > x.from
 		}) {
 			continue
@@ -191,7 +191,7 @@ func (vf *Verifier) checkRows(ctx context.Context, bad []stretch) (lost int, err
 		if err := ctx.Err(); err != nil {
 			return lost, context.Cause(ctx)
 		}
-		p, err = vf.packReader.follow(k, p, func(p place) error {
+		p, err = vf.packReader.follow(k, p, func(p packEntry) error {
 			data, err := vf.packs.readObject(k, p, buf)
 			if err == nil {
 				buf = data
@@ -200,7 +200,7 @@ func (vf *Verifier) checkRows(ctx context.Context, bad []stretch) (lost int, err
 		})
 		if err != nil {
 			vf.packReader.invalidate(k, p, err)
-			if spoilt(err) {
+			if isDamage(err) {
 				lost++
 			}
 		}
@@ -210,11 +210,11 @@ func (vf *Verifier) checkRows(ctx context.Context, bad []stretch) (lost int, err
 
 // finishCheck adjusts the watermark of a missing or truncated pack, so that the next Open does
 // not suspect it again.
-func (vf *Verifier) finishCheck(x stretch) error {
+func (vf *Verifier) finishCheck(x packRange) error {
 	f, err := vf.packs.openRead(x.pack)
-	if gone(err) {
+	if isPermanent(err) {
 		b := vf.db.NewBatch()
-		b.Delete(markKey(x.pack))
+		b.Delete(watermarkKey(x.pack))
 		return b.Commit(false)
 	}
 	if err != nil {
@@ -279,7 +279,7 @@ func (vf *Verifier) verifyPack(ctx context.Context, c *PackCheck, pace Pace) err
 	if c.Header, err = vf.packs.headerCorrupt(c.Pack); err != nil {
 		return err
 	}
-	bad, err := vf.scanPack(ctx, stretch{c.Pack, 0, wholePack}, func(r pack.Found) error {
+	bad, err := vf.scanPack(ctx, packRange{c.Pack, 0, packEnd}, func(r pack.Found) error {
 		k := key{Kind(r.Kind), r.ID}
 		if err := verifyRecord(k, r); err != nil {
 			return err
@@ -289,7 +289,7 @@ func (vf *Verifier) verifyPack(ctx context.Context, c *PackCheck, pace Pace) err
 			return err
 		}
 		c.Objects++
-		if p, err := decodePlace(k.kind, v); err == nil && p.pack == c.Pack && int64(p.off) == r.Offset {
+		if p, err := decodePackEntry(k.kind, v); err == nil && p.pack == c.Pack && int64(p.off) == r.Offset {
 			c.Indexed++
 		}
 		return pace(ctx, r.Len())
@@ -320,19 +320,19 @@ func (vf *Verifier) RepairHeader(n uint32) error {
 // VerifyIndex returns the number of objects that it recorded as lost.
 func (vf *Verifier) VerifyIndex(ctx context.Context, indexed map[uint32]int) (lost int, err error) {
 	rows := make(map[uint32]int)
-	if err := vf.index.each(ctx, func(_ key, p place) error { rows[p.pack]++; return nil }); err != nil {
+	if err := vf.index.each(ctx, func(_ key, p packEntry) error { rows[p.pack]++; return nil }); err != nil {
 		return 0, fmt.Errorf("verify the chunk index: %w", err)
 	}
-	var doubtful []stretch
+	var suspects []packRange
 	for n, count := range rows {
 		if count > indexed[n] {
-			doubtful = append(doubtful, stretch{n, 0, wholePack})
+			suspects = append(suspects, packRange{n, 0, packEnd})
 		}
 	}
-	if len(doubtful) == 0 {
+	if len(suspects) == 0 {
 		return 0, nil
 	}
-	return vf.checkRows(ctx, doubtful)
+	return vf.checkRows(ctx, suspects)
 }
 
 // Reindex scans all packs for wanted objects that are missing from the index, adds them and
@@ -345,10 +345,10 @@ func (vf *Verifier) Reindex(ctx context.Context, wanted func(Kind, id.Digest) bo
 		return 0, err
 	}
 	for _, m := range marks {
-		_, err := vf.scanPack(ctx, stretch{m.pack, 0, wholePack}, func(r pack.Found) error {
+		_, err := vf.scanPack(ctx, packRange{m.pack, 0, packEnd}, func(r pack.Found) error {
 			k := key{Kind(r.Kind), r.ID}
 			if wanted(k.kind, k.id) && verifyRecord(k, r) == nil {
-				p := place{pack: m.pack, off: uint32(r.Offset), stored: r.Stored, raw: r.Raw, flags: r.Flags}
+				p := packEntry{pack: m.pack, off: uint32(r.Offset), stored: r.Stored, raw: r.Raw, flags: r.Flags}
 				added, err := vf.index.addIfAbsent(k, p)
 				if err != nil {
 					return err
@@ -375,9 +375,9 @@ func (vf *Verifier) VerifyClone(ctx context.Context, after uint64, pace Pace) (n
 			return nil
 		}
 		n, ok = at, true
-		return errEnough
+		return errStop
 	})
-	if errors.Is(err, errEnough) {
+	if errors.Is(err, errStop) {
 		lost, err = vf.verifyClone(ctx, n, pace)
 	}
 	if err != nil {
@@ -387,13 +387,13 @@ func (vf *Verifier) VerifyClone(ctx context.Context, after uint64, pace Pace) (n
 }
 
 func (vf *Verifier) verifyClone(ctx context.Context, n uint64, pace Pace) (lost int, err error) {
-	h, why := vf.cloneSet.open(n)
-	defer func() { err = errors.Join(err, closeIf(h)) }()
+	h, cause := vf.cloneSet.open(n)
+	defer func() { err = errors.Join(err, closeIfOpen(h)) }()
 	for r, err := range vf.locations.inFile(n) {
 		if err != nil {
 			return lost, err
 		}
-		bad, err := vf.verifyCloneChunk(location{n, r}, h, why)
+		bad, err := vf.verifyCloneChunk(location{n, r}, h, cause)
 		if bad {
 			lost++
 		}
@@ -408,22 +408,22 @@ func (vf *Verifier) verifyClone(ctx context.Context, n uint64, pace Pace) (lost 
 }
 
 // verifyCloneChunk verifies one chunk of clone h. cause is the error from opening h, if any.
-func (vf *Verifier) verifyCloneChunk(l location, h LocationFile, why error) (bad bool, err error) {
+func (vf *Verifier) verifyCloneChunk(l location, h LocationFile, cause error) (bad bool, err error) {
 	buf := getBuf(l.Len)
 	defer putBuf(buf)
-	if why == nil {
+	if cause == nil {
 		data := (*buf)[:l.Len]
-		if why = pack.ReadFull(h, data, l.Offset); why == nil {
-			why = Verify(Chunk, l.ID, data)
+		if cause = pack.ReadFull(h, data, l.Offset); cause == nil {
+			cause = Verify(Chunk, l.ID, data)
 		}
 	}
-	if why == nil || !spoilt(why) {
-		return false, why
+	if cause == nil || !isDamage(cause) {
+		return false, cause
 	}
-	return vf.cloneSet.markDamaged(l, why), nil
+	return vf.cloneSet.markDamaged(l, cause), nil
 }
 
-func closeIf(h LocationFile) error {
+func closeIfOpen(h LocationFile) error {
 	if h == nil {
 		return nil
 	}

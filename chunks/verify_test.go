@@ -16,7 +16,7 @@ import (
 func unpaced(context.Context, int64) error { return nil }
 
 // verifyAll verifies every pack and then the index.
-func (r *rig) verified() (all []PackCheck, lost int) {
+func (r *testStore) verifyAll() (all []PackCheck, lost int) {
 	r.t.Helper()
 	ctx := context.Background()
 	indexed := make(map[uint32]int)
@@ -43,7 +43,7 @@ func (r *rig) verified() (all []PackCheck, lost int) {
 // quick tier samples the bytes.
 func TestVerifyEveryByte(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	// The last file has two chunks and a manifest, and compresses very well.
 	data := [][]byte{noise(1, 300), text(2, 900), {7}, bytes.Repeat([]byte("the same line again\n"), 15_000)}
 	var files []File
@@ -53,11 +53,11 @@ func TestVerifyEveryByte(t *testing.T) {
 	if files[3].Manifest.IsZero() {
 		t.Fatal("no file has a manifest")
 	}
-	if all, lost := r.verified(); len(all) != 1 || all[0] != (PackCheck{Pack: 1, Objects: 6, Indexed: 6}) || lost != 0 {
+	if all, lost := r.verifyAll(); len(all) != 1 || all[0] != (PackCheck{Pack: 1, Objects: 6, Indexed: 6}) || lost != 0 {
 		t.Fatalf("intact store: %+v, %d lost", all, lost)
 	}
 	name := filepath.Join(r.o.Dir, packName(1))
-	sound, err := os.ReadFile(name)
+	intact, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,9 +71,9 @@ func TestVerifyEveryByte(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for i := 0; i < len(sound); i += testutil.Scale(13, 1) {
-		put([]byte{sound[i] ^ 1<<(i%8)}, i)
-		all, lost := r.verified()
+	for i := 0; i < len(intact); i += testutil.Scale(13, 1) {
+		put([]byte{intact[i] ^ 1<<(i%8)}, i)
+		all, lost := r.verifyAll()
 		if head := i < pack.HeaderLen; all[0].Header != head || (all[0].Damaged != 0) == head || (lost != 1) != head || len(r.lost()) != lost {
 			t.Fatalf("byte %d flipped: %+v, %d lost", i, all, lost)
 		}
@@ -82,7 +82,7 @@ func TestVerifyEveryByte(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		put(sound, 0)
+		put(intact, 0)
 		// The record is intact again but no longer indexed.
 		found, err := r.Verifier().Reindex(context.Background(), func(_ Kind, d id.Digest) bool { _, ok := r.lost()[d]; return ok }, unpaced)
 		if err != nil || found != lost || len(r.lost()) != 0 {
@@ -90,13 +90,13 @@ func TestVerifyEveryByte(t *testing.T) {
 		}
 	}
 	for i, f := range files {
-		r.mustHold(f, data[i])
+		r.checkContent(f, data[i])
 	}
 }
 
-func TestVerifyWhatWasAddedLast(t *testing.T) {
+func TestVerifyUnsyncedRecords(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	r.ingest(noise(1, 300), Pack)
 	r.sync()
 	b := noise(2, 300)
@@ -114,7 +114,7 @@ func TestVerifyWhatWasAddedLast(t *testing.T) {
 	if err := os.WriteFile(name, all, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if all, lost := r.verified(); lost != 1 {
+	if all, lost := r.verifyAll(); lost != 1 {
 		t.Errorf("%+v, %d lost", all, lost)
 	}
 }
@@ -122,15 +122,15 @@ func TestVerifyWhatWasAddedLast(t *testing.T) {
 // An index row without a record is reported as lost. MarkLost ignores packed objects.
 func TestVerifyIndex(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	f := r.ingest(noise(1, 3000), Pack)
 	k := key{Chunk, id.Digest{1}}
 	b := r.o.KV.NewBatch()
-	b.Set(packKey(k), place{pack: 1, off: pack.HeaderLen, stored: 3000, raw: 3000}.encode())
+	b.Set(packKey(k), packEntry{pack: 1, off: pack.HeaderLen, stored: 3000, raw: 3000}.encode())
 	if err := b.Commit(false); err != nil {
 		t.Fatal(err)
 	}
-	_, lost := r.verified()
+	_, lost := r.verifyAll()
 	if _, ok := r.lost()[k.id]; lost != 1 || !ok {
 		t.Errorf("%d lost", lost)
 	}
@@ -149,15 +149,15 @@ func TestVerifyIndex(t *testing.T) {
 // Deleting a pack that is still open loses its objects but does not affect later writes.
 func TestVerifyRemovedPack(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	data := noise(1, 3000)
 	f := r.ingest(data, Pack)
 	r.sync()
-	r.mustHold(f, data)
+	r.checkContent(f, data)
 	if err := os.Remove(filepath.Join(r.o.Dir, packName(1))); err != nil {
 		t.Fatal(err)
 	}
-	if _, lost := r.verified(); lost != 1 {
+	if _, lost := r.verifyAll(); lost != 1 {
 		t.Errorf("%d lost", lost)
 	}
 	f = r.ingest(data, Pack)
@@ -166,19 +166,19 @@ func TestVerifyRemovedPack(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.open()
-	r.mustHold(f, data)
+	r.checkContent(f, data)
 }
 
 // A LostOnly collection forgets unreferenced lost objects and frees nothing.
-func TestForgetUnneeded(t *testing.T) {
+func TestCollectLostOnly(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	needed, dropped := r.ingest(noise(1, 3000), Pack), r.ingest(noise(2, 3000), Pack)
 	r.sync()
 	if err := os.Remove(filepath.Join(r.o.Dir, packName(1))); err != nil {
 		t.Fatal(err)
 	}
-	if _, lost := r.verified(); lost != 2 {
+	if _, lost := r.verifyAll(); lost != 2 {
 		t.Fatalf("%d lost", lost)
 	}
 	data := noise(3, 3000)
@@ -191,11 +191,11 @@ func TestForgetUnneeded(t *testing.T) {
 	if _, ok := all[needed.Content]; !ok || len(all) != 1 {
 		t.Errorf("lost = %v, want %s and not %s", all, needed.Content.Short(), dropped.Content.Short())
 	}
-	r.mustHold(garbage, data)
+	r.checkContent(garbage, data)
 }
 
 // corruptions lists ways to damage the pack with the given name and content.
-var spoils = map[string]func(name string, b []byte) error{
+var corruptions = map[string]func(name string, b []byte) error{
 	"flipped": func(name string, b []byte) error {
 		for i := len(b) / 3; i < len(b); i += len(b) / 5 {
 			b[i] ^= 0x20
@@ -219,19 +219,19 @@ var spoils = map[string]func(name string, b []byte) error{
 // Exactly the destroyed objects are reported as lost, and Restore or Put repairs them.
 func TestDamagedPack(t *testing.T) {
 	t.Parallel()
-	for name, spoil := range spoils {
+	for name, corrupt := range corruptions {
 		for _, found := range []string{"start", "read", "scan"} {
 			t.Run(name+" found by a "+found, func(t *testing.T) {
 				t.Parallel()
-				damagePack(t, spoil, found)
+				damagePack(t, corrupt, found)
 			})
 		}
 	}
 }
 
-func damagePack(t *testing.T, spoil func(string, []byte) error, found string) {
+func damagePack(t *testing.T, corrupt func(string, []byte) error, found string) {
 	ctx := context.Background()
-	r := newRig(t)
+	r := newTestStore(t)
 	const n = 20
 	var data [n][]byte
 	var files [n]File
@@ -253,7 +253,7 @@ func damagePack(t *testing.T, spoil func(string, []byte) error, found string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := spoil(name, b); err != nil {
+	if err := corrupt(name, b); err != nil {
 		t.Fatal(err)
 	}
 	r.open()
@@ -313,7 +313,7 @@ func damagePack(t *testing.T, spoil func(string, []byte) error, found string) {
 			t.Errorf("%d of %d objects are still lost", len(left), len(lost))
 		}
 		for i, f := range files {
-			r.mustHold(f, data[i])
+			r.checkContent(f, data[i])
 		}
 		r.reopen()
 		if err := r.RebuildIndex(ctx); err != nil {
@@ -322,7 +322,7 @@ func damagePack(t *testing.T, spoil func(string, []byte) error, found string) {
 	}
 }
 
-func (r *rig) lost() map[[32]byte]Lost {
+func (r *testStore) lost() map[[32]byte]Lost {
 	r.t.Helper()
 	out := make(map[[32]byte]Lost)
 	if err := r.Verifier().Lost(func(l Lost) error { out[l.ID] = l; return nil }); err != nil {
@@ -332,9 +332,9 @@ func (r *rig) lost() map[[32]byte]Lost {
 }
 
 // A new pack must not reuse the number, and with it the watermark, of a missing one.
-func TestNumberOfALostPack(t *testing.T) {
+func TestMissingPackNumberIsNotReused(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
+	r := newTestStore(t)
 	r.ingest(noise(1, 90000), Pack)
 	if err := r.Close(); err != nil {
 		t.Fatal(err)
@@ -347,5 +347,5 @@ func TestNumberOfALostPack(t *testing.T) {
 	f := r.ingest(b, Pack)
 	// Killed before the index is written.
 	r.open()
-	r.mustHold(f, b)
+	r.checkContent(f, b)
 }

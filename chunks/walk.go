@@ -31,8 +31,8 @@ func (rd *objectReader) walk(ctx context.Context, f File, fetch Fetch, node func
 			yield(Row{ID: f.Content, Len: int(f.Size)}, nil)
 			return
 		}
-		w := walker{objects: rd, fetch: fetch, told: node, yield: yield}
-		if err := w.node(ctx, f.Manifest, -1, f.Size); err != nil && !errors.Is(err, errEnough) {
+		w := walker{objects: rd, fetch: fetch, onNode: node, yield: yield}
+		if err := w.node(ctx, f.Manifest, -1, f.Size); err != nil && !errors.Is(err, errStop) {
 			yield(Row{}, err)
 		}
 	}
@@ -42,7 +42,7 @@ func (rd *objectReader) walk(ctx context.Context, f File, fetch Fetch, node func
 type walker struct {
 	objects *objectReader
 	fetch   Fetch
-	told    func(id.Digest) error // may be nil
+	onNode  func(id.Digest) error // may be nil
 	yield   func(Row, error) bool
 	off     int64
 }
@@ -51,8 +51,8 @@ type walker struct {
 // level of -1 matches any.
 func (w *walker) node(ctx context.Context, d id.Digest, level int, total int64) error {
 	n, err := w.load(ctx, d)
-	if err == nil && w.told != nil {
-		err = w.told(d)
+	if err == nil && w.onNode != nil {
+		err = w.onNode(d)
 	}
 	if err != nil {
 		return err
@@ -65,7 +65,7 @@ func (w *walker) node(ctx context.Context, d id.Digest, level int, total int64) 
 	for i, r := range n.Rows {
 		if n.Level == 0 {
 			if !w.yield(Row{ID: r.ID, Offset: w.off, Len: int(r.Len)}, nil) {
-				return errEnough
+				return errStop
 			}
 			w.off += r.Len
 			continue

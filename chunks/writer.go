@@ -13,7 +13,7 @@ import (
 
 // maxPending is the number of unsynced objects at which a write triggers a sync. Each takes
 // about 100 bytes of memory.
-const maxFresh = 1 << 16
+const maxPending = 1 << 16
 
 // The writer adds records to the packs and makes them durable.
 type writer struct {
@@ -24,7 +24,7 @@ type writer struct {
 	index    *index
 	pins     *pinSet
 	damage   *damageLog
-	verified *verified
+	verified *verifiedSet
 
 	group syncGroup
 }
@@ -48,7 +48,7 @@ func (w *writer) flush(ctx context.Context, b *batch) error {
 		}
 	})
 	b.reset()
-	if err == nil && (full || pending >= maxFresh) {
+	if err == nil && (full || pending >= maxPending) {
 		err = w.sync(ctx)
 	}
 	return err
@@ -99,7 +99,7 @@ func (w *writer) sync(ctx context.Context) error {
 // syncWork is what one sync round makes durable.
 type syncWork struct {
 	packs          []dirtyPack
-	entries        map[key]place
+	entries        map[key]packEntry
 	dirDirty       bool // a pack was created
 	locationsDirty bool // location rows were written
 }
@@ -151,7 +151,7 @@ func (w *writer) persist(work syncWork) error {
 		w.damage.clearLost(b, k)
 	}
 	for _, p := range work.packs {
-		b.Set(markKey(p.n), markValue(p.end))
+		b.Set(watermarkKey(p.n), watermarkValue(p.end))
 	}
 	if work.locationsDirty {
 		// Ensure that the batch is not empty, so that committing it syncs the log.
