@@ -1,12 +1,13 @@
-// Package cdc cuts bytes into chunks by their content: FastCDC with normalized
-// chunking (Xia et al., "The Design of Fast Content Defined Chunking for Data
-// Deduplication Based Storage Systems", IEEE TPDS 2020), two bytes a step.
+// Package cdc implements content-defined chunking. It uses FastCDC with normalized chunking,
+// rolling two bytes per step (Xia et al., "The Design of Fast Content-Defined Chunking for Data
+// Deduplication Based Storage Systems", IEEE TPDS 2020).
 //
-// A cut depends on the 64 bytes before it and on the distance from the cut
-// before, on nothing else; so equal bytes are cut equally on every node, and
-// after an insertion the cuts fall into step again soon. All that decides a cut
-// (table, masks, sizes, classes) is part of the format: a change makes every
-// file's chunks new ones. Everything here is pure and safe for concurrent use.
+// A boundary depends only on the preceding 64 bytes, the distance from the previous boundary
+// and the file's size class. All nodes therefore split equal files identically, and boundaries
+// resynchronize soon after an insertion.
+//
+// The gear table, masks and size classes are part of the storage format. Changing them would
+// prevent deduplication against all existing data. All functions are safe for concurrent use.
 package cdc
 
 import (
@@ -16,21 +17,21 @@ import (
 	"github.com/zeebo/blake3"
 )
 
-// seed is the derive-key context that the gear table is drawn from. It may never
-// change: see the package's comment.
+// seed is the BLAKE3 key derivation context that generates the gear table. It must never
+// change.
 const seed = "lockstep 2026 chunk gear table v1"
 
-// window is how many bytes a gear hash of 64 bits sees.
+// window is the number of bytes that affect a 64-bit gear hash.
 const window = 64
 
-// gear holds the table; gear2 the same shifted left once, for the first byte of
-// a pair.
+// gear is the hash table. gear2 is gear shifted left by one bit, for the first byte of each
+// pair.
 var gear, gear2 = tables()
 
 func tables() (g, g2 [256]uint64) {
 	h := blake3.NewDeriveKey(seed)
 	var b [256 * 8]byte
-	_, _ = h.Digest().Read(b[:]) // endless, never fails
+	_, _ = h.Digest().Read(b[:]) // never fails
 	for i := range g {
 		g[i] = binary.LittleEndian.Uint64(b[8*i:])
 		g2[i] = g[i] << 1
@@ -38,22 +39,22 @@ func tables() (g, g2 [256]uint64) {
 	return g, g2
 }
 
-// Class is one set of sizes. Get one from For.
+// A Class is a set of chunking parameters. Use For to obtain one.
 type Class struct {
 	// Min, Avg and Max are the sizes of chunks in bytes. Only the last chunk of a
 	// file may be shorter than Min. In random data the mean is about Avg.
 	Min, Avg, Max int
-	// strict decides below Avg, loose above it: two bits more and two fewer than
-	// log2(Avg), which gathers the sizes around Avg ("normalized", level 2).
+	// strict is the mask used below Avg and loose the one used above it. They have log2(Avg)+2
+	// and log2(Avg)-2 bits, which concentrates sizes around Avg (normalization level 2).
 	strict, loose uint64
 }
 
-// MaxChunk is the longest chunk of any class, in bytes.
+// MaxChunk is the maximum chunk size of any class, in bytes.
 const MaxChunk = 4 << 20
 
-// largeFile is the size above which the class with few, large chunks is used: at
-// 16 GiB a file has some 260,000 chunks of the small class. The classes are far
-// apart since a file that grows past the border is cut anew.
+// largeFile is the file size above which the large class is used. A file of this size has about
+// 260,000 small chunks. There is only one threshold because a file that crosses it is rechunked
+// completely.
 const largeFile = 16 << 30
 
 var (
@@ -61,9 +62,8 @@ var (
 	large = newClass(20)
 )
 
-// For returns the class for a file of size bytes: a pure function of the size, so
-// that equal bytes are cut equally. Up to 16 GiB chunks are 16 to 256 KiB, 64 on
-// average; above 256 KiB to 4 MiB, 1 MiB on average.
+// For returns the class for a file of size bytes. Up to 16 GiB, chunks are 16 to 256 KiB and
+// average 64 KiB. Above that, they are 256 KiB to 4 MiB and average 1 MiB.
 func For(size int64) Class {
 	if size <= largeFile {
 		return small
@@ -71,9 +71,8 @@ func For(size int64) Class {
 	return large
 }
 
-// newClass makes the class with an average of 1<<bits. The masks test the bits
-// below the topmost one, which see the most bytes; the topmost is left out since
-// the first byte of a pair is tested shifted left once.
+// newClass returns the class with an average size of 1<<bits. The masks select high bits, which
+// depend on the most input. They omit the top bit because scan shifts them left by one.
 func newClass(bits int) Class {
 	mask := func(n int) uint64 { return (1<<n - 1) << (63 - n) }
 	return Class{
@@ -82,8 +81,8 @@ func newClass(bits int) Class {
 	}
 }
 
-// Cut returns the length of the first chunk of b. b is the rest of the file or
-// at least its next Max bytes. It returns 0 only for an empty b.
+// Cut returns the length of the first chunk of b, which must contain the rest of the file or at
+// least Max bytes. It returns 0 only if b is empty.
 func (c Class) Cut(b []byte) int {
 	if len(b) <= c.Min {
 		return len(b)
@@ -92,7 +91,7 @@ func (c Class) Cut(b []byte) int {
 		b = b[:c.Max]
 	}
 	if len(b) == c.Max && Zeros(b) {
-		// A run of zeros never cuts (a test holds the table to that).
+		// A run of zeros contains no boundary; see TestConstantRunsNeverCutEarly.
 		return c.Max
 	}
 	var h uint64
@@ -111,8 +110,8 @@ func (c Class) Cut(b []byte) int {
 	return len(b)
 }
 
-// scan returns how many bytes of b it took until the hash of the window met the
-// mask, 0 if it did nowhere, and the hash at the end.
+// scan rolls the hash h over b. It returns the offset of the first boundary, or 0 if there is
+// none, and the final hash.
 func scan(b []byte, h, mask uint64) (int, uint64) {
 	mask2 := mask << 1
 	i := 0
@@ -135,11 +134,11 @@ func scan(b []byte, h, mask uint64) (int, uint64) {
 	return 0, h
 }
 
-// zeros is what Zeros compares with: the runtime's compare is the fastest.
+// zeros lets Zeros use the vectorized bytes.Equal.
 var zeros [64 << 10]byte
 
-// Zeros reports whether b is all zero bytes. It looks at the ends first, so other
-// data costs next to nothing.
+// Zeros reports whether b contains only zero bytes. It rejects most other input in constant
+// time.
 func Zeros(b []byte) bool {
 	if len(b) == 0 {
 		return true

@@ -16,9 +16,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-var update = flag.Bool("update", false, "write the golden files anew")
+var update = flag.Bool("update", false, "regenerate the golden files")
 
-// noise is n reproducible random bytes.
+// noise returns n reproducible random bytes.
 func noise(seed, n int) []byte {
 	h := blake3.NewDeriveKey("lockstep test noise")
 	var s [8]byte
@@ -38,7 +38,7 @@ func cutAll(c Class, b []byte) (lens []int) {
 	return lens
 }
 
-// reference is FastCDC as the paper's one-byte form says it, from cut to cut.
+// reference is the paper's byte-at-a-time version of Cut.
 func reference(c Class, b []byte) int {
 	if len(b) <= c.Min {
 		return len(b)
@@ -57,7 +57,7 @@ func reference(c Class, b []byte) int {
 	return min(len(b), c.Max)
 }
 
-// tiny has the proportions of the real classes and cuts often.
+// tiny is a scaled-down class that produces many boundaries.
 var tiny = newClass(9)
 
 func TestCutAgreesWithReference(t *testing.T) {
@@ -91,12 +91,12 @@ func TestCutDoesNotSeePastMax(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := noise(rapid.IntRange(0, 1<<30).Draw(t, "seed"), 3*tiny.Max)
 		if got, want := tiny.Cut(b[:tiny.Max]), tiny.Cut(b); got != want {
-			t.Fatalf("cut %d with Max bytes in sight, %d with more", got, want)
+			t.Fatalf("Cut = %d given Max bytes, but %d given more", got, want)
 		}
 	})
 }
 
-// TestResync inserts bytes: all but a few chunks must be the same ones.
+// An insertion changes only a few chunks.
 func TestResync(t *testing.T) {
 	t.Parallel()
 	base := noise(1, 16<<20)
@@ -175,19 +175,18 @@ func TestZeros(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := make([]byte, rapid.IntRange(0, 300000).Draw(t, "n"))
 		if !Zeros(b) {
-			t.Fatal("zeros not seen")
+			t.Fatal("Zeros = false for all zeros")
 		}
 		if len(b) > 0 {
 			b[rapid.IntRange(0, len(b)-1).Draw(t, "at")] = 1
 			if Zeros(b) {
-				t.Fatal("a one taken for zeros")
+				t.Fatal("Zeros = true for nonzero data")
 			}
 		}
 	})
 }
 
-// TestGolden holds the cut points: whoever changes them makes every chunk of
-// every file a new one.
+// TestGolden pins the chunk boundaries, which are part of the storage format.
 func TestGolden(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder

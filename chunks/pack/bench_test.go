@@ -48,7 +48,7 @@ func BenchmarkPackWrite(b *testing.B) {
 	}
 }
 
-// BenchmarkPackRead scans a pack in memory, as a recovery does, checksums and all.
+// BenchmarkPackRead scans an in-memory pack, including checksum verification.
 func BenchmarkPackRead(b *testing.B) {
 	for _, size := range []int{4 << 10, 64 << 10} {
 		b.Run(fmt.Sprintf("%dKiB", size>>10), func(b *testing.B) {

@@ -1,5 +1,7 @@
-// Package pack is the format of pack files: a header, then records one after the
-// other, each describing itself. It is pure: bytes in, bytes out.
+// Package pack encodes and decodes pack files. A pack is a header followed by
+// self-describing records, so it can be read without an index and corruption in
+// one record does not hide the others. The checksums detect corruption, but
+// callers must still verify objects against their IDs.
 //
 // All numbers are little-endian.
 //
@@ -7,8 +9,8 @@
 //	record, 56 + n:    "LsR1", kind u8, flags u8, zero u16, raw length u32, stored length n u32,
 //	                   ID [32], CRC-32C of the payload u32, CRC-32C of these 52 bytes u32, payload [n]
 //
-// Flag 1: the payload is a zstd frame. The pack's number is that of its name, so
-// that a misplaced file is noticed.
+// Flag 1 marks a zstd payload. The header repeats the number in the file's name,
+// so that a misplaced file can be detected.
 package pack
 
 import (
@@ -23,9 +25,9 @@ import (
 const (
 	// HeaderLen is the length of a pack's header in bytes.
 	HeaderLen = 32
-	// RecordHeaderLen is the length of a record before its payload.
+	// RecordHeaderLen is the length of a record's header in bytes.
 	RecordHeaderLen = 56
-	// FlagZstd says that the payload is a zstd frame of the object.
+	// FlagZstd marks a payload that is a zstd frame.
 	FlagZstd = 1
 
 	version     = 1
@@ -34,14 +36,14 @@ const (
 )
 
 var (
-	// ErrHeader is matched when a pack does not begin with a sound header.
-	ErrHeader = errors.New("not a sound pack header")
-	// ErrVersion is matched when the pack was written by a newer version.
-	ErrVersion = errors.New("pack of a version that this program does not know")
-	// ErrRecord is matched when there is no sound record header.
-	ErrRecord = errors.New("not a sound pack record")
-	// ErrPayload is matched when a payload is not what its record's checksum says.
-	ErrPayload = errors.New("pack record's payload is damaged")
+	// ErrHeader means that a pack does not start with a valid header.
+	ErrHeader = errors.New("invalid pack header")
+	// ErrVersion means that the pack was written in an unknown format version.
+	ErrVersion = errors.New("unsupported pack format version")
+	// ErrRecord means that a record header is invalid.
+	ErrRecord = errors.New("invalid pack record")
+	// ErrPayload means that a payload does not match its record's checksum.
+	ErrPayload = errors.New("pack record checksum mismatch")
 )
 
 var table = crc32.MakeTable(crc32.Castagnoli)
@@ -69,7 +71,7 @@ func CheckHeader(b []byte) (uint64, error) {
 	return binary.LittleEndian.Uint64(b[12:]), nil
 }
 
-// Record is what a record's header says.
+// Record is a decoded record header.
 type Record struct {
 	Kind   uint8
 	Flags  uint8
@@ -79,13 +81,13 @@ type Record struct {
 	Sum    uint32 // CRC-32C of the payload
 }
 
-// Len is the length of the whole record in bytes.
+// Len returns the length of the header and payload in bytes.
 func (r Record) Len() int64 { return RecordHeaderLen + int64(r.Stored) }
 
 // Zstd reports whether the payload is compressed.
 func (r Record) Zstd() bool { return r.Flags&FlagZstd != 0 }
 
-// CheckPayload reports ErrPayload where p is not the record's payload.
+// CheckPayload returns ErrPayload unless p has the record's length and checksum.
 func (r Record) CheckPayload(p []byte) error {
 	if len(p) != int(r.Stored) || crc32.Checksum(p, table) != r.Sum {
 		return ErrPayload
@@ -93,7 +95,7 @@ func (r Record) CheckPayload(p []byte) error {
 	return nil
 }
 
-// Checksum is the CRC-32C of a payload, for Record.Sum.
+// Checksum returns the CRC-32C of a payload, for Record.Sum.
 func Checksum(p []byte) uint32 { return crc32.Checksum(p, table) }
 
 // Put writes r's header into b[:RecordHeaderLen].
@@ -108,9 +110,9 @@ func (r Record) Put(b []byte) {
 	binary.LittleEndian.PutUint32(b[52:], crc32.Checksum(b[:52], table))
 }
 
-// ParseRecord reads the record header in the first RecordHeaderLen bytes of b. A
-// kind that is not known has max return 0. A raw or stored length of 0 or above
-// max, an unknown flag, a stored length above the raw one are ErrRecord too.
+// ParseRecord decodes the record header at the start of b. max returns the size limit for a
+// kind, or 0 if the kind is unknown. A bad checksum, an unknown flag or an impossible length
+// yields ErrRecord.
 func ParseRecord(b []byte, max func(kind uint8) int) (Record, error) {
 	if len(b) < RecordHeaderLen || string(b[:4]) != recordMagic ||
 		crc32.Checksum(b[:52], table) != binary.LittleEndian.Uint32(b[52:56]) {

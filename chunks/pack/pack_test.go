@@ -16,7 +16,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-var update = flag.Bool("update", false, "write the golden files anew")
+var update = flag.Bool("update", false, "regenerate the golden files")
 
 func maxLen(kind uint8) int {
 	if kind == 1 || kind == 2 {
@@ -68,8 +68,7 @@ func TestScanFindsAllRecords(t *testing.T) {
 	}
 }
 
-// TestScanDamage flips bytes and cuts tails: every record that was not touched
-// is found, none is invented, End never lies before a sound record's end.
+// After random corruption and truncation, Scan finds every intact record and no invalid ones.
 func TestScanDamage(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -113,13 +112,13 @@ func TestScanDamage(t *testing.T) {
 			if !bad[i] {
 				want = e
 				if !at[e] {
-					t.Fatalf("sound record %d not found", i)
+					t.Fatalf("intact record %d not found", i)
 				}
 			}
 		}
-		// A double flip may restore a byte; then more is sound than we think.
+		// Two flips can cancel out, so End may exceed want.
 		if res.End < want || res.End > int64(cut) {
-			t.Fatalf("End = %d, last sound record ends at %d", res.End, want)
+			t.Fatalf("End = %d, last intact record ends at %d", res.End, want)
 		}
 	})
 }
@@ -133,7 +132,7 @@ func TestScanStopsWithTheCallback(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := Scan(bytes.NewReader(b), HeaderLen, int64(len(b))+100, maxLen, func(Found) error { return nil }); err == nil {
-		t.Fatal("a file shorter than said was scanned without error")
+		t.Fatal("Scan past the end of the file succeeded")
 	}
 }
 
@@ -195,7 +194,7 @@ func FuzzScan(f *testing.F) {
 		}
 		for _, f := range found {
 			if f.CheckPayload(f.Payload) != nil || int(f.Raw) > maxLen(f.Kind) {
-				t.Fatalf("unsound record %+v", f.Record)
+				t.Fatalf("invalid record %+v", f.Record)
 			}
 			var h [RecordHeaderLen]byte
 			f.Put(h[:])

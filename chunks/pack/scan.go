@@ -10,33 +10,30 @@ import (
 // Found is a record that Scan found.
 type Found struct {
 	Record
-	// Offset of the record in the pack.
+	// Offset is the position of the record in the pack.
 	Offset int64
 	// Payload is valid until the callback returns.
 	Payload []byte
-	// Resync: the record was found by searching behind damage rather than where
-	// the one before it ends. Its header and payload are sound, yet it may lie
-	// inside another's payload (of somebody's copy of a pack), so its ID must be
-	// verified.
+	// Resync is true if the record was found by searching after a corrupt range. It could be
+	// embedded in another record's payload, for example if a user syncs a copy of a pack, so
+	// the caller must verify its ID.
 	Resync bool
 }
 
-// Result of Scan.
+// Result summarizes a Scan.
 type Result struct {
-	// End is the offset behind the last sound record, from itself if there is none.
+	// End is the offset after the last intact record, or the starting offset if there is none.
 	End int64
-	// Damaged counts the stretches before End that are no sound records.
+	// Damaged is the number of corrupt ranges before End.
 	Damaged int
 }
 
-// scanBuffer is how much Scan reads at once while it searches, in bytes.
+// scanBuffer is the read size in bytes when searching for a record.
 const scanBuffer = 1 << 20
 
-// Scan walks the records of r between from and size and calls fn for each sound
-// one: header and payload as their checksums say. Damage is skipped by searching
-// for the next sound record. maxLen bounds lengths by kind; 0 is an unknown kind.
-// Memory is bounded by the longest record. It ends early with fn's error or a
-// read error.
+// Scan calls fn for each record with valid checksums between the offsets from and size. It
+// skips corrupt data by searching for the next record. maxLen is used as in ParseRecord and
+// bounds memory use. Scan stops at the first error from r or fn.
 func Scan(r io.ReaderAt, from, size int64, maxLen func(kind uint8) int, fn func(Found) error) (Result, error) {
 	s := scanner{r: r, size: size, maxLen: maxLen, fn: fn}
 	res := Result{End: from}
@@ -51,7 +48,7 @@ func Scan(r io.ReaderAt, from, size int64, maxLen func(kind uint8) int, fn func(
 				return res, err
 			}
 			if next < 0 {
-				return res, nil // nothing sound behind: a torn tail
+				return res, nil // a torn tail
 			}
 			res.Damaged++
 		}
@@ -70,8 +67,8 @@ type scanner struct {
 	window  []byte
 }
 
-// record reads the record at and hands it to fn. It returns the offset behind
-// it; ok is false where there is no sound one.
+// record passes the record at the given offset to fn and returns the offset of its end. ok is
+// false if there is no intact record.
 func (s *scanner) record(at int64, resync bool) (next int64, ok bool, err error) {
 	if at+RecordHeaderLen > s.size {
 		return 0, false, nil
@@ -96,8 +93,8 @@ func (s *scanner) record(at int64, resync bool) (next int64, ok bool, err error)
 	return at + rec.Len(), true, s.fn(Found{Record: rec, Offset: at, Payload: p, Resync: resync})
 }
 
-// search finds the next sound record at or behind at, hands it to fn and returns
-// the offset behind it, or -1.
+// search passes the first intact record at or after the given offset to fn. It returns the
+// offset of its end, or -1 if there is none.
 func (s *scanner) search(at int64) (int64, error) {
 	if s.window == nil {
 		s.window = make([]byte, scanBuffer)
@@ -123,8 +120,7 @@ func (s *scanner) search(at int64) (int64, error) {
 	return -1, nil
 }
 
-// ReadFull fills b from off. A file shorter than the caller was told is
-// io.ErrUnexpectedEOF.
+// ReadFull fills b from offset off. It returns io.ErrUnexpectedEOF if r is too short.
 func ReadFull(r io.ReaderAt, b []byte, off int64) error {
 	n, err := r.ReadAt(b, off)
 	if n == len(b) {

@@ -1,7 +1,13 @@
-// Package fetch writes whole files from their chunks: what is on this disk is
-// read and verified here, the rest is pulled from other nodes in batches that
-// span files, so that many small files cost few round trips and a large one
-// bounded memory.
+// Package fetch assembles files from their chunks.
+//
+// Each chunk comes from the first of these sources that has it: the destination itself when
+// resuming, a hole for zeros, the local chunk store, or a peer. Every chunk is verified against
+// the manifest. Chunks to be pulled are grouped into windows that span files, so many small
+// files need few round trips and a large file needs bounded memory.
+//
+// [Filler.Fill] does not pack pulled chunks, because the assembled file becomes their location.
+// Until it is installed, a [Share] can serve them to other peers. Manifest nodes are always
+// packed.
 package fetch
 
 import (
@@ -19,78 +25,77 @@ import (
 )
 
 const (
-	// windowBytes bounds the chunks asked for in one pull: enough to keep a link
-	// busy over several requests, and that nodes which get the same file at about
-	// the same time want much of the same at once and can share it. It is no
-	// memory: the puller bounds what has come and is not written yet.
+	// windowBytes limits the total size of the chunks in one pull. It is large enough to keep a
+	// link busy, and for the windows of nodes pulling the same file to overlap so that they can
+	// share the work. A window stores only IDs; the Puller limits buffered data.
 	windowBytes = 32 << 20
-	// windowObjects bounds their number, for files of a few bytes.
+	// windowObjects limits the number of chunks in one pull.
 	windowObjects = 2048
-	// windows is how many pulls of one Fill run at once: one on the wire while the
-	// next is collected and the last is written.
-	windows = 3
+	// maxWindows is the number of concurrent pulls per Fill. It lets planning, transfer and
+	// writing overlap.
+	maxWindows = 3
 )
 
 // Want is one object to pull.
 type Want = peers.Want
 
-// Puller gets objects from other nodes. got is called once for each object that
-// came, verified, from several goroutines; the slice is the puller's again when
-// got returns. What no reachable node has is listed in missing.
+// A Puller downloads objects from peers. It calls got once per verified object, possibly
+// concurrently, and got must not retain data. missing lists the indexes of the objects that no
+// reachable peer has.
 type Puller interface {
 	Pull(ctx context.Context, folder id.Folder, prefer []id.Node, want []Want, got func(i int, data []byte) error) (missing []int, err error)
 }
 
-// Request asks for one file's bytes. To belongs to the filler until Fill returns.
+// A Request asks for File to be written to To. The caller must not use To until Fill returns.
 type Request struct {
 	File chunks.File
 	To   File
-	// Resume says that To holds bytes of an earlier attempt at the same file, of any
-	// quality: chunks that verify stay. Without it To is empty.
+	// Resume means that To may already contain some of the chunks, which are verified and
+	// reused. Otherwise To must be empty.
 	Resume bool
-	// Source, if not nil, lets other nodes have what is written already.
+	// Source, if not nil, makes the chunks written so far available to peers.
 	Source *Source
-	// Meter, if not nil, is told how far the file is.
+	// Meter, if not nil, receives progress updates.
 	Meter Meter
 }
 
-// Meter is told how far one file is, from several goroutines: Want of n bytes that are
-// to be pulled, Done of n bytes that are written or were there already.
+// A Meter tracks the progress of one file. Want reports n bytes queued for pulling, and Done
+// reports n bytes completed. It must be safe for concurrent use.
 type Meter interface {
 	Want(n int)
 	Done(n int, pulled bool)
 }
 
-// File is what is written.
+// File is the destination of a Request.
 type File interface {
 	io.ReaderAt
 	io.WriterAt
 	Truncate(size int64) error
 }
 
-// Filler fills files of one folder. It is safe for concurrent use.
+// A Filler assembles the files of one folder. It is safe for concurrent use.
 type Filler struct {
 	Folder id.Folder
 	Store  *chunks.Store
 	Peers  Puller
-	// Prefer names the nodes to ask first, the authors of what is pulled; nil: none.
+	// Prefer, if set, returns the peers to ask first, normally the files' authors.
 	Prefer func() []id.Node
-	// Progress, if set, is told of the bytes written.
+	// Progress, if set, is called with the size of each completed chunk.
 	Progress func(bytes int64)
-	// Share, if set, is told what is being pulled.
+	// Share, if set, records which chunks are being pulled.
 	Share *Share
 }
 
-// Fill writes the files. The result has an error for each request, nil where the
-// file is complete; one that matches chunks.ErrMissing says that nobody
-// reachable has an object. Files that failed hold anything.
+// Fill writes the requested files and returns one error per request, which is nil if the file
+// is complete. chunks.ErrMissing means that no reachable peer has one of its objects. The
+// content of a failed file is undefined.
 func (f *Filler) Fill(ctx context.Context, reqs []Request) []error {
-	r := &run{f: f, reqs: reqs, errs: make([]error, len(reqs)), read: f.Store.Reader()}
-	defer r.read.Close()
+	r := &fill{f: f, reqs: reqs, errs: make([]error, len(reqs)), reader: f.Store.Reader()}
+	defer r.reader.Close()
 	g, gctx := errgroup.WithContext(ctx)
-	g.SetLimit(windows)
+	g.SetLimit(maxWindows)
 	for i := range reqs {
-		if err := r.one(gctx, g, i); err != nil {
+		if err := r.fillFile(gctx, g, i); err != nil {
 			r.fail(i, err)
 		}
 		if gctx.Err() != nil {
@@ -111,32 +116,32 @@ func (f *Filler) Fill(ctx context.Context, reqs []Request) []error {
 	return r.errs
 }
 
-// run is one Fill. mu guards errs; the window is the caller's alone.
-type run struct {
+// fill is the state of one call to Fill. mu guards errs. Only the calling goroutine uses win.
+type fill struct {
 	f    *Filler
 	reqs []Request
 
 	mu   sync.Mutex
 	errs []error
 
-	win  window
-	read *chunks.Reader // keeps open the files whose chunks it has read
+	win    window
+	reader *chunks.Reader
 }
 
-// window collects what is to be pulled next.
+// A window accumulates the chunks for the next pull.
 type window struct {
 	want  []Want
-	dest  [][]place // for each want, where it goes
+	dest  [][]destination // where to write each element of want
 	index map[id.Digest]int
 	bytes int
 }
 
-type place struct {
+type destination struct {
 	req    int
 	offset int64
 }
 
-func (r *run) fail(i int, err error) {
+func (r *fill) fail(i int, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.errs[i] == nil {
@@ -144,33 +149,33 @@ func (r *run) fail(i int, err error) {
 	}
 }
 
-func (r *run) failed(i int) bool {
+func (r *fill) failed(i int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.errs[i] != nil
 }
 
-// one writes what is here of a file and adds the rest to the window.
-func (r *run) one(ctx context.Context, g *errgroup.Group, i int) error {
+// fillFile writes the local chunks of request i and queues the others for pulling.
+func (r *fill) fillFile(ctx context.Context, g *errgroup.Group, i int) error {
 	req := r.reqs[i]
 	if req.File.Size == 0 {
 		return nil
 	}
-	// The full size first: holes need no write, and a full disk shows early. One chunk
-	// that is written brings it.
+	// Set the size first, so that zero chunks can be left as holes. A new file with a single
+	// chunk gets its size from the write.
 	if !req.File.Manifest.IsZero() || req.Resume || chunks.IsZero(req.File.Content, int(req.File.Size)) {
 		if err := req.To.Truncate(req.File.Size); err != nil {
 			return err
 		}
 	}
-	here := &here{r: r, i: i, pull: func(p chunks.Piece) { r.pull(ctx, g, i, p) }}
-	defer here.end()
+	local := &localCopier{fill: r, req: i, pull: func(p chunks.Piece) { r.pull(ctx, g, i, p) }}
+	defer local.wait()
 	for p, err := range r.f.Store.Assemble(ctx, req.File, r.fetchNodes) {
 		switch {
 		case err != nil:
 			return err
 		case req.Resume, p.Local && !p.Zero:
-			if err := here.add(ctx, p); err != nil {
+			if err := local.add(ctx, p); err != nil {
 				return err
 			}
 		case p.Zero:
@@ -182,11 +187,11 @@ func (r *run) one(ctx context.Context, g *errgroup.Group, i int) error {
 			return ctx.Err()
 		}
 	}
-	return here.finish(ctx)
+	return local.finish(ctx)
 }
 
-// pull adds a chunk to the window, and has that pulled when it is full.
-func (r *run) pull(ctx context.Context, g *errgroup.Group, i int, p chunks.Piece) {
+// pull adds a chunk to the window and flushes the window if it is full.
+func (r *fill) pull(ctx context.Context, g *errgroup.Group, i int, p chunks.Piece) {
 	r.win.add(i, p)
 	if m := r.reqs[i].Meter; m != nil {
 		m.Want(p.Len)
@@ -196,8 +201,8 @@ func (r *run) pull(ctx context.Context, g *errgroup.Group, i int, p chunks.Piece
 	}
 }
 
-// progress tells of n bytes of request i.
-func (r *run) progress(i, n int, pulled bool) {
+// progress reports n completed bytes of request i.
+func (r *fill) progress(i, n int, pulled bool) {
 	if r.f.Progress != nil {
 		r.f.Progress(int64(n))
 	}
@@ -218,11 +223,12 @@ func (w *window) add(req int, p chunks.Piece) {
 		w.dest = append(w.dest, nil)
 		w.bytes += p.Len
 	}
-	w.dest[k] = append(w.dest[k], place{req, p.Offset})
+	w.dest[k] = append(w.dest[k], destination{req, p.Offset})
 }
 
-// flush pulls the window in the background; it waits while too many are under way.
-func (r *run) flush(ctx context.Context, g *errgroup.Group) {
+// flush starts pulling the window in the background. It blocks while maxWindows pulls are
+// running.
+func (r *fill) flush(ctx context.Context, g *errgroup.Group) {
 	w := r.win
 	r.win = window{}
 	if len(w.want) == 0 {
@@ -261,23 +267,23 @@ func (r *run) flush(ctx context.Context, g *errgroup.Group) {
 	})
 }
 
-func (r *run) prefer() []id.Node {
+func (r *fill) prefer() []id.Node {
 	if r.f.Prefer == nil {
 		return nil
 	}
 	return r.f.Prefer()
 }
 
-// fetchNodes pulls manifest nodes and keeps them in the store.
-func (r *run) fetchNodes(ctx context.Context, ids []id.Digest) error {
+// fetchNodes is a chunks.Fetch that pulls from peers.
+func (r *fill) fetchNodes(ctx context.Context, ids []id.Digest) error {
 	return PullNodes(ctx, r.f.Store, r.f.Peers, r.f.Folder, r.prefer(), ids)
 }
 
-// PullNodes pulls manifest nodes into the store. Those that nobody has are left out.
+// PullNodes pulls manifest nodes into the store. It skips nodes that no peer has.
 func PullNodes(ctx context.Context, s *chunks.Store, p Puller, folder id.Folder, prefer []id.Node, ids []id.Digest) error {
 	want := make([]Want, len(ids))
 	for i, d := range ids {
-		want[i] = Want{Kind: chunks.Node, ID: d} // the length is in no manifest
+		want[i] = Want{Kind: chunks.Node, ID: d} // length unknown
 	}
 	_, err := p.Pull(ctx, folder, prefer, want, func(i int, data []byte) error {
 		return s.Put(ctx, chunks.Node, want[i].ID, data)
@@ -285,9 +291,8 @@ func PullNodes(ctx context.Context, s *chunks.Store, p Puller, folder id.Folder,
 	return err
 }
 
-// Reader returns a reader over a file's bytes, pulling what is not here chunk by
-// chunk: for `cat` of a version that is on no disk as it was. Its Close returns when
-// all that it began has ended.
+// Reader streams the content of a file, pulling missing chunks one at a time. Close cancels any
+// running pull and waits for it.
 func Reader(ctx context.Context, s *chunks.Store, p Puller, folder id.Folder, prefer []id.Node, file chunks.File) io.ReadCloser {
 	ctx, cancel := context.WithCancel(ctx)
 	pr, pw := io.Pipe()
@@ -306,7 +311,7 @@ func Reader(ctx context.Context, s *chunks.Store, p Puller, folder id.Folder, pr
 type reader struct {
 	*io.PipeReader
 	cancel context.CancelFunc
-	done   chan struct{} // closed when the goroutine has ended
+	done   chan struct{} // closed when the goroutine exits
 }
 
 // Close implements io.Closer.
@@ -317,8 +322,8 @@ func (r *reader) Close() error {
 	return err
 }
 
-// Pack puts all chunks of a file into packs, pulling those that are not here: for a version whose file was written over.
-// They are durable after a Sync. chunks.ErrMissing: nobody gave one.
+// Pack stores all chunks of a file in packs, pulling the missing ones. They are durable after
+// the store's next Sync. It returns chunks.ErrMissing if a chunk is unavailable.
 func Pack(ctx context.Context, s *chunks.Store, p Puller, folder id.Folder, prefer []id.Node, file chunks.File) error {
 	return eachChunk(ctx, s, p, folder, prefer, file, func(piece chunks.Piece, data []byte) error {
 		if piece.Zero {
@@ -328,7 +333,8 @@ func Pack(ctx context.Context, s *chunks.Store, p Puller, folder id.Folder, pref
 	})
 }
 
-// eachChunk gives a file's chunks to do, in their order, from here or from others. data is valid until that returns.
+// eachChunk calls do with each chunk of a file in order, pulling the missing ones. do must not
+// retain data.
 func eachChunk(ctx context.Context, s *chunks.Store, p Puller, folder id.Folder, prefer []id.Node, file chunks.File, do func(piece chunks.Piece, data []byte) error) error {
 	if file.Size == 0 {
 		return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
 func newStore(t *testing.T) *chunks.Store {
@@ -28,13 +29,13 @@ func newStore(t *testing.T) *chunks.Store {
 	return s
 }
 
-// remote is a puller from one other store.
+// remote is a Puller that reads from another store.
 type remote struct {
 	s       *chunks.Store
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	pulled  int        // chunks, not manifest nodes
 	pulls   int
-	largest int // bytes of one pull
+	largest int // size of the largest pull in bytes
 	missing map[id.Digest]bool
 	err     error
 }
@@ -56,7 +57,7 @@ func (r *remote) Pull(ctx context.Context, _ id.Folder, _ []id.Node, want []Want
 		if err := got(i, data); err != nil {
 			return nil, err
 		}
-		clear(data) // the slice is the puller's again
+		clear(data) // catch callers that retain the slice
 	}
 	r.pulls++
 	r.largest = max(r.largest, bytes)
@@ -105,8 +106,8 @@ func random(seed uint64, n int) []byte {
 	return b
 }
 
-// contents are files of every shape: empty, small, of many chunks, with zeros,
-// equal to others, larger than a window.
+// contents returns a mix of empty, small, sparse and duplicate files, and one that is larger
+// than a window.
 func contents() [][]byte {
 	big := random(1, 3<<20)
 	out := [][]byte{{}, []byte("one"), []byte("one"), big, big, random(2, windowBytes+windowBytes/2), make([]byte, 4<<20)}
@@ -120,24 +121,24 @@ func contents() [][]byte {
 
 func TestFill(t *testing.T) {
 	t.Parallel()
-	from, here := newStore(t), newStore(t)
+	from, local := newStore(t), newStore(t)
 	r := &remote{s: from}
 	var mu sync.Mutex
 	progress := int64(0)
-	f := Filler{Store: here, Peers: r, Progress: func(n int64) { mu.Lock(); progress += n; mu.Unlock() }}
+	f := Filler{Store: local, Peers: r, Progress: func(n int64) { mu.Lock(); progress += n; mu.Unlock() }}
 	want := contents()
 	var reqs []Request
 	total := int64(0)
 	for i, c := range want {
 		if i%2 == 0 && i > 2 {
-			ingest(t, here, c) // part is on this disk
+			ingest(t, local, c) // some files are available locally
 		}
 		reqs = append(reqs, Request{File: ingest(t, from, c), To: &buffer{}})
 		total += int64(len(c))
 	}
 	for i, err := range f.Fill(context.Background(), reqs) {
 		if err != nil || !bytes.Equal(reqs[i].To.(*buffer).b, want[i]) {
-			t.Errorf("file %d of %d bytes: wrong (%v)", i, len(want[i]), err)
+			t.Errorf("file %d of %d bytes: wrong content or error %v", i, len(want[i]), err)
 		}
 	}
 	if progress != total {
@@ -151,7 +152,6 @@ func TestFill(t *testing.T) {
 	}
 }
 
-// TestFillPullsADuplicateOnce: a chunk that several files or places need travels once.
 func TestFillPullsADuplicateOnce(t *testing.T) {
 	t.Parallel()
 	from := newStore(t)
@@ -176,7 +176,7 @@ func TestFillPullsADuplicateOnce(t *testing.T) {
 	}
 }
 
-// TestFillMissing: an object that nobody has fails the files that need it, no others.
+// An unavailable object fails only the files that need it.
 func TestFillMissing(t *testing.T) {
 	t.Parallel()
 	from := newStore(t)
@@ -194,12 +194,12 @@ func TestFillMissing(t *testing.T) {
 	}
 	r.missing = nil
 	if err := errors.Join(f.Fill(context.Background(), []Request{{File: reqs[2].File, To: &buffer{}}})...); err != nil {
-		t.Errorf("once it is there: %v", err)
+		t.Errorf("Fill after the object became available: %v", err)
 	}
 }
 
-// TestB09FillTrustsNoPart: what an earlier attempt left is verified and not pulled again.
-func TestB09FillTrustsNoPart(t *testing.T) {
+// When resuming, existing content is verified and reused only if it is correct.
+func TestFillResume(t *testing.T) {
 	t.Parallel()
 	from := newStore(t)
 	c := append(append(random(1, 2<<20), make([]byte, 1<<20)...), random(2, 1<<20)...)
@@ -225,13 +225,12 @@ func TestB09FillTrustsNoPart(t *testing.T) {
 	}
 }
 
-// TestFillFromWhatIsThere: what this disk has of a large file is not pulled, wherever it
-// was, and whatever the stage begins with.
-func TestFillFromWhatIsThere(t *testing.T) {
+// Local chunks are not pulled, even if their offsets have changed.
+func TestFillReusesLocalChunks(t *testing.T) {
 	t.Parallel()
-	from, here := newStore(t), newStore(t)
+	from, local := newStore(t), newStore(t)
 	old := append(append(random(1, 9<<20), make([]byte, 1<<20)...), random(2, 6<<20)...)
-	ingest(t, here, old)
+	ingest(t, local, old)
 	for name, c := range map[string][]byte{
 		"inserted": append([]byte{1}, old...),
 		"appended": append(bytes.Clone(old), random(3, 300<<10)...),
@@ -243,7 +242,7 @@ func TestFillFromWhatIsThere(t *testing.T) {
 			to   *buffer
 		}{{"empty", &buffer{}}, {"clone", &buffer{b: bytes.Clone(old)}}} {
 			r := &remote{s: from}
-			f := Filler{Store: here, Peers: r}
+			f := Filler{Store: local, Peers: r}
 			err := f.Fill(context.Background(), []Request{{File: ingest(t, from, c), To: k.to, Resume: k.to.b != nil}})[0]
 			if err != nil || !bytes.Equal(k.to.b, c) {
 				t.Errorf("%s, %s: wrong (%v)", name, k.name, err)
@@ -255,7 +254,7 @@ func TestFillFromWhatIsThere(t *testing.T) {
 	}
 }
 
-// TestFillFails: a pull that fails, or a context that ends, fails what it was for.
+// Fill reports pull errors and cancellation for the affected requests.
 func TestFillFails(t *testing.T) {
 	t.Parallel()
 	from := newStore(t)
@@ -269,16 +268,19 @@ func TestFillFails(t *testing.T) {
 	cancel()
 	for _, err := range f.Fill(ctx, []Request{{File: file, To: &buffer{}}, {File: file, To: &buffer{}}}) {
 		if err == nil {
-			t.Error("complete although the context had ended")
+			t.Error("Fill succeeded with a canceled context")
 		}
 	}
 }
 
 func TestReader(t *testing.T) {
 	t.Parallel()
-	from, here := newStore(t), newStore(t)
+	from, local := newStore(t), newStore(t)
 	for _, c := range contents()[:9] {
-		r := Reader(context.Background(), here, &remote{s: from}, id.Folder{}, nil, ingest(t, from, c))
+		if len(c) > windowBytes && !testutil.Extended() {
+			continue
+		}
+		r := Reader(context.Background(), local, &remote{s: from}, id.Folder{}, nil, ingest(t, from, c))
 		got, err := io.ReadAll(r)
 		if err != nil || !bytes.Equal(got, c) {
 			t.Errorf("%d bytes: wrong (%v)", len(c), err)
@@ -287,29 +289,28 @@ func TestReader(t *testing.T) {
 	}
 }
 
-// held is a Puller whose pulls last until their context ends.
-type held struct{ began, ended chan struct{} }
+// blockingPuller blocks until its context is canceled.
+type blockingPuller struct{ started, stopped chan struct{} }
 
-func (h held) Pull(ctx context.Context, _ id.Folder, _ []id.Node, _ []Want, _ func(int, []byte) error) ([]int, error) {
-	close(h.began)
+func (h blockingPuller) Pull(ctx context.Context, _ id.Folder, _ []id.Node, _ []Want, _ func(int, []byte) error) ([]int, error) {
+	close(h.started)
 	<-ctx.Done()
-	close(h.ended)
+	close(h.stopped)
 	return nil, ctx.Err()
 }
 
-// TestReaderCloseEndsWhatItBegan: a reader that is closed early leaves no pull
-// behind, which would use a store that may be closed by then.
-func TestReaderCloseEndsWhatItBegan(t *testing.T) {
+// No pull may outlive Close, because the store could be closed next.
+func TestReaderCloseWaitsForPull(t *testing.T) {
 	t.Parallel()
-	h := held{began: make(chan struct{}), ended: make(chan struct{})}
+	h := blockingPuller{started: make(chan struct{}), stopped: make(chan struct{})}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	r := Reader(ctx, newStore(t), h, id.Folder{}, nil, ingest(t, newStore(t), random(1, 100)))
-	<-h.began
+	<-h.started
 	_ = r.Close()
 	select {
-	case <-h.ended:
+	case <-h.stopped:
 	default:
-		t.Error("a pull goes on after Close")
+		t.Error("pull is still running after Close")
 	}
 }

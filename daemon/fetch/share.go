@@ -10,43 +10,44 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// maxShared bounds the chunks that one generation of a Share knows: two of them
-// are 16 GiB of a file's chunks, in about 20 MB.
+// maxShared is the number of chunks in one generation of a Share. Two generations cover about
+// 16 GiB of content and use about 20 MB.
 const maxShared = 1 << 17
 
-// Share lets other nodes have the chunks of files that are still being filled: the
-// chunk store learns of them only when a file is in its place. It also knows what is
-// being pulled, so that another node rather waits for it than pulls it as well.
-// It is a hint in memory, bounded: it forgets the oldest. Safe for concurrent use;
-// a nil Share shares nothing.
+// A Share serves chunks from staged files, which the chunk store does not know about until they
+// are installed. It also tracks the chunks being pulled, so that a peer can wait for them
+// instead of asking the author too.
+//
+// A Share is a bounded in-memory cache that evicts the oldest entries. It is safe for
+// concurrent use. A nil Share is empty.
 type Share struct {
-	mu       sync.Mutex // guards all below, and Source.gone
-	cur, old map[id.Digest]shared
+	mu       sync.Mutex // guards the fields below and Source.dropped
+	cur, old map[id.Digest]sharedChunk
 	expected map[id.Digest]int
 	sources  int
 }
 
-// shared is where a chunk lies.
-type shared struct {
+// sharedChunk is the position of a chunk in a Source.
+type sharedChunk struct {
 	src    *Source
 	offset int64
 	len    int
 }
 
-// Source is one file that is being filled or waits to be moved into its place.
+// A Source is a staged file whose chunks are shared.
 type Source struct {
-	share *Share
-	open  func() (chunks.LocationFile, error)
-	gone  bool
+	share   *Share
+	open    func() (chunks.LocationFile, error)
+	dropped bool
 }
 
-// NewShare returns an empty one.
+// NewShare returns an empty Share.
 func NewShare() *Share {
-	return &Share{cur: make(map[id.Digest]shared), expected: make(map[id.Digest]int)}
+	return &Share{cur: make(map[id.Digest]sharedChunk), expected: make(map[id.Digest]int)}
 }
 
-// Source begins to share a file; open opens it for reading. The caller drops it when
-// the file is no longer there, or is known by its location.
+// Source starts sharing the file that open opens. The caller must call Drop once the file has
+// been installed or removed.
 func (s *Share) Source(open func() (chunks.LocationFile, error)) *Source {
 	if s == nil {
 		return nil
@@ -57,7 +58,7 @@ func (s *Share) Source(open func() (chunks.LocationFile, error)) *Source {
 	return &Source{share: s, open: open}
 }
 
-// Drop ends the sharing of a file. Nothing is opened afterwards.
+// Drop stops sharing the file.
 func (src *Source) Drop() {
 	if src == nil {
 		return
@@ -65,16 +66,16 @@ func (src *Source) Drop() {
 	s := src.share
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if src.gone {
+	if src.dropped {
 		return
 	}
-	src.gone = true
+	src.dropped = true
 	if s.sources--; s.sources == 0 {
-		s.cur, s.old = make(map[id.Digest]shared), nil
+		s.cur, s.old = make(map[id.Digest]sharedChunk), nil
 	}
 }
 
-// add notes that the file holds a chunk.
+// add records that the file contains chunk d.
 func (src *Source) add(d id.Digest, offset int64, n int) {
 	if src == nil {
 		return
@@ -82,19 +83,18 @@ func (src *Source) add(d id.Digest, offset int64, n int) {
 	s := src.share
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if src.gone {
+	if src.dropped {
 		return
 	}
 	if len(s.cur) >= maxShared {
-		s.cur, s.old = make(map[id.Digest]shared), s.cur
+		s.cur, s.old = make(map[id.Digest]sharedChunk), s.cur
 	}
-	s.cur[d] = shared{src, offset, n}
+	s.cur[d] = sharedChunk{src, offset, n}
 }
 
-// find returns where a chunk lies.
-func (s *Share) find(d id.Digest) (shared, bool) {
+func (s *Share) find(d id.Digest) (sharedChunk, bool) {
 	if s == nil {
-		return shared{}, false
+		return sharedChunk{}, false
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -102,29 +102,28 @@ func (s *Share) find(d id.Digest) (shared, bool) {
 	if !ok {
 		at, ok = s.old[d]
 	}
-	return at, ok && !at.src.gone
+	return at, ok && !at.src.dropped
 }
 
-// Get returns a chunk, verified. An error that matches chunks.ErrMissing says that it
-// is not here.
+// Get returns a verified chunk, or an error matching chunks.ErrMissing.
 func (s *Share) Get(ctx context.Context, d id.Digest) ([]byte, error) {
 	r := s.Reader()
-	defer r.Close() // read only: nothing to lose
+	defer r.Close() // read-only
 	return r.Get(ctx, d, nil)
 }
 
-// ShareReader is Share.Get for many chunks in a row: it keeps the file open that it read
-// from last. It is one goroutine's, and short-lived.
+// A ShareReader reads many chunks from a Share, keeping the most recent file open. It should be
+// short-lived and is not safe for concurrent use.
 type ShareReader struct {
 	share *Share
 	src   *Source
-	file  chunks.LocationFile // of src; nil: none
+	file  chunks.LocationFile // the open file of src, or nil
 }
 
 // Reader returns a ShareReader; the caller closes it.
 func (s *Share) Reader() *ShareReader { return &ShareReader{share: s} }
 
-// Get is Share.Get; the chunk is in buf if that has the room.
+// Get is like Share.Get but uses buf if it is large enough.
 func (r *ShareReader) Get(ctx context.Context, d id.Digest, buf []byte) ([]byte, error) {
 	at, ok := r.share.find(d)
 	if !ok {
@@ -138,12 +137,12 @@ func (r *ShareReader) Get(ctx context.Context, d id.Digest, buf []byte) ([]byte,
 		err = chunks.Verify(chunks.Chunk, d, data)
 	}
 	if err != nil {
-		return nil, &chunks.MissingError{Kind: chunks.Chunk, ID: d, Err: fmt.Errorf("read a file that is being filled: %w", err)}
+		return nil, &chunks.MissingError{Kind: chunks.Chunk, ID: d, Err: fmt.Errorf("read staged file: %w", err)}
 	}
 	return data, nil
 }
 
-func (r *ShareReader) read(at shared, buf []byte) (_ []byte, err error) {
+func (r *ShareReader) read(at sharedChunk, buf []byte) (_ []byte, err error) {
 	if r.file == nil || r.src != at.src {
 		_ = r.Close()
 		if r.file, err = at.src.open(); err != nil {
@@ -167,7 +166,7 @@ func (r *ShareReader) Close() error {
 	return f.Close()
 }
 
-// Expects reports whether this node is getting a chunk, or has just got it.
+// Expects reports whether chunk d is part of a running pull.
 func (s *Share) Expects(d id.Digest) bool {
 	if s == nil {
 		return false
@@ -177,7 +176,7 @@ func (s *Share) Expects(d id.Digest) bool {
 	return s.expected[d] > 0
 }
 
-// expect notes what is about to be pulled; the function that it returns ends that.
+// expect marks chunks as being pulled until done is called.
 func (s *Share) expect(want []Want) (done func()) {
 	if s == nil {
 		return func() {}

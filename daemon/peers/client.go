@@ -12,40 +12,38 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// The paths of the protocol.
+// Endpoints of the peer protocol.
 const (
 	objectsPath   = "/v1/objects"
 	proposePath   = "/v1/propose"
 	heartbeatPath = "/v1/heartbeat"
 	reachPath     = "/v1/reach"
 	hasPath       = "/v1/has"
-	keepsPath     = "/v1/keeps"
+	retainPath    = "/v1/keeps"
 	readsPath     = "/v1/reads"
-	inheritPath   = "/v1/inherit"
+	drainPath     = "/v1/inherit"
 )
 
-// ErrStatus is matched when another node answered a request with an HTTP error:
-// it is busy, or holds the request for malformed.
-var ErrStatus = errors.New("the other node answered with an error")
+// ErrStatus means that a peer responded with an HTTP error status.
+var ErrStatus = errors.New("peer returned an error")
 
-// ErrOldVersion is matched besides when the other node does not know the request.
-var ErrOldVersion = errors.New("its version of lockstep does not know the request")
+// ErrOldVersion accompanies ErrStatus if the peer does not implement the endpoint.
+var ErrOldVersion = errors.New("its version of lockstep does not support this request")
 
-// post sends one request. The body can be read again, so that net/http repeats
-// the request when a kept connection turns out to be dead: all requests of this
-// protocol may be repeated.
+// post sends a request. All requests are idempotent and the body is rewindable, so net/http
+// retries if a pooled connection turns out to be dead.
 func (p *Peers) post(ctx context.Context, t *http.Transport, node id.Node, path string, body *bytes.Reader) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+node.String()+path, body)
 	if err != nil {
 		return nil, err
 	}
-	// An empty list is not sent; it only says to net/http that repeating is right.
+	// An empty value marks the request as retryable without sending the header.
 	req.Header["Idempotency-Key"] = []string{}
 	req.Header["User-Agent"] = nil
 	return t.RoundTrip(req)
 }
 
-// call sends one request and returns the answer, of at most limit bytes.
+// call sends a request and returns the response body, which must not exceed limit bytes.
 func (p *Peers) call(ctx context.Context, t *http.Transport, node id.Node, path string, body *bytes.Reader, limit int64) ([]byte, error) {
 	resp, err := p.post(ctx, t, node, path, body)
 	if err != nil {
@@ -64,7 +62,7 @@ func (p *Peers) call(ctx context.Context, t *http.Transport, node id.Node, path 
 		return nil, err
 	}
 	if int64(len(data)) > limit {
-		return nil, fmt.Errorf("answer of node %s to %s: over %d bytes", node.Short(), path, limit)
+		return nil, fmt.Errorf("response from node %s to %s exceeds %d bytes", node.Short(), path, limit)
 	}
 	return data, nil
 }

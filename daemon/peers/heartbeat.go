@@ -18,115 +18,113 @@ import (
 const (
 	// maxHeartbeat bounds a heartbeat in bytes: about 5,000 folders.
 	maxHeartbeat = 1 << 20
-	// maxBeatFolders bounds the folders of a heartbeat: what fits, at some 200 bytes each.
-	// Empty ones would be 70 times as many.
+	// maxBeatFolders limits the folders in a heartbeat. A real entry takes about 200 bytes, but
+	// 70 times as many empty ones would fit.
 	maxBeatFolders = maxHeartbeat / 200
-	// maxAddress bounds an address in a heartbeat, in bytes: a host's name has 253.
+	// maxAddress is the maximum address length in bytes. A host name can have 253.
 	maxAddress = 300
-	// kickGap is the least time between two heartbeats to one member that Kick
-	// causes: under continuous writing the others hear of it 20 times a second.
+	// kickGap is the minimum interval between heartbeats to one peer when Kick is called
+	// repeatedly.
 	kickGap = 50 * time.Millisecond
-	// farewellTime bounds how long leaving waits for the others to hear of it.
-	farewellTime = 500 * time.Millisecond
+	// goodbyeTimeout limits how long shutdown waits to notify peers.
+	goodbyeTimeout = 500 * time.Millisecond
 )
 
-// Heartbeat is what a node says of itself, every second and after a change.
+// A Heartbeat describes a node's state. It is sent periodically and after changes. Older
+// versions omit the optional fields.
 type Heartbeat struct {
 	Node id.Node `json:"node"` // set by the receiver, from the connection's key
-	// Version of the program.
+	// Version is the sender's program version.
 	Version string `json:"version"`
-	// Level is the newest feature level that it knows. Older versions do not send it.
+	// Level is the highest feature level that the sender supports.
 	Level uint32 `json:"level,omitempty"`
-	// AppliedIndex of its state machine.
+	// AppliedIndex is the last Raft index that the sender has applied.
 	AppliedIndex uint64        `json:"applied_index"`
 	Folders      []FolderState `json:"folders"`
-	// Leaving: it is shutting down, and offline from now on.
+	// Leaving is true if the sender is shutting down.
 	Leaving bool `json:"leaving,omitempty"`
-	// Sent is its clock as it sent this: for telling people that clocks differ, and so that
-	// nobody whose clock is ahead takes history for old, nor an invite for over. Older versions do not send it.
+	// Sent is the sender's wall-clock time. It is used to report clock skew and to keep a fast
+	// clock from expiring history or invites early.
 	Sent time.Time `json:"sent,omitzero"`
-	// Address at which it can be dialled, as far as it knows: HOST:PORT, to be checked
-	// by who uses it. Older versions do not send it.
+	// Address is the HOST:PORT that the sender advertises. It has not been validated.
 	Address string `json:"address,omitempty"`
-	// Spare: who gets this may leave heartbeats out while Raft's messages come, for this
-	// node's own reach it when there is news. Older versions do not send it.
+	// AllowIdle permits the receiver to send fewer heartbeats while Raft messages are flowing.
+	// The sender sets it if it can reach the receiver, and so can deliver its own changes.
 	Spare bool `json:"spare,omitempty"`
-	// Past says what nodes compare of the past when they meet. Older versions do not send it.
+	// Lineage is used to detect restored home directories and diverged logs.
 	Past *Past `json:"past,omitempty"`
-	// Run is a random number of the sender's run, and Said counts what it says in it: of two
-	// heartbeats that overtake each other the one that was said later counts. Older versions
-	// do not send them.
+	// Run is a random number chosen at startup, and Seq numbers the heartbeats within a run.
+	// They let the receiver ignore reordered heartbeats.
 	Run  uint64 `json:"run,omitempty"`
 	Said uint64 `json:"said,omitempty"`
 }
 
-// before reports whether h was said before o, and comes after it.
+// before reports whether h was created earlier than o in the same run.
 func (h Heartbeat) before(o Heartbeat) bool { return h.Run == o.Run && h.Said < o.Said }
 
-// Past tells whether a node's home is the one that it was, and whether two nodes have one
-// log. It is no news: nobody is told of it for itself.
+// Lineage lets nodes detect that a home directory was rolled back or copied, or that their Raft
+// logs have diverged. Changes to it do not trigger a heartbeat.
 type Past struct {
-	// Session is the daemon's run, Began how far its raft state was at its start, and Mark
-	// how far it is.
+	// Session identifies this run of the daemon. StartMark is the position of its Raft state at
+	// startup, and Mark is the current position.
 	Session id.Session    `json:"session"`
 	Began   raftnode.Mark `json:"began"`
 	Mark    raftnode.Mark `json:"mark"`
-	// Entry is a committed entry of its log.
+	// Entry is a committed entry of the sender's log.
 	Entry raftnode.Entry `json:"entry"`
-	// Of is the run of the node that this is for that the sender knows, zero if none; what
-	// follows is about it. Old: it began with less than earlier runs had. Ended: a later
-	// one has started. Forked: it has another log than the sender.
+	// Of is the receiver's session as known to the sender, or zero. The flags describe that
+	// session. Old means that it started with less state than an earlier session had, Ended
+	// that a later session has started, and Forked that its log differs from the sender's.
 	Of     id.Session `json:"of,omitzero"`
 	Old    bool       `json:"old,omitempty"`
 	Ended  bool       `json:"ended,omitempty"`
 	Forked bool       `json:"forked,omitempty"`
 }
 
-// same reports whether h says the same as o, but for the time.
+// same reports whether h and o agree in the fields whose changes peers must learn promptly.
 func (h Heartbeat) same(o Heartbeat) bool {
 	return h.Version == o.Version && h.AppliedIndex == o.AppliedIndex && h.Leaving == o.Leaving &&
 		h.Address == o.Address && slices.Equal(h.Folders, o.Folders)
 }
 
-// sorted has the folders in one order, so that equal states compare equal.
+// sorted returns a copy of h with its folders sorted by ID, for comparison.
 func (h Heartbeat) sorted() Heartbeat {
 	h.Folders = slices.Clone(h.Folders)
 	slices.SortFunc(h.Folders, func(a, b FolderState) int { return bytes.Compare(a.Folder[:], b.Folder[:]) })
 	return h
 }
 
-// FolderState is how far a node is with one folder.
+// FolderState is a node's progress in syncing one folder.
 type FolderState struct {
 	Folder id.Folder `json:"folder"`
-	// Revision is the head that it knows, Hash that revision's hash.
+	// Revision is the latest revision that the node knows, and Hash is its hash.
 	Revision id.Revision `json:"revision"`
 	Hash     id.Digest   `json:"hash"`
 	// Applied is the revision that is on its disk, 0 if it does not sync the folder.
 	Applied id.Revision `json:"applied"`
-	// Blocked counts the paths of Applied that are not on the disk because of what
-	// time cannot mend. Older versions do not send it.
+	// Blocked is the number of paths in Applied that could not be written because of a
+	// permanent error.
 	Blocked int `json:"blocked,omitempty"`
-	// Lacking counts the paths that keep Applied behind until somebody does something
-	// there: for want of space.
+	// NoSpace is the number of paths that keep Applied from advancing until the user frees disk
+	// space.
 	Lacking int `json:"lacking,omitempty"`
-	// Halted: the folder has stopped there, for a reason that its status says.
+	// Halted is true if an error has stopped the folder. The node's status gives the reason.
 	Halted bool `json:"halted,omitempty"`
-	// Paused: somebody has paused the folder there, so Applied stays as it is until
-	// somebody lets it go on. Older versions do not send it; they count one Lacking.
+	// Paused is true if the user has paused the folder. Older versions report one NoSpace path
+	// instead.
 	Paused bool `json:"paused,omitempty"`
-	// Part: its disk may lack something of Applied that is not counted in Blocked: it
-	// keeps a part of the folder, only sends, or holds changes of its own.
+	// Partial is true if the disk may differ from Applied beyond the Blocked paths, because the
+	// node syncs a subset, is send-only or has local-only changes.
 	Part bool `json:"part,omitempty"`
 }
 
-// Whole reports whether all of a revision is on its disk.
+// HasComplete reports whether the node has fully applied revision r or a later one.
 func (s FolderState) Whole(r id.Revision) bool { return s.Applied >= r && s.Blocked == 0 && !s.Part }
 
-// Rests reports that Applied stays as it is until somebody does something there.
+// Suspended reports whether Applied cannot advance without action by the user.
 func (s FolderState) Rests() bool { return s.Paused || s.Halted || s.Lacking > 0 }
 
-// Kick makes this node's next heartbeats go out now, because its state changed
-// in a way that others wait for.
+// Kick sends heartbeats promptly. Call it after a state change that peers may be waiting for.
 func (p *Peers) Kick() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -140,8 +138,8 @@ func (p *Peers) kicked() <-chan struct{} {
 	return p.kick
 }
 
-// beat keeps one goroutine for each member until ctx ends.
-func (p *Peers) beat(ctx context.Context) {
+// runHeartbeats runs a heartbeatLoop for each peer until ctx is canceled.
+func (p *Peers) runHeartbeats(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	running := make(map[*link]context.CancelFunc)
@@ -150,22 +148,22 @@ func (p *Peers) beat(ctx context.Context) {
 			cancel()
 		}
 	}()
-	next := time.NewTimer(p.every)
+	next := time.NewTimer(p.interval)
 	defer next.Stop()
 	for {
-		here := make(map[*link]bool)
-		links, silent := p.sync()
+		current := make(map[*link]bool)
+		links, silent := p.refreshLinks()
 		next.Reset(silent)
 		for _, l := range links {
-			here[l] = true
+			current[l] = true
 			if running[l] == nil {
 				lctx, cancel := context.WithCancel(ctx)
 				running[l] = cancel
-				wg.Go(func() { p.beatOne(lctx, l) })
+				wg.Go(func() { p.heartbeatLoop(lctx, l) })
 			}
 		}
 		for l, cancel := range running {
-			if !here[l] {
+			if !current[l] {
 				cancel()
 				delete(running, l)
 			}
@@ -174,30 +172,29 @@ func (p *Peers) beat(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-next.C:
-		case <-p.kicked(): // a new member may be why
+		case <-p.kicked(): // the membership may have changed
 		}
 	}
 }
 
-// beatOne sends heartbeats to one member. While that one sends its own, whose
-// answers carry our state, ours are left out, unless there is news.
-func (p *Peers) beatOne(ctx context.Context, l *link) {
+// heartbeatLoop sends heartbeats to one peer until ctx is canceled.
+func (p *Peers) heartbeatLoop(ctx context.Context, l *link) {
 	for ctx.Err() == nil {
 		kick := p.kicked()
 		started := time.Now()
 		p.exchange(ctx, l)
-		p.rest(ctx, l, started, kick)
+		p.waitUntilDue(ctx, l, started, kick)
 	}
 }
 
-// rest waits until the next heartbeat to l is due.
-func (p *Peers) rest(ctx context.Context, l *link, started time.Time, kick <-chan struct{}) {
-	due := started.Add(p.every)
-	spared := p.spared(l, started)
+// waitUntilDue blocks until the next heartbeat to l is due.
+func (p *Peers) waitUntilDue(ctx context.Context, l *link, started time.Time, kick <-chan struct{}) {
+	due := started.Add(p.interval)
+	suppressed := p.suppressedAt(l, started)
 	for {
-		// It looks when nothing has come for some more than two intervals: the first
-		// heartbeat of its own still comes in time.
-		if other := spared.Add(2*p.every + p.every/4); other.After(due) {
+		// Take over after 2.25 intervals of silence, which is early enough that neither side
+		// appears offline.
+		if other := suppressed.Add(2*p.interval + p.interval/4); other.After(due) {
 			due = other
 		}
 		wait := time.NewTimer(time.Until(due))
@@ -211,34 +208,36 @@ func (p *Peers) rest(ctx context.Context, l *link, started time.Time, kick <-cha
 			return
 		case <-wait.C:
 		}
-		next := p.spared(l, started)
-		if !next.After(spared) {
+		next := p.suppressedAt(l, started)
+		if !next.After(suppressed) {
 			return
 		}
-		spared = next
+		suppressed = next
 	}
 }
 
-// spared returns when l last gave a sign that spares it a heartbeat, zero if none does. Of
-// two nodes the one with the lower ID sends heartbeats, and the other only when it hears
-// none. While neither has news, and Raft's messages show that the other is there, one in
-// calmFor is enough, if the other agrees. One that failed, which was started then, is sent
-// again after that time in any case: the other depends on this node's until it gets through.
-func (p *Peers) spared(l *link, started time.Time) time.Time {
+// suppressedAt returns the time of the last contact that makes a heartbeat to l unnecessary, or
+// zero if there is none. started is when the previous heartbeat was sent.
+//
+// Normally the node with the lower ID sends heartbeats and the other responds. If neither
+// side's state is changing and the peer allows it, Raft messages replace all but one heartbeat
+// per idleInterval. A failed heartbeat is always retried after idleInterval, so that recovery
+// of this direction is noticed.
+func (p *Peers) suppressedAt(l *link, started time.Time) time.Time {
 	p.mu.Lock()
 	now := time.Now()
-	calm := l.last.Spare && p.alive(l, now) && now.Sub(l.news) >= calmAfter*p.every && now.Sub(l.seen) < p.calmFor
-	sign, asked, told := p.sign(l), l.asked, l.told
-	again := l.err != nil && now.Sub(started) >= p.calmFor
+	idle := l.last.Spare && p.alive(l, now) && now.Sub(l.changedAt) >= idleAfter*p.interval && now.Sub(l.seen) < p.idleInterval
+	contact, inbound, sent := p.lastContact(l), l.lastInbound, l.sent
+	retry := l.err != nil && now.Sub(started) >= p.idleInterval
 	p.mu.Unlock()
-	if again {
+	if retry {
 		return time.Time{}
 	}
-	if calm && p.backend.State(l.node).sorted().same(told) {
-		return sign
+	if idle && p.backend.State(l.node).sorted().same(sent) {
+		return contact
 	}
 	if self := p.transport.Self(); bytes.Compare(l.node[:], self[:]) < 0 {
-		return asked
+		return inbound
 	}
 	return time.Time{}
 }
@@ -248,7 +247,7 @@ func (p *Peers) reaches(node id.Node) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := p.links[node]
-	return l != nil && l.err == nil && !l.told.Node.IsZero()
+	return l != nil && l.err == nil && !l.sent.Node.IsZero()
 }
 
 func pause(ctx context.Context, d time.Duration) {
@@ -263,21 +262,21 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// exchange sends this node's heartbeat and takes in the answer. A test holds them back with
-// the failpoint peers/heartbeat, as a busy machine does; who greets is not held back.
+// exchange sends a heartbeat and processes the response. Tests use the failpoint to simulate
+// delayed heartbeats. It does not affect Refresh.
 func (p *Peers) exchange(ctx context.Context, l *link) {
 	if failpoint.Hit("peers/heartbeat") != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, 3*p.every)
+	ctx, cancel := context.WithTimeout(ctx, 3*p.interval)
 	defer cancel()
-	answer, err := p.sendState(ctx, l.node, false)
+	response, err := p.sendState(ctx, l.node, false)
 	if ctx.Err() != nil && errors.Is(ctx.Err(), context.Canceled) {
 		return
 	}
 	p.mu.Lock()
 	if l.err != nil && err == nil {
-		p.forgive(l)
+		p.reconnected(l)
 	}
 	l.err = err
 	p.mu.Unlock()
@@ -285,66 +284,65 @@ func (p *Peers) exchange(ctx context.Context, l *link) {
 		p.log.Debug("heartbeat failed", "node", l.node, "err", err)
 		return
 	}
-	p.heard(l.node, answer, false)
-	p.backend.Heartbeat(l.node, answer)
+	p.recordReceived(l.node, response, false)
+	p.backend.Heartbeat(l.node, response)
 }
 
-// Greet sends node a heartbeat now and takes in its answer: what Last returns after it is
-// no older than the call.
+// Refresh exchanges heartbeats with node now. If it succeeds, Last returns a state that is no
+// older than the call.
 func (p *Peers) Greet(ctx context.Context, node id.Node) error {
-	answer, err := p.sendState(ctx, node, false)
+	response, err := p.sendState(ctx, node, false)
 	if err != nil {
 		return err
 	}
-	p.heard(node, answer, false)
-	p.backend.Heartbeat(node, answer)
+	p.recordReceived(node, response, false)
+	p.backend.Heartbeat(node, response)
 	return nil
 }
 
-// Answers sends node a heartbeat now and reports whether it answers before ctx ends.
-// Online still holds for some seconds of a node that was killed. It may be called at
-// any time, by several.
+// Ping sends node a heartbeat and reports whether it responds before ctx is done. Unlike
+// Online, it detects a crashed node immediately.
 func (p *Peers) Answers(ctx context.Context, node id.Node) bool {
 	_, err := p.sendState(ctx, node, false)
 	return err == nil
 }
 
-// say counts a heartbeat and has it made. The count comes first: the state is no older than
-// that, so what Greet brings is never replaced by what was said before it. Of two that are made
-// at once the newer may be passed over; the next heartbeat, a second later, has its news.
-func (p *Peers) say(state func() Heartbeat) Heartbeat {
-	said := p.said.Add(1)
+// newHeartbeat numbers a heartbeat and then calls state for its content. This order ensures
+// that a state from before a Refresh never replaces that Refresh's result. Of two concurrent
+// heartbeats, the one with newer content may be ignored, which the next heartbeat corrects.
+func (p *Peers) newHeartbeat(state func() Heartbeat) Heartbeat {
+	seq := p.seq.Add(1)
 	h := state().sorted()
-	h.Run, h.Said = p.run, said
+	h.Run, h.Said = p.run, seq
 	return h
 }
 
 func (p *Peers) sendState(ctx context.Context, node id.Node, leaving bool) (Heartbeat, error) {
-	h := p.say(func() Heartbeat { return p.backend.State(node) })
+	h := p.newHeartbeat(func() Heartbeat { return p.backend.State(node) })
 	h.Node, h.Leaving, h.Sent, h.Spare = p.transport.Self(), leaving, p.now(), p.reaches(node)
 	body, err := json.Marshal(h)
 	if err != nil {
 		return Heartbeat{}, fmt.Errorf("encode heartbeat: %w", err)
 	}
-	asked := p.now()
+	start := p.now()
 	data, err := p.call(ctx, p.beats, node, heartbeatPath, bytes.NewReader(body), maxHeartbeat)
 	if err != nil {
 		return Heartbeat{}, err
 	}
 	now := p.now()
-	p.tell(node, h)
-	answer, err := decodeHeartbeat(node, data)
+	p.recordSent(node, h)
+	response, err := decodeHeartbeat(node, data)
 	if err == nil {
-		p.clockOf(node, answer.Sent, asked, now)
+		p.recordClock(node, response.Sent, start, now)
 	}
-	return answer, err
+	return response, err
 }
 
 func decodeHeartbeat(from id.Node, data []byte) (h Heartbeat, err error) {
 	type plain Heartbeat
 	w := struct {
 		plain
-		Folders beatFolders `json:"folders"` // goes before the one in plain
+		Folders beatFolders `json:"folders"` // shadows plain.Folders
 	}{}
 	if err := json.Unmarshal(data, &w); err != nil {
 		return Heartbeat{}, fmt.Errorf("heartbeat of node %s: %w", from.Short(), err)
@@ -361,14 +359,14 @@ func decodeHeartbeat(from id.Node, data []byte) (h Heartbeat, err error) {
 	return h.sorted(), nil
 }
 
-// beatFolders counts the folders of a heartbeat while it decodes them.
+// beatFolders enforces maxBeatFolders during decoding.
 type beatFolders []FolderState
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (f *beatFolders) UnmarshalJSON(b []byte) error {
 	d := json.NewDecoder(bytes.NewReader(b))
 	if t, err := d.Token(); t != json.Delim('[') || err != nil {
-		return err // null: none
+		return err // null means no folders
 	}
 	for d.More() {
 		if len(*f) == maxBeatFolders {
@@ -383,12 +381,12 @@ func (f *beatFolders) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// farewell tells the members that are online that this node leaves.
-func (p *Peers) farewell() {
-	ctx, cancel := context.WithTimeout(context.Background(), p.farewellFor)
+// sendGoodbye notifies the online peers that this node is shutting down.
+func (p *Peers) sendGoodbye() {
+	ctx, cancel := context.WithTimeout(context.Background(), p.goodbyeTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
-	links, _ := p.sync()
+	links, _ := p.refreshLinks()
 	for _, l := range links {
 		if p.Online(l.node) {
 			wg.Go(func() { _, _ = p.sendState(ctx, l.node, true) })

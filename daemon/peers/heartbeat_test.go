@@ -15,11 +15,11 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
-// TestHeartbeatsOfOtherVersions: what a version does not know is left out, in both
-// directions.
-func TestHeartbeatsOfOtherVersions(t *testing.T) {
+// Heartbeats are compatible with older and newer versions.
+func TestHeartbeatCompatibility(t *testing.T) {
 	t.Parallel()
 	from := id.Node{1}
 	old := `{"node":"` + from.String() + `","version":"0.1.0","applied_index":7,"folders":[{"folder":"` + id.Folder{2}.String() +
@@ -28,9 +28,9 @@ func TestHeartbeatsOfOtherVersions(t *testing.T) {
 	want := Heartbeat{Node: from, Version: "0.1.0", AppliedIndex: 7, Folders: []FolderState{state}}
 	got, err := decodeHeartbeat(from, []byte(old))
 	if err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("an older version's: %+v, %v", got, err)
+		t.Errorf("decode old heartbeat: %+v, %v", got, err)
 	}
-	// With nothing blocked it is byte for byte what an older version sends.
+	// Without optional fields, the encoding is identical to the old one.
 	if data, err := json.Marshal(want); err != nil || string(data) != old {
 		t.Errorf("encoded %s, %v", data, err)
 	}
@@ -44,16 +44,16 @@ func TestHeartbeatsOfOtherVersions(t *testing.T) {
 	}
 	state.Paused = true
 	if data, err = json.Marshal(state); err != nil || !strings.HasSuffix(string(data), `,"applied":3,"paused":true}`) {
-		t.Errorf("a paused folder's: %s, %v", data, err)
+		t.Errorf("encode paused folder: %s, %v", data, err)
 	}
 	newer := `{"version":"9","applied_index":1,"unknown":{"x":[1]},"folders":[{"folder":"` + id.Folder{2}.String() + `","applied":3,"unknown":true}]}`
 	if got, err = decodeHeartbeat(from, []byte(newer)); err != nil || len(got.Folders) != 1 || got.Folders[0].Applied != 3 {
-		t.Errorf("a newer version's: %+v, %v", got, err)
+		t.Errorf("decode future heartbeat: %+v, %v", got, err)
 	}
 }
 
-// rafts sends what Raft would, both ways, until the function that it returns is called.
-func rafts(t *testing.T, a, b *node) (stop func()) {
+// fakeRaftTraffic sends data both ways on a Raft connection until stop is called.
+func fakeRaftTraffic(t *testing.T, a, b *node) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
@@ -83,39 +83,39 @@ func rafts(t *testing.T, a, b *node) (stop func()) {
 	return stop
 }
 
-// silent reports whether no heartbeat has passed between a and b for longer than they wait
-// for one.
+// silent reports whether a has had no heartbeat from b for longer than the offline timeout.
 func silent(a, b *node) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	l := a.links[b.id()]
-	return l != nil && time.Since(l.seen) > a.patience+testBeat
+	return l != nil && time.Since(l.seen) > a.offlineAfter+testBeat
 }
 
-// While Raft's messages come no heartbeats are needed, but for news.
-func TestRaftSparesHeartbeats(t *testing.T) {
+// Raft traffic replaces heartbeats until a node's state changes.
+func TestRaftTrafficSuppressesHeartbeats(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	m := &members{}
 	rare := func(o *Options) { o.CalmFor, o.Patience = time.Hour, 0 }
 	a, b := start(t, m, rare), start(t, m, rare)
-	connected(t, a, b)
-	connected(t, b, a)
-	stop := rafts(t, a, b)
-	until(t, a, "no heartbeats, and both online for Raft hears them", func() bool {
+	waitOnline(t, a, b)
+	waitOnline(t, b, a)
+	stop := fakeRaftTraffic(t, a, b)
+	waitFor(t, a, "both online without heartbeats", func() bool {
 		return silent(a, b) && silent(b, a) && a.Online(b.id()) && b.Online(a.id())
 	})
-	for i, n := range []*node{a, b} { // without Kick, whoever usually sends
+	for i, n := range []*node{a, b} { // changes propagate both ways without Kick
 		other := []*node{b, a}[i]
-		n.back.set(Heartbeat{AppliedIndex: 7})
-		until(t, other, "news", func() bool {
+		n.backend.set(Heartbeat{AppliedIndex: 7})
+		waitFor(t, other, "news", func() bool {
 			h, _ := other.Last(n.id())
 			return h.AppliedIndex == 7
 		})
 	}
-	until(t, a, "no heartbeats again", func() bool { return silent(a, b) })
+	waitFor(t, a, "no heartbeats again", func() bool { return silent(a, b) })
 	stop()
-	until(t, a, "heartbeats again", func() bool { return !silent(a, b) })
-	// Who says nothing at all is offline, whatever it sent before.
+	waitFor(t, a, "heartbeats again", func() bool { return !silent(a, b) })
+	// Without any traffic, the peer goes offline.
 	gone, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -123,60 +123,59 @@ func TestRaftSparesHeartbeats(t *testing.T) {
 	defer gone.Close()
 	m.set(a.id(), gone.Addr().String())
 	m.set(b.id(), gone.Addr().String())
-	until(t, a, "offline", func() bool {
+	waitFor(t, a, "offline", func() bool {
 		a.t.Drop(b.id())
 		b.t.Drop(a.id())
 		return !a.Online(b.id())
 	})
 }
 
-// A node that reaches nobody depends on the heartbeats of the others, and so does one of a
-// version that counts no message of Raft's.
-func TestHeartbeatsToWhoNeedsThem(t *testing.T) {
+// Heartbeats are suppressed only if the peer allows it, and failed ones are retried.
+func TestHeartbeatSuppression(t *testing.T) {
 	t.Parallel()
 	l := newLink(id.Node{1})
 	a := start(t, &members{})
 	l.seen, l.online = time.Now(), true
-	l.told = a.back.State(id.Node{})
-	if at := a.spared(l, time.Now()); at.Equal(l.seen) {
-		t.Error("heartbeats are spared to one that does not agree")
+	l.sent = a.backend.State(id.Node{})
+	if at := a.suppressedAt(l, time.Now()); at.Equal(l.seen) {
+		t.Error("heartbeats suppressed without the peer's permission")
 	}
 	l.last.Spare = true
-	if at := a.spared(l, time.Now()); !at.Equal(l.seen) {
-		t.Error("heartbeats are not spared to one that agrees")
+	if at := a.suppressedAt(l, time.Now()); !at.Equal(l.seen) {
+		t.Error("heartbeats not suppressed although the peer allows it")
 	}
-	l.err = errors.New("it was away")
-	if at := a.spared(l, time.Now().Add(-a.calmFor)); !at.IsZero() {
-		t.Error("after one that failed none is sent again, though the other is back")
+	l.err = errors.New("unreachable")
+	if at := a.suppressedAt(l, time.Now().Add(-a.idleInterval)); !at.IsZero() {
+		t.Error("failed heartbeat is not retried")
 	}
 }
 
-// Two heartbeats of one member may overtake each other, for each side's go over a connection
-// of their own: the one that was said later counts, and a farewell is the last.
-func TestOvertakenHeartbeat(t *testing.T) {
+// A peer's requests and responses use different connections and can be reordered. The heartbeat
+// with the higher sequence number wins.
+func TestReorderedHeartbeats(t *testing.T) {
 	t.Parallel()
 	m := &members{}
 	a := start(t, m)
 	other := id.Node{1}
 	m.set(other, "127.0.0.1:1")
 	f := id.Folder{2}
-	says := func(run, said uint64, applied id.Revision, leaving bool) Heartbeat {
-		return Heartbeat{Run: run, Said: said, Leaving: leaving, Folders: []FolderState{{Folder: f, Applied: applied}}}
+	heartbeat := func(run, seq uint64, applied id.Revision, leaving bool) Heartbeat {
+		return Heartbeat{Run: run, Said: seq, Leaving: leaving, Folders: []FolderState{{Folder: f, Applied: applied}}}
 	}
 	for i, c := range []struct {
 		h       Heartbeat
 		applied id.Revision
 		online  bool
 	}{
-		{says(7, 2, 2, false), 2, true},
-		{says(7, 1, 1, false), 2, true},
-		{says(7, 4, 3, true), 3, false},
-		{says(7, 3, 3, false), 3, false},
-		{says(5, 1, 1, false), 1, true}, // it was started anew
-		{says(0, 0, 4, false), 4, true}, // with an older version
-		{says(0, 0, 3, false), 3, true},
+		{heartbeat(7, 2, 2, false), 2, true},
+		{heartbeat(7, 1, 1, false), 2, true},
+		{heartbeat(7, 4, 3, true), 3, false},
+		{heartbeat(7, 3, 3, false), 3, false},
+		{heartbeat(5, 1, 1, false), 1, true}, // restarted
+		{heartbeat(0, 0, 4, false), 4, true}, // restarted with an older version
+		{heartbeat(0, 0, 3, false), 3, true},
 	} {
-		a.heard(other, c.h, true)
+		a.recordReceived(other, c.h, true)
 		h, _ := a.Last(other)
 		if st, _ := h.folder(f); st.Applied != c.applied || a.Online(other) != c.online {
 			t.Errorf("after heartbeat %d: revision %d, online %v; want %d, %v", i, st.Applied, a.Online(other), c.applied, c.online)

@@ -12,41 +12,41 @@ import (
 )
 
 const (
-	// A member whose requests fail is not pulled from for firstBackoff, doubling to
-	// maxBackoff; a wrong object counts as wrongBackoff at once.
-	firstBackoff = 250 * time.Millisecond
-	maxBackoff   = 30 * time.Second
-	wrongBackoff = 30 * time.Second
-	// maxCandidates is what the bits of one pull's tried sets can name.
+	// After a failed request, a peer is avoided for firstBackoff, doubling up to maxBackoff.
+	// After a corrupt object, it is avoided for corruptBackoff.
+	firstBackoff   = 250 * time.Millisecond
+	maxBackoff     = 30 * time.Second
+	corruptBackoff = 30 * time.Second
+	// maxCandidates is the number of bits in an element of pull.tried.
 	maxCandidates = 64
 )
 
-// link is what this node knows of one other member. Peers.mu guards the fields
-// that are not said to be otherwise; the membership is not asked under it.
+// A link is this node's state for one peer. Peers.mu guards the fields that are not
+// self-synchronizing. The membership must not be queried with that lock held.
 type link struct {
-	node    id.Node
-	streams *semaphore.Weighted // requests for objects; its own lock
-	flying  atomic.Int32        // those in progress or waiting for a stream
-	rate    atomic.Int64        // bytes a second of one request, of late; 0: not known
-	tardy   atomic.Int64        // until then (Unix ns) no want is left to it
-	in      inflow              // how fast all its objects come; its own lock
+	node         id.Node
+	streams      *semaphore.Weighted // limits concurrent object requests
+	inFlight     atomic.Int32        // object requests that are running or queued
+	rate         atomic.Int64        // recent bytes per second of one request; 0 if unknown
+	laggingUntil atomic.Int64        // Unix ns until which the peer gets no swarm share
+	in           rateMeter           // combined rate of all requests
 
-	seen     time.Time // its last heartbeat, or answer to one; see sign
-	asked    time.Time // the last heartbeat that it sent of itself
-	last     Heartbeat
-	told     Heartbeat // what it was last told
-	news     time.Time // when last or told last changed
-	leaving  bool
-	online   bool  // as last announced to the watchers
-	err      error // why the last heartbeat failed, nil if it did not
-	clock    Clock
-	compared time.Time // when the member was last asked for it
+	seen         time.Time // time of the last heartbeat or heartbeat response
+	lastInbound  time.Time // time of the last heartbeat that the peer initiated
+	last         Heartbeat
+	sent         Heartbeat // the last heartbeat sent to the peer
+	changedAt    time.Time // when last or sent last changed
+	leaving      bool
+	online       bool  // as last announced to the watchers
+	err          error // result of the last outgoing heartbeat
+	clock        Clock
+	clockSampled time.Time // when clock was last measured by a round trip
 
-	fails   int       // outages in a row
-	until   time.Time // not pulled from before this
-	wrong   bool      // until is for wrong bytes: that it can be reached mends nothing
-	retry   *time.Timer
-	healthy atomic.Bool // no backoff: spares the lock
+	fails        int       // consecutive outages
+	backoffUntil time.Time // pulls avoid the peer until this time
+	corrupt      bool      // the backoff is for corrupt data, so reconnecting does not end it
+	retry        *time.Timer
+	healthy      atomic.Bool // no backoff; lets succeeded skip the lock
 }
 
 func newLink(node id.Node) *link {
@@ -55,24 +55,23 @@ func newLink(node id.Node) *link {
 	return l
 }
 
-// alive is whether a sign of life is recent.
+// alive reports whether l is online. The caller must hold mu.
 func (p *Peers) alive(l *link, now time.Time) bool {
-	return !l.leaving && !l.seen.IsZero() && now.Sub(p.sign(l)) < p.patience
+	return !l.leaving && !l.seen.IsZero() && now.Sub(p.lastContact(l)) < p.offlineAfter
 }
 
-// sign is l's last sign of life: a heartbeat or, while one comes now and then, a message of
-// Raft's. That counts for half an interval less, since it comes more often: so a member that
-// dies is offline as soon as without it. mu is held.
-func (p *Peers) sign(l *link) time.Time {
-	if at := p.transport.Heard(l.node).Add(-p.every / 2); at.After(l.seen) && time.Since(l.seen) < 2*p.calmFor {
+// lastContact returns the time of l's last heartbeat or Raft message. Raft messages count only
+// while heartbeats still arrive occasionally. Being more frequent, they are backdated by half
+// an interval, so that a failure is detected equally fast either way. The caller must hold mu.
+func (p *Peers) lastContact(l *link) time.Time {
+	if at := p.transport.Heard(l.node).Add(-p.interval / 2); at.After(l.seen) && time.Since(l.seen) < 2*p.idleInterval {
 		return at
 	}
 	return l.seen
 }
 
-// Online reports whether node gave a sign of life within the last three and a
-// half heartbeat intervals and has not said that it leaves. This node itself is
-// always online.
+// Online reports whether node has been in contact within the last 3.5 heartbeat intervals and
+// has not announced a shutdown. The local node is always online.
 func (p *Peers) Online(node id.Node) bool {
 	if node == p.transport.Self() {
 		return true
@@ -86,18 +85,18 @@ func (p *Peers) Online(node id.Node) bool {
 	return l != nil && p.alive(l, time.Now())
 }
 
-// LastSeen returns when node last gave a sign of life, zero if it never did since
-// the start.
+// LastSeen returns the time of the last contact with node, or zero if there has been none since
+// startup.
 func (p *Peers) LastSeen(node id.Node) time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if l := p.links[node]; l != nil {
-		return p.sign(l)
+		return p.lastContact(l)
 	}
 	return time.Time{}
 }
 
-// Last returns node's last heartbeat; false if there was none since the start.
+// Last returns node's latest heartbeat, or false if there has been none since startup.
 func (p *Peers) Last(node id.Node) (Heartbeat, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -108,9 +107,8 @@ func (p *Peers) Last(node id.Node) (Heartbeat, bool) {
 	return l.last, true
 }
 
-// LastError returns why the last heartbeat to node failed, nil if it did not. One
-// that matches transport.ErrRefused from every member means that this node was
-// removed.
+// LastError returns the error of the last heartbeat sent to node, if any. If it is
+// transport.ErrRefused for every peer, this node has been removed from the cluster.
 func (p *Peers) LastError(node id.Node) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -120,9 +118,9 @@ func (p *Peers) LastError(node id.Node) error {
 	return nil
 }
 
-// Watch returns a channel that gets a token after any member came online or went
-// offline, changed the state of a folder, or may be pulled from again after
-// failing. Tokens do not pile up. cancel releases the channel; it is not closed.
+// Watch returns a channel that receives a value when a peer goes online or offline, reports a
+// new folder state or comes out of backoff. Notifications are coalesced. cancel unsubscribes
+// without closing the channel.
 func (p *Peers) Watch() (ch <-chan struct{}, cancel func()) {
 	c := make(chan struct{}, 1)
 	p.mu.Lock()
@@ -135,7 +133,7 @@ func (p *Peers) Watch() (ch <-chan struct{}, cancel func()) {
 	}
 }
 
-// notify tells the watchers. The caller holds p.mu.
+// notify signals the watchers. The caller must hold mu.
 func (p *Peers) notify() {
 	for c := range p.watchers {
 		select {
@@ -145,9 +143,9 @@ func (p *Peers) notify() {
 	}
 }
 
-// heard takes in a heartbeat from node, whose own is true if it came by itself
-// and not as an answer.
-func (p *Peers) heard(node id.Node, h Heartbeat, own bool) {
+// recordReceived processes a heartbeat from node. inbound is true for a request and false for a
+// response.
+func (p *Peers) recordReceived(node id.Node, h Heartbeat, inbound bool) {
 	h.Node = node
 	if !p.transport.IsMember(node) {
 		return
@@ -160,19 +158,19 @@ func (p *Peers) heard(node id.Node, h Heartbeat, own bool) {
 		p.links[node] = l
 	}
 	now := time.Now()
-	if h.before(l.last) { // a newer one has overtaken it
+	if h.before(l.last) { // arrived out of order
 		h = l.last
 	}
 	if !p.alive(l, now) {
-		p.forgive(l)
+		p.reconnected(l)
 	}
 	changed := !slices.Equal(l.last.Folders, h.Folders)
 	if !h.same(l.last) {
-		l.news = now
+		l.changedAt = now
 	}
 	l.last, l.seen, l.leaving = h, now, h.Leaving
-	if own {
-		l.asked = now
+	if inbound {
+		l.lastInbound = now
 	}
 	if alive := p.alive(l, now); alive != l.online {
 		l.online, changed = alive, true
@@ -182,24 +180,24 @@ func (p *Peers) heard(node id.Node, h Heartbeat, own bool) {
 	}
 }
 
-// tell notes what node was told.
-func (p *Peers) tell(node id.Node, h Heartbeat) {
+// recordSent records the heartbeat sent to node.
+func (p *Peers) recordSent(node id.Node, h Heartbeat) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := p.links[node]
-	if l == nil || h.before(l.told) {
+	if l == nil || h.before(l.sent) {
 		return
 	}
-	if !h.same(l.told) {
-		l.news = time.Now()
+	if !h.same(l.sent) {
+		l.changedAt = time.Now()
 	}
-	l.told = h
+	l.sent = h
 }
 
-// sync makes the links those of the membership, and announces who went silent. It
-// returns all links, and after what time the next may be silent.
-func (p *Peers) sync() (all []*link, next time.Duration) {
-	nodes := p.list.Nodes()
+// refreshLinks reconciles the links with the membership and notifies watchers of peers that
+// have timed out. It returns all links and the time until the next possible timeout.
+func (p *Peers) refreshLinks() (all []*link, next time.Duration) {
+	nodes := p.membership.Nodes()
 	self := p.transport.Self()
 	now := time.Now()
 	p.mu.Lock()
@@ -215,7 +213,7 @@ func (p *Peers) sync() (all []*link, next time.Duration) {
 		}
 	}
 	all = make([]*link, 0, len(p.links))
-	next = min(p.patience, time.Duration(missedBeats*float64(p.every)))
+	next = min(p.offlineAfter, time.Duration(missedBeats*float64(p.interval)))
 	changed := false
 	for n, l := range p.links {
 		if !member[n] {
@@ -230,7 +228,7 @@ func (p *Peers) sync() (all []*link, next time.Duration) {
 			l.online, changed = alive, true
 		}
 		if l.online {
-			next = min(next, p.patience-now.Sub(p.sign(l)))
+			next = min(next, p.offlineAfter-now.Sub(p.lastContact(l)))
 		}
 		all = append(all, l)
 	}
@@ -240,22 +238,21 @@ func (p *Peers) sync() (all []*link, next time.Duration) {
 	return all, next
 }
 
-// candidates returns whom a pull for a folder may ask: members that are online and
-// not backed off. Those come first that prefer names or that have said that the head
-// is on their disk.
+// candidates returns the online peers that are not in backoff. Preferred peers and those that
+// have applied the folder's head come first.
 func (p *Peers) candidates(folder id.Folder, prefer []id.Node) []candidate {
 	now := time.Now()
 	head := p.backend.Head(folder)
 	var out []candidate
 	p.mu.Lock()
 	for n, l := range p.links {
-		if !p.alive(l, now) || now.Before(l.until) {
+		if !p.alive(l, now) || now.Before(l.backoffUntil) {
 			continue
 		}
 		c := candidate{link: l, rank: 1}
 		at, syncs := l.last.folder(folder)
 		c.behind = syncs && at.Applied < head && (len(prefer) == 0 || n != prefer[0])
-		c.rests = c.behind && at.Rests()
+		c.suspended = c.behind && at.Rests()
 		if slices.Contains(prefer, n) || syncs && head > 0 && at.Applied >= head {
 			c.rank = 0
 		}
@@ -267,8 +264,8 @@ func (p *Peers) candidates(folder id.Folder, prefer []id.Node) []candidate {
 	return out[:min(len(out), maxCandidates)]
 }
 
-// Behind reports whether a member that is online is getting a folder's head: it has not
-// got it on its disk yet, and nothing there keeps it from coming.
+// Behind reports whether any online peer is still pulling the folder's head. Suspended peers do
+// not count.
 func (p *Peers) Behind(folder id.Folder) bool {
 	now, head := time.Now(), p.backend.Head(folder)
 	p.mu.Lock()
@@ -281,7 +278,7 @@ func (p *Peers) Behind(folder id.Folder) bool {
 	return false
 }
 
-// folder is the state of one folder.
+// folder returns the state of folder f.
 func (h Heartbeat) folder(f id.Folder) (FolderState, bool) {
 	i := slices.IndexFunc(h.Folders, func(s FolderState) bool { return s.Folder == f })
 	if i < 0 {
@@ -290,24 +287,24 @@ func (h Heartbeat) folder(f id.Folder) (FolderState, bool) {
 	return h.Folders[i], true
 }
 
-// lied backs a member off that has sent wrong bytes.
-func (p *Peers) lied(l *link) {
+// sentCorrupt starts the backoff for a peer that sent a corrupt object.
+func (p *Peers) sentCorrupt(l *link) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	l.wrong = true
-	p.backOff(l, wrongBackoff)
+	l.corrupt = true
+	p.backOff(l, corruptBackoff)
 }
 
-// failed backs a member off. The watchers are told when that is over. All requests
-// that were under way fail in one outage: it counts once, or a moment's would cost the
-// longest wait.
+// failed starts or extends a peer's backoff after a failed request. Failures during a backoff
+// are ignored. Otherwise one brief outage, which fails all running requests, would cause the
+// maximum delay.
 func (p *Peers) failed(l *link, err error) {
-	if errors.Is(err, errOvertaken) {
+	if errors.Is(err, errSuperseded) {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if time.Now().Before(l.until) {
+	if time.Now().Before(l.backoffUntil) {
 		return
 	}
 	wait := min(firstBackoff<<min(l.fails, 10), maxBackoff)
@@ -315,9 +312,10 @@ func (p *Peers) failed(l *link, err error) {
 	p.backOff(l, wait)
 }
 
-// backOff leaves a member alone for a time. mu is held.
+// backOff excludes a peer from pulls for the given time and then notifies the watchers. The
+// caller must hold mu.
 func (p *Peers) backOff(l *link, wait time.Duration) {
-	l.until = time.Now().Add(wait)
+	l.backoffUntil = time.Now().Add(wait)
 	l.healthy.Store(false)
 	if l.retry != nil {
 		l.retry.Stop()
@@ -336,16 +334,16 @@ func (p *Peers) succeeded(l *link) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	l.fails, l.until, l.wrong = 0, time.Time{}, false
+	l.fails, l.backoffUntil, l.corrupt = 0, time.Time{}, false
 	l.healthy.Store(true)
 }
 
-// forgive ends the backoff of a member that could not be reached and now can. mu is held.
-func (p *Peers) forgive(l *link) {
-	if l.wrong || l.until.IsZero() {
+// reconnected ends the backoff of a peer that is reachable again. The caller must hold mu.
+func (p *Peers) reconnected(l *link) {
+	if l.corrupt || l.backoffUntil.IsZero() {
 		return
 	}
-	l.fails, l.until = 0, time.Time{}
+	l.fails, l.backoffUntil = 0, time.Time{}
 	l.healthy.Store(true)
 	p.notify()
 }

@@ -1,8 +1,3 @@
-// Package peers is how members talk to each other: objects pulled in batches,
-// proposals sent to the leader, and heartbeats that say who is there and how far
-// it is. It is HTTP/1.1 over the transport's authenticated connections.
-//
-// All methods of Peers are safe for concurrent use.
 package peers
 
 import (
@@ -27,142 +22,140 @@ import (
 )
 
 const (
-	// streamsPerMember is how many requests for objects one member serves this node
-	// at a time, over as many connections: more gain nothing (measured: four fill
-	// two cores with TLS).
+	// streamsPerMember limits the concurrent object requests to one peer, each of which uses a
+	// connection. Four TLS streams saturate two cores.
 	streamsPerMember = 4
-	// memoryInFlight bounds the objects that were read and not yet handed over, of
-	// all pulls together.
+	// memoryInFlight limits the bytes that all pulls together have received but not yet
+	// delivered.
 	memoryInFlight = 16 << 20
 	// idleConn is how long an unused connection is kept: long enough that a user
 	// who edits now and then never waits for a handshake.
 	idleConn = 5 * time.Minute
 
 	heartbeatEvery = time.Second
-	// missedBeats is how many heartbeat intervals a member may be silent before it
-	// counts as offline.
+	// missedBeats is the number of heartbeat intervals without contact after which a peer is
+	// offline.
 	missedBeats = 3.5
-	// calmAfter is for how many heartbeat intervals neither side must have had news before
-	// heartbeats are spared, calmFor the longest time without one.
-	calmAfter  = 3
-	calmFor    = 10 * time.Second
-	stallAfter = 10 * time.Second
-	hedgeAfter = 3 * time.Second
+	// A link is idle after idleAfter heartbeat intervals without a state change on either side.
+	// It then needs only one heartbeat per idleInterval.
+	idleAfter    = 3
+	idleInterval = 10 * time.Second
+	stallAfter   = 10 * time.Second
+	hedgeAfter   = 3 * time.Second
 )
 
-// Backend is the node behind the peer protocol. Its methods are called from many
-// goroutines.
+// A Backend handles requests from peers. It must be safe for concurrent use.
 type Backend interface {
-	// Objects begins an answer to a request for objects; it is closed with the answer.
+	// Objects returns a reader for one object request. It is closed after the response.
 	Objects() Objects
-	// Propose is called with another node's proposal. If this node does not lead,
-	// the error matches ErrNotLeader and leader is who does, zero if not known.
+	// Propose handles a peer's proposal. If this node is not the leader, it returns
+	// ErrNotLeader and the leader's ID, or zero if that is unknown.
 	Propose(ctx context.Context, from id.Node, env meta.Envelope, body meta.Body) (out meta.Outcome, leader id.Node, err error)
-	// Heartbeat is told each heartbeat of another node, and returns this node's
-	// own. It must not block: the answer goes back at once.
+	// Heartbeat receives a peer's heartbeat and returns this node's. It must not block.
 	Heartbeat(from id.Node, h Heartbeat) Heartbeat
-	// State returns this node's own heartbeat for another one. Peers sets Node and Leaving.
+	// State returns the heartbeat to send to a peer. Peers fills in the protocol fields such as
+	// Node and Leaving.
 	State(to id.Node) Heartbeat
 	// Head returns the newest revision of a folder that this node knows.
 	Head(f id.Folder) id.Revision
 }
 
-// Objects reads objects for one answer. It is one goroutine's.
+// Objects reads the objects for one response. It is used by one goroutine.
 type Objects interface {
-	// Object returns a chunk or manifest node as it is stored: zstd says that data
-	// is compressed. An error that matches chunks.ErrMissing says that it is not
-	// here, and ErrSoon beside it that it will be; any other, that it cannot be read
-	// now. data is not changed, and is valid until the next call.
+	// Object returns an object in its stored form, which is compressed if zstd is true. The
+	// caller does not modify data or use it after the next call. The error matches
+	// chunks.ErrMissing if the object is absent and ErrSoon if it is being pulled. Other errors
+	// are treated as temporary.
 	Object(ctx context.Context, kind chunks.Kind, d id.Digest) (data []byte, zstd bool, err error)
 	Close() error
 }
 
-// ErrSoon is matched by an error of Objects.Object where this node is getting the
-// object: who asked may rather ask again than get it elsewhere.
-var ErrSoon = errors.New("not here yet")
+// ErrSoon is returned by Objects.Object for an object that this node is still pulling. The peer
+// may retry instead of asking another node.
+var ErrSoon = errors.New("object is still being pulled")
 
-// Members lists the cluster; the transport's Members answers for each.
+// Members lists the members of the cluster.
 type Members interface {
-	// Nodes returns the members, with or without this node. The slice is not
-	// changed.
+	// Nodes returns the members, optionally including this node. The caller does not modify the
+	// slice.
 	Nodes() []id.Node
 }
 
-// Options of New. Transport, Backend and Members are required.
+// Options configures Peers. Transport, Backend and Members are required.
 type Options struct {
 	Transport *transport.Transport
 	Backend   Backend
 	Members   Members
 	Log       *slog.Logger // nil discards
-	// LimitUp and LimitDown bound the objects that this node sends and receives, all
-	// members together, in bytes a second; 0 is no bound. Nothing else waits for them.
+	// LimitUp and LimitDown limit the total object traffic in bytes per second. Zero means
+	// unlimited. Other traffic is never limited.
 	LimitUp, LimitDown int64
 
-	// For tests; zero means the usual. Patience is how long a member counts as online after a sign of life.
+	// These override the default timings in tests. A request fails after StallAfter without
+	// data, and its objects may be requested elsewhere after HedgeAfter.
 	HeartbeatEvery, StallAfter, HedgeAfter, CalmFor, Patience time.Duration
-	// Now is the clock that others are told, and theirs is compared with; nil means time.Now.
+	// Now is the clock reported in heartbeats. It defaults to time.Now.
 	Now func() time.Time
-	// Decode undoes compression and verifies; nil means chunks.Decode.
+	// Decode decompresses and verifies an object. It defaults to chunks.Decode.
 	Decode func(k chunks.Kind, d id.Digest, data []byte, zstd bool, n int, buf []byte) ([]byte, error)
 }
 
-// Peers is one node's side of the peer protocol.
+// Peers is a node's client and server for the peer protocol. It is safe for concurrent use.
 type Peers struct {
-	transport *transport.Transport
-	backend   Backend
-	list      Members
-	log       *slog.Logger
+	transport  *transport.Transport
+	backend    Backend
+	membership Members
+	log        *slog.Logger
 
-	every, stallAfter, hedgeAfter time.Duration
-	farewellFor                   time.Duration // farewellTime
-	calmFor, patience             time.Duration
-	now                           func() time.Time
-	decode                        func(chunks.Kind, id.Digest, []byte, bool, int, []byte) ([]byte, error)
+	interval, stallAfter, hedgeAfter time.Duration
+	goodbyeTimeout                   time.Duration
+	idleInterval, offlineAfter       time.Duration
+	now                              func() time.Time
+	decode                           func(chunks.Kind, id.Digest, []byte, bool, int, []byte) ([]byte, error)
 
-	// Objects, proposals and heartbeats have connections of their own, so that
-	// none of them waits for another.
+	// Separate connection pools keep object transfers from delaying proposals and heartbeats.
 	objects, proposals, beats *http.Transport
 	memory                    *semaphore.Weighted
-	up, down                  *throttle // nil: no limit
-	shrinker                  shrinker
+	up, down                  *throttle // nil if unlimited
+	compressor                compressor
 
-	run  uint64        // Heartbeat.Run
-	said atomic.Uint64 // Heartbeat.Said of the last one
+	run uint64        // Heartbeat.Run
+	seq atomic.Uint64 // the last Heartbeat.Seq
 
-	mu       sync.Mutex // guards all below
+	mu       sync.Mutex // guards the fields below
 	links    map[id.Node]*link
-	serving  map[id.Node]*guest
+	serving  map[id.Node]*peerQuota
 	traffic  map[id.Folder]*counters
 	watchers map[chan struct{}]struct{}
 	kick     chan struct{} // closed and replaced by Kick
 }
 
-// New makes the node's side; Run serves and sends heartbeats. Pull and Propose
-// work from the first heartbeat on.
+// New returns a Peers. Call Run to start it. Pull uses a peer only after a heartbeat has been
+// exchanged with it.
 func New(o Options) *Peers {
 	p := &Peers{
-		transport: o.Transport, backend: o.Backend, list: o.Members, log: o.Log,
-		every: o.HeartbeatEvery, stallAfter: o.StallAfter, hedgeAfter: o.HedgeAfter, now: o.Now, decode: o.Decode,
+		transport: o.Transport, backend: o.Backend, membership: o.Members, log: o.Log,
+		interval: o.HeartbeatEvery, stallAfter: o.StallAfter, hedgeAfter: o.HedgeAfter, now: o.Now, decode: o.Decode,
 		memory: semaphore.NewWeighted(memoryInFlight),
 		up:     newUpload(o.LimitUp), down: newDownload(o.LimitDown),
 		links:    make(map[id.Node]*link),
-		serving:  make(map[id.Node]*guest),
+		serving:  make(map[id.Node]*peerQuota),
 		traffic:  make(map[id.Folder]*counters),
 		watchers: make(map[chan struct{}]struct{}),
 		kick:     make(chan struct{}),
 		run:      rand.Uint64(),
 
-		farewellFor: farewellTime,
+		goodbyeTimeout: goodbyeTimeout,
 	}
 	if p.log == nil {
 		p.log = slog.New(slog.DiscardHandler)
 	}
 	p.log = p.log.With("component", "peers")
-	setDefault(&p.every, heartbeatEvery)
-	setDefault(&p.calmFor, o.CalmFor)
-	setDefault(&p.calmFor, calmFor)
-	setDefault(&p.patience, o.Patience)
-	setDefault(&p.patience, time.Duration(missedBeats*float64(p.every)))
+	setDefault(&p.interval, heartbeatEvery)
+	setDefault(&p.idleInterval, o.CalmFor)
+	setDefault(&p.idleInterval, idleInterval)
+	setDefault(&p.offlineAfter, o.Patience)
+	setDefault(&p.offlineAfter, time.Duration(missedBeats*float64(p.interval)))
 	setDefault(&p.stallAfter, stallAfter)
 	setDefault(&p.hedgeAfter, hedgeAfter)
 	if p.now == nil {
@@ -177,14 +170,14 @@ func New(o Options) *Peers {
 	return p
 }
 
-func setDefault(d *time.Duration, usual time.Duration) {
+func setDefault(d *time.Duration, fallback time.Duration) {
 	if *d <= 0 {
-		*d = usual
+		*d = fallback
 	}
 }
 
-// client makes an HTTP client whose host names are node IDs. The connections that
-// it gets are encrypted and authenticated already.
+// client returns an HTTP transport that treats host names as node IDs. The underlying
+// connections are already encrypted and authenticated.
 func (p *Peers) client(idle int) *http.Transport {
 	return &http.Transport{
 		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
@@ -202,8 +195,7 @@ func (p *Peers) client(idle int) *http.Transport {
 		MaxIdleConnsPerHost:    idle,
 		IdleConnTimeout:        idleConn,
 		MaxResponseHeaderBytes: 8 << 10,
-		// The protocol is HTTP/1.1 alone.
-		Protocols: http1(),
+		Protocols:              http1(),
 	}
 }
 
@@ -213,18 +205,15 @@ func http1() *http.Protocols {
 	return &p
 }
 
-// Run serves the other members and sends heartbeats until ctx ends. It then tells
-// the others that this node leaves, and returns when everything it started has
-// ended. Its error is nil if ctx ended.
+// Run serves requests and sends heartbeats until ctx is canceled. It then notifies the peers of
+// the shutdown and waits for its goroutines. It returns nil after cancellation.
 func (p *Peers) Run(ctx context.Context) error {
-	defer p.transport.Hold()() // for the farewell
-	// Requests end with ctx, but the farewell must go out: the server and the
-	// connections close after it.
+	defer p.transport.Hold()() // keep the transport open for sendGoodbye
 	g, gctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return p.serve(gctx) })
-	g.Go(func() error { p.beat(gctx); return nil })
+	g.Go(func() error { p.runHeartbeats(gctx); return nil })
 	err := g.Wait()
-	p.farewell()
+	p.sendGoodbye()
 	p.objects.CloseIdleConnections()
 	p.proposals.CloseIdleConnections()
 	p.beats.CloseIdleConnections()

@@ -1,11 +1,14 @@
 package peers
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -21,7 +24,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const testWait = time.Minute
 
-// members is a membership that tests change.
+// members is a mutable membership list.
 type members struct {
 	mu   sync.Mutex
 	addr map[id.Node]string
@@ -60,24 +63,24 @@ func (m *members) remove(n id.Node) {
 	delete(m.addr, n)
 }
 
-// fake is a node's backend.
-type fake struct {
+// fakeBackend is an in-memory Backend.
+type fakeBackend struct {
 	mu      sync.Mutex
 	objects map[id.Digest][]byte
 	zstd    map[id.Digest]bool
 	state   Heartbeat
 	heard   map[id.Node]Heartbeat
-	// object, if set, comes before objects.
+	// object, if set, overrides objects.
 	object  func(ctx context.Context, d id.Digest) ([]byte, bool, error)
 	propose func(from id.Node, env meta.Envelope, body meta.Body) (meta.Outcome, id.Node, error)
 	served  atomic.Int64
 }
 
-func (f *fake) Objects() Objects { return f }
+func (f *fakeBackend) Objects() Objects { return f }
 
-func (f *fake) Close() error { return nil }
+func (f *fakeBackend) Close() error { return nil }
 
-func (f *fake) Object(ctx context.Context, _ chunks.Kind, d id.Digest) ([]byte, bool, error) {
+func (f *fakeBackend) Object(ctx context.Context, _ chunks.Kind, d id.Digest) ([]byte, bool, error) {
 	f.served.Add(1)
 	f.mu.Lock()
 	object := f.object
@@ -93,27 +96,27 @@ func (f *fake) Object(ctx context.Context, _ chunks.Kind, d id.Digest) ([]byte, 
 	return nil, false, chunks.ErrMissing
 }
 
-func (f *fake) Propose(_ context.Context, from id.Node, env meta.Envelope, body meta.Body) (meta.Outcome, id.Node, error) {
+func (f *fakeBackend) Propose(_ context.Context, from id.Node, env meta.Envelope, body meta.Body) (meta.Outcome, id.Node, error) {
 	f.mu.Lock()
 	propose := f.propose
 	f.mu.Unlock()
 	return propose(from, env, body)
 }
 
-// onObject and onPropose set what the backend does from now on.
-func (f *fake) onObject(do func(context.Context, id.Digest) ([]byte, bool, error)) {
+// onObject replaces the backend's object handler.
+func (f *fakeBackend) onObject(do func(context.Context, id.Digest) ([]byte, bool, error)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.object = do
 }
 
-func (f *fake) onPropose(do func(id.Node, meta.Envelope, meta.Body) (meta.Outcome, id.Node, error)) {
+func (f *fakeBackend) onPropose(do func(id.Node, meta.Envelope, meta.Body) (meta.Outcome, id.Node, error)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.propose = do
 }
 
-func (f *fake) Heartbeat(from id.Node, h Heartbeat) Heartbeat {
+func (f *fakeBackend) Heartbeat(from id.Node, h Heartbeat) Heartbeat {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.heard == nil {
@@ -123,24 +126,24 @@ func (f *fake) Heartbeat(from id.Node, h Heartbeat) Heartbeat {
 	return f.state
 }
 
-func (f *fake) Head(folder id.Folder) id.Revision {
+func (f *fakeBackend) Head(folder id.Folder) id.Revision {
 	s, _ := f.State(id.Node{}).folder(folder)
 	return s.Revision
 }
 
-func (f *fake) State(id.Node) Heartbeat {
+func (f *fakeBackend) State(id.Node) Heartbeat {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.state
 }
 
-func (f *fake) set(h Heartbeat) {
+func (f *fakeBackend) set(h Heartbeat) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.state = h
 }
 
-func (f *fake) put(objects ...[]byte) (want []Want) {
+func (f *fakeBackend) put(objects ...[]byte) (want []Want) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.objects == nil {
@@ -157,18 +160,18 @@ func (f *fake) put(objects ...[]byte) (want []Want) {
 // node is one running node.
 type node struct {
 	*Peers
-	t    *transport.Transport
-	back *fake
-	stop func()
+	t       *transport.Transport
+	backend *fakeBackend
+	stop    func()
 }
 
 func (n *node) id() id.Node { return n.t.Self() }
 
 const testBeat = 200 * time.Millisecond
 
-// impatient nodes take others for offline as soon as usual. The others do not: on a busy machine a
-// heartbeat can be late by seconds.
-func impatient(o *Options) { o.Patience = 0 }
+// defaultOfflineTimeout restores the normal offline timeout. Test nodes otherwise use a long
+// one, because a busy machine can delay heartbeats by seconds.
+func defaultOfflineTimeout(o *Options) { o.Patience = 0 }
 
 func start(t testing.TB, m *members, change ...func(*Options)) *node {
 	t.Helper()
@@ -176,18 +179,18 @@ func start(t testing.TB, m *members, change ...func(*Options)) *node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	who, err := transport.NewIdentity()
+	identity, err := transport.NewIdentity()
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &node{back: &fake{}}
-	n.t = transport.New(transport.Options{Identity: who, Listener: l, Members: m})
-	o := Options{Transport: n.t, Backend: n.back, Members: m, HeartbeatEvery: testBeat, Patience: 2 * testWait, StallAfter: 2 * testWait, HedgeAfter: 2 * testWait}
+	n := &node{backend: &fakeBackend{}}
+	n.t = transport.New(transport.Options{Identity: identity, Listener: l, Members: m})
+	o := Options{Transport: n.t, Backend: n.backend, Members: m, HeartbeatEvery: testBeat, Patience: 2 * testWait, StallAfter: 2 * testWait, HedgeAfter: 2 * testWait}
 	for _, f := range change {
 		f(&o)
 	}
 	n.Peers = New(o)
-	m.set(who.ID(), l.Addr().String())
+	m.set(identity.ID(), l.Addr().String())
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -204,8 +207,8 @@ func start(t testing.TB, m *members, change ...func(*Options)) *node {
 	return n
 }
 
-// until waits for ok, looking again whenever n's watchers are told.
-func until(t testing.TB, n *node, what string, ok func() bool) {
+// waitFor polls until ok returns true.
+func waitFor(t testing.TB, n *node, what string, ok func() bool) {
 	t.Helper()
 	ch, cancel := n.Watch()
 	defer cancel()
@@ -222,10 +225,10 @@ func until(t testing.TB, n *node, what string, ok func() bool) {
 	}
 }
 
-func connected(t testing.TB, n *node, others ...*node) {
+func waitOnline(t testing.TB, n *node, others ...*node) {
 	t.Helper()
 	for _, o := range others {
-		until(t, n, "online", func() bool { return n.Online(o.id()) })
+		waitFor(t, n, "online", func() bool { return n.Online(o.id()) })
 	}
 }
 
@@ -233,8 +236,8 @@ func TestHeartbeats(t *testing.T) {
 	t.Parallel()
 	m := &members{}
 	a, b := start(t, m), start(t, m)
-	connected(t, a, b)
-	connected(t, b, a)
+	waitOnline(t, a, b)
+	waitOnline(t, b, a)
 	ch, cancel := a.Watch()
 	defer cancel()
 	select {
@@ -242,39 +245,38 @@ func TestHeartbeats(t *testing.T) {
 	default:
 	}
 	want := Heartbeat{Version: "1", AppliedIndex: 7, Folders: []FolderState{{Folder: id.NewFolder(), Revision: 3, Hash: id.Digest{9}, Applied: 2}}}
-	b.back.set(want)
+	b.backend.set(want)
 	b.Kick()
 	select {
 	case <-ch:
 	case <-time.After(testWait):
-		t.Fatal("no token after a folder's head changed")
+		t.Fatal("no notification after a folder's head changed")
 	}
-	until(t, a, "b's state", func() bool {
+	waitFor(t, a, "b's state", func() bool {
 		h, ok := a.Last(b.id())
 		return ok && h.AppliedIndex == 7 && len(h.Folders) == 1 && h.Folders[0] == want.Folders[0] && h.Node == b.id()
 	})
-	until(t, a, "no error", func() bool { return !a.LastSeen(b.id()).IsZero() && a.LastError(b.id()) == nil })
-	until(t, a, "backend told", func() bool {
-		a.back.mu.Lock()
-		defer a.back.mu.Unlock()
-		return a.back.heard[b.id()].AppliedIndex == 7
+	waitFor(t, a, "no error", func() bool { return !a.LastSeen(b.id()).IsZero() && a.LastError(b.id()) == nil })
+	waitFor(t, a, "heartbeat passed to the backend", func() bool {
+		a.backend.mu.Lock()
+		defer a.backend.mu.Unlock()
+		return a.backend.heard[b.id()].AppliedIndex == 7
 	})
-	// A clean stop is heard of at once, not after missed beats: those would take two minutes.
-	b.farewellFor = testWait
+	// A clean shutdown is noticed without waiting for the two-minute offline timeout.
+	b.goodbyeTimeout = testWait
 	b.stop()
-	until(t, a, "offline", func() bool { return !a.Online(b.id()) })
+	waitFor(t, a, "offline", func() bool { return !a.Online(b.id()) })
 	if !a.Online(a.id()) {
-		t.Error("a node is online to itself")
+		t.Error("the local node is reported offline")
 	}
 }
 
-// A node that dies without a word goes offline, and the watchers are told.
 func TestSilentMemberGoesOffline(t *testing.T) {
 	t.Parallel()
 	m := &members{}
-	a, b := start(t, m, impatient), start(t, m, impatient)
-	connected(t, a, b)
-	l, err := net.Listen("tcp", "127.0.0.1:0") // accepts nothing: a partition
+	a, b := start(t, m, defaultOfflineTimeout), start(t, m, defaultOfflineTimeout)
+	waitOnline(t, a, b)
+	l, err := net.Listen("tcp", "127.0.0.1:0") // never accepts, which simulates a partition
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -283,12 +285,12 @@ func TestSilentMemberGoesOffline(t *testing.T) {
 	m.set(b.id(), l.Addr().String())
 	a.t.Drop(b.id())
 	b.t.Drop(a.id())
-	until(t, a, "offline", func() bool {
-		a.t.Drop(b.id()) // what was being dialed just now
+	waitFor(t, a, "offline", func() bool {
+		a.t.Drop(b.id()) // a dial may have been in progress
 		b.t.Drop(a.id())
 		return !a.Online(b.id())
 	})
-	until(t, a, "an error", func() bool { return a.LastError(b.id()) != nil })
+	waitFor(t, a, "an error", func() bool { return a.LastError(b.id()) != nil })
 }
 
 func TestRemovedMember(t *testing.T) {
@@ -297,33 +299,33 @@ func TestRemovedMember(t *testing.T) {
 	a, b := start(t, ma), start(t, mb)
 	ma.set(b.id(), b.t.ListenAddr().String())
 	mb.set(a.id(), a.t.ListenAddr().String())
-	connected(t, a, b)
-	want := b.back.put([]byte("for members only"))
+	waitOnline(t, a, b)
+	want := b.backend.put([]byte("for members only"))
 	if missing, err := a.Pull(t.Context(), id.Folder{1}, nil, want, func(int, []byte) error { return nil }); err != nil || len(missing) != 0 {
 		t.Fatal(missing, err)
 	}
 	mb.remove(a.id())
-	// Even without Drop, and on a connection that is open: each request is checked.
-	_, err := a.post2(t.Context(), b.id())
+	// Membership is checked for each request, even on an existing connection.
+	_, err := a.ping(t.Context(), b.id())
 	if err == nil {
 		t.Error("a request of a removed member was answered")
 	}
-	until(t, a, "refusal", func() bool { return errors.Is(a.LastError(b.id()), transport.ErrRefused) })
+	waitFor(t, a, "refusal", func() bool { return errors.Is(a.LastError(b.id()), transport.ErrRefused) })
 	if b.Online(a.id()) {
 		t.Error("a removed member is online")
 	}
 }
 
-// post2 sends a heartbeat and returns its answer.
-func (n *node) post2(ctx context.Context, to id.Node) (Heartbeat, error) {
+// ping sends a heartbeat and returns the response.
+func (n *node) ping(ctx context.Context, to id.Node) (Heartbeat, error) {
 	return n.sendState(ctx, to, false)
 }
 
-func TestB32OversizedRequests(t *testing.T) {
+func TestOversizedRequests(t *testing.T) {
 	t.Parallel()
 	m := &members{}
 	a, b := start(t, m), start(t, m)
-	b.back.onPropose(func(id.Node, meta.Envelope, meta.Body) (meta.Outcome, id.Node, error) {
+	b.backend.onPropose(func(id.Node, meta.Envelope, meta.Body) (meta.Outcome, id.Node, error) {
 		t.Error("Propose was called")
 		return meta.Outcome{}, id.Node{}, nil
 	})
@@ -339,8 +341,18 @@ func TestB32OversizedRequests(t *testing.T) {
 			t.Errorf("%s with %d bytes: %v, want ErrStatus", path, size, err)
 		}
 	}
-	// The server goes on.
-	if _, err := a.post2(t.Context(), b.id()); err != nil {
+	// The server must still work.
+	if _, err := a.ping(t.Context(), b.id()); err != nil {
 		t.Error(err)
 	}
+}
+
+func (n *node) callBytes(ctx context.Context, to id.Node, path string, body []byte) ([]byte, error) {
+	return n.call(ctx, n.beats, to, path, bytes.NewReader(body), 1<<20)
+}
+
+// isReset reports whether the server closed the connection, as it may while an oversized
+// request is being sent.
+func isReset(err error) bool {
+	return errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.Is(err, io.EOF)
 }

@@ -18,37 +18,36 @@ import (
 const (
 	envelopeLen = 32 + 16 + 16 + 8
 	maxProposal = envelopeLen + 32 + meta.MaxPart*meta.MaxParts
-	// maxOutcome bounds an answer to a proposal: its outcome is brief.
+	// maxOutcome is the maximum size in bytes of a response to a proposal.
 	maxOutcome = 64 << 10
-	// maxHops bounds how often a proposal follows the hint to the leader: a fresh
-	// election may outdate one hint, hardly two.
+	// maxHops limits the nodes that a proposal is sent to. An election can invalidate one
+	// leader hint but rarely two.
 	maxHops = 3
-	// proposeTime bounds one hop; a commit without a quorum would wait for ever.
-	proposeTime = 30 * time.Second
+	// proposeTimeout limits one hop. Without a quorum, a commit would wait forever.
+	proposeTimeout = 30 * time.Second
 )
 
 var (
-	// ErrNotLeader is matched when nobody that was asked leads the cluster; the
-	// leader that Propose returns with it is the best guess, zero if there is none.
+	// ErrNotLeader means that none of the nodes contacted is the leader. Propose returns it
+	// with the latest leader hint, which may be zero.
 	ErrNotLeader = errors.New("not the leader")
-	// ErrSelf is returned by Propose, with this node as leader, when the hint leads
-	// to this node itself.
+	// ErrSelf is returned by Propose if the leader hint points to this node.
 	ErrSelf = errors.New("this node is the leader")
-	// ErrProposal is matched when the leader could not say what becomes of the
-	// proposal. It may be committed or not: send it again with the same sequence.
+	// ErrProposal means that the proposal may or may not have been committed. Resend it with
+	// the same sequence number.
 	ErrProposal = errors.New("outcome of the proposal is unknown")
 )
 
-// The codes of an answer. They are part of the protocol.
+// Response codes. They are part of the protocol.
 const (
 	codeOutcome   = "outcome"
 	codeNotLeader = "not_leader"
 	codeUnknown   = "unknown"
 )
 
-// proposeAnswer is the answer to a proposal, in msgpack. What became of each change is not in it: the author
-// has that from its own state machine. Field names are part of the protocol.
-type proposeAnswer struct {
+// proposeResponse is the MessagePack response to a proposal. It omits per-change results, which
+// the proposer gets from its own state machine.
+type proposeResponse struct {
 	Code    string       `codec:"code"`
 	Leader  []byte       `codec:"leader,omitempty"`
 	Message string       `codec:"message,omitempty"`
@@ -65,21 +64,21 @@ type wireOutcome struct {
 	Detail   []byte `codec:"detail,omitempty"`
 }
 
-var answerHandle = func() *codec.MsgpackHandle {
+var msgpackHandle = func() *codec.MsgpackHandle {
 	h := new(codec.MsgpackHandle)
 	h.WriteExt = true
-	h.MaxInitLen = 1 << 12 // never allocate by what a length claims
+	h.MaxInitLen = 1 << 12 // do not trust encoded lengths when allocating
 	h.MaxDepth = 8
 	return h
 }()
 
-// Propose sends a proposal of this node to the node to, and on to whom that one
-// names as leader. It returns the leader that answered. Outcomes are only a
-// reason to stop resending: what counts is this node's own apply. After any error
-// the proposal may have been committed or not.
+// Propose sends this node's proposal to the given node, follows leader hints and returns the
+// leader that responded. The outcome only means that the caller can stop resending; the local
+// state machine is authoritative. After any error, the proposal may or may not have been
+// committed.
 func (p *Peers) Propose(ctx context.Context, to id.Node, env meta.Envelope, body meta.Body) (out meta.Outcome, leader id.Node, err error) {
 	if env.Node != p.transport.Self() {
-		return meta.Outcome{}, to, fmt.Errorf("propose for node %s: proposals are sent by their own node", env.Node.Short())
+		return meta.Outcome{}, to, fmt.Errorf("cannot propose on behalf of node %s", env.Node.Short())
 	}
 	data := encodeProposal(env, body)
 	for range maxHops {
@@ -99,7 +98,7 @@ func (p *Peers) Propose(ctx context.Context, to id.Node, env meta.Envelope, body
 }
 
 func (p *Peers) proposeTo(ctx context.Context, to id.Node, lane id.Folder, data []byte) (meta.Outcome, id.Node, error) {
-	ctx, cancel := context.WithTimeout(ctx, proposeTime)
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
 	c := p.counters(lane)
 	c.sent.Add(uint64(len(data)) + requestOverhead)
@@ -108,7 +107,7 @@ func (p *Peers) proposeTo(ctx context.Context, to id.Node, lane id.Folder, data 
 		return meta.Outcome{}, id.Node{}, err
 	}
 	c.received.Add(uint64(len(raw)) + requestOverhead)
-	return decodeAnswer(raw)
+	return decodeResponse(raw)
 }
 
 func (p *Peers) servePropose(w http.ResponseWriter, r *http.Request) {
@@ -123,23 +122,23 @@ func (p *Peers) servePropose(w http.ResponseWriter, r *http.Request) {
 	}
 	from := caller(r)
 	if env.Node != from {
-		http.Error(w, "another node's proposal", http.StatusForbidden)
+		http.Error(w, "cannot propose on behalf of another node", http.StatusForbidden)
 		return
 	}
 	c := p.counters(env.Lane)
 	c.received.Add(uint64(len(data)) + requestOverhead)
 	out, leader, err := p.backend.Propose(r.Context(), from, env, body)
-	answer := encodeAnswer(out, leader, err)
+	response := encodeResponse(out, leader, err)
 	if err != nil && !errors.Is(err, ErrNotLeader) {
-		p.log.Warn("proposal of another node failed", "node", from, "sequence", env.Sequence, "err", err)
+		p.log.Warn("cannot commit a peer's proposal", "node", from, "sequence", env.Sequence, "err", err)
 	}
-	c.sent.Add(uint64(len(answer)) + requestOverhead)
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(slowest))
-	_, _ = w.Write(answer)
+	c.sent.Add(uint64(len(response)) + requestOverhead)
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(requestTimeout))
+	_, _ = w.Write(response)
 }
 
-// encodeProposal is the body of a propose request: node 32, session 16, lane 16,
-// sequence 8, then the command's body as meta marshals it.
+// encodeProposal encodes a propose request: the node (32 bytes), session (16), lane (16) and
+// sequence number (8), followed by the marshaled command.
 func encodeProposal(env meta.Envelope, body meta.Body) []byte {
 	command := body.Marshal()
 	b := make([]byte, 0, envelopeLen+len(command))
@@ -162,8 +161,8 @@ func decodeProposal(b []byte) (env meta.Envelope, body meta.Body, err error) {
 	return env, body, err
 }
 
-func encodeAnswer(out meta.Outcome, leader id.Node, err error) []byte {
-	a := proposeAnswer{Code: codeOutcome}
+func encodeResponse(out meta.Outcome, leader id.Node, err error) []byte {
+	a := proposeResponse{Code: codeOutcome}
 	if !leader.IsZero() {
 		a.Leader = leader[:]
 	}
@@ -177,16 +176,16 @@ func encodeAnswer(out meta.Outcome, leader id.Node, err error) []byte {
 		a.Message = a.Message[:min(len(a.Message), 200)]
 	}
 	var b []byte
-	if err := codec.NewEncoderBytes(&b, answerHandle).Encode(&a); err != nil {
-		panic("peers: encode answer: " + err.Error()) // plain fields always encode
+	if err := codec.NewEncoderBytes(&b, msgpackHandle).Encode(&a); err != nil {
+		panic("peers: encode response: " + err.Error()) // plain fields always encode
 	}
 	return b
 }
 
-func decodeAnswer(b []byte) (out meta.Outcome, leader id.Node, err error) {
-	var a proposeAnswer
+func decodeResponse(b []byte) (out meta.Outcome, leader id.Node, err error) {
+	var a proposeResponse
 	if err := decodeMsgpack(b, &a); err != nil {
-		return out, leader, fmt.Errorf("%w: answer: %w", ErrProposal, err)
+		return out, leader, fmt.Errorf("%w: invalid response: %w", ErrProposal, err)
 	}
 	if len(a.Leader) == len(leader) {
 		copy(leader[:], a.Leader)
@@ -203,11 +202,11 @@ func decodeAnswer(b []byte) (out meta.Outcome, leader id.Node, err error) {
 
 func decodeMsgpack(b []byte, v any) (err error) {
 	defer func() {
-		if r := recover(); r != nil { // the codec panics on some damage
+		if r := recover(); r != nil { // the codec panics on some malformed input
 			err = fmt.Errorf("decode: %v", r)
 		}
 	}()
-	return codec.NewDecoderBytes(b, answerHandle).Decode(v)
+	return codec.NewDecoderBytes(b, msgpackHandle).Decode(v)
 }
 
 func toWire(o meta.Outcome) *wireOutcome {
@@ -219,7 +218,7 @@ func toWire(o meta.Outcome) *wireOutcome {
 
 func (w *wireOutcome) outcome() (o meta.Outcome, err error) {
 	if len(w.Entry) != len(o.Entry) || len(w.Hash) != len(o.Hash) {
-		return o, fmt.Errorf("%w: answer: a hash of %d bytes", ErrProposal, len(w.Entry))
+		return o, fmt.Errorf("%w: invalid response: hash of %d bytes", ErrProposal, len(w.Entry))
 	}
 	return meta.Outcome{
 		Sequence: id.Sequence(w.Sequence), Entry: id.Digest(w.Entry), Kind: meta.OutcomeKind(w.Kind), Reason: w.Reason,

@@ -29,8 +29,8 @@ func TestPropose(t *testing.T) {
 	env, body := proposal(t, a)
 	want := meta.Outcome{Sequence: 9, Entry: body.Hash, Kind: meta.Accepted, Revision: 3}
 
-	b.back.onPropose(answers(meta.Outcome{}, c.id(), ErrNotLeader))
-	c.back.onPropose(func(from id.Node, e meta.Envelope, got meta.Body) (meta.Outcome, id.Node, error) {
+	b.backend.onPropose(answers(meta.Outcome{}, c.id(), ErrNotLeader))
+	c.backend.onPropose(func(from id.Node, e meta.Envelope, got meta.Body) (meta.Outcome, id.Node, error) {
 		if from != a.id() || e != env || !reflect.DeepEqual(got, body) {
 			t.Errorf("leader sees %v, %+v", from, e)
 		}
@@ -44,32 +44,32 @@ func TestPropose(t *testing.T) {
 		t.Errorf("traffic %+v", tr)
 	}
 
-	t.Run("hints in a circle end", func(t *testing.T) {
-		c.back.onPropose(answers(meta.Outcome{}, b.id(), ErrNotLeader))
+	t.Run("circular hints", func(t *testing.T) {
+		c.backend.onPropose(answers(meta.Outcome{}, b.id(), ErrNotLeader))
 		if _, _, err := a.Propose(t.Context(), b.id(), env, body); !errors.Is(err, ErrNotLeader) {
 			t.Errorf("got %v", err)
 		}
 	})
 	t.Run("no leader known", func(t *testing.T) {
-		c.back.onPropose(answers(meta.Outcome{}, id.Node{}, ErrNotLeader))
+		c.backend.onPropose(answers(meta.Outcome{}, id.Node{}, ErrNotLeader))
 		if _, leader, err := a.Propose(t.Context(), b.id(), env, body); !errors.Is(err, ErrNotLeader) || !leader.IsZero() {
 			t.Errorf("got %v, %v", leader, err)
 		}
 	})
-	t.Run("hint to oneself", func(t *testing.T) {
-		c.back.onPropose(answers(meta.Outcome{}, a.id(), ErrNotLeader))
+	t.Run("hint to self", func(t *testing.T) {
+		c.backend.onPropose(answers(meta.Outcome{}, a.id(), ErrNotLeader))
 		if _, leader, err := a.Propose(t.Context(), b.id(), env, body); !errors.Is(err, ErrSelf) || leader != a.id() {
 			t.Errorf("got %v, %v", leader, err)
 		}
 	})
-	t.Run("hint to no member", func(t *testing.T) {
-		c.back.onPropose(answers(meta.Outcome{}, id.Node{5}, ErrNotLeader))
+	t.Run("hint to a non-member", func(t *testing.T) {
+		c.backend.onPropose(answers(meta.Outcome{}, id.Node{5}, ErrNotLeader))
 		if _, _, err := a.Propose(t.Context(), b.id(), env, body); err == nil {
 			t.Error("no error")
 		}
 	})
 	t.Run("leader fails", func(t *testing.T) {
-		c.back.onPropose(answers(meta.Outcome{}, id.Node{}, errors.New("leadership lost")))
+		c.backend.onPropose(answers(meta.Outcome{}, id.Node{}, errors.New("leadership lost")))
 		if _, _, err := a.Propose(t.Context(), c.id(), env, body); !errors.Is(err, ErrProposal) || errors.Is(err, ErrNotLeader) {
 			t.Errorf("got %v", err)
 		}
@@ -82,20 +82,20 @@ func TestPropose(t *testing.T) {
 	})
 }
 
-// A member cannot propose in another's name.
+// A member cannot propose on behalf of another.
 func TestProposeForAnother(t *testing.T) {
 	t.Parallel()
 	m := &members{}
 	a, b := start(t, m), start(t, m)
-	b.back.onPropose(func(id.Node, meta.Envelope, meta.Body) (meta.Outcome, id.Node, error) {
+	b.backend.onPropose(func(id.Node, meta.Envelope, meta.Body) (meta.Outcome, id.Node, error) {
 		t.Error("Propose was called")
 		return meta.Outcome{}, id.Node{}, nil
 	})
 	env, body := proposal(t, b)
 	if _, _, err := a.Propose(t.Context(), b.id(), env, body); err == nil {
-		t.Error("own side let it through")
+		t.Error("the client accepted another node's proposal")
 	}
 	if _, err := a.callBytes(t.Context(), b.id(), proposePath, encodeProposal(env, body)); !errors.Is(err, ErrStatus) {
-		t.Errorf("other side: %v", err)
+		t.Errorf("server: got %v, want ErrStatus", err)
 	}
 }

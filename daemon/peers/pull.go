@@ -11,49 +11,48 @@ import (
 )
 
 const (
-	// batchObjects and batchBytes bound one request of a pull: enough that the
-	// round trip does not count, little enough that several members share the work.
+	// batchObjects and batchBytes limit one request. They are large enough to amortize the
+	// round trip and small enough to spread a pull over several peers.
 	batchObjects = 64
 	batchBytes   = 4 << 20
-	// maxFlights bounds the requests of one pull in progress.
-	maxFlights = 8
-	// maxLies is how many wrong objects of one member a pull puts up with.
-	maxLies = 3
-	// maxFails is how many failed requests of one member a pull puts up with.
+	// maxRequests limits the concurrent requests of one pull.
+	maxRequests = 8
+	// maxCorrupt is the number of corrupt objects that a pull tolerates from one peer.
+	maxCorrupt = 3
+	// maxFails is the number of consecutive failures after which a pull stops using a peer.
 	maxFails = 2
 )
 
-// Pull gets objects from other members. got is called once for each object that
-// came, verified against its ID, from several goroutines; data is valid only
-// during the call. An error of got ends the pull and is returned. The members in
-// prefer are asked first, then the others that are online; one that fails, lacks
-// an object or sends wrong bytes is passed over for the next.
+// Pull downloads objects from online peers, trying those in prefer first. If a peer fails, does
+// not have an object or sends corrupt data, it tries another. missing lists, in ascending
+// order, the indexes of the objects that no peer provided.
 //
-// missing lists, in order, what no member that is online could give. When ctx
-// ends, Pull returns its error as soon as running calls of got have returned.
+// Pull calls got once for each verified object, possibly concurrently. got must not retain
+// data. If got returns an error or ctx is canceled, Pull waits for running calls of got and
+// returns that error.
 func (p *Peers) Pull(ctx context.Context, folder id.Folder, prefer []id.Node, want []Want, got func(i int, data []byte) error) (missing []int, err error) {
 	if len(want) == 0 {
 		return nil, ctx.Err()
 	}
 	for _, w := range want {
 		if w.Kind.MaxLen() == 0 || w.Len < 0 || w.Len > w.Kind.MaxLen() {
-			return nil, fmt.Errorf("pull %s %s: length %d", w.Kind, w.ID.Short(), w.Len)
+			return nil, fmt.Errorf("pull %s %s: invalid length %d", w.Kind, w.ID.Short(), w.Len)
 		}
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	l := &pull{
 		p: p, folder: folder, want: want, got: got, cancel: cancel, meter: p.counters(folder),
-		state:   make([]atomic.Uint32, len(want)),
-		tried:   make([]uint64, len(want)),
-		members: p.candidates(folder, prefer),
-		results: make(chan *flight),
-		begun:   time.Now(),
-		sharing: sharing{owner: make([]int8, len(want)), again: make([]time.Time, len(want)), asked: make([]uint8, len(want))},
+		state:      make([]atomic.Uint32, len(want)),
+		tried:      make([]uint64, len(want)),
+		members:    p.candidates(folder, prefer),
+		results:    make(chan *request),
+		started:    time.Now(),
+		swarmState: swarmState{owner: make([]int8, len(want)), retryAt: make([]time.Time, len(want)), polls: make([]uint8, len(want))},
 	}
 	l.assign()
-	l.meter.begin(want)
-	defer l.meter.end(want, l.state)
+	l.meter.startPull(want)
+	defer l.meter.finishPull(want, l.state)
 	l.run(ctx)
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
@@ -66,16 +65,16 @@ func (p *Peers) Pull(ctx context.Context, folder id.Folder, prefer []id.Node, wa
 	return missing, nil
 }
 
-// The states of a want: a request that has its verified bytes claims it, and only
-// the claimer calls got.
+// States of a wanted object. The first request to verify an object claims it with a
+// compare-and-swap, so that got is called only once.
 const (
 	wantOpen    = 0
 	wantClaimed = 1
 	wantDone    = 2
 )
 
-// pull is one Pull. Its own goroutine decides; flights only set states and send
-// themselves to results when they end.
+// pull is the state of one call to Pull. The calling goroutine does all scheduling. Request
+// goroutines only update state and send their request to results when done.
 type pull struct {
 	p      *Peers
 	folder id.Folder
@@ -85,56 +84,55 @@ type pull struct {
 	meter  *counters
 
 	state   []atomic.Uint32
-	results chan *flight
+	results chan *request
 
-	// The rest is the dispatcher's alone.
-	tried   []uint64 // members (bits) that need not be asked again
-	members []candidate
-	pending []int // wants to be asked for; may hold done ones
-	flights map[*flight]struct{}
-	begun   time.Time
-	sharing // see fellows.go
+	// The remaining fields belong to the scheduling goroutine.
+	tried    []uint64 // per object, a bit set of members not to ask again
+	members  []candidate
+	pending  []int // objects to request; may include completed ones
+	requests map[*request]struct{}
+	started  time.Time
+	swarmState
 }
 
-// candidate is a member as one pull sees it.
+// A candidate is one pull's state for a peer.
 type candidate struct {
-	link *link
-	rank int // lower is asked first
-	busy int // requests of this pull in progress
-	fail int
-	lies int
-	dead bool
-	slow bool // what it owed was taken from it: it comes last
-	// behind: it has not got the head either. If the pull is shared it is a fellow, but
-	// where it rests: it is not getting the head now, so nothing is left to it.
-	behind, rests, fellow bool
-	gave                  time.Time     // when an object last came from a fellow
-	given                 int           // how many did
-	part                  int           // how many wants were left to it
-	late                  int           // how often some were taken back
-	pause                 time.Duration // before it is asked again for what it had not
+	link     *link
+	rank     int // lower is asked first
+	busy     int // requests of this pull in progress
+	failures int
+	corrupt  int
+	dead     bool
+	slow     bool // its objects were requested elsewhere; it has low priority
+	// behind is true if the peer has not applied the head either. In a swarming pull, such a
+	// peer is in the swarm unless it is suspended. The fields below apply only to swarm peers.
+	behind, suspended, inSwarm bool
+	lastDelivery               time.Time     // when it last delivered an object
+	delivered                  int           // number of objects delivered
+	assigned                   int           // number of objects in its share
+	reclaims                   int           // how often objects were reclaimed from it
+	pause                      time.Duration // current polling interval
 }
 
-// flight is one request in progress, or its result.
-type flight struct {
+// A request asks one peer for a batch of objects and records the result.
+type request struct {
 	member  int
-	index   []int // into want
-	mine    []int // those that go back to pending if they did not come
+	index   []int // indexes into pull.want
+	owned   []int // the subset to requeue if not received
 	started time.Time
 	stop    context.CancelCauseFunc
-	// begun and waiting are Unix ns: when the request was sent, 0 before, and since when
-	// the other node's next bytes are waited for, 0 while they are not. bytes are those
-	// that came.
-	begun, waiting, bytes atomic.Int64
-	got                   int   // result: the objects that came
-	missing, soon         []int // result: not there, and not there yet
-	tried                 []int // result: there, but wrong bytes came or none
-	lies                  int   // result: how many of them were wrong
-	err                   error // result
+	// sentAt is when the request was sent and waiting is when the current read started, both in
+	// Unix nanoseconds or 0. bytes counts the bytes received.
+	sentAt, waiting, bytes atomic.Int64
+	received               int   // result: number of objects received
+	missing, soon          []int // result: objects absent from, or being pulled by, the peer
+	tried                  []int // result: objects that were unreadable or corrupt
+	corrupt                int   // result: number of corrupt objects
+	err                    error // result
 }
 
 func (l *pull) run(ctx context.Context) {
-	l.flights = make(map[*flight]struct{})
+	l.requests = make(map[*request]struct{})
 	l.pending = make([]int, len(l.want))
 	for i := range l.pending {
 		l.pending[i] = i
@@ -146,10 +144,10 @@ func (l *pull) run(ctx context.Context) {
 	done := ctx.Done()
 	for {
 		if ctx.Err() == nil {
-			l.takeBack(time.Now())
+			l.reclaim(time.Now())
 			l.dispatch(ctx)
 		}
-		if len(l.flights) == 0 && (l.wake.IsZero() || ctx.Err() != nil) {
+		if len(l.requests) == 0 && (l.wake.IsZero() || ctx.Err() != nil) {
 			return
 		}
 		if !l.wake.IsZero() {
@@ -158,8 +156,8 @@ func (l *pull) run(ctx context.Context) {
 		select {
 		case <-wake.C:
 		case f := <-l.results:
-			delete(l.flights, f)
-			l.land(f, ctx.Err() != nil)
+			delete(l.requests, f)
+			l.handleResult(f, ctx.Err() != nil)
 			if l.complete() {
 				l.drain()
 				return
@@ -172,7 +170,7 @@ func (l *pull) run(ctx context.Context) {
 	}
 }
 
-// complete reports whether every want is done.
+// complete reports whether every object has been delivered.
 func (l *pull) complete() bool {
 	for i := range l.state {
 		if l.state[i].Load() != wantDone {
@@ -182,45 +180,44 @@ func (l *pull) complete() bool {
 	return true
 }
 
-// drain ends the flights that are left, the losers of a race: their objects came
-// from elsewhere. It waits, so that no goroutine outlives the pull.
+// drain cancels the remaining, redundant requests and waits for their goroutines.
 func (l *pull) drain() {
-	for f := range l.flights {
-		f.stop(errOvertaken)
+	for f := range l.requests {
+		f.stop(errSuperseded)
 	}
-	for len(l.flights) > 0 {
-		delete(l.flights, <-l.results)
+	for len(l.requests) > 0 {
+		delete(l.requests, <-l.results)
 	}
 }
 
-// dispatch starts requests as long as there is something to ask and someone free.
+// dispatch starts requests while there are pending objects and available peers.
 func (l *pull) dispatch(ctx context.Context) {
-	for len(l.flights) < maxFlights {
+	for len(l.requests) < maxRequests {
 		f := l.next()
 		if f == nil {
 			return
 		}
-		l.flights[f] = struct{}{}
+		l.requests[f] = struct{}{}
 		c := &l.members[f.member]
 		c.busy++
-		c.link.flying.Add(1)
-		f.mine = append([]int(nil), f.index...)
+		c.link.inFlight.Add(1)
+		f.owned = append([]int(nil), f.index...)
 		fctx, stop := context.WithCancelCause(ctx)
 		f.stop = stop
 		go func() {
-			f.err = l.fly(fctx, f, c.link)
+			f.err = l.send(fctx, f, c.link)
 			stop(nil)
-			c.link.flying.Add(-1)
+			c.link.inFlight.Add(-1)
 			l.results <- f
 		}()
 	}
-	l.wake = time.Time{} // nothing is asked for before one of them ends
+	l.wake = time.Time{} // only a finished request can allow another
 }
 
-// next picks the member for the first pending want that has one, and fills the
-// request with other wants that this member is to be asked for.
-func (l *pull) next() *flight {
-	var f *flight
+// next builds a request to the best peer for the first pending object that has one, adding
+// other objects that this peer may serve. It returns nil if nothing can be requested now.
+func (l *pull) next() *request {
+	var f *request
 	size, limit := 0, 0
 	now := time.Now()
 	l.wake = time.Time{}
@@ -231,76 +228,76 @@ func (l *pull) next() *flight {
 		}
 		if f == nil {
 			if m := l.pick(i, now, -1); m >= 0 {
-				f, limit = &flight{member: m, started: now}, l.members[m].link.batch()
+				f, limit = &request{member: m, started: now}, l.members[m].link.batch()
 			}
 		}
-		if f != nil && len(f.index) < batchObjects && (size == 0 || size+l.want[i].need() <= limit) && l.tier(i, f.member, now) >= 0 {
+		if f != nil && len(f.index) < batchObjects && (size == 0 || size+l.want[i].maxLen() <= limit) && l.tier(i, f.member, now) >= 0 {
 			f.index = append(f.index, i)
-			size += l.want[i].need()
+			size += l.want[i].maxLen()
 			continue
 		}
 		rest = append(rest, i)
-		if l.again[i].After(now) && (l.wake.IsZero() || l.again[i].Before(l.wake)) {
-			l.wake = l.again[i]
+		if l.retryAt[i].After(now) && (l.wake.IsZero() || l.retryAt[i].Before(l.wake)) {
+			l.wake = l.retryAt[i]
 		}
 	}
 	l.pending = rest
 	return f
 }
 
-// land takes in a request's result.
-func (l *pull) land(f *flight, ended bool) {
+// handleResult updates the peer's state after a request and requeues undelivered objects.
+func (l *pull) handleResult(f *request, canceled bool) {
 	c := &l.members[f.member]
 	c.busy--
 	for _, i := range f.tried {
 		l.giveUp(i, f.member)
 	}
-	if c.fellow {
-		l.landFellow(f, time.Now())
+	if c.inSwarm {
+		l.handleSwarmResult(f, time.Now())
 	} else {
 		for _, i := range append(f.missing, f.soon...) {
 			l.tried[i] |= 1 << f.member
 		}
 	}
-	if c.lies += f.lies; f.lies > 0 {
-		l.p.lied(c.link)
-		c.dead = c.dead || c.lies > maxLies
+	if c.corrupt += f.corrupt; f.corrupt > 0 {
+		l.p.sentCorrupt(c.link)
+		c.dead = c.dead || c.corrupt > maxCorrupt
 	}
-	if since := f.begun.Load(); since > 0 {
+	if since := f.sentAt.Load(); since > 0 {
 		c.link.observe(f.bytes.Load(), time.Since(time.Unix(0, since)))
 	}
 	switch {
-	case ended: // an error then says nothing about the member
+	case canceled: // not the peer's fault
 	case f.err == nil:
-		c.fail = 0
-		if f.lies == 0 {
+		c.failures = 0
+		if f.corrupt == 0 {
 			l.p.succeeded(c.link)
 		}
-	case errors.Is(f.err, errOvertaken): // nor then
+	case errors.Is(f.err, errSuperseded): // not the peer's fault
 	default:
 		l.p.log.Debug("pull failed", "node", c.link.node, "err", f.err)
-		if c.fail++; c.fail >= maxFails || c.fellow {
+		if c.failures++; c.failures >= maxFails || c.inSwarm {
 			c.dead = true
 		}
 		l.p.failed(c.link, f.err)
 	}
-	for _, i := range f.mine {
+	for _, i := range f.owned {
 		if l.state[i].Load() == wantOpen {
 			l.pending = append(l.pending, i)
 		}
 	}
 }
 
-// giveUp notes that member m need not be asked for want i again.
+// giveUp stops asking member m for object i.
 func (l *pull) giveUp(i, m int) {
 	l.tried[i] |= 1 << m
 	if int(l.owner[i]) == m {
-		l.owner[i] = nobody
+		l.owner[i] = unassigned
 	}
 }
 
-// hedge takes from slow members what they owe, once nothing else is left to ask for,
-// and asks others for it. Whoever is first wins.
+// hedge requeues the objects of overdue requests for other peers, once nothing else can be
+// requested. The first copy to arrive is used.
 func (l *pull) hedge() {
 	now := time.Now()
 	for _, i := range l.pending {
@@ -308,18 +305,18 @@ func (l *pull) hedge() {
 			return
 		}
 	}
-	for f := range l.flights {
+	for f := range l.requests {
 		if !l.overdue(f, now) {
 			continue
 		}
 		c := &l.members[f.member]
 		var keep, moved []int
-		for _, i := range f.mine {
+		for _, i := range f.owned {
 			if l.state[i].Load() == wantDone {
 				continue
 			}
 			if int(l.owner[i]) == f.member {
-				l.owner[i] = nobody
+				l.owner[i] = unassigned
 			}
 			if m := l.pick(i, now, f.member); m >= 0 && !l.members[m].slow {
 				moved = append(moved, i)
@@ -331,53 +328,52 @@ func (l *pull) hedge() {
 			continue
 		}
 		c.slow = true
-		f.mine = keep
+		f.owned = keep
 		l.pending = append(l.pending, moved...)
 		if len(keep) == 0 {
-			f.stop(errOvertaken)
+			f.stop(errSuperseded)
 		}
 	}
 }
 
-// overdue reports whether a request has stalled, or takes so long for what it still
-// owes that somebody who has nothing to do would be faster.
-func (l *pull) overdue(f *flight, now time.Time) bool {
-	patience := l.p.hedgeAfter
-	if since := f.waiting.Load(); since > 0 && now.Sub(time.Unix(0, since)) >= patience {
+// overdue reports whether a request has stalled, or is so slow that an idle peer would finish
+// it sooner.
+func (l *pull) overdue(f *request, now time.Time) bool {
+	timeout := l.p.hedgeAfter
+	if since := f.waiting.Load(); since > 0 && now.Sub(time.Unix(0, since)) >= timeout {
 		return true
 	}
 	if l.p.down != nil {
-		return false // it may be for our own limit
+		return false // the local download limit may be the cause
 	}
-	begun := f.begun.Load()
-	if begun == 0 {
-		return now.Sub(f.started) >= patience
+	sentAt := f.sentAt.Load()
+	if sentAt == 0 {
+		return now.Sub(f.started) >= timeout
 	}
-	took := now.Sub(time.Unix(0, begun))
-	if took < patience {
+	took := now.Sub(time.Unix(0, sentAt))
+	if took < timeout {
 		return false
 	}
 	left, rate := 0, float64(f.bytes.Load())/took.Seconds()
-	for _, i := range f.mine {
+	for _, i := range f.owned {
 		if l.state[i].Load() == wantOpen {
-			left += l.want[i].need()
+			left += l.want[i].maxLen()
 		}
 	}
-	if float64(left) <= rate*patience.Seconds() {
+	if float64(left) <= rate*timeout.Seconds() {
 		return false
 	}
 	for m := range l.members {
 		c := &l.members[m]
-		if r := c.link.rate.Load(); m != f.member && !c.dead && !c.slow && !c.fellow && c.link.flying.Load() == 0 && (r == 0 || float64(r) > 2*rate) {
+		if r := c.link.rate.Load(); m != f.member && !c.dead && !c.slow && !c.inSwarm && c.link.inFlight.Load() == 0 && (r == 0 || float64(r) > 2*rate) {
 			return true
 		}
 	}
 	return false
 }
 
-// pick returns the member to ask for want i: the best tier, then the one with the
-// fewest requests in progress, of all pulls; -1 if there is none now. except is left
-// out.
+// pick returns the member other than except to ask for object i, or -1 if there is none now. It
+// prefers the lowest tier and then the fewest running requests across all pulls.
 func (l *pull) pick(i int, now time.Time, except int) int {
 	best, bestTier, bestLoad := -1, 0, int32(0)
 	for m := range l.members {
@@ -385,7 +381,7 @@ func (l *pull) pick(i int, now time.Time, except int) int {
 		if t < 0 || m == except {
 			continue
 		}
-		load := l.members[m].link.flying.Load()
+		load := l.members[m].link.inFlight.Load()
 		if best < 0 || t < bestTier || t == bestTier && load < bestLoad {
 			best, bestTier, bestLoad = m, t, load
 		}

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"net"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -18,9 +19,10 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
-// gathered collects what a pull hands over and fails the test on anything wrong.
+// gathered checks that a pull delivers each object intact and at most once.
 type gathered struct {
 	t    testing.TB
 	want []Want
@@ -79,16 +81,16 @@ func TestPull(t *testing.T) {
 	t.Parallel()
 	m := &members{}
 	a, b := start(t, m), start(t, m)
-	connected(t, a, b)
-	want := b.back.put(randoms(300, 1000)...)
-	want = append(want, b.back.put(random(chunks.MaxChunk), []byte{1})...)
-	// Compressed ones and a manifest node, its length not known.
+	waitOnline(t, a, b)
+	want := b.backend.put(randoms(300, 1000)...)
+	want = append(want, b.backend.put(random(chunks.MaxChunk), []byte{1})...)
+	// Add a compressed chunk and a compressed manifest node of unknown length.
 	enc, _ := zstd.NewWriter(nil)
 	text := bytes.Repeat([]byte("lockstep "), 10_000)
 	node := bytes.Repeat([]byte("node"), 500)
-	b.back.zstd = map[id.Digest]bool{id.Sum(text): true, chunks.Sum(chunks.Node, node): true}
-	b.back.objects[id.Sum(text)] = enc.EncodeAll(text, nil)
-	b.back.objects[chunks.Sum(chunks.Node, node)] = enc.EncodeAll(node, nil)
+	b.backend.zstd = map[id.Digest]bool{id.Sum(text): true, chunks.Sum(chunks.Node, node): true}
+	b.backend.objects[id.Sum(text)] = enc.EncodeAll(text, nil)
+	b.backend.objects[chunks.Sum(chunks.Node, node)] = enc.EncodeAll(node, nil)
 	want = append(want, Want{chunks.Chunk, id.Sum(text), len(text)}, Want{Kind: chunks.Node, ID: chunks.Sum(chunks.Node, node)})
 	mustPull(t, a, nil, want)
 
@@ -108,10 +110,10 @@ func TestPullMissing(t *testing.T) {
 	t.Parallel()
 	m := &members{}
 	a, b, c := start(t, m), start(t, m), start(t, m)
-	connected(t, a, b, c)
+	waitOnline(t, a, b, c)
 	objects := randoms(200, 500)
-	want := b.back.put(objects[:120]...) // 80 to 120 on both, from 180 on nowhere
-	want = append(want, c.back.put(objects[80:180]...)[40:]...)
+	want := b.backend.put(objects[:120]...) // both peers have 80-119; neither has 180-199
+	want = append(want, c.backend.put(objects[80:180]...)[40:]...)
 	var none []int
 	for i := 180; i < 200; i++ {
 		none = append(none, i)
@@ -129,18 +131,18 @@ func TestPullMissing(t *testing.T) {
 	}
 }
 
-// Who is preferred is asked first, and others not at all if that suffices.
+// Other peers are not asked if the preferred one has everything.
 func TestPullPrefers(t *testing.T) {
 	t.Parallel()
 	m := &members{}
 	a, b, c := start(t, m), start(t, m), start(t, m)
-	connected(t, a, b, c)
+	waitOnline(t, a, b, c)
 	objects := randoms(10, 100)
-	want := b.back.put(objects...)
-	c.back.put(objects...)
+	want := b.backend.put(objects...)
+	c.backend.put(objects...)
 	mustPull(t, a, []id.Node{c.id()}, want)
-	if b.back.served.Load() != 0 || c.back.served.Load() != 10 {
-		t.Errorf("served %d by the other, %d by the preferred", b.back.served.Load(), c.back.served.Load())
+	if b.backend.served.Load() != 0 || c.backend.served.Load() != 10 {
+		t.Errorf("served %d by the other, %d by the preferred", b.backend.served.Load(), c.backend.served.Load())
 	}
 }
 
@@ -155,13 +157,13 @@ func TestPullNobodyOnline(t *testing.T) {
 	}
 }
 
-// Wrong bytes are never given to got, and another member is asked.
-func TestB09PullFromALiar(t *testing.T) {
+// Corrupt data never reaches the callback, and another peer is tried.
+func TestPullRejectsCorruptObjects(t *testing.T) {
 	t.Parallel()
 	zeros := make([]byte, chunks.MaxChunk+1)
 	enc, _ := zstd.NewWriter(nil)
 	bomb := enc.EncodeAll(make([]byte, 64<<20), nil)
-	lies := map[string]func(good []byte) ([]byte, bool, error){
+	faults := map[string]func(good []byte) ([]byte, bool, error){
 		"other bytes":      func(g []byte) ([]byte, bool, error) { return random(len(g)), false, nil },
 		"one bit":          func(g []byte) ([]byte, bool, error) { b := slices.Clone(g); b[7] ^= 1; return b, false, nil },
 		"shorter":          func(g []byte) ([]byte, bool, error) { return g[:len(g)-1], false, nil },
@@ -172,52 +174,55 @@ func TestB09PullFromALiar(t *testing.T) {
 		"bomb":             func(g []byte) ([]byte, bool, error) { return bomb, true, nil },
 		"failing":          func(g []byte) ([]byte, bool, error) { return nil, false, errors.New("disk") },
 	}
-	for name, lie := range lies {
+	for name, fault := range faults {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			m := &members{}
 			a, b, c := start(t, m), start(t, m), start(t, m)
-			connected(t, a, b, c)
+			waitOnline(t, a, b, c)
 			objects := randoms(20, 5000)
-			want := c.back.put(objects...)
+			want := c.backend.put(objects...)
 			good := make(map[id.Digest][]byte)
 			for _, o := range objects {
 				good[id.Sum(o)] = o
 			}
-			b.back.onObject(func(_ context.Context, d id.Digest) ([]byte, bool, error) { return lie(good[d]) })
+			b.backend.onObject(func(_ context.Context, d id.Digest) ([]byte, bool, error) { return fault(good[d]) })
 			mustPull(t, a, []id.Node{b.id()}, want)
 			c.stop()
 			g := gather(t, want)
 			missing, err := a.Pull(t.Context(), id.Folder{}, nil, want, g.got)
 			if err != nil || len(missing) != len(want) || len(g.n) != 0 {
-				t.Errorf("from the liar alone: missing %d of %d, err %v", len(missing), len(want), err)
+				t.Errorf("with only the corrupt peer: missing %d of %d, err %v", len(missing), len(want), err)
 			}
 		})
 	}
 }
 
-// A member that stops in the middle, by a stall or by dying, is passed over.
+// A pull switches to another peer if one stalls or disconnects mid-response.
 func TestPullFromAStuckOrDyingMember(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"stuck", "dying", "cut"} {
 		t.Run(how, func(t *testing.T) {
+			if how == "stuck" {
+				testutil.SkipUnlessExtended(t)
+			}
 			t.Parallel()
 			m := &members{}
 			short := func(o *Options) {
 				if how == "stuck" {
-					o.StallAfter = 5 * time.Second // others may stall as long on a busy machine
+					o.StallAfter = 5 * time.Second // generous, so that the healthy peer does not time out under load
 				}
 			}
 			a, b, c := start(t, m, short), start(t, m), start(t, m)
-			connected(t, a, b, c)
+			waitOnline(t, a, b, c)
 			objects := randoms(200, 2000)
-			want := c.back.put(objects...)
+			want := c.backend.put(objects...)
 			good := make(map[id.Digest][]byte)
 			for _, o := range objects {
 				good[id.Sum(o)] = o
 			}
 			var served atomic.Int64
-			b.back.onObject(func(ctx context.Context, d id.Digest) ([]byte, bool, error) {
+			b.backend.onObject(func(ctx context.Context, d id.Digest) ([]byte, bool, error) {
 				if n := served.Add(1); n > 30 {
 					switch how {
 					case "stuck":
@@ -232,36 +237,36 @@ func TestPullFromAStuckOrDyingMember(t *testing.T) {
 				return good[d], false, nil
 			})
 			mustPull(t, a, []id.Node{b.id()}, want)
-			if c.back.served.Load() == 0 {
+			if c.backend.served.Load() == 0 {
 				t.Error("the other member was not asked")
 			}
 		})
 	}
 }
 
-// What a slow member owes is asked of another one, without waiting for the stall.
+// A slow peer's objects are requested elsewhere before the stall timeout.
 func TestPullHedgesASlowMember(t *testing.T) {
 	t.Parallel()
 	m := &members{}
 	a := start(t, m, func(o *Options) { o.HedgeAfter = 50 * time.Millisecond; o.StallAfter = time.Hour })
 	b, c := start(t, m), start(t, m)
-	connected(t, a, b, c)
-	want := c.back.put(randoms(100, 1000)...)
-	b.back.onObject(func(ctx context.Context, d id.Digest) ([]byte, bool, error) {
-		<-ctx.Done() // until the pull is done with us
+	waitOnline(t, a, b, c)
+	want := c.backend.put(randoms(100, 1000)...)
+	b.backend.onObject(func(ctx context.Context, d id.Digest) ([]byte, bool, error) {
+		<-ctx.Done()
 		return nil, false, ctx.Err()
 	})
 	mustPull(t, a, []id.Node{b.id()}, want)
 }
 
-func TestPullEndsWithItsContext(t *testing.T) {
+func TestPullCanceled(t *testing.T) {
 	t.Parallel()
 	m := &members{}
 	a, b := start(t, m, func(o *Options) { o.StallAfter = time.Hour }), start(t, m)
-	connected(t, a, b)
+	waitOnline(t, a, b)
 	asked := make(chan struct{})
 	var once sync.Once
-	b.back.onObject(func(ctx context.Context, d id.Digest) ([]byte, bool, error) {
+	b.backend.onObject(func(ctx context.Context, d id.Digest) ([]byte, bool, error) {
 		once.Do(func() { close(asked) })
 		<-ctx.Done()
 		return nil, false, ctx.Err()
@@ -273,16 +278,16 @@ func TestPullEndsWithItsContext(t *testing.T) {
 		t.Errorf("err %v", err)
 	}
 	if len(a.candidates(id.Folder{}, nil)) == 0 {
-		t.Error("a cancelled pull has backed the member off")
+		t.Error("cancellation put the peer into backoff")
 	}
 }
 
-func TestPullEndsWithAnErrorOfGot(t *testing.T) {
+func TestPullReturnsCallbackError(t *testing.T) {
 	t.Parallel()
 	m := &members{}
 	a, b := start(t, m), start(t, m)
-	connected(t, a, b)
-	want := b.back.put(randoms(500, 100)...)
+	waitOnline(t, a, b)
+	want := b.backend.put(randoms(500, 100)...)
 	full := errors.New("disk full")
 	_, err := a.Pull(t.Context(), id.Folder{}, nil, want, func(i int, _ []byte) error {
 		if i == 100 {
@@ -294,19 +299,19 @@ func TestPullEndsWithAnErrorOfGot(t *testing.T) {
 		t.Errorf("err %v", err)
 	}
 	if len(a.candidates(id.Folder{}, nil)) == 0 {
-		t.Error("an error of ours has backed the member off")
+		t.Error("a callback error put the peer into backoff")
 	}
 }
 
-// A failing member is left alone for a while, and then the watchers are told.
+// A failing peer is put into backoff, and watchers are notified when that ends.
 func TestBackoff(t *testing.T) {
 	t.Parallel()
 	m := &members{}
 	a, b := start(t, m), start(t, m)
-	connected(t, a, b)
-	want := b.back.put(random(100))
-	good := b.back.objects
-	b.back.onObject(func(context.Context, id.Digest) ([]byte, bool, error) { panic("cut") })
+	waitOnline(t, a, b)
+	want := b.backend.put(random(100))
+	good := b.backend.objects
+	b.backend.onObject(func(context.Context, id.Digest) ([]byte, bool, error) { panic("cut") })
 	g := gather(t, want)
 	if missing, err := a.Pull(t.Context(), id.Folder{}, nil, want, g.got); err != nil || len(missing) != 1 {
 		t.Fatal(missing, err)
@@ -316,7 +321,7 @@ func TestBackoff(t *testing.T) {
 		t.Error("not backed off")
 	}
 	a.mu.Unlock()
-	b.back.onObject(func(_ context.Context, d id.Digest) ([]byte, bool, error) { return good[d], false, nil })
+	b.backend.onObject(func(_ context.Context, d id.Digest) ([]byte, bool, error) { return good[d], false, nil })
 	ch, cancel := a.Watch()
 	defer cancel()
 	deadline := time.After(testWait)
@@ -324,23 +329,21 @@ func TestBackoff(t *testing.T) {
 		select {
 		case <-ch:
 		case <-deadline:
-			t.Fatal("no token after the backoff")
+			t.Fatal("no notification after the backoff")
 		}
 	}
 	mustPull(t, a, nil, want)
 }
 
-// Memory stays bounded, whatever the size of the pull and the slowness of got.
+// Memory use is bounded regardless of the size of the pull.
 func TestPullMemory(t *testing.T) {
-	if testing.Short() {
-		t.Skip("pulls 256 MiB")
-	}
+	testutil.SkipUnlessExtended(t)
 	m := &members{}
 	a, b := start(t, m), start(t, m)
-	connected(t, a, b)
+	waitOnline(t, a, b)
 	one := random(4 << 20)
-	debug.FreeOSMemory() // of the tests before
-	want := b.back.put(one)
+	debug.FreeOSMemory() // exclude earlier tests from the measurement
+	want := b.backend.put(one)
 	for range 6 {
 		want = append(want, want...) // 64 times the same 4 MiB
 	}
@@ -374,21 +377,21 @@ func TestServingIsBounded(t *testing.T) {
 	t.Parallel()
 	m := &members{}
 	a, b := start(t, m), start(t, m)
-	connected(t, a, b)
+	waitOnline(t, a, b)
 	taken := 0
-	until(t, b, "all places", func() bool { // a's heartbeats take some, for a moment
+	waitFor(t, b, "all request slots", func() bool { // heartbeats briefly occupy slots
 		for taken < servingPerMember && b.enter(a.id()) != nil {
 			taken++
 		}
 		return taken == servingPerMember
 	})
-	if _, err := a.post2(t.Context(), b.id()); !errors.Is(err, ErrStatus) {
+	if _, err := a.ping(t.Context(), b.id()); !errors.Is(err, ErrStatus) {
 		t.Errorf("over the bound: %v", err)
 	}
 	for range servingPerMember {
 		b.leave(a.id())
 	}
-	if _, err := a.post2(t.Context(), b.id()); err != nil {
+	if _, err := a.ping(t.Context(), b.id()); err != nil {
 		t.Error(err)
 	}
 }
@@ -398,8 +401,8 @@ func BenchmarkPull(b *testing.B) {
 		b.Run(fmt.Sprintf("%dKiB", size>>10), func(b *testing.B) {
 			m := &members{}
 			x, y := start(b, m), start(b, m)
-			connected(b, x, y)
-			want := y.back.put(randoms(32<<20/size, size)...)
+			waitOnline(b, x, y)
+			want := y.backend.put(randoms(32<<20/size, size)...)
 			b.SetBytes(32 << 20)
 			b.ReportAllocs()
 			for b.Loop() {
@@ -417,8 +420,8 @@ func BenchmarkPull(b *testing.B) {
 func BenchmarkPullMissing(b *testing.B) {
 	m := &members{}
 	x, y := start(b, m), start(b, m)
-	connected(b, x, y)
-	want := new(fake).put(randoms(8192, 4<<10)...)
+	waitOnline(b, x, y)
+	want := new(fakeBackend).put(randoms(8192, 4<<10)...)
 	b.ReportAllocs()
 	for b.Loop() {
 		missing, err := x.Pull(b.Context(), id.Folder{}, nil, want, func(int, []byte) error { return nil })
@@ -427,4 +430,77 @@ func BenchmarkPullMissing(b *testing.B) {
 		}
 	}
 	b.ReportMetric(float64(len(want)), "objects/op")
+}
+
+// Sources lists only peers that recently delivered an object.
+func TestSources(t *testing.T) {
+	t.Parallel()
+	m := &members{}
+	a, b, c := start(t, m), start(t, m), start(t, m)
+	waitOnline(t, a, b, c)
+	want := b.backend.put(randoms(10, 100)...)
+	f := id.Folder{1}
+	if got := a.Sources(f, time.Hour); got != nil {
+		t.Errorf("before the pull: %v", got)
+	}
+	mustPull(t, a, []id.Node{c.id(), b.id()}, want) // c has nothing
+	if got := a.Sources(f, time.Hour); !slices.Equal(got, []id.Node{b.id()}) {
+		t.Errorf("sources %v, want %v", got, b.id())
+	}
+	if got := a.Sources(f, 0); got != nil {
+		t.Errorf("long after: %v", got)
+	}
+}
+
+// Many failures during one outage must not cause a long backoff once the peer is back.
+func TestPullResumesAfterOutage(t *testing.T) {
+	t.Parallel()
+	for name, long := range map[string]bool{"short": false, "long": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			m := &members{}
+			a, b := start(t, m, defaultOfflineTimeout), start(t, m, defaultOfflineTimeout)
+			waitOnline(t, a, b)
+			want := b.backend.put(randoms(16, 100)...)
+			addrA, addrB := a.t.ListenAddr().String(), b.t.ListenAddr().String()
+			l, err := net.Listen("tcp", "127.0.0.1:0")
+			if err != nil {
+				t.Fatal(err)
+			}
+			l.Close() // leaves an address that refuses connections
+			cut := func() {
+				m.set(a.id(), l.Addr().String())
+				m.set(b.id(), l.Addr().String())
+				a.t.Drop(b.id())
+				b.t.Drop(a.id())
+			}
+			cut()
+			var g sync.WaitGroup
+			for i := range want {
+				g.Go(func() {
+					if _, err := a.Pull(t.Context(), id.Folder{1}, nil, want[i:i+1], func(int, []byte) error { return nil }); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			g.Wait()
+			if long {
+				waitFor(t, a, "offline", func() bool { cut(); return !a.Online(b.id()) })
+			}
+			m.set(a.id(), addrA)
+			m.set(b.id(), addrB)
+			if long {
+				waitOnline(t, a, b)
+				a.mu.Lock()
+				a.offlineAfter = 2 * testWait // stay online even on a slow machine
+				a.mu.Unlock()
+				mustPull(t, a, nil, want)
+				return
+			}
+			waitFor(t, a, "a pull after the outage", func() bool {
+				missing, err := a.Pull(t.Context(), id.Folder{1}, nil, want, func(int, []byte) error { return nil })
+				return err == nil && len(missing) == 0
+			})
+		})
+	}
 }

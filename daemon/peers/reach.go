@@ -13,20 +13,20 @@ import (
 )
 
 const (
-	// reachTime bounds one dial that tries whether a member can be reached.
-	reachTime = 5 * time.Second
-	// maxReach bounds the answer in bytes: one line of an error.
+	// reachTimeout limits the dial of a connectivity check.
+	reachTimeout = 5 * time.Second
+	// maxReach is the maximum size of a reachResponse in bytes.
 	maxReach = 4 << 10
 )
 
-// reachAnswer says whether the node that asked could be dialled.
-type reachAnswer struct {
+// reachResponse is the result of dialing the requesting node.
+type reachResponse struct {
 	Error string `json:"error,omitempty"`
 }
 
-// Reach dials a member anew, at the address that the membership has, and hangs up.
+// Reach checks that a new connection can be made to a peer's registered address.
 func (p *Peers) Reach(ctx context.Context, node id.Node) error {
-	ctx, cancel := context.WithTimeout(ctx, reachTime)
+	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	c, err := p.transport.DialPeer(ctx, node)
 	if err != nil {
@@ -35,19 +35,18 @@ func (p *Peers) Reach(ctx context.Context, node id.Node) error {
 	return c.Close()
 }
 
-// Reached asks a member to dial this node, at the address that its membership has,
-// and returns in reached why it could not, nil if it could. err says that it was not
-// learnt.
-func (p *Peers) Reached(ctx context.Context, node id.Node) (reached, err error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*reachTime)
+// DialBack asks a peer to dial this node's registered address. dialErr is the result of that
+// attempt. err is set if the request itself failed.
+func (p *Peers) Reached(ctx context.Context, node id.Node) (dialErr, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*reachTimeout)
 	defer cancel()
 	data, err := p.call(ctx, p.beats, node, reachPath, bytes.NewReader(nil), maxReach)
 	if err != nil {
 		return nil, err
 	}
-	var a reachAnswer
+	var a reachResponse
 	if err := json.Unmarshal(data, &a); err != nil {
-		return nil, fmt.Errorf("answer of node %s: %w", node.Short(), err)
+		return nil, fmt.Errorf("decode response from node %s: %w", node.Short(), err)
 	}
 	if a.Error != "" {
 		return errors.New(a.Error), nil
@@ -55,33 +54,32 @@ func (p *Peers) Reached(ctx context.Context, node id.Node) (reached, err error) 
 	return nil, nil
 }
 
-// serveReach dials who asks. It is dialled where the membership says, not where it
-// wants, so that a member cannot have this node dial others.
+// serveReach dials the caller. It uses the registered address, so that a peer cannot make this
+// node connect to arbitrary hosts.
 func (p *Peers) serveReach(w http.ResponseWriter, r *http.Request) {
 	if _, ok := readBody(w, r, 0); !ok {
 		return
 	}
-	var a reachAnswer
+	var a reachResponse
 	if err := p.Reach(r.Context(), caller(r)); err != nil {
 		a.Error = err.Error()
 		if len(a.Error) > maxReach/2 {
 			a.Error = a.Error[:maxReach/2]
 		}
 	}
-	_ = json.NewEncoder(w).Encode(a) // who asked has gone if this fails
+	_ = json.NewEncoder(w).Encode(a) // fails only if the client has disconnected
 }
 
-// Clock is how a member's clock compares with this node's.
+// Clock is the offset of a peer's clock from the local one.
 type Clock struct {
-	// Ahead is by how much it is ahead of this node's, below zero if behind.
+	// Ahead is positive if the peer's clock is ahead.
 	Ahead time.Duration
-	// Within is how far Ahead may be off: half of the time that the question took. Of
-	// a heartbeat that the member sent by itself that is not known, and left out.
+	// Within is the uncertainty of Ahead, which is half the round-trip time. It is zero if the
+	// estimate comes from a one-way heartbeat.
 	Within time.Duration
 }
 
-// Clock returns how node's clock compares, as of its last heartbeat; false if that
-// is not known.
+// Clock returns the latest estimate of node's clock offset, or false if there is none.
 func (p *Peers) Clock(node id.Node) (Clock, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -92,45 +90,46 @@ func (p *Peers) Clock(node id.Node) (Clock, bool) {
 	return l.clock, true
 }
 
-// Asked returns when node last sent a heartbeat by itself: then it can reach this
-// node. It is zero if it never did since the start.
+// LastInbound returns when node last initiated a heartbeat, which proves that it can reach this
+// node. It returns zero if that has not happened since startup.
 func (p *Peers) Asked(node id.Node) time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if l := p.links[node]; l != nil {
-		return l.asked
+		return l.lastInbound
 	}
 	return time.Time{}
 }
 
 const (
-	// maxQuestion is how long a question may take that tells the time: this machine slept meanwhile, or
-	// somebody set its clock, if it seems to have taken longer.
-	maxQuestion = 30 * time.Second
-	// comparedFor is for how long no heartbeat counts that the member sent by itself, once it was asked: that
-	// one may have been under way while this machine slept.
-	comparedFor = time.Minute
+	// maxClockRTT is the longest round trip that gives a valid clock sample. A longer one
+	// suggests that this machine was suspended or its clock was set.
+	maxClockRTT = 30 * time.Second
+	// clockSampleTTL is how long a round-trip sample takes precedence over one-way samples,
+	// which a suspend can delay undetectably.
+	clockSampleTTL = time.Minute
 )
 
-// clockOf notes a member's clock, which was sent between asked and now; both are the same where nobody had asked.
-func (p *Peers) clockOf(node id.Node, sent, asked, now time.Time) {
-	took := now.Round(0).Sub(asked.Round(0)) // by the clock that is compared
-	if sent.IsZero() || took < 0 || took > maxQuestion {
+// recordClock records a peer's timestamp that was taken between the local times start and now.
+// For a one-way heartbeat, start equals now.
+func (p *Peers) recordClock(node id.Node, sent, start, now time.Time) {
+	took := now.Round(0).Sub(start.Round(0)) // wall-clock time, which includes suspends
+	if sent.IsZero() || took < 0 || took > maxClockRTT {
 		return
 	}
 	half := took / 2
-	c := Clock{Ahead: sent.Round(0).Sub(asked.Add(half).Round(0)), Within: half}
+	c := Clock{Ahead: sent.Round(0).Sub(start.Add(half).Round(0)), Within: half}
 	if c == (Clock{}) {
-		c.Within = 1 // equal to the nanosecond, and known
+		c.Within = 1 // the zero Clock means unknown
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := p.links[node]
-	if l == nil || took == 0 && !l.compared.IsZero() && time.Since(l.compared) < comparedFor {
+	if l == nil || took == 0 && !l.clockSampled.IsZero() && time.Since(l.clockSampled) < clockSampleTTL {
 		return
 	}
 	l.clock = c
 	if took > 0 {
-		l.compared = time.Now()
+		l.clockSampled = time.Now()
 	}
 }

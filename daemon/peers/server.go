@@ -21,26 +21,26 @@ import (
 )
 
 const (
-	// servingPerMember bounds the requests of one member in progress. Ours make at
-	// most 4 + 4 + 1 at a time, and may repeat some of them on new connections.
+	// servingPerMember limits the concurrent requests from one peer. A well-behaved peer makes
+	// about nine, plus retries.
 	servingPerMember = 32
-	// bodiesPerMember bounds the bodies of one member's requests that are here at a time, in
-	// bytes: the largest proposal and some heartbeats. The others wait.
+	// bodiesPerMember limits the total size in bytes of one peer's buffered request bodies.
+	// Further requests wait.
 	bodiesPerMember = maxProposal + 4*maxHeartbeat
-	// smallBody is what need not be counted.
+	// Bodies up to smallBody bytes are exempt from bodiesPerMember.
 	smallBody = 64 << 10
-	// slowest is how long a member may take to send a request.
-	slowest = 30 * time.Second
-	// slowestTaker is how long it may take for the next 64 KiB of an answer: at 1 KiB
-	// a second its system makes room for as much once a minute.
-	slowestTaker = 2 * time.Minute
-	// frameBuffer is what an answer collects before it is encrypted and sent.
+	// requestTimeout limits the time that a peer may take to send a request.
+	requestTimeout = 30 * time.Second
+	// writeTimeout limits the time to write 64 KiB of a response. A peer limited to MinLimit
+	// needs about a minute for that.
+	writeTimeout = 2 * time.Minute
+	// frameBuffer is the size of a response's write buffer.
 	frameBuffer = 128 << 10
 )
 
 type nodeKey struct{}
 
-// serve answers the other members until ctx ends.
+// serve handles requests from peers until ctx is canceled.
 func (p *Peers) serve(ctx context.Context) error {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST "+objectsPath, p.serveObjects)
@@ -48,13 +48,12 @@ func (p *Peers) serve(ctx context.Context) error {
 	mux.HandleFunc("POST "+heartbeatPath, p.serveHeartbeat)
 	mux.HandleFunc("POST "+reachPath, p.serveReach)
 	mux.HandleFunc("POST "+hasPath, p.serveHas)
-	mux.HandleFunc("POST "+keepsPath, p.serveKeeps)
+	mux.HandleFunc("POST "+retainPath, p.serveRetain)
 	mux.HandleFunc("POST "+readsPath, p.serveReads)
-	mux.HandleFunc("POST "+inheritPath, p.serveInherit)
-	// Requests end with ctx, by its cancellation and by the close of connections.
+	mux.HandleFunc("POST "+drainPath, p.serveDrain)
 	s := &http.Server{
-		Handler:           p.members(mux),
-		ReadHeaderTimeout: slowest,
+		Handler:           p.admit(mux),
+		ReadHeaderTimeout: requestTimeout,
 		IdleTimeout:       2 * idleConn, // the client closes first
 		MaxHeaderBytes:    8 << 10,
 		Protocols:         http1(),
@@ -80,9 +79,9 @@ func (p *Peers) serve(ctx context.Context) error {
 
 // gate lets handlers run until it is closed, and then waits for them.
 type gate struct {
-	mu     sync.Mutex // guards closed, and that nothing enters after it
+	mu     sync.Mutex // orders active.Add before close
 	closed bool
-	inside sync.WaitGroup
+	active sync.WaitGroup
 }
 
 func (g *gate) guard(h http.Handler) http.Handler {
@@ -92,9 +91,9 @@ func (g *gate) guard(h http.Handler) http.Handler {
 			g.mu.Unlock()
 			panic(http.ErrAbortHandler)
 		}
-		g.inside.Add(1)
+		g.active.Add(1)
 		g.mu.Unlock()
-		defer g.inside.Done()
+		defer g.active.Done()
 		h.ServeHTTP(w, r)
 	})
 }
@@ -103,12 +102,11 @@ func (g *gate) close() {
 	g.mu.Lock()
 	g.closed = true
 	g.mu.Unlock()
-	g.inside.Wait()
+	g.active.Wait()
 }
 
-// members lets only the requests of current members through, and bounds how many
-// each has in progress.
-func (p *Peers) members(next http.Handler) http.Handler {
+// admit is middleware that rejects non-members and enforces the per-peer limits.
+func (p *Peers) admit(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		node, _ := r.Context().Value(nodeKey{}).(id.Node)
 		if node.IsZero() || !p.transport.IsMember(node) {
@@ -122,34 +120,34 @@ func (p *Peers) members(next http.Handler) http.Handler {
 			return
 		}
 		defer p.leave(node)
-		release, err := g.room(r)
+		release, err := g.reserveBody(r)
 		if err != nil {
-			panic(http.ErrAbortHandler) // it has gone, or waited for too long
+			panic(http.ErrAbortHandler) // disconnected or timed out
 		}
 		defer release()
 		control := http.NewResponseController(w)
-		_ = control.SetReadDeadline(time.Now().Add(slowest))
-		_ = control.SetWriteDeadline(time.Now().Add(slowest))
+		_ = control.SetReadDeadline(time.Now().Add(requestTimeout))
+		_ = control.SetWriteDeadline(time.Now().Add(requestTimeout))
 		next.ServeHTTP(w, r)
 	})
 }
 
-// guest is a member with requests in progress.
-type guest struct {
+// A peerQuota tracks the resources used by one peer's running requests.
+type peerQuota struct {
 	requests int // guarded by Peers.mu
 	bodies   *semaphore.Weighted
 }
 
-// room waits until there is room for a request's body.
-func (g *guest) room(r *http.Request) (release func(), err error) {
+// reserveBody waits until the body of r fits in the quota.
+func (g *peerQuota) reserveBody(r *http.Request) (release func(), err error) {
 	n := r.ContentLength
-	if n < 0 || n > maxProposal { // not said, or refused when it is read
+	if n < 0 || n > maxProposal { // unknown, or readBody will reject it
 		n = maxProposal
 	}
 	if n <= smallBody {
 		return func() {}, nil
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), slowest)
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
 	if err := g.bodies.Acquire(ctx, n); err != nil {
 		return nil, err
@@ -157,13 +155,13 @@ func (g *guest) room(r *http.Request) (release func(), err error) {
 	return func() { g.bodies.Release(n) }, nil
 }
 
-// enter counts a request of a member, nil if it has too many.
-func (p *Peers) enter(node id.Node) *guest {
+// enter registers a request from node. It returns nil if node has too many.
+func (p *Peers) enter(node id.Node) *peerQuota {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	g := p.serving[node]
 	if g == nil {
-		g = &guest{bodies: semaphore.NewWeighted(bodiesPerMember)}
+		g = &peerQuota{bodies: semaphore.NewWeighted(bodiesPerMember)}
 		p.serving[node] = g
 	}
 	if g.requests >= servingPerMember {
@@ -182,15 +180,16 @@ func (p *Peers) leave(node id.Node) {
 	}
 }
 
-// readBody reads a request's body of at most limit bytes, or answers the request.
+// readBody reads a request body of at most limit bytes. On failure it sends an error response
+// and returns false.
 func readBody(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, bool) {
 	if r.ContentLength > limit {
 		w.Header().Set("Connection", "close")
 		http.Error(w, "request too large", http.StatusRequestEntityTooLarge)
 		return nil, false
 	}
-	// With room for what was announced, which members has made room for: growing by and by
-	// takes several times as much.
+	// admit has reserved the announced size. Allocating it up front uses much less memory than
+	// growing the buffer.
 	data := bytes.NewBuffer(make([]byte, 0, max(r.ContentLength, 0)+bytes.MinRead))
 	_, err := data.ReadFrom(http.MaxBytesReader(w, r.Body, limit))
 	if err != nil {
@@ -198,12 +197,12 @@ func readBody(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, bool
 		if errors.As(err, &large) {
 			http.Error(w, "request too large", http.StatusRequestEntityTooLarge)
 		} else {
-			http.Error(w, "request cut short", http.StatusBadRequest)
+			http.Error(w, "incomplete request body", http.StatusBadRequest)
 		}
 		return nil, false
 	}
-	// net/http goes on reading to notice a lost connection: that may take as long
-	// as the answer does.
+	// Clear the deadline, because net/http keeps reading during the response to detect a closed
+	// connection.
 	_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
 	return data.Bytes(), true
 }
@@ -225,16 +224,16 @@ func (p *Peers) serveHeartbeat(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	now := p.now()
-	p.clockOf(from, h.Sent, now, now)
-	p.heard(from, h, true)
-	answer := p.say(func() Heartbeat { return p.backend.Heartbeat(from, h) })
-	answer.Node, answer.Leaving, answer.Sent, answer.Spare = p.transport.Self(), false, p.now(), p.reaches(from)
-	body, err := json.Marshal(answer)
+	p.recordClock(from, h.Sent, now, now)
+	p.recordReceived(from, h, true)
+	response := p.newHeartbeat(func() Heartbeat { return p.backend.Heartbeat(from, h) })
+	response.Node, response.Leaving, response.Sent, response.Spare = p.transport.Self(), false, p.now(), p.reaches(from)
+	body, err := json.Marshal(response)
 	if err != nil {
-		http.Error(w, "no heartbeat", http.StatusInternalServerError)
+		http.Error(w, "cannot encode heartbeat", http.StatusInternalServerError)
 		return
 	}
-	p.tell(from, answer)
+	p.recordSent(from, response)
 	_, _ = w.Write(body)
 }
 
@@ -247,7 +246,7 @@ func (p *Peers) serveObjects(w http.ResponseWriter, r *http.Request) {
 	}
 	folder, err := id.ParseFolder(r.URL.Query().Get("folder"))
 	if err != nil {
-		http.Error(w, "no folder", http.StatusBadRequest)
+		http.Error(w, "missing or invalid folder ID", http.StatusBadRequest)
 		return
 	}
 	want, err := decodeWants(data)
@@ -262,18 +261,18 @@ func (p *Peers) serveObjects(w http.ResponseWriter, r *http.Request) {
 	out := writers.Get().(*bufio.Writer)
 	defer func() { out.Reset(nil); writers.Put(out) }()
 	q := r.URL.Query()
-	rate, _ := strconv.ParseInt(q.Get(rateQuery), 10, 64) // what is no number is not known
+	rate, _ := strconv.ParseInt(q.Get(rateQuery), 10, 64) // 0 means unknown
 	objects := p.backend.Objects()
-	defer objects.Close() // read only: nothing to lose
-	a := &answer{p: p, objects: objects, ctx: r.Context(), out: out, c: c, soon: q.Has(soonQuery), rate: rate, paced: paced{w, p.up, r.Context()}}
-	out.Reset(a.paced)
+	defer objects.Close() // read-only
+	a := &objectResponse{p: p, objects: objects, ctx: r.Context(), out: out, c: c, soon: q.Has(soonQuery), rate: rate, body: pacedWriter{w, p.up, r.Context()}}
+	out.Reset(a.body)
 	for i := range want {
-		// A member that is removed in mid-answer gets no more.
+		// Stop if the peer is removed from the cluster during the response.
 		if r.Context().Err() != nil || !p.transport.IsMember(caller(r)) {
 			panic(http.ErrAbortHandler)
 		}
 		if err := a.next(i, want[i]); err != nil {
-			panic(http.ErrAbortHandler) // the other side sees a cut stream, not an end
+			panic(http.ErrAbortHandler) // abort so that the response does not look complete
 		}
 	}
 	if out.Flush() != nil {
@@ -281,21 +280,21 @@ func (p *Peers) serveObjects(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// answer is one answer to a request for objects.
-type answer struct {
+// An objectResponse writes the response to one object request.
+type objectResponse struct {
 	p       *Peers
 	objects Objects
 	ctx     context.Context
-	out     *bufio.Writer // to paced
+	out     *bufio.Writer // writes to body
 	c       *counters
-	soon    bool  // the other side knows frameSoon and frameWait
-	rate    int64 // bytes a second that it gets from here, 0: not known
-	paced   paced
+	soon    bool  // the peer supports frameSoon and frameWait
+	rate    int64 // the peer's download rate in bytes per second; 0 if unknown
+	body    pacedWriter
 }
 
-// next sends an object. Under a limit few answers send at a time, in turns, so that
-// no one of them is silent for long; who waits for its turn hears so.
-func (a *answer) next(i int, w Want) error {
+// next sends one object. Under an upload limit, responses take turns so that each active one
+// makes steady progress. Waiting responses send frameWait as a keepalive.
+func (a *objectResponse) next(i int, w Want) error {
 	up := a.p.up
 	if up == nil {
 		return a.send(i, w)
@@ -321,7 +320,7 @@ func (a *answer) next(i int, w Want) error {
 }
 
 // send writes one frame.
-func (a *answer) send(index int, w Want) error {
+func (a *objectResponse) send(index int, w Want) error {
 	p, ctx, out, c := a.p, a.ctx, a.out, a.c
 	data, zstd, err := a.objects.Object(ctx, w.Kind, w.ID)
 	f := frame{state: frameRaw, index: index, size: len(data)}
@@ -334,14 +333,14 @@ func (a *answer) send(index int, w Want) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		p.log.Warn("object not served", "kind", w.Kind, "object", w.ID, "bytes", len(data), "err", err)
+		p.log.Warn("cannot serve an object to a peer", "kind", w.Kind, "object", w.ID, "bytes", len(data), "err", err)
 		f.state, data = frameFailed, nil
 	case zstd:
 		f.state = frameZstd
 	default:
-		// Packs hold what compresses well compressed, files do not.
-		if less, ok := p.shrinker.shrink(data, p.up != nil, a.rate); ok {
-			f.state, data = frameZstd, less
+		// The chunk may come from a working file and so may still be compressible.
+		if compressed, ok := p.compressor.compress(data, p.up != nil, a.rate); ok {
+			f.state, data = frameZstd, compressed
 		}
 	}
 	f.size = len(data)
@@ -351,7 +350,7 @@ func (a *answer) send(index int, w Want) error {
 	if _, err := out.Write(data); err != nil {
 		return err
 	}
-	c.sent.Add(uint64(frameHead + len(data)))
+	c.sent.Add(uint64(frameHeaderLen + len(data)))
 	if data != nil {
 		c.objectsOut.Add(1)
 	}

@@ -2,95 +2,94 @@ package peers
 
 import (
 	"context"
+	"math"
 	"net/http"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/semaphore"
+	"golang.org/x/time/rate"
 )
 
 const (
-	// MinLimit is the lowest limit in bytes a second: below it nothing would come
-	// within the times after which a connection counts as dead.
+	// MinLimit is the lowest bandwidth limit in bytes per second. Below it, transfers would hit
+	// the stall timeouts.
 	MinLimit = 1 << 10
-	// maxPiece bounds what is let through as one.
+	// maxPiece is the largest read or write that is throttled as a unit.
 	maxPiece = 64 << 10
-	// pieceTime is how long a piece takes at the limit.
-	pieceTime = time.Second / 4
-	// limitedAnswers is how many answers share an upload limit at a time: each then
-	// gets a piece every two seconds, long before the other side thinks it stalled.
-	limitedAnswers = 8
-	// turnTime is how long an answer waits for its turn before it says so.
-	turnTime = 3 * time.Second
-	// flightRate is the part of a download limit that one request is to have.
-	flightRate = 64 << 10
-	maxFlying  = 64
+	// burstTime is the size of the token bucket, as time at the limit.
+	burstTime = time.Second / 4
+	// maxLimitedResponses is the number of responses that share an upload limit at a time. Each
+	// then sends at least every two seconds, well within the stall timeout.
+	maxLimitedResponses = 8
+	// turnTimeout is the keepalive interval of a response that is waiting for its turn.
+	turnTimeout = 3 * time.Second
+	// A download limit allows one concurrent request per ratePerRequest bytes per second, up to
+	// maxLimitedRequests.
+	ratePerRequest     = 64 << 10
+	maxLimitedRequests = 64
 )
 
-// throttle lets bytes through at a rate, in the order in which they ask. A nil one
-// lets all through at once. It saves up for a quarter of a second at most.
+// A throttle limits bandwidth and the number of transfers that share it. A nil throttle is
+// unlimited.
 type throttle struct {
-	rate  float64 // bytes a second
-	piece int
-	// turns are the answers that may send, for uploads, or the requests in progress,
-	// for downloads.
+	limiter *rate.Limiter // one token per byte
+	piece   int           // bytes per read or write
+	// turns limits the active responses of an upload or requests of a download.
 	turns *semaphore.Weighted
-
-	mu   sync.Mutex
-	free time.Time // when all that was let through is through
 }
 
-func newUpload(limit int64) *throttle { return newThrottle(limit, limitedAnswers) }
+func newUpload(limit int64) *throttle { return newThrottle(limit, maxLimitedResponses) }
 
 func newThrottle(limit, turns int64) *throttle {
 	if limit <= 0 {
 		return nil
 	}
 	limit = max(limit, MinLimit)
-	piece := min(int(limit*int64(pieceTime)/int64(time.Second)), maxPiece)
-	return &throttle{rate: float64(limit), piece: piece, turns: semaphore.NewWeighted(turns)}
+	burst := int(min(limit/int64(time.Second/burstTime), math.MaxInt32))
+	return &throttle{
+		limiter: rate.NewLimiter(rate.Limit(limit), burst),
+		piece:   min(burst, maxPiece),
+		turns:   semaphore.NewWeighted(turns),
+	}
 }
 
-// newDownload is a throttle whose turns are requests: few under a low limit, so that
-// none of them is silent for long.
+// newDownload returns a download throttle. A low limit allows few concurrent requests, so that
+// none of them stalls.
 func newDownload(limit int64) *throttle {
-	return newThrottle(limit, min(max(limit/flightRate, 1), maxFlying))
+	return newThrottle(limit, min(max(limit/ratePerRequest, 1), maxLimitedRequests))
 }
 
-// wait returns when n more bytes are through.
+// wait blocks until n more bytes may be transferred or ctx is done.
 func (t *throttle) wait(ctx context.Context, n int) error {
 	if t == nil || n <= 0 {
 		return nil
 	}
-	t.mu.Lock()
-	now := time.Now()
-	if saved := now.Add(-pieceTime); t.free.Before(saved) {
-		t.free = saved
+	// WaitN would fail before ctx's deadline if it cannot be met, and a pull
+	// would blame that error on the peer.
+	for ; n > 0 && ctx.Err() == nil; n -= t.piece {
+		pause(ctx, t.limiter.ReserveN(time.Now(), min(n, t.piece)).Delay())
 	}
-	t.free = t.free.Add(time.Duration(float64(n) / t.rate * float64(time.Second)))
-	wait := t.free.Sub(now)
-	t.mu.Unlock()
-	pause(ctx, wait)
 	return ctx.Err()
 }
 
-// turn waits for a turn, which the caller releases; false after turnTime.
+// turn acquires one of t.turns, which the caller must release. It returns false after
+// turnTimeout.
 func (t *throttle) turn(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, turnTime)
+	ctx, cancel := context.WithTimeout(ctx, turnTimeout)
 	defer cancel()
 	return t.turns.Acquire(ctx, 1) == nil
 }
 
-// paced writes an answer in pieces, each with time of its own, under an upload limit
-// if there is one.
-type paced struct {
+// A pacedWriter writes a response in pieces, renewing the write deadline and applying the
+// upload limit for each.
+type pacedWriter struct {
 	w   http.ResponseWriter
 	up  *throttle
 	ctx context.Context
 }
 
 // Write implements io.Writer.
-func (p paced) Write(b []byte) (n int, err error) {
+func (p pacedWriter) Write(b []byte) (n int, err error) {
 	control := http.NewResponseController(p.w)
 	piece := maxPiece
 	if p.up != nil {
@@ -101,7 +100,7 @@ func (p paced) Write(b []byte) (n int, err error) {
 		if err := p.up.wait(p.ctx, len(part)); err != nil {
 			return n, err
 		}
-		_ = control.SetWriteDeadline(time.Now().Add(slowestTaker))
+		_ = control.SetWriteDeadline(time.Now().Add(writeTimeout))
 		m, err := p.w.Write(part)
 		if n += m; err != nil {
 			return n, err

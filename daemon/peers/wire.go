@@ -11,36 +11,36 @@ import (
 )
 
 const (
-	// MaxBatch is the most objects that one request may ask for.
+	// MaxBatch is the maximum number of objects in one request.
 	MaxBatch = 256
 	// MaxObject bounds an object's stored form in bytes.
 	MaxObject = chunks.MaxChunk
 
-	wantLen      = 1 + 32
-	maxWantsBody = 2 + MaxBatch*wantLen
-	frameHead    = 1 + 2 + 4
+	wantLen        = 1 + 32
+	maxWantsBody   = 2 + MaxBatch*wantLen
+	frameHeaderLen = 1 + 2 + 4
 )
 
-// The states of an object in an answer. The numbers are part of the protocol.
+// Frame states. The values are part of the protocol.
 const (
-	frameMissing byte = 0 // not here; no bytes
+	frameMissing byte = 0 // absent; no payload
 	frameRaw     byte = 1
 	frameZstd    byte = 2
-	frameFailed  byte = 3 // here, but it cannot be read now; no bytes
-	// These only go to who asks with soonQuery.
-	frameSoon byte = 4 // not here yet, but this node is getting it; no bytes
-	frameWait byte = 5 // of no object, index and length 0: the next one takes time
+	frameFailed  byte = 3 // temporarily unreadable; no payload
+	// These are sent only if the request includes soonQuery.
+	frameSoon byte = 4 // still being pulled; no payload
+	frameWait byte = 5 // keepalive with index and size 0
 )
 
-// soonQuery is the query of a request whose sender knows frameSoon and frameWait.
+// soonQuery is the query parameter that announces support for frameSoon and frameWait.
 const soonQuery = "soon"
 
-// rateQuery is how fast objects come from the other node, in bytes a second, where that
-// is known: it may compress what lies in its files, or not.
+// rateQuery is the query parameter for the client's download rate in bytes per second. The
+// server uses it to decide whether to compress.
 const rateQuery = "rate"
 
-// errFrame is matched when another node's request or answer breaks the protocol.
-var errFrame = errors.New("broken object stream")
+// errFrame means that a peer's request or response violates the protocol.
+var errFrame = errors.New("malformed peer message")
 
 // Want is one object to pull.
 type Want struct {
@@ -50,16 +50,16 @@ type Want struct {
 	Len int
 }
 
-// need is how many bytes the object may have.
-func (w Want) need() int {
+// maxLen returns an upper bound on the object's length.
+func (w Want) maxLen() int {
 	if w.Len > 0 {
 		return w.Len
 	}
 	return w.Kind.MaxLen()
 }
 
-// encodeWants is the body of an objects request: a count in 2 bytes, and for each
-// object its kind in 1 byte and its ID in 32.
+// encodeWants encodes an object request: a 2-byte count, followed by a 1-byte kind and a
+// 32-byte ID for each object.
 func encodeWants(want []Want) []byte {
 	b := binary.BigEndian.AppendUint16(make([]byte, 0, 2+len(want)*wantLen), uint16(len(want)))
 	for _, w := range want {
@@ -90,8 +90,8 @@ func decodeWants(b []byte) ([]Want, error) {
 	return want, nil
 }
 
-// frame is the head of one object in an answer: its state in 1 byte, its place
-// in the request in 2, the number of bytes that follow in 4, big-endian.
+// A frame is the header of one object in a response. It is encoded as a 1-byte state, a 2-byte
+// index into the request and a 4-byte payload size, all big-endian.
 type frame struct {
 	state byte
 	index int
@@ -104,22 +104,22 @@ func (f frame) append(b []byte) []byte {
 	return binary.BigEndian.AppendUint32(b, uint32(f.size))
 }
 
-// frameReader reads the heads of an answer and checks them against the request:
-// each index once, lengths in bounds, no more frames than objects.
+// A frameReader reads frame headers and checks that each requested object appears once and has
+// a valid size.
 type frameReader struct {
 	r    io.Reader
 	want []Want
 	seen [MaxBatch]bool
 	left int
-	head [frameHead]byte
+	head [frameHeaderLen]byte
 }
 
 func newFrameReader(r io.Reader, want []Want) *frameReader {
 	return &frameReader{r: r, want: want, left: len(want)}
 }
 
-// next returns the next head; its bytes are then to be read from r. After the
-// last one it returns io.EOF.
+// next returns the next header, skipping keepalives. The caller must then read the payload from
+// r. After the last frame it returns io.EOF.
 func (f *frameReader) next() (frame, error) {
 	if f.left == 0 {
 		return frame{}, io.EOF
@@ -144,7 +144,7 @@ func (f *frameReader) next() (frame, error) {
 	case frameMissing, frameFailed, frameSoon:
 		ok = h.size == 0
 	case frameRaw:
-		ok = h.size > 0 && h.size <= w.need() && (w.Len == 0 || h.size == w.Len)
+		ok = h.size > 0 && h.size <= w.maxLen() && (w.Len == 0 || h.size == w.Len)
 	case frameZstd:
 		ok = h.size > 0 && h.size <= w.Kind.MaxLen()
 	}

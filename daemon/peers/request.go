@@ -6,19 +6,20 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/bits"
 	"net/http"
 	"strconv"
+	"sync"
 	"time"
 )
 
 var (
-	errOvertaken = errors.New("the objects came from another node")
-	errStalled   = errors.New("no bytes came for too long")
+	errSuperseded = errors.New("request superseded by one to another peer")
+	errStalled    = errors.New("timed out waiting for data from the peer")
 )
 
-// fly makes one request of a pull and takes in what comes. It sets the result
-// fields of f but err.
-func (l *pull) fly(ctx context.Context, f *flight, to *link) error {
+// send performs one request of a pull. It sets all result fields of f except err.
+func (l *pull) send(ctx context.Context, f *request, to *link) error {
 	if down := l.p.down; down != nil {
 		if err := down.turns.Acquire(ctx, 1); err != nil {
 			return context.Cause(ctx)
@@ -35,14 +36,13 @@ func (l *pull) fly(ctx context.Context, f *flight, to *link) error {
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	// Only waiting for the other node counts as stalling, not waiting for memory or
-	// for got.
+	// The watchdog runs only while waiting for the peer, not for memory or the got callback.
 	watchdog := time.AfterFunc(l.p.stallAfter, func() { cancel(errStalled) })
 	defer watchdog.Stop()
 
 	body := encodeWants(want)
 	now := time.Now().UnixNano()
-	f.begun.Store(now)
+	f.sentAt.Store(now)
 	f.waiting.Store(now)
 	resp, err := l.p.post(ctx, l.p.objects, to.node, objectsPath+l.query(to), bytes.NewReader(body))
 	f.waiting.Store(0)
@@ -56,24 +56,24 @@ func (l *pull) fly(ctx context.Context, f *flight, to *link) error {
 	if resp.StatusCode != http.StatusOK {
 		return statusError(resp)
 	}
-	r := &watchedReader{r: resp.Body, ctx: ctx, f: f, in: &to.in, watchdog: watchdog, patience: l.p.stallAfter, count: &l.meter.received, down: l.p.down}
+	r := &watchedReader{r: resp.Body, ctx: ctx, f: f, in: &to.in, watchdog: watchdog, timeout: l.p.stallAfter, count: &l.meter.received, down: l.p.down}
 	if err := l.receive(ctx, f, newFrameReader(r, want), r); err != nil {
 		return cause(ctx, err)
 	}
 	return nil
 }
 
-// query is that of a request to a member.
+// query returns the URL query for an object request.
 func (l *pull) query(to *link) string {
 	q := "?folder=" + l.folder.String() + "&" + soonQuery
-	if rate := to.in.told(l.p.down); rate > 0 {
+	if rate := to.in.advertised(l.p.down); rate > 0 {
 		q += "&" + rateQuery + "=" + strconv.FormatInt(rate, 10)
 	}
 	return q
 }
 
-// receive reads the frames of one answer to its end.
-func (l *pull) receive(ctx context.Context, f *flight, frames *frameReader, r io.Reader) error {
+// receive processes all frames of a response.
+func (l *pull) receive(ctx context.Context, f *request, frames *frameReader, r io.Reader) error {
 	for {
 		h, err := frames.next()
 		if err == io.EOF {
@@ -94,22 +94,21 @@ func (l *pull) receive(ctx context.Context, f *flight, frames *frameReader, r io
 			f.tried = append(f.tried, i)
 			continue
 		}
-		wrong, err := l.object(ctx, i, h, r)
+		corrupt, err := l.receiveObject(ctx, i, h, r)
 		if err != nil {
 			return err
 		}
-		if wrong == nil {
-			l.meter.givers.gave(l.members[f.member].link.node)
+		if corrupt == nil {
+			l.meter.sources.record(l.members[f.member].link.node)
 		} else {
-			l.p.log.Warn("another node sent a wrong object", "node", l.members[f.member].link.node, "err", wrong)
+			l.p.log.Warn("peer sent a corrupt object", "node", l.members[f.member].link.node, "err", corrupt)
 			f.tried = append(f.tried, i)
-			f.lies++
+			f.corrupt++
 			continue
 		}
-		f.got++
+		f.received++
 	}
-	// The stream's own end shows that nothing was added, and frees the connection
-	// for the next request.
+	// Read to EOF to detect trailing data and allow reuse of the connection.
 	switch n, err := r.Read(make([]byte, 1)); {
 	case n != 0:
 		return fmt.Errorf("%w: bytes after the last object", errFrame)
@@ -119,13 +118,13 @@ func (l *pull) receive(ctx context.Context, f *flight, frames *frameReader, r io
 	return nil
 }
 
-// object reads, verifies and hands over one object. wrong says that its bytes are
-// not what its ID says: they are given to nobody.
-func (l *pull) object(ctx context.Context, i int, h frame, r io.Reader) (wrong, err error) {
+// receiveObject reads, verifies and delivers one object. If verification fails, it discards the
+// data and returns the reason in corrupt.
+func (l *pull) receiveObject(ctx context.Context, i int, h frame, r io.Reader) (corrupt, err error) {
 	w := l.want[i]
 	need := int64(h.size)
 	if h.state == frameZstd {
-		need += int64(w.need())
+		need += int64(w.maxLen())
 	}
 	if err := l.p.memory.Acquire(ctx, need); err != nil {
 		return nil, err
@@ -140,17 +139,17 @@ func (l *pull) object(ctx context.Context, i int, h frame, r io.Reader) (wrong, 
 		return nil, err
 	}
 	if l.state[i].Load() != wantOpen {
-		return nil, nil // came from elsewhere meanwhile
+		return nil, nil // another peer was faster
 	}
 	var plain []byte
 	if h.state == frameZstd {
-		b := getBuffer(w.need())
+		b := getBuffer(w.maxLen())
 		defer putBuffer(b)
 		plain = *b
 	}
-	data, wrong := l.p.decode(w.Kind, w.ID, *stored, h.state == frameZstd, w.Len, plain)
-	if wrong != nil {
-		return wrong, nil
+	data, corrupt := l.p.decode(w.Kind, w.ID, *stored, h.state == frameZstd, w.Len, plain)
+	if corrupt != nil {
+		return corrupt, nil
 	}
 	if !l.state[i].CompareAndSwap(wantOpen, wantClaimed) {
 		return nil, nil
@@ -160,19 +159,19 @@ func (l *pull) object(ctx context.Context, i int, h frame, r io.Reader) (wrong, 
 		return nil, err
 	}
 	l.state[i].Store(wantDone)
-	l.meter.came(w)
+	l.meter.delivered(w)
 	return nil, nil
 }
 
-// watchedReader arms the watchdog only while it reads, and keeps to the download
-// limit.
+// A watchedReader reads a response body. It detects stalls, measures throughput and applies the
+// download limit.
 type watchedReader struct {
 	r        io.Reader
 	ctx      context.Context
-	f        *flight
-	in       *inflow
+	f        *request
+	in       *rateMeter
 	watchdog *time.Timer
-	patience time.Duration
+	timeout  time.Duration
 	count    interface{ Add(uint64) uint64 }
 	down     *throttle
 }
@@ -181,12 +180,12 @@ func (w *watchedReader) Read(b []byte) (int, error) {
 	if w.down != nil {
 		b = b[:min(len(b), w.down.piece)]
 	}
-	w.watchdog.Reset(w.patience)
+	w.watchdog.Reset(w.timeout)
 	now := time.Now()
 	w.f.waiting.Store(now.UnixNano())
-	w.in.begin(now)
+	w.in.startRead(now)
 	n, err := w.r.Read(b)
-	w.in.end(time.Now(), n)
+	w.in.finishRead(time.Now(), n)
 	w.watchdog.Stop()
 	w.f.waiting.Store(0)
 	w.count.Add(uint64(n))
@@ -197,10 +196,39 @@ func (w *watchedReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// cause prefers why the context ended to what its end broke.
+// cause returns the reason why ctx was canceled, or err if it was not.
 func cause(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	return err
 }
+
+const (
+	minBuffer = 12 // 4 KiB
+	maxBuffer = 22 // 4 MiB
+)
+
+// buffers has one pool for each power-of-two size.
+var buffers [maxBuffer - minBuffer + 1]sync.Pool
+
+// sizeClass returns the index of the smallest pool whose buffers fit n bytes.
+func sizeClass(n int) int {
+	if n <= 1<<minBuffer {
+		return 0
+	}
+	return bits.Len(uint(n-1)) - minBuffer
+}
+
+// getBuffer returns an uninitialized buffer of n bytes. n must not exceed 4 MiB.
+func getBuffer(n int) *[]byte {
+	c := sizeClass(n)
+	if b, ok := buffers[c].Get().(*[]byte); ok {
+		*b = (*b)[:n]
+		return b
+	}
+	b := make([]byte, 1<<(c+minBuffer))[:n]
+	return &b
+}
+
+func putBuffer(b *[]byte) { buffers[sizeClass(cap(*b))].Put(b) }

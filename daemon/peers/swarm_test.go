@@ -13,16 +13,16 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
 var sharedFolder = id.Folder{7}
 
-// reader makes a node one that gets what author has: it keeps what it pulls, and says
-// "soon" of what it has not yet.
-func (n *node) reader(want []Want) (got func(int, []byte) error) {
+// joinSwarm makes n serve the objects passed to got and answer ErrSoon for all others.
+func (n *node) joinSwarm(want []Want) (got func(int, []byte) error) {
 	var mu sync.Mutex
 	have := make(map[id.Digest][]byte)
-	n.back.onObject(func(_ context.Context, d id.Digest) ([]byte, bool, error) {
+	n.backend.onObject(func(_ context.Context, d id.Digest) ([]byte, bool, error) {
 		mu.Lock()
 		defer mu.Unlock()
 		if data, ok := have[d]; ok {
@@ -38,8 +38,9 @@ func (n *node) reader(want []Want) (got func(int, []byte) error) {
 	}
 }
 
-// cluster starts an author at the head and readers behind it, who know of each other.
-func sharers(t testing.TB, readers int, change ...func(*Options)) (author *node, rest []*node) {
+// startSwarm starts an author that has revision 1 and readers that need it, and waits until
+// they have exchanged heartbeats.
+func startSwarm(t testing.TB, readers int, change ...func(*Options)) (author *node, rest []*node) {
 	m := &members{}
 	all := make([]*node, 0, readers+1)
 	for range readers + 1 {
@@ -50,13 +51,13 @@ func sharers(t testing.TB, readers int, change ...func(*Options)) (author *node,
 		if i == 0 {
 			st.Applied = 1
 		}
-		n.back.set(Heartbeat{Folders: []FolderState{st}})
+		n.backend.set(Heartbeat{Folders: []FolderState{st}})
 		n.Kick()
 	}
 	for _, n := range all {
 		for _, o := range all {
 			if o != n {
-				until(t, n, "the state of another", func() bool { h, ok := n.Last(o.id()); return ok && len(h.Folders) == 1 })
+				waitFor(t, n, "peer state", func() bool { h, ok := n.Last(o.id()); return ok && len(h.Folders) == 1 })
 			}
 		}
 	}
@@ -70,14 +71,14 @@ func pullAll(t testing.TB, n *node, author *node, want []Want, got func(int, []b
 	}
 }
 
-// Readers of the same objects share them: the author sends each about once.
-func TestReadersShare(t *testing.T) {
+// Concurrent readers get most objects from each other instead of the author.
+func TestSwarmSharesLoad(t *testing.T) {
 	t.Parallel()
-	author, readers := sharers(t, 3)
-	want := author.back.put(randoms(600, 16<<10)...)
+	author, readers := startSwarm(t, 3)
+	want := author.backend.put(randoms(600, 16<<10)...)
 	var wg sync.WaitGroup
 	for _, r := range readers {
-		got := r.reader(want)
+		got := r.joinSwarm(want)
 		wg.Go(func() { pullAll(t, r, author, want, got) })
 	}
 	wg.Wait()
@@ -93,47 +94,48 @@ func TestReadersShare(t *testing.T) {
 	}
 }
 
-// A fellow that is stuck, lies, has nothing or goes holds nothing up for long.
-func TestFellowsThatAreOfNoUse(t *testing.T) {
+// A faulty swarm peer does not prevent a pull from completing.
+func TestSwarmWithFaultyPeer(t *testing.T) {
 	t.Parallel()
 	for name, object := range map[string]func(ctx context.Context, n *node) ([]byte, bool, error){
 		"has nothing":  func(context.Context, *node) ([]byte, bool, error) { return nil, false, chunks.ErrMissing },
 		"always soon":  func(context.Context, *node) ([]byte, bool, error) { return nil, false, ErrSoon },
 		"wrong bytes":  func(context.Context, *node) ([]byte, bool, error) { return random(16 << 10), false, nil },
 		"cannot read":  func(context.Context, *node) ([]byte, bool, error) { return nil, false, errors.New("disk") },
-		"cuts":         func(context.Context, *node) ([]byte, bool, error) { panic("cut") },
+		"aborts":       func(context.Context, *node) ([]byte, bool, error) { panic("cut") },
 		"never answer": func(ctx context.Context, _ *node) ([]byte, bool, error) { <-ctx.Done(); return nil, false, ctx.Err() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			author, readers := sharers(t, 2, func(o *Options) { o.HedgeAfter = 2 * time.Second })
+			author, readers := startSwarm(t, 2, func(o *Options) { o.HedgeAfter = testutil.Scale(500*time.Millisecond, 2*time.Second) })
 			a, b := readers[0], readers[1]
 			var asked atomic.Int64
-			b.back.onObject(func(ctx context.Context, _ id.Digest) ([]byte, bool, error) { asked.Add(1); return object(ctx, b) })
-			want := author.back.put(randoms(300, 16<<10)...)
+			b.backend.onObject(func(ctx context.Context, _ id.Digest) ([]byte, bool, error) { asked.Add(1); return object(ctx, b) })
+			want := author.backend.put(randoms(300, 16<<10)...)
 			g := gather(t, want)
 			pullAll(t, a, author, want, g.got)
 			g.complete()
 			if asked.Load() == 0 {
-				t.Error("the fellow was not asked")
+				t.Error("the swarm peer was not asked")
 			}
 		})
 	}
 }
 
-// What only fellows have is got from them, and two that wait for each other for what
-// nobody has give up.
-func TestFellowsWithoutTheAuthor(t *testing.T) {
+// A pull gets objects that only a swarm peer has, and eventually stops polling for those that
+// never arrive.
+func TestSwarmWithEmptySeed(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
-	author, readers := sharers(t, 2, func(o *Options) { o.HedgeAfter = 200 * time.Millisecond })
+	author, readers := startSwarm(t, 2, func(o *Options) { o.HedgeAfter = 200 * time.Millisecond })
 	objects := randoms(300, 16<<10)
 	a, b := readers[0], readers[1]
-	want := b.back.put(objects[:250]...)
+	want := b.backend.put(objects[:250]...)
 	for _, o := range objects[250:] {
 		want = append(want, Want{chunks.Chunk, id.Sum(o), len(o)})
 	}
-	have := b.back.objects
-	b.back.onObject(func(_ context.Context, d id.Digest) ([]byte, bool, error) {
+	have := b.backend.objects
+	b.backend.onObject(func(_ context.Context, d id.Digest) ([]byte, bool, error) {
 		if data, ok := have[d]; ok {
 			return data, false, nil
 		}
@@ -146,31 +148,30 @@ func TestFellowsWithoutTheAuthor(t *testing.T) {
 	}
 }
 
-// To a member that will not come on, for it is paused, has halted or lacks room, nothing
-// is left.
-func TestWhoRestsIsNoFellow(t *testing.T) {
+// A peer that is paused, halted or out of space gets no share.
+func TestSwarmExcludesSuspendedPeers(t *testing.T) {
 	t.Parallel()
-	author, readers := sharers(t, 2)
+	author, readers := startSwarm(t, 2)
 	a, b := readers[0], readers[1]
-	want := author.back.put(randoms(300, 16<<10)...)
+	want := author.backend.put(randoms(300, 16<<10)...)
 	for _, c := range []struct {
 		state  FolderState
 		fellow bool
 	}{{FolderState{}, true}, {FolderState{Paused: true}, false}, {FolderState{Halted: true}, false}, {FolderState{Lacking: 2}, false}, {FolderState{Blocked: 2}, true}} {
 		c.state.Folder, c.state.Revision = sharedFolder, 1
-		b.back.set(Heartbeat{Folders: []FolderState{c.state}})
+		b.backend.set(Heartbeat{Folders: []FolderState{c.state}})
 		b.Kick()
-		until(t, a, "the state of the other", func() bool { h, _ := a.Last(b.id()); return slices.Equal(h.Folders, []FolderState{c.state}) })
-		l := &pull{p: a.Peers, want: want, members: a.candidates(sharedFolder, []id.Node{author.id()}), sharing: sharing{owner: make([]int8, len(want))}}
+		waitFor(t, a, "peer state", func() bool { h, _ := a.Last(b.id()); return slices.Equal(h.Folders, []FolderState{c.state}) })
+		l := &pull{p: a.Peers, want: want, members: a.candidates(sharedFolder, []id.Node{author.id()}), swarmState: swarmState{owner: make([]int8, len(want))}}
 		l.assign()
 		left := 0
 		for _, o := range l.owner {
-			if o != nobody {
+			if o != unassigned {
 				left++
 			}
 		}
 		if left > 0 != c.fellow {
-			t.Errorf("to one that says %+v are left %d of %d", c.state, left, len(want))
+			t.Errorf("peer with state %+v was assigned %d of %d objects", c.state, left, len(want))
 		}
 	}
 	g := gather(t, want)
@@ -178,17 +179,17 @@ func TestWhoRestsIsNoFellow(t *testing.T) {
 	g.complete()
 }
 
-// Who has the head on the disk is asked as the author is.
-func TestAllWhoHaveTheHeadAreAsked(t *testing.T) {
+// Peers that are in sync share the load with the author.
+func TestPullUsesAllSeeds(t *testing.T) {
 	t.Parallel()
-	author, rest := sharers(t, 2)
+	author, rest := startSwarm(t, 2)
 	other, a := rest[0], rest[1]
-	other.back.set(Heartbeat{Folders: []FolderState{{Folder: sharedFolder, Revision: 1, Applied: 1}}})
+	other.backend.set(Heartbeat{Folders: []FolderState{{Folder: sharedFolder, Revision: 1, Applied: 1}}})
 	other.Kick()
-	until(t, a, "the other at the head", func() bool { h, _ := a.Last(other.id()); return len(h.Folders) == 1 && h.Folders[0].Applied == 1 })
+	waitFor(t, a, "peer in sync", func() bool { h, _ := a.Last(other.id()); return len(h.Folders) == 1 && h.Folders[0].Applied == 1 })
 	objects := randoms(400, 16<<10)
-	want := author.back.put(objects...)
-	other.back.put(objects...)
+	want := author.backend.put(objects...)
+	other.backend.put(objects...)
 	pullAll(t, a, author, want, func(int, []byte) error { return nil })
 	x, y := author.Traffic(sharedFolder).ObjectsSent, other.Traffic(sharedFolder).ObjectsSent
 	if x == 0 || y == 0 || x+y != 400 {
@@ -196,40 +197,38 @@ func TestAllWhoHaveTheHeadAreAsked(t *testing.T) {
 	}
 }
 
-// A member that sent wrong bytes is left alone by the next pulls too.
-func TestALiarIsLeftAlone(t *testing.T) {
+// Later pulls also avoid a peer that sent corrupt data.
+func TestBackoffAfterCorruptObject(t *testing.T) {
 	t.Parallel()
 	m := &members{}
 	a, b, c := start(t, m), start(t, m), start(t, m)
-	connected(t, a, b, c)
+	waitOnline(t, a, b, c)
 	var asked atomic.Int64
-	b.back.onObject(func(context.Context, id.Digest) ([]byte, bool, error) { asked.Add(1); return random(100), false, nil })
-	first, second := c.back.put(randoms(5, 100)...), c.back.put(randoms(5, 100)...)
+	b.backend.onObject(func(context.Context, id.Digest) ([]byte, bool, error) { asked.Add(1); return random(100), false, nil })
+	first, second := c.backend.put(randoms(5, 100)...), c.backend.put(randoms(5, 100)...)
 	mustPull(t, a, []id.Node{b.id()}, first)
 	if asked.Load() == 0 {
-		t.Fatal("the liar was not asked")
+		t.Fatal("the preferred peer was not asked")
 	}
 	asked.Store(0)
 	mustPull(t, a, []id.Node{b.id()}, second)
 	if asked.Load() != 0 {
-		t.Error("the liar was asked again at once")
+		t.Error("the corrupt peer was asked again without backoff")
 	}
 }
 
-// While as many requests are in progress as may be, only the end of one wakes a pull.
-func TestNoWakingWhileNothingCanBeAsked(t *testing.T) {
+func TestPullDoesNotSpinAtRequestLimit(t *testing.T) {
 	t.Parallel()
-	l := &pull{flights: make(map[*flight]struct{}), sharing: sharing{wake: time.Now().Add(-time.Second)}}
-	for range maxFlights {
-		l.flights[&flight{}] = struct{}{}
+	l := &pull{requests: make(map[*request]struct{}), swarmState: swarmState{wake: time.Now().Add(-time.Second)}}
+	for range maxRequests {
+		l.requests[&request{}] = struct{}{}
 	}
 	if l.dispatch(t.Context()); !l.wake.IsZero() {
-		t.Errorf("as many requests as may be are in progress, and the pull wakes at %v, which is past: it spins", l.wake)
+		t.Errorf("wake = %v at the request limit, want zero; the pull would spin", l.wake)
 	}
 }
 
-// The parts of n nodes are about equal, and the same for all of them.
-func TestShareIsEven(t *testing.T) {
+func TestRendezvousScoreIsUniform(t *testing.T) {
 	t.Parallel()
 	nodes := make([]id.Node, 5)
 	for i := range nodes {
@@ -241,7 +240,7 @@ func TestShareIsEven(t *testing.T) {
 		copy(d[:], random(32))
 		best := 0
 		for i := range nodes {
-			if share(nodes[i], d) > share(nodes[best], d) {
+			if rendezvousScore(nodes[i], d) > rendezvousScore(nodes[best], d) {
 				best = i
 			}
 		}
@@ -252,7 +251,7 @@ func TestShareIsEven(t *testing.T) {
 	}
 }
 
-// The states that later versions added are sent to those who know them only.
+// TestGoldenSoon pins the encoding of frameSoon and frameWait.
 func TestGoldenSoon(t *testing.T) {
 	t.Parallel()
 	want := []Want{{Kind: chunks.Chunk, ID: id.Digest{1}}, {Kind: chunks.Chunk, ID: id.Digest{2}, Len: 3}}

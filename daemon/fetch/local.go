@@ -1,0 +1,190 @@
+package fetch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"sync"
+	"sync/atomic"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+)
+
+const (
+	// partBytes is the approximate amount that one goroutine copies. Files up to this size are
+	// copied without starting a goroutine.
+	partBytes = 2 << 20
+	// maxParts limits the goroutines per file. Each buffers one chunk.
+	maxParts = 4
+	// An insertion shifts all later chunks, so checking the destination for them is wasted
+	// work. After maxMisses consecutive misses, only one in probeEvery locally available chunks
+	// is checked.
+	maxMisses  = 16
+	probeEvery = 16
+)
+
+// A localCopier writes the locally available chunks of one file in parallel and passes the
+// others to pull. Its add, finish and wait methods must be called from one goroutine.
+type localCopier struct {
+	fill *fill
+	req  int
+	pull func(chunks.Piece)
+
+	next   []chunks.Piece
+	bytes  int
+	parts  []*part // in progress, oldest first
+	misses atomic.Int64
+}
+
+// A part is a group of chunks that one goroutine copies.
+type part struct {
+	pieces  []chunks.Piece
+	missing []chunks.Piece // result: chunks that must be pulled
+	err     error          // result
+	done    chan struct{}  // closed when the results are set
+}
+
+// add queues a chunk that may be available locally.
+func (lc *localCopier) add(ctx context.Context, p chunks.Piece) error {
+	lc.next = append(lc.next, p)
+	if lc.bytes += p.Len; lc.bytes < partBytes {
+		return nil
+	}
+	return lc.start(ctx)
+}
+
+// start starts copying the queued chunks. It blocks while too many parts are in progress.
+func (lc *localCopier) start(ctx context.Context) error {
+	if len(lc.parts) >= min(runtime.GOMAXPROCS(0), maxParts) {
+		if err := lc.collect(); err != nil {
+			return err
+		}
+	}
+	p := &part{pieces: lc.next, done: make(chan struct{})}
+	lc.next, lc.bytes = nil, 0
+	lc.parts = append(lc.parts, p)
+	work := func() { p.err = lc.write(ctx, p); close(p.done) }
+	if lc.fill.reqs[lc.req].File.Size <= partBytes {
+		work()
+	} else {
+		go work() // joined by collect or wait
+	}
+	return nil
+}
+
+// collect waits for the oldest part and pulls the chunks that it could not copy.
+func (lc *localCopier) collect() error {
+	p := lc.parts[0]
+	<-p.done
+	lc.parts = lc.parts[1:]
+	for _, c := range p.missing {
+		lc.pull(c)
+	}
+	return p.err
+}
+
+// finish returns once every added chunk has been written or passed to pull.
+func (lc *localCopier) finish(ctx context.Context) error {
+	if len(lc.next) > 0 {
+		if err := lc.start(ctx); err != nil {
+			return err
+		}
+	}
+	for len(lc.parts) > 0 {
+		if err := lc.collect(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// wait waits for the parts that are still running after an error.
+func (lc *localCopier) wait() {
+	for _, p := range lc.parts {
+		<-p.done
+	}
+}
+
+// buffers pools chunk buffers.
+var buffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// write copies the chunks of one part.
+func (lc *localCopier) write(ctx context.Context, p *part) error {
+	buf := buffers.Get().(*[]byte)
+	defer buffers.Put(buf)
+	for _, c := range p.pieces {
+		if ctx.Err() != nil || lc.fill.failed(lc.req) {
+			return ctx.Err()
+		}
+		done, err := false, error(nil)
+		if lc.fill.reqs[lc.req].Resume && lc.shouldProbe(c) {
+			done, err = lc.reuseInPlace(c, buf)
+		}
+		if err == nil && !done && c.Local {
+			done, err = lc.copyLocal(ctx, c, buf)
+		}
+		if err != nil {
+			return err
+		}
+		if !done {
+			p.missing = append(p.missing, c)
+		}
+	}
+	return nil
+}
+
+// shouldProbe reports whether to check if the destination already contains c.
+func (lc *localCopier) shouldProbe(c chunks.Piece) bool {
+	if c.Zero || !c.Local {
+		return true
+	}
+	n := lc.misses.Load()
+	return n < maxMisses || lc.misses.Add(1)%probeEvery == 0
+}
+
+// reuseInPlace reports whether the destination already has the chunk at the right offset, from
+// an earlier attempt or because it is a clone of the previous version. It writes zero chunks
+// itself if necessary.
+func (lc *localCopier) reuseInPlace(p chunks.Piece, buf *[]byte) (bool, error) {
+	if cap(*buf) < p.Len {
+		*buf = make([]byte, p.Len)
+	}
+	b, req := (*buf)[:p.Len], lc.fill.reqs[lc.req]
+	if _, err := req.To.ReadAt(b, p.Offset); err != nil || chunks.Verify(chunks.Chunk, p.ID, b) != nil {
+		if !p.Zero {
+			lc.misses.Add(1)
+			return false, nil
+		}
+		clear(b)
+		if _, err := req.To.WriteAt(b, p.Offset); err != nil {
+			return false, err
+		}
+	}
+	if !p.Zero {
+		lc.misses.Store(0)
+		req.Source.add(p.ID, p.Offset, p.Len)
+	}
+	lc.fill.progress(lc.req, p.Len, false)
+	return true, nil
+}
+
+// copyLocal copies a chunk from the store. It returns false if the chunk must be pulled.
+func (lc *localCopier) copyLocal(ctx context.Context, p chunks.Piece, buf *[]byte) (bool, error) {
+	data, err := lc.fill.reader.Get(ctx, p.ID, chunks.Chunk, *buf)
+	if errors.Is(err, chunks.ErrMissing) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	*buf = data[:0]
+	if len(data) != p.Len {
+		return false, fmt.Errorf("chunk %s: %w: length is %d, manifest specifies %d", p.ID.Short(), chunks.ErrCorrupt, len(data), p.Len)
+	}
+	if _, err := lc.fill.reqs[lc.req].To.WriteAt(data, p.Offset); err != nil {
+		return false, err
+	}
+	lc.fill.progress(lc.req, p.Len, false)
+	return true, nil
+}

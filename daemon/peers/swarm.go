@@ -1,0 +1,265 @@
+package peers
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// Nodes that pull the same revision at the same time form a swarm. Each one fetches a share of
+// the chunks from a seed, which is a peer that has everything, and gets the rest from the other
+// swarm peers. The seeds thus send each chunk about once. Shares are assigned by rendezvous
+// hashing and need no coordination. If nodes disagree about who is in the swarm, some chunks
+// are just sent more often.
+//
+// An assignment is only a hint. A pull that has nothing else to do reclaims the chunks of slow
+// swarm peers and fetches them from a seed.
+
+const (
+	// unassigned is the owner of a chunk that may be requested from any peer.
+	unassigned = -1
+	// minSwarmBytes is the smallest pull for which swarming saves time.
+	minSwarmBytes = 4 << 20
+	// swarmStreams limits a pull's concurrent requests to one swarm peer. Most of them are
+	// polls.
+	swarmStreams = 2
+	// The interval for polling a swarm peer doubles from minPause to maxPause.
+	minPause = 20 * time.Millisecond
+	maxPause = 320 * time.Millisecond
+	// maxMissingPolls limits the polls for a chunk that the peer is not pulling.
+	// maxPendingPolls limits those for a chunk that it is pulling and no seed has.
+	maxMissingPolls = 4
+	maxPendingPolls = 10
+	// A peer is lagging if chunks were reclaimed from it maxReclaims times and it delivered
+	// less than 1/lagRatio of its share. No pull assigns it chunks for lagPenalty.
+	maxReclaims = 2
+	lagRatio    = 4
+	lagPenalty  = 20 * time.Second
+	// Priority tiers that follow ranks 0 and 1.
+	tierSlow   = 2
+	tierOthers = 4
+)
+
+// swarmState is a pull's view of the swarm. The slices are indexed like pull.want.
+type swarmState struct {
+	owner     []int8      // index of the assigned peer, or unassigned
+	retryAt   []time.Time // earliest time of the next poll
+	polls     []uint8     // number of unsuccessful polls
+	wake      time.Time   // earliest future retryAt, or zero
+	idleSince time.Time   // when the pull started waiting only for swarm peers
+}
+
+// rendezvousScore ranks node n for object d. The node with the highest score fetches it from a
+// seed.
+func rendezvousScore(n id.Node, d id.Digest) uint64 {
+	x := binary.BigEndian.Uint64(n[:]) ^ binary.BigEndian.Uint64(d[:])
+	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9 // splitmix64's finalizer
+	x = (x ^ x>>27) * 0x94d049bb133111eb
+	return x ^ x>>31
+}
+
+// assign divides the chunks among the swarm peers and this node, provided that the pull is
+// large enough and there is a seed.
+func (l *pull) assign() {
+	size, seeds, swarmPeers := 0, 0, 0
+	for _, w := range l.want {
+		size += w.Len
+	}
+	for i := range l.owner {
+		l.owner[i] = unassigned
+	}
+	for m := range l.members {
+		switch c := &l.members[m]; {
+		case c.suspended: // neither a seed nor pulling
+		case c.behind:
+			swarmPeers++
+		default:
+			seeds++
+		}
+	}
+	if size < minSwarmBytes || seeds == 0 || swarmPeers == 0 {
+		return
+	}
+	now := time.Now().UnixNano()
+	var eligible []int // peers that can be given a share
+	for m := range l.members {
+		c := &l.members[m]
+		c.inSwarm, c.pause = c.behind && !c.suspended, minPause
+		if c.inSwarm && now >= c.link.laggingUntil.Load() {
+			eligible = append(eligible, m)
+		}
+	}
+	self := l.p.transport.Self()
+	for i, w := range l.want {
+		if w.Kind != chunks.Chunk {
+			continue
+		}
+		best := rendezvousScore(self, w.ID)
+		for _, m := range eligible {
+			if s := rendezvousScore(l.members[m].link.node, w.ID); s > best {
+				best, l.owner[i] = s, int8(m)
+			}
+		}
+		if o := l.owner[i]; o != unassigned {
+			l.members[o].assigned++
+		}
+	}
+}
+
+// tier returns the priority of member m as a source for object i. Lower is better, and -1 means
+// that it must not be asked now.
+func (l *pull) tier(i, m int, now time.Time) int {
+	c := &l.members[m]
+	if c.dead || l.tried[i]&(1<<m) != 0 || c.busy >= streamsPerMember {
+		return -1
+	}
+	owner := int(l.owner[i])
+	if !c.inSwarm {
+		switch {
+		case owner != unassigned:
+			return -1
+		case c.slow:
+			return c.rank + tierSlow
+		}
+		return c.rank
+	}
+	if c.busy >= swarmStreams || now.Before(l.retryAt[i]) {
+		return -1
+	}
+	switch {
+	case owner == m:
+		return 0
+	case owner != unassigned || l.hasUntriedSeed(i):
+		return -1
+	}
+	return tierOthers
+}
+
+// hasUntriedSeed reports whether a peer outside the swarm may still have object i.
+func (l *pull) hasUntriedSeed(i int) bool {
+	for m := range l.members {
+		if c := &l.members[m]; !c.inSwarm && !c.dead && l.tried[i]&(1<<m) == 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// handleSwarmResult schedules further polls for the objects that a swarm peer did not have.
+func (l *pull) handleSwarmResult(f *request, now time.Time) {
+	c := &l.members[f.member]
+	if f.received > 0 {
+		c.lastDelivery, c.pause = now, minPause
+		c.delivered += f.received
+	} else {
+		c.pause = min(2*c.pause, maxPause)
+	}
+	retryLater := func(i, limit int) {
+		if l.polls[i]++; int(l.polls[i]) >= limit {
+			l.giveUp(i, f.member)
+			l.polls[i] = 0
+			return
+		}
+		l.retryAt[i] = now.Add(c.pause)
+	}
+	waiting := !l.idleSince.IsZero() // polling would only delay the pull
+	for _, i := range f.missing {
+		if waiting {
+			l.giveUp(i, f.member)
+			continue
+		}
+		retryLater(i, maxMissingPolls)
+	}
+	for _, i := range f.soon {
+		if l.hasUntriedSeed(i) {
+			l.retryAt[i] = now.Add(c.pause) // reclaim limits the wait
+			continue
+		}
+		retryLater(i, maxPendingPolls)
+	}
+	if f.err != nil {
+		for _, i := range f.owned {
+			if int(l.owner[i]) == f.member {
+				l.owner[i] = unassigned
+			}
+		}
+	}
+}
+
+// reclaim takes chunks back from slow swarm peers once the pull has no other work. A peer is
+// slow if it has delivered nothing recently, or if its estimated remaining time is long
+// compared with the pull so far.
+func (l *pull) reclaim(now time.Time) {
+	outstanding := make(map[int][]int)
+	for _, i := range l.pending {
+		if l.state[i].Load() != wantOpen {
+			continue
+		}
+		if o := int(l.owner[i]); o != unassigned {
+			outstanding[o] = append(outstanding[o], i)
+		} else if l.hasUntriedSeed(i) {
+			l.idleSince = time.Time{}
+			return
+		}
+	}
+	for f := range l.requests {
+		if !l.members[f.member].inSwarm {
+			l.idleSince = time.Time{}
+			return
+		}
+	}
+	if len(outstanding) == 0 {
+		l.idleSince = time.Time{}
+		return
+	}
+	if l.idleSince.IsZero() {
+		l.idleSince = now
+	}
+	for m, wants := range outstanding {
+		c := &l.members[m]
+		silent := now.Sub(l.idleSince)
+		if c.lastDelivery.After(l.idleSince) {
+			silent = now.Sub(c.lastDelivery)
+		}
+		took := now.Sub(l.started)
+		left := time.Duration(float64(took) * float64(len(wants)) / float64(max(c.delivered, 1)))
+		switch {
+		case c.dead || silent > l.p.hedgeAfter:
+		case now.Sub(l.idleSince) > l.p.hedgeAfter/3 && left > max(l.p.hedgeAfter, took/4):
+			wants = wants[len(wants)/2:] // the half that the peer would fetch last
+		default:
+			continue
+		}
+		// Compare progress instead of time, since load can slow down every node.
+		if c.reclaims++; c.reclaims >= maxReclaims && lagRatio*c.delivered < c.assigned {
+			c.link.laggingUntil.Store(now.Add(lagPenalty).UnixNano())
+		}
+		for _, i := range wants {
+			l.owner[i] = unassigned
+		}
+	}
+}
+
+// batch returns the size in bytes of a request to this peer. It is about one second of
+// transfer, so that little is ever outstanding at a slow peer.
+func (l *link) batch() int {
+	rate := l.rate.Load()
+	if rate == 0 {
+		return batchBytes / 4
+	}
+	return int(min(max(rate, batchBytes/64), batchBytes))
+}
+
+// observe updates the estimate of the peer's transfer rate.
+func (l *link) observe(bytes int64, took time.Duration) {
+	if bytes < batchBytes/64 || took <= 0 {
+		return // too small a sample
+	}
+	now := int64(float64(bytes) / took.Seconds())
+	if old := l.rate.Load(); old > 0 {
+		now = (old + now) / 2
+	}
+	l.rate.Store(max(now, 1))
+}
