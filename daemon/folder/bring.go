@@ -382,7 +382,7 @@ func (e *Engine) record(results []materialize.Result) error {
 // replaced. Where its manifest cannot be read the file is hashed again instead.
 func (e *Engine) locate(row local.Row) (local.Row, error) {
 	n := e.o.Local.NewFile()
-	err := e.o.Chunks.AddFile(context.Background(), n, fileOf(row.Entry))
+	err := e.o.Chunks.Files().Add(context.Background(), n, fileOf(row.Entry))
 	switch {
 	case errors.Is(err, chunks.ErrMissing), errors.Is(err, chunks.ErrCorrupt):
 		e.log.Warn("failed to index the chunks of a received file", "error", err)

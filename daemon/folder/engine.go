@@ -66,7 +66,7 @@ type Options struct {
 	// that was on the disk when it was paused.
 	Paused bool
 	OnDisk id.Revision
-	// Thin: packs need not hold what the disk does. See chunks.Store.Clone. Lossy: not even where that cannot be
+	// Thin: packs need not hold what the disk does. See chunks.Clones. Lossy: not even where that cannot be
 	// done, and nobody else holds it.
 	Thin, Lossy bool
 	// FS opens the root; nil is vfs.OpenReal. Signals replace the system's events. Both are for simulations.

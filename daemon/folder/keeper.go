@@ -74,7 +74,7 @@ func (k keeper) Rescue(ctx context.Context, kept materialize.Kept, h vfs.Handle)
 	if h != nil {
 		r = h
 	}
-	err = e.o.Chunks.Retire(ctx, n, r)
+	err = e.o.Chunks.Files().Retire(ctx, n, r)
 	if errors.Is(err, chunks.ErrChanged) {
 		return fmt.Errorf("%w: %w", materialize.ErrChanged, err)
 	}
@@ -154,10 +154,10 @@ func (e *Engine) rescueLeft(ctx context.Context, file id.Path, h vfs.Handle) err
 	if err != nil || n == 0 || h == nil {
 		return err
 	}
-	if err := e.o.Chunks.Rescue(ctx, n, h); err != nil && !errors.Is(err, chunks.ErrChanged) {
+	if err := e.o.Chunks.Files().Rescue(ctx, n, h); err != nil && !errors.Is(err, chunks.ErrChanged) {
 		return err
 	}
-	if err := errors.Join(e.o.Chunks.Sync(ctx), e.o.Chunks.DropFile(n)); err != nil {
+	if err := errors.Join(e.o.Chunks.Sync(ctx), e.o.Chunks.Files().Drop(n)); err != nil {
 		return err
 	}
 	return e.dropKept(file, n)

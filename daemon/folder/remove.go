@@ -83,7 +83,7 @@ func (e *Engine) RescueKept(ctx context.Context) error {
 			e.log.Warn("failed to open a displaced file to store its content", "path", p, "error", err)
 			continue
 		}
-		err = e.o.Chunks.Rescue(ctx, n, h)
+		err = e.o.Chunks.Files().Rescue(ctx, n, h)
 		h.Close()
 		if err != nil && !errors.Is(err, chunks.ErrChanged) {
 			return fmt.Errorf("store the committed content of displaced file %q: %w", string(p), err)
@@ -118,5 +118,5 @@ func Forget(l *local.DB, c *chunks.Store, f id.Folder) error {
 	if err := b.Commit(true); err != nil || c == nil {
 		return err
 	}
-	return c.DropFiles(files)
+	return c.Files().DropAll(files)
 }

@@ -167,7 +167,7 @@ func (s *Survey) dropLocations(file uint64) error {
 	}
 	b := s.o.Local.NewBatch()
 	b.DropFile(file)
-	return errors.Join(b.Commit(false), s.o.Chunks.DropFile(file))
+	return errors.Join(b.Commit(false), s.o.Chunks.Files().Drop(file))
 }
 
 // Undo drops every record of the folder, which this node does not keep.

@@ -406,7 +406,7 @@ func (e *Engine) putRow(b *local.Batch, p id.Path, r local.Row, old *local.Row) 
 
 func (e *Engine) dropFile(b *local.Batch, file uint64) {
 	b.DropFile(file)
-	if err := e.o.Chunks.DropFile(file); err != nil {
+	if err := e.o.Chunks.Files().Drop(file); err != nil {
 		// A location that stays behind fails its verification and goes then.
 		e.log.Debug("failed to remove chunk locations", "file", file, "error", err)
 	}

@@ -32,7 +32,7 @@ func (e *Engine) CanThin() error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(e.o.Chunks.TryClone(h), h.Close())
+	return errors.Join(e.o.Chunks.Clones().Probe(h), h.Close())
 }
 
 // ThinRecords lists the contents that the disk is known to hold, of those that may have clones.
@@ -64,7 +64,7 @@ func (e *Engine) MakeThin(ctx context.Context) (bytes int64, err error) {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	clones := e.o.Chunks.Cloning()
+	clones := e.o.Chunks.Clones().NewBatch()
 	flush := func() error {
 		kept, err := clones.Flush(ctx)
 		bytes += kept
@@ -95,10 +95,10 @@ func (e *Engine) MakeThin(ctx context.Context) (bytes int64, err error) {
 
 func (e *Engine) cloneOne(ctx context.Context, clones *chunks.Cloning, f vfs.FS, p id.Path, r local.Row) error {
 	file := fileOf(r.Entry)
-	if is, err := e.o.Chunks.Cloned(file); is || err != nil {
+	if is, err := e.o.Chunks.Clones().Has(file); is || err != nil {
 		return err
 	}
-	if some, err := e.o.Chunks.HoldsSome(ctx, file); !some || err != nil { // received, and nothing like it was made here
+	if some, err := e.o.Chunks.Clones().WouldSaveSpace(ctx, file); !some || err != nil { // received, and nothing like it was made here
 		return err
 	}
 	h, err := f.Open(p)
@@ -119,7 +119,7 @@ func (e *Engine) cloneOne(ctx context.Context, clones *chunks.Cloning, f vfs.FS,
 // folder is kept thin, else, and where that cannot be, by packing what the file still holds.
 func (e *Engine) protect(ctx context.Context, file chunks.File, h vfs.Handle) error {
 	if e.o.Thin {
-		err := e.o.Chunks.Clone(ctx, file, h)
+		err := e.o.Chunks.Clones().Add(ctx, file, h)
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
@@ -167,7 +167,7 @@ func (e *Engine) useFile(ctx context.Context, f vfs.FS, p id.Path) error {
 	if err := b.Commit(false); err != nil {
 		return err
 	}
-	if err := e.o.Chunks.AddFile(ctx, n, fileOf(row.Entry)); err != nil {
+	if err := e.o.Chunks.Files().Add(ctx, n, fileOf(row.Entry)); err != nil {
 		e.dropNumber(n)
 		if errors.Is(err, chunks.ErrMissing) || errors.Is(err, chunks.ErrCorrupt) {
 			return nil // the packs keep what they have

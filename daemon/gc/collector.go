@@ -277,7 +277,7 @@ func (c *Collector) collectAcceptingLoss(ctx context.Context, lost []id.Digest, 
 		if len(miss) == 0 {
 			break
 		}
-		if err := c.chunks.Miss(miss); err != nil {
+		if err := c.chunks.Verifier().MarkLost(miss); err != nil {
 			return stats, nil, err
 		}
 		if _, err := c.repairer.RepairNow(ctx); err != nil {

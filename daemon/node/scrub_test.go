@@ -147,7 +147,7 @@ func TestRepairDuringCollection(t *testing.T) {
 		t.Fatal(err)
 	}
 	unneeded := []byte("unreferenced")
-	if err := n.chunks.Miss([]chunks.Lost{{Kind: chunks.Chunk, ID: id.Sum(unneeded), Len: len(unneeded)}}); err != nil {
+	if err := n.chunks.Verifier().MarkLost([]chunks.Lost{{Kind: chunks.Chunk, ID: id.Sum(unneeded), Len: len(unneeded)}}); err != nil {
 		t.Error(err)
 	}
 	if missing, err := n.repairer.RepairNow(ctx); missing != 1 || err != nil {

@@ -414,13 +414,13 @@ func (c *contentCheck) recoverObjects(ctx context.Context, items []repairItem, t
 	}
 	s := c.v.s.chunks
 	if len(lost) == 0 || !c.v.repair {
-		return false, errors.Join(s.Miss(lost), s.Sync(ctx)) // persist any fetched manifests
+		return false, errors.Join(s.Verifier().MarkLost(lost), s.Sync(ctx)) // persist any fetched manifests
 	}
 	c.v.setActivity("searching packs for missing chunks")
-	if _, err := s.Find(ctx, func(_ chunks.Kind, d id.Digest) bool { return wanted[d] }, c.v.pace); err != nil {
+	if _, err := s.Verifier().Reindex(ctx, func(_ chunks.Kind, d id.Digest) bool { return wanted[d] }, c.v.pace); err != nil {
 		return false, err
 	}
-	if err := s.Miss(lost); err != nil {
+	if err := s.Verifier().MarkLost(lost); err != nil {
 		return false, err
 	}
 	_, err = c.v.s.repairer.RepairNow(ctx)

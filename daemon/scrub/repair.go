@@ -108,7 +108,7 @@ func (r *Repairer) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-r.chunks.Damaged():
+		case <-r.chunks.Verifier().Damaged():
 			backoff = minBackoff
 		case <-again: // a peer with a copy may have come online
 		}
@@ -120,11 +120,11 @@ func (r *Repairer) Run(ctx context.Context) error {
 func (r *Repairer) RepairNow(ctx context.Context) (missing int, err error) {
 	r.passMu.Lock()
 	defer r.passMu.Unlock()
-	if err := r.chunks.Check(ctx); err != nil {
+	if err := r.chunks.Verifier().Check(ctx); err != nil {
 		return 0, err
 	}
 	m := repairPass{r: r, lost: make(map[id.Digest]bool)}
-	if err := r.chunks.Lost(func(l chunks.Lost) error { return m.recoverObject(ctx, l) }); err != nil {
+	if err := r.chunks.Verifier().Lost(func(l chunks.Lost) error { return m.recoverObject(ctx, l) }); err != nil {
 		return 0, err
 	}
 	if err := m.pull(ctx); err != nil {
@@ -152,7 +152,7 @@ func (r *Repairer) RepairNow(ctx context.Context) (missing int, err error) {
 		if files, err = m.affectedVersions(ctx, maxNamed); err != nil {
 			return 0, err
 		}
-		err = r.chunks.Lost(func(l chunks.Lost) error { blocksGC = blocksGC || l.Kind == chunks.Node && !l.GivenUp; return nil })
+		err = r.chunks.Verifier().Lost(func(l chunks.Lost) error { blocksGC = blocksGC || l.Kind == chunks.Node && !l.GivenUp; return nil })
 		if err != nil {
 			return 0, err
 		}
@@ -242,7 +242,7 @@ type repairPass struct {
 }
 
 func (m *repairPass) recoverObject(ctx context.Context, l chunks.Lost) error {
-	ok, err := m.r.chunks.Restore(ctx, l)
+	ok, err := m.r.chunks.Verifier().Restore(ctx, l)
 	if err != nil {
 		return err
 	}
@@ -317,7 +317,7 @@ func (m *repairPass) repackFiles(ctx context.Context) error {
 // reload refreshes the set of lost objects from the store.
 func (m *repairPass) reload() error {
 	clear(m.lost)
-	return m.r.chunks.Lost(func(l chunks.Lost) error {
+	return m.r.chunks.Verifier().Lost(func(l chunks.Lost) error {
 		if len(m.lost) < maxLost {
 			m.lost[l.ID] = true
 		}

@@ -271,7 +271,7 @@ func (v *verification) checkPacks(ctx context.Context) (err error) {
 			var c chunks.PackCheck
 			var ok bool
 			v.setActivity("packs")
-			if c, ok, err = v.s.chunks.VerifyPack(ctx, v.at.Pack, v.pace); err != nil || !ok {
+			if c, ok, err = v.s.chunks.Verifier().VerifyPack(ctx, v.at.Pack, v.pace); err != nil || !ok {
 				return
 			}
 			if err = v.recordPack(c); err != nil {
@@ -291,7 +291,7 @@ func (v *verification) checkClones(ctx context.Context) (err error) {
 	lost, corrupt := 0, 0
 	vfs.Gently(func() {
 		for {
-			n, bad, ok, verr := v.s.chunks.VerifyClone(ctx, v.at.Clone, v.pace)
+			n, bad, ok, verr := v.s.chunks.Verifier().VerifyClone(ctx, v.at.Clone, v.pace)
 			if bad > 0 {
 				lost, corrupt = lost+bad, corrupt+1
 			}
@@ -317,7 +317,7 @@ func (v *verification) recordPack(c chunks.PackCheck) error {
 	if c.Header {
 		p := control.VerifyProblem{Part: control.PartPack, Pack: c.Name(), Message: "the header is corrupt, but the contents are readable"}
 		if v.repair {
-			if err := v.s.chunks.MendHeader(c.Pack); err != nil {
+			if err := v.s.chunks.Verifier().RepairHeader(c.Pack); err != nil {
 				return err
 			}
 			p.Mended, p.Note = true, "rewrote the header"
@@ -339,7 +339,7 @@ func (v *verification) recordPack(c chunks.PackCheck) error {
 // objects.
 func (v *verification) checkIndex(ctx context.Context) error {
 	v.setActivity("index")
-	lost, err := v.s.chunks.VerifyIndex(ctx, v.at.Indexed)
+	lost, err := v.s.chunks.Verifier().VerifyIndex(ctx, v.at.Indexed)
 	if err != nil {
 		return err
 	}

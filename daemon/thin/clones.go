@@ -53,7 +53,7 @@ func (t *Manager) UpdateClones(ctx context.Context) (bytes int64, err error) {
 		return nil
 	}}
 	dropped := 0
-	vfs.Gently(func() { dropped, err = t.chunks.DropClones(ctx, now.has, t.home.CheckSpace) })
+	vfs.Gently(func() { dropped, err = t.chunks.Clones().Drop(ctx, now.has, t.home.CheckSpace) })
 	if errors.Is(err, chunks.ErrCollecting) {
 		err = nil // retry on the next pass
 	}
