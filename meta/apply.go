@@ -9,36 +9,37 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
-// Reload reads the state anew, after the store was replaced, and removes what a
-// crash left of a commit under way.
+// Reload rereads the state after the database has been replaced, and removes any partial commit
+// left by a crash.
 func (m *Machine) Reload() error {
 	db, release := m.dbs.Acquire()
 	defer release()
-	d := reads{db}
+	d := reader{db}
 	n, err := d.applied()
 	if err != nil {
-		return fmt.Errorf("reload the state machine: %w", err)
+		return fmt.Errorf("reload state machine: %w", err)
 	}
 	folders, err := d.folders()
 	if err != nil {
-		return fmt.Errorf("reload the state machine: %w", err)
+		return fmt.Errorf("reload state machine: %w", err)
 	}
 	for _, f := range folders {
 		if err := dropUnfinished(db, f.ID); err != nil {
-			return fmt.Errorf("reload the state machine: %w", err)
+			return fmt.Errorf("reload state machine: %w", err)
 		}
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.applied, m.broken = n, nil
-	m.results = [keptResults]result{}
+	m.results = [maxResults]result{}
 	m.notify(true)
 	return nil
 }
 
-// dropUnfinished removes the effects and records beyond a folder's head.
+// dropUnfinished deletes the versions and conflict records that are newer than the folder's
+// head.
 func dropUnfinished(db *kv.DB, f id.Folder) error {
-	d := reads{db}
+	d := reader{db}
 	s, err := d.state(f)
 	if err != nil {
 		return err
@@ -65,20 +66,20 @@ func dropUnfinished(db *kv.DB, f id.Folder) error {
 	return b.Commit(false)
 }
 
-// ApplyBatch applies log entries in their order, with one write to the store
-// where they are small. Errors are as Apply's; the machine is broken then, and
-// what it has applied is a prefix of the entries.
+// ApplyBatch applies log entries in order, combining small ones into a single write. It returns
+// the same errors as Apply. After an error the store holds a prefix of the entries, and further
+// calls fail.
 func (m *Machine) ApplyBatch(entries []IndexedEntry) error {
 	m.mu.Lock()
 	broken, applied := m.broken, m.applied
 	m.mu.Unlock()
 	if broken != nil {
-		return fmt.Errorf("state machine is broken: %w", broken)
+		return fmt.Errorf("state machine stopped after an earlier error: %w", broken)
 	}
 	db, release := m.dbs.Acquire()
 	defer release()
 	t := newTxn(db, m.limit)
-	t.pruned = m.Pruned
+	t.afterPruneBatch = m.Pruned
 	var results []result
 	err := func() error {
 		for _, e := range entries {
@@ -86,7 +87,7 @@ func (m *Machine) ApplyBatch(entries []IndexedEntry) error {
 				continue
 			}
 			if len(e.Data) != 0 {
-				o, done, err := t.entry(e.Data)
+				o, done, err := t.applyEntry(e.Data)
 				if err != nil {
 					return fmt.Errorf("apply log entry %d: %w", e.Index, err)
 				}
@@ -114,16 +115,16 @@ func (m *Machine) ApplyBatch(entries []IndexedEntry) error {
 	changed := applied != m.applied
 	m.applied = applied
 	for _, r := range results {
-		m.results[r.index%keptResults] = r
+		m.results[r.index%maxResults] = r
 	}
 	if changed {
-		m.notify(t.records)
+		m.notify(t.recordsChanged)
 	}
 	return nil
 }
 
-// entry applies one log entry. done is set when it ended a proposal.
-func (t *txn) entry(data []byte) (o Outcome, done bool, err error) {
+// applyEntry applies one log entry. done reports whether the entry completed a proposal.
+func (t *txn) applyEntry(data []byte) (o Outcome, done bool, err error) {
 	e, err := decodeLogEntry(data)
 	if err != nil {
 		return o, false, err
@@ -134,83 +135,84 @@ func (t *txn) entry(data []byte) (o Outcome, done bool, err error) {
 	if e.env.Sequence == 0 {
 		return t.unsequenced(e)
 	}
-	if _, ok, err := (reads{t}).node(e.env.Node); err != nil {
+	if _, ok, err := (reader{t}).node(e.env.Node); err != nil {
 		return o, false, err
 	} else if !ok {
 		return refuse(ReasonNotMember)
 	}
-	s, err := reads{t}.session(e.env.Node)
+	s, err := reader{t}.session(e.env.Node)
 	if err != nil {
 		return o, false, err
 	}
 	if s.IsZero() || s != e.env.Session {
 		return refuse(ReasonFenced)
 	}
-	lane, err := reads{t}.lane(e.env.Node, e.env.Lane)
+	lane, err := reader{t}.lane(e.env.Node, e.env.Lane)
 	if err != nil {
 		return o, false, err
 	}
 	switch seq := uint64(e.env.Sequence); {
 	case seq <= lane.Last:
-		return t.again(e, lane)
+		return t.duplicate(e, lane)
 	case seq > lane.Last+1:
-		if ok, err := t.skips(e.env.Node, lane); err != nil || !ok {
+		if ok, err := t.allowsGap(e.env.Node, lane); err != nil || !ok {
 			out, done, _ := refuse(ReasonGap)
 			return out, done, err
 		}
 	}
-	body, whole, err := t.assemble(e, &lane)
-	if err != nil || !whole {
+	body, complete, err := t.assemble(e, &lane)
+	if err != nil || !complete {
 		return o, false, err
 	}
 	if id.Sum(body) != e.hash {
-		return o, false, fmt.Errorf("%w: proposal's hash", ErrDamaged)
+		return o, false, fmt.Errorf("%w: proposal hash mismatch", ErrDamaged)
 	}
 	c, err := decodeBody(body)
 	if err != nil {
 		return o, false, fmt.Errorf("this version of lockstep cannot read a committed command; if other nodes run a newer one, upgrade this node: %w", err)
 	}
-	out, err := t.command(e, c, &lane)
+	out, err := t.execute(e, c, &lane)
 	if err != nil {
 		return o, false, err
 	}
 	out.Sequence, out.Entry = e.env.Sequence, e.hash
-	lane.Last, lane.Skips = uint64(e.env.Sequence), false
+	lane.Last, lane.AllowGap = uint64(e.env.Sequence), false
 	t.set(laneKey(keyLane, e.env.Node, e.env.Lane), packRow(&lane))
 	return out.Outcome, true, t.setOutcome(e.env, out)
 }
 
-// Reasons of refusals that programs act upon. A Refused outcome's Reason is one
-// of these, or a text for people.
+// Values of Outcome.Reason that callers test for. Nodes exchange and compare these strings, so
+// they must not change.
 const (
-	// ReasonNotMember: the node is no member of the cluster.
+	// ReasonNotMember means that the node does not belong to the cluster.
 	ReasonNotMember = "the node is not a member"
-	// ReasonProposedSince: a node that is to be removed has reached NodeCmd.Limit.
+	// ReasonProposedSince means that the node to be removed has reached NodeCmd.Limit.
 	ReasonProposedSince = "the node has proposed more meanwhile"
-	// ReasonFenced: another session of the node has started since.
+	// ReasonFenced means that the node has started a newer session.
 	ReasonFenced = "another session of this node has started"
-	// ReasonGap: an earlier sequence of the lane is missing.
+	// ReasonGap means that an earlier proposal in the lane has not been applied.
 	ReasonGap = "an earlier proposal is missing"
-	// ReasonReused: the sequence was used for another proposal.
+	// ReasonReused means that the sequence number was used with a different body.
 	ReasonReused = "the sequence was used for another proposal"
-	// ReasonForgotten: the outcome was acknowledged and is not kept.
+	// ReasonForgotten means that the proposal is a retry whose outcome has been deleted.
 	ReasonForgotten = "the outcome was acknowledged and is not kept"
-	// ReasonUnknownInvite, ReasonUsedInvite and ReasonExpiredInvite refuse an admit.
+	// ReasonUnknownInvite, ReasonUsedInvite and ReasonExpiredInvite explain a refused
+	// NodeAdmit.
 	ReasonUnknownInvite = "unknown invite"
 	ReasonUsedInvite    = "the invite was used"
 	ReasonExpiredInvite = "the invite has expired"
-	// ReasonUnsupported: the format is reserved, no version does it yet.
+	// ReasonUnsupported means that the command is reserved or requires a higher feature level.
 	ReasonUnsupported = "not supported at this feature level"
 )
 
-// again answers a sequence that has an outcome.
-func (t *txn) again(e logEntry, lane rowLane) (Outcome, bool, error) {
+// duplicate returns the outcome for a sequence number that has already been applied.
+func (t *txn) duplicate(e logEntry, lane rowLane) (Outcome, bool, error) {
 	refused := Outcome{Sequence: e.env.Sequence, Entry: e.hash, Kind: Refused}
 	if uint64(e.env.Sequence) < lane.First {
 		refused.Reason = ReasonForgotten
 		return refused, true, nil
 	}
-	o, ok, err := reads{t}.briefOutcome(e.env.Node, e.env.Lane, e.env.Sequence)
+	o, ok, err := reader{t}.briefOutcome(e.env.Node, e.env.Lane, e.env.Sequence)
 	switch {
 	case err != nil:
 		return refused, false, err
@@ -224,10 +226,10 @@ func (t *txn) again(e logEntry, lane rowLane) (Outcome, bool, error) {
 	return o.Outcome, true, nil
 }
 
-// assemble keeps a part until all are there and then returns the body. Parts come
-// in order; the first one of a body or session starts anew, one that is there
-// already is left out.
-func (t *txn) assemble(e logEntry, lane *rowLane) (body []byte, whole bool, err error) {
+// assemble stores one part of a body and returns the whole body once the last part arrives. The
+// first part of a different body or session discards the stored parts. Duplicate and
+// out-of-order parts are ignored.
+func (t *txn) assemble(e logEntry, lane *rowLane) (body []byte, complete bool, err error) {
 	if e.parts == 1 {
 		t.dropParts(e, lane)
 		return e.data, true, nil
@@ -240,7 +242,7 @@ func (t *txn) assemble(e logEntry, lane *rowLane) (body []byte, whole bool, err 
 		lane.PartSeq, lane.PartHash, lane.PartCount = uint64(e.env.Sequence), putFixed(e.hash), e.parts
 		lane.PartSession = putFixed(e.env.Session)
 	case !same || e.part != lane.PartNext:
-		return nil, false, nil // there already, or of a proposal that will be sent again
+		return nil, false, nil // a duplicate, or part of a proposal that will be resent
 	}
 	if e.part < e.parts-1 {
 		t.set(partKey(e.env.Node, e.env.Lane, e.part), e.data)
@@ -262,7 +264,7 @@ func (t *txn) assemble(e logEntry, lane *rowLane) (body []byte, whole bool, err 
 	return append(body, e.data...), true, nil
 }
 
-// dropParts forgets the parts under way in a lane.
+// dropParts discards the lane's incomplete body.
 func (t *txn) dropParts(e logEntry, lane *rowLane) {
 	for i := range lane.PartNext {
 		t.delete(partKey(e.env.Node, e.env.Lane, i))

@@ -8,20 +8,21 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 )
 
-// errLayout is returned for a commit that is laid out otherwise than encodeCommand does. Logs may hold such
-// ones, so they are decoded as a whole.
-var errLayout = errors.New("not laid out as this program does")
+// errLayout means that a commit is not in the layout that encodeCommand produces and cannot be
+// streamed. Old logs may contain such commits, so decodeCommand falls back to decoding them in
+// one piece.
+var errLayout = errors.New("non-canonical encoding")
 
-// readCommit decodes a large commit change by change, and gives each to take: a list of what msgpack
-// holds of them would take three times the commit's bytes, beside what they become. Changes of
-// the commit that it returns is nil.
-func readCommit(data []byte, take func(Change)) (CommitCmd, error) {
-	before, list, after, ok := aroundChanges(data)
+// streamCommit decodes a commit one change at a time, passing each to yield, and returns the
+// commit with Changes set to nil. This avoids an intermediate []wireChange, which would take
+// three times the encoded size.
+func streamCommit(data []byte, yield func(Change)) (CommitCmd, error) {
+	before, list, after, ok := splitChanges(data)
 	if !ok {
 		return CommitCmd{}, errLayout
 	}
 	var w wireCommit
-	if err := unpack(slices.Concat(before, []byte{0x90}, after), &w); err != nil { // with an empty list
+	if err := unpack(slices.Concat(before, []byte{0x90}, after), &w); err != nil { // 0x90 is an empty array
 		return CommitCmd{}, err
 	}
 	c, err := fromWireCommit(&w)
@@ -30,10 +31,10 @@ func readCommit(data []byte, take func(Change)) (CommitCmd, error) {
 	}
 	c.Changes = nil
 	d := unpackers.Get().(*codec.Decoder)
-	head, _, n := measure(list)
+	head, _, n := valueHeader(list)
 	list = list[head:]
 	for i := range n {
-		rest, _, err := walk(list)
+		rest, _, err := skipValue(list)
 		if err != nil {
 			return CommitCmd{}, err
 		}
@@ -41,7 +42,7 @@ func readCommit(data []byte, take func(Change)) (CommitCmd, error) {
 		one := list[:len(list)-len(rest)]
 		if unpackWith(d, one, &x) != nil {
 			x = wireChange{}
-			if err := unpack(one, &x); err != nil { // which tells what is newer
+			if err := unpack(one, &x); err != nil { // unpack detects ErrNewer
 				return CommitCmd{}, fmt.Errorf("change %d: %w", i, err)
 			}
 		}
@@ -49,7 +50,7 @@ func readCommit(data []byte, take func(Change)) (CommitCmd, error) {
 		if err != nil {
 			return CommitCmd{}, fmt.Errorf("decode %T: change %d: %w", c, i, err)
 		}
-		take(ch)
+		yield(ch)
 		list = rest
 	}
 	d.ResetBytes(nil)
@@ -57,8 +58,9 @@ func readCommit(data []byte, take func(Change)) (CommitCmd, error) {
 	return c, nil
 }
 
-// aroundChanges finds the list of changes in a commit's or an outcome's msgpack, a map with keys of one letter.
-func aroundChanges(data []byte) (before, list, after []byte, ok bool) {
+// splitChanges splits an encoded commit or outcome around its array of changes. It reports
+// false unless data is a small map with one-letter keys and exactly one such array.
+func splitChanges(data []byte) (before, list, after []byte, ok bool) {
 	if len(data) == 0 || data[0]&0xf0 != 0x80 {
 		return nil, nil, nil, false
 	}
@@ -68,7 +70,7 @@ func aroundChanges(data []byte) (before, list, after []byte, ok bool) {
 			return nil, nil, nil, false
 		}
 		value := b[2:]
-		rest, _, err := walk(value)
+		rest, _, err := skipValue(value)
 		if err != nil {
 			return nil, nil, nil, false
 		}

@@ -59,11 +59,11 @@ func largeCommit(t testing.TB) []byte {
 // readBothWays fails unless a commit that is read change by change is what it is as a whole. It returns why it
 // cannot be read.
 func readBothWays(t *testing.T, data []byte) error {
-	if _, err := skim(data); err != nil {
+	if _, err := prescan(data); err != nil {
 		return err // neither sees it
 	}
 	var all []Change
-	got, err := readCommit(data, func(ch Change) { all = append(all, ch) })
+	got, err := streamCommit(data, func(ch Change) { all = append(all, ch) })
 	if errors.Is(err, errLayout) {
 		return err
 	}

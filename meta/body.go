@@ -13,36 +13,38 @@ import (
 )
 
 const (
-	// MaxPart is the largest part of a body in bytes. Entries over 512 KiB starve
-	// Raft's heartbeats.
+	// MaxPart is the maximum size in bytes of one part of a body. Log entries larger than 512
+	// KiB would starve Raft heartbeats.
 	MaxPart = 256<<10 - 512
-	// MaxParts bounds a body. Incompressible commands of MaxCommand bytes fit.
+	// MaxParts is the maximum number of parts in a body, enough for an incompressible command
+	// of MaxCommand bytes.
 	MaxParts = MaxCommand/MaxPart + 2
-	// MaxEntry is the largest log entry in bytes.
+	// MaxEntry is the maximum size of a log entry in bytes.
 	MaxEntry = 256 << 10
 )
 
-// A body's bytes, its parts put together, are: bodyVersion, a compression byte,
-// then the (compressed) command.
+// A body consists of bodyVersion, a compression byte and the possibly compressed command.
 const (
 	bodyVersion = 1
 	bodyPlain   = 0
 	bodyZstd    = 1
-	// smallBody: below it zstd rarely gains, for hashes do not shrink.
-	smallBody = 512
+	// minCompressSize is the size in bytes below which commands are not compressed. Small
+	// commands consist mostly of hashes.
+	minCompressSize = 512
 )
 
-// EncodeCommand encodes c. ErrTooLarge: split it.
+// EncodeCommand encodes and compresses c. It returns an error wrapping ErrTooLarge if c exceeds
+// MaxCommand or MaxChanges.
 func EncodeCommand(c Command) (Body, error) {
 	raw, err := encodeCommand(c)
 	if err != nil {
 		return Body{}, err
 	}
 	if len(raw) > MaxCommand {
-		return Body{}, fmt.Errorf("encode command of %d bytes: %w (at most %d)", len(raw), ErrTooLarge, MaxCommand)
+		return Body{}, fmt.Errorf("encode command of %d bytes: %w (limit %d)", len(raw), ErrTooLarge, MaxCommand)
 	}
 	all := append([]byte{bodyVersion, bodyPlain}, raw...)
-	if len(raw) >= smallBody {
+	if len(raw) >= minCompressSize {
 		if z := compress(raw); len(z) < len(raw) {
 			all = append([]byte{bodyVersion, bodyZstd}, z...)
 		}
@@ -59,7 +61,7 @@ func newBody(all []byte) Body {
 	return b
 }
 
-// Command decodes the body. It verifies the hash.
+// Command verifies the body's hash and decodes it.
 func (b Body) Command() (Command, error) {
 	if err := b.check(); err != nil {
 		return nil, err
@@ -67,9 +69,9 @@ func (b Body) Command() (Command, error) {
 	return decodeBody(b.bytes())
 }
 
-// readable returns an error where a node could not decode the body. Of a large commit it returns all but the
-// changes, and refuses one that would have to be decoded as a whole, or is over MaxWeight: no honest node makes it.
-func (b Body) readable() (Command, error) {
+// validate checks that the body is decodable and within MaxWeight, and returns its command. A
+// large commit must also be streamable, and is returned without its changes.
+func (b Body) validate() (Command, error) {
 	if err := b.check(); err != nil {
 		return nil, err
 	}
@@ -77,27 +79,27 @@ func (b Body) readable() (Command, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(raw) < 2+skimFrom || raw[0] != commandVersion || commandKind(raw[1]) != kindCommit {
+	if len(raw) < 2+prescanThreshold || raw[0] != commandVersion || commandKind(raw[1]) != kindCommit {
 		c, err := decodeCommand(raw)
 		if err == nil {
 			err = CheckWeight(c)
 		}
 		return c, err
 	}
-	if _, err := skim(raw[2:]); err != nil {
+	if _, err := prescan(raw[2:]); err != nil {
 		return nil, err
 	}
 	weight := 0
-	c, err := readCommit(raw[2:], func(ch Change) { weight += ch.Weight() })
+	c, err := streamCommit(raw[2:], func(ch Change) { weight += ch.Weight() })
 	if errors.Is(err, errLayout) {
-		err = fmt.Errorf("%w: commit %w", ErrDamaged, err)
+		err = fmt.Errorf("%w: decode commit: %w", ErrDamaged, err)
 	} else if err == nil {
 		err = checkWeight(weight)
 	}
 	return commandOr(c, err)
 }
 
-// Size is the sum of the parts in bytes.
+// Size returns the total size of the parts in bytes.
 func (b Body) Size() (n int) {
 	for _, p := range b.Parts {
 		n += len(p)
@@ -129,13 +131,12 @@ func (b Body) check() error {
 		_, _ = h.Write(p)
 	}
 	if id.Digest(h.Sum(nil)) != b.Hash {
-		return fmt.Errorf("%w: body's hash", ErrDamaged)
+		return fmt.Errorf("%w: body hash mismatch", ErrDamaged)
 	}
 	return nil
 }
 
-// Marshal returns the bytes that UnmarshalBody reads: the hash, then the parts
-// put together.
+// Marshal encodes b as its hash followed by its parts.
 func (b Body) Marshal() []byte {
 	out := make([]byte, 0, len(b.Hash)+b.Size())
 	out = append(out, b.Hash[:]...)
@@ -145,8 +146,8 @@ func (b Body) Marshal() []byte {
 	return out
 }
 
-// UnmarshalBody reads what Marshal wrote and verifies sizes and hash. The parts
-// share data.
+// UnmarshalBody is the inverse of Marshal. It verifies the size and hash. The returned parts
+// alias data.
 func UnmarshalBody(data []byte) (Body, error) {
 	const h = len(id.Digest{})
 	if len(data) <= h || len(data) > h+MaxPart*MaxParts {
@@ -154,7 +155,7 @@ func UnmarshalBody(data []byte) (Body, error) {
 	}
 	b := newBody(data[h:])
 	if b.Hash != id.Digest(data[:h]) {
-		return Body{}, fmt.Errorf("%w: body's hash", ErrDamaged)
+		return Body{}, fmt.Errorf("%w: body hash mismatch", ErrDamaged)
 	}
 	return b, nil
 }
@@ -167,7 +168,7 @@ func decodeBody(all []byte) (Command, error) {
 	return decodeCommand(raw)
 }
 
-// rawCommand returns the encoded command of a body.
+// rawCommand strips a body's header and decompresses the command.
 func rawCommand(all []byte) ([]byte, error) {
 	if len(all) < 4 {
 		return nil, fmt.Errorf("%w: body of %d bytes", ErrDamaged, len(all))
@@ -197,7 +198,7 @@ func rawCommand(all []byte) ([]byte, error) {
 //	version 1 · node 32 · session 16 · lane 16 · sequence 8 · time 8 · hash 32 ·
 //	part 2 · parts 2 · data
 //
-// integers big-endian, the time in nanoseconds since 1970.
+// Sizes are in bytes. Integers are big-endian, and the time is in Unix nanoseconds.
 const (
 	entryVersion = 1
 	entryHeader  = 1 + 32 + 16 + 16 + 8 + 8 + 32 + 2 + 2
@@ -254,31 +255,31 @@ func decodeLogEntry(b []byte) (e logEntry, err error) {
 	return e, nil
 }
 
-// Part is what one log entry holds: a part of a proposal's body.
+// Part is the content of one log entry: one part of a proposal's body.
 type Part struct {
 	Envelope
-	Hash          id.Digest // the body's
-	Number, Parts int       // from 0 on; of how many
-	Data          []byte    // shares the entry
+	Hash          id.Digest // hash of the whole body
+	Number, Parts int       // zero-based index, and total number of parts
+	Data          []byte    // aliases the log entry
 }
 
-// ReadEntry tells what a log entry holds, for who looks at a log without a state machine.
+// ReadEntry decodes a log entry without applying it.
 func ReadEntry(entry []byte) (Part, error) {
 	e, err := decodeLogEntry(entry)
 	return Part{Envelope: e.env, Hash: e.hash, Number: e.part, Parts: e.parts, Data: e.data}, err
 }
 
-// proposed lets one proposal be decoded at a time: some kilobytes can take a hundred
-// megabytes, and members send what they like.
-var proposed sync.Mutex
+// validateMu serializes the decoding of proposals. They come from peers, and a few compressed
+// kilobytes can expand to a hundred megabytes.
+var validateMu sync.Mutex
 
-// LogEntries returns what a leader appends to its log for a proposal: one entry
-// a part, to be appended in their order. now is the leader's clock. It decodes
-// the body, so that nothing enters the log that would stop every node.
+// LogEntries returns the entries that the leader must append, in order, for a proposal. now is
+// the leader's current time. LogEntries validates the body first, because an undecodable entry
+// in the log would stop every node.
 func LogEntries(env Envelope, body Body, now time.Time) ([][]byte, error) {
-	proposed.Lock()
-	c, err := body.readable()
-	proposed.Unlock()
+	validateMu.Lock()
+	c, err := body.validate()
+	validateMu.Unlock()
 	if err != nil {
 		return nil, fmt.Errorf("proposal %s of node %s: %w", env.Sequence, env.Node.Short(), err)
 	}

@@ -6,77 +6,82 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// The weight of a commit bounds what it says, not what comes of that: one change of a directory concerns all that is in it, and
-// a short name may stand for a long one. These bounds are part of the rules (decision 41).
+// Limits on the work that one commit may cause. MaxWeight bounds only the input: a single
+// change to a directory affects its whole subtree, and a short path can be redirected to a long
+// one. Changing these limits requires a new RulesVersion.
 const (
-	// maxOutcomeWeight and maxWalked are where a commit is full: by the weight of its outcome in bytes, and by how many paths
-	// it has met below directories.
+	// maxOutcomeWeight (in bytes) and maxWalked (paths visited below directories) are soft
+	// limits; see budget.full.
 	maxOutcomeWeight = 32 << 20
 	maxWalked        = 1 << 22
-	// maxLongNames is how many bytes the names in an outcome may have beyond shortNames a change. It is more than MaxWeight
-	// lets a commit say itself.
+	// maxLongNames limits the bytes of path names in an outcome, not counting the first
+	// shortNames bytes of each change. The names in a proposal within MaxWeight cannot reach it
+	// by themselves.
 	maxLongNames = 32 << 20
 	shortNames   = 512
-	// maxOpenedAtPath is how many records one commit may open at one path: each writes the list of all anew.
+	// maxOpenedAtPath limits the conflicts that one commit may open at a single path. Each one
+	// rewrites the path's whole index row.
 	maxOpenedAtPath = 1 << 10
-	// maxScanned is how many versions one commit may read in going back over paths' pasts; to find the first counts as seekCost.
+	// maxScanned limits the old versions that one commit may read. A seek counts as seekCost
+	// reads.
 	maxScanned = 1 << 28
 	seekCost   = 8
 )
 
-// errBurst ends a commit that has passed a bound in the middle of a change. It is refused as a whole.
-var errBurst = errors.New("too much comes of this commit: long paths, or conflicts or versions of one path, by the thousand")
+// errOverBudget aborts a commit that exceeds a hard limit. The whole commit is refused.
+var errOverBudget = errors.New("commit exceeds the resource limits: it involves too many long paths, or too many conflicts or versions of one path")
 
-// burden is what has come of a commit so far.
-type burden struct {
+// budget tracks the resources that a commit has used.
+type budget struct {
 	outcomeWeight, walked, scanned, longNames int
 
-	opened  map[id.Path]int // records, by their paths
-	crowded bool            // one of them has over maxOpenedAtPath
+	opened           map[id.Path]int // conflicts opened per path
+	tooManyConflicts bool            // some path has exceeded maxOpenedAtPath
 }
 
-// full reports whether the commit has no room for another change of a directory. Such a directory stays as it is; the change
-// under way is done to its end, and files are judged as ever.
-func (b *burden) full() bool { return b.outcomeWeight >= maxOutcomeWeight || b.walked >= maxWalked }
+// full reports whether a soft limit has been reached. The current change still completes and
+// later changes to files apply normally, but later changes leave directories in place.
+func (b *budget) full() bool { return b.outcomeWeight >= maxOutcomeWeight || b.walked >= maxWalked }
 
-// burst returns errBurst once the commit cannot be. Every loop that reports asks.
-func (b *burden) burst() error {
-	if b.longNames > maxLongNames || b.crowded || b.scanned > maxScanned {
-		return errBurst
+// checkBudget returns errOverBudget if a hard limit has been exceeded. Every loop that adds
+// outcomes must call it.
+func (b *budget) checkBudget() error {
+	if b.longNames > maxLongNames || b.tooManyConflicts || b.scanned > maxScanned {
+		return errOverBudget
 	}
 	return nil
 }
 
-// weigh counts a change's outcome n times; n is 1, or minus 1 for one that is replaced.
-func (b *burden) weigh(o ChangeOutcome, n int) {
+// countOutcome charges o to the budget if n is 1, and refunds it if n is -1.
+func (b *budget) countOutcome(o ChangeOutcome, n int) {
 	b.outcomeWeight += n * o.weight()
 	b.longNames += n * max(0, len(o.Proposed)+len(o.Path)+len(o.BasePath)-shortNames)
 }
 
-// open counts an open record.
-func (b *burden) open(p id.Path) {
+// countConflict records that a conflict was opened at p.
+func (b *budget) countConflict(p id.Path) {
 	if b.opened == nil {
 		b.opened = make(map[id.Path]int)
 	}
 	b.opened[p]++
-	b.crowded = b.crowded || b.opened[p] > maxOpenedAtPath
+	b.tooManyConflicts = b.tooManyConflicts || b.opened[p] > maxOpenedAtPath
 }
 
-// walk is d.below for the commit's folder, as a part of its burden.
-func (c *commit) walk(d reads, dir id.Path, r id.Revision, fn func(version) error) error {
+// walk is like reader.below but charges each path to the commit's budget.
+func (c *commit) walk(d reader, dir id.Path, r id.Revision, fn func(version) error) error {
 	return d.below(c.folder, dir, r, func(v version) error {
 		c.walked++
-		if err := c.burst(); err != nil {
+		if err := c.checkBudget(); err != nil {
 			return err
 		}
 		return fn(v)
 	})
 }
 
-// scan is reads.versions for the commit's folder up to its head, as a part of its burden.
+// scan is like reader.versions but charges each version to the commit's budget.
 func (c *commit) scan(p id.Path, newest, oldest id.Revision, fn func(version) (bool, error)) error {
 	if c.scanned += seekCost; c.scanned > maxScanned {
-		return errBurst
+		return errOverBudget
 	}
 	d, err := c.past()
 	if err != nil {
@@ -88,7 +93,7 @@ func (c *commit) scan(p id.Path, newest, oldest id.Revision, fn func(version) (b
 	})
 }
 
-// abandon takes back what the commit has spilled.
+// abandon deletes the rows that the commit has spilled to the store.
 func (c *commit) abandon() error {
 	if err := c.t.flush(); err != nil {
 		return err

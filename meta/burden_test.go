@@ -113,7 +113,7 @@ func TestBurst(t *testing.T) {
 			changes := prepare(w)
 			w.m.limit = 64 << 10 // so that much is spilled
 			before := w.history()
-			if o := w.do(nodeB, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: changes}); o.Kind != Refused || o.Reason != errBurst.Error() {
+			if o := w.do(nodeB, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: changes}); o.Kind != Refused || o.Reason != errOverBudget.Error() {
 				t.Fatalf("outcome %d %q of %d changes", o.Kind, o.Reason, len(o.Changes))
 			}
 			if after := w.history(); !bytes.Equal(before, after) {
@@ -147,7 +147,7 @@ func TestScannedTooMuch(t *testing.T) {
 	c := w.underWay(nodeB)
 	c.scanned = maxScanned - 10*versions
 	_, err := c.changes(CommitCmd{Changes: slices.Repeat([]Change{del("f", first)}, 100)})
-	if !errors.Is(err, errBurst) || c.scanned > maxScanned+2*versions {
+	if !errors.Is(err, errOverBudget) || c.scanned > maxScanned+2*versions {
 		t.Errorf("after %d versions too many: %v", c.scanned-maxScanned, err)
 	}
 }

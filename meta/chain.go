@@ -9,27 +9,27 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// The hash chain's encoding is fixed for ever: it is what nodes compare to prove
-// that their histories are equal. Integers are big-endian, texts behind their
-// length in four bytes.
+// Domain separators for the hash chain. Nodes compare these hashes to verify that their
+// histories match, so the hashed encoding must never change. Integers are big-endian, and
+// strings have a four-byte length prefix.
 const (
 	effectsDomain = "lockstep effects v1\x00"
 	recordsDomain = "lockstep records v1\x00"
 	commitDomain  = "lockstep commit v1\x00"
 )
 
-// effects hashes the versions of one revision, added in path order.
-type effects struct {
+// effectsHasher computes Commit.Effects. Versions must be added in path order.
+type effectsHasher struct {
 	h     *blake3.Hasher
 	buf   []byte
 	count uint64
 }
 
-// effectsPool holds effects that are summed: a hasher takes 10 KB.
-var effectsPool = sync.Pool{New: func() any { return &effects{h: blake3.New()} }}
+// effectsPool reuses hashers, which take 10 KB each.
+var effectsPool = sync.Pool{New: func() any { return &effectsHasher{h: blake3.New()} }}
 
-func newEffects() *effects {
-	e := effectsPool.Get().(*effects)
+func newEffectsHasher() *effectsHasher {
+	e := effectsPool.Get().(*effectsHasher)
 	e.h.Reset()
 	e.count = 0
 	_, _ = e.h.Write([]byte(effectsDomain))
@@ -40,18 +40,17 @@ func appendText[S ~string](b []byte, s S) []byte {
 	return append(binary.BigEndian.AppendUint32(b, uint32(len(s))), s...)
 }
 
-// The bits of a version's flags in the digest. They are not those of its row.
+// Version flags as hashed. The values differ from the flags in a version row.
 const (
 	hashMoved  = 1
 	hashUnseen = 2
 	hashCopied = 4
 )
 
-// add hashes one version: path, kind, mode, mtime, size, content, manifest,
-// target, from, to, and the flags, for they decide later conflicts. A hidden version
-// has kind absent with the fields of what lost.
-func (e *effects) add(v *version) {
-	h := v.held()
+// add hashes one version. The flags are included because they affect how later conflicts are
+// resolved. A hidden version is hashed with kind Absent and the remaining fields of Lost.
+func (e *effectsHasher) add(v *version) {
+	h := v.storedEntry()
 	b := appendText(e.buf[:0], v.Path)
 	b = append(b, byte(v.Entry.Kind))
 	b = binary.BigEndian.AppendUint32(b, h.Mode)
@@ -61,7 +60,7 @@ func (e *effects) add(v *version) {
 	b = append(b, h.Manifest[:]...)
 	b = appendText(b, h.Target)
 	b = appendText(b, v.From)
-	b = appendText(b, v.went())
+	b = appendText(b, v.movedTo())
 	var flags byte
 	if v.moved {
 		flags |= hashMoved
@@ -77,15 +76,16 @@ func (e *effects) add(v *version) {
 	_, _ = e.h.Write(e.buf)
 }
 
-// sum returns the digest and the number of versions; e must not be used any more.
-func (e *effects) sum() (sum id.Digest, count uint64) {
+// sum returns the digest and the number of versions. e must not be used afterwards.
+func (e *effectsHasher) sum() (sum id.Digest, count uint64) {
 	e.buf = e.h.Sum(e.buf[:0])
 	sum, count = id.Digest(e.buf), e.count
 	effectsPool.Put(e)
 	return sum, count
 }
 
-// chainHash is H(r): previous is H(r-1), zero for the first revision.
+// chainHash returns the hash of c given the previous revision's hash, which is zero for
+// revision 1.
 func chainHash(previous id.Digest, c Commit) id.Digest {
 	b := append([]byte(commitDomain), previous[:]...)
 	b = append(b, c.Folder[:]...)
@@ -102,7 +102,7 @@ func chainHash(previous id.Digest, c Commit) id.Digest {
 	return id.Sum(b)
 }
 
-// recordsHash chains a conflict record, as it is made or resolved, to those before.
+// recordsHash extends the running digest of conflict records with a new or updated record.
 func recordsHash(previous id.Digest, x Conflict) id.Digest {
 	b := append([]byte(recordsDomain), previous[:]...)
 	b = appendUint64(b, x.Number)

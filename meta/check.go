@@ -6,18 +6,18 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// ChainCheck is what CheckChain found in one revision.
+// ChainCheck is the result of verifying one revision.
 type ChainCheck struct {
 	Revision id.Revision
-	// Fault says what is wrong, "" if all is as the hash says.
+	// Fault describes the problem, or is empty if the revision is intact.
 	Fault string
-	// Partly: the revision was dropped, and not all versions that it made are here, so that its header
-	// alone was proven.
+	// HeaderOnly is true if only the header could be verified because some of the revision's
+	// versions have been pruned.
 	Partly bool
 }
 
-// CheckChain computes the hash chain of a folder anew from what the store holds, from a revision on
-// to the head, and calls fn with each revision.
+// CheckChain recomputes the folder's hash chain from revision from to the head and calls fn
+// with the result for each revision.
 func (v *View) CheckChain(f id.Folder, from id.Revision, fn func(ChainCheck) error) error {
 	head, err := v.head(f)
 	if err != nil {
@@ -30,7 +30,7 @@ func (v *View) CheckChain(f id.Folder, from id.Revision, fn func(ChainCheck) err
 			return err
 		}
 		if !ok {
-			return fmt.Errorf("%w: no header of revision %s", ErrDamaged, from-1)
+			return fmt.Errorf("%w: header of revision %s is missing", ErrDamaged, from-1)
 		}
 		previous = c.Hash
 	}
@@ -44,7 +44,7 @@ func (v *View) CheckChain(f id.Folder, from id.Revision, fn func(ChainCheck) err
 		case !ok:
 			out.Fault = "its header is missing"
 		case chainHash(previous, c) != c.Hash:
-			out.Fault = "its header is not what its hash says"
+			out.Fault = "its header does not match its hash"
 		default:
 			if out.Fault, out.Partly, err = v.checkEffects(c); err != nil {
 				return err
@@ -58,9 +58,9 @@ func (v *View) CheckChain(f id.Folder, from id.Revision, fn func(ChainCheck) err
 	return nil
 }
 
-// checkEffects compares the versions that a revision made with their digest, if all are here.
-func (v *View) checkEffects(c Commit) (fault string, partly bool, err error) {
-	e := newEffects()
+// checkEffects verifies the versions created by c against c.Effects.
+func (v *View) checkEffects(c Commit) (fault string, headerOnly bool, err error) {
+	e := newEffectsHasher()
 	err = v.d.changes(c.Folder, c.Revision, func(x version) error {
 		e.add(&x)
 		return nil
@@ -70,12 +70,12 @@ func (v *View) checkEffects(c Commit) (fault string, partly bool, err error) {
 	case err != nil:
 		return "", false, err
 	case count < c.Changes:
-		if kept, _, _, err := v.Kept(c.Folder, c.Revision); err != nil || !kept {
+		if retained, _, _, err := v.Kept(c.Folder, c.Revision); err != nil || !retained {
 			return "", true, err
 		}
-		return "versions that it made are missing", false, nil
+		return "some of its file versions are missing", false, nil
 	case count > c.Changes || sum != c.Effects:
-		return "the versions that it made are not what its hash says", false, nil
+		return "its file versions do not match its hash", false, nil
 	}
 	return "", false, nil
 }

@@ -8,46 +8,46 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// Bounds of what the cluster's records hold.
+// Limits on member and folder records.
 const (
 	maxAddress     = 256
 	maxSignature   = 256
 	maxOptions     = 64
 	maxOptionName  = 64
 	maxOptionValue = 4096
-	// Each daemon has all members and all folders in memory, removed folders too: see Folder.weight.
+	// Every daemon holds all member and folder records in memory, including removed folders.
 	maxMembers       = 256
 	maxFoldersWeight = 4 << 20
 )
 
-// The option that says where a conflict's loser goes: "copy", the default, beside the
-// winner; "history" nowhere but into history.
+// optionConflicts is the folder option that selects what happens to the loser of a conflict.
+// The default, "copy", creates a conflict copy. "history" stores the loser only in history.
 const (
 	optionConflicts  = "conflicts"
 	conflictsHistory = "history"
 )
 
-// OptionMerge says whether the node that lost a conflict merges both versions where it can:
-// "none", the default, or MergeText: text files, by line.
+// OptionMerge is the folder option that enables automatic merging on the node that lost a
+// conflict. The default is "none". MergeText merges text files line by line.
 const (
 	OptionMerge = "merge"
 	MergeText   = "text"
 )
 
-// OptionRetention says which old revisions are kept. Its text means nothing here: who proposes
-// a PruneCmd goes by it.
+// OptionRetention is the folder option that holds the retention policy. The proposer of a
+// PruneCmd interprets it; this package does not.
 const OptionRetention = "retention"
 
-var done = outcome{Outcome: Outcome{Kind: Accepted}}
+var acceptedOutcome = outcome{Outcome: Outcome{Kind: Accepted}}
 
-// unsequenced does the two commands that need no lane: the cluster's first one,
-// and a session.
+// unsequenced applies an entry with sequence number 0, which must be a ClusterCmd, Session or
+// RecoverCmd.
 func (t *txn) unsequenced(e logEntry) (o Outcome, ended bool, err error) {
 	if e.parts != 1 {
-		return Outcome{Entry: e.hash, Kind: Refused, Reason: "this command takes a sequence"}, e.part == e.parts-1, nil
+		return Outcome{Entry: e.hash, Kind: Refused, Reason: "this command requires a sequence number"}, e.part == e.parts-1, nil
 	}
 	if id.Sum(e.data) != e.hash {
-		return o, false, fmt.Errorf("%w: proposal's hash", ErrDamaged)
+		return o, false, fmt.Errorf("%w: proposal hash mismatch", ErrDamaged)
 	}
 	c, err := decodeBody(e.data)
 	if err != nil {
@@ -62,7 +62,7 @@ func (t *txn) unsequenced(e logEntry) (o Outcome, ended bool, err error) {
 	case RecoverCmd:
 		out, err = t.recoverCmd(e, c)
 	default:
-		return Outcome{Entry: e.hash, Kind: Refused, Reason: "this command takes a sequence"}, true, nil
+		return Outcome{Entry: e.hash, Kind: Refused, Reason: "this command requires a sequence number"}, true, nil
 	}
 	out.Entry = e.hash
 	if err == nil && out.Kind != Refused {
@@ -72,39 +72,39 @@ func (t *txn) unsequenced(e logEntry) (o Outcome, ended bool, err error) {
 }
 
 func (t *txn) sessionCmd(e logEntry) (outcome, error) {
-	if _, ok, err := (reads{t}).node(e.env.Node); err != nil {
+	if _, ok, err := (reader{t}).node(e.env.Node); err != nil {
 		return outcome{}, err
 	} else if !ok {
 		return refused(ReasonNotMember), nil
 	}
 	if e.env.Session.IsZero() {
-		return refused("a session needs an ID"), nil
+		return refused("session ID is missing"), nil
 	}
-	was, now := new(rowSession), putFixed(e.env.Session)
-	if _, err := (reads{t}).row(nodeKey(keySession, e.env.Node), was); err != nil {
+	prev, session := new(rowSession), putFixed(e.env.Session)
+	if _, err := (reader{t}).row(nodeKey(keySession, e.env.Node), prev); err != nil {
 		return outcome{}, err
 	}
-	if !bytes.Equal(was.Session, now) {
-		if slices.ContainsFunc(was.Ended, func(s []byte) bool { return bytes.Equal(s, now) }) {
-			return refused(ReasonFenced), nil // a message that was late: it must not end what came after it
+	if !bytes.Equal(prev.Session, session) {
+		if slices.ContainsFunc(prev.Ended, func(s []byte) bool { return bytes.Equal(s, session) }) {
+			return refused(ReasonFenced), nil // a delayed message must not fence a newer session
 		}
-		next := &rowSession{Session: now}
-		if len(was.Session) > 0 {
-			next.Ended = append([][]byte{was.Session}, was.Ended[:min(len(was.Ended), maxEnded-1)]...)
+		next := &rowSession{Session: session}
+		if len(prev.Session) > 0 {
+			next.Ended = append([][]byte{prev.Session}, prev.Ended[:min(len(prev.Ended), maxEnded-1)]...)
 		}
 		t.set(nodeKey(keySession, e.env.Node), packRow(next))
 	}
-	out := done
+	out := acceptedOutcome
 	out.Detail = putFixed(e.env.Session)
 	return out, nil
 }
 
 func (t *txn) clusterCmd(e logEntry, c ClusterCmd) (outcome, error) {
-	was := new(rowCluster)
-	if _, err := (reads{t}).row([]byte{keyCluster}, was); err != nil {
+	prev := new(rowCluster)
+	if _, err := (reader{t}).row([]byte{keyCluster}, prev); err != nil {
 		return outcome{}, err
-	} else if len(was.ID) != 0 { // a recovery may have come first
-		return refused("the cluster exists"), nil
+	} else if len(prev.ID) != 0 { // an earlier RecoverCmd may have created the row without an ID
+		return refused("the cluster already exists"), nil
 	}
 	level := c.Level
 	if level == 0 {
@@ -114,16 +114,16 @@ func (t *txn) clusterCmd(e logEntry, c ClusterCmd) (outcome, error) {
 		return outcome{}, fmt.Errorf("feature level %d: %w", level, ErrNewer)
 	}
 	if c.ID.IsZero() || c.First.ID.IsZero() || c.First.ID != e.env.Node {
-		return refused("a cluster needs an ID and its first node"), nil
+		return refused("a new cluster requires an ID and must be proposed by its first node"), nil
 	}
 	if reason := c.First.check(); reason != "" {
 		return refused("%s", reason), nil
 	}
 	first := c.First
-	first.Added, first.AdmittedBy = e.stamp(), first.ID
-	t.set([]byte{keyCluster}, packRow(&rowCluster{ID: putFixed(c.ID), Level: level, Created: e.time, Recoveries: was.Recoveries}))
+	first.Added, first.AdmittedBy = e.timestamp(), first.ID
+	t.set([]byte{keyCluster}, packRow(&rowCluster{ID: putFixed(c.ID), Level: level, Created: e.time, Recoveries: prev.Recoveries}))
 	t.putNode(first)
-	out := done
+	out := acceptedOutcome
 	out.Detail = []byte(first.Name)
 	return out, nil
 }
@@ -138,7 +138,7 @@ func (t *txn) feature(c FeatureCmd) (outcome, error) {
 		return outcome{}, fmt.Errorf("feature level %d: %w", c.Level, ErrNewer)
 	}
 	w := new(rowCluster)
-	if _, err := (reads{t}).row([]byte{keyCluster}, w); err != nil {
+	if _, err := (reader{t}).row([]byte{keyCluster}, w); err != nil {
 		return outcome{}, err
 	}
 	if c.Level <= w.Level {
@@ -146,18 +146,18 @@ func (t *txn) feature(c FeatureCmd) (outcome, error) {
 	}
 	w.Level = c.Level
 	t.set([]byte{keyCluster}, packRow(w))
-	return done, nil
+	return acceptedOutcome, nil
 }
 
-// check says why r cannot be a member's record.
+// check returns the reason why r is invalid, or "".
 func (r NodeRecord) check() string {
 	switch {
 	case id.CheckName(r.Name) != nil:
 		return id.CheckName(r.Name).Error()
 	case len(r.Address) > maxAddress:
-		return fmt.Sprintf("address over %d bytes", maxAddress)
+		return fmt.Sprintf("address exceeds %d bytes", maxAddress)
 	case len(r.Signature) > maxSignature:
-		return fmt.Sprintf("signature over %d bytes", maxSignature)
+		return fmt.Sprintf("signature exceeds %d bytes", maxSignature)
 	case r.Role > RoleLearner:
 		return fmt.Sprintf("unknown role %d", r.Role)
 	}
@@ -167,9 +167,9 @@ func (r NodeRecord) check() string {
 func (t *txn) nodeCmd(e logEntry, c NodeCmd) (outcome, error) {
 	r := c.Record
 	if r.ID.IsZero() {
-		return refused("a node needs an ID"), nil
+		return refused("node ID is missing"), nil
 	}
-	old, member, err := reads{t}.node(r.ID)
+	old, member, err := reader{t}.node(r.ID)
 	if err != nil {
 		return outcome{}, err
 	}
@@ -180,7 +180,7 @@ func (t *txn) nodeCmd(e logEntry, c NodeCmd) (outcome, error) {
 		return t.updateNode(r, old, member)
 	case NodeRemove:
 		if c.Limit != 0 {
-			if n, err := (reads{t}).proposals(r.ID); err != nil || n >= c.Limit {
+			if n, err := (reader{t}).proposals(r.ID); err != nil || n >= c.Limit {
 				return refused(ReasonProposedSince), err
 			}
 		}
@@ -188,29 +188,29 @@ func (t *txn) nodeCmd(e logEntry, c NodeCmd) (outcome, error) {
 	case NodeReplace:
 		return t.replaceNode(e, c, member)
 	}
-	return refused("unknown operation %d on a node", c.Op), nil
+	return refused("unknown node operation %d", c.Op), nil
 }
 
-// removeNode ends a membership, and the invites that the node has made: who holds its
-// machine may hold their tokens too.
+// removeNode removes a member, or the record of a member lost in a recovery.
 func (t *txn) removeNode(n id.Node, member bool) (outcome, error) {
 	if _, lost, err := t.Get(nodeKey(keyLost, n)); err != nil {
 		return outcome{}, err
 	} else if lost {
-		t.delete(nodeKey(keyLost, n)) // it may not come back any more
-		return done, nil
+		t.delete(nodeKey(keyLost, n)) // the node can no longer rejoin
+		return acceptedOutcome, nil
 	}
 	if !member {
 		return refused("no such node"), nil
 	}
-	if others, err := t.others(n); err != nil || len(others) == 0 {
+	if others, err := t.otherNames(n); err != nil || len(others) == 0 {
 		return refused("the last node cannot be removed"), err
 	}
-	return done, t.expel(n)
+	return acceptedOutcome, t.deleteMember(n)
 }
 
-// expel ends a membership, and the invites that the node has made.
-func (t *txn) expel(n id.Node) error {
+// deleteMember deletes a member's record and session. It also revokes the member's unused
+// invites, because whoever has the machine may have their tokens.
+func (t *txn) deleteMember(n id.Node) error {
 	invites, err := t.invites()
 	if err != nil {
 		return err
@@ -226,16 +226,16 @@ func (t *txn) expel(n id.Node) error {
 	return nil
 }
 
-// invites returns all, those of the batch under way too.
+// invites returns all invites, including those added earlier in the batch.
 func (t *txn) invites() ([]Invite, error) {
 	if err := t.flush(); err != nil {
 		return nil, err
 	}
-	return reads{t.db}.invites()
+	return reader{t.db}.invites()
 }
 
-// others returns the names of all members but n.
-func (t *txn) others(n id.Node) (map[string]bool, error) {
+// otherNames returns the names of all members except n.
+func (t *txn) otherNames(n id.Node) (map[string]bool, error) {
 	all, err := t.nodes()
 	if err != nil {
 		return nil, err
@@ -249,16 +249,16 @@ func (t *txn) others(n id.Node) (map[string]bool, error) {
 	return out, nil
 }
 
-// nodes returns the members, those of the entries before this one too.
+// nodes returns all members, including those added earlier in the batch.
 func (t *txn) nodes() ([]NodeRecord, error) {
 	if err := t.flush(); err != nil {
 		return nil, err
 	}
-	return reads{t.db}.nodes()
+	return reader{t.db}.nodes()
 }
 
 func (t *txn) admit(e logEntry, c NodeCmd, old NodeRecord, member bool) (outcome, error) {
-	inv, ok, err := reads{t}.invite(c.Invite)
+	inv, ok, err := reader{t}.invite(c.Invite)
 	if err != nil {
 		return outcome{}, err
 	}
@@ -269,18 +269,18 @@ func (t *txn) admit(e logEntry, c NodeCmd, old NodeRecord, member bool) (outcome
 		return refused(ReasonUsedInvite), nil
 	case member && inv.UsedBy == c.Record.ID:
 		return outcome{Outcome: Outcome{Kind: Unchanged, Detail: []byte(old.Name)}}, nil
-	case !inv.Expires.IsZero() && e.stamp().After(inv.Expires):
+	case !inv.Expires.IsZero() && e.timestamp().After(inv.Expires):
 		return refused(ReasonExpiredInvite), nil
 	case member:
-		return refused("the node is a member"), nil
+		return refused("the node is already a member"), nil
 	}
 	r := c.Record
-	r.Role, r.Added = inv.Role, e.stamp()
+	r.Role, r.Added = inv.Role, e.timestamp()
 	if reason := r.check(); reason != "" {
 		return refused("%s", reason), nil
 	}
 	if all, err := t.nodes(); err != nil || len(all) >= maxMembers {
-		return refused("the cluster has %d members, which is the most; `lockstep node rm` makes room", len(all)), err
+		return refused("the cluster has reached its limit of %d members; remove one with `lockstep node rm`", len(all)), err
 	}
 	if r.Name, err = t.freeName(r.ID, r.Name); err != nil {
 		return outcome{}, err
@@ -288,14 +288,15 @@ func (t *txn) admit(e logEntry, c NodeCmd, old NodeRecord, member bool) (outcome
 	inv.UsedBy = r.ID
 	t.set(inviteKey(inv.Hash), packRow(inv.row()))
 	t.putNode(r)
-	out := done
+	out := acceptedOutcome
 	out.Detail = []byte(r.Name)
 	return out, nil
 }
 
-// freeName returns name, or name-2, name-3, … where another node has it.
+// freeName returns the first of name, name-2, name-3 and so on that no member other than n
+// uses.
 func (t *txn) freeName(n id.Node, name string) (string, error) {
-	taken, err := t.others(n)
+	taken, err := t.otherNames(n)
 	if err != nil {
 		return "", err
 	}
@@ -330,32 +331,32 @@ func (t *txn) updateNode(r, old NodeRecord, member bool) (outcome, error) {
 			return outcome{}, err
 		}
 	}
-	out := done
+	out := acceptedOutcome
 	out.Detail = []byte(n.Name)
 	t.putNode(n)
 	return out, nil
 }
 
 func (t *txn) inviteCmd(e logEntry, c InviteCmd) (outcome, error) {
-	old, ok, err := reads{t}.invite(c.Hash)
+	old, ok, err := reader{t}.invite(c.Hash)
 	if err != nil {
 		return outcome{}, err
 	}
 	switch c.Op {
 	case InviteAdd:
 		if ok || c.Hash.IsZero() || c.Role > RoleLearner {
-			return refused("the invite exists or is not valid"), nil
+			return refused("the invite is invalid or already exists"), nil
 		}
-		n := Invite{Hash: c.Hash, Role: c.Role, Expires: c.Expires, Added: e.stamp(), AddedBy: e.env.Node}
+		n := Invite{Hash: c.Hash, Role: c.Role, Expires: c.Expires, Added: e.timestamp(), AddedBy: e.env.Node}
 		t.set(inviteKey(c.Hash), packRow(n.row()))
-		return done, nil
+		return acceptedOutcome, nil
 	case InviteRevoke:
 		if !ok {
 			return refused(ReasonUnknownInvite), nil
 		}
 		old.Revoked = true
 		t.set(inviteKey(c.Hash), packRow(old.row()))
-		return done, nil
+		return acceptedOutcome, nil
 	}
-	return refused("unknown operation %d on an invite", c.Op), nil
+	return refused("unknown invite operation %d", c.Op), nil
 }

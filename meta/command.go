@@ -6,11 +6,10 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// Command is what a proposal asks the state machine to do. The set is closed:
-// the types of this file.
+// Command is an operation on the state machine. Only the types in this package implement it.
 type Command interface{ kind() commandKind }
 
-// commandKind is a command's number in its encoding. Append only.
+// commandKind identifies a command type in the encoding. Values must never be reused.
 type commandKind uint8
 
 const (
@@ -29,9 +28,9 @@ const (
 	kindRecover   commandKind = 13
 )
 
-// Session starts a run of a daemon: from its entry on, proposals of the
-// envelope's node count only under the envelope's session. It is proposed in the
-// cluster's lane with sequence 0 and consumes none.
+// Session starts a new session for the proposing node. A daemon proposes it at startup, and
+// from then on proposals from the node's earlier sessions are refused. It is proposed in the
+// cluster lane with sequence number 0.
 type Session struct{}
 
 // CommitCmd commits an atomic set of changes to one folder. It is proposed in
@@ -41,20 +40,22 @@ type CommitCmd struct {
 	Origin  Origin
 	Message string
 	Changes []Change
-	// Acked: the author has taken in its outcomes up to this sequence and will name
-	// none of them in a base own(sequence); the state machine forgets them.
+	// Acked acknowledges the author's outcomes up to this sequence number. The author will not
+	// refer to them in Base.Own again, so the state machine deletes them.
 	Acked id.Sequence
-	// Seen is the newest revision of which the author's disk held every path when
-	// it made the changes. A delete or move of a directory takes what is below it as
-	// seen up to Seen (and the author's own work), for a base speaks of its path
-	// only. Without Seen, as after a restart, the author's own work alone counts as seen.
-	// So a directory is sent as one change only if all in it is as at Seen; else path by path, with DeleteAlone.
+	// Seen is the newest revision that the author had fully synced when it made the changes. A
+	// Base covers only one path, so Seen acts as the base for the contents of a deleted or
+	// moved directory. The author's own changes always count as seen. If Seen is zero, as after
+	// a restart, nothing else does.
+	//
+	// The author may send a directory as a single change only if its contents match Seen
+	// exactly. Otherwise it must send one change per path and use DeleteAlone.
 	Seen Base
 }
 
-// RollbackCmd commits, as one revision, the state that Path ("" is the whole
-// folder) had at Target. TargetHash is the prefix of that revision's hash: on
-// another history the command is refused.
+// RollbackCmd creates a revision that restores Path to its state at revision Target. An empty
+// Path means the whole folder. The command is refused unless TargetHash is the prefix of
+// Target's hash.
 type RollbackCmd struct {
 	Folder     id.Folder
 	Path       id.Path
@@ -63,13 +64,16 @@ type RollbackCmd struct {
 	Message    string
 }
 
-// Keep says how a conflict is resolved. The numbers are part of the format.
+// Keep selects how a conflict is resolved. The values are part of the stored format.
 type Keep uint8
 
-// The resolutions. KeepWinner removes the copy; KeepLoser puts the copy's content
-// at the path and removes the copy; KeepBoth only closes the record; KeepWith
-// puts a given entry at the path and removes the copy, and KeepMerged likewise what
-// a node made of both versions by itself: a commit of origin merge.
+// Conflict resolutions:
+//
+//   - KeepWinner removes the conflict copy.
+//   - KeepLoser replaces the original with the conflict copy.
+//   - KeepBoth closes the record and leaves both files.
+//   - KeepWith replaces the original with a given entry and removes the copy.
+//   - KeepMerged is KeepWith for an automatic merge. Its commit has OriginMerge.
 const (
 	KeepWinner Keep = 1
 	KeepLoser  Keep = 2
@@ -78,7 +82,7 @@ const (
 	KeepMerged Keep = 5
 )
 
-// String returns the word that `conflicts --json` shows as the resolution.
+// String returns the name used by `lockstep conflicts --json`.
 func (k Keep) String() string {
 	switch k {
 	case KeepWinner:
@@ -100,25 +104,25 @@ type ResolveCmd struct {
 	Folder   id.Folder
 	Conflict uint64
 	Keep     Keep
-	// Seen is the head that the user looked at: if path or copy changed after it the
-	// command is refused.
+	// Seen is the head at which the user inspected the conflict. The command is refused if the
+	// path or its conflict copy has changed since.
 	Seen    Base
 	Entry   Entry // KeepWith and KeepMerged only
 	Message string
 }
 
-// FolderOp is what a FolderCmd does. The numbers are part of the format.
+// FolderOp is the operation of a FolderCmd. The values are part of the stored format.
 type FolderOp uint8
 
-// The operations on folders.
+// Folder operations.
 const (
 	FolderCreate FolderOp = 1
 	FolderRemove FolderOp = 2
 	FolderSet    FolderOp = 3
 )
 
-// FolderCmd creates, removes or changes a folder. A create of a name that exists
-// is refused; Options are merged, an empty value removes an option.
+// FolderCmd creates, removes or updates a folder. It is refused if another folder has the same
+// name. Options are merged into the existing ones, and an empty value removes an option.
 type FolderCmd struct {
 	Op      FolderOp
 	ID      id.Folder
@@ -126,10 +130,10 @@ type FolderCmd struct {
 	Options map[string]string
 }
 
-// NodeOp is what a NodeCmd does. The numbers are part of the format.
+// NodeOp is the operation of a NodeCmd. The values are part of the stored format.
 type NodeOp uint8
 
-// The operations on nodes.
+// Membership operations.
 const (
 	NodeAdmit  NodeOp = 1
 	NodeUpdate NodeOp = 2
@@ -138,35 +142,36 @@ const (
 	NodeReplace NodeOp = 4
 )
 
-// NodeCmd admits, changes or removes a member. An admit needs the hash of an
-// invite's secret: the invite must exist, be unexpired by the entry's time and
-// unused, and is used up by it. The same node may repeat its admit. An update
-// takes over Name, Address and Role where they are not zero.
+// NodeCmd admits, updates, removes or replaces a member.
 //
-// A replacement is one machine under a new key: the record takes over the old one's
-// name, role and lanes, so what the machine has queued goes on under the numbers that it
-// has, and its bases own(sequence) are good. That the old key agreed is checked by who
-// proposes it. The same replacement may be repeated.
+// NodeAdmit consumes Invite, which must be the hash of an unused invite that has not expired at
+// the log entry's timestamp. NodeUpdate copies the non-zero values of Name, Address and Role.
+//
+// NodeReplace gives an existing machine a new key. The new record inherits the old one's name,
+// role and lanes, so queued proposals keep their sequence numbers and Base.Own references stay
+// valid. The proposer must verify that the old key authorized the replacement.
+//
+// NodeAdmit and NodeReplace are idempotent.
 type NodeCmd struct {
 	Op     NodeOp
 	Record NodeRecord
 	Invite id.Digest
 	Old    id.Node // NodeReplace only
-	// Limit, of NodeRemove only: unless it is 0 the removal is refused, with ReasonProposedSince, once the
-	// node has made that many proposals for folders (View.Proposals).
+	// Limit, if non-zero, makes NodeRemove conditional. The removal is refused with
+	// ReasonProposedSince if View.Proposals for the node has reached Limit.
 	Limit id.Sequence
 }
 
-// InviteOp is what an InviteCmd does. The numbers are part of the format.
+// InviteOp is the operation of an InviteCmd. The values are part of the stored format.
 type InviteOp uint8
 
-// The operations on invites.
+// Invite operations.
 const (
 	InviteAdd    InviteOp = 1
 	InviteRevoke InviteOp = 2
 )
 
-// InviteCmd adds or revokes an invite. Hash is of its secret, which no node keeps.
+// InviteCmd adds or revokes an invite. Only the hash of the invite's secret is stored.
 type InviteCmd struct {
 	Op      InviteOp
 	Hash    id.Digest
@@ -174,8 +179,8 @@ type InviteCmd struct {
 	Expires time.Time
 }
 
-// ClusterCmd is the first command of a cluster: it names the cluster and admits
-// its first node. It is proposed with sequence 0 and refused ever after.
+// ClusterCmd initializes a cluster with its ID and first member. It is proposed with sequence
+// number 0 and is refused if the cluster already exists.
 type ClusterCmd struct {
 	ID    id.Cluster
 	First NodeRecord
@@ -183,16 +188,16 @@ type ClusterCmd struct {
 	Level uint32
 }
 
-// RecoverCmd makes its author the only member: the others are lost, as a person has said.
-// One that comes back may replace its identity, as a member may. Like ClusterCmd it is
-// proposed with sequence 0; nobody but who recovers a cluster writes it into a log.
+// RecoverCmd makes its author the only member after the user has declared the others lost. A
+// lost member that returns can rejoin through NodeReplace. Only the recovery procedure writes
+// this command to the log, with sequence number 0.
 type RecoverCmd struct {
-	// Recoveries is the number of this one: another is refused, so that an entry that is
-	// applied twice counts once.
+	// Recoveries must be ClusterInfo.Recoveries plus one, so that a duplicate entry has no
+	// effect.
 	Recoveries uint64
 }
 
-// TagCmd names a revision, or drops the name when Remove is set.
+// TagCmd tags a revision, or deletes the tag if Remove is set.
 type TagCmd struct {
 	Folder   id.Folder
 	Name     string
@@ -200,34 +205,38 @@ type TagCmd struct {
 	Remove   bool
 }
 
-// RetentionCmd sets a folder's retention policy. Refused at this feature level.
+// RetentionCmd is reserved and always refused. The retention policy is stored in
+// OptionRetention.
 type RetentionCmd struct {
 	Folder id.Folder
 	Policy string
 }
 
-// RevisionRange is a range of revisions, both ends included.
+// RevisionRange is an inclusive range of revisions.
 type RevisionRange struct{ First, Last id.Revision }
 
-// PruneCmd drops whole revisions from a folder's history; their headers stay. The head, and
-// what tags and open conflicts name, is left out of what it drops. It is proposed in the
-// folder's lane, and refused below feature level LevelPrune. Applying it takes time in
-// proportion to what was changed from each revision to the next that is kept: who proposes it bounds that.
+// PruneCmd prunes revisions from a folder's history, leaving only their headers. It skips the
+// head and the revisions needed by tags and open conflicts. It is proposed in the folder's lane
+// and requires LevelPrune.
+//
+// Applying it takes time proportional to the number of versions created between each pruned
+// revision and the next retained one. The proposer must bound that work.
 type PruneCmd struct {
 	Folder id.Folder
 	Drop   []RevisionRange
-	// Policy is the folder's OptionRetention as it was when this was planned. Where that is
-	// another one by now the command is refused: it may have waited while somebody
-	// changed his mind.
+	// Policy is the value of OptionRetention for which the prune was planned. The command is
+	// refused if the policy changed while it was queued.
 	Policy string
-	// Later leaves the versions that go with Drop to commands with Until: one revision may have too many.
+	// DeferSweep marks the revisions as pruned but leaves their versions for later commands to
+	// delete, because one revision can have too many for a single entry. It requires
+	// LevelSweep.
 	Later bool
-	// Until has those go that were left, up to before there: see View.Unswept. Both need feature level LevelSweep.
+	// SweepUntil continues a deferred sweep up to, but not including, this position; see
+	// View.Unswept. It requires LevelSweep.
 	Until Position
 }
 
-// FeatureCmd raises the cluster's feature level. A node that does not know the
-// level stops.
+// FeatureCmd raises the cluster's feature level. Nodes that do not support the level stop.
 type FeatureCmd struct{ Level uint32 }
 
 func (Session) kind() commandKind      { return kindSession }

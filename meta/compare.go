@@ -9,47 +9,49 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
-// maxTouched bounds the revisions that a comparison walks and the paths that it collects
-// from them, about 10 MiB; beyond it all rows of the tree are read instead.
+// maxTouched limits the revisions and paths (about 10 MiB) that a comparison collects from the
+// revision index. Larger comparisons scan the tree instead.
 const maxTouched = 1 << 16
 
-// Compare calls fn with both versions of each path within under ("" is everything)
-// whose entries differ between two revisions, then not being the newer one, in byte
-// order. Where a path had no version it is Absent, with revision 0. What it reads is
-// in proportion to what the revisions between changed or, where that is less or those are
-// very many, to the tree.
-func (v *View) Compare(f id.Folder, under id.Path, then, now id.Revision, fn func(then, now Version) error) error {
-	return v.compareWithin(f, under, then, now, maxTouched, fn)
+// Compare calls fn, in byte order, for each path at or below root whose entry differs between
+// oldRev and newRev. An empty root means the whole folder. oldRev must not be greater than
+// newRev. A path with no version is reported as Absent with revision 0.
+//
+// The cost is proportional to the number of changes between the revisions. If the tree is
+// smaller than that, or there are very many changes, it is proportional to the size of the
+// tree.
+func (v *View) Compare(f id.Folder, root id.Path, oldRev, newRev id.Revision, fn func(before, after Version) error) error {
+	return v.compareWithLimit(f, root, oldRev, newRev, maxTouched, fn)
 }
 
-func (v *View) compareWithin(f id.Folder, under id.Path, then, now id.Revision, most int, fn func(then, now Version) error) (err error) {
+func (v *View) compareWithLimit(f id.Folder, root id.Path, oldRev, newRev id.Revision, limit int, fn func(before, after Version) error) (err error) {
 	head, err := v.head(f)
 	if err != nil {
 		return err
 	}
-	now = min(now, head)
-	then = min(then, now)
-	return v.d.differences(f, under, now, then, most, func(now, then version) error { return fn(then.Version, now.Version) })
+	newRev = min(newRev, head)
+	oldRev = min(oldRev, newRev)
+	return v.d.differences(f, root, newRev, oldRev, limit, func(after, before version) error { return fn(before.Version, after.Version) })
 }
 
-// differences calls fn with the versions of each path within under whose entries differ
-// at two revisions, then being the older one, in byte order. A path without a version then
-// is Absent then. now is at most the head. Whether it reads all rows of the tree or those
-// of the revisions between, the result is the same: writeVersion and eraseVersion keep
-// both rows of a version together.
-func (d reads) differences(f id.Folder, under id.Path, now, then id.Revision, most int, fn func(now, then version) error) (err error) {
-	one := func(now, then version) error {
-		if now.Entry == then.Entry {
+// differences implements Compare and rollback. newRev must not be beyond the head.
+//
+// It reads either the revision index or the whole tree. Rollbacks are replicated, so both
+// strategies must give the same result. They do, because writeVersion and eraseVersion update a
+// version and its index row together.
+func (d reader) differences(f id.Folder, root id.Path, newRev, oldRev id.Revision, limit int, fn func(after, before version) error) (err error) {
+	emit := func(after, before version) error {
+		if after.Entry == before.Entry {
 			return nil
 		}
-		return fn(now, then)
+		return fn(after, before)
 	}
-	paths, ok, err := d.touched(f, under, then, now, most)
+	paths, ok, err := d.touched(f, root, oldRev, newRev, limit)
 	if err != nil {
 		return err
 	}
 	if !ok {
-		return d.compare(f, under, now, then, one)
+		return d.scanPairs(f, root, newRev, oldRev, emit)
 	}
 	c, err := d.cursor(f)
 	if err != nil {
@@ -57,41 +59,41 @@ func (d reads) differences(f id.Folder, under id.Path, now, then id.Revision, mo
 	}
 	defer func() { err = errors.Join(err, c.close()) }()
 	for _, p := range paths {
-		a, _, err := c.at(p, now)
+		a, _, err := c.at(p, newRev)
 		if err != nil {
 			return err
 		}
-		if a.Revision <= then {
-			return errNoVersion(p, now)
+		if a.Revision <= oldRev {
+			return errNoVersion(p, newRev)
 		}
-		b, _, err := c.at(p, then)
+		b, _, err := c.at(p, oldRev)
 		if err != nil {
 			return err
 		}
 		b.Path = p
-		if err := one(a, b); err != nil {
+		if err := emit(a, b); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// touched returns the paths within under that the revisions after then, up to now,
-// changed, in byte order; false if there are more of either than most, or if reading the
-// whole tree takes less.
-func (d reads) touched(f id.Folder, under id.Path, then, now id.Revision, most int) (paths []id.Path, ok bool, err error) {
-	if now-then > id.Revision(most) {
+// touched returns the sorted paths at or below root that changed in (oldRev, newRev]. It
+// reports false if there are more than limit revisions or paths, or if scanning the tree would
+// be cheaper.
+func (d reader) touched(f id.Folder, root id.Path, oldRev, newRev id.Revision, limit int) (paths []id.Path, ok bool, err error) {
+	if newRev-oldRev > id.Revision(limit) {
 		return nil, false, nil
 	}
-	tree, err := d.pace(f, under)
+	tree, err := d.newTreeProbe(f, root)
 	if err != nil {
 		return nil, false, err
 	}
 	defer func() { err = errors.Join(err, tree.it.Close()) }()
 	seen := make(map[id.Path]bool)
-	if err = tree.step(int(now - then)); err == nil {
-		err = d.revisionRows(f, under, now, then+1, func(_ id.Revision, p id.Path) error {
-			if seen[p] = true; len(seen) > most {
+	if err = tree.step(int(newRev - oldRev)); err == nil {
+		err = d.revisionRows(f, root, newRev, oldRev+1, func(_ id.Revision, p id.Path) error {
+			if seen[p] = true; len(seen) > limit {
 				return errStop
 			}
 			return tree.step(1)
@@ -107,23 +109,24 @@ func (d reads) touched(f id.Folder, under id.Path, then, now id.Revision, most i
 	return paths, true, err
 }
 
-// pace goes along the paths of a tree as the rows of revisions are read, to end that where
-// the tree has fewer. The first freeSteps cost less than to look.
-type pace struct {
+// treeProbe detects when scanning a tree would be cheaper than reading the revision index. It
+// advances by one path of the tree for each index read. The first freeSteps reads are too cheap
+// to be worth probing.
+type treeProbe struct {
 	it    *kv.Iter
 	steps int
 }
 
 const freeSteps = 256
 
-func (d reads) pace(f id.Folder, under id.Path) (*pace, error) {
-	prefix := versionBelow(f, under)
+func (d reader) newTreeProbe(f id.Folder, root id.Path) (*treeProbe, error) {
+	prefix := descendantsPrefix(f, root)
 	it, err := d.r.Iter(prefix, kv.PrefixEnd(prefix))
-	return &pace{it: it}, err
+	return &treeProbe{it: it}, err
 }
 
-// step returns errStop at the end of the tree.
-func (t *pace) step(n int) error {
+// step advances by n paths. It returns errStop at the end of the tree.
+func (t *treeProbe) step(n int) error {
 	for range n {
 		if t.steps++; t.steps <= freeSteps {
 			continue
@@ -143,39 +146,38 @@ func (t *pace) step(n int) error {
 // errStop ends an iteration early.
 var errStop = errors.New("stop")
 
-// lookAfter is how many revisions without a change within a directory are passed over before its
-// versions are asked which revisions made them: to ask costs about as much as to pass over some.
-// It is a power of two.
-const lookAfter = 1 << 6
+// scanDirAfter is the number of irrelevant revisions after which revisionRows first tries to
+// find the relevant ones from the directory's own versions. It must be a power of two.
+const scanDirAfter = 1 << 6
 
-// revisionRows calls fn with the paths within under that the revisions from newest
-// down to oldest changed, in path order within one revision. Where those are few among many, what
-// it reads is in proportion to the versions within under.
-func (d reads) revisionRows(f id.Folder, under id.Path, newest, oldest id.Revision, fn func(id.Revision, id.Path) error) (err error) {
+// revisionRows calls fn for each path at or below root changed by the revisions from newest
+// down to oldest, in path order within a revision. If few of the revisions touch root, the cost
+// is proportional to the number of versions below root.
+func (d reader) revisionRows(f id.Folder, root id.Path, newest, oldest id.Revision, fn func(id.Revision, id.Path) error) (err error) {
 	all := folderKey(keyRevision, f)
 	it, err := d.r.Iter(all, kv.PrefixEnd(all))
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
-	passed := 0 // revisions that changed nothing within under
+	skipped := 0 // revisions that did not touch root
 	for r := newest; r >= max(oldest, 1); r-- {
-		found, err := revisionRow(it, f, under, r, fn)
+		found, err := revisionRow(it, f, root, r, fn)
 		if err != nil {
 			return err
 		}
-		if found || under == "" {
+		if found || root == "" {
 			continue
 		}
-		if passed++; passed < lookAfter || passed&(passed-1) != 0 {
+		if skipped++; skipped < scanDirAfter || skipped&(skipped-1) != 0 {
 			continue
 		}
-		left, ok, err := d.madeWithin(f, under, r-1, oldest, passed)
+		remaining, ok, err := d.revisionsTouching(f, root, r-1, oldest, skipped)
 		if err != nil {
 			return err
 		}
-		for _, r := range left {
-			if _, err := revisionRow(it, f, under, r, fn); err != nil {
+		for _, r := range remaining {
+			if _, err := revisionRow(it, f, root, r, fn); err != nil {
 				return err
 			}
 		}
@@ -186,12 +188,12 @@ func (d reads) revisionRows(f id.Folder, under id.Path, newest, oldest id.Revisi
 	return nil
 }
 
-// madeWithin returns the revisions from newest down to oldest that made the versions within
-// under; false if it has more versions than most.
-func (d reads) madeWithin(f id.Folder, under id.Path, newest, oldest id.Revision, most int) (out []id.Revision, ok bool, err error) {
-	for _, prefix := range [][]byte{versionPrefix(f, under), versionBelow(f, under)} {
+// revisionsTouching returns the revisions from newest down to oldest that created a version at
+// or below root. It reports false if the subtree has more than limit versions.
+func (d reader) revisionsTouching(f id.Folder, root id.Path, newest, oldest id.Revision, limit int) (out []id.Revision, ok bool, err error) {
+	for _, prefix := range [][]byte{versionPrefix(f, root), descendantsPrefix(f, root)} {
 		err := d.prefix(prefix, func(k, _ []byte) error {
-			if most--; most < 0 {
+			if limit--; limit < 0 {
 				return errStop
 			}
 			_, r, ok := parseVersionKey(k)
@@ -216,12 +218,13 @@ func (d reads) madeWithin(f id.Folder, under id.Path, newest, oldest id.Revision
 	return out, true, nil
 }
 
-// revisionRow is revisionRows for one revision. It reports whether there was any.
-func revisionRow(it *kv.Iter, f id.Folder, under id.Path, r id.Revision, fn func(id.Revision, id.Path) error) (found bool, err error) {
+// revisionRow calls fn for each path at or below root that r changed, and reports whether there
+// were any.
+func revisionRow(it *kv.Iter, f id.Folder, root id.Path, r id.Revision, fn func(id.Revision, id.Path) error) (found bool, err error) {
 	whole := revisionPrefix(f, r)
-	ranges := [][]byte{whole} // what keys start with
-	if under != "" {
-		ranges = [][]byte{revisionKey(f, r, under), revisionKey(f, r, under+"/")}
+	ranges := [][]byte{whole} // key prefixes
+	if root != "" {
+		ranges = [][]byte{revisionKey(f, r, root), revisionKey(f, r, root+"/")}
 	}
 	for i, prefix := range ranges {
 		it.Seek(prefix)
@@ -231,8 +234,8 @@ func revisionRow(it *kv.Iter, f id.Folder, under id.Path, r id.Revision, fn func
 				break
 			}
 			p := id.Path(k[len(whole):])
-			if under != "" && i == 0 && p != under {
-				break // under itself sorts first of all that begins like it
+			if root != "" && i == 0 && p != root {
+				break // root sorts before all other paths that have it as a prefix
 			}
 			found = true
 			if err := fn(r, p); err != nil {
@@ -246,9 +249,9 @@ func revisionRow(it *kv.Iter, f id.Folder, under id.Path, r id.Revision, fn func
 	return found, nil
 }
 
-// Versions calls fn with the versions within under ("" is everything) that the
-// revisions from newest down to oldest made, in path order within one revision.
-func (v *View) Versions(f id.Folder, under id.Path, newest, oldest id.Revision, fn func(Version) error) (err error) {
+// Versions calls fn for each version at or below root created by the revisions from newest down
+// to oldest, in path order within a revision. An empty root means the whole folder.
+func (v *View) Versions(f id.Folder, root id.Path, newest, oldest id.Revision, fn func(Version) error) (err error) {
 	head, err := v.head(f)
 	if err != nil {
 		return err
@@ -258,7 +261,7 @@ func (v *View) Versions(f id.Folder, under id.Path, newest, oldest id.Revision, 
 		return err
 	}
 	defer func() { err = errors.Join(err, c.close()) }()
-	return v.d.revisionRows(f, under, min(newest, head), oldest, func(r id.Revision, p id.Path) error {
+	return v.d.revisionRows(f, root, min(newest, head), oldest, func(r id.Revision, p id.Path) error {
 		x, ok, err := c.at(p, r)
 		if err != nil {
 			return err
@@ -270,7 +273,7 @@ func (v *View) Versions(f id.Folder, under id.Path, newest, oldest id.Revision, 
 	})
 }
 
-// Tag returns the tag of that name.
+// Tag returns the named tag and reports whether it exists.
 func (v *View) Tag(f id.Folder, name string) (Tag, bool, error) {
 	b, ok, err := v.d.r.Get(tagKey(f, name))
 	if err != nil || !ok {

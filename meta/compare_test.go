@@ -149,7 +149,7 @@ func TestCompareProperty(t *testing.T) {
 
 // keptFrom is r, or the next one that was not dropped.
 func (w *world) keptFrom(r id.Revision) id.Revision {
-	if run, gone := dropped(w.dropped()).run(r); gone {
+	if run, gone := prunedSet(w.dropped()).find(r); gone {
 		return run.Last + 1
 	}
 	return r
@@ -182,7 +182,7 @@ func (w *world) checkCompare(r *rapid.T, under id.Path, then, now id.Revision) {
 	defer v.Close()
 	for _, most := range []int{-1, maxTouched} {
 		var got []string
-		err := v.compareWithin(w.folder, under, then, now, most, func(was, is Version) error {
+		err := v.compareWithLimit(w.folder, under, then, now, most, func(was, is Version) error {
 			if was.Path != is.Path {
 				r.Fatalf("paths %q and %q", was.Path, is.Path)
 			}

@@ -6,9 +6,9 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// Contents calls fn with every version that the store has a row of, of all folders, removed
-// ones too, and with the rows of a commit that is not whole yet: all that may name contents.
-// Who asks which contents are needed reads Entry and Lost. The order is that of the rows.
+// Contents calls fn, in key order, for every stored version. That includes versions in removed
+// folders and versions spilled by an incomplete commit. Callers that collect referenced content
+// must read both Entry and Lost.
 func (v *View) Contents(fn func(id.Folder, Version) error) error {
 	return v.d.prefix([]byte{keyVersion}, func(k, b []byte) error {
 		p, r, ok := parseVersionKey(k)
@@ -23,29 +23,30 @@ func (v *View) Contents(fn func(id.Folder, Version) error) error {
 	})
 }
 
-// ContentsAfter is Contents without the versions that would go if revisions of some folders were dropped now.
+// ContentsAfterPrune is like Contents but omits the versions that pruning the given revisions
+// would delete.
 func (v *View) ContentsAfter(drop map[id.Folder][]RevisionRange, fn func(id.Folder, Version) error) error {
-	gone := make(map[id.Folder]dropped, len(drop))
+	pruned := make(map[id.Folder]prunedSet, len(drop))
 	for f, ranges := range drop {
 		s, err := v.d.state(f)
 		if err != nil {
 			return err
 		}
-		if _, gone[f], err = v.d.afterPrune(PruneCmd{Folder: f, Drop: ranges}, s); err != nil {
+		if _, pruned[f], err = v.d.planPrune(PruneCmd{Folder: f, Drop: ranges}, s); err != nil {
 			return err
 		}
 	}
 	var folder id.Folder
 	var path id.Path
-	var newer id.Revision // of the path, 0 if there is none
+	var newer id.Revision // revision of the path's next newer version, or 0
 	return v.Contents(func(f id.Folder, x Version) error {
 		if f != folder || x.Path != path {
 			folder, path, newer = f, x.Path, 0
 		}
-		by := newer
+		replacedAt := newer
 		newer = x.Revision
-		if run, ok := gone[f].run(x.Revision); ok && by != 0 && by <= run.Last+1 {
-			return nil // no kept revision shows it: see pruning
+		if run, ok := pruned[f].find(x.Revision); ok && replacedAt != 0 && replacedAt <= run.Last+1 {
+			return nil // not visible at any retained revision; see sweeper
 		}
 		return fn(f, x)
 	})

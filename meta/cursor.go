@@ -5,14 +5,14 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
-// cursor reads versions of many paths of one folder. One iterator that seeks costs a
-// fraction of one that is made for each look. It is not safe for concurrent use.
+// cursor reads the versions of many paths in one folder through a single iterator, which is
+// much cheaper than opening one per lookup. It is not safe for concurrent use.
 type cursor struct {
 	it     *kv.Iter
 	folder id.Folder
 }
 
-func (d reads) cursor(f id.Folder) (*cursor, error) {
+func (d reader) cursor(f id.Folder) (*cursor, error) {
 	all := folderKey(keyVersion, f)
 	it, err := d.r.Iter(all, kv.PrefixEnd(all))
 	return &cursor{it, f}, err
@@ -20,7 +20,7 @@ func (d reads) cursor(f id.Folder) (*cursor, error) {
 
 func (c *cursor) close() error { return c.it.Close() }
 
-// at is reads.at.
+// at is like reader.at.
 func (c *cursor) at(p id.Path, r id.Revision) (v version, ok bool, err error) {
 	if p == "" {
 		return v, false, nil
@@ -32,7 +32,7 @@ func (c *cursor) at(p id.Path, r id.Revision) (v version, ok bool, err error) {
 	return v, ok, err
 }
 
-// versions is reads.versions; fn may not use the cursor.
+// versions is like reader.versions. fn must not use the cursor.
 func (c *cursor) versions(p id.Path, newest, oldest id.Revision, fn func(version) (bool, error)) error {
 	c.it.Seek(versionKey(c.folder, p, newest))
 	for c.it.Next() {

@@ -7,12 +7,12 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// dropped are the revisions that were dropped from a folder's history: in order, no two
-// ranges touching. The head is never among them, so what follows a range is kept.
-type dropped []RevisionRange
+// prunedSet is a folder's pruned revisions as sorted, non-adjacent ranges. It never contains
+// the head, so every range is followed by a retained revision.
+type prunedSet []RevisionRange
 
-// run returns the range that holds r.
-func (d dropped) run(r id.Revision) (RevisionRange, bool) {
+// find returns the range that contains r.
+func (d prunedSet) find(r id.Revision) (RevisionRange, bool) {
 	i, ok := slices.BinarySearchFunc(d, r, func(x RevisionRange, r id.Revision) int {
 		switch {
 		case x.Last < r:
@@ -28,17 +28,17 @@ func (d dropped) run(r id.Revision) (RevisionRange, bool) {
 	return d[i], true
 }
 
-// firstNew returns the first revision of a run that is not among d, all of which is in runs.
-func (d dropped) firstNew(run RevisionRange) (first id.Revision, ok bool) {
+// firstNew returns the first revision in run that is not in d.
+func (d prunedSet) firstNew(run RevisionRange) (first id.Revision, ok bool) {
 	first = run.First
-	if before, ok := d.run(first); ok {
+	if before, ok := d.find(first); ok {
 		first = before.Last + 1
 	}
 	return first, first <= run.Last
 }
 
-// join returns all ranges as few as possible, whatever their order. Empty ones are left out.
-func join(ranges ...RevisionRange) dropped {
+// mergeRanges sorts ranges, merges those that overlap or touch, and discards empty ones.
+func mergeRanges(ranges ...RevisionRange) prunedSet {
 	all := slices.DeleteFunc(slices.Clone(ranges), func(x RevisionRange) bool { return x.First > x.Last })
 	slices.SortFunc(all, func(a, b RevisionRange) int {
 		if a.First < b.First {
@@ -54,21 +54,22 @@ func join(ranges ...RevisionRange) dropped {
 		}
 		out = append(out, x)
 	}
-	return dropped(out)
+	return prunedSet(out)
 }
 
-// within returns d without what is not from first to last, and without some revisions.
-func (d dropped) within(first, last id.Revision, but []id.Revision) dropped {
-	slices.Sort(but)
-	var out dropped
+// clip returns the part of d in [first, last], minus the revisions in except. It sorts except
+// in place.
+func (d prunedSet) clip(first, last id.Revision, except []id.Revision) prunedSet {
+	slices.Sort(except)
+	var out prunedSet
 	for _, x := range d {
 		x.First, x.Last = max(x.First, first), min(x.Last, last)
-		i, _ := slices.BinarySearch(but, x.First)
-		for ; i < len(but) && but[i] <= x.Last && x.First <= x.Last; i++ {
-			if but[i] > x.First {
-				out = append(out, RevisionRange{x.First, but[i] - 1})
+		i, _ := slices.BinarySearch(except, x.First)
+		for ; i < len(except) && except[i] <= x.Last && x.First <= x.Last; i++ {
+			if except[i] > x.First {
+				out = append(out, RevisionRange{x.First, except[i] - 1})
 			}
-			x.First = but[i] + 1
+			x.First = except[i] + 1
 		}
 		if x.First <= x.Last {
 			out = append(out, x)
@@ -77,34 +78,34 @@ func (d dropped) within(first, last id.Revision, but []id.Revision) dropped {
 	return out
 }
 
-// refusal says that r was dropped, and what is there instead.
+// refusal returns the refusal reason for a command that needs revision r in the pruned range x.
 func (x RevisionRange) refusal(r id.Revision) string {
 	if x.First == 1 {
-		return fmt.Sprintf("revision %s was dropped from history; the oldest that is kept after it is %s", r, x.Last+1)
+		return fmt.Sprintf("revision %s has been pruned; the oldest retained revision is %s", r, x.Last+1)
 	}
-	return fmt.Sprintf("revision %s was dropped from history; the nearest that are kept are %s and %s", r, x.First-1, x.Last+1)
+	return fmt.Sprintf("revision %s has been pruned; the nearest retained revisions are %s and %s", r, x.First-1, x.Last+1)
 }
 
-// rowDropped are ranges: of each, how far its first revision is from the end of the one
-// before, and how many follow that.
-type rowDropped struct {
+// rowPruned stores a prunedSet. Each range is encoded as two numbers: the distance from the end
+// of the previous range, and Last-First.
+type rowPruned struct {
 	Ranges []uint64 `codec:"r"`
-	// Under are the ranges as they are after the prune under way, none if there is none.
-	Under []uint64 `codec:"u,omitempty"`
-	// What is unswept, before the prune under way.
+	// Pending is the set that will result from the prune in progress, if there is one.
+	Pending []uint64 `codec:"u,omitempty"`
+	// From, FromPath and End hold the deferred sweepRange as of the last completed prune.
 	From     uint64 `codec:"f,omitempty"`
 	FromPath []byte `codec:"p,omitempty"`
 	End      uint64 `codec:"e,omitempty"`
 }
 
-func packDropped(ranges, under dropped, u unswept) []byte {
-	return packRow(&rowDropped{
-		Ranges: packRanges(ranges), Under: packRanges(under),
+func packPruned(ranges, pending prunedSet, u sweepRange) []byte {
+	return packRow(&rowPruned{
+		Ranges: packRanges(ranges), Pending: packRanges(pending),
 		From: uint64(u.from.Revision), FromPath: []byte(u.from.Path), End: uint64(u.end.Revision),
 	})
 }
 
-func packRanges(d dropped) []uint64 {
+func packRanges(d prunedSet) []uint64 {
 	out := make([]uint64, 0, 2*len(d))
 	end := id.Revision(0)
 	for _, x := range d {
@@ -114,49 +115,48 @@ func packRanges(d dropped) []uint64 {
 	return out
 }
 
-func unpackRanges(n []uint64) (dropped, error) {
+func unpackRanges(n []uint64) (prunedSet, error) {
 	if len(n)%2 != 0 {
-		return nil, fmt.Errorf("%w: %d bounds of ranges", ErrDamaged, len(n))
+		return nil, fmt.Errorf("%w: odd number of range bounds (%d)", ErrDamaged, len(n))
 	}
-	out := make(dropped, 0, len(n)/2)
+	out := make(prunedSet, 0, len(n)/2)
 	end := id.Revision(0)
 	for i := 0; i < len(n); i += 2 {
 		x := RevisionRange{First: end + id.Revision(n[i])}
 		x.Last = x.First + id.Revision(n[i+1])
 		if x.First <= end || x.Last < x.First {
-			return nil, fmt.Errorf("%w: ranges of revisions", ErrDamaged)
+			return nil, fmt.Errorf("%w: invalid revision ranges", ErrDamaged)
 		}
 		out, end = append(out, x), x.Last
 	}
 	return out, nil
 }
 
-// dropped returns what was dropped before the prune under way, and with it.
-func (d reads) dropped(f id.Folder) (before, now dropped, err error) {
-	w := new(rowDropped)
-	if ok, err := d.row(folderKey(keyDropped, f), w); err != nil || !ok {
+// pruned returns the folder's pruned set without and with the prune in progress.
+func (d reader) pruned(f id.Folder) (before, after prunedSet, err error) {
+	w := new(rowPruned)
+	if ok, err := d.row(folderKey(keyPruned, f), w); err != nil || !ok {
 		return nil, nil, err
 	}
-	if before, err = unpackRanges(w.Ranges); err != nil || len(w.Under) == 0 {
+	if before, err = unpackRanges(w.Ranges); err != nil || len(w.Pending) == 0 {
 		return before, before, err
 	}
-	now, err = unpackRanges(w.Under)
-	return before, now, err
+	after, err = unpackRanges(w.Pending)
+	return before, after, err
 }
 
-// versionsOf calls a function with versions of a path, newest first, between two revisions.
+// versionsOf iterates over the versions of p from revision newest down to oldest.
 type versionsOf func(p id.Path, newest, oldest id.Revision, fn func(version) (bool, error)) error
 
-// atDropped is at for a revision that was dropped, in run. It is false, too, where history
-// does not know any more what the path was then: an older version that is left is not taken
-// for it.
-func atDropped(each versionsOf, p id.Path, r id.Revision, run RevisionRange) (v version, ok bool, err error) {
+// atPruned returns the version of p at revision r in the pruned range run. If that version has
+// been deleted, it reports false instead of returning an older one.
+func atPruned(each versionsOf, p id.Path, r id.Revision, run RevisionRange) (v version, ok bool, err error) {
 	if p == "" {
 		return v, false, nil
 	}
 	err = each(p, run.Last+1, 0, func(x version) (bool, error) {
 		if x.Revision > r {
-			return !x.gap || r < x.since, nil
+			return !x.gap || r < x.gapStart, nil
 		}
 		v, ok = x, true
 		return false, nil
@@ -164,31 +164,31 @@ func atDropped(each versionsOf, p id.Path, r id.Revision, run RevisionRange) (v 
 	return v, ok, err
 }
 
-// known is at where some revisions were dropped: see atDropped.
-func (d reads) known(f id.Folder, p id.Path, r id.Revision, gone dropped) (version, bool, error) {
-	if run, ok := gone.run(r); ok {
-		return atDropped(d.versionsIn(f), p, r, run)
+// atChecked is like at but is also correct for pruned revisions; see atPruned.
+func (d reader) atChecked(f id.Folder, p id.Path, r id.Revision, pruned prunedSet) (version, bool, error) {
+	if run, ok := pruned.find(r); ok {
+		return atPruned(d.versionsIn(f), p, r, run)
 	}
 	return d.at(f, p, r)
 }
 
-// wasDropped returns the dropped revisions around r, if it is one.
-func (c *commit) wasDropped(r id.Revision) (run RevisionRange, gone bool, err error) {
+// prunedRange returns the pruned range that contains r, if any.
+func (c *commit) prunedRange(r id.Revision) (run RevisionRange, pruned bool, err error) {
 	if r >= c.head.Revision {
 		return run, false, nil
 	}
-	drops, err := c.dropped()
+	drops, err := c.pruned()
 	if err != nil {
 		return run, false, err
 	}
-	run, gone = drops.run(r)
-	return run, gone, nil
+	run, pruned = drops.find(r)
+	return run, pruned, nil
 }
 
-// dropped returns all dropped revisions.
-func (c *commit) dropped() (_ dropped, err error) {
+// pruned returns the folder's pruned set, loading it on first use.
+func (c *commit) pruned() (_ prunedSet, err error) {
 	if !c.dropsRead {
-		if _, c.drops, err = (reads{c.t}).dropped(c.folder); err != nil {
+		if _, c.drops, err = (reader{c.t}).pruned(c.folder); err != nil {
 			return nil, err
 		}
 		c.dropsRead = true
@@ -196,71 +196,71 @@ func (c *commit) dropped() (_ dropped, err error) {
 	return c.drops, nil
 }
 
-// knowsBelow reports whether history has all that restoreBelow brings back: what was below the
-// directory is not known any more where the revisions that it reads were dropped.
-func (c *commit) knowsBelow(src target, d movedDir) (bool, error) {
+// canRestoreBelow reports whether all the revisions that restoreBelow would read are retained.
+func (c *commit) canRestoreBelow(src target, d movedDir) (bool, error) {
 	for _, r := range []id.Revision{d.seen, src.base.Revision, d.until} {
-		if _, gone, err := c.wasDropped(r); err != nil || gone {
+		if _, pruned, err := c.prunedRange(r); err != nil || pruned {
 			return false, err
 		}
 	}
 	return true, nil
 }
 
-// forgot reports whether history lacks revisions: that may be why it did not know what a refused move was of. Elsewhere its author's disk
-// is of another history.
-func (c *commit) forgot() (bool, error) {
-	gone, err := c.dropped()
-	return len(gone) > 0, err
+// hasPruned reports whether any revision has been pruned. If none has, a move of an unknown
+// source can only come from a node with a diverged history.
+func (c *commit) hasPruned() (bool, error) {
+	pruned, err := c.pruned()
+	return len(pruned) > 0, err
 }
 
-// Dropped returns the revisions of a folder that were dropped, in order, as few ranges as
-// possible. Their headers are there all the same.
+// PrunedRanges returns the folder's pruned revisions as sorted, non-adjacent ranges. Their
+// headers remain readable.
 func (v *View) Dropped(f id.Folder) ([]RevisionRange, error) {
-	d, err := v.dropped(f)
+	d, err := v.pruned(f)
 	return slices.Clone(d), err
 }
 
-func (v *View) dropped(f id.Folder) (dropped, error) {
-	if d, ok := v.gone.Load(f); ok {
-		return d.(dropped), nil
+func (v *View) pruned(f id.Folder) (prunedSet, error) {
+	if d, ok := v.prunedSets.Load(f); ok {
+		return d.(prunedSet), nil
 	}
-	_, d, err := v.d.dropped(f)
+	_, d, err := v.d.pruned(f)
 	if err == nil {
-		v.gone.Store(f, d)
+		v.prunedSets.Store(f, d)
 	}
 	return d, err
 }
 
-// Kept reports whether r can be shown whole. If not, before and after are the nearest
-// revisions that can; before is 0 if there is none, and after there always is one.
+// Retained reports whether revision r has not been pruned. If it has, before and after are the
+// nearest retained revisions. before is 0 if there is no earlier one; a later one always
+// exists.
 func (v *View) Kept(f id.Folder, r id.Revision) (ok bool, before, after id.Revision, err error) {
-	d, err := v.dropped(f)
+	d, err := v.pruned(f)
 	if err != nil {
 		return false, 0, 0, err
 	}
-	run, gone := d.run(r)
-	if !gone {
+	run, pruned := d.find(r)
+	if !pruned {
 		return true, r, r, nil
 	}
 	return false, run.First - 1, run.Last + 1, nil
 }
 
-// Came returns from where, and in which revision, a move brought what was at p at r, where that revision
-// was dropped, and the version that r made is an edit of it. It returns "" for every other version.
+// PrunedMove returns the source and revision of the pruned move that brought an entry to p, if
+// the version of p created by r is an edit that follows such a move. Otherwise from is empty.
 func (v *View) Came(f id.Folder, p id.Path, r id.Revision) (from id.Path, at id.Revision, err error) {
-	if gone, err := v.dropped(f); err != nil || len(gone) == 0 {
+	if pruned, err := v.pruned(f); err != nil || len(pruned) == 0 {
 		return "", 0, err
 	}
 	x, ok, err := v.d.at(f, p, r)
 	if err != nil || !ok || x.Revision != r {
 		return "", 0, err
 	}
-	return x.came, x.cameAt, nil
+	return x.gapMoveFrom, x.gapMoveRev, nil
 }
 
-// Gap reports whether versions of p right before the one that r made were dropped: there was
-// something, and what is not known.
+// HasGap reports whether the versions of p immediately before the one created by r have been
+// pruned.
 func (v *View) Gap(f id.Folder, p id.Path, r id.Revision) (bool, error) {
 	x, ok, err := v.d.at(f, p, r)
 	return ok && x.Revision == r && x.gap, err

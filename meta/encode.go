@@ -8,33 +8,37 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// MaxChanges bounds the changes of one commit in a log. A leader takes fewer: see MaxWeight.
+// MaxChanges is the format's limit on the number of changes in a commit. Leaders enforce the
+// stricter MaxWeight.
 const MaxChanges = 1 << 18
 
-// MaxWeight bounds the sum of the weights of a commit's changes: 60,000 changes of short paths, or 5 MiB of
-// names. LogEntries refuses more. A commit within it is within MaxCommand, its other fields too.
+// MaxWeight limits the total Weight of a commit's changes. It allows about 60,000 changes with
+// short paths, or 5 MiB of path names. LogEntries rejects heavier commits. A commit within
+// MaxWeight always fits in MaxCommand.
 const MaxWeight = MaxCommand - 64<<10
 
-// Weight is the change's share of MaxWeight. It is more than its encoding takes in bytes, and about an eighth of what judging it
-// takes where it is a conflict: its names are in the outcome then, in a record and in the index of those. Each directory above it
-// may have to be made: those beyond freeDepth count.
+// Weight estimates the cost of c for comparison with MaxWeight. It exceeds the encoded size in
+// bytes and is about an eighth of the memory needed to apply c if it conflicts. Paths count
+// three times because a conflict stores them in the outcome, the record and the index.
+// Ancestors beyond freeDepth add weight because each may have to be created.
 func (c Change) Weight() int {
 	deeper := max(0, strings.Count(string(c.Path), "/")-freeDepth)
 	return 256 + 3*(len(c.Path)+len(c.From)+len(c.Entry.Target)) + deeper*(128+min(len(c.Path), id.MaxPath)/2)
 }
 
-// freeDepth is deeper than nearly all that people have.
+// freeDepth is the directory depth up to which ancestors add no weight. Few real trees are
+// deeper.
 const freeDepth = 16
 
-// checkWeight refuses a commit whose changes weigh more than MaxWeight together.
 func checkWeight(sum int) error {
 	if sum > MaxWeight {
-		return fmt.Errorf("commit whose changes weigh %d: %w (at most %d)", sum, ErrTooLarge, MaxWeight)
+		return fmt.Errorf("commit with weight %d: %w (limit %d)", sum, ErrTooLarge, MaxWeight)
 	}
 	return nil
 }
 
-// CheckWeight returns ErrTooLarge for a command that no leader takes for its weight: split it.
+// CheckWeight returns an error wrapping ErrTooLarge if c exceeds MaxWeight. The caller should
+// then split the commit.
 func CheckWeight(c Command) error {
 	commit, _ := c.(CommitCmd)
 	sum := 0
@@ -44,10 +48,10 @@ func CheckWeight(c Command) error {
 	return checkWeight(sum)
 }
 
-// encodeCommand returns the command's bytes: version, kind, msgpack.
+// encodeCommand encodes c as a version byte, a kind byte and a msgpack map.
 func encodeCommand(c Command) ([]byte, error) {
 	if c == nil {
-		return nil, fmt.Errorf("encode command: nil")
+		return nil, fmt.Errorf("encode command: command is nil")
 	}
 	var w any
 	switch c := c.(type) {
@@ -55,13 +59,13 @@ func encodeCommand(c Command) ([]byte, error) {
 		w = &wireEmpty{}
 	case CommitCmd:
 		if len(c.Changes) > MaxChanges {
-			return nil, fmt.Errorf("encode commit of %d changes: %w (at most %d)", len(c.Changes), ErrTooLarge, MaxChanges)
+			return nil, fmt.Errorf("encode commit of %d changes: %w (limit %d)", len(c.Changes), ErrTooLarge, MaxChanges)
 		}
 		w = toWireCommit(c)
 	case RollbackCmd:
-		w = &wireRollback{putFixed(c.Folder), bin(c.Path), uint64(c.Target), putFixed(c.TargetHash), bin(c.Message)}
+		w = &wireRollback{putFixed(c.Folder), bytesOrNil(c.Path), uint64(c.Target), putFixed(c.TargetHash), bytesOrNil(c.Message)}
 	case ResolveCmd:
-		w = &wireResolve{putFixed(c.Folder), c.Conflict, uint8(c.Keep), uint64(c.Seen.Revision), putFixed(c.Seen.Hash), toWireEntry(c.Entry), bin(c.Message)}
+		w = &wireResolve{putFixed(c.Folder), c.Conflict, uint8(c.Keep), uint64(c.Seen.Revision), putFixed(c.Seen.Hash), toWireEntry(c.Entry), bytesOrNil(c.Message)}
 	case FolderCmd:
 		w = &wireFolderCmd{uint8(c.Op), putFixed(c.ID), c.Name, c.Options}
 	case NodeCmd:
@@ -90,8 +94,8 @@ func encodeCommand(c Command) ([]byte, error) {
 	return pack([]byte{commandVersion, byte(c.kind())}, w), nil
 }
 
-// decodeCommand reads what encodeCommand wrote. ErrNewer: a version, kind or
-// field that is not known here.
+// decodeCommand is the inverse of encodeCommand. It returns ErrNewer for an unknown version,
+// kind or field.
 func decodeCommand(b []byte) (Command, error) {
 	if len(b) < 2 {
 		return nil, fmt.Errorf("%w: command of %d bytes", ErrDamaged, len(b))
@@ -101,9 +105,9 @@ func decodeCommand(b []byte) (Command, error) {
 	}
 	kind, data := commandKind(b[1]), b[2:]
 	longest := 0
-	if len(data) >= skimFrom {
+	if len(data) >= prescanThreshold {
 		var err error
-		if longest, err = skim(data); err != nil {
+		if longest, err = prescan(data); err != nil {
 			return nil, fmt.Errorf("command kind %d: %w", kind, err)
 		}
 	}
@@ -111,10 +115,10 @@ func decodeCommand(b []byte) (Command, error) {
 	case kindSession:
 		return Session{}, unpack(data, &wireEmpty{})
 	case kindCommit:
-		// With room for all, for growing by and by takes twice as much.
+		// Preallocate, because growing the slice would double peak memory.
 		if longest > 0 {
 			all := make([]Change, 0, longest)
-			c, err := readCommit(data, func(ch Change) { all = append(all, ch) })
+			c, err := streamCommit(data, func(ch Change) { all = append(all, ch) })
 			if c.Changes = all; !errors.Is(err, errLayout) {
 				return commandOr(c, err)
 			}
@@ -173,12 +177,12 @@ func decodeInto[W any, C Command](data []byte, w *W, from func(*W) (C, error)) (
 }
 
 func toWireCommit(c CommitCmd) *wireCommit {
-	w := &wireCommit{putFixed(c.Folder), uint8(c.Origin), bin(c.Message), make([]wireChange, len(c.Changes)), uint64(c.Acked),
+	w := &wireCommit{putFixed(c.Folder), uint8(c.Origin), bytesOrNil(c.Message), make([]wireChange, len(c.Changes)), uint64(c.Acked),
 		uint64(c.Seen.Revision), putFixed(c.Seen.Hash)}
 	for i, ch := range c.Changes {
 		e := toWireEntry(ch.Entry)
 		w.Changes[i] = wireChange{
-			Op: uint8(ch.Op), Path: bin(ch.Path), From: bin(ch.From),
+			Op: uint8(ch.Op), Path: bytesOrNil(ch.Path), From: bytesOrNil(ch.From),
 			Own: uint64(ch.Base.Own), Revision: uint64(ch.Base.Revision), Hash: putFixed(ch.Base.Hash), Mask: uint8(ch.Mask),
 			Kind: e.Kind, Mode: e.Mode, MTime: e.MTime, Size: e.Size, Content: e.Content, Manifest: e.Manifest, Target: e.Target,
 		}
@@ -188,7 +192,7 @@ func toWireCommit(c CommitCmd) *wireCommit {
 
 func fromWireCommit(w *wireCommit) (c CommitCmd, err error) {
 	if len(w.Changes) > MaxChanges {
-		return c, fmt.Errorf("%w: %d changes", ErrDamaged, len(w.Changes))
+		return c, fmt.Errorf("%w: too many changes (%d)", ErrDamaged, len(w.Changes))
 	}
 	c = CommitCmd{Origin: Origin(w.Origin), Message: string(w.Message), Acked: id.Sequence(w.Acked), Changes: make([]Change, len(w.Changes))}
 	if c.Folder, err = getFixed[id.Folder](w.Folder); err != nil {
@@ -217,7 +221,7 @@ func fromWireChange(w *wireChange) (c Change, err error) {
 }
 
 func toWireEntry(e Entry) wireEntry {
-	return wireEntry{uint8(e.Kind), e.Mode, e.MTime, e.Size, putFixed(e.Content), putFixed(e.Manifest), bin(e.Target)}
+	return wireEntry{uint8(e.Kind), e.Mode, e.MTime, e.Size, putFixed(e.Content), putFixed(e.Manifest), bytesOrNil(e.Target)}
 }
 
 func fromWireEntry(w wireEntry) (e Entry, err error) {
@@ -253,7 +257,7 @@ func fromWireResolve(w *wireResolve) (c ResolveCmd, err error) {
 func fromWireFolderCmd(w *wireFolderCmd) (c FolderCmd, err error) {
 	c = FolderCmd{Op: FolderOp(w.Op), Name: w.Name}
 	if len(w.Options) > 0 {
-		c.Options = w.Options // no options have one form, as encoded
+		c.Options = w.Options // an empty map always decodes as nil
 	}
 	c.ID, err = getFixed[id.Folder](w.ID)
 	return c, err

@@ -8,33 +8,34 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// maxMessage is the longest commit message in bytes.
+// maxMessage is the maximum length of a commit message in bytes.
 const maxMessage = 16 << 10
 
-// maxReason is how many characters of a refusal's reason are kept: it may quote what was proposed.
+// maxReason is the maximum length of a refusal reason in characters. Reasons may quote
+// untrusted input.
 const maxReason = 1 << 10
 
 func refused(format string, a ...any) outcome {
 	return outcome{Outcome: Outcome{Kind: Refused, Reason: fmt.Sprintf("%.*s", maxReason, fmt.Sprintf(format, a...))}}
 }
 
-// command does a whole proposal's command.
-func (t *txn) command(e logEntry, c Command, lane *rowLane) (outcome, error) {
+// execute runs the command of a fully assembled proposal.
+func (t *txn) execute(e logEntry, c Command, lane *rowLane) (outcome, error) {
 	cluster := e.env.Lane.IsZero()
 	switch c := c.(type) {
 	case CommitCmd:
-		return t.revision(e, c.Folder, lane, c.Origin, c.Message, 0, c.Acked, func(x *commit) (string, error) { return x.changes(c) })
+		return t.runCommit(e, c.Folder, lane, c.Origin, c.Message, 0, c.Acked, func(x *commit) (string, error) { return x.changes(c) })
 	case RollbackCmd:
-		return t.revision(e, c.Folder, lane, OriginRollback, c.Message, c.Target, 0, func(x *commit) (string, error) { return x.rollbackCmd(c) })
+		return t.runCommit(e, c.Folder, lane, OriginRollback, c.Message, c.Target, 0, func(x *commit) (string, error) { return x.rollbackCmd(c) })
 	case ResolveCmd:
 		origin := OriginResolve
 		if c.Keep == KeepMerged {
 			origin = OriginMerge
 		}
-		return t.revision(e, c.Folder, lane, origin, c.Message, 0, 0, func(x *commit) (string, error) { return x.resolveConflict(c) })
+		return t.runCommit(e, c.Folder, lane, origin, c.Message, 0, 0, func(x *commit) (string, error) { return x.resolveConflict(c) })
 	case TagCmd:
 		if c.Folder != e.env.Lane {
-			return refused("a tag belongs into its folder's lane"), nil
+			return refused("a tag command must be proposed in its folder's lane"), nil
 		}
 		return t.tag(e, c)
 	case PruneCmd:
@@ -42,12 +43,12 @@ func (t *txn) command(e logEntry, c Command, lane *rowLane) (outcome, error) {
 	case RetentionCmd:
 		return refused(ReasonUnsupported), nil
 	case ClusterCmd, Session, RecoverCmd:
-		return refused("this command takes no sequence"), nil
+		return refused("this command must not have a sequence number"), nil
 	}
 	if !cluster {
-		return refused("this command belongs into the cluster's lane"), nil
+		return refused("this command must be proposed in the cluster lane"), nil
 	}
-	if err := t.trim(e.env, lane, e.env.Sequence-min(e.env.Sequence, keptClusterOutcomes)); err != nil {
+	if err := t.trimOutcomes(e.env, lane, e.env.Sequence-min(e.env.Sequence, maxClusterOutcomes)); err != nil {
 		return outcome{}, err
 	}
 	switch c := c.(type) {
@@ -63,25 +64,25 @@ func (t *txn) command(e logEntry, c Command, lane *rowLane) (outcome, error) {
 	return outcome{}, fmt.Errorf("%w: command %T", errInvariant, c)
 }
 
-// keptClusterOutcomes is how many outcomes the cluster's lane keeps: its commands
-// carry no acknowledgement.
-const keptClusterOutcomes = 256
+// maxClusterOutcomes is the number of outcomes retained in a cluster lane, whose commands have
+// no Acked field.
+const maxClusterOutcomes = 256
 
-// trim forgets a lane's outcomes up to acked.
-func (t *txn) trim(env Envelope, lane *rowLane, acked id.Sequence) error {
+// trimOutcomes deletes the lane's outcomes up to and including acked.
+func (t *txn) trimOutcomes(env Envelope, lane *rowLane, acked id.Sequence) error {
 	first := max(lane.First, 1)
 	last := min(uint64(acked), uint64(env.Sequence)-1)
 	lane.First = max(lane.First, last+1)
 	return t.deleteOutcomes(env.Node, env.Lane, id.Sequence(first), id.Sequence(last))
 }
 
-// revision runs do as one commit of a folder. do refuses with a reason before it
-// has made any effect, or with errBurst.
-func (t *txn) revision(e logEntry, f id.Folder, lane *rowLane, origin Origin, message string, target id.Revision, acked id.Sequence, do func(*commit) (string, error)) (outcome, error) {
+// runCommit runs do as one commit to folder f. do can refuse the commit by returning a reason
+// before it has changed anything, or by returning errOverBudget at any point.
+func (t *txn) runCommit(e logEntry, f id.Folder, lane *rowLane, origin Origin, message string, target id.Revision, acked id.Sequence, do func(*commit) (string, error)) (outcome, error) {
 	if f != e.env.Lane || f.IsZero() {
-		return refused("a folder's command belongs into its lane"), nil
+		return refused("a folder command must be proposed in that folder's lane"), nil
 	}
-	rec, ok, err := reads{t}.folder(f)
+	rec, ok, err := reader{t}.folder(f)
 	if err != nil {
 		return outcome{}, err
 	}
@@ -89,7 +90,7 @@ func (t *txn) revision(e logEntry, f id.Folder, lane *rowLane, origin Origin, me
 		return refused("unknown or removed folder"), nil
 	}
 	if len(message) > maxMessage {
-		return refused("message over %d bytes", maxMessage), nil
+		return refused("commit message exceeds %d bytes", maxMessage), nil
 	}
 	if origin < OriginEdit || origin > OriginForget {
 		return refused("unknown origin %d", origin), nil
@@ -100,8 +101,8 @@ func (t *txn) revision(e logEntry, f id.Folder, lane *rowLane, origin Origin, me
 	}
 	x.origin, x.acked, x.history = origin, acked, rec.Options[optionConflicts] == conflictsHistory
 	reason, err := do(x)
-	if errors.Is(err, errBurst) {
-		reason, err = errBurst.Error(), x.abandon()
+	if errors.Is(err, errOverBudget) {
+		reason, err = errOverBudget.Error(), x.abandon()
 	}
 	if err != nil {
 		return outcome{}, err
@@ -109,21 +110,21 @@ func (t *txn) revision(e logEntry, f id.Folder, lane *rowLane, origin Origin, me
 	if reason != "" {
 		return refused("%s", reason), nil
 	}
-	made, err := x.finish(origin, message, target)
+	created, err := x.finish(origin, message, target)
 	if err != nil {
 		return outcome{}, err
 	}
-	if err := t.trim(e.env, lane, acked); err != nil {
+	if err := t.trimOutcomes(e.env, lane, acked); err != nil {
 		return outcome{}, err
 	}
-	o := outcome{Outcome: Outcome{Kind: Accepted, Revision: made.Revision, Hash: made.Hash, Changes: x.said.Changes}, head: made, dirs: x.said.dirs}
-	if made.IsNone() {
+	o := outcome{Outcome: Outcome{Kind: Accepted, Revision: created.Revision, Hash: created.Hash, Changes: x.said.Changes}, head: created, dirs: x.said.dirs}
+	if created.IsNone() {
 		o.Kind, o.head = Unchanged, x.head
 	}
 	return o, nil
 }
 
-// changes judges and applies the changes of a commit in their order.
+// changes validates the changes in cmd and applies them in order.
 func (c *commit) changes(cmd CommitCmd) (reason string, err error) {
 	all := cmd.Changes
 	if ok, err := c.holds(cmd.Seen); err != nil {
@@ -146,16 +147,17 @@ func (c *commit) changes(cmd CommitCmd) (reason string, err error) {
 			err = c.move(ch)
 		}
 		if err == nil {
-			err = c.burst()
+			err = c.checkBudget()
 		}
 		if err != nil {
-			return "", fmt.Errorf("change of %q: %w", string(ch.Path), err)
+			return "", fmt.Errorf("apply change to %q: %w", string(ch.Path), err)
 		}
 	}
 	return "", nil
 }
 
-// check says why ch is no valid change; it drops what its kind does not use.
+// check returns the reason why ch is invalid, or "". It also clears the Entry fields that do
+// not apply to the entry's kind.
 func (ch *Change) check() string {
 	if err := ch.Path.Check(); err != nil {
 		return err.Error()
@@ -168,7 +170,7 @@ func (ch *Change) check() string {
 		}
 		ch.Entry = e
 		if ch.Mask == 0 || ch.Mask&^FieldsAll != 0 {
-			return fmt.Sprintf("%q: mask %#x", string(ch.Path), uint8(ch.Mask))
+			return fmt.Sprintf("%q: invalid field mask %#x", string(ch.Path), uint8(ch.Mask))
 		}
 	case OpDelete:
 	case OpMove:
@@ -181,7 +183,7 @@ func (ch *Change) check() string {
 	return ""
 }
 
-// rollbackCmd checks and does a rollback.
+// rollbackCmd validates and applies a rollback.
 func (c *commit) rollbackCmd(cmd RollbackCmd) (reason string, err error) {
 	if cmd.Path != "" {
 		if err := cmd.Path.Check(); err != nil {
@@ -192,10 +194,10 @@ func (c *commit) rollbackCmd(cmd RollbackCmd) (reason string, err error) {
 		if ok, err := c.holds(Base{Revision: cmd.Target, Hash: cmd.TargetHash}); err != nil {
 			return "", err
 		} else if !ok {
-			return fmt.Sprintf("revision %s with that hash is not in this history", cmd.Target), nil
+			return fmt.Sprintf("revision %s is not in this folder's history or has a different hash", cmd.Target), nil
 		}
 	}
-	if run, ok, err := c.wasDropped(cmd.Target); err != nil || ok {
+	if run, ok, err := c.prunedRange(cmd.Target); err != nil || ok {
 		return run.refusal(cmd.Target), err
 	}
 	return c.rollback(cmd.Path, cmd.Target)
@@ -211,29 +213,29 @@ func (t *txn) tag(e logEntry, c TagCmd) (outcome, error) {
 		return outcome{}, err
 	} else if ok != c.Remove {
 		if ok {
-			return refused("tag %q exists", c.Name), nil
+			return refused("tag %q already exists", c.Name), nil
 		}
-		return refused("no tag %q", c.Name), nil
+		return refused("tag %q does not exist", c.Name), nil
 	}
 	if c.Remove {
 		t.delete(key)
 		return outcome{Outcome: Outcome{Kind: Accepted}}, nil
 	}
-	s, err := reads{t}.state(c.Folder)
+	s, err := reader{t}.state(c.Folder)
 	if err != nil {
 		return outcome{}, err
 	}
 	if c.Revision == 0 || uint64(c.Revision) > s.Revision {
-		return refused("no revision %s", c.Revision), nil
+		return refused("revision %s does not exist", c.Revision), nil
 	}
-	if _, gone, err := (reads{t}).dropped(c.Folder); err != nil {
+	if _, pruned, err := (reader{t}).pruned(c.Folder); err != nil {
 		return outcome{}, err
-	} else if run, ok := gone.run(c.Revision); ok {
+	} else if run, ok := pruned.find(c.Revision); ok {
 		return refused("%s", run.refusal(c.Revision)), nil
 	}
 	t.set(key, packRow(&rowTag{Revision: uint64(c.Revision), Time: e.time, Node: putFixed(e.env.Node)}))
 	return outcome{Outcome: Outcome{Kind: Accepted}}, nil
 }
 
-// stamp is the entry's time.
-func (e logEntry) stamp() time.Time { return fromNanos(e.time) }
+// timestamp returns the time that the leader assigned to the entry.
+func (e logEntry) timestamp() time.Time { return fromNanos(e.time) }

@@ -11,7 +11,7 @@ func (t *txn) folderCmd(e logEntry, c FolderCmd) (outcome, error) {
 	if reason := checkOptions(c.Options); reason != "" {
 		return refused("%s", reason), nil
 	}
-	old, ok, err := reads{t}.folder(c.ID)
+	old, ok, err := reader{t}.folder(c.ID)
 	if err != nil {
 		return outcome{}, err
 	}
@@ -22,35 +22,35 @@ func (t *txn) folderCmd(e logEntry, c FolderCmd) (outcome, error) {
 	switch c.Op {
 	case FolderCreate:
 		if ok || c.ID.IsZero() {
-			return refused("the folder's ID is taken or zero"), nil
+			return refused("folder ID is missing or already in use"), nil
 		}
-		n = Folder{ID: c.ID, Name: c.Name, Created: e.stamp(), CreatedBy: e.env.Node}
+		n = Folder{ID: c.ID, Name: c.Name, Created: e.timestamp(), CreatedBy: e.env.Node}
 	case FolderRemove:
-		n.Removed, old.Options, c.Options = true, nil, nil // nobody can take them away later, to make room
+		n.Removed, old.Options, c.Options = true, nil, nil // options would count against maxFoldersWeight forever
 	case FolderSet:
 		if c.Name != "" {
 			n.Name = c.Name
 		}
 	default:
-		return refused("unknown operation %d on a folder", c.Op), nil
+		return refused("unknown folder operation %d", c.Op), nil
 	}
 	if reason, err := t.checkFolderName(n, old); err != nil || reason != "" {
 		return refused("%s", reason), err
 	}
 	n.Options = mergeOptions(old.Options, c.Options)
 	if len(n.Options) > maxOptions {
-		return refused("over %d options", maxOptions), nil
+		return refused("a folder can have at most %d options", maxOptions), nil
 	}
-	if ok, err := t.roomFor(n, old); err != nil || !ok {
-		return refused("the cluster's folders and their options would take over %d MiB", maxFoldersWeight>>20), err
+	if ok, err := t.folderFits(n, old); err != nil || !ok {
+		return refused("the cluster's folder records and options would exceed the limit of %d MiB", maxFoldersWeight>>20), err
 	}
 	t.set(folderKey(keyFolder, n.ID), packRow(n.row()))
-	out := done
+	out := acceptedOutcome
 	out.Detail = putFixed(n.ID)
 	return out, nil
 }
 
-// weight is about what the record takes in memory, in bytes; 0 for none.
+// weight estimates the record's memory use in bytes. It is 0 for the zero Folder.
 func (f Folder) weight() (sum int) {
 	if !f.ID.IsZero() {
 		sum = 256
@@ -61,20 +61,20 @@ func (f Folder) weight() (sum int) {
 	return sum
 }
 
-// roomFor reports whether a folder's record may take the place of old.
-func (t *txn) roomFor(n, old Folder) (bool, error) {
+// folderFits reports whether replacing old with n stays within maxFoldersWeight.
+func (t *txn) folderFits(n, old Folder) (bool, error) {
 	sum := n.weight() - old.weight()
 	if sum <= 0 {
 		return true, nil
 	}
-	all, err := reads{t}.folders()
+	all, err := reader{t}.folders()
 	for _, f := range all {
 		sum += f.weight()
 	}
 	return sum <= maxFoldersWeight, err
 }
 
-// checkFolderName says why n cannot have its name.
+// checkFolderName returns the reason why n.Name cannot be used, or "".
 func (t *txn) checkFolderName(n, old Folder) (string, error) {
 	if n.Removed || n.Name == old.Name && n.ID == old.ID {
 		return "", nil
@@ -85,13 +85,13 @@ func (t *txn) checkFolderName(n, old Folder) (string, error) {
 	if err := t.flush(); err != nil {
 		return "", err
 	}
-	all, err := reads{t.db}.folders()
+	all, err := reader{t.db}.folders()
 	if err != nil {
 		return "", err
 	}
 	for _, f := range all {
 		if f.ID != n.ID && !f.Removed && f.Name == n.Name {
-			return fmt.Sprintf("a folder %q exists", n.Name), nil
+			return fmt.Sprintf("a folder named %q already exists", n.Name), nil
 		}
 	}
 	return "", nil
@@ -99,26 +99,26 @@ func (t *txn) checkFolderName(n, old Folder) (string, error) {
 
 func checkOptions(o map[string]string) string {
 	if len(o) > maxOptions {
-		return fmt.Sprintf("over %d options", maxOptions)
+		return fmt.Sprintf("a folder can have at most %d options", maxOptions)
 	}
 	for k, v := range o {
 		if k == "" || len(k) > maxOptionName || len(v) > maxOptionValue {
-			return "an option's name or value is empty or too long"
+			return "option name is empty, or its name or value is too long"
 		}
 	}
 	if v := o[optionConflicts]; v != "" && v != "copy" && v != conflictsHistory {
-		return fmt.Sprintf("conflicts=%s: want copy or history", v)
+		return fmt.Sprintf("invalid option conflicts=%s: use copy or history", v)
 	}
 	if v := o[OptionMerge]; v != "" && v != "none" && v != MergeText {
-		return fmt.Sprintf("%s=%s: want none or %s", OptionMerge, v, MergeText)
+		return fmt.Sprintf("invalid option %s=%s: use none or %s", OptionMerge, v, MergeText)
 	}
 	return ""
 }
 
-// mergeOptions returns old with the options of n; an empty value removes one.
-func mergeOptions(old, n map[string]string) map[string]string {
+// mergeOptions returns a copy of old with updates applied. An empty value removes an option.
+func mergeOptions(old, updates map[string]string) map[string]string {
 	out := maps.Clone(old)
-	for k, v := range n {
+	for k, v := range updates {
 		if v == "" {
 			delete(out, k)
 			continue

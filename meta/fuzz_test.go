@@ -28,7 +28,7 @@ func FuzzDecodeCommand(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if _, err := skim(b[2:]); err != nil { // which short ones are spared
+		if _, err := prescan(b[2:]); err != nil { // which short ones are spared
 			t.Fatal(err)
 		}
 		again, err := encodeCommand(c)
@@ -86,11 +86,11 @@ func FuzzVersionRow(f *testing.F) {
 	f.Add(v.encode())
 	f.Add(version{Version: Version{Entry: link("x")}}.encode())
 	f.Add(version{}.encode())
-	f.Add(version{gap: true, parted: true, since: 1, wasDir: 0o701}.encode())
+	f.Add(version{gap: true, discontinuous: true, gapStart: 1, wasDir: 0o701}.encode())
 	f.Add(v.hide().encode())
 	f.Add(version{Version: Version{Entry: link("x")}}.hide().encode())
 	f.Add([]byte("\x01X\x00000\x00\x00")) // an absence with a target that is empty
-	f.Add(version{gap: true, Version: Version{Revision: 1}, came: "b", cameAt: 1}.encode())
+	f.Add(version{gap: true, Version: Version{Revision: 1}, gapMoveFrom: "b", gapMoveRev: 1}.encode())
 	f.Add([]byte("\x02\x00\x00\x02\x00\x00\x00\x00\x00\x00\x00")) // a gap that was reached from a path without a name
 	f.Fuzz(func(t *testing.T, b []byte) {
 		v, err := decodeVersion("a", 1, b)
@@ -111,7 +111,7 @@ func FuzzRows(f *testing.F) {
 	f.Add(packRow(&rowOutcomePage{changeRows([]ChangeOutcome{{Proposed: "a", Path: "b"}})}))
 	f.Add(packRow(Folder{Name: "n", Options: map[string]string{"a": "b"}}.row()))
 	f.Add(packRow(&rowState{Revision: 9, Files: 2}))
-	f.Add(packRow(&rowDropped{Ranges: packRanges(dropped{{2, 3}, {7, 7}}), Under: []uint64{2, 5}}))
+	f.Add(packRow(&rowPruned{Ranges: packRanges(prunedSet{{2, 3}, {7, 7}}), Pending: []uint64{2, 5}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, _ = decodeCommit(nodeFolder, 1, b)
 		_, _ = decodeConflict(nodeFolder, 1, b)
@@ -125,7 +125,7 @@ func FuzzRows(f *testing.F) {
 		for _, v := range []any{new(rowState), new(rowLane), new(rowCluster), new(rowSession)} {
 			_ = unpackRow(b, v)
 		}
-		if w := new(rowDropped); unpackRow(b, w) == nil {
+		if w := new(rowPruned); unpackRow(b, w) == nil {
 			if d, err := unpackRanges(w.Ranges); err == nil && len(d) > 0 && !slices.Equal(packRanges(d), w.Ranges) {
 				t.Fatalf("%v are ranges %v", w.Ranges, d)
 			}

@@ -146,7 +146,7 @@ func TestTheChainHoldsWhatDecides(t *testing.T) {
 	moved.moved, unseen.unseen, copied.copied = true, true, true
 	seen := make(map[id.Digest]bool)
 	for _, v := range []version{v, moved, unseen, copied} {
-		e := newEffects()
+		e := newEffectsHasher()
 		e.add(&v)
 		sum, _ := e.sum()
 		seen[sum] = true
@@ -272,7 +272,7 @@ func stampedView(t *testing.T, times []time.Time) (*View, id.Folder, *countReads
 	}
 	v := newView(oneDB{db})
 	count := &countReads{Reader: v.d.r}
-	v.d = reads{count}
+	v.d = reader{count}
 	return v, f, count
 }
 

@@ -6,32 +6,32 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// The first byte of each key of the store. Paths hold no NUL, so path, NUL,
-// inverted revision sorts by path and then newest first.
+// Key prefixes. Each comment gives the rest of the key and the value. Paths cannot contain NUL,
+// so version keys sort by path and then from newest to oldest.
 const (
-	keyApplied  = 'a' // -> applied index, 8 bytes
-	keyCluster  = 'c' // -> rowCluster
-	keyFolder   = 'f' // folder -> rowFolder
-	keyState    = 'h' // folder -> rowState: its head
-	keyVersion  = 'v' // folder path NUL ^revision -> version row
-	keyRevision = 'r' // folder revision path -> nothing
-	keyCommit   = 'C' // folder revision -> rowCommit
-	keyTime     = 't' // folder level revision -> earliest and latest stamp of the block that ends there
-	keyConflict = 'x' // folder number -> rowConflict
-	keyOpen     = 'y' // folder path -> rowOpen: its open records
-	keyTag      = 'T' // folder name -> rowTag
-	keyDropped  = 'd' // folder -> rowDropped
-	keyNode     = 'n' // node -> rowNode
-	keySession  = 's' // node -> rowSession
-	keyLane     = 'l' // node lane -> rowLane
-	keyOutcome  = 'o' // node lane sequence -> rowOutcome; node lane sequence page -> rowOutcomePage
-	keyPart     = 'p' // node lane part -> part of a body under way
-	keyInvite   = 'i' // hash -> rowInvite
-	keyWas      = 'w' // node -> rowWas: the identities that it had before
-	keyLost     = 'L' // node -> rowNode: members that a recovery left out
+	keyApplied   = 'a' // -> applied index, 8 bytes
+	keyCluster   = 'c' // -> rowCluster
+	keyFolder    = 'f' // folder -> rowFolder
+	keyState     = 'h' // folder -> rowState
+	keyVersion   = 'v' // folder path NUL ^revision -> version row
+	keyRevision  = 'r' // folder revision path -> empty (the revision index)
+	keyCommit    = 'C' // folder revision -> rowCommit
+	keyTime      = 't' // folder level revision -> timeRange of the block ending at revision
+	keyConflict  = 'x' // folder number -> rowConflict
+	keyOpen      = 'y' // folder path -> rowOpen
+	keyTag       = 'T' // folder name -> rowTag
+	keyPruned    = 'd' // folder -> rowPruned
+	keyNode      = 'n' // node -> wireNode
+	keySession   = 's' // node -> rowSession
+	keyLane      = 'l' // node lane -> rowLane
+	keyOutcome   = 'o' // node lane sequence -> rowOutcome; node lane sequence page -> rowOutcomePage
+	keyPart      = 'p' // node lane part -> part of an incomplete body
+	keyInvite    = 'i' // hash -> rowInvite
+	keyFormerIDs = 'w' // node -> rowFormerIDs
+	keyLost      = 'L' // node -> wireNode of a member removed by a recovery
 )
 
-// isRecord reports whether a row is one of those that WatchRecords tells of.
+// isRecord reports whether writing key should wake WatchRecords watchers.
 func isRecord(key string) bool {
 	switch key[0] {
 	case keyCluster, keyFolder, keyNode, keySession:
@@ -50,7 +50,7 @@ func appendFolderKey(b []byte, kind byte, f id.Folder) []byte {
 	return append(append(b, kind), f[:]...)
 }
 
-// versionPrefix is what the keys of all versions of exactly p start with.
+// versionPrefix returns the key prefix of the versions of p, excluding its descendants.
 func versionPrefix(f id.Folder, p id.Path) []byte {
 	return appendVersionPrefix(make([]byte, 0, 1+len(f)+len(p)+1+8), f, p)
 }
@@ -59,13 +59,13 @@ func appendVersionPrefix(b []byte, f id.Folder, p id.Path) []byte {
 	return append(append(appendFolderKey(b, keyVersion, f), p...), 0)
 }
 
-// versionKey sorts the newer before the older.
+// versionKey inverts r so that newer versions sort first.
 func versionKey(f id.Folder, p id.Path, r id.Revision) []byte {
 	return appendUint64(versionPrefix(f, p), ^uint64(r))
 }
 
-// versionBelow is what the keys of all versions strictly below dir start with.
-func versionBelow(f id.Folder, dir id.Path) []byte {
+// descendantsPrefix returns the key prefix of the versions of all paths below dir.
+func descendantsPrefix(f id.Folder, dir id.Path) []byte {
 	k := folderKey(keyVersion, f)
 	if dir == "" {
 		return k
@@ -73,7 +73,7 @@ func versionBelow(f id.Folder, dir id.Path) []byte {
 	return append(append(k, dir...), '/')
 }
 
-// parseVersionKey is the inverse of versionKey, for a key of this kind.
+// parseVersionKey is the inverse of versionKey. It does not check the prefix byte.
 func parseVersionKey(k []byte) (id.Path, id.Revision, bool) {
 	if len(k) < 17+1+9 || k[len(k)-9] != 0 {
 		return "", 0, false
@@ -115,7 +115,7 @@ func outcomeKey(n id.Node, lane id.Folder, s id.Sequence) []byte {
 	return appendUint64(laneKey(keyOutcome, n, lane), uint64(s))
 }
 
-// pageKey is the key of a page of the outcome with that key.
+// pageKey returns the key of one page of an outcome, given the outcome's key.
 func pageKey(outcome []byte, page int) []byte {
 	return appendUint64(outcome[:len(outcome):len(outcome)], uint64(page))
 }

@@ -153,7 +153,7 @@ func TestParts(t *testing.T) {
 		t.Fatalf("%+v %v", tot, err)
 	}
 	n := 0
-	if err := (reads{w.db}).prefix([]byte{keyPart}, func(_, _ []byte) error { n++; return nil }); err != nil || n != 0 {
+	if err := (reader{w.db}).prefix([]byte{keyPart}, func(_, _ []byte) error { n++; return nil }); err != nil || n != 0 {
 		t.Errorf("%d parts left, %v", n, err)
 	}
 	w.checkInvariants()
@@ -216,7 +216,7 @@ func TestPartsOfAnEndedSession(t *testing.T) {
 	if h := w.head(); h.Revision != 1 {
 		t.Fatalf("head %s", h.Revision)
 	}
-	if err := (reads{w.db}).prefix([]byte{keyPart}, func(k, _ []byte) error { return fmt.Errorf("part %x is left", k) }); err != nil {
+	if err := (reader{w.db}).prefix([]byte{keyPart}, func(k, _ []byte) error { return fmt.Errorf("part %x is left", k) }); err != nil {
 		t.Error(err)
 	}
 }

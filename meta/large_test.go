@@ -267,7 +267,7 @@ func (w *world) checkPathsTo(t rapid.TB) {
 			}
 		}
 	}
-	d := reads{w.db}
+	d := reader{w.db}
 	if err := d.prefix(folderKey(keyVersion, w.folder), func(k, b []byte) error {
 		p, r, _ := parseVersionKey(k)
 		v, err := decodeVersion(p, r, b)

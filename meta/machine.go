@@ -7,9 +7,9 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
-// DBs gives the store that counts now. Each Acquire is released once. It is
-// called anew for every batch and view, so a restore may put another store in
-// place; Reload must follow.
+// DBs provides the current database. The Machine calls Acquire for every batch and view and
+// calls release exactly once, so a snapshot restore can swap the database in between.
+// Machine.Reload must be called after a swap.
 type DBs interface {
 	Acquire() (db *kv.DB, release func())
 }
@@ -21,30 +21,31 @@ type DBs interface {
 type Machine struct {
 	dbs DBs
 	log *slog.Logger
-	// limit is the size of a batch of effects: maxBatch, but for tests.
+	// limit is the write batch size in bytes. It is maxBatch except in tests.
 	limit int
-	// Pruned, where it is set before the first apply, is called after each batch of a prune, while its entry is
-	// not done: the node that has the machine can be killed there by a test. An error is one of Apply.
+	// AfterPruneBatch, if set, is called after each batch that a prune writes, before the log
+	// entry is complete. Crash tests use it as a failpoint. Apply returns its error. It must be
+	// set before the first Apply.
 	Pruned func() error
 
-	// mu guards what follows.
+	// mu guards the fields below.
 	mu       sync.Mutex
 	applied  uint64
-	broken   error                  // the first error of an apply: the machine stays broken
-	watchers map[chan struct{}]bool // true: of records only
-	results  [keptResults]result    // by index modulo their number
+	broken   error                  // first apply error; sticky until Reload
+	watchers map[chan struct{}]bool // true for WatchRecords watchers
+	results  [maxResults]result     // ring buffer indexed by log index
 }
 
-// keptResults is how many results are kept for Result.
-const keptResults = 1024
+// maxResults is the number of recent results available through Result.
+const maxResults = 1024
 
 type result struct {
 	index   uint64
 	outcome Outcome
 }
 
-// NewMachine opens the state machine on the current store and removes what a
-// crash left of a commit under way.
+// NewMachine opens the state machine on the current database and removes any partial commit
+// left by a crash. log may be nil.
 func NewMachine(dbs DBs, log *slog.Logger) (*Machine, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -56,22 +57,22 @@ func NewMachine(dbs DBs, log *slog.Logger) (*Machine, error) {
 	return m, nil
 }
 
-// AppliedIndex is the index of the newest entry that was applied.
+// AppliedIndex returns the index of the last applied log entry.
 func (m *Machine) AppliedIndex() uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.applied
 }
 
-// View returns a consistent read of the state. The caller closes it.
+// View returns a consistent snapshot of the state. The caller must close it.
 func (m *Machine) View() *View { return newView(m.dbs) }
 
-// Watch returns a channel that holds a token whenever a batch has changed
-// something since the last receive. cancel ends it; the channel is not closed.
+// Watch returns a channel that is signalled after entries are applied. Signals are coalesced.
+// cancel stops them but does not close the channel.
 func (m *Machine) Watch() (ch <-chan struct{}, cancel func()) { return m.watch(false) }
 
-// WatchRecords is Watch for who waits for the cluster's own records alone: members, their
-// sessions, folders. A commit of files changes none of them.
+// WatchRecords is like Watch but signals only changes to cluster, member, session and folder
+// records. File commits do not trigger it.
 func (m *Machine) WatchRecords() (ch <-chan struct{}, cancel func()) { return m.watch(true) }
 
 func (m *Machine) watch(records bool) (ch <-chan struct{}, cancel func()) {
@@ -86,7 +87,8 @@ func (m *Machine) watch(records bool) (ch <-chan struct{}, cancel func()) {
 	}
 }
 
-// notify gives every watcher a token, those of records only if one has changed. mu is held.
+// notify signals the watchers. WatchRecords watchers are included only if records is true. The
+// caller must hold m.mu.
 func (m *Machine) notify(records bool) {
 	for c, only := range m.watchers {
 		if only && !records {
@@ -99,24 +101,25 @@ func (m *Machine) notify(records bool) {
 	}
 }
 
-// Result returns what became of the entry at a log index, if it was one of the
-// newest that this process applied and ended a proposal. A refusal for a fenced
-// session, a gap or a reused sequence is found only here: it has no place in the
-// lane. It is Brief: View.Outcome has what became of each change.
+// Result returns the brief outcome of the proposal that the entry at index completed. Only
+// entries recently applied by this process are available. Refusals for a fenced session, a
+// sequence gap or a reused sequence number are not stored, so this is the only way to read
+// them. Use View.Outcome for per-change results.
 func (m *Machine) Result(index uint64) (Outcome, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	r := m.results[index%keptResults]
+	r := m.results[index%maxResults]
 	if r.index != index || index == 0 {
 		return Outcome{}, false
 	}
 	return r.outcome, true
 }
 
-// Apply applies one log entry. An error means that this node must stop: the
-// entry was made by a newer version (ErrNewer), is damaged, or the store failed.
-// A command that cannot be done has an Outcome instead. An empty entry only moves
-// the applied index on; an index already applied is left out.
+// Apply applies one log entry. An empty entry only advances the applied index, and an entry
+// that was already applied is ignored.
+//
+// An invalid command produces a Refused outcome, not an error. An error means that the entry is
+// too new (ErrNewer) or corrupt, or that the store failed, and the node must stop.
 func (m *Machine) Apply(index uint64, entry []byte) error {
 	return m.ApplyBatch([]IndexedEntry{{Index: index, Data: entry}})
 }

@@ -10,22 +10,24 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// outcome is what a lane stores for a sequence.
+// outcome extends Outcome with the stored fields that only this package uses.
 type outcome struct {
 	Outcome
-	// head is the folder's head after the proposal was judged.
+	// head is the folder's head after the proposal was applied.
 	head Base
-	// dirs are the directories that it has moved, by their new names.
+	// dirs holds the directories that the proposal moved, keyed by new path.
 	dirs map[id.Path]movedDir
-	// pages is how many rows of their own hold Changes; 0 if the outcome's row does.
+	// pages is the number of separate rows that hold Changes, or 0 if they are stored inline.
 	pages int
 }
 
-// pageWeight is the weight from which what became of a proposal's changes is cut into pages. One value of many megabytes
-// is a block of that size in the store, which is read for each of the small rows beside it.
+// pageWeight is the weight at which an outcome's changes are split into pages. A multi-megabyte
+// value would become one storage block, which every read of a neighbouring row would have to
+// load.
 const pageWeight = 64 << 10
 
-// weight is about what x takes in memory with its indexes, in bytes. The rules depend on it: see earlier.go.
+// weight estimates the memory use of x and its indexes in bytes. The conflict rules depend on
+// the result, so changing the formula requires a new RulesVersion.
 func (x ChangeOutcome) weight() int { return 256 + len(x.Proposed) + len(x.Path) + len(x.BasePath) }
 
 func weightOf(changes []ChangeOutcome) (sum int) {
@@ -35,7 +37,7 @@ func weightOf(changes []ChangeOutcome) (sum int) {
 	return sum
 }
 
-// weight is about what d takes in memory, in bytes.
+// weight estimates the memory use of d in bytes.
 func (d movedDir) weight() int { return 256 + len(d.name) + len(d.at) + len(d.origin) }
 
 func (o *outcome) addDir(d movedDir) {
@@ -45,30 +47,31 @@ func (o *outcome) addDir(d movedDir) {
 	o.dirs[d.name] = d
 }
 
-// firstPage is how many of the changes make a page.
-func firstPage(changes []ChangeOutcome) (n int) {
+// firstPageLen returns the number of leading changes that form one page.
+func firstPageLen(changes []ChangeOutcome) (n int) {
 	for weight := 0; n < len(changes) && weight < pageWeight; n++ {
 		weight += changes[n].weight()
 	}
 	return n
 }
 
-// setOutcome stores the outcome of the entry under way. Its pages go to the store at once, after the complete entries:
-// nobody sees them before the outcome's row counts them, and after a crash the entry writes the same ones again.
+// setOutcome stores the outcome of the current entry. Pages are written directly to the store.
+// They are unreachable until the outcome row is written, and replaying the entry after a crash
+// rewrites them identically.
 func (t *txn) setOutcome(env Envelope, o outcome) error {
 	key := outcomeKey(env.Node, env.Lane, env.Sequence)
-	if firstPage(o.Changes) < len(o.Changes) {
+	if firstPageLen(o.Changes) < len(o.Changes) {
 		if err := t.flush(); err != nil {
 			return err
 		}
 		b := newSpillBatch(t.db, t.limit)
 		var err error
 		for ; len(o.Changes) > 0 && err == nil; o.pages++ {
-			n := firstPage(o.Changes)
+			n := firstPageLen(o.Changes)
 			b.set(pageKey(key, o.pages), packRow(&rowOutcomePage{changeRows(o.Changes[:n])}))
-			o.Changes, err = o.Changes[n:], b.pause()
+			o.Changes, err = o.Changes[n:], b.flushIfFull()
 		}
-		if err := b.end(err); err != nil {
+		if err := b.finish(err); err != nil {
 			return err
 		}
 	}
@@ -76,13 +79,15 @@ func (t *txn) setOutcome(env Envelope, o outcome) error {
 	return nil
 }
 
-// fewOutcomes is up to how many outcomes are deleted by their numbers: to look which there are ends the batch.
-const fewOutcomes = 64
+// maxPointDeletes is the number of outcomes up to which deleteOutcomes avoids a range scan,
+// which would flush the batch.
+const maxPointDeletes = 64
 
-// deleteOutcomes forgets those of a lane from first to last. A lane may have left any amount of numbers out.
+// deleteOutcomes deletes a lane's outcomes from first to last inclusive. The range can be huge
+// and sparse after a sequence gap.
 func (t *txn) deleteOutcomes(n id.Node, lane id.Folder, first, last id.Sequence) (err error) {
-	if last >= first && last-first >= fewOutcomes {
-		return reads{t}.each(outcomeKey(n, lane, first), outcomeKey(n, lane, last+1), func(k, _ []byte) error {
+	if last >= first && last-first >= maxPointDeletes {
+		return reader{t}.each(outcomeKey(n, lane, first), outcomeKey(n, lane, last+1), func(k, _ []byte) error {
 			t.delete(k)
 			return nil
 		})
@@ -93,9 +98,9 @@ func (t *txn) deleteOutcomes(n id.Node, lane id.Folder, first, last id.Sequence)
 	return err
 }
 
-// deleteOutcome forgets an outcome, if there is one.
+// deleteOutcome deletes an outcome and its pages, if it exists.
 func (t *txn) deleteOutcome(n id.Node, lane id.Folder, s id.Sequence) error {
-	o, _, err := reads{t}.briefOutcome(n, lane, s)
+	o, _, err := reader{t}.briefOutcome(n, lane, s)
 	key := outcomeKey(n, lane, s)
 	for i := range o.pages {
 		t.delete(pageKey(key, i))
@@ -104,13 +109,14 @@ func (t *txn) deleteOutcome(n id.Node, lane id.Folder, s id.Sequence) error {
 	return err
 }
 
-func (d reads) outcome(n id.Node, lane id.Folder, s id.Sequence) (outcome, bool, error) {
+func (d reader) outcome(n id.Node, lane id.Folder, s id.Sequence) (outcome, bool, error) {
 	o, _, ok, err := d.outcomeUpTo(n, lane, s, math.MaxInt)
 	return o, ok, err
 }
 
-// outcomeUpTo reads an outcome and its weight. Where that is over room it stops, and o is not whole.
-func (d reads) outcomeUpTo(n id.Node, lane id.Folder, s id.Sequence, room int) (o outcome, weight int, ok bool, err error) {
+// outcomeUpTo reads an outcome and returns its weight. It stops once the weight exceeds limit,
+// in which case o may be incomplete.
+func (d reader) outcomeUpTo(n id.Node, lane id.Folder, s id.Sequence, limit int) (o outcome, weight int, ok bool, err error) {
 	key := outcomeKey(n, lane, s)
 	b, ok, err := d.r.Get(key)
 	if err != nil || !ok {
@@ -121,27 +127,27 @@ func (d reads) outcomeUpTo(n id.Node, lane id.Folder, s id.Sequence, room int) (
 	for _, d := range o.dirs {
 		weight += d.weight()
 	}
-	for i := 0; i < o.pages && weight <= room && err == nil; i++ {
+	for i := 0; i < o.pages && weight <= limit && err == nil; i++ {
 		var page rowOutcomePage
 		if ok, err = d.row(pageKey(key, i), &page); err == nil && !ok {
 			err = fmt.Errorf("%w: page %d of the outcome of proposal %s is missing", ErrDamaged, i, s)
 		}
-		if had := len(o.Changes); err == nil {
+		if start := len(o.Changes); err == nil {
 			o.Changes, err = appendChanges(o.Changes, page.Changes)
-			weight += weightOf(o.Changes[had:])
+			weight += weightOf(o.Changes[start:])
 		}
 	}
 	return o, weight, err == nil, err
 }
 
-// briefOutcome does not read what became of each change, which can take many megabytes.
-func (d reads) briefOutcome(n id.Node, lane id.Folder, s id.Sequence) (outcome, bool, error) {
+// briefOutcome reads an outcome without its Changes, which can take many megabytes.
+func (d reader) briefOutcome(n id.Node, lane id.Folder, s id.Sequence) (outcome, bool, error) {
 	b, ok, err := d.r.Get(outcomeKey(n, lane, s))
 	if err != nil || !ok {
 		return outcome{}, false, err
 	}
 	head := min(1, len(b))
-	if before, _, after, ok := aroundChanges(b[head:]); ok {
+	if before, _, after, ok := splitChanges(b[head:]); ok {
 		b = slices.Concat(b[:head], before, []byte{0x90}, after)
 	}
 	o, err := decodeOutcome(s, b)
@@ -153,7 +159,7 @@ func (o outcome) row() *rowOutcome {
 		Changes: changeRows(o.Changes), Detail: o.Detail, Head: uint64(o.head.Revision), HeadHash: putFixed(o.head.Hash), Pages: uint32(o.pages)}
 	for _, name := range slices.Sorted(maps.Keys(o.dirs)) {
 		d := o.dirs[name]
-		w.Moved = append(w.Moved, rowMovedDir{bin(d.name), bin(d.at), bin(d.origin), uint64(d.seen), uint64(d.until)})
+		w.Moved = append(w.Moved, rowMovedDir{bytesOrNil(d.name), bytesOrNil(d.at), bytesOrNil(d.origin), uint64(d.seen), uint64(d.until)})
 	}
 	return w
 }
@@ -161,13 +167,13 @@ func (o outcome) row() *rowOutcome {
 func changeRows(changes []ChangeOutcome) (rows []rowChangeOutcome) {
 	rows = slices.Grow(rows, len(changes))
 	for _, c := range changes {
-		rows = append(rows, rowChangeOutcome{bin(c.Proposed), uint8(c.Kind), bin(c.Path), uint64(c.Base.Own),
-			uint64(c.Base.Revision), putFixed(c.Base.Hash), c.Conflict, bin(c.BasePath), uint8(c.role)})
+		rows = append(rows, rowChangeOutcome{bytesOrNil(c.Proposed), uint8(c.Kind), bytesOrNil(c.Path), uint64(c.Base.Own),
+			uint64(c.Base.Revision), putFixed(c.Base.Hash), c.Conflict, bytesOrNil(c.BasePath), uint8(c.role)})
 	}
 	return rows
 }
 
-// decodeOutcome reads an outcome's own row.
+// decodeOutcome decodes an outcome row, excluding its pages.
 func decodeOutcome(s id.Sequence, b []byte) (o outcome, err error) {
 	w := new(rowOutcome)
 	if err := unpackRow(b, w); err != nil {

@@ -30,7 +30,7 @@ func inVain(weight int) (all []Change) {
 // outcomeRows counts the rows of a node's outcomes in the folder, and the bytes of the longest.
 func (w *world) outcomeRows(n id.Node) (rows, longest int) {
 	w.t.Helper()
-	if err := (reads{w.db}).prefix(laneKey(keyOutcome, n, w.folder), func(_, b []byte) error {
+	if err := (reader{w.db}).prefix(laneKey(keyOutcome, n, w.folder), func(_, b []byte) error {
 		rows, longest = rows+1, max(longest, len(b))
 		return nil
 	}); err != nil {
@@ -56,7 +56,7 @@ func TestOutcomeInPages(t *testing.T) {
 	}
 	b2 := id.Node{0xb2}
 	w.must(w.replace(nodeA, nodeB, b2))
-	moved, _, err := reads{w.db}.outcome(b2, w.folder, o.Sequence)
+	moved, _, err := reader{w.db}.outcome(b2, w.folder, o.Sequence)
 	if rows, _ := w.outcomeRows(nodeB); err != nil || rows != 0 || !reflect.DeepEqual(moved.Changes, o.Changes) {
 		t.Errorf("%d rows stay, %d changes came along: %v", rows, len(moved.Changes), err)
 	}

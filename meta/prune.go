@@ -7,42 +7,43 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
-// LevelPrune is the feature level from which on revisions can be dropped.
+// LevelPrune is the feature level that introduced PruneCmd.
 const LevelPrune uint32 = 2
 
-// prune drops revisions: the versions go that no kept revision shows. Headers, hashes and
-// times stay. What it writes before the entry ends are removals that change no kept
-// revision, and the note that makes views count the revisions as dropped.
+// prune marks revisions as pruned and deletes the versions that are not visible at any retained
+// revision. The deletions reach the store before the log entry completes. That is safe because
+// they change no retained revision, and each batch includes a marker that makes views treat the
+// revisions as pruned.
 func (t *txn) prune(e logEntry, c PruneCmd) (outcome, error) {
 	cluster := new(rowCluster)
-	if _, err := (reads{t}).row([]byte{keyCluster}, cluster); err != nil {
+	if _, err := (reader{t}).row([]byte{keyCluster}, cluster); err != nil {
 		return outcome{}, err
 	}
 	if cluster.Level < LevelPrune || cluster.Level < LevelSweep && (c.Later || c.Until != Position{}) {
 		return refused(ReasonUnsupported), nil
 	}
 	if c.Folder != e.env.Lane || c.Folder.IsZero() {
-		return refused("a prune belongs into its folder's lane"), nil
+		return refused("a prune command must be proposed in its folder's lane"), nil
 	}
 	if len(c.Until.Path) > id.MaxPath {
-		return refused("a prune up to a path that is too long"), nil
+		return refused("the path in the prune command is too long"), nil
 	}
-	if f, ok, err := (reads{t}).folder(c.Folder); err != nil {
+	if f, ok, err := (reader{t}).folder(c.Folder); err != nil {
 		return outcome{}, err
 	} else if !ok || f.Removed {
 		return refused("unknown or removed folder"), nil
 	} else if f.Options[OptionRetention] != c.Policy {
-		return refused("the folder's retention policy has changed meanwhile"), nil
+		return refused("the folder's retention policy has changed since the prune was planned"), nil
 	}
 	if err := t.flush(); err != nil {
 		return outcome{}, err
 	}
-	d := reads{t.db}
+	d := reader{t.db}
 	s, err := d.state(c.Folder)
 	if err != nil {
 		return outcome{}, err
 	}
-	was, now, err := d.afterPrune(c, s)
+	before, after, err := d.planPrune(c, s)
 	if err != nil {
 		return outcome{}, err
 	}
@@ -51,7 +52,7 @@ func (t *txn) prune(e logEntry, c PruneCmd) (outcome, error) {
 		return outcome{}, err
 	}
 	out := outcome{Outcome: Outcome{Kind: Unchanged}, head: Base{Revision: id.Revision(s.Revision), Hash: hash.Prefix()}}
-	changed, err := t.drop(c, was, now)
+	changed, err := t.applyPrune(c, before, after)
 	if err != nil {
 		return outcome{}, err
 	}
@@ -61,69 +62,71 @@ func (t *txn) prune(e logEntry, c PruneCmd) (outcome, error) {
 	return out, t.dropIters()
 }
 
-// drop takes a folder from some dropped revisions to others, and removes the versions that c says.
-func (t *txn) drop(c PruneCmd, was, now dropped) (changed bool, err error) {
-	left, err := reads{t.db}.unswept(c.Folder)
+// applyPrune stores the folder's new pruned set and runs or defers the sweep as c requests.
+func (t *txn) applyPrune(c PruneCmd, before, after prunedSet) (changed bool, err error) {
+	deferred, err := reader{t.db}.unswept(c.Folder)
 	if err != nil {
 		return false, err
 	}
-	p := pruning{t: t, folder: c.Folder, gone: now, note: packDropped(was, now, left)}
-	for _, run := range now {
-		first, ok := was.firstNew(run)
+	p := sweeper{t: t, folder: c.Folder, pruned: after, marker: packPruned(before, after, deferred)}
+	for _, run := range after {
+		first, ok := before.firstNew(run)
 		if !ok {
 			continue
 		}
 		if changed = true; c.Later {
-			left = left.with(afterDrop(run, first))
-		} else if err := p.sweep(afterDrop(run, first)); err != nil {
+			deferred = deferred.union(sweepRangeFor(run, first))
+		} else if err := p.sweep(sweepRangeFor(run, first)); err != nil {
 			return false, err
 		}
 	}
-	part, left := left.cut(c.Until)
-	if !part.none() {
+	part, deferred := deferred.split(c.Until)
+	if !part.empty() {
 		changed, err = true, p.sweep(part)
 	}
 	if changed {
-		t.set(folderKey(keyDropped, c.Folder), packDropped(now, nil, left))
+		t.set(folderKey(keyPruned, c.Folder), packPruned(after, nil, deferred))
 	}
 	return changed, err
 }
 
-// afterPrune returns what was dropped before c, and with it: all that it names but the head
-// and what is kept for ever. A prune that a crash has broken off counts as done.
-func (d reads) afterPrune(c PruneCmd, s rowState) (was, now dropped, err error) {
-	was, broken, err := d.dropped(c.Folder)
+// planPrune returns the pruned set before and after c. The head and protected revisions are
+// excluded. Revisions from a prune that was interrupted by a crash are included in the new set.
+func (d reader) planPrune(c PruneCmd, s rowState) (before, after prunedSet, err error) {
+	before, interrupted, err := d.pruned(c.Folder)
 	if err != nil || s.Revision < 2 {
-		return was, was, err
+		return before, before, err
 	}
-	kept, err := d.keptForever(c.Folder, s, was)
+	protected, err := d.protectedRevisions(c.Folder, s, before)
 	if err != nil {
 		return nil, nil, err
 	}
-	drop := join(c.Drop...).within(1, id.Revision(s.Revision)-1, kept)
-	return was, join(append(drop, broken...)...), nil
+	drop := mergeRanges(c.Drop...).clip(1, id.Revision(s.Revision)-1, protected)
+	return before, mergeRanges(append(drop, interrupted...)...), nil
 }
 
-// Staying returns the revisions that no PruneCmd drops now, beside the head: tags and open
-// conflicts need them. They are in no order, and some may come twice.
+// ProtectedRevisions returns the revisions that cannot be pruned because tags or open conflicts
+// need them. The result is unsorted and may contain duplicates. The head is never pruned
+// either.
 func (v *View) Staying(f id.Folder) ([]id.Revision, error) {
 	s, err := v.d.state(f)
 	if err != nil {
 		return nil, err
 	}
-	gone, err := v.dropped(f)
+	pruned, err := v.pruned(f)
 	if err != nil {
 		return nil, err
 	}
-	return v.d.keptForever(f, s, gone)
+	return v.d.protectedRevisions(f, s, pruned)
 }
 
-// keptForever returns the revisions that tags and open conflicts need, gone being those that
-// were dropped: a version that one of them made is there as long as it is shown after the run.
-func (d reads) keptForever(f id.Folder, s rowState, gone dropped) (out []id.Revision, err error) {
+// protectedRevisions implements View.ProtectedRevisions. A needed revision that is already
+// pruned is replaced by the next retained one, which is what keeps its remaining versions
+// alive.
+func (d reader) protectedRevisions(f id.Folder, s rowState, pruned prunedSet) (out []id.Revision, err error) {
 	defer func() {
 		for i, r := range out {
-			if run, ok := gone.run(r); ok {
+			if run, ok := pruned.find(r); ok {
 				out[i] = run.Last + 1
 			}
 		}
@@ -144,20 +147,20 @@ func (d reads) keptForever(f id.Folder, s rowState, gone dropped) (out []id.Revi
 		}
 		for _, n := range o.Numbers {
 			x, ok, err := d.conflict(f, n)
-			if err != nil || !ok || n > s.Conflicts { // that is of a commit under way, as are those after it
+			if err != nil || !ok || n > s.Conflicts { // this and later records belong to an incomplete commit
 				return err
 			}
 			out = append(out, x.Base, x.Winner, x.Loser)
-			by := func(r id.Revision) { out = append(out, r) }
+			protect := func(r id.Revision) { out = append(out, r) }
 			for _, r := range []id.Revision{x.Base, x.Winner} {
-				if _, err := d.line(f, x.Path, r, id.Revision(s.Revision), gone, by); err != nil {
+				if _, err := d.ancestorAt(f, x.Path, r, id.Revision(s.Revision), pruned, protect); err != nil {
 					return err
 				}
 			}
-			if _, err := d.line(f, x.CopyPath, x.Loser, id.Revision(s.Revision), gone, by); err != nil {
+			if _, err := d.ancestorAt(f, x.CopyPath, x.Loser, id.Revision(s.Revision), pruned, protect); err != nil {
 				return err
 			}
-			if x.Hidden { // and what its author has made of it since
+			if x.Hidden { // also protect later edits to the hidden loser
 				lost, err := d.loser(x, id.Revision(s.Revision))
 				if err != nil {
 					return err
@@ -170,21 +173,23 @@ func (d reads) keptForever(f id.Folder, s rowState, gone dropped) (out []id.Revi
 	return out, err
 }
 
-// pruning removes versions in batches. A path keeps the last version that it got in a run of
-// dropped revisions and in the one after it, which shows that or a later state; so the result
-// is the same whatever of it was done before.
-type pruning struct {
+// sweeper deletes the versions of pruned revisions in batches. Of the versions that a path
+// received in a pruned range and the retained revision that follows it, only the newest
+// survives. Sweeping is idempotent, so it can be repeated after a crash.
+type sweeper struct {
 	t      *txn
 	folder id.Folder
-	gone   dropped
-	// note says that the prune is under way: it goes with every batch.
-	note []byte
-	b    *kv.Batch
-	it   *kv.Iter // over the folder's versions, as they were before the sweep
+	pruned prunedSet
+	// marker is the encoded rowPruned for the prune in progress. It is written with every
+	// batch.
+	marker []byte
+	b      *kv.Batch
+	it     *kv.Iter // the folder's versions as of the start of the sweep
 }
 
-// sweep removes what some versions have replaced, where only dropped revisions show that.
-func (p *pruning) sweep(u unswept) (err error) {
+// sweep deletes the predecessors of the versions in u that are visible only at pruned
+// revisions.
+func (p *sweeper) sweep(u sweepRange) (err error) {
 	all := folderKey(keyVersion, p.folder)
 	if p.it, err = p.t.db.Iter(all, kv.PrefixEnd(all)); err != nil {
 		return err
@@ -192,9 +197,9 @@ func (p *pruning) sweep(u unswept) (err error) {
 	defer func() { err = errors.Join(err, p.it.Close()) }()
 	p.b = p.t.db.NewBatch()
 	defer func() { p.b.Discard() }()
-	err = reads{p.t.db}.eachPosition(p.folder, u, func(at Position) error {
-		if run, ok := p.gone.run(at.Revision - 1); ok {
-			return p.path(at.Path, at.Revision, run)
+	err = reader{p.t.db}.eachPosition(p.folder, u, func(at Position) error {
+		if run, ok := p.pruned.find(at.Revision - 1); ok {
+			return p.sweepPath(at.Path, at.Revision, run)
 		}
 		return nil
 	})
@@ -204,8 +209,9 @@ func (p *pruning) sweep(u unswept) (err error) {
 	return p.commit()
 }
 
-// path removes the versions that the path got in the run before r, if r made the last.
-func (p *pruning) path(path id.Path, r id.Revision, run RevisionRange) error {
+// sweepPath deletes the older versions of path within run, provided that r created the
+// surviving version.
+func (p *sweeper) sweepPath(path id.Path, r id.Revision, run RevisionRange) error {
 	p.it.Seek(versionKey(p.folder, path, run.Last+1))
 	if !p.it.Next() {
 		return errors.Join(p.it.Err(), errNoVersion(path, r))
@@ -230,7 +236,7 @@ func (p *pruning) path(path id.Path, r id.Revision, run RevisionRange) error {
 		if err != nil {
 			return err
 		}
-		last.after(v)
+		last.extendGap(v)
 		eraseVersion(p.b, p.folder, path, rev)
 		if removed = true; p.b.Len() >= p.t.limit {
 			p.t.writeVersion(p.b, p.folder, &last)
@@ -246,12 +252,13 @@ func (p *pruning) path(path id.Path, r id.Revision, run RevisionRange) error {
 	return p.it.Err()
 }
 
-// commit writes the batch, and begins the next. A version and the mark of the gap that it leaves go together.
-func (p *pruning) commit() error {
-	p.b.Set(folderKey(keyDropped, p.folder), p.note)
+// commit writes the batch and starts a new one. A deletion must be in the same batch as the gap
+// marker on the surviving version.
+func (p *sweeper) commit() error {
+	p.b.Set(folderKey(keyPruned, p.folder), p.marker)
 	err := p.b.Commit(false)
-	if p.b = p.t.db.NewBatch(); err != nil || p.t.pruned == nil {
+	if p.b = p.t.db.NewBatch(); err != nil || p.t.afterPruneBatch == nil {
 		return err
 	}
-	return p.t.pruned()
+	return p.t.afterPruneBatch()
 }

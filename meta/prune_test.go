@@ -69,9 +69,9 @@ func (w *world) keptStay() (check func()) {
 		w.copies = append(w.copies, w.entries(r))
 	}
 	return func() {
-		gone := dropped(w.dropped())
+		gone := prunedSet(w.dropped())
 		for r := id.Revision(1); r <= head; r++ {
-			if _, is := gone.run(r); !is && !maps.Equal(w.entries(r), w.copies[r]) {
+			if _, is := gone.find(r); !is && !maps.Equal(w.entries(r), w.copies[r]) {
 				w.t.Fatalf("%s\nwith %v dropped, revision %s is\n%v\nand was\n%v", w.story.String(), gone, r, w.entries(r), w.copies[r])
 			}
 		}
@@ -126,12 +126,12 @@ func (w *world) dropped() []RevisionRange {
 func (w *world) versions(p id.Path) string {
 	w.t.Helper()
 	var out []string
-	if err := (reads{w.db}).versions(w.folder, p, w.head().Revision, 0, func(v version) (bool, error) {
+	if err := (reader{w.db}).versions(w.folder, p, w.head().Revision, 0, func(v version) (bool, error) {
 		s := fmt.Sprintf("%s %s", v.Revision, show(v.Entry))
 		if v.gap {
 			s = "gap " + s
 		}
-		if v.parted {
+		if v.discontinuous {
 			s = "parted " + s
 		}
 		out = append(out, s)

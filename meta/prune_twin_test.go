@@ -199,16 +199,16 @@ func TestPruned(t *testing.T) {
 
 // breakOff does some rows of a prune, each in a batch of its own.
 func breakOff(r *rapid.T, db *kv.DB, c PruneCmd, rows int) {
-	d := reads{db}
+	d := reader{db}
 	s, err := d.state(c.Folder)
 	if err != nil {
 		r.Fatal(err)
 	}
-	was, now, err := d.afterPrune(c, s)
+	was, now, err := d.planPrune(c, s)
 	if err != nil {
 		r.Fatal(err)
 	}
-	p := pruning{t: newTxn(db, 1), folder: c.Folder, note: packDropped(was, now, unswept{})}
+	p := sweeper{t: newTxn(db, 1), folder: c.Folder, marker: packPruned(was, now, sweepRange{})}
 	all, prefix := folderKey(keyVersion, c.Folder), folderKey(keyRevision, c.Folder)
 	for _, run := range now {
 		if _, ok := was.firstNew(run); !ok {
@@ -222,7 +222,7 @@ func breakOff(r *rapid.T, db *kv.DB, c PruneCmd, rows int) {
 			if rows--; rows < 0 {
 				return errStop
 			}
-			return p.path(id.Path(k[len(prefix)+8:]), id.Revision(binary.BigEndian.Uint64(k[len(prefix):])), run)
+			return p.sweepPath(id.Path(k[len(prefix)+8:]), id.Revision(binary.BigEndian.Uint64(k[len(prefix):])), run)
 		})
 		if err != nil && !errors.Is(err, errStop) {
 			r.Fatal(err)

@@ -10,10 +10,10 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
-// reads are the rows of the store, decoded.
-type reads struct{ r kv.Reader }
+// reader decodes rows from a database, snapshot or transaction.
+type reader struct{ r kv.Reader }
 
-func (d reads) applied() (uint64, error) {
+func (d reader) applied() (uint64, error) {
 	v, ok, err := d.r.Get([]byte{keyApplied})
 	if err != nil || !ok {
 		return 0, err
@@ -24,8 +24,8 @@ func (d reads) applied() (uint64, error) {
 	return binary.BigEndian.Uint64(v), nil
 }
 
-// row decodes the row at key into v and reports whether there is one.
-func (d reads) row(key []byte, v any) (bool, error) {
+// row decodes the row at key into v and reports whether it exists.
+func (d reader) row(key []byte, v any) (bool, error) {
 	b, ok, err := d.r.Get(key)
 	if err != nil || !ok {
 		return false, err
@@ -33,13 +33,13 @@ func (d reads) row(key []byte, v any) (bool, error) {
 	return true, unpackRow(b, v)
 }
 
-// state is a folder's head: zero before its first commit.
-func (d reads) state(f id.Folder) (s rowState, err error) {
+// state returns the folder's state row, which is zero before the first commit.
+func (d reader) state(f id.Folder) (s rowState, err error) {
 	_, err = d.row(folderKey(keyState, f), &s)
 	return s, err
 }
 
-func (d reads) folder(f id.Folder) (Folder, bool, error) {
+func (d reader) folder(f id.Folder) (Folder, bool, error) {
 	b, ok, err := d.r.Get(folderKey(keyFolder, f))
 	if err != nil || !ok {
 		return Folder{}, false, err
@@ -48,7 +48,7 @@ func (d reads) folder(f id.Folder) (Folder, bool, error) {
 	return out, err == nil, err
 }
 
-func (d reads) commit(f id.Folder, r id.Revision) (Commit, bool, error) {
+func (d reader) commit(f id.Folder, r id.Revision) (Commit, bool, error) {
 	b, ok, err := d.r.Get(commitKey(f, r))
 	if err != nil || !ok {
 		return Commit{}, false, err
@@ -57,7 +57,7 @@ func (d reads) commit(f id.Folder, r id.Revision) (Commit, bool, error) {
 	return c, err == nil, err
 }
 
-func (d reads) node(n id.Node) (NodeRecord, bool, error) {
+func (d reader) node(n id.Node) (NodeRecord, bool, error) {
 	b, ok, err := d.r.Get(nodeKey(keyNode, n))
 	if err != nil || !ok {
 		return NodeRecord{}, false, err
@@ -66,10 +66,10 @@ func (d reads) node(n id.Node) (NodeRecord, bool, error) {
 	return r, err == nil, err
 }
 
-// was returns the node's earlier identities.
-func (d reads) was(n id.Node) (out []id.Node, err error) {
-	w := new(rowWas)
-	if _, err := d.row(nodeKey(keyWas, n), w); err != nil {
+// formerIDs returns the node's previous IDs, newest first.
+func (d reader) formerIDs(n id.Node) (out []id.Node, err error) {
+	w := new(rowFormerIDs)
+	if _, err := d.row(nodeKey(keyFormerIDs, n), w); err != nil {
 		return nil, err
 	}
 	for _, b := range w.Nodes {
@@ -82,7 +82,7 @@ func (d reads) was(n id.Node) (out []id.Node, err error) {
 	return out, nil
 }
 
-func (d reads) invite(h id.Digest) (Invite, bool, error) {
+func (d reader) invite(h id.Digest) (Invite, bool, error) {
 	b, ok, err := d.r.Get(inviteKey(h))
 	if err != nil || !ok {
 		return Invite{}, false, err
@@ -91,7 +91,7 @@ func (d reads) invite(h id.Digest) (Invite, bool, error) {
 	return i, err == nil, err
 }
 
-func (d reads) session(n id.Node) (id.Session, error) {
+func (d reader) session(n id.Node) (id.Session, error) {
 	w := new(rowSession)
 	if ok, err := d.row(nodeKey(keySession, n), w); err != nil || !ok {
 		return id.Session{}, err
@@ -99,12 +99,12 @@ func (d reads) session(n id.Node) (id.Session, error) {
 	return getFixed[id.Session](w.Session)
 }
 
-func (d reads) lane(n id.Node, lane id.Folder) (l rowLane, err error) {
+func (d reader) lane(n id.Node, lane id.Folder) (l rowLane, err error) {
 	_, err = d.row(laneKey(keyLane, n, lane), &l)
 	return l, err
 }
 
-func (d reads) conflict(f id.Folder, n uint64) (Conflict, bool, error) {
+func (d reader) conflict(f id.Folder, n uint64) (Conflict, bool, error) {
 	b, ok, err := d.r.Get(conflictKey(f, n))
 	if err != nil || !ok {
 		return Conflict{}, false, err
@@ -113,8 +113,9 @@ func (d reads) conflict(f id.Folder, n uint64) (Conflict, bool, error) {
 	return c, err == nil, err
 }
 
-// conflicts calls fn with the records from a number on whose keys are below end.
-func (d reads) conflicts(f id.Folder, first uint64, end []byte, fn func(Conflict) error) error {
+// conflicts calls fn for each conflict record from number first up to, but not including, the
+// key end.
+func (d reader) conflicts(f id.Folder, first uint64, end []byte, fn func(Conflict) error) error {
 	from := conflictKey(f, first)
 	return d.each(from, end, func(k, b []byte) error {
 		if len(k) != len(from) {
@@ -128,9 +129,8 @@ func (d reads) conflicts(f id.Folder, first uint64, end []byte, fn func(Conflict
 	})
 }
 
-// each calls fn with the rows lo <= key < hi. Key and value are valid only
-// during the call.
-func (d reads) each(lo, hi []byte, fn func(k, v []byte) error) (err error) {
+// each calls fn for each row with lo <= key < hi. k and v are valid only during the call.
+func (d reader) each(lo, hi []byte, fn func(k, v []byte) error) (err error) {
 	it, err := d.r.Iter(lo, hi)
 	if err != nil {
 		return err
@@ -144,13 +144,14 @@ func (d reads) each(lo, hi []byte, fn func(k, v []byte) error) (err error) {
 	return nil
 }
 
-// prefix is each over all keys that start with p.
-func (d reads) prefix(p []byte, fn func(k, v []byte) error) error {
+// prefix calls fn for each row whose key starts with p.
+func (d reader) prefix(p []byte, fn func(k, v []byte) error) error {
 	return d.each(p, kv.PrefixEnd(p), fn)
 }
 
-// at returns the newest version of p at or before r, tombstones too.
-func (d reads) at(f id.Folder, p id.Path, r id.Revision) (v version, ok bool, err error) {
+// at returns the newest version of p at or before r, which may be a tombstone. If r may have
+// been pruned, use atChecked instead.
+func (d reader) at(f id.Folder, p id.Path, r id.Revision) (v version, ok bool, err error) {
 	if p == "" {
 		return v, false, nil
 	}
@@ -175,9 +176,9 @@ func decodeVersionAt(it *kv.Iter) (version, error) {
 	return decodeVersion(p, r, it.Value())
 }
 
-// versions calls fn with p's versions, newest first, from revision newest down to
-// oldest, until it returns false.
-func (d reads) versions(f id.Folder, p id.Path, newest, oldest id.Revision, fn func(version) (bool, error)) (err error) {
+// versions calls fn for each version of p from revision newest down to oldest, until fn returns
+// false.
+func (d reader) versions(f id.Folder, p id.Path, newest, oldest id.Revision, fn func(version) (bool, error)) (err error) {
 	it, err := d.r.Iter(versionKey(f, p, newest), kv.PrefixEnd(versionPrefix(f, p)))
 	if err != nil {
 		return err
@@ -198,21 +199,21 @@ func (d reads) versions(f id.Folder, p id.Path, newest, oldest id.Revision, fn f
 	return nil
 }
 
-// versionsIn is versions for one folder.
-func (d reads) versionsIn(f id.Folder) versionsOf {
+// versionsIn returns d.versions bound to folder f.
+func (d reader) versionsIn(f id.Folder) versionsOf {
 	return func(p id.Path, newest, oldest id.Revision, fn func(version) (bool, error)) error {
 		return d.versions(f, p, newest, oldest, fn)
 	}
 }
 
-// skipAfter is how many rows of one path are stepped over before a seek.
+// skipAfter is the number of rows of one path to step over before seeking instead.
 const skipAfter = 8
 
-// subtree calls fn for each path within under that has a version at or before r,
-// in byte order, with the newest such version, tombstones too.
-func (d reads) subtree(f id.Folder, under id.Path, r id.Revision, fn func(version) error) error {
-	if under != "" {
-		v, ok, err := d.at(f, under, r)
+// subtree calls fn with the newest version at or before r of root and of each path below it.
+// Paths are visited in byte order, and tombstones are included.
+func (d reader) subtree(f id.Folder, root id.Path, r id.Revision, fn func(version) error) error {
+	if root != "" {
+		v, ok, err := d.at(f, root, r)
 		if err != nil {
 			return err
 		}
@@ -222,18 +223,18 @@ func (d reads) subtree(f id.Folder, under id.Path, r id.Revision, fn func(versio
 			}
 		}
 	}
-	return d.below(f, under, r, fn)
+	return d.below(f, root, r, fn)
 }
 
-// below is subtree without the path itself.
-func (d reads) below(f id.Folder, under id.Path, r id.Revision, fn func(version) error) (err error) {
-	prefix := versionBelow(f, under)
+// below is like subtree but excludes root itself.
+func (d reader) below(f id.Folder, root id.Path, r id.Revision, fn func(version) error) (err error) {
+	prefix := descendantsPrefix(f, root)
 	it, err := d.r.Iter(prefix, kv.PrefixEnd(prefix))
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
-	var done []byte // the path and NUL that fn has had
+	var done []byte // key prefix of the last path passed to fn
 	skipped := 0
 	for it.Next() {
 		k := it.Key()

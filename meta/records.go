@@ -6,15 +6,14 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// FeatureLevel is the newest level of replicated behaviour that this version
-// knows. A command that needs a newer one stops the node.
+// FeatureLevel is the highest cluster feature level that this program supports. Applying a
+// command that requires a higher level stops the node.
 const FeatureLevel uint32 = 3
 
-// Role is the part a node may take in the cluster. The numbers are part of the
-// format.
+// Role is the Raft role requested for a member. The values are part of the stored format.
 type Role uint8
 
-// The roles. RoleAuto lets the leader decide.
+// Member roles. RoleAuto lets the leader decide.
 const (
 	RoleAuto    Role = 0
 	RoleVoter   Role = 1
@@ -34,33 +33,34 @@ func (r Role) String() string {
 	return "unknown"
 }
 
-// ClusterInfo is the cluster's own record.
+// ClusterInfo holds the cluster-wide state.
 type ClusterInfo struct {
-	ID           id.Cluster // zero before the first command
+	ID           id.Cluster // zero until ClusterCmd is applied
 	FeatureLevel uint32
-	// Recoveries is how often one node has gone on alone with the cluster: see RecoverCmd.
+	// Recoveries is the number of times the cluster has been recovered; see RecoverCmd.
 	Recoveries uint64
 	Created    time.Time
 }
 
-// Folder is the record of one folder.
+// Folder is the replicated record of a synced folder.
 type Folder struct {
 	ID      id.Folder
 	Name    string // unique among folders that are not removed
 	Removed bool
 	Options map[string]string
 	Created time.Time
-	// CreatedBy is the node whose user made the folder.
+	// CreatedBy is the node that created the folder.
 	CreatedBy id.Node
 }
 
-// NodeRecord is one member.
+// NodeRecord is the replicated record of a cluster member.
 type NodeRecord struct {
 	ID      id.Node
-	Name    string // unique; a taken one gets -2, -3, …
-	Address string // host:port that others dial
+	Name    string // unique; duplicates get a suffix such as "-2"
+	Address string // host:port that peers dial
 	Role    Role
-	// AdmittedBy signed ID and cluster with its key: Signature.
+	// AdmittedBy is the member that admitted this node, and Signature is that member's
+	// signature over the node and cluster IDs.
 	AdmittedBy id.Node
 	Signature  []byte
 	Added      time.Time
@@ -68,21 +68,21 @@ type NodeRecord struct {
 
 // Invite is a single-use permission to join.
 type Invite struct {
-	Hash    id.Digest // of the secret
+	Hash    id.Digest // hash of the invite's secret
 	Role    Role
 	Expires time.Time
 	Added   time.Time
 	AddedBy id.Node
-	// UsedBy is the node that it admitted, zero while it is unused.
+	// UsedBy is the node that redeemed the invite, or zero if it is unused.
 	UsedBy  id.Node
 	Revoked bool
 }
 
-// Lane is how far a node's proposals in one folder (or the cluster) have come.
+// Lane is the state of one node's ordered stream of proposals for a folder or for the cluster.
 type Lane struct {
-	// Session is the node's current one: proposals of any other are refused.
+	// Session is the node's current session. Proposals from other sessions are refused.
 	Session id.Session
-	// Last is the highest sequence that has an outcome.
+	// Last is the sequence number of the last applied proposal.
 	Last id.Sequence
 }
 
@@ -101,24 +101,24 @@ type Tag struct {
 	Node     id.Node
 }
 
-// Body is an encoded command, split into what fits into log entries. It is what
-// the durable queue keeps and what goes over the wire.
+// Body is an encoded command, split into parts that each fit in a log entry. It is the form in
+// which proposals are queued and sent to the leader.
 type Body struct {
 	Parts [][]byte
-	// Hash identifies the body: the same sequence with another hash is refused.
+	// Hash is the hash of the concatenated parts. It distinguishes a retry from a reused
+	// sequence number.
 	Hash id.Digest
 }
 
-// Envelope says whose proposal a body is.
+// Envelope identifies a proposal's author and its position in a lane.
 type Envelope struct {
 	Node     id.Node
 	Session  id.Session
-	Lane     id.Folder // the zero folder is the cluster's lane
+	Lane     id.Folder // zero for the cluster lane
 	Sequence id.Sequence
 }
 
-// IndexedEntry is one entry of the Raft log. Empty Data only moves the applied
-// index on.
+// IndexedEntry is a Raft log entry. An entry with empty Data only advances the applied index.
 type IndexedEntry struct {
 	Index uint64
 	Data  []byte

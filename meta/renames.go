@@ -7,60 +7,62 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// Diff is Compare with moves: a path that was moved meanwhile, as history knows it
-// and never by a likeness of content, is one difference, told at its new path with
-// then at its old one. What was moved out of under is told too. An old path at which
-// something new was made stays a difference of its own, and what was moved away from
-// there a new path: each path whose entry differs is accounted for.
-func (v *View) Diff(f id.Folder, under id.Path, then, now id.Revision, fn func(then, now Version) error) (err error) {
-	t, err := v.tracer(f, then, now)
+// Diff is like Compare but reports a move as one difference, with the old path in the first
+// version and the new path in the second. Moves out of root are included. Only recorded moves
+// count; similar content is never treated as a move.
+//
+// If a new entry was created at the old path, the two paths are reported separately, so that
+// every differing path is accounted for.
+func (v *View) Diff(f id.Folder, root id.Path, oldRev, newRev id.Revision, fn func(before, after Version) error) (err error) {
+	t, err := v.tracer(f, oldRev, newRev)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, t.close()) }()
-	return v.Compare(f, under, t.then, t.now, func(was, is Version) error {
-		if is.Entry.Kind == Absent {
-			to, err := t.forward(was.Path)
+	return v.Compare(f, root, t.oldRev, t.newRev, func(before, after Version) error {
+		if after.Entry.Kind == Absent {
+			to, err := t.forward(before.Path)
 			if err != nil {
 				return err
 			}
-			moved, err := t.moved(was.Path, to)
+			moved, err := t.moved(before.Path, to)
 			switch {
 			case err != nil:
 				return err
-			case moved && to.Within(under):
-				return nil // told there
+			case moved && to.Within(root):
+				return nil // reported at the destination
 			case moved:
-				x, _, err := t.at(to, t.now)
+				x, _, err := t.at(to, t.newRev)
 				if err != nil {
 					return err
 				}
-				return fn(was, x.Version)
+				return fn(before, x.Version)
 			}
-			return fn(was, is)
+			return fn(before, after)
 		}
-		from, err := t.origin(is.Path)
+		from, err := t.origin(after.Path)
 		if err != nil {
 			return err
 		}
-		moved, err := t.moved(from, is.Path)
+		moved, err := t.moved(from, after.Path)
 		if err != nil {
 			return err
 		}
 		if moved {
-			x, _, err := t.at(from, t.then)
+			x, _, err := t.at(from, t.oldRev)
 			if err != nil {
 				return err
 			}
-			was = x.Version
+			before = x.Version
 		}
-		return fn(was, is)
+		return fn(before, after)
 	})
 }
 
-// Was returns where what is at p at now was at then, "" if it was not there yet.
-func (v *View) Was(f id.Folder, p id.Path, then, now id.Revision) (was id.Path, err error) {
-	t, err := v.tracer(f, then, now)
+// PathAt returns the path at oldRev of the entry that is at p at newRev, or "" if it did not
+// exist yet.
+func (v *View) Was(f id.Folder, p id.Path, oldRev, newRev id.Revision) (before id.Path, err error) {
+	t, err := v.tracer(f, oldRev, newRev)
 	if err != nil {
 		return "", err
 	}
@@ -68,8 +70,9 @@ func (v *View) Was(f id.Folder, p id.Path, then, now id.Revision) (was id.Path, 
 	return t.origin(p)
 }
 
-// Arrivals calls fn with the versions of p that came from another path (Came tells of those whose move was
-// dropped), of the revisions from newest down to oldest. Of all others it reads only the marks.
+// MovesInto calls fn for each version of p, from revision newest down to oldest, that came from
+// another path. If the move itself was pruned, PrunedMove returns its source. Other versions
+// are skipped without being decoded.
 func (v *View) Arrivals(f id.Folder, p id.Path, newest, oldest id.Revision, fn func(Version) error) error {
 	head, err := v.head(f)
 	newest, oldest = min(newest, head), max(oldest, 1)
@@ -77,7 +80,7 @@ func (v *View) Arrivals(f id.Folder, p id.Path, newest, oldest id.Revision, fn f
 		return err
 	}
 	return v.d.each(versionKey(f, p, newest), versionKey(f, p, oldest-1), func(k, b []byte) error {
-		if !namesOrigin(b) {
+		if !hasMoveSource(b) {
 			return nil
 		}
 		_, r, ok := parseVersionKey(k)
@@ -95,25 +98,25 @@ func (v *View) Arrivals(f id.Folder, p id.Path, newest, oldest id.Revision, fn f
 // tracer follows entries along their moves between two revisions.
 type tracer struct {
 	*cursor
-	then, now id.Revision
-	// claimed are the old paths of moves told without a tombstone that points there:
-	// one commit may have moved two entries away from one path, one after the other.
+	oldRev, newRev id.Revision
+	// claimed holds the sources of reported moves that no tombstone confirms. This happens when
+	// one commit moves two entries away from the same path in turn.
 	claimed map[id.Path]bool
 }
 
-func (v *View) tracer(f id.Folder, then, now id.Revision) (tracer, error) {
+func (v *View) tracer(f id.Folder, oldRev, newRev id.Revision) (tracer, error) {
 	head, err := v.head(f)
 	if err != nil {
 		return tracer{}, err
 	}
 	c, err := v.d.cursor(f)
-	return tracer{cursor: c, then: min(then, now, head), now: min(now, head), claimed: map[id.Path]bool{}}, err
+	return tracer{cursor: c, oldRev: min(oldRev, newRev, head), newRev: min(newRev, head), claimed: map[id.Path]bool{}}, err
 }
 
-// maxTrace bounds the moves of one entry that are followed.
+// maxTrace is the maximum number of moves followed for one entry.
 const maxTrace = 64
 
-// moved reports whether from at then became to at now, and is to be told so.
+// moved reports whether Diff should report a move between the two paths.
 func (t tracer) moved(from, to id.Path) (bool, error) {
 	if from == "" || to == "" || from == to {
 		return false, nil
@@ -121,83 +124,83 @@ func (t tracer) moved(from, to id.Path) (bool, error) {
 	if o, err := t.origin(to); err != nil || o != from {
 		return false, err
 	}
-	was, _, err := t.at(to, t.then)
+	before, _, err := t.at(to, t.oldRev)
 	if err != nil {
 		return false, err
 	}
-	is, _, err := t.at(to, t.now)
-	if err != nil || was.Entry == is.Entry {
-		return false, err // no difference at the new path: it is the old one that went
+	after, _, err := t.at(to, t.newRev)
+	if err != nil || before.Entry == after.Entry {
+		return false, err // the destination is unchanged, so only the source differs
 	}
-	left, _, err := t.at(from, t.now)
+	source, _, err := t.at(from, t.newRev)
 	if err != nil {
 		return false, err
 	}
-	if left.live() {
-		old, _, err := t.at(from, t.then)
-		if err != nil || old.Entry == left.Entry {
-			return false, err // no difference at the old path: as if nothing had left it
+	if source.live() {
+		old, _, err := t.at(from, t.oldRev)
+		if err != nil || old.Entry == source.Entry {
+			return false, err // the source is unchanged, so only the destination differs
 		}
 		if o, err := t.origin(from); err != nil || o == "" || o == from {
 			return false, err
 		}
 	}
-	switch went, err := t.forward(from); {
-	case err != nil || went == to:
+	switch dest, err := t.forward(from); {
+	case err != nil || dest == to:
 		return err == nil, err
-	case went != "" || t.claimed[from]:
+	case dest != "" || t.claimed[from]:
 		return false, nil
 	}
 	t.claimed[from] = true
 	return true, nil
 }
 
-// origin is where what is at p now was then, "" if it was not there yet.
+// origin returns the path at oldRev of the entry at p at newRev, or "" if it did not exist yet.
 func (t tracer) origin(p id.Path) (id.Path, error) {
-	newest := t.now
+	newest := t.newRev
 	for range maxTrace {
-		var came version
-		made := false
-		err := t.versions(p, newest, t.then+1, func(x version) (bool, error) {
-			if x.came != "" { // by a move that was dropped
-				x.From, x.Revision = x.came, x.cameAt
+		var move version
+		created := false
+		err := t.versions(p, newest, t.oldRev+1, func(x version) (bool, error) {
+			if x.gapMoveFrom != "" { // the move was pruned
+				x.From, x.Revision = x.gapMoveFrom, x.gapMoveRev
 			}
-			made = !x.live() || x.left != "" && x.From == ""
-			if !made && x.From != "" {
-				came = x
+			created = !x.live() || x.left != "" && x.From == ""
+			if !created && x.From != "" {
+				move = x
 			}
-			made = made || x.parted && x.From == "" // what is older is another entry, perhaps
-			return !made && x.From == "", nil
+			created = created || x.discontinuous && x.From == "" // older versions may be a different file
+			return !created && x.From == "", nil
 		})
-		if err != nil || made {
+		if err != nil || created {
 			return "", err
 		}
-		if came.From == "" {
-			x, _, err := t.at(p, t.then)
+		if move.From == "" {
+			x, _, err := t.at(p, t.oldRev)
 			if err != nil || !x.live() {
 				return "", err
 			}
 			return p, nil
 		}
-		left, _, err := t.at(came.From, came.Revision)
-		if err != nil || left.live() && left.Revision < came.Revision {
-			return "", err // a conflict copy: the original is where it was
+		source, _, err := t.at(move.From, move.Revision)
+		if err != nil || source.live() && source.Revision < move.Revision {
+			return "", err // a conflict copy, so the original did not move
 		}
-		p, newest = came.From, came.Revision-1
+		p, newest = move.From, move.Revision-1
 	}
 	return "", nil
 }
 
-// forward is where what was at p then is now, "" if it is gone.
+// forward returns the path at newRev of the entry at p at oldRev, or "" if it was deleted.
 func (t tracer) forward(p id.Path) (id.Path, error) {
-	since := t.then
+	since := t.oldRev
 	for range maxTrace {
 		var end version
-		err := t.versions(p, t.now, since+1, func(x version) (bool, error) {
+		err := t.versions(p, t.newRev, since+1, func(x version) (bool, error) {
 			if !x.live() || x.From != "" || x.left != "" {
 				end = x
 			}
-			if x.parted && (x.came == "" || x.cameAt > since) { // else it is the entry that came here
+			if x.discontinuous && (x.gapMoveFrom == "" || x.gapMoveRev > since) { // unless the pruned move is the one being followed
 				end = version{Version: Version{Path: p, Revision: x.Revision}}
 			}
 			return true, nil
@@ -207,10 +210,10 @@ func (t tracer) forward(p id.Path) (id.Path, error) {
 			return "", err
 		case end.Path == "":
 			return p, nil
-		case end.went() == "":
+		case end.movedTo() == "":
 			return "", nil
 		}
-		p, since = end.went(), end.Revision
+		p, since = end.movedTo(), end.Revision
 	}
 	return "", nil
 }

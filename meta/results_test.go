@@ -105,7 +105,7 @@ func TestSpilledRecords(t *testing.T) {
 		t.Fatal(err)
 	}
 	crash(t, w.m, w.db, []IndexedEntry{{w.index + 1, parts[0]}})
-	if _, ok, err := (reads{w.db}).conflict(w.folder, 3); err != nil || !ok {
+	if _, ok, err := (reader{w.db}).conflict(w.folder, 3); err != nil || !ok {
 		t.Fatalf("nothing was spilled: %v", err)
 	}
 	v, seen := w.m.View(), 0

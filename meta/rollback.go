@@ -8,7 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
-// rollback makes p ("" is everything) what it was at target.
+// rollback restores p to its state at target. An empty p means the whole folder.
 func (c *commit) rollback(p id.Path, target id.Revision) (reason string, err error) {
 	if p != "" {
 		if reason, err := c.rollbackParents(p, target); err != nil || reason != "" {
@@ -20,15 +20,15 @@ func (c *commit) rollback(p id.Path, target id.Revision) (reason string, err err
 	if err != nil {
 		return "", err
 	}
-	return "", d.differences(c.folder, p, c.head.Revision, target, maxTouched, func(now, then version) error {
-		return c.replace(version{Version: Version{Path: now.Path, Entry: then.Entry}}, now, true)
+	return "", d.differences(c.folder, p, c.head.Revision, target, maxTouched, func(after, before version) error {
+		return c.replace(version{Version: Version{Path: after.Path, Entry: before.Entry}}, after, true)
 	})
 }
 
-// rollbackParents makes the directories above p if there was something at p.
+// rollbackParents recreates the parent directories of p if p existed at target.
 func (c *commit) rollbackParents(p id.Path, target id.Revision) (reason string, err error) {
-	then, _, err := c.at(p, target)
-	if err != nil || !then.live() {
+	old, _, err := c.at(p, target)
+	if err != nil || !old.live() {
 		return "", err
 	}
 	for q := p.Dir(); q != ""; q = q.Dir() {
@@ -37,16 +37,16 @@ func (c *commit) rollbackParents(p id.Path, target id.Revision) (reason string, 
 			return "", err
 		}
 		if v.live() && v.Entry.Kind != Dir {
-			return fmt.Sprintf("%q is a %s now: roll back %q instead", string(q), v.Entry.Kind, string(q)), nil
+			return fmt.Sprintf("%q is now a %s; roll back %q instead", string(q), v.Entry.Kind, string(q)), nil
 		}
 	}
 	return "", c.ensureParents(p, false)
 }
 
-// compare calls fn with the versions of each path within under at two revisions,
-// then being the older one, in byte order. A path without a version then is
-// Absent then. now is at most the head: rows of a newer revision are left out.
-func (d reads) compare(f id.Folder, under id.Path, now, then id.Revision, fn func(now, then version) error) (err error) {
+// scanPairs calls fn, in byte order, with the versions at newRev and oldRev of every path at or
+// below root. A path with no version at oldRev is reported as Absent. newRev must not be beyond
+// the head, so that spilled versions are ignored.
+func (d reader) scanPairs(f id.Folder, root id.Path, newRev, oldRev id.Revision, fn func(after, before version) error) (err error) {
 	each := func(lo, hi []byte) (err error) {
 		it, err := d.r.Iter(lo, hi)
 		if err != nil {
@@ -58,8 +58,8 @@ func (d reads) compare(f id.Folder, under id.Path, now, then id.Revision, fn fun
 			if !ok {
 				return fmt.Errorf("%w: version key %x", ErrDamaged, it.Key())
 			}
-			if r > now {
-				it.Seek(versionKey(f, p, now))
+			if r > newRev {
+				it.Seek(versionKey(f, p, newRev))
 				continue
 			}
 			a, err := decodeVersionAt(it)
@@ -67,10 +67,10 @@ func (d reads) compare(f id.Folder, under id.Path, now, then id.Revision, fn fun
 				return err
 			}
 			b := version{Version: Version{Path: p}}
-			if r <= then {
+			if r <= oldRev {
 				b = a
 			} else {
-				it.Seek(versionKey(f, p, then))
+				it.Seek(versionKey(f, p, oldRev))
 				if it.Next() {
 					if q, _, ok := parseVersionKey(it.Key()); ok && q == p {
 						if b, err = decodeVersionAt(it); err != nil {
@@ -88,12 +88,12 @@ func (d reads) compare(f id.Folder, under id.Path, now, then id.Revision, fn fun
 		}
 		return nil
 	}
-	if under != "" {
-		p := versionPrefix(f, under)
+	if root != "" {
+		p := versionPrefix(f, root)
 		if err := each(p, kv.PrefixEnd(p)); err != nil {
 			return err
 		}
 	}
-	p := versionBelow(f, under)
+	p := descendantsPrefix(f, root)
 	return each(p, kv.PrefixEnd(p))
 }

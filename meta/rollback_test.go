@@ -80,7 +80,7 @@ func (w *world) rollsBack(n id.Node, under id.Path, target id.Revision) int {
 		return 0
 	}
 	var made, should []string
-	if err := (reads{w.db}).changes(w.folder, head+1, func(v version) error {
+	if err := (reader{w.db}).changes(w.folder, head+1, func(v version) error {
 		if v.Path.Within(under) {
 			made = append(made, fmt.Sprintf("%s %+v", v.Path, v.Entry))
 		}
@@ -99,7 +99,7 @@ func (w *world) rollsBack(n id.Node, under id.Path, target id.Revision) int {
 
 func (w *world) differences(under id.Path, now, then id.Revision, most int) (out []differing) {
 	w.t.Helper()
-	if err := (reads{w.db}).differences(w.folder, under, now, then, most, func(now, then version) error {
+	if err := (reader{w.db}).differences(w.folder, under, now, then, most, func(now, then version) error {
 		out = append(out, differing{now, then})
 		return nil
 	}); err != nil {
@@ -112,7 +112,7 @@ func (w *world) differences(under id.Path, now, then id.Revision, most int) (out
 func (w *world) everyPath(under id.Path, now, then id.Revision) (out []differing) {
 	w.t.Helper()
 	var all []differing
-	if err := (reads{w.db}).prefix(folderKey(keyVersion, w.folder), func(k, b []byte) error {
+	if err := (reader{w.db}).prefix(folderKey(keyVersion, w.folder), func(k, b []byte) error {
 		p, r, _ := parseVersionKey(k)
 		if r > now || !p.Within(under) {
 			return nil
@@ -150,7 +150,7 @@ func TestRollbackReadsWhatWasTouched(t *testing.T) {
 	}
 	for _, p := range []id.Path{"", "d"} {
 		w.must(w.do(nodeB, RollbackCmd{Folder: w.folder, Path: p, Target: first.Revision, TargetHash: first.Hash}))
-		if v, _, err := (reads{w.db}).at(w.folder, "d/a", w.head().Revision); err != nil || v.Entry != file("one") {
+		if v, _, err := (reader{w.db}).at(w.folder, "d/a", w.head().Revision); err != nil || v.Entry != file("one") {
 			t.Errorf("%+v, %v", v, err)
 		}
 		w.commit(nodeA, edit("d/a", w.head(), file("two")))
@@ -176,7 +176,7 @@ func TestTouchedOrTree(t *testing.T) {
 	want := func(under id.Path, then id.Revision, touched bool) {
 		t.Helper()
 		head := w.head().Revision
-		if _, ok, err := (reads{w.db}).touched(w.folder, under, then, head, maxTouched); err != nil || ok != touched {
+		if _, ok, err := (reader{w.db}).touched(w.folder, under, then, head, maxTouched); err != nil || ok != touched {
 			t.Errorf("%q since %s: %v, %v", under, then, ok, err)
 		}
 		if got := w.differences(under, head, then, maxTouched); !slices.Equal(got, w.everyPath(under, head, then)) {

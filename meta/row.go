@@ -7,24 +7,24 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// rowVersion is the first byte of every row but versions, which have their own.
+// rowVersion is the first byte of every msgpack row. Path versions have their own encoding; see
+// version.appendRow.
 const rowVersion = 1
 
 type rowCluster struct {
-	ID      []byte `codec:"i"`
-	Level   uint32 `codec:"l"`
-	Created int64  `codec:"t"`
-	// Recoveries counts them: see RecoverCmd.
+	ID         []byte `codec:"i"`
+	Level      uint32 `codec:"l"`
+	Created    int64  `codec:"t"`
 	Recoveries uint64 `codec:"r,omitempty"`
 }
 
-// rowWas lists a node's earlier identities, the newest first.
-type rowWas struct {
+// rowFormerIDs lists a node's previous IDs, newest first.
+type rowFormerIDs struct {
 	Nodes [][]byte `codec:"n"`
 }
 
-// maxWas is how many earlier identities a node is known by.
-const maxWas = 64
+// maxFormerIDs is the number of previous IDs remembered per node.
+const maxFormerIDs = 64
 
 type rowFolder struct {
 	Name      string            `codec:"n"`
@@ -34,7 +34,7 @@ type rowFolder struct {
 	CreatedBy []byte            `codec:"b,omitempty"`
 }
 
-// rowState is a folder's head: what makes its newest commit visible.
+// rowState holds a folder's head and totals. Writing it makes a new revision visible.
 type rowState struct {
 	Revision  uint64 `codec:"r"`
 	Hash      []byte `codec:"h,omitempty"`
@@ -42,9 +42,9 @@ type rowState struct {
 	Dirs      uint64 `codec:"d,omitempty"`
 	Symlinks  uint64 `codec:"l,omitempty"`
 	Bytes     uint64 `codec:"b,omitempty"`
-	Conflicts uint64 `codec:"c,omitempty"` // records ever made
+	Conflicts uint64 `codec:"c,omitempty"` // number of conflict records ever created
 	Open      uint64 `codec:"o,omitempty"`
-	Records   []byte `codec:"x,omitempty"` // digest of the records, as in a commit
+	Records   []byte `codec:"x,omitempty"` // see Commit.Records
 }
 
 type rowCommit struct {
@@ -77,7 +77,7 @@ type rowConflict struct {
 	Hidden     bool   `codec:"h,omitempty"`
 }
 
-// rowOpen names the open records that have a path as theirs or as their copy's.
+// rowOpen lists the open conflicts whose Path or CopyPath is the path in the key.
 type rowOpen struct {
 	Numbers []uint64 `codec:"n"`
 }
@@ -90,26 +90,27 @@ type rowTag struct {
 
 type rowSession struct {
 	Session []byte `codec:"s"`
-	// Ended are the last that went before it, the newest first.
+	// Ended lists the most recent previous sessions, newest first.
 	Ended [][]byte `codec:"e,omitempty"`
 }
 
-// maxEnded is how many ended sessions a node is known by.
+// maxEnded is the number of previous sessions remembered per node.
 const maxEnded = 8
 
-// rowLane also says which parts of a body are under way.
+// rowLane holds a lane's last sequence number and the progress of an incomplete multi-part
+// body.
 type rowLane struct {
 	Last      uint64 `codec:"l,omitempty"`
 	PartSeq   uint64 `codec:"s,omitempty"`
 	PartHash  []byte `codec:"h,omitempty"`
 	PartNext  int    `codec:"k,omitempty"`
 	PartCount int    `codec:"n,omitempty"`
-	// PartSession sent the parts: those of an ended session are dead.
+	// PartSession is the session that sent the parts. A later session cannot complete them.
 	PartSession []byte `codec:"i,omitempty"`
 	// First is the lowest sequence whose outcome may still be stored.
 	First uint64 `codec:"f,omitempty"`
-	// Skips: the next proposal may leave numbers out: see NodeReplace.
-	Skips bool `codec:"j,omitempty"`
+	// AllowGap lets the next proposal skip sequence numbers; see txn.allowsGap.
+	AllowGap bool `codec:"j,omitempty"`
 }
 
 type rowChangeOutcome struct {
@@ -132,15 +133,17 @@ type rowOutcome struct {
 	Hash     []byte             `codec:"h,omitempty"`
 	Changes  []rowChangeOutcome `codec:"c,omitempty"`
 	Detail   []byte             `codec:"d,omitempty"`
-	// Head is the folder's head after the proposal was judged.
+	// Head is the folder's head after the proposal was applied.
 	Head     uint64 `codec:"g,omitempty"`
 	HeadHash []byte `codec:"j,omitempty"`
-	// Dirs, Ended, Seen and Short were written under the rules 7 and 8. They are not looked at any more.
+	// Dirs, Ended, Seen and Short are unused. They remain so that rows written by rules
+	// versions 7 and 8 still decode.
 	Dirs  []rowDirName `codec:"n,omitempty"`
 	Ended [][]byte     `codec:"x,omitempty"`
 	Seen  uint64       `codec:"s,omitempty"`
 	Short bool         `codec:"t,omitempty"`
-	// Pages is how many rowOutcomePages hold the changes in the place of Changes.
+	// Pages, if non-zero, is the number of rowOutcomePage rows that hold the changes instead of
+	// Changes.
 	Pages uint32        `codec:"p,omitempty"`
 	Moved []rowMovedDir `codec:"v,omitempty"`
 }
@@ -159,7 +162,7 @@ type rowOutcomePage struct {
 
 type rowDirName struct {
 	By    []byte `codec:"n"`
-	At    []byte `codec:"p,omitempty"` // if that is not By
+	At    []byte `codec:"p,omitempty"` // empty if equal to By
 	Moved bool   `codec:"m,omitempty"`
 }
 
@@ -174,7 +177,7 @@ type rowInvite struct {
 
 func packRow(v any) []byte { return pack([]byte{rowVersion}, v) }
 
-// unpackRow reads what packRow wrote.
+// unpackRow is the inverse of packRow.
 func unpackRow(b []byte, v any) error {
 	if len(b) == 0 {
 		return fmt.Errorf("%w: empty row for %T", ErrDamaged, v)
@@ -186,7 +189,7 @@ func unpackRow(b []byte, v any) error {
 }
 
 func (c Commit) row() *rowCommit {
-	return &rowCommit{nanos(c.Time), putFixed(c.Node), uint64(c.Sequence), uint8(c.Origin), bin(c.Message),
+	return &rowCommit{nanos(c.Time), putFixed(c.Node), uint64(c.Sequence), uint8(c.Origin), bytesOrNil(c.Message),
 		uint64(c.Target), c.Changes, putFixed(c.Effects), putFixed(c.Hash), putFixed(c.Records)}
 }
 
@@ -206,7 +209,7 @@ func decodeCommit(f id.Folder, r id.Revision, b []byte) (Commit, error) {
 }
 
 func (c Conflict) row() *rowConflict {
-	return &rowConflict{bin(c.Path), bin(c.CopyPath), uint8(c.Kind), uint8(c.State), uint64(c.Base), uint64(c.Winner),
+	return &rowConflict{bytesOrNil(c.Path), bytesOrNil(c.CopyPath), uint8(c.Kind), uint8(c.State), uint64(c.Base), uint64(c.Winner),
 		uint64(c.Loser), putFixed(c.WinnerNode), putFixed(c.LoserNode), nanos(c.Time), putFixed(c.ResolvedBy), uint64(c.ResolvedAt), c.Resolution, c.Hidden}
 }
 

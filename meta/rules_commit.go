@@ -46,12 +46,12 @@ type commit struct {
 	authors   map[id.Revision]Commit
 	name      string // of the node, for copies; empty until it is needed
 	wasRead   bool
-	drops     dropped // of the folder's history, once dropsRead
+	drops     prunedSet // of the folder's history, once dropsRead
 	dropsRead bool
 
 	heavy       map[id.Sequence]int // the least that outcomes weigh which were not read for that
 	namedWeight int                 // of the outcomes that were read by their number
-	burden
+	budget
 }
 
 // effect is a path's version under way.
@@ -65,7 +65,7 @@ type effect struct {
 type redirect struct{ From, To id.Path }
 
 func newCommit(t *txn, f id.Folder, env Envelope, time int64) (*commit, error) {
-	s, err := reads{t}.state(f)
+	s, err := reader{t}.state(f)
 	if err != nil {
 		return nil, err
 	}
@@ -93,16 +93,16 @@ func (c *commit) newest(p id.Path) (version, bool, error) {
 
 // store makes everything so far readable through the store: complete entries and
 // this commit's effects.
-func (c *commit) store() (reads, error) {
+func (c *commit) store() (reader, error) {
 	if err := c.spill(); err != nil {
-		return reads{}, err
+		return reader{}, err
 	}
-	return reads{c.t.db}, nil
+	return reader{c.t.db}, nil
 }
 
 // past makes the folder up to its head readable through the store: cheaper than
 // store, for this commit's effects are not written.
-func (c *commit) past() (reads, error) { return reads{c.t.db}, c.t.flush() }
+func (c *commit) past() (reader, error) { return reader{c.t.db}, c.t.flush() }
 
 // at returns the newest version of p at or before r. It is false, too, where history does not
 // know any more what p was then: see atDropped.
@@ -117,12 +117,12 @@ func (c *commit) at(p id.Path, r id.Revision) (version, bool, error) {
 	if err != nil {
 		return version{}, false, err
 	}
-	run, gone, err := c.wasDropped(r)
+	run, gone, err := c.prunedRange(r)
 	if err != nil {
 		return version{}, false, err
 	}
 	if gone {
-		return atDropped(d.versionsIn(c.folder), p, r, run)
+		return atPruned(d.versionsIn(c.folder), p, r, run)
 	}
 	return d.at(c.folder, p, r)
 }
@@ -132,7 +132,7 @@ func (c *commit) header(r id.Revision) (Commit, bool, error) {
 	if h, ok := c.authors[r]; ok {
 		return h, true, nil
 	}
-	h, ok, err := reads{c.t}.commit(c.folder, r)
+	h, ok, err := reader{c.t}.commit(c.folder, r)
 	if h.Message = ""; ok {
 		c.authors[r] = h
 	}
@@ -296,7 +296,7 @@ func (x *Conflict) forget(rev, head id.Revision) {
 
 // effects writes the effects and returns their digest and number.
 func (c *commit) effects() (id.Digest, uint64, error) {
-	sum := newEffects()
+	sum := newEffectsHasher()
 	if c.spilled {
 		d, err := c.store()
 		if err != nil {
@@ -317,7 +317,7 @@ func (c *commit) effects() (id.Digest, uint64, error) {
 		e := c.cur[p]
 		sum.add(&e.version)
 		c.t.writeVersion(c.t.batch, c.folder, &e.version)
-		c.t.note(c.folder, &e.version)
+		c.t.cacheVersion(c.folder, &e.version)
 	}
 	digest, count := sum.sum()
 	return digest, count, nil

@@ -66,7 +66,7 @@ func cutRune(s string, n int) string {
 func (c *commit) copyPath(p id.Path, kind Kind) (id.Path, error) {
 	if c.name == "" {
 		c.name = c.node.Short()
-		r, ok, err := reads{c.t}.node(c.node)
+		r, ok, err := reader{c.t}.node(c.node)
 		if err != nil {
 			return "", err
 		}

@@ -91,7 +91,7 @@ func (c *commit) remove(ch Change, t target, head version) (stays bool, err erro
 func (c *commit) surviving(name id.Path, k keeper) error {
 	if k.elsewhere {
 		c.report(ChangeOutcome{Proposed: name, Kind: Unchanged, role: lacks})
-		return c.burst()
+		return c.checkBudget()
 	}
 	had := target{origin: k.origin, base: k.base}
 	o := ChangeOutcome{Proposed: name, Kind: Dropped, Path: k.Path, role: gaveUp}.still(had)
@@ -100,7 +100,7 @@ func (c *commit) surviving(name id.Path, k keeper) error {
 		o.Conflict, err = c.record(Conflict{Path: k.Path, Kind: ConflictEditDelete, State: ConflictAutomatic, Base: was.Revision, Winner: k.Revision, Loser: c.rev})
 	}
 	c.report(o)
-	return errors.Join(err, c.burst())
+	return errors.Join(err, c.checkBudget())
 }
 
 // keeper is the version of a path that a deletion leaves for its own sake.

@@ -41,7 +41,7 @@ func (c *commit) outcomeUpTo(s id.Sequence, room int) (*ownOutcome, error) {
 	} else if ok {
 		return o, nil
 	}
-	o, weight, ok, err := reads{c.t}.outcomeUpTo(c.node, c.folder, s, room)
+	o, weight, ok, err := reader{c.t}.outcomeUpTo(c.node, c.folder, s, room)
 	switch {
 	case err != nil:
 		return nil, err

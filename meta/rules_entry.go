@@ -87,7 +87,7 @@ func (c *commit) birthOf(p id.Path, r id.Revision) (b birth, err error) {
 	seen := 0
 	for range maxHops {
 		b = birth{}
-		if _, gone, err := c.wasDropped(r); err != nil {
+		if _, gone, err := c.prunedRange(r); err != nil {
 			return b, err
 		} else if gone {
 			if _, ok, err := c.at(p, r); err != nil || !ok {
@@ -116,7 +116,7 @@ func (c *commit) birthOf(p id.Path, r id.Revision) (b birth, err error) {
 				return false, nil
 			}
 			b = birth{p, v.Revision}
-			return !v.parted, nil
+			return !v.discontinuous, nil
 		})
 		if err != nil || seen > maxScan {
 			return birth{}, err
@@ -163,7 +163,7 @@ func (c *commit) names(p id.Path) ([]id.Path, error) {
 	for i := 0; i < len(out); i++ {
 		seen := 0
 		err := c.scan(out[i], c.head.Revision, 0, func(v version) (bool, error) {
-			for _, q := range []id.Path{v.went(), v.From} {
+			for _, q := range []id.Path{v.movedTo(), v.From} {
 				if q != "" && len(out) < maxHops && !slices.Contains(out, q) {
 					out = append(out, q)
 				}

@@ -290,7 +290,7 @@ func TestGoldenHidden(t *testing.T) {
 	var lines []string
 	for _, k := range []byte{keyVersion, keyConflict, keyOpen, keyState} {
 		prefix := []byte{k}
-		if err := (reads{w.db}).each(prefix, kv.PrefixEnd(prefix), func(k, v []byte) error {
+		if err := (reader{w.db}).each(prefix, kv.PrefixEnd(prefix), func(k, v []byte) error {
 			lines = append(lines, fmt.Sprintf("%x = %x", k, v))
 			return nil
 		}); err != nil {

@@ -76,7 +76,7 @@ func (c *commit) isAuthor(n id.Node) (bool, error) {
 		return true, nil
 	}
 	if !c.wasRead {
-		was, err := reads{c.t}.was(c.node)
+		was, err := reader{c.t}.formerIDs(c.node)
 		if err != nil {
 			return false, err
 		}

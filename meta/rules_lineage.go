@@ -101,7 +101,7 @@ func (c *commit) resolveOwn(p id.Path, o *ownOutcome, op Op) (target, error) {
 // resolveSaid is resolveOwn for a name of which the outcome speaks.
 func (c *commit) resolveSaid(t target, x ChangeOutcome) (_ target, err error) {
 	if x.Kind == Refused {
-		t.unknown, err = c.forgot()
+		t.unknown, err = c.hasPruned()
 		return t, err
 	}
 	if over, err := c.isOver(x); err != nil || over {
@@ -182,7 +182,7 @@ func (c *commit) hadIn(d movedDir, p id.Path) (had version, base Base, err error
 		mine, err := c.made(v)
 		if n++; mine {
 			r = v.Revision
-		} else if n == maxScan || v.parted {
+		} else if n == maxScan || v.discontinuous {
 			r = 0
 		}
 		return r == d.seen && n < maxScan, err

@@ -27,7 +27,7 @@ func (m *model) gone(p string, i int) bool {
 // kept says of each revision from one on, up to another, whether it is.
 func (m *model) kept(from, to int) (out []bool) {
 	for r := from; r < to; r++ {
-		_, gone := m.drops.run(id.Revision(r))
+		_, gone := m.drops.find(id.Revision(r))
 		out = append(out, !gone)
 	}
 	return out
@@ -45,7 +45,7 @@ func (w *world) pruned(d *dice, m *model) {
 			}
 		}
 		var got []id.Revision
-		if err := (reads{w.db}).versions(w.folder, id.Path(p), ^id.Revision(0), 0, func(v version) (bool, error) {
+		if err := (reader{w.db}).versions(w.folder, id.Path(p), ^id.Revision(0), 0, func(v version) (bool, error) {
 			got = append(got, v.Revision)
 			return true, nil
 		}); err != nil {

@@ -22,7 +22,7 @@ type model struct {
 	rolled  string                 // the path of the last rollback
 	sent    map[int][]modelOutcome // by node, outcomes in the order of sequences
 	bases   []Base                 // by revision
-	drops   dropped
+	drops   prunedSet
 }
 
 type modelVersion struct {

@@ -139,8 +139,8 @@ func (m *trees) has(disk map[string]placed, f *inode) bool {
 
 // inherit notes where directories are, and gives those that were deleted the ones as heirs that have
 // their paths now.
-func (m *trees) inherit(now map[string]placed) {
-	for p, x := range now {
+func (m *trees) inherit(newID map[string]placed) {
+	for p, x := range newID {
 		if x.e.Kind == Dir {
 			m.were[x.f] = place{p, x.at}
 		}
@@ -148,7 +148,7 @@ func (m *trees) inherit(now map[string]placed) {
 	for f := range m.were {
 		d := m.heir(f)
 		at := m.were[d].at
-		if next := now[m.path(&at)]; m.now[d].Kind != Dir && next.e.Kind == Dir {
+		if next := newID[m.path(&at)]; m.now[d].Kind != Dir && next.e.Kind == Dir {
 			m.heirs[d] = next.f
 		}
 	}

@@ -54,7 +54,7 @@ func (c *commit) entryOf(t target, had version) (trail, error) {
 // moveUnknown is for a move of what history does not know; head is the newest version at its path. Where only edits of it were dropped it
 // is moved. Else it is not known at its new name either, and its author proposes it anew.
 func (c *commit) moveUnknown(ch Change, src target, head version) error {
-	_, dropped, err := c.wasDropped(src.base.Revision)
+	_, dropped, err := c.prunedRange(src.base.Revision)
 	if err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (c *commit) moveGone(ch Change, src target, had version, w trail) (err erro
 			return c.stays(ch, o, src, had)
 		}
 	} else if had.isDir() {
-		if known, err := c.knowsBelow(src, d); err != nil {
+		if known, err := c.canRestoreBelow(src, d); err != nil {
 			return err
 		} else if !known || c.full() {
 			return c.moveUnknown(ch, src, version{})
@@ -129,7 +129,7 @@ const maxMovedDirs = 64
 func (c *commit) noteDir(ch Change, d movedDir, at id.Path) {
 	if d.name, d.at = ch.Path, at; at != "" && len(c.said.dirs) < maxMovedDirs {
 		c.said.addDir(d)
-		c.weigh(ChangeOutcome{Proposed: d.name, Path: d.at, BasePath: d.origin}, 1)
+		c.countOutcome(ChangeOutcome{Proposed: d.name, Path: d.at, BasePath: d.origin}, 1)
 	}
 }
 
@@ -192,7 +192,7 @@ func (c *commit) recordOf(p, beside id.Path) (uint64, error) {
 		return 0, err
 	}
 	for _, n := range open.Numbers[:min(len(open.Numbers), maxNames)] {
-		if x, _, err := (reads{c.t}).conflict(c.folder, n); err != nil || x.Path == p && x.CopyPath == beside && x.LoserNode == c.node {
+		if x, _, err := (reader{c.t}).conflict(c.folder, n); err != nil || x.Path == p && x.CopyPath == beside && x.LoserNode == c.node {
 			return n, err
 		}
 	}

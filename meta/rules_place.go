@@ -187,7 +187,7 @@ func (c *commit) lastDirEnd(v version) (end version, found bool, err error) {
 			end, found = x, x.wasDir != 0
 		}
 		n++
-		return !found && !x.parted && n < maxScan, nil
+		return !found && !x.discontinuous && n < maxScan, nil
 	})
 	if !found {
 		end = version{}
@@ -324,7 +324,7 @@ func (c *commit) dirBeside(p id.Path) (x Conflict, ok bool, err error) {
 			return x, false, err
 		}
 		for _, n := range slices.Backward(open.Numbers[max(len(open.Numbers)-maxNames, 0):]) {
-			if x, _, err = (reads{c.t}).conflict(c.folder, n); err != nil {
+			if x, _, err = (reader{c.t}).conflict(c.folder, n); err != nil {
 				return x, false, err
 			}
 			if ok = x.Path == p && x.Kind == ConflictKinds && x.LoserNode == c.node; ok {

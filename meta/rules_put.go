@@ -61,7 +61,7 @@ func (c *commit) putAs(ch Change, t target, had bool) error {
 		if base, err = c.baseOf(t); err != nil {
 			return err
 		}
-		s.Base = base.held()
+		s.Base = base.storedEntry()
 	}
 	j, err := judgePut(s)
 	if err != nil {
@@ -84,7 +84,7 @@ func (c *commit) putAs(ch Change, t target, had bool) error {
 // has resolved its record meanwhile: v is on no disk, so nobody would hear of it. It
 // returns the record's number.
 func (c *commit) reopen(t target, v version) (uint64, error) {
-	x, ok, err := reads{c.t}.conflict(c.folder, t.conflict)
+	x, ok, err := reader{c.t}.conflict(c.folder, t.conflict)
 	if err != nil || !ok || x.State == ConflictOpen {
 		return t.conflict, err
 	}
@@ -226,7 +226,7 @@ func (c *commit) had(t target, e Entry, attributes Fields, lost, gone bool) (fou
 	err = c.scan(t.path, c.head.Revision, oldest, func(v version) (bool, error) {
 		was := v.Entry
 		if lost {
-			was = v.held()
+			was = v.storedEntry()
 		}
 		if n++; e.SameContent(was) && overlay(was, e, attributes) == was {
 			other, err := c.broughtBy(v)
@@ -236,7 +236,7 @@ func (c *commit) had(t target, e Entry, attributes Fields, lost, gone bool) (fou
 			}
 		}
 		// What was here before an entry came by a move is another file's.
-		return n < maxScan && (!v.moved && !v.parted || t.path == cmp.Or(t.origin, t.name)), nil
+		return n < maxScan && (!v.moved && !v.discontinuous || t.path == cmp.Or(t.origin, t.name)), nil
 	})
 	return found, err
 }

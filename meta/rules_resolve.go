@@ -8,19 +8,19 @@ import (
 
 // resolveConflict closes a record as the user decided.
 func (c *commit) resolveConflict(cmd ResolveCmd) (reason string, err error) {
-	x, ok, err := reads{c.t}.conflict(c.folder, cmd.Conflict)
+	x, ok, err := reader{c.t}.conflict(c.folder, cmd.Conflict)
 	switch {
 	case err != nil:
 		return "", err
 	case !ok:
 		return "no such conflict", nil
 	case x.State == ConflictAutomatic:
-		return "it was decided by rule, nothing is open", nil
+		return "the conflict was resolved automatically", nil
 	case x.State != ConflictOpen:
-		return "it is resolved already: " + x.Resolution, nil
+		return "the conflict is already resolved: " + x.Resolution, nil
 	}
 	if ok, err := c.holds(cmd.Seen); err != nil || !ok {
-		return "the revision it was decided on is not in this history", err
+		return "the resolution is based on a revision that is not in this folder's history", err
 	}
 	c.seen = cmd.Seen
 	path, _, err := c.newest(x.Path)
@@ -36,7 +36,7 @@ func (c *commit) resolveConflict(cmd ResolveCmd) (reason string, err error) {
 	}
 	for _, v := range []version{path, other} {
 		if v.Revision > cmd.Seen.Revision {
-			return fmt.Sprintf("%q has changed since it was looked at, at revision %s", string(v.Path), v.Revision), nil
+			return fmt.Sprintf("%q has changed since the conflict was inspected (in revision %s); review it and try again", string(v.Path), v.Revision), nil
 		}
 	}
 	k := keeping{c: c, cmd: cmd, x: &x, path: path, other: other}
@@ -79,11 +79,11 @@ func (k keeping) keep() (reason string, err error) {
 		case k.other.live():
 			return k.put(k.other.Entry)
 		}
-		return "the other side is gone", nil
+		return "the conflict copy no longer exists", nil
 	case KeepWith, KeepMerged:
 		e, ok := k.cmd.Entry.normal()
 		if !ok || e.Kind == Dir {
-			return "not a file", nil
+			return "the replacement is not a file or symlink", nil
 		}
 		return k.put(e)
 	}
@@ -105,12 +105,12 @@ func (k keeping) put(e Entry) (reason string, err error) {
 func (k keeping) moveOver() (reason string, err error) {
 	c, to := k.c, k.x.Path
 	if to.Within(k.other.Path) || k.other.Path.Within(to) {
-		return fmt.Sprintf("%q and %q are within one another: move them by hand", string(to), string(k.other.Path)), nil
+		return fmt.Sprintf("one of %q and %q is inside the other; move them manually", string(to), string(k.other.Path)), nil
 	}
 	if ok, err := c.fits(k.other, to, false); err != nil {
 		return "", err
 	} else if !ok {
-		return fmt.Sprintf("what is in %q cannot be named below %q", string(k.other.Path), string(to)), nil
+		return fmt.Sprintf("the contents of %q cannot be moved to %q because the paths would be too long", string(k.other.Path), string(to)), nil
 	}
 	if reason, err := k.free(to, k.path.live()); reason != "" || err != nil {
 		return reason, err
@@ -151,7 +151,7 @@ func (k keeping) free(p id.Path, clear bool) (reason string, err error) {
 		if v, _, err := c.newest(q); err != nil {
 			return "", err
 		} else if v.live() && v.Entry.Kind != Dir {
-			return fmt.Sprintf("%q is a %s now", string(q), v.Entry.Kind), nil
+			return fmt.Sprintf("%q is now a %s, not a directory", string(q), v.Entry.Kind), nil
 		}
 	}
 	if clear {
@@ -160,7 +160,7 @@ func (k keeping) free(p id.Path, clear bool) (reason string, err error) {
 			return "", err
 		}
 		if len(kept.paths) != 0 {
-			return fmt.Sprintf("%q has changed since it was looked at, at revision %s", string(kept.paths[0].Path), kept.paths[0].Revision), nil
+			return fmt.Sprintf("%q has changed since the conflict was inspected (in revision %s); review it and try again", string(kept.paths[0].Path), kept.paths[0].Revision), nil
 		}
 		if err := c.removeTree(k.path, kept); err != nil {
 			return "", err

@@ -125,7 +125,7 @@ func (c *commit) report(x ChangeOutcome) {
 	}
 	c.said.Changes = append(c.said.Changes, x)
 	c.said.index(len(c.said.Changes) - 1)
-	c.weigh(x, 1)
+	c.countOutcome(x, 1)
 }
 
 // mustReport reports whether a change that went as its author said needs an outcome all the same: the commit has said something else of its
@@ -183,13 +183,13 @@ func (c *commit) takeAlong(earlier int, m redirect, taken redirects) error {
 		if len(to) > id.MaxPath {
 			continue
 		}
-		c.weigh(*x, -1)
+		c.countOutcome(*x, -1)
 		if x.BasePath == "" && !x.Base.IsNone() && x.Base.Revision != c.rev {
 			x.BasePath = x.Path
 		}
 		x.Path = to
-		c.weigh(*x, 1)
-		if err := c.burst(); err != nil {
+		c.countOutcome(*x, 1)
+		if err := c.checkBudget(); err != nil {
 			return err
 		}
 	}
@@ -273,7 +273,7 @@ func (c *commit) record(x Conflict) (uint64, error) {
 	c.state.Conflicts++
 	if x.State == ConflictOpen {
 		c.state.Open++
-		c.open(x.Path)
+		c.countConflict(x.Path)
 	}
 	x.Folder, x.Number, x.Time = c.folder, c.state.Conflicts, fromNanos(c.time)
 	var err error

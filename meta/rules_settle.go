@@ -36,12 +36,12 @@ func (c *commit) settleConflicts() error {
 			}
 			continue
 		}
-		x, ok, err := reads{c.t}.conflict(c.folder, n)
+		x, ok, err := reader{c.t}.conflict(c.folder, n)
 		if err != nil {
 			return err
 		}
 		if !ok || x.State != ConflictOpen {
-			return fmt.Errorf("%w: the index names conflict %d, which is not open", ErrDamaged, n)
+			return fmt.Errorf("%w: conflict %d is indexed as open but is not", ErrDamaged, n)
 		}
 		if changed, err := c.settle(&x); err != nil {
 			return err
@@ -108,8 +108,8 @@ func (c *commit) wentTo(v version) (id.Path, error) {
 			return "", err
 		}
 	}
-	for i := 0; (i == 0 || !v.live()) && v.Revision == c.rev && v.went() != "" && i < maxHops; i++ {
-		next, err := c.final(v.went())
+	for i := 0; (i == 0 || !v.live()) && v.Revision == c.rev && v.movedTo() != "" && i < maxHops; i++ {
+		next, err := c.final(v.movedTo())
 		if err != nil {
 			return "", err
 		}
@@ -180,7 +180,7 @@ func (c *commit) loser(x Conflict, v version) (version, error) {
 }
 
 // loser is the newest that a record without a copy keeps, up to a folder's head.
-func (d reads) loser(x Conflict, head id.Revision) (version, error) {
+func (d reader) loser(x Conflict, head id.Revision) (version, error) {
 	lost := version{Version: Version{Path: x.CopyPath}}
 	err := d.versions(x.Folder, x.CopyPath, head, x.Loser, func(o version) (bool, error) {
 		if o.hidden() {
@@ -270,6 +270,6 @@ func together(x *Conflict, to, at id.Path) bool {
 
 // openAt are the open records of a path.
 func (c *commit) openAt(p id.Path) (o rowOpen, err error) {
-	_, err = reads{c.t}.row(openKey(c.folder, p), &o)
+	_, err = reader{c.t}.row(openKey(c.folder, p), &o)
 	return o, err
 }

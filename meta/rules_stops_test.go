@@ -57,7 +57,7 @@ func TestMovedDirsAreBounded(t *testing.T) {
 	for i, ch := range all {
 		all[i] = mv(ch.Path, id.Path(fmt.Sprint("e", i)), ch.Base)
 	}
-	if o, _, err := (reads{w.db}).outcome(nodeA, w.folder, w.commit(nodeA, all...).Sequence); err != nil || len(o.dirs) != maxMovedDirs {
+	if o, _, err := (reader{w.db}).outcome(nodeA, w.folder, w.commit(nodeA, all...).Sequence); err != nil || len(o.dirs) != maxMovedDirs {
 		t.Fatalf("%d directories: %v", len(o.dirs), err)
 	}
 }

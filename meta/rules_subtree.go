@@ -68,7 +68,7 @@ func (c *commit) moveBelow(m *subtree, v version) error {
 	straight := v.Path.Rebase(m.head.Path, m.dst)
 	o := ChangeOutcome{Proposed: v.Path.Rebase(m.head.Path, m.name), Kind: Accepted, Path: m.taken.apply(straight), Base: Base{Revision: c.rev}}
 	if len(o.Path) > id.MaxPath { // copies within copies
-		return errBurst
+		return errOverBudget
 	}
 	there := false
 	if m.into {

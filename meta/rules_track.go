@@ -44,7 +44,7 @@ func (c *commit) trackUntil(p id.Path, r id.Revision, dir bool, until id.Revisio
 // trackFrom is trackUntil from the version that ended an entry at its path.
 func (c *commit) trackFrom(end version, dir bool, until id.Revision) (trail, error) {
 	w := trail{first: end.Revision}
-	for i := 0; end.went() != "" && i < maxHops; i++ {
+	for i := 0; end.movedTo() != "" && i < maxHops; i++ {
 		if !w.alone {
 			along, err := c.tookAlong(end)
 			if err != nil {
@@ -54,7 +54,7 @@ func (c *commit) trackFrom(end version, dir bool, until id.Revision) (trail, err
 		}
 		var ended bool
 		var err error
-		if w, end, ended, err = c.stay(w, end.went(), end.Revision, dir, until); err != nil || !ended {
+		if w, end, ended, err = c.stay(w, end.movedTo(), end.Revision, dir, until); err != nil || !ended {
 			return w, err
 		}
 	}
@@ -66,7 +66,7 @@ func (c *commit) stay(w trail, p id.Path, r id.Revision, dir bool, until id.Revi
 	v, ok, err := c.at(p, r)
 	dropped := false
 	if err == nil && !ok {
-		_, dropped, err = c.wasDropped(r)
+		_, dropped, err = c.prunedRange(r)
 	}
 	switch {
 	case err != nil:
@@ -97,7 +97,7 @@ func (c *commit) ended(p id.Path, r id.Revision, dir bool) (end version, found b
 	}
 	look := func(v version) (bool, error) {
 		switch {
-		case v.parted:
+		case v.discontinuous:
 			end, found = version{Version: Version{Path: p, Revision: v.Revision}}, true
 		case !v.live() || v.left != "" || v.isDir() != dir:
 			end, found = v, true
@@ -116,14 +116,14 @@ func (c *commit) ended(p id.Path, r id.Revision, dir bool) (end version, found b
 // tookAlong reports whether the move that ended an entry by v was of a directory above it.
 func (c *commit) tookAlong(v version) (bool, error) {
 	above, _, err := c.at(v.Path.Dir(), v.Revision)
-	if err != nil || above.Revision != v.Revision || above.went() == "" {
+	if err != nil || above.Revision != v.Revision || above.movedTo() == "" {
 		return false, err
 	}
-	to := v.Path.Rebase(above.Path, above.went())
-	if to == v.went() || to.Dir() != v.went().Dir() {
-		return to == v.went(), nil
+	to := v.Path.Rebase(above.Path, above.movedTo())
+	if to == v.movedTo() || to.Dir() != v.movedTo().Dir() {
+		return to == v.movedTo(), nil
 	}
-	x, _, err := c.at(v.went(), v.Revision) // it may have had to go beside what was there
+	x, _, err := c.at(v.movedTo(), v.Revision) // it may have had to go beside what was there
 	return x.Revision == v.Revision && x.copied, err
 }
 
@@ -135,7 +135,7 @@ func (c *commit) tookPlace(h version, r id.Revision) (took bool, err error) {
 	n := 0
 	look := func(v version) (bool, error) {
 		n++
-		if took = v.live() && v.left != ""; took || n > maxScan || !v.live() || v.From != "" || v.parted {
+		if took = v.live() && v.left != ""; took || n > maxScan || !v.live() || v.From != "" || v.discontinuous {
 			return false, nil
 		}
 		by, _, err := c.header(v.Revision)

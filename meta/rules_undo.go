@@ -16,7 +16,7 @@ type undoing struct {
 // where it was at the target. It is "" where it was nowhere, or is not brought there, or the commit may read no more: it is past refusing.
 func (c *commit) undone(p id.Path) (id.Path, error) {
 	from, _, err := c.sameEntry(p, c.head.Revision, c.undo.target)
-	if errors.Is(err, errBurst) {
+	if errors.Is(err, errOverBudget) {
 		return "", nil
 	}
 	if err != nil || from == p || !from.Within(c.undo.under) {

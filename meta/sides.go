@@ -4,32 +4,31 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// Sides are the versions that a conflict is about. Entry is Absent where there is
-// none: no base, a side that was deleted. What lost without a copy is shown as the
-// file that it is.
+// Sides holds the versions involved in a conflict. A missing base or a deleted side has an
+// Absent Entry. A hidden loser is returned with its Entry filled in.
 type Sides struct {
-	// Base is the version that both were made from.
+	// Base is the common ancestor.
 	Base Version
-	// Current is what is at the record's path: at the head while the record is open,
-	// before its resolution after it.
+	// Current is the version at the conflict's path: at the head if the conflict is open, and
+	// just before the resolution otherwise.
 	Current Version
-	// Other is what lost, with what was done to its copy since.
+	// Other is the losing version, including later edits to the conflict copy.
 	Other Version
 }
 
-// Sides returns the versions of a record.
+// Sides returns the versions involved in conflict x.
 func (v *View) Sides(x Conflict) (s Sides, err error) {
 	head, err := v.head(x.Folder)
 	if err != nil {
 		return s, err
 	}
 	if x.Base != 0 {
-		if s.Base, err = v.line(x.Folder, x.Path, x.Base); err != nil {
+		if s.Base, err = v.ancestorAt(x.Folder, x.Path, x.Base); err != nil {
 			return s, err
 		}
 	}
 	if x.State == ConflictAutomatic {
-		return v.automatic(x, s)
+		return v.automaticSides(x, s)
 	}
 	until, changed := head, false
 	if x.State == ConflictResolved {
@@ -41,7 +40,7 @@ func (v *View) Sides(x Conflict) (s Sides, err error) {
 		return s, err
 	}
 	s.Other, err = v.newestOf(x.Folder, x.CopyPath, until, func(y Version) bool {
-		return x.Hidden && y.Lost.Kind != Absent || !x.Hidden && y.held().Kind != Absent
+		return x.Hidden && y.Lost.Kind != Absent || !x.Hidden && y.storedEntry().Kind != Absent
 	})
 	if s.Other.Lost.Kind != Absent {
 		s.Other.Entry = s.Other.Lost
@@ -49,14 +48,14 @@ func (v *View) Sides(x Conflict) (s Sides, err error) {
 	return s, err
 }
 
-// Opened returns the two versions that made the conflict, as they were then: what was at
-// the record's path, and what lost.
+// OriginalSides returns the winning and losing versions as they were when the conflict
+// occurred.
 func (v *View) Opened(x Conflict) (winner, loser Version, err error) {
-	if winner, err = v.line(x.Folder, x.Path, x.Winner); err != nil {
+	if winner, err = v.ancestorAt(x.Folder, x.Path, x.Winner); err != nil {
 		return winner, loser, err
 	}
 	if !x.Hidden {
-		loser, err = v.line(x.Folder, x.CopyPath, x.Loser)
+		loser, err = v.ancestorAt(x.Folder, x.CopyPath, x.Loser)
 		return winner, loser, err
 	}
 	loser, err = v.newestOf(x.Folder, x.CopyPath, x.Loser, func(y Version) bool { return y.Lost.Kind != Absent })
@@ -64,12 +63,11 @@ func (v *View) Opened(x Conflict) (winner, loser Version, err error) {
 	return winner, loser, err
 }
 
-// automatic are the sides of a record that was decided by rule: the versions that it
-// names.
-func (v *View) automatic(x Conflict, s Sides) (Sides, error) {
+// automaticSides completes s for an automatically resolved conflict.
+func (v *View) automaticSides(x Conflict, s Sides) (Sides, error) {
 	var err error
 	if x.Winner != 0 {
-		if s.Current, err = v.line(x.Folder, x.Path, x.Winner); err != nil {
+		if s.Current, err = v.ancestorAt(x.Folder, x.Path, x.Winner); err != nil {
 			return s, err
 		}
 		if to := s.Current.To; to != "" { // the first of two renames
@@ -80,22 +78,22 @@ func (v *View) automatic(x Conflict, s Sides) (Sides, error) {
 			s.Current = y.Version
 		}
 	}
-	if x.Kind == ConflictEditDelete { // the deletion; no version of it where it was dropped
+	if x.Kind == ConflictEditDelete { // the delete may have been dropped without creating a version
 		s.Other = Version{Path: x.Path, Revision: x.Loser}
 		return s, nil
 	}
 	if x.Loser != 0 {
-		s.Other, err = v.line(x.Folder, x.Path, x.Loser)
+		s.Other, err = v.ancestorAt(x.Folder, x.Path, x.Loser)
 	}
 	return s, err
 }
 
-// newestOf is the newest version of p, up to a revision, that is one of those asked for.
+// newestOf returns the newest version of p at or before until that satisfies want.
 func (v *View) newestOf(f id.Folder, p id.Path, until id.Revision, want func(Version) bool) (out Version, err error) {
 	return v.d.newestOf(f, p, until, want)
 }
 
-func (d reads) newestOf(f id.Folder, p id.Path, until id.Revision, want func(Version) bool) (out Version, err error) {
+func (d reader) newestOf(f id.Folder, p id.Path, until id.Revision, want func(Version) bool) (out Version, err error) {
 	out.Path = p
 	err = d.versions(f, p, until, 0, func(y version) (bool, error) {
 		if !want(y.Version) {
@@ -107,43 +105,44 @@ func (d reads) newestOf(f id.Folder, p id.Path, until id.Revision, want func(Ver
 	return out, err
 }
 
-// line is what the entry that is at p now was at r: at p, where it was moved from since,
-// or where it had been moved to then and a rollback has brought it back from.
-func (v *View) line(f id.Folder, p id.Path, r id.Revision) (Version, error) {
+// ancestorAt returns the version at r of the entry that is now at p. It follows moves made
+// since r, and earlier moves that a rollback has since undone.
+func (v *View) ancestorAt(f id.Folder, p id.Path, r id.Revision) (Version, error) {
 	head, err := v.head(f)
 	if err != nil {
 		return Version{}, err
 	}
-	gone, err := v.dropped(f)
+	pruned, err := v.pruned(f)
 	if err != nil {
 		return Version{}, err
 	}
-	return v.d.line(f, p, r, head, gone, func(id.Revision) {})
+	return v.d.ancestorAt(f, p, r, head, pruned, func(id.Revision) {})
 }
 
-// line is View.line. It names the revisions of the versions that it goes by.
-func (d reads) line(f id.Folder, p id.Path, r, head id.Revision, gone dropped, by func(id.Revision)) (Version, error) {
+// ancestorAt implements View.ancestorAt. It calls visit with the revision of each version that
+// the result depends on.
+func (d reader) ancestorAt(f id.Folder, p id.Path, r, head id.Revision, pruned prunedSet, visit func(id.Revision)) (Version, error) {
 	from := p
 	for range maxHops {
-		x, _, err := d.known(f, p, r, gone)
-		if by(x.Revision); err != nil || x.live() {
+		x, _, err := d.atChecked(f, p, r, pruned)
+		if visit(x.Revision); err != nil || x.live() {
 			return x.Version, err
 		}
-		came, err := d.newestOf(f, p, head, func(y Version) bool { return y.Entry.Kind != Absent && y.From != "" })
+		move, err := d.newestOf(f, p, head, func(y Version) bool { return y.Entry.Kind != Absent && y.From != "" })
 		if err != nil {
 			return Version{}, err
 		}
-		if came.From == "" || came.Revision <= r {
+		if move.From == "" || move.Revision <= r {
 			break
 		}
-		by(came.Revision)
-		p, head = came.From, came.Revision-1
+		visit(move.Revision)
+		p, head = move.From, move.Revision-1
 	}
-	x, _, err := d.known(f, from, r, gone)
+	x, _, err := d.atChecked(f, from, r, pruned)
 	for i := 0; err == nil && !x.live() && x.To != "" && i < maxHops; i++ {
-		by(x.Revision)
-		x, _, err = d.known(f, x.To, r, gone)
+		visit(x.Revision)
+		x, _, err = d.atChecked(f, x.To, r, pruned)
 	}
-	by(x.Revision)
+	visit(x.Revision)
 	return x.Version, err
 }

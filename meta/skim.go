@@ -5,44 +5,43 @@ import (
 	"fmt"
 )
 
-// skimFrom is the length in bytes from which skim is worth its time: below it elements of one
-// byte decode into no more than some megabytes.
-const skimFrom = 64 << 10
+// prescanThreshold is the command size in bytes from which prescan is used. Smaller commands
+// cannot decode to more than a few megabytes.
+const prescanThreshold = 64 << 10
 
-// skim walks through msgpack without decoding it. It refuses a list of more than MaxChanges
-// elements, or a map of as many keys and values: the decoder would make a struct of some
-// hundred bytes for each before anybody could count them, and a body of some kilobytes can
-// hold 16 million. It returns how many the longest has.
-func skim(b []byte) (longest int, err error) {
-	_, longest, err = walk(b)
+// prescan checks the structure of a msgpack value without decoding it and returns the element
+// count of its largest array or map. It rejects counts above MaxChanges. Without this check, a
+// few compressed kilobytes could make the decoder allocate 16 million structs.
+func prescan(b []byte) (longest int, err error) {
+	_, longest, err = skipValue(b)
 	return longest, err
 }
 
-// walk is skim that returns what is behind the value.
-func walk(b []byte) (rest []byte, longest int, err error) {
+// skipValue is like prescan but also returns the bytes that follow the value.
+func skipValue(b []byte) (rest []byte, longest int, err error) {
 	for left := 1; left > 0; left-- {
 		if len(b) == 0 {
-			return nil, 0, fmt.Errorf("%w: cut short", ErrDamaged)
+			return nil, 0, fmt.Errorf("%w: truncated msgpack value", ErrDamaged)
 		}
-		head, inside, elements := measure(b)
+		head, payload, elements := valueHeader(b)
 		if elements > MaxChanges {
 			return nil, 0, fmt.Errorf("%w: list of %d elements", ErrDamaged, elements)
 		}
-		if uint64(len(b)) < uint64(head)+inside {
-			return nil, 0, fmt.Errorf("%w: cut short", ErrDamaged)
+		if uint64(len(b)) < uint64(head)+payload {
+			return nil, 0, fmt.Errorf("%w: truncated msgpack value", ErrDamaged)
 		}
-		b = b[uint64(head)+inside:]
+		b = b[uint64(head)+payload:]
 		left += int(elements)
 		longest = max(longest, int(elements))
 	}
 	return b, longest, nil
 }
 
-// measure reads the head of the value that b begins with: the head's length, how many bytes
-// belong to the value behind it, and how many values lie in it (two for each pair of a map).
-func measure(b []byte) (head int, inside, elements uint64) {
-	// number reads a length of n bytes behind the type's byte; what is cut short is 0,
-	// and found by the caller, for the head is longer than b.
+// valueHeader parses the header of the msgpack value at the start of b. It returns the lengths
+// in bytes of the header and payload, and the number of nested values (two per map entry).
+func valueHeader(b []byte) (head int, payload, elements uint64) {
+	// number reads the n-byte length that follows the type byte. It returns 0 if b is
+	// truncated, which the caller detects because the header is longer than b.
 	number := func(n int) uint64 {
 		var v [8]byte
 		if len(b) > n {
@@ -51,7 +50,7 @@ func measure(b []byte) (head int, inside, elements uint64) {
 		return binary.BigEndian.Uint64(v[:])
 	}
 	switch t := b[0]; {
-	case t < 0x80 || t >= 0xe0: // small numbers
+	case t < 0x80 || t >= 0xe0: // fixint
 		return 1, 0, 0
 	case t < 0x90:
 		return 1, 0, 2 * uint64(t&0xf)
@@ -61,21 +60,21 @@ func measure(b []byte) (head int, inside, elements uint64) {
 		return 1, uint64(t & 0x1f), 0
 	case t < 0xc4: // nil, false, true
 		return 1, 0, 0
-	case t < 0xc7: // bytes
+	case t < 0xc7: // bin
 		n := 1 << (t - 0xc4)
 		return 1 + n, number(n), 0
-	case t < 0xca: // extensions
+	case t < 0xca: // ext
 		n := 1 << (t - 0xc7)
 		return 2 + n, number(n), 0
-	case t < 0xcc: // floats
+	case t < 0xcc: // float
 		return 1, 4 << (t - 0xca), 0
 	case t < 0xd0:
 		return 1, 1 << (t - 0xcc), 0
 	case t < 0xd4:
 		return 1, 1 << (t - 0xd0), 0
-	case t < 0xd9: // extensions of fixed length
+	case t < 0xd9: // fixext
 		return 2, 1 << (t - 0xd4), 0
-	case t < 0xdc: // text
+	case t < 0xdc: // str
 		n := 1 << (t - 0xd9)
 		return 1 + n, number(n), 0
 	case t < 0xde:

@@ -8,10 +8,11 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// LevelSweep is the feature level from which on the versions of dropped revisions can go in later commands.
+// LevelSweep is the feature level that introduced deferred sweeps; see PruneCmd.DeferSweep.
 const LevelSweep uint32 = 3
 
-// Position is a place among a folder's versions, in the order of revisions, then of paths.
+// Position is a position in a folder's revision index, which is ordered by revision and then
+// path.
 type Position struct {
 	Revision id.Revision
 	Path     id.Path
@@ -23,21 +24,21 @@ func (a Position) before(b Position) bool {
 
 func (a Position) key(f id.Folder) []byte { return revisionKey(f, a.Revision, a.Path) }
 
-// unswept are the versions, from one place to before another, which may have older ones that no kept revision shows.
-// The zero value is none.
-type unswept struct{ from, end Position }
+// sweepRange is a half-open range of versions whose predecessors may need to be deleted. The
+// zero value is empty.
+type sweepRange struct{ from, end Position }
 
-// afterDrop are the versions that may have replaced some which go because of the revisions of a run from first on.
-// Those that were replaced before went as the revisions before first were dropped.
-func afterDrop(run RevisionRange, first id.Revision) unswept {
-	return unswept{Position{Revision: first + 1}, Position{Revision: run.Last + 2}}
+// sweepRangeFor returns the range to sweep after pruning revisions first to run.Last. Earlier
+// prunes cover the part of run before first.
+func sweepRangeFor(run RevisionRange, first id.Revision) sweepRange {
+	return sweepRange{Position{Revision: first + 1}, Position{Revision: run.Last + 2}}
 }
 
-func (u unswept) none() bool { return !u.from.before(u.end) }
+func (u sweepRange) empty() bool { return !u.from.before(u.end) }
 
-// with returns both, and all between them.
-func (u unswept) with(o unswept) unswept {
-	if u.none() {
+// union returns the smallest range that covers u and o.
+func (u sweepRange) union(o sweepRange) sweepRange {
+	if u.empty() {
 		return o
 	}
 	if o.from.before(u.from) {
@@ -49,46 +50,46 @@ func (u unswept) with(o unswept) unswept {
 	return u
 }
 
-// cut parts it at a place.
-func (u unswept) cut(at Position) (before, rest unswept) {
+// split divides u at the given position.
+func (u sweepRange) split(at Position) (before, rest sweepRange) {
 	switch {
 	case !u.from.before(at):
-		return unswept{}, u
+		return sweepRange{}, u
 	case !at.before(u.end):
-		return u, unswept{}
+		return u, sweepRange{}
 	}
-	return unswept{u.from, at}, unswept{at, u.end}
+	return sweepRange{u.from, at}, sweepRange{at, u.end}
 }
 
-// unswept returns what prunes have left for later.
-func (d reads) unswept(f id.Folder) (unswept, error) {
-	w := new(rowDropped)
-	_, err := d.row(folderKey(keyDropped, f), w)
-	return unswept{Position{id.Revision(w.From), id.Path(w.FromPath)}, Position{Revision: id.Revision(w.End)}}, err
+// unswept returns the folder's deferred sweep range.
+func (d reader) unswept(f id.Folder) (sweepRange, error) {
+	w := new(rowPruned)
+	_, err := d.row(folderKey(keyPruned, f), w)
+	return sweepRange{Position{id.Revision(w.From), id.Path(w.FromPath)}, Position{Revision: id.Revision(w.End)}}, err
 }
 
-// eachPosition calls fn with the places of the versions that there are.
-func (d reads) eachPosition(f id.Folder, u unswept, fn func(Position) error) error {
+// eachPosition calls fn with the position of each stored version in u.
+func (d reader) eachPosition(f id.Folder, u sweepRange, fn func(Position) error) error {
 	prefix := len(folderKey(keyRevision, f))
 	return d.each(u.from.key(f), u.end.key(f), func(k, _ []byte) error {
 		return fn(Position{id.Revision(binary.BigEndian.Uint64(k[prefix:])), id.Path(k[prefix+8:])})
 	})
 }
 
-// Unswept reports whether prunes have left versions for later. until is for the PruneCmd that looks at the next ones,
-// so many at most, which is more than 0.
-func (v *View) Unswept(f id.Folder, most uint64) (until Position, ok bool, err error) {
+// Unswept reports whether the folder has a deferred sweep. If so, until is the value of
+// PruneCmd.SweepUntil that processes at most limit more versions. limit must be positive.
+func (v *View) Unswept(f id.Folder, limit uint64) (until Position, ok bool, err error) {
 	u, err := v.d.unswept(f)
-	if err != nil || u.none() {
+	if err != nil || u.empty() {
 		return until, false, err
 	}
 	until = u.end
 	err = v.d.eachPosition(f, u, func(at Position) error {
-		if most == 0 {
+		if limit == 0 {
 			until = at
 			return errStop
 		}
-		most--
+		limit--
 		return nil
 	})
 	if errors.Is(err, errStop) {

@@ -99,10 +99,10 @@ func TestPruneInParts(t *testing.T) {
 		for most := rapid.Uint64Range(1, 5).Draw(r, "most"); w.sweep(most); {
 		}
 		tx := newTxn(whole, 1<<20)
-		s, err := reads{whole}.state(w.folder)
+		s, err := reader{whole}.state(w.folder)
 		c := PruneCmd{Folder: w.folder, Drop: ranges}
-		was, now, perr := reads{whole}.afterPrune(c, s)
-		_, derr := tx.drop(c, was, now)
+		was, now, perr := reader{whole}.planPrune(c, s)
+		_, derr := tx.applyPrune(c, was, now)
 		if err := errors.Join(err, perr, derr, tx.close()); err != nil {
 			r.Fatal(err)
 		}
@@ -136,7 +136,7 @@ func TestPruneInParts(t *testing.T) {
 
 // rowsOf lists the rows of a kind.
 func rowsOf(r *rapid.T, db *kv.DB, kind byte) (out []string) {
-	if err := (reads{db}).prefix([]byte{kind}, func(k, v []byte) error {
+	if err := (reader{db}).prefix([]byte{kind}, func(k, v []byte) error {
 		out = append(out, string(k)+"="+string(v))
 		return nil
 	}); err != nil {

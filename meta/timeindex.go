@@ -9,64 +9,65 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// The index of times: clocks may go back between two leaders, so stamps are not in
-// the order of revisions, and a search needs to know the earliest and the latest
-// stamp of whole ranges. Level n has a row for each complete block of 64^n
-// revisions, 64^n·k+1 to 64^n·(k+1); level 0 are the commits' headers.
+// timeFanout is the branching factor of the time index. Commit times can go backwards when the
+// leader changes, so binary search does not work. Instead, the index stores the earliest and
+// latest time of blocks of revisions. Level n has a row for each complete block of 64^n
+// revisions, from k*64^n+1 to (k+1)*64^n. The commit headers serve as level 0.
 const timeFanout = 64
 
-// stamps is the earliest and the latest time of a block, in nanoseconds since 1970.
-type stamps struct{ first, last int64 }
+// timeRange is the earliest and latest commit time in a block, in Unix nanoseconds.
+type timeRange struct{ first, last int64 }
 
-// indexTime completes the blocks that end with revision r, whose commit row is set.
+// indexTime writes the index rows of the blocks that end at r. The header of r must already be
+// written.
 func (t *txn) indexTime(f id.Folder, r id.Revision) error {
 	for level, size := byte(1), id.Revision(timeFanout); r%size == 0; level, size = level+1, size*timeFanout {
-		s, err := reads{t}.stamps(f, level-1, r)
+		s, err := reader{t}.blockTimes(f, level-1, r)
 		if err != nil {
 			return err
 		}
 		for i := id.Revision(1); i < timeFanout; i++ {
-			x, err := reads{t}.stamps(f, level-1, r-i*size/timeFanout)
+			x, err := reader{t}.blockTimes(f, level-1, r-i*size/timeFanout)
 			if err != nil {
 				return err
 			}
-			s = stamps{min(s.first, x.first), max(s.last, x.last)}
+			s = timeRange{min(s.first, x.first), max(s.last, x.last)}
 		}
 		t.set(timeKey(f, level, r), appendUint64(appendUint64(nil, uint64(s.first)), uint64(s.last)))
 	}
 	return nil
 }
 
-// stamps reads the block of a level that ends with revision r.
-func (d reads) stamps(f id.Folder, level byte, r id.Revision) (stamps, error) {
+// blockTimes returns the time range of the block that ends at r on the given level.
+func (d reader) blockTimes(f id.Folder, level byte, r id.Revision) (timeRange, error) {
 	if level == 0 {
 		c, ok, err := d.commit(f, r)
 		if err == nil && !ok {
-			err = fmt.Errorf("%w: no header of revision %s", ErrDamaged, r)
+			err = fmt.Errorf("%w: header of revision %s is missing", ErrDamaged, r)
 		}
-		return stamps{nanos(c.Time), nanos(c.Time)}, err
+		return timeRange{nanos(c.Time), nanos(c.Time)}, err
 	}
 	b, ok, err := d.r.Get(timeKey(f, level, r))
 	if err == nil && (!ok || len(b) != 16) {
-		err = fmt.Errorf("%w: times up to revision %s", ErrDamaged, r)
+		err = fmt.Errorf("%w: missing or invalid time index row at revision %s", ErrDamaged, r)
 	}
 	if err != nil {
-		return stamps{}, err
+		return timeRange{}, err
 	}
-	return stamps{int64(binary.BigEndian.Uint64(b)), int64(binary.BigEndian.Uint64(b[8:]))}, nil
+	return timeRange{int64(binary.BigEndian.Uint64(b)), int64(binary.BigEndian.Uint64(b[8:]))}, nil
 }
 
-// newestStamped returns the newest revision up to r whose stamp is one that wanted
-// takes, 0 if there is none. wanted says of a block whether it may hold such a one.
-func (d reads) newestStamped(f id.Folder, r id.Revision, wanted func(stamps) bool) (id.Revision, error) {
+// searchTimes returns the newest matching revision at or before r, or 0. mayMatch reports
+// whether a block can contain a match.
+func (d reader) searchTimes(f id.Folder, r id.Revision, mayMatch func(timeRange) bool) (id.Revision, error) {
 	for r > 0 {
 		step := id.Revision(0)
 		for level, size := byte(0), id.Revision(1); r%size == 0; level, size = level+1, size*timeFanout {
-			s, err := d.stamps(f, level, r)
+			s, err := d.blockTimes(f, level, r)
 			if err != nil {
 				return 0, err
 			}
-			if wanted(s) {
+			if mayMatch(s) {
 				break
 			}
 			step = size
@@ -82,17 +83,16 @@ func (d reads) newestStamped(f id.Folder, r id.Revision, wanted func(stamps) boo
 // maxCandidates bounds the revisions that RevisionAt lists.
 const maxCandidates = 1000
 
-// RevisionAt returns the newest revision stamped at or before t, 0 if there is
-// none. Where earlier revisions are stamped after t (a clock stood wrong), the
-// time names no one state: they are returned too, the oldest first, so that the user
-// can choose; of very many the newest 1000.
+// RevisionAt returns the newest revision committed at or before t, or 0 if there is none. Clock
+// skew can give older revisions a time after t, which makes t ambiguous. The newest 1000 such
+// revisions are returned in later, oldest first, so that the user can choose.
 func (v *View) RevisionAt(f id.Folder, t time.Time) (r id.Revision, later []id.Revision, err error) {
 	if r, err = v.NewestUntil(f, t); err != nil || r == 0 {
 		return 0, nil, err
 	}
-	after := func(s stamps) bool { return fromNanos(s.last).After(t) }
+	after := func(s timeRange) bool { return fromNanos(s.last).After(t) }
 	for next := r - 1; next > 0 && len(later) < maxCandidates; next-- {
-		if next, err = v.d.newestStamped(f, next, after); err != nil || next == 0 {
+		if next, err = v.d.searchTimes(f, next, after); err != nil || next == 0 {
 			break
 		}
 		later = append(later, next)
@@ -101,8 +101,8 @@ func (v *View) RevisionAt(f id.Folder, t time.Time) (r id.Revision, later []id.R
 	return r, later, err
 }
 
-// CommitsStamped is Commits for those stamped from since to until; a zero time bounds
-// nothing. It passes over the others without reading them one by one.
+// CommitsBetween is like Commits but uses the time index to visit only commits with times in
+// [since, until]. A zero time leaves that end unbounded.
 func (v *View) CommitsStamped(f id.Folder, newest, oldest id.Revision, since, until time.Time, fn func(Commit) error) error {
 	if since.IsZero() && until.IsZero() {
 		return v.Commits(f, newest, oldest, fn)
@@ -111,11 +111,11 @@ func (v *View) CommitsStamped(f id.Folder, newest, oldest id.Revision, since, un
 	if err != nil {
 		return err
 	}
-	within := func(s stamps) bool {
+	within := func(s timeRange) bool {
 		return (since.IsZero() || !fromNanos(s.last).Before(since)) && (until.IsZero() || !fromNanos(s.first).After(until))
 	}
 	for r := min(newest, head); ; r-- {
-		if r, err = v.d.newestStamped(f, r, within); err != nil || r < max(oldest, 1) {
+		if r, err = v.d.searchTimes(f, r, within); err != nil || r < max(oldest, 1) {
 			return err
 		}
 		if err := v.Commits(f, r, r, fn); err != nil {
@@ -124,18 +124,16 @@ func (v *View) CommitsStamped(f id.Folder, newest, oldest id.Revision, since, un
 	}
 }
 
-// NewestUntil returns the newest revision stamped at or before t, 0 if there is none: who lists
-// what was made until then need not look at what is above it.
+// NewestUntil returns the newest revision committed at or before t, or 0 if there is none.
 func (v *View) NewestUntil(f id.Folder, t time.Time) (id.Revision, error) {
 	head, err := v.head(f)
 	if err != nil {
 		return 0, err
 	}
-	return v.d.newestStamped(f, head, func(s stamps) bool { return !fromNanos(s.first).After(t) })
+	return v.d.searchTimes(f, head, func(s timeRange) bool { return !fromNanos(s.first).After(t) })
 }
 
-// OldestSince returns the oldest revision stamped at or after t, 0 if there is none: who lists
-// what was made since then need not read on below it.
+// OldestSince returns the oldest revision committed at or after t, or 0 if there is none.
 func (v *View) OldestSince(f id.Folder, t time.Time) (id.Revision, error) {
 	head, err := v.head(f)
 	if err != nil {
@@ -144,7 +142,7 @@ func (v *View) OldestSince(f id.Folder, t time.Time) (id.Revision, error) {
 	for r := id.Revision(1); r <= head; {
 		step := id.Revision(0)
 		for level, size := byte(0), id.Revision(1); (r-1)%size == 0 && r-1+size <= head; level, size = level+1, size*timeFanout {
-			s, err := v.d.stamps(f, level, r-1+size)
+			s, err := v.d.blockTimes(f, level, r-1+size)
 			if err != nil {
 				return 0, err
 			}

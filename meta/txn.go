@@ -8,52 +8,53 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
-// maxBatch is the largest batch of effects in bytes. What a commit of any size
-// holds in memory is a small multiple of it.
+// maxBatch is the size in bytes at which a write batch is flushed. A commit buffers at most a
+// small multiple of this, however many versions it creates.
 const maxBatch = 4 << 20
 
-// txn collects what log entries write and shows it to the entries that follow.
-// The rows of complete entries are in batch, those of the entry under way in cur,
-// so that a flush in the middle of an entry writes complete entries only, with
-// their applied index.
+// txn buffers the writes of consecutive log entries and makes them visible to later entries.
+// Writes of completed entries are in batch and those of the current entry are in pending. A
+// flush in the middle of an entry therefore writes only completed entries, together with their
+// applied index.
 type txn struct {
 	db      *kv.DB
 	batch   *kv.Batch
 	applied uint64
-	// rows are the point rows of the batch; a nil value is a deleted row.
+	// rows mirrors the point rows in batch. A nil value is a deletion.
 	rows map[string][]byte
-	// newest are the newest versions of paths that the batch holds.
+	// newest holds the newest version of each path written to batch.
 	newest map[id.Folder]map[id.Path]*version
-	// cur are the point rows of the entry under way; last says where that of a key is.
-	cur  []pointRow
-	last map[string]int
-	// its are iterators over the versions of folders, good until the next flush.
-	its map[id.Folder]*kv.Iter
-	// records is set when an entry has written one of the cluster's records.
-	records bool
-	// limit is maxBatch, but for tests.
+	// pending holds the point rows of the current entry, and pendingIndex maps keys to
+	// positions in it.
+	pending      []pointRow
+	pendingIndex map[string]int
+	// iters caches one version iterator per folder until the next flush.
+	iters map[id.Folder]*kv.Iter
+	// recordsChanged is true if a key that satisfies isRecord was written.
+	recordsChanged bool
+	// limit is the write batch size in bytes.
 	limit int
-	// pruned is the Machine's Pruned, or nil.
-	pruned func() error
-	// key and value are scratch.
+	// afterPruneBatch is Machine.AfterPruneBatch. It may be nil.
+	afterPruneBatch func() error
+	// key and value are scratch buffers.
 	key, value []byte
 }
 
 type pointRow struct {
 	key   string
-	value []byte // nil: delete
+	value []byte // nil for a deletion
 }
 
 func newTxn(db *kv.DB, limit int) *txn {
-	return &txn{db: db, limit: limit, batch: db.NewBatch(), rows: make(map[string][]byte), last: make(map[string]int),
-		newest: make(map[id.Folder]map[id.Path]*version), its: make(map[id.Folder]*kv.Iter)}
+	return &txn{db: db, limit: limit, batch: db.NewBatch(), rows: make(map[string][]byte), pendingIndex: make(map[string]int),
+		newest: make(map[id.Folder]map[id.Path]*version), iters: make(map[id.Folder]*kv.Iter)}
 }
 
-// Get implements kv.Reader: the store as the entry under way sees it, point rows
-// only.
+// Get implements kv.Reader. It sees buffered point rows, including those of the current entry,
+// but not buffered versions.
 func (t *txn) Get(key []byte) ([]byte, bool, error) {
-	if i, ok := t.last[string(key)]; ok {
-		return t.cur[i].value, t.cur[i].value != nil, nil
+	if i, ok := t.pendingIndex[string(key)]; ok {
+		return t.pending[i].value, t.pending[i].value != nil, nil
 	}
 	if v, ok := t.rows[string(key)]; ok {
 		return v, v != nil, nil
@@ -61,8 +62,8 @@ func (t *txn) Get(key []byte) ([]byte, bool, error) {
 	return t.db.Get(key)
 }
 
-// Iter implements kv.Reader. It sees complete entries and spilled effects, not the
-// point rows of the entry under way.
+// Iter implements kv.Reader. It flushes first, so it sees completed entries and spilled
+// versions but not the point rows of the current entry.
 func (t *txn) Iter(lo, hi []byte) (*kv.Iter, error) {
 	if err := t.flush(); err != nil {
 		return nil, err
@@ -71,34 +72,35 @@ func (t *txn) Iter(lo, hi []byte) (*kv.Iter, error) {
 }
 
 func (t *txn) set(key, value []byte) {
-	if i, ok := t.last[string(key)]; ok {
-		t.cur[i].value = value
+	if i, ok := t.pendingIndex[string(key)]; ok {
+		t.pending[i].value = value
 		return
 	}
 	k := string(key)
-	t.last[k] = len(t.cur)
-	t.cur = append(t.cur, pointRow{k, value})
+	t.pendingIndex[k] = len(t.pending)
+	t.pending = append(t.pending, pointRow{k, value})
 }
 
 func (t *txn) delete(key []byte) { t.set(key, nil) }
 
-// endEntry makes the entry under way complete.
+// endEntry completes the current entry by moving its rows into the batch.
 func (t *txn) endEntry(index uint64) {
-	for _, r := range t.cur {
+	for _, r := range t.pending {
 		if r.value == nil {
 			t.batch.Delete([]byte(r.key))
 		} else {
 			t.batch.Set([]byte(r.key), r.value)
 		}
 		t.rows[r.key] = r.value
-		t.records = t.records || isRecord(r.key)
+		t.recordsChanged = t.recordsChanged || isRecord(r.key)
 	}
-	t.cur = t.cur[:0]
-	clear(t.last)
+	t.pending = t.pending[:0]
+	clear(t.pendingIndex)
 	t.applied = index
 }
 
-// writeVersion adds a version to a batch, which copies what it is given.
+// writeVersion adds v and its revision index row to b. The scratch buffers can be reused
+// because b copies them.
 func (t *txn) writeVersion(b *kv.Batch, f id.Folder, v *version) {
 	t.key = appendUint64(appendVersionPrefix(t.key[:0], f, v.Path), ^uint64(v.Revision))
 	t.value = v.appendRow(t.value[:0])
@@ -112,7 +114,7 @@ func eraseVersion(b *kv.Batch, f id.Folder, p id.Path, r id.Revision) {
 	b.Delete(revisionKey(f, r, p))
 }
 
-// flush writes the complete entries.
+// flush writes the completed entries to the store.
 func (t *txn) flush() error {
 	if t.applied == 0 && t.batch.Empty() {
 		return nil
@@ -130,35 +132,35 @@ func (t *txn) flush() error {
 	return t.dropIters()
 }
 
-// dropIters closes the iterators, which do not see what was written since.
+// dropIters closes the cached iterators, which would miss newer writes.
 func (t *txn) dropIters() (err error) {
-	for f, it := range t.its {
+	for f, it := range t.iters {
 		err = errors.Join(err, it.Close())
-		delete(t.its, f)
+		delete(t.iters, f)
 	}
 	return err
 }
 
-// close ends the transaction without writing.
+// close discards unflushed writes and releases the iterators.
 func (t *txn) close() error {
 	t.batch.Discard()
 	return t.dropIters()
 }
 
-// head returns the newest version of p: of complete entries, and of spilled
-// effects of the one under way.
+// head returns the newest version of p written by a completed entry or spilled by the current
+// one.
 func (t *txn) head(f id.Folder, p id.Path) (version, bool, error) {
 	if v, ok := t.newest[f][p]; ok {
 		return *v, true, nil
 	}
-	it := t.its[f]
+	it := t.iters[f]
 	if it == nil {
 		var err error
 		prefix := folderKey(keyVersion, f)
 		if it, err = t.db.Iter(prefix, kv.PrefixEnd(prefix)); err != nil {
 			return version{}, false, err
 		}
-		t.its[f] = it
+		t.iters[f] = it
 	}
 	t.key = appendVersionPrefix(t.key[:0], f, p)
 	prefix := t.key
@@ -173,9 +175,9 @@ func (t *txn) head(f id.Folder, p id.Path) (version, bool, error) {
 	return v, err == nil, err
 }
 
-// note makes a version written to the batch visible to the entries that follow. v must
-// not change any more.
-func (t *txn) note(f id.Folder, v *version) {
+// cacheVersion makes a version in the batch visible to later entries. The caller must not
+// modify v afterwards.
+func (t *txn) cacheVersion(f id.Folder, v *version) {
 	m := t.newest[f]
 	if m == nil {
 		m = make(map[id.Path]*version)

@@ -1,4 +1,3 @@
-// Package meta is the replicated, versioned metadata of Lockstep.
 package meta
 
 import (
@@ -8,10 +7,10 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// Kind is what a path is at a revision. The numbers are part of the format.
+// Kind is the file type of an entry. The values are part of the stored format.
 type Kind uint8
 
-// The kinds of an entry. Absent is a tombstone, or a path that never was.
+// Entry kinds. Absent means that the path was deleted or never existed.
 const (
 	Absent  Kind = 0
 	File    Kind = 1
@@ -34,8 +33,8 @@ func (k Kind) String() string {
 	return "unknown kind"
 }
 
-// Entry is what a path is at a revision. Entries are compared with ==.
-// Fields that a kind does not use are zero: see Check.
+// Entry is the state of one path at one revision. Entries are comparable with ==. Fields that
+// do not apply to the entry's kind are zero.
 type Entry struct {
 	Kind Kind
 	// Mode holds the permission bits 0o7777 of a file or directory.
@@ -44,12 +43,12 @@ type Entry struct {
 	MTime int64
 	// Size is a file's size in bytes.
 	Size int64
-	// Content is the plain BLAKE3-256 of a file's bytes.
+	// Content is the BLAKE3-256 hash of a file's contents.
 	Content id.Digest
-	// Manifest is the root of the tree of a file's chunks; zero for a file of one
-	// chunk (whose ID is Content) and for an empty one.
+	// Manifest is the root of a file's chunk tree. It is zero for an empty file and for a
+	// single-chunk file, whose chunk ID equals Content.
 	Manifest id.Digest
-	// Target is a symlink's text.
+	// Target is the target of a symlink.
 	Target string
 }
 
@@ -58,10 +57,10 @@ func (e Entry) SameContent(f Entry) bool {
 	return e.Kind == f.Kind && e.Content == f.Content && e.Target == f.Target && e.Size == f.Size
 }
 
-// Fields is a mask of what a put changed.
+// Fields is a bit mask of the Entry fields that a put changed.
 type Fields uint8
 
-// The fields. Content covers kind, size, content, manifest and target.
+// Field masks. FieldContent covers Kind, Size, Content, Manifest and Target.
 const (
 	FieldContent Fields = 1 << 0
 	FieldMode    Fields = 1 << 1
@@ -69,73 +68,73 @@ const (
 	FieldsAll           = FieldContent | FieldMode | FieldMTime
 )
 
-// MoveGivesWay is the Mask of a move: where its target was left by another move, changes that
-// others make of what was there still follow that one, as they do while the path is absent.
-// Moves without it are of older logs, and judged as they were then: changes meet what is there.
+// MoveGivesWay is the Change.Mask of every new move. It matters when an earlier move vacated
+// the destination: concurrent changes to the former occupant follow that occupant to its new
+// path. Moves in older logs have no mask, and such changes apply to the new occupant instead.
 const MoveGivesWay = FieldsAll
 
-// DeleteAlone is the Mask of a deletion whose author has nothing below the path any more, as with rmdir(2): what he had there he
-// has deleted or moved by changes of its own. A directory stays for whatever is in it. Without the mask a deletion is of the subtree.
+// DeleteAlone is the Change.Mask of a non-recursive delete. As with rmdir(2), a directory that
+// still has children is left in place. A delete without the mask removes the whole subtree.
 const DeleteAlone = FieldsAll
 
-// Base names the version that a change was made from. The zero Base is "none":
-// the author knew no version of the path.
+// Base identifies the version that a change was made from. The zero value means that the author
+// knew no version of the path.
 type Base struct {
-	// Own is this node's earlier proposal in the same folder, whose outcome the
-	// author did not know yet. When it is set the other fields are zero.
+	// Own refers to an earlier proposal by the same node in the same folder. It is used while
+	// that proposal's outcome is unknown. If Own is set, the other fields are zero.
 	Own id.Sequence
-	// Revision is a revision of the folder at which the path was what the author
-	// saw; Hash its hash's first eight bytes, so that a revision of another history
-	// (after a recovery) is recognised and counts as none.
+	// Revision is a revision at which the path had the state the author saw, and Hash is the
+	// first eight bytes of its hash. If the hash does not match, as can happen after a cluster
+	// recovery, the base is treated as zero.
 	Revision id.Revision
 	Hash     [8]byte
 }
 
-// IsNone reports whether b names no version.
+// IsNone reports whether b is the zero Base.
 func (b Base) IsNone() bool { return b == Base{} }
 
-// Op is what a change does. The numbers are part of the format.
+// Op is the operation of a Change. The values are part of the stored format.
 type Op uint8
 
-// The operations.
+// Change operations.
 const (
 	OpPut    Op = 1
 	OpDelete Op = 2
 	OpMove   Op = 3
 )
 
-// Change is one change of one path, or of one subtree for a delete or move of a
-// directory (but see DeleteAlone). A move replaces nothing: what is at its target is
-// deleted first. Changes of a commit are judged in their order, each seeing the
-// effects of those before it.
+// Change is a put, delete or move of one path. Deleting or moving a directory affects its whole
+// subtree (but see DeleteAlone). A move never overwrites its destination, so the author must
+// delete the destination first. The changes of a commit are applied in order, and each sees the
+// effects of the earlier ones.
 type Change struct {
 	Op   Op
 	Path id.Path
 	// From is the old path of a move; Path is the new one.
 	From id.Path
-	// Base is of Path for a put or delete, of From for a move.
+	// Base refers to Path for a put or delete, and to From for a move.
 	Base Base
-	// Entry is a put's, and always complete. Mask says what the author changed in it;
-	// of a move it is MoveGivesWay, of a deletion DeleteAlone or 0.
+	// Entry is the complete new state for a put, and Mask lists the fields that the author
+	// changed. Mask is MoveGivesWay for a move, and DeleteAlone or 0 for a delete.
 	Entry Entry
 	Mask  Fields
 }
 
-// Origin is why a commit was made. The numbers are part of the format.
+// Origin records why a commit was made. The values are part of the stored format.
 type Origin uint8
 
-// The origins.
+// Commit origins.
 const (
 	OriginEdit     Origin = 1
 	OriginRollback Origin = 2
 	OriginResolve  Origin = 3
 	OriginMerge    Origin = 4
 	OriginImport   Origin = 5
-	// OriginForget: its deletions end the tracking of paths, and remove nobody's file.
+	// OriginForget marks a commit whose deletes untrack paths without removing any files.
 	OriginForget Origin = 6
 )
 
-// String returns the word that `log --json` shows.
+// String returns the name used by `lockstep log --json`.
 func (o Origin) String() string {
 	switch o {
 	case OriginEdit:
@@ -154,49 +153,50 @@ func (o Origin) String() string {
 	return "unknown"
 }
 
-// Commit is the header of one revision of a folder. Headers stay forever.
+// Commit is the header of one revision of a folder. Headers are never pruned.
 type Commit struct {
 	Folder   id.Folder
 	Revision id.Revision
-	Time     time.Time // the leader's clock; order is the revision alone
+	Time     time.Time // from the leader's clock; may go backwards between revisions
 	Node     id.Node   // the author
 	Sequence id.Sequence
 	Origin   Origin
 	Message  string
 	// Target is the revision that a rollback restored.
 	Target id.Revision
-	// Changes counts the versions of this revision.
+	// Changes is the number of versions that this revision created.
 	Changes uint64
-	// Effects is the digest of those versions, Records that of all conflict records
-	// up to here; Hash chains both to the past.
+	// Effects is the digest of those versions, and Records is the running digest of all
+	// conflict records. Hash covers the whole header and the previous revision's hash.
 	Effects id.Digest
 	Records id.Digest
 	Hash    id.Digest
 }
 
-// Base returns the base that names this revision.
+// Base returns a Base that refers to this revision.
 func (c Commit) Base() Base { return Base{Revision: c.Revision, Hash: c.Hash.Prefix()} }
 
-// Version is what a path became at a revision: one row of the history.
+// Version is the state that one revision gave to one path.
 type Version struct {
 	Path     id.Path
 	Revision id.Revision
 	Entry    Entry
-	// From is set when this version came by a move or became a conflict copy: the
-	// path where it was before.
+	// From is the previous path if this version was created by a move or is a conflict copy.
 	From id.Path
-	// To is set on a tombstone left by a move: where the path went.
+	// To is the destination if this version is the tombstone left by a move.
 	To id.Path
-	// Lost is what lost a conflict that made no copy (conflicts=history), Absent on
-	// all other versions. Entry is Absent then: no disk holds it, and Path, the
-	// copy's name, is only where history keeps it.
+	// Lost holds the losing side of a conflict in a folder with conflicts=history. Such a
+	// hidden version is stored under the name that the conflict copy would have had. Its Entry
+	// is Absent, so no node writes it to disk. Lost is Absent in all other versions.
 	Lost Entry
 }
 
-// ConflictKind says what clashed. The numbers are part of the format.
+// ConflictKind identifies the operations that conflicted. The values are part of the stored
+// format.
 type ConflictKind uint8
 
-// The kinds of conflict.
+// Conflict kinds. ConflictKinds is a conflict between file types, such as a file and a
+// directory.
 const (
 	ConflictEditEdit     ConflictKind = 1
 	ConflictEditDelete   ConflictKind = 2
@@ -205,7 +205,7 @@ const (
 	ConflictKinds        ConflictKind = 5
 )
 
-// String returns the word that `conflicts --json` shows.
+// String returns the name used by `lockstep conflicts --json`.
 func (k ConflictKind) String() string {
 	switch k {
 	case ConflictEditEdit:
@@ -222,17 +222,18 @@ func (k ConflictKind) String() string {
 	return "unknown"
 }
 
-// ConflictState is how far a conflict is. The numbers are part of the format.
+// ConflictState is the resolution state of a conflict. The values are part of the stored
+// format.
 type ConflictState uint8
 
-// The states. Automatic ones were decided by rule and need nobody.
+// Conflict states. An automatic conflict was resolved by the rules and needs no user action.
 const (
 	ConflictOpen      ConflictState = 1
 	ConflictResolved  ConflictState = 2
 	ConflictAutomatic ConflictState = 3
 )
 
-// String returns the word that `conflicts --json` shows.
+// String returns the name used by `lockstep conflicts --json`.
 func (s ConflictState) String() string {
 	switch s {
 	case ConflictOpen:
@@ -245,16 +246,16 @@ func (s ConflictState) String() string {
 	return "unknown"
 }
 
-// Conflict is one record. Its name for people is FOLDER#Number.
+// Conflict is the record of one conflict. Users refer to it as FOLDER#Number.
 type Conflict struct {
 	Folder     id.Folder
 	Number     uint64
 	Path       id.Path
-	CopyPath   id.Path // where the loser is; empty if it is nowhere else
-	Hidden     bool    // no disk has CopyPath: history keeps the loser there (Version.Lost)
+	CopyPath   id.Path // path of the conflict copy; empty if there is none
+	Hidden     bool    // the copy exists only in history; see Version.Lost
 	Kind       ConflictKind
 	State      ConflictState
-	Base       id.Revision // 0: none
+	Base       id.Revision // 0 if there is no common ancestor
 	Winner     id.Revision
 	Loser      id.Revision
 	WinnerNode id.Node
@@ -265,78 +266,81 @@ type Conflict struct {
 	Resolution string
 }
 
-// OutcomeKind is what became of a change or of a whole proposal. The numbers are
-// part of the format.
+// OutcomeKind is the result of a change or of a whole proposal. The values are part of the
+// stored format.
 type OutcomeKind uint8
 
-// The outcomes.
+// Outcome kinds.
 const (
-	// Accepted: the change is in history as it was proposed.
+	// Accepted means that the change was committed as proposed.
 	Accepted OutcomeKind = 1
-	// Unchanged: nothing to do, the history had it already (or both deleted).
+	// Unchanged means that history already had the proposed state.
 	Unchanged OutcomeKind = 2
-	// Merged: in history, combined with a concurrent change of other fields.
+	// Merged means that the change was combined with a concurrent change to other fields.
 	Merged OutcomeKind = 3
-	// Copied: lost a conflict; its content was committed at Path beside the winner.
+	// Copied means that the change lost a conflict and was committed as a conflict copy at
+	// ChangeOutcome.Path.
 	Copied OutcomeKind = 4
-	// Followed: was applied at Path, where the entry had been moved.
+	// Followed means that the entry had been moved and the change was applied at its new
+	// location, ChangeOutcome.Path.
 	Followed OutcomeKind = 5
-	// Dropped: a delete or move that lost against an edit; nothing was changed.
-	// Without a Path, the old name of a move that went otherwise than proposed, or a delete of what others had moved.
+	// Dropped means that a delete or move lost to a concurrent edit and had no effect. With an
+	// empty ChangeOutcome.Path, it marks the source of a move that was not applied as proposed,
+	// or a delete of an entry that another node had moved.
 	Dropped OutcomeKind = 6
-	// Refused: the command is not valid here (unknown folder, bad path, name
-	// taken); Reason says why. Nothing was changed.
+	// Refused means that the command was invalid and had no effect. Outcome.Reason gives the
+	// cause.
 	Refused OutcomeKind = 7
 )
 
-// Outcome is the stored answer to one proposal.
+// Outcome is the stored result of one proposal.
 type Outcome struct {
 	Sequence id.Sequence
-	// Entry is the hash of the proposal's body: the same sequence with another
-	// hash is refused.
+	// Entry is the hash of the proposal's body. A proposal that reuses the sequence number with
+	// a different hash is refused.
 	Entry id.Digest
-	Kind  OutcomeKind // Accepted, Unchanged or Refused for the whole
-	// Reason is for people; set when Kind is Refused.
+	Kind  OutcomeKind // Accepted, Unchanged or Refused
+	// Reason is set if Kind is Refused. It is one of the Reason constants or a message for the
+	// user. It is not part of the hash chain.
 	Reason string
-	// Revision that the proposal made, 0 if none.
+	// Revision is the revision that the proposal created, or 0.
 	Revision id.Revision
-	// Hash is that revision's hash's first eight bytes.
+	// Hash is the first eight bytes of that revision's hash.
 	Hash [8]byte
-	// Changes lists the paths whose outcome is not plainly Accepted, and a few others.
-	// Of several for one path the last counts.
-	// A Refused one (a move of what history does not know) is not in history: the
-	// author's bytes there count as new.
+	// Changes lists every path that was not simply accepted, and may list accepted ones. If a
+	// path appears more than once, the last element applies. A Refused element is a move whose
+	// source history does not know; the author must propose the destination as a new file.
 	Changes []ChangeOutcome
-	// Detail holds what a command made: a folder's ID, say. May be empty.
+	// Detail is an optional command-specific result, such as the ID of a new folder.
 	Detail []byte
 }
 
-// briefReason is the length in bytes of the longest Reason of a brief outcome.
-const briefReason = 1 << 10
+// maxBriefReason is the length in bytes at which Brief truncates Reason.
+const maxBriefReason = 1 << 10
 
-// Brief is o without what grows with its proposal: it has no Changes, and a long Reason is cut.
+// Brief returns a copy of o of bounded size, with Changes removed and a long Reason truncated.
 func (o Outcome) Brief() Outcome {
 	o.Changes = nil
-	if len(o.Reason) > briefReason {
-		o.Reason = strings.ToValidUTF8(o.Reason[:briefReason], "") + "…"
+	if len(o.Reason) > maxBriefReason {
+		o.Reason = strings.ToValidUTF8(o.Reason[:maxBriefReason], "") + "…"
 	}
 	return o
 }
 
-// ChangeOutcome is what became of the change to Proposed.
+// ChangeOutcome is the result of the change to the path Proposed.
 type ChangeOutcome struct {
 	Proposed id.Path
 	Kind     OutcomeKind
-	// Path is where the content is now: the copy's, or the followed path.
+	// Path is the current location of the content, such as the conflict copy or the destination
+	// of a concurrent move.
 	Path id.Path
-	// Base names the version that the author's bytes are now known as. For Copied
-	// and Followed it is a version of Path. None: no version is known to be them.
+	// Base identifies the version that matches the author's file, or is zero if no version is
+	// known to match. For Copied and Followed it is a version of Path.
 	Base Base
-	// BasePath is where Base's version is, if that is not Path: the author's bytes
-	// are of a version before a move.
+	// BasePath is the path of the Base version if a move made it differ from Path.
 	BasePath id.Path
-	// Conflict is the record's number, 0 if none.
+	// Conflict is the number of the conflict record, or 0.
 	Conflict uint64
 
-	role role // what it means for changes that are built on it
+	role role // how later changes based on this one are interpreted
 }

@@ -8,50 +8,52 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// version is what a version row holds beside Version.
+// version extends Version with the stored fields that only this package uses.
 type version struct {
 	Version
-	// moved: the entry came here by a move and is the one that was at From.
+	// moved is true if the entry was moved here from From, as opposed to copied.
 	moved bool
-	// unseen: the author of the commit has not got this at this path: his change was merged into
-	// it, or carried it along, or has followed others' move here.
+	// unseen is true if the commit's author does not have this version at this path, because
+	// its change was merged, carried the entry along with a directory, or followed a concurrent
+	// move.
 	unseen bool
-	// copied: it is at a path that the author did not choose: a conflict copy, or a
-	// directory of such.
+	// copied is true for a conflict copy or a directory of conflict copies.
 	copied bool
-	// left is To of what a move has put in the place of the tombstone.
+	// left is set if this version was moved onto a path that another move had vacated. It is
+	// the destination of that other move.
 	left id.Path
-	// gap: versions of the path right before this one were dropped, the oldest of revision
-	// since; parted: not all of them were edits, so what is older may be another entry.
-	gap, parted bool
-	since       id.Revision
-	// came is from where a move in the gap, of revision cameAt, had brought the entry, which was edited
-	// since: "" where it was not so.
-	came   id.Path
-	cameAt id.Revision
-	// wasDir is the mode of the directory that the path was before the gap's end, plus
-	// one; 0 if it was none.
+	// gap is true if the versions immediately before this one were pruned, and gapStart is the
+	// revision of the oldest of them. discontinuous is true if they were not all plain edits,
+	// in which case older versions may belong to a different file.
+	gap, discontinuous bool
+	gapStart           id.Revision
+	// gapMoveFrom and gapMoveRev are the source and revision of a pruned move that brought the
+	// entry here and was followed only by edits. They are zero if there was no such move.
+	gapMoveFrom id.Path
+	gapMoveRev  id.Revision
+	// wasDir is one more than the mode of the newest pruned version if that was a directory,
+	// and 0 otherwise.
 	wasDir uint32
 }
 
-// plain reports whether v is what a new file or an edit makes: no end and no move.
+// plain reports whether v is a creation or edit, as opposed to a delete or move.
 func (v version) plain() bool { return v.live() && v.From == "" && v.left == "" }
 
-// after has v follow older, which is dropped from before it.
-func (v *version) after(older version) {
+// extendGap records in v that its predecessor, older, is being pruned.
+func (v *version) extendGap(older version) {
 	if !v.gap && older.Entry.Kind == Dir {
 		v.wasDir = older.Entry.Mode + 1
 	}
-	if !v.parted && v.plain() {
-		v.came, v.cameAt = older.came, older.cameAt
+	if !v.discontinuous && v.plain() {
+		v.gapMoveFrom, v.gapMoveRev = older.gapMoveFrom, older.gapMoveRev
 		if older.live() && older.moved && older.From != v.Path {
-			v.came, v.cameAt = older.From, older.Revision
+			v.gapMoveFrom, v.gapMoveRev = older.From, older.Revision
 		}
 	}
 	retyped := v.live() && v.isDir() != older.isDir() // see commit.ended
-	v.gap, v.parted, v.since = true, v.parted || older.parted || !older.plain() || retyped, older.Revision
+	v.gap, v.discontinuous, v.gapStart = true, v.discontinuous || older.discontinuous || !older.plain() || retyped, older.Revision
 	if older.gap {
-		v.since = older.since
+		v.gapStart = older.gapStart
 	}
 }
 
@@ -59,19 +61,19 @@ func (v version) live() bool { return v.Entry.Kind != Absent }
 
 func (v version) isDir() bool { return v.Entry.Kind == Dir }
 
-// went is where a move took what was at the path before v.
-func (v version) went() id.Path {
+// movedTo returns the path to which the previous occupant of v.Path was moved, if any.
+func (v version) movedTo() id.Path {
 	if v.live() {
 		return v.left
 	}
 	return v.To
 }
 
-// hidden reports whether v is what lost a conflict that made no copy.
+// hidden reports whether v is a conflict loser that exists only in history.
 func (v version) hidden() bool { return v.Lost.Kind != Absent }
 
-// hide returns v as what lost without a copy. A directory cannot: what is in it needs
-// a place.
+// hide converts v to a hidden conflict loser. A directory is returned unchanged because its
+// children need a live parent.
 func (v version) hide() version {
 	if v.Entry.Kind == Dir {
 		return v
@@ -80,25 +82,25 @@ func (v version) hide() version {
 	return v
 }
 
-// held is what the row and the digest hold beside the kind: of a hidden version the
-// fields of what lost, whose kind follows from them.
-func (v Version) held() Entry {
+// storedEntry returns the entry whose fields are encoded and hashed: Lost for a hidden version
+// and Entry otherwise.
+func (v Version) storedEntry() Entry {
 	if v.Lost.Kind != Absent {
 		return v.Lost
 	}
 	return v.Entry
 }
 
-// The first byte of a version row: of one with a gap before it another, for only those
-// have the bytes that say more of it.
+// The first byte of a version row selects its format. Only versionGap rows contain the gap
+// fields.
 const (
 	versionRow = 1
 	versionGap = 2
 )
 
 const (
-	gapParted = 1 << iota
-	gapCame
+	gapDiscontinuous = 1 << iota
+	gapHasMove
 )
 
 const (
@@ -112,9 +114,9 @@ const (
 	flagCopied
 )
 
-// appendRow appends the row's value; path and revision are in the key.
+// appendRow appends the encoding of v to b. The path and revision are stored in the key.
 func (v *version) appendRow(b []byte) []byte {
-	e := v.held()
+	e := v.storedEntry()
 	var flags byte
 	set := func(f byte, on bool) {
 		if on {
@@ -124,7 +126,7 @@ func (v *version) appendRow(b []byte) []byte {
 	set(flagManifest, !e.Manifest.IsZero())
 	set(flagContent, !e.Content.IsZero())
 	set(flagFrom, v.From != "")
-	set(flagTo, v.went() != "")
+	set(flagTo, v.movedTo() != "")
 	set(flagMoved, v.moved)
 	set(flagUnseen, v.unseen)
 	set(flagCopied, v.copied)
@@ -135,19 +137,19 @@ func (v *version) appendRow(b []byte) []byte {
 	}
 	b = append(b, row, flags, byte(v.Entry.Kind))
 	if v.gap {
-		marks := uint64(0)
-		if v.parted {
-			marks = gapParted
+		gapFlags := uint64(0)
+		if v.discontinuous {
+			gapFlags = gapDiscontinuous
 		}
-		if v.came != "" {
-			marks |= gapCame
+		if v.gapMoveFrom != "" {
+			gapFlags |= gapHasMove
 		}
-		b = binary.AppendUvarint(b, marks)
-		b = binary.AppendUvarint(b, uint64(v.Revision-v.since))
+		b = binary.AppendUvarint(b, gapFlags)
+		b = binary.AppendUvarint(b, uint64(v.Revision-v.gapStart))
 		b = binary.AppendUvarint(b, uint64(v.wasDir))
-		if v.came != "" {
-			b = binary.AppendUvarint(b, uint64(v.Revision-v.cameAt))
-			b = fields.AppendText(b, string(v.came))
+		if v.gapMoveFrom != "" {
+			b = binary.AppendUvarint(b, uint64(v.Revision-v.gapMoveRev))
+			b = fields.AppendText(b, string(v.gapMoveFrom))
 		}
 	}
 	b = binary.AppendUvarint(b, uint64(e.Mode))
@@ -159,7 +161,7 @@ func (v *version) appendRow(b []byte) []byte {
 	if flags&flagManifest != 0 {
 		b = append(b, e.Manifest[:]...)
 	}
-	for _, s := range []string{e.Target, string(v.From), string(v.went())} {
+	for _, s := range []string{e.Target, string(v.From), string(v.movedTo())} {
 		if s != "" {
 			b = fields.AppendText(b, s)
 		}
@@ -167,19 +169,19 @@ func (v *version) appendRow(b []byte) []byte {
 	return b
 }
 
-// namesOrigin reports, by the marks that a version row begins with, whether it names a path that the entry
-// came from. It is true for a row that decodeVersion refuses for its marks.
-func namesOrigin(b []byte) bool {
+// hasMoveSource reports whether an encoded version has a source path, reading only its flags.
+// It returns true for invalid flags so that the caller decodes the row and gets the error.
+func hasMoveSource(b []byte) bool {
 	switch {
 	case len(b) < 3 || b[1]&flagFrom != 0:
 		return true
 	case b[0] == versionGap:
-		return len(b) < 4 || b[3] > gapParted // gapCame, or what is newer than this program
+		return len(b) < 4 || b[3] > gapDiscontinuous // gapHasMove or an unknown flag
 	}
 	return b[0] != versionRow
 }
 
-// decodeVersion reads what appendRow wrote.
+// decodeVersion is the inverse of appendRow.
 func decodeVersion(p id.Path, r id.Revision, b []byte) (version, error) {
 	if len(b) < 3 {
 		return version{}, fmt.Errorf("%w: version row of %d bytes", ErrDamaged, len(b))
@@ -192,16 +194,16 @@ func decodeVersion(p id.Path, r id.Revision, b []byte) (version, error) {
 	v.Entry.Kind = Kind(b[2])
 	d := fields.NewReader(b[3:])
 	if v.gap = b[0] == versionGap; v.gap {
-		marks := d.Uvarint()
-		if marks > gapParted|gapCame {
-			return version{}, fmt.Errorf("marks %#x of a version: %w", marks, ErrNewer)
+		gapFlags := d.Uvarint()
+		if gapFlags > gapDiscontinuous|gapHasMove {
+			return version{}, fmt.Errorf("version gap flags %#x: %w", gapFlags, ErrNewer)
 		}
-		v.parted = marks&gapParted != 0
-		v.since = r - id.Revision(d.Uvarint())
+		v.discontinuous = gapFlags&gapDiscontinuous != 0
+		v.gapStart = r - id.Revision(d.Uvarint())
 		v.wasDir = uint32(d.Uvarint())
-		if marks&gapCame != 0 {
-			v.cameAt = r - id.Revision(d.Uvarint())
-			v.came = id.Path(d.Text(id.MaxPath))
+		if gapFlags&gapHasMove != 0 {
+			v.gapMoveRev = r - id.Revision(d.Uvarint())
+			v.gapMoveFrom = id.Path(d.Text(id.MaxPath))
 		}
 	}
 	v.Entry.Mode = uint32(d.Uvarint())
@@ -225,7 +227,7 @@ func decodeVersion(p id.Path, r id.Revision, b []byte) (version, error) {
 	if v.live() {
 		v.left, v.To = v.To, ""
 	}
-	if !d.Done() || v.Entry.Kind > Symlink || v.since > r || v.cameAt > r || (v.came == "" && v.cameAt != 0) {
+	if !d.Done() || v.Entry.Kind > Symlink || v.gapStart > r || v.gapMoveRev > r || (v.gapMoveFrom == "" && v.gapMoveRev != 0) {
 		return version{}, fmt.Errorf("%w: version row of %d bytes", ErrDamaged, len(b))
 	}
 	if v.Entry.Kind == Absent && (v.Entry.Target != "" || !v.Entry.Content.IsZero()) {

@@ -10,35 +10,35 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
-// View is a consistent read of the whole state: one applied index, every folder
-// at one head. It is safe for concurrent use until Close. Revisions newer than a
-// folder's head read as its head. Callbacks may use the View; an error that one
-// returns ends the call and is returned.
+// View is a read-only snapshot of the state at one applied index. It is safe for concurrent use
+// until Close. Methods that read the state at a revision treat a revision beyond the head as
+// the head. Callbacks may use the View. If a callback returns an error, iteration stops and the
+// error is returned.
 type View struct {
-	d       reads
-	snap    *kv.Snapshot
-	release func()
-	heads   sync.Map // folder -> revision: what is frozen is read once
-	gone    sync.Map // folder -> dropped, likewise
+	d          reader
+	snap       *kv.Snapshot
+	release    func()
+	heads      sync.Map // cache: id.Folder -> id.Revision
+	prunedSets sync.Map // cache: id.Folder -> prunedSet
 }
 
 func newView(dbs DBs) *View {
 	db, release := dbs.Acquire()
 	s := db.Snapshot()
-	return &View{d: reads{s}, snap: s, release: release}
+	return &View{d: reader{s}, snap: s, release: release}
 }
 
-// Close ends the view.
+// Close releases the snapshot.
 func (v *View) Close() error {
 	err := v.snap.Close()
 	v.release()
 	return err
 }
 
-// AppliedIndex is the index of the newest log entry that the view shows.
+// AppliedIndex returns the index of the last log entry reflected in the view.
 func (v *View) AppliedIndex() (uint64, error) { return v.d.applied() }
 
-// Cluster returns the cluster's record, zero before its first command.
+// Cluster returns the cluster record, which is zero until the cluster is initialized.
 func (v *View) Cluster() (ClusterInfo, error) {
 	w := new(rowCluster)
 	if ok, err := v.d.row([]byte{keyCluster}, w); err != nil || !ok {
@@ -48,10 +48,10 @@ func (v *View) Cluster() (ClusterInfo, error) {
 	return ClusterInfo{ID: c, FeatureLevel: w.Level, Recoveries: w.Recoveries, Created: fromNanos(w.Created)}, err
 }
 
-// Folders returns all folders, removed ones too, in the order of their IDs.
+// Folders returns all folders, including removed ones, sorted by ID.
 func (v *View) Folders() ([]Folder, error) { return v.d.folders() }
 
-func (d reads) folders() (out []Folder, err error) {
+func (d reader) folders() (out []Folder, err error) {
 	err = d.prefix([]byte{keyFolder}, func(k, b []byte) error {
 		if len(k) != 17 {
 			return fmt.Errorf("%w: folder key %x", ErrDamaged, k)
@@ -63,10 +63,10 @@ func (d reads) folders() (out []Folder, err error) {
 	return out, err
 }
 
-// Folder returns one folder's record.
+// Folder returns the record of folder f and reports whether it exists.
 func (v *View) Folder(f id.Folder) (Folder, bool, error) { return v.d.folder(f) }
 
-// FolderByName returns the folder of that name that is not removed.
+// FolderByName returns the folder with the given name, ignoring removed folders.
 func (v *View) FolderByName(name string) (Folder, bool, error) {
 	all, err := v.d.folders()
 	if err != nil {
@@ -80,7 +80,7 @@ func (v *View) FolderByName(name string) (Folder, bool, error) {
 	return Folder{}, false, nil
 }
 
-// Head returns the newest commit; Revision is 0 for an empty folder.
+// Head returns the folder's newest commit. Its Revision is 0 if the folder has no commits.
 func (v *View) Head(f id.Folder) (Commit, error) {
 	head, err := v.head(f)
 	if err != nil || head == 0 {
@@ -88,7 +88,7 @@ func (v *View) Head(f id.Folder) (Commit, error) {
 	}
 	c, ok, err := v.d.commit(f, head)
 	if err == nil && !ok {
-		err = fmt.Errorf("%w: no header of revision %s", ErrDamaged, head)
+		err = fmt.Errorf("%w: header of revision %s is missing", ErrDamaged, head)
 	}
 	return c, err
 }
@@ -104,7 +104,7 @@ func (v *View) head(f id.Folder) (id.Revision, error) {
 	return id.Revision(s.Revision), err
 }
 
-// Commit returns one header.
+// Commit returns the header of revision r and reports whether it exists.
 func (v *View) Commit(f id.Folder, r id.Revision) (Commit, bool, error) {
 	head, err := v.head(f)
 	if err != nil || r > head || r == 0 {
@@ -113,7 +113,7 @@ func (v *View) Commit(f id.Folder, r id.Revision) (Commit, bool, error) {
 	return v.d.commit(f, r)
 }
 
-// Commits calls fn with the headers from newest down to oldest.
+// Commits calls fn for each commit from newest down to oldest, inclusive.
 func (v *View) Commits(f id.Folder, newest, oldest id.Revision, fn func(Commit) error) error {
 	head, err := v.head(f)
 	if err != nil {
@@ -125,7 +125,7 @@ func (v *View) Commits(f id.Folder, newest, oldest id.Revision, fn func(Commit) 
 			return err
 		}
 		if !ok {
-			return fmt.Errorf("%w: no header of revision %s", ErrDamaged, r)
+			return fmt.Errorf("%w: header of revision %s is missing", ErrDamaged, r)
 		}
 		if err := fn(c); err != nil {
 			return err
@@ -134,35 +134,34 @@ func (v *View) Commits(f id.Folder, newest, oldest id.Revision, fn func(Commit) 
 	return nil
 }
 
-// Holds reports whether this history has the revision that b names.
+// HasRevision reports whether the folder's history contains b's revision with a matching hash.
 func (v *View) Holds(f id.Folder, b Base) (bool, error) {
 	c, ok, err := v.Commit(f, b.Revision)
 	return ok && b.Own == 0 && c.Hash.Prefix() == b.Hash, err
 }
 
-// At returns the newest version of p at or before r, tombstones too. It is false where
-// there is none, and where history does not know any more what the path was at a revision
-// that was dropped.
+// At returns the newest version of p at or before r, which may be a tombstone. It reports false
+// if there is no such version or if it has been pruned.
 func (v *View) At(f id.Folder, p id.Path, r id.Revision) (Version, bool, error) {
 	head, err := v.head(f)
 	if err != nil {
 		return Version{}, false, err
 	}
-	gone, err := v.dropped(f)
+	pruned, err := v.pruned(f)
 	if err != nil {
 		return Version{}, false, err
 	}
-	out, ok, err := v.d.known(f, p, min(r, head), gone)
+	out, ok, err := v.d.atChecked(f, p, min(r, head), pruned)
 	return out.Version, ok, err
 }
 
-// Paths reads versions of many paths of one folder of a View, best in the order of the
-// paths: one iterator that goes on costs a fraction of one a path. It is not safe for
-// concurrent use, and is closed before its View.
+// Paths looks up many paths in one folder. It reuses an iterator, so it is much faster than
+// repeated calls to View.At, especially for sorted paths. It is not safe for concurrent use and
+// must be closed before its View.
 type Paths struct {
-	c    *cursor
-	head id.Revision
-	gone dropped
+	c      *cursor
+	head   id.Revision
+	pruned prunedSet
 }
 
 // Paths returns a reader of the folder's versions.
@@ -175,27 +174,27 @@ func (v *View) Paths(f id.Folder) (*Paths, error) {
 	if err != nil {
 		return nil, err
 	}
-	gone, err := v.dropped(f)
+	pruned, err := v.pruned(f)
 	if err != nil {
 		return nil, errors.Join(err, c.close())
 	}
-	return &Paths{c, head, gone}, nil
+	return &Paths{c, head, pruned}, nil
 }
 
-// At is View.At.
+// At is like View.At.
 func (x *Paths) At(p id.Path, r id.Revision) (Version, bool, error) {
-	if run, ok := x.gone.run(r); ok {
-		v, ok, err := atDropped(x.c.versions, p, r, run)
+	if run, ok := x.pruned.find(r); ok {
+		v, ok, err := atPruned(x.c.versions, p, r, run)
 		return v.Version, ok, err
 	}
 	v, ok, err := x.c.at(p, min(r, x.head))
 	return v.Version, ok, err
 }
 
-// Close ends the reader.
+// Close releases the iterator.
 func (x *Paths) Close() error { return x.c.close() }
 
-// Changes calls fn with the versions that revision r made, in path order.
+// Changes calls fn for each version created by revision r, in path order.
 func (v *View) Changes(f id.Folder, r id.Revision, fn func(Version) error) error {
 	head, err := v.head(f)
 	if err != nil || r > head {
@@ -204,7 +203,7 @@ func (v *View) Changes(f id.Folder, r id.Revision, fn func(Version) error) error
 	return v.d.changes(f, r, func(x version) error { return fn(x.Version) })
 }
 
-func (d reads) changes(f id.Folder, r id.Revision, fn func(version) error) (err error) {
+func (d reader) changes(f id.Folder, r id.Revision, fn func(version) error) (err error) {
 	it, err := d.r.Iter(folderKey(keyVersion, f), kv.PrefixEnd(folderKey(keyVersion, f)))
 	if err != nil {
 		return err
@@ -231,14 +230,14 @@ func (d reads) changes(f id.Folder, r id.Revision, fn func(version) error) (err 
 	})
 }
 
-// Tree calls fn with the live entries at r within under ("" is the whole folder),
-// in byte order of their paths.
-func (v *View) Tree(f id.Folder, under id.Path, r id.Revision, fn func(Version) error) error {
+// Tree calls fn for each entry at or below root that exists at revision r, in byte order of
+// paths. An empty root means the whole folder.
+func (v *View) Tree(f id.Folder, root id.Path, r id.Revision, fn func(Version) error) error {
 	head, err := v.head(f)
 	if err != nil {
 		return err
 	}
-	return v.d.subtree(f, under, min(r, head), func(x version) error {
+	return v.d.subtree(f, root, min(r, head), func(x version) error {
 		if !x.live() {
 			return nil
 		}
@@ -246,13 +245,13 @@ func (v *View) Tree(f id.Folder, under id.Path, r id.Revision, fn func(Version) 
 	})
 }
 
-// History calls fn with the versions of p, newest first. It does not follow
-// renames: a version's From does.
+// History calls fn for each version of p, newest first. It does not follow renames; use
+// Version.From for that.
 func (v *View) History(f id.Folder, p id.Path, fn func(Version) error) error {
 	return v.HistoryUpTo(f, p, ^id.Revision(0), fn)
 }
 
-// HistoryUpTo is History without the versions that are newer than a revision.
+// HistoryUpTo is like History but starts at revision newest.
 func (v *View) HistoryUpTo(f id.Folder, p id.Path, newest id.Revision, fn func(Version) error) error {
 	head, err := v.head(f)
 	if err != nil {
@@ -261,13 +260,13 @@ func (v *View) HistoryUpTo(f id.Folder, p id.Path, newest id.Revision, fn func(V
 	return v.d.versions(f, p, min(newest, head), 0, func(x version) (bool, error) { return true, fn(x.Version) })
 }
 
-// Totals returns the counts at the head.
+// Totals returns the folder's entry counts and size at its head.
 func (v *View) Totals(f id.Folder) (Totals, error) {
 	s, err := v.d.state(f)
 	return Totals{Files: s.Files, Dirs: s.Dirs, Symlinks: s.Symlinks, Bytes: s.Bytes}, err
 }
 
-// Conflicts calls fn with all records, the oldest first.
+// Conflicts calls fn for each of the folder's conflict records, oldest first.
 func (v *View) Conflicts(f id.Folder, fn func(Conflict) error) error {
 	s, err := v.d.state(f)
 	if err != nil {
@@ -276,7 +275,7 @@ func (v *View) Conflicts(f id.Folder, fn func(Conflict) error) error {
 	return v.d.conflicts(f, 0, conflictKey(f, s.Conflicts+1), fn)
 }
 
-// Conflict returns one record.
+// Conflict returns conflict record n and reports whether it exists.
 func (v *View) Conflict(f id.Folder, n uint64) (Conflict, bool, error) {
 	if s, err := v.d.state(f); err != nil || n > s.Conflicts {
 		return Conflict{}, false, err
@@ -284,23 +283,23 @@ func (v *View) Conflict(f id.Folder, n uint64) (Conflict, bool, error) {
 	return v.d.conflict(f, n)
 }
 
-// OpenConflicts returns how many records are open.
+// OpenConflicts returns the number of unresolved conflicts in the folder.
 func (v *View) OpenConflicts(f id.Folder) (int, error) {
 	s, err := v.d.state(f)
 	return int(s.Open), err
 }
 
-// Lane returns how far a node's proposals have come.
+// Lane returns the state of one of node n's lanes.
 func (v *View) Lane(n id.Node, lane id.Folder) (Lane, error) {
 	l, e1 := v.d.lane(n, lane)
 	s, e2 := v.d.session(n)
 	return Lane{Session: s, Last: id.Sequence(l.Last)}, errors.Join(e1, e2)
 }
 
-// Proposals counts what a node has proposed for all folders.
+// Proposals returns the sum of the last sequence numbers in node n's folder lanes.
 func (v *View) Proposals(n id.Node) (id.Sequence, error) { return v.d.proposals(n) }
 
-func (d reads) proposals(node id.Node) (n id.Sequence, err error) {
+func (d reader) proposals(node id.Node) (n id.Sequence, err error) {
 	all, err := d.folders()
 	for _, f := range all {
 		l, err := d.lane(node, f.ID)
@@ -312,17 +311,17 @@ func (d reads) proposals(node id.Node) (n id.Sequence, err error) {
 	return n, err
 }
 
-// Outcome returns the stored answer to a proposal. Under sequence 0 of the
-// cluster's lane is the answer to the node's newest session (Detail is its ID).
+// Outcome returns the stored result of a proposal. Sequence number 0 of the cluster lane holds
+// the result of the node's latest Session command, with the session ID in Detail.
 func (v *View) Outcome(n id.Node, lane id.Folder, s id.Sequence) (Outcome, bool, error) {
 	o, ok, err := v.d.outcome(n, lane, s)
 	return o.Outcome, ok, err
 }
 
-// Nodes returns the members in the order of their IDs.
+// Nodes returns the members, sorted by ID.
 func (v *View) Nodes() ([]NodeRecord, error) { return v.d.nodes() }
 
-func (d reads) nodes() (out []NodeRecord, err error) {
+func (d reader) nodes() (out []NodeRecord, err error) {
 	err = d.prefix([]byte{keyNode}, func(_, b []byte) error {
 		r, err := decodeNode(b)
 		out = append(out, r)
@@ -331,7 +330,7 @@ func (d reads) nodes() (out []NodeRecord, err error) {
 	return out, err
 }
 
-func (d reads) invites() (out []Invite, err error) {
+func (d reader) invites() (out []Invite, err error) {
 	err = d.prefix([]byte{keyInvite}, func(k, b []byte) error {
 		var h id.Digest
 		copy(h[:], k[1:])
@@ -342,10 +341,10 @@ func (d reads) invites() (out []Invite, err error) {
 	return out, err
 }
 
-// Node returns one member's record.
+// Node returns the record of node n and reports whether n is a member.
 func (v *View) Node(n id.Node) (NodeRecord, bool, error) { return v.d.node(n) }
 
-// Lost returns the members that a recovery left out and that have not come back.
+// LostNodes returns the members that were removed by a recovery and have not rejoined.
 func (v *View) Lost() (out []NodeRecord, err error) {
 	err = v.d.prefix([]byte{keyLost}, func(_, b []byte) error {
 		r, err := decodeNode(b)
@@ -355,7 +354,7 @@ func (v *View) Lost() (out []NodeRecord, err error) {
 	return out, err
 }
 
-// Ended reports whether a session of a node's was followed by another one.
+// SessionEnded reports whether s is one of node n's recently superseded sessions.
 func (v *View) Ended(n id.Node, s id.Session) (bool, error) {
 	w := new(rowSession)
 	if _, err := v.d.row(nodeKey(keySession, n), w); err != nil {
@@ -364,19 +363,19 @@ func (v *View) Ended(n id.Node, s id.Session) (bool, error) {
 	return slices.ContainsFunc(w.Ended, func(b []byte) bool { return string(b) == string(s[:]) }), nil
 }
 
-// Same reports whether a commit's node is n, under a key that it has or had.
-func (v *View) Same(n, commit id.Node) (bool, error) {
-	if n == commit {
+// SameNode reports whether author is n or one of n's former IDs.
+func (v *View) Same(n, author id.Node) (bool, error) {
+	if n == author {
 		return true, nil
 	}
-	was, err := v.d.was(n)
-	return slices.Contains(was, commit), err
+	former, err := v.d.formerIDs(n)
+	return slices.Contains(former, author), err
 }
 
-// Invite returns the invite of a secret's hash, used and revoked ones too.
+// Invite returns the invite whose secret has hash h, even if it is used or revoked.
 func (v *View) Invite(h id.Digest) (Invite, bool, error) { return v.d.invite(h) }
 
-// Tags returns a folder's tags in the order of their names.
+// Tags returns the folder's tags, sorted by name.
 func (v *View) Tags(f id.Folder) (out []Tag, err error) {
 	prefix := folderKey(keyTag, f)
 	err = v.d.prefix(prefix, func(k, b []byte) error {

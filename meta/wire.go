@@ -7,9 +7,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// The wire structs: what msgpack holds. A tag is never reused nor given another
-// meaning; a new one needs a new commandVersion or rowVersion, behind a feature
-// level.
+// The wire structs define the msgpack encoding of commands. Never reuse a tag or change its
+// meaning. A new tag requires a new commandVersion or rowVersion, gated by a feature level.
 
 // commandVersion is the first byte of an encoded command; its kind is the second.
 const commandVersion = 1
@@ -32,7 +31,7 @@ type wireChange struct {
 	Revision uint64 `codec:"r,omitempty"`
 	Hash     []byte `codec:"h,omitempty"`
 	Mask     uint8  `codec:"x,omitempty"`
-	// An entry's fields, inline.
+	// The fields of wireEntry, inlined.
 	Kind     uint8  `codec:"k,omitempty"`
 	Mode     uint32 `codec:"m,omitempty"`
 	MTime    int64  `codec:"t,omitempty"`
@@ -144,12 +143,12 @@ type wireRecover struct {
 
 type wireEmpty struct{}
 
-// fixed is every array type that the wire holds as bytes.
+// fixed is the set of array types that are encoded as byte strings.
 type fixed interface {
 	[8]byte | id.Digest | id.Node | id.Folder | id.Cluster | id.Session
 }
 
-// putFixed returns a's bytes, nil for the zero value so that it is left out.
+// putFixed returns a as a slice. It returns nil for the zero value so that omitempty applies.
 func putFixed[T fixed](a T) []byte {
 	var zero T
 	if a == zero {
@@ -162,13 +161,13 @@ func putFixed[T fixed](a T) []byte {
 	return out
 }
 
-// getFixed fills a from b: nothing, or exactly its length.
+// getFixed is the inverse of putFixed. b must be empty or have exactly the length of T.
 func getFixed[T fixed](b []byte) (a T, err error) {
 	if len(b) == 0 {
 		return a, nil
 	}
 	if len(b) != len(a) {
-		return a, fmt.Errorf("%w: %d bytes for a %T", ErrDamaged, len(b), a)
+		return a, fmt.Errorf("%w: invalid length %d for %T", ErrDamaged, len(b), a)
 	}
 	for i := range len(a) {
 		a[i] = b[i]
@@ -176,7 +175,7 @@ func getFixed[T fixed](b []byte) (a T, err error) {
 	return a, nil
 }
 
-// nanos and fromNanos keep the zero time apart: it is 0.
+// nanos returns t in Unix nanoseconds, mapping the zero time to 0.
 func nanos(t time.Time) int64 {
 	if t.IsZero() {
 		return 0
@@ -191,8 +190,8 @@ func fromNanos(n int64) time.Time {
 	return time.Unix(0, n).UTC()
 }
 
-// bin returns s's bytes, nil for the empty string.
-func bin[S ~string](s S) []byte {
+// bytesOrNil returns s as a byte slice, or nil if s is empty.
+func bytesOrNil[S ~string](s S) []byte {
 	if s == "" {
 		return nil
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
-// rows are point rows that show their own writes: those of the entry under way, or a batch.
-type rows interface {
+// rowWriter is a write buffer that can read its own writes. txn and spillBatch implement it.
+type rowWriter interface {
 	kv.Reader
 	set(key, value []byte)
 	delete(key []byte)
@@ -29,8 +29,9 @@ func newSpillBatch(db *kv.DB, limit int) *spillBatch {
 func (b *spillBatch) set(key, value []byte) { b.Set(key, value) }
 func (b *spillBatch) delete(key []byte)     { b.Delete(key) }
 
-// pause comes between rows that need not be written together.
-func (b *spillBatch) pause() error {
+// flushIfFull commits the batch if it has reached its limit. Call it only between rows that
+// need not be written atomically.
+func (b *spillBatch) flushIfFull() error {
 	if b.Len() < b.limit {
 		return nil
 	}
@@ -39,8 +40,8 @@ func (b *spillBatch) pause() error {
 	return err
 }
 
-// end writes the rest, unless there was an error.
-func (b *spillBatch) end(err error) error {
+// finish commits the remaining rows if err is nil. Otherwise it discards them and returns err.
+func (b *spillBatch) finish(err error) error {
 	if err != nil {
 		b.Discard()
 		return err
@@ -48,9 +49,9 @@ func (b *spillBatch) end(err error) error {
 	return b.Commit(false)
 }
 
-// writeRecords writes the conflict records that were made or resolved and returns
-// the digest of all so far. made: the revision under way will be.
-func (c *commit) writeRecords(made bool) (id.Digest, error) {
+// writeRecords writes the conflict records that the commit created or updated and returns the
+// new running digest. hasRevision is true if the commit creates a revision.
+func (c *commit) writeRecords(hasRevision bool) (id.Digest, error) {
 	sum, err := getFixed[id.Digest](c.state.Records)
 	if err != nil {
 		return sum, err
@@ -58,7 +59,7 @@ func (c *commit) writeRecords(made bool) (id.Digest, error) {
 	size := 0
 	for i := range c.conflicts {
 		x := &c.conflicts[i]
-		if !made {
+		if !hasRevision {
 			x.forget(c.rev, c.head.Revision)
 		}
 		sum = recordsHash(sum, *x)
@@ -79,13 +80,14 @@ func (c *commit) writeRecords(made bool) (id.Digest, error) {
 	return sum, nil
 }
 
-// spillRecords writes the new records to the store, after the complete entries. Nobody sees them before the folder's
-// state counts them. It returns the others, which change what can be seen.
+// spillRecords writes the new records directly to the store, where they are invisible until the
+// folder's state row counts them. It returns the updates to existing records, which must be
+// written atomically with the entry.
 func (c *commit) spillRecords() (rest []Conflict, err error) {
 	if err := c.t.flush(); err != nil {
 		return nil, err
 	}
-	before, err := reads{c.t}.state(c.folder)
+	before, err := reader{c.t}.state(c.folder)
 	if err != nil {
 		return nil, err
 	}
@@ -94,30 +96,30 @@ func (c *commit) spillRecords() (rest []Conflict, err error) {
 		if x.Number <= before.Conflicts {
 			rest = append(rest, x)
 		} else if err = writeRecord(b, x); err == nil {
-			err = b.pause()
+			err = b.flushIfFull()
 		}
 		if err != nil {
 			break
 		}
 	}
-	return rest, b.end(err)
+	return rest, b.finish(err)
 }
 
-// dropUnfinishedRecords removes the records beyond those that a folder's state counts, from the index too.
+// dropUnfinishedRecords deletes and unindexes the conflict records that s does not count.
 func dropUnfinishedRecords(db *kv.DB, f id.Folder, s rowState) error {
 	b := newSpillBatch(db, maxBatch)
-	return b.end(reads{db}.conflicts(f, s.Conflicts+1, kv.PrefixEnd(folderKey(keyConflict, f)), func(x Conflict) error {
+	return b.finish(reader{db}.conflicts(f, s.Conflicts+1, kv.PrefixEnd(folderKey(keyConflict, f)), func(x Conflict) error {
 		if err := indexOpen(b, x, false); err != nil {
 			return err
 		}
 		b.delete(conflictKey(f, x.Number))
-		return b.pause()
+		return b.flushIfFull()
 	}))
 }
 
-// writeRecord writes a record, and brings the index of the open ones up to date.
-func writeRecord(w rows, x Conflict) error {
-	old, _, err := reads{w}.conflict(x.Folder, x.Number)
+// writeRecord writes x and updates the index of open conflicts.
+func writeRecord(w rowWriter, x Conflict) error {
+	old, _, err := reader{w}.conflict(x.Folder, x.Number)
 	if err == nil {
 		err = indexOpen(w, old, false)
 	}
@@ -128,15 +130,16 @@ func writeRecord(w rows, x Conflict) error {
 	return err
 }
 
-// indexOpen adds a record's number at its paths, or removes it, if the record is open.
-func indexOpen(w rows, x Conflict, add bool) error {
+// indexOpen adds x to the index of open conflicts under both its paths, or removes it. It does
+// nothing unless x is open.
+func indexOpen(w rowWriter, x Conflict, add bool) error {
 	if x.State != ConflictOpen {
 		return nil
 	}
 	for _, p := range []id.Path{x.Path, x.CopyPath} {
 		var o rowOpen
 		key := openKey(x.Folder, p)
-		if _, err := (reads{w}).row(key, &o); err != nil {
+		if _, err := (reader{w}).row(key, &o); err != nil {
 			return fmt.Errorf("index conflict %d: %w", x.Number, err)
 		}
 		i, found := slices.BinarySearch(o.Numbers, x.Number)
