@@ -3,7 +3,7 @@ package meta
 import "testing"
 
 // A file that one side deletes and the other edits stays, with the edit, whichever is heard of first.
-func TestB04EditedAndDeleted(t *testing.T) {
+func TestEditedAndDeleted(t *testing.T) {
 	t.Parallel()
 	one := Base{Revision: 1}
 	start := []Change{put("d", Base{}, dir()), put("d/x", Base{}, file("one")), put("f", Base{}, file("one"))}

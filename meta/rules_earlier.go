@@ -6,7 +6,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// An author decides how many outcomes he leaves unacknowledged, so what one commit holds of them is bounded (decision 41).
+// An author decides how many outcomes he leaves unacknowledged, so what one commit holds of them is bounded.
 // The bounds are part of the rules; weights are in bytes, see ChangeOutcome.weight.
 const (
 	// maxLookback and maxLookbackWeight bound the search through the author's newest outcomes.

@@ -2,10 +2,9 @@ package meta
 
 import "github.com/lockstep-sync/lockstep/internal/id"
 
-// Rules is the number of the rules by which this program applies the log. Raise it with each change after
-// which an old log would give other rows than it did, be it in one case: after the update each node then takes a
-// snapshot, and drops the entries before the last command that the old rules have judged, so that no new member judges
-// them anew.
+// RulesVersion identifies the rules by which this program applies the log. Increment it with every
+// change that could make an existing log produce different rows. After such an upgrade, each node
+// takes a snapshot and compacts its log, so that new members never apply old entries under new rules.
 const Rules = 11
 
 // situation is what judging a put needs to know. Pure values: the caller has read
@@ -56,7 +55,7 @@ type judgement struct {
 	Conflict ConflictKind
 }
 
-// judgePut decides about a put by the rules of DESIGN.md.
+// judgePut decides about a put by the rules in the package comment.
 func judgePut(s situation) (judgement, error) {
 	from := s.Base // what the author changed
 	if s.Known {

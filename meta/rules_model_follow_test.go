@@ -12,7 +12,7 @@ import (
 // renames is the rules of renames in terms of the files themselves, not of paths and
 // tombstones: an author has certain files, and what it does to one concerns that one,
 // wherever others have put it. All files are at the top and each writer's disk is a whole
-// revision, not older than its own last one. Written from DESIGN.md, not from the code.
+// revision, not older than its own last one. Written from the specification, not from the code.
 type renames struct {
 	disks   []map[string]had // by revision, the last one is the head
 	bases   []Base

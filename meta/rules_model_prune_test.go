@@ -7,7 +7,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// The model of model_test.go with revisions dropped on the way, those too that changes are made
+// The model of rules_model_test.go with revisions dropped on the way, those too that changes are made
 // from. It is told which, and works out what goes by the rule itself: a version that no kept
 // revision shows.
 func TestModelPrunedProperty(t *testing.T) {

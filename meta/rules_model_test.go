@@ -13,7 +13,7 @@ import (
 // model is the conflict rules in plain maps, without a store or parents: every path is
 // at the top. Moves go to names that never were, by somebody who has seen the head, and
 // nobody who has not seen a move names what was moved (see stale): what is modelled of
-// them is where records go. It is written from DESIGN.md, not from the code.
+// them is where records go. It is written from the specification, not from the code.
 type model struct {
 	rev     int
 	paths   map[string][]modelVersion // oldest first

@@ -151,7 +151,7 @@ func (c *commit) tookPlace(h version, r id.Revision) (took bool, err error) {
 }
 
 // gaveWay reports whether changes of t follow its entry to w, though h has taken its place: not to a backup's name, unless
-// names went round (decision 24).
+// names went round.
 func (c *commit) gaveWay(t target, h version, w trail) (bool, error) {
 	if w.Path == t.path {
 		return false, nil

@@ -14,8 +14,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// soon polls until ok, for what no channel tells.
-func soon(t *testing.T, what string, ok func() bool) {
+// eventually polls until ok returns true.
+func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
@@ -23,7 +23,7 @@ func soon(t *testing.T, what string, ok func() bool) {
 		select {
 		case <-tick.C:
 		case <-end:
-			t.Fatalf("timed out: %s", what)
+			t.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }
@@ -35,8 +35,7 @@ func (r *run) queued(t *testing.T) (n int) {
 	return n
 }
 
-// TestQueueOfAnUnsubscribedFolder: what was queued for a folder that no engine
-// keeps any more is sent after a restart, and leaves the queue.
+// Queued proposals for a folder that no engine owns are sent after a restart and then dequeued.
 func TestQueueOfAnUnsubscribedFolder(t *testing.T) {
 	t.Parallel()
 	l := newLeader(t)
@@ -46,31 +45,30 @@ func TestQueueOfAnUnsubscribedFolder(t *testing.T) {
 	check(t, r.stop())
 	r = l.start()
 	r.outcome(t, 2)
-	soon(t, "the queue to be empty", func() bool { return r.queued(t) == 0 })
+	eventually(t, "the queue to be empty", func() bool { return r.queued(t) == 0 })
 	if got := l.attempts(folder); len(got) != 2 {
 		t.Errorf("sent %v, want 1 2", got)
 	}
 	check(t, r.stop())
 }
 
-// TestReleasedLaneEmptiesItself: an engine that ends leaves entries that were sent
-// and that it has not taken out.
-func TestReleasedLaneEmptiesItself(t *testing.T) {
+// After Release, the lane dequeues the applied proposals that its owner left behind.
+func TestReleasedLaneDequeues(t *testing.T) {
 	t.Parallel()
 	l := newLeader(t)
 	r := l.start()
 	r.outcome(t, r.enqueue(t, "a"))
 	r.outcome(t, r.enqueue(t, "b"))
 	if n := r.queued(t); n != 2 {
-		t.Fatalf("%d entries in the queue; an owned lane's are the engine's to take out", n)
+		t.Fatalf("%d queued proposals, want 2: an owned lane must not dequeue", n)
 	}
 	r.p.Release(folder)
-	soon(t, "the queue to be empty", func() bool { return r.queued(t) == 0 })
+	eventually(t, "the queue to be empty", func() bool { return r.queued(t) == 0 })
 	r.outcome(t, r.enqueue(t, "c")) // owned again
 	check(t, r.stop())
 }
 
-// TestManyLanesBeforeRun: a node may keep any number of folders at its start.
+// Any number of lanes can be opened before Run is called.
 func TestManyLanesBeforeRun(t *testing.T) {
 	t.Parallel()
 	l := newLeader(t)
@@ -87,7 +85,7 @@ func TestManyLanesBeforeRun(t *testing.T) {
 	select {
 	case <-done:
 	case <-time.After(time.Minute):
-		t.Fatal("a lane waits for Run")
+		t.Fatal("Lane blocked before Run was called")
 	}
 	check(t, r.stop())
 }
@@ -103,19 +101,18 @@ func (b *lockedBuffer) Write(p []byte) (int, error) {
 	return b.b.Write(p)
 }
 
-// TestRemovedNodeSaysSo: a node that the cluster does not know any more says so
-// once, at a level that is seen.
-func TestRemovedNodeSaysSo(t *testing.T) {
+// A node that is not a member logs that exactly once, at warning level or higher.
+func TestNotMemberIsLoggedOnce(t *testing.T) {
 	t.Parallel()
 	l := newLeader(t)
 	r := l.open()
-	r.p.o.Self = id.Node{2}
+	r.p.opts.Self = id.Node{2}
 	var log lockedBuffer
 	r.p.log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- r.p.Run(ctx) }()
-	soon(t, "three attempts", func() bool {
+	eventually(t, "three attempts", func() bool {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		return len(l.sent) >= 3
@@ -126,6 +123,6 @@ func TestRemovedNodeSaysSo(t *testing.T) {
 		t.Error("NotMember is false")
 	}
 	if got := strings.Count(log.b.String(), "not a member"); got != 1 {
-		t.Errorf("said %d times: %s", got, log.b.String())
+		t.Errorf("logged %d times, want 1: %s", got, log.b.String())
 	}
 }

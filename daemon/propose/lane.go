@@ -16,17 +16,17 @@ import (
 type Lane struct {
 	p      *Proposer
 	folder id.Folder
-	kick   chan struct{} // there is something to send; capacity 1
+	kick   chan struct{} // wakes run; capacity 1
 
-	owned  atomic.Bool // an engine takes what is decided out of the queue
-	rewind atomic.Bool // run begins at the oldest entry again
+	owned  atomic.Bool // a folder engine dequeues applied proposals
+	rewind atomic.Bool // makes run restart from the oldest queued proposal
 
-	mu   sync.Mutex // held from Begin to Commit or Abort; guards what follows
-	last id.Sequence
-	void id.Sequence // up to there nothing of the queue counts: see Distrust
+	mu          sync.Mutex // locked from Begin to Commit or Abort; guards the fields below
+	last        id.Sequence
+	invalidUpTo id.Sequence // proposals up to this number are invalid; see InvalidateQueued
 }
 
-// Tx is the lane's next place, held until Commit or Abort.
+// Tx reserves a lane's next sequence number until Commit or Abort is called.
 type Tx struct {
 	l    *Lane
 	seq  id.Sequence
@@ -34,33 +34,35 @@ type Tx struct {
 	done bool
 }
 
-// Begin takes the lane's next place. Others wait for it until the Tx has ended.
+// Begin reserves the next sequence number. It blocks while another Tx on the lane is open.
 func (l *Lane) Begin() *Tx {
 	l.mu.Lock()
-	// A home that was restored from a backup hears of the numbers that it had used since
-	// only now. Where the state cannot be read, this run is about to end.
-	v := l.p.o.Machine.View()
-	if lane, err := v.Lane(l.p.o.Self, l.folder); err == nil {
+	// If the home directory was restored from a backup, the cluster may know higher sequence
+	// numbers than the local store. A read error can be ignored here because it is about to
+	// stop the node anyway.
+	v := l.p.opts.Machine.View()
+	if lane, err := v.Lane(l.p.opts.Self, l.folder); err == nil {
 		l.last = max(l.last, lane.Last)
 	}
 	_ = v.Close()
 	return &Tx{l: l, seq: l.last + 1}
 }
 
-// Sequence is the number that the proposal will have.
+// Sequence returns the reserved sequence number.
 func (t *Tx) Sequence() id.Sequence { return t.seq }
 
-// Hash is the committed proposal's: its outcome names it. Zero before Commit.
+// Hash returns the hash of the queued body, for comparison with meta.Outcome.Entry. It is zero
+// until Commit succeeds.
 func (t *Tx) Hash() id.Digest { return t.hash }
 
-// Commit encodes the command, adds it to the batch and commits that, durably;
-// then the proposal is on its way. It consumes the batch. After an error the
-// number is still free.
+// Commit adds cmd to the queue as part of b, commits b durably and schedules the proposal for
+// sending. It always consumes b and ends the Tx. After an error the sequence number remains
+// unused.
 func (t *Tx) Commit(b *local.Batch, cmd meta.Command) error {
 	defer t.Abort()
 	body, err := meta.EncodeCommand(cmd)
 	if err == nil {
-		err = meta.CheckWeight(cmd) // it would stay in the queue for good
+		err = meta.CheckWeight(cmd) // an oversized commit would block the queue forever
 	}
 	if err != nil {
 		b.Discard()
@@ -82,7 +84,7 @@ func (l *Lane) wake() {
 	}
 }
 
-// Abort gives the place up, unless it was committed.
+// Abort releases the reservation. It does nothing after Commit.
 func (t *Tx) Abort() {
 	if !t.done {
 		t.done = true
@@ -90,10 +92,10 @@ func (t *Tx) Abort() {
 	}
 }
 
-// errNext ends an iteration over the queue with its first entry.
+// errNext stops a queue iteration at the first item.
 var errNext = errors.New("next")
 
-// run sends what is in the queue, in order, from the oldest on.
+// run sends the queued proposals in order until ctx is done.
 func (l *Lane) run(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -106,7 +108,7 @@ func (l *Lane) run(ctx context.Context) error {
 			next = 1
 		}
 		var it local.Item
-		err := l.p.o.Local.Queue(l.folder, next, func(i local.Item) error { it = i; return errNext })
+		err := l.p.opts.Local.Queue(l.folder, next, func(i local.Item) error { it = i; return errNext })
 		switch {
 		case err == nil: // nothing to send
 			select {
@@ -128,14 +130,15 @@ func (l *Lane) run(ctx context.Context) error {
 		if l.owned.Load() {
 			continue
 		}
-		if err := l.p.decided(ctx, l.folder, it.Sequence); err != nil {
+		if err := l.p.waitForApplied(ctx, l.folder, it.Sequence); err != nil {
 			if ctx.Err() != nil {
 				return nil
 			}
 			return err
 		}
-		// Whoever begins to own the lane meanwhile finds the outcome in the state machine.
-		b := l.p.o.Local.NewBatch()
+		// An engine that takes over the lane concurrently can still read the outcome from the
+		// state machine.
+		b := l.p.opts.Local.NewBatch()
 		b.Dequeue(l.folder, it.Sequence)
 		if err := b.Commit(false); err != nil {
 			return err
@@ -143,13 +146,13 @@ func (l *Lane) run(ctx context.Context) error {
 	}
 }
 
-// errNotTaken is why a proposal that was answered is sent again.
-var errNotTaken = errors.New("not taken")
+// errRetry marks a refusal that may succeed if the proposal is sent again.
+var errRetry = errors.New("proposal not accepted")
 
-// refusal tells refusals of the envelope, which leave no outcome, from all other
-// answers: a later session ends this run; a gap, or a membership that the cluster
-// does not know (yet), may mend.
-func refusal(out meta.Outcome) error {
+// refusalError returns ErrFenced if out shows that a newer session exists, and errRetry for a
+// sequence gap or unknown member, both of which can be temporary. It returns nil for all other
+// outcomes, which are final.
+func refusalError(out meta.Outcome) error {
 	if out.Kind != meta.Refused {
 		return nil
 	}
@@ -157,29 +160,29 @@ func refusal(out meta.Outcome) error {
 	case meta.ReasonFenced:
 		return ErrFenced
 	case meta.ReasonGap, meta.ReasonNotMember:
-		return fmt.Errorf("%w: %s", errNotTaken, out.Reason)
+		return fmt.Errorf("%w: %s", errRetry, out.Reason)
 	}
 	return nil
 }
 
-// send repeats one proposal until it is answered, by the leader or by this node's
-// own state machine.
+// send retries one proposal until the leader responds or the local state machine has its
+// outcome.
 func (l *Lane) send(ctx context.Context, it local.Item) error {
 	body, err := meta.UnmarshalBody(it.Body)
 	if err != nil {
 		return err
 	}
-	if l.isVoid(it.Sequence) {
-		// Refused by every state machine, for it names no folder.
+	if l.isInvalid(it.Sequence) {
+		// A commit without a folder uses up the sequence number and is always refused.
 		if body, err = meta.EncodeCommand(meta.CommitCmd{}); err != nil {
 			return err
 		}
 	}
-	env := meta.Envelope{Node: l.p.o.Self, Session: l.p.session, Lane: l.folder, Sequence: it.Sequence}
+	env := meta.Envelope{Node: l.p.opts.Self, Session: l.p.session, Lane: l.folder, Sequence: it.Sequence}
 	for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
 		out, err := l.p.attempt(ctx, env, body)
 		if err == nil {
-			err = refusal(out)
+			err = refusalError(out)
 		}
 		if err == nil && (out.Reason == meta.ReasonReused || out.Reason == meta.ReasonForgotten) {
 			l.Distrust(it.Sequence)
@@ -187,13 +190,13 @@ func (l *Lane) send(ctx context.Context, it local.Item) error {
 		if err == nil || errors.Is(err, ErrFenced) {
 			return err
 		}
-		l.p.log.Debug("propose", "lane", l.folder, "sequence", uint64(it.Sequence), "error", err)
-		l.p.note(out)
-		if !sleep(ctx, pause, nil) {
+		l.p.log.Debug("failed to send a proposal", "lane", l.folder, "sequence", uint64(it.Sequence), "error", err)
+		l.p.checkMembership(out)
+		if !sleep(ctx, pause) {
 			return ctx.Err()
 		}
-		v := l.p.o.Machine.View()
-		_, known, verr := v.Outcome(l.p.o.Self, l.folder, it.Sequence)
+		v := l.p.opts.Machine.View()
+		_, known, verr := v.Outcome(l.p.opts.Self, l.folder, it.Sequence)
 		if cerr := v.Close(); verr == nil {
 			verr = cerr
 		}
@@ -203,21 +206,21 @@ func (l *Lane) send(ctx context.Context, it local.Item) error {
 	}
 }
 
-// Distrust is called when the number s turns out to have been used before, for something
-// else: the home was restored from a backup. What is queued by now may name such numbers
-// as its base, own(sequence), and would pass for made from what this node had then. The
-// state machine is given something to refuse instead, so that the engine proposes it
-// again for what it is.
+// InvalidateQueued is called when sequence number s turns out to have been used for a different
+// proposal, which means that the home directory was restored from a backup. Queued proposals
+// may refer to such numbers in meta.Base.Own and would be applied against the wrong base. Each
+// is replaced by a command that is always refused, so that the folder engine proposes its
+// changes again.
 func (l *Lane) Distrust(s id.Sequence) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if s > l.void { // else it is one of those that were to be refused
-		l.void = l.last
+	if s > l.invalidUpTo { // otherwise s has been invalidated already
+		l.invalidUpTo = l.last
 	}
 }
 
-func (l *Lane) isVoid(s id.Sequence) bool {
+func (l *Lane) isInvalid(s id.Sequence) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return s <= l.void
+	return s <= l.invalidUpTo
 }

@@ -9,45 +9,47 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// ErrLate is returned by Run when a message with which an earlier run of this very home began has reached
-// the leader after this run's own: to the cluster the earlier one is the later now. The node has
-// to begin anew; nothing is lost.
-var ErrLate = errors.New("the first message of an earlier run of this node came late")
+// ErrDelayedSession is returned by Run if a session request from an earlier run of this daemon
+// reached the leader after the current one and superseded it. The node must restart with a new
+// session. No data is lost.
+var ErrLate = errors.New("a delayed request from an earlier run of this node replaced the current session")
 
 const (
-	sessionsNote = "sessions"
-	keptSessions = 16 // of runs, newest first: no message is on its way for longer than so many
+	sessionsNote        = "sessions"
+	maxRecordedSessions = 16 // no request stays in flight across this many restarts
 )
 
-// remember keeps the IDs of this home's runs, before the cluster hears of this one.
-func (p *Proposer) remember() error {
-	past, err := p.o.Local.Note(sessionsNote)
+// recordSession adds the current session to the list of this home directory's sessions. It must
+// be called before the session is proposed.
+func (p *Proposer) recordSession() error {
+	past, err := p.opts.Local.Note(sessionsNote)
 	if err != nil {
-		return fmt.Errorf("read the sessions of earlier runs: %w", err)
+		return fmt.Errorf("read previous sessions: %w", err)
 	}
 	n := len(id.Session{})
 	past = slices.Concat(p.session[:], past)
-	if err := p.o.Local.SetNote(sessionsNote, past[:min(len(past)/n, keptSessions)*n], true); err != nil {
-		return fmt.Errorf("keep the session of this run: %w", err)
+	if err := p.opts.Local.SetNote(sessionsNote, past[:min(len(past)/n, maxRecordedSessions)*n], true); err != nil {
+		return fmt.Errorf("record the current session: %w", err)
 	}
 	return nil
 }
 
-// Fenced returns why this run has ended, which was told that another session counts: ErrFenced, or ErrLate
-// where that is one of this home's own. It waits until this node's state machine knows which.
+// FenceCause explains why the current session was superseded. It returns ErrDelayedSession if
+// the new session came from this home directory, and ErrFenced otherwise. It waits up to ten
+// seconds, even if ctx is cancelled, for the local state machine to apply the new session.
 func (p *Proposer) Fenced(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), sendTimeout)
 	defer cancel()
-	changed, stop := p.o.Machine.WatchRecords()
+	changed, stop := p.opts.Machine.WatchRecords()
 	defer stop()
 	for {
-		now, ended, err := p.counts()
+		active, ended, err := p.sessionState()
 		if err != nil {
 			return errors.Join(ErrFenced, err)
 		}
 		if ended || ctx.Err() != nil {
-			own, err := p.ownSession(now)
-			if err != nil || !own || now == p.session {
+			own, err := p.ownSession(active)
+			if err != nil || !own || active == p.session {
 				return errors.Join(ErrFenced, err)
 			}
 			return ErrLate
@@ -59,16 +61,17 @@ func (p *Proposer) Fenced(ctx context.Context) error {
 	}
 }
 
-// counts returns the session of this node that the cluster knows as the latest, and whether this run's has ended.
-func (p *Proposer) counts() (now id.Session, ended bool, err error) {
-	v := p.o.Machine.View()
-	lane, e1 := v.Lane(p.o.Self, id.Folder{})
-	ended, e2 := v.Ended(p.o.Self, p.session)
+// sessionState returns the node's active session according to the state machine, and whether
+// p's session has been superseded.
+func (p *Proposer) sessionState() (active id.Session, ended bool, err error) {
+	v := p.opts.Machine.View()
+	lane, e1 := v.Lane(p.opts.Self, id.Folder{})
+	ended, e2 := v.Ended(p.opts.Self, p.session)
 	return lane.Session, ended, errors.Join(e1, e2, v.Close())
 }
 
 func (p *Proposer) ownSession(s id.Session) (bool, error) {
-	past, err := p.o.Local.Note(sessionsNote)
+	past, err := p.opts.Local.Note(sessionsNote)
 	for c := range slices.Chunk(past, len(s)) {
 		if len(c) == len(s) && id.Session(c) == s {
 			return true, err

@@ -1,5 +1,3 @@
-// Package propose brings this node's proposals to the leader: durable first, in
-// order, again and again under the same number until somebody has answered.
 package propose
 
 import (
@@ -18,56 +16,57 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// ErrFenced is returned by Run when another run of this node's identity has
-// started a later session: two daemons have one key, and this one must halt.
-var ErrFenced = errors.New("another daemon with this node's identity has taken over: one of the two is a copy; stop it, or make it a new node")
+// ErrFenced is returned by Run if another daemon with the same node key has started a newer
+// session. This daemon must stop.
+var ErrFenced = errors.New("another daemon with this node's identity has taken over; one of the two uses a copied home directory, so stop it or join it as a new node")
 
-// Sender proposes to the leader, wherever it is. The outcome may come from a
-// state machine that is ahead of this node's own; it is not acted upon. An error
-// means unknown.
+// Sender delivers a proposal to the current leader. An error means that the proposal may or may
+// not have been committed. The outcome can be ahead of the local state machine, so it only
+// controls sending and is not returned to callers.
 type Sender interface {
 	Propose(ctx context.Context, env meta.Envelope, body meta.Body) (meta.Outcome, error)
 }
 
 const (
-	// sendTimeout bounds one attempt: longer than an election takes.
+	// sendTimeout limits one attempt. It is longer than a typical election.
 	sendTimeout = 10 * time.Second
-	// minBackoff and maxBackoff bound the pause after an attempt that failed. The
-	// upper end delays the first commit after an outage by as much.
+	// minBackoff and maxBackoff bound the delay between attempts. maxBackoff adds to the
+	// latency of the first commit after an outage.
 	minBackoff = 10 * time.Millisecond
 	maxBackoff = 250 * time.Millisecond
-	// warnAfter is how long a start may take before the log says that it does: some
-	// elections.
+	// warnAfter is how long starting a session may take before a warning is logged. It allows
+	// for several elections.
 	warnAfter = 30 * time.Second
 )
 
-// Options of New; all but Log and Session are required.
+// Options configures a Proposer. All fields except Log and Session are required.
 type Options struct {
 	Self    id.Node
 	Local   *local.DB
 	Machine *meta.Machine
 	Sender  Sender
 	Log     *slog.Logger
-	Session id.Session // of this run; zero draws one
+	Session id.Session // random if zero
 }
 
-// Proposer sends the proposals of one run of this node.
+// Proposer sends a node's proposals for the duration of one session. It is safe for concurrent
+// use.
 type Proposer struct {
-	o       Options
-	log     *slog.Logger
-	session id.Session
-	ready   chan struct{} // closed once the session is committed
-	cluster sync.Mutex    // one Do at a time
-	more    chan struct{} // there are lanes for Run to serve; capacity 1
+	opts      Options
+	log       *slog.Logger
+	session   id.Session
+	ready     chan struct{} // closed once the session is committed
+	clusterMu sync.Mutex    // serializes queueing in Do
+	laneAdded chan struct{} // signals Run that unstarted is not empty; capacity 1
 
-	refused atomic.Bool // the cluster said that this node is no member
+	notMember atomic.Bool // see NotMember
 
-	mu    sync.Mutex // guards what follows
-	lanes map[id.Folder]*Lane
-	fresh []*Lane // those that Run has not begun to serve
+	mu        sync.Mutex // guards the fields below
+	lanes     map[id.Folder]*Lane
+	unstarted []*Lane // lanes that Run has not started yet
 }
 
-// New returns a proposer; nothing is sent before Run.
+// New returns a Proposer. Nothing is sent until Run is called.
 func New(o Options) *Proposer {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
@@ -76,17 +75,18 @@ func New(o Options) *Proposer {
 		o.Session = id.NewSession()
 	}
 	return &Proposer{
-		o: o, log: o.Log.With("component", "propose"), session: o.Session,
-		ready: make(chan struct{}), more: make(chan struct{}, 1), lanes: make(map[id.Folder]*Lane),
+		opts: o, log: o.Log.With("component", "propose"), session: o.Session,
+		ready: make(chan struct{}), laneAdded: make(chan struct{}, 1), lanes: make(map[id.Folder]*Lane),
 	}
 }
 
-// Run commits the session and serves the lanes until ctx ends: those that were
-// asked for, and those that have something in the queue.
+// Run starts the session and sends the proposals of all lanes, including those queued before a
+// restart. It returns nil when ctx is done, and ErrFenced or ErrDelayedSession if the session
+// is superseded.
 func (p *Proposer) Run(ctx context.Context) error {
-	queued, err := p.o.Local.Lanes()
+	queued, err := p.opts.Local.Lanes()
 	if err != nil {
-		return fmt.Errorf("list the queue's lanes: %w", err)
+		return fmt.Errorf("list queued lanes: %w", err)
 	}
 	for _, f := range queued {
 		if _, err := p.lane(f); err != nil {
@@ -94,20 +94,20 @@ func (p *Proposer) Run(ctx context.Context) error {
 		}
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return p.begin(ctx) })
-	g.Go(func() error { return p.guard(ctx) })
+	g.Go(func() error { return p.startSession(ctx) })
+	g.Go(func() error { return p.watchSession(ctx) })
 	g.Go(func() error {
 		for {
 			select {
 			case <-ctx.Done():
 				return nil
-			case <-p.more:
+			case <-p.laneAdded:
 			}
 			p.mu.Lock()
-			fresh := p.fresh
-			p.fresh = nil
+			unstarted := p.unstarted
+			p.unstarted = nil
 			p.mu.Unlock()
-			for _, l := range fresh {
+			for _, l := range unstarted {
 				g.Go(func() error { return l.run(ctx) })
 			}
 		}
@@ -118,39 +118,39 @@ func (p *Proposer) Run(ctx context.Context) error {
 	return p.Fenced(ctx)
 }
 
-// begin commits the session.
-func (p *Proposer) begin(ctx context.Context) error {
-	if err := p.remember(); err != nil {
+// startSession proposes the session until it is committed.
+func (p *Proposer) startSession(ctx context.Context) error {
+	if err := p.recordSession(); err != nil {
 		return err
 	}
 	body, err := meta.EncodeCommand(meta.Session{})
 	if err != nil {
 		return err
 	}
-	env := meta.Envelope{Node: p.o.Self, Session: p.session}
-	began, warned := time.Now(), false
+	env := meta.Envelope{Node: p.opts.Self, Session: p.session}
+	start, warned := time.Now(), false
 	for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
 		out, err := p.attempt(ctx, env, body)
 		if err == nil {
-			err = refusal(out)
+			err = refusalError(out)
 		}
 		if err == nil {
 			close(p.ready)
 			if warned {
-				p.log.Info("the cluster takes this node's changes again")
+				p.log.Info("the cluster is accepting this node's changes again")
 			}
 			return nil
 		}
 		if errors.Is(err, ErrFenced) {
 			return err
 		}
-		p.log.Debug("begin a session", "error", err)
-		if !warned && time.Since(began) > warnAfter && ctx.Err() == nil {
+		p.log.Debug("failed to start a session", "error", err)
+		if !warned && time.Since(start) > warnAfter && ctx.Err() == nil {
 			warned = true
-			p.log.Warn("the cluster has not taken this node's changes since its start: they are queued; too few voters are online, they cannot be reached, or this node was removed", "error", err)
+			p.log.Warn("local changes have been queued since startup because too few voters are reachable or this node was removed; check `lockstep status`", "error", err)
 		}
-		p.note(out)
-		if !sleep(ctx, pause, nil) {
+		p.checkMembership(out)
+		if !sleep(ctx, pause) {
 			return nil
 		}
 	}
@@ -159,39 +159,39 @@ func (p *Proposer) begin(ctx context.Context) error {
 func (p *Proposer) attempt(ctx context.Context, env meta.Envelope, body meta.Body) (meta.Outcome, error) {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
-	return p.o.Sender.Propose(ctx, env, body)
+	return p.opts.Sender.Propose(ctx, env, body)
 }
 
-// note remembers, and says once, that the cluster does not know this node. It is
-// asked again all the same: nothing else tells when it does.
-func (p *Proposer) note(out meta.Outcome) {
-	if out.Kind == meta.Refused && out.Reason == meta.ReasonNotMember && !p.refused.Swap(true) {
-		p.log.Error("the cluster refuses this node's changes: it is not a member any more; its files stay as they are; to go on, make a new home and join with a new token")
+// checkMembership records a ReasonNotMember refusal and logs the first one. Callers keep
+// retrying, because that is the only way to learn that the node has been admitted.
+func (p *Proposer) checkMembership(out meta.Outcome) {
+	if out.Kind == meta.Refused && out.Reason == meta.ReasonNotMember && !p.notMember.Swap(true) {
+		p.log.Error("changes are not being synced because this node is not a member of the cluster; its files are untouched; to sync again, join with a new home directory and a new token")
 	}
 }
 
-// NotMember reports whether the cluster refuses this node as no member.
-func (p *Proposer) NotMember() bool { return p.refused.Load() }
+// NotMember reports whether the cluster has refused this node because it is not a member.
+func (p *Proposer) NotMember() bool { return p.notMember.Load() }
 
-// guard watches for a later session of this node's own identity. It may have been asleep while this run's
-// came and went.
-func (p *Proposer) guard(ctx context.Context) error {
-	changed, stop := p.o.Machine.WatchRecords()
+// watchSession returns ErrFenced when a newer session supersedes p's. Both sessions may be
+// applied between two checks, so it also consults the list of ended sessions.
+func (p *Proposer) watchSession(ctx context.Context) error {
+	changed, stop := p.opts.Machine.WatchRecords()
 	defer stop()
-	mine := false
+	sawOwn := false
 	for {
-		now, ended, err := p.counts()
+		active, ended, err := p.sessionState()
 		if err != nil {
 			return err
 		}
 		switch {
-		case now == p.session:
-			mine = true
-		case ended, mine && !now.IsZero():
+		case active == p.session:
+			sawOwn = true
+		case ended, sawOwn && !active.IsZero():
 			return ErrFenced
-		case mine:
-			// The cluster has removed this node, and its sessions with it.
-			p.note(meta.Outcome{Kind: meta.Refused, Reason: meta.ReasonNotMember})
+		case sawOwn:
+			// Removing a member also deletes its session.
+			p.checkMembership(meta.Outcome{Kind: meta.Refused, Reason: meta.ReasonNotMember})
 		}
 		select {
 		case <-ctx.Done():
@@ -201,8 +201,8 @@ func (p *Proposer) guard(ctx context.Context) error {
 	}
 }
 
-// Lane returns the lane of a folder for the folder's engine, which takes the
-// entries out of the queue, until Release.
+// Lane returns a folder's lane and makes the caller its owner. Until Release is called, the
+// owner is responsible for dequeuing applied proposals.
 func (p *Proposer) Lane(folder id.Folder) (*Lane, error) {
 	l, err := p.lane(folder)
 	if err == nil {
@@ -211,8 +211,8 @@ func (p *Proposer) Lane(folder id.Folder) (*Lane, error) {
 	return l, err
 }
 
-// Release ends an engine's ownership: the lane itself takes its entries out of the
-// queue, once this node's own state machine has decided on them.
+// Release gives up ownership of a folder's lane. From then on the lane dequeues each proposal
+// once the local state machine has applied it.
 func (p *Proposer) Release(folder id.Folder) {
 	p.mu.Lock()
 	l := p.lanes[folder]
@@ -221,7 +221,7 @@ func (p *Proposer) Release(folder id.Folder) {
 		return
 	}
 	l.owned.Store(false)
-	l.rewind.Store(true) // those that were sent already are in the queue, too
+	l.rewind.Store(true) // proposals that were already sent still need dequeuing
 	l.wake()
 }
 
@@ -232,82 +232,82 @@ func (p *Proposer) lane(folder id.Folder) (*Lane, error) {
 		return l, nil
 	}
 	l := &Lane{p: p, folder: folder, kick: make(chan struct{}, 1)}
-	last, err := p.o.Local.LastSequence(folder)
+	last, err := p.opts.Local.LastSequence(folder)
 	if err != nil {
 		return nil, err
 	}
-	v := p.o.Machine.View()
+	v := p.opts.Machine.View()
 	defer v.Close()
-	lane, err := v.Lane(p.o.Self, folder)
+	lane, err := v.Lane(p.opts.Self, folder)
 	if err != nil {
 		return nil, err
 	}
 	l.last = max(last, lane.Last)
 	p.lanes[folder] = l
-	p.fresh = append(p.fresh, l)
+	p.unstarted = append(p.unstarted, l)
 	select {
-	case p.more <- struct{}{}:
+	case p.laneAdded <- struct{}{}:
 	default:
 	}
 	return l, nil
 }
 
-// Do proposes a command in the cluster's lane and returns its outcome from this
-// node's own state machine. Without a quorum it waits until ctx ends; the command
-// may still be committed later.
+// Do proposes cmd in the cluster lane and returns its outcome once the local state machine has
+// applied it. Without a quorum it blocks until ctx is done, and the command may still be
+// committed later.
 func (p *Proposer) Do(ctx context.Context, cmd meta.Command) (meta.Outcome, error) {
 	l, err := p.lane(id.Folder{})
 	if err != nil {
 		return meta.Outcome{}, err
 	}
-	if err := p.known(ctx); err != nil {
+	if err := p.waitForSession(ctx); err != nil {
 		return meta.Outcome{}, err
 	}
-	p.cluster.Lock()
+	p.clusterMu.Lock()
 	tx := l.Begin()
-	err = tx.Commit(p.o.Local.NewBatch(), cmd)
-	p.cluster.Unlock()
+	err = tx.Commit(p.opts.Local.NewBatch(), cmd)
+	p.clusterMu.Unlock()
 	if err != nil {
 		return meta.Outcome{}, err
 	}
-	return p.await(ctx, id.Folder{}, tx.Sequence())
+	return p.waitForOutcome(ctx, id.Folder{}, tx.Sequence())
 }
 
-// known waits until this node's own state machine has heard of a session of its. A machine that goes
-// on under a new key has the numbers of the old one: what was asked under one that is used would
-// get the answer to something else.
-func (p *Proposer) known(ctx context.Context) error {
-	return p.until(ctx, func(v *meta.View) (bool, error) {
-		lane, err := v.Lane(p.o.Self, id.Folder{})
+// waitForSession waits until the local state machine has a session for this node. A node that
+// rejoins with a new key inherits its old sequence numbers. If it proposed before learning
+// them, it could reuse a number and receive another proposal's outcome.
+func (p *Proposer) waitForSession(ctx context.Context) error {
+	return p.waitUntil(ctx, func(v *meta.View) (bool, error) {
+		lane, err := v.Lane(p.opts.Self, id.Folder{})
 		return !lane.Session.IsZero(), err
 	})
 }
 
-// await returns the outcome once this node's own state machine has it.
-func (p *Proposer) await(ctx context.Context, lane id.Folder, seq id.Sequence) (out meta.Outcome, err error) {
-	err = p.until(ctx, func(v *meta.View) (ok bool, err error) {
-		out, ok, err = v.Outcome(p.o.Self, lane, seq)
+// waitForOutcome waits until the local state machine has a proposal's outcome and returns it.
+func (p *Proposer) waitForOutcome(ctx context.Context, lane id.Folder, seq id.Sequence) (out meta.Outcome, err error) {
+	err = p.waitUntil(ctx, func(v *meta.View) (ok bool, err error) {
+		out, ok, err = v.Outcome(p.opts.Self, lane, seq)
 		return ok, err
 	})
 	return out, err
 }
 
-// decided returns once this node's own state machine has decided on a proposal: its
-// outcome may be forgotten by then.
-func (p *Proposer) decided(ctx context.Context, lane id.Folder, seq id.Sequence) error {
-	return p.until(ctx, func(v *meta.View) (bool, error) {
-		l, err := v.Lane(p.o.Self, lane)
+// waitForApplied waits until the local state machine has applied a proposal, even if its
+// outcome has since been deleted.
+func (p *Proposer) waitForApplied(ctx context.Context, lane id.Folder, seq id.Sequence) error {
+	return p.waitUntil(ctx, func(v *meta.View) (bool, error) {
+		l, err := v.Lane(p.opts.Self, lane)
 		return l.Last >= seq, err
 	})
 }
 
-// until asks the newest state whenever it has changed, until the answer is yes.
-func (p *Proposer) until(ctx context.Context, ask func(*meta.View) (bool, error)) error {
-	changed, stop := p.o.Machine.Watch()
+// waitUntil evaluates cond after each state change until it returns true or an error.
+func (p *Proposer) waitUntil(ctx context.Context, cond func(*meta.View) (bool, error)) error {
+	changed, stop := p.opts.Machine.Watch()
 	defer stop()
 	for {
-		v := p.o.Machine.View()
-		ok, err := ask(v)
+		v := p.opts.Machine.View()
+		ok, err := cond(v)
 		if cerr := v.Close(); err == nil {
 			err = cerr
 		}
@@ -322,7 +322,7 @@ func (p *Proposer) until(ctx context.Context, ask func(*meta.View) (bool, error)
 	}
 }
 
-// Decode reads a queue entry's body.
+// Decode decodes the body of a queued proposal.
 func Decode(body []byte) (meta.Command, error) {
 	b, err := meta.UnmarshalBody(body)
 	if err != nil {
@@ -331,14 +331,13 @@ func Decode(body []byte) (meta.Command, error) {
 	return b.Command()
 }
 
-// sleep pauses; false means that ctx ended. wake, if not nil, ends it early.
-func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+// sleep waits for d. It returns false if ctx is done first.
+func sleep(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
 	case <-ctx.Done():
 		return false
-	case <-wake:
 	case <-t.C:
 	}
 	return true

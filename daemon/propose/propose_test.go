@@ -18,18 +18,18 @@ type oneDB struct{ db *kv.DB }
 
 func (o oneDB) Acquire() (*kv.DB, func()) { return o.db, func() {} }
 
-// leader is a log of one node: what is proposed is applied at once.
+// leader is a fake Sender that applies each proposal immediately.
 type leader struct {
 	t       *testing.T
 	machine *meta.Machine
 	dir     string
 
-	mu    sync.Mutex // guards what follows
-	index uint64
-	sent  []meta.Envelope // every attempt, in order
-	bytes []id.Digest     // of each attempt's body
-	fail  int             // so many attempts are answered with an error
-	lost  bool            // and those are applied all the same
+	mu     sync.Mutex // guards the fields below
+	index  uint64
+	sent   []meta.Envelope // every attempt, in order
+	hashes []id.Digest     // body hash of each attempt
+	fail   int             // number of attempts that will return an error
+	lost   bool            // failed attempts are applied, and only the response is lost
 }
 
 var (
@@ -50,7 +50,7 @@ func newLeader(t *testing.T) *leader {
 	l.must(env, meta.Session{})
 	env.Sequence = 1
 	l.must(env, meta.FolderCmd{Op: meta.FolderCreate, ID: folder, Name: "docs"})
-	l.sent, l.bytes = nil, nil
+	l.sent, l.hashes = nil, nil
 	return l
 }
 
@@ -75,7 +75,7 @@ func (l *leader) must(env meta.Envelope, c meta.Command) {
 func (l *leader) Propose(_ context.Context, env meta.Envelope, body meta.Body) (out meta.Outcome, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.sent, l.bytes = append(l.sent, env), append(l.bytes, body.Hash)
+	l.sent, l.hashes = append(l.sent, env), append(l.hashes, body.Hash)
 	failed := l.fail > 0
 	if failed {
 		l.fail--
@@ -112,12 +112,12 @@ func (l *leader) attempts(lane id.Folder) (out []id.Sequence) {
 	return out
 }
 
-// run is one run of the node.
+// run is one run of a daemon: a Proposer and its local store.
 type run struct {
-	p     *Proposer
-	l     *local.DB
-	stop  func() error
-	ended func() error // waits until it ends by itself
+	p    *Proposer
+	l    *local.DB
+	stop func() error
+	wait func() error // waits for Run to return without cancelling it
 }
 
 func (l *leader) open() *run {
@@ -136,8 +136,8 @@ func (l *leader) start() *run {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- r.p.Run(ctx) }()
-	r.ended = func() error { defer cancel(); return errors.Join(<-done, r.l.Close()) }
-	r.stop = func() error { cancel(); return r.ended() }
+	r.wait = func() error { defer cancel(); return errors.Join(<-done, r.l.Close()) }
+	r.stop = func() error { cancel(); return r.wait() }
 	return r
 }
 
@@ -161,7 +161,7 @@ func (r *run) outcome(t *testing.T, seq id.Sequence) meta.Outcome {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	out, err := r.p.await(ctx, folder, seq)
+	out, err := r.p.waitForOutcome(ctx, folder, seq)
 	check(t, err)
 	return out
 }
@@ -169,7 +169,7 @@ func (r *run) outcome(t *testing.T, seq id.Sequence) meta.Outcome {
 func TestDurableBeforeSentAndResentAfterRestart(t *testing.T) {
 	t.Parallel()
 	l := newLeader(t)
-	r := l.open() // never runs: nothing can be sent
+	r := l.open() // Run is not called, so nothing is sent
 	for i, p := range []string{"a", "b", "c"} {
 		if seq := r.enqueue(t, p); seq != id.Sequence(i+1) {
 			t.Fatalf("%q has sequence %d", p, seq)
@@ -194,9 +194,9 @@ func TestDurableBeforeSentAndResentAfterRestart(t *testing.T) {
 	}
 }
 
-// TestUnknownIsSentAgain: an attempt that failed may or may not have been applied;
-// the same bytes go again under the same number and are committed once.
-func TestUnknownIsSentAgain(t *testing.T) {
+// A failed attempt may or may not have been applied. Either way, the proposal must be committed
+// exactly once.
+func TestRetryAfterUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	for _, lost := range []bool{false, true} {
 		l := newLeader(t)
@@ -218,8 +218,8 @@ func TestUnknownIsSentAgain(t *testing.T) {
 	}
 }
 
-// TestSequenceIsNeverReused: neither after the queue was emptied and the store opened
-// again, nor when the replicated store knows a later number than the local one.
+// Sequence numbers must keep increasing after a restart with an empty queue, and after the
+// local store is lost.
 func TestSequenceIsNeverReused(t *testing.T) {
 	t.Parallel()
 	l := newLeader(t)
@@ -244,8 +244,7 @@ func TestSequenceIsNeverReused(t *testing.T) {
 	check(t, r.stop())
 }
 
-// TestAbortFreesTheNumber: what was not committed leaves no gap.
-func TestAbortFreesTheNumber(t *testing.T) {
+func TestAbortLeavesNoGap(t *testing.T) {
 	t.Parallel()
 	l := newLeader(t)
 	r := l.open()
@@ -259,23 +258,22 @@ func TestAbortFreesTheNumber(t *testing.T) {
 	check(t, r.stop())
 }
 
-// TestB20CopyOfANodeIsFenced: a later session of the same identity ends this run,
-// however it is found out.
-func TestB20CopyOfANodeIsFenced(t *testing.T) {
+// A newer session for the same node ID stops the Proposer.
+func TestClonedNodeIsFenced(t *testing.T) {
 	t.Parallel()
 	l := newLeader(t)
 	r := l.start()
 	r.outcome(t, r.enqueue(t, "a"))
 	l.must(meta.Envelope{Node: self, Session: id.Session{7}}, meta.Session{})
 	r.enqueue(t, "b")
-	// Nobody cancels it: the run ends by itself.
-	if err := r.ended(); !errors.Is(err, ErrFenced) {
-		t.Errorf("the run ended with %v, want ErrFenced", err)
+	// Run must return without being cancelled.
+	if err := r.wait(); !errors.Is(err, ErrFenced) {
+		t.Errorf("Run() = %v, want ErrFenced", err)
 	}
 }
 
-// A node that gets much of the log at once may never see its own session count: that of a copy has followed.
-func TestB20FencedBetweenTwoLooks(t *testing.T) {
+// A node that applies many entries at once may never observe its own session as the active one.
+func TestFencedBetweenChecks(t *testing.T) {
 	t.Parallel()
 	l := newLeader(t)
 	r := l.open()
@@ -283,33 +281,33 @@ func TestB20FencedBetweenTwoLooks(t *testing.T) {
 	l.must(meta.Envelope{Node: self, Session: id.Session{7}}, meta.Session{})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if err := r.p.guard(ctx); !errors.Is(err, ErrFenced) {
-		t.Errorf("the guard ended with %v, want ErrFenced", err)
+	if err := r.p.watchSession(ctx); !errors.Is(err, ErrFenced) {
+		t.Errorf("watchSession() = %v, want ErrFenced", err)
 	}
 	check(t, r.stop())
 }
 
-// The message with which an earlier run of the same home began comes after this run's: it is no copy's, and
-// the node can begin again.
-func TestLateFirstMessage(t *testing.T) {
+// A delayed session request from the same home directory must not be mistaken for a cloned
+// node, and a restart must recover from it.
+func TestDelayedSession(t *testing.T) {
 	t.Parallel()
 	l := newLeader(t)
 	r := l.open()
-	check(t, r.p.remember()) // its message is on the way when it ends
+	check(t, r.p.recordSession()) // the daemon stops while its request is in flight
 	late := r.p.session
 	check(t, r.stop())
 	r = l.start()
 	r.outcome(t, r.enqueue(t, "a"))
 	l.must(meta.Envelope{Node: self, Session: late}, meta.Session{})
-	if err := r.ended(); !errors.Is(err, ErrLate) {
-		t.Errorf("the run ended with %v, want ErrLate", err)
+	if err := r.wait(); !errors.Is(err, ErrLate) {
+		t.Errorf("Run() = %v, want ErrDelayedSession", err)
 	}
 	r = l.start()
 	r.outcome(t, r.enqueue(t, "b"))
 	check(t, r.stop())
 }
 
-// A node whose membership ends loses its session, which is no later one of a copy.
+// Removing a member deletes its session, which must not be mistaken for fencing.
 func TestRemovedIsNotFenced(t *testing.T) {
 	t.Parallel()
 	l := newLeader(t)
@@ -326,32 +324,30 @@ func TestRemovedIsNotFenced(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r.enqueue(t, "b") // the guard may not have seen this run's session before it went
+	r.enqueue(t, "b") // watchSession may have missed the session, so provoke a refusal
 	for !r.p.NotMember() {
 		time.Sleep(time.Millisecond)
 	}
 	if err := r.stop(); err != nil {
-		t.Errorf("the run ended with %v", err)
+		t.Errorf("Run() = %v, want nil", err)
 	}
 }
 
-// TestGapIsNoAnswer: an entry that the state machine refuses for a gap stays on its way.
-func TestGapIsNoAnswer(t *testing.T) {
+func TestRefusalError(t *testing.T) {
 	t.Parallel()
 	for reason, want := range map[string]error{
-		meta.ReasonGap: errNotTaken, meta.ReasonNotMember: errNotTaken, meta.ReasonFenced: ErrFenced,
+		meta.ReasonGap: errRetry, meta.ReasonNotMember: errRetry, meta.ReasonFenced: ErrFenced,
 		meta.ReasonForgotten: nil, meta.ReasonReused: nil, "unknown or removed folder": nil,
 	} {
-		if err := refusal(meta.Outcome{Kind: meta.Refused, Reason: reason}); !errors.Is(err, want) || want == nil && err != nil {
+		if err := refusalError(meta.Outcome{Kind: meta.Refused, Reason: reason}); !errors.Is(err, want) || want == nil && err != nil {
 			t.Errorf("%q: %v, want %v", reason, err, want)
 		}
 	}
-	if err := refusal(meta.Outcome{Kind: meta.Accepted}); err != nil {
+	if err := refusalError(meta.Outcome{Kind: meta.Accepted}); err != nil {
 		t.Error(err)
 	}
 }
 
-// TestDo: a command of the cluster's lane leaves the queue by itself.
 func TestDo(t *testing.T) {
 	t.Parallel()
 	l := newLeader(t)

@@ -34,7 +34,7 @@ func (c *commit) traceOf(r ref) trail {
 }
 
 // away is what became of r, if a change of it is not of what is at its place: because nothing is there, or another thing that has taken
-// the place. But a backup's name is no new one, unless names went round (decision 24).
+// the place. But a backup's name is no new one, unless names went round.
 func (c *commit) away(r ref) (w trail, away bool) {
 	s := c.now(r.p)
 	if !c.of(r).live() || s.live() && s.took <= r.since || c.knows(s, r.p, r) {

@@ -1,6 +1,3 @@
-// Package plain is the conflict rules in plain words, apart from the state machine's code:
-// told of each committed proposal, it says which conflict records had to come and to end.
-// Only tests use it.
 package plain
 
 import (

@@ -8,17 +8,17 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// adapted is the real state machine as this package sees it.
-type adapted struct{ *meta.Machine }
+// machineAdapter implements machine for a *meta.Machine.
+type machineAdapter struct{ *meta.Machine }
 
 // read calls fn with a view of the current state.
-func (a adapted) read(fn func(v *meta.View) error) error {
+func (a machineAdapter) read(fn func(v *meta.View) error) error {
 	v := a.View()
 	return errors.Join(fn(v), v.Close())
 }
 
 // Outcome implements machine.
-func (a adapted) Outcome(env meta.Envelope) (out meta.Outcome, ok bool, err error) {
+func (a machineAdapter) Outcome(env meta.Envelope) (out meta.Outcome, ok bool, err error) {
 	err = a.read(func(v *meta.View) (err error) {
 		out, ok, err = v.Outcome(env.Node, env.Lane, env.Sequence)
 		return err
@@ -27,7 +27,7 @@ func (a adapted) Outcome(env meta.Envelope) (out meta.Outcome, ok bool, err erro
 }
 
 // Members implements machine.
-func (a adapted) Members() (map[id.Node]meta.Role, error) {
+func (a machineAdapter) Members() (map[id.Node]meta.Role, error) {
 	out := map[id.Node]meta.Role{}
 	err := a.read(func(v *meta.View) error {
 		nodes, err := v.Nodes()
@@ -40,6 +40,6 @@ func (a adapted) Members() (map[id.Node]meta.Role, error) {
 }
 
 // LogEntries implements machine.
-func (a adapted) LogEntries(env meta.Envelope, body meta.Body, now time.Time) ([][]byte, error) {
+func (a machineAdapter) LogEntries(env meta.Envelope, body meta.Body, now time.Time) ([][]byte, error) {
 	return meta.LogEntries(env, body, now)
 }

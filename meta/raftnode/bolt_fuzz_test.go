@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// FuzzWalkBolt writes over a sound log on disk. The sums of its first pages are made right again, else
-// nothing behind them would ever be read.
+// FuzzWalkBolt overwrites part of a valid log file and checks that walkBolt does not panic. It
+// repairs the meta page checksums so that the walk gets past them.
 func FuzzWalkBolt(f *testing.F) {
 	path := filepath.Join(f.TempDir(), "log")
 	l, err := openBolt(path, 0, quiet)
@@ -25,21 +25,21 @@ func FuzzWalkBolt(f *testing.F) {
 	if err := errors.Join(err, l.Close()); err != nil {
 		f.Fatal(err)
 	}
-	sound, err := os.ReadFile(path)
+	intact, err := os.ReadFile(path)
 	if err != nil {
 		f.Fatal(err)
 	}
-	if err := walkBolt(bytes.NewReader(sound), int64(len(sound))); err != nil {
+	if err := walkBolt(bytes.NewReader(intact), int64(len(intact))); err != nil {
 		f.Fatal(err)
 	}
-	pageSize := int(order.Uint32(sound[boltHeader+8:]))
+	pageSize := int(order.Uint32(intact[boltHeader+8:]))
 	f.Add(uint32(0), []byte{})
-	f.Add(uint32(boltHeader+16), []byte{3}) // the root
-	for page := range uint32(len(sound) / pageSize) {
-		f.Add(page*uint32(pageSize)+8, []byte{boltBranch, 0, 1, 0}) // what it is, and how much is in it
+	f.Add(uint32(boltHeader+16), []byte{3}) // root page number
+	for page := range uint32(len(intact) / pageSize) {
+		f.Add(page*uint32(pageSize)+8, []byte{boltBranch, 0, 1, 0}) // page flags and element count
 	}
 	f.Fuzz(func(t *testing.T, at uint32, b []byte) {
-		bad := bytes.Clone(sound)
+		bad := bytes.Clone(intact)
 		copy(bad[int(at)%len(bad):], b)
 		for i := range 2 {
 			m := bad[i*pageSize+boltHeader:][:boltMeta]

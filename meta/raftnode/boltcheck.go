@@ -16,22 +16,22 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// ErrLogDamaged is returned by Open when the log on disk is damaged: what this node has
-// acknowledged, and whom it voted for, is not known any more. It must not vote as the member
-// that it was; it re-joins under a new identity, with its files and its queue.
-var ErrLogDamaged = errors.New("raft log is damaged on disk")
+// ErrLogCorrupt is returned by Open if the Raft log is corrupt. The node no longer knows which
+// entries it acknowledged or how it voted, so it must not take part under its old identity. It
+// has to rejoin with a new one.
+var ErrLogDamaged = errors.New("raft log is corrupt")
 
-// What is checked here is that a bolt file can be walked at all: bbolt takes it on trust, and a
-// wrong number in it ends the process from a goroutine of bbolt's own, at every start.
+// The bbolt file format, as far as checkBolt needs it. bbolt trusts the file's structure and panics
+// on one of its own goroutines if it is corrupt, so the file is checked before it is opened.
 //
 //	page   id u64, flags u16, count u16, overflow u32, elements [count], data
 //	branch element  position u32, key length u32, page u64
 //	leaf element    flags u32 (1: a bucket), position u32, key length u32, value length u32
-//	bucket value    root page u64 (0: the page follows), sequence u64
+//	bucket value    root page u64 (0: inline page), sequence u64
 //	meta   magic u32, version u32, page size u32, flags u32, root bucket [16], freelist u64,
-//	       pages u64, transaction u64, FNV-1a of what stands before u64
+//	       pages u64, transaction u64, FNV-1a of the preceding fields u64
 //
-// Numbers have the machine's own order; a position counts from its element.
+// Integers are in native byte order. A position is relative to the start of its element.
 const (
 	boltMagic   = 0xED0CDAED
 	boltVersion = 2
@@ -40,24 +40,25 @@ const (
 	boltElement = 16
 	boltBranch  = 1
 	boltLeaf    = 2
-	// maxBoltPage bounds the page size that a file may claim.
+	// maxBoltPage is the largest accepted page size in bytes.
 	maxBoltPage = 64 << 10
 )
 
 var order = binary.NativeEndian
 
-// boltFile is a bolt file that is walked.
+// boltFile holds the state of a walk over a bbolt file.
 type boltFile struct {
 	f        io.ReaderAt
 	pageSize uint64
-	pages    uint64 // in use, as the file says
+	pages    uint64 // number of pages in use, from the meta page
 	seen     map[uint64]bool
 }
 
-// fromDisk has what is read of a file next be what the disk holds. After a sync that failed the system may still
-// have the rest in memory, and the next sync says that all is well.
-func fromDisk(path string) error {
-	f, err := os.OpenFile(path, os.O_RDWR, 0) // some systems want that for Sync
+// dropPageCache syncs the file and evicts it from the page cache, so that later reads return
+// what is really on disk. After a failed fsync the kernel may keep serving data that was never
+// written, while later fsyncs succeed.
+func dropPageCache(path string) error {
+	f, err := os.OpenFile(path, os.O_RDWR, 0) // Sync needs write access on some systems
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -72,8 +73,8 @@ func fromDisk(path string) error {
 	return nil
 }
 
-// checkBolt returns ErrLogDamaged where the bolt file at path cannot be used, nil where there is
-// none yet.
+// checkBolt returns ErrLogCorrupt if the structure of the bbolt file at path is invalid. A
+// missing or empty file is not an error.
 func checkBolt(path string, log *slog.Logger) error {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -87,33 +88,33 @@ func checkBolt(path string, log *slog.Logger) error {
 	if err != nil || st.Size() == 0 {
 		return err
 	}
-	if err := walkBolt(patient{f, log}, st.Size()); err != nil {
+	if err := walkBolt(retryReader{f, log}, st.Size()); err != nil {
 		return fmt.Errorf("%w: %w", ErrLogDamaged, err)
 	}
 	return nil
 }
 
 const (
-	// readTries is how often a part of the log is read that the disk does not give back, readPause
-	// the time between.
+	// A read that fails with EIO is attempted readTries times, readPause apart.
 	readTries = 3
 	readPause = 100 * time.Millisecond
 )
 
-// patient reads again what the disk did not give back. It may fail for a moment; a log that is
-// taken for damaged is dropped, and with it what this node alone may have committed.
-type patient struct {
+// retryReader retries reads that fail with EIO. A transient error must not be mistaken for
+// corruption, because a corrupt log is discarded along with any commits that only this node
+// has.
+type retryReader struct {
 	io.ReaderAt
 	log *slog.Logger
 }
 
 // ReadAt implements io.ReaderAt.
-func (r patient) ReadAt(p []byte, at int64) (n int, err error) {
+func (r retryReader) ReadAt(p []byte, at int64) (n int, err error) {
 	for try := 1; ; try++ {
 		if n, err = r.ReaderAt.ReadAt(p, at); !errors.Is(err, syscall.EIO) || try == readTries {
 			return n, err
 		}
-		r.log.Warn("read the raft log again", "error", err)
+		r.log.Warn("failed to read the raft log; retrying", "error", err)
 		time.Sleep(readPause)
 	}
 }
@@ -127,8 +128,8 @@ func walkBolt(f io.ReaderAt, size int64) error {
 	return b.walk(root, 0)
 }
 
-// meta reads the two pages that say where everything begins: the newer one counts. Both must be
-// sound, for nobody can say of a damaged one whether it was the newer.
+// meta reads both meta pages and returns the root page of the newer one. Both must be valid,
+// because a corrupt one might have been the newer.
 func (b *boltFile) meta(size int64) (root uint64, err error) {
 	var newest uint64
 	at := int64(0)
@@ -152,35 +153,35 @@ func (b *boltFile) meta(size int64) (root uint64, err error) {
 		at = int64(page)
 	}
 	if b.pages > uint64(size)/b.pageSize {
-		return 0, fmt.Errorf("it has %d bytes, fewer than its %d pages", size, b.pages)
+		return 0, fmt.Errorf("file is truncated: %d bytes cannot hold %d pages", size, b.pages)
 	}
 	return root, nil
 }
 
-// maxBoltDepth is more than a tree of a terabyte has.
+// maxBoltDepth exceeds the depth of a terabyte-sized tree.
 const maxBoltDepth = 32
 
-// walk looks at a page and all below it.
+// walk checks a page and all its descendants.
 func (b *boltFile) walk(id uint64, depth int) error {
 	if id < 2 || id >= b.pages || b.seen[id] || depth > maxBoltDepth {
-		return fmt.Errorf("page %d is named wrongly", id)
+		return fmt.Errorf("invalid reference to page %d", id)
 	}
 	p := make([]byte, b.pageSize)
 	if _, err := b.f.ReadAt(p, int64(id*b.pageSize)); err != nil {
 		return fmt.Errorf("page %d: %w", id, err)
 	}
-	more := uint64(order.Uint32(p[12:]))
-	if order.Uint64(p) != id || more >= b.pages-id {
-		return fmt.Errorf("page %d has a wrong header", id)
+	overflow := uint64(order.Uint32(p[12:]))
+	if order.Uint64(p) != id || overflow >= b.pages-id {
+		return fmt.Errorf("page %d has an invalid header", id)
 	}
-	for i := range more + 1 {
+	for i := range overflow + 1 {
 		if b.seen[id+i] {
-			return fmt.Errorf("page %d is named twice", id+i)
+			return fmt.Errorf("page %d is referenced twice", id+i)
 		}
 		b.seen[id+i] = true
 	}
-	if more > 0 {
-		p = make([]byte, (more+1)*b.pageSize)
+	if overflow > 0 {
+		p = make([]byte, (overflow+1)*b.pageSize)
 		if _, err := b.f.ReadAt(p, int64(id*b.pageSize)); err != nil {
 			return fmt.Errorf("page %d: %w", id, err)
 		}
@@ -191,16 +192,16 @@ func (b *boltFile) walk(id uint64, depth int) error {
 	return nil
 }
 
-var errElement = errors.New("an element is out of bounds or order")
+var errElement = errors.New("element is out of bounds or out of order")
 
-// elements looks at what is in a page, and at the pages that it names.
+// elements checks the elements of page p and walks the pages that they refer to.
 func (b *boltFile) elements(p []byte, depth int) error {
 	if len(p) < boltHeader {
 		return errElement
 	}
 	kind, count := order.Uint16(p[8:]), int(order.Uint16(p[10:]))
 	if kind != boltBranch && kind != boltLeaf || kind == boltBranch && count == 0 || boltHeader+count*boltElement > len(p) {
-		return fmt.Errorf("neither a branch nor a leaf, or %d elements in %d bytes", count, len(p))
+		return fmt.Errorf("invalid page type or element count (%d elements in %d bytes)", count, len(p))
 	}
 	var last []byte
 	for i := range count {

@@ -7,23 +7,26 @@ import (
 )
 
 const (
-	// maxField is the largest string in a message in bytes: an entry's data, with room
-	// for what raft puts into one itself.
+	// maxField is the maximum length in bytes of one string in a message. It fits the largest
+	// log entry plus Raft's overhead. Raising meta.MaxEntry or maxAppend raises these limits,
+	// and older nodes then reject the larger messages.
 	maxField = meta.MaxEntry + 16<<10
-	// maxRequest and maxAnswer bound all strings of a message together, in bytes.
-	maxRequest = (maxAppend + 1) * maxField
-	maxAnswer  = 16 << 10
-	// largeRequest: a node may have any number of smaller ones in memory at once.
+	// maxRequest and maxResponse limit the total length in bytes of the strings in a message.
+	maxRequest  = (maxAppend + 1) * maxField
+	maxResponse = 16 << 10
+	// largeRequest is the size in bytes above which a request counts against maxLarge.
 	largeRequest = 256 << 10
-	// maxValues bounds the values of a message: raft sends 12 for an entry and 20 beside.
+	// maxValues limits the number of values in a message. Raft sends 12 per entry and about 20
+	// more.
 	maxValues = 64 * maxAppend
-	// maxNesting: a message has entries, which have fields. One is to spare.
+	// maxNesting allows a message, its entry list, an entry and one spare level.
 	maxNesting = 4
-	// maxKey is the longest name of a field in bytes, as long as its length is in the head. Raft's have up to 18.
+	// maxKey is the maximum length in bytes of a field name, that of a msgpack fixstr. Raft's
+	// longest has 18.
 	maxKey = 31
 )
 
-// The heads of msgpack that raft's encoder writes, beside those that hold a small number.
+// The msgpack type bytes that Raft's encoder emits, apart from the "fix" formats.
 const (
 	headNil, headFalse, headTrue = 0xc0, 0xc2, 0xc3
 	headUint8, headInt64         = 0xcc, 0xd3
@@ -32,70 +35,72 @@ const (
 	headMap16, headMap32         = 0xde, 0xdf
 )
 
-// sendsSnapshot is the type byte of the request that a snapshot follows.
-const sendsSnapshot, lastRequest = 2, 4
+// Request type bytes of raft.NetworkTransport. An InstallSnapshot request is followed by the
+// raw snapshot.
+const installSnapshotType, maxRequestType = 2, 4
 
-// bounds follows what raft's transport is about to decode, without a copy, and refuses what no
-// honest node sends: raft's decoder makes room for whatever a length or count says.
+// streamValidator scans the bytes that Raft's transport is about to decode and rejects messages
+// that no well-behaved node sends. The decoder trusts declared lengths, so a short message
+// could otherwise make it allocate gigabytes.
 //
-// Invariant: it finds the end of each message where the decoder does. So it knows no more of
-// msgpack than what raft's encoder writes, and refuses the rest.
-type bounds struct {
-	answers bool // these are answers: values alone. Before a request is a byte with its type.
+// The validator must agree with the decoder on where each message ends. It therefore accepts
+// only the subset of msgpack that Raft's encoder emits. FuzzBounds compares the two.
+type streamValidator struct {
+	responses bool // the stream carries responses, which have no leading type byte
 
 	open    [maxNesting]container
 	depth   int
-	values  int // that the message may still have
-	bytes   int // of strings, that it may still have
+	values  int // values still allowed in this message
+	bytes   int // string bytes still allowed in this message
 	request byte
-	began   bool // the type of this request was read
+	started bool // the request's type byte has been read
 
-	head   byte // whose number is being read
-	digits int  // bytes of the number that are to come
-	number uint64
+	head       byte // msgpack type byte of the current value
+	numberLeft int  // unread bytes of number
+	number     uint64
 
-	text     int // bytes of a string that are to come
-	key      [maxKey]byte
-	keyLen   int
-	isKey    bool  // the string is one
-	snapshot int64 // size that the request names; once that is read: bytes that are to come
+	stringLeft int // unread bytes of the current string
+	key        [maxKey]byte
+	keyLen     int
+	isKey      bool  // the current string is a map key
+	snapshot   int64 // declared snapshot size; after the request, its unread bytes
 }
 
-// container is an array or a map, whose keys count as values.
+// container is an unfinished array or map. Map keys count as values.
 type container struct {
 	left  int
 	isMap bool
 }
 
-func newBounds(answers bool) *bounds {
-	b := &bounds{answers: answers}
+func newStreamValidator(responses bool) *streamValidator {
+	b := &streamValidator{responses: responses}
 	b.next()
 	return b
 }
 
-// next begins a message.
-func (b *bounds) next() {
-	b.values, b.bytes, b.began = maxValues, maxRequest, b.answers
-	if b.answers {
-		b.bytes = maxAnswer
+// next resets the limits for a new message.
+func (b *streamValidator) next() {
+	b.values, b.bytes, b.started = maxValues, maxRequest, b.responses
+	if b.responses {
+		b.bytes = maxResponse
 	}
 }
 
-// large reports whether the message that is being read is a large request.
-func (b *bounds) large() bool { return !b.answers && b.bytes < maxRequest-largeRequest }
+// large reports whether the current message is a request larger than largeRequest.
+func (b *streamValidator) large() bool { return !b.responses && b.bytes < maxRequest-largeRequest }
 
-// check returns how many of the bytes that come next may be decoded, and what is wrong behind them.
-// After an error the stream is of no use.
-func (b *bounds) check(p []byte) (good int, err error) {
+// check consumes the next bytes of the stream and returns how many of them are safe to decode.
+// After an error the stream must be closed.
+func (b *streamValidator) check(p []byte) (good int, err error) {
 	for good < len(p) {
 		rest := p[good:]
 		switch {
-		case b.text > 0:
-			n, err := b.read(rest[:min(b.text, len(rest))])
+		case b.stringLeft > 0:
+			n, err := b.read(rest[:min(b.stringLeft, len(rest))])
 			if good += n; err != nil {
 				return good, err
 			}
-		case !b.began && b.snapshot > 0:
+		case !b.started && b.snapshot > 0:
 			n := min(b.snapshot, int64(len(rest)))
 			b.snapshot -= n
 			good += int(n)
@@ -109,25 +114,25 @@ func (b *bounds) check(p []byte) (good int, err error) {
 	return good, nil
 }
 
-// step takes a byte that is in no string.
-func (b *bounds) step(c byte) error {
+// step consumes one byte outside a string.
+func (b *streamValidator) step(c byte) error {
 	switch {
-	case !b.began:
-		if c > lastRequest {
+	case !b.started:
+		if c > maxRequestType {
 			return fmt.Errorf("bad message: unknown request %d", c)
 		}
-		b.request, b.began, b.snapshot = c, true, 0
+		b.request, b.started, b.snapshot = c, true, 0
 		return nil
-	case b.digits > 0:
+	case b.numberLeft > 0:
 		b.number = b.number<<8 | uint64(c)
-		if b.digits--; b.digits > 0 {
+		if b.numberLeft--; b.numberLeft > 0 {
 			return nil
 		}
-		return b.counted()
+		return b.endNumber()
 	}
 	b.head, b.number = c, 0
-	if b.atKey() && (c <= 0xa0 || c > 0xbf) { // the decoder does not survive an empty one
-		return fmt.Errorf("bad message: a key that begins with %#x", c)
+	if b.atKey() && (c <= 0xa0 || c > 0xbf) { // an empty key would panic the decoder
+		return fmt.Errorf("bad message: invalid key type %#x", c)
 	}
 	switch {
 	case c <= 0x7f || c >= 0xe0:
@@ -139,23 +144,23 @@ func (b *bounds) step(c byte) error {
 	case c <= 0xbf:
 		return b.string(uint64(c & 0x1f))
 	case c == headNil:
-		return b.integer(0) // as which the decoder takes it
+		return b.integer(0) // the decoder reads nil as zero
 	case c == headFalse || c == headTrue:
-		return b.done()
+		return b.endValue()
 	case c >= headUint8 && c <= headInt64:
-		b.digits = 1 << ((c - headUint8) % 4)
+		b.numberLeft = 1 << ((c - headUint8) % 4)
 	case c == headString16 || c == headArray16 || c == headMap16:
-		b.digits = 2
+		b.numberLeft = 2
 	case c == headString32 || c == headArray32 || c == headMap32:
-		b.digits = 4
+		b.numberLeft = 4
 	default:
-		return fmt.Errorf("bad message: a value that begins with %#x", c)
+		return fmt.Errorf("bad message: unsupported value type %#x", c)
 	}
 	return nil
 }
 
-// counted goes on behind a head's number.
-func (b *bounds) counted() error {
+// endNumber handles a value once its length or integer payload has been read.
+func (b *streamValidator) endNumber() error {
 	switch b.head {
 	case headString16, headString32:
 		return b.string(b.number)
@@ -172,69 +177,71 @@ func (b *bounds) counted() error {
 	return b.integer(n)
 }
 
-func (b *bounds) container(n uint64, isMap bool) error {
+func (b *streamValidator) container(n uint64, isMap bool) error {
 	if b.depth == 0 && !isMap || b.depth == maxNesting {
-		return fmt.Errorf("bad message: a container in %d others", b.depth)
+		return fmt.Errorf("bad message: unexpected container at depth %d", b.depth)
 	}
 	if isMap {
 		n *= 2
 	}
 	if n > uint64(b.values) {
-		return fmt.Errorf("bad message: %d values more, where %d may follow", n, b.values)
+		return fmt.Errorf("bad message: container of %d values exceeds the remaining limit of %d", n, b.values)
 	}
 	b.values -= int(n)
 	if n == 0 {
-		return b.done()
+		return b.endValue()
 	}
 	b.open[b.depth] = container{left: int(n), isMap: isMap}
 	b.depth++
 	return nil
 }
 
-func (b *bounds) string(n uint64) error {
+func (b *streamValidator) string(n uint64) error {
 	if n > maxField || n > uint64(b.bytes) {
-		return fmt.Errorf("bad message: a string of %d bytes", n)
+		return fmt.Errorf("bad message: string of %d bytes is too long", n)
 	}
 	b.bytes -= int(n)
-	b.text, b.isKey, b.keyLen = int(n), b.atKey(), 0
+	b.stringLeft, b.isKey, b.keyLen = int(n), b.atKey(), 0
 	if n == 0 {
-		return b.done()
+		return b.endValue()
 	}
 	return nil
 }
 
-// read takes bytes of a string, and returns how many of them are good.
-func (b *bounds) read(p []byte) (int, error) {
+// read consumes part of a string and returns the number of valid bytes.
+func (b *streamValidator) read(p []byte) (int, error) {
 	if b.isKey {
 		for i, c := range p {
-			// The decoder looks names up in one long string, where other bytes could stand for two.
+			// The decoder searches for field names in one concatenated string. A key containing
+			// separator bytes could match across two names.
 			if c < 'A' || c > 'z' {
-				return i, fmt.Errorf("bad message: a key with %#x", c)
+				return i, fmt.Errorf("bad message: invalid byte %#x in key", c)
 			}
 		}
 		b.keyLen += copy(b.key[b.keyLen:], p)
 	}
-	if b.text -= len(p); b.text > 0 {
+	if b.stringLeft -= len(p); b.stringLeft > 0 {
 		return len(p), nil
 	}
-	return len(p), b.done()
+	return len(p), b.endValue()
 }
 
 // atKey reports whether the next value is a map's key.
-func (b *bounds) atKey() bool {
+func (b *streamValidator) atKey() bool {
 	return b.depth > 0 && b.open[b.depth-1].isMap && b.open[b.depth-1].left%2 == 0
 }
 
-// integer notes the size of a snapshot. Where it is named twice the last one counts.
-func (b *bounds) integer(n int64) error {
-	if b.request == sendsSnapshot && b.depth == 1 && string(b.key[:b.keyLen]) == "Size" {
+// integer ends an integer value, recording it if it is the size of a snapshot. As in the
+// decoder, the last of duplicate keys wins.
+func (b *streamValidator) integer(n int64) error {
+	if b.request == installSnapshotType && b.depth == 1 && string(b.key[:b.keyLen]) == "Size" {
 		b.snapshot = n
 	}
-	return b.done()
+	return b.endValue()
 }
 
-// done ends a value, and all that end with it.
-func (b *bounds) done() error {
+// endValue completes a value and closes every container that it fills.
+func (b *streamValidator) endValue() error {
 	for b.depth > 0 {
 		c := &b.open[b.depth-1]
 		if c.left--; c.left > 0 {

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// requestOf returns what raft's transport decodes a request into.
+// requestOf returns an empty request for a request type byte.
 func requestOf(kind byte) any {
 	return []any{
 		&raft.AppendEntriesRequest{}, &raft.RequestVoteRequest{}, &raft.InstallSnapshotRequest{},
@@ -16,21 +16,21 @@ func requestOf(kind byte) any {
 	}[kind]
 }
 
-// FuzzBounds: of any bytes the same is passed however they are cut, and a request of them ends where
-// raft's decoder ends it, or else what follows would be checked as something else than it is.
+// FuzzBounds checks that the validator's result does not depend on how its input is split, and
+// that it finds the same end of a request as Raft's decoder.
 func FuzzBounds(f *testing.F) {
-	for _, m := range honest() {
+	for _, m := range validRequests() {
 		if len(m) < 1<<10 {
 			f.Add(m, uint16(7))
 		}
 	}
-	for _, m := range hostile() {
+	for _, m := range hostileRequests() {
 		f.Add(m[:min(len(m), 1<<10)], uint16(3))
 	}
-	f.Add([]byte("\x02\x81\xaaAAAAA0"), uint16(8)) // a bad key that comes in parts
+	f.Add([]byte("\x02\x81\xaaAAAAA0"), uint16(8)) // an invalid key split across reads
 	f.Fuzz(func(t *testing.T, p []byte, cut uint16) {
-		good, bad := newBounds(false).check(p)
-		b, end := newBounds(false), 0
+		good, bad := newStreamValidator(false).check(p)
+		b, end := newStreamValidator(false), 0
 		at := min(int(cut), len(p))
 		n, err := b.check(p[:at])
 		if err == nil {
@@ -39,28 +39,28 @@ func FuzzBounds(f *testing.F) {
 			n += m
 		}
 		if n != good || (err == nil) != (bad == nil) {
-			t.Fatalf("passes %d bytes, %v; cut at %d: %d, %v", good, bad, at, n, err)
+			t.Fatalf("check(whole) = %d, %v; check(split at %d) = %d, %v", good, bad, at, n, err)
 		}
 
-		b = newBounds(false)
-		for end < good && (end == 0 || b.began) {
+		b = newStreamValidator(false)
+		for end < good && (end == 0 || b.started) {
 			if _, err := b.check(p[end : end+1]); err != nil {
 				t.Fatal(err)
 			}
 			end++
 		}
-		if end == 0 || b.began {
-			return // no whole request
+		if end == 0 || b.started {
+			return // incomplete request
 		}
 		r, req := bytes.NewReader(p[1:]), requestOf(p[0])
 		if codec.NewDecoder(r, &codec.MsgpackHandle{}).Decode(req) != nil {
-			return // the connection ends
+			return // the transport would close the connection
 		}
 		if got := len(p) - r.Len(); got != end {
-			t.Fatalf("the decoder ends at %d, not %d", got, end)
+			t.Fatalf("decoder stopped at byte %d, validator at %d", got, end)
 		}
 		if s, ok := req.(*raft.InstallSnapshotRequest); ok && max(0, s.Size) != max(0, b.snapshot) {
-			t.Fatalf("a snapshot of %d bytes, not %d", s.Size, b.snapshot)
+			t.Fatalf("decoder read snapshot size %d, validator %d", s.Size, b.snapshot)
 		}
 	})
 }

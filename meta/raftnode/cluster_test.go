@@ -24,11 +24,10 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// memLog is raft's in-memory log with the Close that a log on disk has. It outlives
-// the node: what raft wrote to it is durable.
+// memLog is an in-memory LogBackend. It outlives the node, so its writes count as durable.
 type memLog struct {
 	*raft.InmemStore
-	// dead: the power is off, nothing is written any more.
+	// dead simulates a power loss by failing writes.
 	dead *atomic.Bool
 }
 
@@ -63,49 +62,50 @@ func (m memLog) GetUint64(k []byte) (uint64, error) {
 	return v, err
 }
 
-// host is one machine: its disk survives its node.
+// host is a simulated machine. Its disk survives restarts of its node.
 type host struct {
 	id  id.Node
 	fs  *vfs.MemFS
 	log memLog
-	// wrapped is what raft's state is kept through, for tests that make it fail; nil is fs.
+	// wrapped, if set, replaces fs for the Raft directory so that tests can inject faults.
 	wrapped vfs.FS
 
-	store *store.Store
-	m     *fakeMachine  // or
-	real  *meta.Machine // in a cluster of real ones
-	node  *Node
-	trans *raft.InmemTransport
-	ran   chan error
-	// ctx ends the node's Run.
+	store  *store.Store
+	m      *fakeMachine  // set unless cluster.real
+	real   *meta.Machine // set if cluster.real
+	node   *Node
+	trans  *raft.InmemTransport
+	runErr chan error
+	// cancel stops Node.Run.
 	cancel context.CancelFunc
-	// committed is what the host remembers as committed when it opens.
+	// committed is passed as Options.Committed.
 	committed uint64
 }
 
-// cluster is several hosts in one bubble of virtual time.
+// cluster is a set of hosts. Most tests create one with runCluster, which uses virtual time.
 type cluster struct {
-	t     *testing.T
-	tim   Timings
-	real  bool
-	hosts []*host
-	// transport is what a host's node has for its own; nil is that itself.
+	t       *testing.T
+	timings Timings
+	real    bool
+	hosts   []*host
+	// transport, if set, wraps each host's transport.
 	transport func(*host) Transport
 
 	mu sync.Mutex
 	up map[id.Node]bool
-	// late are those that are down and have not been missed yet.
-	late map[id.Node]bool
-	cut  map[[2]id.Node]bool
+	// staleOnline holds hosts that are reported as online even while they are down.
+	staleOnline map[id.Node]bool
+	cut         map[[2]id.Node]bool
 }
 
-func bubble(t *testing.T, n int, tim Timings, f func(t *testing.T, c *cluster)) {
+// runCluster runs f in a synctest bubble with a cluster of n hosts that have not been started.
+func runCluster(t *testing.T, n int, timings Timings, f func(t *testing.T, c *cluster)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		c := &cluster{t: t, tim: tim, up: map[id.Node]bool{}, cut: map[[2]id.Node]bool{}}
+		c := &cluster{t: t, timings: timings, up: map[id.Node]bool{}, cut: map[[2]id.Node]bool{}}
 		for i := range n {
 			fs := vfs.NewCrashableMem()
-			fs.MkdirAll("home", 0o700) // a home is there, durably, before what is in it
+			fs.MkdirAll("home", 0o700)
 			if err := syncDir(fs, ""); err != nil {
 				t.Fatal(err)
 			}
@@ -132,20 +132,20 @@ func testLog() *slog.Logger {
 func (c *cluster) online(n id.Node) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.up[n] || c.late[n]
+	return c.up[n] || c.staleOnline[n]
 }
 
-func (c *cluster) answers(_ context.Context, n id.Node) bool {
+func (c *cluster) ping(_ context.Context, n id.Node) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.up[n]
 }
 
-// unmissed has a host that goes down count as online until it is called with false.
-func (c *cluster) unmissed(n id.Node, late bool) {
+// setStaleOnline sets whether n is still reported as online after it goes down.
+func (c *cluster) setStaleOnline(n id.Node, stale bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.late = map[id.Node]bool{n: late}
+	c.staleOnline = map[id.Node]bool{n: stale}
 }
 
 func (c *cluster) setUp(n id.Node, up bool) {
@@ -163,7 +163,7 @@ func (c *cluster) options(h *host) (Options, error) {
 	_, trans := raft.NewInmemTransport(serverAddress(h.id))
 	o := Options{
 		Dir: "home/raft", Self: h.id, Store: st, Transport: trans, Bootstrap: h == c.hosts[0], Committed: h.committed,
-		Online: c.online, Answers: c.answers, Timings: c.tim, Log: testLog(),
+		Online: c.online, Answers: c.ping, Timings: c.timings, Log: testLog(),
 		FS: h.fs, Logs: func() (LogBackend, error) { return h.log, nil },
 	}
 	if h.wrapped != nil {
@@ -209,8 +209,8 @@ func (c *cluster) start(h *host) {
 	}
 	var ctx context.Context
 	ctx, h.cancel = context.WithCancel(context.Background())
-	h.ran = make(chan error, 1)
-	go func(n *Node, ran chan error) { ran <- n.Run(ctx) }(h.node, h.ran)
+	h.runErr = make(chan error, 1)
+	go func(n *Node, ran chan error) { ran <- n.Run(ctx) }(h.node, h.runErr)
 	c.setUp(h.id, true)
 }
 
@@ -248,10 +248,10 @@ func (c *cluster) kill(h *host) {
 	if err := h.node.Close(); err != nil {
 		c.t.Error(err)
 	}
-	if h.ran != nil {
+	if h.runErr != nil {
 		h.cancel()
-		<-h.ran
-		h.ran = nil
+		<-h.runErr
+		h.runErr = nil
 	}
 	if err := h.store.Close(); err != nil {
 		c.t.Error(err)
@@ -259,7 +259,7 @@ func (c *cluster) kill(h *host) {
 	h.node = nil
 }
 
-// crash stops a host's node and drops what its disk had not synced.
+// crash stops a host's node and discards its unsynced writes.
 func (c *cluster) crash(h *host) {
 	c.t.Helper()
 	h.log.dead.Store(true)
@@ -269,7 +269,7 @@ func (c *cluster) crash(h *host) {
 	h.fs = after
 }
 
-// shutdown leaves cleanly.
+// shutdown stops a host's node gracefully.
 func (c *cluster) shutdown(h *host) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
@@ -280,13 +280,13 @@ func (c *cluster) shutdown(h *host) {
 	c.kill(h)
 }
 
-// eventually waits in virtual time.
+// eventually polls until ok returns true, and fails the test after two minutes.
 func (c *cluster) eventually(what string, ok func() bool) {
 	c.t.Helper()
 	deadline := time.Now().Add(2 * time.Minute)
 	for !ok() {
 		if time.Now().After(deadline) {
-			c.t.Fatalf("not within two minutes: %s", what)
+			c.t.Fatalf("timed out waiting for: %s", what)
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
@@ -312,7 +312,7 @@ func (c *cluster) leader() *host {
 	return l
 }
 
-// author proposes as one node does: one session, gap-free sequences.
+// author is a proposing node with one session and consecutive sequence numbers.
 type author struct {
 	node    id.Node
 	session id.Session
@@ -334,7 +334,7 @@ func (a *author) env(seq id.Sequence) meta.Envelope {
 	return meta.Envelope{Node: a.node, Session: a.session, Lane: a.lane, Sequence: seq}
 }
 
-// propose proposes the author's next, asking again while the outcome is unknown.
+// propose submits the author's next proposal and retries until its outcome is known.
 func (c *cluster) propose(a *author, body meta.Body) meta.Outcome {
 	c.t.Helper()
 	var out meta.Outcome
@@ -361,7 +361,7 @@ func (c *cluster) admit(a *author, hosts ...*host) {
 	}
 }
 
-// voters returns the voters as the leader sees them.
+// voters returns the voters and learners in the leader's configuration.
 func (c *cluster) voters() (voters, learners []id.Node) {
 	for _, s := range c.leader().node.Status().Servers {
 		if s.Voter {
@@ -386,7 +386,8 @@ func texts(prefix string, n int) (out []string) {
 	return out
 }
 
-func grown(t *testing.T, c *cluster) *author {
+// formCluster starts and admits all hosts, waits for their promotion, and returns an author.
+func formCluster(t *testing.T, c *cluster) *author {
 	t.Helper()
 	c.startAll()
 	a := c.author(1)
@@ -395,7 +396,7 @@ func grown(t *testing.T, c *cluster) *author {
 	return a
 }
 
-// content drops the empty texts of member changes.
+// content returns the texts that h has applied, without the empty ones from membership changes.
 func content(h *host) (out []string) {
 	for _, s := range h.m.texts() {
 		if s != "" {
@@ -405,7 +406,7 @@ func content(h *host) (out []string) {
 	return out
 }
 
-func (c *cluster) agreeContent(want []string) {
+func (c *cluster) waitForContent(want []string) {
 	c.t.Helper()
 	c.eventually("all nodes agree", func() bool {
 		for _, h := range c.hosts {

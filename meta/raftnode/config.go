@@ -11,14 +11,13 @@ import (
 )
 
 const (
-	// maxAppend is the number of entries in one message and one batch of apply. With
-	// entries of at most 256 KiB a message stays under 8 MiB; more would starve
-	// heartbeats on slow links.
+	// maxAppend is the maximum number of entries in one AppendEntries request or apply batch.
+	// It limits a request to 8 MiB. Larger ones would starve heartbeats on slow links.
 	maxAppend = 32
-	// maxTrailing is how many entries are kept behind a snapshot at most. A follower
-	// whose restore takes long must still find its next entry there.
+	// maxTrailing is the maximum number of entries left in the log after a snapshot. A follower
+	// that is slow to restore a snapshot needs them to catch up.
 	maxTrailing = 10_000
-	// never is an interval for what this package does itself.
+	// never is an interval long enough to disable a timer.
 	never = 1000 * time.Hour
 )
 
@@ -41,34 +40,32 @@ func (t Timings) withDefaults() Timings {
 func (n *Node) config() *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = serverID(n.self)
-	// A little longer than meant: standAtOnce sets the real value.
-	c.HeartbeatTimeout = n.t.Heartbeat + time.Millisecond
-	c.ElectionTimeout = n.t.Heartbeat + time.Millisecond
-	c.LeaderLeaseTimeout = n.t.Heartbeat
-	c.CommitTimeout = n.t.Commit
+	// Add a millisecond so that campaignIfSoleVoter can shorten the timeouts.
+	c.HeartbeatTimeout = n.timings.Heartbeat + time.Millisecond
+	c.ElectionTimeout = n.timings.Heartbeat + time.Millisecond
+	c.LeaderLeaseTimeout = n.timings.Heartbeat
+	c.CommitTimeout = n.timings.Commit
 	c.MaxAppendEntries = maxAppend
-	// Not BatchApplyCh: entries that wait in that buffer when raft ends are never
-	// answered. Concurrent proposals are batched all the same.
+	// With BatchApplyCh, the futures of entries still buffered at shutdown never complete.
+	// Concurrent proposals are batched without it.
 	c.BatchApplyCh = false
-	// A removed node stays up as a follower; the daemon decides what it does.
+	// A removed node stays up as a follower. The daemon decides what happens next.
 	c.ShutdownOnRemove = false
-	// This package triggers snapshots by bytes and age; raft would count entries.
+	// Disable the library's entry-count trigger. snapshotLoop triggers by size and age.
 	c.SnapshotInterval = never
 	c.SnapshotThreshold = math.MaxUint64
-	c.TrailingLogs = n.t.MinTrailing
-	// The store is the state; reconcileState restores what it misses.
+	c.TrailingLogs = n.timings.MinTrailing
+	// The store is persistent. reconcileState restores a snapshot only if the store is behind.
 	c.NoSnapshotRestoreOnStart = true
 	c.NoLegacyTelemetry = true
 	c.Logger = newRaftLogger(n.log)
 	return c
 }
 
-// standAtOnce makes a sole voter stand for election now instead of after a
-// heartbeat timeout: shortening the timeout makes raft look at once whether a leader
-// was heard of, and none was. With other voters it changes nothing: the new
-// timeout is what was meant, and raft is told before any message arrived only in
-// the case of a sole voter.
-func (n *Node) standAtOnce() {
+// campaignIfSoleVoter makes a sole voter start an election without waiting for a heartbeat
+// timeout. The library has no call for this, but shortening the timeout makes it check for a
+// leader immediately.
+func (n *Node) campaignIfSoleVoter() {
 	rc := n.raft.ReloadableConfig()
 	voters := 0
 	self := false
@@ -81,10 +78,10 @@ func (n *Node) standAtOnce() {
 	if voters != 1 || !self {
 		return
 	}
-	rc.HeartbeatTimeout = n.t.Heartbeat
-	rc.ElectionTimeout = n.t.Heartbeat
+	rc.HeartbeatTimeout = n.timings.Heartbeat
+	rc.ElectionTimeout = n.timings.Heartbeat
 	if err := n.raft.ReloadConfig(rc); err != nil {
-		n.log.Error("stand for election at start", "error", err)
+		n.log.Error("failed to start the initial election", "error", err)
 	}
 }
 
@@ -92,7 +89,7 @@ func serverID(n id.Node) raft.ServerID { return raft.ServerID(n.String()) }
 
 func serverAddress(n id.Node) raft.ServerAddress { return raft.ServerAddress(n.String()) }
 
-// nodeOf is the inverse of serverID; the zero node for anything else.
+// nodeOf is the inverse of serverID. It returns the zero ID for invalid input.
 func nodeOf(s string) id.Node {
 	n, err := id.ParseNode(s)
 	if err != nil {

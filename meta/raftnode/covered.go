@@ -2,18 +2,19 @@ package raftnode
 
 import "github.com/hashicorp/raft"
 
-// covered takes out of a leader's request what this node has in a snapshot and not in its log any
-// more. What a snapshot has is committed, so every later leader has the same.
+// skipCompacted returns req without the entries that this node has already compacted into a
+// snapshot. That is safe because they are committed and so identical on every later leader. req
+// is not modified.
 //
-// Raft itself refuses such a request, since it does not find the entry before it, and the leader goes
-// back one entry each time, to the first: this node would hear nothing until the leader takes
-// a snapshot too. It takes some answers that were lost on the way while the requests came.
-func covered(req *raft.AppendEntriesRequest, logs raft.LogStore, snaps raft.SnapshotStore) *raft.AppendEntriesRequest {
+// A leader resends such entries when responses were lost. The library would reject the request
+// because it cannot find the preceding entry. The leader would then back up to the start of its
+// log, and this node would make no progress until the leader also took a snapshot.
+func skipCompacted(req *raft.AppendEntriesRequest, logs raft.LogStore, snaps raft.SnapshotStore) *raft.AppendEntriesRequest {
 	if req.PrevLogEntry == 0 && len(req.Entries) == 0 {
 		return req // a heartbeat
 	}
-	var own raft.Log
-	if req.PrevLogEntry != 0 && logs.GetLog(req.PrevLogEntry, &own) == nil {
+	var local raft.Log
+	if req.PrevLogEntry != 0 && logs.GetLog(req.PrevLogEntry, &local) == nil {
 		return req
 	}
 	list, err := snaps.List()
@@ -25,7 +26,7 @@ func covered(req *raft.AppendEntriesRequest, logs raft.LogStore, snaps raft.Snap
 	for len(out.Entries) > 0 {
 		e := out.Entries[0]
 		if e.Index > list[0].Index {
-			if logs.GetLog(e.Index, &own) != nil || own.Term != e.Term {
+			if logs.GetLog(e.Index, &local) != nil || local.Term != e.Term {
 				break
 			}
 			out.PrevLogEntry, out.PrevLogTerm = e.Index, e.Term
@@ -33,8 +34,8 @@ func covered(req *raft.AppendEntriesRequest, logs raft.LogStore, snaps raft.Snap
 		out.Entries = out.Entries[1:]
 	}
 	if out.PrevLogEntry == list[0].Index {
-		// What it has before is committed, so nothing need be compared. Raft would compare with the last
-		// entry that it remembers, which another leader may have made, where a snapshot has replaced it.
+		// The preceding entry is committed, so skip the consistency check. The library would
+		// compare against its cached last entry, which the snapshot may have superseded.
 		out.PrevLogEntry, out.PrevLogTerm = 0, 0
 	}
 	return &out

@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// oneSnapshot is a store with a snapshot at an index, of term 1.
+// oneSnapshot is a snapshot store with a single snapshot of term 1, or none if at is 0.
 type oneSnapshot struct {
 	raft.SnapshotStore
 	at uint64
@@ -20,13 +20,11 @@ func (s oneSnapshot) List() ([]*raft.SnapshotMeta, error) {
 	return []*raft.SnapshotMeta{{Index: s.at, Term: 1}}, nil
 }
 
-// A leader that has not heard that its entries came sends them again. What a snapshot has taken out
-// of the log here is passed over, or raft would refuse all of them for ever.
-func TestCovered(t *testing.T) {
+func TestSkipCompacted(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		snapshot, first, last uint64 // the log's
-		prev, to, term        uint64 // what the leader sends, of that term from entry 13 on
+		snapshot, first, last uint64 // the follower's snapshot index and log range
+		prev, to, term        uint64 // the request has entries (prev, to]; those from 13 on have this term
 		want                  string
 	}{
 		{0, 1, 15, 12, 17, 1, "after 12: 13 to 17"},
@@ -56,7 +54,7 @@ func TestCovered(t *testing.T) {
 			}
 			req.Entries = append(req.Entries, e)
 		}
-		out := covered(req, logs, oneSnapshot{at: c.snapshot})
+		out := skipCompacted(req, logs, oneSnapshot{at: c.snapshot})
 		got := fmt.Sprint("after ", out.PrevLogEntry)
 		if n := len(out.Entries); n > 0 {
 			got += fmt.Sprintf(": %d to %d", out.Entries[0].Index, out.Entries[n-1].Index)

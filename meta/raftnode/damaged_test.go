@@ -16,8 +16,9 @@ import (
 
 var quiet = slog.New(slog.DiscardHandler)
 
-// fullLog makes a log with entries of several sizes on disk, and returns the file's bytes.
-func fullLog(t *testing.T, path string) []byte {
+// writeTestLog creates a log with entries 31 to 120 of various sizes and returns the file's
+// contents.
+func writeTestLog(t *testing.T, path string) []byte {
 	t.Helper()
 	b, err := openBolt(path, 0, quiet)
 	if err != nil {
@@ -35,7 +36,7 @@ func fullLog(t *testing.T, path string) []byte {
 			t.Fatal(err)
 		}
 		if l.Extensions != nil {
-			t.Fatal("raft's own entry was changed")
+			t.Fatal("StoreLogs modified its argument")
 		}
 	}
 	if err := b.DeleteRange(1, 30); err != nil {
@@ -51,13 +52,13 @@ func fullLog(t *testing.T, path string) []byte {
 	return data
 }
 
-// sameLog reports whether a log holds what fullLog wrote.
-func sameLog(b LogBackend) error {
+// verifyTestLog returns an error unless b holds what writeTestLog wrote.
+func verifyTestLog(b LogBackend) error {
 	if term, err := b.GetUint64(keyCurrentTerm); err != nil || term != 7 {
-		return errors.Join(errors.New("another term"), err)
+		return errors.Join(errors.New("wrong term"), err)
 	}
 	if v, err := b.Get(keyVoteFor); err != nil || string(v) != "somebody" {
-		return errors.Join(errors.New("another vote"), err)
+		return errors.Join(errors.New("wrong vote"), err)
 	}
 	for i := uint64(31); i <= 120; i++ {
 		var l raft.Log
@@ -65,40 +66,40 @@ func sameLog(b LogBackend) error {
 			return err
 		}
 		if l.Index != i || l.Term != 7 || !bytes.Equal(l.Data, bytes.Repeat([]byte{byte(i)}, int(i*i%9000))) || l.Extensions != nil {
-			return errors.New("another entry")
+			return errors.New("wrong entry")
 		}
 	}
 	return nil
 }
 
-// TestDamagedLog: a log with a flipped bit or a missing end is either refused or as it was; it
-// never ends the process, which bbolt does from a goroutine of its own.
-func TestDamagedLog(t *testing.T) {
+// A truncated or bit-flipped log must be rejected or read back unchanged. It must never panic
+// bbolt.
+func TestCorruptLog(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "log")
-	sound := fullLog(t, path)
+	intact := writeTestLog(t, path)
 	b, err := openBolt(path, 0, quiet)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(sameLog(b), b.Close()); err != nil {
+	if err := errors.Join(verifyTestLog(b), b.Close()); err != nil {
 		t.Fatal(err)
 	}
 	r := rand.New(rand.NewPCG(1, 2))
-	const cases = 60 // each is some writes that are synced
+	const cases = 60 // each case needs several fsyncs
 	refused := 0
 	for i := range cases {
-		bad := bytes.Clone(sound)
+		bad := bytes.Clone(intact)
 		switch {
 		case i%10 == 0:
 			bad = bad[:r.IntN(len(bad))]
-		case i%10 < 5: // what bolt needs to find its way is at the beginning of pages
+		case i%10 < 5: // target the page headers
 			bad[r.IntN(len(bad)/4096)*4096+r.IntN(64)] ^= 1 << r.IntN(8)
 		default:
 			bad[r.IntN(len(bad))] ^= 1 << r.IntN(8)
 		}
 		if len(bad) == 0 {
-			continue // as if there were none: reconcileState finds that out
+			continue // an empty file is a missing log, which reconcileState detects
 		}
 		if err := os.WriteFile(path, bad, 0o600); err != nil {
 			t.Fatal(err)
@@ -110,19 +111,19 @@ func TestDamagedLog(t *testing.T) {
 			}
 			continue
 		}
-		if err := errors.Join(sameLog(b), b.Close()); err != nil {
-			t.Errorf("case %d is taken for sound: %v", i, err)
+		if err := errors.Join(verifyTestLog(b), b.Close()); err != nil {
+			t.Errorf("case %d: corruption was not detected: %v", i, err)
 		}
 	}
 	if refused < cases/6 {
-		t.Errorf("only %d of %d were refused", refused, cases)
+		t.Errorf("only %d of %d corrupted logs were rejected", refused, cases)
 	}
 }
 
-// failingReads are reads of which some fail.
+// failingReads fails its first reads with EIO.
 type failingReads struct {
 	io.ReaderAt
-	fails int // so many more
+	fails int // remaining failures
 }
 
 func (f *failingReads) ReadAt(p []byte, at int64) (int, error) {
@@ -133,29 +134,30 @@ func (f *failingReads) ReadAt(p []byte, at int64) (int, error) {
 	return f.ReaderAt.ReadAt(p, at)
 }
 
-// A disk that fails for a moment has damaged nothing; one that never gives the log back has.
-func TestLogIsReadAgain(t *testing.T) {
+// A transient read error is retried. A persistent one counts as corruption.
+func TestLogReadRetries(t *testing.T) {
 	t.Parallel()
-	data := fullLog(t, filepath.Join(t.TempDir(), "log"))
+	data := writeTestLog(t, filepath.Join(t.TempDir(), "log"))
 	for _, c := range []struct {
 		fails   int
 		damaged bool
 	}{{1, false}, {readTries, true}} {
-		err := walkBolt(patient{&failingReads{bytes.NewReader(data), c.fails}, quiet}, int64(len(data)))
+		err := walkBolt(retryReader{&failingReads{bytes.NewReader(data), c.fails}, quiet}, int64(len(data)))
 		if (err != nil) != c.damaged {
-			t.Errorf("%d reads fail: %v", c.fails, err)
+			t.Errorf("with %d failing reads: walkBolt() = %v", c.fails, err)
 		}
 	}
 }
 
-// TestSalvage: who goes on alone keeps what a damaged log held before the damage, and the log.
+// salvage preserves the entries before the first corrupt one, and quarantines the original
+// file.
 func TestSalvage(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	path := filepath.Join(dir, "log")
-	data := fullLog(t, path)
-	held := bytes.Repeat([]byte{80}, 80*80) // by entry 80, and by pages that are free now
-	for at := bytes.Index(data, held); at >= 0; at = bytes.Index(data, held) {
+	data := writeTestLog(t, path)
+	payload := bytes.Repeat([]byte{80}, 80*80) // entry 80; free pages may hold copies
+	for at := bytes.Index(data, payload); at >= 0; at = bytes.Index(data, payload) {
 		data[at+9] ^= 1
 	}
 	if err := os.WriteFile(path, data, 0o600); err != nil {
@@ -178,7 +180,7 @@ func TestSalvage(t *testing.T) {
 	if err := errors.Join(ferr, lerr, terr); err != nil || first != 31 || last != 79 || term != 7 {
 		t.Errorf("entries %d to %d, term %d, %v; want 31 to 79, 7", first, last, term, err)
 	}
-	if kept, err := filepath.Glob(path + ".damaged-*"); err != nil || len(kept) != 1 {
-		t.Errorf("the damaged log is kept %d times: %v", len(kept), err)
+	if quarantined, err := filepath.Glob(path + ".damaged-*"); err != nil || len(quarantined) != 1 {
+		t.Errorf("found %d quarantined logs, want 1: %v", len(quarantined), err)
 	}
 }

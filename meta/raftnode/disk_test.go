@@ -22,10 +22,10 @@ import (
 
 func big(n int) string { return strings.Repeat("x", n) }
 
-// TestSnapshotToNewAndLateNode: the log is truncated behind a snapshot; a node that
-// was away and one that is new get the snapshot and then the log.
-func TestSnapshotToNewAndLateNode(t *testing.T) {
-	bubble(t, 4, Timings{MinTrailing: 1, TrailingBytes: 1, SnapshotBytes: 64 << 10}, func(t *testing.T, c *cluster) {
+// After log compaction, both a lagging node and a new node catch up from a snapshot followed by
+// the log.
+func TestSnapshotCatchUp(t *testing.T) {
+	runCluster(t, 4, Timings{MinTrailing: 1, TrailingBytes: 1, SnapshotBytes: 64 << 10}, func(t *testing.T, c *cluster) {
 		for _, h := range c.hosts[:3] {
 			c.start(h)
 		}
@@ -43,37 +43,37 @@ func TestSnapshotToNewAndLateNode(t *testing.T) {
 			want = append(want, s)
 			c.propose(a, textBody(s, 1))
 		}
-		// Snapshots were triggered by bytes, and the log begins behind them.
+		// The log's size triggers a snapshot, which compacts the log.
 		l := c.leader()
-		c.eventually("a snapshot by size", func() bool { return l.node.snaps.newest() > 0 })
+		c.eventually("a size-triggered snapshot", func() bool { return l.node.snaps.newest() > 0 })
 		ctx := context.Background()
 		if err := l.node.Snapshot(ctx); err != nil {
 			t.Fatal(err)
 		}
 		first, _ := l.log.FirstIndex()
 		if first < 20 {
-			t.Fatalf("log begins at %d: not truncated, the test shows nothing", first)
+			t.Fatalf("test setup: log starts at %d and was not compacted", first)
 		}
 		c.start(late)
 		c.start(c.hosts[3])
 		c.admit(a, c.hosts[3])
 		want = append(want, "after")
 		c.propose(a, textBody("after", 1))
-		c.agreeContent(want)
+		c.waitForContent(want)
 		if late.node.snaps.newest() == 0 || c.hosts[3].node.snaps.newest() == 0 {
-			t.Error("a late node has no snapshot: it got the log instead")
+			t.Error("a lagging node caught up without a snapshot")
 		}
-		// Nothing stands in the log that the snapshot made old.
-		c.noGap(late)
-		// What was installed survives a crash at once.
+		// Entries from before the snapshot must not remain in the log.
+		c.checkNoGap(late)
+		// An installed snapshot survives an immediate crash.
 		c.crash(c.hosts[3])
 		c.start(c.hosts[3])
-		c.agreeContent(want)
+		c.waitForContent(want)
 	})
 }
 
-// noGap fails if an entry between the log's ends is missing.
-func (c *cluster) noGap(h *host) {
+// checkNoGap fails the test if h's log is not contiguous.
+func (c *cluster) checkNoGap(h *host) {
 	c.t.Helper()
 	first, _ := h.log.FirstIndex()
 	last, _ := h.log.LastIndex()
@@ -84,10 +84,9 @@ func (c *cluster) noGap(h *host) {
 	}
 }
 
-// TestLogBeforeTheSnapshotIsRemoved: the power went after a snapshot was restored
-// and before raft removed the log that it covers.
+// This simulates a power loss after a snapshot was restored but before the old log was deleted.
 func TestLogBeforeTheSnapshotIsRemoved(t *testing.T) {
-	bubble(t, 1, Timings{MinTrailing: 1, TrailingBytes: 1}, func(t *testing.T, c *cluster) {
+	runCluster(t, 1, Timings{MinTrailing: 1, TrailingBytes: 1}, func(t *testing.T, c *cluster) {
 		h := c.hosts[0]
 		c.start(h)
 		a := c.author(1)
@@ -104,7 +103,7 @@ func TestLogBeforeTheSnapshotIsRemoved(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		synctest.Wait() // the snapshot is the last: nothing is applied after it
+		synctest.Wait() // ensure that nothing is applied after the snapshot
 		if err := h.node.Snapshot(context.Background()); err != nil {
 			t.Fatal(err)
 		}
@@ -112,16 +111,15 @@ func TestLogBeforeTheSnapshotIsRemoved(t *testing.T) {
 		h.log = old
 		c.start(h)
 		c.propose(a, textBody("x5", 1))
-		c.noGap(h)
-		c.agreeContent(texts("x", 6))
+		c.checkNoGap(h)
+		c.waitForContent(texts("x", 6))
 	})
 }
 
-// TestLogReachesBackToTheFlush is the invariant: at any time, all that the store
-// has not flushed is in the log. Power cuts come at random moments under load with
-// snapshots by size going on.
-func TestLogReachesBackToTheFlush(t *testing.T) {
-	bubble(t, 1, Timings{MinTrailing: 1, TrailingBytes: 1, SnapshotBytes: 16 << 10}, func(t *testing.T, c *cluster) {
+// Every entry that the store has not flushed must still be in the log. The test crashes the
+// node repeatedly while size-triggered snapshots compact the log.
+func TestLogRetainsUnflushedEntries(t *testing.T) {
+	runCluster(t, 1, Timings{MinTrailing: 1, TrailingBytes: 1, SnapshotBytes: 16 << 10}, func(t *testing.T, c *cluster) {
 		h := c.hosts[0]
 		c.start(h)
 		a := c.author(1)
@@ -132,29 +130,28 @@ func TestLogReachesBackToTheFlush(t *testing.T) {
 				want = append(want, s)
 				c.propose(a, textBody(s, 1))
 			}
-			c.eventually("a snapshot by size", func() bool {
+			c.eventually("a size-triggered snapshot", func() bool {
 				n, _, _ := h.node.logs.sinceSnapshot()
 				return n < 16<<10
 			})
 			c.crash(h)
-			c.start(h) // Open refuses if the log does not reach back
-			c.agreeContent(want)
+			c.start(h) // Open fails if entries are missing
+			c.waitForContent(want)
 		}
 		if first, _ := h.log.FirstIndex(); first < 50 {
-			t.Errorf("log begins at %d: nothing was truncated", first)
+			t.Errorf("test setup: log starts at %d and was not compacted", first)
 		}
 	})
 }
 
-// TestNewestSnapshotAheadOfTheStore: the snapshot was received, the power went
-// before it was restored. Without the restore at start the entries that it covers
-// would be a silent hole.
+// This simulates a power loss after a snapshot was received but before it was restored. Open
+// must restore it, or the entries that it covers would be skipped silently.
 func TestNewestSnapshotAheadOfTheStore(t *testing.T) {
-	bubble(t, 1, Timings{MinTrailing: 1, TrailingBytes: 1}, func(t *testing.T, c *cluster) {
+	runCluster(t, 1, Timings{MinTrailing: 1, TrailingBytes: 1}, func(t *testing.T, c *cluster) {
 		h := c.hosts[0]
 		c.start(h)
 		a := c.author(1)
-		before := h.fs.CrashClone(vfs.CrashCloneCfg{}) // a store with nothing
+		before := h.fs.CrashClone(vfs.CrashCloneCfg{}) // an empty store
 		for _, s := range texts("x", 20) {
 			c.propose(a, textBody(s, 1))
 		}
@@ -171,16 +168,15 @@ func TestNewestSnapshotAheadOfTheStore(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.start(h)
-		c.agreeContent(texts("x", 20))
+		c.waitForContent(texts("x", 20))
 		c.propose(a, textBody("x20", 1))
-		c.agreeContent(texts("x", 21))
+		c.waitForContent(texts("x", 21))
 	})
 }
 
-// TestRefusesOldRaftState: log and snapshots of an earlier time under a newer store,
-// or none at all.
+// Open must fail if the log is missing or older than the store.
 func TestRefusesOldRaftState(t *testing.T) {
-	bubble(t, 1, Timings{MinTrailing: 1, TrailingBytes: 1}, func(t *testing.T, c *cluster) {
+	runCluster(t, 1, Timings{MinTrailing: 1, TrailingBytes: 1}, func(t *testing.T, c *cluster) {
 		h := c.hosts[0]
 		c.start(h)
 		a := c.author(1)
@@ -204,11 +200,10 @@ func TestRefusesOldRaftState(t *testing.T) {
 	})
 }
 
-// TestDamagedSnapshotBehindTheStore: the log was truncated and the snapshot behind
-// it is damaged. With store and log whole the node needs of it only what one of two
-// files says: where the log begins.
-func TestDamagedSnapshotBehindTheStore(t *testing.T) {
-	cut := func(name string) func(*testing.T, vfs.FS, *snapshot) {
+// If the store and log are intact, the node can start with a corrupt snapshot. It needs only
+// one readable copy of the manifest, to know where the log starts.
+func TestOpenWithCorruptSnapshot(t *testing.T) {
+	truncate := func(name string) func(*testing.T, vfs.FS, *snapshot) {
 		return func(t *testing.T, fs vfs.FS, s *snapshot) {
 			if err := writeFile(fs, s.dir+"/"+name, nil); err != nil {
 				t.Fatal(err)
@@ -220,15 +215,15 @@ func TestDamagedSnapshotBehindTheStore(t *testing.T) {
 		damage []func(*testing.T, vfs.FS, *snapshot)
 		want   error
 	}{
-		{"manifest", []func(*testing.T, vfs.FS, *snapshot){cut(manifestName)}, nil},
-		{"copy", []func(*testing.T, vfs.FS, *snapshot){cut(copyName)}, nil},
+		{"manifest", []func(*testing.T, vfs.FS, *snapshot){truncate(manifestName)}, nil},
+		{"copy", []func(*testing.T, vfs.FS, *snapshot){truncate(copyName)}, nil},
 		{"a file's size", []func(*testing.T, vfs.FS, *snapshot){func(t *testing.T, fs vfs.FS, s *snapshot) {
-			cut(stateName+"/"+s.m.Files[0].Name)(t, fs, s)
+			truncate(stateName+"/"+s.m.Files[0].Name)(t, fs, s)
 		}}, nil},
-		{"manifest and copy", []func(*testing.T, vfs.FS, *snapshot){cut(manifestName), cut(copyName)}, ErrLogGap},
+		{"manifest and copy", []func(*testing.T, vfs.FS, *snapshot){truncate(manifestName), truncate(copyName)}, ErrLogGap},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			bubble(t, 1, Timings{MinTrailing: 1, TrailingBytes: 1}, func(t *testing.T, c *cluster) {
+			runCluster(t, 1, Timings{MinTrailing: 1, TrailingBytes: 1}, func(t *testing.T, c *cluster) {
 				h := c.hosts[0]
 				c.start(h)
 				a := c.author(1)
@@ -251,17 +246,16 @@ func TestDamagedSnapshotBehindTheStore(t *testing.T) {
 				}
 				c.start(h)
 				c.propose(a, textBody("x10", 1))
-				c.agreeContent(texts("x", 11))
-				c.eventually("no damaged snapshot", func() bool { return !h.node.snaps.damaged() })
+				c.waitForContent(texts("x", 11))
+				c.eventually("the corrupt snapshot to be replaced", func() bool { return !h.node.snaps.newestCorrupt() })
 			})
 		})
 	}
 }
 
-// TestDamagedSnapshotIsReplaced: a leader that finds its snapshot damaged when it
-// wants to send it takes a new one and sends that.
-func TestDamagedSnapshotIsReplaced(t *testing.T) {
-	bubble(t, 2, Timings{MinTrailing: 1, TrailingBytes: 1}, func(t *testing.T, c *cluster) {
+// A leader that is about to send a corrupt snapshot takes a new one and sends that instead.
+func TestCorruptSnapshotIsReplaced(t *testing.T) {
+	runCluster(t, 2, Timings{MinTrailing: 1, TrailingBytes: 1}, func(t *testing.T, c *cluster) {
 		h := c.hosts[0]
 		c.start(h)
 		a := c.author(1)
@@ -271,28 +265,28 @@ func TestDamagedSnapshotIsReplaced(t *testing.T) {
 		if err := h.node.Snapshot(context.Background()); err != nil {
 			t.Fatal(err)
 		}
-		damage(t, h.fs, h.node.snaps.list[0])
+		corruptSnapshot(t, h.fs, h.node.snaps.list[0])
 		c.propose(a, textBody("x10", 1))
 		c.start(c.hosts[1])
 		c.admit(a, c.hosts...)
-		c.agreeContent(texts("x", 11))
+		c.waitForContent(texts("x", 11))
 		if c.hosts[1].node.snaps.newest() == 0 {
 			t.Error("the new node got no snapshot")
 		}
 	})
 }
 
-// TestDamagedSnapshotIsReplacedAfterAStart: when it is found the node has heard nothing of its leader yet, and
-// there is nothing to take a snapshot of. That is no reason to wait for the next look at the log's age.
-func TestDamagedSnapshotIsReplacedAfterAStart(t *testing.T) {
-	bubble(t, 3, Timings{}, func(t *testing.T, c *cluster) {
+// Corruption found at startup cannot be repaired until the node has applied something. The node
+// must retry promptly instead of waiting for the next periodic check.
+func TestCorruptSnapshotIsReplacedAtStartup(t *testing.T) {
+	runCluster(t, 3, Timings{}, func(t *testing.T, c *cluster) {
 		c.start(c.hosts[0])
 		a := c.author(1)
 		c.start(c.hosts[1])
 		c.start(c.hosts[2])
 		c.admit(a, c.hosts...)
 		c.propose(a, textBody("x", 1))
-		c.agreeContent([]string{"x"})
+		c.waitForContent([]string{"x"})
 		h := c.hosts[2]
 		if err := h.node.Snapshot(t.Context()); err != nil {
 			t.Fatal(err)
@@ -304,29 +298,29 @@ func TestDamagedSnapshotIsReplacedAfterAStart(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		began := time.Now()
+		start := time.Now()
 		c.start(h)
 		if found, _ := h.node.SnapshotDamage(); found.IsZero() {
-			t.Error("the node does not tell of the damage")
+			t.Error("the corruption was not reported")
 		}
-		c.eventually("a sound snapshot", func() bool { return !h.node.snaps.damaged() })
-		if found, mended := h.node.SnapshotDamage(); found.IsZero() || !mended {
-			t.Errorf("damage found %v, mended %v", found, mended)
+		c.eventually("a valid snapshot", func() bool { return !h.node.snaps.newestCorrupt() })
+		if found, repaired := h.node.SnapshotDamage(); found.IsZero() || !repaired {
+			t.Errorf("corruption found at %v, repaired = %v; want it repaired", found, repaired)
 		}
-		if took := time.Since(began); took >= checkSnapshot { // in the bubble's time
+		if took := time.Since(start); took >= snapshotCheckInterval { // virtual time
 			t.Errorf("a new snapshot took %v", took)
 		}
 	})
 }
 
-// noCheckpoints fails every checkpoint while it is on, and counts them.
-type noCheckpoints struct {
+// failCheckpointFS fails and counts checkpoint attempts while on is set.
+type failCheckpointFS struct {
 	vfs.FS
 	on    atomic.Bool
 	tries atomic.Int64
 }
 
-func (f *noCheckpoints) RemoveAll(name string) error {
+func (f *failCheckpointFS) RemoveAll(name string) error {
 	if strings.Contains(name, "checkpoint-") && f.on.Load() {
 		f.tries.Add(1)
 		return syscall.ENOSPC
@@ -334,12 +328,12 @@ func (f *noCheckpoints) RemoveAll(name string) error {
 	return f.FS.RemoveAll(name)
 }
 
-// TestSnapshotsThatFailBackOff: each try flushes the store; a full disk must not
-// make every write of the log one.
-func TestSnapshotsThatFailBackOff(t *testing.T) {
-	bubble(t, 1, Timings{MinTrailing: 1, TrailingBytes: 1, SnapshotBytes: 1 << 10}, func(t *testing.T, c *cluster) {
+// Each snapshot attempt flushes the store, so a full disk must not cause one attempt per log
+// write.
+func TestSnapshotBackoff(t *testing.T) {
+	runCluster(t, 1, Timings{MinTrailing: 1, TrailingBytes: 1, SnapshotBytes: 1 << 10}, func(t *testing.T, c *cluster) {
 		h := c.hosts[0]
-		fs := &noCheckpoints{FS: h.fs}
+		fs := &failCheckpointFS{FS: h.fs}
 		fs.on.Store(true)
 		h.wrapped = fs
 		c.start(h)
@@ -352,15 +346,15 @@ func TestSnapshotsThatFailBackOff(t *testing.T) {
 			t.Errorf("%d tries in half a second, want one or two", n)
 		}
 		if err := h.node.SnapshotError(); !errors.Is(err, syscall.ENOSPC) {
-			t.Errorf("a full disk keeps snapshots from being taken, and the node says %v", err)
+			t.Errorf("SnapshotError() = %v, want ENOSPC", err)
 		}
 		fs.on.Store(false)
 		c.eventually("a snapshot", func() bool { return h.node.snaps.newest() > 0 && h.node.SnapshotError() == nil })
 	})
 }
 
-// damage flips a byte in the snapshot's largest file, without changing its size.
-func damage(t *testing.T, fs vfs.FS, s *snapshot) {
+// corruptSnapshot flips one bit in the snapshot's largest file.
+func corruptSnapshot(t *testing.T, fs vfs.FS, s *snapshot) {
 	t.Helper()
 	var pick manifestFile
 	for _, f := range s.m.Files {
@@ -384,8 +378,8 @@ func damage(t *testing.T, fs vfs.FS, s *snapshot) {
 	}
 }
 
-// TestOnRealDisk runs one node on the real log, store and filesystem, with snapshots
-// by size, a hard stop and a restart.
+// TestOnRealDisk runs one node on the real filesystem through snapshots, abrupt and graceful
+// stops, and restarts.
 func TestOnRealDisk(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -418,7 +412,7 @@ func TestOnRealDisk(t *testing.T) {
 			want = append(want, s)
 			c.propose(a, textBody(s, 1+i%2))
 		}
-		c.agreeContent(want)
+		c.waitForContent(want)
 		c.eventually("a snapshot", func() bool { return n.snaps.newest() > 0 })
 		if round == 1 {
 			if err := n.Shutdown(context.Background()); err != nil {

@@ -14,9 +14,9 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
-// fakeMachine is a small state machine with the contract of the real one: gap-free
-// sequences, stored outcomes, sessions, members; all of it in the store with the
-// applied index in the same batch.
+// fakeMachine is a minimal state machine that commits strings. Like meta.Machine, it enforces
+// sessions and sequence numbers, stores outcomes and members, and writes the applied index
+// atomically with them.
 type fakeMachine struct {
 	st      *store.Store
 	applied atomic.Uint64
@@ -27,7 +27,7 @@ type fakeMachine struct {
 	results  map[uint64]meta.Outcome
 }
 
-// fakeEntry is a log entry of the fake.
+// fakeEntry is the JSON log entry format of fakeMachine.
 type fakeEntry struct {
 	Env    meta.Envelope
 	Hash   id.Digest
@@ -42,7 +42,7 @@ type fakeEntry struct {
 
 type fakeLane struct {
 	Lane  meta.Lane
-	Parts int // parts seen of Last+1
+	Parts int // number of parts received for the next proposal
 }
 
 func newFake(st *store.Store) (*fakeMachine, error) {
@@ -137,25 +137,25 @@ func (m *fakeMachine) applyFake(b *kv.Batch, e meta.IndexedEntry) error {
 			return err
 		}
 	}
-	ended := meta.Outcome{Sequence: f.Env.Sequence, Entry: f.Hash, Kind: meta.Accepted, Revision: id.Revision(e.Index)}
+	result := meta.Outcome{Sequence: f.Env.Sequence, Entry: f.Hash, Kind: meta.Accepted, Revision: id.Revision(e.Index)}
 	switch {
 	case f.Env.Sequence == 0:
 		lane = fakeLane{Lane: meta.Lane{Session: f.Env.Session, Last: lane.Lane.Last}}
 	case lane.Lane.Session != f.Env.Session:
-		ended.Kind, ended.Reason = meta.Refused, meta.ReasonFenced
+		result.Kind, result.Reason = meta.Refused, meta.ReasonFenced
 	case f.Env.Sequence > lane.Lane.Last+1:
-		ended.Kind, ended.Reason = meta.Refused, meta.ReasonGap
+		result.Kind, result.Reason = meta.Refused, meta.ReasonGap
 	case f.Env.Sequence <= lane.Lane.Last:
-		ended = meta.Outcome{Kind: meta.Refused, Reason: meta.ReasonReused}
+		result = meta.Outcome{Kind: meta.Refused, Reason: meta.ReasonReused}
 		if v, ok, err := b.Get(outKey(f.Env)); err != nil {
 			return err
 		} else if ok {
-			var had meta.Outcome
-			if err := json.Unmarshal(v, &had); err != nil {
+			var stored meta.Outcome
+			if err := json.Unmarshal(v, &stored); err != nil {
 				return err
 			}
-			if had.Entry == f.Hash {
-				ended = had
+			if stored.Entry == f.Hash {
+				result = stored
 			}
 		}
 	case f.Part > lane.Parts:
@@ -164,16 +164,16 @@ func (m *fakeMachine) applyFake(b *kv.Batch, e meta.IndexedEntry) error {
 		lane.Parts = f.Part + 1
 	default:
 		lane.Lane.Last, lane.Parts = f.Env.Sequence, 0
-		out, _ := json.Marshal(ended)
+		out, _ := json.Marshal(result)
 		b.Set(outKey(f.Env), out)
 		b.Set(fmt.Appendf(nil, "text/%020d", e.Index), []byte(f.Text))
 	}
 	if f.Part == f.Parts-1 {
 		m.mu.Lock()
-		m.results[e.Index] = ended
+		m.results[e.Index] = result
 		m.mu.Unlock()
 	}
-	if ended.Kind == meta.Refused {
+	if result.Kind == meta.Refused {
 		return nil
 	}
 	if f.Member != nil {
@@ -220,7 +220,7 @@ func (m *fakeMachine) Members() (map[id.Node]meta.Role, error) {
 	return out, err
 }
 
-// texts returns what was committed, in order: the replicated content.
+// texts returns the committed strings in log order.
 func (m *fakeMachine) texts() []string {
 	var out []string
 	if err := m.scan("text/", func(_ string, v []byte) error { out = append(out, string(v)); return nil }); err != nil {
@@ -245,7 +245,7 @@ func (m *fakeMachine) scan(prefix string, fn func(key string, value []byte) erro
 	return nil
 }
 
-// LogEntries makes one entry a part; a body's first part is the fakeEntry.
+// LogEntries implements machine. Each part of the body is an encoded fakeEntry.
 func (m *fakeMachine) LogEntries(env meta.Envelope, body meta.Body, now time.Time) ([][]byte, error) {
 	var out [][]byte
 	for i, p := range body.Parts {
@@ -263,7 +263,7 @@ func (m *fakeMachine) LogEntries(env meta.Envelope, body meta.Body, now time.Tim
 	return out, nil
 }
 
-// textBody is a proposal that commits a text, in parts parts.
+// textBody returns a proposal with the given number of parts that commits text.
 func textBody(text string, parts int) meta.Body {
 	var b meta.Body
 	for range parts {

@@ -11,8 +11,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/lossydisk"
 )
 
-// Raft must not count on entries that the next power cut takes.
-func TestLogIsReadFromTheDisk(t *testing.T) {
+// An entry that exists only in the page cache must not be treated as durable.
+func TestOpenBypassesPageCache(t *testing.T) {
 	d := lossydisk.New(t)
 	path, data := filepath.Join(d.Dir, "log"), bytes.Repeat([]byte("an entry that the disk has lost "), 100)
 	b, err := openBolt(path, 0, quiet)
@@ -25,7 +25,7 @@ func TestLogIsReadFromTheDisk(t *testing.T) {
 	}
 	d.Lose(data)
 	if b, err = openBolt(path, 0, quiet); err == nil {
-		t.Error("an entry that the disk does not hold counts as kept")
+		t.Error("openBolt accepted a log with an entry that never reached the disk")
 		_ = b.Close()
 	} else if !errors.Is(err, ErrLogDamaged) {
 		t.Error(err)

@@ -16,41 +16,40 @@ import (
 )
 
 var (
-	// errReplaying is returned for a snapshot while raft still replays entries that
-	// the store held already at start: the snapshot would hold more than its index
-	// says.
-	errReplaying = errors.New("no snapshot before the log is replayed")
-	// errForeign is returned for a snapshot that does not come from our store.
+	// errReplaying is returned for a snapshot requested while Raft is still replaying entries
+	// that the store already had at startup. The snapshot would be newer than its index.
+	errReplaying = errors.New("cannot take a snapshot until the log has been replayed")
+	// errForeign is returned for a reader or sink that snapshotStore did not create.
 	errForeign = errors.New("snapshot is not from this node's snapshot store")
 )
 
-// fsm is the metadata state machine as raft sees it. raft calls Apply, ApplyBatch,
-// Snapshot and Restore from one goroutine.
+// fsm adapts the metadata state machine to raft.FSM. Raft calls Apply, ApplyBatch, Snapshot and
+// Restore from a single goroutine.
 type fsm struct {
 	m     machine
 	store *store.Store
 	fs    vfs.FS
-	// scratch is where checkpoints are made before a snapshot takes them in.
+	// scratch is the directory in which checkpoints are created.
 	scratch string
 	log     *slog.Logger
-	// fail reports an error after which the node must stop. Nothing is applied
-	// after it.
+	// fail reports a fatal error to the node.
 	fail func(error)
-	// applied is told of each batch: the last index in it that the followers wait for
-	// (of anything but an empty command), 0 if there is none.
+	// applied is called after each batch with the index of the last entry that is not an empty
+	// command, or 0.
 	applied func(wanted uint64)
 
-	// seen is the last index that raft has given or restored since the start.
+	// seen is the last index that Raft has delivered or restored since startup.
 	seen uint64
-	// durable is the applied index up to which the store is flushed, at least.
+	// durable is a lower bound on the applied index that the store has flushed.
 	durable atomic.Uint64
-	// restored is the index of the snapshot that was restored last.
+	// restored is the index of the most recently restored snapshot.
 	restored atomic.Uint64
 
-	// mu guards broken, and unsnapped: why the last checkpoint could not be made. raft gives on only the error's text.
-	mu        sync.Mutex
-	broken    error
-	unsnapped error
+	// mu guards the fields below. snapshotErr is the result of the last Snapshot call. It is
+	// saved because Raft does not wrap the error.
+	mu          sync.Mutex
+	broken      error
+	snapshotErr error
 }
 
 var _ raft.BatchingFSM = (*fsm)(nil)
@@ -58,16 +57,16 @@ var _ raft.BatchingFSM = (*fsm)(nil)
 // Apply implements raft.FSM.
 func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 
-// ApplyBatch implements raft.BatchingFSM: one commit of the store for the batch.
-// Configuration entries and empty commands only move the index. Entries that the
-// store holds already (it is durable ahead of the newest snapshot) are skipped.
+// ApplyBatch implements raft.BatchingFSM. Configuration entries and empty commands only advance
+// the applied index. Entries that the store already has are skipped, because Raft replays
+// everything since the last snapshot at startup.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
-	answers := make([]any, len(logs))
+	results := make([]any, len(logs))
 	if err := f.err(); err != nil {
-		for i := range answers {
-			answers[i] = err
+		for i := range results {
+			results[i] = err
 		}
-		return answers
+		return results
 	}
 	have := f.m.AppliedIndex()
 	entries := make([]meta.IndexedEntry, 0, len(logs))
@@ -94,7 +93,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	}
 	f.seen = last.Index
 	f.applied(wanted)
-	return answers
+	return results
 }
 
 func (f *fsm) err() error {
@@ -112,13 +111,12 @@ func (f *fsm) stop(err error) {
 	f.fail(err)
 }
 
-// Snapshot implements raft.FSM. The checkpoint is made here, while nothing is
-// applied, so that it holds exactly the state at the snapshot's index; the trigger
-// has flushed just before, so little is left to write.
+// Snapshot implements raft.FSM. It creates the checkpoint here, while applying is blocked, so
+// that the checkpoint matches the snapshot's index exactly.
 func (f *fsm) Snapshot() (_ raft.FSMSnapshot, err error) {
 	defer func() {
 		f.mu.Lock()
-		f.unsnapped = err
+		f.snapshotErr = err
 		f.mu.Unlock()
 	}()
 	if err := f.err(); err != nil {
@@ -149,7 +147,7 @@ func (f *fsm) flushedTo(index uint64) {
 	}
 }
 
-// flush makes the store durable up to what is applied now. It runs beside apply.
+// flush makes everything applied so far durable. It may run concurrently with ApplyBatch.
 func (f *fsm) flush() error {
 	applied := f.m.AppliedIndex()
 	if err := f.store.Flush(); err != nil {
@@ -159,13 +157,13 @@ func (f *fsm) flush() error {
 	return nil
 }
 
-// Restore implements raft.FSM: the store becomes the snapshot's state.
+// Restore implements raft.FSM.
 func (f *fsm) Restore(rc io.ReadCloser) error {
 	var in any = rc
 	if w, ok := rc.(raft.ReadCloserWrapper); ok {
 		in = w.WrappedReadCloser()
 	}
-	o, ok := in.(*opened)
+	o, ok := in.(*snapshotReader)
 	if !ok {
 		return errForeign
 	}
@@ -177,7 +175,7 @@ func (f *fsm) restore(snap *snapshot) error {
 	if err := f.store.Restore(f.fs.PathJoin(snap.dir, stateName)); err != nil {
 		return err
 	}
-	// From here the store is the new state, so an error leaves nothing to go on with.
+	// The store has been replaced, so any error from here on is fatal.
 	if err := f.adoptState(snap.m.Index); err != nil {
 		err = fmt.Errorf("restore snapshot of index %d: %w", snap.m.Index, err)
 		f.stop(err)
@@ -186,15 +184,15 @@ func (f *fsm) restore(snap *snapshot) error {
 	return nil
 }
 
-// adoptState makes the machine read the restored store and stores the snapshot's
-// raft index as applied: the last entries before it may have been raft's own.
+// adoptState reloads the machine from the restored store and advances its applied index to the
+// snapshot's. The two differ if the last entries were internal to Raft.
 func (f *fsm) adoptState(index uint64) error {
 	if err := f.m.Reload(); err != nil {
 		return err
 	}
 	switch applied := f.m.AppliedIndex(); {
 	case applied > index:
-		return fmt.Errorf("%w: its state is of index %d", ErrDamaged, applied)
+		return fmt.Errorf("%w: it contains state up to index %d", ErrSnapshotCorrupt, applied)
 	case applied < index:
 		if err := f.m.ApplyBatch([]meta.IndexedEntry{{Index: index}}); err != nil {
 			return err
@@ -211,21 +209,21 @@ func (f *fsm) adoptState(index uint64) error {
 	return nil
 }
 
-// checkpoint is a snapshot that waits to be persisted.
+// checkpoint is a store checkpoint that has not yet been persisted as a snapshot.
 type checkpoint struct {
 	f       *fsm
 	dir     string
 	applied uint64
 }
 
-// Persist implements raft.FSMSnapshot. It runs beside apply.
+// Persist implements raft.FSMSnapshot. It runs concurrently with ApplyBatch.
 func (c *checkpoint) Persist(s raft.SnapshotSink) error {
 	k, ok := s.(*sink)
 	if !ok {
 		return errForeign
 	}
 	if c.applied > k.m.Index {
-		return fmt.Errorf("persist snapshot: holds index %d, is called %d", c.applied, k.m.Index)
+		return fmt.Errorf("persist snapshot: checkpoint index %d exceeds snapshot index %d", c.applied, k.m.Index)
 	}
 	if err := k.adopt(c.dir); err != nil {
 		return errors.Join(fmt.Errorf("persist snapshot: %w", err), k.Cancel())
@@ -236,6 +234,6 @@ func (c *checkpoint) Persist(s raft.SnapshotSink) error {
 // Release implements raft.FSMSnapshot.
 func (c *checkpoint) Release() {
 	if err := c.f.fs.RemoveAll(c.dir); err != nil {
-		c.f.log.Error("remove checkpoint", "error", err)
+		c.f.log.Error("failed to remove checkpoint", "error", err)
 	}
 }

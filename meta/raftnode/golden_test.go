@@ -14,7 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/golden"
 )
 
-// goldenFiles is what the golden snapshot holds; the second fills its blocks.
+// goldenFiles holds the files of the golden snapshot. The second needs no tar padding.
 var goldenFiles = map[string][]byte{
 	"000004.log":      []byte("some bytes of a log\n"),
 	"000007.sst":      bytes.Repeat([]byte{0, 1, 2, 3}, 256),
@@ -53,11 +53,11 @@ func TestGoldenManifest(t *testing.T) {
 	for at := range b {
 		bad := bytes.Clone(b)
 		bad[at] ^= 1
-		if _, err := parseManifest(bad); !errors.Is(err, ErrDamaged) {
+		if _, err := parseManifest(bad); !errors.Is(err, ErrSnapshotCorrupt) {
 			t.Errorf("byte %d flipped: %v", at, err)
 		}
-		if _, err := parseManifest(b[:at]); !errors.Is(err, ErrDamaged) {
-			t.Errorf("cut to %d bytes: %v", at, err)
+		if _, err := parseManifest(b[:at]); !errors.Is(err, ErrSnapshotCorrupt) {
+			t.Errorf("truncated to %d bytes: %v", at, err)
 		}
 	}
 }
@@ -78,7 +78,7 @@ func TestGoldenSnapshotTar(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// A copy, for a vfs.File may change what it is given.
+		// vfs.File.Write may modify its argument.
 		if _, err := f.Write(bytes.Clone(content)); err != nil {
 			t.Fatal(err)
 		}
@@ -95,7 +95,7 @@ func TestGoldenSnapshotTar(t *testing.T) {
 		t.Fatal(err)
 	}
 	if want := tarSize(len(head), m); int64(len(stream)) != want {
-		t.Errorf("a stream of %d bytes, tarSize says %d", len(stream), want)
+		t.Errorf("stream has %d bytes, tarSize() = %d", len(stream), want)
 	}
 	b := golden.Bytes(t, "snapshot.tar", stream)
 	to := vfs.NewMem()
@@ -109,16 +109,17 @@ func TestGoldenSnapshotTar(t *testing.T) {
 			t.Errorf("%s: %d bytes, %s, %v", f.Name, size, digest.Short(), err)
 		}
 	}
-	damageGoldenTar(t, b, len(head), m)
+	checkCorruptTars(t, b, len(head), m)
 }
 
-// damageGoldenTar flips each byte of a content and cuts the stream at each block.
-func damageGoldenTar(t *testing.T, b []byte, head int, m *manifest) {
+// checkCorruptTars checks that unpack rejects b if a content byte is flipped or the stream is
+// truncated.
+func checkCorruptTars(t *testing.T, b []byte, head int, m *manifest) {
 	t.Helper()
 	refuse := func(what string, at int, bad []byte) {
 		t.Helper()
-		if _, err := unpack(vfs.NewMem(), "to", bytes.NewReader(bad)); !errors.Is(err, ErrDamaged) {
-			// Where a copy ends early, the reader's own error says so.
+		if _, err := unpack(vfs.NewMem(), "to", bytes.NewReader(bad)); !errors.Is(err, ErrSnapshotCorrupt) {
+			// Truncation inside a file is reported by the tar reader.
 			if !errors.Is(err, io.ErrUnexpectedEOF) {
 				t.Errorf("%s %d: %v", what, at, err)
 			}
@@ -135,12 +136,12 @@ func damageGoldenTar(t *testing.T, b []byte, head int, m *manifest) {
 	flip(at, head)
 	at += int(padded(int64(head)))
 	for _, f := range m.Files {
-		flip(at, len(f.Name)) // the member's name
+		flip(at, len(f.Name)) // the file name in the tar header
 		at += tarBlock
 		flip(at, int(f.Size))
 		at += int(padded(f.Size))
 	}
 	for cut := 0; cut < at-tarBlock; cut += 100 {
-		refuse("cut at", cut, b[:cut])
+		refuse("truncated at", cut, b[:cut])
 	}
 }

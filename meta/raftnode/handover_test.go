@@ -9,57 +9,58 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// slowWay is a transport on which entries are held up while hold is set. They are answered from a newer term.
-type slowWay struct {
+// stallingTransport blocks entries sent to the peer in hold. Once released, it responds with a
+// higher term, which deposes the leader.
+type stallingTransport struct {
 	*raft.InmemTransport
 	hold atomic.Pointer[slowPeer]
 }
 
 type slowPeer struct {
-	id     raft.ServerID
-	answer chan struct{}
+	id      raft.ServerID
+	release chan struct{}
 }
 
-func (s *slowWay) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
+func (s *stallingTransport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
-func (s *slowWay) AppendEntries(to raft.ServerID, at raft.ServerAddress, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
+func (s *stallingTransport) AppendEntries(to raft.ServerID, at raft.ServerAddress, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
 	if h := s.hold.Load(); h != nil && h.id == to && len(a.Entries) > 0 {
-		<-h.answer
+		<-h.release
 		*r = raft.AppendEntriesResponse{RPCHeader: a.RPCHeader, Term: a.Term + 1}
 		return nil
 	}
 	return s.InmemTransport.AppendEntries(to, at, a, r)
 }
 
-// TestLeadsAgainAfterFailedTransfers: who could not hand over to a member that is behind, and has lost the lead
-// then, can commit when it leads again.
+// A node that failed to transfer leadership to a lagging member, and was then deposed, must be
+// able to commit when it is re-elected.
 func TestLeadsAgainAfterFailedTransfers(t *testing.T) {
-	bubble(t, 3, Timings{}, func(t *testing.T, c *cluster) {
-		ways := make(map[*host]*slowWay)
+	runCluster(t, 3, Timings{}, func(t *testing.T, c *cluster) {
+		transports := make(map[*host]*stallingTransport)
 		c.transport = func(h *host) Transport {
-			ways[h] = &slowWay{InmemTransport: h.trans}
-			return ways[h]
+			transports[h] = &stallingTransport{InmemTransport: h.trans}
+			return transports[h]
 		}
-		grown(t, c)
+		formCluster(t, c)
 		l := c.leader()
 		to := c.hosts[0]
 		if to == l {
 			to = c.hosts[1]
 		}
-		held := &slowPeer{serverID(to.id), make(chan struct{})}
-		ways[l].hold.Store(held)
+		stalled := &slowPeer{serverID(to.id), make(chan struct{})}
+		transports[l].hold.Store(stalled)
 		if err := l.node.Barrier(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		for range 2 {
 			_ = l.node.TransferLeadership(t.Context(), to.id)
 		}
-		ways[l].hold.Store(nil)
-		close(held.answer)
+		transports[l].hold.Store(nil)
+		close(stalled.release)
 		time.Sleep(time.Minute)
-		c.eventually("it leads again", func() bool {
+		c.eventually("the old leader to be re-elected", func() bool {
 			for _, h := range c.hosts {
 				if h != l && h.node.IsLeader() {
 					_ = h.node.TransferLeadership(t.Context(), l.id)
@@ -73,7 +74,7 @@ func TestLeadsAgainAfterFailedTransfers(t *testing.T) {
 			if err := l.node.Barrier(ctx); err == nil {
 				return
 			} else if ctx.Err() != nil {
-				t.Fatalf("it leads, and commits nothing: %v", err)
+				t.Fatalf("the re-elected leader cannot commit: %v", err)
 			}
 			time.Sleep(time.Second)
 		}

@@ -11,13 +11,13 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// repeatAfter is how long the same raft error is kept quiet. raft reports an
-// unreachable peer at every heartbeat; once a minute is enough to explain a log.
+// repeatAfter is the minimum interval between warnings with the same message. Raft can repeat
+// an error at every heartbeat.
 const repeatAfter = time.Minute
 
-// everyday are raft's errors that are none: a node that is off, not up yet, or has gone.
-// Who is online is for the links to say.
-var everyday = map[string]bool{
+// routineErrors lists Raft error messages that only mean that a peer is offline. The daemon
+// reports connectivity elsewhere.
+var routineErrors = map[string]bool{
 	"failed to decode incoming command":       true,
 	"failed to flush response":                true,
 	"failed to appendEntries to":              true,
@@ -27,28 +27,28 @@ var everyday = map[string]bool{
 	"failed to make requestVote RPC":          true,
 }
 
-// raftLogger passes raft's log on to slog, quiet at info: what raft calls info or
-// warn describes its normal life (elections, absent peers) and goes to debug; its
-// errors go to warn, each message at most once a minute, but for everyday ones.
+// raftLogger adapts slog to hclog.Logger. Raft logs normal events such as elections at info and
+// warn level, so those become debug messages. Errors other than routineErrors become
+// rate-limited warnings.
 type raftLogger struct {
-	log  *slog.Logger
-	name string
-	seen *seenErrors
+	log     *slog.Logger
+	name    string
+	limiter *errorLimiter
 }
 
-// seenErrors remembers when each message was last let through.
-type seenErrors struct {
+// errorLimiter records when each message was last logged as a warning.
+type errorLimiter struct {
 	mu   sync.Mutex
 	last map[string]time.Time
 }
 
 func newRaftLogger(l *slog.Logger) *raftLogger {
-	return &raftLogger{log: l, seen: &seenErrors{last: map[string]time.Time{}}}
+	return &raftLogger{log: l, limiter: &errorLimiter{last: map[string]time.Time{}}}
 }
 
-// pass reports whether msg may be shown at warn now. raft's messages are constants,
-// so the map stays small.
-func (s *seenErrors) pass(msg string, now time.Time) bool {
+// allow reports whether msg may be logged as a warning now. Raft's messages are constants, so
+// the map stays small.
+func (s *errorLimiter) allow(msg string, now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if last, ok := s.last[msg]; ok && now.Sub(last) < repeatAfter {
@@ -61,7 +61,7 @@ func (s *seenErrors) pass(msg string, now time.Time) bool {
 // Log implements hclog.Logger.
 func (r *raftLogger) Log(level hclog.Level, msg string, args ...any) {
 	to := slog.LevelDebug
-	if level >= hclog.Error && !everyday[msg] && r.seen.pass(msg, time.Now()) {
+	if level >= hclog.Error && !routineErrors[msg] && r.limiter.allow(msg, time.Now()) {
 		to = slog.LevelWarn
 	}
 	if !r.log.Enabled(context.Background(), to) {
@@ -75,7 +75,7 @@ func (r *raftLogger) Log(level hclog.Level, msg string, args ...any) {
 	r.log.Log(context.Background(), to, "raft: "+msg, args...)
 }
 
-// Trace and the rest implement hclog.Logger.
+// Trace implements hclog.Logger.
 func (r *raftLogger) Trace(msg string, args ...any) { r.Log(hclog.Trace, msg, args...) }
 
 // Debug implements hclog.Logger.
@@ -112,7 +112,7 @@ func (r *raftLogger) ImpliedArgs() []any { return nil }
 
 // With implements hclog.Logger.
 func (r *raftLogger) With(args ...any) hclog.Logger {
-	return &raftLogger{log: r.log.With(args...), name: r.name, seen: r.seen}
+	return &raftLogger{log: r.log.With(args...), name: r.name, limiter: r.limiter}
 }
 
 // Name implements hclog.Logger.
@@ -120,13 +120,13 @@ func (r *raftLogger) Name() string { return r.name }
 
 // Named implements hclog.Logger.
 func (r *raftLogger) Named(name string) hclog.Logger {
-	return &raftLogger{log: r.log, name: name, seen: r.seen}
+	return &raftLogger{log: r.log, name: name, limiter: r.limiter}
 }
 
 // ResetNamed implements hclog.Logger.
 func (r *raftLogger) ResetNamed(name string) hclog.Logger { return r.Named(name) }
 
-// SetLevel implements hclog.Logger; the level is slog's.
+// SetLevel implements hclog.Logger. It does nothing, because the slog handler sets the level.
 func (r *raftLogger) SetLevel(hclog.Level) {}
 
 // GetLevel implements hclog.Logger.

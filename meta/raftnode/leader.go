@@ -2,12 +2,12 @@ package raftnode
 
 import "github.com/hashicorp/raft"
 
-// WatchLeader returns a channel that yields after the leader has changed, or got lost;
-// changes that come close together may yield once. cancel ends it.
+// WatchLeader returns a channel that is signalled when the leader changes or is lost. Signals
+// are coalesced. cancel stops them.
 func (n *Node) WatchLeader() (ch <-chan struct{}, cancel func()) {
 	c := make(chan struct{}, 1)
-	// The filter runs in raft's own goroutines and must not block; nothing is ever sent to
-	// the observer's channel, for it always says no.
+	// The filter runs on Raft's goroutines and must not block. It always returns false, so the
+	// observer needs no channel.
 	o := raft.NewObserver(nil, false, func(x *raft.Observation) bool {
 		if _, is := x.Data.(raft.LeaderObservation); is {
 			select {

@@ -10,41 +10,39 @@ import (
 )
 
 const (
-	// cacheEntries and cacheBytes bound the newest entries kept in memory, so that
-	// replication and apply do not read them back from disk. Entries are at most
-	// 256 KiB.
+	// cacheEntries and cacheBytes limit the cache of recent entries, which saves replication
+	// and apply from reading them back from disk.
 	cacheEntries = 1024
 	cacheBytes   = 8 << 20
-	// entryOverhead is what an entry costs in the log beside its data, in bytes,
-	// roughly: key, msgpack fields, page slack.
+	// entryOverhead estimates the bytes that an entry takes on disk in addition to its data.
 	entryOverhead = 96
 )
 
-// ErrLogBroken is wrapped by every write after one that failed or took longer than
-// the deadline: what reached the disk is unknown then, so the node must restart.
+// ErrLogBroken is returned once a log write has failed or timed out. The state on disk is then
+// unknown, so the node must restart.
 var ErrLogBroken = errors.New("raft log cannot be written")
 
-// errTruncate is returned for a truncation that would remove entries which the
-// store could need after a crash. raft never asks for one; see DESIGN.md.
+// errTruncate is returned for a compaction that would delete entries needed to rebuild the
+// store after a crash. It is an assertion: Raft never requests one.
 var errTruncate = errors.New("refused to truncate the raft log beyond the last flush")
 
-// logStore wraps the log on disk: it caches the newest entries, counts bytes since
-// the last snapshot, puts a deadline on writes and guards the invariant that the
-// log reaches back to the last flush of the metadata store. Safe for concurrent use.
+// logStore wraps the on-disk log. It caches recent entries, counts the bytes written since the
+// last snapshot, times out writes, and refuses to compact entries that the metadata store has
+// not flushed. It is safe for concurrent use.
 type logStore struct {
 	inner    raft.LogStore
 	deadline time.Duration
-	// durable returns the applied index up to which the metadata store is on disk.
+	// durable returns the applied index that the metadata store has flushed.
 	durable func() uint64
-	// restored returns the index of the snapshot that was restored last.
+	// restored returns the index of the most recently restored snapshot.
 	restored func() uint64
-	// onBroken is called once, with the first failed write's error.
+	// onBroken is called for the first failed write and for every corrupt entry read.
 	onBroken func(error)
-	// full receives a token whenever bytes passes limit.
+	// full is signalled when bytes reaches limit.
 	full  chan struct{}
 	limit int64
 
-	// mu guards what follows.
+	// mu guards the fields below.
 	mu     sync.Mutex
 	broken error
 	// cache holds the entries lo <= index < hi at index % cacheEntries.
@@ -88,7 +86,7 @@ func (s *logStore) GetLog(index uint64, log *raft.Log) error {
 	}
 	s.mu.Unlock()
 	if err := s.inner.GetLog(index, log); err != nil {
-		if errors.Is(err, ErrLogDamaged) { // whoever lacks the entry would wait for it for ever
+		if errors.Is(err, ErrLogDamaged) { // a follower that needs this entry would wait forever
 			s.onBroken(err)
 		}
 		return err
@@ -105,7 +103,7 @@ func (s *logStore) GetLog(index uint64, log *raft.Log) error {
 // StoreLog implements raft.LogStore.
 func (s *logStore) StoreLog(log *raft.Log) error { return s.StoreLogs([]*raft.Log{log}) }
 
-// StoreLogs implements raft.LogStore: durable when it returns nil.
+// StoreLogs implements raft.LogStore. The entries are durable when it returns nil.
 func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
@@ -133,7 +131,7 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	return nil
 }
 
-// put caches l, whose index is hi, and drops the oldest beyond the bounds.
+// put adds l to the cache and evicts the oldest entries as needed. The caller must hold s.mu.
 func (s *logStore) put(l *raft.Log) {
 	if l.Index != s.hi {
 		s.clearCache()
@@ -164,10 +162,10 @@ func (s *logStore) clearCache() {
 	}
 }
 
-// DeleteRange implements raft.LogStore. raft removes either a prefix, after a
-// snapshot, or a suffix that another leader overruled. A prefix may only go as far
-// as the metadata store is flushed: after a crash the rest is applied again. The last entry of a
-// prefix stays: a leader whose entries differ right after it names it, and raft looks for it.
+// DeleteRange implements raft.LogStore. Raft deletes either a prefix, after a snapshot, or a
+// suffix that conflicts with a new leader's log. A prefix must not extend beyond what the
+// metadata store has flushed. Its last entry is left in place, because a leader may still refer
+// to it as PrevLogEntry.
 func (s *logStore) DeleteRange(lo, hi uint64) error {
 	last, err := s.inner.LastIndex()
 	if err != nil {
@@ -188,20 +186,21 @@ func (s *logStore) DeleteRange(lo, hi uint64) error {
 	return s.write(func() error { return s.inner.DeleteRange(lo, hi) })
 }
 
-// IsMonotonic implements raft.MonotonicLogStore. raft asks it after it has restored a
-// snapshot from the leader; true makes it remove the whole log. Otherwise it would
-// keep the last entries, as many as behind a snapshot of its own, and append with a
-// gap what follows the snapshot: entries that this node held and that others may
-// have overruled, which as a leader it would send to those who lack them. Only
-// where the snapshot covers the log: raft may have acknowledged what is beyond it.
+// IsMonotonic implements raft.MonotonicLogStore. Raft calls it after installing a leader's
+// snapshot and deletes the whole log if it returns true. Otherwise Raft would leave trailing
+// entries followed by a gap. Those entries may never have been committed, yet this node could
+// replicate them as leader.
+//
+// It returns false if the log extends beyond the snapshot, because the later entries may have
+// been acknowledged.
 func (s *logStore) IsMonotonic() bool {
 	last, err := s.inner.LastIndex()
 	return err == nil && last <= s.restored()
 }
 
-// write runs op with the deadline. After an error or a timeout every later write
-// fails. A leader whose disk hangs would otherwise keep its followers quiet with
-// heartbeats for ever.
+// write runs op with a timeout. After an error or timeout, all later writes fail. Without the
+// timeout, a leader with a hung disk would keep sending heartbeats and prevent an election
+// forever.
 func (s *logStore) write(op func() error) error {
 	s.mu.Lock()
 	broken := s.broken
@@ -211,7 +210,7 @@ func (s *logStore) write(op func() error) error {
 	}
 	done := make(chan error, 1)
 	go func() { done <- op() }()
-	err, ended := within(s.deadline, done)
+	err, ended := waitTimeout(s.deadline, done)
 	switch {
 	case !ended:
 		err = fmt.Errorf("%w: a write took longer than %v", ErrLogBroken, s.deadline)
@@ -232,9 +231,9 @@ func (s *logStore) write(op func() error) error {
 	return err
 }
 
-// within waits for what done gives, for a time in which this process runs: where it was stopped, or the
-// machine slept, that counts as one of ten steps, and is not the disk's fault.
-func within(d time.Duration, done <-chan error) (err error, ended bool) {
+// waitTimeout waits up to d for a result from done. It waits in ten steps, so that a suspended
+// process or machine uses up only one step and is not mistaken for a hung disk.
+func waitTimeout(d time.Duration, done <-chan error) (err error, ended bool) {
 	step := time.NewTimer(d / 10)
 	defer step.Stop()
 	for range 10 {
@@ -244,7 +243,7 @@ func within(d time.Duration, done <-chan error) (err error, ended bool) {
 		case <-step.C:
 		}
 		select {
-		case err = <-done: // both were ready
+		case err = <-done: // prefer the result if both were ready
 			return err, true
 		default:
 			step.Reset(d / 10)
@@ -253,24 +252,23 @@ func within(d time.Duration, done <-chan error) (err error, ended bool) {
 	return nil, false
 }
 
-// counting switches the counting of reads: at start raft reads each entry that is
-// newer than the newest snapshot once, which tells the log's size without a scan of
-// our own.
-func (s *logStore) counting(on bool) {
+// setCountReads sets whether reads count towards sinceSnapshot. At startup Raft reads every
+// entry after the last snapshot once, which measures the log without a separate scan.
+func (s *logStore) setCountReads(on bool) {
 	s.mu.Lock()
 	s.countReads = on
 	s.mu.Unlock()
 }
 
-// sinceSnapshot returns the bytes and entries appended since the last snapshot and
-// since when it counts.
+// sinceSnapshot returns the bytes and entries appended since the last snapshot, and the time of
+// that snapshot or of startup.
 func (s *logStore) sinceSnapshot() (bytes, entries int64, started time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.bytes, s.entries, s.started
 }
 
-// snapshotTaken subtracts what a snapshot covers.
+// snapshotTaken subtracts the bytes and entries covered by a new snapshot from the counters.
 func (s *logStore) snapshotTaken(bytes, entries int64) {
 	s.mu.Lock()
 	s.bytes -= bytes

@@ -36,25 +36,25 @@ func TestLogWriteDeadline(t *testing.T) {
 	s.deadline = 20 * time.Millisecond
 	disk.slow.Store(true)
 	if err := s.StoreLog(&raft.Log{Index: 2}); !errors.Is(err, ErrLogBroken) {
-		t.Errorf("a write that hangs: %v, want ErrLogBroken", err)
+		t.Errorf("hung write: got %v, want ErrLogBroken", err)
 	}
 	if broke.Load() == nil {
-		t.Error("the node was not told")
+		t.Error("onBroken was not called")
 	}
 	disk.slow.Store(false)
 	if err := s.StoreLog(&raft.Log{Index: 2}); !errors.Is(err, ErrLogBroken) {
-		t.Errorf("a write after it: %v, want ErrLogBroken still", err)
+		t.Errorf("write after a timeout: got %v, want ErrLogBroken", err)
 	}
 }
 
-// A write that has ended while this process was stopped is no fault of the disk.
-func TestLogWriteWhileStopped(t *testing.T) {
+// A write that completed while the process was suspended must not time out.
+func TestLogWriteWhileSuspended(t *testing.T) {
 	t.Parallel()
 	for range 100 {
 		done := make(chan error, 1)
 		done <- nil
-		if err, ended := within(0, done); err != nil || !ended {
-			t.Fatalf("it counts as one that hangs: %v", err)
+		if err, ended := waitTimeout(0, done); err != nil || !ended {
+			t.Fatalf("a completed write timed out: %v", err)
 		}
 	}
 }
@@ -69,13 +69,13 @@ func TestLogTruncationGuard(t *testing.T) {
 	}
 	s.durable = func() uint64 { return 8 }
 	if err := s.DeleteRange(1, 9); !errors.Is(err, errTruncate) {
-		t.Errorf("a prefix beyond the flush: %v, want a refusal", err)
+		t.Errorf("delete unflushed prefix: got %v, want errTruncate", err)
 	}
 	if err := s.DeleteRange(1, 8); err != nil {
-		t.Errorf("a prefix up to the flush: %v", err)
+		t.Errorf("delete flushed prefix: %v", err)
 	}
 	if err := s.DeleteRange(15, 20); err != nil {
-		t.Errorf("an overruled suffix: %v", err)
+		t.Errorf("delete suffix: %v", err)
 	}
 	for i := uint64(15); i < 3000; i++ {
 		if err := s.StoreLog(&raft.Log{Index: i, Term: 2, Data: make([]byte, 10<<10)}); err != nil {
@@ -83,7 +83,7 @@ func TestLogTruncationGuard(t *testing.T) {
 		}
 	}
 	if s.cached > cacheBytes || s.hi-s.lo > cacheEntries {
-		t.Errorf("cache of %d bytes, %d entries", s.cached, s.hi-s.lo)
+		t.Errorf("cache exceeds its limits: %d bytes, %d entries", s.cached, s.hi-s.lo)
 	}
 	for _, i := range []uint64{9, 15, 2500, 2999} {
 		var l raft.Log

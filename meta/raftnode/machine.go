@@ -7,24 +7,23 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// machine is what this package needs of the metadata state machine.
+// machine is the part of meta.Machine that this package uses. Tests substitute a fake.
 type machine interface {
-	// AppliedIndex returns the last index applied, at any time.
+	// AppliedIndex returns the last applied index. It is safe for concurrent use.
 	AppliedIndex() uint64
-	// ApplyBatch applies entries in one commit of the store. An error means that the
-	// node must stop.
+	// ApplyBatch applies entries in order. An error is fatal.
 	ApplyBatch(entries []meta.IndexedEntry) error
-	// Reload reads the state anew after the store was restored.
+	// Reload rereads the state after the store has been restored.
 	Reload() error
-	// WatchRecords returns a channel that gets a token after the members may have changed.
+	// WatchRecords returns a channel that is signalled when the members may have changed.
 	WatchRecords() (<-chan struct{}, func())
-	// Result returns what became of the proposal that the entry at index ended, if it
-	// was one of the newest: refusals that have no place in a lane are only here.
+	// Result returns the outcome of the proposal completed by a recently applied entry,
+	// including refusals that are not stored.
 	Result(index uint64) (meta.Outcome, bool)
-	// Outcome returns the stored answer to a proposal.
+	// Outcome returns the stored result of a proposal.
 	Outcome(env meta.Envelope) (meta.Outcome, bool, error)
 	// Members returns the nodes that belong to the cluster.
 	Members() (map[id.Node]meta.Role, error)
-	// LogEntries returns what the leader appends for a proposal.
+	// LogEntries validates a proposal and returns its log entries.
 	LogEntries(env meta.Envelope, body meta.Body, now time.Time) ([][]byte, error)
 }

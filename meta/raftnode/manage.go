@@ -26,10 +26,10 @@ const (
 func (n *Node) manage(ctx context.Context) error {
 	changed, cancel := n.m.WatchRecords()
 	defer cancel()
-	next := time.NewTimer(n.t.Manage)
+	next := time.NewTimer(n.timings.Manage)
 	defer next.Stop()
 	var c census
-	var p pace
+	var p idleTracker
 	for {
 		select {
 		case <-ctx.Done():
@@ -39,26 +39,26 @@ func (n *Node) manage(ctx context.Context) error {
 		case <-n.raft.LeaderCh():
 		}
 		if !n.IsLeader() { // LeaderCh tells when it does
-			n.beat(false)
+			n.setIdle(false)
 			next.Stop()
-			c, p = census{}, pace{}
+			c, p = census{}, idleTracker{}
 			continue
 		}
-		next.Reset(n.t.Manage)
+		next.Reset(n.timings.Manage)
 		if term := n.raft.CurrentTerm(); !c.caughtUp || c.term != term {
 			// Entries of earlier terms may name members that this state machine has not
 			// seen: not before they are applied can anybody be called removed.
 			if err := n.Barrier(ctx); err != nil {
 				continue
 			}
-			c, p = census{caughtUp: true, term: term, since: map[id.Node]time.Time{}}, pace{}
+			c, p = census{caughtUp: true, term: term, since: map[id.Node]time.Time{}}, idleTracker{}
 		}
 		for n.manageOnce(ctx, &c) {
 		}
 		if c.settled {
-			next.Reset(settledLooks * n.t.Manage)
+			next.Reset(settledIntervals * n.timings.Manage)
 		}
-		n.beat(p.look(n.m.AppliedIndex(), c.settled && c.complete) && !n.leaving.Load() && n.IsLeader())
+		n.setIdle(p.observe(n.m.AppliedIndex(), c.settled && c.complete) && !n.leaving.Load() && n.IsLeader())
 	}
 }
 
@@ -89,7 +89,7 @@ func (n *Node) manageOnce(ctx context.Context, c *census) bool {
 	}
 	s, err := n.situation(c)
 	if err != nil {
-		n.log.Error("look at the membership", "error", err)
+		n.log.Error("failed to read the cluster membership", "error", err)
 		return false
 	}
 	next := plan(s)
@@ -104,7 +104,7 @@ func (n *Node) manageOnce(ctx context.Context, c *census) bool {
 	}
 	if err := n.execute(ctx, next); err != nil {
 		if ctx.Err() == nil && n.IsLeader() {
-			n.log.Warn("change the membership", "step", next.Kind.String(), "node", next.Node, "error", err)
+			n.log.Warn("membership change failed", "step", next.Kind.String(), "node", next.Node, "error", err)
 		}
 		return false
 	}
@@ -130,7 +130,7 @@ func (n *Node) situation(c *census) (situation, error) {
 	}
 	now := time.Now()
 	for node := range s.Servers {
-		if node != n.self && !n.o.Online(node) {
+		if node != n.self && !n.opts.Online(node) {
 			delete(c.since, node)
 			continue
 		}
@@ -138,7 +138,7 @@ func (n *Node) situation(c *census) (situation, error) {
 		if _, ok := c.since[node]; !ok {
 			c.since[node] = now
 		}
-		s.Stable[node] = node == n.self || now.Sub(c.since[node]) >= n.t.Stable && n.caughtUp(node)
+		s.Stable[node] = node == n.self || now.Sub(c.since[node]) >= n.timings.Stable && n.caughtUp(node)
 	}
 	return s, nil
 }
@@ -171,7 +171,7 @@ func (n *Node) answering(ctx context.Context, nodes []id.Node) map[id.Node]bool 
 	answers := make([]bool, len(nodes))
 	var wg sync.WaitGroup
 	for i, node := range nodes {
-		wg.Go(func() { answers[i] = n.o.Online(node) && (n.o.Answers == nil || n.o.Answers(ctx, node)) })
+		wg.Go(func() { answers[i] = n.opts.Online(node) && (n.opts.Answers == nil || n.opts.Answers(ctx, node)) })
 	}
 	wg.Wait()
 	out := make(map[id.Node]bool)
@@ -182,13 +182,13 @@ func (n *Node) answering(ctx context.Context, nodes []id.Node) map[id.Node]bool 
 }
 
 func (n *Node) caughtUp(node id.Node) bool {
-	return n.o.Applied == nil || n.o.Applied(node)+caughtUp >= n.m.AppliedIndex()
+	return n.opts.Applied == nil || n.opts.Applied(node)+caughtUp >= n.m.AppliedIndex()
 }
 
 // execute makes one change and waits until it is committed.
 func (n *Node) execute(ctx context.Context, s step) error {
-	n.beat(false) // who hands over waits for the next leader as long as for an election
-	ctx, cancel := context.WithTimeoutCause(ctx, stepTimeout, errors.New("not committed in time"))
+	n.setIdle(false) // who hands over waits for the next leader as long as for an election
+	ctx, cancel := context.WithTimeoutCause(ctx, stepTimeout, errors.New("timed out waiting for the change to commit"))
 	defer cancel()
 	sid, addr := serverID(s.Node), serverAddress(s.Node)
 	var f raft.Future
@@ -202,7 +202,7 @@ func (n *Node) execute(ctx context.Context, s step) error {
 	case stepDemote:
 		f = n.raft.DemoteVoter(sid, 0, stepTimeout)
 	case stepTransfer:
-		return n.handTo(ctx, s.Node)
+		return n.transferTo(ctx, s.Node)
 	default:
 		return fmt.Errorf("unknown step %d", s.Kind)
 	}

@@ -16,25 +16,23 @@ import (
 // the BLAKE3 hash of the JSON.
 const (
 	manifestMagic = "lockstep-snapshot 1 "
-	// maxManifest bounds a manifest in bytes; a file takes about 150.
+	// maxManifest is the maximum size of a manifest in bytes. Each file takes about 150.
 	maxManifest = 16 << 20
-	// maxSnapshotFiles bounds the files of a snapshot.
+	// maxSnapshotFiles is the maximum number of files in a snapshot.
 	maxSnapshotFiles = 100_000
-	// maxSnapshotFile bounds one file in bytes: what a ustar header can say. The
-	// store's tables are far smaller.
+	// maxSnapshotFile is the largest file size in bytes that a ustar header can represent.
 	maxSnapshotFile = 8<<30 - 1
-	// maxSnapshotName bounds a file's name so that "state/" and it fit into a ustar
-	// header.
+	// maxSnapshotName limits file names so that they fit in a ustar header after statePrefix.
 	maxSnapshotName = 90
 )
 
-// ErrDamaged is wrapped when a snapshot does not match its checksums or cannot be
-// understood.
-var ErrDamaged = errors.New("snapshot is damaged")
+// ErrSnapshotCorrupt is returned for a snapshot that is malformed or does not match its
+// checksums.
+var ErrSnapshotCorrupt = errors.New("snapshot is corrupt")
 
 // manifest describes one snapshot.
 type manifest struct {
-	// Index and Term are raft's; Index is stored as the applied index.
+	// Index and Term identify the last log entry that the snapshot covers.
 	Index uint64 `json:"index"`
 	Term  uint64 `json:"term"`
 	// Configuration is raft's encoding of the membership at ConfigurationIndex.
@@ -63,46 +61,46 @@ func (m *manifest) marshal() ([]byte, error) {
 	return out, m.check()
 }
 
-// parseManifest reads what marshal wrote and refuses anything else.
+// parseManifest decodes and validates the output of marshal.
 func parseManifest(b []byte) (*manifest, error) {
 	if len(b) > maxManifest {
-		return nil, fmt.Errorf("%w: manifest of %d bytes", ErrDamaged, len(b))
+		return nil, fmt.Errorf("%w: manifest of %d bytes", ErrSnapshotCorrupt, len(b))
 	}
 	rest, ok := bytes.CutPrefix(b, []byte(manifestMagic))
 	sum, body, ok2 := bytes.Cut(rest, []byte("\n"))
 	if !ok || !ok2 {
-		return nil, fmt.Errorf("%w: manifest is not of this format", ErrDamaged)
+		return nil, fmt.Errorf("%w: unrecognized manifest format", ErrSnapshotCorrupt)
 	}
 	if id.Sum(body).String() != string(sum) {
-		return nil, fmt.Errorf("%w: manifest does not match its checksum", ErrDamaged)
+		return nil, fmt.Errorf("%w: manifest does not match its checksum", ErrSnapshotCorrupt)
 	}
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
 	m := new(manifest)
 	if err := d.Decode(m); err != nil {
-		return nil, fmt.Errorf("%w: manifest: %w", ErrDamaged, err)
+		return nil, fmt.Errorf("%w: manifest: %w", ErrSnapshotCorrupt, err)
 	}
 	return m, m.check()
 }
 
-// check holds the bounds that protect whoever unpacks the snapshot.
+// check enforces the limits that make an untrusted snapshot safe to unpack.
 func (m *manifest) check() error {
 	if m.Index == 0 || len(m.Files) == 0 || len(m.Files) > maxSnapshotFiles {
-		return fmt.Errorf("%w: index %d, %d files", ErrDamaged, m.Index, len(m.Files))
+		return fmt.Errorf("%w: index %d, %d files", ErrSnapshotCorrupt, m.Index, len(m.Files))
 	}
 	for i, f := range m.Files {
 		if !safeName(f.Name) || f.Size < 0 || f.Size > maxSnapshotFile {
-			return fmt.Errorf("%w: file %q of %d bytes", ErrDamaged, f.Name, f.Size)
+			return fmt.Errorf("%w: file %q of %d bytes", ErrSnapshotCorrupt, f.Name, f.Size)
 		}
 		if i > 0 && f.Name <= m.Files[i-1].Name {
-			return fmt.Errorf("%w: file %q out of order", ErrDamaged, f.Name)
+			return fmt.Errorf("%w: file %q out of order", ErrSnapshotCorrupt, f.Name)
 		}
 	}
 	return nil
 }
 
-// safeName reports whether name is a plain file name that no system takes for a
-// path.
+// safeName reports whether name is a plain file name that cannot escape its directory on any
+// platform.
 func safeName(name string) bool {
 	if name == "" || len(name) > maxSnapshotName || name[0] == '.' {
 		return false
@@ -116,9 +114,9 @@ func safeName(name string) bool {
 // meta returns the snapshot's description for raft.
 func (m *manifest) meta(name string, size int64) (meta *raft.SnapshotMeta, err error) {
 	defer func() {
-		// raft.DecodeConfiguration panics on what it cannot read.
+		// raft.DecodeConfiguration panics on invalid input.
 		if r := recover(); r != nil {
-			meta, err = nil, fmt.Errorf("%w: configuration: %v", ErrDamaged, r)
+			meta, err = nil, fmt.Errorf("%w: configuration: %v", ErrSnapshotCorrupt, r)
 		}
 	}()
 	return &raft.SnapshotMeta{

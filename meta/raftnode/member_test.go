@@ -162,18 +162,18 @@ func TestDepart(t *testing.T) {
 	}{
 		{"sole voter", []byte{1}, []byte{2}, departure{}},
 		{"no voter", []byte{2}, []byte{2}, departure{}},
-		{"all online", []byte{1, 2, 3}, []byte{2, 3}, departure{Heir: id.Node{2}}},
-		{"one offline", []byte{1, 2, 3}, []byte{2}, departure{Heir: id.Node{2}, Demote: nodes(3, 1)}},
+		{"all online", []byte{1, 2, 3}, []byte{2, 3}, departure{Successor: id.Node{2}}},
+		{"one offline", []byte{1, 2, 3}, []byte{2}, departure{Successor: id.Node{2}, Demote: nodes(3, 1)}},
 		{"alone", []byte{1, 2, 3}, nil, departure{}},
-		{"five, one offline", []byte{1, 2, 3, 4, 5}, []byte{2, 3, 4}, departure{Heir: id.Node{2}}},
-		{"five, two offline", []byte{1, 2, 3, 4, 5}, []byte{4, 5}, departure{Heir: id.Node{4}, Demote: nodes(2, 3, 5, 1)}},
+		{"five, one offline", []byte{1, 2, 3, 4, 5}, []byte{2, 3, 4}, departure{Successor: id.Node{2}}},
+		{"five, two offline", []byte{1, 2, 3, 4, 5}, []byte{4, 5}, departure{Successor: id.Node{4}, Demote: nodes(2, 3, 5, 1)}},
 		{"five, no quorum", []byte{1, 2, 3, 4, 5}, []byte{5}, departure{}},
-		{"two, in transition", []byte{1, 2}, []byte{2}, departure{Heir: id.Node{2}, Demote: nodes(1)}},
+		{"two, in transition", []byte{1, 2}, []byte{2}, departure{Successor: id.Node{2}, Demote: nodes(1)}},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			on := nodes(x.online...)
 			got := depart(id.Node{1}, nodes(x.voters...), func(n id.Node) bool { return slices.Contains(on, n) })
-			if got.Heir != x.want.Heir || !slices.Equal(got.Demote, x.want.Demote) {
+			if got.Successor != x.want.Successor || !slices.Equal(got.Demote, x.want.Demote) {
 				t.Errorf("depart = %+v, want %+v", got, x.want)
 			}
 		})
@@ -182,7 +182,7 @@ func TestDepart(t *testing.T) {
 
 // TestGrowth: one, two and three nodes are one, one and three voters; five are five.
 func TestGrowth(t *testing.T) {
-	bubble(t, 5, Timings{}, func(t *testing.T, c *cluster) {
+	runCluster(t, 5, Timings{}, func(t *testing.T, c *cluster) {
 		c.startAll()
 		a := c.author(1)
 		c.admit(a, c.hosts[:2]...)
@@ -190,10 +190,10 @@ func TestGrowth(t *testing.T) {
 		if v, l := c.voters(); len(v) != 1 || len(l) != 1 {
 			t.Errorf("two nodes: %d voters, %d learners, want 1 and 1", len(v), len(l))
 		}
-		begin := time.Now()
+		start := time.Now()
 		c.admit(a, c.hosts[2])
 		c.wantVoters(3)
-		if d := time.Since(begin); d < 3*time.Second || d > 6*time.Second {
+		if d := time.Since(start); d < 3*time.Second || d > 6*time.Second {
 			t.Errorf("three voters after %v, want a little over the stable time", d)
 		}
 		c.admit(a, c.hosts[3])
@@ -207,8 +207,8 @@ func TestGrowth(t *testing.T) {
 }
 
 func TestRemovedNodeLeavesTheGroup(t *testing.T) {
-	bubble(t, 3, Timings{}, func(t *testing.T, c *cluster) {
-		a := grown(t, c)
+	runCluster(t, 3, Timings{}, func(t *testing.T, c *cluster) {
+		a := formCluster(t, c)
 		l := c.leader()
 		c.propose(a, memberBody(l.id, meta.RoleAuto, true))
 		c.eventually("the removed leader is out", func() bool {
@@ -223,8 +223,8 @@ func TestRemovedNodeLeavesTheGroup(t *testing.T) {
 // it then, nor taken from another so that commits need it.
 func TestKilledAndNotMissedYet(t *testing.T) {
 	t.Run("a voter is removed", func(t *testing.T) {
-		bubble(t, 3, Timings{}, func(t *testing.T, c *cluster) {
-			a := grown(t, c)
+		runCluster(t, 3, Timings{}, func(t *testing.T, c *cluster) {
+			a := formCluster(t, c)
 			l := c.leader()
 			var others []*host
 			for _, h := range c.hosts {
@@ -232,7 +232,7 @@ func TestKilledAndNotMissedYet(t *testing.T) {
 					others = append(others, h)
 				}
 			}
-			c.unmissed(others[0].id, true)
+			c.setStaleOnline(others[0].id, true)
 			c.crash(others[0])
 			c.propose(a, memberBody(others[1].id, meta.RoleAuto, true))
 			c.propose(a, textBody("after", 1))
@@ -241,11 +241,11 @@ func TestKilledAndNotMissedYet(t *testing.T) {
 		})
 	})
 	t.Run("a vote is due", func(t *testing.T) {
-		bubble(t, 3, Timings{}, func(t *testing.T, c *cluster) {
+		runCluster(t, 3, Timings{}, func(t *testing.T, c *cluster) {
 			c.startAll()
 			a := c.author(1)
 			c.admit(a, c.hosts[1], c.hosts[2])
-			c.unmissed(c.hosts[1].id, true)
+			c.setStaleOnline(c.hosts[1].id, true)
 			c.crash(c.hosts[1])
 			time.Sleep(10 * time.Second)
 			c.propose(a, textBody("after", 1))
@@ -256,8 +256,8 @@ func TestKilledAndNotMissedYet(t *testing.T) {
 // TestLeadLostWhileItWaits: who has lost the lead and has it back, before it can look at
 // the members, does not go by what it remembers from before.
 func TestLeadLostWhileItWaits(t *testing.T) {
-	bubble(t, 3, Timings{}, func(t *testing.T, c *cluster) {
-		grown(t, c)
+	runCluster(t, 3, Timings{}, func(t *testing.T, c *cluster) {
+		formCluster(t, c)
 		l := c.leader()
 		seen := census{caughtUp: true, term: l.node.raft.CurrentTerm(), since: map[id.Node]time.Time{}}
 		l.node.change <- struct{}{} // a change of somebody else's is under way
@@ -288,16 +288,16 @@ func TestLeadLostWhileItWaits(t *testing.T) {
 func TestCleanShutdown(t *testing.T) {
 	for _, leaderFirst := range []bool{true, false} {
 		t.Run(fmt.Sprint("leader first ", leaderFirst), func(t *testing.T) {
-			bubble(t, 3, Timings{}, func(t *testing.T, c *cluster) {
-				a := grown(t, c)
+			runCluster(t, 3, Timings{}, func(t *testing.T, c *cluster) {
+				a := formCluster(t, c)
 				want := texts("x", 6)
 				next := 0
 				commit := func() {
 					t.Helper()
-					begin := time.Now()
+					start := time.Now()
 					c.propose(a, textBody(want[next], 1))
 					next++
-					if d := time.Since(begin); d > time.Second {
+					if d := time.Since(start); d > time.Second {
 						t.Errorf("commit %d took %v after a clean shutdown", next, d)
 					}
 				}
@@ -324,7 +324,7 @@ func TestCleanShutdown(t *testing.T) {
 				for next < len(want) {
 					commit()
 				}
-				c.agreeContent(want)
+				c.waitForContent(want)
 			})
 		})
 	}
@@ -332,8 +332,8 @@ func TestCleanShutdown(t *testing.T) {
 
 // TestStatusNamesWhoIsNeeded: without a quorum, status lists the offline voters.
 func TestStatusNamesWhoIsNeeded(t *testing.T) {
-	bubble(t, 3, Timings{}, func(t *testing.T, c *cluster) {
-		grown(t, c)
+	runCluster(t, 3, Timings{}, func(t *testing.T, c *cluster) {
+		formCluster(t, c)
 		c.crash(c.hosts[1])
 		c.crash(c.hosts[2])
 		h := c.hosts[0]
@@ -347,7 +347,7 @@ func TestStatusNamesWhoIsNeeded(t *testing.T) {
 // TestShutdownEndsWithItsContext: a change of the membership that is under way may
 // take its ten seconds; who shuts down said how long to wait.
 func TestShutdownEndsWithItsContext(t *testing.T) {
-	bubble(t, 1, Timings{}, func(t *testing.T, c *cluster) {
+	runCluster(t, 1, Timings{}, func(t *testing.T, c *cluster) {
 		h := c.hosts[0]
 		c.start(h)
 		c.leader()
@@ -355,11 +355,11 @@ func TestShutdownEndsWithItsContext(t *testing.T) {
 		time.AfterFunc(stepTimeout, func() { <-h.node.change })
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		begin := time.Now()
+		start := time.Now()
 		if err := h.node.Shutdown(ctx); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("Shutdown: %v, want what was not done", err)
 		}
-		if d := time.Since(begin); d > 2*time.Second {
+		if d := time.Since(start); d > 2*time.Second {
 			t.Errorf("Shutdown took %v, was given a second", d)
 		}
 	})

@@ -1,5 +1,3 @@
-// Package raftnode runs the metadata state machine under hashicorp/raft: log,
-// snapshots, membership, proposals. See DESIGN.md.
 package raftnode
 
 import (
@@ -26,36 +24,37 @@ import (
 // ErrStopped is returned by operations on a node that has been shut down.
 var ErrStopped = errors.New("raft node is stopped")
 
-// Timings are the intervals of a node; zero fields take DefaultTimings'.
+// Timings holds a node's intervals and thresholds. Zero fields take their value from
+// DefaultTimings.
 type Timings struct {
-	// Heartbeat is how long a follower waits for its leader; a leader's lease is as
-	// long. Heartbeats go out every tenth of it, or up to twice as late; slower while
-	// there is nothing to do.
+	// Heartbeat is the heartbeat, election and leader lease timeout. The leader sends a
+	// heartbeat every 0.1 to 0.2 times this interval, and less often while idle.
 	Heartbeat time.Duration
-	// Commit is how late an idle follower may hear of a commit index without nudge.
+	// Commit is Raft's CommitTimeout, the interval at which idle followers are sent the commit
+	// index.
 	Commit time.Duration
-	// Nudge is how long a commit is last in flight before the leader appends an
-	// empty entry behind it; negative switches it off.
+	// Nudge is how long the leader waits for further entries after a commit before it sends
+	// followers the new commit index. A negative value disables nudging.
 	Nudge time.Duration
-	// Stable is how long a node must be online to be given a vote.
+	// Stable is how long a node must be continuously online before it can become a voter.
 	Stable time.Duration
-	// Manage is how often the leader looks at the membership while somebody is on the way
-	// to be stable; it looks less often otherwise.
+	// Manage is the interval between the leader's membership checks while a node is becoming
+	// stable. Checks are less frequent otherwise.
 	Manage time.Duration
-	// LogWrite is the deadline of a write of the log.
+	// LogWrite is the timeout for one write to the log.
 	LogWrite time.Duration
-	// SnapshotBytes is the log's size at which a snapshot is taken; SnapshotAge takes
-	// one after that time if anything was logged.
+	// A snapshot is taken when the log has grown by SnapshotBytes, or after SnapshotAge if it
+	// has grown at all.
 	SnapshotBytes int64
 	SnapshotAge   time.Duration
-	// TrailingBytes is about how much of the log is kept behind a snapshot, at least
-	// MinTrailing entries: a follower that is less behind needs no snapshot.
+	// After a snapshot the log retains about TrailingBytes, and at least MinTrailing entries,
+	// so that slightly lagging followers can catch up without a snapshot.
 	TrailingBytes int64
 	MinTrailing   uint64
 }
 
-// DefaultTimings suit real networks: an idle leader sends each member two small messages a
-// second and writes nothing.
+// DefaultTimings returns the timings for real networks. With them, an idle leader sends each
+// member about two small messages per second and writes nothing to disk.
 func DefaultTimings() Timings {
 	return Timings{
 		Heartbeat:     2 * time.Second,
@@ -63,7 +62,7 @@ func DefaultTimings() Timings {
 		Nudge:         time.Millisecond,
 		Stable:        3 * time.Second,
 		Manage:        500 * time.Millisecond,
-		LogWrite:      10 * time.Second, // with an election after it, another leads within 20 s
+		LogWrite:      10 * time.Second, // allows failover from a hung disk within 20 s
 		SnapshotBytes: 64 << 20,
 		SnapshotAge:   24 * time.Hour,
 		TrailingBytes: 64 << 20,
@@ -71,43 +70,43 @@ func DefaultTimings() Timings {
 	}
 }
 
-// Options of Open.
+// Options configures a Node.
 type Options struct {
 	// Dir holds the log and the snapshots. It must be on the filesystem of the
 	// store's directory, else snapshots are copied instead of linked.
 	Dir string
-	// Self is this node: its raft ID and address.
+	// Self is this node's ID, which serves as its Raft server ID and address.
 	Self id.Node
-	// Machine is the state machine on Store.
+	// Machine is the state machine. It must be backed by Store.
 	Machine *meta.Machine
-	// Store is the state machine's. The caller closes it after the node.
+	// Store holds the state machine's data. The caller closes it after closing the node.
 	Store *store.Store
 	// Stream connects the members; its addresses are node IDs in hex. The node
 	// closes it.
 	Stream raft.StreamLayer
 	// Transport replaces Stream, for tests.
 	Transport Transport
-	// Bootstrap starts a new cluster with this node as its only voter if there is no
-	// state at all; with state it does nothing.
+	// Bootstrap creates a new cluster with this node as the only voter. It is ignored if any
+	// state exists.
 	Bootstrap bool
-	// Online reports whether a member answers now. Required.
+	// Online reports whether a member is believed to be online. It is required.
 	Online func(id.Node) bool
-	// Answers asks a member for a sign of life now, until ctx ends. Online may hold for
-	// some seconds of one that was killed. Optional: without it Online is believed.
+	// Ping actively checks that a member responds before ctx is done. Online can remain true
+	// for several seconds after a crash. If Ping is nil, Online is trusted.
 	Answers func(ctx context.Context, node id.Node) bool
-	// Committed is the highest log index that this node knew to be committed when it
-	// stopped, 0 if it does not know: what is in its log up to there is applied
-	// before raft runs.
+	// Committed is the highest index that the node knew to be committed before it stopped, or
+	// 0. Open applies the log up to this index without waiting for a leader.
 	Committed uint64
-	// Applied returns the last applied index that a member reported. Optional: with
-	// it, a member gets a vote only when it has nearly caught up.
+	// Applied, if set, returns the applied index that a member last reported. A member then
+	// becomes a voter only when it has nearly caught up.
 	Applied func(id.Node) uint64
 	Log     *slog.Logger
 	Timings Timings
-	// Now is the clock that stamps what this node appends as the leader; nil means time.Now.
+	// Now returns the timestamp for entries that this node appends as leader. It defaults to
+	// time.Now.
 	Now func() time.Time
 
-	// FS and Logs replace the filesystem below Dir and the log in it, for simulations.
+	// FS and Logs, if set, replace the real filesystem and log in simulations.
 	FS   vfs.FS
 	Logs func() (LogBackend, error)
 
@@ -115,7 +114,7 @@ type Options struct {
 	machine machine
 }
 
-// LogBackend is a log on disk with its small table of votes and terms.
+// LogBackend is the persistent storage for the Raft log, term and vote.
 type LogBackend interface {
 	raft.LogStore
 	raft.StableStore
@@ -125,67 +124,68 @@ type LogBackend interface {
 // Node is this daemon's member of the Raft group. All methods are safe for
 // concurrent use.
 type Node struct {
-	self   id.Node
-	o      Options
-	t      Timings
-	log    *slog.Logger
-	m      machine
-	fsm    *fsm
-	logs   *logStore
-	disk   LogBackend
-	snaps  *snapshots
-	trans  *injector
-	raft   *raft.Raft
-	slots  chan struct{} // bounds proposals in flight
-	large  chan struct{} // holds a token while a large body is checked
-	nudges chan uint64   // newest index that followers wait for, 0 if only the applied index moved
+	self    id.Node
+	opts    Options
+	timings Timings
+	log     *slog.Logger
+	m       machine
+	fsm     *fsm
+	logs    *logStore
+	disk    LogBackend
+	snaps   *snapshotStore
+	trans   *interceptor
+	raft    *raft.Raft
+	slots   chan struct{} // bounds proposals in flight
+	large   chan struct{} // semaphore for validating large bodies
+	nudges  chan uint64   // from onApplied to nudgeLoop
 
-	// started is raft once it runs, for the requests that come meanwhile.
+	// started is set to raft once it exists. Request handlers use it because they can run
+	// earlier.
 	started atomic.Pointer[raft.Raft]
 
-	// judged is the last entry that other rules than this program's may have judged, 0 if the log has none;
-	// had is where the log ended at the start, if it has.
-	judged atomic.Uint64
-	had    uint64
+	// oldRulesIndex is the last entry that may have been applied under a different
+	// meta.RulesVersion, or 0 if there is none. If it is set, startupIndex is the last log
+	// index at startup.
+	oldRulesIndex atomic.Uint64
+	startupIndex  uint64
 
-	// fatal is closed after failure is set: the node must stop.
-	fatal   chan struct{}
-	failure error
-	failing sync.Once
+	// fatal is closed after failure has been set.
+	fatal    chan struct{}
+	failure  error
+	failOnce sync.Once
 
-	// stop is closed when the node must not start anything new; stopped when raft
-	// has ended.
-	stop     chan struct{}
-	stopOnce sync.Once
-	stopped  chan struct{}
-	closing  sync.Once
-	closeErr error
+	// stop is closed when shutdown starts, and stopped when it is complete.
+	stop      chan struct{}
+	stopOnce  sync.Once
+	stopped   chan struct{}
+	closeOnce sync.Once
+	closeErr  error
 
-	// change holds a token while a membership change is under way. leaving stops
-	// those of the manager.
+	// change is a semaphore held during a membership change. leaving prevents manage from
+	// starting another.
 	change  chan struct{}
 	leaving atomic.Bool
 
-	// reloading is held while raft's settings are read and set anew; it guards calm, which
-	// is what beat has set.
-	reloading sync.Mutex
-	calm      bool
+	// reloadMu serializes updates to Raft's reloadable configuration and guards idle.
+	reloadMu sync.Mutex
+	idle     bool
 
-	// mu guards ran (set by Run, closed when it has ended), refuse, inflight (whose Add must not race with Wait), unsnapped and
-	// moved, which is closed and replaced whenever the applied index moves.
-	mu        sync.Mutex
-	ran       chan struct{}
-	moved     chan struct{}
-	refuse    bool
-	inflight  sync.WaitGroup
-	asking    map[id.Node]bool   // who has not answered tell yet; guarded by mu
-	handed    map[id.Node]uint64 // the newest term in which the leadership was to go to each; guarded by mu
-	unsnapped error              // why no snapshot could be taken
-	told      sync.WaitGroup     // requests of tell; its Add must not race with Wait either
+	// mu guards the fields below. The wait groups may be incremented only while draining is
+	// false, so that Add never races with Wait.
+	mu           sync.Mutex
+	runDone      chan struct{} // set by Run and closed when it returns
+	appliedCh    chan struct{} // closed and replaced when the applied index advances
+	draining     bool
+	inflight     sync.WaitGroup
+	nudgePending map[id.Node]bool   // followers with an unanswered nudge
+	transferTerm map[id.Node]uint64 // term of the last leadership transfer to each member
+	snapshotErr  error              // see SnapshotError
+	nudgeWG      sync.WaitGroup     // nudge requests in flight
 }
 
-// Open starts raft from what is in o.Dir. It refuses with ErrStateBehind or
-// ErrLogGap when log, snapshots and store do not fit together.
+// Open starts Raft from the state in o.Dir. It returns ErrLogCorrupt if the log is corrupt, and
+// ErrStateBehind or ErrLogGap if the log, snapshots and store are inconsistent. The caller must
+// then call Run.
 func Open(o Options) (*Node, error) {
 	n, err := newNode(o)
 	if err != nil {
@@ -200,38 +200,38 @@ func Open(o Options) (*Node, error) {
 
 func newNode(o Options) (*Node, error) {
 	n := &Node{
-		self: o.Self, o: o, t: o.Timings.withDefaults(), log: o.Log, m: o.machine,
-		slots:   make(chan struct{}, maxInFlight),
-		large:   make(chan struct{}, 1),
-		nudges:  make(chan uint64, 1),
-		change:  make(chan struct{}, 1),
-		fatal:   make(chan struct{}),
-		stop:    make(chan struct{}),
-		stopped: make(chan struct{}),
-		moved:   make(chan struct{}),
-		asking:  make(map[id.Node]bool),
-		handed:  make(map[id.Node]uint64),
+		self: o.Self, opts: o, timings: o.Timings.withDefaults(), log: o.Log, m: o.machine,
+		slots:        make(chan struct{}, maxInFlight),
+		large:        make(chan struct{}, 1),
+		nudges:       make(chan uint64, 1),
+		change:       make(chan struct{}, 1),
+		fatal:        make(chan struct{}),
+		stop:         make(chan struct{}),
+		stopped:      make(chan struct{}),
+		appliedCh:    make(chan struct{}),
+		nudgePending: make(map[id.Node]bool),
+		transferTerm: make(map[id.Node]uint64),
 	}
 	if n.log == nil {
 		n.log = slog.New(slog.DiscardHandler)
 	}
 	if n.m == nil {
-		n.m = adapted{o.Machine}
+		n.m = machineAdapter{o.Machine}
 	}
-	if n.o.Now == nil {
-		n.o.Now = time.Now
+	if n.opts.Now == nil {
+		n.opts.Now = time.Now
 	}
-	if n.o.FS == nil {
-		n.o.FS = vfs.Default
+	if n.opts.FS == nil {
+		n.opts.FS = vfs.Default
 	}
-	if n.o.Online == nil {
+	if n.opts.Online == nil {
 		return nil, errors.New("Options.Online is required")
 	}
-	if err := n.o.FS.MkdirAll(o.Dir, 0o700); err != nil {
+	if err := n.opts.FS.MkdirAll(o.Dir, 0o700); err != nil {
 		return nil, err
 	}
 	var err error
-	n.snaps, err = openSnapshots(n.o.FS, filepath.Join(o.Dir, "snapshots"), n.log)
+	n.snaps, err = openSnapshots(n.opts.FS, filepath.Join(o.Dir, "snapshots"), n.log)
 	if err != nil {
 		return nil, err
 	}
@@ -242,13 +242,13 @@ func newNode(o Options) (*Node, error) {
 	if n.disk, err = open(); err != nil {
 		return nil, fmt.Errorf("open raft log: %w", err)
 	}
-	if err := n.syncNames(); err != nil {
+	if err := n.syncDirs(); err != nil {
 		return nil, errors.Join(err, n.disk.Close())
 	}
-	n.logs = newLogStore(n.disk, n.t.LogWrite, n.t.SnapshotBytes)
+	n.logs = newLogStore(n.disk, n.timings.LogWrite, n.timings.SnapshotBytes)
 	n.logs.onBroken = n.fail
 	n.fsm = &fsm{
-		m: n.m, store: o.Store, fs: n.o.FS, scratch: n.snaps.dir, log: n.log,
+		m: n.m, store: o.Store, fs: n.opts.FS, scratch: n.snaps.dir, log: n.log,
 		fail: n.fail, applied: n.onApplied,
 	}
 	n.logs.durable, n.logs.restored = n.fsm.durable.Load, n.fsm.restored.Load
@@ -256,24 +256,25 @@ func newNode(o Options) (*Node, error) {
 	if t == nil {
 		t = newNetworkTransport(o.Stream, newRaftLogger(n.log))
 	}
-	n.trans = newInjector(t, n.see, n.has)
+	n.trans = newInterceptor(t, n.filterRequest, n.alreadyApplied)
 	return n, nil
 }
 
-// syncNames makes the directory, the log's file and the snapshots' directory
-// durable as names: their content is synced by who writes it.
-func (n *Node) syncNames() error {
-	for _, dir := range []string{n.o.Dir, filepath.Dir(n.o.Dir)} {
-		if err := syncDir(n.o.FS, dir); err != nil {
+// syncDirs makes the directory entries of the Raft directory, the log file and the snapshot
+// directory durable.
+func (n *Node) syncDirs() error {
+	for _, dir := range []string{n.opts.Dir, filepath.Dir(n.opts.Dir)} {
+		if err := syncDir(n.opts.FS, dir); err != nil {
 			return fmt.Errorf("sync %q: %w", dir, err)
 		}
 	}
 	return nil
 }
 
-// openBolt opens the log on disk, if what is behind the newest snapshot can be read.
+// openBolt opens the on-disk log after verifying its structure and all entries after the
+// snapshot index.
 func openBolt(path string, snapshot uint64, log *slog.Logger) (LogBackend, error) {
-	if err := fromDisk(path); err != nil {
+	if err := dropPageCache(path); err != nil {
 		return nil, err
 	}
 	if err := checkBolt(path, log); err != nil {
@@ -283,14 +284,14 @@ func openBolt(path string, snapshot uint64, log *slog.Logger) (LogBackend, error
 	if err != nil {
 		return nil, err
 	}
-	if err := s.(summed).check(snapshot); err != nil {
+	if err := s.(checksumLog).check(snapshot); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
 }
 
-// openLog opens a log that checkBolt has found to be sound. The freelist is not written: it
-// would cost as much as the entries after each truncation, and is rebuilt at open.
+// openLog opens a log that has passed checkBolt. The freelist is rebuilt on open instead of
+// being stored, because after a compaction it would cost as much to write as the entries.
 func openLog(path string) (LogBackend, error) {
 	b, err := raftboltdb.New(raftboltdb.Options{
 		Path: path,
@@ -304,16 +305,15 @@ func openLog(path string) (LogBackend, error) {
 	if err != nil {
 		return nil, err
 	}
-	return summed{b}, nil
+	return checksumLog{b}, nil
 }
 
-// start checks what is on disk, brings the store up to the newest snapshot and
-// starts raft.
+// start reconciles the state on disk and starts Raft.
 func (n *Node) start() error {
 	if err := n.readRules(); err != nil {
 		return err
 	}
-	if n.o.Bootstrap {
+	if n.opts.Bootstrap {
 		if err := n.bootstrap(); err != nil {
 			return err
 		}
@@ -321,42 +321,42 @@ func (n *Node) start() error {
 	if err := n.reconcileState(); err != nil {
 		return err
 	}
-	n.logs.counting(true)
+	n.logs.setCountReads(true)
 	r, err := raft.NewRaft(n.config(), n.fsm, n.logs, n.disk, n.snaps, n.trans)
-	n.logs.counting(false)
+	n.logs.setCountReads(false)
 	if err != nil {
 		return err
 	}
 	n.raft = r
 	n.started.Store(r)
-	n.standAtOnce()
+	n.campaignIfSoleVoter()
 	return nil
 }
 
-// fail records the first error after which the node must stop.
+// fail records the first fatal error and makes Run return it.
 func (n *Node) fail(err error) {
-	n.failing.Do(func() {
+	n.failOnce.Do(func() {
 		n.failure = err
 		close(n.fatal)
 	})
 }
 
-// Run does the node's own work: nudges, snapshots, membership. It blocks until ctx
-// ends, Shutdown is called, or the node must stop, which is the error it returns;
-// then raft has ended. Run is called once.
+// Run sends nudges, takes snapshots and manages membership. It blocks until ctx is done, the
+// node is closed or a fatal error occurs, and stops Raft before it returns. It must be called
+// at most once.
 func (n *Node) Run(ctx context.Context) error {
-	ran := make(chan struct{})
-	defer close(ran)
+	runDone := make(chan struct{})
+	defer close(runDone)
 	n.mu.Lock()
-	n.ran = ran
+	n.runDone = runDone
 	n.mu.Unlock()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return n.nudge(ctx) })
-	g.Go(func() error { return n.takeSnapshots(ctx) })
+	g.Go(func() error { return n.nudgeLoop(ctx) })
+	g.Go(func() error { return n.snapshotLoop(ctx) })
 	g.Go(func() error { return n.manage(ctx) })
-	g.Go(func() error { return n.rescue(ctx) })
+	g.Go(func() error { return n.rescueLoop(ctx) })
 	g.Go(func() error {
 		select {
 		case <-ctx.Done():
@@ -372,26 +372,26 @@ func (n *Node) Run(ctx context.Context) error {
 	return errors.Join(err, n.close())
 }
 
-// Close stops raft without handing anything over: for the cluster it is as if the
-// node had crashed. It returns when everything has ended.
+// Close stops the node and waits for Run to return. Unlike Shutdown, it does not transfer
+// leadership, so to peers it looks like a crash.
 func (n *Node) Close() error {
 	n.stopOnce.Do(func() { close(n.stop) })
 	n.mu.Lock()
-	ran := n.ran
+	runDone := n.runDone
 	n.mu.Unlock()
-	if ran != nil {
-		<-ran
+	if runDone != nil {
+		<-runDone
 	}
 	return n.close()
 }
 
-// close ends raft, then its transport and log.
+// close stops Raft and closes its transport and log.
 func (n *Node) close() error {
-	n.closing.Do(func() {
+	n.closeOnce.Do(func() {
 		n.stopOnce.Do(func() { close(n.stop) })
 		n.drain()
 		err := n.raft.Shutdown().Error() // closes the transport
-		n.told.Wait()
+		n.nudgeWG.Wait()
 		n.closeErr = errors.Join(err, n.disk.Close())
 		close(n.stopped)
 	})

@@ -12,24 +12,24 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-func TestSoleVoterStandsAtOnceAndRestarts(t *testing.T) {
-	bubble(t, 1, Timings{}, func(t *testing.T, c *cluster) {
+func TestSoleVoterIsElectedImmediately(t *testing.T) {
+	runCluster(t, 1, Timings{}, func(t *testing.T, c *cluster) {
 		h := c.hosts[0]
 		for round := range 3 {
-			begin := time.Now()
+			start := time.Now()
 			c.start(h)
 			for !h.node.IsLeader() {
 				time.Sleep(time.Millisecond)
 			}
-			if d := time.Since(begin); d > 50*time.Millisecond {
-				t.Errorf("round %d: leader after %v, want at once", round, d)
+			if d := time.Since(start); d > 50*time.Millisecond {
+				t.Errorf("round %d: elected after %v, want no delay", round, d)
 			}
 			a := c.author(byte(10 + round))
 			for _, s := range texts("x", 5) {
 				c.propose(a, textBody(s, 1))
 			}
 			if round%2 == 0 {
-				c.crash(h) // nothing was flushed: all is replayed from the log
+				c.crash(h) // nothing was flushed, so the log is replayed
 			} else {
 				c.kill(h)
 			}
@@ -43,20 +43,20 @@ func TestSoleVoterStandsAtOnceAndRestarts(t *testing.T) {
 }
 
 func TestNotLeader(t *testing.T) {
-	bubble(t, 2, Timings{}, func(t *testing.T, c *cluster) {
-		a := grown(t, c)
-		c.eventually("the learner hears of the leader", func() bool { return !c.hosts[1].node.Leader().IsZero() })
+	runCluster(t, 2, Timings{}, func(t *testing.T, c *cluster) {
+		a := formCluster(t, c)
+		c.eventually("the learner to know the leader", func() bool { return !c.hosts[1].node.Leader().IsZero() })
 		var refused *NotLeaderError
 		_, err := c.hosts[1].node.Propose(context.Background(), a.env(a.last+1), textBody("x", 1))
 		if !errors.As(err, &refused) || refused.Leader != c.hosts[0].id {
-			t.Errorf("Propose on a learner: %v, want the leader's name", err)
+			t.Errorf("Propose on a learner: got %v, want a NotLeaderError naming the leader", err)
 		}
 	})
 }
 
-func TestThreeNodesCommitAndSurviveTheLeader(t *testing.T) {
-	bubble(t, 3, Timings{}, func(t *testing.T, c *cluster) {
-		a := grown(t, c)
+func TestLeaderFailover(t *testing.T) {
+	runCluster(t, 3, Timings{}, func(t *testing.T, c *cluster) {
+		a := formCluster(t, c)
 		want := texts("x", 40)
 		for i, s := range want {
 			if i == 20 {
@@ -69,16 +69,15 @@ func TestThreeNodesCommitAndSurviveTheLeader(t *testing.T) {
 				c.start(h)
 			}
 		}
-		c.agreeContent(want)
+		c.waitForContent(want)
 	})
 }
 
-// TestExactlyOnce: the leader dies after the entry is committed and before it
-// answers. The author asks again under the same sequence and gets the stored
-// outcome; the entry is applied once.
+// The leader crashes after committing a proposal. A retry with the same sequence number must
+// return the stored outcome and not apply the proposal again.
 func TestExactlyOnce(t *testing.T) {
-	bubble(t, 3, Timings{}, func(t *testing.T, c *cluster) {
-		a := grown(t, c)
+	runCluster(t, 3, Timings{}, func(t *testing.T, c *cluster) {
+		a := formCluster(t, c)
 		l := c.leader()
 		ctx, cancel := context.WithCancel(context.Background())
 		answered := make(chan error, 1)
@@ -102,30 +101,29 @@ func TestExactlyOnce(t *testing.T) {
 			t.Errorf("outcome %+v is not the stored one", out)
 		}
 		c.start(l)
-		c.agreeContent([]string{"once"})
+		c.waitForContent([]string{"once"})
 	})
 }
 
-// TestUnknownOutcome: a leader that is cut off cannot say what became of a proposal.
+// A partitioned leader cannot know whether a proposal will commit.
 func TestUnknownOutcome(t *testing.T) {
-	bubble(t, 3, Timings{}, func(t *testing.T, c *cluster) {
-		a := grown(t, c)
+	runCluster(t, 3, Timings{}, func(t *testing.T, c *cluster) {
+		a := formCluster(t, c)
 		l := c.leader()
 		c.disconnect(l)
 		_, err := l.node.Propose(context.Background(), a.env(a.last+1), textBody("x", 1))
 		var refused *NotLeaderError
 		if !errors.Is(err, ErrUnknown) && !errors.As(err, &refused) {
-			t.Errorf("Propose on a leader that was cut off: %v, want ErrUnknown", err)
+			t.Errorf("Propose on a partitioned leader: got %v, want ErrUnknown", err)
 		}
 		c.propose(a, textBody("x", 1))
 		c.reconnect(l)
-		c.agreeContent([]string{"x"})
+		c.waitForContent([]string{"x"})
 	})
 }
 
-// The author hears why: the state machine's own reason.
-func TestRefusalsKeepTheirReason(t *testing.T) {
-	bubble(t, 1, Timings{}, func(t *testing.T, c *cluster) {
+func TestProposeReturnsRefusalReason(t *testing.T) {
+	runCluster(t, 1, Timings{}, func(t *testing.T, c *cluster) {
 		c.startAll()
 		a := c.author(1)
 		ctx := context.Background()
@@ -144,15 +142,14 @@ func TestRefusalsKeepTheirReason(t *testing.T) {
 		b.last = a.last
 		refused(2, "x", meta.ReasonFenced)
 		c.propose(b, textBody("two", 1))
-		c.agreeContent([]string{"one", "two"})
+		c.waitForContent([]string{"one", "two"})
 	})
 }
 
-// TestReplayAfterCrashWithoutFlush drops everything that the store had not flushed,
-// on all nodes at once: the log replays it.
+// All nodes crash at once and lose their unflushed state. They must recover it from the log.
 func TestReplayAfterCrashWithoutFlush(t *testing.T) {
-	bubble(t, 3, Timings{}, func(t *testing.T, c *cluster) {
-		a := grown(t, c)
+	runCluster(t, 3, Timings{}, func(t *testing.T, c *cluster) {
+		a := formCluster(t, c)
 		want := texts("x", 30)
 		for i, s := range want {
 			if i == 10 {
@@ -164,7 +161,7 @@ func TestReplayAfterCrashWithoutFlush(t *testing.T) {
 			}
 			c.propose(a, textBody(s, 1))
 		}
-		c.agreeContent(want)
+		c.waitForContent(want)
 		for _, h := range c.hosts {
 			c.crash(h)
 		}
@@ -173,7 +170,7 @@ func TestReplayAfterCrashWithoutFlush(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got := len(content(h)); got >= 30 {
-				t.Errorf("the crash lost nothing: the test shows nothing")
+				t.Errorf("test setup: the crash lost no state")
 			}
 			if err := errors.Join(h.node.Close(), h.store.Close()); err != nil {
 				t.Fatal(err)
@@ -181,21 +178,19 @@ func TestReplayAfterCrashWithoutFlush(t *testing.T) {
 			h.node = nil
 		}
 		c.startAll()
-		c.agreeContent(want)
+		c.waitForContent(want)
 	})
 }
 
-// TestKnownCommitsNeedNoLeader: what a node knew to be committed is in its state
-// right after a crash that lost everything unflushed, with nobody else there; and
-// the rest comes when the others are back.
-func TestKnownCommitsNeedNoLeader(t *testing.T) {
-	bubble(t, 3, Timings{}, func(t *testing.T, c *cluster) {
-		a := grown(t, c)
+// After a crash, Open replays the log up to Options.Committed even if no other node is running.
+func TestOpenReplaysCommittedEntries(t *testing.T) {
+	runCluster(t, 3, Timings{}, func(t *testing.T, c *cluster) {
+		a := formCluster(t, c)
 		want := texts("x", 100) // several batches
 		for _, s := range want {
 			c.propose(a, textBody(s, 1))
 		}
-		c.agreeContent(want)
+		c.waitForContent(want)
 		h := c.hosts[2]
 		known := h.m.AppliedIndex()
 		for _, h := range c.hosts {
@@ -218,21 +213,21 @@ func TestKnownCommitsNeedNoLeader(t *testing.T) {
 			h.node = nil
 		}
 		c.startAll()
-		c.agreeContent(want)
+		c.waitForContent(want)
 	})
 }
 
-// TestNudge: a follower learns of a commit within a few milliseconds of virtual
-// time although CommitTimeout is a second, and the nudge stops by itself.
+// Followers learn of a commit within milliseconds of virtual time although Timings.Commit is
+// one second. Nudging adds no log entries.
 func TestNudge(t *testing.T) {
 	for _, nudge := range []time.Duration{0, -1} {
-		bubble(t, 3, Timings{Nudge: nudge}, func(t *testing.T, c *cluster) {
-			a := grown(t, c)
+		runCluster(t, 3, Timings{Nudge: nudge}, func(t *testing.T, c *cluster) {
+			a := formCluster(t, c)
 			time.Sleep(5 * time.Second)
 			l := c.leader()
 			time.Sleep(5 * time.Second)
 			before := l.node.Status().LastIndex
-			begin := time.Now()
+			start := time.Now()
 			if _, err := l.node.Propose(context.Background(), a.env(a.last+1), textBody("x", 1)); err != nil {
 				t.Fatal(err)
 			}
@@ -241,17 +236,17 @@ func TestNudge(t *testing.T) {
 					time.Sleep(100 * time.Microsecond)
 				}
 			}
-			late := time.Since(begin)
+			late := time.Since(start)
 			if nudge == 0 && late > 5*time.Millisecond {
-				t.Errorf("followers heard after %v, want a few ms", late)
+				t.Errorf("followers applied the commit after %v, want a few ms", late)
 			}
 			if nudge < 0 && late < 50*time.Millisecond {
-				t.Errorf("without the nudge followers heard after %v: the test shows nothing", late)
+				t.Errorf("test setup: followers applied the commit after only %v without a nudge", late)
 			}
 			time.Sleep(time.Second)
 			index := l.node.Status().LastIndex
 			if index != before+1 {
-				t.Errorf("a change made %d log entries, want 1", index-before)
+				t.Errorf("one proposal appended %d log entries, want 1", index-before)
 			}
 			time.Sleep(time.Minute)
 			if again := l.node.Status().LastIndex; again != index {
@@ -261,18 +256,18 @@ func TestNudge(t *testing.T) {
 	}
 }
 
-// TestNudgeBehindAnEmptyEntry: an empty entry that was appended while a commit was in
-// flight tells nobody of that commit, whether the two are applied together or not.
-func TestNudgeBehindAnEmptyEntry(t *testing.T) {
-	bubble(t, 3, Timings{}, func(t *testing.T, c *cluster) {
-		a := grown(t, c)
+// An empty entry appended while a proposal is in flight does not carry that proposal's commit
+// index, so a nudge is still needed.
+func TestNudgeAfterEmptyEntry(t *testing.T) {
+	runCluster(t, 3, Timings{}, func(t *testing.T, c *cluster) {
+		a := formCluster(t, c)
 		l := c.leader()
 		time.Sleep(5 * time.Second)
 		entries, err := l.node.m.LogEntries(a.env(a.last+1), textBody("x", 1), time.Now())
 		if err != nil {
 			t.Fatal(err)
 		}
-		begin := time.Now()
+		start := time.Now()
 		if _, err := l.node.append(context.Background(), entries[0], false); err != nil {
 			t.Fatal(err)
 		}
@@ -282,26 +277,26 @@ func TestNudgeBehindAnEmptyEntry(t *testing.T) {
 				time.Sleep(100 * time.Microsecond)
 			}
 		}
-		if late := time.Since(begin); late > 10*time.Millisecond {
-			t.Errorf("followers heard after %v, want a few ms", late)
+		if late := time.Since(start); late > 10*time.Millisecond {
+			t.Errorf("followers applied the commit after %v, want a few ms", late)
 		}
 	})
 }
 
-func TestNudging(t *testing.T) {
+func TestNudgeState(t *testing.T) {
 	type step struct {
-		wanted, last, applied uint64 // what a batch brought; the log and what is applied when the time has come
+		wanted, last, applied uint64 // arguments to applied and due
 		arm, due              bool
 	}
 	for name, steps := range map[string][]step{
-		"one commit":            {{5, 5, 5, true, true}, {0, 6, 6, false, false}},
-		"an empty one with it":  {{5, 6, 6, true, true}, {0, 7, 7, false, false}},
-		"an empty one after it": {{5, 6, 5, true, false}, {0, 6, 6, true, true}, {0, 7, 7, false, false}},
-		"a commit after it":     {{5, 6, 5, true, false}, {6, 6, 6, true, true}, {0, 7, 7, false, false}},
-		"one behind the nudge":  {{5, 5, 5, true, true}, {7, 7, 7, true, true}, {0, 8, 8, false, false}},
-		"none":                  {{0, 5, 5, false, false}},
+		"one commit":                    {{5, 5, 5, true, true}, {0, 6, 6, false, false}},
+		"empty entry in the same batch": {{5, 6, 6, true, true}, {0, 7, 7, false, false}},
+		"empty entry in the next batch": {{5, 6, 5, true, false}, {0, 6, 6, true, true}, {0, 7, 7, false, false}},
+		"commit in the next batch":      {{5, 6, 5, true, false}, {6, 6, 6, true, true}, {0, 7, 7, false, false}},
+		"commit after the nudge":        {{5, 5, 5, true, true}, {7, 7, 7, true, true}, {0, 8, 8, false, false}},
+		"none":                          {{0, 5, 5, false, false}},
 	} {
-		var n nudging
+		var n nudgeState
 		for i, s := range steps {
 			if arm := n.applied(s.wanted); arm != s.arm {
 				t.Errorf("%s: step %d: armed %v", name, i, arm)
@@ -313,9 +308,9 @@ func TestNudging(t *testing.T) {
 	}
 }
 
-func TestBarrierAndAppliedReached(t *testing.T) {
-	bubble(t, 3, Timings{}, func(t *testing.T, c *cluster) {
-		a := grown(t, c)
+func TestWaitApplied(t *testing.T) {
+	runCluster(t, 3, Timings{}, func(t *testing.T, c *cluster) {
+		a := formCluster(t, c)
 		c.propose(a, textBody("x", 1))
 		l := c.leader()
 		index := l.node.AppliedIndex()
@@ -334,10 +329,9 @@ func TestBarrierAndAppliedReached(t *testing.T) {
 	})
 }
 
-// TestMachineFailureStopsTheNode: an entry that the machine cannot apply stops the
-// node with the machine's error; nothing after it is applied.
+// An apply error must stop the node without advancing the applied index.
 func TestMachineFailureStopsTheNode(t *testing.T) {
-	bubble(t, 1, Timings{}, func(t *testing.T, c *cluster) {
+	runCluster(t, 1, Timings{}, func(t *testing.T, c *cluster) {
 		c.startAll()
 		a := c.author(1)
 		h := c.hosts[0]
@@ -346,12 +340,12 @@ func TestMachineFailureStopsTheNode(t *testing.T) {
 		if _, err := h.node.Propose(context.Background(), a.env(1), textBody("x", 1)); !errors.Is(err, ErrUnknown) {
 			t.Errorf("Propose: %v, want ErrUnknown", err)
 		}
-		if err := <-h.ran; err == nil {
+		if err := <-h.runErr; err == nil {
 			t.Error("Run returned nil after the machine failed")
 		}
 		if got := h.m.AppliedIndex(); got != before {
 			t.Errorf("applied %d after the failure at %d", got, before+1)
 		}
-		h.ran <- nil // for kill
+		h.runErr <- nil // kill expects a result
 	})
 }

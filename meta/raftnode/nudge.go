@@ -10,42 +10,41 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// nudging decides whether followers have to be told of commits by an entry of its
-// own. Not safe for concurrent use.
-type nudging struct {
-	// wanted is the highest index applied that followers wait for; told is the
-	// applied index that our newest message carries, or a later one.
-	wanted, told uint64
+// nudgeState decides when followers need to be sent the commit index. It is not safe for
+// concurrent use.
+type nudgeState struct {
+	// wanted is the highest applied index that followers need to learn about. sent is the
+	// applied index at the last nudge.
+	wanted, sent uint64
 }
 
-// applied notes what was applied, and reports whether followers may have to be told.
-func (n *nudging) applied(wanted uint64) bool {
+// applied records an applied index and reports whether a nudge may be needed.
+func (n *nudgeState) applied(wanted uint64) bool {
 	n.wanted = max(n.wanted, wanted)
-	return n.wanted > n.told
+	return n.wanted > n.sent
 }
 
-// due reports whether followers must be told now. While something is in flight it
-// is not: when that is applied the question comes again. What matters is not that
-// some entry follows the wanted one, for it may have been sent before the wanted one
-// was committed: it is what the last entry sent could know.
-func (n *nudging) due(last, applied uint64) bool {
-	if n.wanted <= n.told || last != applied {
+// due reports whether to nudge now, and if so records the nudge. It returns false while entries
+// are in flight, and is called again once they are applied. A later entry does not make the
+// nudge unnecessary, because it may have been sent before the wanted entry committed.
+func (n *nudgeState) due(last, applied uint64) bool {
+	if n.wanted <= n.sent || last != applied {
 		return false
 	}
-	n.told = applied
+	n.sent = applied
 	return true
 }
 
-// onApplied is called after each batch of apply. wanted is the last index in it that
-// followers wait for, 0 if there is none: empty entries need no other behind them,
-// so the nudge ends with itself.
+// onApplied is called after each applied batch. wanted is the index of the last entry that is
+// not an empty command, or 0. Ignoring empty commands prevents one nudge from triggering
+// another.
 func (n *Node) onApplied(wanted uint64) {
 	n.mu.Lock()
-	close(n.moved)
-	n.moved = make(chan struct{})
+	close(n.appliedCh)
+	n.appliedCh = make(chan struct{})
 	n.mu.Unlock()
-	if n.outdated() {
-		n.snaps.wantNew()
+	if n.rulesCompactionDue() {
+		n.snaps.requestSnapshot()
 	}
 	for {
 		select {
@@ -61,26 +60,26 @@ func (n *Node) onApplied(wanted uint64) {
 	}
 }
 
-// nudge tells followers of commits at once. A follower hears of a commit with the
-// leader's next message only; when nothing has been in flight behind a commit for
-// Timings.Nudge, the leader sends one.
-func (n *Node) nudge(ctx context.Context) error {
-	if n.t.Nudge < 0 {
+// nudgeLoop reduces commit latency on followers. They learn of a commit only from the leader's
+// next message, so the leader sends one when nothing else has followed a commit for
+// Timings.Nudge.
+func (n *Node) nudgeLoop(ctx context.Context) error {
+	if n.timings.Nudge < 0 {
 		<-ctx.Done()
 		return nil
 	}
 	timer := time.NewTimer(never)
 	defer timer.Stop()
-	var state nudging
+	var state nudgeState
 	for {
 		select {
 		case wanted := <-n.nudges:
 			if state.applied(wanted) && n.IsLeader() {
-				timer.Reset(n.t.Nudge)
+				timer.Reset(n.timings.Nudge)
 			}
 		case <-timer.C:
 			if n.IsLeader() && n.hasFollowers() && state.due(n.raft.LastIndex(), n.raft.AppliedIndex()) {
-				n.tell()
+				n.sendNudge()
 			}
 		case <-ctx.Done():
 			return nil
@@ -88,11 +87,11 @@ func (n *Node) nudge(ctx context.Context) error {
 	}
 }
 
-// tell sends each follower what raft itself sends one that has heard nothing for
-// Timings.Commit: a request without entries, which carries the commit index. Where that
-// does not do, an empty entry goes out, which has to be synced on every node.
-func (n *Node) tell() {
-	req, peers := n.telling()
+// sendNudge sends each follower an AppendEntries request that has no entries and carries the
+// commit index. If that is not possible or fails, it appends an empty entry instead, which
+// costs an fsync on every node.
+func (n *Node) sendNudge() {
+	req, peers := n.prepareNudge()
 	if req == nil {
 		n.appendEmpty()
 		return
@@ -100,11 +99,11 @@ func (n *Node) tell() {
 	var once sync.Once
 	for _, p := range peers {
 		go func() {
-			defer n.told.Done()
+			defer n.nudgeWG.Done()
 			var resp raft.AppendEntriesResponse
 			err := n.trans.AppendEntries(serverID(p), serverAddress(p), req, &resp)
 			n.mu.Lock()
-			delete(n.asking, p)
+			delete(n.nudgePending, p)
 			n.mu.Unlock()
 			if err != nil || !resp.Success {
 				once.Do(n.appendEmpty)
@@ -113,13 +112,13 @@ func (n *Node) tell() {
 	}
 }
 
-// telling returns the request, and whom to send it, each counted in told; none where
-// somebody is offline or has not answered the last one yet.
+// prepareNudge returns the nudge request and its recipients, which it adds to nudgeWG. It
+// returns nil if a follower is offline or has not answered the previous nudge.
 //
-// Invariant: it is of a term in which this node was elected, and of an entry of that term
-// which this node has applied. The entry is read first: whoever has one of a term is in
-// that term or a later one, so that a leader whose term is the entry's leads in it.
-func (n *Node) telling() (*raft.AppendEntriesRequest, []id.Node) {
+// For safety, the request must refer to an applied entry from a term in which this node is the
+// leader. The entry is read before leadership and term are checked. Terms never decrease, so if
+// the term still equals the entry's, the node was leader in that term.
+func (n *Node) prepareNudge() (*raft.AppendEntriesRequest, []id.Node) {
 	var entry raft.Log
 	index := n.raft.AppliedIndex()
 	if err := n.logs.GetLog(index, &entry); err != nil || !n.IsLeader() || n.raft.CurrentTerm() != entry.Term {
@@ -128,7 +127,7 @@ func (n *Node) telling() (*raft.AppendEntriesRequest, []id.Node) {
 	var peers []id.Node
 	for _, s := range n.raft.GetConfiguration().Configuration().Servers {
 		if p := nodeOf(string(s.ID)); p != n.self {
-			if !n.o.Online(p) {
+			if !n.opts.Online(p) {
 				return nil, nil
 			}
 			peers = append(peers, p)
@@ -136,18 +135,18 @@ func (n *Node) telling() (*raft.AppendEntriesRequest, []id.Node) {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.refuse { // it ends, and waits for those that are counted
+	if n.draining { // close may already be waiting on nudgeWG
 		return nil, nil
 	}
 	for _, p := range peers {
-		if n.asking[p] {
+		if n.nudgePending[p] {
 			return nil, nil
 		}
 	}
 	for _, p := range peers {
-		n.asking[p] = true
+		n.nudgePending[p] = true
 	}
-	n.told.Add(len(peers))
+	n.nudgeWG.Add(len(peers))
 	h := n.header()
 	return &raft.AppendEntriesRequest{
 		RPCHeader: h, Term: entry.Term, PrevLogEntry: index, PrevLogTerm: entry.Term, LeaderCommitIndex: index,
@@ -156,13 +155,13 @@ func (n *Node) telling() (*raft.AppendEntriesRequest, []id.Node) {
 
 // appendEmpty appends an empty entry without waiting for its commit.
 func (n *Node) appendEmpty() {
-	if !n.enter() {
+	if !n.addInflight() {
 		return
 	}
 	future := n.raft.ApplyLog(raft.Log{}, enqueueTimeout)
 	go func() {
 		defer n.inflight.Done()
-		// It may be refused with the leadership: then there is nothing to tell.
+		// If leadership was lost, no nudge is needed.
 		_ = future.Error()
 	}()
 }

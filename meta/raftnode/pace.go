@@ -3,16 +3,16 @@ package raftnode
 import "time"
 
 const (
-	// settledLooks is how many times Timings.Manage a leader leaves the membership alone
-	// when everybody who is there is stable.
-	settledLooks = 4
-	// calmLooks is how many looks in a row have to find nothing new in the log, and nobody
-	// offline, before the leader's heartbeats go slower.
-	calmLooks = 5
-	// calmBeats is how much slower: raft sends them every tenth of its heartbeat timeout, or
-	// up to twice as late. So there are two at least in the shortest time after which a
-	// follower, whose own timeout stays as it is, would stand for election.
-	calmBeats = 2.5
+	// settledIntervals is the multiple of Timings.Manage between membership checks when all
+	// online nodes are stable.
+	settledIntervals = 4
+	// idleChecks is the number of consecutive membership checks with no new entries and no
+	// offline node after which the leader slows its heartbeats.
+	idleChecks = 5
+	// idleHeartbeatFactor multiplies an idle leader's heartbeat timeout. Raft sends heartbeats
+	// every 0.1 to 0.2 timeouts, so followers still receive at least two within their own,
+	// unchanged timeout.
+	idleHeartbeatFactor = 2.5
 )
 
 // settled reports whether all raft servers that are online are stable, and whether all
@@ -26,39 +26,39 @@ func (s situation) settled() (stable, all bool) {
 	return stable, all
 }
 
-// pace remembers how long a leader has had nothing to do.
-type pace struct {
+// idleTracker detects an idle cluster.
+type idleTracker struct {
 	applied uint64
-	looks   int
+	checks  int
 }
 
-// look notes a look at the membership, and reports whether heartbeats may go slower.
-func (p *pace) look(applied uint64, all bool) bool {
+// observe records one membership check and reports whether the cluster is idle.
+func (p *idleTracker) observe(applied uint64, all bool) bool {
 	if applied != p.applied || !all {
-		*p = pace{applied: applied}
+		*p = idleTracker{applied: applied}
 		return false
 	}
-	p.looks++
-	return p.looks >= calmLooks
+	p.checks++
+	return p.checks >= idleChecks
 }
 
-// beat sets how often heartbeats go out while this node leads. A node that does not lead
-// must have the usual timeout: it is what it waits for its leader, too.
-func (n *Node) beat(calm bool) {
-	n.reloading.Lock()
-	defer n.reloading.Unlock()
-	if calm == n.calm {
+// setIdle switches between normal and slow heartbeats. Only a leader may be idle, because a
+// follower uses the same timeout to detect a failed leader.
+func (n *Node) setIdle(idle bool) {
+	n.reloadMu.Lock()
+	defer n.reloadMu.Unlock()
+	if idle == n.idle {
 		return
 	}
-	d := n.t.Heartbeat
-	if calm {
-		d = time.Duration(calmBeats * float64(d))
+	d := n.timings.Heartbeat
+	if idle {
+		d = time.Duration(idleHeartbeatFactor * float64(d))
 	}
 	rc := n.raft.ReloadableConfig()
 	rc.HeartbeatTimeout, rc.ElectionTimeout = d, d
 	if err := n.raft.ReloadConfig(rc); err != nil {
-		n.log.Error("set the pace of heartbeats", "error", err)
+		n.log.Error("failed to change the heartbeat interval", "error", err)
 		return
 	}
-	n.calm = calm
+	n.idle = idle
 }

@@ -3,35 +3,36 @@ package raftnode
 import (
 	"testing"
 	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
-// A leader that has nothing to do sends fewer heartbeats; nobody takes it for gone, and
-// when it is gone another one leads as soon as otherwise.
-func TestCalmLeader(t *testing.T) {
+// An idle leader slows its heartbeats without causing elections or delaying failover.
+func TestIdleLeader(t *testing.T) {
 	t.Parallel()
-	bubble(t, 3, Timings{}, func(t *testing.T, c *cluster) {
-		grown(t, c)
-		calm := func(h *host) bool {
-			h.node.reloading.Lock()
-			defer h.node.reloading.Unlock()
-			return h.node.calm
+	runCluster(t, 3, Timings{}, func(t *testing.T, c *cluster) {
+		formCluster(t, c)
+		idle := func(h *host) bool {
+			h.node.reloadMu.Lock()
+			defer h.node.reloadMu.Unlock()
+			return h.node.idle
 		}
 		first := c.leader()
-		c.eventually("the leader is calm", func() bool { return calm(first) })
+		c.eventually("the leader to become idle", func() bool { return idle(first) })
 		term := first.node.raft.CurrentTerm()
-		time.Sleep(time.Hour)
+		time.Sleep(testutil.Scale(5*time.Minute, time.Hour))
 		if !first.node.IsLeader() || first.node.raft.CurrentTerm() != term {
-			t.Fatal("the leader has changed while nothing happened")
+			t.Fatal("the leader changed in an idle cluster")
 		}
 		c.disconnect(first)
 		cut := time.Now()
 		second := c.leader()
-		if d, most := time.Since(cut), 5*DefaultTimings().Heartbeat; d > most {
-			t.Errorf("another leader after %v, want it within %v", d, most)
+		if d, limit := time.Since(cut), 5*DefaultTimings().Heartbeat; d > limit {
+			t.Errorf("failover took %v, want at most %v", d, limit)
 		}
-		c.eventually("who does not lead waits as usual", func() bool { return !calm(first) })
-		if calm(second) {
-			t.Error("the new leader is calm, with one offline")
+		c.eventually("the old leader to restore its normal timeout", func() bool { return !idle(first) })
+		if idle(second) {
+			t.Error("the new leader is idle although a member is offline")
 		}
 	})
 }

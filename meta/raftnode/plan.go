@@ -192,8 +192,8 @@ func oddUpTo(n int) int {
 
 // departure says how self leaves cleanly.
 type departure struct {
-	// Heir takes the leadership over; zero if nobody can.
-	Heir id.Node
+	// Successor takes the leadership over; zero if nobody can.
+	Successor id.Node
 	// Demote lists who loses the vote, in order, self last; empty if the voters left
 	// online are a quorum as they are.
 	Demote []id.Node
@@ -219,7 +219,7 @@ func depart(self id.Node, voters []id.Node, online func(id.Node) bool) departure
 	if !votes || len(up) == 0 {
 		return departure{}
 	}
-	d := departure{Heir: up[0]}
+	d := departure{Successor: up[0]}
 	if len(up) >= len(voters)/2+1 {
 		return d
 	}

@@ -13,25 +13,25 @@ import (
 )
 
 const (
-	// maxInFlight bounds the proposals that wait for their commit at one time; more
-	// wait for a slot.
+	// maxInFlight limits the number of concurrent proposals. Further calls to Propose block.
 	maxInFlight = 128
-	// partsInFlight bounds the parts of one proposal that wait at one time: 4 MiB.
+	// partsInFlight limits the uncommitted parts of one proposal, to 4 MiB.
 	partsInFlight = 16
-	// largeBody is the size in bytes from which bodies are checked one at a time.
+	// largeBody is the size in bytes above which bodies are validated one at a time.
 	largeBody = 1 << 20
 	// enqueueTimeout bounds how long raft may take to accept an entry.
 	enqueueTimeout = 10 * time.Second
-	// drainTimeout bounds how long a node that closes waits for its proposals.
+	// drainTimeout limits how long closing waits for proposals in flight.
 	drainTimeout = time.Second
 )
 
-// ErrUnknown is returned by Propose when it cannot tell what became of the proposal:
-// the leadership was lost meanwhile, ctx ended, or not all parts came through. Ask
-// again with the same sequence: it is applied once.
+// ErrUnknown is returned by Propose if the proposal may or may not have been committed, for
+// example because leadership was lost or the context ended. It is safe to retry with the same
+// sequence number.
 var ErrUnknown = errors.New("outcome of the proposal is unknown")
 
-// NotLeaderError is returned by what only the leader can do. Nothing was appended.
+// NotLeaderError is returned when a leader-only method is called on another node. The call had
+// no effect.
 type NotLeaderError struct {
 	// Leader is the leader as far as this node knows; zero if there is none.
 	Leader id.Node
@@ -42,15 +42,15 @@ func (e *NotLeaderError) Error() string {
 	if e.Leader.IsZero() {
 		return "not the leader, and no leader is known"
 	}
-	return "not the leader: " + e.Leader.Short() + " is"
+	return "not the leader (the leader is " + e.Leader.Short() + ")"
 }
 
-// Propose appends a proposal to the log and returns its brief outcome after this node has
-// applied it. Only the leader can: others get a *NotLeaderError. An outcome of kind
-// Refused is not an error; its Reason is the state machine's, as the author needs it. Concurrent calls share log writes; those of one lane are
-// appended in the order in which they are accepted here, so a caller that wants
-// several of a lane in flight starts them one after the other. Other errors:
-// ErrUnknown, ErrStopped.
+// Propose appends a proposal to the log, waits until this node has applied it, and returns its
+// brief outcome. A Refused outcome is not an error. Errors include *NotLeaderError, ErrUnknown
+// and ErrStopped.
+//
+// Concurrent calls share log writes and are appended in the order they arrive. A caller that
+// pipelines the proposals of one lane must start them in sequence.
 func (n *Node) Propose(ctx context.Context, env meta.Envelope, body meta.Body) (meta.Outcome, error) {
 	if !n.IsLeader() {
 		return meta.Outcome{}, n.notLeader()
@@ -71,16 +71,15 @@ func (n *Node) Propose(ctx context.Context, env meta.Envelope, body meta.Body) (
 	for i, data := range entries {
 		wait := i == len(entries)-1 || i%partsInFlight == partsInFlight-1
 		if index, err = n.append(ctx, data, wait); err != nil {
-			// With an earlier part appended the command is still incomplete, so it has no
-			// effect; the answer is known unless it was the last part.
+			// Parts that were already appended have no effect without the last one.
 			return meta.Outcome{}, fmt.Errorf("propose: %w", err)
 		}
 	}
 	return n.outcome(env, body, index)
 }
 
-// entries checks a body and cuts it into entries. Checking decodes it, which takes
-// many times its size in memory, so large ones go one at a time.
+// entries validates a body and converts it to log entries. Validation takes many times the
+// body's size in memory, so large bodies are processed one at a time.
 func (n *Node) entries(ctx context.Context, env meta.Envelope, body meta.Body) ([][]byte, error) {
 	if body.Size() > largeBody {
 		select {
@@ -92,13 +91,13 @@ func (n *Node) entries(ctx context.Context, env meta.Envelope, body meta.Body) (
 			return nil, ErrStopped
 		}
 	}
-	return n.m.LogEntries(env, body, n.o.Now())
+	return n.m.LogEntries(env, body, n.opts.Now())
 }
 
-// append puts one entry into the log; with wait it returns its index after its
-// apply, else 0 at once.
+// append appends one entry. If wait is true, it waits until the entry is applied and returns
+// its index. Otherwise it returns 0 immediately.
 func (n *Node) append(ctx context.Context, data []byte, wait bool) (uint64, error) {
-	if !n.enter() {
+	if !n.addInflight() {
 		return 0, ErrStopped
 	}
 	timeout := enqueueTimeout
@@ -123,7 +122,7 @@ func (n *Node) append(ctx context.Context, data []byte, wait bool) (uint64, erro
 	select {
 	case err := <-done:
 		if err != nil {
-			return 0, n.explain(err)
+			return 0, n.translateError(err)
 		}
 		return future.Index(), nil
 	case <-ctx.Done():
@@ -133,8 +132,8 @@ func (n *Node) append(ctx context.Context, data []byte, wait bool) (uint64, erro
 	}
 }
 
-// explain turns raft's errors into this package's.
-func (n *Node) explain(err error) error {
+// translateError maps the library's errors to this package's.
+func (n *Node) translateError(err error) error {
 	switch {
 	case err == nil:
 		return nil
@@ -145,16 +144,15 @@ func (n *Node) explain(err error) error {
 	case errors.Is(err, ErrUnknown):
 		return err
 	}
-	// ErrLeadershipLost, ErrAbortedByRestore, ErrRaftShutdown, a failed log write:
-	// the entry may be committed or not.
+	// After ErrLeadershipLost, ErrAbortedByRestore, ErrRaftShutdown or a failed log write, the
+	// entry may or may not be committed.
 	return fmt.Errorf("%w: %w", ErrUnknown, err)
 }
 
 func (n *Node) notLeader() error { return &NotLeaderError{Leader: n.Leader()} }
 
-// outcome reads what became of a proposal whose entries are applied, the last one
-// at index. A refusal of the envelope has no place in the lane: only the machine's
-// result tells it.
+// outcome returns the outcome of an applied proposal whose last entry is at index. It tries
+// Result first, because session and sequence refusals are not stored.
 func (n *Node) outcome(env meta.Envelope, body meta.Body, index uint64) (meta.Outcome, error) {
 	if result, ended := n.m.Result(index); ended {
 		return result, nil
@@ -168,11 +166,11 @@ func (n *Node) outcome(env meta.Envelope, body meta.Body, index uint64) (meta.Ou
 			return out.Brief(), nil
 		}
 	}
-	return meta.Outcome{}, fmt.Errorf("%w: log entry %d ended no proposal that is remembered", ErrUnknown, index)
+	return meta.Outcome{}, fmt.Errorf("%w: no result is recorded for log entry %d", ErrUnknown, index)
 }
 
-// Barrier returns when everything that was committed before the call is applied
-// here: a read after it is linearizable. Leader only.
+// Barrier waits until everything committed before the call has been applied, so that a
+// subsequent read is linearizable. It returns *NotLeaderError unless this node is the leader.
 func (n *Node) Barrier(ctx context.Context) error {
 	if !n.IsLeader() {
 		return n.notLeader()
@@ -183,22 +181,22 @@ func (n *Node) Barrier(ctx context.Context) error {
 	return nil
 }
 
-// enter registers an entry in flight; false after close has begun.
-func (n *Node) enter() bool {
+// addInflight increments n.inflight. It reports false if the node is closing.
+func (n *Node) addInflight() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.refuse {
+	if n.draining {
 		return false
 	}
 	n.inflight.Add(1)
 	return true
 }
 
-// drain refuses new entries and waits a moment for those in flight: what raft has
-// committed but not yet applied when it ends is never answered.
+// drain rejects new entries and waits briefly for those in flight. Raft never completes the
+// future of an entry that is committed but not yet applied at shutdown.
 func (n *Node) drain() {
 	n.mu.Lock()
-	n.refuse = true
+	n.draining = true
 	n.mu.Unlock()
 	done := make(chan struct{})
 	go func() {

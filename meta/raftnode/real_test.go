@@ -11,11 +11,10 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// TestRealMachine runs the real state machine on three nodes: a cluster is founded,
-// two nodes are admitted by invites and become voters, a folder's commits survive
-// power cuts and a snapshot, and every node ends at the same revision and hash.
+// TestRealMachine runs meta.Machine on three nodes. It commits to a folder through crashes and
+// snapshots and checks that all nodes reach the same head and hash.
 func TestRealMachine(t *testing.T) {
-	bubble(t, 3, Timings{MinTrailing: 1, TrailingBytes: 1, SnapshotBytes: 8 << 10}, func(t *testing.T, c *cluster) {
+	runCluster(t, 3, Timings{MinTrailing: 1, TrailingBytes: 1, SnapshotBytes: 8 << 10}, func(t *testing.T, c *cluster) {
 		c.real = true
 		c.start(c.hosts[0])
 		a := &author{node: c.hosts[0].id, session: id.NewSession()}
@@ -76,7 +75,7 @@ func TestRealMachine(t *testing.T) {
 			}
 		}
 		var want meta.Commit
-		c.eventually("all nodes at one head", func() bool {
+		c.eventually("all nodes to reach the same head", func() bool {
 			for i, h := range c.hosts {
 				v := h.real.View()
 				head, err := v.Head(folder)

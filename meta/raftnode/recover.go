@@ -13,9 +13,9 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// Mark says how far a node's raft state is: its term, and the last log index that nothing
-// of that term can take from it. Of a node that has lost nothing it only grows, by term,
-// then by index, whatever leaders overrule and whenever the node is killed.
+// Mark is a high-water mark of a node's Raft state: its term, and the last log index that
+// cannot be overwritten within that term. It never decreases, even across crashes and leader
+// changes, unless the node has lost state.
 type Mark struct {
 	Term  uint64 `json:"term"`
 	Index uint64 `json:"index"`
@@ -24,10 +24,11 @@ type Mark struct {
 // Less reports whether m is older than o.
 func (m Mark) Less(o Mark) bool { return m.Term < o.Term || m.Term == o.Term && m.Index < o.Index }
 
-// Mark returns how far this node is now; all of it is durable.
+// Mark returns the node's current mark. The state that it covers is durable.
 func (n *Node) Mark() Mark {
 	m := Mark{Term: n.raft.CurrentTerm(), Index: n.raft.CommitIndex()}
-	// Entries of older terms may yet be overruled, those of this term not before it ends.
+	// Uncommitted entries from earlier terms can still be overwritten in this term, so they do
+	// not count.
 	var l raft.Log
 	if last := n.raft.LastIndex(); last > m.Index && n.logs.GetLog(last, &l) == nil && l.Term == m.Term {
 		m.Index = last
@@ -35,16 +36,17 @@ func (n *Node) Mark() Mark {
 	return m
 }
 
-// Held returns how far this node's raft state goes, with what may yet be overruled: no mark
-// that it ever gave is newer, unless something was lost.
+// LogEnd returns the current term and the last log index, including uncommitted entries. If it
+// is less than an earlier result of Mark, the node has lost state.
 func (n *Node) Held() Mark { return Mark{Term: n.raft.CurrentTerm(), Index: n.raft.LastIndex()} }
 
-// Recover makes this node the only member of its cluster, from all that its store, its
-// snapshots and its log hold; what only was in the log, and may or may not have been
-// committed, counts as committed. A raft state that is lost, old or damaged is made anew
-// from the store. It runs while the node does not. Options are those of Open; Stream and
-// Transport are not needed. After an error or a crash it may be done again, as long as no
-// Open came between.
+// Recover makes this node the only member of its cluster. It treats every entry in the local
+// log as committed. If the Raft state is missing, stale or corrupt, it is rebuilt from the
+// store.
+//
+// The node must not be running. o is as for Open, except that Stream and Transport are ignored.
+// After an error or a crash, Recover can be repeated as long as Open has not been called in
+// between.
 func Recover(o Options) (err error) {
 	_, o.Transport = raft.NewInmemTransport(serverAddress(o.Self))
 	n, err := newNode(o)
@@ -72,14 +74,14 @@ func (n *Node) recover() error {
 		return err
 	}
 	if applied := n.m.AppliedIndex(); first <= applied+1 && last > applied {
-		n.o.Committed = last
+		n.opts.Committed = last
 		if err := n.replayCommitted(last); err != nil {
 			return err
 		}
 	}
 	applied := n.m.AppliedIndex()
 	if applied == 0 {
-		return errors.New("this node knows nothing of its cluster yet")
+		return errors.New("this node has no cluster state to recover from")
 	}
 	term, err := n.nextTerm(last)
 	if err != nil {
@@ -89,10 +91,10 @@ func (n *Node) recover() error {
 	if err != nil {
 		return err
 	}
-	if err := n.snapshotAlone(applied, term); err != nil {
+	if err := n.snapshotAsSoleVoter(applied, term); err != nil {
 		return err
 	}
-	// The snapshot covers the log, and is durable.
+	// The snapshot is durable and covers the whole log.
 	if last > 0 {
 		if err := n.disk.DeleteRange(first, last); err != nil {
 			return fmt.Errorf("remove the old log: %w", err)
@@ -112,7 +114,7 @@ func (n *Node) logRange() (first, last uint64, err error) {
 	return first, last, err
 }
 
-// nextTerm is newer than any that this node has seen.
+// nextTerm returns a term higher than any that this node has seen.
 func (n *Node) nextTerm(last uint64) (uint64, error) {
 	term, err := n.disk.GetUint64(keyCurrentTerm)
 	if err != nil && err.Error() != "not found" {
@@ -134,9 +136,9 @@ func (n *Node) nextTerm(last uint64) (uint64, error) {
 	return max(term, l.Term) + 1, nil
 }
 
-// recoverEntry is the log entry that leaves this node alone in the membership.
+// recoverEntry returns a log entry containing the next meta.RecoverCmd.
 func (n *Node) recoverEntry() ([]byte, error) {
-	v := n.o.Machine.View()
+	v := n.opts.Machine.View()
 	c, err := v.Cluster()
 	if err = errors.Join(err, v.Close()); err != nil {
 		return nil, err
@@ -152,9 +154,8 @@ func (n *Node) recoverEntry() ([]byte, error) {
 	return entries[0], nil
 }
 
-// snapshotAlone takes a snapshot of the store whose configuration has this node as its
-// only voter.
-func (n *Node) snapshotAlone(index, term uint64) error {
+// snapshotAsSoleVoter takes a snapshot whose configuration has this node as the only voter.
+func (n *Node) snapshotAsSoleVoter(index, term uint64) error {
 	n.fsm.seen = index
 	s, err := n.fsm.Snapshot()
 	if err != nil {
@@ -169,22 +170,23 @@ func (n *Node) snapshotAlone(index, term uint64) error {
 	return s.Persist(k)
 }
 
-// Entry names a committed entry of a log by what it holds. Its term would not do: a leader that
-// comes back from an old copy gives the same index and term to something else.
+// Entry identifies a committed log entry by its content. Index and term are not enough, because
+// a leader restored from a backup can reuse both for a different entry.
 type Entry struct {
 	Index uint64    `json:"index"`
 	Hash  id.Digest `json:"hash"`
 }
 
-// lookBack is how many entries Committed looks at.
-const lookBack = 64
+// committedSearchDepth is the number of entries that Committed searches.
+const committedSearchDepth = 64
 
-// Committed returns the newest committed entry that no other log can hold by chance: one with
-// a command, which has its author's session and a time. It is zero where none is near.
+// Committed returns the newest committed entry that contains a command, or the zero Entry if
+// there is no recent one. Commands include a session ID and a timestamp, so a diverged log
+// cannot contain the same entry by chance.
 func (n *Node) Committed() (e Entry) {
 	var l raft.Log
 	last := n.committed()
-	for i := last; i > 0 && i+lookBack > last; i-- {
+	for i := last; i > 0 && i+committedSearchDepth > last; i-- {
 		if n.logs.GetLog(i, &l) != nil {
 			break
 		}
@@ -197,12 +199,12 @@ func (n *Node) Committed() (e Entry) {
 
 func (n *Node) committed() uint64 { return max(n.raft.CommitIndex(), n.m.AppliedIndex()) }
 
-// Forked reports whether another node's committed entry is known not to be in this node's
-// log, which has committed another one at its index.
-func (n *Node) Forked(theirs Entry) bool {
+// Forked reports whether this node has committed a different entry at the index of a peer's
+// committed entry. It returns false if it cannot tell.
+func (n *Node) Forked(remote Entry) bool {
 	var l raft.Log
-	if theirs.Index == 0 || theirs.Index > n.committed() || n.logs.GetLog(theirs.Index, &l) != nil {
+	if remote.Index == 0 || remote.Index > n.committed() || n.logs.GetLog(remote.Index, &l) != nil {
 		return false
 	}
-	return l.Type != raft.LogCommand || id.Sum(l.Data) != theirs.Hash
+	return l.Type != raft.LogCommand || id.Sum(l.Data) != remote.Hash
 }

@@ -10,12 +10,12 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// One of three voters goes on alone with all that it has, also where its raft state is lost,
-// and the others, which come back, are no members.
+// One of three voters recovers the cluster alone, with and without its Raft state. It must
+// preserve the metadata, and a former member that restarts must stay excluded.
 func TestRecover(t *testing.T) {
 	for _, lost := range []bool{false, true} {
 		t.Run(fmt.Sprintf("raft state lost: %v", lost), func(t *testing.T) {
-			bubble(t, 3, Timings{}, func(t *testing.T, c *cluster) {
+			runCluster(t, 3, Timings{}, func(t *testing.T, c *cluster) {
 				c.real = true
 				c.start(c.hosts[0])
 				a := &author{node: c.hosts[0].id, session: id.NewSession()}
@@ -46,7 +46,7 @@ func TestRecover(t *testing.T) {
 				do(meta.FolderCmd{Op: meta.FolderCreate, ID: id.Folder{1}, Name: "docs"})
 				last := c.hosts[2]
 				c.eventually("the folder on the last host", func() bool { return hasFolder(t, last) })
-				was := last.node.Mark()
+				prev := last.node.Mark()
 				for _, h := range c.hosts {
 					c.kill(h)
 				}
@@ -73,8 +73,8 @@ func TestRecover(t *testing.T) {
 				if !hasFolder(t, last) {
 					t.Error("the folder is gone")
 				}
-				if now := last.node.Mark(); !lost && now.Less(was) {
-					t.Errorf("mark %+v, was %+v", now, was)
+				if now := last.node.Mark(); !lost && now.Less(prev) {
+					t.Errorf("mark decreased to %+v from %+v", now, prev)
 				}
 			})
 		})

@@ -7,47 +7,49 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// strandedAfter is for how many heartbeat timeouts nobody leads before a node without a vote stands.
+// strandedAfter is the number of heartbeat timeouts without a leader after which rescueLoop
+// starts an election.
 const strandedAfter = 5
 
-// rescue stands for election while this node is needed as a leader though it has no vote.
+// rescueLoop starts an election when the cluster needs this node as leader although it has been
+// demoted.
 //
-// A change that takes a vote can be in the log of nobody but the one who loses it, as where two machines
-// are switched off together. The others, who lack that entry, need its vote, and do not get it, for its log
-// is longer; and raft's library does not let it stand. Ongaro's dissertation, section 4.2.2, does: once it has been
-// elected the entry is committed, and it steps down.
-func (n *Node) rescue(ctx context.Context) error {
+// If two machines are switched off together, the entry that demotes a node may exist only in
+// that node's log. The others still need its vote, which it denies because its log is longer,
+// and the library does not let it campaign. Section 4.2.2 of Ongaro's dissertation does: once
+// elected, the node commits the entry and steps down.
+func (n *Node) rescueLoop(ctx context.Context) error {
 	changed, cancel := n.WatchLeader()
 	defer cancel()
 	for {
 		var due <-chan time.Time
-		lost := uint64(0)
+		demotion := uint64(0)
 		if leader, _ := n.raft.LeaderWithID(); leader == "" {
-			lost = n.changeAlone()
+			demotion = n.uncommittedDemotion()
 		}
-		if lost > 0 {
-			due = time.After(strandedAfter * n.t.Heartbeat)
+		if demotion > 0 {
+			due = time.After(strandedAfter * n.timings.Heartbeat)
 		}
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
 		case <-due:
-			if !n.quorumOnline() || !n.votedBefore(lost) {
-				continue // it would only take the lead from another
+			if !n.quorumOnline() || !n.wasVoterBefore(demotion) {
+				continue // an election would only be disruptive
 			}
-			n.log.Info("nobody leads, and the others may lack what took the vote of this node: it stands for election")
+			n.log.Info("starting an election because there is no leader and this node's demotion may be uncommitted")
 			if err := n.trans.inject(ctx, n.timeoutNow()); err != nil && ctx.Err() == nil {
-				n.log.Warn("stand for election", "error", err)
+				n.log.Warn("failed to start an election", "error", err)
 			}
 		}
 	}
 }
 
-// changeAlone returns the index of the membership by which this node has no vote, where it is not known
-// to be committed, else 0.
-func (n *Node) changeAlone() uint64 {
-	if votes(n.raft.GetConfiguration().Configuration(), serverID(n.self)) {
+// uncommittedDemotion returns the index of the latest configuration if this node is not a voter
+// in it and it is not known to be committed. Otherwise it returns 0.
+func (n *Node) uncommittedDemotion() uint64 {
+	if isVoter(n.raft.GetConfiguration().Configuration(), serverID(n.self)) {
 		return 0
 	}
 	last, err := n.logs.LastIndex()
@@ -60,32 +62,32 @@ func (n *Node) changeAlone() uint64 {
 	return 0
 }
 
-// votedBefore reports whether this node had a vote by the membership before the one at index, which is
-// committed: a leader appends the next one only then.
-func (n *Node) votedBefore(index uint64) bool {
+// wasVoterBefore reports whether this node was a voter in the configuration preceding the one
+// at index. That configuration is committed, because leaders make one change at a time.
+func (n *Node) wasVoterBefore(index uint64) bool {
 	var l raft.Log
 	for i := index - 1; i > 0 && n.logs.GetLog(i, &l) == nil; i-- {
 		if l.Type == raft.LogConfiguration {
-			return votes(raft.DecodeConfiguration(l.Data), serverID(n.self))
+			return isVoter(raft.DecodeConfiguration(l.Data), serverID(n.self))
 		}
 	}
 	list, err := n.snaps.List()
-	return err == nil && len(list) > 0 && votes(list[0].Configuration, serverID(n.self))
+	return err == nil && len(list) > 0 && isVoter(list[0].Configuration, serverID(n.self))
 }
 
-// quorumOnline reports whether most voters can be reached.
+// quorumOnline reports whether a majority of the voters is online.
 func (n *Node) quorumOnline() bool {
 	all, online := 0, 0
 	for _, s := range n.raft.GetConfiguration().Configuration().Servers {
 		if s.Suffrage == raft.Voter {
 			all++
-			online += b2i(s.ID == serverID(n.self) || n.o.Online(nodeOf(string(s.ID))))
+			online += b2i(s.ID == serverID(n.self) || n.opts.Online(nodeOf(string(s.ID))))
 		}
 	}
 	return online > all/2
 }
 
-func votes(c raft.Configuration, node raft.ServerID) bool {
+func isVoter(c raft.Configuration, node raft.ServerID) bool {
 	for _, s := range c.Servers {
 		if s.ID == node {
 			return s.Suffrage == raft.Voter

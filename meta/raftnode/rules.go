@@ -8,12 +8,13 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// keyRules is where the log's own table has the number of the rules (meta.Rules) by which its entries
-// were judged; logs of before have none.
+// keyRules is the stable store key for the meta.RulesVersion under which the log was applied.
+// Old logs do not have it.
 var keyRules = []byte("LockstepRules")
 
-// readRules notes up to where other rules may have judged the log. It runs before anything is written
-// to it: one that is new gets this program's number at once.
+// readRules finds the last entry that may have been applied under a different rules version. It
+// must run before anything is written to the log, so that it can recognize a new log and mark
+// it with the current version.
 func (n *Node) readRules() error {
 	if rules, err := n.disk.GetUint64(keyRules); err == nil && rules == meta.Rules {
 		return nil
@@ -22,54 +23,57 @@ func (n *Node) readRules() error {
 	if err != nil {
 		return err
 	}
-	n.had = max(last, n.snaps.newest())
-	if n.had == 0 {
+	n.startupIndex = max(last, n.snaps.newest())
+	if n.startupIndex == 0 {
 		return n.writeRules()
 	}
-	judged := n.had
-	for judged > first { // back over what only moves the index: members that stopped earlier may lack it
+	lastOld := n.startupIndex
+	for lastOld > first { // skip trailing no-ops, which members that stopped earlier may be missing
 		var l raft.Log
-		if err := n.disk.GetLog(judged, &l); err != nil || l.Type == raft.LogCommand && len(l.Data) > 0 {
+		if err := n.disk.GetLog(lastOld, &l); err != nil || l.Type == raft.LogCommand && len(l.Data) > 0 {
 			break
 		}
-		judged--
+		lastOld--
 	}
-	n.judged.Store(judged)
+	n.oldRulesIndex.Store(lastOld)
 	return nil
 }
 
 func (n *Node) writeRules() error {
 	if err := n.disk.SetUint64(keyRules, meta.Rules); err != nil {
-		return fmt.Errorf("write the number of the rules: %w", err)
+		return fmt.Errorf("store the rules version: %w", err)
 	}
 	return nil
 }
 
-// outdated reports whether the log is to lose entries that other rules have judged: as soon as all that it
-// had at the start is applied, and a newer one.
-func (n *Node) outdated() bool { return n.judged.Load() > 0 && n.m.AppliedIndex() > n.had }
+// rulesCompactionDue reports whether the log has entries from another rules version and the
+// node has applied an entry that is newer than all those present at startup.
+func (n *Node) rulesCompactionDue() bool {
+	return n.oldRulesIndex.Load() > 0 && n.m.AppliedIndex() > n.startupIndex
+}
 
-// dropJudged removes from the log what other rules have judged, once a snapshot has it. A new member
-// would judge it by this program's, and have another history than all others.
-func (n *Node) dropJudged() error {
-	judged := n.judged.Load()
-	if !n.outdated() || n.snaps.newest() <= judged {
+// compactOldRules deletes the entries applied under another rules version once a snapshot
+// covers them. A new member would apply them under the current rules and diverge.
+func (n *Node) compactOldRules() error {
+	lastOld := n.oldRulesIndex.Load()
+	if !n.rulesCompactionDue() || n.snaps.newest() <= lastOld {
 		return nil
 	}
 	first, _, err := n.logRange()
 	if err != nil {
 		return err
 	}
-	// The last of them stays, for members that have all of them. Nobody is sent it.
-	if first > 0 && first < judged {
-		if err := n.logs.DeleteRange(first, judged); err != nil {
-			return fmt.Errorf("remove what other rules have judged: %w", err)
+	// DeleteRange leaves the last entry as a match point for up-to-date members. It is never
+	// sent.
+	if first > 0 && first < lastOld {
+		if err := n.logs.DeleteRange(first, lastOld); err != nil {
+			return fmt.Errorf("compact log entries from another rules version: %w", err)
 		}
 	}
-	if err := n.writeRules(); err != nil { // only now: after a crash before, it is done again
+	if err := n.writeRules(); err != nil { // last, so that the compaction is repeated after a crash
 		return err
 	}
-	n.judged.Store(0)
-	n.log.Info("the log begins anew, for the rules have changed", "after", judged)
+	n.oldRulesIndex.Store(0)
+	n.log.Info("compacted the raft log because the conflict rules changed", "after", lastOld)
 	return nil
 }

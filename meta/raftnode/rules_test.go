@@ -7,16 +7,17 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// After an update with other rules the log has no entry that the old ones have judged: a new member
-// gets the state, and those that had all of them need none. With the same rules all stays as it is.
-func TestOtherRulesBeginTheLogAnew(t *testing.T) {
+// After an upgrade that changes the rules version, old entries are compacted. A new member then
+// needs a snapshot, but up-to-date members do not. If the version is the same, the log is left
+// alone.
+func TestRulesChangeCompactsLog(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
-		rules uint64 // 0: of before they had a number
+		rules uint64 // 0 for a log that predates the version key
 		anew  bool
-	}{{"the same", meta.Rules, false}, {"of before", 0, true}, {"others", meta.Rules + 1, true}} {
+	}{{"same version", meta.Rules, false}, {"no version", 0, true}, {"different version", meta.Rules + 1, true}} {
 		t.Run(tt.name, func(t *testing.T) {
-			bubble(t, 4, Timings{}, func(t *testing.T, c *cluster) {
+			runCluster(t, 4, Timings{}, func(t *testing.T, c *cluster) {
 				old, late := c.hosts[:3], c.hosts[3]
 				for _, h := range old {
 					c.start(h)
@@ -28,28 +29,28 @@ func TestOtherRulesBeginTheLogAnew(t *testing.T) {
 				for _, s := range want {
 					c.propose(a, textBody(s, 1))
 				}
-				c.agreeContent(want)
-				judged := old[0].node.Committed().Index
+				c.waitForContent(want)
+				lastOld := old[0].node.Committed().Index
 				for _, h := range old {
 					c.shutdown(h)
 					if err := h.log.SetUint64(keyRules, tt.rules); err != nil {
 						t.Fatal(err)
 					}
 				}
-				// The last to stop has written alone after the others, and is the first back.
+				// The node that stopped last is the sole voter, so it restarts first.
 				check := func(h *host) {
 					t.Helper()
 					synctest.Wait()
 					first, _ := h.log.FirstIndex()
 					rules, _ := h.log.GetUint64(keyRules)
-					anew := first == judged && h.node.snaps.newest() > judged
+					anew := first == lastOld && h.node.snaps.newest() > lastOld
 					if anew != tt.anew || !anew && first != 1 || rules != meta.Rules {
-						t.Errorf("the log begins at %d, entries up to %d are old; newest snapshot %d, rules %d", first, judged, h.node.snaps.newest(), rules)
+						t.Errorf("log starts at %d; last old entry %d, newest snapshot %d, rules version %d", first, lastOld, h.node.snaps.newest(), rules)
 					}
 					if h.node.fsm.restored.Load() != 0 {
-						t.Error("a member that had everything got a snapshot")
+						t.Error("an up-to-date member was sent a snapshot")
 					}
-					c.noGap(h)
+					c.checkNoGap(h)
 				}
 				c.start(old[2])
 				c.leader()
@@ -58,19 +59,19 @@ func TestOtherRulesBeginTheLogAnew(t *testing.T) {
 				c.start(old[1])
 				want = append(want, "after")
 				c.propose(a, textBody("after", 1))
-				c.agreeContent(want)
+				c.waitForContent(want)
 				for _, h := range old {
 					check(h)
 				}
 				c.start(late)
 				c.admit(a, late)
-				c.agreeContent(want)
+				c.waitForContent(want)
 				if got := late.node.fsm.restored.Load() != 0; got != tt.anew {
 					t.Errorf("the new member got a snapshot: %v", got)
 				}
 				c.crash(old[0])
 				c.start(old[0])
-				c.agreeContent(want)
+				c.waitForContent(want)
 			})
 		})
 	}

@@ -14,20 +14,20 @@ import (
 // salvageBatch is how many entries are copied at once.
 const salvageBatch = 64
 
-// salvage sets a damaged log aside and makes a new one with what is sound before the first
-// damage: for a node that goes on alone, and has nobody to ask. Never for one that votes with
-// others, since it may have acknowledged what comes after.
+// salvage quarantines a corrupt log and copies the entries before the first corrupt one to a
+// new log. Only Recover may use it. A node that remains in a cluster may have acknowledged the
+// entries that are lost.
 func salvage(dir string, log *slog.Logger) error {
 	path := filepath.Join(dir, "log")
-	aside := path + "." + damagedPrefix + time.Now().UTC().Format("20060102T150405.000Z")
-	sound := checkBolt(path, log) == nil
-	if err := os.Rename(path, aside); err != nil {
-		return fmt.Errorf("set the damaged log aside: %w", err)
+	quarantined := path + "." + quarantinePrefix + time.Now().UTC().Format("20060102T150405.000Z")
+	intact := checkBolt(path, log) == nil
+	if err := os.Rename(path, quarantined); err != nil {
+		return fmt.Errorf("quarantine the corrupt log: %w", err)
 	}
-	if !sound {
-		return nil // nothing can be read of it
+	if !intact {
+		return nil // the file cannot be opened safely
 	}
-	from, err := openLog(aside)
+	from, err := openLog(quarantined)
 	if err != nil {
 		return err
 	}
@@ -35,11 +35,11 @@ func salvage(dir string, log *slog.Logger) error {
 	if err != nil {
 		return errors.Join(err, from.Close())
 	}
-	return errors.Join(copySound(from, to), from.Close(), to.Close())
+	return errors.Join(copyIntact(from, to), from.Close(), to.Close())
 }
 
-// copySound copies entries until one cannot be read.
-func copySound(from, to LogBackend) error {
+// copyIntact copies the term and all entries up to the first unreadable one.
+func copyIntact(from, to LogBackend) error {
 	if term, err := from.GetUint64(keyCurrentTerm); err == nil {
 		if err := to.SetUint64(keyCurrentTerm, term); err != nil {
 			return err

@@ -6,9 +6,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// checkRequest says why raft must not see a request: what is refused here ends the process
-// there, some of it only after it is in the log, and then at every start. Honest nodes
-// send none of it.
+// checkRequest rejects malformed requests that would make the library panic. Some would be
+// written to the log first and then cause a panic at every start.
 func checkRequest(command any) error {
 	switch r := command.(type) {
 	case *raft.AppendEntriesRequest:
@@ -25,8 +24,8 @@ func checkRequest(command any) error {
 	return nil
 }
 
-// checkEntry is for the entry that belongs at index: a gap in the log is found only when
-// the entries around it are committed.
+// checkEntry validates the entry expected at index. The library would notice a gap only when it
+// applied the surrounding entries.
 func checkEntry(e *raft.Log, index uint64) error {
 	switch {
 	case e == nil:
@@ -41,7 +40,7 @@ func checkEntry(e *raft.Log, index uint64) error {
 	return nil
 }
 
-// checkConfiguration reports what raft.DecodeConfiguration panics on.
+// checkConfiguration returns an error if raft.DecodeConfiguration would panic on b.
 func checkConfiguration(b []byte) (err error) {
 	defer func() {
 		if r := recover(); r != nil {

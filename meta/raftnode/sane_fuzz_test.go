@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// FuzzRequests: what raft's transport decodes of any bytes is refused, or can be given to raft:
-// no entry is missing, and every configuration can be read.
+// FuzzRequests checks that every request accepted by checkRequest has contiguous entries and
+// decodable configurations.
 func FuzzRequests(f *testing.F) {
 	add := func(v any) {
 		var b bytes.Buffer
@@ -29,10 +29,10 @@ func FuzzRequests(f *testing.F) {
 		decode := func(v any) bool { return codec.NewDecoder(bytes.NewReader(b), &codec.MsgpackHandle{}).Decode(v) == nil }
 		var a raft.AppendEntriesRequest
 		if decode(&a) && checkRequest(&a) == nil {
-			a = *covered(&a, newMemLog(), oneSnapshot{at: 5})
+			a = *skipCompacted(&a, newMemLog(), oneSnapshot{at: 5})
 			before := a.PrevLogEntry
 			if before == 0 && len(a.Entries) > 0 && a.Entries[0].Index == 6 {
-				before = 5 // what the snapshot has is not compared
+				before = 5 // skipCompacted clears PrevLogEntry at the snapshot boundary
 			}
 			for i, e := range a.Entries {
 				if e.Index != before+1+uint64(i) {

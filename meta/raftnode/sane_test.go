@@ -14,11 +14,10 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
-// TestBadRequests: a member that sends what raft panics on is refused, and nothing of it is in
-// the log, where it would end the process at every start.
+// Requests that would panic the library must be rejected before they reach the log.
 func TestBadRequests(t *testing.T) {
 	t.Parallel()
-	b := &book{addr: map[raft.ServerAddress]string{}}
+	b := &addressBook{addr: map[raft.ServerAddress]string{}}
 	self, other := id.Node{1}, id.Node{2}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -34,7 +33,7 @@ func TestBadRequests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// It is in no cluster yet, as one that joins: whoever speaks first may lead it.
+	// Like a joining node, this one has no configuration and accepts any leader.
 	n, err := Open(Options{
 		Dir: filepath.Join(dir, "raft"), Self: self, Store: st, Stream: &tcpStream{l, b},
 		Online: func(id.Node) bool { return true }, machine: m, Log: testLog(),
@@ -45,12 +44,12 @@ func TestBadRequests(t *testing.T) {
 	ran := make(chan error, 1)
 	go func() { ran <- n.Run(context.Background()) }()
 
-	theirs, err := net.Listen("tcp", "127.0.0.1:0")
+	remote, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	from := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: &tcpStream{theirs, b}, MaxPool: 1, Timeout: 20 * time.Second,
+		Stream: &tcpStream{remote, b}, MaxPool: 1, Timeout: 20 * time.Second,
 		Logger: newRaftLogger(testLog()), MsgpackUseNewTimeFormat: true,
 	})
 	head := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(serverID(other)), Addr: []byte(serverAddress(other))}
@@ -78,9 +77,9 @@ func TestBadRequests(t *testing.T) {
 		t.Errorf("snapshot: %v", err)
 	}
 	if last, err := n.logs.LastIndex(); last != 0 || err != nil {
-		t.Errorf("the log goes to %d, %v", last, err)
+		t.Errorf("LastIndex() = %d, %v; want an empty log", last, err)
 	}
-	// What honest leaders send still counts.
+	// A valid request still succeeds.
 	good := entries(0, &raft.Log{Index: 1, Term: 9, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(raft.Configuration{
 		Servers: []raft.Server{{ID: serverID(other), Address: serverAddress(other)}, {ID: serverID(self), Address: serverAddress(self)}},
 	})}, &raft.Log{Index: 2, Term: 9, Type: raft.LogNoop})

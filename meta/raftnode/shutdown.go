@@ -12,34 +12,36 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// pollState is how often a state of raft's is looked at that it does not announce.
+// pollState is the interval for polling Raft's leadership state.
 const pollState = 2 * time.Millisecond
 
-// Shutdown leaves cleanly and stops: a leader hands over to an online voter; if the
-// voters left online would be no quorum, the voters first shrink to an odd number
-// of online ones, one committed change at a time. What cannot be done before ctx
-// ends is left undone: stopping is always safe. The error tells what was not done.
+// Shutdown stops the node gracefully. A leader transfers leadership to an online voter. If the
+// remaining online voters would not form a quorum, the voter set is first reduced to an odd
+// number of online nodes.
+//
+// If ctx ends first, Shutdown stops the node anyway, which is always safe, and returns an error
+// for the unfinished step.
 func (n *Node) Shutdown(ctx context.Context) error {
 	n.leaving.Store(true)
-	err := n.lastChange(ctx)
+	err := n.waitForChange(ctx)
 	if err == nil {
 		err = n.depart(ctx)
 	}
 	if err != nil {
-		err = fmt.Errorf("leave the cluster: %w", err)
+		err = fmt.Errorf("hand over before shutdown: %w", err)
 	}
 	return errors.Join(err, n.Close())
 }
 
-// lastChange waits for the membership change that is under way; the manager, which
-// sees that this node is leaving, makes no other.
-func (n *Node) lastChange(ctx context.Context) error {
+// waitForChange waits for the membership change in progress, if any. No new one starts once
+// n.leaving is set.
+func (n *Node) waitForChange(ctx context.Context) error {
 	select {
 	case n.change <- struct{}{}:
 		<-n.change
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("a change of the membership is under way: %w", context.Cause(ctx))
+		return fmt.Errorf("wait for a membership change: %w", context.Cause(ctx))
 	}
 }
 
@@ -68,39 +70,38 @@ func (n *Node) depart(ctx context.Context) error {
 	answers := n.answering(ctx, others)
 	d := depart(n.self, voters, func(node id.Node) bool { return answers[node] })
 	switch {
-	case d.Heir.IsZero():
+	case d.Successor.IsZero():
 		return nil
 	case len(d.Demote) == 0:
 		return n.handOver(ctx, voters)
 	}
-	if err := n.lead(ctx); err != nil {
+	if err := n.becomeLeader(ctx); err != nil {
 		return err
 	}
 	for _, node := range d.Demote {
 		err := n.execute(ctx, step{stepDemote, node})
-		// Raft may answer the last one, which takes the leader's own vote, with the
-		// loss of the leadership that it causes.
+		// Demoting the leader itself can succeed and still return ErrLeadershipLost.
 		if err != nil && !(node == n.self && errors.Is(err, raft.ErrLeadershipLost)) {
-			return fmt.Errorf("take the vote of %s: %w", node.Short(), err)
+			return fmt.Errorf("demote voter %s: %w", node.Short(), err)
 		}
 		n.log.Info("membership changed", "step", stepDemote.String(), "node", node)
 	}
-	return n.callUp(d.Heir)
+	return n.promptElection(d.Successor)
 }
 
-// handOver transfers the leadership to an online voter, if this node has it.
+// handOver transfers leadership to an online voter if this node is the leader.
 func (n *Node) handOver(ctx context.Context, voters []id.Node) error {
 	var errs []error
 	for _, node := range voters {
 		if !n.IsLeader() {
 			return nil
 		}
-		if node == n.self || !n.o.Online(node) {
+		if node == n.self || !n.opts.Online(node) {
 			continue
 		}
 		err := n.execute(ctx, step{stepTransfer, node})
 		if err == nil || !n.IsLeader() {
-			n.log.Info("leadership handed over", "node", node)
+			n.log.Info("leadership transferred", "node", node)
 			return nil
 		}
 		errs = append(errs, err)
@@ -108,38 +109,37 @@ func (n *Node) handOver(ctx context.Context, voters []id.Node) error {
 	return errors.Join(errs...)
 }
 
-// lead makes this voter the leader, for only the leader can change the membership:
-// it hands itself the message with which a leader hands over. The others vote for
-// it if its log is as new as theirs.
-func (n *Node) lead(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, 2*n.t.Heartbeat, errors.New("not elected in time"))
+// becomeLeader starts an election by sending this node a TimeoutNow request, and waits to win
+// it. Only a leader can change the membership.
+func (n *Node) becomeLeader(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, 2*n.timings.Heartbeat, errors.New("election timed out"))
 	defer cancel()
 	tick := time.NewTicker(pollState)
 	defer tick.Stop()
 	for asked := false; !n.IsLeader(); {
 		if !asked {
 			if err := n.trans.inject(ctx, n.timeoutNow()); err != nil {
-				return fmt.Errorf("stand for election: %w", err)
+				return fmt.Errorf("become leader: %w", err)
 			}
 			asked = true
 		}
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return fmt.Errorf("stand for election: %w", context.Cause(ctx))
+			return fmt.Errorf("become leader: %w", context.Cause(ctx))
 		}
 	}
 	return nil
 }
 
-// callUp tells the voter that stays to stand now; it would only after a heartbeat
-// timeout, for nobody leads any more.
-func (n *Node) callUp(heir id.Node) error {
+// promptElection asks a remaining voter to start an election without waiting for a heartbeat
+// timeout.
+func (n *Node) promptElection(successor id.Node) error {
 	var resp raft.TimeoutNowResponse
-	err := n.trans.TimeoutNow(serverID(heir), serverAddress(heir), n.timeoutNow(), &resp)
+	err := n.trans.TimeoutNow(serverID(successor), serverAddress(successor), n.timeoutNow(), &resp)
 	if err != nil {
-		// It stands by itself a little later.
-		n.log.Warn("call the next leader up", "node", heir, "error", err)
+		// The successor will start an election on its own after the timeout.
+		n.log.Warn("failed to ask the next leader to start an election", "node", successor, "error", err)
 	}
 	return nil
 }
@@ -148,7 +148,7 @@ func (n *Node) timeoutNow() *raft.TimeoutNowRequest {
 	return &raft.TimeoutNowRequest{RPCHeader: n.header()}
 }
 
-// header is that of the node's own requests.
+// header returns the header for requests that this package sends directly.
 func (n *Node) header() raft.RPCHeader {
 	return raft.RPCHeader{
 		ProtocolVersion: raft.ProtocolVersionMax,
@@ -157,7 +157,8 @@ func (n *Node) header() raft.RPCHeader {
 	}
 }
 
-// TransferLeadership hands the leadership to node. Leader only.
+// TransferLeadership transfers leadership to node. It returns *NotLeaderError unless this node
+// is the leader.
 func (n *Node) TransferLeadership(ctx context.Context, node id.Node) error {
 	if !n.IsLeader() {
 		return n.notLeader()

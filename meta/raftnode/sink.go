@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -9,15 +10,15 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// sink receives one snapshot: a stream from the leader (Write) or this node's own
-// checkpoint (adopt). It is used by one goroutine.
+// sink implements raft.SnapshotSink. It builds a snapshot from the leader's stream (Write) or
+// from a local checkpoint (adopt). It is not safe for concurrent use.
 type sink struct {
-	s    *snapshots
+	s    *snapshotStore
 	name string
 	temp string
 	m    *manifest
 
-	// pipe leads to the goroutine that unpacks a stream; result is its answer.
+	// pipe feeds the goroutine that unpacks the stream, which reports on result.
 	pipe   *io.PipeWriter
 	result chan unpacked
 
@@ -33,7 +34,7 @@ type unpacked struct {
 // ID implements raft.SnapshotSink.
 func (k *sink) ID() string { return k.name }
 
-// Write implements io.Writer: a part of the stream.
+// Write unpacks the next part of a snapshot stream.
 func (k *sink) Write(p []byte) (int, error) {
 	if k.closed {
 		return 0, errors.New("snapshot sink is closed")
@@ -44,24 +45,17 @@ func (k *sink) Write(p []byte) (int, error) {
 		go func() {
 			m, err := unpack(k.s.fs, k.temp, r)
 			if err == nil {
-				// The padding after the end mark, if any.
+				// Discard any padding after the end of the archive.
 				_, err = io.Copy(io.Discard, io.LimitReader(r, 1<<20))
 			}
-			r.CloseWithError(cmpErr(err, io.ErrClosedPipe))
+			r.CloseWithError(cmp.Or(err, io.ErrClosedPipe))
 			k.result <- unpacked{m, err}
 		}()
 	}
 	return k.pipe.Write(p)
 }
 
-func cmpErr(err, otherwise error) error {
-	if err != nil {
-		return err
-	}
-	return otherwise
-}
-
-// adopt moves a checkpoint directory in, without copying.
+// adopt moves a checkpoint directory into the snapshot and hashes its files.
 func (k *sink) adopt(dir string) error {
 	fs := k.s.fs
 	state := fs.PathJoin(k.temp, stateName)
@@ -83,8 +77,8 @@ func (k *sink) adopt(dir string) error {
 	return nil
 }
 
-// Close implements io.Closer: the snapshot is complete, verified and durable when
-// it returns nil. A second call returns what the first did.
+// Close completes the snapshot. If it returns nil, the snapshot is verified and durable. Later
+// calls return the same result.
 func (k *sink) Close() error {
 	if k.closed {
 		return k.err
@@ -104,18 +98,18 @@ func (k *sink) finish() error {
 			return got.err
 		}
 		if got.m.Index != k.m.Index || got.m.Term != k.m.Term {
-			return fmt.Errorf("%w: holds index %d of term %d, announced as %d of %d",
-				ErrDamaged, got.m.Index, got.m.Term, k.m.Index, k.m.Term)
+			return fmt.Errorf("%w: received index %d, term %d; expected index %d, term %d",
+				ErrSnapshotCorrupt, got.m.Index, got.m.Term, k.m.Index, k.m.Term)
 		}
 		k.m.Files = got.m.Files
 	}
-	head, err := k.m.marshal()
+	raw, err := k.m.marshal()
 	if err != nil {
 		return err
 	}
 	fs := k.s.fs
 	for _, name := range []string{manifestName, copyName} {
-		if err := writeFile(fs, fs.PathJoin(k.temp, name), head); err != nil {
+		if err := writeFile(fs, fs.PathJoin(k.temp, name), raw); err != nil {
 			return err
 		}
 	}
@@ -129,15 +123,15 @@ func (k *sink) finish() error {
 	if err := syncDir(fs, k.s.dir); err != nil {
 		return err
 	}
-	meta, err := k.m.meta(k.name, tarSize(len(head), k.m))
+	meta, err := k.m.meta(k.name, tarSize(len(raw), k.m))
 	if err != nil {
 		return err
 	}
-	k.s.add(&snapshot{dir: final, head: head, m: k.m, meta: meta})
+	k.s.add(&snapshot{dir: final, rawManifest: raw, m: k.m, meta: meta})
 	return nil
 }
 
-// Cancel implements raft.SnapshotSink: nothing is left.
+// Cancel discards the partial snapshot.
 func (k *sink) Cancel() error {
 	if k.closed {
 		return nil
@@ -156,7 +150,7 @@ func writeFile(fs vfs.FS, path string, b []byte) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(slices.Clone(b)) // a vfs.File may scribble over what it was given
+	_, err = f.Write(slices.Clone(b)) // vfs.File.Write may modify its argument
 	if err == nil {
 		err = f.Sync()
 	}

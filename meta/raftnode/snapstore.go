@@ -17,54 +17,56 @@ import (
 )
 
 const (
-	// retainSnapshots is how many are kept. The older one serves while the newer is
-	// found damaged.
+	// retainSnapshots is the number of snapshots retained. The older one is a fallback if the
+	// newer is corrupt.
 	retainSnapshots = 2
 
-	snapPrefix    = "snap-"
-	tempPrefix    = "tmp-"
-	damagedPrefix = "damaged-"
+	snapPrefix       = "snap-"
+	tempPrefix       = "tmp-"
+	quarantinePrefix = "damaged-"
 
-	// smallFile is up to how many bytes a snapshot's file is read at start. What is larger are tables,
-	// which the store has too, and checks as it reads them.
+	// smallFile is the size in bytes up to which snapshot files are verified at startup. Larger
+	// files are tables shared with the store, which verifies them as it reads.
 	smallFile = 1 << 20
 )
 
-// snapshots is raft's snapshot store on checkpoint directories:
+// snapshotStore implements raft.SnapshotStore with one directory per snapshot:
 //
 //	snap-INDEX-TERM-RANDOM/snapshot        the manifest
-//	snap-INDEX-TERM-RANDOM/snapshot.copy   the same: only it tells raft where the log begins
-//	snap-INDEX-TERM-RANDOM/state/          the checkpoint, tables shared with the store by hard links
+//	snap-INDEX-TERM-RANDOM/snapshot.copy   a backup, because Raft cannot start without the manifest
+//	snap-INDEX-TERM-RANDOM/state/          the checkpoint, with tables hard-linked to the store
 //
-// Safe for concurrent use.
-type snapshots struct {
+// It is safe for concurrent use.
+type snapshotStore struct {
 	fs  vfs.FS
 	dir string
 	log *slog.Logger
-	// wanted gets a token when a snapshot turned out to be damaged on use.
+	// wanted is signalled to request a new snapshot.
 	wanted chan struct{}
 
-	// mu guards list, newest first, and found: when one was last found damaged, zero if none was
-	// since the start.
-	mu    sync.Mutex
-	list  []*snapshot
-	found time.Time
+	// mu guards the fields below. list is sorted newest first. corruptAt is when corruption was
+	// last detected, or zero.
+	mu        sync.Mutex
+	list      []*snapshot
+	corruptAt time.Time
 }
 
 // snapshot is one complete snapshot on disk.
 type snapshot struct {
-	dir  string
-	head []byte // the manifest as it is on disk
-	m    *manifest
-	meta *raft.SnapshotMeta
-	// bad: its content is damaged. It stays until a newer one is there, because its
-	// manifest still tells raft where the log begins. Guarded by snapshots.mu.
-	bad bool
+	dir         string
+	rawManifest []byte // the encoded manifest
+	m           *manifest
+	meta        *raft.SnapshotMeta
+	// corrupt is true if a file failed verification. The snapshot stays listed until it is
+	// replaced, because Raft needs its index to know where the log starts. It is guarded by
+	// snapshotStore.mu.
+	corrupt bool
 }
 
-// openSnapshots opens the store in dir and removes what was left unfinished.
-func openSnapshots(fs vfs.FS, dir string, log *slog.Logger) (*snapshots, error) {
-	s := &snapshots{fs: fs, dir: dir, log: log, wanted: make(chan struct{}, 1)}
+// openSnapshots opens the snapshot store in dir and deletes incomplete and quarantined
+// snapshots.
+func openSnapshots(fs vfs.FS, dir string, log *slog.Logger) (*snapshotStore, error) {
+	s := &snapshotStore{fs: fs, dir: dir, log: log, wanted: make(chan struct{}, 1)}
 	if err := fs.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("open snapshots %q: %w", dir, err)
 	}
@@ -75,16 +77,16 @@ func openSnapshots(fs vfs.FS, dir string, log *slog.Logger) (*snapshots, error) 
 	for _, name := range names {
 		path := fs.PathJoin(dir, name)
 		switch {
-		case strings.HasPrefix(name, tempPrefix), strings.HasPrefix(name, damagedPrefix):
+		case strings.HasPrefix(name, tempPrefix), strings.HasPrefix(name, quarantinePrefix):
 			if err := fs.RemoveAll(path); err != nil {
-				return nil, fmt.Errorf("remove left-over snapshot: %w", err)
+				return nil, fmt.Errorf("remove leftover snapshot: %w", err)
 			}
 		case strings.HasPrefix(name, snapPrefix):
 			snap, err := s.load(name)
 			if err != nil {
 				s.log.Error("snapshot cannot be used", "snapshot", name, "error", err)
-				s.found = time.Now()
-				s.setAside(name)
+				s.corruptAt = time.Now()
+				s.quarantine(name)
 				continue
 			}
 			s.list = append(s.list, snap)
@@ -94,36 +96,35 @@ func openSnapshots(fs vfs.FS, dir string, log *slog.Logger) (*snapshots, error) 
 	return s, nil
 }
 
-// load reads a snapshot's manifest and checks that its files have the right sizes.
-// One that has not is kept as damaged, for what its manifest says. The content of
-// large files is checked when it is used.
-func (s *snapshots) load(name string) (*snapshot, error) {
+// load reads a snapshot's manifest and checks the sizes of all files and the contents of small
+// ones. If a file is bad, the snapshot is returned marked as corrupt.
+func (s *snapshotStore) load(name string) (*snapshot, error) {
 	dir := s.fs.PathJoin(s.dir, name)
-	head, m, err := s.manifest(dir, manifestName)
+	raw, m, err := s.manifest(dir, manifestName)
 	if err != nil {
-		s.log.Error("snapshot's manifest cannot be used, its copy may", "snapshot", name, "error", err)
-		if head, m, err = s.manifest(dir, copyName); err != nil {
+		s.log.Error("snapshot manifest is unreadable; trying its backup copy", "snapshot", name, "error", err)
+		if raw, m, err = s.manifest(dir, copyName); err != nil {
 			return nil, err
 		}
 	}
-	meta, err := m.meta(name, tarSize(len(head), m))
+	meta, err := m.meta(name, tarSize(len(raw), m))
 	if err != nil {
 		return nil, err
 	}
-	snap := &snapshot{dir: dir, head: head, m: m, meta: meta}
+	snap := &snapshot{dir: dir, rawManifest: raw, m: m, meta: meta}
 	for _, f := range m.Files {
 		info, err := s.fs.Stat(s.fs.PathJoin(dir, stateName, f.Name))
 		switch {
 		case err != nil:
 		case info.Size() != f.Size:
-			err = fmt.Errorf("%w: file %q has %d bytes, want %d", ErrDamaged, f.Name, info.Size(), f.Size)
+			err = fmt.Errorf("%w: file %q has %d bytes, want %d", ErrSnapshotCorrupt, f.Name, info.Size(), f.Size)
 		case f.Size <= smallFile:
 			err = s.verifyFile(snap, f)
 		}
 		if err != nil {
-			snap.bad, s.found = true, time.Now()
-			s.log.Error("snapshot is damaged", "snapshot", name, "error", err)
-			s.wantNew()
+			snap.corrupt, s.corruptAt = true, time.Now()
+			s.log.Error("snapshot is corrupt", "snapshot", name, "error", err)
+			s.requestSnapshot()
 			break
 		}
 	}
@@ -131,27 +132,27 @@ func (s *snapshots) load(name string) (*snapshot, error) {
 }
 
 // manifest reads one of the two files that hold a snapshot's manifest.
-func (s *snapshots) manifest(dir, name string) (head []byte, m *manifest, err error) {
+func (s *snapshotStore) manifest(dir, name string) (raw []byte, m *manifest, err error) {
 	f, err := s.fs.Open(s.fs.PathJoin(dir, name))
 	if err != nil {
 		return nil, nil, err
 	}
-	head, err = io.ReadAll(io.LimitReader(f, maxManifest+1))
+	raw, err = io.ReadAll(io.LimitReader(f, maxManifest+1))
 	if err = errors.Join(err, f.Close()); err != nil {
 		return nil, nil, err
 	}
-	m, err = parseManifest(head)
-	return head, m, err
+	m, err = parseManifest(raw)
+	return raw, m, err
 }
 
-func (s *snapshots) sort() {
+func (s *snapshotStore) sort() {
 	slices.SortFunc(s.list, func(a, b *snapshot) int {
 		return cmp.Or(cmp.Compare(b.m.Index, a.m.Index), cmp.Compare(b.m.Term, a.m.Term), cmp.Compare(b.meta.ID, a.meta.ID))
 	})
 }
 
 // newest returns the newest snapshot's index, 0 if there is none.
-func (s *snapshots) newest() uint64 {
+func (s *snapshotStore) newest() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.list) == 0 {
@@ -160,23 +161,22 @@ func (s *snapshots) newest() uint64 {
 	return s.list[0].m.Index
 }
 
-// damaged reports whether the newest snapshot waits for one to replace it.
-func (s *snapshots) damaged() bool {
+// newestCorrupt reports whether the newest snapshot is known to be corrupt.
+func (s *snapshotStore) newestCorrupt() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.list) > 0 && s.list[0].bad
+	return len(s.list) > 0 && s.list[0].corrupt
 }
 
-// lastDamage returns when a snapshot was last found damaged, zero if none was since the start, and
-// whether a sound one is there instead.
-func (s *snapshots) lastDamage() (found time.Time, mended bool) {
+// lastCorruption implements Node.SnapshotCorruption.
+func (s *snapshotStore) lastCorruption() (found time.Time, repaired bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.found, len(s.list) > 0 && !s.list[0].bad
+	return s.corruptAt, len(s.list) > 0 && !s.list[0].corrupt
 }
 
 // List implements raft.SnapshotStore.
-func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
+func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var out []*raft.SnapshotMeta
@@ -187,50 +187,52 @@ func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
 	return out, nil
 }
 
-// Open implements raft.SnapshotStore. It verifies every file first, so a damaged
-// snapshot is neither restored nor sent; it is set aside.
-func (s *snapshots) Open(name string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+// Open implements raft.SnapshotStore. It verifies every file first, so a corrupt snapshot is
+// never restored or sent.
+func (s *snapshotStore) Open(name string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	snap, err := s.verified(name)
 	if err != nil {
 		return nil, nil, err
 	}
 	meta := *snap.meta
-	return &meta, &opened{tarReader: newTarReader(s.fs, snap.dir, snap.head, snap.m), snap: snap}, nil
+	return &meta, &snapshotReader{tarReader: newTarReader(s.fs, snap.dir, snap.rawManifest, snap.m), snap: snap}, nil
 }
 
-// opened is what Open returns: a stream, or for our own FSM the directory itself.
-type opened struct {
+// snapshotReader streams a snapshot as a tar archive. fsm.Restore bypasses the stream and uses
+// the directory.
+type snapshotReader struct {
 	*tarReader
 	snap *snapshot
 }
 
-// verified returns a snapshot whose files match their hashes.
-func (s *snapshots) verified(name string) (*snapshot, error) {
+// verified returns the named snapshot after verifying all its files. If it is corrupt, verified
+// marks it and requests a new one.
+func (s *snapshotStore) verified(name string) (*snapshot, error) {
 	s.mu.Lock()
 	i := slices.IndexFunc(s.list, func(x *snapshot) bool { return x.meta.ID == name })
 	if i < 0 {
 		s.mu.Unlock()
-		return nil, fmt.Errorf("open snapshot %q: not there", name)
+		return nil, fmt.Errorf("open snapshot %q: not found", name)
 	}
-	snap, bad := s.list[i], s.list[i].bad
+	snap, bad := s.list[i], s.list[i].corrupt
 	s.mu.Unlock()
 	if bad {
-		return nil, fmt.Errorf("open snapshot %q: %w", name, ErrDamaged)
+		return nil, fmt.Errorf("open snapshot %q: %w", name, ErrSnapshotCorrupt)
 	}
 	if err := s.verify(snap); err != nil {
-		if errors.Is(err, ErrDamaged) {
+		if errors.Is(err, ErrSnapshotCorrupt) {
 			s.mu.Lock()
-			snap.bad, s.found = true, time.Now()
+			snap.corrupt, s.corruptAt = true, time.Now()
 			s.mu.Unlock()
-			s.log.Error("snapshot is damaged", "snapshot", name, "error", err)
-			s.wantNew()
+			s.log.Error("snapshot is corrupt", "snapshot", name, "error", err)
+			s.requestSnapshot()
 		}
 		return nil, fmt.Errorf("open snapshot %q: %w", name, err)
 	}
 	return snap, nil
 }
 
-func (s *snapshots) verify(snap *snapshot) error {
+func (s *snapshotStore) verify(snap *snapshot) error {
 	for _, f := range snap.m.Files {
 		if err := s.verifyFile(snap, f); err != nil {
 			return err
@@ -239,45 +241,45 @@ func (s *snapshots) verify(snap *snapshot) error {
 	return nil
 }
 
-func (s *snapshots) verifyFile(snap *snapshot, f manifestFile) error {
+func (s *snapshotStore) verifyFile(snap *snapshot, f manifestFile) error {
 	n, sum, err := hashFile(s.fs, s.fs.PathJoin(snap.dir, stateName, f.Name))
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrDamaged, err)
+		return fmt.Errorf("%w: %w", ErrSnapshotCorrupt, err)
 	}
 	if n != f.Size || sum != f.Digest {
-		return fmt.Errorf("%w: file %q", ErrDamaged, f.Name)
+		return fmt.Errorf("%w: file %q", ErrSnapshotCorrupt, f.Name)
 	}
 	return nil
 }
 
-// drop takes a damaged snapshot out of the list and sets it aside.
-func (s *snapshots) drop(name string) {
+// drop unlists and quarantines a corrupt snapshot.
+func (s *snapshotStore) drop(name string) {
 	s.mu.Lock()
 	s.list = slices.DeleteFunc(s.list, func(x *snapshot) bool { return x.meta.ID == name })
 	s.mu.Unlock()
-	s.setAside(name)
+	s.quarantine(name)
 }
 
-// setAside renames a damaged snapshot; the next Open removes it.
-func (s *snapshots) setAside(name string) {
-	err := s.fs.Rename(s.fs.PathJoin(s.dir, name), s.fs.PathJoin(s.dir, damagedPrefix+name))
+// quarantine renames a corrupt snapshot so that the next openSnapshots deletes it.
+func (s *snapshotStore) quarantine(name string) {
+	err := s.fs.Rename(s.fs.PathJoin(s.dir, name), s.fs.PathJoin(s.dir, quarantinePrefix+name))
 	if err != nil {
-		s.log.Error("set damaged snapshot aside", "snapshot", name, "error", err)
+		s.log.Error("failed to quarantine corrupt snapshot", "snapshot", name, "error", err)
 	}
 }
 
-// add takes a finished snapshot in and removes damaged ones and those beyond the
-// newest two.
-func (s *snapshots) add(snap *snapshot) {
+// add registers a completed snapshot and deletes corrupt, duplicate and surplus ones.
+func (s *snapshotStore) add(snap *snapshot) {
 	s.mu.Lock()
 	var old []*snapshot
 	for _, x := range s.list {
-		if x.bad {
+		if x.corrupt {
 			old = append(old, x)
 		}
 	}
-	s.list = slices.DeleteFunc(s.list, func(x *snapshot) bool { return x.bad })
-	// Of equal ones the last to come is first, for raft opens it now.
+	s.list = slices.DeleteFunc(s.list, func(x *snapshot) bool { return x.corrupt })
+	// The new snapshot replaces any with the same index and term, because Raft is about to open
+	// it.
 	s.list = slices.DeleteFunc(s.list, func(x *snapshot) bool {
 		same := x.m.Index == snap.m.Index && x.m.Term == snap.m.Term
 		if same {
@@ -294,13 +296,13 @@ func (s *snapshots) add(snap *snapshot) {
 	s.mu.Unlock()
 	for _, o := range old {
 		if err := s.fs.RemoveAll(o.dir); err != nil {
-			s.log.Error("remove old snapshot", "snapshot", o.meta.ID, "error", err)
+			s.log.Error("failed to remove old snapshot", "snapshot", o.meta.ID, "error", err)
 		}
 	}
 }
 
 // Create implements raft.SnapshotStore.
-func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration,
+func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration,
 	configurationIndex uint64, _ raft.Transport,
 ) (raft.SnapshotSink, error) {
 	if version != 1 {

@@ -13,8 +13,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// snapshotStream makes a small snapshot and returns its stream.
-func snapshotStream(t testing.TB, fs vfs.FS) (*snapshots, []byte) {
+// snapshotStream creates a small snapshot and returns its store and its tar stream.
+func snapshotStream(t testing.TB, fs vfs.FS) (*snapshotStore, []byte) {
 	t.Helper()
 	s, err := openSnapshots(fs, "snaps", slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -48,7 +48,7 @@ func snapshotStream(t testing.TB, fs vfs.FS) (*snapshots, []byte) {
 	return s, b
 }
 
-func newSink(t testing.TB, s *snapshots, index uint64) *sink {
+func newSink(t testing.TB, s *snapshotStore, index uint64) *sink {
 	t.Helper()
 	c := raft.Configuration{Servers: []raft.Server{{ID: "a", Address: "a"}}}
 	k, err := s.Create(1, index, 3, c, 2, nil)
@@ -61,7 +61,7 @@ func newSink(t testing.TB, s *snapshots, index uint64) *sink {
 func TestSnapshotStream(t *testing.T) {
 	t.Parallel()
 	_, stream := snapshotStream(t, vfs.NewMem())
-	receive := func(index uint64, b []byte) (*snapshots, *sink, error) {
+	receive := func(index uint64, b []byte) (*snapshotStore, *sink, error) {
 		s, err := openSnapshots(vfs.NewMem(), "snaps", slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
@@ -83,35 +83,34 @@ func TestSnapshotStream(t *testing.T) {
 	if err != nil || !bytes.Equal(again, stream) {
 		t.Errorf("the received snapshot streams %d bytes (%v), want the same %d", len(again), err, len(stream))
 	}
-	if _, _, err := receive(8, stream); !errors.Is(err, ErrDamaged) {
-		t.Errorf("another index than announced: %v, want ErrDamaged", err)
+	if _, _, err := receive(8, stream); !errors.Is(err, ErrSnapshotCorrupt) {
+		t.Errorf("index mismatch: got %v, want ErrSnapshotCorrupt", err)
 	}
 	for i := 0; i < len(stream)-2*tarBlock; i += 97 {
 		bad := bytes.Clone(stream)
 		bad[i] ^= 0x20
 		if s, _, err := receive(7, bad); err == nil {
-			// Only padding and the header's own spare bytes may differ.
+			// The flipped byte must have been padding or an unused header field.
 			if _, rc, err := s.Open(s.list[0].meta.ID); err != nil {
 				t.Errorf("byte %d: accepted, then %v", i, err)
 			} else if got, _ := io.ReadAll(rc); !bytes.Equal(got, stream) {
-				t.Errorf("byte %d: accepted another content", i)
+				t.Errorf("byte %d: corrupt content was accepted", i)
 			}
 		} else if s.newest() != 0 {
-			t.Errorf("byte %d: refused and kept", i)
+			t.Errorf("byte %d: a rejected snapshot was stored", i)
 		}
 	}
 	for _, n := range []int{0, 1, 511, 512, 700, len(stream) / 2} {
 		if _, _, err := receive(7, stream[:n]); err == nil {
-			t.Errorf("a stream cut at %d was accepted", n)
+			t.Errorf("a stream truncated at %d was accepted", n)
 		}
 	}
 }
 
-func TestSnapshotsRetainTwoAndForgetLeftOvers(t *testing.T) {
+func TestSnapshotRetention(t *testing.T) {
 	t.Parallel()
 	fs := vfs.NewMem()
-	s, stream := snapshotStream(t, fs)
-	_ = stream
+	s, _ := snapshotStream(t, fs)
 	for index := uint64(8); index < 12; index++ {
 		k := newSink(t, s, index)
 		fs.MkdirAll("state", 0o700)
@@ -136,8 +135,8 @@ func TestSnapshotsRetainTwoAndForgetLeftOvers(t *testing.T) {
 	}
 }
 
-// A leader may send its snapshot again and again: each can be opened when it has come.
-func TestSameSnapshotAgain(t *testing.T) {
+// A leader may send the same snapshot repeatedly. Each copy must be openable once received.
+func TestDuplicateSnapshot(t *testing.T) {
 	t.Parallel()
 	_, stream := snapshotStream(t, vfs.NewMem())
 	s, err := openSnapshots(vfs.NewMem(), "snaps", slog.New(slog.DiscardHandler))
@@ -154,7 +153,7 @@ func TestSameSnapshotAgain(t *testing.T) {
 		}
 		_, rc, err := s.Open(k.ID())
 		if err != nil {
-			t.Fatalf("time %d: %v", n+1, err)
+			t.Fatalf("attempt %d: %v", n+1, err)
 		}
 		_ = rc.Close()
 	}
@@ -198,7 +197,7 @@ func FuzzManifest(f *testing.F) {
 			return
 		}
 		if _, err := m.marshal(); err != nil {
-			t.Errorf("parsed and cannot be written: %v", err)
+			t.Errorf("marshal of a parsed manifest: %v", err)
 		}
 		_, _ = m.meta("x", 1) // must not panic
 	})

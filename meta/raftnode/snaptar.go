@@ -13,9 +13,9 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// A snapshot travels as a tar (ustar): first "snapshot", the manifest, then each
-// file as "state/NAME" in the manifest's order. The manifest comes first so that the
-// receiver knows every size before it writes a byte.
+// A snapshot is sent as a ustar archive: the manifest, followed by each file as "state/NAME" in
+// manifest order. The manifest comes first so that the receiver knows all sizes before it
+// writes anything.
 const (
 	manifestName = "snapshot"
 	copyName     = "snapshot.copy" // on disk only
@@ -37,20 +37,20 @@ func padded(n int64) int64 { return (n + tarBlock - 1) / tarBlock * tarBlock }
 
 // tarReader streams a snapshot's directory. It opens one file at a time.
 type tarReader struct {
-	fs   vfs.FS
-	dir  string
-	m    *manifest
-	head []byte
-	// next is the file to send after what is pending: -1 for the manifest,
-	// len(m.Files) for the end mark, beyond it nothing.
+	fs          vfs.FS
+	dir         string
+	m           *manifest
+	rawManifest []byte
+	// next is the index of the next file to send. It is -1 for the manifest and len(m.Files)
+	// for the end-of-archive marker.
 	next    int
 	pending io.Reader
 	file    vfs.File
 	err     error
 }
 
-func newTarReader(fs vfs.FS, dir string, head []byte, m *manifest) *tarReader {
-	return &tarReader{fs: fs, dir: dir, m: m, head: head, next: -1, pending: bytes.NewReader(nil)}
+func newTarReader(fs vfs.FS, dir string, raw []byte, m *manifest) *tarReader {
+	return &tarReader{fs: fs, dir: dir, m: m, rawManifest: raw, next: -1, pending: bytes.NewReader(nil)}
 }
 
 // Read implements io.Reader.
@@ -79,7 +79,7 @@ func (t *tarReader) advance() error {
 	t.next++
 	switch {
 	case i < 0:
-		return t.member(manifestName, int64(len(t.head)), bytes.NewReader(t.head))
+		return t.member(manifestName, int64(len(t.rawManifest)), bytes.NewReader(t.rawManifest))
 	case i < len(t.m.Files):
 		f := t.m.Files[i]
 		file, err := t.fs.Open(t.fs.PathJoin(t.dir, stateName, f.Name))
@@ -87,8 +87,7 @@ func (t *tarReader) advance() error {
 			return err
 		}
 		t.file = file
-		// A file that is shorter than it was is filled up by no one: the receiver
-		// sees a short stream, or a wrong hash, and refuses.
+		// A truncated file is not padded, so the receiver will reject the stream.
 		return t.member(statePrefix+f.Name, f.Size, io.LimitReader(file, f.Size))
 	case i == len(t.m.Files):
 		t.pending = bytes.NewReader(make([]byte, 2*tarBlock))
@@ -123,23 +122,22 @@ func (t *tarReader) Close() error {
 	return nil
 }
 
-// unpack reads a stream into dir, which exists and is empty, checks every file
-// against the manifest and makes all of it durable. It takes nothing that the
-// manifest does not announce.
+// unpack extracts a snapshot stream into the empty directory dir, verifies each file against
+// the manifest, and syncs the files. It rejects anything that the manifest does not list.
 func unpack(fs vfs.FS, dir string, r io.Reader) (*manifest, error) {
 	in := tar.NewReader(r)
 	h, err := in.Next()
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
+		return nil, fmt.Errorf("%w: %w", ErrSnapshotCorrupt, err)
 	}
 	if h.Name != manifestName || h.Typeflag != tar.TypeReg || h.Size > maxManifest {
-		return nil, fmt.Errorf("%w: starts with %.40q of %d bytes", ErrDamaged, h.Name, h.Size)
+		return nil, fmt.Errorf("%w: starts with %.40q of %d bytes", ErrSnapshotCorrupt, h.Name, h.Size)
 	}
-	head, err := io.ReadAll(io.LimitReader(in, maxManifest+1))
+	raw, err := io.ReadAll(io.LimitReader(in, maxManifest+1))
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
+		return nil, fmt.Errorf("%w: %w", ErrSnapshotCorrupt, err)
 	}
-	m, err := parseManifest(head)
+	m, err := parseManifest(raw)
 	if err != nil {
 		return nil, err
 	}
@@ -150,17 +148,17 @@ func unpack(fs vfs.FS, dir string, r io.Reader) (*manifest, error) {
 	for _, f := range m.Files {
 		h, err := in.Next()
 		if err != nil {
-			return nil, fmt.Errorf("%w: file %q: %w", ErrDamaged, f.Name, err)
+			return nil, fmt.Errorf("%w: file %q: %w", ErrSnapshotCorrupt, f.Name, err)
 		}
 		if h.Name != statePrefix+f.Name || h.Typeflag != tar.TypeReg || h.Size != f.Size {
-			return nil, fmt.Errorf("%w: %.120q of %d bytes where %q of %d is due", ErrDamaged, h.Name, h.Size, f.Name, f.Size)
+			return nil, fmt.Errorf("%w: found %.120q (%d bytes), expected %q (%d bytes)", ErrSnapshotCorrupt, h.Name, h.Size, f.Name, f.Size)
 		}
 		if err := unpackFile(fs, fs.PathJoin(state, f.Name), f, in); err != nil {
 			return nil, err
 		}
 	}
 	if _, err := in.Next(); !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("%w: goes on after its last file", ErrDamaged)
+		return nil, fmt.Errorf("%w: unexpected data after the last file", ErrSnapshotCorrupt)
 	}
 	return m, syncDir(fs, state)
 }
@@ -171,7 +169,7 @@ func unpackFile(fs vfs.FS, path string, f manifestFile, r io.Reader) error {
 		return err
 	}
 	hash := blake3.New()
-	// The hash first: a vfs.File may scribble over what it was given.
+	// Hash first, because vfs.File.Write may modify its argument.
 	n, err := io.Copy(io.MultiWriter(hash, out), io.LimitReader(r, f.Size))
 	if err == nil {
 		err = out.Sync()
@@ -180,7 +178,7 @@ func unpackFile(fs vfs.FS, path string, f manifestFile, r io.Reader) error {
 		return err
 	}
 	if n != f.Size || id.Digest(hash.Sum(nil)) != f.Digest {
-		return fmt.Errorf("%w: file %q", ErrDamaged, f.Name)
+		return fmt.Errorf("%w: file %q", ErrSnapshotCorrupt, f.Name)
 	}
 	return nil
 }
@@ -197,7 +195,7 @@ func hashFile(fs vfs.FS, path string) (int64, id.Digest, error) {
 	return n, id.Digest(hash.Sum(nil)), err
 }
 
-// syncDir makes the names in dir durable.
+// syncDir makes the entries of dir durable.
 func syncDir(fs vfs.FS, dir string) error {
 	d, err := fs.OpenDir(dir)
 	if err != nil {

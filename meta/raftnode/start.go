@@ -10,26 +10,24 @@ import (
 )
 
 var (
-	// ErrStateBehind is returned by Open when the store has applied more than both
-	// the log and the newest snapshot hold: raft's state is lost, old or damaged. The
-	// node must not vote with it; it re-joins under a new identity, with its files
-	// and its queue.
+	// ErrStateBehind is returned by Open if the store is ahead of both the log and the newest
+	// snapshot, which means that Raft state was lost. Voting in that state could elect a leader
+	// that is missing committed entries, so the node has to rejoin with a new identity.
 	ErrStateBehind = errors.New("raft state is older than the metadata store")
-	// ErrLogGap is returned by Open when entries between the store and the log are
-	// missing and no usable snapshot covers them. The answer is the same.
-	ErrLogGap = errors.New("raft log does not reach back to the metadata store")
+	// ErrLogGap is returned by Open if entries before the start of the log are needed and no
+	// usable snapshot covers them. The node has to rejoin with a new identity.
+	ErrLogGap = errors.New("raft log is missing entries that the metadata store needs")
 )
 
-// What raft keeps beside the log.
+// Keys that the library uses in the stable store.
 var (
 	keyCurrentTerm = []byte("CurrentTerm")
 	keyVoteTerm    = []byte("LastVoteTerm")
 	keyVoteFor     = []byte("LastVoteCand")
 )
 
-// bootstrap writes the first configuration, with this node as the only voter, if
-// there is nothing yet. A crash in its middle leaves a term without a log: it is
-// done again then.
+// bootstrap writes the initial configuration, with this node as the only voter, unless any
+// state exists. It can be repeated after a crash that left a term but no log.
 func (n *Node) bootstrap() error {
 	last, err := n.disk.LastIndex()
 	if err != nil {
@@ -56,14 +54,14 @@ func (n *Node) bootstrap() error {
 	return nil
 }
 
-// reconcileState makes store, log and snapshots fit before raft starts:
+// reconcileState makes the store, log and snapshots consistent before Raft starts:
 //
-//   - the newest snapshot is ahead of the store (a crash between receiving it and
-//     restoring it): restore it, else the entries between would be a silent hole;
-//   - the log ends before the newest snapshot (a crash between restoring it and
-//     removing the log): remove it, else raft appends behind a gap;
-//   - the store is ahead of log and snapshots: refuse, raft's state is not ours;
-//   - the log begins after the store ends: refuse.
+//   - If the newest snapshot is ahead of the store, the node crashed before restoring it. It is
+//     restored now, or the entries in between would be skipped.
+//   - If the log ends before the newest snapshot, the node crashed before deleting the log. It
+//     is deleted now, or Raft would append after a gap.
+//   - If the store is ahead of the log and snapshots, the result is ErrStateBehind.
+//   - If the log starts after the store or newest snapshot ends, the result is ErrLogGap.
 func (n *Node) reconcileState() error {
 	for n.snaps.newest() > n.m.AppliedIndex() {
 		metas, err := n.snaps.List()
@@ -71,8 +69,8 @@ func (n *Node) reconcileState() error {
 			return err
 		}
 		snap, err := n.snaps.verified(metas[0].ID)
-		if errors.Is(err, ErrDamaged) {
-			n.snaps.drop(metas[0].ID) // the next one may do
+		if errors.Is(err, ErrSnapshotCorrupt) {
+			n.snaps.drop(metas[0].ID) // fall back to the older snapshot
 			continue
 		}
 		if err != nil {
@@ -98,34 +96,33 @@ func (n *Node) reconcileState() error {
 		first, last = 0, 0
 	}
 	if applied > max(last, newest) {
-		return fmt.Errorf("%w: applied %d, log ends at %d, newest snapshot is of %d", ErrStateBehind, applied, last, newest)
+		return fmt.Errorf("%w: applied index is %d, log ends at %d, newest snapshot is at %d", ErrStateBehind, applied, last, newest)
 	}
 	if first > applied+1 {
-		return fmt.Errorf("%w: applied %d, log begins at %d", ErrLogGap, applied, first)
+		return fmt.Errorf("%w: applied index is %d, log starts at %d", ErrLogGap, applied, first)
 	}
-	// raft replays from the newest snapshot on; without the entries between it and
-	// the log's first one it would stop in the middle.
+	// Raft replays from the newest snapshot, so it needs those entries even if the store does
+	// not.
 	if first > newest+1 {
-		return fmt.Errorf("%w: newest snapshot is of %d, log begins at %d", ErrLogGap, newest, first)
+		return fmt.Errorf("%w: newest snapshot is at %d, log starts at %d", ErrLogGap, newest, first)
 	}
-	// A log that is gone says of itself only that it is new.
+	// A deleted log is recreated empty, so the missing term is the only sign of the loss.
 	if term, err := n.disk.GetUint64(keyCurrentTerm); applied > 0 && (err != nil || term == 0) {
-		return fmt.Errorf("%w: applied %d, and no term is known", ErrStateBehind, applied)
+		return fmt.Errorf("%w: applied index is %d but no term is stored", ErrStateBehind, applied)
 	}
 	n.fsm.flushedTo(applied)
 	return n.replayCommitted(last)
 }
 
-// replayBatch bounds the entries of one replayed batch: at 256 KiB each, 8 MiB.
+// replayBatch is the number of entries replayed at once, at most 8 MiB.
 const replayBatch = 32
 
-// replayCommitted applies, before raft runs, the entries that this node knew to be
-// committed when it stopped. The store lost what was not flushed; raft would hand
-// them out again only when a leader says that they are committed, and until then
-// a node that is cut off would know an older state than its disk was brought to.
-// A committed entry is never replaced in the log, so this is safe.
+// replayCommitted applies the log up to Options.Committed before Raft starts. After a crash,
+// Raft would reapply unflushed entries only once a leader confirmed them. Until then, an
+// offline node's metadata would be older than its synced files. Replaying is safe because
+// committed entries are never overwritten.
 func (n *Node) replayCommitted(last uint64) error {
-	to := min(n.o.Committed, last)
+	to := min(n.opts.Committed, last)
 	for next := n.m.AppliedIndex() + 1; next <= to; {
 		var batch []meta.IndexedEntry
 		for ; next <= to && len(batch) < replayBatch; next++ {

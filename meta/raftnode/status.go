@@ -12,23 +12,23 @@ import (
 // Server is one member of the Raft group.
 type Server struct {
 	Node   id.Node
-	Voter  bool // else a learner
+	Voter  bool // false for a learner
 	Online bool // as far as this node knows
 }
 
-// Status is what a node knows of its Raft group.
+// Status is a node's view of its Raft group.
 type Status struct {
 	State         string // "leader", "follower", "candidate", "stopped"
 	Term          uint64
-	Leader        id.Node // zero: none known
-	LastIndex     uint64  // of the log
+	Leader        id.Node // zero if unknown
+	LastIndex     uint64  // last index in the log
 	CommitIndex   uint64
 	AppliedIndex  uint64
-	SnapshotIndex uint64 // of the newest snapshot, 0: none
+	SnapshotIndex uint64 // 0 if there is no snapshot
 	Servers       []Server
-	// HasQuorum: there is a leader, so commits go on.
+	// HasQuorum is true if a leader is known.
 	HasQuorum bool
-	// Missing lists the offline voters while there is no quorum: commits need them.
+	// Missing lists the offline voters. It is empty while HasQuorum is true.
 	Missing []id.Node
 }
 
@@ -38,9 +38,8 @@ func (n *Node) Leader() id.Node {
 	return nodeOf(string(server))
 }
 
-// IsLeader reports whether this node leads, as far as it knows: a leader that was
-// cut off finds out after a heartbeat timeout. What it appends meanwhile is not
-// committed.
+// IsLeader reports whether this node believes that it is the leader. A partitioned leader keeps
+// believing so for up to a heartbeat timeout, but cannot commit.
 func (n *Node) IsLeader() bool { return n.raft.State() == raft.Leader }
 
 // Status returns a snapshot of the group's state.
@@ -60,7 +59,7 @@ func (n *Node) Status() Status {
 	s.HasQuorum = !s.Leader.IsZero()
 	for _, x := range n.raft.GetConfiguration().Configuration().Servers {
 		node := nodeOf(string(x.ID))
-		one := Server{Node: node, Voter: x.Suffrage == raft.Voter, Online: node == n.self || n.o.Online(node)}
+		one := Server{Node: node, Voter: x.Suffrage == raft.Voter, Online: node == n.self || n.opts.Online(node)}
 		s.Servers = append(s.Servers, one)
 		if !s.HasQuorum && one.Voter && !one.Online {
 			s.Missing = append(s.Missing, node)
@@ -72,18 +71,18 @@ func (n *Node) Status() Status {
 // AppliedIndex returns the last log index that the state machine has applied here.
 func (n *Node) AppliedIndex() uint64 { return n.m.AppliedIndex() }
 
-// AppliedReached returns when the state machine has applied index, which must be
-// one that a state machine reported as applied.
+// WaitApplied blocks until the state machine has applied index. The index must come from some
+// node's AppliedIndex, because Raft's internal entries do not reach the state machine.
 func (n *Node) AppliedReached(ctx context.Context, index uint64) error {
 	for {
 		n.mu.Lock()
-		moved := n.moved
+		advanced := n.appliedCh
 		n.mu.Unlock()
 		if n.m.AppliedIndex() >= index {
 			return nil
 		}
 		select {
-		case <-moved:
+		case <-advanced:
 		case <-ctx.Done():
 			return fmt.Errorf("wait for applied index %d (at %d): %w", index, n.m.AppliedIndex(), context.Cause(ctx))
 		case <-n.stop:

@@ -12,21 +12,22 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// trackedStream remembers the connections of a stream layer, because raft's
-// transport leaves them open, and their readers waiting, when it is closed.
+// trackedStream wraps a stream layer to validate incoming data and enforce per-peer limits. It
+// also closes all connections on Close, which Raft's transport does not.
 type trackedStream struct {
 	raft.StreamLayer
 
-	mu    sync.Mutex                // guards all below, and large of each connection
+	mu    sync.Mutex                // guards the fields below and trackedConn.large
 	conns map[*trackedConn]struct{} // nil after Close
-	large map[any]int               // large requests in memory, by who sent them
+	large map[any]int               // number of large requests in memory per sender
 }
 
-// maxLarge is how many large requests of one node are in memory at once. A leader sends one at a time and gives
-// it up after rpcTimeout; that its connection is dead may be seen 25 s after that at the latest.
+// maxLarge limits the large requests from one peer that are in memory at once. A leader sends
+// one at a time and abandons it after rpcTimeout, but the dead connection may go undetected for
+// another 25 s.
 const maxLarge = 4
 
-var errManyLarge = fmt.Errorf("bad message: more than %d large requests at once", maxLarge)
+var errTooManyLarge = fmt.Errorf("bad message: more than %d large requests at once", maxLarge)
 
 func trackStream(s raft.StreamLayer) *trackedStream {
 	return &trackedStream{StreamLayer: s, conns: map[*trackedConn]struct{}{}, large: map[any]int{}}
@@ -36,7 +37,7 @@ func trackStream(s raft.StreamLayer) *trackedStream {
 func (s *trackedStream) Accept() (net.Conn, error) {
 	for {
 		c, err := s.StreamLayer.Accept()
-		if err == nil && s.crowded(c) {
+		if err == nil && s.atConnLimit(c) {
 			_ = c.Close()
 			continue
 		}
@@ -44,13 +45,14 @@ func (s *trackedStream) Accept() (net.Conn, error) {
 	}
 }
 
-// maxUnanswered is how many connections of one node raft may have. It keeps one with its buffers, also where the
-// other end is gone, until it has answered: while it installs a snapshot that takes long, say. An honest
-// leader leaves one there every rpcTimeout, and who wants to be one every few seconds.
-const maxUnanswered = 128
+// maxConnsPerPeer limits the open connections of one peer. Raft holds a connection and its
+// buffers until it has responded, even if the peer has hung up, and it does not respond while
+// it installs a snapshot. During that time a leader abandons one connection per rpcTimeout, and
+// a candidate one every few seconds.
+const maxConnsPerPeer = 128
 
-// crowded reports whether the node at the other end of c has enough connections.
-func (s *trackedStream) crowded(c net.Conn) bool {
+// atConnLimit reports whether c's peer has reached maxConnsPerPeer.
+func (s *trackedStream) atConnLimit(c net.Conn) bool {
 	from, n := sender(c), 0
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -59,7 +61,7 @@ func (s *trackedStream) crowded(c net.Conn) bool {
 			n++
 		}
 	}
-	return n >= maxUnanswered
+	return n >= maxConnsPerPeer
 }
 
 // Dial implements raft.StreamLayer.
@@ -68,12 +70,13 @@ func (s *trackedStream) Dial(a raft.ServerAddress, timeout time.Duration) (net.C
 	return s.track(c, err, true)
 }
 
-// track: over a connection that was dialled come answers, over others requests.
+// track wraps and registers c. Dialled connections receive responses and accepted ones receive
+// requests.
 func (s *trackedStream) track(c net.Conn, err error, dialled bool) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &trackedConn{Conn: c, from: sender(c), stream: s, bounds: newBounds(dialled)}
+	t := &trackedConn{Conn: c, from: sender(c), stream: s, validator: newStreamValidator(dialled)}
 	s.mu.Lock()
 	open := s.conns != nil
 	if open {
@@ -94,7 +97,7 @@ func (s *trackedStream) Close() error {
 	s.conns = nil
 	s.mu.Unlock()
 	for c := range conns {
-		// They carry nothing that is still wanted.
+		// Unsent data no longer matters.
 		_ = c.Conn.Close()
 	}
 	return err
@@ -102,39 +105,42 @@ func (s *trackedStream) Close() error {
 
 type trackedConn struct {
 	net.Conn
-	from   any // see sender
-	stream *trackedStream
-	bounds *bounds // of what is read; its user's, as reading is
-	bad    error   // what was wrong with it
-	large  bool    // a large request is in memory: from its first bytes until it is answered
+	from      any // see sender
+	stream    *trackedStream
+	validator *streamValidator // used only by Read
+	err       error            // sticky validation error
+	large     bool             // a large request has been read, at least in part, and not yet answered
 }
 
-// Read implements net.Conn. It hands on nothing that bounds refuses, nor anything after that.
+// Read implements net.Conn. It returns only validated bytes, and fails permanently at the first
+// invalid one.
 func (c *trackedConn) Read(p []byte) (int, error) {
-	if c.bad != nil {
-		return 0, c.bad
+	if c.err != nil {
+		return 0, c.err
 	}
 	n, err := c.Conn.Read(p)
-	if n, c.bad = c.bounds.check(p[:n]); c.bad != nil {
-		return n, c.bad
+	if n, c.err = c.validator.check(p[:n]); c.err != nil {
+		return n, c.err
 	}
-	if c.bounds.large() && !c.enter() {
-		c.bad = errManyLarge
-		return 0, c.bad
+	if c.validator.large() && !c.acquireLarge() {
+		c.err = errTooManyLarge
+		return 0, c.err
 	}
 	return n, err
 }
 
-// Write implements net.Conn. What is written where requests come is the answer to the last one.
+// Write implements net.Conn. On an accepted connection a write is a response, so it releases
+// the large-request slot.
 func (c *trackedConn) Write(p []byte) (int, error) {
 	c.stream.mu.Lock()
-	c.leave()
+	c.releaseLarge()
 	c.stream.mu.Unlock()
 	return c.Conn.Write(p)
 }
 
-// enter counts a large request, or reports false.
-func (c *trackedConn) enter() bool {
+// acquireLarge takes one of the peer's large-request slots, unless c already has one. It
+// reports false if none is free.
+func (c *trackedConn) acquireLarge() bool {
 	s := c.stream
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -149,8 +155,8 @@ func (c *trackedConn) enter() bool {
 	return true
 }
 
-// leave takes it out of the count; the stream's mu is held.
-func (c *trackedConn) leave() {
+// releaseLarge frees c's large-request slot, if any. The caller must hold c.stream.mu.
+func (c *trackedConn) releaseLarge() {
 	if !c.large {
 		return
 	}
@@ -160,7 +166,8 @@ func (c *trackedConn) leave() {
 	}
 }
 
-// sender is the node at the other end, where the connection knows it.
+// sender returns the key for per-peer limits: the remote node's ID if c provides it, and c
+// itself otherwise.
 func sender(c net.Conn) any {
 	if n, ok := c.(interface{ Node() id.Node }); ok {
 		return n.Node()
@@ -172,7 +179,7 @@ func sender(c net.Conn) any {
 func (c *trackedConn) Close() error {
 	c.stream.mu.Lock()
 	delete(c.stream.conns, c)
-	c.leave()
+	c.releaseLarge()
 	c.stream.mu.Unlock()
 	return c.Conn.Close()
 }

@@ -9,11 +9,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// summed puts a checksum into each entry on the disk, in the field that raft leaves to who
-// stores it: a flipped bit in a command would be applied here and nowhere else.
-type summed struct{ LogBackend }
+// checksumLog adds checksums to the entries and stable values of a LogBackend. Without them, a
+// flipped bit in a command would make this node diverge. An entry's checksum is stored in
+// raft.Log.Extensions.
+type checksumLog struct{ LogBackend }
 
-// sumLen is the length of the checksum: "LsL1" and a CRC-32C. Entries of before have none.
+// sumLen is the length of a checksum: a four-byte magic and a CRC-32C. Data written by older
+// versions has none.
 const sumLen = 8
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -28,22 +30,22 @@ func entrySum(l *raft.Log) []byte {
 }
 
 // StoreLog implements raft.LogStore.
-func (s summed) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
+func (s checksumLog) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. The entries are raft's, so copies are changed.
-func (s summed) StoreLogs(logs []*raft.Log) error {
-	own := make([]raft.Log, len(logs))
+// StoreLogs implements raft.LogStore. It copies the entries because Raft still owns them.
+func (s checksumLog) StoreLogs(logs []*raft.Log) error {
+	copies := make([]raft.Log, len(logs))
 	out := make([]*raft.Log, len(logs))
 	for i, l := range logs {
-		own[i] = *l
-		own[i].Extensions = entrySum(l)
-		out[i] = &own[i]
+		copies[i] = *l
+		copies[i].Extensions = entrySum(l)
+		out[i] = &copies[i]
 	}
 	return s.LogBackend.StoreLogs(out)
 }
 
 // GetLog implements raft.LogStore.
-func (s summed) GetLog(index uint64, l *raft.Log) error {
+func (s checksumLog) GetLog(index uint64, l *raft.Log) error {
 	if err := s.LogBackend.GetLog(index, l); err != nil {
 		if errors.Is(err, raft.ErrLogNotFound) {
 			return err
@@ -57,26 +59,26 @@ func (s summed) GetLog(index uint64, l *raft.Log) error {
 	return nil
 }
 
-// Set implements raft.StableStore: the value with its checksum behind it, where older versions
-// do not see it in a number.
-func (s summed) Set(key, value []byte) error {
+// Set implements raft.StableStore. The checksum follows the value, so older versions can still
+// read integers.
+func (s checksumLog) Set(key, value []byte) error {
 	return s.LogBackend.Set(key, append(value[:len(value):len(value)], stableSum(key, value)...))
 }
 
 // SetUint64 implements raft.StableStore.
-func (s summed) SetUint64(key []byte, value uint64) error {
+func (s checksumLog) SetUint64(key []byte, value uint64) error {
 	return s.Set(key, binary.BigEndian.AppendUint64(nil, value))
 }
 
 // Get implements raft.StableStore.
-func (s summed) Get(key []byte) ([]byte, error) {
+func (s checksumLog) Get(key []byte) ([]byte, error) {
 	b, err := s.LogBackend.Get(key)
 	if err != nil || len(b) < sumLen {
 		return b, err
 	}
 	value, sum := b[:len(b)-sumLen], b[len(b)-sumLen:]
 	if string(sum[:4]) != stableMagic {
-		return b, nil // of before
+		return b, nil // written without a checksum
 	}
 	if string(sum) != string(stableSum(key, value)) {
 		return nil, fmt.Errorf("%w: %s does not match its checksum", ErrLogDamaged, key)
@@ -85,7 +87,7 @@ func (s summed) Get(key []byte) ([]byte, error) {
 }
 
 // GetUint64 implements raft.StableStore.
-func (s summed) GetUint64(key []byte) (uint64, error) {
+func (s checksumLog) GetUint64(key []byte) (uint64, error) {
 	b, err := s.Get(key)
 	if err != nil {
 		return 0, err
@@ -103,9 +105,9 @@ func stableSum(key, value []byte) []byte {
 	return binary.LittleEndian.AppendUint32([]byte(stableMagic), sum)
 }
 
-// check reads what raft is going to read at its start, the votes and the entries behind a
-// snapshot: raft ends the process where it meets one that it cannot read.
-func (s summed) check(snapshot uint64) error {
+// check verifies everything that Raft reads at startup: the term, the vote and the entries
+// after the snapshot index. Raft panics if it cannot read an entry.
+func (s checksumLog) check(snapshot uint64) error {
 	for _, key := range [][]byte{keyCurrentTerm, keyVoteTerm, keyVoteFor} {
 		if _, err := s.Get(key); errors.Is(err, ErrLogDamaged) {
 			return err

@@ -17,15 +17,15 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
-// book resolves node IDs to loopback addresses, as the daemon's stream layer does.
-type book struct {
+// addressBook maps node IDs to loopback addresses.
+type addressBook struct {
 	mu   sync.Mutex
 	addr map[raft.ServerAddress]string
 }
 
 type tcpStream struct {
 	net.Listener
-	book *book
+	book *addressBook
 }
 
 func (s *tcpStream) Dial(a raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
@@ -35,12 +35,11 @@ func (s *tcpStream) Dial(a raft.ServerAddress, timeout time.Duration) (net.Conn,
 	return net.DialTimeout("tcp", to, timeout)
 }
 
-// TestOverTCP runs three nodes on real sockets, logs and stores: they grow to three
-// voters, commit, install a snapshot on a late node, and lose nobody's commits when
-// two of them leave.
+// TestOverTCP runs three nodes with real sockets and disks. It covers promotion, snapshot
+// installation, concurrent proposals and the graceful shutdown of two nodes.
 func TestOverTCP(t *testing.T) {
 	t.Parallel()
-	b := &book{addr: map[raft.ServerAddress]string{}}
+	b := &addressBook{addr: map[raft.ServerAddress]string{}}
 	c := &cluster{t: t, up: map[id.Node]bool{}}
 	var stop []func()
 	for i := range 3 {
@@ -69,15 +68,15 @@ func TestOverTCP(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		h.ran = make(chan error, 1)
-		go func() { h.ran <- h.node.Run(context.Background()) }()
+		h.runErr = make(chan error, 1)
+		go func() { h.runErr <- h.node.Run(context.Background()) }()
 		c.setUp(h.id, true)
 		c.hosts = append(c.hosts, h)
 		stop = append(stop, func() {
 			if err := h.node.Close(); err != nil {
 				t.Error(err)
 			}
-			if err := <-h.ran; err != nil {
+			if err := <-h.runErr; err != nil {
 				t.Error(err)
 			}
 			if err := h.store.Close(); err != nil {
@@ -108,12 +107,12 @@ func TestOverTCP(t *testing.T) {
 	c.admit(a, c.hosts...)
 	c.wantVoters(3)
 	commit(10)
-	c.agreeContent(want)
+	c.waitForContent(want)
 	if c.hosts[2].node.snaps.newest() == 0 {
 		t.Error("the late node got no snapshot")
 	}
-	concurrent(t, c, &want)
-	c.agreeSet(want)
+	proposeConcurrently(t, c, &want)
+	c.waitForContentUnordered(want)
 
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
@@ -127,8 +126,8 @@ func TestOverTCP(t *testing.T) {
 	}
 }
 
-// concurrent proposes from eight lanes at once: log writes are shared.
-func concurrent(t *testing.T, c *cluster, want *[]string) {
+// proposeConcurrently proposes from eight authors at once and appends their texts to want.
+func proposeConcurrently(t *testing.T, c *cluster, want *[]string) {
 	t.Helper()
 	l := c.leader()
 	var mu sync.Mutex
@@ -154,8 +153,8 @@ func concurrent(t *testing.T, c *cluster, want *[]string) {
 	all.Wait()
 }
 
-// agreeSet is agreeContent without the order.
-func (c *cluster) agreeSet(want []string) {
+// waitForContentUnordered is like waitForContent but ignores order.
+func (c *cluster) waitForContentUnordered(want []string) {
 	c.t.Helper()
 	want = slices.Clone(want)
 	slices.Sort(want)

@@ -20,14 +20,15 @@ type Transport interface {
 }
 
 const (
-	// rpcTimeout bounds one raft request in seconds of silence. 32 entries of at
-	// most 256 KiB fit through 1 MB/s in it.
+	// rpcTimeout is the I/O timeout of a Raft request. It is enough for the largest
+	// AppendEntries request at 1 MB/s.
 	rpcTimeout = 10 * time.Second
 	// maxPool is the number of idle raft connections kept to a peer.
 	maxPool = 3
 )
 
-// newNetworkTransport speaks raft over a stream layer whose addresses are node IDs.
+// newNetworkTransport returns a Raft transport over a stream layer whose addresses are node
+// IDs.
 func newNetworkTransport(stream raft.StreamLayer, log *raftLogger) Transport {
 	return raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:                  trackStream(stream),
@@ -38,37 +39,36 @@ func newNetworkTransport(stream raft.StreamLayer, log *raftLogger) Transport {
 	})
 }
 
-// injector is a transport into whose stream of requests the node can put its own:
-// a voter that leaves hands itself TimeoutNow to become the leader that changes the
-// membership.
-type injector struct {
+// interceptor sits between a transport and Raft. It can reject or rewrite incoming requests,
+// and inject local ones such as TimeoutNow.
+type interceptor struct {
 	Transport
-	see  func(command any) (any, error) // returns what raft is to see of a request, and changes none
-	has  func(*raft.InstallSnapshotRequest) bool
-	out  chan raft.RPC
-	stop chan struct{}
-	once sync.Once
-	done sync.WaitGroup
+	filter         func(command any) (any, error) // see Node.filterRequest
+	alreadyApplied func(*raft.InstallSnapshotRequest) bool
+	out            chan raft.RPC
+	stop           chan struct{}
+	once           sync.Once
+	done           sync.WaitGroup
 }
 
-func newInjector(t Transport, see func(command any) (any, error), has func(*raft.InstallSnapshotRequest) bool) *injector {
-	i := &injector{Transport: t, see: see, has: has, out: make(chan raft.RPC), stop: make(chan struct{})}
+func newInterceptor(t Transport, filter func(command any) (any, error), alreadyApplied func(*raft.InstallSnapshotRequest) bool) *interceptor {
+	i := &interceptor{Transport: t, filter: filter, alreadyApplied: alreadyApplied, out: make(chan raft.RPC), stop: make(chan struct{})}
 	i.done.Go(i.forward)
 	return i
 }
 
-func (i *injector) forward() {
+func (i *interceptor) forward() {
 	in := i.Transport.Consumer()
 	for {
 		select {
 		case rpc := <-in:
-			command, err := i.see(rpc.Command)
+			command, err := i.filter(rpc.Command)
 			if err != nil {
-				i.answer(rpc, raft.RPCResponse{Error: err})
+				i.respond(rpc, raft.RPCResponse{Error: err})
 				continue
 			}
 			rpc.Command = command
-			if !i.pass(rpc) {
+			if !i.deliver(rpc) {
 				return
 			}
 		case <-i.stop:
@@ -77,18 +77,20 @@ func (i *injector) forward() {
 	}
 }
 
-// pass hands a request to raft; false once the transport is closed. Raft installs whatever snapshot it gets, and
-// would go back to one that came late: a leader had given it up, say, and sent a newer one. So it gets none of what
-// it has, and while it installs one it is not decided what it has: it takes no other request then anyway.
-func (i *injector) pass(rpc raft.RPC) (open bool) {
+// deliver passes a request to Raft. It reports false once the transport is closed.
+//
+// Raft installs any snapshot it receives, so a delayed old one would roll the state back.
+// deliver acknowledges such snapshots without passing them on. It also waits for each
+// installation to finish, so that the check for the next snapshot sees the result.
+func (i *interceptor) deliver(rpc raft.RPC) (open bool) {
 	req, installs := rpc.Command.(*raft.InstallSnapshotRequest)
-	if installs && i.has(req) {
-		i.answer(rpc, raft.RPCResponse{Response: &raft.InstallSnapshotResponse{Term: req.Term, Success: true}})
+	if installs && i.alreadyApplied(req) {
+		i.respond(rpc, raft.RPCResponse{Response: &raft.InstallSnapshotResponse{Term: req.Term, Success: true}})
 		return true
 	}
-	asked, answer := rpc, make(chan raft.RPCResponse, 1)
+	original, response := rpc, make(chan raft.RPCResponse, 1)
 	if installs {
-		rpc.RespChan = answer
+		rpc.RespChan = response
 	}
 	select {
 	case i.out <- rpc:
@@ -99,23 +101,22 @@ func (i *injector) pass(rpc raft.RPC) (open bool) {
 		return true
 	}
 	select {
-	case r := <-answer:
-		i.answer(asked, r)
+	case r := <-response:
+		i.respond(original, r)
 		return true
 	case <-i.stop:
 		return false
 	}
 }
 
-// answer answers a request once all of its snapshot is read: the next request is behind it, and
-// the snapshot's own bytes, which are anything, must not be taken for one. Raft leaves them where
-// it refuses the request's header.
-func (i *injector) answer(rpc raft.RPC, r raft.RPCResponse) {
+// respond sends a response after draining any snapshot data. Raft leaves the data unread when
+// it rejects a request, and those unvalidated bytes must not be decoded as the next request.
+func (i *interceptor) respond(rpc raft.RPC, r raft.RPCResponse) {
 	if rpc.Reader == nil {
 		rpc.Respond(r.Response, r.Error)
 		return
 	}
-	i.done.Go(func() { // who sends it may take his time
+	i.done.Go(func() { // a slow sender must not block other requests
 		if _, err := io.Copy(io.Discard, rpc.Reader); err != nil && r.Error == nil {
 			r.Error = err
 		}
@@ -124,30 +125,30 @@ func (i *injector) answer(rpc raft.RPC, r raft.RPCResponse) {
 }
 
 // Consumer implements raft.Transport.
-func (i *injector) Consumer() <-chan raft.RPC { return i.out }
+func (i *interceptor) Consumer() <-chan raft.RPC { return i.out }
 
-// Close implements raft.WithClose: it closes the transport below too.
-func (i *injector) Close() error {
+// Close implements raft.WithClose. It also closes the underlying transport.
+func (i *interceptor) Close() error {
 	i.once.Do(func() { close(i.stop) })
-	err := i.Transport.Close() // it may be reading a snapshot from there
+	err := i.Transport.Close() // unblocks goroutines that are draining snapshots
 	i.done.Wait()
 	return err
 }
 
-// inject hands a request to the node's own raft as if it had come from a peer.
-func (i *injector) inject(ctx context.Context, command any) error {
-	answer := make(chan raft.RPCResponse, 1)
+// inject delivers a request to the local Raft instance as if a peer had sent it.
+func (i *interceptor) inject(ctx context.Context, command any) error {
+	response := make(chan raft.RPCResponse, 1)
 	select {
-	case i.out <- raft.RPC{Command: command, RespChan: answer}:
+	case i.out <- raft.RPC{Command: command, RespChan: response}:
 	case <-i.stop:
 		return ErrStopped
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 	select {
-	case r := <-answer:
+	case r := <-response:
 		if r.Error != nil {
-			return fmt.Errorf("own request: %w", r.Error)
+			return fmt.Errorf("local raft request: %w", r.Error)
 		}
 		return nil
 	case <-i.stop:
@@ -157,31 +158,33 @@ func (i *injector) inject(ctx context.Context, command any) error {
 	}
 }
 
-// see returns what raft is to see of a request, or why it must not see it.
-func (n *Node) see(command any) (any, error) {
+// filterRequest validates an incoming request and returns the request to pass to Raft. It does
+// not modify command.
+func (n *Node) filterRequest(command any) (any, error) {
 	if err := checkRequest(command); err != nil {
 		return nil, err
 	}
 	if req, ok := command.(*raft.AppendEntriesRequest); ok {
-		return covered(req, n.logs, n.snaps), nil
+		return skipCompacted(req, n.logs, n.snaps), nil
 	}
 	r := n.started.Load()
 	if r == nil {
 		return command, nil
 	}
 	known := r.GetConfiguration().Configuration()
-	if _, ok := command.(*raft.TimeoutNowRequest); ok && !votes(known, serverID(n.self)) {
-		return nil, errNoVote
+	if _, ok := command.(*raft.TimeoutNowRequest); ok && !isVoter(known, serverID(n.self)) {
+		return nil, errNotVoter
 	}
 	return asVoter(command, known), nil
 }
 
-// has reports whether this node has all that a snapshot stands for. Of an older leader raft itself refuses it.
-func (n *Node) has(req *raft.InstallSnapshotRequest) bool {
+// alreadyApplied reports whether the node has applied everything in a snapshot. It returns
+// false for a request from an old term, so that Raft rejects it.
+func (n *Node) alreadyApplied(req *raft.InstallSnapshotRequest) bool {
 	r := n.started.Load()
 	return r != nil && req.Term >= r.CurrentTerm() && req.LastLogIndex <= r.AppliedIndex()
 }
 
-// errNoVote answers a leader that hands over to a node without a vote: the library would have it
-// lead, and go on to.
-var errNoVote = errors.New("this node has no vote")
+// errNotVoter rejects a leadership transfer to a learner. The library would let the learner
+// become leader and stay so.
+var errNotVoter = errors.New("this node is not a voter")

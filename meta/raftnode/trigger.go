@@ -9,21 +9,22 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// checkSnapshot is how often the log's age is looked at; its size is told at once.
-const checkSnapshot = time.Minute
+// snapshotCheckInterval is how often the log's age is checked. Its size is checked on every
+// write.
+const snapshotCheckInterval = time.Minute
 
-// minSnapshotRetry and maxSnapshotRetry are how long a snapshot that failed waits,
-// doubling: each try flushes the store, and on a full disk every write would make one.
+// Bounds of the exponential backoff after a failed snapshot. Each attempt flushes the store,
+// and on a full disk every log write would otherwise trigger one.
 const (
 	minSnapshotRetry = time.Second
 	maxSnapshotRetry = 10 * time.Minute
 )
 
-// takeSnapshots takes a snapshot when the log has grown by Timings.SnapshotBytes
-// since the last one, when it is Timings.SnapshotAge old, when the newest turned
-// out to be damaged, or when the log has entries that other rules have judged.
-func (n *Node) takeSnapshots(ctx context.Context) error {
-	tick := time.NewTicker(checkSnapshot)
+// snapshotLoop takes a snapshot when the log reaches Timings.SnapshotBytes or
+// Timings.SnapshotAge, when the newest snapshot is corrupt, or when the rules version has
+// changed.
+func (n *Node) snapshotLoop(ctx context.Context) error {
+	tick := time.NewTicker(snapshotCheckInterval)
 	defer tick.Stop()
 	retry := time.NewTimer(0)
 	defer retry.Stop()
@@ -42,19 +43,19 @@ func (n *Node) takeSnapshots(ctx context.Context) error {
 			continue
 		}
 		if !n.snapshotDue() {
-			n.setSnapshotError(nil) // one of others may have come
+			n.setSnapshotError(nil) // a snapshot from the leader may have resolved it
 			continue
 		}
 		err := n.Snapshot(ctx)
-		if err == nil && n.snaps.damaged() { // raft has applied nothing since the start, and took none
+		if err == nil && n.snaps.newestCorrupt() { // Raft takes no snapshot until it has applied something
 			err = errReplaying
 		}
 		if err == nil {
-			err = n.dropJudged()
+			err = n.compactOldRules()
 		}
 		replaying := errors.Is(err, errReplaying)
 		switch {
-		case replaying: // the disk takes what is written
+		case replaying: // not a fault worth reporting
 			n.setSnapshotError(nil)
 		case ctx.Err() == nil:
 			n.setSnapshotError(err)
@@ -65,44 +66,43 @@ func (n *Node) takeSnapshots(ctx context.Context) error {
 		}
 		wait = min(max(2*wait, minSnapshotRetry), maxSnapshotRetry)
 		if replaying {
-			wait = min(wait, checkSnapshot)
+			wait = min(wait, snapshotCheckInterval)
 		}
 		notBefore = time.Now().Add(wait)
 		retry.Reset(wait)
-		n.log.Warn("snapshot", "error", err, "again_in", wait)
+		n.log.Warn("failed to take a snapshot", "error", err, "retry_in", wait)
 	}
 }
 
-// SnapshotError returns why the last snapshot that was due could not be taken, nil if it was: the
-// log grows until then. It is tried again by itself.
+// SnapshotError returns the error from the last automatic snapshot, or nil. The node retries by
+// itself, and the log grows until it succeeds.
 func (n *Node) SnapshotError() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.unsnapped
+	return n.snapshotErr
 }
 
-// SnapshotDamage returns when a snapshot on this disk was last found damaged, zero if none was since the
-// start, and whether a sound one has taken its place: that comes by itself.
-func (n *Node) SnapshotDamage() (found time.Time, mended bool) { return n.snaps.lastDamage() }
+// SnapshotCorruption returns when a corrupt snapshot was last detected, or the zero time if
+// none has been since startup. repaired reports whether a valid snapshot has replaced it, which
+// happens automatically.
+func (n *Node) SnapshotDamage() (found time.Time, repaired bool) { return n.snaps.lastCorruption() }
 
 func (n *Node) setSnapshotError(err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.unsnapped = err
+	n.snapshotErr = err
 }
 
-// snapshotDue reports whether a snapshot is to be taken.
 func (n *Node) snapshotDue() bool {
 	bytes, entries, since := n.logs.sinceSnapshot()
-	return bytes >= n.t.SnapshotBytes || entries > 0 && time.Since(since) >= n.t.SnapshotAge || n.snaps.damaged() || n.outdated()
+	return bytes >= n.timings.SnapshotBytes || entries > 0 && time.Since(since) >= n.timings.SnapshotAge || n.snaps.newestCorrupt() || n.rulesCompactionDue()
 }
 
-// Snapshot takes a snapshot now and truncates the log behind it. That there is
-// nothing new is no error.
+// Snapshot takes a snapshot and compacts the log. It returns nil if there is nothing new to
+// snapshot.
 func (n *Node) Snapshot(ctx context.Context) error {
 	bytes, entries, _ := n.logs.sinceSnapshot()
-	// Most is flushed here, beside apply; the checkpoint, which holds apply up, then
-	// has little left to do.
+	// Flush first, so that the checkpoint, which blocks applying, has little left to write.
 	if err := n.fsm.flush(); err != nil {
 		return err
 	}
@@ -117,18 +117,18 @@ func (n *Node) Snapshot(ctx context.Context) error {
 	}
 	n.fsm.mu.Lock()
 	defer n.fsm.mu.Unlock()
-	return cmp.Or(n.fsm.unsnapped, err)
+	return cmp.Or(n.fsm.snapshotErr, err)
 }
 
-// setTrailing sets how many entries stay behind the snapshot, from the mean size of
-// those since the last one.
+// setTrailing converts Timings.TrailingBytes to an entry count, using the mean entry size since
+// the last snapshot.
 func (n *Node) setTrailing(bytes, entries int64) {
-	n.reloading.Lock()
-	defer n.reloading.Unlock()
+	n.reloadMu.Lock()
+	defer n.reloadMu.Unlock()
 	rc := n.raft.ReloadableConfig()
-	rc.TrailingLogs = trailing(bytes, entries, n.t)
+	rc.TrailingLogs = trailing(bytes, entries, n.timings)
 	if err := n.raft.ReloadConfig(rc); err != nil {
-		n.log.Error("set trailing logs", "error", err)
+		n.log.Error("failed to set the number of trailing log entries", "error", err)
 	}
 }
 
@@ -140,18 +140,17 @@ func trailing(bytes, entries int64, t Timings) uint64 {
 	return max(uint64(min(t.TrailingBytes/max(bytes/entries, 1), maxTrailing)), least)
 }
 
-// wantNew asks for a snapshot soon, from any goroutine.
-func (s *snapshots) wantNew() {
+// requestSnapshot wakes snapshotLoop. It never blocks.
+func (s *snapshotStore) requestSnapshot() {
 	select {
 	case s.wanted <- struct{}{}:
 	default:
 	}
 }
 
-// await waits for a future of raft's, or until ctx ends or raft has stopped. The
-// future is then left to end by itself.
+// await waits until f completes, ctx is done or the node stops. It does not cancel f.
 func (n *Node) await(ctx context.Context, f raft.Future) error {
-	if !n.enter() {
+	if !n.addInflight() {
 		return ErrStopped
 	}
 	done := make(chan error, 1)

@@ -6,14 +6,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// asVoter returns a request for a vote as from a voter that this node knows; other requests as
-// they are.
+// asVoter rewrites a vote or pre-vote request so that it appears to come from a known voter.
+// Other requests are returned unchanged.
 //
-// Raft's library refuses a candidate that is no voter by the configuration that the one who is asked has. That
-// one may be old: after a promotion that it has not heard of, the leader's loss would leave a
-// majority that cannot elect anybody. Ongaro's dissertation, section 4.1, has servers vote for such
-// candidates too. What keeps the wrong ones out is the rest: who is asked has heard
-// of no leader, and has nothing in its log that the candidate lacks; and only members get through to raft.
+// The library rejects candidates that are not voters in the receiver's configuration, which may
+// be stale. If the leader failed just after a promotion, a majority could then be unable to
+// elect a new one. Section 4.1 of Ongaro's dissertation has servers grant such votes. The other
+// checks still apply: the receiver must have no leader, the candidate's log must be up to date,
+// and only members can connect.
 func asVoter(command any, known raft.Configuration) any {
 	i := slices.IndexFunc(known.Servers, func(s raft.Server) bool { return s.Suffrage == raft.Voter })
 	if i < 0 {

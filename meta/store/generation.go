@@ -17,24 +17,24 @@ import (
 //
 //	lockstep-store 1 gen-0000000000000003 9ae0daaf
 //
-// magic, format version, directory, CRC-32C of what stands before it with its
-// trailing space, in hex.
+// The fields are a magic string, the format version, the generation directory, and the hexadecimal
+// CRC-32C of everything before it, including the space.
 const (
 	currentName = "CURRENT"
 	currentTemp = "CURRENT.tmp"
 	genPrefix   = "gen-"
 	magic       = "lockstep-store 1 "
-	// maxCurrent bounds what is read of CURRENT, in bytes.
+	// maxCurrent is the maximum size of CURRENT in bytes.
 	maxCurrent = 256
-	// maxFiles and maxFileName bound a directory that Restore takes. pebble names
-	// its files with at most about 40 bytes, and a store of 100 GB has some 10,000.
+	// maxFiles and maxFileName limit the checkpoints that Restore accepts. Pebble's file names
+	// have about 40 bytes at most, and a 100 GB store has about 10,000 files.
 	maxFiles    = 1 << 20
 	maxFileName = 128
 )
 
-// ErrDamaged is wrapped by Open when CURRENT cannot be understood or names a
-// generation that is not there.
-var ErrDamaged = errors.New("metadata store is damaged")
+// ErrCorrupt is returned by Open if CURRENT is invalid, is missing from an existing store, or
+// refers to a missing generation.
+var ErrDamaged = errors.New("metadata store is corrupt")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -44,11 +44,11 @@ func formatCurrent(number uint64) []byte {
 	return fmt.Appendf([]byte(head), "%08x\n", crc32.Checksum([]byte(head), castagnoli))
 }
 
-// parseCurrent is the inverse of formatCurrent and takes nothing else.
+// parseCurrent is the inverse of formatCurrent.
 func parseCurrent(b []byte) (uint64, error) {
 	rest, ok := strings.CutPrefix(string(b), magic)
 	if !ok {
-		return 0, fmt.Errorf("%w: CURRENT is not of this format", ErrDamaged)
+		return 0, fmt.Errorf("%w: CURRENT has an unrecognized format", ErrDamaged)
 	}
 	name, _, _ := strings.Cut(rest, " ")
 	number, ok := parseGeneration(name)
@@ -58,7 +58,7 @@ func parseCurrent(b []byte) (uint64, error) {
 	return number, nil
 }
 
-// parseGeneration reads the name of a generation's directory.
+// parseGeneration returns the generation number in a directory name.
 func parseGeneration(name string) (uint64, bool) {
 	digits, ok := strings.CutPrefix(name, genPrefix)
 	if !ok || len(digits) != 16 {
@@ -74,8 +74,7 @@ func (s *Store) genPath(number uint64) string {
 	return s.path(fmt.Sprintf("%s%016d", genPrefix, number))
 }
 
-// locate returns the current generation's number and makes the first one where
-// there is no store yet.
+// locate returns the current generation number, creating the store if it does not exist.
 func (s *Store) locate() (uint64, error) {
 	if err := s.fs.MkdirAll(s.dir, 0o700); err != nil {
 		return 0, err
@@ -97,10 +96,10 @@ func (s *Store) locate() (uint64, error) {
 	return number, nil
 }
 
-// create makes generation 1. CURRENT comes last, and only then something is put into
-// the directory, so a crash before it leaves nothing that counts. CURRENT is replaced,
-// never removed. So where anything is in a generation something else took it away, and
-// to begin anew would forget, without a word, what this node voted and applied.
+// create creates generation 1 in a directory that has no CURRENT file. Data is written only
+// once CURRENT exists, and this package never deletes it. Existing data therefore means that
+// CURRENT was lost, and create returns ErrCorrupt instead of silently starting from an empty
+// state.
 func (s *Store) create() (uint64, error) {
 	names, err := s.fs.List(s.dir)
 	if err != nil {
@@ -116,7 +115,7 @@ func (s *Store) create() (uint64, error) {
 			return 0, err
 		}
 		if number != 1 || len(in) > 0 {
-			return 0, fmt.Errorf("%w: %s is there but CURRENT is not", ErrDamaged, name)
+			return 0, fmt.Errorf("%w: %s exists but CURRENT is missing", ErrDamaged, name)
 		}
 	}
 	if err := s.fs.RemoveAll(s.genPath(1)); err != nil {
@@ -125,7 +124,7 @@ func (s *Store) create() (uint64, error) {
 	if err := s.fs.MkdirAll(s.genPath(1), 0o700); err != nil {
 		return 0, err
 	}
-	if err := s.o.step("created"); err != nil {
+	if err := s.opts.step("created"); err != nil {
 		return 0, err
 	}
 	if err := syncDir(s.fs, s.dir); err != nil {
@@ -134,11 +133,11 @@ func (s *Store) create() (uint64, error) {
 	if err := syncDir(s.fs, s.fs.PathDir(s.dir)); err != nil {
 		return 0, err
 	}
-	return 1, s.flip(1)
+	return 1, s.setCurrent(1)
 }
 
-// flip makes number the current generation, durably.
-func (s *Store) flip(number uint64) error {
+// setCurrent atomically and durably points CURRENT at the given generation.
+func (s *Store) setCurrent(number uint64) error {
 	f, err := s.fs.Create(s.path(currentTemp), vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err
@@ -150,20 +149,20 @@ func (s *Store) flip(number uint64) error {
 	if err = errors.Join(err, f.Close()); err != nil {
 		return err
 	}
-	if err := s.o.step("written"); err != nil {
+	if err := s.opts.step("written"); err != nil {
 		return err
 	}
 	if err := s.fs.Rename(s.path(currentTemp), s.path(currentName)); err != nil {
 		return err
 	}
-	if err := s.o.step("flipped"); err != nil {
+	if err := s.opts.step("flipped"); err != nil {
 		return err
 	}
 	return syncDir(s.fs, s.dir)
 }
 
-// sweep removes every generation but the current one, and a half-written pointer.
-func (s *Store) sweep(current uint64) error {
+// removeStale deletes all other generations and any temporary CURRENT file.
+func (s *Store) removeStale(current uint64) error {
 	names, err := s.fs.List(s.dir)
 	if err != nil {
 		return err
@@ -201,7 +200,7 @@ func readSmall(fs vfs.FS, path string) ([]byte, error) {
 	return b, err
 }
 
-// syncDir makes the names in dir durable.
+// syncDir makes the entries of dir durable.
 func syncDir(fs vfs.FS, dir string) error {
 	d, err := fs.OpenDir(dir)
 	if err != nil {

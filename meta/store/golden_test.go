@@ -13,8 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/golden"
 )
 
-// TestGoldenCurrent holds CURRENT and the names of generations, which CURRENT
-// spells out.
+// TestGoldenCurrent pins the format of CURRENT and of generation names.
 func TestGoldenCurrent(t *testing.T) {
 	t.Parallel()
 	numbers := []uint64{1, 2, 3, 1000, 9_999_999_999_999_999}
@@ -47,13 +46,12 @@ func TestGoldenCurrent(t *testing.T) {
 	}
 	for _, name := range []string{"gen-1", "gen-0000000000000000", "gen-00000000000000001", "gen-000000000000000x", "Gen-0000000000000001", ""} {
 		if n, ok := parseGeneration(name); ok {
-			t.Errorf("%q is taken for generation %d", name, n)
+			t.Errorf("invalid name %q parsed as generation %d", name, n)
 		}
 	}
 }
 
-// TestGoldenNames: what a new store writes has the names of the golden file, and
-// is found again.
+// A new store must use the file names in the golden file and be readable after reopening.
 func TestGoldenNames(t *testing.T) {
 	t.Parallel()
 	fs := vfs.NewMem()

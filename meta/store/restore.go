@@ -9,17 +9,12 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Restore replaces the store's content by the checkpoint in the directory src,
-// which is left as it is. The order is what makes it safe against a crash:
+// Restore replaces the store's contents with the checkpoint in directory src, which it does not
+// modify. It builds, syncs and opens a new generation and only then updates CURRENT, so a crash
+// leaves either the old or the new contents.
 //
-//  1. a new generation is built beside the current one,
-//  2. its files and names are made durable, and it is opened,
-//  3. CURRENT is flipped to it, durably,
-//  4. the old one is closed and removed once its last holder has released it.
-//
-// A crash before 3 leaves the old content, one after it the new; Open removes what
-// is left over. After an error before the flip the old content stays current.
-// Readers that acquired the old generation keep it.
+// If Restore fails before the switch, the old contents remain current. Readers that acquired
+// the old generation can keep using it, and it is deleted when the last one releases it.
 func (s *Store) Restore(src string) error {
 	s.swap.Lock()
 	defer s.swap.Unlock()
@@ -35,22 +30,21 @@ func (s *Store) Restore(src string) error {
 	if err != nil {
 		return fmt.Errorf("restore metadata store from %q: %w", src, err)
 	}
-	if err := s.flip(number); err != nil {
-		// Whether CURRENT was replaced is unknown. Both generations are whole, so
-		// either is a right state to start from; this process goes on with the old
-		// one and leaves the new one for the next Open.
-		return errors.Join(fmt.Errorf("restore metadata store: %w", err), s.end(g))
+	if err := s.setCurrent(number); err != nil {
+		// CURRENT may now refer to either generation. Both are complete, so continue with the
+		// old one and leave both on disk for the next Open.
+		return errors.Join(fmt.Errorf("restore metadata store: %w", err), s.closeGeneration(g))
 	}
 	s.mu.Lock()
 	s.cur = g
 	s.mu.Unlock()
-	if err := s.o.step("swapped"); err != nil {
+	if err := s.opts.step("swapped"); err != nil {
 		return errors.Join(err, s.retire(old, false))
 	}
 	return s.retire(old, true)
 }
 
-// build makes generation number from the checkpoint src and opens it.
+// build creates a generation from the checkpoint src and opens it.
 func (s *Store) build(src string, number uint64) (*generation, error) {
 	dst := s.genPath(number)
 	if err := s.fs.RemoveAll(dst); err != nil {
@@ -62,7 +56,7 @@ func (s *Store) build(src string, number uint64) (*generation, error) {
 	if err := CopyDir(s.fs, src, dst); err != nil {
 		return nil, errors.Join(err, s.fs.RemoveAll(dst))
 	}
-	if err := s.o.step("copied"); err != nil {
+	if err := s.opts.step("copied"); err != nil {
 		return nil, err
 	}
 	if err := syncDir(s.fs, s.dir); err != nil {
@@ -72,26 +66,25 @@ func (s *Store) build(src string, number uint64) (*generation, error) {
 	if err != nil {
 		return nil, errors.Join(err, s.fs.RemoveAll(dst))
 	}
-	if err := s.o.step("opened"); err != nil {
-		return nil, errors.Join(err, s.end(g))
+	if err := s.opts.step("opened"); err != nil {
+		return nil, errors.Join(err, s.closeGeneration(g))
 	}
 	return g, nil
 }
 
-// CopyDir copies the files of a checkpoint from src to dst, which exist, and makes
-// them durable. Tables never change and are shared by hard links where the
-// filesystem can; the rest (the manifest grows) is copied.
+// CopyDir durably copies the checkpoint in src into the existing directory dst. Immutable table
+// files are hard-linked if the filesystem allows it.
 func CopyDir(fs vfs.FS, src, dst string) error {
 	names, err := fs.List(src)
 	if err != nil {
 		return err
 	}
 	if len(names) == 0 || len(names) > maxFiles {
-		return fmt.Errorf("%d files: not a checkpoint", len(names))
+		return fmt.Errorf("invalid checkpoint: it has %d files", len(names))
 	}
 	for _, name := range names {
 		if len(name) > maxFileName {
-			return fmt.Errorf("file name of %d bytes: not a checkpoint", len(name))
+			return fmt.Errorf("invalid checkpoint: file name of %d bytes is too long", len(name))
 		}
 		from, to := fs.PathJoin(src, name), fs.PathJoin(dst, name)
 		info, err := fs.Stat(from)
@@ -99,7 +92,7 @@ func CopyDir(fs vfs.FS, src, dst string) error {
 			return err
 		}
 		if !info.Mode().IsRegular() {
-			return fmt.Errorf("%s is not a regular file: not a checkpoint", name)
+			return fmt.Errorf("invalid checkpoint: %s is not a regular file", name)
 		}
 		if immutable(name) && fs.Link(from, to) == nil {
 			continue

@@ -1,6 +1,3 @@
-// Package store keeps the replicated metadata on disk as generations: each is a
-// whole key-value store in a directory of its own, and a small file CURRENT names
-// the one that counts. See DESIGN.md.
 package store
 
 import (
@@ -15,51 +12,50 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
-// closeGrace is how long Close waits for holders. Longer means that a View was
-// leaked; the store is then flushed and left open for the process's end, because
-// closing it below a reader would crash that reader.
+// closeGrace is how long Close waits for readers. After that it assumes that one has leaked and
+// leaves the database open, because closing it would crash the reader.
 const closeGrace = 10 * time.Second
 
-// ErrClosed is returned by every operation after Close.
+// ErrClosed is returned by operations on a closed Store.
 var ErrClosed = errors.New("metadata store is closed")
 
-// Options of Open. The zero value suits a real node.
+// Options configures a Store. The zero value is suitable for production.
 type Options struct {
-	// FS replaces the filesystem, for crash tests; nil is the real one.
+	// FS is the filesystem to use. It defaults to the real one.
 	FS vfs.FS
-	// CacheBytes and MemtableBytes are the key-value store's; 0 means its defaults.
+	// CacheBytes and MemtableBytes are passed to kv.Open. Zero selects the default.
 	CacheBytes    int64
 	MemtableBytes uint64
-	// Log receives errors that have no caller; nil discards them.
+	// Log receives background errors. If it is nil, they are discarded.
 	Log *slog.Logger
-	// Fatal is told that a key-value store cannot go on: see kv.Options.
+	// Fatal is called when the database hits an unrecoverable error; see kv.Options.
 	Fatal func(error)
-	// Damaged is told that a key-value store is damaged on the disk: see kv.Options.
+	// OnCorruption is called when the database detects corruption on disk; see kv.Options.
 	Damaged func(error)
 
-	// step is called between the steps of Open and Restore; an error stops there as
-	// a crash would. For tests.
+	// step is a test hook called between the steps of Open and Restore. Returning an error
+	// simulates a crash.
 	step func(name string) error
 }
 
-// Store is the current generation and those that readers still hold. All methods
-// are safe for concurrent use; Restore and Checkpoint exclude each other.
+// Store manages the current generation and any older ones that are still in use. Its methods
+// are safe for concurrent use.
 type Store struct {
-	dir string
-	fs  vfs.FS
-	o   Options
+	dir  string
+	fs   vfs.FS
+	opts Options
 
 	// swap serialises Restore, Checkpoint and Close. Lock order: swap, then mu.
 	swap sync.Mutex
-	// last is the highest generation number that this process has used, guarded by
-	// swap. Never used twice: after a flip that failed CURRENT may name it.
+	// last is the highest generation number used by this process, guarded by swap. Numbers are
+	// not reused, because CURRENT may refer to the generation of a failed Restore.
 	last uint64
 
-	// mu guards what follows and the refs of every generation.
+	// mu guards the fields below and generation.refs.
 	mu     sync.Mutex
 	cur    *generation
 	closed bool
-	// idle is closed and replaced whenever the last holder of a generation leaves.
+	// idle is closed and replaced whenever a generation is closed.
 	idle chan struct{}
 	// live is the number of generations that are open.
 	live int
@@ -70,30 +66,30 @@ type generation struct {
 	number uint64
 	db     *kv.DB
 	refs   int
-	// retired: a newer one took its place (or Close was called); the last holder
-	// closes it, and removes its directory if drop is set.
+	// retired is true once the generation has been replaced or the Store closed. The last
+	// release then closes it, and deletes its directory if drop is true.
 	retired bool
 	drop    bool
 }
 
-// Open opens the store in dir and makes it if there is none. What an earlier
-// Restore left unfinished is removed.
+// Open opens the store in dir, creating it if necessary, and cleans up after any interrupted
+// Restore.
 func Open(dir string, o Options) (*Store, error) {
-	s := &Store{dir: dir, fs: o.FS, o: o, idle: make(chan struct{})}
+	s := &Store{dir: dir, fs: o.FS, opts: o, idle: make(chan struct{})}
 	if s.fs == nil {
 		s.fs = vfs.Default
 	}
-	if s.o.Log == nil {
-		s.o.Log = slog.New(slog.DiscardHandler)
+	if s.opts.Log == nil {
+		s.opts.Log = slog.New(slog.DiscardHandler)
 	}
-	if s.o.step == nil {
-		s.o.step = func(string) error { return nil }
+	if s.opts.step == nil {
+		s.opts.step = func(string) error { return nil }
 	}
 	number, err := s.locate()
 	if err != nil {
 		return nil, fmt.Errorf("open metadata store %q: %w", dir, err)
 	}
-	if err := s.sweep(number); err != nil {
+	if err := s.removeStale(number); err != nil {
 		return nil, fmt.Errorf("open metadata store %q: %w", dir, err)
 	}
 	g, err := s.openGeneration(number)
@@ -104,16 +100,15 @@ func Open(dir string, o Options) (*Store, error) {
 	return s, nil
 }
 
-// openGeneration opens generation number's key-value store.
 func (s *Store) openGeneration(number uint64) (*generation, error) {
 	db, err := kv.Open(s.genPath(number), kv.Options{
 		NoWAL:         true,
-		CacheBytes:    s.o.CacheBytes,
-		MemtableBytes: s.o.MemtableBytes,
+		CacheBytes:    s.opts.CacheBytes,
+		MemtableBytes: s.opts.MemtableBytes,
 		FS:            s.fs,
-		Log:           s.o.Log,
-		Fatal:         s.o.Fatal,
-		Damaged:       s.o.Damaged,
+		Log:           s.opts.Log,
+		Fatal:         s.opts.Fatal,
+		Damaged:       s.opts.Damaged,
 	})
 	if err != nil {
 		return nil, err
@@ -124,9 +119,9 @@ func (s *Store) openGeneration(number uint64) (*generation, error) {
 	return &generation{number: number, db: db}, nil
 }
 
-// Acquire returns the current generation's key-value store. It stays open and
-// unchanged by Restore until release is called, once; release may be called from
-// any goroutine. Acquire after Close is a bug and panics.
+// Acquire returns the current generation's database, which stays open across a Restore until
+// release is called. release is idempotent and may be called from any goroutine. Acquire panics
+// if the Store is closed.
 func (s *Store) Acquire() (db *kv.DB, release func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -145,26 +140,26 @@ func (s *Store) release(g *generation) {
 	last := g.retired && g.refs == 0
 	s.mu.Unlock()
 	if last {
-		if err := s.end(g); err != nil {
-			s.o.Log.Error("close old generation of the metadata store", "generation", g.number, "error", err)
+		if err := s.closeGeneration(g); err != nil {
+			s.opts.Log.Error("failed to close an old generation of the metadata store", "generation", g.number, "error", err)
 		}
 	}
 }
 
-// retire marks g as no longer current and ends it if nobody holds it.
+// retire marks g as no longer current and closes it if it is unused.
 func (s *Store) retire(g *generation, drop bool) error {
 	s.mu.Lock()
 	g.retired, g.drop = true, drop
 	last := g.refs == 0
 	s.mu.Unlock()
 	if last {
-		return s.end(g)
+		return s.closeGeneration(g)
 	}
 	return nil
 }
 
-// end closes g, which nobody holds, and removes its directory if it was replaced.
-func (s *Store) end(g *generation) error {
+// closeGeneration closes the unused generation g and deletes it if it was replaced.
+func (s *Store) closeGeneration(g *generation) error {
 	err := g.db.Close()
 	if g.drop {
 		err = errors.Join(err, s.removeGeneration(g.number))
@@ -190,8 +185,7 @@ func (s *Store) Flush() error {
 	return nil
 }
 
-// Rest is Flush, and gives back the memory of what was cached: nothing is to be done for a
-// while.
+// ReleaseMemory flushes the store and frees its caches. Call it when the node becomes idle.
 func (s *Store) Rest() error {
 	db, release, err := s.acquireOpen()
 	if err != nil {
@@ -204,9 +198,9 @@ func (s *Store) Rest() error {
 	return nil
 }
 
-// Checkpoint flushes and writes a consistent, durable copy of the store to dir, by
-// hard links where it can. dir must not exist, its parent must. Batches committed
-// while it runs may or may not be in the copy.
+// Checkpoint writes a consistent, durable copy of the store to dir, using hard links where
+// possible. dir must not exist, but its parent must. Concurrent writes may or may not be
+// included.
 func (s *Store) Checkpoint(dir string) error {
 	s.swap.Lock()
 	defer s.swap.Unlock()
@@ -225,7 +219,7 @@ func (s *Store) Checkpoint(dir string) error {
 	return nil
 }
 
-// acquireOpen is Acquire for callers that may come after Close.
+// acquireOpen is like Acquire but returns ErrClosed if the Store is already closed.
 func (s *Store) acquireOpen() (*kv.DB, func(), error) {
 	s.mu.Lock()
 	closed := s.closed
@@ -237,9 +231,9 @@ func (s *Store) acquireOpen() (*kv.DB, func(), error) {
 	return db, release, nil
 }
 
-// Close flushes and closes the store after its holders have released it. If they
-// do not within ten seconds it flushes, leaves the files open and returns an
-// error: nothing is lost then.
+// Close flushes the store and closes it once all readers have released it. If that takes more
+// than ten seconds, it leaves the files open and returns an error. The flushed data is safe
+// either way.
 func (s *Store) Close() error {
 	s.swap.Lock()
 	defer s.swap.Unlock()
@@ -266,7 +260,7 @@ func (s *Store) Close() error {
 		select {
 		case <-idle:
 		case <-deadline.C:
-			return errors.Join(err, fmt.Errorf("close metadata store: %d generations are still held", live))
+			return errors.Join(err, fmt.Errorf("close metadata store: %d generations are still in use", live))
 		}
 	}
 }

@@ -54,7 +54,7 @@ func getDB(t *testing.T, db *kv.DB, key string) string {
 	return string(v)
 }
 
-func TestCloseKeepsEverything(t *testing.T) {
+func TestCloseFlushes(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir() + "/meta"
 	s := open(t, dir, Options{})
@@ -69,7 +69,7 @@ func TestCloseKeepsEverything(t *testing.T) {
 	}
 }
 
-func TestCheckpointHoldsWhatWasNotFlushed(t *testing.T) {
+func TestCheckpointIncludesUnflushedWrites(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	s := open(t, dir+"/meta", Options{})
@@ -85,7 +85,7 @@ func TestCheckpointHoldsWhatWasNotFlushed(t *testing.T) {
 	if got := get(t, s, "k"); got != "1" {
 		t.Errorf("k = %q after restore, want 1", got)
 	}
-	// The checkpoint is left as it was, so it can be restored again.
+	// Restore does not modify the checkpoint, so it can be used again.
 	set(t, s, "k", "3")
 	if err := s.Restore(dir + "/copy"); err != nil {
 		t.Fatal(err)
@@ -95,7 +95,7 @@ func TestCheckpointHoldsWhatWasNotFlushed(t *testing.T) {
 	}
 }
 
-func TestHoldersKeepTheOldGeneration(t *testing.T) {
+func TestReaderSurvivesRestore(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	s := open(t, dir+"/meta", Options{})
@@ -105,21 +105,21 @@ func TestHoldersKeepTheOldGeneration(t *testing.T) {
 		t.Fatal(err)
 	}
 	set(t, s, "k", "newer")
-	held, release := s.Acquire()
+	oldDB, release := s.Acquire()
 	if err := s.Restore(dir + "/copy"); err != nil {
 		t.Fatal(err)
 	}
-	if got := getDB(t, held, "k"); got != "newer" {
-		t.Errorf("the holder reads %q, want newer", got)
+	if got := getDB(t, oldDB, "k"); got != "newer" {
+		t.Errorf("an existing reader reads %q, want newer", got)
 	}
 	if got := get(t, s, "k"); got != "old" {
 		t.Errorf("a new reader reads %q, want old", got)
 	}
 	if got := generations(t, vfs.Default, dir+"/meta"); got != 2 {
-		t.Errorf("%d generations on disk while one is held, want 2", got)
+		t.Errorf("%d generations on disk while the old one is in use, want 2", got)
 	}
 	release()
-	release() // twice is harmless
+	release() // release is idempotent
 	if got := generations(t, vfs.Default, dir+"/meta"); got != 1 {
 		t.Errorf("%d generations on disk after release, want 1", got)
 	}
@@ -169,9 +169,9 @@ func TestConcurrentReadersAndRestores(t *testing.T) {
 	}
 }
 
-// TestCrashAtEachStep stops Restore at each of its steps, takes the power away with
-// a random part of what was not synced, and opens what is left: it must be the old
-// content or the new, whole, with nothing left over.
+// TestCrashAtEachStep interrupts Restore at each step and discards a random part of the
+// unsynced data. The reopened store must have exactly the old or the new contents, in a single
+// generation.
 func TestCrashAtEachStep(t *testing.T) {
 	t.Parallel()
 	steps := []string{"copied", "opened", "written", "flipped", "swapped", "none"}
@@ -192,7 +192,7 @@ func crashAt(t *testing.T, step string, seed uint64) {
 		}
 		return nil
 	}}
-	fs.MkdirAll("home", 0o700) // the home is there, durably, before its stores
+	fs.MkdirAll("home", 0o700)
 	if err := syncDir(fs, ""); err != nil {
 		t.Fatal(err)
 	}
@@ -230,7 +230,7 @@ func crashAt(t *testing.T, step string, seed uint64) {
 	}
 	for i := range 50 {
 		if v := get(t, s, fmt.Sprint("k", i)); v != got {
-			t.Fatalf("k%d = %q and k0 = %q: a mixture", i, v, got)
+			t.Fatalf("k%d = %q but k0 = %q: old and new contents are mixed", i, v, got)
 		}
 	}
 	if n := generations(t, after, "home/meta"); n != 1 {
@@ -245,9 +245,9 @@ func fill(t *testing.T, s *Store, value string) {
 	}
 }
 
-// TestFailedFlipIsNotReused: after a flip whose result is unknown the next Restore
-// must not build over the directory that CURRENT may name.
-func TestFailedFlipIsNotReused(t *testing.T) {
+// After a failed update of CURRENT, the next Restore must not overwrite the generation that
+// CURRENT may refer to.
+func TestGenerationNumberIsNotReused(t *testing.T) {
 	t.Parallel()
 	fs := vfs.NewMem()
 	fail := false
@@ -264,7 +264,7 @@ func TestFailedFlipIsNotReused(t *testing.T) {
 	}
 	fail = true
 	if err := s.Restore("copy"); err == nil {
-		t.Fatal("Restore succeeded, want the flip's error")
+		t.Fatal("Restore succeeded, want the injected error")
 	}
 	if got := get(t, s, "k"); got != "v" {
 		t.Errorf("k = %q after a failed restore, want v", got)
@@ -286,14 +286,14 @@ func TestFailedFlipIsNotReused(t *testing.T) {
 	}
 }
 
-func TestDamagedCurrent(t *testing.T) {
+func TestCorruptCurrent(t *testing.T) {
 	t.Parallel()
 	for name, content := range map[string]string{
-		"empty":       "",
-		"other magic": "lockstep-store 2 gen-0000000000000001 00000000\n",
-		"checksum":    "lockstep-store 1 gen-0000000000000001 00000000\n",
-		"no such":     string(formatCurrent(7)),
-		"long":        string(make([]byte, 4096)),
+		"empty":              "",
+		"unknown version":    "lockstep-store 2 gen-0000000000000001 00000000\n",
+		"checksum":           "lockstep-store 1 gen-0000000000000001 00000000\n",
+		"missing generation": string(formatCurrent(7)),
+		"long":               string(make([]byte, 4096)),
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs := vfs.NewMem()
@@ -307,14 +307,15 @@ func TestDamagedCurrent(t *testing.T) {
 			f.Write([]byte(content))
 			f.Close()
 			if _, err := Open("meta", Options{FS: fs}); !errors.Is(err, ErrDamaged) {
-				t.Errorf("Open: %v, want ErrDamaged", err)
+				t.Errorf("Open: got %v, want ErrCorrupt", err)
 			}
 		})
 	}
 }
 
-// TestCurrentIsGone: a store that was there is not taken for none. One that a crash has left half made is none.
-func TestCurrentIsGone(t *testing.T) {
+// A missing CURRENT file is corruption in a store that has data, but not in one whose creation
+// was interrupted.
+func TestMissingCurrent(t *testing.T) {
 	t.Parallel()
 	fs := vfs.NewMem()
 	if err := open(t, "meta", Options{FS: fs}).Close(); err != nil {
@@ -324,7 +325,7 @@ func TestCurrentIsGone(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := Open("meta", Options{FS: fs}); !errors.Is(err, ErrDamaged) {
-		t.Errorf("Open: %v, want ErrDamaged", err)
+		t.Errorf("Open: got %v, want ErrCorrupt", err)
 	}
 	if err := fs.MkdirAll("half/gen-0000000000000001", 0o700); err != nil {
 		t.Fatal(err)
@@ -334,7 +335,7 @@ func TestCurrentIsGone(t *testing.T) {
 	}
 }
 
-func TestRestoreRefusesWhatIsNoCheckpoint(t *testing.T) {
+func TestRestoreRejectsInvalidCheckpoint(t *testing.T) {
 	t.Parallel()
 	fs := vfs.NewMem()
 	s := open(t, "meta", Options{FS: fs})

@@ -1,6 +1,9 @@
-// Package replay gives a committed log to a state machine entry by entry, and shows each
-// command of a folder with the state right before and after it. Tests judge by that what
-// was made of the logs of real clusters.
+// Package replay applies a saved Raft log to a state machine and passes each folder command,
+// with the states before and after it, to a checker. Tests use it to verify the logs of real
+// and simulated clusters.
+//
+// The end-to-end stress test saves a log if LOCKSTEP_STORM_LOG is set. To inspect saved logs,
+// set LOCKSTEP_LOGS and run TestSavedLogStats or TestPrintSavedLog in this package with -v.
 package replay
 
 import (
@@ -14,20 +17,20 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// Judge is told, in the order of the log, of each command of a folder that got an outcome:
-// once, though it may have been proposed again. The views are open during the call only. It
-// returns what is wrong, for people.
-type Judge interface {
+// Checker is called once for each applied folder command, in log order. Retries and proposals
+// refused for their session or sequence number are skipped. The views are valid only during the
+// call. Both methods return descriptions of any violations.
+type Checker interface {
 	Commit(before, after *meta.View, author id.Node, seq id.Sequence, c meta.CommitCmd, o meta.Outcome) []string
-	// Other is told of what is no commit: a rollback, a change of the folder's options.
+	// Other is called for commands other than commits, such as rollbacks and option changes.
 	Other(after *meta.View, folder id.Folder, author id.Node, seq id.Sequence, o meta.Outcome) []string
 }
 
-// Replay is a log under way. Not safe for concurrent use.
+// Replay applies a log incrementally. It is not safe for concurrent use.
 type Replay struct {
-	m     *meta.Machine
-	judge Judge
-	parts map[proposal][][]byte // of bodies under way
+	m       *meta.Machine
+	checker Checker
+	parts   map[proposal][][]byte // parts of incomplete bodies
 }
 
 type proposal struct {
@@ -37,13 +40,13 @@ type proposal struct {
 	hash id.Digest
 }
 
-// New goes on with the log where m is.
-func New(m *meta.Machine, j Judge) *Replay {
-	return &Replay{m: m, judge: j, parts: make(map[proposal][][]byte)}
+// New returns a Replay that continues from the current state of m.
+func New(m *meta.Machine, checker Checker) *Replay {
+	return &Replay{m: m, checker: checker, parts: make(map[proposal][][]byte)}
 }
 
-// Apply applies the next entry, and returns what the judge finds wrong.
-func (r *Replay) Apply(e meta.IndexedEntry) (bad []string, err error) {
+// Apply applies the next entry and returns the violations that the checker reports.
+func (r *Replay) Apply(e meta.IndexedEntry) (violations []string, err error) {
 	if len(e.Data) == 0 {
 		return nil, r.m.Apply(e.Index, nil)
 	}
@@ -51,11 +54,11 @@ func (r *Replay) Apply(e meta.IndexedEntry) (bad []string, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("read log entry %d: %w", e.Index, err)
 	}
-	of := proposal{p.Node, p.Lane, p.Sequence, p.Hash}
-	if r.parts[of] == nil {
-		r.parts[of] = make([][]byte, p.Parts)
+	key := proposal{p.Node, p.Lane, p.Sequence, p.Hash}
+	if r.parts[key] == nil {
+		r.parts[key] = make([][]byte, p.Parts)
 	}
-	r.parts[of][p.Number] = p.Data
+	r.parts[key][p.Number] = p.Data
 	before := r.m.View()
 	defer func() { err = errors.Join(err, before.Close()) }()
 	if err := r.m.Apply(e.Index, e.Data); err != nil {
@@ -64,14 +67,14 @@ func (r *Replay) Apply(e meta.IndexedEntry) (bad []string, err error) {
 	if _, done := r.m.Result(e.Index); !done {
 		return nil, nil
 	}
-	body := meta.Body{Parts: r.parts[of], Hash: p.Hash}
-	delete(r.parts, of)
+	body := meta.Body{Parts: r.parts[key], Hash: p.Hash}
+	delete(r.parts, key)
 	after := r.m.View()
 	defer func() { err = errors.Join(err, after.Close()) }()
-	was, e1 := before.Lane(p.Node, p.Lane)
-	is, e2 := after.Lane(p.Node, p.Lane)
-	if err := errors.Join(e1, e2); err != nil || was.Last >= p.Sequence || is.Last != p.Sequence {
-		return nil, err // it had its outcome before, or has no place in the lane
+	prev, e1 := before.Lane(p.Node, p.Lane)
+	cur, e2 := after.Lane(p.Node, p.Lane)
+	if err := errors.Join(e1, e2); err != nil || prev.Last >= p.Sequence || cur.Last != p.Sequence {
+		return nil, err // the lane did not advance: a retry or a refused envelope
 	}
 	o, _, err := after.Outcome(p.Node, p.Lane, p.Sequence)
 	if err != nil {
@@ -81,26 +84,26 @@ func (r *Replay) Apply(e meta.IndexedEntry) (bad []string, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the proposal that ends at log entry %d: %w", e.Index, err)
 	}
-	return r.show(before, after, p.Envelope, c, o), nil
+	return r.check(before, after, p.Envelope, c, o), nil
 }
 
-func (r *Replay) show(before, after *meta.View, env meta.Envelope, c meta.Command, o meta.Outcome) []string {
+func (r *Replay) check(before, after *meta.View, env meta.Envelope, c meta.Command, o meta.Outcome) []string {
 	folder := env.Lane
 	switch c := c.(type) {
 	case meta.CommitCmd:
-		return r.judge.Commit(before, after, env.Node, env.Sequence, c, o)
-	case meta.FolderCmd: // in the cluster's lane
+		return r.checker.Commit(before, after, env.Node, env.Sequence, c, o)
+	case meta.FolderCmd: // proposed in the cluster lane
 		folder = c.ID
 	}
 	if folder.IsZero() {
 		return nil
 	}
-	return r.judge.Other(after, folder, env.Node, env.Sequence, o)
+	return r.checker.Other(after, folder, env.Node, env.Sequence, o)
 }
 
-// All replays a whole log in memory, and returns what the judge finds wrong. end, which may
-// be nil, is called with the last state.
-func All(log []meta.IndexedEntry, j Judge, end func(*meta.View) error) (bad []string, err error) {
+// All replays a whole log in memory and returns the violations that the checker reports. If end
+// is not nil, it is called with the final state.
+func All(log []meta.IndexedEntry, checker Checker, end func(*meta.View) error) (violations []string, err error) {
 	db, err := kv.Open("meta", kv.Options{InMemory: true, NoWAL: true})
 	if err != nil {
 		return nil, err
@@ -110,28 +113,28 @@ func All(log []meta.IndexedEntry, j Judge, end func(*meta.View) error) (bad []st
 	if err != nil {
 		return nil, err
 	}
-	r := New(m, j)
+	r := New(m, checker)
 	for _, e := range log {
 		more, err := r.Apply(e)
 		if err != nil {
-			return bad, err
+			return violations, err
 		}
 		for _, b := range more {
-			bad = append(bad, fmt.Sprintf("log entry %d: %s", e.Index, b))
+			violations = append(violations, fmt.Sprintf("log entry %d: %s", e.Index, b))
 		}
 	}
 	if end == nil {
-		return bad, nil
+		return violations, nil
 	}
 	v := m.View()
-	return bad, errors.Join(end(v), v.Close())
+	return violations, errors.Join(end(v), v.Close())
 }
 
 type oneDB struct{ db *kv.DB }
 
 func (d oneDB) Acquire() (*kv.DB, func()) { return d.db, func() {} }
 
-// Load reads a log as tests save it: gob, one or more lists of entries.
+// Load reads a saved log, which is a gob stream of []meta.IndexedEntry values.
 func Load(r io.Reader) (log []meta.IndexedEntry, err error) {
 	d := gob.NewDecoder(r)
 	for {

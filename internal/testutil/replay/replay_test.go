@@ -14,28 +14,29 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// count is a judge that finds nothing wrong, and counts.
-type count map[string]int
+// counter is a Checker that counts commands and verifies that exactly the accepted commits
+// advance the head.
+type counter map[string]int
 
-func (c count) Commit(before, after *meta.View, _ id.Node, seq id.Sequence, cmd meta.CommitCmd, o meta.Outcome) []string {
+func (c counter) Commit(before, after *meta.View, _ id.Node, seq id.Sequence, cmd meta.CommitCmd, o meta.Outcome) []string {
 	c["commits"]++
 	c["commits "+map[meta.OutcomeKind]string{meta.Accepted: "accepted", meta.Unchanged: "without effect", meta.Refused: "refused"}[o.Kind]]++
 	c["changes"] += len(cmd.Changes)
-	was, e1 := before.Head(cmd.Folder)
-	is, e2 := after.Head(cmd.Folder)
-	if made := is.Revision - was.Revision; e1 != nil || e2 != nil || o.Sequence != seq || (made == 1) != (o.Kind == meta.Accepted) {
-		return []string{fmt.Sprintf("%+v made revision %s of %s: %v, %v", o, is.Revision, was.Revision, e1, e2)}
+	prev, e1 := before.Head(cmd.Folder)
+	cur, e2 := after.Head(cmd.Folder)
+	if added := cur.Revision - prev.Revision; e1 != nil || e2 != nil || o.Sequence != seq || (added == 1) != (o.Kind == meta.Accepted) {
+		return []string{fmt.Sprintf("outcome %+v: head is %s, was %s: %v, %v", o, cur.Revision, prev.Revision, e1, e2)}
 	}
 	return nil
 }
 
-func (c count) Other(*meta.View, id.Folder, id.Node, id.Sequence, meta.Outcome) []string {
+func (c counter) Other(*meta.View, id.Folder, id.Node, id.Sequence, meta.Outcome) []string {
 	c["other commands"]++
 	return nil
 }
 
-// records adds the conflict records at the end.
-func (c count) records(v *meta.View) error {
+// records counts the conflict records in v.
+func (c counter) records(v *meta.View) error {
 	folders, err := v.Folders()
 	for _, f := range folders {
 		if err == nil {
@@ -49,16 +50,16 @@ func (c count) records(v *meta.View) error {
 	return err
 }
 
-// TestLogs counts what is in the saved logs that LOCKSTEP_LOGS (a pattern) names.
-func TestLogs(t *testing.T) {
+// TestSavedLogStats prints statistics for the saved logs that match the glob in LOCKSTEP_LOGS.
+func TestSavedLogStats(t *testing.T) {
 	t.Parallel()
 	pattern := os.Getenv("LOCKSTEP_LOGS")
 	if pattern == "" {
-		t.Skip("SKIPPED: LOCKSTEP_LOGS names no saved logs")
+		t.Skip("set LOCKSTEP_LOGS to analyze saved logs")
 	}
 	paths, err := filepath.Glob(pattern)
 	if err != nil || len(paths) == 0 {
-		t.Fatalf("%s: no file, %v", pattern, err)
+		t.Fatalf("no files match %s: %v", pattern, err)
 	}
 	for _, p := range paths {
 		f, err := os.Open(p)
@@ -70,34 +71,34 @@ func TestLogs(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := count{}
-		begin := time.Now()
-		bad, err := All(log, c, c.records)
-		if err != nil || len(bad) > 0 {
-			t.Errorf("%s: %v, %q", p, err, bad[:min(len(bad), 10)])
+		c := counter{}
+		start := time.Now()
+		violations, err := All(log, c, c.records)
+		if err != nil || len(violations) > 0 {
+			t.Errorf("%s: %v, %q", p, err, violations[:min(len(violations), 10)])
 		}
-		t.Logf("%s: %d entries in %s", filepath.Base(p), len(log), time.Since(begin).Round(time.Millisecond))
+		t.Logf("%s: %d entries in %s", filepath.Base(p), len(log), time.Since(start).Round(time.Millisecond))
 		for _, what := range slices.Sorted(maps.Keys(c)) {
 			t.Logf("  %6d %s", c[what], what)
 		}
 	}
 }
 
-// saw is a judge that remembers what it was told.
-type saw []string
+// recorder is a Checker that records its calls and reports one violation per commit.
+type recorder []string
 
-func (s *saw) Commit(_, _ *meta.View, _ id.Node, seq id.Sequence, c meta.CommitCmd, _ meta.Outcome) []string {
+func (s *recorder) Commit(_, _ *meta.View, _ id.Node, seq id.Sequence, c meta.CommitCmd, _ meta.Outcome) []string {
 	*s = append(*s, fmt.Sprintf("%s: %d changes", seq, len(c.Changes)))
 	return []string{"wrong"}
 }
 
-func (s *saw) Other(_ *meta.View, f id.Folder, _ id.Node, seq id.Sequence, _ meta.Outcome) []string {
+func (s *recorder) Other(_ *meta.View, f id.Folder, _ id.Node, seq id.Sequence, _ meta.Outcome) []string {
 	*s = append(*s, fmt.Sprintf("%s: other of %x", seq, f[0]))
 	return nil
 }
 
-// A command in parts is shown whole, and one that was proposed again once.
-func TestJudgeSeesEachCommandOnce(t *testing.T) {
+// The checker sees a multi-part command in one piece, and a retried command only once.
+func TestCheckerSeesEachCommandOnce(t *testing.T) {
 	t.Parallel()
 	node, folder := id.Node{1}, id.Folder{0xf0}
 	var log []meta.IndexedEntry
@@ -128,18 +129,18 @@ func TestJudgeSeesEachCommandOnce(t *testing.T) {
 	}
 	large := meta.CommitCmd{Folder: folder, Origin: meta.OriginEdit, Changes: many}
 	if n := propose(folder, 1, large); n < 2 {
-		t.Fatalf("%d parts", n)
+		t.Fatalf("test setup: command has %d parts, want at least 2", n)
 	}
 	log = append(log, meta.IndexedEntry{Index: uint64(len(log)) + 1})
-	propose(folder, 1, large)                                                                  // again
-	propose(folder, 3, meta.CommitCmd{Folder: folder, Origin: meta.OriginEdit})                // after a gap
-	propose(folder, 2, meta.CommitCmd{Folder: folder, Origin: meta.OriginEdit, Changes: many}) // nothing new
-	var got saw
-	bad, err := All(log, &got, nil)
+	propose(folder, 1, large)                                                                  // retry
+	propose(folder, 3, meta.CommitCmd{Folder: folder, Origin: meta.OriginEdit})                // sequence gap
+	propose(folder, 2, meta.CommitCmd{Folder: folder, Origin: meta.OriginEdit, Changes: many}) // no effect
+	var got recorder
+	violations, err := All(log, &got, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := []string{"1: other of f0", "1: 10000 changes", "2: 10000 changes"}; !slices.Equal(got, want) || len(bad) != 2 {
-		t.Errorf("saw %q, want %q; wrong are %q", got, want, bad)
+	if want := []string{"1: other of f0", "1: 10000 changes", "2: 10000 changes"}; !slices.Equal(got, want) || len(violations) != 2 {
+		t.Errorf("calls = %q, want %q; violations = %q, want 2", got, want, violations)
 	}
 }

@@ -1,0 +1,60 @@
+// Package meta implements Lockstep's replicated state machine. It stores the cluster's members and
+// folders, and the version history and conflicts of each folder. File contents are stored elsewhere
+// and referenced by hash.
+//
+// A node encodes a [Command] with [EncodeCommand]. The leader turns it into Raft log entries with
+// [LogEntries]. Every node applies those to its [Machine] and reads the result through a [View].
+//
+// # Invariants
+//
+//   - Applying is deterministic. It never depends on a clock, randomness, map order or local
+//     configuration. Timestamps come from the log. Each folder's revisions form a BLAKE3 hash chain,
+//     which nodes compare to detect divergence.
+//   - The parent of every existing path is an existing directory.
+//   - A change overwrites or deletes only versions that its author, the proposing node, had seen.
+//
+// # Proposals
+//
+// Each node has one lane, or ordered stream of proposals, per folder, and one for cluster commands.
+// Proposals in a lane have consecutive sequence numbers. The [Outcome] of each is stored until the
+// author acknowledges it, so a retry returns the stored outcome and has no further effect. A daemon
+// starts a new [Session] on every run, which fences off the proposals of earlier runs.
+//
+// # Storage
+//
+// keys.go lists the key-value pairs, called rows. A folder's state row holds its head revision, and
+// anything newer is invisible. A large commit uses this to spill versions and conflict records to
+// the store before it completes. After a crash, [Machine.Reload] deletes those rows and replaying
+// the log recreates them. Rows that are looked up by key (point rows), such as the state row, are
+// written atomically with the applied index.
+//
+// Pruning deletes the versions that are visible only at pruned revisions. Commit headers remain, as
+// does the newest version of every path, even a tombstone, because a node that has been offline
+// needs it to learn what happened to its file.
+//
+// # Conflict rules
+//
+// The files named rules_*.go implement these rules. Every [Change] has a [Base], the version it was
+// made from. If the path has changed since then, the two changes are concurrent:
+//
+//   - Identical changes collapse into one, and a content change merges with an attribute change.
+//   - For different contents or file types, the first commit keeps the path. The second becomes a
+//     conflict copy and opens a [Conflict]. With the folder option conflicts=history, a losing file
+//     or symlink is stored only in history.
+//   - An edit or a move wins over a delete. Deleting a directory preserves whatever the author had
+//     not seen in it.
+//   - An edit follows a move of the file or of a parent directory. The exception is a rename to a
+//     backup name, such as "file~", when another file was moved into its place.
+//   - Of two moves of the same entry, the first wins.
+//   - A move onto an occupied path becomes a conflict copy, except that identical files collapse
+//     and directories merge.
+//
+// An open conflict is closed by a [ResolveCmd], or when a user deletes or renames the conflict copy.
+// Rollbacks and resolutions apply to the head and are refused if their preconditions no longer hold.
+//
+// # Compatibility
+//
+// An unknown format version or field stops the node with [ErrNewer]. New commands, fields and format
+// limits need a new [FeatureLevel]. Any change to the result of applying an existing log needs a new
+// [RulesVersion], and all members must then be upgraded together. See docs/formats.md.
+package meta

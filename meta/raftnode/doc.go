@@ -1,0 +1,47 @@
+// Package raftnode replicates the metadata state machine with hashicorp/raft, called "the library"
+// in this package. It provides the log, snapshots, proposals and membership changes. A node's ID in
+// hex is both its Raft server ID and its address. See docs/consensus.md for an overview.
+//
+// The Raft directory contains:
+//
+//	log          a bbolt file with the checksummed entries, term and vote
+//	snapshots/   store checkpoints, each with a manifest of BLAKE3 hashes
+//
+// # Durability
+//
+// The metadata store has no write-ahead log, so every applied entry that it has not flushed must
+// remain in the Raft log. The log is compacted only up to a snapshot, and taking or restoring a
+// snapshot makes the store durable first. logStore.DeleteRange asserts this. At startup the library
+// replays the log from the last snapshot, and entries that the store already has are skipped.
+//
+// Barriers are empty commands. The library's own barrier entries would not advance the state
+// machine's applied index.
+//
+// # Failures
+//
+// [Node.Run] returns an error if an entry cannot be applied or a log write fails or hangs. A corrupt
+// or failed snapshot is replaced automatically. [Open] fails if the Raft state is corrupt or older
+// than the store, because a node that has forgotten a vote or an entry is not safe as a voter. Such
+// a node must rejoin with a new identity, or continue alone through [Recover].
+//
+// # Membership
+//
+// The member records in the metadata are authoritative. The leader adjusts the Raft configuration to
+// match, one change at a time (voters.go and voters_plan.go). New members start as learners and are
+// promoted to form a set of one, three or five voters. Being offline is not by itself a reason for
+// demotion, and no change may leave the online voters without a quorum. [Node.Shutdown] shrinks the
+// voter set if the remaining nodes would otherwise lose their quorum.
+//
+// # Incoming requests
+//
+// The library trusts its peers. To keep a faulty member from crashing the others, streamValidator
+// limits messages before they are decoded, trackedStream limits each peer's connections, and
+// checkRequest rejects requests that would cause a panic. The interceptor also rewrites some
+// requests to avoid liveness problems in the library; see skipCompacted and asVoter.
+//
+// # Upgrades
+//
+// When [meta.RulesVersion] changes, the node takes a snapshot and compacts the older entries, so that
+// new members do not apply them under the new rules. A node that crashed just before the upgrade
+// still replays its unflushed entries under the new rules. If that makes it diverge, it rejoins.
+package raftnode
