@@ -3,6 +3,7 @@ package raftnode
 import (
 	"bytes"
 	"errors"
+	"hash/fnv"
 	"io"
 	"log/slog"
 	"math/rand/v2"
@@ -12,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/lockstep-sync/lockstep/internal/testutil/lossydisk"
 )
 
 var quiet = slog.New(slog.DiscardHandler)
@@ -183,4 +186,65 @@ func TestSalvage(t *testing.T) {
 	if quarantined, err := filepath.Glob(path + ".damaged-*"); err != nil || len(quarantined) != 1 {
 		t.Errorf("found %d quarantined logs, want 1: %v", len(quarantined), err)
 	}
+}
+
+// An entry that exists only in the page cache must not be treated as durable.
+func TestOpenBypassesPageCache(t *testing.T) {
+	d := lossydisk.New(t)
+	path, data := filepath.Join(d.Dir, "log"), bytes.Repeat([]byte("an entry that the disk has lost "), 100)
+	b, err := openBolt(path, 0, quiet)
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = b.StoreLogs([]*raft.Log{{Index: 1, Term: 1, Data: data}})
+	if err := errors.Join(err, b.Close()); err != nil {
+		t.Fatal(err)
+	}
+	d.Lose(data)
+	if b, err = openBolt(path, 0, quiet); err == nil {
+		t.Error("openBolt accepted a log with an entry that never reached the disk")
+		_ = b.Close()
+	} else if !errors.Is(err, ErrLogDamaged) {
+		t.Error(err)
+	}
+}
+
+// FuzzWalkBolt overwrites part of a valid log file and checks that walkBolt does not panic. It
+// repairs the meta page checksums so that the walk gets past them.
+func FuzzWalkBolt(f *testing.F) {
+	path := filepath.Join(f.TempDir(), "log")
+	l, err := openBolt(path, 0, quiet)
+	if err != nil {
+		f.Fatal(err)
+	}
+	for i := uint64(1); i <= 40 && err == nil; i++ {
+		err = l.StoreLogs([]*raft.Log{{Index: i, Term: 7, Data: bytes.Repeat([]byte{byte(i)}, 300)}})
+	}
+	if err := errors.Join(err, l.Close()); err != nil {
+		f.Fatal(err)
+	}
+	intact, err := os.ReadFile(path)
+	if err != nil {
+		f.Fatal(err)
+	}
+	if err := walkBolt(bytes.NewReader(intact), int64(len(intact))); err != nil {
+		f.Fatal(err)
+	}
+	pageSize := int(order.Uint32(intact[boltHeader+8:]))
+	f.Add(uint32(0), []byte{})
+	f.Add(uint32(boltHeader+16), []byte{3}) // root page number
+	for page := range uint32(len(intact) / pageSize) {
+		f.Add(page*uint32(pageSize)+8, []byte{boltBranch, 0, 1, 0}) // page flags and element count
+	}
+	f.Fuzz(func(t *testing.T, at uint32, b []byte) {
+		bad := bytes.Clone(intact)
+		copy(bad[int(at)%len(bad):], b)
+		for i := range 2 {
+			m := bad[i*pageSize+boltHeader:][:boltMeta]
+			sum := fnv.New64a()
+			_, _ = sum.Write(m[:boltMeta-8])
+			order.PutUint64(m[boltMeta-8:], sum.Sum64())
+		}
+		_ = walkBolt(bytes.NewReader(bad), int64(len(bad)))
+	})
 }

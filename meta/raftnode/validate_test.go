@@ -2,12 +2,14 @@ package raftnode
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"math/rand/v2"
 	"net"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
@@ -18,6 +20,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
 // encoded encodes values as Raft's transport does.
@@ -326,4 +329,191 @@ func TestConnectionLimit(t *testing.T) {
 	if c, err := s.Accept(); err != nil || c.(*trackedConn).Conn != other {
 		t.Errorf("Accept() = %v, %v; want the other node's connection", c, err)
 	}
+}
+
+// Requests that would panic the library must be rejected before they reach the log.
+func TestBadRequests(t *testing.T) {
+	t.Parallel()
+	b := &addressBook{addr: map[raft.ServerAddress]string{}}
+	self, other := id.Node{1}, id.Node{2}
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.addr[serverAddress(self)] = l.Addr().String()
+	dir := t.TempDir()
+	st, err := store.Open(filepath.Join(dir, "meta"), store.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	m, err := newFake(st)
+	if err != nil {
+		t.Fatal(err)
+	}
+	// Like a joining node, this one has no configuration and accepts any leader.
+	n, err := Open(Options{
+		Dir: filepath.Join(dir, "raft"), Self: self, Store: st, Stream: &tcpStream{l, b},
+		Online: func(id.Node) bool { return true }, machine: m, Log: testLog(),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ran := make(chan error, 1)
+	go func() { ran <- n.Run(context.Background()) }()
+
+	remote, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	from := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		Stream: &tcpStream{remote, b}, MaxPool: 1, Timeout: 20 * time.Second,
+		Logger: newRaftLogger(testLog()), MsgpackUseNewTimeFormat: true,
+	})
+	head := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(serverID(other)), Addr: []byte(serverAddress(other))}
+	entries := func(prev uint64, e ...*raft.Log) raft.AppendEntriesRequest {
+		return raft.AppendEntriesRequest{RPCHeader: head, Term: 9, PrevLogEntry: prev, Entries: e, LeaderCommitIndex: 1 << 40}
+	}
+	for name, req := range map[string]raft.AppendEntriesRequest{
+		"no entry":      entries(0, nil),
+		"a gap":         entries(0, &raft.Log{Index: 1, Term: 9, Type: raft.LogNoop}, &raft.Log{Index: 7, Term: 9, Type: raft.LogNoop}),
+		"a late start":  entries(0, &raft.Log{Index: 7, Term: 9, Type: raft.LogNoop}),
+		"unknown type":  entries(0, &raft.Log{Index: 1, Term: 9, Type: 77}),
+		"configuration": entries(0, &raft.Log{Index: 1, Term: 9, Type: raft.LogConfiguration, Data: []byte("\xc1")}),
+	} {
+		var answer raft.AppendEntriesResponse
+		err := from.AppendEntries(serverID(self), serverAddress(self), &req, &answer)
+		if err == nil || !strings.Contains(err.Error(), "bad request") {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	var answer raft.InstallSnapshotResponse
+	err = from.InstallSnapshot(serverID(self), serverAddress(self), &raft.InstallSnapshotRequest{
+		RPCHeader: head, SnapshotVersion: 1, Term: 9, LastLogIndex: 5, LastLogTerm: 9, Configuration: []byte("\xc1"),
+	}, &answer, strings.NewReader(""))
+	if err == nil || !strings.Contains(err.Error(), "bad request") {
+		t.Errorf("snapshot: %v", err)
+	}
+	if last, err := n.logs.LastIndex(); last != 0 || err != nil {
+		t.Errorf("LastIndex() = %d, %v; want an empty log", last, err)
+	}
+	// A valid request still succeeds.
+	good := entries(0, &raft.Log{Index: 1, Term: 9, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(raft.Configuration{
+		Servers: []raft.Server{{ID: serverID(other), Address: serverAddress(other)}, {ID: serverID(self), Address: serverAddress(self)}},
+	})}, &raft.Log{Index: 2, Term: 9, Type: raft.LogNoop})
+	var ok raft.AppendEntriesResponse
+	if err := from.AppendEntries(serverID(self), serverAddress(self), &good, &ok); err != nil || !ok.Success {
+		t.Errorf("good entries: %+v, %v", ok, err)
+	}
+
+	if err := from.Close(); err != nil {
+		t.Error(err)
+	}
+	if err := n.Close(); err != nil {
+		t.Error(err)
+	}
+	if err := <-ran; err != nil {
+		t.Error(err)
+	}
+	if err := st.Close(); err != nil {
+		t.Error(err)
+	}
+}
+
+// requestOf returns an empty request for a request type byte.
+func requestOf(kind byte) any {
+	return []any{
+		&raft.AppendEntriesRequest{}, &raft.RequestVoteRequest{}, &raft.InstallSnapshotRequest{},
+		&raft.TimeoutNowRequest{}, &raft.RequestPreVoteRequest{},
+	}[kind]
+}
+
+// FuzzBounds checks that the validator's result does not depend on how its input is split, and
+// that it finds the same end of a request as Raft's decoder.
+func FuzzBounds(f *testing.F) {
+	for _, m := range validRequests() {
+		if len(m) < 1<<10 {
+			f.Add(m, uint16(7))
+		}
+	}
+	for _, m := range hostileRequests() {
+		f.Add(m[:min(len(m), 1<<10)], uint16(3))
+	}
+	f.Add([]byte("\x02\x81\xaaAAAAA0"), uint16(8)) // an invalid key split across reads
+	f.Fuzz(func(t *testing.T, p []byte, cut uint16) {
+		good, bad := newStreamValidator(false).check(p)
+		b, end := newStreamValidator(false), 0
+		at := min(int(cut), len(p))
+		n, err := b.check(p[:at])
+		if err == nil {
+			var m int
+			m, err = b.check(p[at:])
+			n += m
+		}
+		if n != good || (err == nil) != (bad == nil) {
+			t.Fatalf("check(whole) = %d, %v; check(split at %d) = %d, %v", good, bad, at, n, err)
+		}
+
+		b = newStreamValidator(false)
+		for end < good && (end == 0 || b.started) {
+			if _, err := b.check(p[end : end+1]); err != nil {
+				t.Fatal(err)
+			}
+			end++
+		}
+		if end == 0 || b.started {
+			return // incomplete request
+		}
+		r, req := bytes.NewReader(p[1:]), requestOf(p[0])
+		if codec.NewDecoder(r, &codec.MsgpackHandle{}).Decode(req) != nil {
+			return // the transport would close the connection
+		}
+		if got := len(p) - r.Len(); got != end {
+			t.Fatalf("decoder stopped at byte %d, validator at %d", got, end)
+		}
+		if s, ok := req.(*raft.InstallSnapshotRequest); ok && max(0, s.Size) != max(0, b.snapshot) {
+			t.Fatalf("decoder read snapshot size %d, validator %d", s.Size, b.snapshot)
+		}
+	})
+}
+
+// FuzzRequests checks that every request accepted by checkRequest has contiguous entries and
+// decodable configurations.
+func FuzzRequests(f *testing.F) {
+	add := func(v any) {
+		var b bytes.Buffer
+		if err := codec.NewEncoder(&b, &codec.MsgpackHandle{}).Encode(v); err != nil {
+			f.Fatal(err)
+		}
+		f.Add(b.Bytes())
+	}
+	good := raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{{ID: "a", Address: "a"}}})
+	add(&raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 4, Entries: []*raft.Log{
+		{Index: 5, Type: raft.LogConfiguration, Data: good}, {Index: 6, Data: []byte("x")}, {Index: 7, Type: raft.LogNoop},
+	}})
+	add(&raft.AppendEntriesRequest{Entries: []*raft.Log{nil, {Type: 9}}})
+	add(&raft.InstallSnapshotRequest{SnapshotVersion: 1, Configuration: good})
+	add(&raft.InstallSnapshotRequest{SnapshotVersion: 1, Configuration: []byte("\xc1")})
+	f.Fuzz(func(t *testing.T, b []byte) {
+		decode := func(v any) bool { return codec.NewDecoder(bytes.NewReader(b), &codec.MsgpackHandle{}).Decode(v) == nil }
+		var a raft.AppendEntriesRequest
+		if decode(&a) && checkRequest(&a) == nil {
+			a = *skipCompacted(&a, newMemLog(), oneSnapshot{at: 5})
+			before := a.PrevLogEntry
+			if before == 0 && len(a.Entries) > 0 && a.Entries[0].Index == 6 {
+				before = 5 // skipCompacted clears PrevLogEntry at the snapshot boundary
+			}
+			for i, e := range a.Entries {
+				if e.Index != before+1+uint64(i) {
+					t.Fatalf("entry %d after %d", e.Index, before)
+				}
+				if e.Type == raft.LogConfiguration {
+					raft.DecodeConfiguration(e.Data)
+				}
+			}
+		}
+		var s raft.InstallSnapshotRequest
+		if decode(&s) && checkRequest(&s) == nil && s.SnapshotVersion > 0 {
+			raft.DecodeConfiguration(s.Configuration)
+		}
+	})
 }
