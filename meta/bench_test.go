@@ -10,7 +10,7 @@ import (
 
 // BenchmarkApply1 applies commits of one new file each.
 func BenchmarkApply1(b *testing.B) {
-	w := newUnjudged(b)
+	w := newUncheckedWorld(b)
 	w.commit(nodeA, put("d", Base{}, dir()))
 	entries := make([]IndexedEntry, b.N)
 	for i := range entries {
@@ -26,14 +26,14 @@ func BenchmarkApply1(b *testing.B) {
 	}
 }
 
-// BenchmarkApply10000 applies commits of 10,000 new files each, and BenchmarkEdit10000
-// of an edit of each.
+// BenchmarkApply10000 applies commits that create 10,000 files. BenchmarkEdit10000 edits them
+// instead.
 func BenchmarkApply10000(b *testing.B) { benchMany(b, false) }
 
 func BenchmarkEdit10000(b *testing.B) { benchMany(b, true) }
 
 func benchMany(b *testing.B, edits bool) {
-	w := newUnjudged(b)
+	w := newUncheckedWorld(b)
 	batch := func(i int, base Base) []IndexedEntry {
 		ch := []Change{put(id.Path(fmt.Sprintf("d%d", i)), base, dir())}
 		for k := range 10000 {
@@ -68,8 +68,7 @@ func benchMany(b *testing.B, edits bool) {
 	}
 }
 
-// BenchmarkEncode1000 encodes a commit of 1,000 new files, and BenchmarkLogEntries1000
-// checks it, as its leader does.
+// BenchmarkEncode1000 encodes a commit of 1,000 new files.
 func BenchmarkEncode1000(b *testing.B) {
 	c := benchCommit()
 	b.ReportAllocs()
@@ -104,9 +103,9 @@ func benchCommit() CommitCmd {
 	return c
 }
 
-// BenchmarkRollback10000 rolls 10,000 edits back, one entry each time.
+// BenchmarkRollback10000 applies rollbacks that each change 10,000 files.
 func BenchmarkRollback10000(b *testing.B) {
-	w := newUnjudged(b)
+	w := newUncheckedWorld(b)
 	var ch []Change
 	for k := range 10000 {
 		ch = append(ch, put(id.Path(fmt.Sprintf("file-%d", k)), Base{}, file("x")))
@@ -126,9 +125,9 @@ func BenchmarkRollback10000(b *testing.B) {
 	}
 }
 
-// BenchmarkRollback10 rolls the last revision back, 10 edits in a folder of 100,000 files.
+// BenchmarkRollback10 rolls back 10 edits in a folder of 100,000 files.
 func BenchmarkRollback10(b *testing.B) {
-	w := newUnjudged(b)
+	w := newUncheckedWorld(b)
 	w.quiet = true
 	var all []Change
 	for i := range 100_000 {
@@ -153,7 +152,7 @@ func BenchmarkRollback10(b *testing.B) {
 	}
 }
 
-// encode makes the one log entry of a small command.
+// encode returns the log entry of a command that fits in one.
 func (w *world) encode(env Envelope, c Command) IndexedEntry {
 	w.t.Helper()
 	out := w.encodeAll(env, c)
@@ -163,7 +162,7 @@ func (w *world) encode(env Envelope, c Command) IndexedEntry {
 	return out[0]
 }
 
-// encodeAll makes the log entries of a command.
+// encodeAll returns the log entries of a command without applying them.
 func (w *world) encodeAll(env Envelope, c Command) (out []IndexedEntry) {
 	w.t.Helper()
 	body, err := EncodeCommand(c)
@@ -181,14 +180,14 @@ func (w *world) encodeAll(env Envelope, c Command) (out []IndexedEntry) {
 	return out
 }
 
-// BenchmarkPrune drops one of 100 revisions of a folder of 100,000 files, of which each revision
-// changed 1,000, and BenchmarkPruneMost all but the first two and the head.
+// BenchmarkPrune prunes one of 100 revisions, each of which changed 1,000 of 100,000 files.
+// BenchmarkPruneMost prunes all but the first two and the head.
 func BenchmarkPrune(b *testing.B) { benchPrune(b, RevisionRange{51, 51}) }
 
 func BenchmarkPruneMost(b *testing.B) { benchPrune(b, RevisionRange{3, 100}) }
 
 func benchPrune(b *testing.B, drop RevisionRange) {
-	w := newUnjudged(b)
+	w := newUncheckedWorld(b)
 	w.quiet = true
 	name := func(i int) id.Path { return id.Path(fmt.Sprintf("d%02d/file-%d", i%100, i)) }
 	var first []Change
@@ -226,18 +225,17 @@ func benchPrune(b *testing.B, drop RevisionRange) {
 		}
 		b.StopTimer()
 		if o, _ := m.Result(w.index + 1); o.Kind != Accepted {
-			b.Fatalf("%+v", o)
+			b.Fatalf("unexpected outcome: %+v", o)
 		}
 		b.StartTimer()
 	}
 }
 
-// BenchmarkRenamedTwice10000 applies 10,000 renames that another node has made too, before it heard of these: of files, and of
-// directories.
+// BenchmarkRenamedTwice10000 applies 10,000 renames that another node has made concurrently.
 func BenchmarkRenamedTwice10000(b *testing.B) {
 	for name, e := range map[string]Entry{"files": file("x"), "directories": dir()} {
 		b.Run(name, func(b *testing.B) {
-			w := newUnjudged(b)
+			w := newUncheckedWorld(b)
 			w.quiet = true
 			all := make([]Change, 10000)
 			for k := range all {
@@ -262,9 +260,10 @@ func BenchmarkRenamedTwice10000(b *testing.B) {
 	}
 }
 
-// BenchmarkQueue5000 applies 5,000 saves of one file that its author made while he was cut off.
+// BenchmarkQueue5000 applies 5,000 edits of one file that were queued while the author was
+// offline.
 func BenchmarkQueue5000(b *testing.B) {
-	w := newUnjudged(b)
+	w := newUncheckedWorld(b)
 	w.quiet = true
 	w.commit(nodeA, put("f", Base{}, file("one")))
 	for round := 0; b.Loop(); round++ {

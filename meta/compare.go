@@ -273,12 +273,57 @@ func (v *View) Versions(f id.Folder, root id.Path, newest, oldest id.Revision, f
 	})
 }
 
-// Tag returns the named tag and reports whether it exists.
-func (v *View) Tag(f id.Folder, name string) (Tag, bool, error) {
-	b, ok, err := v.d.r.Get(tagKey(f, name))
-	if err != nil || !ok {
-		return Tag{}, false, err
+// scanPairs calls fn, in byte order, with the versions at newRev and oldRev of every path at or
+// below root. A path with no version at oldRev is reported as Absent. newRev must not be beyond
+// the head, so that spilled versions are ignored.
+func (d reader) scanPairs(f id.Folder, root id.Path, newRev, oldRev id.Revision, fn func(after, before version) error) (err error) {
+	each := func(lo, hi []byte) (err error) {
+		it, err := d.r.Iter(lo, hi)
+		if err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, it.Close()) }()
+		for it.Next() {
+			p, r, ok := parseVersionKey(it.Key())
+			if !ok {
+				return fmt.Errorf("%w: version key %x", ErrDamaged, it.Key())
+			}
+			if r > newRev {
+				it.Seek(versionKey(f, p, newRev))
+				continue
+			}
+			a, err := decodeVersionAt(it)
+			if err != nil {
+				return err
+			}
+			b := version{Version: Version{Path: p}}
+			if r <= oldRev {
+				b = a
+			} else {
+				it.Seek(versionKey(f, p, oldRev))
+				if it.Next() {
+					if q, _, ok := parseVersionKey(it.Key()); ok && q == p {
+						if b, err = decodeVersionAt(it); err != nil {
+							return err
+						}
+					}
+				} else if err := it.Err(); err != nil {
+					return err
+				}
+			}
+			if err := fn(a, b); err != nil {
+				return err
+			}
+			it.Seek(kv.PrefixEnd(versionPrefix(f, p)))
+		}
+		return nil
 	}
-	t, err := decodeTag(f, name, b)
-	return t, err == nil, err
+	if root != "" {
+		p := versionPrefix(f, root)
+		if err := each(p, kv.PrefixEnd(p)); err != nil {
+			return err
+		}
+	}
+	p := descendantsPrefix(f, root)
+	return each(p, kv.PrefixEnd(p))
 }

@@ -10,20 +10,21 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
-// diff is what changed between two revisions, a line a path.
-func (w *world) diff(under id.Path, then, now id.Revision) string {
+// diff formats the result of View.Diff with one line per difference.
+func (w *world) diff(root id.Path, oldRev, newRev id.Revision) string {
 	w.t.Helper()
 	v := w.m.View()
 	defer v.Close()
 	var out []string
-	err := v.Diff(w.folder, under, then, now, func(was, is Version) error {
-		line := string(is.Path)
-		if was.Path != is.Path {
-			line = string(was.Path) + " -> " + line
+	err := v.Diff(w.folder, root, oldRev, newRev, func(before, after Version) error {
+		line := string(after.Path)
+		if before.Path != after.Path {
+			line = string(before.Path) + " -> " + line
 		}
-		out = append(out, fmt.Sprintf("%s: %s => %s", line, show(was.Entry), show(is.Entry)))
+		out = append(out, fmt.Sprintf("%s: %s => %s", line, show(before.Entry), show(after.Entry)))
 		return nil
 	})
 	if err != nil {
@@ -54,14 +55,14 @@ func TestDiff(t *testing.T) {
 		"chain":               {commits: [][]Change{{mv("g", "n", Base{})}, {mv("f", "g", Base{})}}, want: []string{"f -> g: two => two", "g -> n: three => three"}},
 		"exchanged": {commits: [][]Change{{mv("f", "n", Base{})}, {mv("g", "f", Base{})}, {mv("n", "g", Base{})}},
 			want: []string{"g -> f: three => three", "f -> g: two => two"}},
-		"exchanged at once": {commits: [][]Change{{mv("f", "n", Base{}), mv("g", "f", Base{}), mv("n", "g", own(2))}},
+		"exchanged in one commit": {commits: [][]Change{{mv("f", "n", Base{}), mv("g", "f", Base{}), mv("n", "g", own(2))}},
 			want: []string{"g -> f: three => three", "f -> g: two => two"}},
-		"chain at once":    {commits: [][]Change{{mv("g", "n", Base{}), mv("f", "g", Base{})}}, want: []string{"f -> g: two => two", "g -> n: three => three"}},
-		"into the scope":   {under: "d", commits: [][]Change{{mv("f", "d/f", Base{})}}, want: []string{"f -> d/f: two => two"}},
-		"out of the scope": {under: "d", commits: [][]Change{{mv("d/a", "a", Base{})}}, want: []string{"d/a -> a: one => one"}},
-		"beside the scope": {under: "d", commits: [][]Change{{put("d-x", Base{}, file("x")), put("d/b", Base{}, file("x"))}}, want: []string{"d/b: absent => x"}},
-		"scope moved":      {under: "e", commits: [][]Change{{mv("d", "e", Base{})}}, want: []string{"d -> e: / => /", "d/a -> e/a: one => one"}},
-		"deleted and back": {commits: [][]Change{{del("f", Base{})}, {put("f", Base{}, file("x"))}}, want: []string{"f: two => x"}},
+		"chain in one commit":   {commits: [][]Change{{mv("g", "n", Base{}), mv("f", "g", Base{})}}, want: []string{"f -> g: two => two", "g -> n: three => three"}},
+		"into the scope":        {under: "d", commits: [][]Change{{mv("f", "d/f", Base{})}}, want: []string{"f -> d/f: two => two"}},
+		"out of the scope":      {under: "d", commits: [][]Change{{mv("d/a", "a", Base{})}}, want: []string{"d/a -> a: one => one"}},
+		"sibling of the scope":  {under: "d", commits: [][]Change{{put("d-x", Base{}, file("x")), put("d/b", Base{}, file("x"))}}, want: []string{"d/b: absent => x"}},
+		"scope moved":           {under: "e", commits: [][]Change{{mv("d", "e", Base{})}}, want: []string{"d -> e: / => /", "d/a -> e/a: one => one"}},
+		"deleted and recreated": {commits: [][]Change{{del("f", Base{})}, {put("f", Base{}, file("x"))}}, want: []string{"f: two => x"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -82,7 +83,7 @@ func TestDiff(t *testing.T) {
 	}
 }
 
-// Of two entries that one commit moved away from one path only one is told.
+// If one commit moves two entries away from the same path, only one is reported as a move.
 func TestDiffOfTwoMovesFromOnePath(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -93,7 +94,7 @@ func TestDiffOfTwoMovesFromOnePath(t *testing.T) {
 	}
 }
 
-// A conflict copy is a new path: the original is where it was.
+// A conflict copy is reported as a new file, not as a move.
 func TestDiffOfAConflictCopy(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -106,13 +107,12 @@ func TestDiffOfAConflictCopy(t *testing.T) {
 	}
 }
 
-// Both ways of comparing give what the trees say, in byte order, whatever the
-// scope; and the moves of Diff are whole: taking away each old path and setting
-// each new one makes the later tree of the earlier.
+// Both strategies of Compare must match a direct comparison of the two trees. Applying the
+// output of Diff to the old tree must produce the new one.
 func TestCompareProperty(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(r *rapid.T) {
-		w := newUnjudged(t)
+		w := newUncheckedWorld(t)
 		names := []id.Path{"a", "b", "d", "d-x", "d/a", "d/b", "d/s", "d/s/x", "e", "e/a"}
 		draw := func(what string) id.Path { return rapid.SampledFrom(names).Draw(r, what) }
 		for range rapid.IntRange(1, 12).Draw(r, "commits") {
@@ -136,20 +136,20 @@ func TestCompareProperty(t *testing.T) {
 			w.commit(nodeA, changes...)
 		}
 		if rapid.Bool().Draw(r, "prune") {
-			w.pruneSome(drawn{r})
+			w.pruneSome(rapidChooser{r})
 		}
 		head := w.head().Revision
-		then := w.keptFrom(id.Revision(rapid.IntRange(0, int(head)).Draw(r, "then")))
-		now := w.keptFrom(id.Revision(rapid.IntRange(int(then), int(head)).Draw(r, "now")))
-		under := rapid.SampledFrom([]id.Path{"", "", "d", "d/s", "a"}).Draw(r, "under")
-		w.checkCompare(r, under, then, now)
-		w.checkDiff(r, then, now)
+		oldRev := w.nextRetained(id.Revision(rapid.IntRange(0, int(head)).Draw(r, "then")))
+		newRev := w.nextRetained(id.Revision(rapid.IntRange(int(oldRev), int(head)).Draw(r, "now")))
+		root := rapid.SampledFrom([]id.Path{"", "", "d", "d/s", "a"}).Draw(r, "under")
+		w.checkCompare(r, root, oldRev, newRev)
+		w.checkDiff(r, oldRev, newRev)
 	})
 }
 
-// keptFrom is r, or the next one that was not dropped.
-func (w *world) keptFrom(r id.Revision) id.Revision {
-	if run, gone := prunedSet(w.dropped()).find(r); gone {
+// nextRetained returns the first retained revision at or after r.
+func (w *world) nextRetained(r id.Revision) id.Revision {
+	if run, pruned := prunedSet(w.prunedRanges()).find(r); pruned {
 		return run.Last + 1
 	}
 	return r
@@ -168,52 +168,52 @@ func (w *world) entries(r id.Revision) map[id.Path]Entry {
 	return out
 }
 
-func (w *world) checkCompare(r *rapid.T, under id.Path, then, now id.Revision) {
-	a, b := w.entries(then), w.entries(now)
+func (w *world) checkCompare(r *rapid.T, root id.Path, oldRev, newRev id.Revision) {
+	a, b := w.entries(oldRev), w.entries(newRev)
 	var want []string
 	all := maps.Clone(a)
 	maps.Copy(all, b)
 	for _, p := range slices.Sorted(maps.Keys(all)) {
-		if p.Within(under) && a[p] != b[p] {
+		if p.Within(root) && a[p] != b[p] {
 			want = append(want, fmt.Sprintf("%s: %s => %s", p, show(a[p]), show(b[p])))
 		}
 	}
 	v := w.m.View()
 	defer v.Close()
-	for _, most := range []int{-1, maxTouched} {
+	for _, limit := range []int{-1, maxTouched} {
 		var got []string
-		err := v.compareWithLimit(w.folder, under, then, now, most, func(was, is Version) error {
-			if was.Path != is.Path {
-				r.Fatalf("paths %q and %q", was.Path, is.Path)
+		err := v.compareWithLimit(w.folder, root, oldRev, newRev, limit, func(before, after Version) error {
+			if before.Path != after.Path {
+				r.Fatalf("Compare paired different paths %q and %q", before.Path, after.Path)
 			}
-			got = append(got, fmt.Sprintf("%s: %s => %s", is.Path, show(was.Entry), show(is.Entry)))
+			got = append(got, fmt.Sprintf("%s: %s => %s", after.Path, show(before.Entry), show(after.Entry)))
 			return nil
 		})
 		if err != nil {
 			r.Fatal(err)
 		}
 		if !slices.Equal(got, want) {
-			r.Fatalf("most %d, %q from %d to %d:\n%s\nwant:\n%s", most, under, then, now, strings.Join(got, "\n"), strings.Join(want, "\n"))
+			r.Fatalf("limit %d, %q from %d to %d:\n%s\nwant:\n%s", limit, root, oldRev, newRev, strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
 	}
 }
 
-func (w *world) checkDiff(r *rapid.T, then, now id.Revision) {
-	a, b := w.entries(then), w.entries(now)
+func (w *world) checkDiff(r *rapid.T, oldRev, newRev id.Revision) {
+	a, b := w.entries(oldRev), w.entries(newRev)
 	v := w.m.View()
 	defer v.Close()
-	made, old := maps.Clone(a), map[id.Path]bool{}
+	patched, old := maps.Clone(a), map[id.Path]bool{}
 	var set []Version
-	err := v.Diff(w.folder, "", then, now, func(was, is Version) error {
-		if was.Entry.Kind != Absent {
-			moved := was.Path != is.Path
-			if moved && old[was.Path] || a[was.Path] != was.Entry {
-				r.Fatalf("%q is moved twice, or not told as it was:\n%s", was.Path, w.diff("", then, now))
+	err := v.Diff(w.folder, "", oldRev, newRev, func(before, after Version) error {
+		if before.Entry.Kind != Absent {
+			moved := before.Path != after.Path
+			if moved && old[before.Path] || a[before.Path] != before.Entry {
+				r.Fatalf("%q is moved twice or has the wrong old entry:\n%s", before.Path, w.diff("", oldRev, newRev))
 			}
-			old[was.Path] = old[was.Path] || moved
-			delete(made, was.Path)
+			old[before.Path] = old[before.Path] || moved
+			delete(patched, before.Path)
 		}
-		set = append(set, is)
+		set = append(set, after)
 		return nil
 	})
 	if err != nil {
@@ -221,11 +221,11 @@ func (w *world) checkDiff(r *rapid.T, then, now id.Revision) {
 	}
 	for _, x := range set {
 		if x.Entry.Kind != Absent {
-			made[x.Path] = x.Entry
+			patched[x.Path] = x.Entry
 		}
 	}
-	if !maps.Equal(made, b) {
-		r.Fatalf("from %d to %d:\n%s\nmakes %v of %v, want %v", then, now, w.diff("", then, now), made, a, b)
+	if !maps.Equal(patched, b) {
+		r.Fatalf("diff from %d to %d:\n%s\nproduces %v from %v, want %v", oldRev, newRev, w.diff("", oldRev, newRev), patched, a, b)
 	}
 }
 
@@ -237,8 +237,8 @@ func TestVersions(t *testing.T) {
 	w.commit(nodeA, del("d", w.head()))
 	v := w.m.View()
 	defer v.Close()
-	list := func(under id.Path, newest, oldest id.Revision) (got []string) {
-		if err := v.Versions(w.folder, under, newest, oldest, func(x Version) error {
+	list := func(root id.Path, newest, oldest id.Revision) (got []string) {
+		if err := v.Versions(w.folder, root, newest, oldest, func(x Version) error {
 			got = append(got, fmt.Sprintf("%d %s %s", x.Revision, x.Path, show(x.Entry)))
 			return nil
 		}); err != nil {
@@ -254,10 +254,10 @@ func TestVersions(t *testing.T) {
 	}
 }
 
-// busy has a directory that changes in some revisions of a long history, and another that
-// changes in all.
-func busy(tb testing.TB, revisions int, changes func(int) bool) (w *world, want []id.Revision) {
-	w = newUnjudged(tb)
+// sparseHistory builds a history in which e/f changes in every revision and d/f only in those
+// selected by changes. It returns the selected revisions, newest first.
+func sparseHistory(tb testing.TB, revisions int, changes func(int) bool) (w *world, want []id.Revision) {
+	w = newUncheckedWorld(tb)
 	w.commit(nodeA, put("d", Base{}, dir()), put("e", Base{}, dir()))
 	for i := 2; i <= revisions; i++ {
 		ch := []Change{put("e/f", w.head(), file(fmt.Sprint(i)))}
@@ -271,21 +271,22 @@ func busy(tb testing.TB, revisions int, changes func(int) bool) (w *world, want 
 	return w, want
 }
 
-// Whether the versions of a directory are few or many, those that a long history has of it are told.
+// Versions must find all versions of a path across long runs of unrelated revisions.
 func TestVersionsFarApart(t *testing.T) {
 	t.Parallel()
+	n := testutil.Scale(400, 4000)
 	for name, changes := range map[string]func(int) bool{
-		"few":           func(r int) bool { return r == 2 || r == 7 || r == 2500 || r == 3990 },
-		"many at first": func(r int) bool { return r < 1900 || r == 3990 },
+		"few":           func(r int) bool { return r == 2 || r == 7 || r == n*5/8 || r == n-10 },
+		"many at first": func(r int) bool { return r < n/2-100 || r == n-10 },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w, want := busy(t, 4000, changes)
+			w, want := sparseHistory(t, n, changes)
 			v := w.m.View()
 			defer v.Close()
 			for _, oldest := range []id.Revision{1, 5} {
 				var got []id.Revision
-				err := v.Versions(w.folder, "d/f", 4000, oldest, func(x Version) error { got = append(got, x.Revision); return nil })
+				err := v.Versions(w.folder, "d/f", id.Revision(n), oldest, func(x Version) error { got = append(got, x.Revision); return nil })
 				want := slices.DeleteFunc(slices.Clone(want), func(r id.Revision) bool { return r < oldest })
 				if err != nil || !slices.Equal(got, want) {
 					t.Errorf("from %d: %v (%v), want %v", oldest, got, err, want)
@@ -302,7 +303,7 @@ func BenchmarkVersionsFarApart(b *testing.B) {
 		"few":           func(r int) bool { return r%(n/4) == 0 },
 		"many at first": func(r int) bool { return r < n/2 },
 	} {
-		w, want := busy(b, n, changes)
+		w, want := sparseHistory(b, n, changes)
 		v := w.m.View()
 		defer v.Close()
 		b.Run(name, func(b *testing.B) {

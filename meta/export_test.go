@@ -7,44 +7,44 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// Judge is told of each proposal of a history, and says what is not as the rules demand: see
-// package meta/plain, which tests inside of this package cannot import.
-type Judge interface {
+// Oracle checks each proposal against the conflict rules and returns the violations. Package
+// meta/plain implements it, but importing that here would be an import cycle.
+type Oracle interface {
 	Commit(before, after *View, author id.Node, seq id.Sequence, c CommitCmd, o Outcome) []string
 	Other(after *View, folder id.Folder, author id.Node, seq id.Sequence, o Outcome) []string
 }
 
-// plainRules makes the Judge of a world. plain_test.go sets it.
-var plainRules func() Judge
+// newOracle creates the Oracle for a world. rules_plain_test.go sets it.
+var newOracle func() Oracle
 
-// JudgeWorlds has the histories that tests tell judged by what judge makes.
-func JudgeWorlds(judge func() Judge) { plainRules = judge }
+// SetOracle sets the function that newWorld uses to create its Oracle.
+func SetOracle(create func() Oracle) { newOracle = create }
 
-// judged applies a proposal and has it judged.
-func (w *world) judged(env Envelope, c Command, b Body) Outcome {
+// applyChecked applies a proposal and fails the test if the oracle reports a violation.
+func (w *world) applyChecked(env Envelope, c Command, b Body) Outcome {
 	w.t.Helper()
 	before := w.m.View()
 	defer before.Close()
-	o := w.body(env, b)
+	o := w.proposeBody(env, b)
 	after := w.m.View()
 	defer after.Close()
-	var wrong []string
+	var violations []string
 	if cmd, ok := c.(CommitCmd); ok {
-		wrong = w.judge.Commit(before, after, env.Node, env.Sequence, cmd, o)
-		if len(wrong) > 0 {
-			w.t.Fatalf("%s\n%s\n%s", w.story.String(), tell(env.Node, cmd, o)+w.headTree(), strings.Join(wrong, "\n"))
+		violations = w.oracle.Commit(before, after, env.Node, env.Sequence, cmd, o)
+		if len(violations) > 0 {
+			w.t.Fatalf("%s\n%s\n%s", w.transcript.String(), formatProposal(env.Node, cmd, o)+w.headTree(), strings.Join(violations, "\n"))
 		}
 		return o
 	}
-	if wrong = w.judge.Other(after, env.Lane, env.Node, env.Sequence, o); len(wrong) > 0 {
-		w.t.Fatalf("%s", strings.Join(wrong, "\n"))
+	if violations = w.oracle.Other(after, env.Lane, env.Node, env.Sequence, o); len(violations) > 0 {
+		w.t.Fatalf("%s", strings.Join(violations, "\n"))
 	}
 	return o
 }
 
-// JudgedHistories has random histories of a kind judged: see histories.
-func JudgedHistories(t *testing.T, few int, kind string, judge func() Judge) {
-	most, try := 16, map[string]func(*world, *dice){
+// CheckHistories checks random histories of the given kind against an oracle; see histories.
+func CheckHistories(t *testing.T, count int, kind string, create func() Oracle) {
+	maxSteps, try := 16, map[string]func(*world, *dice){
 		"edits":     func(w *world, d *dice) { modelled(w, d, false) },
 		"renames":   renamed("x", "y", "z"),
 		"backups":   renamed("x", "y", "x~"),
@@ -55,10 +55,10 @@ func JudgedHistories(t *testing.T, few int, kind string, judge func() Judge) {
 		"storms":    stormy,
 	}[kind]
 	if kind == "kinds" || kind == "storms" {
-		most = 40 // it takes a while to get to where the outcomes of some are known
+		maxSteps = 40 // more steps are needed to reach states in which only some outcomes are known
 	}
-	histories(t, few, most, func(w *world, d *dice) {
-		w.judge = judge()
+	histories(t, count, maxSteps, func(w *world, d *dice) {
+		w.oracle = create()
 		try(w, d)
 	})
 }

@@ -28,7 +28,7 @@ func FuzzDecodeCommand(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if _, err := prescan(b[2:]); err != nil { // which short ones are spared
+		if _, err := prescan(b[2:]); err != nil { // decodeCommand skips this for short input
 			t.Fatal(err)
 		}
 		again, err := encodeCommand(c)
@@ -76,7 +76,7 @@ func FuzzLogEntry(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		e, err := decodeLogEntry(b)
 		if err == nil && string(e.encode()) != string(b) {
-			t.Fatal("not canonical")
+			t.Fatal("re-encoding the entry changed its bytes")
 		}
 	})
 }
@@ -89,9 +89,9 @@ func FuzzVersionRow(f *testing.F) {
 	f.Add(version{gap: true, discontinuous: true, gapStart: 1, wasDir: 0o701}.encode())
 	f.Add(v.hide().encode())
 	f.Add(version{Version: Version{Entry: link("x")}}.hide().encode())
-	f.Add([]byte("\x01X\x00000\x00\x00")) // an absence with a target that is empty
+	f.Add([]byte("\x01X\x00000\x00\x00")) // an Absent entry with an empty target
 	f.Add(version{gap: true, Version: Version{Revision: 1}, gapMoveFrom: "b", gapMoveRev: 1}.encode())
-	f.Add([]byte("\x02\x00\x00\x02\x00\x00\x00\x00\x00\x00\x00")) // a gap that was reached from a path without a name
+	f.Add([]byte("\x02\x00\x00\x02\x00\x00\x00\x00\x00\x00\x00")) // a pruned move with an empty source
 	f.Fuzz(func(t *testing.T, b []byte) {
 		v, err := decodeVersion("a", 1, b)
 		if err != nil {
@@ -127,7 +127,7 @@ func FuzzRows(f *testing.F) {
 		}
 		if w := new(rowPruned); unpackRow(b, w) == nil {
 			if d, err := unpackRanges(w.Ranges); err == nil && len(d) > 0 && !slices.Equal(packRanges(d), w.Ranges) {
-				t.Fatalf("%v are ranges %v", w.Ranges, d)
+				t.Fatalf("%v decodes to %v, which encodes differently", w.Ranges, d)
 			}
 		}
 	})
@@ -135,5 +135,5 @@ func FuzzRows(f *testing.F) {
 
 var nodeFolder = [16]byte{1}
 
-// encode is a version's row.
+// encode returns the version's row value.
 func (v version) encode() []byte { return v.appendRow(nil) }

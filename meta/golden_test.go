@@ -67,7 +67,7 @@ func TestGoldenCommands(t *testing.T) {
 	}
 }
 
-// A compressed body is only decoded: what zstd writes may change.
+// The golden body is only decoded, because zstd's output may change between releases.
 func TestGoldenBody(t *testing.T) {
 	t.Parallel()
 	var changes []Change
@@ -110,8 +110,7 @@ func TestGoldenLogEntry(t *testing.T) {
 	}
 }
 
-// Every row of the store and the hashes of its chain, after a history that has a
-// bit of everything.
+// TestGoldenStore pins every row and commit hash of a history that uses most features.
 func TestGoldenStore(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -123,7 +122,7 @@ func TestGoldenStore(t *testing.T) {
 	w.must(w.do(nodeA, TagCmd{Folder: w.folder, Name: "t", Revision: 2}))
 	w.must(w.do(nodeA, RollbackCmd{Folder: w.folder, Target: b.Revision, TargetHash: b.Hash}))
 	w.must(w.do(nodeA, FolderCmd{Op: FolderSet, ID: w.folder, Options: map[string]string{"owners": "yes", "merge": "none"}}))
-	// The first part of two of a proposal under way.
+	// Leave a two-part proposal incomplete.
 	part := logEntry{env: w.next(nodeB, w.folder), hash: id.Sum([]byte("part one part two")), parts: 2, data: []byte("part one ")}
 	w.index++
 	if err := w.m.Apply(w.index, part.encode()); err != nil {
@@ -142,7 +141,7 @@ func TestGoldenStore(t *testing.T) {
 	golden.Lines(t, "store.txt", lines)
 }
 
-// The index of times has rows from the 64th revision on.
+// TestGoldenTimes pins the first row of the time index, which appears at revision 64.
 func TestGoldenTimes(t *testing.T) {
 	t.Parallel()
 	db := memDB(t)
@@ -166,7 +165,7 @@ func TestGoldenTimes(t *testing.T) {
 	golden.Lines(t, "times.txt", lines)
 }
 
-func TestUnknownStopsTheNode(t *testing.T) {
+func TestNewerFormatStopsTheMachine(t *testing.T) {
 	t.Parallel()
 	type newChange struct {
 		Op  uint8 `codec:"o"`
@@ -186,12 +185,12 @@ func TestUnknownStopsTheNode(t *testing.T) {
 		w := newWorld(t)
 		b := newBody(append([]byte{bodyVersion, bodyPlain}, c...))
 		if _, err := LogEntries(w.next(nodeA, w.folder), b, w.now); err == nil {
-			t.Errorf("%s: a leader appends it", name)
+			t.Errorf("%s: LogEntries succeeded, want an error", name)
 		}
 		e := logEntry{env: Envelope{Node: nodeA, Session: w.session[nodeA], Lane: w.folder, Sequence: 1}, hash: b.Hash, parts: 1, data: b.Parts[0]}
 		err := w.m.Apply(w.index+1, e.encode())
 		if err == nil {
-			t.Errorf("%s: applied", name)
+			t.Errorf("%s: Apply succeeded, want an error", name)
 		}
 		if !errors.Is(err, ErrNewer) || errors.Is(err, ErrDamaged) {
 			t.Errorf("%s: %v", name, err)
@@ -200,7 +199,7 @@ func TestUnknownStopsTheNode(t *testing.T) {
 			t.Errorf("%s: applied index moved", name)
 		}
 		if err := w.m.Apply(w.index+2, nil); err == nil {
-			t.Errorf("%s: the machine goes on", name)
+			t.Errorf("%s: Apply succeeded after a fatal error", name)
 		}
 	}
 	w := newWorld(t)

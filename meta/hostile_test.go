@@ -11,10 +11,10 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
-// hostile draws commands of a member that keeps to the encoding and to nothing else.
+// hostile generates commands that are correctly encoded but otherwise arbitrary.
 type hostile struct {
 	w    *world
-	left []byte // what it draws from
+	left []byte // unconsumed random input
 }
 
 func (h *hostile) byte() byte {
@@ -28,7 +28,8 @@ func (h *hostile) byte() byte {
 
 func pick[T any](h *hostile, from []T) T { return from[int(h.byte())%len(from)] }
 
-// hostilePaths: good ones first, for only what some of them do gets further.
+// hostilePaths starts with nine valid paths. They are chosen most often, so that commands get
+// past validation.
 var hostilePaths = []id.Path{
 	"a", "b", "a/a", "a/b", "b/a", "a/a/a", "A", "a (conflict a r1)", "b/c",
 	"", "/", "/etc/passwd", "..", "../x", "a/../../x", "a//b", "a/", "./a", "a\x00b", ".lockstep/folder", ".LockStep", ".lockstep",
@@ -101,8 +102,8 @@ func (h *hostile) command() Command {
 	return c
 }
 
-// FuzzHostileMember: whatever a member has committed, each node applies it, refuses what is no
-// valid command, and has a tree that can be on a disk: an error would stop all nodes at once.
+// FuzzHostileMember checks that arbitrary commands are either applied or refused, and leave a
+// valid tree. An apply error would stop every node in the cluster.
 func FuzzHostileMember(f *testing.F) {
 	f.Add([]byte("\x05\x04\x00\x02\x00\x00\x00\x00\x00\x03\x00\x00"))
 	f.Add([]byte(strings.Repeat("\x05\x00\x02\x04\x00\x01\x02\x00\x09", 20)))
@@ -111,19 +112,19 @@ func FuzzHostileMember(f *testing.F) {
 }
 
 func hostileHistory(t *testing.T, b []byte) {
-	w := newUnjudged(t) // the plain rules are for what daemons propose
+	w := newUncheckedWorld(t) // the oracle supports only what real daemons propose
 	h := &hostile{w: w, left: b[:min(len(b), 1<<10)]}
 	for len(h.left) > 0 {
 		w.do(pick(h, []id.Node{nodeA, nodeB, nodeC}), h.command())
 	}
-	checkPossible(t, w)
+	checkValidTree(t, w)
 }
 
-// TestHostileMember is FuzzHostileMember with bytes that are drawn: many in a short time, with
-// LOCKSTEP_CASES.
+// TestHostileMember runs the body of FuzzHostileMember on pseudo-random input. LOCKSTEP_CASES
+// sets the number of runs.
 func TestHostileMember(t *testing.T) {
 	t.Parallel()
-	for seed := range number("LOCKSTEP_CASES", testutil.Scale(20, 100)) {
+	for seed := range envInt("LOCKSTEP_CASES", testutil.Scale(20, 100)) {
 		b := make([]byte, 600)
 		r := rand.New(rand.NewPCG(uint64(seed), 1))
 		for i := range b {
@@ -135,8 +136,9 @@ func TestHostileMember(t *testing.T) {
 	}
 }
 
-// checkPossible: every path of the head can be made below a root, in its order.
-func checkPossible(t *testing.T, w *world) {
+// checkValidTree checks that all paths and entries at the head are valid and that every parent
+// is a directory.
+func checkValidTree(t *testing.T, w *world) {
 	t.Helper()
 	v := w.m.View()
 	defer v.Close()
@@ -155,13 +157,13 @@ func checkPossible(t *testing.T, w *world) {
 	}
 	for p := range kinds {
 		if p != "" && kinds[p.Dir()] != Dir {
-			t.Errorf("%q lies in no directory", p)
+			t.Errorf("the parent of %q is not a directory", p)
 		}
 	}
 }
 
-// TestHostileRecords: the cluster's own records keep to their bounds, and the last member stays.
-func TestHostileRecords(t *testing.T) {
+// Invalid and oversized commands are refused, and replayed proposals have no effect.
+func TestInvalidCommandsAreRefused(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	long := strings.Repeat("x", 1<<16)
@@ -175,7 +177,7 @@ func TestHostileRecords(t *testing.T) {
 		FolderCmd{Op: FolderSet, ID: w.folder, Options: map[string]string{"k": long}},
 		FolderCmd{Op: 77, ID: w.folder},
 		NodeCmd{Op: NodeAdmit, Record: NodeRecord{ID: id.Node{7}, Name: "x"}, Invite: id.Digest{7}},
-		NodeCmd{Op: NodeAdmit, Record: NodeRecord{ID: id.Node{7}, Name: "x"}, Invite: id.Digest{1}}, // b's
+		NodeCmd{Op: NodeAdmit, Record: NodeRecord{ID: id.Node{7}, Name: "x"}, Invite: id.Digest{1}}, // already used by node b
 		NodeCmd{Op: NodeUpdate, Record: NodeRecord{ID: nodeA, Address: long}},
 		NodeCmd{Op: NodeUpdate, Record: NodeRecord{ID: nodeA, Name: "A/../b"}},
 		NodeCmd{Op: NodeRemove, Record: NodeRecord{ID: id.Node{7}}},
@@ -191,22 +193,22 @@ func TestHostileRecords(t *testing.T) {
 			t.Errorf("%T %.200v: %+v", c, c, o)
 		}
 	}
-	// A proposal that was committed comes again, as it was and with another body.
+	// Repeat a committed proposal, first with the same body and then with a different one.
 	env := w.next(nodeB, w.folder)
 	first, err := EncodeCommand(CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: []Change{put("f", Base{}, file("one"))}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	made := w.must(w.body(env, first))
-	if again := w.body(env, first); again.Revision != made.Revision || again.Hash != made.Hash {
-		t.Errorf("again: %+v, was %+v", again, made)
+	original := w.must(w.proposeBody(env, first))
+	if again := w.proposeBody(env, first); again.Revision != original.Revision || again.Hash != original.Hash {
+		t.Errorf("retry: got %+v, want %+v", again, original)
 	}
-	if o := w.raw(env, RollbackCmd{Folder: w.folder}); o.Reason != ReasonReused {
-		t.Errorf("another body: %+v", o)
+	if o := w.propose(env, RollbackCmd{Folder: w.folder}); o.Reason != ReasonReused {
+		t.Errorf("different body: got %+v, want ReasonReused", o)
 	}
 	env.Sequence += 5
-	if o := w.body(env, first); o.Reason != ReasonGap {
-		t.Errorf("a gap: %+v", o)
+	if o := w.proposeBody(env, first); o.Reason != ReasonGap {
+		t.Errorf("sequence gap: got %+v, want ReasonGap", o)
 	}
 	w.wantTree("f: one")
 }

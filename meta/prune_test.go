@@ -1,6 +1,9 @@
 package meta
 
 import (
+	"bytes"
+	"encoding/binary"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -8,18 +11,21 @@ import (
 	"testing"
 	"time"
 
+	"pgregory.net/rapid"
+
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
-// newLevel is newWorld in a cluster that can do all that this version can. The plain rules know no history of which
-// revisions were dropped.
-func newLevel(t testing.TB) *world {
-	w := newUnjudged(t)
+// newPrunableWorld returns a world at the highest feature level. It has no oracle, because the
+// oracle does not support pruning.
+func newPrunableWorld(t testing.TB) *world {
+	w := newUncheckedWorld(t)
 	w.must(w.do(nodeA, FeatureCmd{Level: FeatureLevel}))
 	return w
 }
 
-// nodeD prunes, and nothing else: so the others count their sequences alone.
+// nodeD proposes all prunes, so that they do not disturb the other nodes' sequence numbers.
 var nodeD = id.Node{0xd}
 
 func (w *world) prune(ranges ...RevisionRange) Outcome {
@@ -36,49 +42,50 @@ func (w *world) pruneBy(c PruneCmd) Outcome {
 		w.must(w.do(nodeA, NodeCmd{Op: NodeAdmit, Invite: h, Record: NodeRecord{ID: nodeD, Name: "d"}}))
 		w.start(nodeD, 0xd)
 	}
-	w.tell("dropped: %v, for later %v, swept until %v\n", c.Drop, c.Later, c.Until)
+	w.logf("prune %v, deferred %v, sweep until %v\n", c.Drop, c.Later, c.Until)
 	c.Folder = w.folder
 	return w.must(w.do(nodeD, c))
 }
 
-// pruneSome drops a few revisions, pruneAll all that can be. What is kept stays as it was.
+// pruneSome prunes random revisions and checks that the retained ones are unchanged.
 func (w *world) pruneSome(d chooser) { w.pruneChecked(someRanges(d, w.head().Revision)...) }
 
 func (w *world) pruneAll() { w.pruneChecked(RevisionRange{1, w.head().Revision}) }
 
 func (w *world) pruneChecked(ranges ...RevisionRange) {
 	w.t.Helper()
-	defer w.keptStay()()
+	defer w.saveTrees()()
 	sides, left := w.openSides(), w.contents(map[id.Folder][]RevisionRange{w.folder: ranges})
 	w.prune(ranges...)
 	if got := w.contents(nil); !slices.Equal(got, left) {
-		w.t.Fatalf("%s\nwith %v dropped there is\n%q\nand should be\n%q", w.story.String(), ranges, got, left)
+		w.t.Fatalf("%s\nversions after pruning %v:\n%q\nwant:\n%q", w.transcript.String(), ranges, got, left)
 	}
 	if got := w.openSides(); got != sides {
-		w.t.Fatalf("%s\nopen conflicts are about\n%s\nand were about\n%s", w.story.String(), got, sides)
+		w.t.Fatalf("%s\nsides of open conflicts after pruning:\n%s\nwant:\n%s", w.transcript.String(), got, sides)
 	}
 }
 
-// keptStay is called before a prune, and what it returns after it: kept revisions are what they were.
-func (w *world) keptStay() (check func()) {
+// saveTrees records the tree of every revision. Call the returned function after pruning to
+// check that the retained revisions are unchanged.
+func (w *world) saveTrees() (check func()) {
 	head := w.head().Revision
-	if w.copiesOf != w.folder {
-		w.copiesOf, w.copies = w.folder, []map[id.Path]Entry{{}}
+	if w.savedFolder != w.folder {
+		w.savedFolder, w.savedTrees = w.folder, []map[id.Path]Entry{{}}
 	}
-	for r := id.Revision(len(w.copies)); r <= head; r++ { // none of them can be dropped yet
-		w.copies = append(w.copies, w.entries(r))
+	for r := id.Revision(len(w.savedTrees)); r <= head; r++ { // these are newer than the last prune
+		w.savedTrees = append(w.savedTrees, w.entries(r))
 	}
 	return func() {
-		gone := prunedSet(w.dropped())
+		pruned := prunedSet(w.prunedRanges())
 		for r := id.Revision(1); r <= head; r++ {
-			if _, is := gone.find(r); !is && !maps.Equal(w.entries(r), w.copies[r]) {
-				w.t.Fatalf("%s\nwith %v dropped, revision %s is\n%v\nand was\n%v", w.story.String(), gone, r, w.entries(r), w.copies[r])
+			if _, isPruned := pruned.find(r); !isPruned && !maps.Equal(w.entries(r), w.savedTrees[r]) {
+				w.t.Fatalf("%s\nafter pruning %v, revision %s is\n%v\nwant\n%v", w.transcript.String(), pruned, r, w.entries(r), w.savedTrees[r])
 			}
 		}
 	}
 }
 
-// contents lists the versions of which there are rows, or would be with some revisions dropped.
+// contents lists the versions that would remain after pruning drop.
 func (w *world) contents(drop map[id.Folder][]RevisionRange) (out []string) {
 	w.t.Helper()
 	v := w.m.View()
@@ -92,7 +99,7 @@ func (w *world) contents(drop map[id.Folder][]RevisionRange) (out []string) {
 	return out
 }
 
-// openSides are the versions that each open conflict is about.
+// openSides formats the sides of every open conflict.
 func (w *world) openSides() string {
 	w.t.Helper()
 	v := w.m.View()
@@ -111,7 +118,7 @@ func (w *world) openSides() string {
 	return strings.Join(out, "\n")
 }
 
-func (w *world) dropped() []RevisionRange {
+func (w *world) prunedRanges() []RevisionRange {
 	w.t.Helper()
 	v := w.m.View()
 	defer v.Close()
@@ -122,7 +129,7 @@ func (w *world) dropped() []RevisionRange {
 	return d
 }
 
-// versions are the rows of a path, oldest first.
+// versions formats the stored versions of p, oldest first.
 func (w *world) versions(p id.Path) string {
 	w.t.Helper()
 	var out []string
@@ -132,7 +139,7 @@ func (w *world) versions(p id.Path) string {
 			s = "gap " + s
 		}
 		if v.discontinuous {
-			s = "parted " + s
+			s = "discontinuous " + s
 		}
 		out = append(out, s)
 		return true, nil
@@ -145,15 +152,15 @@ func (w *world) versions(p id.Path) string {
 
 func TestPrune(t *testing.T) {
 	t.Parallel()
-	w := newLevel(t)
+	w := newPrunableWorld(t)
 	w.commit(nodeA, put("f", Base{}, file("c0")), put("g", Base{}, file("x")))
 	for i := range 6 { // revisions 2 to 7
 		w.commit(nodeA, edit("f", w.head(), file(fmt.Sprint("c", i+1))))
 	}
 	w.must(w.do(nodeA, TagCmd{Folder: w.folder, Name: "t", Revision: 5}))
 	w.prune(RevisionRange{6, 99}, RevisionRange{2, 3}, RevisionRange{3, 5})
-	if got := w.dropped(); !slices.Equal(got, []RevisionRange{{2, 4}, {6, 6}}) {
-		t.Errorf("dropped %v", got)
+	if got := w.prunedRanges(); !slices.Equal(got, []RevisionRange{{2, 4}, {6, 6}}) {
+		t.Errorf("pruned ranges = %v, want 2-4 and 6", got)
 	}
 	if got, want := w.versions("f"), "1 c0, gap 5 c4, gap 7 c6"; got != want {
 		t.Errorf("versions %s, want %s", got, want)
@@ -169,20 +176,20 @@ func TestPrune(t *testing.T) {
 		3: {false, id.Revision(1), id.Revision(5)}, 6: {false, id.Revision(5), id.Revision(7)}, 7: {true, id.Revision(7), id.Revision(7)}} {
 		ok, before, after, err := v.Kept(w.folder, r)
 		if err != nil || [3]any{ok, before, after} != want {
-			t.Errorf("kept %s: %v %s %s %v", r, ok, before, after, err)
+			t.Errorf("Retained(%s) = %v, %s, %s, %v", r, ok, before, after, err)
 		}
 	}
 	if _, ok, err := v.At(w.folder, "f", 3); ok || err != nil {
-		t.Errorf("what was dropped is told: %v", err)
+		t.Errorf("At returned a version or an error for a pruned revision: %v", err)
 	}
 	for _, c := range []Command{TagCmd{Folder: w.folder, Name: "u", Revision: 3},
 		RollbackCmd{Folder: w.folder, Target: 3, TargetHash: w.at(3).Hash}} {
-		if o := w.do(nodeA, c); o.Kind != Refused || !strings.Contains(o.Reason, "revision 3 was dropped from history; the nearest that are kept are 1 and 5") {
+		if o := w.do(nodeA, c); o.Kind != Refused || !strings.Contains(o.Reason, "revision 3 has been pruned; the nearest retained revisions are 1 and 5") {
 			t.Errorf("%T: %+v", c, o)
 		}
 	}
 	if o := w.prune(RevisionRange{2, 4}); o.Kind != Unchanged {
-		t.Errorf("%+v", o)
+		t.Errorf("got %+v, want Unchanged", o)
 	}
 	w.must(w.do(nodeA, TagCmd{Folder: w.folder, Name: "t", Remove: true}))
 	w.prune(RevisionRange{1, 6})
@@ -195,18 +202,17 @@ func TestPrune(t *testing.T) {
 	w.checkInvariants()
 }
 
-// In a cluster that an older version may be part of, nothing is dropped.
-func TestPruneNeedsItsLevel(t *testing.T) {
+func TestPruneRequiresFeatureLevel(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.commit(nodeA, put("f", Base{}, file("c0")))
 	w.commit(nodeA, edit("f", w.head(), file("c1")))
 	if o := w.do(nodeA, PruneCmd{Folder: w.folder, Drop: []RevisionRange{{1, 1}}}); o.Kind != Refused || o.Reason != ReasonUnsupported {
-		t.Errorf("%+v", o)
+		t.Errorf("unexpected outcome: %+v", o)
 	}
 }
 
-// someRanges draws revisions to be dropped.
+// someRanges generates random revision ranges to prune.
 func someRanges(d chooser, head id.Revision) (out []RevisionRange) {
 	for range d.choose(4, "ranges") {
 		first := id.Revision(1 + d.choose(int(head)+1, "first"))
@@ -215,11 +221,11 @@ func someRanges(d chooser, head id.Revision) (out []RevisionRange) {
 	return out
 }
 
-// What is left of a path before a gap is not what somebody had seen of it: an edit that follows
-// a rename does not replace the version that went along, and was dropped at the old name.
-func TestUnseenBehindAGap(t *testing.T) {
+// Pruning a concurrent edit must not hide the conflict with it. Here the edited file was
+// renamed, so the pruned version survives only under the new name.
+func TestConflictWithPrunedEdit(t *testing.T) {
 	t.Parallel()
-	w := newLevel(t)
+	w := newPrunableWorld(t)
 	w.commit(nodeA, put("f", Base{}, file("one")))
 	b := w.head()
 	w.commit(nodeA, edit("f", b, file("two")))
@@ -230,11 +236,11 @@ func TestUnseenBehindAGap(t *testing.T) {
 	w.checkInvariants()
 }
 
-// Where the base itself is not known any more both sides stay, also of a directory that its
-// author renamed and others had deleted: his files count as new.
-func TestBaseWasDropped(t *testing.T) {
+// If an edit's base was pruned, both sides are preserved. A move of a deleted directory whose
+// base was pruned is refused, so that the author proposes its files as new.
+func TestPrunedBase(t *testing.T) {
 	t.Parallel()
-	w := newLevel(t)
+	w := newPrunableWorld(t)
 	w.commit(nodeA, put("f", Base{}, file("x")), put("d", Base{}, dir()))
 	w.commit(nodeA, edit("f", w.head(), file("one")), put("d/a", Base{}, file("one")))
 	b := w.head()
@@ -245,14 +251,14 @@ func TestBaseWasDropped(t *testing.T) {
 	w.wantTree("f: x", "f (conflict b r5): three")
 	o := w.from(nodeB, b, mv("d", "e", b))
 	if n := len(o.Changes); n == 0 || o.Changes[n-1].Kind != Refused || o.Changes[n-1].Proposed != "e" {
-		t.Errorf("%+v", o)
+		t.Errorf("unexpected outcome: %+v", o)
 	}
 }
 
-// TestPruneOfAnotherPolicy: what was planned before somebody changed the policy drops nothing.
-func TestPruneOfAnotherPolicy(t *testing.T) {
+// A prune planned under a different retention policy is refused.
+func TestPruneWithStalePolicy(t *testing.T) {
 	t.Parallel()
-	w := newLevel(t)
+	w := newPrunableWorld(t)
 	w.commit(nodeA, put("f", Base{}, file("c0")))
 	for i := range 3 {
 		w.commit(nodeA, edit("f", w.head(), file(fmt.Sprint("c", i+1))))
@@ -263,29 +269,30 @@ func TestPruneOfAnotherPolicy(t *testing.T) {
 	set("last=1")
 	planned := PruneCmd{Folder: w.folder, Drop: []RevisionRange{{1, 2}}, Policy: "last=1"}
 	set("all=1y")
-	if o := w.do(nodeA, planned); o.Kind != Refused || len(w.dropped()) > 0 {
-		t.Errorf("%+v, dropped %v", o, w.dropped())
+	if o := w.do(nodeA, planned); o.Kind != Refused || len(w.prunedRanges()) > 0 {
+		t.Errorf("got %+v with pruned ranges %v", o, w.prunedRanges())
 	}
 	set("last=1")
-	if o := w.do(nodeA, planned); o.Kind != Accepted || len(w.dropped()) != 1 {
-		t.Errorf("%+v, dropped %v", o, w.dropped())
+	if o := w.do(nodeA, planned); o.Kind != Accepted || len(w.prunedRanges()) != 1 {
+		t.Errorf("got %+v with pruned ranges %v", o, w.prunedRanges())
 	}
 }
 
-// A file whose rename was refused, for what it was made from was dropped, is its author's work: that its
-// new name had the same bytes once says nothing, nor of what he does to it before he hears of that.
-func TestNewAfterADroppedBase(t *testing.T) {
+// When a move is refused because its base was pruned, the author's file counts as new. It must
+// not be matched with an old version of the destination that had the same content, even by
+// moves queued before the refusal was known.
+func TestRefusedMoveCountsAsNewFile(t *testing.T) {
 	t.Parallel()
-	w := newLevel(t)
+	w := newPrunableWorld(t)
 	w.commit(nodeA, put("f", Base{}, file("one")))
 	b := w.head()
 	w.commit(nodeA, put("g", Base{}, file("one")), del("f", b))
 	w.commit(nodeA, edit("g", w.head(), file("two")))
 	w.prune(RevisionRange{1, 2})
 	if o := w.from(nodeB, b, mv("f", "g", b)); len(o.Changes) != 2 || o.Changes[1].Kind != Refused {
-		t.Fatalf("%+v", o)
+		t.Fatalf("unexpected outcome: %+v", o)
 	}
-	w.from(nodeB, b, mv("g", "h", own(1))) // others' file stays
+	w.from(nodeB, b, mv("g", "h", own(1))) // must not move node a's file
 	w.wantTree("g: two")
 	w.from(nodeB, b, put("g", own(1), file("one")))
 	w.wantTree("g: two", "g (conflict b r4): one")
@@ -294,10 +301,11 @@ func TestNewAfterADroppedBase(t *testing.T) {
 	w.checkInvariants()
 }
 
-// What was refused goes along when its author renames the directory, and is his own at the new name too.
-func TestDirectoryWithADroppedBase(t *testing.T) {
+// A file whose move was refused still counts as new after its author moves it to another
+// directory.
+func TestRefusedMoveInRenamedDirectory(t *testing.T) {
 	t.Parallel()
-	w := newLevel(t)
+	w := newPrunableWorld(t)
 	w.commit(nodeA, put("d", Base{}, dir()), put("d/f", Base{}, file("one")))
 	b := w.head()
 	w.commit(nodeA, del("d", b), put("d", own(2), file("two")))
@@ -306,8 +314,110 @@ func TestDirectoryWithADroppedBase(t *testing.T) {
 	w.from(nodeB, b, mv("d/f", "d/g", b))
 	o := w.from(nodeB, b, put("e", Base{}, dir()), mv("d/g", "e/g", own(1)), rm("d", b))
 	if !slices.ContainsFunc(o.Changes, func(x ChangeOutcome) bool { return x.Proposed == "e/g" && x.Kind == Refused }) {
-		t.Errorf("%+v", o)
+		t.Errorf("unexpected outcome: %+v", o)
 	}
 	w.from(nodeB, b, put("e/g", own(2), file("one")))
 	w.wantTree("d: two", "e: /", "e/g: one", "x: /")
+}
+
+// Replaying a prune that was interrupted between any two batches must give the same store.
+func TestInterruptedPrune(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(r *rapid.T) {
+		w := someHistory(t, r)
+		if rapid.Bool().Draw(r, "again") {
+			w.pruneSome(rapidChooser{r})
+		} else {
+			w.prune()
+		}
+		before, db := restored(t, w.db)
+		before.limit = 1
+		cmd := PruneCmd{Folder: w.folder, Drop: someRanges(rapidChooser{r}, w.head().Revision)}
+		w.prune(cmd.Drop...)
+		partialPrune(r, db, cmd, rapid.IntRange(0, 30).Draw(r, "rows"))
+		v := before.View()
+		pruned, err := v.Dropped(w.folder)
+		if err := errors.Join(err, v.Close()); err != nil {
+			r.Fatal(err)
+		}
+		if len(pruned) > 0 && len(w.prunedRanges()) == 0 {
+			r.Fatalf("the interrupted prune marked %v, but the complete one pruned nothing", pruned)
+		}
+		if err := before.ApplyBatch(w.log); err != nil {
+			r.Fatal(err)
+		}
+		if got, want := dump(t, db), dump(t, w.db); !bytes.Equal(got, want) {
+			r.Fatalf("the stores differ:\n%s", diffLines(got, want))
+		}
+	})
+}
+
+// An error from AfterPruneBatch interrupts a prune, and a new Machine completes it.
+func TestAfterPruneBatch(t *testing.T) {
+	t.Parallel()
+	w := newPrunableWorld(t)
+	w.commit(nodeA, put("f", Base{}, file("c0")))
+	for i := range 5 {
+		w.commit(nodeA, edit("f", w.head(), file(fmt.Sprint("c", i+1))))
+	}
+	w.must(w.do(nodeA, TagCmd{Folder: w.folder, Name: "t", Revision: 3})) // splits the pruned range in two
+	before, db := restored(t, w.db)
+	w.prune(RevisionRange{1, 5})
+	errCrash, batches := errors.New("ended"), 0
+	before.Pruned = func() error { batches++; return errCrash }
+	if err := before.ApplyBatch(w.log); !errors.Is(err, errCrash) || batches != 1 {
+		t.Fatalf("got %v after %d batches, want the injected error after 1", err, batches)
+	}
+	if bytes.Equal(dump(t, db), dump(t, w.db)) {
+		t.Fatal("test setup: the prune completed before it was interrupted")
+	}
+	m, err := NewMachine(before.dbs, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := m.ApplyBatch(w.log); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := dump(t, db), dump(t, w.db); !bytes.Equal(got, want) {
+		t.Errorf("the stores differ:\n%s", diffLines(got, want))
+	}
+}
+
+// partialPrune processes the first rows index rows of a prune, one deletion per batch.
+func partialPrune(r *rapid.T, db *kv.DB, c PruneCmd, rows int) {
+	d := reader{db}
+	s, err := d.state(c.Folder)
+	if err != nil {
+		r.Fatal(err)
+	}
+	before, after, err := d.planPrune(c, s)
+	if err != nil {
+		r.Fatal(err)
+	}
+	p := sweeper{t: newTxn(db, 1), folder: c.Folder, marker: packPruned(before, after, sweepRange{})}
+	all, prefix := folderKey(keyVersion, c.Folder), folderKey(keyRevision, c.Folder)
+	for _, run := range after {
+		if _, ok := before.firstNew(run); !ok {
+			continue
+		}
+		if p.it, err = db.Iter(all, kv.PrefixEnd(all)); err != nil {
+			r.Fatal(err)
+		}
+		p.b = db.NewBatch()
+		err := d.each(revisionPrefix(c.Folder, run.First), revisionPrefix(c.Folder, run.Last+2), func(k, _ []byte) error {
+			if rows--; rows < 0 {
+				return errStop
+			}
+			return p.sweepPath(id.Path(k[len(prefix)+8:]), id.Revision(binary.BigEndian.Uint64(k[len(prefix):])), run)
+		})
+		if err != nil && !errors.Is(err, errStop) {
+			r.Fatal(err)
+		}
+		if err := errors.Join(p.it.Close(), p.commit()); err != nil {
+			r.Fatal(err)
+		}
+	}
+	if err := p.t.close(); err != nil {
+		r.Fatal(err)
+	}
 }

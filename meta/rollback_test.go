@@ -8,8 +8,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// A rollback changes what differs when all versions of all paths are read, in the same order,
-// whatever it reads itself: of equal logs it must make equal stores.
+// Whichever read strategy a rollback uses, it must make the same changes in the same order as a
+// scan of all versions.
 func TestRollbackReadsProperty(t *testing.T) {
 	t.Parallel()
 	rollbacks, changes := 0, 0
@@ -46,9 +46,9 @@ func TestRollbackReadsProperty(t *testing.T) {
 				if w.head().IsNone() {
 					continue
 				}
-				under := oneOf[id.Path](d, "under", "", "", "a", "b", "a/b", "a-b", "b/a")
-				target := w.keptFrom(id.Revision(d.choose(int(w.head().Revision)+1, "target")))
-				if k := w.rollsBack(a.node, under, target); k > 0 {
+				root := oneOf[id.Path](d, "under", "", "", "a", "b", "a/b", "a-b", "b/a")
+				target := w.nextRetained(id.Revision(d.choose(int(w.head().Revision)+1, "target")))
+				if k := w.checkRollback(a.node, root, target); k > 0 {
 					rollbacks, changes = rollbacks+1, changes+k
 				}
 				a.next++
@@ -58,49 +58,49 @@ func TestRollbackReadsProperty(t *testing.T) {
 	t.Logf("%d rollbacks of %d changes", rollbacks, changes)
 }
 
-// differing are the versions of a path at two revisions.
-type differing struct{ now, then version }
+// versionPair holds the versions of a path at two revisions.
+type versionPair struct{ after, before version }
 
-// rollsBack compares what a rollback changes with what it should, and returns how much that is.
-func (w *world) rollsBack(n id.Node, under id.Path, target id.Revision) int {
+// checkRollback performs a rollback, verifies its changes and returns their number.
+func (w *world) checkRollback(n id.Node, root id.Path, target id.Revision) int {
 	w.t.Helper()
 	head := w.head().Revision
-	want := w.everyPath(under, head, target)
-	for _, most := range []int{-1, maxTouched} {
-		if got := w.differences(under, head, target, most); !slices.Equal(got, want) {
-			w.t.Fatalf("most %d, %q from %s back to %s: %+v\nwant %+v", most, under, head, target, got, want)
+	want := w.naiveDifferences(root, head, target)
+	for _, limit := range []int{-1, maxTouched} {
+		if got := w.differences(root, head, target, limit); !slices.Equal(got, want) {
+			w.t.Fatalf("limit %d, %q from %s back to %s: %+v\nwant %+v", limit, root, head, target, got, want)
 		}
 	}
 	var to Base
 	if target > 0 {
 		to = w.at(target)
 	}
-	o := w.do(n, RollbackCmd{Folder: w.folder, Path: under, Target: to.Revision, TargetHash: to.Hash})
-	if o.Kind == Refused { // a file is above it now
+	o := w.do(n, RollbackCmd{Folder: w.folder, Path: root, Target: to.Revision, TargetHash: to.Hash})
+	if o.Kind == Refused { // an ancestor is now a file
 		return 0
 	}
-	var made, should []string
+	var gotChanges, wantChanges []string
 	if err := (reader{w.db}).changes(w.folder, head+1, func(v version) error {
-		if v.Path.Within(under) {
-			made = append(made, fmt.Sprintf("%s %+v", v.Path, v.Entry))
+		if v.Path.Within(root) {
+			gotChanges = append(gotChanges, fmt.Sprintf("%s %+v", v.Path, v.Entry))
 		}
 		return nil
 	}); err != nil {
 		w.t.Fatal(err)
 	}
 	for _, x := range want {
-		should = append(should, fmt.Sprintf("%s %+v", x.now.Path, x.then.Entry))
+		wantChanges = append(wantChanges, fmt.Sprintf("%s %+v", x.after.Path, x.before.Entry))
 	}
-	if !slices.Equal(made, should) {
-		w.t.Fatalf("%q from %s back to %s changed %q\nwant %q", under, head, target, made, should)
+	if !slices.Equal(gotChanges, wantChanges) {
+		w.t.Fatalf("%q from %s back to %s changed %q\nwant %q", root, head, target, gotChanges, wantChanges)
 	}
-	return len(made)
+	return len(gotChanges)
 }
 
-func (w *world) differences(under id.Path, now, then id.Revision, most int) (out []differing) {
+func (w *world) differences(root id.Path, newRev, oldRev id.Revision, limit int) (out []versionPair) {
 	w.t.Helper()
-	if err := (reader{w.db}).differences(w.folder, under, now, then, most, func(now, then version) error {
-		out = append(out, differing{now, then})
+	if err := (reader{w.db}).differences(w.folder, root, newRev, oldRev, limit, func(after, before version) error {
+		out = append(out, versionPair{after, before})
 		return nil
 	}); err != nil {
 		w.t.Fatal(err)
@@ -108,36 +108,38 @@ func (w *world) differences(under id.Path, now, then id.Revision, most int) (out
 	return out
 }
 
-// everyPath is differences the plain way: from all versions that there are.
-func (w *world) everyPath(under id.Path, now, then id.Revision) (out []differing) {
+// naiveDifferences is a reference implementation of reader.differences that reads every
+// version.
+func (w *world) naiveDifferences(root id.Path, newRev, oldRev id.Revision) (out []versionPair) {
 	w.t.Helper()
-	var all []differing
+	var all []versionPair
 	if err := (reader{w.db}).prefix(folderKey(keyVersion, w.folder), func(k, b []byte) error {
 		p, r, _ := parseVersionKey(k)
-		if r > now || !p.Within(under) {
+		if r > newRev || !p.Within(root) {
 			return nil
 		}
 		v, err := decodeVersion(p, r, b)
-		if len(all) == 0 || all[len(all)-1].now.Path != p {
-			all = append(all, differing{now: v, then: version{Version: Version{Path: p}}})
+		if len(all) == 0 || all[len(all)-1].after.Path != p {
+			all = append(all, versionPair{after: v, before: version{Version: Version{Path: p}}})
 		}
-		if x := &all[len(all)-1]; r <= then && x.then.Revision == 0 {
-			x.then = v
+		if x := &all[len(all)-1]; r <= oldRev && x.before.Revision == 0 {
+			x.before = v
 		}
 		return err
 	}); err != nil {
 		w.t.Fatal(err)
 	}
 	for _, x := range all {
-		if x.now.Entry != x.then.Entry {
+		if x.after.Entry != x.before.Entry {
 			out = append(out, x)
 		}
 	}
 	return out
 }
 
-// A rollback reads what was touched since, not the whole folder: here a row that cannot be read.
-func TestRollbackReadsWhatWasTouched(t *testing.T) {
+// A rollback must read only the paths that changed. The test corrupts the row of an unchanged
+// path.
+func TestRollbackReadsOnlyChangedPaths(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.commit(nodeA, put("d", Base{}, dir()), put("d/a", Base{}, file("one")), put("d/b", Base{}, file("one")))
@@ -157,8 +159,8 @@ func TestRollbackReadsWhatWasTouched(t *testing.T) {
 	}
 }
 
-// Where the tree has fewer paths than the revisions since have rows, it is the tree that is read.
-func TestTouchedOrTree(t *testing.T) {
+// A comparison scans the tree if that is smaller than the relevant part of the revision index.
+func TestCompareStrategy(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	all := []Change{put("d", Base{}, dir()), put("d/f", Base{}, file("x")), put("e", Base{}, dir())}
@@ -173,14 +175,14 @@ func TestTouchedOrTree(t *testing.T) {
 		}
 		w.commit(nodeA, out...)
 	}
-	want := func(under id.Path, then id.Revision, touched bool) {
+	want := func(root id.Path, oldRev id.Revision, touched bool) {
 		t.Helper()
 		head := w.head().Revision
-		if _, ok, err := (reader{w.db}).touched(w.folder, under, then, head, maxTouched); err != nil || ok != touched {
-			t.Errorf("%q since %s: %v, %v", under, then, ok, err)
+		if _, ok, err := (reader{w.db}).touched(w.folder, root, oldRev, head, maxTouched); err != nil || ok != touched {
+			t.Errorf("touched(%q, since %s) = %v, %v", root, oldRev, ok, err)
 		}
-		if got := w.differences(under, head, then, maxTouched); !slices.Equal(got, w.everyPath(under, head, then)) {
-			t.Errorf("%q since %s: %+v", under, then, got)
+		if got := w.differences(root, head, oldRev, maxTouched); !slices.Equal(got, w.naiveDifferences(root, head, oldRev)) {
+			t.Errorf("differences(%q, since %s) is wrong: %+v", root, oldRev, got)
 		}
 	}
 	edits(freeSteps+9, file("y"))
@@ -196,4 +198,62 @@ func TestTouchedOrTree(t *testing.T) {
 	want("d/f", 1, false)
 	want("d", 1, false)
 	want("e/0", w.head().Revision-9, true)
+}
+
+func TestRollback(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("d", Base{}, dir()), put("d/a", Base{}, file("one")), put("f", Base{}, file("one")))
+	w.commit(nodeA, edit("d/a", w.head(), file("two")), put("d/b", Base{}, file("x")), del("f", w.head()))
+	w.commit(nodeA, del("d", w.head()), put("d", own(3), file("z")))
+	states := []string{"", w.treeAt(1), w.treeAt(2), w.treeAt(3)}
+	roll := func(p id.Path, r id.Revision) Outcome {
+		t.Helper()
+		return w.must(w.do(nodeB, RollbackCmd{Folder: w.folder, Path: p, Target: r, TargetHash: w.at(r).Hash}))
+	}
+	for _, r := range []id.Revision{1, 3, 2, 1, 3} {
+		before := w.head().Revision
+		if o := roll("", r); o.Revision != before+1 {
+			t.Errorf("unexpected outcome: %+v", o)
+		}
+		if got := w.tree(); got != states[r] {
+			t.Errorf("rollback to %d:\n%s\nwant:\n%s", r, got, states[r])
+		}
+		w.checkInvariants()
+	}
+	if o := roll("", 3); o.Kind != Unchanged || o.Revision != 0 {
+		t.Errorf("unexpected outcome: %+v", o)
+	}
+	roll("d", 1)
+	w.wantTree("d: /", "d/a: one")
+	w.commit(nodeA, del("d", w.head()))
+	roll("d/a", 2)
+	w.wantTree("d: /", "d/a: two")
+	roll("f", 1)
+	w.wantTree("d: /", "d/a: two", "f: one")
+	if o := w.do(nodeB, RollbackCmd{Folder: w.folder, Target: 1, TargetHash: [8]byte{1}}); o.Kind != Refused {
+		t.Errorf("got %+v, want Refused", o)
+	}
+	w.commit(nodeA, del("d", w.head()), put("d", w.head(), file("z")))
+	if o := w.do(nodeB, RollbackCmd{Folder: w.folder, Path: "d/a", Target: 1, TargetHash: w.at(1).Hash}); o.Kind != Refused {
+		t.Errorf("got %+v, want Refused", o)
+	}
+	if o := w.must(w.do(nodeB, RollbackCmd{Folder: w.folder})); o.Revision == 0 {
+		t.Errorf("unexpected outcome: %+v", o)
+	}
+	w.wantTree()
+	w.checkInvariants()
+}
+
+// Proposing a rollback does not mean that the node has seen the restored version, so its
+// concurrent edit conflicts.
+func TestEditAgainstRollback(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("f", Base{}, file("one")))
+	w.commit(nodeA, edit("f", w.head(), file("two")))
+	b := w.head()
+	w.must(w.do(nodeB, RollbackCmd{Folder: w.folder, Target: 1, TargetHash: w.at(1).Hash}))
+	w.commit(nodeB, edit("f", b, file("three")))
+	w.wantTree("f: one", "f (conflict b r4): three")
 }

@@ -274,14 +274,14 @@ func (a *author) send() {
 	o := a.w.must(a.w.do(a.node, c))
 	after := a.w.live()
 	if !a.w.quiet {
-		a.w.story.WriteString(tell(a.node, c, o) + a.w.headTree() + "\n\n")
+		a.w.transcript.WriteString(formatProposal(a.node, c, o) + a.w.headTree() + "\n\n")
 	}
 	if o.Sequence != a.next-id.Sequence(len(a.queue)) {
 		a.w.t.Fatalf("sequence %d, queue of %d to %d", o.Sequence, len(a.queue), a.next)
 	}
 	for d, p := range before {
 		if _, ok := after[d]; !ok && !a.gave(d, p, o.Sequence) {
-			a.fail("%s made the content of %q disappear, which it had not replaced or deleted\n%s", a.node.Short(), p, a.w.story.String())
+			a.fail("%s made the content of %q disappear, which it had not replaced or deleted\n%s", a.node.Short(), p, a.w.transcript.String())
 		}
 	}
 	for _, ch := range c.Changes {
@@ -290,7 +290,7 @@ func (a *author) send() {
 			continue
 		}
 		if _, ok := after[d]; ch.Op == OpPut && ch.Mask&FieldContent != 0 && ch.Entry.Kind == File && !ok && !a.gave(d, ch.Path, o.Sequence) && !a.w.lost()[d] {
-			a.fail("what %s wrote at %q is nowhere\n%s", a.node.Short(), ch.Path, a.w.story.String())
+			a.fail("what %s wrote at %q is nowhere\n%s", a.node.Short(), ch.Path, a.w.transcript.String())
 		}
 	}
 	a.asNew(o)

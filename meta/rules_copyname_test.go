@@ -57,7 +57,7 @@ func TestCopyNameProperty(t *testing.T) {
 // A path so long that no copy's name fits goes to an ancestor.
 func TestCopyOfALongPath(t *testing.T) {
 	t.Parallel()
-	w := newUnjudged(t) // the plain rules know no limit of paths
+	w := newUncheckedWorld(t) // the plain rules know no limit of paths
 	var changes []Change
 	p := id.Path("")
 	for i := range 16 {

@@ -31,7 +31,7 @@ func kept(ops ...string) func(*world, *dice) {
 func TestKeptPrunedProperty(t *testing.T) {
 	t.Parallel()
 	histories(t, 400, 16, func(w *world, d *dice) {
-		keepTogether(w, d, []string{"edit", "move", "create", "delete", "edit", "move", "mkdir", "chmod", "two", "swap"}, atOnce{w})
+		keepTogether(w, d, []string{"edit", "move", "create", "delete", "edit", "move", "mkdir", "chmod", "two", "swap"}, immediatePruner{w})
 	})
 }
 
@@ -39,8 +39,8 @@ func TestKeptPrunedProperty(t *testing.T) {
 func TestKeptSweptProperty(t *testing.T) {
 	t.Parallel()
 	histories(t, 400, 16, func(w *world, d *dice) {
-		keepTogether(w, d, []string{"edit", "move", "create", "delete", "edit", "move", "mkdir", "chmod", "two", "swap"}, inParts{w})
-		w.sweptClean()
+		keepTogether(w, d, []string{"edit", "move", "create", "delete", "edit", "move", "mkdir", "chmod", "two", "swap"}, deferredPruner{w})
+		w.finishSweep()
 	})
 }
 

@@ -234,7 +234,7 @@ func (m *renames) step(w *world, d *dice, step int) {
 		m.edit(disk, next, n, p, e)
 	}
 	o := w.from([]id.Node{nodeA, nodeB, nodeC}[n], m.bases[seen], append([]Change{ch}, more...)...)
-	w.tell("%c at %d: %d %s %s %s\n", 'a'+rune(n), seen, ch.Op, ch.From, ch.Path, ch.Entry.Content.Short())
+	w.logf("%c at %d: %d %s %s %s\n", 'a'+rune(n), seen, ch.Op, ch.From, ch.Path, ch.Entry.Content.Short())
 	if o.Revision != 0 {
 		m.disks, m.bases = append(m.disks, next), append(m.bases, Base{Revision: o.Revision, Hash: o.Hash})
 	}
@@ -261,6 +261,6 @@ func (m *renames) step(w *world, d *dice, step int) {
 		w.t.Fatal(err)
 	}
 	if got := strings.Join(records, "\n"); !same || left != 0 || got != strings.Join(m.records, "\n") {
-		w.t.Fatalf("%s\nmachine: %v\n%s\nmodel: %v\n%s", w.story.String(), w.live(), got, next, strings.Join(m.records, "\n"))
+		w.t.Fatalf("%s\nmachine: %v\n%s\nmodel: %v\n%s", w.transcript.String(), w.live(), got, next, strings.Join(m.records, "\n"))
 	}
 }

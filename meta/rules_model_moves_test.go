@@ -120,7 +120,7 @@ func (w *world) modelStep(d *dice, m *model, nodes []id.Node, n int, ch Change) 
 			to := fmt.Sprint("m", m.rev+1)
 			o = w.commit(nodes[n], mv(ch.Path, id.Path(to), m.bases[m.rev]))
 			m.move(n, p, to)
-			w.tell("%c moves %s to %s\n", 'a'+n, p, to)
+			w.logf("%c moves %s to %s\n", 'a'+n, p, to)
 			return o
 		}
 	case 8, 9:
@@ -131,7 +131,7 @@ func (w *world) modelStep(d *dice, m *model, nodes []id.Node, n int, ch Change) 
 			to := m.bases[1+d.choose(m.rev, "target")]
 			o = w.must(w.do(nodes[n], RollbackCmd{Folder: w.folder, Path: id.Path(p), Target: to.Revision, TargetHash: to.Hash}))
 			m.rollback(n, p, int(to.Revision))
-			w.tell("%c rolls %q back to %d\n", 'a'+n, p, to.Revision)
+			w.logf("%c rolls %q back to %d\n", 'a'+n, p, to.Revision)
 			return o
 		}
 	}
@@ -143,13 +143,13 @@ func (w *world) modelStep(d *dice, m *model, nodes []id.Node, n int, ch Change) 
 	}
 	o = w.commit(nodes[n], ch)
 	m.apply(n, ch)
-	w.tell("%c %d %s base %d own %d: %s %d mask %d\n", 'a'+n, ch.Op, ch.Path, ch.Base.Revision, ch.Base.Own, show(ch.Entry), ch.Entry.MTime, ch.Mask)
+	w.logf("%c %d %s base %d own %d: %s %d mask %d\n", 'a'+n, ch.Op, ch.Path, ch.Base.Revision, ch.Base.Own, show(ch.Entry), ch.Entry.MTime, ch.Mask)
 	return o
 }
 
-// tell adds to the story of a failure.
-func (w *world) tell(format string, args ...any) {
+// logf adds to the story of a failure.
+func (w *world) logf(format string, args ...any) {
 	if !w.quiet {
-		fmt.Fprintf(&w.story, format, args...)
+		fmt.Fprintf(&w.transcript, format, args...)
 	}
 }

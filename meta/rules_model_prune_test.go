@@ -36,7 +36,7 @@ func (m *model) kept(from, to int) (out []bool) {
 // pruned brings what machine and model have of the past together.
 func (w *world) pruned(d *dice, m *model) {
 	w.pruneSome(d)
-	m.drops = w.dropped()
+	m.drops = w.prunedRanges()
 	for p, all := range m.paths {
 		var left []id.Revision
 		for i, v := range all {
@@ -52,7 +52,7 @@ func (w *world) pruned(d *dice, m *model) {
 			w.t.Fatal(err)
 		}
 		if slices.Reverse(got); !slices.Equal(got, left) {
-			w.t.Fatalf("%s\ndropped %v: of %q there are %v, the model has %v", w.story.String(), m.drops, p, got, left)
+			w.t.Fatalf("%s\ndropped %v: of %q there are %v, the model has %v", w.transcript.String(), m.drops, p, got, left)
 		}
 	}
 }

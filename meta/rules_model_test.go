@@ -380,7 +380,7 @@ func modelled(w *world, d *dice, prunes bool) {
 		}
 		slices.Sort(names)
 		if len(m.bases) != m.rev+1 || !w.agrees(m) {
-			w.t.Fatalf("%s\nrevision %s, model %d\nmachine:\n%s\nmodel:\n%s", w.story.String(), w.head().Revision, m.rev, w.fullTree(), m.tree())
+			w.t.Fatalf("%s\nrevision %s, model %d\nmachine:\n%s\nmodel:\n%s", w.transcript.String(), w.head().Revision, m.rev, w.fullTree(), m.tree())
 		}
 	}
 	var lines []string
@@ -388,7 +388,7 @@ func modelled(w *world, d *dice, prunes bool) {
 		lines = append(lines, x.String())
 	}
 	if got, want := w.recordLines(), strings.Join(lines, "\n"); got != want {
-		w.t.Fatalf("%s\nrecords:\n%s\nmodel:\n%s", w.story.String(), got, want)
+		w.t.Fatalf("%s\nrecords:\n%s\nmodel:\n%s", w.transcript.String(), got, want)
 	}
 }
 

@@ -94,7 +94,7 @@ func (m *trees) step(w *world, d *dice, step int) {
 	}
 	node := []id.Node{nodeA, nodeB, nodeC}[n]
 	o := w.must(w.do(node, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: []Change{ch}, Seen: base, Acked: w.seqs[node][w.folder]}))
-	w.tell("%c at %d: %d %s %s %s\n", 'a'+rune(n), seen, ch.Op, ch.From, ch.Path, ch.Entry.Content.Short())
+	w.logf("%c at %d: %d %s %s %s\n", 'a'+rune(n), seen, ch.Op, ch.From, ch.Path, ch.Entry.Content.Short())
 	next := make(map[string]placed)
 	var want []string
 	for f, e := range m.now {
@@ -127,6 +127,6 @@ func (m *trees) step(w *world, d *dice, step int) {
 	slices.Sort(records) // those of one commit are in an order that is of no matter
 	slices.Sort(m.records)
 	if !slices.Equal(got, want) || !slices.Equal(records, m.records) {
-		w.t.Fatalf("%s\nmachine:\n%s\n%s\nmodel:\n%s\n%s", w.story.String(), strings.Join(got, "\n"), strings.Join(records, "\n"), strings.Join(want, "\n"), strings.Join(m.records, "\n"))
+		w.t.Fatalf("%s\nmachine:\n%s\n%s\nmodel:\n%s\n%s", w.transcript.String(), strings.Join(got, "\n"), strings.Join(records, "\n"), strings.Join(want, "\n"), strings.Join(m.records, "\n"))
 	}
 }

@@ -23,7 +23,7 @@ func (w *world) once(all []*author) {
 	for _, a := range all {
 		for _, c := range a.wrote {
 			if len(at[c]) != 1 {
-				w.t.Fatalf("%s is at %q\n%s", c.Short(), at[c], w.story.String())
+				w.t.Fatalf("%s is at %q\n%s", c.Short(), at[c], w.transcript.String())
 			}
 		}
 	}
@@ -302,7 +302,7 @@ func (a *author) rollBack(d *dice) {
 	for {
 		w.must(w.do(a.node, RollbackCmd{Folder: w.folder, Target: to.Revision, TargetHash: to.Hash}))
 		a.next++
-		w.story.WriteString(fmt.Sprintf("node %x rolls back to %d\n%s\n\n", a.node[0], to.Revision, w.headTree()))
+		w.transcript.WriteString(fmt.Sprintf("node %x rolls back to %d\n%s\n\n", a.node[0], to.Revision, w.headTree()))
 		if len(w.live()) == len(all) {
 			return
 		}

@@ -223,7 +223,7 @@ func TestBeyondTheBounds(t *testing.T) {
 	}
 	for _, moves := range []int{maxHops - 1, maxHops + 2} {
 		t.Run(fmt.Sprint(moves, " moves"), func(t *testing.T) {
-			w := newUnjudged(t) // the plain rules have no bounds
+			w := newUncheckedWorld(t) // the plain rules have no bounds
 			w.commit(nodeA, put("0", Base{}, file("one")))
 			b := w.head()
 			for i := range moves {
@@ -236,7 +236,7 @@ func TestBeyondTheBounds(t *testing.T) {
 		})
 	}
 	t.Run("versions", func(t *testing.T) {
-		w := newUnjudged(t)
+		w := newUncheckedWorld(t)
 		w.quiet = true
 		w.commit(nodeA, put("f", Base{}, file("one")))
 		b := w.head()

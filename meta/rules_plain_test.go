@@ -7,7 +7,7 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/plain"
 )
 
-func init() { meta.JudgeWorlds(func() meta.Judge { return plain.New() }) }
+func init() { meta.SetOracle(func() meta.Oracle { return plain.New() }) }
 
 // The state machine makes and ends the very records that the plain rules demand, in any number of
 // random histories: LOCKSTEP_CASES, from LOCKSTEP_SEED.
@@ -16,7 +16,7 @@ func TestPlainRules(t *testing.T) {
 	for _, kind := range []string{"edits", "renames", "backups", "trees", "queues", "exchanges", "kinds", "storms"} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			meta.JudgedHistories(t, 300, kind, func() meta.Judge { return plain.New() })
+			meta.CheckHistories(t, 300, kind, func() meta.Oracle { return plain.New() })
 		})
 	}
 }

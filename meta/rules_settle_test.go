@@ -54,7 +54,7 @@ func (w *world) checkOpen() {
 			return err
 		}
 		if at, _, err := v.At(w.folder, x.CopyPath, ^id.Revision(0)); err != nil || x.Hidden && !lost || !x.Hidden && at.Entry.Kind == Absent {
-			w.t.Errorf("conflict %d has no loser at %q: %v\n%s", x.Number, x.CopyPath, err, w.story.String())
+			w.t.Errorf("conflict %d has no loser at %q: %v\n%s", x.Number, x.CopyPath, err, w.transcript.String())
 		}
 		return nil
 	}); err != nil {
@@ -107,7 +107,7 @@ func (w *world) resolveSome(r *rapid.T, n id.Node) (sent bool) {
 	keep := rapid.SampledFrom([]Keep{KeepWinner, KeepLoser, KeepBoth, KeepWith}).Draw(r, "keep")
 	before := w.tree()
 	o := w.do(n, ResolveCmd{Folder: w.folder, Conflict: x.Number, Keep: keep, Seen: w.head(), Entry: file("with")})
-	fmt.Fprintf(&w.story, "node %x resolves %d keep %s: %s\n%s\n\n", n[0], x.Number, keep, o.Reason, w.headTree())
+	fmt.Fprintf(&w.transcript, "node %x resolves %d keep %s: %s\n%s\n\n", n[0], x.Number, keep, o.Reason, w.headTree())
 	if o.Kind == Refused && before != w.tree() || o.Kind != Refused && w.conflict(x.Number).State != ConflictResolved {
 		r.Fatalf("%s: %+v", keep, o)
 	}

@@ -12,7 +12,7 @@ import (
 
 func TestTooLongBelowAFileInACopy(t *testing.T) {
 	t.Parallel()
-	w := newUnjudged(t) // a very long path
+	w := newUncheckedWorld(t) // a very long path
 	long := id.Path("a/b" + strings.Repeat("/"+strings.Repeat("x", 185), 22))
 	w.commit(nodeA, put("a", Base{}, file("one")), put("a/b", Base{}, file("two")), put(long, Base{}, file("three")))
 	if live := w.live(); len(live) != 3 {
@@ -38,7 +38,7 @@ func TestHiddenLosesAgainBelowAFile(t *testing.T) {
 
 func TestMergedIntoACopyOfTheSameMove(t *testing.T) {
 	t.Parallel()
-	w := newUnjudged(t) // he has the name of a copy before there is one
+	w := newUncheckedWorld(t) // he has the name of a copy before there is one
 	const copied = "src/x (conflict a r2)"
 	w.commit(nodeA, put("dst/x", Base{}, file("one")), put("src/x/y/z", Base{}, file("two")), put(copied+"/y", Base{}, file("three")))
 	w.commit(nodeA, mv("src", "dst", w.head()))
@@ -51,7 +51,7 @@ func TestMergedIntoACopyOfTheSameMove(t *testing.T) {
 // An outcome's own row stays small, however many directories its commit moves.
 func TestMovedDirsAreBounded(t *testing.T) {
 	t.Parallel()
-	w := newUnjudged(t) // the plain rules have no limits
+	w := newUncheckedWorld(t) // the plain rules have no limits
 	w.commit(nodeA, numbered(2*maxMovedDirs, put("d", Base{}, dir()))...)
 	all := numbered(2*maxMovedDirs, put("d", w.head(), dir()))
 	for i, ch := range all {

@@ -14,17 +14,17 @@ import (
 func TestAloneProperty(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(r *rapid.T) {
-		w := newUnjudged(t)
+		w := newUncheckedWorld(t)
 		n := 0
 		a := newAuthor(w, nodeA, &n, "a", "b", "c")
 		a.fail, a.join = r.Fatalf, rapid.Bool().Draw(r, "join")
 		prunes := rapid.Bool().Draw(r, "prunes")
 		for range rapid.IntRange(1, 12).Draw(r, "rounds") {
 			if prunes {
-				w.pruneSome(drawn{r})
+				w.pruneSome(rapidChooser{r})
 			}
 			for range rapid.IntRange(1, 6).Draw(r, "acts") {
-				a.act(drawn{r})
+				a.act(rapidChooser{r})
 			}
 			for i := rapid.IntRange(0, len(a.queue)).Draw(r, "sends"); i > 0; i-- {
 				a.send()
@@ -57,7 +57,7 @@ func TestAloneProperty(t *testing.T) {
 func TestTogetherProperty(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(r *rapid.T) {
-		w := newUnjudged(t)
+		w := newUncheckedWorld(t)
 		if rapid.Bool().Draw(r, "history") {
 			w.historyMode()
 		}
@@ -77,9 +77,9 @@ func TestTogetherProperty(t *testing.T) {
 			switch rapid.IntRange(0, 5).Draw(r, "what") {
 			case 0, 1, 2:
 				if apart {
-					a.actApart(drawn{r})
+					a.actApart(rapidChooser{r})
 				} else {
-					a.act(drawn{r})
+					a.act(rapidChooser{r})
 				}
 			case 3:
 				if len(a.queue) > 0 {

@@ -440,3 +440,13 @@ func (v *View) ContentsAfter(drop map[id.Folder][]RevisionRange, fn func(id.Fold
 		return fn(f, x)
 	})
 }
+
+// Tag returns the named tag and reports whether it exists.
+func (v *View) Tag(f id.Folder, name string) (Tag, bool, error) {
+	b, ok, err := v.d.r.Get(tagKey(f, name))
+	if err != nil || !ok {
+		return Tag{}, false, err
+	}
+	t, err := decodeTag(f, name, b)
+	return t, err == nil, err
+}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/lossydisk"
 )
 
@@ -89,7 +90,7 @@ func TestCorruptLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := rand.New(rand.NewPCG(1, 2))
-	const cases = 60 // each case needs several fsyncs
+	cases := testutil.Scale(30, 60) // each case needs several fsyncs
 	refused := 0
 	for i := range cases {
 		bad := bytes.Clone(intact)

@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
@@ -381,6 +382,7 @@ func corruptSnapshot(t *testing.T, fs vfs.FS, s *snapshot) {
 // TestOnRealDisk runs one node on the real filesystem through snapshots, abrupt and graceful
 // stops, and restarts.
 func TestOnRealDisk(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	dir := t.TempDir()
 	self := id.Node{1}

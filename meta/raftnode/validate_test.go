@@ -19,6 +19,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
@@ -103,7 +104,7 @@ func TestValidatorAcceptsRaftTraffic(t *testing.T) {
 		answers bool
 		stream  []byte
 	}{{false, bytes.Join(validRequests(), nil)}, {true, bytes.Repeat(validResponses(), 100)}} {
-		for _, limit := range []int{1, 7, 5_000, 300_000, 1 << 30} {
+		for _, limit := range testutil.Scale([]int{31, 5_000, 1 << 30}, []int{1, 7, 5_000, 300_000, 1 << 30}) {
 			b := newStreamValidator(c.answers)
 			for rest := c.stream; len(rest) > 0; {
 				n := min(len(rest), 1+rng.IntN(limit))

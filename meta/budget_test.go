@@ -10,10 +10,12 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
-// underWay begins the node's next commit, which is never finished.
-func (w *world) underWay(n id.Node) *commit {
+// startCommit starts the node's next commit so that a test can inspect it. It is never
+// finished.
+func (w *world) startCommit(n id.Node) *commit {
 	w.t.Helper()
 	x := newTxn(w.db, maxBatch)
 	w.t.Cleanup(func() { _ = x.close() })
@@ -24,7 +26,7 @@ func (w *world) underWay(n id.Node) *commit {
 	return c
 }
 
-// numbered are n changes like one, of numbered names in its path.
+// numbered returns n copies of like, with the paths like.Path/0, like.Path/1 and so on.
 func numbered(n int, like Change) (all []Change) {
 	for i := range n {
 		ch := like
@@ -34,9 +36,10 @@ func numbered(n int, like Change) (all []Change) {
 	return all
 }
 
-// TestFullOutcome: a commit that deletes or moves a directory of others' files again and again has a bounded outcome. Beyond
-// that directories stay, and files are judged as ever.
-func TestFullOutcome(t *testing.T) {
+// Repeatedly deleting or moving a directory of unseen files must not grow the outcome without
+// bound. Once the limit is reached, the directory stays in place but changes to files still
+// apply.
+func TestOutcomeWeightLimit(t *testing.T) {
 	t.Parallel()
 	files := numbered(1500, put(id.Path("d/"+strings.Repeat("n", 160)), Base{}, file("a")))
 	for name, again := range map[string][]Change{
@@ -44,57 +47,61 @@ func TestFullOutcome(t *testing.T) {
 		"moved":   {mv("d", "e", Base{}), mv("e", "d", Base{})},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name == "moved" {
+				testutil.SkipUnlessExtended(t)
+			}
 			t.Parallel()
-			w := newUnjudged(t)
+			w := newUncheckedWorld(t)
 			w.commit(nodeA, append(files[:len(files):len(files)], put("x", Base{}, file("x")), put("y", Base{}, file("y")))...)
 			o := w.from(nodeB, Base{}, append(slices.Repeat(again, 2*maxOutcomeWeight>>20), del("x", w.head()), mv("y", "z", w.head()))...)
 			if weight := weightOf(o.Changes); weight < maxOutcomeWeight || weight > maxOutcomeWeight+3<<20 {
-				t.Errorf("the outcome weighs %d MiB", weight>>20)
+				t.Errorf("outcome weight is %d MiB, want about maxOutcomeWeight", weight>>20)
 			}
 			if live := w.live(); live[file("a").Content] == "" || live[file("x").Content] != "" || live[file("y").Content] != "z" {
-				t.Errorf("the files are at %.40q", slices.Collect(maps.Values(live)))
+				t.Errorf("unexpected files at the head: %.40q", slices.Collect(maps.Values(live)))
 			}
 			w.checkInvariants()
 		})
 	}
 }
 
-// TestWalkedTooFar: a directory that its author knows is not moved to and fro without end, though there is nothing to say of that.
-func TestWalkedTooFar(t *testing.T) {
+// Repeated moves of a directory stop at maxWalked even if they add nothing to the outcome.
+func TestWalkLimit(t *testing.T) {
 	t.Parallel()
-	w := newUnjudged(t)
+	w := newUncheckedWorld(t)
 	w.commit(nodeA, numbered(10, put("d", Base{}, file("a")))...)
-	c, head := w.underWay(nodeB), w.head()
+	c, head := w.startCommit(nodeB), w.head()
 	c.walked = maxWalked - 10
 	_, err := c.changes(CommitCmd{Seen: head, Changes: []Change{mv("d", "e", head), mv("e", "f", own(c.seq)), put("e", own(c.seq), file("b"))}})
 	if v, _, _ := c.newest("e/9"); err != nil || !v.live() || c.walked > maxWalked+10 {
-		t.Errorf("after %d paths too many: %+v, %v", c.walked-maxWalked, v, err)
+		t.Errorf("walked %d paths over the limit; e/9 = %+v, %v", c.walked-maxWalked, v, err)
 	}
 }
 
-// TestBurst: a commit of which many times its weight would come is refused, and leaves nothing in the store but that.
-func TestBurst(t *testing.T) {
+// A commit that exceeds a hard limit is refused and leaves nothing in the store except its
+// outcome.
+func TestOverBudgetCommitIsRefused(t *testing.T) {
 	t.Parallel()
 	const n = 2 * maxLongNames / id.MaxPath
-	long := inVain(1)[0].Path
-	followed := func(w *world, to id.Path) Base { // a base by which d is another directory
+	long := noopDeletes(1)[0].Path
+	followed := func(w *world, to id.Path) Base { // returns a base from before d was moved
 		w.commit(nodeA, put("d", Base{}, dir()))
 		first := w.head()
 		w.commit(nodeA, mv("d", to, first))
 		return first
 	}
 	for name, prepare := range map[string]func(w *world) []Change{
-		"taken along to a long name": func(w *world) []Change {
+		"created, then moved to a long path": func(w *world) []Change {
 			return append(numbered(n, put("d", followed(w, "e"), file("a"))), mv("e", long, w.head()))
 		},
-		"sent on to a long name": func(w *world) []Change {
+		"redirected to a long path": func(w *world) []Change {
 			return numbered(n, put("d", followed(w, long), file("a")))
 		},
-		"moved unseen to a long name": func(w *world) []Change {
+		"unseen files moved to a long path": func(w *world) []Change {
 			w.commit(nodeA, numbered(n, put("d", Base{}, file("a")))...)
 			return []Change{put("x", Base{}, file("x")), mv("d", long, w.head())}
 		},
-		"conflicts of one path": func(w *world) []Change {
+		"many conflicts at one path": func(w *world) []Change {
 			w.commit(nodeA, put("p", Base{}, file("a")))
 			first := w.head()
 			w.commit(nodeA, mv("p", "x", first))
@@ -108,16 +115,19 @@ func TestBurst(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if strings.HasSuffix(name, "long path") {
+				testutil.SkipUnlessExtended(t)
+			}
 			t.Parallel()
-			w := newUnjudged(t)
+			w := newUncheckedWorld(t)
 			changes := prepare(w)
-			w.m.limit = 64 << 10 // so that much is spilled
+			w.m.limit = 64 << 10 // force spilling
 			before := w.history()
 			if o := w.do(nodeB, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: changes}); o.Kind != Refused || o.Reason != errOverBudget.Error() {
-				t.Fatalf("outcome %d %q of %d changes", o.Kind, o.Reason, len(o.Changes))
+				t.Fatalf("got outcome %d %q with %d changes, want errOverBudget", o.Kind, o.Reason, len(o.Changes))
 			}
 			if after := w.history(); !bytes.Equal(before, after) {
-				t.Errorf("history is another one:\n%s", diffLines(before, after))
+				t.Errorf("the refused commit changed history:\n%s", diffLines(before, after))
 			}
 			w.commit(nodeB, put("next", Base{}, file("n")))
 			w.checkInvariants()
@@ -125,7 +135,7 @@ func TestBurst(t *testing.T) {
 	}
 }
 
-// history is every row of the store but those of lanes and the log.
+// history dumps the store without the applied index, lanes and outcomes.
 func (w *world) history() []byte {
 	rows := bytes.SplitAfter(dump(w.t, w.db), []byte("\n"))
 	return bytes.Join(slices.DeleteFunc(rows, func(row []byte) bool {
@@ -133,31 +143,31 @@ func (w *world) history() []byte {
 	}), nil)
 }
 
-// TestScannedTooMuch: a commit that goes over the many versions of a path again and again ends at a bound.
-func TestScannedTooMuch(t *testing.T) {
+// A commit that repeatedly scans a path's versions stops at maxScanned.
+func TestScanLimit(t *testing.T) {
 	t.Parallel()
 	const versions = 100
-	w := newUnjudged(t)
+	w := newUncheckedWorld(t)
 	w.commit(nodeA, put("f", Base{}, file("first")))
 	first := w.head()
 	for i := range versions {
 		w.commit(nodeA, edit("f", w.head(), file(fmt.Sprint(i))))
 	}
 	w.commit(nodeA, del("f", w.head()))
-	c := w.underWay(nodeB)
+	c := w.startCommit(nodeB)
 	c.scanned = maxScanned - 10*versions
 	_, err := c.changes(CommitCmd{Changes: slices.Repeat([]Change{del("f", first)}, 100)})
 	if !errors.Is(err, errOverBudget) || c.scanned > maxScanned+2*versions {
-		t.Errorf("after %d versions too many: %v", c.scanned-maxScanned, err)
+		t.Errorf("scanned %d versions over the limit; got %v, want errOverBudget", c.scanned-maxScanned, err)
 	}
 }
 
-// TestHeirsOfHeirs: the search for where a deleted directory belongs is not made twice for each one above it, though the heir of each
-// leads back to the next.
-func TestHeirsOfHeirs(t *testing.T) {
+// Each level of a deep tree is deleted and has another directory merged into its parent.
+// Placing an edit below it must not search twice per level, which would take exponential time.
+func TestNestedMergeSearchIsBounded(t *testing.T) {
 	t.Parallel()
 	const depth = 16
-	w := newUnjudged(t)
+	w := newUncheckedWorld(t)
 	deep := id.Path("top")
 	for i := range depth {
 		deep = deep.Join(fmt.Sprint(i))
@@ -168,59 +178,60 @@ func TestHeirsOfHeirs(t *testing.T) {
 	step := func(ch func(Base) Change) { w.from(nodeA, w.head(), ch(w.head())) }
 	step(func(b Base) Change { return del(f, b) })
 	for p := deep; p != "top"; p = p.Dir() {
-		heir := id.Path("last").Join(p.Base())
+		merged := id.Path("last").Join(p.Base())
 		step(func(b Base) Change { return del(p, b) })
-		step(func(b Base) Change { return put(heir, b, dir()) })
-		step(func(b Base) Change { return mv(heir, p.Dir(), b) })
+		step(func(b Base) Change { return put(merged, b, dir()) })
+		step(func(b Base) Change { return mv(merged, p.Dir(), b) })
 	}
 	step(func(b Base) Change { return mv("top", "last", b) })
 
-	c := w.underWay(nodeB)
+	c := w.startCommit(nodeB)
 	_, err := c.changes(CommitCmd{Changes: []Change{edit(f, first, file("two"))}})
 	if scans := c.scanned / seekCost; err != nil || scans > 4*maxHops*depth {
-		t.Fatalf("%d searches: %v", scans, err)
+		t.Fatalf("performed %d scans: %v", scans, err)
 	}
 	w.from(nodeB, first, edit(f, first, file("two")))
 	if w.live()[file("two").Content] == "" {
-		t.Errorf("the edit is in no file:\n%s", w.tree())
+		t.Errorf("the edit was lost:\n%s", w.tree())
 	}
 	w.checkInvariants()
 }
 
-// TestLongQueueIsNotReadAgain: the next save of a file does not cost more for all those before it that its author made while he was cut off,
-// whether they went as he said or beside others' work.
+// The cost of an edit must not grow with the number of unacknowledged edits before it, whether
+// or not they conflicted.
 func TestLongQueueIsNotReadAgain(t *testing.T) {
 	t.Parallel()
-	for _, others := range []bool{false, true} {
-		w := newUnjudged(t)
+	for _, conflicting := range []bool{false, true} {
+		w := newUncheckedWorld(t)
 		w.commit(nodeA, put("d/f", Base{}, file("one")))
 		seen := w.head()
-		if others {
+		if conflicting {
 			w.commit(nodeA, edit("d/f", seen, file("theirs")))
 		}
 		base := seen
 		for i := range 50 {
 			base = own(w.from(nodeB, seen, edit("d/f", base, file(fmt.Sprint(i)))).Sequence)
 		}
-		c := w.underWay(nodeB)
+		c := w.startCommit(nodeB)
 		_, err := c.changes(CommitCmd{Seen: seen, Changes: []Change{edit("d/f", base, file("next")), put("d/new", base, file("new"))}})
 		if err != nil || len(c.earlier) > 2 {
-			t.Errorf("%d outcomes were read: %v", len(c.earlier), err)
+			t.Errorf("read %d outcomes, want at most 2: %v", len(c.earlier), err)
 		}
 	}
 }
 
-// TestRollbackScannedTooMuch: to a rollback that may read no more an entry has gone nowhere. An error at its end would stop the node.
-func TestRollbackScannedTooMuch(t *testing.T) {
+// A rollback that has used up its scan budget must treat an entry as not found. An error at
+// that stage would stop the node.
+func TestRollbackScanLimit(t *testing.T) {
 	t.Parallel()
-	w := newUnjudged(t)
+	w := newUncheckedWorld(t)
 	target := w.commit(nodeA, put("f", Base{}, file("one"))).Revision
 	w.commit(nodeA, mv("f", "g", w.head()))
 	for scanned, want := range map[int]id.Path{0: "f", maxScanned: ""} {
-		c := w.underWay(nodeB)
+		c := w.startCommit(nodeB)
 		c.undo, c.scanned = &undoing{target: target}, scanned
 		if at, err := c.undone("g"); err != nil || at != want {
-			t.Errorf("after %d versions: at %q, %v", scanned, at, err)
+			t.Errorf("with %d versions scanned: undone() = %q, %v", scanned, at, err)
 		}
 	}
 }

@@ -2,8 +2,10 @@ package meta
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -16,8 +18,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
-// peak samples the heap while fn runs and returns its largest size above the start.
-func peak(fn func()) uint64 {
+// peakHeap samples the heap while fn runs and returns its maximum growth in bytes.
+func peakHeap(fn func()) uint64 {
 	runtime.GC()
 	var s runtime.MemStats
 	runtime.ReadMemStats(&s)
@@ -47,11 +49,10 @@ func peak(fn func()) uint64 {
 	return top.Load()
 }
 
-// Commands of constant size with effects on 300,000 files hold a few batches in
-// memory, not the effects.
-func TestLarge(t *testing.T) {
+// A small command that affects 300,000 files must hold only a few write batches in memory.
+func TestLargeFolderMemory(t *testing.T) {
 	testutil.SkipUnlessLong(t)
-	w := newUnjudged(t)
+	w := newUncheckedWorld(t)
 	db, err := kv.Open(t.TempDir(), kv.Options{NoWAL: true})
 	if err != nil {
 		t.Fatal(err)
@@ -77,7 +78,7 @@ func TestLarge(t *testing.T) {
 		}
 		t0 := time.Now()
 		var o Outcome
-		top := peak(func() { o = w.commit(nodeA, ch...) })
+		top := peakHeap(func() { o = w.commit(nodeA, ch...) })
 		t.Logf("%d puts: %s, %d MiB, revision %s", len(ch), time.Since(t0), top>>20, o.Revision)
 	}
 	first := w.head()
@@ -90,21 +91,21 @@ func TestLarge(t *testing.T) {
 		{"rollback", func() Outcome {
 			return w.must(w.do(nodeA, RollbackCmd{Folder: w.folder, Target: first.Revision, TargetHash: first.Hash}))
 		}},
-		{"drop the revision before the move", func() Outcome {
+		{"prune the revision before the move", func() Outcome {
 			o, longest := w.pruneBy(PruneCmd{Drop: []RevisionRange{{first.Revision, first.Revision}}, Later: true}), time.Duration(0)
 			for t0 := time.Now(); w.sweep(20_000); t0 = time.Now() {
 				longest = max(longest, time.Since(t0))
 			}
-			t.Logf("the longest of its commands: %s", longest)
+			t.Logf("slowest sweep command: %s", longest)
 			return o
 		}},
 	} {
 		t0 := time.Now()
 		var o Outcome
-		top := peak(func() { o = step.do() })
+		top := peakHeap(func() { o = step.do() })
 		t.Logf("%s: %s, %d MiB, revision %s", step.name, time.Since(t0), top>>20, o.Revision)
 		if top > 120<<20 {
-			t.Errorf("%s holds %d MiB", step.name, top>>20)
+			t.Errorf("%s used %d MiB, want at most 120", step.name, top>>20)
 		}
 	}
 	v := w.m.View()
@@ -114,7 +115,7 @@ func TestLarge(t *testing.T) {
 	}
 }
 
-// TestWeight: changes whose weights together are within the bound make a command that is.
+// A change's weight must be at least its encoded size, so that MaxWeight implies MaxCommand.
 func TestWeight(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(r *rapid.T) {
@@ -129,13 +130,13 @@ func TestWeight(t *testing.T) {
 				Size: rapid.Int64().Draw(r, "size"), Content: sum(), Manifest: sum(), Target: text("target")}
 		}
 		if n := len(pack(nil, &toWireCommit(CommitCmd{Changes: []Change{c}}).Changes[0])); n > c.Weight() {
-			r.Errorf("%d bytes, at most %d: %+v", n, c.Weight(), c)
+			r.Errorf("encoded size %d exceeds weight %d: %+v", n, c.Weight(), c)
 		}
 	})
 }
 
-// longPath draws a path of up to MaxPath bytes: a few names at the top and at the
-// end, long ones between.
+// longPath generates a path of up to id.MaxPath bytes. It uses few distinct names, so that
+// paths often collide.
 func longPath(r *rapid.T) id.Path {
 	p := id.Path(rapid.SampledFrom([]string{"a", "b", strings.Repeat("c", 200)}).Draw(r, "top"))
 	for n := rapid.SampledFrom([]int{0, 0, 1, 14, 15, 16}).Draw(r, "depth"); n > 0 && len(p)+251 <= id.MaxPath; n-- {
@@ -143,16 +144,16 @@ func longPath(r *rapid.T) id.Path {
 	}
 	room := min(id.MaxPath-len(p)-1, id.MaxComponent)
 	if n := rapid.IntRange(-2, 3).Draw(r, "leaf"); n > 0 && room > 0 {
-		p += id.Path("/" + strings.Repeat("q", max(1, room-n*60*(n-1)))) // the longest that fits, and shorter
+		p += id.Path("/" + strings.Repeat("q", max(1, room-n*60*(n-1)))) // the longest name that fits, or a shorter one
 	}
 	return p
 }
 
-// A path that fits only without the longer name of a copy above it is kept, under a
-// name that fits, and stays one lineage.
+// If renaming a parent to a conflict copy would make a path too long, the file is stored under
+// a name that fits, and later edits follow it.
 func TestLongPathBelowACopy(t *testing.T) {
 	t.Parallel()
-	w := newUnjudged(t)
+	w := newUncheckedWorld(t)
 	long := id.Path("x" + strings.Repeat("/"+strings.Repeat("p", 250), 16))
 	long += id.Path("/" + strings.Repeat("q", id.MaxPath-len(long)-1))
 	w.commit(nodeA, put("x", Base{}, dir()))
@@ -168,11 +169,11 @@ func TestLongPathBelowACopy(t *testing.T) {
 	w.checkPaths()
 }
 
-// What the author moved away from below a copy, where its path would be too long, is
-// recorded under the path that it had.
+// A file can be moved out of a directory that became a conflict copy, even if its path inside
+// the copy would be too long. No row may record that path.
 func TestLongPathMovedFromBelowACopy(t *testing.T) {
 	t.Parallel()
-	w := newUnjudged(t)
+	w := newUncheckedWorld(t)
 	long := id.Path("x" + strings.Repeat("/"+strings.Repeat("p", 250), 16))
 	long += id.Path("/" + strings.Repeat("q", id.MaxPath-len(long)-1))
 	w.commit(nodeA, put(long, Base{}, file("one")))
@@ -186,10 +187,10 @@ func TestLongPathMovedFromBelowACopy(t *testing.T) {
 	w.checkPaths()
 }
 
-// A directory may be renamed however long the paths in it are, as long as they fit.
+// A directory with very long paths can be renamed as long as they still fit.
 func TestLongPathsMove(t *testing.T) {
 	t.Parallel()
-	w := newUnjudged(t)
+	w := newUncheckedWorld(t)
 	long := id.Path("x" + strings.Repeat("/"+strings.Repeat("p", 250), 16))
 	w.commit(nodeA, put(long, Base{}, file("one")))
 	w.commit(nodeA, mv("x", "yy", own(1)))
@@ -200,13 +201,12 @@ func TestLongPathsMove(t *testing.T) {
 	w.checkInvariants()
 }
 
-// Whatever is proposed near the limits of a path, every node can apply it and read
-// what it stored.
+// Changes near the path length limit must apply without error and store only valid paths.
 func TestPathsNearTheLimitProperty(t *testing.T) {
 	t.Parallel()
 	nodes := []id.Node{nodeA, nodeB, nodeC}
 	rapid.Check(t, func(r *rapid.T) {
-		w := newUnjudged(t)
+		w := newUncheckedWorld(t)
 		for range rapid.IntRange(1, 15).Draw(r, "commits") {
 			n := rapid.SampledFrom(nodes).Draw(r, "node")
 			head := w.head()
@@ -250,20 +250,20 @@ func (w *world) longChange(r *rapid.T, n id.Node, head Base) Change {
 	return ch
 }
 
-// checkPaths reads every row that holds paths.
+// checkPaths checks that all paths in version, outcome and conflict rows are valid.
 func (w *world) checkPaths() {
 	w.t.Helper()
 	w.checkPathsTo(w.t)
 }
 
-// checkPathsTo reports to t, so that rapid finds the smallest history that fails.
+// checkPathsTo is like checkPaths but reports to t, so that rapid can shrink the failure.
 func (w *world) checkPathsTo(t rapid.TB) {
 	t.Helper()
 	ok := func(paths ...id.Path) {
 		t.Helper()
 		for _, p := range paths {
 			if p != "" && p.Check() != nil {
-				t.Errorf("a row holds a path of %d bytes: %v", len(p), p.Check())
+				t.Errorf("stored path of %d bytes is invalid: %v", len(p), p.Check())
 			}
 		}
 	}
@@ -278,7 +278,7 @@ func (w *world) checkPathsTo(t rapid.TB) {
 	}
 	if err := d.prefix([]byte{keyOutcome}, func(k, _ []byte) error {
 		if len(k) != len(outcomeKey(nodeA, w.folder, 0)) {
-			return nil // a page
+			return nil // pages are read with their outcome
 		}
 		o, _, err := d.outcome(id.Node(k[1:]), id.Folder(k[1+len(nodeA):]), id.Sequence(binary.BigEndian.Uint64(k[len(k)-8:])))
 		for _, c := range o.Changes {
@@ -297,5 +297,125 @@ func (w *world) checkPathsTo(t rapid.TB) {
 		return err
 	}); err != nil {
 		w.t.Fatal(err)
+	}
+}
+
+// A commit of up to MaxWeight is accepted. One more change is rejected, however small the
+// encoding is.
+func TestMaxWeight(t *testing.T) {
+	t.Parallel()
+	for _, c := range []Change{del("x", Base{}), mv(id.Path(strings.Repeat("x", 4000)), "y", Base{})} {
+		cmd := CommitCmd{Folder: id.Folder{1}, Origin: OriginEdit, Message: strings.Repeat("m", maxMessage)}
+		for _, more := range []int{MaxWeight / c.Weight(), 1} {
+			cmd.Changes = append(cmd.Changes, slices.Repeat([]Change{c}, more)...)
+			b, err := EncodeCommand(cmd)
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, err = LogEntries(Envelope{Node: nodeA, Lane: cmd.Folder, Sequence: 1}, b, time.Unix(1, 0))
+			for _, err := range []error{err, CheckWeight(cmd)} {
+				if more == 1 && !errors.Is(err, ErrTooLarge) || more != 1 && err != nil {
+					t.Errorf("%d changes of weight %d: %v", len(cmd.Changes), c.Weight(), err)
+				}
+			}
+		}
+	}
+}
+
+// The weight of deep paths limits the number of parent directories that a commit can create.
+func TestDeepPathWeight(t *testing.T) {
+	t.Parallel()
+	for depth := freeDepth; depth < id.MaxPath/2; depth *= 2 {
+		c := put(id.Path(strings.Repeat("a/", depth)+"f"), Base{}, file("a"))
+		if n := MaxWeight / c.Weight(); n < 4 || n*(depth-freeDepth) > MaxWeight/128 {
+			t.Errorf("MaxWeight allows %d changes at depth %d", n, depth)
+		}
+	}
+}
+
+// Folder and member records are limited, because every daemon holds them in memory.
+func TestRecordsAreBounded(t *testing.T) {
+	t.Parallel()
+	w := newUncheckedWorld(t)
+	options := map[string]string{}
+	for i := range maxOptions {
+		options[fmt.Sprint("o", i)] = strings.Repeat("x", maxOptionValue)
+	}
+	created := byte(0)
+	for ; w.do(nodeA, FolderCmd{Op: FolderCreate, ID: id.Folder{9, created}, Name: fmt.Sprint("f", created), Options: options}).Kind == Accepted; created++ {
+		if int(created)*maxOptions*maxOptionValue > maxFoldersWeight {
+			t.Fatalf("created %d maximum-size folders, exceeding maxFoldersWeight", created)
+		}
+	}
+	w.must(w.do(nodeA, FolderCmd{Op: FolderSet, ID: id.Folder{9, 0}, Options: map[string]string{"o0": ""}}))
+	w.must(w.do(nodeA, FolderCmd{Op: FolderRemove, ID: id.Folder{9, 1}}))
+	w.must(w.do(nodeA, FolderCmd{Op: FolderCreate, ID: id.Folder{9, created}, Name: "in-its-room", Options: options}))
+
+	admit := func(i int) Outcome {
+		n := id.Node{9, byte(i), byte(i >> 8)}
+		w.must(w.do(nodeA, InviteCmd{Op: InviteAdd, Hash: id.Digest(n)}))
+		return w.do(nodeA, NodeCmd{Op: NodeAdmit, Invite: id.Digest(n), Record: NodeRecord{ID: n, Name: fmt.Sprint("n", i)}})
+	}
+	for i := 3; i < maxMembers; i++ {
+		w.must(admit(i))
+	}
+	if r := w.reason(admit(maxMembers)); !strings.Contains(r, "node rm") {
+		t.Errorf("member over the limit: got %q, want a hint to remove one", r)
+	}
+	w.must(w.replace(nodeA, nodeB, id.Node{0xb2}))
+}
+
+// A commit of MaxWeight must be validated and applied in bounded memory, even if every change
+// conflicts.
+func TestLargestCommit(t *testing.T) {
+	testutil.SkipUnlessLong(t)
+	for _, length := range []int{6, 250} {
+		t.Run(fmt.Sprint("name length ", length), func(t *testing.T) { largestCommits(t, length) })
+	}
+}
+
+func largestCommits(t *testing.T, length int) {
+	w := newUncheckedWorld(t)
+	db, err := kv.Open(t.TempDir(), kv.Options{NoWAL: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	if w.m, err = NewMachine(oneDB{db}, nil); err != nil {
+		t.Fatal(err)
+	}
+	if err := w.m.ApplyBatch(w.log); err != nil {
+		t.Fatal(err)
+	}
+	for i, node := range []id.Node{nodeA, nodeB} {
+		one := func(n int) Change { return put(id.Path(fmt.Sprintf("f/%0*d", length, n)), Base{}, file(fmt.Sprint(i))) }
+		cmd := CommitCmd{Folder: w.folder, Origin: OriginEdit}
+		for n := range MaxWeight / one(0).Weight() {
+			cmd.Changes = append(cmd.Changes, one(n))
+		}
+		body, err := EncodeCommand(cmd)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var parts [][]byte
+		env := w.next(node, w.folder)
+		checked := peakHeap(func() { parts, err = LogEntries(env, body, w.now) })
+		if err != nil {
+			t.Fatal(err)
+		}
+		applied := peakHeap(func() {
+			for _, p := range parts {
+				w.index++
+				if err := w.m.Apply(w.index, p); err != nil {
+					t.Fatal(err)
+				}
+			}
+		})
+		o, _ := w.m.Result(w.index)
+		o = w.fullOutcome(env, o)
+		t.Logf("%d conflicts: checked in %d MiB, applied in %d MiB", len(o.Changes), checked>>20, applied>>20)
+		if o.Kind != Accepted || checked > 64<<20 || applied > 192<<20 {
+			t.Errorf("outcome %d %s: checked in %d MiB, applied in %d MiB", o.Kind, o.Reason, checked>>20, applied>>20)
+		}
 	}
 }

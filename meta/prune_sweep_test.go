@@ -13,43 +13,44 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
-// pruner drops a few revisions of a world, or all that can be.
+// pruner prunes some or all revisions of a world.
 type pruner interface {
 	some(d chooser)
 	all()
 }
 
-// atOnce has their versions go with them.
-type atOnce struct{ w *world }
+// immediatePruner sweeps in the same command that prunes.
+type immediatePruner struct{ w *world }
 
-func (p atOnce) some(d chooser) { p.w.pruneSome(d) }
-func (p atOnce) all()           { p.w.pruneAll() }
+func (p immediatePruner) some(d chooser) { p.w.pruneSome(d) }
+func (p immediatePruner) all()           { p.w.pruneAll() }
 
-// inParts mostly leaves their versions for later, and has a few of those go each time.
-type inParts struct{ w *world }
+// deferredPruner usually defers the sweep and advances it by a few versions each time.
+type deferredPruner struct{ w *world }
 
-func (p inParts) some(d chooser) {
+func (p deferredPruner) some(d chooser) {
 	p.drop(PruneCmd{Drop: someRanges(d, p.w.head().Revision), Later: d.choose(4, "at once") != 3}, uint64(d.choose(6, "swept")))
 }
 
-func (p inParts) all() {
+func (p deferredPruner) all() {
 	head := p.w.head().Revision
 	p.drop(PruneCmd{Drop: []RevisionRange{{1, head}}, Later: true}, uint64(head)%8)
 }
 
-func (p inParts) drop(c PruneCmd, most uint64) {
-	defer p.w.keptStay()()
-	if p.w.pruneBy(c); most > 0 {
-		p.w.sweep(most)
+func (p deferredPruner) drop(c PruneCmd, limit uint64) {
+	defer p.w.saveTrees()()
+	if p.w.pruneBy(c); limit > 0 {
+		p.w.sweep(limit)
 	}
-	p.w.openSides() // they can be read
+	p.w.openSides() // fails if they are unreadable
 }
 
-// sweep looks at so many of the versions that were left for later. False: there were none.
-func (w *world) sweep(most uint64) bool {
+// sweep advances the deferred sweep by up to limit versions. It reports false if there was
+// nothing to sweep.
+func (w *world) sweep(limit uint64) bool {
 	w.t.Helper()
 	v := w.m.View()
-	until, more, err := v.Unswept(w.folder, most)
+	until, more, err := v.Unswept(w.folder, limit)
 	if err := errors.Join(err, v.Close()); err != nil {
 		w.t.Fatal(err)
 	}
@@ -59,69 +60,70 @@ func (w *world) sweep(most uint64) bool {
 	return more
 }
 
-// sweptClean sweeps to the end: then each version is shown by a revision that is kept.
-func (w *world) sweptClean() {
+// finishSweep completes the deferred sweep and checks that only versions visible at a retained
+// revision remain.
+func (w *world) finishSweep() {
 	w.t.Helper()
-	defer w.keptStay()()
+	defer w.saveTrees()()
 	for w.sweep(3) {
 	}
 	if got, want := w.contents(nil), w.contents(map[id.Folder][]RevisionRange{w.folder: nil}); !slices.Equal(got, want) {
-		w.t.Fatalf("%s\nwith %v dropped there is\n%q\nand should be\n%q", w.story.String(), w.dropped(), got, want)
+		w.t.Fatalf("%s\nversions after pruning %v:\n%q\nwant:\n%q", w.transcript.String(), w.prunedRanges(), got, want)
 	}
 	w.openSides()
 }
 
-// someHistory is a world in which somebody has worked.
+// someHistory returns a world with a random single-author history.
 func someHistory(t *testing.T, r *rapid.T) *world {
-	w := newUnjudged(t)
+	w := newUncheckedWorld(t)
 	n := 0
 	a := newAuthor(w, nodeA, &n, "a", "b", "c")
 	a.fail = r.Fatalf
 	for range rapid.IntRange(2, 30).Draw(r, "acts") {
-		a.act(drawn{r})
+		a.act(rapidChooser{r})
 	}
 	a.sendAll()
 	return w
 }
 
-// A prune in parts of any size leaves the versions, and their marks, that it leaves at once; also where each
-// command is cut short after any batch, and applied again.
-func TestPruneInParts(t *testing.T) {
+// A deferred sweep with any step size must leave the same rows as an immediate one, even if
+// each command is interrupted and replayed.
+func TestDeferredSweep(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(r *rapid.T) {
 		w := someHistory(t, r)
-		w.pruneSome(drawn{r})
+		w.pruneSome(rapidChooser{r})
 		killed, db := restored(t, w.db)
-		_, whole := restored(t, w.db)
-		ranges := someRanges(drawn{r}, w.head().Revision)
+		_, immediate := restored(t, w.db)
+		ranges := someRanges(rapidChooser{r}, w.head().Revision)
 
 		w.pruneBy(PruneCmd{Drop: ranges, Later: true})
-		for most := rapid.Uint64Range(1, 5).Draw(r, "most"); w.sweep(most); {
+		for limit := rapid.Uint64Range(1, 5).Draw(r, "most"); w.sweep(limit); {
 		}
-		tx := newTxn(whole, 1<<20)
-		s, err := reader{whole}.state(w.folder)
+		tx := newTxn(immediate, 1<<20)
+		s, err := reader{immediate}.state(w.folder)
 		c := PruneCmd{Folder: w.folder, Drop: ranges}
-		was, now, perr := reader{whole}.planPrune(c, s)
-		_, derr := tx.applyPrune(c, was, now)
+		before, after, perr := reader{immediate}.planPrune(c, s)
+		_, derr := tx.applyPrune(c, before, after)
 		if err := errors.Join(err, perr, derr, tx.close()); err != nil {
 			r.Fatal(err)
 		}
 		for _, kind := range []byte{keyVersion, keyRevision} {
-			if got, want := rowsOf(r, w.db, kind), rowsOf(r, whole, kind); !slices.Equal(got, want) {
-				r.Fatalf("in parts there is\n%q\nand at once\n%q", got, want)
+			if got, want := rowsOf(r, w.db, kind), rowsOf(r, immediate, kind); !slices.Equal(got, want) {
+				r.Fatalf("deferred sweep left\n%q\nimmediate sweep left\n%q", got, want)
 			}
 		}
 
-		ended := errors.New("ended")
+		errCrash := errors.New("ended")
 		for {
 			left := rapid.IntRange(1, 3).Draw(r, "batches")
 			killed.limit, killed.Pruned = 1, func() error {
 				if left--; left == 0 {
-					return ended
+					return errCrash
 				}
 				return nil
 			}
-			if err = killed.ApplyBatch(w.log); !errors.Is(err, ended) {
+			if err = killed.ApplyBatch(w.log); !errors.Is(err, errCrash) {
 				break
 			}
 			if killed, err = NewMachine(killed.dbs, nil); err != nil {
@@ -134,7 +136,7 @@ func TestPruneInParts(t *testing.T) {
 	})
 }
 
-// rowsOf lists the rows of a kind.
+// rowsOf lists the rows with the given key prefix.
 func rowsOf(r *rapid.T, db *kv.DB, kind byte) (out []string) {
 	if err := (reader{db}).prefix([]byte{kind}, func(k, v []byte) error {
 		out = append(out, string(k)+"="+string(v))
@@ -145,10 +147,10 @@ func rowsOf(r *rapid.T, db *kv.DB, kind byte) (out []string) {
 	return out
 }
 
-// Where a member may not know of sweeps there are none, and a place that no path can be is refused.
+// Deferred sweeps are refused below LevelSweep, and so is a position with an overlong path.
 func TestSweepIsRefused(t *testing.T) {
 	t.Parallel()
-	w := newUnjudged(t)
+	w := newUncheckedWorld(t)
 	w.must(w.do(nodeA, FeatureCmd{Level: LevelPrune}))
 	w.commit(nodeA, put("f", Base{}, file("c0")))
 	w.commit(nodeA, edit("f", w.head(), file("c1")))
@@ -160,6 +162,6 @@ func TestSweepIsRefused(t *testing.T) {
 	}
 	w.must(w.do(nodeA, FeatureCmd{Level: LevelSweep}))
 	if o := w.do(nodeA, PruneCmd{Folder: w.folder, Until: Position{2, id.Path(strings.Repeat("x", id.MaxPath+1))}}); o.Kind != Refused {
-		t.Errorf("%+v", o)
+		t.Errorf("got %+v, want Refused", o)
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
-// dump is every row of a store.
+// dump returns all rows of db in hex, one per line.
 func dump(t testing.TB, db *kv.DB) []byte {
 	t.Helper()
 	var out bytes.Buffer
@@ -35,13 +35,12 @@ func dump(t testing.TB, db *kv.DB) []byte {
 	return out.Bytes()
 }
 
-// The same log, of all commands, gives the same store byte for byte: entry by entry, in
-// batches, with effects spilled all the time, with crashes between the batches of a commit,
-// and with snapshots restored on the way.
+// The same log must produce a byte-identical store regardless of batching, spilling, crashes
+// and snapshot restores.
 func TestReplayProperty(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(r *rapid.T) {
-		w := newUnjudged(t)
+		w := newUncheckedWorld(t)
 		if rapid.Bool().Draw(r, "history") {
 			w.historyMode()
 		}
@@ -58,7 +57,7 @@ func TestReplayProperty(t *testing.T) {
 			case 7:
 				w.administer(r, a)
 			case 0, 1, 2:
-				a.act(drawn{r})
+				a.act(rapidChooser{r})
 			case 3:
 				if len(a.queue) > 0 {
 					a.send()
@@ -87,7 +86,7 @@ func TestReplayProperty(t *testing.T) {
 	})
 }
 
-// administer gives a random command that changes no file: one of a's user's, valid or not.
+// administer proposes a random, possibly invalid command that changes no files.
 func (w *world) administer(r *rapid.T, a *author) {
 	n := byte(rapid.IntRange(1, 3).Draw(r, "n"))
 	other := id.Folder{0xf1, n}
@@ -98,7 +97,7 @@ func (w *world) administer(r *rapid.T, a *author) {
 	case 1:
 		c = FolderCmd{Op: FolderRemove, ID: other}
 	case 2:
-		c = FolderCmd{Op: FolderSet, ID: w.folder, Options: map[string]string{"conflicts": oneOf(drawn{r}, "option", "", "history")}}
+		c = FolderCmd{Op: FolderSet, ID: w.folder, Options: map[string]string{"conflicts": oneOf(rapidChooser{r}, "option", "", "history")}}
 	case 3:
 		c = InviteCmd{Op: InviteAdd, Hash: id.Digest{n, 1}, Expires: w.now.Add(time.Hour)}
 	case 4:
@@ -106,28 +105,28 @@ func (w *world) administer(r *rapid.T, a *author) {
 	case 5:
 		c = NodeCmd{Op: NodeAdmit, Invite: id.Digest{n, 1}, Record: NodeRecord{ID: id.Node{0xd, n}, Name: "d"}}
 	case 6:
-		c = NodeCmd{Op: oneOf(drawn{r}, "op", NodeUpdate, NodeRemove), Record: NodeRecord{ID: id.Node{0xd, n}, Name: "e"}}
+		c = NodeCmd{Op: oneOf(rapidChooser{r}, "op", NodeUpdate, NodeRemove), Record: NodeRecord{ID: id.Node{0xd, n}, Name: "e"}}
 	case 7:
 		c = FeatureCmd{Level: FeatureLevel}
 		if n > 1 {
 			c = NodeCmd{Op: NodeReplace, Old: id.Node{0xd, n}, Record: NodeRecord{ID: id.Node{0xd, n%3 + 1}}}
 		}
 	case 8:
-		w.start(a.node, 10+n) // a restart of its daemon
+		w.start(a.node, 10+n) // simulate a daemon restart
 		return
 	case 9:
 		if len(a.queue) != 0 {
 			return
 		}
 		a.next++
-		c = oneOf[Command](drawn{r}, "in the folder", TagCmd{Folder: w.folder, Name: fmt.Sprint("t", n), Revision: id.Revision(n)},
+		c = oneOf[Command](rapidChooser{r}, "in the folder", TagCmd{Folder: w.folder, Name: fmt.Sprint("t", n), Revision: id.Revision(n)},
 			TagCmd{Folder: w.folder, Name: fmt.Sprint("t", n), Remove: true}, RetentionCmd{Folder: w.folder},
-			PruneCmd{Folder: w.folder, Drop: someRanges(drawn{r}, w.head().Revision)})
+			PruneCmd{Folder: w.folder, Drop: someRanges(rapidChooser{r}, w.head().Revision)})
 	}
 	w.do(a.node, c)
 }
 
-// restored is a machine on a copy of the store that db holds, as a snapshot brings it.
+// restored returns a new Machine on a copy of db, as if restored from a snapshot.
 func restored(t testing.TB, db *kv.DB) (*Machine, *kv.DB) {
 	t.Helper()
 	to := memDB(t)
@@ -147,7 +146,7 @@ func restored(t testing.TB, db *kv.DB) (*Machine, *kv.DB) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(dump(t, to), dump(t, db)) {
-		t.Fatal("a restored store is another one")
+		t.Fatal("the restored store differs from the original")
 	}
 	return m, to
 }
@@ -173,7 +172,7 @@ func replay(t testing.TB, r *rapid.T, w *world, limit int) []byte {
 			m, db = restored(t, db)
 			m.limit = limit
 		}
-		// From the applied index on, as after a crash; entries before it are skipped.
+		// Repeat some applied entries, as Raft does after a crash.
 		if err := m.ApplyBatch(w.log[max(0, i-2) : i+k]); err != nil {
 			t.Fatal(err)
 		}
@@ -182,7 +181,8 @@ func replay(t testing.TB, r *rapid.T, w *world, limit int) []byte {
 	return dump(t, db)
 }
 
-// crash applies some entries and stops within one, its effects spilled in part.
+// crash applies entries but abandons the last one before it completes, leaving its spilled rows
+// behind.
 func crash(t testing.TB, m *Machine, db *kv.DB, entries []IndexedEntry) {
 	x := newTxn(db, 1)
 	applied := m.AppliedIndex()
@@ -238,7 +238,7 @@ func TestTwoFoldersInOneBatch(t *testing.T) {
 	}
 }
 
-// oneBadRead fails the read of a table that brings left to zero.
+// oneBadRead injects EIO into the table read that decrements left to zero.
 type oneBadRead struct{ left atomic.Int64 }
 
 func (*oneBadRead) String() string { return "one bad read" }
@@ -250,8 +250,8 @@ func (b *oneBadRead) MaybeError(op errorfs.Op) error {
 	return nil
 }
 
-// A replica whose store fails to read, whichever read it is, stops: it does not
-// take what it could not read for absent.
+// A failed read must never be mistaken for a missing row. The test fails each read in turn and
+// requires either an error or the correct state.
 func TestFailedReadStopsTheMachine(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -297,7 +297,7 @@ func TestFailedReadStopsTheMachine(t *testing.T) {
 		err := m.ApplyBatch(w.log)
 		unread := bad.left.Swap(0) > 0
 		if err == nil && !bytes.Equal(dump(t, db), want) {
-			t.Errorf("read %d failed: no error, and another state", n)
+			t.Errorf("failing read %d changed the state without an error", n)
 		}
 		_ = db.Close()
 		if unread {

@@ -14,31 +14,30 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
-// chooser decides what random authors do.
+// chooser is a source of random decisions for generated histories.
 type chooser interface {
-	// choose returns a number from 0 to n-1. Small ones make simpler histories.
+	// choose returns a number in [0, n). Smaller numbers should lead to simpler histories.
 	choose(n int, what string) int
 }
 
-// drawn is a chooser for properties of package rapid.
-type drawn struct{ *rapid.T }
+// rapidChooser is a chooser backed by package rapid.
+type rapidChooser struct{ *rapid.T }
 
-func (d drawn) choose(n int, what string) int { return rapid.IntRange(0, n-1).Draw(d.T, what) }
+func (d rapidChooser) choose(n int, what string) int { return rapid.IntRange(0, n-1).Draw(d.T, what) }
 
 func oneOf[T any](c chooser, what string, all ...T) T { return all[c.choose(len(all), what)] }
 
-// dice is a chooser many times as fast as rapid's, for properties that need millions of
-// histories. The rolls of each step stand by themselves, so that a failure is told without
-// the steps that it does not need.
+// dice is a chooser that is much faster than rapid, for tests that run millions of histories.
+// It records the rolls of each step separately, so that shrink can remove whole steps.
 type dice struct {
 	steps [][]uint16
-	rng   *rand.Rand // nil: what was rolled before, then zeros
-	left  int        // steps to come
+	rng   *rand.Rand // if nil, recorded rolls are replayed, followed by zeros
+	left  int        // steps still to generate
 	at    int
 	used  int
 }
 
-// next begins another step, and reports whether there is one.
+// next advances to the next step and reports whether there is one.
 func (d *dice) next() bool {
 	if d.rng != nil && d.left > 0 {
 		d.left--
@@ -62,7 +61,7 @@ func (d *dice) choose(n int, _ string) int {
 	return int((*s)[d.used-1]) % n
 }
 
-// trial is the test of one history: its failure is a panic, caught by fails.
+// trial is a testing.TB that turns failures into panics, which runTrial recovers.
 type trial struct{ testing.TB }
 
 type failure string
@@ -73,7 +72,7 @@ func (trial) Fatalf(format string, a ...any) { panic(failure(fmt.Sprintf(format,
 func (trial) Error(args ...any)              { panic(failure(fmt.Sprint(args...))) }
 func (trial) Errorf(format string, a ...any) { panic(failure(fmt.Sprintf(format, a...))) }
 
-func fails(w *world, d *dice, try func(*world, *dice)) (why failure) {
+func runTrial(w *world, d *dice, try func(*world, *dice)) (why failure) {
 	defer func() {
 		if r := recover(); r != nil {
 			var ok bool
@@ -86,9 +85,9 @@ func fails(w *world, d *dice, try func(*world, *dice)) (why failure) {
 	return ""
 }
 
-// anew gives the world an empty folder in place of the one it has: much cheaper than a
-// new world. The folder's record is written past the log, which would look at all names.
-func (w *world) anew(n uint64) {
+// resetFolder switches to a new, empty folder, which is much cheaper than creating a new world.
+// It writes the record directly, because FolderCmd would scan all existing folders.
+func (w *world) resetFolder(n uint64) {
 	w.folder = id.Folder{0xf2, byte(n), byte(n >> 8), byte(n >> 16), byte(n >> 24), byte(n >> 32)}
 	b := w.db.NewBatch()
 	b.Set(folderKey(keyFolder, w.folder), packRow(Folder{Name: "docs"}.row()))
@@ -96,55 +95,59 @@ func (w *world) anew(n uint64) {
 		w.t.Fatal(err)
 	}
 	w.log = w.log[:0]
-	w.story.Reset()
+	w.transcript.Reset()
 }
 
-func number(name string, or int) int {
+func envInt(name string, fallback int) int {
 	n, err := strconv.Atoi(os.Getenv(name))
 	if err != nil {
-		return or
+		return fallback
 	}
 	return n
 }
 
-// histories tries random histories of up to most steps: LOCKSTEP_CASES, or few of them,
-// each from a seed of its own, the first from LOCKSTEP_SEED. A failure is made small; the run ends
-// after LOCKSTEP_FAILURES of them, or one.
-func histories(t *testing.T, few, most int, try func(*world, *dice)) {
-	first, cases := number("LOCKSTEP_SEED", 1), number("LOCKSTEP_CASES", testutil.Scale(few/10, few))
-	const each = 250 // in one world: its store grows
-	steps, tried, failed, limit := 0, 0, 0, number("LOCKSTEP_FAILURES", 1)
+// histories runs try on count random histories of up to maxSteps steps, or on a tenth as many
+// in the default suite. Each history has its own seed, and failures are shrunk. These
+// environment variables apply:
+//
+//   - LOCKSTEP_CASES overrides the number of histories.
+//   - LOCKSTEP_SEED sets the first seed.
+//   - LOCKSTEP_FAILURES sets the number of failures after which to stop. The default is 1.
+func histories(t *testing.T, count, maxSteps int, try func(*world, *dice)) {
+	first, cases := envInt("LOCKSTEP_SEED", 1), envInt("LOCKSTEP_CASES", testutil.Scale(count/10, count))
+	const perWorld = 250 // limits the size of one store
+	steps, tried, failed, limit := 0, 0, 0, envInt("LOCKSTEP_FAILURES", 1)
 	defer func() { t.Logf("%d histories, %d steps, %d failed", tried, steps, failed) }()
-	for n := 0; n < cases && failed < limit; n += each {
+	for n := 0; n < cases && failed < limit; n += perWorld {
 		t.Run(fmt.Sprint("from seed ", first+n), func(t *testing.T) {
-			w := newUnjudged(t)
+			w := newUncheckedWorld(t)
 			w.t, w.quiet = trial{t}, true
-			for i := n; i < min(n+each, cases) && failed < limit; i++ {
+			for i := n; i < min(n+perWorld, cases) && failed < limit; i++ {
 				tried++
 				seed := uint64(first + i)
-				w.anew(seed)
+				w.resetFolder(seed)
 				rng := rand.New(rand.NewPCG(seed, 0))
-				d := &dice{rng: rng, steps: [][]uint16{nil}, left: 1 + rng.IntN(most)}
-				if fails(w, d, try) == "" {
+				d := &dice{rng: rng, steps: [][]uint16{nil}, left: 1 + rng.IntN(maxSteps)}
+				if runTrial(w, d, try) == "" {
 					steps += len(d.steps) - 1
 					continue
 				}
-				rolls, why := smaller(t, d.steps, try)
+				rolls, why := shrink(t, d.steps, try)
 				failed++
-				t.Errorf("LOCKSTEP_SEED=%d LOCKSTEP_CASES=1 shows it; with fewer steps, %v:\n%s", seed, rolls, why)
+				t.Errorf("reproduce with LOCKSTEP_SEED=%d LOCKSTEP_CASES=1; shrunk to %v:\n%s", seed, rolls, why)
 			}
 		})
 	}
 }
 
-// smaller leaves steps out and makes rolls smaller, as long as try fails.
-func smaller(t *testing.T, steps [][]uint16, try func(*world, *dice)) ([][]uint16, failure) {
-	w, n := newUnjudged(t), uint64(0)
+// shrink minimizes a failing history by removing steps and reducing rolls.
+func shrink(t *testing.T, steps [][]uint16, try func(*world, *dice)) ([][]uint16, failure) {
+	w, n := newUncheckedWorld(t), uint64(0)
 	w.t, w.quiet = trial{t}, true
 	run := func(s [][]uint16) failure {
 		n++
-		w.anew(n)
-		return fails(w, &dice{steps: s}, try)
+		w.resetFolder(n)
+		return runTrial(w, &dice{steps: s}, try)
 	}
 	clone := func() [][]uint16 {
 		out := make([][]uint16, len(steps))

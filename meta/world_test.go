@@ -25,25 +25,25 @@ func memDB(t testing.TB) *kv.DB {
 	return db
 }
 
-// world is one machine with a few nodes that propose to it.
+// world is the test fixture: one Machine and a few simulated nodes that propose to it.
 type world struct {
-	t       testing.TB
-	db      *kv.DB
-	m       *Machine
-	index   uint64
-	log     []IndexedEntry
-	seqs    map[id.Node]map[id.Folder]id.Sequence
-	session map[id.Node]id.Session
-	now     time.Time
-	folder  id.Folder
-	story   strings.Builder // what the authors did, for failures
-	quiet   bool            // no story: it takes longer than the history
-	judge   Judge           // is told of each proposal; may be nil
-	// copies are the trees of all revisions of a folder, as they were before any was dropped.
-	copies   []map[id.Path]Entry
-	copiesOf id.Folder
-	lastLive liveAt
-	disks    map[id.Node]*disk // see newDaemons
+	t          testing.TB
+	db         *kv.DB
+	m          *Machine
+	index      uint64
+	log        []IndexedEntry
+	seqs       map[id.Node]map[id.Folder]id.Sequence
+	session    map[id.Node]id.Session
+	now        time.Time
+	folder     id.Folder
+	transcript strings.Builder // printed on failure
+	quiet      bool            // disables the transcript, which is slow
+	oracle     Oracle          // checks each proposal; may be nil
+	// savedTrees holds the tree of each revision of savedFolder, recorded before pruning.
+	savedTrees  []map[id.Path]Entry
+	savedFolder id.Folder
+	lastLive    liveAt
+	disks       map[id.Node]*disk // see newDaemons
 }
 
 var (
@@ -52,17 +52,18 @@ var (
 	nodeC = id.Node{0xc}
 )
 
-// newWorld has the nodes a, b and c and one folder. The plain rules judge what is proposed there: the histories that
-// tests tell by name are those that somebody once had to think about.
+// newWorld returns a world with the members a, b and c and one folder. The oracle checks every
+// proposal to the folder.
 func newWorld(t testing.TB) *world {
 	t.Helper()
-	w := newUnjudged(t)
-	w.judge = plainRules()
+	w := newUncheckedWorld(t)
+	w.oracle = newOracle()
 	return w
 }
 
-// newUnjudged is newWorld for who measures, and for random histories: those of TestPlainRules are judged.
-func newUnjudged(t testing.TB) *world {
+// newUncheckedWorld is like newWorld but has no oracle. It is for benchmarks, random histories
+// and features that the oracle does not support.
+func newUncheckedWorld(t testing.TB) *world {
 	t.Helper()
 	db := memDB(t)
 	m, err := NewMachine(oneDB{db}, nil)
@@ -71,7 +72,7 @@ func newUnjudged(t testing.TB) *world {
 	}
 	w := &world{t: t, db: db, m: m, seqs: make(map[id.Node]map[id.Folder]id.Sequence), session: make(map[id.Node]id.Session),
 		now: time.Unix(1_800_000_000, 0).UTC(), folder: id.Folder{0xf0}}
-	w.raw(Envelope{Node: nodeA, Session: id.Session{1}}, ClusterCmd{ID: id.Cluster{0xcc}, First: NodeRecord{ID: nodeA, Name: "a", Address: "a:1"}})
+	w.propose(Envelope{Node: nodeA, Session: id.Session{1}}, ClusterCmd{ID: id.Cluster{0xcc}, First: NodeRecord{ID: nodeA, Name: "a", Address: "a:1"}})
 	w.start(nodeA, 1)
 	for i, n := range []id.Node{nodeB, nodeC} {
 		h := id.Digest{byte(i + 1)}
@@ -83,26 +84,27 @@ func newUnjudged(t testing.TB) *world {
 	return w
 }
 
+// start starts session s for node n.
 func (w *world) start(n id.Node, s byte) {
 	w.t.Helper()
 	w.session[n] = id.Session{s}
-	w.must(w.raw(Envelope{Node: n, Session: w.session[n]}, Session{}))
+	w.must(w.propose(Envelope{Node: n, Session: w.session[n]}, Session{}))
 }
 
-// raw appends a proposal to the log and applies it.
-func (w *world) raw(env Envelope, c Command) Outcome {
+// propose appends a command with the given envelope to the log and applies it.
+func (w *world) propose(env Envelope, c Command) Outcome {
 	w.t.Helper()
 	b, err := EncodeCommand(c)
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	if w.judge == nil || env.Lane.IsZero() {
-		return w.body(env, b)
+	if w.oracle == nil || env.Lane.IsZero() {
+		return w.proposeBody(env, b)
 	}
-	return w.judged(env, c, b)
+	return w.applyChecked(env, c, b)
 }
 
-func (w *world) body(env Envelope, b Body) Outcome {
+func (w *world) proposeBody(env Envelope, b Body) Outcome {
 	w.t.Helper()
 	w.now = w.now.Add(time.Second)
 	entries, err := LogEntries(env, b, w.now)
@@ -120,11 +122,11 @@ func (w *world) body(env Envelope, b Body) Outcome {
 	if !ok {
 		w.t.Fatalf("no result at index %d", w.index)
 	}
-	return w.whole(env, o)
+	return w.fullOutcome(env, o)
 }
 
-// whole is a result with what became of each change.
-func (w *world) whole(env Envelope, o Outcome) Outcome {
+// fullOutcome adds the stored per-change results to a brief outcome.
+func (w *world) fullOutcome(env Envelope, o Outcome) Outcome {
 	w.t.Helper()
 	v := w.m.View()
 	defer v.Close()
@@ -138,7 +140,7 @@ func (w *world) whole(env Envelope, o Outcome) Outcome {
 	return o
 }
 
-// next is the envelope of a node's next proposal.
+// next returns the envelope for a node's next proposal.
 func (w *world) next(n id.Node, lane id.Folder) Envelope {
 	if w.seqs[n] == nil {
 		w.seqs[n] = make(map[id.Folder]id.Sequence)
@@ -147,6 +149,7 @@ func (w *world) next(n id.Node, lane id.Folder) Envelope {
 	return Envelope{Node: n, Session: w.session[n], Lane: lane, Sequence: w.seqs[n][lane]}
 }
 
+// do proposes c as node n, with the next sequence number of the appropriate lane.
 func (w *world) do(n id.Node, c Command) Outcome {
 	w.t.Helper()
 	if commit, ok := c.(CommitCmd); ok && w.disks != nil {
@@ -167,9 +170,10 @@ func (w *world) do(n id.Node, c Command) Outcome {
 	case PruneCmd:
 		lane = c.Folder
 	}
-	return w.raw(w.next(n, lane), c)
+	return w.propose(w.next(n, lane), c)
 }
 
+// must fails the test if o is a refusal.
 func (w *world) must(o Outcome) Outcome {
 	w.t.Helper()
 	if o.Kind == Refused {
@@ -178,27 +182,28 @@ func (w *world) must(o Outcome) Outcome {
 	return o
 }
 
-// commit proposes changes as n. Who moves, deletes or replaces a directory had all of the revision that he names as its base.
+// commit proposes changes as node n. If one of them moves, deletes or replaces a directory, its
+// base is used as CommitCmd.Seen.
 func (w *world) commit(n id.Node, changes ...Change) Outcome {
 	w.t.Helper()
 	v := w.m.View()
 	defer v.Close()
 	for _, ch := range changes {
-		was, _, _ := v.At(w.folder, cmp.Or(ch.From, ch.Path), ch.Base.Revision)
-		if was.Entry.Kind == Dir && ch.Entry.Kind != Dir {
+		old, _, _ := v.At(w.folder, cmp.Or(ch.From, ch.Path), ch.Base.Revision)
+		if old.Entry.Kind == Dir && ch.Entry.Kind != Dir {
 			return w.from(n, ch.Base, changes...)
 		}
 	}
 	return w.from(n, Base{}, changes...)
 }
 
-// from proposes changes that n made when its disk held all of seen.
+// from proposes changes as node n with an explicit CommitCmd.Seen.
 func (w *world) from(n id.Node, seen Base, changes ...Change) Outcome {
 	w.t.Helper()
 	return w.must(w.do(n, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: changes, Seen: seen}))
 }
 
-// head is the base of the newest revision.
+// head returns a Base for the folder's head.
 func (w *world) head() Base {
 	w.t.Helper()
 	v := w.m.View()
@@ -213,7 +218,7 @@ func (w *world) head() Base {
 	return c.Base()
 }
 
-// at is the base of a revision.
+// at returns a Base for revision r.
 func (w *world) at(r id.Revision) Base {
 	w.t.Helper()
 	v := w.m.View()
@@ -227,7 +232,7 @@ func (w *world) at(r id.Revision) Base {
 
 func own(s id.Sequence) Base { return Base{Own: s} }
 
-// file is a file of that content.
+// file returns a file entry with the given content.
 func file(content string) Entry {
 	return Entry{Kind: File, Mode: 0o644, MTime: 1, Size: int64(len(content)), Content: id.Sum([]byte(content))}
 }
@@ -240,7 +245,7 @@ func put(p id.Path, b Base, e Entry) Change {
 	return Change{Op: OpPut, Path: p, Base: b, Entry: e, Mask: FieldsAll}
 }
 
-// edit is a put that changed content and mtime.
+// edit returns a put that changes content and mtime.
 func edit(p id.Path, b Base, e Entry) Change {
 	return Change{Op: OpPut, Path: p, Base: b, Entry: e, Mask: FieldContent | FieldMTime}
 }
@@ -252,17 +257,17 @@ func chmod(p id.Path, b Base, e Entry, mode uint32) Change {
 
 func del(p id.Path, b Base) Change { return Change{Op: OpDelete, Path: p, Base: b} }
 
-// rm is the deletion of a path alone.
+// rm returns a non-recursive delete.
 func rm(p id.Path, b Base) Change { return Change{Op: OpDelete, Path: p, Base: b, Mask: DeleteAlone} }
 
 func mv(from, to id.Path, b Base) Change {
 	return Change{Op: OpMove, Path: to, From: from, Base: b, Mask: MoveGivesWay}
 }
 
-// oldMv is a move as older logs have it.
+// oldMv returns a move without MoveGivesWay, as found in old logs.
 func oldMv(from, to id.Path, b Base) Change { return Change{Op: OpMove, Path: to, From: from, Base: b} }
 
-// texts names contents in tests.
+// texts maps the hashes of common test contents back to their text.
 var texts = func() map[id.Digest]string {
 	m := make(map[id.Digest]string)
 	for _, s := range strings.Fields("one two three four five six seven x y z v1 v2 v3 v4 v5 mine theirs") {
@@ -294,7 +299,7 @@ func show(e Entry) string {
 	return "absent"
 }
 
-// tree is the head as "path: entry" lines.
+// tree formats the head as "path: entry" lines.
 func (w *world) tree() string { return w.treeAt(^id.Revision(0)) }
 
 func (w *world) treeAt(r id.Revision) string {
@@ -319,7 +324,7 @@ func (w *world) wantTree(lines ...string) {
 	}
 }
 
-// records are the conflicts as "kind state path copy" lines.
+// wantConflicts checks the conflict records against "kind state path copy" lines.
 func (w *world) wantConflicts(lines ...string) {
 	w.t.Helper()
 	v := w.m.View()
@@ -337,8 +342,8 @@ func (w *world) wantConflicts(lines ...string) {
 	}
 }
 
-// tell is one proposal and what became of it, to be read.
-func tell(n id.Node, c CommitCmd, o Outcome) string {
+// formatProposal formats a commit and its outcome for failure messages.
+func formatProposal(n id.Node, c CommitCmd, o Outcome) string {
 	base := func(b Base) string {
 		if b.Own != 0 {
 			return fmt.Sprintf("own(%d)", b.Own)
@@ -354,4 +359,11 @@ func tell(n id.Node, c CommitCmd, o Outcome) string {
 		s += fmt.Sprintf("  -> %s kind %d at %s base %s conflict %d\n", x.Proposed, x.Kind, x.Path, base(x.Base), x.Conflict)
 	}
 	return s
+}
+
+func (w *world) reason(o Outcome) string {
+	if o.Kind != Refused {
+		return "not refused"
+	}
+	return o.Reason
 }
