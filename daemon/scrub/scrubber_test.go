@@ -136,7 +136,7 @@ func TestVerifyDetectsCorruptMetadata(t *testing.T) {
 		corrupt func(t *testing.T, db *kv.DB, dir string)
 		want    control.VerifyProblem // Message is a prefix
 	}{
-		{"altered version", overwriteVersion, control.VerifyProblem{Part: control.PartHistory, Folder: "docs", Revision: 2, Message: "the versions that it made are not"}},
+		{"altered version", overwriteVersion, control.VerifyProblem{Part: control.PartHistory, Folder: "docs", Revision: 2, Message: "its file versions do not match"}},
 		{"corrupt table", corruptTables, control.VerifyProblem{Part: control.PartIndex, Message: "a database on this node is corrupt: "}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
@@ -288,7 +289,7 @@ func (c *cluster) eventually(what string, ok func() bool) {
 		if time.Now().After(deadline) {
 			c.t.Fatalf("timed out waiting for: %s", what)
 		}
-		time.Sleep(5 * time.Millisecond)
+		time.Sleep(testutil.Scale(50*time.Millisecond, 5*time.Millisecond))
 	}
 }
 

@@ -144,10 +144,10 @@ func TestLogReadRetries(t *testing.T) {
 	data := writeTestLog(t, filepath.Join(t.TempDir(), "log"))
 	for _, c := range []struct {
 		fails   int
-		damaged bool
+		corrupt bool
 	}{{1, false}, {readTries, true}} {
 		err := walkBolt(retryReader{&failingReads{bytes.NewReader(data), c.fails}, quiet}, int64(len(data)))
-		if (err != nil) != c.damaged {
+		if (err != nil) != c.corrupt {
 			t.Errorf("with %d failing reads: walkBolt() = %v", c.fails, err)
 		}
 	}

@@ -46,7 +46,7 @@ const installSnapshotType, maxRequestType = 2, 4
 // could otherwise make it allocate gigabytes.
 //
 // The validator must agree with the decoder on where each message ends. It therefore accepts
-// only the subset of msgpack that Raft's encoder emits. FuzzBounds compares the two.
+// only the subset of msgpack that Raft's encoder emits. FuzzStreamValidator compares the two.
 type streamValidator struct {
 	responses bool // the stream carries responses, which have no leading type byte
 

@@ -428,9 +428,9 @@ func requestOf(kind byte) any {
 	}[kind]
 }
 
-// FuzzBounds checks that the validator's result does not depend on how its input is split, and
+// FuzzStreamValidator checks that the validator's result does not depend on how its input is split, and
 // that it finds the same end of a request as Raft's decoder.
-func FuzzBounds(f *testing.F) {
+func FuzzStreamValidator(f *testing.F) {
 	for _, m := range validRequests() {
 		if len(m) < 1<<10 {
 			f.Add(m, uint16(7))
