@@ -77,7 +77,7 @@ func TestPrunedRevisionIsRejected(t *testing.T) {
 				t.Errorf("%s@%s: %v", name, r, err)
 			}
 		}
-		if err := run(number(5)); err != nil && strings.Contains(err.Error(), "dropped") {
+		if err := run(number(5)); err != nil && strings.Contains(err.Error(), "pruned") {
 			t.Errorf("%s of retained revision 5: %v", name, err)
 		}
 	}
