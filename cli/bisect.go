@@ -57,8 +57,8 @@ The exit code is 1 if untestable revisions leave more than one candidate. See
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.good, "good", "", "a revision `REV` at which CMD succeeds (required)")
-	f.StringVar(&o.bad, "bad", "head", "a later revision `REV` at which CMD fails")
+	f.StringVar(&o.good, "good", "", "a `REV` at which CMD succeeds (required)")
+	f.StringVar(&o.bad, "bad", "head", "a later `REV` at which CMD fails")
 	f.StringVar(&o.scratch, "scratch", "", "create the scratch copy in `DIR` (default: node's home)")
 	return cmd
 }

@@ -92,7 +92,7 @@ a numbered revision that you can inspect, restore or roll back.
 	root.SetOut(a.Out)
 	root.SetErr(a.Err)
 	f := root.PersistentFlags()
-	f.StringVar(&a.homeFlag, "home", "", "node's home directory `DIR`, for its settings and history\n(default: $LOCKSTEP_HOME or the XDG data directory)")
+	f.StringVar(&a.homeFlag, "home", "", "use `DIR` as the node's home directory (settings and history)\n(default: $LOCKSTEP_HOME or the XDG data directory)")
 	f.BoolVar(&a.json, "json", false, "print the result as JSON")
 	addGroup := func(id, title string, cmds ...*cobra.Command) {
 		root.AddGroup(&cobra.Group{ID: id, Title: title})

@@ -48,7 +48,7 @@ a slash, such as 'src/*.go' or '**/old/*', matches paths relative to PATH.`,
 	f.StringVar(&o.since, "since", "", "list entries from `TIME` on, such as monday or 2h")
 	f.StringVar(&o.until, "until", "", "list entries up to `TIME`")
 	f.StringArrayVar(&o.match, "match", nil, "list only paths that match `PATTERN` (repeatable)")
-	f.BoolVar(&o.linearizable, "linearizable", false, "check with the leader so that the result is up to date")
+	f.BoolVar(&o.linearizable, "linearizable", false, "check with the leader for an up-to-date result")
 	return cmd
 }
 
@@ -191,7 +191,7 @@ syntax of PATH@REV.`,
 			return runCat(cmd.Context(), a, args[0], linearizable)
 		},
 	}
-	cmd.Flags().BoolVar(&linearizable, "linearizable", false, "check with the leader so that the result is up to date")
+	cmd.Flags().BoolVar(&linearizable, "linearizable", false, "check with the leader for an up-to-date result")
 	return cmd
 }
 

@@ -58,7 +58,7 @@ The cluster then rejects the node's connections and its unused invite tokens.
 Its files and history are not erased. If it is a voter, another node must be
 able to take over its vote.
 
-Data that only this node stores is first copied to the remaining nodes. If that
+Data that only that node stores is first copied to the remaining nodes. If that
 cannot be completed, the command fails; run it again to continue, or use
 --force. If the node keeps committing changes, pause its folders first.`,
 		Args: cobra.ExactArgs(1),
@@ -77,7 +77,7 @@ func runNodeRm(ctx context.Context, a *app, r control.NodeRemoveRequest) error {
 	if err != nil {
 		return err
 	}
-	done := a.noticeIfSlow("still working: the remaining nodes may be copying this node's data; run `lockstep status` on them for progress")
+	done := a.noticeIfSlow("still working: the remaining nodes may be copying data from the node being removed; run `lockstep status` on them for progress")
 	res, err := svc.NodeRemove(ctx, r)
 	done()
 	if err != nil {
@@ -95,10 +95,10 @@ func runNodeRm(ctx context.Context, a *app, r control.NodeRemoveRequest) error {
 	}
 	fmt.Fprintf(a.Out, format, res.Name, short(res.ID))
 	if len(res.Only) > 0 {
-		fmt.Fprintf(a.Out, "warning: this node may have data in %s that no other online node has\n", strings.Join(res.Only, ", "))
+		fmt.Fprintf(a.Out, "warning: %s may have data in %s that no other online node has\n", res.Name, strings.Join(res.Only, ", "))
 	}
 	if len(res.History) > 0 {
-		fmt.Fprintf(a.Out, "warning: this node may have the only copy of old versions in %s\n", strings.Join(res.History, ", "))
+		fmt.Fprintf(a.Out, "warning: %s may have the only copy of old versions in %s\n", res.Name, strings.Join(res.History, ", "))
 	}
 	if !res.DryRun {
 		fmt.Fprintf(a.Out, "the cluster now rejects its connections; its files were not deleted\n")
@@ -110,7 +110,7 @@ func newNodePromoteCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "promote NAME",
 		Short: "Make a node a voter",
-		Long: `Prefer this node when choosing voters. Pick machines that are usually online.
+		Long: `Prefer node NAME when choosing voters. Pick machines that are usually online.
 The cluster has one, three or five voters, so the promotion may take effect only
 when another node is available.`,
 		Args: cobra.ExactArgs(1),

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -12,6 +13,8 @@ import (
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
 func TestMain(m *testing.M) {
@@ -38,6 +41,13 @@ func TestScripts(t *testing.T) {
 			e.Setenv("LOCKSTEP_HOME", e.WorkDir+"/home")
 			return nil
 		},
+		// Lines marked [extended] run only in the extended suite.
+		Condition: func(cond string) (bool, error) {
+			if cond != "extended" {
+				return false, fmt.Errorf("unknown condition %q", cond)
+			}
+			return testutil.Extended(), nil
+		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "eventually": eventually, "capture": capture},
 	})
 }
@@ -50,7 +60,7 @@ func eventually(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) == 0 {
 		ts.Fatalf("usage: eventually [-stdout REGEXP] COMMAND...")
 	}
-	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
 		err := ts.Exec(args[0], args[1:]...)
 		if err == nil && wanted.MatchString(ts.ReadFile("stdout")) {
 			return

@@ -22,7 +22,7 @@ func (o *nodeOptions) flags(cmd *cobra.Command, nameFlag string) {
 	f := cmd.Flags()
 	f.StringVar(&o.name, nameFlag, "", "`NAME` of this node (default: the host name)")
 	f.StringVar(&o.listen, "listen", "", "listen on `ADDR`, such as 0.0.0.0:7417\n(default: a free port, reused on restart)")
-	f.StringVar(&o.advertise, "advertise", "", "address `ADDR` that other nodes connect to\n(default: this machine's address)")
+	f.StringVar(&o.advertise, "advertise", "", "tell other nodes to connect to `ADDR`\n(default: this machine's address)")
 }
 
 func newInitCommand(a *app) *cobra.Command {

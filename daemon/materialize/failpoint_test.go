@@ -54,7 +54,7 @@ var failpointExempt = map[string][]string{
 		"moveStagingToKept", "removeUnusedStaged", "drainStaged", "reclaimStaged", "Recover", "loadDisplaced",
 		"preserveUserEntry", "preserveRolledBack", "stageAll", "recoverBatch",
 	},
-	"its callers have a failpoint":      {"rename", "renameAt"},
+	"its callers have a failpoint":      {"rename"},
 	"calls a function with a failpoint": {"putBack", "recoverInstall", "recoverPark", "restoreVacated"},
 	"only creates an unused name":       {"MoveToRecoveredName"},
 }
