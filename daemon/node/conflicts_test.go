@@ -20,7 +20,7 @@ import (
 type conflictFixture struct {
 	*testing.T
 	ctx  context.Context
-	n    *Node
+	n    *node
 	c    *control.Client
 	root string
 	f    meta.Folder
@@ -40,7 +40,7 @@ func newConflictFixture(t *testing.T) *conflictFixture {
 	x.ctx = ctx
 	ready, done := make(chan struct{}), make(chan error, 1)
 	go func() {
-		done <- Run(ctx, RunOptions{Home: h, Ready: func(string) { close(ready) }, made: func(n *Node) { x.n = n }})
+		done <- Run(ctx, RunOptions{Home: h, Ready: func(string) { close(ready) }, beforeRun: func(n *node) { x.n = n }})
 	}()
 	t.Cleanup(func() {
 		stop()
@@ -185,7 +185,7 @@ func TestResolveConflictWithFile(t *testing.T) {
 // chosen.
 func TestConflictsInHistory(t *testing.T) {
 	x := newConflictFixture(t)
-	out, err := x.n.propose.Do(x.ctx, meta.FolderCmd{Op: meta.FolderSet, ID: x.f.ID, Options: map[string]string{"conflicts": "history"}})
+	out, err := x.n.proposer.Do(x.ctx, meta.FolderCmd{Op: meta.FolderSet, ID: x.f.ID, Options: map[string]string{"conflicts": "history"}})
 	if err != nil || out.Kind == meta.Refused {
 		t.Fatalf("%+v %v", out, err)
 	}

@@ -28,8 +28,8 @@ type RunOptions struct {
 	Ready func(addr string)
 
 	// Test hooks.
-	made func(*Node)      // called before each run
-	now  func() time.Time // the clock that peers see
+	beforeRun func(*node)      // called before each run
+	now       func() time.Time // the clock that peers see
 }
 
 // Run runs the node in o.Home until ctx is done or an unrecoverable error occurs.
@@ -129,13 +129,13 @@ func (d *daemon) runNode(ctx context.Context, fatal func(error)) error {
 	if err != nil {
 		return err
 	}
-	n := &Node{
-		home: d.home, cfg: cfg.WithSettings(settings), set: settings,
+	n := &node{
+		home: d.home, cfg: cfg.WithSettings(settings), settings: settings,
 		log: d.log, now: d.opts.now, started: time.Now(), locations: &folders.Locations{},
 		failed: make(signal[error], 1), corrupt: make(signal[*home.CorruptError], 1), fatal: fatal,
 	}
-	if d.opts.made != nil {
-		d.opts.made(n)
+	if d.opts.beforeRun != nil {
+		d.opts.beforeRun(n)
 	}
 	err = n.run(ctx, d)
 	select {

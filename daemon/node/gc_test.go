@@ -26,8 +26,8 @@ func TestGCWithLostManifest(t *testing.T) {
 	rand.NewChaCha8([32]byte{1}).Read(old)
 	commitEach(t, ctx, c, filepath.Join(root, "big"), old, []byte("now"))
 	stop()
-	var n *Node
-	stop = startNode(t, ctx, h, func(x *Node) { n = x })
+	var n *node
+	stop = startNode(t, ctx, h, func(x *node) { n = x })
 	v := n.machine.View()
 	var manifest id.Digest
 	err := v.Contents(func(_ id.Folder, x meta.Version) error {

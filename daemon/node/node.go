@@ -42,17 +42,17 @@ const shutdownTimeout = 8 * time.Second
 // errNetworkStopped stops the services after a network component has failed.
 var errNetworkStopped = errors.New("network stopped")
 
-// Node holds the components of one run. They are created in wire.go, and each
+// node holds the components of one run. They are created in wire.go, and each
 // receives only its own dependencies.
-type Node struct {
-	home    home.Dir
-	cfg     home.Config
-	set     config.Config // config.toml
-	ident   *transport.Identity
-	self    id.Node
-	log     *slog.Logger
-	now     func() time.Time
-	started time.Time
+type node struct {
+	home     home.Dir
+	cfg      home.Config
+	settings config.Config // config.toml
+	ident    *transport.Identity
+	self     id.Node
+	log      *slog.Logger
+	now      func() time.Time
+	started  time.Time
 
 	// Callbacks that cannot return an error use these to stop the node.
 	failed  signal[error]              // stops it in order
@@ -68,12 +68,12 @@ type Node struct {
 
 	// Network and cluster.
 	members    *cluster.Members
-	trans      *transport.Transport
+	transport  *transport.Transport
 	backend    *replication.Backend
 	peers      *peers.Peers
 	detector   *recovery.Detector
 	raft       *raftnode.Node
-	propose    *propose.Proposer
+	proposer   *propose.Proposer
 	quorum     *cluster.Quorum
 	advertiser *cluster.Advertiser
 	admission  *cluster.Admission
@@ -105,7 +105,7 @@ type Node struct {
 }
 
 // run creates the components and runs them until ctx is done or one fails.
-func (n *Node) run(ctx context.Context, d *daemon) (err error) {
+func (n *node) run(ctx context.Context, d *daemon) (err error) {
 	previousExit := d.record.Start(n.started, n.log)
 	if n.ident, err = transport.LoadIdentity(n.home.IdentityDir()); err != nil {
 		return err
@@ -146,7 +146,7 @@ func (n *Node) run(ctx context.Context, d *daemon) (err error) {
 	}
 	n.wireStatus(d.diskErrors, previousExit)
 	n.wireBackend()
-	n.detector.Start(n.raft, n.quorum, n.propose) // Raft may now trigger heartbeats, which use the backend
+	n.detector.Start(n.raft, n.quorum, n.proposer) // Raft may now trigger heartbeats, which use the backend
 
 	socket, err := d.listenControl(ctx)
 	if err != nil {
@@ -157,19 +157,19 @@ func (n *Node) run(ctx context.Context, d *daemon) (err error) {
 
 // serve runs the components. The network outlives the services, so that they
 // can finish their work and leadership can be transferred.
-func (n *Node) serve(ctx context.Context, socket net.Listener, ready func()) error {
+func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) error {
 	networkCtx, stopNetwork := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopNetwork()
 	network, networkCtx := errgroup.WithContext(networkCtx)
 	startAll(networkCtx, network,
-		n.trans.Run,
+		n.transport.Run,
 		n.peers.Run,
 		n.members.Run,
 		n.raft.Run,
 	)
 
 	joinServer := join.NewServer(join.ServerOptions{
-		Listener: n.trans.JoinListener(), Cluster: n.cfg.Cluster, Admit: n.admission, Log: n.log,
+		Listener: n.transport.JoinListener(), Cluster: n.cfg.Cluster, Admit: n.admission, Log: n.log,
 	})
 	trimmer := &memory.Trimmer{Home: n.home, Stores: n.stores, Log: n.log}
 	controlServer := control.NewServer(n.api(), n.log)
@@ -209,7 +209,7 @@ func (n *Node) serve(ctx context.Context, socket net.Listener, ready func()) err
 
 // runCluster runs the components that must wait until the cluster exists and
 // peers have had a chance to detect stale state on this node.
-func (n *Node) runCluster(ctx context.Context) error {
+func (n *node) runCluster(ctx context.Context) error {
 	if n.cfg.First {
 		if err := cluster.Bootstrap(ctx, n.cfg, n.ident, n.stores, n.raft, n.log); err != nil {
 			return err
@@ -220,7 +220,7 @@ func (n *Node) runCluster(ctx context.Context) error {
 	startAll(ctx, g, n.folders.RecreateMissing) // the engines wait for this, so it goes first
 	n.detector.GreetPeers(ctx)
 	startAll(ctx, g,
-		n.propose.Run,
+		n.proposer.Run,
 		n.detector.Run,
 		n.advertiser.Run,
 		branches.Run,
@@ -229,7 +229,7 @@ func (n *Node) runCluster(ctx context.Context) error {
 }
 
 // waitForFailure returns the first failure that is reported outside the services' Run methods.
-func (n *Node) waitForFailure(ctx context.Context, networkDone <-chan struct{}) error {
+func (n *node) waitForFailure(ctx context.Context, networkDone <-chan struct{}) error {
 	select {
 	case <-ctx.Done():
 		return nil

@@ -34,9 +34,9 @@ func TestScrubResumesAfterRestart(t *testing.T) {
 	}
 	// interrupt starts the node, scrubs until the condition holds, and returns the saved progress.
 	interrupt := func(until func(control.ScrubStatus) bool) (saved progress) {
-		var n *Node
+		var n *node
 		// At this rate the large file takes a minute.
-		defer startNode(t, ctx, h, func(x *Node) { n, x.set.ScrubRate = x, 64<<10 })()
+		defer startNode(t, ctx, h, func(x *node) { n, x.settings.ScrubRate = x, 64<<10 })()
 		scrubCtx, cancel := context.WithCancel(ctx)
 		done := make(chan error, 1)
 		go func() { done <- n.scrubber.ScrubNow(scrubCtx) }()
@@ -61,8 +61,8 @@ func TestScrubResumesAfterRestart(t *testing.T) {
 		t.Errorf("progress is %+v after the restart and was %+v before; want the same position among the files", after, before)
 	}
 
-	var n *Node
-	defer startNode(t, ctx, h, func(x *Node) { n, x.set.ScrubRate = x, 0 })()
+	var n *node
+	defer startNode(t, ctx, h, func(x *node) { n, x.settings.ScrubRate = x, 0 })()
 	if err := n.scrubber.ScrubNow(ctx); err != nil {
 		t.Error(err)
 	}
@@ -84,8 +84,8 @@ func TestScrubFindsCorruption(t *testing.T) {
 	rand.Read(old)
 	commitEach(t, ctx, c, filepath.Join(root, "file"), old, []byte("current version"))
 	stop()
-	var n *Node
-	defer startNode(t, ctx, h, func(x *Node) { n, x.set.ScrubRate = x, 0 })()
+	var n *node
+	defer startNode(t, ctx, h, func(x *node) { n, x.settings.ScrubRate = x, 0 })()
 	scrubbed := func() control.ScrubStatus {
 		t.Helper()
 		if err := n.scrubber.ScrubNow(ctx); err != nil {
@@ -128,9 +128,9 @@ func TestScrubFindsCorruption(t *testing.T) {
 func TestRepairDuringCollection(t *testing.T) {
 	t.Parallel()
 	_, h := newHome(t)
-	ctx := minute(t)
-	var n *Node
-	defer startNode(t, ctx, h, func(x *Node) { n = x })()
+	ctx := testContext(t)
+	var n *node
+	defer startNode(t, ctx, h, func(x *node) { n = x })()
 	marking, proceed, done := make(chan struct{}), make(chan struct{}), make(chan error, 1)
 	errInterrupted := errors.New("interrupted")
 	go func() {

@@ -65,8 +65,8 @@ func TestVerifyReportsAllBatches(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	var n *Node
-	defer startNode(t, ctx, h, func(x *Node) { n = x })()
+	var n *node
+	defer startNode(t, ctx, h, func(x *node) { n = x })()
 	opts := n.scrubOptions()
 	opts.RepairBatch = 2
 	scrubber, err := scrub.New(opts)
@@ -87,32 +87,6 @@ func TestVerifyReportsAllBatches(t *testing.T) {
 		}
 		if reported < versions-1 {
 			t.Fatalf("reported %d versions, want %d: %+v", reported, versions-1, res)
-		}
-	}
-}
-
-// startWithFolder starts a node that syncs an empty folder named docs.
-func startWithFolder(t *testing.T) (h, root string, ctx context.Context, c *control.Client, stop func()) {
-	t.Helper()
-	base, h := newHome(t)
-	root, ctx = mkdir(t, base, "docs"), minute(t)
-	c = control.NewClient(h)
-	stop = startNode(t, ctx, h)
-	if _, err := c.FolderAdd(ctx, control.FolderAddRequest{Path: control.RawPath(root)}); err != nil {
-		t.Fatal(err)
-	}
-	return h, root, ctx, c, stop
-}
-
-// commitEach writes each text to file in turn and waits for it to be committed.
-func commitEach(t *testing.T, ctx context.Context, c *control.Client, file string, texts ...[]byte) {
-	t.Helper()
-	for _, text := range texts {
-		if err := os.WriteFile(file, text, 0o644); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := c.Wait(ctx, control.WaitRequest{Timeout: time.Minute}); err != nil {
-			t.Fatal(err)
 		}
 	}
 }
@@ -184,7 +158,7 @@ func TestRepairMultipleChunks(t *testing.T) {
 	for _, complete := range []bool{true, false} {
 		t.Run(fmt.Sprint("peer has all chunks: ", complete), func(t *testing.T) {
 			t.Parallel()
-			ctx := minute(t)
+			ctx := testContext(t)
 			a, b, root := sharedByTwo(t, ctx)
 			must := func(_ any, err error) {
 				t.Helper()
@@ -228,12 +202,4 @@ func onePack(t *testing.T, h string) string {
 		t.Fatal(packs, err)
 	}
 	return packs[0]
-}
-
-func number(r uint64) control.Rev {
-	return control.Rev{Kind: control.RevNumber, Number: r, Text: fmt.Sprint(r)}
-}
-
-func docs(path string) control.Target {
-	return control.Target{Folder: "docs", Rel: control.RawPath(path)}
 }

@@ -30,7 +30,7 @@ import (
 )
 
 // openStores opens the stores in the home directory.
-func (n *Node) openStores() (err error) {
+func (n *node) openStores() (err error) {
 	n.stores, err = n.home.OpenStores(home.StoreOptions{
 		Log: n.log, Files: n.locations, Fatal: n.fatal, Broken: n.failed.send, Corrupt: n.corrupt.send,
 	})
@@ -43,12 +43,12 @@ func (n *Node) openStores() (err error) {
 }
 
 // wireNetwork creates the member list and the connections to peers.
-func (n *Node) wireNetwork(listener net.Listener) (err error) {
+func (n *node) wireNetwork(listener net.Listener) (err error) {
 	if n.members, err = cluster.NewMembers(n.self, n.machine, n.local, n.initialMembers()); err != nil {
 		return err
 	}
-	n.trans = transport.New(transport.Options{Identity: n.ident, Listener: listener, Members: n.members, Log: n.log})
-	n.members.Disconnect = n.trans.Drop
+	n.transport = transport.New(transport.Options{Identity: n.ident, Listener: listener, Members: n.members, Log: n.log})
+	n.members.Disconnect = n.transport.Drop
 	// The first refresh may find removed members before peers and folders exist.
 	n.members.OnLeave = thin.NewDrainer(thin.DrainerOptions{Machine: n.machine, Local: n.local, Members: n.members}).MembersLeft
 	if err := n.members.Refresh(); err != nil {
@@ -56,15 +56,15 @@ func (n *Node) wireNetwork(listener net.Listener) (err error) {
 	}
 	n.backend = &replication.Backend{} // filled in by wireBackend
 	n.peers = peers.New(peers.Options{
-		Transport: n.trans, Backend: n.backend, Members: n.members, Log: n.log,
-		LimitUp: n.set.LimitUp, LimitDown: n.set.LimitDown, Now: n.now,
+		Transport: n.transport, Backend: n.backend, Members: n.members, Log: n.log,
+		LimitUp: n.settings.LimitUp, LimitDown: n.settings.LimitDown, Now: n.now,
 	})
 	n.members.OnChange = n.peers.Kick
 	return nil
 }
 
 // initialMembers returns the inviter's member list, including this node.
-func (n *Node) initialMembers() []meta.NodeRecord {
+func (n *node) initialMembers() []meta.NodeRecord {
 	out := append([]meta.NodeRecord(nil), n.cfg.Members...)
 	for _, r := range out {
 		if r.ID == n.self {
@@ -75,7 +75,7 @@ func (n *Node) initialMembers() []meta.NodeRecord {
 }
 
 // wireCluster opens Raft and creates the components that manage membership.
-func (n *Node) wireCluster() error {
+func (n *node) wireCluster() error {
 	committed, err := n.local.Committed()
 	if err != nil {
 		return err
@@ -95,7 +95,7 @@ func (n *Node) wireCluster() error {
 	}
 	n.raft, err = raftnode.Open(raftnode.Options{
 		Dir: n.home.RaftDir(), Self: n.self, Machine: n.machine, Store: n.stores.Meta,
-		Stream: n.detector.Gate(n.trans.Raft()), Bootstrap: n.cfg.First, Committed: committed,
+		Stream: n.detector.Gate(n.transport.Raft()), Bootstrap: n.cfg.First, Committed: committed,
 		Online: n.peers.Online, Log: n.log, Now: n.now,
 		// Raft calls these only once it runs, by which time n.quorum is set.
 		Answers: func(ctx context.Context, m id.Node) bool { return n.quorum.Responsive(ctx, m) },
@@ -104,45 +104,45 @@ func (n *Node) wireCluster() error {
 	if err != nil {
 		return err
 	}
-	n.propose = propose.New(propose.Options{
+	n.proposer = propose.New(propose.Options{
 		Session: session, Self: n.self, Local: n.local, Machine: n.machine, Log: n.log,
 		Sender: replication.Sender{Self: n.self, Raft: n.raft, Peers: n.peers},
 	})
 	n.quorum = cluster.NewQuorum(cluster.QuorumOptions{
 		Members: n.members, Machine: n.machine, Raft: n.raft, Peers: n.peers,
-		Proposer: n.propose, Transport: n.trans, Now: n.now,
+		Proposer: n.proposer, Transport: n.transport, Now: n.now,
 	})
 	n.advertiser = cluster.NewAdvertiser(cluster.AdvertiserOptions{
-		Config: n.cfg, Name: n.set.Name, Members: n.members, Machine: n.machine,
-		Raft: n.raft, Proposer: n.propose, Log: n.log,
+		Config: n.cfg, Name: n.settings.Name, Members: n.members, Machine: n.machine,
+		Raft: n.raft, Proposer: n.proposer, Log: n.log,
 	})
 	n.admission = cluster.NewAdmission(cluster.AdmissionOptions{
 		Cluster: n.cfg.Cluster, Identity: n.ident, Members: n.members, Quorum: n.quorum, Machine: n.machine,
-		Peers: n.peers, Proposer: n.propose, Log: n.log, Now: n.now, Address: n.advertiser.Address, Fail: n.failed.send,
+		Peers: n.peers, Proposer: n.proposer, Log: n.log, Now: n.now, Address: n.advertiser.Address, Fail: n.failed.send,
 	})
 	return nil
 }
 
 // wireFolders creates the folder manager and its engines.
-func (n *Node) wireFolders() error {
+func (n *node) wireFolders() error {
 	n.share = fetch.NewShare()
 	n.changes = status.NewNotifier()
 	n.folders = folders.NewManager(folders.Options{
 		Self: n.self, Home: n.home, Machine: n.machine, MetaStore: n.stores.Meta, Local: n.local,
-		Chunks: n.chunks, Share: n.share, Peers: n.peers, Proposer: n.propose, Log: n.log,
-		ScanInterval: n.set.ScanInterval, Changed: n.changes.Notify,
+		Chunks: n.chunks, Share: n.share, Peers: n.peers, Proposer: n.proposer, Log: n.log,
+		ScanInterval: n.settings.ScanInterval, Changed: n.changes.Notify,
 	})
 	n.locations.Manager = n.folders
 	return n.folders.Load()
 }
 
 // wireStorage creates the components that read, verify and free stored history.
-func (n *Node) wireStorage() (err error) {
+func (n *node) wireStorage() (err error) {
 	puller := history.NewPuller(n.members, n.quorum, n.peers)
 	n.leases = history.NewLeases(n.machine, n.chunks, n.raft)
 	n.thin = thin.New(thin.Options{
 		Home: n.home, Machine: n.machine, Local: n.local, Chunks: n.chunks, Members: n.members,
-		Quorum: n.quorum, Peers: n.peers, Proposer: n.propose, Folders: n.folders, Log: n.log,
+		Quorum: n.quorum, Peers: n.peers, Proposer: n.proposer, Folders: n.folders, Log: n.log,
 	})
 	n.drainer = thin.NewDrainer(thin.DrainerOptions{
 		Machine: n.machine, Local: n.local, Members: n.members, Peers: n.peers, Folders: n.folders,
@@ -183,17 +183,17 @@ func (n *Node) wireStorage() (err error) {
 	return nil
 }
 
-func (n *Node) scrubOptions() scrub.Options {
+func (n *node) scrubOptions() scrub.Options {
 	return scrub.Options{
 		Home: n.home, Machine: n.machine, MetaStore: n.stores.Meta, Local: n.local, Chunks: n.chunks,
 		Members: n.members, Quorum: n.quorum, Peers: n.peers, Folders: n.folders, Repairer: n.repairer,
-		IntervalDays: n.set.ScrubDays, Rate: n.set.ScrubRate, Fail: n.failed.send, Changed: n.changes.Notify, Log: n.log,
+		IntervalDays: n.settings.ScrubDays, Rate: n.settings.ScrubRate, Fail: n.failed.send, Changed: n.changes.Notify, Log: n.log,
 	}
 }
 
 // pruneFailpoints runs between the batches of a prune. It lets crash tests flush a half-applied
 // prune to disk before they kill the daemon.
-func (n *Node) pruneFailpoints() error {
+func (n *node) pruneFailpoints() error {
 	if failpoint.Hit("prune/flush") != nil {
 		if err := n.stores.Meta.Flush(); err != nil {
 			return err
@@ -203,9 +203,9 @@ func (n *Node) pruneFailpoints() error {
 }
 
 // wireStatus creates the components that report on the node.
-func (n *Node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) {
+func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) {
 	process := status.Process{
-		Started: n.started, Listen: n.trans.ListenAddr().String(), Address: n.advertiser.Address, PreviousExit: previousExit,
+		Started: n.started, Listen: n.transport.ListenAddr().String(), Address: n.advertiser.Address, PreviousExit: previousExit,
 	}
 	notices := &status.Notices{
 		Home: n.home, Local: n.local, Machine: n.machine, Raft: n.raft, Folders: n.folders,
@@ -226,7 +226,7 @@ func (n *Node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 }
 
 // wireBackend routes requests from peers to the components.
-func (n *Node) wireBackend() {
+func (n *node) wireBackend() {
 	*n.backend = replication.Backend{
 		Self: n.self, Machine: n.machine, Raft: n.raft, Chunks: n.chunks, Share: n.share,
 		Folders: n.folders, Advertiser: n.advertiser, Detector: n.detector,
@@ -235,14 +235,14 @@ func (n *Node) wireBackend() {
 }
 
 // api routes control requests to the components.
-func (n *Node) api() control.Service {
+func (n *node) api() control.Service {
 	folderService := folders.NewService(n.folders, folders.ServiceOptions{
 		NodeName: n.cfg.Name, Members: n.members, Quorum: n.quorum, Raft: n.raft,
 		CheckThin: n.thin.CheckSupported, WaitPacked: n.drainer.WaitPacked, WaitError: n.waiter.WaitError,
 	})
 	memberAdmin := admin.New(admin.Options{
 		Members: n.members, Quorum: n.quorum, Machine: n.machine, Raft: n.raft, Peers: n.peers,
-		Proposer: n.propose, Folders: n.folders, Fail: n.failed.send,
+		Proposer: n.proposer, Folders: n.folders, Fail: n.failed.send,
 		AnyThin: n.thin.UsedInCluster, FetchOldVersions: n.thin.OldVersions, Drain: n.drainer.Inherit,
 	})
 	return &api.Service{

@@ -2,7 +2,6 @@ package node
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"io"
 	"os"
@@ -17,31 +16,12 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
-// sharedByTwo has two of a cluster's voters keep the folder docs, and returns its root on the first.
-func sharedByTwo(t *testing.T, ctx context.Context) (a, b *Node, root string) {
-	t.Helper()
-	nodes := voterCluster(t)
-	a, b = nodes[0], nodes[1]
-	var roots []string
-	for _, s := range []*Node{a, b} {
-		root, err := filepath.EvalSymlinks(t.TempDir())
-		if err == nil {
-			_, err = s.api().FolderAdd(ctx, control.FolderAddRequest{Path: control.RawPath(root), Name: "docs"})
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		roots = append(roots, root)
-	}
-	return a, b, roots[0]
-}
-
-// TestRemoveOfWhoCommitsMeanwhile: what it commits while its newest versions are being stored is stored too. One that never
-// ceases is not removed.
-func TestRemoveOfWhoCommitsMeanwhile(t *testing.T) {
-	ctx := minute(t)
+// Commits made during the drain are drained too. A node that keeps committing is not removed.
+func TestRemoveMemberCommittingDuringDrain(t *testing.T) {
+	ctx := testContext(t)
 	a, b, root := sharedByTwo(t, ctx)
 	var files atomic.Int64
 	write := func() error {
@@ -55,14 +35,14 @@ func TestRemoveOfWhoCommitsMeanwhile(t *testing.T) {
 	}
 	defer failpoint.Set("takeover/file", nil)
 	failpoint.Set("takeover/file", write)
-	if _, err := b.api().NodeRemove(ctx, control.NodeRemoveRequest{Name: "n0"}); err == nil || !strings.Contains(err.Error(), "goes on committing") {
-		t.Fatalf("of one that never ceases: %v", err)
+	if _, err := b.api().NodeRemove(ctx, control.NodeRemoveRequest{Name: "n0"}); err == nil || !strings.Contains(err.Error(), "still committing") {
+		t.Fatalf("removing a node that keeps committing: %v", err)
 	}
 	failpoint.Set("takeover/file", nil)
 	defer failpoint.Set("node/removing", nil)
 	failpoint.Set("node/removing", write)
-	if _, err := b.api().NodeRemove(ctx, control.NodeRemoveRequest{Name: "n0"}); err == nil || !strings.Contains(err.Error(), "goes on committing") {
-		t.Fatalf("of one that commits in the last moment: %v", err)
+	if _, err := b.api().NodeRemove(ctx, control.NodeRemoveRequest{Name: "n0"}); err == nil || !strings.Contains(err.Error(), "still committing") {
+		t.Fatalf("removing a node that commits at the last moment: %v", err)
 	}
 	failpoint.Set("node/removing", nil)
 	failpoint.Set("takeover/file", sync.OnceValue(write))
@@ -72,15 +52,15 @@ func TestRemoveOfWhoCommitsMeanwhile(t *testing.T) {
 	for i := range files.Load() {
 		text := []byte(strconv.FormatInt(i+1, 10))
 		if n, err := b.chunks.Unpacked(ctx, chunks.File{Size: int64(len(text)), Content: id.Sum(text)}); err != nil || n != 0 {
-			t.Errorf("%s is in its file alone: %v", text, err)
+			t.Errorf("%s was not packed: %v", text, err)
 		}
 	}
 }
 
-// TestRemoveOfWhoWritesOn: a machine that is to be removed replaces versions while its vote moves. They
-// are in history on those who stay.
-func TestRemoveOfWhoWritesOn(t *testing.T) {
-	ctx := minute(t)
+// Versions that a node overwrites during its demotion are preserved on the remaining members.
+func TestRemoveMemberPreservesOldVersions(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	ctx := testContext(t)
 	a, b, root := sharedByTwo(t, ctx)
 	must := func(err error) {
 		t.Helper()
@@ -110,7 +90,7 @@ func TestRemoveOfWhoWritesOn(t *testing.T) {
 		pause(false)
 		_, err := b.waiter.Wait(ctx, control.WaitRequest{})
 		if b.chunks.Has([]id.Digest{chunks.Sum(chunks.Chunk, []byte("2"))})[0] {
-			t.Error("it was received while it was not the newest: the test shows nothing")
+			t.Error("invalid test setup: the intermediate version was already pulled")
 		}
 		return err
 	})

@@ -1,92 +1,19 @@
 package node
 
 import (
-	"context"
 	"fmt"
-	"path/filepath"
 	"sync"
 	"testing"
-	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// voterCluster runs three nodes in this process, all voters, with everything that a
-// daemon has: logs and stores on disk, TLS on loopback. The first one leads.
-func voterCluster(b testing.TB) []*Node {
-	b.Helper()
-	ctx, cancel := context.WithCancel(context.Background())
-	dir := b.TempDir()
-	var nodes []*Node
-	var ended []chan error
-	b.Cleanup(func() {
-		cancel()
-		for _, e := range ended {
-			if err := <-e; err != nil {
-				b.Error(err)
-			}
-		}
-	})
-	for i := range 3 {
-		h := filepath.Join(dir, fmt.Sprint(i))
-		var err error
-		if i == 0 {
-			err = Init(InitOptions{Home: h, Name: "n0", Listen: "127.0.0.1:0"})
-		} else {
-			var inv control.Invite
-			if inv, err = nodes[0].api().Invite(ctx, control.InviteRequest{Role: "voter"}); err == nil {
-				err = Join(ctx, JoinOptions{Home: h, Token: inv.Token, Name: fmt.Sprint("n", i), Listen: "127.0.0.1:0"})
-			}
-		}
-		if err != nil {
-			b.Fatal(err)
-		}
-		made, ready, end := make(chan *Node, 1), make(chan string, 1), make(chan error, 1)
-		o := RunOptions{Home: h, made: func(n *Node) { made <- n }, Ready: func(a string) { ready <- a }}
-		go func() { end <- Run(ctx, o) }()
-		select {
-		case <-ready:
-		case err := <-end:
-			b.Fatal(err)
-		}
-		ended, nodes = append(ended, end), append(nodes, <-made)
-	}
-	benchUntil(b, "three voters", func() bool { return voters(nodes[0]) == 3 })
-	return nodes
-}
-
-// benchUntil polls for what no channel tells.
-func benchUntil(b testing.TB, what string, ok func() bool) {
-	b.Helper()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for end := time.After(time.Minute); !ok(); {
-		select {
-		case <-tick.C:
-		case <-end:
-			b.Fatalf("timed out: %s", what)
-		}
-	}
-}
-
-func voters(n *Node) (v int) {
-	for _, s := range n.raft.Status().Servers {
-		if s.Voter {
-			v++
-		}
-	}
-	return v
-}
-
-// BenchmarkProposeApply: commits of new files, without any files, as the folder engine
-// makes them: a durable batch of the command and the rows of its paths, proposed in
-// the folder's lane, until all three voters have applied it. ahead is how many commits
-// of a lane are queued before the first is answered; lanes, how many folders are
-// written at once.
+// BenchmarkProposeApply measures metadata commits, from durable queuing until three voters have
+// applied them. puts is the number of paths per commit, ahead the number of commits in flight
+// per folder, and lanes the number of folders.
 func BenchmarkProposeApply(b *testing.B) {
 	nodes := voterCluster(b)
 	for _, c := range []struct{ puts, ahead, lanes, author int }{
@@ -104,7 +31,7 @@ func BenchmarkProposeApply(b *testing.B) {
 	}
 }
 
-func benchPropose(b *testing.B, nodes []*Node, author *Node, puts, ahead, lanes int) {
+func benchPropose(b *testing.B, nodes []*node, author *node, puts, ahead, lanes int) {
 	b.ReportAllocs()
 	type writer struct {
 		folder id.Folder
@@ -113,7 +40,7 @@ func benchPropose(b *testing.B, nodes []*Node, author *Node, puts, ahead, lanes 
 	ws := make([]writer, min(lanes, b.N))
 	for i := range ws {
 		ws[i] = writer{id.NewFolder(), b.N/len(ws) + min(1, max(0, b.N%len(ws)-i))}
-		out, err := author.propose.Do(b.Context(), meta.FolderCmd{Op: meta.FolderCreate, ID: ws[i].folder, Name: "b" + ws[i].folder.String()})
+		out, err := author.proposer.Do(b.Context(), meta.FolderCmd{Op: meta.FolderCreate, ID: ws[i].folder, Name: "b" + ws[i].folder.String()})
 		if err != nil || out.Kind != meta.Accepted {
 			b.Fatal(out, err)
 		}
@@ -141,7 +68,7 @@ func benchPropose(b *testing.B, nodes []*Node, author *Node, puts, ahead, lanes 
 }
 
 // benchCheck checks that a node has all commits.
-func benchCheck(b *testing.B, n *Node, f id.Folder, commits int) {
+func benchCheck(b *testing.B, n *node, f id.Folder, commits int) {
 	b.Helper()
 	v := n.machine.View()
 	defer v.Close()
@@ -150,10 +77,10 @@ func benchCheck(b *testing.B, n *Node, f id.Folder, commits int) {
 	}
 }
 
-// benchLane queues commits, at most so many ahead of what the author has applied, and
-// takes those that it has out of its queue with its next one, as the engine does.
-func benchLane(b *testing.B, author *Node, f id.Folder, commits, puts, ahead int) error {
-	lane, err := author.propose.Lane(f)
+// benchLane queues commits with at most ahead in flight. Like the folder engine, it dequeues
+// applied commits in the next batch.
+func benchLane(b *testing.B, author *node, f id.Folder, commits, puts, ahead int) error {
+	lane, err := author.proposer.Lane(f)
 	if err != nil {
 		return err
 	}

@@ -18,41 +18,40 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// returning is a node with a folder that has a history, and a directory with what a
-// machine that was away brings back.
-type returning struct {
-	t    *testing.T
-	ctx  context.Context
-	c    *control.Client
-	home string
-	base string
-	was  string // where the folder is kept first
-	back string // what comes back
+// joinFixture builds a folder's history in one directory, and then joins the folder from a
+// second directory with different content.
+type joinFixture struct {
+	t        *testing.T
+	ctx      context.Context
+	c        *control.Client
+	home     string
+	base     string
+	original string // the folder's first root
+	joining  string // the directory that joins
 }
 
-func newReturning(t *testing.T, patience time.Duration) *returning {
+func newJoinFixture(t *testing.T) *joinFixture {
 	t.Helper()
 	base, h := newHome(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	t.Cleanup(cancel)
+	ctx := testContext(t)
 	t.Cleanup(startNode(t, ctx, h))
-	r := &returning{t: t, ctx: ctx, c: control.NewClient(h), home: h, base: base, was: mkdir(t, base, "was"), back: mkdir(t, base, "back")}
-	r.ok(r.add(r.was, "", false))
+	r := &joinFixture{t: t, ctx: ctx, c: control.NewClient(h), home: h, base: base, original: mkdir(t, base, "was"), joining: mkdir(t, base, "back")}
+	r.ok(r.add(r.original, "", false))
 	return r
 }
 
-func (r *returning) ok(_ control.FolderAddResult, err error) {
+func (r *joinFixture) ok(_ control.FolderAddResult, err error) {
 	r.t.Helper()
 	if err != nil {
 		r.t.Fatal(err)
 	}
 }
 
-func (r *returning) add(dir, prefer string, dryRun bool) (control.FolderAddResult, error) {
+func (r *joinFixture) add(dir, prefer string, dryRun bool) (control.FolderAddResult, error) {
 	return r.c.FolderAdd(r.ctx, control.FolderAddRequest{Path: control.RawPath(dir), Name: "docs", Prefer: prefer, DryRun: dryRun})
 }
 
-func (r *returning) write(dir, p, text string) {
+func (r *joinFixture) write(dir, p, text string) {
 	r.t.Helper()
 	full := filepath.Join(dir, p)
 	if err := os.MkdirAll(filepath.Dir(full), 0o755); err != nil {
@@ -63,31 +62,31 @@ func (r *returning) write(dir, p, text string) {
 	}
 }
 
-func (r *returning) remove(dir, p string) {
+func (r *joinFixture) remove(dir, p string) {
 	r.t.Helper()
 	if err := os.RemoveAll(filepath.Join(dir, p)); err != nil {
 		r.t.Fatal(err)
 	}
 }
 
-// committed waits until all is in history and on the disk.
-func (r *returning) committed() {
+// waitSynced waits until the folder is in sync.
+func (r *joinFixture) waitSynced() {
 	r.t.Helper()
 	if _, err := r.c.Wait(r.ctx, control.WaitRequest{Folder: "docs", Timeout: time.Minute}); err != nil {
 		r.t.Fatal(err)
 	}
 }
 
-// away ends the folder here: the node goes on with its history.
-func (r *returning) away() {
+// removeFolder stops syncing the folder. Its history remains.
+func (r *joinFixture) removeFolder() {
 	r.t.Helper()
-	r.committed()
+	r.waitSynced()
 	if _, err := r.c.FolderRemove(r.ctx, control.FolderRemoveRequest{Name: "docs"}); err != nil {
 		r.t.Fatal(err)
 	}
 }
 
-func (r *returning) folder() control.FolderStatus {
+func (r *joinFixture) folder() control.FolderStatus {
 	r.t.Helper()
 	st, err := r.c.Status(r.ctx, control.StatusRequest{})
 	if err != nil {
@@ -99,7 +98,7 @@ func (r *returning) folder() control.FolderStatus {
 	return st.Folders[0]
 }
 
-func (r *returning) head() uint64 {
+func (r *joinFixture) head() uint64 {
 	r.t.Helper()
 	all, err := r.c.Folders(r.ctx)
 	if err != nil {
@@ -108,13 +107,13 @@ func (r *returning) head() uint64 {
 	return all[0].HeadRevision
 }
 
-// has checks the files of the directory that came back.
-func (r *returning) has(want map[string]string) {
+// checkJoined checks the content of the joined directory.
+func (r *joinFixture) checkJoined(want map[string]string) {
 	r.t.Helper()
-	r.is(r.back, want)
+	r.checkTree(r.joining, want)
 }
 
-func (r *returning) is(dir string, want map[string]string) {
+func (r *joinFixture) checkTree(dir string, want map[string]string) {
 	r.t.Helper()
 	got := make(map[string]string)
 	err := filepath.WalkDir(dir, func(p string, d os.DirEntry, err error) error {
@@ -146,17 +145,17 @@ func (r *returning) is(dir string, want map[string]string) {
 	}
 	for p, text := range want {
 		if have, ok := got[p]; !ok || have != text {
-			r.t.Errorf("%s: %q (there: %v), want %q", p, have, ok, text)
+			r.t.Errorf("%s: %q (exists: %v), want %q", p, have, ok, text)
 		}
 	}
 	for p := range got {
 		if _, ok := want[p]; !ok {
-			r.t.Errorf("%s is there: %q", p, got[p])
+			r.t.Errorf("unexpected path %s: %q", p, got[p])
 		}
 	}
 }
 
-func (r *returning) cat(p string, rev uint64) string {
+func (r *joinFixture) cat(p string, rev uint64) string {
 	r.t.Helper()
 	var out strings.Builder
 	target := control.Target{Folder: "docs", Rel: control.RawPath(p)}
@@ -173,91 +172,91 @@ func counts(p *control.FolderPlan) string {
 		p.Equal.Count, p.Older.Count, p.DeletedThere.Count, p.OnlyThere.Count, p.OnlyHere.Count, p.Different.Count, p.Unread.Count)
 }
 
-// story is a small history with each way in which a path can stand to it; it fills
-// the directory that comes back.
-func (r *returning) story() {
+// populate creates a history and a joining directory that cover every category of the join
+// plan.
+func (r *joinFixture) populate() {
 	for p, text := range map[string]string{
 		"equal": "same", "older": "1", "much older": "1", "gone": "bytes", "gone dir/sub/x": "bytes", "gone dir/new below": "-",
 		"moved": "moving", "edited here": "1", "edited and deleted": "1", "becomes a dir": "file", "was a dir/in it": "i", "back and forth": "A",
 	} {
-		r.write(r.was, p, text)
+		r.write(r.original, p, text)
 	}
-	if err := os.Symlink("one", filepath.Join(r.was, "link")); err != nil {
+	if err := os.Symlink("one", filepath.Join(r.original, "link")); err != nil {
 		r.t.Fatal(err)
 	}
-	r.remove(r.was, "gone dir/new below")
-	r.committed()
+	r.remove(r.original, "gone dir/new below")
+	r.waitSynced()
 	for _, p := range []string{"equal", "older", "much older", "gone", "gone dir/sub/x", "moved", "becomes a dir", "was a dir/in it", "back and forth"} {
-		b, err := os.ReadFile(filepath.Join(r.was, p))
+		b, err := os.ReadFile(filepath.Join(r.original, p))
 		if err != nil {
 			r.t.Fatal(err)
 		}
-		r.write(r.back, p, string(b))
+		r.write(r.joining, p, string(b))
 	}
-	if err := os.Symlink("one", filepath.Join(r.back, "link")); err != nil {
+	if err := os.Symlink("one", filepath.Join(r.joining, "link")); err != nil {
 		r.t.Fatal(err)
 	}
-	r.write(r.back, "edited here", "mine")
-	r.write(r.back, "edited and deleted", "mine")
-	r.write(r.back, "only here", "new")
+	r.write(r.joining, "edited here", "mine")
+	r.write(r.joining, "edited and deleted", "mine")
+	r.write(r.joining, "only here", "new")
 
-	r.write(r.was, "older", "2")
-	r.write(r.was, "edited here", "theirs")
-	r.write(r.was, "back and forth", "B")
-	r.write(r.was, "much older", "2")
-	r.remove(r.was, "edited and deleted")
-	r.remove(r.was, "gone")
-	r.remove(r.was, "gone dir")
-	r.remove(r.was, "becomes a dir")
-	r.remove(r.was, "was a dir")
-	r.remove(r.was, "link")
-	r.write(r.was, "link", "a file now")
-	if err := os.Rename(filepath.Join(r.was, "moved"), filepath.Join(r.was, "moved to")); err != nil {
+	r.write(r.original, "older", "2")
+	r.write(r.original, "edited here", "theirs")
+	r.write(r.original, "back and forth", "B")
+	r.write(r.original, "much older", "2")
+	r.remove(r.original, "edited and deleted")
+	r.remove(r.original, "gone")
+	r.remove(r.original, "gone dir")
+	r.remove(r.original, "becomes a dir")
+	r.remove(r.original, "was a dir")
+	r.remove(r.original, "link")
+	r.write(r.original, "link", "a file now")
+	if err := os.Rename(filepath.Join(r.original, "moved"), filepath.Join(r.original, "moved to")); err != nil {
 		r.t.Fatal(err)
 	}
-	r.committed()
-	r.write(r.was, "becomes a dir/in it", "i")
-	r.write(r.was, "was a dir", "file")
-	r.write(r.was, "much older", "3")
-	r.write(r.was, "back and forth", "A")
-	r.write(r.was, "only there", "t")
-	r.committed()
-	r.write(r.was, "back and forth", "C")
-	r.away()
+	r.waitSynced()
+	r.write(r.original, "becomes a dir/in it", "i")
+	r.write(r.original, "was a dir", "file")
+	r.write(r.original, "much older", "3")
+	r.write(r.original, "back and forth", "A")
+	r.write(r.original, "only there", "t")
+	r.waitSynced()
+	r.write(r.original, "back and forth", "C")
+	r.removeFolder()
 }
 
-// TestB19ReturningMachine: of what a directory brings, only what history does not hold
-// makes a conflict. What was deleted meanwhile does not come back.
-func TestB19ReturningMachine(t *testing.T) {
-	r := newReturning(t, time.Minute)
-	r.story()
+// Only content that is not in history causes a conflict, and deleted files stay deleted.
+func TestJoinFolderWithOldCopy(t *testing.T) {
+	t.Parallel()
+	r := newJoinFixture(t)
+	r.populate()
 	before := r.head()
-	dry, err := r.add(r.back, "", true)
+	dry, err := r.add(r.joining, "", true)
 	r.ok(dry, err)
 	const want = "equal 1 older 5 deleted 4 there 3 here 2 different 1 unread 0"
 	if got := counts(dry.Plan); got != want || !dry.DryRun || !dry.Joined {
 		t.Errorf("dry run: %s, want %s; %+v", got, want, dry)
 	}
-	if _, err := os.Lstat(filepath.Join(r.back, id.ReservedName)); err == nil {
+	if _, err := os.Lstat(filepath.Join(r.joining, id.ReservedName)); err == nil {
 		t.Error("a dry run marked the directory")
 	}
 	if st, err := r.c.Status(r.ctx, control.StatusRequest{}); err != nil || len(st.Folders) != 0 {
 		t.Errorf("a dry run added the folder: %+v, %v", st.Folders, err)
 	}
-	res, err := r.add(r.back, "", false)
+	res, err := r.add(r.joining, "", false)
 	r.ok(res, err)
 	if got := counts(res.Plan); got != want {
 		t.Errorf("plan: %s, want %s", got, want)
 	}
-	r.committed()
+	r.waitSynced()
 	copyName := ""
 	for rev := before + 1; rev <= r.head(); rev++ { // a busy machine may make two commits
 		p := fmt.Sprintf("edited here (conflict a r%d)", rev)
-		if _, err := os.Lstat(filepath.Join(r.back, p)); err == nil {
+		if _, err := os.Lstat(filepath.Join(r.joining, p)); err == nil {
 			copyName = p
 		}
 	}
-	r.has(map[string]string{
+	r.checkJoined(map[string]string{
 		"equal": "same", "older": "2", "much older": "3", "moved to": "moving", "only here": "new", "only there": "t",
 		"edited here": "theirs", copyName: "mine", "edited and deleted": "mine", "link": "a file now",
 		"becomes a dir/": "", "becomes a dir/in it": "i", "was a dir": "file", "back and forth": "C",
@@ -273,17 +272,18 @@ func TestB19ReturningMachine(t *testing.T) {
 		return nil
 	})
 	if err != nil || changes != 3 {
-		t.Errorf("%d changes were committed (%v), want 3: what is known needs no commit", changes, err)
+		t.Errorf("committed %d changes (%v), want 3", changes, err)
 	}
 }
 
-// TestPreferCluster: the folder's bytes win, mine are in history and on no disk.
+// The cluster's versions win, and the local ones are saved in history only.
 func TestPreferCluster(t *testing.T) {
-	r := newReturning(t, time.Minute)
-	r.story()
-	r.remove(r.back, "only there")
-	r.write(r.back, "only there/a file where the folder has one/x", "clash")
-	res, err := r.add(r.back, "cluster", false)
+	t.Parallel()
+	r := newJoinFixture(t)
+	r.populate()
+	r.remove(r.joining, "only there")
+	r.write(r.joining, "only there/a file where the folder has one/x", "clash")
+	res, err := r.add(r.joining, "cluster", false)
 	r.ok(res, err)
 	if res.Kept == nil || res.Kept.Files != 2 {
 		t.Fatalf("kept %+v", res.Kept)
@@ -293,8 +293,8 @@ func TestPreferCluster(t *testing.T) {
 			t.Errorf("history has %q of %s, want %q", got, p, text)
 		}
 	}
-	r.committed()
-	r.has(map[string]string{
+	r.waitSynced()
+	r.checkJoined(map[string]string{
 		"equal": "same", "older": "2", "much older": "3", "moved to": "moving", "only here": "new", "only there": "t",
 		"edited here": "theirs", "edited and deleted": "mine", "link": "a file now",
 		"becomes a dir/": "", "becomes a dir/in it": "i", "was a dir": "file", "back and forth": "C",
@@ -304,14 +304,15 @@ func TestPreferCluster(t *testing.T) {
 	}
 }
 
-// TestPreferMine: mine become the newest versions, theirs are their bases.
+// The local versions win, and the cluster's remain in history.
 func TestPreferMine(t *testing.T) {
-	r := newReturning(t, time.Minute)
-	r.story()
+	t.Parallel()
+	r := newJoinFixture(t)
+	r.populate()
 	before := r.head()
-	r.ok(r.add(r.back, "mine", false))
-	r.committed()
-	r.has(map[string]string{
+	r.ok(r.add(r.joining, "mine", false))
+	r.waitSynced()
+	r.checkJoined(map[string]string{
 		"equal": "same", "older": "2", "much older": "3", "moved to": "moving", "only here": "new", "only there": "t",
 		"edited here": "mine", "edited and deleted": "mine", "link": "a file now",
 		"becomes a dir/": "", "becomes a dir/in it": "i", "was a dir": "file", "back and forth": "C",
@@ -324,58 +325,59 @@ func TestPreferMine(t *testing.T) {
 	}
 }
 
-// TestPlanStops: where much differs nothing is done, and nothing is left behind.
-func TestPlanStops(t *testing.T) {
-	r := newReturning(t, time.Minute)
+// A join with too many differences fails and leaves nothing behind.
+func TestJoinFolderRequiresPreference(t *testing.T) {
+	t.Parallel()
+	r := newJoinFixture(t)
 	for i := range folders.PlanLimit + 1 {
-		r.write(r.was, fmt.Sprintf("d/%03d", i), "theirs")
-		r.write(r.back, fmt.Sprintf("d/%03d", i), "other!")
+		r.write(r.original, fmt.Sprintf("d/%03d", i), "theirs")
+		r.write(r.joining, fmt.Sprintf("d/%03d", i), "other!")
 	}
-	r.write(r.was, "stale", "1")
-	r.committed()
-	r.write(r.back, "stale", "1")
-	r.write(r.was, "stale", "2")
-	r.away()
+	r.write(r.original, "stale", "1")
+	r.waitSynced()
+	r.write(r.joining, "stale", "1")
+	r.write(r.original, "stale", "2")
+	r.removeFolder()
 	before := r.head()
-	_, err := r.add(r.back, "", false)
+	_, err := r.add(r.joining, "", false)
 	if control.CodeOf(err) != control.CodeFailed || !strings.Contains(err.Error(), "101 paths") || !strings.Contains(err.Error(), "1 older") || !strings.Contains(err.Error(), "--prefer") {
 		t.Fatalf("error: %v", err)
 	}
-	if _, err := os.Lstat(folder.MarkerPath(r.back)); err == nil {
+	if _, err := os.Lstat(folder.MarkerPath(r.joining)); err == nil {
 		t.Error("a marker was left behind")
 	}
-	if _, err := os.Lstat(filepath.Join(r.back, id.ReservedName)); err == nil {
+	if _, err := os.Lstat(filepath.Join(r.joining, id.ReservedName)); err == nil {
 		t.Error("a directory was left behind")
 	}
 	if got := r.head(); got != before {
 		t.Errorf("revision %d, was %d", got, before)
 	}
-	dry, err := r.add(r.back, "", true)
+	dry, err := r.add(r.joining, "", true)
 	r.ok(dry, err)
 	if !dry.Plan.Stops || len(dry.Plan.Different.First) != folder.FirstPaths {
 		t.Errorf("dry run: %+v", dry.Plan)
 	}
-	r.ok(r.add(r.back, "both", false))
-	r.committed()
+	r.ok(r.add(r.joining, "both", false))
+	r.waitSynced()
 	if f := r.folder(); f.ConflictsOpen != folders.PlanLimit+1 || f.Files != 2*(folders.PlanLimit+1)+1 {
 		t.Errorf("%d conflicts, %d files", f.ConflictsOpen, f.Files)
 	}
 }
 
-// TestJoinOneFolderTwice: of two adds of one folder at once, at two directories, one is
-// carried out; nothing that the other found counts.
+// Of two concurrent joins of one folder, one succeeds and is unaffected by the other's scan.
 func TestJoinOneFolderTwice(t *testing.T) {
-	r := newReturning(t, time.Minute)
+	t.Parallel()
+	r := newJoinFixture(t)
 	for i := range 50 {
-		r.write(r.was, fmt.Sprint("f", i), "1")
+		r.write(r.original, fmt.Sprint("f", i), "1")
 	}
-	r.committed()
-	dirs := []string{r.back, mkdir(t, r.base, "second")}
+	r.waitSynced()
+	dirs := []string{r.joining, mkdir(t, r.base, "second")}
 	for i := range 50 {
 		r.write(dirs[0], fmt.Sprint("f", i), "1")
-		r.write(r.was, fmt.Sprint("f", i), "2")
+		r.write(r.original, fmt.Sprint("f", i), "2")
 	}
-	r.away()
+	r.removeFolder()
 	errs := make([]error, 2)
 	var wg sync.WaitGroup
 	for i, dir := range dirs {
@@ -386,12 +388,12 @@ func TestJoinOneFolderTwice(t *testing.T) {
 	if won < 0 || control.CodeOf(errs[1-won]) != control.CodeFailed {
 		t.Fatalf("errors: %v", errs)
 	}
-	r.committed()
+	r.waitSynced()
 	want := make(map[string]string)
 	for i := range 50 {
 		want[fmt.Sprint("f", i)] = "2"
 	}
-	r.is(dirs[won], want)
+	r.checkTree(dirs[won], want)
 	if f := r.folder(); f.ConflictsOpen != 0 || f.Path != dirs[won] {
 		t.Errorf("%+v", f)
 	}

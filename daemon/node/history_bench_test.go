@@ -14,41 +14,39 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// Bounds of TestMeasureHistory.
+// Limits for TestMeasureHistory.
 const (
 	maxHistoryStart = 3 * time.Second
 	maxHistoryRSS   = 300 << 20
-	// maxGrowth is how much longer a query may take where there is ten times as much that it does not show.
+	// maxGrowth is the allowed slowdown of a query on a history ten times as large.
 	maxGrowth = 2.0
 )
 
 // historyVersions is how many versions each path has.
 const historyVersions = 10
 
-// longStill is a directory that no revision but the first has changed.
-const longStill = "still"
+// staticDir is a directory that only the first revision changes.
+const staticDir = "still"
 
-// long is a node with a long history, made without files: each revision changes the 1,000
-// files of ten directories.
-type long struct {
+// historyNode is a node with a large synthetic history. Each revision changes 1,000 files in
+// ten directories.
+type historyNode struct {
 	*harness.Node
 	dirs int
 	head uint64
-	mid  control.LogCommit // of revision head/2
-	last control.LogCommit // of the fifth newest
+	mid  control.LogCommit // revision head/2
+	last control.LogCommit // the fifth newest revision
 }
 
-// TestMeasureHistory measures what people ask of history, through the daemon's socket: of a
-// folder of 100,000 paths with 10 versions each, and in turns of one ten times smaller.
-// The answers are of the same size, so the times should be, too; that of the whole folder is compared by path.
+// TestMeasureHistory checks that the time of a history query depends on the size of its result
+// rather than of the history. It compares folders of 10,000 and 100,000 paths.
 func TestMeasureHistory(t *testing.T) {
-	if os.Getenv("LOCKSTEP_LONG") == "" {
-		t.Skip("SKIPPED: set LOCKSTEP_LONG=1 to measure a history of a million versions")
-	}
+	testutil.SkipUnlessLong(t)
 	binary := os.Getenv("LOCKSTEP_BINARY")
 	if binary == "" {
 		binary = filepath.Join(t.TempDir(), "lockstep")
@@ -56,26 +54,26 @@ func TestMeasureHistory(t *testing.T) {
 			t.Fatalf("%v\n%s", err, out)
 		}
 	}
-	small, large := newLong(t, binary, 100), newLong(t, binary, 1000)
-	for _, x := range []*long{small, large} {
+	small, large := newHistoryNode(t, binary, 100), newHistoryNode(t, binary, 1000)
+	for _, x := range []*historyNode{small, large} {
 		x.subscribe(t)
-		x.start(t)
+		x.measureStartup(t)
 	}
-	// All are asked in each round: what else the machine does meanwhile then falls on all alike.
+	// Interleave the queries, so that background load affects them equally.
 	const rounds = 41
 	times := make(map[string]*[2][]time.Duration)
 	for round := range rounds {
 		for _, q := range historyQueries {
 			if q.items == 0 && round%8 != 0 {
-				continue // it takes a hundred times as long as the others
+				continue // this query is about 100 times slower
 			}
 			if times[q.name] == nil {
 				times[q.name] = new([2][]time.Duration)
 			}
-			for i, x := range []*long{small, large} {
-				began := time.Now()
-				n, err := q.ask(t.Context(), x)
-				times[q.name][i] = append(times[q.name][i], time.Since(began))
+			for i, x := range []*historyNode{small, large} {
+				start := time.Now()
+				n, err := q.run(t.Context(), x)
+				times[q.name][i] = append(times[q.name][i], time.Since(start))
 				if want := cmp.Or(q.items, x.dirs*101+1); err != nil || n != want {
 					t.Fatalf("%s: %d items, want %d: %v", q.name, n, want, err)
 				}
@@ -90,7 +88,7 @@ func TestMeasureHistory(t *testing.T) {
 		a, b := both[0][len(both[0])/2], both[1][len(both[1])/2]
 		t.Logf("%-40s %10s %10s", q.name, a.Round(time.Microsecond), b.Round(time.Microsecond))
 		if q.items == 0 {
-			a *= time.Duration(large.dirs / small.dirs) // it shows so much more
+			a *= time.Duration(large.dirs / small.dirs) // compare the time per path
 		}
 		if float64(b) > maxGrowth*float64(a) {
 			t.Errorf("%s takes %.1f times as long with ten times the history", q.name, float64(b)/float64(a))
@@ -98,18 +96,18 @@ func TestMeasureHistory(t *testing.T) {
 	}
 }
 
-// subscribe gives the node the folder's files: the newest versions, as its disk would hold them.
-func (x *long) subscribe(t *testing.T) {
+// subscribe writes the latest versions to disk and starts syncing the folder.
+func (x *historyNode) subscribe(t *testing.T) {
 	t.Helper()
-	if err := os.MkdirAll(filepath.Join(x.Tree, longStill), 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Join(x.Tree, staticDir), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	for d := range x.dirs {
-		if err := os.MkdirAll(filepath.Join(x.Tree, string(longDir(d))), 0o755); err != nil {
+		if err := os.MkdirAll(filepath.Join(x.Tree, string(historyDir(d))), 0o755); err != nil {
 			t.Fatal(err)
 		}
 		for k := range 100 {
-			p, e, text := longFile(d, k, historyVersions-1)
+			p, e, text := historyFile(d, k, historyVersions-1)
 			name := filepath.Join(x.Tree, string(p))
 			if err := errors.Join(os.WriteFile(name, text, 0o644), os.Chtimes(name, time.Time{}, time.Unix(0, e.MTime))); err != nil {
 				t.Fatal(err)
@@ -121,12 +119,12 @@ func (x *long) subscribe(t *testing.T) {
 	}
 	r, err := x.Client().Wait(t.Context(), control.WaitRequest{Folder: "docs", Timeout: 5 * time.Minute})
 	if err != nil || len(r.Folders) != 1 || r.Folders[0].Revision != x.head {
-		t.Fatalf("%+v, %v: want the history as it was, at revision %d", r, err, x.head)
+		t.Fatalf("%+v, %v: want the head unchanged at revision %d", r, err, x.head)
 	}
 }
 
-// start starts the daemon anew and checks what that takes.
-func (x *long) start(t *testing.T) {
+// measureStartup restarts the daemon and checks its startup time and memory use.
+func (x *historyNode) measureStartup(t *testing.T) {
 	var starts, cpu []time.Duration
 	var peak int64
 	for range 5 {
@@ -137,17 +135,17 @@ func (x *long) start(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		began := time.Now()
+		start := time.Now()
 		if err := x.Start(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		starts = append(starts, time.Since(began))
+		starts = append(starts, time.Since(start))
 		u, err := x.Usage()
 		if err != nil {
 			t.Fatal(err)
 		}
 		cpu = append(cpu, u.CPU-before.CPU)
-		// What it looks at after the start counts, too.
+		// Include the initial scan in the peak memory.
 		if _, err := x.Client().Wait(t.Context(), control.WaitRequest{Folder: "docs", Timeout: 5 * time.Minute}); err != nil {
 			t.Fatal(err)
 		}
@@ -168,49 +166,49 @@ func (x *long) start(t *testing.T) {
 var historyQueries = []struct {
 	name  string
 	items int // 0: all paths of the folder
-	ask   func(context.Context, *long) (int, error)
+	run   func(context.Context, *historyNode) (int, error)
 }{
-	{"log of a path", historyVersions, func(ctx context.Context, x *long) (int, error) {
+	{"log of a path", historyVersions, func(ctx context.Context, x *historyNode) (int, error) {
 		return x.log(ctx, control.LogRequest{Target: docs("d0042/f07")})
 	}},
-	{"log of the folder, 20 newest", 20, func(ctx context.Context, x *long) (int, error) {
+	{"log of the folder, 20 newest", 20, func(ctx context.Context, x *historyNode) (int, error) {
 		return x.log(ctx, control.LogRequest{Target: docs(""), Limit: 20})
 	}},
-	{"log of the folder since the 5th newest", 5, func(ctx context.Context, x *long) (int, error) {
+	{"log of the folder since the 5th newest", 5, func(ctx context.Context, x *historyNode) (int, error) {
 		return x.log(ctx, control.LogRequest{Target: docs(""), Since: x.last.Time})
 	}},
-	{"log of a directory, 20 newest", 20, func(ctx context.Context, x *long) (int, error) {
+	{"log of a directory, 20 newest", 20, func(ctx context.Context, x *historyNode) (int, error) {
 		return x.log(ctx, control.LogRequest{Target: docs("d0042"), Limit: 20})
 	}},
-	{"log of a directory of the first revision", 1, func(ctx context.Context, x *long) (int, error) {
-		return x.log(ctx, control.LogRequest{Target: docs(longStill)})
+	{"log of a directory of the first revision", 1, func(ctx context.Context, x *historyNode) (int, error) {
+		return x.log(ctx, control.LogRequest{Target: docs(staticDir)})
 	}},
-	{"a directory of 100 at a revision", 101, func(ctx context.Context, x *long) (int, error) {
+	{"a directory of 100 at a revision", 101, func(ctx context.Context, x *historyNode) (int, error) {
 		return x.tree(ctx, "d0042", number(x.head/2))
 	}},
-	{"the whole folder at a revision", 0, func(ctx context.Context, x *long) (int, error) {
+	{"the whole folder at a revision", 0, func(ctx context.Context, x *historyNode) (int, error) {
 		return x.tree(ctx, "", number(x.head/2))
 	}},
-	{"diff of two neighbours, 1,000 paths", 1000, func(ctx context.Context, x *long) (int, error) {
+	{"diff of two neighbours, 1,000 paths", 1000, func(ctx context.Context, x *historyNode) (int, error) {
 		return x.diff(ctx, "", x.head/2, x.head/2+1)
 	}},
-	{"diff of a directory of 100, first to last", 100, func(ctx context.Context, x *long) (int, error) {
-		return x.diff(ctx, "d0042", x.head/historyVersions+1, x.head) // from when each file had its first version
+	{"diff of a directory of 100, first to last", 100, func(ctx context.Context, x *historyNode) (int, error) {
+		return x.diff(ctx, "d0042", x.head/historyVersions+1, x.head) // the first revision with all files
 	}},
-	{"a file at a tag", 1, func(ctx context.Context, x *long) (int, error) {
+	{"a file at a tag", 1, func(ctx context.Context, x *historyNode) (int, error) {
 		return x.tree(ctx, "d0042/f07", control.Rev{Kind: control.RevTag, Text: "t5"})
 	}},
-	{"a file at a time", 1, func(ctx context.Context, x *long) (int, error) {
+	{"a file at a time", 1, func(ctx context.Context, x *historyNode) (int, error) {
 		return x.tree(ctx, "d0042/f07", control.Rev{Kind: control.RevTime, Time: x.mid.Time})
 	}},
 }
 
-func (x *long) log(ctx context.Context, r control.LogRequest) (n int, err error) {
+func (x *historyNode) log(ctx context.Context, r control.LogRequest) (n int, err error) {
 	_, err = x.Client().Log(ctx, r, func(control.LogEntry) error { n++; return nil })
 	return n, err
 }
 
-func (x *long) tree(ctx context.Context, path string, r control.Rev) (n int, err error) {
+func (x *historyNode) tree(ctx context.Context, path string, r control.Rev) (n int, err error) {
 	err = x.Client().Tree(ctx, control.TreeRequest{Target: docs(path), Rev: r}, func(it control.TreeItem) error {
 		if it.Info == nil {
 			n++
@@ -220,8 +218,8 @@ func (x *long) tree(ctx context.Context, path string, r control.Rev) (n int, err
 	return n, err
 }
 
-func (x *long) diff(ctx context.Context, path string, old, is uint64) (n int, err error) {
-	r := control.DiffRequest{Old: docs(path), New: docs(path), OldRev: number(old), NewRev: number(is)}
+func (x *historyNode) diff(ctx context.Context, path string, old, next uint64) (n int, err error) {
+	r := control.DiffRequest{Old: docs(path), New: docs(path), OldRev: number(old), NewRev: number(next)}
 	err = x.Client().Diff(ctx, r, func(it control.DiffItem) error {
 		if it.Change != nil {
 			n++
@@ -231,25 +229,25 @@ func (x *long) diff(ctx context.Context, path string, old, is uint64) (n int, er
 	return n, err
 }
 
-// newLong makes a node whose folder "docs" has so many directories of 100 files, and a tag
-// for each revision of the first round.
-func newLong(t *testing.T, binary string, dirs int) *long {
+// newHistoryNode creates a node whose folder "docs" has dirs directories of 100 files. Each
+// revision that creates files is tagged.
+func newHistoryNode(t *testing.T, binary string, dirs int) *historyNode {
 	t.Helper()
 	c, err := harness.New(harness.Options{Binary: binary, Dir: t.TempDir(), Direct: true, LogLevel: "warn"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.Close() })
-	x := &long{dirs: dirs}
+	x := &historyNode{dirs: dirs}
 	if x.Node, err = c.Add(t.Context(), "a"); err == nil {
 		err = x.Stop(t.Context())
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	began := time.Now()
+	start := time.Now()
 	x.write(t)
-	t.Logf("%d paths: %d revisions written in %s", dirs*100, x.head, time.Since(began).Round(time.Second))
+	t.Logf("%d paths: %d revisions written in %s", dirs*100, x.head, time.Since(start).Round(time.Second))
 	if err := x.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -268,25 +266,25 @@ func newLong(t *testing.T, binary string, dirs int) *long {
 }
 
 // write runs the node in this process and proposes the whole history.
-func (x *long) write(t *testing.T) {
+func (x *historyNode) write(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
-	made, ready, ended := make(chan *Node, 1), make(chan string, 1), make(chan error, 1)
+	created, ready, results := make(chan *node, 1), make(chan string, 1), make(chan error, 1)
 	go func() {
-		ended <- Run(ctx, RunOptions{Home: x.Home, made: func(n *Node) { made <- n }, Ready: func(a string) { ready <- a }})
+		results <- Run(ctx, RunOptions{Home: x.Home, beforeRun: func(n *node) { created <- n }, Ready: func(a string) { ready <- a }})
 	}()
 	defer func() {
 		cancel()
-		if err := <-ended; err != nil {
+		if err := <-results; err != nil {
 			t.Error(err)
 		}
 	}()
 	select {
 	case <-ready:
-	case err := <-ended:
+	case err := <-results:
 		t.Fatal(err)
 	}
-	n, f := <-made, id.NewFolder()
-	if out, err := n.propose.Do(ctx, meta.FolderCmd{Op: meta.FolderCreate, ID: f, Name: "docs"}); err != nil || out.Kind != meta.Accepted {
+	n, f := <-created, id.NewFolder()
+	if out, err := n.proposer.Do(ctx, meta.FolderCmd{Op: meta.FolderCreate, ID: f, Name: "docs"}); err != nil || out.Kind != meta.Accepted {
 		t.Fatal(out, err)
 	}
 	propose := func(count int, command func(i int, acked id.Sequence) meta.Command) {
@@ -296,7 +294,7 @@ func (x *long) write(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		outs, err := n.propose.Series(ctx, f, count, func(i int, _ id.Sequence) meta.Command { return command(i, lane.Last) })
+		outs, err := n.proposer.Series(ctx, f, count, func(i int, _ id.Sequence) meta.Command { return command(i, lane.Last) })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -309,11 +307,11 @@ func (x *long) write(t *testing.T) {
 	}
 	propose(1, func(_ int, acked id.Sequence) meta.Command {
 		c := meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Acked: acked}
-		made := []id.Path{longStill}
+		created := []id.Path{staticDir}
 		for d := range x.dirs {
-			made = append(made, longDir(d))
+			created = append(created, historyDir(d))
 		}
-		for _, p := range made {
+		for _, p := range created {
 			c.Changes = append(c.Changes, meta.Change{Op: meta.OpPut, Mask: meta.FieldsAll, Path: p, Entry: meta.Entry{Kind: meta.Dir, Mode: 0o755}})
 		}
 		return c
@@ -329,7 +327,7 @@ func (x *long) write(t *testing.T) {
 			propose(10, func(i int, acked id.Sequence) meta.Command {
 				c := meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Acked: acked}
 				for k := range 1000 {
-					p, e, _ := longFile(d+10*i+k/100, k%100, version)
+					p, e, _ := historyFile(d+10*i+k/100, k%100, version)
 					c.Changes = append(c.Changes, meta.Change{Op: meta.OpPut, Mask: meta.FieldsAll, Path: p, Base: head.Base(), Entry: e})
 				}
 				return c
@@ -341,11 +339,11 @@ func (x *long) write(t *testing.T) {
 	})
 }
 
-func longDir(d int) id.Path { return id.Path(fmt.Sprintf("d%04d", d)) }
+func historyDir(d int) id.Path { return id.Path(fmt.Sprintf("d%04d", d)) }
 
-// longFile is one version of a file, with what is in it.
-func longFile(dir, file, version int) (id.Path, meta.Entry, []byte) {
-	p := longDir(dir).Join(fmt.Sprintf("f%02d", file))
+// historyFile returns the path, entry and content of one version of a file.
+func historyFile(dir, file, version int) (id.Path, meta.Entry, []byte) {
+	p := historyDir(dir).Join(fmt.Sprintf("f%02d", file))
 	text := fmt.Appendf(nil, "%s %d\n", p, version)
 	return p, meta.Entry{Kind: meta.File, Mode: 0o644, Size: int64(len(text)), MTime: 1_700_000_000_000_000_000 + int64(version), Content: id.Sum(text)}, text
 }
