@@ -126,9 +126,9 @@ func (g *gatherer) put(w peers.Want, data []byte) error {
 	return g.markSeen(w, written)
 }
 
-func (g *gatherer) markSeen(w peers.Want, what string) error {
+func (g *gatherer) markSeen(w peers.Want, state string) error {
 	b := g.seen.NewBatch()
-	b.Set(seenKey(w), []byte(what))
+	b.Set(seenKey(w), []byte(state))
 	return b.Commit(false)
 }
 

@@ -250,7 +250,7 @@ func (r *restoreJob) validate() error {
 	if r.opts.Partial || len(r.result.Damage) == 0 && r.result.Lacking <= r.trailer.Incomplete {
 		return nil
 	}
-	what := cmp.Or(strings.Join(r.result.Damage, "; "), "objects are missing")
-	return control.Errorf(control.CodeProblems, "restore backup: the file is incomplete (%s); of %d file versions, %d are intact", what, r.result.Versions, r.result.Versions-r.result.Lacking).
+	detail := cmp.Or(strings.Join(r.result.Damage, "; "), "objects are missing")
+	return control.Errorf(control.CodeProblems, "restore backup: the file is incomplete (%s); of %d file versions, %d are intact", detail, r.result.Versions, r.result.Versions-r.result.Lacking).
 		WithHint("nothing was restored; try another copy of the file, or use --partial to restore the intact parts")
 }

@@ -60,8 +60,8 @@ func NewMarker(o MarkerOptions) *Marker {
 // empty or outdated history, live chunks would look like garbage.
 func (mk *Marker) CheckReady(ctx context.Context) error {
 	const op = "collect garbage"
-	archived, err := os.ReadDir(mk.home.QuarantineDir())
-	if err == nil && len(archived) > 0 {
+	quarantined, err := os.ReadDir(mk.home.QuarantineDir())
+	if err == nil && len(quarantined) > 0 {
 		return control.Errorf(control.CodeFailed, "%s: a corrupt store was quarantined and may hold the only references to some versions", op).
 			WithHint("remove %s once you no longer need anything from it", mk.home.QuarantineDir())
 	}
@@ -112,9 +112,9 @@ func (mk *Marker) markBranch(ctx context.Context, live *chunks.Live, dir string)
 		return err
 	}
 	defer func() { err = errors.Join(err, st.Close()) }()
-	prev, err := meta.NewMachine(st, mk.log)
+	archived, err := meta.NewMachine(st, mk.log)
 	if err != nil {
 		return err
 	}
-	return liveset.MarkHistory(ctx, live, nil, prev, nil)
+	return liveset.MarkHistory(ctx, live, nil, archived, nil)
 }

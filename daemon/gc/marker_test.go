@@ -59,11 +59,11 @@ func TestMarkFindsAllReferences(t *testing.T) {
 	fx.Apply(meta.Envelope{Node: other, Session: session, Lane: fx.Folder, Sequence: 1},
 		meta.CommitCmd{Folder: fx.Folder, Origin: meta.OriginEdit, Changes: []meta.Change{historytest.Put("g", keep["hidden"])}})
 
-	pruned := id.Folder{0xf1}
-	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 5}, meta.FolderCmd{Op: meta.FolderCreate, ID: pruned, Name: "gone"})
-	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Lane: pruned, Sequence: 1},
-		meta.CommitCmd{Folder: pruned, Origin: meta.OriginEdit, Changes: []meta.Change{historytest.Put("x", keep["removed"])}})
-	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 6}, meta.FolderCmd{Op: meta.FolderRemove, ID: pruned})
+	removed := id.Folder{0xf1}
+	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 5}, meta.FolderCmd{Op: meta.FolderCreate, ID: removed, Name: "gone"})
+	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Lane: removed, Sequence: 1},
+		meta.CommitCmd{Folder: removed, Origin: meta.OriginEdit, Changes: []meta.Change{historytest.Put("x", keep["removed"])}})
+	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 6}, meta.FolderCmd{Op: meta.FolderRemove, ID: removed})
 
 	st, err := store.Open(filepath.Join(string(fx.Home), home.BranchPrefix+"0a0a"), store.Options{})
 	if err != nil {
@@ -187,8 +187,8 @@ func TestCollectRequiresCompleteHistory(t *testing.T) {
 				t.Errorf("got %v, want %q", err, c.wantErr)
 			}
 			_, err = fx.Chunks.Get(t.Context(), garbage.Content, chunks.Chunk, nil)
-			if pruned := errors.Is(err, chunks.ErrMissing); pruned != (c.wantErr == "") {
-				t.Errorf("garbage collected = %v (%v)", pruned, err)
+			if collected := errors.Is(err, chunks.ErrMissing); collected != (c.wantErr == "") {
+				t.Errorf("garbage collected = %v (%v)", collected, err)
 			}
 		})
 	}

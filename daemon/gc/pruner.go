@@ -168,7 +168,7 @@ func (p *Pruner) pruneDue(ctx context.Context, now time.Time) error {
 			continue
 		}
 		if res.Dropped > 0 {
-			p.log.Info("pruned old revisions", "folder", f.Name, "policy", res.Policy, "dropped", res.Dropped, "kept", res.Kept)
+			p.log.Info("pruned old revisions", "folder", f.Name, "policy", res.Policy, "pruned", res.Dropped, "retained", res.Kept)
 		}
 	}
 	return nil

@@ -31,8 +31,8 @@ type Leases struct {
 }
 
 // NewLeases returns an empty set of leases.
-func NewLeases(m *meta.Machine, c *chunks.Store, lease *raftnode.Node) *Leases {
-	return &Leases{machine: m, chunks: c, raft: lease, active: make(map[*Lease]struct{})}
+func NewLeases(m *meta.Machine, c *chunks.Store, r *raftnode.Node) *Leases {
+	return &Leases{machine: m, chunks: c, raft: r, active: make(map[*Lease]struct{})}
 }
 
 // A Lease covers one cat, restore, bisect step or backup.
@@ -90,8 +90,8 @@ func (lease *Lease) declare(scopes ...readScope) {
 	close(lease.declared)
 }
 
-func revisionScope(f id.Folder, lease id.Revision) readScope {
-	return readScope{Read: peers.Read{Folder: f, Revision: lease}}
+func revisionScope(f id.Folder, rev id.Revision) readScope {
+	return readScope{Read: peers.Read{Folder: f, Revision: rev}}
 }
 
 // allHistory returns scopes that cover the current history of every folder.

@@ -259,17 +259,17 @@ func (fx *fixture) randomHistory(rnd *rand.Rand, revisions int) (stamps []time.T
 
 // randomChanges returns the changes for one random commit.
 func randomChanges(rnd *rand.Rand, i int, files, dirs []string, kinds map[string]meta.Kind) []string {
-	report := func(of []string) string { return of[rnd.IntN(len(of))] }
+	pick := func(of []string) string { return of[rnd.IntN(len(of))] }
 	name := string(rune('a' + rnd.IntN(4)))
 	if len(dirs) > 0 && rnd.IntN(3) > 0 {
-		name = report(dirs) + "/" + name
+		name = pick(dirs) + "/" + name
 	}
 	all := append(slices.Clone(files), dirs...)
 	switch n := rnd.IntN(12); {
 	case n < 4 && len(files) > 0:
-		return []string{fmt.Sprintf("put %s %d", report(files), i)}
+		return []string{fmt.Sprintf("put %s %d", pick(files), i)}
 	case n < 8 && len(all) > 0:
-		from := report(all)
+		from := pick(all)
 		switch {
 		case kinds[name] == meta.Absent && !id.Path(name).Within(id.Path(from)):
 			return []string{"mv " + from + " " + name}
@@ -277,7 +277,7 @@ func randomChanges(rnd *rand.Rand, i int, files, dirs []string, kinds map[string
 			return []string{"mv " + from + " t", "mv " + name + " " + from, "mv t " + name}
 		}
 	case n == 8 && len(files) > 0:
-		return []string{"del " + report(files)}
+		return []string{"del " + pick(files)}
 	}
 	switch {
 	case kinds[name] == meta.Dir:

@@ -117,7 +117,7 @@ func (s *evictor) pass(ctx context.Context, c *classifier) error {
 	c.folder, c.path, c.sawNewest = id.Folder{}, "", false // reset, since the first path may equal the previous pass's last
 	s.folder = id.Folder{}
 	err := c.contents(func(f id.Folder, x meta.Version) error {
-		if exemption, exempt := c.exempt[f]; !exempt || exemption.Removed || exemption.FullHistory {
+		if exemption, ok := c.exempt[f]; !ok || exemption.Removed || exemption.FullHistory {
 			return nil
 		}
 		cls, err := c.classify(f, x)
@@ -223,8 +223,8 @@ const (
 // classify returns the class of x. Versions from a partly applied commit are required and do
 // not supersede older ones.
 func (c *classifier) classify(f id.Folder, x meta.Version) (class, error) {
-	head, exempt := c.heads[f]
-	if !exempt {
+	head, thin := c.heads[f]
+	if !thin {
 		return required, nil
 	}
 	if f != c.folder || x.Path != c.path {

@@ -140,12 +140,12 @@ func (s *Scrubber) CheckRestorable(ctx context.Context, view *meta.View, f meta.
 		return nil
 	}
 	path, _ := control.EncodePath(string(p))
-	what, _ := control.EncodePath(string(c.firstDiscarded))
+	files, _ := control.EncodePath(string(c.firstDiscarded))
 	if count > 1 {
-		what += fmt.Sprintf(" and %d more", count-1)
+		files += fmt.Sprintf(" and %d more", count-1)
 	}
 	return control.Errorf(control.CodeFailed, "roll back %s: no member has the content of %s at revision %d, which can happen with history=thin --accept-loss; nothing was rolled back",
-		path, what, target).WithHint("roll back the other paths individually, or use `lockstep restore` to recover what is available")
+		path, files, target).WithHint("roll back the other paths individually, or use `lockstep restore` to recover what is available")
 }
 
 // checkVersion adds the missing objects of x to the batch.

@@ -123,33 +123,33 @@ func (r *Repairer) RepairNow(ctx context.Context) (missing int, err error) {
 	if err := r.chunks.Verifier().Check(ctx); err != nil {
 		return 0, err
 	}
-	m := repairPass{r: r, lost: make(map[id.Digest]bool)}
-	if err := r.chunks.Verifier().Lost(func(l chunks.Lost) error { return m.recoverObject(ctx, l) }); err != nil {
+	p := repairPass{r: r, lost: make(map[id.Digest]bool)}
+	if err := r.chunks.Verifier().Lost(func(l chunks.Lost) error { return p.recoverObject(ctx, l) }); err != nil {
 		return 0, err
 	}
-	if err := m.pull(ctx); err != nil {
+	if err := p.pull(ctx); err != nil {
 		return 0, err
 	}
-	if len(m.lost) > 0 {
-		if err := m.repackFiles(ctx); err != nil {
+	if len(p.lost) > 0 {
+		if err := p.repackFiles(ctx); err != nil {
 			return 0, err
 		}
 	}
-	if len(m.lost) > 0 && !maps.Equal(m.lost, r.needed) {
-		if err := m.dropUnreferenced(ctx); err != nil {
+	if len(p.lost) > 0 && !maps.Equal(p.lost, r.needed) {
+		if err := p.dropUnreferenced(ctx); err != nil {
 			return 0, err
 		}
 	}
-	if m.recovered > 0 {
+	if p.recovered > 0 {
 		if err := r.chunks.Sync(ctx); err != nil {
 			return 0, err
 		}
-		r.log.Warn("recovered chunks from corrupt packs", "chunks", m.recovered, "missing", len(m.lost))
+		r.log.Warn("recovered chunks from corrupt packs", "chunks", p.recovered, "missing", len(p.lost))
 	}
 	var files []string
 	blocksGC := false
-	if len(m.lost) > 0 {
-		if files, err = m.affectedVersions(ctx, maxNamed); err != nil {
+	if len(p.lost) > 0 {
+		if files, err = p.affectedVersions(ctx, maxNamed); err != nil {
 			return 0, err
 		}
 		err = r.chunks.Verifier().Lost(func(l chunks.Lost) error { blocksGC = blocksGC || l.Kind == chunks.Node && !l.GivenUp; return nil })
@@ -158,12 +158,12 @@ func (r *Repairer) RepairNow(ctx context.Context) (missing int, err error) {
 		}
 	}
 	r.mu.Lock()
-	r.recovered, r.missing, r.affected, r.blocksGC = r.recovered+m.recovered, len(m.lost), files, blocksGC
+	r.recovered, r.missing, r.affected, r.blocksGC = r.recovered+p.recovered, len(p.lost), files, blocksGC
 	r.mu.Unlock()
-	if m.recovered > 0 {
+	if p.recovered > 0 {
 		r.changed()
 	}
-	return len(m.lost), nil
+	return len(p.lost), nil
 }
 
 // Pause waits for the current repair pass and blocks new ones until resume is called.
@@ -202,35 +202,35 @@ func (r *Repairer) Notice() string {
 // PeerSummary lists the peers that can and cannot be asked for missing data, for use in
 // messages.
 func (r *Repairer) PeerSummary() string {
-	var on, off []string
-	for _, m := range r.members.Records() {
+	var online, offline []string
+	for _, p := range r.members.Records() {
 		switch {
-		case m.ID == r.self:
-		case r.peers.Online(m.ID):
-			on = append(on, m.Name)
+		case p.ID == r.self:
+		case r.peers.Online(p.ID):
+			online = append(online, p.Name)
 		default:
-			off = append(off, m.Name)
+			offline = append(offline, p.Name)
 		}
 	}
-	slices.Sort(on)
-	slices.Sort(off)
+	slices.Sort(online)
+	slices.Sort(offline)
 	out := "no other member is online"
-	if len(on) > 0 {
-		out = "asked: " + strings.Join(on, ", ")
+	if len(online) > 0 {
+		out = "asked: " + strings.Join(online, ", ")
 	}
-	if len(off) > 0 {
-		out += "; offline: " + strings.Join(off, ", ")
+	if len(offline) > 0 {
+		out += "; offline: " + strings.Join(offline, ", ")
 	}
 	return out
 }
 
 // AffectedVersions returns the names of up to 100 versions that need any of the given objects.
 func (r *Repairer) AffectedVersions(ctx context.Context, ids []id.Digest) ([]string, error) {
-	m := repairPass{r: r, lost: make(map[id.Digest]bool, len(ids))}
+	p := repairPass{r: r, lost: make(map[id.Digest]bool, len(ids))}
 	for _, d := range ids {
-		m.lost[d] = true
+		p.lost[d] = true
 	}
-	return m.affectedVersions(ctx, maxFound)
+	return p.affectedVersions(ctx, maxFound)
 }
 
 // repairPass holds the state of one RepairNow call.
@@ -241,57 +241,57 @@ type repairPass struct {
 	recovered int
 }
 
-func (m *repairPass) recoverObject(ctx context.Context, l chunks.Lost) error {
-	ok, err := m.r.chunks.Verifier().Restore(ctx, l)
+func (p *repairPass) recoverObject(ctx context.Context, l chunks.Lost) error {
+	ok, err := p.r.chunks.Verifier().Restore(ctx, l)
 	if err != nil {
 		return err
 	}
 	if ok {
-		m.recovered++
+		p.recovered++
 		return nil
 	}
 	w := peers.Want{Kind: l.Kind, ID: l.ID}
 	if l.Kind == chunks.Chunk {
 		w.Len = l.Len
 	}
-	if m.want = append(m.want, w); len(m.want) < lostBatch {
+	if p.want = append(p.want, w); len(p.want) < lostBatch {
 		return nil
 	}
-	return m.pull(ctx)
+	return p.pull(ctx)
 }
 
 // pull requests the batch from peers, which serve objects regardless of folder.
-func (m *repairPass) pull(ctx context.Context) error {
-	want := m.want
-	m.want = nil
-	missing, err := m.r.peers.Pull(ctx, id.Folder{}, nil, want, func(i int, data []byte) error {
-		return m.r.chunks.Put(ctx, want[i].Kind, want[i].ID, data)
+func (p *repairPass) pull(ctx context.Context) error {
+	want := p.want
+	p.want = nil
+	missing, err := p.r.peers.Pull(ctx, id.Folder{}, nil, want, func(i int, data []byte) error {
+		return p.r.chunks.Put(ctx, want[i].Kind, want[i].ID, data)
 	})
 	if err != nil {
 		return err
 	}
-	m.recovered += len(want) - len(missing)
+	p.recovered += len(want) - len(missing)
 	for _, i := range missing {
-		if len(m.lost) < maxLost {
-			m.lost[want[i].ID] = true
+		if len(p.lost) < maxLost {
+			p.lost[want[i].ID] = true
 		}
 	}
 	return nil
 }
 
 // affects reports whether f needs a lost object.
-func (m *repairPass) affects(ctx context.Context, f chunks.File) bool {
+func (p *repairPass) affects(ctx context.Context, f chunks.File) bool {
 	if f.Manifest.IsZero() {
-		return m.lost[f.Content]
+		return p.lost[f.Content]
 	}
-	for r, err := range m.r.chunks.Rows(ctx, f, nil) {
+	for r, err := range p.r.chunks.Rows(ctx, f, nil) {
 		if missing, ok := errors.AsType[*chunks.MissingError](err); ok {
-			return m.lost[missing.ID]
+			return p.lost[missing.ID]
 		}
 		if err != nil {
 			return false
 		}
-		if m.lost[r.ID] {
+		if p.lost[r.ID] {
 			return true
 		}
 	}
@@ -299,27 +299,27 @@ func (m *repairPass) affects(ctx context.Context, f chunks.File) bool {
 }
 
 // repackFiles recovers objects by packing affected files that are still on disk.
-func (m *repairPass) repackFiles(ctx context.Context) error {
-	for _, e := range m.r.folders.Engines() {
-		if err := e.Repack(ctx, func(f chunks.File) bool { return m.affects(ctx, f) }); err != nil {
-			m.r.log.Warn("could not recover chunks from folder", "root", e.Root(), "error", err)
+func (p *repairPass) repackFiles(ctx context.Context) error {
+	for _, e := range p.r.folders.Engines() {
+		if err := e.Repack(ctx, func(f chunks.File) bool { return p.affects(ctx, f) }); err != nil {
+			p.r.log.Warn("could not recover chunks from folder", "root", e.Root(), "error", err)
 		}
 	}
-	if err := m.r.chunks.Sync(ctx); err != nil {
+	if err := p.r.chunks.Sync(ctx); err != nil {
 		return err
 	}
-	before := len(m.lost)
-	err := m.reload()
-	m.recovered += max(0, before-len(m.lost))
+	before := len(p.lost)
+	err := p.reload()
+	p.recovered += max(0, before-len(p.lost))
 	return err
 }
 
 // reload refreshes the set of lost objects from the store.
-func (m *repairPass) reload() error {
-	clear(m.lost)
-	return m.r.chunks.Verifier().Lost(func(l chunks.Lost) error {
-		if len(m.lost) < maxLost {
-			m.lost[l.ID] = true
+func (p *repairPass) reload() error {
+	clear(p.lost)
+	return p.r.chunks.Verifier().Lost(func(l chunks.Lost) error {
+		if len(p.lost) < maxLost {
+			p.lost[l.ID] = true
 		}
 		return nil
 	})
@@ -327,31 +327,31 @@ func (m *repairPass) reload() error {
 
 // dropUnreferenced stops tracking lost objects that nothing references, since peers may have
 // collected them. If the check fails or times out, all of them stay tracked.
-func (m *repairPass) dropUnreferenced(ctx context.Context) error {
+func (p *repairPass) dropUnreferenced(ctx context.Context) error {
 	markCtx, cancel := context.WithTimeout(ctx, markTimeout)
 	defer cancel()
-	err := m.r.marker.CheckReady(markCtx)
+	err := p.r.marker.CheckReady(markCtx)
 	if err == nil {
-		m.r.needed = maps.Clone(m.lost) // even on failure, because the check reads all history
-		_, err = m.r.chunks.Collect(markCtx, chunks.Collection{Lost: true, Mark: func(ctx context.Context, live *chunks.Live) error {
-			return m.r.marker.Mark(ctx, live, nil)
+		p.r.needed = maps.Clone(p.lost) // even on failure, because the check reads all history
+		_, err = p.r.chunks.Collect(markCtx, chunks.Collection{Lost: true, Mark: func(ctx context.Context, live *chunks.Live) error {
+			return p.r.marker.Mark(ctx, live, nil)
 		}})
 	}
 	if errors.Is(err, chunks.ErrCollecting) {
-		m.r.needed = nil // the check never started, so retry it
+		p.r.needed = nil // the check never started, so retry it
 	}
 	if err != nil {
-		m.r.log.Debug("could not determine whether lost chunks are still needed", "error", err)
+		p.r.log.Debug("could not determine whether lost chunks are still needed", "error", err)
 		return context.Cause(ctx)
 	}
-	err = m.reload()
-	m.r.needed = maps.Clone(m.lost)
+	err = p.reload()
+	p.r.needed = maps.Clone(p.lost)
 	return err
 }
 
 // affectedVersions returns the sorted names of up to limit versions that need a lost object.
-func (m *repairPass) affectedVersions(ctx context.Context, limit int) (out []string, err error) {
-	v := m.r.machine.View()
+func (p *repairPass) affectedVersions(ctx context.Context, limit int) (out []string, err error) {
+	v := p.r.machine.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
 	all, err := v.Folders()
 	if err != nil {
@@ -367,7 +367,7 @@ func (m *repairPass) affectedVersions(ctx context.Context, limit int) (out []str
 				return nil, context.Cause(ctx)
 			}
 			err := v.Changes(f.ID, rev, func(x meta.Version) error {
-				if x.Entry.Kind == meta.File && len(out) < limit && m.affects(ctx, folder.FileOf(x.Entry)) {
+				if x.Entry.Kind == meta.File && len(out) < limit && p.affects(ctx, folder.FileOf(x.Entry)) {
 					out = append(out, fmt.Sprintf("%s:%s@%d", f.Name, x.Path, rev))
 				}
 				return nil

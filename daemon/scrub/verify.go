@@ -390,11 +390,11 @@ func (v *verification) repairPacks(ctx context.Context) error {
 	return nil
 }
 
-func plural(n int, what string) string {
+func plural(n int, noun string) string {
 	if n == 1 {
-		return "1 " + what
+		return "1 " + noun
 	}
-	return fmt.Sprintf("%d %ss", n, what)
+	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 // pacer limits reading to rate bytes per second, or not at all if rate is 0. Unlike a token

@@ -181,7 +181,7 @@ func (d *Drainer) withoutRejoined(departed []id.Node) (out []id.Node, err error)
 }
 
 // peerTakesOver reports whether a remaining online member with a lower ID has all of f.
-func (d *Drainer) peerTakesOver(f id.Folder, departed []id.Node) (is bool, err error) {
+func (d *Drainer) peerTakesOver(f id.Folder, departed []id.Node) (ok bool, err error) {
 	if d.peers == nil {
 		return false, nil
 	}

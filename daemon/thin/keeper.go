@@ -59,26 +59,26 @@ func (t *Manager) hasKeeper(ctx context.Context, f id.Folder) bool {
 func (t *Manager) askKeepers(ctx context.Context, keepers []id.Node, f id.Folder, upTo id.Revision, ids []id.Digest, dryRun bool, failed func(id.Node, error)) []bool {
 	out := make([]bool, len(ids))
 	for _, m := range keepers {
-		var left []int
+		var remaining []int
 		for i := range ids {
 			if !out[i] {
-				left = append(left, i)
+				remaining = append(remaining, i)
 			}
 		}
-		for len(left) > 0 {
-			want := make([]id.Digest, len(left))
-			for i, at := range left {
+		for len(remaining) > 0 {
+			want := make([]id.Digest, len(remaining))
+			for i, at := range remaining {
 				want[i] = ids[at]
 			}
-			kept, err := t.peers.Keeps(ctx, m, f, upTo, want, dryRun)
+			promised, err := t.peers.Keeps(ctx, m, f, upTo, want, dryRun)
 			if err != nil {
 				failed(m, err)
 				break
 			}
-			for i, is := range kept {
-				out[left[i]] = is
+			for i, ok := range promised {
+				out[remaining[i]] = ok
 			}
-			left = left[len(kept):]
+			remaining = remaining[len(promised):]
 		}
 	}
 	return out
@@ -89,7 +89,7 @@ var errNotKeeper = errors.New("this node cannot store the folder's old versions 
 // Keeps answers a peer's request to store chunks of old versions. A promised chunk is packed
 // and referenced by this node's history, so it stays until it is pruned or another keeper
 // promises it in turn.
-func (t *Manager) Keeps(ctx context.Context, from id.Node, f id.Folder, upTo id.Revision, want []id.Digest, dryRun bool) (kept []bool, err error) {
+func (t *Manager) Keeps(ctx context.Context, from id.Node, f id.Folder, upTo id.Revision, want []id.Digest, dryRun bool) (promised []bool, err error) {
 	room := t.home.CheckSpaceForPeers
 	if dryRun {
 		room = nil
@@ -104,10 +104,10 @@ func (t *Manager) Keeps(ctx context.Context, from id.Node, f id.Folder, upTo id.
 		if !t.keepsHistory(f, upTo) {
 			return false
 		}
-		vfs.Gently(func() { kept, err = t.chunks.Held(ctx, want, promiseTime, room) })
+		vfs.Gently(func() { promised, err = t.chunks.Held(ctx, want, promiseTime, room) })
 		return err == nil
 	})
-	return kept, err
+	return promised, err
 }
 
 // keepsHistory reports whether this node stores f's full history and has applied revision upTo.

@@ -182,11 +182,11 @@ func (h *oldVersionScan) authorOf(r id.Revision) (author, error) {
 				by = authorLeaves
 			}
 		case same:
-			missing, err := MayHaveEvicted(h.v, h.record, m.ID)
+			evicted, err := MayHaveEvicted(h.v, h.record, m.ID)
 			if err != nil {
 				return authorGone, err
 			}
-			if !missing {
+			if !evicted {
 				by = authorStays
 			}
 		}
@@ -229,9 +229,9 @@ func (h *oldVersionScan) withoutPromised(ctx context.Context, want []peers.Want,
 	for i := range want {
 		ids[i] = want[i].ID
 	}
-	kept := h.mgr.askKeepers(ctx, h.mgr.keepers(h.from), h.folder, h.head, ids, !h.fetch, func(id.Node, error) {})
+	promised := h.mgr.askKeepers(ctx, h.mgr.keepers(h.from), h.folder, h.head, ids, !h.fetch, func(id.Node, error) {})
 	for i := range want {
-		if !kept[i] {
+		if !promised[i] {
 			w, o = append(w, want[i]), append(o, authors[i])
 		}
 	}
