@@ -79,7 +79,7 @@ func runConflictsResolve(ctx context.Context, a *app, id string, o resolveOption
 	}
 	var res control.ResolveResult
 	const label = "conflicts resolve"
-	err = a.meanwhile(ctx, svc, label, r.Folder, func(ctx context.Context) (err error) {
+	err = a.withSyncProgress(ctx, svc, label, r.Folder, func(ctx context.Context) (err error) {
 		res, err = svc.ConflictResolve(ctx, r, with)
 		return err
 	})
@@ -88,7 +88,7 @@ func runConflictsResolve(ctx context.Context, a *app, id string, o resolveOption
 	}
 	if a.json {
 		if res.Revision != 0 && !res.OnDisk {
-			res.OnDisk = a.follow(ctx, svc, label, res.Folder, res.Revision) == ""
+			res.OnDisk = a.followRevision(ctx, svc, label, res.Folder, res.Revision) == ""
 		}
 		return printJSON(a.Out, res)
 	}

@@ -15,15 +15,17 @@ func newDoctorCommand(a *app) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "Check this machine and the way to the other nodes, and say how to mend what is wrong",
-		Long: `Checks the settings, the home, open files, inotify limits, disk space, what each
-folder's filesystem can do, names that clash elsewhere, whether the nodes can dial
-each other, their clocks, and how many may fail. Each finding says how to mend it.
-Exit 5 if there is a problem. Without the daemon it checks what it can.`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return runDoctor(cmd.Context(), a, all) },
+		Short: "Diagnose problems with this machine and its connections",
+		Long: `Check the configuration, system limits, disk space, filesystem features, file name
+collisions, connections to other nodes, clocks and the quorum, and suggest a fix
+for each problem. Some checks are skipped if the daemon is not running.
+
+The exit code is 5 if a problem is found.`,
+		Example: `  lockstep doctor --all`,
+		Args:    cobra.NoArgs,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return runDoctor(cmd.Context(), a, all) },
 	}
-	cmd.Flags().BoolVar(&all, "all", false, "show what was not checked, too, and why")
+	cmd.Flags().BoolVar(&all, "all", false, "also show skipped checks")
 	return cmd
 }
 
@@ -53,23 +55,22 @@ func runDoctor(ctx context.Context, a *app, all bool) error {
 	return nil
 }
 
-// doctorText is the report for people: a word, the check, what it is about; then what
-// to do, on lines of its own. All but commands is wrapped at 80 columns.
+// doctorText formats a report. Each finding is followed by its fix, if it has one.
 func doctorText(rep control.DoctorReport, all, colour bool) string {
 	var sb strings.Builder
 	for _, f := range rep.Findings {
 		if f.Level == control.LevelSkipped && !all {
 			continue
 		}
-		what := f.Check
+		label := f.Check
 		if f.Subject != "" {
-			what += " " + printable(f.Subject)
+			label += " " + printable(f.Subject)
 		}
-		wrap(&sb, paintLevel(f.Level, colour)+"  ", 9, what+": "+printable(oneLine(f.Message)))
+		wrap(&sb, paintLevel(f.Level, colour)+"  ", 9, label+": "+printable(oneLine(f.Message)))
 		if f.Fix != "" {
 			wrap(&sb, strings.Repeat(" ", 9)+"-> ", 12, printable(oneLine(f.Fix)))
 		}
-		if f.Command != "" { // in one piece, to be copied
+		if f.Command != "" { // not wrapped, so that it can be copied
 			fmt.Fprintf(&sb, "            %s\n", printable(oneLine(f.Command)))
 		}
 	}
@@ -92,10 +93,11 @@ func paintLevel(l control.Level, colour bool) string {
 	return word
 }
 
-// columns is the width of what is wrapped.
+// columns is the width at which text is wrapped.
 const columns = 80
 
-// wrap writes text behind head, its later lines indented. Words are never cut.
+// wrap writes head followed by text, breaking lines between words. Continuation lines are
+// indented by indent, which is also taken as the width of head.
 func wrap(sb *strings.Builder, head string, indent int, text string) {
 	sb.WriteString(head)
 	at := indent

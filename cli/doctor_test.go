@@ -32,7 +32,7 @@ func TestDoctor(t *testing.T) {
 	long := "echo " + strings.Repeat("x", 100)
 	rep.Findings = append(rep.Findings, control.Finding{Check: "inotify", Level: control.LevelProblem, Message: "too few", Fix: "raise it", Command: long})
 	if out := w.run(t, 5, "doctor"); !strings.Contains(out, "\n            "+long+"\n") {
-		t.Errorf("a command is not in one piece: %s", out)
+		t.Errorf("the command was wrapped: %s", out)
 	}
 	if got := w.err.String(); got != "lockstep: doctor: 1 problem\n" {
 		t.Errorf("stderr %q", got)

@@ -15,18 +15,21 @@ func newEventsCommand(a *app) *cobra.Command {
 	var noFollow bool
 	cmd := &cobra.Command{
 		Use:   "events",
-		Short: "Print what happens on this node, one JSON object a line, until ^C",
-		Long: `Prints what happens on this node from now on, one JSON object a line: commits,
-revisions on the disk, states of folders, conflicts, blocked paths, members that come
-and go. With --since it first prints the events after that one, so that a reader can
-resume: give the epoch and number of the last event that it saw, EPOCH:N. What is not
-kept any more, or was lost with the daemon's restart, is told by an event of kind gap.`,
+		Short: "Stream this node's events as JSON",
+		Long: `Print events as they occur, one JSON object per line, until interrupted. Events
+report commits, folder states, conflicts, blocked paths and changes to the cluster.
+
+To resume a stream, pass the epoch and seq of the last event you received to
+--since. Only recent events are stored, and they do not survive a restart of the
+daemon. An event of kind "gap" tells you that some were missed.`,
+		Example: `  lockstep events
+  lockstep events --since 0 --no-follow`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runEvents(cmd.Context(), a, since, noFollow) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&since, "since", "", "begin after this event: `[EPOCH:]N`; 0 is the oldest that is kept")
-	f.BoolVar(&noFollow, "no-follow", false, "end after what there is now")
+	f.StringVar(&since, "since", "", "start after event `[EPOCH:]N`; 0 replays all stored events")
+	f.BoolVar(&noFollow, "no-follow", false, "exit instead of waiting for new events")
 	return cmd
 }
 
@@ -39,7 +42,7 @@ func runEvents(ctx context.Context, a *app, since string, noFollow bool) error {
 		}
 		n, err := strconv.ParseUint(number, 10, 64)
 		if err != nil {
-			return badUsage("events: --since %q: want N or EPOCH:N, as an event has them", since)
+			return badUsage("events: invalid --since %q: use N or EPOCH:N, from an event's seq and epoch", since)
 		}
 		r.Since = &n
 	}

@@ -56,7 +56,7 @@ func runFolderAdd(ctx context.Context, a *app, path, name, prefer, only string, 
 	}
 	r.DryRun, r.Only = dryRun, only
 	var res control.FolderAddResult
-	err = a.meanwhile(ctx, svc, "folder add", "", func(ctx context.Context) (err error) {
+	err = a.withSyncProgress(ctx, svc, "folder add", "", func(ctx context.Context) (err error) {
 		res, err = svc.FolderAdd(ctx, r)
 		return err
 	})

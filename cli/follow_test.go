@@ -14,11 +14,10 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control"
 )
 
-// A rollback that is committed and not yet on this disk is waited for as long as it
-// moves, and never for longer.
-func TestRollbackFollows(t *testing.T) {
+// After committing, rollback waits for the local files only while they make progress.
+func TestRollbackWaitsForLocalFiles(t *testing.T) {
 	t.Parallel()
-	coming := func(left int64) control.FolderStatus {
+	syncing := func(left int64) control.FolderStatus {
 		return control.FolderStatus{Name: "docs", State: control.StateSyncing, AppliedRevision: 11, PendingFiles: 5, PendingBytes: left, Summary: "receiving 5 paths"}
 	}
 	for name, c := range map[string]struct {
@@ -26,38 +25,38 @@ func TestRollbackFollows(t *testing.T) {
 		out, err string
 		most     time.Duration
 	}{
-		"moves": {func(n int, _ func()) control.FolderStatus {
+		"progressing": {func(n int, _ func()) control.FolderStatus {
 			if n > 120 {
 				return control.FolderStatus{Name: "docs", State: control.StateIdle, AppliedRevision: 13}
 			}
-			return coming(int64(1000 - n))
+			return syncing(int64(1000 - n))
 		}, "the local files are up to date\n", "rollback: 2% revision 12 is committed; receiving 5 paths\n", 3 * time.Minute},
-		"stands": {func(int, func()) control.FolderStatus { return coming(1000) },
-			"it is still on its way to this disk, and nothing has moved for a minute; it goes on by itself: lockstep wait docs\n",
+		"stalled": {func(int, func()) control.FolderStatus { return syncing(1000) },
+			"the update has made no progress for a minute; syncing continues in the background (see `lockstep wait docs`)\n",
 			"rollback: 0% revision 12 is committed; receiving 5 paths\n", 62 * time.Second},
-		"only sends": {func(int, func()) control.FolderStatus {
+		"send-only": {func(int, func()) control.FolderStatus {
 			return control.FolderStatus{Name: "docs", Mode: "send", AppliedRevision: 12, NotBrought: 2}
-		}, "this node only sends: what is on its disk stays as it is (2 paths differ)\n", "", time.Second},
+		}, "the local files were not updated because this node is send-only (2 paths differ)\n", "", time.Second},
 		"paused": {func(int, func()) control.FolderStatus {
 			return control.FolderStatus{Name: "docs", State: control.StatePaused, AppliedRevision: 11}
-		}, "the folder is paused here: it comes to this disk after `lockstep folder resume docs`\n", "", time.Second},
+		}, "the folder is paused; the local files will be updated after `lockstep folder resume docs`\n", "", time.Second},
 		"halted": {func(int, func()) control.FolderStatus {
 			return control.FolderStatus{Name: "docs", State: control.StateHalted, Error: "no disk"}
-		}, "the folder is halted here, and it comes to this disk when that is over: no disk\n", "", time.Second},
-		"only receives": {func(int, func()) control.FolderStatus {
+		}, "the local files cannot be updated while the folder is halted: no disk\n", "", time.Second},
+		"receive-only": {func(int, func()) control.FolderStatus {
 			return control.FolderStatus{Name: "docs", Mode: "receive", AppliedRevision: 12, Kept: make([]control.BlockedPath, 1)}
-		}, "this node only receives: what was changed on its disk stays as it is, the rest is here; `lockstep status` lists it\n", "", time.Second},
+		}, "the local files were updated, except those with local-only changes; see `lockstep status`\n", "", time.Second},
 		"held": {func(int, func()) control.FolderStatus {
 			return control.FolderStatus{Name: "docs", AppliedRevision: 12, Held: make([]control.Held, 1)}
-		}, "what is held here stays as it is, the rest is here: see `lockstep status`\n", "", time.Second},
+		}, "the local files were updated, except for held deletions; see `lockstep status`\n", "", time.Second},
 		"gone": {func(int, func()) control.FolderStatus { return control.FolderStatus{Name: "other"} },
-			"it is still on its way to this disk; it goes on by itself: lockstep wait docs\n", "", time.Second},
+			"the local files are not updated yet; syncing continues in the background (see `lockstep wait docs`)\n", "", time.Second},
 		"interrupted": {func(n int, cancel func()) control.FolderStatus {
 			if n == 3 {
 				cancel()
 			}
-			return coming(1000)
-		}, "not waited for: revision 12 is committed, and it goes on by itself: lockstep wait docs\n", "", time.Minute},
+			return syncing(1000)
+		}, "stopped waiting, but revision 12 is committed; syncing continues in the background (see `lockstep wait docs`)\n", "", time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -75,7 +74,7 @@ func TestRollbackFollows(t *testing.T) {
 					}
 					return control.Status{Folders: []control.FolderStatus{c.status(n, cancel)}}, nil
 				}
-				began := time.Now()
+				start := time.Now()
 				if code := Main(ctx, w.Deps, []string{"rollback", "docs@3"}); code != 0 {
 					t.Errorf("exit %d", code)
 				}
@@ -86,7 +85,7 @@ func TestRollbackFollows(t *testing.T) {
 				if got := w.err.String(); c.err == "" && got != "" || c.err != "" && !strings.Contains(got, c.err) {
 					t.Errorf("progress %q", got)
 				}
-				if took := time.Since(began); took > c.most {
+				if took := time.Since(start); took > c.most {
 					t.Errorf("waited %s", took)
 				}
 			})
@@ -94,7 +93,7 @@ func TestRollbackFollows(t *testing.T) {
 	}
 }
 
-// What is not known of an interrupted rollback is said.
+// An interrupted rollback must warn that it may have been committed.
 func TestRollbackInterrupted(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -107,8 +106,8 @@ func TestRollbackInterrupted(t *testing.T) {
 	}
 }
 
-// cat into a file tells how far it is, and into anything else nothing.
-func TestCatTellsProgress(t *testing.T) {
+// cat shows progress only when its output is redirected to a file.
+func TestCatShowsProgress(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	at := w.Now()
@@ -139,6 +138,6 @@ func TestCatTellsProgress(t *testing.T) {
 	var pipe bytes.Buffer
 	d.Out = &pipe
 	if code := Main(t.Context(), d, []string{"cat", "docs:f@3"}); code != 0 || w.err.Len() > 0 || pipe.Len() != 4<<20 {
-		t.Errorf("exit %d, %d bytes, says %q", code, pipe.Len(), w.err.String())
+		t.Errorf("exit %d, %d bytes, stderr %q", code, pipe.Len(), w.err.String())
 	}
 }

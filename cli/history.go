@@ -213,8 +213,8 @@ func runCat(ctx context.Context, a *app, arg string, linearizable bool) error {
 		started = true
 		writeFreshness(a.Err, "", info.Fresh)
 		a.notice(info.Notice)
-		if toFile(a.Out) {
-			return &barred{Writer: a.Out, bar: bar, total: info.Size}
+		if isRegularFile(a.Out) {
+			return &progressWriter{Writer: a.Out, bar: bar, total: info.Size}
 		}
 		return a.Out
 	})
@@ -279,7 +279,7 @@ func runRollback(ctx context.Context, a *app, r control.RollbackRequest) error {
 	if r.DryRun {
 		err = roll(ctx)
 	} else {
-		err = a.meanwhile(ctx, svc, "rollback", r.Target.Folder, roll)
+		err = a.withSyncProgress(ctx, svc, "rollback", r.Target.Folder, roll)
 	}
 	if err != nil {
 		return explainInterruptedRollback(err, r)
@@ -287,7 +287,7 @@ func runRollback(ctx context.Context, a *app, r control.RollbackRequest) error {
 	a.notice(res.Notice)
 	if a.json {
 		if res.Revision > 0 && !res.OnDisk {
-			res.OnDisk = a.follow(ctx, svc, "rollback", res.Folder, res.Revision) == ""
+			res.OnDisk = a.followRevision(ctx, svc, "rollback", res.Folder, res.Revision) == ""
 		}
 		doc := struct {
 			control.RollbackResult
@@ -332,7 +332,7 @@ func explainInterruptedRollback(err error, r control.RollbackRequest) error {
 
 // arrived waits for a committed revision to be applied locally and prints the outcome.
 func (a *app) arrived(ctx context.Context, svc control.Service, label, folder string, rev uint64) error {
-	say := a.follow(ctx, svc, label, folder, rev)
+	say := a.followRevision(ctx, svc, label, folder, rev)
 	if say == "" {
 		say = "the local files are up to date"
 	}

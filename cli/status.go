@@ -8,32 +8,40 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/control/render"
 )
 
-// watchGap is the least time between two looks of `status --watch`, which the daemon
-// answers when something has changed.
-const watchGap = 250 * time.Millisecond
+// minPollInterval is the minimum time between successive status requests.
+const minPollInterval = 250 * time.Millisecond
 
-// staleAfter is how old a local answer may be before it is pointed out.
+// staleAfter is how long the leader may be silent before output carries a warning.
 const staleAfter = 5 * time.Second
 
 type statusOptions struct {
 	watch, check, linearizable bool
 	ignored, space             bool
-	folder                     string // "": all
+	folder                     string // empty for all folders
 }
 
 func newStatusCommand(a *app) *cobra.Command {
 	var o statusOptions
 	cmd := &cobra.Command{
 		Use:   "status [FOLDER]",
-		Short: "Show the node, the cluster, the folders, and what is blocked and why",
-		Args:  cobra.MaximumNArgs(1),
+		Short: "Show the state of this node, the cluster and the folders",
+		Long: `Show this node, the members of its cluster, and the sync state of FOLDER or of
+all folders. Blocked paths and changes that need your approval are listed with
+the reason.
+
+Use --check for monitoring. It fails if there is no quorum, a folder is halted or
+paused, changes are blocked or need your decision, a conflict is open, data is
+corrupt, or an online node has been behind for an hour without progress.`,
+		Example: `  lockstep status
+  lockstep status docs --watch
+  lockstep status --check --json`,
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
 				o.folder = strings.TrimSuffix(args[0], ":")
@@ -48,17 +56,17 @@ func newStatusCommand(a *app) *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.BoolVar(&o.watch, "watch", false, "go on and show what changes, until ^C")
-	f.BoolVar(&o.check, "check", false, "exit 5 if anything is not well")
-	f.BoolVar(&o.ignored, "ignored", false, "list what is on this disk and ignored instead, each path with its rule")
-	f.BoolVar(&o.space, "space", false, "show instead what the folders and their history take")
-	f.BoolVar(&o.linearizable, "linearizable", false, "ask the leader first")
+	f.BoolVar(&o.watch, "watch", false, "keep showing changes until interrupted")
+	f.BoolVar(&o.check, "check", false, "exit with code 5 if anything needs attention")
+	f.BoolVar(&o.ignored, "ignored", false, "list ignored paths and the rules that match them")
+	f.BoolVar(&o.space, "space", false, "show the disk usage of folders and their history")
+	f.BoolVar(&o.linearizable, "linearizable", false, "catch up with the leader first, so that the result is current")
 	return cmd
 }
 
 func runStatus(ctx context.Context, a *app, o statusOptions) error {
 	if o.watch && o.check {
-		return badUsage("status: --watch never ends, so it cannot --check")
+		return badUsage("status: --watch and --check cannot be used together")
 	}
 	svc, err := a.service()
 	if err != nil {
@@ -66,7 +74,7 @@ func runStatus(ctx context.Context, a *app, o statusOptions) error {
 	}
 	show := a.showStatus
 	if o.watch {
-		show = a.watcher()
+		show = a.statusWatcher()
 	}
 	for r := (control.StatusRequest{Linearizable: o.linearizable}); ; {
 		st, err := svc.Status(ctx, r)
@@ -76,14 +84,15 @@ func runStatus(ctx context.Context, a *app, o statusOptions) error {
 		if err != nil {
 			return err
 		}
-		if st, err = o.of(st); err != nil {
+		if st, err = o.filter(st); err != nil {
 			return err
 		}
+		st.Problems = control.Problems(st, a.Now()) // of the selected folders only
 		if err := show(st); err != nil {
 			return err
 		}
 		if o.check {
-			return checkStatus(st, a.Now())
+			return checkStatus(st)
 		}
 		if !o.watch {
 			return nil
@@ -92,34 +101,34 @@ func runStatus(ctx context.Context, a *app, o statusOptions) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(watchGap):
+		case <-time.After(minPollInterval):
 		}
 	}
 }
 
-// of leaves the other folders out, where one was named.
-func (o statusOptions) of(st control.Status) (control.Status, error) {
+// filter restricts st to the folder named on the command line, if any.
+func (o statusOptions) filter(st control.Status) (control.Status, error) {
 	if o.folder == "" {
 		return st, nil
 	}
 	i := slices.IndexFunc(st.Folders, func(f control.FolderStatus) bool { return f.Name == o.folder })
 	if i < 0 {
-		return st, control.Errorf(control.CodeFailed, "status: folder %q is not on this node", o.folder).WithHint("see `lockstep folder ls`; `lockstep why PATH` is for a path")
+		return st, control.Errorf(control.CodeFailed, "status: folder %q is not on this node", o.folder).WithHint("list folders with `lockstep folder ls`, or check a path with `lockstep why PATH`")
 	}
 	st.Folders, st.Elsewhere = st.Folders[i:i+1], nil
 	return st, nil
 }
 
-// watcher returns what shows one state after the other: drawn over on a terminal, a
-// line for each folder whose phrase has changed elsewhere.
-func (a *app) watcher() func(control.Status) error {
+// statusWatcher returns a function that displays successive states. On a terminal it redraws
+// the screen. Otherwise it prints a line for each change.
+func (a *app) statusWatcher() func(control.Status) error {
 	if a.json {
 		return a.showStatus
 	}
 	if a.colour(a.Out) {
 		return func(st control.Status) error {
 			var sb strings.Builder
-			sb.WriteString("\x1b[H\x1b[2J") // home, clear
+			sb.WriteString("\x1b[H\x1b[2J") // move the cursor home and clear the screen
 			if err := writeStatus(&sb, st, true); err != nil {
 				return err
 			}
@@ -130,7 +139,7 @@ func (a *app) watcher() func(control.Status) error {
 	last := make(map[string]string)
 	return func(st control.Status) error {
 		next := make(map[string]string)
-		tell := func(name, key, line string) error {
+		printChange := func(name, key, line string) error {
 			if next[name] = key; last[name] == key {
 				return nil
 			}
@@ -138,17 +147,17 @@ func (a *app) watcher() func(control.Status) error {
 			return err
 		}
 		tolerance := render.Message(control.Tolerance(st.Cluster))
-		if err := tell("cluster", tolerance, tolerance); err != nil {
+		if err := printChange("cluster", tolerance, tolerance); err != nil {
 			return err
 		}
 		for _, f := range st.Folders {
-			if err := tell(f.Name+":", render.Text(control.StableSummary(f, st.Cluster)...), printable(f.Summary)); err != nil {
+			if err := printChange(f.Name+":", render.Text(control.StableSummary(f, st.Cluster)...), printable(f.Summary)); err != nil {
 				return err
 			}
 		}
 		for name := range last {
-			if _, there := next[name]; !there {
-				fmt.Fprintf(a.Out, "%s  %s  not on this node any more\n", when(a.Now()), name)
+			if _, ok := next[name]; !ok {
+				fmt.Fprintf(a.Out, "%s  %s  removed from this node\n", when(a.Now()), name)
 			}
 		}
 		last = next
@@ -206,49 +215,49 @@ func writeStatus(w *strings.Builder, st control.Status, colour bool) error {
 		indent := strings.Repeat(" ", len(f.Name)+2)
 		fmt.Fprintf(w, "%s%s, %s at %s\n", indent, plural(f.Files, "file", "files"), size(int64(f.Bytes)), printable(f.Path))
 		if f.Only != "" {
-			fmt.Fprintf(w, "%sthis node keeps only=%s\n", indent, printable(f.Only))
+			fmt.Fprintf(w, "%sthis node syncs only=%s\n", indent, printable(f.Only))
 		}
-		writeTroubles(w, f)
+		writeFolderDetails(w, f)
 	}
 	if len(st.Elsewhere) > 0 {
-		fmt.Fprintf(w, "\nnot on this node: %s; to sync one here too: lockstep up --name %s PATH\n", strings.Join(st.Elsewhere, ", "), st.Elsewhere[0])
+		fmt.Fprintf(w, "\nfolders not on this node: %s; add one with: lockstep up --name %s PATH\n", strings.Join(st.Elsewhere, ", "), st.Elsewhere[0])
 	}
 	return nil
 }
 
-// writeTroubles lists what is not well with a folder, each with its reason.
-func writeTroubles(w *strings.Builder, f control.FolderStatus) {
+// writeFolderDetails lists a folder's blocked, held and local-only changes.
+func writeFolderDetails(w *strings.Builder, f control.FolderStatus) {
 	if len(f.Blocked) > 0 {
-		fmt.Fprintf(w, "\nblocked in %s (`lockstep why PATH` says more):\n", f.Name)
+		fmt.Fprintf(w, "\nblocked in %s (see `lockstep why PATH` for details):\n", f.Name)
 		printPaths(w, f.Blocked)
 	}
 	for _, h := range f.Held {
-		wrapPhrase(w, "\n", 2, fmt.Sprintf("held in %s: %s (%s deletions, since %s)", f.Name, oneLine(h.Reason), count(uint64(h.Deletes)), when(h.Since)))
+		wrapPhrase(w, "\n", 2, fmt.Sprintf("held in %s since %s: %s", f.Name, when(h.Since), oneLine(h.Reason)))
 	}
 	if len(f.Held) > 0 {
-		wrapPhrase(w, "  ", 2, fmt.Sprintf("`lockstep folder allow %s` lets them go, `lockstep folder revert %s` puts the files back", f.Name, f.Name))
+		wrapPhrase(w, "  ", 2, fmt.Sprintf("commit the deletions with `lockstep folder allow %s`, or restore the files with `lockstep folder revert %s`", f.Name, f.Name))
 	}
 	if len(f.Kept) > 0 && f.Mode != "receive" {
-		wrapPhrase(w, "\n", 2, fmt.Sprintf("held in %s, for a power cut may have damaged them (`lockstep folder allow %s` sends them as they are, `lockstep folder revert %s` puts the committed versions back):", f.Name, f.Name, f.Name))
+		wrapPhrase(w, "\n", 2, fmt.Sprintf("files in %s that a power loss may have damaged (commit them with `lockstep folder allow %s`, or restore them with `lockstep folder revert %s`):", f.Name, f.Name, f.Name))
 		printPaths(w, f.Kept)
 	} else if len(f.Kept) > 0 {
-		wrapPhrase(w, "\n", 2, fmt.Sprintf("kept in %s, which only receives (`lockstep folder revert %s` puts the committed versions back):", f.Name, f.Name))
+		wrapPhrase(w, "\n", 2, fmt.Sprintf("local-only changes in %s (undo them with `lockstep folder revert %s`):", f.Name, f.Name))
 		printPaths(w, f.Kept)
 	}
 	if f.NotBrought > 0 {
-		fmt.Fprintf(w, "\n%s only sends: %s changed elsewhere and not here\n", f.Name, plural(uint64(f.NotBrought), "path was", "paths were"))
+		fmt.Fprintf(w, "\n%s is send-only and has skipped remote changes to %s\n", f.Name, plural(uint64(f.NotBrought), "path", "paths"))
 	}
 	if f.Storing > 0 {
-		wrapPhrase(w, "\n", 2, fmt.Sprintf("%s: %s still to be stored in the home: until then what is written over here may be missing in history", f.Name, plural(uint64(f.Storing), "file is", "files are")))
+		wrapPhrase(w, "\n", 2, fmt.Sprintf("%s: %s must still be copied to the chunk store; overwriting a file before then may lose its current version from history", f.Name, plural(uint64(f.Storing), "file", "files")))
 	}
 	if f.UnprotectedBytes > 0 {
-		wrapPhrase(w, "\n", 2, fmt.Sprintf("%s: %s are committed and on this disk only: not yet packed here, nor on another member", f.Name, size(f.UnprotectedBytes)))
+		wrapPhrase(w, "\n", 2, fmt.Sprintf("%s: %s of committed content exists only in this node's files and has not been copied to the chunk store or another node yet", f.Name, size(f.UnprotectedBytes)))
 	}
 }
 
-// wrapPhrase is wrap that leaves commands in one piece, so that they can be copied.
+// wrapPhrase is like wrap but does not break `commands`, so that they can be copied.
 func wrapPhrase(w *strings.Builder, head string, indent int, text string) {
-	const space = "\x1f" // stands in no printable text
+	const space = "\x1f" // placeholder that cannot occur in printable text
 	parts := strings.Split(text, "`")
 	for i := 1; i < len(parts)-1; i += 2 {
 		parts[i] = strings.ReplaceAll(parts[i], " ", space)
@@ -262,9 +271,9 @@ func writeFreshness(w io.Writer, indent string, f control.Freshness) {
 	switch {
 	case f.Linearizable:
 	case f.LeaderContactS < 0:
-		fmt.Fprintf(w, "%sthis node has not heard from a leader since its start: what it shows may be old\n", indent)
+		fmt.Fprintf(w, "%sthis may be out of date: no contact with a leader since startup\n", indent)
 	case f.LeaderContactS > staleAfter.Seconds():
-		fmt.Fprintf(w, "%slast heard from the leader %s ago: what it shows may be old\n", indent, seconds(f.LeaderContactS))
+		fmt.Fprintf(w, "%sthis may be out of date: last contact with the leader was %s ago\n", indent, seconds(f.LeaderContactS))
 	}
 }
 
@@ -286,7 +295,7 @@ func nodeTable(nodes []control.ClusterMember, colour bool) *table {
 		if !n.Online {
 			online = "no"
 			if n.LastSeen != nil {
-				online = "no, seen " + humanize.Time(*n.LastSeen)
+				online = fmt.Sprintf("no (last seen %s ago)", render.Duration(time.Since(*n.LastSeen)))
 			}
 		}
 		t.add(n.Name, n.Role, online, n.Address, short(n.ID))
@@ -294,8 +303,7 @@ func nodeTable(nodes []control.ClusterMember, colour bool) *table {
 	return t
 }
 
-// paintSummary colours a folder's phrase: green where all is well, red where a
-// person has to do something.
+// paintSummary colors a folder's summary by severity.
 func paintSummary(f control.FolderStatus, phrase string) string {
 	switch {
 	case f.State == control.StateHalted, f.State == control.StateOffline, len(f.Held) > 0:
@@ -308,3 +316,16 @@ func paintSummary(f control.FolderStatus, phrase string) string {
 
 // short returns the first eight digits of an ID.
 func short(id string) string { return id[:min(8, len(id))] }
+
+// checkStatus returns a CodeProblems error if anything in st needs attention.
+func checkStatus(st control.Status) error {
+	if len(st.Problems) == 0 {
+		return nil
+	}
+	var messages []string
+	for _, p := range st.Problems {
+		messages = append(messages, render.Message(p))
+	}
+	return control.Errorf(control.CodeProblems, "node %q needs attention: %s", st.Node.Name, strings.Join(messages, "; ")).
+		WithHint("see `lockstep status`")
+}

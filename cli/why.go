@@ -13,12 +13,13 @@ import (
 func newWhyCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "why PATH",
-		Short: "Say what a path waits for, on whom, and since when",
-		Long: `Says where PATH stands between this disk and the folder's history: in sync, open in
-a program, settling, being read, queued, waiting for content that another member
-has, being received or written (how far, how fast, from whom), or blocked and why.
-For a directory or a whole folder it also lists the first paths below that are not
-in sync.`,
+		Short: "Explain why a path is or is not in sync",
+		Long: `Explain the sync state of PATH. It may be in sync, ignored, open in a program,
+queued, being transferred, waiting for an offline node, or blocked.
+
+For a directory or folder, also list up to 20 paths in it that are not in sync.`,
+		Example: `  lockstep why ./report.pdf
+  lockstep why docs:letters`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return runWhy(cmd.Context(), a, args[0]) },
 	}
@@ -37,11 +38,11 @@ func runWhy(ctx context.Context, a *app, arg string) error {
 		return printJSON(a.Out, w)
 	}
 	now := a.Now()
-	name, what := w.Folder+":"+w.Path, render.Text(w.Explain(now)...)
+	name, text := w.Folder+":"+w.Path, render.Text(w.Explain(now)...)
 	if w.Path == "" && w.Step == "in-sync" {
-		what = w.Summary
+		text = w.Summary
 	}
-	fmt.Fprintf(a.Out, "%s  %s\n", printable(name), printable(what))
+	fmt.Fprintf(a.Out, "%s  %s\n", printable(name), printable(text))
 	for _, b := range w.Below {
 		fmt.Fprintf(a.Out, "  %s  %s\n", printable(b.Path), printable(render.Text(b.Explain(now)...)))
 	}

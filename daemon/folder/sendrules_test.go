@@ -128,7 +128,7 @@ func TestForgottenBehindOwnRules(t *testing.T) {
 	a.committed()
 	a.forget("x.log")
 	b.caught()
-	b.blockedAt(ignore.Name+": changed", "x.log: it is not tracked any more")
+	b.blockedAt(ignore.Name+": changed", "x.log: ignore_file_blocked")
 	if in, err := b.engine.Info(); err != nil || in.OnDisk != c.head().Revision {
 		t.Errorf("revision %d is on the disk (%v), want %d", in.OnDisk, err, c.head().Revision)
 	}

@@ -1,0 +1,104 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
+)
+
+func newWaitCommand(a *app) *cobra.Command {
+	var r control.WaitRequest
+	cmd := &cobra.Command{
+		Use:   "wait [FOLDER]",
+		Short: "Wait until local changes are committed and folders are in sync",
+		Long: `Wait until the changes made so far in FOLDER, or in all folders, are committed
+and this node is up to date. Files that are open for writing are not waited for.
+
+The exit code is 4 after a timeout. It is 1 if waiting cannot help, for example
+because the folder is paused or a path is blocked.`,
+		Example: `  lockstep wait
+  lockstep wait docs --all --timeout 10m`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 1 {
+				r.Folder = strings.TrimSuffix(args[0], ":")
+			}
+			return runWait(cmd.Context(), a, r)
+		},
+	}
+	f := cmd.Flags()
+	f.DurationVar(&r.Timeout, "timeout", time.Minute, "give up after `TIME`, such as 10m")
+	f.BoolVar(&r.All, "all", false, "also wait for every node that is currently online")
+	f.BoolVar(&r.Linearizable, "linearizable", false, "catch up with the leader first")
+	return cmd
+}
+
+func runWait(ctx context.Context, a *app, r control.WaitRequest) error {
+	if r.Timeout <= 0 {
+		return badUsage("--timeout %s: the timeout must be positive", r.Timeout)
+	}
+	if r.Folder != "" && !isName(r.Folder) {
+		return badUsage("wait: %q is not a valid folder name; see `lockstep folder ls`", r.Folder)
+	}
+	svc, err := a.service()
+	if err != nil {
+		return err
+	}
+	var res control.WaitResult
+	err = a.withSyncProgress(ctx, svc, "wait", r.Folder, func(ctx context.Context) (err error) {
+		res, err = svc.Wait(ctx, r)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if len(res.Warnings) > 0 {
+		fmt.Fprintln(a.Err, "these paths are never synced:")
+		printPaths(a.Err, res.Warnings)
+	}
+	if len(res.Dropped) > 0 {
+		fmt.Fprintf(a.Err, "stopped waiting for nodes that went offline: %s\n", strings.Join(res.Dropped, ", "))
+	}
+	if a.json {
+		return printJSON(a.Out, res)
+	}
+	if len(res.Folders) == 0 {
+		fmt.Fprintln(a.Err, "this node has no folders; add one with `lockstep folder add PATH`")
+	}
+	for _, f := range res.Folders {
+		if _, err := fmt.Fprintf(a.Out, "%s: %s (%s)\n", f.Name, waitOutcome(f, r.All), seconds(res.ElapsedS)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// waitOutcome describes the state that a folder reached. Even with --all, offline
+// nodes may still be behind.
+func waitOutcome(f control.WaitFolder, all bool) string {
+	if f.NotBrought > 0 {
+		skipped := &reason.Reason{Code: reason.RemoteChangesSkipped, Count: f.NotBrought}
+		return fmt.Sprintf("all local changes are committed as of revision %d; %s", f.Revision, render.Text(skipped))
+	}
+	if !all || len(f.Nodes) == 1 {
+		return fmt.Sprintf("in sync at revision %d on this node", f.Revision)
+	}
+	var behind []string
+	for _, n := range f.Nodes {
+		if n.AppliedRevision < f.Revision {
+			behind = append(behind, n.Name)
+		}
+	}
+	reasons := []*reason.Reason{{Code: reason.InSync, Revision: f.Revision, Count: len(f.Nodes) - len(behind), Total: len(f.Nodes)}}
+	if len(behind) > 0 {
+		reasons = append(reasons, &reason.Reason{Code: reason.NodesBehind, Nodes: behind})
+	}
+	return render.Text(reasons...)
+}
