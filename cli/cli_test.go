@@ -177,66 +177,6 @@ func TestJSONIsOneDocument(t *testing.T) {
 	}
 }
 
-func TestStatusCheckAndBlocked(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	st := control.Status{Cluster: control.ClusterStatus{HasQuorum: true}, Folders: []control.FolderStatus{{Name: "docs", State: control.StateIdle}}}
-	w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) { return st, nil }
-	w.run(t, 0, "status", "--check")
-	st.Folders[0].Blocked = []control.BlockedPath{control.NewBlockedPath("a\nb", "is a FIFO")}
-	if out := w.run(t, 5, "status", "--check"); !strings.Contains(out, `a\nb: is a FIFO`) {
-		t.Errorf("stdout %q", out)
-	}
-	w.run(t, 0, "status")
-}
-
-// The first status after a crash says what happened, in the lines that are read first.
-func TestStatusAfterACrash(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) {
-		return control.Status{Node: control.NodeStatus{Name: "a", Notice: "the daemon before was killed"}}, nil
-	}
-	if out := w.run(t, 0, "status"); !strings.Contains(strings.Join(strings.Split(out, "\n")[:2], "\n"), "\n         the daemon before was killed") {
-		t.Errorf("%s", out)
-	}
-}
-
-func TestStatusOfAFolder(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) {
-		return control.Status{Elsewhere: []string{"music", "photos"}, Folders: []control.FolderStatus{
-			{Name: "docs", State: control.StateIdle, Summary: "well"}, {Name: "notes", State: control.StatePaused, Summary: "paused"},
-		}}, nil
-	}
-	if out := w.run(t, 0, "status"); !strings.Contains(out, "not on this node: music, photos; to sync one here too: lockstep up --name music PATH") {
-		t.Errorf("%s", out)
-	}
-	if out := w.run(t, 0, "status", "docs"); !strings.Contains(out, "well") || strings.Contains(out, "notes") || strings.Contains(out, "music") {
-		t.Errorf("%s", out)
-	}
-	w.run(t, 0, "status", "docs:")
-	w.run(t, 1, "status", "music")
-}
-
-// TestWaitCountsDisks: a member that is offline and lacks the revision is not counted.
-func TestWaitCountsDisks(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	nodes := []control.FolderNode{{Name: "a", AppliedRevision: 7}, {Name: "b", AppliedRevision: 6}, {Name: "c", AppliedRevision: 8}}
-	w.fake.OnWait = func(context.Context, control.WaitRequest) (control.WaitResult, error) {
-		return control.WaitResult{Folders: []control.WaitFolder{{Name: "docs", Revision: 7, Nodes: nodes}}}, nil
-	}
-	if out := w.run(t, 0, "wait", "--all"); out != "docs: revision 7 is on 2 of 3 disks, not on that of b (0s)\n" {
-		t.Errorf("%q", out)
-	}
-	nodes = nodes[:1]
-	if out := w.run(t, 0, "wait", "--all"); out != "docs: revision 7 is on 1 disk (0s)\n" {
-		t.Errorf("%q", out)
-	}
-}
-
 func TestErrorListsPaths(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

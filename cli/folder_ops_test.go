@@ -3,7 +3,6 @@ package cli
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
 )
@@ -58,27 +57,5 @@ func TestStatusWraps(t *testing.T) {
 	const want = "docs  in sync at revision 7 on 2 of 2 nodes; 12 deletions are held:\n      `lockstep folder allow docs` or `revert docs`\n      0 files"
 	if out := w.run(t, 0, "status"); !strings.Contains(out, want) {
 		t.Errorf("got\n%s", out)
-	}
-}
-
-func TestStatusTellsWhatStaysHere(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) {
-		return control.Status{Cluster: control.ClusterStatus{HasQuorum: true}, Folders: []control.FolderStatus{
-			{Name: "in", State: control.StateIdle, Mode: "receive", Kept: []control.BlockedPath{{Path: "a", Reason: "changed here"}}},
-			{Name: "out", State: control.StateIdle, Mode: "send", NotBrought: 3},
-			{Name: "held", State: control.StateIdle, Held: []control.Held{{Reason: "60 of 100", Deletes: 60, Since: time.Now()}}},
-		}}, nil
-	}
-	out := w.run(t, 0, "status")
-	for _, want := range []string{"kept in in, which only receives", "  a: changed here", "out only sends: 3 paths were changed elsewhere", "held in held: 60 of 100", "`lockstep folder allow held`"} {
-		if !strings.Contains(out, want) {
-			t.Errorf("no %q in:\n%s", want, out)
-		}
-	}
-	w.run(t, 5, "status", "--check")
-	if got := w.err.String(); !strings.Contains(got, "1 change kept in in") || !strings.Contains(got, "deletions held in held") {
-		t.Errorf("the check says %s", got)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
 )
@@ -36,4 +37,68 @@ func TestStatusWatch(t *testing.T) {
 			t.Errorf("got %s", g)
 		}
 	})
+}
+
+func TestStatusListsUnsyncedChanges(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) {
+		return control.Status{Cluster: control.ClusterStatus{HasQuorum: true}, Folders: []control.FolderStatus{
+			{Name: "in", State: control.StateIdle, Mode: "receive", Kept: []control.BlockedPath{{Path: "a", Reason: "changed locally"}}},
+			{Name: "out", State: control.StateIdle, Mode: "send", NotBrought: 3},
+			{Name: "held", State: control.StateIdle, Held: []control.Held{{Reason: "60 of 100", Deletes: 60, Since: time.Now()}}},
+		}}, nil
+	}
+	out := w.run(t, 0, "status")
+	for _, want := range []string{"local-only changes in in ", "  a: changed locally", "out is send-only and has skipped remote changes to 3 paths", "held in held since ", ": 60 of 100", "`lockstep folder allow held`"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("no %q in:\n%s", want, out)
+		}
+	}
+	w.run(t, 5, "status", "--check")
+	if got := w.err.String(); !strings.Contains(got, "in: 1 local change is not committed") || !strings.Contains(got, "held: 60 deletions are held") {
+		t.Errorf("stderr: %s", got)
+	}
+}
+
+func TestStatusCheckAndBlocked(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	st := control.Status{Cluster: control.ClusterStatus{HasQuorum: true}, Folders: []control.FolderStatus{{Name: "docs", State: control.StateIdle}}}
+	w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) { return st, nil }
+	w.run(t, 0, "status", "--check")
+	st.Folders[0].Blocked = []control.BlockedPath{control.NewBlockedPath("a\nb", "is a FIFO")}
+	if out := w.run(t, 5, "status", "--check"); !strings.Contains(out, `a\nb: is a FIFO`) {
+		t.Errorf("stdout %q", out)
+	}
+	w.run(t, 0, "status")
+}
+
+func TestStatusShowsNodeNoticeFirst(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) {
+		return control.Status{Node: control.NodeStatus{Name: "a", Notice: "the previous daemon was killed"}}, nil
+	}
+	if out := w.run(t, 0, "status"); !strings.Contains(strings.Join(strings.Split(out, "\n")[:2], "\n"), "\n         the previous daemon was killed") {
+		t.Errorf("%s", out)
+	}
+}
+
+func TestStatusFolderFilter(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) {
+		return control.Status{Elsewhere: []string{"music", "photos"}, Folders: []control.FolderStatus{
+			{Name: "docs", State: control.StateIdle, Summary: "in sync"}, {Name: "notes", State: control.StatePaused, Summary: "paused"},
+		}}, nil
+	}
+	if out := w.run(t, 0, "status"); !strings.Contains(out, "not on this node: music, photos; add one with: lockstep up --name music PATH") {
+		t.Errorf("%s", out)
+	}
+	if out := w.run(t, 0, "status", "docs"); !strings.Contains(out, "in sync") || strings.Contains(out, "notes") || strings.Contains(out, "music") {
+		t.Errorf("%s", out)
+	}
+	w.run(t, 0, "status", "docs:")
+	w.run(t, 1, "status", "music")
 }

@@ -60,3 +60,19 @@ func TestSyncActivity(t *testing.T) {
 		t.Errorf("left %d", left)
 	}
 }
+
+func TestWaitAllReportsNodesBehind(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	nodes := []control.FolderNode{{Name: "a", AppliedRevision: 7}, {Name: "b", AppliedRevision: 6}, {Name: "c", AppliedRevision: 8}}
+	w.fake.OnWait = func(context.Context, control.WaitRequest) (control.WaitResult, error) {
+		return control.WaitResult{Folders: []control.WaitFolder{{Name: "docs", Revision: 7, Nodes: nodes}}}, nil
+	}
+	if out := w.run(t, 0, "wait", "--all"); out != "docs: in sync at revision 7 on 2 of 3 nodes; \"b\" is behind (0s)\n" {
+		t.Errorf("%q", out)
+	}
+	nodes = nodes[:1]
+	if out := w.run(t, 0, "wait", "--all"); out != "docs: in sync at revision 7 on this node (0s)\n" {
+		t.Errorf("%q", out)
+	}
+}

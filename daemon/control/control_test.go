@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -329,4 +330,32 @@ func TestPathEncoding(t *testing.T) {
 			t.Fatalf("%q -> %s -> %q, %v", p, raw, back, err)
 		}
 	})
+}
+
+// The client renders the codes that it knows and keeps the daemon's text for others.
+func TestClientRendersReasons(t *testing.T) {
+	t.Parallel()
+	h := home(t)
+	l, err := control.Listen(h)
+	if err != nil {
+		t.Fatal(err)
+	}
+	srv := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		io.WriteString(w, `{"folders": [
+			{"summary": "replaced", "reasons": [{"code": "applying", "revision": 3}]},
+			{"summary": "from a newer daemon", "reasons": [{"code": "future_code"}]},
+			{"summary": "from an older daemon"}]}`)
+	})}
+	go srv.Serve(l)
+	defer srv.Close()
+
+	st, err := control.NewClient(h).Status(t.Context(), control.StatusRequest{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, want := range []string{"applying revision 3", "from a newer daemon", "from an older daemon"} {
+		if got := st.Folders[i].Summary; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
 }

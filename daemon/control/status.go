@@ -110,8 +110,6 @@ type FolderStatus struct {
 	// Cause is set if the folder is halted. Error is its text.
 	Cause *reason.Reason `json:"cause,omitempty"`
 	Error string         `json:"error,omitempty"`
-	// Reasons describes the state. See Summarize.
-	Reasons []*reason.Reason `json:"reasons"`
 	// Summary is the text of Reasons.
 	Summary string `json:"summary"`
 	// HeadRevision is the newest revision known to this node. AppliedRevision is the one on its
@@ -160,16 +158,18 @@ type FolderStatus struct {
 	// names the members that supplied the data.
 	ReceiveRate int64    `json:"receive_rate"`
 	Sources     []string `json:"sources"`
+	// Reasons describes the state. See Summarize.
+	Reasons []*reason.Reason `json:"reasons"`
 }
 
 // BlockedPath is a path that cannot be synced on this node, with the reason.
 type BlockedPath struct {
-	Path    string         `json:"path"`
-	PathB64 string         `json:"path_b64,omitempty"`
-	Cause   *reason.Reason `json:"cause,omitempty"`
-	Reason  string         `json:"reason"` // text of Cause, or free text if there is none
+	Path    string `json:"path"`
+	PathB64 string `json:"path_b64,omitempty"`
+	Reason  string `json:"reason"` // text of Cause, or free text if there is none
 	// Folder is set in lists that mix folders.
-	Folder string `json:"folder,omitempty"`
+	Folder string         `json:"folder,omitempty"`
+	Cause  *reason.Reason `json:"cause,omitempty"`
 }
 
 // NewBlockedPath returns a BlockedPath with a free-text reason. path may contain any bytes.
@@ -180,10 +180,10 @@ func NewBlockedPath(path, message string) BlockedPath {
 
 // Held is a mass deletion that awaits the user's approval.
 type Held struct {
-	Cause   *reason.Reason `json:"cause,omitempty"`
 	Reason  string         `json:"reason"` // text of Cause
 	Deletes int            `json:"deletes"`
 	Since   time.Time      `json:"since"`
+	Cause   *reason.Reason `json:"cause,omitempty"`
 }
 
 // FolderNode is one member's progress in syncing a folder.

@@ -19,8 +19,6 @@ type WhyPath struct {
 	// Step is one of in-sync, unknown, open, ignored, settling, hashing, queued, missing, receiving,
 	// staging, blocked.
 	Step string `json:"step"`
-	// Explanation describes the state in full. See Explain.
-	Explanation []*reason.Reason `json:"explanation"`
 	// Cause is set if Step alone does not explain the state. Reason is its text.
 	Cause  *reason.Reason `json:"cause,omitempty"`
 	Reason string         `json:"reason,omitempty"`
@@ -40,6 +38,8 @@ type WhyPath struct {
 	// Sources names the members that recently supplied data for the folder, if Step is
 	// "receiving".
 	Sources []string `json:"sources,omitempty"`
+	// Explanation describes the state in full. See Explain.
+	Explanation []*reason.Reason `json:"explanation"`
 }
 
 // WhyHolder is a member that may have content that this node is missing.
@@ -54,8 +54,8 @@ type WhyResult struct {
 	Folder string `json:"folder"`
 	// State, Reasons and Summary describe the folder, as in FolderStatus.
 	State   FolderState      `json:"state"`
-	Reasons []*reason.Reason `json:"reasons"`
 	Summary string           `json:"summary"`
+	Reasons []*reason.Reason `json:"reasons"`
 	WhyPath
 	// Waiting counts the descendants that are not in sync. Below lists the first few.
 	Waiting int       `json:"waiting"`

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 	"github.com/lockstep-sync/lockstep/daemon/materialize"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
@@ -28,7 +29,7 @@ func (n *node) blockedAt(want ...string) {
 		}
 		var got []string
 		for _, p := range be.Paths {
-			got = append(got, string(p.Path)+": "+string(p.Reason.Code))
+			got = append(got, string(p.Path)+": "+string(p.Reason.Code)+": "+render.Message(p.Reason))
 		}
 		ok := len(got) == len(want)
 		for i := 0; ok && i < len(want); i++ {

@@ -27,8 +27,8 @@ func TestSpecialFileInADeletedDirectory(t *testing.T) {
 	a.remove("g")
 	a.committed()
 	b.caught()
-	const why = ": history has no directory here any more, but "
-	b.blockedAt("d"+why+`"d/e/pipe" in it is a FIFO`, "d/e"+why+`"d/e/pipe"`, "g"+why+`"g/pipe"`)
+	const why = ": child_blocked: the directory cannot be removed because it contains "
+	b.blockedAt("d"+why+`"d/e/pipe": is a FIFO`, "d/e"+why+`"d/e/pipe"`, "g"+why+`"g/pipe"`)
 	if in, err := b.engine.Info(); err != nil || in.OnDisk != c.head().Revision {
 		t.Errorf("revision %d is on the disk (%v), want %d", in.OnDisk, err, c.head().Revision)
 	}
