@@ -256,7 +256,7 @@ func TestClonesInterrupted(t *testing.T) {
 		"chunks.clone.made", "chunks.clone.packed", "chunks.clone.forgotten",
 		"chunks.gc.marked", "chunks.gc.swept", "chunks.gc.copied", "chunks.gc.moved", "chunks.gc.condemned", "chunks.gc.removed",
 	}
-	for _, point := range points {
+	for _, point := range testutil.Scale(points[:3], points) {
 		t.Run(point, func(t *testing.T) {
 			defer failpoint.Reset()
 			r := newTestStore(t, withClones)
@@ -306,8 +306,9 @@ func TestClonesInterrupted(t *testing.T) {
 
 // All content survives a random sequence of edits, clones, collections and restarts.
 func TestClonesRandom(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
-	cases := testutil.Scale(1, 2)
+	cases := 2
 	if n, err := strconv.Atoi(os.Getenv("LOCKSTEP_CASES")); err == nil {
 		cases = n
 	}
@@ -318,7 +319,7 @@ func TestClonesRandom(t *testing.T) {
 		var all []File
 		contents := map[id.Digest][]byte{}
 		now := [][]byte{noise(1, 300_000), noise(2, 90_000), noise(3, 1_500_000)}
-		for range testutil.Scale(30, 60) {
+		for range 60 {
 			i := random.IntN(len(now))
 			f := r.ingest(now[i], Pack)
 			if _, ok := contents[f.Content]; !ok {

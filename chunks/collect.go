@@ -126,12 +126,12 @@ func (gc *collector) markAndSweep(ctx context.Context, o Collection) (*sweep, er
 	if err := gc.leases.wait(ctx); err != nil {
 		return nil, err
 	}
-	l, err := gc.newMarker(live)
+	marker, err := gc.newMarker(live)
 	if err == nil {
-		err = o.Mark(ctx, l)
+		err = o.Mark(ctx, marker)
 	}
 	if err == nil {
-		err = l.finish(o)
+		err = marker.finish(o)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("mark live objects: %w", err)

@@ -124,7 +124,7 @@ func (r *testStore) readRandom(h *history, rnd *rand.Rand) error {
 // must always be readable, and a collected store must be about as small as a new one with the
 // same versions.
 func TestCollectRandom(t *testing.T) { // not parallel: failpoints are global
-	cases, first := testutil.Scale(3, 30), 0
+	cases, first := testutil.Scale(2, 30), 0
 	if n, err := strconv.Atoi(os.Getenv("LOCKSTEP_CASES")); err == nil {
 		cases = n
 	}
@@ -196,6 +196,7 @@ func collectRandom(t *testing.T, seed uint64) (kills, compared int) {
 
 // A collection can be canceled at any step, and the next one completes its work.
 func TestCollectInterrupted(t *testing.T) { // not parallel: failpoints are global
+	testutil.SkipUnlessExtended(t)
 	defer failpoint.Reset()
 	rnd, h, ended := rand.New(rand.NewPCG(1, 7)), &history{}, 0
 	db, err := kv.Open("kv", kv.Options{InMemory: true})

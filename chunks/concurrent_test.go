@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lockstep-sync/lockstep/chunks/cdc"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
 func TestConcurrentIngest(t *testing.T) {
@@ -18,7 +19,7 @@ func TestConcurrentIngest(t *testing.T) {
 	r := newTestStore(t, func(o *Options) { o.PackBytes = 1 << 20 })
 	ctx := context.Background()
 	var eg errgroup.Group
-	for g := range 8 {
+	for g := range testutil.Scale(4, 8) {
 		eg.Go(func() error {
 			for i := range 12 {
 				b := noise(i+g/2, 30000+i*40000) // pairs work on the same files
@@ -64,6 +65,7 @@ func TestConcurrentIngest(t *testing.T) {
 }
 
 func TestLargeClass(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	r := newTestStore(t)
 	ctx := context.Background()

@@ -228,7 +228,7 @@ func TestAddLocationsRejectsInvalidRows(t *testing.T) {
 func TestRetireConcurrent(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
-	for seed := range testutil.Scale(4, 20) {
+	for seed := range testutil.Scale(2, 20) {
 		r := newTestStore(t)
 		a, b := noise(2*seed+1, 300<<10), noise(2*seed+2, 300<<10)
 		contents := make([][]byte, 8)
@@ -338,7 +338,7 @@ func (g hookReader) ReadAt(b []byte, off int64) (int, error) {
 func TestRetireDuringIngest(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
-	b := noise(1, 6<<20)
+	b := noise(1, testutil.Scale(3<<20, 6<<20))
 	for name, m := range map[string]Mode{"packed": Pack, "located": Locate(2)} {
 		r := newTestStore(t)
 		r.files.set(1, b)

@@ -41,7 +41,7 @@ func (gc *collector) newMarker(live *bloomFilter) (*Live, error) {
 
 // Lost lists the lost manifest nodes found so far, except those already given up. If there are
 // any, nothing is freed unless CollectOptions.GiveUp is set.
-func (l *Live) Lost() []id.Digest { return slices.Collect(maps.Keys(l.lost)) }
+func (m *Live) Lost() []id.Digest { return slices.Collect(maps.Keys(m.lost)) }
 
 // File marks the manifest nodes and chunks of f.
 //
@@ -49,32 +49,32 @@ func (l *Live) Lost() []id.Digest { return slices.Collect(maps.Keys(l.lost)) }
 // the caller may continue. If it also matches ErrIncompleteMark, that part was lost to
 // corruption and Collect will fail unless GiveUp is set. After any other error the caller must
 // abandon the mark.
-func (l *Live) File(ctx context.Context, f File) error {
+func (m *Live) File(ctx context.Context, f File) error {
 	switch {
 	case f.Size == 0:
 		return nil
 	case f.Manifest.IsZero():
-		l.filter.add(key{Chunk, f.Content})
+		m.filter.add(key{Chunk, f.Content})
 		return nil
 	}
-	return l.node(ctx, f.Manifest, &l.marked, l.chunk)
+	return m.node(ctx, f.Manifest, &m.marked, m.chunk)
 }
 
-func (l *Live) chunk(d id.Digest) error {
-	l.filter.add(key{Chunk, d})
+func (m *Live) chunk(d id.Digest) error {
+	m.filter.add(key{Chunk, d})
 	return nil
 }
 
 // OfferEviction marks the manifest nodes of f and calls offer for each of its chunks that is
 // packed and not yet marked. Such a chunk may be freed unless the caller passes it to Keep.
 // Errors come from offer or are as for File.
-func (l *Live) Spare(ctx context.Context, f File, offer func(id.Digest) error) error {
+func (m *Live) Spare(ctx context.Context, f File, offer func(id.Digest) error) error {
 	one := func(d id.Digest) error {
 		k := key{Chunk, d}
-		if l.filter.has(k) {
+		if m.filter.has(k) {
 			return nil
 		}
-		if _, packed, err := l.index.find(k); err != nil || !packed {
+		if _, packed, err := m.index.find(k); err != nil || !packed {
 			return err
 		}
 		return offer(d)
@@ -85,23 +85,23 @@ func (l *Live) Spare(ctx context.Context, f File, offer func(id.Digest) error) e
 	case f.Manifest.IsZero():
 		return one(f.Content)
 	}
-	return l.node(ctx, f.Manifest, &l.offered, one)
+	return m.node(ctx, f.Manifest, &m.offered, one)
 }
 
 // ResetOffers makes OfferEviction revisit manifests that it has already seen. Call it between
 // folders, since each folder decides separately what to keep.
-func (l *Live) OfferAgain() { l.offered = visitedSet{} }
+func (m *Live) OfferAgain() { m.offered = visitedSet{} }
 
 // Keep marks a chunk that was offered for eviction.
-func (l *Live) Keep(d id.Digest) { l.filter.add(key{Chunk, d}) }
+func (m *Live) Keep(d id.Digest) { m.filter.add(key{Chunk, d}) }
 
 // node marks node d and its descendants and calls chunk for each chunk below it.
-func (l *Live) node(ctx context.Context, d id.Digest, seen *visitedSet, chunk func(id.Digest) error) error {
-	if l.marked.has(d) || seen.has(d) {
+func (m *Live) node(ctx context.Context, d id.Digest, seen *visitedSet, chunk func(id.Digest) error) error {
+	if m.marked.has(d) || seen.has(d) {
 		return nil
 	}
-	l.filter.add(key{Node, d})
-	n, err := l.load(ctx, d)
+	m.filter.add(key{Node, d})
+	n, err := m.load(ctx, d)
 	if err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func (l *Live) node(ctx context.Context, d id.Digest, seen *visitedSet, chunk fu
 			}
 			continue
 		}
-		err := l.node(ctx, r.ID, seen, chunk)
+		err := m.node(ctx, r.ID, seen, chunk)
 		if err != nil && !errors.Is(err, ErrMissing) {
 			return err
 		}
@@ -126,11 +126,11 @@ func (l *Live) node(ctx context.Context, d id.Digest, seen *visitedSet, chunk fu
 }
 
 // load reads a manifest node and classifies a failure as described for File.
-func (l *Live) load(ctx context.Context, d id.Digest) (DecodedNode, error) {
+func (m *Live) load(ctx context.Context, d id.Digest) (DecodedNode, error) {
 	k := key{Node, d}
-	b, err := l.objects.get(ctx, k, l.buf)
+	b, err := m.objects.get(ctx, k, m.buf)
 	if err == nil {
-		l.buf = b
+		m.buf = b
 		n, err := DecodeNode(b)
 		if err != nil {
 			err = fmt.Errorf("%w: %s: %w", ErrUnsure, d.Short(), err)
@@ -140,17 +140,17 @@ func (l *Live) load(ctx context.Context, d id.Digest) (DecodedNode, error) {
 	if !errors.Is(err, ErrMissing) {
 		return DecodedNode{}, err
 	}
-	_, known, kerr := l.index.find(k)
-	lost, abandoned, lerr := l.damage.lostState(k)
+	_, known, kerr := m.index.find(k)
+	lost, abandoned, lerr := m.damage.lostState(k)
 	if kerr = errors.Join(kerr, lerr); kerr != nil {
 		return DecodedNode{}, kerr
 	}
-	l.missing = true
+	m.missing = true
 	switch {
 	case abandoned:
 		return DecodedNode{}, err
-	case lost || l.unknownLoss && !known:
-		l.lost[d] = true
+	case lost || m.unknownLoss && !known:
+		m.lost[d] = true
 		return DecodedNode{}, fmt.Errorf("%w: %w", ErrUnsure, err)
 	case known: // a transient read error
 		return DecodedNode{}, fmt.Errorf("%w: %v", ErrUnsure, err)
@@ -160,14 +160,14 @@ func (l *Live) load(ctx context.Context, d id.Digest) (DecodedNode, error) {
 
 // finish completes the mark. It fails if manifest nodes are lost, unless o allows
 // giving them up.
-func (l *Live) finish(o Collection) error {
-	if len(l.lost) > 0 && !o.GiveUp {
-		return fmt.Errorf("%w: %d manifest nodes are lost", ErrUnsure, len(l.lost))
+func (m *Live) finish(o Collection) error {
+	if len(m.lost) > 0 && !o.GiveUp {
+		return fmt.Errorf("%w: %d manifest nodes are lost", ErrUnsure, len(m.lost))
 	}
 	if o.DryRun {
 		return nil
 	}
-	return l.damage.giveUp(l.Lost(), l.unknownLoss && (!l.missing || o.GiveUp))
+	return m.damage.giveUp(m.Lost(), m.unknownLoss && (!m.missing || o.GiveUp))
 }
 
 // maxVisited is the size of one generation of a visitedSet. Two generations take about 20 MB.

@@ -192,7 +192,9 @@ func (r *testStore) rows(f File) (rows []Row) {
 	return rows
 }
 
-var sizes = []int{0, 1, 63, 64, 1000, 16 << 10, 16<<10 + 1, 100000, 256 << 10, 256<<10 + 1, 1 << 20, 2 << 20, 2<<20 + 1, 5 << 20, testutil.Scale(3456789, 12345678)}
+var sizes = append(
+	[]int{0, 1, 63, 64, 1000, 16 << 10, 16<<10 + 1, 100000, 256 << 10, 256<<10 + 1, 2<<20 + 1},
+	testutil.Scale(nil, []int{1 << 20, 2 << 20, 5 << 20, 12345678})...)
 
 func TestIngestAndRead(t *testing.T) {
 	t.Parallel()
@@ -275,6 +277,7 @@ func TestIngestShortFile(t *testing.T) {
 }
 
 func TestInsertionChangesLittle(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	r := newTestStore(t)
 	b := noise(5, 48<<20)
