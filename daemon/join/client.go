@@ -9,28 +9,26 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/transport"
 )
 
-// clientTimeout bounds one attempt at one address: the inviter may wait for its
-// cluster to commit.
+// clientTimeout limits one attempt at one address. It includes the time the inviter needs to
+// commit the admission.
 const clientTimeout = 30 * time.Second
 
-// An inviter that is busy is asked again, busyTries times in all, with growing
-// pauses.
+// The client makes up to busyTries attempts, with linear backoff, while the inviter is busy.
 const (
 	busyTries = 5
 	busyWait  = 300 * time.Millisecond
 )
 
-// ErrUnreachable is matched when no address of the token answered.
-var ErrUnreachable = errors.New("cannot reach the node that made the token")
+// ErrUnreachable means that the inviter did not respond at any of the token's addresses.
+var ErrUnreachable = errors.New("cannot reach the node that created the token")
 
-// Request asks the token's inviter to let identity join, under name (empty: the
-// cluster chooses) and reachable at advertise (host:port). The token's addresses
-// are tried in order, and nothing is sent before the node there has proven that
-// it holds the inviter's key; one that does not gives transport.ErrWrongKey.
+// Request asks the token's inviter to admit identity with the given name and advertised
+// host:port. If name is empty, the cluster chooses one. Request tries the token's addresses in
+// order and sends the secret only after verifying the inviter's key.
 //
-// A refusal matches one of this package's errors. After any other error it is not
-// known whether the node was admitted: asking again with the same identity and
-// token is right, and succeeds if it was.
+// A refusal matches one of this package's errors. After ErrUndecided, ErrUnreachable or
+// cancellation the node may have been admitted anyway. It is safe to retry with the same
+// identity and token.
 func Request(ctx context.Context, identity *transport.Identity, token Token, name, advertise string) (Response, error) {
 	if err := token.Check(); err != nil {
 		return Response{}, err
@@ -42,20 +40,20 @@ func Request(ctx context.Context, identity *transport.Identity, token Token, nam
 	var failed []error
 	for _, addr := range token.Addresses {
 		m := Member{ID: token.Inviter, Address: addr}
-		r, err := exchange(ctx, identity, m, w)
+		r, err := roundTrip(ctx, identity, m, w)
 		for try := 1; try < busyTries && errors.Is(err, ErrBusy); try++ {
 			select {
 			case <-ctx.Done():
 				return Response{}, ctx.Err()
 			case <-time.After(time.Duration(try) * busyWait):
 			}
-			r, err = exchange(ctx, identity, m, w)
+			r, err = roundTrip(ctx, identity, m, w)
 		}
 		if err == nil {
 			return r.response(addr)
 		}
-		var no *refusal
-		if errors.As(err, &no) || ctx.Err() != nil {
+		var refused *refusal
+		if errors.As(err, &refused) || ctx.Err() != nil {
 			return Response{}, err
 		}
 		failed = append(failed, err)
@@ -63,7 +61,8 @@ func Request(ctx context.Context, identity *transport.Identity, token Token, nam
 	return Response{}, fmt.Errorf("%w: %w", ErrUnreachable, errors.Join(failed...))
 }
 
-// refusal is an answer of the inviter: other addresses need not be tried.
+// refusal is an error response from the inviter. There is no point in trying its other
+// addresses.
 type refusal struct {
 	err     error
 	message string
@@ -78,8 +77,9 @@ func (r *refusal) Error() string {
 
 func (r *refusal) Unwrap() error { return r.err }
 
-// exchange sends one request to a member and returns its answer, if that is no refusal.
-func exchange(ctx context.Context, identity *transport.Identity, m Member, w wireRequest) (wireResponse, error) {
+// roundTrip sends one request to m and reads the response. It returns an error response as a
+// *refusal.
+func roundTrip(ctx context.Context, identity *transport.Identity, m Member, w wireRequest) (wireResponse, error) {
 	addr := m.Address
 	ctx, cancel := context.WithTimeout(ctx, clientTimeout)
 	defer cancel()
@@ -92,28 +92,29 @@ func exchange(ctx context.Context, identity *transport.Identity, m Member, w wir
 	if err := writeFrame(c, w, MaxRequest); err != nil {
 		return wireResponse{}, fmt.Errorf("join at %s: %w", addr, cause(ctx, err))
 	}
-	var answer wireResponse
-	if err := readFrame(c, &answer, MaxResponse); err != nil {
+	var resp wireResponse
+	if err := readFrame(c, &resp, MaxResponse); err != nil {
 		return wireResponse{}, fmt.Errorf("join at %s: %w", addr, cause(ctx, err))
 	}
-	if answer.Code != codeOK {
-		return wireResponse{}, &refusal{err: errorOf(answer.Code), message: printable(answer.Message)}
+	if resp.Code != codeOK {
+		return wireResponse{}, &refusal{err: errorOf(resp.Code), message: printable(resp.Message)}
 	}
-	if answer.Cluster != w.Cluster {
+	if resp.Cluster != w.Cluster {
 		return wireResponse{}, &refusal{err: ErrWrongCluster}
 	}
-	return answer, nil
+	return resp, nil
 }
 
-func (answer wireResponse) response(addr string) (r Response, err error) {
-	r = Response{Cluster: answer.Cluster, Name: answer.Name, Index: answer.Index}
-	if r.Nodes, err = decodeNodes(answer.Nodes); err != nil {
+func (resp wireResponse) response(addr string) (r Response, err error) {
+	r = Response{Cluster: resp.Cluster, Name: resp.Name, Index: resp.Index}
+	if r.Nodes, err = decodeNodes(resp.Nodes); err != nil {
 		return Response{}, fmt.Errorf("join at %s: %w", addr, err)
 	}
 	return r, nil
 }
 
-// cause prefers the context's error: the connection is closed when it ends.
+// cause returns ctx's error if it has one, since cancellation closes the connection and shows
+// up as an I/O error.
 func cause(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -121,8 +122,8 @@ func cause(ctx context.Context, err error) error {
 	return err
 }
 
-// printable keeps another node's words from doing more to a terminal than being
-// read.
+// printable truncates s and replaces everything but printable ASCII, so that a remote node
+// cannot inject terminal escape sequences.
 func printable(s string) string {
 	b := []byte(s)
 	if len(b) > maxMessage {

@@ -11,7 +11,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/golden"
 )
 
-// TestGoldenTokenText holds a whole token, its checksum included.
+// TestGoldenTokenText pins the token format and checks that truncation and bit flips are
+// detected.
 func TestGoldenTokenText(t *testing.T) {
 	t.Parallel()
 	text := strings.TrimSpace(golden.Text(t, "token.golden", sampleToken().String()+"\n"))
@@ -21,7 +22,7 @@ func TestGoldenTokenText(t *testing.T) {
 	}
 	for at := range text {
 		if _, err := ParseToken(text[:at]); !errors.Is(err, ErrBadToken) {
-			t.Errorf("cut to %d: %v", at, err)
+			t.Errorf("truncated to %d bytes: %v, want ErrBadToken", at, err)
 		}
 		for bit := range 7 {
 			bad := []byte(text)
@@ -36,7 +37,7 @@ func TestGoldenTokenText(t *testing.T) {
 	}
 }
 
-// TestGoldenRequest holds the one message that is read of a stranger.
+// TestGoldenRequest pins the wire format of a join request.
 func TestGoldenRequest(t *testing.T) {
 	t.Parallel()
 	want := wireRequest{Cluster: id.Cluster{1, 2, 3}, Secret: id.Digest{7, 8, 9}, Name: "laptop", Advertise: "192.0.2.1:7417"}
@@ -47,7 +48,7 @@ func TestGoldenRequest(t *testing.T) {
 	head := b.Next(4)
 	stored := strings.TrimSuffix(golden.Text(t, "request.golden", b.String()+"\n"), "\n")
 	if n := len(stored); !bytes.Equal(head, []byte{0, 0, byte(n >> 8), byte(n)}) {
-		t.Errorf("length %x before %d bytes", head, n)
+		t.Errorf("length prefix is %x for a body of %d bytes", head, n)
 	}
 	frame := string(head) + stored
 	var got wireRequest
@@ -56,7 +57,7 @@ func TestGoldenRequest(t *testing.T) {
 	}
 	for at := range frame {
 		if err := readFrame(strings.NewReader(frame[:at]), &got, MaxRequest); err == nil {
-			t.Errorf("cut to %d bytes and accepted", at)
+			t.Errorf("accepted a frame truncated to %d bytes", at)
 		}
 	}
 }

@@ -26,10 +26,10 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const testWait = time.Minute
 
-type nobody struct{}
+type noMembers struct{}
 
-func (nobody) Address(id.Node) (string, bool) { return "", false }
-func (nobody) IsMember(id.Node) bool          { return false }
+func (noMembers) Address(id.Node) (string, bool) { return "", false }
+func (noMembers) IsMember(id.Node) bool          { return false }
 
 type admitFunc func(ctx context.Context, from id.Node, r AdmitRequest) (Response, error)
 
@@ -58,8 +58,8 @@ func start(t testing.TB, a Admit) inviter {
 	if err != nil {
 		t.Fatal(err)
 	}
-	who := identity(t)
-	tr := transport.New(transport.Options{Identity: who, Listener: l, Members: nobody{}})
+	self := identity(t)
+	tr := transport.New(transport.Options{Identity: self, Listener: l, Members: noMembers{}})
 	cluster := id.NewCluster()
 	s := NewServer(ServerOptions{Listener: tr.JoinListener(), Cluster: cluster, Admit: a})
 	ctx, cancel := context.WithCancel(context.Background())
@@ -71,8 +71,8 @@ func start(t testing.TB, a Admit) inviter {
 		}
 	})
 	t.Cleanup(func() { cancel(); wg.Wait() })
-	return inviter{node: who, token: Token{
-		Cluster: cluster, Inviter: who.ID(), Secret: NewSecret(), Addresses: []string{l.Addr().String()},
+	return inviter{node: self, token: Token{
+		Cluster: cluster, Inviter: self.ID(), Secret: NewSecret(), Addresses: []string{l.Addr().String()},
 	}}
 }
 
@@ -103,7 +103,7 @@ func TestJoin(t *testing.T) {
 		t.Errorf("got %+v, want %+v", got, nodes)
 	}
 	if !VerifyAdmission(got.Cluster, got.Nodes[1]) || VerifyAdmission(id.NewCluster(), got.Nodes[1]) || VerifyAdmission(got.Cluster, got.Nodes[0]) {
-		t.Error("admission's signature")
+		t.Error("the admission signature must verify for the admitted node and its cluster only")
 	}
 	c := <-calls
 	want := AdmitRequest{Secret: inv.token.Secret, Name: "new", Advertise: "proxy.example:1", Observed: c.r.Observed}
@@ -131,7 +131,7 @@ func TestJoinRefusals(t *testing.T) {
 			}
 		})
 	}
-	t.Run("internal errors stay inside", func(t *testing.T) {
+	t.Run("internal errors are not disclosed", func(t *testing.T) {
 		t.Parallel()
 		inv := start(t, admitFunc(func(context.Context, id.Node, AdmitRequest) (Response, error) {
 			return Response{}, errors.New("open /secret/place")
@@ -173,7 +173,7 @@ func TestJoinRefusals(t *testing.T) {
 	})
 }
 
-// A dead address does not matter while another one works.
+// Request skips addresses that are unreachable or belong to another node.
 func TestJoinTriesAddresses(t *testing.T) {
 	t.Parallel()
 	inv := start(t, admitFunc(func(context.Context, id.Node, AdmitRequest) (Response, error) { return Response{Name: "n"}, nil }))
@@ -204,8 +204,8 @@ func dial(t *testing.T, inv inviter) *transport.Conn {
 	return c
 }
 
-// B32: sizes taken from the wire.
-func TestB32OversizedRequest(t *testing.T) {
+// The server must not trust the length prefix.
+func TestMalformedRequest(t *testing.T) {
 	t.Parallel()
 	inv := start(t, admitFunc(func(context.Context, id.Node, AdmitRequest) (Response, error) {
 		t.Error("Admit was called")
@@ -216,35 +216,34 @@ func TestB32OversizedRequest(t *testing.T) {
 		if _, err := c.Write(binary.BigEndian.AppendUint32(nil, size)); err != nil {
 			t.Fatal(err)
 		}
-		var answer wireResponse
-		if err := readFrame(c, &answer, MaxResponse); err != nil || answer.Code != "bad_request" {
-			t.Errorf("%d bytes: %+v, %v", size, answer, err)
+		var resp wireResponse
+		if err := readFrame(c, &resp, MaxResponse); err != nil || resp.Code != "bad_request" {
+			t.Errorf("%d bytes: %+v, %v", size, resp, err)
 		}
 	}
 	c := dial(t, inv)
 	_, _ = c.Write(append(binary.BigEndian.AppendUint32(nil, 5), "[1,2]"...))
-	var answer wireResponse
-	if err := readFrame(c, &answer, MaxResponse); err != nil || answer.Code != "bad_request" {
-		t.Errorf("no object: %+v, %v", answer, err)
+	var resp wireResponse
+	if err := readFrame(c, &resp, MaxResponse); err != nil || resp.Code != "bad_request" {
+		t.Errorf("JSON array: %+v, %v; want bad_request", resp, err)
 	}
 }
 
-// A flood is turned away with "busy", few are decided at a time, and a node with
-// a token gets in afterwards.
+// Under a flood the server limits concurrent Admit calls and rejects the excess as busy.
 func TestFloodIsBounded(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
-	now, most, calls := 0, 0, 0
+	active, peak, calls := 0, 0, 0
 	gate := make(chan struct{})
 	inv := start(t, admitFunc(func(ctx context.Context, _ id.Node, _ AdmitRequest) (Response, error) {
 		mu.Lock()
 		calls++
-		now++
-		most = max(most, now)
+		active++
+		peak = max(peak, active)
 		mu.Unlock()
 		<-gate
 		mu.Lock()
-		now--
+		active--
 		mu.Unlock()
 		return Response{}, ErrUnknownToken
 	}))
@@ -254,15 +253,15 @@ func TestFloodIsBounded(t *testing.T) {
 	for range n {
 		conns = append(conns, dial(t, inv))
 	}
-	for _, c := range conns { // all at once
+	for _, c := range conns {
 		go func() {
-			var answer wireResponse
+			var resp wireResponse
 			_ = writeFrame(c, wireRequest{Cluster: inv.token.Cluster, Advertise: "h:1"}, MaxRequest)
-			_ = readFrame(c, &answer, MaxResponse)
-			answers <- answer.Code
+			_ = readFrame(c, &resp, MaxResponse)
+			answers <- resp.Code
 		}()
 	}
-	// Admit answers nobody yet, so the first answer is to one over the burst.
+	// Admit is blocked, so the first response must be to a rate-limited request.
 	first := <-answers
 	close(gate)
 	for range n - 1 {
@@ -270,40 +269,40 @@ func TestFloodIsBounded(t *testing.T) {
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	if most > parallel || calls > n {
-		t.Errorf("%d decided at a time (limit %d), %d in all", most, parallel, calls)
+	if peak > maxConcurrent || calls > n {
+		t.Errorf("%d concurrent Admit calls (limit %d), %d in total", peak, maxConcurrent, calls)
 	}
 	if first != "busy" {
 		t.Errorf("the first answer is %q, want busy", first)
 	}
 }
 
-func TestBucket(t *testing.T) {
+func TestRateLimit(t *testing.T) {
 	t.Parallel()
-	var b bucket
+	limiter := NewServer(ServerOptions{}).limiter
 	at := time.Unix(1000, 0)
-	taken := 0
+	allowed := 0
 	for range 1000 {
-		if b.take(at) {
-			taken++
+		if limiter.AllowN(at, 1) {
+			allowed++
 		}
 	}
-	if taken != burst {
-		t.Errorf("%d at once, want %d", taken, burst)
+	if allowed != rateBurst {
+		t.Errorf("allowed a burst of %d, want %d", allowed, rateBurst)
 	}
 	for s := 1; s <= 10; s++ {
 		for range 1000 {
-			if b.take(at.Add(time.Duration(s) * time.Second)) {
-				taken++
+			if limiter.AllowN(at.Add(time.Duration(s)*time.Second), 1) {
+				allowed++
 			}
 		}
 	}
-	if want := burst + 10*perSecond; taken != want {
-		t.Errorf("%d in ten seconds, want %d", taken, want)
+	if want := rateBurst + 10*ratePerSecond; allowed != want {
+		t.Errorf("allowed %d in ten seconds, want %d", allowed, want)
 	}
 }
 
-func TestRequestEndsWithItsContext(t *testing.T) {
+func TestRequestCancellation(t *testing.T) {
 	t.Parallel()
 	called := make(chan struct{})
 	inv := start(t, admitFunc(func(ctx context.Context, _ id.Node, _ AdmitRequest) (Response, error) {
@@ -338,26 +337,26 @@ func FuzzFrames(f *testing.F) {
 	})
 }
 
-// A member goes on under a new key by the word of its old one, and of nobody else.
+// Replacing a member's key requires a signature from the old key.
 func TestReplace(t *testing.T) {
 	t.Parallel()
-	old, now := identity(t), identity(t)
+	old, next := identity(t), identity(t)
 	inv := start(t, admitFunc(func(_ context.Context, from id.Node, r AdmitRequest) (Response, error) {
-		if from != now.ID() || r.Old != old.ID() {
+		if from != next.ID() || r.Old != old.ID() {
 			return Response{}, ErrRemoved
 		}
 		return Response{Name: "b", Index: 7}, nil
 	}))
 	m := Member{ID: inv.node.ID(), Address: inv.token.Addresses[0]}
-	r, err := Replace(t.Context(), old, now, inv.token.Cluster, m, "h:1")
+	r, err := Replace(t.Context(), old, next, inv.token.Cluster, m, "h:1")
 	if err != nil || r.Name != "b" || r.Index != 7 {
 		t.Errorf("%+v, %v", r, err)
 	}
-	w := wireRequest{Cluster: inv.token.Cluster, Old: old.ID(), Proof: hex.EncodeToString(now.Sign(replacement(inv.token.Cluster, old.ID(), now.ID()))), Advertise: "h:1"}
-	if _, err := exchange(t.Context(), now, m, w); !errors.Is(err, ErrBadRequest) {
+	w := wireRequest{Cluster: inv.token.Cluster, Old: old.ID(), Proof: hex.EncodeToString(next.Sign(replacementMessage(inv.token.Cluster, old.ID(), next.ID()))), Advertise: "h:1"}
+	if _, err := roundTrip(t.Context(), next, m, w); !errors.Is(err, ErrBadRequest) {
 		t.Errorf("signed by the new key: %v", err)
 	}
 	if _, err := Ask(t.Context(), old, inv.token.Cluster, m); !errors.Is(err, ErrBadRequest) {
-		t.Errorf("asked one that does not answer questions: %v", err)
+		t.Errorf("status query to a server without a StatusReporter: %v, want ErrBadRequest", err)
 	}
 }

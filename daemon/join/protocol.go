@@ -1,67 +1,63 @@
-// Package join is how a new node becomes a member: the token that a member hands
-// out, the request that the new node makes with it, and the server that bounds
-// what strangers may do. Whether a node is let in is decided behind the Admit
-// interface, by a command in the replicated log.
 package join
 
 import (
+	"crypto/ed25519"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/netip"
+	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
 const (
-	// MaxRequest bounds a join request in bytes: the only thing that is parsed of a
-	// node that is not a member.
+	// MaxRequest is the maximum size of a request in bytes. No other application data from a
+	// non-member is ever parsed.
 	MaxRequest = 4 << 10
-	// MaxResponse bounds the answer, whose bulk is the list of nodes (about 400
-	// bytes each).
+	// MaxResponse is the maximum size of a response in bytes. Each member takes about 400.
 	MaxResponse = 4 << 20
-	// MaxNodes bounds that list.
+	// MaxNodes is the maximum number of members in a response.
 	MaxNodes = 4096
 
 	maxMessage = 512
 )
 
-// The reasons why a node is not let in. An Admit returns them, wrapped or not; each
-// has a code on the wire, so the new node's Request returns an error that matches
-// the same one.
+// Reasons for refusing a request. An Admitter returns them, possibly wrapped. Each has a wire
+// code, so the client's error matches the same value.
 var (
-	// ErrUnknownToken: no invite with this secret was ever made, or it was revoked
-	// or forgotten after its expiry.
+	// ErrUnknownToken means that the invite never existed, was revoked, or was deleted after it
+	// expired.
 	ErrUnknownToken = errors.New("the cluster does not know this token")
-	// ErrUsedToken: another node has joined with it.
-	ErrUsedToken = errors.New("this token was used already")
-	// ErrExpiredToken: its time is over.
+	// ErrUsedToken means that another node has joined with the token.
+	ErrUsedToken = errors.New("this token has already been used")
+	// ErrExpiredToken means that the invite has expired.
 	ErrExpiredToken = errors.New("this token has expired")
-	// ErrWrongCluster: the inviter is in another cluster than the token's.
-	ErrWrongCluster = errors.New("the inviter is now in another cluster than this token is for")
-	// ErrUnavailable: the cluster cannot commit now: no quorum or no leader. Nothing
-	// was proposed, and the token is still good.
+	// ErrWrongCluster means that the inviter is not in the token's cluster.
+	ErrWrongCluster = errors.New("the node that created this token now belongs to a different cluster")
+	// ErrUnavailable means that the cluster has no quorum or no leader. Nothing was proposed,
+	// and the token is still valid.
 	ErrUnavailable = errors.New("the cluster has no quorum, so it cannot admit nodes now")
-	// ErrUndecided: the admission was proposed and not committed in time. It may be
-	// committed later, and uses the token up then; the same identity may ask again.
+	// ErrUndecided means that the admission was proposed but not committed in time. It may
+	// still commit and consume the token. The same identity may retry.
 	ErrUndecided = errors.New("the cluster did not commit the admission in time")
-	// ErrBusy: too many requests. The token is still good.
+	// ErrBusy means that there are too many requests. The token is still valid.
 	ErrBusy = errors.New("too many join requests at once; try again")
-	// ErrBadRequest: the request does not follow the protocol, or a name or
-	// address in it is not valid.
+	// ErrBadRequest means that a message is malformed or has an invalid name or address.
 	ErrBadRequest = errors.New("bad join request")
-	// ErrRemoved: this identity was a member and was removed; it needs a new one.
-	ErrRemoved = errors.New("this node was removed from the cluster; join with a new home")
-	// ErrInviterRemoved: who made the token is not a member any more, so it admits nobody.
-	ErrInviterRemoved = errors.New("the machine that made this token was removed from its cluster")
-	// ErrFailed: another error at the inviter, which its log tells.
+	// ErrRemoved means that the identity belongs to a removed member and cannot be reused.
+	ErrRemoved = errors.New("this node was removed from the cluster; join with a new home directory")
+	// ErrInviterRemoved means that the inviter is no longer a member.
+	ErrInviterRemoved = errors.New("the node that created this token was removed from its cluster")
+	// ErrFailed covers all other errors. The details are only in the inviter's log.
 	ErrFailed = errors.New("the inviter failed to admit this node; see its log")
 )
 
-// codes are the wire's words for the reasons. They are part of the protocol.
+// codes maps wire codes to errors. The codes are part of the protocol.
 var codes = []struct {
 	code string
 	err  error
@@ -99,43 +95,40 @@ func errorOf(code string) error {
 	return fmt.Errorf("%w (code %.40q)", ErrFailed, code)
 }
 
-// AdmitRequest is what a node that wants to join says. Nothing in it is trusted
-// but what the server checked: lengths, and the forms of name and address.
+// AdmitRequest is a decoded join request. The server has checked the syntax of the name and
+// address and the signature of Old. Everything else is untrusted.
 type AdmitRequest struct {
-	// Secret proves the invite; the invite's name in the log is Secret.Hash().
+	// Secret proves possession of the invite, which is stored under Secret.Hash().
 	Secret Secret
-	// Name wished for; empty lets the cluster choose.
+	// Name is the requested node name. If it is empty, the cluster chooses one.
 	Name string
-	// Advertise is where the others shall reach it, host:port.
+	// Advertise is the host:port at which peers should dial the node.
 	Advertise string
-	// Old is the node that takes up its membership under this new key, and has proven that
-	// it wants to; then there is no secret. Zero for a node that joins.
+	// Old is the member that the caller replaces, or zero for an ordinary join. A replacement
+	// has no Secret.
 	Old id.Node
-	// Observed is the IP address that the request came from: a proxy's, maybe.
+	// Observed is the source IP address of the request, which may be a proxy's.
 	Observed netip.Addr
 }
 
-// Response is what a node needs to begin its life as a member.
+// Response contains what a new member needs in order to start.
 type Response struct {
 	Cluster id.Cluster
-	// Name that the node has been given: another one than asked for if that was
-	// taken.
+	// Name is the assigned name. It differs from the requested name if that was taken.
 	Name string
-	// Nodes are all members' records, the new node's and the inviter's among them.
+	// Nodes lists all members, including the new node and the inviter.
 	Nodes []meta.NodeRecord
-	// Index is the log's by which this was so. Older versions do not tell it.
+	// Index is the Raft log index that the response reflects. Older versions leave it zero.
 	Index uint64
 }
 
-// wireRequest and wireResponse are JSON, each after its length in 4 bytes,
-// big-endian. Unknown fields are ignored.
+// wireRequest is the JSON form of a request. See the package comment.
 type wireRequest struct {
 	Cluster   id.Cluster `json:"cluster"`
-	Secret    id.Digest  `json:"secret"` // 64 hex digits; not a digest
+	Secret    id.Digest  `json:"secret"` // id.Digest is used only for its hex encoding
 	Name      string     `json:"name"`
 	Advertise string     `json:"advertise"`
-	// Old and Proof are for a member that goes on under a new key, Ask for one that only
-	// wants to know how it stands.
+	// Old and Proof are set in a key replacement. Ask is set in a status query.
 	Old   id.Node `json:"old,omitzero"`
 	Proof string  `json:"proof,omitempty"`
 	Ask   bool    `json:"ask,omitempty"`
@@ -143,13 +136,13 @@ type wireRequest struct {
 
 type wireResponse struct {
 	Code    string     `json:"code"`
-	Message string     `json:"message,omitempty"` // for people, with an error
+	Message string     `json:"message,omitempty"` // human-readable error detail
 	Cluster id.Cluster `json:"cluster"`
 	Name    string     `json:"name,omitempty"`
 	Nodes   []wireNode `json:"nodes,omitempty"`
 	Index   uint64     `json:"index,omitempty"`
 
-	Standing *Standing `json:"standing,omitempty"`
+	Status *Standing `json:"standing,omitempty"`
 }
 
 func writeFrame(w io.Writer, v any, limit int) error {
@@ -158,7 +151,7 @@ func writeFrame(w io.Writer, v any, limit int) error {
 		return err
 	}
 	if len(data) > limit {
-		return fmt.Errorf("message of %d bytes, limit %d", len(data), limit)
+		return fmt.Errorf("message is too large (%d bytes, limit %d)", len(data), limit)
 	}
 	_, err = w.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(data))), data...))
 	return err
@@ -171,9 +164,9 @@ func readFrame(r io.Reader, v any, limit int) error {
 	}
 	n := binary.BigEndian.Uint32(head[:])
 	if n == 0 || int64(n) > int64(limit) {
-		return fmt.Errorf("%w: message of %d bytes, limit %d", ErrBadRequest, n, limit)
+		return fmt.Errorf("%w: invalid message size (%d bytes, limit %d)", ErrBadRequest, n, limit)
 	}
-	data, err := io.ReadAll(io.LimitReader(r, int64(n))) // grows with what comes, not with what is said
+	data, err := io.ReadAll(io.LimitReader(r, int64(n))) // allocate only as data arrives
 	if err != nil {
 		return err
 	}
@@ -186,7 +179,7 @@ func readFrame(r io.Reader, v any, limit int) error {
 	return nil
 }
 
-// decode checks what came and turns it into what Admit sees.
+// decode validates w and converts it to an AdmitRequest.
 func (w wireRequest) decode() (AdmitRequest, error) {
 	if w.Name != "" {
 		if err := id.CheckName(w.Name); err != nil {
@@ -197,4 +190,67 @@ func (w wireRequest) decode() (AdmitRequest, error) {
 		return AdmitRequest{}, fmt.Errorf("%w: %w", ErrBadRequest, err)
 	}
 	return AdmitRequest{Secret: Secret(w.Secret), Name: w.Name, Advertise: w.Advertise, Old: w.Old}, nil
+}
+
+// wireNode is a member's record on the wire.
+type wireNode struct {
+	ID         id.Node   `json:"id"`
+	Name       string    `json:"name"`
+	Address    string    `json:"address"`
+	Role       meta.Role `json:"role"`
+	AdmittedBy id.Node   `json:"admitted_by"`
+	Signature  []byte    `json:"signature"` // base64
+	Added      time.Time `json:"added"`
+}
+
+func encodeNodes(nodes []meta.NodeRecord) []wireNode {
+	out := make([]wireNode, len(nodes))
+	for i, n := range nodes {
+		out[i] = wireNode(n)
+	}
+	return out
+}
+
+// decodeNodes validates the inviter's member list. The inviter is trusted, but records that the
+// state machine would reject are rejected here too.
+func decodeNodes(in []wireNode) ([]meta.NodeRecord, error) {
+	if len(in) > MaxNodes {
+		return nil, fmt.Errorf("%w: %d nodes", ErrBadRequest, len(in))
+	}
+	out := make([]meta.NodeRecord, len(in))
+	for i, n := range in {
+		if n.ID.IsZero() || n.Role > meta.RoleLearner || len(n.Signature) > ed25519.SignatureSize {
+			return nil, fmt.Errorf("%w: invalid record for node %s", ErrBadRequest, n.ID.Short())
+		}
+		if err := id.CheckName(n.Name); err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrBadRequest, err)
+		}
+		if n.Address != "" {
+			if err := CheckAddress(n.Address); err != nil {
+				return nil, fmt.Errorf("%w: %w", ErrBadRequest, err)
+			}
+		}
+		out[i] = meta.NodeRecord(n)
+	}
+	return out, nil
+}
+
+// admissionDomain separates admission signatures from all others.
+const admissionDomain = "lockstep 2026 node admission v1\x00"
+
+func admissionMessage(cluster id.Cluster, node id.Node) []byte {
+	b := append([]byte(admissionDomain), cluster[:]...)
+	return append(b, node[:]...)
+}
+
+// SignAdmission returns the Signature for a node record. It attests that by admitted node to
+// cluster.
+func SignAdmission(by *transport.Identity, cluster id.Cluster, node id.Node) []byte {
+	return by.Sign(admissionMessage(cluster, node))
+}
+
+// VerifyAdmission reports whether r was signed by r.AdmittedBy. It does not check that the
+// signer was a member.
+func VerifyAdmission(cluster id.Cluster, r meta.NodeRecord) bool {
+	return transport.Verify(r.AdmittedBy, admissionMessage(cluster, r.ID), r.Signature)
 }

@@ -9,85 +9,87 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// replacementDomain begins what the old key signs when its machine goes on under a new
-// one: no other signature of a node's means this.
+// replacementDomain separates key replacement signatures from all others.
 const replacementDomain = "lockstep 2026 node replacement v1\x00"
 
-func replacement(cluster id.Cluster, old, now id.Node) []byte {
+func replacementMessage(cluster id.Cluster, old, next id.Node) []byte {
 	b := append([]byte(replacementDomain), cluster[:]...)
-	return append(append(b, old[:]...), now[:]...)
+	return append(append(b, old[:]...), next[:]...)
 }
 
-// Member is whom a node asks that knows the cluster already.
+// Member identifies the member to send a request to.
 type Member struct {
 	ID      id.Node
 	Address string
 }
 
-// Standing is what a member takes the node for that asks, and how far it is itself.
+// MemberStatus is one member's view of the calling node and of the cluster.
 type Standing struct {
 	Member bool `json:"member,omitempty"`
-	// Lost: the cluster was recovered without it; it may come back by Replace.
+	// Lost is true if the cluster was recovered without the caller, which can rejoin with
+	// Replace.
 	Lost bool `json:"lost,omitempty"`
-	// Replaced: another daemon has taken the node's place, with its key.
+	// Replaced is true if another daemon has used the caller's key to take its place.
 	Replaced bool `json:"replaced,omitempty"`
-	// Online: the asked member hears from a daemon with the node's key.
+	// Online is true if the member is in contact with a daemon that has the caller's key.
 	Online bool `json:"online,omitempty"`
-	// Recoveries is how often the cluster was recovered, Applied the newest log index that
-	// the asked member has applied.
+	// Recoveries counts the cluster's recoveries. Applied is the last log index that the member
+	// has applied.
 	Recoveries uint64 `json:"recoveries,omitempty"`
 	Applied    uint64 `json:"applied,omitempty"`
 }
 
-// Ask asks a member how identity's node stands. Nothing is changed.
+// QueryStatus asks m for the membership status of identity. It changes nothing.
 func Ask(ctx context.Context, identity *transport.Identity, cluster id.Cluster, m Member) (Standing, error) {
 	w := wireRequest{Cluster: cluster, Ask: true, Advertise: m.Address}
-	answer, err := exchange(ctx, identity, m, w)
+	resp, err := roundTrip(ctx, identity, m, w)
 	if err != nil {
 		return Standing{}, err
 	}
-	if answer.Standing == nil {
-		return Standing{}, fmt.Errorf("ask node %s: %w: no answer to the question", m.ID.Short(), ErrBadRequest)
+	if resp.Status == nil {
+		return Standing{}, fmt.Errorf("query node %s: %w: response has no membership status", m.ID.Short(), ErrBadRequest)
 	}
-	return *answer.Standing, nil
+	return *resp.Status, nil
 }
 
-// Replace asks a member to have the node of now take the place of the one of old, which
-// proves with its key that it agrees. Advertise is where the new one can be dialled. A
-// refusal matches one of this package's errors; after any other error it is not known
-// whether it is done, and asking again with the same identities is right.
-func Replace(ctx context.Context, old, now *transport.Identity, cluster id.Cluster, m Member, advertise string) (Response, error) {
-	proof := hex.EncodeToString(old.Sign(replacement(cluster, old.ID(), now.ID())))
+// Replace asks m to transfer the membership of old to next, which peers will dial at advertise.
+// The request is signed with the old key.
+//
+// A refusal matches one of this package's errors. After ErrUndecided or a network error the
+// outcome is unknown. It is safe to retry with the same identities.
+func Replace(ctx context.Context, old, next *transport.Identity, cluster id.Cluster, m Member, advertise string) (Response, error) {
+	proof := hex.EncodeToString(old.Sign(replacementMessage(cluster, old.ID(), next.ID())))
 	w := wireRequest{Cluster: cluster, Old: old.ID(), Proof: proof, Advertise: advertise}
 	if _, err := w.decode(); err != nil {
 		return Response{}, err
 	}
-	answer, err := exchange(ctx, now, m, w)
+	resp, err := roundTrip(ctx, next, m, w)
 	if err != nil {
 		return Response{}, err
 	}
-	return answer.response(m.Address)
+	return resp.response(m.Address)
 }
 
-// checkProof reports whether the key of w.Old agreed to its replacement by node.
+// checkProof verifies that w.Old signed its replacement by node.
 func (w wireRequest) checkProof(node id.Node) error {
 	sig, err := hex.DecodeString(w.Proof)
-	if err != nil || !transport.Verify(w.Old, replacement(w.Cluster, w.Old, node), sig) {
+	if err != nil || !transport.Verify(w.Old, replacementMessage(w.Cluster, w.Old, node), sig) {
 		return fmt.Errorf("%w: the old key did not sign this replacement", ErrBadRequest)
 	}
 	return nil
 }
 
-// Stander may be implemented by an Admit: it answers Ask, without a log entry.
+// StatusReporter is an optional interface of an Admitter that answers QueryStatus without
+// writing to the log.
 type Stander interface {
 	Standing(from id.Node) (Standing, error)
 }
 
-func (s *Server) standing(node id.Node) (wireResponse, error) {
-	a, ok := s.o.Admit.(Stander)
+func (s *Server) memberStatus(node id.Node) (wireResponse, error) {
+	a, ok := s.opts.Admit.(Stander)
 	if !ok {
 		return wireResponse{}, ErrBadRequest
 	}
 	st, err := a.Standing(node)
-	return wireResponse{Code: codeOK, Cluster: s.o.Cluster, Standing: &st}, err
+	return wireResponse{Code: codeOK, Cluster: s.opts.Cluster, Status: &st}, err
 }

@@ -10,69 +10,66 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/lockstep-sync/lockstep/daemon/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
 const (
-	// readTimeout is how long a joiner may take to send its request, writeTimeout
-	// to take the answer.
+	// readTimeout limits reading the request, and writeTimeout writing the response.
 	readTimeout  = 10 * time.Second
 	writeTimeout = 10 * time.Second
-	// admitTimeout bounds the decision, which waits for a commit.
+	// admitTimeout limits an admission, including the wait for its commit.
 	admitTimeout = 20 * time.Second
-	// parallel is how many requests are decided at a time; each may cost the
-	// cluster a log entry.
-	parallel = 4
-	// burst requests may come at once; after that, perSecond.
-	burst     = 20
-	perSecond = 10
-	// partTime is how long the server waits for the joiner to hang up first, so
-	// that the answer is not lost in a reset.
-	partTime = time.Second
+	// maxConcurrent limits concurrent Admit calls, each of which may append a log entry.
+	maxConcurrent = 4
+	// The rate limit on Admit calls.
+	rateBurst     = 20
+	ratePerSecond = 10
+	// lingerTime is how long the server waits for the client to close first, so that a TCP
+	// reset does not discard the response.
+	lingerTime = time.Second
 )
 
-// Admit decides about a join request.
+// Admitter decides whether a node may join.
 type Admit interface {
-	// Admit lets the node from, whose key is verified, into the cluster, and
-	// returns what it must know. It returns when the admission is applied here.
-	// A refusal matches one of this package's errors; the text of one that wraps
-	// ErrBadRequest is sent along.
+	// Admit adds the authenticated node from to the cluster and returns once the admission is
+	// applied locally. A refusal should match one of this package's errors. Only the text of an
+	// ErrBadRequest is sent to the client.
 	//
-	// It must be idempotent: the same node with the same secret, admitted before,
-	// gets the answer again, because the first may have been lost.
-	// It is called from several goroutines.
+	// Admit must be safe for concurrent use. It must also be idempotent for the same node and
+	// secret, because a response can be lost.
 	Admit(ctx context.Context, from id.Node, r AdmitRequest) (Response, error)
 }
 
-// Precheck may be implemented by an Admit: a cheap look, with no log entry, at
-// whether the request's invite may be used by node, or its old node be replaced. Its refusals do not count
-// against the rate of requests, so strangers without a token cannot keep those
-// with one out.
+// Prechecker is an optional interface of an Admitter that cheaply validates a request without
+// writing to the log. Requests it rejects do not count against the rate limit, so callers
+// without a token cannot lock out invited nodes.
 type Precheck interface {
 	Precheck(node id.Node, r AdmitRequest) error
 }
 
-// ServerOptions of NewServer. Listener, Cluster and Admit are required.
+// ServerOptions configures a Server. Listener, Cluster and Admit are required.
 type ServerOptions struct {
-	// Listener gives connections that transport.NodeOf knows: its JoinListener.
+	// Listener is the transport's JoinListener.
 	Listener net.Listener
 	Cluster  id.Cluster
 	Admit    Admit
-	Log      *slog.Logger // nil discards
+	Log      *slog.Logger // nil disables logging
 }
 
 // Server answers join requests.
 type Server struct {
-	o     ServerOptions
-	log   *slog.Logger
-	slots chan struct{}
-	rate  bucket
+	opts    ServerOptions
+	log     *slog.Logger
+	slots   chan struct{}
+	limiter *rate.Limiter
 }
 
-// NewServer makes a server; Run serves.
+// NewServer returns a Server. Call Run to serve requests.
 func NewServer(o ServerOptions) *Server {
-	s := &Server{o: o, log: o.Log, slots: make(chan struct{}, parallel)}
+	s := &Server{opts: o, log: o.Log, slots: make(chan struct{}, maxConcurrent), limiter: rate.NewLimiter(ratePerSecond, rateBurst)}
 	if s.log == nil {
 		s.log = slog.New(slog.DiscardHandler)
 	}
@@ -80,18 +77,18 @@ func NewServer(o ServerOptions) *Server {
 	return s
 }
 
-// Run serves until ctx or the listener ends, and returns when every request has
-// ended. Its error is nil if ctx ended or the listener was closed.
+// Run serves until ctx is done or the listener is closed, and returns nil in both cases. It
+// cancels active requests and waits for them before returning.
 func (s *Server) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
-	stop := context.AfterFunc(ctx, func() { _ = s.o.Listener.Close() })
+	stop := context.AfterFunc(ctx, func() { _ = s.opts.Listener.Close() })
 	var wg sync.WaitGroup
-	// In reverse: no more connections, cancel the requests, wait for them.
+	// Requests are canceled before they are waited for.
 	defer wg.Wait()
 	defer cancel()
 	defer stop()
 	for {
-		c, err := s.o.Listener.Accept()
+		c, err := s.opts.Listener.Accept()
 		if errors.Is(err, net.ErrClosed) || ctx.Err() != nil {
 			return nil
 		}
@@ -106,8 +103,7 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 }
 
-// serve answers one connection's one request. How many there are is bounded by
-// the transport.
+// serve handles the single request on c. The transport limits the number of connections.
 func (s *Server) serve(ctx context.Context, c net.Conn) {
 	node, ok := transport.NodeOf(c)
 	if !ok {
@@ -115,33 +111,33 @@ func (s *Server) serve(ctx context.Context, c net.Conn) {
 	}
 	_ = c.SetReadDeadline(time.Now().Add(readTimeout))
 	var w wireRequest
-	var answer wireResponse
+	var resp wireResponse
 	err := readFrame(c, &w, MaxRequest)
 	if err != nil && !errors.Is(err, ErrBadRequest) {
-		return // it hung up or was too slow: nobody is there to be told
+		return // the client disconnected or timed out
 	}
 	if err == nil {
-		answer, err = s.decide(ctx, node, w, c.RemoteAddr())
+		resp, err = s.decide(ctx, node, w, c.RemoteAddr())
 	}
 	if err != nil {
-		answer = wireResponse{Code: codeOf(err), Cluster: s.o.Cluster}
+		resp = wireResponse{Code: codeOf(err), Cluster: s.opts.Cluster}
 		if errors.Is(err, ErrBadRequest) {
-			answer.Message = printable(err.Error())
+			resp.Message = printable(err.Error())
 		}
 		if errors.Is(err, ErrUndecided) {
-			s.log.Warn("join not decided: the node may be admitted later", "node", node, "name", w.Name, "remote", c.RemoteAddr())
+			s.log.Warn("join timed out; the node may still be admitted later", "node", node, "name", w.Name, "remote", c.RemoteAddr())
 		} else {
 			s.log.Warn("join refused", "node", node, "remote", c.RemoteAddr(), "err", err)
 		}
 	} else if !w.Ask {
-		s.log.Info("node admitted", "node", node, "name", answer.Name, "remote", c.RemoteAddr())
+		s.log.Info("node admitted", "node", node, "name", resp.Name, "remote", c.RemoteAddr())
 	}
 	_ = c.SetDeadline(time.Now().Add(writeTimeout))
-	if err := writeFrame(c, answer, MaxResponse); err != nil {
-		s.log.Warn("join answer not sent", "node", node, "err", err)
+	if err := writeFrame(c, resp, MaxResponse); err != nil {
+		s.log.Warn("failed to send join response", "node", node, "err", err)
 		return
 	}
-	_ = c.SetReadDeadline(time.Now().Add(partTime))
+	_ = c.SetReadDeadline(time.Now().Add(lingerTime))
 	_, _ = c.Read(make([]byte, 1))
 }
 
@@ -150,26 +146,26 @@ func (s *Server) decide(ctx context.Context, node id.Node, w wireRequest, remote
 	if err != nil {
 		return wireResponse{}, err
 	}
-	if w.Cluster != s.o.Cluster {
+	if w.Cluster != s.opts.Cluster {
 		return wireResponse{}, ErrWrongCluster
 	}
 	if a, err := netip.ParseAddrPort(remote.String()); err == nil {
 		r.Observed = a.Addr().Unmap()
 	}
 	if w.Ask {
-		return s.standing(node)
+		return s.memberStatus(node)
 	}
 	if !w.Old.IsZero() {
 		if err := w.checkProof(node); err != nil {
 			return wireResponse{}, err
 		}
 	}
-	if p, ok := s.o.Admit.(Precheck); ok {
+	if p, ok := s.opts.Admit.(Precheck); ok {
 		if err := p.Precheck(node, r); err != nil {
 			return wireResponse{}, err
 		}
 	}
-	if !s.rate.take(time.Now()) {
+	if !s.limiter.Allow() {
 		return wireResponse{}, ErrBusy
 	}
 	ctx, cancel := context.WithTimeout(ctx, admitTimeout)
@@ -180,31 +176,12 @@ func (s *Server) decide(ctx context.Context, node id.Node, w wireRequest, remote
 	case <-ctx.Done():
 		return wireResponse{}, ErrBusy
 	}
-	a, err := s.o.Admit.Admit(ctx, node, r)
+	a, err := s.opts.Admit.Admit(ctx, node, r)
 	if err != nil {
 		if errors.Is(err, context.DeadlineExceeded) && codeOf(err) == "failed" {
 			err = fmt.Errorf("%w: %w", ErrUndecided, err)
 		}
 		return wireResponse{}, err
 	}
-	return wireResponse{Code: codeOK, Cluster: s.o.Cluster, Name: a.Name, Nodes: encodeNodes(a.Nodes), Index: a.Index}, nil
-}
-
-// bucket is a token bucket over burst and perSecond.
-type bucket struct {
-	mu    sync.Mutex // guards the rest
-	level float64    // what was taken and has not flowed back
-	last  time.Time
-}
-
-func (b *bucket) take(now time.Time) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.level = max(0, b.level-now.Sub(b.last).Seconds()*perSecond)
-	b.last = now
-	if b.level+1 > burst {
-		return false
-	}
-	b.level++
-	return true
+	return wireResponse{Code: codeOK, Cluster: s.opts.Cluster, Name: a.Name, Nodes: encodeNodes(a.Nodes), Index: a.Index}, nil
 }

@@ -18,65 +18,57 @@ import (
 const (
 	// TokenPrefix begins every token. The digit is the format's version.
 	TokenPrefix = "lockstep1-"
-	// MaxAddresses and MaxAddress bound a token's addresses: their number, and the
-	// bytes of one (a host name's limit is 253, and a port).
+	// MaxAddresses limits the number of addresses in a token. MaxAddress limits the length of
+	// each, allowing for a 253-byte host name and a port.
 	MaxAddresses = 8
 	MaxAddress   = 261
 
 	checksumLen = 4
-	// maxToken bounds the text: what the longest content takes.
+	// maxToken is an upper bound on the length of an encoded token.
 	maxToken = len(TokenPrefix) + (16+32+32+1+1+MaxAddresses*(2+MaxAddress)+checksumLen)*4/3 + 4
 )
 
 // checksumDomain separates the checksum from every other hash.
 const checksumDomain = "lockstep 2026 join token v1\x00"
 
-// ErrBadToken is matched when a text is no token: cut short, mistyped, or of
-// another version.
+// ErrBadToken means that a token is truncated, mistyped or in an unsupported format.
 var ErrBadToken = errors.New("not a valid join token")
 
-// Secret is a token's single-use secret. It never shows in a log; the cluster
-// stores only its hash.
+// Secret is a token's single-use secret. It is redacted in logs, and the cluster stores only
+// its hash.
 type Secret [32]byte
 
-// NewSecret draws one.
+// NewSecret returns a random secret.
 func NewSecret() (s Secret) {
 	rand.Read(s[:]) // never fails: crypto/rand aborts the process instead
 	return s
 }
 
-// Hash is what the replicated invite holds: BLAKE3 of the secret.
+// Hash returns the BLAKE3 hash that identifies the invite in the replicated state.
 func (s Secret) Hash() id.Digest { return id.Sum(s[:]) }
 
-// String does not show the secret.
+// String implements fmt.Stringer and redacts the secret.
 func (s Secret) String() string { return "(secret)" }
 
-// GoString does not show the secret.
+// GoString implements fmt.GoStringer and redacts the secret.
 func (s Secret) GoString() string { return s.String() }
 
-// LogValue does not show the secret.
+// LogValue implements slog.LogValuer and redacts the secret.
 func (s Secret) LogValue() slog.Value { return slog.StringValue(s.String()) }
 
-// Token lets one node join a cluster, once. Its text form is
-//
-//	lockstep1- base64url( cluster 16 | inviter 32 | secret 32 | role 1 |
-//	    count 1 | count x ( length 2, big-endian | host:port ) | checksum 4 )
-//
-// without padding. The checksum is the start of BLAKE3 over all before it: it
-// tells a mistyped token from an unknown one.
+// Token allows one node to join a cluster. The package comment describes its encoding.
 type Token struct {
 	Cluster id.Cluster
-	// Inviter is the node that made the token. Its key is pinned: the secret is
-	// sent to nobody else.
+	// Inviter is the node that created the token. The secret is sent only to this key.
 	Inviter id.Node
 	Secret  Secret
-	// Role that the inviter asks for; what counts is the replicated invite's.
+	// Role is informational. The role in the replicated invite is authoritative.
 	Role meta.Role
-	// Addresses of the inviter as others see it, host:port, to be tried in order.
+	// Addresses lists the inviter's advertised host:port addresses in the order to try them.
 	Addresses []string
 }
 
-// Check reports what keeps t from being a token.
+// Check returns an error matching ErrBadToken if t is invalid.
 func (t Token) Check() error {
 	switch {
 	case t.Cluster.IsZero():
@@ -96,8 +88,8 @@ func (t Token) Check() error {
 	return nil
 }
 
-// CheckAddress reports why a cannot be a node's address: it must be host:port
-// with a host and a port from 1 to 65535, of printable ASCII without blanks.
+// CheckAddress returns an error unless a is a host:port in printable ASCII without spaces, with
+// a non-empty host and a port from 1 to 65535.
 func CheckAddress(a string) error {
 	if len(a) > MaxAddress {
 		return fmt.Errorf("address %.40q…: longer than %d bytes", a, MaxAddress)
@@ -117,7 +109,7 @@ func CheckAddress(a string) error {
 	return nil
 }
 
-// String returns the token's text. It panics on one that Check refuses.
+// String encodes the token, including its secret. It panics if Check fails.
 func (t Token) String() string {
 	if err := t.Check(); err != nil {
 		panic(err)
@@ -137,13 +129,12 @@ func (t Token) String() string {
 	return TokenPrefix + base64.RawURLEncoding.EncodeToString(b.Bytes())
 }
 
-// LogValue shows whom the token is from, not its secret.
+// LogValue implements slog.LogValuer and omits the secret.
 func (t Token) LogValue() slog.Value {
 	return slog.GroupValue(slog.Any("inviter", t.Inviter), slog.Any("addresses", t.Addresses))
 }
 
-// ParseToken reads a token; blanks around it are ignored. Any other text gives an
-// error that matches ErrBadToken.
+// ParseToken decodes a token, ignoring surrounding white space. All errors match ErrBadToken.
 func ParseToken(s string) (Token, error) {
 	s = strings.TrimSpace(s)
 	if len(s) > maxToken {
@@ -153,7 +144,7 @@ func ParseToken(s string) (Token, error) {
 	if !ok {
 		return Token{}, fmt.Errorf("%w: it does not begin with %s", ErrBadToken, TokenPrefix)
 	}
-	if strings.ContainsAny(text, "\r\n") { // which the decoder would skip
+	if strings.ContainsAny(text, "\r\n") { // the base64 decoder would ignore these
 		return Token{}, fmt.Errorf("%w: it has a line break", ErrBadToken)
 	}
 	b, err := base64.RawURLEncoding.Strict().DecodeString(text)
@@ -161,7 +152,7 @@ func ParseToken(s string) (Token, error) {
 		return Token{}, fmt.Errorf("%w: %w", ErrBadToken, err)
 	}
 	if len(b) < checksumLen {
-		return Token{}, fmt.Errorf("%w: cut short", ErrBadToken)
+		return Token{}, fmt.Errorf("%w: it is truncated; copy the whole token", ErrBadToken)
 	}
 	body, sum := b[:len(b)-checksumLen], b[len(b)-checksumLen:]
 	if !bytes.Equal(checksum(body), sum) {
@@ -177,7 +168,7 @@ func ParseToken(s string) (Token, error) {
 func decodeToken(b []byte) (t Token, err error) {
 	take := func(n int) []byte {
 		if err != nil || len(b) < n {
-			err = fmt.Errorf("%w: cut short", ErrBadToken)
+			err = fmt.Errorf("%w: it is truncated; copy the whole token", ErrBadToken)
 			return make([]byte, n)
 		}
 		out := b[:n]
@@ -190,18 +181,18 @@ func decodeToken(b []byte) (t Token, err error) {
 	t.Role = meta.Role(take(1)[0])
 	count := int(take(1)[0])
 	if err != nil || count > MaxAddresses {
-		return Token{}, fmt.Errorf("%w: bad content", ErrBadToken)
+		return Token{}, fmt.Errorf("%w: malformed content", ErrBadToken)
 	}
 	for range count {
 		n := take(2)
 		length := int(n[0])<<8 | int(n[1])
 		if length > MaxAddress {
-			return Token{}, fmt.Errorf("%w: bad content", ErrBadToken)
+			return Token{}, fmt.Errorf("%w: malformed content", ErrBadToken)
 		}
 		t.Addresses = append(t.Addresses, string(take(length)))
 	}
 	if err == nil && len(b) != 0 {
-		err = fmt.Errorf("%w: bytes too many", ErrBadToken)
+		err = fmt.Errorf("%w: unexpected trailing data", ErrBadToken)
 	}
 	return t, err
 }

@@ -23,7 +23,7 @@ func sampleToken() Token {
 	}
 }
 
-// The format is final: a token made by one version must work with another.
+// Tokens must remain compatible between versions.
 func TestTokenGolden(t *testing.T) {
 	t.Parallel()
 	const golden = "lockstep1-AQIDAAAAAAAAAAAAAAAAAAQFBgAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAABwgJAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAABAwAOMTkyLjAuMi4xOjc0MTcAElsyMDAxOmRiODo6MV06NzQxNwAOaG9zdC5leGFtcGxlOjE"
@@ -64,11 +64,11 @@ func TestTokenRoundTrip(t *testing.T) {
 		if !reflect.DeepEqual(got, tok) {
 			t.Fatalf("got %+v, want %+v", got, tok)
 		}
-		// Any changed, lost or added character is noticed.
+		// Changing, deleting or inserting a character invalidates the token.
 		i := rapid.IntRange(0, len(text)-1).Draw(t, "at")
 		for _, bad := range []string{text[:i] + text[i+1:], text[:i] + "#" + text[i+1:], text[:i], text[:i] + "\n" + text[i:]} {
 			if i == 0 && strings.HasPrefix(bad, "\n") {
-				continue // blanks around are ignored
+				continue // leading white space is allowed
 			}
 			if _, err := ParseToken(bad); !errors.Is(err, ErrBadToken) {
 				t.Fatalf("ParseToken(%q): %v, want ErrBadToken", bad, err)
@@ -82,7 +82,7 @@ func TestTokenDoesNotLeak(t *testing.T) {
 	tok := sampleToken()
 	for _, s := range []string{fmt.Sprint(tok.Secret), fmt.Sprintf("%v %+v %#v", tok.Secret, tok.Secret, tok.Secret), tok.LogValue().String()} {
 		if strings.Contains(s, "7 8 9") || strings.Contains(s, "0x7") || strings.Contains(s, "070809") {
-			t.Errorf("shows the secret: %s", s)
+			t.Errorf("output contains the secret: %s", s)
 		}
 	}
 }
@@ -114,7 +114,7 @@ func FuzzParseToken(f *testing.F) {
 			return
 		}
 		if got := tok.String(); got != strings.TrimSpace(s) {
-			t.Errorf("two spellings of one token: %q, %q", s, got)
+			t.Errorf("token has two encodings: %q and %q", s, got)
 		}
 	})
 }

@@ -27,46 +27,46 @@ import (
 	"github.com/lockstep-sync/lockstep/watcher"
 )
 
-// machine is one computer: its disks outlive the node that runs on it.
+// machine is a simulated computer. Its disks survive restarts of its node.
 type machine struct {
 	w       *world
 	id      id.Node
-	address raft.ServerAddress // that raft knows it by
+	address raft.ServerAddress
 	name    string
 
-	disk  *memfs.FS       // with the user's folder
-	packs *memfs.FS       // with the chunk store's packs
-	home  *pebblefs.MemFS // with the metadata, the local index and raft's snapshots
+	disk  *memfs.FS       // the synced folder
+	packs *memfs.FS       // the chunk store
+	home  *pebblefs.MemFS // metadata, local index and Raft snapshots
 	log   raftLog
 
-	skew   atomic.Int64 // nanoseconds by which the disk's clock is off
-	jumped bool         // that clock was set meanwhile
-	wall   atomic.Int64 // nanoseconds by which the node's clock is off
-	slow   atomic.Int64 // nanoseconds that the folder's disk takes for an operation, at most
-	drags  atomic.Int64 // nanoseconds that the packs' disk takes to read, at most
-	asked  asked
-	hurt   bool // a disk has failed, or will: the node may end by itself
+	diskSkew    atomic.Int64 // offset of the filesystem clock, in ns
+	clockJumped bool         // whether diskSkew was ever set
+	nodeSkew    atomic.Int64 // offset of the node's clock, in ns
+	diskLatency atomic.Int64 // maximum latency of folder I/O, in ns
+	packLatency atomic.Int64 // maximum latency of pack reads, in ns
+	decisions   decisionLog
+	faulty      bool // a disk fault was injected, so the node may stop
 
-	mu     sync.Mutex
-	boots  int       // how often the machine, not the node alone, was started
-	mounts int       // how often its disk got another mount point, as in a container that begins anew
-	p      *process  // nil while it is off
-	death  *death    // that its node is to have, or has had; nil for none
-	since  time.Time // when the node was started last
+	mu      sync.Mutex
+	boots   int        // number of reboots
+	mounts  int        // number of remounts, as when a container restarts
+	p       *process   // nil while the node is stopped
+	plan    *crashPlan // pending or triggered crash, or nil
+	started time.Time  // when the node last started
 }
 
-// running returns the node, nil if there is none.
+// running returns the node's process, or nil if it is stopped.
 func (m *machine) running() *process {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.p
 }
 
-// process is a running node: what daemon/node wires, without its sockets.
+// process is a running node, wired like daemon/node but without sockets.
 type process struct {
 	m       *machine
-	disk    *memfs.FS       // the machine's when the node started
-	home    *pebblefs.MemFS // too
+	disk    *memfs.FS       // m.disk at startup
+	home    *pebblefs.MemFS // m.home at startup
 	store   *store.Store
 	machine *meta.Machine
 	local   *local.DB
@@ -78,24 +78,24 @@ type process struct {
 	signals *watcher.Signals
 	wake    chan struct{}
 
-	ctx    context.Context // ends with the node
+	ctx    context.Context // canceled when the node stops
 	cancel context.CancelFunc
-	ended  sync.WaitGroup
-	failed error // of the first part that ended by itself; read after ended
+	tasks  sync.WaitGroup
+	failed error // first component error; read only after tasks.Wait
 	once   sync.Once
 
-	mu      sync.Mutex     // guards closed, and that serving grows
-	serving sync.WaitGroup // others that read from the chunk store
+	mu      sync.Mutex     // guards closed and serving.Add
+	serving sync.WaitGroup // chunk reads on behalf of peers
 	closed  bool
 }
 
 func (w *world) newMachine() *machine {
-	w.made++
-	n := w.made
+	w.created++
+	n := w.created
 	m := &machine{w: w, id: id.Node{byte(n)}, address: raft.ServerAddress(id.Node{byte(n)}.String()), name: fmt.Sprint("n", n),
 		packs: memfs.New(memfs.Options{}), home: pebblefs.NewCrashableMem(), log: newRaftLog(),
 	}
-	m.disk = memfs.New(memfs.Options{Now: func() int64 { return time.Now().UnixNano() + m.skew.Load() }})
+	m.disk = memfs.New(memfs.Options{Now: func() int64 { return time.Now().UnixNano() + m.diskSkew.Load() }})
 	w.must(m.home.MkdirAll("home", 0o700))
 	d, err := m.home.OpenDir("")
 	w.must(err)
@@ -109,7 +109,7 @@ func (w *world) newMachine() *machine {
 	return m
 }
 
-// testLog is discarded unless LOCKSTEP_TEST_LOG is set.
+// testLog returns a debug logger if LOCKSTEP_TEST_LOG is set, and otherwise nil.
 func testLog(name string) *slog.Logger {
 	if os.Getenv("LOCKSTEP_TEST_LOG") == "" {
 		return nil
@@ -117,21 +117,22 @@ func testLog(name string) *slog.Logger {
 	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})).With("machine", name)
 }
 
-// memtable is the size of the local index's tables in memory, in bytes. Each start allocates and zeroes some:
-// at pebble's usual size that was a tenth of a scenario's time.
+// memtable is the memtable size of the local index in bytes. With Pebble's default, zeroing
+// memtables takes a tenth of the run time.
 const memtable = 64 << 10
 
-// metaMemtable is the metadata store's: small, so that at most moments its disk has a part of what was applied.
+// metaMemtable is the memtable size of the metadata store. It is small so that a crash usually
+// finds the applied state partly flushed.
 const metaMemtable = 8 << 10
 
-// start starts the node from what is on the machine's disks.
+// start starts a node from the state on the machine's disks.
 func (m *machine) start() {
 	w := m.w
-	m.packs.ClearFaults() // else it would not start, and be started again
+	m.packs.ClearFaults() // the chunk store must be able to open
 	log := testLog(m.name)
 	p := &process{m: m, disk: m.disk, home: m.home, trans: newTransport(m), wake: make(chan struct{}, 1), signals: &watcher.Signals{Root: "/" + m.name}}
 	home := homeFS{m.home, p}
-	fatal := func(err error) { p.fail(fmt.Errorf("a store cannot go on: %w", err)) }
+	fatal := func(err error) { p.fail(fmt.Errorf("fatal store error: %w", err)) }
 	var err error
 	p.store, err = store.Open("home/meta", store.Options{FS: home, MemtableBytes: metaMemtable, CacheBytes: 1 << 20, Log: log, Fatal: fatal})
 	w.must(err)
@@ -146,97 +147,99 @@ func (m *machine) start() {
 	p.raft, err = raftnode.Open(raftnode.Options{
 		Dir: "home/raft", Self: m.id, Machine: p.machine, Store: p.store, Transport: p.trans, Bootstrap: m == w.machines[0], Committed: committed,
 		Online: func(n id.Node) bool { return w.online(m, n) }, Log: log, FS: home,
-		Now:     func() time.Time { return time.Now().Add(time.Duration(m.wall.Load())) },
+		Now:     func() time.Time { return time.Now().Add(time.Duration(m.nodeSkew.Load())) },
 		Logs:    func() (raftnode.LogBackend, error) { return m.log, nil },
-		Timings: raftnode.Timings{TrailingBytes: 1, MinTrailing: 2}, // who is behind gets a snapshot soon
+		Timings: raftnode.Timings{TrailingBytes: 1, MinTrailing: 2}, // lagging followers soon need a snapshot
 	})
 	w.must(err)
 	p.propose = propose.New(propose.Options{Self: m.id, Local: p.local, Machine: p.machine, Sender: p, Log: log})
 	lane, err := p.propose.Lane(w.folder)
 	w.must(err)
-	disk, boot := m.disk, fmt.Sprintf("%d/%d", m.boots, m.mounts) // off changes both under what still runs
+	disk, boot := m.disk, fmt.Sprintf("%d/%d", m.boots, m.mounts) // copied because crash changes them while the node runs
 	p.engine = folder.New(folder.Options{
 		ID: w.folder, Root: "/" + m.name, Self: m.id, Machine: p.machine, Local: p.local, Chunks: p.chunks, Lane: lane,
-		Peers: p, Wake: p.wake, Caught: p.caught, Log: log, Signals: p.signals, Decide: m.decide, Boot: func(string) string { return boot },
-		FS: func(string) (vfs.FS, error) { return opened{disk}, nil },
+		Peers: p, Wake: p.wake, Caught: p.waitCaughtUp, Log: log, Signals: p.signals, Decide: m.decide, Boot: func(string) string { return boot },
+		FS: func(string) (vfs.FS, error) { return noCloseFS{disk}, nil },
 	})
 	disk.Observe(p.observe)
-	disk.Hook(func(c memfs.Call) error { return errors.Join(m.takesTime(c), p.changes(c)) })
-	m.packs.Hook(m.dragged)
+	disk.Hook(func(c memfs.Call) error { return errors.Join(m.delayFolderIO(c), p.crashHook(c)) })
+	m.packs.Hook(m.delayPackRead)
 	ctx, cancel := context.WithCancel(context.Background())
 	p.ctx, p.cancel = ctx, cancel
 	p.run(ctx, p.raft.Run)
 	p.run(ctx, p.propose.Run)
 	p.run(ctx, p.engine.Run)
-	p.run(ctx, p.noteCommitted)
-	p.run(ctx, p.collect(m.boots))
+	p.run(ctx, p.recordCommitted)
+	p.run(ctx, p.gcTask(m.boots))
 	m.mu.Lock()
-	m.p, m.since = p, time.Now()
+	m.p, m.started = p, time.Now()
 	m.mu.Unlock()
-	w.woken()
+	w.wakeAll()
 }
 
-// opened is a disk that is there whoever closes it.
-type opened struct{ *memfs.FS }
+// noCloseFS is a filesystem that ignores Close.
+type noCloseFS struct{ *memfs.FS }
 
-func (opened) Close() error { return nil }
+func (noCloseFS) Close() error { return nil }
 
-// takesTime is a slow disk, where files are read and written. What is done for a moment under a lock
-// takes none: in virtual time, who waits for a lock stops the clock.
-func (m *machine) takesTime(c memfs.Call) error {
+// delayFolderIO simulates a slow disk for file contents. Operations done under a mutex are not
+// delayed, because a goroutine waiting for that mutex would stop the virtual clock.
+func (m *machine) delayFolderIO(c memfs.Call) error {
 	content := c.Op == memfs.OpRead || c.Op == memfs.OpWrite || c.Op == memfs.OpSync && c.Path.Within(id.ReservedName)
-	if slow := m.slow.Load(); slow > 0 && content && c.Path.Dir() != id.ReservedName && !strings.HasPrefix(c.Path.Base(), "intents-") {
-		time.Sleep(time.Duration(m.w.draw(int(slow))))
+	if slow := m.diskLatency.Load(); slow > 0 && content && c.Path.Dir() != id.ReservedName && !strings.HasPrefix(c.Path.Base(), "intents-") {
+		time.Sleep(time.Duration(m.w.randN(int(slow))))
 	}
 	return nil
 }
 
-// dragged is a slow disk with packs, where they are read: whoever writes or syncs them holds a lock.
-func (m *machine) dragged(c memfs.Call) error {
-	if slow := m.drags.Load(); slow > 0 && c.Op == memfs.OpRead {
-		time.Sleep(time.Duration(m.w.draw(int(slow))))
+// delayPackRead simulates slow pack reads. Writes and fsyncs happen under a mutex and cannot be
+// delayed.
+func (m *machine) delayPackRead(c memfs.Call) error {
+	if slow := m.packLatency.Load(); slow > 0 && c.Op == memfs.OpRead {
+		time.Sleep(time.Duration(m.w.randN(int(slow))))
 	}
 	return nil
 }
 
 func (p *process) run(ctx context.Context, part func(context.Context) error) {
-	p.ended.Go(func() {
+	p.tasks.Go(func() {
 		if err := part(ctx); err != nil && ctx.Err() == nil {
 			p.fail(err)
 		}
 	})
 }
 
-// beganLate has the node begin again, as a daemon does, if that is what it has ended with.
-func (m *machine) beganLate() bool {
+// restartIfFenced restarts the node, as the daemon would, if it stopped because a late message
+// superseded its session. It reports whether it did.
+func (m *machine) restartIfFenced() bool {
 	p := m.running()
 	if p.ctx.Err() == nil {
 		return false
 	}
-	p.ended.Wait()
+	p.tasks.Wait()
 	if !errors.Is(p.failed, propose.ErrLate) {
 		return false
 	}
-	m.w.tell("%s begins again: %v", m.name, p.failed)
+	m.w.logf("%s restarts: %v", m.name, p.failed)
 	for _, u := range m.w.users {
 		if u.m == m {
-			u.off()
+			u.beforeCrash()
 		}
 	}
-	m.off(memfs.Kill, 1)
+	m.crash(memfs.Kill, 1)
 	m.start()
 	return true
 }
 
-// fail ends the node, for a part of it has ended.
+// fail stops the node after a component has failed.
 func (p *process) fail(err error) {
 	p.once.Do(func() { p.failed = err })
 	p.cancel()
 }
 
-// observe turns what happens on the disk into the system's events.
+// observe translates disk operations into watcher events.
 func (p *process) observe(c memfs.Call) {
-	p.m.w.tell("  %s's disk: %v", p.m.name, c)
+	p.m.w.logf("  %s's disk: %v", p.m.name, c)
 	switch c.Op {
 	case memfs.OpRename:
 		p.signals.Gone(c.Path)
@@ -250,8 +253,9 @@ func (p *process) observe(c memfs.Call) {
 	}
 }
 
-// caught waits until the log is applied as far as this node ever knew.
-func (p *process) caught(ctx context.Context) error {
+// waitCaughtUp waits until the node has applied the highest index it has ever recorded as
+// committed.
+func (p *process) waitCaughtUp(ctx context.Context) error {
 	want, err := p.local.Committed()
 	if err != nil {
 		return err
@@ -268,7 +272,7 @@ func (p *process) caught(ctx context.Context) error {
 	return nil
 }
 
-func (p *process) noteCommitted(ctx context.Context) error {
+func (p *process) recordCommitted(ctx context.Context) error {
 	changed, stop := p.machine.Watch()
 	defer stop()
 	for {
@@ -283,22 +287,23 @@ func (p *process) noteCommitted(ctx context.Context) error {
 	}
 }
 
-// off ends the node at once. What its disks keep depends on how: see memfs.CrashMode. Nothing that it
-// does while it comes to its end is on them. It returns how, for the node may have ended in another way already.
-func (m *machine) off(mode memfs.CrashMode, seed uint64) memfs.CrashMode {
+// crash stops the node abruptly. The mode determines which earlier writes survive, and writes
+// made during teardown never do. It returns the effective mode, which is that of a planned
+// crash if one came first.
+func (m *machine) crash(mode memfs.CrashMode, seed uint64) memfs.CrashMode {
 	m.mu.Lock()
 	p := m.p
 	m.p = nil
 	var home *pebblefs.MemFS
-	if p != nil && m.death != nil && m.death.home != nil { // it has ended already
-		home, mode, seed, m.death = m.death.home, m.death.mode, m.death.seed, nil
+	if p != nil && m.plan != nil && m.plan.home != nil { // a planned crash came first
+		home, mode, seed, m.plan = m.plan.home, m.plan.mode, m.plan.seed, nil
 	}
 	m.mu.Unlock()
 	if p == nil {
 		return mode
 	}
-	// From now on no other disk of this machine changes; what the home took in a moment later
-	// was true of them.
+	// Freeze the other disks before cloning the home directory, so that it cannot record writes
+	// they never received.
 	m.log.off.Store(true)
 	disk, packs := m.disk, m.packs
 	disk.Stop(errPower)
@@ -308,23 +313,23 @@ func (m *machine) off(mode memfs.CrashMode, seed uint64) memfs.CrashMode {
 		m.boots++
 	}
 	if home == nil {
-		home = m.home.CrashClone(kept(mode, seed))
+		home = m.home.CrashClone(homeCrashConfig(mode, seed))
 	}
-	p.end(true)
+	p.stop(true)
 	m.home = home
 	m.log.off.Store(false)
 	return mode
 }
 
-// end waits for everything that the node ran.
-func (p *process) end(crashed bool) {
+// stop cancels the node's tasks, waits for them and closes its stores.
+func (p *process) stop(crashed bool) {
 	close := func(what string, err error) {
-		if err != nil && !crashed && !p.m.hurt {
+		if err != nil && !crashed && !p.m.faulty {
 			p.m.w.failf("%s: close %s: %v", p.m.name, what, err)
 		}
 	}
 	p.cancel()
-	p.ended.Wait() // with it raft: to close it twice at once stops the clock, for a mutex is waited for
+	p.tasks.Wait() // first, since concurrent Raft closes would block on a mutex and stop the clock
 	close("raft", p.raft.Close())
 	p.mu.Lock()
 	p.closed = true
@@ -335,11 +340,11 @@ func (p *process) end(crashed bool) {
 	close("store", p.store.Close())
 }
 
-// shutdown ends the node as its user does.
+// shutdown stops the node gracefully.
 func (m *machine) shutdown() {
-	defer m.doom(m.doom(nil))
-	if m.died() {
-		m.w.end(m, memfs.Kill, 0)
+	defer m.planCrash(m.planCrash(nil))
+	if m.crashed() {
+		m.w.crash(m, memfs.Kill, 0)
 		return
 	}
 	m.mu.Lock()
@@ -350,9 +355,9 @@ func (m *machine) shutdown() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 8*time.Second)
 	defer cancel()
-	_ = p.raft.Shutdown(ctx) // without a quorum nothing can be handed over
+	_ = p.raft.Shutdown(ctx) // leadership transfer fails without a quorum
 	m.mu.Lock()
 	m.p = nil
 	m.mu.Unlock()
-	p.end(false)
+	p.stop(false)
 }

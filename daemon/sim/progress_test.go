@@ -11,16 +11,18 @@ import (
 	"testing"
 )
 
-// held is a piece of scenarios without a violation.
-type held struct{ from, to, rate uint64 }
+// passedBatch is an inclusive range of seeds that passed, with the rate in scenarios per
+// minute.
+type passedBatch struct{ from, to, rate uint64 }
 
-// line is how a piece stands in the log.
-const line = "seeds %d to %d held, %d a minute\n"
+// progressFormat is the format of a line in the progress log.
+const progressFormat = "seeds %d to %d held, %d a minute\n"
 
-// progress is a log of the pieces that held. Without a path nothing is kept.
+// progress logs passed batches so that a long run can resume. If path is empty, nothing is
+// written.
 type progress struct {
-	path   string
-	pieces []held
+	path    string
+	batches []passedBatch
 }
 
 func openProgress(path string) (*progress, error) {
@@ -33,18 +35,18 @@ func openProgress(path string) (*progress, error) {
 		return nil, err
 	}
 	for l := range strings.Lines(string(b)) {
-		var h held
-		if n, err := fmt.Sscanf(l, line, &h.from, &h.to, &h.rate); n == 3 && err == nil { // else its writing was interrupted
-			p.pieces = append(p.pieces, h)
+		var h passedBatch
+		if n, err := fmt.Sscanf(l, progressFormat, &h.from, &h.to, &h.rate); n == 3 && err == nil { // skip torn lines
+			p.batches = append(p.batches, h)
 		}
 	}
 	return p, nil
 }
 
-// next is the first seed from first on that has not been played.
+// next returns the lowest seed at or after first that has not passed yet.
 func (p *progress) next(first uint64) uint64 {
-	slices.SortFunc(p.pieces, func(a, b held) int { return cmp.Compare(a.from, b.from) })
-	for _, h := range p.pieces {
+	slices.SortFunc(p.batches, func(a, b passedBatch) int { return cmp.Compare(a.from, b.from) })
+	for _, h := range p.batches {
 		if h.from <= first && first <= h.to {
 			first = h.to + 1
 		}
@@ -52,8 +54,8 @@ func (p *progress) next(first uint64) uint64 {
 	return first
 }
 
-func (p *progress) add(h held) error {
-	p.pieces = append(p.pieces, h)
+func (p *progress) add(h passedBatch) error {
+	p.batches = append(p.batches, h)
 	if p.path == "" {
 		return nil
 	}
@@ -61,7 +63,7 @@ func (p *progress) add(h held) error {
 	if err != nil {
 		return err
 	}
-	text := fmt.Sprintf(line, h.from, h.to, h.rate)
+	text := fmt.Sprintf(progressFormat, h.from, h.to, h.rate)
 	if st, err := f.Stat(); err == nil && st.Size() > 0 {
 		last := make([]byte, 1)
 		if _, err := f.ReadAt(last, st.Size()-1); err == nil && last[0] != '\n' {
@@ -72,21 +74,21 @@ func (p *progress) add(h held) error {
 	return errors.Join(err, f.Close())
 }
 
-func TestProgressGoesOn(t *testing.T) {
+func TestProgressResumes(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "log")
 	for i, k := range []struct {
-		torn string // what an interrupted run has left at the end
-		next uint64
-		held held
+		torn  string // partial line left by an interrupted run
+		next  uint64
+		batch passedBatch
 	}{
-		{"", 1, held{1, 400, 900}},
-		{"", 401, held{401, 800, 900}},
-		{"seeds 801 to 1", 801, held{801, 1200, 900}},
-		{"seeds 1201 to 1600 held, 9", 1201, held{1201, 1600, 900}},
-		{"", 1601, held{2001, 2400, 900}}, // another run's
-		{"", 1601, held{1601, 2000, 900}},
-		{"", 2401, held{2401, 2800, 900}},
+		{"", 1, passedBatch{1, 400, 900}},
+		{"", 401, passedBatch{401, 800, 900}},
+		{"seeds 801 to 1", 801, passedBatch{801, 1200, 900}},
+		{"seeds 1201 to 1600 held, 9", 1201, passedBatch{1201, 1600, 900}},
+		{"", 1601, passedBatch{2001, 2400, 900}}, // written by another run
+		{"", 1601, passedBatch{1601, 2000, 900}},
+		{"", 2401, passedBatch{2401, 2800, 900}},
 	} {
 		f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 		if err == nil {
@@ -103,7 +105,7 @@ func TestProgressGoesOn(t *testing.T) {
 		if got := p.next(1); got != k.next {
 			t.Errorf("run %d begins at %d, want %d", i, got, k.next)
 		}
-		if err := p.add(k.held); err != nil {
+		if err := p.add(k.batch); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -11,15 +11,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// raftLog is raft's log and its votes on a disk: what is written is durable.
+// raftLog is an in-memory Raft log and stable store in which every write is durable.
 type raftLog struct {
 	*raft.InmemStore
-	off *atomic.Bool // the machine has no power: nothing is written any more
-	cut *cutOff
+	off     *atomic.Bool // set during a crash to reject writes
+	archive *logArchive
 }
 
 func newRaftLog() raftLog {
-	return raftLog{raft.NewInmemStore(), new(atomic.Bool), &cutOff{old: make(map[uint64]*raft.Log)}}
+	return raftLog{raft.NewInmemStore(), new(atomic.Bool), &logArchive{entries: make(map[uint64]*raft.Log)}}
 }
 
 var errPower = errors.New("the power is off")
@@ -39,8 +39,8 @@ func (l raftLog) DeleteRange(lo, hi uint64) error {
 	if l.off.Load() {
 		return errPower
 	}
-	l.cut.keep(l.InmemStore, max(lo, 1), hi)
-	return l.InmemStore.DeleteRange(max(lo, 1), hi) // from 0 it would lose count
+	l.archive.add(l.InmemStore, max(lo, 1), hi)
+	return l.InmemStore.DeleteRange(max(lo, 1), hi) // InmemStore miscounts if the range starts at 0
 }
 
 func (l raftLog) Set(k, v []byte) error {
@@ -52,7 +52,7 @@ func (l raftLog) Set(k, v []byte) error {
 
 func (l raftLog) SetUint64(k []byte, v uint64) error {
 	if l.off.Load() {
-		runtime.Goexit() // raft panics where it cannot save its term, and with it all scenarios
+		runtime.Goexit() // an error here would make Raft panic and abort all scenarios
 	}
 	return l.InmemStore.SetUint64(k, v)
 }
@@ -66,26 +66,26 @@ func (l raftLog) GetUint64(k []byte) (uint64, error) {
 	return v, err
 }
 
-// rpcTimeout is how long raft waits for an answer that does not come.
+// rpcTimeout is how long a Raft RPC waits for its response.
 const rpcTimeout = 3 * time.Second
 
-var errUnreachable = errors.New("no answer")
+var errUnreachable = errors.New("node is unreachable")
 
-// transport carries raft's messages between the machines of a world, as its network allows.
+// transport implements raft.Transport on the simulated network.
 type transport struct {
-	m   *machine
-	in  chan raft.RPC
-	end chan struct{}
+	m      *machine
+	in     chan raft.RPC
+	closed chan struct{}
 }
 
 func newTransport(m *machine) *transport {
-	return &transport{m: m, in: make(chan raft.RPC), end: make(chan struct{})}
+	return &transport{m: m, in: make(chan raft.RPC), closed: make(chan struct{})}
 }
 
-// call sends a request, and waits for the answer.
+// call sends a request and waits for the response.
 func (t *transport) call(to raft.ServerAddress, command any, data io.Reader) (any, error) {
 	w := t.m.w
-	other := w.at(to)
+	other := w.machineAt(to)
 	if other == nil {
 		return nil, errUnreachable
 	}
@@ -94,58 +94,57 @@ func (t *transport) call(to raft.ServerAddress, command any, data io.Reader) (an
 	lost := func() (any, error) {
 		select {
 		case <-timeout.C:
-		case <-t.end:
+		case <-t.closed:
 		}
 		return nil, errUnreachable
 	}
-	if data != nil { // as on a wire: the sender's reader is not used behind its back
+	if data != nil { // copy, since the receiver may read after call returns
 		b, err := io.ReadAll(data)
 		if err != nil {
 			return nil, err
 		}
 		data = bytes.NewReader(b)
 	}
-	if !w.passes(t.m, other) {
+	if !w.deliver(t.m, other) {
 		return lost()
 	}
 	p := other.running()
 	if p == nil {
 		return nil, errUnreachable
 	}
-	if w.draw(50) == 0 {
-		p.again(command, data)
+	if w.randN(50) == 0 {
+		p.redeliver(command, data)
 	}
-	if r, ok := command.(*raft.InstallSnapshotRequest); ok && w.snapshot != nil {
+	if r, ok := command.(*raft.InstallSnapshotRequest); ok && w.onSnapshot != nil {
 		c, b := *r, *data.(*bytes.Reader)
-		w.snapshot(p.trans, raft.RPC{Command: &c, Reader: &b, RespChan: make(chan raft.RPCResponse, 1)})
+		w.onSnapshot(p.trans, raft.RPC{Command: &c, Reader: &b, RespChan: make(chan raft.RPCResponse, 1)})
 	}
 	answer := make(chan raft.RPCResponse, 1)
 	select {
 	case p.trans.in <- raft.RPC{Command: command, Reader: data, RespChan: answer}:
-	case <-p.trans.end:
+	case <-p.trans.closed:
 		return nil, errUnreachable
-	case <-t.end:
+	case <-t.closed:
 		return nil, errUnreachable
 	case <-timeout.C:
 		return nil, errUnreachable
 	}
 	select {
 	case r := <-answer:
-		if !w.passes(other, t.m) {
+		if !w.deliver(other, t.m) {
 			return lost()
 		}
 		return r.Response, r.Error
-	case <-p.trans.end:
-	case <-t.end:
+	case <-p.trans.closed:
+	case <-t.closed:
 	case <-timeout.C:
 	}
 	return nil, errUnreachable
 }
 
-// again has a request come once more, and late: as of a sender that had given it up, and tried again.
-// What it is answered nobody hears.
-func (p *process) again(command any, data io.Reader) {
-	if r, ok := command.(*raft.AppendEntriesRequest); ok { // its sender fills the same one anew
+// redeliver delivers a delayed duplicate of a request and discards the response.
+func (p *process) redeliver(command any, data io.Reader) {
+	if r, ok := command.(*raft.AppendEntriesRequest); ok { // the sender reuses the request
 		c := *r
 		command = &c
 	}
@@ -153,8 +152,8 @@ func (p *process) again(command any, data io.Reader) {
 		c := *r
 		data = &c
 	}
-	late := time.Duration(p.m.w.draw(50)) * 100 * time.Millisecond
-	p.ended.Go(func() {
+	late := time.Duration(p.m.w.randN(50)) * 100 * time.Millisecond
+	p.tasks.Go(func() {
 		select {
 		case <-p.ctx.Done():
 			return
@@ -162,7 +161,7 @@ func (p *process) again(command any, data io.Reader) {
 		}
 		select {
 		case p.trans.in <- raft.RPC{Command: command, Reader: data, RespChan: make(chan raft.RPCResponse, 1)}:
-		case <-p.trans.end:
+		case <-p.trans.closed:
 		case <-p.ctx.Done():
 		}
 	})
@@ -213,9 +212,9 @@ func (t *transport) SetHeartbeatHandler(func(raft.RPC))                      {}
 
 func (t *transport) Close() error {
 	select {
-	case <-t.end:
+	case <-t.closed:
 	default:
-		close(t.end)
+		close(t.closed)
 	}
 	return nil
 }

@@ -16,20 +16,21 @@ import (
 	pebblefs "github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
-// cutOff are entries that a snapshot has taken out of a log.
-type cutOff struct {
-	mu  sync.Mutex
-	old map[uint64]*raft.Log
+// logArchive keeps compacted log entries so that the whole log can be replayed.
+type logArchive struct {
+	mu      sync.Mutex
+	entries map[uint64]*raft.Log
 }
 
-// keep takes in what is about to leave the head of a log. Where all of it goes a snapshot of others has come:
-// some of it may have been overruled.
-func (c *cutOff) keep(l *raft.InmemStore, lo, hi uint64) {
+// add archives a log prefix that is about to be deleted. It ignores deletions that reach the
+// end of the log, which may include uncommitted entries.
+func (c *logArchive) add(l *raft.InmemStore, lo, hi uint64) {
 	if last, err := l.LastIndex(); err != nil || hi >= last {
 		return
 	}
@@ -38,12 +39,13 @@ func (c *cutOff) keep(l *raft.InmemStore, lo, hi uint64) {
 	for i := lo; i <= hi; i++ {
 		e := new(raft.Log)
 		if l.GetLog(i, e) == nil {
-			c.old[i] = e
+			c.entries[i] = e
 		}
 	}
 }
 
-// committed is the log that all machines have applied, as the state machine is given it.
+// committed assembles the applied log from the running machines. If an entry is missing, it
+// returns the entries before it and an error.
 func (w *world) committed() (out []meta.IndexedEntry, err error) {
 	last := uint64(0)
 	has := make(map[uint64]*raft.Log)
@@ -54,21 +56,21 @@ func (w *world) committed() (out []meta.IndexedEntry, err error) {
 		}
 		applied := p.machine.AppliedIndex()
 		last = max(last, applied)
-		m.log.cut.mu.Lock()
+		m.log.archive.mu.Lock()
 		for i := uint64(1); i <= applied; i++ {
 			e := new(raft.Log)
 			if m.log.GetLog(i, e) == nil {
 				has[i] = e
-			} else if old := m.log.cut.old[i]; old != nil && has[i] == nil {
+			} else if old := m.log.archive.entries[i]; old != nil && has[i] == nil {
 				has[i] = old
 			}
 		}
-		m.log.cut.mu.Unlock()
+		m.log.archive.mu.Unlock()
 	}
 	for i := uint64(1); i <= last; i++ {
 		e := has[i]
 		if e == nil {
-			return out, fmt.Errorf("entry %d is on no machine that runs", i)
+			return out, fmt.Errorf("no running machine has log entry %d", i)
 		}
 		x := meta.IndexedEntry{Index: i}
 		if e.Type == raft.LogCommand {
@@ -79,29 +81,30 @@ func (w *world) committed() (out []meta.IndexedEntry, err error) {
 	return out, nil
 }
 
-// pure is what the pure parts were given: the state machine and the reconciler make the same of it at any time.
-type pure struct {
-	Log   []meta.IndexedEntry
-	Asked []question
+// recording holds the inputs of the deterministic components: the state machine and the
+// reconciler.
+type recording struct {
+	Log       []meta.IndexedEntry
+	Decisions []decision
 }
 
-// save writes the committed log, and what the reconcilers were asked last, to a file that TestReplay takes.
+// save writes a recording for TestReplay to path.
 func (w *world) save(path string) error {
 	log, err := w.committed()
 	var b bytes.Buffer
-	return errors.Join(err, gob.NewEncoder(&b).Encode(pure{log, w.questions()}), os.WriteFile(path, b.Bytes(), 0o600))
+	return errors.Join(err, gob.NewEncoder(&b).Encode(recording{log, w.recentDecisions()}), os.WriteFile(path, b.Bytes(), 0o600))
 }
 
-// playBack asks the reconciler again what it was asked, gives a saved log to a new state machine, and tells the answers
-// and what became of each entry.
-func playBack(t *testing.T, path string, tell func(string, ...any)) map[id.Folder]meta.Commit {
+// replayFile feeds a recording to the reconciler and to a new state machine, logs the results,
+// and returns each folder's head.
+func replayFile(t *testing.T, path string, logf func(string, ...any)) map[id.Folder]meta.Commit {
 	b, err := os.ReadFile(path)
-	var saved pure
+	var saved recording
 	if err = errors.Join(err, gob.NewDecoder(bytes.NewReader(b)).Decode(&saved)); err != nil {
 		t.Fatal(err)
 	}
-	for _, x := range saved.Asked {
-		x.ask(t, tell)
+	for _, x := range saved.Decisions {
+		x.replay(t, logf)
 	}
 	fs := pebblefs.NewMem()
 	s, err := store.Open("meta", store.Options{FS: fs})
@@ -118,7 +121,7 @@ func playBack(t *testing.T, path string, tell func(string, ...any)) map[id.Folde
 			t.Fatal(err)
 		}
 		if out, ok := m.Result(e.Index); ok {
-			tell("%d: %+v", e.Index, out)
+			logf("%d: %+v", e.Index, out)
 		}
 	}
 	v := m.View()
@@ -132,17 +135,17 @@ func playBack(t *testing.T, path string, tell func(string, ...any)) map[id.Folde
 		if heads[f.ID], err = v.Head(f.ID); err != nil {
 			t.Fatal(err)
 		}
-		tell("folder %s: revision %d, hash %s", f.Name, heads[f.ID].Revision, heads[f.ID].Hash)
+		logf("folder %s: revision %d, hash %s", f.Name, heads[f.ID].Revision, heads[f.ID].Hash)
 	}
 	return heads
 }
 
-// A failure saves what the pure parts were given, and they make the same of it at any time: with LOCKSTEP_SIM_REPLAY
-// this tells what they make of that file.
+// TestReplay checks that a recording reproduces the same head. If LOCKSTEP_SIM_REPLAY is set,
+// it replays that file instead.
 func TestReplay(t *testing.T) {
 	t.Parallel()
 	if path := os.Getenv("LOCKSTEP_SIM_REPLAY"); path != "" {
-		playBack(t, path, func(format string, a ...any) { fmt.Printf(format+"\n", a...) })
+		replayFile(t, path, func(format string, a ...any) { fmt.Printf(format+"\n", a...) })
 		return
 	}
 	path := filepath.Join(t.TempDir(), "log")
@@ -150,36 +153,36 @@ func TestReplay(t *testing.T) {
 	simulate(t, 1, 3, func(w *world) {
 		u := newUser(w.machines[0])
 		for i := range 9 {
-			u.do(u.write(id.Path(fmt.Sprint("f", i%4)), fmt.Sprint("text ", i)))
+			u.must(u.write(id.Path(fmt.Sprint("f", i%4)), fmt.Sprint("text ", i)))
 			time.Sleep(time.Second)
 			if i%3 == 2 {
-				w.quiet()
+				w.converge()
 				w.must(w.machines[i/3].running().raft.Snapshot(w.t.Context()))
 			}
 		}
-		w.quiet()
+		w.converge()
 		want = w.head()
 		w.must(w.save(path))
-		if n := len(w.questions()); n < 9 {
-			w.t.Errorf("%d questions to the reconciler are remembered", n)
+		if n := len(w.recentDecisions()); n < 9 {
+			w.t.Errorf("recorded %d decisions, want at least 9", n)
 		}
 	})
-	if got := playBack(t, path, t.Logf)[id.Folder{0xf0}]; got != want {
+	if got := replayFile(t, path, t.Logf)[id.Folder{0xf0}]; got != want {
 		t.Errorf("replayed to %+v, want %+v", got, want)
 	}
 }
 
-// A scenario that fails tells its story and saves what the pure parts were given, whoever has noticed.
+// Both a non-fatal error and a panic must print the trace and save a replay file.
 func TestFailureIsSaved(t *testing.T) {
 	t.Parallel()
 	const fails = "LOCKSTEP_SIM_FAILS"
 	if how := os.Getenv(fails); how != "" {
 		simulate(t, 1, 1, func(w *world) {
 			u := newUser(w.machines[0])
-			u.do(u.write("a", "one"))
-			w.quiet()
+			u.must(u.write("a", "one"))
+			w.converge()
 			switch how {
-			case "beside":
+			case "error":
 				w.t.Error("something is wrong")
 			case "panic":
 				panic("something is wrong")
@@ -187,7 +190,7 @@ func TestFailureIsSaved(t *testing.T) {
 		})
 		return
 	}
-	for _, how := range []string{"beside", "panic"} {
+	for _, how := range []string{"error", "panic"} {
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()
 			c := exec.Command(os.Args[0], "-test.run", "^TestFailureIsSaved$")
@@ -197,9 +200,69 @@ func TestFailureIsSaved(t *testing.T) {
 			if err == nil || path == nil || !bytes.Contains(out, []byte("n1's disk: write a")) {
 				t.Fatalf("%v\n%s", err, out)
 			}
-			if head := playBack(t, string(path[1]), func(string, ...any) {})[id.Folder{0xf0}]; head.Revision != 1 {
+			if head := replayFile(t, string(path[1]), func(string, ...any) {})[id.Folder{0xf0}]; head.Revision != 1 {
 				t.Errorf("replayed to %+v", head)
 			}
 		})
+	}
+}
+
+// decision records the inputs and the result of one call to the reconciler.
+type decision struct {
+	Machine  string
+	At       time.Time
+	Path     id.Path
+	Head     reconcile.Head
+	Queue    reconcile.Queue
+	Recorded reconcile.Recorded
+	Disk     reconcile.Disk
+	Result   reconcile.Decision
+}
+
+// maxDecisions is the number of decisions recorded per machine.
+const maxDecisions = 500
+
+// decisionLog is a ring buffer of a machine's recent decisions. It survives restarts.
+type decisionLog struct {
+	mu   sync.Mutex
+	last []decision
+	n    int // total number recorded
+}
+
+// decide calls the reconciler and records the decision.
+func (m *machine) decide(p id.Path, h reconcile.Head, q reconcile.Queue, r reconcile.Recorded, d reconcile.Disk) reconcile.Decision {
+	x := decision{m.name, time.Now(), p, h, q, r, d, reconcile.Decide(p, h, q, r, d)}
+	a := &m.decisions
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(a.last) < maxDecisions {
+		a.last = append(a.last, x)
+	} else {
+		a.last[a.n%maxDecisions] = x
+	}
+	a.n++
+	return x.Result
+}
+
+// recentDecisions returns the recorded decisions of each machine, oldest first.
+func (w *world) recentDecisions() (out []decision) {
+	for _, m := range w.members() {
+		m.decisions.mu.Lock()
+		at := 0
+		if m.decisions.n > maxDecisions {
+			at = m.decisions.n % maxDecisions
+		}
+		out = append(append(out, m.decisions.last[at:]...), m.decisions.last[:at]...)
+		m.decisions.mu.Unlock()
+	}
+	return out
+}
+
+// replay repeats the call and fails the test if the result differs.
+func (x decision) replay(t *testing.T, logf func(string, ...any)) {
+	got := reconcile.Decide(x.Path, x.Head, x.Queue, x.Recorded, x.Disk)
+	logf("%s %s %q: %v\n  head %+v\n  queue %+v\n  recorded %+v\n  disk %+v", x.At.UTC().Format(timeFormat), x.Machine, x.Path, got.Action, x.Head, x.Queue, x.Recorded, x.Disk)
+	if previous, current := fmt.Sprintf("%+v", x.Result), fmt.Sprintf("%+v", got); previous != current {
+		t.Errorf("%s: recorded decision %s for %q, but the replay returned %s", x.Machine, previous, x.Path, current)
 	}
 }

@@ -13,14 +13,15 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// number is what an environment variable says.
-func number(t *testing.T, name string, without uint64) uint64 {
+// envUint returns the value of an environment variable, or fallback if it is unset.
+func envUint(t *testing.T, name string, fallback uint64) uint64 {
 	s := os.Getenv(name)
 	if s == "" {
-		return without
+		return fallback
 	}
 	n, err := strconv.ParseUint(s, 10, 64)
 	if err != nil {
@@ -29,8 +30,8 @@ func number(t *testing.T, name string, without uint64) uint64 {
 	return n
 }
 
-// TestMain makes the codecs that all scenarios share: what is made inside a bubble of virtual
-// time may not be used by another.
+// TestMain initializes the shared codecs, because channels created in one synctest bubble
+// cannot be used in another.
 func TestMain(m *testing.M) {
 	text := []byte(strings.Repeat("a text that shrinks, ", 100))
 	packed, _ := chunks.Compress(text)
@@ -40,58 +41,60 @@ func TestMain(m *testing.M) {
 	if err := errors.Join(err, berr, cerr); err != nil {
 		panic(err)
 	}
-	// Scenarios make much garbage and keep next to nothing: at the usual rate a tenth of the time went
-	// into collecting it.
+	// Scenarios allocate a lot and retain little. At the default setting, GC takes a tenth of
+	// the run time.
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(400)
 	}
-	// A panic says which seed's goroutine it is in.
+	// Show each goroutine's seed label in tracebacks.
 	if err := os.Setenv("GODEBUG", strings.TrimPrefix(os.Getenv("GODEBUG")+",tracebacklabels=1", ",")); err != nil {
 		panic(err)
 	}
 	os.Exit(m.Run())
 }
 
-// piece is how many scenarios are begun together: after one that has a failure no more are played.
-const piece = 400
+// batchSize is the number of scenarios per batch. The run stops after a batch with a failure.
+const batchSize = 400
 
-// TestSimulation plays scenarios drawn from seeds: LOCKSTEP_CASES of them from LOCKSTEP_SEED on. With
-// LOCKSTEP_SIM_LOG it notes there what held, and goes on behind that when it is run again.
+// TestSimulation runs LOCKSTEP_CASES random scenarios, starting at LOCKSTEP_SEED. If
+// LOCKSTEP_SIM_LOG names a file, it records progress there and resumes from it.
 func TestSimulation(t *testing.T) {
-	first, cases := number(t, "LOCKSTEP_SEED", 1), number(t, "LOCKSTEP_CASES", 50)
-	notes, err := openProgress(os.Getenv("LOCKSTEP_SIM_LOG"))
+	first, cases := envUint(t, "LOCKSTEP_SEED", 1), envUint(t, "LOCKSTEP_CASES", testutil.Scale[uint64](8, 50))
+	passed, err := openProgress(os.Getenv("LOCKSTEP_SIM_LOG"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	played, begun := uint64(0), time.Now()
-	seed, end := notes.next(first), first+cases
+	ran, start := uint64(0), time.Now()
+	seed, end := passed.next(first), first+cases
 	for seed < end {
-		next, began := min(seed+piece, end), time.Now()
-		if !t.Run(fmt.Sprint("from ", seed), func(t *testing.T) { play(t, seed, next) }) {
+		next, batchStart := min(seed+batchSize, end), time.Now()
+		if !t.Run(fmt.Sprint("from ", seed), func(t *testing.T) { runSeeds(t, seed, next) }) {
 			return
 		}
-		if err := notes.add(held{seed, next - 1, rate(next-seed, began)}); err != nil {
+		if err := passed.add(passedBatch{seed, next - 1, perMinute(next-seed, batchStart)}); err != nil {
 			t.Fatal(err)
 		}
-		played += next - seed
-		seed = notes.next(next)
-		if cases > piece {
-			fmt.Printf("%d of %d scenarios from seed %d without a violation, %d a minute\n", min(seed, end)-first, cases, first, rate(played, begun))
+		ran += next - seed
+		seed = passed.next(next)
+		if cases > batchSize {
+			fmt.Printf("%d of %d scenarios from seed %d passed, %d per minute\n", min(seed, end)-first, cases, first, perMinute(ran, start))
 		}
 	}
 }
 
-// rate is how many a minute n since then are.
-func rate(n uint64, since time.Time) uint64 { return uint64(float64(n) / time.Since(since).Minutes()) }
+// perMinute returns the rate of n events since the given time.
+func perMinute(n uint64, since time.Time) uint64 {
+	return uint64(float64(n) / time.Since(since).Minutes())
+}
 
-// play plays the scenarios of the seeds from first to before end.
-func play(t *testing.T, first, end uint64) {
-	played := make([]atomic.Bool, end-first)
+// runSeeds runs the scenarios for the seeds in [first, end).
+func runSeeds(t *testing.T, first, end uint64) {
+	ran := make([]atomic.Bool, end-first)
 	for seed := first; seed < end; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			if played[seed-first].Swap(true) {
-				t.Fatalf("seed %d is played twice", seed)
+			if ran[seed-first].Swap(true) {
+				t.Fatalf("seed %d ran twice", seed)
 			}
 			rng := rand.New(rand.NewPCG(seed, 0))
 			n := 2 + rng.IntN(3)
@@ -101,13 +104,13 @@ func play(t *testing.T, first, end uint64) {
 				}
 				s := &scenario{w: w, rng: rng}
 				if seed%2 == 0 {
-					s.more = rand.New(rand.NewPCG(seed, 3))
+					s.crashRNG = rand.New(rand.NewPCG(seed, 3))
 				}
 				if seed%4 == 0 {
-					s.amid = rand.New(rand.NewPCG(seed, 4))
+					s.churnRNG = rand.New(rand.NewPCG(seed, 4))
 				}
-				s.play()
-				w.rightConflicts()
+				s.run()
+				w.checkConflictRules()
 			})
 		})
 	}

@@ -12,30 +12,31 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// leftAlone is how long a version is left alone that history must have (G3).
-const leftAlone = 5 * time.Second
+// captureTime is how long a version must stay unchanged on a healthy node before history is
+// required to have it.
+const captureTime = 5 * time.Second
 
-// note is a text that a machine's user has put at a path.
-type note struct {
+// fileWrite records content that a user wrote.
+type fileWrite struct {
 	text string
 	at   time.Time
-	safe bool // history must have it whatever becomes of the disk
+	safe bool // must be in history even if the disk loses it
 }
 
-// user does things to one machine's folder, and remembers what may not be lost.
+// user modifies one machine's folder and tracks which contents must not be lost.
 type user struct {
-	m     *machine
-	notes map[id.Path]note
-	owed  map[string]string // texts that history must have, and why
-	// together are files that were written at once, and are as they were written.
-	together []group
+	m        *machine
+	writes   map[id.Path]fileWrite
+	required map[string]string // contents that must be in history, with the reason
+	// groups lists the sets of files that must be committed atomically.
+	groups []group
 }
 
-// group has texts by path.
+// group maps the paths of files written together to their contents.
 type group map[id.Path]string
 
 func newUser(m *machine) *user {
-	return &user{m: m, notes: make(map[id.Path]note), owed: make(map[string]string)}
+	return &user{m: m, writes: make(map[id.Path]fileWrite), required: make(map[string]string)}
 }
 
 // read returns the text at p.
@@ -49,32 +50,33 @@ func read(f vfs.FS, p id.Path) (string, bool) {
 	return string(b), err == nil
 }
 
-// settle looks at what the user had within p, before he does something to it.
-func (u *user) settle(p id.Path) {
+// retireWrites stops tracking the writes at or below p, before the user changes them. A write
+// becomes required if the node replaced it or had enough time to capture it.
+func (u *user) retireWrites(p id.Path) {
 	if p != "" {
-		u.touch(p)
+		u.dropGroups(p)
 	}
 	f := u.m.disk.Plain()
-	for q, n := range u.notes {
+	for q, n := range u.writes {
 		if !q.Within(p) {
 			continue
 		}
-		delete(u.notes, q)
+		delete(u.writes, q)
 		switch text, _ := read(f, q); {
 		case text != n.text:
-			u.owed[n.text] = fmt.Sprintf("%s: was taken from %s", u.m.name, q)
-		case n.safe || u.m.undisturbed(n.at) >= leftAlone:
-			u.owed[n.text] = fmt.Sprintf("%s: was left alone at %s from %s on", u.m.name, q, n.at.Format("15:04:05.000"))
+			u.required[n.text] = fmt.Sprintf("%s: the node removed it from %s", u.m.name, q)
+		case n.safe || u.m.uptimeSince(n.at) >= captureTime:
+			u.required[n.text] = fmt.Sprintf("%s: unchanged at %s since %s", u.m.name, q, n.at.Format("15:04:05.000"))
 		}
 	}
 }
 
-// touch forgets the groups with something within p that may not have been committed yet: what is
-// done to it now may be detected with it.
-func (u *user) touch(p id.Path) {
-	u.together = slices.DeleteFunc(u.together, func(g group) bool {
+// dropGroups forgets the groups that have a possibly uncommitted file at or below p, since the
+// next change may be merged with that write.
+func (u *user) dropGroups(p id.Path) {
+	u.groups = slices.DeleteFunc(u.groups, func(g group) bool {
 		for q := range g {
-			if n, there := u.notes[q]; q.Within(p) && (!there || n.text != g[q] || u.m.undisturbed(n.at) < leftAlone) {
+			if n, exists := u.writes[q]; q.Within(p) && (!exists || n.text != g[q] || u.m.uptimeSince(n.at) < captureTime) {
 				return true
 			}
 		}
@@ -82,37 +84,38 @@ func (u *user) touch(p id.Path) {
 	})
 }
 
-// undisturbed is for how long the node has been running since at.
-func (m *machine) undisturbed(at time.Time) time.Duration {
-	if m.running() == nil || m.hurt {
+// uptimeSince returns how long the node has run without interruption since at. It is zero if
+// the node is stopped or has a disk fault.
+func (m *machine) uptimeSince(at time.Time) time.Duration {
+	if m.running() == nil || m.faulty {
 		return 0
 	}
-	if m.since.After(at) {
-		at = m.since
+	if m.started.After(at) {
+		at = m.started
 	}
 	return m.ranUntil().Sub(at)
 }
 
-// off notes what is safe though the node ends now.
-func (u *user) off() {
-	for p, n := range u.notes {
-		n.safe = n.safe || u.m.undisturbed(n.at) >= leftAlone
-		u.notes[p] = n
+// beforeCrash marks the writes that the node has had enough time to capture.
+func (u *user) beforeCrash() {
+	for p, n := range u.writes {
+		n.safe = n.safe || u.m.uptimeSince(n.at) >= captureTime
+		u.writes[p] = n
 	}
 }
 
-// lost forgets what nobody had promised when the power was cut. Even where the disk has it nothing may
-// tell so: a new text of the same length under the old time.
-func (u *user) lost() {
-	u.together = nil
+// afterPowerLoss forgets the writes that were too recent to be guaranteed. Even one that
+// survived may be undetectable, if the file has its old size and mtime.
+func (u *user) afterPowerLoss() {
+	u.groups = nil
 	f := u.m.disk.Plain()
-	for p, n := range u.notes {
+	for p, n := range u.writes {
 		text, _ := read(f, p)
 		if n.safe && text != n.text {
-			u.owed[n.text] = fmt.Sprintf("%s: was left alone at %s before the power was cut", u.m.name, p)
+			u.required[n.text] = fmt.Sprintf("%s: unchanged at %s well before the power loss", u.m.name, p)
 		}
 		if !n.safe || text != n.text {
-			delete(u.notes, p)
+			delete(u.writes, p)
 		}
 	}
 }
@@ -130,9 +133,11 @@ func mkdirs(f vfs.FS, p id.Path) error {
 	return nil
 }
 
-func (u *user) wrote(p id.Path, text string) { u.notes[p] = note{text: text, at: time.Now()} }
+func (u *user) recordWrite(p id.Path, text string) {
+	u.writes[p] = fileWrite{text: text, at: time.Now()}
+}
 
-// save writes a new file beside the old one and renames it to its name, as editors do.
+// save writes a temporary file and renames it over p, as editors do.
 func (u *user) save(p id.Path, text string) error {
 	f := u.m.disk.Plain()
 	if err := mkdirs(f, p.Dir()); err != nil {
@@ -143,12 +148,12 @@ func (u *user) save(p id.Path, text string) error {
 		return err
 	}
 	if st, err := f.Lstat(p); err != nil || st.Kind == vfs.Dir {
-		return errors.Join(f.Unlink(tmp), err, errors.New("a directory is there"))
+		return errors.Join(f.Unlink(tmp), err, errors.New("target is missing or is a directory"))
 	}
-	u.settle(p)
+	u.retireWrites(p)
 	err := f.Rename(tmp, p, vfs.Replace)
 	if err == nil {
-		u.wrote(p, text)
+		u.recordWrite(p, text)
 	}
 	return err
 }
@@ -162,16 +167,16 @@ func (u *user) create(f vfs.FS, p id.Path, text string) error {
 	return errors.Join(err, h.Close())
 }
 
-// write writes a new file, or over the one that is there.
+// write creates p or overwrites it in place.
 func (u *user) write(p id.Path, text string) error {
 	f := u.m.disk.Plain()
 	if err := mkdirs(f, p.Dir()); err != nil {
 		return err
 	}
-	u.settle(p)
+	u.retireWrites(p)
 	if err := u.create(f, p, text); !errors.Is(err, fs.ErrExist) {
 		if err == nil {
-			u.wrote(p, text)
+			u.recordWrite(p, text)
 		}
 		return err
 	}
@@ -182,14 +187,14 @@ func (u *user) write(p id.Path, text string) error {
 	w.Truncate(0)
 	w.WriteAt([]byte(text), 0)
 	w.Close()
-	if now, _ := read(f, p); now == text { // else a lease holds it up: it is written in a moment, wherever it is then
-		u.wrote(p, text)
+	if now, _ := read(f, p); now == text { // otherwise a file lease has delayed the write, and the file may move first
+		u.recordWrite(p, text)
 	}
 	return nil
 }
 
 func (u *user) remove(p id.Path) error {
-	u.settle(p)
+	u.retireWrites(p)
 	return removeAll(u.m.disk.Plain(), p)
 }
 
@@ -215,24 +220,24 @@ func removeAll(f vfs.FS, p id.Path) error {
 
 func (u *user) rename(p, q id.Path) error {
 	f := u.m.disk.Plain()
-	u.settle(q)
+	u.retireWrites(q)
 	had := make(map[id.Path]string)
-	for at, n := range u.notes {
+	for at, n := range u.writes {
 		if text, _ := read(f, at); at.Within(p) && text == n.text {
 			had[at.Rebase(p, q)] = text
 		}
 	}
-	u.settle(p)
+	u.retireWrites(p)
 	err := f.Rename(p, q, vfs.Replace)
 	if err == nil {
 		for at, text := range had {
-			u.wrote(at, text)
+			u.recordWrite(at, text)
 		}
 	}
 	return err
 }
 
-// exchange has two names change places.
+// exchange swaps p and q by way of a temporary name.
 func (u *user) exchange(p, q id.Path) error {
 	const aside = "aside"
 	if err := u.rename(p, aside); err != nil {

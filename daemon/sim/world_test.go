@@ -20,97 +20,97 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// clock is how the story tells the time.
-const clock = "15:04:05.000"
+// timeFormat is the layout of timestamps in the trace.
+const timeFormat = "15:04:05.000"
 
-// world is some machines that keep one folder.
+// world is a simulated cluster that syncs one folder.
 type world struct {
-	t        *testing.T
-	seed     uint64
-	folder   id.Folder
-	machines []*machine // that are members
-	made     int        // so many ever
-	net      network
-	loses    atomic.Int64 // one message of so many is lost; 0 for none
-	users    []*user
+	t         *testing.T
+	seed      uint64
+	folder    id.Folder
+	machines  []*machine // current and joining members
+	created   int        // number of machines ever created
+	net       network
+	dropOneIn atomic.Int64 // drop one in this many messages; 0 drops none
+	users     []*user
 
-	last     meta.Commit    // the head at the last quiet point
-	left     bool           // a member was removed, and old versions perhaps with it
-	rolled   bool           // somebody has rolled back
-	raced    bool           // somebody has saved a file that others changed
-	rolling  sync.WaitGroup // rollbacks, joins and removals that were not answered yet
-	flapping sync.WaitGroup // ways that come and go
+	last        meta.Commit    // the head at the last check
+	hadRemoval  bool           // a member was removed, so old versions may be unavailable
+	hadRollback bool           // a rollback was attempted
+	raced       bool           // a save raced with a pull
+	background  sync.WaitGroup // rollbacks, joins and removals in progress
+	flapping    sync.WaitGroup // flapping links
 
-	// snapshot is told of each request to install one, before it comes.
-	snapshot func(to *transport, r raft.RPC)
+	// onSnapshot, if set, receives a copy of each InstallSnapshot request before delivery.
+	onSnapshot func(to *transport, r raft.RPC)
 
-	deaths chan struct{} // holds a token when a node has ended in the middle of something
+	crashes chan struct{} // signaled when a planned crash happens
 
-	mu    sync.Mutex // guards what follows
-	rng   *rand.Rand // of the network
-	story []event
-	rolls []rolledBack // since the last quiet point
-	said  bool         // a failure has its report
+	mu        sync.Mutex // guards the fields below
+	rng       *rand.Rand // for latency, loss and duplication
+	trace     []event
+	rollbacks []rollbackResult // since the last check
+	reported  bool             // the failure report was produced
 }
 
-// event is a line of the story. It is put into words only where somebody reads it.
+// event is a line of the trace. It is formatted only when printed.
 type event struct {
 	at     time.Time
 	format string
 	args   []any
 }
 
-// simulate runs f in a bubble of virtual time with machines that have just been made.
+// simulate runs f in virtual time on a new cluster of n machines.
 func simulate(t *testing.T, seed uint64, n int, f func(w *world)) {
 	t.Helper()
-	w := &world{seed: seed, folder: id.Folder{0xf0}, net: network{cut: make(map[[2]id.Node]bool)}, rng: rand.New(rand.NewPCG(seed, 1))}
-	defer w.watch(t).Stop()
-	defer w.crashed()
-	w.named(func() { synctest.Test(t, func(t *testing.T) { w.run(t, n, f) }) })
+	w := &world{seed: seed, folder: id.Folder{0xf0}, net: network{down: make(map[[2]id.Node]bool)}, rng: rand.New(rand.NewPCG(seed, 1))}
+	defer w.startWatchdog(t).Stop()
+	defer w.reportPanic()
+	w.withSeedLabel(func() { synctest.Test(t, func(t *testing.T) { w.run(t, n, f) }) })
 }
 
 func (w *world) run(t *testing.T, n int, f func(*world)) {
-	w.t, w.deaths = t, make(chan struct{}, 1)
+	w.t, w.crashes = t, make(chan struct{}, 1)
 	defer func() {
 		for _, m := range w.machines {
 			if p := m.running(); p != nil {
-				p.end(true)
+				p.stop(true)
 			}
 		}
-		time.Sleep(time.Minute) // for messages that are still on their way
+		time.Sleep(time.Minute) // let messages in flight drain
 	}()
-	defer w.crashed()
-	defer w.errored()
-	w.found(n)
+	defer w.reportPanic()
+	defer w.reportErrors()
+	w.bootstrap(n)
 	f(w)
-	if testing.Verbose() && number(t, "LOCKSTEP_CASES", 1) == 1 {
-		t.Log(w.told())
+	if testing.Verbose() && envUint(t, "LOCKSTEP_CASES", 1) == 1 {
+		t.Log(w.formatTrace())
 	}
 }
 
-func (w *world) latency() time.Duration { return time.Duration(w.draw(2000)) * time.Microsecond }
+func (w *world) latency() time.Duration { return time.Duration(w.randN(2000)) * time.Microsecond }
 
-// draw is a number below n of the network's.
-func (w *world) draw(n int) int {
+// randN returns a random number in [0, n) without affecting the scenario's choices.
+func (w *world) randN(n int) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.rng.IntN(n)
 }
 
-// tell adds to the story. The args are not changed afterwards.
-func (w *world) tell(format string, args ...any) {
+// logf appends to the trace. The caller must not modify args afterwards.
+func (w *world) logf(format string, args ...any) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.story = append(w.story, event{time.Now(), format, args})
+	w.trace = append(w.trace, event{time.Now(), format, args})
 }
 
-// told is the story so far.
-func (w *world) told() string {
+// formatTrace returns the trace so far.
+func (w *world) formatTrace() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var b strings.Builder
-	for _, e := range w.story {
-		fmt.Fprintf(&b, "%s %s\n", e.at.Format(clock), fmt.Sprintf(e.format, e.args...))
+	for _, e := range w.trace {
+		fmt.Fprintf(&b, "%s %s\n", e.at.Format(timeFormat), fmt.Sprintf(e.format, e.args...))
 	}
 	return b.String()
 }
@@ -125,12 +125,12 @@ func (w *world) must(err error) {
 func (w *world) failf(format string, args ...any) {
 	w.t.Helper()
 	report := w.report()
-	why := fmt.Sprintf(format, args...)
-	w.tell("%s", why) // what has not ended by now may panic before the test's log is printed
-	w.t.Fatalf("%s\n%s", report, why)
+	reason := fmt.Sprintf(format, args...)
+	w.logf("%s", reason) // in case a goroutine panics before the test log is printed
+	w.t.Fatalf("%s\n%s", report, reason)
 }
 
-// history is a line for each version.
+// history formats the folder's history with one line per version.
 func (p *process) history() string {
 	var b strings.Builder
 	v := p.machine.View()
@@ -141,7 +141,7 @@ func (p *process) history() string {
 		if c, _, err = v.Commit(p.m.w.folder, r); err != nil {
 			break
 		}
-		fmt.Fprintf(&b, "r%d %s by %s, its %d:\n", r, c.Time.UTC().Format(clock), p.m.w.name(c.Node), c.Sequence)
+		fmt.Fprintf(&b, "r%d %s by %s, sequence %d:\n", r, c.Time.UTC().Format(timeFormat), p.m.w.name(c.Node), c.Sequence)
 		err = v.Changes(p.m.w.folder, r, func(x meta.Version) error {
 			fmt.Fprintf(&b, "  %s: %v %s", x.Path, x.Entry.Kind, x.Entry.Content.Short())
 			if x.From != "" {
@@ -157,14 +157,14 @@ func (p *process) history() string {
 	return b.String()
 }
 
-// found makes the cluster and its folder.
-func (w *world) found(n int) {
+// bootstrap creates a cluster of n machines and its folder.
+func (w *world) bootstrap(n int) {
 	for range n {
 		w.machines = append(w.machines, w.newMachine())
 	}
 	first := w.machines[0]
 	first.start()
-	w.eventually("the cluster is founded", func() error {
+	w.eventually("the cluster is created", func() error {
 		body, err := meta.EncodeCommand(meta.ClusterCmd{ID: id.Cluster{0xcc}, First: meta.NodeRecord{ID: first.id, Name: first.name, Address: first.name}})
 		if err != nil {
 			return err
@@ -172,14 +172,14 @@ func (w *world) found(n int) {
 		_, err = first.running().raft.Propose(context.Background(), meta.Envelope{Node: first.id}, body)
 		return err
 	})
-	w.do(meta.FolderCmd{Op: meta.FolderCreate, ID: w.folder, Name: "docs"})
+	w.commit(meta.FolderCmd{Op: meta.FolderCreate, ID: w.folder, Name: "docs"})
 	for _, m := range w.machines[1:] {
 		w.join(m)
 	}
 }
 
-// do commits a command of the cluster's through the first machine.
-func (w *world) do(cmd meta.Command) {
+// commit commits a cluster command through the first machine.
+func (w *world) commit(cmd meta.Command) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	out, err := w.machines[0].running().propose.Do(ctx, cmd)
@@ -191,23 +191,23 @@ func (w *world) do(cmd meta.Command) {
 
 func (w *world) join(m *machine) {
 	secret := id.Digest(m.id)
-	w.do(meta.InviteCmd{Op: meta.InviteAdd, Hash: secret, Expires: time.Now().Add(100 * year)})
-	w.do(meta.NodeCmd{Op: meta.NodeAdmit, Invite: secret, Record: meta.NodeRecord{ID: m.id, Name: m.name, Address: m.name}})
+	w.commit(meta.InviteCmd{Op: meta.InviteAdd, Hash: secret, Expires: time.Now().Add(100 * year)})
+	w.commit(meta.NodeCmd{Op: meta.NodeAdmit, Invite: secret, Record: meta.NodeRecord{ID: m.id, Name: m.name, Address: m.name}})
 	m.start()
 }
 
-// remove has a machine leave the cluster: its vote goes first, as daemon/node does it.
+// remove demotes m and then removes it from the cluster, as the daemon does.
 func (w *world) remove(m *machine) {
-	w.tell("%s is removed", m.name)
-	w.left = true
-	w.do(meta.NodeCmd{Op: meta.NodeUpdate, Record: meta.NodeRecord{ID: m.id, Role: meta.RoleLearner}})
+	w.logf("%s is removed", m.name)
+	w.hadRemoval = true
+	w.commit(meta.NodeCmd{Op: meta.NodeUpdate, Record: meta.NodeRecord{ID: m.id, Role: meta.RoleLearner}})
 	w.eventually("the vote of "+m.name+" has moved", func() error {
-		if w.machines[0].running().votes(m) {
-			return errors.New("it votes")
+		if w.machines[0].running().isVoter(m) {
+			return errors.New("still a voter")
 		}
 		return nil
 	})
-	w.do(meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: m.id}})
+	w.commit(meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: m.id}})
 	m.shutdown()
 	w.forget(m)
 	if len(w.users) == 0 {
@@ -215,14 +215,14 @@ func (w *world) remove(m *machine) {
 	}
 }
 
-// add takes a machine in that is, or will be, a member.
+// add registers a machine that is or will be a member.
 func (w *world) add(m *machine) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.machines = append(slices.Clip(w.machines), m)
 }
 
-// forget leaves a machine out that has ended for good, and who wrote on it.
+// forget drops a removed machine and its users.
 func (w *world) forget(m *machine) {
 	w.mu.Lock()
 	w.machines = slices.DeleteFunc(slices.Clone(w.machines), func(x *machine) bool { return x == m })
@@ -230,7 +230,7 @@ func (w *world) forget(m *machine) {
 	w.users = slices.DeleteFunc(w.users, func(u *user) bool { return u.m == m })
 }
 
-// eventually tries until there is no error, for some minutes of virtual time.
+// eventually retries try until it succeeds, for up to five minutes of virtual time.
 func (w *world) eventually(what string, try func() error) {
 	w.t.Helper()
 	for end := time.Now().Add(5 * time.Minute); ; time.Sleep(20 * time.Millisecond) {
@@ -239,7 +239,7 @@ func (w *world) eventually(what string, try func() error) {
 			return
 		}
 		if time.Now().After(end) {
-			w.failf("not within five minutes: %s: %v", what, err)
+			w.failf("timed out waiting until %s: %v", what, err)
 		}
 	}
 }

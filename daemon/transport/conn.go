@@ -13,24 +13,24 @@ import (
 // Conn is an established connection to or from another node.
 type Conn struct {
 	*tls.Conn
-	raw     net.Conn
-	t       *Transport // nil for connections made by DialKey
-	node    id.Node
-	proto   Proto
-	inbound bool
-	seq     uint64 // age: a lower one is older; guarded by registry.mu
-	once    sync.Once
-	heard   *atomic.Int64 // see Transport.Heard; nil: does not count
+	raw         net.Conn
+	t           *Transport // nil for connections made by DialKey
+	node        id.Node
+	proto       Proto
+	inbound     bool
+	seq         uint64 // registration order; guarded by registry.mu
+	once        sync.Once
+	lastContact *atomic.Int64 // see Transport.LastContact; nil except on Raft connections
 }
 
-// Node is the verified ID of the other end.
+// Node returns the authenticated ID of the remote node.
 func (c *Conn) Node() id.Node { return c.node }
 
-// Proto is the protocol agreed on.
+// Proto returns the negotiated protocol.
 func (c *Conn) Proto() Proto { return c.proto }
 
-// NodeOf returns the verified ID of the node at the other end of a connection
-// that this package made.
+// NodeOf returns the authenticated ID of the remote node. It reports false if c was not created
+// by this package.
 func NodeOf(c net.Conn) (id.Node, bool) {
 	if m, ok := c.(*Conn); ok {
 		return m.node, true
@@ -38,26 +38,26 @@ func NodeOf(c net.Conn) (id.Node, bool) {
 	return id.Node{}, false
 }
 
-// Read reads. On a Raft connection each read asks whether the other end is still
-// a member, since Raft's requests do not pass through code of ours: what a
-// removed node sends is not parsed even if Drop was not called yet.
+// Read implements net.Conn. On a Raft connection it returns ErrNotMember once the remote node
+// is removed, even before Drop is called. The check is here because the Raft library decodes
+// its own requests.
 func (c *Conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if err != nil {
-		return n, refused(err)
+		return n, wrapAlert(err)
 	}
 	if c.proto == ProtoRaft && c.t != nil && !c.t.members.IsMember(c.node) {
 		_ = c.Close()
 		return 0, ErrNotMember
 	}
-	if c.heard != nil {
-		c.heard.Store(max(1, int64(time.Since(c.t.born))))
+	if c.lastContact != nil {
+		c.lastContact.Store(max(1, int64(time.Since(c.t.created))))
 	}
 	return n, nil
 }
 
-// Close closes the connection at once. It sends no close_notify, which could
-// block for seconds on a stalled peer: every protocol here marks its own ends.
+// Close closes the connection without sending a TLS close_notify, which could block on a
+// stalled peer. Every protocol frames its messages, so truncation is still detected.
 func (c *Conn) Close() error {
 	var err error
 	c.once.Do(func() {
@@ -69,19 +69,20 @@ func (c *Conn) Close() error {
 	return err
 }
 
-// registry knows every open connection, so that a removed node is cut off at
-// once and shutdown leaves none.
+// registry tracks open connections so that they can be closed when a node is removed or the
+// transport stops.
 type registry struct {
-	mu     sync.Mutex // guards all below
+	mu     sync.Mutex // guards the fields below
 	conns  map[*Conn]struct{}
 	seq    uint64
 	closed bool
 }
 
-// add registers c and closes the oldest of its kind (same direction and
-// protocol, same node unless strangers may speak it) beyond limit: after a
-// partition the newest connection is the one that works. It reports false after
-// closeAll.
+// add registers c, or reports false if closeAll was called.
+//
+// The limit applies per direction, protocol and node, except that join connections from all
+// nodes count together. When it is exceeded the oldest connection is closed, because after a
+// partition the newest is the most likely to work.
 func (r *registry) add(c *Conn, limit int) bool {
 	r.mu.Lock()
 	if r.closed {
@@ -117,9 +118,9 @@ func (r *registry) remove(c *Conn) {
 	r.mu.Unlock()
 }
 
-// closeIf closes the connections that which picks. which is called without the
-// lock.
-func (r *registry) closeIf(which func(*Conn) bool) (closed int) {
+// closeIf closes the connections for which match returns true. It calls match without holding
+// the lock.
+func (r *registry) closeIf(match func(*Conn) bool) (closed int) {
 	r.mu.Lock()
 	all := make([]*Conn, 0, len(r.conns))
 	for c := range r.conns {
@@ -127,7 +128,7 @@ func (r *registry) closeIf(which func(*Conn) bool) (closed int) {
 	}
 	r.mu.Unlock()
 	for _, c := range all {
-		if which(c) {
+		if match(c) {
 			_ = c.Close()
 			closed++
 		}
@@ -142,26 +143,26 @@ func (r *registry) closeAll() {
 	r.closeIf(func(*Conn) bool { return true })
 }
 
-// meter counts the bytes of a TCP connection, TLS and all.
-type meter struct {
+// countingConn counts the bytes on a TCP connection, including TLS overhead.
+type countingConn struct {
 	net.Conn
 	sent, received *atomic.Uint64
 }
 
-func (m *meter) Read(b []byte) (int, error) {
+func (m *countingConn) Read(b []byte) (int, error) {
 	n, err := m.Conn.Read(b)
 	m.received.Add(uint64(n))
 	return n, err
 }
 
-func (m *meter) Write(b []byte) (int, error) {
+func (m *countingConn) Write(b []byte) (int, error) {
 	n, err := m.Conn.Write(b)
 	m.sent.Add(uint64(n))
 	return n, err
 }
 
-// tune makes a dead peer show within 25 s on an otherwise idle connection.
-func tune(c net.Conn) {
+// enableKeepAlive makes an idle connection detect a dead peer within 25 seconds.
+func enableKeepAlive(c net.Conn) {
 	if tcp, ok := c.(*net.TCPConn); ok {
 		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{
 			Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 3,

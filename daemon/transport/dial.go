@@ -9,9 +9,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// DialPeer opens a connection for peer requests to a member, at the address that
-// the membership names now. The key is checked: it can only reach that node.
-// It returns within the dial timeout, or when ctx ends.
+// DialPeer opens a peer-protocol connection to a member at its current address and verifies its
+// key. It gives up after 10 seconds or when ctx is done.
 func (t *Transport) DialPeer(ctx context.Context, node id.Node) (net.Conn, error) {
 	return t.dial(ctx, node, ProtoPeer)
 }
@@ -24,10 +23,10 @@ func (t *Transport) dial(ctx context.Context, node id.Node, proto Proto) (net.Co
 	if !ok || addr == "" {
 		return nil, fmt.Errorf("dial node %s: %w", node.Short(), ErrNoAddress)
 	}
-	// A dial ends with the transport, too.
+	// Cancel the dial if the transport stops.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(t.life, cancel)()
+	defer context.AfterFunc(t.ctx, cancel)()
 
 	c, err := dialKey(ctx, t, t.identity, addr, node, proto)
 	if err != nil {
@@ -37,18 +36,18 @@ func (t *Transport) dial(ctx context.Context, node id.Node, proto Proto) (net.Co
 		_ = c.Close()
 		return nil, fmt.Errorf("dial node %s: %w", node.Short(), net.ErrClosed)
 	}
-	// Removed meanwhile, before Drop could see the connection.
+	// Drop misses this connection if the node was removed during the dial.
 	if !t.members.IsMember(node) {
 		_ = c.Close()
 		return nil, fmt.Errorf("dial node %s: %w", node.Short(), ErrNotMember)
 	}
-	t.listen(c)
+	t.trackContact(c)
 	return c, nil
 }
 
-// DialKey connects to addr and returns only if the node there holds the key
-// want; otherwise the error matches ErrWrongKey, or ErrRefused if that node
-// refused. It needs no membership: a node that joins has none yet.
+// DialKey connects to addr and verifies that the remote node has the key want. The error
+// matches ErrWrongKey if it has another key, and ErrRefused if it rejects the handshake.
+// DialKey does not check membership, so a joining node can use it.
 func DialKey(ctx context.Context, i *Identity, addr string, want id.Node, proto Proto) (*Conn, error) {
 	return dialKey(ctx, nil, i, addr, want, proto)
 }
@@ -61,14 +60,14 @@ func dialKey(ctx context.Context, t *Transport, i *Identity, addr string, want i
 	if err != nil {
 		return nil, err
 	}
-	tune(raw)
+	enableKeepAlive(raw)
 	if t != nil {
-		raw = t.meter(raw)
+		raw = t.countTraffic(raw)
 	}
 	tc := tls.Client(raw, clientConfig(i, want, proto))
 	if err := tc.HandshakeContext(ctx); err != nil {
 		_ = raw.Close()
-		return nil, fmt.Errorf("handshake with %s: %w", addr, refused(err))
+		return nil, fmt.Errorf("handshake with %s: %w", addr, wrapAlert(err))
 	}
 	return &Conn{Conn: tc, raw: raw, t: t, node: want, proto: proto}, nil
 }

@@ -25,33 +25,32 @@ const (
 	// KeyFile is the private key's name in the identity directory: PKCS #8 in PEM,
 	// mode 0600.
 	KeyFile = "key.pem"
-	// maxKeyFile bounds what is read of it; a key's PEM is 119 bytes.
+	// maxKeyFile limits how many bytes of the file are read. A valid one has 119.
 	maxKeyFile = 4 << 10
 
 	pemPrivateKey = "PRIVATE KEY"
 )
 
 var (
-	// ErrIdentityExists is returned by Save where a key is there already: a key
-	// that was replaced could not be had back.
-	ErrIdentityExists = errors.New("an identity exists already")
+	// ErrIdentityExists is returned by SaveIdentity, which never overwrites a key.
+	ErrIdentityExists = errors.New("an identity already exists")
 	// ErrKeyExposed is returned by LoadIdentity when users other than the owner
 	// may read or write the private key.
-	ErrKeyExposed = errors.New("the private key is open to other users")
+	ErrKeyExposed = errors.New("the private key is accessible to other users")
 )
 
-// Identity is a node's key pair. Its public half is the node's ID.
+// Identity is a node's key pair. The public key is the node's ID.
 type Identity struct {
 	node id.Node
 	key  ed25519.PrivateKey
 	cert tls.Certificate
 }
 
-// NewIdentity draws a new key pair.
+// NewIdentity generates a key pair.
 func NewIdentity() (*Identity, error) {
 	_, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("make a key: %w", err)
+		return nil, fmt.Errorf("generate key: %w", err)
 	}
 	return newIdentity(key)
 }
@@ -61,14 +60,14 @@ func newIdentity(key ed25519.PrivateKey) (*Identity, error) {
 	copy(i.node[:], key.Public().(ed25519.PublicKey))
 	cert, err := selfSign(i.node, key)
 	if err != nil {
-		return nil, fmt.Errorf("make a certificate: %w", err)
+		return nil, fmt.Errorf("create certificate: %w", err)
 	}
 	i.cert = cert
 	return i, nil
 }
 
-// selfSign makes the certificate anew from the key at each start, so only the key
-// is kept on disk. Its dates span all time: a wrong clock must not cut a node off.
+// selfSign creates a certificate for key. It runs at every start, so only the key is stored.
+// The validity period is very wide so that a wrong clock cannot lock a node out.
 func selfSign(node id.Node, key ed25519.PrivateKey) (tls.Certificate, error) {
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1),
@@ -88,21 +87,21 @@ func selfSign(node id.Node, key ed25519.PrivateKey) (tls.Certificate, error) {
 // ID returns the node's ID: its public key.
 func (i *Identity) ID() id.Node { return i.node }
 
-// Sign returns the Ed25519 signature of msg. Callers begin msg with a context of
-// their own, so that a signature made for one purpose is none for another.
+// Sign returns the Ed25519 signature of msg. Callers must prefix msg with a domain string so
+// that the signature cannot be reused for another purpose.
 func (i *Identity) Sign(msg []byte) []byte { return ed25519.Sign(i.key, msg) }
 
-// Verify reports whether sig is node's signature of msg. The zero node, which is
-// no node but happens to be a (weak) point of the curve, has signed nothing.
+// Verify reports whether sig is node's signature of msg. It always rejects the zero ID, which
+// happens to be a weak point on the curve.
 func Verify(node id.Node, msg, sig []byte) bool {
 	return !node.IsZero() && len(sig) == ed25519.SignatureSize && ed25519.Verify(node[:], msg, sig)
 }
 
-// SaveIdentity writes i's private key durably into dir (made if missing, 0700).
-// It returns ErrIdentityExists where there is one.
+// SaveIdentity durably writes i's private key to dir, creating dir with mode 0700 if needed. It
+// returns ErrIdentityExists if dir already contains a key.
 func SaveIdentity(dir string, i *Identity) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("make identity directory: %w", err)
+		return fmt.Errorf("create identity directory: %w", err)
 	}
 	path := filepath.Join(dir, KeyFile)
 	if _, err := os.Lstat(path); err == nil {
@@ -121,8 +120,8 @@ func SaveIdentity(dir string, i *Identity) error {
 	return nil
 }
 
-// LoadIdentity reads the private key in dir. Without one the error matches
-// fs.ErrNotExist; a key that others may open gives ErrKeyExposed.
+// LoadIdentity reads the private key in dir. The error matches fs.ErrNotExist if there is no
+// key, and ErrKeyExposed if other users can access it.
 func LoadIdentity(dir string) (*Identity, error) {
 	path := filepath.Join(dir, KeyFile)
 	f, err := os.Open(path)
@@ -135,7 +134,7 @@ func LoadIdentity(dir string) (*Identity, error) {
 		return nil, fmt.Errorf("load identity: %w", err)
 	}
 	if runtime.GOOS != "windows" && st.Mode().Perm()&0o077 != 0 {
-		return nil, fmt.Errorf("load identity %q: %w: its mode is %04o, make it 0600", path, ErrKeyExposed, st.Mode().Perm())
+		return nil, fmt.Errorf("load identity %q: %w (mode %04o); change its mode to 0600", path, ErrKeyExposed, st.Mode().Perm())
 	}
 	data, err := io.ReadAll(io.LimitReader(f, maxKeyFile))
 	if err != nil {
@@ -151,7 +150,7 @@ func LoadIdentity(dir string) (*Identity, error) {
 func parseIdentity(data []byte) (*Identity, error) {
 	block, _ := pem.Decode(data)
 	if block == nil || block.Type != pemPrivateKey {
-		return nil, errors.New("not a private key in PEM")
+		return nil, errors.New("not a PEM-encoded private key")
 	}
 	key, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {

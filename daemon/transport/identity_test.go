@@ -11,13 +11,13 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-func TestIdentityIsKept(t *testing.T) {
+func TestSaveAndLoadIdentity(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "identity")
 	if _, err := LoadIdentity(dir); !errors.Is(err, fs.ErrNotExist) {
-		t.Fatalf("load of none: %v", err)
+		t.Fatalf("load missing key: %v, want ErrNotExist", err)
 	}
-	i := newIdentityT(t)
+	i := newTestIdentity(t)
 	if err := SaveIdentity(dir, i); err != nil {
 		t.Fatal(err)
 	}
@@ -28,7 +28,7 @@ func TestIdentityIsKept(t *testing.T) {
 	if got.ID() != i.ID() {
 		t.Errorf("loaded %s, saved %s", got.ID(), i.ID())
 	}
-	if err := SaveIdentity(dir, newIdentityT(t)); !errors.Is(err, ErrIdentityExists) {
+	if err := SaveIdentity(dir, newTestIdentity(t)); !errors.Is(err, ErrIdentityExists) {
 		t.Errorf("a second save: %v, want ErrIdentityExists", err)
 	}
 	if runtime.GOOS == "windows" {
@@ -42,15 +42,15 @@ func TestIdentityIsKept(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := LoadIdentity(dir); !errors.Is(err, ErrKeyExposed) {
-		t.Errorf("load of an open key: %v, want ErrKeyExposed", err)
+		t.Errorf("load world-readable key: %v, want ErrKeyExposed", err)
 	}
 }
 
 func TestSignatures(t *testing.T) {
 	t.Parallel()
-	i, msg := newIdentityT(t), []byte("lockstep test")
+	i, msg := newTestIdentity(t), []byte("lockstep test")
 	sig := i.Sign(msg)
-	other := newIdentityT(t).ID()
+	other := newTestIdentity(t).ID()
 	cases := []struct {
 		name string
 		node id.Node

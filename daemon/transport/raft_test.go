@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft's own RPC works over the stream layer, and stops when a node is removed.
+// Raft RPCs work over the stream layer until the caller is removed.
 func TestRaftOverTheStreamLayer(t *testing.T) {
 	t.Parallel()
 	m := &members{}

@@ -11,56 +11,54 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// Proto is a protocol behind the one port: the ALPN name.
+// Proto is the ALPN name of a protocol.
 type Proto string
 
-// The protocols. The number is the major version: a node that speaks another one
-// fails in the handshake, before a byte of it is parsed.
+// The supported protocols. The suffix is the major version, so incompatible nodes fail during
+// the handshake.
 const (
 	ProtoRaft Proto = "lockstep-raft/1"
 	ProtoPeer Proto = "lockstep-peer/1"
 	ProtoJoin Proto = "lockstep-join/1"
 )
 
-// membersOnly reports whether only members may speak p.
+// membersOnly reports whether p is restricted to cluster members.
 func (p Proto) membersOnly() bool { return p != ProtoJoin }
 
 var (
-	// ErrNotMember is returned when the other end is no member by this node's
-	// knowledge: for a connection to or from it, and from reads of one that was
-	// open when it was removed.
+	// ErrNotMember means that the remote node is not in this node's view of the membership.
+	// Dials and reads of Raft connections can return it.
 	ErrNotMember = errors.New("not a member of the cluster")
 	// ErrNoAddress is returned by a dial to a node whose address is not known.
 	ErrNoAddress = errors.New("no address known")
-	// ErrRefused is matched when the other end answered with a TLS alert: it does
-	// not take this node for a member, or speaks other protocol versions.
+	// ErrRefused means that the remote node sent a TLS alert. Either it does not consider this
+	// node a member, or it uses another protocol version.
 	ErrRefused = errors.New("refused by the other node")
 	// ErrWrongKey is matched by a *WrongKeyError.
 	ErrWrongKey = errors.New("another node answers at this address")
-	// ErrBadPeer is returned when the other end's certificate is none of a node's,
-	// or the protocol was not agreed on.
+	// ErrBadPeer means that the remote certificate is not a valid node certificate, or that
+	// protocol negotiation failed.
 	ErrBadPeer = errors.New("not a Lockstep node")
 )
 
-// WrongKeyError says that an address is held by another node than the one that
-// was called. It matches ErrWrongKey.
+// WrongKeyError reports that a dial reached a different node than intended. It matches
+// ErrWrongKey.
 type WrongKeyError struct{ Want, Got id.Node }
 
 // Error implements error.
 func (e *WrongKeyError) Error() string {
-	return fmt.Sprintf("called node %s: %v: %s", e.Want.Short(), ErrWrongKey, e.Got.Short())
+	return fmt.Sprintf("expected node %s: %v: %s", e.Want.Short(), ErrWrongKey, e.Got.Short())
 }
 
 // Is makes errors.Is(err, ErrWrongKey) true.
 func (e *WrongKeyError) Is(target error) bool { return target == ErrWrongKey }
 
-// maxCert bounds a certificate: ours are about 330 bytes.
+// maxCert is the maximum certificate size in bytes. Ours are about 330.
 const maxCert = 2 << 10
 
-// baseConfig is common to both ends. TLS 1.3 only; no session tickets and no
-// client session cache: a resumed session skips the certificates, and would keep
-// a removed member in. Records are of full size at once: bulk data is what
-// connections are for.
+// baseConfig returns the settings shared by clients and servers. Resumption is disabled because
+// it skips the certificate exchange and could let a removed member back in. Dynamic record
+// sizing is disabled because most traffic is bulk data.
 func baseConfig(i *Identity) *tls.Config {
 	return &tls.Config{
 		Certificates:                []tls.Certificate{i.cert},
@@ -77,9 +75,8 @@ func baseConfig(i *Identity) *tls.Config {
 	}
 }
 
-// serverConfig asks for a certificate and lets admit decide, inside the
-// handshake, so that the other end gets an alert and no byte of a stranger's
-// is parsed.
+// serverConfig requires a client certificate and calls admit during the handshake. A rejected
+// client gets an alert before any of its application data is parsed.
 func serverConfig(i *Identity, admit func(id.Node, Proto) error) *tls.Config {
 	c := baseConfig(i)
 	c.NextProtos = []string{string(ProtoRaft), string(ProtoPeer), string(ProtoJoin)}
@@ -94,12 +91,12 @@ func serverConfig(i *Identity, admit func(id.Node, Proto) error) *tls.Config {
 	return c
 }
 
-// clientConfig pins the key of the node that is called.
+// clientConfig returns a configuration that accepts only the key want.
 func clientConfig(i *Identity, want id.Node, proto Proto) *tls.Config {
 	c := baseConfig(i)
 	c.NextProtos = []string{string(proto)}
-	// The chain means nothing here; VerifyConnection compares the key itself, and
-	// the handshake proves that the other end holds it.
+	// There is no chain to verify. VerifyConnection compares the public key, and the handshake
+	// proves that the server has the private key.
 	c.InsecureSkipVerify = true
 	c.VerifyConnection = func(cs tls.ConnectionState) error {
 		node, got, err := peerOf(cs)
@@ -110,14 +107,14 @@ func clientConfig(i *Identity, want id.Node, proto Proto) *tls.Config {
 			return &WrongKeyError{Want: want, Got: node}
 		}
 		if got != proto {
-			return fmt.Errorf("%w: agreed on protocol %q, want %q", ErrBadPeer, got, proto)
+			return fmt.Errorf("%w: negotiated protocol %q, want %q", ErrBadPeer, got, proto)
 		}
 		return nil
 	}
 	return c
 }
 
-// peerOf reads who is at the other end and what it wants to speak.
+// peerOf validates a handshake and returns the remote node and the negotiated protocol.
 func peerOf(cs tls.ConnectionState) (id.Node, Proto, error) {
 	if cs.Version != tls.VersionTLS13 || cs.DidResume || len(cs.PeerCertificates) != 1 {
 		return id.Node{}, "", fmt.Errorf("%w: not a full TLS 1.3 handshake with one certificate", ErrBadPeer)
@@ -131,15 +128,15 @@ func peerOf(cs tls.ConnectionState) (id.Node, Proto, error) {
 	}
 	p := Proto(cs.NegotiatedProtocol)
 	if p != ProtoRaft && p != ProtoPeer && p != ProtoJoin {
-		return id.Node{}, "", fmt.Errorf("%w: no protocol agreed on", ErrBadPeer)
+		return id.Node{}, "", fmt.Errorf("%w: no protocol was negotiated", ErrBadPeer)
 	}
 	return id.Node(key), p, nil
 }
 
-// refused marks err with ErrRefused if it came as a TLS alert. In TLS 1.3 the
-// client's handshake ends before the server has judged its certificate, so the
-// alert may come with the first read.
-func refused(err error) error {
+// wrapAlert adds ErrRefused to err if it is a TLS alert. A TLS 1.3 client finishes its
+// handshake before the server has verified its certificate, so the alert may not arrive until
+// the first read.
+func wrapAlert(err error) error {
 	var op *net.OpError
 	if errors.As(err, &op) && op.Op == "remote error" {
 		return fmt.Errorf("%w: %w", ErrRefused, err)

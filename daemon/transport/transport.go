@@ -22,52 +22,48 @@ import (
 const (
 	// handshakeTimeout bounds dialing and a handshake on either side.
 	handshakeTimeout = 10 * time.Second
-	// defaultHandshakes bounds handshakes in progress. Beyond it the oldest is given up
-	// of the address that has the most: an honest one takes milliseconds, so who fills
-	// the table with slow ones loses those first.
+	// defaultHandshakes limits pending inbound handshakes. See evictionCandidate.
 	defaultHandshakes = 128
-	// defaultConns bounds the connections of one node and protocol each way, and
-	// of all join requests together. Raft holds up to a handful, peers 12.
+	// defaultConns is the limit passed to registry.add. Raft needs a few connections per node,
+	// and package peers up to 12.
 	defaultConns = 32
-	// sweepEvery is how often connections of nodes that are no longer members are
-	// looked for, should Drop not have been called: they are only open, since what comes
-	// over them is refused as soon as the membership has ceased to name the node.
-	sweepEvery = 15 * time.Second
+	// sweepInterval is how often connections of former members are closed, in case Drop was not
+	// called. This only frees resources, since their data is already rejected.
+	sweepInterval = 15 * time.Second
 	// lingerTime and lingerBytes bound how long a refused connection is kept, so
 	// that its alert is not lost in a TCP reset.
 	lingerTime  = time.Second
 	lingerBytes = 64 << 10
-	// holdTime is how long the end of Run waits for those who hold the transport.
+	// holdTime is how long shutdown waits for callers of Hold.
 	holdTime = time.Second
 )
 
-// Members is the membership as this node knows it. It is asked often, for every
-// read of a Raft connection too: an answer must cost no more than a map look-up.
-// Its methods are called from many goroutines.
+// Members is this node's view of the cluster membership. It must be safe for concurrent use and
+// about as cheap as a map lookup, because every read of a Raft connection consults it.
 type Members interface {
-	// Address is where a node can be reached, as host:port. It need not be the
-	// address that the node listens on.
+	// Address returns the host:port at which to dial a node. This may be a proxy.
 	Address(id.Node) (string, bool)
 	// IsMember reports whether the node is in the cluster now.
 	IsMember(id.Node) bool
 }
 
-// Options of New. Identity, Listener and Members are required.
+// Options configures a Transport. Identity, Listener and Members are required.
 type Options struct {
 	Identity *Identity
-	// Listener is owned by the transport from New on; Run closes it.
+	// Listener becomes the transport's property. Run closes it.
 	Listener net.Listener
 	Members  Members
-	Log      *slog.Logger // nil discards
-	// MaxHandshakes in progress; 0 means 128.
+	Log      *slog.Logger // nil disables logging
+	// MaxHandshakes limits pending inbound handshakes. The default is 128.
 	MaxHandshakes int
-	// HandshakeTimeout of an accepted connection; 0 means 10 s.
+	// HandshakeTimeout limits an inbound handshake. The default is 10 seconds.
 	HandshakeTimeout time.Duration
-	// SweepEvery is for tests; 0 means 15 s.
-	SweepEvery time.Duration
+	// SweepInterval is how often connections of former members are closed. The default is 15
+	// seconds.
+	SweepInterval time.Duration
 }
 
-// Transport is a node's network. Make it with New, serve with Run.
+// Transport accepts and dials a node's connections.
 type Transport struct {
 	identity *Identity
 	listener net.Listener
@@ -77,27 +73,27 @@ type Transport struct {
 	maxHandshakes int
 	maxConns      int
 	timeout       time.Duration
-	sweepEvery    time.Duration
+	sweepInterval time.Duration
 
-	server *tls.Config
-	layers map[Proto]*layer
-	conns  registry
+	server    *tls.Config
+	listeners map[Proto]*protoListener
+	conns     registry
 
-	life context.Context // ends with Run
-	end  context.CancelFunc
+	ctx    context.Context // canceled when Run shuts down
+	cancel context.CancelFunc
 
-	mu    sync.Mutex // guards young and held
-	young *list.List // of net.Conn: handshakes in progress, oldest first
-	held  map[chan struct{}]struct{}
+	mu      sync.Mutex // guards pending and holds
+	pending *list.List // of net.Conn: handshakes in progress, oldest first
+	holds   map[chan struct{}]struct{}
 
 	handshakes     sync.WaitGroup
 	sent, received atomic.Uint64
 
-	born  time.Time
-	heard sync.Map // id.Node -> *atomic.Int64: ns from born to the last Raft message of it, 0 if none came
+	created     time.Time
+	lastContact sync.Map // id.Node -> *atomic.Int64: time of the last Raft read in ns since created, or 0
 }
 
-// New makes a transport; nothing is accepted before Run.
+// New returns a Transport. Call Run to accept connections.
 func New(o Options) *Transport {
 	t := &Transport{
 		identity:      o.Identity,
@@ -107,11 +103,11 @@ func New(o Options) *Transport {
 		maxHandshakes: o.MaxHandshakes,
 		maxConns:      defaultConns,
 		timeout:       o.HandshakeTimeout,
-		sweepEvery:    o.SweepEvery,
-		young:         list.New(),
-		held:          make(map[chan struct{}]struct{}),
-		layers:        make(map[Proto]*layer),
-		born:          time.Now(),
+		sweepInterval: o.SweepInterval,
+		pending:       list.New(),
+		holds:         make(map[chan struct{}]struct{}),
+		listeners:     make(map[Proto]*protoListener),
+		created:       time.Now(),
 	}
 	if t.log == nil {
 		t.log = slog.New(slog.DiscardHandler)
@@ -123,14 +119,14 @@ func New(o Options) *Transport {
 	if t.timeout <= 0 {
 		t.timeout = handshakeTimeout
 	}
-	if t.sweepEvery <= 0 {
-		t.sweepEvery = sweepEvery
+	if t.sweepInterval <= 0 {
+		t.sweepInterval = sweepInterval
 	}
 	t.server = serverConfig(o.Identity, t.admit)
 	for _, p := range []Proto{ProtoRaft, ProtoPeer, ProtoJoin} {
-		t.layers[p] = newLayer(nodeAddr(o.Identity.ID()))
+		t.listeners[p] = newProtoListener(nodeAddr(o.Identity.ID()))
 	}
-	t.life, t.end = context.WithCancel(context.Background())
+	t.ctx, t.cancel = context.WithCancel(context.Background())
 	return t
 }
 
@@ -140,80 +136,78 @@ func (t *Transport) Identity() *Identity { return t.identity }
 // Self returns this node's ID.
 func (t *Transport) Self() id.Node { return t.identity.ID() }
 
-// IsMember asks the membership.
+// IsMember reports whether node is currently a member.
 func (t *Transport) IsMember(node id.Node) bool { return t.members.IsMember(node) }
 
-// ListenAddr is the TCP address bound. Others may have to use another one: what
-// this node advertises.
+// ListenAddr returns the bound TCP address, which may differ from the advertised one.
 func (t *Transport) ListenAddr() net.Addr { return t.listener.Addr() }
 
 // Raft returns the stream layer for Raft. Its Addr, and the addresses that it
 // dials, are node IDs in hex.
-func (t *Transport) Raft() raft.StreamLayer { return raftLayer{t.layers[ProtoRaft], t} }
+func (t *Transport) Raft() raft.StreamLayer { return raftLayer{t.listeners[ProtoRaft], t} }
 
-// PeerListener returns the connections of members that make peer requests. Each
-// is one that NodeOf knows; the server checks IsMember again at each request.
-func (t *Transport) PeerListener() net.Listener { return t.layers[ProtoPeer] }
+// PeerListener returns the listener for peer requests from members. The server must identify
+// the caller with NodeOf and check IsMember on every request.
+func (t *Transport) PeerListener() net.Listener { return t.listeners[ProtoPeer] }
 
-// JoinListener returns the connections of whoever asks to join: authenticated as
-// to their key, but strangers.
-func (t *Transport) JoinListener() net.Listener { return t.layers[ProtoJoin] }
+// JoinListener returns the listener for join requests. Callers have proven that they own their
+// key but need not be members.
+func (t *Transport) JoinListener() net.Listener { return t.listeners[ProtoJoin] }
 
-// Wire returns the bytes sent and received since New, headers and TLS included,
-// those of Raft and of refused handshakes too.
+// Traffic returns the bytes sent and received on all connections since New, including TLS
+// overhead and failed handshakes.
 func (t *Transport) Wire() (sent, received uint64) { return t.sent.Load(), t.received.Load() }
 
-// Heard returns when something last came from node on a Raft connection, zero if nothing
-// has: a sign of life that costs nothing.
+// LastContact returns when data last arrived from node on a Raft connection, or the zero time
+// if none has. An open but silent connection does not count, which voter selection relies on.
 func (t *Transport) Heard(node id.Node) time.Time {
-	at, ok := t.heard.Load(node)
+	at, ok := t.lastContact.Load(node)
 	if !ok || at.(*atomic.Int64).Load() == 0 {
 		return time.Time{}
 	}
-	return t.born.Add(time.Duration(at.(*atomic.Int64).Load()))
+	return t.created.Add(time.Duration(at.(*atomic.Int64).Load()))
 }
 
-// listen has what comes from a member on c counted as heard, if it is Raft's. c is not
-// read from yet.
-func (t *Transport) listen(c *Conn) {
+// trackContact makes reads of c update LastContact if c is a Raft connection. It must be called
+// before the first read.
+func (t *Transport) trackContact(c *Conn) {
 	if c.proto == ProtoRaft {
-		at, _ := t.heard.LoadOrStore(c.node, new(atomic.Int64))
-		c.heard = at.(*atomic.Int64)
+		at, _ := t.lastContact.LoadOrStore(c.node, new(atomic.Int64))
+		c.lastContact = at.(*atomic.Int64)
 	}
 }
 
-// Drop closes every connection to and from node. Call it after the membership
-// has ceased to name it; connections that are being set up meanwhile are closed
-// by their own check.
+// Drop closes every connection to and from node. Call it after removing node from the
+// membership, so that connections still being established fail their own check.
 func (t *Transport) Drop(node id.Node) {
 	if n := t.conns.closeIf(func(c *Conn) bool { return c.node == node }); n > 0 {
 		t.log.Info("dropped connections", "node", node, "count", n)
 	}
 }
 
-// Hold lets its caller use the transport for up to a second after Run was told to
-// end: to say farewell, say. release is called once.
+// Hold keeps the transport usable for up to a second after Run's context is canceled, for
+// example to notify peers of the shutdown. Call release exactly once.
 func (t *Transport) Hold() (release func()) {
 	done := make(chan struct{})
 	t.mu.Lock()
-	t.held[done] = struct{}{}
+	t.holds[done] = struct{}{}
 	t.mu.Unlock()
 	return func() {
 		t.mu.Lock()
-		delete(t.held, done)
+		delete(t.holds, done)
 		t.mu.Unlock()
 		close(done)
 	}
 }
 
-// awaitHolders waits for all releases, at most holdTime.
+// awaitHolders waits up to holdTime for every Hold to be released.
 func (t *Transport) awaitHolders() {
-	late := time.NewTimer(holdTime)
-	defer late.Stop()
+	timeout := time.NewTimer(holdTime)
+	defer timeout.Stop()
 	for {
 		var next chan struct{}
 		t.mu.Lock()
-		for next = range t.held {
+		for next = range t.holds {
 			break
 		}
 		t.mu.Unlock()
@@ -222,15 +216,15 @@ func (t *Transport) awaitHolders() {
 		}
 		select {
 		case <-next:
-		case <-late.C:
+		case <-timeout.C:
 			return
 		}
 	}
 }
 
-// Run accepts connections until ctx ends. It then closes the listener and every
-// connection, and returns when all that it started has ended. Its error is nil
-// if ctx ended. A transport runs once.
+// Run accepts connections until ctx is done or the listener is closed. It then closes all
+// connections and waits for its goroutines. It returns nil if ctx is done. Run may be called
+// only once.
 func (t *Transport) Run(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, func() { _ = t.listener.Close() })
 	swept := make(chan struct{})
@@ -239,11 +233,11 @@ func (t *Transport) Run(ctx context.Context) error {
 	err := t.accept(ctx)
 	stop()
 	t.awaitHolders()
-	t.end()
+	t.cancel()
 	_ = t.listener.Close()
-	t.closeYoung()
+	t.closePending()
 	t.handshakes.Wait()
-	for _, l := range t.layers {
+	for _, l := range t.listeners {
 		_ = l.Close()
 	}
 	t.conns.closeAll()
@@ -254,8 +248,8 @@ func (t *Transport) Run(ctx context.Context) error {
 	return err
 }
 
-// accept returns when the listener fails for good. Out of file descriptors, it
-// waits and goes on.
+// accept loops until the listener is closed. It backs off after other errors, such as running
+// out of file descriptors.
 func (t *Transport) accept(ctx context.Context) error {
 	var wait time.Duration
 	for {
@@ -274,44 +268,44 @@ func (t *Transport) accept(ctx context.Context) error {
 			continue
 		}
 		wait = 0
-		tune(raw)
-		e := t.addYoung(raw)
+		enableKeepAlive(raw)
+		e := t.addPending(raw)
 		t.handshakes.Go(func() { t.handshake(raw, e) })
 	}
 }
 
-// addYoung notes a handshake in progress and gives up an old one if there are too
-// many.
-func (t *Transport) addYoung(raw net.Conn) *list.Element {
+// addPending records a handshake in progress, evicting another if the limit is reached.
+func (t *Transport) addPending(raw net.Conn) *list.Element {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.young.Len() >= t.maxHandshakes {
-		oldest := t.crowded()
+	if t.pending.Len() >= t.maxHandshakes {
+		oldest := t.evictionCandidate()
 		_ = oldest.Value.(net.Conn).Close()
-		t.young.Remove(oldest)
+		t.pending.Remove(oldest)
 	}
-	return t.young.PushBack(raw)
+	return t.pending.PushBack(raw)
 }
 
-// crowded returns the oldest handshake from where the most come: who floods the port keeps
-// himself out, and not those whose handshakes take long for the distance. mu is held, and there
-// is one.
-func (t *Transport) crowded() *list.Element {
+// evictionCandidate returns the oldest pending handshake from the network that has the most. A
+// flood therefore evicts its own handshakes and not those of distant peers. The caller holds
+// t.mu, and t.pending is not empty.
+func (t *Transport) evictionCandidate() *list.Element {
 	count, most := make(map[netip.Prefix]int), 0
-	for e := t.young.Front(); e != nil; e = e.Next() {
-		from := network(e.Value.(net.Conn))
+	for e := t.pending.Front(); e != nil; e = e.Next() {
+		from := remoteNetwork(e.Value.(net.Conn))
 		count[from]++
 		most = max(most, count[from])
 	}
-	e := t.young.Front()
-	for count[network(e.Value.(net.Conn))] < most {
+	e := t.pending.Front()
+	for count[remoteNetwork(e.Value.(net.Conn))] < most {
 		e = e.Next()
 	}
 	return e
 }
 
-// network is what one user has at least: an IPv4 address, or 64 bits of an IPv6 one.
-func network(c net.Conn) netip.Prefix {
+// remoteNetwork returns c's remote IPv4 address or IPv6 /64, the smallest block normally
+// assigned to one subscriber.
+func remoteNetwork(c net.Conn) netip.Prefix {
 	a, ok := c.RemoteAddr().(*net.TCPAddr)
 	if !ok {
 		return netip.Prefix{}
@@ -321,37 +315,37 @@ func network(c net.Conn) netip.Prefix {
 	return p
 }
 
-func (t *Transport) removeYoung(e *list.Element) {
+func (t *Transport) removePending(e *list.Element) {
 	t.mu.Lock()
-	t.young.Remove(e) // a no-op if it was given up
+	t.pending.Remove(e) // no-op if already evicted
 	t.mu.Unlock()
 }
 
-func (t *Transport) closeYoung() {
+func (t *Transport) closePending() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for e := t.young.Front(); e != nil; e = e.Next() {
+	for e := t.pending.Front(); e != nil; e = e.Next() {
 		_ = e.Value.(net.Conn).Close()
 	}
 }
 
-func (t *Transport) meter(c net.Conn) net.Conn {
-	return &meter{Conn: c, sent: &t.sent, received: &t.received}
+func (t *Transport) countTraffic(c net.Conn) net.Conn {
+	return &countingConn{Conn: c, sent: &t.sent, received: &t.received}
 }
 
 // handshake authenticates one accepted connection and hands it to its protocol.
 func (t *Transport) handshake(raw net.Conn, e *list.Element) {
-	defer t.removeYoung(e)
-	ctx, cancel := context.WithTimeout(t.life, t.timeout)
+	defer t.removePending(e)
+	ctx, cancel := context.WithTimeout(t.ctx, t.timeout)
 	defer cancel()
-	tc := tls.Server(t.meter(raw), t.server)
+	tc := tls.Server(t.countTraffic(raw), t.server)
 	if err := tc.HandshakeContext(ctx); err != nil {
 		t.log.Debug("handshake failed", "remote", raw.RemoteAddr(), "err", err)
 		linger(raw)
 		return
 	}
 	node, proto, err := peerOf(tc.ConnectionState())
-	if err != nil { // VerifyConnection has said so before; this is the second lock
+	if err != nil { // defense in depth: VerifyConnection has checked this
 		_ = raw.Close()
 		return
 	}
@@ -360,19 +354,19 @@ func (t *Transport) handshake(raw net.Conn, e *list.Element) {
 		_ = c.Close()
 		return
 	}
-	// From here on Drop sees the connection; a removal before that is seen here.
+	// Drop can now see the connection. Check for a removal that happened earlier.
 	if err := t.admit(node, proto); err != nil {
 		_ = c.Close()
 		return
 	}
-	t.listen(c)
-	if !t.layers[proto].offer(c) {
-		t.log.Warn("nobody takes connections", "proto", proto, "node", node)
+	t.trackContact(c)
+	if !t.listeners[proto].enqueue(c) {
+		t.log.Warn("dropping connection: listener is closed or its backlog is full", "proto", proto, "node", node)
 		_ = c.Close()
 	}
 }
 
-// admit decides whether node may speak proto here.
+// admit returns an error unless node may use proto.
 func (t *Transport) admit(node id.Node, proto Proto) error {
 	if proto.membersOnly() && !t.members.IsMember(node) {
 		return fmt.Errorf("node %s: %w", node.Short(), ErrNotMember)
@@ -382,11 +376,11 @@ func (t *Transport) admit(node id.Node, proto Proto) error {
 
 // sweep closes connections of nodes that are no longer members.
 func (t *Transport) sweep() {
-	tick := time.NewTicker(t.sweepEvery)
+	tick := time.NewTicker(t.sweepInterval)
 	defer tick.Stop()
 	for {
 		select {
-		case <-t.life.Done():
+		case <-t.ctx.Done():
 			return
 		case <-tick.C:
 		}
@@ -394,8 +388,8 @@ func (t *Transport) sweep() {
 	}
 }
 
-// linger closes a refused connection so that the alert arrives: closing with
-// unread bytes would reset the connection and may destroy it on the way.
+// linger drains and closes a refused connection. Closing it with unread data would send a TCP
+// reset, which could discard the TLS alert.
 func linger(raw net.Conn) {
 	defer raw.Close()
 	tcp, ok := raw.(*net.TCPConn)

@@ -23,7 +23,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const testWait = time.Minute
 
-// members is a membership that tests change.
+// members is a mutable implementation of Members.
 type members struct {
 	mu   sync.Mutex
 	addr map[id.Node]string
@@ -53,7 +53,7 @@ func (m *members) remove(n id.Node) {
 	delete(m.addr, n)
 }
 
-func newIdentityT(t testing.TB) *Identity {
+func newTestIdentity(t testing.TB) *Identity {
 	t.Helper()
 	i, err := NewIdentity()
 	if err != nil {
@@ -62,14 +62,14 @@ func newIdentityT(t testing.TB) *Identity {
 	return i
 }
 
-// start runs a transport that knows m, and adds it to m.
+// start runs a transport with the membership m and adds it to m.
 func start(t testing.TB, m *members, change ...func(*Options)) *Transport {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := Options{Identity: newIdentityT(t), Listener: l, Members: m}
+	o := Options{Identity: newTestIdentity(t), Listener: l, Members: m}
 	for _, f := range change {
 		f(&o)
 	}
@@ -86,7 +86,7 @@ func start(t testing.TB, m *members, change ...func(*Options)) *Transport {
 				t.Errorf("Run: %v", err)
 			}
 		case <-time.After(testWait):
-			t.Error("Run did not end")
+			t.Error("Run did not return")
 		}
 	})
 	return tr
@@ -107,16 +107,16 @@ func accept(t testing.TB, l net.Listener) net.Conn {
 		}
 		return r.c
 	case <-time.After(testWait):
-		t.Fatal("no connection came")
+		t.Fatal("timed out waiting for a connection")
 	}
 	return nil
 }
 
-// acceptsNothing fails the test if l has a connection by now.
-func acceptsNothing(t *testing.T, tr *Transport, p Proto) {
+// assertNoConnection fails the test if a connection is queued for p.
+func assertNoConnection(t *testing.T, tr *Transport, p Proto) {
 	t.Helper()
 	select {
-	case <-tr.layers[p].queue:
+	case <-tr.listeners[p].queue:
 		t.Errorf("a connection reached %s", p)
 	default:
 	}
@@ -167,15 +167,14 @@ func TestMembersReachEachOther(t *testing.T) {
 	}
 }
 
-// B33: any certificate may speak Raft.
-func TestB33StrangersAreRefused(t *testing.T) {
+func TestNonMembersMayOnlyJoin(t *testing.T) {
 	t.Parallel()
 	m := &members{}
 	b := start(t, m)
-	stranger := newIdentityT(t)
+	nonMember := newTestIdentity(t)
 	addr := b.ListenAddr().String()
 	for _, p := range []Proto{ProtoRaft, ProtoPeer} {
-		c, err := DialKey(context.Background(), stranger, addr, b.Self(), p)
+		c, err := DialKey(context.Background(), nonMember, addr, b.Self(), p)
 		if err == nil {
 			_ = c.SetDeadline(time.Now().Add(testWait))
 			_, err = c.Read(make([]byte, 1))
@@ -184,17 +183,17 @@ func TestB33StrangersAreRefused(t *testing.T) {
 		if !errors.Is(err, ErrRefused) {
 			t.Errorf("%s: %v, want ErrRefused", p, err)
 		}
-		acceptsNothing(t, b, p)
+		assertNoConnection(t, b, p)
 	}
-	// It may ask to join, and is known by its key.
-	c, err := DialKey(context.Background(), stranger, addr, b.Self(), ProtoJoin)
+	// A non-member may use the join protocol and is identified by its key.
+	c, err := DialKey(context.Background(), nonMember, addr, b.Self(), ProtoJoin)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
 	s := accept(t, b.JoinListener())
-	if n, _ := NodeOf(s); n != stranger.ID() {
-		t.Errorf("joiner seen as %s, want %s", n.Short(), stranger.ID().Short())
+	if n, _ := NodeOf(s); n != nonMember.ID() {
+		t.Errorf("joiner seen as %s, want %s", n.Short(), nonMember.ID().Short())
 	}
 	exchange(t, c, s)
 }
@@ -203,9 +202,9 @@ func TestRefusedHandshakes(t *testing.T) {
 	t.Parallel()
 	m := &members{}
 	b := start(t, m)
-	member := newIdentityT(t)
+	member := newTestIdentity(t)
 	m.set(member.ID(), "127.0.0.1:1")
-	rsaLike := clientConfig(member, b.Self(), ProtoPeer)
+	valid := clientConfig(member, b.Self(), ProtoPeer)
 	cases := map[string]func() *tls.Config{
 		"TLS 1.2": func() *tls.Config {
 			c := clientConfig(member, b.Self(), ProtoPeer)
@@ -218,25 +217,25 @@ func TestRefusedHandshakes(t *testing.T) {
 			return c
 		},
 		"two certificates": func() *tls.Config {
-			c := rsaLike.Clone()
+			c := valid.Clone()
 			cert := member.cert
 			cert.Certificate = [][]byte{cert.Certificate[0], cert.Certificate[0]}
 			c.Certificates = []tls.Certificate{cert}
 			return c
 		},
 		"member's certificate without its key": func() *tls.Config {
-			c := rsaLike.Clone()
+			c := valid.Clone()
 			_, key, _ := ed25519.GenerateKey(rand.Reader)
 			c.Certificates = []tls.Certificate{{Certificate: member.cert.Certificate, PrivateKey: key}}
 			return c
 		},
 		"no protocol": func() *tls.Config {
-			c := rsaLike.Clone()
+			c := valid.Clone()
 			c.NextProtos, c.VerifyConnection = nil, nil
 			return c
 		},
 		"unknown protocol": func() *tls.Config {
-			c := rsaLike.Clone()
+			c := valid.Clone()
 			c.NextProtos, c.VerifyConnection = []string{"lockstep-peer/2"}, nil
 			return c
 		},
@@ -257,18 +256,18 @@ func TestRefusedHandshakes(t *testing.T) {
 				t.Error("not refused")
 			}
 			for _, p := range []Proto{ProtoRaft, ProtoPeer, ProtoJoin} {
-				acceptsNothing(t, b, p)
+				assertNoConnection(t, b, p)
 			}
 		})
 	}
 }
 
-// B34: a resumed session would keep a removed member in.
-func TestB34NoResumption(t *testing.T) {
+// A resumed session could let a removed member back in.
+func TestNoSessionResumption(t *testing.T) {
 	t.Parallel()
 	m := &members{}
 	b := start(t, m)
-	member := newIdentityT(t)
+	member := newTestIdentity(t)
 	m.set(member.ID(), "127.0.0.1:1")
 	config := clientConfig(member, b.Self(), ProtoPeer)
 	cache := &countingCache{ClientSessionCache: tls.NewLRUClientSessionCache(8)}
@@ -279,14 +278,14 @@ func TestB34NoResumption(t *testing.T) {
 			t.Fatal(err)
 		}
 		s := accept(t, b.PeerListener())
-		exchange(t, s, c) // a ticket would have come before this
+		exchange(t, s, c) // any session ticket arrives before this data
 		if c.ConnectionState().DidResume {
 			t.Error("session was resumed")
 		}
 		_, _ = c.Close(), s.Close()
 	}
 	if cache.puts != 0 {
-		t.Errorf("%d session tickets came", cache.puts)
+		t.Errorf("received %d session tickets, want none", cache.puts)
 	}
 }
 
@@ -302,15 +301,15 @@ func (c *countingCache) Put(k string, s *tls.ClientSessionState) {
 	c.ClientSessionCache.Put(k, s)
 }
 
-func TestRemovedMemberIsCutOff(t *testing.T) {
+func TestRemovedMemberIsDisconnected(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"drop", "sweep"} {
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()
-			// Each side has its own view: only b's changes.
+			// Each node has its own view of the membership. Only b's changes.
 			ma, mb := &members{}, &members{}
-			often := func(o *Options) { o.SweepEvery = 50 * time.Millisecond }
-			a, b := start(t, ma), start(t, mb, often)
+			fastSweep := func(o *Options) { o.SweepInterval = 50 * time.Millisecond }
+			a, b := start(t, ma), start(t, mb, fastSweep)
 			ma.set(b.Self(), b.ListenAddr().String())
 			mb.set(a.Self(), a.ListenAddr().String())
 			c, err := a.DialPeer(context.Background(), b.Self())
@@ -332,25 +331,24 @@ func TestRemovedMemberIsCutOff(t *testing.T) {
 					t.Errorf("connection is still open: %v", err)
 				}
 			}
-			// Neither way works any more.
+			// New connections fail in both directions.
 			if c, err := a.DialPeer(context.Background(), b.Self()); err == nil {
 				_ = c.SetDeadline(time.Now().Add(testWait))
 				if _, err = c.Read(make([]byte, 1)); !errors.Is(err, ErrRefused) {
-					t.Errorf("dial by the removed: %v, want ErrRefused", err)
+					t.Errorf("dial from removed node: %v, want ErrRefused", err)
 				}
 				_ = c.Close()
 			} else if !errors.Is(err, ErrRefused) {
-				t.Errorf("dial by the removed: %v, want ErrRefused", err)
+				t.Errorf("dial from removed node: %v, want ErrRefused", err)
 			}
 			if _, err := b.DialPeer(context.Background(), a.Self()); !errors.Is(err, ErrNotMember) {
-				t.Errorf("dial to the removed: %v, want ErrNotMember", err)
+				t.Errorf("dial to removed node: %v, want ErrNotMember", err)
 			}
 		})
 	}
 }
 
-// What a removed member sends on a Raft connection is not handed on, even before
-// Drop.
+// Raft data from a removed member is discarded even before Drop is called.
 func TestRaftReadChecksMembership(t *testing.T) {
 	t.Parallel()
 	ma, mb := &members{}, &members{}
@@ -368,12 +366,13 @@ func TestRaftReadChecksMembership(t *testing.T) {
 	_, _ = c.Write([]byte("request vote"))
 	_ = s.SetReadDeadline(time.Now().Add(testWait))
 	if n, err := s.Read(make([]byte, 100)); n != 0 || err == nil {
-		t.Errorf("read %d bytes of a removed member, err %v", n, err)
+		t.Errorf("read %d bytes from a removed member, err %v", n, err)
 	}
 }
 
-// A member that takes Raft's connection, and never says a word on it, was not heard: it must get no vote.
-func TestSilentMemberIsNotHeard(t *testing.T) {
+// A member that accepts a Raft connection but sends nothing must not appear online, or it could
+// be made a voter.
+func TestLastContactRequiresData(t *testing.T) {
 	t.Parallel()
 	m := &members{}
 	a, b := start(t, m), start(t, m)
@@ -384,11 +383,11 @@ func TestSilentMemberIsNotHeard(t *testing.T) {
 	defer c.Close()
 	s := accept(t, b.Raft())
 	if at := a.Heard(b.Self()); !at.IsZero() {
-		t.Errorf("heard at %v, before it said anything", at)
+		t.Errorf("last contact is %v before any data arrived, want zero", at)
 	}
 	exchange(t, s, c)
 	if a.Heard(b.Self()).IsZero() {
-		t.Error("not heard")
+		t.Error("last contact is zero after data arrived")
 	}
 }
 
@@ -396,7 +395,7 @@ func TestWrongKey(t *testing.T) {
 	t.Parallel()
 	m := &members{}
 	a, b := start(t, m), start(t, m)
-	other := newIdentityT(t).ID()
+	other := newTestIdentity(t).ID()
 	m.set(other, b.ListenAddr().String())
 	_, err := a.DialPeer(context.Background(), other)
 	var wrong *WrongKeyError
@@ -411,11 +410,10 @@ func TestWrongKey(t *testing.T) {
 		t.Errorf("without address: %v", err)
 	}
 	if _, err := a.Raft().Dial("127.0.0.1:80", time.Second); err == nil {
-		t.Error("raft dialed an address that is no node ID")
+		t.Error("Dial accepted an address that is not a node ID")
 	}
 }
 
-// An address may change at any time: it is looked up at each dial.
 func TestAddressIsLookedUpAtEachDial(t *testing.T) {
 	t.Parallel()
 	m := &members{}

@@ -9,19 +9,22 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// What scenarios have found, each as short as it gets: a writer alone never makes a conflict.
-func TestFoundWithOneWriter(t *testing.T) {
+// These cases are reduced from failing seeds. A single writer must never cause a conflict.
+func TestSingleWriterHasNoConflicts(t *testing.T) {
 	t.Parallel()
 	for _, k := range []struct {
-		name string
-		does func(u *user) error
+		name   string
+		action func(u *user) error
 	}{
-		{"a directory made at once where an exchanged file was", func(u *user) error {
+		{"directory created in place of a swapped file", func(u *user) error {
 			return errors.Join(u.exchange("b", "c"), u.rename("c", "aside"), u.save("c/b/d", "three"))
 		}},
 	} {
@@ -31,47 +34,46 @@ func TestFoundWithOneWriter(t *testing.T) {
 				u := newUser(w.machines[0])
 				w.users = append(w.users, u)
 				w.must(errors.Join(u.write("b", "one"), u.write("c", "two")))
-				w.quiet()
+				w.converge()
 				time.Sleep(time.Minute)
-				w.must(k.does(u))
-				w.quiet()
+				w.must(k.action(u))
+				w.converge()
 			})
 		})
 	}
 }
 
-// A message with which a node began an earlier run, and that comes once more when the next one has
-// begun, ends nothing: what its user writes is committed.
+// A delayed duplicate of an earlier session's opening message must not end the current session.
 func TestLateMessage(t *testing.T) {
 	t.Parallel()
 	simulate(t, 1, 2, func(w *world) {
 		m := w.machines[1]
 		u := newUser(m)
 		w.must(u.write("a", "one"))
-		w.quiet()
+		w.converge()
 		v := m.running().machine.View()
-		was, err := v.Lane(m.id, id.Folder{})
+		previous, err := v.Lane(m.id, id.Folder{})
 		w.must(errors.Join(err, v.Close()))
-		m.off(memfs.Kill, 1)
+		m.crash(memfs.Kill, 1)
 		m.start()
 		w.must(u.write("a", "two"))
-		w.quiet() // the next run has begun, else this was not committed
-		runs := m.running()
+		w.converge() // this commit proves that the new session has started
+		proc := m.running()
 		body, err := meta.EncodeCommand(meta.Session{})
 		w.must(err)
-		out, err := m.running().Propose(context.Background(), meta.Envelope{Node: m.id, Session: was.Session}, body)
+		out, err := m.running().Propose(context.Background(), meta.Envelope{Node: m.id, Session: previous.Session}, body)
 		w.must(err)
-		w.tell("the late message has its answer: %+v", out)
+		w.logf("outcome of the late message: %+v", out)
 		w.must(u.write("a", "three"))
-		w.quiet()
-		if m.running() != runs {
-			w.failf("the late message has ended the node, which had to begin again")
+		w.converge()
+		if m.running() != proc {
+			w.failf("the late message forced the node to restart")
 		}
 	})
 }
 
-// What an earlier run of a node proposed, and what comes only when the next one has begun, is refused: that one's
-// own proposal has the same place in the order, and would be taken for it.
+// A delayed proposal from an earlier session must be refused. Otherwise it would be confused
+// with the current session's proposal of the same sequence number.
 func TestLateProposal(t *testing.T) {
 	t.Parallel()
 	simulate(t, 1, 2, func(w *world) {
@@ -85,67 +87,67 @@ func TestLateProposal(t *testing.T) {
 			return l
 		}
 		w.must(u.write("a", "one"))
-		w.quiet()
-		was := lane().Session
-		m.off(memfs.Kill, 1)
+		w.converge()
+		previous := lane().Session
+		m.crash(memfs.Kill, 1)
 		m.start()
 		w.must(u.write("a", "two"))
-		w.quiet() // the next run has begun, else this was not committed
+		w.converge() // this commit proves that the new session has started
 		body, err := meta.EncodeCommand(meta.CommitCmd{Folder: w.folder, Origin: meta.OriginEdit, Changes: []meta.Change{
 			{Op: meta.OpPut, Path: "late", Entry: meta.Entry{Kind: meta.Dir, Mode: 0o755}, Mask: meta.FieldsAll},
 		}})
 		w.must(err)
-		out, err := m.running().Propose(context.Background(), meta.Envelope{Node: m.id, Session: was, Lane: w.folder, Sequence: lane().Last + 1}, body)
+		out, err := m.running().Propose(context.Background(), meta.Envelope{Node: m.id, Session: previous, Lane: w.folder, Sequence: lane().Last + 1}, body)
 		w.must(err)
-		w.tell("the late proposal has its answer: %+v", out)
+		w.logf("outcome of the late proposal: %+v", out)
 		w.must(u.write("a", "three"))
-		w.quiet()
+		w.converge()
 		if got := w.tree(w.head()); len(got) != 1 {
 			w.failf("history has\n%s", render(got))
 		}
 	})
 }
 
-// A member whose answers were lost is sent the same entries again. If it has taken a snapshot since, and has
-// them in its log no more, it hears its leader all the same.
+// The leader resends entries when a follower's responses are lost. Replication must resume even
+// if the follower has since compacted those entries into a snapshot.
 func TestSnapshotWhileAnswersAreLost(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(4) { // in one run of some twenty the leader gets through in any case
+	for seed := range testutil.Scale[uint64](2, 4) { // a single run misses the bug about one time in twenty
 		simulate(t, seed+1, 2, func(w *world) {
 			leader, m := w.machines[0], w.machines[1]
 			u := newUser(leader)
 			w.users = append(w.users, u)
 			w.must(u.write("a", "one"))
-			w.quiet()
-			w.set(m, leader, true)
+			w.converge()
+			w.setLinkDown(m, leader, true)
 			for i := range 10 {
 				w.must(u.write("a", fmt.Sprint("unanswered ", i)))
 				time.Sleep(10 * time.Second)
 			}
-			w.eventually("the entries have come", func() error {
+			w.eventually("the follower has caught up", func() error {
 				if has, want := m.running().machine.AppliedIndex(), leader.running().machine.AppliedIndex(); has < want {
-					return fmt.Errorf("%s has %d of %d", m.name, has, want)
+					return fmt.Errorf("%s has applied %d of %d entries", m.name, has, want)
 				}
 				return nil
 			})
 			w.must(m.running().raft.Snapshot(context.Background()))
-			w.mend()
+			w.healNetwork()
 			w.must(u.write("a", "two"))
-			w.quiet()
+			w.converge()
 		})
 	}
 }
 
-// A file that others have deleted or moved, and that a failing disk could not let go yet, does not come to
-// the new name of its directory.
-func TestGoneBeforeItsDirectoryIsRenamed(t *testing.T) {
+// A full disk delays a peer's move of a file. When its old directory is then renamed, the file
+// must not reappear there.
+func TestDelayedMoveThenDirectoryRename(t *testing.T) {
 	t.Parallel()
 	for _, to := range []id.Path{"c", "new"} {
 		simulate(t, 1, 2, func(w *world) {
 			u := newUser(w.machines[0])
 			w.users = append(w.users, u)
 			w.must(errors.Join(u.write("b/a/b", "one"), u.write("c", "two")))
-			w.quiet()
+			w.converge()
 			time.Sleep(time.Minute)
 			disk := w.machines[1].disk
 			disk.Fail(memfs.OpWrite, "", 0, syscall.ENOSPC)
@@ -154,13 +156,13 @@ func TestGoneBeforeItsDirectoryIsRenamed(t *testing.T) {
 			disk.ClearFaults()
 			w.must(u.rename("b", "a"))
 			time.Sleep(time.Second)
-			w.quiet()
+			w.converge()
 		})
 	}
 }
 
-// A program that puts a file aside, under a name that a backup would have, and only then writes it anew
-// with others: they are one change, however long it took.
+// A program renames a file to a backup name and later rewrites it together with another file.
+// Both writes must be in one commit, whatever the delay.
 func TestWrittenTogetherAfterABackup(t *testing.T) {
 	t.Parallel()
 	for _, after := range []time.Duration{100 * time.Millisecond, 600 * time.Millisecond, 970 * time.Millisecond, time.Second} {
@@ -168,50 +170,91 @@ func TestWrittenTogetherAfterABackup(t *testing.T) {
 			u := newUser(w.machines[0])
 			w.users = append(w.users, u)
 			w.must(u.write("a", "one"))
-			w.quiet()
+			w.converge()
 			time.Sleep(time.Minute)
 			w.must(u.rename("a", "aside"))
 			time.Sleep(after)
 			w.must(errors.Join(u.write("a", "two"), u.write("b", "three")))
-			u.together = append(u.together, group{"a": "two", "b": "three"})
-			w.quiet()
+			u.groups = append(u.groups, group{"a": "two", "b": "three"})
+			w.converge()
 		})
 	}
 }
 
-// What a power cut has left of a file that others' newer version had just displaced is no change of its user's:
-// it comes to nobody, neither as the file nor beside it.
+// A file that is displaced by a peer's version and then torn by a power loss must not be
+// committed, either as an edit or as a conflict copy.
 func TestTornWhileDisplaced(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(8) {
+	for seed := range testutil.Scale[uint64](2, 8) {
 		for _, mode := range []memfs.CrashMode{memfs.PowerCut, memfs.PowerCutSome} {
 			simulate(t, seed+1, 2, func(w *world) {
 				a, m := newUser(w.machines[0]), w.machines[1]
 				b := newUser(m)
 				w.must(b.write("d", "one"))
-				w.quiet()
+				w.converge()
 				time.Sleep(time.Minute)
 				w.must(b.write("d", "two, and longer"))
 				time.Sleep(200 * time.Millisecond)
-				m.hurt = true
-				m.disk.Fail(memfs.OpSync, "d", 0, syscall.EIO) // the disk forgets what it could not write
+				m.faulty = true
+				m.disk.Fail(memfs.OpSync, "d", 0, syscall.EIO) // the failed fsync loses the dirty data
 				w.must(a.write("d", "three"))
 				time.Sleep(time.Second)
 				m.disk.ClearFaults()
-				m.off(memfs.Kill, seed)
-				m.hurt = false
+				m.crash(memfs.Kill, seed)
+				m.faulty = false
 				m.start()
 				time.Sleep(2 * time.Second)
 				before := w.tree(w.head())
-				m.off(mode, seed)
+				m.crash(mode, seed)
 				m.start()
-				w.quiet()
+				w.converge()
 				time.Sleep(5 * time.Minute) // longer than displaced files are kept
-				w.quiet()
+				w.converge()
 				if after := w.tree(w.head()); !maps.Equal(before, after) {
-					w.failf("a power cut has made\n%sof\n%s", render(after), render(before))
+					w.failf("a power loss changed the head to\n%swant\n%s", render(after), render(before))
 				}
 			})
 		}
 	}
+}
+
+// A snapshot can arrive after the leader has timed out and sent another. The stale snapshot
+// must not roll the follower back.
+func TestLateSnapshot(t *testing.T) {
+	t.Parallel()
+	simulate(t, 1, 3, func(w *world) {
+		a, b, c := w.machines[0], w.machines[1], w.machines[2]
+		u := newUser(a)
+		w.users = append(w.users, u)
+		n := 0
+		write := func() {
+			for range 8 {
+				n++
+				u.must(u.write(id.Path(fmt.Sprint("f", n)), fmt.Sprint("text ", n)))
+				time.Sleep(time.Second)
+			}
+		}
+		c.shutdown()
+		write()
+		w.must(errors.Join(a.running().raft.Snapshot(w.t.Context()), b.running().raft.Snapshot(w.t.Context())))
+		var late func()
+		w.onSnapshot = func(to *transport, r raft.RPC) {
+			if late == nil {
+				late = func() { to.in <- r }
+			}
+		}
+		c.start()
+		w.converge()
+		if late == nil {
+			w.t.Fatal("no snapshot was sent")
+		}
+		write()
+		w.converge()
+		has := c.running().machine.AppliedIndex()
+		late()
+		time.Sleep(500 * time.Millisecond)
+		if now := c.running().machine.AppliedIndex(); now < has {
+			w.t.Errorf("the follower had applied %d entries, and has gone back to %d", has, now)
+		}
+	})
 }

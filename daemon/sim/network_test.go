@@ -16,50 +16,50 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
 
-// network says which machine reaches which.
+// network records which directed links are down.
 type network struct {
-	mu  sync.Mutex
-	cut map[[2]id.Node]bool // from, to
+	mu   sync.Mutex
+	down map[[2]id.Node]bool // from, to
 }
 
-// passes is one message: it takes its time, and reports whether it has come.
-func (w *world) passes(from, to *machine) bool {
+// deliver waits for the latency of one message and reports whether it arrived.
+func (w *world) deliver(from, to *machine) bool {
 	time.Sleep(w.latency())
-	if one := w.loses.Load(); one > 0 && w.draw(int(one)) == 0 {
+	if oneIn := w.dropOneIn.Load(); oneIn > 0 && w.randN(int(oneIn)) == 0 {
 		return false
 	}
 	w.net.mu.Lock()
 	defer w.net.mu.Unlock()
-	return !w.net.cut[[2]id.Node{from.id, to.id}]
+	return !w.net.down[[2]id.Node{from.id, to.id}]
 }
 
-// set cuts the way from a machine to another, or lets everything pass there again.
-func (w *world) set(from, to *machine, cut bool) {
+// setLinkDown cuts or restores a link in one direction.
+func (w *world) setLinkDown(from, to *machine, cut bool) {
 	w.net.mu.Lock()
-	w.net.cut[[2]id.Node{from.id, to.id}] = cut
+	w.net.down[[2]id.Node{from.id, to.id}] = cut
 	w.net.mu.Unlock()
 	if !cut {
-		w.woken()
+		w.wakeAll()
 	}
 }
 
-// mend lets everything pass again.
-func (w *world) mend() {
+// healNetwork restores all links and stops message loss.
+func (w *world) healNetwork() {
 	w.net.mu.Lock()
-	clear(w.net.cut)
+	clear(w.net.down)
 	w.net.mu.Unlock()
-	w.loses.Store(0)
-	w.woken()
+	w.dropOneIn.Store(0)
+	w.wakeAll()
 }
 
-// members are the machines so far, for who runs beside the scenario.
+// members returns the current machines. It is safe to call from any goroutine.
 func (w *world) members() []*machine {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.machines
 }
 
-func (w *world) at(a raft.ServerAddress) *machine {
+func (w *world) machineAt(a raft.ServerAddress) *machine {
 	for _, m := range w.members() {
 		if m.address == a {
 			return m
@@ -77,10 +77,10 @@ func (w *world) machine(n id.Node) *machine {
 	return nil
 }
 
-// name is a machine's, also of one that was removed.
+// name returns a machine's name, even after its removal.
 func (w *world) name(n id.Node) string { return fmt.Sprint("n", n[0]) }
 
-// online reports whether a node answers another.
+// online reports whether n is running and connected to from in both directions.
 func (w *world) online(from *machine, n id.Node) bool {
 	to := w.machine(n)
 	if to == nil || to.running() == nil {
@@ -88,11 +88,11 @@ func (w *world) online(from *machine, n id.Node) bool {
 	}
 	w.net.mu.Lock()
 	defer w.net.mu.Unlock()
-	return !w.net.cut[[2]id.Node{from.id, n}] && !w.net.cut[[2]id.Node{n, from.id}]
+	return !w.net.down[[2]id.Node{from.id, n}] && !w.net.down[[2]id.Node{n, from.id}]
 }
 
-// woken tells every node that another may be there again.
-func (w *world) woken() {
+// wakeAll notifies every node that a peer may have come online.
+func (w *world) wakeAll() {
 	for _, m := range w.members() {
 		if p := m.running(); p != nil {
 			select {
@@ -105,15 +105,15 @@ func (w *world) woken() {
 
 var errNoLeader = errors.New("no leader is known")
 
-// Propose implements propose.Sender: to the leader, wherever it is.
+// Propose implements propose.Sender by forwarding to the leader.
 func (p *process) Propose(ctx context.Context, env meta.Envelope, body meta.Body) (meta.Outcome, error) {
 	out, err := p.raft.Propose(ctx, env, body)
-	var not *raftnode.NotLeaderError
-	if !errors.As(err, &not) {
+	var notLeader *raftnode.NotLeaderError
+	if !errors.As(err, &notLeader) {
 		return out, err
 	}
 	w := p.m.w
-	to := w.machine(not.Leader)
+	to := w.machine(notLeader.Leader)
 	if to == nil || to == p.m {
 		return out, errNoLeader
 	}
@@ -121,7 +121,7 @@ func (p *process) Propose(ctx context.Context, env meta.Envelope, body meta.Body
 		<-ctx.Done()
 		return meta.Outcome{}, errUnreachable
 	}
-	if !w.passes(p.m, to) {
+	if !w.deliver(p.m, to) {
 		return lost()
 	}
 	leader := to.running()
@@ -129,12 +129,12 @@ func (p *process) Propose(ctx context.Context, env meta.Envelope, body meta.Body
 		return meta.Outcome{}, errUnreachable
 	}
 	out, err = leader.raft.Propose(ctx, env, body)
-	if w.draw(10) == 0 { // a message may come once more, and so late that its sender runs anew
-		late := time.Duration(w.draw(20)) * 100 * time.Millisecond
-		if w.draw(2) == 0 {
+	if w.randN(10) == 0 { // deliver a duplicate, possibly after the sender has restarted
+		late := time.Duration(w.randN(20)) * 100 * time.Millisecond
+		if w.randN(2) == 0 {
 			late *= 30
 		}
-		leader.ended.Go(func() {
+		leader.tasks.Go(func() {
 			select {
 			case <-leader.ctx.Done():
 			case <-time.After(late):
@@ -142,13 +142,13 @@ func (p *process) Propose(ctx context.Context, env meta.Envelope, body meta.Body
 			}
 		})
 	}
-	if !w.passes(to, p.m) {
+	if !w.deliver(to, p.m) {
 		return lost()
 	}
 	return out, err
 }
 
-// Pull implements fetch.Puller from the stores of the machines that are reached.
+// Pull implements fetch.Puller by reading the chunk stores of reachable machines.
 func (p *process) Pull(ctx context.Context, _ id.Folder, _ []id.Node, want []fetch.Want, got func(int, []byte) error) (missing []int, err error) {
 	for i, x := range want {
 		data, ok := p.find(ctx, x)
@@ -164,11 +164,11 @@ func (p *process) Pull(ctx context.Context, _ id.Folder, _ []id.Node, want []fet
 func (p *process) find(ctx context.Context, x fetch.Want) ([]byte, bool) {
 	w := p.m.w
 	for _, m := range w.members() {
-		if m == p.m || !w.online(p.m, m.id) || !w.passes(p.m, m) {
+		if m == p.m || !w.online(p.m, m.id) || !w.deliver(p.m, m) {
 			continue
 		}
 		if other := m.running(); other != nil {
-			if data, ok := other.serve(ctx, x); ok && w.passes(m, p.m) {
+			if data, ok := other.serve(ctx, x); ok && w.deliver(m, p.m) {
 				return data, true
 			}
 		}

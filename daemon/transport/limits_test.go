@@ -34,44 +34,44 @@ func TestSlowHandshakesDoNotBlock(t *testing.T) {
 	}
 	defer c.Close()
 	exchange(t, c, accept(t, b.PeerListener()))
-	// The first ones were given up for the later ones.
+	// The oldest handshakes were evicted to make room.
 	_ = idle[0].SetReadDeadline(time.Now().Add(testWait))
 	if _, err := idle[0].Read(make([]byte, 1)); err == nil || errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("the oldest handshake was not given up: %v", err)
+		t.Errorf("the oldest handshake was not evicted: %v", err)
 	}
 	b.mu.Lock()
-	n := b.young.Len()
+	n := b.pending.Len()
 	b.mu.Unlock()
 	if n > 8 {
 		t.Errorf("%d handshakes in progress, want at most 8", n)
 	}
 }
 
-// from is a connection from an address; closed says whether it was given up.
-type from struct {
+// fakeConn has a fixed remote IP address and records whether it was closed.
+type fakeConn struct {
 	net.Conn
 	ip     string
 	closed bool
 }
 
-func (f *from) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(f.ip), Port: 1} }
-func (f *from) Close() error         { f.closed = true; return nil }
+func (f *fakeConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(f.ip), Port: 1} }
+func (f *fakeConn) Close() error         { f.closed = true; return nil }
 
-// TestFloodKeepsItselfOut: a slow but honest handshake is not given up for a flood from elsewhere.
-func TestFloodKeepsItselfOut(t *testing.T) {
+// A flood of handshakes from one network must not evict a slow handshake from another.
+func TestFloodEvictsOnlyItsOwnHandshakes(t *testing.T) {
 	t.Parallel()
 	for _, flood := range []string{"198.51.100.9", "2001:db8::%d"} {
-		tr := &Transport{young: list.New(), maxHandshakes: 8}
-		honest := &from{ip: "192.0.2.1"}
-		tr.addYoung(honest)
-		var all []*from
+		tr := &Transport{pending: list.New(), maxHandshakes: 8}
+		honest := &fakeConn{ip: "192.0.2.1"}
+		tr.addPending(honest)
+		var all []*fakeConn
 		for i := range 100 {
-			c := &from{ip: strings.Replace(flood, "%d", strconv.Itoa(i+1), 1)}
-			tr.addYoung(c)
+			c := &fakeConn{ip: strings.Replace(flood, "%d", strconv.Itoa(i+1), 1)}
+			tr.addPending(c)
 			all = append(all, c)
 		}
-		if honest.closed || !all[0].closed || all[99].closed || tr.young.Len() != 8 {
-			t.Errorf("%s: honest one closed %v, the first of the flood %v, its last %v, %d in progress", flood, honest.closed, all[0].closed, all[99].closed, tr.young.Len())
+		if honest.closed || !all[0].closed || all[99].closed || tr.pending.Len() != 8 {
+			t.Errorf("%s: closed: honest %v, first of flood %v, last of flood %v; %d pending; want false, true, false, 8", flood, honest.closed, all[0].closed, all[99].closed, tr.pending.Len())
 		}
 	}
 }
@@ -87,11 +87,11 @@ func TestHandshakeTimeout(t *testing.T) {
 	defer c.Close()
 	_ = c.SetReadDeadline(time.Now().Add(testWait))
 	if _, err := io.Copy(io.Discard, c); err != nil {
-		t.Errorf("slow handshake was not ended: %v", err)
+		t.Errorf("slow handshake did not time out: %v", err)
 	}
 }
 
-func TestConnectionsOfANodeAreBounded(t *testing.T) {
+func TestConnectionLimitPerNode(t *testing.T) {
 	t.Parallel()
 	m := &members{}
 	a, b := start(t, m), start(t, m)
@@ -114,11 +114,11 @@ func TestConnectionsOfANodeAreBounded(t *testing.T) {
 	}
 	_ = conns[0].SetReadDeadline(time.Now().Add(testWait))
 	if _, err := conns[0].Read(make([]byte, 1)); err == nil {
-		t.Error("the oldest is still open")
+		t.Error("the oldest connection is still open")
 	}
 }
 
-func TestRunEndsWithConnectionsOpen(t *testing.T) {
+func TestShutdownWithOpenConnections(t *testing.T) {
 	t.Parallel()
 	m := &members{}
 	a, b := start(t, m), start(t, m)
@@ -126,8 +126,8 @@ func TestRunEndsWithConnectionsOpen(t *testing.T) {
 		t.Fatal(err)
 	}
 	accept(t, b.PeerListener())
-	// Also one that nobody accepts, and one in its handshake: Cleanup checks that
-	// Run ends, goleak that nothing is left.
+	// Leave one connection unaccepted and another in its handshake. The cleanup checks that Run
+	// returns, and goleak checks that no goroutine is left.
 	if _, err := a.Raft().Dial(raft.ServerAddress(b.Self().String()), 0); err != nil {
 		t.Fatal(err)
 	}
@@ -138,7 +138,7 @@ func TestRunEndsWithConnectionsOpen(t *testing.T) {
 	t.Cleanup(func() { _ = c.Close() })
 }
 
-// Who holds the transport can still use it when Run was told to end.
+// Hold keeps the transport usable after Run's context is canceled.
 func TestHold(t *testing.T) {
 	t.Parallel()
 	m := &members{}
@@ -147,7 +147,7 @@ func TestHold(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := New(Options{Identity: newIdentityT(t), Listener: l, Members: m})
+	a := New(Options{Identity: newTestIdentity(t), Listener: l, Members: m})
 	m.set(a.Self(), l.Addr().String())
 	release := a.Hold()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -164,6 +164,6 @@ func TestHold(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := a.DialPeer(context.Background(), b.Self()); err == nil {
-		t.Error("dialed after the end")
+		t.Error("DialPeer succeeded after Run returned")
 	}
 }

@@ -11,47 +11,47 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// collect frees chunks now and then, whatever else happens: what history names and was in packs
-// before is in packs afterwards.
-func (p *process) collect(boots int) func(context.Context) error {
+// gcTask returns a task that collects garbage at random intervals and checks that no packed
+// content referenced by history is freed.
+func (p *process) gcTask(boots int) func(context.Context) error {
 	rng := rand.New(rand.NewPCG(uint64(p.m.id[0]), uint64(boots)))
-	return func(ctx context.Context) error { return p.collects(ctx, rng) }
+	return func(ctx context.Context) error { return p.gcLoop(ctx, rng) }
 }
 
-func (p *process) collects(ctx context.Context, rng *rand.Rand) error {
+func (p *process) gcLoop(ctx context.Context, rng *rand.Rand) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-time.After(time.Duration(rng.IntN(30_000)) * time.Millisecond):
 		}
-		if p.caught(ctx) != nil {
+		if p.waitCaughtUp(ctx) != nil {
 			return nil
 		}
-		had := p.named()
+		had := p.referencedFiles()
 		_, err := p.chunks.Collect(ctx, chunks.Collection{Mark: func(ctx context.Context, l *chunks.Live) error {
 			return liveset.Mark(ctx, l, p.local, p.machine, nil)
 		}})
 		if err != nil {
-			continue // its disk fails, or it ends
+			continue // disk fault or shutdown
 		}
 		for _, f := range had {
 			if !p.packed(f) && ctx.Err() == nil {
-				p.m.w.t.Errorf("a collection on %s has taken %s, which history names", p.m.name, f.Content.Short())
+				p.m.w.t.Errorf("garbage collection on %s freed %s, which history references", p.m.name, f.Content.Short())
 			}
 		}
 	}
 }
 
-// packed reports whether packs have all of a file. What only files of the folder hold its user may
-// take at any moment.
+// packed reports whether all of f is in packs. Chunks that exist only in the folder can vanish
+// at any time.
 func (p *process) packed(f chunks.File) bool {
 	n, err := p.chunks.Unpacked(context.Background(), f)
 	return n == 0 && err == nil
 }
 
-// named are the contents that history names and that are in packs here.
-func (p *process) named() (out []chunks.File) {
+// referencedFiles returns the fully packed files that history references.
+func (p *process) referencedFiles() (out []chunks.File) {
 	v := p.machine.View()
 	defer v.Close()
 	p.m.w.must(v.Contents(func(_ id.Folder, x meta.Version) error {
