@@ -12,14 +12,13 @@ import (
 	"strings"
 )
 
-// data is what a workload puts into the first root: made once, on the filesystem that
-// runs use, and copied from there before a run.
+// data is the input of a workload. It is generated once and copied for each run.
 type data struct {
 	path string // a directory or a file
-	tree tree   // of a directory, what is in it; of a file, the file as "."
+	tree tree   // the directory's contents, or the file under the name "."
 }
 
-// dataset makes or returns the data called name.
+// dataset returns the named data, calling fill to generate it on first use.
 func (b *bench) dataset(name string, fill func(path string) error) (*data, error) {
 	if d := b.data[name]; d != nil {
 		return d, nil
@@ -29,9 +28,9 @@ func (b *bench) dataset(name string, fill func(path string) error) (*data, error
 		return nil, err
 	}
 	if err := fill(d.path); err != nil {
-		return nil, fmt.Errorf("make the data %s: %w", name, err)
+		return nil, fmt.Errorf("generate dataset %s: %w", name, err)
 	}
-	e, _, err := look(d.path)
+	e, _, err := statEntry(d.path)
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +47,7 @@ func (b *bench) dataset(name string, fill func(path string) error) (*data, error
 	return d, syncFS(b.fs)
 }
 
-// source is the Go distribution's src.
+// source returns a copy of GOROOT/src, or of a subtree if -scale is below 1.
 func (b *bench) source() (*data, error) {
 	return b.dataset("src", func(p string) error {
 		out, err := exec.Command("go", "env", "GOROOT").Output()
@@ -63,8 +62,8 @@ func (b *bench) source() (*data, error) {
 	})
 }
 
-// random is a file of size bytes that cannot be compressed. The same seed gives the same.
-func (b *bench) random(name string, size int64) (*data, error) {
+// randomFile returns an incompressible file of size bytes, scaled by -scale.
+func (b *bench) randomFile(name string, size int64) (*data, error) {
 	size = max(int64(float64(size)*b.scale), 1<<20)
 	return b.dataset(name, func(p string) error {
 		f, err := os.Create(p)
@@ -79,8 +78,8 @@ func (b *bench) random(name string, size int64) (*data, error) {
 	})
 }
 
-// many is a tree of n files of size bytes, a hundred a directory.
-func (b *bench) many(name string, n, size int) (*data, error) {
+// randomTree returns n files of size bytes, 100 per directory. The count is scaled by -scale.
+func (b *bench) randomTree(name string, n, size int) (*data, error) {
 	n = max(int(float64(n)*b.scale), 10)
 	return b.dataset(name, func(p string) error {
 		r := noise(name)
@@ -103,15 +102,15 @@ func (b *bench) many(name string, n, size int) (*data, error) {
 	})
 }
 
-// noise is an endless stream of random bytes that depends on seed alone.
+// noise returns an endless, deterministic stream of random bytes.
 func noise(seed string) io.Reader {
 	var key [32]byte
 	copy(key[:], seed)
 	return rand.NewChaCha8(key)
 }
 
-// stage copies d beside the roots, so that a rename puts it into one, whole. What is
-// measured is then the syncing, not the copying.
+// stage copies d next to the roots. It can then be renamed into one, so that the copy is not
+// measured.
 func (b *bench) stage(ctx context.Context, d *data, dir string) (string, error) {
 	staged := filepath.Join(dir, "staged")
 	if err := run("cp", "-a", d.path, staged); err != nil {
@@ -120,11 +119,11 @@ func (b *bench) stage(ctx context.Context, d *data, dir string) (string, error) 
 	return staged, syncFS(b.fs)
 }
 
-// within is the tree of a root that holds d at the path name.
-func (d *data) within(name string) (tree, error) {
+// treeAt returns the expected tree of a root that contains d at the path name.
+func (d *data) treeAt(name string) (tree, error) {
 	if e, ok := d.tree["."]; ok {
 		return tree{name: e}, nil
 	}
-	e, _, err := look(d.path)
-	return d.tree.below(name, e.mode), err
+	e, _, err := statEntry(d.path)
+	return d.tree.nest(name, e.mode), err
 }

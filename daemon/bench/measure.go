@@ -8,41 +8,41 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// A tool is quiet when its processes use less than quietCPU a node in quietFor. Work
-// that a tool puts off until after the arrival is waited for, at most quietMax, and shown.
+// A tool is quiet once it uses less than quietCPU per node during quietWindow. Waiting for
+// that, for up to quietMax, exposes work that a tool defers until after the files have arrived.
 const (
-	quietFor  = time.Second
-	quietLook = 100 * time.Millisecond
-	quietCPU  = 20 * time.Millisecond
-	quietMax  = 20 * time.Second
+	quietWindow = time.Second
+	quietPoll   = 100 * time.Millisecond
+	quietCPU    = 20 * time.Millisecond
+	quietMax    = 20 * time.Second
 )
 
-// change is what a workload does to the first root.
+// change is a modification of the first root.
 type change struct {
-	// do changes it, and returns when the clock begins: before an atomic change, after the
-	// end of one that takes time.
+	// do makes the change and returns the start time of the measurement: just before an atomic
+	// change, or just after a slow one.
 	do func() (time.Time, error)
-	// want is what roots hold then, gone the paths that they hold no more. want is called
-	// after do.
+	// want returns the expected tree and is called after do. gone lists the paths that must
+	// disappear.
 	want func() (tree, error)
 	gone []string
-	// push names what changed, for tools that can be told; none for everything.
+	// push lists the changed paths for tools that accept them. Empty means everything.
 	push []string
 }
 
-// mark is what the session has used up to a moment.
-type mark struct {
+// counters is a session's cumulative resource usage at one moment.
+type counters struct {
 	used []usage
 	lo   int64
 }
 
-func (r *run1) mark() mark {
-	lo, _ := loBytes() // where there are none, figures of the wire are left out
-	return mark{r.s.used(), lo}
+func (r *runner) readCounters() counters {
+	lo, _ := loopbackBytes() // network results are omitted if this is unsupported
+	return counters{r.s.used(), lo}
 }
 
-// cpuSince is the CPU time of all processes since m, in seconds.
-func (m mark) cpuUntil(u []usage) (s float64) {
+// cpuUntil returns the CPU seconds that all processes used between m and u.
+func (m counters) cpuUntil(u []usage) (s float64) {
 	for i := range u {
 		s += u[i].cpu.Seconds()
 		if i < len(m.used) {
@@ -52,26 +52,26 @@ func (m mark) cpuUntil(u []usage) (s float64) {
 	return s
 }
 
-// measure makes a change, waits until all roots hold what they should, compares them,
-// and records wall and CPU time, peak RSS and the bytes on the wire. With workload "" it
-// records nothing: that is how a workload's start is made.
-func (r *run1) measure(ctx context.Context, workload, suffix string, c change) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, r.b.limit, errOver)
+// measure applies c, waits for it to reach every root and verifies the trees. It records wall
+// time, CPU time, peak RSS and network bytes, unless workload is empty, which is for setup
+// steps.
+func (r *runner) measure(ctx context.Context, workload, suffix string, c change) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, r.b.limit, errTimeLimit)
 	defer cancel()
-	if err := r.quiet(ctx); err != nil {
+	if err := r.waitQuiet(ctx); err != nil {
 		return err
 	}
 	if err := syncFS(r.b.fs); err != nil {
 		return err
 	}
-	before := r.mark()
-	begin, err := c.do()
+	before := r.readCounters()
+	start, err := c.do()
 	if err != nil {
-		return fmt.Errorf("change: %w", err)
+		return fmt.Errorf("apply change: %w", err)
 	}
 	want, err := c.want()
 	if err != nil {
-		return fmt.Errorf("change: %w", err)
+		return fmt.Errorf("apply change: %w", err)
 	}
 	ran, err := r.s.push(ctx, c.push...)
 	if err != nil {
@@ -80,52 +80,52 @@ func (r *run1) measure(ctx context.Context, workload, suffix string, c change) e
 	seen := time.Now()
 	others := r.s.roots()[1:]
 	if !ran {
-		var ws []*watch
+		var pollers []*poller
 		for _, root := range others {
-			ws = append(ws, newWatch(root, want, c.gone, r.s.leaves()))
+			pollers = append(pollers, newPoller(root, want, c.gone, r.s.tolerance()))
 		}
-		if seen, err = arrive(ctx, ws...); err != nil {
+		if seen, err = waitAll(ctx, pollers...); err != nil {
 			return err
 		}
 	}
-	arrived := r.mark()
-	if err := r.quiet(ctx); err != nil {
+	arrived := r.readCounters()
+	if err := r.waitQuiet(ctx); err != nil {
 		return err
 	}
-	after := r.mark()
+	after := r.readCounters()
 	var done time.Time
 	var both errgroup.Group
 	both.Go(func() (err error) {
-		done, err = verify(seen, want, r.s.leaves(), others...)
+		done, err = verify(seen, want, r.s.tolerance(), others...)
 		return err
 	})
 	both.Go(func() error {
-		_, err := verify(seen, want, r.s.leaves(), r.s.roots()[0])
+		_, err := verify(seen, want, r.s.tolerance(), r.s.roots()[0])
 		return err
 	})
 	if err := both.Wait(); err != nil {
 		return err
 	}
 	if ran {
-		done = seen // a tool that is run is done when it and sync have ended
+		done = seen // a one-shot tool is done when it and sync have exited
 	}
 	if workload == "" {
 		return nil
 	}
-	r.add(workload, "wall"+suffix, "s", done.Sub(begin).Seconds())
+	r.add(workload, "wall"+suffix, "s", done.Sub(start).Seconds())
 	r.add(workload, "CPU"+suffix, "s", before.cpuUntil(arrived.used))
 	if !ran {
 		r.add(workload, "CPU until quiet"+suffix, "s", before.cpuUntil(after.used))
 	}
-	r.peaks(workload, suffix, after.used)
+	r.addPeakRSS(workload, suffix, after.used)
 	if wire := after.lo - before.lo; r.b.isolated && wire > 0 {
 		r.add(workload, "wire"+suffix, "MB", float64(wire)/1e6)
 	}
 	return nil
 }
 
-// peaks records the peak RSS of the largest process.
-func (r *run1) peaks(workload, suffix string, u []usage) {
+// addPeakRSS records the peak RSS of the largest process.
+func (r *runner) addPeakRSS(workload, suffix string, u []usage) {
 	var peak int64
 	for _, n := range u {
 		peak = max(peak, n.peak)
@@ -135,20 +135,20 @@ func (r *run1) peaks(workload, suffix string, u []usage) {
 	}
 }
 
-// quiet waits until the session's processes have little to do.
-func (r *run1) quiet(ctx context.Context) error {
-	if _, stays := r.s.(restarter); !stays {
+// waitQuiet waits until the session's processes are nearly idle.
+func (r *runner) waitQuiet(ctx context.Context) error {
+	if _, isDaemon := r.s.(restarter); !isDaemon {
 		return nil // nothing runs between pushes
 	}
-	const span = int(quietFor / quietLook)
+	const span = int(quietWindow / quietPoll)
 	enough := quietCPU.Seconds() * float64(len(r.s.roots()))
-	looks := [][]usage{r.s.used()}
-	for n := 1; n <= int(quietMax/quietLook); n++ {
-		if err := pause(ctx, quietLook); err != nil {
+	samples := [][]usage{r.s.used()}
+	for n := 1; n <= int(quietMax/quietPoll); n++ {
+		if err := pause(ctx, quietPoll); err != nil {
 			return err
 		}
-		looks = append(looks, r.s.used())
-		if n >= span && (mark{used: looks[n-span]}).cpuUntil(looks[n]) < enough {
+		samples = append(samples, r.s.used())
+		if n >= span && (counters{used: samples[n-span]}).cpuUntil(samples[n]) < enough {
 			return nil
 		}
 	}

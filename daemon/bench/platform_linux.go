@@ -16,15 +16,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// changed is the change time of a file.
-func changed(st fs.FileInfo) time.Time {
+// ctime returns a file's inode change time.
+func ctime(st fs.FileInfo) time.Time {
 	if s, ok := st.Sys().(*syscall.Stat_t); ok {
 		return time.Unix(s.Ctim.Unix())
 	}
 	return time.Time{}
 }
 
-// descendants are a process and those below it, as far as they run now.
+// descendants returns pid and all its running descendants.
 func descendants(pid int) []int {
 	out := []int{pid}
 	lists, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid)) // a list for each thread
@@ -34,7 +34,7 @@ func descendants(pid int) []int {
 	for _, l := range lists {
 		b, err := os.ReadFile(l)
 		if err != nil {
-			continue // it has ended
+			continue // already exited
 		}
 		for _, f := range strings.Fields(string(b)) {
 			if child, err := strconv.Atoi(f); err == nil {
@@ -48,14 +48,14 @@ func descendants(pid int) []int {
 // clockTick is the unit of CPU times in /proc on every Linux that Go runs on.
 const clockTick = 10 * time.Millisecond
 
-// procUsage reads what a running process uses: its CPU time with that of the children
-// that it has waited for, its RSS and the peak of that.
+// procUsage returns the resource usage of a running process. CPU time includes children that it
+// has reaped.
 func procUsage(pid int) (u usage, err error) {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return u, err
 	}
-	// The second field is the program's name in parentheses, which may hold anything.
+	// Skip the program name, which is in parentheses and may contain any character.
 	f := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))
 	if len(f) < 15 {
 		return u, fmt.Errorf("/proc/%d/stat: %d fields", pid, len(f))
@@ -85,8 +85,8 @@ func procUsage(pid int) (u usage, err error) {
 	return u, err
 }
 
-// threadTime is the CPU time of a process's present threads, to the nanosecond: an idle
-// process uses a few clock ticks in a minute.
+// threadTime returns the CPU time of a process's live threads with nanosecond resolution. Clock
+// ticks are too coarse for an idle process.
 func threadTime(pid int) (sum time.Duration) {
 	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid))
 	if err != nil {
@@ -95,15 +95,15 @@ func threadTime(pid int) (sum time.Duration) {
 	for _, t := range threads {
 		var ns int64
 		if b, err := os.ReadFile(t); err == nil {
-			_, _ = fmt.Sscan(string(b), &ns) // 0 of what has ended
+			_, _ = fmt.Sscan(string(b), &ns) // stays 0 if the thread has exited
 		}
 		sum += time.Duration(ns)
 	}
 	return sum
 }
 
-// loBytes are the bytes that the loopback device of our network namespace has carried.
-func loBytes() (int64, error) {
+// loopbackBytes returns the byte counter of this network namespace's loopback device.
+func loopbackBytes() (int64, error) {
 	b, err := os.ReadFile("/proc/self/net/dev")
 	if err != nil {
 		return 0, err
@@ -113,31 +113,31 @@ func loBytes() (int64, error) {
 			return strconv.ParseInt(strings.Fields(rest)[0], 10, 64)
 		}
 	}
-	return 0, errors.New("/proc/self/net/dev: no lo")
+	return 0, errors.New("/proc/self/net/dev: no loopback device")
 }
 
-// canIsolate: as root, runs get a network, processes and mounts of their own. Otherwise it
-// says why not: a container's root, too, may have no right to them, nor loop devices.
+// canIsolate returns an error if private namespaces or filesystem images are unavailable. In a
+// container, even root may not have them.
 func canIsolate() error {
 	if os.Geteuid() != 0 {
-		return errors.New("without root")
+		return errors.New("not running as root")
 	}
 	if _, err := os.Stat("/dev/loop-control"); err != nil {
-		return fmt.Errorf("without loop devices (%w)", err)
+		return fmt.Errorf("loop devices are unavailable: %w", err)
 	}
 	if _, err := exec.LookPath("mkfs.ext4"); err != nil {
-		return fmt.Errorf("without mkfs.ext4 (%w)", err)
+		return fmt.Errorf("mkfs.ext4 is unavailable: %w", err)
 	}
 	probe := isolate(nil)
 	probe.Path, probe.Args = "/bin/true", []string{"true"}
 	if err := probe.Run(); err != nil {
-		return fmt.Errorf("without namespaces (%w)", err)
+		return fmt.Errorf("cannot create namespaces: %w", err)
 	}
 	return nil
 }
 
-// isolate runs this program again with namespaces of its own. When it ends, however it
-// ends, the system ends what it started and unmounts what it mounted.
+// isolate returns a command that runs this program in new namespaces. The kernel removes its
+// processes and mounts however it exits.
 func isolate(args []string) *exec.Cmd {
 	cmd := exec.Command("/proc/self/exe", args...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{
@@ -147,8 +147,8 @@ func isolate(args []string) *exec.Cmd {
 	return cmd
 }
 
-// enter sets the namespaces up, from inside.
-func enter() error {
+// setupNamespaces configures the mounts and network of the re-executed process.
+func setupNamespaces() error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("make mounts private: %w", err)
 	}
@@ -171,11 +171,11 @@ func enter() error {
 	return nil
 }
 
-// mountImage makes a filesystem in a sparse file beside dir, and mounts it there. Its
-// size is a bound; what is freed is given back by trim. The function returned undoes it.
+// mountImage creates a filesystem in a sparse file of size bytes and mounts it at dir. The
+// returned function unmounts and deletes it.
 func mountImage(kind, dir string, size int64) (func() error, error) {
 	mkfs := map[string][]string{
-		// No initialising in the background while runs are measured.
+		// Lazy initialization would disturb the measurements.
 		"ext4": {"mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", "-O", "has_journal"},
 		"xfs":  {"mkfs.xfs", "-q", "-m", "reflink=1"},
 	}[kind]
@@ -205,7 +205,7 @@ func mountImage(kind, dir string, size int64) (func() error, error) {
 	}, nil
 }
 
-// trim gives what is free in a mounted image back to the disk below.
+// trim returns a mounted image's free blocks to the host filesystem.
 func trim(dir string) error { return run("fstrim", dir) }
 
 // reflink makes dst share src's blocks.
@@ -213,7 +213,7 @@ func reflink(dst, src *os.File) error {
 	return unix.IoctlFileClone(int(dst.Fd()), int(src.Fd()))
 }
 
-// syncFS writes back the filesystem that holds dir.
+// syncFS flushes the filesystem that contains dir.
 func syncFS(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {
@@ -223,11 +223,10 @@ func syncFS(dir string) error {
 	return unix.Syncfs(int(f.Fd()))
 }
 
-// apart puts a command into a group of its own: a ^C at the terminal is for us, who then
-// end it.
-func apart(cmd *exec.Cmd) {
+// newProcessGroup gives cmd its own process group, so that Ctrl-C reaches only this program.
+func newProcessGroup(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 }
 
-// killAll kills a command that was put apart, and what it has started.
-func killAll(cmd *exec.Cmd) { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+// killGroup kills the process group created by newProcessGroup.
+func killGroup(cmd *exec.Cmd) { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }

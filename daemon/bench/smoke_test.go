@@ -8,16 +8,15 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
-// TestSmoke runs the command itself with small data, so that it does not rot: cp, floor and
-// lockstep, most workloads. Nothing is timed.
+// TestSmoke runs most workloads on tiny inputs and checks that they produce results.
 func TestSmoke(t *testing.T) {
-	if os.Getenv("LOCKSTEP_LONG") == "" {
-		t.Skip("SKIPPED: a long test; set LOCKSTEP_LONG=1 to run it")
-	}
+	testutil.SkipUnlessLong(t)
 	if runtime.GOOS != "linux" {
-		t.Skip("SKIPPED: the comparison is made on Linux")
+		t.Skip("SKIPPED: the benchmarks require Linux")
 	}
 	dir := t.TempDir()
 	lines := filepath.Join(dir, "figures.jsonl")
@@ -33,7 +32,7 @@ func TestSmoke(t *testing.T) {
 	}
 	have := map[string]bool{}
 	for line := range strings.Lines(string(b)) {
-		var f figure
+		var f result
 		if err := json.Unmarshal([]byte(line), &f); err != nil {
 			t.Fatalf("%q: %v", line, err)
 		}
@@ -45,7 +44,7 @@ func TestSmoke(t *testing.T) {
 	for _, want := range []string{"W1 cp", "W1 floor", "W3 floor", "W10 floor", "W1 lockstep", "W3 lockstep", "W4 lockstep", "W5 lockstep",
 		"W7 lockstep", "W9 lockstep", "W10 lockstep"} {
 		if !have[want] {
-			t.Errorf("no figure for %s in\n%s", want, out)
+			t.Errorf("no result for %s in\n%s", want, out)
 		}
 	}
 	left, err := filepath.Glob(filepath.Join(dir, "lockstep-bench-*"))

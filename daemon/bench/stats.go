@@ -2,22 +2,27 @@ package main
 
 import (
 	"cmp"
+	"fmt"
+	"io"
 	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
 )
 
-// figure is one value of one run of one tool.
-type figure struct {
+// result is one measurement from one run of a tool.
+type result struct {
 	Workload string  `json:"workload"`
 	Metric   string  `json:"metric"`
 	Unit     string  `json:"unit"`
 	Tool     string  `json:"tool"`
 	Run      int     `json:"run"`
 	Value    float64 `json:"value"`
-	// Note says why there is no value: over the limit, trees that differ, an error.
+	// Note explains a missing value, such as a timeout or a tree mismatch.
 	Note string `json:"note,omitempty"`
 }
 
-// summary is what the runs of one tool gave for one metric of one workload.
+// summary aggregates a tool's results for one metric of one workload.
 type summary struct {
 	Workload string  `json:"workload"`
 	Metric   string  `json:"metric"`
@@ -27,14 +32,14 @@ type summary struct {
 	Median   float64 `json:"median"`
 	Min      float64 `json:"min"`
 	Max      float64 `json:"max"`
-	// Ratio is Median over that of the floor, 0 where there is none.
+	// Ratio is Median divided by the baseline tool's median, or 0 without a baseline.
 	Ratio float64 `json:"ratio,omitempty"`
-	// Missed counts runs without a value; Note is why the first of them has none.
+	// Missed counts the runs without a value, and Note explains the first of them.
 	Missed int    `json:"missed,omitempty"`
 	Note   string `json:"note,omitempty"`
 }
 
-// median is 0 for no values.
+// median returns the median of v, or 0 if v is empty.
 func median(v []float64) float64 {
 	if len(v) == 0 {
 		return 0
@@ -57,27 +62,27 @@ func percentile(v []float64, p int) float64 {
 	return s[max(rank, 1)-1]
 }
 
-// summarize groups figures by workload, metric and tool, in the order of their first
-// appearance, workloads and metrics before tools. Ratios are to the tool floor.
-func summarize(figs []figure, floor string) []summary {
+// summarize groups results by workload, metric and tool. Workloads are in natural order, and
+// the rest in order of first appearance. Ratios are relative to the tool named baseline.
+func summarize(results []result, baseline string) []summary {
 	type line struct{ workload, metric string }
 	var lines []line
 	var tools []string
 	values := map[line]map[string][]float64{}
-	about := map[line]map[string]*summary{}
-	for _, f := range figs {
+	summaries := map[line]map[string]*summary{}
+	for _, f := range results {
 		l := line{f.Workload, f.Metric}
 		if values[l] == nil {
-			values[l], about[l] = map[string][]float64{}, map[string]*summary{}
+			values[l], summaries[l] = map[string][]float64{}, map[string]*summary{}
 			lines = append(lines, l)
 		}
 		if !slices.Contains(tools, f.Tool) {
 			tools = append(tools, f.Tool)
 		}
-		s := about[l][f.Tool]
+		s := summaries[l][f.Tool]
 		if s == nil {
 			s = &summary{Workload: f.Workload, Metric: f.Metric, Unit: f.Unit, Tool: f.Tool}
-			about[l][f.Tool] = s
+			summaries[l][f.Tool] = s
 		}
 		if f.Note != "" {
 			s.Missed++
@@ -86,12 +91,12 @@ func summarize(figs []figure, floor string) []summary {
 		}
 		values[l][f.Tool] = append(values[l][f.Tool], f.Value)
 	}
-	slices.SortStableFunc(lines, func(a, b line) int { return natural(a.workload, b.workload) })
+	slices.SortStableFunc(lines, func(a, b line) int { return compareNatural(a.workload, b.workload) })
 	var out []summary
 	for _, l := range lines {
-		base := median(values[l][floor])
+		base := median(values[l][baseline])
 		for _, t := range tools {
-			s := about[l][t]
+			s := summaries[l][t]
 			if s == nil {
 				continue
 			}
@@ -107,15 +112,15 @@ func summarize(figs []figure, floor string) []summary {
 	return out
 }
 
-// natural orders names with numbers in them as people do: W9 before W10.
-func natural(a, b string) int {
-	na, ra := number(a)
-	nb, rb := number(b)
+// compareNatural orders names by their number, so that W9 precedes W10.
+func compareNatural(a, b string) int {
+	na, ra := splitNumber(a)
+	nb, rb := splitNumber(b)
 	return cmp.Or(cmp.Compare(na, nb), cmp.Compare(ra, rb))
 }
 
-// number splits "W7b src" into 7 and "b src".
-func number(s string) (n int, rest string) {
+// splitNumber splits "W7b src" into 7 and "b src".
+func splitNumber(s string) (n int, rest string) {
 	i := 0
 	for i < len(s) && (s[i] < '0' || s[i] > '9') {
 		i++
@@ -125,4 +130,49 @@ func number(s string) (n int, rest string) {
 		i++
 	}
 	return n, s[i:]
+}
+
+// printTable writes summaries as an aligned table. The ratio column is labeled with baseline.
+func printTable(w io.Writer, sums []summary, baseline string) error {
+	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintf(tw, "workload\tmetric\ttool\tmedian\tmin\tmax\tratio to %s\truns\t\n", baseline)
+	last := ""
+	for _, s := range sums {
+		head := s.Workload + "\t" + s.Metric + ", " + s.Unit
+		shown := head
+		if head == last {
+			shown = "\t"
+		}
+		last = head
+		fmt.Fprintf(tw, "%s\t%s\t", shown, s.Tool)
+		if s.Runs == 0 {
+			fmt.Fprintf(tw, "-\t\t\t\t0\t%s\n", s.Note)
+			continue
+		}
+		ratio := ""
+		if s.Ratio > 0 {
+			ratio = strconv.FormatFloat(s.Ratio, 'f', 2, 64)
+		}
+		fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%d\t", formatValue(s.Median), formatValue(s.Min), formatValue(s.Max), ratio, s.Runs)
+		if s.Missed > 0 {
+			fmt.Fprintf(tw, "%d failed: %s", s.Missed, s.Note)
+		}
+		fmt.Fprintln(tw)
+	}
+	return tw.Flush()
+}
+
+// formatValue formats v with about three significant digits and no exponent.
+func formatValue(v float64) string {
+	switch {
+	case v == 0:
+		return "0"
+	case v >= 100:
+		return strconv.FormatFloat(v, 'f', 0, 64)
+	case v >= 10:
+		return strconv.FormatFloat(v, 'f', 1, 64)
+	case v >= 1:
+		return strconv.FormatFloat(v, 'f', 2, 64)
+	}
+	return strings.TrimRight(strings.TrimRight(strconv.FormatFloat(v, 'f', 4, 64), "0"), ".")
 }

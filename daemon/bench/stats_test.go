@@ -30,7 +30,7 @@ func TestMedianAndPercentile(t *testing.T) {
 
 func TestSummarize(t *testing.T) {
 	t.Parallel()
-	figs := []figure{
+	results := []result{
 		{Workload: "W10", Metric: "wall", Unit: "s", Tool: "lockstep", Run: 1, Value: 4},
 		{Workload: "W2", Metric: "wall", Unit: "s", Tool: "cp", Run: 1, Value: 2},
 		{Workload: "W2", Metric: "wall", Unit: "s", Tool: "lockstep", Run: 1, Value: 3},
@@ -38,7 +38,7 @@ func TestSummarize(t *testing.T) {
 		{Workload: "W2", Metric: "wall", Unit: "s", Tool: "lockstep", Run: 2, Note: "over the limit"},
 		{Workload: "W2", Metric: "wall", Unit: "s", Tool: "slow", Run: 1, Note: "over the limit"},
 	}
-	got := summarize(figs, "cp")
+	got := summarize(results, "cp")
 	want := []summary{
 		{Workload: "W2", Metric: "wall", Unit: "s", Tool: "cp", Runs: 2, Median: 3, Min: 2, Max: 4, Ratio: 1},
 		{Workload: "W2", Metric: "wall", Unit: "s", Tool: "lockstep", Runs: 1, Median: 3, Min: 3, Max: 3, Ratio: 1, Missed: 1, Note: "over the limit"},
@@ -57,17 +57,17 @@ func TestSummarize(t *testing.T) {
 	if err := printTable(&sb, got, "cp"); err != nil {
 		t.Fatal(err)
 	}
-	for _, part := range []string{"to cp", "and 1 without: over the limit", "W10"} {
+	for _, part := range []string{"to cp", "1 failed: over the limit", "W10"} {
 		if !strings.Contains(sb.String(), part) {
 			t.Errorf("no %q in\n%s", part, sb.String())
 		}
 	}
 }
 
-func TestNatural(t *testing.T) {
+func TestCompareNatural(t *testing.T) {
 	t.Parallel()
 	have := []string{"W10", "W7b", "W7", "W1", "W11"}
-	slices.SortFunc(have, natural)
+	slices.SortFunc(have, compareNatural)
 	if want := []string{"W1", "W7", "W7b", "W10", "W11"}; !slices.Equal(have, want) {
 		t.Errorf("got %q", have)
 	}

@@ -14,73 +14,71 @@ import (
 	"time"
 )
 
-// usage is what processes used so far.
+// usage is the resource usage of one or more processes.
 type usage struct {
 	cpu  time.Duration
-	rss  int64 // now, bytes
-	peak int64 // bytes
+	rss  int64 // current RSS in bytes
+	peak int64 // peak RSS in bytes
 }
 
 // tool is one of the compared programs.
 type tool interface {
-	// name is how it is asked for and shown.
+	// name identifies the tool in -tools and in the output.
 	name() string
-	// missing says why it cannot be run here, "" if it can.
+	// missing returns the reason the tool cannot run here, or "" if it can.
 	missing() string
-	// start makes n empty roots below dir, and whatever keeps them equal. dir is empty,
-	// exists, and is removed after session.close.
+	// start creates n empty roots in the empty directory dir and starts any daemons. The caller
+	// removes dir after closing the session.
 	start(ctx context.Context, b *bench, dir string, n int) (session, error)
 }
 
-// session is a tool with its roots, of which the first is written to.
+// session is a tool that is set up to sync some roots. Workloads modify the first root.
 type session interface {
-	// roots are the directories to be kept equal.
+	// roots returns the synced directories.
 	roots() []string
-	// push carries what changed in the first root to the others, durably, for a tool that
-	// has to be run for that; paths are what changed, none for everything. A tool that
-	// watches returns false at once.
+	// push runs a one-shot tool to copy paths (by default everything) durably to the other
+	// roots. A tool that watches for changes does nothing and returns false.
 	push(ctx context.Context, paths ...string) (ran bool, err error)
-	// used is the CPU time and peak RSS of each node's processes so far. A tool that is run
-	// has one node.
+	// used returns the cumulative usage of each node or group of commands.
 	used() []usage
-	leaves() leave
+	tolerance() tolerance
 	close() error
 }
 
-// restarter is a session whose nodes can be ended and started.
+// restarter is a session whose nodes are daemons that can be stopped and started.
 type restarter interface {
 	stop(ctx context.Context, node int) error
 	// start returns as soon as the process is started.
 	start(ctx context.Context, node int) error
 }
 
-// idler is a session that has to be told to do what it does while nothing changes. Its
-// nodes are one process, so its memory says nothing.
+// idler is a session that performs its idle work only on request. Its nodes share a process, so
+// its memory use is not reported.
 type idler interface {
 	idle(ctx context.Context, d time.Duration) error
 }
 
-// reverter is a session whose tool can bring the first root back to a state it had.
+// reverter is a session that can roll the first root back.
 type reverter interface {
-	// keep remembers the present state.
-	keep(ctx context.Context, name string) error
-	// revert brings it back, durably where the tool has to be run for that.
+	// checkpoint saves the current state under name.
+	checkpoint(ctx context.Context, name string) error
+	// revert restores a checkpoint. A one-shot tool returns true once the result is durable.
 	revert(ctx context.Context, name string) (ran bool, err error)
 }
 
-// sender tells how many bytes the first node sent. It is the tool's own count, the one
-// figure that is asked of a tool: the loopback device counts all nodes together.
+// sender reports the bytes sent by the first node. This is the only value taken from the tool
+// itself, because the loopback counter covers all nodes.
 type sender interface {
 	sent(ctx context.Context) (int64, error)
 }
 
-// allTools in the order of the table.
+// allTools returns the tools in table order.
 func allTools() []tool {
 	return []tool{cpTool{}, floorTool{}, lockstepTool{}, rsyncTool{}, unisonTool{}, syncthingTool{}, resticTool{}, gitTool{}}
 }
 
-// installed says why a program is missing.
-func installed(names ...string) string {
+// missingProgram returns a message about the first program that is not installed, or "".
+func missingProgram(names ...string) string {
 	for _, n := range names {
 		if _, err := exec.LookPath(n); err != nil {
 			return n + " is not installed"
@@ -89,8 +87,8 @@ func installed(names ...string) string {
 	return ""
 }
 
-// commands runs a tool's commands one after the other or at once, and counts what they
-// use, their descendants included. The zero value is ready; safe for concurrent use.
+// commands runs external commands and accumulates their usage, including that of descendants.
+// The zero value is ready to use and safe for concurrent use.
 type commands struct {
 	mu    sync.Mutex // guards total
 	total usage
@@ -99,16 +97,16 @@ type commands struct {
 func (c *commands) run(ctx context.Context, dir string, env []string, args ...string) error {
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), env...)
-	apart(cmd)
-	cmd.Cancel = func() error { killAll(cmd); return nil }
-	cmd.WaitDelay = 5 * time.Second // for who left the group, and has the output open
+	newProcessGroup(cmd)
+	cmd.Cancel = func() error { killGroup(cmd); return nil }
+	cmd.WaitDelay = 5 * time.Second // a child outside the group may keep the output open
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := cmd.Start(); err != nil {
 		return err
 	}
 	stop, peak := make(chan struct{}), make(chan int64)
-	go func() { peak <- sample(cmd.Process.Pid, stop) }() // ends by stop
+	go func() { peak <- samplePeakRSS(cmd.Process.Pid, stop) }()
 	err := cmd.Wait()
 	close(stop)
 	c.mu.Lock()
@@ -124,10 +122,9 @@ func (c *commands) run(ctx context.Context, dir string, env []string, args ...st
 	return nil
 }
 
-// sample looks each 10 ms at the peak RSS of a process and its descendants until stop is
-// closed, and returns the largest. (What wait reports is no use: a process begins with the
-// peak of the one that started it, us.)
-func sample(pid int, stop <-chan struct{}) (peak int64) {
+// samplePeakRSS polls pid and its descendants until stop is closed and returns the largest peak
+// RSS. The value from wait is unusable because a child inherits this process's peak.
+func samplePeakRSS(pid int, stop <-chan struct{}) (peak int64) {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -144,7 +141,7 @@ func sample(pid int, stop <-chan struct{}) (peak int64) {
 	}
 }
 
-// sync writes the filesystem that holds dir back, as a command, so that it is counted.
+// sync flushes dir's filesystem with an external command, so that its CPU time is counted.
 func (c *commands) sync(ctx context.Context, dir string) error {
 	return c.run(ctx, "", nil, "sync", "-f", dir)
 }
@@ -159,7 +156,7 @@ func (c *commands) usage() usage {
 func run(args ...string) error {
 	path, err := exec.LookPath(args[0])
 	if err != nil {
-		path = filepath.Join("/sbin", args[0]) // not in every root's PATH
+		path = filepath.Join("/sbin", args[0]) // /sbin may not be in PATH
 	}
 	if out, err := exec.Command(path, args[1:]...).CombinedOutput(); err != nil {
 		return fmt.Errorf("%s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(string(out)))
@@ -172,14 +169,14 @@ func lastLine(s string) string {
 	return s[strings.LastIndexByte(s, '\n')+1:]
 }
 
-// plain is the part of a session that all one-shot tools share.
-type plain struct {
+// oneShot is the base session for tools that are invoked once per change.
+type oneShot struct {
 	commands
 	dirs []string
 }
 
-func newPlain(dir string, n int) (*plain, error) {
-	p := &plain{}
+func newOneShot(dir string, n int) (*oneShot, error) {
+	p := &oneShot{}
 	for i := range n {
 		root := filepath.Join(dir, nodeName(i))
 		if err := os.MkdirAll(root, 0o755); err != nil {
@@ -190,25 +187,25 @@ func newPlain(dir string, n int) (*plain, error) {
 	return p, nil
 }
 
-func (p *plain) roots() []string { return p.dirs }
-func (p *plain) used() []usage   { return []usage{p.usage()} }
-func (p *plain) leaves() leave   { return leave{} }
-func (p *plain) close() error    { return nil }
+func (p *oneShot) roots() []string      { return p.dirs }
+func (p *oneShot) used() []usage        { return []usage{p.usage()} }
+func (p *oneShot) tolerance() tolerance { return tolerance{} }
+func (p *oneShot) close() error         { return nil }
 
-func (p *plain) push(context.Context, ...string) (bool, error) { return true, errNotApplicable }
+func (p *oneShot) push(context.Context, ...string) (bool, error) { return true, errNotApplicable }
 
-// errNotApplicable is returned by a session for what its tool does not do.
-var errNotApplicable = errors.New("not what this tool does")
+// errNotApplicable means that a tool does not support a workload.
+var errNotApplicable = errors.New("not supported by this tool")
 
 func nodeName(i int) string { return string(rune('a' + i)) }
 
-// daemon is a process of a tool that stays.
+// daemon is a long-running process of a tool.
 type daemon struct {
 	cmd  *exec.Cmd
-	done chan struct{} // closed when it has ended
+	done chan struct{} // closed when the process exits
 }
 
-// startDaemon starts args; what it writes goes to a file log in dir.
+// startDaemon starts a command and appends its output to the file log in dir.
 func startDaemon(dir, log string, env []string, args ...string) (*daemon, error) {
 	f, err := os.OpenFile(filepath.Join(dir, log), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -216,25 +213,25 @@ func startDaemon(dir, log string, env []string, args ...string) (*daemon, error)
 	}
 	d := &daemon{cmd: exec.Command(args[0], args[1:]...), done: make(chan struct{})}
 	d.cmd.Dir, d.cmd.Env, d.cmd.Stdout, d.cmd.Stderr = dir, append(os.Environ(), env...), f, f
-	apart(d.cmd)
+	newProcessGroup(d.cmd)
 	if err := d.cmd.Start(); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	go func() { // ends with the process, which end waits for
-		_ = d.cmd.Wait() // how it ended is nobody's matter: it is ended by a signal
+	go func() {
+		_ = d.cmd.Wait() // it is stopped by a signal, so an error is expected
 		f.Close()
 		close(d.done)
 	}()
 	return d, nil
 }
 
-// usage of the process and its descendants, those included that it has waited for: the
-// peak is the largest process's.
+// usage returns the total usage of the process and its descendants. The peak is that of the
+// largest process.
 func (d *daemon) usage() (sum usage) {
 	for _, pid := range descendants(d.cmd.Process.Pid) {
 		u, err := procUsage(pid)
 		if err != nil {
-			continue // it has ended
+			continue // already exited
 		}
 		sum.cpu += u.cpu
 		sum.rss += u.rss
@@ -243,8 +240,8 @@ func (d *daemon) usage() (sum usage) {
 	return sum
 }
 
-// end asks the process to end, and kills it after a while.
-func (d *daemon) end() {
+// stop interrupts the process and kills it if it has not exited after 10 seconds.
+func (d *daemon) stop() {
 	if d == nil {
 		return
 	}
@@ -252,13 +249,13 @@ func (d *daemon) end() {
 	select {
 	case <-d.done:
 	case <-time.After(10 * time.Second):
-		killAll(d.cmd)
+		killGroup(d.cmd)
 		<-d.done
 	}
-	killAll(d.cmd) // what it started and left: the next run shall have the machine for itself
+	killGroup(d.cmd) // leftover children would disturb the next run
 }
 
-// freePort is a TCP port that nobody uses now.
+// freePort returns a TCP port that is currently unused.
 func freePort() (int, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -268,8 +265,8 @@ func freePort() (int, error) {
 	return l.Addr().(*net.TCPAddr).Port, nil
 }
 
-// answers waits until something listens on a port.
-func answers(ctx context.Context, port int) error {
+// waitForPort waits until a local port accepts connections.
+func waitForPort(ctx context.Context, port int) error {
 	for {
 		c, err := net.DialTimeout("tcp", fmt.Sprintf("127.0.0.1:%d", port), time.Second)
 		if err == nil {
@@ -281,7 +278,7 @@ func answers(ctx context.Context, port int) error {
 	}
 }
 
-// pause sleeps, or returns the reason why ctx ended.
+// pause sleeps for d. If ctx is done first, it returns the cause.
 func pause(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():

@@ -8,18 +8,18 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// cpTool is what all are compared with: cp -a and sync, to all other roots at once.
+// cpTool is the baseline. It runs cp -a and sync for all other roots in parallel.
 type cpTool struct{}
 
 func (cpTool) name() string    { return "cp" }
-func (cpTool) missing() string { return installed("cp", "sync") }
+func (cpTool) missing() string { return missingProgram("cp", "sync") }
 
 func (cpTool) start(_ context.Context, _ *bench, dir string, n int) (session, error) {
-	p, err := newPlain(dir, n)
+	p, err := newOneShot(dir, n)
 	return cpSession{p}, err
 }
 
-type cpSession struct{ *plain }
+type cpSession struct{ *oneShot }
 
 func (s cpSession) push(ctx context.Context, paths ...string) (bool, error) {
 	if len(paths) == 0 {

@@ -12,8 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/bench/floor"
 )
 
-// floorTool is the unavoidable work of a tool with Lockstep's promises: see package floor,
-// which this program serves when it is run with floorVerb. It is told what changed.
+// floorTool measures package floor, which this program serves when started with floorVerb.
 type floorTool struct{}
 
 const floorVerb = "serve-floor"
@@ -22,7 +21,7 @@ func (floorTool) name() string    { return "floor" }
 func (floorTool) missing() string { return "" }
 
 func (floorTool) start(ctx context.Context, _ *bench, dir string, n int) (session, error) {
-	p, err := newPlain(dir, n)
+	p, err := newOneShot(dir, n)
 	if err != nil {
 		return nil, err
 	}
@@ -34,27 +33,27 @@ func (floorTool) start(ctx context.Context, _ *bench, dir string, n int) (sessio
 	if err != nil {
 		return nil, err
 	}
-	s := &floorSession{plain: p, address: fmt.Sprintf("127.0.0.1:%d", port)}
+	s := &floorSession{oneShot: p, address: fmt.Sprintf("127.0.0.1:%d", port)}
 	if s.d, err = startDaemon(dir, "log", nil, append([]string{self, floorVerb, s.address}, p.dirs...)...); err != nil {
 		return nil, err
 	}
-	return s, answers(ctx, port)
+	return s, waitForPort(ctx, port)
 }
 
 type floorSession struct {
-	*plain
+	*oneShot
 	d       *daemon
 	address string
 }
 
-func (s *floorSession) ask(ctx context.Context, verb string, args ...string) error {
+func (s *floorSession) call(ctx context.Context, verb string, args ...string) error {
 	c, err := net.Dial("tcp", s.address)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { c.Close() })()
-	var a floor.Answer
+	var a floor.Response
 	err = errors.Join(json.NewEncoder(c).Encode(floor.Request{Verb: verb, Args: args}), json.NewDecoder(c).Decode(&a))
 	switch {
 	case ctx.Err() != nil:
@@ -66,22 +65,24 @@ func (s *floorSession) ask(ctx context.Context, verb string, args ...string) err
 }
 
 func (s *floorSession) push(ctx context.Context, paths ...string) (bool, error) {
-	return true, s.ask(ctx, "push", paths...)
+	return true, s.call(ctx, "push", paths...)
 }
 
-func (s *floorSession) keep(ctx context.Context, name string) error { return s.ask(ctx, "keep", name) }
+func (s *floorSession) checkpoint(ctx context.Context, name string) error {
+	return s.call(ctx, "keep", name)
+}
 
 func (s *floorSession) revert(ctx context.Context, name string) (bool, error) {
-	return true, s.ask(ctx, "revert", name)
+	return true, s.call(ctx, "revert", name)
 }
 
 func (s *floorSession) idle(ctx context.Context, d time.Duration) error {
-	return s.ask(ctx, "idle", d.String())
+	return s.call(ctx, "idle", d.String())
 }
 
 func (s *floorSession) used() []usage { return []usage{s.d.usage()} }
 
 func (s *floorSession) close() error {
-	s.d.end()
+	s.d.stop()
 	return nil
 }

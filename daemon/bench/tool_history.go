@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 )
 
-// saved is cp as the floor of a rollback: a copy of the former state, copied back.
-func (s cpSession) keep(ctx context.Context, name string) error {
+// checkpoint copies the first root. Copying it back is the baseline for a rollback.
+func (s cpSession) checkpoint(ctx context.Context, name string) error {
 	return s.run(ctx, "", nil, "cp", "-a", s.dirs[0], s.dirs[0]+"."+name)
 }
 
@@ -17,14 +17,14 @@ func (s cpSession) revert(ctx context.Context, name string) (bool, error) {
 	return true, s.sync(ctx, s.dirs[0])
 }
 
-// gitTool is git checkout of a commit, and sync. It has one root, and keeps no mtimes.
+// gitTool rolls back with git checkout and sync. It has one root and does not preserve mtimes.
 type gitTool struct{}
 
 func (gitTool) name() string    { return "git" }
-func (gitTool) missing() string { return installed("git", "sync") }
+func (gitTool) missing() string { return missingProgram("git", "sync") }
 
 func (gitTool) start(ctx context.Context, _ *bench, dir string, _ int) (session, error) {
-	p, err := newPlain(dir, 1)
+	p, err := newOneShot(dir, 1)
 	if err != nil {
 		return nil, err
 	}
@@ -32,9 +32,9 @@ func (gitTool) start(ctx context.Context, _ *bench, dir string, _ int) (session,
 	return s, s.git(ctx, "init", "-q")
 }
 
-type gitSession struct{ *plain }
+type gitSession struct{ *oneShot }
 
-func (s gitSession) leaves() leave { return leave{mtimes: true} }
+func (s gitSession) tolerance() tolerance { return tolerance{ignoreMTimes: true} }
 
 func (s gitSession) push(context.Context, ...string) (bool, error) { return true, nil }
 
@@ -44,7 +44,7 @@ func (s gitSession) git(ctx context.Context, args ...string) error {
 	return s.run(ctx, s.dirs[0], env, append([]string{"git"}, args...)...)
 }
 
-func (s gitSession) keep(ctx context.Context, name string) error {
+func (s gitSession) checkpoint(ctx context.Context, name string) error {
 	for _, args := range [][]string{{"add", "-A"}, {"commit", "-q", "-m", name}, {"tag", name}} {
 		if err := s.git(ctx, args...); err != nil {
 			return err
@@ -60,14 +60,14 @@ func (s gitSession) revert(ctx context.Context, name string) (bool, error) {
 	return true, s.sync(ctx, s.dirs[0])
 }
 
-// resticTool is restic restore of a snapshot over what is there, and sync. It has one root.
+// resticTool rolls back with an in-place restic restore and sync. It has one root.
 type resticTool struct{}
 
 func (resticTool) name() string    { return "restic" }
-func (resticTool) missing() string { return installed("restic", "sync") }
+func (resticTool) missing() string { return missingProgram("restic", "sync") }
 
 func (resticTool) start(ctx context.Context, _ *bench, dir string, _ int) (session, error) {
-	p, err := newPlain(dir, 1)
+	p, err := newOneShot(dir, 1)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +75,7 @@ func (resticTool) start(ctx context.Context, _ *bench, dir string, _ int) (sessi
 	return s, s.restic(ctx, "init")
 }
 
-type resticSession struct{ *plain }
+type resticSession struct{ *oneShot }
 
 func (s resticSession) push(context.Context, ...string) (bool, error) { return true, nil }
 
@@ -85,7 +85,7 @@ func (s resticSession) restic(ctx context.Context, args ...string) error {
 	return s.run(ctx, s.dirs[0], env, append([]string{"restic", "--quiet"}, args...)...)
 }
 
-func (s resticSession) keep(ctx context.Context, name string) error {
+func (s resticSession) checkpoint(ctx context.Context, name string) error {
 	return s.restic(ctx, "backup", "--tag", name, ".")
 }
 

@@ -11,8 +11,7 @@ import (
 // folderName is Lockstep's folder in all workloads.
 const folderName = "bench"
 
-// lockstepTool is the program of this repository: nodes made by init, invite and join,
-// with the settings that they then have.
+// lockstepTool runs a cluster created with init, invite and join, using the default settings.
 type lockstepTool struct{}
 
 func (lockstepTool) name() string    { return "lockstep" }
@@ -38,7 +37,7 @@ func (lockstepTool) start(ctx context.Context, b *bench, dir string, n int) (ses
 }
 
 type lockstepSession struct {
-	commands // of a user's, beside the nodes
+	commands // CLI invocations
 	c        *harness.Cluster
 	binary   string
 	revs     map[string]uint64
@@ -52,14 +51,14 @@ func (s *lockstepSession) roots() (out []string) {
 }
 
 func (s *lockstepSession) push(context.Context, ...string) (bool, error) { return false, nil }
-func (s *lockstepSession) leaves() leave                                 { return leave{} }
+func (s *lockstepSession) tolerance() tolerance                          { return tolerance{} }
 func (s *lockstepSession) close() error                                  { return s.c.Close() }
 
 func (s *lockstepSession) used() []usage {
 	out := make([]usage, len(s.c.Nodes), len(s.c.Nodes)+1)
 	for i, n := range s.c.Nodes {
 		if pid := n.PID(); pid != 0 {
-			out[i], _ = procUsage(pid) // none of one that has just ended
+			out[i], _ = procUsage(pid) // zero if it has just exited
 		}
 	}
 	return append(out, s.usage())
@@ -67,12 +66,11 @@ func (s *lockstepSession) used() []usage {
 
 func (s *lockstepSession) stop(ctx context.Context, node int) error { return s.c.Nodes[node].Stop(ctx) }
 
-// start does not wait until the daemon answers: what has to arrive is looked for on the
-// disks.
+// start returns once the process exists, without waiting for the daemon to be ready.
 func (s *lockstepSession) start(ctx context.Context, node int) error {
 	n := s.c.Nodes[node]
 	failed := make(chan error, 1)
-	go func() { failed <- n.Start(ctx) }() // ends when the daemon answers, or by Start's own limit
+	go func() { failed <- n.Start(ctx) }() // Start has its own timeout
 	for n.PID() == 0 {
 		select {
 		case err := <-failed:
@@ -83,7 +81,7 @@ func (s *lockstepSession) start(ctx context.Context, node int) error {
 	return nil
 }
 
-func (s *lockstepSession) keep(ctx context.Context, name string) error {
+func (s *lockstepSession) checkpoint(ctx context.Context, name string) error {
 	f, err := s.c.Nodes[0].Folder(ctx, folderName)
 	s.revs[name] = f.HeadRevision
 	return err

@@ -10,16 +10,16 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// rsyncTool runs rsync -a --delete of the whole first root for each change, against an
-// rsync daemon on the loopback device, and sync. Nothing is encrypted. It is told to compare
-// nanoseconds of mtimes: by default it overlooks a change of equal size within a second.
+// rsyncTool runs rsync -a --delete on the whole root for each change, followed by sync. It
+// connects to an unencrypted rsync daemon on loopback. It compares mtimes in nanoseconds,
+// because by default rsync misses same-size changes within a second.
 type rsyncTool struct{}
 
 func (rsyncTool) name() string    { return "rsync" }
-func (rsyncTool) missing() string { return installed("rsync", "sync") }
+func (rsyncTool) missing() string { return missingProgram("rsync", "sync") }
 
 func (rsyncTool) start(ctx context.Context, _ *bench, dir string, n int) (session, error) {
-	p, err := newPlain(dir, n)
+	p, err := newOneShot(dir, n)
 	if err != nil {
 		return nil, err
 	}
@@ -42,12 +42,12 @@ func (rsyncTool) start(ctx context.Context, _ *bench, dir string, n int) (sessio
 	if err != nil {
 		return nil, err
 	}
-	s := &rsyncSession{plain: p, d: d, port: port}
-	return s, answers(ctx, port)
+	s := &rsyncSession{oneShot: p, d: d, port: port}
+	return s, waitForPort(ctx, port)
 }
 
 type rsyncSession struct {
-	*plain
+	*oneShot
 	d    *daemon
 	port int
 }
@@ -63,12 +63,12 @@ func (s *rsyncSession) push(ctx context.Context, _ ...string) (bool, error) {
 	return true, errors.Join(g.Wait(), s.sync(context.WithoutCancel(ctx), s.dirs[1]))
 }
 
-// used: the daemon's includes its connections' processes, which it waits for.
+// used includes the daemon's per-connection child processes.
 func (s *rsyncSession) used() []usage {
 	return []usage{s.usage(), s.d.usage()}
 }
 
 func (s *rsyncSession) close() error {
-	s.d.end()
+	s.d.stop()
 	return nil
 }

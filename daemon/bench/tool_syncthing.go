@@ -13,14 +13,13 @@ import (
 	"time"
 )
 
-// syncthingTool is two or more instances that know each other's address. Against its
-// defaults it is made fast: the watcher's delay is 1 s, the least that it takes, not 10; it does
-// not lower its own priority; copiers and hashers are left to it. Discovery, relays,
-// reports and upgrades are off, as they would ask the internet. TLS and fsync stay on.
+// syncthingTool runs directly connected Syncthing instances tuned for speed: the watcher delay
+// is the minimum of 1 second instead of 10, and the process priority is normal. Features that
+// contact the internet are off. TLS and fsync stay on.
 type syncthingTool struct{}
 
 func (syncthingTool) name() string    { return "syncthing" }
-func (syncthingTool) missing() string { return installed("syncthing") }
+func (syncthingTool) missing() string { return missingProgram("syncthing") }
 
 func (syncthingTool) start(ctx context.Context, _ *bench, dir string, n int) (session, error) {
 	s := &syncthingSession{}
@@ -40,7 +39,7 @@ func (syncthingTool) start(ctx context.Context, _ *bench, dir string, n int) (se
 		}
 	}
 	for i := range s.nodes {
-		if err := s.connected(ctx, i); err != nil {
+		if err := s.waitConnected(ctx, i); err != nil {
 			return s, err
 		}
 	}
@@ -81,7 +80,7 @@ func newSyncthingNode(ctx context.Context, dir string) (*syncthingNode, error) {
 	return n, err
 }
 
-// config is config.xml of node i. What it does not say is the default.
+// config returns the config.xml of node i.
 func (s *syncthingSession) config(i int) string {
 	var devices, members strings.Builder
 	for j, n := range s.nodes {
@@ -119,7 +118,7 @@ func (s *syncthingSession) roots() (out []string) {
 }
 
 func (s *syncthingSession) push(context.Context, ...string) (bool, error) { return false, nil }
-func (s *syncthingSession) leaves() leave                                 { return leave{} }
+func (s *syncthingSession) tolerance() tolerance                          { return tolerance{} }
 
 func (s *syncthingSession) used() []usage {
 	out := make([]usage, len(s.nodes))
@@ -133,18 +132,18 @@ func (s *syncthingSession) used() []usage {
 
 func (s *syncthingSession) close() error {
 	for _, n := range s.nodes {
-		n.d.end()
+		n.d.stop()
 	}
 	return nil
 }
 
 func (s *syncthingSession) stop(_ context.Context, node int) error {
-	s.nodes[node].d.end()
+	s.nodes[node].d.stop()
 	s.nodes[node].d = nil
 	return nil
 }
 
-// start starts a node as one process, without the second one that starts it again.
+// start starts a node with automatic restarts and upgrades disabled.
 func (s *syncthingSession) start(_ context.Context, node int) (err error) {
 	n := s.nodes[node]
 	dir := filepath.Dir(n.home)
@@ -175,8 +174,8 @@ func (s *syncthingSession) connections(ctx context.Context, node int) (c syncthi
 	return c, json.NewDecoder(resp.Body).Decode(&c)
 }
 
-// connected waits until a node is connected with all others.
-func (s *syncthingSession) connected(ctx context.Context, node int) error {
+// waitConnected waits until a node is connected to all the others.
+func (s *syncthingSession) waitConnected(ctx context.Context, node int) error {
 	for {
 		c, err := s.connections(ctx, node)
 		n := 0

@@ -9,23 +9,23 @@ import (
 	"time"
 )
 
-// unisonTool runs unison in batch mode for each change, against a server on the loopback
-// device, and sync. Nothing is encrypted. Both ends keep their archives in the run's
-// directory. It rounds mtimes to a microsecond or two, as floating-point seconds.
+// unisonTool runs Unison in batch mode for each change, followed by sync. It connects to an
+// unencrypted server on loopback. Unison stores mtimes as floating-point seconds, which rounds
+// them by up to 2 microseconds.
 type unisonTool struct{}
 
 func (unisonTool) name() string    { return "unison" }
-func (unisonTool) missing() string { return installed("unison", "sync") }
+func (unisonTool) missing() string { return missingProgram("unison", "sync") }
 
 func (unisonTool) start(ctx context.Context, _ *bench, dir string, n int) (session, error) {
 	if n != 2 {
 		return nil, errNotApplicable
 	}
-	p, err := newPlain(dir, n)
+	p, err := newOneShot(dir, n)
 	if err != nil {
 		return nil, err
 	}
-	s := &unisonSession{plain: p, dir: dir}
+	s := &unisonSession{oneShot: p, dir: dir}
 	for i := range n {
 		if err := os.MkdirAll(s.archive(i), 0o755); err != nil {
 			return nil, err
@@ -37,11 +37,11 @@ func (unisonTool) start(ctx context.Context, _ *bench, dir string, n int) (sessi
 	if s.d, err = startDaemon(dir, "log", []string{"UNISON=" + s.archive(1)}, "unison", "-socket", fmt.Sprint(s.port)); err != nil {
 		return nil, err
 	}
-	return s, s.answers(ctx)
+	return s, s.waitReady(ctx)
 }
 
 type unisonSession struct {
-	*plain
+	*oneShot
 	dir  string
 	d    *daemon
 	port int
@@ -49,9 +49,9 @@ type unisonSession struct {
 
 func (s *unisonSession) archive(i int) string { return filepath.Join(s.dir, "archive-"+nodeName(i)) }
 
-// answers waits for the server by a first run, of the empty roots: a bare connection
-// would be taken for a client.
-func (s *unisonSession) answers(ctx context.Context) error {
+// waitReady waits for the server by syncing the empty roots. The server would mistake a bare
+// TCP probe for a client.
+func (s *unisonSession) waitReady(ctx context.Context) error {
 	for {
 		if _, err := s.push(ctx); err == nil {
 			return nil
@@ -71,12 +71,12 @@ func (s *unisonSession) push(ctx context.Context, _ ...string) (bool, error) {
 	return true, errors.Join(err, s.sync(ctx, s.dirs[1]))
 }
 
-// used: the server's includes its connections' processes, which it waits for.
+// used includes the server's per-connection child processes.
 func (s *unisonSession) used() []usage { return []usage{s.usage(), s.d.usage()} }
 
-func (s *unisonSession) leaves() leave { return leave{round: 2 * time.Microsecond} }
+func (s *unisonSession) tolerance() tolerance { return tolerance{round: 2 * time.Microsecond} }
 
 func (s *unisonSession) close() error {
-	s.d.end()
+	s.d.stop()
 	return nil
 }

@@ -15,25 +15,24 @@ import (
 	"github.com/zeebo/blake3"
 )
 
-// entry is what has to be equal of a path on two disks: kinds; modes of files and
-// directories; sizes, mtimes and contents of files; targets of symlinks.
+// entry holds the attributes of a path that must match between roots.
 type entry struct {
 	kind   fs.FileMode
 	mode   fs.FileMode
 	size   int64
 	mtime  int64
-	sum    [32]byte // of files, zero where it was not read
+	sum    [32]byte // content hash; zero if the file was not read
 	target string
 }
 
 // tree is a directory's content by slash-separated path.
 type tree map[string]entry
 
-// own are the names in a root that belong to the tools.
-var own = []string{".lockstep", ".stfolder", ".git", ".stversions"}
+// toolDirs are the tools' metadata directories, which are not compared.
+var toolDirs = []string{".lockstep", ".stfolder", ".git", ".stversions"}
 
-// look stats a path. Contents are not read.
-func look(p string) (entry, fs.FileInfo, error) {
+// statEntry returns the entry for p without reading its content.
+func statEntry(p string) (entry, fs.FileInfo, error) {
 	st, err := os.Lstat(p)
 	if err != nil {
 		return entry{}, nil, err
@@ -50,8 +49,8 @@ func look(p string) (entry, fs.FileInfo, error) {
 	return e, st, err
 }
 
-// snapshot reads a whole tree. latest is the newest change time (ctime) of its files
-// and symlinks, dirs that of its directories; both are zero where the system has none.
+// snapshot reads and hashes a tree. It also returns the newest ctime of its files and symlinks
+// (latest) and of its directories (dirs), or zero times if unsupported.
 func snapshot(root string) (t tree, latest, dirs time.Time, err error) {
 	t = tree{}
 	buf := make([]byte, 256<<10)
@@ -63,20 +62,20 @@ func snapshot(root string) (t tree, latest, dirs time.Time, err error) {
 		if err != nil {
 			return err
 		}
-		if slices.Contains(own, rel) {
+		if slices.Contains(toolDirs, rel) {
 			if d.IsDir() {
 				return filepath.SkipDir
 			}
 			return nil
 		}
-		e, st, err := look(p)
+		e, st, err := statEntry(p)
 		if err == nil && e.kind == 0 {
 			e.sum, err = sumFile(p, buf)
 		}
 		if err != nil {
 			return err
 		}
-		c := changed(st)
+		c := ctime(st)
 		if e.kind == fs.ModeDir {
 			if c.After(dirs) {
 				dirs = c
@@ -108,27 +107,27 @@ func sumOf(r io.Reader, buf []byte) (sum [32]byte, err error) {
 	return sum, nil
 }
 
-// leave says what a tool does not keep, so that it is not compared for it.
-type leave struct {
-	mtimes bool
-	// round is what mtimes may differ by, for a tool that rounds them; 0 is nothing.
+// tolerance describes the attributes that a tool does not preserve exactly.
+type tolerance struct {
+	ignoreMTimes bool
+	// round is the exclusive bound on mtime differences, for tools that round mtimes.
 	round time.Duration
 }
 
-// equate gives have the parts of want that are left out of the comparison.
-func (l leave) equate(want, have entry) entry {
-	if d := want.mtime - have.mtime; l.mtimes || max(d, -d) < int64(l.round) {
+// normalize returns have with its tolerated differences from want removed.
+func (tol tolerance) normalize(want, have entry) entry {
+	if d := want.mtime - have.mtime; tol.ignoreMTimes || max(d, -d) < int64(tol.round) {
 		have.mtime = want.mtime
 	}
 	return have
 }
 
 // diff lists how have differs from want, in path order; nil for equal trees.
-func diff(want, have tree, l leave) []string {
+func diff(want, have tree, tol tolerance) []string {
 	var out []string
 	for p, w := range want {
 		h, ok := have[p]
-		h = l.equate(w, h)
+		h = tol.normalize(w, h)
 		switch {
 		case !ok:
 			out = append(out, fmt.Sprintf("%q is missing", p))
@@ -138,7 +137,7 @@ func diff(want, have tree, l leave) []string {
 	}
 	for p := range have {
 		if _, ok := want[p]; !ok {
-			out = append(out, fmt.Sprintf("%q is too many", p))
+			out = append(out, fmt.Sprintf("%q is unexpected", p))
 		}
 	}
 	slices.Sort(out)
@@ -171,10 +170,10 @@ func (e entry) differs(f entry) string {
 // errDiffers is returned when trees that should be equal are not.
 var errDiffers = errors.New("the trees differ")
 
-// compare is diff as an error that shows the first differences.
-func compare(want, have tree, l leave) error {
+// compare returns an error listing the first few differences, or nil if the trees match.
+func compare(want, have tree, tol tolerance) error {
 	const show = 3
-	d := diff(want, have, l)
+	d := diff(want, have, tol)
 	switch {
 	case len(d) == 0:
 		return nil
@@ -184,8 +183,8 @@ func compare(want, have tree, l leave) error {
 	return fmt.Errorf("%w: %s", errDiffers, strings.Join(d, ", "))
 }
 
-// below returns t as it is within the directory dir, whose mode is given.
-func (t tree) below(dir string, mode fs.FileMode) tree {
+// nest returns t moved into a directory with the given name and mode.
+func (t tree) nest(dir string, mode fs.FileMode) tree {
 	out := tree{dir: {kind: fs.ModeDir, mode: mode}}
 	for p, e := range t {
 		out[dir+"/"+p] = e
@@ -193,5 +192,5 @@ func (t tree) below(dir string, mode fs.FileMode) tree {
 	return out
 }
 
-// paths are the tree's paths in order.
+// paths returns the tree's paths in sorted order.
 func (t tree) paths() []string { return slices.Sorted(maps.Keys(t)) }

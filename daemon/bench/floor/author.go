@@ -15,35 +15,37 @@ import (
 )
 
 const (
-	// largeFile is the size from which a file is not packed before it arrives, but synced.
+	// largeFile is the size from which a file is fsynced in place instead of compressed into
+	// the pack.
 	largeFile = 64 << 20
-	// block is how much of a file is read at once.
-	block = 1 << 20
-	// workers read or write files.
-	workers = 2
-	queued  = 64 // records
+	// blockSize is the size of a read in bytes.
+	blockSize = 1 << 20
+	// workers is the number of goroutines per node that read or write files.
+	workers   = 2
+	queueSize = 64 // channel capacity in records
 )
 
-// author is the node that files are changed on.
+// author is the node on which files change.
 type author struct {
 	root  string
-	pack  *os.File // also its log
-	begin int64    // of what was packed last
+	pack  *os.File // doubles as the metadata log
+	begin int64    // begin and end delimit the last push in the pack
 	end   int64
-	paths []string // put there last
+	paths []string // paths of the last push
 	links []link
-	// The hashes of large files' pieces: those that receivers have, those of this push.
-	had, next *sync.Map
+	// The chunk hashes of large files in the previous push, which receivers have, and in this
+	// one.
+	prev, next *sync.Map
 }
 
-// push brings the files at or below paths to the receivers. The pack is durable before
-// they put anything into their roots.
+// push sends the files at or below paths to the receivers. They install nothing until the pack
+// is durable.
 func (a *author) push(paths []string) error {
 	var g errgroup.Group
-	out := make(chan record, queued)
-	outs := make([]chan record, 1+len(a.links)) // the pack's, then the links'
+	out := make(chan record, queueSize)
+	outs := make([]chan record, 1+len(a.links)) // one for the pack, then one per link
 	for i := range outs {
-		outs[i] = make(chan record, queued)
+		outs[i] = make(chan record, queueSize)
 	}
 	stored := make(chan struct{}) // closed when the pack is durable, or failed is set
 	var failed error
@@ -63,7 +65,7 @@ func (a *author) push(paths []string) error {
 	g.Go(func() error {
 		for r := range out {
 			if r.buf != nil {
-				r.buf.users.Store(int32(len(outs)))
+				r.buf.refs.Store(int32(len(outs)))
 			}
 			for _, o := range outs {
 				o <- r
@@ -77,7 +79,7 @@ func (a *author) push(paths []string) error {
 	a.next = &sync.Map{}
 	err := a.read(paths, out)
 	close(out)
-	a.paths, a.had = paths, a.next
+	a.paths, a.prev = paths, a.next
 	return errors.Join(err, g.Wait())
 }
 
@@ -86,13 +88,13 @@ func drain(c <-chan record) {
 	}
 }
 
-// store packs what is not of a large file.
+// store appends records to the pack and fsyncs it. It omits the payloads of large files.
 func (a *author) store(in <-chan record) error {
-	w := bufio.NewWriterSize(a.pack, block)
+	w := bufio.NewWriterSize(a.pack, blockSize)
 	var scratch []byte
 	for r := range in {
 		if r.large {
-			r.stored = nil
+			r.payload = nil
 		}
 		if err := r.write(w, &scratch); err != nil {
 			return err
@@ -107,7 +109,8 @@ func (a *author) store(in <-chan record) error {
 	return err
 }
 
-// send sends all, and lets the other end land it as soon as the pack is durable.
+// send streams records to a receiver. Once the pack is durable, it requests their installation
+// and waits for the acknowledgment.
 func (l link) send(in <-chan record, paths []string, durable func() error) error {
 	var scratch []byte
 	for r := range in {
@@ -116,42 +119,42 @@ func (l link) send(in <-chan record, paths []string, durable func() error) error
 		}
 		r.release()
 	}
-	if err := errors.Join(record{kind: anEnd}.write(l.author, &scratch), l.out.w.Flush()); err != nil {
+	if err := errors.Join(record{kind: kindEnd}.write(l.author, &scratch), l.out.w.Flush()); err != nil {
 		return err
 	}
 	if err := durable(); err != nil {
 		return err
 	}
-	if err := land(l.author, paths); err != nil {
+	if err := writeInstall(l.author, paths); err != nil {
 		return err
 	}
 	_, err := io.ReadFull(l.author, make([]byte, 1))
 	return err
 }
 
-// land writes the records that put paths into the root.
-func land(w io.Writer, paths []string) error {
+// writeInstall writes the records that make a receiver install paths.
+func writeInstall(w io.Writer, paths []string) error {
 	var scratch []byte
 	for _, p := range paths {
-		if err := (record{kind: aLanding, path: p}).write(w, &scratch); err != nil {
+		if err := (record{kind: kindInstall, path: p}).write(w, &scratch); err != nil {
 			return err
 		}
 	}
-	return record{kind: aDone}.write(w, &scratch)
+	return record{kind: kindDone}.write(w, &scratch)
 }
 
-type found struct {
+type sourceFile struct {
 	path string
 	id   uint32
 }
 
-// read walks paths, and reads the files there while it walks on.
+// read walks paths and concurrently turns the files it finds into records.
 func (a *author) read(paths []string, out chan<- record) error {
 	var g errgroup.Group
-	files := make(chan found, queued)
+	files := make(chan sourceFile, queueSize)
 	for range workers {
 		g.Go(func() (err error) {
-			buf := make([]byte, block+maxPiece)
+			buf := make([]byte, blockSize+maxChunk)
 			for f := range files {
 				if err == nil {
 					err = a.readFile(f, buf, out)
@@ -173,12 +176,12 @@ func (a *author) read(paths []string, out chan<- record) error {
 			}
 			if !d.IsDir() {
 				n++
-				files <- found{rel, n}
+				files <- sourceFile{rel, n}
 				return nil
 			}
 			st, err := d.Info()
 			if err == nil {
-				out <- record{kind: aDir, path: rel, mode: st.Mode().Perm()}
+				out <- record{kind: kindDir, path: rel, mode: st.Mode().Perm()}
 			}
 			return err
 		}))
@@ -187,7 +190,7 @@ func (a *author) read(paths []string, out chan<- record) error {
 	return errors.Join(err, g.Wait())
 }
 
-func (a *author) readFile(file found, buf []byte, out chan<- record) error {
+func (a *author) readFile(file sourceFile, buf []byte, out chan<- record) error {
 	f, err := open(filepath.Join(a.root, file.path), os.O_RDONLY, 0)
 	if err != nil {
 		return err
@@ -197,19 +200,19 @@ func (a *author) readFile(file found, buf []byte, out chan<- record) error {
 	if err != nil {
 		return err
 	}
-	r := record{kind: aPiece, path: file.path, file: file.id, mode: st.Mode().Perm(), mtime: st.ModTime().UnixNano(), large: st.Size() >= largeFile}
+	r := record{kind: kindChunk, path: file.path, file: file.id, mode: st.Mode().Perm(), mtime: st.ModTime().UnixNano(), large: st.Size() >= largeFile}
 	var g errgroup.Group
 	if r.large {
 		g.Go(f.Sync)
 	}
-	if st.Size() <= minPiece {
+	if st.Size() <= minChunk {
 		b := buf[:st.Size()]
 		if _, err := io.ReadFull(f, b); err != nil {
 			return err
 		}
 		r.last = true
-		out <- a.piece(r, b)
-	} else if err := a.readLong(f, st.Size(), r, buf, out); err != nil {
+		out <- a.chunk(r, b)
+	} else if err := a.readChunked(f, st.Size(), r, buf, out); err != nil {
 		return err
 	}
 	after, err := f.Stat()
@@ -219,11 +222,11 @@ func (a *author) readFile(file found, buf []byte, out chan<- record) error {
 	return errors.Join(err, g.Wait())
 }
 
-// readLong cuts a file. Its own hash is made beside those of the pieces.
-func (a *author) readLong(f io.Reader, size int64, r record, buf []byte, out chan<- record) error {
+// readChunked splits a file into chunks and computes the whole-file hash in parallel.
+func (a *author) readChunked(f io.Reader, size int64, r record, buf []byte, out chan<- record) error {
 	whole, hashed, rest := blake3.New(), make(chan struct{}), 0
 	for size > 0 {
-		b := buf[:rest+int(min(size, block))]
+		b := buf[:rest+int(min(size, blockSize))]
 		if _, err := io.ReadFull(f, b[rest:]); err != nil {
 			return err
 		}
@@ -232,35 +235,36 @@ func (a *author) readLong(f io.Reader, size int64, r record, buf []byte, out cha
 			_, _ = whole.Write(b) // never fails
 			hashed <- struct{}{}
 		}(b[rest:])
-		for len(b) >= maxPiece || size == 0 && len(b) > 0 {
-			n := cut(b)
+		for len(b) >= maxChunk || size == 0 && len(b) > 0 {
+			n := nextBoundary(b)
 			r.last = size == 0 && n == len(b)
-			out <- a.piece(r, b[:n])
+			out <- a.chunk(r, b[:n])
 			b = b[n:]
 		}
 		<-hashed
 		rest = copy(buf, b)
 	}
-	out <- record{kind: aContent, path: r.path, sum: [32]byte(whole.Sum(nil))}
+	out <- record{kind: kindFileHash, path: r.path, sum: [32]byte(whole.Sum(nil))}
 	return nil
 }
 
-// piece is r with a copy of b: none if the receivers have it, compressed if that pays.
-func (a *author) piece(r record, b []byte) record {
+// chunk returns r with a copy of b as its payload. The payload is omitted if the receivers have
+// it, and compressed if that saves space.
+func (a *author) chunk(r record, b []byte) record {
 	r.sum, r.length = blake3.Sum256(b), uint32(len(b))
 	if r.large {
 		a.next.Store(r.sum, nil)
-		if _, had := a.had.Load(r.sum); had {
+		if _, had := a.prev.Load(r.sum); had {
 			return r
 		}
 	}
 	r.buf = newBuffer()
 	if !r.large {
-		r.stored = encoder.EncodeAll(b, r.buf.b[:0])
-		r.packed = len(r.stored) < len(b)-len(b)/16
+		r.payload = encoder.EncodeAll(b, r.buf.b[:0])
+		r.compressed = len(r.payload) < len(b)-len(b)/16
 	}
-	if !r.packed {
-		r.stored = r.buf.b[:copy(r.buf.b, b)]
+	if !r.compressed {
+		r.payload = r.buf.b[:copy(r.buf.b, b)]
 	}
 	return r
 }

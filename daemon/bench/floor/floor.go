@@ -1,7 +1,16 @@
-// Package floor does only what a tool with Lockstep's promises cannot avoid, as fast as
-// is simple: a floor for Lockstep's times, and no tool. One process is the author, the first of
-// its roots, and the receivers, the others. What it leaves out, and what it takes for
-// granted, is in ../DESIGN.md.
+// Package floor is benchmark support. It estimates a lower bound for Lockstep's sync times by
+// doing only the work that Lockstep's guarantees require. Run it with
+//
+//	go run ./daemon/bench -tools floor,lockstep
+//
+// It uses the same BLAKE3, zstd and TLS libraries as Lockstep. It is given the changed paths
+// and has no conflicts, ignore rules or crash recovery. One process plays all nodes.
+//
+// The author reads each file once, chunks and hashes it, compresses it into a pack and streams
+// it to every receiver over TLS. A receiver verifies the chunks, stages the files and calls
+// syncfs once. It renames them into place after the author's pack is durable. As with Lockstep,
+// the measurement does not wait for those renames to be fsynced. A rollback replays records
+// from the pack.
 package floor
 
 import (
@@ -19,35 +28,35 @@ import (
 	"time"
 )
 
-// Request is what a session is asked on a connection of its own. The answer is an
-// Answer.
+// Request is a command for Serve. Each connection carries one Request and one Response as JSON.
 type Request struct {
 	Verb string // push, keep, revert or idle
 	Args []string
 }
 
-// Answer says what went wrong, "" for nothing.
-type Answer struct{ Err string }
+// Response reports the outcome of a Request. Err is empty on success.
+type Response struct{ Err string }
 
 type session struct {
-	cert   tls.Certificate
-	author author
-	back   *receiver // puts earlier states into the author's root
-	kept   map[string]state
-	failed chan error // why receivers ended
+	cert        tls.Certificate
+	author      author
+	restorer    *receiver // restores checkpoints into the author's root
+	checkpoints map[string]checkpoint
+	failed      chan error // errors from receivers
 }
 
-// state is what the pack holds of a push.
-type state struct {
+// checkpoint locates one push in the pack.
+type checkpoint struct {
 	begin, end int64
 	paths      []string
 }
 
-// Serve serves a session of roots on a TCP address, until the process is ended.
+// Serve handles requests on a TCP address and returns only on failure. The first root is the
+// author's, and the others belong to receivers.
 func Serve(address string, roots []string) error {
-	exactModes()
+	clearUmask()
 	debug.SetGCPercent(400)
-	l, err := net.Listen("tcp", address) // first, or a link might get the port
+	l, err := net.Listen("tcp", address) // listen before a link can take the port
 	if err != nil {
 		return err
 	}
@@ -61,8 +70,8 @@ func Serve(address string, roots []string) error {
 			return err
 		}
 		var r Request
-		if json.NewDecoder(c).Decode(&r) == nil { // else somebody looks whether we listen
-			var a Answer
+		if json.NewDecoder(c).Decode(&r) == nil { // readiness probes send no request
+			var a Response
 			if err := s.do(r); err != nil {
 				a.Err = err.Error()
 				select {
@@ -71,15 +80,15 @@ func Serve(address string, roots []string) error {
 				default:
 				}
 			}
-			_ = json.NewEncoder(c).Encode(a) // who has gone needs no answer
+			_ = json.NewEncoder(c).Encode(a) // the client may have disconnected
 		}
 		c.Close()
 	}
 }
 
 func newSession(roots []string) (s *session, err error) {
-	s = &session{kept: map[string]state{}, failed: make(chan error, len(roots))}
-	s.author.root, s.author.had = roots[0], &sync.Map{}
+	s = &session{checkpoints: map[string]checkpoint{}, failed: make(chan error, len(roots))}
+	s.author.root, s.author.prev = roots[0], &sync.Map{}
 	if s.author.pack, err = os.Create(roots[0] + ".pack"); err != nil {
 		return nil, err
 	}
@@ -92,7 +101,7 @@ func newSession(roots []string) (s *session, err error) {
 			return nil, err
 		}
 		if i == 0 {
-			s.back = v
+			s.restorer = v
 			continue
 		}
 		l, err := newLink(s.cert)
@@ -100,10 +109,10 @@ func newSession(roots []string) (s *session, err error) {
 			return nil, err
 		}
 		s.author.links = append(s.author.links, l)
-		go func() { // ends with the process, or when the link is cut
+		go func() { // runs until the link fails or the process exits
 			defer l.receiver.Close()
 			for {
-				err := v.take(l.receiver)
+				err := v.receive(l.receiver)
 				if err == nil {
 					_, err = l.receiver.Write([]byte{1})
 				}
@@ -123,7 +132,7 @@ func (s *session) do(r Request) error {
 	case "push":
 		return a.push(r.Args)
 	case "keep":
-		s.kept[r.Args[0]] = state{a.begin, a.end, a.paths}
+		s.checkpoints[r.Args[0]] = checkpoint{a.begin, a.end, a.paths}
 		return nil
 	case "idle":
 		d, err := time.ParseDuration(r.Args[0])
@@ -132,15 +141,15 @@ func (s *session) do(r Request) error {
 		}
 		return s.idle(d)
 	case "revert":
-		k, ok := s.kept[r.Args[0]]
+		k, ok := s.checkpoints[r.Args[0]]
 		if !ok {
 			break
 		}
 		var rest bytes.Buffer
-		if err := errors.Join(record{kind: anEnd}.write(&rest, new([]byte)), land(&rest, k.paths)); err != nil {
+		if err := errors.Join(record{kind: kindEnd}.write(&rest, new([]byte)), writeInstall(&rest, k.paths)); err != nil {
 			return err
 		}
-		return s.back.take(io.MultiReader(io.NewSectionReader(a.pack, k.begin, k.end-k.begin), &rest))
+		return s.restorer.receive(io.MultiReader(io.NewSectionReader(a.pack, k.begin, k.end-k.begin), &rest))
 	}
 	return fmt.Errorf("cannot %s %s", r.Verb, strings.Join(r.Args, " "))
 }

@@ -9,6 +9,8 @@ import (
 	"runtime"
 	"testing"
 	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
 func write(t *testing.T, path string, b []byte) {
@@ -31,8 +33,8 @@ func noise(n int) []byte {
 	return b
 }
 
-// TestSession goes through what the workloads do: a tree, a large file and an insertion into
-// it, an edit, and back.
+// TestSession exercises what the workloads need: an initial sync, an edit, a rollback and an
+// insertion into a large file.
 func TestSession(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("SKIPPED: files are exchanged on Linux only")
@@ -48,51 +50,55 @@ func TestSession(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	do := func(verb, arg string) {
+	do := func(t *testing.T, verb, arg string) {
 		t.Helper()
 		if err := s.do(Request{verb, []string{arg}}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	holds := func(root, path string, want []byte) {
+	checkFile := func(t *testing.T, root, path string, want []byte) {
 		t.Helper()
 		got, err := os.ReadFile(filepath.Join(root, path))
 		if err != nil || !bytes.Equal(got, want) {
-			t.Errorf("%s in %s: %d bytes, %v; want others", path, filepath.Base(root), len(got), err)
+			t.Errorf("%s in %s has the wrong content (%d bytes, error %v)", path, filepath.Base(root), len(got), err)
 		}
 		if st, err := os.Stat(filepath.Join(root, path)); err != nil || st.Mode().Perm() != 0o640 || st.ModTime().UnixNano() != 1e18+123456789 {
 			t.Errorf("%s in %s: %v, %v", path, filepath.Base(root), st, err)
 		}
 	}
 
-	text, big := bytes.Repeat([]byte("to be or not to be, "), 50_000), noise(largeFile+5)
+	text, big := bytes.Repeat([]byte("to be or not to be, "), 50_000), noise(100_000)
 	write(t, filepath.Join(roots[0], "t/empty"), nil)
-	for i := range 100 { // what is empty, packed and not packed, in turns
+	for i := range 100 { // interleave empty, compressible and incompressible files
 		name := fmt.Sprint("t/many/", i)
 		write(t, filepath.Join(roots[0], name), nil)
 		write(t, filepath.Join(roots[0], name+"-text"), text[:i*100])
 		write(t, filepath.Join(roots[0], name+"-noise"), big[:i*1000])
 	}
 	write(t, filepath.Join(roots[0], "t/d/text"), text)
-	do("push", "t")
-	do("keep", "first")
+	do(t, "push", "t")
+	do(t, "keep", "first")
 	write(t, filepath.Join(roots[0], "t/d/text"), text[1:])
-	do("push", "t")
+	do(t, "push", "t")
 	for _, r := range roots {
-		holds(r, "t/many/99-text", text[:9900])
-		holds(r, "t/many/99-noise", big[:99000])
-		holds(r, "t/empty", nil)
-		holds(r, "t/d/text", text[1:])
+		checkFile(t, r, "t/many/99-text", text[:9900])
+		checkFile(t, r, "t/many/99-noise", big[:99000])
+		checkFile(t, r, "t/empty", nil)
+		checkFile(t, r, "t/d/text", text[1:])
 	}
-	do("revert", "first")
-	do("idle", "1ms")
-	holds(roots[0], "t/d/text", text)
+	do(t, "revert", "first")
+	do(t, "idle", "1ms")
+	checkFile(t, roots[0], "t/d/text", text)
 
-	write(t, filepath.Join(roots[0], "big"), big)
-	do("push", "big")
-	big = append([]byte("x"), big...)
-	write(t, filepath.Join(roots[0], "big"), big)
-	do("push", "big")
-	holds(roots[1], "big", big)
-	holds(roots[2], "big", big)
+	t.Run("large file", func(t *testing.T) {
+		testutil.SkipUnlessExtended(t)
+		big := noise(largeFile + 5)
+		write(t, filepath.Join(roots[0], "big"), big)
+		do(t, "push", "big")
+		big = append([]byte("x"), big...)
+		write(t, filepath.Join(roots[0], "big"), big)
+		do(t, "push", "big")
+		checkFile(t, roots[1], "big", big)
+		checkFile(t, roots[2], "big", big)
+	})
 }

@@ -6,26 +6,25 @@ import (
 	"time"
 )
 
-// beat is how often a leader that is idle tells its followers that it is there: often enough
-// for two to be missed before they elect another, after two seconds. Lockstep's takes from half a
-// second to a second.
-const beat = 750 * time.Millisecond
+// heartbeatInterval is the average for an idle Lockstep leader, which sends one every 0.5 to 1
+// seconds.
+const heartbeatInterval = 750 * time.Millisecond
 
-// idle does for d what two nodes cannot leave undone while nothing changes: a leader asks each
-// follower, which answers, over TLS. To watch a tree costs nothing until it changes.
+// idle exchanges heartbeats with each receiver over TLS for d. That is the only unavoidable
+// work while nothing changes.
 func (s *session) idle(d time.Duration) error {
 	var links []link
-	var answered []chan error
-	for range s.author.links { // their own may be used for a push alone
+	var echoErrs []chan error
+	for range s.author.links { // the existing links only carry pushes
 		l, err := newLink(s.cert)
 		if err != nil {
 			return err
 		}
 		done := make(chan error, 1)
-		go func() { done <- answer(l.receiver) }()
-		links, answered = append(links, l), append(answered, done)
+		go func() { done <- echo(l.receiver) }()
+		links, echoErrs = append(links, l), append(echoErrs, done)
 	}
-	tick, end := time.NewTicker(beat), time.After(d)
+	tick, end := time.NewTicker(heartbeatInterval), time.After(d)
 	defer tick.Stop()
 	var err error
 	b := make([]byte, 128)
@@ -42,13 +41,13 @@ func (s *session) idle(d time.Duration) error {
 		}
 	}
 	for i, l := range links {
-		err = errors.Join(err, l.out.Conn.Close(), <-answered[i])
+		err = errors.Join(err, l.out.Conn.Close(), <-echoErrs[i])
 	}
 	return err
 }
 
-// answer sends back what comes, until the other end closes.
-func answer(c io.ReadWriteCloser) error {
+// echo returns each heartbeat until the connection closes.
+func echo(c io.ReadWriteCloser) error {
 	defer c.Close()
 	b := make([]byte, 128)
 	for {

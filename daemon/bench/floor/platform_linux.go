@@ -16,8 +16,8 @@ func syncFS(dir string) error {
 	return unix.Syncfs(int(f.Fd()))
 }
 
-// open is os.OpenFile without the system calls that find out whether a file can be polled:
-// five for each file.
+// open is like os.OpenFile but avoids the five system calls that try to register the file with
+// the poller.
 func open(path string, flags int, mode fs.FileMode) (*os.File, error) {
 	fd, err := unix.Open(path, flags|unix.O_CLOEXEC, uint32(mode))
 	if err != nil {
@@ -30,10 +30,10 @@ func exchange(a, b string) error {
 	return unix.Renameat2(unix.AT_FDCWD, a, unix.AT_FDCWD, b, unix.RENAME_EXCHANGE)
 }
 
-// startWriting has the kernel begin to write back a part of a file. It is an advice.
-func startWriting(f *os.File, at, n int64) {
+// startWriteback advises the kernel to start writing a range of f to disk.
+func startWriteback(f *os.File, at, n int64) {
 	_ = unix.SyncFileRange(int(f.Fd()), at, n, unix.SYNC_FILE_RANGE_WRITE)
 }
 
-// exactModes lets files be made with the modes asked for.
-func exactModes() { unix.Umask(0) }
+// clearUmask makes new files get exactly the requested mode.
+func clearUmask() { unix.Umask(0) }

@@ -15,13 +15,13 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// receiver writes what it is sent into a stage, and moves it from there into its root.
+// receiver writes incoming files to a staging directory and then installs them in its root.
 type receiver struct {
 	root, stage string
 	log         *os.File
 
-	mu        sync.Mutex         // guards next while a stage is written
-	had, next map[[32]byte]int64 // where pieces of a large file are in it
+	mu         sync.Mutex         // guards next during staging
+	prev, next map[[32]byte]int64 // chunk offsets in the old and new versions of a large file
 }
 
 func newReceiver(root string) (*receiver, error) {
@@ -31,43 +31,43 @@ func newReceiver(root string) (*receiver, error) {
 	return v, errors.Join(err, os.Mkdir(v.stage, 0o755))
 }
 
-// take reads records until one says that all is done.
-func (v *receiver) take(from io.Reader) error {
+// receive stages and installs one push.
+func (v *receiver) receive(from io.Reader) error {
 	from = bufio.NewReaderSize(from, 64<<10)
 	var g errgroup.Group
 	v.next = map[[32]byte]int64{}
-	files := make([]chan record, workers) // all pieces of a file go to the same worker
+	files := make([]chan record, workers) // all chunks of a file go to the same worker
 	for i := range files {
-		files[i] = make(chan record, queued)
+		files[i] = make(chan record, queueSize)
 		g.Go(func() error {
 			defer drain(files[i])
 			return v.write(files[i])
 		})
 	}
-	err := v.sort(from, files)
+	err := v.dispatch(from, files)
 	for _, f := range files {
 		close(f)
 	}
 	if err = errors.Join(err, g.Wait()); err != nil {
 		return err
 	}
-	if err := syncFS(v.stage); err != nil { // the log too
+	if err := syncFS(v.stage); err != nil { // also flushes the log
 		return err
 	}
-	v.had = v.next
+	v.prev = v.next
 	for {
 		r, err := readRecord(from)
-		if err == nil && r.kind == aLanding {
-			err = v.land(r.path)
+		if err == nil && r.kind == kindInstall {
+			err = v.install(r.path)
 		}
-		if err != nil || r.kind == aDone {
+		if err != nil || r.kind == kindDone {
 			return err
 		}
 	}
 }
 
-// sort hands out what comes until the end, and logs it.
-func (v *receiver) sort(from io.Reader, files []chan record) error {
+// dispatch logs records and passes chunks to the workers until it reads kindEnd.
+func (v *receiver) dispatch(from io.Reader, files []chan record) error {
 	log := bufio.NewWriter(v.log)
 	var scratch []byte
 	for {
@@ -75,33 +75,33 @@ func (v *receiver) sort(from io.Reader, files []chan record) error {
 		if err != nil {
 			return err
 		}
-		scratch = r.head(scratch[:0])
+		scratch = r.appendHeader(scratch[:0])
 		if _, err := log.Write(scratch); err != nil {
 			return err
 		}
 		switch r.kind {
-		case aDir:
+		case kindDir:
 			if err := os.MkdirAll(filepath.Join(v.stage, r.path), r.mode); err != nil {
 				return err
 			}
-		case aPiece:
+		case kindChunk:
 			files[int(r.file)%len(files)] <- r
 			continue
-		case anEnd:
+		case kindEnd:
 			return log.Flush()
 		}
 		r.release()
 	}
 }
 
-// ahead is how much of a file is written before the kernel is asked to write it back.
-const ahead = 8 << 20
+// writebackSize is the number of bytes written between calls to startWriteback.
+const writebackSize = 8 << 20
 
-// file is one that is being written.
-type file struct {
+// stagedFile is a file that is being written.
+type stagedFile struct {
 	*os.File
-	size, begun int64
-	old         *os.File // where its pieces are read that did not come
+	size, flushed int64
+	old           *os.File // previous version, the source of chunks that were not sent
 }
 
 func create(p string, mode fs.FileMode) (*os.File, error) {
@@ -109,7 +109,7 @@ func create(p string, mode fs.FileMode) (*os.File, error) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return f, err
 	}
-	if err := os.MkdirAll(filepath.Dir(p), 0o755); err != nil { // it was sent alone
+	if err := os.MkdirAll(filepath.Dir(p), 0o755); err != nil { // the file was sent without its directory
 		return nil, err
 	}
 	return open(p, os.O_CREATE|os.O_EXCL|os.O_WRONLY, mode)
@@ -117,7 +117,7 @@ func create(p string, mode fs.FileMode) (*os.File, error) {
 
 // write verifies and writes files.
 func (v *receiver) write(in <-chan record) error {
-	files := map[uint32]*file{}
+	files := map[uint32]*stagedFile{}
 	var buf []byte
 	for r := range in {
 		f, p := files[r.file], filepath.Join(v.stage, r.path)
@@ -126,15 +126,15 @@ func (v *receiver) write(in <-chan record) error {
 			if err != nil {
 				return err
 			}
-			f = &file{File: out}
+			f = &stagedFile{File: out}
 			files[r.file] = f
 		}
-		b, err := v.bytes(r, f, buf[:0])
+		b, err := v.chunkData(r, f, buf[:0])
 		if err != nil {
 			return err
 		}
-		if len(r.stored) < int(r.length) {
-			buf = b // else b is the record's, and goes back with it
+		if len(r.payload) < int(r.length) {
+			buf = b // reuse b only if it is not the record's pooled buffer
 		}
 		if _, err := f.Write(b); err != nil {
 			return err
@@ -146,9 +146,9 @@ func (v *receiver) write(in <-chan record) error {
 		}
 		r.release()
 		f.size += int64(len(b))
-		if n := f.size - f.begun; n >= ahead {
-			startWriting(f.File, f.begun, n)
-			f.begun = f.size
+		if n := f.size - f.flushed; n >= writebackSize {
+			startWriteback(f.File, f.flushed, n)
+			f.flushed = f.size
 		}
 		if r.last {
 			delete(files, r.file)
@@ -164,27 +164,27 @@ func (v *receiver) write(in <-chan record) error {
 	return nil
 }
 
-// bytes returns a record's piece, verified. It is read from the root if it did not come.
-func (v *receiver) bytes(r record, f *file, buf []byte) (b []byte, err error) {
+// chunkData returns a record's verified chunk, reading it from the old file if it was not sent.
+func (v *receiver) chunkData(r record, f *stagedFile, buf []byte) (b []byte, err error) {
 	switch {
-	case r.packed:
-		b, err = decoder.DecodeAll(r.stored, buf)
-	case len(r.stored) == 0 && r.length > 0:
-		b, err = v.old(r, f, buf)
+	case r.compressed:
+		b, err = decoder.DecodeAll(r.payload, buf)
+	case len(r.payload) == 0 && r.length > 0:
+		b, err = v.readOld(r, f, buf)
 	default:
-		b = r.stored
+		b = r.payload
 	}
 	if err == nil && blake3.Sum256(b) != r.sum {
-		err = fmt.Errorf("%q: a piece is damaged", r.path)
+		err = fmt.Errorf("%q: corrupt chunk", r.path)
 	}
 	return b, err
 }
 
-// old reads a piece from the file that f will replace.
-func (v *receiver) old(r record, f *file, buf []byte) (_ []byte, err error) {
-	at, ok := v.had[r.sum]
+// readOld reads a chunk from the file that f will replace.
+func (v *receiver) readOld(r record, f *stagedFile, buf []byte) (_ []byte, err error) {
+	at, ok := v.prev[r.sum]
 	if !ok {
-		return nil, fmt.Errorf("%q: a piece is missing", r.path)
+		return nil, fmt.Errorf("%q: missing chunk", r.path)
 	}
 	if f.old == nil {
 		if f.old, err = os.Open(filepath.Join(v.root, r.path)); err != nil {
@@ -192,14 +192,15 @@ func (v *receiver) old(r record, f *file, buf []byte) (_ []byte, err error) {
 		}
 	}
 	if cap(buf) < int(r.length) {
-		buf = make([]byte, maxPiece)
+		buf = make([]byte, maxChunk)
 	}
 	_, err = f.old.ReadAt(buf[:r.length], at)
 	return buf[:r.length], err
 }
 
-// land moves a path from the stage into the root: whole if it is new, else file by file.
-func (v *receiver) land(path string) error {
+// install moves a staged path into the root, with one rename if it is new and otherwise file by
+// file.
+func (v *receiver) install(path string) error {
 	from, to := filepath.Join(v.stage, path), filepath.Join(v.root, path)
 	if _, err := os.Lstat(to); errors.Is(err, fs.ErrNotExist) {
 		return os.Rename(from, to)
@@ -212,7 +213,7 @@ func (v *receiver) land(path string) error {
 		if err != nil {
 			return err
 		}
-		// What was there is looked at once nobody finds it any more, and goes.
+		// Like Lockstep, swap the files and stat the displaced one before removing it.
 		if err := exchange(p, filepath.Join(v.root, rel)); err != nil {
 			return err
 		}

@@ -1,0 +1,47 @@
+// Bench is benchmark support and is not part of the product. It compares Lockstep
+// with cp, rsync, Unison, Syncthing, git and restic, where installed, and with the
+// lower bound in package floor. Run it on Linux from the repository root:
+//
+//	go run ./daemon/bench -dir /var/tmp -json results.jsonl
+//	go run ./daemon/bench -dir /var/tmp -json results.jsonl -resume
+//	go run ./daemon/bench -workloads W1,W4 -tools cp,lockstep -scale 0.01
+//
+// # Workloads
+//
+//	W1   initial sync of GOROOT/src
+//	W2   initial sync of a 1 GiB random file
+//	W3   one byte inserted at the start of that file
+//	W4   latency of creating and overwriting a 4 KiB file
+//	W5   rename of a directory with 5,000 files
+//	W6   CPU and memory during 30 idle seconds
+//	W7   time from a restart to the first synced change, with 100,000 files
+//	W7b  initial sync of those 100,000 files of 1 KiB
+//	W8   metadata changes committed per second by three voters
+//	W9   W1 and W2 with three receivers
+//	W10  rollback of 10,000 changed files
+//	W11  1 MiB appended to a 4 GiB file, on ext4 and on XFS
+//
+// # Method
+//
+// All nodes share one machine. Runs use fresh directories and alternate between
+// tools, except that W8 and W11 do all of a tool's runs together. The table shows
+// the median, the range and the ratio to cp. Slow third-party tools get fewer runs
+// (see -patience). The tool_*.go files describe each tool's settings.
+//
+// Completion is determined from the disks, never by asking a tool. Bench polls one
+// path every 2 ms until all have matched, waits for the tool to become quiet, and
+// then compares file types, modes, mtimes and contents. A mismatch fails the run.
+// W4 and W7 instead read a single file every 0.2 ms. The metrics are:
+//
+//   - Wall time, up to the newest ctime in the verified tree, which can be one
+//     kernel tick early. For one-shot tools it ends when the tool and "sync -f" exit.
+//   - CPU time of all nodes and their children, excluding kernel writeback. It is
+//     reported until arrival and until the tool is quiet, meaning that it has used
+//     under 2% of a core per node for a second.
+//   - Peak RSS of the largest process.
+//   - Bytes on the loopback device in both directions, including headers.
+//
+// As root, bench uses private network, mount and PID namespaces and a journaled
+// ext4 image below -dir. Otherwise it works directly in -dir and omits XFS and the
+// loopback byte counts.
+package main

@@ -1,0 +1,80 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"time"
+)
+
+// completedRun is the JSON line that follows a run's results. An interrupted run writes
+// neither.
+type completedRun struct {
+	Scenario string `json:"scenario"`
+	Tool     string `json:"tool"`
+	Run      int    `json:"run"`
+	// Took is the duration in seconds, including setup and verification.
+	Took float64 `json:"took"`
+}
+
+// referenceTools are exempt from -patience.
+var referenceTools = []string{"cp", "floor", "lockstep"}
+
+// shouldRun reports whether run n of sc is still outstanding and within t's time budget.
+func (b *bench) shouldRun(sc scenario, t tool, n int) bool {
+	var spent time.Duration
+	for _, d := range b.completed {
+		if d.Scenario != sc.name || d.Tool != t.name() {
+			continue
+		}
+		if d.Run == n {
+			return false
+		}
+		spent += time.Duration(d.Took * float64(time.Second))
+	}
+	return b.withinBudget(t.name(), spent)
+}
+
+// withinBudget reports whether a tool may run again after spending the given time on a
+// scenario.
+func (b *bench) withinBudget(tool string, spent time.Duration) bool {
+	return b.patience == 0 || spent < b.patience || slices.Contains(referenceTools, tool)
+}
+
+// finish records a completed run and its results.
+func (b *bench) finish(t completedRun, results []result) {
+	for _, f := range results {
+		b.writeJSON(f)
+	}
+	b.writeJSON(t)
+	b.results, b.completed = append(b.results, results...), append(b.completed, t)
+}
+
+// resume loads the completed runs from a -json file.
+func (b *bench) resume(file string) error {
+	data, err := os.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	for line := range strings.Lines(string(data)) {
+		var t completedRun
+		var f result
+		if err := errors.Join(json.Unmarshal([]byte(line), &t), json.Unmarshal([]byte(line), &f)); err != nil {
+			return fmt.Errorf("%s: %w", file, err)
+		}
+		switch {
+		case t.Scenario != "":
+			b.completed = append(b.completed, t)
+		case f.Run > 0: // summaries have no run number
+			b.results = append(b.results, f)
+		}
+	}
+	return nil
+}
