@@ -138,15 +138,15 @@ func newBackupFile(a *app, name string, force bool) (*backupFile, error) {
 	case err == nil && st.IsDir():
 		return nil, badUsage("backup: %s is a directory; specify a file name", printable(name))
 	case err == nil && !force:
-		return nil, errorf("backup: %s exists; choose another name, or replace it with --force", printable(name))
+		return nil, fmt.Errorf("backup: %s exists; choose another name, or replace it with --force", printable(name))
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
-		return nil, errorf("backup: %w", err)
+		return nil, fmt.Errorf("backup: %w", err)
 	}
 	part := "." + filepath.Base(name) + ".part-"
 	removeStaleParts(filepath.Join(filepath.Dir(name), part))
 	f, err := os.CreateTemp(filepath.Dir(name), part+"*") // mode 0600
 	if err != nil {
-		return nil, errorf("backup: %w", err)
+		return nil, fmt.Errorf("backup: %w", err)
 	}
 	return &backupFile{Writer: bufio.NewWriterSize(f, 1<<20), f: f, path: name, force: force}, nil
 }
@@ -187,7 +187,7 @@ func (b *backupFile) finish(complete bool) error {
 		err = errors.Join(err, rerr)
 	}
 	if err != nil {
-		return errorf("backup: %w", err)
+		return fmt.Errorf("backup: %w", err)
 	}
 	return nil
 }
@@ -264,7 +264,7 @@ func runRestoreBackup(ctx context.Context, a *app, name string, o backup.Restore
 		}
 		f, err := os.Open(name)
 		if err != nil {
-			return errorf("restore-backup: %w", err)
+			return fmt.Errorf("restore-backup: %w", err)
 		}
 		defer f.Close()
 		if st, err := f.Stat(); err == nil {
@@ -296,11 +296,11 @@ func runRestoreBackup(ctx context.Context, a *app, name string, o backup.Restore
 func (a *app) printRestored(res backup.RestoreResult) error {
 	fmt.Fprintf(a.Out, "backup of node %s, created %s: %s, %s\n", res.Node, when(res.Made), plural(res.Objects, "object", "objects"), size(res.Bytes))
 	for _, f := range res.Folders {
-		was := ""
+		origin := ""
 		if f.Path != "" {
-			was = ", originally at " + printable(f.Path)
+			origin = ", originally at " + printable(f.Path)
 		}
-		fmt.Fprintf(a.Out, "  %s: all versions up to revision %d (%s, %s%s)\n", f.Name, f.Revision, plural(uint64(f.Files), "file", "files"), size(f.Size), was)
+		fmt.Fprintf(a.Out, "  %s: all versions up to revision %d (%s, %s%s)\n", f.Name, f.Revision, plural(uint64(f.Files), "file", "files"), size(f.Size), origin)
 	}
 	for _, d := range res.Damage {
 		fmt.Fprintf(a.Err, "damage in the backup: %s\n", d)

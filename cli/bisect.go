@@ -26,7 +26,7 @@ type bisectOptions struct {
 func newBisectCommand(a *app) *cobra.Command {
 	var o bisectOptions
 	cmd := &cobra.Command{
-		Use:   "bisect FOLDER --good REV [--bad REV] -- CMD...",
+		Use:   "bisect FOLDER --good REV [--bad REV] [flags] -- CMD...",
 		Short: "Find the revision that broke a command",
 		Long: `Use binary search to find the first revision of FOLDER at which CMD fails. The
 good and bad revisions are tested first. Revisions pruned by the retention
@@ -44,10 +44,10 @@ and processes that it leaves behind are removed after each run. As with
 The exit code is 1 if untestable revisions leave more than one candidate. See
 "lockstep help revisions" for the syntax of REV.`,
 		Example: `  lockstep bisect site --good 12 -- make test
-  lockstep bisect site --good "monday" --bad head~3 -- sh -c '! grep -q draft index.html'`,
+  lockstep bisect site --good monday -- sh -c '! grep -q draft index.html'`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if cmd.ArgsLenAtDash() != 1 || len(args) < 2 {
-				return errorf("expected a folder, then -- and a command")
+				return errors.New("expected a folder, then -- and a command")
 			}
 			return nil
 		},
@@ -170,7 +170,7 @@ func (b *bisector) retainedRevisions(good, bad uint64) (revs []uint64, err error
 	}
 	slices.Reverse(revs)
 	if len(revs) < 2 || revs[0] != good || revs[len(revs)-1] != bad {
-		return nil, errorf("bisect: revision %d or %d has just been pruned; see `lockstep log %s`", good, bad, b.res.Folder)
+		return nil, fmt.Errorf("bisect: revision %d or %d has just been pruned; see `lockstep log %s`", good, bad, b.res.Folder)
 	}
 	return revs, nil
 }
@@ -189,7 +189,7 @@ func (b *bisector) createScratch(parent string) error {
 		parent, err = restore.ResolvePath(parent)
 	}
 	if err != nil {
-		return errorf("bisect: %w", err)
+		return fmt.Errorf("bisect: %w", err)
 	}
 	list, err := b.svc.Folders(b.ctx)
 	if err != nil {
@@ -257,7 +257,7 @@ func (b *bisector) testRevision(rev uint64) (bisect.Verdict, error) {
 	}
 	v, ok := bisect.VerdictForExit(exit)
 	if !ok {
-		return "", errorf("bisect: aborted because the command exited with code %d at %s@%d; expected 0 to 127", exit, b.res.Folder, rev)
+		return "", fmt.Errorf("bisect: aborted because the command exited with code %d at %s@%d; expected 0 to 127", exit, b.res.Folder, rev)
 	}
 	b.res.Steps = append(b.res.Steps, bisectStep{rev, v, exit})
 	return v, nil
@@ -293,12 +293,12 @@ func (b *bisector) run() (int, error) {
 		return 0, context.Cause(b.ctx)
 	}
 	if cmd.ProcessState == nil {
-		return 0, errorf("bisect: run %s: %w", b.command[0], err)
+		return 0, fmt.Errorf("bisect: run %s: %w", b.command[0], err)
 	}
 	if code := cmd.ProcessState.ExitCode(); code >= 0 {
 		return code, nil
 	}
-	return 0, errorf("bisect: aborted because %s was terminated (%s)", b.command[0], cmd.ProcessState)
+	return 0, fmt.Errorf("bisect: aborted because %s was terminated (%s)", b.command[0], cmd.ProcessState)
 }
 
 func (b *bisector) print() error {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"io"
 	"os"
 	"time"
@@ -132,7 +133,7 @@ func requireSubcommand(cmd *cobra.Command) *cobra.Command {
 		if err := cmd.Help(); err != nil {
 			return err
 		}
-		return errorf("no command specified")
+		return errors.New("no command specified")
 	}
 	cmd.RunE = func(*cobra.Command, []string) error { return nil } // unreachable: Args always fails
 	return cmd

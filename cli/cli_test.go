@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -195,29 +194,6 @@ func TestErrorListsPaths(t *testing.T) {
 	w.run(t, 1, "wait")
 	if got := w.err.String(); got != "lockstep: wait: stopped\n  docs: paused\n" {
 		t.Errorf("stderr %q", got)
-	}
-}
-
-func TestCatStreams(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	var fail error
-	w.fake.OnCat = func(r control.CatRequest, start func(control.CatInfo) io.Writer) error {
-		if r.Rev.Kind != control.RevHead || r.Rev.Back != 1 || r.Target.Local != "/w/a/b" {
-			return errors.New("wrong request")
-		}
-		if _, err := io.WriteString(start(control.CatInfo{}), "bytes"); err != nil {
-			return err
-		}
-		return fail
-	}
-	if out := w.run(t, 0, "cat", "a/b@head~1"); out != "bytes" {
-		t.Errorf("got %q", out)
-	}
-	fail = errors.New("chunk lost")
-	w.run(t, 1, "cat", "a/b@head~1")
-	if !strings.Contains(w.err.String(), "the output is incomplete") {
-		t.Errorf("stderr %q", w.err.String())
 	}
 }
 

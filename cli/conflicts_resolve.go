@@ -103,7 +103,7 @@ func runConflictsResolve(ctx context.Context, a *app, id string, o resolveOption
 	}
 	_, err = fmt.Fprintf(a.Out, "resolved %s (%s): %s\n", res.ID, printable(res.Path), what)
 	if err == nil && !res.OnDisk {
-		err = a.arrived(ctx, svc, label, res.Folder, res.Revision)
+		err = a.reportLocalUpdate(ctx, svc, label, res.Folder, res.Revision)
 	}
 	return err
 }
@@ -127,13 +127,13 @@ func (a *app) openStable(path string) (*stableFile, error) {
 	if !filepath.IsAbs(full) {
 		wd, err := a.Getwd()
 		if err != nil {
-			return nil, errorf("--with %s: get working directory: %w", printable(path), err)
+			return nil, fmt.Errorf("--with %s: get working directory: %w", printable(path), err)
 		}
 		full = filepath.Join(wd, path)
 	}
 	st, err := os.Stat(full) // stat first, because opening a FIFO would block
 	if err == nil && !st.Mode().IsRegular() {
-		return nil, errorf("--with %s: not a regular file", printable(path))
+		return nil, fmt.Errorf("--with %s: not a regular file", printable(path))
 	}
 	var f *os.File
 	if err == nil {
@@ -143,13 +143,13 @@ func (a *app) openStable(path string) (*stableFile, error) {
 		if pe, ok := errors.AsType[*fs.PathError](err); ok {
 			err = pe.Err
 		}
-		return nil, errorf("--with %s: %w", printable(path), err)
+		return nil, fmt.Errorf("--with %s: %w", printable(path), err)
 	}
 	if st, err = f.Stat(); err == nil && !st.Mode().IsRegular() {
 		err = errors.New("not a regular file")
 	}
 	if err != nil {
-		return nil, errors.Join(errorf("--with %s: %w", printable(path), err), f.Close())
+		return nil, errors.Join(fmt.Errorf("--with %s: %w", printable(path), err), f.Close())
 	}
 	s := &stableFile{path: path, file: f, stat: st, remaining: st.Size()}
 	if s.remaining == 0 {
@@ -185,7 +185,7 @@ func (s *stableFile) check() error {
 	}
 	st, err := s.file.Stat()
 	if err != nil {
-		return errorf("--with %s: %w", printable(s.path), err)
+		return fmt.Errorf("--with %s: %w", printable(s.path), err)
 	}
 	if st.Size() != s.stat.Size() || !st.ModTime().Equal(s.stat.ModTime()) {
 		return s.changed()
@@ -194,5 +194,5 @@ func (s *stableFile) check() error {
 }
 
 func (s *stableFile) changed() error {
-	return errorf("--with %s: the file changed while it was read, so the conflict is still open; try again", printable(s.path))
+	return fmt.Errorf("--with %s: the file changed while it was read, so the conflict is still open; try again", printable(s.path))
 }

@@ -105,7 +105,7 @@ func (s *conflictText) cat(ctx context.Context, svc control.Service, d control.C
 // write implements `conflicts show --side`.
 func (s *conflictText) write(ctx context.Context, a *app, svc control.Service, d control.ConflictDetail) error {
 	if s.side == nil {
-		return errorf("conflict %s has no %s version", d.ID, s.name)
+		return fmt.Errorf("conflict %s has no %s version", d.ID, s.name)
 	}
 	started := false
 	err := s.cat(ctx, svc, d, func(control.CatInfo) io.Writer {
@@ -113,7 +113,7 @@ func (s *conflictText) write(ctx context.Context, a *app, svc control.Service, d
 		return a.Out
 	})
 	if err != nil && started {
-		return errorf("conflicts show %s: the output is incomplete: %w", d.ID, err)
+		return fmt.Errorf("conflicts show %s: the output is incomplete: %w", d.ID, err)
 	}
 	return err
 }

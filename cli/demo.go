@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -37,7 +38,7 @@ func runDemo(ctx context.Context, a *app, o demo.Options) error {
 			return err
 		}
 		if st, err := os.Stat(dir); err != nil || !st.IsDir() {
-			return errorf("demo: %s is not a readable directory; omit DIR to use sample files", dir)
+			return fmt.Errorf("demo: %s is not a readable directory; omit DIR to use sample files", dir)
 		}
 		o.Dir = dir
 	}

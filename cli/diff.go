@@ -24,7 +24,7 @@ func newDiffCommand(a *app) *cobra.Command {
 		Short: "Compare two versions of a file, directory or folder",
 		Long: `Compare two committed versions. The second defaults to the latest revision of
 the same path, and can be shortened to @REV. Uncommitted local changes are not
-included.
+included. A time before the folder's first revision means an empty folder.
 
 For a file, diff shows the changed lines. For a directory or folder, it lists
 the changed paths; add --patch for a unified diff of text files up to 4 MiB.
@@ -290,7 +290,7 @@ func (d *differ) content(folder, path, b64 string, s *control.PathState) ([]byte
 		Target: control.Target{Folder: folder, Rel: control.RawPath(raw)}, Rev: revNumber(s.Revision),
 	}, func(control.CatInfo) io.Writer { return &buf })
 	if err != nil {
-		return nil, errorf("read %s@%d: %w", printable(path), s.Revision, err)
+		return nil, fmt.Errorf("read %s@%d: %w", printable(path), s.Revision, err)
 	}
 	return buf.Bytes(), nil
 }

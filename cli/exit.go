@@ -60,8 +60,6 @@ func badUsage(format string, args ...any) error {
 	return control.Errorf(control.CodeUsage, format, args...)
 }
 
-func errorf(format string, args ...any) error { return fmt.Errorf(format, args...) }
-
 // printError prints err on one line, followed by any paths that it carries.
 func printError(w io.Writer, err error) {
 	msg := err.Error()

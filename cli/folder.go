@@ -346,13 +346,14 @@ Settings shared by all nodes:
 Settings for this node only:
 
   mode=both|send|receive
-      With send, other nodes' changes are not applied here, except to ignore
-      rules. With receive, local changes are neither sent nor overwritten.
+      With send, other nodes' changes are not applied here, apart from those to
+      .lockstepignore files. With receive, local changes are neither sent nor
+      overwritten. The default is both.
   only=PATTERNS
       Sync only the paths that match these comma-separated .gitignore-style
       patterns. "!" excludes, and the last match wins. Excluded files stay on
-      disk, and are safe to delete once the command returns. An empty value
-      syncs everything.
+      disk; once the command returns, deleting them does not affect other
+      nodes. An empty value syncs everything.
   history=full|thin
       With thin, save space by leaving old versions to nodes with full history
       and by not storing a second copy of current files. This needs such a

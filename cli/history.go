@@ -220,7 +220,7 @@ func runCat(ctx context.Context, a *app, arg string, linearizable bool) error {
 	})
 	bar.clear()
 	if err != nil && started {
-		return errorf("cat %s: the output is incomplete: %w", printable(arg), err)
+		return fmt.Errorf("cat %s: the output is incomplete: %w", printable(arg), err)
 	}
 	return err
 }
@@ -298,24 +298,24 @@ func runRollback(ctx context.Context, a *app, r control.RollbackRequest) error {
 		}
 		return printJSON(a.Out, doc)
 	}
-	what := res.Folder
+	source := res.Folder
 	if res.Path != "" {
-		what += ":" + printable(res.Path)
+		source += ":" + printable(res.Path)
 	}
 	n := plural(res.Changes, "path", "paths")
 	switch {
 	case res.DryRun && res.Changes == 0, res.Revision == 0 && !res.DryRun:
-		_, err = fmt.Fprintf(a.Out, "%s already matches revision %d; nothing to do\n", what, res.Target)
+		_, err = fmt.Fprintf(a.Out, "%s already matches revision %d; nothing to do\n", source, res.Target)
 	case res.DryRun:
 		if err := t.print(a.Out); err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(a.Out, "would roll back %s to revision %d: %s (%s)\n", what, res.Target, n, summary(res.Counts, 0))
+		_, err = fmt.Fprintf(a.Out, "would roll back %s to revision %d: %s (%s)\n", source, res.Target, n, summary(res.Counts, 0))
 	default:
 		_, err = fmt.Fprintf(a.Out, "rolled back %s to revision %d: %s changed in revision %d\nundo: lockstep rollback %s@%d\n",
-			what, res.Target, n, res.Revision, what, res.Previous)
+			source, res.Target, n, res.Revision, source, res.Previous)
 		if err == nil && !res.OnDisk {
-			err = a.arrived(ctx, svc, "rollback", res.Folder, res.Revision)
+			err = a.reportLocalUpdate(ctx, svc, "rollback", res.Folder, res.Revision)
 		}
 	}
 	return err
@@ -327,15 +327,15 @@ func explainInterruptedRollback(err error, r control.RollbackRequest) error {
 	if r.DryRun || !errors.Is(err, context.Canceled) {
 		return err
 	}
-	return errorf("roll back %s: interrupted, but the rollback may already be committed; check `lockstep log`", r.Target)
+	return fmt.Errorf("roll back %s: interrupted, but the rollback may already be committed; check `lockstep log`", r.Target)
 }
 
-// arrived waits for a committed revision to be applied locally and prints the outcome.
-func (a *app) arrived(ctx context.Context, svc control.Service, label, folder string, rev uint64) error {
-	say := a.followRevision(ctx, svc, label, folder, rev)
-	if say == "" {
-		say = "the local files are up to date"
+// reportLocalUpdate waits for a committed revision to be applied locally and prints the outcome.
+func (a *app) reportLocalUpdate(ctx context.Context, svc control.Service, label, folder string, rev uint64) error {
+	outcome := a.followRevision(ctx, svc, label, folder, rev)
+	if outcome == "" {
+		outcome = "the local files are up to date"
 	}
-	_, err := fmt.Fprintln(a.Out, say)
+	_, err := fmt.Fprintln(a.Out, outcome)
 	return err
 }

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
 )
 
 func TestPrintable(t *testing.T) {
@@ -55,5 +57,21 @@ func TestWideCharacters(t *testing.T) {
 		if tc.got != tc.want {
 			t.Errorf("got %q, want %q", tc.got, tc.want)
 		}
+	}
+}
+
+// A folder summary wraps at 80 columns, but never inside a quoted command.
+func TestStatusWraps(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) {
+		return control.Status{Folders: []control.FolderStatus{{
+			Name: "docs", State: control.StateIdle, Path: "/d",
+			Summary: "in sync at revision 7 on 2 of 2 nodes; 12 deletions are held: `lockstep folder allow docs` or `revert docs`",
+		}}}, nil
+	}
+	const want = "docs  in sync at revision 7 on 2 of 2 nodes; 12 deletions are held:\n      `lockstep folder allow docs` or `revert docs`\n      0 files"
+	if out := w.run(t, 0, "status"); !strings.Contains(out, want) {
+		t.Errorf("got\n%s", out)
 	}
 }

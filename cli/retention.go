@@ -27,10 +27,10 @@ prune. Nothing changes without --apply. Set the policy with
              monthly and yearly work the same way
   last=N     retain the latest N revisions
 
-AGE is a period such as 7d, 8w, 6m or 2y, or "all" for no limit. A revision's
-age counts from when it was superseded, so all=30d lets you restore any state
-from the last 30 days. The latest revision, tagged revisions and those with open
-conflicts are always retained.`,
+AGE is a period such as 7d, 8w, 6m (months) or 2y, or "all" for no limit. A
+revision's age counts from when it was superseded, so all=30d lets you restore
+any state from the last 30 days. The latest revision, tagged revisions and those
+with open conflicts are always retained.`,
 		Example: `  lockstep folder retention docs --policy all=30d,daily=1y,monthly=all`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -111,13 +111,13 @@ func runServicePrint(a *app, o serviceOptions) error {
 		exe, err = filepath.EvalSymlinks(exe)
 	}
 	if err != nil {
-		return errorf("locate the lockstep executable: %w", err)
+		return fmt.Errorf("locate the lockstep executable: %w", err)
 	}
 	u := unit{Exec: unitQuote(exe), Home: unitQuote(home), System: o.system, User: o.runAs}
 	if u.System && u.User == "" {
 		me, err := user.Current()
 		if err != nil {
-			return errorf("look up the current user: %w; use --run-as USER", err)
+			return fmt.Errorf("look up the current user: %w; use --run-as USER", err)
 		}
 		u.User = me.Username
 	}
@@ -179,11 +179,11 @@ func notifySystemd(socket, state string) error {
 	}
 	c, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: socket, Net: "unixgram"})
 	if err != nil {
-		return errorf("notify systemd: %w", err)
+		return fmt.Errorf("notify systemd: %w", err)
 	}
 	defer c.Close()
 	if _, err := c.Write([]byte(state)); err != nil {
-		return errorf("notify systemd: %w", err)
+		return fmt.Errorf("notify systemd: %w", err)
 	}
 	return nil
 }

@@ -30,8 +30,9 @@ func newInitCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "init",
 		Short: "Create a new cluster with this machine as its first node",
-		Long: `Create a node and a new cluster, without starting the daemon. The home directory
-must not already contain a node. "lockstep up" does this for you.`,
+		Long: `Create a node and a new cluster, without starting the daemon. The node's home
+directory (--home) must not already contain a node. You do not need this command
+if you use "lockstep up".`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runInit(a, o) },
 	}
@@ -154,7 +155,7 @@ func runDaemon(parent context.Context, a *app, o logOptions, ready func(ctx cont
 		return err
 	}
 	if !hasNode(home) {
-		return errorf("no node in home directory %q; create one with `lockstep init` or `lockstep join TOKEN`", home)
+		return fmt.Errorf("no node in home directory %q; create one with `lockstep init` or `lockstep join TOKEN`", home)
 	}
 	g, ctx := errgroup.WithContext(parent)
 	serving, ended := make(chan struct{}), make(chan struct{})

@@ -2,6 +2,8 @@ package cli
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"math"
 	"path/filepath"
 	"strconv"
@@ -103,14 +105,14 @@ func ParseRev(s string, now time.Time) (control.Rev, error) {
 // cleanRel normalizes the path after "FOLDER:". It rejects absolute paths and "..".
 func cleanRel(rel string) (string, error) {
 	if strings.HasPrefix(rel, "/") {
-		return "", errorf("the part after the colon is relative to the folder; remove the leading /")
+		return "", errors.New("the part after the colon is relative to the folder; remove the leading /")
 	}
 	var out []string
 	for c := range strings.SplitSeq(rel, "/") {
 		switch c {
 		case "", ".":
 		case "..":
-			return "", errorf("\"..\" is not allowed after the folder name")
+			return "", fmt.Errorf("\"..\" is not allowed after the folder name")
 		default:
 			out = append(out, c)
 		}
@@ -180,7 +182,7 @@ func onlyFolder(ctx context.Context, svc control.Service, verb string) (control.
 	}
 	switch n {
 	case 0:
-		return control.Target{}, errorf("%s: this node has no folders; add one with `lockstep folder add PATH`", verb)
+		return control.Target{}, fmt.Errorf("%s: this node has no folders; add one with `lockstep folder add PATH`", verb)
 	case 1:
 		return control.Target{Folder: name}, nil
 	}

@@ -115,10 +115,10 @@ func (a *app) checkExistingNode(ctx context.Context, state *upState, o upOptions
 	if o.token != "" {
 		same, err := node.TokenIsOf(state.home, o.token)
 		if err != nil {
-			return errorf("join: home directory %q already contains a node (%w); omit --join to run it, or use a different --home", state.home, err)
+			return fmt.Errorf("join: home directory %q already contains a node (%w); omit --join to run it, or use a different --home", state.home, err)
 		}
 		if !same {
-			return errorf("join: home directory %q contains a node of another cluster; use a different --home", state.home)
+			return fmt.Errorf("join: home directory %q contains a node of another cluster; use a different --home", state.home)
 		}
 		fmt.Fprintf(a.Err, "up: this node is already in that cluster, so the token was not used\n")
 	}
@@ -135,25 +135,25 @@ func (a *app) checkExistingNode(ctx context.Context, state *upState, o upOptions
 // not create dir, which may belong to an existing folder on an unmounted disk.
 func (a *app) checkFolderPath(dir, home string) error {
 	if isBelow(dir, home) {
-		return errorf("up: %s is inside the node's home directory %s; choose another directory or a different --home", dir, home)
+		return fmt.Errorf("up: %s is inside the node's home directory %s; choose another directory or a different --home", dir, home)
 	}
 	if isBelow(home, dir) {
-		return errorf("up: the node's home directory %s is inside %s; choose a subdirectory such as %s, or a different --home", home, dir, filepath.Join(dir, "Sync"))
+		return fmt.Errorf("up: the node's home directory %s is inside %s; choose a subdirectory such as %s, or a different --home", home, dir, filepath.Join(dir, "Sync"))
 	}
 	st, err := os.Stat(dir)
 	switch {
 	case err == nil && st.IsDir():
 		return nil
 	case err == nil:
-		return errorf("up: %s is not a directory", dir)
+		return fmt.Errorf("up: %s is not a directory", dir)
 	case !errors.Is(err, fs.ErrNotExist):
-		return errorf("up: %s cannot be read: %w", dir, err)
+		return fmt.Errorf("up: %s cannot be read: %w", dir, err)
 	}
 	if rel, in := a.belowUserHome(dir); in && rel != "" {
 		return nil
 	}
 	if st, err := os.Stat(filepath.Dir(dir)); err != nil || !st.IsDir() {
-		return errorf("up: neither %s nor its parent directory exists; create it first", dir)
+		return fmt.Errorf("up: neither %s nor its parent directory exists; create it first", dir)
 	}
 	return nil
 }
@@ -267,7 +267,7 @@ func ensureFolder(ctx context.Context, a *app, svc control.Service, r control.Fo
 	}
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		if err := os.MkdirAll(path, 0o777); err != nil { // subject to the umask
-			return res, false, errorf("up: create the folder's directory: %w", err)
+			return res, false, fmt.Errorf("up: create the folder's directory: %w", err)
 		}
 	}
 	res, err = svc.FolderAdd(ctx, r)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -20,9 +21,9 @@ func improveArgErrors(root *cobra.Command) {
 				return nil
 			}
 			if _, syntax, ok := strings.Cut(cmd.Use, " "); ok {
-				return errorf("wrong arguments; usage: `%s %s`", cmd.CommandPath(), syntax)
+				return fmt.Errorf("wrong arguments; usage: `%s %s`", cmd.CommandPath(), syntax)
 			}
-			return errorf("%s takes no arguments, but got %q", cmd.Name(), args[0])
+			return fmt.Errorf("%s takes no arguments, but got %q", cmd.Name(), args[0])
 		}
 	}
 }
@@ -31,12 +32,12 @@ func improveArgErrors(root *cobra.Command) {
 func unknownCommand(cmd *cobra.Command, word string) error {
 	switch list := suggestCommands(cmd, word); len(list) {
 	case 0:
-		return errorf("unknown command %q", word)
+		return fmt.Errorf("unknown command %q", word)
 	case 1:
-		return errorf("unknown command %q; did you mean %s?", word, list[0])
+		return fmt.Errorf("unknown command %q; did you mean %s?", word, list[0])
 	default:
 		last := len(list) - 1
-		return errorf("unknown command %q; did you mean %s or %s?", word, strings.Join(list[:last], ", "), list[last])
+		return fmt.Errorf("unknown command %q; did you mean %s or %s?", word, strings.Join(list[:last], ", "), list[last])
 	}
 }
 
