@@ -219,7 +219,7 @@ func BenchmarkMark(b *testing.B) {
 	r := newTestStore(b)
 	r.fillRows(0, benchObjects)
 	for b.Loop() {
-		c, err := r.Collect(context.Background(), Collection{DryRun: true, Mark: func(ctx context.Context, l *Live) error {
+		c, err := r.Collect(context.Background(), CollectOptions{DryRun: true, Mark: func(ctx context.Context, l *Marker) error {
 			for i := range benchObjects {
 				if err := l.File(ctx, File{Size: 44, Content: benchKey(i).id}); err != nil {
 					return err
@@ -296,7 +296,7 @@ func BenchmarkRewrite(b *testing.B) {
 		}
 		r.sync()
 		b.StartTimer()
-		if c, err := r.Collect(context.Background(), Collection{Mark: marks(keep...)}); err != nil || c.Freed < files/2<<20 {
+		if c, err := r.Collect(context.Background(), CollectOptions{Mark: marks(keep...)}); err != nil || c.Freed < files/2<<20 {
 			b.Fatal(c, err)
 		}
 	}

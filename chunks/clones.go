@@ -129,18 +129,18 @@ func (cl *Clones) checkContent(ctx context.Context, f File, h vfs.Handle) error 
 
 // A CloneBatch adds clones that share their fsyncs. The caller must finish with
 // Flush. It is not safe for concurrent use.
-type Cloning struct {
+type CloneBatch struct {
 	clones  *Clones
 	pending []pendingClone
 	bytes   int64 // total size of the pending clones
 }
 
 // NewBatch returns an empty batch.
-func (cl *Clones) NewBatch() *Cloning { return &Cloning{clones: cl} }
+func (cl *Clones) NewBatch() *CloneBatch { return &CloneBatch{clones: cl} }
 
 // Add is like Clones.Add, but the clone takes effect only at the next Flush. The caller may
 // close from as soon as Add returns.
-func (c *Cloning) Add(ctx context.Context, f File, from vfs.Handle) error {
+func (c *CloneBatch) Add(ctx context.Context, f File, from vfs.Handle) error {
 	if ok, err := c.clones.Has(f); ok || err != nil || f.Size == 0 {
 		return err
 	}
@@ -162,11 +162,13 @@ func (c *Cloning) Add(ctx context.Context, f File, from vfs.Handle) error {
 }
 
 // Full reports whether the batch should be flushed. Each pending clone uses a file descriptor.
-func (c *Cloning) Full() bool { return len(c.pending) >= cloneBatchFiles || c.bytes >= cloneBatchBytes }
+func (c *CloneBatch) Full() bool {
+	return len(c.pending) >= cloneBatchFiles || c.bytes >= cloneBatchBytes
+}
 
 // Flush makes the pending clones durable and returns their total size. It skips clones whose
 // manifests have become unreadable. Canceling ctx does not interrupt it.
-func (c *Cloning) Flush(ctx context.Context) (bytes int64, err error) {
+func (c *CloneBatch) Flush(ctx context.Context) (bytes int64, err error) {
 	pending := c.pending
 	if c.pending, c.bytes = nil, 0; len(pending) == 0 {
 		return 0, nil

@@ -271,7 +271,7 @@ func TestClonesInterrupted(t *testing.T) {
 					return cerr
 				}
 				if err == nil {
-					_, err = r.Collect(ctx, Collection{Mark: marks(all...)})
+					_, err = r.Collect(ctx, CollectOptions{Mark: marks(all...)})
 				}
 				return err
 			}
@@ -445,7 +445,7 @@ func TestCloneBatch(t *testing.T) {
 }
 
 // cloneMany ingests n files of the given size and adds them to c.
-func (r *testStore) cloneMany(c *Cloning, n, size int) map[File][]byte {
+func (r *testStore) cloneMany(c *CloneBatch, n, size int) map[File][]byte {
 	r.t.Helper()
 	contents := make(map[File][]byte)
 	for i := range n {

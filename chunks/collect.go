@@ -20,27 +20,27 @@ import (
 var ErrCollecting = errors.New("garbage collection is already running")
 
 // CollectOptions configures a garbage collection.
-type Collection struct {
+type CollectOptions struct {
 	// Mark must mark every file that has a durable reference at the time of the call. If it
 	// returns an error, nothing is freed.
-	Mark func(ctx context.Context, l *Live) error
+	Mark func(ctx context.Context, l *Marker) error
 	// DryRun computes the statistics without freeing anything.
 	DryRun bool
 	// LostOnly frees nothing. It only removes unreferenced objects from the list of lost
 	// objects.
-	Lost bool
+	LostOnly bool
 	// GiveUp frees chunks that only lost manifest nodes refer to. Later collections ignore
 	// those nodes too, until they are stored again.
 	GiveUp bool
 }
 
 // CollectStats describes what a garbage collection did or, in a dry run, would do.
-type Collected struct {
-	Objects int64 // number of unreferenced objects in the index
-	Dead    int64 // bytes of unreferenced and duplicate records
-	Freed   int64 // bytes by which the packs shrank, ignoring new pack headers
-	Kept    int64 // dead bytes left in packs that were not worth rewriting
-	Live    int64 // bytes of referenced records
+type CollectStats struct {
+	Objects   int64 // number of unreferenced objects in the index
+	Dead      int64 // bytes of unreferenced and duplicate records
+	Freed     int64 // bytes by which the packs shrank, ignoring new pack headers
+	Remaining int64 // dead bytes left in packs that were not worth rewriting
+	Live      int64 // bytes of referenced records
 }
 
 const (
@@ -77,7 +77,7 @@ type collector struct {
 }
 
 // collect implements Store.Collect.
-func (gc *collector) collect(ctx context.Context, o Collection) (c Collected, err error) {
+func (gc *collector) collect(ctx context.Context, o CollectOptions) (c CollectStats, err error) {
 	if !gc.maintenance.TryLock() {
 		return c, ErrCollecting
 	}
@@ -89,16 +89,16 @@ func (gc *collector) collect(ctx context.Context, o Collection) (c Collected, er
 		return c, fmt.Errorf("collect chunks: %w", err)
 	}
 	w, err := gc.markAndSweep(ctx, o)
-	if err == nil && !o.Lost {
+	if err == nil && !o.LostOnly {
 		c = w.result()
 		var victims []*packUsage
-		victims, c.Kept = w.victims()
+		victims, c.Remaining = w.victims()
 		if o.DryRun {
-			c.Freed = c.Dead - c.Kept
+			c.Freed = c.Dead - c.Remaining
 			return c, nil
 		}
 		c.Freed, err = gc.rewriteAll(ctx, victims)
-		c.Kept = max(0, c.Dead-c.Freed)
+		c.Remaining = max(0, c.Dead-c.Freed)
 	}
 	if err != nil {
 		return c, fmt.Errorf("collect chunks: %w", err)
@@ -107,9 +107,9 @@ func (gc *collector) collect(ctx context.Context, o Collection) (c Collected, er
 }
 
 // markAndSweep marks the live objects and deletes the index rows of all others.
-func (gc *collector) markAndSweep(ctx context.Context, o Collection) (*sweep, error) {
+func (gc *collector) markAndSweep(ctx context.Context, o CollectOptions) (*sweep, error) {
 	n, err := gc.index.count(ctx)
-	if err == nil && o.Lost {
+	if err == nil && o.LostOnly {
 		err = gc.damage.eachLost(func(Lost) error { n++; return nil })
 	}
 	if err != nil {
@@ -144,7 +144,7 @@ func (gc *collector) markAndSweep(ctx context.Context, o Collection) (*sweep, er
 		return nil, err
 	}
 	w := &sweep{gc: gc, live: live, dry: o.DryRun}
-	if o.Lost {
+	if o.LostOnly {
 		return w, w.dropLost(ctx)
 	}
 	return w, w.run(ctx)

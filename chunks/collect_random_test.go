@@ -72,7 +72,7 @@ func (h *history) drop(r *rand.Rand) {
 	}
 }
 
-func (h *history) mark(ctx context.Context, l *Live) error {
+func (h *history) mark(ctx context.Context, l *Marker) error {
 	h.mu.Lock()
 	all := slices.Clone(h.files)
 	h.mu.Unlock()
@@ -86,7 +86,7 @@ func (h *history) mark(ctx context.Context, l *Live) error {
 
 // write stores a new version and adds it to h, like a commit.
 func (r *testStore) write(h *history, rnd *rand.Rand) error {
-	defer r.Hold()()
+	defer r.Lease()()
 	v := version{seed: [3]int{rnd.IntN(40), rnd.IntN(40), rnd.IntN(400)}}
 	b := v.bytes()
 	f, err := r.Ingest(context.Background(), bytes.NewReader(b), int64(len(b)), Pack)
@@ -105,7 +105,7 @@ func (r *testStore) write(h *history, rnd *rand.Rand) error {
 
 // readRandom reads a random version, which may be pruned concurrently.
 func (r *testStore) readRandom(h *history, rnd *rand.Rand) error {
-	defer r.Hold()()
+	defer r.Lease()()
 	v, ok := h.pick(rnd)
 	if !ok {
 		return nil
@@ -216,7 +216,7 @@ func TestCollectInterrupted(t *testing.T) { // not parallel: failpoints are glob
 		h.files = slices.DeleteFunc(h.files, func(version) bool { return rnd.IntN(3) > 0 })
 		ctx, cancel := context.WithCancel(t.Context())
 		failpoint.Set(point, func() error { cancel(); return nil })
-		_, err := r.Collect(ctx, Collection{Mark: h.mark})
+		_, err := r.Collect(ctx, CollectOptions{Mark: h.mark})
 		failpoint.Reset()
 		cancel()
 		if errors.Is(err, context.Canceled) {
@@ -226,7 +226,7 @@ func TestCollectInterrupted(t *testing.T) { // not parallel: failpoints are glob
 		}
 		// Remove already condemned packs now, since the next collection would not count them as
 		// freed.
-		if _, err := r.Collect(t.Context(), Collection{Mark: h.mark, DryRun: true}); err != nil {
+		if _, err := r.Collect(t.Context(), CollectOptions{Mark: h.mark, DryRun: true}); err != nil {
 			t.Fatal(err)
 		}
 		r.checkHistory(h)
@@ -281,7 +281,7 @@ func (r *testStore) collectUnderLoad(h *history, rnd *rand.Rand) error {
 			return r.readRandom(h, own)
 		})
 	}
-	_, err := r.Collect(context.Background(), Collection{Mark: h.mark})
+	_, err := r.Collect(context.Background(), CollectOptions{Mark: h.mark})
 	close(stop)
 	return errors.Join(err, eg.Wait())
 }
@@ -297,7 +297,7 @@ func (r *testStore) checkHistory(h *history) {
 func (r *testStore) compareWithNew(h *history) {
 	r.t.Helper()
 	before := r.diskUsage()
-	c, err := r.Collect(context.Background(), Collection{Mark: h.mark})
+	c, err := r.Collect(context.Background(), CollectOptions{Mark: h.mark})
 	if err != nil {
 		r.t.Fatal(err)
 	}

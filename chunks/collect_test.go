@@ -14,8 +14,8 @@ import (
 )
 
 // marks returns a Mark function that marks files.
-func marks(files ...File) func(context.Context, *Live) error {
-	return func(ctx context.Context, l *Live) error {
+func marks(files ...File) func(context.Context, *Marker) error {
+	return func(ctx context.Context, l *Marker) error {
 		for _, f := range files {
 			if err := l.File(ctx, f); err != nil {
 				return err
@@ -25,9 +25,9 @@ func marks(files ...File) func(context.Context, *Live) error {
 	}
 }
 
-func (r *testStore) collect(files ...File) Collected {
+func (r *testStore) collect(files ...File) CollectStats {
 	r.t.Helper()
-	c, err := r.Collect(context.Background(), Collection{Mark: marks(files...)})
+	c, err := r.Collect(context.Background(), CollectOptions{Mark: marks(files...)})
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -67,7 +67,7 @@ func TestCollect(t *testing.T) {
 	r.sync()
 	before := r.diskUsage()
 
-	dry, err := r.Collect(context.Background(), Collection{Mark: marks(fk), DryRun: true})
+	dry, err := r.Collect(context.Background(), CollectOptions{Mark: marks(fk), DryRun: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +84,7 @@ func TestCollect(t *testing.T) {
 	}
 	r.checkContent(fk, keep)
 	r.checkMissing(fd)
-	if c := r.collect(fk); c != (Collected{Live: c.Live}) {
+	if c := r.collect(fk); c != (CollectStats{Live: c.Live}) {
 		t.Errorf("a second collection found %+v", c)
 	}
 	r.reopen()
@@ -128,7 +128,7 @@ func TestCollectPinsObjectsInUse(t *testing.T) {
 	}
 	r.sync()
 	fresh := noise(5, 5000)
-	_, err := r.Collect(ctx, Collection{Mark: func(context.Context, *Live) error {
+	_, err := r.Collect(ctx, CollectOptions{Mark: func(context.Context, *Marker) error {
 		r.ingest(hit, Pack)
 		r.checkContent(files[1], read)
 		if !r.Has([]id.Digest{files[2].Content})[0] {
@@ -162,7 +162,7 @@ func (c waitSpy) Done() <-chan struct{} {
 func TestCollectWaitsForLeases(t *testing.T) {
 	t.Parallel()
 	r := newTestStore(t)
-	release := r.Hold()
+	release := r.Lease()
 	b := noise(1, 5000)
 	f := r.ingest(b, Pack)
 	r.sync()
@@ -171,7 +171,7 @@ func TestCollectWaitsForLeases(t *testing.T) {
 	waits := make(chan struct{})
 	ctx := waitSpy{context.Background(), sync.OnceFunc(func() { close(waits) })}
 	go func() {
-		_, err := r.Collect(ctx, Collection{Mark: func(ctx context.Context, l *Live) error {
+		_, err := r.Collect(ctx, CollectOptions{Mark: func(ctx context.Context, l *Marker) error {
 			select {
 			case f := <-named:
 				return l.File(ctx, f)
@@ -194,10 +194,10 @@ func TestCollectWaitsForLeases(t *testing.T) {
 	}
 	r.checkContent(f, b)
 
-	defer r.Hold()()
+	defer r.Lease()()
 	ended, cancel := context.WithCancelCause(context.Background())
 	cancel(errStop)
-	if _, err := r.Collect(ended, Collection{Mark: marks()}); !errors.Is(err, errStop) {
+	if _, err := r.Collect(ended, CollectOptions{Mark: marks()}); !errors.Is(err, errStop) {
 		t.Errorf("Collect canceled while waiting: got %v, want the cause", err)
 	}
 }
@@ -236,13 +236,13 @@ func TestCollectWithUnreadableManifest(t *testing.T) {
 	r.sync()
 	r.corrupt(key{Node, f.Manifest})
 	for range 2 { // first while indexed, then while recorded as lost
-		if _, err := r.Collect(context.Background(), Collection{Mark: marks(f)}); !errors.Is(err, ErrUnsure) {
+		if _, err := r.Collect(context.Background(), CollectOptions{Mark: marks(f)}); !errors.Is(err, ErrIncompleteMark) {
 			t.Errorf("corrupt manifest: got %v, want ErrIncompleteMark", err)
 		}
 	}
 	r.checkContent(dead, other)
 	never := File{Size: 1 << 20, Content: id.Sum(other), Manifest: id.Sum(big)}
-	if _, err := r.Collect(context.Background(), Collection{Mark: marks(never)}); !errors.Is(err, ErrMissing) || errors.Is(err, ErrUnsure) {
+	if _, err := r.Collect(context.Background(), CollectOptions{Mark: marks(never)}); !errors.Is(err, ErrMissing) || errors.Is(err, ErrIncompleteMark) {
 		t.Errorf("unknown manifest: got %v, want only ErrMissing", err)
 	}
 	r.checkContent(dead, other)
@@ -268,10 +268,10 @@ func TestGiveUp(t *testing.T) {
 	both := []id.Digest{f.Manifest, g.Manifest}
 	order := func(a, b id.Digest) int { return bytes.Compare(a[:], b[:]) }
 	slices.SortFunc(both, order)
-	lost := func(o Collection, want []id.Digest, fails error) {
+	lost := func(o CollectOptions, want []id.Digest, fails error) {
 		t.Helper()
 		var got []id.Digest
-		o.Mark = func(ctx context.Context, l *Live) error {
+		o.Mark = func(ctx context.Context, l *Marker) error {
 			for _, x := range []File{f, g, kept} {
 				if err := l.File(ctx, x); err != nil && !errors.Is(err, ErrMissing) {
 					return err
@@ -286,24 +286,24 @@ func TestGiveUp(t *testing.T) {
 			t.Errorf("%v are lost, want %v: %v", got, want, err)
 		}
 	}
-	lost(Collection{}, both, ErrUnsure)
-	lost(Collection{GiveUp: true, DryRun: true}, both, nil)
-	lost(Collection{}, both, ErrUnsure)
+	lost(CollectOptions{}, both, ErrIncompleteMark)
+	lost(CollectOptions{GiveUp: true, DryRun: true}, both, nil)
+	lost(CollectOptions{}, both, ErrIncompleteMark)
 	r.checkContent(dead, noise(4, 9000))
-	lost(Collection{GiveUp: true}, both, nil)
+	lost(CollectOptions{GiveUp: true}, both, nil)
 	r.checkMissing(dead)
 	r.checkContent(kept, small)
 	if err := r.Verifier().MarkLost([]Lost{{Kind: Node, ID: f.Manifest}}); err != nil {
 		t.Fatal(err)
 	}
-	lost(Collection{}, nil, nil)
+	lost(CollectOptions{}, nil, nil)
 
 	r.checkContent(r.ingest(big, Pack), big)
 	r.sync()
-	lost(Collection{}, nil, nil)
+	lost(CollectOptions{}, nil, nil)
 	r.checkContent(f, big)
 	r.corrupt(key{Node, f.Manifest})
-	lost(Collection{}, []id.Digest{f.Manifest}, ErrUnsure)
+	lost(CollectOptions{}, []id.Digest{f.Manifest}, ErrIncompleteMark)
 }
 
 // A pack is not removed while it has a live record that cannot be copied.

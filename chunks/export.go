@@ -150,7 +150,7 @@ func (x *Export) includes(k key) (bool, error) {
 // Missing calls report for each object of f that Records did not emit, because it is not in a
 // pack, is corrupt or was stored after Freeze. The length of a manifest node is reported as 0.
 // fetch is used as in Store.Rows.
-func (x *Export) Lacks(ctx context.Context, f File, fetch Fetch, report func(k Kind, d id.Digest, length int) error) error {
+func (x *Export) Missing(ctx context.Context, f File, fetch Fetch, report func(k Kind, d id.Digest, length int) error) error {
 	one := func(k Kind, d id.Digest, length int) error {
 		if ok, err := x.includes(key{k, d}); ok || err != nil {
 			return err

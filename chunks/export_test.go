@@ -29,7 +29,7 @@ func records(t *testing.T, x *Export) (all []byte, n int) {
 func appendMissing(t *testing.T, r *testStore, x *Export, f File, all []byte) ([]byte, int) {
 	t.Helper()
 	n := 0
-	err := x.Lacks(t.Context(), f, nil, func(k Kind, d id.Digest, _ int) error {
+	err := x.Missing(t.Context(), f, nil, func(k Kind, d id.Digest, _ int) error {
 		data, err := r.Get(t.Context(), d, k, nil)
 		all = AppendRecord(all, k, d, data)
 		n++
@@ -102,7 +102,7 @@ func TestExportReportsCorruptRecords(t *testing.T) {
 	}
 	all, _ := records(t, x)
 	var missing []id.Digest
-	err = x.Lacks(t.Context(), f, nil, func(_ Kind, d id.Digest, _ int) error {
+	err = x.Missing(t.Context(), f, nil, func(_ Kind, d id.Digest, _ int) error {
 		missing = append(missing, d)
 		return nil
 	})

@@ -13,11 +13,11 @@ import (
 // ErrIncompleteMark is returned by Marker.File and Store.Collect when a live manifest node that
 // should be in the store is unreadable. The objects it refers to are unknown, so nothing is
 // freed until the node is repaired or given up with CollectOptions.GiveUp.
-var ErrUnsure = errors.New("some referenced data cannot be read")
+var ErrIncompleteMark = errors.New("some referenced data cannot be read")
 
 // A Marker records the live objects during the mark phase of a garbage
 // collection. It is not safe for concurrent use.
-type Live struct {
+type Marker struct {
 	index   *index
 	damage  *damageLog
 	objects *objectReader
@@ -31,9 +31,9 @@ type Live struct {
 	lost        map[id.Digest]bool
 }
 
-func (gc *collector) newMarker(live *bloomFilter) (*Live, error) {
+func (gc *collector) newMarker(live *bloomFilter) (*Marker, error) {
 	unknownLoss, err := gc.damage.hasUnknownLoss()
-	return &Live{
+	return &Marker{
 		index: gc.index, damage: gc.damage, objects: gc.objects,
 		filter: live, unknownLoss: unknownLoss, lost: make(map[id.Digest]bool),
 	}, err
@@ -41,7 +41,7 @@ func (gc *collector) newMarker(live *bloomFilter) (*Live, error) {
 
 // Lost lists the lost manifest nodes found so far, except those already given up. If there are
 // any, nothing is freed unless CollectOptions.GiveUp is set.
-func (m *Live) Lost() []id.Digest { return slices.Collect(maps.Keys(m.lost)) }
+func (m *Marker) Lost() []id.Digest { return slices.Collect(maps.Keys(m.lost)) }
 
 // File marks the manifest nodes and chunks of f.
 //
@@ -49,7 +49,7 @@ func (m *Live) Lost() []id.Digest { return slices.Collect(maps.Keys(m.lost)) }
 // the caller may continue. If it also matches ErrIncompleteMark, that part was lost to
 // corruption and Collect will fail unless GiveUp is set. After any other error the caller must
 // abandon the mark.
-func (m *Live) File(ctx context.Context, f File) error {
+func (m *Marker) File(ctx context.Context, f File) error {
 	switch {
 	case f.Size == 0:
 		return nil
@@ -60,7 +60,7 @@ func (m *Live) File(ctx context.Context, f File) error {
 	return m.node(ctx, f.Manifest, &m.marked, m.chunk)
 }
 
-func (m *Live) chunk(d id.Digest) error {
+func (m *Marker) chunk(d id.Digest) error {
 	m.filter.add(key{Chunk, d})
 	return nil
 }
@@ -68,7 +68,7 @@ func (m *Live) chunk(d id.Digest) error {
 // OfferEviction marks the manifest nodes of f and calls offer for each of its chunks that is
 // packed and not yet marked. Such a chunk may be freed unless the caller passes it to Keep.
 // Errors come from offer or are as for File.
-func (m *Live) Spare(ctx context.Context, f File, offer func(id.Digest) error) error {
+func (m *Marker) OfferEviction(ctx context.Context, f File, offer func(id.Digest) error) error {
 	one := func(d id.Digest) error {
 		k := key{Chunk, d}
 		if m.filter.has(k) {
@@ -90,13 +90,13 @@ func (m *Live) Spare(ctx context.Context, f File, offer func(id.Digest) error) e
 
 // ResetOffers makes OfferEviction revisit manifests that it has already seen. Call it between
 // folders, since each folder decides separately what to keep.
-func (m *Live) OfferAgain() { m.offered = visitedSet{} }
+func (m *Marker) ResetOffers() { m.offered = visitedSet{} }
 
 // Keep marks a chunk that was offered for eviction.
-func (m *Live) Keep(d id.Digest) { m.filter.add(key{Chunk, d}) }
+func (m *Marker) Keep(d id.Digest) { m.filter.add(key{Chunk, d}) }
 
 // node marks node d and its descendants and calls chunk for each chunk below it.
-func (m *Live) node(ctx context.Context, d id.Digest, seen *visitedSet, chunk func(id.Digest) error) error {
+func (m *Marker) node(ctx context.Context, d id.Digest, seen *visitedSet, chunk func(id.Digest) error) error {
 	if m.marked.has(d) || seen.has(d) {
 		return nil
 	}
@@ -126,14 +126,14 @@ func (m *Live) node(ctx context.Context, d id.Digest, seen *visitedSet, chunk fu
 }
 
 // load reads a manifest node and classifies a failure as described for File.
-func (m *Live) load(ctx context.Context, d id.Digest) (DecodedNode, error) {
+func (m *Marker) load(ctx context.Context, d id.Digest) (DecodedNode, error) {
 	k := key{Node, d}
 	b, err := m.objects.get(ctx, k, m.buf)
 	if err == nil {
 		m.buf = b
 		n, err := DecodeNode(b)
 		if err != nil {
-			err = fmt.Errorf("%w: %s: %w", ErrUnsure, d.Short(), err)
+			err = fmt.Errorf("%w: %s: %w", ErrIncompleteMark, d.Short(), err)
 		}
 		return n, err
 	}
@@ -151,18 +151,18 @@ func (m *Live) load(ctx context.Context, d id.Digest) (DecodedNode, error) {
 		return DecodedNode{}, err
 	case lost || m.unknownLoss && !known:
 		m.lost[d] = true
-		return DecodedNode{}, fmt.Errorf("%w: %w", ErrUnsure, err)
+		return DecodedNode{}, fmt.Errorf("%w: %w", ErrIncompleteMark, err)
 	case known: // a transient read error
-		return DecodedNode{}, fmt.Errorf("%w: %v", ErrUnsure, err)
+		return DecodedNode{}, fmt.Errorf("%w: %v", ErrIncompleteMark, err)
 	}
 	return DecodedNode{}, err
 }
 
 // finish completes the mark. It fails if manifest nodes are lost, unless o allows
 // giving them up.
-func (m *Live) finish(o Collection) error {
+func (m *Marker) finish(o CollectOptions) error {
 	if len(m.lost) > 0 && !o.GiveUp {
-		return fmt.Errorf("%w: %d manifest nodes are lost", ErrUnsure, len(m.lost))
+		return fmt.Errorf("%w: %d manifest nodes are lost", ErrIncompleteMark, len(m.lost))
 	}
 	if o.DryRun {
 		return nil

@@ -128,7 +128,7 @@ const (
 // LooksIncompressible reports whether a sample of data has the uniform byte distribution of
 // compressed, encrypted or random data. It takes 1-2 µs, compared with about 300 µs to
 // compress a chunk of text. It does not detect repetitions of random data.
-func Dense(data []byte) bool {
+func LooksIncompressible(data []byte) bool {
 	const n = samplePieces * samplePiece
 	if len(data) < 2*n {
 		return false

@@ -52,7 +52,7 @@ func TestCompress(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			if got := Dense(c.data); got != c.dense {
+			if got := LooksIncompressible(c.data); got != c.dense {
 				t.Errorf("Dense: got %v, want %v", got, c.dense)
 			}
 			small, ok := Compress(c.data)
@@ -80,7 +80,7 @@ func TestRandomDataLooksIncompressible(t *testing.T) {
 	for range testutil.Scale(200, 2000) {
 		data := make([]byte, 4096+r.IntN(256<<10))
 		_, _ = src.Read(data)
-		if !Dense(data) {
+		if !LooksIncompressible(data) {
 			t.Fatalf("%d random bytes look compressible", len(data))
 		}
 	}

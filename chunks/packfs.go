@@ -43,7 +43,7 @@ func (f osFile) Size() (int64, error) {
 // disk.
 func dropPageCache(f packFile) {
 	if x, ok := f.(osFile); ok {
-		vfs.Fresh(x.File)
+		vfs.DropFileCache(x.File)
 	}
 }
 

@@ -251,7 +251,7 @@ func (s *Store) Import(ctx context.Context, b []byte) (n int, err error) {
 //
 // A chunk that exists only in working files is packed first, provided that
 // checkSpace is not nil and returns nil.
-func (s *Store) Held(ctx context.Context, ids []id.Digest, limit time.Duration, checkSpace func() error) ([]bool, error) {
+func (s *Store) EnsureStored(ctx context.Context, ids []id.Digest, limit time.Duration, checkSpace func() error) ([]bool, error) {
 	return s.ingester.ensureStored(ctx, ids, limit, checkSpace)
 }
 
@@ -362,12 +362,12 @@ func (s *Store) Export(dir string) *Export {
 //
 // Lease never blocks. Collect waits for leases, so the holder of one must not
 // wait for Collect. release may be called more than once.
-func (s *Store) Hold() (release func()) { return s.leases.acquire() }
+func (s *Store) Lease() (release func()) { return s.leases.acquire() }
 
 // Collect frees unreferenced objects while reads and writes continue. It can be
 // interrupted safely at any point, and the statistics cover the work done even
 // if it returns an error.
-func (s *Store) Collect(ctx context.Context, o Collection) (Collected, error) {
+func (s *Store) Collect(ctx context.Context, o CollectOptions) (CollectStats, error) {
 	return s.collector.collect(ctx, o)
 }
 
@@ -377,4 +377,4 @@ func (s *Store) Collect(ctx context.Context, o Collection) (Collected, error) {
 func (s *Store) RebuildIndex(ctx context.Context) error { return s.recovery.rebuild(ctx) }
 
 // ReleaseCache frees cached index entries. Call it when the node becomes idle.
-func (s *Store) Rest() { s.index.releaseCache() }
+func (s *Store) ReleaseCache() { s.index.releaseCache() }

@@ -121,7 +121,7 @@ func (w *sweep) dropLost(ctx context.Context) error {
 	return b.Commit(false)
 }
 
-func (w *sweep) result() (c Collected) {
+func (w *sweep) result() (c CollectStats) {
 	c.Objects = w.count
 	for _, u := range w.packs {
 		c.Dead += u.dead()

@@ -183,7 +183,7 @@ func TestCollectLostOnly(t *testing.T) {
 	}
 	data := noise(3, 3000)
 	garbage := r.ingest(data, Pack)
-	_, err := r.Collect(context.Background(), Collection{Lost: true, Mark: func(ctx context.Context, l *Live) error { return l.File(ctx, needed) }})
+	_, err := r.Collect(context.Background(), CollectOptions{LostOnly: true, Mark: func(ctx context.Context, l *Marker) error { return l.File(ctx, needed) }})
 	if err != nil {
 		t.Fatal(err)
 	}

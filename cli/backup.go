@@ -110,9 +110,9 @@ func (a *app) reportBackup(w io.Writer, name string, res control.BackupResult) e
 	if len(res.Uncommitted) > 0 {
 		fmt.Fprintf(a.Err, "warning: the backup does not include uncommitted local changes in %s\n", strings.Join(res.Uncommitted, ", "))
 	}
-	if res.Lacking > 0 {
+	if res.Missing > 0 {
 		return control.Errorf(control.CodeProblems, "the backup is missing %s that no online node has, including %s",
-			plural(res.Lacking, "version", "versions"), printable(strings.Join(res.Names, ", "))).
+			plural(res.Missing, "version", "versions"), printable(strings.Join(res.Names, ", "))).
 			WithHint("everything else was backed up; run the command again when more nodes are online")
 	}
 	return nil
@@ -285,16 +285,16 @@ func runRestoreBackup(ctx context.Context, a *app, name string, o backup.Restore
 	} else {
 		err = a.printRestored(res)
 	}
-	if err == nil && res.Lacking > 0 {
+	if err == nil && res.Incomplete > 0 {
 		return control.Errorf(control.CodeProblems, "restore-backup: the backup is missing %s, including %s",
-			plural(res.Lacking, "version", "versions"), printable(strings.Join(res.Names, ", "))).
+			plural(res.Incomplete, "version", "versions"), printable(strings.Join(res.Names, ", "))).
 			WithHint("all other versions are present")
 	}
 	return err
 }
 
 func (a *app) printRestored(res backup.RestoreResult) error {
-	fmt.Fprintf(a.Out, "backup of node %s, created %s: %s, %s\n", res.Node, when(res.Made), plural(res.Objects, "object", "objects"), size(res.Bytes))
+	fmt.Fprintf(a.Out, "backup of node %s, created %s: %s, %s\n", res.Node, formatTime(res.Created), plural(res.Objects, "object", "objects"), size(res.Bytes))
 	for _, f := range res.Folders {
 		origin := ""
 		if f.Path != "" {
@@ -302,7 +302,7 @@ func (a *app) printRestored(res backup.RestoreResult) error {
 		}
 		fmt.Fprintf(a.Out, "  %s: all versions up to revision %d (%s, %s%s)\n", f.Name, f.Revision, plural(uint64(f.Files), "file", "files"), size(f.Size), origin)
 	}
-	for _, d := range res.Damage {
+	for _, d := range res.Corruption {
 		fmt.Fprintf(a.Err, "damage in the backup: %s\n", d)
 	}
 	if res.DryRun {

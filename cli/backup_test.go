@@ -15,7 +15,7 @@ import (
 // A backup appears only when it is complete. A failed backup leaves the previous file intact
 // and no temporary files.
 func TestBackupFile(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	text, fail := "one", error(nil)
 	w.fake.OnBackup = func(start func(control.BackupInfo) io.Writer) (control.BackupResult, error) {
 		_, err := io.WriteString(start(control.BackupInfo{}), text)

@@ -92,7 +92,7 @@ func runBisect(ctx context.Context, a *app, o bisectOptions) (err error) {
 			return badUsage("bisect: program %q not found; specify its path, or use `sh -c '...'` for a shell command", o.command[0])
 		}
 	}
-	svc, target, err := a.serviceOf(strings.TrimSuffix(o.folder, ":"))
+	svc, target, err := a.serviceAndTarget(strings.TrimSuffix(o.folder, ":"))
 	if err != nil {
 		return err
 	}

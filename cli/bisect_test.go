@@ -36,7 +36,7 @@ func TestBisectFetchesDifferences(t *testing.T) {
 		return 1
 	}
 	text := func(file int, at uint64) string { return fmt.Sprintf("%d at %d", file, version(file, at)) }
-	w := newWorld(t)
+	w := newFixture(t)
 	w.fake.OnFolders = func() ([]control.Folder, error) { return []control.Folder{{Name: "docs"}}, nil }
 	w.fake.OnShow = func(r control.ShowRequest, emit func(control.ShowItem) error) error {
 		rev := r.Rev.Number

@@ -16,16 +16,16 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/node"
 )
 
-// world runs commands in process against a fake daemon and captures their output.
-type world struct {
+// fixture runs commands in process against a fake daemon and captures their output.
+type fixture struct {
 	Deps
 	fake     *controltest.Fake
 	env      map[string]string
 	out, err bytes.Buffer
 }
 
-func newWorld(t *testing.T) *world {
-	w := &world{fake: &controltest.Fake{}, env: map[string]string{"LOCKSTEP_HOME": t.TempDir()}}
+func newFixture(t *testing.T) *fixture {
+	w := &fixture{fake: &controltest.Fake{}, env: map[string]string{"LOCKSTEP_HOME": t.TempDir()}}
 	w.Deps = Deps{
 		Out: &w.out, Err: &w.err,
 		Getenv:  func(k string) string { return w.env[k] },
@@ -43,7 +43,7 @@ func newWorld(t *testing.T) *world {
 }
 
 // run runs a command, checks its exit code and returns its stdout.
-func (w *world) run(t *testing.T, want int, args ...string) string {
+func (w *fixture) run(t *testing.T, want int, args ...string) string {
 	t.Helper()
 	w.out.Reset()
 	w.err.Reset()
@@ -55,7 +55,7 @@ func (w *world) run(t *testing.T, want int, args ...string) string {
 
 func TestExitCodes(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	for code, exit := range map[control.Code]int{
 		control.CodeFailed: 1, control.CodeUsage: 2, control.CodeNotRunning: 3,
 		control.CodeTimeout: 4, control.CodeNoQuorum: 4, control.CodeProblems: 5, "unheard-of": 1,
@@ -72,7 +72,7 @@ func TestExitCodes(t *testing.T) {
 
 func TestUsageErrors(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	for _, args := range [][]string{
 		{}, {"nothing"}, {"folder"}, {"folder", "nothing"}, {"node"}, {"cat"}, {"cat", "docs"}, {"cat", "docs@head", "x"},
 		{"rollback", "docs"}, {"rollback", "docs:../x@1"}, {"status", "--nothing"}, {"status", "--watch", "--check"},
@@ -125,7 +125,7 @@ func TestHome(t *testing.T) {
 
 func TestJSONIsOneDocument(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) { return control.Status{}, nil }
 	w.fake.OnFolders = func() ([]control.Folder, error) { return []control.Folder{{Name: "docs", Subscribed: true}}, nil }
 	w.fake.OnNodes = func() ([]control.ClusterMember, error) { return []control.ClusterMember{{Name: "a"}}, nil }
@@ -178,7 +178,7 @@ func TestJSONIsOneDocument(t *testing.T) {
 
 func TestErrorListsPaths(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.fake.OnWait = func(context.Context, control.WaitRequest) (control.WaitResult, error) {
 		p := control.NewBlockedPath("x", "permission denied")
 		p.Folder = "docs"
@@ -199,7 +199,7 @@ func TestErrorListsPaths(t *testing.T) {
 
 func TestDaemon(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.run(t, 1, "daemon")
 	if !strings.Contains(w.err.String(), "lockstep init") {
 		t.Errorf("stderr %q", w.err.String())

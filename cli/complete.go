@@ -206,7 +206,7 @@ func (a *app) revisionsOf(ctx context.Context, svc control.Service, path string)
 			return nil, err
 		}
 		for _, tag := range tags {
-			out = append(out, fmt.Sprintf("%s@%s\trevision %d, committed %s", path, tag.Name, tag.Revision, when(tag.RevisionTime)))
+			out = append(out, fmt.Sprintf("%s@%s\trevision %d, committed %s", path, tag.Name, tag.Revision, formatTime(tag.RevisionTime)))
 		}
 		out = append(out, fmt.Sprintf("%s@head\trevision %d", path, f.HeadRevision))
 		if f.HeadRevision > 1 {

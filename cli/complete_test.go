@@ -11,7 +11,7 @@ import (
 
 func TestCompletion(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.fake.OnFolders = func() ([]control.Folder, error) { return []control.Folder{{Name: "docs"}, {Name: "photos"}}, nil }
 	w.fake.OnNodes = func() ([]control.ClusterMember, error) { return []control.ClusterMember{{Name: "desk"}}, nil }
 	w.fake.OnConflicts = func(_ control.ConflictsRequest, emit func(control.Conflict) error) error {
@@ -71,7 +71,7 @@ func TestCompletion(t *testing.T) {
 		return control.FolderSettings{Settings: []control.FolderSetting{{Key: "conflicts", Values: "copy|history"}, {Key: "only", Values: "PATTERN,..."}}}, nil
 	}
 	const moreOnly = ":6"
-	v1, w4 := "\trevision 3, committed "+when(time.Time{}), "\trevision 4, committed "+when(time.Time{})
+	v1, w4 := "\trevision 3, committed "+formatTime(time.Time{}), "\trevision 4, committed "+formatTime(time.Time{})
 	for line, want := range map[string][]string{
 		"rollback docs@":              {"docs@v1" + v1, "docs@w" + w4, "docs@head\trevision 12", "docs@head~1\trevision 11", noFiles},
 		"rollback docs@v":             {"docs@v1" + v1, noFiles},
@@ -118,7 +118,7 @@ func TestCompletion(t *testing.T) {
 // The bash script must treat PATH@REV as one word.
 func TestBashCompletionScript(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	for _, args := range [][]string{{"completion", "bash"}, {"completion", "bash", "--no-descriptions"}} {
 		s := w.run(t, 0, args...)
 		if !strings.Contains(s, "_init_completion -n =:@ ||") || strings.Contains(s, "_init_completion -n =: ") || !strings.Contains(s, `special_char "$cur" @`) {

@@ -222,7 +222,7 @@ func writeConflict(a *app, d control.ConflictDetail, sides []*conflictText, diff
 			if s.side.Kind == "directory" {
 				length = "-"
 			}
-			t.add(s.name, fmt.Sprint(s.side.Revision), when(s.side.Time), truncateRight(s.side.Node, 20), s.side.Kind, length)
+			t.add(s.name, fmt.Sprint(s.side.Revision), formatTime(s.side.Time), truncateRight(s.side.Node, 20), s.side.Kind, length)
 		}
 	}
 	if err := t.print(&sb); err != nil {
@@ -248,9 +248,9 @@ func writeConflict(a *app, d control.ConflictDetail, sides []*conflictText, diff
 func conflictState(d control.ConflictDetail) string {
 	switch d.State {
 	case "open":
-		return "open since " + when(d.Time)
+		return "open since " + formatTime(d.Time)
 	case "automatic":
-		return "resolved automatically at " + when(d.Time)
+		return "resolved automatically at " + formatTime(d.Time)
 	}
 	return fmt.Sprintf("resolved by %s at revision %d: %s", d.ResolvedBy, d.Resolved, d.Resolution)
 }

@@ -26,7 +26,7 @@ func sampleConflict() control.Conflict {
 
 func TestConflictsTable(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	list := []control.Conflict{sampleConflict()}
 	w.fake.OnConflicts = func(r control.ConflictsRequest, emit func(control.Conflict) error) error {
 		for _, c := range list {
@@ -69,7 +69,7 @@ func TestConflictsTable(t *testing.T) {
 }
 
 // oneConflict makes the fake daemon list only c, and returns the previous handler.
-func (w *world) oneConflict(c control.Conflict) func(control.ConflictsRequest, func(control.Conflict) error) error {
+func (w *fixture) oneConflict(c control.Conflict) func(control.ConflictsRequest, func(control.Conflict) error) error {
 	before := w.fake.OnConflicts
 	w.fake.OnConflicts = func(_ control.ConflictsRequest, emit func(control.Conflict) error) error { return emit(c) }
 	return before
@@ -77,7 +77,7 @@ func (w *world) oneConflict(c control.Conflict) func(control.ConflictsRequest, f
 
 // serveConflict makes the fake daemon serve one conflict with the given contents. An empty string means
 // that the side is absent.
-func serveConflict(w *world, base, current, other string) {
+func serveConflict(w *fixture, base, current, other string) {
 	file := func(path string, rev uint64, text string) *control.ConflictSide {
 		if text == "" {
 			return nil
@@ -105,7 +105,7 @@ func serveConflict(w *world, base, current, other string) {
 
 func TestConflictsShow(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	for _, tc := range []struct {
 		name                 string
 		base, current, other string
@@ -153,7 +153,7 @@ func TestConflictsShow(t *testing.T) {
 
 func TestConflictsResolve(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	var got control.ResolveRequest
 	var body []byte
 	w.fake.OnResolve = func(r control.ResolveRequest, with io.Reader) (res control.ResolveResult, err error) {
@@ -191,7 +191,7 @@ func TestConflictsResolve(t *testing.T) {
 // Reading fails if the file grows, shrinks or is rewritten in the meantime.
 func TestStableFileDetectsChanges(t *testing.T) {
 	t.Parallel()
-	a := &app{Deps: newWorld(t).Deps}
+	a := &app{Deps: newFixture(t).Deps}
 	name := filepath.Join(t.TempDir(), "f")
 	for what, change := range map[string]func() error{
 		"grows":     func() error { return os.WriteFile(name, make([]byte, 200), 0o644) },

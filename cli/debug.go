@@ -64,7 +64,7 @@ to stdout. NAME is one of:
 }
 
 func runTrace(ctx context.Context, a *app, arg string) error {
-	svc, t, err := a.serviceOf(arg)
+	svc, t, err := a.serviceAndTarget(arg)
 	if err != nil {
 		return err
 	}

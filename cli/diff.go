@@ -369,7 +369,7 @@ func colourPatch(s string) string {
 			sb.WriteString(l)
 			continue
 		}
-		sb.WriteString(c + strings.TrimSuffix(l, "\n") + plain + "\n")
+		sb.WriteString(c + strings.TrimSuffix(l, "\n") + resetColour + "\n")
 	}
 	return sb.String()
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // serveContents makes the fake daemon serve file contents, keyed by PATH@REV.
-func (w *world) serveContents(contents map[string]string) {
+func (w *fixture) serveContents(contents map[string]string) {
 	w.fake.OnCat = func(r control.CatRequest, start func(control.CatInfo) io.Writer) error {
 		s, ok := contents[string(r.Target.Rel)+"@"+r.Rev.Text]
 		if !ok {
@@ -24,7 +24,7 @@ func (w *world) serveContents(contents map[string]string) {
 
 func TestDiff(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	info := control.DiffInfo{Folder: "docs", OldRevision: 1, NewFolder: "docs", NewRevision: 5, LocalChanges: 1}
 	changes := []control.PathChange{
 		{Action: "create", Path: "new.txt", New: fileState(4, "0644", 5)},

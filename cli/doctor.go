@@ -84,11 +84,11 @@ func paintLevel(l control.Level, colour bool) string {
 	}
 	switch l {
 	case control.LevelOK:
-		return green + word + plain
+		return green + word + resetColour
 	case control.LevelProblem:
-		return red + word + plain
+		return red + word + resetColour
 	case control.LevelNote, control.LevelSkipped:
-		return yellow + word + plain
+		return yellow + word + resetColour
 	}
 	return word
 }

@@ -10,7 +10,7 @@ import (
 
 func TestDoctor(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	rep := control.DoctorReport{Running: true, Findings: []control.Finding{
 		{Check: "files", Level: control.LevelOK, Message: "fine"},
 		{Check: "clock", Level: control.LevelSkipped, Message: "nobody there"},

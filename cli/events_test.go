@@ -10,7 +10,7 @@ import (
 
 func TestEvents(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	var req control.EventsRequest
 	w.fake.OnEvents = func(_ context.Context, r control.EventsRequest, emit func([]control.Event) error) error {
 		req = r

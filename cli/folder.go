@@ -435,7 +435,7 @@ would add it again as a new file.`,
 }
 
 func runFolderForget(ctx context.Context, a *app, path string, dryRun bool) error {
-	svc, t, err := a.serviceOf(path)
+	svc, t, err := a.serviceAndTarget(path)
 	if err != nil {
 		return err
 	}

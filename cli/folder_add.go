@@ -92,7 +92,7 @@ func printJoined(w io.Writer, res control.FolderAddResult) error {
 			return err
 		}
 	}
-	if k := res.Kept; k != nil {
+	if k := res.Saved; k != nil {
 		at := fmt.Sprintf("%s:%s@%d", res.Name, printable(k.Path), k.Revision)
 		_, err := fmt.Fprintf(w, "saved your version of %s in history; to recover, run:\n  lockstep rollback %s\n", plural(uint64(k.Files), "file", "files"), at)
 		return err

@@ -19,7 +19,7 @@ func planPaths(n int, first ...string) (out control.PlanPaths) {
 
 func TestFolderAddPlan(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	var req control.FolderAddRequest
 	plan := control.FolderPlan{
 		Equal: planPaths(9200, "e"), Older: planPaths(1, "o\nld"), Different: planPaths(150, "x", "y"), OnlyHere: planPaths(0), Limit: 100, Stops: true,
@@ -30,7 +30,7 @@ func TestFolderAddPlan(t *testing.T) {
 		p.Prefer, p.Stops = r.Prefer, r.Prefer == ""
 		res := control.FolderAddResult{Name: "docs", Path: string(r.Path), Joined: true, DryRun: r.DryRun, Plan: &p}
 		if r.Prefer == "cluster" && !r.DryRun {
-			res.Kept = &control.KeptMine{Path: "replaced-on-b-1", Revision: 7, Files: 150}
+			res.Saved = &control.SavedFiles{Path: "replaced-on-b-1", Revision: 7, Files: 150}
 		}
 		return res, nil
 	}
@@ -92,7 +92,7 @@ func TestUpPrintsJoinPlan(t *testing.T) {
 	rep := upReport{out: &out}
 	err := rep.printFolder(control.FolderAddResult{
 		Name: "docs", Path: "/w/d", Joined: true,
-		Plan: &control.FolderPlan{Different: planPaths(1, "x"), Prefer: "cluster"}, Kept: &control.KeptMine{Path: "replaced-on-b-1", Revision: 7, Files: 1},
+		Plan: &control.FolderPlan{Different: planPaths(1, "x"), Prefer: "cluster"}, Saved: &control.SavedFiles{Path: "replaced-on-b-1", Revision: 7, Files: 1},
 	}, false)
 	want := `joined folder docs at /w/d
 FILES  STATUS     ACTION

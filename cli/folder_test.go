@@ -10,7 +10,7 @@ import (
 
 func TestFolderSet(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	var req control.FolderSetRequest
 	w.fake.OnFolderSet = func(r control.FolderSetRequest) (control.FolderSettings, error) {
 		req = r
@@ -42,7 +42,7 @@ func TestFolderSet(t *testing.T) {
 
 func TestFolderLsShowsSettings(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.fake.OnFolders = func() ([]control.Folder, error) {
 		return []control.Folder{{Name: "docs", Subscribed: true, State: control.StateIdle, Settings: map[string]string{"mode": "receive"}}}, nil
 	}
@@ -59,7 +59,7 @@ func TestFolderLsShowsSettings(t *testing.T) {
 
 func TestFolderForget(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.fake.OnFolderForget = func(r control.FolderForgetRequest) (control.FolderForgetResult, error) {
 		if r.Target.Folder != "docs" || r.Target.Rel != "out\n" {
 			t.Errorf("request %+v", r)
@@ -91,7 +91,7 @@ func TestFolderForget(t *testing.T) {
 
 func TestFolderOperations(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.fake.OnFolderPause = func(r control.FolderPauseRequest) (control.FolderPauseResult, error) {
 		return control.FolderPauseResult{Name: r.Name, Paused: r.Paused}, nil
 	}

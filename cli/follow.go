@@ -67,17 +67,17 @@ func findFolder(st control.Status, name string) (control.FolderStatus, bool) {
 // will not help, obstacle explains why.
 func revisionApplied(f control.FolderStatus, rev uint64) (applied bool, obstacle string) {
 	switch {
-	case f.Mode == "send" && f.NotBrought > 0:
-		return false, fmt.Sprintf("the local files were not updated because this node is send-only (%s)", plural(uint64(f.NotBrought), "path differs", "paths differ"))
+	case f.Mode == "send" && f.Skipped > 0:
+		return false, fmt.Sprintf("the local files were not updated because this node is send-only (%s)", plural(uint64(f.Skipped), "path differs", "paths differ"))
 	case f.State == control.StatePaused:
 		return false, fmt.Sprintf("the folder is paused; the local files will be updated after `lockstep folder resume %s`", f.Name)
 	case f.State == control.StateHalted:
 		return false, "the local files cannot be updated while the folder is halted: " + oneLine(printable(f.Error))
 	case f.AppliedRevision < rev:
 		return false, ""
-	case len(f.Kept) > 0 && f.Mode != "receive":
+	case len(f.LocalOnly) > 0 && f.Mode != "receive":
 		return false, "the local files were updated, except those that a power loss may have damaged; see `lockstep status`"
-	case len(f.Kept) > 0:
+	case len(f.LocalOnly) > 0:
 		return false, "the local files were updated, except those with local-only changes; see `lockstep status`"
 	case len(f.Held) > 0:
 		return false, "the local files were updated, except for held deletions; see `lockstep status`"

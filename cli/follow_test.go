@@ -35,7 +35,7 @@ func TestRollbackWaitsForLocalFiles(t *testing.T) {
 			"the update has made no progress for a minute; syncing continues in the background (see `lockstep wait docs`)\n",
 			"rollback: 0% revision 12 is committed; receiving 5 paths\n", 62 * time.Second},
 		"send-only": {func(int, func()) control.FolderStatus {
-			return control.FolderStatus{Name: "docs", Mode: "send", AppliedRevision: 12, NotBrought: 2}
+			return control.FolderStatus{Name: "docs", Mode: "send", AppliedRevision: 12, Skipped: 2}
 		}, "the local files were not updated because this node is send-only (2 paths differ)\n", "", time.Second},
 		"paused": {func(int, func()) control.FolderStatus {
 			return control.FolderStatus{Name: "docs", State: control.StatePaused, AppliedRevision: 11}
@@ -44,7 +44,7 @@ func TestRollbackWaitsForLocalFiles(t *testing.T) {
 			return control.FolderStatus{Name: "docs", State: control.StateHalted, Error: "no disk"}
 		}, "the local files cannot be updated while the folder is halted: no disk\n", "", time.Second},
 		"receive-only": {func(int, func()) control.FolderStatus {
-			return control.FolderStatus{Name: "docs", Mode: "receive", AppliedRevision: 12, Kept: make([]control.BlockedPath, 1)}
+			return control.FolderStatus{Name: "docs", Mode: "receive", AppliedRevision: 12, LocalOnly: make([]control.BlockedPath, 1)}
 		}, "the local files were updated, except those with local-only changes; see `lockstep status`\n", "", time.Second},
 		"held": {func(int, func()) control.FolderStatus {
 			return control.FolderStatus{Name: "docs", AppliedRevision: 12, Held: make([]control.Held, 1)}
@@ -60,7 +60,7 @@ func TestRollbackWaitsForLocalFiles(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
+				w := newFixture(t)
 				w.Deps.Now = time.Now
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
@@ -96,7 +96,7 @@ func TestRollbackWaitsForLocalFiles(t *testing.T) {
 // An interrupted rollback must warn that it may have been committed.
 func TestRollbackInterrupted(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.fake.OnRollback = func(control.RollbackRequest, func(control.RollbackChange) error) (control.RollbackResult, error) {
 		return control.RollbackResult{}, context.Canceled
 	}
@@ -109,7 +109,7 @@ func TestRollbackInterrupted(t *testing.T) {
 // cat shows progress only when its output is redirected to a file.
 func TestCatShowsProgress(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	at := w.Now()
 	w.Deps.Now = func() time.Time { at = at.Add(3 * time.Second); return at }
 	w.fake.OnCat = func(_ control.CatRequest, start func(control.CatInfo) io.Writer) error {

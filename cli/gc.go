@@ -52,7 +52,7 @@ func runGC(ctx context.Context, a *app, r control.GCRequest) error {
 		pruned = "%s: would prune %s (retention=%s)\n"
 		freed = "would free %s; %s is still in use\n"
 	}
-	for _, x := range res.GivenUp {
+	for _, x := range res.Abandoned {
 		if _, err := fmt.Fprintf(a.Out, discarded, x); err != nil {
 			return err
 		}

@@ -10,7 +10,7 @@ import (
 
 func TestGC(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	var req control.GCRequest
 	res := control.GCResult{Objects: 12, Freed: 3 << 30, Needed: 5 << 20}
 	w.fake.OnGC = func(r control.GCRequest) (control.GCResult, error) {
@@ -38,7 +38,7 @@ func TestGC(t *testing.T) {
 	if got, want := w.err.String(), "the clock may be wrong\nlockstep: the retention policy of work was not applied: no quorum\n"; got != want {
 		t.Errorf("stderr %q, want %q", got, want)
 	}
-	res.Retention, res.NotApplied, res.GivenUp = nil, nil, []string{"docs:big@3"}
+	res.Retention, res.NotApplied, res.Abandoned = nil, nil, []string{"docs:big@3"}
 	if got, want := w.run(t, 0, "gc", "--accept-loss"), "discarded docs:big@3 because its manifest is lost\nfreed 3.0 GiB; 5.0 MiB is still in use\n"; got != want || !req.AcceptLoss {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -51,7 +51,7 @@ func TestGC(t *testing.T) {
 
 func TestStatusSpace(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	s := control.Space{Packs: 3 << 20, Folders: []control.FolderSpace{{Name: "docs", Working: 1 << 20, History: 9 << 20, DedupSaved: 6 << 20, Stored: 3 << 20, CompressionSaved: 1 << 20}}}
 	w.fake.OnSpace = func(r control.SpaceRequest) (control.Space, error) { return s, nil }
 	want := "FOLDER    FILES  OLDER VERSIONS  SAVED BY DEDUP  SAVED BY COMPRESSION   STORED\n" +

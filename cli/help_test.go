@@ -33,7 +33,7 @@ func TestCommandReference(t *testing.T) {
 
 // commandReference renders the help of all commands as one Markdown page.
 func commandReference(t *testing.T) string {
-	root := newRootCommand(&app{Deps: newWorld(t).Deps})
+	root := newRootCommand(&app{Deps: newFixture(t).Deps})
 	var index, body strings.Builder
 	for _, group := range append(root.Groups(), &cobra.Group{Title: "Other:"}) {
 		var links []string
@@ -85,7 +85,7 @@ func referenceSection(t *testing.T, cmd *cobra.Command) string {
 // Every command, hidden or not, prints its help and rejects unknown flags.
 func TestEveryCommandHasHelp(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	var check func(*cobra.Command)
 	check = func(cmd *cobra.Command) {
 		path := cmd.CommandPath()
@@ -119,7 +119,7 @@ func TestMarkdownDescription(t *testing.T) {
 // Every command has a man page, with no empty sections.
 func TestManPages(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	dir := t.TempDir()
 	w.run(t, 0, "man", dir)
 	a := &app{Deps: w.Deps}

@@ -154,14 +154,14 @@ func logRow(e control.LogEntry) []string {
 		case "directory":
 			length = "-"
 		}
-		return []string{fmt.Sprint(v.Revision), when(v.Time), v.Node, v.Action, kind, length, mode, path}
+		return []string{fmt.Sprint(v.Revision), formatTime(v.Time), v.Node, v.Action, kind, length, mode, path}
 	}
 	c := e.Commit
 	msg := printable(c.Message)
 	if c.Origin == "rollback" {
 		msg = fmt.Sprintf("to revision %d %s", c.Target, msg)
 	}
-	return []string{fmt.Sprint(c.Revision), when(c.Time), c.Node, c.Origin, count(c.Changes), short(c.Hash), msg}
+	return []string{fmt.Sprint(c.Revision), formatTime(c.Time), c.Node, c.Origin, count(c.Changes), short(c.Hash), msg}
 }
 
 // prunedRow returns a placeholder row for the pruned revisions just before c.

@@ -12,7 +12,7 @@ import (
 
 func TestLogFlags(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	var req control.LogRequest
 	w.fake.OnLog = func(r control.LogRequest, emit func(control.LogEntry) error) (control.Freshness, error) {
 		req = r
@@ -30,7 +30,7 @@ func TestLogFlags(t *testing.T) {
 
 func TestCatStreams(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	var fail error
 	w.fake.OnCat = func(r control.CatRequest, start func(control.CatInfo) io.Writer) error {
 		if r.Rev.Kind != control.RevHead || r.Rev.Back != 1 || r.Target.Local != "/w/a/b" {

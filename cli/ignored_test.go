@@ -9,7 +9,7 @@ import (
 
 func TestStatusIgnored(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	var items []control.Ignored
 	w.fake.OnIgnored = func(_ control.IgnoredRequest, emit func(control.Ignored) error) error {
 		for _, i := range items {

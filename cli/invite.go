@@ -57,7 +57,7 @@ func runInvite(ctx context.Context, a *app, r control.InviteRequest) error {
 	if a.json {
 		return printJSON(a.Out, inv)
 	}
-	fmt.Fprintf(a.Err, "this token works once and expires at %s\non the new machine, run: lockstep up --join TOKEN PATH\n", when(inv.Expires))
+	fmt.Fprintf(a.Err, "this token works once and expires at %s\non the new machine, run: lockstep up --join TOKEN PATH\n", formatTime(inv.Expires))
 	_, err = fmt.Fprintln(a.Out, inv.Token)
 	return err
 }

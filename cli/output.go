@@ -167,10 +167,10 @@ func truncateRight(s string, n int) string { return widths.Truncate(s, n, "…")
 
 // ANSI colour sequences.
 const (
-	green  = "\x1b[32m"
-	yellow = "\x1b[33m"
-	red    = "\x1b[31m"
-	plain  = "\x1b[0m"
+	green       = "\x1b[32m"
+	yellow      = "\x1b[33m"
+	red         = "\x1b[31m"
+	resetColour = "\x1b[0m"
 )
 
 // printable escapes control characters and invalid UTF-8, so that s is safe to print on a
@@ -219,7 +219,7 @@ func plural(n uint64, one, many string) string {
 	return count(n) + " " + many
 }
 
-func when(t time.Time) string {
+func formatTime(t time.Time) string {
 	if t.IsZero() {
 		return "-"
 	}

@@ -24,7 +24,7 @@ func TestTableAligns(t *testing.T) {
 	var buf bytes.Buffer
 	tab := newTable("A", "N", "LAST")
 	tab.right = map[int]bool{1: true}
-	tab.paint = func(_ int, s string) string { return green + s + plain }
+	tab.paint = func(_ int, s string) string { return green + s + resetColour }
 	for range blockRows {
 		if err := tab.addTo(&buf, "é", "1", "x"); err != nil {
 			t.Fatal(err)
@@ -33,7 +33,7 @@ func TestTableAligns(t *testing.T) {
 	if err := tab.print(&buf); err != nil {
 		t.Fatal(err)
 	}
-	text := strings.NewReplacer(green, "", plain, "").Replace(buf.String())
+	text := strings.NewReplacer(green, "", resetColour, "").Replace(buf.String())
 	lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
 	if len(lines) != blockRows+1 || lines[0] != "A  N  LAST" || lines[1] != "é  1  x" {
 		t.Errorf("%d lines, %q, %q", len(lines), lines[0], lines[1])
@@ -63,7 +63,7 @@ func TestWideCharacters(t *testing.T) {
 // A folder summary wraps at 80 columns, but never inside a quoted command.
 func TestStatusWraps(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) {
 		return control.Status{Folders: []control.FolderStatus{{
 			Name: "docs", State: control.StateIdle, Path: "/d",

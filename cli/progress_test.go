@@ -42,7 +42,7 @@ func TestProgress(t *testing.T) {
 
 func TestRestoreShowsProgress(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	text := strings.Repeat("x", 1<<20)
 	w.serveTree("", []treeEntry{{"f", "file", "0644", text}})
 	start := w.Now()

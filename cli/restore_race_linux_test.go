@@ -11,7 +11,7 @@ import (
 // survive, in place or in .lockstep/reverted.
 func TestRestoreRacesWithOpenFile(t *testing.T) {
 	for _, race := range raceWindows {
-		for how, hold := range vfstest.Holds {
+		for how, hold := range vfstest.OpenModes {
 			if !race.synced {
 				continue
 			}
@@ -30,7 +30,7 @@ func TestRestoreRacesWithOpenFile(t *testing.T) {
 				}
 				if race.initial != "version" {
 					checkReverted(t, root, map[string]string{"d/f": want})
-				} else if all := vfstest.Texts(t, root); !strings.Contains(all, want) {
+				} else if all := vfstest.ReadAllFiles(t, root); !strings.Contains(all, want) {
 					t.Errorf("%q not found in %q", want, all)
 				}
 			})

@@ -39,7 +39,7 @@ var (
 // the destination. Failpoints are global, so callers must not run in parallel.
 func restoreWithRace(t *testing.T, race raceWindow, interfere func(root, file string)) (root string) {
 	t.Helper()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.serveTree("", race.tree)
 	root = tempDest(t)
 	if race.synced {
@@ -85,7 +85,7 @@ func describeMetadata(t *testing.T, dir string) (all string) {
 func TestRestoreRacesWithUser(t *testing.T) {
 	requirePOSIX(t)
 	for _, race := range raceWindows {
-		for _, k := range vfstest.Deeds {
+		for _, k := range vfstest.UserActions {
 			t.Run(race.name+" "+k.Name, func(t *testing.T) {
 				outside := tempDest(t)
 				writeFile(t, filepath.Join(outside, "f"), "outside")
@@ -96,10 +96,10 @@ func TestRestoreRacesWithUser(t *testing.T) {
 					}
 				})
 				forced := !race.synced && (k.Name == "writes into it" || k.Name == "replaces it") // --force may overwrite outside synced folders
-				if all := vfstest.Texts(t, root); !k.Removes && !forced && !strings.Contains(all, "newest") {
+				if all := vfstest.ReadAllFiles(t, root); !k.Removes && !forced && !strings.Contains(all, "newest") {
 					t.Errorf("the concurrent write was lost; found only %q", all)
 				}
-				if all, now := vfstest.Texts(t, outside), describeMetadata(t, outside); all != "outside\n" || now != before {
+				if all, now := vfstest.ReadAllFiles(t, outside), describeMetadata(t, outside); all != "outside\n" || now != before {
 					t.Errorf("outside: %q, %s, was %s", all, now, before)
 				}
 				file := filepath.Join(root, "d/f")
@@ -117,7 +117,7 @@ func TestRestoreRacesWithUser(t *testing.T) {
 func TestRestoreModeOfOpenFile(t *testing.T) {
 	t.Parallel()
 	requirePOSIX(t)
-	w := newWorld(t)
+	w := newFixture(t)
 	w.serveTree("", []treeEntry{{"log", "file", "0640", "version"}})
 	to := tempDest(t)
 	writeFile(t, to+"/log", "version")

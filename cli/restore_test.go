@@ -36,7 +36,7 @@ const (
 var treeTime = time.Date(2020, 2, 3, 4, 5, 6, 789, time.UTC)
 
 // serveTree makes the fake daemon serve list as the contents of docs:path@7.
-func (w *world) serveTree(path string, list []treeEntry) {
+func (w *fixture) serveTree(path string, list []treeEntry) {
 	w.fake.OnTree = func(r control.TreeRequest, emit func(control.TreeItem) error) error {
 		info := control.TreeInfo{Folder: "docs", Path: path, Revision: 7, Kind: "directory"}
 		for _, x := range list {
@@ -48,8 +48,8 @@ func (w *world) serveTree(path string, list []treeEntry) {
 				info.Bytes += int64(len(x.data))
 			}
 		}
-		if r.Hold {
-			info.Hold = "held"
+		if r.Lease {
+			info.Lease = "held"
 		}
 		if err := emit(control.TreeItem{Info: &info}); err != nil {
 			return err
@@ -69,7 +69,7 @@ func (w *world) serveTree(path string, list []treeEntry) {
 				return err
 			}
 		}
-		if r.Hold {
+		if r.Lease {
 			return emit(control.TreeItem{End: true})
 		}
 		return nil
@@ -173,7 +173,7 @@ func writeFile(t *testing.T, path, data string) {
 func TestRestoreTree(t *testing.T) {
 	t.Parallel()
 	requirePOSIX(t)
-	w := newWorld(t)
+	w := newFixture(t)
 	w.serveTree("d", sampleTree)
 	to := filepath.Join(tempDest(t), "new", "out")
 	if out := w.run(t, 0, "restore", "docs:d@7", "--to", to, "--dry-run"); !strings.Contains(out, "would restore docs:d@7 to "+to+": 4 files, 12 B\n") {
@@ -201,7 +201,7 @@ func TestRestoreTree(t *testing.T) {
 func TestRestoreNeverOverwrites(t *testing.T) {
 	t.Parallel()
 	requirePOSIX(t)
-	w := newWorld(t)
+	w := newFixture(t)
 	w.serveTree("d", sampleTree)
 	to := tempDest(t)
 	writeFile(t, to+"/text", "mine\n")
@@ -243,7 +243,7 @@ func TestRestoreNeverOverwrites(t *testing.T) {
 func TestRestoreFile(t *testing.T) {
 	t.Parallel()
 	requirePOSIX(t)
-	w := newWorld(t)
+	w := newFixture(t)
 	w.serveTree("d/text", sampleTree[6:])
 	to := tempDest(t)
 	wd := to
@@ -280,7 +280,7 @@ func TestRestoreFile(t *testing.T) {
 func TestRestoreStaysBelowDest(t *testing.T) {
 	t.Parallel()
 	requirePOSIX(t)
-	w := newWorld(t)
+	w := newFixture(t)
 	to, outside := tempDest(t), tempDest(t)
 	w.serveTree("", []treeEntry{
 		{"d", "directory", "0755", ""}, {"d/x", "file", "0644", "x"},
@@ -357,7 +357,7 @@ func checkNoTempFiles(t *testing.T, dir string) {
 // Truncated or corrupt content is never installed, and does not affect other files.
 func TestRestoreSkipsBadContent(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.serveTree("", []treeEntry{{"a", "file", "0644", "aaaa"}, {"b", "file", "0644", "bbbb"}, {"c", "file", "0644", "cccc"}})
 	cat := w.fake.OnCat
 	w.fake.OnCat = func(r control.CatRequest, start func(control.CatInfo) io.Writer) error {
@@ -384,7 +384,7 @@ func TestRestoreSkipsBadContent(t *testing.T) {
 // An interrupted restore leaves only complete files, and running it again finishes the job.
 func TestRestoreInterrupted(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	var list []treeEntry
 	for i := range 3 * maxBatchFiles {
 		list = append(list, treeEntry{fmt.Sprintf("f%04d", i), "file", "0644", fmt.Sprint("content ", i)})
@@ -431,7 +431,7 @@ func TestRestoreInterrupted(t *testing.T) {
 
 func TestRestoreKeepsConcurrentlyCreatedFile(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.serveTree("", []treeEntry{{"a", "file", "0644", "version"}})
 	to := tempDest(t)
 	cat := w.fake.OnCat
@@ -452,7 +452,7 @@ func TestRestoreKeepsConcurrentlyCreatedFile(t *testing.T) {
 // It is not an error if a concurrent restore writes the same file first.
 func TestConcurrentRestores(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.serveTree("", []treeEntry{{"a", "file", "0644", "version"}})
 	to := tempDest(t)
 	cat := w.fake.OnCat
@@ -470,17 +470,17 @@ func TestConcurrentRestores(t *testing.T) {
 func TestRestorePinsRevision(t *testing.T) {
 	t.Parallel()
 	requirePOSIX(t)
-	w := newWorld(t)
+	w := newFixture(t)
 	w.serveTree("d", sampleTree)
 	tree, cat := w.fake.OnTree, w.fake.OnCat
 	var held atomic.Bool
 	w.fake.OnTree = func(r control.TreeRequest, emit func(control.TreeItem) error) error {
-		held.Store(r.Hold)
+		held.Store(r.Lease)
 		defer held.Store(false)
 		return tree(r, emit)
 	}
 	w.fake.OnCat = func(r control.CatRequest, start func(control.CatInfo) io.Writer) error {
-		if r.Hold != "held" || !held.Load() {
+		if r.Lease != "held" || !held.Load() {
 			return errors.New("dropped")
 		}
 		return cat(r, start)
@@ -493,7 +493,7 @@ func TestRestorePinsRevision(t *testing.T) {
 func TestRestoreDropsSetIDBits(t *testing.T) {
 	t.Parallel()
 	requirePOSIX(t)
-	w := newWorld(t)
+	w := newFixture(t)
 	w.serveTree("", []treeEntry{
 		{"dir", "directory", "2755", ""},
 		{"identical", "file", "6755", "program"},
@@ -576,7 +576,7 @@ func TestRestoreIntoSyncedFolder(t *testing.T) {
 		"destination is the folder": {".", "."}, "destination inside the folder": {".", "sub/d"}, "destination contains the folder": {"sub/docs", "."},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
+			w := newFixture(t)
 			top := tempDest(t)
 			folder, to := filepath.Join(top, at.folder), filepath.Join(top, at.to)
 			below, list := to, tree // the files end up in below
@@ -625,7 +625,7 @@ func TestRestoreIntoSyncedFolder(t *testing.T) {
 // alone.
 func TestRestorePreservesConcurrentSave(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.serveTree("", []treeEntry{{"a", "file", "0644", "version"}, {"b", "file", "0644", "version"}, {"c", "file", "0644", "version"}})
 	to := tempDest(t)
 	for _, name := range []string{"a", "b", "c"} {

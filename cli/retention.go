@@ -50,7 +50,7 @@ with open conflicts are always retained.`,
 // retentionJSON is what `folder retention --json` prints.
 type retentionJSON struct {
 	control.RetentionResult
-	Revisions []control.RevisionFate `json:"revisions"`
+	Revisions []control.RevisionDecision `json:"revisions"`
 }
 
 func runRetention(ctx context.Context, a *app, r control.RetentionRequest) error {
@@ -58,9 +58,9 @@ func runRetention(ctx context.Context, a *app, r control.RetentionRequest) error
 	if err != nil {
 		return err
 	}
-	doc := retentionJSON{Revisions: []control.RevisionFate{}}
+	doc := retentionJSON{Revisions: []control.RevisionDecision{}}
 	list := retentionList{w: a.Out, t: newTable("REVISIONS", "FROM", "TO", "RETAINED BY")}
-	doc.RetentionResult, err = svc.Retention(ctx, r, func(x control.RevisionFate) error {
+	doc.RetentionResult, err = svc.Retention(ctx, r, func(x control.RevisionDecision) error {
 		if !a.json {
 			return list.add(x)
 		}
@@ -81,7 +81,7 @@ func runRetention(ctx context.Context, a *app, r control.RetentionRequest) error
 	t := newTable("RULE", "RETAINS", "OLDEST", "COMMITTED")
 	t.right = map[int]bool{1: true, 2: true}
 	for _, x := range res.Rules {
-		t.add(printable(x.Rule), count(x.Keeps), fmt.Sprint(x.Oldest), when(x.OldestTime))
+		t.add(printable(x.Rule), count(x.Keeps), fmt.Sprint(x.Oldest), formatTime(x.OldestTime))
 	}
 	if len(res.Rules) > 0 {
 		if err := t.print(a.Out); err != nil {
@@ -102,10 +102,10 @@ func runRetention(ctx context.Context, a *app, r control.RetentionRequest) error
 type retentionList struct {
 	w           io.Writer
 	t           *table
-	first, last control.RevisionFate // range of the pending row
+	first, last control.RevisionDecision // range of the pending row
 }
 
-func (l *retentionList) add(x control.RevisionFate) error {
+func (l *retentionList) add(x control.RevisionDecision) error {
 	if x.Revision+1 == l.first.Revision && slices.Equal(x.KeptBy, l.first.KeptBy) {
 		l.first = x
 		return nil
@@ -123,7 +123,7 @@ func (l *retentionList) flushRow() error {
 	if len(l.last.KeptBy) > 0 {
 		why = printable(strings.Join(l.last.KeptBy, ", "))
 	}
-	return l.t.addTo(l.w, revisionRange(l.first.Revision, l.last.Revision), when(l.first.Time), when(l.last.Time), why)
+	return l.t.addTo(l.w, revisionRange(l.first.Revision, l.last.Revision), formatTime(l.first.Time), formatTime(l.last.Time), why)
 }
 
 // finish prints the remaining rows and a blank line.

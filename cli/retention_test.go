@@ -11,13 +11,13 @@ import (
 // The text output summarizes each rule, and the JSON output lists each revision.
 func TestFolderRetention(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	w.fake.OnRetention = func(r control.RetentionRequest, emit func(control.RevisionFate) error) (control.RetentionResult, error) {
+	w := newFixture(t)
+	w.fake.OnRetention = func(r control.RetentionRequest, emit func(control.RevisionDecision) error) (control.RetentionResult, error) {
 		if r.Folder != "docs" || r.Policy != "last=2" || r.Apply {
 			t.Errorf("%+v", r)
 		}
 		if r.Each {
-			if err := emit(control.RevisionFate{Revision: 9, KeptBy: []string{"head", "last=2"}}); err != nil {
+			if err := emit(control.RevisionDecision{Revision: 9, KeptBy: []string{"head", "last=2"}}); err != nil {
 				return control.RetentionResult{}, err
 			}
 		}
@@ -37,10 +37,10 @@ func TestFolderRetention(t *testing.T) {
 // were already pruned.
 func TestFolderRetentionList(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	at := func(r uint64) time.Time { return time.Date(2026, 12, int(r), 10, 0, 0, 0, time.Local) }
-	w.fake.OnRetention = func(r control.RetentionRequest, emit func(control.RevisionFate) error) (control.RetentionResult, error) {
-		for _, x := range []control.RevisionFate{
+	w.fake.OnRetention = func(r control.RetentionRequest, emit func(control.RevisionDecision) error) (control.RetentionResult, error) {
+		for _, x := range []control.RevisionDecision{
 			{Revision: 12, KeptBy: []string{"head", "last=3"}}, {Revision: 11, KeptBy: []string{"last=3"}}, {Revision: 10, KeptBy: []string{"last=3"}},
 			{Revision: 9}, {Revision: 8}, {Revision: 7, KeptBy: []string{"tag a\nb"}}, {Revision: 6}, {Revision: 2},
 		} {

@@ -23,7 +23,7 @@ func TestSystemdUnits(t *testing.T) {
 		t.Logf("systemd-analyze is not installed; checking syntax only")
 	}
 	for _, kind := range []string{"--user", "--system"} {
-		w := newWorld(t)
+		w := newFixture(t)
 		w.env["LOCKSTEP_HOME"] = filepath.Join(t.TempDir(), `a "home" of 100% $SHELL`)
 		text := w.run(t, 0, "service", "print", kind)
 		checkUnit(t, text)
@@ -78,7 +78,7 @@ func checkUnit(t *testing.T, text string) {
 // Keep-alives are sent only while the daemon answers status requests.
 func TestWatchdog(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	l, sock := notifySocket(t)
 	w.env["NOTIFY_SOCKET"], w.env["WATCHDOG_USEC"] = sock, "30000"
 	if err := os.WriteFile(filepath.Join(w.env["LOCKSTEP_HOME"], "node.json"), nil, 0o600); err != nil {

@@ -83,7 +83,7 @@ func printCommit(a *app, c *control.ShowCommit) error {
 	if c.Origin == "rollback" {
 		why = fmt.Sprintf("rollback to revision %d", c.Target)
 	}
-	fmt.Fprintf(a.Out, "revision  %s\ntime      %s\nby        %s (%s)\n", name, when(c.Time), c.Node, why)
+	fmt.Fprintf(a.Out, "revision  %s\ntime      %s\nby        %s (%s)\n", name, formatTime(c.Time), c.Node, why)
 	if c.Message != "" {
 		fmt.Fprintf(a.Out, "message   %s\n", printable(c.Message))
 	}

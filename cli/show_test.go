@@ -23,7 +23,7 @@ func dirState() *control.PathState {
 
 func TestShow(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.fake.OnShow = func(r control.ShowRequest, emit func(control.ShowItem) error) error {
 		if r.Target.Folder != "docs" || r.Rev.Number != 12 {
 			return errors.New("wrong request")
@@ -44,7 +44,7 @@ func TestShow(t *testing.T) {
 		return err
 	}
 	out := w.run(t, 0, "show", "docs@12")
-	want := "revision  docs@12, docs@v1\ntime      " + when(commitTime) + "\nby        laptop (rollback to revision 7)\nmessage   undo\\u001b\nhash      abcd\n\n" +
+	want := "revision  docs@12, docs@v1\ntime      " + formatTime(commitTime) + "\nby        laptop (rollback to revision 7)\nmessage   undo\\u001b\nhash      abcd\n\n" +
 		"ACTION      KIND               SIZE  PATH\n" +
 		"create      file            2.0 KiB  a\\nb\n" +
 		"rename      directory                new <- old\n" +

@@ -143,7 +143,7 @@ func (a *app) statusWatcher() func(control.Status) error {
 			if next[name] = key; last[name] == key {
 				return nil
 			}
-			_, err := fmt.Fprintf(a.Out, "%s  %s  %s\n", when(a.Now()), name, line)
+			_, err := fmt.Fprintf(a.Out, "%s  %s  %s\n", formatTime(a.Now()), name, line)
 			return err
 		}
 		tolerance := render.Message(control.Tolerance(st.Cluster))
@@ -157,7 +157,7 @@ func (a *app) statusWatcher() func(control.Status) error {
 		}
 		for name := range last {
 			if _, ok := next[name]; !ok {
-				fmt.Fprintf(a.Out, "%s  %s  removed from this node\n", when(a.Now()), name)
+				fmt.Fprintf(a.Out, "%s  %s  removed from this node\n", formatTime(a.Now()), name)
 			}
 		}
 		last = next
@@ -232,20 +232,20 @@ func writeFolderDetails(w *strings.Builder, f control.FolderStatus) {
 		printPaths(w, f.Blocked)
 	}
 	for _, h := range f.Held {
-		wrapPhrase(w, "\n", 2, fmt.Sprintf("held in %s since %s: %s", f.Name, when(h.Since), oneLine(h.Reason)))
+		wrapPhrase(w, "\n", 2, fmt.Sprintf("held in %s since %s: %s", f.Name, formatTime(h.Since), oneLine(h.Reason)))
 	}
 	if len(f.Held) > 0 {
 		wrapPhrase(w, "  ", 2, fmt.Sprintf("commit the deletions with `lockstep folder allow %s`, or restore the files with `lockstep folder revert %s`", f.Name, f.Name))
 	}
-	if len(f.Kept) > 0 && f.Mode != "receive" {
+	if len(f.LocalOnly) > 0 && f.Mode != "receive" {
 		wrapPhrase(w, "\n", 2, fmt.Sprintf("files in %s that a power loss may have damaged (commit them with `lockstep folder allow %s`, or restore them with `lockstep folder revert %s`):", f.Name, f.Name, f.Name))
-		printPaths(w, f.Kept)
-	} else if len(f.Kept) > 0 {
+		printPaths(w, f.LocalOnly)
+	} else if len(f.LocalOnly) > 0 {
 		wrapPhrase(w, "\n", 2, fmt.Sprintf("local-only changes in %s (undo them with `lockstep folder revert %s`):", f.Name, f.Name))
-		printPaths(w, f.Kept)
+		printPaths(w, f.LocalOnly)
 	}
-	if f.NotBrought > 0 {
-		fmt.Fprintf(w, "\n%s is send-only and has skipped remote changes to %s\n", f.Name, plural(uint64(f.NotBrought), "path", "paths"))
+	if f.Skipped > 0 {
+		fmt.Fprintf(w, "\n%s is send-only and has skipped remote changes to %s\n", f.Name, plural(uint64(f.Skipped), "path", "paths"))
 	}
 	if f.Storing > 0 {
 		wrapPhrase(w, "\n", 2, fmt.Sprintf("%s: %s must still be copied to the chunk store; overwriting a file before then may lose its current version from history", f.Name, plural(uint64(f.Storing), "file", "files")))
@@ -283,9 +283,9 @@ func nodeTable(nodes []control.ClusterMember, colour bool) *table {
 		t.paint = func(col int, s string) string {
 			switch {
 			case col == 2 && s == "yes":
-				return green + s + plain
+				return green + s + resetColour
 			case col == 2 && s != "ONLINE":
-				return red + s + plain
+				return red + s + resetColour
 			}
 			return s
 		}
@@ -307,11 +307,11 @@ func nodeTable(nodes []control.ClusterMember, colour bool) *table {
 func paintSummary(f control.FolderStatus, phrase string) string {
 	switch {
 	case f.State == control.StateHalted, f.State == control.StateOffline, len(f.Held) > 0:
-		return red + phrase + plain
+		return red + phrase + resetColour
 	case f.State != control.StateIdle, len(f.Blocked) > 0, f.ConflictsOpen > 0:
-		return yellow + phrase + plain
+		return yellow + phrase + resetColour
 	}
-	return green + phrase + plain
+	return green + phrase + resetColour
 }
 
 // short returns the first eight digits of an ID.

@@ -14,7 +14,7 @@ import (
 func TestStatusWatch(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newFixture(t)
 		ctx, cancel := context.WithCancel(t.Context())
 		n := 0
 		w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) {
@@ -41,11 +41,11 @@ func TestStatusWatch(t *testing.T) {
 
 func TestStatusListsUnsyncedChanges(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) {
 		return control.Status{Cluster: control.ClusterStatus{HasQuorum: true}, Folders: []control.FolderStatus{
-			{Name: "in", State: control.StateIdle, Mode: "receive", Kept: []control.BlockedPath{{Path: "a", Reason: "changed locally"}}},
-			{Name: "out", State: control.StateIdle, Mode: "send", NotBrought: 3},
+			{Name: "in", State: control.StateIdle, Mode: "receive", LocalOnly: []control.BlockedPath{{Path: "a", Reason: "changed locally"}}},
+			{Name: "out", State: control.StateIdle, Mode: "send", Skipped: 3},
 			{Name: "held", State: control.StateIdle, Held: []control.Held{{Reason: "60 of 100", Deletes: 60, Since: time.Now()}}},
 		}}, nil
 	}
@@ -63,7 +63,7 @@ func TestStatusListsUnsyncedChanges(t *testing.T) {
 
 func TestStatusCheckAndBlocked(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	st := control.Status{Cluster: control.ClusterStatus{HasQuorum: true}, Folders: []control.FolderStatus{{Name: "docs", State: control.StateIdle}}}
 	w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) { return st, nil }
 	w.run(t, 0, "status", "--check")
@@ -76,7 +76,7 @@ func TestStatusCheckAndBlocked(t *testing.T) {
 
 func TestStatusShowsNodeNoticeFirst(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) {
 		return control.Status{Node: control.NodeStatus{Name: "a", Notice: "the previous daemon was killed"}}, nil
 	}
@@ -87,7 +87,7 @@ func TestStatusShowsNodeNoticeFirst(t *testing.T) {
 
 func TestStatusFolderFilter(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.fake.OnStatus = func(control.StatusRequest) (control.Status, error) {
 		return control.Status{Elsewhere: []string{"music", "photos"}, Folders: []control.FolderStatus{
 			{Name: "docs", State: control.StateIdle, Summary: "in sync"}, {Name: "notes", State: control.StatePaused, Summary: "paused"},

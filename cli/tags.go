@@ -68,7 +68,7 @@ func runTag(ctx context.Context, a *app, args []string, remove bool) error {
 		_, err = fmt.Fprintf(a.Out, "deleted tag %s@%s (revision %d)\n", t.Folder, t.Name, t.Revision)
 		return err
 	}
-	_, err = fmt.Fprintf(a.Out, "%s@%s is revision %d, committed %s\n", t.Folder, t.Name, t.Revision, when(t.RevisionTime))
+	_, err = fmt.Fprintf(a.Out, "%s@%s is revision %d, committed %s\n", t.Folder, t.Name, t.Revision, formatTime(t.RevisionTime))
 	return err
 }
 
@@ -121,7 +121,7 @@ func runTags(ctx context.Context, a *app, r control.TagsRequest) error {
 	t := newTable("TAG", "REVISION", "COMMITTED", "TAGGED BY", "TAGGED")
 	t.right = map[int]bool{1: true}
 	for _, x := range list {
-		t.add(x.Folder+"@"+x.Name, fmt.Sprint(x.Revision), when(x.RevisionTime), x.Node, when(x.Time))
+		t.add(x.Folder+"@"+x.Name, fmt.Sprint(x.Revision), formatTime(x.RevisionTime), x.Node, formatTime(x.Time))
 	}
 	return t.print(a.Out)
 }

@@ -11,7 +11,7 @@ import (
 
 func TestTagsCommands(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	var req control.TagRequest
 	w.fake.OnTag = func(r control.TagRequest) (control.Tag, error) {
 		req = r

@@ -145,8 +145,8 @@ func isDigits(s string) bool {
 	return s != ""
 }
 
-// serviceOf returns the daemon client and the parsed PATH argument.
-func (a *app) serviceOf(arg string) (control.Service, control.Target, error) {
+// serviceAndTarget returns the daemon client and the parsed PATH argument.
+func (a *app) serviceAndTarget(arg string) (control.Service, control.Target, error) {
 	svc, err := a.service()
 	if err != nil {
 		return nil, control.Target{}, err

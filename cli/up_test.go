@@ -17,7 +17,7 @@ import (
 // upFixture fakes creating and running a node, and records the calls in steps. Its working
 // directory is also $HOME.
 type upFixture struct {
-	*world
+	*fixture
 	home, wd string
 	steps    []string
 	folders  []control.Folder
@@ -25,7 +25,7 @@ type upFixture struct {
 }
 
 func newUpFixture(t *testing.T) *upFixture {
-	w := &upFixture{world: newWorld(t), wd: t.TempDir()}
+	w := &upFixture{fixture: newFixture(t), wd: t.TempDir()}
 	w.home = w.env["LOCKSTEP_HOME"]
 	w.env["HOME"] = w.wd
 	w.Getwd = func() (string, error) { return w.wd, nil }

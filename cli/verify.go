@@ -52,7 +52,7 @@ func runVerify(ctx context.Context, a *app, r control.VerifyRequest) error {
 	defer bar.clear()
 	doc.VerifyResult, err = svc.Verify(ctx, r, func(it control.VerifyItem) error {
 		if p := it.Progress; p != nil {
-			bar.show(p.Done, p.Total, fmt.Sprintf("%s, %s of about %s", p.Doing, size(p.Done), size(p.Total)))
+			bar.show(p.Done, p.Total, fmt.Sprintf("%s, %s of about %s", p.Phase, size(p.Done), size(p.Total)))
 		}
 		if it.Problem == nil {
 			return nil
@@ -83,11 +83,11 @@ func runVerify(ctx context.Context, a *app, r control.VerifyRequest) error {
 // verifyOutcome returns an error if problems were found or, with repair, if any remain.
 func verifyOutcome(v control.VerifyResult, repair bool) error {
 	switch {
-	case v.Problems == 0 || repair && v.Left == 0:
+	case v.Problems == 0 || repair && v.Unrepaired == 0:
 		return nil
 	case repair:
-		return control.Errorf(control.CodeProblems, "verify: %s found, %d not repaired", plural(uint64(v.Problems), "problem", "problems"), v.Left)
-	case v.Left == 0:
+		return control.Errorf(control.CodeProblems, "verify: %s found, %d not repaired", plural(uint64(v.Problems), "problem", "problems"), v.Unrepaired)
+	case v.Unrepaired == 0:
 		return control.Errorf(control.CodeProblems, "verify: %s found and already repaired", plural(uint64(v.Problems), "problem", "problems"))
 	}
 	return control.Errorf(control.CodeProblems, "verify: %s found", plural(uint64(v.Problems), "problem", "problems")).WithHint("run `lockstep verify --repair`")
@@ -114,11 +114,11 @@ func problemSubject(p control.VerifyProblem) string {
 // verifyText formats one problem.
 func verifyText(p control.VerifyProblem, colour bool) string {
 	word, paint := "corrupt  ", red
-	if p.Mended {
+	if p.Repaired {
 		word, paint = "repaired ", green
 	}
 	if colour {
-		word = paint + word + plain
+		word = paint + word + resetColour
 	}
 	var sb strings.Builder
 	wrap(&sb, word, 9, problemSubject(p)+": "+printable(oneLine(p.Message)))
@@ -153,9 +153,9 @@ func verifySummary(v control.VerifyResult) string {
 			line("node %s is offline, but created %s not fully stored on this node", e.Node, versions)
 		}
 	}
-	if v.GivenUp > 0 {
+	if v.Abandoned > 0 {
 		line("no node has the contents of %s, as permitted by history=thin --accept-loss",
-			plural(uint64(v.GivenUp), "old version", "old versions"))
+			plural(uint64(v.Abandoned), "old version", "old versions"))
 	}
 	for _, b := range v.Behind {
 		if b.Paths > 0 {
@@ -175,9 +175,9 @@ func writeScrub(w *strings.Builder, s control.ScrubStatus) {
 	var text string
 	switch {
 	case s.Running:
-		text = fmt.Sprintf("integrity check running since %s: %d%%", when(*s.Begun), int(100*s.Share))
+		text = fmt.Sprintf("integrity check running since %s: %d%%", formatTime(*s.Started), int(100*s.Share))
 	case s.Last != nil:
-		text = "last integrity check: " + when(*s.Last)
+		text = "last integrity check: " + formatTime(*s.Last)
 	}
 	if s.Problems > 0 {
 		text += fmt.Sprintf("; %s (run `lockstep verify --repair`):", plural(uint64(s.Problems), "corrupt item", "corrupt items"))

@@ -11,7 +11,7 @@ import (
 
 func TestVerify(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	var req control.VerifyRequest
 	res := control.VerifyResult{Files: 2, Bytes: 3 << 20, Packs: 1, Objects: 9, Revisions: 4, Versions: 5, Changed: 1,
 		Elsewhere: []control.VerifyElsewhere{{Node: "b", Online: true, Versions: 3}},
@@ -20,7 +20,7 @@ func TestVerify(t *testing.T) {
 	w.fake.OnVerify = func(r control.VerifyRequest, emit func(control.VerifyItem) error) (control.VerifyResult, error) {
 		req = r
 		for _, p := range found {
-			if err := emit(control.VerifyItem{Progress: &control.VerifyProgress{Doing: "files of docs", Done: 1, Total: 2}}); err != nil {
+			if err := emit(control.VerifyItem{Progress: &control.VerifyProgress{Phase: "files of docs", Done: 1, Total: 2}}); err != nil {
 				return res, err
 			}
 			if err := emit(control.VerifyItem{Problem: &p}); err != nil {
@@ -38,9 +38,9 @@ func TestVerify(t *testing.T) {
 	}
 	found = []control.VerifyProblem{
 		{Part: control.PartFile, Folder: "docs", Path: "a\nb", Message: "hash mismatch"},
-		{Part: control.PartPack, Pack: "00000001.pack", Message: "1 bad chunk", Mended: true, Note: "fetched again"},
+		{Part: control.PartPack, Pack: "00000001.pack", Message: "1 bad chunk", Repaired: true, Note: "fetched again"},
 	}
-	res.Problems, res.Left = 2, 1
+	res.Problems, res.Unrepaired = 2, 1
 	out = w.run(t, 5, "verify", "docs:")
 	if req != (control.VerifyRequest{Folder: "docs"}) || !strings.Contains(out, "corrupt  file docs:a\\nb: hash mismatch\nrepaired pack 00000001.pack: 1 bad chunk\n         -> fetched again\n") {
 		t.Errorf("%+v: %s", req, out)
@@ -56,7 +56,7 @@ func TestVerify(t *testing.T) {
 	if err := json.Unmarshal([]byte(w.run(t, 5, "verify", "--json")), &doc); err != nil || doc.Left != 1 || len(doc.Found) != 2 {
 		t.Errorf("%+v, %v", doc, err)
 	}
-	res.Left = 0
+	res.Unrepaired = 0
 	w.run(t, 0, "verify", "--repair")
 	w.run(t, 5, "verify")
 }
@@ -67,7 +67,7 @@ func TestWriteScrub(t *testing.T) {
 	for want, s := range map[string]control.ScrubStatus{
 		"": {},
 		"         last integrity check: 2026-12-01 10:00:00\n":              {Last: &last},
-		"         integrity check running since 2026-12-01 10:00:00: 40%\n": {Running: true, Begun: &last, Share: 0.4},
+		"         integrity check running since 2026-12-01 10:00:00: 40%\n": {Running: true, Started: &last, Share: 0.4},
 		"         1 corrupt item (run `lockstep verify --repair`):\n           file docs:f: bad\n": {
 			Problems: 1, Found: []control.VerifyProblem{{Part: control.PartFile, Folder: "docs", Path: "f", Message: "bad"}}},
 	} {

@@ -83,8 +83,8 @@ func runWait(ctx context.Context, a *app, r control.WaitRequest) error {
 // waitOutcome describes the state that a folder reached. Even with --all, offline
 // nodes may still be behind.
 func waitOutcome(f control.WaitFolder, all bool) string {
-	if f.NotBrought > 0 {
-		skipped := &reason.Reason{Code: reason.RemoteChangesSkipped, Count: f.NotBrought}
+	if f.Skipped > 0 {
+		skipped := &reason.Reason{Code: reason.RemoteChangesSkipped, Count: f.Skipped}
 		return fmt.Sprintf("all local changes are committed as of revision %d; %s", f.Revision, render.Text(skipped))
 	}
 	if !all || len(f.Nodes) == 1 {

@@ -14,7 +14,7 @@ import (
 func TestWaitShowsProgress(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newFixture(t)
 		w.Deps.Now = time.Now
 		took := 100 * time.Millisecond
 		w.fake.OnWait = func(context.Context, control.WaitRequest) (control.WaitResult, error) {
@@ -63,7 +63,7 @@ func TestSyncActivity(t *testing.T) {
 
 func TestWaitAllReportsNodesBehind(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	nodes := []control.FolderNode{{Name: "a", AppliedRevision: 7}, {Name: "b", AppliedRevision: 6}, {Name: "c", AppliedRevision: 8}}
 	w.fake.OnWait = func(context.Context, control.WaitRequest) (control.WaitResult, error) {
 		return control.WaitResult{Folders: []control.WaitFolder{{Name: "docs", Revision: 7, Nodes: nodes}}}, nil

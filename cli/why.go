@@ -26,7 +26,7 @@ For a directory or folder, also list up to 20 paths in it that are not in sync.`
 }
 
 func runWhy(ctx context.Context, a *app, arg string) error {
-	svc, t, err := a.serviceOf(arg)
+	svc, t, err := a.serviceAndTarget(arg)
 	if err != nil {
 		return err
 	}

@@ -10,7 +10,7 @@ import (
 
 func TestWhy(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	since := w.Now().Add(-2 * time.Minute)
 	var target control.Target
 	w.fake.OnWhy = func(r control.WhyRequest) (control.WhyResult, error) {

@@ -79,7 +79,7 @@ func (m *Machine) ApplyBatch(entries []IndexedEntry) error {
 	db, release := m.dbs.Acquire()
 	defer release()
 	t := newTxn(db, m.limit)
-	t.afterPruneBatch = m.Pruned
+	t.afterPruneBatch = m.AfterPruneBatch
 	var results []result
 	err := func() error {
 		for _, e := range entries {
@@ -165,7 +165,7 @@ func (t *txn) applyEntry(data []byte) (o Outcome, done bool, err error) {
 		return o, false, err
 	}
 	if id.Sum(body) != e.hash {
-		return o, false, fmt.Errorf("%w: proposal hash mismatch", ErrDamaged)
+		return o, false, fmt.Errorf("%w: proposal hash mismatch", ErrCorrupt)
 	}
 	c, err := decodeBody(body)
 	if err != nil {
@@ -256,7 +256,7 @@ func (t *txn) assemble(e logEntry, lane *rowLane) (body []byte, complete bool, e
 			return nil, false, err
 		}
 		if !ok {
-			return nil, false, fmt.Errorf("%w: part %d of a proposal is missing", ErrDamaged, i)
+			return nil, false, fmt.Errorf("%w: part %d of a proposal is missing", ErrCorrupt, i)
 		}
 		body = append(body, p...)
 	}

@@ -92,7 +92,7 @@ func (b Body) validate() (Command, error) {
 	weight := 0
 	c, err := streamCommit(raw[2:], func(ch Change) { weight += ch.Weight() })
 	if errors.Is(err, errLayout) {
-		err = fmt.Errorf("%w: decode commit: %w", ErrDamaged, err)
+		err = fmt.Errorf("%w: decode commit: %w", ErrCorrupt, err)
 	} else if err == nil {
 		err = checkWeight(weight)
 	}
@@ -121,17 +121,17 @@ func (b Body) bytes() []byte {
 // check verifies the sizes and the hash.
 func (b Body) check() error {
 	if len(b.Parts) == 0 || len(b.Parts) > MaxParts {
-		return fmt.Errorf("%w: body of %d parts", ErrDamaged, len(b.Parts))
+		return fmt.Errorf("%w: body of %d parts", ErrCorrupt, len(b.Parts))
 	}
 	h := blake3.New()
 	for i, p := range b.Parts {
 		if len(p) == 0 || len(p) > MaxPart || i < len(b.Parts)-1 && len(p) != MaxPart {
-			return fmt.Errorf("%w: body part of %d bytes", ErrDamaged, len(p))
+			return fmt.Errorf("%w: body part of %d bytes", ErrCorrupt, len(p))
 		}
 		_, _ = h.Write(p)
 	}
 	if id.Digest(h.Sum(nil)) != b.Hash {
-		return fmt.Errorf("%w: body hash mismatch", ErrDamaged)
+		return fmt.Errorf("%w: body hash mismatch", ErrCorrupt)
 	}
 	return nil
 }
@@ -151,11 +151,11 @@ func (b Body) Marshal() []byte {
 func UnmarshalBody(data []byte) (Body, error) {
 	const h = len(id.Digest{})
 	if len(data) <= h || len(data) > h+MaxPart*MaxParts {
-		return Body{}, fmt.Errorf("%w: body of %d bytes", ErrDamaged, len(data))
+		return Body{}, fmt.Errorf("%w: body of %d bytes", ErrCorrupt, len(data))
 	}
 	b := newBody(data[h:])
 	if b.Hash != id.Digest(data[:h]) {
-		return Body{}, fmt.Errorf("%w: body hash mismatch", ErrDamaged)
+		return Body{}, fmt.Errorf("%w: body hash mismatch", ErrCorrupt)
 	}
 	return b, nil
 }
@@ -171,7 +171,7 @@ func decodeBody(all []byte) (Command, error) {
 // rawCommand strips a body's header and decompresses the command.
 func rawCommand(all []byte) ([]byte, error) {
 	if len(all) < 4 {
-		return nil, fmt.Errorf("%w: body of %d bytes", ErrDamaged, len(all))
+		return nil, fmt.Errorf("%w: body of %d bytes", ErrCorrupt, len(all))
 	}
 	if all[0] != bodyVersion {
 		return nil, fmt.Errorf("body version %d: %w", all[0], ErrNewer)
@@ -229,13 +229,13 @@ func (e logEntry) encode() []byte {
 
 func decodeLogEntry(b []byte) (e logEntry, err error) {
 	if len(b) == 0 {
-		return e, fmt.Errorf("%w: empty log entry", ErrDamaged)
+		return e, fmt.Errorf("%w: empty log entry", ErrCorrupt)
 	}
 	if b[0] != entryVersion {
 		return e, fmt.Errorf("log entry version %d: %w", b[0], ErrNewer)
 	}
 	if len(b) <= entryHeader || len(b) > entryHeader+MaxPart {
-		return e, fmt.Errorf("%w: log entry of %d bytes", ErrDamaged, len(b))
+		return e, fmt.Errorf("%w: log entry of %d bytes", ErrCorrupt, len(b))
 	}
 	r := b[1:]
 	take := func(dst []byte) { copy(dst, r); r = r[len(dst):] }
@@ -250,7 +250,7 @@ func decodeLogEntry(b []byte) (e logEntry, err error) {
 	e.parts = int(binary.BigEndian.Uint16(r[2:]))
 	e.data = r[4:]
 	if e.parts == 0 || e.parts > MaxParts || e.part >= e.parts {
-		return e, fmt.Errorf("%w: log entry part %d of %d", ErrDamaged, e.part, e.parts)
+		return e, fmt.Errorf("%w: log entry part %d of %d", ErrCorrupt, e.part, e.parts)
 	}
 	return e, nil
 }

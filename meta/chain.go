@@ -131,7 +131,7 @@ type ChainCheck struct {
 	Fault string
 	// HeaderOnly is true if only the header could be verified because some of the revision's
 	// versions have been pruned.
-	Partly bool
+	HeaderOnly bool
 }
 
 // CheckChain recomputes the folder's hash chain from revision from to the head and calls fn
@@ -148,7 +148,7 @@ func (v *View) CheckChain(f id.Folder, from id.Revision, fn func(ChainCheck) err
 			return err
 		}
 		if !ok {
-			return fmt.Errorf("%w: header of revision %s is missing", ErrDamaged, from-1)
+			return fmt.Errorf("%w: header of revision %s is missing", ErrCorrupt, from-1)
 		}
 		previous = c.Hash
 	}
@@ -164,7 +164,7 @@ func (v *View) CheckChain(f id.Folder, from id.Revision, fn func(ChainCheck) err
 		case chainHash(previous, c) != c.Hash:
 			out.Fault = "its header does not match its hash"
 		default:
-			if out.Fault, out.Partly, err = v.checkEffects(c); err != nil {
+			if out.Fault, out.HeaderOnly, err = v.checkEffects(c); err != nil {
 				return err
 			}
 		}
@@ -188,7 +188,7 @@ func (v *View) checkEffects(c Commit) (fault string, headerOnly bool, err error)
 	case err != nil:
 		return "", false, err
 	case count < c.Changes:
-		if retained, _, _, err := v.Kept(c.Folder, c.Revision); err != nil || !retained {
+		if retained, _, _, err := v.Retained(c.Folder, c.Revision); err != nil || !retained {
 			return "", true, err
 		}
 		return "some of its file versions are missing", false, nil

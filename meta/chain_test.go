@@ -56,7 +56,7 @@ func TestCheckChain(t *testing.T) {
 			for _, from := range []id.Revision{0, 2} {
 				var got []ChainCheck
 				if err := v.CheckChain(w.folder, from, func(c ChainCheck) error {
-					if c.Fault != "" || c.Partly {
+					if c.Fault != "" || c.HeaderOnly {
 						got = append(got, c)
 					}
 					return nil

@@ -35,7 +35,7 @@ func TestReplaceNode(t *testing.T) {
 	v := w.m.View()
 	r, ok, err := v.Node(b2)
 	_, still, _ := v.Node(nodeB)
-	same, serr := v.Same(b2, nodeB)
+	same, serr := v.SameNode(b2, nodeB)
 	if err != nil || serr != nil || !ok || still || r.Name != "b" || !same {
 		t.Errorf("new record %+v, old ID is a member: %v, SameNode: %v; errors: %v, %v", r, still, same, err, serr)
 	}
@@ -121,7 +121,7 @@ func TestRecover(t *testing.T) {
 	}
 	v := w.m.View()
 	all, err := v.Nodes()
-	lost, lerr := v.Lost()
+	lost, lerr := v.LostNodes()
 	c, cerr := v.Cluster()
 	if err != nil || lerr != nil || cerr != nil || len(all) != 1 || all[0].ID != nodeA || len(lost) != 2 || c.Recoveries != 1 {
 		t.Errorf("members %+v, lost %+v, cluster %+v; %v %v %v", all, lost, c, err, lerr, cerr)
@@ -136,7 +136,7 @@ func TestRecover(t *testing.T) {
 	}
 	v = w.m.View()
 	defer v.Close()
-	if lost, err := v.Lost(); err != nil || len(lost) > 0 {
+	if lost, err := v.LostNodes(); err != nil || len(lost) > 0 {
 		t.Errorf("LostNodes() = %+v, %v; want none", lost, err)
 	}
 }

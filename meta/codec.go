@@ -16,7 +16,7 @@ import (
 var ErrNewer = errors.New("written by a newer version of lockstep: upgrade this node")
 
 // ErrCorrupt is returned for data that is invalid in every version of the format.
-var ErrDamaged = errors.New("corrupt metadata")
+var ErrCorrupt = errors.New("corrupt metadata")
 
 // ErrTooLarge is returned for a command that exceeds MaxCommand, MaxChanges or MaxWeight.
 var ErrTooLarge = errors.New("command too large")
@@ -100,15 +100,15 @@ func unpack(b []byte, v any) error {
 func unpackWith(d *codec.Decoder, b []byte, v any) (err error) {
 	defer func() {
 		if r := recover(); r != nil { // the codec panics on some malformed input
-			err = fmt.Errorf("%w: decode %T: %v", ErrDamaged, v, r)
+			err = fmt.Errorf("%w: decode %T: %v", ErrCorrupt, v, r)
 		}
 	}()
 	d.ResetBytes(b)
 	if err := d.Decode(v); err != nil {
-		return fmt.Errorf("%w: decode %T: %w", ErrDamaged, v, err)
+		return fmt.Errorf("%w: decode %T: %w", ErrCorrupt, v, err)
 	}
 	if n := d.NumBytesRead(); n != len(b) {
-		return fmt.Errorf("%w: decode %T: %d trailing bytes", ErrDamaged, v, len(b)-n)
+		return fmt.Errorf("%w: decode %T: %d trailing bytes", ErrCorrupt, v, len(b)-n)
 	}
 	return nil
 }
@@ -145,7 +145,7 @@ func decompress(b []byte) ([]byte, error) {
 	case errors.Is(err, zstd.ErrDecoderSizeExceeded):
 		return nil, fmt.Errorf("%w: exceeds %d bytes", ErrTooLarge, MaxCommand)
 	case err != nil:
-		return nil, fmt.Errorf("%w: zstd: %w", ErrDamaged, err)
+		return nil, fmt.Errorf("%w: zstd: %w", ErrCorrupt, err)
 	}
 	return out, nil
 }

@@ -230,10 +230,10 @@ type PruneCmd struct {
 	// DeferSweep marks the revisions as pruned but leaves their versions for later commands to
 	// delete, because one revision can have too many for a single entry. It requires
 	// LevelSweep.
-	Later bool
+	DeferSweep bool
 	// SweepUntil continues a deferred sweep up to, but not including, this position; see
 	// View.Unswept. It requires LevelSweep.
-	Until Position
+	SweepUntil Position
 }
 
 // FeatureCmd raises the cluster's feature level. Nodes that do not support the level stop.

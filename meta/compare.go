@@ -198,7 +198,7 @@ func (d reader) revisionsTouching(f id.Folder, root id.Path, newest, oldest id.R
 			}
 			_, r, ok := parseVersionKey(k)
 			if !ok {
-				return fmt.Errorf("%w: version key %x", ErrDamaged, k)
+				return fmt.Errorf("%w: version key %x", ErrCorrupt, k)
 			}
 			if r >= oldest && r <= newest {
 				out = append(out, r)
@@ -286,7 +286,7 @@ func (d reader) scanPairs(f id.Folder, root id.Path, newRev, oldRev id.Revision,
 		for it.Next() {
 			p, r, ok := parseVersionKey(it.Key())
 			if !ok {
-				return fmt.Errorf("%w: version key %x", ErrDamaged, it.Key())
+				return fmt.Errorf("%w: version key %x", ErrCorrupt, it.Key())
 			}
 			if r > newRev {
 				it.Seek(versionKey(f, p, newRev))

@@ -54,7 +54,7 @@ func (v *View) Sides(x Conflict) (s Sides, err error) {
 
 // OriginalSides returns the winning and losing versions as they were when the conflict
 // occurred.
-func (v *View) Opened(x Conflict) (winner, loser Version, err error) {
+func (v *View) OriginalSides(x Conflict) (winner, loser Version, err error) {
 	if winner, err = v.ancestorAt(x.Folder, x.Path, x.Winner); err != nil {
 		return winner, loser, err
 	}

@@ -25,14 +25,14 @@ func prescan(b []byte) (longest int, err error) {
 func skipValue(b []byte) (rest []byte, longest int, err error) {
 	for left := 1; left > 0; left-- {
 		if len(b) == 0 {
-			return nil, 0, fmt.Errorf("%w: truncated msgpack value", ErrDamaged)
+			return nil, 0, fmt.Errorf("%w: truncated msgpack value", ErrCorrupt)
 		}
 		head, payload, elements := valueHeader(b)
 		if elements > MaxChanges {
-			return nil, 0, fmt.Errorf("%w: list of %d elements", ErrDamaged, elements)
+			return nil, 0, fmt.Errorf("%w: list of %d elements", ErrCorrupt, elements)
 		}
 		if uint64(len(b)) < uint64(head)+payload {
-			return nil, 0, fmt.Errorf("%w: truncated msgpack value", ErrDamaged)
+			return nil, 0, fmt.Errorf("%w: truncated msgpack value", ErrCorrupt)
 		}
 		b = b[uint64(head)+payload:]
 		left += int(elements)

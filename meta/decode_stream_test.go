@@ -132,7 +132,7 @@ func TestDecompressionBombs(t *testing.T) {
 	} {
 		got := allocated(func() {
 			_, err := LogEntries(Envelope{Node: nodeA, Lane: id.Folder{1}, Sequence: 1}, b, time.Unix(1, 0))
-			if !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrTooLarge) {
+			if !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrTooLarge) {
 				t.Errorf("%s: %v", name, err)
 			}
 		})

@@ -61,7 +61,7 @@ func (v *View) Diff(f id.Folder, root id.Path, oldRev, newRev id.Revision, fn fu
 
 // PathAt returns the path at oldRev of the entry that is at p at newRev, or "" if it did not
 // exist yet.
-func (v *View) Was(f id.Folder, p id.Path, oldRev, newRev id.Revision) (before id.Path, err error) {
+func (v *View) PathAt(f id.Folder, p id.Path, oldRev, newRev id.Revision) (before id.Path, err error) {
 	t, err := v.tracer(f, oldRev, newRev)
 	if err != nil {
 		return "", err
@@ -73,7 +73,7 @@ func (v *View) Was(f id.Folder, p id.Path, oldRev, newRev id.Revision) (before i
 // MovesInto calls fn for each version of p, from revision newest down to oldest, that came from
 // another path. If the move itself was pruned, PrunedMove returns its source. Other versions
 // are skipped without being decoded.
-func (v *View) Arrivals(f id.Folder, p id.Path, newest, oldest id.Revision, fn func(Version) error) error {
+func (v *View) MovesInto(f id.Folder, p id.Path, newest, oldest id.Revision, fn func(Version) error) error {
 	head, err := v.head(f)
 	newest, oldest = min(newest, head), max(oldest, 1)
 	if err != nil || newest < oldest {
@@ -85,7 +85,7 @@ func (v *View) Arrivals(f id.Folder, p id.Path, newest, oldest id.Revision, fn f
 		}
 		_, r, ok := parseVersionKey(k)
 		if !ok {
-			return fmt.Errorf("%w: version key %x", ErrDamaged, k)
+			return fmt.Errorf("%w: version key %x", ErrCorrupt, k)
 		}
 		x, err := decodeVersion(p, r, b)
 		if err != nil {
@@ -219,5 +219,5 @@ func (t tracer) forward(p id.Path) (id.Path, error) {
 }
 
 func errNoVersion(p id.Path, r id.Revision) error {
-	return fmt.Errorf("%w: no version of %q at revision %s", ErrDamaged, string(p), r)
+	return fmt.Errorf("%w: no version of %q at revision %s", ErrCorrupt, string(p), r)
 }

@@ -79,7 +79,7 @@ func encodeCommand(c Command) ([]byte, error) {
 	case RetentionCmd:
 		w = &wireRetention{putFixed(c.Folder), c.Policy}
 	case PruneCmd:
-		p := &wirePrune{Folder: putFixed(c.Folder), Policy: c.Policy, Later: c.Later, Until: uint64(c.Until.Revision), UntilPath: []byte(c.Until.Path)}
+		p := &wirePrune{Folder: putFixed(c.Folder), Policy: c.Policy, Later: c.DeferSweep, Until: uint64(c.SweepUntil.Revision), UntilPath: []byte(c.SweepUntil.Path)}
 		for _, r := range c.Drop {
 			p.Drop = append(p.Drop, wireRange{uint64(r.First), uint64(r.Last)})
 		}
@@ -98,7 +98,7 @@ func encodeCommand(c Command) ([]byte, error) {
 // kind or field.
 func decodeCommand(b []byte) (Command, error) {
 	if len(b) < 2 {
-		return nil, fmt.Errorf("%w: command of %d bytes", ErrDamaged, len(b))
+		return nil, fmt.Errorf("%w: command of %d bytes", ErrCorrupt, len(b))
 	}
 	if b[0] != commandVersion {
 		return nil, fmt.Errorf("command version %d: %w", b[0], ErrNewer)
@@ -192,7 +192,7 @@ func toWireCommit(c CommitCmd) *wireCommit {
 
 func fromWireCommit(w *wireCommit) (c CommitCmd, err error) {
 	if len(w.Changes) > MaxChanges {
-		return c, fmt.Errorf("%w: too many changes (%d)", ErrDamaged, len(w.Changes))
+		return c, fmt.Errorf("%w: too many changes (%d)", ErrCorrupt, len(w.Changes))
 	}
 	c = CommitCmd{Origin: Origin(w.Origin), Message: string(w.Message), Acked: id.Sequence(w.Acked), Changes: make([]Change, len(w.Changes))}
 	if c.Folder, err = getFixed[id.Folder](w.Folder); err != nil {
@@ -316,6 +316,6 @@ func fromWirePrune(w *wirePrune) (c PruneCmd, err error) {
 	for _, r := range w.Drop {
 		c.Drop = append(c.Drop, RevisionRange{id.Revision(r.First), id.Revision(r.Last)})
 	}
-	c.Policy, c.Later, c.Until = w.Policy, w.Later, Position{id.Revision(w.Until), id.Path(w.UntilPath)}
+	c.Policy, c.DeferSweep, c.SweepUntil = w.Policy, w.Later, Position{id.Revision(w.Until), id.Path(w.UntilPath)}
 	return c, nil
 }

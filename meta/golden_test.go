@@ -192,7 +192,7 @@ func TestNewerFormatStopsTheMachine(t *testing.T) {
 		if err == nil {
 			t.Errorf("%s: Apply succeeded, want an error", name)
 		}
-		if !errors.Is(err, ErrNewer) || errors.Is(err, ErrDamaged) {
+		if !errors.Is(err, ErrNewer) || errors.Is(err, ErrCorrupt) {
 			t.Errorf("%s: %v", name, err)
 		}
 		if w.m.AppliedIndex() != w.index {

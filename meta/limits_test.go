@@ -92,7 +92,7 @@ func TestLargeFolderMemory(t *testing.T) {
 			return w.must(w.do(nodeA, RollbackCmd{Folder: w.folder, Target: first.Revision, TargetHash: first.Hash}))
 		}},
 		{"prune the revision before the move", func() Outcome {
-			o, longest := w.pruneBy(PruneCmd{Drop: []RevisionRange{{first.Revision, first.Revision}}, Later: true}), time.Duration(0)
+			o, longest := w.pruneBy(PruneCmd{Drop: []RevisionRange{{first.Revision, first.Revision}}, DeferSweep: true}), time.Duration(0)
 			for t0 := time.Now(); w.sweep(20_000); t0 = time.Now() {
 				longest = max(longest, time.Since(t0))
 			}

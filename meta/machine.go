@@ -26,7 +26,7 @@ type Machine struct {
 	// AfterPruneBatch, if set, is called after each batch that a prune writes, before the log
 	// entry is complete. Crash tests use it as a failpoint. Apply returns its error. It must be
 	// set before the first Apply.
-	Pruned func() error
+	AfterPruneBatch func() error
 
 	// mu guards the fields below.
 	mu       sync.Mutex

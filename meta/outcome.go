@@ -130,7 +130,7 @@ func (d reader) outcomeUpTo(n id.Node, lane id.Folder, s id.Sequence, limit int)
 	for i := 0; i < o.pages && weight <= limit && err == nil; i++ {
 		var page rowOutcomePage
 		if ok, err = d.row(pageKey(key, i), &page); err == nil && !ok {
-			err = fmt.Errorf("%w: page %d of the outcome of proposal %s is missing", ErrDamaged, i, s)
+			err = fmt.Errorf("%w: page %d of the outcome of proposal %s is missing", ErrCorrupt, i, s)
 		}
 		if start := len(o.Changes); err == nil {
 			o.Changes, err = appendChanges(o.Changes, page.Changes)

@@ -21,13 +21,13 @@ func (t *txn) prune(e logEntry, c PruneCmd) (outcome, error) {
 	if _, err := (reader{t}).row([]byte{keyCluster}, cluster); err != nil {
 		return outcome{}, err
 	}
-	if cluster.Level < LevelPrune || cluster.Level < LevelSweep && (c.Later || c.Until != Position{}) {
+	if cluster.Level < LevelPrune || cluster.Level < LevelSweep && (c.DeferSweep || c.SweepUntil != Position{}) {
 		return refused(ReasonUnsupported), nil
 	}
 	if c.Folder != e.env.Lane || c.Folder.IsZero() {
 		return refused("a prune command must be proposed in its folder's lane"), nil
 	}
-	if len(c.Until.Path) > id.MaxPath {
+	if len(c.SweepUntil.Path) > id.MaxPath {
 		return refused("the path in the prune command is too long"), nil
 	}
 	if f, ok, err := (reader{t}).folder(c.Folder); err != nil {
@@ -76,13 +76,13 @@ func (t *txn) applyPrune(c PruneCmd, before, after prunedSet) (changed bool, err
 		if !ok {
 			continue
 		}
-		if changed = true; c.Later {
+		if changed = true; c.DeferSweep {
 			deferred = deferred.union(sweepRangeFor(run, first))
 		} else if err := p.sweep(sweepRangeFor(run, first)); err != nil {
 			return false, err
 		}
 	}
-	part, deferred := deferred.split(c.Until)
+	part, deferred := deferred.split(c.SweepUntil)
 	if !part.empty() {
 		changed, err = true, p.sweep(part)
 	}
@@ -110,7 +110,7 @@ func (d reader) planPrune(c PruneCmd, s rowState) (before, after prunedSet, err 
 // ProtectedRevisions returns the revisions that cannot be pruned because tags or open conflicts
 // need them. The result is unsorted and may contain duplicates. The head is never pruned
 // either.
-func (v *View) Staying(f id.Folder) ([]id.Revision, error) {
+func (v *View) ProtectedRevisions(f id.Folder) ([]id.Revision, error) {
 	s, err := v.d.state(f)
 	if err != nil {
 		return nil, err

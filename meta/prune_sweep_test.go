@@ -29,12 +29,12 @@ func (p immediatePruner) all()           { p.w.pruneAll() }
 type deferredPruner struct{ w *world }
 
 func (p deferredPruner) some(d chooser) {
-	p.drop(PruneCmd{Drop: someRanges(d, p.w.head().Revision), Later: d.choose(4, "at once") != 3}, uint64(d.choose(6, "swept")))
+	p.drop(PruneCmd{Drop: someRanges(d, p.w.head().Revision), DeferSweep: d.choose(4, "at once") != 3}, uint64(d.choose(6, "swept")))
 }
 
 func (p deferredPruner) all() {
 	head := p.w.head().Revision
-	p.drop(PruneCmd{Drop: []RevisionRange{{1, head}}, Later: true}, uint64(head)%8)
+	p.drop(PruneCmd{Drop: []RevisionRange{{1, head}}, DeferSweep: true}, uint64(head)%8)
 }
 
 func (p deferredPruner) drop(c PruneCmd, limit uint64) {
@@ -55,7 +55,7 @@ func (w *world) sweep(limit uint64) bool {
 		w.t.Fatal(err)
 	}
 	if more {
-		w.pruneBy(PruneCmd{Until: until})
+		w.pruneBy(PruneCmd{SweepUntil: until})
 	}
 	return more
 }
@@ -97,7 +97,7 @@ func TestDeferredSweep(t *testing.T) {
 		_, immediate := restored(t, w.db)
 		ranges := someRanges(rapidChooser{r}, w.head().Revision)
 
-		w.pruneBy(PruneCmd{Drop: ranges, Later: true})
+		w.pruneBy(PruneCmd{Drop: ranges, DeferSweep: true})
 		for limit := rapid.Uint64Range(1, 5).Draw(r, "most"); w.sweep(limit); {
 		}
 		tx := newTxn(immediate, 1<<20)
@@ -117,7 +117,7 @@ func TestDeferredSweep(t *testing.T) {
 		errCrash := errors.New("ended")
 		for {
 			left := rapid.IntRange(1, 3).Draw(r, "batches")
-			killed.limit, killed.Pruned = 1, func() error {
+			killed.limit, killed.AfterPruneBatch = 1, func() error {
 				if left--; left == 0 {
 					return errCrash
 				}
@@ -154,14 +154,14 @@ func TestSweepIsRefused(t *testing.T) {
 	w.must(w.do(nodeA, FeatureCmd{Level: LevelPrune}))
 	w.commit(nodeA, put("f", Base{}, file("c0")))
 	w.commit(nodeA, edit("f", w.head(), file("c1")))
-	for _, c := range []PruneCmd{{Drop: []RevisionRange{{1, 1}}, Later: true}, {Until: Position{Revision: 2}}} {
+	for _, c := range []PruneCmd{{Drop: []RevisionRange{{1, 1}}, DeferSweep: true}, {SweepUntil: Position{Revision: 2}}} {
 		c.Folder = w.folder
 		if o := w.do(nodeA, c); o.Kind != Refused || o.Reason != ReasonUnsupported {
 			t.Errorf("%+v: %+v", c, o)
 		}
 	}
 	w.must(w.do(nodeA, FeatureCmd{Level: LevelSweep}))
-	if o := w.do(nodeA, PruneCmd{Folder: w.folder, Until: Position{2, id.Path(strings.Repeat("x", id.MaxPath+1))}}); o.Kind != Refused {
+	if o := w.do(nodeA, PruneCmd{Folder: w.folder, SweepUntil: Position{2, id.Path(strings.Repeat("x", id.MaxPath+1))}}); o.Kind != Refused {
 		t.Errorf("got %+v, want Refused", o)
 	}
 }

@@ -42,7 +42,7 @@ func (w *world) pruneBy(c PruneCmd) Outcome {
 		w.must(w.do(nodeA, NodeCmd{Op: NodeAdmit, Invite: h, Record: NodeRecord{ID: nodeD, Name: "d"}}))
 		w.start(nodeD, 0xd)
 	}
-	w.logf("prune %v, deferred %v, sweep until %v\n", c.Drop, c.Later, c.Until)
+	w.logf("prune %v, deferred %v, sweep until %v\n", c.Drop, c.DeferSweep, c.SweepUntil)
 	c.Folder = w.folder
 	return w.must(w.do(nodeD, c))
 }
@@ -90,7 +90,7 @@ func (w *world) contents(drop map[id.Folder][]RevisionRange) (out []string) {
 	w.t.Helper()
 	v := w.m.View()
 	defer v.Close()
-	if err := v.ContentsAfter(drop, func(f id.Folder, x Version) error {
+	if err := v.ContentsAfterPrune(drop, func(f id.Folder, x Version) error {
 		out = append(out, fmt.Sprint(f, x.Path, x.Revision))
 		return nil
 	}); err != nil {
@@ -122,7 +122,7 @@ func (w *world) prunedRanges() []RevisionRange {
 	w.t.Helper()
 	v := w.m.View()
 	defer v.Close()
-	d, err := v.Dropped(w.folder)
+	d, err := v.PrunedRanges(w.folder)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -174,7 +174,7 @@ func TestPrune(t *testing.T) {
 	defer v.Close()
 	for r, want := range map[id.Revision][3]any{0: {true, id.Revision(0), id.Revision(0)}, 1: {true, id.Revision(1), id.Revision(1)},
 		3: {false, id.Revision(1), id.Revision(5)}, 6: {false, id.Revision(5), id.Revision(7)}, 7: {true, id.Revision(7), id.Revision(7)}} {
-		ok, before, after, err := v.Kept(w.folder, r)
+		ok, before, after, err := v.Retained(w.folder, r)
 		if err != nil || [3]any{ok, before, after} != want {
 			t.Errorf("Retained(%s) = %v, %s, %s, %v", r, ok, before, after, err)
 		}
@@ -336,7 +336,7 @@ func TestInterruptedPrune(t *testing.T) {
 		w.prune(cmd.Drop...)
 		partialPrune(r, db, cmd, rapid.IntRange(0, 30).Draw(r, "rows"))
 		v := before.View()
-		pruned, err := v.Dropped(w.folder)
+		pruned, err := v.PrunedRanges(w.folder)
 		if err := errors.Join(err, v.Close()); err != nil {
 			r.Fatal(err)
 		}
@@ -364,7 +364,7 @@ func TestAfterPruneBatch(t *testing.T) {
 	before, db := restored(t, w.db)
 	w.prune(RevisionRange{1, 5})
 	errCrash, batches := errors.New("ended"), 0
-	before.Pruned = func() error { batches++; return errCrash }
+	before.AfterPruneBatch = func() error { batches++; return errCrash }
 	if err := before.ApplyBatch(w.log); !errors.Is(err, errCrash) || batches != 1 {
 		t.Fatalf("got %v after %d batches, want the injected error after 1", err, batches)
 	}

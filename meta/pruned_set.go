@@ -117,7 +117,7 @@ func packRanges(d prunedSet) []uint64 {
 
 func unpackRanges(n []uint64) (prunedSet, error) {
 	if len(n)%2 != 0 {
-		return nil, fmt.Errorf("%w: odd number of range bounds (%d)", ErrDamaged, len(n))
+		return nil, fmt.Errorf("%w: odd number of range bounds (%d)", ErrCorrupt, len(n))
 	}
 	out := make(prunedSet, 0, len(n)/2)
 	end := id.Revision(0)
@@ -125,7 +125,7 @@ func unpackRanges(n []uint64) (prunedSet, error) {
 		x := RevisionRange{First: end + id.Revision(n[i])}
 		x.Last = x.First + id.Revision(n[i+1])
 		if x.First <= end || x.Last < x.First {
-			return nil, fmt.Errorf("%w: invalid revision ranges", ErrDamaged)
+			return nil, fmt.Errorf("%w: invalid revision ranges", ErrCorrupt)
 		}
 		out, end = append(out, x), x.Last
 	}
@@ -215,7 +215,7 @@ func (c *commit) hasPruned() (bool, error) {
 
 // PrunedRanges returns the folder's pruned revisions as sorted, non-adjacent ranges. Their
 // headers remain readable.
-func (v *View) Dropped(f id.Folder) ([]RevisionRange, error) {
+func (v *View) PrunedRanges(f id.Folder) ([]RevisionRange, error) {
 	d, err := v.pruned(f)
 	return slices.Clone(d), err
 }
@@ -234,7 +234,7 @@ func (v *View) pruned(f id.Folder) (prunedSet, error) {
 // Retained reports whether revision r has not been pruned. If it has, before and after are the
 // nearest retained revisions. before is 0 if there is no earlier one; a later one always
 // exists.
-func (v *View) Kept(f id.Folder, r id.Revision) (ok bool, before, after id.Revision, err error) {
+func (v *View) Retained(f id.Folder, r id.Revision) (ok bool, before, after id.Revision, err error) {
 	d, err := v.pruned(f)
 	if err != nil {
 		return false, 0, 0, err
@@ -248,7 +248,7 @@ func (v *View) Kept(f id.Folder, r id.Revision) (ok bool, before, after id.Revis
 
 // PrunedMove returns the source and revision of the pruned move that brought an entry to p, if
 // the version of p created by r is an edit that follows such a move. Otherwise from is empty.
-func (v *View) Came(f id.Folder, p id.Path, r id.Revision) (from id.Path, at id.Revision, err error) {
+func (v *View) PrunedMove(f id.Folder, p id.Path, r id.Revision) (from id.Path, at id.Revision, err error) {
 	if pruned, err := v.pruned(f); err != nil || len(pruned) == 0 {
 		return "", 0, err
 	}
@@ -261,7 +261,7 @@ func (v *View) Came(f id.Folder, p id.Path, r id.Revision) (from id.Path, at id.
 
 // HasGap reports whether the versions of p immediately before the one created by r have been
 // pruned.
-func (v *View) Gap(f id.Folder, p id.Path, r id.Revision) (bool, error) {
+func (v *View) HasGap(f id.Folder, p id.Path, r id.Revision) (bool, error) {
 	x, ok, err := v.d.at(f, p, r)
 	return ok && x.Revision == r && x.gap, err
 }

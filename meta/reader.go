@@ -19,7 +19,7 @@ func (d reader) applied() (uint64, error) {
 		return 0, err
 	}
 	if len(v) != 8 {
-		return 0, fmt.Errorf("%w: applied index of %d bytes", ErrDamaged, len(v))
+		return 0, fmt.Errorf("%w: applied index of %d bytes", ErrCorrupt, len(v))
 	}
 	return binary.BigEndian.Uint64(v), nil
 }
@@ -119,7 +119,7 @@ func (d reader) conflicts(f id.Folder, first uint64, end []byte, fn func(Conflic
 	from := conflictKey(f, first)
 	return d.each(from, end, func(k, b []byte) error {
 		if len(k) != len(from) {
-			return fmt.Errorf("%w: conflict key %x", ErrDamaged, k)
+			return fmt.Errorf("%w: conflict key %x", ErrCorrupt, k)
 		}
 		c, err := decodeConflict(f, binary.BigEndian.Uint64(k[len(k)-8:]), b)
 		if err != nil {
@@ -171,7 +171,7 @@ func (d reader) at(f id.Folder, p id.Path, r id.Revision) (v version, ok bool, e
 func decodeVersionAt(it *kv.Iter) (version, error) {
 	p, r, ok := parseVersionKey(it.Key())
 	if !ok {
-		return version{}, fmt.Errorf("%w: version key %x", ErrDamaged, it.Key())
+		return version{}, fmt.Errorf("%w: version key %x", ErrCorrupt, it.Key())
 	}
 	return decodeVersion(p, r, it.Value())
 }
@@ -247,7 +247,7 @@ func (d reader) below(f id.Folder, root id.Path, r id.Revision, fn func(version)
 		}
 		p, rev, ok := parseVersionKey(k)
 		if !ok {
-			return fmt.Errorf("%w: version key %x", ErrDamaged, k)
+			return fmt.Errorf("%w: version key %x", ErrCorrupt, k)
 		}
 		if rev > r {
 			if skipped++; skipped > skipAfter {

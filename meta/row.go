@@ -180,7 +180,7 @@ func packRow(v any) []byte { return pack([]byte{rowVersion}, v) }
 // unpackRow is the inverse of packRow.
 func unpackRow(b []byte, v any) error {
 	if len(b) == 0 {
-		return fmt.Errorf("%w: empty row for %T", ErrDamaged, v)
+		return fmt.Errorf("%w: empty row for %T", ErrCorrupt, v)
 	}
 	if b[0] != rowVersion {
 		return fmt.Errorf("row version %d for %T: %w", b[0], v, ErrNewer)

@@ -5,7 +5,7 @@ import "github.com/lockstep-sync/lockstep/internal/id"
 // RulesVersion identifies the rules by which this program applies the log. Increment it with every
 // change that could make an existing log produce different rows. After such an upgrade, each node
 // takes a snapshot and compacts its log, so that new members never apply old entries under new rules.
-const Rules = 11
+const RulesVersion = 11
 
 // situation is what judging a put needs to know. Pure values: the caller has read
 // them.

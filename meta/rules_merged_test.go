@@ -31,7 +31,7 @@ func TestMerged(t *testing.T) {
 	if c, err := v.Head(w.folder); err != nil || c.Origin != OriginMerge || c.Message != "both" {
 		t.Errorf("%+v %v", c, err)
 	}
-	winner, loser, err := v.Opened(w.conflict(1))
+	winner, loser, err := v.OriginalSides(w.conflict(1))
 	if err != nil || show(winner.Entry) != "two" || show(loser.Entry) != "three" {
 		t.Errorf("opened by %+v and %+v: %v", winner, loser, err)
 	}

@@ -41,7 +41,7 @@ func (c *commit) settleConflicts() error {
 			return err
 		}
 		if !ok || x.State != ConflictOpen {
-			return fmt.Errorf("%w: conflict %d is indexed as open but is not", ErrDamaged, n)
+			return fmt.Errorf("%w: conflict %d is indexed as open but is not", ErrCorrupt, n)
 		}
 		if changed, err := c.settle(&x); err != nil {
 			return err

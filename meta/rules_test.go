@@ -471,7 +471,7 @@ func (w *world) checkInvariants() {
 	}
 	checked := id.Revision(0)
 	if err := v.CheckChain(w.folder, 1, func(c ChainCheck) error {
-		if checked++; c != (ChainCheck{Revision: checked, Partly: c.Partly}) {
+		if checked++; c != (ChainCheck{Revision: checked, HeaderOnly: c.HeaderOnly}) {
 			w.t.Errorf("hash chain is broken: %+v", c)
 		}
 		return nil

@@ -43,13 +43,13 @@ func (d reader) blockTimes(f id.Folder, level byte, r id.Revision) (timeRange, e
 	if level == 0 {
 		c, ok, err := d.commit(f, r)
 		if err == nil && !ok {
-			err = fmt.Errorf("%w: header of revision %s is missing", ErrDamaged, r)
+			err = fmt.Errorf("%w: header of revision %s is missing", ErrCorrupt, r)
 		}
 		return timeRange{nanos(c.Time), nanos(c.Time)}, err
 	}
 	b, ok, err := d.r.Get(timeKey(f, level, r))
 	if err == nil && (!ok || len(b) != 16) {
-		err = fmt.Errorf("%w: missing or invalid time index row at revision %s", ErrDamaged, r)
+		err = fmt.Errorf("%w: missing or invalid time index row at revision %s", ErrCorrupt, r)
 	}
 	if err != nil {
 		return timeRange{}, err
@@ -103,7 +103,7 @@ func (v *View) RevisionAt(f id.Folder, t time.Time) (r id.Revision, later []id.R
 
 // CommitsBetween is like Commits but uses the time index to visit only commits with times in
 // [since, until]. A zero time leaves that end unbounded.
-func (v *View) CommitsStamped(f id.Folder, newest, oldest id.Revision, since, until time.Time, fn func(Commit) error) error {
+func (v *View) CommitsBetween(f id.Folder, newest, oldest id.Revision, since, until time.Time, fn func(Commit) error) error {
 	if since.IsZero() && until.IsZero() {
 		return v.Commits(f, newest, oldest, fn)
 	}

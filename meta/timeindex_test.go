@@ -73,7 +73,7 @@ func TestRevisionAtProperty(t *testing.T) {
 				stamped = append(stamped, id.Revision(i))
 			}
 		}
-		err = v.CommitsStamped(f, id.Revision(n), 1, at, until, func(c Commit) error {
+		err = v.CommitsBetween(f, id.Revision(n), 1, at, until, func(c Commit) error {
 			listed = append(listed, c.Revision)
 			return nil
 		})
@@ -106,7 +106,7 @@ func TestCommitsBetweenUsesIndex(t *testing.T) {
 	for _, first := range []int{100, 2500, 4995} {
 		n := 0
 		count.n = 0
-		err := v.CommitsStamped(f, 5000, 1, times[first], times[first+4], func(Commit) error { n++; return nil })
+		err := v.CommitsBetween(f, 5000, 1, times[first], times[first+4], func(Commit) error { n++; return nil })
 		if err != nil || n != 5 || count.n > 500 {
 			t.Errorf("from %d: %d commits, %d reads, %v", first, n, count.n, err)
 		}

@@ -184,7 +184,7 @@ func hasMoveSource(b []byte) bool {
 // decodeVersion is the inverse of appendRow.
 func decodeVersion(p id.Path, r id.Revision, b []byte) (version, error) {
 	if len(b) < 3 {
-		return version{}, fmt.Errorf("%w: version row of %d bytes", ErrDamaged, len(b))
+		return version{}, fmt.Errorf("%w: version row of %d bytes", ErrCorrupt, len(b))
 	}
 	if b[0] != versionRow && b[0] != versionGap {
 		return version{}, fmt.Errorf("version row %d: %w", b[0], ErrNewer)
@@ -228,7 +228,7 @@ func decodeVersion(p id.Path, r id.Revision, b []byte) (version, error) {
 		v.left, v.To = v.To, ""
 	}
 	if !d.Done() || v.Entry.Kind > Symlink || v.gapStart > r || v.gapMoveRev > r || (v.gapMoveFrom == "" && v.gapMoveRev != 0) {
-		return version{}, fmt.Errorf("%w: version row of %d bytes", ErrDamaged, len(b))
+		return version{}, fmt.Errorf("%w: version row of %d bytes", ErrCorrupt, len(b))
 	}
 	if v.Entry.Kind == Absent && (v.Entry.Target != "" || !v.Entry.Content.IsZero()) {
 		v.Lost, v.Entry = v.Entry, Entry{}

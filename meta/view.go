@@ -54,7 +54,7 @@ func (v *View) Folders() ([]Folder, error) { return v.d.folders() }
 func (d reader) folders() (out []Folder, err error) {
 	err = d.prefix([]byte{keyFolder}, func(k, b []byte) error {
 		if len(k) != 17 {
-			return fmt.Errorf("%w: folder key %x", ErrDamaged, k)
+			return fmt.Errorf("%w: folder key %x", ErrCorrupt, k)
 		}
 		f, err := decodeFolder(id.Folder(k[1:]), b)
 		out = append(out, f)
@@ -88,7 +88,7 @@ func (v *View) Head(f id.Folder) (Commit, error) {
 	}
 	c, ok, err := v.d.commit(f, head)
 	if err == nil && !ok {
-		err = fmt.Errorf("%w: header of revision %s is missing", ErrDamaged, head)
+		err = fmt.Errorf("%w: header of revision %s is missing", ErrCorrupt, head)
 	}
 	return c, err
 }
@@ -125,7 +125,7 @@ func (v *View) Commits(f id.Folder, newest, oldest id.Revision, fn func(Commit) 
 			return err
 		}
 		if !ok {
-			return fmt.Errorf("%w: header of revision %s is missing", ErrDamaged, r)
+			return fmt.Errorf("%w: header of revision %s is missing", ErrCorrupt, r)
 		}
 		if err := fn(c); err != nil {
 			return err
@@ -135,7 +135,7 @@ func (v *View) Commits(f id.Folder, newest, oldest id.Revision, fn func(Commit) 
 }
 
 // HasRevision reports whether the folder's history contains b's revision with a matching hash.
-func (v *View) Holds(f id.Folder, b Base) (bool, error) {
+func (v *View) HasRevision(f id.Folder, b Base) (bool, error) {
 	c, ok, err := v.Commit(f, b.Revision)
 	return ok && b.Own == 0 && c.Hash.Prefix() == b.Hash, err
 }
@@ -345,7 +345,7 @@ func (d reader) invites() (out []Invite, err error) {
 func (v *View) Node(n id.Node) (NodeRecord, bool, error) { return v.d.node(n) }
 
 // LostNodes returns the members that were removed by a recovery and have not rejoined.
-func (v *View) Lost() (out []NodeRecord, err error) {
+func (v *View) LostNodes() (out []NodeRecord, err error) {
 	err = v.d.prefix([]byte{keyLost}, func(_, b []byte) error {
 		r, err := decodeNode(b)
 		out = append(out, r)
@@ -355,7 +355,7 @@ func (v *View) Lost() (out []NodeRecord, err error) {
 }
 
 // SessionEnded reports whether s is one of node n's recently superseded sessions.
-func (v *View) Ended(n id.Node, s id.Session) (bool, error) {
+func (v *View) SessionEnded(n id.Node, s id.Session) (bool, error) {
 	w := new(rowSession)
 	if _, err := v.d.row(nodeKey(keySession, n), w); err != nil {
 		return false, err
@@ -364,7 +364,7 @@ func (v *View) Ended(n id.Node, s id.Session) (bool, error) {
 }
 
 // SameNode reports whether author is n or one of n's former IDs.
-func (v *View) Same(n, author id.Node) (bool, error) {
+func (v *View) SameNode(n, author id.Node) (bool, error) {
 	if n == author {
 		return true, nil
 	}
@@ -402,7 +402,7 @@ func (v *View) Contents(fn func(id.Folder, Version) error) error {
 	return v.d.prefix([]byte{keyVersion}, func(k, b []byte) error {
 		p, r, ok := parseVersionKey(k)
 		if !ok {
-			return fmt.Errorf("%w: version key %x", ErrDamaged, k)
+			return fmt.Errorf("%w: version key %x", ErrCorrupt, k)
 		}
 		x, err := decodeVersion(p, r, b)
 		if err != nil {
@@ -414,7 +414,7 @@ func (v *View) Contents(fn func(id.Folder, Version) error) error {
 
 // ContentsAfterPrune is like Contents but omits the versions that pruning the given revisions
 // would delete.
-func (v *View) ContentsAfter(drop map[id.Folder][]RevisionRange, fn func(id.Folder, Version) error) error {
+func (v *View) ContentsAfterPrune(drop map[id.Folder][]RevisionRange, fn func(id.Folder, Version) error) error {
 	pruned := make(map[id.Folder]prunedSet, len(drop))
 	for f, ranges := range drop {
 		s, err := v.d.state(f)

@@ -167,7 +167,7 @@ func getFixed[T fixed](b []byte) (a T, err error) {
 		return a, nil
 	}
 	if len(b) != len(a) {
-		return a, fmt.Errorf("%w: invalid length %d for %T", ErrDamaged, len(b), a)
+		return a, fmt.Errorf("%w: invalid length %d for %T", ErrCorrupt, len(b), a)
 	}
 	for i := range len(a) {
 		a[i] = b[i]

@@ -116,7 +116,7 @@ func TestWhatGoneWaitsFor(t *testing.T) {
 			}
 			was := stat("to")
 			if tt.edited {
-				if _, known := vfs.StillIs(f, "to", was); !known {
+				if _, known := vfs.IsSameInode(f, "to", was); !known {
 					t.Skip("SKIPPED: this filesystem tells no birth times")
 				}
 				was.Size--
@@ -128,7 +128,7 @@ func TestWhatGoneWaitsFor(t *testing.T) {
 			l := newLoop(New(x.o))
 			now := time.Now()
 			l.m.Touch("to", now)
-			near := vfs.NearOf(f)
+			near := vfs.NewDirCache(f)
 			defer near.Close()
 			b := &builder{l: l, f: f, near: near, now: now}
 			got, err := b.renamed(settle.Settled{Path: "from", Gone: now.Add(-tt.gone)}, "from", was)

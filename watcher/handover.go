@@ -54,7 +54,7 @@ func (e *ends) of(p id.Path) time.Time {
 }
 
 // heard takes an event for p. That alone ends nothing: it may be of a chmod, or a late one of the very write that is told.
-func (b *batch) heard(n vfs.Near, p id.Path, now time.Time) {
+func (b *batch) heard(n vfs.DirCache, p id.Path, now time.Time) {
 	if !b.has(p) || !b.ends.of(p).IsZero() {
 		return
 	}
@@ -103,7 +103,7 @@ func (l *loop) offer() {
 			return nil
 		}
 		batch := l.m.Close(now)
-		near := vfs.NearOf(f)
+		near := vfs.NewDirCache(f)
 		defer near.Close()
 		b := &builder{l: l, f: f, near: near, now: now, in: make(map[id.Path]Dirty, len(batch)), settled: make(map[id.Path]settle.Settled, len(batch)),
 			real: make(map[id.Path]bool)}
@@ -133,7 +133,7 @@ func (l *loop) takeBack(now time.Time) {
 type builder struct {
 	l       *loop
 	f       vfs.FS
-	near    vfs.Near // of f, for what is there: a look some ms old tells nothing as gone
+	near    vfs.DirCache // of f, for what is there: a look some ms old tells nothing as gone
 	now     time.Time
 	in      map[id.Path]Dirty
 	settled map[id.Path]settle.Settled
@@ -226,7 +226,7 @@ func (b *builder) add(s settle.Settled) error {
 	if st.Kind == vfs.Absent {
 		return b.addGone(s, known, had)
 	}
-	if had && known.Same(st) && !known.MayHaveLeft(st) {
+	if had && known.Same(st) && !known.MayHaveMoved(st) {
 		return nil
 	}
 	if !had {
@@ -305,7 +305,7 @@ func (b *builder) renamed(s settle.Settled, top id.Path, was vfs.Stat) (bool, er
 	if alike := to.Stat.Size == was.Size && to.Stat.MTime == was.MTime; alike || was.Kind != vfs.File {
 		return alike, nil
 	}
-	same, _ := vfs.StillIs(b.f, to.Path, was)
+	same, _ := vfs.IsSameInode(b.f, to.Path, was)
 	return same, nil
 }
 

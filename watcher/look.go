@@ -68,7 +68,7 @@ func (l *loop) lookAt(f vfs.FS, due []id.Path) []glance {
 	var next atomic.Int64
 	var g sync.WaitGroup
 	work := func() {
-		n := vfs.NearOf(f)
+		n := vfs.NewDirCache(f)
 		defer n.Close()
 		for {
 			to := int(next.Add(lookStride))
@@ -149,7 +149,7 @@ func (l *loop) emptied(p id.Path, g glance, now time.Time) error {
 }
 
 // glance looks at one path.
-func (w *Watcher) glance(f vfs.FS, n vfs.Near, p id.Path) (g glance) {
+func (w *Watcher) glance(f vfs.FS, n vfs.DirCache, p id.Path) (g glance) {
 	if w.o.Placing != nil {
 		if g.placing, g.left = w.o.Placing(p); g.left {
 			// It differs from what is recorded until it is recorded: to look now is to look twice,
@@ -171,7 +171,7 @@ func (w *Watcher) glance(f vfs.FS, n vfs.Near, p id.Path) (g glance) {
 		return g
 	}
 	g.Stat, g.Known = st, had && g.recorded.Kind == vfs.File
-	g.same = had && g.recorded.Same(st) && !g.recorded.MayHaveLeft(st) || !had && st.Kind == vfs.Absent
+	g.same = had && g.recorded.Same(st) && !g.recorded.MayHaveMoved(st) || !had && st.Kind == vfs.Absent
 	if !g.same && !had {
 		if g.same, g.err = w.skips(f, p, st); g.err != nil {
 			return g
@@ -209,7 +209,7 @@ func (l *loop) shut(d, p id.Path, now time.Time) {
 }
 
 // probe asks whether somebody has the file open for writing.
-func (w *Watcher) probe(n vfs.Near, p id.Path, g *glance) {
+func (w *Watcher) probe(n vfs.DirCache, p id.Path, g *glance) {
 	h, err := n.Open(p)
 	switch {
 	case err == nil:

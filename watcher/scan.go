@@ -298,7 +298,7 @@ func (p *pool) wanted(f vfs.FS, dir id.Path, names []string, known map[string]vf
 	rules := p.w.rules.in(dir)
 	out := make([]stated, 0, len(names))
 	var ignored []stated
-	n := vfs.NearOf(f)
+	n := vfs.NewDirCache(f)
 	defer n.Close()
 	for _, name := range names {
 		if dir == "" && name == id.ReservedName {

@@ -219,7 +219,7 @@ func (l *loop) take(events []event) {
 		return
 	}
 	taken := !l.paused(time.Now()) && l.withFS(func(f vfs.FS) error {
-		n := vfs.NearOf(f) // what it keeps open was opened after all these events
+		n := vfs.NewDirCache(f) // what it keeps open was opened after all these events
 		defer n.Close()
 		for _, e := range events {
 			l.event(f, n, e)
@@ -232,7 +232,7 @@ func (l *loop) take(events []event) {
 }
 
 // event takes one event.
-func (l *loop) event(f vfs.FS, n vfs.Near, e event) {
+func (l *loop) event(f vfs.FS, n vfs.DirCache, e event) {
 	p, ok := l.table.rel(e.name)
 	if ok && p == "" && e.op == opGone {
 		l.checkRoot = true

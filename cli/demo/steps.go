@@ -142,18 +142,18 @@ func (r *run) remove(ctx context.Context) (string, error) {
 
 func (r *run) rename(ctx context.Context) (string, error) {
 	r.note("renaming %q to %q", r.paths.dir, r.paths.newDir)
-	in := r.b.WireIn() + r.c.WireIn()
+	in := r.b.BytesReceived() + r.c.BytesReceived()
 	detail, err := r.change(ctx, r.a, func(root string) error {
 		return os.Rename(filepath.Join(root, filepath.FromSlash(r.paths.dir)), filepath.Join(root, filepath.FromSlash(r.paths.newDir)))
 	})
-	sent := r.b.WireIn() + r.c.WireIn() - in
+	sent := r.b.BytesReceived() + r.c.BytesReceived() - in
 	return fmt.Sprintf("%s; %s sent over the network", detail, humanize.IBytes(uint64(sent))), err
 }
 
 func (r *run) conflict(ctx context.Context) (string, error) {
 	name := filepath.FromSlash(r.paths.conflicted)
 	fromA, fromC := []byte("written on node a\n"), []byte("written on node c while offline\n")
-	err := r.c.Cut(harness.Reset)
+	err := r.c.Partition(harness.Reset)
 	disconnected := err == nil
 	switch {
 	case disconnected:
@@ -348,7 +348,7 @@ func (r *run) kill(ctx context.Context) (string, error) {
 // received returns the number of bytes sent to node c. It uses the node's own counter if the
 // proxies cannot measure it.
 func (r *run) received(ctx context.Context) int64 {
-	if n := r.c.WireIn(); n > 0 {
+	if n := r.c.BytesReceived(); n > 0 {
 		return n
 	}
 	f, err := r.c.Folder(ctx, folderName)

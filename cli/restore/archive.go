@@ -197,7 +197,7 @@ func (a *archive) displace(p id.Path) (undo func(), err error) {
 // pathFor returns the archive location for p and creates its parent directories.
 func (a *archive) pathFor(p id.Path) (to id.Path, err error) {
 	if a.dir == "" {
-		if a.dir, err = vfs.NewAside(a.fs, a.folder); err != nil {
+		if a.dir, err = vfs.NewRevertedDir(a.fs, a.folder); err != nil {
 			a.dir = ""
 			return "", err
 		}

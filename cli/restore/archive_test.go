@@ -30,7 +30,7 @@ func TestArchiveSurvivesCrash(t *testing.T) {
 		must(errors.Join(err, h.Sync(), h.Close()))
 	}
 	for name, o := range map[string]memfs.Options{"exchange": {}, "no exchange": {NoExchange: true}} {
-		for _, crash := range []memfs.CrashMode{memfs.Kill, memfs.PowerCut, memfs.PowerCutSome} {
+		for _, crash := range []memfs.CrashMode{memfs.Kill, memfs.PowerLoss, memfs.PartialPowerLoss} {
 			for last, done := 0, false; !done; last++ {
 				m := memfs.New(o)
 				must(errors.Join(m.Mkdir(id.ReservedName, 0o700), m.Mkdir("d", 0o700)))
@@ -57,7 +57,7 @@ func TestArchiveSurvivesCrash(t *testing.T) {
 				}
 				m.Hook(nil)
 				for what, f := range map[string]*memfs.FS{"the failure": m, "the crash": after} {
-					if !containsFile(t, f, "d/f", "mine") && !containsFile(t, f, vfs.AsideName, "mine") {
+					if !containsFile(t, f, "d/f", "mine") && !containsFile(t, f, vfs.RevertedDir, "mine") {
 						t.Errorf("%s, crash mode %v, after step %d: the edit is lost by %s", name, crash, last, what)
 					}
 				}

@@ -102,7 +102,7 @@ func (w *restorer) fetch(x *staged) error {
 	}
 	sum := blake3.New()
 	err := w.svc.Cat(w.ctx, control.CatRequest{
-		Target: control.Target{Folder: w.info.Folder, Rel: control.RawPath(x.from)}, Rev: revision(x.state.Revision), Hold: w.info.Hold,
+		Target: control.Target{Folder: w.info.Folder, Rel: control.RawPath(x.from)}, Rev: revision(x.state.Revision), Lease: w.info.Lease,
 	}, func(control.CatInfo) io.Writer { return io.MultiWriter(x.h, sum, &progressWriter{w}) })
 	if err != nil {
 		return err

@@ -16,5 +16,5 @@ var withoutFailpoint = map[string][]string{
 // inject a concurrent change. Those tests are in cli/restore_race_test.go.
 func TestDiskWritesHaveFailpoints(t *testing.T) {
 	t.Parallel()
-	vfstest.EveryChangeHasAWindow(t, []string{"Remove", "RemoveAll", "MkdirAll", "Link", "WriteFile"}, withoutFailpoint)
+	vfstest.RequireFailpoints(t, []string{"Remove", "RemoveAll", "MkdirAll", "Link", "WriteFile"}, withoutFailpoint)
 }

@@ -67,7 +67,7 @@ type Progress struct {
 // result. An error, such as a full disk or a canceled context, means that the restore
 // stopped early; the result then describes what was done up to that point.
 func Run(ctx context.Context, src Source, req control.TreeRequest, opts Options) (Result, error) {
-	req.Hold = !opts.DryRun
+	req.Lease = !opts.DryRun
 	w := newRestorer(ctx, src, opts)
 	err := w.finish(src.Tree(ctx, req, w.handleItem))
 	err = errors.Join(err, w.closeArchives())

@@ -122,7 +122,7 @@ func (s *Scratch) Checkout(ctx context.Context, folder string, rev uint64, progr
 	var info control.TreeInfo
 	var items []control.TreeItem
 	want := make(map[id.Path]string)
-	r := control.TreeRequest{Target: control.Target{Folder: folder}, Rev: revision(rev), Hold: true}
+	r := control.TreeRequest{Target: control.Target{Folder: folder}, Rev: revision(rev), Lease: true}
 	return s.svc.Tree(ctx, r, func(it control.TreeItem) error {
 		switch {
 		case it.Info != nil:

@@ -239,7 +239,7 @@ func (w *restorer) setMode(x *staged) error {
 		return os.Chmod(w.root, os.FileMode(x.mode&0o777))
 	}
 	err := w.fs.ChmodSame(x.path, x.stat, x.mode)
-	if errors.Is(err, vfs.ErrOther) {
+	if errors.Is(err, vfs.ErrChanged) {
 		return errChanged
 	}
 	return err
@@ -336,7 +336,7 @@ func (w *restorer) restoreAttributes(x *staged, existing vfs.Stat) error {
 			}
 		}
 	}
-	if errors.Is(err, vfs.ErrBusy) || errors.Is(err, vfs.ErrOther) {
+	if errors.Is(err, vfs.ErrBusy) || errors.Is(err, vfs.ErrChanged) {
 		return errChanged
 	}
 	if err != nil {

@@ -81,7 +81,7 @@ type UsageReporter interface {
 
 // Pruner evaluates retention policies.
 type Pruner interface {
-	Retention(ctx context.Context, r control.RetentionRequest, emit func(control.RevisionFate) error) (control.RetentionResult, error)
+	Retention(ctx context.Context, r control.RetentionRequest, emit func(control.RevisionDecision) error) (control.RetentionResult, error)
 }
 
 // Collector collects garbage.

@@ -114,14 +114,14 @@ func (s *Service) Backup(ctx context.Context, _ control.BackupRequest, start fun
 	if err := b.snapshot(ctx); err != nil {
 		return res, fmt.Errorf("backup: %w", err)
 	}
-	res.Made, res.Folders = b.info.Created, []control.BackupFolder{}
+	res.Created, res.Folders = b.info.Created, []control.BackupFolder{}
 	for _, f := range b.info.Folders {
 		res.Folders = append(res.Folders, control.BackupFolder{Name: f.Name, Revision: uint64(f.Revision), Files: f.Files, Size: f.Bytes})
 	}
 	if err := b.write(ctx, start(control.BackupInfo{Bytes: b.packs.Size()})); err != nil {
 		return res, fmt.Errorf("backup: %w", err)
 	}
-	res.Lacking, res.Names = b.trailer.Incomplete, b.trailer.Names
+	res.Missing, res.Names = b.trailer.Incomplete, b.trailer.Names
 	return res, nil
 }
 

@@ -70,7 +70,7 @@ func (g *gatherer) version(ctx context.Context, x meta.Version) error {
 		nodes := func(ctx context.Context, ids []id.Digest) error {
 			return fetch.PullNodes(ctx, g.s.chunks, g.s.puller, g.folder.ID, author(), ids)
 		}
-		err := g.packs.Lacks(ctx, folder.FileOf(e), nodes, func(k chunks.Kind, d id.Digest, length int) error {
+		err := g.packs.Missing(ctx, folder.FileOf(e), nodes, func(k chunks.Kind, d id.Digest, length int) error {
 			return g.object(ctx, name, peers.Want{Kind: k, ID: d, Len: length})
 		})
 		if errors.Is(err, chunks.ErrMissing) && ctx.Err() == nil {

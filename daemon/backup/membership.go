@@ -149,7 +149,7 @@ func (r *restoreJob) probeOnce(ctx context.Context, old *transport.Identity) (a 
 	var wg sync.WaitGroup
 	for _, m := range append([]archive.Member{r.info.Node}, r.info.Members...) {
 		wg.Go(func() {
-			st, err := join.Ask(ctx, old, r.info.Cluster, join.Member{ID: m.ID, Address: m.Address})
+			st, err := join.QueryStatus(ctx, old, r.info.Cluster, join.Member{ID: m.ID, Address: m.Address})
 			if err != nil {
 				return
 			}

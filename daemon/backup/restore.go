@@ -38,7 +38,7 @@ type RestoreOptions struct {
 
 // RestoreResult describes a backup and the node restored from it.
 type RestoreResult struct {
-	Made    time.Time        `json:"time"` // when the backup was created
+	Created time.Time        `json:"time"` // when the backup was created
 	Node    string           `json:"node"`
 	Home    string           `json:"home"`
 	DryRun  bool             `json:"dry_run"`
@@ -47,10 +47,10 @@ type RestoreResult struct {
 	Bytes   int64            `json:"bytes"` // archive bytes read
 	// Versions counts file versions, and Incomplete those with missing content. Names lists the
 	// first few of the latter.
-	Versions uint64   `json:"versions"`
-	Lacking  uint64   `json:"lacking"`
-	Names    []string `json:"lacking_names"`
-	Damage   []string `json:"damage"` // the first few corrupt parts of the archive
+	Versions   uint64   `json:"versions"`
+	Incomplete uint64   `json:"lacking"`
+	Names      []string `json:"lacking_names"`
+	Corruption []string `json:"damage"` // the first few corrupt parts of the archive
 	// Alone is true if the node is now the only member. Otherwise Members lists its peers.
 	Alone   bool     `json:"alone"`
 	Members []string `json:"members"`
@@ -88,7 +88,7 @@ type sink interface {
 // call. The result is partly filled in even on error.
 func Restore(ctx context.Context, o RestoreOptions) (RestoreResult, error) {
 	r := &restoreJob{opts: o, home: home.Dir(o.Home), result: RestoreResult{
-		Home: o.Home, DryRun: o.DryRun, Folders: []RestoredFolder{}, Names: []string{}, Damage: []string{}, Members: []string{},
+		Home: o.Home, DryRun: o.DryRun, Folders: []RestoredFolder{}, Names: []string{}, Corruption: []string{}, Members: []string{},
 	}}
 	do := r.build
 	if o.DryRun {
@@ -107,10 +107,10 @@ func (r *restoreJob) check(ctx context.Context) error {
 	if err := r.readArchive(ctx); err != nil {
 		return err
 	}
-	if len(r.result.Damage) > 0 {
-		return control.Errorf(control.CodeProblems, "restore backup: the file is corrupt: %s", strings.Join(r.result.Damage, "; "))
+	if len(r.result.Corruption) > 0 {
+		return control.Errorf(control.CodeProblems, "restore backup: the file is corrupt: %s", strings.Join(r.result.Corruption, "; "))
 	}
-	r.result.Lacking, r.result.Names = r.trailer.Incomplete, append(r.result.Names, r.trailer.Names...)
+	r.result.Incomplete, r.result.Names = r.trailer.Incomplete, append(r.result.Names, r.trailer.Names...)
 	return nil
 }
 
@@ -181,7 +181,7 @@ func (r *restoreJob) readInfo(payload []byte) error {
 	if err := json.Unmarshal(payload, &r.info); err != nil {
 		return fmt.Errorf("decode backup info: %w", err)
 	}
-	r.result.Made, r.result.Node = r.info.Created, r.info.Node.Name
+	r.result.Created, r.result.Node = r.info.Created, r.info.Node.Name
 	for _, f := range r.info.Folders {
 		r.result.Folders = append(r.result.Folders, RestoredFolder{Name: f.Name, Revision: uint64(f.Revision), Files: f.Files, Size: f.Bytes, Path: f.Path})
 	}
@@ -192,11 +192,11 @@ func (r *restoreJob) readInfo(payload []byte) error {
 const maxCorruption = 5
 
 func (r *restoreJob) noteCorruption(err error) {
-	switch n := len(r.result.Damage); {
+	switch n := len(r.result.Corruption); {
 	case n < maxCorruption:
-		r.result.Damage = append(r.result.Damage, err.Error())
+		r.result.Corruption = append(r.result.Corruption, err.Error())
 	case n == maxCorruption:
-		r.result.Damage = append(r.result.Damage, "and more")
+		r.result.Corruption = append(r.result.Corruption, "and more")
 	}
 }
 
@@ -244,13 +244,13 @@ func (r *restoreJob) validate() error {
 	if r.membership == nil {
 		return errors.New("the file is too corrupt to use: the node's identity is missing")
 	}
-	if r.result.Versions == 0 && r.membership.remedy == cluster.Recover && len(r.result.Damage) > 0 {
-		return fmt.Errorf("the file is too corrupt to use: the metadata is incomplete (%s)", strings.Join(r.result.Damage, "; "))
+	if r.result.Versions == 0 && r.membership.remedy == cluster.Recover && len(r.result.Corruption) > 0 {
+		return fmt.Errorf("the file is too corrupt to use: the metadata is incomplete (%s)", strings.Join(r.result.Corruption, "; "))
 	}
-	if r.opts.Partial || len(r.result.Damage) == 0 && r.result.Lacking <= r.trailer.Incomplete {
+	if r.opts.Partial || len(r.result.Corruption) == 0 && r.result.Incomplete <= r.trailer.Incomplete {
 		return nil
 	}
-	detail := cmp.Or(strings.Join(r.result.Damage, "; "), "objects are missing")
-	return control.Errorf(control.CodeProblems, "restore backup: the file is incomplete (%s); of %d file versions, %d are intact", detail, r.result.Versions, r.result.Versions-r.result.Lacking).
+	detail := cmp.Or(strings.Join(r.result.Corruption, "; "), "objects are missing")
+	return control.Errorf(control.CodeProblems, "restore backup: the file is incomplete (%s); of %d file versions, %d are intact", detail, r.result.Versions, r.result.Versions-r.result.Incomplete).
 		WithHint("nothing was restored; try another copy of the file, or use --partial to restore the intact parts")
 }

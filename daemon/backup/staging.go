@@ -134,7 +134,7 @@ func (s *staging) finish(ctx context.Context) (err error) {
 	}
 	if !s.complete() || errors.Is(err, kv.ErrDamaged) { // an entire file may be missing
 		s.job.noteCorruption(errors.New("the metadata is incomplete"))
-		s.job.result.Versions, s.job.result.Lacking, s.job.result.Names = 0, 0, []string{}
+		s.job.result.Versions, s.job.result.Incomplete, s.job.result.Names = 0, 0, []string{}
 		return os.RemoveAll(s.path("meta"))
 	}
 	return err
@@ -184,7 +184,7 @@ func (s *staging) checkVersion(ctx context.Context, f meta.Folder, x meta.Versio
 		s.job.result.Versions++
 	}
 	if !complete {
-		if s.job.result.Lacking++; len(s.job.result.Names) < maxNamed {
+		if s.job.result.Incomplete++; len(s.job.result.Names) < maxNamed {
 			s.job.result.Names = append(s.job.result.Names, versionName(f, x))
 		}
 	}

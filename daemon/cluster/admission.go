@@ -171,7 +171,7 @@ func (a *Admission) updateAddress(ctx context.Context, node id.Node, address str
 }
 
 // Standing reports whether a node is a member, was dropped by a recovery or was replaced.
-func (a *Admission) Standing(from id.Node) (st join.Standing, err error) {
+func (a *Admission) Standing(from id.Node) (st join.MemberStatus, err error) {
 	v := a.opts.Machine.View()
 	defer v.Close()
 	c, err := v.Cluster()
@@ -183,7 +183,7 @@ func (a *Admission) Standing(from id.Node) (st join.Standing, err error) {
 		st.Applied = a.opts.Machine.AppliedIndex()
 		return st, err
 	}
-	lost, err := v.Lost()
+	lost, err := v.LostNodes()
 	if err != nil {
 		return st, err
 	}
@@ -194,7 +194,7 @@ func (a *Admission) Standing(from id.Node) (st join.Standing, err error) {
 	}
 	all, err := v.Nodes()
 	for _, r := range all {
-		same, serr := v.Same(r.ID, from)
+		same, serr := v.SameNode(r.ID, from)
 		st.Replaced = st.Replaced || same
 		err = errors.Join(err, serr)
 	}
@@ -209,7 +209,7 @@ func (a *Admission) checkReplace(next, old id.Node) error {
 	}
 	v := a.opts.Machine.View()
 	defer v.Close()
-	if same, err := v.Same(next, old); err != nil || same { // a repeated request
+	if same, err := v.SameNode(next, old); err != nil || same { // a repeated request
 		return err
 	}
 	return join.ErrRemoved

@@ -49,7 +49,7 @@ func AsFatal(err error) *FatalError {
 	switch {
 	case errors.Is(err, propose.ErrFenced):
 		return &FatalError{Remedy: Halt, Reason: reasonSuperseded, Err: err}
-	case errors.Is(err, raftnode.ErrStateBehind), errors.Is(err, raftnode.ErrLogGap), errors.Is(err, raftnode.ErrLogDamaged):
+	case errors.Is(err, raftnode.ErrStateBehind), errors.Is(err, raftnode.ErrLogGap), errors.Is(err, raftnode.ErrLogCorrupt):
 		return &FatalError{Remedy: Rejoin, Reason: "its Raft log was corrupt or out of date", Err: err}
 	}
 	return nil

@@ -244,13 +244,13 @@ func (q *Quorum) Poll(ctx context.Context, nodes []id.Node) (answered []id.Node)
 // answer.
 func (q *Quorum) pollOne(ctx context.Context, m id.Node) bool {
 	start := time.Now()
-	if q.opts.Peers.Greet(ctx, m) == nil {
+	if q.opts.Peers.Refresh(ctx, m) == nil {
 		return true
 	}
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for q.opts.Peers.Online(m) {
-		if q.opts.Peers.Asked(m).After(start) {
+		if q.opts.Peers.LastInbound(m).After(start) {
 			return true
 		}
 		select {
@@ -269,7 +269,7 @@ const raftSilence = 10 * time.Second
 // Responsive reports whether a member is fit to vote. On the leader, the member must also
 // answer Raft messages, because a voter that only sends heartbeats would block commits.
 func (q *Quorum) Responsive(ctx context.Context, m id.Node) bool {
-	return q.opts.Peers.Answers(ctx, m) && (!q.opts.Raft.IsLeader() || time.Since(q.opts.Transport.Heard(m)) < raftSilence)
+	return q.opts.Peers.Ping(ctx, m) && (!q.opts.Raft.IsLeader() || time.Since(q.opts.Transport.LastContact(m)) < raftSilence)
 }
 
 // AppliedIndex returns the log index from a member's last heartbeat, or 0.

@@ -21,7 +21,7 @@ type BackupInfo struct {
 
 // BackupResult describes a completed backup.
 type BackupResult struct {
-	Made    time.Time      `json:"time"`
+	Created time.Time      `json:"time"`
 	Bytes   int64          `json:"bytes"`
 	Folders []BackupFolder `json:"folders"`
 	// Uncommitted names the folders with uncommitted local changes, which are not in the
@@ -29,7 +29,7 @@ type BackupResult struct {
 	Uncommitted []string `json:"uncommitted"`
 	// Missing counts the versions whose content no online member has. Names lists the first
 	// few.
-	Lacking uint64   `json:"lacking"`
+	Missing uint64   `json:"lacking"`
 	Names   []string `json:"lacking_names"`
 }
 

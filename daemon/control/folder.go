@@ -28,7 +28,7 @@ type FolderAddResult struct {
 	// Plan compares the directory with the existing folder. It is nil for a new folder.
 	Plan *FolderPlan `json:"plan,omitempty"`
 	// Saved locates the local files replaced because of --prefer cluster.
-	Kept *KeptMine `json:"kept,omitempty"`
+	Saved *SavedFiles `json:"kept,omitempty"`
 }
 
 // Folder summarizes a folder of the cluster.
@@ -105,7 +105,7 @@ type PlanPath struct {
 
 // SavedFiles locates the local files that were replaced by the cluster's versions. They exist
 // in history under the directory Path at Revision, after which the directory was deleted.
-type KeptMine struct {
+type SavedFiles struct {
 	Path     string `json:"path"`
 	Revision uint64 `json:"revision"`
 	Files    int    `json:"files"`

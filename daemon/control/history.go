@@ -32,7 +32,7 @@ type TreeRequest struct {
 	Rev    Rev    `json:"rev"`
 	// Lease protects the listed versions from pruning and garbage collection until emit returns
 	// from a final item with End set.
-	Hold bool `json:"hold,omitempty"`
+	Lease bool `json:"hold,omitempty"`
 }
 
 // TagRequest creates or removes a tag.
@@ -138,7 +138,7 @@ type TreeInfo struct {
 	// because that one was pruned.
 	Notice string `json:"notice,omitempty"`
 	// Lease identifies the requested lease. Pass it in CatRequest.
-	Hold string `json:"hold,omitempty"`
+	Lease string `json:"hold,omitempty"`
 }
 
 // TreeItem is one item of a tree listing. The first has only Info. The entries follow, with
@@ -241,7 +241,7 @@ type CatRequest struct {
 	Linearizable bool   `json:"linearizable,omitempty"`
 	// Lease is a value from TreeInfo. It allows reading a version of that tree even if it has
 	// since been pruned.
-	Hold string `json:"hold,omitempty"`
+	Lease string `json:"hold,omitempty"`
 }
 
 // CatInfo precedes a version's content.
@@ -379,7 +379,7 @@ func (s *Server) historyRoutes() {
 	s.mux.HandleFunc("POST /v1/show", stream(s, withoutResult(s.svc.Show)))
 	s.mux.HandleFunc("POST /v1/diff", stream(s, withoutResult(s.svc.Diff)))
 	s.mux.HandleFunc("POST /v1/tree", s.tree)
-	s.mux.HandleFunc("POST /v1/retention", stream(s, func(ctx context.Context, r RetentionRequest, emit func(RevisionFate) error) (RetentionResult, error) {
+	s.mux.HandleFunc("POST /v1/retention", stream(s, func(ctx context.Context, r RetentionRequest, emit func(RevisionDecision) error) (RetentionResult, error) {
 		v, err := s.svc.Retention(ctx, r, emit)
 		v.Rules = nonNil(v.Rules)
 		return v, err

@@ -7,7 +7,7 @@ import (
 
 // SharedListener lets successive servers use one socket. A client that connects while the node
 // is restarting waits for the next server instead of being refused.
-type Door struct {
+type SharedListener struct {
 	l         net.Listener
 	conns     chan net.Conn
 	done      chan struct{} // closed by Close
@@ -17,13 +17,13 @@ type Door struct {
 }
 
 // NewSharedListener takes ownership of l and starts accepting connections.
-func NewDoor(l net.Listener) *Door {
-	s := &Door{l: l, conns: make(chan net.Conn), done: make(chan struct{})}
+func NewSharedListener(l net.Listener) *SharedListener {
+	s := &SharedListener{l: l, conns: make(chan net.Conn), done: make(chan struct{})}
 	s.accepting.Go(s.accept)
 	return s
 }
 
-func (s *Door) accept() {
+func (s *SharedListener) accept() {
 	for {
 		c, err := s.l.Accept()
 		if err != nil {
@@ -38,12 +38,12 @@ func (s *Door) accept() {
 }
 
 // Listener returns a listener for one server. Closing it leaves the socket open.
-func (s *Door) Listener() net.Listener {
+func (s *SharedListener) Listener() net.Listener {
 	return &serverListener{shared: s, closed: make(chan struct{})}
 }
 
 // Close closes the socket but not established connections. It is idempotent.
-func (s *Door) Close() error {
+func (s *SharedListener) Close() error {
 	s.once.Do(func() {
 		close(s.done)
 		s.err = s.l.Close()
@@ -53,7 +53,7 @@ func (s *Door) Close() error {
 }
 
 type serverListener struct {
-	shared *Door
+	shared *SharedListener
 	once   sync.Once
 	closed chan struct{}
 }

@@ -91,7 +91,7 @@ type StorageService interface {
 	Space(ctx context.Context, r SpaceRequest) (Space, error)
 	// Retention previews or applies a policy. With r.Each it emits a decision for each
 	// revision, newest first.
-	Retention(ctx context.Context, r RetentionRequest, emit func(RevisionFate) error) (RetentionResult, error)
+	Retention(ctx context.Context, r RetentionRequest, emit func(RevisionDecision) error) (RetentionResult, error)
 	// GC frees data that no retained version needs. Canceling it does not undo its progress.
 	GC(ctx context.Context, r GCRequest) (GCResult, error)
 	// Verify checks the integrity of this node's data and emits progress and problems.

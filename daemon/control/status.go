@@ -135,16 +135,16 @@ type FolderStatus struct {
 	Only string `json:"only,omitempty"`
 	// LocalOnly lists changes that are not committed, either because the node is receive-only
 	// or because a power loss may have damaged the files.
-	Kept []BlockedPath `json:"kept"`
+	LocalOnly []BlockedPath `json:"kept"`
 	// Skipped counts remote changes that are not applied because the node is send-only.
-	NotBrought int `json:"not_brought"`
+	Skipped int `json:"not_brought"`
 	// Unwatched counts the directory trees that cannot be watched and are scanned periodically
 	// instead.
 	Unwatched int `json:"unwatched,omitempty"`
 	// EventsLost is the time of a recent overflow of the file event queue. Rescanning is true
 	// until the resulting full scan completes.
 	EventsLost time.Time `json:"events_lost,omitzero"`
-	Unseen     bool      `json:"unseen,omitempty"`
+	Rescanning bool      `json:"unseen,omitempty"`
 	// Storing counts files whose current versions must still be copied into this node's chunk
 	// store, because the node that stored them no longer does.
 	Storing int `json:"storing,omitempty"`
@@ -224,7 +224,7 @@ type WaitFolder struct {
 	Revision uint64       `json:"revision"`
 	Nodes    []FolderNode `json:"nodes"`
 	// Skipped counts remote changes that are not applied because the node is send-only.
-	NotBrought int `json:"not_brought"`
+	Skipped int `json:"not_brought"`
 }
 
 // TraceRequest asks for the timing of a path's most recent sync.
@@ -273,7 +273,7 @@ func completeStatus(st Status) Status {
 	for i := range st.Folders {
 		f := &st.Folders[i]
 		f.Blocked, f.Held, f.Nodes, f.Sources = nonNil(f.Blocked), nonNil(f.Held), nonNil(f.Nodes), nonNil(f.Sources)
-		f.Kept = nonNil(f.Kept)
+		f.LocalOnly = nonNil(f.LocalOnly)
 		f.Reasons = Summarize(*f, st.Cluster, now)
 	}
 	st.Cluster.Tolerance, st.Problems = Tolerance(st.Cluster), Problems(st, now)

@@ -48,7 +48,7 @@ type RetentionRequest struct {
 }
 
 // RevisionDecision reports whether a revision is retained.
-type RevisionFate struct {
+type RevisionDecision struct {
 	Revision uint64    `json:"revision"`
 	Time     time.Time `json:"time"`
 	// KeptBy lists the reasons to retain the revision, such as "head", "daily=30d", "tag NAME"
@@ -116,7 +116,7 @@ type GCResult struct {
 	// Needed is the size of the live data.
 	Needed int64 `json:"needed_bytes"`
 	// Abandoned lists the first few versions abandoned under AcceptLoss, as FOLDER:PATH@REV.
-	GivenUp []string `json:"given_up"`
+	Abandoned []string `json:"given_up"`
 }
 
 // NotApplied says why a folder's policy was not applied.
@@ -131,7 +131,7 @@ func (c *Client) Space(ctx context.Context, r SpaceRequest) (v Space, err error)
 }
 
 // Retention implements Service.
-func (c *Client) Retention(ctx context.Context, r RetentionRequest, emit func(RevisionFate) error) (v RetentionResult, err error) {
+func (c *Client) Retention(ctx context.Context, r RetentionRequest, emit func(RevisionDecision) error) (v RetentionResult, err error) {
 	return v, list(ctx, c, "/v1/retention", r, emit, &v, 0)
 }
 
@@ -148,6 +148,6 @@ func (s *Server) space(ctx context.Context, r SpaceRequest) (Space, error) {
 
 func (s *Server) gc(ctx context.Context, r GCRequest, _ func(struct{}) error) (GCResult, error) {
 	v, err := s.svc.GC(ctx, r)
-	v.Retention, v.NotApplied, v.GivenUp = nonNil(v.Retention), nonNil(v.NotApplied), nonNil(v.GivenUp)
+	v.Retention, v.NotApplied, v.Abandoned = nonNil(v.Retention), nonNil(v.NotApplied), nonNil(v.Abandoned)
 	return v, err
 }

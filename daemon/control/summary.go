@@ -64,7 +64,7 @@ func (l *reasonList) addTimeLeft(bytes, rate int64) {
 
 func activity(f FolderStatus, c ClusterStatus, now time.Time) (out reasonList) {
 	// Changes that wait for the user are reported by conditions.
-	changes := f.LocalChanges - f.heldDeletions() - len(f.Kept)
+	changes := f.LocalChanges - f.heldDeletions() - len(f.LocalOnly)
 	switch {
 	case f.State == StatePaused:
 		out.add(reason.Reason{Code: reason.Paused, Folder: f.Name})
@@ -127,7 +127,7 @@ func inSync(f FolderStatus, c ClusterStatus, now time.Time) (out reasonList) {
 		}
 	}
 	switch {
-	case f.NotBrought > 0:
+	case f.Skipped > 0:
 		out.add(reason.Reason{Code: reason.AllCommitted})
 	case len(f.Nodes) == 1:
 		out.add(reason.Reason{Code: reason.InSyncAlone, Revision: f.HeadRevision})
@@ -154,8 +154,8 @@ func offlineNode(name string, lastSeen *time.Time, now time.Time) reason.Reason 
 // conditions returns what the user should know regardless of the folder's activity.
 func conditions(f FolderStatus) (out reasonList) {
 	out.addCount(reason.DeletionsHeld, f.Name, f.heldDeletions())
-	out.addCount(f.localOnlyCode(), f.Name, len(f.Kept))
-	out.addCount(reason.RemoteChangesSkipped, f.Name, f.NotBrought)
+	out.addCount(f.localOnlyCode(), f.Name, len(f.LocalOnly))
+	out.addCount(reason.RemoteChangesSkipped, f.Name, f.Skipped)
 	out.addCount(reason.PathsBlocked, f.Name, len(f.Blocked))
 	if slices.ContainsFunc(f.Blocked, func(b BlockedPath) bool { return b.Cause.Is(reason.DiskFull) }) {
 		out.add(reason.Reason{Code: reason.SpaceNeeded})
@@ -163,7 +163,7 @@ func conditions(f FolderStatus) (out reasonList) {
 	out.addCount(reason.Unwatched, f.Name, f.Unwatched)
 	if !f.EventsLost.IsZero() {
 		code := reason.Rescanned
-		if f.Unseen {
+		if f.Rescanning {
 			code = reason.Rescanning
 		}
 		out.add(reason.Reason{Code: code, Time: f.EventsLost})
@@ -241,7 +241,7 @@ func folderProblems(f FolderStatus, now time.Time) (out reasonList) {
 	for _, h := range f.Held {
 		out.add(reason.Reason{Code: reason.DeletionsHeld, Folder: f.Name, Count: h.Deletes})
 	}
-	out.addCount(f.localOnlyCode(), f.Name, len(f.Kept))
+	out.addCount(f.localOnlyCode(), f.Name, len(f.LocalOnly))
 	out.addCount(reason.ConflictsOpen, f.Name, f.ConflictsOpen)
 	for _, n := range f.Nodes {
 		if !n.Paused && n.lag(now) >= BehindTime {

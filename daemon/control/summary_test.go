@@ -9,7 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control/render"
 )
 
-func TestsummaryText(t *testing.T) {
+func TestSummaryText(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
 	lost := time.Date(2026, 11, 25, 15, 4, 5, 0, time.Local)
@@ -50,7 +50,7 @@ func TestsummaryText(t *testing.T) {
 			f.EventsLost = lost
 		},
 		"processing 12 local changes; the system dropped file events at 15:04:05, so the folder is being rescanned": func(f *FolderStatus) {
-			f.EventsLost, f.Unseen, f.LocalChanges = lost, true, 12
+			f.EventsLost, f.Rescanning, f.LocalChanges = lost, true, 12
 		},
 		"applying revision 42; 2 paths are blocked; a disk is full; free some space and syncing will resume": func(f *FolderStatus) {
 			f.AppliedRevision, f.Blocked = 41, []BlockedPath{{Cause: reason.New(reason.NeverSynced)}, {Cause: reason.New(reason.DiskFull)}}
@@ -93,13 +93,13 @@ func TestsummaryText(t *testing.T) {
 			f.LocalChanges, f.Held = 812, []Held{{Deletes: 812}}
 		},
 		"in sync at revision 42 on 3 of 3 nodes; 2 local changes are not committed because this node is receive-only; to undo local changes, run `lockstep folder revert docs`": func(f *FolderStatus) {
-			f.LocalChanges, f.Kept, f.Mode = 2, make([]BlockedPath, 2), "receive"
+			f.LocalChanges, f.LocalOnly, f.Mode = 2, make([]BlockedPath, 2), "receive"
 		},
 		`all local changes are committed; "c" is behind; 2 remote changes are not applied because this node is send-only`: func(f *FolderStatus) {
-			f.NotBrought, f.Nodes = 2, []FolderNode{{Name: "a", AppliedRevision: 42, Online: true}, {Name: "c", AppliedRevision: 40, Online: true}}
+			f.Skipped, f.Nodes = 2, []FolderNode{{Name: "a", AppliedRevision: 42, Online: true}, {Name: "c", AppliedRevision: 40, Online: true}}
 		},
 		"processing 1 local change; 1 remote change is not applied because this node is send-only": func(f *FolderStatus) {
-			f.LocalChanges, f.NotBrought = 1, 1
+			f.LocalChanges, f.Skipped = 1, 1
 		},
 	} {
 		f := idle
@@ -178,7 +178,7 @@ func TestProblems(t *testing.T) {
 			st.Folders[0].Held = []Held{{Deletes: 812}}
 		},
 		"docs: 1 file is not committed because a power loss may have damaged it": func(st *Status) {
-			st.Folders[0].Kept = make([]BlockedPath, 1)
+			st.Folders[0].LocalOnly = make([]BlockedPath, 1)
 		},
 		"docs: 2 conflicts are open": func(st *Status) {
 			st.Folders[0].ConflictsOpen = 2

@@ -40,8 +40,8 @@ func (st *Status) renderText() {
 		setText(&f.Error, f.Cause)
 		renderPaths(f.Blocked)
 		// The summary already has the hints for these.
-		for j := range f.Kept {
-			setMessage(&f.Kept[j].Reason, f.Kept[j].Cause)
+		for j := range f.LocalOnly {
+			setMessage(&f.LocalOnly[j].Reason, f.LocalOnly[j].Cause)
 		}
 		for j := range f.Held {
 			setMessage(&f.Held[j].Reason, f.Held[j].Cause)

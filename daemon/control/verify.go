@@ -23,7 +23,7 @@ type VerifyItem struct {
 
 // VerifyProgress reports progress in bytes.
 type VerifyProgress struct {
-	Doing string `json:"doing"`
+	Phase string `json:"doing"`
 	Done  int64  `json:"done"`
 	Total int64  `json:"total"` // estimated
 }
@@ -48,8 +48,8 @@ type VerifyProblem struct {
 	Pack     string `json:"pack,omitempty"`
 	Message  string `json:"message"`
 	// Repaired is true if the problem was fixed. Note says how, or why it was not.
-	Mended bool   `json:"mended"`
-	Note   string `json:"note,omitempty"`
+	Repaired bool   `json:"mended"`
+	Note     string `json:"note,omitempty"`
 }
 
 // VerifyResult counts what was checked.
@@ -70,12 +70,12 @@ type VerifyResult struct {
 	// on this node.
 	Elsewhere []VerifyElsewhere `json:"elsewhere"`
 	// Abandoned counts content whose loss was accepted with --accept-loss. It is not a problem.
-	GivenUp int `json:"given_up,omitempty"`
+	Abandoned int `json:"given_up,omitempty"`
 	// Behind lists the folders that are not up to date on this node. That is not a problem,
 	// because files are compared with the local index.
-	Behind   []VerifyBehind `json:"behind"`
-	Problems int            `json:"problems"`
-	Left     int            `json:"left"` // problems that were not repaired
+	Behind     []VerifyBehind `json:"behind"`
+	Problems   int            `json:"problems"`
+	Unrepaired int            `json:"left"` // problems that were not repaired
 }
 
 // VerifyBehind describes a folder that is not up to date on this node.
@@ -104,7 +104,7 @@ type ScrubStatus struct {
 	// disabled.
 	Next    *time.Time `json:"next,omitempty"`
 	Running bool       `json:"running"`
-	Begun   *time.Time `json:"begun,omitempty"`
+	Started *time.Time `json:"begun,omitempty"`
 	// Share is the completed fraction of a running scrub, from 0 to 1.
 	Share float64 `json:"share,omitempty"`
 	// Problems counts unrepaired problems. Found lists the first few.

@@ -248,7 +248,7 @@ func TestKillDuringBackupAndRestore(t *testing.T) {
 		killRestore(t, ctx, r, point, file)
 		if strings.HasPrefix(point, "restore/made") { // The restore is complete at this failpoint.
 			must(t, r.Start(ctx))
-			waitNotice(t, ctx, r, "went on with the cluster alone")
+			waitNotice(t, ctx, r, "recovered the cluster as its only member")
 			saved.check(t, ctx, r)
 			must(t, r.Stop(ctx))
 			must(t, os.RemoveAll(r.Home))
@@ -392,7 +392,7 @@ func TestRestoreBackupWithStaleFiles(t *testing.T) {
 			waitNotice(t, ctx, b, "restored from the backup")
 			add := []string{"folder", "add", b.Tree, "--name", folderName}
 			if tt.onlyHere > 0 {
-				if stderr := lockstep(t, ctx, b, 1, add...).Stderr; !strings.Contains(stderr, "may be old versions") || !strings.Contains(stderr, "short-lived: only here") {
+				if stderr := lockstep(t, ctx, b, 1, add...).Stderr; !strings.Contains(stderr, "may be old versions") || !strings.Contains(stderr, "short-lived: only on this node") {
 					t.Errorf("without --prefer: %s", stderr)
 				}
 				if now, err := a.Folder(ctx, folderName); err != nil || now.HeadRevision != head.HeadRevision {

@@ -234,7 +234,7 @@ func TestBitFlips(t *testing.T) {
 			} else {
 				harmless++
 			}
-			must(t, b.Cut(harness.Reset)) // Keep b from hiding corruption by reading from a.
+			must(t, b.Partition(harness.Reset)) // Keep b from hiding corruption by reading from a.
 			if err := ref.check(ctx, b); err != nil {
 				t.Fatalf("flip %d, %s: undetected corruption: %v", i, what, err)
 			}

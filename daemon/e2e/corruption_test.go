@@ -70,7 +70,7 @@ func newestFile(t *testing.T, n *harness.Node, pattern string) string {
 }
 
 // killedNotice is the status notice shown after a kill.
-const killedNotice = "the daemon before was killed"
+const killedNotice = "the previous daemon was killed"
 
 // memberID returns n's node ID, which changes when it rejoins.
 func memberID(t *testing.T, ctx context.Context, n *harness.Node) string {
@@ -96,14 +96,14 @@ func TestCorruptHome(t *testing.T) {
 		noticeIfDeleted string // expected notice if the file is deleted, where that differs
 	}{
 		{"pack", largestFile, "packs/*.pack", "", killedNotice, ""}, // See TestCorruptPackIsRepaired.
-		{"local store table", largestFile, "local/*.sst", "flipped", "index of this disk was damaged", ""},
-		{"local store log", newestFile, "local/*.log", "deleted", killedNotice, "index of this disk was damaged"}, // A truncated log is normal after a kill.
-		{"local store manifest", newestFile, "local/MANIFEST-*", "deleted", "index of this disk was damaged", ""},
-		{"metadata table", largestFile, "meta/gen-*/*.sst", "truncated", "store of the history was damaged", ""},
-		{"metadata manifest", newestFile, "meta/gen-*/MANIFEST-*", "flipped", "store of the history was damaged", ""},
-		{"metadata pointer", newestFile, "meta/CURRENT", "deleted", "store of the history was damaged", ""},
-		{"folder list", newestFile, "folders.json", "truncated", "note of where the folders are was damaged", killedNotice}, // The file is optional.
-		{"raft log", newestFile, "raft/log", "truncated", "re-joined", ""},                                                  // The node may have voted, so it needs a new key.
+		{"local store table", largestFile, "local/*.sst", "flipped", "local index was corrupt", ""},
+		{"local store log", newestFile, "local/*.log", "deleted", killedNotice, "local index was corrupt"}, // A truncated log is normal after a kill.
+		{"local store manifest", newestFile, "local/MANIFEST-*", "deleted", "local index was corrupt", ""},
+		{"metadata table", largestFile, "meta/gen-*/*.sst", "truncated", "metadata store was corrupt", ""},
+		{"metadata manifest", newestFile, "meta/gen-*/MANIFEST-*", "flipped", "metadata store was corrupt", ""},
+		{"metadata pointer", newestFile, "meta/CURRENT", "deleted", "metadata store was corrupt", ""},
+		{"folder list", newestFile, "folders.json", "truncated", "folder locations was corrupt", killedNotice}, // The file is optional.
+		{"raft log", newestFile, "raft/log", "truncated", "rejoined", ""},                                      // The node may have voted, so it needs a new key.
 	}
 	ctx := testContext(t, 15*time.Minute)
 	c := startCluster(t, ctx, 3)
@@ -140,7 +140,7 @@ func TestCorruptHome(t *testing.T) {
 						return err
 					}
 					text := strings.Join(append(st.Notices, st.Node.Notice, st.Cluster.Notice), "\n")
-					if !strings.Contains(text, wantText) || wantText == "re-joined" && st.Node.ID == member {
+					if !strings.Contains(text, wantText) || wantText == "rejoined" && st.Node.ID == member {
 						err = fmt.Errorf("node %s (previously %s) reports %q", st.Node.ID, member, text)
 					}
 					return err
@@ -279,7 +279,7 @@ func TestCorruptQueue(t *testing.T) {
 	must(t, os.Remove(newestFile(t, b, "local/MANIFEST-*")))
 	must(t, a.Start(ctx))
 	must(t, b.Start(ctx))
-	if text, err := notices(ctx, b); err != nil || !strings.Contains(text, "index of this disk was damaged") {
+	if text, err := notices(ctx, b); err != nil || !strings.Contains(text, "local index was corrupt") {
 		t.Errorf("status does not report the corruption: %q, %v", text, err)
 	}
 	lockstep(t, ctx, b, 0, "wait", folderName, "--all", "--timeout", "1m")

@@ -184,10 +184,10 @@ func TestKillDuringTransfer(t *testing.T) {
 	if _, err := rnd.Read(big); err != nil {
 		t.Fatal(err)
 	}
-	before := b.WireIn()
+	before := b.BytesReceived()
 	writeFile(t, a, "big", big)
 	must(t, harness.Until(ctx, "the middle of the transfer", func() error {
-		if got := b.WireIn() - before; got < 4<<20 {
+		if got := b.BytesReceived() - before; got < 4<<20 {
 			return fmt.Errorf("%d bytes", got)
 		}
 		return nil

@@ -86,8 +86,8 @@ func TestDivergedMemberRejoins(t *testing.T) {
 			writeFile(t, a, "g", []byte("edited elsewhere"))
 			lockstep(t, ctx, a, 0, "wait")
 			must(t, b.Start(ctx))
-			waitNotice(t, ctx, b, "another one than that of most voters")
-			waitNotice(t, ctx, b, "re-joined as a new member") // Commands fail until the node has rejoined.
+			waitNotice(t, ctx, b, "diverged from that of most voters")
+			waitNotice(t, ctx, b, "rejoined as a new member") // Commands fail until the node has rejoined.
 			lockstep(t, ctx, b, 0, "wait", "--all", "--timeout", "60s")
 			waitIdle(t, ctx, c)
 			for _, n := range c.Nodes {
@@ -136,7 +136,7 @@ func TestDivergedLeaderRejoins(t *testing.T) {
 	}
 
 	writeFile(t, b, "g", []byte("edited elsewhere"))
-	waitNotice(t, ctx, a, "another one than that of most voters")
+	waitNotice(t, ctx, a, "diverged from that of most voters")
 	for _, n := range c.Nodes[1:] {
 		must(t, harness.Until(ctx, "another leader", func() error {
 			st, err := n.Client().Status(ctx, control.StatusRequest{})
@@ -146,7 +146,7 @@ func TestDivergedLeaderRejoins(t *testing.T) {
 			return err
 		}))
 	}
-	waitNotice(t, ctx, a, "re-joined as a new member")
+	waitNotice(t, ctx, a, "rejoined as a new member")
 	after, err := a.Client().Status(ctx, control.StatusRequest{})
 	must(t, err)
 	if after.Node.ID == before.Node.ID {
@@ -218,7 +218,7 @@ func TestVerifyRepairsHistoryByRejoining(t *testing.T) {
 	writeFile(t, b, "new", []byte("not sent"))
 	lockstep(t, ctx, b, 5, "verify")
 	checkRepair(b, "takes its history anew from the other members,")
-	waitNotice(t, ctx, b, "re-joined as a new member")
+	waitNotice(t, ctx, b, "rejoined as a new member")
 	lockstep(t, ctx, b, 0, "folder", "resume", folderName)
 	lockstep(t, ctx, b, 0, "wait", "--all", "--timeout", "60s")
 	lockstep(t, ctx, b, 0, "verify")

@@ -410,9 +410,9 @@ func (f *faultRunner) answerPrompts(ctx context.Context) {
 		if len(st.Held) > 0 {
 			f.allowDeletions(ctx)
 		}
-		if len(st.Kept) > 0 && st.Mode != "receive" {
+		if len(st.LocalOnly) > 0 && st.Mode != "receive" {
 			r, err := n.Run(ctx, "folder", "revert", folderName)
-			f.t.Logf("  %s has local-only changes %+v; revert: exit %d %s%s %v", n.Name, st.Kept, r.Code, r.Stdout, r.Stderr, err)
+			f.t.Logf("  %s has local-only changes %+v; revert: exit %d %s%s %v", n.Name, st.LocalOnly, r.Code, r.Stdout, r.Stderr, err)
 		}
 	}
 }

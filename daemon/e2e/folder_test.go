@@ -364,13 +364,13 @@ func TestAddFolderWithStaleFiles(t *testing.T) {
 		t.Errorf("got %d conflicts, want none", fb.ConflictsOpen)
 	}
 	// Saving the differing files takes two commits. The stale files add none.
-	if fb.HeadRevision != before.HeadRevision+2 || res.Kept == nil || res.Kept.Files != differ {
-		t.Errorf("head %d, was %d; kept %+v", fb.HeadRevision, before.HeadRevision, res.Kept)
+	if fb.HeadRevision != before.HeadRevision+2 || res.Saved == nil || res.Saved.Files != differ {
+		t.Errorf("head %d, was %d; kept %+v", fb.HeadRevision, before.HeadRevision, res.Saved)
 	}
 	if limit := int64(len(stale)) * 4096 * 5 / 4; fb.WireBytesReceived > limit {
 		t.Errorf("received %d bytes, want at most %d: identical files must not be pulled", fb.WireBytesReceived, limit)
 	}
-	kept := fmt.Sprintf("%s:%s/%s@%d", folderName, res.Kept.Path, name(stale[0]), res.Kept.Revision)
+	kept := fmt.Sprintf("%s:%s/%s@%d", folderName, res.Saved.Path, name(stale[0]), res.Saved.Revision)
 	if got := lockstep(t, ctx, a, 0, "cat", kept).Stdout; got != string(text(stale[0], 99)) {
 		t.Errorf("%s has wrong content (%d bytes)", kept, len(got))
 	}

@@ -47,7 +47,7 @@ func TestKillDuringGC(t *testing.T) {
 		writeFile(t, n, "junk", bytesOf(junk))
 		must(t, harness.Until(ctx, "the local-only change to be ingested", func() error {
 			f, err := n.Folder(ctx, folderName)
-			if err == nil && len(f.Kept) == 0 {
+			if err == nil && len(f.LocalOnly) == 0 {
 				err = errors.New("no local-only changes")
 			}
 			return err
@@ -233,7 +233,7 @@ func TestGCDuringPulls(t *testing.T) {
 // expected tree.
 func checkRetained(t *testing.T, ctx context.Context, n *harness.Node, trees map[uint64]harness.Tree) {
 	t.Helper()
-	var all []control.RevisionFate
+	var all []control.RevisionDecision
 	must(t, harness.Until(ctx, n.Name+" to prune the other revisions", func() error {
 		all = decode[retentionOutput](t, lockstep(t, ctx, n, 0, "folder", "retention", folderName, "--json").Stdout).Revisions
 		if len(all) != len(trees) {
@@ -284,20 +284,20 @@ func TestGCWhilePeerReadsPrunedVersion(t *testing.T) {
 		},
 		"restore": func(ctx context.Context, c *control.Client, rev control.Rev, hook func()) error {
 			hold := ""
-			return c.Tree(ctx, control.TreeRequest{Target: file, Rev: rev, Hold: true}, func(it control.TreeItem) error {
+			return c.Tree(ctx, control.TreeRequest{Target: file, Rev: rev, Lease: true}, func(it control.TreeItem) error {
 				if it.Info != nil {
-					hold = it.Info.Hold
+					hold = it.Info.Lease
 				}
 				if !it.End {
 					return nil
 				}
 				hook()
-				return cat(ctx, c, control.CatRequest{Target: file, Rev: rev, Hold: hold}, func() {})
+				return cat(ctx, c, control.CatRequest{Target: file, Rev: rev, Lease: hold}, func() {})
 			})
 		},
 		"backup": func(ctx context.Context, c *control.Client, _ control.Rev, hook func()) error {
 			res, err := c.Backup(ctx, control.BackupRequest{}, func(control.BackupInfo) io.Writer { return hookWriter{io.Discard, hook} })
-			if err == nil && res.Lacking > 0 {
+			if err == nil && res.Missing > 0 {
 				err = fmt.Errorf("the backup is missing %q", res.Names)
 			}
 			return err

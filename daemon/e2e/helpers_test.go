@@ -209,7 +209,7 @@ func copyDir(t *testing.T, from, to string) {
 // partition isolates n from the network. It skips the test if the system does not support that.
 func partition(t *testing.T, n *harness.Node, m harness.PartitionMode) {
 	t.Helper()
-	if err := n.Cut(m); err != nil {
+	if err := n.Partition(m); err != nil {
 		t.Skipf("cannot control the network: %v", err)
 	}
 }

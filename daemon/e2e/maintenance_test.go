@@ -150,7 +150,7 @@ func prepareRepair(ctx context.Context, m *maintenanceTest, r *rand.Rand, n *har
 	return taskRun{func(ctx context.Context) error {
 		left := ""
 		_, err := n.Client().Verify(ctx, control.VerifyRequest{Repair: true}, func(x control.VerifyItem) error {
-			if x.Problem != nil && !x.Problem.Mended {
+			if x.Problem != nil && !x.Problem.Repaired {
 				left += fmt.Sprintf("\n%+v", *x.Problem)
 			}
 			return nil
@@ -193,7 +193,7 @@ func prepareRestoreBackup(ctx context.Context, m *maintenanceTest, _ *rand.Rand,
 	lockstep(m.t, ctx, n, 0, "backup", file)
 	all := m.revisions(ctx, n, false)
 	for _, n := range m.c.Nodes {
-		must(m.t, n.Cut(harness.Reset))
+		must(m.t, n.Partition(harness.Reset))
 	}
 	s := m.spare
 	return taskRun{func(ctx context.Context) error {
@@ -244,7 +244,7 @@ func (m *maintenanceTest) edit(ctx context.Context, r *rand.Rand, revisions int)
 // revisions lists the recorded revisions that n has. If retainedOnly is set, it omits those
 // that the policy would prune.
 func (m *maintenanceTest) revisions(ctx context.Context, n *harness.Node, retainedOnly bool) (all []uint64) {
-	_, err := n.Client().Retention(ctx, control.RetentionRequest{Folder: folderName, Each: true}, func(x control.RevisionFate) error {
+	_, err := n.Client().Retention(ctx, control.RetentionRequest{Folder: folderName, Each: true}, func(x control.RevisionDecision) error {
 		if _, ok := m.trees[x.Revision]; ok && (!retainedOnly || len(x.KeptBy) > 0) {
 			all = append(all, x.Revision)
 		}
@@ -283,7 +283,7 @@ func (m *maintenanceTest) check(ctx context.Context, n *harness.Node, revisions 
 
 // checkIsolated runs check while n is partitioned from its peer.
 func (m *maintenanceTest) checkIsolated(ctx context.Context, n *harness.Node, revisions []uint64) error {
-	if err := n.Cut(harness.Reset); err != nil {
+	if err := n.Partition(harness.Reset); err != nil {
 		return err
 	}
 	err := m.check(ctx, n, revisions)

@@ -52,7 +52,7 @@ func TestStaleHomeRejoins(t *testing.T) {
 			must(t, os.Rename(saved, old.Home))
 			writeFile(t, old, "new", []byte("created offline"))
 			must(t, old.Start(ctx))
-			waitNotice(t, ctx, old, "older copy")
+			waitNotice(t, ctx, old, "old copy")
 			waitSynced(t, ctx, c, old)
 			if head := waitIdle(t, ctx, c); head.ConflictsOpen != 0 {
 				t.Errorf("%d conflicts on files with a single writer: %v", head.ConflictsOpen, contents(t, old))
@@ -96,7 +96,7 @@ func TestForkedHistory(t *testing.T) {
 	must(t, a.Stop(ctx))
 	must(t, a.Start(ctx))
 	must(t, b.Start(ctx))
-	waitNotice(t, ctx, b, "another one than that of most voters")
+	waitNotice(t, ctx, b, "diverged from that of most voters")
 	waitIdle(t, ctx, c)
 	must(t, c.WaitEqual(ctx))
 	got := contents(t, a)
@@ -124,7 +124,7 @@ func TestLostRaftState(t *testing.T) {
 			must(t, os.RemoveAll(filepath.Join(n.Home, "raft")))
 			writeFile(t, n, "g", []byte("created offline"))
 			must(t, n.Start(ctx))
-			done := map[int]string{1: "went on with the cluster alone", 2: "re-joined as a new member"}[nodes]
+			done := map[int]string{1: "recovered the cluster as its only member", 2: "rejoined as a new member"}[nodes]
 			waitNotice(t, ctx, n, done) // Until then, commands fail with exit code 4.
 			lockstep(t, ctx, n, 0, "wait", "--all", "--timeout", "60s")
 			waitSynced(t, ctx, c, n)
@@ -162,7 +162,7 @@ func TestRecover(t *testing.T) {
 	writeFile(t, a, "f", []byte("written on a"))
 	lockstep(t, ctx, a, 0, "wait")
 
-	must(t, a.Cut(harness.Reset))
+	must(t, a.Partition(harness.Reset))
 	must(t, b.Start(ctx))
 	must(t, c.Nodes[2].Start(ctx))
 	writeFile(t, b, "f", []byte("written on b"))
@@ -174,8 +174,8 @@ func TestRecover(t *testing.T) {
 	lockstep(t, ctx, b, 0, "folder", "add", extra, "--name", "extra")
 	lockstep(t, ctx, b, 0, "wait", "extra", "--timeout", "60s")
 	a.Heal()
-	waitNotice(t, ctx, b, "recovered on a without it")
-	waitNotice(t, ctx, c.Nodes[2], "recovered on a without it")
+	waitNotice(t, ctx, b, "recovered on a without this node")
+	waitNotice(t, ctx, c.Nodes[2], "recovered on a without this node")
 	waitIdle(t, ctx, c)
 	must(t, c.WaitEqual(ctx))
 	must(t, harness.Until(ctx, "b's new folder to reach a", func() error {
@@ -223,7 +223,7 @@ func TestSingleNodeLosesRaftLog(t *testing.T) {
 			must(t, a.Kill())
 			must(t, os.Remove(filepath.Join(a.Home, "raft/log")))
 			must(t, a.Start(ctx))
-			waitNotice(t, ctx, a, "went on with the cluster alone")
+			waitNotice(t, ctx, a, "recovered the cluster as its only member")
 			save(map[string]string{"after": "one"})
 			want["after"] = "one"
 			for name, text := range want {
@@ -299,7 +299,7 @@ func TestClonedHome(t *testing.T) {
 		writeFile(t, n, "new on "+n.Name, []byte(n.Name))
 	}
 
-	must(t, b.Cut(harness.Reset)) // Make both nodes queue edits with the same sequence numbers.
+	must(t, b.Partition(harness.Reset)) // Make both nodes queue edits with the same sequence numbers.
 	t0 = time.Now()
 	must(t, b.Start(ctx))
 	waitQueued(t, b, "f", t0)

@@ -19,7 +19,7 @@ import (
 // retentionOutput is the output of `folder retention --json`.
 type retentionOutput struct {
 	control.RetentionResult
-	Revisions []control.RevisionFate `json:"revisions"`
+	Revisions []control.RevisionDecision `json:"revisions"`
 }
 
 // A policy set on one node and applied on another prunes the same revisions on all nodes,

@@ -103,10 +103,10 @@ func TestEditsSendDeltas(t *testing.T) {
 	if before.WireBytesReceived < size {
 		t.Errorf("received %d bytes, want at least %d", before.WireBytesReceived, size)
 	}
-	forwarded := b.WireIn()
+	forwarded := b.BytesReceived()
 	writeFile(t, a, "big", append([]byte{42}, content...))
 	waitSynced(t, ctx, c, a)
-	if sent := b.WireIn() - forwarded; sent > size/20 {
+	if sent := b.BytesReceived() - forwarded; sent > size/20 {
 		t.Errorf("inserting one byte into a %d-byte file transferred %d bytes", size, sent)
 	}
 }
@@ -247,7 +247,7 @@ func TestPullersShareChunksAndResume(t *testing.T) {
 	staged := filepath.Join(filepath.Dir(a.Tree), "big")
 	must(t, writeRandom(staged, nil, size))
 	must(t, os.Rename(staged, treePath(a, "big")))
-	before, beforeKill := d.WireIn(), int64(0)
+	before, beforeKill := d.BytesReceived(), int64(0)
 	must(t, harness.Until(ctx, "a part of the file on d", func() error {
 		f, err := d.Folder(ctx, folderName)
 		if beforeKill = int64(f.WireBytesReceived); err == nil && beforeKill < size/4 {
@@ -273,7 +273,7 @@ func TestPullersShareChunksAndResume(t *testing.T) {
 	must(t, err)
 	resumed, err := d.Folder(ctx, folderName)
 	must(t, err)
-	got, forwarded := beforeKill+int64(resumed.WireBytesReceived), d.WireIn()-before
+	got, forwarded := beforeKill+int64(resumed.WireBytesReceived), d.BytesReceived()-before
 	part := func(n int64) float64 { return float64(n) / float64(size) }
 	t.Logf("relative to the file size: a sent %.2f; d received %.3f (%.3f before the kill); the proxies forwarded %.3f to d",
 		part(int64(f.WireBytesSent)), part(got), part(beforeKill), part(forwarded))

@@ -226,7 +226,7 @@ func TestThinCorruptClone(t *testing.T) {
 	_, err = clone.WriteAt([]byte("damaged"), 1<<20)
 	must(t, errors.Join(err, clone.Close()))
 	r := lockstep(t, ctx, a, 0, "verify", "--repair", "--json")
-	if v := decode[control.VerifyResult](t, lastLine(r.Stdout)); v.Problems != 1 || v.Left != 0 {
+	if v := decode[control.VerifyResult](t, lastLine(r.Stdout)); v.Problems != 1 || v.Unrepaired != 0 {
 		t.Errorf("verify --repair printed %s, want one repaired problem", r.Stdout)
 	}
 	r = lockstep(t, ctx, a, 0, "verify", "--json")
@@ -242,7 +242,7 @@ func TestThinCorruptClone(t *testing.T) {
 	must(t, c.Nodes[1].Stop(ctx))
 	file := filepath.Join(filepath.Dir(a.Home), "backup")
 	res := decode[control.BackupResult](t, lastLine(lockstep(t, ctx, a, 0, "backup", file, "--json").Stdout))
-	if res.Lacking != 0 {
+	if res.Missing != 0 {
 		t.Errorf("the backup is missing versions: %+v", res)
 	}
 	for i, want := range [][]byte{second, first} {

@@ -306,7 +306,7 @@ func TestOverwriteAfterEnablingFullHistory(t *testing.T) {
 
 	lockstep(t, ctx, n, 0, "folder", "set", folderName, "history=full")
 	checkSurvivesOverwrite(t, ctx, n, tagged)
-	if v := decode[control.VerifyResult](t, lastLine(lockstep(t, ctx, n, 0, "verify", "--json").Stdout)); v.GivenUp != 1 || v.Problems != 0 {
+	if v := decode[control.VerifyResult](t, lastLine(lockstep(t, ctx, n, 0, "verify", "--json").Stdout)); v.Abandoned != 1 || v.Problems != 0 {
 		t.Errorf("verify: %+v", v)
 	}
 	if r := lockstep(t, ctx, n, 1, "cat", folderName+":f0@1"); !strings.Contains(r.Stderr, "--accept-loss") {

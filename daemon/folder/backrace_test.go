@@ -53,7 +53,7 @@ func TestChangedWhileBytesAreGivenBack(t *testing.T) {
 				b.captured()
 			}
 			eventually(t, "the bytes to be given back", func() error {
-				if files, _ := b.engine.exec.KeptFiles(); files > 0 {
+				if files, _ := b.engine.exec.DisplacedFiles(); files > 0 {
 					return errors.New("not yet")
 				}
 				return nil
@@ -103,7 +103,7 @@ func TestGivenBackToItsCopy(t *testing.T) {
 	b.write("g", "with which b says what it has heard")
 	b.committed()
 	eventually(t, "the bytes to be given back", func() error {
-		if files, _ := b.engine.exec.KeptFiles(); files > 0 {
+		if files, _ := b.engine.exec.DisplacedFiles(); files > 0 {
 			return errors.New("not yet")
 		}
 		return nil
@@ -134,7 +134,7 @@ func TestGivenBackThoughRefused(t *testing.T) {
 	c.ok(os.WriteFile(old, []byte("raced"), 0o644))
 	b.unswept.Store(false)
 	eventually(t, "the bytes to be given back", func() error {
-		if files, _ := b.engine.exec.KeptFiles(); files > 0 {
+		if files, _ := b.engine.exec.DisplacedFiles(); files > 0 {
 			return errors.New("not yet")
 		}
 		return nil
@@ -170,7 +170,7 @@ func TestAppendedToWhatWasDisplaced(t *testing.T) {
 			c.ok(os.WriteFile(old[0], []byte("old, and more"), 0o644))
 			b.unswept.Store(false)
 			eventually(t, "the bytes to be given back", func() error {
-				if files, _ := b.engine.exec.KeptFiles(); files > 0 {
+				if files, _ := b.engine.exec.DisplacedFiles(); files > 0 {
 					return errors.New("not yet")
 				}
 				return nil

@@ -137,7 +137,7 @@ func sent(ctx context.Context, to chan<- struct{}, end <-chan time.Time) bool {
 func (e *Engine) startBeside(h vfs.Handle, before vfs.Stat, fd *found) *besideRead {
 	b := &e.beside
 	ctx, cancel := context.WithCancel(b.ctx)
-	r := &besideRead{stat: before, was: fd.was, packs: fd.packs(), cancel: cancel, release: e.o.Chunks.Hold(), done: make(chan struct{}), fd: *fd}
+	r := &besideRead{stat: before, was: fd.was, packs: fd.packs(), cancel: cancel, release: e.o.Chunks.Lease(), done: make(chan struct{}), fd: *fd}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.at[fd.path] = r

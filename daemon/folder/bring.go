@@ -72,7 +72,7 @@ func (e *Engine) plan(s *snap, f vfs.FS, paths []id.Path) (items []materialize.I
 			b.Discard()
 		}
 	}()
-	near, from := vfs.NearOf(f), vfs.NearOf(f) // from: where things are moved from
+	near, from := vfs.NewDirCache(f), vfs.NewDirCache(f) // from: where things are moved from
 	defer near.Close()
 	defer from.Close()
 	for i, p := range paths {
@@ -313,11 +313,11 @@ func (e *Engine) record(results []materialize.Result) error {
 	b := e.o.Local.NewBatch()
 	for _, r := range results {
 		t := r.Tag.(tag)
-		if r.Kept != "" && t.row.File != 0 {
-			b.Kept(e.o.ID, r.Kept, t.row.File)
+		if r.Displaced != "" && t.row.File != 0 {
+			b.Kept(e.o.ID, r.Displaced, t.row.File)
 		}
 		if r.State != materialize.Done {
-			if r.Kept != "" && t.row.File != 0 {
+			if r.Displaced != "" && t.row.File != 0 {
 				// The user was quick to put something in its place. The record stays, as the
 				// base of that, but the file is the displaced one's: it is packed before it goes.
 				row := *t.row

@@ -83,7 +83,7 @@ func TestDirectoryInPlaceOfWhatIsRead(t *testing.T) {
 	f, err := a.engine.openFS()
 	c.ok(err)
 	defer f.Close()
-	n := vfs.NearOf(f)
+	n := vfs.NewDirCache(f)
 	defer n.Close()
 	fd := &found{path: "d", told: vfs.Stat{Kind: vfs.File}}
 	c.ok(a.engine.hashOne(t.Context(), n, fd))

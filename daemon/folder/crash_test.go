@@ -157,7 +157,7 @@ func TestKilledNodeKeepsLocations(t *testing.T) {
 	a.write("f", "version two")
 	c.settled()
 	eventually(t, "the sweep of the old version", func() error {
-		if n, _ := b.engine.exec.KeptFiles(); n != 0 {
+		if n, _ := b.engine.exec.DisplacedFiles(); n != 0 {
 			return fmt.Errorf("%d files are kept", n)
 		}
 		return nil
@@ -207,7 +207,7 @@ func TestReplacedWhileItIsPlaced(t *testing.T) {
 	a.write("f", "version two")
 	c.settled()
 	eventually(t, "the sweep of the old version", func() error {
-		if n, _ := b.engine.exec.KeptFiles(); n != 0 {
+		if n, _ := b.engine.exec.DisplacedFiles(); n != 0 {
 			return fmt.Errorf("%d files are kept", n)
 		}
 		return nil
@@ -230,7 +230,7 @@ func TestGivenBackOnce(t *testing.T) {
 	was := c.head().Base()
 	a.write("f", "two")
 	c.settled()
-	kept := materialize.Kept{File: id.ReservedName + "/kept/x-0", Path: "f", WasVersion: was}
+	kept := materialize.DisplacedFile{File: id.ReservedName + "/kept/x-0", Path: "f", WasVersion: was}
 	give := func(text string) {
 		t.Helper()
 		c.ok(os.WriteFile(a.path(string(kept.File)), []byte(text), 0o600))
@@ -238,7 +238,7 @@ func TestGivenBackOnce(t *testing.T) {
 		c.ok(err)
 		h, err := f.Open(kept.File)
 		c.ok(err)
-		c.ok(keeper{a.engine}.Returned(context.Background(), kept, h))
+		c.ok(keeper{a.engine}.Reingest(context.Background(), kept, h))
 		c.ok(errors.Join(h.Close(), f.Close()))
 		c.settled()
 	}

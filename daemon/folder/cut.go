@@ -287,7 +287,7 @@ func (c *cut) newWithin(at, p id.Path, r local.Row) bool {
 
 // setTorn is the engine's, for what is in the place of what is recorded.
 func (c *cut) setTorn(p id.Path, st vfs.Stat, r local.Row) (moved bool, err error) {
-	return c.e.setTorn(c.f, materialize.Kept{Path: p, Stat: st, WasVersion: r.Base}, func(at id.Path) bool {
+	return c.e.setTorn(c.f, materialize.DisplacedFile{Path: p, Stat: st, WasVersion: r.Base}, func(at id.Path) bool {
 		return st.Kind == vfs.Dir && c.newWithin(at, p, r)
 	})
 }
@@ -346,7 +346,7 @@ func (e *Engine) unplace(p *proposal, f vfs.FS, fd *found, at id.Path, row local
 		if e.leaveTorn(f, fd) {
 			return nil
 		}
-		moved, err := e.setTorn(f, materialize.Kept{Path: fd.path, Stat: fd.disk.Stat, Was: fd.disk.Entry}, nil)
+		moved, err := e.setTorn(f, materialize.DisplacedFile{Path: fd.path, Stat: fd.disk.Stat, Was: fd.disk.Entry}, nil)
 		if !moved {
 			p.comesAgain(e, fd)
 		}

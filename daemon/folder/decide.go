@@ -73,7 +73,7 @@ func (s *snap) holds(b meta.Base) (bool, error) {
 	if ok, known := s.held[b]; known {
 		return ok, nil
 	}
-	ok, err := s.view.Holds(s.e.o.ID, b)
+	ok, err := s.view.HasRevision(s.e.o.ID, b)
 	if err == nil {
 		s.held[b] = ok
 	}

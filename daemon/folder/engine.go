@@ -208,7 +208,7 @@ func New(o Options) *Engine {
 		e.openRoot = vfs.OpenReal
 	}
 	if e.boot = o.Boot; o.Boot == nil {
-		e.boot = vfs.Boot
+		e.boot = vfs.BootID
 	}
 	if o.Decide == nil {
 		e.o.Decide = reconcile.Decide
@@ -227,7 +227,7 @@ func New(o Options) *Engine {
 		e.st.phase, e.st.onDisk = StatePaused, o.OnDisk
 	}
 	e.fill = &fetch.Filler{Folder: o.ID, Store: o.Chunks, Peers: o.Peers, Prefer: e.st.preferred, Progress: e.progress, Share: o.Share}
-	e.exec = materialize.New(materialize.Options{FS: e.openFS, Content: content{e}, Keeper: keeper{e}, Settle: e.settlePlacements, Ended: e.placed, Log: o.Log})
+	e.exec = materialize.New(materialize.Options{FS: e.openFS, Content: content{e}, Displaced: keeper{e}, OnRecovered: e.settlePlacements, OnCommitted: e.placed, Log: o.Log})
 	e.watch = watcher.New(watcher.Options{FS: e.openFS, Root: o.Root, Folder: o.ID, Known: known{e}, Head: headOf{e}, Only: o.Only, Placing: e.placing.has, ScanEvery: o.ScanEvery, Settle: o.Settle, Signals: o.Signals, Log: o.Log})
 	return e
 }
@@ -246,7 +246,7 @@ func (e *Engine) openFS() (vfs.FS, error) {
 		return nil, err
 	}
 	if e.folds.Load() {
-		f = vfs.Exact(f)
+		f = vfs.ExactNames(f)
 	}
 	if err := watcher.CheckOpened(f, e.o.ID); err != nil {
 		return nil, errors.Join(err, f.Close())

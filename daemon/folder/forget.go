@@ -74,7 +74,7 @@ func (s *snap) maybeForgotten(v meta.Version, row local.Row) (bool, error) {
 	if err != nil || !ok || c.Origin != meta.OriginRollback {
 		return false, err
 	}
-	if kept, _, _, err := s.view.Kept(e.o.ID, c.Target); err != nil || kept {
+	if kept, _, _, err := s.view.Retained(e.o.ID, c.Target); err != nil || kept {
 		return false, err
 	}
 	if _, known, err := s.view.At(e.o.ID, v.Path, c.Target); err != nil || known {

@@ -19,7 +19,7 @@ func TestGoneWithItsDirectory(t *testing.T) {
 	f, err := a.engine.openFS()
 	c.ok(err)
 	defer f.Close()
-	n := vfs.NearOf(f)
+	n := vfs.NewDirCache(f)
 	defer n.Close()
 	for _, fd := range []*found{{path: "dir/b"}, {path: "link/b"}, {path: "none/b"}} {
 		c.ok(a.engine.hashOne(context.Background(), n, fd))

@@ -104,7 +104,7 @@ func (e *Engine) hashAll(ctx context.Context, f vfs.FS, all []*found) error {
 	var next atomic.Int64
 	for range min(hashWorkers, len(r.files)) {
 		g.Go(func() error {
-			n := vfs.NearOf(f)
+			n := vfs.NewDirCache(f)
 			defer n.Close()
 			for {
 				to := int(next.Add(hashStride))
@@ -138,7 +138,7 @@ func isGone(err error) bool {
 }
 
 // hashOne reads one file. A file that changes meanwhile is marked to come again.
-func (e *Engine) hashOne(ctx context.Context, n vfs.Near, fd *found) error {
+func (e *Engine) hashOne(ctx context.Context, n vfs.DirCache, fd *found) error {
 	h, err := n.Open(fd.path)
 	if err != nil {
 		fd.again, fd.problem = isGone(err), err

@@ -17,12 +17,12 @@ var writing = []string{"writing", "mapped"}
 
 // A program that gets hold of a file as revert moves it goes on with it where it went.
 func TestB03RevertWindowInUse(t *testing.T) {
-	for _, how := range slices.Sorted(maps.Keys(vfstest.Holds)) {
+	for _, how := range slices.Sorted(maps.Keys(vfstest.OpenModes)) {
 		t.Run(how, func(t *testing.T) {
 			var last func(string, int64)
 			_, b := revertsDuring(t, func(b *node) {
 				var err error
-				last, err = vfstest.Holds[how](b.path("d/f"))
+				last, err = vfstest.OpenModes[how](b.path("d/f"))
 				b.c.ok(err)
 			})
 			eventually(t, "the committed version", b.eventuallyHas("d/f", "0"))
@@ -50,7 +50,7 @@ func TestB03TornWindowInUse(t *testing.T) {
 			var last func(string, int64)
 			onceAt(t, "folder/before-torn", func() {
 				var err error
-				last, err = vfstest.Holds[how](b.path("d/f"))
+				last, err = vfstest.OpenModes[how](b.path("d/f"))
 				c.ok(err)
 			})
 			b.start()

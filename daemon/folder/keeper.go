@@ -64,7 +64,7 @@ func (k known) Lookup(p id.Path) (vfs.Stat, bool, error) {
 type keeper struct{ e *Engine }
 
 // Rescue packs what only the displaced file holds.
-func (k keeper) Rescue(ctx context.Context, kept materialize.Kept, h vfs.Handle) error {
+func (k keeper) Rescue(ctx context.Context, kept materialize.DisplacedFile, h vfs.Handle) error {
 	e := k.e
 	n, err := e.o.Local.KeptFile(e.o.ID, kept.File)
 	if err != nil || n == 0 {
@@ -91,10 +91,10 @@ func (e *Engine) dropKept(file id.Path, n uint64) error {
 	return b.Commit(false)
 }
 
-// Returned proposes the user's bytes that were in a displaced file: as a put made
+// Reingest proposes the user's bytes that were in a displaced file: as a put made
 // from the version that the file was displaced from, so that history holds them,
 // as a conflict copy where the path has moved on.
-func (k keeper) Returned(ctx context.Context, kept materialize.Kept, h vfs.Handle) error {
+func (k keeper) Reingest(ctx context.Context, kept materialize.DisplacedFile, h vfs.Handle) error {
 	e := k.e
 	if err := e.rescueLeft(ctx, kept.File, h); err != nil {
 		return err
@@ -105,7 +105,7 @@ func (k keeper) Returned(ctx context.Context, kept materialize.Kept, h vfs.Handl
 	if e.o.Mode == ModeReceive {
 		return e.returnAside(kept, h)
 	}
-	defer e.o.Chunks.Hold()() // until the queue names it
+	defer e.o.Chunks.Lease()() // until the queue names it
 	var entry meta.Entry
 	if h == nil {
 		entry = meta.Entry{Kind: meta.Symlink, Target: kept.Target}
@@ -166,7 +166,7 @@ func (e *Engine) rescueLeft(ctx context.Context, file id.Path, h vfs.Handle) err
 // returnedBase is the version that a displaced file was made from, or none where this node's user has
 // changed the path since: to the state machine an author knows his own work, and these older bytes
 // would go over it. mu is held.
-func (e *Engine) returnedBase(kept materialize.Kept) (base meta.Base, err error) {
+func (e *Engine) returnedBase(kept materialize.DisplacedFile) (base meta.Base, err error) {
 	if e.pendingSeq(kept.Path) != 0 {
 		return base, nil
 	}

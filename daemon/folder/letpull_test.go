@@ -94,7 +94,7 @@ func TestReceivedFileIsNotHashedAgain(t *testing.T) {
 	root, err := vfs.OpenReal(b.root)
 	c.ok(err)
 	defer root.Close()
-	near := vfs.NearOf(root)
+	near := vfs.NewDirCache(root)
 	defer near.Close()
 	fd := &found{path: "big"}
 	c.ok(b.engine.hashOne(t.Context(), near, fd))

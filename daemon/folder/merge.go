@@ -175,7 +175,7 @@ func (m *merger) try(ctx context.Context, n uint64) (verdict, error) {
 	}
 	cmd := meta.ResolveCmd{Folder: e.o.ID, Conflict: n, Keep: meta.KeepMerged, Seen: head.Base(), Entry: mergedAttributes(s, time.Now()),
 		Message: fmt.Sprintf("merged revisions %d and %d", s.Current.Revision, s.Other.Revision)}
-	release := e.o.Chunks.Hold() // until the queue names the text
+	release := e.o.Chunks.Lease() // until the queue names the text
 	defer release()
 	file, err := e.Store(ctx, bytes.NewReader(text), int64(len(text)))
 	if err != nil {
@@ -217,7 +217,7 @@ func mergeable(v *meta.View, x meta.Conflict, s meta.Sides) (bool, error) {
 func (m *merger) merged(ctx context.Context, v *meta.View, x meta.Conflict, s meta.Sides) (text []byte, ok bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, mergeTime)
 	defer cancel()
-	winner, loser, err := v.Opened(x)
+	winner, loser, err := v.OriginalSides(x)
 	if err != nil {
 		return nil, false, err
 	}

@@ -46,7 +46,7 @@ func (n *node) blockedAt(want ...string) {
 func (n *node) reverted() map[string]string {
 	n.c.t.Helper()
 	out := make(map[string]string)
-	dirs, _ := filepath.Glob(n.path(vfs.AsideName + "/*"))
+	dirs, _ := filepath.Glob(n.path(vfs.RevertedDir + "/*"))
 	for _, d := range dirs {
 		n.c.ok(filepath.WalkDir(d, func(p string, e os.DirEntry, err error) error {
 			if err != nil || !e.Type().IsRegular() {
@@ -330,13 +330,13 @@ func TestReturnedOnAReceivingNode(t *testing.T) {
 	c.ok(err)
 	defer h.Close()
 	for range 2 { // it may be called again
-		c.ok(keeper{b.engine}.Returned(t.Context(), materialize.Kept{Path: "d/f"}, h))
-		c.ok(keeper{b.engine}.Returned(t.Context(), materialize.Kept{Path: "d/link", Target: "there"}, nil))
+		c.ok(keeper{b.engine}.Reingest(t.Context(), materialize.DisplacedFile{Path: "d/f"}, h))
+		c.ok(keeper{b.engine}.Reingest(t.Context(), materialize.DisplacedFile{Path: "d/link", Target: "there"}, nil))
 	}
 	if got := b.reverted(); got["d/f"] != "0" {
 		t.Errorf("set aside: %v", got)
 	}
-	links, err := filepath.Glob(b.path(vfs.AsideName + "/*/d/link"))
+	links, err := filepath.Glob(b.path(vfs.RevertedDir + "/*/d/link"))
 	if err != nil || len(links) != 2 {
 		t.Errorf("links: %v, %v", links, err)
 	}

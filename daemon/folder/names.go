@@ -24,7 +24,7 @@ func (e *Engine) findFolding() {
 	if err := f.Mkdir(tmp, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return
 	}
-	folds, err := vfs.Folds(f, tmp)
+	folds, err := vfs.FoldsNames(f, tmp)
 	if err != nil {
 		e.log.Warn("failed to test whether the filesystem is case-sensitive", "error", err)
 		return

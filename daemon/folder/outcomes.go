@@ -56,7 +56,7 @@ func (e *Engine) outcomes(s *snap) (ended, error) {
 		if !ok || out.Entry != e.flight[seq].hash {
 			// The sequence was used by a state of this node that the local store has
 			// lost, and its outcome may be forgotten: it says nothing of these bytes.
-			e.o.Lane.Distrust(seq)
+			e.o.Lane.InvalidateQueued(seq)
 			out = meta.Outcome{Kind: meta.Refused, Reason: "this node already used the sequence number for another proposal, so its home directory is an outdated copy; join as a new node"}
 		}
 		if out.Kind == meta.Refused {
@@ -115,7 +115,7 @@ func (e *Engine) outcome(s *snap, b *local.Batch, end *ended, seq id.Sequence, o
 		}
 	}
 	if slices.ContainsFunc(out.Changes, func(c meta.ChangeOutcome) bool { return c.Kind == meta.Refused }) {
-		gone, err := s.view.Dropped(e.o.ID)
+		gone, err := s.view.PrunedRanges(e.o.ID)
 		if err != nil {
 			return err
 		}

@@ -55,12 +55,12 @@ func (e *Engine) stage(ctx context.Context, s *snap, items []materialize.Item, b
 		items[i].Tag = t
 	}
 	sctx, ended := e.overtakable(ctx, s, items)
-	staged, err := e.exec.StageLoose(sctx, items)
+	staged, err := e.exec.StageUnsynced(sctx, items)
 	overtaken := ended()
 	if err == nil && belt != nil {
 		return belt.put(func() error {
 			defer pg.end(e, items)
-			if err := e.exec.Settle(staged); err != nil {
+			if err := e.exec.SyncStaged(staged); err != nil {
 				return e.stageFailed(ctx, items, err)
 			}
 			return e.land(ctx, s.index, items, staged)
@@ -71,7 +71,7 @@ func (e *Engine) stage(ctx context.Context, s *snap, items []materialize.Item, b
 		return errOvertaken
 	}
 	if err == nil {
-		err = e.exec.Settle(staged)
+		err = e.exec.SyncStaged(staged)
 	}
 	if n := len(items) / 2; diskFull(err) && n > 0 {
 		if err := belt.wait(); err != nil {

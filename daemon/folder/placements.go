@@ -57,7 +57,7 @@ type settling struct {
 	e    *Engine
 	f    vfs.FS
 	rows *local.Batch
-	kept map[id.Path][]materialize.Kept // what was displaced, by where it was
+	kept map[id.Path][]materialize.DisplacedFile // what was displaced, by where it was
 	// ours are placements whose inode is at their path, taken the paths from which
 	// those were moved.
 	ours  map[id.Path]vfs.Stat
@@ -71,7 +71,7 @@ type settling struct {
 // recorded: materialize.Options.Settle. An inode tells it. What it is now, in bytes
 // and attributes, is not proven: the rows have no ctime, so that the first scan
 // hashes the files, and what the user did meanwhile is a change of this version.
-func (e *Engine) settlePlacements(kept []materialize.Kept) (err error) {
+func (e *Engine) settlePlacements(kept []materialize.DisplacedFile) (err error) {
 	if err := e.forgetGivenBack(kept); err != nil {
 		return err
 	}
@@ -88,8 +88,8 @@ func (e *Engine) settlePlacements(kept []materialize.Kept) (err error) {
 }
 
 // settleOn is settlePlacements on an open root.
-func (e *Engine) settleOn(f vfs.FS, list []local.Placement, kept []materialize.Kept) error {
-	s := &settling{e: e, f: f, kept: make(map[id.Path][]materialize.Kept), ours: make(map[id.Path]vfs.Stat), taken: make(map[id.Path]bool), carried: make(map[id.Path]bool), unknown: make(map[id.Path]bool)}
+func (e *Engine) settleOn(f vfs.FS, list []local.Placement, kept []materialize.DisplacedFile) error {
+	s := &settling{e: e, f: f, kept: make(map[id.Path][]materialize.DisplacedFile), ours: make(map[id.Path]vfs.Stat), taken: make(map[id.Path]bool), carried: make(map[id.Path]bool), unknown: make(map[id.Path]bool)}
 	for _, k := range kept {
 		s.kept[k.Path] = append(s.kept[k.Path], k)
 	}
@@ -114,7 +114,7 @@ func (e *Engine) settleOn(f vfs.FS, list []local.Placement, kept []materialize.K
 }
 
 // forgetGivenBack drops the notes on displaced files that are gone by now.
-func (e *Engine) forgetGivenBack(kept []materialize.Kept) error {
+func (e *Engine) forgetGivenBack(kept []materialize.DisplacedFile) error {
 	keep := make(map[id.Path]bool, len(kept))
 	for _, k := range kept {
 		keep[k.File] = true

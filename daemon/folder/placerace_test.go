@@ -119,13 +119,13 @@ func TestB03PlaceWindowInADirectory(t *testing.T) {
 	b := c.nodes[0]
 	windows := []string{"folder/before-place", "folder/before-place-back"}
 	top := func(i, w int) string { return fmt.Sprintf("t%d-%d", i, w) }
-	for i := range vfstest.Deeds {
+	for i := range vfstest.UserActions {
 		for w := range windows {
 			b.write(top(i, w)+"/d/p/a", "one")
 		}
 	}
 	b.committed()
-	for i, k := range vfstest.Deeds {
+	for i, k := range vfstest.UserActions {
 		for w, window := range windows {
 			t.Run(window+" "+k.Name, func(t *testing.T) {
 				// The directory p has become r, and is to be p again; or what the user has put there is to be r again.
@@ -139,7 +139,7 @@ func TestB03PlaceWindowInADirectory(t *testing.T) {
 				had := "" // of texts, once he has done it
 				deed := func() {
 					_ = k.Do(b.path(top), b.path(top+"/d/"+target), outside, "newest") // there is nothing to remove
-					had = "done\n" + vfstest.Texts(t, b.path(top))
+					had = "done\n" + vfstest.ReadAllFiles(t, b.path(top))
 				}
 				if w == 0 {
 					first = deed
@@ -150,7 +150,7 @@ func TestB03PlaceWindowInADirectory(t *testing.T) {
 					_, err := cut.putBack(id.Path(top + "/d/r"))
 					c.ok(err)
 				})
-				holdsAll(t, vfstest.Texts(t, b.path(top)), had)
+				holdsAll(t, vfstest.ReadAllFiles(t, b.path(top)), had)
 				untouched(t, outside, source)
 			})
 		}
@@ -225,13 +225,13 @@ func TestB03TornDirectoryWindowDeeds(t *testing.T) {
 	b := c.nodes[0]
 	files := []string{"/p/sub/new", "/p/new"}
 	top := func(i, f int) string { return fmt.Sprintf("t%d-%d", i, f) }
-	for i := range vfstest.Deeds {
+	for i := range vfstest.UserActions {
 		for f := range files {
 			b.write(top(i, f)+"/p", "one")
 		}
 	}
 	b.committed()
-	for i, k := range vfstest.Deeds {
+	for i, k := range vfstest.UserActions {
 		for f, file := range files {
 			t.Run(file+" "+k.Name, func(t *testing.T) {
 				top := top(i, f)
@@ -242,7 +242,7 @@ func TestB03TornDirectoryWindowDeeds(t *testing.T) {
 				had := "" // of texts, once he has done it
 				deed := func() {
 					_ = k.Do(b.path(top), b.path(top+file), outside, "newest") // there is nothing to remove
-					had = "done\n" + vfstest.Texts(t, b.path(top))
+					had = "done\n" + vfstest.ReadAllFiles(t, b.path(top))
 				}
 				b.afterLeft(t, func() { b.remove(string(p)); b.mkdir(top + "/p/sub") }, "folder/before-torn", deed, func(cut *cut) {
 					row.Stat.CTime = cut.last
@@ -251,7 +251,7 @@ func TestB03TornDirectoryWindowDeeds(t *testing.T) {
 					_, err = cut.setTorn(p, st, row)
 					c.ok(err)
 				})
-				holdsAll(t, vfstest.Texts(t, b.path(top)), had)
+				holdsAll(t, vfstest.ReadAllFiles(t, b.path(top)), had)
 				untouched(t, outside, "new")
 			})
 		}

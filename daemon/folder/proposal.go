@@ -121,7 +121,7 @@ func (e *Engine) proposeLocked(f vfs.FS, all []*found, message string) (n int, e
 	if all, err = e.proposeMoves(s, f, p, all[:e.commitLen(all)]); err != nil {
 		return 0, false, err
 	}
-	near := vfs.NearOf(f)
+	near := vfs.NewDirCache(f)
 	defer near.Close()
 	for _, fd := range all {
 		if fd.disk.Stat.Kind != vfs.Absent {

@@ -91,7 +91,7 @@ func isRecorded(f vfs.FS, fd *found, row local.Row) bool {
 	case lostToCut(row) || row.Stat.Same(fd.disk.Stat):
 		return false // what differs may be the work of a power cut, or of the disk
 	}
-	if same, known := vfs.StillIs(f, fd.path, row.Stat); known {
+	if same, known := vfs.IsSameInode(f, fd.path, row.Stat); known {
 		return same
 	}
 	return row.Entry.Size > 0

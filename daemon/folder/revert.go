@@ -175,7 +175,7 @@ func (e *Engine) putAside(f vfs.FS, paths []id.Path) (where string, err error) {
 	if len(paths) == 0 {
 		return "", nil
 	}
-	dir, err := vfs.NewAside(f, "")
+	dir, err := vfs.NewRevertedDir(f, "")
 	if err != nil {
 		return "", err
 	}
@@ -204,13 +204,13 @@ func (e *Engine) putAside(f vfs.FS, paths []id.Path) (where string, err error) {
 
 // returnAside keeps the user's bytes of a displaced file on a node that proposes
 // nothing: a copy, durable when it returns nil.
-func (e *Engine) returnAside(kept materialize.Kept, h vfs.Handle) (err error) {
+func (e *Engine) returnAside(kept materialize.DisplacedFile, h vfs.Handle) (err error) {
 	f, err := e.openFS()
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	dir, err := vfs.NewAside(f, "")
+	dir, err := vfs.NewRevertedDir(f, "")
 	if err != nil {
 		return err
 	}

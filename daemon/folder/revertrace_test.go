@@ -34,7 +34,7 @@ func revertsDuring(t *testing.T, deed func(b *node)) (c *cluster, b *node) {
 // What the user does between revert's look at a path and its move is not lost, and nothing
 // outside the folder is moved.
 func TestB03RevertWindow(t *testing.T) {
-	for _, k := range vfstest.Deeds {
+	for _, k := range vfstest.UserActions {
 		t.Run(k.Name, func(t *testing.T) {
 			outside := t.TempDir()
 			if err := os.WriteFile(filepath.Join(outside, "f"), []byte("outside"), 0o600); err != nil {
@@ -48,7 +48,7 @@ func TestB03RevertWindow(t *testing.T) {
 				if k.Removes {
 					return b.eventuallyHas("d/f", "0")()
 				}
-				if all := vfstest.Texts(t, b.root); !strings.Contains(all, "newest") {
+				if all := vfstest.ReadAllFiles(t, b.root); !strings.Contains(all, "newest") {
 					return errors.New(all)
 				}
 				return nil

@@ -39,7 +39,7 @@ func (e *Engine) settleStrange() error {
 	err = e.o.Local.Below(e.o.ID, "", func(p id.Path, r local.Row) error {
 		switch old := r; {
 		case m.Ahead && r.Base.Revision != 0 && !lostToCut(r) && (!cut || s.Durable(r)): // what may be torn is no edit
-			if held, err := v.Holds(e.o.ID, r.Base); err != nil || held {
+			if held, err := v.HasRevision(e.o.ID, r.Base); err != nil || held {
 				return err
 			}
 			if err := e.recordAhead(v, b, head, p, r); err != nil {
@@ -92,6 +92,6 @@ func (e *Engine) recordAhead(v *meta.View, b *local.Batch, head meta.Commit, p i
 
 // mine reports whether node is self, under a key that it has or had.
 func mine(v *meta.View, self, node id.Node) bool {
-	same, err := v.Same(self, node)
+	same, err := v.SameNode(self, node)
 	return err == nil && same
 }

@@ -152,7 +152,7 @@ func (s *Survey) base(rev id.Revision) (meta.Base, error) {
 	}
 	c, ok, err := s.view.Commit(s.o.ID, rev)
 	if err == nil && !ok {
-		err = fmt.Errorf("%w: the header of revision %s is missing", meta.ErrDamaged, rev)
+		err = fmt.Errorf("%w: the header of revision %s is missing", meta.ErrCorrupt, rev)
 	}
 	if err == nil {
 		s.bases[rev] = c.Base()

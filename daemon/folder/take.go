@@ -75,7 +75,7 @@ func (e *Engine) take(ctx context.Context, b watcher.Batch) error {
 	if err := e.o.Room(); err != nil {
 		return err
 	}
-	defer e.o.Chunks.Hold()() // until what is stored is named by the queue
+	defer e.o.Chunks.Lease()() // until what is stored is named by the queue
 	f, err := e.openFS()
 	if err != nil {
 		return err
@@ -145,7 +145,7 @@ func (e *Engine) stillDirty(f vfs.FS, all []*found) ([]*found, error) {
 			return nil, err
 		}
 		if had && row.Stat.Same(fd.disk.Stat) {
-			if row.Stat.MayHaveLeft(fd.disk.Stat) {
+			if row.Stat.MayHaveMoved(fd.disk.Stat) {
 				returned = append(returned, fd)
 			}
 			e.st.unkeep(fd.path) // put back as it was
@@ -208,7 +208,7 @@ func (p *proposal) comesAgain(e *Engine, fd *found) {
 }
 
 // proposeOne decides on one path. mu is held.
-func (e *Engine) proposeOne(s *snap, f vfs.FS, n vfs.Near, p *proposal, fd *found) error {
+func (e *Engine) proposeOne(s *snap, f vfs.FS, n vfs.DirCache, p *proposal, fd *found) error {
 	now, err := lstat(n, fd.path)
 	if err == nil && now.Kind == vfs.Dir && fd.disk.Stat.Kind == vfs.Dir && !now.Same(fd.disk.Stat) {
 		// It has another mode by now, say. It is known by looking, and what is in it must not
@@ -250,7 +250,7 @@ func (e *Engine) proposeOne(s *snap, f vfs.FS, n vfs.Near, p *proposal, fd *foun
 		if e.leaveTorn(f, fd) {
 			return nil
 		}
-		moved, err := e.setTorn(f, materialize.Kept{Path: fd.path, Stat: now, Was: fd.disk.Entry, WasVersion: c.row.Base}, nil)
+		moved, err := e.setTorn(f, materialize.DisplacedFile{Path: fd.path, Stat: now, Was: fd.disk.Entry, WasVersion: c.row.Base}, nil)
 		if err != nil || !moved {
 			p.comesAgain(e, fd)
 			return err
@@ -277,7 +277,7 @@ const leftFor = time.Second
 // user has changed or removed it since: he had left it alone, and a large file of the same
 // batch, or a count of what is missing, came between. Its record has the stat of then, so
 // what is there now is a change of this version. So is one that he changes all the time. Not what is only in the file.
-func (e *Engine) readBefore(n vfs.Near, fd *found, now vfs.Stat) bool {
+func (e *Engine) readBefore(n vfs.DirCache, fd *found, now vfs.Stat) bool {
 	if !fd.disk.Hashed || fd.disk.Stat.Kind != vfs.File || fd.file != 0 {
 		return false
 	}

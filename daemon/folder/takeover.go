@@ -81,7 +81,7 @@ func (e *Engine) takeOverLoop(ctx context.Context) error {
 		e.taking.failed.Store(nil)
 		left := len(x.paths)
 		var err error
-		vfs.Gently(func() { err = e.takeOverAll(ctx, &x) })
+		vfs.WithLowIOPriority(func() { err = e.takeOverAll(ctx, &x) })
 		if err == nil || ctx.Err() != nil {
 			pause = takeOverPause
 			continue
@@ -152,7 +152,7 @@ func (e *Engine) leftToFiles(from []id.Node) (out []id.Path, err error) {
 	// keeps reports whether who has made something has it in his packs.
 	keeps := func(by id.Node) (bool, error) {
 		for _, m := range members {
-			if same, err := v.Same(m.ID, by); err != nil || same {
+			if same, err := v.SameNode(m.ID, by); err != nil || same {
 				return !slices.Contains(from, m.ID), err
 			}
 		}
@@ -236,9 +236,9 @@ func madeBy(v *meta.View, f id.Folder, p id.Path, e meta.Entry) (by id.Node, err
 			if err != nil {
 				return err
 			}
-			gap, err := v.Gap(f, p, x.Revision)
+			gap, err := v.HasGap(f, p, x.Revision)
 			if err == nil && !gap && x.From != "" {
-				gap, err = v.Gap(f, x.From, x.Revision)
+				gap, err = v.HasGap(f, x.From, x.Revision)
 			}
 			if !ok || gap || err != nil || made.Origin != meta.OriginEdit {
 				by = id.Node{}

@@ -93,7 +93,7 @@ func (e *Engine) MakeThin(ctx context.Context) (bytes int64, err error) {
 	return bytes, err
 }
 
-func (e *Engine) cloneOne(ctx context.Context, clones *chunks.Cloning, f vfs.FS, p id.Path, r local.Row) error {
+func (e *Engine) cloneOne(ctx context.Context, clones *chunks.CloneBatch, f vfs.FS, p id.Path, r local.Row) error {
 	file := fileOf(r.Entry)
 	if is, err := e.o.Chunks.Clones().Has(file); is || err != nil {
 		return err

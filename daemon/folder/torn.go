@@ -33,7 +33,7 @@ const (
 // tornFile is one that was moved to tornName, and that a program may still write to. Stat is of there; Was is
 // what it held, if that is known.
 type tornFile struct {
-	materialize.Kept
+	materialize.DisplacedFile
 	moved, due time.Time
 }
 
@@ -85,7 +85,7 @@ func (e *Engine) leaveTorn(f vfs.FS, fd *found) bool {
 // setTorn moves what a power cut has left out of the way: nothing but the user removes it. If it is not as it
 // was decided on, or mine says so of where it went, it is the user's: it stays, or gets its name back, and
 // moved is false. mu is held.
-func (e *Engine) setTorn(f vfs.FS, k materialize.Kept, mine func(at id.Path) bool) (moved bool, err error) {
+func (e *Engine) setTorn(f vfs.FS, k materialize.DisplacedFile, mine func(at id.Path) bool) (moved bool, err error) {
 	if k.Stat.Kind == vfs.Absent {
 		return true, nil
 	}
@@ -120,14 +120,14 @@ func (e *Engine) setTorn(f vfs.FS, k materialize.Kept, mine func(at id.Path) boo
 	}
 	e.log.Warn("a power loss damaged a file; restoring its committed version", "path", k.Path, "damaged_copy", k.File)
 	if k.Stat = now; now.Kind == vfs.File {
-		e.tornLately = append(e.tornLately, &tornFile{Kept: k, moved: time.Now(), due: time.Now().Add(tornSoon)})
+		e.tornLately = append(e.tornLately, &tornFile{DisplacedFile: k, moved: time.Now(), due: time.Now().Add(tornSoon)})
 	}
 	return true, f.SyncDir(k.File.Dir())
 }
 
 // giveTornBack gives the user's own work its name back, or one beside it where he has something else there by
 // now.
-func giveTornBack(f vfs.FS, k materialize.Kept) error {
+func giveTornBack(f vfs.FS, k materialize.DisplacedFile) error {
 	if err := failpoint.Hit("folder/before-torn-back"); err != nil {
 		return err
 	}
@@ -168,7 +168,7 @@ func (e *Engine) returnTorn() (err error) {
 			return nil
 		}
 		for _, day := range days {
-			k := materialize.Kept{Path: p, File: tornName + "/" + id.Path(day) + "/" + p}
+			k := materialize.DisplacedFile{Path: p, File: tornName + "/" + id.Path(day) + "/" + p}
 			// A program may have given the version a time to come.
 			if st, err := lstat(f, k.File); err == nil && st.Kind == vfs.File && st.MTime > max(r.Stat.CTime, r.Entry.MTime) {
 				return giveTornBack(f, k)
@@ -181,7 +181,7 @@ func (e *Engine) returnTorn() (err error) {
 // setKeptTorn moves a displaced file to tornName if it is what a power cut has left of its version, or an older
 // one that the disk went back to: others' version had taken its place, and none of it may come back. What its
 // user had written to it meanwhile has a time of its own.
-func (e *Engine) setKeptTorn(ctx context.Context, k materialize.Kept, h vfs.Handle) (moved bool, err error) {
+func (e *Engine) setKeptTorn(ctx context.Context, k materialize.DisplacedFile, h vfs.Handle) (moved bool, err error) {
 	if is, err := e.isKeptTorn(k); err != nil || !is {
 		return false, err
 	}
@@ -205,14 +205,14 @@ func (e *Engine) setKeptTorn(ctx context.Context, k materialize.Kept, h vfs.Hand
 	k.Was = meta.Entry{Kind: meta.File, Content: left.Content}
 	e.log.Warn("a power loss damaged a file that had just been replaced by a remote version", "path", k.Path, "damaged_copy", k.File)
 	e.mu.Lock()
-	e.tornLately = append(e.tornLately, &tornFile{Kept: k, moved: time.Now(), due: time.Now().Add(tornSoon)})
+	e.tornLately = append(e.tornLately, &tornFile{DisplacedFile: k, moved: time.Now(), due: time.Now().Add(tornSoon)})
 	e.mu.Unlock()
 	return true, f.SyncDir(k.File.Dir())
 }
 
 // isKeptTorn reports whether a displaced file was not touched since a power cut, and has the time of a version
 // of its path. Where it is not known whether the power was cut it is its user's.
-func (e *Engine) isKeptTorn(k materialize.Kept) (is bool, err error) {
+func (e *Engine) isKeptTorn(k materialize.DisplacedFile) (is bool, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if k.Stat.Kind != vfs.File || k.Was.Kind != meta.File || e.session.Boot == "" || k.Stat.CTime > e.session.Cut {
@@ -301,7 +301,7 @@ func (e *Engine) lookAtTornFile(ctx context.Context, t *tornFile) (again time.Du
 		return 0, nil
 	}
 	t.Stat = st
-	return 0, keeper{e}.Returned(ctx, t.Kept, h)
+	return 0, keeper{e}.Reingest(ctx, t.DisplacedFile, h)
 }
 
 // keepUnder has put keep something of p in a directory of the folder's own, under its path and the day:

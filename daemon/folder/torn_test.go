@@ -29,7 +29,7 @@ func TestTornOfOneDay(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if moved, err := e.setTorn(f, materialize.Kept{Path: p, Stat: st}, nil); err != nil || !moved {
+		if moved, err := e.setTorn(f, materialize.DisplacedFile{Path: p, Stat: st}, nil); err != nil || !moved {
 			t.Errorf("%s: moved: %v, %v", p, moved, err)
 		}
 		for d := p.Dir(); d != ""; d = d.Dir() {

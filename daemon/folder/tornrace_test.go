@@ -114,7 +114,7 @@ func TestB03TornWindow(t *testing.T) {
 // Whatever he does at the path while his own change is given back to it takes nothing from that.
 func TestB03TornBackWindow(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
-	for _, k := range vfstest.Deeds {
+	for _, k := range vfstest.UserActions {
 		t.Run(k.Name, func(t *testing.T) {
 			c, _, b := startTorn(t)
 			outside := newOutside(t, "f")

@@ -37,7 +37,7 @@ func (n *node) tune(e *Engine) {
 	}
 	e.firstFor = patience // however slow the machine is
 	begun := time.Now()
-	e.exec = materialize.New(materialize.Options{FS: e.openFS, Content: content{e}, Keeper: keeper{e}, Settle: e.settlePlacements, Ended: e.placed, Log: e.o.Log,
+	e.exec = materialize.New(materialize.Options{FS: e.openFS, Content: content{e}, Displaced: keeper{e}, OnRecovered: e.settlePlacements, OnCommitted: e.placed, Log: e.o.Log,
 		Now: func() time.Time {
 			if n.unswept.Load() {
 				return begun

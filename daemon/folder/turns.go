@@ -56,7 +56,7 @@ func (fd *found) ordered() bool {
 // findChanged marks what will not be proposed as it was read, so that what was written after it is
 // not proposed either. proposeOne looks again.
 func (e *Engine) findChanged(f vfs.FS, all []*found) {
-	n := vfs.NearOf(f)
+	n := vfs.NewDirCache(f)
 	defer n.Close()
 	e.mu.Lock()
 	defer e.mu.Unlock()

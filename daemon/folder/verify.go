@@ -126,7 +126,7 @@ func (v *verifying) run(ctx context.Context) error {
 	var g sync.WaitGroup
 	for range min(verifyWorkers, len(v.rows)) {
 		g.Go(func() {
-			vfs.Gently(func() {
+			vfs.WithLowIOPriority(func() {
 				for n := v.next.Add(1); n <= int64(len(v.rows)) && ctx.Err() == nil; n = v.next.Add(1) {
 					if err := v.one(ctx, v.rows[n-1]); err != nil {
 						v.mu.Lock()
@@ -275,7 +275,7 @@ func (e *Engine) verifyFile(ctx context.Context, f vfs.FS, x recorded, pace chun
 	if !unchanged(h, x.row) {
 		return fileChanged, "", nil
 	}
-	vfs.Refresh(h)
+	vfs.DropCache(h)
 	sum, err := hashSlowly(ctx, h, x.row.Stat.Size, pace)
 	switch {
 	case ctx.Err() != nil:

@@ -16,5 +16,5 @@ var windowless = map[string][]string{
 // TestEveryChangeHasAWindow is the check of package materialize for what this package does itself.
 func TestEveryChangeHasAWindow(t *testing.T) {
 	t.Parallel()
-	vfstest.EveryChangeHasAWindow(t, []string{"MoveToRecoveredName", "Remove", "RemoveAll", "WriteFile"}, windowless)
+	vfstest.RequireFailpoints(t, []string{"MoveToRecoveredName", "Remove", "RemoveAll", "WriteFile"}, windowless)
 }

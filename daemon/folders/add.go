@@ -133,7 +133,7 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res control.Folde
 	if err != nil {
 		return res, err
 	}
-	defer s.chunks.Hold()() // prevent garbage collection until the new chunks are referenced
+	defer s.chunks.Lease()() // prevent garbage collection until the new chunks are referenced
 	o := folder.SurveyOptions{ID: f, Root: res.Path, Machine: s.machine, Local: s.local, Self: s.opts.Members.Self(), Only: selection}
 	if !res.DryRun {
 		o.Chunks = s.chunks
@@ -154,7 +154,7 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res control.Folde
 		return res, control.Errorf(control.CodeFailed, "add folder: compare %s with the folder: %w", res.Path, err)
 	}
 	v := s.machine.View()
-	pruned, err := v.Dropped(f)
+	pruned, err := v.PrunedRanges(f)
 	if err = errors.Join(err, v.Close()); err != nil {
 		return res, err
 	}
@@ -166,7 +166,7 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res control.Folde
 		return res, needsPreferenceError(res)
 	}
 	if res.Plan.Different.Count > 0 {
-		if res.Kept, err = s.applyPreference(ctx, f, sv, prefer); err != nil {
+		if res.Saved, err = s.applyPreference(ctx, f, sv, prefer); err != nil {
 			return res, err
 		}
 	}
@@ -185,7 +185,7 @@ func withCleanup(err, cleanup error) error {
 }
 
 // applyPreference resolves the differing paths before the engine starts.
-func (s *Service) applyPreference(ctx context.Context, f id.Folder, sv *folder.Survey, prefer string) (*control.KeptMine, error) {
+func (s *Service) applyPreference(ctx context.Context, f id.Folder, sv *folder.Survey, prefer string) (*control.SavedFiles, error) {
 	switch prefer {
 	case "mine":
 		return nil, sv.PreferMine()
@@ -201,7 +201,7 @@ func (s *Service) applyPreference(ctx context.Context, f id.Folder, sv *folder.S
 
 // archiveLocal saves the differing local files in history. It commits them under a new
 // directory and immediately deletes it, so they can be restored but stay on no node's disk.
-func (s *Service) archiveLocal(ctx context.Context, f id.Folder, sv *folder.Survey) (*control.KeptMine, error) {
+func (s *Service) archiveLocal(ctx context.Context, f id.Folder, sv *folder.Survey) (*control.SavedFiles, error) {
 	dir := id.Path(fmt.Sprintf("replaced-on-%s-%s", s.opts.NodeName, time.Now().UTC().Format("20060102-150405")))
 	changes, err := sv.Mine(ctx, dir)
 	if err != nil || len(changes) == 0 {
@@ -228,7 +228,7 @@ func (s *Service) archiveLocal(ctx context.Context, f id.Folder, sv *folder.Surv
 		}
 	}
 	last := outs[len(parts)-1]
-	return &control.KeptMine{Path: string(dir), Revision: uint64(last.Revision), Files: len(changes)}, nil
+	return &control.SavedFiles{Path: string(dir), Revision: uint64(last.Revision), Files: len(changes)}, nil
 }
 
 // splitChanges divides changes into batches that fit the commit size limit.

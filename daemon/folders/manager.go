@@ -302,8 +302,8 @@ func (m *Manager) States() []peers.FolderState {
 			m.opts.Log.Warn("cannot read folder head for heartbeat", "folder", f, "error", err)
 		}
 		st := peers.FolderState{Folder: f, Revision: head.Revision, Hash: head.Hash, Applied: onDisk}
-		st.Blocked, st.Lacking = e.Lacking()
-		st.Halted, st.Paused, st.Part = e.Halted(), e.Paused(), e.Part()
+		st.Blocked, st.NoSpace = e.Lacking()
+		st.Halted, st.Paused, st.Partial = e.Halted(), e.Paused(), e.Part()
 		out = append(out, st)
 	}
 	return out

@@ -117,14 +117,14 @@ func (c *Collector) GC(ctx context.Context, r control.GCRequest) (res control.GC
 	first := r
 	first.AcceptLoss = false
 	stats, lost, err := c.collect(ctx, first)
-	if r.AcceptLoss && len(lost) > 0 && errors.Is(err, chunks.ErrUnsure) {
+	if r.AcceptLoss && len(lost) > 0 && errors.Is(err, chunks.ErrIncompleteMark) {
 		stats, lost, err = c.collectAcceptingLoss(ctx, lost, first)
 	}
 	if r.Ended && !r.DryRun {
 		c.usage.reset()
 	}
-	res.Objects, res.Freed, res.Kept, res.Needed = stats.Objects, max(0, stats.Freed), stats.Kept, stats.Live
-	unsure := errors.Is(err, chunks.ErrUnsure)
+	res.Objects, res.Freed, res.Kept, res.Needed = stats.Objects, max(0, stats.Freed), stats.Remaining, stats.Live
+	unsure := errors.Is(err, chunks.ErrIncompleteMark)
 	if unsure && len(lost) == 0 {
 		return res, control.Errorf(control.CodeFailed, "%w", err).WithHint("try again, or run `lockstep verify` to find the unreadable data")
 	}
@@ -133,7 +133,7 @@ func (c *Collector) GC(ctx context.Context, r control.GCRequest) (res control.GC
 	}
 	affected, nerr := c.repairer.AffectedVersions(ctx, lost)
 	if !unsure {
-		res.GivenUp = affected
+		res.Abandoned = affected
 		return res, nerr
 	}
 	versions := "some versions"
@@ -149,7 +149,7 @@ func (c *Collector) GC(ctx context.Context, r control.GCRequest) (res control.GC
 
 // collect frees unreferenced chunks. lost lists the missing manifest nodes that prevented the
 // collection or, with r.AcceptLoss, were abandoned.
-func (c *Collector) collect(ctx context.Context, r control.GCRequest) (stats chunks.Collected, lost []id.Digest, err error) {
+func (c *Collector) collect(ctx context.Context, r control.GCRequest) (stats chunks.CollectStats, lost []id.Digest, err error) {
 	if err := c.marker.CheckReady(ctx); err != nil {
 		return stats, nil, err
 	}
@@ -157,7 +157,7 @@ func (c *Collector) collect(ctx context.Context, r control.GCRequest) (stats chu
 	resumeRepair := func() {}
 	defer func() { resumeRepair() }()
 	var leaseErr error
-	stats, err = c.chunks.Collect(ctx, chunks.Collection{DryRun: r.DryRun, GiveUp: r.AcceptLoss, Mark: func(ctx context.Context, live *chunks.Live) error {
+	stats, err = c.chunks.Collect(ctx, chunks.CollectOptions{DryRun: r.DryRun, GiveUp: r.AcceptLoss, Mark: func(ctx context.Context, live *chunks.Marker) error {
 		if r.AcceptLoss { // a manifest repaired during the collection would lose its chunks
 			resumeRepair = c.repairer.Pause()
 		}
@@ -190,7 +190,7 @@ func (c *Collector) collect(ctx context.Context, r control.GCRequest) (stats chu
 	}
 	if err == nil && !r.DryRun {
 		err = c.thin.Collected()
-		c.log.Info("garbage collection finished", "objects", stats.Objects, "freed", stats.Freed, "kept", stats.Kept, "needed", stats.Live)
+		c.log.Info("garbage collection finished", "objects", stats.Objects, "freed", stats.Freed, "kept", stats.Remaining, "needed", stats.Live)
 	}
 	return stats, lost, err
 }
@@ -241,7 +241,7 @@ func (c *Collector) checkPeerLeases(ctx context.Context) error {
 			continue
 		}
 		g.Go(func() error {
-			read, ok, err := c.peers.ReadsDropped(groupCtx, m, index)
+			read, ok, err := c.peers.ReadsPruned(groupCtx, m, index)
 			if err != nil && groupCtx.Err() == nil {
 				c.log.Info("could not ask peer whether it is reading pruned history", "node", c.members.Name(m), "error", err)
 			}
@@ -265,7 +265,7 @@ func (c *Collector) checkPeerLeases(ctx context.Context) error {
 
 // collectAcceptingLoss repairs as many lost manifests as it can and collects without the rest.
 // It loops because a repaired manifest node may reference further lost ones.
-func (c *Collector) collectAcceptingLoss(ctx context.Context, lost []id.Digest, r control.GCRequest) (stats chunks.Collected, _ []id.Digest, err error) {
+func (c *Collector) collectAcceptingLoss(ctx context.Context, lost []id.Digest, r control.GCRequest) (stats chunks.CollectStats, _ []id.Digest, err error) {
 	for tried := make(map[id.Digest]bool); ; {
 		var miss []chunks.Lost
 		for _, d := range lost {
@@ -283,7 +283,7 @@ func (c *Collector) collectAcceptingLoss(ctx context.Context, lost []id.Digest, 
 		if _, err := c.repairer.RepairNow(ctx); err != nil {
 			return stats, nil, err
 		}
-		if stats, lost, err = c.collect(ctx, r); !errors.Is(err, chunks.ErrUnsure) {
+		if stats, lost, err = c.collect(ctx, r); !errors.Is(err, chunks.ErrIncompleteMark) {
 			return stats, lost, err
 		}
 	}

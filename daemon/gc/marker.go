@@ -94,7 +94,7 @@ func (mk *Marker) CheckReady(ctx context.Context) error {
 
 // Mark marks every chunk that the node references, including through histories that were
 // archived by a rejoin. exempt may be nil.
-func (mk *Marker) Mark(ctx context.Context, live *chunks.Live, exempt liveset.Exemptions) error {
+func (mk *Marker) Mark(ctx context.Context, live *chunks.Marker, exempt liveset.Exemptions) error {
 	if err := liveset.Mark(ctx, live, mk.local, mk.machine, exempt); err != nil {
 		return err
 	}
@@ -106,7 +106,7 @@ func (mk *Marker) Mark(ctx context.Context, live *chunks.Live, exempt liveset.Ex
 	return nil
 }
 
-func (mk *Marker) markBranch(ctx context.Context, live *chunks.Live, dir string) (err error) {
+func (mk *Marker) markBranch(ctx context.Context, live *chunks.Marker, dir string) (err error) {
 	st, err := store.Open(dir, store.Options{Log: mk.log, Fatal: mk.fatal})
 	if err != nil {
 		return err

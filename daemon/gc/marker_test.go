@@ -97,7 +97,7 @@ func TestMarkFindsAllReferences(t *testing.T) {
 	if err := fx.Chunks.Sync(ctx); err != nil { // unsynced chunks are never collected
 		t.Fatal(err)
 	}
-	c, err := fx.Chunks.Collect(ctx, chunks.Collection{Mark: func(ctx context.Context, live *chunks.Live) error {
+	c, err := fx.Chunks.Collect(ctx, chunks.CollectOptions{Mark: func(ctx context.Context, live *chunks.Marker) error {
 		return newTestMarker(fx).Mark(ctx, live, nil)
 	}})
 	if err != nil {

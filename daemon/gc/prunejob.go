@@ -47,7 +47,7 @@ func (p *Pruner) applyPolicy(ctx context.Context, f id.Folder, dry bool) (contro
 
 // plan evaluates f's policy, or trial if it is not empty. each may be nil. The job is non-nil
 // even on error.
-func (p *Pruner) plan(ctx context.Context, f id.Folder, trial string, each func(control.RevisionFate) error) (job *pruneJob, err error) {
+func (p *Pruner) plan(ctx context.Context, f id.Folder, trial string, each func(control.RevisionDecision) error) (job *pruneJob, err error) {
 	job = &pruneJob{pruner: p, maxChanges: pruneChanges}
 	v := p.machine.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
@@ -68,7 +68,7 @@ func (p *Pruner) plan(ctx context.Context, f id.Folder, trial string, each func(
 		return job, err
 	}
 	h := retention.History{}
-	if h.Dropped, err = v.Dropped(f); err != nil {
+	if h.Dropped, err = v.PrunedRanges(f); err != nil {
 		return job, err
 	}
 	job.res.Head, job.res.Gone = uint64(head.Revision), history.CountRevisions(h.Dropped)
@@ -86,7 +86,7 @@ func (p *Pruner) plan(ctx context.Context, f id.Folder, trial string, each func(
 		if each == nil {
 			return nil
 		}
-		return each(control.RevisionFate{Revision: uint64(x.Revision), Time: x.Time, KeptBy: append([]string{}, x.Reasons...)})
+		return each(control.RevisionDecision{Revision: uint64(x.Revision), Time: x.Time, KeptBy: append([]string{}, x.Reasons...)})
 	})
 	job.res.Kept, job.res.Dropped = job.plan.Keeps, job.plan.Drops
 	return job, err
@@ -128,7 +128,7 @@ func (job *pruneJob) loadHistory(ctx context.Context, v *meta.View, head id.Revi
 	for _, t := range tags {
 		h.Pins, tagged[t.Revision] = append(h.Pins, retention.Pin{Revision: t.Revision, Reason: tagPrefix + t.Name}), true
 	}
-	pinned, err := v.Staying(f)
+	pinned, err := v.ProtectedRevisions(f)
 	slices.Sort(pinned)
 	for _, rev := range slices.Compact(pinned) {
 		if rev > 0 && !tagged[rev] {
@@ -178,10 +178,10 @@ func (job *pruneJob) apply(ctx context.Context) (err error) {
 		if c, remaining, err = job.nextBatch(remaining); err != nil {
 			return err
 		}
-		if c.Later {
+		if c.DeferSweep {
 			if err := job.pruner.quorum.RaiseFeatureLevel(ctx, meta.LevelSweep, op); err != nil {
 				job.pruner.log.Info("pruning a large revision in one step, which will delay commits", "error", err)
-				c.Later = false
+				c.DeferSweep = false
 			}
 		}
 		if err := job.submit(ctx, c); err != nil {
@@ -203,7 +203,7 @@ func (job *pruneJob) sweep(ctx context.Context) error {
 		if err = errors.Join(err, v.Close()); err != nil || !more {
 			return err
 		}
-		if err := job.submit(ctx, meta.PruneCmd{Until: until}); err != nil {
+		if err := job.submit(ctx, meta.PruneCmd{SweepUntil: until}); err != nil {
 			return err
 		}
 	}
@@ -239,7 +239,7 @@ func (job *pruneJob) submit(ctx context.Context, c meta.PruneCmd) error {
 // updateResult counts the revisions pruned since the plan was made.
 func (job *pruneJob) updateResult() error {
 	v := job.pruner.machine.View()
-	pruned, err := v.Dropped(job.folder.ID)
+	pruned, err := v.PrunedRanges(job.folder.ID)
 	job.res.Dropped = history.CountRevisions(pruned) - job.res.Gone
 	job.res.Kept = job.res.Head - history.CountRevisions(pruned)
 	return errors.Join(err, v.Close())
@@ -259,7 +259,7 @@ func (job *pruneJob) nextBatch(drop []meta.RevisionRange) (c meta.PruneCmd, rest
 			if changes += more; changes < job.maxChanges && i < pruneRanges {
 				continue
 			}
-			c = meta.PruneCmd{Drop: append(slices.Clone(drop[:i]), meta.RevisionRange{First: x.First, Last: rev}), Later: more >= job.maxChanges}
+			c = meta.PruneCmd{Drop: append(slices.Clone(drop[:i]), meta.RevisionRange{First: x.First, Last: rev}), DeferSweep: more >= job.maxChanges}
 			rest = slices.Clone(drop[i:])
 			if rest[0].First = rev + 1; rest[0].First > x.Last {
 				rest = rest[1:]
@@ -273,7 +273,7 @@ func (job *pruneJob) nextBatch(drop []meta.RevisionRange) (c meta.PruneCmd, rest
 // cost returns an upper bound on the paths that the state machine examines to prune rev: all
 // changes after it, up to the next retained revision. Counting stops at the batch limit.
 func (job *pruneJob) cost(v *meta.View, rev id.Revision) (changes uint64, err error) {
-	_, _, next, err := v.Kept(job.folder.ID, rev+1)
+	_, _, next, err := v.Retained(job.folder.ID, rev+1)
 	for at := rev + 1; err == nil && at <= next && changes < job.maxChanges; at++ {
 		var c meta.Commit
 		c, _, err = v.Commit(job.folder.ID, at)

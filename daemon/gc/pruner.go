@@ -69,7 +69,7 @@ func NewPruner(o PrunerOptions) *Pruner {
 
 // Retention reports what a folder's policy, or the trial policy in r, would prune. With r.Apply
 // it prunes immediately. With r.Each it emits a verdict for every revision.
-func (p *Pruner) Retention(ctx context.Context, r control.RetentionRequest, emit func(control.RevisionFate) error) (control.RetentionResult, error) {
+func (p *Pruner) Retention(ctx context.Context, r control.RetentionRequest, emit func(control.RevisionDecision) error) (control.RetentionResult, error) {
 	if r.Apply && r.Policy != "" {
 		return control.RetentionResult{}, control.Errorf(control.CodeUsage, "retention: a trial policy cannot be applied").
 			WithHint("set it first with `lockstep folder set %s retention=%s`", r.Folder, r.Policy)

@@ -53,7 +53,7 @@ func TestRetentionReport(t *testing.T) {
 	fx.Do(meta.TagCmd{Folder: fx.Folder, Name: "v1", Revision: 1})
 	var each []string
 	r := control.RetentionRequest{Folder: "docs", Policy: "last=1", Each: true}
-	res, err := fx.Retention(context.Background(), r, func(x control.RevisionFate) error {
+	res, err := fx.Retention(context.Background(), r, func(x control.RevisionDecision) error {
 		each = append(each, fmt.Sprint(x.Revision, x.KeptBy))
 		return nil
 	})
@@ -82,7 +82,7 @@ func TestPruneBatches(t *testing.T) {
 	var got []string
 	for len(remaining) > 0 {
 		batch, rest, err := r.nextBatch(remaining)
-		if err != nil || len(batch.Drop) == 0 || batch.Later {
+		if err != nil || len(batch.Drop) == 0 || batch.DeferSweep {
 			t.Fatal(batch, err)
 		}
 		got, remaining = append(got, fmt.Sprint(batch.Drop)), rest
@@ -107,7 +107,7 @@ func TestPruneCostIncludesPrunedSuccessors(t *testing.T) {
 		remaining = append(remaining, meta.RevisionRange{First: 4*i + 1, Last: 4*i + 1})
 	}
 	r := &pruneJob{pruner: fx.Pruner, folder: meta.Folder{ID: fx.Folder}, maxChanges: 5}
-	if batch, rest, err := r.nextBatch(remaining); err != nil || len(batch.Drop) != 1 || !batch.Later || len(rest) != 2 {
+	if batch, rest, err := r.nextBatch(remaining); err != nil || len(batch.Drop) != 1 || !batch.DeferSweep || len(rest) != 2 {
 		t.Errorf("nextBatch = %v, %v, %v; want one deferred range and two remaining", batch, rest, err)
 	}
 }
@@ -152,9 +152,9 @@ func TestUnfinishedSweepIsDue(t *testing.T) {
 	fx := newFixture(t)
 	fx.Commit("put f one", "put g one")
 	fx.Commit("put f two", "put g two")
-	fx.Do(meta.PruneCmd{Folder: fx.Folder, Drop: []meta.RevisionRange{{First: 1, Last: 1}}, Later: true})
+	fx.Do(meta.PruneCmd{Folder: fx.Folder, Drop: []meta.RevisionRange{{First: 1, Last: 1}}, DeferSweep: true})
 	for i, until := range []meta.Position{{}, {Revision: 2, Path: "g"}, {Revision: 3}} {
-		fx.Do(meta.PruneCmd{Folder: fx.Folder, Until: until})
+		fx.Do(meta.PruneCmd{Folder: fx.Folder, SweepUntil: until})
 		if due, err := fx.duePolicies(fx.Now); err != nil || len(due) != 1-i/2 {
 			t.Errorf("swept until %v: %d folders are due, %v", until, len(due), err)
 		}

@@ -218,7 +218,7 @@ func (s *ConflictService) ConflictResolve(ctx context.Context, r control.Resolve
 	}
 	cmd := meta.ResolveCmd{Folder: f.ID, Conflict: x.Number, Keep: keep, Message: r.Message}
 	if r.With != nil {
-		defer s.chunks.Hold()() // protect the new chunks from GC until the command references them
+		defer s.chunks.Lease()() // protect the new chunks from GC until the command references them
 		if cmd.Entry, err = s.storeReplacement(ctx, e, *r.With, with); err != nil {
 			return res, fmt.Errorf("resolve %s: %w", r.ID(), err)
 		}

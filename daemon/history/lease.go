@@ -54,7 +54,7 @@ type readScope struct {
 // reads, and eventually call Release.
 func (ls *Leases) Acquire() *Lease {
 	lease := &Lease{declared: make(chan struct{}), done: make(chan struct{})}
-	release := ls.chunks.Hold()
+	release := ls.chunks.Lease()
 	lease.release = func() {
 		release()
 		ls.mu.Lock()
@@ -121,20 +121,20 @@ func (x readScope) pruned(v *meta.View) (bool, error) {
 		return true, err
 	}
 	if x.Revision != 0 {
-		retained, _, _, err := v.Kept(x.Folder, x.Revision)
+		retained, _, _, err := v.Retained(x.Folder, x.Revision)
 		return !retained, err
 	}
 	now, err := PruneStateOf(v, x.Folder)
 	return now != x.state, err
 }
 
-// ReadsDropped reports a read in progress whose history has been pruned, if there is one. It
+// ReadsPruned reports a read in progress whose history has been pruned, if there is one. It
 // first waits for the Raft log to be applied up to index, so later reads cannot start on
 // revisions pruned by then. If that times out, it reports any read in progress as Unsure.
-func (ls *Leases) ReadsDropped(ctx context.Context, index uint64) (_ peers.Read, _ bool, err error) {
+func (ls *Leases) ReadsPruned(ctx context.Context, index uint64) (_ peers.Read, _ bool, err error) {
 	wait, cancel := context.WithTimeout(ctx, leaseWait)
 	defer cancel()
-	behind := ls.raft.AppliedReached(wait, index) != nil
+	behind := ls.raft.WaitApplied(wait, index) != nil
 	ls.mu.Lock()
 	all := slices.Collect(maps.Keys(ls.active))
 	ls.mu.Unlock()

@@ -85,7 +85,7 @@ func (l *logQuery) listCommits() error {
 	if err != nil || head.Revision == 0 {
 		return err
 	}
-	pruned, err := l.v.Dropped(l.f.ID)
+	pruned, err := l.v.PrunedRanges(l.f.ID)
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (l *logQuery) listCommits() error {
 		if i >= 0 {
 			run = pruned[i]
 		}
-		err := l.v.CommitsStamped(l.f.ID, newest, run.Last+1, l.req.Since, l.req.Until, func(c meta.Commit) error {
+		err := l.v.CommitsBetween(l.f.ID, newest, run.Last+1, l.req.Since, l.req.Until, func(c meta.Commit) error {
 			return l.emit(c.Time, func() (control.LogEntry, error) {
 				x := l.s.logCommit(c)
 				if c.Revision == run.Last+1 && i >= 0 {
@@ -152,7 +152,7 @@ func (l *logQuery) inferPredecessor(x meta.Version, old *meta.Version) error {
 	if err != nil || retained != 0 {
 		return err
 	}
-	gap, err := l.v.Gap(l.f.ID, x.Path, x.Revision)
+	gap, err := l.v.HasGap(l.f.ID, x.Path, x.Revision)
 	if gap {
 		old.Entry.Kind = x.Entry.Kind
 	}
@@ -183,7 +183,7 @@ func (l *logQuery) start(p id.Path, renamedFrom func(meta.Version) (id.Path, id.
 		return p, 0, err
 	}
 	for {
-		err := l.v.Arrivals(l.f.ID, p, newest, until+1, func(x meta.Version) error {
+		err := l.v.MovesInto(l.f.ID, p, newest, until+1, func(x meta.Version) error {
 			from, at, err := renamedFrom(x)
 			if err != nil || from == "" {
 				return err
@@ -206,7 +206,7 @@ func (l *logQuery) renamedFrom(x meta.Version) (from id.Path, at id.Revision, er
 	case x.From != "":
 		return x.From, x.Revision, nil
 	}
-	return l.v.Came(l.f.ID, x.Path, x.Revision)
+	return l.v.PrunedMove(l.f.ID, x.Path, x.Revision)
 }
 
 // dirRenamedFrom is like renamedFrom, but for directories.

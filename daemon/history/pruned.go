@@ -18,7 +18,7 @@ type PruneState struct {
 
 // PruneStateOf returns the prune state of folder f.
 func PruneStateOf(v *meta.View, f id.Folder) (PruneState, error) {
-	dropped, err := v.Dropped(f)
+	dropped, err := v.PrunedRanges(f)
 	if err != nil {
 		return PruneState{}, err
 	}
@@ -41,7 +41,7 @@ func CountRevisions(list []meta.RevisionRange) (n uint64) {
 // user. It prefers a revision with the same version of p. For a time it falls back to the
 // preceding retained revision. Otherwise the error names the nearest retained revisions.
 func (s *Service) substitute(v *meta.View, f meta.Folder, p id.Path, r control.Rev, pruned id.Revision) (id.Revision, string, error) {
-	_, before, after, err := v.Kept(f.ID, pruned)
+	_, before, after, err := v.Retained(f.ID, pruned)
 	if err != nil {
 		return 0, "", err
 	}
@@ -91,7 +91,7 @@ func retainedBefore(v *meta.View, f id.Folder, r id.Revision) (id.Revision, erro
 	if r <= 1 {
 		return 0, nil
 	}
-	_, retained, _, err := v.Kept(f, r-1)
+	_, retained, _, err := v.Retained(f, r-1)
 	return retained, err
 }
 
@@ -108,7 +108,7 @@ func previousVersion(v *meta.View, f id.Folder, p id.Path, r id.Revision) (meta.
 // filterRetained returns the revisions in list that have not been pruned.
 func filterRetained(v *meta.View, f id.Folder, list []id.Revision) (out []id.Revision, err error) {
 	for _, r := range list {
-		ok, _, _, err := v.Kept(f, r)
+		ok, _, _, err := v.Retained(f, r)
 		if err != nil {
 			return nil, err
 		}

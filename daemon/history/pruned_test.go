@@ -195,13 +195,13 @@ func TestLeaseCoversUnsweptVersions(t *testing.T) {
 	fx := newFixture(t)
 	fx.Commit("put f one", "put g one")
 	fx.Commit("put f two", "put g two")
-	fx.Do(meta.PruneCmd{Folder: fx.Folder, Drop: []meta.RevisionRange{{First: 1, Last: 1}}, Later: true})
+	fx.Do(meta.PruneCmd{Folder: fx.Folder, Drop: []meta.RevisionRange{{First: 1, Last: 1}}, DeferSweep: true})
 	scopes, err := NewLeases(fx.Machine, nil, nil).allHistory()
 	if err != nil || len(scopes) != 1 {
 		t.Fatal(scopes, err)
 	}
 	for i, until := range []meta.Position{{}, {Revision: 2, Path: "g"}, {Revision: 3}} {
-		fx.Do(meta.PruneCmd{Folder: fx.Folder, Until: until})
+		fx.Do(meta.PruneCmd{Folder: fx.Folder, SweepUntil: until})
 		v := fx.Machine.View()
 		pruned, err := scopes[0].pruned(v)
 		if err := errors.Join(err, v.Close()); err != nil || pruned != (i > 0) {

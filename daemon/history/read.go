@@ -23,7 +23,7 @@ import (
 // returns.
 func (s *Service) Tree(ctx context.Context, r control.TreeRequest, emit func(control.TreeItem) error) error {
 	var lease *Lease
-	if r.Hold {
+	if r.Lease {
 		lease = s.leases.Acquire()
 		defer lease.Release()
 	}
@@ -32,7 +32,7 @@ func (s *Service) Tree(ctx context.Context, r control.TreeRequest, emit func(con
 		return err
 	}
 	defer v.Close()
-	if r.Hold {
+	if r.Lease {
 		lease.declare(revisionScope(f.ID, c.Revision))
 	}
 	info := control.TreeInfo{Folder: f.Name, Revision: uint64(c.Revision), Kind: meta.Dir.String(), Notice: c.notice}
@@ -58,9 +58,9 @@ func (s *Service) Tree(ctx context.Context, r control.TreeRequest, emit func(con
 	if p != "" && info.Files+info.Dirs+info.Symlinks == 0 {
 		return s.notExistError(v, f, p, c.Revision)
 	}
-	if r.Hold {
+	if r.Lease {
 		var release func()
-		info.Hold, release = s.views.add(v, f)
+		info.Lease, release = s.views.add(v, f)
 		defer release()
 	}
 	if err := emit(control.TreeItem{Info: &info}); err != nil {
@@ -74,7 +74,7 @@ func (s *Service) Tree(ctx context.Context, r control.TreeRequest, emit func(con
 		it.Path, it.PathB64 = control.EncodePath(string(x.Path))
 		return emit(it)
 	})
-	if err != nil || !r.Hold {
+	if err != nil || !r.Lease {
 		return err
 	}
 	return emit(control.TreeItem{End: true})
@@ -98,7 +98,7 @@ func (s *Service) Cat(ctx context.Context, r control.CatRequest, start func(cont
 	if err != nil {
 		return err
 	}
-	if r.Hold == "" {
+	if r.Lease == "" {
 		lease.declare(revisionScope(f.ID, c.Revision))
 	} else {
 		lease.declare() // the Tree call's lease covers this read
@@ -186,7 +186,7 @@ func (h *leasedViews) add(v *meta.View, f meta.Folder) (name string, release fun
 // viewFor returns the view, folder and path for a Cat request. A leased view supplies its own
 // folder record, because the folder may since have been renamed or removed.
 func (s *Service) viewFor(r control.CatRequest) (v *meta.View, f meta.Folder, p id.Path, release func(), err error) {
-	if r.Hold == "" {
+	if r.Lease == "" {
 		if f, _, p, err = s.folders.Resolve(r.Target); err != nil {
 			return nil, f, p, nil, err
 		}
@@ -196,7 +196,7 @@ func (s *Service) viewFor(r control.CatRequest) (v *meta.View, f meta.Folder, p 
 	if p, err = folders.ParseRelative(string(r.Target.Rel)); err != nil {
 		return nil, f, p, nil, err
 	}
-	all, ok := s.views.all.Load(r.Hold)
+	all, ok := s.views.all.Load(r.Lease)
 	if !ok || !all.(*leasedView).reading.TryRLock() {
 		return nil, f, p, nil, control.Errorf(control.CodeFailed, "read %s@%s: the lease on this revision has expired", r.Target, r.Rev)
 	}

@@ -36,7 +36,7 @@ func (s *Service) resolve(v *meta.View, f meta.Folder, p id.Path, r control.Rev)
 	if err != nil || c.Revision == 0 {
 		return resolved{Commit: c}, err
 	}
-	if retained, _, _, err := v.Kept(f.ID, c.Revision); err != nil || retained {
+	if retained, _, _, err := v.Retained(f.ID, c.Revision); err != nil || retained {
 		return resolved{Commit: c}, err
 	}
 	other, notice, err := s.substitute(v, f, p, r, c.Revision)
@@ -169,7 +169,7 @@ func (s *Service) notExistError(v *meta.View, f meta.Folder, p id.Path, r id.Rev
 		return noHistoryError(f, p)
 	}
 	notFound := control.Errorf(control.CodeFailed, "%s does not exist at revision %d: it first appears in revision %d", name, r, first.Revision)
-	prev, err := v.Was(f.ID, p, r, ^id.Revision(0))
+	prev, err := v.PathAt(f.ID, p, r, ^id.Revision(0))
 	if err != nil {
 		return err
 	}

@@ -50,7 +50,7 @@ func (h Dir) OpenStores(o StoreOptions) (_ *Stores, err error) {
 		return func(err error) { o.Corrupt(&CorruptError{Part: part, Err: err}) }
 	}
 
-	s.Meta, err = store.Open(h.MetaDir(), store.Options{Log: o.Log, Fatal: o.Fatal, Damaged: report(PartMeta)})
+	s.Meta, err = store.Open(h.MetaDir(), store.Options{Log: o.Log, Fatal: o.Fatal, OnCorruption: report(PartMeta)})
 	if err != nil {
 		return nil, wrapCorrupt(PartMeta, err)
 	}

@@ -52,7 +52,7 @@ func identity(t testing.TB) *transport.Identity {
 	return i
 }
 
-func start(t testing.TB, a Admit) inviter {
+func start(t testing.TB, a Admitter) inviter {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -356,7 +356,7 @@ func TestReplace(t *testing.T) {
 	if _, err := roundTrip(t.Context(), next, m, w); !errors.Is(err, ErrBadRequest) {
 		t.Errorf("signed by the new key: %v", err)
 	}
-	if _, err := Ask(t.Context(), old, inv.token.Cluster, m); !errors.Is(err, ErrBadRequest) {
+	if _, err := QueryStatus(t.Context(), old, inv.token.Cluster, m); !errors.Is(err, ErrBadRequest) {
 		t.Errorf("status query to a server without a StatusReporter: %v, want ErrBadRequest", err)
 	}
 }

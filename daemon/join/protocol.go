@@ -142,7 +142,7 @@ type wireResponse struct {
 	Nodes   []wireNode `json:"nodes,omitempty"`
 	Index   uint64     `json:"index,omitempty"`
 
-	Status *Standing `json:"standing,omitempty"`
+	Status *MemberStatus `json:"standing,omitempty"`
 }
 
 func writeFrame(w io.Writer, v any, limit int) error {

@@ -24,7 +24,7 @@ type Member struct {
 }
 
 // MemberStatus is one member's view of the calling node and of the cluster.
-type Standing struct {
+type MemberStatus struct {
 	Member bool `json:"member,omitempty"`
 	// Lost is true if the cluster was recovered without the caller, which can rejoin with
 	// Replace.
@@ -40,14 +40,14 @@ type Standing struct {
 }
 
 // QueryStatus asks m for the membership status of identity. It changes nothing.
-func Ask(ctx context.Context, identity *transport.Identity, cluster id.Cluster, m Member) (Standing, error) {
+func QueryStatus(ctx context.Context, identity *transport.Identity, cluster id.Cluster, m Member) (MemberStatus, error) {
 	w := wireRequest{Cluster: cluster, Ask: true, Advertise: m.Address}
 	resp, err := roundTrip(ctx, identity, m, w)
 	if err != nil {
-		return Standing{}, err
+		return MemberStatus{}, err
 	}
 	if resp.Status == nil {
-		return Standing{}, fmt.Errorf("query node %s: %w: response has no membership status", m.ID.Short(), ErrBadRequest)
+		return MemberStatus{}, fmt.Errorf("query node %s: %w: response has no membership status", m.ID.Short(), ErrBadRequest)
 	}
 	return *resp.Status, nil
 }
@@ -81,12 +81,12 @@ func (w wireRequest) checkProof(node id.Node) error {
 
 // StatusReporter is an optional interface of an Admitter that answers QueryStatus without
 // writing to the log.
-type Stander interface {
-	Standing(from id.Node) (Standing, error)
+type StatusReporter interface {
+	Standing(from id.Node) (MemberStatus, error)
 }
 
 func (s *Server) memberStatus(node id.Node) (wireResponse, error) {
-	a, ok := s.opts.Admit.(Stander)
+	a, ok := s.opts.Admit.(StatusReporter)
 	if !ok {
 		return wireResponse{}, ErrBadRequest
 	}

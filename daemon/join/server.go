@@ -33,7 +33,7 @@ const (
 )
 
 // Admitter decides whether a node may join.
-type Admit interface {
+type Admitter interface {
 	// Admit adds the authenticated node from to the cluster and returns once the admission is
 	// applied locally. A refusal should match one of this package's errors. Only the text of an
 	// ErrBadRequest is sent to the client.
@@ -46,7 +46,7 @@ type Admit interface {
 // Prechecker is an optional interface of an Admitter that cheaply validates a request without
 // writing to the log. Requests it rejects do not count against the rate limit, so callers
 // without a token cannot lock out invited nodes.
-type Precheck interface {
+type Prechecker interface {
 	Precheck(node id.Node, r AdmitRequest) error
 }
 
@@ -55,7 +55,7 @@ type ServerOptions struct {
 	// Listener is the transport's JoinListener.
 	Listener net.Listener
 	Cluster  id.Cluster
-	Admit    Admit
+	Admit    Admitter
 	Log      *slog.Logger // nil disables logging
 }
 
@@ -160,7 +160,7 @@ func (s *Server) decide(ctx context.Context, node id.Node, w wireRequest, remote
 			return wireResponse{}, err
 		}
 	}
-	if p, ok := s.opts.Admit.(Precheck); ok {
+	if p, ok := s.opts.Admit.(Prechecker); ok {
 		if err := p.Precheck(node, r); err != nil {
 			return wireResponse{}, err
 		}

@@ -45,7 +45,7 @@ type PromiseFunc func(ctx context.Context, f id.Folder, upTo id.Revision, ids []
 
 // MarkUnreplicated marks the exempt chunks that no peer promises to store. It must run after
 // all other marking, with the exemptions that were passed to Mark.
-func MarkUnreplicated(ctx context.Context, live *chunks.Live, l *local.DB, m *meta.Machine, exempt Exemptions, promise PromiseFunc) (err error) {
+func MarkUnreplicated(ctx context.Context, live *chunks.Marker, l *local.DB, m *meta.Machine, exempt Exemptions, promise PromiseFunc) (err error) {
 	if len(exempt) == 0 {
 		return nil
 	}
@@ -76,7 +76,7 @@ func MarkUnreplicated(ctx context.Context, live *chunks.Live, l *local.DB, m *me
 
 // markStaleRecords marks files in thin folders that differ from their current version. That
 // content may have been pruned, so a peer's promise would not protect it.
-func markStaleRecords(ctx context.Context, live *chunks.Live, c *classifier) error {
+func markStaleRecords(ctx context.Context, live *chunks.Marker, c *classifier) error {
 	for f, exemption := range c.exempt {
 		if !exemption.Newest {
 			continue
@@ -103,7 +103,7 @@ func markStaleRecords(ctx context.Context, live *chunks.Live, c *classifier) err
 
 // evictor batches eviction candidates and asks peers about them.
 type evictor struct {
-	live    *chunks.Live
+	live    *chunks.Marker
 	promise PromiseFunc
 	heads   map[id.Folder]id.Revision
 	folder  id.Folder // folder that ids belong to
@@ -133,9 +133,9 @@ func (s *evictor) pass(ctx context.Context, c *classifier) error {
 			s.flush(ctx)
 			s.folder = f
 			clear(s.offered)
-			s.live.OfferAgain()
+			s.live.ResetOffers()
 		}
-		return ignoreMissing(s.live.Spare(ctx, fileOf(x.Entry), func(d id.Digest) error { return s.offer(ctx, d) }))
+		return ignoreMissing(s.live.OfferEviction(ctx, fileOf(x.Entry), func(d id.Digest) error { return s.offer(ctx, d) }))
 	})
 	s.flush(ctx)
 	return err
@@ -207,7 +207,7 @@ func (c *classifier) contents(fn func(id.Folder, meta.Version) error) error {
 			drop[f] = exemption.Drop
 		}
 	}
-	return c.v.ContentsAfter(drop, fn)
+	return c.v.ContentsAfterPrune(drop, fn)
 }
 
 // class states under which condition a version may be evicted.
@@ -252,7 +252,7 @@ func (c *classifier) classify(f id.Folder, x meta.Version) (class, error) {
 	if err != nil || !ok {
 		return onDisk, err
 	}
-	if own, err := c.v.Same(author, commit.Node); err != nil || !own {
+	if own, err := c.v.SameNode(author, commit.Node); err != nil || !own {
 		return onDisk, err
 	}
 	return onDiskLossy, nil

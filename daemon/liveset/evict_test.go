@@ -76,7 +76,7 @@ func TestEvictOldVersions(t *testing.T) {
 		return n, all
 	}
 	for range 2 {
-		_, err := fx.Chunks.Collect(ctx, chunks.Collection{Mark: func(ctx context.Context, live *chunks.Live) error {
+		_, err := fx.Chunks.Collect(ctx, chunks.CollectOptions{Mark: func(ctx context.Context, live *chunks.Marker) error {
 			if err := Mark(ctx, live, fx.Local, fx.Machine, exempt); err != nil {
 				return err
 			}
@@ -143,7 +143,7 @@ func TestEvictCurrentVersions(t *testing.T) {
 				t.Fatal(err)
 			}
 			exempt := Exemptions{fx.Folder: {Newest: true, Author: c.author, InFile: func(id.Path, local.Row) bool { return true }}}
-			_, err := fx.Chunks.Collect(ctx, chunks.Collection{Mark: func(ctx context.Context, live *chunks.Live) error {
+			_, err := fx.Chunks.Collect(ctx, chunks.CollectOptions{Mark: func(ctx context.Context, live *chunks.Marker) error {
 				if err := Mark(ctx, live, fx.Local, fx.Machine, exempt); err != nil {
 					return err
 				}
@@ -192,7 +192,7 @@ func TestPromiseCoversOneFolder(t *testing.T) {
 		t.Fatal(err)
 	}
 	exempt := Exemptions{fx.Folder: {}, other: {}}
-	_, err := fx.Chunks.Collect(ctx, chunks.Collection{Mark: func(ctx context.Context, live *chunks.Live) error {
+	_, err := fx.Chunks.Collect(ctx, chunks.CollectOptions{Mark: func(ctx context.Context, live *chunks.Marker) error {
 		if err := Mark(ctx, live, fx.Local, fx.Machine, exempt); err != nil {
 			return err
 		}

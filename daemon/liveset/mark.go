@@ -18,7 +18,7 @@ import (
 //
 // The queue is read first, so a proposal that commits during the scan is found in the history.
 // The caller must ensure that the history is complete.
-func Mark(ctx context.Context, live *chunks.Live, l *local.DB, m *meta.Machine, exempt Exemptions) error {
+func Mark(ctx context.Context, live *chunks.Marker, l *local.DB, m *meta.Machine, exempt Exemptions) error {
 	if err := markQueue(ctx, live, l); err != nil {
 		return fmt.Errorf("scan proposal queue: %w", err)
 	}
@@ -30,7 +30,7 @@ func Mark(ctx context.Context, live *chunks.Live, l *local.DB, m *meta.Machine, 
 
 // MarkHistory marks the content of every version of every folder, including removed folders,
 // except as listed in exempt. l may be nil if exempt is empty.
-func MarkHistory(ctx context.Context, live *chunks.Live, l *local.DB, m *meta.Machine, exempt Exemptions) (err error) {
+func MarkHistory(ctx context.Context, live *chunks.Marker, l *local.DB, m *meta.Machine, exempt Exemptions) (err error) {
 	v := m.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
 	c, err := newClassifier(v, l, exempt)
@@ -58,7 +58,7 @@ func MarkHistory(ctx context.Context, live *chunks.Live, l *local.DB, m *meta.Ma
 // markEntry marks the content of e. Missing content is not an error, because a node that joins
 // late never receives old versions. If a manifest was lost to corruption, the store itself
 // aborts the collection after marking.
-func markEntry(ctx context.Context, live *chunks.Live, e meta.Entry) error {
+func markEntry(ctx context.Context, live *chunks.Marker, e meta.Entry) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -80,7 +80,7 @@ func ignoreMissing(err error) error {
 }
 
 // markQueue marks the content of proposals that are not yet in the local history.
-func markQueue(ctx context.Context, live *chunks.Live, l *local.DB) error {
+func markQueue(ctx context.Context, live *chunks.Marker, l *local.DB) error {
 	lanes, err := l.Lanes()
 	if err != nil {
 		return err
@@ -145,7 +145,7 @@ func walkEntries(v reflect.Value, fn func(meta.Entry) error) error {
 // markRecords marks the versions that are recorded as being on disk. A paused or lagging folder
 // may still have a version that was pruned from history. Records covered by Exemption.Newest
 // are left to MarkUnreplicated.
-func markRecords(ctx context.Context, live *chunks.Live, l *local.DB, exempt Exemptions) error {
+func markRecords(ctx context.Context, live *chunks.Marker, l *local.DB, exempt Exemptions) error {
 	folders, err := l.Folders()
 	if err != nil {
 		return err

@@ -99,8 +99,8 @@ func (x *Executor) Commit(ctx context.Context, s *Staged, confirm func(*Item) bo
 		}
 		from = to
 	}
-	if x.opts.Ended != nil {
-		if err := x.opts.Ended(c.res); err != nil {
+	if x.opts.OnCommitted != nil {
+		if err := x.opts.OnCommitted(c.res); err != nil {
 			return c.res, fmt.Errorf("install files: %w", err)
 		}
 	}

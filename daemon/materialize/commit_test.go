@@ -119,7 +119,7 @@ func TestReplacedAgainDuringRollback(t *testing.T) {
 func TestModifiedDisplacedFileIsReingested(t *testing.T) {
 	t.Parallel()
 	fx, s := stageReplacement(t)
-	kept := fx.commit(s)["f"].Kept
+	kept := fx.commit(s)["f"].Displaced
 	wr, err := fx.mem.OpenWriter(kept)
 	fx.must(err)
 	sweep := func(want SweepResult) {
@@ -148,7 +148,7 @@ func TestWrittenWhileRescued(t *testing.T) {
 	t.Parallel()
 	fx, s := stageReplacement(t)
 	fx.commit(s)
-	fx.onRescue = func(k Kept) {
+	fx.onRescue = func(k DisplacedFile) {
 		wr, err := fx.mem.OpenWriter(k.File)
 		fx.must(err)
 		wr.WriteAt([]byte(userBytes), 0)
@@ -193,7 +193,7 @@ func TestWrittenTwiceWithinATick(t *testing.T) {
 	fx.advance(time.Minute)
 	tick = fx.now().Add(time.Minute).UnixNano() // the time of the sweep
 	write(kept, "one")
-	fx.onReingest = func(k Kept) {
+	fx.onReingest = func(k DisplacedFile) {
 		fx.onReingest = nil
 		write(k.File, "two")
 	}
@@ -327,7 +327,10 @@ func TestCanceledRecoverSkipsCallback(t *testing.T) {
 	if err == nil {
 		t.Fatal("Commit succeeded despite the failpoint")
 	}
-	fx.x.opts.Settle = func([]Kept) error { t.Error("OnRecovered was called with unprocessed intent logs"); return nil }
+	fx.x.opts.OnRecovered = func([]DisplacedFile) error {
+		t.Error("OnRecovered was called with unprocessed intent logs")
+		return nil
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	if err := fx.x.Recover(ctx); !errors.Is(err, context.Canceled) {
@@ -373,8 +376,8 @@ func TestDisplacedLocationSurvivesCrash(t *testing.T) {
 		}
 		_, err = fx.x.Commit(context.Background(), s, nil, func(res []Result) error {
 			for _, r := range res {
-				if r.Kept != "" {
-					kept = append(kept, r.Kept)
+				if r.Displaced != "" {
+					kept = append(kept, r.Displaced)
 				}
 			}
 			return nil
@@ -383,9 +386,9 @@ func TestDisplacedLocationSurvivesCrash(t *testing.T) {
 		if point != "" && !errors.Is(err, errInterrupted) || point == "" && err != nil {
 			t.Fatal(err)
 		}
-		var found []Kept
+		var found []DisplacedFile
 		fx.restart()
-		fx.x.opts.Settle = func(k []Kept) error { found = k; return nil }
+		fx.x.opts.OnRecovered = func(k []DisplacedFile) error { found = k; return nil }
 		fx.must(fx.x.Recover(context.Background()))
 		if len(kept) != 1 || len(found) != 1 || found[0].File != kept[0] || found[0].Path != "f" {
 			t.Errorf("%q: recorded %q, found %+v", point, kept, found)

@@ -32,7 +32,7 @@ func (cr crashImage) hasUserBytes(t testing.TB) (found bool) {
 	return found
 }
 
-var crashModes = map[string]memfs.CrashMode{"kill": memfs.Kill, "power loss": memfs.PowerCut, "power loss with partial writeback": memfs.PowerCutSome}
+var crashModes = map[string]memfs.CrashMode{"kill": memfs.Kill, "power loss": memfs.PowerLoss, "power loss with partial writeback": memfs.PartialPowerLoss}
 
 // collectCrashes runs f and returns crash images taken before each mutating operation.
 func collectCrashes(mem *memfs.FS, recorded *map[id.Path]Result, before func(n int), f func()) []crashImage {
@@ -48,7 +48,7 @@ func collectCrashes(mem *memfs.FS, recorded *map[id.Path]Result, before func(n i
 		}
 		for name, mode := range crashModes {
 			seeds := 1
-			if mode == memfs.PowerCutSome {
+			if mode == memfs.PartialPowerLoss {
 				seeds = 3
 			}
 			for seed := range seeds {

@@ -40,7 +40,7 @@ const (
 
 // displacedEntry is a displaced file that is waiting to be swept.
 type displacedEntry struct {
-	Kept
+	DisplacedFile
 	batch     string
 	trustStat bool // an unchanged stat proves that the content is Was
 	rescued   bool // Rescue has run while the file was open for writing
@@ -51,10 +51,10 @@ type displacedEntry struct {
 // batch has finished.
 func (c *commit) trackDisplaced(in *intent, p, path id.Path, st vfs.Stat, trustStat bool) {
 	k := &displacedEntry{
-		Kept:      Kept{File: p, Path: path, Was: in.was, WasVersion: in.wasVer, Stat: st, Target: in.was.Target},
-		batch:     c.batch,
-		trustStat: trustStat && st.CTime-st.MTime > int64(racyWindow),
-		due:       c.x.now().Add(leasedGrace),
+		DisplacedFile: DisplacedFile{File: p, Path: path, Was: in.was, WasVersion: in.wasVer, Stat: st, Target: in.was.Target},
+		batch:         c.batch,
+		trustStat:     trustStat && st.CTime-st.MTime > int64(racyWindow),
+		due:           c.x.now().Add(leasedGrace),
 	}
 	if !trustStat {
 		k.due = c.x.now().Add(unleasedGrace)
@@ -179,7 +179,7 @@ func (x *Executor) OldestOwn() (low id.Sequence) {
 }
 
 // DisplacedFiles returns the number and total size of the files waiting to be swept.
-func (x *Executor) KeptFiles() (files int, bytes int64) {
+func (x *Executor) DisplacedFiles() (files int, bytes int64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, k := range x.displaced {
@@ -279,7 +279,7 @@ func (x *Executor) sweepOne(ctx context.Context, fsys vfs.FS, dirs vfs.DirPool, 
 	if err != nil || st.Kind == vfs.Absent {
 		return false, err
 	}
-	info := k.Kept
+	info := k.DisplacedFile
 	info.Stat = st
 	g := &guard{}
 	defer g.release()
@@ -313,7 +313,7 @@ func (x *Executor) sweepOne(ctx context.Context, fsys vfs.FS, dirs vfs.DirPool, 
 		}
 	}
 	if unmodified {
-		if err = x.opts.Keeper.Rescue(ctx, info, g.h); errors.Is(err, ErrChanged) && k.trustStat {
+		if err = x.opts.Displaced.Rescue(ctx, info, g.h); errors.Is(err, ErrChanged) && k.trustStat {
 			k.trustStat = false // The content is corrupt. Hash it on the next sweep.
 			x.log.Warn("content of a displaced file changed without a write; check the disk for errors", "file", k.File, "path", k.Path, "error", err)
 		}
@@ -321,7 +321,7 @@ func (x *Executor) sweepOne(ctx context.Context, fsys vfs.FS, dirs vfs.DirPool, 
 		err = x.rescueBusy(ctx, k, info, g.h, err)
 	} else {
 		x.reingestMu.Lock()
-		err = x.opts.Keeper.Returned(ctx, info, g.h)
+		err = x.opts.Displaced.Reingest(ctx, info, g.h)
 		x.reingestMu.Unlock()
 	}
 	if err != nil {
@@ -335,11 +335,11 @@ func (x *Executor) sweepOne(ctx context.Context, fsys vfs.FS, dirs vfs.DirPool, 
 
 // rescueBusy rescues the chunks of a file that is open for writing before they can be
 // overwritten. It does so only once per file. It returns busy unless the rescue fails.
-func (x *Executor) rescueBusy(ctx context.Context, k *displacedEntry, info Kept, h vfs.Handle, busy error) error {
+func (x *Executor) rescueBusy(ctx context.Context, k *displacedEntry, info DisplacedFile, h vfs.Handle, busy error) error {
 	if k.rescued {
 		return busy
 	}
-	if err := x.opts.Keeper.Rescue(ctx, info, h); err != nil && !errors.Is(err, ErrChanged) {
+	if err := x.opts.Displaced.Rescue(ctx, info, h); err != nil && !errors.Is(err, ErrChanged) {
 		return err
 	}
 	k.rescued = true // Chunks that are already overwritten cannot be rescued.

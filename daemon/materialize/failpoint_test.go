@@ -62,7 +62,7 @@ var failpointExempt = map[string][]string{
 // The race matrix can only test a disk change that is preceded by a failpoint.
 func TestEveryDiskChangeHasFailpoint(t *testing.T) {
 	t.Parallel()
-	vfstest.EveryChangeHasAWindow(t, []string{"rename", "removeAll"}, failpointExempt)
+	vfstest.RequireFailpoints(t, []string{"rename", "removeAll"}, failpointExempt)
 }
 
 // rollbackTriggers are the windows in which replacing the file causes a rollback, which reaches

@@ -39,8 +39,8 @@ type store struct {
 	rescued    []id.Path
 	clock      time.Time
 	handlerErr error
-	onRescue   func(Kept) // called without the lock
-	onReingest func(Kept) // called without the lock, after the file has been read
+	onRescue   func(DisplacedFile) // called without the lock
+	onReingest func(DisplacedFile) // called without the lock, after the file has been read
 }
 
 func newStore() *store {
@@ -87,7 +87,7 @@ func (s *store) Fill(ctx context.Context, reqs []FillRequest) []error {
 	return errs
 }
 
-func (s *store) Rescue(ctx context.Context, k Kept, h vfs.Handle) error {
+func (s *store) Rescue(ctx context.Context, k DisplacedFile, h vfs.Handle) error {
 	if s.onRescue != nil {
 		s.onRescue(k)
 	}
@@ -97,7 +97,7 @@ func (s *store) Rescue(ctx context.Context, k Kept, h vfs.Handle) error {
 	return s.handlerErr
 }
 
-func (s *store) Returned(ctx context.Context, k Kept, h vfs.Handle) error {
+func (s *store) Reingest(ctx context.Context, k DisplacedFile, h vfs.Handle) error {
 	content := "-> " + k.Target
 	if h != nil {
 		b, err := io.ReadAll(io.NewSectionReader(h, 0, 1<<40))
@@ -133,7 +133,7 @@ func (fx *fixture) restart() {
 			}
 			return noClose{fx.fs}, nil
 		},
-		Content: fx.store, Keeper: fx.store,
+		Content: fx.store, Displaced: fx.store,
 		Now: fx.now, Reserve: 1,
 	})
 }

@@ -114,7 +114,7 @@ func TestGoldenDisplacedFiles(t *testing.T) {
 	fx.writeFile(".lockstep/tmp/intents-fedcba9876543210", storedIntents(t)[:100]) // truncated log
 	fx.restart()
 	fx.must(fx.x.Recover(context.Background()))
-	if n, _ := fx.x.KeptFiles(); n != 2 {
+	if n, _ := fx.x.DisplacedFiles(); n != 2 {
 		t.Fatalf("got %d displaced files, want 2", n)
 	}
 	if fx.stat(".lockstep/tmp/intents-fedcba9876543210").Kind != vfs.Absent {

@@ -203,7 +203,7 @@ func (x *Executor) dropBig(fsys vfs.FS, p id.Path) (bool, error) {
 
 // openStage opens the staged file p, reusing a leftover or an existing big file if possible. It
 // reports whether the file has partial content to resume from or is already complete.
-func (x *Executor) openStage(fsys vfs.FS, dirCache vfs.Near, p id.Path, want meta.Entry) (h vfs.Handle, resume, complete bool, err error) {
+func (x *Executor) openStage(fsys vfs.FS, dirCache vfs.DirCache, p id.Path, want meta.Entry) (h vfs.Handle, resume, complete bool, err error) {
 	if h := x.reuseLeftover(fsys, p, want); h != nil {
 		return h, false, true, nil
 	}

@@ -90,7 +90,7 @@ type Result struct {
 	// caller should record Stat and then rescan the path.
 	Dirty bool
 	// Displaced is the location of the displaced file, if any, until Sweep removes it.
-	Kept id.Path
+	Displaced id.Path
 	// Err is the cause if State is not Done.
 	Err error
 }
@@ -122,7 +122,7 @@ type Content interface {
 }
 
 // DisplacedFile describes a replaced or deleted file or symlink in .lockstep/kept.
-type Kept struct {
+type DisplacedFile struct {
 	File id.Path // current location
 	Path id.Path // original location
 	// Was and WasVersion are the entry and version that the caller had recorded for it.
@@ -137,35 +137,35 @@ type Kept struct {
 // A DisplacedHandler receives displaced files before Sweep deletes them. The handle h is
 // read-only, is nil for a symlink, and is closed by Sweep. If a method returns an error, the
 // file is retried later.
-type Keeper interface {
+type DisplacedHandler interface {
 	// Rescue is called for a file whose content still matches Was. Before returning nil, it
 	// must durably store every chunk whose only copy is in this file. Calls may be concurrent.
 	//
 	// Rescue is also called for a file that is open for writing and may have changed. It
 	// returns ErrChanged if it stored all chunks except those already overwritten.
-	Rescue(ctx context.Context, k Kept, h vfs.Handle) error
+	Rescue(ctx context.Context, k DisplacedFile, h vfs.Handle) error
 	// Reingest is called for a file whose content differs from Was and so is not in the
 	// history. Before returning nil, it must durably record the content as a local change to
 	// Path based on WasVersion. It may be called again with the same or newer content.
-	Returned(ctx context.Context, k Kept, h vfs.Handle) error
+	Reingest(ctx context.Context, k DisplacedFile, h vfs.Handle) error
 }
 
 // Options configures an Executor. FS, Content and Displaced are required.
 type Options struct {
 	// FS opens the folder root. Each operation opens and closes its own filesystem, so an idle
 	// folder does not prevent unmounting.
-	FS      func() (vfs.FS, error)
-	Content Content
-	Keeper  Keeper
+	FS        func() (vfs.FS, error)
+	Content   Content
+	Displaced DisplacedHandler
 	// OnRecovered, if set, is called by Recover with all displaced files, after interrupted
 	// batches are resolved and before staged files are removed. It lets the caller record
 	// results that the crash left unrecorded.
-	Settle func([]Kept) error
+	OnRecovered func([]DisplacedFile) error
 	// OnCommitted, if set, is called by Commit with all results, after they are recorded and
 	// before unused staged files are removed. If it fails, Commit fails.
-	Ended func([]Result) error
-	Log   *slog.Logger     // defaults to discarding
-	Now   func() time.Time // defaults to time.Now
+	OnCommitted func([]Result) error
+	Log         *slog.Logger     // defaults to discarding
+	Now         func() time.Time // defaults to time.Now
 	// Reserve is the number of bytes that staging leaves free, capped at a tenth of the free
 	// space. The default is 64 MiB.
 	Reserve uint64

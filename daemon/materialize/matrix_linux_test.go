@@ -18,7 +18,7 @@ import (
 )
 
 func init() {
-	openModes = slices.Sorted(maps.Keys(vfstest.Holds))
+	openModes = slices.Sorted(maps.Keys(vfstest.OpenModes))
 	systems["linux"] = func(t testing.TB, s *store) (*fixture, disk) {
 		d, root := realDisk(t)
 		return initFixture(t, s, d, &fixture{dir: root, fs: d.in}), d
@@ -94,7 +94,7 @@ func realDisk(t testing.TB) (disk, string) {
 		in: in, out: out, target: outside, wait: writers.Wait, ready: opening.Wait,
 		open: func(p id.Path) (writer, error) { return openWriter(filepath.Join(root, string(p)), &writers, &opening) },
 		openAs: func(how string, p id.Path) (func(string, int64), error) {
-			return vfstest.Holds[how](filepath.Join(root, string(p)))
+			return vfstest.OpenModes[how](filepath.Join(root, string(p)))
 		},
 		moveOutside: func(p id.Path, name string) error {
 			return os.Rename(filepath.Join(root, string(p)), filepath.Join(outside, name))

@@ -31,7 +31,7 @@ func TestSweepPreservesMappedWrite(t *testing.T) {
 			old, now := fx.file("old"+padding, 0o644, 1), fx.file("new"+padding, 0o644, 2)
 			fx.create("f", old)
 			res := fx.run(fx.diff(map[id.Path]meta.Entry{"f": old}, map[id.Path]meta.Entry{"f": now}, nil))
-			f, err := os.OpenFile(filepath.Join(fx.dir, string(res["f"].Kept)), os.O_RDWR, 0)
+			f, err := os.OpenFile(filepath.Join(fx.dir, string(res["f"].Displaced)), os.O_RDWR, 0)
 			fx.must(err)
 			page, err := unix.Mmap(int(f.Fd()), 0, 64, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
 			fx.must(errors.Join(err, f.Close()))
@@ -61,7 +61,7 @@ func TestSweepRescuesOpenFile(t *testing.T) {
 	old, now := fx.file("old"+padding, 0o644, 1), fx.file("new"+padding, 0o644, 2)
 	fx.create("f", old)
 	res := fx.run(fx.diff(map[id.Path]meta.Entry{"f": old}, map[id.Path]meta.Entry{"f": now}, nil))
-	f, err := os.OpenFile(filepath.Join(fx.dir, string(res["f"].Kept)), os.O_RDWR, 0)
+	f, err := os.OpenFile(filepath.Join(fx.dir, string(res["f"].Displaced)), os.O_RDWR, 0)
 	fx.must(err)
 	defer f.Close()
 	fx.must(os.Chmod(f.Name(), 0o600)) // Change the stat so that Sweep cannot trust it.

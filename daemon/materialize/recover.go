@@ -68,17 +68,17 @@ func (x *Executor) Recover(ctx context.Context) (err error) {
 
 // notifyRecovered calls Options.OnRecovered with the displaced files sorted by location.
 func (x *Executor) notifyRecovered() error {
-	if x.opts.Settle == nil {
+	if x.opts.OnRecovered == nil {
 		return nil
 	}
 	x.mu.Lock()
-	kept := make([]Kept, 0, len(x.displaced))
+	kept := make([]DisplacedFile, 0, len(x.displaced))
 	for _, k := range x.displaced {
-		kept = append(kept, k.Kept)
+		kept = append(kept, k.DisplacedFile)
 	}
 	x.mu.Unlock()
 	sort.Slice(kept, func(a, b int) bool { return kept[a].File < kept[b].File })
-	return x.opts.Settle(kept)
+	return x.opts.OnRecovered(kept)
 }
 
 // maxLeftoverAge is the age at which Recover removes unused staged files.
@@ -484,9 +484,9 @@ func (x *Executor) loadDisplacedFile(fsys vfs.FS, batch string, in *intent) (*di
 		return nil, err
 	}
 	k := &displacedEntry{
-		Kept:  Kept{File: p, Path: path, Was: in.was, WasVersion: in.wasVer, Stat: st, Target: in.was.Target},
-		batch: batch,
-		due:   x.now().Add(unleasedGrace),
+		DisplacedFile: DisplacedFile{File: p, Path: path, Was: in.was, WasVersion: in.wasVer, Stat: st, Target: in.was.Target},
+		batch:         batch,
+		due:           x.now().Add(unleasedGrace),
 	}
 	if displaced := time.Unix(0, st.CTime).Add(unleasedGrace); st.Ino == in.expect.Ino && st.CTime > in.expect.CTime && displaced.Before(k.due) {
 		k.due = displaced // Count from the rename, so that frequent restarts cannot postpone the sweep forever.

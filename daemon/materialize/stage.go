@@ -74,9 +74,9 @@ type stagedEntry struct {
 // affects all files, such as a failed fsync. If ctx is canceled, the files staged so far remain
 // available to a later call, even after a restart.
 func (x *Executor) Stage(ctx context.Context, items []Item) (*Staged, error) {
-	s, err := x.StageLoose(ctx, items)
+	s, err := x.StageUnsynced(ctx, items)
 	if err == nil {
-		err = x.Settle(s)
+		err = x.SyncStaged(s)
 	}
 	if err != nil {
 		return nil, err
@@ -85,7 +85,7 @@ func (x *Executor) Stage(ctx context.Context, items []Item) (*Staged, error) {
 }
 
 // SyncStaged makes the result of StageUnsynced durable. If the sync fails, s is discarded.
-func (x *Executor) Settle(s *Staged) (err error) {
+func (x *Executor) SyncStaged(s *Staged) (err error) {
 	fsys := s.unsynced
 	if fsys == nil {
 		return nil
@@ -111,7 +111,7 @@ func (x *Executor) discardAfterSyncError(fsys vfs.FS, s *Staged) {
 
 // StageUnsynced is like Stage, but the caller must call SyncStaged before Commit. This allows
 // one plan to be flushed while the next is being staged.
-func (x *Executor) StageLoose(ctx context.Context, items []Item) (_ *Staged, err error) {
+func (x *Executor) StageUnsynced(ctx context.Context, items []Item) (_ *Staged, err error) {
 	p, err := newPlan(items)
 	if err != nil {
 		return nil, err
@@ -346,7 +346,7 @@ func (x *Executor) fill(ctx context.Context, fsys vfs.FS, s *Staged, part []int,
 			_ = h.Close() // The sync reports write errors.
 		}
 	}()
-	dirCache := vfs.NearOf(fsys)
+	dirCache := vfs.NewDirCache(fsys)
 	defer dirCache.Close()
 	for _, i := range part {
 		it, st := &s.plan.items[i], &s.entries[i]

@@ -185,8 +185,8 @@ func TestManyFiles(t *testing.T) {
 		}
 	}
 	fx.checkAllDone(fx.run(fx.diff(want, next, nil)))
-	sameTree(t, tree(t, fx.mem.Crash(memfs.PowerCut, 0)), fx.treeOf(next))
-	if n, _ := fx.x.KeptFiles(); n != 2000 {
+	sameTree(t, tree(t, fx.mem.Crash(memfs.PowerLoss, 0)), fx.treeOf(next))
+	if n, _ := fx.x.DisplacedFiles(); n != 2000 {
 		t.Errorf("got %d displaced files, want 2000", n)
 	}
 	fx.checkClean()
@@ -331,6 +331,6 @@ func TestBigFileIsDiscardedAfterSyncError(t *testing.T) {
 	}
 	fx.mem.ClearFaults()
 	fx.checkAllDone(fx.run([]Item{{Path: "big", Want: big}}))
-	after := fx.mem.Crash(memfs.PowerCut, 0)
+	after := fx.mem.Crash(memfs.PowerLoss, 0)
 	sameTree(t, tree(t, after), fx.treeOf(map[id.Path]meta.Entry{"big": big}))
 }

@@ -66,7 +66,7 @@ func classify(err error) State {
 		return Done
 	case errors.Is(err, vfs.ErrBusy):
 		return Busy
-	case errors.Is(err, ErrChanged), errors.Is(err, vfs.ErrOther), errors.Is(err, fs.ErrExist), errors.Is(err, fs.ErrNotExist),
+	case errors.Is(err, ErrChanged), errors.Is(err, vfs.ErrChanged), errors.Is(err, fs.ErrExist), errors.Is(err, fs.ErrNotExist),
 		errors.Is(err, vfs.ErrEscape), errors.Is(err, syscall.ENOTDIR), errors.Is(err, syscall.EISDIR):
 		return Raced
 	}
@@ -129,7 +129,7 @@ func (c *commit) remove(s *step, in *intent) error {
 	if err := c.verifyDisplaced(g, in, in.kept); err != nil {
 		return c.putBack(in, in.kept, s.path, err)
 	}
-	c.res[s.item].Kept = in.kept
+	c.res[s.item].Displaced = in.kept
 	c.markDone(s.item, vfs.Stat{})
 	return nil
 }
@@ -325,7 +325,7 @@ func (c *commit) replace(s *step, in *intent) error {
 		return errors.Join(err, c.undoExchange(s, in))
 	}
 	if in.displacesInPlace() {
-		c.res[s.item].Kept = in.stage
+		c.res[s.item].Displaced = in.stage
 		return nil
 	}
 	if err := c.renameAt("materialize/before-keep", in.stage, in.kept, vfs.NoReplace); err != nil {
@@ -336,7 +336,7 @@ func (c *commit) replace(s *step, in *intent) error {
 	} else {
 		c.trackDisplaced(in, in.kept, s.path, s.expect, false)
 	}
-	c.res[s.item].Kept = in.kept
+	c.res[s.item].Displaced = in.kept
 	return nil
 }
 
@@ -362,7 +362,7 @@ func (c *commit) replaceWithoutExchange(g *guard, s *step, in *intent) error {
 		c.untrackDisplaced(in.kept)
 		return c.putBack(in, in.kept, s.path, err)
 	}
-	c.res[s.item].Kept = in.kept
+	c.res[s.item].Displaced = in.kept
 	return nil
 }
 

@@ -61,7 +61,7 @@ func (t *Trimmer) Run(ctx context.Context) error {
 		idle, burst := allocated-before < idleBytes, allocated-flushed >= burstBytes
 		// Flushing reopens the stores, which would be fatal on a full disk.
 		if idle && burst && t.Home.CheckSpace() == nil {
-			err := errors.Join(t.Stores.Meta.Rest(), t.Stores.Local.KV().Rest())
+			err := errors.Join(t.Stores.Meta.ReleaseMemory(), t.Stores.Local.KV().Rest())
 			if errors.Is(err, kv.ErrBusy) { // the stores are still working
 				before = allocated
 				next.Reset(minInterval)
@@ -70,7 +70,7 @@ func (t *Trimmer) Run(ctx context.Context) error {
 			if err != nil {
 				t.Log.Warn("cannot flush the stores", "error", err)
 			}
-			t.Stores.Chunks.Rest()
+			t.Stores.Chunks.ReleaseCache()
 			runtime.GC() // emptying a sync.Pool takes two collections
 			flushed = allocated
 		}

@@ -72,7 +72,7 @@ type daemon struct {
 	log        *slog.Logger
 	record     *status.RunRecord
 	diskErrors *status.DiskErrors
-	socket     *control.Door // nil until listenControl is called
+	socket     *control.SharedListener // nil until listenControl is called
 	readyOnce  sync.Once
 }
 
@@ -101,7 +101,7 @@ func (d *daemon) runOnce(ctx context.Context) (restart bool, err error) {
 		if _, corrupt := errors.AsType[*home.CorruptError](err); corrupt || ctx.Err() != nil {
 			return false, err
 		}
-		if errors.Is(err, propose.ErrLate) {
+		if errors.Is(err, propose.ErrDelayedSession) {
 			d.log.Warn("restarting the node", "reason", err)
 			return true, nil
 		}
@@ -155,7 +155,7 @@ func (d *daemon) listenControl(ctx context.Context) (net.Listener, error) {
 		if err != nil {
 			return nil, err
 		}
-		d.socket = control.NewDoor(l)
+		d.socket = control.NewSharedListener(l)
 		context.AfterFunc(ctx, func() { _ = d.socket.Close() })
 	}
 	return d.socket.Listener(), nil

@@ -285,11 +285,11 @@ func TestPreferCluster(t *testing.T) {
 	r.write(r.joining, "only there/a file where the folder has one/x", "clash")
 	res, err := r.add(r.joining, "cluster", false)
 	r.ok(res, err)
-	if res.Kept == nil || res.Kept.Files != 2 {
-		t.Fatalf("kept %+v", res.Kept)
+	if res.Saved == nil || res.Saved.Files != 2 {
+		t.Fatalf("kept %+v", res.Saved)
 	}
 	for p, text := range map[string]string{"edited here": "mine", "only there/a file where the folder has one/x": "clash"} {
-		if got := r.cat(res.Kept.Path+"/"+p, res.Kept.Revision); got != text {
+		if got := r.cat(res.Saved.Path+"/"+p, res.Saved.Revision); got != text {
 			t.Errorf("history has %q of %s, want %q", got, p, text)
 		}
 	}

@@ -73,14 +73,14 @@ func TestGCWithLostManifest(t *testing.T) {
 	}
 	for _, dry := range []bool{true, false} {
 		res, err := c.GC(ctx, control.GCRequest{AcceptLoss: true, DryRun: dry})
-		if err != nil || !slices.Equal(res.GivenUp, []string{"docs:big@1"}) || res.Freed < int64(len(old)) {
+		if err != nil || !slices.Equal(res.Abandoned, []string{"docs:big@1"}) || res.Freed < int64(len(old)) {
 			t.Errorf("GC accepting loss, dry run %v: %+v, %v", dry, res, err)
 		}
 	}
 	if _, err := c.Verify(ctx, control.VerifyRequest{Repair: true}, func(control.VerifyItem) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
-	if res, err := c.GC(ctx, control.GCRequest{}); err != nil || len(res.GivenUp) > 0 {
+	if res, err := c.GC(ctx, control.GCRequest{}); err != nil || len(res.Abandoned) > 0 {
 		t.Errorf("subsequent GC: %+v, %v", res, err)
 	}
 }

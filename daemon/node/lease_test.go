@@ -30,15 +30,15 @@ func TestLeaseProtectsPrunedRevision(t *testing.T) {
 	}
 	read := func(hold string) (string, error) {
 		var got bytes.Buffer
-		err := c.Cat(ctx, control.CatRequest{Target: docs("file"), Rev: rev, Hold: hold}, func(control.CatInfo) io.Writer { return &got })
+		err := c.Cat(ctx, control.CatRequest{Target: docs("file"), Rev: rev, Lease: hold}, func(control.CatInfo) io.Writer { return &got })
 		return got.String(), err
 	}
 	var hold string
 	var first control.GCResult
 	collected := make(chan error, 1)
-	err = c.Tree(ctx, control.TreeRequest{Target: docs(""), Rev: rev, Hold: true}, func(it control.TreeItem) error {
+	err = c.Tree(ctx, control.TreeRequest{Target: docs(""), Rev: rev, Lease: true}, func(it control.TreeItem) error {
 		if it.Info != nil {
-			hold = it.Info.Hold
+			hold = it.Info.Lease
 		}
 		if !it.End {
 			return nil

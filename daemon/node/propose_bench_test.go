@@ -56,7 +56,7 @@ func benchPropose(b *testing.B, nodes []*node, author *node, puts, ahead, lanes 
 	}
 	all.Wait()
 	for _, n := range nodes {
-		if err := n.raft.AppliedReached(b.Context(), author.machine.AppliedIndex()); err != nil {
+		if err := n.raft.WaitApplied(b.Context(), author.machine.AppliedIndex()); err != nil {
 			b.Fatal(err)
 		}
 	}

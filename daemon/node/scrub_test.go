@@ -134,7 +134,7 @@ func TestRepairDuringCollection(t *testing.T) {
 	marking, proceed, done := make(chan struct{}), make(chan struct{}), make(chan error, 1)
 	errInterrupted := errors.New("interrupted")
 	go func() {
-		_, err := n.chunks.Collect(ctx, chunks.Collection{Mark: func(context.Context, *chunks.Live) error {
+		_, err := n.chunks.Collect(ctx, chunks.CollectOptions{Mark: func(context.Context, *chunks.Marker) error {
 			close(marking)
 			<-proceed
 			return errInterrupted

@@ -47,7 +47,7 @@ func TestVerifyOneFolder(t *testing.T) {
 		}
 		return nil
 	})
-	if err != nil || res.Left != 1 || len(found) != 1 || found[0].Part != control.PartContent || found[0].Path != "file" {
+	if err != nil || res.Unrepaired != 1 || len(found) != 1 || found[0].Part != control.PartContent || found[0].Path != "file" {
 		t.Errorf("Verify with a corrupt old version: %+v, %+v, %v", res, found, err)
 	}
 }
@@ -77,7 +77,7 @@ func TestVerifyReportsAllBatches(t *testing.T) {
 	for reported != versions-1 { // the current version is repaired from its file in the background
 		reported = 0
 		res, err := scrubber.Verify(ctx, control.VerifyRequest{}, func(x control.VerifyItem) error {
-			if p := x.Problem; p != nil && p.Part == control.PartContent && !p.Mended {
+			if p := x.Problem; p != nil && p.Part == control.PartContent && !p.Repaired {
 				reported++
 			}
 			return nil
@@ -108,7 +108,7 @@ func TestVerifyIgnoresUnreferencedLoss(t *testing.T) {
 	}
 	defer startNode(t, ctx, h)()
 	res, err := c.Verify(ctx, control.VerifyRequest{Repair: true}, func(control.VerifyItem) error { return nil })
-	if err != nil || res.Left != 0 {
+	if err != nil || res.Unrepaired != 0 {
 		t.Errorf("%+v, %v", res, err)
 	}
 	if st, err := c.Status(ctx, control.StatusRequest{}); err != nil || strings.Contains(fmt.Sprint(st.Notices), "not on any online member") {
@@ -173,14 +173,14 @@ func TestRepairMultipleChunks(t *testing.T) {
 			must(b.api().FolderPause(ctx, control.FolderPauseRequest{Name: "docs", Paused: true}))
 			must(nil, os.Remove(filepath.Join(root, "file")))
 			must(a.waiter.Wait(ctx, control.WaitRequest{}))
-			must(a.chunks.Collect(ctx, chunks.Collection{Mark: func(context.Context, *chunks.Live) error { return nil }}))
+			must(a.chunks.Collect(ctx, chunks.CollectOptions{Mark: func(context.Context, *chunks.Marker) error { return nil }}))
 			for _, e := range b.folders.Engines() {
 				if !complete {
 					must(nil, os.Truncate(filepath.Join(e.Root(), "file"), 1<<20))
 				}
 			}
 			res, err := a.api().Verify(ctx, control.VerifyRequest{Repair: true}, func(control.VerifyItem) error { return nil })
-			if err != nil || (res.Left == 0) != complete {
+			if err != nil || (res.Unrepaired == 0) != complete {
 				t.Fatalf("%+v, %v", res, err)
 			}
 			if !complete {

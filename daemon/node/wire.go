@@ -38,7 +38,7 @@ func (n *node) openStores() (err error) {
 		return err
 	}
 	n.machine, n.local, n.chunks = n.stores.Machine, n.stores.Local, n.stores.Chunks
-	n.machine.Pruned = n.pruneFailpoints
+	n.machine.AfterPruneBatch = n.pruneFailpoints
 	return nil
 }
 
@@ -98,7 +98,7 @@ func (n *node) wireCluster() error {
 		Stream: n.detector.Gate(n.transport.Raft()), Bootstrap: n.cfg.First, Committed: committed,
 		Online: n.peers.Online, Log: n.log, Now: n.now,
 		// Raft calls these only once it runs, by which time n.quorum is set.
-		Answers: func(ctx context.Context, m id.Node) bool { return n.quorum.Responsive(ctx, m) },
+		Ping:    func(ctx context.Context, m id.Node) bool { return n.quorum.Responsive(ctx, m) },
 		Applied: func(m id.Node) uint64 { return n.quorum.AppliedIndex(m) },
 	})
 	if err != nil {
@@ -230,7 +230,7 @@ func (n *node) wireBackend() {
 	*n.backend = replication.Backend{
 		Self: n.self, Machine: n.machine, Raft: n.raft, Chunks: n.chunks, Share: n.share,
 		Folders: n.folders, Advertiser: n.advertiser, Detector: n.detector,
-		Keeper: n.thin, Heir: n.drainer, HistoryReader: n.leases,
+		Retainer: n.thin, Drainer: n.drainer, HistoryReader: n.leases,
 	}
 }
 
@@ -243,7 +243,7 @@ func (n *node) api() control.Service {
 	memberAdmin := admin.New(admin.Options{
 		Members: n.members, Quorum: n.quorum, Machine: n.machine, Raft: n.raft, Peers: n.peers,
 		Proposer: n.proposer, Folders: n.folders, Fail: n.failed.send,
-		AnyThin: n.thin.UsedInCluster, FetchOldVersions: n.thin.OldVersions, Drain: n.drainer.Inherit,
+		AnyThin: n.thin.UsedInCluster, FetchOldVersions: n.thin.OldVersions, Drain: n.drainer.Drain,
 	})
 	return &api.Service{
 		FolderService:   folderService,

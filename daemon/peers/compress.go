@@ -98,7 +98,7 @@ func (s *compressor) probeDue(now time.Time) bool {
 // the cost comparison.
 func (s *compressor) compress(data []byte, always bool, rate int64) ([]byte, bool) {
 	started := time.Now()
-	if chunks.Dense(data) || !always && !s.worthwhile(rate) && !s.probeDue(started) {
+	if chunks.LooksIncompressible(data) || !always && !s.worthwhile(rate) && !s.probeDue(started) {
 		return nil, false
 	}
 	compressed, ok := chunks.Compress(data)

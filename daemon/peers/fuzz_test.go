@@ -18,9 +18,9 @@ type fullBackend struct{ *fakeBackend }
 
 func (fullBackend) Holds(want []Want) []bool { return make([]bool, len(want)) }
 
-func (fullBackend) Inherit(context.Context, id.Node, InheritStep) (bool, error) { return true, nil }
+func (fullBackend) Drain(context.Context, id.Node, DrainStep) (bool, error) { return true, nil }
 
-func (fullBackend) ReadsDropped(context.Context, uint64) (Read, bool, error) {
+func (fullBackend) ReadsPruned(context.Context, uint64) (Read, bool, error) {
 	return Read{}, true, nil
 }
 
@@ -57,16 +57,16 @@ func FuzzExchanges(f *testing.F) {
 		if has, err := p.Has(ctx, other, want); err == nil && len(has) != len(want) {
 			t.Errorf("Has = %v, want %d results", has, len(want))
 		}
-		if retained, err := p.Keeps(ctx, other, id.Folder{7}, 1, []id.Digest{{1}, {2}}, false); err == nil && (len(retained) == 0 || len(retained) > 2) {
+		if retained, err := p.Retain(ctx, other, id.Folder{7}, 1, []id.Digest{{1}, {2}}, false); err == nil && (len(retained) == 0 || len(retained) > 2) {
 			t.Errorf("got %v, want 1 or 2 retention results", retained)
 		}
-		if _, reads, err := p.ReadsDropped(ctx, other, 1); err == nil && reads != (len(b) == readLen) {
+		if _, reads, err := p.ReadsPruned(ctx, other, 1); err == nil && reads != (len(b) == readLen) {
 			t.Errorf("reading = %v for a response of %d bytes", reads, len(b))
 		}
-		if done, err := p.Inherit(ctx, other, id.Node{2}, InheritAsk); err == nil && done != bytes.Equal(b, []byte{1}) {
+		if done, err := p.Drain(ctx, other, id.Node{2}, DrainPoll); err == nil && done != bytes.Equal(b, []byte{1}) {
 			t.Errorf("done = %v for response %x", done, b)
 		}
-		_, _ = p.Reached(ctx, other)
+		_, _ = p.DialBack(ctx, other)
 		_, _ = p.sendState(ctx, other, false)
 		_, _, _ = p.proposeTo(ctx, other, id.Folder{7}, nil)
 	})

@@ -50,26 +50,26 @@ type Heartbeat struct {
 	Address string `json:"address,omitempty"`
 	// AllowIdle permits the receiver to send fewer heartbeats while Raft messages are flowing.
 	// The sender sets it if it can reach the receiver, and so can deliver its own changes.
-	Spare bool `json:"spare,omitempty"`
+	AllowIdle bool `json:"spare,omitempty"`
 	// Lineage is used to detect restored home directories and diverged logs.
-	Past *Past `json:"past,omitempty"`
+	Lineage *Lineage `json:"past,omitempty"`
 	// Run is a random number chosen at startup, and Seq numbers the heartbeats within a run.
 	// They let the receiver ignore reordered heartbeats.
-	Run  uint64 `json:"run,omitempty"`
-	Said uint64 `json:"said,omitempty"`
+	Run uint64 `json:"run,omitempty"`
+	Seq uint64 `json:"said,omitempty"`
 }
 
 // before reports whether h was created earlier than o in the same run.
-func (h Heartbeat) before(o Heartbeat) bool { return h.Run == o.Run && h.Said < o.Said }
+func (h Heartbeat) before(o Heartbeat) bool { return h.Run == o.Run && h.Seq < o.Seq }
 
 // Lineage lets nodes detect that a home directory was rolled back or copied, or that their Raft
 // logs have diverged. Changes to it do not trigger a heartbeat.
-type Past struct {
+type Lineage struct {
 	// Session identifies this run of the daemon. StartMark is the position of its Raft state at
 	// startup, and Mark is the current position.
-	Session id.Session    `json:"session"`
-	Began   raftnode.Mark `json:"began"`
-	Mark    raftnode.Mark `json:"mark"`
+	Session   id.Session    `json:"session"`
+	StartMark raftnode.Mark `json:"began"`
+	Mark      raftnode.Mark `json:"mark"`
 	// Entry is a committed entry of the sender's log.
 	Entry raftnode.Entry `json:"entry"`
 	// Of is the receiver's session as known to the sender, or zero. The flags describe that
@@ -107,7 +107,7 @@ type FolderState struct {
 	Blocked int `json:"blocked,omitempty"`
 	// NoSpace is the number of paths that keep Applied from advancing until the user frees disk
 	// space.
-	Lacking int `json:"lacking,omitempty"`
+	NoSpace int `json:"lacking,omitempty"`
 	// Halted is true if an error has stopped the folder. The node's status gives the reason.
 	Halted bool `json:"halted,omitempty"`
 	// Paused is true if the user has paused the folder. Older versions report one NoSpace path
@@ -115,14 +115,16 @@ type FolderState struct {
 	Paused bool `json:"paused,omitempty"`
 	// Partial is true if the disk may differ from Applied beyond the Blocked paths, because the
 	// node syncs a subset, is send-only or has local-only changes.
-	Part bool `json:"part,omitempty"`
+	Partial bool `json:"part,omitempty"`
 }
 
 // HasComplete reports whether the node has fully applied revision r or a later one.
-func (s FolderState) Whole(r id.Revision) bool { return s.Applied >= r && s.Blocked == 0 && !s.Part }
+func (s FolderState) HasComplete(r id.Revision) bool {
+	return s.Applied >= r && s.Blocked == 0 && !s.Partial
+}
 
 // Suspended reports whether Applied cannot advance without action by the user.
-func (s FolderState) Rests() bool { return s.Paused || s.Halted || s.Lacking > 0 }
+func (s FolderState) Suspended() bool { return s.Paused || s.Halted || s.NoSpace > 0 }
 
 // Kick sends heartbeats promptly. Call it after a state change that peers may be waiting for.
 func (p *Peers) Kick() {
@@ -226,7 +228,7 @@ func (p *Peers) waitUntilDue(ctx context.Context, l *link, started time.Time, ki
 func (p *Peers) suppressedAt(l *link, started time.Time) time.Time {
 	p.mu.Lock()
 	now := time.Now()
-	idle := l.last.Spare && p.alive(l, now) && now.Sub(l.changedAt) >= idleAfter*p.interval && now.Sub(l.seen) < p.idleInterval
+	idle := l.last.AllowIdle && p.alive(l, now) && now.Sub(l.changedAt) >= idleAfter*p.interval && now.Sub(l.seen) < p.idleInterval
 	contact, inbound, sent := p.lastContact(l), l.lastInbound, l.sent
 	retry := l.err != nil && now.Sub(started) >= p.idleInterval
 	p.mu.Unlock()
@@ -290,7 +292,7 @@ func (p *Peers) exchange(ctx context.Context, l *link) {
 
 // Refresh exchanges heartbeats with node now. If it succeeds, Last returns a state that is no
 // older than the call.
-func (p *Peers) Greet(ctx context.Context, node id.Node) error {
+func (p *Peers) Refresh(ctx context.Context, node id.Node) error {
 	response, err := p.sendState(ctx, node, false)
 	if err != nil {
 		return err
@@ -302,7 +304,7 @@ func (p *Peers) Greet(ctx context.Context, node id.Node) error {
 
 // Ping sends node a heartbeat and reports whether it responds before ctx is done. Unlike
 // Online, it detects a crashed node immediately.
-func (p *Peers) Answers(ctx context.Context, node id.Node) bool {
+func (p *Peers) Ping(ctx context.Context, node id.Node) bool {
 	_, err := p.sendState(ctx, node, false)
 	return err == nil
 }
@@ -313,13 +315,13 @@ func (p *Peers) Answers(ctx context.Context, node id.Node) bool {
 func (p *Peers) newHeartbeat(state func() Heartbeat) Heartbeat {
 	seq := p.seq.Add(1)
 	h := state().sorted()
-	h.Run, h.Said = p.run, seq
+	h.Run, h.Seq = p.run, seq
 	return h
 }
 
 func (p *Peers) sendState(ctx context.Context, node id.Node, leaving bool) (Heartbeat, error) {
 	h := p.newHeartbeat(func() Heartbeat { return p.backend.State(node) })
-	h.Node, h.Leaving, h.Sent, h.Spare = p.transport.Self(), leaving, p.now(), p.reaches(node)
+	h.Node, h.Leaving, h.Sent, h.AllowIdle = p.transport.Self(), leaving, p.now(), p.reaches(node)
 	body, err := json.Marshal(h)
 	if err != nil {
 		return Heartbeat{}, fmt.Errorf("encode heartbeat: %w", err)

@@ -96,7 +96,7 @@ func TestRaftTrafficSuppressesHeartbeats(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
 	t.Parallel()
 	m := &members{}
-	rare := func(o *Options) { o.CalmFor, o.Patience = time.Hour, 0 }
+	rare := func(o *Options) { o.IdleInterval, o.OfflineAfter = time.Hour, 0 }
 	a, b := start(t, m, rare), start(t, m, rare)
 	waitOnline(t, a, b)
 	waitOnline(t, b, a)
@@ -140,7 +140,7 @@ func TestHeartbeatSuppression(t *testing.T) {
 	if at := a.suppressedAt(l, time.Now()); at.Equal(l.seen) {
 		t.Error("heartbeats suppressed without the peer's permission")
 	}
-	l.last.Spare = true
+	l.last.AllowIdle = true
 	if at := a.suppressedAt(l, time.Now()); !at.Equal(l.seen) {
 		t.Error("heartbeats not suppressed although the peer allows it")
 	}
@@ -160,7 +160,7 @@ func TestReorderedHeartbeats(t *testing.T) {
 	m.set(other, "127.0.0.1:1")
 	f := id.Folder{2}
 	heartbeat := func(run, seq uint64, applied id.Revision, leaving bool) Heartbeat {
-		return Heartbeat{Run: run, Said: seq, Leaving: leaving, Folders: []FolderState{{Folder: f, Applied: applied}}}
+		return Heartbeat{Run: run, Seq: seq, Leaving: leaving, Folders: []FolderState{{Folder: f, Applied: applied}}}
 	}
 	for i, c := range []struct {
 		h       Heartbeat

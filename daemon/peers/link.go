@@ -64,7 +64,7 @@ func (p *Peers) alive(l *link, now time.Time) bool {
 // while heartbeats still arrive occasionally. Being more frequent, they are backdated by half
 // an interval, so that a failure is detected equally fast either way. The caller must hold mu.
 func (p *Peers) lastContact(l *link) time.Time {
-	if at := p.transport.Heard(l.node).Add(-p.interval / 2); at.After(l.seen) && time.Since(l.seen) < 2*p.idleInterval {
+	if at := p.transport.LastContact(l.node).Add(-p.interval / 2); at.After(l.seen) && time.Since(l.seen) < 2*p.idleInterval {
 		return at
 	}
 	return l.seen
@@ -252,7 +252,7 @@ func (p *Peers) candidates(folder id.Folder, prefer []id.Node) []candidate {
 		c := candidate{link: l, rank: 1}
 		at, syncs := l.last.folder(folder)
 		c.behind = syncs && at.Applied < head && (len(prefer) == 0 || n != prefer[0])
-		c.suspended = c.behind && at.Rests()
+		c.suspended = c.behind && at.Suspended()
 		if slices.Contains(prefer, n) || syncs && head > 0 && at.Applied >= head {
 			c.rank = 0
 		}
@@ -271,7 +271,7 @@ func (p *Peers) Behind(folder id.Folder) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, l := range p.links {
-		if at, syncs := l.last.folder(folder); syncs && at.Applied < head && !at.Rests() && p.alive(l, now) {
+		if at, syncs := l.last.folder(folder); syncs && at.Applied < head && !at.Suspended() && p.alive(l, now) {
 			return true
 		}
 	}

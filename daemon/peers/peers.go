@@ -93,7 +93,7 @@ type Options struct {
 
 	// These override the default timings in tests. A request fails after StallAfter without
 	// data, and its objects may be requested elsewhere after HedgeAfter.
-	HeartbeatEvery, StallAfter, HedgeAfter, CalmFor, Patience time.Duration
+	HeartbeatEvery, StallAfter, HedgeAfter, IdleInterval, OfflineAfter time.Duration
 	// Now is the clock reported in heartbeats. It defaults to time.Now.
 	Now func() time.Time
 	// Decode decompresses and verifies an object. It defaults to chunks.Decode.
@@ -152,9 +152,9 @@ func New(o Options) *Peers {
 	}
 	p.log = p.log.With("component", "peers")
 	setDefault(&p.interval, heartbeatEvery)
-	setDefault(&p.idleInterval, o.CalmFor)
+	setDefault(&p.idleInterval, o.IdleInterval)
 	setDefault(&p.idleInterval, idleInterval)
-	setDefault(&p.offlineAfter, o.Patience)
+	setDefault(&p.offlineAfter, o.OfflineAfter)
 	setDefault(&p.offlineAfter, time.Duration(missedBeats*float64(p.interval)))
 	setDefault(&p.stallAfter, stallAfter)
 	setDefault(&p.hedgeAfter, hedgeAfter)

@@ -171,7 +171,7 @@ const testBeat = 200 * time.Millisecond
 
 // defaultOfflineTimeout restores the normal offline timeout. Test nodes otherwise use a long
 // one, because a busy machine can delay heartbeats by seconds.
-func defaultOfflineTimeout(o *Options) { o.Patience = 0 }
+func defaultOfflineTimeout(o *Options) { o.OfflineAfter = 0 }
 
 func start(t testing.TB, m *members, change ...func(*Options)) *node {
 	t.Helper()
@@ -185,7 +185,7 @@ func start(t testing.TB, m *members, change ...func(*Options)) *node {
 	}
 	n := &node{backend: &fakeBackend{}}
 	n.t = transport.New(transport.Options{Identity: identity, Listener: l, Members: m})
-	o := Options{Transport: n.t, Backend: n.backend, Members: m, HeartbeatEvery: testBeat, Patience: 2 * testWait, StallAfter: 2 * testWait, HedgeAfter: 2 * testWait}
+	o := Options{Transport: n.t, Backend: n.backend, Members: m, HeartbeatEvery: testBeat, OfflineAfter: 2 * testWait, StallAfter: 2 * testWait, HedgeAfter: 2 * testWait}
 	for _, f := range change {
 		f(&o)
 	}

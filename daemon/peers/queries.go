@@ -62,10 +62,10 @@ func (p *Peers) serveHas(w http.ResponseWriter, r *http.Request) {
 
 // Retainer is an optional interface of a Backend. It promises to retain chunks so that peers
 // can evict their copies.
-type Keeper interface {
+type Retainer interface {
 	// Retain serves Peers.Retain. It returns results for a non-empty prefix of want, or an
 	// error if it can promise nothing now.
-	Keeps(ctx context.Context, from id.Node, f id.Folder, upTo id.Revision, want []id.Digest, checkOnly bool) ([]bool, error)
+	Retain(ctx context.Context, from id.Node, f id.Folder, upTo id.Revision, want []id.Digest, checkOnly bool) ([]bool, error)
 }
 
 const checkOnlyQuery = "look"
@@ -77,7 +77,7 @@ const retainHeaderLen = len(id.Folder{}) + 8
 // upTo. The result covers a non-empty prefix of want. True means that the peer has a durable
 // copy and retains it for as long as those versions are in history. With checkOnly, the peer
 // does not pack chunks that exist only in its working files.
-func (p *Peers) Keeps(ctx context.Context, node id.Node, f id.Folder, upTo id.Revision, want []id.Digest, checkOnly bool) ([]bool, error) {
+func (p *Peers) Retain(ctx context.Context, node id.Node, f id.Folder, upTo id.Revision, want []id.Digest, checkOnly bool) ([]bool, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, 2*p.stallAfter, errStalled) // the peer must read the chunks
 	defer cancel()
 	body := binary.BigEndian.AppendUint64(append(make([]byte, 0, retainHeaderLen+len(want)*len(id.Digest{})), f[:]...), uint64(upTo))
@@ -109,7 +109,7 @@ func (p *Peers) serveRetain(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	k, ok := p.backend.(Keeper)
+	k, ok := p.backend.(Retainer)
 	if !ok {
 		http.NotFound(w, r)
 		return
@@ -123,7 +123,7 @@ func (p *Peers) serveRetain(w http.ResponseWriter, r *http.Request) {
 	for b := data[retainHeaderLen:]; len(b) > 0; b = b[each:] {
 		want = append(want, id.Digest(b[:each]))
 	}
-	retained, err := k.Keeps(r.Context(), caller(r), id.Folder(data[:len(id.Folder{})]), upTo, want, r.URL.Query().Has(checkOnlyQuery))
+	retained, err := k.Retain(r.Context(), caller(r), id.Folder(data[:len(id.Folder{})]), upTo, want, r.URL.Query().Has(checkOnlyQuery))
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusConflict)
 		return
@@ -155,12 +155,12 @@ const readLen = len(id.Folder{}) + 8 + 1
 type HistoryReader interface {
 	// ReadsPruned returns a running read of history that was pruned at or before the log index,
 	// if there is one. It must return within a few seconds.
-	ReadsDropped(ctx context.Context, index uint64) (Read, bool, error)
+	ReadsPruned(ctx context.Context, index uint64) (Read, bool, error)
 }
 
 // ReadsPruned calls HistoryReader.ReadsPruned on a peer. It returns ErrOldVersion if the peer
 // does not support the request, and times out after Options.StallAfter.
-func (p *Peers) ReadsDropped(ctx context.Context, node id.Node, index uint64) (Read, bool, error) {
+func (p *Peers) ReadsPruned(ctx context.Context, node id.Node, index uint64) (Read, bool, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, p.stallAfter, errStalled)
 	defer cancel()
 	data, err := p.call(ctx, p.objects, node, readsPath, bytes.NewReader(binary.BigEndian.AppendUint64(nil, index)), int64(readLen))
@@ -188,7 +188,7 @@ func (p *Peers) serveReads(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "malformed log index", http.StatusBadRequest)
 		return
 	}
-	read, ok, err := h.ReadsDropped(r.Context(), binary.BigEndian.Uint64(data))
+	read, ok, err := h.ReadsPruned(r.Context(), binary.BigEndian.Uint64(data))
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 	} else if ok {
@@ -199,29 +199,29 @@ func (p *Peers) serveReads(w http.ResponseWriter, r *http.Request) {
 
 // Drainer is an optional interface of a Backend. It re-replicates the latest versions stored by
 // a member that is about to be removed.
-type Heir interface {
+type Drainer interface {
 	// Drain performs step and reports within a few seconds whether re-replication is complete.
 	// It returns an error if it cannot proceed now.
-	Inherit(ctx context.Context, leaving id.Node, step InheritStep) (done bool, err error)
+	Drain(ctx context.Context, leaving id.Node, step DrainStep) (done bool, err error)
 }
 
 // DrainStep is an action requested of a Drainer. The values are part of the protocol.
-type InheritStep byte
+type DrainStep byte
 
 const (
 	// DrainPoll only checks for completion.
-	InheritAsk InheritStep = iota
+	DrainPoll DrainStep = iota
 	// DrainStart starts on the folders for which this node is the preferred target.
-	InheritBegin
+	DrainStart
 	// DrainAll starts on all folders. It is used when another target has not responded.
-	InheritAll
+	DrainAll
 )
 
 const drainRequestLen = len(id.Node{}) + 1
 
 // Drain calls Drainer.Drain on a peer. It returns ErrStatus if the peer refuses and
 // ErrOldVersion if it does not support the request. It times out after Options.StallAfter.
-func (p *Peers) Inherit(ctx context.Context, node, leaving id.Node, step InheritStep) (done bool, err error) {
+func (p *Peers) Drain(ctx context.Context, node, leaving id.Node, step DrainStep) (done bool, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, p.stallAfter, errStalled)
 	defer cancel()
 	data, err := p.call(ctx, p.objects, node, drainPath, bytes.NewReader(append(leaving[:], byte(step))), 1)
@@ -240,16 +240,16 @@ func (p *Peers) serveDrain(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	h, ok := p.backend.(Heir)
+	h, ok := p.backend.(Drainer)
 	if !ok {
 		http.NotFound(w, r)
 		return
 	}
-	if len(data) != drainRequestLen || InheritStep(data[drainRequestLen-1]) > InheritAll {
+	if len(data) != drainRequestLen || DrainStep(data[drainRequestLen-1]) > DrainAll {
 		http.Error(w, "malformed drain request", http.StatusBadRequest)
 		return
 	}
-	done, err := h.Inherit(r.Context(), id.Node(data), InheritStep(data[drainRequestLen-1]))
+	done, err := h.Drain(r.Context(), id.Node(data), DrainStep(data[drainRequestLen-1]))
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusConflict)
 		return

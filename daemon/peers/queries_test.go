@@ -71,7 +71,7 @@ func TestHasTimesOut(t *testing.T) {
 // per call.
 type retainer struct{ Backend }
 
-func (retainer) Keeps(_ context.Context, _ id.Node, f id.Folder, upTo id.Revision, want []id.Digest, checkOnly bool) ([]bool, error) {
+func (retainer) Retain(_ context.Context, _ id.Node, f id.Folder, upTo id.Revision, want []id.Digest, checkOnly bool) ([]bool, error) {
 	if f != (id.Folder{7}) || upTo != 300 {
 		return nil, errors.New("unknown folder or revision")
 	}
@@ -88,16 +88,16 @@ func TestRetain(t *testing.T) {
 	a, old := start(t, &m), start(t, &m)
 	b := start(t, &m, func(o *Options) { o.Backend = retainer{o.Backend} })
 	want := []id.Digest{{1}, {2}, {1, 1}}
-	if got, err := a.Keeps(t.Context(), b.id(), id.Folder{7}, 300, want, true); err != nil || !slices.Equal(got, []bool{true, false}) {
+	if got, err := a.Retain(t.Context(), b.id(), id.Folder{7}, 300, want, true); err != nil || !slices.Equal(got, []bool{true, false}) {
 		t.Errorf("got %v, %v", got, err)
 	}
-	if got, err := a.Keeps(t.Context(), b.id(), id.Folder{8}, 300, want, true); !errors.Is(err, ErrStatus) {
+	if got, err := a.Retain(t.Context(), b.id(), id.Folder{8}, 300, want, true); !errors.Is(err, ErrStatus) {
 		t.Errorf("of another folder: %v, %v", got, err)
 	}
-	if _, err := a.Keeps(t.Context(), old.id(), id.Folder{7}, 300, want, true); !errors.Is(err, ErrOldVersion) {
+	if _, err := a.Retain(t.Context(), old.id(), id.Folder{7}, 300, want, true); !errors.Is(err, ErrOldVersion) {
 		t.Errorf("older peer: got %v, want ErrOldVersion", err)
 	}
-	if _, err := a.Keeps(t.Context(), b.id(), id.Folder{7}, 300, nil, true); !errors.Is(err, ErrStatus) {
+	if _, err := a.Retain(t.Context(), b.id(), id.Folder{7}, 300, nil, true); !errors.Is(err, ErrStatus) {
 		t.Errorf("no chunks: %v", err)
 	}
 }
@@ -109,7 +109,7 @@ type recordingRetainer struct {
 	chunks  int
 }
 
-func (a *recordingRetainer) Keeps(_ context.Context, _ id.Node, f id.Folder, upTo id.Revision, want []id.Digest, _ bool) ([]bool, error) {
+func (a *recordingRetainer) Retain(_ context.Context, _ id.Node, f id.Folder, upTo id.Revision, want []id.Digest, _ bool) ([]bool, error) {
 	a.request, a.chunks = binary.BigEndian.AppendUint64(f[:], uint64(upTo)), len(want)
 	for _, d := range want {
 		a.request = append(a.request, d[:]...)
@@ -134,7 +134,7 @@ func FuzzServeRetain(f *testing.F) {
 // historyReader is a backend that is reading a revision pruned at log index 10.
 type historyReader struct{ Backend }
 
-func (historyReader) ReadsDropped(_ context.Context, index uint64) (Read, bool, error) {
+func (historyReader) ReadsPruned(_ context.Context, index uint64) (Read, bool, error) {
 	return Read{id.Folder{7}, 300, true}, index >= 10, nil
 }
 
@@ -143,13 +143,13 @@ func TestReadsPruned(t *testing.T) {
 	var m members
 	a, old := start(t, &m), start(t, &m)
 	b := start(t, &m, func(o *Options) { o.Backend = historyReader{o.Backend} })
-	if got, ok, err := a.ReadsDropped(t.Context(), b.id(), 10); err != nil || !ok || got != (Read{id.Folder{7}, 300, true}) {
+	if got, ok, err := a.ReadsPruned(t.Context(), b.id(), 10); err != nil || !ok || got != (Read{id.Folder{7}, 300, true}) {
 		t.Errorf("got %v, %v, %v", got, ok, err)
 	}
-	if got, ok, err := a.ReadsDropped(t.Context(), b.id(), 9); err != nil || ok {
+	if got, ok, err := a.ReadsPruned(t.Context(), b.id(), 9); err != nil || ok {
 		t.Errorf("before pruning: %v, %v, %v", got, ok, err)
 	}
-	if _, _, err := a.ReadsDropped(t.Context(), old.id(), 10); !errors.Is(err, ErrOldVersion) {
+	if _, _, err := a.ReadsPruned(t.Context(), old.id(), 10); !errors.Is(err, ErrOldVersion) {
 		t.Errorf("older peer: got %v, want ErrOldVersion", err)
 	}
 	for size := range 20 {
@@ -164,11 +164,11 @@ func TestReadsPruned(t *testing.T) {
 // drainer is a backend that accepts only the zero node and completes on the first poll.
 type drainer struct{ Backend }
 
-func (drainer) Inherit(_ context.Context, leaving id.Node, step InheritStep) (bool, error) {
+func (drainer) Drain(_ context.Context, leaving id.Node, step DrainStep) (bool, error) {
 	if leaving != (id.Node{}) {
 		return false, errors.New("no room")
 	}
-	return step == InheritAsk, nil
+	return step == DrainPoll, nil
 }
 
 func TestDrain(t *testing.T) {
@@ -176,15 +176,15 @@ func TestDrain(t *testing.T) {
 	var m members
 	a, old := start(t, &m), start(t, &m)
 	b := start(t, &m, func(o *Options) { o.Backend = drainer{o.Backend} })
-	for _, step := range []InheritStep{InheritBegin, InheritAll, InheritAsk} {
-		if done, err := a.Inherit(t.Context(), b.id(), id.Node{}, step); err != nil || done != (step == InheritAsk) {
+	for _, step := range []DrainStep{DrainStart, DrainAll, DrainPoll} {
+		if done, err := a.Drain(t.Context(), b.id(), id.Node{}, step); err != nil || done != (step == DrainPoll) {
 			t.Errorf("step %d: %v, %v", step, done, err)
 		}
 	}
-	if _, err := a.Inherit(t.Context(), b.id(), id.Node{7}, InheritBegin); !errors.Is(err, ErrStatus) || errors.Is(err, ErrOldVersion) {
+	if _, err := a.Drain(t.Context(), b.id(), id.Node{7}, DrainStart); !errors.Is(err, ErrStatus) || errors.Is(err, ErrOldVersion) {
 		t.Errorf("without room: %v", err)
 	}
-	if _, err := a.Inherit(t.Context(), old.id(), id.Node{}, InheritBegin); !errors.Is(err, ErrOldVersion) {
+	if _, err := a.Drain(t.Context(), old.id(), id.Node{}, DrainStart); !errors.Is(err, ErrOldVersion) {
 		t.Errorf("older peer: got %v, want ErrOldVersion", err)
 	}
 	for size := range 2 * drainRequestLen {

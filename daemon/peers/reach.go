@@ -37,7 +37,7 @@ func (p *Peers) Reach(ctx context.Context, node id.Node) error {
 
 // DialBack asks a peer to dial this node's registered address. dialErr is the result of that
 // attempt. err is set if the request itself failed.
-func (p *Peers) Reached(ctx context.Context, node id.Node) (dialErr, err error) {
+func (p *Peers) DialBack(ctx context.Context, node id.Node) (dialErr, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*reachTimeout)
 	defer cancel()
 	data, err := p.call(ctx, p.beats, node, reachPath, bytes.NewReader(nil), maxReach)
@@ -92,7 +92,7 @@ func (p *Peers) Clock(node id.Node) (Clock, bool) {
 
 // LastInbound returns when node last initiated a heartbeat, which proves that it can reach this
 // node. It returns zero if that has not happened since startup.
-func (p *Peers) Asked(node id.Node) time.Time {
+func (p *Peers) LastInbound(node id.Node) time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if l := p.links[node]; l != nil {

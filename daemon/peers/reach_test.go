@@ -20,7 +20,7 @@ func TestReach(t *testing.T) {
 	if err := a.Reach(ctx, b.id()); err != nil {
 		t.Errorf("dial: %v", err)
 	}
-	if dialErr, err := a.Reached(ctx, b.id()); dialErr != nil || err != nil {
+	if dialErr, err := a.DialBack(ctx, b.id()); dialErr != nil || err != nil {
 		t.Errorf("dial back: %v, %v", dialErr, err)
 	}
 	// Find an address that refuses connections.
@@ -31,7 +31,7 @@ func TestReach(t *testing.T) {
 	dead := l.Addr().String()
 	l.Close()
 	mb.set(a.id(), dead)
-	if dialErr, err := a.Reached(ctx, b.id()); err != nil || dialErr == nil || !strings.Contains(dialErr.Error(), dead) {
+	if dialErr, err := a.DialBack(ctx, b.id()); err != nil || dialErr == nil || !strings.Contains(dialErr.Error(), dead) {
 		t.Errorf("b cannot dial a: got %v, %v; want an error that names %s", dialErr, err, dead)
 	}
 	ma.set(b.id(), dead)
@@ -51,7 +51,7 @@ func TestClocks(t *testing.T) {
 			return ok && c.Ahead.Abs() <= c.Within+time.Second
 		})
 	}
-	waitFor(t, a, "an inbound heartbeat", func() bool { return !a.Asked(b.id()).IsZero() || !b.Asked(a.id()).IsZero() })
+	waitFor(t, a, "an inbound heartbeat", func() bool { return !a.LastInbound(b.id()).IsZero() || !b.LastInbound(a.id()).IsZero() })
 }
 
 func TestRecordClock(t *testing.T) {

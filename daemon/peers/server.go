@@ -227,7 +227,7 @@ func (p *Peers) serveHeartbeat(w http.ResponseWriter, r *http.Request) {
 	p.recordClock(from, h.Sent, now, now)
 	p.recordReceived(from, h, true)
 	response := p.newHeartbeat(func() Heartbeat { return p.backend.Heartbeat(from, h) })
-	response.Node, response.Leaving, response.Sent, response.Spare = p.transport.Self(), false, p.now(), p.reaches(from)
+	response.Node, response.Leaving, response.Sent, response.AllowIdle = p.transport.Self(), false, p.now(), p.reaches(from)
 	body, err := json.Marshal(response)
 	if err != nil {
 		http.Error(w, "cannot encode heartbeat", http.StatusInternalServerError)

@@ -157,7 +157,7 @@ func TestSwarmExcludesSuspendedPeers(t *testing.T) {
 	for _, c := range []struct {
 		state  FolderState
 		fellow bool
-	}{{FolderState{}, true}, {FolderState{Paused: true}, false}, {FolderState{Halted: true}, false}, {FolderState{Lacking: 2}, false}, {FolderState{Blocked: 2}, true}} {
+	}{{FolderState{}, true}, {FolderState{Paused: true}, false}, {FolderState{Halted: true}, false}, {FolderState{NoSpace: 2}, false}, {FolderState{Blocked: 2}, true}} {
 		c.state.Folder, c.state.Revision = sharedFolder, 1
 		b.backend.set(Heartbeat{Folders: []FolderState{c.state}})
 		b.Kick()

@@ -185,7 +185,7 @@ func (l *Lane) send(ctx context.Context, it local.Item) error {
 			err = refusalError(out)
 		}
 		if err == nil && (out.Reason == meta.ReasonReused || out.Reason == meta.ReasonForgotten) {
-			l.Distrust(it.Sequence)
+			l.InvalidateQueued(it.Sequence)
 		}
 		if err == nil || errors.Is(err, ErrFenced) {
 			return err
@@ -211,7 +211,7 @@ func (l *Lane) send(ctx context.Context, it local.Item) error {
 // may refer to such numbers in meta.Base.Own and would be applied against the wrong base. Each
 // is replaced by a command that is always refused, so that the folder engine proposes its
 // changes again.
-func (l *Lane) Distrust(s id.Sequence) {
+func (l *Lane) InvalidateQueued(s id.Sequence) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if s > l.invalidUpTo { // otherwise s has been invalidated already

@@ -115,7 +115,7 @@ func (p *Proposer) Run(ctx context.Context) error {
 	if err := g.Wait(); !errors.Is(err, ErrFenced) {
 		return err
 	}
-	return p.Fenced(ctx)
+	return p.FenceCause(ctx)
 }
 
 // startSession proposes the session until it is committed.

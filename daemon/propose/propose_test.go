@@ -302,7 +302,7 @@ func TestDelayedSession(t *testing.T) {
 	r = l.start()
 	r.outcome(t, r.enqueue(t, "a"))
 	l.must(meta.Envelope{Node: self, Session: late}, meta.Session{})
-	if err := r.wait(); !errors.Is(err, ErrLate) {
+	if err := r.wait(); !errors.Is(err, ErrDelayedSession) {
 		t.Errorf("Run() = %v, want ErrDelayedSession", err)
 	}
 	r = l.start()

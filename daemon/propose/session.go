@@ -12,7 +12,7 @@ import (
 // ErrDelayedSession is returned by Run if a session request from an earlier run of this daemon
 // reached the leader after the current one and superseded it. The node must restart with a new
 // session. No data is lost.
-var ErrLate = errors.New("a delayed request from an earlier run of this node replaced the current session")
+var ErrDelayedSession = errors.New("a delayed request from an earlier run of this node replaced the current session")
 
 const (
 	sessionsNote        = "sessions"
@@ -37,7 +37,7 @@ func (p *Proposer) recordSession() error {
 // FenceCause explains why the current session was superseded. It returns ErrDelayedSession if
 // the new session came from this home directory, and ErrFenced otherwise. It waits up to ten
 // seconds, even if ctx is cancelled, for the local state machine to apply the new session.
-func (p *Proposer) Fenced(ctx context.Context) error {
+func (p *Proposer) FenceCause(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), sendTimeout)
 	defer cancel()
 	changed, stop := p.opts.Machine.WatchRecords()
@@ -52,7 +52,7 @@ func (p *Proposer) Fenced(ctx context.Context) error {
 			if err != nil || !own || active == p.session {
 				return errors.Join(ErrFenced, err)
 			}
-			return ErrLate
+			return ErrDelayedSession
 		}
 		select {
 		case <-ctx.Done():
@@ -66,7 +66,7 @@ func (p *Proposer) Fenced(ctx context.Context) error {
 func (p *Proposer) sessionState() (active id.Session, ended bool, err error) {
 	v := p.opts.Machine.View()
 	lane, e1 := v.Lane(p.opts.Self, id.Folder{})
-	ended, e2 := v.Ended(p.opts.Self, p.session)
+	ended, e2 := v.SessionEnded(p.opts.Self, p.session)
 	return lane.Session, ended, errors.Join(e1, e2, v.Close())
 }
 

@@ -33,8 +33,8 @@ type Backend struct {
 	Detector   *recovery.Detector
 
 	// Requests about thin history, draining and leases go to the components that own that state.
-	peers.Keeper
-	peers.Heir
+	peers.Retainer
+	peers.Drainer
 	peers.HistoryReader
 }
 
@@ -79,7 +79,7 @@ func (b *Backend) Heartbeat(from id.Node, h peers.Heartbeat) peers.Heartbeat {
 	b.Advertiser.Observe(from, h.Address)
 	b.Detector.Observe(from, h)
 	out := b.State(from)
-	out.Past = b.Detector.Reply(from, h.Past)
+	out.Lineage = b.Detector.Reply(from, h.Lineage)
 	return out
 }
 
@@ -92,7 +92,7 @@ func (b *Backend) State(to id.Node) peers.Heartbeat {
 		Level:        meta.FeatureLevel,
 		Address:      b.Advertiser.Address(),
 		Folders:      b.Folders.States(),
-		Past:         b.Detector.Report(to),
+		Lineage:      b.Detector.Report(to),
 	}
 }
 

@@ -130,7 +130,7 @@ func (s *Scrubber) CheckRestorable(ctx context.Context, view *meta.View, f meta.
 	if err != nil {
 		return err
 	}
-	count := c.v.res.GivenUp
+	count := c.v.res.Abandoned
 	for _, l := range c.toRepair { // after a rename, the author is not the node that discarded the content
 		if l.from == "" {
 			count, c.firstDiscarded = count+1, cmp.Or(c.firstDiscarded, l.path)
@@ -224,7 +224,7 @@ func (c *contentCheck) newIncomplete(x meta.Version, e meta.Entry) (*incomplete,
 	if err != nil || !ok {
 		return nil, err
 	}
-	own, err := c.view.Same(c.v.s.self, commit.Node)
+	own, err := c.view.SameNode(c.v.s.self, commit.Node)
 	// The author of a rename or rollback need not have the content, nor need a thin node.
 	own = own && commit.Origin == meta.OriginEdit && x.From == "" && !c.evicted
 	return &incomplete{file: folder.FileOf(e), path: x.Path, rev: x.Revision, author: commit.Node, own: own}, err
@@ -311,7 +311,7 @@ func (c *contentCheck) classify(l *incomplete) error {
 			return nil
 		}
 		if lost, err := thin.AcceptsLoss(c.view, c.f, l.author); lost || err != nil {
-			c.v.res.GivenUp++
+			c.v.res.Abandoned++
 			c.firstDiscarded = cmp.Or(c.firstDiscarded, l.path)
 			return err // the user accepted this loss
 		}
@@ -338,7 +338,7 @@ func (c *contentCheck) author(n id.Node) (*meta.NodeRecord, error) {
 		return r, nil
 	}
 	for _, m := range c.v.s.members.Records() {
-		same, err := c.view.Same(m.ID, n)
+		same, err := c.view.SameNode(m.ID, n)
 		if err != nil {
 			return nil, err
 		}
@@ -369,13 +369,13 @@ func (c *contentCheck) repairAndReport(ctx context.Context) error {
 	for _, l := range items {
 		p := control.VerifyProblem{Part: control.PartContent, Folder: c.f.Name, Revision: uint64(l.rev), Message: "the content is incomplete on this node"}
 		p.Path, p.PathB64 = control.EncodePath(string(l.path))
-		p.Mended = c.v.repair
+		p.Repaired = c.v.repair
 		for range c.missing(ctx, l.file, false) {
-			p.Mended = false
+			p.Repaired = false
 			break
 		}
 		switch {
-		case p.Mended:
+		case p.Repaired:
 			p.Note = "recovered the content"
 		case l.from != "":
 			p.Note = fmt.Sprintf("it is being fetched from %s", l.from)

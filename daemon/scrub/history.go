@@ -23,7 +23,7 @@ func (v *verification) checkHistory(ctx context.Context, f meta.Folder) (err err
 	note := ""
 	return view.CheckChain(f.ID, 1, func(c meta.ChainCheck) error {
 		v.res.Revisions++
-		if c.Partly {
+		if c.HeaderOnly {
 			v.res.HeadersOnly++
 		}
 		if ctx.Err() != nil {

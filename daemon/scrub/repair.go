@@ -36,7 +36,7 @@ const (
 // Marker finds the chunks that the node references. It is implemented by *gc.Marker.
 type Marker interface {
 	CheckReady(ctx context.Context) error
-	Mark(ctx context.Context, live *chunks.Live, exempt liveset.Exemptions) error
+	Mark(ctx context.Context, live *chunks.Marker, exempt liveset.Exemptions) error
 }
 
 // markTimeout limits the check of whether lost objects are still referenced.
@@ -333,7 +333,7 @@ func (p *repairPass) dropUnreferenced(ctx context.Context) error {
 	err := p.r.marker.CheckReady(markCtx)
 	if err == nil {
 		p.r.needed = maps.Clone(p.lost) // even on failure, because the check reads all history
-		_, err = p.r.chunks.Collect(markCtx, chunks.Collection{Lost: true, Mark: func(ctx context.Context, live *chunks.Live) error {
+		_, err = p.r.chunks.Collect(markCtx, chunks.CollectOptions{LostOnly: true, Mark: func(ctx context.Context, live *chunks.Marker) error {
 			return p.r.marker.Mark(ctx, live, nil)
 		}})
 	}

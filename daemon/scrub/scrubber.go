@@ -209,7 +209,7 @@ func (s *Scrubber) ScrubNow(ctx context.Context) error {
 	if s.state.Started.IsZero() {
 		s.state.Started, s.state.At, s.state.New, s.state.NewCount = time.Now(), cursor{}, nil, 0
 	}
-	v.at, v.found, v.res.Left = s.state.At, s.state.New, s.state.NewCount
+	v.at, v.found, v.res.Unrepaired = s.state.At, s.state.New, s.state.NewCount
 	s.stop = cancel
 	s.mu.Unlock()
 	defer func() {
@@ -222,7 +222,7 @@ func (s *Scrubber) ScrubNow(ctx context.Context) error {
 	v.save = func(at cursor) error {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.state.At, s.state.New, s.state.NewCount, s.total = at, v.found, v.res.Left, v.total
+		s.state.At, s.state.New, s.state.NewCount, s.total = at, v.found, v.res.Unrepaired, v.total
 		if time.Since(lastSave) < saveInterval {
 			return nil
 		}
@@ -243,7 +243,7 @@ func (s *Scrubber) recordResult(v *verification, only *meta.Folder) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if only == nil {
-		s.state = scrubState{Since: s.state.Since, Last: time.Now(), Problems: v.res.Left, Found: v.found}
+		s.state = scrubState{Since: s.state.Since, Last: time.Now(), Problems: v.res.Unrepaired, Found: v.found}
 	} else {
 		var others []control.VerifyProblem
 		for _, p := range s.state.Found {
@@ -251,11 +251,11 @@ func (s *Scrubber) recordResult(v *verification, only *meta.Folder) error {
 				others = append(others, p)
 			}
 		}
-		s.state.Problems += len(others) - len(s.state.Found) + v.res.Left
+		s.state.Problems += len(others) - len(s.state.Found) + v.res.Unrepaired
 		s.state.Found = append(others, v.found...)
 	}
-	if v.res.Left > 0 {
-		s.log.Error("found corruption that was not repaired; see `lockstep status`", "problems", v.res.Left)
+	if v.res.Unrepaired > 0 {
+		s.log.Error("found corruption that was not repaired; see `lockstep status`", "problems", v.res.Unrepaired)
 	}
 	s.changed()
 	return s.save(true)
@@ -268,7 +268,7 @@ func (s *Scrubber) Status() (out control.ScrubStatus) {
 	st := s.state
 	out.Problems, out.Found = st.Problems, st.Found
 	if out.Running = s.stop != nil; out.Running {
-		out.Begun = &st.Started
+		out.Started = &st.Started
 		out.Problems, out.Found = out.Problems+st.NewCount, append(out.Found[:len(out.Found):len(out.Found)], st.New...)
 		if s.total > 0 {
 			out.Share = min(1, float64(st.At.Read)/float64(s.total))

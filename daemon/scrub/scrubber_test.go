@@ -171,7 +171,7 @@ func TestVerifyDetectsCorruptMetadata(t *testing.T) {
 					}
 					return nil
 				})
-				if err != nil || res.Left != len(found) {
+				if err != nil || res.Unrepaired != len(found) {
 					t.Errorf("%+v, %v", res, err)
 				}
 				return found

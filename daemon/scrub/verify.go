@@ -192,7 +192,7 @@ func (v *verification) progress() error {
 		return nil
 	}
 	v.lastProgress = time.Now()
-	return v.emit(control.VerifyItem{Progress: &control.VerifyProgress{Doing: v.activity, Done: v.at.Read, Total: max(v.total, v.at.Read)}})
+	return v.emit(control.VerifyItem{Progress: &control.VerifyProgress{Phase: v.activity, Done: v.at.Read, Total: max(v.total, v.at.Read)}})
 }
 
 func (v *verification) setActivity(activity string) {
@@ -216,8 +216,8 @@ func (v *verification) report(p control.VerifyProblem) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.res.Problems++
-	if !p.Mended {
-		v.res.Left++
+	if !p.Repaired {
+		v.res.Unrepaired++
 		if len(v.found) < maxFound {
 			v.found = append(v.found, p)
 		}
@@ -244,7 +244,7 @@ func (v *verification) checkFiles(ctx context.Context, f meta.Folder) error {
 			return v.saveCursor()
 		},
 		Found: func(d folder.DamagedFile) error {
-			p := control.VerifyProblem{Part: control.PartFile, Folder: f.Name, Message: d.Reason, Mended: d.Mended, Note: d.Why}
+			p := control.VerifyProblem{Part: control.PartFile, Folder: f.Name, Message: d.Reason, Repaired: d.Mended, Note: d.Why}
 			p.Path, p.PathB64 = control.EncodePath(string(d.Path))
 			switch {
 			case d.Mended && d.Aside != "":
@@ -266,7 +266,7 @@ func (v *verification) checkFiles(ctx context.Context, f meta.Folder) error {
 
 // checkPacks reads every pack and then every clone.
 func (v *verification) checkPacks(ctx context.Context) (err error) {
-	vfs.Gently(func() {
+	vfs.WithLowIOPriority(func() {
 		for {
 			var c chunks.PackCheck
 			var ok bool
@@ -289,7 +289,7 @@ func (v *verification) checkPacks(ctx context.Context) (err error) {
 func (v *verification) checkClones(ctx context.Context) (err error) {
 	v.setActivity("clones")
 	lost, corrupt := 0, 0
-	vfs.Gently(func() {
+	vfs.WithLowIOPriority(func() {
 		for {
 			n, bad, ok, verr := v.s.chunks.Verifier().VerifyClone(ctx, v.at.Clone, v.pace)
 			if bad > 0 {
@@ -320,7 +320,7 @@ func (v *verification) recordPack(c chunks.PackCheck) error {
 			if err := v.s.chunks.Verifier().RepairHeader(c.Pack); err != nil {
 				return err
 			}
-			p.Mended, p.Note = true, "rewrote the header"
+			p.Repaired, p.Note = true, "rewrote the header"
 		}
 		if err := v.report(p); err != nil {
 			return err
@@ -378,7 +378,7 @@ func (v *verification) repairPacks(ctx context.Context) error {
 		return err
 	}
 	for _, p := range v.packProblems {
-		p.Mended, p.Note = missing == 0, "recovered all chunks from local files and other members; the pack itself is unchanged"
+		p.Repaired, p.Note = missing == 0, "recovered all chunks from local files and other members; the pack itself is unchanged"
 		if missing > 0 {
 			p.Note = fmt.Sprintf("could not recover %s (%s)", plural(missing, "chunk"), v.s.repairer.PeerSummary())
 		}

@@ -217,7 +217,7 @@ func (s *scenario) maybePlanCrash() {
 	m := s.w.machines[s.crashRNG.IntN(len(s.w.machines))]
 	d := &crashPlan{seed: s.crashRNG.Uint64(), changes: s.crashRNG.IntN(5)}
 	if d.changes > 0 {
-		d.mode = []memfs.CrashMode{memfs.Kill, memfs.PowerCut, memfs.PowerCutSome}[s.crashRNG.IntN(3)]
+		d.mode = []memfs.CrashMode{memfs.Kill, memfs.PowerLoss, memfs.PartialPowerLoss}[s.crashRNG.IntN(3)]
 		s.w.logf("%s will crash (mode %d) before folder change %d from now", m.name, d.mode, d.changes)
 	} else {
 		s.w.logf("%s will be killed when it receives a snapshot", m.name)

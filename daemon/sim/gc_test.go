@@ -29,7 +29,7 @@ func (p *process) gcLoop(ctx context.Context, rng *rand.Rand) error {
 			return nil
 		}
 		had := p.referencedFiles()
-		_, err := p.chunks.Collect(ctx, chunks.Collection{Mark: func(ctx context.Context, l *chunks.Live) error {
+		_, err := p.chunks.Collect(ctx, chunks.CollectOptions{Mark: func(ctx context.Context, l *chunks.Marker) error {
 			return liveset.Mark(ctx, l, p.local, p.machine, nil)
 		}})
 		if err != nil {

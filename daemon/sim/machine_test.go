@@ -217,7 +217,7 @@ func (m *machine) restartIfFenced() bool {
 		return false
 	}
 	p.tasks.Wait()
-	if !errors.Is(p.failed, propose.ErrLate) {
+	if !errors.Is(p.failed, propose.ErrDelayedSession) {
 		return false
 	}
 	m.w.logf("%s restarts: %v", m.name, p.failed)

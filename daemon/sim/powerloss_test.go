@@ -104,9 +104,9 @@ func TestPowerCut(t *testing.T) {
 					k.action(u)
 					w.converge()
 					before := w.tree(w.head())
-					mode := memfs.PowerCutSome
+					mode := memfs.PartialPowerLoss
 					if seed == 0 {
-						mode = memfs.PowerCut
+						mode = memfs.PowerLoss
 					}
 					m.crash(mode, seed)
 					m.start()
@@ -196,14 +196,14 @@ func TestPowerCutAfterAReplacement(t *testing.T) {
 			w.must(newUser(a).write("a", "one"))
 			w.converge()
 			time.Sleep(time.Minute) // wait until the writes are durable
-			u, mode := newUser(a), memfs.PowerCutSome
+			u, mode := newUser(a), memfs.PartialPowerLoss
 			if seed%2 == 0 {
 				w.must(u.write("a", long))
 			} else {
 				w.must(u.save("a", long))
 			}
 			if seed < 2 {
-				mode = memfs.PowerCut
+				mode = memfs.PowerLoss
 			}
 			until(b, long)
 			w.must(newUser(b).write("a", "two"))
@@ -233,7 +233,7 @@ func TestRewriteLostFile(t *testing.T) {
 		time.Sleep(time.Minute) // wait until the writes are durable
 		u.must(u.write("d/b", "one"))
 		time.Sleep(time.Second)
-		a.crash(memfs.PowerCut, 1)
+		a.crash(memfs.PowerLoss, 1)
 		a.disk.Fail(memfs.OpWrite, "", 0, syscall.ENOSPC)
 		a.start()
 		time.Sleep(time.Second)
@@ -257,7 +257,7 @@ func TestRewriteTornFile(t *testing.T) {
 			time.Sleep(time.Minute) // wait until the writes are durable
 			u.must(u.write("a", long))
 			time.Sleep(time.Second)
-			a.crash(memfs.PowerCutSome, seed)
+			a.crash(memfs.PartialPowerLoss, seed)
 			a.disk.Fail(memfs.OpWrite, "", 0, syscall.ENOSPC)
 			a.start()
 			time.Sleep(time.Second)
@@ -297,7 +297,7 @@ func TestCreateBeforeRestart(t *testing.T) {
 				time.Sleep(time.Minute) // wait until the writes are durable
 				u.must(k.last(u))
 				time.Sleep(time.Second)
-				m.crash(memfs.PowerCut, 1)
+				m.crash(memfs.PowerLoss, 1)
 				time.Sleep(time.Minute)
 				if st, err := m.disk.Plain().Lstat("d"); err == nil && st.Kind == vfs.File {
 					u.must(u.remove("d"))
@@ -329,7 +329,7 @@ func TestPowerCutAfterRemoteRename(t *testing.T) {
 			a.disk.Fail(memfs.OpSync, "", 1, syscall.EIO)
 			w.must(newUser(b).rename("a", "b"))
 			time.Sleep(500 * time.Millisecond)
-			a.crash(memfs.PowerCut, seed)
+			a.crash(memfs.PowerLoss, seed)
 			a.start()
 			w.converge()
 			if got, _ := read(b.disk.Root(), "b"); got != "new" {
@@ -352,9 +352,9 @@ func TestPowerCutAfterARenameOfPulledFiles(t *testing.T) {
 			v.must(errors.Join(v.rename("a", "c"), v.rename("dir", "other")))
 			w.converge()
 			before := w.tree(w.head())
-			mode := memfs.PowerCutSome
+			mode := memfs.PartialPowerLoss
 			if seed == 0 {
-				mode = memfs.PowerCut
+				mode = memfs.PowerLoss
 			}
 			v.m.crash(mode, seed)
 			v.m.start()
@@ -378,7 +378,7 @@ func TestDirectoryModeLostToAPowerCut(t *testing.T) {
 		time.Sleep(time.Minute) // wait until the writes are durable
 		u.must(m.disk.Plain().Chmod("d", 0o700))
 		time.Sleep(time.Second)
-		m.crash(memfs.PowerCut, 1)
+		m.crash(memfs.PowerLoss, 1)
 		time.Sleep(time.Minute)
 		u.must(u.write("d/b", "two"))
 		m.start()
@@ -401,7 +401,7 @@ func TestAttributesAfterAPowerCut(t *testing.T) {
 		u.must(errors.Join(u.write("d/a", "one"), u.write("touched", "two"), u.write("edited", "three")))
 		time.Sleep(time.Second) // committed but not fsynced
 		u.must(m.disk.Plain().SyncAll())
-		m.crash(memfs.PowerCut, 1)
+		m.crash(memfs.PowerLoss, 1)
 		time.Sleep(time.Minute)
 		f := m.disk.Plain()
 		u.must(errors.Join(u.write("edited", "four"), f.Chmod("edited", 0o700), f.Chmod("d/a", 0o700), f.Chmod("d", 0o700), f.SetMTime("touched", 5e9)))
@@ -435,7 +435,7 @@ func TestRenamedAfterAPowerCut(t *testing.T) {
 		}
 		u.must(u.save("d/b", "two")) // queued but not fsynced
 		time.Sleep(time.Second)
-		a.crash(memfs.PowerCut, 1)
+		a.crash(memfs.PowerLoss, 1)
 		a.start()
 		time.Sleep(time.Second)
 		if got, _ := read(a.disk.Root(), "d/b"); got != "one" {
@@ -472,7 +472,7 @@ func TestRenameAndBackWhileStopped(t *testing.T) {
 			time.Sleep(time.Second)
 			m.start()
 			time.Sleep(time.Duration(seed/4+1) * 500 * time.Millisecond)
-			m.crash(memfs.PowerCutSome, seed)
+			m.crash(memfs.PartialPowerLoss, seed)
 			m.start()
 			w.converge()
 			if got, _ := read(m.disk.Root(), "d/b"); got != "one" {
@@ -501,7 +501,7 @@ func TestDirectoryLostToAPowerCut(t *testing.T) {
 		w.converge()
 		time.Sleep(time.Minute)
 		before := w.tree(w.head())
-		m.crash(memfs.PowerCut, 1)
+		m.crash(memfs.PowerLoss, 1)
 		m.start()
 		w.converge()
 		if after := w.tree(w.head()); !maps.Equal(before, after) {
@@ -523,7 +523,7 @@ func TestFileReplacesLostDirectory(t *testing.T) {
 			w.converge()
 			u.must(errors.Join(u.write("d/a", "two"), u.write("d/sub/b", "three")))
 			time.Sleep(time.Second)
-			m.crash(memfs.PowerCut, seed)
+			m.crash(memfs.PowerLoss, seed)
 			u.afterPowerLoss()
 			u.must(u.write("d", "a file"))
 			time.Sleep(time.Duration(seed) * 100 * time.Millisecond)
@@ -548,7 +548,7 @@ func TestPowerCutWhileDirectoriesAreExchanged(t *testing.T) {
 			time.Sleep(time.Minute)
 			u.must(errors.Join(u.rename("p", "aside"), u.rename("q", "p"), u.rename("aside", "q")))
 			time.Sleep(time.Duration(seed) * time.Millisecond / 2)
-			m.crash(memfs.PowerCutSome, seed)
+			m.crash(memfs.PartialPowerLoss, seed)
 			m.start()
 			w.converge()
 			files := 0
@@ -587,15 +587,15 @@ func TestFailedFsyncIsNotAnEdit(t *testing.T) {
 					a.mounts++
 					a.start()
 					time.Sleep(time.Minute)
-					a.crash(memfs.PowerCut, 1)
+					a.crash(memfs.PowerLoss, 1)
 				case "swapped":
 					at = "d"
 					u.must(u.exchange("f", "d"))
 					time.Sleep(time.Minute)
-					a.crash(memfs.PowerCut, 1)
+					a.crash(memfs.PowerLoss, 1)
 				default:
 					a.shutdown()
-					a.disk = a.disk.Crash(memfs.PowerCut, 1)
+					a.disk = a.disk.Crash(memfs.PowerLoss, 1)
 					a.boots++
 				}
 				a.start()

@@ -186,7 +186,7 @@ func TestWrittenTogetherAfterABackup(t *testing.T) {
 func TestTornWhileDisplaced(t *testing.T) {
 	t.Parallel()
 	for seed := range testutil.Scale[uint64](2, 8) {
-		for _, mode := range []memfs.CrashMode{memfs.PowerCut, memfs.PowerCutSome} {
+		for _, mode := range []memfs.CrashMode{memfs.PowerLoss, memfs.PartialPowerLoss} {
 			simulate(t, seed+1, 2, func(w *world) {
 				a, m := newUser(w.machines[0]), w.machines[1]
 				b := newUser(m)

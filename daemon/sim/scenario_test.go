@@ -89,7 +89,7 @@ func (s *scenario) run() {
 // powerLossWhileIdle cuts the power of an idle machine and checks that lost writes are not
 // committed as changes.
 func (s *scenario) powerLossWhileIdle() {
-	m, mode := pick(s, s.w.machines...), pick(s, memfs.PowerCut, memfs.PowerCutSome)
+	m, mode := pick(s, s.w.machines...), pick(s, memfs.PowerLoss, memfs.PartialPowerLoss)
 	before := s.w.tree(s.w.head())
 	s.w.logf("%s loses power while idle", m.name)
 	s.crash(m, mode)
@@ -118,7 +118,7 @@ func (s *scenario) powerLossWhileIdle() {
 func (s *scenario) step() {
 	switch m := pick(s, s.w.machines...); s.rng.IntN(52) {
 	case 0:
-		mode := pick(s, memfs.Kill, memfs.PowerCut, memfs.PowerCutSome)
+		mode := pick(s, memfs.Kill, memfs.PowerLoss, memfs.PartialPowerLoss)
 		s.w.logf("%s %s", m.name, [...]string{"is killed", "loses power", "loses power and keeps some unsynced writes"}[mode])
 		s.crash(m, mode)
 	case 1:

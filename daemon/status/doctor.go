@@ -174,11 +174,11 @@ func (d *Diagnostics) probeMember(ctx context.Context, node id.Node, m *doctor.M
 	p := d.Cluster.Peers
 	m.OutboundErr = p.Reach(ctx, node)
 	if m.OutboundErr == nil {
-		m.InboundErr, m.InboundTestErr = p.Reached(ctx, node)
+		m.InboundErr, m.InboundTestErr = p.DialBack(ctx, node)
 		m.InboundTested = m.InboundTestErr == nil
 	}
 	m.Online, m.LastSeen = p.Online(node), p.LastSeen(node)
-	m.RecentHeartbeat = time.Since(p.Asked(node)) < recentHeartbeat
+	m.RecentHeartbeat = time.Since(p.LastInbound(node)) < recentHeartbeat
 	if h, ok := p.Last(node); ok {
 		m.Version = h.Version
 	}

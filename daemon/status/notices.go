@@ -40,7 +40,7 @@ func (n *Notices) Storage() []string {
 			out = append(out, s)
 		}
 	}
-	if found, repaired := n.Raft.SnapshotDamage(); !found.IsZero() {
+	if found, repaired := n.Raft.SnapshotCorruption(); !found.IsZero() {
 		text := "a Raft snapshot was corrupt and is being replaced"
 		if repaired {
 			text = "a Raft snapshot was corrupt and has been replaced; nothing was lost"
@@ -93,7 +93,7 @@ func (n *Notices) Cluster() string {
 	}
 	v := n.Machine.View()
 	defer v.Close()
-	if lost, err := v.Lost(); err == nil && len(lost) > 0 {
+	if lost, err := v.LostNodes(); err == nil && len(lost) > 0 {
 		var names []string
 		for _, r := range lost {
 			names = append(names, r.Name)

@@ -152,14 +152,14 @@ func (r *Reporter) folderStatus(v *meta.View, f id.Folder, e *folder.Engine, has
 		HeadRevision: uint64(info.Head.Revision), AppliedRevision: uint64(info.OnDisk), HistoryHash: info.Head.Hash.String(),
 		Files: totals.Files, Bytes: totals.Bytes, Directories: totals.Dirs, Symlinks: totals.Symlinks,
 		LocalChanges: info.LocalChanges, PendingFiles: info.PendingFiles, PendingBytes: info.PendingBytes,
-		Blocked: blockedPaths(rec.Name, info.Blocked), Kept: blockedPaths(rec.Name, info.Kept), NotBrought: info.Skipped,
+		Blocked: blockedPaths(rec.Name, info.Blocked), LocalOnly: blockedPaths(rec.Name, info.Kept), Skipped: info.Skipped,
 		ConflictsOpen: conflicts, UnprotectedBytes: info.UnprotectedBytes, Unwatched: watch.Unwatched,
 		WireBytesSent: int64(traffic.Sent), WireBytesReceived: int64(traffic.Received), ReceiveRate: info.ReceiveRate,
 		Nodes: r.Cluster.progress(f, info.OnDisk, e.Paused()),
 	}
 	_, st.Storing, _ = e.TakingOver() // the engine logs the error
 	if time.Since(watch.Dropped) < noticePeriod {
-		st.EventsLost, st.Unseen = watch.Dropped, watch.Unseen
+		st.EventsLost, st.Rescanning = watch.Dropped, watch.Unseen
 	}
 	if h := info.Held; h != nil {
 		st.Held = []control.Held{{Cause: folder.HeldReason(*h).InFolder(rec.Name), Deletes: h.Deletes, Since: h.Since}}

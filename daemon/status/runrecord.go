@@ -42,7 +42,7 @@ func (r *RunRecord) Start(now time.Time, log *slog.Logger) *reason.Reason {
 		return r.previous
 	}
 	r.started = now
-	run := control.LastRun{Started: now, Boot: vfs.Boot(r.dir)}
+	run := control.LastRun{Started: now, Boot: vfs.BootID(r.dir)}
 	if last, ok := control.ReadLastRun(r.dir); ok {
 		r.previous = last.Reason(run.Boot)
 	}

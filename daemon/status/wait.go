@@ -116,7 +116,7 @@ func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, 
 	}
 	name := w.folders.Name(f)
 	res.Folders = append(res.Folders, control.WaitFolder{
-		Name: name, Revision: uint64(rev), Nodes: w.cluster.progress(f, rev, e.Paused()), NotBrought: info.Skipped,
+		Name: name, Revision: uint64(rev), Nodes: w.cluster.progress(f, rev, e.Paused()), Skipped: info.Skipped,
 	})
 	res.Warnings = append(res.Warnings, qualifiedPaths(name, e.NeverSynced())...)
 	return nil
@@ -190,8 +190,8 @@ func peerProgress(name string, h peers.Heartbeat, f id.Folder, rev id.Revision) 
 		return stuck(reason.PeerHalted, 0)
 	case st.Paused:
 		return stuck(reason.PeerPaused, 0)
-	case st.Lacking > 0:
-		return stuck(reason.PeerBlocked, st.Lacking)
+	case st.NoSpace > 0:
+		return stuck(reason.PeerBlocked, st.NoSpace)
 	}
 	return false, nil
 }

@@ -29,11 +29,11 @@ func TestPeerProgress(t *testing.T) {
 		obstacle reason.Code
 	}{
 		{peers.FolderState{Folder: id.Folder{2}}, true, ""},
-		{peers.FolderState{Folder: f, Applied: 5, Paused: true, Lacking: 1}, true, ""},
+		{peers.FolderState{Folder: f, Applied: 5, Paused: true, NoSpace: 1}, true, ""},
 		{peers.FolderState{Folder: f, Applied: 5, Blocked: 1}, false, reason.PeerBlocked},
 		{peers.FolderState{Folder: f, Applied: 4, Blocked: 1}, false, ""},
-		{peers.FolderState{Folder: f, Applied: 4, Lacking: 1}, false, reason.PeerBlocked},
-		{peers.FolderState{Folder: f, Applied: 4, Paused: true, Lacking: 1}, false, reason.PeerPaused},
+		{peers.FolderState{Folder: f, Applied: 4, NoSpace: 1}, false, reason.PeerBlocked},
+		{peers.FolderState{Folder: f, Applied: 4, Paused: true, NoSpace: 1}, false, reason.PeerPaused},
 		{peers.FolderState{Folder: f, Applied: 4, Halted: true}, false, reason.PeerHalted},
 	} {
 		done, obstacle := peerProgress("b", peers.Heartbeat{Folders: []peers.FolderState{tt.state}}, f, 5)

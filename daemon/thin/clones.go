@@ -36,7 +36,7 @@ func (t *Manager) UpdateClones(ctx context.Context) (bytes int64, err error) {
 	}
 	var errs []error
 	for _, e := range thin {
-		vfs.Gently(func() {
+		vfs.WithLowIOPriority(func() {
 			got, err := e.MakeThin(ctx)
 			bytes, errs = bytes+got, append(errs, err)
 		})
@@ -53,7 +53,7 @@ func (t *Manager) UpdateClones(ctx context.Context) (bytes int64, err error) {
 		return nil
 	}}
 	dropped := 0
-	vfs.Gently(func() { dropped, err = t.chunks.Clones().Drop(ctx, now.has, t.home.CheckSpace) })
+	vfs.WithLowIOPriority(func() { dropped, err = t.chunks.Clones().Drop(ctx, now.has, t.home.CheckSpace) })
 	if errors.Is(err, chunks.ErrCollecting) {
 		err = nil // retry on the next pass
 	}

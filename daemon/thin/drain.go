@@ -121,17 +121,17 @@ func (d *Drainer) WaitPacked(ctx context.Context, f id.Folder) error {
 	}
 }
 
-// Inherit handles a request to pack the current versions of a member that is being removed. It
+// Drain handles a request to pack the current versions of a member that is being removed. It
 // waits briefly and reports whether the work is done.
-func (d *Drainer) Inherit(ctx context.Context, leaving id.Node, step peers.InheritStep) (done bool, err error) {
+func (d *Drainer) Drain(ctx context.Context, leaving id.Node, step peers.DrainStep) (done bool, err error) {
 	if leaving == d.self || !slices.Contains(d.members.Nodes(), leaving) {
 		return true, nil // an unknown member has no versions here
 	}
-	if step != peers.InheritAsk {
+	if step != peers.DrainPoll {
 		if err := d.checkBacklog(); err != nil {
 			return false, err
 		}
-		if err := d.takeOver([]id.Node{leaving}, step == peers.InheritAll); err != nil {
+		if err := d.takeOver([]id.Node{leaving}, step == peers.DrainAll); err != nil {
 			return false, err
 		}
 	}
@@ -169,7 +169,7 @@ func (d *Drainer) withoutRejoined(departed []id.Node) (out []id.Node, err error)
 	defer func() { err = errors.Join(err, v.Close()) }()
 	for _, g := range departed {
 		rejoined := slices.ContainsFunc(d.members.Records(), func(m meta.NodeRecord) bool {
-			same, serr := v.Same(m.ID, g)
+			same, serr := v.SameNode(m.ID, g)
 			err = errors.Join(err, serr)
 			return same
 		})
@@ -196,7 +196,7 @@ func (d *Drainer) peerTakesOver(f id.Folder, departed []id.Node) (ok bool, err e
 		}
 		h, ok := d.peers.Last(m)
 		return ok && slices.ContainsFunc(h.Folders, func(st peers.FolderState) bool {
-			return st.Folder == f && st.Whole(head.Revision) && !st.Rests()
+			return st.Folder == f && st.HasComplete(head.Revision) && !st.Suspended()
 		})
 	}), nil
 }

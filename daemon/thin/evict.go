@@ -46,7 +46,7 @@ func MayHaveEvicted(v *meta.View, f meta.Folder, n id.Node) (bool, error) {
 		if err != nil || len(nodeID) != len(id.Node{}) {
 			return true, nil // unknown format: assume the worst
 		}
-		if same, err := v.Same(n, id.Node(nodeID)); same || err != nil {
+		if same, err := v.SameNode(n, id.Node(nodeID)); same || err != nil {
 			return true, err
 		}
 	}
@@ -61,7 +61,7 @@ func AcceptsLoss(v *meta.View, f meta.Folder, n id.Node) (bool, error) {
 			if err != nil || len(nodeID) != len(id.Node{}) {
 				continue
 			}
-			if same, err := v.Same(n, id.Node(nodeID)); same || err != nil {
+			if same, err := v.SameNode(n, id.Node(nodeID)); same || err != nil {
 				return same, err
 			}
 		}
@@ -184,7 +184,7 @@ func (s *Eviction) requestPromises(ctx context.Context, f id.Folder, upTo id.Rev
 
 // MarkUnreplicated marks the exempt chunks that no keeper promises to store. It must run after
 // all other marking.
-func (s *Eviction) MarkUnreplicated(ctx context.Context, live *chunks.Live) error {
+func (s *Eviction) MarkUnreplicated(ctx context.Context, live *chunks.Marker) error {
 	if err := liveset.MarkUnreplicated(ctx, live, s.mgr.local, s.mgr.machine, s.Exemptions, s.requestPromises); err != nil {
 		return fmt.Errorf("ask peers to store old versions: %w", err)
 	}

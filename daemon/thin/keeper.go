@@ -47,7 +47,7 @@ func OfflineKeepers(members *cluster.Members, p *peers.Peers) (out []string) {
 // hasKeeper reports whether an online peer confirms that it stores f's full history.
 func (t *Manager) hasKeeper(ctx context.Context, f id.Folder) bool {
 	for _, m := range t.keepers() {
-		if _, err := t.peers.Keeps(ctx, m, f, 0, []id.Digest{{}}, true); err == nil {
+		if _, err := t.peers.Retain(ctx, m, f, 0, []id.Digest{{}}, true); err == nil {
 			return true
 		}
 	}
@@ -70,7 +70,7 @@ func (t *Manager) askKeepers(ctx context.Context, keepers []id.Node, f id.Folder
 			for i, at := range remaining {
 				want[i] = ids[at]
 			}
-			promised, err := t.peers.Keeps(ctx, m, f, upTo, want, dryRun)
+			promised, err := t.peers.Retain(ctx, m, f, upTo, want, dryRun)
 			if err != nil {
 				failed(m, err)
 				break
@@ -86,10 +86,10 @@ func (t *Manager) askKeepers(ctx context.Context, keepers []id.Node, f id.Folder
 
 var errNotKeeper = errors.New("this node cannot store the folder's old versions for other members right now")
 
-// Keeps answers a peer's request to store chunks of old versions. A promised chunk is packed
+// Retain answers a peer's request to store chunks of old versions. A promised chunk is packed
 // and referenced by this node's history, so it stays until it is pruned or another keeper
 // promises it in turn.
-func (t *Manager) Keeps(ctx context.Context, from id.Node, f id.Folder, upTo id.Revision, want []id.Digest, dryRun bool) (promised []bool, err error) {
+func (t *Manager) Retain(ctx context.Context, from id.Node, f id.Folder, upTo id.Revision, want []id.Digest, dryRun bool) (promised []bool, err error) {
 	room := t.home.CheckSpaceForPeers
 	if dryRun {
 		room = nil
@@ -104,7 +104,7 @@ func (t *Manager) Keeps(ctx context.Context, from id.Node, f id.Folder, upTo id.
 		if !t.keepsHistory(f, upTo) {
 			return false
 		}
-		vfs.Gently(func() { promised, err = t.chunks.Held(ctx, want, promiseTime, room) })
+		vfs.WithLowIOPriority(func() { promised, err = t.chunks.EnsureStored(ctx, want, promiseTime, room) })
 		return err == nil
 	})
 	return promised, err

@@ -171,7 +171,7 @@ func (h *oldVersionScan) authorOf(r id.Revision) (author, error) {
 	}
 	by := authorGone
 	for _, m := range h.mgr.members.Records() {
-		same, err := h.v.Same(m.ID, c.Node)
+		same, err := h.v.SameNode(m.ID, c.Node)
 		switch {
 		case err != nil:
 			return authorGone, err

@@ -156,11 +156,11 @@ func (t *Transport) JoinListener() net.Listener { return t.listeners[ProtoJoin] 
 
 // Traffic returns the bytes sent and received on all connections since New, including TLS
 // overhead and failed handshakes.
-func (t *Transport) Wire() (sent, received uint64) { return t.sent.Load(), t.received.Load() }
+func (t *Transport) Traffic() (sent, received uint64) { return t.sent.Load(), t.received.Load() }
 
 // LastContact returns when data last arrived from node on a Raft connection, or the zero time
 // if none has. An open but silent connection does not count, which voter selection relies on.
-func (t *Transport) Heard(node id.Node) time.Time {
+func (t *Transport) LastContact(node id.Node) time.Time {
 	at, ok := t.lastContact.Load(node)
 	if !ok || at.(*atomic.Int64).Load() == 0 {
 		return time.Time{}

@@ -162,7 +162,7 @@ func TestMembersReachEachOther(t *testing.T) {
 	if got := b.Raft().Addr().String(); got != b.Self().String() {
 		t.Errorf("raft address %q, want the node ID", got)
 	}
-	if sent, received := a.Wire(); sent == 0 || received == 0 {
+	if sent, received := a.Traffic(); sent == 0 || received == 0 {
 		t.Errorf("wire counters %d, %d", sent, received)
 	}
 }
@@ -382,11 +382,11 @@ func TestLastContactRequiresData(t *testing.T) {
 	}
 	defer c.Close()
 	s := accept(t, b.Raft())
-	if at := a.Heard(b.Self()); !at.IsZero() {
+	if at := a.LastContact(b.Self()); !at.IsZero() {
 		t.Errorf("last contact is %v before any data arrived, want zero", at)
 	}
 	exchange(t, s, c)
-	if a.Heard(b.Self()).IsZero() {
+	if a.LastContact(b.Self()).IsZero() {
 		t.Error("last contact is zero after data arrived")
 	}
 }

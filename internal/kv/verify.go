@@ -75,7 +75,7 @@ func (d *DB) verifyTable(name string, o sstable.ReaderOptions, pace func(n int64
 	if err != nil {
 		return err
 	}
-	vfs.Fresh(f)
+	vfs.DropFileCache(f)
 	p := &pacedFile{File: f, pace: pace}
 	from, err := sstable.NewSimpleReadable(p)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 // BootID returns an identifier for the current boot and the mount that contains dir, or "" if
 // it is unknown. While the identifier stays the same, no reboot or remount can have discarded
 // unsynced writes.
-func Boot(dir string) string {
+func BootID(dir string) string {
 	run, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
 		return ""

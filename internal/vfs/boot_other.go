@@ -4,4 +4,4 @@ package vfs
 
 // BootID identifies the current boot and mount on Linux. On this platform it always returns "",
 // meaning unknown.
-func Boot(dir string) string { return "" }
+func BootID(dir string) string { return "" }

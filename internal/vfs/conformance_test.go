@@ -25,7 +25,7 @@ func TestConformance(t *testing.T) {
 			return memfs.New(memfs.Options{FoldCase: true, NoExchange: true, NoLeases: true, NoSyncAll: true,
 				ReuseInodes: true, EnforceModes: false, Capacity: 1 << 20, Umask: 0o022})
 		},
-		"exact": func(t *testing.T) vfs.FS { return vfs.Exact(memfs.New(memfs.Options{FoldCase: true})) },
+		"exact": func(t *testing.T) vfs.FS { return vfs.ExactNames(memfs.New(memfs.Options{FoldCase: true})) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -38,19 +38,19 @@ func TestConformance(t *testing.T) {
 type dirCacheFS struct{ vfs.FS }
 
 func (f dirCacheFS) Lstat(p id.Path) (vfs.Stat, error) {
-	n := vfs.NearOf(f.FS)
+	n := vfs.NewDirCache(f.FS)
 	defer n.Close()
 	return n.Lstat(p)
 }
 
 func (f dirCacheFS) Open(p id.Path) (vfs.Handle, error) {
-	n := vfs.NearOf(f.FS)
+	n := vfs.NewDirCache(f.FS)
 	defer n.Close()
 	return n.Open(p)
 }
 
 func (f dirCacheFS) Create(p id.Path, mode uint32) (vfs.Handle, error) {
-	n := vfs.NearOf(f.FS)
+	n := vfs.NewDirCache(f.FS)
 	defer n.Close()
 	return n.Create(p, mode)
 }
@@ -100,7 +100,7 @@ func TestDirCacheSeesChanges(t *testing.T) {
 	for name, f := range map[string]vfs.FS{"real": must(t, vfs.OpenReal), "mem": memfs.New(memfs.Options{})} {
 		t.Run(name, func(t *testing.T) {
 			defer f.Close()
-			n := vfs.NearOf(f)
+			n := vfs.NewDirCache(f)
 			defer n.Close()
 			kinds := func(want ...vfs.Kind) {
 				t.Helper()

@@ -9,7 +9,7 @@ import (
 // it for up to 50 ms.
 //
 // A DirCache is not safe for concurrent use and must be closed before its FS.
-type Near interface {
+type DirCache interface {
 	Lstat(p id.Path) (Stat, error)
 	Open(p id.Path) (Handle, error)
 	Create(p id.Path, mode uint32) (Handle, error)
@@ -18,8 +18,8 @@ type Near interface {
 }
 
 // NewDirCache returns an empty DirCache for f.
-func NearOf(f FS) Near {
-	if r, ok := f.(interface{ dirCache() Near }); ok {
+func NewDirCache(f FS) DirCache {
+	if r, ok := f.(interface{ dirCache() DirCache }); ok {
 		return r.dirCache()
 	}
 	return uncached{f}

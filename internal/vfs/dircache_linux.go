@@ -10,7 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-func (r *realFS) dirCache() Near { return &realDirCache{r: r, fd: -1} }
+func (r *realFS) dirCache() DirCache { return &realDirCache{r: r, fd: -1} }
 
 // dirCacheTTL limits how long a directory is cached. Reading its files can take hours, and must
 // stop soon if the user moves it out of the root.

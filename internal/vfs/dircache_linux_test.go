@@ -23,7 +23,7 @@ func TestDirCacheExpires(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	cache := NearOf(f)
+	cache := NewDirCache(f)
 	defer cache.Close()
 	if st, err := cache.Lstat("d/a"); err != nil || st.Kind != File {
 		t.Fatalf("d/a: %s, %v", st.Kind, err)

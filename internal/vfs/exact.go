@@ -17,7 +17,7 @@ import (
 // looking them up. It probes with a temporary file in dir, so it does not detect per-directory
 // folding elsewhere (chattr +F on ext4). It returns false for filesystems that rewrite names,
 // such as HFS+.
-func Folds(f FS, dir id.Path) (bool, error) {
+func FoldsNames(f FS, dir id.Path) (bool, error) {
 	const name = "Name-\u00c9"
 	p := dir.Join(name)
 	_ = f.Unlink(p) // A crash may have left the probe file behind.
@@ -56,7 +56,7 @@ const (
 // "README" exists, "readme" appears absent, although creating it still fails with fs.ErrExist.
 // Without the wrapper, one file would look like two and case-only renames would go unnoticed.
 // Closing the wrapper closes f.
-func Exact(f FS) FS { return &exactFS{f: f, dirs: make(map[id.Path]listing)} }
+func ExactNames(f FS) FS { return &exactFS{f: f, dirs: make(map[id.Path]listing)} }
 
 type exactFS struct {
 	f    FS

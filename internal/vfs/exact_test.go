@@ -23,7 +23,7 @@ func TestFoldsNames(t *testing.T) {
 		"folding": {vfstest.Folding(must(t, vfs.OpenReal)), true},
 		"exact":   {memfs.New(memfs.Options{}), false},
 	} {
-		if got, err := vfs.Folds(k.f, ""); err != nil || got != k.want {
+		if got, err := vfs.FoldsNames(k.f, ""); err != nil || got != k.want {
 			t.Errorf("%s: %v, %v", name, got, err)
 		}
 		if names, err := k.f.ReadDir(""); err != nil || len(names) != 0 {
@@ -41,7 +41,7 @@ func TestExactNames(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f := vfs.Exact(inner)
+			f := vfs.ExactNames(inner)
 			defer f.Close()
 			ok := func(err error) {
 				t.Helper()

@@ -19,7 +19,7 @@ func birthTime(h Handle) int64 {
 // IsSameInode reports whether the file at p is the inode that the earlier stat was describes.
 // It uses the creation time to detect reuse of the inode number. If the answer cannot be
 // determined, known is false.
-func StillIs(f FS, p id.Path, was Stat) (same, known bool) {
+func IsSameInode(f FS, p id.Path, was Stat) (same, known bool) {
 	h, err := f.Open(p)
 	if err != nil {
 		return false, false

@@ -7,7 +7,7 @@ type cacheDropper interface{ dropCache() }
 
 // DropCache evicts the clean pages of h from the page cache where supported, so that the next
 // read verifies what is on disk.
-func Refresh(h Handle) {
+func DropCache(h Handle) {
 	if r, ok := h.(cacheDropper); ok {
 		r.dropCache()
 	}
@@ -16,7 +16,7 @@ func Refresh(h Handle) {
 // WithLowIOPriority runs f on a dedicated thread with low I/O priority, where supported, and
 // waits for it. CPU priority is unchanged, because a starved thread could stall the whole Go
 // runtime.
-func Gently(f func()) {
+func WithLowIOPriority(f func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

@@ -3,7 +3,7 @@ package vfs
 import "golang.org/x/sys/unix"
 
 // DropFileCache is like DropCache for a file that was not opened through an FS.
-func Fresh(f interface{ Fd() uintptr }) {
+func DropFileCache(f interface{ Fd() uintptr }) {
 	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) // best effort
 }
 

@@ -3,6 +3,6 @@
 package vfs
 
 // DropFileCache does nothing on this platform.
-func Fresh(interface{ Fd() uintptr }) {}
+func DropFileCache(interface{ Fd() uintptr }) {}
 
 func lowerIOPriority() {}

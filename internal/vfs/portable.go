@@ -272,7 +272,7 @@ func (r *rootFS) Chmod(p id.Path, mode uint32) error {
 func (r *rootFS) ChmodSame(p id.Path, was Stat, mode uint32) error {
 	return chmodSameError(r.onEntry("chmod", p, func(dir *os.Root, name string, fi fs.FileInfo) error {
 		if !statOf(fi).Same(was) {
-			return ErrOther
+			return ErrChanged
 		}
 		return dir.Chmod(name, fileMode(mode))
 	}))
@@ -465,7 +465,7 @@ func basicStat(fi fs.FileInfo) Stat {
 // file or directory.
 func chmodSameError(err error) error {
 	if errors.Is(err, ErrNotSupported) {
-		return withSentinel(ErrOther, err)
+		return withSentinel(ErrChanged, err)
 	}
 	return err
 }

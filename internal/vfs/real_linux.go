@@ -324,7 +324,7 @@ func (r *realFS) Chmod(p id.Path, mode uint32) error {
 func (r *realFS) ChmodSame(p id.Path, was Stat, mode uint32) error {
 	return chmodSameError(r.onInode("chmod", p, func(fd int) error {
 		if now, err := fstat(fd); err != nil || !now.Same(was) {
-			return errors.Join(ErrOther, err)
+			return errors.Join(ErrChanged, err)
 		}
 		return chmodPathFD(fd, mode&0o7777)
 	}))

@@ -12,12 +12,12 @@ import (
 // RevertedDir is the directory, relative to a folder root, that receives local files when they
 // are forcibly replaced. Their content may not be in the history, so only the user deletes
 // them.
-const AsideName = id.ReservedName + "/reverted"
+const RevertedDir = id.ReservedName + "/reverted"
 
 // NewRevertedDir creates a unique, timestamped directory in RevertedDir and returns its path.
 // root is the path of the folder within f.
-func NewAside(f FS, root id.Path) (id.Path, error) {
-	in := id.Path(AsideName).Rebase("", root)
+func NewRevertedDir(f FS, root id.Path) (id.Path, error) {
+	in := id.Path(RevertedDir).Rebase("", root)
 	if err := Mkdirs(f, in); err != nil {
 		return "", err
 	}

@@ -82,7 +82,7 @@ func (s Stat) Same(t Stat) bool {
 // MayHaveMoved reports whether a directory may have been renamed away and back between the
 // stats s and t. That is the case if its ctime changed and is later than the last change to its
 // entries.
-func (s Stat) MayHaveLeft(t Stat) bool {
+func (s Stat) MayHaveMoved(t Stat) bool {
 	return t.Kind == Dir && t.CTime != s.CTime && t.CTime > t.MTime
 }
 
@@ -122,7 +122,7 @@ var (
 	// ErrEscape is returned when a path component is a symlink or leads outside.
 	ErrEscape = errors.New("path leads through a symlink or outside the folder")
 	// ErrChanged is returned by ChmodSame if the entry no longer matches the given stat.
-	ErrOther = errors.New("file changed since it was last checked")
+	ErrChanged = errors.New("file changed since it was last checked")
 )
 
 // FS is a filesystem confined to a root directory. It is safe for concurrent use.

@@ -33,7 +33,7 @@ func (j *Judge) folder(f id.Folder) *folder {
 func (j *Judge) Commit(before, after *meta.View, author id.Node, seq id.Sequence, cmd meta.CommitCmd, o meta.Outcome) []string {
 	in, _, e1 := before.Folder(cmd.Folder)
 	n, _, e2 := before.Node(author)
-	seen, e3 := before.Holds(cmd.Folder, cmd.Seen)
+	seen, e3 := before.HasRevision(cmd.Folder, cmd.Seen)
 	if err := errors.Join(e1, e2, e3); err != nil {
 		return []string{err.Error()}
 	}

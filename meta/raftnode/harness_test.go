@@ -164,7 +164,7 @@ func (c *cluster) options(h *host) (Options, error) {
 	_, trans := raft.NewInmemTransport(serverAddress(h.id))
 	o := Options{
 		Dir: "home/raft", Self: h.id, Store: st, Transport: trans, Bootstrap: h == c.hosts[0], Committed: h.committed,
-		Online: c.online, Answers: c.ping, Timings: c.timings, Log: testLog(),
+		Online: c.online, Ping: c.ping, Timings: c.timings, Log: testLog(),
 		FS: h.fs, Logs: func() (LogBackend, error) { return h.log, nil },
 	}
 	if h.wrapped != nil {

@@ -50,10 +50,10 @@ func (s checksumLog) GetLog(index uint64, l *raft.Log) error {
 		if errors.Is(err, raft.ErrLogNotFound) {
 			return err
 		}
-		return fmt.Errorf("%w: entry %d: %w", ErrLogDamaged, index, err)
+		return fmt.Errorf("%w: entry %d: %w", ErrLogCorrupt, index, err)
 	}
 	if l.Index != index || len(l.Extensions) == sumLen && string(l.Extensions) != string(entrySum(l)) {
-		return fmt.Errorf("%w: entry %d does not match its checksum", ErrLogDamaged, index)
+		return fmt.Errorf("%w: entry %d does not match its checksum", ErrLogCorrupt, index)
 	}
 	l.Extensions = nil
 	return nil
@@ -81,7 +81,7 @@ func (s checksumLog) Get(key []byte) ([]byte, error) {
 		return b, nil // written without a checksum
 	}
 	if string(sum) != string(stableSum(key, value)) {
-		return nil, fmt.Errorf("%w: %s does not match its checksum", ErrLogDamaged, key)
+		return nil, fmt.Errorf("%w: %s does not match its checksum", ErrLogCorrupt, key)
 	}
 	return value, nil
 }
@@ -93,7 +93,7 @@ func (s checksumLog) GetUint64(key []byte) (uint64, error) {
 		return 0, err
 	}
 	if len(b) != 8 {
-		return 0, fmt.Errorf("%w: %s has %d bytes", ErrLogDamaged, key, len(b))
+		return 0, fmt.Errorf("%w: %s has %d bytes", ErrLogCorrupt, key, len(b))
 	}
 	return binary.BigEndian.Uint64(b), nil
 }
@@ -109,7 +109,7 @@ func stableSum(key, value []byte) []byte {
 // after the snapshot index. Raft panics if it cannot read an entry.
 func (s checksumLog) check(snapshot uint64) error {
 	for _, key := range [][]byte{keyCurrentTerm, keyVoteTerm, keyVoteFor} {
-		if _, err := s.Get(key); errors.Is(err, ErrLogDamaged) {
+		if _, err := s.Get(key); errors.Is(err, ErrLogCorrupt) {
 			return err
 		}
 	}
@@ -124,7 +124,7 @@ func (s checksumLog) check(snapshot uint64) error {
 	for i := max(first, snapshot+1); i <= last; i++ {
 		var l raft.Log
 		if err := s.GetLog(i, &l); errors.Is(err, raft.ErrLogNotFound) {
-			return fmt.Errorf("%w: entry %d is missing", ErrLogDamaged, i)
+			return fmt.Errorf("%w: entry %d is missing", ErrLogCorrupt, i)
 		} else if err != nil {
 			return err
 		}

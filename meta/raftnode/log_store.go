@@ -86,7 +86,7 @@ func (s *logStore) GetLog(index uint64, log *raft.Log) error {
 	}
 	s.mu.Unlock()
 	if err := s.inner.GetLog(index, log); err != nil {
-		if errors.Is(err, ErrLogDamaged) { // a follower that needs this entry would wait forever
+		if errors.Is(err, ErrLogCorrupt) { // a follower that needs this entry would wait forever
 			s.onBroken(err)
 		}
 		return err

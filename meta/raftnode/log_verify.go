@@ -19,7 +19,7 @@ import (
 // ErrLogCorrupt is returned by Open if the Raft log is corrupt. The node no longer knows which
 // entries it acknowledged or how it voted, so it must not take part under its old identity. It
 // has to rejoin with a new one.
-var ErrLogDamaged = errors.New("raft log is corrupt")
+var ErrLogCorrupt = errors.New("raft log is corrupt")
 
 // The bbolt file format, as far as checkBolt needs it. bbolt trusts the file's structure and panics
 // on one of its own goroutines if it is corrupt, so the file is checked before it is opened.
@@ -69,7 +69,7 @@ func dropPageCache(path string) error {
 	if err := f.Sync(); err != nil {
 		return err
 	}
-	vfs.Fresh(f)
+	vfs.DropFileCache(f)
 	return nil
 }
 
@@ -89,7 +89,7 @@ func checkBolt(path string, log *slog.Logger) error {
 		return err
 	}
 	if err := walkBolt(retryReader{f, log}, st.Size()); err != nil {
-		return fmt.Errorf("%w: %w", ErrLogDamaged, err)
+		return fmt.Errorf("%w: %w", ErrLogCorrupt, err)
 	}
 	return nil
 }

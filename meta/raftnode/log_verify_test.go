@@ -110,7 +110,7 @@ func TestCorruptLog(t *testing.T) {
 		}
 		b, err := openBolt(path, 0, quiet)
 		if err != nil {
-			if refused++; !errors.Is(err, ErrLogDamaged) {
+			if refused++; !errors.Is(err, ErrLogCorrupt) {
 				t.Errorf("case %d: %v", i, err)
 			}
 			continue
@@ -167,7 +167,7 @@ func TestSalvage(t *testing.T) {
 	if err := os.WriteFile(path, data, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := openBolt(path, 0, quiet); !errors.Is(err, ErrLogDamaged) {
+	if _, err := openBolt(path, 0, quiet); !errors.Is(err, ErrLogCorrupt) {
 		t.Fatal(err)
 	}
 	if err := salvage(dir, quiet); err != nil {
@@ -205,7 +205,7 @@ func TestOpenBypassesPageCache(t *testing.T) {
 	if b, err = openBolt(path, 0, quiet); err == nil {
 		t.Error("openBolt accepted a log with an entry that never reached the disk")
 		_ = b.Close()
-	} else if !errors.Is(err, ErrLogDamaged) {
+	} else if !errors.Is(err, ErrLogCorrupt) {
 		t.Error(err)
 	}
 }

@@ -93,7 +93,7 @@ type Options struct {
 	Online func(id.Node) bool
 	// Ping actively checks that a member responds before ctx is done. Online can remain true
 	// for several seconds after a crash. If Ping is nil, Online is trusted.
-	Answers func(ctx context.Context, node id.Node) bool
+	Ping func(ctx context.Context, node id.Node) bool
 	// Committed is the highest index that the node knew to be committed before it stopped, or
 	// 0. Open applies the log up to this index without waiting for a leader.
 	Committed uint64

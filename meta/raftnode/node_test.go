@@ -316,14 +316,14 @@ func TestWaitApplied(t *testing.T) {
 		index := l.node.AppliedIndex()
 		for _, h := range c.hosts {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-			if err := h.node.AppliedReached(ctx, index); err != nil {
+			if err := h.node.WaitApplied(ctx, index); err != nil {
 				t.Error(err)
 			}
 			cancel()
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		if err := l.node.AppliedReached(ctx, index+100); !errors.Is(err, context.DeadlineExceeded) {
+		if err := l.node.WaitApplied(ctx, index+100); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("AppliedReached of a future index: %v, want the deadline", err)
 		}
 	})

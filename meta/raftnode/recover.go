@@ -40,7 +40,7 @@ func (n *Node) Mark() Mark {
 
 // LogEnd returns the current term and the last log index, including uncommitted entries. If it
 // is less than an earlier result of Mark, the node has lost state.
-func (n *Node) Held() Mark { return Mark{Term: n.raft.CurrentTerm(), Index: n.raft.LastIndex()} }
+func (n *Node) LogEnd() Mark { return Mark{Term: n.raft.CurrentTerm(), Index: n.raft.LastIndex()} }
 
 // Recover makes this node the only member of its cluster. It treats every entry in the local
 // log as committed. If the Raft state is missing, stale or corrupt, it is rebuilt from the
@@ -52,7 +52,7 @@ func (n *Node) Held() Mark { return Mark{Term: n.raft.CurrentTerm(), Index: n.ra
 func Recover(o Options) (err error) {
 	_, o.Transport = raft.NewInmemTransport(serverAddress(o.Self))
 	n, err := newNode(o)
-	if errors.Is(err, ErrLogDamaged) && o.Logs == nil {
+	if errors.Is(err, ErrLogCorrupt) && o.Logs == nil {
 		if err = salvage(o.Dir, cmp.Or(o.Log, slog.New(slog.DiscardHandler))); err == nil {
 			n, err = newNode(o)
 		}
@@ -263,7 +263,7 @@ func copyIntact(from, to LogBackend) error {
 			return serr
 		}
 	}
-	if errors.Is(err, ErrLogDamaged) || errors.Is(err, raft.ErrLogNotFound) {
+	if errors.Is(err, ErrLogCorrupt) || errors.Is(err, raft.ErrLogNotFound) {
 		return nil
 	}
 	return err

@@ -85,7 +85,7 @@ func (n *Node) SnapshotError() error {
 // SnapshotCorruption returns when a corrupt snapshot was last detected, or the zero time if
 // none has been since startup. repaired reports whether a valid snapshot has replaced it, which
 // happens automatically.
-func (n *Node) SnapshotDamage() (found time.Time, repaired bool) { return n.snaps.lastCorruption() }
+func (n *Node) SnapshotCorruption() (found time.Time, repaired bool) { return n.snaps.lastCorruption() }
 
 func (n *Node) setSnapshotError(err error) {
 	n.mu.Lock()

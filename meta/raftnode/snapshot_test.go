@@ -301,11 +301,11 @@ func TestCorruptSnapshotIsReplacedAtStartup(t *testing.T) {
 		}
 		start := time.Now()
 		c.start(h)
-		if found, _ := h.node.SnapshotDamage(); found.IsZero() {
+		if found, _ := h.node.SnapshotCorruption(); found.IsZero() {
 			t.Error("the corruption was not reported")
 		}
 		c.eventually("a valid snapshot", func() bool { return !h.node.snaps.newestCorrupt() })
-		if found, repaired := h.node.SnapshotDamage(); found.IsZero() || !repaired {
+		if found, repaired := h.node.SnapshotCorruption(); found.IsZero() || !repaired {
 			t.Errorf("corruption found at %v, repaired = %v; want it repaired", found, repaired)
 		}
 		if took := time.Since(start); took >= snapshotCheckInterval { // virtual time

@@ -73,7 +73,7 @@ func (n *Node) AppliedIndex() uint64 { return n.m.AppliedIndex() }
 
 // WaitApplied blocks until the state machine has applied index. The index must come from some
 // node's AppliedIndex, because Raft's internal entries do not reach the state machine.
-func (n *Node) AppliedReached(ctx context.Context, index uint64) error {
+func (n *Node) WaitApplied(ctx context.Context, index uint64) error {
 	for {
 		n.mu.Lock()
 		advanced := n.appliedCh

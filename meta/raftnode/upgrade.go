@@ -16,7 +16,7 @@ var keyRules = []byte("LockstepRules")
 // must run before anything is written to the log, so that it can recognize a new log and mark
 // it with the current version.
 func (n *Node) readRules() error {
-	if rules, err := n.disk.GetUint64(keyRules); err == nil && rules == meta.Rules {
+	if rules, err := n.disk.GetUint64(keyRules); err == nil && rules == meta.RulesVersion {
 		return nil
 	}
 	first, last, err := n.logRange()
@@ -40,7 +40,7 @@ func (n *Node) readRules() error {
 }
 
 func (n *Node) writeRules() error {
-	if err := n.disk.SetUint64(keyRules, meta.Rules); err != nil {
+	if err := n.disk.SetUint64(keyRules, meta.RulesVersion); err != nil {
 		return fmt.Errorf("store the rules version: %w", err)
 	}
 	return nil

@@ -15,7 +15,7 @@ func TestRulesChangeCompactsLog(t *testing.T) {
 		name  string
 		rules uint64 // 0 for a log that predates the version key
 		anew  bool
-	}{{"same version", meta.Rules, false}, {"no version", 0, true}, {"different version", meta.Rules + 1, true}} {
+	}{{"same version", meta.RulesVersion, false}, {"no version", 0, true}, {"different version", meta.RulesVersion + 1, true}} {
 		t.Run(tt.name, func(t *testing.T) {
 			runCluster(t, 4, Timings{}, func(t *testing.T, c *cluster) {
 				old, late := c.hosts[:3], c.hosts[3]
@@ -44,7 +44,7 @@ func TestRulesChangeCompactsLog(t *testing.T) {
 					first, _ := h.log.FirstIndex()
 					rules, _ := h.log.GetUint64(keyRules)
 					anew := first == lastOld && h.node.snaps.newest() > lastOld
-					if anew != tt.anew || !anew && first != 1 || rules != meta.Rules {
+					if anew != tt.anew || !anew && first != 1 || rules != meta.RulesVersion {
 						t.Errorf("log starts at %d; last old entry %d, newest snapshot %d, rules version %d", first, lastOld, h.node.snaps.newest(), rules)
 					}
 					if h.node.fsm.restored.Load() != 0 {

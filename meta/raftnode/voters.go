@@ -171,7 +171,7 @@ func (n *Node) answering(ctx context.Context, nodes []id.Node) map[id.Node]bool 
 	answers := make([]bool, len(nodes))
 	var wg sync.WaitGroup
 	for i, node := range nodes {
-		wg.Go(func() { answers[i] = n.opts.Online(node) && (n.opts.Answers == nil || n.opts.Answers(ctx, node)) })
+		wg.Go(func() { answers[i] = n.opts.Online(node) && (n.opts.Ping == nil || n.opts.Ping(ctx, node)) })
 	}
 	wg.Wait()
 	out := make(map[id.Node]bool)

@@ -34,7 +34,7 @@ const (
 
 // ErrCorrupt is returned by Open if CURRENT is invalid, is missing from an existing store, or
 // refers to a missing generation.
-var ErrDamaged = errors.New("metadata store is corrupt")
+var ErrCorrupt = errors.New("metadata store is corrupt")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -48,12 +48,12 @@ func formatCurrent(number uint64) []byte {
 func parseCurrent(b []byte) (uint64, error) {
 	rest, ok := strings.CutPrefix(string(b), magic)
 	if !ok {
-		return 0, fmt.Errorf("%w: CURRENT has an unrecognized format", ErrDamaged)
+		return 0, fmt.Errorf("%w: CURRENT has an unrecognized format", ErrCorrupt)
 	}
 	name, _, _ := strings.Cut(rest, " ")
 	number, ok := parseGeneration(name)
 	if !ok || string(formatCurrent(number)) != string(b) {
-		return 0, fmt.Errorf("%w: CURRENT does not match its checksum", ErrDamaged)
+		return 0, fmt.Errorf("%w: CURRENT does not match its checksum", ErrCorrupt)
 	}
 	return number, nil
 }
@@ -91,7 +91,7 @@ func (s *Store) locate() (uint64, error) {
 		return 0, err
 	}
 	if _, err := s.fs.Stat(s.genPath(number)); err != nil {
-		return 0, fmt.Errorf("%w: generation %d: %w", ErrDamaged, number, err)
+		return 0, fmt.Errorf("%w: generation %d: %w", ErrCorrupt, number, err)
 	}
 	return number, nil
 }
@@ -115,7 +115,7 @@ func (s *Store) create() (uint64, error) {
 			return 0, err
 		}
 		if number != 1 || len(in) > 0 {
-			return 0, fmt.Errorf("%w: %s exists but CURRENT is missing", ErrDamaged, name)
+			return 0, fmt.Errorf("%w: %s exists but CURRENT is missing", ErrCorrupt, name)
 		}
 	}
 	if err := s.fs.RemoveAll(s.genPath(1)); err != nil {
@@ -195,7 +195,7 @@ func readSmall(fs vfs.FS, path string) ([]byte, error) {
 	defer f.Close()
 	b, err := io.ReadAll(io.LimitReader(f, maxCurrent+1))
 	if err == nil && len(b) > maxCurrent {
-		err = fmt.Errorf("%w: %s is too long", ErrDamaged, filepath.Base(path))
+		err = fmt.Errorf("%w: %s is too long", ErrCorrupt, filepath.Base(path))
 	}
 	return b, err
 }

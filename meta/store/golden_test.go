@@ -32,13 +32,13 @@ func TestGoldenCurrent(t *testing.T) {
 			t.Errorf("%q: got %d, %v; want %d", name, got, ok, n)
 		}
 		for at := range b {
-			if _, err := parseCurrent(b[:at]); !errors.Is(err, ErrDamaged) {
+			if _, err := parseCurrent(b[:at]); !errors.Is(err, ErrCorrupt) {
 				t.Errorf("%q: %v", b[:at], err)
 			}
 			for bit := range 8 {
 				bad := bytes.Clone(b)
 				bad[at] ^= 1 << bit
-				if _, err := parseCurrent(bad); !errors.Is(err, ErrDamaged) {
+				if _, err := parseCurrent(bad); !errors.Is(err, ErrCorrupt) {
 					t.Errorf("%q: %v", bad, err)
 				}
 			}

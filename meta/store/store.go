@@ -31,7 +31,7 @@ type Options struct {
 	// Fatal is called when the database hits an unrecoverable error; see kv.Options.
 	Fatal func(error)
 	// OnCorruption is called when the database detects corruption on disk; see kv.Options.
-	Damaged func(error)
+	OnCorruption func(error)
 
 	// step is a test hook called between the steps of Open and Restore. Returning an error
 	// simulates a crash.
@@ -108,7 +108,7 @@ func (s *Store) openGeneration(number uint64) (*generation, error) {
 		FS:            s.fs,
 		Log:           s.opts.Log,
 		Fatal:         s.opts.Fatal,
-		Damaged:       s.opts.Damaged,
+		Damaged:       s.opts.OnCorruption,
 	})
 	if err != nil {
 		return nil, err
@@ -186,7 +186,7 @@ func (s *Store) Flush() error {
 }
 
 // ReleaseMemory flushes the store and frees its caches. Call it when the node becomes idle.
-func (s *Store) Rest() error {
+func (s *Store) ReleaseMemory() error {
 	db, release, err := s.acquireOpen()
 	if err != nil {
 		return err

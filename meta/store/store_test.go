@@ -306,7 +306,7 @@ func TestCorruptCurrent(t *testing.T) {
 			}
 			f.Write([]byte(content))
 			f.Close()
-			if _, err := Open("meta", Options{FS: fs}); !errors.Is(err, ErrDamaged) {
+			if _, err := Open("meta", Options{FS: fs}); !errors.Is(err, ErrCorrupt) {
 				t.Errorf("Open: got %v, want ErrCorrupt", err)
 			}
 		})
@@ -324,7 +324,7 @@ func TestMissingCurrent(t *testing.T) {
 	if err := fs.Remove("meta/CURRENT"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Open("meta", Options{FS: fs}); !errors.Is(err, ErrDamaged) {
+	if _, err := Open("meta", Options{FS: fs}); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("Open: got %v, want ErrCorrupt", err)
 	}
 	if err := fs.MkdirAll("half/gen-0000000000000001", 0o700); err != nil {

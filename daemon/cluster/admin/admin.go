@@ -41,7 +41,7 @@ type Options struct {
 	// of the folders that still have such versions.
 	FetchOldVersions func(ctx context.Context, node id.Node, after map[id.Folder]id.Revision, fetch bool) ([]string, error)
 	// Drain runs a step of re-replicating a leaving member's data on this node.
-	Drain func(ctx context.Context, leaving id.Node, step peers.InheritStep) (done bool, err error)
+	Drain func(ctx context.Context, leaving id.Node, step peers.DrainStep) (done bool, err error)
 	// Fail stops the node with an error.
 	Fail func(error)
 }

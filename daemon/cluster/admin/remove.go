@@ -133,7 +133,7 @@ func (s *Service) demote(ctx context.Context, action string, rec meta.NodeRecord
 func (s *Service) findLost(name string) (meta.NodeRecord, bool, error) {
 	v := s.opts.Machine.View()
 	defer v.Close()
-	all, err := v.Lost()
+	all, err := v.LostNodes()
 	for _, r := range all {
 		if r.Name == name || len(name) >= minIDPrefix && strings.HasPrefix(r.ID.String(), strings.ToLower(name)) {
 			return r, true, err
@@ -193,11 +193,11 @@ func (s *Service) unreplicatedFolders(ctx context.Context, node id.Node, unrespo
 		out = nil
 		for f, want := range need {
 			replicas := slices.DeleteFunc(slices.Clone(states), func(st peers.FolderState) bool { return st.Folder != f })
-			if slices.ContainsFunc(replicas, func(st peers.FolderState) bool { return st.Whole(want) && !st.Halted }) {
+			if slices.ContainsFunc(replicas, func(st peers.FolderState) bool { return st.HasComplete(want) && !st.Halted }) {
 				continue
 			}
 			out = append(out, s.opts.Folders.Name(f))
-			catchingUp = catchingUp && slices.ContainsFunc(replicas, func(st peers.FolderState) bool { return st.Whole(0) && !st.Rests() })
+			catchingUp = catchingUp && slices.ContainsFunc(replicas, func(st peers.FolderState) bool { return st.HasComplete(0) && !st.Suspended() })
 		}
 		if len(out) == 0 || !catchingUp {
 			break
@@ -266,7 +266,7 @@ func (s *Service) remainingStates(ctx context.Context, without ...id.Node) []pee
 // while it can still serve them. It repeats if the member commits in the meantime, and returns
 // the number of its proposals that are covered.
 func (s *Service) drain(ctx context.Context, action string, rec meta.NodeRecord) (id.Sequence, error) {
-	step := peers.InheritBegin
+	step := peers.DrainStart
 	checkReplicated := func(unresponsive ...id.Node) error {
 		names, err := s.unreplicatedFolders(ctx, rec.ID, unresponsive...)
 		switch {
@@ -288,8 +288,8 @@ func (s *Service) drain(ctx context.Context, action string, rec meta.NodeRecord)
 		}
 		unresponsive, err := s.runDrainStep(ctx, action, rec, step)
 		halted := func(st peers.FolderState) bool { return st.Halted }
-		if err == nil && step != peers.InheritAll && (len(unresponsive) > 0 || slices.ContainsFunc(s.remainingStates(ctx, rec.ID), halted)) {
-			step = peers.InheritAll // the unavailable member may have been responsible for a folder
+		if err == nil && step != peers.DrainAll && (len(unresponsive) > 0 || slices.ContainsFunc(s.remainingStates(ctx, rec.ID), halted)) {
+			step = peers.DrainAll // the unavailable member may have been responsible for a folder
 			unresponsive, err = s.runDrainStep(ctx, action, rec, step)
 		}
 		if err != nil {
@@ -323,7 +323,7 @@ func (s *Service) proposals(ctx context.Context, node id.Node) (id.Sequence, err
 
 // runDrainStep runs a step on every remaining online member and waits for it. It returns the
 // members that did not answer. They do their part when they learn of the removal.
-func (s *Service) runDrainStep(ctx context.Context, action string, rec meta.NodeRecord, step peers.InheritStep) (unresponsive []id.Node, err error) {
+func (s *Service) runDrainStep(ctx context.Context, action string, rec meta.NodeRecord, step peers.DrainStep) (unresponsive []id.Node, err error) {
 	var mu sync.Mutex // guards unresponsive
 	g, ctx := errgroup.WithContext(ctx)
 	for _, m := range s.opts.Members.Records() {
@@ -332,8 +332,8 @@ func (s *Service) runDrainStep(ctx context.Context, action string, rec meta.Node
 		}
 		ask := s.opts.Drain
 		if m.ID != s.opts.Members.Self() {
-			ask = func(ctx context.Context, leaving id.Node, step peers.InheritStep) (bool, error) {
-				done, err := s.opts.Peers.Inherit(ctx, m.ID, leaving, step)
+			ask = func(ctx context.Context, leaving id.Node, step peers.DrainStep) (bool, error) {
+				done, err := s.opts.Peers.Drain(ctx, m.ID, leaving, step)
 				if err != nil && (!errors.Is(err, peers.ErrStatus) || errors.Is(err, peers.ErrOldVersion)) {
 					mu.Lock()
 					defer mu.Unlock()
@@ -347,7 +347,7 @@ func (s *Service) runDrainStep(ctx context.Context, action string, rec meta.Node
 			done, err := ask(ctx, rec.ID, step)
 			for err == nil && !done {
 				if err = ctxutil.Sleep(ctx, drainPollInterval); err == nil {
-					done, err = ask(ctx, rec.ID, peers.InheritAsk)
+					done, err = ask(ctx, rec.ID, peers.DrainPoll)
 				}
 			}
 			if err == nil || ctx.Err() != nil {

@@ -102,7 +102,7 @@ func NewDetector(opts DetectorOptions) (*Detector, error) {
 // heartbeats and keeps the gate closed.
 func (d *Detector) Start(r *raftnode.Node, q *cluster.Quorum, p *propose.Proposer) {
 	d.quorum, d.proposer = q, p
-	d.raft, d.startMark = r, r.Held()
+	d.raft, d.startMark = r, r.LogEnd()
 	close(d.started)
 }
 
@@ -116,7 +116,7 @@ func (d *Detector) findRun(node id.Node, s id.Session) *peerRun {
 }
 
 // recordRun records the log position that a member reports. The caller must hold d.mu.
-func (d *Detector) recordRun(node id.Node, h *peers.Past) *peerRun {
+func (d *Detector) recordRun(node id.Node, h *peers.Lineage) *peerRun {
 	r := d.findRun(node, h.Session)
 	if r == nil {
 		next := peerRun{Session: h.Session}
@@ -127,7 +127,7 @@ func (d *Detector) recordRun(node id.Node, h *peers.Past) *peerRun {
 				}
 			}
 		}
-		next.Old = h.Began.Less(next.Before)
+		next.Old = h.StartMark.Less(next.Before)
 		all := append(d.seen[node], next)
 		d.seen[node] = all[max(0, len(all)-maxRuns):]
 		r, d.dirty = &d.seen[node][len(d.seen[node])-1], true
@@ -140,13 +140,13 @@ func (d *Detector) recordRun(node id.Node, h *peers.Past) *peerRun {
 
 // Report returns, for a heartbeat, this node's log position and its verdict on the recipient's
 // latest run.
-func (d *Detector) Report(to id.Node) *peers.Past {
+func (d *Detector) Report(to id.Node) *peers.Lineage {
 	select {
 	case <-d.started:
 	default:
 		return nil
 	}
-	out := &peers.Past{Session: d.opts.Session, Began: d.startMark, Mark: d.raft.Mark(), Entry: d.raft.Committed()}
+	out := &peers.Lineage{Session: d.opts.Session, StartMark: d.startMark, Mark: d.raft.Mark(), Entry: d.raft.Committed()}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if all := d.seen[to]; len(all) > 0 {
@@ -158,7 +158,7 @@ func (d *Detector) Report(to id.Node) *peers.Past {
 }
 
 // Reply is like Report, but the verdict is about the run that sent h.
-func (d *Detector) Reply(to id.Node, h *peers.Past) *peers.Past {
+func (d *Detector) Reply(to id.Node, h *peers.Lineage) *peers.Lineage {
 	out := d.Report(to)
 	if h == nil || out == nil {
 		return out
@@ -170,7 +170,7 @@ func (d *Detector) Reply(to id.Node, h *peers.Past) *peers.Past {
 	d.mu.Unlock()
 	v := d.opts.Machine.View()
 	defer v.Close()
-	ended, err := v.Ended(to, h.Session)
+	ended, err := v.SessionEnded(to, h.Session)
 	out.Ended = err == nil && ended
 	return out
 }
@@ -178,7 +178,7 @@ func (d *Detector) Reply(to id.Node, h *peers.Past) *peers.Past {
 // Observe processes a heartbeat. It stops the node if the heartbeat shows that this node is
 // stale, has diverged or has been superseded.
 func (d *Detector) Observe(from id.Node, beat peers.Heartbeat) {
-	h := beat.Past
+	h := beat.Lineage
 	select {
 	case <-d.started:
 	default:
@@ -288,7 +288,7 @@ func (d *Detector) GreetPeers(ctx context.Context) {
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, m := range d.opts.Members.Nodes() {
-		wg.Go(func() { _ = d.opts.Peers.Greet(ctx, m) }) // offline members are expected
+		wg.Go(func() { _ = d.opts.Peers.Refresh(ctx, m) }) // offline members are expected
 	}
 	wg.Wait()
 }
@@ -356,7 +356,7 @@ func (d *Detector) checkStanding(ctx context.Context, m id.Node) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, standingInterval)
 	defer cancel()
-	st, err := join.Ask(ctx, d.opts.Identity, d.opts.Cluster, join.Member{ID: m, Address: address})
+	st, err := join.QueryStatus(ctx, d.opts.Identity, d.opts.Cluster, join.Member{ID: m, Address: address})
 	if err != nil {
 		return nil // retried later
 	}
@@ -367,7 +367,7 @@ func (d *Detector) checkStanding(ctx context.Context, m id.Node) error {
 	case err != nil:
 		return err
 	case st.Replaced:
-		return d.proposer.Fenced(ctx)
+		return d.proposer.FenceCause(ctx)
 	case st.Lost && st.Recoveries > c.Recoveries:
 		return &cluster.FatalError{Remedy: cluster.Rejoin, Reason: fmt.Sprintf("the cluster was recovered on %s without this node", d.opts.Members.Name(m))}
 	}

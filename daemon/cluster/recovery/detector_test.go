@@ -30,7 +30,7 @@ func TestDetectStaleRuns(t *testing.T) {
 		{4, mark(2, 100), mark(4, 210), true},
 		{6, mark(3, 20), mark(3, 40), false},
 	} {
-		if r := d.recordRun(id.Node{1}, &peers.Past{Session: id.Session{c.session}, Began: c.began, Mark: c.now}); r.Old != c.old {
+		if r := d.recordRun(id.Node{1}, &peers.Lineage{Session: id.Session{c.session}, StartMark: c.began, Mark: c.now}); r.Old != c.old {
 			t.Errorf("step %d: run %d: stale = %v", i, c.session, r.Old)
 		}
 	}
@@ -53,7 +53,7 @@ func FuzzPeerRunsNote(f *testing.F) {
 			t.Fatal(err)
 		}
 		if d, err := NewDetector(DetectorOptions{Local: db}); err == nil {
-			d.recordRun(id.Node{1}, &peers.Past{})
+			d.recordRun(id.Node{1}, &peers.Lineage{})
 		}
 	})
 }

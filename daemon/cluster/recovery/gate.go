@@ -53,7 +53,7 @@ func (g *gate) waitInbound(ctx context.Context, node id.Node) error {
 		return nil
 	}
 	// Even if dialing fails, the member's own heartbeats may open the gate.
-	err := g.detector.opts.Peers.Greet(ctx, node)
+	err := g.detector.opts.Peers.Refresh(ctx, node)
 	for {
 		ok, changed := g.detector.allowed(node)
 		if ok {
@@ -91,7 +91,7 @@ func (g *gate) checkOutbound(node id.Node) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	err := g.detector.opts.Peers.Greet(ctx, node)
+	err := g.detector.opts.Peers.Refresh(ctx, node)
 	if ok, _ := g.detector.allowed(node); ok {
 		return nil
 	}

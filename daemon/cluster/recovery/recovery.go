@@ -298,7 +298,7 @@ func (n *stoppedNode) recoverAlone(c *cluster.FatalError) (err error) {
 		Online: func(id.Node) bool { return false }, Log: n.log,
 	}
 	err = raftnode.Recover(o)
-	if errors.Is(err, raftnode.ErrLogDamaged) { // the metadata store still has the applied entries
+	if errors.Is(err, raftnode.ErrLogCorrupt) { // the metadata store still has the applied entries
 		if _, err = n.home.Quarantine("raft"); err == nil {
 			err = raftnode.Recover(o)
 		}

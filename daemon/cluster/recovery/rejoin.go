@@ -67,7 +67,7 @@ func (n *stoppedNode) requestAdmission(ctx context.Context, next *transport.Iden
 	}
 	type answer struct {
 		join.Member
-		join.Standing
+		join.MemberStatus
 	}
 	var mu sync.Mutex // guards answers and failed
 	var answers []answer
@@ -77,7 +77,7 @@ func (n *stoppedNode) requestAdmission(ctx context.Context, next *transport.Iden
 	defer cancel()
 	for _, o := range others {
 		wg.Go(func() {
-			st, err := join.Ask(askCtx, old, n.cfg.Cluster, o)
+			st, err := join.QueryStatus(askCtx, old, n.cfg.Cluster, o)
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {

@@ -303,11 +303,11 @@ type HistoryAnswers struct {
 	OnTag  func(control.TagRequest) (control.Tag, error)
 	OnTags func(control.TagsRequest) ([]control.Tag, error)
 
-	OnRetention func(control.RetentionRequest, func(control.RevisionFate) error) (control.RetentionResult, error)
+	OnRetention func(control.RetentionRequest, func(control.RevisionDecision) error) (control.RetentionResult, error)
 }
 
 // Retention implements control.Service.
-func (f *HistoryAnswers) Retention(_ context.Context, r control.RetentionRequest, emit func(control.RevisionFate) error) (control.RetentionResult, error) {
+func (f *HistoryAnswers) Retention(_ context.Context, r control.RetentionRequest, emit func(control.RevisionDecision) error) (control.RetentionResult, error) {
 	if f.OnRetention == nil {
 		return control.RetentionResult{}, errUnset
 	}

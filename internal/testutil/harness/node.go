@@ -283,7 +283,7 @@ func (n *Node) Folder(ctx context.Context, name string) (control.FolderStatus, e
 }
 
 // Partition isolates the node in both directions. It affects existing and future connections.
-func (n *Node) Cut(m PartitionMode) error {
+func (n *Node) Partition(m PartitionMode) error {
 	if n.proxy == nil {
 		return fmt.Errorf("partition node %s: the cluster has no proxies: %w", n.Name, ErrUnsupported)
 	}
@@ -297,4 +297,4 @@ func (n *Node) Heal() { n.cluster.net.heal(n.Name) }
 func (n *Node) Limit(bytesPerSecond int64) error { return n.cluster.net.limit(n.Name, bytesPerSecond) }
 
 // BytesReceived returns the number of bytes that the proxies have forwarded to the node.
-func (n *Node) WireIn() int64 { return n.cluster.net.bytesReceived(n.Name) }
+func (n *Node) BytesReceived() int64 { return n.cluster.net.bytesReceived(n.Name) }

@@ -204,10 +204,10 @@ const (
 	// unsynced.
 	Kill CrashMode = iota
 	// PowerLoss preserves only the changes made durable by Sync, SyncDir or SyncAll.
-	PowerCut
+	PowerLoss
 	// PartialPowerLoss also preserves a random, consistent subset of the unsynced changes. File
 	// content may be old, new, or a mix of old, new and zeroed 4 KiB pages.
-	PowerCutSome
+	PartialPowerLoss
 )
 
 // Crash returns a copy of the filesystem as it would be after a crash. It does not affect m, so
@@ -224,10 +224,10 @@ func (m *FS) Crash(mode CrashMode, seed uint64) *FS {
 		out.pending = append(out.pending, c.op(op))
 	}
 	switch mode {
-	case PowerCut:
+	case PowerLoss:
 		out.pending = nil
 		out.root.revertToDurable(out.root, nil)
-	case PowerCutSome:
+	case PartialPowerLoss:
 		out.commitSome(rng)
 		out.root.revertToDurable(out.root, rng)
 	}

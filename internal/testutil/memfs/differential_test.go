@@ -52,7 +52,7 @@ func TestMatchesRealFilesystem(t *testing.T) {
 			rt.Fatalf("%q was copied as %q", want, got)
 		}
 		must(t, mem.SyncAll())
-		if want, got := tree(t, mem), tree(t, mem.Crash(PowerCut, 0)); want == "" && got != "" || want != got {
+		if want, got := tree(t, mem), tree(t, mem.Crash(PowerLoss, 0)); want == "" && got != "" || want != got {
 			rt.Fatalf("synced tree %q became %q after a power loss", want, got)
 		}
 	})

@@ -149,7 +149,7 @@ func TestPowerLoss(t *testing.T) {
 			m := New(Options{})
 			c.do(t, m)
 			before := tree(t, m)
-			crashed := m.Crash(PowerCut, 0)
+			crashed := m.Crash(PowerLoss, 0)
 			if got := tree(t, crashed); got != c.want {
 				t.Errorf("after power loss: got %q, want %q", got, c.want)
 			}
@@ -159,7 +159,7 @@ func TestPowerLoss(t *testing.T) {
 			if got := tree(t, m); got != before {
 				t.Errorf("Crash changed the original to %q", got)
 			}
-			if got := tree(t, crashed.Crash(PowerCut, 0)); got != c.want {
+			if got := tree(t, crashed.Crash(PowerLoss, 0)); got != c.want {
 				t.Errorf("a second power loss changed the tree to %q", got)
 			}
 		})
@@ -179,13 +179,13 @@ func TestRetriedSyncDoesNotPersistData(t *testing.T) {
 		t.Fatal(err)
 	}
 	must(t, h.Sync())
-	if got := tree(t, m.Crash(PowerCut, 0)); got != "f=" {
+	if got := tree(t, m.Crash(PowerLoss, 0)); got != "f=" {
 		t.Errorf("got %q, want an empty file after the failed sync", got)
 	}
 	_, err = h.Write([]byte("y"))
 	must(t, err)
 	must(t, h.Sync())
-	if got := tree(t, m.Crash(PowerCut, 0)); got != "f=xy" {
+	if got := tree(t, m.Crash(PowerLoss, 0)); got != "f=xy" {
 		t.Errorf("wrong tree after crash: %q", got)
 	}
 }
@@ -207,7 +207,7 @@ func TestPartialPowerLossKeepsSyncedFiles(t *testing.T) {
 		for range 40 {
 			shuffle(m, rng)
 		}
-		for _, mode := range []CrashMode{Kill, PowerCut, PowerCutSome, PowerCutSome, PowerCutSome} {
+		for _, mode := range []CrashMode{Kill, PowerLoss, PartialPowerLoss, PartialPowerLoss, PartialPowerLoss} {
 			got := tree(t, m.Crash(mode, rng.Uint64()))
 			for i := range files {
 				want := fmt.Sprint("=content", i)
@@ -267,8 +267,8 @@ func TestPartialPowerLossVariesWithSeed(t *testing.T) {
 		must(t, err)
 		w.WriteAt([]byte("new"), 0)
 		w.Close()
-		seen[tree(t, m.Crash(PowerCutSome, seed))] = true
-		if a, b := m.Crash(PowerCutSome, seed), m.Crash(PowerCutSome, seed); tree(t, a) != tree(t, b) {
+		seen[tree(t, m.Crash(PartialPowerLoss, seed))] = true
+		if a, b := m.Crash(PartialPowerLoss, seed), m.Crash(PartialPowerLoss, seed); tree(t, a) != tree(t, b) {
 			t.Fatal("the same seed gave different results")
 		}
 	}

@@ -250,7 +250,7 @@ func (m *FS) Chmod(p id.Path, mode uint32) error {
 func (m *FS) ChmodSame(p id.Path, was vfs.Stat, mode uint32) error {
 	return m.run(Call{Op: OpChmod, Path: p}, func() error {
 		if loc, err := m.lookupExisting(p); err == nil && !loc.node.stat().Same(was) {
-			return vfs.ErrOther
+			return vfs.ErrChanged
 		}
 		return m.onInode(p, func(n *inode) { n.attr.mode = mode & 0o7777 })
 	})

@@ -14,7 +14,7 @@ import (
 // A UserAction is a change that a user makes while a file is about to be replaced. Do receives
 // the folder root, the path of a file in a subdirectory, an outside directory that contains a
 // file of the same name, and the text to write.
-type Deed struct {
+type UserAction struct {
 	Name string
 	Do   func(root, file, outside, text string) error
 	// Removes is true if the action deletes the file instead of writing text.
@@ -22,7 +22,7 @@ type Deed struct {
 }
 
 // UserActions lists one action of each kind.
-var Deeds = []Deed{
+var UserActions = []UserAction{
 	{Name: "writes into it", Do: func(_, file, _, text string) error { return os.WriteFile(file, []byte(text), 0o600) }},
 	{Name: "replaces it", Do: func(root, file, _, text string) error {
 		temp := filepath.Join(root, "temp")
@@ -53,7 +53,7 @@ var Deeds = []Deed{
 
 // ReadAllFiles returns the concatenated contents of all regular files below dir, except those
 // in .lockstep/tmp.
-func Texts(t testing.TB, dir string) string {
+func ReadAllFiles(t testing.TB, dir string) string {
 	t.Helper()
 	var all strings.Builder
 	err := filepath.WalkDir(dir, func(p string, d fs.DirEntry, err error) error {

@@ -21,7 +21,7 @@ var mutatingCalls = []string{"Rename", "Unlink", "Rmdir", "Chmod", "ChmodSame", 
 //
 // extraCalls names additional functions that count as modifications. exempt lists the functions
 // that need no failpoint, grouped by reason. Stale exemptions are errors.
-func EveryChangeHasAWindow(t *testing.T, extraCalls []string, exempt map[string][]string) {
+func RequireFailpoints(t *testing.T, extraCalls []string, exempt map[string][]string) {
 	t.Helper()
 	dir, err := os.Getwd()
 	if err != nil {

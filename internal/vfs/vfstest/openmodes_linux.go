@@ -9,7 +9,7 @@ import (
 // OpenModes lists the ways in which another program can have a file open. Each function opens
 // path and returns a function that writes text at the given offset, if the mode allows writing,
 // and closes the file. A mapping covers only the first 64 bytes.
-var Holds = map[string]func(path string) (last func(text string, at int64), err error){
+var OpenModes = map[string]func(path string) (last func(text string, at int64), err error){
 	"reading": func(path string) (func(string, int64), error) {
 		f, err := os.Open(path)
 		return func(string, int64) { f.Close() }, err
