@@ -20,7 +20,7 @@ func (u *user) must(err error) { u.m.w.must(err) }
 
 // Data lost in a power loss must not be mistaken for a user's change. Committed edits are
 // restored, and committed removals and renames stay in effect.
-func TestPowerCut(t *testing.T) {
+func TestPowerLoss(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("a text of some pages. ", 1000)
 	for _, k := range []struct {
@@ -178,7 +178,7 @@ func TestTornFileNeedsUserDecision(t *testing.T) {
 
 // A peer's version replaces a freshly written file just before a power loss. The remains of the
 // displaced file must not become a conflict copy.
-func TestPowerCutAfterAReplacement(t *testing.T) {
+func TestPowerLossAfterReplacement(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("a text of some pages. ", 1000)
 	for seed := range envUint(t, "LOCKSTEP_CASES", testutil.Scale[uint64](2, 8)) {
@@ -315,7 +315,7 @@ func TestCreateBeforeRestart(t *testing.T) {
 
 // Applying a peer's rename to a freshly written file must not mark the file durable if fsync
 // fails.
-func TestPowerCutAfterRemoteRename(t *testing.T) {
+func TestPowerLossAfterRemoteRename(t *testing.T) {
 	t.Parallel()
 	for seed := range envUint(t, "LOCKSTEP_CASES", testutil.Scale[uint64](2, 4)) {
 		simulate(t, seed, 2, func(w *world) {
@@ -341,7 +341,7 @@ func TestPowerCutAfterRemoteRename(t *testing.T) {
 
 // A pulled file is durable, but a local rename of it is not. The rename must be reapplied after
 // a power loss.
-func TestPowerCutAfterARenameOfPulledFiles(t *testing.T) {
+func TestPowerLossAfterRenameOfPulledFiles(t *testing.T) {
 	t.Parallel()
 	for seed := range envUint(t, "LOCKSTEP_CASES", testutil.Scale[uint64](2, 8)) {
 		simulate(t, seed, 2, func(w *world) {
@@ -368,7 +368,7 @@ func TestPowerCutAfterARenameOfPulledFiles(t *testing.T) {
 
 // A directory mode lost in a power loss is restored even if the user has since created a file
 // in the directory.
-func TestDirectoryModeLostToAPowerCut(t *testing.T) {
+func TestPowerLossDropsDirectoryMode(t *testing.T) {
 	t.Parallel()
 	simulate(t, 1, 2, func(w *world) {
 		m := w.machines[1]
@@ -391,7 +391,7 @@ func TestDirectoryModeLostToAPowerCut(t *testing.T) {
 
 // A mode or mtime set after a power loss is a real change, even if the file was not yet known
 // to be durable.
-func TestAttributesAfterAPowerCut(t *testing.T) {
+func TestAttributesAfterPowerLoss(t *testing.T) {
 	t.Parallel()
 	simulate(t, 1, 2, func(w *world) {
 		m := w.machines[1]
@@ -422,7 +422,7 @@ func TestAttributesAfterAPowerCut(t *testing.T) {
 
 // A node without quorum cannot yet restore an edit lost in a power loss. If the user renames
 // the directory meanwhile, the edit must appear under the new name.
-func TestRenamedAfterAPowerCut(t *testing.T) {
+func TestRenameAfterPowerLoss(t *testing.T) {
 	t.Parallel()
 	simulate(t, 1, 3, func(w *world) {
 		a, others := w.machines[0], w.machines[1:]
@@ -484,7 +484,7 @@ func TestRenameAndBackWhileStopped(t *testing.T) {
 
 // If a directory's entry could not be fsynced, a power loss drops everything in it, even files
 // that were fsynced later. All of it must be restored.
-func TestDirectoryLostToAPowerCut(t *testing.T) {
+func TestPowerLossDropsDirectory(t *testing.T) {
 	t.Parallel()
 	simulate(t, 1, 1, func(w *world) {
 		m := w.machines[0]
@@ -537,7 +537,7 @@ func TestFileReplacesLostDirectory(t *testing.T) {
 }
 
 // No file is lost if the power fails at any point while two directories are swapped.
-func TestPowerCutWhileDirectoriesAreExchanged(t *testing.T) {
+func TestPowerLossDuringDirectorySwap(t *testing.T) {
 	t.Parallel()
 	for seed := range envUint(t, "LOCKSTEP_CASES", testutil.Scale[uint64](4, 40)) {
 		simulate(t, seed, 1, func(w *world) {
