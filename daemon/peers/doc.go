@@ -1,7 +1,6 @@
 // Package peers implements the protocol that cluster members use to pull objects,
 // forward proposals to the leader and exchange heartbeats. It runs HTTP/1.1 over
 // the transport's authenticated connections. Every request is an idempotent POST.
-// See docs/protocol.md for the wire format.
 //
 // # Trust
 //
@@ -25,4 +24,68 @@
 // While nothing changes, Raft traffic between them serves as proof of liveness
 // and the interval grows to ten seconds. A peer is offline after 3.5 seconds
 // without contact, or as soon as it announces a shutdown.
+//
+// # Wire format
+//
+// The connection's key identifies the caller; the host name is ignored. Sizes in
+// brackets are in bytes, and integers are big-endian. An error is a line of text
+// with status 400 (malformed), 403 (not a member, or another node's proposal),
+// 404 (unknown to an older peer), 409 (declined), 413 (too large) or 429 (too
+// many requests).
+//
+// /v1/objects?folder=HEX fetches objects. The folder is used only for accounting.
+//
+//	request:  count[2], then for each object: kind[1] id[32]
+//	response: for each object, in any order: state[1] index[2] length[4] data
+//
+// Kind is 1 for a chunk and 2 for a manifest node. State is 0 (missing), 1 (raw),
+// 2 (zstd) or 3 (unreadable); only 1 and 2 carry data. The query flag "soon" also
+// allows 4 (still being pulled) and 5 (an extra keep-alive frame with index 0).
+// The parameter "rate" is the caller's download rate in bytes per second.
+//
+// /v1/has takes the same request and returns one byte per object, 1 if present.
+//
+// /v1/propose submits a proposal, with its body encoded by [meta.Body.Marshal].
+// The code is "outcome", "not_leader" or "unknown" (retry with the same sequence).
+//
+//	request:  node[32] session[16] lane[16] sequence[8] body
+//	response: msgpack {code, leader?, message?, outcome?}
+//	outcome:  {sequence, entry, kind, reason?, revision?, hash?, detail?}
+//
+// /v1/heartbeat carries a [Heartbeat] as JSON in each direction.
+//
+// /v1/reach has no request body. The peer dials the caller's registered address
+// and returns JSON {error?}.
+//
+// /v1/keeps asks the peer to store chunks durably for as long as history has the
+// versions up to a revision. With the query flag "look", it stores nothing new.
+//
+//	request:  folder[16] revision[8], then for each chunk: id[32]
+//	response: one byte per chunk, 1 if retained; may stop after the first chunk
+//
+// /v1/reads asks whether the peer is reading history pruned up to a log index.
+// Unsure is 1 if the peer has not applied that index yet. Revision 0 is a backup.
+//
+//	request:  index[8]
+//	response: empty, or folder[16] revision[8] unsure[1]
+//
+// /v1/inherit asks the peer to store current versions before a node is removed.
+// Step 1 starts on the peer's share, 2 starts on all its folders, and 0 polls.
+//
+//	request:  node[32] step[1]
+//	response: done[1]
+//
+// # Limits
+//
+//	objects or chunks per request    1 to 256
+//	chunk                            4 MiB
+//	manifest node                    64 KiB
+//	request header                   8 KiB
+//	heartbeat                        1 MiB, 5242 folders
+//	/v1/propose response             64 KiB
+//	/v1/reach response               4 KiB
+//	concurrent requests per member   32
+//	data buffered by all pulls       16 MiB
+//	time to send a request           30 seconds
+//	time to read 64 KiB of response  2 minutes
 package peers
