@@ -106,9 +106,9 @@ func TestBackupAndRestore(t *testing.T) {
 
 	r, err := c.NewNode("r")
 	must(t, err)
-	checkRestoreFails(t, ctx, r, "is running", "restore-backup", file) // The restored node would replace b.
+	checkRestoreFails(t, ctx, r, "is still running", "restore-backup", file) // The restored node would replace b.
 	must(t, b.Stop(ctx))
-	checkRestoreFails(t, ctx, r, "can be reached", "restore-backup", file, "--i-know-the-others-are-gone")
+	checkRestoreFails(t, ctx, r, "the cluster still exists", "restore-backup", file, "--i-know-the-others-are-gone")
 	must(t, r.Init(ctx, "restore-backup", file))
 	must(t, r.Start(ctx))
 	waitNotice(t, ctx, r, "restored from the backup")
@@ -189,7 +189,7 @@ func TestRestoreCorruptBackup(t *testing.T) {
 		bad := file + ".bad"
 		must(t, os.WriteFile(bad, b, 0o600))
 		t.Log(name)
-		checkRestoreFails(t, ctx, r, "damaged", "restore-backup", "--dry-run", bad)
+		checkRestoreFails(t, ctx, r, "corrupt", "restore-backup", "--dry-run", bad)
 		checkRestoreFails(t, ctx, r, "--partial", "restore-backup", bad)
 	}
 	must(t, os.WriteFile(file+".bad", withFlippedBit(data, 100), 0o600)) // Corrupt the first of the two metadata copies.
@@ -347,7 +347,7 @@ func TestRestoreBackupWithCorruptMetadata(t *testing.T) {
 	must(t, b.Stop(ctx))
 	r, err := c.NewNode("r")
 	must(t, err)
-	checkRestoreFails(t, ctx, r, "the metadata is not whole", "restore-backup", file)
+	checkRestoreFails(t, ctx, r, "the metadata is incomplete", "restore-backup", file)
 	must(t, r.Init(ctx, "restore-backup", file, "--partial"))
 	must(t, r.Start(ctx))
 	lockstep(t, ctx, r, 0, "folder", "add", r.Tree, "--name", folderName)

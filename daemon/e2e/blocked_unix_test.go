@@ -139,7 +139,7 @@ func TestFIFOIsBlocked(t *testing.T) {
 	must(t, syscall.Mkfifo(treePath(b, "name"), 0o644))
 	waitBlocked(t, b, "name")
 	writeFile(t, a, "name", []byte("a file in the FIFO's place"))
-	checkFails(t, ctx, a, 1, []string{folderName, "node b", "a path of it"}, "wait", folderName, "--all", "--timeout", "50s")
+	checkFails(t, ctx, a, 1, []string{folderName, `1 path is blocked on "b"`}, "wait", folderName, "--all", "--timeout", "50s")
 	must(t, os.Remove(treePath(b, "name")))
 	lockstep(t, ctx, b, 0, "wait", folderName)
 	must(t, harness.Until(ctx, "b to report that it is in sync", func() error {

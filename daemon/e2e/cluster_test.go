@@ -169,14 +169,14 @@ func TestCommandsWithoutQuorum(t *testing.T) {
 	// The leader may not have noticed yet, in which case the join is proposed and stays
 	// pending.
 	r := lockstep(t, ctx, d, 4, "join", early, "--name", "d", "--listen", "127.0.0.1:0")
-	if strings.Contains(r.Stderr, "nothing was changed") == strings.Contains(r.Stderr, "becomes a member") {
+	if strings.Contains(r.Stderr, "nothing was changed") == strings.Contains(r.Stderr, "will be admitted") {
 		t.Errorf("join does not say what will happen: %q", r.Stderr)
 	}
 	// By now the leader has stepped down, so nothing is proposed. Each command waits several
 	// seconds for a leader, so run them concurrently.
 	var all sync.WaitGroup
 	all.Go(func() {
-		checkFails(t, ctx, e, 4, []string{"no quorum", "still good"}, "join", late, "--name", "e", "--listen", "127.0.0.1:0")
+		checkFails(t, ctx, e, 4, []string{"no quorum", "still valid"}, "join", late, "--name", "e", "--listen", "127.0.0.1:0")
 	})
 	other := filepath.Join(filepath.Dir(a.Tree), "other")
 	must(t, os.Mkdir(other, 0o755))
@@ -184,7 +184,7 @@ func TestCommandsWithoutQuorum(t *testing.T) {
 		{"folder", "add", other}, {"invite"}, {"folder", "rm", folderName, "--everywhere"}, {"rollback", folderName + "@1"},
 		{"status", "--linearizable"},
 	} {
-		all.Go(func() { checkFails(t, ctx, a, 4, []string{"commits need", "nothing was done"}, args...) })
+		all.Go(func() { checkFails(t, ctx, a, 4, []string{"must be online to commit", "nothing was changed"}, args...) })
 	}
 	all.Wait()
 

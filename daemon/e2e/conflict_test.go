@@ -330,7 +330,7 @@ func checkStaleResolveFails(t *testing.T, ctx context.Context, a, b *harness.Nod
 	writeFile(t, b, x[0].CopyPath, []byte("one word more by b\n"))
 	lockstep(t, ctx, b, 0, "wait", "--all")
 	r := lockstep(t, ctx, a, 1, "conflicts", "resolve", x[0].ID, "--keep", "current")
-	if !strings.Contains(r.Stderr, "has changed since it was looked at, by b") {
+	if !strings.Contains(r.Stderr, "was changed by b at revision") {
 		t.Errorf("stderr %q", r.Stderr)
 	}
 	lockstep(t, ctx, a, 0, "conflicts", "show", x[0].ID)

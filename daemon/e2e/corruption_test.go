@@ -186,7 +186,7 @@ func TestCorruptPackIsRepaired(t *testing.T) {
 			}
 			must(t, harness.Until(ctx, "the repair to finish", func() error {
 				text, err := notices(ctx, a)
-				if err == nil && !strings.Contains(text, "all that they held is back") {
+				if err == nil && !strings.Contains(text, "corrupt packs were repaired") {
 					err = fmt.Errorf("status is %q", text)
 				}
 				return err
@@ -228,12 +228,12 @@ func TestCorruptSnapshot(t *testing.T) {
 			writeFile(t, a, "f", []byte("after "+h.name))
 			h.do(t, largestFile(t, a, "raft/snapshots/snap-*/state/MANIFEST-*")) // The snapshot's tables are shared with the live store, so leave them intact.
 			must(t, a.Start(ctx))
-			if text, err := notices(ctx, a); err != nil || !strings.Contains(text, "a snapshot of the history was damaged") {
+			if text, err := notices(ctx, a); err != nil || !strings.Contains(text, "a Raft snapshot was corrupt") {
 				t.Errorf("status does not report the corruption: %q, %v", text, err)
 			}
 			must(t, harness.Until(ctx, "the snapshot to be replaced", func() error {
 				text, err := notices(ctx, a)
-				if err == nil && !strings.Contains(text, "a sound one is in its place") {
+				if err == nil && !strings.Contains(text, "has been replaced") {
 					err = fmt.Errorf("status is %q", text)
 				}
 				return err

@@ -208,7 +208,7 @@ func TestVerifyRepairsHistoryByRejoining(t *testing.T) {
 	checkRepair := func(n *harness.Node, note string) {
 		t.Helper()
 		out := lockstep(t, ctx, n, 5, "verify", "--repair").Stdout
-		if out = strings.Join(strings.Fields(out), " "); !strings.Contains(out, "what its hash says") || !strings.Contains(out, note) {
+		if out = strings.Join(strings.Fields(out), " "); !strings.Contains(out, "not match its hash") || !strings.Contains(out, note) {
 			t.Errorf("verify on %s printed %q, want %q", n.Name, out, note)
 		}
 	}
@@ -217,7 +217,7 @@ func TestVerifyRepairsHistoryByRejoining(t *testing.T) {
 	lockstep(t, ctx, b, 0, "folder", "pause", folderName)
 	writeFile(t, b, "new", []byte("not sent"))
 	lockstep(t, ctx, b, 5, "verify")
-	checkRepair(b, "takes its history anew from the other members,")
+	checkRepair(b, "will rejoin and fetch the history from the other members")
 	waitNotice(t, ctx, b, "rejoined as a new member")
 	lockstep(t, ctx, b, 0, "folder", "resume", folderName)
 	lockstep(t, ctx, b, 0, "wait", "--all", "--timeout", "60s")
@@ -229,7 +229,7 @@ func TestVerifyRepairsHistoryByRejoining(t *testing.T) {
 	}
 
 	corruptVersion(t, ctx, b)
-	checkRepair(b, "taken anew within the last day")
+	checkRepair(b, "already fetched again within the last day")
 	corruptVersion(t, ctx, a) // the only voter
-	checkRepair(a, "no quorum without this one")
+	checkRepair(a, "no quorum without this node")
 }

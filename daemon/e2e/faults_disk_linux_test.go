@@ -188,7 +188,7 @@ func setupShutdowns(ctx context.Context, f *faultRunner, kind string) func(conte
 		if err := f.powerCycle(ctx, a, d, flush, stopWriters); err != nil {
 			return err
 		}
-		if err := f.checkStatus(ctx, a, "the daemon before was cut short"); err != nil {
+		if err := f.checkStatus(ctx, a, "the previous daemon was interrupted by a power loss"); err != nil {
 			return err
 		}
 		stopPeers()
@@ -263,7 +263,7 @@ func setupFreezes(ctx context.Context, f *faultRunner) func(context.Context) err
 		stopWriters()
 		exited, err := f.restartIfFailed(ctx, leader, len(log))
 		if err == nil && exited {
-			err = f.checkStatus(ctx, leader, "the daemon before ended by itself")
+			err = f.checkStatus(ctx, leader, "the previous daemon stopped with an error")
 		}
 		if err != nil {
 			return err

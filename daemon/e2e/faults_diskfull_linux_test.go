@@ -29,7 +29,7 @@ type fullTarget struct {
 func diskFullKinds() []faultKind {
 	places := []fullTarget{
 		{name: "folder", dir: func(n *harness.Node) string { return n.Tree }},
-		{name: "chunks", dir: func(n *harness.Node) string { return filepath.Join(n.Home, "packs") }, noInodes: forceNewPack, wantStatus: "make pack"},
+		{name: "chunks", dir: func(n *harness.Node) string { return filepath.Join(n.Home, "packs") }, noInodes: forceNewPack, wantStatus: "create pack"},
 		{name: "raft's data", dir: func(n *harness.Node) string { return filepath.Join(n.Home, "raft") }, noInodes: forceSnapshot, wantStatus: noSnapshot},
 	}
 	var out []faultKind
@@ -76,7 +76,7 @@ func setupDiskFull(ctx context.Context, f *faultRunner, what string, p fullTarge
 		}
 		notice, missed := f.waitDiskFull(ctx, a, p.wantStatus)
 		if missed == nil {
-			wantText := []string{"a disk is full;|a disk here is full:|no space left on device"} // Running out of inodes also gives ENOSPC.
+			wantText := []string{"a disk is full;|a disk is full:|no space left on device"} // Running out of inodes also gives ENOSPC.
 			if p.wantStatus != "" {
 				wantText = append(wantText, p.wantStatus)
 			}
@@ -182,7 +182,7 @@ func forceNewPack(ctx context.Context, f *faultRunner, n *harness.Node, d *fault
 }
 
 // noSnapshot is the status notice shown while a Raft snapshot is due but cannot be taken.
-const noSnapshot = "no snapshot of the history can be taken"
+const noSnapshot = "a snapshot cannot be written"
 
 // createFirstSnapshot forces a single-node cluster to take a snapshot early. It deletes the
 // Raft log, which makes the node snapshot its state and start a new log.

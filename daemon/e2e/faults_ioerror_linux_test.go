@@ -67,9 +67,9 @@ func setupIOErrors(ctx context.Context, f *faultRunner, calls string) func(conte
 		if err != nil {
 			failed = errors.Join(failed, err)
 		}
-		wantText := "the daemon before "
+		wantText := "the previous daemon "
 		if len(x.hits()) > 0 && !a.Running() && !strings.HasPrefix(calls, "fsync") { // With failing fsyncs, the exit reason itself may not be durable.
-			wantText += "ended by itself"
+			wantText += "stopped with an error"
 		}
 		if err := f.powerCycle(ctx, a, d, false, stopWriters); err != nil {
 			return errors.Join(err, failed)
@@ -222,7 +222,7 @@ func (x *errorInjector) isFatal(call string) bool {
 	case "packs":
 		return x.calls != "pread64"
 	case "raft/log":
-		return x.calls != "pread64" || !x.logged("read the raft log again")
+		return x.calls != "pread64" || !x.logged("failed to read the raft log; retrying")
 	}
 	return false
 }

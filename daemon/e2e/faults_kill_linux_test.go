@@ -100,7 +100,7 @@ func setupKills(ctx context.Context, f *faultRunner) func(context.Context) error
 		if err := f.restart(ctx, victim); err != nil {
 			return err
 		}
-		if err := f.checkStatus(ctx, victim, "the daemon before was killed"); err != nil {
+		if err := f.checkStatus(ctx, victim, killedNotice); err != nil {
 			return err
 		}
 		stopWriters()

@@ -222,7 +222,7 @@ func (f *faultRunner) healWhenDetected(ctx context.Context, s *namespaces, pairs
 		if err := harness.Until(ctx, n.Name+" to reconnect", func() error { return checkConnected(ctx, n, true) }); err != nil {
 			return err
 		}
-		if err := f.checkStatus(ctx, n, "could not be heard for ", withTimestamp("until", healed)); err != nil {
+		if err := f.checkStatus(ctx, n, "could not be reached for ", withTimestamp("until", healed)); err != nil {
 			return err
 		}
 	}

@@ -90,7 +90,7 @@ func (f *faultRunner) suspend(ctx context.Context, n *harness.Node, length time.
 		return err
 	}
 	f.journal.up(n.Name) // The process is the same, so keep its run queue delay.
-	if err := f.checkStatus(ctx, n, "this daemon was stopped for ", withTimestamp("until", until)); err != nil {
+	if err := f.checkStatus(ctx, n, "this daemon was suspended for ", withTimestamp("until", until)); err != nil {
 		return err
 	}
 	stopWriters()
@@ -113,7 +113,7 @@ func setupFewWatches(ctx context.Context, f *faultRunner) func(context.Context) 
 		if err := f.burst(); err != nil {
 			return err
 		}
-		if err := f.checkStatus(ctx, f.c.Nodes[0], "the system does not watch them"); err != nil {
+		if err := f.checkStatus(ctx, f.c.Nodes[0], "cannot be watched"); err != nil {
 			return err
 		}
 		stopWriters()
@@ -185,7 +185,7 @@ func setupShortQueue(ctx context.Context, f *faultRunner) func(context.Context) 
 		f.journal.up(a.Name) // The process is the same, so keep its run queue delay.
 		// The daemon learns of the overflow only when it has drained the queue.
 		if err := harness.Until(ctx, "the daemon to report the overflow", func() error {
-			return f.checkStatus(ctx, a, withTimestamp("the system dropped events at", start))
+			return f.checkStatus(ctx, a, withTimestamp("the system dropped file events at", start))
 		}); err != nil {
 			return err
 		}

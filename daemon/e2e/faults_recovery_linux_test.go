@@ -148,7 +148,7 @@ func setupRecoveryKills(ctx context.Context, f *faultRunner) func(context.Contex
 		if err := f.restart(ctx, a); err != nil {
 			return err
 		}
-		if err := f.checkStatus(ctx, a, "the daemon before was killed"); err != nil {
+		if err := f.checkStatus(ctx, a, killedNotice); err != nil {
 			return err
 		}
 		stopWriters()

@@ -77,7 +77,7 @@ func TestMassDeletePauseAndMove(t *testing.T) {
 		}
 		return err
 	}))
-	if out := lockstep(t, ctx, b, 0, "verify", folderName).Stdout; !strings.Contains(out, " is not on this disk yet") {
+	if out := lockstep(t, ctx, b, 0, "verify", folderName).Stdout; !strings.Contains(out, " not synced yet") {
 		t.Errorf("verify does not report the pending file:\n%s", out)
 	}
 	moved := b.Tree + "-moved"
@@ -112,12 +112,12 @@ func checkPausedOn(t *testing.T, ctx context.Context, n *harness.Node, other str
 	t.Helper()
 	must(t, harness.Until(ctx, "the peer's pause to be reported", func() error {
 		f, err := n.Folder(ctx, folderName)
-		if err == nil && !strings.Contains(f.Summary, "(paused on "+other+")") {
+		if err == nil && !strings.Contains(f.Summary, fmt.Sprintf("paused on %q", other)) {
 			err = fmt.Errorf("%s reports %q", n.Name, f.Summary)
 		}
 		return err
 	}))
-	if r := lockstep(t, ctx, n, 1, "wait", folderName, "--all"); !strings.Contains(r.Stderr, "paused on node "+other) {
+	if r := lockstep(t, ctx, n, 1, "wait", folderName, "--all"); !strings.Contains(r.Stderr, fmt.Sprintf("paused on %q", other)) {
 		t.Errorf("wait --all does not report the pause: %s", r.Stderr)
 	}
 }
@@ -255,7 +255,7 @@ func TestFolderRecreatedWhileOffline(t *testing.T) {
 	lockstep(t, ctx, a, 0, "wait")
 	was := snapshot(t, b)
 	must(t, b.Start(ctx))
-	waitNotice(t, ctx, b, "its files stay at "+b.Tree)
+	waitNotice(t, ctx, b, "its files remain at "+b.Tree)
 	if d := harness.Diff(was, snapshot(t, b)); len(d) > 0 {
 		t.Errorf("b's files have changed: %s", harness.Summary(d))
 	}
@@ -338,7 +338,7 @@ func TestAddFolderWithStaleFiles(t *testing.T) {
 	start = time.Now()
 	r := lockstep(t, ctx, b, 1, "folder", "add", b.Tree, "--name", folderName)
 	t.Logf("stopped after %.2f s: %s", time.Since(start).Seconds(), r.Stderr)
-	for _, wantText := range []string{"101 paths", fmt.Sprintf("%d equal", equal), fmt.Sprintf("%d older", len(stale)-differ), fmt.Sprintf("%d deleted there", deleted), "--prefer"} {
+	for _, wantText := range []string{"101 paths", fmt.Sprintf("%d equal", equal), fmt.Sprintf("%d older", len(stale)-differ), fmt.Sprintf("%d deleted in the cluster", deleted), "--prefer"} {
 		if !strings.Contains(r.Stderr, wantText) {
 			t.Errorf("the plan does not contain %q: %s", wantText, r.Stderr)
 		}

@@ -321,7 +321,7 @@ func TestGCWhilePeerReadsPrunedVersion(t *testing.T) {
 
 			must(t, read(ctx, b.Client(), rev, sync.OnceFunc(func() {
 				r, err := a.Run(ctx, "gc")
-				if err != nil || r.Code != 1 || !strings.Contains(r.Stderr, "nothing was freed: b is reading") {
+				if err != nil || r.Code != 1 || !strings.Contains(r.Stderr, "nothing was freed: b is still reading") {
 					t.Errorf("gc: exit %d, %v: %s%s", r.Code, err, r.Stdout, r.Stderr)
 				}
 			})))

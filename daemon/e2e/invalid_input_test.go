@@ -46,7 +46,7 @@ func TestJoinRejectsInvalidTokens(t *testing.T) {
 	}{
 		{"unknown", forge(func(tok *join.Token) { tok.Secret[0] ^= 1 }), "does not know this token"},
 		{"used", used, "used"},
-		{"wrong cluster", forge(func(tok *join.Token) { tok.Cluster = id.NewCluster() }), "another cluster"},
+		{"wrong cluster", forge(func(tok *join.Token) { tok.Cluster = id.NewCluster() }), "different cluster"},
 		{"malformed", "lockstep1-nonsense", "token"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -94,7 +94,7 @@ func TestInvalidFolderArguments(t *testing.T) {
 		{"contains a folder", 1, []string{"inner2", "inside"}, []string{around}},
 		{"contains the home directory", 1, []string{"home"}, []string{filepath.Dir(a.Tree), "--name", "around-home"}},
 		{"already synced", 1, []string{a.Tree}, []string{a.Tree, "--name", "again"}},
-		{"missing path", 1, []string{"no such file"}, []string{filepath.Join(other, "missing")}},
+		{"missing path", 1, []string{"does not exist"}, []string{filepath.Join(other, "missing")}},
 		{"a file", 1, []string{"not a directory"}, []string{treePath(a, "inner/file"), "--name", "file"}},
 		{"bad name", 2, []string{"Bad Name"}, []string{other, "--name", "Bad Name"}},
 		{"name in use", 1, []string{folderName}, []string{other, "--name", folderName}},
@@ -107,8 +107,8 @@ func TestInvalidFolderArguments(t *testing.T) {
 	checkFails(t, ctx, a, 1, []string{"no-such"}, "folder", "rm", "no-such")
 	checkFails(t, ctx, a, 1, []string{"no-such"}, "wait", "no-such")
 	checkFails(t, ctx, a, 1, []string{"no history", "no-such"}, "rollback", folderName+":no-such@head")
-	checkFails(t, ctx, a, 1, []string{"made by then"}, "cat", folderName+":inner/file@2020-01-01")
-	checkFails(t, ctx, a, 1, []string{"no directory"}, "demo", filepath.Join(other, "missing"))
+	checkFails(t, ctx, a, 1, []string{"before the folder's first revision"}, "cat", folderName+":inner/file@2020-01-01")
+	checkFails(t, ctx, a, 1, []string{"not a readable directory"}, "demo", filepath.Join(other, "missing"))
 
 	list, err := a.Client().Folders(ctx)
 	must(t, err)

@@ -46,12 +46,12 @@ func TestRemovedNodeLosesAccess(t *testing.T) {
 	writeFile(t, a, "x", []byte("1"))
 	waitSynced(t, ctx, c, a)
 	token := strings.TrimSpace(lockstep(t, ctx, a, 0, "invite").Stdout)
-	checkFails(t, ctx, a, 2, []string{"this node itself"}, "node", "rm", "a")
+	checkFails(t, ctx, a, 2, []string{"cannot remove itself"}, "node", "rm", "a")
 	checkFails(t, ctx, a, 1, []string{"no node", "node ls"}, "node", "rm", "nobody")
 
 	// Node a is the only voter.
 	r := lockstep(t, ctx, b, 0, "node", "rm", "a", "--dry-run")
-	if !strings.Contains(r.Stdout, "would be removed") {
+	if !strings.Contains(r.Stdout, "would remove node") {
 		t.Errorf("dry run: %q", r.Stdout)
 	}
 	waitRoles(t, ctx, b, map[string]string{"a": "voter", "b": "learner"})
@@ -60,7 +60,7 @@ func TestRemovedNodeLosesAccess(t *testing.T) {
 
 	must(t, harness.Until(ctx, "a to report its removal", func() error {
 		st, err := a.Client().Status(ctx, control.StatusRequest{})
-		if err == nil && !strings.Contains(st.Cluster.Notice, "not a member") {
+		if err == nil && !strings.Contains(st.Cluster.Notice, "removed from the cluster") {
 			err = fmt.Errorf("notice %q", st.Cluster.Notice)
 		}
 		return err
@@ -106,7 +106,7 @@ func TestRemoveOfflineNode(t *testing.T) {
 	must(t, gone.Start(ctx))
 	must(t, harness.Until(ctx, "the removed node to report its removal", func() error {
 		st, err := gone.Client().Status(ctx, control.StatusRequest{})
-		if err == nil && !strings.Contains(st.Cluster.Notice, "not a member") {
+		if err == nil && !strings.Contains(st.Cluster.Notice, "removed from the cluster") {
 			err = fmt.Errorf("notice %q", st.Cluster.Notice)
 		}
 		return err
@@ -176,13 +176,13 @@ func TestPromoteDemoteAndTransfer(t *testing.T) {
 	waitRoles(t, ctx, d, want)
 	// The node becomes eligible but stays a learner, because the number of voters must be odd.
 	r := lockstep(t, ctx, a, 0, "node", "promote", voter.Name)
-	if !strings.Contains(r.Stdout, "will vote once") {
+	if !strings.Contains(r.Stdout, "will become a voter when") {
 		t.Errorf("promoting a fourth voter printed %q", r.Stdout)
 	}
 	leader := waitLeader(t, ctx, c)
-	checkFails(t, ctx, voter, 1, []string{"does not lead", leader.Name + " leads"}, "node", "transfer-leadership")
+	checkFails(t, ctx, voter, 1, []string{"is not the leader", "on the leader, " + leader.Name}, "node", "transfer-leadership")
 	r = lockstep(t, ctx, leader, 0, "node", "transfer-leadership")
-	if strings.HasPrefix(r.Stdout, leader.Name+" ") || !strings.HasSuffix(r.Stdout, " leads\n") {
+	if strings.HasPrefix(r.Stdout, leader.Name+" ") || !strings.HasSuffix(r.Stdout, " is now the leader\n") {
 		t.Errorf("transfer-leadership printed %q", r.Stdout)
 	}
 	writeFile(t, leader, "x", []byte("1"))

@@ -238,21 +238,21 @@ func TestUnmountedDisk(t *testing.T) {
 	folderDisk.unmount(ctx, elsewhere)
 	writeFile(t, b, "from b", []byte("1"))
 	lockstep(t, ctx, b, 0, "wait", folderName, "--timeout", "20s")
-	if r := lockstep(t, ctx, b, 1, "wait", folderName, "--all", "--timeout", "1m"); !strings.Contains(r.Stderr, "node a") || !strings.Contains(r.Stderr, "halted") {
+	if r := lockstep(t, ctx, b, 1, "wait", folderName, "--all", "--timeout", "1m"); !strings.Contains(r.Stderr, `halted on "a"`) {
 		t.Errorf("wait --all on the other node: %s", r.Stderr)
 	}
 
 	// Mount a different disk, first without a marker and then with another folder's.
 	other := newDisk(t, c, "other", "8M")
 	other.mount(a.Tree)
-	waitHalted(t, ctx, a, a.Tree, "no folder's marker")
+	waitHalted(t, ctx, a, a.Tree, "no folder marker")
 	other.unmount(ctx, a.Tree)
 	other.mount(elsewhere)
 	must(t, os.Mkdir(filepath.Join(elsewhere, id.ReservedName), 0o700))
 	must(t, os.WriteFile(filepath.Join(elsewhere, id.ReservedName, "folder"), []byte(strings.Repeat("ab", 16)+"\n"), 0o600))
 	other.unmount(ctx, elsewhere)
 	other.mount(a.Tree)
-	waitHalted(t, ctx, a, a.Tree, "holds another folder")
+	waitHalted(t, ctx, a, a.Tree, "belongs to another folder")
 	if got, err := os.ReadDir(a.Tree); err != nil || len(got) != 1 {
 		t.Errorf("the daemon modified the wrong disk: %v, %v", got, err)
 	}
@@ -304,7 +304,7 @@ func waitDurable(t *testing.T, ctx context.Context, n *harness.Node) {
 	writeFile(t, n, "trigger", []byte("causes another durability log message"))
 	must(t, harness.Until(ctx, "the folder's files to be durable", func() error {
 		log, err := os.ReadFile(n.LogPath())
-		if err == nil && !strings.Contains(string(log[len(before):]), "is durable on the disk") {
+		if err == nil && !strings.Contains(string(log[len(before):]), "flushed indexed files to disk") {
 			err = errors.New("not logged yet")
 		}
 		return err

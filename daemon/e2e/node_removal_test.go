@@ -296,11 +296,11 @@ func TestForcedRemovalReportsPendingReplication(t *testing.T) {
 	must(t, remaining.Start(ctx, failpoint.Env+"=takeover/file=error"))
 	writeTagged(t, ctx, leaving)
 	must(t, harness.Until(ctx, "all members to be online", func() error { return checkOnline(ctx, remaining, 2) }))
-	if r := lockstep(t, ctx, remaining, 1, "node", "rm", leaving.Name); !strings.Contains(r.Stderr, "cannot store the newest versions") {
+	if r := lockstep(t, ctx, remaining, 1, "node", "rm", leaving.Name); !strings.Contains(r.Stderr, "cannot store the latest versions") {
 		t.Errorf("node rm does not report the failed re-replication: %s", r.Stderr)
 	}
 	lockstep(t, ctx, remaining, 0, "node", "rm", leaving.Name, "--force")
-	if out := lockstep(t, ctx, remaining, 0, "status").Stdout; !strings.Contains(strings.Join(strings.Fields(out), " "), "5 files are still to be stored in the home") {
+	if out := lockstep(t, ctx, remaining, 0, "status").Stdout; !strings.Contains(strings.Join(strings.Fields(out), " "), "5 files must still be copied to the chunk store") {
 		t.Errorf("status:\n%s", out)
 	}
 }
@@ -339,7 +339,7 @@ func TestRemoveNodeWithHaltedFolder(t *testing.T) {
 		}
 		return err
 	}))
-	checkFails(t, ctx, remaining, 1, []string{"no other node that is online is known to have all"}, "node", "rm", leaving.Name)
+	checkFails(t, ctx, remaining, 1, []string{"may have the only up-to-date copy"}, "node", "rm", leaving.Name)
 }
 
 // If the node chosen as the re-replication target dies, another node takes over.

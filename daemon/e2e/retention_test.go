@@ -47,7 +47,7 @@ func TestRetention(t *testing.T) {
 	head := waitIdle(t, ctx, c).HeadRevision
 
 	must(t, offline.Stop(ctx))
-	if out := lockstep(t, ctx, a, 0, "folder", "retention", folderName).Stdout; !strings.Contains(out, "retention=all: ") || !strings.Contains(out, " 0 would be dropped") {
+	if out := lockstep(t, ctx, a, 0, "folder", "retention", folderName).Stdout; !strings.Contains(out, "retention=all: ") || !strings.Contains(out, " 0 would be pruned") {
 		t.Errorf("without a policy:\n%s", out)
 	}
 	lockstep(t, ctx, a, 2, "folder", "set", folderName, "retention=last=0")
@@ -73,7 +73,7 @@ func TestRetention(t *testing.T) {
 		for _, x := range plan.Revisions {
 			path := fmt.Sprintf("%s@%d", folderName, x.Revision)
 			if len(x.KeptBy) == 0 {
-				if got := lockstep(t, ctx, n, 1, "show", path); !strings.Contains(got.Stderr, fmt.Sprintf("revision %d of folder %q was dropped by its retention policy; ", x.Revision, folderName)) {
+				if got := lockstep(t, ctx, n, 1, "show", path); !strings.Contains(got.Stderr, fmt.Sprintf("revision %d of folder %q was pruned by its retention policy; ", x.Revision, folderName)) {
 					t.Errorf("%s on %s: %s", path, n.Name, got.Stderr)
 				}
 				continue

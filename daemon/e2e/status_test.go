@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
@@ -60,23 +61,23 @@ func TestQuorumLossAndReturn(t *testing.T) {
 		}
 		return err
 	}))
-	waitSummary(t, ctx, a, "1 change here waits for b (last seen ")
+	waitSummary(t, ctx, a, `1 local change is queued because "b" and "c" are offline`)
 	r := lockstep(t, ctx, a, 5, "status", "--check")
-	if !strings.Contains(r.Stderr, "no quorum") || strings.Contains(r.Stdout, "since its start") {
+	if !strings.Contains(r.Stderr, "no quorum") || !strings.Contains(r.Stdout, "(last seen ") || strings.Contains(r.Stdout, "since startup") {
 		t.Errorf("check: %s%s", r.Stdout, r.Stderr)
 	}
 	w := decode[control.WhyResult](t, lockstep(t, ctx, a, 0, "why", folderName+":x", "--json").Stdout)
-	if w.Step != "queued" || w.Revision != 1 || !strings.Contains(w.Reason, "b (last seen ") {
+	if w.Step != "queued" || w.Revision != 1 || !w.Cause.Is(reason.NodesOffline) || !slices.Contains(w.Cause.Nodes, "b") {
 		t.Errorf("why: %+v", w)
 	}
 
 	// The queued edit is committed when the quorum returns.
 	must(t, b.Start(ctx))
 	lockstep(t, ctx, a, 0, "wait", folderName, "--timeout", "30s")
-	waitSummary(t, ctx, a, "in sync at revision 2 on 2 of 3 nodes (c was last seen ")
+	waitSummary(t, ctx, a, `in sync at revision 2 on 2 of 3 nodes; "c" is offline (last seen `)
 	lockstep(t, ctx, a, 0, "status", "--check")
 	must(t, harness.Until(ctx, "the revision on b's disk", func() error {
-		if out := lockstep(t, ctx, b, 0, "why", folderName+":x").Stdout; out != folderName+":x  revision 2 by a is on this disk\n" {
+		if out := lockstep(t, ctx, b, 0, "why", folderName+":x").Stdout; out != folderName+":x  in sync at revision 2, committed by \"a\"\n" {
 			return fmt.Errorf("why: %q", out)
 		}
 		return nil
@@ -107,7 +108,7 @@ func checkWhyDuringPull(t *testing.T, ctx context.Context, from, to *harness.Nod
 			return fmt.Errorf("why: %+v", w.WhyPath)
 		}
 		out := lockstep(t, ctx, to, 0, "why", folderName+":big").Stdout
-		if !strings.Contains(out, "is being received from "+from.Name+": ") || !strings.Contains(out, " of 24 MiB") {
+		if !strings.Contains(out, fmt.Sprintf("downloading from %q", from.Name)) || !strings.Contains(out, " of 24 MiB") {
 			return fmt.Errorf("why: %q", out)
 		}
 		return nil
@@ -116,7 +117,8 @@ func checkWhyDuringPull(t *testing.T, ctx context.Context, from, to *harness.Nod
 	lockstep(t, ctx, from, 0, "wait", folderName, "--all")
 	// The daemon may first rehash the file to rule out a concurrent write.
 	must(t, harness.Until(ctx, "the file to be installed", func() error {
-		if out := lockstep(t, ctx, to, 0, "why", folderName+":big").Stdout; !strings.HasSuffix(out, " by "+from.Name+" is on this disk\n") {
+		if out := lockstep(t, ctx, to, 0, "why", folderName+":big").Stdout; !strings.Contains(out, "in sync at revision ") ||
+			!strings.HasSuffix(out, fmt.Sprintf("committed by %q\n", from.Name)) {
 			return fmt.Errorf("why: %q", out)
 		}
 		return nil

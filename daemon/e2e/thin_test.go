@@ -239,7 +239,7 @@ func TestThinAcceptLoss(t *testing.T) {
 	lockstep(t, ctx, a, 1, "cat", at(made))
 	// A rollback to a lost version is refused, since no node could install it.
 	for _, args := range [][]string{{at(made)}, {fmt.Sprintf("%s@%d", folderName, made)}, {"--dry-run", at(made)}} {
-		if stderr := lockstep(t, ctx, a, 1, append([]string{"rollback"}, args...)...).Stderr; !strings.Contains(stderr, "nobody has") {
+		if stderr := lockstep(t, ctx, a, 1, append([]string{"rollback"}, args...)...).Stderr; !strings.Contains(stderr, "no member has") {
 			t.Errorf("rollback %v: %s", args, stderr)
 		}
 	}
@@ -280,7 +280,7 @@ func TestRollbackToVersionLostByPeer(t *testing.T) {
 	lockstep(t, ctx, a, 0, "wait", folderName)
 	must(t, b.Start(ctx))
 	lockstep(t, ctx, b, 0, "wait", folderName, "--all", "--linearizable")
-	if stderr := lockstep(t, ctx, b, 1, "rollback", first).Stderr; !strings.Contains(stderr, "nobody has") {
+	if stderr := lockstep(t, ctx, b, 1, "rollback", first).Stderr; !strings.Contains(stderr, "no member has") {
 		t.Error(stderr)
 	}
 }

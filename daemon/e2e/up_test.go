@@ -161,10 +161,10 @@ func TestUpAndJoin(t *testing.T) {
 	if !strings.HasSuffix(line, " --name my-files ~/'My Files'") {
 		t.Errorf("unexpected join command: %s", line)
 	}
-	waitLine(t, ctx, out, "my-files: all of it is here at revision 1: 1 file, 5 B")
+	waitLine(t, ctx, out, "my-files: in sync at revision 1: 1 file, 5 B")
 
 	got, stopLaptop := laptop.start(t, ctx, line+" --node-name laptop --listen 127.0.0.1:0")
-	waitLine(t, ctx, got, "my-files: all of it is here at revision 1: 1 file, 5 B")
+	waitLine(t, ctx, got, "my-files: in sync at revision 1: 1 file, 5 B")
 	if b, err := os.ReadFile(filepath.Join(laptop.dir, "My Files", "a.txt")); err != nil || string(b) != "hello" {
 		t.Errorf("synced file = %q, %v; want hello", b, err)
 	}
@@ -174,7 +174,7 @@ func TestUpAndJoin(t *testing.T) {
 		t.Errorf("the second join command reuses the first token: %s", again)
 	}
 	_, errs := newUser(t, "c").run(t, ctx, 1, line)
-	if !strings.Contains(errs, "used already") || !strings.Contains(errs, "lockstep invite") {
+	if !strings.Contains(errs, "already been used") || !strings.Contains(errs, "lockstep invite") {
 		t.Errorf("unexpected error for a used token: %s", errs)
 	}
 	checkDoctor(t, ctx, desk, "laptop")
