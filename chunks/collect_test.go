@@ -412,3 +412,30 @@ func TestMovedWhileRead(t *testing.T) {
 	}
 	r.checkContent(f, a)
 }
+
+// A manifest that a pull stores while it is being marked is either missing or present. It must
+// never be reported as unreadable, which would fail the collection.
+func TestMarkWhileManifestArrives(t *testing.T) {
+	source, r := newTestStore(t), newTestStore(t)
+	mark := func(ctx context.Context, m *Marker) error {
+		for seed := range 40 {
+			f := source.ingest(noise(seed, 300_000), Pack)
+			manifest, err := source.Get(ctx, f.Manifest, Node, nil)
+			if err != nil {
+				return err
+			}
+			stored := make(chan error, 1)
+			go func() { stored <- r.Put(ctx, Node, f.Manifest, manifest) }()
+			for len(stored) == 0 && !errors.Is(err, ErrIncompleteMark) {
+				err = m.File(ctx, f)
+			}
+			if putErr := <-stored; putErr != nil || errors.Is(err, ErrIncompleteMark) {
+				return errors.Join(putErr, err)
+			}
+		}
+		return nil
+	}
+	if _, err := r.Collect(t.Context(), CollectOptions{Mark: mark}); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -128,6 +128,11 @@ func (m *Marker) node(ctx context.Context, d id.Digest, seen *visitedSet, chunk 
 // load reads a manifest node and classifies a failure as described for File.
 func (m *Marker) load(ctx context.Context, d id.Digest) (DecodedNode, error) {
 	k := key{Node, d}
+	// Check the index first, so that a node stored just after a failed read does not look unreadable.
+	_, known, err := m.index.find(k)
+	if err != nil {
+		return DecodedNode{}, err
+	}
 	b, err := m.objects.get(ctx, k, m.buf)
 	if err == nil {
 		m.buf = b
@@ -140,10 +145,9 @@ func (m *Marker) load(ctx context.Context, d id.Digest) (DecodedNode, error) {
 	if !errors.Is(err, ErrMissing) {
 		return DecodedNode{}, err
 	}
-	_, known, kerr := m.index.find(k)
 	lost, abandoned, lerr := m.damage.lostState(k)
-	if kerr = errors.Join(kerr, lerr); kerr != nil {
-		return DecodedNode{}, kerr
+	if lerr != nil {
+		return DecodedNode{}, lerr
 	}
 	m.missing = true
 	switch {
