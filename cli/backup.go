@@ -14,8 +14,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/lockstep-sync/lockstep/daemon/backup"
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/node"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 )
@@ -214,7 +214,7 @@ func (b *backupFile) publish() error {
 }
 
 func newRestoreBackupCommand(a *app) *cobra.Command {
-	var o backup.RestoreOptions
+	var o node.RestoreOptions
 	var n nodeOptions
 	cmd := &cobra.Command{
 		Use:   "restore-backup FILE",
@@ -248,7 +248,7 @@ To get a folder's files back, start the daemon and run
 	return cmd
 }
 
-func runRestoreBackup(ctx context.Context, a *app, name string, o backup.RestoreOptions) (err error) {
+func runRestoreBackup(ctx context.Context, a *app, name string, o node.RestoreOptions) (err error) {
 	if o.Token != "" && o.Alone {
 		return badUsage("restore-backup: --join cannot be combined with --i-know-the-others-are-gone")
 	}
@@ -293,7 +293,7 @@ func runRestoreBackup(ctx context.Context, a *app, name string, o backup.Restore
 	return err
 }
 
-func (a *app) printRestored(res backup.RestoreResult) error {
+func (a *app) printRestored(res node.RestoreResult) error {
 	fmt.Fprintf(a.Out, "backup of node %s, created %s: %s, %s\n", res.Node, formatTime(res.Created), plural(res.Objects, "object", "objects"), size(res.Bytes))
 	for _, f := range res.Folders {
 		origin := ""

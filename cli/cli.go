@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/lockstep-sync/lockstep/daemon/backup"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 )
@@ -30,7 +29,7 @@ type Node struct {
 	Init    func(node.InitOptions) error
 	Join    func(context.Context, node.JoinOptions) error
 	Run     func(context.Context, node.RunOptions) error
-	Restore func(context.Context, backup.RestoreOptions) (backup.RestoreResult, error)
+	Restore func(context.Context, node.RestoreOptions) (node.RestoreResult, error)
 	Version string
 }
 
@@ -40,7 +39,7 @@ func System() Deps {
 		Out: os.Stdout, Err: os.Stderr,
 		Getenv: os.Getenv, Getwd: os.Getwd, Now: time.Now,
 		Service: func(home string) control.Service { return control.NewClient(home) },
-		Node:    Node{Init: node.Init, Join: node.Join, Run: node.Run, Restore: backup.Restore, Version: node.Version},
+		Node:    Node{Init: node.Init, Join: node.Join, Run: node.Run, Restore: node.Restore, Version: node.Version},
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
-	"github.com/lockstep-sync/lockstep/daemon/status"
+	"github.com/lockstep-sync/lockstep/daemon/node"
 )
 
 func newDoctorCommand(a *app) *cobra.Command {
@@ -36,7 +36,7 @@ func runDoctor(ctx context.Context, a *app, all bool) error {
 	}
 	rep, err := a.Service(home).Doctor(ctx, control.DoctorRequest{})
 	if control.CodeOf(err) == control.CodeNotRunning {
-		rep, err = status.DoctorOffline(home), nil
+		rep, err = node.Doctor(home), nil
 	}
 	if err != nil {
 		return err

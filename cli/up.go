@@ -422,7 +422,7 @@ func (u *upReport) printNextSteps() error {
 	if u.state.running {
 		return nil
 	}
-	return u.printLine("running; press Ctrl-C to stop (`lockstep service print` helps run it as a service)")
+	return u.printLine("running; press Ctrl-C to stop (to run as a service, see `lockstep service`)")
 }
 
 // MarshalJSON omits the folder fields if there is no folder.

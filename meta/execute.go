@@ -158,27 +158,27 @@ func (c *commit) changes(cmd CommitCmd) (reason string, err error) {
 
 // check returns the reason why ch is invalid, or "". It also clears the Entry fields that do
 // not apply to the entry's kind.
-func (ch *Change) check() string {
-	if err := ch.Path.Check(); err != nil {
+func (c *Change) check() string {
+	if err := c.Path.Check(); err != nil {
 		return err.Error()
 	}
-	switch ch.Op {
+	switch c.Op {
 	case OpPut:
-		e, ok := ch.Entry.normal()
+		e, ok := c.Entry.normal()
 		if !ok {
-			return fmt.Sprintf("%q: not a valid entry", string(ch.Path))
+			return fmt.Sprintf("%q: not a valid entry", string(c.Path))
 		}
-		ch.Entry = e
-		if ch.Mask == 0 || ch.Mask&^FieldsAll != 0 {
-			return fmt.Sprintf("%q: invalid field mask %#x", string(ch.Path), uint8(ch.Mask))
+		c.Entry = e
+		if c.Mask == 0 || c.Mask&^FieldsAll != 0 {
+			return fmt.Sprintf("%q: invalid field mask %#x", string(c.Path), uint8(c.Mask))
 		}
 	case OpDelete:
 	case OpMove:
-		if err := ch.From.Check(); err != nil {
+		if err := c.From.Check(); err != nil {
 			return err.Error()
 		}
 	default:
-		return fmt.Sprintf("%q: unknown operation %d", string(ch.Path), ch.Op)
+		return fmt.Sprintf("%q: unknown operation %d", string(c.Path), c.Op)
 	}
 	return ""
 }

@@ -282,15 +282,15 @@ func (c *commit) finish(origin Origin, message string, target id.Revision) (Base
 }
 
 // forget is for a record of a revision that was not made, for nothing changed.
-func (x *Conflict) forget(rev, head id.Revision) {
-	if x.Winner == rev {
-		x.Winner = 0
+func (c *Conflict) forget(rev, head id.Revision) {
+	if c.Winner == rev {
+		c.Winner = 0
 	}
-	if x.Loser == rev {
-		x.Loser = 0
+	if c.Loser == rev {
+		c.Loser = 0
 	}
-	if x.ResolvedAt == rev {
-		x.ResolvedAt = head
+	if c.ResolvedAt == rev {
+		c.ResolvedAt = head
 	}
 }
 

@@ -62,7 +62,7 @@ func (s *Server) Run(ctx context.Context, l net.Listener) error {
 	})
 	err := srv.Serve(l)
 	close(stop)
-	g.Wait()
+	_ = g.Wait()
 	if errors.Is(err, http.ErrServerClosed) && ctx.Err() != nil {
 		return nil
 	}
@@ -175,7 +175,7 @@ func (s *Server) reply(w http.ResponseWriter, v any, err error) {
 		return
 	}
 	w.Header().Set("Content-Type", typeJSON)
-	w.Write(raw) // fails only if the client has disconnected
+	_, _ = w.Write(raw) // fails only if the client has disconnected
 }
 
 func (s *Server) fail(w http.ResponseWriter, err error) {
@@ -183,7 +183,7 @@ func (s *Server) fail(w http.ResponseWriter, err error) {
 	raw, _ := json.Marshal(e)
 	w.Header().Set("Content-Type", typeJSON)
 	w.WriteHeader(httpStatus(e.Code))
-	w.Write(raw)
+	_, _ = w.Write(raw)
 }
 
 // decode reads a request body, or responds with an error. It rejects unknown fields so that an

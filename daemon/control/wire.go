@@ -55,8 +55,8 @@ func (s *streamWriter) item(v any) error {
 	}
 	s.n++
 	if s.err == nil { // equivalent to line{Item: raw}, but avoids validating raw again
-		s.bw.WriteString(`{"item":`)
-		s.bw.Write(raw)
+		_, _ = s.bw.WriteString(`{"item":`)
+		_, _ = s.bw.Write(raw)
 		_, s.err = s.bw.WriteString("}\n") // bufio.Writer errors are sticky
 	}
 	return s.err
@@ -73,11 +73,11 @@ func (s *streamWriter) flush() error {
 // finish writes the last line: the error if there is one, else the result.
 func (s *streamWriter) finish(result any, err error) {
 	if err != nil {
-		s.write(line{Error: asError(err)})
+		_ = s.write(line{Error: asError(err)})
 	} else if raw, err := json.Marshal(result); err != nil {
-		s.write(line{Error: asError(err)})
+		_ = s.write(line{Error: asError(err)})
 	} else {
-		s.write(line{End: raw})
+		_ = s.write(line{End: raw})
 	}
 	s.bw.Flush()
 }

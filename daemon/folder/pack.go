@@ -66,7 +66,7 @@ const maxPackOpen = 16
 // unprotected.
 func (e *Engine) toPack(jobs []packJob) ([]packJob, error) {
 	e.mu.Lock()
-	//lint:ignore SA2001 who woke the packer holds the lock until the row is written
+	//nolint:staticcheck // Waits until the goroutine that woke the packer has written its row.
 	e.mu.Unlock()
 	known := make(map[uint64]bool, len(jobs))
 	for _, j := range jobs {

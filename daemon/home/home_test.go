@@ -233,6 +233,9 @@ func FuzzHomeFiles(f *testing.F) {
 		if c, err := h.LoadConfig(); err == nil && c.Version != configVersion {
 			t.Errorf("accepted node.json version %d", c.Version)
 		}
+		if err := DecodeNote(data, new(map[string]int)); err != nil && !errors.Is(err, ErrBadNote) {
+			t.Errorf("DecodeNote returned %v, want ErrBadNote", err)
+		}
 		if m, err := h.readMappings(); err == nil && m.Version != mappingsVersion {
 			t.Errorf("accepted folders.json version %d", m.Version)
 		}

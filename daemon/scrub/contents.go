@@ -370,7 +370,7 @@ func (c *contentCheck) repairAndReport(ctx context.Context) error {
 		p := control.VerifyProblem{Part: control.PartContent, Folder: c.f.Name, Revision: uint64(l.rev), Message: "the content is incomplete on this node"}
 		p.Path, p.PathB64 = control.EncodePath(string(l.path))
 		p.Repaired = c.v.repair
-		for range c.missing(ctx, l.file, false) {
+		for range c.missing(ctx, l.file, false) { //nolint:errcheck // An error also means that it is not repaired.
 			p.Repaired = false
 			break
 		}

@@ -22,6 +22,12 @@ var moreDecoders = []string{
 
 // notFuzzed gives the reason why a decoder needs no fuzz target in its own package.
 var notFuzzed = map[string]string{
+	"cli/timespec.Parse":             "it parses a command-line argument",
+	"cli/timespec.parseClock":        "it parses a command-line argument",
+	"cli/timespec.ParseAge":          "it parses a command-line argument",
+	"daemon/folders.parseOnly":       "it parses a command-line argument",
+	"daemon/folders.ParseRelative":   "it parses a command-line argument",
+	"daemon/doctor.parseMountLine":   "its input comes from the kernel",
 	"daemon/propose.Decode":          "it only wraps a decoder that package meta fuzzes",
 	"internal/failpoint.parseAction": "a variable that only tests set",
 }

@@ -165,7 +165,7 @@ func (n *network) pump(l *link, dst, src net.Conn, to string) {
 		if err != nil {
 			if n.waitOpen(l) { // A partition also delays the close.
 				if c, ok := dst.(*net.TCPConn); ok {
-					c.CloseWrite()
+					_ = c.CloseWrite()
 				}
 			}
 			return
