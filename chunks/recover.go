@@ -138,7 +138,7 @@ func (rc *recovery) recoverPack(ctx context.Context, n uint32) (w *openPack, err
 		return nil, err
 	}
 	if res.Damaged > 0 {
-		rc.log.Error("pack is damaged", "pack", packName(n), "places", res.Damaged)
+		rc.log.Error("pack is damaged", "pack", packName(n), "regions", res.Damaged)
 	}
 	if !intact {
 		return nil, rc.handleBadHeader(n, mark, res.End)

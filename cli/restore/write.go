@@ -117,7 +117,7 @@ func (w *restorer) handleItem(it control.TreeItem) error {
 		return fmt.Errorf("parse mode %q from the daemon: %w", x.state.Mode, err)
 	}
 	x.mode = uint32(mode)
-	if x.state.Kind == "file" {
+	if x.state.Kind != "directory" {
 		// The file will belong to the calling user, not to whoever set these bits.
 		x.mode = vfs.WithoutSetID(x.mode)
 	}

@@ -373,5 +373,5 @@ func (s *ConflictService) storeReplacement(ctx context.Context, e *folder.Engine
 	if f, err = e.Store(ctx, spool, n); err != nil {
 		return out, fmt.Errorf("store replacement file: %w", err)
 	}
-	return meta.Entry{Kind: meta.File, Mode: w.Mode & 0o7777, MTime: w.MTime, Size: f.Size, Content: f.Content, Manifest: f.Manifest}, nil
+	return meta.Entry{Kind: meta.File, Mode: w.Mode & 0o1777, MTime: w.MTime, Size: f.Size, Content: f.Content, Manifest: f.Manifest}, nil
 }

@@ -265,7 +265,7 @@ func (r *rootFS) Rmdir(p id.Path) error {
 
 func (r *rootFS) Chmod(p id.Path, mode uint32) error {
 	return r.onEntry("chmod", p, func(dir *os.Root, name string, _ fs.FileInfo) error {
-		return dir.Chmod(name, fileMode(mode))
+		return chmodAt(dir, name, mode)
 	})
 }
 
@@ -274,8 +274,20 @@ func (r *rootFS) ChmodSame(p id.Path, was Stat, mode uint32) error {
 		if !statOf(fi).Same(was) {
 			return ErrChanged
 		}
-		return dir.Chmod(name, fileMode(mode))
+		return chmodAt(dir, name, mode)
 	}))
+}
+
+// chmodAt sets the mode of an entry. Setuid and setgid bits are set only through an open
+// directory, because the name could refer to a regular file by now.
+func chmodAt(dir *os.Root, name string, mode uint32) error {
+	if mode != WithoutSetID(mode) {
+		if sub, err := dir.OpenRoot(name); err == nil {
+			defer sub.Close()
+			return sub.Chmod(".", fileMode(mode))
+		}
+	}
+	return dir.Chmod(name, fileMode(WithoutSetID(mode)))
 }
 
 func (r *rootFS) SetMTime(p id.Path, ns int64) error {

@@ -157,6 +157,11 @@ func readlinkAt(dir int, name string) (string, error) {
 // chmodPathFD changes the mode of an O_PATH descriptor, which must not be a symlink. It falls
 // back to /proc if fchmodat2 (Linux 6.6) is unavailable.
 func chmodPathFD(fd int, mode uint32) error {
+	if mode != WithoutSetID(mode) {
+		if st, err := fstat(fd); err != nil || st.Kind != Dir {
+			mode = WithoutSetID(mode)
+		}
+	}
 	err := unix.Fchmodat(fd, "", mode, unix.AT_EMPTY_PATH)
 	if err != unix.EOPNOTSUPP && err != unix.EPERM && err != unix.EINVAL {
 		return err

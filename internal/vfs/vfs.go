@@ -154,6 +154,7 @@ type FS interface {
 	// concurrent move of either parent undoes the rename and returns ErrEscape.
 	Rename(from, to id.Path, m RenameMode) error
 	// Chmod sets the permission bits of a file or directory, never of a symlink's target.
+	// It applies setuid and setgid bits only to a directory.
 	Chmod(p id.Path, mode uint32) error
 	// ChmodSame is like Chmod but returns ErrChanged unless p still matches was according to
 	// Stat.Same.

@@ -242,8 +242,15 @@ func (m *FS) remove(p id.Path, allowed func(*inode) error) error {
 // Chmod implements vfs.FS.
 func (m *FS) Chmod(p id.Path, mode uint32) error {
 	return m.run(Call{Op: OpChmod, Path: p}, func() error {
-		return m.onInode(p, func(n *inode) { n.attr.mode = mode & 0o7777 })
+		return m.onInode(p, func(n *inode) { n.chmod(mode) })
 	})
+}
+
+func (n *inode) chmod(mode uint32) {
+	if n.stat().Kind != vfs.Dir {
+		mode = vfs.WithoutSetID(mode)
+	}
+	n.attr.mode = mode & 0o7777
 }
 
 // ChmodSame implements vfs.FS.
@@ -252,7 +259,7 @@ func (m *FS) ChmodSame(p id.Path, was vfs.Stat, mode uint32) error {
 		if loc, err := m.lookupExisting(p); err == nil && !loc.node.stat().Same(was) {
 			return vfs.ErrChanged
 		}
-		return m.onInode(p, func(n *inode) { n.attr.mode = mode & 0o7777 })
+		return m.onInode(p, func(n *inode) { n.chmod(mode) })
 	})
 }
 
