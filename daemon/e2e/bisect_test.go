@@ -104,7 +104,7 @@ test -z "$bug"`
 		}
 	}
 	// If the command fails on the --good revision, no revision is blamed.
-	if r := lockstep(t, ctx, a, 1, "bisect", folderName, "--good", good, "--", "false"); r.Stdout != "" || !strings.Contains(r.Stderr, "was to be good") {
+	if r := lockstep(t, ctx, a, 1, "bisect", folderName, "--good", good, "--", "false"); r.Stdout != "" || !strings.Contains(r.Stderr, "to be good, but") {
 		t.Errorf("%+v", r)
 	}
 	lockstep(t, ctx, a, 2, "bisect", folderName, "--good", "head", "--bad", good, "--", "true")

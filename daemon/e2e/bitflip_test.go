@@ -228,7 +228,7 @@ func TestBitFlips(t *testing.T) {
 		case res.Code == 5 || err != nil || now != afterFlip: // The node may restart to quarantine the corrupt store.
 			found++
 		case res.Code == 0:
-			if added := newNotices(before, afterFlip); strings.Contains(added, "damaged") { // The node rebuilt the store during startup.
+			if added := newNotices(before, afterFlip); strings.Contains(added, "corrupt") { // The node rebuilt the store during startup.
 				found++
 				what += ", detected at startup"
 			} else {

@@ -215,7 +215,7 @@ func TestDaemonExitsAfterFailedFsync(t *testing.T) {
 	must(t, waitExit(ctx, a))
 	must(t, errors.Join(a.Kill(), a.Start(ctx)))                                         // Kill reaps the exited process.
 	status := strings.Join(strings.Fields(lockstep(t, ctx, a, 0, "status").Stdout), " ") // Undo line wrapping.
-	if !strings.Contains(status, "the previous daemon stopped with an error: chunk store is broken") {
+	if !strings.Contains(status, "the previous daemon stopped with an error: chunk store is read-only") {
 		t.Errorf("status does not explain the exit: %q", status)
 	}
 	waitSynced(t, ctx, c, a)

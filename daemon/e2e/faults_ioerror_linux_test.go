@@ -218,7 +218,7 @@ func (x *errorInjector) checkStatus(ctx context.Context) (string, error) {
 func (x *errorInjector) isFatal(call string) bool {
 	switch place := x.location(call); place {
 	case "meta", "local":
-		return x.calls != "pread64" || !x.logged("again")
+		return x.calls != "pread64" || !x.logged("(will retry)")
 	case "packs":
 		return x.calls != "pread64"
 	case "raft/log":

@@ -36,7 +36,7 @@ func TestIgnoreRules(t *testing.T) {
 	checkExists(treePath(b, "src/main.o"), false)
 	checkExists(treePath(b, "src/modules"), false)
 	if r := lockstep(t, ctx, a, 0, "status", "--ignored"); strings.Join(strings.Fields(r.Stdout), " ") !=
-		"IGNORED BY "+folderName+":src/main.o .lockstepignore:1:*.o "+folderName+":src/modules/ .lockstepignore:2:modules/" {
+		"IGNORED RULE "+folderName+":src/main.o .lockstepignore:1:*.o "+folderName+":src/modules/ .lockstepignore:2:modules/" {
 		t.Errorf("status --ignored: %q", r.Stdout)
 	}
 
@@ -122,7 +122,7 @@ func TestSelectiveSync(t *testing.T) {
 	must(t, os.Remove(treePath(a, "old/5")))
 	lockstep(t, ctx, a, 0, "wait", folderName, "--all")
 	has(treePath(b, "old/4"), "a's old/4")
-	if r := lockstep(t, ctx, b, 0, "status", "--ignored"); strings.Join(strings.Fields(r.Stdout), " ") != "IGNORED BY "+folderName+":old/ only=/docs" {
+	if r := lockstep(t, ctx, b, 0, "status", "--ignored"); strings.Join(strings.Fields(r.Stdout), " ") != "IGNORED RULE "+folderName+":old/ only=/docs" {
 		t.Errorf("status --ignored: %q", r.Stdout)
 	}
 	if r := lockstep(t, ctx, b, 0, "status"); !strings.Contains(r.Stdout, "this node syncs only=/docs\n") {

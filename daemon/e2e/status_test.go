@@ -67,7 +67,7 @@ func TestQuorumLossAndReturn(t *testing.T) {
 		t.Errorf("check: %s%s", r.Stdout, r.Stderr)
 	}
 	w := decode[control.WhyResult](t, lockstep(t, ctx, a, 0, "why", folderName+":x", "--json").Stdout)
-	if w.Step != "queued" || w.Revision != 1 || !w.Cause.Is(reason.NodesOffline) || !slices.Contains(w.Cause.Nodes, "b") {
+	if w.Step != "queued" || w.Revision != 1 || !w.Cause.Is(reason.CannotCommit) || !strings.Contains(w.Reason, `"b" and "c" are offline`) {
 		t.Errorf("why: %+v", w)
 	}
 
