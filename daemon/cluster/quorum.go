@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
 	"github.com/lockstep-sync/lockstep/daemon/propose"
@@ -131,10 +131,11 @@ func (q *Quorum) CommitError(action string, err error, timeoutHint string) error
 	case errors.Is(err, folder.ErrPaused):
 		return control.Errorf(control.CodeFailed, "%s: %w", action, err).WithHint("resume it with `lockstep folder resume NAME`")
 	}
+	cause := &reason.Reason{Code: reason.CommitTimedOut, Detail: action}
 	if missing := q.MissingVoters(); len(missing) > 0 {
-		return control.Errorf(control.CodeNoQuorum, "%s: no quorum; %s must be online to commit", action, strings.Join(missing, " or ")).WithHint("%s", hint)
+		cause.Code, cause.Nodes = reason.CommitNoQuorum, missing
 	}
-	return control.Errorf(control.CodeNoQuorum, "%s: the cluster did not commit in time", action).WithHint("%s", hint)
+	return control.NewError(control.CodeNoQuorum, cause).WithHint("%s", hint)
 }
 
 // HintQueued is the usual timeout hint for CommitError.

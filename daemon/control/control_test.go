@@ -20,6 +20,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/control/controltest"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 )
 
 // home returns a temporary home directory. Its path is shorter than t.TempDir's, so that it can
@@ -330,6 +331,36 @@ func TestPathEncoding(t *testing.T) {
 			t.Fatalf("%q -> %s -> %q, %v", p, raw, back, err)
 		}
 	})
+}
+
+func TestStatusJSONIncludesNoticeText(t *testing.T) {
+	t.Parallel()
+	h := home(t)
+	controltest.Serve(t, h, &controltest.Fake{OnStatus: func(control.StatusRequest) (control.Status, error) {
+		return control.Status{
+			Cluster:       control.ClusterStatus{Halted: true, Reasons: []*reason.Reason{{Code: reason.StoppedPreparing, Detail: "its log is corrupt"}}},
+			NoticeReasons: []*reason.Reason{{Code: reason.ChunksRepaired, Count: 2}},
+		}, nil
+	}})
+	st, err := control.NewClient(h).Status(t.Context(), control.StatusRequest{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	raw, err := json.Marshal(st)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{
+		`"reasons":[{"code":"stopped_preparing"`,
+		`"notice":"this node stopped: its log is corrupt. It is preparing to repair its state"`,
+		`"problems":[{"code":"halted","cause":{"code":"stopped_preparing"`,
+		`"notice_reasons":[{"code":"chunks_repaired","count":2}]`,
+		`"notices":["corrupt packs were repaired: all 2 `,
+	} {
+		if !strings.Contains(string(raw), want) {
+			t.Errorf("%s does not contain %s", raw, want)
+		}
+	}
 }
 
 // The client renders the codes that it knows and keeps the daemon's text for others.

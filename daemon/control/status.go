@@ -26,7 +26,9 @@ type Status struct {
 	// Elsewhere names the cluster's folders that this node does not sync.
 	Elsewhere []string  `json:"elsewhere"`
 	Freshness Freshness `json:"freshness"`
-	// Notices describes recent damage to this node's data and its repair.
+	// NoticeReasons describes recent damage to this node's data and its repair.
+	NoticeReasons []*reason.Reason `json:"notice_reasons,omitempty"`
+	// Notices holds the text of each of NoticeReasons.
 	Notices []string    `json:"notices,omitempty"`
 	Scrub   ScrubStatus `json:"scrub"`
 	// Problems lists the conditions that need action. See the Problems function.
@@ -71,9 +73,11 @@ type ClusterStatus struct {
 	Tolerance *reason.Reason `json:"tolerance,omitempty"`
 	// Removed is true if this node believes that it was removed from the cluster.
 	Removed bool `json:"removed,omitempty"`
-	// Halted is true if the node has stopped syncing. Notice says why.
+	// Halted is true if the node has stopped syncing. Reasons says why.
 	Halted bool `json:"halted,omitempty"`
-	// Notice describes a lost quorum or a recent change to the cluster.
+	// Reasons describes a halt, a lost quorum or recent changes to the cluster.
+	Reasons []*reason.Reason `json:"reasons,omitempty"`
+	// Notice is the text of Reasons.
 	Notice string `json:"notice,omitempty"`
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 )
 
 // BehindTime is how long an online member may stay behind before that counts as
@@ -216,6 +217,8 @@ func Problems(st Status, now time.Time) []*reason.Reason {
 	case c.HasQuorum:
 	case c.Removed:
 		out.add(reason.Reason{Code: reason.NodeRemoved})
+	case c.Halted && render.Known(c.Reasons...):
+		out.add(reason.Reason{Code: reason.Halted, Cause: c.Reasons[0]})
 	case c.Halted:
 		out.add(reason.Reason{Code: reason.Halted, Cause: &reason.Reason{Code: reason.Other, Detail: c.Notice}})
 	default:

@@ -34,6 +34,13 @@ func renderPaths(paths []BlockedPath) {
 
 func (st *Status) renderText() {
 	setText(&st.Node.Notice, st.Node.Reasons...)
+	setText(&st.Cluster.Notice, st.Cluster.Reasons...)
+	if render.Known(st.NoticeReasons...) {
+		st.Notices = make([]string, len(st.NoticeReasons))
+		for i, r := range st.NoticeReasons {
+			st.Notices[i] = render.Text(r)
+		}
+	}
 	for i := range st.Folders {
 		f := &st.Folders[i]
 		setText(&f.Summary, f.Reasons...)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/daemon/liveset"
@@ -179,24 +180,24 @@ func (r *Repairer) LossAccepted() {
 	r.blocksGC = false
 }
 
-// Notice describes the corruption found since startup, or returns "" if there was none.
-func (r *Repairer) Notice() string {
+// Notice describes the corruption found since startup, or returns nil if there was none.
+func (r *Repairer) Notice() *reason.Reason {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
 	case r.missing > 0:
-		notice := fmt.Sprintf("corrupt packs were found: %d chunks were recovered and %d are not on any online member; they will be fetched when a member that has them comes online", r.recovered, r.missing)
+		notice := &reason.Reason{Code: reason.ChunksMissing, Count: r.missing, Total: r.missing + r.recovered}
 		if len(r.affected) > 0 {
-			notice += fmt.Sprintf("; affected versions include %s", strings.Join(r.affected, ", "))
+			notice = &reason.Reason{Code: reason.VersionsAffected, Detail: strings.Join(r.affected, ", "), Cause: notice}
 		}
 		if r.blocksGC {
-			notice += "; no space can be freed until then unless you run `lockstep gc --accept-loss`"
+			notice = &reason.Reason{Code: reason.GCBlocked, Cause: notice}
 		}
 		return notice
 	case r.recovered > 0:
-		return fmt.Sprintf("corrupt packs were repaired: all %d affected chunks were recovered from local files and other members", r.recovered)
+		return &reason.Reason{Code: reason.ChunksRepaired, Count: r.recovered}
 	}
-	return ""
+	return nil
 }
 
 // PeerSummary lists the peers that can and cannot be asked for missing data, for use in

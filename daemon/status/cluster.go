@@ -2,7 +2,6 @@ package status
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -10,7 +9,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
-	"github.com/lockstep-sync/lockstep/daemon/control/render"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/version"
@@ -28,7 +26,7 @@ type ClusterReporter struct {
 	// Interruptions is informed of each observed loss or return of the leader.
 	Interruptions *Interruptions
 	// Notice describes recent changes to the cluster. See Notices.Cluster.
-	Notice func() string
+	Notice func() []*reason.Reason
 }
 
 // Nodes implements control.Service.
@@ -62,11 +60,11 @@ func (c *ClusterReporter) snapshot() control.ClusterStatus {
 
 	switch missing := c.Quorum.MissingVoters(); {
 	case st.Removed:
-		st.Notice = render.Text(reason.New(reason.NodeRemoved))
+		st.Reasons = []*reason.Reason{{Code: reason.NodeRemoved}}
 	case len(missing) > 0:
-		st.Notice = fmt.Sprintf("local changes are queued while this node cannot reach %s", render.Nodes(missing))
+		st.Reasons = []*reason.Reason{{Code: reason.VotersUnreachable, Nodes: missing}}
 	default:
-		st.Notice = c.Notice()
+		st.Reasons = c.Notice()
 	}
 	return st
 }

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 )
 
 // DiskErrors remembers the most recent I/O error (EIO) that was logged. Such errors
@@ -21,14 +23,13 @@ type diskError struct {
 	err     error
 }
 
-// notice describes the last error if it occurred within noticePeriod.
-func (d *DiskErrors) notice(now time.Time) string {
+// notice describes the last error if it occurred within noticePeriod, or returns nil.
+func (d *DiskErrors) notice(now time.Time) *reason.Reason {
 	e := d.last.Load()
 	if e == nil || now.Sub(e.at) >= noticePeriod {
-		return ""
+		return nil
 	}
-	return fmt.Sprintf("%s: a disk reported an error: %s: %v; failed operations are retried automatically; check the system log for signs of a failing disk",
-		e.at.Local().Format("15:04:05"), e.message, e.err)
+	return &reason.Reason{Code: reason.DiskError, Time: e.at, Detail: fmt.Sprintf("%s: %v", e.message, e.err)}
 }
 
 // Handler returns a log handler that records I/O errors in d and forwards to next.

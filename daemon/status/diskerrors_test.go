@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 )
 
 // A disk error must be reported even if the log level suppresses its warning.
@@ -18,15 +20,15 @@ func TestDiskErrors(t *testing.T) {
 	log := slog.New(d.Handler(slog.NewTextHandler(io.Discard, &slog.HandlerOptions{Level: slog.LevelError}))).With("component", "raft")
 	log.Warn("try again", "error", errors.New("unrelated"))
 	log.Info("scan", "error", syscall.EIO)
-	if s := d.notice(time.Now()); s != "" {
+	if s := render.Text(d.notice(time.Now())); s != "" {
 		t.Errorf("notice without a disk error: %q", s)
 	}
 	log.Warn("read the log again", "try", 1, "error", fmt.Errorf("read log: %w", syscall.EIO))
 	log.Warn("try again", "error", errors.New("unrelated"))
-	if s := d.notice(time.Now()); !strings.Contains(s, "read the log again: read log: input/output error") {
+	if s := render.Text(d.notice(time.Now())); !strings.Contains(s, "read the log again: read log: input/output error") {
 		t.Errorf("notice after a disk error: %q", s)
 	}
-	if s := d.notice(time.Now().Add(noticePeriod)); s != "" {
+	if s := render.Text(d.notice(time.Now().Add(noticePeriod))); s != "" {
 		t.Errorf("notice did not expire: %q", s)
 	}
 }

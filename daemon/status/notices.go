@@ -2,7 +2,6 @@ package status
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,14 +9,13 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
-
-const noticeTimeFormat = "2006-01-02 15:04"
 
 // Notices describes incidents that the node handled by itself but that the user
 // should know about. All fields are required.
@@ -28,37 +26,37 @@ type Notices struct {
 	Raft       *raftnode.Node
 	Folders    *folders.Manager
 	DiskErrors *DiskErrors
-	// Repair describes the repair of lost chunks, or returns "" if there is none.
-	Repair func() string
+	// Repair describes the repair of lost chunks, or returns nil if there is none.
+	Repair func() *reason.Reason
 }
 
 // Storage describes damage to this node's data and how it is being repaired.
-func (n *Notices) Storage() []string {
+func (n *Notices) Storage() []*reason.Reason {
 	out := quarantineNotices(n.Home)
-	for _, s := range []string{n.Repair(), n.DiskErrors.notice(time.Now())} {
-		if s != "" {
-			out = append(out, s)
+	for _, r := range []*reason.Reason{n.Repair(), n.DiskErrors.notice(time.Now())} {
+		if r != nil {
+			out = append(out, r)
 		}
 	}
 	if found, repaired := n.Raft.SnapshotCorruption(); !found.IsZero() {
-		text := "a Raft snapshot was corrupt and is being replaced"
+		code := reason.SnapshotCorrupt
 		if repaired {
-			text = "a Raft snapshot was corrupt and has been replaced; nothing was lost"
+			code = reason.SnapshotReplaced
 		}
-		out = append(out, found.Local().Format(noticeTimeFormat)+": "+text)
+		out = append(out, &reason.Reason{Code: code, Time: found})
 	}
 	if err := n.Raft.SnapshotError(); err != nil {
-		hint := "it will be retried automatically"
+		code := reason.SnapshotFailed
 		if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-			hint = "free some space (or inodes, if `df -i` shows none) and it will be retried"
+			code = reason.SnapshotDiskFull
 		}
-		out = append(out, fmt.Sprintf("the Raft log is growing because a snapshot cannot be written: %v; %s", err, hint))
+		out = append(out, &reason.Reason{Code: code, Detail: err.Error()})
 	}
 	return out
 }
 
 // quarantineNotices describes the most recently quarantined copy of each store.
-func quarantineNotices(dir home.Dir) (out []string) {
+func quarantineNotices(dir home.Dir) (out []*reason.Reason) {
 	entries, err := os.ReadDir(dir.QuarantineDir())
 	if err != nil {
 		return nil // nothing has been quarantined
@@ -70,26 +68,28 @@ func quarantineNotices(dir home.Dir) (out []string) {
 		part, _, _ = strings.Cut(part, ".")
 		latest[part] = e.Name()
 	}
-	for _, p := range []struct{ part, text string }{
-		{home.PartLocal, "the local index was corrupt and is rebuilt from the files on disk; uncommitted edits are committed in their current state"},
-		{home.PartMappings, "the backup copy of the folder locations was corrupt and was rewritten; nothing was lost"},
-		{home.PartMeta, "the metadata store was corrupt and is rebuilt from the Raft log and other members"},
+	for _, p := range []struct {
+		part string
+		code reason.Code
+	}{
+		{home.PartLocal, reason.IndexQuarantined},
+		{home.PartMappings, reason.LocationsQuarantined},
+		{home.PartMeta, reason.MetadataQuarantined},
 	} {
 		name := latest[p.part]
 		stamp := name[:min(len(name), len(home.QuarantineTimeFormat))]
 		if at, err := time.Parse(home.QuarantineTimeFormat, stamp); err == nil {
-			out = append(out, fmt.Sprintf("%s: %s (you can delete the corrupt copy at %s)",
-				at.Local().Format(noticeTimeFormat), p.text, filepath.Join(dir.QuarantineDir(), name)))
+			out = append(out, &reason.Reason{Code: p.code, Time: at, Path: filepath.Join(dir.QuarantineDir(), name)})
 		}
 	}
 	return out
 }
 
-// Cluster describes recent rejoins, recoveries and folder removals, or returns "".
-func (n *Notices) Cluster() string {
+// Cluster describes recent rejoins, recoveries and folder removals.
+func (n *Notices) Cluster() []*reason.Reason {
 	out := n.rejoin()
 	for _, f := range n.Folders.RecentlyRemoved() {
-		out = append(out, fmt.Sprintf("folder %q was removed from the cluster; its files remain at %s", f.Name, f.Root))
+		out = append(out, &reason.Reason{Code: reason.FolderRemoved, Folder: f.Name, Path: f.Root})
 	}
 	v := n.Machine.View()
 	defer v.Close()
@@ -98,24 +98,22 @@ func (n *Notices) Cluster() string {
 		for _, r := range lost {
 			names = append(names, r.Name)
 		}
-		out = append(out, "the cluster was recovered without these nodes: "+strings.Join(names, ", "),
-			"they rejoin automatically when they return, unless you run `lockstep node rm NAME`")
+		out = append(out, &reason.Reason{Code: reason.RecoveredWithout, Nodes: names})
 	}
-	return strings.Join(out, "; ")
+	return out
 }
 
-func (n *Notices) rejoin() []string {
+func (n *Notices) rejoin() []*reason.Reason {
 	var r cluster.RejoinRecord
 	if _, err := home.ReadNote(n.Local, cluster.RejoinNote, &r); err != nil || time.Since(r.At) > cluster.RejoinNoticePeriod {
 		return nil
 	}
-	at := r.At.Local().Format(noticeTimeFormat)
 	if r.Alone {
-		return []string{fmt.Sprintf("this node recovered the cluster as its only member at %s because %s", at, r.Why)}
+		return []*reason.Reason{{Code: reason.RecoveredAlone, Time: r.At, Detail: r.Why}}
 	}
-	out := []string{fmt.Sprintf("this node rejoined as a new member at %s because %s; its files and uncommitted changes were kept", at, r.Why)}
+	out := []*reason.Reason{{Code: reason.Rejoined, Time: r.At, Detail: r.Why}}
 	if len(n.Home.Branches()) > 0 {
-		out = append(out, "old versions that only this node had are archived in its home directory")
+		out = append(out, reason.New(reason.VersionsArchived))
 	}
 	return out
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 )
@@ -23,6 +24,6 @@ func FuzzRejoinNotice(f *testing.F) {
 		if err := db.SetNote(cluster.RejoinNote, record, false); err != nil {
 			t.Fatal(err)
 		}
-		n.rejoin()
+		render.Text(n.rejoin()...)
 	})
 }

@@ -56,7 +56,7 @@ type Reporter struct {
 	Changes *Notifier
 	Scrub   func() control.ScrubStatus
 	// Notices describes recent storage incidents. See Notices.Storage.
-	Notices func() []string
+	Notices func() []*reason.Reason
 
 	lag lagTracker
 }
@@ -80,7 +80,7 @@ func (r *Reporter) Status(ctx context.Context, req control.StatusRequest) (contr
 			ID: self.String(), Name: r.Cluster.Members.Name(self), Version: version.Version,
 			Address: r.Process.Address(), Listen: r.Process.Listen, UptimeS: uptime.Seconds(), PID: os.Getpid(),
 		},
-		Cluster: r.Cluster.snapshot(), Freshness: fresh, Change: change, Notices: r.Notices(), Scrub: r.Scrub(),
+		Cluster: r.Cluster.snapshot(), Freshness: fresh, Change: change, NoticeReasons: r.Notices(), Scrub: r.Scrub(),
 	}
 	v := r.Machine.View()
 	defer v.Close()

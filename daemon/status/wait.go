@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -232,8 +233,8 @@ func (w *Waiter) timeoutError(name string, f id.Folder, e *folder.Engine) error 
 	if err != nil || !c.HasQuorum {
 		return timeout
 	}
-	if c.Notice != "" {
-		timeout = timeout.WithHint("%s", c.Notice)
+	if len(c.Reasons) > 0 {
+		timeout = timeout.WithHint("%s", render.Text(c.Reasons...))
 	}
 	return timeout.WithPaths(qualifiedPaths(name, info.Waiting[:min(len(info.Waiting), maxPendingPaths)]))
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"os"
@@ -15,6 +14,8 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/local"
@@ -39,11 +40,11 @@ type Options struct {
 
 // Pending returns the rejoin or recovery that a crash interrupted, or nil.
 func Pending(h home.Dir) *cluster.FatalError {
-	if reason, ok := h.PendingRejoin(); ok {
-		return &cluster.FatalError{Remedy: cluster.Rejoin, Reason: cmp.Or(reason, "an earlier rejoin was interrupted")}
+	if detail, ok := h.PendingRejoin(); ok {
+		return &cluster.FatalError{Remedy: cluster.Rejoin, Reason: cmp.Or(detail, "an earlier rejoin was interrupted")}
 	}
-	if reason, ok := h.PendingRecover(); ok {
-		return &cluster.FatalError{Remedy: cluster.Recover, Reason: cmp.Or(reason, "`lockstep recover` was run")}
+	if detail, ok := h.PendingRecover(); ok {
+		return &cluster.FatalError{Remedy: cluster.Recover, Reason: cmp.Or(detail, "`lockstep recover` was run")}
 	}
 	return nil
 }
@@ -98,9 +99,8 @@ type stoppedNode struct {
 	folders   []control.FolderStatus
 	requested chan *cluster.FatalError // a remedy requested by the user; capacity 1
 
-	mu       sync.Mutex // guards the fields below
-	reason   string
-	progress string
+	mu     sync.Mutex
+	status *reason.Reason // guarded by mu
 }
 
 // newStoppedNode reads the node's configuration and as much as possible from its stores.
@@ -117,7 +117,7 @@ func newStoppedNode(h home.Dir, o Options, c *cluster.FatalError) (*stoppedNode,
 		remedy: c.Remedy, home: h, cfg: cfg, self: ident.ID(), nodes: cfg.Members,
 		log: o.Log, fatal: o.Fatal, started: time.Now(), requested: make(chan *cluster.FatalError, 1),
 	}
-	n.reason, n.progress = c.Reason, "It is preparing to repair its state"
+	n.status = &reason.Reason{Code: reason.StoppedPreparing, Detail: c.Reason}
 	if err := n.load(); err != nil {
 		o.Log.Warn("cannot read the stores of the stopped node", "error", err)
 	}
@@ -205,36 +205,35 @@ func (n *stoppedNode) apply(ctx context.Context, c *cluster.FatalError) error {
 	case cluster.Recover:
 		return n.recoverAlone(c)
 	}
-	n.setStatus(c.Reason, "Your files are untouched, but changes made here are no longer synced. To use both machines, move this home directory away and join with a new token")
+	n.setStatus(&reason.Reason{Code: reason.StoppedDuplicate, Detail: c.Reason})
 	<-ctx.Done()
 	return nil
 }
 
 // setStatus records why the node stopped and what happens next.
-func (n *stoppedNode) setStatus(reason, progress string) {
+func (n *stoppedNode) setStatus(status *reason.Reason) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.reason != reason || n.progress != progress {
-		n.log.Info("the node is not running", "reason", reason, "status", progress)
+	if text := render.Text(status); text != render.Text(n.status) {
+		n.log.Info("the node is not running", "status", text)
 	}
-	n.reason, n.progress = reason, progress
+	n.status = status
 }
 
-func (n *stoppedNode) notice() string {
+func (n *stoppedNode) notice() *reason.Reason {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return fmt.Sprintf("this node stopped: %s. %s", n.reason, n.progress)
+	return n.status
 }
 
 // Status implements control.Halted.
 func (n *stoppedNode) Status() control.Status {
-	notice := n.notice()
 	st := control.Status{
 		Node: control.NodeStatus{
 			ID: n.self.String(), Name: n.cfg.Name, Version: version.Version, Address: n.cfg.Advertise, Listen: n.cfg.Listen,
 			UptimeS: time.Since(n.started).Seconds(), PID: os.Getpid(),
 		},
-		Cluster:   control.ClusterStatus{ID: n.cfg.Cluster.String(), Halted: true, Notice: notice},
+		Cluster:   control.ClusterStatus{ID: n.cfg.Cluster.String(), Halted: true, Reasons: []*reason.Reason{n.notice()}},
 		Freshness: control.Freshness{LeaderContactS: -1},
 	}
 	for _, f := range n.folders {
@@ -251,7 +250,7 @@ func (n *stoppedNode) Why() error {
 	if n.remedy == cluster.Halt {
 		code = control.CodeFailed
 	}
-	return control.Errorf(code, "%s", n.notice()).WithHint("see `lockstep status` for progress")
+	return control.NewError(code, n.notice()).WithHint("see `lockstep status` for progress")
 }
 
 // Recover implements control.Halted.
@@ -272,7 +271,7 @@ func (n *stoppedNode) Recover(_ context.Context, r control.RecoverRequest) (cont
 
 // recoverAlone makes this node the only member of the cluster.
 func (n *stoppedNode) recoverAlone(c *cluster.FatalError) (err error) {
-	n.setStatus(c.Reason, "It is recovering the cluster from its own data")
+	n.setStatus(&reason.Reason{Code: reason.StoppedRecovering, Detail: c.Reason})
 	if err := n.home.BeginRecover(c.Reason); err != nil {
 		return err
 	}

@@ -9,11 +9,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/join"
@@ -37,7 +37,7 @@ func (n *stoppedNode) rejoin(ctx context.Context, c *cluster.FatalError) error {
 	if err != nil {
 		return err
 	}
-	n.setStatus(c.Reason, "It is rejoining the cluster. Your files and queued changes are safe")
+	n.setStatus(&reason.Reason{Code: reason.StoppedRejoining, Detail: c.Reason})
 	for {
 		r, err := n.requestAdmission(ctx, next, others)
 		if err == nil {
@@ -46,9 +46,9 @@ func (n *stoppedNode) rejoin(ctx context.Context, c *cluster.FatalError) error {
 		n.log.Debug("rejoin attempt failed", "error", err)
 		switch {
 		case errors.Is(err, join.ErrRemoved):
-			n.setStatus(c.Reason, "It cannot rejoin because it was removed from the cluster. Your files are untouched, but changes made here are no longer synced")
+			n.setStatus(&reason.Reason{Code: reason.StoppedRemoved, Detail: c.Reason})
 		default:
-			n.setStatus(c.Reason, fmt.Sprintf("It will rejoin as soon as %s can admit it. Your files and queued changes are safe", strings.Join(n.peerNames(), " or ")))
+			n.setStatus(&reason.Reason{Code: reason.StoppedAwaitingAdmission, Detail: c.Reason, Nodes: n.peerNames()})
 		}
 		select {
 		case <-ctx.Done():
@@ -105,7 +105,7 @@ func (n *stoppedNode) requestAdmission(ctx context.Context, next *transport.Iden
 
 // adopt switches the home directory to the new membership. Every step is idempotent, and
 // replacing the key comes last.
-func (n *stoppedNode) adopt(r join.Response, reason string) error {
+func (n *stoppedNode) adopt(r join.Response, detail string) error {
 	l, err := local.Open(n.home.LocalDir(), local.Options{Log: n.log, Fatal: n.fatal})
 	if home.IsCorrupt(err) {
 		return &home.CorruptError{Part: home.PartLocal, Err: err}
@@ -124,7 +124,7 @@ func (n *stoppedNode) adopt(r join.Response, reason string) error {
 		err = l.SetNote(peerRunsNote, nil, false)
 	}
 	if err == nil {
-		err = cluster.SaveRejoinRecord(l, cluster.RejoinRecord{At: time.Now(), Why: reason})
+		err = cluster.SaveRejoinRecord(l, cluster.RejoinRecord{At: time.Now(), Why: detail})
 	}
 	if note, merr := json.Marshal(n.namesByID()); err == nil && merr == nil && len(n.folders) > 0 {
 		err = l.SetNote(folders.NamesNote, note, true)
@@ -153,7 +153,7 @@ func (n *stoppedNode) adopt(r join.Response, reason string) error {
 	if err := atomicfile.SyncDir(n.home.IdentityDir()); err != nil {
 		return err
 	}
-	n.log.Info("rejoined the cluster", "name", r.Name, "reason", reason)
+	n.log.Info("rejoined the cluster", "name", r.Name, "reason", detail)
 	return n.home.EndRejoin()
 }
 

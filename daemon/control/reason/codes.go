@@ -183,6 +183,49 @@ const (
 	PeerBlocked    Code = "peer_blocked"     // Nodes, Count
 )
 
+// Notices about the cluster, in addition to NodeRemoved.
+const (
+	VotersUnreachable Code = "voters_unreachable" // Nodes
+	Rejoined          Code = "rejoined"           // Time, Detail
+	VersionsArchived  Code = "versions_archived"
+	RecoveredAlone    Code = "recovered_alone"   // Time, Detail
+	RecoveredWithout  Code = "recovered_without" // Nodes
+	FolderRemoved     Code = "folder_removed"    // Folder, Path
+)
+
+// The state of a node that has stopped syncing. Detail says why it stopped.
+const (
+	StoppedPreparing         Code = "stopped_preparing"          // Detail
+	StoppedRecovering        Code = "stopped_recovering"         // Detail
+	StoppedRejoining         Code = "stopped_rejoining"          // Detail
+	StoppedAwaitingAdmission Code = "stopped_awaiting_admission" // Detail, Nodes
+	StoppedRemoved           Code = "stopped_removed"            // Detail
+	StoppedDuplicate         Code = "stopped_duplicate"          // Detail
+)
+
+// Notices about damage to this node's data. ChunksMissing may be the cause of
+// VersionsAffected, and either may be the cause of GCBlocked.
+const (
+	IndexQuarantined     Code = "index_quarantined"     // Time, Path
+	LocationsQuarantined Code = "locations_quarantined" // Time, Path
+	MetadataQuarantined  Code = "metadata_quarantined"  // Time, Path
+	ChunksRepaired       Code = "chunks_repaired"       // Count
+	ChunksMissing        Code = "chunks_missing"        // Count (missing), Total (missing and recovered)
+	VersionsAffected     Code = "versions_affected"     // Cause, Detail
+	GCBlocked            Code = "gc_blocked"            // Cause
+	DiskError            Code = "disk_error"            // Time, Detail
+	SnapshotCorrupt      Code = "snapshot_corrupt"      // Time
+	SnapshotReplaced     Code = "snapshot_replaced"     // Time
+	SnapshotFailed       Code = "snapshot_failed"       // Detail
+	SnapshotDiskFull     Code = "snapshot_disk_full"    // Detail
+)
+
+// Causes of a command that could not commit. Detail names the attempted action.
+const (
+	CommitNoQuorum Code = "commit_no_quorum" // Detail, Nodes
+	CommitTimedOut Code = "commit_timed_out" // Detail
+)
+
 // Other is a condition that has no code of its own. Detail describes it.
 const (
 	Other Code = "other" // Detail

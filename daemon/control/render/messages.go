@@ -3,7 +3,8 @@ package render
 import "github.com/lockstep-sync/lockstep/daemon/control/reason"
 
 // message is the English wording of one reason code. A placeholder such as
-// {count} is the JSON name of a field of reason.Reason.
+// {count} is the JSON name of a field of reason.Reason. A suffix, as in
+// {time:date}, selects another format. See expand.
 type message struct {
 	text string
 	one  string // singular form of text, if it differs
@@ -286,6 +287,48 @@ var messages = map[reason.Code]message{
 		one:  "1 path is blocked on {nodes}",
 		hint: "run `lockstep status` there to see why",
 	},
+
+	reason.VotersUnreachable: {text: "local changes are queued while this node cannot reach {nodes}"},
+	reason.Rejoined:          {text: "this node rejoined as a new member at {time:date} because {detail:plain}; its files and uncommitted changes were kept"},
+	reason.VersionsArchived:  {text: "old versions that only this node had are archived in its home directory"},
+	reason.RecoveredAlone:    {text: "this node recovered the cluster as its only member at {time:date} because {detail:plain}"},
+	reason.RecoveredWithout: {
+		text: "the cluster was recovered without these nodes: {nodes:plain}",
+		hint: "they rejoin automatically when they return, unless you run `lockstep node rm NAME`",
+	},
+	reason.FolderRemoved: {text: "folder {folder:quoted} was removed from the cluster; its files remain at {path:plain}"},
+
+	reason.StoppedPreparing:         {text: "this node stopped: {detail:plain}. It is preparing to repair its state"},
+	reason.StoppedRecovering:        {text: "this node stopped: {detail:plain}. It is recovering the cluster from its own data"},
+	reason.StoppedRejoining:         {text: "this node stopped: {detail:plain}. It is rejoining the cluster. Your files and queued changes are safe"},
+	reason.StoppedAwaitingAdmission: {text: "this node stopped: {detail:plain}. It will rejoin as soon as {nodes:or} can admit it. Your files and queued changes are safe"},
+	reason.StoppedRemoved:           {text: "this node stopped: {detail:plain}. It cannot rejoin because it was removed from the cluster. Your files are untouched, but changes made here are no longer synced"},
+	reason.StoppedDuplicate:         {text: "this node stopped: {detail:plain}. Your files are untouched, but changes made here are no longer synced. To use both machines, move this home directory away and join with a new token"},
+
+	reason.IndexQuarantined:     {text: "{time:date}: the local index was corrupt and is rebuilt from the files on disk; uncommitted edits are committed in their current state (you can delete the corrupt copy at {path:plain})"},
+	reason.LocationsQuarantined: {text: "{time:date}: the backup copy of the folder locations was corrupt and was rewritten; nothing was lost (you can delete the corrupt copy at {path:plain})"},
+	reason.MetadataQuarantined:  {text: "{time:date}: the metadata store was corrupt and is rebuilt from the Raft log and other members (you can delete the corrupt copy at {path:plain})"},
+	reason.ChunksRepaired:       {text: "corrupt packs were repaired: all {count:plain} affected chunks were recovered from local files and other members"},
+	reason.ChunksMissing:        {text: "corrupt packs were found: {total:rest} chunks were recovered and {count:plain} are not on any online member; they will be fetched when a member that has them comes online"},
+	reason.VersionsAffected:     {text: "{cause}; affected versions include {detail:plain}"},
+	reason.GCBlocked:            {text: "{cause}; no space can be freed until then unless you run `lockstep gc --accept-loss`"},
+	reason.DiskError: {
+		text: "{time}: a disk reported an error: {detail:plain}",
+		hint: "failed operations are retried automatically; check the system log for signs of a failing disk",
+	},
+	reason.SnapshotCorrupt:  {text: "{time:date}: a Raft snapshot was corrupt and is being replaced"},
+	reason.SnapshotReplaced: {text: "{time:date}: a Raft snapshot was corrupt and has been replaced; nothing was lost"},
+	reason.SnapshotFailed: {
+		text: "the Raft log is growing because a snapshot cannot be written: {detail:plain}",
+		hint: "it will be retried automatically",
+	},
+	reason.SnapshotDiskFull: {
+		text: "the Raft log is growing because a snapshot cannot be written: {detail:plain}",
+		hint: "free some space (or inodes, if `df -i` shows none) and it will be retried",
+	},
+
+	reason.CommitNoQuorum: {text: "{detail:plain}: no quorum; {nodes:or} must be online to commit"},
+	reason.CommitTimedOut: {text: "{detail:plain}: the cluster did not commit in time"},
 
 	reason.Other: {text: "{detail}"},
 }

@@ -70,21 +70,33 @@ func Known(reasons ...*reason.Reason) bool {
 	return len(reasons) > 0
 }
 
-var placeholder = regexp.MustCompile(`\{\w+\}`)
+var placeholder = regexp.MustCompile(`\{[\w:]+\}`)
 
 func expand(template string, r *reason.Reason) string {
 	return placeholder.ReplaceAllStringFunc(template, func(name string) string {
 		switch name {
 		case "{folder}":
 			return cmp.Or(r.Folder, "FOLDER")
+		case "{folder:quoted}":
+			return strconv.Quote(r.Folder)
 		case "{path}":
 			return strconv.Quote(r.Path)
+		case "{path:plain}":
+			return r.Path
 		case "{nodes}":
 			return Nodes(r.Nodes)
+		case "{nodes:plain}":
+			return strings.Join(r.Nodes, ", ")
+		case "{nodes:or}":
+			return strings.Join(r.Nodes, " or ")
 		case "{count}":
 			return humanize.Comma(int64(r.Count))
+		case "{count:plain}":
+			return strconv.Itoa(r.Count)
 		case "{total}":
 			return humanize.Comma(int64(r.Total))
+		case "{total:rest}":
+			return strconv.Itoa(r.Total - r.Count)
 		case "{revision}":
 			return strconv.FormatUint(r.Revision, 10)
 		case "{bytes}":
@@ -97,8 +109,12 @@ func expand(template string, r *reason.Reason) string {
 			return Duration(time.Duration(r.Seconds) * time.Second)
 		case "{time}":
 			return r.Time.Local().Format(time.TimeOnly)
+		case "{time:date}":
+			return r.Time.Local().Format("2006-01-02 15:04")
 		case "{detail}":
 			return strings.ReplaceAll(r.Detail, "\n", "; ")
+		case "{detail:plain}":
+			return r.Detail
 		case "{cause}":
 			return Message(r.Cause)
 		}

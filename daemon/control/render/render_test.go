@@ -6,6 +6,7 @@ import (
 	"go/token"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 )
@@ -50,6 +51,13 @@ func TestText(t *testing.T) {
 		{queued(1200, "a", "b", "c", "d", "e"), `1,200 local changes are queued because "a", "b", "c" and 2 more are offline`},
 		{paused.InFolder("docs"), "docs: syncing is paused on this node; resume it with `lockstep folder resume docs`"},
 		{&reason.Reason{Code: reason.Other, Detail: "{count}\nsecond line"}, "{count}; second line"},
+		{&reason.Reason{Code: reason.CommitNoQuorum, Detail: "tag", Nodes: []string{"a", "b"}}, "tag: no quorum; a or b must be online to commit"},
+		{&reason.Reason{Code: reason.FolderRemoved, Folder: "docs", Path: "/docs"}, `folder "docs" was removed from the cluster; its files remain at /docs`},
+		{&reason.Reason{Code: reason.SnapshotCorrupt, Time: time.Date(2026, 3, 4, 5, 6, 7, 0, time.Local)}, "2026-03-04 05:06: a Raft snapshot was corrupt and is being replaced"},
+		{
+			&reason.Reason{Code: reason.VersionsAffected, Detail: "a, b", Cause: &reason.Reason{Code: reason.ChunksMissing, Count: 1200, Total: 1203}},
+			"corrupt packs were found: 3 chunks were recovered and 1200 are not on any online member; they will be fetched when a member that has them comes online; affected versions include a, b",
+		},
 		{reason.New("future_code"), "future_code"},
 	} {
 		if got := Text(tt.reason); got != tt.want {
