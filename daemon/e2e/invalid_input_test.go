@@ -94,7 +94,7 @@ func TestInvalidFolderArguments(t *testing.T) {
 		{"contains a folder", 1, []string{"inner2", "inside"}, []string{around}},
 		{"contains the home directory", 1, []string{"home"}, []string{filepath.Dir(a.Tree), "--name", "around-home"}},
 		{"already synced", 1, []string{a.Tree}, []string{a.Tree, "--name", "again"}},
-		{"missing path", 1, []string{"does not exist"}, []string{filepath.Join(other, "missing")}},
+		{"missing path", 1, []string{"no such file"}, []string{filepath.Join(other, "missing")}},
 		{"a file", 1, []string{"not a directory"}, []string{treePath(a, "inner/file"), "--name", "file"}},
 		{"bad name", 2, []string{"Bad Name"}, []string{other, "--name", "Bad Name"}},
 		{"name in use", 1, []string{folderName}, []string{other, "--name", folderName}},
