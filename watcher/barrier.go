@@ -8,72 +8,74 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// barrierFor is how long a batch waits at most for the events of what came before it.
-const barrierFor = 250 * time.Millisecond
+// barrierTimeout limits how long a batch waits for the barrier event.
+const barrierTimeout = 250 * time.Millisecond
 
-// barrier keeps a batch until the events of all that happened before it have been read. A look may
-// see what a program has just written while the event of what it wrote before, which the file
-// names, is still in the system's queue. The system keeps the order of its events, so the loop
-// makes one itself, as watchman does with its cookies, and waits for it.
+// barrier delays a batch until all earlier events have been read.
+//
+// A stat can see a new file while the events for data that it refers to are still in the
+// kernel's queue. Events arrive in order, so the loop generates one of its own and waits for
+// it, as Watchman does with cookie files.
 type barrier struct {
-	sent  time.Time // when an event was made; zero if none is under way
-	heard bool      // it came
-	late  bool      // it did not come in time: no other is made until it does
-	most  time.Duration
+	sent     time.Time // zero if no barrier event is pending
+	received bool
+	late     bool // the event timed out; no other is sent until it arrives
+	timeout  time.Duration
 }
 
-func (b *barrier) clear() { *b = barrier{most: b.most} }
+func (b *barrier) clear() { *b = barrier{timeout: b.timeout} }
 
-// event takes the news that the event came.
+// event records the arrival of the barrier event.
 func (b *barrier) event() {
 	b.late = false
-	b.heard = !b.sent.IsZero()
+	b.received = !b.sent.IsZero()
 }
 
-// waits reports whether the loop has nothing to offer until the event comes, or until when.
-func (b *barrier) waits() (until time.Time, is bool) {
-	return b.sent.Add(b.most), !b.sent.IsZero() && !b.heard
+// pending reports whether the barrier event is outstanding, and its deadline.
+func (b *barrier) pending() (until time.Time, is bool) {
+	return b.sent.Add(b.timeout), !b.sent.IsZero() && !b.received
 }
 
-// forget drops an event that came and was not needed, for what settles later may be newer, and one
-// that did not come in time.
-func (l *loop) forget(now time.Time) {
+// expireBarrier resets a barrier that timed out or was not needed. An unused barrier cannot be
+// saved for later, because it does not cover newer changes.
+func (l *loop) expireBarrier(now time.Time) {
 	b := &l.barrier
-	if until, waits := b.waits(); waits && !now.Before(until) {
-		l.w.log.Debug("an event of the folder's own did not come", "after", b.most)
+	if until, waits := b.pending(); waits && !now.Before(until) {
+		l.w.log.Debug("timed out waiting for the barrier event", "after", b.timeout)
 		b.clear()
 		b.late = true
 	}
-	if b.heard {
+	if b.received {
 		b.clear()
 	}
 }
 
-// hears reports whether an event that is made now comes, after those of all that happened before. When
-// events were lost it does not until all is watched anew, from the root on.
-func (l *loop) hears() bool {
-	return runtime.GOOS == "linux" && l.w.o.Signals == nil && l.noEvents == "" && !l.rebuild && l.table.hasRoot()
+// canUseBarrier reports whether an event generated now would be delivered in order. After an
+// overflow, that is not true until the root is watched again.
+func (l *loop) canUseBarrier() bool {
+	return runtime.GOOS == "linux" && l.w.opts.Signals == nil && l.pollingReason == "" && !l.rebuild && l.table.hasRoot()
 }
 
-// pass reports whether a batch may close now, and tells the machine up to when all events are read.
-func (l *loop) pass(f vfs.FS, now time.Time) bool {
+// passBarrier reports whether a batch may close now, sending a barrier event if necessary. It
+// gives the settle machine the time up to which events have been read.
+func (l *loop) passBarrier(f vfs.FS, now time.Time) bool {
 	b := &l.barrier
-	if b.heard {
-		l.m.ReadUpTo(b.sent)
+	if b.received {
+		l.machine.ReadUpTo(b.sent)
 		b.clear()
 		return true
 	}
-	l.forget(now)
-	if _, waits := b.waits(); waits {
+	l.expireBarrier(now)
+	if _, waits := b.pending(); waits {
 		return false
 	}
-	l.m.ReadUpTo(time.Time{})
-	if b.late || !l.hears() {
+	l.machine.ReadUpTo(time.Time{})
+	if b.late || !l.canUseBarrier() {
 		return true
 	}
 	sent := time.Now()
 	if err := f.SetMTime(id.ReservedName, sent.UnixNano()); err != nil {
-		return true // on a disk that is only read nothing is written either
+		return true // A read-only filesystem has no writes to order.
 	}
 	b.sent = sent
 	return false

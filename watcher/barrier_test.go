@@ -11,8 +11,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// slowly is a notifier that is behind, as on a busy machine.
-type slowly struct{ notifier }
+// slowNotifier delays events, as a busy machine would.
+type slowNotifier struct{ notifier }
 
 type slowSink struct{ sink }
 
@@ -21,17 +21,17 @@ func (s slowSink) event(e event) {
 	s.sink.event(e)
 }
 
-func (n slowly) Read(to sink) { n.notifier.Read(slowSink{to}) }
+func (n slowNotifier) Read(to sink) { n.notifier.Read(slowSink{to}) }
 
-// TestUnreadEvents: a file that is told again, as it is now, comes with what was written before
-// it, though the events of both are still to be read.
-func TestUnreadEvents(t *testing.T) {
+// A rechecked file must not be reported before data written earlier, even if the events for
+// both are still unread.
+func TestBarrierPreservesWriteOrder(t *testing.T) {
 	t.Parallel()
-	x := prepare(t)
-	x.o.barrierFor = patience
+	x := newFixture(t)
+	x.o.barrierTimeout = testTimeout
 	x.o.newNotifier = func() (notifier, error) {
 		n, err := newFSNotify()
-		return slowly{n}, err
+		return slowNotifier{n}, err
 	}
 	has := func(b Batch, p id.Path) bool {
 		return slices.ContainsFunc(b.Paths, func(d Dirty) bool { return d.Path == p })
@@ -41,7 +41,7 @@ func TestUnreadEvents(t *testing.T) {
 		x.must(os.Rename(x.path("tmp"), x.path(p)))
 	}
 	seen := false
-	x.sentBack = func(b Batch) bool {
+	x.intercept = func(b Batch) bool {
 		if seen || !has(b, "names") {
 			return false
 		}
@@ -53,24 +53,24 @@ func TestUnreadEvents(t *testing.T) {
 	}
 	x.start()
 	replace("names", "nothing")
-	x.until("the data", func(all []Batch) bool {
+	x.waitFor("the data", func(all []Batch) bool {
 		return slices.ContainsFunc(all, func(b Batch) bool { return has(b, "data") })
 	})
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, b := range x.batches {
 		if has(b, "names") && !has(b, "data") {
-			t.Errorf("told before what it names: %v", b.Paths)
+			t.Errorf("reference reported before its data: %v", b.Paths)
 		} else if has(b, "data") {
 			break
 		}
 	}
 }
 
-// bare is a loop that nobody runs, with the system's events and no watch yet.
-func (x *fixture) bare() *loop {
+// idleLoop returns a loop that has a notifier but no watches and is not running.
+func (x *fixture) idleLoop() *loop {
 	l := newLoop(New(x.o))
-	l.openEvents()
+	l.resetNotifier()
 	x.t.Cleanup(func() {
 		l.table.swap(nil).Close()
 		l.pool.stop()
@@ -79,51 +79,47 @@ func (x *fixture) bare() *loop {
 	return l
 }
 
-// asks reports whether a batch that is to close now has the loop make an event and wait for it.
-func (x *fixture) asks(l *loop) (waits bool) {
-	l.withFS(func(f vfs.FS) error { waits = !l.pass(f, time.Now()); return nil })
+// waitsForBarrier reports whether closing a batch now would wait for a barrier event.
+func (x *fixture) waitsForBarrier(l *loop) (waits bool) {
+	l.withFS(func(f vfs.FS) error { waits = !l.passBarrier(f, time.Now()); return nil })
 	return waits
 }
 
-// TestNoEventIsMadeThatCannotCome: after events were lost nobody watches the root until the scan has
-// come to it. An event that is made then never comes, and no other would ever be made.
-func TestNoEventIsMadeThatCannotCome(t *testing.T) {
+// After an overflow the root is briefly unwatched. A barrier event sent then would never
+// arrive, which would disable the barrier permanently.
+func TestBarrierNeedsRootWatch(t *testing.T) {
 	t.Parallel()
-	x := prepare(t)
-	l := x.bare()
-	if x.asks(l) {
-		t.Error("an event was made that nobody watches")
+	x := newFixture(t)
+	l := x.idleLoop()
+	if x.waitsForBarrier(l) {
+		t.Error("barrier event sent while the root was unwatched")
 	}
 	x.must(l.table.add(""))
-	if !x.asks(l) && runtime.GOOS == "linux" {
-		t.Error("no event was made")
+	if !x.waitsForBarrier(l) && runtime.GOOS == "linux" {
+		t.Error("no barrier event was sent")
 	}
 }
 
-// TestEventOfBeforeALoss: an event that was made before others were lost says nothing of what came
-// after it.
-func TestEventOfBeforeALoss(t *testing.T) {
+func TestOverflowResetsBarrier(t *testing.T) {
 	t.Parallel()
-	x := prepare(t)
-	l := x.bare()
+	x := newFixture(t)
+	l := x.idleLoop()
 	x.must(l.table.add(""))
-	x.asks(l)
-	l.lost()
-	x.asks(l)
-	l.barrier.event() // the first one's
-	if l.barrier.heard {
-		t.Error("it was taken for a later one's")
+	x.waitsForBarrier(l)
+	l.scheduleRebuild()
+	x.waitsForBarrier(l)
+	l.barrier.event() // from before the overflow
+	if l.barrier.received {
+		t.Error("a stale event satisfied the barrier")
 	}
 }
 
-// TestEventThatIsLate: where nothing is to be offered any more the loop sleeps, though the event that it
-// made did not come in time.
-func TestEventThatIsLate(t *testing.T) {
+func TestExpiredBarrierDoesNotSpin(t *testing.T) {
 	t.Parallel()
-	l := prepare(t).bare()
-	l.barrier.sent = time.Now().Add(-2 * barrierFor)
+	l := newFixture(t).idleLoop()
+	l.barrier.sent = time.Now().Add(-2 * barrierTimeout)
 	l.offer()
 	if at, any := l.next(); any {
-		t.Errorf("the loop wakes %v ago", time.Since(at))
+		t.Errorf("wake-up scheduled %v ago, want none", time.Since(at))
 	}
 }

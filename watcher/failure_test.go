@@ -18,8 +18,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// faked puts a fake between the watcher and fsnotify; it returns the fakes made.
-func (x *fixture) faked(change func(*fakeNotifier)) <-chan *fakeNotifier {
+// useFakeNotifier wraps each new notifier in a fake and sends it on the returned channel.
+func (x *fixture) useFakeNotifier(change func(*fakeNotifier)) <-chan *fakeNotifier {
 	made := make(chan *fakeNotifier, 100)
 	x.o.newNotifier = func() (notifier, error) {
 		n, err := newFSNotify()
@@ -36,21 +36,21 @@ func (x *fixture) faked(change func(*fakeNotifier)) <-chan *fakeNotifier {
 	return made
 }
 
-func TestB12OverflowIsMendedByAScan(t *testing.T) {
+func TestOverflowTriggersRescan(t *testing.T) {
 	t.Parallel()
-	x := prepare(t)
-	made := x.faked(nil)
+	x := newFixture(t)
+	made := x.useFakeNotifier(nil)
 	x.mkdir("a")
 	x.write("a/old", "1")
 	x.start()
 	f := <-made
-	f.set(func() { f.swallow = true })
-	x.must(os.Rename(x.path("a"), x.path("b"))) // watches have wrong names now
+	f.set(func() { f.dropEvents = true })
+	x.must(os.Rename(x.path("a"), x.path("b"))) // The watches now have stale paths.
 	x.mkdir("a/c")
 	x.write("a/c/new", "1")
 	f.overflow()
-	x.reported("a/c/new", vfs.File)
-	x.agreed(5)
+	x.waitReported("a/c/new", vfs.File)
+	x.waitIndexed(5)
 	second := <-made
 	if s := x.w.Status(); s.Overflows != 1 || s.Watches != 4 || s.Dropped.IsZero() || s.Unseen {
 		t.Errorf("status %+v", s)
@@ -62,17 +62,16 @@ func TestB12OverflowIsMendedByAScan(t *testing.T) {
 	}
 	x.write("b/late", "1") // seen through the new watches
 	x.write("a/c/late", "1")
-	x.reported("b/late", vfs.File)
-	x.reported("a/c/late", vfs.File)
+	x.waitReported("b/late", vfs.File)
+	x.waitReported("a/c/late", vfs.File)
 	_ = second
 }
 
-// The status tells of events that were dropped, and whether what they told of may be unknown.
-func TestDroppedEventsAreTold(t *testing.T) {
+func TestStatusReportsOverflow(t *testing.T) {
 	t.Parallel()
-	x := prepare(t).start()
-	x.asked(func(l *loop) {
-		l.dropped()
+	x := newFixture(t).start()
+	x.inLoop(func(l *loop) {
+		l.handleOverflow()
 		if s := x.w.Status(); s.Dropped.IsZero() || !s.Unseen {
 			t.Errorf("before the scan: %+v", s)
 		}
@@ -85,8 +84,8 @@ func TestDroppedEventsAreTold(t *testing.T) {
 
 func TestFullWatchTableIsScanned(t *testing.T) {
 	t.Parallel()
-	x := prepare(t)
-	made := x.faked(func(f *fakeNotifier) { f.room = 1 })
+	x := newFixture(t)
+	made := x.useFakeNotifier(func(f *fakeNotifier) { f.room = 1 })
 	x.o.UnwatchedEvery = 20 * time.Millisecond
 	x.mkdir("a/b")
 	x.start()
@@ -95,22 +94,22 @@ func TestFullWatchTableIsScanned(t *testing.T) {
 	if s.Watches != 1 || s.Unwatched != 2 || s.Why == "" {
 		t.Errorf("status %+v", s)
 	}
-	x.write("a/b/f", "1") // no event: found by the timed scan of that part
-	x.reported("a/b/f", vfs.File)
+	x.write("a/b/f", "1") // Only polling can find this.
+	x.waitReported("a/b/f", vfs.File)
 	f.set(func() { f.room = 100 })
 	x.write("a/b/g", "1")
-	x.reported("a/b/g", vfs.File)
-	x.write("a/b/h", "1") // by now the parts are watched, or scanned again
-	x.reported("a/b/h", vfs.File)
+	x.waitReported("a/b/g", vfs.File)
+	x.write("a/b/h", "1")
+	x.waitReported("a/b/h", vfs.File)
 	x.flush()
 	if s := x.w.Status(); s.Watches != 3 || s.Unwatched != 0 || s.Why != "" {
-		t.Errorf("status after there was room %+v", s)
+		t.Errorf("status after raising the limit: %+v", s)
 	}
 }
 
 func TestNoNotifierAtAll(t *testing.T) {
 	t.Parallel()
-	x := prepare(t)
+	x := newFixture(t)
 	x.o.newNotifier = func() (notifier, error) { return nil, errors.New("no more instances") }
 	x.o.UnwatchedEvery = 20 * time.Millisecond
 	x.start()
@@ -119,10 +118,10 @@ func TestNoNotifierAtAll(t *testing.T) {
 	}
 	x.mkdir("d")
 	x.write("d/f", "1")
-	x.reported("d/f", vfs.File)
+	x.waitReported("d/f", vfs.File)
 }
 
-func TestB15MissingRootIsNoDeletion(t *testing.T) {
+func TestMissingRootIsNotADeletion(t *testing.T) {
 	removals := map[string]func(x *fixture) error{
 		"marker":             func(x *fixture) error { return os.Remove(x.path(".lockstep/folder")) },
 		"reserved directory": func(x *fixture) error { return os.RemoveAll(x.path(".lockstep")) },
@@ -135,22 +134,22 @@ func TestB15MissingRootIsNoDeletion(t *testing.T) {
 	for name, remove := range removals {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			x := prepare(t)
+			x := newFixture(t)
 			base := x.root
 			x.root = filepath.Join(base, "root")
 			x.must(os.Mkdir(x.root, 0o755))
-			mark(t, x.root)
+			writeMarker(t, x.root)
 			x.o.Root = x.root
 			x.mkdir("d")
 			x.write("d/f", "1")
 			x.run()
 			x.t = t
 			x.flush()
-			x.forget()
+			x.clearReports()
 			// The marker goes first, as it does when the disk is unmounted.
 			x.must(remove(x))
 			os.RemoveAll(x.path("d"))
-			ctx, cancel := context.WithTimeout(context.Background(), patience)
+			ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 			defer cancel()
 			err := x.w.Flush(ctx)
 			if !errors.Is(err, ErrRootMissing) && !errors.Is(err, ErrStopped) {
@@ -159,18 +158,18 @@ func TestB15MissingRootIsNoDeletion(t *testing.T) {
 			if got := x.reports(); len(got) > 0 && name != "everything" {
 				t.Errorf("reported %v", got)
 			}
-			x.expectEnd(ErrRootMissing)
+			x.expectExit(ErrRootMissing)
 		})
 	}
 }
 
-// expectEnd waits until Run has ended by itself with the error.
-func (x *fixture) expectEnd(want error) {
+// expectExit waits for Run to fail with want.
+func (x *fixture) expectExit(want error) {
 	x.t.Helper()
 	select {
 	case <-x.w.stopped:
-	case <-time.After(patience):
-		x.t.Fatal("Run goes on")
+	case <-time.After(testTimeout):
+		x.t.Fatal("Run did not return")
 	}
 	if err := x.stop(); !errors.Is(err, want) {
 		x.t.Errorf("Run: %v, want %v", err, want)
@@ -185,7 +184,7 @@ func TestNeverStartsWithoutItsRoot(t *testing.T) {
 		"no marker":    func(root string) error { return os.RemoveAll(filepath.Join(root, ".lockstep")) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			x := prepare(t)
+			x := newFixture(t)
 			x.index.record(Dirty{Path: "f", Stat: vfs.Stat{Kind: vfs.File}})
 			x.must(prep(x.root))
 			if err := CheckMarker(x.root, testFolder); !errors.Is(err, ErrRootMissing) {
@@ -207,19 +206,19 @@ func TestNeverStartsWithoutItsRoot(t *testing.T) {
 
 func TestIndexFailureEndsRun(t *testing.T) {
 	t.Parallel()
-	x := prepare(t).start()
+	x := newFixture(t).start()
 	broken := errors.New("index broken")
 	x.index.mu.Lock()
 	x.index.err = broken
 	x.index.mu.Unlock()
 	x.write("f", "1")
-	x.expectEnd(broken)
+	x.expectExit(broken)
 }
 
-// A system that is short of descriptors for a while halts nothing and loses nothing.
+// A temporary shortage of file descriptors must not stop the watcher or lose changes.
 func TestFolderCannotBeOpenedForAWhile(t *testing.T) {
 	t.Parallel()
-	x := prepare(t)
+	x := newFixture(t)
 	var broken atomic.Bool
 	var refused atomic.Int64
 	x.o.FS = func() (vfs.FS, error) {
@@ -234,22 +233,22 @@ func TestFolderCannotBeOpenedForAWhile(t *testing.T) {
 	broken.Store(true)
 	x.must(os.Remove(x.path("f")))
 	x.write("g", "1")
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	if err := x.w.Flush(ctx); !errors.Is(err, syscall.EMFILE) {
 		t.Errorf("Flush: %v", err)
 	}
 	broken.Store(false)
-	x.reported("f", vfs.Absent)
-	x.reported("g", vfs.File)
-	x.agreed(1)
+	x.waitReported("f", vfs.Absent)
+	x.waitReported("g", vfs.File)
+	x.waitIndexed(1)
 	if n := refused.Load(); n > 10 {
-		t.Errorf("the folder was tried %d times", n)
+		t.Errorf("%d attempts to open the folder, want at most 10", n)
 	}
 }
 
-// onMem is a watcher on a filesystem in memory, without events of its own.
-func onMem(t *testing.T, m *memfs.FS) *fixture {
+// newMemFixture returns a fixture on an in-memory filesystem that generates no events.
+func newMemFixture(t *testing.T, m *memfs.FS) *fixture {
 	t.Helper()
 	x := &fixture{t: t, root: "/no/such/root", index: newIndex(), changed: make(chan struct{})}
 	x.o = Options{FS: func() (vfs.FS, error) { return m, nil }, Root: x.root, Folder: testFolder, Known: x.index}
@@ -270,16 +269,16 @@ func memFile(x *fixture, m *memfs.FS, p id.Path) {
 	x.must(h.Close())
 }
 
-func TestUnreadableKeepsWhatIsRecorded(t *testing.T) {
+func TestUnreadableIsNotADeletion(t *testing.T) {
 	t.Parallel()
 	m := memfs.New(memfs.Options{})
-	x := onMem(t, m)
+	x := newMemFixture(t, m)
 	x.must(m.Plain().Mkdir("d", 0o755))
 	memFile(x, m, "d/f")
 	x.must(m.Plain().Mkdir("mnt", 0o755))
 	memFile(x, m, "mnt/f")
 	x.start()
-	x.forget()
+	x.clearReports()
 	x.must(m.Mount("mnt", true))
 	m.Fail(memfs.OpReadDir, "d", 0, os.ErrPermission)
 	x.flush()
@@ -299,18 +298,18 @@ func TestUnreadableKeepsWhatIsRecorded(t *testing.T) {
 	}
 }
 
-func TestB16MarkerGoesWhileAGoneFileIsLookedAt(t *testing.T) {
+func TestMarkerRemovedDuringDeletionCheck(t *testing.T) {
 	t.Parallel()
 	m := memfs.New(memfs.Options{})
-	x := onMem(t, m)
+	x := newMemFixture(t, m)
 	memFile(x, m, "f")
 	x.start()
-	x.forget()
-	// The disk is unmounted between the two looks at the marker.
+	x.clearReports()
+	// Simulate an unmount between the two marker checks.
 	looked := 0
 	m.Hook(func(c memfs.Call) error {
 		if c.Op == memfs.OpLstat && c.Path == "f" {
-			if looked++; looked == 2 { // that of the hand-over
+			if looked++; looked == 2 { // the batch builder's stat
 				return m.Plain().Unlink(markerPath)
 			}
 		}
@@ -318,18 +317,17 @@ func TestB16MarkerGoesWhileAGoneFileIsLookedAt(t *testing.T) {
 	})
 	x.must(m.Plain().Unlink("f"))
 	x.w.Requeue("f")
-	x.expectEnd(ErrRootMissing)
+	x.expectExit(ErrRootMissing)
 	if got := x.reports(); len(got) > 0 {
 		t.Errorf("reported %v", got)
 	}
 }
 
-// TestShutDirectoryIsOneBlockedPath: what cannot be looked at because nobody may look into
-// a directory is that directory's problem, and is found once it is opened.
-func TestShutDirectoryIsOneBlockedPath(t *testing.T) {
+// An inaccessible directory is reported as blocked, but its entries are not.
+func TestDeniedDirectoryIsOneBlockedPath(t *testing.T) {
 	t.Parallel()
 	m := memfs.New(memfs.Options{EnforceModes: true})
-	x := onMem(t, m)
+	x := newMemFixture(t, m)
 	x.must(m.Plain().Mkdir("d", 0o755))
 	for _, p := range []id.Path{"d/f", "d/g"} {
 		memFile(x, m, p)
@@ -355,12 +353,12 @@ func TestShutDirectoryIsOneBlockedPath(t *testing.T) {
 	}
 }
 
-// TestSymlinkInTheMiddleOfAScan: what was listed in a directory in whose place is a symlink
-// by the time it is looked at is not there, and blocked for nobody.
+// If a symlink replaces a directory during a scan, its entries become dirty rather than
+// blocked.
 func TestSymlinkInTheMiddleOfAScan(t *testing.T) {
-	var r found
-	c := stated{path: "d/f", err: &fs.PathError{Op: "lstat", Path: "d/f", Err: vfs.ErrEscape}}
-	if new(pool).child(c, nil, &r) || len(r.blocked) > 0 || !slices.Equal(r.dirty, []id.Path{"d/f"}) {
-		t.Errorf("found %+v, want it to be looked at", r)
+	var r dirResult
+	c := dirEntry{path: "d/f", err: &fs.PathError{Op: "lstat", Path: "d/f", Err: vfs.ErrEscape}}
+	if new(pool).compareEntry(c, nil, &r) || len(r.blocked) > 0 || !slices.Equal(r.dirty, []id.Path{"d/f"}) {
+		t.Errorf("got %+v, want d/f to be dirty", r)
 	}
 }

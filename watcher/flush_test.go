@@ -10,10 +10,10 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// manual is a watcher on Mem whose batches the test takes itself.
-func manual(t *testing.T, files ...id.Path) (*fixture, *memfs.FS) {
+// newManualFixture starts an in-memory watcher whose batches the test must receive.
+func newManualFixture(t *testing.T, files ...id.Path) (*fixture, *memfs.FS) {
 	m := memfs.New(memfs.Options{})
-	x := onMem(t, m)
+	x := newMemFixture(t, m)
 	for _, p := range files {
 		memFile(x, m, p)
 	}
@@ -38,29 +38,28 @@ func (x *fixture) next() Batch {
 			x.t.Fatal("the watcher has stopped")
 		}
 		return b
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		x.t.Fatal("no batch")
 	}
 	return Batch{}
 }
 
-// ends waits for a call to return.
-func (x *fixture) ends(what string, c <-chan error) {
+// expectDone waits for a nil error on c.
+func (x *fixture) expectDone(what string, c <-chan error) {
 	x.t.Helper()
 	select {
 	case err := <-c:
 		x.must(err)
-	case <-time.After(patience):
-		x.t.Fatalf("%s does not end", what)
+	case <-time.After(testTimeout):
+		x.t.Fatalf("%s did not return", what)
 	}
 }
 
-// goesOn checks that a Flush has not returned, though a scan that was asked for
-// after it has.
-func (x *fixture) goesOn(c <-chan error) {
+// expectPending checks that a Flush is still waiting after a later scan has finished.
+func (x *fixture) expectPending(c <-chan error) {
 	x.t.Helper()
 	x.must(x.w.Scan(x.t.Context(), ""))
-	x.asked(func(*loop) {})
+	x.inLoop(func(*loop) {})
 	select {
 	case err := <-c:
 		x.t.Fatalf("Flush returned %v", err)
@@ -68,7 +67,7 @@ func (x *fixture) goesOn(c <-chan error) {
 	}
 }
 
-func (x *fixture) flushing() <-chan error {
+func (x *fixture) startFlush() <-chan error {
 	c := make(chan error, 1)
 	started := make(chan struct{})
 	go func() {
@@ -81,13 +80,13 @@ func (x *fixture) flushing() <-chan error {
 
 func TestFlushWaitsUntilDone(t *testing.T) {
 	t.Parallel()
-	x, m := manual(t, "f")
+	x, m := newManualFixture(t, "f")
 	first := x.next()
-	flush := x.flushing()
+	flush := x.startFlush()
 	for waits := 0; waits == 0; {
-		x.asked(func(l *loop) { waits = len(l.flushes) })
+		x.inLoop(func(l *loop) { waits = len(l.flushes) })
 	}
-	x.goesOn(flush) // f was received, not dealt with
+	x.expectPending(flush) // f is not acknowledged yet.
 	x.w.Requeue("f")
 	first.Done()
 	first.Done()
@@ -95,18 +94,18 @@ func TestFlushWaitsUntilDone(t *testing.T) {
 	if len(second.Paths) != 1 || !second.Paths[0].Seen.Equal(first.Paths[0].Seen) {
 		t.Errorf("requeued as %+v, was %+v", second.Paths, first.Paths)
 	}
-	x.goesOn(flush)
-	memFile(x, m, "later") // does not concern the call
+	x.expectPending(flush)
+	memFile(x, m, "later") // The Flush predates this file.
 	x.index.record(second.Paths[0])
 	second.Done()
-	x.ends("Flush", flush)
+	x.expectDone("Flush", flush)
 	x.must(x.w.Scan(t.Context(), ""))
 	third := x.next()
 	if len(third.Paths) != 1 || third.Paths[0].Path != "later" {
 		t.Errorf("third batch %+v", third.Paths)
 	}
 	if n := x.w.Status().Dirty; n != 1 {
-		t.Errorf("%d dirty, want the one that is out", n)
+		t.Errorf("%d dirty paths, want 1 in flight", n)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -116,15 +115,15 @@ func TestFlushWaitsUntilDone(t *testing.T) {
 	third.Done()
 }
 
-// A file that changes whenever it is read keeps nobody waiting: what was read since the call is enough.
-func TestFlushOfWhatChangesAllTheTime(t *testing.T) {
+// A constantly changing file satisfies a Flush once it has been read after the call.
+func TestFlushWithContinuousWrites(t *testing.T) {
 	t.Parallel()
-	x, _ := manual(t, "f")
+	x, _ := newManualFixture(t, "f")
 	x.must(x.w.Scan(t.Context(), ""))
 	flush := func(n int) <-chan error {
-		c := x.flushing()
+		c := x.startFlush()
 		for waits := 0; waits < n; {
-			x.asked(func(l *loop) { waits = len(l.flushes) })
+			x.inLoop(func(l *loop) { waits = len(l.flushes) })
 		}
 		return c
 	}
@@ -133,24 +132,23 @@ func TestFlushOfWhatChangesAllTheTime(t *testing.T) {
 	since := flush(2)
 	x.w.Changed("f")
 	first.Done()
-	x.ends("Flush from before the file was read", before)
-	x.goesOn(since)
+	x.expectDone("Flush from before the file was read", before)
+	x.expectPending(since)
 	second := x.next()
 	if len(second.Paths) != 1 || !second.Paths[0].Seen.After(first.Paths[0].Seen) {
-		t.Errorf("told as %+v, was %+v", second.Paths, first.Paths)
+		t.Errorf("reported as %+v, previously %+v", second.Paths, first.Paths)
 	}
 	x.w.Changed("f")
 	second.Done()
-	x.ends("Flush from while it was read", since)
+	x.expectDone("Flush from while it was read", since)
 }
 
-// An offer that nobody takes is not handed over when it has become wrong.
-func TestStaleOfferIsBuiltAnew(t *testing.T) {
+func TestStaleOfferIsRebuilt(t *testing.T) {
 	t.Parallel()
-	x, m := manual(t, "f", "g")
+	x, m := newManualFixture(t, "f", "g")
 	x.must(x.w.Scan(t.Context(), ""))
 	for offered := false; !offered; {
-		x.asked(func(l *loop) {
+		x.inLoop(func(l *loop) {
 			offered = l.offered != nil
 			if offered {
 				l.offered.until = time.Now() // as if a second had passed
@@ -163,7 +161,7 @@ func TestStaleOfferIsBuiltAnew(t *testing.T) {
 		})
 	}
 	for offered := false; !offered; {
-		x.asked(func(l *loop) { offered = l.retry > time.Second && l.offered != nil })
+		x.inLoop(func(l *loop) { offered = l.offerTTL > time.Second && l.offered != nil })
 	}
 	b := x.next()
 	for _, d := range b.Paths {
@@ -174,10 +172,10 @@ func TestStaleOfferIsBuiltAnew(t *testing.T) {
 	b.Done()
 }
 
-// TestRecordedBelowASymlink: what is still recorded below a directory, whose place a recorded symlink has taken, is told as gone.
+// Stale index entries below a symlink are reported as deleted.
 func TestRecordedBelowASymlink(t *testing.T) {
 	t.Parallel()
-	x, m := manual(t)
+	x, m := newManualFixture(t)
 	x.must(m.Plain().Symlink("elsewhere", "l"))
 	x.w.Requeue("l")
 	b := x.next()

@@ -2,34 +2,33 @@ package watcher
 
 import "sync"
 
-// maxEvents bounds the events that wait for the loop. Beyond it they are dropped
-// as if the system's queue had overflowed: the folder is scanned. A lower bound
-// would scan where a burst could still be followed; 2^17 are about 20 MB.
+// maxEvents limits the queued events to about 20 MB. Exceeding it is treated like a kernel
+// queue overflow and causes a full scan.
 const maxEvents = 1 << 17
 
-// op is what an event says happened to a path.
+// op is the kind of a filesystem event.
 type op uint8
 
 const (
 	opWrite  op = iota // content or attributes changed
-	opCreate           // something new is at the path
-	opGone             // what was at the path is not there any more
+	opCreate           // created or moved in
+	opRemove           // removed or moved away
 )
 
-// event is one event. name is the path as the system says it.
+// event is a filesystem event. Its name is an absolute operating system path.
 type event struct {
 	name string
 	op   op
 }
 
-// inbox brings events and requests to the loop, in order. Adding never blocks, so
-// the system's own queue is always emptied at once.
+// inbox queues events and calls for the loop. Adding never blocks, so the kernel's queue is
+// drained promptly.
 type inbox struct {
-	signal chan struct{} // has a token when something was added
+	signal chan struct{} // wakes the loop
 
-	mu     sync.Mutex // guards all below
+	mu     sync.Mutex // guards the fields below
 	events []event
-	wrote  map[string]struct{} // names with an opWrite in events and nothing after it
+	wrote  map[string]struct{} // names whose last queued event is opWrite
 	calls  []func(*loop)
 	lost   bool // events were dropped
 }
@@ -45,7 +44,7 @@ func (in *inbox) wake() {
 	}
 }
 
-// call has the loop run f.
+// call schedules f to run on the loop's goroutine.
 func (in *inbox) call(f func(*loop)) {
 	in.mu.Lock()
 	in.calls = append(in.calls, f)
@@ -53,7 +52,7 @@ func (in *inbox) call(f func(*loop)) {
 	in.wake()
 }
 
-// event adds an event. A write to a path that is there already says nothing new.
+// event queues e, coalescing repeated writes to the same path.
 func (in *inbox) event(e event) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -63,7 +62,7 @@ func (in *inbox) event(e event) {
 		}
 	}
 	if len(in.events) >= maxEvents {
-		in.lose()
+		in.discardLocked()
 		return
 	}
 	if e.op == opWrite {
@@ -75,23 +74,23 @@ func (in *inbox) event(e event) {
 	in.wake()
 }
 
-// overflow says that the system has dropped events.
+// overflow records that events were lost.
 func (in *inbox) overflow() {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.lose()
+	in.discardLocked()
 }
 
-// lose drops what waits: everything is scanned instead. mu is held.
-func (in *inbox) lose() {
+// discardLocked drops the queued events in favor of a full scan.
+func (in *inbox) discardLocked() {
 	in.lost = true
 	in.events = nil
 	clear(in.wrote)
 	in.wake()
 }
 
-// take empties the inbox.
-func (in *inbox) take() (events []event, calls []func(*loop), lost bool) {
+// drain removes and returns the contents of the inbox.
+func (in *inbox) drain() (events []event, calls []func(*loop), lost bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	events, calls, lost = in.events, in.calls, in.lost

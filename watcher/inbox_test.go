@@ -22,33 +22,33 @@ func TestInbox(t *testing.T) {
 	t.Parallel()
 	in := newInbox()
 	for _, e := range []event{
-		{"a", opWrite}, {"a", opWrite}, // says nothing new
+		{"a", opWrite}, {"a", opWrite}, // coalesced
 		{"b", opCreate}, {"a", opWrite},
-		{"a", opGone}, {"a", opCreate}, {"a", opWrite}, // order matters
+		{"a", opRemove}, {"a", opCreate}, {"a", opWrite}, // order matters
 	} {
 		in.event(e)
 	}
-	got, _, lost := in.take()
+	got, _, lost := in.drain()
 	if want := "[{a 0} {b 1} {a 2} {a 1} {a 0}]"; fmt.Sprint(got) != want || lost {
-		t.Errorf("took %v, %v, want %s", got, lost, want)
+		t.Errorf("drain() = %v, lost %v; want %s", got, lost, want)
 	}
 	in.event(event{"a", opWrite})
-	if got, _, _ := in.take(); len(got) != 1 {
-		t.Errorf("a write after take was dropped")
+	if got, _, _ := in.drain(); len(got) != 1 {
+		t.Errorf("a write after drain was dropped")
 	}
 	for i := range maxEvents + 1 {
 		in.event(event{fmt.Sprint(i), opWrite})
 	}
 	in.call(func(*loop) {})
-	if got, calls, lost := in.take(); !lost || len(got) != 0 || len(calls) != 1 {
-		t.Errorf("beyond its bound: %d events, %d calls, lost %v", len(got), len(calls), lost)
+	if got, calls, lost := in.drain(); !lost || len(got) != 0 || len(calls) != 1 {
+		t.Errorf("after overflow: %d events, %d calls, lost %v", len(got), len(calls), lost)
 	}
-	if _, _, lost := in.take(); lost {
-		t.Error("lost twice")
+	if _, _, lost := in.drain(); lost {
+		t.Error("overflow was reported twice")
 	}
 }
 
-// The table agrees with a plain set, and with the notifier.
+// TestTable compares the table with a model and with the notifier's watches.
 func TestTable(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -92,7 +92,7 @@ func TestTable(t *testing.T) {
 	tab := newTable(filepath.FromSlash("/r"))
 	for _, name := range []string{"/", "/rr", "/rr/x", "/q", "r/x", "/r/"} {
 		if p, ok := tab.rel(filepath.FromSlash(name)); ok {
-			t.Errorf("%q is taken for %q", name, p)
+			t.Errorf("rel(%q) = %q, want no match", name, p)
 		}
 	}
 }

@@ -2,5 +2,5 @@
 
 package watcher
 
-// inodeOf finds none: here a watch is not shared by paths.
+// inodeOf always returns false, because watches are not keyed by inode on this platform.
 func inodeOf(string) (inode, bool) { return inode{}, false }

@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// inodeOf returns the inode of a directory, false where it cannot be had.
+// inodeOf returns the inode of dir, or false if it is unavailable.
 func inodeOf(dir string) (inode, bool) {
 	st, err := os.Lstat(dir)
 	if err != nil {

@@ -17,10 +17,9 @@ import (
 
 const maxQueued = "/proc/sys/fs/inotify/max_queued_events"
 
-// B12: the system's own queue overflows.
-func TestB12QueueOverflow(t *testing.T) {
+func TestKernelQueueOverflow(t *testing.T) {
 	if os.Getenv("LOCKSTEP_LONG") == "" || os.Getuid() != 0 {
-		t.Skip("SKIPPED: needs LOCKSTEP_LONG=1 and root, for it changes " + maxQueued)
+		t.Skip("SKIPPED: needs LOCKSTEP_LONG=1 and root to change " + maxQueued)
 	}
 	old, err := os.ReadFile(maxQueued)
 	if err != nil {
@@ -31,7 +30,7 @@ func TestB12QueueOverflow(t *testing.T) {
 			t.Errorf("restore %s to %s: %v", maxQueued, strings.TrimSpace(string(old)), err)
 		}
 	})
-	x := prepare(t)
+	x := newFixture(t)
 	x.o.newNotifier = func() (notifier, error) {
 		// The limit is read when the instance is made.
 		if err := os.WriteFile(maxQueued, []byte("64"), 0); err != nil {
@@ -52,19 +51,19 @@ func TestB12QueueOverflow(t *testing.T) {
 		}
 	}
 	x.write("last", "1")
-	x.until("everything", func([]Batch) bool {
+	x.waitFor("everything", func([]Batch) bool {
 		_, ok := x.index.paths()[id.Path("last")]
 		return ok && x.consistent()
 	})
 	t.Logf("%d overflows", x.w.Status().Overflows)
 }
 
-// B16: the disk is unmounted under a live watcher, which does not keep it busy.
-func TestB16Unmount(t *testing.T) {
+// A running watcher must allow an unmount and then stop without reporting deletions.
+func TestUnmount(t *testing.T) {
 	if os.Getenv("LOCKSTEP_LONG") == "" || os.Getuid() != 0 {
-		t.Skip("SKIPPED: needs LOCKSTEP_LONG=1 and root, for it mounts")
+		t.Skip("SKIPPED: needs LOCKSTEP_LONG=1 and root to mount filesystems")
 	}
-	x := prepare(t)
+	x := newFixture(t)
 	tmpfs := func(dir string) func() {
 		x.must(unix.Mount("tmpfs", dir, "tmpfs", 0, ""))
 		on := true
@@ -79,13 +78,13 @@ func TestB16Unmount(t *testing.T) {
 	}
 	x.must(os.RemoveAll(x.path(".lockstep")))
 	unmount := tmpfs(x.root)
-	mark(t, x.root)
+	writeMarker(t, x.root)
 	x.mkdir("d")
 	x.write("d/f", "1")
 	x.mkdir("inner")
 	x.write("inner/under", "1")
 	x.start()
-	x.forget()
+	x.clearReports()
 
 	inner := tmpfs(x.path("inner"))
 	x.write("inner/secret", "1")
@@ -103,12 +102,12 @@ func TestB16Unmount(t *testing.T) {
 			t.Errorf("reported %+v", d)
 		}
 	}
-	x.forget()
-	x.asked(func(*loop) {})
-	x.asked(func(l *loop) { l.pool.group.Wait() })
+	x.clearReports()
+	x.inLoop(func(*loop) {})
+	x.inLoop(func(l *loop) { l.pool.group.Wait() })
 	unmount()
 	start := time.Now()
-	x.expectEnd(ErrRootMissing)
+	x.expectExit(ErrRootMissing)
 	t.Logf("noticed after %v", time.Since(start))
 	if got := x.all(); len(got) > 0 {
 		t.Errorf("reported %v", got)
@@ -118,10 +117,9 @@ func TestB16Unmount(t *testing.T) {
 	}
 }
 
-// What is unmounted before the table is first polled is told too.
-func TestMountsOpenedBefore(t *testing.T) {
+func TestUnmountBeforeFirstPoll(t *testing.T) {
 	if os.Getenv("LOCKSTEP_LONG") == "" || os.Getuid() != 0 {
-		t.Skip("SKIPPED: needs LOCKSTEP_LONG=1 and root, for it mounts")
+		t.Skip("SKIPPED: needs LOCKSTEP_LONG=1 and root to mount filesystems")
 	}
 	root := t.TempDir()
 	if err := unix.Mount("tmpfs", root, "tmpfs", 0, ""); err != nil {
@@ -131,11 +129,11 @@ func TestMountsOpenedBefore(t *testing.T) {
 	if err := errors.Join(err, unix.Unmount(root, 0)); err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
-	told := false
-	err = m.watch(ctx, func() { told = true; cancel() })
-	if err != nil || !told {
-		t.Errorf("the unmount was told: %v, error %v", told, err)
+	reported := false
+	err = m.watch(ctx, func() { reported = true; cancel() })
+	if err != nil || !reported {
+		t.Errorf("unmount reported: %v, error: %v", reported, err)
 	}
 }

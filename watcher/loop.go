@@ -12,45 +12,44 @@ import (
 	"github.com/lockstep-sync/lockstep/watcher/settle"
 )
 
-// loop is the one goroutine that owns the watcher's state. Others reach it
-// through the inbox.
+// loop holds the state owned by the Run goroutine. Other goroutines reach it through the inbox.
 type loop struct {
-	w     *Watcher
-	m     *settle.Machine
-	table *table
-	pool  *pool
-	fatal error // ends run
+	w       *Watcher
+	machine *settle.Machine
+	table   *table
+	pool    *pool
+	fatal   error // stops the loop
 
-	readers  sync.WaitGroup // of notifiers and of the mount table
-	noEvents string         // why there are none, "" if there are
+	readers       sync.WaitGroup // goroutines reading notifiers and the mount table
+	pollingReason string         // why events are unavailable, if they are
 
-	scans      uint64              // the number of the newest scan
-	all        *scan               // the running scan of the whole folder
-	waitingAll []func(error)       // for the next scan of the whole folder
-	gone       map[*scan][]id.Path // found gone by running scans
-	taken      int                 // results of scans taken since the pool was told
-	nextAll    time.Time           // timed scan of the whole folder
-	linked     bool                // a file with several names has changed since the last one began
-	nextPart   time.Time           // timed scan of what has no events
-	nextRules  time.Time           // look at rule files that were not there yet
-	parts      int                 // running scans of that
-	partsTook  time.Duration
+	scans           uint64              // number of the latest scan
+	fullScan        *scan               // nil unless a full scan is running
+	fullScanWaiters []func(error)       // callbacks for the next full scan
+	deleted         map[*scan][]id.Path // deletions found by running scans
+	received        int                 // paths received from scans since the last setTracked
+	nextFullScan    time.Time
+	hardLinkChanged bool      // a hard-linked file changed since the last full scan started
+	nextPoll        time.Time // next scan of unwatched directories
+	nextRules       time.Time // next retry of pending rule files
+	polls           int       // running scans of unwatched directories
+	pollTime        time.Duration
 
-	rebuild   bool // events were lost: watch and scan everything anew
+	rebuild   bool // events were lost, so all watches must be recreated
 	rebuildAt time.Time
 	rebuilt   time.Time
-	checkRoot bool // look at the root
+	checkRoot bool // the root may have disappeared
 
-	news    []Dirty // newly blocked, not yet reported
-	barrier barrier
-	offered *batch // built, not yet received
-	out     *batch // received, not Done
-	flushes []flush
-	retry   time.Duration // how long an offer stands
-	pause   time.Time     // do not open the folder before
+	newlyBlocked []Dirty // not yet reported
+	barrier      barrier
+	offered      *batch // built, not yet received
+	inFlight     *batch // received, not Done
+	flushes      []flush
+	offerTTL     time.Duration
+	pausedUntil  time.Time // backoff after failing to open the folder
 }
 
-// flush is a waiting call of Flush whose scan is done.
+// flush is a pending Flush call whose scan has finished.
 type flush struct {
 	mark  uint64
 	since time.Time
@@ -59,26 +58,26 @@ type flush struct {
 }
 
 const (
-	// lookBatch is how many paths are looked at before events are taken again.
-	lookBatch = 1024
-	// gatherFrom paths that are dirty are a burst, in which a path has to be quiet for a
-	// tenth of a second: gatherFor more is not felt.
-	gatherFrom = 256
-	gatherFor  = 5 * time.Millisecond
-	// pauseFor is how long the folder is left alone after it could not be opened.
-	pauseFor = time.Second
+	// checksPerRound limits the paths checked before events are read again.
+	checksPerRound = 1024
+	// With gatherThreshold or more dirty paths, events are collected for gatherDelay. That is
+	// negligible next to the quiet period of a burst.
+	gatherThreshold = 256
+	gatherDelay     = 5 * time.Millisecond
+	// openRetryDelay is the backoff after the folder could not be opened.
+	openRetryDelay = time.Second
 )
 
 func newLoop(w *Watcher) *loop {
-	t := newTable(w.o.Root)
+	t := newTable(w.opts.Root)
 	return &loop{
-		w: w, m: settle.New(w.o.Settle), table: t, pool: newPool(w, t),
-		gone: make(map[*scan][]id.Path), retry: time.Second,
-		barrier: barrier{most: w.o.barrierFor},
+		w: w, machine: settle.New(w.opts.Settle), table: t, pool: newPool(w, t),
+		deleted: make(map[*scan][]id.Path), offerTTL: time.Second,
+		barrier: barrier{timeout: w.opts.barrierTimeout},
 	}
 }
 
-// run is the watcher's life.
+// run processes events until ctx is canceled or a fatal error occurs.
 func (l *loop) run(ctx context.Context) error {
 	defer func() {
 		if n := l.table.swap(nil); n != nil {
@@ -89,12 +88,12 @@ func (l *loop) run(ctx context.Context) error {
 	}()
 	mctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	l.watchMounts(mctx) // before the root is checked, so that its end is noticed
-	if err := CheckRoot(l.w.o.FS, l.w.o.Folder); err != nil {
+	l.watchMounts(mctx) // Start before checking the root, so that no unmount is missed.
+	if err := CheckRoot(l.w.opts.FS, l.w.opts.Folder); err != nil {
 		return err
 	}
-	l.openEvents()
-	l.scanAll(nil)
+	l.resetNotifier()
+	l.requestFullScan(nil)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -102,7 +101,7 @@ func (l *loop) run(ctx context.Context) error {
 			return err
 		}
 		now := time.Now()
-		if at, any := l.next(); any {
+		if at, scheduled := l.next(); scheduled {
 			timer.Reset(max(at.Sub(now), 0))
 		} else {
 			timer.Stop()
@@ -115,24 +114,24 @@ func (l *loop) run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-l.w.in.signal:
+		case <-l.w.inbox.signal:
 			l.gather(ctx)
 		case <-timer.C:
 		case send <- b:
-			l.out, l.offered, l.retry = l.offered, nil, time.Second
-			l.out.turn, l.out.at = l.m.Turn(), time.Now()
+			l.inFlight, l.offered, l.offerTTL = l.offered, nil, time.Second
+			l.inFlight.seq, l.inFlight.receivedAt = l.machine.NextSeq(), time.Now()
 		}
 	}
 }
 
-// gather lets more events come in the midst of a burst, while nothing is due: each round
-// opens the folder and reads its marker, and some of them would be for one event each.
+// gather lets events accumulate during a burst, to spread the cost of opening the folder in
+// each round.
 func (l *loop) gather(ctx context.Context) {
-	if l.m.Len() < gatherFrom {
+	if l.machine.Len() < gatherThreshold {
 		return
 	}
-	d := gatherFor
-	if at, any := l.next(); any {
+	d := gatherDelay
+	if at, scheduled := l.next(); scheduled {
 		d = min(d, time.Until(at))
 	}
 	if d <= 0 {
@@ -146,61 +145,60 @@ func (l *loop) gather(ctx context.Context) {
 	}
 }
 
-// watchMounts has the loop told of each filesystem that is mounted or unmounted
-// around the folder from now on, until ctx ends.
+// watchMounts notifies the loop of mount changes that affect the folder until ctx is canceled.
 func (l *loop) watchMounts(ctx context.Context) {
-	if l.w.o.Signals != nil {
+	if l.w.opts.Signals != nil {
 		return
 	}
-	unwatched := func(err error) { // the timed scans see it, later
-		l.w.log.Warn("mounts are not watched", "error", err)
+	unwatched := func(err error) { // Periodic scans still detect the changes.
+		l.w.log.Warn("cannot watch for mount changes", "error", err)
 	}
-	mounts, err := openMounts(l.w.o.Root)
+	mounts, err := openMounts(l.w.opts.Root)
 	if err != nil {
 		unwatched(err)
 		return
 	}
 	l.readers.Go(func() {
-		if err := mounts.watch(ctx, func() { l.w.in.call((*loop).remounted) }); err != nil {
+		if err := mounts.watch(ctx, func() { l.w.inbox.call((*loop).handleMountChange) }); err != nil {
 			unwatched(err)
 		}
 	})
 }
 
-// round does what there is to do now.
+// round runs one iteration of the loop.
 func (l *loop) round() error {
-	events, calls, lost := l.w.in.take()
+	events, calls, lost := l.w.inbox.drain()
 	if lost {
-		l.dropped()
+		l.handleOverflow()
 	}
-	l.take(events)
+	l.handleEvents(events)
 	for _, f := range calls {
 		f(l)
 	}
-	l.timed(time.Now())
-	l.lookAtRoot()
-	l.look()
+	l.runTimers(time.Now())
+	l.verifyRoot()
+	l.checkDue()
 	l.offer()
-	l.tell() // before the answers: who has one may ask for the state
-	l.answerFlushes()
+	l.publishStatus() // Status must be current when Flush returns.
+	l.completeFlushes()
 	return l.fatal
 }
 
-// next says when the loop has something to do again.
-func (l *loop) next() (at time.Time, any bool) {
-	read, waits := l.barrier.waits()
-	at, any = l.m.Next(l.offered == nil && l.out == nil && !waits)
+// next returns the loop's next wake-up time, if it has one.
+func (l *loop) next() (at time.Time, scheduled bool) {
+	read, waits := l.barrier.pending()
+	at, scheduled = l.machine.Next(l.offered == nil && l.inFlight == nil && !waits)
 	add := func(t time.Time) {
-		if !t.IsZero() && (!any || t.Before(at)) {
-			at, any = t, true
+		if !t.IsZero() && (!scheduled || t.Before(at)) {
+			at, scheduled = t, true
 		}
 	}
-	if l.all == nil {
-		add(l.nextAll)
+	if l.fullScan == nil {
+		add(l.nextFullScan)
 		add(l.rebuildAt)
 	}
-	if l.parts == 0 {
-		add(l.nextPart)
+	if l.polls == 0 {
+		add(l.nextPoll)
 	}
 	add(l.nextRules)
 	if waits {
@@ -209,29 +207,29 @@ func (l *loop) next() (at time.Time, any bool) {
 	if l.offered != nil {
 		add(l.offered.until)
 	}
-	if any && at.Before(l.pause) && l.paused(time.Now()) {
-		at = l.pause
+	if scheduled && at.Before(l.pausedUntil) && l.paused(time.Now()) {
+		at = l.pausedUntil
 	}
-	return at, any
+	return at, scheduled
 }
 
-// fail ends run after this round.
+// fail stops the loop after the current round.
 func (l *loop) fail(err error) {
 	if l.fatal == nil {
 		l.fatal = err
 	}
 }
 
-// withFS runs f with the folder open. Where it cannot be opened though its root is
-// not missing (too many open files, say), f is not run, and it is tried again later.
+// withFS opens the folder, calls f and reports whether f ran. A missing root or an error from f
+// is fatal. Other failures to open, such as EMFILE, pause the loop.
 func (l *loop) withFS(f func(vfs.FS) error) bool {
-	fs, err := l.w.o.FS()
+	fs, err := l.w.opts.FS()
 	if err != nil {
 		if err = rootError(err); errors.Is(err, ErrRootMissing) {
 			l.fail(err)
 		} else {
-			l.pause = time.Now().Add(pauseFor)
-			l.w.log.Warn("folder cannot be opened", "error", err)
+			l.pausedUntil = time.Now().Add(openRetryDelay)
+			l.w.log.Warn("cannot open the folder", "error", err)
 		}
 		return false
 	}
@@ -242,37 +240,37 @@ func (l *loop) withFS(f func(vfs.FS) error) bool {
 }
 
 // paused reports whether opening the folder has just failed.
-func (l *loop) paused(now time.Time) bool { return now.Before(l.pause) }
+func (l *loop) paused(now time.Time) bool { return now.Before(l.pausedUntil) }
 
-// openEvents starts the system's events anew.
-func (l *loop) openEvents() {
+// resetNotifier replaces the notifier with a new one that has no watches.
+func (l *loop) resetNotifier() {
 	l.barrier.clear()
-	n, err := l.w.o.newNotifier()
-	l.noEvents = noEvents(l.w.o.Root)
+	n, err := l.w.opts.newNotifier()
+	l.pollingReason = pollingReason(l.w.opts.Root)
 	if err != nil {
-		l.noEvents = err.Error()
-		l.w.log.Warn("no events from the system: the folder is scanned on a timer", "error", err)
+		l.pollingReason = err.Error()
+		l.w.log.Warn("file events are unavailable; scanning the folder periodically instead", "error", err)
 		n = nil
 	}
 	if old := l.table.swap(n); old != nil {
 		old.Close()
 	}
 	if n != nil {
-		l.readers.Go(func() { n.Read(l.w.in) })
+		l.readers.Go(func() { n.Read(l.w.inbox) })
 	}
 }
 
-// dropped notes that more changed at once than was told.
-func (l *loop) dropped() {
+// handleOverflow records an event queue overflow and schedules recovery.
+func (l *loop) handleOverflow() {
 	l.w.mu.Lock()
 	l.w.status.Dropped, l.w.status.Unseen = time.Now(), true
 	l.w.mu.Unlock()
-	l.lost()
+	l.scheduleRebuild()
 }
 
-// lost notes that events were lost. The watches may be wrong too then, since the
-// end of a watch is an event.
-func (l *loop) lost() {
+// scheduleRebuild schedules new watches and a full scan after events were lost. The old watches
+// cannot be trusted, because their removal is itself an event.
+func (l *loop) scheduleRebuild() {
 	l.w.mu.Lock()
 	l.w.status.Overflows++
 	l.w.mu.Unlock()
@@ -280,7 +278,7 @@ func (l *loop) lost() {
 	if !l.rebuild {
 		l.rebuild = true
 		l.rebuildAt = time.Now()
-		if !l.rebuilt.IsZero() { // under a storm of events, a tenth of the time for scans
+		if !l.rebuilt.IsZero() { // Spend at most a tenth of the time scanning.
 			took := l.w.Status().ScanTook
 			if t := l.rebuilt.Add(10 * took); t.After(l.rebuildAt) {
 				l.rebuildAt = t
@@ -289,32 +287,31 @@ func (l *loop) lost() {
 	}
 }
 
-// lookAtRoot looks whether the root is there and still watched, after a hint that
-// it might not be.
-func (l *loop) lookAtRoot() {
+// verifyRoot checks that the root exists and is still watched, if checkRoot is set.
+func (l *loop) verifyRoot() {
 	if !l.checkRoot {
 		return
 	}
 	l.checkRoot = false
-	if l.rootIsThere() == nil && !l.rebuild && !l.table.rootWatched() {
-		l.lost() // the disk was unmounted and mounted again, say
+	if l.checkMarker() == nil && !l.rebuild && !l.table.rootWatched() {
+		l.scheduleRebuild() // The disk may have been remounted.
 	}
 }
 
-// remounted takes the news that a filesystem was mounted or unmounted around here.
-func (l *loop) remounted() {
-	l.w.log.Info("a filesystem was mounted or unmounted at, above or in the folder")
+func (l *loop) handleMountChange() {
+	l.w.log.Info("a mount affecting the folder changed; rescanning")
 	l.checkRoot = true
-	l.scanAll(nil)
+	l.requestFullScan(nil)
 }
 
-// requeue makes paths dirty again; those of the batch that is out by back, with their age.
-func (l *loop) requeue(paths []id.Path, back func(settle.Settled, time.Time), other func(id.Path, time.Time)) {
+// requeue calls inBatch for each path in the in-flight batch, and other for the remaining valid
+// paths.
+func (l *loop) requeue(paths []id.Path, inBatch func(settle.Settled, time.Time), other func(id.Path, time.Time)) {
 	now := time.Now()
 	for _, p := range paths {
-		if l.out != nil {
-			if s, ok := l.out.settled[p]; ok {
-				back(s, now)
+		if l.inFlight != nil {
+			if s, ok := l.inFlight.settled[p]; ok {
+				inBatch(s, now)
 				continue
 			}
 		}
@@ -324,14 +321,14 @@ func (l *loop) requeue(paths []id.Path, back func(settle.Settled, time.Time), ot
 	}
 }
 
-// answerFlushes ends the calls of Flush that have what they wait for.
-func (l *loop) answerFlushes() {
+// completeFlushes answers the Flush calls that are finished or canceled.
+func (l *loop) completeFlushes() {
 	kept := l.flushes[:0]
 	for _, f := range l.flushes {
 		switch {
 		case f.ctx.Err() != nil:
 			f.done <- f.ctx.Err()
-		case l.out.atMost(f.mark), l.offered.atMost(f.mark), len(l.news) > 0, l.m.Unfinished(f.mark, f.since):
+		case l.inFlight.includesUpTo(f.mark), l.offered.includesUpTo(f.mark), len(l.newlyBlocked) > 0, l.machine.Unfinished(f.mark, f.since):
 			kept = append(kept, f)
 		default:
 			f.done <- nil
@@ -341,31 +338,30 @@ func (l *loop) answerFlushes() {
 	l.flushes = kept
 }
 
-// tell publishes the state.
-func (l *loop) tell() {
-	busy := l.m.Held()
+// publishStatus updates the values returned by Status and Busy.
+func (l *loop) publishStatus() {
+	busy := l.machine.Busy()
 	watches, unwatched := l.table.counts()
-	why := l.noEvents
+	why := l.pollingReason
 	if why != "" {
 		unwatched = max(unwatched, 1)
 	} else if unwatched > 0 {
-		_, why = l.table.tops()
+		_, why = l.table.unwatchedRoots()
 	}
-	l.pool.setTracked(l.m.Len(), l.taken)
-	l.taken = 0
+	l.pool.setTracked(l.machine.Len(), l.received)
+	l.received = 0
 	w := l.w
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.busy = busy
 	s := &w.status
 	s.Watches, s.Unwatched, s.Why = watches, unwatched, why
-	s.Behind = l.m.Len()
-	s.Dirty = s.Behind + l.out.size() + l.offered.size()
-	s.Scanning = l.all != nil
-	s.NextScan = l.nextAll
+	s.Behind = l.machine.Len()
+	s.Dirty = s.Behind + l.inFlight.size() + l.offered.size()
+	s.Scanning = l.fullScan != nil
+	s.NextScan = l.nextFullScan
 }
 
-// indexError says what failed when the local index did.
 func indexError(p id.Path, err error) error {
-	return fmt.Errorf("look up what is recorded of %q: %w", string(p), err)
+	return fmt.Errorf("look up %q in the local index: %w", string(p), err)
 }

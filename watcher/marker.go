@@ -11,20 +11,21 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// markerPath marks a folder's root: it holds the folder's ID in hex and a newline.
+// markerPath is the file that identifies a folder's root. It contains the folder ID in hex and
+// a newline.
 const markerPath id.Path = id.ReservedName + "/folder"
 
-// maxMarker bounds what is read of a marker; a real one has 33 bytes.
+// maxMarker limits the bytes read from a marker. A valid one has 33.
 const maxMarker = 64
 
-// CheckMarker returns nil when root holds the marker of the folder, and an error
-// that wraps ErrRootMissing when the root or the marker is missing or names
-// another folder: an unmounted disk, a wrong path.
+// CheckMarker verifies that root contains the folder's marker. The error wraps ErrRootMissing
+// if the root or marker is missing or belongs to another folder, which usually means an
+// unmounted disk or a wrong path.
 func CheckMarker(root string, folder id.Folder) error {
 	return CheckRoot(func() (vfs.FS, error) { return vfs.OpenReal(root) }, folder)
 }
 
-// CheckRoot is CheckMarker for a root that open opens.
+// CheckRoot is like CheckMarker but calls open to open the root.
 func CheckRoot(open func() (vfs.FS, error), folder id.Folder) error {
 	f, err := open()
 	if err != nil {
@@ -33,7 +34,7 @@ func CheckRoot(open func() (vfs.FS, error), folder id.Folder) error {
 	return errors.Join(CheckOpened(f, folder), f.Close())
 }
 
-// CheckOpened is CheckMarker for a root that is open.
+// CheckOpened is like CheckMarker for a root that is already open.
 func CheckOpened(f vfs.FS, folder id.Folder) error {
 	h, err := f.Open(markerPath)
 	if err != nil {
@@ -49,16 +50,15 @@ func CheckOpened(f vfs.FS, folder id.Folder) error {
 		return fmt.Errorf("%w: %w", ErrRootMissing, err)
 	}
 	if got != folder {
-		return fmt.Errorf("%w: the marker names folder %s, want %s", ErrRootMissing, got, folder)
+		return fmt.Errorf("%w: the marker belongs to folder %s, not %s", ErrRootMissing, got, folder)
 	}
 	return nil
 }
 
-// rootError is ErrRootMissing where err says that something is not there; other
-// errors, such as of a failing disk, say so themselves and halt the folder too.
+// rootError wraps err in ErrRootMissing if it shows that the root or marker does not exist.
 func rootError(err error) error {
 	if errors.Is(err, ErrRootMissing) {
-		return err // it says so already
+		return err
 	}
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, vfs.ErrEscape) || errors.Is(err, vfs.ErrMount) {
 		return fmt.Errorf("%w: %w", ErrRootMissing, err)

@@ -14,25 +14,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mountTable is a file that is ready with POLLPRI when a mount came or went.
+// mountTable signals POLLPRI whenever a filesystem is mounted or unmounted.
 const mountTable = "/proc/self/mountinfo"
 
-// mountWatch tells of filesystems that are mounted or unmounted at, above or below a
-// root. Unmounting makes no event that the library passes on.
+// mountWatch detects mount changes at, above or below a root. It is needed because fsnotify
+// does not deliver unmount events.
 type mountWatch struct {
 	table *os.File
 	root  string
-	last  string // the mounts that matter, when last read
+	last  string // last result of mountsAround
 }
 
-// openMounts reads the mounts around root as they are now: watch tells of each
-// change since, so a root that was checked after openMounts cannot go unnoticed.
+// openMounts records the current mounts around root. A later call to watch reports any change
+// since this point.
 func openMounts(root string) (*mountWatch, error) {
 	if real, err := filepath.EvalSymlinks(root); err == nil {
 		root = real
 	}
-	// Not os.Open: it has the runtime poll the file too, and the kernel tells each
-	// change to one poll only.
+	// os.Open would register the file with the runtime's poller, and the kernel reports each
+	// change to only one poller.
 	fd, err := unix.Open(mountTable, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, fmt.Errorf("watch mounts: open %s: %w", mountTable, err)
@@ -46,8 +46,7 @@ func openMounts(root string) (*mountWatch, error) {
 	return &mountWatch{table: f, root: root, last: last}, nil
 }
 
-// watch calls changed for each change until ctx ends, and closes m. It costs
-// nothing while nothing is mounted.
+// watch calls changed after each relevant mount change until ctx is canceled. It then closes m.
 func (m *mountWatch) watch(ctx context.Context, changed func()) error {
 	defer m.table.Close()
 	r, w, err := os.Pipe() // wakes the poll when ctx ends
@@ -75,7 +74,7 @@ func (m *mountWatch) watch(ctx context.Context, changed func()) error {
 	return nil
 }
 
-// mountsAround lists the mounts that matter to root, with their IDs.
+// mountsAround lists the ID and path of each mount at, above or below root.
 func mountsAround(f io.ReadSeeker, root string) (string, error) {
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return "", fmt.Errorf("watch mounts: %w", err)
@@ -104,7 +103,7 @@ func within(p, dir string) bool {
 	return p == dir || dir == "/" || strings.HasPrefix(p, dir+"/")
 }
 
-// unescapeMount undoes the kernel's \040 for space, tab, newline and backslash.
+// unescapeMount decodes octal escapes such as \040 in a mountinfo field.
 func unescapeMount(s string) string {
 	if !strings.Contains(s, `\`) {
 		return s

@@ -4,12 +4,11 @@ package watcher
 
 import "context"
 
-// mountWatch tells nothing: on this system mounts are seen by the next scan.
+// mountWatch is a no-op on this platform. The next scan detects mount changes.
 type mountWatch struct{}
 
 func openMounts(string) (*mountWatch, error) { return &mountWatch{}, nil }
 
-// watch waits for ctx.
 func (*mountWatch) watch(ctx context.Context, _ func()) error {
 	<-ctx.Done()
 	return nil

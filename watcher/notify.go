@@ -9,75 +9,73 @@ import (
 	"github.com/fsnotify/fsnotify"
 )
 
-// notifier is the system's source of events: one watch a directory, no recursion.
+// notifier is a source of filesystem events. Its watches are not recursive.
 type notifier interface {
-	// Add watches a directory. It fails with errTableFull when no more can be
-	// watched. Adding again what is watched does nothing.
+	// Add watches dir and is idempotent. It returns errWatchLimit if no more watches are
+	// available.
 	Add(dir string) error
 	Remove(dir string) error
 	// Watched reports whether dir is still watched.
 	Watched(dir string) bool
-	// Read passes events on until Close, then returns.
+	// Read delivers events to the sink until Close is called.
 	Read(to sink)
 	Close() error
 }
 
-// sink takes events; *inbox is one. Neither method blocks.
+// sink receives events. Its methods must not block.
 type sink interface {
 	event(event)
 	overflow()
 }
 
-// errTableFull is returned by Add when the system's table of watches is full.
-var errTableFull = errors.New("the system's table of watches is full (on Linux raise fs.inotify.max_user_watches)")
+var errWatchLimit = errors.New("the limit on watched directories was reached (on Linux, raise fs.inotify.max_user_watches)")
 
 // eventBuffer is how many events fsnotify may read ahead of Read.
 const eventBuffer = 1024
 
-// fsNotify is fsnotify.
+// fsNotify implements notifier with fsnotify.
 //
-// Of one directory under two paths (it was renamed, and found at the new one before
-// the event of the old one was read) the library keeps the old path as an alias of a
-// watch: removing both panics, and a new directory at the old path takes the watch away
-// from the renamed one, silently. So the old path is removed before the new one is added.
+// If a renamed directory is added before its rename event is read, fsnotify keeps both paths as
+// aliases of one watch. Removing both then panics, and a new directory at the old path silently
+// steals the watch. To prevent this, fsNotify tracks inodes and removes the old path first.
 type fsNotify struct {
 	w *fsnotify.Watcher
 
-	mu sync.Mutex
-	at map[inode]string // guarded by mu: the path under which a directory is watched
-	of map[string]inode // guarded by mu: the reverse
+	mu     sync.Mutex
+	paths  map[inode]string // guarded by mu
+	inodes map[string]inode // guarded by mu
 }
 
-// inode names a directory whatever its path.
+// inode identifies a directory across renames.
 type inode struct{ dev, ino uint64 }
 
 func newFSNotify() (notifier, error) {
 	w, err := fsnotify.NewBufferedWatcher(eventBuffer)
 	if err != nil {
 		if errors.Is(err, syscall.EMFILE) {
-			err = fmt.Errorf("no more watchers on this system (on Linux raise fs.inotify.max_user_instances): %w", err)
+			err = fmt.Errorf("the limit on file watchers was reached (on Linux, raise fs.inotify.max_user_instances): %w", err)
 		}
 		return nil, err
 	}
-	return &fsNotify{w: w, at: make(map[inode]string), of: make(map[string]inode)}, nil
+	return &fsNotify{w: w, paths: make(map[inode]string), inodes: make(map[string]inode)}, nil
 }
 
 func (n *fsNotify) Add(dir string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if i, ok := inodeOf(dir); ok {
-		if old := n.at[i]; old != "" && old != dir {
-			_ = n.w.Remove(old) // gone already where its event was read
-			delete(n.of, old)
+		if old := n.paths[i]; old != "" && old != dir {
+			_ = n.w.Remove(old) // The rename event may have removed it already.
+			delete(n.inodes, old)
 		}
-		if was, ok := n.of[dir]; ok && was != i && n.at[was] == dir {
-			delete(n.at, was)
+		if prev, ok := n.inodes[dir]; ok && prev != i && n.paths[prev] == dir {
+			delete(n.paths, prev)
 		}
-		n.at[i], n.of[dir] = dir, i
+		n.paths[i], n.inodes[dir] = dir, i
 	}
 	err := n.w.Add(dir)
 	if errors.Is(err, syscall.ENOSPC) {
-		return errTableFull
+		return errWatchLimit
 	}
 	return err
 }
@@ -85,14 +83,14 @@ func (n *fsNotify) Add(dir string) error {
 func (n *fsNotify) Remove(dir string) (err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if i, ok := n.of[dir]; ok {
-		delete(n.of, dir)
-		if n.at[i] == dir {
-			delete(n.at, i)
+	if i, ok := n.inodes[dir]; ok {
+		delete(n.inodes, dir)
+		if n.paths[i] == dir {
+			delete(n.paths, i)
 		}
 	}
 	defer func() {
-		if r := recover(); r != nil { // an alias after all: the library holds no lock by then
+		if r := recover(); r != nil { // An alias slipped through. fsnotify holds no lock at this point.
 			err = fmt.Errorf("remove the watch of %q: %v", dir, r)
 		}
 	}()
@@ -119,14 +117,14 @@ func (n *fsNotify) Read(to sink) {
 				events = nil
 				continue
 			}
-			passOn(e, to)
+			forwardEvent(e, to)
 		case err, ok := <-errs:
 			if !ok {
 				errs = nil
 				continue
 			}
-			// EINVAL comes from the library's own removal of a watch that the system
-			// has dropped already. With any other error events may be missing.
+			// EINVAL means that fsnotify removed a watch that the kernel had already dropped.
+			// Any other error may mean lost events.
 			if err != nil && !errors.Is(err, syscall.EINVAL) {
 				to.overflow()
 			}
@@ -134,11 +132,10 @@ func (n *fsNotify) Read(to sink) {
 	}
 }
 
-func passOn(e fsnotify.Event, to sink) {
-	// One event of the library may be several things: what was there is gone, and
-	// something new is there.
+func forwardEvent(e fsnotify.Event, to sink) {
+	// One fsnotify event can combine several operations.
 	if e.Has(fsnotify.Remove) || e.Has(fsnotify.Rename) {
-		to.event(event{e.Name, opGone})
+		to.event(event{e.Name, opRemove})
 	}
 	if e.Has(fsnotify.Create) {
 		to.event(event{e.Name, opCreate})

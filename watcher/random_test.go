@@ -11,7 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// user does random things to a tree.
+// user makes random changes to a tree.
 type user struct {
 	x   *fixture
 	rng *rand.Rand
@@ -29,7 +29,7 @@ func (u *user) path() string {
 	return p
 }
 
-// act does one thing; most fail, for lack of what they need.
+// act attempts a random operation. Most fail because the path does not exist.
 func (u *user) act() {
 	u.n++
 	at := u.x.path(u.path())
@@ -83,8 +83,8 @@ func (x *fixture) consistent() bool {
 	return walk("") && n == len(got)
 }
 
-// Whatever a user does, how fast and in which order: by events alone, without a
-// scan, the index comes to hold what is on the disk.
+// Events alone, without a full scan, must bring the index up to date after any sequence of
+// changes.
 func TestRandomChangesAreAllSeen(t *testing.T) {
 	t.Parallel()
 	rounds := 6
@@ -92,14 +92,14 @@ func TestRandomChangesAreAllSeen(t *testing.T) {
 		rounds = 200
 	}
 	seed := rand.Uint64()
-	x := prepare(t).start()
+	x := newFixture(t).start()
 	scans := x.w.Status().LastScan
 	u := &user{x: x, rng: rand.New(rand.NewPCG(seed, 1))}
 	for round := range rounds {
 		for range 20 + u.rng.IntN(400) {
 			u.act()
 		}
-		x.until(fmt.Sprintf("seed %d, round %d", seed, round), func([]Batch) bool { return x.consistent() })
+		x.waitFor(fmt.Sprintf("seed %d, round %d", seed, round), func([]Batch) bool { return x.consistent() })
 		if len(x.index.paths()) > 1000 {
 			x.must(os.RemoveAll(x.path("a")))
 		}

@@ -2,6 +2,6 @@
 
 package watcher
 
-// noEvents reports why the system makes no events for what others change on the
-// filesystem of root, "" if it does.
-func noEvents(string) string { return "" }
+// pollingReason explains why the filesystem at root can change without events. It returns "" if
+// no reason is known.
+func pollingReason(string) string { return "" }

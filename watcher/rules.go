@@ -13,42 +13,41 @@ import (
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
-// Head is what the watcher needs to know of the committed head, so that ignore rules
-// leave out only what nobody tracks. It is asked from several goroutines at once. An
-// error ends Run.
+// Head gives access to the folder's latest revision, so that ignore rules apply only to
+// untracked paths. It must be safe for concurrent use. An error stops Run.
 type Head interface {
-	// Live returns those of the paths that the head has.
+	// Live returns the subset of paths that exist at the head.
 	Live(paths []id.Path) (map[id.Path]bool, error)
-	// Coming reports that the head has a rule file at p that was never on this disk.
+	// AwaitingPull reports whether the head has a rule file at p that this node has never
+	// installed.
 	Coming(p id.Path) bool
 }
 
 const (
-	reasonComing = "the head has a rule file that is not on this disk yet"
-	reasonBusy   = "is being written"
-	reasonNoFile = "is not a plain file"
-	reasonLarge  = "is larger than 1 MiB"
-	// rulesAgain is when a rule file that was on its way, or open, is looked at again.
-	rulesAgain = time.Second
+	reasonNotPulled  = "the ignore file has not been downloaded yet"
+	reasonBusy       = "the ignore file is being written"
+	reasonNotRegular = "the ignore file is not a regular file"
+	reasonLarge      = "the ignore file is larger than 1 MiB"
+	// rulesRetryDelay is the polling interval for rule files that are busy or not yet pulled.
+	rulesRetryDelay = time.Second
 )
 
-// rules are the ignore rules in force.
+// rules holds the active ignore rules.
 //
-// Invariant: the rule files of a directory and of those above it are in the set before
-// any name in it is reported. A scan loads them before it watches a directory; what
-// changes after that is an event.
+// The rule files of a directory and its ancestors are loaded before any entry in it is
+// reported. A scan loads them before it adds the watch, and later changes arrive as events.
 type rules struct {
-	any atomic.Bool // whether the set is not empty: without, nothing here costs anything
+	active atomic.Bool // lets readers skip the lock when set is empty
 
-	mu    sync.RWMutex // guards all below
+	mu    sync.RWMutex // guards the fields below
 	set   ignore.Set
-	stats map[id.Path]vfs.Stat // of the files in the set, by directory
-	retry map[id.Path]struct{} // directories to look at again after a time
+	stats map[id.Path]vfs.Stat // stat of each rule file, by directory
+	retry map[id.Path]struct{} // directories whose rule file must be read again
 }
 
-// in returns the rules for the names in a directory.
-func (r *rules) in(dir id.Path) ignore.Scope {
-	if !r.any.Load() {
+// scope returns the rules that apply to the entries of dir.
+func (r *rules) scope(dir id.Path) ignore.Scope {
+	if !r.active.Load() {
 		return ignore.Scope{}
 	}
 	r.mu.RLock()
@@ -56,9 +55,9 @@ func (r *rules) in(dir id.Path) ignore.Scope {
 	return r.set.In(dir)
 }
 
-// has reports whether there is a rule file in the directory, as far as is known.
+// has reports whether a rule file is loaded for dir.
 func (r *rules) has(dir id.Path) bool {
-	if !r.any.Load() {
+	if !r.active.Load() {
 		return false
 	}
 	r.mu.RLock()
@@ -66,9 +65,9 @@ func (r *rules) has(dir id.Path) bool {
 	return r.set.Get(dir) != nil
 }
 
-// drop forgets the files in and below a directory that is not there any more.
+// drop unloads the rule files in and below dir.
 func (r *rules) drop(dir id.Path) {
-	if !r.any.Load() {
+	if !r.active.Load() {
 		return
 	}
 	r.mu.Lock()
@@ -80,8 +79,8 @@ func (r *rules) drop(dir id.Path) {
 	}
 }
 
-// put sets the rules of one file. mu is held.
-func (r *rules) put(dir id.Path, rs *ignore.Rules, st vfs.Stat, again bool) {
+// put sets the rules for dir, or removes them if rs is nil. The caller must hold mu.
+func (r *rules) put(dir id.Path, rs *ignore.Rules, st vfs.Stat, retry bool) {
 	r.set.Put(dir, rs)
 	delete(r.retry, dir)
 	if rs == nil {
@@ -91,16 +90,16 @@ func (r *rules) put(dir id.Path, rs *ignore.Rules, st vfs.Stat, again bool) {
 			r.stats, r.retry = make(map[id.Path]vfs.Stat), make(map[id.Path]struct{})
 		}
 		r.stats[dir] = st
-		if again {
+		if retry {
 			r.retry[dir] = struct{}{}
 		}
 	}
-	r.any.Store(!r.set.Empty())
+	r.active.Store(!r.set.Empty())
 }
 
-// due lists the directories to look at again.
-func (r *rules) due() (out []id.Path) {
-	if !r.any.Load() {
+// pending returns the directories whose rule file must be read again.
+func (r *rules) pending() (out []id.Path) {
+	if !r.active.Load() {
 		return nil
 	}
 	r.mu.RLock()
@@ -113,78 +112,78 @@ func (r *rules) due() (out []id.Path) {
 
 // problems lists the rule files that cannot be used.
 func (r *rules) problems() (out []BlockedPath) {
-	if !r.any.Load() {
+	if !r.active.Load() {
 		return nil
 	}
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	r.set.Each(func(dir id.Path, rs *ignore.Rules) {
-		if why := rs.Reason(); why != "" && why != reasonComing && why != reasonBusy {
-			out = append(out, BlockedPath{dir.Join(ignore.Name), why + ": no new file beside or below it is taken"})
+		if why := rs.Reason(); why != "" && why != reasonNotPulled && why != reasonBusy {
+			out = append(out, BlockedPath{dir.Join(ignore.Name), why + "; new files in this directory and below are not synced until this is fixed"})
 		}
 	})
 	return out
 }
 
-// loadRules brings the rules of a directory's file up to date and reports whether they
-// are others now. Who has no usable file keeps the rules that were in force while it
-// is written, and takes nothing new otherwise.
+// loadRules refreshes the rules for dir and reports whether they changed. The previous rules
+// stay active while the file is being written. An unusable file causes all new paths to be
+// ignored.
 func (w *Watcher) loadRules(f vfs.FS, dir id.Path) (changed bool) {
 	r, p := &w.rules, dir.Join(ignore.Name)
 	st, err := f.Lstat(p)
 	if err != nil {
-		return false // then nothing else in the directory can be told either
+		return false // The rest of the directory is inaccessible too.
 	}
-	coming := st.Kind == vfs.Absent && w.o.Head != nil && w.o.Head.Coming(p)
+	notPulled := st.Kind == vfs.Absent && w.opts.Head != nil && w.opts.Head.Coming(p)
 	r.mu.RLock()
-	old, was := r.set.Get(dir), r.stats[dir]
-	_, again := r.retry[dir]
-	again = again || r.set.RoomAgain(dir)
+	old, prev := r.set.Get(dir), r.stats[dir]
+	_, retry := r.retry[dir]
+	retry = retry || r.set.CanRetry(dir)
 	r.mu.RUnlock()
-	if old == nil && st.Kind == vfs.Absent && !coming || old != nil && !again && st.Kind != vfs.Absent && was.Same(st) {
+	if old == nil && st.Kind == vfs.Absent && !notPulled || old != nil && !retry && st.Kind != vfs.Absent && prev.Same(st) {
 		return false
 	}
 	var now *ignore.Rules
-	if coming {
-		now, again = ignore.Unusable(reasonComing), true
+	if notPulled {
+		now, retry = ignore.Unusable(reasonNotPulled), true
 	} else {
-		now, st, again = rulesAt(f, p, st, old)
+		now, st, retry = rulesAt(f, p, st, old)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.put(dir, now, st, again)
-	now = r.set.Get(dir) // there may have been no room
+	r.put(dir, now, st, retry)
+	now = r.set.Get(dir) // The set may have rejected the rules as too large.
 	return now != old && (now == nil || old == nil || now.Reason() == "" || now.Reason() != old.Reason())
 }
 
-// rulesAt returns the rules of the file at p, of which st was said; nil where none is.
+// rulesAt is like readRules but first validates st, the stat of p. It returns nil rules if p is
+// absent.
 func rulesAt(f vfs.FS, p id.Path, st vfs.Stat, old *ignore.Rules) (*ignore.Rules, vfs.Stat, bool) {
 	switch {
 	case st.Kind == vfs.Absent:
 		return nil, st, false
 	case st.Kind != vfs.File:
-		return ignore.Unusable(reasonNoFile), st, false
+		return ignore.Unusable(reasonNotRegular), st, false
 	case st.Size > ignore.MaxBytes:
 		return ignore.Unusable(reasonLarge), st, false
 	}
 	return readRules(f, p, old)
 }
 
-// ReadRules reads the rule file in a directory, for who looks at a folder that no
-// watcher watches: nil where there is none.
+// ReadRules reads the rule file in dir without a Watcher. It returns nil if there is none.
 func ReadRules(f vfs.FS, dir id.Path) *ignore.Rules {
 	p := dir.Join(ignore.Name)
 	st, err := f.Lstat(p)
 	if err != nil {
-		return nil // then no name in it can be told
+		return nil // The rest of the directory is inaccessible too.
 	}
 	rs, _, _ := rulesAt(f, p, st, nil)
 	return rs
 }
 
-// readRules reads a rule file. again asks for another look after a time; old are the
-// rules until then, if there are any.
-func readRules(f vfs.FS, p id.Path, old *ignore.Rules) (now *ignore.Rules, st vfs.Stat, again bool) {
+// readRules reads the rule file at p. If the file is being changed, it requests a retry and
+// returns old, or unusable rules if old is nil.
+func readRules(f vfs.FS, p id.Path, old *ignore.Rules) (now *ignore.Rules, st vfs.Stat, retry bool) {
 	wait := func() (*ignore.Rules, vfs.Stat, bool) {
 		if old != nil {
 			return old, vfs.Stat{}, true
@@ -221,31 +220,33 @@ func readRules(f vfs.FS, p id.Path, old *ignore.Rules) (now *ignore.Rules, st vf
 	return ignore.Load(text), before, false
 }
 
-// Rule returns the ignore rule that decides on a path, tracked or not.
+// Rule returns the ignore rule that applies to p, whether or not p is tracked.
 func (w *Watcher) Rule(p id.Path, dir bool) ignore.Match {
-	sc := w.rules.in(p.Dir())
+	sc := w.rules.scope(p.Dir())
 	return sc.Match(p, dir)
 }
 
-// Leaves reports whether what is at p is left out where nobody tracks it: it is
-// ignored, or a directory that holds ignored names and nothing else.
+// Ignores reports whether p would be skipped if it were untracked, because it is ignored or
+// contains only ignored entries.
 func (w *Watcher) Leaves(f vfs.FS, p id.Path, st vfs.Stat) bool {
-	if !w.rules.any.Load() || st.Kind == vfs.Absent {
+	if !w.rules.active.Load() || st.Kind == vfs.Absent {
 		return false
 	}
 	dir := st.Kind == vfs.Dir
-	sc := w.rules.in(p.Dir())
+	sc := w.rules.scope(p.Dir())
 	if m := sc.Match(p, dir); m.Ignored() {
 		return true
 	}
-	return dir && w.hollow(f, p)
+	return dir && w.hasOnlyIgnored(f, p)
 }
 
-// Hollow reports whether the directory p counts as absent: it holds ignored names, and
-// nothing else.
-func (w *Watcher) Hollow(f vfs.FS, p id.Path) bool { return w.rules.any.Load() && w.hollow(f, p) }
+// HasOnlyIgnored reports whether p is a non-empty directory that contains only ignored entries.
+// Such a directory is treated as absent.
+func (w *Watcher) Hollow(f vfs.FS, p id.Path) bool {
+	return w.rules.active.Load() && w.hasOnlyIgnored(f, p)
+}
 
-// Refresh reads the rule files above a path anew, for who cannot wait for their events.
+// Refresh synchronously reloads the rule files in all ancestors of p.
 func (w *Watcher) Refresh(f vfs.FS, p id.Path) {
 	for d := p; d != ""; {
 		d = d.Dir()
@@ -253,9 +254,9 @@ func (w *Watcher) Refresh(f vfs.FS, p id.Path) {
 	}
 }
 
-// Reread looks at a directory's rule file again.
+// Reread schedules a reload of the rule file in dir.
 func (w *Watcher) Reread(dir id.Path) {
-	w.in.call(func(l *loop) {
+	w.inbox.call(func(l *loop) {
 		l.withFS(func(f vfs.FS) error {
 			l.reloadRules(f, dir)
 			return nil
@@ -263,14 +264,14 @@ func (w *Watcher) Reread(dir id.Path) {
 	})
 }
 
-// hollow reports whether the directory p holds at least one name, and all that it
-// holds is ignored or a hollow directory that nothing is recorded of.
-func (w *Watcher) hollow(f vfs.FS, p id.Path) bool {
+// hasOnlyIgnored reports whether directory p is non-empty and, recursively, contains only
+// ignored entries that are not indexed.
+func (w *Watcher) hasOnlyIgnored(f vfs.FS, p id.Path) bool {
 	names, err := f.ReadDir(p)
 	if err != nil || len(names) == 0 {
 		return false
 	}
-	sc := w.rules.in(p)
+	sc := w.rules.scope(p)
 	for _, name := range names {
 		q := p.Join(name)
 		st, err := f.Lstat(q)
@@ -279,35 +280,35 @@ func (w *Watcher) hollow(f vfs.FS, p id.Path) bool {
 		}
 		dir := st.Kind == vfs.Dir || err != nil
 		m := sc.Match(q, dir)
-		if !m.Ignored() && (!dir || err != nil || !w.hollow(f, q)) {
+		if !m.Ignored() && (!dir || err != nil || !w.hasOnlyIgnored(f, q)) {
 			return false
 		}
-		if _, had, err := w.o.Known.Lookup(q); err != nil || had {
+		if _, indexed, err := w.opts.Known.Lookup(q); err != nil || indexed {
 			return false
 		}
 	}
 	return true
 }
 
-// live returns those of the paths that the head has.
+// live returns the subset of paths that exist at the head.
 func (w *Watcher) live(paths []id.Path) (map[id.Path]bool, error) {
-	if w.o.Head == nil {
+	if w.opts.Head == nil {
 		return nil, nil
 	}
-	live, err := w.o.Head.Live(paths)
+	live, err := w.opts.Head.Live(paths)
 	if err != nil {
 		return nil, &indexFailure{indexError(paths[0], err)}
 	}
 	return live, nil
 }
 
-// untracked reports whether the head has nothing at p, of which nothing is recorded.
+// untracked reports whether the unindexed path p is also absent from the head.
 func (w *Watcher) untracked(p id.Path) (bool, error) {
 	live, err := w.live([]id.Path{p})
 	return err == nil && !live[p], err
 }
 
-// skips reports whether what is at p, of which nothing is recorded, is left out.
+// skips reports whether the unindexed path p is ignored and untracked.
 func (w *Watcher) skips(f vfs.FS, p id.Path, st vfs.Stat) (bool, error) {
 	if !w.Leaves(f, p, st) {
 		return false, nil
@@ -315,40 +316,41 @@ func (w *Watcher) skips(f vfs.FS, p id.Path, st vfs.Stat) (bool, error) {
 	return w.untracked(p)
 }
 
-// skipsDir is skips for a directory's own rules, not for what is in it.
+// skipsDir reports whether directory p is untracked and ignored by a rule. It does not consider
+// the contents.
 func (w *Watcher) skipsDir(p id.Path) (bool, error) {
 	if p == "" || !w.Rule(p, true).Ignored() {
 		return false, nil
 	}
-	_, had, err := w.o.Known.Lookup(p)
+	_, indexed, err := w.opts.Known.Lookup(p)
 	if err != nil {
 		return false, &indexFailure{indexError(p, err)}
 	}
-	if had {
+	if indexed {
 		return false, nil
 	}
 	return w.untracked(p)
 }
 
-// skipsEvent reports whether an event is about something that is left out. It is
-// asked before the path counts as dirty: what is ignored and written all the time must
-// not keep anybody waiting.
+// skipsEvent reports whether e concerns an ignored, untracked path. Such paths never become
+// dirty, so constant writes to them cannot delay a batch or a Flush.
 func (l *loop) skipsEvent(f vfs.FS, e event, p id.Path) bool {
-	if !l.w.rules.any.Load() || e.op == opGone || p.Base() == ignore.Name {
+	if !l.w.rules.active.Load() || e.op == opRemove || p.Base() == ignore.Name {
 		return false
 	}
 	st, err := f.Lstat(p)
 	if err != nil || st.Kind == vfs.Absent || !l.w.Rule(p, st.Kind == vfs.Dir).Ignored() {
 		return false
 	}
-	if _, had, err := l.w.o.Known.Lookup(p); err != nil || had {
+	if _, indexed, err := l.w.opts.Known.Lookup(p); err != nil || indexed {
 		return false
 	}
 	free, err := l.w.untracked(p)
 	return err == nil && free
 }
 
-// reloadRules takes a rule file that has changed: what it left out before is looked for.
+// reloadRules reloads the rules for dir. If they changed, it scans for paths that are no longer
+// ignored.
 func (l *loop) reloadRules(f vfs.FS, dir id.Path) {
 	if l.w.loadRules(f, dir) {
 		l.w.log.Info("ignore rules have changed", "directory", string(dir))
@@ -356,20 +358,20 @@ func (l *loop) reloadRules(f vfs.FS, dir id.Path) {
 	}
 }
 
-// retryRules looks again at the rule files that were on their way or open.
+// retryRules periodically reloads rule files that were busy or not yet pulled.
 func (l *loop) retryRules(now time.Time) {
-	due := l.w.rules.due()
+	due := l.w.rules.pending()
 	if len(due) == 0 {
 		l.nextRules = time.Time{}
 		return
 	}
 	if l.nextRules.IsZero() || now.Before(l.nextRules) {
 		if l.nextRules.IsZero() {
-			l.nextRules = now.Add(rulesAgain)
+			l.nextRules = now.Add(rulesRetryDelay)
 		}
 		return
 	}
-	l.nextRules = now.Add(rulesAgain)
+	l.nextRules = now.Add(rulesRetryDelay)
 	l.withFS(func(f vfs.FS) error {
 		for _, dir := range due {
 			l.reloadRules(f, dir)

@@ -16,8 +16,8 @@ import (
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
-// recorded checks what the index holds.
-func (x *fixture) recorded(want ...string) {
+// expectIndexed checks that the index contains exactly the given paths.
+func (x *fixture) expectIndexed(want ...string) {
 	x.t.Helper()
 	var got []string
 	for _, p := range slices.Sorted(maps.Keys(x.index.paths())) {
@@ -29,11 +29,11 @@ func (x *fixture) recorded(want ...string) {
 	}
 }
 
-// TestIgnored: what is ignored is neither reported nor watched, whether it was there
-// at the start or comes later, and its kind and its rights do not matter.
+// Ignored paths are neither reported nor watched, whether they exist at startup or appear
+// later.
 func TestIgnored(t *testing.T) {
 	t.Parallel()
-	x := prepare(t)
+	x := newFixture(t)
 	x.write(ignore.Name, "*.o\nmodules/\n")
 	x.mkdir("modules/deep/deeper")
 	x.write("modules/deep/f", "1")
@@ -41,7 +41,7 @@ func TestIgnored(t *testing.T) {
 	x.write("src/a.c", "1")
 	x.write("src/objects/a.o", "1")
 	x.start()
-	x.recorded(ignore.Name, "src", "src/a.c")
+	x.expectIndexed(ignore.Name, "src", "src/a.c")
 	if w := x.w.Status().Watches; w != 3 { // the root, src, src/objects
 		t.Errorf("%d watches, want 3", w)
 	}
@@ -53,31 +53,29 @@ func TestIgnored(t *testing.T) {
 	x.mkdir("hollow/hollow")
 	x.write("hollow/hollow/a.o", "1")
 	x.flush()
-	x.recorded(ignore.Name, "src", "src/a.c", "b.c", "empty")
+	x.expectIndexed(ignore.Name, "src", "src/a.c", "b.c", "empty")
 	x.write("hollow/hollow/b.c", "1")
 	x.must(os.Remove(x.path("src/objects/a.o")))
 	x.flush()
-	x.recorded(ignore.Name, "src", "src/a.c", "b.c", "empty", "hollow", "hollow/hollow", "hollow/hollow/b.c", "src/objects")
+	x.expectIndexed(ignore.Name, "src", "src/a.c", "b.c", "empty", "hollow", "hollow/hollow", "hollow/hollow/b.c", "src/objects")
 }
 
-// TestEmptiedHollow: a directory that only held ignored names is an entry once it is
-// empty, without any scan.
-func TestEmptiedHollow(t *testing.T) {
+// A directory of ignored files is reported as soon as it becomes empty.
+func TestLastIgnoredFileRemoved(t *testing.T) {
 	t.Parallel()
-	x := prepare(t)
+	x := newFixture(t)
 	x.write(ignore.Name, "*.o\n")
 	x.mkdir("d")
 	x.write("d/a.o", "1")
 	x.start()
-	x.recorded(ignore.Name)
+	x.expectIndexed(ignore.Name)
 	x.must(os.Remove(x.path("d/a.o")))
-	x.reported("d", vfs.Dir)
+	x.waitReported("d", vfs.Dir)
 }
 
-// TestTrackedStays: what is recorded is reported though rules ignore it.
-func TestTrackedStays(t *testing.T) {
+func TestTrackedPathsAreNotIgnored(t *testing.T) {
 	t.Parallel()
-	x := prepare(t)
+	x := newFixture(t)
 	x.mkdir("out")
 	x.write("out/kept", "1")
 	x.start()
@@ -86,57 +84,57 @@ func TestTrackedStays(t *testing.T) {
 	x.write("out/kept", "22")
 	x.write("out/new", "1")
 	x.flush()
-	x.agreesBut("out/new")
+	x.checkIndexExcept("out/new")
 	x.must(os.Remove(x.path("out/kept")))
-	x.reported("out/kept", vfs.Absent)
+	x.waitReported("out/kept", vfs.Absent)
 }
 
-// agreesBut is agrees but for paths that are not recorded.
-func (x *fixture) agreesBut(paths ...string) {
+// checkIndexExcept checks that paths are not indexed, removes them and calls checkIndex.
+func (x *fixture) checkIndexExcept(paths ...string) {
 	x.t.Helper()
 	for _, p := range paths {
-		if _, had, _ := x.index.Lookup(id.Path(p)); had {
+		if _, indexed, _ := x.index.Lookup(id.Path(p)); indexed {
 			x.t.Errorf("%s is recorded", p)
 		}
 		x.must(os.Remove(x.path(p)))
 	}
 	x.flush()
-	x.agrees()
+	x.checkIndex()
 }
 
-// TestRulesChange: what new rules do not ignore any more is found without a scan of
-// the whole folder, and a rule file is in force before what is written after it.
+// Paths that are no longer ignored are found without a full scan, and a rule file applies to
+// files written after it.
 func TestRulesChange(t *testing.T) {
 	t.Parallel()
-	x := prepare(t)
+	x := newFixture(t)
 	x.mkdir("d/out/deep")
 	x.write("d/out/deep/f", "1")
 	x.write("d/"+ignore.Name, "out\n")
 	x.start()
-	x.recorded("d", "d/"+ignore.Name)
+	x.expectIndexed("d", "d/"+ignore.Name)
 	x.must(os.WriteFile(x.path("new"), []byte("*.o\n"), 0o600))
 	x.must(os.Rename(x.path("new"), x.path("d/"+ignore.Name)))
 	x.write("d/a.o", "1")
-	x.reported("d/out/deep/f", vfs.File)
+	x.waitReported("d/out/deep/f", vfs.File)
 	x.must(os.Remove(x.path("d/" + ignore.Name)))
-	x.reported("d/a.o", vfs.File)
+	x.waitReported("d/a.o", vfs.File)
 	x.flush()
-	x.agrees()
-	for i := range 30 { // at once: the rule file settles with what it is about
+	x.checkIndex()
+	for i := range 30 { // The rule file settles together with the file that it ignores.
 		x.mkdir(fmt.Sprintf("q%d", i))
 		x.write(fmt.Sprintf("q%d/%s", i, ignore.Name), "*.tmp\n")
 		x.write(fmt.Sprintf("q%d/f.tmp", i), "1")
 	}
 	x.flush()
 	for i := range 30 {
-		if _, had, _ := x.index.Lookup(id.Path(fmt.Sprintf("q%d/f.tmp", i))); had {
+		if _, indexed, _ := x.index.Lookup(id.Path(fmt.Sprintf("q%d/f.tmp", i))); indexed {
 			t.Errorf("q%d/f.tmp was reported", i)
 		}
 	}
 }
 
-// TestUnusableRules: with a rule file that cannot be used nothing new beside or below
-// it is reported, but the file is, and it is listed.
+// An unusable rule file is reported and listed as blocked. Other new paths in its directory are
+// skipped.
 func TestUnusableRules(t *testing.T) {
 	t.Parallel()
 	for name, make := range map[string]func(x *fixture, at string){
@@ -147,21 +145,21 @@ func TestUnusableRules(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			x := prepare(t)
+			x := newFixture(t)
 			x.mkdir("d/e")
 			make(x, x.path("d/"+ignore.Name))
 			x.write("d/e/f", "1")
 			x.write("f", "1")
 			x.start()
-			x.recorded("d", "d/"+ignore.Name, "f")
+			x.expectIndexed("d", "d/"+ignore.Name, "f")
 			b := x.w.Blocked()
-			if len(b) != 1 || b[0].Path != "d/"+ignore.Name || !strings.Contains(b[0].Reason, "no new file") {
+			if len(b) != 1 || b[0].Path != "d/"+ignore.Name || !strings.Contains(b[0].Reason, "new files in this directory and below are not synced") {
 				t.Errorf("blocked: %v", b)
 			}
 			x.must(os.Remove(x.path("d/" + ignore.Name)))
-			x.reported("d/e/f", vfs.File)
+			x.waitReported("d/e/f", vfs.File)
 			x.flush()
-			x.agrees()
+			x.checkIndex()
 			if b := x.w.Blocked(); len(b) != 0 {
 				t.Errorf("blocked: %v", b)
 			}
@@ -169,7 +167,6 @@ func TestUnusableRules(t *testing.T) {
 	}
 }
 
-// fakeHead is a Head.
 type fakeHead struct {
 	mu     sync.Mutex
 	live   map[id.Path]bool
@@ -184,11 +181,11 @@ func (h *fakeHead) Coming(p id.Path) bool {
 	return h.coming && p == ignore.Name
 }
 
-// TestHead: what the head has is reported though ignored; while the head's rule file is
-// on its way, nothing else is.
+// Paths at the head are reported even if ignored. No others are reported until the head's rule
+// file has been pulled.
 func TestHead(t *testing.T) {
 	t.Parallel()
-	x := prepare(t)
+	x := newFixture(t)
 	h := &fakeHead{live: map[id.Path]bool{"a.o": true, "out": true}, coming: true}
 	x.o.Head = h
 	x.mkdir("out")
@@ -197,27 +194,27 @@ func TestHead(t *testing.T) {
 	x.write("b", "1")
 	x.write("b.o", "1")
 	x.start()
-	x.recorded("a.o", "out")
+	x.expectIndexed("a.o", "out")
 	h.mu.Lock()
 	h.coming = false
 	h.mu.Unlock()
-	x.reported("b", vfs.File)
-	x.flush() // b.o too, before it is ignored
+	x.waitReported("b", vfs.File)
+	x.flush() // Index b.o before it is ignored.
 	x.write(ignore.Name, "*.o\n")
 	x.flush()
 	x.write("c.o", "1")
 	x.write("a.o", "22")
 	x.flush()
-	x.agreesBut("c.o")
+	x.checkIndexExcept("c.o")
 }
 
-// TestRandomRules: after any step, what is on the disk and not recorded is left out by
-// the rules on the disk, and what has just been recorded is not.
+// After each random step, every unindexed path must be ignored and no newly indexed path may
+// be.
 func TestRandomRules(t *testing.T) {
 	t.Parallel()
 	seed := rand.Uint64()
 	rng := rand.New(rand.NewPCG(seed, 0))
-	x := prepare(t)
+	x := newFixture(t)
 	x.start()
 	texts := []string{"*.o\n", "out/\n", "/a\n!x.o\n", "", "*\n!*/\n!*.c\n", "b/**\n", "[ab]\n", ignore.Name + "\n*.c\n"}
 	name := func() string { return []string{"a", "b", "x.o", "y.c", "out"}[rng.IntN(5)] }
@@ -251,14 +248,14 @@ func TestRandomRules(t *testing.T) {
 			log = append(log, fmt.Sprint("write ", p, os.WriteFile(p, []byte(fmt.Sprint(rng.Uint64())), 0o644)))
 		}
 		x.flush()
-		if x.obeys(before); t.Failed() {
+		if x.checkRules(before); t.Failed() {
 			t.Fatalf("seed %d: %s", seed, strings.Join(log, "\n"))
 		}
 	}
 }
 
-// obeys checks the index against the disk, judged by rules read anew.
-func (x *fixture) obeys(before map[id.Path]vfs.Stat) {
+// checkRules compares the index with the disk using freshly loaded rules.
+func (x *fixture) checkRules(before map[id.Path]vfs.Stat) {
 	x.t.Helper()
 	f, err := vfs.OpenReal(x.root)
 	x.must(err)
@@ -280,15 +277,15 @@ func (x *fixture) obeys(before map[id.Path]vfs.Stat) {
 			if st.Kind == vfs.Dir {
 				walk(p)
 			}
-			got, had := recorded[p]
+			got, indexed := recorded[p]
 			_, old := before[p]
 			left := fresh.Leaves(f, p, st)
 			switch {
-			case !had && !left:
+			case !indexed && !left:
 				x.t.Errorf("%s is not recorded", p)
-			case had && !got.Same(st):
+			case indexed && !got.Same(st):
 				x.t.Errorf("%s is recorded as %+v, and is %+v", p, got, st)
-			case had && !old && fresh.Rule(p, st.Kind == vfs.Dir).Ignored():
+			case indexed && !old && fresh.Rule(p, st.Kind == vfs.Dir).Ignored():
 				x.t.Errorf("%s was recorded, though ignored", p)
 			}
 			delete(recorded, p)

@@ -21,41 +21,42 @@ var (
 	errNoDir   error = syscall.ENOTDIR
 )
 
-// maxTracked is how many dirty paths there may be before scans wait for some to
-// be dealt with: it bounds the watcher's memory to about 30 MB.
+// maxTracked is the number of dirty paths at which scans pause. It limits memory use to about
+// 30 MB.
 const maxTracked = 50000
 
-// scanPiece is how many entries of a directory are compared at a time: each takes some 300 bytes meanwhile.
-const scanPiece = 4096
+// scanBatchSize is the number of directory entries compared at once. Each needs about 300
+// bytes.
+const scanBatchSize = 4096
 
 // scan is one comparison of a subtree with the index.
 type scan struct {
 	under  id.Path
-	number uint64 // of scans, ascending
-	all    bool   // of the whole folder
+	number uint64 // increases with each scan
+	all    bool   // covers the whole folder
 	done   func(scanResult)
-	// release lets batches close that are kept open for what this scan may find.
+	// release ends the hold that keeps batches open during the scan.
 	release func()
 
 	// Guarded by pool.mu:
-	left    int           // directories not yet compared
-	took    time.Duration // the sum of the directories' times
-	entries int
-	err     error
+	remaining int           // directories not yet compared
+	took      time.Duration // summed over all directories
+	entries   int
+	err       error
 }
 
-// scanResult is what a scan says when it has ended.
+// scanResult is the outcome of a scan.
 type scanResult struct {
 	scan *scan
-	err  error // it was not done: the folder cannot be opened, the index fails
+	err  error // non-nil if the scan is incomplete
 	took time.Duration
 }
 
-// found is what comparing one directory with the index gave.
-type found struct {
+// dirResult is the result of comparing one directory with the index.
+type dirResult struct {
 	scan    *scan
 	dirty   []id.Path
-	gone    []id.Path // recorded in the directory, not there
+	deleted []id.Path // indexed but not on disk
 	blocked []BlockedPath
 	entries int
 }
@@ -66,33 +67,32 @@ type job struct {
 	dir  id.Path
 }
 
-// indexFailure is an error of the local index, which ends the watcher.
+// indexFailure marks an error from the local index, which stops the watcher.
 type indexFailure struct{ error }
 
-// Unwrap returns the index's own error.
 func (e *indexFailure) Unwrap() error { return e.error }
 
-// pool compares directories, at most max at once. The folder is open only while
-// there are jobs. Results go to the loop, a scan's end after all its results.
+// pool runs scans on up to max workers and keeps the folder open only while it has jobs. The
+// loop receives all directory results of a scan before its scanResult.
 type pool struct {
-	w     *Watcher
-	table *table
-	max   int
-	piece int // scanPiece, but for tests
-	group sync.WaitGroup
+	w         *Watcher
+	table     *table
+	max       int
+	batchSize int // scanBatchSize, except in tests
+	group     sync.WaitGroup
 
-	mu      sync.Mutex // guards all below
-	more    *sync.Cond // on mu: tracked fell, or stopped
+	mu      sync.Mutex // guards the fields below
+	more    *sync.Cond // signaled when the backlog shrinks or the pool stops
 	stack   []job
 	active  int // workers
 	fs      vfs.FS
-	tracked int // dirty paths: the loop's, and those on the way to it
-	sent    int // of these those on the way
+	tracked int // dirty paths in the loop
+	sent    int // dirty paths still in the inbox
 	stopped bool
 }
 
 func newPool(w *Watcher, t *table) *pool {
-	p := &pool{w: w, table: t, max: w.o.ScanWorkers, piece: scanPiece}
+	p := &pool{w: w, table: t, max: w.opts.ScanWorkers, batchSize: scanBatchSize}
 	if p.max <= 0 {
 		p.max = min(max(runtime.GOMAXPROCS(0), 2), 4)
 	}
@@ -100,16 +100,15 @@ func newPool(w *Watcher, t *table) *pool {
 	return p
 }
 
-// start begins a scan.
 func (p *pool) start(s *scan) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.push(s, s.under)
 }
 
-// push adds a job and a worker for it if there may be another. mu is held.
+// push queues dirs and starts workers up to the limit. The caller must hold mu.
 func (p *pool) push(s *scan, dirs ...id.Path) {
-	s.left += len(dirs)
+	s.remaining += len(dirs)
 	for _, d := range dirs {
 		p.stack = append(p.stack, job{s, d})
 	}
@@ -119,7 +118,8 @@ func (p *pool) push(s *scan, dirs ...id.Path) {
 	}
 }
 
-// setTracked tells how many dirty paths the loop has, having taken n results.
+// setTracked records the loop's number of dirty paths, and how many it has received from scans
+// since the last call.
 func (p *pool) setTracked(tracked, taken int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -130,7 +130,7 @@ func (p *pool) setTracked(tracked, taken int) {
 	}
 }
 
-// stop ends the workers and waits for them.
+// stop stops the workers and waits for them to exit.
 func (p *pool) stop() {
 	p.mu.Lock()
 	p.stopped = true
@@ -139,7 +139,6 @@ func (p *pool) stop() {
 	p.group.Wait()
 }
 
-// work does jobs until there are none.
 func (p *pool) work() {
 	for {
 		j, f, ok := p.next()
@@ -147,7 +146,7 @@ func (p *pool) work() {
 			return
 		}
 		start := time.Now()
-		var r found
+		var r dirResult
 		var dirs []id.Path
 		err := f.err
 		if err == nil {
@@ -157,14 +156,15 @@ func (p *pool) work() {
 	}
 }
 
-// opened is the folder, or why it cannot be opened.
-type opened struct {
+// openResult is the result of opening the folder.
+type openResult struct {
 	fs  vfs.FS
 	err error
 }
 
-// next takes a job; the last worker without one closes the folder.
-func (p *pool) next() (job, opened, bool) {
+// next returns a job, or false if the worker should exit. The last worker to exit closes the
+// folder.
+func (p *pool) next() (job, openResult, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for p.tracked+p.sent > maxTracked && len(p.stack) > 0 && !p.stopped {
@@ -178,22 +178,22 @@ func (p *pool) next() (job, opened, bool) {
 			}
 			p.fs = nil
 		}
-		return job{}, opened{}, false
+		return job{}, openResult{}, false
 	}
 	j := p.stack[len(p.stack)-1]
 	p.stack = p.stack[:len(p.stack)-1]
 	if p.fs == nil {
-		f, err := p.w.o.FS()
+		f, err := p.w.opts.FS()
 		if err != nil {
-			return j, opened{err: err}, true
+			return j, openResult{err: err}, true
 		}
 		p.fs = f
 	}
-	return j, opened{fs: p.fs}, true
+	return j, openResult{fs: p.fs}, true
 }
 
-// finish hands on the result of a job and ends the scan with its last one.
-func (p *pool) finish(j job, r found, dirs []id.Path, took time.Duration, err error) {
+// finish sends a job's result to the loop and completes the scan after its last job.
+func (p *pool) finish(j job, r dirResult, dirs []id.Path, took time.Duration, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s := j.scan
@@ -205,25 +205,25 @@ func (p *pool) finish(j job, r found, dirs []id.Path, took time.Duration, err er
 	if s.err == nil {
 		p.push(s, dirs...)
 	}
-	if n := len(r.dirty) + len(r.gone); n+len(r.blocked) > 0 {
+	if n := len(r.dirty) + len(r.deleted); n+len(r.blocked) > 0 {
 		p.sent += n
 		r.scan = s
-		p.w.in.call(func(l *loop) { l.found(r) })
+		p.w.inbox.call(func(l *loop) { l.applyDirResult(r) })
 	}
-	s.left--
-	if s.left == 0 {
+	s.remaining--
+	if s.remaining == 0 {
 		res := scanResult{scan: s, err: s.err, took: s.took / time.Duration(p.max)}
-		p.w.in.call(func(l *loop) { l.scanned(res) })
+		p.w.inbox.call(func(l *loop) { l.finishScan(res) })
 	}
 }
 
-// compare compares one directory with the index. It is watched before it is
-// listed, so that no change is missed: what comes after the listing is an event.
-func (p *pool) compare(f vfs.FS, j job) (r found, dirs []id.Path, err error) {
+// compare compares one directory with the index and returns the directories to visit next. It
+// adds the watch before listing, so every change appears in the listing or as an event.
+func (p *pool) compare(f vfs.FS, j job) (r dirResult, dirs []id.Path, err error) {
 	st, err := f.Lstat(j.dir)
 	switch {
 	case err != nil:
-		return p.unlisted(r, j.dir, err)
+		return p.listFailed(r, j.dir, err)
 	case st.Kind != vfs.Dir:
 		r.dirty = append(r.dirty, j.dir)
 		return r, nil, nil
@@ -233,82 +233,82 @@ func (p *pool) compare(f vfs.FS, j job) (r found, dirs []id.Path, err error) {
 	}
 	p.w.loadRules(f, j.dir)
 	if err := p.table.add(j.dir); err != nil {
-		return p.unlisted(r, j.dir, err)
+		return p.listFailed(r, j.dir, err)
 	}
-	// The watch is by name, so a symlink could have taken the directory's place.
+	// Watches are added by path, so make sure that the directory was not replaced meanwhile.
 	if again, err := f.Lstat(j.dir); err != nil || again.Kind != vfs.Dir || again.Ino != st.Ino {
 		p.table.drop(j.dir)
 		return r, []id.Path{j.dir}, nil
 	}
 	names, err := f.ReadDir(j.dir)
 	if err != nil {
-		return p.unlisted(r, j.dir, err)
+		return p.listFailed(r, j.dir, err)
 	}
 	if _, is := slices.BinarySearch(names, ignore.Name); is || p.w.rules.has(j.dir) {
-		p.w.loadRules(f, j.dir) // it may have changed before it was watched
+		p.w.loadRules(f, j.dir) // The file may have changed before the watch was added.
 	}
 	dirs, err = p.compareNames(f, j.dir, names, &r)
 	return r, dirs, err
 }
 
-// compareNames compares a directory's sorted listing with the index, piece by piece. It returns the directories in it.
-func (p *pool) compareNames(f vfs.FS, dir id.Path, names []string, r *found) (dirs []id.Path, err error) {
+// compareNames compares a sorted listing with the index in batches and returns the
+// subdirectories.
+func (p *pool) compareNames(f vfs.FS, dir id.Path, names []string, r *dirResult) (dirs []id.Path, err error) {
 	for after, more := "", true; more; {
-		known, err := p.w.o.Known.Children(dir, after, p.piece)
+		known, err := p.w.opts.Known.Children(dir, after, p.batchSize)
 		if err != nil {
 			return nil, &indexFailure{indexError(dir, err)}
 		}
 		n := len(names)
-		if more = len(known) == p.piece; more {
+		if more = len(known) == p.batchSize; more {
 			for name := range known {
 				after = max(after, name)
 			}
 			n = sort.Search(n, func(i int) bool { return names[i] > after })
 		}
-		for some := range slices.Chunk(names[:n], p.piece) {
-			found, err := p.wanted(f, dir, some, known)
+		for some := range slices.Chunk(names[:n], p.batchSize) {
+			found, err := p.statEntries(f, dir, some, known)
 			if err != nil {
 				return nil, err
 			}
 			for _, c := range found {
-				if p.child(c, known, r) {
+				if p.compareEntry(c, known, r) {
 					dirs = append(dirs, c.path)
 				}
 				delete(known, c.path.Base())
 			}
 		}
 		for name := range known {
-			r.gone = append(r.gone, dir.Join(name))
+			r.deleted = append(r.deleted, dir.Join(name))
 		}
 		names = names[n:]
 	}
 	return dirs, nil
 }
 
-// stated is an entry of a directory and what a stat said of it.
-type stated struct {
+// dirEntry is a path with the result of its Lstat.
+type dirEntry struct {
 	path id.Path
 	st   vfs.Stat
 	err  error
 }
 
-// wanted stats the names in a directory, and leaves out those that are ignored and not
-// tracked.
-func (p *pool) wanted(f vfs.FS, dir id.Path, names []string, known map[string]vfs.Stat) ([]stated, error) {
-	rules := p.w.rules.in(dir)
-	out := make([]stated, 0, len(names))
-	var ignored []stated
+// statEntries stats names in dir, omitting those that are ignored and untracked.
+func (p *pool) statEntries(f vfs.FS, dir id.Path, names []string, known map[string]vfs.Stat) ([]dirEntry, error) {
+	rules := p.w.rules.scope(dir)
+	out := make([]dirEntry, 0, len(names))
+	var ignored []dirEntry
 	n := vfs.NewDirCache(f)
 	defer n.Close()
 	for _, name := range names {
 		if dir == "" && name == id.ReservedName {
 			continue
 		}
-		c := stated{path: dir.Join(name)}
+		c := dirEntry{path: dir.Join(name)}
 		if c.err = c.path.Check(); c.err == nil {
 			c.st, c.err = n.Lstat(c.path)
 		}
-		if _, had := known[name]; !had && !rules.Empty() {
+		if _, indexed := known[name]; !indexed && !rules.Empty() {
 			if m := rules.Match(c.path, c.st.Kind == vfs.Dir || errors.Is(c.err, vfs.ErrMount)); m.Ignored() {
 				ignored = append(ignored, c)
 				continue
@@ -335,7 +335,7 @@ func (p *pool) wanted(f vfs.FS, dir id.Path, names []string, known map[string]vf
 	return out, err
 }
 
-// unwatch takes the watches off a directory that is ignored. It returns err.
+// unwatch drops the watches and rules of an ignored directory if err is nil. It returns err.
 func (p *pool) unwatch(dir id.Path, err error) error {
 	if err == nil {
 		p.table.drop(dir)
@@ -344,21 +344,20 @@ func (p *pool) unwatch(dir id.Path, err error) error {
 	return err
 }
 
-// child compares one entry of a directory with the index, and reports whether it
-// is a directory to go on with.
-func (p *pool) child(c stated, known map[string]vfs.Stat, r *found) bool {
+// compareEntry compares c with the index and reports whether to descend into it.
+func (p *pool) compareEntry(c dirEntry, known map[string]vfs.Stat, r *dirResult) bool {
 	child, st, err := c.path, c.st, c.err
-	old, had := known[child.Base()]
+	old, indexed := known[child.Base()]
 	switch {
-	case errors.Is(err, vfs.ErrEscape): // since the listing a symlink took the directory's place
+	case errors.Is(err, vfs.ErrEscape): // A symlink replaced the directory after the listing.
 		r.dirty = append(r.dirty, child)
 		return false
 	case err != nil:
 		r.blocked = append(r.blocked, BlockedPath{child, blockReason(err)})
 		return false
-	case st.Kind == vfs.Absent: // gone since the listing
-		if had {
-			r.gone = append(r.gone, child)
+	case st.Kind == vfs.Absent: // removed after the listing
+		if indexed {
+			r.deleted = append(r.deleted, child)
 		}
 		return false
 	case st.Kind == vfs.Other:
@@ -366,20 +365,19 @@ func (p *pool) child(c stated, known map[string]vfs.Stat, r *found) bool {
 		return false
 	}
 	r.entries++
-	if !had || !old.Same(st) {
+	if !indexed || !old.Same(st) {
 		r.dirty = append(r.dirty, child)
 	}
 	return st.Kind == vfs.Dir
 }
 
-// unlisted is the result for a directory that cannot be listed: one that is not
-// there any more is looked at like any path, others are blocked, and nothing in
-// them is gone.
-func (p *pool) unlisted(r found, dir id.Path, err error) (found, []id.Path, error) {
+// listFailed returns the result for a directory that cannot be listed. A missing directory
+// becomes dirty. Any other is blocked, and its contents are not reported as deleted.
+func (p *pool) listFailed(r dirResult, dir id.Path, err error) (dirResult, []id.Path, error) {
 	if dir == "" {
 		return r, nil, fmt.Errorf("list the folder's root: %w", err)
 	}
-	if isGone(err) || errors.Is(err, vfs.ErrEscape) {
+	if isMissingDir(err) || errors.Is(err, vfs.ErrEscape) {
 		r.dirty = append(r.dirty, dir)
 		return r, nil, nil
 	}
@@ -388,12 +386,12 @@ func (p *pool) unlisted(r found, dir id.Path, err error) (found, []id.Path, erro
 }
 
 const (
-	reasonSpecial = "is a FIFO, socket or device, which is never synced; an ignore rule takes it off this list"
-	reasonMount   = "is on another filesystem mounted inside the folder, which is never synced; an ignore rule takes it off this list"
-	reasonDenied  = "permission denied: the daemon's user cannot read it; chmod or chown mends that"
+	reasonSpecial = "FIFOs, sockets and devices are never synced; add an ignore rule to hide this message"
+	reasonMount   = "filesystems mounted inside the folder are never synced; add an ignore rule to hide this message"
+	reasonDenied  = "permission denied: the daemon's user cannot read it; fix this with chmod or chown"
 )
 
-// blockReason says err for status.
+// blockReason converts err to a message for the user.
 func blockReason(err error) string {
 	var pe *fs.PathError
 	switch {

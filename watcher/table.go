@@ -9,24 +9,23 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// table is the tree of watched directories, and the only user of the notifier.
+// table tracks the watched directories.
 //
-// The library knows watches by path while the system knows them by inode, so a
-// watch that is left on a renamed directory gives wrong names, and hides the
-// directory's new watch. Hence the rules: whenever something is said to be gone
-// from a path, or new at it, all watches within the path go first; and add and
-// drop hold mu across the call, so that the tree and the notifier agree.
+// fsnotify identifies watches by path, but the kernel identifies them by inode. A watch left on
+// a renamed directory would report wrong names and mask the new watch. All watches within a
+// path are therefore dropped when it is removed or created. add and drop hold mu while calling
+// the notifier, to keep it consistent with the tree.
 type table struct {
 	root string
 
-	mu        sync.Mutex // guards all below; taken before the notifier's own locks
-	n         notifier   // nil: there are no events
+	mu        sync.Mutex // guards the fields below; acquired before the notifier's locks
+	n         notifier   // nil if events are unavailable
 	tree      node
 	watches   int
 	unwatched map[id.Path]string // directories without events, and why
 }
 
-// node is one directory of the tree: it is there if it or one below is watched.
+// node is a watched directory or an ancestor of one.
 type node struct {
 	watched  bool
 	children map[string]*node
@@ -36,7 +35,7 @@ func newTable(root string) *table {
 	return &table{root: root, unwatched: make(map[id.Path]string)}
 }
 
-// path is a directory's name for the notifier.
+// path converts p to an operating system path.
 func (t *table) path(p id.Path) string {
 	if p == "" {
 		return t.root
@@ -44,7 +43,7 @@ func (t *table) path(p id.Path) string {
 	return filepath.Join(t.root, filepath.FromSlash(string(p)))
 }
 
-// rel is the path that an event names, false if it is not within the root.
+// rel is the inverse of path. It returns false if name is outside the root.
 func (t *table) rel(name string) (id.Path, bool) {
 	if name == t.root {
 		return "", true
@@ -57,8 +56,8 @@ func (t *table) rel(name string) (id.Path, bool) {
 	return id.Path(filepath.ToSlash(rest)), ok && rest != ""
 }
 
-// swap puts another notifier in place, nil for none, and forgets all watches. It
-// returns the old one, for the caller to close.
+// swap installs n, which may be nil, and forgets all watches. The caller must close the
+// returned notifier.
 func (t *table) swap(n notifier) notifier {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -68,15 +67,14 @@ func (t *table) swap(n notifier) notifier {
 	return old
 }
 
-// empty reports whether there is no notifier.
-func (t *table) empty() bool {
+func (t *table) noNotifier() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.n == nil
 }
 
-// add watches the directory p. An error means that p is not there. Where there is
-// no room for a watch, p is noted as unwatched.
+// add watches directory p. It returns an error only if p is missing. Other failures mark p as
+// unwatched.
 func (t *table) add(p id.Path) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -84,14 +82,14 @@ func (t *table) add(p id.Path) error {
 		return nil
 	}
 	if err := t.n.Add(t.path(p)); err != nil {
-		if isGone(err) {
+		if isMissingDir(err) {
 			return err
 		}
 		t.unwatched[p] = err.Error()
 		return nil
 	}
 	delete(t.unwatched, p)
-	if n := t.tree.make(p); !n.watched {
+	if n := t.tree.ensure(p); !n.watched {
 		n.watched = true
 		t.watches++
 	}
@@ -109,33 +107,32 @@ func (t *table) drop(p id.Path) {
 			}
 		}
 	}
-	n := t.tree.cut(p)
+	n := t.tree.detach(p)
 	if n == nil || t.n == nil {
 		return
 	}
 	n.each(p, func(q id.Path) {
 		t.watches--
-		_ = t.n.Remove(t.path(q)) // gone already where the directory is
+		_ = t.n.Remove(t.path(q)) // A deleted directory has already lost its watch.
 	})
 }
 
-// rootWatched reports whether the root, if it was watched, still is, as the
-// notifier says itself.
+// rootWatched returns false if the notifier has lost its watch on the root.
 func (t *table) rootWatched() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.n == nil || !t.tree.watched || t.n.Watched(t.root)
 }
 
-// hasRoot reports whether the root has a watch of this notifier.
+// hasRoot reports whether the root was added to the current notifier.
 func (t *table) hasRoot() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.tree.watched
 }
 
-// tops returns the topmost unwatched directories, and why the first of them is.
-func (t *table) tops() (out []id.Path, why string) {
+// unwatchedRoots returns the topmost unwatched directories and the reason for the first.
+func (t *table) unwatchedRoots() (out []id.Path, why string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for p, reason := range t.unwatched {
@@ -161,13 +158,12 @@ func (t *table) counts() (watches, unwatched int) {
 	return t.watches, len(t.unwatched)
 }
 
-// isGone reports whether err says that there is no such directory.
-func isGone(err error) bool {
+func isMissingDir(err error) bool {
 	return errors.Is(err, errNoEntry) || errors.Is(err, errNoDir)
 }
 
-// make returns p's node, made if it is not there.
-func (n *node) make(p id.Path) *node {
+// ensure returns the node for p, creating it if necessary.
+func (n *node) ensure(p id.Path) *node {
 	for p != "" {
 		name := p.First()
 		c := n.children[name]
@@ -178,7 +174,7 @@ func (n *node) make(p id.Path) *node {
 			c = &node{}
 			n.children[strings.Clone(name)] = c
 		}
-		n, p = c, below(p)
+		n, p = c, trimFirst(p)
 	}
 	return n
 }
@@ -186,13 +182,13 @@ func (n *node) make(p id.Path) *node {
 // find returns p's node or nil.
 func (n *node) find(p id.Path) *node {
 	for p != "" && n != nil {
-		n, p = n.children[p.First()], below(p)
+		n, p = n.children[p.First()], trimFirst(p)
 	}
 	return n
 }
 
-// cut takes p's node out of the tree and returns it, nil if it is not there.
-func (n *node) cut(p id.Path) *node {
+// detach removes and returns the subtree at p, or nil if there is none.
+func (n *node) detach(p id.Path) *node {
 	if p == "" {
 		old := *n
 		*n = node{}
@@ -210,7 +206,7 @@ func (n *node) cut(p id.Path) *node {
 	return c
 }
 
-// each calls f with every watched directory of the tree whose top is at p.
+// each calls f for every watched directory in n, whose own path is p.
 func (n *node) each(p id.Path, f func(id.Path)) {
 	if n.watched {
 		f(p)
@@ -220,8 +216,8 @@ func (n *node) each(p id.Path, f func(id.Path)) {
 	}
 }
 
-// below is p without its first component.
-func below(p id.Path) id.Path {
+// trimFirst returns p without its first component.
+func trimFirst(p id.Path) id.Path {
 	if f := p.First(); len(f) < len(p) {
 		return p[len(f)+1:]
 	}

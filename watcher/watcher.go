@@ -2,18 +2,172 @@ package watcher
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
 	"github.com/lockstep-sync/lockstep/watcher/settle"
 )
 
-// New returns a watcher. It touches nothing before Run.
+var (
+	// ErrRootMissing means that the folder's root or marker is missing, or that the marker
+	// belongs to another folder. No deletions are reported in that case.
+	ErrRootMissing = errors.New("the folder's root or its marker is missing")
+	// ErrStopped is returned by Scan and Flush once Run has ended.
+	ErrStopped = errors.New("watcher has stopped")
+)
+
+// Index is the watcher's view of the local index. It must be safe for concurrent use. An error
+// stops Run.
+type Known interface {
+	// Children returns the recorded stats of the first limit entries of dir whose names follow
+	// after in byte order. The caller owns the map.
+	Children(dir id.Path, after string, limit int) (map[string]vfs.Stat, error)
+	// Lookup returns the recorded stat of p and whether there is one.
+	Lookup(p id.Path) (vfs.Stat, bool, error)
+}
+
+// Options configures a Watcher. FS, Root, Folder and Index are required.
+type Options struct {
+	// FS opens the folder. The watcher closes it after each round or scan, so that the disk can
+	// be unmounted.
+	FS func() (vfs.FS, error)
+	// Root is the folder's absolute operating system path.
+	Root string
+	// Folder is the ID that the marker must hold.
+	Folder id.Folder
+	Known  Known
+	// Head, if set, exempts committed paths from ignore rules.
+	Head Head
+	// Only selects the paths that this node syncs; nil selects all. Other paths are ignored and
+	// must not appear in Head or Index.
+	Only *ignore.Only
+	// Installing, if set, reports whether this node is installing p and has not indexed it yet,
+	// and whether to skip checking p for now. Both must become false soon, because they delay
+	// the user's changes to p. It is called concurrently.
+	Placing func(p id.Path) (installing, skip bool)
+	Log     *slog.Logger
+	// Settle configures debouncing.
+	Settle settle.Config
+	// ScanWorkers is the number of directories scanned concurrently. The default is 2 to 4,
+	// depending on GOMAXPROCS.
+	ScanWorkers int
+	// ScanEvery is the minimum interval between periodic full scans. The default is 5 minutes.
+	// The actual interval is at least 500 times the scan's duration.
+	ScanEvery time.Duration
+	// UnwatchedEvery is the minimum interval between scans of directories that cannot be
+	// watched. The default is 10 seconds. The actual interval is at least 100 times the scan's
+	// duration.
+	UnwatchedEvery time.Duration
+
+	// Injector, if set, replaces operating system events and disables mount watching.
+	Signals *Signals
+
+	// newNotifier replaces fsnotify in tests.
+	newNotifier    func() (notifier, error)
+	barrierTimeout time.Duration // overrides the default in tests
+}
+
+// Dirty describes a changed path.
+type Dirty struct {
+	Path id.Path
+	// Stat is the state on disk. It is zero if the path was deleted or is blocked.
+	Stat vfs.Stat
+	// Seen is when the change was first detected, and Settled is when it settled.
+	Seen, Settled time.Time
+	// Overdue is true if the file has been written for so long that it is reported without
+	// waiting for the writer. The consumer should accept what it reads even if the file changes
+	// meanwhile.
+	Overdue bool
+	// Tries is the number of times the path was requeued.
+	Tries int
+	// Deferred is true if the path was passed to Defer and has not changed since. Seen is then
+	// the time of that call.
+	PutOff bool
+	// Blocked, if not empty, explains why the path cannot be synced. The path is reported once
+	// and then listed by Watcher.Blocked.
+	Blocked string
+
+	superseded *supersededTimes // shared by the batch
+}
+
+// SupersededAt returns when an event first showed that the reported file had been removed,
+// replaced or resized. It returns zero if there was no such event, which includes lost events
+// and renamed ancestors. It is safe for concurrent use.
+func (d Dirty) Ended() time.Time { return d.superseded.of(d.Path) }
+
+// Batch is a set of changes sorted by path, so parents precede their children. A deleted tree
+// is represented by its root.
+type Batch struct {
+	// Seq separates the changes made before the batch was built from later ones. See
+	// ChangedSince.
+	Turn  uint64
+	Paths []Dirty
+	// Done acknowledges the batch and allows the next one to be sent. Requeue any unprocessed
+	// paths first. Done is idempotent.
+	Done func()
+}
+
+// BlockedPath is a path that cannot be synced, and why.
+type BlockedPath struct {
+	Path   id.Path
+	Reason string
+}
+
+// Status is a snapshot of the watcher's state.
+type Status struct {
+	Watches int // directories that are watched
+	// Unwatched counts the directories that are polled because they cannot be watched. Why
+	// gives the reason for one of them.
+	Unwatched int
+	Why       string
+	Overflows uint64 // number of times events were lost
+	// LastOverflow is when the event queue last overflowed, or zero. RescanPending is true
+	// until the resulting scan finishes.
+	Dropped  time.Time
+	Unseen   bool
+	Dirty    int // changed paths not yet processed
+	Behind   int // dirty paths not yet in a batch
+	Scanning bool
+	LastScan time.Time     // end of the last scan of the whole folder
+	ScanTook time.Duration // its duration, excluding waits
+	NextScan time.Time
+	Entries  int // files, directories and symlinks found by that scan
+}
+
+// Watcher watches one folder. Its methods are safe for concurrent use.
+type Watcher struct {
+	opts    Options
+	log     *slog.Logger
+	inbox   *inbox
+	batches chan Batch
+	stopped chan struct{} // closed when Run has returned
+	rules   rules
+
+	mu      sync.Mutex // guards the fields below
+	status  Status
+	blocked map[id.Path]blocked
+	busy    []id.Path
+}
+
+type blocked struct {
+	reason string
+	scan   uint64 // scan number when the problem was last seen
+}
+
+// NeverSynced reports whether a BlockedPath reason refers to a special file or mount point,
+// rather than to a problem that the user can fix.
+func NeverSynced(reason string) bool { return reason == reasonSpecial || reason == reasonMount }
+
+// New returns a Watcher. It does no I/O until Run is called.
 func New(o Options) *Watcher {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
@@ -25,8 +179,8 @@ func New(o Options) *Watcher {
 	if o.UnwatchedEvery == 0 {
 		o.UnwatchedEvery = 10 * time.Second
 	}
-	if o.barrierFor == 0 {
-		o.barrierFor = barrierFor
+	if o.barrierTimeout == 0 {
+		o.barrierTimeout = barrierTimeout
 	}
 	switch {
 	case o.Signals != nil:
@@ -35,17 +189,17 @@ func New(o Options) *Watcher {
 		o.newNotifier = newFSNotify
 	}
 	w := &Watcher{
-		o: o, log: o.Log.With("component", "watcher"), in: newInbox(),
+		opts: o, log: o.Log.With("component", "watcher"), inbox: newInbox(),
 		batches: make(chan Batch), stopped: make(chan struct{}), blocked: make(map[id.Path]blocked),
 	}
 	w.rules.set.SetOnly(o.Only)
-	w.rules.any.Store(o.Only != nil)
+	w.rules.active.Store(o.Only != nil)
 	return w
 }
 
-// Run watches until ctx ends, and then returns nil. It is called once. It returns
-// ErrRootMissing when the root or its marker is gone, and an error when the local
-// index fails. Batches is closed when it returns.
+// Run watches the folder until ctx is canceled and then returns nil. It returns early with
+// ErrRootMissing if the root or marker disappears, or with the error of a failed index lookup.
+// Call it only once.
 func (w *Watcher) Run(ctx context.Context) error {
 	defer close(w.stopped)
 	defer close(w.batches)
@@ -56,112 +210,113 @@ func (w *Watcher) Run(ctx context.Context) error {
 	return err
 }
 
-// Remote reports whether others may change the filesystem of root unseen: over a network, say. Its leases do
-// not tell who has a file open.
-func Remote(root string) bool { return noEvents(root) != "" }
+// Remote reports whether root is on a network or FUSE filesystem, where events and file leases
+// are unreliable.
+func Remote(root string) bool { return pollingReason(root) != "" }
 
-// Batches is where settled paths come out. At most one batch is out at a time.
-// The channel is closed when Run returns.
+// Batches returns the channel of settled changes. At most one batch is in flight at a time. The
+// channel is closed when Run returns.
 func (w *Watcher) Batches() <-chan Batch { return w.batches }
 
-// Requeue makes paths dirty again: they are looked at anew once they have
-// settled, each time a little later.
+// Requeue marks paths as dirty again, with exponential backoff.
 func (w *Watcher) Requeue(paths ...id.Path) {
-	w.in.call(func(l *loop) { l.requeue(paths, l.m.Requeue, l.m.Touch) })
+	w.inbox.call(func(l *loop) { l.requeue(paths, l.machine.Requeue, l.machine.Touch) })
 }
 
-// Changed is Requeue for paths of the batch that is out that were read since it came, and dealt with, and have
-// changed since: that is a change of its own. A Flush that was called before the batch came does not wait for it.
+// Changed requeues paths of the in-flight batch that were processed but have changed again.
+// They count as new changes, so a Flush that predates the batch does not wait for them.
 func (w *Watcher) Changed(paths ...id.Path) {
-	w.in.call(func(l *loop) {
+	w.inbox.call(func(l *loop) {
 		l.requeue(paths, func(s settle.Settled, now time.Time) {
-			s.Number, s.First = l.out.turn, l.out.at
-			l.m.Requeue(s, now)
-		}, l.m.Touch)
+			s.Seq, s.First = l.inFlight.seq, l.inFlight.receivedAt
+			l.machine.Requeue(s, now)
+		}, l.machine.Touch)
 	})
 }
 
-// ChangedSince is Changed for a path that was read since an earlier batch with that turn came.
-func (w *Watcher) ChangedSince(turn uint64, path id.Path) {
-	w.in.call(func(l *loop) {
+// ChangedSince is like Changed for a path that was read after an earlier batch with the given
+// Seq arrived.
+func (w *Watcher) ChangedSince(seq uint64, path id.Path) {
+	w.inbox.call(func(l *loop) {
 		l.requeue([]id.Path{path}, func(s settle.Settled, now time.Time) {
-			s.Number, s.First = max(s.Number, turn), l.out.at
-			l.m.Requeue(s, now)
-		}, l.m.Touch)
+			s.Seq, s.First = max(s.Seq, seq), l.inFlight.receivedAt
+			l.machine.Requeue(s, now)
+		}, l.machine.Touch)
 	})
 }
 
-// Again is Requeue for paths that only had to wait for others: they are looked at as soon as ever.
+// Recheck is like Requeue without the backoff. Use it for paths that only had to wait for
+// others.
 func (w *Watcher) Again(paths ...id.Path) {
-	w.in.call(func(l *loop) { l.requeue(paths, l.m.Again, l.m.Touch) })
+	w.inbox.call(func(l *loop) { l.requeue(paths, l.machine.Recheck, l.machine.Touch) })
 }
 
-// PutOff is Again for files that there was no time to read: they stay settled, go behind what is dirty now, and do not age.
+// Defer returns files that the consumer had no time to read. They stay settled, move behind the
+// other dirty paths and do not become overdue.
 func (w *Watcher) PutOff(paths ...id.Path) {
-	w.in.call(func(l *loop) { l.requeue(paths, l.m.PutOff, l.m.Found) })
+	w.inbox.call(func(l *loop) { l.requeue(paths, l.machine.Defer, l.machine.Found) })
 }
 
-// Pause is Again for paths that are to be left alone for a time, unless something happens to them.
+// Pause rechecks paths after d, or sooner if they change.
 func (w *Watcher) Pause(d time.Duration, paths ...id.Path) {
-	w.in.call(func(l *loop) {
-		l.requeue(paths, func(s settle.Settled, now time.Time) { l.m.Pause(s, d, now) }, l.m.Found)
+	w.inbox.call(func(l *loop) {
+		l.requeue(paths, func(s settle.Settled, now time.Time) { l.machine.Pause(s, d, now) }, l.machine.Found)
 	})
 }
 
-// Explore is Requeue for a path and all that is in it, if it is a directory: what was as recorded
-// when its events came is not any more.
+// RecheckTree rechecks p and scans everything below it. Use it when the index has changed for a
+// subtree.
 func (w *Watcher) Explore(p id.Path) {
-	w.in.call(func(l *loop) {
-		l.requeue([]id.Path{p}, l.m.Again, l.m.Touch)
+	w.inbox.call(func(l *loop) {
+		l.requeue([]id.Path{p}, l.machine.Recheck, l.machine.Touch)
 		l.startScan(p, false, nil)
 	})
 }
 
-// ReportHash tells how long it took to hash the file of size bytes just now. If it is large,
-// it is not reported again for ten times as long.
+// ReportHash records the time taken to hash size bytes of p, so that large files that change
+// often can be throttled.
 func (w *Watcher) ReportHash(p id.Path, size int64, took time.Duration) {
 	at := time.Now()
-	w.in.call(func(l *loop) {
-		l.m.Hashed(p, size, took, at)
-		if len(l.flushes) > 0 { // they came before, and are for what is on the disk now
-			l.m.HurryPath(p, time.Now())
+	w.inbox.call(func(l *loop) {
+		l.machine.Hashed(p, size, took, at)
+		if len(l.flushes) > 0 { // A pending Flush overrides throttling.
+			l.machine.ExpeditePath(p, time.Now())
 		}
 	})
 }
 
-// Scan compares everything within under with the index, the whole folder for "".
-// It returns when that is done; what differs comes through Batches.
+// Scan compares the subtree under with the index and waits for the comparison to finish. An
+// empty path means the whole folder. Differences are sent to Batches.
 func (w *Watcher) Scan(ctx context.Context, under id.Path) error {
-	return w.ask(ctx, func(l *loop, done chan<- error) {
+	return w.request(ctx, func(l *loop, done chan<- error) {
 		if under == "" {
-			l.scanAll(func(err error) { done <- err })
+			l.requestFullScan(func(err error) { done <- err })
 			return
 		}
 		l.startScan(under, false, func(r scanResult) { done <- r.err })
 	})
 }
 
-// Flush returns when the whole folder has been scanned since the call and
-// everything found dirty by then was in batches that are Done. Files that
-// somebody has open for writing are left out: see Busy.
+// Flush scans the whole folder and waits until every change found so far has been delivered and
+// acknowledged. It does not wait for files that are open for writing; see Busy.
 func (w *Watcher) Flush(ctx context.Context) error {
-	return w.ask(ctx, func(l *loop, done chan<- error) {
-		l.scanAll(func(err error) {
+	return w.request(ctx, func(l *loop, done chan<- error) {
+		l.requestFullScan(func(err error) {
 			if err != nil {
 				done <- err
 				return
 			}
 			now := time.Now()
-			l.m.Hurry(now)
-			l.flushes = append(l.flushes, flush{mark: l.m.Mark(), since: now, done: done, ctx: ctx})
+			l.machine.Expedite(now)
+			l.flushes = append(l.flushes, flush{mark: l.machine.Mark(), since: now, done: done, ctx: ctx})
 		})
 	})
 }
 
-// ask runs f in the loop and waits for its answer.
-func (w *Watcher) ask(ctx context.Context, f func(l *loop, done chan<- error)) error {
+// request runs f on the loop and waits for its result.
+func (w *Watcher) request(ctx context.Context, f func(l *loop, done chan<- error)) error {
 	done := make(chan error, 1)
-	w.in.call(func(l *loop) { f(l, done) })
+	w.inbox.call(func(l *loop) { f(l, done) })
 	select {
 	case err := <-done:
 		return err
@@ -204,7 +359,7 @@ func (w *Watcher) Status() Status {
 	return w.status
 }
 
-// block lists a path as blocked and reports whether that is news.
+// block marks p as blocked and reports whether its reason changed.
 func (w *Watcher) block(p id.Path, reason string, scan uint64) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -213,14 +368,12 @@ func (w *Watcher) block(p id.Path, reason string, scan uint64) bool {
 	return old.reason != reason
 }
 
-// unblock takes a path off the list.
 func (w *Watcher) unblock(p id.Path) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.blocked, p)
 }
 
-// isBlocked reports whether a path is on the list.
 func (w *Watcher) isBlocked(p id.Path) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -228,8 +381,7 @@ func (w *Watcher) isBlocked(p id.Path) bool {
 	return is
 }
 
-// unblockWithin takes off what is within dir, save what a scan numbered since or
-// later has seen.
+// unblockWithin unblocks the paths within dir that were last seen before scan number since.
 func (w *Watcher) unblockWithin(dir id.Path, since uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

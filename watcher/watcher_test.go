@@ -3,6 +3,8 @@ package watcher
 import (
 	"fmt"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -15,25 +17,25 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// agreed waits, by events alone, until the index holds n paths, then compares.
-func (x *fixture) agreed(n int) {
+// waitIndexed waits until the index has n paths and then compares it with the disk.
+func (x *fixture) waitIndexed(n int) {
 	x.t.Helper()
-	x.until(fmt.Sprintf("%d paths", n), func([]Batch) bool { return len(x.index.paths()) == n })
-	x.agrees()
+	x.waitFor(fmt.Sprintf("%d paths", n), func([]Batch) bool { return len(x.index.paths()) == n })
+	x.checkIndex()
 }
 
-func TestNewFileComesOutFast(t *testing.T) {
-	x := prepare(t).start()
+func TestNewFileIsReportedPromptly(t *testing.T) {
+	x := newFixture(t).start()
 	const fast = 50 * time.Millisecond
 	best, began := time.Duration(time.Hour), time.Now()
-	for i := 0; best > fast; i++ { // a busy machine may need some more
-		if time.Since(began) > patience {
+	for i := 0; best > fast; i++ { // A busy machine may need several attempts.
+		if time.Since(began) > testTimeout {
 			t.Fatalf("best time from close to report: %v", best)
 		}
 		name := fmt.Sprintf("f%d", i)
 		x.write(name, string(make([]byte, 4096)))
 		closed := time.Now()
-		d := x.reported(id.Path(name), vfs.File)
+		d := x.waitReported(id.Path(name), vfs.File)
 		best = min(best, time.Since(closed))
 		if d.Seen.After(d.Settled) || d.Stat.Size != 4096 {
 			t.Errorf("reported %+v", d)
@@ -43,7 +45,7 @@ func TestNewFileComesOutFast(t *testing.T) {
 
 func TestNewTreesMissNothing(t *testing.T) {
 	t.Parallel()
-	x := prepare(t).start()
+	x := newFixture(t).start()
 	const dirs, files = 100, 10
 	var g sync.WaitGroup
 	for d := range dirs {
@@ -56,7 +58,7 @@ func TestNewTreesMissNothing(t *testing.T) {
 		})
 	}
 	g.Wait()
-	x.agreed(7 + 7 + dirs + dirs*files)
+	x.waitIndexed(7 + 7 + dirs + dirs*files)
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	seen := make(map[id.Path]bool)
@@ -72,43 +74,43 @@ func TestNewTreesMissNothing(t *testing.T) {
 
 func TestRenameOfDirectory(t *testing.T) {
 	t.Parallel()
-	x := prepare(t)
-	x.o.Settle.CloseAfter = patience // however slow the machine is
+	x := newFixture(t)
+	x.o.Settle.CloseAfter = testTimeout // Keep the batch whole on slow machines.
 	x.mkdir("a/b/c")
 	x.write("a/b/c/f", "1")
 	x.start()
-	x.forget()
+	x.clearReports()
 	x.must(os.Rename(x.path("a"), x.path("z")))
-	x.reported("a", vfs.Absent)
-	x.reported("z/b/c/f", vfs.File)
-	x.agreed(4)
+	x.waitReported("a", vfs.Absent)
+	x.waitReported("z/b/c/f", vfs.File)
+	x.waitIndexed(4)
 	x.mu.Lock()
 	first := x.batches[0]
 	x.mu.Unlock()
 	if len(first.Paths) != 5 {
-		t.Errorf("the rename came in pieces: %v", x.reports())
+		t.Errorf("the rename was split across batches: %v", x.reports())
 	}
-	// The new place is watched under its new name.
-	x.forget()
+	// The directory is watched under its new name.
+	x.clearReports()
 	x.write("z/b/c/g", "2")
-	x.reported("z/b/c/g", vfs.File)
-	x.mkdir("a/b") // and the old name is free again
+	x.waitReported("z/b/c/g", vfs.File)
+	x.mkdir("a/b") // The old name can be reused.
 	x.write("a/b/h", "3")
-	x.reported("a/b/h", vfs.File)
-	x.agreed(8)
+	x.waitReported("a/b/h", vfs.File)
+	x.waitIndexed(8)
 }
 
 func TestDeletedTreeIsReportedOnce(t *testing.T) {
 	t.Parallel()
-	x := prepare(t)
+	x := newFixture(t)
 	for i := range 20 {
 		x.mkdir(fmt.Sprintf("t/d%d/e", i))
 		x.write(fmt.Sprintf("t/d%d/e/f", i), "1")
 	}
 	x.start()
-	x.forget()
-	x.must(os.Rename(x.path("t"), t.TempDir()+"/t")) // gone at once
-	x.agreed(0)
+	x.clearReports()
+	x.must(os.Rename(x.path("t"), t.TempDir()+"/t")) // Remove the tree atomically.
+	x.waitIndexed(0)
 	x.flush()
 	if got := x.reports(); !slices.Equal(got, []string{"t: absent"}) {
 		t.Errorf("reported %v", got)
@@ -117,15 +119,15 @@ func TestDeletedTreeIsReportedOnce(t *testing.T) {
 
 func TestDeletingATreeReportsNothingTwice(t *testing.T) {
 	t.Parallel()
-	x := prepare(t)
+	x := newFixture(t)
 	for i := range 200 {
 		x.mkdir(fmt.Sprintf("t/d%d/e", i))
 		x.write(fmt.Sprintf("t/d%d/e/f", i), "1")
 	}
 	x.start()
-	x.forget()
+	x.clearReports()
 	x.must(os.RemoveAll(x.path("t")))
-	x.agreed(0)
+	x.waitIndexed(0)
 	x.flush()
 	got := x.reports()
 	slices.Sort(got)
@@ -136,14 +138,14 @@ func TestDeletingATreeReportsNothingTwice(t *testing.T) {
 
 func TestOfflineChangesAreFoundByTheFirstScan(t *testing.T) {
 	t.Parallel()
-	x := prepare(t)
-	x.o.Settle.CloseAfter = patience // however slow the machine is
+	x := newFixture(t)
+	x.o.Settle.CloseAfter = testTimeout // Keep the batch whole on slow machines.
 	x.mkdir("d/e")
 	x.write("d/e/f", "1")
 	x.write("g", "1")
 	x.start()
 	x.must(x.stop())
-	x.forget()
+	x.clearReports()
 	x.must(os.RemoveAll(x.path("d")))
 	x.write("g", "22")
 	x.write("h", "3")
@@ -152,66 +154,65 @@ func TestOfflineChangesAreFoundByTheFirstScan(t *testing.T) {
 	if got := x.reports(); !slices.Equal(got, want) {
 		t.Errorf("reported %v, want %v", got, want)
 	}
-	x.agrees()
+	x.checkIndex()
 }
 
-// TestB10SameSizeAndMTime: other bytes of the same size and mtime are a change, seen
-// by an event or, as no event tells of them, by a scan.
-func TestB10SameSizeAndMTime(t *testing.T) {
+// An edit that preserves size and mtime is detected by both events and scans.
+func TestSameSizeAndMTime(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"event", "scan", "offline"} {
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()
-			x := prepare(t)
-			made := x.faked(nil)
+			x := newFixture(t)
+			made := x.useFakeNotifier(nil)
 			x.write("f", "one")
 			x.start()
-			x.forget()
+			x.clearReports()
 			switch how {
 			case "scan":
 				f := <-made
-				f.set(func() { f.swallow = true })
+				f.set(func() { f.dropEvents = true })
 			case "offline":
 				x.must(x.stop())
 			}
-			was, err := os.Lstat(x.path("f"))
+			prev, err := os.Lstat(x.path("f"))
 			x.must(err)
 			x.write("f", "two")
-			x.must(os.Chtimes(x.path("f"), was.ModTime(), was.ModTime()))
+			x.must(os.Chtimes(x.path("f"), prev.ModTime(), prev.ModTime()))
 			switch how {
 			case "scan":
 				x.must(x.w.Scan(t.Context(), ""))
 			case "offline":
 				x.start()
 			default:
-				x.write("after", "") // what happened before it is known when this is
-				x.reported("after", vfs.File)
+				x.write("after", "") // Events arrive in order, so this acts as a barrier.
+				x.waitReported("after", vfs.File)
 			}
 			x.flush()
 			if got := x.reports(); !slices.Contains(got, "f: file") {
-				t.Errorf("reported %v; f has other content", got)
+				t.Errorf("reported %v, want f included", got)
 			}
-			x.agrees()
+			x.checkIndex()
 		})
 	}
 }
 
 func TestSymlinkIsNotFollowed(t *testing.T) {
 	t.Parallel()
-	x := prepare(t)
+	x := newFixture(t)
 	out := t.TempDir()
 	x.must(os.WriteFile(out+"/secret", []byte("s"), 0o600))
 	x.mkdir("d")
 	x.start()
 	x.must(os.Symlink(out, x.path("link")))
-	x.reported("link", vfs.Symlink)
+	x.waitReported("link", vfs.Symlink)
 	x.must(os.WriteFile(out+"/secret2", []byte("s"), 0o600))
-	x.must(os.Remove(x.path("d"))) // a symlink in a directory's place
+	x.must(os.Remove(x.path("d"))) // Replace the directory with a symlink.
 	x.must(os.Symlink(out, x.path("d")))
-	x.reported("d", vfs.Symlink)
+	x.waitReported("d", vfs.Symlink)
 	x.must(os.WriteFile(out+"/secret3", []byte("s"), 0o600))
 	x.flush()
-	x.agrees()
+	x.checkIndex()
 	for _, r := range x.reports() {
 		if !slices.Contains([]string{"link: symlink", "d: directory", "d: absent", "d: symlink"}, r) {
 			t.Errorf("reported %q", r)
@@ -224,11 +225,11 @@ func TestSymlinkIsNotFollowed(t *testing.T) {
 
 func TestReservedDirectoryIsIgnored(t *testing.T) {
 	t.Parallel()
-	x := prepare(t).start()
+	x := newFixture(t).start()
 	x.write(".lockstep/tmp", "1")
 	x.write(".LockStep", "1")
 	x.write("x", "1")
-	x.reported("x", vfs.File)
+	x.waitReported("x", vfs.File)
 	x.flush()
 	got := x.w.Blocked()
 	if len(got) != 1 || got[0].Path != ".LockStep" {
@@ -247,15 +248,14 @@ func TestReservedDirectoryIsIgnored(t *testing.T) {
 
 func TestRecordedPathsAreDropped(t *testing.T) {
 	t.Parallel()
-	x := prepare(t)
+	x := newFixture(t)
 	x.mkdir("d")
 	x.start()
-	x.forget()
+	x.clearReports()
 	f, err := vfs.OpenReal(x.root)
 	x.must(err)
 	defer f.Close()
-	// Somebody else's write is recorded before it is reported: the index is asked
-	// again at the look and at the hand-over.
+	// Index the file before the watcher can compare it.
 	x.index.mu.Lock()
 	x.write("d/mine", "1")
 	st, err := f.Lstat("d/mine")
@@ -263,17 +263,17 @@ func TestRecordedPathsAreDropped(t *testing.T) {
 	x.index.dirs["d"] = map[string]vfs.Stat{"mine": st}
 	x.index.mu.Unlock()
 	x.write("d/other", "1")
-	x.reported("d/other", vfs.File)
+	x.waitReported("d/other", vfs.File)
 	x.flush()
 	if got := x.reports(); !slices.Equal(got, []string{"d/other: file"}) {
 		t.Errorf("reported %v", got)
 	}
 }
 
-// B13, B23: any bytes but a slash and NUL are a name.
-func TestB13StrangeNames(t *testing.T) {
+// A name may contain any byte except slash and NUL.
+func TestUnusualNames(t *testing.T) {
 	t.Parallel()
-	x := prepare(t).start()
+	x := newFixture(t).start()
 	dir := "d\n\\"
 	if err := os.Mkdir(x.path(dir), 0o755); err != nil {
 		t.Skipf("SKIPPED: this filesystem cannot hold the name: %v", err)
@@ -286,20 +286,19 @@ func TestB13StrangeNames(t *testing.T) {
 		x.write(n, "1")
 	}
 	for _, n := range names {
-		x.reported(id.Path(n), vfs.File)
+		x.waitReported(id.Path(n), vfs.File)
 	}
-	x.agreed(len(names) + 1)
+	x.waitIndexed(len(names) + 1)
 }
 
-// What this node puts in place differs from the index until it is recorded. It is no
-// change, and is not reported as one.
-func TestWhatIsBeingPlacedIsLeftAlone(t *testing.T) {
+// A file being installed differs from the index for a moment, but is not a local change.
+func TestInstalledFileIsNotReported(t *testing.T) {
 	t.Parallel()
-	x := prepare(t)
+	x := newFixture(t)
 	x.write("placed", "by us")
 	x.write("other", "the user's")
 	var asked atomic.Int64
-	x.o.Placing = func(p id.Path) (placing, leave bool) {
+	x.o.Placing = func(p id.Path) (installing, skip bool) {
 		if p != "placed" {
 			return false, false
 		}
@@ -325,5 +324,38 @@ func TestWhatIsBeingPlacedIsLeftAlone(t *testing.T) {
 	}
 	x.write("placed", "the user's now")
 	x.flush()
-	x.reported("placed", vfs.File)
+	x.waitReported("placed", vfs.File)
+}
+
+// TestSourceTree copies the Go distribution's own source below a watched root.
+func TestSourceTree(t *testing.T) {
+	if os.Getenv("LOCKSTEP_LONG") == "" {
+		t.Skip("SKIPPED: copies 100 MB; set LOCKSTEP_LONG=1")
+	}
+	x := newFixture(t).start()
+	goroot, err := exec.Command("go", "env", "GOROOT").Output()
+	x.must(err)
+	src := filepath.Join(strings.TrimSpace(string(goroot)), "src")
+	start := time.Now()
+	x.must(os.CopyFS(x.path("src"), os.DirFS(src)))
+	copied := time.Since(start)
+	x.waitFor("src", func([]Batch) bool {
+		x.index.mu.Lock()
+		some := len(x.index.dirs) > 500
+		x.index.mu.Unlock()
+		return some && x.consistent()
+	})
+	x.mu.Lock()
+	batches := len(x.batches)
+	x.mu.Unlock()
+	t.Logf("%d paths: copied in %v, all reported %v after the copy's start, in %d batches; status %+v",
+		len(x.index.paths()), copied, time.Since(start), batches, x.w.Status())
+	start = time.Now()
+	x.clearReports()
+	x.must(os.Rename(x.path("src"), x.path("moved")))
+	x.waitFor("moved", func([]Batch) bool { return x.consistent() })
+	x.mu.Lock()
+	batches = len(x.batches)
+	x.mu.Unlock()
+	t.Logf("rename of the tree reported after %v in %d batches", time.Since(start), batches)
 }

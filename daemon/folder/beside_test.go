@@ -120,7 +120,7 @@ func TestFlushOfAFileThatIsReadBeside(t *testing.T) {
 	}}).open
 	var batches atomic.Int64
 	a.room = func() error { batches.Add(1); return nil }
-	a.beside, a.times.HeldMost = 10*time.Millisecond, 100*time.Millisecond
+	a.beside, a.times.OverdueAfter = 10*time.Millisecond, 100*time.Millisecond
 	a.write("f", "-----")
 	c.start()
 	c.settled()

@@ -32,7 +32,7 @@ func TestLogKeptOpenAndWrittenAllTheTime(t *testing.T) {
 	c := newCluster(t, t.TempDir(), 2)
 	t.Cleanup(c.close)
 	a, b := c.nodes[0], c.nodes[1]
-	b.times.HeldKnown, b.times.HeldMost = time.Hour, 100*time.Millisecond
+	b.times.BusyTracked, b.times.OverdueAfter = time.Hour, 100*time.Millisecond
 	a.write("log", "base\n")
 	c.start()
 	c.settled()
@@ -121,7 +121,7 @@ func TestChangesWheneverItIsRead(t *testing.T) {
 				_, _ = h.WriteAt([]byte{byte('a' + lines%26)}, 0) // read before: it is in no version that is read now
 				lines++
 			}}).open
-			a.times.HeldMost = 100 * time.Millisecond
+			a.times.OverdueAfter = 100 * time.Millisecond
 			a.write("f", strings.Repeat("-", size))
 			c.start()
 			c.settled()

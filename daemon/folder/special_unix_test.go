@@ -28,7 +28,7 @@ func TestSpecialFileInADeletedDirectory(t *testing.T) {
 	a.committed()
 	b.caught()
 	const why = ": child_blocked: the directory cannot be removed because it contains "
-	b.blockedAt("d"+why+`"d/e/pipe": is a FIFO`, "d/e"+why+`"d/e/pipe"`, "g"+why+`"g/pipe"`)
+	b.blockedAt("d"+why+`"d/e/pipe": FIFOs, sockets and devices`, "d/e"+why+`"d/e/pipe"`, "g"+why+`"g/pipe"`)
 	if in, err := b.engine.Info(); err != nil || in.OnDisk != c.head().Revision {
 		t.Errorf("revision %d is on the disk (%v), want %d", in.OnDisk, err, c.head().Revision)
 	}

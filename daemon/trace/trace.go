@@ -1,5 +1,5 @@
-// Package trace keeps the times of the steps of a path's way, from the event on
-// one disk to the bytes on another, so that a latency can be explained.
+// Package trace records when recently changed paths reached each stage of syncing, to help
+// explain latency. Memory use is bounded, and recording never fails.
 package trace
 
 import (
@@ -9,40 +9,39 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// The steps, in the order of a path's way.
+// Step names, in pipeline order.
 const (
 	Event    = "event"    // the watcher saw the first event
-	Settled  = "settled"  // nobody has it open, no event came for the settle time
-	Hashed   = "hashed"   // cut, hashed and stored
-	Left     = "left"     // for a moment, since a program may still be at it
+	Settled  = "settled"  // writes to the file stopped
+	Hashed   = "hashed"   // chunked, hashed and stored
+	Left     = "left"     // postponed because a program may still be saving it
 	Queued   = "queued"   // durable in the queue
 	Outcome  = "outcome"  // this node's own state machine applied it
-	Arrived  = "arrived"  // the folder found another node's change in the history
-	Staged   = "staged"   // every byte is here and synced
-	OnDisk   = "on-disk"  // moved into place, durably
-	Recorded = "recorded" // the local index knows it
+	Arrived  = "arrived"  // a peer's change appeared in the history
+	Staged   = "staged"   // downloaded and fsynced
+	OnDisk   = "on-disk"  // durably installed
+	Recorded = "recorded" // written to the local index
 )
 
-// Step is one step of a path's way.
+// Step records when a path reached a stage.
 type Step struct {
 	Name string    `json:"name"`
 	Time time.Time `json:"time"`
 }
 
 const (
-	// maxPaths bounds the paths remembered: the newest, so that what a person asks
-	// about is there and memory stays under about 2 MiB.
+	// maxPaths limits the log to about 2 MiB. The oldest path is evicted first.
 	maxPaths = 2048
-	// maxSteps bounds the steps of a path; the oldest go.
+	// maxSteps is the number of recent steps stored per path.
 	maxSteps = 24
 )
 
-// Log is a bounded memory of steps. It is safe for concurrent use; a nil Log
-// drops everything.
+// Log stores recent steps by path. It is safe for concurrent use. A nil Log discards
+// everything.
 type Log struct {
 	mu    sync.Mutex // guards the rest
 	steps map[id.Path][]Step
-	order []id.Path // a ring of the paths by first step
+	order []id.Path // ring buffer in insertion order
 	next  int
 }
 
@@ -71,7 +70,7 @@ func (l *Log) MarkAt(p id.Path, step string, t time.Time) {
 	l.steps[p] = append(s, Step{step, t})
 }
 
-// Steps returns what is remembered of the path, oldest first.
+// Steps returns a copy of the steps recorded for p, oldest first.
 func (l *Log) Steps(p id.Path) []Step {
 	if l == nil {
 		return nil

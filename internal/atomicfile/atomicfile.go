@@ -1,5 +1,9 @@
-// Package atomicfile replaces files whole: after a crash at any instant a file
-// has its old content or its new one, complete.
+// Package atomicfile replaces files atomically. After a crash, a file has either its old or its
+// new content.
+//
+// Write fsyncs a temporary file, renames it and fsyncs the directory. Without the first fsync,
+// a power loss could leave an empty file. Without the second, it could bring back the old
+// content.
 package atomicfile
 
 import (
@@ -15,10 +19,10 @@ import (
 // MaxSmall is the size in bytes of the largest file that ReadSmall reads.
 const MaxSmall = 4 << 20
 
-// ErrTooLarge is for a file of more than MaxSmall bytes.
-var ErrTooLarge = errors.New("it is larger than such a file ever is")
+// ErrTooLarge is returned by ReadSmall for a file larger than MaxSmall.
+var ErrTooLarge = errors.New("file exceeds the 4 MiB size limit")
 
-// ReadSmall is os.ReadFile for a file that is small unless it is damaged, or somebody else's.
+// ReadSmall is like os.ReadFile but rejects files larger than MaxSmall.
 func ReadSmall(path string) (data []byte, err error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -31,12 +35,12 @@ func ReadSmall(path string) (data []byte, err error) {
 	return data, err
 }
 
-// Write makes data the content of the file at path, with permission bits perm
-// whatever the umask. It returns once content and name are durable. A symlink at
-// path is replaced, not followed. After an error path has its old content or, if
-// only the last sync failed, its new one; a temporary file beside it is removed,
-// unless the process dies (see Clean).
-// Concurrent calls for one path are safe; the last one wins.
+// Write atomically and durably replaces the file at path. It applies perm regardless of the
+// umask, and replaces a symlink rather than following it. Concurrent calls are safe; the last
+// one wins.
+//
+// After an error the file has its old content, unless only the final directory sync failed. A
+// crash may leave a temporary file; see Clean.
 func Write(path string, data []byte, perm os.FileMode) (err error) {
 	dir := filepath.Dir(path)
 	f, err := os.CreateTemp(dir, tempPrefix(path)+"*")
@@ -68,7 +72,7 @@ func Write(path string, data []byte, perm os.FileMode) (err error) {
 	return SyncDir(dir)
 }
 
-// Remove removes the file at path durably. It is no error if there is none.
+// Remove durably removes the file at path. A missing file is not an error.
 func Remove(path string) error {
 	if err := os.Remove(path); err != nil {
 		if os.IsNotExist(err) {
@@ -82,8 +86,8 @@ func Remove(path string) error {
 	return nil
 }
 
-// Clean removes the temporary files that a killed Write of path left. Only one
-// process may use path then.
+// Clean removes temporary files left by interrupted writes to path. It must not run
+// concurrently with Write.
 func Clean(path string) error {
 	entries, err := os.ReadDir(filepath.Dir(path))
 	if err != nil {
@@ -102,10 +106,10 @@ func Clean(path string) error {
 	return nil
 }
 
-// tempPrefix begins the names of path's temporary files; digits follow.
+// tempPrefix returns the name of path's temporary files without the random digits.
 func tempPrefix(path string) string { return "." + filepath.Base(path) + ".tmp-" }
 
-// IsTemp reports whether a file of this name is what a Write that was cut short left.
+// IsTemp reports whether name looks like a temporary file created by Write.
 func IsTemp(name string) bool {
 	i := strings.LastIndex(name, ".tmp-")
 	return i > 0 && name[0] == '.' && digits(name[i+len(".tmp-"):])
@@ -120,8 +124,8 @@ func digits(s string) bool {
 	return s != ""
 }
 
-// SyncDir makes the names in the directory at path durable, where the system has
-// a way: Windows journals names and offers none.
+// SyncDir fsyncs the directory at path. Windows has no such operation, so there it only opens
+// the directory.
 func SyncDir(path string) error {
 	f, err := os.Open(path)
 	if err != nil {

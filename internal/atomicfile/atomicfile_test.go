@@ -69,7 +69,7 @@ func TestConcurrentWritesAreWhole(t *testing.T) {
 	wg.Wait()
 	got, err := os.ReadFile(path)
 	if err != nil || len(got) != 5000 || len(bytes.Trim(got, string(got[:1]))) != 0 {
-		t.Errorf("%d bytes, %v: not one writer's", len(got), err)
+		t.Errorf("got %d bytes, %v; want the complete data of one writer", len(got), err)
 	}
 }
 

@@ -1,29 +1,29 @@
-// Package diff3 merges two texts that were made from a third, by line.
+// Package diff3 implements a conservative, line-based three-way merge.
+//
+// A merge is clean only if every shortest diff gives the same result. Clean merges match git
+// merge-file byte for byte, but Git also accepts some ambiguous cases that this package
+// rejects.
 package diff3
 
 import "bytes"
 
-// Bounds of what is merged. A merge that is at all of them takes some 80 MB and a second.
+// Input limits. A merge at all three limits takes about 80 MB and one second.
 const (
-	// MaxSize is the size in bytes of the largest text.
+	// MaxSize is the maximum size of each input in bytes.
 	MaxSize = 4 << 20
 	// maxLines is how many lines a text may have.
 	maxLines = 1 << 18
-	// maxEdits is how many lines may be deleted or inserted between the base and one
-	// side. The memory of a comparison grows with its square.
+	// maxEdits limits the lines inserted or deleted on each side. Memory use is quadratic in
+	// it.
 	maxEdits = 2000
 )
 
-// Merge returns the text that has the changes of both sides, made from base. clean is
-// false, and there is no text, where that is not certain: both changed the same or
-// adjacent lines in different ways, the place of a change is ambiguous and it may be
-// so, a text has a NUL byte, or is too large or too different from the base.
+// Merge combines the changes from base to ours and from base to theirs. It returns nil, false
+// if the sides may have changed the same or adjacent lines differently, or if an input contains
+// NUL or exceeds the limits. Line endings are significant.
 //
-// Lines are bytes with their end: "a\r\n", "a\n" and a last "a" are three different ones.
-//
-// It is diff3 as in Khanna, Kunal, Pierce: A Formal Investigation of Diff3 (2007), with
-// one difference: a line counts as unchanged only if all shortest diffs say so. So a
-// clean merge does not depend on which of them a program finds.
+// The algorithm is from Khanna, Kunal and Pierce, "A Formal Investigation of Diff3" (2007),
+// except that a line counts as unchanged only if all shortest diffs agree.
 func Merge(base, ours, theirs []byte) (merged []byte, clean bool) {
 	names := make(map[string]int32)
 	var t [3]text
@@ -44,7 +44,8 @@ func Merge(base, ours, theirs []byte) (merged []byte, clean bool) {
 	return merge(t[0], t[1], t[2], left, right)
 }
 
-// text is a text as its lines: equal ones have equal ids. ends are where they end.
+// text is an input split into lines. Equal lines have equal ids, and ends holds each line's end
+// offset.
 type text struct {
 	bytes []byte
 	ids   []int32
@@ -87,19 +88,19 @@ func (t text) lines(from, to int) []byte {
 	return t.bytes[start:end]
 }
 
-// change says that the lines from..to-1 of the base are the lines start..end-1 of a side.
+// change replaces lines [from, to) of the base with lines [start, end) of a side.
 type change struct{ from, to, start, end int }
 
-// side is one side while it is merged: the changes that are still to come, and by how
-// much line numbers differ from the base's before the next.
+// side holds one side's remaining changes and its current line offset from the base.
 type side struct {
 	text
 	next  []change
 	shift int
 }
 
-// until takes the changes that touch base lines up to to, and returns the new end.
-func (s *side) until(to int) (end int, took bool) {
+// consume advances past the changes that start at or before base line to, and returns the
+// extended end of the region.
+func (s *side) consume(to int) (end int, took bool) {
 	for len(s.next) > 0 && s.next[0].from <= to {
 		c := s.next[0]
 		to, took = max(to, c.to), true
@@ -108,8 +109,7 @@ func (s *side) until(to int) (end int, took bool) {
 	return to, took
 }
 
-// merge goes through the base: what neither side changed stays, what one changed is
-// taken, and where changes of both meet they must be the same.
+// merge applies both lists of changes to base. Changes that touch must produce identical text.
 func merge(base, ours, theirs text, left, right []change) (merged []byte, clean bool) {
 	a, b := side{text: ours, next: left}, side{text: theirs, next: right}
 	out := make([]byte, 0, len(ours.bytes)+max(0, len(theirs.bytes)-len(base.bytes)))
@@ -124,10 +124,10 @@ func merge(base, ours, theirs text, left, right []change) (merged []byte, clean 
 		out = append(out, base.lines(at, from)...)
 		inA, inB := from+a.shift, from+b.shift
 		to, byA, byB := from, false, false
-		for more := true; more; { // a change of one may reach the next of the other
+		for more := true; more; { // Overlaps can chain between the sides.
 			var tookA, tookB bool
-			to, tookA = a.until(to)
-			to, tookB = b.until(to)
+			to, tookA = a.consume(to)
+			to, tookB = b.consume(to)
 			byA, byB, more = byA || tookA, byB || tookB, tookA || tookB
 		}
 		mine, other := a.lines(inA, to+a.shift), b.lines(inB, to+b.shift)

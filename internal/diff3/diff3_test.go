@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
 func TestMerge(t *testing.T) {
@@ -16,44 +18,45 @@ func TestMerge(t *testing.T) {
 		base, ours, theirs, want string
 		conflict                 bool
 	}{
-		"two paragraphs":                {letter, edit("late", "here"), edit("Yours", "Mine"), edit("late.\n\nWe wait.\n\nYours", "here.\n\nWe wait.\n\nMine"), false},
-		"one line":                      {letter, edit("late", "here"), edit("late", "lost"), "", true},
-		"the same change":               {letter, edit("late", "here"), edit("late", "here"), edit("late", "here"), false},
-		"the same change and others":    {letter, edit("late", "here") + "PS\n", strings.Replace(edit("late", "here"), "Dear", "To", 1), strings.Replace(edit("late", "here"), "Dear", "To", 1) + "PS\n", false},
-		"adjacent lines":                {"a\nb\nc\n", "A\nb\nc\n", "a\nB\nc\n", "", true},
-		"one line between":              {"a\nb\nc\n", "A\nb\nc\n", "a\nb\nC\n", "A\nb\nC\n", false},
-		"a deletion and an edit":        {"a\nb\nc\n", "a\nc\n", "a\nB\nc\n", "", true},
-		"both add at the end":           {"a\n", "a\nb\n", "a\nc\n", "", true},
-		"only one side":                 {"a\n", "a\n", "b\n", "b\n", false},
-		"nothing":                       {"", "", "", "", false},
-		"emptied by one":                {"a\nb\n", "", "a\nb\n", "", false},
-		"emptied by one, edited":        {"a\nb\n", "", "a\nB\n", "", true},
-		"emptied by both":               {"a\nb\n", "", "", "", false},
-		"CRLF":                          {"a\r\nb\r\nc\r\n", "A\r\nb\r\nc\r\n", "a\r\nb\r\nC\r\n", "A\r\nb\r\nC\r\n", false},
-		"CRLF on one side":              {"a\nb\nc\n", "a\r\nb\r\nc\r\n", "a\nb\nC\n", "", true},
-		"no newline at the end":         {"a\nb\nc", "A\nb\nc", "a\nb\nC", "A\nb\nC", false},
-		"newline added by one":          {"a\nb\nc", "a\nb\nc\n", "A\nb\nc", "A\nb\nc\n", false},
-		"newline added, line edited":    {"a\nb\nc", "a\nb\nc\n", "a\nb\nC", "", true},
-		"a NUL byte":                    {"a\nb\nc\n", "A\nb\nc\n", "a\nb\nC\x00\n", "", true},
-		"which of two equal lines went": {"x\nx\ny\n", "x\ny\n", "X\nx\ny\n", "", true},
+		"two paragraphs":             {letter, edit("late", "here"), edit("Yours", "Mine"), edit("late.\n\nWe wait.\n\nYours", "here.\n\nWe wait.\n\nMine"), false},
+		"one line":                   {letter, edit("late", "here"), edit("late", "lost"), "", true},
+		"the same change":            {letter, edit("late", "here"), edit("late", "here"), edit("late", "here"), false},
+		"the same change and others": {letter, edit("late", "here") + "PS\n", strings.Replace(edit("late", "here"), "Dear", "To", 1), strings.Replace(edit("late", "here"), "Dear", "To", 1) + "PS\n", false},
+		"adjacent lines":             {"a\nb\nc\n", "A\nb\nc\n", "a\nB\nc\n", "", true},
+		"one line between":           {"a\nb\nc\n", "A\nb\nc\n", "a\nb\nC\n", "A\nb\nC\n", false},
+		"a deletion and an edit":     {"a\nb\nc\n", "a\nc\n", "a\nB\nc\n", "", true},
+		"both add at the end":        {"a\n", "a\nb\n", "a\nc\n", "", true},
+		"only one side":              {"a\n", "a\n", "b\n", "b\n", false},
+		"nothing":                    {"", "", "", "", false},
+		"emptied by one":             {"a\nb\n", "", "a\nb\n", "", false},
+		"emptied by one, edited":     {"a\nb\n", "", "a\nB\n", "", true},
+		"emptied by both":            {"a\nb\n", "", "", "", false},
+		"CRLF":                       {"a\r\nb\r\nc\r\n", "A\r\nb\r\nc\r\n", "a\r\nb\r\nC\r\n", "A\r\nb\r\nC\r\n", false},
+		"CRLF on one side":           {"a\nb\nc\n", "a\r\nb\r\nc\r\n", "a\nb\nC\n", "", true},
+		"no newline at the end":      {"a\nb\nc", "A\nb\nc", "a\nb\nC", "A\nb\nC", false},
+		"newline added by one":       {"a\nb\nc", "a\nb\nc\n", "A\nb\nc", "A\nb\nc\n", false},
+		"newline added, line edited": {"a\nb\nc", "a\nb\nc\n", "a\nb\nC", "", true},
+		"a NUL byte":                 {"a\nb\nc\n", "A\nb\nc\n", "a\nb\nC\x00\n", "", true},
+		"ambiguous deletion":         {"x\nx\ny\n", "x\ny\n", "X\nx\ny\n", "", true},
 	} {
-		for _, turn := range []bool{false, true} {
+		for _, swap := range []bool{false, true} {
 			ours, theirs := c.ours, c.theirs
-			if turn {
+			if swap {
 				ours, theirs = theirs, ours
 			}
 			got, clean := Merge([]byte(c.base), []byte(ours), []byte(theirs))
 			if clean == c.conflict || string(got) != c.want {
-				t.Errorf("%s (turned %v): got %q, clean %v", name, turn, got, clean)
+				t.Errorf("%s (swapped %v): got %q, clean %v", name, swap, got, clean)
 			}
 		}
 	}
 }
 
-// What is hostile or simply huge costs bounded time and memory, and is not merged.
+// Inputs beyond the limits are rejected, and inputs at the limits are merged.
 func TestMergeBounds(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
 	t.Parallel()
-	begun := time.Now()
+	start := time.Now()
 	long := bytes.Repeat([]byte("a\n"), maxLines)
 	for name, c := range map[string][3][]byte{
 		"size":  {make([]byte, 0), bytes.Repeat([]byte{'a'}, MaxSize+1), nil},
@@ -76,31 +79,30 @@ func TestMergeBounds(t *testing.T) {
 	if got, clean := Merge(text, head, append(bytes.Clone(text), "b\n"...)); !clean || !bytes.Equal(got, append(bytes.Clone(head), "b\n"...)) {
 		t.Errorf("two edits of %d lines: clean %v, %d bytes", maxLines-1, clean, len(got))
 	}
-	if d := time.Since(begun); d > 30*time.Second {
+	if d := time.Since(start); d > 30*time.Second {
 		t.Errorf("it took %v", d)
 	}
 }
 
-// Whatever the texts are: merging does not panic, does not depend on whose side is
-// which, and takes over the one change there is.
+// FuzzMerge checks that Merge is symmetric and preserves one-sided and identical changes.
 func FuzzMerge(f *testing.F) {
 	f.Add("a\nb\nc\n", "A\nb\nc\n", "a\nb\nC")
 	f.Add("a\na\na\n", "a\na\n", "a\n\na\n")
 	f.Add("", "a", "\r\n")
 	f.Fuzz(func(t *testing.T, base, ours, theirs string) {
 		if len(base)+len(ours)+len(theirs) > 600 {
-			return // many differing lines take a tenth of a second and 80 MB: the fuzzer gives up on a slow machine
+			return // Large inputs can time out the fuzzer on slow machines.
 		}
 		got, clean := Merge([]byte(base), []byte(ours), []byte(theirs))
 		back, same := Merge([]byte(base), []byte(theirs), []byte(ours))
 		if clean != same || !bytes.Equal(got, back) {
-			t.Fatalf("%q, clean %v; turned round %q, clean %v", got, clean, back, same)
+			t.Fatalf("got %q, clean %v; with sides swapped %q, clean %v", got, clean, back, same)
 		}
 		if clean && ours == theirs && string(got) != ours {
 			t.Fatalf("both made %q, merged %q", ours, got)
 		}
 		if one, clean := Merge([]byte(base), []byte(ours), []byte(base)); clean && string(one) != ours {
-			t.Fatalf("one side made %q of %q, merged %q", ours, base, one)
+			t.Fatalf("ours %q, base %q: merged to %q", ours, base, one)
 		}
 	})
 }

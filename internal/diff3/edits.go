@@ -1,19 +1,17 @@
 package diff3
 
-// changes returns, in order, the parts of a that may differ in b. Between them are the
-// lines that every shortest diff leaves alone. ok is false if more than maxEdits lines
-// differ.
+// changes returns the regions of a that any shortest diff to b modifies, in order. It returns
+// false if more than maxEdits edits are needed.
 //
-// All shortest diffs are paths between two of them in the grid of both texts: the one
-// that inserts as early as it can, and the one that deletes as early as it can. Where
-// these two agree on an unchanged line, all do.
+// In the edit graph, every shortest path lies between the one that inserts earliest and the one
+// that deletes earliest. If those two match a line identically, all do.
 func changes(a, b []int32) (out []change, ok bool) {
 	g, ok := newGrid(a, b)
 	if !ok {
 		return nil, false
 	}
 	early, late := g.walk(true), g.walk(false)
-	i, j := 0, 0 // what comes next in a and b
+	i, j := 0, 0 // next lines of a and b
 	for k, m := range early {
 		if m < 0 || m != late[k] {
 			continue
@@ -29,12 +27,11 @@ func changes(a, b []int32) (out []change, ok bool) {
 	return out, true
 }
 
-// grid knows how many edits make the rest of b from the rest of a, from any place.
+// grid answers edit distance queries for suffixes of a and b.
 type grid struct {
 	a, b []int32
-	// reach[d][(k+d)/2] is how many lines of a's end can be left when d edits remain, if
-	// k more lines of a than of b are: Myers, An O(ND) Difference Algorithm (1986), begun
-	// at the end.
+	// reach[d][(k+d)/2] is the longest suffix of a reachable with d edits on diagonal k. This
+	// is Myers, "An O(ND) Difference Algorithm and Its Variations" (1986), run backwards.
 	reach [][]int32
 }
 
@@ -65,21 +62,21 @@ func newGrid(a, b []int32) (*grid, bool) {
 	return nil, false
 }
 
-// enough reports whether d edits make the rest of b, from line j, of the rest of a, from i.
-func (g *grid) enough(i, j, d int) bool {
+// reachable reports whether d edits can turn a[i:] into b[j:].
+func (g *grid) reachable(i, j, d int) bool {
 	x := len(g.a) - i
 	k := x - (len(g.b) - j)
 	return d >= 0 && k >= -d && k <= d && int(g.reach[d][(k+d)/2]) >= x
 }
 
-// walk returns one shortest diff: for each line of a the line of b that it stays, or -1.
-// It inserts as early as it can, or else deletes as early as it can.
+// walk returns a shortest diff that maps each line of a to its line in b, or to -1. It prefers
+// early insertions if insert is true, and early deletions otherwise.
 func (g *grid) walk(insert bool) []int32 {
 	out := make([]int32, len(g.a))
 	i, j, d := 0, 0, len(g.reach)-1
 	for i < len(g.a) || j < len(g.b) {
-		canInsert := j < len(g.b) && g.enough(i, j+1, d-1)
-		canDelete := i < len(g.a) && g.enough(i+1, j, d-1)
+		canInsert := j < len(g.b) && g.reachable(i, j+1, d-1)
+		canDelete := i < len(g.a) && g.reachable(i+1, j, d-1)
 		switch {
 		case insert && canInsert, !canDelete && canInsert && (i == len(g.a) || g.a[i] != g.b[j]):
 			j, d = j+1, d-1

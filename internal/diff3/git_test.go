@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// gitMerge is what `git merge-file` makes of the texts.
+// gitMerge returns the output of git merge-file and whether the merge was clean.
 func gitMerge(t *testing.T, dir string, base, ours, theirs []byte) ([]byte, bool) {
 	t.Helper()
 	names := [3]string{filepath.Join(dir, "ours"), filepath.Join(dir, "base"), filepath.Join(dir, "theirs")}
@@ -31,24 +31,24 @@ func gitMerge(t *testing.T, dir string, base, ours, theirs []byte) ([]byte, bool
 	return out, err == nil
 }
 
-// maker makes random texts.
-type maker struct {
+// generator produces random texts.
+type generator struct {
 	*rand.Rand
-	words int // of how many a line is one; few make many equal lines
+	words int // number of distinct lines
 	lines int
 }
 
-func (m maker) line() string { return fmt.Sprintf("%d\n", m.IntN(m.words)) }
+func (m generator) line() string { return fmt.Sprintf("%d\n", m.IntN(m.words)) }
 
-func (m maker) text() (out []string) {
+func (m generator) text() (out []string) {
 	for range m.IntN(m.lines) {
 		out = append(out, m.line())
 	}
 	return out
 }
 
-// edited is a text after some edits, each of a few lines.
-func (m maker) edited(in []string) []string {
+// edited returns a copy of in with a few small random edits.
+func (m generator) edited(in []string) []string {
 	out := append([]string(nil), in...)
 	for range 1 + m.IntN(3) {
 		at := m.IntN(len(out) + 1)
@@ -62,7 +62,7 @@ func (m maker) edited(in []string) []string {
 	return out
 }
 
-func (m maker) bytes(lines []string) []byte {
+func (m generator) bytes(lines []string) []byte {
 	s := strings.Join(lines, "")
 	if m.IntN(4) == 0 {
 		s = strings.TrimSuffix(s, "\n")
@@ -70,16 +70,16 @@ func (m maker) bytes(lines []string) []byte {
 	return []byte(s)
 }
 
-// A merge that is clean here is clean for git, with the same bytes. The other way round
-// some are left to people that git merges: they are counted.
-func TestMergeAsGit(t *testing.T) {
+// Every clean merge must match Git's, and only a limited share of Git's clean merges may be
+// rejected.
+func TestMergeMatchesGit(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("git"); err != nil {
-		t.Skip("SKIPPED: there is no git to compare with")
+		t.Skip("SKIPPED: git is not installed")
 	}
 	for _, c := range []struct {
 		words, lines int
-		careful      float64 // the share of git's clean merges that may be left to people
+		maxRejected  float64 // fraction of Git's clean merges
 	}{{1000000, 40, 0.02}, {20, 30, 0.5}, {3, 12, 0.9}} {
 		t.Run(fmt.Sprintf("%d words", c.words), func(t *testing.T) {
 			t.Parallel()
@@ -88,7 +88,7 @@ func TestMergeAsGit(t *testing.T) {
 				n = 10000
 			}
 			dir := t.TempDir()
-			m := maker{rand.New(rand.NewPCG(seed, 0)), c.words, c.lines}
+			m := generator{rand.New(rand.NewPCG(seed, 0)), c.words, c.lines}
 			clean, left := 0, 0
 			for i := range n {
 				text := m.text()
@@ -105,8 +105,8 @@ func TestMergeAsGit(t *testing.T) {
 				}
 			}
 			t.Logf("seed %d: of %d merges %d are clean, %d only for git", seed, n, clean, left)
-			if float64(left) > c.careful*float64(clean+left)+5 {
-				t.Errorf("seed %d: %d merges are left to people that git does, %d are clean", seed, left, clean)
+			if float64(left) > c.maxRejected*float64(clean+left)+5 {
+				t.Errorf("seed %d: rejected %d merges that git accepts, accepted %d", seed, left, clean)
 			}
 		})
 	}

@@ -1,18 +1,17 @@
-// Package failpoint lets tests fail or kill a daemon at named places. A place
-// that is not armed costs one atomic load.
+// Package failpoint lets tests inject faults at named points in the code. When none is armed, a
+// failpoint costs one atomic load, so failpoints stay in release builds.
 //
-// Places are armed in a process's environment,
+// Arm failpoints with [Set], or with an environment variable such as
+// LOCKSTEP_FAILPOINTS="queue.synced=kill@3,stage.fsync=error". The actions are:
 //
-//	LOCKSTEP_FAILPOINTS="queue.synced=kill@3,stage.fsync=error"
+//   - error: Hit returns ErrInjected.
+//   - kill: the process dies by SIGKILL, without running deferred calls.
+//   - stop: the process suspends itself until it receives SIGCONT (Linux only).
+//   - slow: Hit sleeps for 300 ms.
+//   - off: the failpoint is disarmed.
 //
-// or by a test with Set. The actions are error (Hit returns ErrInjected), kill
-// (the process kills itself with SIGKILL: nothing deferred runs, nothing is
-// flushed), stop (with SIGSTOP: whoever sends SIGCONT has it go on), slow (it takes
-// 300 ms, so that little work lasts as much does) and off. With @N the action is taken by the N-th hit alone, counted
-// from 1; without it by every hit.
-//
-// Names are package.place, in lower case, and belong to the package that hits
-// them; docs of a package list its places.
+// The suffix @N limits the action to the Nth hit, counting from 1. Names have the form
+// component.point, in lower case.
 package failpoint
 
 import (
@@ -26,20 +25,19 @@ import (
 	"time"
 )
 
-// Env is the environment variable that arms places at the start of a process.
+// Env is the environment variable that arms failpoints at startup.
 const Env = "LOCKSTEP_FAILPOINTS"
 
-// ErrInjected is what the action "error" makes Hit return.
+// ErrInjected is wrapped by the result of the "error" action.
 var ErrInjected = errors.New("injected failure")
 
 var (
-	armed atomic.Int32 // number of armed places: Hit's fast way out
+	armed atomic.Int32 // len(points), for the fast path in Hit
 
 	mu     sync.Mutex // guards points
 	points = map[string]func() error{}
 
-	// envErr keeps a malformed Env until Check asks for it: a package cannot refuse
-	// to be loaded, and a typing error in a test must not pass silently.
+	// envErr saves the error from parsing Env, which init cannot return.
 	envErr error
 )
 
@@ -49,12 +47,12 @@ func init() {
 	}
 }
 
-// Check returns the error in the environment variable Env, if there is one. The
-// daemon calls it at its start.
+// Check returns an error if Env was malformed. The daemon calls it at startup so that a typo
+// cannot make a test pass silently.
 func Check() error { return envErr }
 
-// Hit is called at the place name. It returns nil unless the place is armed.
-// Concurrent hits are safe.
+// Hit runs the action of the named failpoint, or returns nil if it is not armed. It is safe for
+// concurrent use.
 func Hit(name string) error {
 	if armed.Load() == 0 {
 		return nil
@@ -65,11 +63,10 @@ func Hit(name string) error {
 	if f == nil {
 		return nil
 	}
-	return f() // outside mu: an action may block or set other places
+	return f() // The action may block or call Set, so mu is not held.
 }
 
-// Set arms the place name with f, which Hit calls, concurrently if it is hit so.
-// A nil f disarms it.
+// Set arms the named failpoint with f, which may be called concurrently. A nil f disarms it.
 func Set(name string, f func() error) {
 	mu.Lock()
 	defer mu.Unlock()
@@ -81,7 +78,7 @@ func Set(name string, f func() error) {
 	armed.Store(int32(len(points)))
 }
 
-// Reset disarms every place.
+// Reset disarms all failpoints.
 func Reset() {
 	mu.Lock()
 	defer mu.Unlock()
@@ -89,8 +86,7 @@ func Reset() {
 	armed.Store(0)
 }
 
-// Arm arms the places of a specification as in Env. Nothing is armed when it
-// returns an error.
+// Arm arms the failpoints in spec, which has the syntax of Env. On error it changes nothing.
 func Arm(spec string) error {
 	actions := map[string]func() error{}
 	for item := range strings.SplitSeq(spec, ",") {
@@ -116,7 +112,7 @@ func parseAction(name, action string) (func() error, error) {
 	if counted {
 		var err error
 		if n, err = strconv.ParseUint(at, 10, 32); err != nil || n == 0 {
-			return nil, fmt.Errorf("failpoint %q: count %q: want a number from 1", name, at)
+			return nil, fmt.Errorf("failpoint %q: count %q must be a positive integer", name, at)
 		}
 	}
 	var f func() error
@@ -146,7 +142,7 @@ func parseAction(name, action string) (func() error, error) {
 	}, nil
 }
 
-// kill ends this process as kill -9 does, and does not return.
+// kill sends SIGKILL to this process and never returns.
 func kill() error {
 	if p, err := os.FindProcess(os.Getpid()); err == nil {
 		_ = p.Kill()

@@ -48,7 +48,7 @@ func TestArmRefuses(t *testing.T) {
 		}
 	}
 	if err := Hit("ok"); err != nil {
-		t.Error("a refused specification armed a place")
+		t.Error("an invalid specification armed a failpoint")
 	}
 }
 

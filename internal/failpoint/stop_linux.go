@@ -6,8 +6,8 @@ import (
 	"syscall"
 )
 
-// stop stops this process until somebody has it go on. The signal goes to the thread that is here, which
-// then does nothing before.
+// stop suspends the process until SIGCONT. It signals the calling thread so that the caller
+// cannot run on before the signal is delivered.
 func stop() error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

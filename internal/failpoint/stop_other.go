@@ -4,4 +4,4 @@ package failpoint
 
 import "errors"
 
-func stop() error { return errors.New("stop a process at a failpoint: only on Linux") }
+func stop() error { return errors.New("the failpoint action \"stop\" is supported only on Linux") }

@@ -1,13 +1,12 @@
-// Package fields reads the binary rows and records that Lockstep keeps on the
-// disk: fixed bytes, varints and length-prefixed text, one after the other.
+// Package fields decodes binary records made of fixed-size fields, varints and length-prefixed
+// strings. Malformed input never causes a panic or an allocation larger than the input.
 package fields
 
 import "encoding/binary"
 
-// Reader takes fields off a slice. After the first that does not fit, it is bad
-// and every read gives zero, so that a decoder reads to its end and asks once,
-// with Done. The slices that it returns are parts of the one it was given.
-// It is not safe for concurrent use.
+// Reader decodes consecutive fields from a byte slice. After a failure all reads return zero
+// values, so callers need only check Done at the end. Returned slices alias the input. A Reader
+// is not safe for concurrent use.
 type Reader struct {
 	rest []byte
 	bad  bool
@@ -16,19 +15,19 @@ type Reader struct {
 // NewReader returns a reader of b.
 func NewReader(b []byte) *Reader { return &Reader{rest: b} }
 
-// Done reports whether every field was there and nothing is left.
+// Done reports whether all reads succeeded and consumed the whole input.
 func (r *Reader) Done() bool { return !r.bad && len(r.rest) == 0 }
 
-// Bad reports whether a field was not there.
+// Bad reports whether a read has failed or Fail was called.
 func (r *Reader) Bad() bool { return r.bad }
 
-// Fail makes the reader bad: a field was there, but cannot be right.
+// Fail marks the input as malformed. Call it when a decoded value is invalid.
 func (r *Reader) Fail() { r.bad, r.rest = true, nil }
 
-// Len is the number of bytes left: a bound for counts that were read.
+// Len returns the number of unread bytes.
 func (r *Reader) Len() int { return len(r.rest) }
 
-// Take reads n bytes, nil where they are not there.
+// Take reads n bytes. It fails and returns nil if fewer remain.
 func (r *Reader) Take(n int) []byte {
 	if r.bad || n < 0 || n > len(r.rest) {
 		r.Fail()
@@ -47,7 +46,7 @@ func (r *Reader) Byte() byte {
 	return 0
 }
 
-// Copy reads as many bytes as dst has.
+// Copy reads len(dst) bytes into dst.
 func (r *Reader) Copy(dst []byte) { copy(dst, r.Take(len(dst))) }
 
 // Uvarint reads an unsigned varint.
@@ -72,7 +71,7 @@ func (r *Reader) Varint() int64 {
 	return v
 }
 
-// Text reads a length, at most limit, and that many bytes.
+// Text reads a length-prefixed string of at most limit bytes.
 func (r *Reader) Text(limit int) string {
 	n := r.Uvarint()
 	if n > uint64(limit) {
@@ -82,7 +81,7 @@ func (r *Reader) Text(limit int) string {
 	return string(r.Take(int(n)))
 }
 
-// AppendText appends what Text reads.
+// AppendText appends s to b, prefixed by its length as a uvarint.
 func AppendText(b []byte, s string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }

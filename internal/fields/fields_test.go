@@ -24,14 +24,14 @@ func TestReadsWhatWasWritten(t *testing.T) {
 	}
 	for n := range b {
 		if r, _, _, _, _, _ := read(b[:n]); r.Done() || !r.Bad() {
-			t.Errorf("%d of %d bytes are taken for the whole", n, len(b))
+			t.Errorf("accepted input truncated to %d of %d bytes", n, len(b))
 		}
 	}
 	if r, _, _, _, _, _ := read(append(b, 0)); r.Done() || r.Bad() {
 		t.Errorf("a byte too many: done %v, bad %v", r.Done(), r.Bad())
 	}
 	if r := NewReader(AppendText(nil, "four")); r.Text(3) != "" || !r.Bad() {
-		t.Error("a text over its limit is read")
+		t.Error("Text accepted a string over its limit")
 	}
 }
 

@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// FuzzPath: a path that is accepted names something below the root, in one spelling, and not
-// what is Lockstep's own.
+// FuzzPath checks that accepted paths are canonical, inside the root and not reserved.
 func FuzzPath(f *testing.F) {
 	for _, s := range []string{"a/b", "", "/a", "..", "a/../b", "a//b", "./a", "a\x00", ".LOCKSTEP/x", "\xff", strings.Repeat("a/", 2048)} {
 		f.Add(s)
@@ -26,7 +25,7 @@ func FuzzPath(f *testing.F) {
 	})
 }
 
-// FuzzText: each identity has one spelling.
+// FuzzText checks that each ID has exactly one text form.
 func FuzzText(f *testing.F) {
 	f.Add(strings.Repeat("0", 64))
 	f.Add(strings.Repeat("aF", 16))

@@ -15,8 +15,7 @@ import (
 	"github.com/zeebo/blake3"
 )
 
-// Digest is a BLAKE3-256 hash. Its text form is 64 lower-case hex digits, what
-// `b3sum` prints.
+// Digest is a BLAKE3-256 hash. Its text form is 64 lower-case hex digits, as printed by b3sum.
 type Digest [32]byte
 
 // Sum returns the plain BLAKE3-256 hash of b.
@@ -34,7 +33,7 @@ func (d Digest) Short() string { return hex.EncodeToString(d[:4]) }
 // IsZero reports whether d is the zero digest, which no content has.
 func (d Digest) IsZero() bool { return d == Digest{} }
 
-// Prefix returns the first eight bytes: what a base carries of a revision's hash.
+// Prefix returns the first eight bytes, which identify the hash of a base revision.
 func (d Digest) Prefix() (p [8]byte) { copy(p[:], d[:8]); return p }
 
 // LogValue logs the short form.
@@ -46,8 +45,7 @@ func (d Digest) MarshalText() ([]byte, error) { return []byte(d.String()), nil }
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (d *Digest) UnmarshalText(b []byte) error { return parseHex(d[:], string(b), "digest") }
 
-// Node names one daemon: its Ed25519 public key. Its text form is 64 lower-case
-// hex digits; eight suffice in commands.
+// Node identifies a node by its Ed25519 public key. Its text form is 64 lower-case hex digits.
 type Node [32]byte
 
 // ParseNode reads the 64 hex digits that String writes.
@@ -59,7 +57,7 @@ func (n Node) String() string { return hex.EncodeToString(n[:]) }
 // Short returns the first eight hex digits.
 func (n Node) Short() string { return hex.EncodeToString(n[:4]) }
 
-// IsZero reports whether n names no node.
+// IsZero reports whether n is the zero ID.
 func (n Node) IsZero() bool { return n == Node{} }
 
 // LogValue logs the short form.
@@ -71,11 +69,11 @@ func (n Node) MarshalText() ([]byte, error) { return []byte(n.String()), nil }
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (n *Node) UnmarshalText(b []byte) error { return parseHex(n[:], string(b), "node ID") }
 
-// Folder is a folder's random 128-bit ID; its name is only an attribute.
-// The zero Folder stands for the cluster itself where a lane of proposals is named.
+// Folder is a folder's random 128-bit ID, independent of its name. In proposals, the zero
+// Folder refers to the cluster itself.
 type Folder [16]byte
 
-// NewFolder draws a random folder ID.
+// NewFolder returns a random folder ID.
 func NewFolder() Folder { return Folder(random16()) }
 
 // ParseFolder reads the 32 hex digits that String writes.
@@ -99,7 +97,7 @@ func (f *Folder) UnmarshalText(b []byte) error { return parseHex(f[:], string(b)
 // Cluster is a cluster's random 128-bit ID.
 type Cluster [16]byte
 
-// NewCluster draws a random cluster ID.
+// NewCluster returns a random cluster ID.
 func NewCluster() Cluster { return Cluster(random16()) }
 
 // ParseCluster reads the 32 hex digits that String writes.
@@ -121,7 +119,7 @@ func (c *Cluster) UnmarshalText(b []byte) error { return parseHex(c[:], string(b
 // earlier runs.
 type Session [16]byte
 
-// NewSession draws a random session ID.
+// NewSession returns a random session ID.
 func NewSession() Session { return Session(random16()) }
 
 // String returns s as 32 lower-case hex digits.
@@ -137,8 +135,8 @@ type Revision uint64
 // String returns r in decimal.
 func (r Revision) String() string { return strconv.FormatUint(uint64(r), 10) }
 
-// Sequence numbers a node's proposals in one lane: 1, 2, 3 … without gaps.
-// Zero is "none".
+// Sequence numbers a node's proposals for one folder, or for the cluster, consecutively from 1.
+// Zero means none.
 type Sequence uint64
 
 // String returns s in decimal.

@@ -32,11 +32,11 @@ func TestTextRoundTrip(t *testing.T) {
 	}
 }
 
-// The hash is the one that b3sum prints.
+// Sum must agree with b3sum.
 func TestSumIsPlainBLAKE3(t *testing.T) {
 	const want = "af1349b9f5f9a1a6a0404dea36dcc9499bcb25c9adc112b7cc9a93cae41f3262"
 	if got := Sum(nil).String(); got != want {
-		t.Errorf("the hash of nothing is %s, want %s", got, want)
+		t.Errorf("Sum(nil) = %s, want %s", got, want)
 	}
 }
 
@@ -89,7 +89,7 @@ func TestMakeName(t *testing.T) {
 		got := MakeName(in, "fallback")
 		if in == "Ünï" || in == "über" { // bytes that are not ASCII become dashes; the exact number does not matter
 			if CheckName(got) != nil {
-				t.Errorf("MakeName(%q) = %q is no name", in, got)
+				t.Errorf("MakeName(%q) = %q, which is invalid", in, got)
 			}
 			continue
 		}

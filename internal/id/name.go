@@ -8,8 +8,8 @@ import (
 // MaxName is the longest name of a node or folder in bytes.
 const MaxName = 63
 
-// CheckName reports why s cannot name a node or a folder:
-// names are [a-z0-9][a-z0-9._-]{0,62}.
+// CheckName returns an error unless s is a valid node or folder name, matching
+// [a-z0-9][a-z0-9._-]{0,62}.
 func CheckName(s string) error {
 	if s == "" || len(s) > MaxName {
 		return fmt.Errorf("name %.200q: want 1 to %d characters", s, MaxName)
@@ -22,8 +22,8 @@ func CheckName(s string) error {
 	return nil
 }
 
-// MakeName turns s into a valid name: lower-cased, other characters as "-", cut
-// to MaxName. A string with no usable character gives fallback.
+// MakeName converts s to a valid name by lower-casing it, replacing invalid bytes with "-" and
+// truncating it to MaxName. It returns fallback if nothing usable remains.
 func MakeName(s, fallback string) string {
 	b := []byte(strings.ToLower(s))
 	for i, c := range b {

@@ -7,18 +7,17 @@ import (
 )
 
 const (
-	// MaxPath is the longest path in bytes. Linux's PATH_MAX; longer paths could
-	// not be opened by name on the nodes.
+	// MaxPath is the maximum path length in bytes. It matches PATH_MAX on Linux.
 	MaxPath = 4096
 	// MaxComponent is the longest path component in bytes, the limit of ext4, xfs,
 	// APFS and NTFS (there in UTF-16 units).
 	MaxComponent = 255
-	// ReservedName is the directory at a folder's root that holds Lockstep's own
-	// files. It is refused as a path in any case of its letters.
+	// ReservedName is Lockstep's private directory in a folder's root. It is reserved
+	// case-insensitively.
 	ReservedName = ".lockstep"
 )
 
-// ErrBadPath is wrapped by every refusal of a path.
+// ErrBadPath is wrapped by all errors from Path.Check.
 var ErrBadPath = errors.New("bad path")
 
 // Path names an entry inside a folder: slash-separated bytes relative to the
@@ -29,8 +28,8 @@ type Path string
 // ParsePath checks s and returns it as a Path.
 func ParsePath(s string) (Path, error) { p := Path(s); return p, p.Check() }
 
-// Check reports why p cannot name an entry: empty, absolute, with an empty, "."
-// or ".." component, a NUL byte, over-long, or below the reserved directory.
+// Check returns an error if p is empty, absolute, too long or within the reserved directory, or
+// if it contains NUL or an empty, "." or ".." component.
 func (p Path) Check() error {
 	if p == "" {
 		return fmt.Errorf("%w: empty", ErrBadPath)
@@ -58,8 +57,7 @@ func (p Path) Check() error {
 	}
 }
 
-// IsReserved reports whether a root-level name is the reserved one on any
-// filesystem, so in any case of its letters.
+// IsReserved reports whether name equals ReservedName, ignoring case.
 func IsReserved(name string) bool { return strings.EqualFold(name, ReservedName) }
 
 // Dir returns the parent: "a/b" for "a/b/c", "" for "a".

@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// benchRows is how many rows a store has in the benchmarks: a local index of some
-// 100,000 files.
+// benchRows approximates the local index of a folder with 100,000 files.
 const benchRows = 200_000
 
 func benchKey(n int) []byte {
@@ -30,7 +29,7 @@ func benchDB(b *testing.B, o Options) *DB {
 		batch := d.NewBatch()
 		for range 1000 {
 			h := uint64(n) * 0x9e3779b97f4a7c15
-			for i := 0; i+8 <= len(value); i += 8 { // as hashes, they hardly shrink
+			for i := 0; i+8 <= len(value); i += 8 { // incompressible, like real hashes
 				binary.LittleEndian.PutUint64(value[i:], h*uint64(i+1))
 			}
 			batch.Set(benchKey(n), value)
@@ -43,8 +42,7 @@ func benchDB(b *testing.B, o Options) *DB {
 	return d
 }
 
-// BenchmarkGet reads rows by key: of the whole store, of 4,000 paths that lie
-// together, and keys that are not there.
+// BenchmarkGet measures random, clustered and missing-key lookups.
 func BenchmarkGet(b *testing.B) {
 	d := benchDB(b, Options{})
 	for _, c := range []struct {

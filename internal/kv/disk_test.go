@@ -13,8 +13,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
-// unclean is a store that was not closed in order: its log holds two batches.
-func unclean(t *testing.T) vfs.FS {
+// crashedStore returns the filesystem of a store that crashed with two batches in its WAL.
+func crashedStore(t *testing.T) vfs.FS {
 	t.Helper()
 	mem := vfs.NewCrashableMem()
 	d := open(t, "db", Options{FS: mem})
@@ -22,7 +22,7 @@ func unclean(t *testing.T) vfs.FS {
 	set(t, d, true, "a", "b", "c")
 	b := d.NewBatch()
 	b.Delete([]byte("b"))
-	for i := range 100 { // what is mostly deletions is counted beside all else
+	for i := range 100 { // Many tombstones trigger background statistics collection.
 		b.Delete(fmt.Appendf(nil, "b%d", i))
 	}
 	if err := b.Commit(true); err != nil {
@@ -31,11 +31,12 @@ func unclean(t *testing.T) vfs.FS {
 	return crash(mem)
 }
 
-// Whatever of an opening's work on the disk fails, one at a time: Open says so or Fatal is told,
-// nothing panics, no store is given up for it, and the next opening has all of it.
+// TestFailedOpen fails each filesystem operation of Open in turn. No failure may panic, be
+// reported as corruption or lose data.
 func TestFailedOpen(t *testing.T) {
+	t.Parallel()
 	for n, hit := int32(1), true; hit; n++ {
-		mem := unclean(t).(*vfs.MemFS)
+		mem := crashedStore(t).(*vfs.MemFS)
 		var ops atomic.Int32
 		what := make(chan errorfs.Op, 1)
 		fail := errorfs.InjectorFunc(func(op errorfs.Op) error {
@@ -43,13 +44,13 @@ func TestFailedOpen(t *testing.T) {
 				return nil
 			}
 			what <- op
-			switch op.Kind { // package os names the file
+			switch op.Kind { // Include the path, as package os does.
 			case errorfs.OpFileRead, errorfs.OpFileReadAt:
 				return &fs.PathError{Op: "read", Path: op.Path, Err: syscall.EIO}
 			case errorfs.OpGetDiskUsage:
 			default:
 				if op.Kind.ReadOrWrite() == errorfs.OpIsRead {
-					return &fs.PathError{Op: "look at", Path: op.Path, Err: syscall.EIO}
+					return &fs.PathError{Op: "stat", Path: op.Path, Err: syscall.EIO}
 				}
 			}
 			return syscall.EIO
@@ -74,7 +75,7 @@ func TestFailedOpen(t *testing.T) {
 		}
 		d := open(t, "db", Options{FS: crash(mem)})
 		if got := strings.Join(keys(t, d, "", ""), " "); got != "a c" {
-			t.Errorf("operation %d, of kind %d on %s: the store has %q then", n, op.Kind, op.Path, got)
+			t.Errorf("operation %d (kind %d on %s): keys after reopening = %q", n, op.Kind, op.Path, got)
 		}
 		if err := d.Close(); err != nil {
 			t.Error(err)
@@ -82,10 +83,9 @@ func TestFailedOpen(t *testing.T) {
 	}
 }
 
-// What the disk cannot give back is damage; what it cannot take is not.
-func TestFailingDiskIsDamage(t *testing.T) {
+func TestOnlyReadFailuresAreCorruption(t *testing.T) {
 	for _, op := range []string{"read", "write"} {
-		mem := unclean(t)
+		mem := crashedStore(t)
 		fail := errorfs.InjectorFunc(func(o errorfs.Op) error {
 			if strings.HasSuffix(o.Path, ".log") && (o.Kind == errorfs.OpFileRead) == (op == "read") {
 				return &fs.PathError{Op: op, Path: o.Path, Err: syscall.EIO}
@@ -98,9 +98,8 @@ func TestFailingDiskIsDamage(t *testing.T) {
 	}
 }
 
-// Where the next file of the store's own log cannot be had, which pebble takes for the end, Fatal is told why.
-func TestNoNextLog(t *testing.T) {
-	for kind, after := range map[errorfs.OpKind]int{errorfs.OpCreate: 10, errorfs.OpReuseForWrite: 2000} { // old ones are used again
+func TestWALRotationFailureIsFatal(t *testing.T) {
+	for kind, after := range map[errorfs.OpKind]int{errorfs.OpCreate: 10, errorfs.OpReuseForWrite: 2000} { // WAL files are recycled later on.
 		var failing, hit atomic.Bool
 		fail := errorfs.InjectorFunc(func(op errorfs.Op) error {
 			if failing.Load() && op.Kind == kind && strings.HasSuffix(op.Path, ".log") {
@@ -111,7 +110,7 @@ func TestNoNextLog(t *testing.T) {
 		})
 		ended := make(chan error, 1)
 		d := open(t, "db", Options{FS: errorfs.Wrap(vfs.NewMem(), fail), MemtableBytes: 256 << 10, Fatal: func(err error) { ended <- err }})
-		go func() { // hangs with the store
+		go func() { // This goroutine blocks forever after the fatal error.
 			for i := 0; ; i++ {
 				failing.Store(i > after)
 				b := d.NewBatch()

@@ -1,11 +1,13 @@
-// Package kv is the one way Lockstep uses its embedded ordered key-value store
-// (cockroachdb/pebble): a thin wrapper with bounded memory, batches that are
-// atomic, prefix iteration, checkpoints by hard links, and an in-memory form for
-// tests.
+// Package kv wraps Pebble, the embedded ordered key-value store. It provides atomic batches,
+// iterators, snapshots and checkpoints with bounded memory use.
 //
-// Durability: with Options.NoWAL nothing is durable until Flush (or Checkpoint)
-// and what survives a crash is an exact prefix of the committed batches. With a
-// WAL, a batch committed with Sync is durable when Commit returns.
+// After a crash, a store contains a prefix of the committed batches. With a write-ahead log
+// (WAL), that prefix includes every batch committed with sync. With Options.NoWAL, only Flush
+// and Checkpoint guarantee durability. The replicated metadata uses that mode, because the Raft
+// log can replay the rest.
+//
+// Corruption is reported as ErrCorrupt. Unrecoverable write failures go to Options.Fatal,
+// because continuing would silently lose data.
 //
 // A DB and its Snapshots are safe for concurrent use; a Batch is not.
 package kv
@@ -26,47 +28,44 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// ErrDamaged is wrapped by a read of bytes that do not match their checksum or
-// cannot be understood.
-var ErrDamaged = errors.New("key-value store is damaged on disk")
+// ErrCorrupt is wrapped by errors caused by invalid, missing or unreadable store files.
+var ErrDamaged = errors.New("key-value store is corrupt")
 
-// Options of Open. The zero value is a store with a WAL and small caches.
+// Options configures a store. The zero value enables the WAL and uses small caches.
 type Options struct {
-	// NoWAL leaves durability to Flush: for state that a log can replay.
+	// NoWAL disables the write-ahead log, for state that can be replayed from elsewhere.
 	NoWAL bool
 	// CacheBytes bounds the block cache and the memtables together; 0 means 24 MiB.
 	CacheBytes int64
-	// MemtableBytes is the size at which a memtable is flushed; 0 means 8 MiB. One that is
-	// written to and one that is flushed, or waits to be used again, are taken out of
-	// CacheBytes: if they fill it no block is ever found in the cache, and each read takes
-	// ten times as long. Smaller ones make writing dearer: with 4 MiB it took a third more CPU.
+	// MemtableBytes is the size at which a memtable is flushed; 0 means 8 MiB. Two memtables
+	// count against CacheBytes, and reads are about ten times slower if they fill it. Halving
+	// the default costs about a third more CPU for writes.
 	MemtableBytes uint64
 	// InMemory keeps everything in memory; dir is then only a name. For tests.
 	InMemory bool
-	// FS replaces the filesystem, for crash tests. InMemory wins over it.
+	// FS replaces the filesystem in crash tests. It is ignored if InMemory is set.
 	FS vfs.FS
 	// Log receives the store's errors; nil discards them.
 	Log *slog.Logger
-	// Fatal is told, once, that the store cannot go on, since a write of its own log
-	// failed: on a full disk, say. The call that met it never returns, for to carry on
-	// would lose data; the process has to end. nil: it panics.
+	// Fatal is called after an unrecoverable error, such as a WAL write to a full disk. The
+	// failing operation never returns, so Fatal must arrange for the process to exit. If it is
+	// nil, the store panics.
 	Fatal func(error)
-	// Damaged is told that something on the disk is damaged: by a read, whose caller gets the
-	// error too, or by the store's own work, which goes on trying. It may be called often, from
-	// any goroutine, and does not block. nil: nobody is told.
+	// OnCorruption, if set, is called when a read or compaction finds corruption. Pebble
+	// retries compactions forever, so the store should be closed soon. The function may be
+	// called repeatedly from any goroutine and must not block.
 	Damaged func(error)
 }
 
-// damaged tells of damage.
-func (o Options) damaged(err error) {
+func (o Options) reportCorruption(err error) {
 	if o.Damaged != nil {
 		o.Damaged(fmt.Errorf("%w: %w", ErrDamaged, err))
 	}
 }
 
-// background is told that a flush or a compaction failed, which pebble tries again at
-// once and without end. Where the disk is full or failing that cannot help.
-func (o Options) background(err error) {
+// onBackgroundError handles a failed flush or compaction. Pebble retries these in a tight loop,
+// so a full or failing disk is treated as fatal.
+func (o Options) onBackgroundError(err error) {
 	for _, e := range []error{syscall.ENOSPC, syscall.EDQUOT, syscall.EIO, syscall.EROFS} {
 		if errors.Is(err, e) && o.Fatal != nil {
 			o.Fatal(fmt.Errorf("key-value store: %w", err))
@@ -74,9 +73,9 @@ func (o Options) background(err error) {
 		}
 	}
 	if pebble.IsCorruptionError(err) {
-		o.damaged(err)
+		o.reportCorruption(err)
 		if o.Damaged != nil {
-			return // it is tried again without end, and would fill the log
+			return // The retries would flood the log.
 		}
 	}
 	logger{l: o.Log}.Errorf("background error: %v", err)
@@ -84,22 +83,22 @@ func (o Options) background(err error) {
 
 // DB is one open store.
 type DB struct {
-	dir     string
-	disk    *disk
-	noWAL   bool
-	bytes   int64 // of the cache
-	options pebble.Options
-	log     logger
-	damaged func(error) // tells Options.Damaged
+	dir              string
+	disk             *disk
+	noWAL            bool
+	cacheBytes       int64
+	options          pebble.Options
+	log              logger
+	reportCorruption func(error)
 
-	// use is held for reading by every call, iterator, snapshot and batch, and for writing
-	// while Rest opens the store anew: it guards p and cache.
-	use   sync.RWMutex
+	// mu guards p and cache. Every call, iterator, snapshot and batch holds a read lock.
+	// ReleaseMemory holds the write lock while it reopens the store.
+	mu    sync.RWMutex
 	p     *pebble.DB
-	cache *pebble.Cache // p keeps it, until it is closed
+	cache *pebble.Cache // owned by p
 }
 
-// Open opens the store in dir and makes it if there is none.
+// Open opens the store in dir, creating it if necessary.
 func Open(dir string, o Options) (*DB, error) {
 	if o.CacheBytes == 0 {
 		o.CacheBytes = 24 << 20
@@ -113,26 +112,25 @@ func Open(dir string, o Options) (*DB, error) {
 		FormatMajorVersion: pebble.FormatNewest,
 		Logger:             logger{o.Log, o.Fatal},
 		MaxOpenFiles:       256,
-		// By default pebble calls Fatalf, though who reads gets the error too and knows
-		// better what must stop.
+		// Pebble treats corruption as fatal by default. Let the caller decide instead.
 		EventListener: &pebble.EventListener{
 			DataCorruption: func(i pebble.DataCorruptionInfo) {
 				if o.Damaged == nil {
 					logger{l: o.Log}.Errorf("%v", i)
 				}
-				o.damaged(i.Details)
+				o.reportCorruption(i.Details)
 			},
-			BackgroundError: o.background,
+			BackgroundError: o.onBackgroundError,
 		},
 	}
-	po.CompactionConcurrencyRange = func() (lower, upper int) { return 1, 1 } // see open
+	po.CompactionConcurrencyRange = func() (lower, upper int) { return 1, 1 } // see openOnce
 	po.Levels[0].FilterPolicy = bloom.FilterPolicy(10)
 	po.Levels[0].BlockSize = 16 << 10
 	po.ApplyCompressionSettings(func() pebble.DBCompressionSettings {
 		return pebble.UniformDBCompressionSettings(block.FastestCompression)
 	})
-	// Where none is given pebble wraps its own in one that looks every two seconds, for each
-	// open log, whether a write hangs: nobody here listens to that.
+	// Setting FS disables Pebble's disk health checks, which would wake an idle daemon every
+	// two seconds.
 	po.FS = vfs.Default
 	switch {
 	case o.InMemory:
@@ -141,17 +139,17 @@ func Open(dir string, o Options) (*DB, error) {
 		po.FS = o.FS
 	}
 	under := &disk{FS: po.FS, fatal: o.Fatal}
-	po.FS, po.EventListener.FlushBegin = under, under.flushes
-	d := &DB{dir: dir, disk: under, noWAL: o.NoWAL, bytes: o.CacheBytes, options: po, log: logger{o.Log, o.Fatal}, damaged: o.damaged}
+	po.FS, po.EventListener.FlushBegin = under, under.onFlushBegin
+	d := &DB{dir: dir, disk: under, noWAL: o.NoWAL, cacheBytes: o.CacheBytes, options: po, log: logger{o.Log, o.Fatal}, reportCorruption: o.reportCorruption}
 	if err := d.open(); err != nil {
 		return nil, err
 	}
 	return d, nil
 }
 
-// Close closes the store. Without a WAL, what was not flushed is flushed first.
+// Close closes the store, flushing it first if it has no WAL.
 func (d *DB) Close() error {
-	h := d.hold()
+	h := d.pin()
 	defer h.release()
 	var ferr error
 	if d.noWAL {
@@ -162,7 +160,7 @@ func (d *DB) Close() error {
 
 // Flush makes all committed batches durable.
 func (d *DB) Flush() error {
-	h := d.hold()
+	h := d.pin()
 	defer h.release()
 	return d.p.Flush()
 }
@@ -170,9 +168,9 @@ func (d *DB) Flush() error {
 // Checkpoint flushes and writes a consistent copy of the store to dir, by hard
 // links where it can. dir must not exist; its parent must.
 func (d *DB) Checkpoint(dir string) error {
-	h := d.hold()
+	h := d.pin()
 	defer h.release()
-	if d.noWAL { // the copy would miss what is in memory
+	if d.noWAL { // Otherwise the copy would miss the memtable.
 		if err := d.p.Flush(); err != nil {
 			return err
 		}
@@ -180,10 +178,9 @@ func (d *DB) Checkpoint(dir string) error {
 	return d.p.Checkpoint(dir, pebble.WithFlushedWAL())
 }
 
-// Reader is what can be read at one moment: a DB (each call by itself) or a
-// Snapshot (all calls alike).
+// Reader is the read interface of DB, Snapshot and Batch.
 type Reader interface {
-	// Get returns a copy of the value, and false where there is none.
+	// Get returns a copy of the value and whether the key exists.
 	Get(key []byte) ([]byte, bool, error)
 	// Iter iterates over lo <= key < hi in order; hi nil means to the end. The
 	// caller closes it.
@@ -192,21 +189,21 @@ type Reader interface {
 
 // Get implements Reader.
 func (d *DB) Get(key []byte) ([]byte, bool, error) {
-	h := d.hold()
+	h := d.pin()
 	defer h.release()
 	return get(d.p, key)
 }
 
-// Read is Get into dst, if that has the room: for many look-ups in a row.
+// Read is like Get but reuses dst if it is large enough.
 func (d *DB) Read(key, dst []byte) ([]byte, bool, error) {
-	h := d.hold()
+	h := d.pin()
 	defer h.release()
 	return read(d.p, key, dst[:0])
 }
 
 // Iter implements Reader.
 func (d *DB) Iter(lo, hi []byte) (*Iter, error) {
-	h := d.hold()
+	h := d.pin()
 	return iter(h, d.p, lo, hi)
 }
 
@@ -214,12 +211,12 @@ func (d *DB) Iter(lo, hi []byte) (*Iter, error) {
 type Snapshot struct {
 	s *pebble.Snapshot
 	d *DB
-	h held
+	h pin
 }
 
 // Snapshot returns a view of the committed batches.
 func (d *DB) Snapshot() *Snapshot {
-	h := d.hold()
+	h := d.pin()
 	return &Snapshot{d.p.NewSnapshot(), d, h}
 }
 
@@ -227,7 +224,7 @@ func (d *DB) Snapshot() *Snapshot {
 func (s *Snapshot) Get(key []byte) ([]byte, bool, error) { return get(s.s, key) }
 
 // Iter implements Reader.
-func (s *Snapshot) Iter(lo, hi []byte) (*Iter, error) { return iter(s.d.hold(), s.s, lo, hi) }
+func (s *Snapshot) Iter(lo, hi []byte) (*Iter, error) { return iter(s.d.pin(), s.s, lo, hi) }
 
 // Close releases the view.
 func (s *Snapshot) Close() error {
@@ -239,17 +236,17 @@ func (s *Snapshot) Close() error {
 // After its first error it yields nothing more.
 type Iter struct {
 	it      *pebble.Iterator
-	h       held
+	h       pin
 	started bool
 	seeked  bool
-	err     error // pebble forgets its own at the next seek
-	// sought is the key of the last seek; there: the iterator has not moved on since.
-	sought []byte
-	there  bool
+	err     error // saved because Pebble clears its error on each seek
+	// seekKey is the key of the last seek. atSeek is true until the iterator advances.
+	seekKey []byte
+	atSeek  bool
 }
 
-// Next moves to the next key, the first on the first call. False is the end or an
-// error: who takes it for a missing key, and goes on, must look at Err.
+// Next advances to the next key, or to the first key on the first call. It returns false at the
+// end or on error. Check Err before concluding that a key is missing.
 func (i *Iter) Next() bool {
 	if i.err != nil {
 		return false
@@ -262,28 +259,28 @@ func (i *Iter) Next() bool {
 		i.started = true
 		return i.it.First()
 	}
-	i.there = false
+	i.atSeek = false
 	return i.it.Next()
 }
 
-// Seek makes the following Next return the first key >= key. It costs next to nothing where
-// that is the one that the last Seek found: of many missing keys in a row one is looked for.
+// Seek makes the following Next return the first key >= key. It skips the lookup if the
+// previous Seek already found that position, which makes runs of missing keys cheap.
 func (i *Iter) Seek(key []byte) {
 	if i.Err() != nil {
 		return
 	}
 	i.started, i.seeked = true, true
-	if i.there && bytes.Compare(i.sought, key) <= 0 && (!i.it.Valid() || bytes.Compare(key, i.it.Key()) <= 0) {
+	if i.atSeek && bytes.Compare(i.seekKey, key) <= 0 && (!i.it.Valid() || bytes.Compare(key, i.it.Key()) <= 0) {
 		return
 	}
-	i.sought, i.there = append(i.sought[:0], key...), true
+	i.seekKey, i.atSeek = append(i.seekKey[:0], key...), true
 	i.it.SeekGE(key)
 }
 
-// Err is the first error that the iterator met, nil at the end of the keys.
+// Err returns the iterator's first error, if any.
 func (i *Iter) Err() error {
 	if i.err == nil {
-		i.err = damage(i.it.Error())
+		i.err = wrapCorruption(i.it.Error())
 	}
 	return i.err
 }
@@ -299,7 +296,7 @@ func (i *Iter) Close() error {
 	defer i.h.release()
 	err := i.Err()
 	if cerr := i.it.Close(); err == nil {
-		err = damage(cerr)
+		err = wrapCorruption(cerr)
 	}
 	return err
 }
@@ -308,26 +305,26 @@ func (i *Iter) Close() error {
 type Batch struct {
 	b *pebble.Batch
 	d *DB
-	h held
+	h pin
 }
 
 // NewBatch starts a batch. End it with Commit or Discard.
 func (d *DB) NewBatch() *Batch {
-	h := d.hold()
+	h := d.pin()
 	return &Batch{d.p.NewBatch(), d, h}
 }
 
 // NewReadBatch starts a batch whose Get and Iter see its own writes too. It is
 // slower than NewBatch to write to.
 func (d *DB) NewReadBatch() *Batch {
-	h := d.hold()
+	h := d.pin()
 	return &Batch{d.p.NewIndexedBatch(), d, h}
 }
 
-// Set, Delete and DeleteRange only fail on a closed batch, which is a bug.
+// Set stores value under key. Like Delete and DeleteRange, it panics if the batch is closed.
 func (b *Batch) Set(key, value []byte) { must(b.b.Set(key, value, nil)) }
 
-// Delete removes a key; a missing one is no error.
+// Delete removes key if it exists.
 func (b *Batch) Delete(key []byte) { must(b.b.Delete(key, nil)) }
 
 // DeleteRange removes lo <= key < hi.
@@ -337,7 +334,7 @@ func (b *Batch) DeleteRange(lo, hi []byte) { must(b.b.DeleteRange(lo, hi, nil)) 
 func (b *Batch) Get(key []byte) ([]byte, bool, error) { return get(b.b, key) }
 
 // Iter implements Reader on a batch made by NewReadBatch.
-func (b *Batch) Iter(lo, hi []byte) (*Iter, error) { return iter(b.d.hold(), b.b, lo, hi) }
+func (b *Batch) Iter(lo, hi []byte) (*Iter, error) { return iter(b.d.pin(), b.b, lo, hi) }
 
 // Len is the batch's size in bytes.
 func (b *Batch) Len() int { return b.b.Len() }
@@ -345,10 +342,9 @@ func (b *Batch) Len() int { return b.b.Len() }
 // Empty reports whether nothing was written.
 func (b *Batch) Empty() bool { return b.b.Empty() }
 
-// Commit applies the batch. With sync it is durable on return (given a WAL), and
-// so is every batch committed before it; an empty batch writes no record that
-// would carry them, so it gets one. After an error the store must not be used
-// further: reopen it.
+// Commit applies and closes the batch. If sync is true and the store has a WAL, this batch and
+// all earlier ones are durable on return, even if this one is empty. After an error the store
+// must be reopened.
 func (b *Batch) Commit(sync bool) error {
 	defer b.h.release()
 	o := pebble.NoSync
@@ -390,36 +386,35 @@ func read(r pebble.Reader, key, dst []byte) ([]byte, bool, error) {
 		return nil, false, nil
 	}
 	if err != nil {
-		return nil, false, damage(err)
+		return nil, false, wrapCorruption(err)
 	}
 	return append(dst, v...), true, c.Close()
 }
 
-// iter takes over the hold: the iterator's end releases it.
-func iter(h held, r pebble.Reader, lo, hi []byte) (*Iter, error) {
+// iter returns an iterator that takes ownership of h.
+func iter(h pin, r pebble.Reader, lo, hi []byte) (*Iter, error) {
 	if len(lo) == 0 {
-		lo = nil // the same, but pebble's assertions want no empty key
+		lo = nil // Pebble's assertions reject an empty non-nil key.
 	}
 	it, err := r.NewIter(&pebble.IterOptions{LowerBound: lo, UpperBound: hi})
 	if err != nil {
 		h.release()
-		return nil, damage(err)
+		return nil, wrapCorruption(err)
 	}
 	return &Iter{it: it, h: h}, nil
 }
 
-// damage marks pebble's reports of damage as ours.
-func damage(err error) error {
+// wrapCorruption wraps Pebble's corruption errors in ErrCorrupt.
+func wrapCorruption(err error) error {
 	if pebble.IsCorruptionError(err) {
 		return fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	return err
 }
 
-// unusable is damage for a store that cannot be opened: files that are missing, or have another
-// length than they had, pebble does not call by that name.
-func unusable(err error) error {
-	if pebble.IsCorruptionError(err) || errors.Is(err, fs.ErrNotExist) || unreadable(err) ||
+// wrapOpenError is like wrapCorruption but also covers missing, truncated and unreadable files.
+func wrapOpenError(err error) error {
+	if pebble.IsCorruptionError(err) || errors.Is(err, fs.ErrNotExist) || isReadFailure(err) ||
 		errors.Is(err, pebble.ErrDBNotPristine) || strings.Contains(err.Error(), "object size mismatch") {
 		return fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
@@ -432,7 +427,7 @@ func must(err error) {
 	}
 }
 
-// logger passes pebble's errors on and drops its chatter.
+// logger forwards Pebble's errors and discards its informational messages.
 type logger struct {
 	l     *slog.Logger
 	fatal func(error)
@@ -446,8 +441,7 @@ func (l logger) Errorf(f string, a ...any) {
 	}
 }
 
-// Fatalf is called when the store cannot go on; pebble requires that this does not
-// return.
+// Fatalf reports an unrecoverable error. Pebble requires that it never return.
 func (l logger) Fatalf(f string, a ...any) {
 	err := fmt.Errorf("key-value store: "+f, a...)
 	if l.fatal == nil {

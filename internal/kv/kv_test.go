@@ -6,10 +6,12 @@ import (
 	"io"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"pgregory.net/rapid"
 )
 
 func open(t *testing.T, dir string, o Options) *DB {
@@ -107,10 +109,10 @@ func TestSeek(t *testing.T) {
 	}
 }
 
-// crash opens a strict in-memory filesystem's durable part.
+// crash returns a copy of fs without its unsynced data.
 func crash(fs *vfs.MemFS) vfs.FS { return fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 0}) }
 
-// A synced batch carries every batch before it, even if it is empty itself.
+// A synced batch makes all earlier batches durable, even if it is empty.
 func TestSyncIsDurable(t *testing.T) {
 	for _, empty := range []bool{false, true} {
 		fs := vfs.NewCrashableMem()
@@ -135,7 +137,7 @@ func TestSyncIsDurable(t *testing.T) {
 	}
 }
 
-// Without a WAL what survives is what was flushed.
+// Without a WAL, only flushed batches survive a crash.
 func TestNoWALSurvivesFlush(t *testing.T) {
 	fs := vfs.NewCrashableMem()
 	d := open(t, "db", Options{FS: fs, NoWAL: true})
@@ -181,8 +183,8 @@ func TestPrefixEnd(t *testing.T) {
 	}
 }
 
-// damaged is a store with the keys a to z in a table that is damaged on disk.
-func damaged(t *testing.T) *DB {
+// corruptStore returns a store with the keys a to z in a corrupt table.
+func corruptStore(t *testing.T) *DB {
 	t.Helper()
 	fs := vfs.NewMem()
 	d := open(t, "db", Options{NoWAL: true, FS: fs})
@@ -216,10 +218,9 @@ func damaged(t *testing.T) *DB {
 	return d
 }
 
-// Damage is an error for who reads, not the end of the process, and an iterator
-// that has met it does not begin anew with a seek.
-func TestDamageIsAnError(t *testing.T) {
-	d := damaged(t)
+// Corruption is returned to the reader, and a seek does not clear an iterator's error.
+func TestCorruptionIsAnError(t *testing.T) {
+	d := corruptStore(t)
 	if _, ok, err := d.Get([]byte("b")); ok || !errors.Is(err, ErrDamaged) {
 		t.Errorf("Get: %v, %v", ok, err)
 	}
@@ -238,25 +239,25 @@ func TestDamageIsAnError(t *testing.T) {
 	}
 }
 
-// A store that was put to rest holds what it held, durable or not before, and goes on, for
-// those too who use it meanwhile.
-func TestRest(t *testing.T) {
+// ReleaseMemory empties the cache, preserves all data and reopens the store only when it is
+// unused.
+func TestReleaseMemory(t *testing.T) {
 	for _, o := range []Options{{}, {NoWAL: true}, {InMemory: true}} {
 		d := open(t, t.TempDir(), o)
 		set(t, d, false, "a", "b")
 		snap := d.Snapshot()
 		before := d.p
-		for _, anew := range []bool{false, true} {
+		for _, reopened := range []bool{false, true} {
 			if err := d.Rest(); err != nil {
 				t.Fatal(err)
 			}
 			if n := d.cache.Size(); n != 0 {
 				t.Errorf("%d bytes are cached", n)
 			}
-			if (d.p != before) != anew {
-				t.Errorf("opened anew: %v, want %v", !anew, anew)
+			if (d.p != before) != reopened {
+				t.Errorf("reopened = %v, want %v", !reopened, reopened)
 			}
-			if anew {
+			if reopened {
 				break
 			}
 			set(t, d, false, "c")
@@ -277,9 +278,8 @@ func TestRest(t *testing.T) {
 	}
 }
 
-// What is committed while a store is put to rest is there afterwards: without a WAL it is
-// in memory alone, and the store is closed.
-func TestRestKeepsWhatIsCommittedMeanwhile(t *testing.T) {
+// Concurrent commits must survive reopening, even without a WAL.
+func TestReleaseMemoryWithConcurrentCommits(t *testing.T) {
 	for _, noWAL := range []bool{false, true} {
 		d := open(t, t.TempDir(), Options{NoWAL: noWAL})
 		var want []string
@@ -309,12 +309,11 @@ func TestRestKeepsWhatIsCommittedMeanwhile(t *testing.T) {
 	}
 }
 
-// TestDamagedStoreIsNotOpened: whatever file of a store is missing or cut, Open says that it is
-// damaged, or opens it with what a crash may leave.
-func TestDamagedStoreIsNotOpened(t *testing.T) {
+// With any file missing or truncated, Open must either succeed or return ErrCorrupt.
+func TestOpenCorruptStore(t *testing.T) {
 	make := func() (*vfs.MemFS, []string) {
 		fs := vfs.NewMem()
-		for range 2 { // the second time writes what was in the log to a table
+		for range 2 { // Reopening flushes the WAL to a table.
 			d := open(t, "db", Options{FS: fs})
 			set(t, d, true, "a", "b", "c")
 			if err := d.Close(); err != nil {
@@ -329,7 +328,7 @@ func TestDamagedStoreIsNotOpened(t *testing.T) {
 	}
 	_, names := make()
 	for i, name := range names {
-		for _, cut := range []bool{false, true} {
+		for _, truncate := range []bool{false, true} {
 			fs, names := make()
 			path := fs.PathJoin("db", names[i])
 			data, err := readAll(fs, path)
@@ -339,7 +338,7 @@ func TestDamagedStoreIsNotOpened(t *testing.T) {
 			if err := fs.Remove(path); err != nil {
 				t.Fatal(err)
 			}
-			if cut {
+			if truncate {
 				f, err := fs.Create(path, vfs.WriteCategoryUnspecified)
 				if err != nil {
 					t.Fatal(err)
@@ -355,18 +354,18 @@ func TestDamagedStoreIsNotOpened(t *testing.T) {
 			switch {
 			case err == nil:
 				if err := d.Close(); err != nil {
-					t.Errorf("%s, cut %v: close: %v", name, cut, err)
+					t.Errorf("%s, truncated %v: close: %v", name, truncate, err)
 				}
 			case errors.Is(err, ErrDamaged):
 			default:
-				t.Errorf("%s, cut %v: %v", name, cut, err)
+				t.Errorf("%s, truncated %v: %v", name, truncate, err)
 			}
 		}
 	}
-	for _, kind := range []string{".sst", "MANIFEST-"} { // it cannot do without these
+	for _, kind := range []string{".sst", "MANIFEST-"} { // essential files
 		fs, names := make()
 		for _, name := range names {
-			if strings.HasPrefix(name, kind) || strings.HasSuffix(name, kind) { // not the marker that names it
+			if strings.HasPrefix(name, kind) || strings.HasSuffix(name, kind) { // Keep the manifest's marker file.
 				if err := fs.Remove(fs.PathJoin("db", name)); err != nil {
 					t.Fatal(err)
 				}
@@ -385,4 +384,46 @@ func readAll(fs vfs.FS, path string) ([]byte, error) {
 	}
 	defer f.Close()
 	return io.ReadAll(f)
+}
+
+// TestSeekFindsTheNextKey moves an iterator about and compares it with a sorted list.
+func TestSeekFindsTheNextKey(t *testing.T) {
+	key := rapid.StringMatching(`[a-c]{1,3}`)
+	rapid.Check(t, func(t *rapid.T) {
+		d, err := Open("kv", Options{InMemory: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer d.Close()
+		keys := rapid.SliceOfDistinct(key, rapid.ID[string]).Draw(t, "keys")
+		slices.Sort(keys)
+		b := d.NewBatch()
+		for _, k := range keys {
+			b.Set([]byte(k), nil)
+		}
+		if err := b.Commit(false); err != nil {
+			t.Fatal(err)
+		}
+		it, err := d.Iter(nil, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer it.Close()
+		at, ended := 0, false // at indexes the key that Next should return.
+		for range rapid.IntRange(0, 40).Draw(t, "steps") {
+			if ended || rapid.Bool().Draw(t, "seek") { // Next is undefined after the end.
+				ended = false
+				k := key.Draw(t, "key")
+				it.Seek([]byte(k))
+				at, _ = slices.BinarySearch(keys, k)
+				continue
+			}
+			more := it.Next()
+			if more != (at < len(keys)) || more && string(it.Key()) != keys[at] {
+				t.Fatalf("Next of %d of %v: %v", at, keys, more)
+			}
+			ended = !more
+			at++
+		}
+	})
 }

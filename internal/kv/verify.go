@@ -14,36 +14,37 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// verifyStep is how many bytes are read between two calls of the pace.
+// verifyStep is the number of bytes read between calls to pace.
 const verifyStep = 1 << 20
 
-// Verify reads every table of the store, each block of which has a checksum: an error that matches
-// ErrDamaged says that one is wrong, and Options.Damaged is told too. The bytes come from the disk, where
-// the system lets them: the store's cache, and the system's, may have a block as it was before the disk
-// changed it. What is written meanwhile is left to the next time. pace is told how many bytes were read,
-// and may wait; its error ends it.
+// Verify checks the block checksums of all tables that exist when it starts. It bypasses the
+// block cache and, where possible, the page cache, since either could hide corruption. On
+// corruption it calls Options.OnCorruption and returns an error wrapping ErrCorrupt.
+//
+// Verify periodically calls pace with the bytes read since the last call. pace may block to
+// limit the rate, or return an error to stop.
 func (d *DB) Verify(ctx context.Context, pace func(ctx context.Context, n int64) error) error {
 	tables, err := d.tables()
 	if err != nil {
 		return err
 	}
 	var o pebble.Options
-	o.EnsureDefaults() // what Open sets says nothing of how a table is read
+	o.EnsureDefaults() // The options set by Open do not affect reading.
 	for _, name := range tables {
 		err := d.verifyTable(name, o.MakeReaderOptions(), func(n int64) error { return pace(ctx, n) })
-		wrong := pebble.IsCorruptionError(err)
+		corrupt := pebble.IsCorruptionError(err)
 		if errors.Is(err, fs.ErrNotExist) {
 			now, lerr := d.tables()
 			if lerr != nil {
 				return lerr
 			}
 			if !slices.Contains(now, name) {
-				continue // it was compacted: the tables in its place have just been written
+				continue // A compaction replaced the table.
 			}
-			wrong = true
+			corrupt = true
 		}
-		if wrong {
-			d.damaged(err)
+		if corrupt {
+			d.reportCorruption(err)
 			return fmt.Errorf("%w: table %q: %w", ErrDamaged, name, err)
 		}
 		if err != nil {
@@ -55,11 +56,11 @@ func (d *DB) Verify(ctx context.Context, pace func(ctx context.Context, n int64)
 
 // tables lists the paths of the tables that the store consists of now.
 func (d *DB) tables() (out []string, err error) {
-	h := d.hold()
+	h := d.pin()
 	defer h.release()
 	levels, err := d.p.SSTables()
 	if err != nil {
-		return nil, damage(err)
+		return nil, wrapCorruption(err)
 	}
 	for _, level := range levels {
 		for _, t := range level {
@@ -69,7 +70,8 @@ func (d *DB) tables() (out []string, err error) {
 	return out, nil
 }
 
-// verifyTable reads a table. The store may remove it meanwhile: then it is read to its end all the same.
+// verifyTable checks one table. Once opened, the table stays readable even if a compaction
+// removes it.
 func (d *DB) verifyTable(name string, o sstable.ReaderOptions, pace func(n int64) error) (err error) {
 	f, err := d.disk.Open(name)
 	if err != nil {
@@ -92,11 +94,11 @@ func (d *DB) verifyTable(name string, o sstable.ReaderOptions, pace func(n int64
 	return pace(p.read)
 }
 
-// pacedFile is a file that is read as fast as pace lets it.
+// pacedFile rate-limits reads by calling pace.
 type pacedFile struct {
 	pebblevfs.File
 	pace func(n int64) error
-	read int64 // since pace was told last
+	read int64 // bytes since the last call to pace
 }
 
 // ReadAt implements io.ReaderAt.

@@ -28,20 +28,19 @@ func tableFiles(t *testing.T, fs vfs.FS, dir string) (out []string) {
 
 func noPace(context.Context, int64) error { return nil }
 
-// TestVerifyReadsTheDisk: any byte of a table that changes on the disk is found, also where all that
-// the store holds has been read before and is in memory.
+// Verify detects a change to any byte of a table, even if the table is cached.
 func TestVerifyReadsTheDisk(t *testing.T) {
 	fs := vfs.NewMem()
-	told := 0
-	d := open(t, "db", Options{NoWAL: true, FS: fs, Damaged: func(error) { told++ }})
+	calls := 0
+	d := open(t, "db", Options{NoWAL: true, FS: fs, Damaged: func(error) { calls++ }})
 	defer d.Close()
 	set(t, d, false, "a", "b", "c", "d")
 	if err := d.Flush(); err != nil {
 		t.Fatal(err)
 	}
 	keys(t, d, "", "")
-	if err := d.Verify(t.Context(), noPace); err != nil || told != 0 {
-		t.Fatalf("a sound store: %v, told %d times", err, told)
+	if err := d.Verify(t.Context(), noPace); err != nil || calls != 0 {
+		t.Fatalf("intact store: %v, %d callbacks", err, calls)
 	}
 	tables := tableFiles(t, fs, "db")
 	if len(tables) != 1 {
@@ -63,19 +62,18 @@ func TestVerifyReadsTheDisk(t *testing.T) {
 	}
 	for i, b := range data {
 		write(i, b^1)
-		if err := d.Verify(t.Context(), noPace); !errors.Is(err, ErrDamaged) || told != i+1 {
-			t.Errorf("byte %d of %d: %v, told %d times", i, len(data), err, told)
+		if err := d.Verify(t.Context(), noPace); !errors.Is(err, ErrDamaged) || calls != i+1 {
+			t.Errorf("byte %d of %d: %v, %d callbacks", i, len(data), err, calls)
 		}
 		write(i, b)
 	}
 	if err := d.Verify(t.Context(), noPace); err != nil {
-		t.Errorf("sound again: %v", err)
+		t.Errorf("after restoring the table: %v", err)
 	}
 }
 
-// TestVerifyWhileItCompacts: a table that the store has replaced meanwhile is not missed; one that
-// somebody removed is.
-func TestVerifyWhileItCompacts(t *testing.T) {
+// A missing table counts as corruption unless a compaction removed it.
+func TestVerifyDuringCompaction(t *testing.T) {
 	fs := vfs.NewMem()
 	d := open(t, "db", Options{NoWAL: true, FS: fs})
 	defer d.Close()
@@ -110,8 +108,7 @@ func TestVerifyWhileItCompacts(t *testing.T) {
 	}
 }
 
-// TestVerifyEndsWhenTold: the error of who paces it is its own, and no damage.
-func TestVerifyEndsWhenTold(t *testing.T) {
+func TestVerifyReturnsPaceError(t *testing.T) {
 	d := open(t, "db", Options{NoWAL: true, InMemory: true})
 	defer d.Close()
 	b := d.NewBatch()
@@ -133,7 +130,7 @@ func TestVerifyEndsWhenTold(t *testing.T) {
 	}
 }
 
-// random is what no compression makes smaller.
+// random returns n incompressible bytes.
 func random(n int) []byte {
 	b := make([]byte, n)
 	rand.Read(b)

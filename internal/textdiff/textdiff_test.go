@@ -44,17 +44,17 @@ func TestUnifiedApplies(t *testing.T) {
 
 func TestIsText(t *testing.T) {
 	t.Parallel()
-	for in, want := range map[string]bool{"": true, "a\n": true, "\xff\xfe": true, "a\x00": false, strings.Repeat("a", sniff) + "\x00": true} {
+	for in, want := range map[string]bool{"": true, "a\n": true, "\xff\xfe": true, "a\x00": false, strings.Repeat("a", sniffLen) + "\x00": true} {
 		if got := IsText([]byte(in)); got != want {
 			t.Errorf("IsText(%.10q of %d bytes) = %v", in, len(in), got)
 		}
 	}
 }
 
-// patch applies a unified diff as the format says, by itself.
+// patch is an independent implementation that applies the unified diff d to a.
 func patch(t *rapid.T, a, d string) string {
 	lines := strings.SplitAfter(a, "\n")
-	next := 0 // of lines
+	next := 0 // index into lines
 	var out strings.Builder
 	body := strings.SplitAfter(d, "\n")[2:]
 	for i, l := range body {

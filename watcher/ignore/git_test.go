@@ -14,21 +14,20 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
-// gitSets is how many random pattern sets one run of git answers for, each below a
-// directory of its own.
+// gitSets is the number of pattern sets per git invocation. Each has its own directory.
 const gitSets = 100
 
-// TestAgainstGit compares the deciding rule of random paths under random rule files
-// with the one that `git check-ignore` names: 1,000 pattern sets, or 100,000 with
-// LOCKSTEP_LONG=1 (LOCKSTEP_IGNORE_SETS of them, if set).
+// TestAgainstGit compares matches for random rules and paths with git check-ignore. With
+// LOCKSTEP_LONG=1 it tries 100,000 pattern sets, or LOCKSTEP_IGNORE_SETS if set.
 func TestAgainstGit(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("git"); err != nil {
-		t.Skip("SKIPPED: git is not installed, so that the ignore rules are not compared with its own")
+		t.Skip("SKIPPED: git is not installed")
 	}
-	sets := 1000
+	sets := testutil.Scale(200, 1000)
 	if os.Getenv("LOCKSTEP_LONG") != "" {
 		sets = 100000
 		if n, err := strconv.Atoi(os.Getenv("LOCKSTEP_IGNORE_SETS")); err == nil {
@@ -46,10 +45,10 @@ func TestAgainstGit(t *testing.T) {
 		p, d := g.compare(t, rand.New(rand.NewPCG(seed, uint64(n))))
 		paths, decided = paths+p, decided+d
 	}
-	t.Logf("%d pattern sets, %d paths compared, a rule decides on %d", sets, paths, decided)
+	t.Logf("%d pattern sets, %d paths compared, %d matched", sets, paths, decided)
 }
 
-// git is a repository without files of its own, and where its trees are made.
+// git holds a bare repository and the parent directory for its work trees.
 type git struct{ dir, trees string }
 
 func newGit(t *testing.T) *git {
@@ -64,7 +63,7 @@ func newGit(t *testing.T) *git {
 	return g
 }
 
-// check asks git for the rule that decides on each path.
+// check returns the rule that git matches for each path.
 func (g *git) check(t *testing.T, work string, paths []string) []string {
 	t.Helper()
 	cmd := exec.Command("git", "--git-dir="+g.dir, "--work-tree="+work, "-c", "core.bare=false", "-c", "core.ignorecase=false",
@@ -92,7 +91,7 @@ func (g *git) check(t *testing.T, work string, paths []string) []string {
 	return rules
 }
 
-// compare makes gitSets directories with rules and paths, and compares.
+// compare generates gitSets trees and compares their matches with git's.
 func (g *git) compare(t *testing.T, rng *rand.Rand) (compared, decided int) {
 	t.Helper()
 	work, err := os.MkdirTemp(g.trees, "lockstep-ignore-")
@@ -100,7 +99,7 @@ func (g *git) compare(t *testing.T, rng *rand.Rand) (compared, decided int) {
 		t.Fatal(err)
 	}
 	defer os.RemoveAll(work)
-	c := &maker{t: t, rng: rng, work: work, kinds: make(map[id.Path]bool)}
+	c := &generator{t: t, rng: rng, work: work, kinds: make(map[id.Path]bool)}
 	if rng.IntN(2) == 0 {
 		c.rules("")
 	}
@@ -135,16 +134,16 @@ func (g *git) compare(t *testing.T, rng *rand.Rand) (compared, decided int) {
 	return len(paths), decided
 }
 
-// maker makes a tree of directories, files and rules on the disk and in a Set.
-type maker struct {
+// generator builds a random tree and writes its rules both to disk and to a Set.
+type generator struct {
 	t     *testing.T
 	rng   *rand.Rand
 	work  string
 	set   Set
-	kinds map[id.Path]bool // paths to ask about: whether they are directories
+	kinds map[id.Path]bool // paths to check; true for directories
 }
 
-func (c *maker) rules(dir id.Path) {
+func (c *generator) rules(dir id.Path) {
 	text := randomRules(c.rng)
 	if err := os.WriteFile(filepath.Join(c.work, string(dir), ".gitignore"), text, 0o600); err != nil {
 		c.t.Fatal(err)
@@ -153,7 +152,7 @@ func (c *maker) rules(dir id.Path) {
 }
 
 // tree makes one set of patterns, with paths to match.
-func (c *maker) tree(top id.Path) {
+func (c *generator) tree(top id.Path) {
 	c.mkdir(top)
 	c.rules(top)
 	for range 1 + c.rng.IntN(8) {
@@ -170,14 +169,14 @@ func (c *maker) tree(top id.Path) {
 				continue
 			}
 			if _, known := c.kinds[p]; !known {
-				c.kinds[p] = false // nothing need be there: it is no directory
+				c.kinds[p] = false // Git treats a missing path as a file.
 			}
 		}
 	}
 }
 
 // mkdir reports whether the directory is new.
-func (c *maker) mkdir(p id.Path) bool {
+func (c *generator) mkdir(p id.Path) bool {
 	if c.kinds[p] {
 		return false
 	}
@@ -228,7 +227,7 @@ func randomRules(rng *rand.Rand) []byte {
 			b.WriteString("\n\n")
 		case 3:
 			if n == 0 {
-				break // no end of the last line
+				break // no final newline
 			}
 			b.WriteString("\n")
 		default:
@@ -238,7 +237,7 @@ func randomRules(rng *rand.Rand) []byte {
 	return b.Bytes()
 }
 
-// randomPattern is made like people's, or of parts thrown together.
+// randomPattern returns either a realistic pattern or a random mix of fragments.
 func randomPattern(rng *rand.Rand) string {
 	var b strings.Builder
 	if rng.IntN(4) == 0 {

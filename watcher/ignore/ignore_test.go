@@ -9,7 +9,6 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// TestMatch has one case for each thing that the syntax can say.
 func TestMatch(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -64,8 +63,7 @@ func TestMatch(t *testing.T) {
 	}
 }
 
-// TestNested: the deepest file with a rule decides, and a file in an ignored
-// directory says nothing.
+// The deepest matching rule file wins. Rule files in ignored directories have no effect.
 func TestNested(t *testing.T) {
 	t.Parallel()
 	var s Set
@@ -89,8 +87,7 @@ func TestNested(t *testing.T) {
 	}
 }
 
-// TestUnusable: below a file that cannot be used everything new is ignored, but the
-// file itself.
+// An unusable rule file ignores everything in its directory except itself.
 func TestUnusable(t *testing.T) {
 	t.Parallel()
 	var s Set
@@ -109,7 +106,7 @@ func TestUnusable(t *testing.T) {
 	}
 }
 
-// TestSlowPatterns: patterns made to be slow are not.
+// These patterns take exponential time without memoization.
 func TestSlowPatterns(t *testing.T) {
 	t.Parallel()
 	for pattern, path := range map[string]string{
@@ -133,8 +130,8 @@ func TestSlowPatterns(t *testing.T) {
 	}
 }
 
-// FuzzParse: every text is a rule file, what is in an ignored directory is ignored
-// by the same rule, and a scope answers as the set does.
+// FuzzParse checks that any input parses, that entries inherit the rule of an ignored directory
+// and that Scope agrees with Set.
 func FuzzParse(f *testing.F) {
 	f.Add([]byte("*.o\n!keep.o\n/build/\nd/**/x[a-z]\n"), "d/e/x.o")
 	f.Add([]byte("\xef\xbb\xbf**/[[:alpha:]-z]*\\ \r\n!\\"), "a/b")
@@ -187,8 +184,7 @@ func BenchmarkMatch(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*len(paths)), "ns/path")
 }
 
-// TestSetIsBounded: the same large file in directory after directory is not held without end. Where there is no room for it
-// nothing is let through, until there is.
+// A rule file that exceeds the set's memory limit is unusable until space is freed.
 func TestSetIsBounded(t *testing.T) {
 	t.Parallel()
 	large := Load([]byte(strings.Repeat("a\n", maxLines-2) + "# " + strings.Repeat("* ", 100) + "\n" + strings.Repeat("*", 100) + "z\n"))
@@ -202,18 +198,18 @@ func TestSetIsBounded(t *testing.T) {
 			break
 		}
 		if len(d)*maxLines*64 > maxWeight {
-			t.Fatalf("%d files are held", len(d))
+			t.Fatalf("the set accepted %d large files", len(d))
 		}
 	}
-	if !s.Match(d+"/b", false).Ignored() || s.Match("d/b", false).Ignored() || s.RoomAgain(d) {
-		t.Errorf("without room: %q", s.Get(d).Reason())
+	if !s.Match(d+"/b", false).Ignored() || s.Match("d/b", false).Ignored() || s.CanRetry(d) {
+		t.Errorf("wrong result for a full set; reason: %q", s.Get(d).Reason())
 	}
 	if s.Put("d", large); s.Get("d") != large {
-		t.Error("a file has no room in its own place")
+		t.Error("replacing a file with itself exceeded the limit")
 	}
 	s.Put("d", nil)
 	s.Put("dd", Load([]byte("a")))
-	if !s.RoomAgain(d) || s.RoomAgain("dd") || s.RoomAgain("d") {
-		t.Error("no room after two files have gone")
+	if !s.CanRetry(d) || s.CanRetry("dd") || s.CanRetry("d") {
+		t.Error("CanRetry is wrong after freeing space")
 	}
 }

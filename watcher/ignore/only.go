@@ -7,38 +7,37 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// MaxOnly is the longest text of patterns that ParseOnly takes, in bytes.
+// MaxOnly is the maximum length in bytes of the input to ParseOnly.
 const MaxOnly = 8192
 
-// Only is the subset of a folder's paths that a node keeps. nil keeps everything.
+// Only selects the paths of a folder that a node syncs. A nil Only includes everything.
 //
-// Invariant: what is kept has only kept directories above it, so that walks down may
-// stop at the first that is not.
+// All ancestors of an included path are included, so a tree walk can skip excluded directories.
 type Only struct {
-	text  string
-	rules []Rule
-	out   Rule // stands for the patterns where they leave something out
+	text     string
+	rules    []Rule
+	excluded Rule // synthetic rule returned for excluded paths
 }
 
-// OnlyError says what is wrong with patterns, and what would be right.
+// OnlyError describes an invalid pattern and how to correct it.
 type OnlyError struct{ Pattern, Why, Hint string }
 
 // Error implements error.
-func (e *OnlyError) Error() string { return fmt.Sprintf("the pattern %q %s", e.Pattern, e.Why) }
+func (e *OnlyError) Error() string { return fmt.Sprintf("invalid pattern %q: %s", e.Pattern, e.Why) }
 
-// ParseOnly reads patterns as gitignore has them, separated by commas; "\," is a comma.
-// What they match is kept, with all below it, and with a "!" is not. Spaces around a
-// pattern do not count. It is nil where everything is kept. The error is an *OnlyError.
+// ParseOnly parses comma-separated gitignore patterns. A pattern includes the subtrees that it
+// matches, or excludes them if it starts with "!". Surrounding spaces are trimmed, and "\," is
+// a literal comma. The result is nil if everything is included. Errors have type *OnlyError.
 func ParseOnly(text string) (*Only, error) {
 	if strings.TrimSpace(text) == "" {
 		return nil, nil
 	}
 	if len(text) > MaxOnly {
-		return nil, &OnlyError{text[:20] + "...", fmt.Sprintf("is longer than %d bytes, with the others", MaxOnly), "name directories rather than files"}
+		return nil, &OnlyError{text[:20] + "...", fmt.Sprintf("the pattern list is longer than %d bytes", MaxOnly), "name directories rather than files"}
 	}
 	o := &Only{text: text}
 	for _, s := range splitPatterns(text) {
-		r, err := onlyRule(s)
+		r, err := parseOnlyRule(s)
 		if err != nil {
 			return nil, err
 		}
@@ -49,14 +48,14 @@ func ParseOnly(text string) (*Only, error) {
 			return nil, err
 		}
 	}
-	if last := o.rules[len(o.rules)-1]; last.all() {
+	if last := o.rules[len(o.rules)-1]; last.includesAll() {
 		return nil, nil
 	}
-	o.out = Rule{Text: "only=" + text, only: true}
+	o.excluded = Rule{Text: "only=" + text, only: true}
 	return o, nil
 }
 
-// splitPatterns cuts at commas that no backslash is before.
+// splitPatterns splits text at unescaped commas.
 func splitPatterns(text string) (out []string) {
 	var b strings.Builder
 	for i := 0; i < len(text); i++ {
@@ -77,50 +76,49 @@ func splitPatterns(text string) (out []string) {
 	return append(out, b.String())
 }
 
-// onlyRule reads one pattern.
-func onlyRule(s string) (Rule, error) {
+func parseOnlyRule(s string) (Rule, error) {
 	s = trimSpaces(strings.TrimLeft(s, " "))
 	bad := func(why, hint string) (Rule, error) { return Rule{}, &OnlyError{s, why, hint} }
 	if s == "" || s == "!" {
-		return bad("is empty", `separate patterns by one comma; a comma in a name is \,`)
+		return bad("it is empty", `separate patterns with a single comma; write \, for a comma in a name`)
 	}
 	r, ok := parseRule(s)
 	if dir, all := strings.CutSuffix(r.pattern, "/**"); all && !r.negated && dir != "" {
-		r, ok = parseRule("/" + dir) // the directory itself is kept too
+		r, ok = parseRule("/" + dir) // Include the directory itself.
 		r.Text = s
 	}
 	if !ok || strings.IndexByte(s, 0) >= 0 {
-		return bad("matches nothing", "the folder's root itself is always kept; * is everything in it")
+		return bad("it matches nothing", "the folder root is always included; use * to include everything in it")
 	}
-	if wrong := malformed(r.pattern); wrong != "" {
-		return bad(wrong, `write \[ or \\ for the character itself`)
+	if wrong := syntaxError(r.pattern); wrong != "" {
+		return bad(wrong, `write \[ or \\ to match the character literally`)
 	}
 	if !r.nameOnly {
 		for c := range strings.SplitSeq(r.pattern, "/") {
 			if c == "" || c == "." || c == ".." {
-				return bad("matches nothing: no path has an empty name, . or .. in it", "write paths from the folder's root, such as docs/2026")
+				return bad("a path cannot contain an empty name, . or ..", "write paths relative to the folder root, such as docs/2026")
 			}
 		}
 	}
 	if first, _, _ := strings.Cut(r.pattern, "/"); first == id.ReservedName {
-		return bad("matches nothing: "+id.ReservedName+" is the daemon's own", "leave it out")
+		return bad("the name "+id.ReservedName+" is reserved for Lockstep", "remove this pattern")
 	}
 	return r, nil
 }
 
-// malformed says why no text can match a pattern for its form, "" where one can.
-func malformed(pattern string) string {
-	w := wild{pattern: pattern}
+// syntaxError describes the syntax error in pattern, or returns "" if it is valid.
+func syntaxError(pattern string) string {
+	w := matcher{pattern: pattern}
 	for i := 0; i < len(pattern); i++ {
 		switch pattern[i] {
 		case '\\':
 			if i++; i == len(pattern) {
-				return "ends with a backslash"
+				return "it ends with a backslash"
 			}
 		case '[':
 			end, _, ok := w.class(i, 'a')
 			if !ok {
-				return "has a [ without its ]"
+				return "it has an unclosed or invalid [...] expression"
 			}
 			i = end
 		}
@@ -137,20 +135,20 @@ func (o *Only) checkRule(i int) error {
 				return nil
 			}
 		}
-		return &OnlyError{r.Text, "takes back what no pattern before it keeps", "begin with *, to keep everything else: *," + r.Text}
+		return &OnlyError{r.Text, "it excludes paths that no earlier pattern includes", "start with * to include everything else: *," + r.Text}
 	}
 	for _, later := range o.rules[i+1:] {
 		if later.negated && later.covers(r) {
-			return &OnlyError{r.Text, fmt.Sprintf("matches nothing that %q after it does not take back", later.Text), "the last pattern that matches decides: write the exception first"}
+			return &OnlyError{r.Text, fmt.Sprintf("the later pattern %q excludes everything it matches", later.Text), "the last matching pattern wins, so put the exclusion first"}
 		}
 	}
 	return nil
 }
 
-// all reports whether the rule matches every path.
-func (r *Rule) all() bool { return !r.negated && strings.Trim(r.pattern, "*") == "" }
+// includesAll reports whether r includes every path.
+func (r *Rule) includesAll() bool { return !r.negated && strings.Trim(r.pattern, "*") == "" }
 
-// covers reports whether the rule surely matches all that the other does.
+// covers reports whether r matches everything that other does. It may return false negatives.
 func (r *Rule) covers(other *Rule) bool {
 	if strings.Trim(r.pattern, "*") == "" || r.pattern == other.pattern && r.nameOnly == other.nameOnly {
 		return true
@@ -159,16 +157,16 @@ func (r *Rule) covers(other *Rule) bool {
 		return false
 	}
 	for p := id.Path(other.pattern); p != ""; p = p.Dir() {
-		if r.matchOnly(p) {
+		if r.matchAnyKind(p) {
 			return true
 		}
 	}
 	return false
 }
 
-// matchOnly is match without regard to kinds: a node that keeps a name, or not, does so
-// whatever others make of it.
-func (r *Rule) matchOnly(p id.Path) bool {
+// matchAnyKind matches p regardless of its kind, so the selection is stable when a file
+// replaces a directory.
+func (r *Rule) matchAnyKind(p id.Path) bool {
 	return r.match(string(p), len(p)-len(p.Base()), true)
 }
 
@@ -180,13 +178,12 @@ func (o *Only) String() string {
 	return o.text
 }
 
-// decides is the number of the last rule that matches the path or a directory above
-// it, -1 where none does.
-func (o *Only) decides(p id.Path) int {
+// lastMatch returns the index of the last rule that matches p or an ancestor, or -1.
+func (o *Only) lastMatch(p id.Path) int {
 	last := -1
 	for ; p != ""; p = p.Dir() {
 		for i := len(o.rules) - 1; i > last; i-- {
-			if o.rules[i].matchOnly(p) {
+			if o.rules[i].matchAnyKind(p) {
 				last = i
 				break
 			}
@@ -195,57 +192,57 @@ func (o *Only) decides(p id.Path) int {
 	return last
 }
 
-// kept reports whether what a rule number stands for is kept.
-func (o *Only) kept(rule int) bool { return rule >= 0 && !o.rules[rule].negated }
+// isInclude reports whether a result of lastMatch includes the path.
+func (o *Only) isInclude(rule int) bool { return rule >= 0 && !o.rules[rule].negated }
 
-// Keeps reports whether a path, a directory's or not, is kept: the last pattern that
-// matches it or a directory above it says so, or it is a directory that leads to what
-// may be kept, or a rule file in a directory that is kept.
+// Includes reports whether p is selected. The last pattern that matches p or an ancestor
+// decides. Directories that may contain selected paths are also included, as are the rule files
+// of included directories.
 func (o *Only) Keeps(p id.Path, dir bool) bool {
 	if o == nil || p == "" {
 		return true
 	}
-	last := o.decides(p)
+	last := o.lastMatch(p)
 	switch {
-	case o.kept(last):
+	case o.isInclude(last):
 		return true
 	case dir:
-		return o.leads(p, last)
+		return o.mayIncludeBelow(p, last)
 	}
 	return p.Base() == Name && o.Keeps(p.Dir(), true)
 }
 
-// leads reports whether a pattern after the last one that decides on the directory
-// could keep something below it.
-func (o *Only) leads(dir id.Path, last int) bool {
+// mayIncludeBelow reports whether a rule after index last could include a descendant of dir.
+func (o *Only) mayIncludeBelow(dir id.Path, last int) bool {
 	for i := last + 1; i < len(o.rules); i++ {
-		if r := &o.rules[i]; !r.negated && r.reaches(dir) {
+		if r := &o.rules[i]; !r.negated && r.mayMatchBelow(dir) {
 			return true
 		}
 	}
 	return false
 }
 
-// Whole reports whether everything that can be below the directory is kept.
+// IncludesTree reports whether every possible path below dir is included. It may return false
+// negatives.
 func (o *Only) Whole(dir id.Path) bool {
 	if o == nil {
 		return true
 	}
-	last := o.decides(dir)
-	if !o.kept(last) {
+	last := o.lastMatch(dir)
+	if !o.isInclude(last) {
 		return false
 	}
 	for i := last + 1; i < len(o.rules); i++ {
-		if r := &o.rules[i]; r.negated && r.reaches(dir) {
+		if r := &o.rules[i]; r.negated && r.mayMatchBelow(dir) {
 			return false
 		}
 	}
 	return true
 }
 
-// reaches reports whether the rule could match something below the directory, which it
-// does not match itself. It may say so of one that cannot.
-func (r *Rule) reaches(dir id.Path) bool {
+// mayMatchBelow reports whether r, which does not match dir, could match a descendant. It may
+// return false positives.
+func (r *Rule) mayMatchBelow(dir id.Path) bool {
 	if r.nameOnly || dir == "" {
 		return true
 	}
@@ -253,11 +250,11 @@ func (r *Rule) reaches(dir id.Path) bool {
 	for names != "" {
 		part, rest, more := strings.Cut(pattern, "/")
 		name, below, _ := strings.Cut(names, "/")
-		switch n := plain(part); {
+		switch n := literalLen(part); {
 		case strings.HasPrefix(part[n:], "**"):
-			// Any number of directories, also after the plain start of a pattern, which git cuts off first.
+			// Git strips the literal prefix first, so "**" spans directories even after one.
 			return strings.HasPrefix(name, part[:n])
-		case malformed(part) != "":
+		case syntaxError(part) != "":
 			return true // a slash in brackets, or after a backslash
 		case !more || !wildmatch(part, name, true):
 			return false

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 )
 
 func mustOnly(t testing.TB, text string) *Only {
@@ -18,8 +19,7 @@ func mustOnly(t testing.TB, text string) *Only {
 	return o
 }
 
-// TestKeeps has one case for each thing that patterns can say.
-func TestKeeps(t *testing.T) {
+func TestIncludes(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		only       string
@@ -59,14 +59,14 @@ func TestKeeps(t *testing.T) {
 			for _, p := range strings.Fields(list) {
 				name, dir := strings.CutSuffix(p, "/")
 				if got := o.Keeps(id.Path(name), dir); got != (i == 0) {
-					t.Errorf("%q keeps %q: %v", tt.only, p, got)
+					t.Errorf("%q: Includes(%q) = %v", tt.only, p, got)
 				}
 			}
 		}
 	}
 }
 
-func TestWhole(t *testing.T) {
+func TestIncludesTree(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		only, dir string
@@ -84,33 +84,33 @@ func TestWhole(t *testing.T) {
 		{"docs,!docs/a,docs/a/b", "docs/a/b", true}, {"docs,!docs/a,docs/a/b", "docs/a", false},
 	} {
 		if got := mustOnly(t, tt.only).Whole(id.Path(tt.dir)); got != tt.want {
-			t.Errorf("%q keeps all below %q: %v", tt.only, tt.dir, got)
+			t.Errorf("%q: IncludesTree(%q) = %v", tt.only, tt.dir, got)
 		}
 	}
 }
 
-// TestOnlyRefused: patterns without an effect are refused, with what would be right.
-func TestOnlyRefused(t *testing.T) {
+// Malformed and ineffective patterns are rejected with a hint.
+func TestParseOnlyErrors(t *testing.T) {
 	t.Parallel()
 	for text, why := range map[string]string{
-		"!big":                              "takes back what no pattern before it keeps",
-		"!big,*":                            "takes back what no pattern",
-		"a,,b":                              "is empty",
-		"a,":                                "is empty",
-		"a,!":                               "is empty",
-		"/":                                 "matches nothing",
-		"//":                                "matches nothing",
+		"!big":                              "it excludes paths that no earlier pattern includes",
+		"!big,*":                            "no earlier pattern includes",
+		"a,,b":                              "it is empty",
+		"a,":                                "it is empty",
+		"a,!":                               "it is empty",
+		"/":                                 "it matches nothing",
+		"//":                                "it matches nothing",
 		"a//b":                              "empty name",
 		"./a":                               "empty name, . or ..",
 		"../a":                              "empty name, . or ..",
-		"[a":                                "[ without its ]",
-		"a/[[:nope:]]":                      "[ without its ]",
-		`a\`:                                "ends with a backslash",
-		".lockstep/kept":                    "the daemon's own",
-		"docs,!docs":                        "does not take back",
-		"docs/a,!docs":                      "does not take back",
-		"docs,!*":                           "does not take back",
-		"*.go,!*.go":                        "does not take back",
+		"[a":                                "unclosed or invalid [...]",
+		"a/[[:nope:]]":                      "unclosed or invalid [...]",
+		`a\`:                                "it ends with a backslash",
+		".lockstep/kept":                    "reserved for Lockstep",
+		"docs,!docs":                        "excludes everything it matches",
+		"docs/a,!docs":                      "excludes everything it matches",
+		"docs,!*":                           "excludes everything it matches",
+		"*.go,!*.go":                        "excludes everything it matches",
 		strings.Repeat("a,", MaxOnly) + "a": "is longer than",
 	} {
 		o, err := ParseOnly(text)
@@ -121,13 +121,12 @@ func TestOnlyRefused(t *testing.T) {
 	}
 }
 
-// TestOnlyInSet: what is not kept is ignored before any rule is asked, and what is kept
-// as the rules say.
+// Exclusion by Only takes precedence. Included paths are still subject to ignore rules.
 func TestOnlyInSet(t *testing.T) {
 	t.Parallel()
 	var s Set
 	if s.SetOnly(mustOnly(t, "/docs,!/docs/old")); s.Empty() {
-		t.Error("a set that leaves something out is empty")
+		t.Error("Empty() = true after SetOnly")
 	}
 	s.Put("", Parse([]byte("*.o\n")))
 	for p, want := range map[id.Path]string{"docs/a": "", "docs/a.o": "*.o", "docs/old/a.o": "only=", "b.o": "only=", "b/c/d": "only=", "docs": ""} {
@@ -142,8 +141,9 @@ func TestOnlyInSet(t *testing.T) {
 	}
 }
 
-// plainKeeps is a second model: each pattern by itself, as a rule file of its own.
-func plainKeeps(text string, p id.Path) bool {
+// modelIncludes is a reference implementation that evaluates each pattern as a separate rule
+// file.
+func modelIncludes(text string, p id.Path) bool {
 	kept := false
 	for _, pattern := range splitPatterns(text) {
 		pattern, not := strings.CutPrefix(strings.TrimSpace(pattern), "!")
@@ -187,7 +187,7 @@ func randomOnly(rng *rand.Rand) string {
 	return strings.Join(list, ",")
 }
 
-// allPaths are all of up to four names.
+// allPaths returns every path of up to four components from onlyNames.
 func allPaths() (out []id.Path) {
 	level := []id.Path{""}
 	for range 4 {
@@ -203,15 +203,14 @@ func allPaths() (out []id.Path) {
 	return out
 }
 
-// TestOnlyAgainstModel: a file is kept as the plain model says; a directory above
-// something kept is kept; everything below a whole directory is kept; and what is
-// refused as having no effect has none.
+// TestOnlyAgainstModel compares Includes with the model. It also checks that ancestors are
+// included and that IncludesTree has no false positives.
 func TestOnlyAgainstModel(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(18, 1))
 	all := allPaths()
 	parsed := 0
-	for range 1500 {
+	for range testutil.Scale(150, 1500) {
 		text := randomOnly(rng)
 		o, err := ParseOnly(text)
 		if err != nil {
@@ -220,37 +219,36 @@ func TestOnlyAgainstModel(t *testing.T) {
 		parsed++
 		for _, p := range all {
 			keeps := o.Keeps(p, false)
-			if want := plainKeeps(text, p); keeps != want {
-				t.Fatalf("%q keeps %q: %v, the model says %v", text, p, keeps, want)
+			if want := modelIncludes(text, p); keeps != want {
+				t.Fatalf("%q: Includes(%q) = %v, want %v", text, p, keeps, want)
 			}
 			dir := o.Keeps(p, true)
 			if keeps && !dir {
-				t.Fatalf("%q keeps %q as a file only", text, p)
+				t.Fatalf("%q includes %q as a file but not as a directory", text, p)
 			}
 			if dir && !o.Keeps(p.Dir(), true) {
-				t.Fatalf("%q keeps %q and not what it is in", text, p)
+				t.Fatalf("%q includes %q but not its parent", text, p)
 			}
 			if !keeps {
 				for d := p.Dir(); d != ""; d = d.Dir() {
 					if o.Whole(d) {
-						t.Fatalf("%q keeps all below %q, but not %q", text, d, p)
+						t.Fatalf("%q includes the tree %q but not %q", text, d, p)
 					}
 				}
 			}
 		}
 	}
-	if parsed < 300 {
-		t.Errorf("only %d of the patterns were taken", parsed)
+	if parsed < testutil.Scale(30, 300) {
+		t.Errorf("only %d pattern lists were valid", parsed)
 	}
 }
 
-// TestOnlyShortPatterns: whatever a short pattern means, what it keeps has only kept
-// directories above it, and what it takes back has no whole one.
+// TestOnlyShortPatterns checks the invariants of Only exhaustively for short patterns.
 func TestOnlyShortPatterns(t *testing.T) {
 	t.Parallel()
 	paths := []id.Path{"a/a", "a/b", "aa/a", "b/a", "a/a/a", "a/b/a", "aa/b/a", "b/a/a", "a/b/b/a"}
 	level := []string{""}
-	for range 6 {
+	for range testutil.Scale(5, 6) {
 		var next []string
 		for _, before := range level {
 			for _, c := range `a*/\[]?` {
@@ -266,18 +264,18 @@ func TestOnlyShortPatterns(t *testing.T) {
 			leave, _ := ParseOnly("*,!" + text)
 			for _, p := range paths {
 				if keep.Keeps(p, true) && !keep.Keeps(p.Dir(), true) {
-					t.Fatalf("%q keeps %q and not what it is in", text, p)
+					t.Fatalf("%q includes %q but not its parent", text, p)
 				}
 				if !leave.Keeps(p, false) && leave.Whole(p.Dir()) {
-					t.Fatalf("*,!%s keeps all below %q, but not %q", text, p.Dir(), p)
+					t.Fatalf("*,!%s includes the tree %q but not %q", text, p.Dir(), p)
 				}
 			}
 		}
 	}
 }
 
-// FuzzParseOnly: every text is taken or refused with words, and what is taken keeps to
-// the invariant.
+// FuzzParseOnly checks that any input is either rejected with a hint or satisfies the
+// invariants of Only.
 func FuzzParseOnly(f *testing.F) {
 	f.Add("*,!/big,/big/small", "big/small/x")
 	f.Add(`a\,b,[[:alpha:]-z]*\ ,**/x`, "a,b/x")
@@ -297,13 +295,13 @@ func FuzzParseOnly(f *testing.F) {
 			return
 		}
 		if again, err := ParseOnly(o.String()); err != nil || again.Keeps(p, false) != o.Keeps(p, false) {
-			t.Errorf("%q reads another way the second time: %v", text, err)
+			t.Errorf("%q does not round-trip: %v", text, err)
 		}
 		if o.Keeps(p, false) && !o.Keeps(p, true) || o.Keeps(p, true) && !o.Keeps(p.Dir(), true) {
-			t.Errorf("%q keeps %q and not what it is in", text, path)
+			t.Errorf("%q includes %q but not its parent", text, path)
 		}
 		if o.Whole(p) && (!o.Keeps(p, true) || !o.Keeps(p.Join("x"), false)) {
-			t.Errorf("%q keeps all below %q, and not what is there", text, path)
+			t.Errorf("%q includes the tree %q but not its contents", text, path)
 		}
 		var s Set
 		s.SetOnly(o)

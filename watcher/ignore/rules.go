@@ -1,6 +1,12 @@
-// Package ignore says which names the rules in .lockstepignore files leave out,
-// exactly as git does with .gitignore files. It is pure: text and paths in,
-// answers out.
+// Package ignore matches paths against .lockstepignore files and against a node's "only"
+// patterns. It does no I/O.
+//
+// Rules follow gitignore exactly: the matching rule is the one that git check-ignore reports.
+// Nothing below an ignored directory can be included again. Matching is case-sensitive on every
+// platform, so that all nodes ignore the same paths.
+//
+// [Parse] reads one file, a [Set] holds all rule files of a folder, and a [Scope] matches the
+// entries of one directory. See docs/ignore.md and docs/only.md for the syntax.
 package ignore
 
 import (
@@ -10,55 +16,54 @@ import (
 )
 
 const (
-	// Name is what a rule file is called, in any directory of a folder.
+	// Name is the name of a rule file. Any directory may have one.
 	Name = ".lockstepignore"
-	// MaxBytes is the longest rule file that is used. One that is longer is taken as
-	// unreadable: a mistake, and too slow to match every name with.
+	// MaxBytes is the maximum size of a usable rule file.
 	MaxBytes = 1 << 20
-	// maxLines and maxStars bound a file's lines, and the runs of "*" in one, which each take
-	// memory to match. Rule files come from other members too.
+	// maxLines and maxStars limit the lines per file and the runs of "*" per line. They bound
+	// the memory used by rule files, which may come from peers.
 	maxLines = 1 << 16
 	maxStars = 64
 )
 
-// Rule is one line of a rule file that says something.
+// Rule is one pattern in a rule file.
 type Rule struct {
-	// Line is its number, from 1; 0 for the rule of a file that cannot be used.
+	// Line is the 1-based line number, or 0 for a synthetic rule.
 	Line int
-	// Text is the line as git shows it: without trailing spaces and line end. For the
-	// rule of a file that cannot be used it is the reason.
+	// Text is the line without trailing spaces. For an unusable file it is the reason.
 	Text string
 
-	pattern  string // without "!", a leading and a trailing slash
+	pattern  string // without "!" and leading or trailing slash
 	literal  int    // bytes of pattern before its first special character
-	negated  bool   // "!": what it matches is not ignored
+	negated  bool   // leading "!"
 	dirOnly  bool   // trailing slash
-	nameOnly bool   // no slash but a trailing one: matched with names in any directory
-	suffix   bool   // "*" and no special character after it
-	closed   bool   // matches everything but the rule file itself
-	only     bool   // stands for what this node does not keep
+	nameOnly bool   // matches base names at any depth
+	suffix   bool   // "*" followed by a literal
+	unusable bool   // matches everything but the rule file itself
+	only     bool   // represents exclusion by Only
 }
 
-// Ignores reports whether what the rule matches is ignored, rather than excepted.
+// Ignores reports whether the rule ignores its matches, that is, it is not negated.
 func (r *Rule) Ignores() bool { return !r.negated }
 
-// Unusable reports that the rule stands for a file that cannot be used.
-func (r *Rule) Unusable() bool { return r.closed }
+// Unusable reports whether the rule represents an unusable rule file.
+func (r *Rule) Unusable() bool { return r.unusable }
 
-// Only reports that the rule stands for a path that this node does not keep: Text names
-// the patterns of what it does.
+// Only reports whether the rule represents exclusion by the node's "only" patterns, which Text
+// then lists.
 func (r *Rule) Only() bool { return r.only }
 
-// Rules are those of one file.
+// Rules is a parsed rule file.
 type Rules struct {
 	rules  []Rule
-	weight int // about what they take of memory, in bytes
+	weight int // approximate memory use in bytes
 }
 
-// Load is Parse for a file of up to MaxBytes from anybody: one that would take too much memory is Unusable.
+// Load is like Parse for untrusted input of up to MaxBytes. It returns Unusable rules if
+// matching would need too much memory.
 func Load(text []byte) *Rules {
 	if bytes.Count(text, []byte("\n")) > maxLines {
-		return Unusable(fmt.Sprintf("has over %d lines", maxLines))
+		return Unusable(fmt.Sprintf("the ignore file has more than %d lines", maxLines))
 	}
 	out := Parse(text)
 	for _, r := range out.rules {
@@ -69,13 +74,13 @@ func Load(text []byte) *Rules {
 			}
 		}
 		if runs > maxStars {
-			return Unusable(fmt.Sprintf("has over %d wildcards in line %d", maxStars, r.Line))
+			return Unusable(fmt.Sprintf("the ignore file has more than %d wildcards on line %d", maxStars, r.Line))
 		}
 	}
 	return out
 }
 
-// Parse reads a rule file. Every text is one: what is not understood matches nothing.
+// Parse parses a rule file. It never fails; malformed patterns match nothing.
 func Parse(text []byte) *Rules {
 	out := &Rules{}
 	text = bytes.TrimPrefix(text, []byte("\xef\xbb\xbf"))
@@ -95,16 +100,15 @@ func Parse(text []byte) *Rules {
 	return out
 }
 
-// Unusable returns the rules of a file that is there and cannot be used. Everything
-// is ignored then, but the file itself: what the file would leave out is not known,
-// and what went to others once cannot be taken back.
+// Unusable returns rules that ignore everything except the rule file itself. This is the safe
+// substitute for an unreadable file, because data sent to peers cannot be recalled.
 func Unusable(reason string) *Rules {
-	return &Rules{rules: []Rule{{Text: reason, closed: true}}}
+	return &Rules{rules: []Rule{{Text: reason, unusable: true}}}
 }
 
-// Reason says why the file cannot be used, "" where it can.
+// Reason returns why the file is unusable, or "" if it is usable.
 func (r *Rules) Reason() string {
-	if r != nil && len(r.rules) == 1 && r.rules[0].closed {
+	if r != nil && len(r.rules) == 1 && r.rules[0].unusable {
 		return r.rules[0].Text
 	}
 	return ""
@@ -113,9 +117,9 @@ func (r *Rules) Reason() string {
 // Len is the number of rules.
 func (r *Rules) Len() int { return len(r.rules) }
 
-// trimSpaces cuts trailing spaces, but not one after a backslash.
+// trimSpaces removes unescaped trailing spaces.
 func trimSpaces(s string) string {
-	first := -1 // of the spaces at the end so far
+	first := -1 // start of the current run of spaces
 	for i := 0; i < len(s); i++ {
 		switch s[i] {
 		case ' ':
@@ -137,15 +141,15 @@ func trimSpaces(s string) string {
 	return s
 }
 
-// parseRule reads one line. It is false for one that can match nothing.
+// parseRule parses one line. It returns false if the pattern is empty.
 func parseRule(s string) (Rule, bool) {
 	r := Rule{Text: s}
 	s, r.negated = strings.CutPrefix(s, "!")
 	whole := s
 	s, r.dirOnly = strings.CutSuffix(s, "/")
 	r.nameOnly = strings.IndexByte(s, '/') < 0
-	r.literal = min(plain(whole), len(s))
-	r.suffix = strings.HasPrefix(whole, "*") && plain(whole[1:]) == len(whole)-1
+	r.literal = min(literalLen(whole), len(s))
+	r.suffix = strings.HasPrefix(whole, "*") && literalLen(whole[1:]) == len(whole)-1
 	r.pattern = s
 	if !r.nameOnly && s[0] == '/' {
 		r.pattern = s[1:]
@@ -154,8 +158,8 @@ func parseRule(s string) (Rule, bool) {
 	return r, r.pattern != ""
 }
 
-// plain is how many bytes of s come before the first that is special in a pattern.
-func plain(s string) int {
+// literalLen returns the length of the prefix of s that has no special characters.
+func literalLen(s string) int {
 	if i := strings.IndexAny(s, special); i >= 0 {
 		return i
 	}
@@ -167,7 +171,7 @@ const special = `*?[\`
 // match reports whether the rule matches a path relative to the rule file's
 // directory, the last component of which begins at base.
 func (r *Rule) match(path string, base int, dir bool) bool {
-	if r.closed {
+	if r.unusable {
 		return path != Name
 	}
 	if r.dirOnly && !dir {

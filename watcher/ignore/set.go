@@ -2,24 +2,25 @@ package ignore
 
 import "github.com/lockstep-sync/lockstep/internal/id"
 
-// Set is the rule files of a folder, by their directories. The zero Set has none.
-// Methods that change it must not run with others.
+// Set holds a folder's rule files by directory. The zero value is empty. Concurrent reads are
+// safe, but writes need exclusive access.
 type Set struct {
 	files  map[id.Path]*Rules
 	only   *Only
-	weight int // of files
+	weight int // total weight of files
 }
 
 const (
-	// maxWeight bounds the memory of a set's rules in bytes: some 400,000 of them.
+	// maxWeight limits a set's memory use in bytes. It allows about 400,000 rules.
 	maxWeight  = 32 << 20
-	reasonMany = "is more than there is room for: the folder's rule files have some 400,000 rules together"
+	reasonMany = "the folder's ignore files exceed the combined limit of about 400,000 rules"
 )
 
-// SetOnly makes the set ignore what a node does not keep, before any rule.
+// SetOnly makes the set ignore all paths that o excludes, regardless of other rules.
 func (s *Set) SetOnly(o *Only) { s.only = o }
 
-// Put sets the rules of the file in dir; nil removes them. Those for which the set has no room are Unusable.
+// Put sets the rules for dir, or removes them if r is nil. Rules that exceed the set's memory
+// limit are stored as Unusable.
 func (s *Set) Put(dir id.Path, r *Rules) {
 	if old := s.files[dir]; old != nil {
 		s.weight -= old.weight
@@ -37,15 +38,15 @@ func (s *Set) Put(dir id.Path, r *Rules) {
 	s.files[dir], s.weight = r, s.weight+r.weight
 }
 
-// RoomAgain reports whether the file in dir was unusable for want of room, and any file would have that now.
-func (s *Set) RoomAgain(dir id.Path) bool {
+// CanRetry reports whether the file in dir exceeded the memory limit and would now fit.
+func (s *Set) CanRetry(dir id.Path) bool {
 	return s.files[dir].Reason() == reasonMany && s.weight+64*(maxLines+1)+MaxBytes <= maxWeight
 }
 
 // Get returns the rules of the file in dir, nil if there is none.
 func (s *Set) Get(dir id.Path) *Rules { return s.files[dir] }
 
-// Empty reports whether there is no rule file, and everything is kept.
+// Empty reports whether the set has neither rule files nor an Only.
 func (s *Set) Empty() bool { return len(s.files) == 0 && s.only == nil }
 
 // Each calls f with every directory that has a rule file, in no order.
@@ -55,8 +56,7 @@ func (s *Set) Each(f func(dir id.Path, r *Rules)) {
 	}
 }
 
-// Match is the rule that decides on a path, and the directory of its file. The zero
-// Match is that of no rule.
+// Match is a matching rule and the directory of its file. The zero value means no match.
 type Match struct {
 	Dir  id.Path
 	Rule *Rule
@@ -65,9 +65,8 @@ type Match struct {
 // Ignored reports whether the path is ignored.
 func (m Match) Ignored() bool { return m.Rule != nil && m.Rule.Ignores() }
 
-// Match returns the rule that decides on p: the last that matches in the deepest file
-// that has one. Where a directory above p is ignored, it is that directory's, and what
-// rules say of p itself has no effect.
+// Match returns the last matching rule in the deepest file that has one. If an ancestor of p is
+// ignored, it returns the ancestor's match instead.
 func (s *Set) Match(p id.Path, dir bool) Match {
 	if s.Empty() {
 		return Match{}
@@ -76,33 +75,33 @@ func (s *Set) Match(p id.Path, dir bool) Match {
 	return sc.Match(p, dir)
 }
 
-// Scope answers for the names in one directory.
+// Scope matches the entries of one directory.
 type Scope struct {
-	dir   id.Path
-	files []placed // the deepest first
-	out   Match    // of the directory itself, where it is ignored
-	only  *Only
+	dir       id.Path
+	files     []ruleFile // the deepest first
+	inherited Match      // set if the directory itself is ignored
+	only      *Only
 }
 
-// placed are the rules of a file in a directory above, or in, a scope's.
-type placed struct {
+// ruleFile is a parsed rule file and its directory.
+type ruleFile struct {
 	dir   id.Path
 	rules *Rules
 }
 
-// In returns the scope of a directory. It stays as it is when the set changes.
+// In returns the scope for dir. Later changes to the set do not affect it.
 func (s *Set) In(dir id.Path) Scope {
 	sc := Scope{dir: dir, only: s.only}
 	if s.Empty() {
 		return sc
 	}
 	if s.only != nil && !s.only.Keeps(dir, true) {
-		return Scope{dir: dir, out: Match{Rule: &s.only.out}}
+		return Scope{dir: dir, inherited: Match{Rule: &s.only.excluded}}
 	}
 	for at := 0; ; {
 		sc.dir = dir[:at]
 		if r := s.files[sc.dir]; r != nil {
-			sc.files = append([]placed{{sc.dir, r}}, sc.files...)
+			sc.files = append([]ruleFile{{sc.dir, r}}, sc.files...)
 		}
 		if at == len(dir) {
 			return sc
@@ -113,7 +112,7 @@ func (s *Set) In(dir id.Path) Scope {
 		}
 		if len(sc.files) > 0 {
 			if m := sc.match(dir[:end], true); m.Ignored() {
-				return Scope{dir: dir, out: m}
+				return Scope{dir: dir, inherited: m}
 			}
 		}
 		at = end
@@ -121,15 +120,17 @@ func (s *Set) In(dir id.Path) Scope {
 }
 
 // Empty reports that no rule can match anything in the directory.
-func (sc *Scope) Empty() bool { return len(sc.files) == 0 && sc.out.Rule == nil && sc.only == nil }
+func (sc *Scope) Empty() bool {
+	return len(sc.files) == 0 && sc.inherited.Rule == nil && sc.only == nil
+}
 
-// Match returns the rule that decides on p, whose parent is the scope's directory.
+// Match is like Set.Match for a direct child of the scope's directory.
 func (sc *Scope) Match(p id.Path, dir bool) Match {
-	if sc.out.Rule != nil {
-		return sc.out
+	if sc.inherited.Rule != nil {
+		return sc.inherited
 	}
 	if sc.only != nil && !sc.only.Keeps(p, dir) {
-		return Match{Rule: &sc.only.out}
+		return Match{Rule: &sc.only.excluded}
 	}
 	return sc.match(p, dir)
 }

@@ -10,10 +10,10 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// Hold keeps batches open until release is called, once, but not longer than CloseAfter: more
-// that belongs to the same change is being looked for.
+// Hold keeps batches open, for at most CloseAfter, while a scan searches for related changes.
+// Call release exactly once.
 func (m *Machine) Hold(now time.Time) (release func()) {
-	m.soughtSince(now) // forgets those that have ended
+	m.oldestHold(now) // Discard finished holds.
 	h := &hold{from: now}
 	m.holding++
 	m.holds = append(m.holds, h)
@@ -23,12 +23,10 @@ func (m *Machine) Hold(now time.Time) (release func()) {
 	}
 }
 
-// Close returns a batch if there is one to be closed, in byte order of the paths.
-// Its paths are no longer dirty.
+// Close returns the next batch, sorted by path, if one is ready. Its paths are no longer dirty.
 //
-// Programs write data first, then what names it, and remove last what nothing names any more. So
-// where others are still dirty, no change is in a batch that came after theirs: the batch waits a
-// little for them, and then goes without it.
+// To preserve write order, Close waits briefly for earlier changes that have not settled. After
+// that it omits the changes that followed them.
 func (m *Machine) Close(now time.Time) []Settled {
 	if !m.Ready(now) {
 		return nil
@@ -37,28 +35,28 @@ func (m *Machine) Close(now time.Time) []Settled {
 	if since.After(m.dropped.until) {
 		m.dropped = dropped{}
 	}
-	var early time.Time // the newest change that has to wait
+	var blockedUpTo time.Time // latest change that has to wait
 	ready := make([]*entry, 0, m.settled)
 	for _, e := range m.entries {
 		switch changed := m.dropped.changed(e); {
-		case e.phase != settled, m.unread(e):
-		case changed.After(since) && !e.data && !e.Overdue && now.Sub(e.event) < leftFor && now.Sub(e.First) < orderFor:
-			early = later(early, changed)
+		case e.phase != settled, m.afterBarrier(e):
+		case changed.After(since) && !e.immutable && !e.Overdue && now.Sub(e.event) < orderMaxIdle && now.Sub(e.First) < orderMaxAge:
+			blockedUpTo = later(blockedUpTo, changed)
 		default:
 			ready = append(ready, e)
 		}
 	}
-	if !early.IsZero() {
-		m.notBefore = now.Add(m.c.Quiet + time.Duration(len(m.entries))*time.Microsecond) // to look through them takes time
-		m.hasten(early)
-		if m.settled < m.c.MaxBatch && now.Before(m.firstSettled.Add(m.c.CloseAfter+m.c.MaxQuiet)) {
+	if !blockedUpTo.IsZero() {
+		m.notBefore = now.Add(m.cfg.Quiet + time.Duration(len(m.entries))*time.Microsecond) // Allow for the cost of visiting every entry.
+		m.skipBurstDelay(blockedUpTo)
+		if m.settled < m.cfg.MaxBatch && now.Before(m.firstSettled.Add(m.cfg.CloseAfter+m.cfg.MaxQuiet)) {
 			return nil
 		}
 		m.firstSettled = now
 	}
-	if len(ready) > m.c.MaxBatch {
-		slices.SortFunc(ready, func(a, b *entry) int { return a.turn().Compare(b.turn()) })
-		ready = ready[:m.c.MaxBatch]
+	if len(ready) > m.cfg.MaxBatch {
+		slices.SortFunc(ready, func(a, b *entry) int { return a.sortTime().Compare(b.sortTime()) })
+		ready = ready[:m.cfg.MaxBatch]
 	}
 	out := make([]Settled, len(ready))
 	for i, e := range ready {
@@ -67,58 +65,58 @@ func (m *Machine) Close(now time.Time) []Settled {
 	}
 	slices.SortFunc(out, func(a, b Settled) int { return strings.Compare(string(a.Path), string(b.Path)) })
 	m.settled -= len(out)
-	m.forgetHot(now)
+	m.expireThrottles(now)
 	return out
 }
 
-// turn orders what does not fit into one batch. What is gone, and has been in a batch before, goes
-// first, or it would wait for all that was made since: what came before it was in that batch too.
-// What was put off goes by when that was.
-func (e *entry) turn() time.Time {
-	if e.PutOff || e.Tries > 0 && e.Stat.Kind == vfs.Absent {
+// sortTime orders entries when they do not all fit in a batch. A requeued deletion keeps its
+// original position so that new files cannot starve it. A deferred file is ordered by when it
+// was deferred.
+func (e *entry) sortTime() time.Time {
+	if e.Deferred || e.Tries > 0 && e.Stat.Kind == vfs.Absent {
 		return e.First
 	}
 	return e.event
 }
 
-// forgetHot drops the back-offs that have passed.
-func (m *Machine) forgetHot(now time.Time) {
-	for p, h := range m.hot {
-		if !h.paid.After(now) {
-			delete(m.hot, p)
+func (m *Machine) expireThrottles(now time.Time) {
+	for p, h := range m.throttles {
+		if !h.expires.After(now) {
+			delete(m.throttles, p)
 		}
 	}
 }
 
-// closeAt says when the batch is to be closed, if there is anything settled.
+// closeAt returns when the batch should close, or false if nothing has settled.
 func (m *Machine) closeAt() (time.Time, bool) {
 	switch {
 	case m.settled == 0:
 		return time.Time{}, false
-	case m.active == 0 && m.holding == 0, m.settled >= m.c.MaxBatch:
+	case m.active == 0 && m.holding == 0, m.settled >= m.cfg.MaxBatch:
 		return m.notBefore, true
 	}
-	return later(m.firstSettled.Add(m.c.CloseAfter), m.notBefore), true
+	return later(m.firstSettled.Add(m.cfg.CloseAfter), m.notBefore), true
 }
 
-// Next returns when something is due, if anything is: a look, or, if closing, a batch.
-func (m *Machine) Next(closing bool) (at time.Time, any bool) {
+// Next returns when the next check is due, if any. If closing is true, it also considers when
+// the next batch is due.
+func (m *Machine) Next(closing bool) (at time.Time, scheduled bool) {
 	if len(m.queue) > 0 {
-		at, any = m.queue[0].due, true
+		at, scheduled = m.queue[0].due, true
 	}
 	if closing {
-		if c, ok := m.closeAt(); ok && (!any || c.Before(at)) {
-			at, any = c, true
+		if c, ok := m.closeAt(); ok && (!scheduled || c.Before(at)) {
+			at, scheduled = c, true
 		}
 	}
-	return at, any
+	return at, scheduled
 }
 
-// Each calls f for every dirty path but those open for writing, which may stay so for long.
-// Of one that is settled s.Stat is what is there.
+// Each calls f for every dirty path that is not open for writing. s.Stat is current only if
+// isSettled is true.
 func (m *Machine) Each(f func(s Settled, isSettled bool)) {
 	for _, e := range m.entries {
-		if !e.held {
+		if !e.busy {
 			f(e.Settled, e.phase == settled)
 		}
 	}
@@ -130,55 +128,53 @@ func (m *Machine) Len() int { return len(m.entries) }
 // Idle reports whether nothing keeps a batch open and nothing is settled.
 func (m *Machine) Idle() bool { return m.active == 0 && m.holding == 0 && m.settled == 0 }
 
-// Held returns the paths that are open for writing, in byte order.
-func (m *Machine) Held() []id.Path {
-	return slices.Sorted(maps.Keys(m.held))
+// Busy returns the paths that are open for writing, in byte order.
+func (m *Machine) Busy() []id.Path {
+	return slices.Sorted(maps.Keys(m.busy))
 }
 
-// Ready reports whether Close has a batch.
+// Ready reports whether it is time to call Close.
 func (m *Machine) Ready(now time.Time) bool {
-	due, any := m.closeAt()
-	return any && !due.After(now)
+	due, scheduled := m.closeAt()
+	return scheduled && !due.After(now)
 }
 
-// Hurry makes due what waits for its writer or because hashing it is dear: the
-// user asked for everything now.
-func (m *Machine) Hurry(now time.Time) {
-	clear(m.hot)
+// Expedite cancels all throttling and makes throttled and busy files due immediately.
+func (m *Machine) Expedite(now time.Time) {
+	clear(m.throttles)
 	for _, e := range m.entries {
-		m.hurry(e, now)
+		m.expedite(e, now)
 	}
 }
 
-// HurryPath is Hurry for one path, for a file that was hashed since: to go through all
-// of them for each would take the square of their number.
-func (m *Machine) HurryPath(p id.Path, now time.Time) {
-	delete(m.hot, p)
+// ExpeditePath is like Expedite for a single path.
+func (m *Machine) ExpeditePath(p id.Path, now time.Time) {
+	delete(m.throttles, p)
 	if e := m.entries[p]; e != nil {
-		m.hurry(e, now)
+		m.expedite(e, now)
 	}
 }
 
-func (m *Machine) hurry(e *entry, now time.Time) {
+func (m *Machine) expedite(e *entry, now time.Time) {
 	if e.phase == waiting && e.seen && !e.active {
-		m.at(e, now)
+		m.schedule(e, now)
 	}
 }
 
-// Mark returns the number of the newest path that became dirty.
+// Mark returns the latest sequence number.
 func (m *Machine) Mark() uint64 { return m.last }
 
-// Turn returns a number between those of what became dirty before and of what does from now on.
-func (m *Machine) Turn() uint64 {
+// NextSeq allocates a sequence number that separates past changes from future ones.
+func (m *Machine) NextSeq() uint64 {
 	m.last++
 	return m.last
 }
 
-// Unfinished reports whether a path that became dirty before the mark was taken
-// is still dirty. Those that a look since then found open for writing are left out.
+// Unfinished reports whether any path with a sequence number up to mark is still dirty. It
+// excludes files found open for writing at or after since.
 func (m *Machine) Unfinished(mark uint64, since time.Time) bool {
 	for _, e := range m.entries {
-		if e.Number <= mark && e.heldAt.Before(since) {
+		if e.Seq <= mark && e.busyAt.Before(since) {
 			return true
 		}
 	}

@@ -2,8 +2,9 @@ package settle
 
 import "time"
 
-// dropped is from when to when there was what is not told, for it is gone. What was written meanwhile
-// may name it, and have it in what was written before it went: git packs objects so.
+// dropped spans the lifetimes of paths that disappeared without being reported. A file written
+// in that span may refer to their data, which may since have moved to another file, as when Git
+// packs loose objects.
 type dropped struct{ since, until time.Time }
 
 func (d *dropped) add(e *entry) {
@@ -13,7 +14,7 @@ func (d *dropped) add(e *entry) {
 	d.until = later(d.until, e.event)
 }
 
-// changed is when e changed last, as far as the order of changes goes.
+// changed returns the time of e's last change for ordering purposes.
 func (d *dropped) changed(e *entry) time.Time {
 	if e.event.After(d.since) {
 		return later(e.event, d.until)
@@ -21,13 +22,13 @@ func (d *dropped) changed(e *entry) time.Time {
 	return e.event
 }
 
-// unsettledSince says since when something has been dirty, or looked for, that keeps a batch
-// open: now if there is nothing.
+// unsettledSince returns the start of the oldest change or hold that keeps the batch open, or
+// now if there is none.
 func (m *Machine) unsettledSince(now time.Time) time.Time {
-	since := m.soughtSince(now)
+	since := m.oldestHold(now)
 	if m.active > 0 || !m.readUpTo.IsZero() {
 		for _, e := range m.entries {
-			if (e.active || m.unread(e)) && e.since.Before(since) {
+			if (e.active || m.afterBarrier(e)) && e.since.Before(since) {
 				since = e.since
 			}
 		}
@@ -35,28 +36,27 @@ func (m *Machine) unsettledSince(now time.Time) time.Time {
 	return since
 }
 
-// hasten has what became dirty up to a time wait no longer for the end of a burst.
-func (m *Machine) hasten(upTo time.Time) {
+// skipBurstDelay resets the quiet period to its minimum for paths that were dirty by upTo.
+func (m *Machine) skipBurstDelay(upTo time.Time) {
 	for _, e := range m.entries {
-		if e.active && e.phase == waiting && e.event.After(e.looked) && e.Tries == 0 && !e.since.After(upTo) {
+		if e.active && e.phase == waiting && e.event.After(e.checked) && e.Tries == 0 && !e.since.After(upTo) {
 			e.found = true
-			m.at(e, e.event.Add(m.c.Quiet))
+			m.schedule(e, e.event.Add(m.cfg.Quiet))
 		}
 	}
 }
 
-// hold is one of the reasons to keep batches open.
+// hold records a call to Hold.
 type hold struct {
 	from  time.Time
 	ended bool
 }
 
-// soughtSince says since when more has been looked for: now if it is not. Who has looked for so long
-// that others wait no more does not count, but who began since then does: in a busy folder somebody
-// always looks.
-func (m *Machine) soughtSince(now time.Time) time.Time {
+// oldestHold returns the start of the oldest active hold, or now if there is none. It discards
+// holds older than CloseAfter, because in a busy folder some scan is always running.
+func (m *Machine) oldestHold(now time.Time) time.Time {
 	for len(m.holds) > 0 {
-		if h := m.holds[0]; !h.ended && now.Sub(h.from) < m.c.CloseAfter {
+		if h := m.holds[0]; !h.ended && now.Sub(h.from) < m.cfg.CloseAfter {
 			return h.from
 		}
 		m.holds = m.holds[1:]
@@ -64,12 +64,11 @@ func (m *Machine) soughtSince(now time.Time) time.Time {
 	return now
 }
 
-// ReadUpTo says that the events of all that happened before t have been read. What a later look
-// found settled, the next Close leaves for another batch, for an event of what was written before
-// it may still be to come. A zero t means that this is not known.
+// ReadUpTo records that all events before t have been read. Close leaves paths that settled
+// after t for a later batch. A zero t removes the restriction.
 func (m *Machine) ReadUpTo(t time.Time) { m.readUpTo = t }
 
-// unread reports whether e settled by a look of after ReadUpTo.
-func (m *Machine) unread(e *entry) bool {
+// afterBarrier reports whether e settled after the time given to ReadUpTo.
+func (m *Machine) afterBarrier(e *entry) bool {
 	return e.phase == settled && !m.readUpTo.IsZero() && e.At.After(m.readUpTo)
 }

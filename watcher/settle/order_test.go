@@ -9,15 +9,15 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// retried has a new file written that takes longer to settle.
-func retried(w *world, after time.Duration) {
+// slowFile adds a new file that is slow to settle.
+func slowFile(w *world, after time.Duration) {
 	if after == 980*ms {
 		w.m.Requeue(Settled{Path: "data", First: w.now, Tries: 4}, w.now)
 	}
 }
 
-// explored has a new directory looked into.
-func explored() func(w *world, after time.Duration) {
+// oneScan simulates the scan of a new directory.
+func oneScan() func(w *world, after time.Duration) {
 	var release func()
 	return func(w *world, after time.Duration) {
 		switch after {
@@ -30,10 +30,10 @@ func explored() func(w *world, after time.Duration) {
 	}
 }
 
-// exploring is explored where others are looked into all the time.
-func exploring() func(w *world, after time.Duration) {
+// overlappingScans is like oneScan with other scans always running.
+func overlappingScans() func(w *world, after time.Duration) {
 	var releases []func()
-	one := explored()
+	one := oneScan()
 	return func(w *world, after time.Duration) {
 		if after%(100*ms) == 0 {
 			if releases = append(releases, w.m.Hold(w.now)); len(releases) > 3 {
@@ -45,7 +45,7 @@ func exploring() func(w *world, after time.Duration) {
 	}
 }
 
-// packed has a new file removed, untold, after its data has moved to another.
+// packed removes an unreported file after its data has moved to another file.
 func packed(w *world, after time.Duration) {
 	switch after {
 	case 980 * ms:
@@ -58,34 +58,33 @@ func packed(w *world, after time.Duration) {
 	}
 }
 
-// TestWhatWaitsForOthers: nothing is changed or removed before what was written earlier, though
-// batches end in between.
-func TestWhatWaitsForOthers(t *testing.T) {
+// A change must not be reported before earlier writes, even across batch boundaries.
+func TestWriteOrder(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		data func(w *world, after time.Duration)
 		kind vfs.Kind
 		by   time.Duration
 	}{
-		{"an edit, for a new file", retried, vfs.File, 1200 * ms},
-		{"a deletion, for a new file", retried, vfs.Absent, 1200 * ms},
-		{"an edit, for what is in a new directory", explored(), vfs.File, 1200 * ms},
-		{"an edit, for what is in one of many new directories", exploring(), vfs.File, 2200 * ms},
-		{"an edit, for what took the place of a file that is gone", packed, vfs.File, 1200 * ms},
+		{"edit waits for a new file", slowFile, vfs.File, 1200 * ms},
+		{"deletion waits for a new file", slowFile, vfs.Absent, 1200 * ms},
+		{"edit waits for a scan", oneScan(), vfs.File, 1200 * ms},
+		{"edit waits for one of many scans", overlappingScans(), vfs.File, 2200 * ms},
+		{"edit waits for repacked data", packed, vfs.File, 1200 * ms},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWorld(Config{})
-			w.file("head").known, w.file("head").stat.Kind = true, c.kind
+			w.file("head").tracked, w.file("head").stat.Kind = true, c.kind
 			w.write("first")
-			for i := range 2000 * ms / ms { // its batch ends after a second
-				w.until(i * ms)
+			for i := range 2000 * ms / ms { // The first batch closes after one second.
+				w.runUntil(i * ms)
 				w.m.Touch("busy", w.now)
 				c.data(w, i*ms)
 				if i == 990 {
 					w.write("head")
 				}
 			}
-			w.until(5 * time.Second)
+			w.runUntil(5 * time.Second)
 			head, _ := w.reported("head")
 			if data, ok := w.reported("data"); !ok || data > head || head > c.by {
 				t.Errorf("data after %v, head after %v", data, head)
@@ -94,9 +93,9 @@ func TestWhatWaitsForOthers(t *testing.T) {
 	}
 	t.Run("an edit waits for a new file that never settles, but not for long", func(t *testing.T) {
 		w := newWorld(Config{})
-		w.file("a").known = true
+		w.file("a").tracked = true
 		for i := range 3000 {
-			w.until(time.Duration(i) * ms)
+			w.runUntil(time.Duration(i) * ms)
 			w.write("new")
 			if i == 10 || i == 2000 {
 				w.write("a")
@@ -106,18 +105,18 @@ func TestWhatWaitsForOthers(t *testing.T) {
 			}
 		}
 		if at, _ := w.reported("a"); at != 2003*ms {
-			t.Errorf("a after %v, though the other one had been written for long", at)
+			t.Errorf("a reported after %v, want no delay from the long-running writer", at)
 		}
 	})
 	t.Run("an edit waits for files that are written without a pause, but not for long", func(t *testing.T) {
 		w := newWorld(Config{})
-		w.file("a").known = true
+		w.file("a").tracked = true
 		for i := range 5000 {
-			w.until(time.Duration(i) * ms)
+			w.runUntil(time.Duration(i) * ms)
 			for k := range 2 { // two at a time, each for 400 ms
 				w.write(id.Path(fmt.Sprintf("out%d", (i+200*k)/400*2+k)))
 			}
-			if i%50 == 0 { // and some that are soon gone
+			if i%50 == 0 { // short-lived files
 				p := id.Path(fmt.Sprintf("tmp%d", i))
 				w.write(p)
 				w.file(p).same = true
@@ -130,13 +129,13 @@ func TestWhatWaitsForOthers(t *testing.T) {
 			t.Errorf("a after %v, %v", at, ok)
 		}
 	})
-	t.Run("of too many for a batch the first come first", func(t *testing.T) {
+	t.Run("a full batch has the oldest changes", func(t *testing.T) {
 		w := newWorld(Config{MaxBatch: 2})
 		for i, p := range []id.Path{"d", "b", "c", "a"} {
 			w.now = epoch.Add(time.Duration(i) * ms / 10)
 			w.write(p)
 		}
-		w.until(time.Second)
+		w.runUntil(time.Second)
 		var got []id.Path
 		for _, r := range w.out {
 			got = append(got, r.path)
@@ -145,37 +144,36 @@ func TestWhatWaitsForOthers(t *testing.T) {
 			t.Errorf("reported %v", got)
 		}
 	})
-	t.Run("an edit whose event is still to come waits for it", func(t *testing.T) {
+	t.Run("edit waits for its pending event", func(t *testing.T) {
 		w := newWorld(Config{})
 		f := w.file("a")
-		f.known = true
+		f.tracked = true
 		w.write("a")
 		f.stat.CTime = w.now.Add(2 * ms).UnixNano()
-		w.until(20 * ms)
+		w.runUntil(20 * ms)
 		w.write("a")
-		w.until(time.Second)
+		w.runUntil(time.Second)
 		if len(w.out) != 1 || w.out[0].at != 23*ms {
 			t.Errorf("reported %v", w.out)
 		}
-		f.stat.CTime = w.now.Add(2 * ms).UnixNano() // and no event
+		f.stat.CTime = w.now.Add(2 * ms).UnixNano() // No event follows this change.
 		w.write("a")
-		w.until(2 * time.Second)
+		w.runUntil(2 * time.Second)
 		if at, _ := w.reported("a"); at < 1100*ms || at > 1110*ms {
 			t.Errorf("without an event after %v", at)
 		}
 	})
 }
 
-// TestNameWrittenWithoutAPause: a program makes files and names them in one that it writes again each
-// time, more often than a burst ends. Each version that is reported is so with what it names, and one
-// is every few seconds.
-func TestNameWrittenWithoutAPause(t *testing.T) {
+// A program keeps creating files and rewriting a reference to the latest. The reference must be
+// reported every few seconds, and never before its data.
+func TestContinuouslyUpdatedReference(t *testing.T) {
 	for _, pace := range []time.Duration{30 * ms, 70 * ms, 110 * ms, 170 * ms} {
 		w := newWorld(Config{})
-		w.file("head").known = true
+		w.file("head").tracked = true
 		data := func(i int64) id.Path { return id.Path(fmt.Sprintf("data%d", i)) }
 		for i := range int64(time.Minute / pace) {
-			w.until(time.Duration(i) * pace)
+			w.runUntil(time.Duration(i) * pace)
 			for range 20 {
 				w.write(id.Path(fmt.Sprintf("other%d", len(w.files))))
 			}
@@ -183,7 +181,7 @@ func TestNameWrittenWithoutAPause(t *testing.T) {
 			w.now = w.now.Add(ms)
 			w.write("head")
 		}
-		w.until(2 * time.Minute)
+		w.runUntil(2 * time.Minute)
 		came := make(map[id.Path]time.Duration)
 		for _, r := range w.out {
 			if _, ok := came[r.path]; !ok {
@@ -196,7 +194,7 @@ func TestNameWrittenWithoutAPause(t *testing.T) {
 				continue
 			}
 			if at, ok := came[data(r.stat.Size-1)]; !ok || at > r.at {
-				t.Errorf("each %v: version %d after %v, what it names after %v", pace, r.stat.Size, r.at, at)
+				t.Errorf("interval %v: version %d reported at %v, its data at %v", pace, r.stat.Size, r.at, at)
 			}
 			if r.at-last > 3*time.Second {
 				t.Errorf("each %v: nothing between %v and %v", pace, last, r.at)

@@ -11,16 +11,14 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// TestInvariants runs random histories of a few files and holds, at each report:
-// nobody has the file open for writing unless it was quiet for long; its last
-// event is at least the quiet time ago unless events came all the time; what is
-// reported is what is on the disk. In the end every change has been reported.
+// TestInvariants runs random operations on a few files. Each report must match the file and
+// respect its quiet period, and every change must eventually be reported.
 func TestInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		leases := rapid.Bool().Draw(t, "leases")
 		w := newWorld(Config{MaxBatch: rapid.IntRange(1, 5).Draw(t, "batch")})
 		events := make(map[id.Path]time.Time)
-		quietFrom := make(map[id.Path]time.Time) // since when events have come densely
+		quietFrom := make(map[id.Path]time.Time) // start of the current run of events
 		opened := make(map[id.Path]time.Time)
 		last := make(map[id.Path]vfs.Stat)
 		var requeued []Settled
@@ -30,7 +28,7 @@ func TestInvariants(t *testing.T) {
 				t.Fatalf("%s: reported %+v, is %+v", s.Path, s.Stat, f.stat)
 			}
 			quiet := at.Sub(events[s.Path])
-			if f.probe == Held && opened[s.Path].Before(at) && quiet < 2*time.Second {
+			if f.probe == Busy && opened[s.Path].Before(at) && quiet < 2*time.Second {
 				t.Fatalf("%s: reported while open for writing, %v after its last event", s.Path, quiet)
 			}
 			if quiet < 3*ms && at.Sub(quietFrom[s.Path]) < 5*time.Second {
@@ -44,17 +42,17 @@ func TestInvariants(t *testing.T) {
 				for _, p := range w.m.Due(w.now, 3) {
 					f := w.file(p)
 					if f.later {
-						w.m.Later(p, w.now)
+						w.m.Postpone(p, w.now)
 						continue
 					}
-					w.m.Looked(p, Look{Stat: f.stat, Probe: f.probe, Known: f.known}, w.now)
+					w.m.Observe(p, Observation{Stat: f.stat, Probe: f.probe, Tracked: f.tracked}, w.now)
 				}
 				for _, s := range w.m.Close(w.now) {
 					check(s, s.At)
 					requeued = append(requeued, s)
 				}
-				at, any := w.m.Next(true)
-				if !any || at.After(end) {
+				at, scheduled := w.m.Next(true)
+				if !scheduled || at.After(end) {
 					break
 				}
 				if at.After(w.now) {
@@ -75,14 +73,14 @@ func TestInvariants(t *testing.T) {
 			},
 			"open": func(t *rapid.T) {
 				p := paths.Draw(t, "path")
-				if w.file(p).probe != Held {
+				if w.file(p).probe != Busy {
 					opened[p] = w.now
 				}
-				w.file(p).probe = Held
+				w.file(p).probe = Busy
 			},
 			"close": func(t *rapid.T) { w.file(paths.Draw(t, "path")).probe = Closed },
 			"later": func(t *rapid.T) { f := w.file(paths.Draw(t, "path")); f.later = !f.later },
-			"known": func(t *rapid.T) { w.file(paths.Draw(t, "path")).known = true },
+			"known": func(t *rapid.T) { w.file(paths.Draw(t, "path")).tracked = true },
 			"hash": func(t *rapid.T) {
 				took := time.Duration(rapid.IntRange(0, 500).Draw(t, "took")) * ms
 				w.m.Hashed(paths.Draw(t, "path"), 1<<40, took, w.now)
@@ -131,7 +129,7 @@ func BenchmarkBurst(b *testing.B) {
 		}
 		now = now.Add(time.Second)
 		for _, p := range m.Due(now, len(paths)) {
-			m.Looked(p, Look{}, now)
+			m.Observe(p, Observation{}, now)
 		}
 		if got := len(m.Close(now)); got != len(paths) {
 			b.Fatal(got)

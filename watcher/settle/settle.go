@@ -8,221 +8,215 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// Probe is what a look could tell about writers of a path.
+// Probe is the result of testing a path for writers.
 type Probe uint8
 
 const (
-	// Closed: nobody has it open for writing. So is all that is not a file.
+	// Closed means that the path has no writers or is not a regular file.
 	Closed Probe = iota
-	// Held: somebody has it open for writing or mapped shared and writable.
-	Held
-	// Unknown: the system cannot tell; time alone decides.
+	// Busy means that the file is open for writing or has a shared writable mapping.
+	Busy
+	// Unknown means that writers cannot be detected.
 	Unknown
 )
 
-// Look is what was found at a path.
-type Look struct {
+// Observation is the result of checking a path.
+type Observation struct {
 	Stat  vfs.Stat
 	Probe Probe
-	// Known: history has a version of this file.
-	Known bool
-	// Blocked says why the path cannot be synced. It settles at once.
+	// Tracked is true if the file has a version in history.
+	Tracked bool
+	// Blocked, if not empty, explains why the path cannot be synced. Such a path settles
+	// immediately.
 	Blocked string
 }
 
-// Settled is a path that is settled.
+// Settled describes a path that is ready to be reported.
 type Settled struct {
-	Path    id.Path
-	Stat    vfs.Stat
-	Blocked string
-	Number  uint64    // when it became dirty, in the order of Mark
-	First   time.Time // when it became dirty
-	At      time.Time // when it was found settled
-	Gone    time.Time // when it was first found gone; zero where something is
-	Tries   int       // how often it was requeued
-	Overdue bool      // dirty for so long that it is to be taken though somebody may be writing to it
-	PutOff  bool      // it came back with PutOff, and nothing has happened to it since
+	Path         id.Path
+	Stat         vfs.Stat
+	Blocked      string
+	Seq          uint64    // sequence number assigned when it became dirty
+	First        time.Time // when it became dirty
+	At           time.Time // when it settled
+	MissingSince time.Time // when it was first found missing; zero if it exists
+	Tries        int       // how often it was requeued
+	Overdue      bool      // see Config.OverdueAfter
+	Deferred     bool      // passed to Defer and unchanged since
 }
 
-// Machine holds the dirty paths. Its size is proportional to them; clean paths
-// cost nothing. It is not safe for concurrent use. Times passed to it must not go
-// back.
-//
-// A path becomes dirty with Touch. Once it has been quiet, Due hands it out; the
-// caller looks and tells the result with Looked, or with Drop where nothing is to
-// be reported. A settled path comes out of Close.
+// Machine tracks dirty paths. Clean paths use no memory. It is not safe for concurrent use, and
+// the times passed to it must not decrease.
 type Machine struct {
-	c       Config
+	cfg     Config
 	entries map[id.Path]*entry
-	queue   queue // entries that wait for a time
+	queue   queue // waiting entries
 	last    uint64
-	// active counts the entries that keep a batch open, settled those that are
-	// settled, holding the holds that have not ended.
+	// These count the entries that keep a batch open, the settled entries and the unreleased
+	// holds.
 	active, settled, holding int
-	firstSettled             time.Time // of the entries that are settled now, or earlier
-	holds                    []*hold   // by when they began, without those that the order of changes does not wait for
-	notBefore                time.Time // no batch closes before, though its time is up
+	firstSettled             time.Time // no later than the oldest settled entry
+	holds                    []*hold   // oldest first
+	notBefore                time.Time // earliest time for the next batch
 	dropped                  dropped
-	readUpTo                 time.Time // all events of what happened before have been read; zero: not known
+	readUpTo                 time.Time // see ReadUpTo
 	burst                    float64
 	burstAt                  time.Time
-	hot                      map[id.Path]hot
-	held                     map[id.Path]struct{} // whose entries are held
+	throttles                map[id.Path]throttle
+	busy                     map[id.Path]struct{} // paths that are open for writing
 }
 
-// hot is a file that was hashed of late, and that it takes time to hash.
-type hot struct {
-	until time.Time // not to be reported before
-	paid  time.Time // when all its hashes are made up for
+// throttle limits how often a file that is expensive to hash is reported.
+type throttle struct {
+	until   time.Time // earliest time to report the file
+	expires time.Time // when its full burst allowance is restored
 }
 
 type phase uint8
 
 const (
-	waiting phase = iota // for its due time
-	looking              // handed out by Due
+	waiting  phase = iota // for its due time
+	checking              // returned by Due
 	settled
 )
 
 type entry struct {
 	Settled
-	phase  phase
-	active bool // keeps the batch open: counted in Machine.active
-	again  bool // touched while it was looked at
-	found  bool // by a scan, and no event came since
-	known  bool // history had a version of it at the last look
-	held   bool // the last look found it open for writing, and no event came since
-	// heldAt is when a look last found it open for writing.
-	heldAt time.Time
-	// since is when it may have changed first: what is in a new directory is found later.
-	since  time.Time
-	seen   bool // Stat is of an earlier look
-	data   bool // new, and nobody may write it: it names nothing that comes later
-	event  time.Time
-	looked time.Time // or requeued; zero before that
-	blind  time.Duration
-	due    time.Time
-	index  int // in the queue
+	phase   phase
+	active  bool // keeps the batch open: counted in Machine.active
+	touched bool // touched while being checked
+	found   bool // found by a scan, with no event since
+	tracked bool // as of the last check
+	busy    bool // open for writing at the last check, with no event since
+	// busyAt is when the file was last found open for writing.
+	busyAt time.Time
+	// since is the estimated start of the change. It precedes First for paths found by a scan.
+	since     time.Time
+	seen      bool // Stat is valid
+	immutable bool // new and read-only, so assumed not to refer to other files
+	event     time.Time
+	checked   time.Time // last check or requeue; zero if none
+	stableFor time.Duration
+	due       time.Time
+	index     int // in the queue
 }
 
 // New returns an empty machine.
 func New(c Config) *Machine {
-	return &Machine{c: c.withDefaults(), entries: make(map[id.Path]*entry), hot: make(map[id.Path]hot), held: make(map[id.Path]struct{})}
+	return &Machine{cfg: c.withDefaults(), entries: make(map[id.Path]*entry), throttles: make(map[id.Path]throttle), busy: make(map[id.Path]struct{})}
 }
 
-// Found says that a scan found p changed. It tells nothing new of a path that is
-// dirty already: above all, not that somebody wrote to it now. So what was found does
-// not wait for the end of a burst either: the scan holds the batch open.
+// Found records that a scan found p changed. It has no effect if p is already dirty, because a
+// scan is no evidence of a recent write. The burst delay does not apply, since the scan holds
+// the batch open.
 func (m *Machine) Found(p id.Path, now time.Time) {
 	if m.entries[p] != nil {
 		return
 	}
-	e := m.fresh(p, now)
+	e := m.newEntry(p, now)
 	e.found, e.event = true, now
-	e.since = m.soughtSince(now)
+	e.since = m.oldestHold(now)
 	m.wait(e, now)
 }
 
-// Touch says that something happened to p.
+// Touch records an event for p.
 func (m *Machine) Touch(p id.Path, now time.Time) {
 	e := m.entries[p]
 	if e == nil {
-		e = m.fresh(p, now)
+		e = m.newEntry(p, now)
 	}
 	m.touch(e, now)
 }
 
-// fresh adds a path that was clean.
-func (m *Machine) fresh(p id.Path, now time.Time) *entry {
+func (m *Machine) newEntry(p id.Path, now time.Time) *entry {
 	m.last++
-	e := &entry{Settled: Settled{Path: p, Number: m.last, First: now}, since: now}
+	e := &entry{Settled: Settled{Path: p, Seq: m.last, First: now}, since: now}
 	m.add(e, now)
 	return e
 }
 
-// Requeue makes a path that came out of Close dirty again, with its age. Each time it takes
-// longer to settle.
+// Requeue marks a path returned by Close as dirty again. The path keeps its age, and its quiet
+// period doubles each time.
 func (m *Machine) Requeue(s Settled, now time.Time) {
-	e := m.again(s, now)
-	e.looked = now // MaxWait counts from here, not from the old First
+	e := m.restore(s, now)
+	e.checked = now // Restart MaxWait.
 	e.Tries = min(max(e.Tries, s.Tries)+1, maxTries)
 	m.touch(e, now)
 }
 
-// Again is Requeue for a path that nothing is wrong with but that others come first: it settles
-// as soon as ever.
-func (m *Machine) Again(s Settled, now time.Time) { m.touch(m.again(s, now), now) }
+// Recheck is like Requeue without the backoff.
+func (m *Machine) Recheck(s Settled, now time.Time) { m.touch(m.restore(s, now), now) }
 
-// Pause is Again for a path that is to be left alone for a time, unless something happens to it.
+// Pause is like Recheck but delays the check by d unless the path is touched.
 func (m *Machine) Pause(s Settled, d time.Duration, now time.Time) {
-	if e := m.entries[s.Path]; e != nil { // something has
-		e.Number, e.First = min(e.Number, s.Number), s.First
+	if e := m.entries[s.Path]; e != nil { // already touched
+		e.Seq, e.First = min(e.Seq, s.Seq), s.First
 		return
 	}
-	e := m.again(s, now)
+	e := m.restore(s, now)
 	m.touch(e, now)
-	e.looked = now // as it is, so that nothing hastens it
-	m.at(e, later(e.due, now.Add(d)))
+	e.checked = now // Exempt it from skipBurstDelay.
+	m.schedule(e, later(e.due, now.Add(d)))
 }
 
-func (m *Machine) again(s Settled, now time.Time) *entry {
+func (m *Machine) restore(s Settled, now time.Time) *entry {
 	e := m.entries[s.Path]
 	if e == nil {
-		e = &entry{Settled: Settled{Path: s.Path, Number: s.Number, First: s.First, Gone: s.Gone}, since: s.First}
+		e = &entry{Settled: Settled{Path: s.Path, Seq: s.Seq, First: s.First, MissingSince: s.MissingSince}, since: s.First}
 		m.add(e, now)
 	}
 	if s.Tries < keepTries {
 		e.At = now
 	}
-	e.Number = min(e.Number, s.Number)
+	e.Seq = min(e.Seq, s.Seq)
 	if s.First.Before(e.First) {
 		e.First = s.First
 	}
 	return e
 }
 
-// Return puts back what came out of Close and could not be handed over: it is
-// settled as before, unless it was touched meanwhile.
+// Return puts back a batch that could not be delivered. Its paths remain settled unless they
+// were touched meanwhile.
 func (m *Machine) Return(batch []Settled, now time.Time) {
 	for _, s := range batch {
 		if e := m.entries[s.Path]; e != nil {
-			e.Number, e.First = min(e.Number, s.Number), s.First
+			e.Seq, e.First = min(e.Seq, s.Seq), s.First
 			continue
 		}
-		e := &entry{Settled: s, since: s.First, seen: true, looked: s.At, event: s.At, phase: looking, index: -1}
+		e := &entry{Settled: s, since: s.First, seen: true, checked: s.At, event: s.At, phase: checking, index: -1}
 		m.entries[s.Path] = e
 		m.settle(e, now)
 		e.At = s.At
 	}
 }
 
-// PutOff is Return for a file that was handed over, and that there was no time to read. It goes behind what is
-// dirty now, and its age begins anew: nobody has written to it, so it must not become overdue.
-func (m *Machine) PutOff(s Settled, now time.Time) {
-	if e := m.entries[s.Path]; e != nil { // somebody has
-		e.Number = min(e.Number, s.Number)
+// Defer is like Return for a file that the consumer had no time to read. The file moves behind
+// the other dirty paths. Its age is reset so that waiting does not make it overdue.
+func (m *Machine) Defer(s Settled, now time.Time) {
+	if e := m.entries[s.Path]; e != nil { // already touched
+		e.Seq = min(e.Seq, s.Seq)
 		return
 	}
-	s.PutOff, s.First = true, now
+	s.Deferred, s.First = true, now
 	m.Return([]Settled{s}, now)
 }
 
 func (m *Machine) add(e *entry, now time.Time) {
 	e.index = -1
 	m.entries[e.Path] = e
-	m.burst = min(m.level(now)+1, burstMax)
+	m.burst = min(m.burstLevel(now)+1, burstMax)
 	m.burstAt = now
 }
 
 func (m *Machine) touch(e *entry, now time.Time) {
-	e.event, e.found, e.PutOff = now, false, false
-	m.setHeld(e, false)
+	e.event, e.found, e.Deferred = now, false, false
+	m.setBusy(e, false)
 	switch e.phase {
-	case looking:
-		e.again = true
+	case checking:
+		e.touched = true
 		return
 	case settled:
-		if e.Overdue && e.known { // whoever writes to it does so all the time
+		if e.Overdue && e.tracked { // Continuous writes must not keep it out of every batch.
 			return
 		}
 		m.unsettle(e)
@@ -238,17 +232,17 @@ func (m *Machine) wait(e *entry, now time.Time) {
 		quiet = max(quiet, min(quiet<<e.Tries, maxRetry))
 	}
 	due := e.event.Add(quiet)
-	if limit := later(e.First, e.looked).Add(m.c.MaxWait); limit.Before(due) {
+	if limit := later(e.First, e.checked).Add(m.cfg.MaxWait); limit.Before(due) {
 		due = later(limit, now)
 	}
-	m.setActive(e, m.young(e, now))
-	m.at(e, due)
+	m.setActive(e, m.isRecent(e, now))
+	m.schedule(e, due)
 }
 
-// young reports whether e may keep a batch open: not what has been dirty for long without
-// ever settling, for others would wait a second each time while a large file is copied.
-func (m *Machine) young(e *entry, now time.Time) bool {
-	return now.Sub(later(e.First, e.At)) < m.c.CloseAfter
+// isRecent reports whether e may keep a batch open. Without this limit, copying one large file
+// would delay every batch by CloseAfter.
+func (m *Machine) isRecent(e *entry, now time.Time) bool {
+	return now.Sub(later(e.First, e.At)) < m.cfg.CloseAfter
 }
 
 func later(a, b time.Time) time.Time {
@@ -258,22 +252,22 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// level is how many paths became dirty of late.
-func (m *Machine) level(now time.Time) float64 {
+// burstLevel returns the number of paths in the leaky bucket.
+func (m *Machine) burstLevel(now time.Time) float64 {
 	return max(0, m.burst-now.Sub(m.burstAt).Seconds()*burstLeak)
 }
 
-// quiet is the quiet time now.
+// quiet returns the quiet period for the current burst level.
 func (m *Machine) quiet(now time.Time) time.Duration {
-	over := max(0, m.level(now)-burstFree)
-	return min(m.c.Quiet+time.Duration(over*float64(burstStep)), m.c.MaxQuiet)
+	over := max(0, m.burstLevel(now)-burstFree)
+	return min(m.cfg.Quiet+time.Duration(over*float64(burstStep)), m.cfg.MaxQuiet)
 }
 
-// quietOf is the quiet time of e now. One that has been written again and again waits no more for
-// the end of a burst: programs that make one without a pause would never have it settle.
+// quietOf returns the quiet period for e. A path that has been dirty for CloseAfter is exempt
+// from the burst delay, or it might never settle.
 func (m *Machine) quietOf(e *entry, now time.Time) time.Duration {
-	if e.found || now.Sub(e.First) >= m.c.CloseAfter {
-		return m.c.Quiet
+	if e.found || now.Sub(e.First) >= m.cfg.CloseAfter {
+		return m.cfg.Quiet
 	}
 	return m.quiet(now)
 }
@@ -289,7 +283,7 @@ func (m *Machine) setActive(e *entry, on bool) {
 	}
 }
 
-func (m *Machine) at(e *entry, due time.Time) {
+func (m *Machine) schedule(e *entry, due time.Time) {
 	e.due = due
 	if e.index >= 0 {
 		heap.Fix(&m.queue, e.index)
@@ -298,7 +292,8 @@ func (m *Machine) at(e *entry, due time.Time) {
 	}
 }
 
-// Due hands out the paths to look at, at most limit of them.
+// Due returns up to limit paths to check. The caller must pass each to Observe, Drop or
+// Postpone.
 func (m *Machine) Due(now time.Time, limit int) []id.Path {
 	var out []id.Path
 	for len(m.queue) > 0 && len(out) < limit {
@@ -306,72 +301,72 @@ func (m *Machine) Due(now time.Time, limit int) []id.Path {
 		if e.due.After(now) {
 			break
 		}
-		// The quiet time may have grown since the entry was queued. A held or blind
-		// entry is polled at its own pace.
-		if !e.seen && e.Tries == 0 && e.First.Add(m.c.MaxWait).After(now) {
+		// The quiet period may have grown since the entry was queued. Entries being polled or
+		// retried keep their own schedule.
+		if !e.seen && e.Tries == 0 && e.First.Add(m.cfg.MaxWait).After(now) {
 			if due := e.event.Add(m.quietOf(e, now)); due.After(now) {
-				m.at(e, due)
+				m.schedule(e, due)
 				continue
 			}
 		}
 		heap.Pop(&m.queue)
-		e.phase, e.again = looking, false
+		e.phase, e.touched = checking, false
 		out = append(out, e.Path)
 	}
 	return out
 }
 
-// Looked says what a look at a path from Due found.
-func (m *Machine) Looked(p id.Path, l Look, now time.Time) {
+// Observe records the result of checking a path returned by Due.
+func (m *Machine) Observe(p id.Path, obs Observation, now time.Time) {
 	e := m.entries[p]
-	if e == nil || e.phase != looking {
+	if e == nil || e.phase != checking {
 		return
 	}
-	changed := e.seen && !e.Stat.Same(l.Stat)
-	previous := e.looked
-	e.Stat, e.Blocked, e.seen, e.looked = l.Stat, l.Blocked, true, now
-	if l.Stat.Kind != vfs.Absent || l.Blocked != "" {
-		e.Gone = time.Time{}
-	} else if e.Gone.IsZero() {
-		e.Gone = now
+	changed := e.seen && !e.Stat.Same(obs.Stat)
+	previous := e.checked
+	e.Stat, e.Blocked, e.seen, e.checked = obs.Stat, obs.Blocked, true, now
+	if obs.Stat.Kind != vfs.Absent || obs.Blocked != "" {
+		e.MissingSince = time.Time{}
+	} else if e.MissingSince.IsZero() {
+		e.MissingSince = now
 	}
-	m.setOverdue(e, l, now)
-	e.data = l.Stat.Kind == vfs.File && l.Stat.Mode&0o222 == 0 && !l.Known
-	if e.again && m.c.MaxWait > now.Sub(e.First) {
+	m.setOverdue(e, obs, now)
+	e.immutable = obs.Stat.Kind == vfs.File && obs.Stat.Mode&0o222 == 0 && !obs.Tracked
+	if e.touched && m.cfg.MaxWait > now.Sub(e.First) {
 		m.wait(e, now)
 		return
 	}
-	if m.unheard(e, now) {
+	if m.eventPending(e, now) {
 		e.phase = waiting
-		m.at(e, now.Add(m.c.Quiet))
+		m.schedule(e, now.Add(m.cfg.Quiet))
 		return
 	}
-	if changed { // without an event: through a mapping, or on a remote disk
+	if changed { // Writes through a mapping or from another host generate no event.
 		e.event = now
 	}
 	switch {
-	case l.Probe == Closed, l.Blocked != "", m.takesOpen(e, now):
+	case obs.Probe == Closed, obs.Blocked != "", m.settlesWhileOpen(e, now):
 		m.settle(e, now)
-	case l.Probe == Held:
-		m.lookedHeld(e, l.Known, now)
+	case obs.Probe == Busy:
+		m.observeBusy(e, obs.Tracked, now)
 	default:
-		m.lookedBlind(e, changed, previous, now)
+		m.observeUnknown(e, changed, previous, now)
 	}
 }
 
-// unheard reports whether the event of a file's last change is still to come. With it come those
-// of what was written before, which the file may name.
-func (m *Machine) unheard(e *entry, now time.Time) bool {
+// eventPending reports whether the file's ctime shows a change whose event has not arrived.
+// Events for earlier writes may then be outstanding too.
+func (m *Machine) eventPending(e *entry, now time.Time) bool {
 	at := time.Unix(0, e.Stat.CTime)
-	return e.Stat.Kind == vfs.File && !e.Overdue && at.After(e.event) && !at.After(now) && now.Sub(at) < unheardFor
+	return e.Stat.Kind == vfs.File && !e.Overdue && at.After(e.event) && !at.After(now) && now.Sub(at) < maxEventDelay
 }
 
-func (m *Machine) lookedHeld(e *entry, known bool, now time.Time) {
-	m.setHeld(e, true)
-	e.heldAt = now
-	limit := m.c.HeldNew
-	if known {
-		limit = m.c.HeldKnown
+func (m *Machine) observeBusy(e *entry, tracked bool, now time.Time) {
+	m.setBusy(e, true)
+	e.busyAt = now
+	limit := m.cfg.BusyNew
+	if tracked {
+		limit = m.cfg.BusyTracked
 	}
 	quiet := now.Sub(e.event)
 	if quiet >= limit {
@@ -379,43 +374,43 @@ func (m *Machine) lookedHeld(e *entry, known bool, now time.Time) {
 		return
 	}
 	e.phase = waiting
-	m.setActive(e, quiet < heldGrace && m.young(e, now))
-	poll := min(max(quiet/pollPart, pollMin), pollMax, limit-quiet)
-	m.at(e, now.Add(poll))
+	m.setActive(e, quiet < busyGrace && m.isRecent(e, now))
+	poll := min(max(quiet/pollDivisor, pollMin), pollMax, limit-quiet)
+	m.schedule(e, now.Add(poll))
 }
 
-func (m *Machine) lookedBlind(e *entry, changed bool, previous, now time.Time) {
+func (m *Machine) observeUnknown(e *entry, changed bool, previous, now time.Time) {
 	switch {
-	case e.blind == 0:
-		e.blind = m.c.Blind
+	case e.stableFor == 0:
+		e.stableFor = m.cfg.StableFor
 	case changed:
-		e.blind = min(2*e.blind, m.c.MaxBlind)
-	case now.Sub(e.event) >= e.blind && now.Sub(previous) >= e.blind:
+		e.stableFor = min(2*e.stableFor, m.cfg.MaxStableFor)
+	case now.Sub(e.event) >= e.stableFor && now.Sub(previous) >= e.stableFor:
 		m.settle(e, now)
 		return
 	}
 	e.phase = waiting
-	m.setActive(e, m.young(e, now))
-	next := later(e.event, e.looked).Add(e.blind)
-	if pause := now.Add(heldGrace); e.Overdue && pause.Before(next) {
+	m.setActive(e, m.isRecent(e, now))
+	next := later(e.event, e.checked).Add(e.stableFor)
+	if pause := now.Add(busyGrace); e.Overdue && pause.Before(next) {
 		next = pause
 	}
-	m.at(e, next)
+	m.schedule(e, next)
 }
 
 func (m *Machine) settle(e *entry, now time.Time) {
 	m.setActive(e, false)
-	if hot := m.hot[e.Path].until; hot.After(now) && e.Stat.Kind == vfs.File && e.Blocked == "" {
-		// It is looked at meanwhile: what made it dirty may have been in what was hashed.
+	if until := m.throttles[e.Path].until; until.After(now) && e.Stat.Kind == vfs.File && e.Blocked == "" {
+		// Keep polling, since the last hash may already cover this change.
 		e.phase = waiting
-		m.at(e, hot)
-		if poll := now.Add(hotPoll); poll.Before(hot) {
-			m.at(e, poll)
+		m.schedule(e, until)
+		if poll := now.Add(throttlePoll); poll.Before(until) {
+			m.schedule(e, poll)
 		}
 		return
 	}
 	e.phase, e.At = settled, now
-	m.setHeld(e, false)
+	m.setBusy(e, false)
 	if m.settled == 0 || now.Before(m.firstSettled) {
 		m.firstSettled = now
 	}
@@ -427,69 +422,113 @@ func (m *Machine) unsettle(e *entry) {
 	e.phase = waiting
 }
 
-// Drop forgets a path that Due handed out: there is nothing to report of it.
+// Drop forgets a path returned by Due that has nothing to report, unless it was touched
+// meanwhile.
 func (m *Machine) Drop(p id.Path, now time.Time) {
 	e := m.entries[p]
-	if e == nil || e.phase != looking {
+	if e == nil || e.phase != checking {
 		return
 	}
-	m.burst = max(0, m.level(now)-1)
+	m.burst = max(0, m.burstLevel(now)-1)
 	m.burstAt = now
-	if e.again {
+	if e.touched {
 		m.wait(e, now)
 		return
 	}
 	m.setActive(e, false)
-	m.setHeld(e, false)
+	m.setBusy(e, false)
 	delete(m.entries, p)
 	m.dropped.add(e)
 }
 
-// Later has a path that Due handed out looked at again after a time, as if it had not been:
-// after half as long as it has been dirty, since who makes it wait does so for many at once.
-func (m *Machine) Later(p id.Path, now time.Time) {
+// Postpone reschedules the check of a path returned by Due. The delay grows with the path's
+// age, because many paths are usually postponed together.
+func (m *Machine) Postpone(p id.Path, now time.Time) {
 	e := m.entries[p]
-	if e == nil || e.phase != looking {
+	if e == nil || e.phase != checking {
 		return
 	}
-	e.looked = now // it was not events that kept it from being looked at: MaxWait counts from here
-	if e.again {
+	e.checked = now // Restart MaxWait, which only limits delays caused by events.
+	if e.touched {
 		m.wait(e, now)
 		return
 	}
 	e.phase = waiting
-	m.setActive(e, m.young(e, now))
-	m.at(e, now.Add(min(max(now.Sub(e.First)/2, laterMin), laterMax)))
+	m.setActive(e, m.isRecent(e, now))
+	m.schedule(e, now.Add(min(max(now.Sub(e.First)/2, postponeMin), postponeMax)))
 }
 
-func (m *Machine) setHeld(e *entry, held bool) {
-	if e.held = held; held {
-		m.held[e.Path] = struct{}{}
+func (m *Machine) setBusy(e *entry, busy bool) {
+	if e.busy = busy; busy {
+		m.busy[e.Path] = struct{}{}
 	} else {
-		delete(m.held, e.Path)
+		delete(m.busy, e.Path)
 	}
 }
 
-// Hashed says that hashing p, of size bytes, took so long and ended at the given time. After
-// more than hotFree hashes in a row the file p does not settle before ten times that have
-// passed. That it is gone does. What took longer than the bytes can was no hashing: a busy
-// disk, a stopped process. A small file must not wait for it, or versions of it are never read.
+// Hashed records that hashing size bytes of p finished at the given time. After more than two
+// hashes in quick succession, p is throttled for ten times the duration. Deletions are never
+// throttled. The duration is capped according to size, so that a stalled disk does not throttle
+// small files.
 func (m *Machine) Hashed(p id.Path, size int64, took time.Duration, at time.Time) {
-	wait := hotFactor * min(took, time.Duration(float64(size)/hotSlowest*float64(time.Second)))
-	if wait <= m.c.Quiet {
-		delete(m.hot, p)
+	wait := throttleFactor * min(took, time.Duration(float64(size)/minHashRate*float64(time.Second)))
+	if wait <= m.cfg.Quiet {
+		delete(m.throttles, p)
 		return
 	}
-	h := hot{paid: later(m.hot[p].paid, at).Add(wait)}
-	if most := at.Add((hotFree + 1) * wait); h.paid.After(most) {
-		h.paid = most
+	h := throttle{expires: later(m.throttles[p].expires, at).Add(wait)}
+	if limit := at.Add((throttleBurst + 1) * wait); h.expires.After(limit) {
+		h.expires = limit
 	}
-	h.until = h.paid.Add(-hotFree * wait)
-	m.hot[p] = h
+	h.until = h.expires.Add(-throttleBurst * wait)
+	m.throttles[p] = h
 	if e := m.entries[p]; e != nil && e.phase == settled {
-		looked := e.At
+		settledAt := e.At
 		m.unsettle(e)
 		m.settle(e, at)
-		e.At = looked // nobody has looked since
+		e.At = settledAt // Hashing does not refresh the stat.
 	}
+}
+
+// setOverdue records whether e has been dirty too long to keep waiting for its writers. A new
+// file that may be open is never overdue, since it is likely to be incomplete.
+func (m *Machine) setOverdue(e *entry, obs Observation, now time.Time) {
+	e.tracked = obs.Tracked
+	e.Overdue = obs.Stat.Kind == vfs.File && (obs.Tracked || obs.Probe == Closed) && now.Sub(e.First) >= m.cfg.OverdueAfter
+}
+
+// settlesWhileOpen reports whether e settles although it may be open for writing. A writer that
+// never pauses is usually copying a file, so it is given longer to finish.
+func (m *Machine) settlesWhileOpen(e *entry, now time.Time) bool {
+	if !e.Overdue || !e.tracked {
+		return false
+	}
+	return now.Sub(e.event) >= busyGrace || now.Sub(e.First) >= forceFactor*m.cfg.OverdueAfter
+}
+
+// queue is a heap of entries by due time.
+type queue []*entry
+
+func (q queue) Len() int           { return len(q) }
+func (q queue) Less(i, j int) bool { return q[i].due.Before(q[j].due) }
+func (q queue) Swap(i, j int) {
+	q[i], q[j] = q[j], q[i]
+	q[i].index, q[j].index = i, j
+}
+
+// Push implements heap.Interface.
+func (q *queue) Push(x any) {
+	e := x.(*entry)
+	e.index = len(*q)
+	*q = append(*q, e)
+}
+
+// Pop implements heap.Interface.
+func (q *queue) Pop() any {
+	old := *q
+	e := old[len(old)-1]
+	old[len(old)-1] = nil
+	e.index = -1
+	*q = old[:len(old)-1]
+	return e
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
@@ -16,20 +17,20 @@ var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // world runs a machine against simulated files, in virtual time.
 type world struct {
-	m     *Machine
-	now   time.Time
-	files map[id.Path]*file
-	out   []report
-	looks int
+	m      *Machine
+	now    time.Time
+	files  map[id.Path]*file
+	out    []report
+	checks int
 }
 
 type file struct {
 	stat    vfs.Stat
 	probe   Probe
-	known   bool
+	tracked bool
 	blocked string
 	same    bool
-	later   bool // it is not looked at yet
+	later   bool // postpone checks
 }
 
 type report struct {
@@ -57,20 +58,20 @@ func (w *world) write(p id.Path) {
 	w.m.Touch(p, w.now)
 }
 
-// hot has p hashed so often that the next hash waits.
-func (w *world) hot(p id.Path, took time.Duration) {
-	for range hotFree + 1 {
+// throttle reports enough hashes of p to throttle it.
+func (w *world) throttle(p id.Path, took time.Duration) {
+	for range throttleBurst + 1 {
 		w.m.Hashed(p, 1<<40, took, w.now)
 	}
 }
 
-// until lets the machine run, as the watcher's loop does, until d after the epoch.
-func (w *world) until(d time.Duration) {
+// runUntil drives the machine until d after the epoch.
+func (w *world) runUntil(d time.Duration) {
 	end := epoch.Add(d)
 	for {
 		w.step()
-		at, any := w.m.Next(true)
-		if !any || at.After(end) {
+		at, scheduled := w.m.Next(true)
+		if !scheduled || at.After(end) {
 			break
 		}
 		if at.After(w.now) {
@@ -82,24 +83,24 @@ func (w *world) until(d time.Duration) {
 
 func (w *world) step() {
 	for _, p := range w.m.Due(w.now, 1000) {
-		w.looks++
+		w.checks++
 		f := w.file(p)
 		if f.later {
-			w.m.Later(p, w.now)
+			w.m.Postpone(p, w.now)
 			continue
 		}
 		if f.same {
 			w.m.Drop(p, w.now)
 			continue
 		}
-		w.m.Looked(p, Look{Stat: f.stat, Probe: f.probe, Known: f.known, Blocked: f.blocked}, w.now)
+		w.m.Observe(p, Observation{Stat: f.stat, Probe: f.probe, Tracked: f.tracked, Blocked: f.blocked}, w.now)
 	}
 	for _, s := range w.m.Close(w.now) {
 		w.out = append(w.out, report{s.Path, w.now.Sub(epoch), s.Stat})
 	}
 }
 
-// since says when a path was reported last, in time after the epoch.
+// reported returns when p was last reported, relative to the epoch.
 func (w *world) reported(p id.Path) (time.Duration, bool) {
 	for i := len(w.out) - 1; i >= 0; i-- {
 		if w.out[i].path == p {
@@ -117,122 +118,122 @@ func TestWhenAPathIsReported(t *testing.T) {
 		want time.Duration
 	}{
 		{"closed file after the quiet time", func(w *world) { w.write("f") }, 3 * ms},
-		{"last event counts", func(w *world) { w.write("f"); w.until(2 * ms); w.write("f") }, 5 * ms},
-		{"as recorded", func(w *world) { w.write("f"); w.file("f").same = true }, never},
-		{"blocked at once", func(w *world) { w.write("f"); w.file("f").blocked = "denied"; w.file("f").probe = Held }, 3 * ms},
+		{"last event counts", func(w *world) { w.write("f"); w.runUntil(2 * ms); w.write("f") }, 5 * ms},
+		{"unchanged", func(w *world) { w.write("f"); w.file("f").same = true }, never},
+		{"blocked at once", func(w *world) { w.write("f"); w.file("f").blocked = "denied"; w.file("f").probe = Busy }, 3 * ms},
 		{"gone", func(w *world) { w.write("f"); w.file("f").stat = vfs.Stat{} }, 3 * ms},
-		{"held, then closed after 20 ms", func(w *world) {
+		{"busy, then closed after 20 ms", func(w *world) {
 			w.write("f")
-			w.file("f").probe = Held
-			w.until(20 * ms)
+			w.file("f").probe = Busy
+			w.runUntil(20 * ms)
 			w.file("f").probe = Closed
 		}, 21 * ms},
-		{"held and known", func(w *world) { w.write("f"); w.file("f").probe = Held; w.file("f").known = true }, 2 * time.Second},
-		{"held and new", func(w *world) { w.write("f"); w.file("f").probe = Held }, time.Minute},
-		{"held, known and written every second", func(w *world) {
-			w.file("f").probe, w.file("f").known = Held, true
+		{"busy and tracked", func(w *world) { w.write("f"); w.file("f").probe = Busy; w.file("f").tracked = true }, 2 * time.Second},
+		{"busy and new", func(w *world) { w.write("f"); w.file("f").probe = Busy }, time.Minute},
+		{"busy, tracked and written every second", func(w *world) {
+			w.file("f").probe, w.file("f").tracked = Busy, true
 			for s := range 10 {
-				w.until(time.Duration(s) * time.Second)
+				w.runUntil(time.Duration(s) * time.Second)
 				w.write("f")
 			}
 		}, 11 * time.Second},
-		{"held, known and changed without events", func(w *world) {
-			w.file("f").probe, w.file("f").known = Held, true
+		{"busy, tracked and changed without events", func(w *world) {
+			w.file("f").probe, w.file("f").tracked = Busy, true
 			w.write("f")
-			w.until(1900 * ms)
+			w.runUntil(1900 * ms)
 			w.file("f").stat.Size++
-			w.until(4500 * ms)
+			w.runUntil(4500 * ms)
 		}, 4000 * ms},
-		{"held and known, and scans see it", func(w *world) {
-			w.file("f").probe, w.file("f").known = Held, true
+		{"busy, tracked and found by scans", func(w *world) {
+			w.file("f").probe, w.file("f").tracked = Busy, true
 			w.write("f")
 			for s := range 10 {
-				w.until(time.Duration(s) * time.Second / 2)
+				w.runUntil(time.Duration(s) * time.Second / 2)
 				w.m.Found("f", w.now)
 			}
 		}, 2 * time.Second},
-		{"no leases: two looks", func(w *world) { w.write("f"); w.file("f").probe = Unknown }, 33 * ms},
-		{"no leases, and it grows", func(w *world) {
+		{"no leases, stable", func(w *world) { w.write("f"); w.file("f").probe = Unknown }, 33 * ms},
+		{"no leases, growing", func(w *world) {
 			w.file("f").probe = Unknown
 			w.write("f")
 			for i := range 10 {
-				w.until(time.Duration(i) * 20 * ms)
+				w.runUntil(time.Duration(i) * 20 * ms)
 				w.file("f").stat.Size++
 			}
 		}, 423 * ms},
-		{"hashed twice of late", func(w *world) {
+		{"two hashes are not throttled", func(w *world) {
 			w.m.Hashed("f", 1<<40, time.Hour, w.now)
 			w.m.Hashed("f", 1<<40, time.Hour, w.now)
 			w.write("f")
 		}, 3 * ms},
-		{"hot: ten times what its hash took", func(w *world) {
+		{"throttled for ten times the hash duration", func(w *world) {
 			w.write("f")
-			w.until(3 * ms)
-			w.hot("f", 500*ms)
-			w.until(4 * ms)
+			w.runUntil(3 * ms)
+			w.throttle("f", 500*ms)
+			w.runUntil(4 * ms)
 			w.out = nil
 			w.write("f")
 		}, 5003 * ms},
-		{"small, and its hash waited for something else", func(w *world) {
+		{"small file with a stalled hash", func(w *world) {
 			for range 5 {
 				w.m.Hashed("f", 8<<10, time.Second, w.now)
 			}
 			w.write("f")
 		}, 3 * ms},
-		{"hot, settled before its hash ended", func(w *world) {
+		{"throttled after settling", func(w *world) {
 			release := w.m.Hold(w.now)
 			w.write("f")
-			w.until(10 * ms)
-			w.hot("f", 50*ms)
+			w.runUntil(10 * ms)
+			w.throttle("f", 50*ms)
 			release()
 		}, 510 * ms},
-		{"hot, and hashed as it is", func(w *world) {
+		{"throttled but unchanged", func(w *world) {
 			release := w.m.Hold(w.now)
 			w.write("f")
-			w.until(10 * ms)
-			w.hot("f", time.Hour)
+			w.runUntil(10 * ms)
+			w.throttle("f", time.Hour)
 			w.file("f").same = true
 			release()
-			w.until(10*ms + hotPoll)
-			if w.m.Len() > 0 { // still dirty: told below as a report that should not be
-				w.out = append(w.out, report{path: "f, dirty though it is as recorded"})
+			w.runUntil(10*ms + throttlePoll)
+			if w.m.Len() > 0 { // Fail the test with an unexpected report.
+				w.out = append(w.out, report{path: "f is unchanged but still dirty"})
 			}
 		}, never},
-		{"hot, but the user wants it now", func(w *world) {
-			w.hot("f", time.Hour)
+		{"Expedite cancels throttling", func(w *world) {
+			w.throttle("f", time.Hour)
 			w.write("f")
-			w.until(time.Second)
-			w.m.Hurry(w.now)
+			w.runUntil(time.Second)
+			w.m.Expedite(w.now)
 		}, time.Second},
-		{"hot, but the user waits, and it was hashed since", func(w *world) {
-			w.hot("f", time.Hour)
+		{"ExpeditePath cancels throttling", func(w *world) {
+			w.throttle("f", time.Hour)
 			w.write("f")
-			w.until(time.Second)
-			w.m.HurryPath("other", w.now)
-			w.until(2 * time.Second)
-			w.m.HurryPath("f", w.now)
+			w.runUntil(time.Second)
+			w.m.ExpeditePath("other", w.now)
+			w.runUntil(2 * time.Second)
+			w.m.ExpeditePath("f", w.now)
 		}, 2 * time.Second},
-		{"hot, but gone", func(w *world) {
-			w.hot("f", time.Hour)
+		{"deletion is not throttled", func(w *world) {
+			w.throttle("f", time.Hour)
 			w.write("f")
 			w.file("f").stat = vfs.Stat{}
 		}, 3 * ms},
-		{"not to be looked at for 40 ms", func(w *world) {
+		{"postponed for 40 ms", func(w *world) {
 			w.write("f")
 			w.file("f").later = true
-			w.until(40 * ms)
+			w.runUntil(40 * ms)
 			w.file("f").later = false
 		}, 45 * ms},
-		{"not to be looked at, and written meanwhile", func(w *world) {
+		{"postponed, then written", func(w *world) {
 			w.write("f")
 			w.file("f").later = true
-			w.until(40 * ms)
+			w.runUntil(40 * ms)
 			w.write("f")
 			w.file("f").later = false
 		}, 43 * ms},
 		{"events all the time", func(w *world) {
 			for i := range 6000 {
-				w.until(time.Duration(i) * ms)
+				w.runUntil(time.Duration(i) * ms)
 				w.write("f")
 			}
 		}, 5000 * ms},
@@ -241,7 +242,7 @@ func TestWhenAPathIsReported(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			w := newWorld(Config{})
 			tt.run(w)
-			w.until(10 * time.Minute)
+			w.runUntil(10 * time.Minute)
 			if tt.want == never {
 				if len(w.out) != 0 {
 					t.Fatalf("reported %v", w.out)
@@ -268,7 +269,7 @@ func TestBatches(t *testing.T) {
 		for _, p := range []id.Path{"b", "a/x", "a"} {
 			w.write(p)
 		}
-		w.until(time.Second)
+		w.runUntil(time.Second)
 		if fmt.Sprint([]id.Path{w.out[0].path, w.out[1].path, w.out[2].path}) != "[a a/x b]" || w.out[0].at != w.out[2].at {
 			t.Errorf("reported %v", w.out)
 		}
@@ -277,7 +278,7 @@ func TestBatches(t *testing.T) {
 		w := newWorld(Config{})
 		w.write("a")
 		for i := range 3000 {
-			w.until(time.Duration(i) * ms)
+			w.runUntil(time.Duration(i) * ms)
 			w.write("b")
 		}
 		if at, ok := w.reported("a"); !ok || at < 900*ms || at > 1100*ms {
@@ -287,10 +288,10 @@ func TestBatches(t *testing.T) {
 			t.Error("b was reported while it was written")
 		}
 	})
-	t.Run("who has been writing for long keeps nobody", func(t *testing.T) {
+	t.Run("a long-running writer does not delay the batch", func(t *testing.T) {
 		w := newWorld(Config{})
 		for i := range 3000 {
-			w.until(time.Duration(i) * ms)
+			w.runUntil(time.Duration(i) * ms)
 			w.write("large")
 			if i == 2000 {
 				w.write("a")
@@ -300,13 +301,13 @@ func TestBatches(t *testing.T) {
 			t.Errorf("a after %v", at)
 		}
 	})
-	t.Run("a file that is only held open keeps nobody", func(t *testing.T) {
+	t.Run("an idle open file does not delay the batch", func(t *testing.T) {
 		w := newWorld(Config{})
-		w.file("log").probe = Held
+		w.file("log").probe = Busy
 		w.write("log")
-		w.until(500 * ms)
+		w.runUntil(500 * ms)
 		w.write("a")
-		w.until(time.Second)
+		w.runUntil(time.Second)
 		if at, _ := w.reported("a"); at != 503*ms {
 			t.Errorf("a after %v", at)
 		}
@@ -315,7 +316,7 @@ func TestBatches(t *testing.T) {
 		w := newWorld(Config{})
 		w.m.Hold(w.now)
 		w.write("a")
-		w.until(5 * time.Second)
+		w.runUntil(5 * time.Second)
 		if at, _ := w.reported("a"); at != 1003*ms {
 			t.Errorf("a after %v", at)
 		}
@@ -327,7 +328,7 @@ func TestBatches(t *testing.T) {
 		}
 		w.now = w.now.Add(time.Second)
 		for _, p := range w.m.Due(w.now, 1000) {
-			w.m.Looked(p, Look{}, w.now)
+			w.m.Observe(p, Observation{}, w.now)
 		}
 		for _, want := range []int{10, 10, 5, 0} {
 			if got := len(w.m.Close(w.now)); got != want {
@@ -335,12 +336,12 @@ func TestBatches(t *testing.T) {
 			}
 		}
 	})
-	t.Run("what is gone, and comes again, does not wait for all that is new", func(t *testing.T) {
+	t.Run("new files do not starve a requeued deletion", func(t *testing.T) {
 		w := newWorld(Config{MaxBatch: 2})
 		w.write("gone")
 		w.now = w.now.Add(time.Second)
 		for _, p := range w.m.Due(w.now, 1000) {
-			w.m.Looked(p, Look{}, w.now)
+			w.m.Observe(p, Observation{}, w.now)
 		}
 		out := w.m.Close(w.now)
 		w.now = w.now.Add(time.Second)
@@ -351,11 +352,11 @@ func TestBatches(t *testing.T) {
 		w.m.Requeue(out[0], w.now)
 		w.now = w.now.Add(time.Second)
 		for _, p := range w.m.Due(w.now, 1000) {
-			l := Look{Stat: vfs.Stat{Kind: vfs.File}}
+			obs := Observation{Stat: vfs.Stat{Kind: vfs.File}}
 			if p == "gone" {
-				l.Stat.Kind = vfs.Absent
+				obs.Stat.Kind = vfs.Absent
 			}
-			w.m.Looked(p, l, w.now)
+			w.m.Observe(p, obs, w.now)
 		}
 		if got := w.m.Close(w.now); !slices.ContainsFunc(got, func(s Settled) bool { return s.Path == "gone" }) {
 			t.Errorf("the next batch is %v", got)
@@ -364,10 +365,10 @@ func TestBatches(t *testing.T) {
 	t.Run("a burst makes few batches", func(t *testing.T) {
 		w := newWorld(Config{})
 		for i := range 2000 { // a file each 5 ms, for 10 s
-			w.until(time.Duration(i) * 5 * ms)
+			w.runUntil(time.Duration(i) * 5 * ms)
 			w.write(id.Path(fmt.Sprintf("f%04d", i)))
 		}
-		w.until(time.Minute)
+		w.runUntil(time.Minute)
 		batches := make(map[time.Duration]bool)
 		for _, r := range w.out {
 			batches[r.at] = true
@@ -378,7 +379,7 @@ func TestBatches(t *testing.T) {
 		w.now = w.now.Add(5 * time.Second)
 		start := w.now.Sub(epoch)
 		w.write("later")
-		w.until(start + time.Second)
+		w.runUntil(start + time.Second)
 		if at, _ := w.reported("later"); at-start != 3*ms {
 			t.Errorf("a single file after a burst took %v", at-start)
 		}
@@ -390,7 +391,7 @@ func TestRequeueAndReturn(t *testing.T) {
 	w.m.Touch("f", w.now)
 	w.now = w.now.Add(3 * ms)
 	w.m.Due(w.now, 1)
-	w.m.Looked("f", Look{Stat: vfs.Stat{Kind: vfs.File}}, w.now)
+	w.m.Observe("f", Observation{Stat: vfs.Stat{Kind: vfs.File}}, w.now)
 	got := w.m.Close(w.now)
 	if len(got) != 1 {
 		t.Fatalf("closed %v", got)
@@ -401,7 +402,7 @@ func TestRequeueAndReturn(t *testing.T) {
 		t.Fatalf("returned %v, came back as %v", got, again)
 	}
 	mark := w.m.Mark()
-	for i := 1; i < 30; i++ { // each time later, never more than 2 s
+	for i := 1; i < 30; i++ { // The backoff grows up to maxRetry.
 		start := w.now
 		w.m.Requeue(again[0], w.now)
 		if !w.m.Unfinished(mark, w.now) {
@@ -413,58 +414,56 @@ func TestRequeueAndReturn(t *testing.T) {
 		}
 		w.now = at
 		w.m.Due(w.now, 1)
-		w.m.Looked("f", Look{}, w.now)
+		w.m.Observe("f", Observation{}, w.now)
 		again = w.m.Close(w.now)
-		if again[0].First != epoch || again[0].Number != 1 {
+		if again[0].First != epoch || again[0].Seq != 1 {
 			t.Fatalf("lost its age: %+v", again[0])
 		}
 	}
 }
 
-func TestUnfinishedLeavesOutHeldFiles(t *testing.T) {
+func TestUnfinishedExcludesBusyFiles(t *testing.T) {
 	w := newWorld(Config{})
-	w.file("held").probe = Held
+	w.file("held").probe = Busy
 	w.write("held")
 	w.write("closed")
 	mark, since := w.m.Mark(), w.now
 	w.write("later")
-	w.until(1 * ms)
+	w.runUntil(1 * ms)
 	if !w.m.Unfinished(mark, since) {
-		t.Error("finished before anything was looked at")
+		t.Error("finished before any path was checked")
 	}
-	w.until(200 * ms)
+	w.runUntil(200 * ms)
 	if w.m.Unfinished(mark, since) {
-		t.Error("a held file is left out")
+		t.Error("a busy file counts as unfinished")
 	}
-	if h := w.m.Held(); len(h) != 1 || h[0] != "held" {
-		t.Errorf("held %v", h)
+	if h := w.m.Busy(); len(h) != 1 || h[0] != "held" {
+		t.Errorf("Busy() = %v", h)
 	}
 }
 
-// TestFoundWaitsForNoBurst: what a scan found is looked at after the quiet time, however
-// much it found, but an event makes a path wait like any other.
-func TestFoundWaitsForNoBurst(t *testing.T) {
+func TestFoundSkipsBurstDelay(t *testing.T) {
 	m := New(Config{})
 	now := time.Unix(1000, 0)
 	for i := range 500 {
 		m.Found(id.Path(fmt.Sprintf("d/f%03d", i)), now)
 	}
 	m.Touch("d/f000", now.Add(time.Millisecond))
-	now = now.Add(m.c.Quiet)
+	now = now.Add(m.cfg.Quiet)
 	if n := len(m.Due(now, 1000)); n != 499 {
-		t.Errorf("%d paths to look at after %v, want all 499 without an event", n, m.c.Quiet)
+		t.Errorf("%d paths due after %v, want the 499 without an event", n, m.cfg.Quiet)
 	}
-	if got := m.Due(now.Add(2*m.c.MaxQuiet), 1000); len(got) != 1 || got[0] != "d/f000" {
-		t.Errorf("after the burst %q is to be looked at, want the one with an event", got)
+	if got := m.Due(now.Add(2*m.cfg.MaxQuiet), 1000); len(got) != 1 || got[0] != "d/f000" {
+		t.Errorf("due after the burst: %q, want d/f000", got)
 	}
 }
 
-// At hand-over a path is looked at again if At is some time ago.
-func TestHashingIsNoLook(t *testing.T) {
+// The watcher relies on At to decide whether a stat is stale.
+func TestHashedPreservesSettleTime(t *testing.T) {
 	w := newWorld(Config{})
 	release := w.m.Hold(w.now)
 	w.write("f")
-	w.until(10 * ms)
+	w.runUntil(10 * ms)
 	w.m.Hashed("f", 1<<40, ms, w.now)
 	release()
 	if got := w.m.Close(w.now); len(got) != 1 || got[0].At.Sub(epoch) != 3*ms {
@@ -472,25 +471,142 @@ func TestHashingIsNoLook(t *testing.T) {
 	}
 }
 
-// TestPause: a paused path is left alone for that time, but what happens to it is reported as soon as
-// of any other.
+// A paused path is reported when the pause ends, or promptly if it is touched.
 func TestPause(t *testing.T) {
 	for _, k := range []struct{ touched, want time.Duration }{{0, time.Second}, {100 * ms, 103 * ms}, {990 * ms, 993 * ms}} {
 		w := newWorld(Config{})
-		w.m.Pause(Settled{Path: "a", Number: 1, First: w.now}, time.Second, w.now)
+		w.m.Pause(Settled{Path: "a", Seq: 1, First: w.now}, time.Second, w.now)
 		if k.touched != 0 {
-			w.until(k.touched)
-			w.m.Pause(Settled{Path: "a", Number: 1, First: epoch}, time.Second, w.now) // changes nothing
+			w.runUntil(k.touched)
+			w.m.Pause(Settled{Path: "a", Seq: 1, First: epoch}, time.Second, w.now) // changes nothing
 			w.write("b")
 			w.write("a")
-			w.m.Pause(Settled{Path: "a", Number: 1, First: epoch}, time.Second, w.now)
+			w.m.Pause(Settled{Path: "a", Seq: 1, First: epoch}, time.Second, w.now)
 		}
-		w.until(time.Minute)
+		w.runUntil(time.Minute)
 		if at, ok := w.reported("a"); !ok || at != k.want {
 			t.Errorf("touched after %v, reported after %v, want %v", k.touched, at, k.want)
 		}
 		if at, ok := w.reported("b"); ok && at != k.want {
 			t.Errorf("b, written with it, was reported after %v", at)
 		}
+	}
+}
+
+// A continuously written file is reported periodically, unless it is new and still open.
+func TestContinuousWrites(t *testing.T) {
+	const never = time.Duration(-1)
+	for _, c := range []struct {
+		tracked bool
+		probe   Probe
+		every   time.Duration
+		want    time.Duration // maximum gap between reports
+	}{
+		{true, Busy, 1900 * ms, 40 * time.Second},
+		{true, Busy, 300 * ms, 40 * time.Second},
+		{true, Busy, 5 * ms, 310 * time.Second}, // like a copy over the file
+		{true, Unknown, 300 * ms, 40 * time.Second},
+		{true, Unknown, 5 * ms, 310 * time.Second},
+		{true, Closed, 5 * ms, 10 * time.Second},
+		{false, Closed, 5 * ms, 10 * time.Second},
+		{false, Busy, 50 * time.Second, never},
+		{false, Busy, 300 * ms, never},
+		{false, Busy, 5 * ms, never},
+	} {
+		t.Run(fmt.Sprintf("known %v, probe %d, every %v", c.tracked, c.probe, c.every), func(t *testing.T) {
+			w := newWorld(Config{})
+			w.file("log").tracked, w.file("log").probe = c.tracked, c.probe
+			end := testutil.Scale(6*time.Minute, 20*time.Minute)
+			for at := time.Duration(0); at < end; at += c.every {
+				w.runUntil(at)
+				w.write("log")
+			}
+			if c.want == never {
+				if len(w.out) > 0 {
+					t.Errorf("reported after %v", w.out[0].at)
+				}
+				return
+			}
+			last := time.Duration(0)
+			for _, r := range append(w.out, report{at: end}) {
+				if r.at-last > c.want {
+					t.Errorf("not reported between %v and %v", last, r.at)
+				}
+				last = r.at
+			}
+		})
+	}
+}
+
+func TestOverdueFileStaysSettled(t *testing.T) {
+	for _, tracked := range []bool{false, true} {
+		w := newWorld(Config{})
+		f := w.file("log")
+		f.tracked, f.probe = tracked, Busy
+		w.write("log")
+		for range 2000 {
+			w.now = w.now.Add(200 * ms)
+			for _, p := range w.m.Due(w.now, 10) {
+				w.m.Observe(p, Observation{Stat: f.stat, Probe: f.probe, Tracked: f.tracked}, w.now)
+			}
+			w.write("log")
+		}
+		if got := len(w.m.Close(w.now)) > 0; got != tracked {
+			t.Errorf("known %v: reported: %v", tracked, got)
+		}
+	}
+}
+
+// settleAndDefer settles the files and defers them an hour later.
+func (w *world) settleAndDefer(paths ...id.Path) {
+	for _, p := range paths {
+		w.write(p)
+	}
+	w.now = w.now.Add(time.Second)
+	for _, p := range w.m.Due(w.now, len(paths)) {
+		w.m.Observe(p, Observation{Stat: w.file(p).stat}, w.now)
+	}
+	batch := w.m.Close(w.now)
+	w.now = w.now.Add(time.Hour)
+	for _, s := range batch {
+		w.m.Defer(s, w.now)
+	}
+}
+
+// writeAndSettle writes a file and settles it a second later.
+func (w *world) writeAndSettle(p id.Path) {
+	w.write(p)
+	w.now = w.now.Add(time.Second)
+	for _, p := range w.m.Due(w.now, 1) {
+		w.m.Observe(p, Observation{Stat: w.file(p).stat}, w.now)
+	}
+}
+
+// Deferring must not make a file overdue, which would allow a torn read. A flush still waits
+// for the file.
+func TestDeferredFileIsNotOverdue(t *testing.T) {
+	w := newWorld(Config{})
+	w.settleAndDefer("a", "b")
+	if !w.m.Unfinished(1, w.now) {
+		t.Error("an earlier flush does not wait for the deferred file")
+	}
+	w.writeAndSettle("b")
+	got := w.m.Close(w.now)
+	if len(got) != 2 || got[0].Overdue || got[1].Overdue || !got[0].Deferred || got[1].Deferred {
+		t.Errorf("got %+v, want only a deferred and neither overdue", got)
+	}
+}
+
+func TestDeferredFilesGoLast(t *testing.T) {
+	w := newWorld(Config{MaxBatch: 2})
+	w.writeAndSettle("a")
+	w.writeAndSettle("b")
+	batch := w.m.Close(w.now)
+	w.writeAndSettle("note")
+	for _, s := range batch {
+		w.m.Defer(s, w.now)
+	}
+	if got := w.m.Close(w.now); !slices.ContainsFunc(got, func(s Settled) bool { return s.Path == "note" }) {
+		t.Errorf("got %+v, want the note in it", got)
 	}
 }

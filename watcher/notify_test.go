@@ -6,9 +6,8 @@ import (
 	"testing"
 )
 
-// TestOneDirectoryAtTwoPaths: a directory that was renamed, and added at its new
-// path before the event of the old one was read, has one watch, at the new path.
-// The library alone keeps both names for one watch and panics when both go.
+// A directory that is added again before its rename event is read must have one watch, at the
+// new path. See fsNotify.
 func TestOneDirectoryAtTwoPaths(t *testing.T) {
 	n, err := newFSNotify()
 	if err != nil {
@@ -35,7 +34,7 @@ func TestOneDirectoryAtTwoPaths(t *testing.T) {
 			t.Errorf("after the rename to %s: watched at the old path %v, at the new %v", names[i], n.Watched(at(i-1)), n.Watched(at(i)))
 		}
 	}
-	for i := range names { // removing any of them, in any order, does no harm
+	for i := range names { // This must not panic.
 		_ = n.Remove(at(i))
 	}
 	if n.Watched(at(3)) {

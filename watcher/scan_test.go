@@ -4,30 +4,33 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"pgregory.net/rapid"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// counted is an FS that counts itself as open.
-type counted struct {
+// countingFS decrements a counter when it is closed.
+type countingFS struct {
 	vfs.FS
 	open *atomic.Int64
 }
 
-func (c counted) Close() error {
+func (c countingFS) Close() error {
 	c.open.Add(-1)
 	return c.FS.Close()
 }
 
-// asked runs f in the loop.
-func (x *fixture) asked(f func(l *loop)) {
+// inLoop runs f on the loop's goroutine and waits for it.
+func (x *fixture) inLoop(f func(l *loop)) {
 	done := make(chan struct{})
-	x.w.in.call(func(l *loop) { f(l); close(done) })
+	x.w.inbox.call(func(l *loop) { f(l); close(done) })
 	select {
 	case <-done:
 	case <-x.w.stopped:
@@ -37,12 +40,12 @@ func (x *fixture) asked(f func(l *loop)) {
 
 func TestIdle(t *testing.T) {
 	t.Parallel()
-	x := prepare(t)
+	x := newFixture(t)
 	var open atomic.Int64
 	x.o.FS = func() (vfs.FS, error) {
 		f, err := vfs.OpenReal(x.root)
 		open.Add(1)
-		return counted{f, &open}, err
+		return countingFS{f, &open}, err
 	}
 	x.mkdir("d")
 	for i := range 100 {
@@ -50,15 +53,15 @@ func TestIdle(t *testing.T) {
 	}
 	x.start()
 	x.write("d/f1", "22")
-	x.until("d/f1", func([]Batch) bool { s, _, _ := x.index.Lookup("d/f1"); return s.Size == 2 })
+	x.waitFor("d/f1", func([]Batch) bool { s, _, _ := x.index.Lookup("d/f1"); return s.Size == 2 })
 	x.flush()
-	x.asked(func(*loop) {}) // the workers' last round is over
-	x.asked(func(l *loop) {
-		if l.m.Len() != 0 || l.m.Mark() < 100 {
-			t.Errorf("%d dirty paths of %d", l.m.Len(), l.m.Mark())
+	x.inLoop(func(*loop) {}) // Let the current round finish.
+	x.inLoop(func(l *loop) {
+		if l.machine.Len() != 0 || l.machine.Mark() < 100 {
+			t.Errorf("%d dirty paths of %d", l.machine.Len(), l.machine.Mark())
 		}
 		if at, any := l.next(); !any || time.Until(at) < 4*time.Minute {
-			t.Errorf("the next thing to do is at %v, %v from now", at, time.Until(at))
+			t.Errorf("next wake-up is at %v, in %v", at, time.Until(at))
 		}
 		l.pool.group.Wait()
 		if n := open.Load(); n != 0 {
@@ -67,23 +70,22 @@ func TestIdle(t *testing.T) {
 	})
 }
 
-// A timed scan finds what made no event.
-func TestTimedScan(t *testing.T) {
+func TestPeriodicScan(t *testing.T) {
 	t.Parallel()
 	m := memfs.New(memfs.Options{})
-	x := onMem(t, m)
+	x := newMemFixture(t, m)
 	x.o.ScanEvery = 10 * time.Millisecond
 	x.start()
 	memFile(x, m, "f")
-	x.reported("f", vfs.File)
+	x.waitReported("f", vfs.File)
 	x.must(m.Plain().Unlink("f"))
-	x.reported("f", vfs.Absent)
+	x.waitReported("f", vfs.Absent)
 }
 
 func TestScanOfASubtree(t *testing.T) {
 	t.Parallel()
 	m := memfs.New(memfs.Options{})
-	x := onMem(t, m)
+	x := newMemFixture(t, m)
 	x.must(m.Plain().Mkdir("d", 0o755))
 	x.start()
 	memFile(x, m, "d/f")
@@ -93,18 +95,18 @@ func TestScanOfASubtree(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	x.reported("d/f", vfs.File)
+	x.waitReported("d/f", vfs.File)
 	if _, ok, _ := x.index.Lookup("g"); ok {
 		t.Error("g was reported by a scan of d")
 	}
 	if err := x.w.Scan(t.Context(), ""); err != nil {
 		t.Fatal(err)
 	}
-	x.reported("g", vfs.File)
+	x.waitReported("g", vfs.File)
 }
 
-// many fills dirs directories with 100 files each, and records them.
-func many(b *testing.B, f vfs.FS, x *index, dirs int) {
+// populate creates and indexes dirs directories of 100 files each.
+func populate(b *testing.B, f vfs.FS, x *index, dirs int) {
 	for d := range dirs {
 		dir := id.Path(fmt.Sprintf("dir%04d", d))
 		if err := f.Mkdir(dir, 0o755); err != nil {
@@ -131,8 +133,7 @@ func many(b *testing.B, f vfs.FS, x *index, dirs int) {
 	}
 }
 
-// BenchmarkScan scans a folder of recorded files, 100 a directory, on the real
-// filesystem, watches included.
+// BenchmarkScan measures scanning and watching an unchanged folder on disk.
 func BenchmarkScan(b *testing.B) {
 	for _, dirs := range []int{100, 1000} {
 		b.Run(fmt.Sprintf("files=%d", 100*dirs), func(b *testing.B) { benchScan(b, dirs) })
@@ -153,7 +154,7 @@ func benchScan(b *testing.B, dirs int) {
 		b.Fatal(err)
 	}
 	defer f.Close()
-	many(b, f, x.index, dirs)
+	populate(b, f, x.index, dirs)
 	runtime.GC()
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -175,4 +176,43 @@ func benchScan(b *testing.B, dirs int) {
 	if s := w.Status(); s.Entries != 101*dirs || s.Watches != dirs+1 || s.Dirty != 0 {
 		b.Errorf("status %+v", s)
 	}
+}
+
+// Each new, changed or deleted entry is found exactly once, whatever the batch size.
+func TestCompareNamesInBatches(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(r *rapid.T) {
+		disk, index := memfs.New(memfs.Options{}), newIndex()
+		var listed []string
+		var dirty, gone, dirs []id.Path
+		for _, name := range []string{"A", "a", "a b", "a.", "aa", "b", "c", "d", "e", "\xff"} {
+			p, recorded := id.Path(name), vfs.Stat{Kind: vfs.File}
+			state := rapid.SampledFrom([]string{"never", "new", "same", "changed", "gone"}).Draw(r, "state")
+			if state != "never" && state != "gone" {
+				if err := disk.Mkdir(p, 0o755); err != nil {
+					r.Fatal(err)
+				}
+				listed, dirs = append(listed, name), append(dirs, p)
+			}
+			switch state {
+			case "same":
+				recorded, _ = disk.Lstat(p)
+			case "new", "changed":
+				dirty = append(dirty, p)
+			case "gone":
+				gone = append(gone, p)
+			}
+			if state != "never" && state != "new" {
+				index.record(Dirty{Path: p, Stat: recorded})
+			}
+		}
+		p := newPool(New(Options{Known: index}), nil)
+		p.batchSize = rapid.IntRange(1, 11).Draw(r, "piece")
+		var got dirResult
+		below, err := p.compareNames(disk, "", listed, &got)
+		slices.Sort(got.deleted)
+		if err != nil || !slices.Equal(got.dirty, dirty) || !slices.Equal(got.deleted, gone) || !slices.Equal(below, dirs) {
+			r.Fatalf("dirty %q, gone %q, directories %q, %v; want %q, %q, %q", got.dirty, got.deleted, below, err, dirty, gone, dirs)
+		}
+	})
 }

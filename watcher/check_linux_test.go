@@ -19,18 +19,17 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// B08: a half-written file is not reported while its writer has it open.
-func TestB08HalfWrittenFileIsNotReported(t *testing.T) {
+func TestHalfWrittenFileIsNotReported(t *testing.T) {
 	t.Parallel()
-	x := prepare(t).start()
+	x := newFixture(t).start()
 	f, err := os.Create(x.path("download"))
 	x.must(err)
 	defer f.Close()
 	_, err = f.WriteString("half")
 	x.must(err)
 	x.write("other", "1")
-	x.reported("other", vfs.File)
-	x.flush() // does not wait for it
+	x.waitReported("other", vfs.File)
+	x.flush() // Flush does not wait for open files.
 	if got := x.w.Busy(); !slices.Equal(got, []id.Path{"download"}) {
 		t.Errorf("busy %v", got)
 	}
@@ -40,19 +39,19 @@ func TestB08HalfWrittenFileIsNotReported(t *testing.T) {
 	_, err = f.WriteString(" and whole")
 	x.must(err)
 	x.must(f.Close())
-	if d := x.reported("download", vfs.File); d.Stat.Size != 14 {
+	if d := x.waitReported("download", vfs.File); d.Stat.Size != 14 {
 		t.Errorf("reported with %d bytes", d.Stat.Size)
 	}
-	x.agrees()
+	x.checkIndex()
 }
 
-func TestFileHeldOpenIsTakenWhenQuiet(t *testing.T) {
+func TestIdleOpenFileIsReported(t *testing.T) {
 	t.Parallel()
-	x := prepare(t)
-	x.o.Settle.HeldKnown, x.o.Settle.HeldNew = 50*time.Millisecond, time.Hour
+	x := newFixture(t)
+	x.o.Settle.BusyTracked, x.o.Settle.BusyNew = 50*time.Millisecond, time.Hour
 	x.write("log", "1\n")
 	x.start()
-	x.forget()
+	x.clearReports()
 	log, err := os.OpenFile(x.path("log"), os.O_APPEND|os.O_WRONLY, 0)
 	x.must(err)
 	defer log.Close()
@@ -61,7 +60,7 @@ func TestFileHeldOpenIsTakenWhenQuiet(t *testing.T) {
 	defer fresh.Close()
 	_, err = log.WriteString("2\n")
 	x.must(err)
-	if d := x.reported("log", vfs.File); d.Settled.Sub(d.Seen) < 50*time.Millisecond || d.Stat.Size != 4 {
+	if d := x.waitReported("log", vfs.File); d.Settled.Sub(d.Seen) < 50*time.Millisecond || d.Stat.Size != 4 {
 		t.Errorf("reported %+v", d)
 	}
 	if got := x.reports(); !slices.Equal(got, []string{"log: file"}) {
@@ -69,14 +68,13 @@ func TestFileHeldOpenIsTakenWhenQuiet(t *testing.T) {
 	}
 }
 
-// A log to which a service writes all the time is reported while it does.
-func TestFileWrittenAllTheTimeIsTaken(t *testing.T) {
+func TestContinuouslyWrittenFileIsReported(t *testing.T) {
 	t.Parallel()
-	x := prepare(t)
-	x.o.Settle.HeldKnown, x.o.Settle.HeldMost = time.Hour, 50*time.Millisecond
+	x := newFixture(t)
+	x.o.Settle.BusyTracked, x.o.Settle.OverdueAfter = time.Hour, 50*time.Millisecond
 	x.write("log", "1\n")
 	x.start()
-	x.forget()
+	x.clearReports()
 	log, err := os.OpenFile(x.path("log"), os.O_APPEND|os.O_WRONLY, 0)
 	x.must(err)
 	defer log.Close()
@@ -92,7 +90,7 @@ func TestFileWrittenAllTheTimeIsTaken(t *testing.T) {
 			}
 		}
 	})
-	d := x.reported("log", vfs.File)
+	d := x.waitReported("log", vfs.File)
 	close(stop)
 	g.Wait()
 	if !d.Overdue {
@@ -100,10 +98,10 @@ func TestFileWrittenAllTheTimeIsTaken(t *testing.T) {
 	}
 }
 
-// A shared writable mapping refuses the lease though the descriptor is closed.
+// A shared writable mapping prevents a lease even after the descriptor is closed.
 func TestMappedFileIsNotReported(t *testing.T) {
 	t.Parallel()
-	x := prepare(t).start()
+	x := newFixture(t).start()
 	f, err := os.Create(x.path("db"))
 	x.must(err)
 	x.must(f.Truncate(4096))
@@ -112,20 +110,20 @@ func TestMappedFileIsNotReported(t *testing.T) {
 	x.must(f.Close())
 	mem[0] = 1
 	x.write("other", "1")
-	x.reported("other", vfs.File)
+	x.waitReported("other", vfs.File)
 	x.flush()
 	if got := x.w.Busy(); !slices.Equal(got, []id.Path{"db"}) {
 		t.Errorf("busy %v", got)
 	}
 	mem[1] = 2 // no event
 	x.must(unix.Munmap(mem))
-	x.reported("db", vfs.File)
+	x.waitReported("db", vfs.File)
 	x.flush()
-	x.agrees()
+	x.checkIndex()
 }
 
-func TestB13SpecialFilesAreBlocked(t *testing.T) {
-	x := prepare(t)
+func TestSpecialFilesAreBlocked(t *testing.T) {
+	x := newFixture(t)
 	x.must(unix.Mkfifo(x.path("pipe"), 0o644))
 	x.start()
 	x.mkdir("d")
@@ -154,7 +152,7 @@ func TestB13SpecialFilesAreBlocked(t *testing.T) {
 	})
 	x.must(os.Remove(x.path("pipe")))
 	x.write("pipe", "a file now")
-	x.reported("pipe", vfs.File)
+	x.waitReported("pipe", vfs.File)
 	x.must(os.RemoveAll(x.path("d")))
 	blocked(fmt.Sprintf("[{sock %s}]", reasonSpecial))
 	n := 0
@@ -168,7 +166,7 @@ func TestB13SpecialFilesAreBlocked(t *testing.T) {
 	}
 }
 
-// asNobody names the root that a re-executed child watches as another user.
+// asNobody is the environment variable that passes the root to an unprivileged child process.
 const asNobody = "LOCKSTEP_TEST_AS_NOBODY"
 
 func TestUnreadableIsBlocked(t *testing.T) {
@@ -178,16 +176,16 @@ func TestUnreadableIsBlocked(t *testing.T) {
 	}
 	root := t.TempDir()
 	x := &fixture{t: t, root: root}
-	mark(t, root)
+	writeMarker(t, root)
 	x.mkdir("closed/in")
 	x.write("closed/in/f", "1")
 	x.write("secret", "1")
 	x.write("open", "1")
-	if os.Getuid() != 0 { // this user is as good
+	if os.Getuid() != 0 { // already unprivileged
 		watchUnreadable(t, root)
 		return
 	}
-	x.must(os.Chmod(filepath.Dir(root), 0o755)) // the test's own, above
+	x.must(os.Chmod(filepath.Dir(root), 0o755)) // created by t.TempDir
 	x.must(filepath.WalkDir(root, func(p string, _ os.DirEntry, err error) error {
 		return errors.Join(err, os.Lchown(p, 65534, 65534))
 	}))
@@ -213,8 +211,8 @@ func watchUnreadable(t *testing.T, root string) {
 	x.o = Options{FS: func() (vfs.FS, error) { return vfs.OpenReal(root) }, Root: root, Folder: testFolder, Known: x.index}
 	x.must(os.Chmod(x.path("closed"), 0o755))
 	x.start()
-	x.reported("closed/in/f", vfs.File)
-	x.forget()
+	x.waitReported("closed/in/f", vfs.File)
+	x.clearReports()
 	x.must(os.Chmod(x.path("secret"), 0))
 	x.must(os.Chmod(x.path("closed"), 0))
 	blocked := func(want string) {
@@ -231,8 +229,8 @@ func watchUnreadable(t *testing.T, root string) {
 		}
 	}
 	x.must(os.Chmod(x.path("secret"), 0o644))
-	x.reported("secret", vfs.File)
+	x.waitReported("secret", vfs.File)
 	x.must(os.Chmod(x.path("closed"), 0o755))
 	blocked("[]")
-	x.agrees()
+	x.checkIndex()
 }

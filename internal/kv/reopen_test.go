@@ -8,17 +8,17 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// slowFS holds up who writes a compaction's files, and refuses some files.
+// slowFS blocks compactions and can fail OpenDir.
 type slowFS struct {
 	vfs.FS
-	begun, goOn chan struct{}
-	refuse      atomic.Int32 // so many directories are not opened
+	started, resume chan struct{}
+	refuse          atomic.Int32 // number of OpenDir calls to fail
 }
 
 func (f *slowFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	if c == "pebble-compaction" {
-		f.begun <- struct{}{}
-		<-f.goOn
+		f.started <- struct{}{}
+		<-f.resume
 	}
 	return f.FS.Create(name, c)
 }
@@ -32,24 +32,22 @@ func (f *slowFS) OpenDir(name string) (vfs.File, error) {
 	return f.FS.OpenDir(name)
 }
 
-// To close a store is to wait for its compactions, which take seconds after a burst: nobody
-// must wait for them.
-func TestRestWaitsForNoCompaction(t *testing.T) {
-	fs := &slowFS{FS: vfs.NewMem(), begun: make(chan struct{}), goOn: make(chan struct{})}
+func TestReleaseMemoryDuringCompaction(t *testing.T) {
+	fs := &slowFS{FS: vfs.NewMem(), started: make(chan struct{}), resume: make(chan struct{})}
 	d := open(t, "kv", Options{FS: fs})
-	for range 8 { // pebble compacts from the fourth table on, and holds up who adds to twelve
+	for range 8 { // Pebble compacts at four tables and stalls writes at twelve.
 		set(t, d, false, "a", "b")
 		if err := d.Flush(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	<-fs.begun
+	<-fs.started
 	if err := d.Rest(); !errors.Is(err, ErrBusy) {
-		t.Errorf("Rest beside a compaction: %v, want ErrBusy", err)
+		t.Errorf("ReleaseMemory during a compaction = %v, want ErrBusy", err)
 	}
-	close(fs.goOn)
-	go func() { // what else is compacted
-		for range fs.begun {
+	close(fs.resume)
+	go func() { // Unblock any further compactions.
+		for range fs.started {
 		}
 	}()
 	for err := ErrBusy; err != nil; err = d.Rest() {
@@ -60,11 +58,11 @@ func TestRestWaitsForNoCompaction(t *testing.T) {
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
 	}
-	close(fs.begun)
+	close(fs.started)
 }
 
-// A store that cannot be opened anew at once is opened a little later.
-func TestRestTriesAgain(t *testing.T) {
+func TestReleaseMemoryRetriesOpen(t *testing.T) {
+	t.Parallel()
 	fs := &slowFS{FS: vfs.NewMem()}
 	d := open(t, "kv", Options{FS: fs})
 	set(t, d, false, "a")

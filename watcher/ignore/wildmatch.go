@@ -2,65 +2,63 @@ package ignore
 
 import "strings"
 
-// result of matching a part of a pattern with a part of a text.
+// result is the outcome of a partial match.
 type result int8
 
 const (
 	noMatch result = iota
 	match
-	abortAll      // no start later in the text can match either
-	abortStarStar // only one after the next slash can, by way of "**"
+	abortAll      // no later position in the text can match
+	abortStarStar // only an enclosing "**" can still match
 )
 
-// patience is how many recursive calls a match may make before their results are
-// remembered: only patterns made to be slow need more. With the memory the work is
-// at most the product of the lengths.
-const patience = 256
+// memoizeAfter is the number of recursive calls after which results are cached. Only
+// pathological patterns reach it, and the cache keeps them from taking exponential time.
+const memoizeAfter = 256
 
-// wild is one match. It follows git's wildmatch.c step by step, so that it has the
-// same answers for patterns that mean nothing sensible as well.
-type wild struct {
+// matcher holds the state of one match. It closely follows Git's wildmatch.c, so the two agree
+// even on malformed patterns.
+type matcher struct {
 	pattern, text string
 	path          bool // a slash is matched by "**" only
 	calls         int
-	known         map[uint64]result
+	memo          map[uint64]result
 }
 
 // wildmatch reports whether the whole text matches the pattern.
 func wildmatch(pattern, text string, path bool) bool {
-	w := wild{pattern: pattern, text: text, path: path}
-	return w.from(0, 0) == match
+	w := matcher{pattern: pattern, text: text, path: path}
+	return w.memoMatch(0, 0) == match
 }
 
-// at is the pattern's byte i, 0 at its end. No pattern holds a 0.
-func (w *wild) at(i int) byte {
+// at returns byte i of the pattern, or 0 past its end. Patterns never contain NUL.
+func (w *matcher) at(i int) byte {
 	if i < len(w.pattern) {
 		return w.pattern[i]
 	}
 	return 0
 }
 
-// from is match, remembering results once there were many calls. The result depends
-// on the two places alone: a part after "**/" begins after a slash, other parts never
-// begin with a "*".
-func (w *wild) from(p, t int) result {
-	if w.calls++; w.calls < patience {
+// memoMatch is match with memoization. The two offsets suffice as a key, because a subpattern
+// either follows a slash or does not start with "*".
+func (w *matcher) memoMatch(p, t int) result {
+	if w.calls++; w.calls < memoizeAfter {
 		return w.match(p, t)
 	}
 	key := uint64(p)<<32 | uint64(t)
-	if r, ok := w.known[key]; ok {
+	if r, ok := w.memo[key]; ok {
 		return r
 	}
 	r := w.match(p, t)
-	if w.known == nil {
-		w.known = make(map[uint64]result)
+	if w.memo == nil {
+		w.memo = make(map[uint64]result)
 	}
-	w.known[key] = r
+	w.memo[key] = r
 	return r
 }
 
-// match matches the pattern from p with the text from t.
-func (w *wild) match(p, t int) result {
+// match matches pattern[p:] against text[t:].
+func (w *matcher) match(p, t int) result {
 	start := p
 	for ; p < len(w.pattern); p, t = p+1, t+1 {
 		c := w.pattern[p]
@@ -79,8 +77,8 @@ func (w *wild) match(p, t int) result {
 			}
 		case '*':
 			var r result
-			var on bool
-			if p, t, r, on = w.star(start, p, t); !on {
+			var resume bool
+			if p, t, r, resume = w.star(start, p, t); !resume {
 				return r
 			}
 		case '[':
@@ -104,9 +102,9 @@ func (w *wild) match(p, t int) result {
 	return match
 }
 
-// star matches from a "*" at p on. Either it has the result, or on is true: both
-// places are at a slash, to go on after.
-func (w *wild) star(start, p, t int) (np, nt int, r result, on bool) {
+// star matches the "*" at p. If resume is true, np and nt point at slashes and matching
+// continues after them. Otherwise r is the final result.
+func (w *matcher) star(start, p, t int) (np, nt int, r result, resume bool) {
 	before := p - 1
 	slashes := !w.path // whether the star matches slashes
 	if p++; w.at(p) == '*' {
@@ -116,8 +114,8 @@ func (w *wild) star(start, p, t int) (np, nt int, r result, on bool) {
 		after := w.at(p)
 		if w.path && (before < start || w.pattern[before] == '/') &&
 			(after == 0 || after == '/' || after == '\\' && w.at(p+1) == '/') {
-			// "**/" matches nothing as well.
-			if after == '/' && w.from(p+1, t) == match {
+			// "**/" also matches zero directories.
+			if after == '/' && w.memoMatch(p+1, t) == match {
 				return 0, 0, match, false
 			}
 			slashes = true
@@ -139,8 +137,8 @@ func (w *wild) star(start, p, t int) (np, nt int, r result, on bool) {
 	return 0, 0, w.tryAll(p, t, slashes), false
 }
 
-// tryAll matches the pattern after a star from every place in the text where it may begin.
-func (w *wild) tryAll(p, t int, slashes bool) result {
+// tryAll tries the pattern that follows a star at each possible text offset.
+func (w *matcher) tryAll(p, t int, slashes bool) result {
 	c := w.pattern[p]
 	literal := strings.IndexByte(special, c) < 0
 	for ; t < len(w.text); t++ {
@@ -155,7 +153,7 @@ func (w *wild) tryAll(p, t int, slashes bool) result {
 				return abortStarStar
 			}
 		}
-		if r := w.from(p, t); r != noMatch {
+		if r := w.memoMatch(p, t); r != noMatch {
 			if !slashes || r != abortStarStar {
 				return r
 			}
@@ -166,9 +164,9 @@ func (w *wild) tryAll(p, t int, slashes bool) result {
 	return abortAll
 }
 
-// class reports whether c is in the bracket expression at p, which ends at end; not
-// ok where it has no end.
-func (w *wild) class(p int, c byte) (end int, in, ok bool) {
+// class reports whether c is in the bracket expression at p, and returns the offset of the
+// closing bracket. ok is false if the expression is malformed.
+func (w *matcher) class(p int, c byte) (end int, in, ok bool) {
 	p++
 	negated := w.at(p) == '!' || w.at(p) == '^'
 	if negated {
@@ -202,11 +200,11 @@ func (w *wild) class(p int, c byte) (end int, in, ok bool) {
 				return 0, false, false
 			}
 			name, named := strings.CutSuffix(w.pattern[p+2:p+2+close], ":")
-			if !named { // a set that has these characters
+			if !named { // Not a named class, so "[" is literal.
 				in = in || c == '['
 				break
 			}
-			is, known := inNamed(name, c)
+			is, known := inNamedClass(name, c)
 			if !known {
 				return 0, false, false
 			}
@@ -221,9 +219,8 @@ func (w *wild) class(p int, c byte) (end int, in, ok bool) {
 	return p, in != negated, true
 }
 
-// inNamed reports whether c is in the class called name, as git sees ASCII: a space
-// is a blank, a tab or a line end.
-func inNamed(name string, c byte) (in, known bool) {
+// inNamedClass reports whether c is in a POSIX character class, using Git's ASCII definitions.
+func inNamedClass(name string, c byte) (in, known bool) {
 	lower, upper, digit := 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9'
 	space := c == ' ' || c == '\t' || c == '\n' || c == '\r'
 	print := 0x20 <= c && c <= 0x7e

@@ -15,11 +15,11 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// patience is how long tests wait for what must come. Some of it comes after a hundred times what
-// the last scan took, which is 0.2 s on a machine that is busy enough.
-const patience = 2 * time.Minute
+// testTimeout is generous because some waits last 100 times as long as a scan, which can take
+// 0.2 s on a busy machine.
+const testTimeout = 2 * time.Minute
 
-// index is a Known in memory.
+// index is an in-memory Index.
 type index struct {
 	mu   sync.Mutex
 	dirs map[id.Path]map[string]vfs.Stat
@@ -28,12 +28,12 @@ type index struct {
 
 func newIndex() *index { return &index{dirs: make(map[id.Path]map[string]vfs.Stat)} }
 
-func (x *index) Children(d id.Path, after string, most int) (map[string]vfs.Stat, error) {
+func (x *index) Children(d id.Path, after string, limit int) (map[string]vfs.Stat, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	out := make(map[string]vfs.Stat)
 	for _, name := range slices.Sorted(maps.Keys(x.dirs[d])) {
-		if name > after && len(out) < most {
+		if name > after && len(out) < limit {
 			out[name] = x.dirs[d][name]
 		}
 	}
@@ -93,8 +93,8 @@ type fixture struct {
 	w     *Watcher
 	o     Options
 	stop  func() error
-	// sentBack, if not nil, may give a batch back instead of having it recorded.
-	sentBack func(Batch) bool
+	// intercept, if set, sees each batch first and returns true to keep it out of the index.
+	intercept func(Batch) bool
 
 	mu      sync.Mutex
 	batches []Batch
@@ -103,7 +103,7 @@ type fixture struct {
 
 var testFolder = id.Folder{1, 2, 3}
 
-func mark(t *testing.T, root string) {
+func writeMarker(t *testing.T, root string) {
 	t.Helper()
 	dir := filepath.Join(root, id.ReservedName)
 	if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, "folder"), []byte(testFolder.String()+"\n"), 0o600)); err != nil {
@@ -111,11 +111,11 @@ func mark(t *testing.T, root string) {
 	}
 }
 
-// prepare makes a marked root; start watches it.
-func prepare(t *testing.T) *fixture {
+// newFixture creates a folder with a marker. Call start to watch it.
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	x := &fixture{t: t, root: t.TempDir(), index: newIndex(), changed: make(chan struct{})}
-	mark(t, x.root)
+	writeMarker(t, x.root)
 	x.o = Options{FS: func() (vfs.FS, error) { return vfs.OpenReal(x.root) }, Root: x.root, Folder: testFolder, Known: x.index}
 	return x
 }
@@ -127,7 +127,7 @@ func (x *fixture) start() *fixture {
 	return x
 }
 
-// run starts the watcher and takes its batches.
+// run starts the watcher and a consumer for its batches.
 func (x *fixture) run() {
 	x.t.Helper()
 	x.w = New(x.o)
@@ -137,7 +137,7 @@ func (x *fixture) run() {
 	g.Go(func() { ended <- x.w.Run(ctx) })
 	g.Go(func() {
 		for b := range x.w.Batches() {
-			x.took(b)
+			x.consume(b)
 		}
 	})
 	var once sync.Once
@@ -157,8 +157,8 @@ func (x *fixture) run() {
 	})
 }
 
-func (x *fixture) took(b Batch) {
-	if x.sentBack != nil && x.sentBack(b) {
+func (x *fixture) consume(b Batch) {
+	if x.intercept != nil && x.intercept(b) {
 		b.Done()
 		return
 	}
@@ -173,20 +173,19 @@ func (x *fixture) took(b Batch) {
 	b.Done()
 }
 
-// flush has the watcher report all.
 func (x *fixture) flush() {
 	x.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	if err := x.w.Flush(ctx); err != nil {
 		x.t.Fatalf("Flush: %v", err)
 	}
 }
 
-// until waits until ok says yes of what was reported.
-func (x *fixture) until(what string, ok func([]Batch) bool) {
+// waitFor waits until the received batches satisfy ok.
+func (x *fixture) waitFor(what string, ok func([]Batch) bool) {
 	x.t.Helper()
-	deadline := time.After(patience)
+	deadline := time.After(testTimeout)
 	for {
 		x.mu.Lock()
 		changed, yes := x.changed, ok(x.batches)
@@ -202,7 +201,7 @@ func (x *fixture) until(what string, ok func([]Batch) bool) {
 	}
 }
 
-// reports returns all that was reported, by path.
+// reports returns a "path: kind" string for each reported change.
 func (x *fixture) reports() []string {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -215,7 +214,7 @@ func (x *fixture) reports() []string {
 	return out
 }
 
-// all returns all that was reported.
+// all returns every reported change.
 func (x *fixture) all() (out []Dirty) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -225,16 +224,16 @@ func (x *fixture) all() (out []Dirty) {
 	return out
 }
 
-func (x *fixture) forget() {
+func (x *fixture) clearReports() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.batches = nil
 }
 
-// reported waits for a report of the path that says so of its kind.
-func (x *fixture) reported(p id.Path, k vfs.Kind) (got Dirty) {
+// waitReported waits until p is reported with kind k.
+func (x *fixture) waitReported(p id.Path, k vfs.Kind) (got Dirty) {
 	x.t.Helper()
-	x.until(string(p)+": "+k.String(), func(bs []Batch) bool {
+	x.waitFor(string(p)+": "+k.String(), func(bs []Batch) bool {
 		for _, b := range bs {
 			for _, d := range b.Paths {
 				if d.Path == p && d.Stat.Kind == k {
@@ -267,8 +266,8 @@ func (x *fixture) mkdir(p string) {
 	x.must(os.MkdirAll(x.path(p), 0o755))
 }
 
-// agrees checks that the index holds what is on the disk.
-func (x *fixture) agrees() {
+// checkIndex checks that the index matches the disk.
+func (x *fixture) checkIndex() {
 	x.t.Helper()
 	f, err := vfs.OpenReal(x.root)
 	x.must(err)
@@ -303,4 +302,111 @@ func (x *fixture) agrees() {
 			x.t.Errorf("%s: recorded, not on disk", p)
 		}
 	}
+}
+
+// fakeNotifier injects faults into an optional real notifier.
+type fakeNotifier struct {
+	real notifier // may be nil
+	to   chan sink
+	done chan struct{}
+
+	mu         sync.Mutex // guards the fields below
+	watched    map[string]bool
+	room       int // remaining watches; negative means unlimited
+	adds       int
+	dropEvents bool
+	closed     bool
+	sink       sink
+}
+
+func newFake(real notifier) *fakeNotifier {
+	return &fakeNotifier{real: real, to: make(chan sink, 1), done: make(chan struct{}), watched: make(map[string]bool), room: -1}
+}
+
+func (f *fakeNotifier) Add(dir string) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.adds++
+	if !f.watched[dir] {
+		if f.room == 0 {
+			return errWatchLimit
+		}
+		f.room--
+	}
+	if f.real != nil {
+		if err := f.real.Add(dir); err != nil {
+			return err
+		}
+	}
+	f.watched[dir] = true
+	return nil
+}
+
+func (f *fakeNotifier) Remove(dir string) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.watched[dir] {
+		delete(f.watched, dir)
+		f.room++
+	}
+	if f.real != nil {
+		return f.real.Remove(dir)
+	}
+	return nil
+}
+
+func (f *fakeNotifier) Watched(dir string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.watched[filepath.Clean(dir)]
+}
+
+func (f *fakeNotifier) set(change func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	change()
+}
+
+func (f *fakeNotifier) event(e event) {
+	f.mu.Lock()
+	to := f.sink
+	if f.dropEvents {
+		to = nil
+	}
+	f.mu.Unlock()
+	if to != nil {
+		to.event(e)
+	}
+}
+
+// overflow waits for Read to be called and then reports an overflow.
+func (f *fakeNotifier) overflow() {
+	to := <-f.to
+	f.to <- to
+	to.overflow()
+}
+
+func (f *fakeNotifier) Read(to sink) {
+	f.set(func() { f.sink = to })
+	f.to <- to
+	if f.real != nil {
+		f.real.Read(f)
+		return
+	}
+	<-f.done
+}
+
+func (f *fakeNotifier) Close() error {
+	f.mu.Lock()
+	closed := f.closed
+	f.closed = true
+	f.mu.Unlock()
+	if closed {
+		return nil
+	}
+	close(f.done)
+	if f.real != nil {
+		return f.real.Close()
+	}
+	return nil
 }

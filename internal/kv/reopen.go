@@ -1,0 +1,124 @@
+package kv
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// pin prevents the store from being reopened until release is called, from any goroutine. Pins
+// may nest, because ReleaseMemory never waits for the write lock.
+func (d *DB) pin() pin {
+	d.mu.RLock()
+	return pin{d}
+}
+
+// pin is a read lock on a store. Releasing it twice is harmless.
+type pin struct{ d *DB }
+
+func (h *pin) release() {
+	if h.d != nil {
+		h.d.mu.RUnlock()
+		h.d = nil
+	}
+}
+
+const (
+	// Reopening is retried with exponential backoff, because failures such as running out of
+	// file descriptors may be temporary.
+	openTries   = 6
+	openBackoff = 100 * time.Millisecond
+)
+
+// ErrBusy is returned by ReleaseMemory during a flush or compaction, when closing the store
+// could block its users for seconds. All data is durable, and the call can be retried later.
+var ErrBusy = errors.New("the key-value store is compacting")
+
+// ReleaseMemory flushes the store and frees its caches before an idle period. Pebble never
+// frees its memtables, so the store is closed and reopened unless it is in use. Failure to
+// reopen it is fatal.
+func (d *DB) Rest() error {
+	if err := d.Flush(); err != nil { // Do most of the work without the write lock.
+		return err
+	}
+	if !d.mu.TryLock() { // Waiting for the lock would block new readers.
+		h := d.pin()
+		defer h.release()
+		d.cache.Reserve(int(d.cacheBytes))() // Reserving the whole cache evicts its contents.
+		return nil
+	}
+	defer d.mu.Unlock()
+	// Without a WAL, Close would lose batches committed since the flush above.
+	if d.noWAL {
+		if err := d.p.Flush(); err != nil {
+			return err
+		}
+	}
+	// Writers are locked out, so no new background work can start.
+	if m := d.p.Metrics(); m.Compact.NumInProgress > 0 || m.Flush.NumInProgress > 0 {
+		return ErrBusy
+	}
+	err := d.p.Close()
+	if err == nil {
+		err = d.reopen()
+	}
+	if err != nil {
+		d.log.Fatalf("reopen store %q: %v", d.dir, err)
+	}
+	return nil
+}
+
+// reopen opens the store, retrying all errors except corruption.
+func (d *DB) reopen() (err error) {
+	wait := openBackoff
+	for range openTries {
+		if err = d.open(); err == nil || errors.Is(err, ErrDamaged) {
+			return err
+		}
+		time.Sleep(wait)
+		wait *= 2
+	}
+	return err
+}
+
+const (
+	// Read errors during Open are retried, so that a transient failure does not cause a healthy
+	// store to be quarantined.
+	readTries = 3
+	readPause = 100 * time.Millisecond
+)
+
+// open opens the store in d.dir.
+func (d *DB) open() error {
+	for try := 1; ; try++ {
+		err := d.openOnce()
+		if err == nil {
+			return nil
+		}
+		if try == readTries || !isReadFailure(err) {
+			return fmt.Errorf("open store %q: %w", d.dir, wrapOpenError(err))
+		}
+		d.log.Errorf("open store %q (will retry): %w", d.dir, err)
+		time.Sleep(readPause)
+	}
+}
+
+// openOnce opens the store with a cache of its own.
+func (d *DB) openOnce() error {
+	cache := pebble.NewCache(d.cacheBytes)
+	defer cache.Unref() // The store holds its own reference.
+	po := d.options
+	po.Cache = cache
+	// The default scheduler wakes ten times a second to see whether more compactions may run.
+	// With a fixed limit of one, that is unnecessary: each compaction starts the next when it
+	// finishes.
+	po.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
+	p, err := d.disk.open(d.dir, &po)
+	if err != nil {
+		return err
+	}
+	d.p, d.cache = p, cache
+	return nil
+}

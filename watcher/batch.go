@@ -1,0 +1,422 @@
+package watcher
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
+	"github.com/lockstep-sync/lockstep/watcher/settle"
+)
+
+const (
+	// maxStatAge is the age at which a stat is repeated before it enters a batch. Missing paths
+	// are always checked again, in case they have reappeared.
+	maxStatAge = 20 * time.Millisecond
+	// maxOfferTTL limits how long an unreceived batch is offered before it is rebuilt.
+	maxOfferTTL = 10 * time.Second
+	// maxRenameCandidates limits the unsettled paths searched for rename targets.
+	maxRenameCandidates = 5000
+	// renameWait limits how long the source of a rename waits for its target to settle.
+	renameWait = 10 * time.Second
+	// maxDirSample limits the entries compared to recognize a renamed directory.
+	maxDirSample = 100
+)
+
+// batch is the loop's record of a Batch that is offered or in flight.
+type batch struct {
+	b       Batch
+	settled map[id.Path]settle.Settled // by reported path
+	lowest  uint64                     // lowest sequence number in settled
+	until   time.Time                  // when the offer expires
+	// seq separates the paths that became dirty before receivedAt from later ones.
+	seq        uint64
+	receivedAt time.Time
+
+	superseded supersededTimes
+}
+
+// supersededTimes backs Dirty.SupersededAt for all paths of a batch.
+type supersededTimes struct{ at sync.Map } // id.Path to time.Time
+
+func (e *supersededTimes) of(p id.Path) time.Time {
+	if e != nil {
+		if at, ok := e.at.Load(p); ok {
+			return at.(time.Time)
+		}
+	}
+	return time.Time{}
+}
+
+// noteEvent marks p as superseded if it no longer matches the batch. The event alone is not
+// enough: it may come from a chmod, or from the write being reported.
+func (b *batch) noteEvent(n vfs.DirCache, p id.Path, now time.Time) {
+	if !b.has(p) || !b.superseded.of(p).IsZero() {
+		return
+	}
+	if st, err := n.Lstat(p); err == nil && !st.SameFile(b.settled[p].Stat) {
+		b.superseded.at.Store(p, now)
+	}
+}
+
+func (b *batch) size() int {
+	if b == nil {
+		return 0
+	}
+	return len(b.settled)
+}
+
+func (b *batch) has(p id.Path) bool {
+	if b == nil {
+		return false
+	}
+	_, is := b.settled[p]
+	return is
+}
+
+// includesUpTo reports whether b has a path with a sequence number of mark or less.
+func (b *batch) includesUpTo(mark uint64) bool { return b != nil && b.lowest <= mark }
+
+// offer builds the next batch if one is ready and none is in flight.
+func (l *loop) offer() {
+	if l.fatal != nil || l.inFlight != nil {
+		return
+	}
+	now := time.Now()
+	if l.offered != nil {
+		if now.Before(l.offered.until) {
+			return
+		}
+		l.withdrawOffer(now)
+	}
+	if !l.machine.Ready(now) && (len(l.newlyBlocked) == 0 || !l.machine.Idle()) || l.paused(now) {
+		l.expireBarrier(now)
+		return
+	}
+	l.withFS(func(f vfs.FS) error {
+		if !l.passBarrier(f, now) {
+			return nil
+		}
+		batch := l.machine.Close(now)
+		cache := vfs.NewDirCache(f)
+		defer cache.Close()
+		b := &builder{l: l, f: f, cache: cache, now: now, changes: make(map[id.Path]Dirty, len(batch)), settled: make(map[id.Path]settle.Settled, len(batch)),
+			dirs: make(map[id.Path]bool)}
+		return b.build(batch)
+	})
+}
+
+// withdrawOffer returns the paths of an expired offer to the settle machine.
+func (l *loop) withdrawOffer(now time.Time) {
+	o := l.offered
+	l.offered = nil
+	l.offerTTL = min(2*l.offerTTL, maxOfferTTL)
+	back := make([]settle.Settled, 0, len(o.settled))
+	for _, s := range o.settled {
+		back = append(back, s)
+	}
+	l.machine.Return(back, now)
+	for _, d := range o.b.Paths {
+		if _, ok := o.settled[d.Path]; !ok && d.Blocked != "" {
+			l.newlyBlocked = append(l.newlyBlocked, d)
+		}
+	}
+}
+
+// builder turns settled paths into a batch. It checks each path against the disk and the index
+// again, because either may have changed since the path settled.
+type builder struct {
+	l            *loop
+	f            vfs.FS
+	cache        vfs.DirCache // may be slightly stale, so never used to confirm a deletion
+	now          time.Time
+	changes      map[id.Path]Dirty
+	settled      map[id.Path]settle.Settled
+	dirs         map[id.Path]bool // results of isDir
+	hasDeletions bool
+	dirtyByInode map[uint64]settle.Settled // paths that are still dirty; built on first use
+}
+
+func (b *builder) build(batch []settle.Settled) error {
+	l := b.l
+	if slices.ContainsFunc(batch, func(s settle.Settled) bool { return s.Stat.Kind == vfs.Absent && s.Blocked == "" }) {
+		if err := CheckOpened(b.f, l.w.opts.Folder); err != nil {
+			return b.handleMarkerError(batch, err)
+		}
+	}
+	for _, s := range batch { // Rule files apply to the rest of the batch.
+		if s.Path.Base() == ignore.Name {
+			l.reloadRules(b.f, s.Path.Dir())
+		}
+	}
+	for _, gone := range []bool{false, true} { // Deletions go last, in case a rename target is requeued.
+		for _, s := range batch {
+			if (s.Stat.Kind == vfs.Absent && s.Blocked == "") != gone {
+				continue
+			}
+			if err := b.add(s); err != nil {
+				return err
+			}
+		}
+	}
+	if b.hasDeletions {
+		// Checking the marker both before and after the stats ensures that an unmounted disk is
+		// not reported as deleted files.
+		if err := CheckOpened(b.f, l.w.opts.Folder); err != nil {
+			return b.handleMarkerError(batch, err)
+		}
+	}
+	for _, d := range l.newlyBlocked {
+		if _, ok := b.changes[d.Path]; !ok {
+			b.changes[d.Path] = d
+		}
+	}
+	l.newlyBlocked = nil
+	if len(b.changes) == 0 {
+		return nil
+	}
+	l.offered = b.finish()
+	return nil
+}
+
+// handleMarkerError returns err if the marker is missing. For any other error it schedules a
+// retry of the batch.
+func (b *builder) handleMarkerError(batch []settle.Settled, err error) error {
+	if errors.Is(err, ErrRootMissing) {
+		return err
+	}
+	b.l.w.log.Warn("cannot read the folder marker", "error", err)
+	b.l.machine.Return(batch, b.now)
+	b.l.pausedUntil = b.now.Add(openRetryDelay)
+	return nil
+}
+
+// add adds a settled path, unless there is nothing to report any more.
+func (b *builder) add(s settle.Settled) error {
+	if s.Blocked != "" {
+		b.put(s, vfs.Stat{}, s.Path)
+		return nil
+	}
+	st := s.Stat
+	if st.Kind == vfs.Absent || b.now.Sub(s.At) > maxStatAge {
+		lstat := b.cache.Lstat
+		if st.Kind == vfs.Absent {
+			lstat = b.f.Lstat
+		}
+		again, err := lstat(s.Path)
+		if errors.Is(err, vfs.ErrEscape) { // An ancestor is a symlink, so the path does not exist.
+			again, err = vfs.Stat{}, nil
+		}
+		stillWriting := s.Overdue && again.Kind == vfs.File && st.Kind == vfs.File
+		if err != nil || !again.Same(st) && !stillWriting && !(again.SameFile(st) && again.Mode&0o222 == 0) {
+			b.l.machine.Requeue(s, b.now)
+			return nil
+		}
+		st = again // Git touches its read-only objects, which must stay in the batch with their refs.
+	}
+	known, indexed, err := b.l.w.opts.Known.Lookup(s.Path)
+	if err != nil {
+		return indexError(s.Path, err)
+	}
+	if st.Kind == vfs.Absent {
+		return b.addDeleted(s, known, indexed)
+	}
+	if indexed && known.Same(st) && !known.MayHaveMoved(st) {
+		return nil
+	}
+	if !indexed {
+		if skip, err := b.l.w.skips(b.f, s.Path, st); err != nil || skip {
+			return err
+		}
+	}
+	ok, err := b.addParents(s)
+	if err != nil {
+		return err
+	}
+	if !ok {
+		b.l.machine.Requeue(s, b.now)
+		return nil
+	}
+	b.put(s, st, s.Path)
+	return nil
+}
+
+// addDeleted adds s, or its topmost indexed ancestor that was deleted too.
+func (b *builder) addDeleted(s settle.Settled, prev vfs.Stat, indexed bool) error {
+	top := s.Path
+	for d := s.Path.Dir(); d != ""; d = d.Dir() {
+		if b.isDir(d) {
+			break
+		}
+		dir, known, err := b.l.w.opts.Known.Lookup(d)
+		if err != nil {
+			return indexError(d, err)
+		}
+		if !known || dir.Kind != vfs.Dir { // Only the deletion of a directory covers the paths below it.
+			continue
+		}
+		st, err := b.f.Lstat(d)
+		if err != nil { // The directory's state is unknown.
+			b.l.machine.Touch(d, b.now)
+			return nil
+		}
+		if st.Kind != vfs.Absent { // The directory was replaced.
+			b.l.machine.Touch(d, b.now)
+			return nil
+		}
+		top, prev, indexed = d, dir, true
+	}
+	if !indexed {
+		return nil
+	}
+	if waits, err := b.renamePending(s, top, prev); err != nil {
+		return err
+	} else if waits {
+		b.l.machine.Requeue(s, b.now)
+		return nil
+	}
+	b.hasDeletions = true
+	b.put(s, vfs.Stat{}, top)
+	return nil
+}
+
+// renamePending reports whether the entry indexed at top has moved to a path that is still
+// dirty. Reporting top first would turn the rename into a deletion and a creation.
+func (b *builder) renamePending(s settle.Settled, top id.Path, prev vfs.Stat) (bool, error) {
+	if prev.Ino == 0 || b.now.Sub(s.MissingSince) > renameWait {
+		return false, nil
+	}
+	if b.dirtyByInode == nil {
+		b.indexDirtyInodes()
+	}
+	to, ok := b.dirtyByInode[prev.Ino]
+	// Inode numbers are reused, so a match needs more evidence.
+	switch {
+	case !ok || to.Stat.Kind != prev.Kind:
+		return false, nil
+	case prev.Kind == vfs.Dir:
+		return b.sameDir(top, to.Path)
+	}
+	if alike := to.Stat.Size == prev.Size && to.Stat.MTime == prev.MTime; alike || prev.Kind != vfs.File {
+		return alike, nil
+	}
+	same, _ := vfs.IsSameInode(b.f, to.Path, prev)
+	return same, nil
+}
+
+// sameDir reports whether directory to contains an unchanged entry that is indexed under from.
+func (b *builder) sameDir(from, to id.Path) (bool, error) {
+	names, err := b.f.ReadDir(to)
+	if err != nil {
+		return false, nil // Do not wait for an unreadable directory.
+	}
+	for _, name := range names[:min(len(names), maxDirSample)] {
+		known, indexed, err := b.l.w.opts.Known.Lookup(from.Join(name))
+		if err != nil {
+			return false, indexError(from.Join(name), err)
+		}
+		if !indexed {
+			continue
+		}
+		if st, err := b.cache.Lstat(to.Join(name)); err == nil && st.Same(known) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+func (b *builder) indexDirtyInodes() {
+	b.dirtyByInode = make(map[uint64]settle.Settled)
+	checks := 0
+	b.l.machine.Each(func(s settle.Settled, isSettled bool) {
+		if !isSettled {
+			if checks++; checks > maxRenameCandidates {
+				return
+			}
+			var err error
+			if s.Stat, err = b.cache.Lstat(s.Path); err != nil {
+				return
+			}
+		}
+		if s.Stat.Kind != vfs.Absent {
+			b.dirtyByInode[s.Stat.Ino] = s
+		}
+	})
+}
+
+// addParents adds the ancestors of s that are not indexed. It returns false if one of them is
+// no longer a directory.
+func (b *builder) addParents(s settle.Settled) (bool, error) {
+	for d := s.Path.Dir(); d != ""; d = d.Dir() {
+		if _, ok := b.changes[d]; ok {
+			return true, nil
+		}
+		if !b.isDir(d) {
+			return false, nil
+		}
+		known, indexed, err := b.l.w.opts.Known.Lookup(d)
+		if err != nil {
+			return false, indexError(d, err)
+		}
+		if indexed && known.Kind == vfs.Dir {
+			return true, nil
+		}
+		st, err := b.f.Lstat(d)
+		if err != nil || st.Kind != vfs.Dir {
+			return false, nil
+		}
+		b.changes[d] = Dirty{Path: d, Stat: st, Seen: s.First, Settled: s.At}
+	}
+	return true, nil
+}
+
+func (b *builder) isDir(d id.Path) bool {
+	is, ok := b.dirs[d]
+	if !ok {
+		st, err := b.f.Lstat(d)
+		is = err == nil && st.Kind == vfs.Dir
+		b.dirs[d] = is
+	}
+	return is
+}
+
+// put adds s, reported as p.
+func (b *builder) put(s settle.Settled, st vfs.Stat, p id.Path) {
+	if old, ok := b.settled[p]; ok {
+		s.Seq = min(s.Seq, old.Seq)
+		if old.First.Before(s.First) {
+			s.First = old.First
+		}
+	}
+	s.Path = p
+	b.settled[p] = s
+	b.changes[p] = Dirty{Path: p, Stat: st, Seen: s.First, Settled: s.At, Overdue: s.Overdue, Tries: s.Tries, PutOff: s.Deferred, Blocked: s.Blocked}
+}
+
+func (b *builder) finish() *batch {
+	l := b.l
+	out := &batch{settled: b.settled, until: b.now.Add(l.offerTTL), lowest: ^uint64(0)}
+	paths := make([]Dirty, 0, len(b.changes))
+	for p, d := range b.changes {
+		d.superseded = &out.superseded
+		paths = append(paths, d)
+		if s, ok := b.settled[p]; ok {
+			out.lowest = min(out.lowest, s.Seq)
+		}
+	}
+	slices.SortFunc(paths, func(x, y Dirty) int { return strings.Compare(string(x.Path), string(y.Path)) })
+	var once sync.Once
+	out.b = Batch{Turn: l.machine.NextSeq(), Paths: paths, Done: func() { once.Do(func() { l.w.inbox.call(func(l *loop) { l.done(out) }) }) }}
+	return out
+}
+
+// done handles Batch.Done.
+func (l *loop) done(b *batch) {
+	if l.inFlight == b {
+		l.inFlight = nil
+	}
+}

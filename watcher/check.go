@@ -1,0 +1,242 @@
+package watcher
+
+import (
+	"errors"
+	"io/fs"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
+	"github.com/lockstep-sync/lockstep/watcher/settle"
+)
+
+// minParallelChecks is the number of paths worth checking concurrently.
+const minParallelChecks = 64
+
+// checkStride is the number of adjacent paths that a worker claims at once.
+const checkStride = 16
+
+// checkDue checks the paths whose quiet period has ended.
+func (l *loop) checkDue() {
+	start := time.Now()
+	if at, scheduled := l.machine.Next(false); l.fatal != nil || !scheduled || at.After(start) || l.paused(start) {
+		return
+	}
+	l.withFS(func(f vfs.FS) error {
+		due := l.machine.Due(start, checksPerRound)
+		checks := l.checkPaths(f, due)
+		now := time.Now()
+		for i, p := range due {
+			if checks[i].err != nil {
+				return checks[i].err
+			}
+			if err := l.applyCheck(f, p, checks[i], now); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// checkResult is the result of comparing one path with the index.
+type checkResult struct {
+	settle.Observation
+	recorded   vfs.Stat
+	same       bool    // matches the index, or is ignored
+	installing bool    // this node is installing the path
+	skipped    bool    // not checked because of the install
+	deniedDir  id.Path // ancestor that denies access
+	err        error   // index error
+}
+
+func (l *loop) checkPaths(f vfs.FS, due []id.Path) []checkResult {
+	checks := make([]checkResult, len(due))
+	workers := 1
+	if len(due) >= minParallelChecks {
+		workers = l.pool.max
+	}
+	order := make([]int, len(due)) // Sorting makes the directory cache effective.
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortFunc(order, func(a, b int) int { return strings.Compare(string(due[a]), string(due[b])) })
+	var next atomic.Int64
+	var wg sync.WaitGroup
+	work := func() {
+		n := vfs.NewDirCache(f)
+		defer n.Close()
+		for {
+			to := int(next.Add(checkStride))
+			for _, i := range order[min(to-checkStride, len(order)):min(to, len(order))] {
+				checks[i] = l.w.check(f, n, due[i])
+			}
+			if to >= len(order) {
+				return
+			}
+		}
+	}
+	for range workers - 1 {
+		wg.Go(work)
+	}
+	work()
+	wg.Wait()
+	return checks
+}
+
+// applyCheck updates the settle machine and the blocked list with the result for p.
+func (l *loop) applyCheck(f vfs.FS, p id.Path, res checkResult, now time.Time) error {
+	if res.skipped {
+		l.machine.Postpone(p, now)
+		return nil
+	}
+	if res.Stat.Kind == vfs.Absent && res.Blocked == "" {
+		l.w.unblockWithin(p, l.scans+1)
+		l.table.drop(p)
+	} else if res.deniedDir != "" {
+		l.blockAncestor(res.deniedDir, p, now)
+		return nil
+	} else if res.Blocked != "" {
+		if !l.w.block(p, res.Blocked, l.scans) {
+			l.machine.Drop(p, now) // already reported
+			return nil
+		}
+	} else if res.Stat.Kind != vfs.Dir {
+		l.w.unblock(p)
+	} else if l.w.isBlocked(p) || res.recorded.Kind == vfs.Dir && res.Stat.Mode != res.recorded.Mode ||
+		res.recorded.Kind != vfs.Dir && res.Stat.Mode&0o500 != 0o500 {
+		l.startScan(p, false, nil) // Its readability may have changed.
+	}
+	if !res.same {
+		if res.Tracked && res.Stat.Kind == vfs.File && res.Stat.Nlink > 1 {
+			l.scheduleHardLinkScan(now)
+		}
+		l.machine.Observe(p, res.Observation, now)
+		return nil
+	}
+	if res.installing || l.inFlight.has(p) {
+		// The path matches an index entry that is about to change. For example, the user may
+		// have removed a new file that is still being ingested.
+		l.machine.Postpone(p, now)
+		return nil
+	}
+	l.machine.Drop(p, now)
+	if p.Base() == ignore.Name { // The rule file was pulled from a peer, or is itself ignored.
+		l.reloadRules(f, p.Dir())
+	}
+	return l.recheckParent(p, res, now)
+}
+
+// recheckParent marks the unindexed parent of a removed path as dirty. A directory of ignored
+// files is not synced, but an empty one is.
+func (l *loop) recheckParent(p id.Path, res checkResult, now time.Time) error {
+	d := p.Dir()
+	if d == "" || res.Stat.Kind != vfs.Absent || !l.w.rules.active.Load() {
+		return nil
+	}
+	_, indexed, err := l.w.opts.Known.Lookup(d)
+	if err != nil {
+		return indexError(d, err)
+	}
+	if !indexed {
+		l.machine.Touch(d, now)
+	}
+	return nil
+}
+
+// check compares p with the index and probes it for writers.
+func (w *Watcher) check(f vfs.FS, n vfs.DirCache, p id.Path) (res checkResult) {
+	if w.opts.Placing != nil {
+		if res.installing, res.skipped = w.opts.Placing(p); res.skipped {
+			// The path is bound to differ from the index until the install is recorded.
+			return res
+		}
+	}
+	st, err := n.Lstat(p)
+	if err != nil && !errors.Is(err, vfs.ErrEscape) { // A path below a symlink counts as absent.
+		res.Blocked = blockReason(err)
+		if errors.Is(err, fs.ErrPermission) {
+			res.deniedDir = deniedAncestor(f, p)
+		}
+		return res
+	}
+	var indexed bool
+	if res.recorded, indexed, res.err = w.opts.Known.Lookup(p); res.err != nil {
+		res.err = indexError(p, res.err)
+		return res
+	}
+	res.Stat, res.Tracked = st, indexed && res.recorded.Kind == vfs.File
+	res.same = indexed && res.recorded.Same(st) && !res.recorded.MayHaveMoved(st) || !indexed && st.Kind == vfs.Absent
+	if !res.same && !indexed {
+		if res.same, res.err = w.skips(f, p, st); res.err != nil {
+			return res
+		}
+	}
+	switch {
+	case res.same:
+	case st.Kind == vfs.Other:
+		res.Blocked = reasonSpecial
+	case st.Kind == vfs.File:
+		w.probe(n, p, &res)
+	}
+	return res
+}
+
+// deniedAncestor returns the directory that denies access to p, which is the nearest ancestor
+// on which Lstat succeeds. It returns "" for the root.
+func deniedAncestor(f vfs.FS, p id.Path) id.Path {
+	for d := p.Dir(); d != ""; d = d.Dir() {
+		if st, err := f.Lstat(d); err == nil && st.Kind == vfs.Dir {
+			return d
+		}
+	}
+	return ""
+}
+
+// blockAncestor blocks directory d instead of its descendant p. The scan either confirms the
+// block or finds p again.
+func (l *loop) blockAncestor(d, p id.Path, now time.Time) {
+	if !l.w.isBlocked(d) {
+		l.w.block(d, reasonDenied, l.scans)
+		l.startScan(d, false, nil)
+	}
+	l.machine.Drop(p, now)
+}
+
+// probe uses a file lease to detect whether p is open for writing.
+func (w *Watcher) probe(n vfs.DirCache, p id.Path, res *checkResult) {
+	h, err := n.Open(p)
+	switch {
+	case err == nil:
+	case errors.Is(err, vfs.ErrBusy): // another program's write lease
+		res.Probe = settle.Busy
+		return
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, vfs.ErrNotSupported), errors.Is(err, vfs.ErrEscape):
+		res.Probe = settle.Unknown // The path changed after the stat.
+		return
+	default:
+		res.Blocked = blockReason(err)
+		return
+	}
+	defer h.Close()
+	lease, err := h.Lease()
+	if errors.Is(err, vfs.ErrBusy) {
+		res.Probe = settle.Busy
+		return
+	}
+	if err != nil {
+		res.Probe = settle.Unknown
+		return
+	}
+	st, err := h.Stat()
+	lease.Release()
+	if err != nil || st.Ino != res.Stat.Ino {
+		res.Probe = settle.Unknown
+		return
+	}
+	res.Stat, res.Probe = st, settle.Closed
+}

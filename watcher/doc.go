@@ -1,0 +1,36 @@
+// Package watcher detects changes in a folder. It turns filesystem events and
+// scans into batches of paths that differ from the local index.
+//
+// # Guarantees
+//
+//   - A file is reported only after its writers have finished, as far as the
+//     system can tell. Package settle has time limits for files that stay open.
+//   - A path is reported as deleted only if the folder's marker existed before
+//     and after the check, so an unmounted disk is never a mass deletion.
+//   - Every lasting difference from the index is eventually reported. Lost
+//     events, exhausted watches and network filesystems fall back to scanning.
+//
+// # Structure
+//
+//	fsnotify -> inbox -> loop -> settle.Machine -> builder -> Batches
+//	              ^        |
+//	              +- pool <+
+//
+// One goroutine, the loop, owns the dirty paths. Events, API calls and results
+// from the pool of scan workers reach it through the inbox. An idle watcher has
+// no per-file state and does not keep the folder open.
+//
+// # Ordering
+//
+// A directory is watched before it is listed, so no change falls between the
+// two. The source of a rename waits a limited time for its target, so that the
+// consumer can recognize the pair. On Linux, the loop touches the .lockstep
+// directory before closing a batch and waits for that event, which proves that
+// all earlier events have been read. This is the watcher's only write.
+//
+// # Ignore rules
+//
+// Ignore rules apply only to paths that are in neither the index nor the head.
+// Ignored directories are not watched or scanned. If a rule file is unusable or
+// has not been pulled yet, all new paths in its directory are ignored.
+package watcher

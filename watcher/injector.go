@@ -1,0 +1,123 @@
+package watcher
+
+import (
+	"path"
+	"sync"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// Injector replaces operating system events in simulations. Code that changes the simulated
+// folder calls its methods. Like the kernel, it delivers events only for watched directories.
+// It is safe for concurrent use and never blocks.
+type Signals struct {
+	Root string // must equal Options.Root
+
+	mu      sync.Mutex // guards the fields below
+	watched map[string]bool
+	to      sink
+	queue   []event       // events sent before Read was called
+	end     chan struct{} // identifies the current notifier; nil if there is none
+}
+
+// Wrote reports that the content or attributes of p changed.
+func (s *Signals) Wrote(p id.Path) { s.emit(p, opWrite) }
+
+// Created reports that p was created or moved in.
+func (s *Signals) Made(p id.Path) { s.emit(p, opCreate) }
+
+// Removed reports that p was removed or moved away.
+func (s *Signals) Gone(p id.Path) { s.emit(p, opRemove) }
+
+// Overflow simulates an overflow of the event queue.
+func (s *Signals) Lose() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.to != nil {
+		s.to.overflow()
+	}
+}
+
+func (s *Signals) emit(p id.Path, o op) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	at := path.Join(s.Root, string(p))
+	if s.watched[path.Dir(at)] {
+		if s.to != nil {
+			s.to.event(event{at, o})
+		} else {
+			s.queue = append(s.queue, event{at, o})
+		}
+	}
+	if o == opRemove {
+		delete(s.watched, at)
+	}
+}
+
+// open returns a new notifier and closes the previous one.
+func (s *Signals) open() (notifier, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.close()
+	s.watched, s.end = make(map[string]bool), make(chan struct{})
+	return &injectedNotifier{s, s.end}, nil
+}
+
+func (s *Signals) close() {
+	if s.end != nil {
+		close(s.end)
+	}
+	s.to, s.queue, s.end, s.watched = nil, nil, nil, nil
+}
+
+// injectedNotifier is the notifier returned by Injector.open.
+type injectedNotifier struct {
+	s   *Signals
+	end chan struct{}
+}
+
+func (n *injectedNotifier) Add(dir string) error {
+	n.s.mu.Lock()
+	defer n.s.mu.Unlock()
+	if n.s.end == n.end {
+		n.s.watched[dir] = true
+	}
+	return nil
+}
+
+func (n *injectedNotifier) Remove(dir string) error {
+	n.s.mu.Lock()
+	defer n.s.mu.Unlock()
+	if n.s.end == n.end {
+		delete(n.s.watched, dir)
+	}
+	return nil
+}
+
+func (n *injectedNotifier) Watched(dir string) bool {
+	n.s.mu.Lock()
+	defer n.s.mu.Unlock()
+	return n.s.end == n.end && n.s.watched[dir]
+}
+
+func (n *injectedNotifier) Read(to sink) {
+	n.s.mu.Lock()
+	if n.s.end == n.end {
+		n.s.to = to
+		for _, e := range n.s.queue {
+			to.event(e)
+		}
+		n.s.queue = nil
+	}
+	n.s.mu.Unlock()
+	<-n.end
+}
+
+func (n *injectedNotifier) Close() error {
+	n.s.mu.Lock()
+	defer n.s.mu.Unlock()
+	if n.s.end == n.end {
+		n.s.close()
+	}
+	return nil
+}

@@ -1,0 +1,277 @@
+package watcher
+
+import (
+	"errors"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+)
+
+const (
+	// The interval between periodic scans is at least the scan's duration times one of these
+	// factors. Scanning thus uses at most 1/500 of the time, or 1/100 where events are
+	// unavailable.
+	scanIntervalFactor = 500
+	pollIntervalFactor = 100
+	// hardLinkScanDelay is the minimum delay before the scan that follows a change to a
+	// hard-linked file. Only the name used for the write gets an event.
+	hardLinkScanDelay = time.Second
+)
+
+// startScan starts scanning the subtree under, holding batches open meanwhile. If done is not
+// nil, it runs on the loop after all results have been applied.
+func (l *loop) startScan(under id.Path, all bool, done func(scanResult)) *scan {
+	l.scans++
+	s := &scan{under: under, number: l.scans, all: all, done: done}
+	l.deleted[s] = nil
+	s.release = l.machine.Hold(time.Now())
+	l.pool.start(s)
+	return s
+}
+
+// requestFullScan requests a full scan. A scan that is already running does not satisfy the
+// request.
+func (l *loop) requestFullScan(done func(error)) {
+	if done == nil {
+		done = func(error) {}
+	}
+	l.fullScanWaiters = append(l.fullScanWaiters, done)
+	l.startFullScan()
+}
+
+// startFullScan starts a requested full scan unless one is running.
+func (l *loop) startFullScan() {
+	if l.fullScan != nil || len(l.fullScanWaiters) == 0 {
+		return
+	}
+	waiting := l.fullScanWaiters
+	l.fullScanWaiters, l.hardLinkChanged = nil, false
+	if err := l.checkMarker(); err != nil {
+		l.nextFullScan = time.Now().Add(l.w.opts.UnwatchedEvery)
+		for _, f := range waiting {
+			f(err)
+		}
+		return
+	}
+	l.fullScan = l.startScan("", true, func(r scanResult) {
+		l.fullScan = nil
+		l.finishFullScan(r)
+		for _, f := range waiting {
+			f(r.err)
+		}
+		l.startFullScan()
+	})
+}
+
+// finishFullScan records the result and schedules the next full scan, sooner if this one
+// failed.
+func (l *loop) finishFullScan(r scanResult) {
+	now := time.Now()
+	if r.err != nil {
+		l.nextFullScan = now.Add(max(pollIntervalFactor*r.took, l.w.opts.UnwatchedEvery))
+		return
+	}
+	l.nextFullScan = now.Add(max(scanIntervalFactor*r.took, l.w.opts.ScanEvery))
+	if l.pollingReason != "" {
+		l.nextFullScan = now.Add(max(pollIntervalFactor*r.took, l.w.opts.UnwatchedEvery))
+	}
+	l.w.mu.Lock()
+	l.w.status.LastScan, l.w.status.ScanTook, l.w.status.Entries = now, r.took, r.scan.entries
+	l.w.status.Unseen = l.w.status.Unseen && l.rebuild // The recovery scan may still be pending.
+	l.w.mu.Unlock()
+	if l.hardLinkChanged {
+		l.scheduleHardLinkScan(now)
+	}
+	l.w.log.Debug("folder scanned", "entries", r.scan.entries, "took", r.took)
+}
+
+// scheduleHardLinkScan moves the next full scan forward to find the other names of a changed
+// file.
+func (l *loop) scheduleHardLinkScan(now time.Time) {
+	l.hardLinkChanged = true
+	if at := now.Add(max(pollIntervalFactor*l.w.Status().ScanTook, hardLinkScanDelay)); l.nextFullScan.IsZero() || at.Before(l.nextFullScan) {
+		l.nextFullScan = at
+	}
+}
+
+func (l *loop) applyDirResult(r dirResult) {
+	l.received += len(r.dirty) + len(r.deleted)
+	now := time.Now()
+	for _, p := range r.dirty {
+		l.machine.Found(p, now)
+	}
+	for _, b := range r.blocked {
+		if l.w.block(b.Path, b.Reason, r.scan.number) {
+			l.newlyBlocked = append(l.newlyBlocked, Dirty{Path: b.Path, Seen: now, Settled: now, Blocked: b.Reason})
+		}
+	}
+	// Defer deletions until the scan has found all possible rename targets.
+	l.deleted[r.scan] = append(l.deleted[r.scan], r.deleted...)
+}
+
+// finishScan applies the deletions found by a scan and releases its hold.
+func (l *loop) finishScan(r scanResult) {
+	s := r.scan
+	gone := l.deleted[s]
+	delete(l.deleted, s)
+	if r.err != nil {
+		l.scanFailed(r)
+		gone = nil // Rename targets may have been missed.
+	}
+	if len(gone) > 0 && l.checkMarker() != nil {
+		gone = nil
+		l.scheduleRebuild() // Find the deletions again later.
+	}
+	now := time.Now()
+	for _, p := range gone {
+		l.machine.Found(p, now)
+	}
+	if r.err == nil {
+		l.w.unblockWithin(s.under, s.number)
+	}
+	if s.done != nil {
+		s.done(r)
+	}
+	s.release()
+}
+
+// scanFailed stops the loop if the index failed or the root is missing, and logs other errors.
+func (l *loop) scanFailed(r scanResult) {
+	var index *indexFailure
+	if errors.As(r.err, &index) {
+		l.fail(r.err)
+		return
+	}
+	if l.checkMarker() == nil {
+		l.w.log.Warn("scan failed", "under", r.scan.under, "error", r.err)
+	}
+}
+
+// checkMarker verifies the marker and stops the loop if it is missing. Callers must not report
+// deletions after any error.
+func (l *loop) checkMarker() error {
+	err := CheckRoot(l.w.opts.FS, l.w.opts.Folder)
+	switch {
+	case errors.Is(err, ErrRootMissing):
+		l.fail(err)
+	case err != nil:
+		l.w.log.Warn("cannot read the folder marker", "error", err)
+	}
+	return err
+}
+
+// runTimers starts the rebuilds, retries and periodic scans that are due.
+func (l *loop) runTimers(now time.Time) {
+	due := func(t time.Time) bool { return !t.IsZero() && !t.After(now) }
+	if l.paused(now) {
+		return
+	}
+	if l.rebuild && l.fullScan == nil && due(l.rebuildAt) {
+		l.rebuild, l.rebuildAt, l.rebuilt = false, time.Time{}, now
+		l.w.log.Warn("file events were lost; rescanning the folder")
+		l.resetNotifier()
+		l.requestFullScan(nil)
+	}
+	l.retryRules(now)
+	if l.fullScan == nil && due(l.nextFullScan) {
+		if l.table.noNotifier() {
+			l.resetNotifier() // An inotify instance may be available now.
+		}
+		l.requestFullScan(nil)
+	}
+	if l.polls > 0 || l.fullScan != nil {
+		return
+	}
+	tops, why := l.table.unwatchedRoots()
+	switch {
+	case len(tops) == 0:
+		l.nextPoll = time.Time{}
+	case l.nextPoll.IsZero():
+		l.w.log.Warn("some directories cannot be watched; scanning them periodically instead", "why", why, "first", tops[0])
+		l.nextPoll = now.Add(l.w.opts.UnwatchedEvery)
+	case due(l.nextPoll):
+		l.pollTime = 0
+		for _, p := range tops {
+			l.polls++
+			l.startScan(p, false, l.finishPoll)
+		}
+	}
+}
+
+func (l *loop) finishPoll(r scanResult) {
+	l.polls--
+	l.pollTime += r.took
+	l.nextPoll = time.Now().Add(max(pollIntervalFactor*l.pollTime, l.w.opts.UnwatchedEvery))
+}
+
+// scanNewDir scans a new directory after dropping any watches and rules left by its predecessor
+// at p.
+func (l *loop) scanNewDir(p id.Path) {
+	l.table.drop(p)
+	l.w.rules.drop(p)
+	l.startScan(p, false, nil)
+}
+
+// handleEvents applies events, or treats them as lost if the folder cannot be opened.
+func (l *loop) handleEvents(events []event) {
+	if len(events) == 0 {
+		return
+	}
+	taken := !l.paused(time.Now()) && l.withFS(func(f vfs.FS) error {
+		n := vfs.NewDirCache(f) // A new cache cannot predate any of the events.
+		defer n.Close()
+		for _, e := range events {
+			l.handleEvent(f, n, e)
+		}
+		return nil
+	})
+	if !taken {
+		l.scheduleRebuild()
+	}
+}
+
+func (l *loop) handleEvent(f vfs.FS, n vfs.DirCache, e event) {
+	p, ok := l.table.rel(e.name)
+	if ok && p == "" && e.op == opRemove {
+		l.checkRoot = true
+		return
+	}
+	if !ok || p == "" {
+		return
+	}
+	if p.First() == id.ReservedName {
+		l.checkRoot = l.checkRoot || e.op == opRemove
+		if p == id.ReservedName && e.op == opWrite {
+			l.barrier.event()
+		}
+		return
+	}
+	if err := p.Check(); err != nil {
+		if e.op != opRemove && l.w.block(p, blockReason(err), l.scans) {
+			now := time.Now()
+			l.newlyBlocked = append(l.newlyBlocked, Dirty{Path: p, Seen: now, Settled: now, Blocked: blockReason(err)})
+		}
+		return
+	}
+	if l.machine.Len() >= 2*maxTracked {
+		l.w.inbox.overflow() // Limit memory use. A scan will find the change.
+		return
+	}
+	if l.skipsEvent(f, e, p) {
+		return
+	}
+	now := time.Now()
+	l.machine.Touch(p, now)
+	l.offered.noteEvent(n, p, now)
+	l.inFlight.noteEvent(n, p, now)
+	switch e.op {
+	case opRemove:
+		l.table.drop(p)
+		l.w.rules.drop(p)
+	case opCreate:
+		if st, err := n.Lstat(p); err == nil && st.Kind == vfs.Dir {
+			l.scanNewDir(p)
+		}
+	}
+}
