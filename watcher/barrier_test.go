@@ -48,7 +48,7 @@ func TestBarrierPreservesWriteOrder(t *testing.T) {
 		seen = true
 		replace("data", "1")
 		replace("names", "data")
-		x.w.Again("names")
+		x.w.Recheck("names")
 		return true
 	}
 	x.start()

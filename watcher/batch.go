@@ -218,7 +218,7 @@ func (b *builder) add(s settle.Settled) error {
 		}
 		st = again // Git touches its read-only objects, which must stay in the batch with their refs.
 	}
-	known, indexed, err := b.l.w.opts.Known.Lookup(s.Path)
+	known, indexed, err := b.l.w.opts.Index.Lookup(s.Path)
 	if err != nil {
 		return indexError(s.Path, err)
 	}
@@ -252,7 +252,7 @@ func (b *builder) addDeleted(s settle.Settled, prev vfs.Stat, indexed bool) erro
 		if b.isDir(d) {
 			break
 		}
-		dir, known, err := b.l.w.opts.Known.Lookup(d)
+		dir, known, err := b.l.w.opts.Index.Lookup(d)
 		if err != nil {
 			return indexError(d, err)
 		}
@@ -315,7 +315,7 @@ func (b *builder) sameDir(from, to id.Path) (bool, error) {
 		return false, nil // Do not wait for an unreadable directory.
 	}
 	for _, name := range names[:min(len(names), maxDirSample)] {
-		known, indexed, err := b.l.w.opts.Known.Lookup(from.Join(name))
+		known, indexed, err := b.l.w.opts.Index.Lookup(from.Join(name))
 		if err != nil {
 			return false, indexError(from.Join(name), err)
 		}
@@ -358,7 +358,7 @@ func (b *builder) addParents(s settle.Settled) (bool, error) {
 		if !b.isDir(d) {
 			return false, nil
 		}
-		known, indexed, err := b.l.w.opts.Known.Lookup(d)
+		known, indexed, err := b.l.w.opts.Index.Lookup(d)
 		if err != nil {
 			return false, indexError(d, err)
 		}
@@ -394,7 +394,7 @@ func (b *builder) put(s settle.Settled, st vfs.Stat, p id.Path) {
 	}
 	s.Path = p
 	b.settled[p] = s
-	b.changes[p] = Dirty{Path: p, Stat: st, Seen: s.First, Settled: s.At, Overdue: s.Overdue, Tries: s.Tries, PutOff: s.Deferred, Blocked: s.Blocked}
+	b.changes[p] = Dirty{Path: p, Stat: st, Seen: s.First, Settled: s.At, Overdue: s.Overdue, Tries: s.Tries, Deferred: s.Deferred, Blocked: s.Blocked}
 }
 
 func (b *builder) finish() *batch {
@@ -410,7 +410,7 @@ func (b *builder) finish() *batch {
 	}
 	slices.SortFunc(paths, func(x, y Dirty) int { return strings.Compare(string(x.Path), string(y.Path)) })
 	var once sync.Once
-	out.b = Batch{Turn: l.machine.NextSeq(), Paths: paths, Done: func() { once.Do(func() { l.w.inbox.call(func(l *loop) { l.done(out) }) }) }}
+	out.b = Batch{Seq: l.machine.NextSeq(), Paths: paths, Done: func() { once.Do(func() { l.w.inbox.call(func(l *loop) { l.done(out) }) }) }}
 	return out
 }
 

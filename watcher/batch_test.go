@@ -171,7 +171,7 @@ func TestRemovedDuringIngest(t *testing.T) {
 	t.Parallel()
 	x := newFixture(t)
 	checks := make(chan struct{}, 1)
-	x.o.Known = spyIndex{x.index, func(p id.Path) {
+	x.o.Index = spyIndex{x.index, func(p id.Path) {
 		if _, err := os.Lstat(x.path("new")); p == "new" && err != nil {
 			select {
 			case checks <- struct{}{}:
@@ -206,7 +206,7 @@ func TestRemovedDuringInstall(t *testing.T) {
 	x.must(err)
 	x.must(os.Remove(x.path("placed")))
 	var checks atomic.Int64
-	x.o.Placing = func(p id.Path) (installing, skip bool) {
+	x.o.Installing = func(p id.Path) (installing, skip bool) {
 		if checks.Add(1) == 2 { // The first check found it neither on disk nor in the index.
 			x.index.record(Dirty{Path: "placed", Stat: st})
 		}
@@ -239,15 +239,15 @@ func TestSupersededAt(t *testing.T) {
 	x.write("a", "a longer text")
 	x.must(os.Chmod(x.path("c"), 0o600))
 	l.handleEvents([]event{{x.path("a"), opWrite}, {x.path("b"), opCreate}, {x.path("c"), opWrite}})
-	first := reported[0].Ended()
-	if !reported[1].Ended().IsZero() {
+	first := reported[0].SupersededAt()
+	if !reported[1].SupersededAt().IsZero() {
 		t.Error("b was superseded by its own creation event")
 	}
 	l.inFlight, l.offered = l.offered, nil
 	x.must(os.Remove(x.path("a")))
 	x.must(os.Remove(x.path("b")))
 	l.handleEvents([]event{{x.path("a"), opRemove}, {x.path("b"), opRemove}})
-	if a, b, c := reported[0].Ended(), reported[1].Ended(), reported[2].Ended(); a.IsZero() || !a.Equal(first) || b.Before(a) || !c.IsZero() {
+	if a, b, c := reported[0].SupersededAt(), reported[1].SupersededAt(), reported[2].SupersededAt(); a.IsZero() || !a.Equal(first) || b.Before(a) || !c.IsZero() {
 		t.Errorf("a superseded at %v, then at %v; b at %v; c at %v", first, a, b, c)
 	}
 }

@@ -138,7 +138,7 @@ func (l *loop) recheckParent(p id.Path, res checkResult, now time.Time) error {
 	if d == "" || res.Stat.Kind != vfs.Absent || !l.w.rules.active.Load() {
 		return nil
 	}
-	_, indexed, err := l.w.opts.Known.Lookup(d)
+	_, indexed, err := l.w.opts.Index.Lookup(d)
 	if err != nil {
 		return indexError(d, err)
 	}
@@ -150,8 +150,8 @@ func (l *loop) recheckParent(p id.Path, res checkResult, now time.Time) error {
 
 // check compares p with the index and probes it for writers.
 func (w *Watcher) check(f vfs.FS, n vfs.DirCache, p id.Path) (res checkResult) {
-	if w.opts.Placing != nil {
-		if res.installing, res.skipped = w.opts.Placing(p); res.skipped {
+	if w.opts.Installing != nil {
+		if res.installing, res.skipped = w.opts.Installing(p); res.skipped {
 			// The path is bound to differ from the index until the install is recorded.
 			return res
 		}
@@ -165,7 +165,7 @@ func (w *Watcher) check(f vfs.FS, n vfs.DirCache, p id.Path) (res checkResult) {
 		return res
 	}
 	var indexed bool
-	if res.recorded, indexed, res.err = w.opts.Known.Lookup(p); res.err != nil {
+	if res.recorded, indexed, res.err = w.opts.Index.Lookup(p); res.err != nil {
 		res.err = indexError(p, res.err)
 		return res
 	}

@@ -208,7 +208,7 @@ func TestUnreadableIsBlocked(t *testing.T) {
 
 func watchUnreadable(t *testing.T, root string) {
 	x := &fixture{t: t, root: root, index: newIndex(), changed: make(chan struct{})}
-	x.o = Options{FS: func() (vfs.FS, error) { return vfs.OpenReal(root) }, Root: root, Folder: testFolder, Known: x.index}
+	x.o = Options{FS: func() (vfs.FS, error) { return vfs.OpenReal(root) }, Root: root, Folder: testFolder, Index: x.index}
 	x.must(os.Chmod(x.path("closed"), 0o755))
 	x.start()
 	x.waitReported("closed/in/f", vfs.File)

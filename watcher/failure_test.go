@@ -52,7 +52,7 @@ func TestOverflowTriggersRescan(t *testing.T) {
 	x.waitReported("a/c/new", vfs.File)
 	x.waitIndexed(5)
 	second := <-made
-	if s := x.w.Status(); s.Overflows != 1 || s.Watches != 4 || s.Dropped.IsZero() || s.Unseen {
+	if s := x.w.Status(); s.Overflows != 1 || s.Watches != 4 || s.LastOverflow.IsZero() || s.RescanPending {
 		t.Errorf("status %+v", s)
 	}
 	select {
@@ -72,12 +72,12 @@ func TestStatusReportsOverflow(t *testing.T) {
 	x := newFixture(t).start()
 	x.inLoop(func(l *loop) {
 		l.handleOverflow()
-		if s := x.w.Status(); s.Dropped.IsZero() || !s.Unseen {
+		if s := x.w.Status(); s.LastOverflow.IsZero() || !s.RescanPending {
 			t.Errorf("before the scan: %+v", s)
 		}
 	})
 	x.flush()
-	if s := x.w.Status(); s.Dropped.IsZero() || s.Unseen {
+	if s := x.w.Status(); s.LastOverflow.IsZero() || s.RescanPending {
 		t.Errorf("after the scan: %+v", s)
 	}
 }
@@ -251,7 +251,7 @@ func TestFolderCannotBeOpenedForAWhile(t *testing.T) {
 func newMemFixture(t *testing.T, m *memfs.FS) *fixture {
 	t.Helper()
 	x := &fixture{t: t, root: "/no/such/root", index: newIndex(), changed: make(chan struct{})}
-	x.o = Options{FS: func() (vfs.FS, error) { return m, nil }, Root: x.root, Folder: testFolder, Known: x.index}
+	x.o = Options{FS: func() (vfs.FS, error) { return m, nil }, Root: x.root, Folder: testFolder, Index: x.index}
 	x.o.newNotifier = func() (notifier, error) { return newFake(nil), nil }
 	p := m.Plain()
 	x.must(p.Mkdir(id.ReservedName, 0o700))

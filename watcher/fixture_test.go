@@ -116,7 +116,7 @@ func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	x := &fixture{t: t, root: t.TempDir(), index: newIndex(), changed: make(chan struct{})}
 	writeMarker(t, x.root)
-	x.o = Options{FS: func() (vfs.FS, error) { return vfs.OpenReal(x.root) }, Root: x.root, Folder: testFolder, Known: x.index}
+	x.o = Options{FS: func() (vfs.FS, error) { return vfs.OpenReal(x.root) }, Root: x.root, Folder: testFolder, Index: x.index}
 	return x
 }
 

@@ -10,7 +10,7 @@ import (
 // Injector replaces operating system events in simulations. Code that changes the simulated
 // folder calls its methods. Like the kernel, it delivers events only for watched directories.
 // It is safe for concurrent use and never blocks.
-type Signals struct {
+type Injector struct {
 	Root string // must equal Options.Root
 
 	mu      sync.Mutex // guards the fields below
@@ -21,16 +21,16 @@ type Signals struct {
 }
 
 // Wrote reports that the content or attributes of p changed.
-func (s *Signals) Wrote(p id.Path) { s.emit(p, opWrite) }
+func (s *Injector) Wrote(p id.Path) { s.emit(p, opWrite) }
 
 // Created reports that p was created or moved in.
-func (s *Signals) Made(p id.Path) { s.emit(p, opCreate) }
+func (s *Injector) Created(p id.Path) { s.emit(p, opCreate) }
 
 // Removed reports that p was removed or moved away.
-func (s *Signals) Gone(p id.Path) { s.emit(p, opRemove) }
+func (s *Injector) Removed(p id.Path) { s.emit(p, opRemove) }
 
 // Overflow simulates an overflow of the event queue.
-func (s *Signals) Lose() {
+func (s *Injector) Overflow() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.to != nil {
@@ -38,7 +38,7 @@ func (s *Signals) Lose() {
 	}
 }
 
-func (s *Signals) emit(p id.Path, o op) {
+func (s *Injector) emit(p id.Path, o op) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	at := path.Join(s.Root, string(p))
@@ -55,7 +55,7 @@ func (s *Signals) emit(p id.Path, o op) {
 }
 
 // open returns a new notifier and closes the previous one.
-func (s *Signals) open() (notifier, error) {
+func (s *Injector) open() (notifier, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.close()
@@ -63,7 +63,7 @@ func (s *Signals) open() (notifier, error) {
 	return &injectedNotifier{s, s.end}, nil
 }
 
-func (s *Signals) close() {
+func (s *Injector) close() {
 	if s.end != nil {
 		close(s.end)
 	}
@@ -72,7 +72,7 @@ func (s *Signals) close() {
 
 // injectedNotifier is the notifier returned by Injector.open.
 type injectedNotifier struct {
-	s   *Signals
+	s   *Injector
 	end chan struct{}
 }
 

@@ -147,7 +147,7 @@ func (l *loop) gather(ctx context.Context) {
 
 // watchMounts notifies the loop of mount changes that affect the folder until ctx is canceled.
 func (l *loop) watchMounts(ctx context.Context) {
-	if l.w.opts.Signals != nil {
+	if l.w.opts.Injector != nil {
 		return
 	}
 	unwatched := func(err error) { // Periodic scans still detect the changes.
@@ -263,7 +263,7 @@ func (l *loop) resetNotifier() {
 // handleOverflow records an event queue overflow and schedules recovery.
 func (l *loop) handleOverflow() {
 	l.w.mu.Lock()
-	l.w.status.Dropped, l.w.status.Unseen = time.Now(), true
+	l.w.status.LastOverflow, l.w.status.RescanPending = time.Now(), true
 	l.w.mu.Unlock()
 	l.scheduleRebuild()
 }
@@ -356,8 +356,8 @@ func (l *loop) publishStatus() {
 	w.busy = busy
 	s := &w.status
 	s.Watches, s.Unwatched, s.Why = watches, unwatched, why
-	s.Behind = l.machine.Len()
-	s.Dirty = s.Behind + l.inFlight.size() + l.offered.size()
+	s.Backlog = l.machine.Len()
+	s.Dirty = s.Backlog + l.inFlight.size() + l.offered.size()
 	s.Scanning = l.fullScan != nil
 	s.NextScan = l.nextFullScan
 }

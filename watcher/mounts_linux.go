@@ -55,7 +55,7 @@ func (m *mountWatch) watch(ctx context.Context, changed func()) error {
 	}
 	defer r.Close()
 	defer w.Close()
-	defer context.AfterFunc(ctx, func() { w.Write([]byte{0}) })()
+	defer context.AfterFunc(ctx, func() { _, _ = w.Write([]byte{0}) })()
 	rfd := int32(r.Fd())
 	for ctx.Err() == nil {
 		now, err := mountsAround(m.table, m.root)

@@ -20,7 +20,7 @@ type Head interface {
 	Live(paths []id.Path) (map[id.Path]bool, error)
 	// AwaitingPull reports whether the head has a rule file at p that this node has never
 	// installed.
-	Coming(p id.Path) bool
+	AwaitingPull(p id.Path) bool
 }
 
 const (
@@ -134,7 +134,7 @@ func (w *Watcher) loadRules(f vfs.FS, dir id.Path) (changed bool) {
 	if err != nil {
 		return false // The rest of the directory is inaccessible too.
 	}
-	notPulled := st.Kind == vfs.Absent && w.opts.Head != nil && w.opts.Head.Coming(p)
+	notPulled := st.Kind == vfs.Absent && w.opts.Head != nil && w.opts.Head.AwaitingPull(p)
 	r.mu.RLock()
 	old, prev := r.set.Get(dir), r.stats[dir]
 	_, retry := r.retry[dir]
@@ -228,7 +228,7 @@ func (w *Watcher) Rule(p id.Path, dir bool) ignore.Match {
 
 // Ignores reports whether p would be skipped if it were untracked, because it is ignored or
 // contains only ignored entries.
-func (w *Watcher) Leaves(f vfs.FS, p id.Path, st vfs.Stat) bool {
+func (w *Watcher) Ignores(f vfs.FS, p id.Path, st vfs.Stat) bool {
 	if !w.rules.active.Load() || st.Kind == vfs.Absent {
 		return false
 	}
@@ -242,7 +242,7 @@ func (w *Watcher) Leaves(f vfs.FS, p id.Path, st vfs.Stat) bool {
 
 // HasOnlyIgnored reports whether p is a non-empty directory that contains only ignored entries.
 // Such a directory is treated as absent.
-func (w *Watcher) Hollow(f vfs.FS, p id.Path) bool {
+func (w *Watcher) HasOnlyIgnored(f vfs.FS, p id.Path) bool {
 	return w.rules.active.Load() && w.hasOnlyIgnored(f, p)
 }
 
@@ -283,7 +283,7 @@ func (w *Watcher) hasOnlyIgnored(f vfs.FS, p id.Path) bool {
 		if !m.Ignored() && (!dir || err != nil || !w.hasOnlyIgnored(f, q)) {
 			return false
 		}
-		if _, indexed, err := w.opts.Known.Lookup(q); err != nil || indexed {
+		if _, indexed, err := w.opts.Index.Lookup(q); err != nil || indexed {
 			return false
 		}
 	}
@@ -310,7 +310,7 @@ func (w *Watcher) untracked(p id.Path) (bool, error) {
 
 // skips reports whether the unindexed path p is ignored and untracked.
 func (w *Watcher) skips(f vfs.FS, p id.Path, st vfs.Stat) (bool, error) {
-	if !w.Leaves(f, p, st) {
+	if !w.Ignores(f, p, st) {
 		return false, nil
 	}
 	return w.untracked(p)
@@ -322,7 +322,7 @@ func (w *Watcher) skipsDir(p id.Path) (bool, error) {
 	if p == "" || !w.Rule(p, true).Ignored() {
 		return false, nil
 	}
-	_, indexed, err := w.opts.Known.Lookup(p)
+	_, indexed, err := w.opts.Index.Lookup(p)
 	if err != nil {
 		return false, &indexFailure{indexError(p, err)}
 	}
@@ -342,7 +342,7 @@ func (l *loop) skipsEvent(f vfs.FS, e event, p id.Path) bool {
 	if err != nil || st.Kind == vfs.Absent || !l.w.Rule(p, st.Kind == vfs.Dir).Ignored() {
 		return false
 	}
-	if _, indexed, err := l.w.opts.Known.Lookup(p); err != nil || indexed {
+	if _, indexed, err := l.w.opts.Index.Lookup(p); err != nil || indexed {
 		return false
 	}
 	free, err := l.w.untracked(p)

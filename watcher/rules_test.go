@@ -175,7 +175,7 @@ type fakeHead struct {
 
 func (h *fakeHead) Live(paths []id.Path) (map[id.Path]bool, error) { return h.live, nil }
 
-func (h *fakeHead) Coming(p id.Path) bool {
+func (h *fakeHead) AwaitingPull(p id.Path) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.coming && p == ignore.Name
@@ -279,7 +279,7 @@ func (x *fixture) checkRules(before map[id.Path]vfs.Stat) {
 			}
 			got, indexed := recorded[p]
 			_, old := before[p]
-			left := fresh.Leaves(f, p, st)
+			left := fresh.Ignores(f, p, st)
 			switch {
 			case !indexed && !left:
 				x.t.Errorf("%s is not recorded", p)

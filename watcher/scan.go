@@ -255,7 +255,7 @@ func (p *pool) compare(f vfs.FS, j job) (r dirResult, dirs []id.Path, err error)
 // subdirectories.
 func (p *pool) compareNames(f vfs.FS, dir id.Path, names []string, r *dirResult) (dirs []id.Path, err error) {
 	for after, more := "", true; more; {
-		known, err := p.w.opts.Known.Children(dir, after, p.batchSize)
+		known, err := p.w.opts.Index.Children(dir, after, p.batchSize)
 		if err != nil {
 			return nil, &indexFailure{indexError(dir, err)}
 		}

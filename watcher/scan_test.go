@@ -158,7 +158,7 @@ func benchScan(b *testing.B, dirs int) {
 	runtime.GC()
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	w := New(Options{FS: func() (vfs.FS, error) { return vfs.OpenReal(root) }, Root: root, Folder: testFolder, Known: x.index})
+	w := New(Options{FS: func() (vfs.FS, error) { return vfs.OpenReal(root) }, Root: root, Folder: testFolder, Index: x.index})
 	go w.Run(b.Context())
 	if err := w.Scan(b.Context(), ""); err != nil {
 		b.Fatal(err)
@@ -206,7 +206,7 @@ func TestCompareNamesInBatches(t *testing.T) {
 				index.record(Dirty{Path: p, Stat: recorded})
 			}
 		}
-		p := newPool(New(Options{Known: index}), nil)
+		p := newPool(New(Options{Index: index}), nil)
 		p.batchSize = rapid.IntRange(1, 11).Draw(r, "piece")
 		var got dirResult
 		below, err := p.compareNames(disk, "", listed, &got)

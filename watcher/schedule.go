@@ -78,7 +78,7 @@ func (l *loop) finishFullScan(r scanResult) {
 	}
 	l.w.mu.Lock()
 	l.w.status.LastScan, l.w.status.ScanTook, l.w.status.Entries = now, r.took, r.scan.entries
-	l.w.status.Unseen = l.w.status.Unseen && l.rebuild // The recovery scan may still be pending.
+	l.w.status.RescanPending = l.w.status.RescanPending && l.rebuild // The recovery scan may still be pending.
 	l.w.mu.Unlock()
 	if l.hardLinkChanged {
 		l.scheduleHardLinkScan(now)

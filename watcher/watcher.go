@@ -27,7 +27,7 @@ var (
 
 // Index is the watcher's view of the local index. It must be safe for concurrent use. An error
 // stops Run.
-type Known interface {
+type Index interface {
 	// Children returns the recorded stats of the first limit entries of dir whose names follow
 	// after in byte order. The caller owns the map.
 	Children(dir id.Path, after string, limit int) (map[string]vfs.Stat, error)
@@ -44,7 +44,7 @@ type Options struct {
 	Root string
 	// Folder is the ID that the marker must hold.
 	Folder id.Folder
-	Known  Known
+	Index  Index
 	// Head, if set, exempts committed paths from ignore rules.
 	Head Head
 	// Only selects the paths that this node syncs; nil selects all. Other paths are ignored and
@@ -53,8 +53,8 @@ type Options struct {
 	// Installing, if set, reports whether this node is installing p and has not indexed it yet,
 	// and whether to skip checking p for now. Both must become false soon, because they delay
 	// the user's changes to p. It is called concurrently.
-	Placing func(p id.Path) (installing, skip bool)
-	Log     *slog.Logger
+	Installing func(p id.Path) (installing, skip bool)
+	Log        *slog.Logger
 	// Settle configures debouncing.
 	Settle settle.Config
 	// ScanWorkers is the number of directories scanned concurrently. The default is 2 to 4,
@@ -69,7 +69,7 @@ type Options struct {
 	UnwatchedEvery time.Duration
 
 	// Injector, if set, replaces operating system events and disables mount watching.
-	Signals *Signals
+	Injector *Injector
 
 	// newNotifier replaces fsnotify in tests.
 	newNotifier    func() (notifier, error)
@@ -91,7 +91,7 @@ type Dirty struct {
 	Tries int
 	// Deferred is true if the path was passed to Defer and has not changed since. Seen is then
 	// the time of that call.
-	PutOff bool
+	Deferred bool
 	// Blocked, if not empty, explains why the path cannot be synced. The path is reported once
 	// and then listed by Watcher.Blocked.
 	Blocked string
@@ -102,14 +102,14 @@ type Dirty struct {
 // SupersededAt returns when an event first showed that the reported file had been removed,
 // replaced or resized. It returns zero if there was no such event, which includes lost events
 // and renamed ancestors. It is safe for concurrent use.
-func (d Dirty) Ended() time.Time { return d.superseded.of(d.Path) }
+func (d Dirty) SupersededAt() time.Time { return d.superseded.of(d.Path) }
 
 // Batch is a set of changes sorted by path, so parents precede their children. A deleted tree
 // is represented by its root.
 type Batch struct {
 	// Seq separates the changes made before the batch was built from later ones. See
 	// ChangedSince.
-	Turn  uint64
+	Seq   uint64
 	Paths []Dirty
 	// Done acknowledges the batch and allows the next one to be sent. Requeue any unprocessed
 	// paths first. Done is idempotent.
@@ -132,15 +132,15 @@ type Status struct {
 	Overflows uint64 // number of times events were lost
 	// LastOverflow is when the event queue last overflowed, or zero. RescanPending is true
 	// until the resulting scan finishes.
-	Dropped  time.Time
-	Unseen   bool
-	Dirty    int // changed paths not yet processed
-	Behind   int // dirty paths not yet in a batch
-	Scanning bool
-	LastScan time.Time     // end of the last scan of the whole folder
-	ScanTook time.Duration // its duration, excluding waits
-	NextScan time.Time
-	Entries  int // files, directories and symlinks found by that scan
+	LastOverflow  time.Time
+	RescanPending bool
+	Dirty         int // changed paths not yet processed
+	Backlog       int // dirty paths not yet in a batch
+	Scanning      bool
+	LastScan      time.Time     // end of the last scan of the whole folder
+	ScanTook      time.Duration // its duration, excluding waits
+	NextScan      time.Time
+	Entries       int // files, directories and symlinks found by that scan
 }
 
 // Watcher watches one folder. Its methods are safe for concurrent use.
@@ -183,8 +183,8 @@ func New(o Options) *Watcher {
 		o.barrierTimeout = barrierTimeout
 	}
 	switch {
-	case o.Signals != nil:
-		o.newNotifier = o.Signals.open
+	case o.Injector != nil:
+		o.newNotifier = o.Injector.open
 	case o.newNotifier == nil:
 		o.newNotifier = newFSNotify
 	}
@@ -247,13 +247,13 @@ func (w *Watcher) ChangedSince(seq uint64, path id.Path) {
 
 // Recheck is like Requeue without the backoff. Use it for paths that only had to wait for
 // others.
-func (w *Watcher) Again(paths ...id.Path) {
+func (w *Watcher) Recheck(paths ...id.Path) {
 	w.inbox.call(func(l *loop) { l.requeue(paths, l.machine.Recheck, l.machine.Touch) })
 }
 
 // Defer returns files that the consumer had no time to read. They stay settled, move behind the
 // other dirty paths and do not become overdue.
-func (w *Watcher) PutOff(paths ...id.Path) {
+func (w *Watcher) Defer(paths ...id.Path) {
 	w.inbox.call(func(l *loop) { l.requeue(paths, l.machine.Defer, l.machine.Found) })
 }
 
@@ -266,7 +266,7 @@ func (w *Watcher) Pause(d time.Duration, paths ...id.Path) {
 
 // RecheckTree rechecks p and scans everything below it. Use it when the index has changed for a
 // subtree.
-func (w *Watcher) Explore(p id.Path) {
+func (w *Watcher) RecheckTree(p id.Path) {
 	w.inbox.call(func(l *loop) {
 		l.requeue([]id.Path{p}, l.machine.Recheck, l.machine.Touch)
 		l.startScan(p, false, nil)

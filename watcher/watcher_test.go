@@ -298,7 +298,7 @@ func TestInstalledFileIsNotReported(t *testing.T) {
 	x.write("placed", "by us")
 	x.write("other", "the user's")
 	var asked atomic.Int64
-	x.o.Placing = func(p id.Path) (installing, skip bool) {
+	x.o.Installing = func(p id.Path) (installing, skip bool) {
 		if p != "placed" {
 			return false, false
 		}

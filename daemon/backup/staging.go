@@ -132,7 +132,7 @@ func (s *staging) finish(ctx context.Context) (err error) {
 	if s.complete() {
 		err = s.checkVersions(ctx)
 	}
-	if !s.complete() || errors.Is(err, kv.ErrDamaged) { // an entire file may be missing
+	if !s.complete() || errors.Is(err, kv.ErrCorrupt) { // an entire file may be missing
 		s.job.noteCorruption(errors.New("the metadata is incomplete"))
 		s.job.result.Versions, s.job.result.Incomplete, s.job.result.Names = 0, 0, []string{}
 		return os.RemoveAll(s.path("meta"))

@@ -55,7 +55,7 @@ func (e *Engine) proposeGone(s *snap, f vfs.FS, p *proposal, path id.Path) error
 func (e *Engine) findReturned(f vfs.FS, dirs ...id.Path) {
 	for _, d := range dirs {
 		if st, err := lstat(f, d); err == nil && st.Kind == vfs.Dir {
-			e.watch.Explore(d)
+			e.watch.RecheckTree(d)
 		}
 	}
 }

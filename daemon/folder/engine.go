@@ -71,7 +71,7 @@ type Options struct {
 	Thin, Lossy bool
 	// FS opens the root; nil is vfs.OpenReal. Signals replace the system's events. Both are for simulations.
 	FS      func(root string) (vfs.FS, error)
-	Signals *watcher.Signals
+	Signals *watcher.Injector
 	// Decide is the reconciler; nil is reconcile.Decide. It is for simulations, which note what it was asked.
 	Decide func(id.Path, reconcile.Head, reconcile.Queue, reconcile.Recorded, reconcile.Disk) reconcile.Decision
 	// ScanEvery is the shortest time between two timed scans; 0 is the watcher's.
@@ -228,7 +228,7 @@ func New(o Options) *Engine {
 	}
 	e.fill = &fetch.Filler{Folder: o.ID, Store: o.Chunks, Peers: o.Peers, Prefer: e.st.preferred, Progress: e.progress, Share: o.Share}
 	e.exec = materialize.New(materialize.Options{FS: e.openFS, Content: content{e}, Displaced: keeper{e}, OnRecovered: e.settlePlacements, OnCommitted: e.placed, Log: o.Log})
-	e.watch = watcher.New(watcher.Options{FS: e.openFS, Root: o.Root, Folder: o.ID, Known: known{e}, Head: headOf{e}, Only: o.Only, Placing: e.placing.has, ScanEvery: o.ScanEvery, Settle: o.Settle, Signals: o.Signals, Log: o.Log})
+	e.watch = watcher.New(watcher.Options{FS: e.openFS, Root: o.Root, Folder: o.ID, Index: known{e}, Head: headOf{e}, Only: o.Only, Installing: e.placing.has, ScanEvery: o.ScanEvery, Settle: o.Settle, Injector: o.Signals, Log: o.Log})
 	return e
 }
 

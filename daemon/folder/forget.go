@@ -343,7 +343,7 @@ func (e *Engine) forgettable(f vfs.FS, p id.Path) (map[id.Path]local.Row, error)
 	if err != nil {
 		return nil, err
 	}
-	if !had && !e.o.Only.Keeps(p, true) {
+	if !had && !e.o.Only.Includes(p, true) {
 		return nil, &NotForgettableError{render.Message(e.excluded()), "run the command on a node that syncs it"}
 	}
 	if !had {

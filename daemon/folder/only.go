@@ -53,17 +53,17 @@ func (s *snap) anyVersion(p id.Path) (meta.Version, error) {
 
 // outside reports whether the head has something that this node does not keep.
 func (e *Engine) outside(v meta.Version) bool {
-	return v.Entry.Kind != meta.Absent && !e.o.Only.Keeps(v.Path, v.Entry.Kind == meta.Dir)
+	return v.Entry.Kind != meta.Absent && !e.o.Only.Includes(v.Path, v.Entry.Kind == meta.Dir)
 }
 
 // rowOutside reports whether something is recorded that this node does not keep.
 func (e *Engine) rowOutside(p id.Path, r local.Row) bool {
-	return !e.o.Only.Keeps(p, r.Stat.Kind == vfs.Dir)
+	return !e.o.Only.Includes(p, r.Stat.Kind == vfs.Dir)
 }
 
 // diskOutside reports whether something is on the disk that this node does not keep.
 func (e *Engine) diskOutside(p id.Path, st vfs.Stat) bool {
-	return st.Kind != vfs.Absent && !e.o.Only.Keeps(p, st.Kind == vfs.Dir)
+	return st.Kind != vfs.Absent && !e.o.Only.Includes(p, st.Kind == vfs.Dir)
 }
 
 // mayLeave reports whether a record is to be let go: this node does not keep what is
@@ -79,7 +79,7 @@ func (s *snap) mayLeave(p id.Path, r local.Row) (bool, error) {
 // never reports whether a version is none that a decision is to be made on: this node
 // does not keep it, and nothing is recorded that it could replace or delete.
 func (e *Engine) never(v meta.Version) (bool, error) {
-	if e.o.Only == nil || !e.outside(v) && (v.Entry.Kind != meta.Absent || e.o.Only.Keeps(v.Path, true)) {
+	if e.o.Only == nil || !e.outside(v) && (v.Entry.Kind != meta.Absent || e.o.Only.Includes(v.Path, true)) {
 		return false, nil
 	}
 	_, had, err := e.o.Local.Get(e.o.ID, v.Path)
@@ -89,7 +89,7 @@ func (e *Engine) never(v meta.Version) (bool, error) {
 // wholly reports whether all that is below a directory is kept here, and will be once
 // what is being set holds: then one change may stand for it. mu is held.
 func (e *Engine) wholly(s *snap, dir id.Path) (bool, error) {
-	if e.o.Only.Whole(dir) && e.leaving.Whole(dir) {
+	if e.o.Only.IncludesTree(dir) && e.leaving.IncludesTree(dir) {
 		return true, nil
 	}
 	err := s.view.Tree(e.o.ID, dir, s.head.Revision, func(v meta.Version) error {
@@ -112,7 +112,7 @@ func (e *Engine) whollyKept(s *snap, dir id.Path) (bool, error) {
 }
 
 // isLeft reports whether the path is about to be outside what this node keeps. mu is held.
-func (e *Engine) isLeft(p id.Path, dir bool) bool { return !e.leaving.Keeps(p, dir) }
+func (e *Engine) isLeft(p id.Path, dir bool) bool { return !e.leaving.Includes(p, dir) }
 
 // Leave prepares for keeping less: from now on no deletion of what next does not keep is
 // proposed, and when it returns, every other change that was on the disk at the time of

@@ -24,7 +24,7 @@ func (n *node) subset() *ignore.Only {
 func (n *node) within(head map[string]string) map[string]string {
 	o, out := n.subset(), make(map[string]string)
 	for p, line := range head {
-		if o.Keeps(id.Path(p), strings.HasPrefix(line, "dir ")) {
+		if o.Includes(id.Path(p), strings.HasPrefix(line, "dir ")) {
 			out[p] = line
 		}
 	}
@@ -104,7 +104,7 @@ func (u *user) keepsOther() string {
 		o := u.n.subset()
 		for p := range u.n.disk() {
 			at := u.n.path(p)
-			if in, err := os.Lstat(at); err == nil && !o.Keeps(id.Path(p), in.IsDir()) {
+			if in, err := os.Lstat(at); err == nil && !o.Includes(id.Path(p), in.IsDir()) {
 				_ = os.RemoveAll(at)
 				what += " rm " + p
 			}
@@ -136,7 +136,7 @@ func (n *node) deletedNothing(before meta.Commit, said id.Sequence) {
 			if c.Op == meta.OpMove {
 				gone = c.From
 			}
-			if seq > said && c.Op != meta.OpPut && !o.Keeps(gone, true) {
+			if seq > said && c.Op != meta.OpPut && !o.Includes(gone, true) {
 				n.c.t.Fatalf("%s proposes the deletion of %q, and keeps %q", n.root, string(gone), n.only)
 			}
 		}
@@ -148,7 +148,7 @@ func (n *node) deletedNothing(before meta.Commit, said id.Sequence) {
 		cm, _, err := v.Commit(n.c.folder, r)
 		n.c.ok(err)
 		n.c.ok(v.Changes(n.c.folder, r, func(ver meta.Version) error {
-			if cm.Node == n.id && cm.Sequence > said && ver.Entry.Kind == meta.Absent && !o.Keeps(ver.Path, true) {
+			if cm.Node == n.id && cm.Sequence > said && ver.Entry.Kind == meta.Absent && !o.Includes(ver.Path, true) {
 				n.c.t.Fatalf("%s deleted %q, and keeps %q\n%s", n.root, string(ver.Path), n.only, n.c.story())
 			}
 			return nil

@@ -96,7 +96,7 @@ func (e *Engine) proposeAll(f vfs.FS, all []*found) (rest []*found, err error) {
 	return slices.DeleteFunc(rest, func(fd *found) bool { // all were written after the file that comes again
 		waits := fd.waits()
 		if waits {
-			e.watch.Again(fd.path)
+			e.watch.Recheck(fd.path)
 		}
 		return waits
 	}), nil
@@ -133,7 +133,7 @@ func (e *Engine) proposeLocked(f vfs.FS, all []*found, message string) (n int, e
 			continue
 		}
 		if p.early && fd.waits() {
-			e.watch.Again(fd.path)
+			e.watch.Recheck(fd.path)
 			continue
 		}
 		if err := e.proposeOne(s, f, near, p, fd); err != nil {
@@ -145,7 +145,7 @@ func (e *Engine) proposeLocked(f vfs.FS, all []*found, message string) (n int, e
 			continue
 		}
 		if p.early && fd.waits() {
-			e.watch.Again(fd.path)
+			e.watch.Recheck(fd.path)
 			continue
 		}
 		if err := e.proposeRemoval(s, f, p, fd); err != nil {

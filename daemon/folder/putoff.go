@@ -62,7 +62,7 @@ func (e *Engine) planReading(all []*found, until time.Time) *reading {
 // wait: one that is saved twice meanwhile would have its first version written over unread. Safe for concurrent use.
 func (e *Engine) putsOff(r *reading, i int) (bool, error) {
 	if !r.over.Load() {
-		if time.Now().Before(r.end) || !r.mixed && e.watch.Status().Behind == 0 {
+		if time.Now().Before(r.end) || !r.mixed && e.watch.Status().Backlog == 0 {
 			return false, nil
 		}
 		r.over.Store(true)
@@ -84,8 +84,8 @@ func (e *Engine) putsOff(r *reading, i int) (bool, error) {
 // comesNext has a path that is early come with the next batch.
 func (e *Engine) comesNext(fd *found) {
 	if fd.putOff {
-		e.watch.PutOff(fd.path)
+		e.watch.Defer(fd.path)
 	} else {
-		e.watch.Again(fd.path)
+		e.watch.Recheck(fd.path)
 	}
 }

@@ -285,7 +285,7 @@ func (e *Engine) recordRename(p *proposal, r *rename) {
 		if r.unsure {
 			p.changed = append(p.changed, r.fd.path)
 		} else {
-			e.watch.Again(r.fd.path) // its attributes: a put in the move's commit would take the move's place in history
+			e.watch.Recheck(r.fd.path) // its attributes: a put in the move's commit would take the move's place in history
 		}
 		return
 	}

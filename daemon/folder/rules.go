@@ -44,8 +44,8 @@ func (h headOf) Live(paths []id.Path) (map[id.Path]bool, error) {
 	return out, nil
 }
 
-// Coming reports that the head has a rule file at p that was never on this disk.
-func (h headOf) Coming(p id.Path) bool {
+// AwaitingPull reports that the head has a rule file at p that was never on this disk.
+func (h headOf) AwaitingPull(p id.Path) bool {
 	e := h.e
 	e.st.mu.Lock()
 	noted := e.st.coming[p]
@@ -164,7 +164,7 @@ func missingReason(p id.Path, first bool) *reason.Reason {
 // is recorded.
 func (e *Engine) leftOut(f vfs.FS, p id.Path, c *choice) {
 	if !c.had && f != nil {
-		c.disk.Ignored = e.watch.Leaves(f, p, c.disk.Stat)
+		c.disk.Ignored = e.watch.Ignores(f, p, c.disk.Stat)
 		c.disk.Outside = e.diskOutside(p, c.disk.Stat)
 	}
 }
@@ -191,7 +191,7 @@ func (e *Engine) leftBehind(results []materialize.Result) map[id.Path]bool {
 	slices.SortStableFunc(busy, func(a, b materialize.Result) int { return cmp.Compare(b.Path.Depth(), a.Path.Depth()) })
 	out := make(map[id.Path]bool)
 	for _, r := range busy {
-		if !e.watch.Hollow(f, r.Path) {
+		if !e.watch.HasOnlyIgnored(f, r.Path) {
 			continue
 		}
 		if r.Want.Kind != meta.Absent {

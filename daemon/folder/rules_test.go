@@ -28,7 +28,7 @@ func (n *node) withoutIgnored(disk, want map[string]string) {
 	for p := range disk {
 		st, err := f.Lstat(id.Path(p))
 		n.c.ok(err)
-		if _, in := want[p]; !in && n.engine.watch.Leaves(f, id.Path(p), st) {
+		if _, in := want[p]; !in && n.engine.watch.Ignores(f, id.Path(p), st) {
 			left = append(left, p)
 		}
 	}

@@ -132,6 +132,6 @@ func (e *Engine) pause(p pauses) {
 		e.watch.Pause(e.savingFor-time.Since(time.Unix(0, p.since)), p.paths...)
 	}
 	for _, path := range p.paths {
-		e.trace.Mark(path, trace.Left)
+		e.trace.Mark(path, trace.Postponed)
 	}
 }

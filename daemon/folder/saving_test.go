@@ -29,10 +29,10 @@ func (n *node) steps(p id.Path, name string) (count int) {
 func (n *node) slowly(p string, do func()) {
 	n.c.t.Helper()
 	at := id.Path(p)
-	left, queued := n.steps(at, trace.Left), n.steps(at, trace.Queued)
+	left, queued := n.steps(at, trace.Postponed), n.steps(at, trace.Queued)
 	do()
 	eventually(n.c.t, "a decision on "+p, func() error {
-		if n.steps(at, trace.Left) == left && n.steps(at, trace.Queued) == queued {
+		if n.steps(at, trace.Postponed) == left && n.steps(at, trace.Queued) == queued {
 			return errors.New("none yet")
 		}
 		return nil

@@ -158,7 +158,7 @@ func (s *Survey) walk(ctx context.Context, g *errgroup.Group, dir id.Path, clash
 			s.unread(at)
 			continue
 		}
-		if !s.o.Only.Keeps(at, st.Kind == vfs.Dir) {
+		if !s.o.Only.Includes(at, st.Kind == vfs.Dir) {
 			continue
 		}
 		if rules.Match(at, st.Kind == vfs.Dir).Ignored() {
@@ -206,7 +206,7 @@ func (s *Survey) wasKept(at id.Path, dir bool) (bool, error) {
 	if len(s.o.Kept) == 0 && !s.o.Anew {
 		return false, nil
 	}
-	kept := !s.o.Anew && !slices.ContainsFunc(s.o.Kept, func(o *ignore.Only) bool { return !o.Keeps(at, dir) })
+	kept := !s.o.Anew && !slices.ContainsFunc(s.o.Kept, func(o *ignore.Only) bool { return !o.Includes(at, dir) })
 	if kept {
 		return true, nil
 	}
@@ -383,7 +383,7 @@ func sum(ctx context.Context, r io.ReaderAt, size int64) (f chunks.File, err err
 // onlyThere counts what the folder has and the directory does not.
 func (s *Survey) onlyThere() error {
 	return s.view.Tree(s.o.ID, "", s.head.Revision, func(v meta.Version) error {
-		if v.Entry.Kind == meta.Dir || !s.o.Only.Keeps(v.Path, false) {
+		if v.Entry.Kind == meta.Dir || !s.o.Only.Includes(v.Path, false) {
 			return nil
 		}
 		if st, err := lstat(s.fs, v.Path); err == nil && st.Kind == vfs.Absent {

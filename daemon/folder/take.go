@@ -89,7 +89,7 @@ func (e *Engine) take(ctx context.Context, b watcher.Batch) error {
 			continue
 		}
 		all = append(all, &found{path: d.Path, told: d.Stat, disk: reconcile.Disk{Stat: d.Stat}, seen: d.Seen, settled: d.Settled,
-			ended: d.Ended, overdue: d.Overdue, tries: d.Tries, wasPutOff: d.PutOff, turn: b.Turn})
+			ended: d.SupersededAt, overdue: d.Overdue, tries: d.Tries, wasPutOff: d.Deferred, turn: b.Seq})
 	}
 	if all, err = e.withWaiting(f, all); err != nil {
 		return err

@@ -34,7 +34,7 @@ func (d *CorruptError) Unwrap() error { return d.Err }
 
 // IsCorrupt reports whether err was caused by corrupt data in a store.
 func IsCorrupt(err error) bool {
-	return errors.Is(err, kv.ErrDamaged) || errors.Is(err, store.ErrCorrupt)
+	return errors.Is(err, kv.ErrCorrupt) || errors.Is(err, store.ErrCorrupt)
 }
 
 // QuarantineIfCorrupt quarantines the affected part if err is a *CorruptError, and reports

@@ -40,7 +40,7 @@ type Options struct {
 
 // Open opens the store in dir and makes it if there is none.
 func Open(dir string, o Options) (*DB, error) {
-	k, err := kv.Open(dir, kv.Options{InMemory: o.InMemory, FS: o.FS, Log: o.Log, Fatal: o.Fatal, Damaged: o.Damaged, MemtableBytes: o.MemtableBytes})
+	k, err := kv.Open(dir, kv.Options{InMemory: o.InMemory, FS: o.FS, Log: o.Log, Fatal: o.Fatal, OnCorruption: o.Damaged, MemtableBytes: o.MemtableBytes})
 	if err != nil {
 		return nil, fmt.Errorf("open local index: %w", err)
 	}

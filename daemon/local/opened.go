@@ -41,7 +41,7 @@ func (d *DB) countOpening(fs vfs.FS, dir string) error {
 	}
 	last, before := max(rows[0], rows[1]), min(rows[0], rows[1])
 	if last < told || last > 0 && before != last-1 {
-		return fmt.Errorf("%w: the index was opened %d times, but has records of opens %d and %d", kv.ErrDamaged, told, before, last)
+		return fmt.Errorf("%w: the index was opened %d times, but has records of opens %d and %d", kv.ErrCorrupt, told, before, last)
 	}
 	b := d.kv.NewBatch()
 	b.Set(openedKey(last+1), binary.BigEndian.AppendUint64(nil, last+1))

@@ -50,7 +50,7 @@ func TestLostLog(t *testing.T) {
 			}
 		}
 	}
-	if err := again(); !errors.Is(err, kv.ErrDamaged) {
+	if err := again(); !errors.Is(err, kv.ErrCorrupt) {
 		t.Errorf("without its log: %v, want ErrDamaged", err)
 	}
 }

@@ -61,7 +61,7 @@ func (t *Trimmer) Run(ctx context.Context) error {
 		idle, burst := allocated-before < idleBytes, allocated-flushed >= burstBytes
 		// Flushing reopens the stores, which would be fatal on a full disk.
 		if idle && burst && t.Home.CheckSpace() == nil {
-			err := errors.Join(t.Stores.Meta.ReleaseMemory(), t.Stores.Local.KV().Rest())
+			err := errors.Join(t.Stores.Meta.ReleaseMemory(), t.Stores.Local.KV().ReleaseMemory())
 			if errors.Is(err, kv.ErrBusy) { // the stores are still working
 				before = allocated
 				next.Reset(minInterval)

@@ -75,7 +75,7 @@ type process struct {
 	raft    *raftnode.Node
 	propose *propose.Proposer
 	engine  *folder.Engine
-	signals *watcher.Signals
+	signals *watcher.Injector
 	wake    chan struct{}
 
 	ctx    context.Context // canceled when the node stops
@@ -130,7 +130,7 @@ func (m *machine) start() {
 	w := m.w
 	m.packs.ClearFaults() // the chunk store must be able to open
 	log := testLog(m.name)
-	p := &process{m: m, disk: m.disk, home: m.home, trans: newTransport(m), wake: make(chan struct{}, 1), signals: &watcher.Signals{Root: "/" + m.name}}
+	p := &process{m: m, disk: m.disk, home: m.home, trans: newTransport(m), wake: make(chan struct{}, 1), signals: &watcher.Injector{Root: "/" + m.name}}
 	home := homeFS{m.home, p}
 	fatal := func(err error) { p.fail(fmt.Errorf("fatal store error: %w", err)) }
 	var err error
@@ -242,12 +242,12 @@ func (p *process) observe(c memfs.Call) {
 	p.m.w.logf("  %s's disk: %v", p.m.name, c)
 	switch c.Op {
 	case memfs.OpRename:
-		p.signals.Gone(c.Path)
-		p.signals.Made(c.To)
+		p.signals.Removed(c.Path)
+		p.signals.Created(c.To)
 	case memfs.OpUnlink, memfs.OpRmdir:
-		p.signals.Gone(c.Path)
+		p.signals.Removed(c.Path)
 	case memfs.OpCreate, memfs.OpMkdir, memfs.OpSymlink:
-		p.signals.Made(c.Path)
+		p.signals.Created(c.Path)
 	case memfs.OpWrite, memfs.OpTruncate, memfs.OpChmod, memfs.OpSetMTime:
 		p.signals.Wrote(c.Path)
 	}

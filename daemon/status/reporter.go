@@ -158,8 +158,8 @@ func (r *Reporter) folderStatus(v *meta.View, f id.Folder, e *folder.Engine, has
 		Nodes: r.Cluster.progress(f, info.OnDisk, e.Paused()),
 	}
 	_, st.Storing, _ = e.TakingOver() // the engine logs the error
-	if time.Since(watch.Dropped) < noticePeriod {
-		st.EventsLost, st.Rescanning = watch.Dropped, watch.Unseen
+	if time.Since(watch.LastOverflow) < noticePeriod {
+		st.EventsLost, st.Rescanning = watch.LastOverflow, watch.RescanPending
 	}
 	if h := info.Held; h != nil {
 		st.Held = []control.Held{{Cause: folder.HeldReason(*h).InFolder(rec.Name), Deletes: h.Deletes, Since: h.Since}}

@@ -11,16 +11,16 @@ import (
 
 // Step names, in pipeline order.
 const (
-	Event    = "event"    // the watcher saw the first event
-	Settled  = "settled"  // writes to the file stopped
-	Hashed   = "hashed"   // chunked, hashed and stored
-	Left     = "left"     // postponed because a program may still be saving it
-	Queued   = "queued"   // durable in the queue
-	Outcome  = "outcome"  // this node's own state machine applied it
-	Arrived  = "arrived"  // a peer's change appeared in the history
-	Staged   = "staged"   // downloaded and fsynced
-	OnDisk   = "on-disk"  // durably installed
-	Recorded = "recorded" // written to the local index
+	Event     = "event"    // the watcher saw the first event
+	Settled   = "settled"  // writes to the file stopped
+	Hashed    = "hashed"   // chunked, hashed and stored
+	Postponed = "left"     // postponed because a program may still be saving it
+	Queued    = "queued"   // durable in the queue
+	Outcome   = "outcome"  // this node's own state machine applied it
+	Arrived   = "arrived"  // a peer's change appeared in the history
+	Staged    = "staged"   // downloaded and fsynced
+	OnDisk    = "on-disk"  // durably installed
+	Recorded  = "recorded" // written to the local index
 )
 
 // Step records when a path reached a stage.

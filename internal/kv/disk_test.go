@@ -70,7 +70,7 @@ func TestFailedOpen(t *testing.T) {
 		default:
 			hit = false
 		}
-		if errors.Is(err, ErrDamaged) || err != nil && !strings.Contains(err.Error(), "db") && !strings.Contains(err.Error(), " "+op.Path+":") {
+		if errors.Is(err, ErrCorrupt) || err != nil && !strings.Contains(err.Error(), "db") && !strings.Contains(err.Error(), " "+op.Path+":") {
 			t.Errorf("operation %d, of kind %d on %s: %v", n, op.Kind, op.Path, err)
 		}
 		d := open(t, "db", Options{FS: crash(mem)})
@@ -92,7 +92,7 @@ func TestOnlyReadFailuresAreCorruption(t *testing.T) {
 			}
 			return nil
 		})
-		if _, err := Open("db", Options{FS: errorfs.Wrap(mem, fail)}); err == nil || errors.Is(err, ErrDamaged) != (op == "read") {
+		if _, err := Open("db", Options{FS: errorfs.Wrap(mem, fail)}); err == nil || errors.Is(err, ErrCorrupt) != (op == "read") {
 			t.Errorf("%s fails: %v", op, err)
 		}
 	}

@@ -29,7 +29,7 @@ import (
 )
 
 // ErrCorrupt is wrapped by errors caused by invalid, missing or unreadable store files.
-var ErrDamaged = errors.New("key-value store is corrupt")
+var ErrCorrupt = errors.New("key-value store is corrupt")
 
 // Options configures a store. The zero value enables the WAL and uses small caches.
 type Options struct {
@@ -54,12 +54,12 @@ type Options struct {
 	// OnCorruption, if set, is called when a read or compaction finds corruption. Pebble
 	// retries compactions forever, so the store should be closed soon. The function may be
 	// called repeatedly from any goroutine and must not block.
-	Damaged func(error)
+	OnCorruption func(error)
 }
 
 func (o Options) reportCorruption(err error) {
-	if o.Damaged != nil {
-		o.Damaged(fmt.Errorf("%w: %w", ErrDamaged, err))
+	if o.OnCorruption != nil {
+		o.OnCorruption(fmt.Errorf("%w: %w", ErrCorrupt, err))
 	}
 }
 
@@ -74,7 +74,7 @@ func (o Options) onBackgroundError(err error) {
 	}
 	if pebble.IsCorruptionError(err) {
 		o.reportCorruption(err)
-		if o.Damaged != nil {
+		if o.OnCorruption != nil {
 			return // The retries would flood the log.
 		}
 	}
@@ -115,7 +115,7 @@ func Open(dir string, o Options) (*DB, error) {
 		// Pebble treats corruption as fatal by default. Let the caller decide instead.
 		EventListener: &pebble.EventListener{
 			DataCorruption: func(i pebble.DataCorruptionInfo) {
-				if o.Damaged == nil {
+				if o.OnCorruption == nil {
 					logger{l: o.Log}.Errorf("%v", i)
 				}
 				o.reportCorruption(i.Details)
@@ -407,7 +407,7 @@ func iter(h pin, r pebble.Reader, lo, hi []byte) (*Iter, error) {
 // wrapCorruption wraps Pebble's corruption errors in ErrCorrupt.
 func wrapCorruption(err error) error {
 	if pebble.IsCorruptionError(err) {
-		return fmt.Errorf("%w: %w", ErrDamaged, err)
+		return fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	return err
 }
@@ -416,7 +416,7 @@ func wrapCorruption(err error) error {
 func wrapOpenError(err error) error {
 	if pebble.IsCorruptionError(err) || errors.Is(err, fs.ErrNotExist) || isReadFailure(err) ||
 		errors.Is(err, pebble.ErrDBNotPristine) || strings.Contains(err.Error(), "object size mismatch") {
-		return fmt.Errorf("%w: %w", ErrDamaged, err)
+		return fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	return err
 }

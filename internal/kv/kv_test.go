@@ -221,20 +221,20 @@ func corruptStore(t *testing.T) *DB {
 // Corruption is returned to the reader, and a seek does not clear an iterator's error.
 func TestCorruptionIsAnError(t *testing.T) {
 	d := corruptStore(t)
-	if _, ok, err := d.Get([]byte("b")); ok || !errors.Is(err, ErrDamaged) {
+	if _, ok, err := d.Get([]byte("b")); ok || !errors.Is(err, ErrCorrupt) {
 		t.Errorf("Get: %v, %v", ok, err)
 	}
 	it, err := d.Iter([]byte("a"), []byte("zz"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if it.Seek([]byte("b")); it.Next() || !errors.Is(it.Err(), ErrDamaged) {
+	if it.Seek([]byte("b")); it.Next() || !errors.Is(it.Err(), ErrCorrupt) {
 		t.Errorf("after a seek: %v", it.Err())
 	}
-	if it.Seek([]byte("zz")); it.Next() || !errors.Is(it.Err(), ErrDamaged) {
+	if it.Seek([]byte("zz")); it.Next() || !errors.Is(it.Err(), ErrCorrupt) {
 		t.Errorf("after a second seek: %v", it.Err())
 	}
-	if err := it.Close(); !errors.Is(err, ErrDamaged) {
+	if err := it.Close(); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("Close: %v", err)
 	}
 }
@@ -248,7 +248,7 @@ func TestReleaseMemory(t *testing.T) {
 		snap := d.Snapshot()
 		before := d.p
 		for _, reopened := range []bool{false, true} {
-			if err := d.Rest(); err != nil {
+			if err := d.ReleaseMemory(); err != nil {
 				t.Fatal(err)
 			}
 			if n := d.cache.Size(); n != 0 {
@@ -285,7 +285,7 @@ func TestReleaseMemoryWithConcurrentCommits(t *testing.T) {
 		var want []string
 		for i := range 10 {
 			done := make(chan error, 1)
-			go func() { done <- d.Rest() }()
+			go func() { done <- d.ReleaseMemory() }()
 			for more := true; more; {
 				k := fmt.Sprintf("%03d/%06d", i, len(want))
 				set(t, d, false, k)
@@ -356,7 +356,7 @@ func TestOpenCorruptStore(t *testing.T) {
 				if err := d.Close(); err != nil {
 					t.Errorf("%s, truncated %v: close: %v", name, truncate, err)
 				}
-			case errors.Is(err, ErrDamaged):
+			case errors.Is(err, ErrCorrupt):
 			default:
 				t.Errorf("%s, truncated %v: %v", name, truncate, err)
 			}
@@ -371,7 +371,7 @@ func TestOpenCorruptStore(t *testing.T) {
 				}
 			}
 		}
-		if _, err := Open("db", Options{FS: fs}); !errors.Is(err, ErrDamaged) {
+		if _, err := Open("db", Options{FS: fs}); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("without any %s: %v", kind, err)
 		}
 	}

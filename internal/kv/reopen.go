@@ -39,7 +39,7 @@ var ErrBusy = errors.New("the key-value store is compacting")
 // ReleaseMemory flushes the store and frees its caches before an idle period. Pebble never
 // frees its memtables, so the store is closed and reopened unless it is in use. Failure to
 // reopen it is fatal.
-func (d *DB) Rest() error {
+func (d *DB) ReleaseMemory() error {
 	if err := d.Flush(); err != nil { // Do most of the work without the write lock.
 		return err
 	}
@@ -74,7 +74,7 @@ func (d *DB) Rest() error {
 func (d *DB) reopen() (err error) {
 	wait := openBackoff
 	for range openTries {
-		if err = d.open(); err == nil || errors.Is(err, ErrDamaged) {
+		if err = d.open(); err == nil || errors.Is(err, ErrCorrupt) {
 			return err
 		}
 		time.Sleep(wait)

@@ -42,7 +42,7 @@ func TestReleaseMemoryDuringCompaction(t *testing.T) {
 		}
 	}
 	<-fs.started
-	if err := d.Rest(); !errors.Is(err, ErrBusy) {
+	if err := d.ReleaseMemory(); !errors.Is(err, ErrBusy) {
 		t.Errorf("ReleaseMemory during a compaction = %v, want ErrBusy", err)
 	}
 	close(fs.resume)
@@ -50,7 +50,7 @@ func TestReleaseMemoryDuringCompaction(t *testing.T) {
 		for range fs.started {
 		}
 	}()
-	for err := ErrBusy; err != nil; err = d.Rest() {
+	for err := ErrBusy; err != nil; err = d.ReleaseMemory() {
 		if !errors.Is(err, ErrBusy) {
 			t.Fatal(err)
 		}
@@ -67,7 +67,7 @@ func TestReleaseMemoryRetriesOpen(t *testing.T) {
 	d := open(t, "kv", Options{FS: fs})
 	set(t, d, false, "a")
 	fs.refuse.Store(3)
-	if err := d.Rest(); err != nil {
+	if err := d.ReleaseMemory(); err != nil {
 		t.Fatal(err)
 	}
 	if got := keys(t, d, "", ""); len(got) != 1 {

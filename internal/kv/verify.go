@@ -45,7 +45,7 @@ func (d *DB) Verify(ctx context.Context, pace func(ctx context.Context, n int64)
 		}
 		if corrupt {
 			d.reportCorruption(err)
-			return fmt.Errorf("%w: table %q: %w", ErrDamaged, name, err)
+			return fmt.Errorf("%w: table %q: %w", ErrCorrupt, name, err)
 		}
 		if err != nil {
 			return err

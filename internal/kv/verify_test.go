@@ -32,7 +32,7 @@ func noPace(context.Context, int64) error { return nil }
 func TestVerifyReadsTheDisk(t *testing.T) {
 	fs := vfs.NewMem()
 	calls := 0
-	d := open(t, "db", Options{NoWAL: true, FS: fs, Damaged: func(error) { calls++ }})
+	d := open(t, "db", Options{NoWAL: true, FS: fs, OnCorruption: func(error) { calls++ }})
 	defer d.Close()
 	set(t, d, false, "a", "b", "c", "d")
 	if err := d.Flush(); err != nil {
@@ -62,7 +62,7 @@ func TestVerifyReadsTheDisk(t *testing.T) {
 	}
 	for i, b := range data {
 		write(i, b^1)
-		if err := d.Verify(t.Context(), noPace); !errors.Is(err, ErrDamaged) || calls != i+1 {
+		if err := d.Verify(t.Context(), noPace); !errors.Is(err, ErrCorrupt) || calls != i+1 {
 			t.Errorf("byte %d of %d: %v, %d callbacks", i, len(data), err, calls)
 		}
 		write(i, b)
@@ -103,7 +103,7 @@ func TestVerifyDuringCompaction(t *testing.T) {
 	if err := fs.Remove(after[0]); err != nil {
 		t.Fatal(err)
 	}
-	if err := d.Verify(t.Context(), noPace); !errors.Is(err, ErrDamaged) {
+	if err := d.Verify(t.Context(), noPace); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("a table is gone: %v", err)
 	}
 }
@@ -125,7 +125,7 @@ func TestVerifyReturnsPaceError(t *testing.T) {
 		}
 		return nil
 	})
-	if !errors.Is(err, end) || errors.Is(err, ErrDamaged) || paced != 2 || read > 3*verifyStep {
+	if !errors.Is(err, end) || errors.Is(err, ErrCorrupt) || paced != 2 || read > 3*verifyStep {
 		t.Errorf("%v, after %d calls and %d bytes", err, paced, read)
 	}
 }

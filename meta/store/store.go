@@ -108,7 +108,7 @@ func (s *Store) openGeneration(number uint64) (*generation, error) {
 		FS:            s.fs,
 		Log:           s.opts.Log,
 		Fatal:         s.opts.Fatal,
-		Damaged:       s.opts.OnCorruption,
+		OnCorruption:  s.opts.OnCorruption,
 	})
 	if err != nil {
 		return nil, err
@@ -192,7 +192,7 @@ func (s *Store) ReleaseMemory() error {
 		return err
 	}
 	defer release()
-	if err := db.Rest(); err != nil {
+	if err := db.ReleaseMemory(); err != nil {
 		return fmt.Errorf("flush metadata store: %w", err)
 	}
 	return nil

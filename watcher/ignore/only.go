@@ -198,7 +198,7 @@ func (o *Only) isInclude(rule int) bool { return rule >= 0 && !o.rules[rule].neg
 // Includes reports whether p is selected. The last pattern that matches p or an ancestor
 // decides. Directories that may contain selected paths are also included, as are the rule files
 // of included directories.
-func (o *Only) Keeps(p id.Path, dir bool) bool {
+func (o *Only) Includes(p id.Path, dir bool) bool {
 	if o == nil || p == "" {
 		return true
 	}
@@ -209,7 +209,7 @@ func (o *Only) Keeps(p id.Path, dir bool) bool {
 	case dir:
 		return o.mayIncludeBelow(p, last)
 	}
-	return p.Base() == Name && o.Keeps(p.Dir(), true)
+	return p.Base() == Name && o.Includes(p.Dir(), true)
 }
 
 // mayIncludeBelow reports whether a rule after index last could include a descendant of dir.
@@ -224,7 +224,7 @@ func (o *Only) mayIncludeBelow(dir id.Path, last int) bool {
 
 // IncludesTree reports whether every possible path below dir is included. It may return false
 // negatives.
-func (o *Only) Whole(dir id.Path) bool {
+func (o *Only) IncludesTree(dir id.Path) bool {
 	if o == nil {
 		return true
 	}

@@ -58,7 +58,7 @@ func TestIncludes(t *testing.T) {
 		for i, list := range []string{tt.kept, tt.left} {
 			for _, p := range strings.Fields(list) {
 				name, dir := strings.CutSuffix(p, "/")
-				if got := o.Keeps(id.Path(name), dir); got != (i == 0) {
+				if got := o.Includes(id.Path(name), dir); got != (i == 0) {
 					t.Errorf("%q: Includes(%q) = %v", tt.only, p, got)
 				}
 			}
@@ -83,7 +83,7 @@ func TestIncludesTree(t *testing.T) {
 		{"*,!a/**/x", "a/b/c", false}, {"*,!a/**/x", "b", true},
 		{"docs,!docs/a,docs/a/b", "docs/a/b", true}, {"docs,!docs/a,docs/a/b", "docs/a", false},
 	} {
-		if got := mustOnly(t, tt.only).Whole(id.Path(tt.dir)); got != tt.want {
+		if got := mustOnly(t, tt.only).IncludesTree(id.Path(tt.dir)); got != tt.want {
 			t.Errorf("%q: IncludesTree(%q) = %v", tt.only, tt.dir, got)
 		}
 	}
@@ -218,20 +218,20 @@ func TestOnlyAgainstModel(t *testing.T) {
 		}
 		parsed++
 		for _, p := range all {
-			keeps := o.Keeps(p, false)
+			keeps := o.Includes(p, false)
 			if want := modelIncludes(text, p); keeps != want {
 				t.Fatalf("%q: Includes(%q) = %v, want %v", text, p, keeps, want)
 			}
-			dir := o.Keeps(p, true)
+			dir := o.Includes(p, true)
 			if keeps && !dir {
 				t.Fatalf("%q includes %q as a file but not as a directory", text, p)
 			}
-			if dir && !o.Keeps(p.Dir(), true) {
+			if dir && !o.Includes(p.Dir(), true) {
 				t.Fatalf("%q includes %q but not its parent", text, p)
 			}
 			if !keeps {
 				for d := p.Dir(); d != ""; d = d.Dir() {
-					if o.Whole(d) {
+					if o.IncludesTree(d) {
 						t.Fatalf("%q includes the tree %q but not %q", text, d, p)
 					}
 				}
@@ -263,10 +263,10 @@ func TestOnlyShortPatterns(t *testing.T) {
 			}
 			leave, _ := ParseOnly("*,!" + text)
 			for _, p := range paths {
-				if keep.Keeps(p, true) && !keep.Keeps(p.Dir(), true) {
+				if keep.Includes(p, true) && !keep.Includes(p.Dir(), true) {
 					t.Fatalf("%q includes %q but not its parent", text, p)
 				}
-				if !leave.Keeps(p, false) && leave.Whole(p.Dir()) {
+				if !leave.Includes(p, false) && leave.IncludesTree(p.Dir()) {
 					t.Fatalf("*,!%s includes the tree %q but not %q", text, p.Dir(), p)
 				}
 			}
@@ -294,18 +294,18 @@ func FuzzParseOnly(f *testing.F) {
 		if p.Check() != nil {
 			return
 		}
-		if again, err := ParseOnly(o.String()); err != nil || again.Keeps(p, false) != o.Keeps(p, false) {
+		if again, err := ParseOnly(o.String()); err != nil || again.Includes(p, false) != o.Includes(p, false) {
 			t.Errorf("%q does not round-trip: %v", text, err)
 		}
-		if o.Keeps(p, false) && !o.Keeps(p, true) || o.Keeps(p, true) && !o.Keeps(p.Dir(), true) {
+		if o.Includes(p, false) && !o.Includes(p, true) || o.Includes(p, true) && !o.Includes(p.Dir(), true) {
 			t.Errorf("%q includes %q but not its parent", text, path)
 		}
-		if o.Whole(p) && (!o.Keeps(p, true) || !o.Keeps(p.Join("x"), false)) {
+		if o.IncludesTree(p) && (!o.Includes(p, true) || !o.Includes(p.Join("x"), false)) {
 			t.Errorf("%q includes the tree %q but not its contents", text, path)
 		}
 		var s Set
 		s.SetOnly(o)
-		if sc := s.In(p.Dir()); sc.Match(p, true).Ignored() == o.Keeps(p, true) || s.Match(p, false).Ignored() == o.Keeps(p, false) {
+		if sc := s.In(p.Dir()); sc.Match(p, true).Ignored() == o.Includes(p, true) || s.Match(p, false).Ignored() == o.Includes(p, false) {
 			t.Errorf("%q: the set differs on %q", text, path)
 		}
 	})

@@ -95,7 +95,7 @@ func (s *Set) In(dir id.Path) Scope {
 	if s.Empty() {
 		return sc
 	}
-	if s.only != nil && !s.only.Keeps(dir, true) {
+	if s.only != nil && !s.only.Includes(dir, true) {
 		return Scope{dir: dir, inherited: Match{Rule: &s.only.excluded}}
 	}
 	for at := 0; ; {
@@ -129,7 +129,7 @@ func (sc *Scope) Match(p id.Path, dir bool) Match {
 	if sc.inherited.Rule != nil {
 		return sc.inherited
 	}
-	if sc.only != nil && !sc.only.Keeps(p, dir) {
+	if sc.only != nil && !sc.only.Includes(p, dir) {
 		return Match{Rule: &sc.only.excluded}
 	}
 	return sc.match(p, dir)
