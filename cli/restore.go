@@ -107,6 +107,9 @@ func runRestore(ctx context.Context, a *app, r control.TreeRequest, o restore.Op
 // printRestoreResult prints a summary line, preceded by the plan for a dry run.
 func printRestoreResult(w io.Writer, r restore.Result, plan *table) error {
 	format := "restored %s@%d to %s: %s\n"
+	if r.Failed > 0 {
+		format = "incomplete restore of %s@%d to %s: %s\n"
+	}
 	if r.DryRun {
 		format = "would restore %s@%d to %s: %s\n"
 		if err := plan.print(w); err != nil {

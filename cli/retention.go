@@ -78,7 +78,7 @@ func runRetention(ctx context.Context, a *app, r control.RetentionRequest) error
 	}
 	res := doc.RetentionResult
 	a.notice(res.Notice)
-	t := newTable("RULE", "RETAINS", "OLDEST", "COMMITTED")
+	t := newTable("RULE", "REVISIONS", "OLDEST", "OLDEST DATE")
 	t.right = map[int]bool{1: true, 2: true}
 	for _, x := range res.Rules {
 		t.add(printable(x.Rule), count(x.Keeps), fmt.Sprint(x.Oldest), formatTime(x.OldestTime))

@@ -34,10 +34,10 @@ func unknownCommand(cmd *cobra.Command, word string) error {
 	case 0:
 		return fmt.Errorf("unknown command %q", word)
 	case 1:
-		return fmt.Errorf("unknown command %q; did you mean %s?", word, list[0])
+		return fmt.Errorf("unknown command %q (did you mean %s?)", word, list[0])
 	default:
 		last := len(list) - 1
-		return fmt.Errorf("unknown command %q; did you mean %s or %s?", word, strings.Join(list[:last], ", "), list[last])
+		return fmt.Errorf("unknown command %q (did you mean %s or %s?)", word, strings.Join(list[:last], ", "), list[last])
 	}
 }
 

@@ -60,7 +60,7 @@ type FolderRemoveResult struct {
 	Path       string `json:"path"`
 	Everywhere bool   `json:"everywhere"`
 	DryRun     bool   `json:"dry_run"`
-	// NotPacked counts files whose committed content could not be copied to the chunk store
+	// NotPacked counts files whose committed content could not be copied into history
 	// because they had changed or were unreadable.
 	NotPacked int `json:"not_packed,omitempty"`
 }

@@ -70,9 +70,9 @@ func activity(f FolderStatus, c ClusterStatus, now time.Time) (out reasonList) {
 	case f.State == StatePaused:
 		out.add(reason.Reason{Code: reason.Paused, Folder: f.Name})
 		out.addCount(reason.Uncommitted, f.Name, changes)
-	case f.State == StateOffline && changes <= 0:
+	case (f.State == StateOffline || c.Removed) && changes <= 0:
 		out.add(reason.Reason{Code: reason.CannotCommit, Cause: QuorumCause(c)})
-	case f.State == StateOffline && c.Removed:
+	case c.Removed:
 		out.add(reason.Reason{Code: reason.ChangesStranded, Count: changes, Cause: QuorumCause(c)})
 	case f.State == StateOffline:
 		out.add(reason.Reason{Code: reason.ChangesQueued, Count: changes, Cause: QuorumCause(c)})

@@ -9,6 +9,15 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control/render"
 )
 
+// A node can learn that it was removed before its folders notice the lost leader.
+func TestRemovedNodeIsNotInSync(t *testing.T) {
+	t.Parallel()
+	got := summaryText(FolderStatus{State: StateIdle}, ClusterStatus{HasQuorum: true, Removed: true}, time.Now())
+	if strings.Contains(got, "in sync") || !strings.Contains(got, "removed") {
+		t.Errorf("summary = %q, want it to report the removal", got)
+	}
+}
+
 func TestSummaryText(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)

@@ -300,7 +300,7 @@ func TestForcedRemovalReportsPendingReplication(t *testing.T) {
 		t.Errorf("node rm does not report the failed re-replication: %s", r.Stderr)
 	}
 	lockstep(t, ctx, remaining, 0, "node", "rm", leaving.Name, "--force")
-	if out := lockstep(t, ctx, remaining, 0, "status").Stdout; !strings.Contains(strings.Join(strings.Fields(out), " "), "5 files must still be copied to the chunk store") {
+	if out := lockstep(t, ctx, remaining, 0, "status").Stdout; !strings.Contains(strings.Join(strings.Fields(out), " "), "5 files must still be copied into history") {
 		t.Errorf("status:\n%s", out)
 	}
 }

@@ -90,7 +90,7 @@ func (e *Engine) takeOverLoop(ctx context.Context) error {
 		if len(x.paths) < left {
 			pause = takeOverPause
 		}
-		e.log.Warn("failed to copy current versions to the chunk store", "error", err, "retry_in", pause)
+		e.log.Warn("failed to copy current versions into history", "error", err, "retry_in", pause)
 		t.Reset(pause)
 		pause = min(2*pause, takeOverMost)
 	}
@@ -136,7 +136,7 @@ func (e *Engine) takeOverAll(ctx context.Context, x *takingOver) error {
 	if len(x.failed) > 0 {
 		return fmt.Errorf("%d of %d files could not be read or fetched, including %q", len(x.failed), x.files, string(x.failed[0]))
 	}
-	e.log.Info("copied current versions to the chunk store", "files", x.files)
+	e.log.Info("copied current versions into history", "files", x.files)
 	return e.o.Local.TookOver(e.o.ID, from)
 }
 

@@ -138,11 +138,11 @@ var messages = map[reason.Code]message{
 	},
 	reason.RootMissing: {
 		text: "the directory {path} is missing: it was moved or deleted, or its disk is not mounted",
-		hint: "no files are deleted on other nodes, and syncing resumes when the folder is back; if you moved it, run `lockstep folder move`",
+		hint: "no files are deleted on other nodes, and syncing resumes when the folder is back; if you moved it, run `lockstep folder move NAME NEWPATH`",
 	},
 	reason.RootEmpty: {
 		text: "the directory {path} is empty and has no folder marker: its disk is not mounted, or it was moved or emptied",
-		hint: "no files are deleted on other nodes, and syncing resumes when the folder is back; if you moved it, run `lockstep folder move`",
+		hint: "no files are deleted on other nodes, and syncing resumes when the folder is back; if you moved it, run `lockstep folder move NAME NEWPATH`",
 	},
 	reason.RootUnreadable: {
 		text: "the directory {path} cannot be read: {detail}",
@@ -226,7 +226,7 @@ var messages = map[reason.Code]message{
 	reason.AwaitingPull:            {text: "it is about to be updated"},
 	reason.AwaitingAttributes:      {text: "its mode and modification time are about to be set"},
 	reason.AwaitingChildren:        {text: "the directory's mode will be set once its contents have arrived"},
-	reason.AwaitingPack:            {text: "its committed content is being copied to the chunk store"},
+	reason.AwaitingPack:            {text: "its committed content is being copied into history"},
 	reason.AwaitingRepair:          {text: "it is corrupt and about to be replaced with the committed version"},
 	reason.AwaitingIgnoreFile:      {text: "the ignore file that covers it has not arrived yet"},
 	reason.ChangedDuringPull:       {text: "it was changed locally during the update"},
