@@ -359,7 +359,7 @@ Settings for this node only:
       and by not storing a second copy of current files. This needs such a
       node, or the folder and the node's home directory on the same XFS or
       Btrfs filesystem. --accept-loss lifts that requirement, but versions that
-      you overwrite or delete may then be lost for good.`,
+      you overwrite or delete may then be lost permanently.`,
 		Example: `  lockstep folder set docs mode=receive
   lockstep folder set docs 'only=letters,/photos/2026'
   lockstep folder set docs 'only=*,!/videos'

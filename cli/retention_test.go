@@ -25,7 +25,7 @@ func TestFolderRetention(t *testing.T) {
 			Rules: []control.RetentionRule{{Rule: "head", Keeps: 1, Oldest: 9}, {Rule: "last=2", Keeps: 2, Oldest: 8}}}, nil
 	}
 	out := w.run(t, 0, "folder", "retention", "docs", "--policy", "last=2", "--apply", "--dry-run")
-	if !strings.Contains(out, "last=2        2       8  ") || !strings.HasSuffix(out, "\ndocs, retention=last=2: 2 revisions retained, 4 would be pruned, 3 pruned earlier\n") {
+	if !strings.Contains(out, "last=2          2       8  ") || !strings.HasSuffix(out, "\ndocs, retention=last=2: 2 revisions retained, 4 would be pruned, 3 pruned earlier\n") {
 		t.Errorf("%s", out)
 	}
 	if out := w.run(t, 0, "folder", "retention", "docs", "--policy", "last=2", "--json"); !strings.Contains(out, `"revisions":[{"revision":9,`) {
@@ -61,8 +61,8 @@ func TestFolderRetentionList(t *testing.T) {
 6          2026-12-06 10:00:00  2026-12-06 10:00:00  no rule
 2          2026-12-02 10:00:00  2026-12-02 10:00:00  no rule
 
-RULE    RETAINS  OLDEST  COMMITTED
-last=3        3      10  2026-12-10 10:00:00
+RULE    REVISIONS  OLDEST  OLDEST DATE
+last=3          3      10  2026-12-10 10:00:00
 docs, retention=last=3: 4 revisions retained, 4 would be pruned, 4 pruned earlier
 `
 	if out := w.run(t, 0, "folder", "retention", "docs", "--list"); out != want {

@@ -155,8 +155,8 @@ func TestSwarmExcludesSuspendedPeers(t *testing.T) {
 	a, b := readers[0], readers[1]
 	want := author.backend.put(randoms(300, 16<<10)...)
 	for _, c := range []struct {
-		state  FolderState
-		fellow bool
+		state   FolderState
+		inSwarm bool
 	}{{FolderState{}, true}, {FolderState{Paused: true}, false}, {FolderState{Halted: true}, false}, {FolderState{NoSpace: 2}, false}, {FolderState{Blocked: 2}, true}} {
 		c.state.Folder, c.state.Revision = sharedFolder, 1
 		b.backend.set(Heartbeat{Folders: []FolderState{c.state}})
@@ -170,7 +170,7 @@ func TestSwarmExcludesSuspendedPeers(t *testing.T) {
 				left++
 			}
 		}
-		if left > 0 != c.fellow {
+		if left > 0 != c.inSwarm {
 			t.Errorf("peer with state %+v was assigned %d of %d objects", c.state, left, len(want))
 		}
 	}

@@ -12,9 +12,9 @@ import (
 // alone.
 func TestRulesChangeCompactsLog(t *testing.T) {
 	for _, tt := range []struct {
-		name  string
-		rules uint64 // 0 for a log that predates the version key
-		anew  bool
+		name      string
+		rules     uint64 // 0 for a log that predates the version key
+		truncated bool
 	}{{"same version", meta.RulesVersion, false}, {"no version", 0, true}, {"different version", meta.RulesVersion + 1, true}} {
 		t.Run(tt.name, func(t *testing.T) {
 			runCluster(t, 4, Timings{}, func(t *testing.T, c *cluster) {
@@ -43,8 +43,8 @@ func TestRulesChangeCompactsLog(t *testing.T) {
 					synctest.Wait()
 					first, _ := h.log.FirstIndex()
 					rules, _ := h.log.GetUint64(keyRules)
-					anew := first == lastOld && h.node.snaps.newest() > lastOld
-					if anew != tt.anew || !anew && first != 1 || rules != meta.RulesVersion {
+					truncated := first == lastOld && h.node.snaps.newest() > lastOld
+					if truncated != tt.truncated || !truncated && first != 1 || rules != meta.RulesVersion {
 						t.Errorf("log starts at %d; last old entry %d, newest snapshot %d, rules version %d", first, lastOld, h.node.snaps.newest(), rules)
 					}
 					if h.node.fsm.restored.Load() != 0 {
@@ -66,7 +66,7 @@ func TestRulesChangeCompactsLog(t *testing.T) {
 				c.start(late)
 				c.admit(a, late)
 				c.waitForContent(want)
-				if got := late.node.fsm.restored.Load() != 0; got != tt.anew {
+				if got := late.node.fsm.restored.Load() != 0; got != tt.truncated {
 					t.Errorf("the new member got a snapshot: %v", got)
 				}
 				c.crash(old[0])
