@@ -53,7 +53,10 @@ func TestMadeWhereRenamed(t *testing.T) {
 	b.gone("c/a")
 	b.gone("big")
 	b.set(true, false)
+	// The lock waits for the move to finish. Renaming its source directory sooner would undo it.
+	b.engine.mu.Lock()
 	b.rename("c", "d")
+	b.engine.mu.Unlock()
 	b.captured()
 	b.write("d/a", "new")
 	b.captured()

@@ -208,7 +208,7 @@ func TestLogTimeRangeMatchesFullLog(t *testing.T) {
 }
 
 // randomHistory commits random revisions and may prune some. It returns the commit times,
-// indexed by revision, and the paths it used.
+// indexed by revision, and the paths that still have a history.
 func (fx *fixture) randomHistory(rnd *rand.Rand, revisions int) (stamps []time.Time, paths []string) {
 	fx.T.Helper()
 	v := fx.Machine.View()
@@ -250,8 +250,16 @@ func (fx *fixture) randomHistory(rnd *rand.Rand, revisions int) (stamps []time.T
 		first := 2 + rnd.Uint64N(n-10)
 		fx.Prune(first, first+rnd.Uint64N(7))
 	}
+	v.Close()
+	v = fx.Machine.View()
 	for path := range seen {
-		paths = append(paths, path)
+		kind, err := lastKind(v, fx.Folder, id.Path(path))
+		if err != nil {
+			fx.T.Fatal(err)
+		}
+		if kind != meta.Absent {
+			paths = append(paths, path)
+		}
 	}
 	slices.Sort(paths)
 	return stamps, paths
