@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/backup"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/recovery"
@@ -67,6 +68,7 @@ type node struct {
 	locations *folders.Locations
 
 	// Network and cluster.
+	addresses  *addrbook.Book
 	members    *cluster.Members
 	transport  *transport.Transport
 	backend    *replication.Backend

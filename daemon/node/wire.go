@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 
+	"github.com/lockstep-sync/lockstep/daemon/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/api"
 	"github.com/lockstep-sync/lockstep/daemon/backup"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
@@ -44,6 +45,12 @@ func (n *node) openStores() (err error) {
 
 // wireNetwork creates the member list and the connections to peers.
 func (n *node) wireNetwork(listener net.Listener) (err error) {
+	if n.addresses, err = addrbook.Open(n.home.AddressBookFile()); err != nil {
+		n.log.Warn("ignoring the saved addresses", "error", err)
+	}
+	if err := n.addresses.Set(n.self, addrbook.Announced, n.cfg.Advertise); err != nil {
+		n.log.Warn("cannot save this node's address", "error", err)
+	}
 	if n.members, err = cluster.NewMembers(n.self, n.machine, n.local, n.initialMembers()); err != nil {
 		return err
 	}

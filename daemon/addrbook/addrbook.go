@@ -1,0 +1,225 @@
+// Package addrbook stores the network addresses at which nodes may be reached.
+//
+// Addresses are hints. They are local to each node, so changing one never needs a quorum, and a
+// wrong one is harmless because every connection verifies the remote key. Each [Source] has its
+// own list, so a less trusted source cannot displace the addresses from another.
+package addrbook
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/lockstep-sync/lockstep/internal/atomicfile"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+const (
+	// MaxAddresses limits the number of addresses per node and source.
+	MaxAddresses = 8
+	// MaxLength limits an address in bytes. It allows for a 253-byte host name and a port.
+	MaxLength = 261
+)
+
+// Source is the origin of an address. The values are part of the file format.
+type Source string
+
+const (
+	// Manual addresses were set by the user.
+	Manual Source = "manual"
+	// Verified is the address at which this node last connected to the other.
+	Verified Source = "verified"
+	// Announced addresses are those that a node reports for itself.
+	Announced Source = "announced"
+	// Discovered addresses were found on the local network. They are not saved.
+	Discovered Source = "discovered"
+)
+
+// sources is the order of Lookup's result.
+var sources = []Source{Manual, Verified, Announced, Discovered}
+
+// Check returns an error unless addr is a host:port in printable ASCII without spaces, with a
+// non-empty host and a port from 1 to 65535.
+func Check(addr string) error {
+	if len(addr) > MaxLength {
+		return fmt.Errorf("address %.40q…: longer than %d bytes", addr, MaxLength)
+	}
+	for _, c := range []byte(addr) {
+		if c <= ' ' || c > '~' {
+			return fmt.Errorf("address %q: not printable ASCII", addr)
+		}
+	}
+	host, port, err := net.SplitHostPort(addr)
+	if err != nil {
+		return fmt.Errorf("address %q: want host:port", addr)
+	}
+	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || host == "" {
+		return fmt.Errorf("address %q: want host:port with a port from 1 to 65535", addr)
+	}
+	return nil
+}
+
+// table is the content of a Book and, as JSON, of its file.
+type table map[Source]map[id.Node][]string
+
+// set stores the valid addresses in addrs and reports whether that changed anything.
+func (t table) set(node id.Node, source Source, addrs []string) bool {
+	var valid []string
+	for _, a := range addrs {
+		if len(valid) < MaxAddresses && Check(a) == nil && !slices.Contains(valid, a) {
+			valid = append(valid, a)
+		}
+	}
+	if slices.Equal(t[source][node], valid) {
+		return false
+	}
+	if t[source] == nil {
+		t[source] = make(map[id.Node][]string)
+	}
+	t[source][node] = valid
+	if len(valid) == 0 {
+		delete(t[source], node)
+	}
+	return true
+}
+
+func decodeTable(data []byte) (table, error) {
+	var saved table
+	err := json.Unmarshal(data, &saved)
+	t := table{}
+	for source, nodes := range saved {
+		for node, addrs := range nodes {
+			t.set(node, source, addrs)
+		}
+	}
+	return t, err
+}
+
+// Book maps nodes, including the local one, to host:port addresses. It is safe for concurrent
+// use. If a method cannot save the file, it returns an error but the change still takes effect.
+type Book struct {
+	path   string
+	saveMu sync.Mutex // serializes writes to the file
+
+	mu      sync.Mutex // guards the fields below
+	table   table
+	changed chan struct{}
+}
+
+// New returns an empty Book that is not saved.
+func New() *Book { return &Book{table: table{}, changed: make(chan struct{})} }
+
+// Open returns the Book that is saved at path. A missing file counts as empty. If the file is
+// unreadable, Open returns an error together with a usable Book that will replace it.
+func Open(path string) (*Book, error) {
+	b := New()
+	b.path = path
+	data, err := atomicfile.ReadSmall(path)
+	if err == nil {
+		b.table, err = decodeTable(data)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return b, fmt.Errorf("read address book %q: %w", path, err)
+	}
+	return b, nil
+}
+
+// Lookup returns all addresses of node without duplicates, the most reliable first.
+func (b *Book) Lookup(node id.Node) (addrs []string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, source := range sources {
+		for _, a := range b.table[source][node] {
+			if !slices.Contains(addrs, a) {
+				addrs = append(addrs, a)
+			}
+		}
+	}
+	return addrs
+}
+
+// Best returns the first result of Lookup, or "" if there is none.
+func (b *Book) Best(node id.Node) string {
+	if addrs := b.Lookup(node); len(addrs) > 0 {
+		return addrs[0]
+	}
+	return ""
+}
+
+// Get returns the addresses of node from one source.
+func (b *Book) Get(node id.Node, source Source) []string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Clone(b.table[source][node])
+}
+
+// Set replaces the addresses of node from one source. It ignores addresses that fail Check, and
+// all beyond MaxAddresses.
+func (b *Book) Set(node id.Node, source Source, addrs ...string) error {
+	changed := b.update(func(t table) bool { return t.set(node, source, addrs) })
+	if !changed || source == Discovered {
+		return nil
+	}
+	return b.save()
+}
+
+// Seed sets the Announced addresses of node if it has none. It is for second-hand addresses,
+// which must not replace those that came from the node itself.
+func (b *Book) Seed(node id.Node, addrs ...string) error {
+	if !b.update(func(t table) bool { return t[Announced][node] == nil && t.set(node, Announced, addrs) }) {
+		return nil
+	}
+	return b.save()
+}
+
+// Forget removes all addresses of node.
+func (b *Book) Forget(node id.Node) error {
+	b.update(func(t table) bool {
+		for _, nodes := range t {
+			delete(nodes, node)
+		}
+		return true
+	})
+	return b.save()
+}
+
+// Changed returns a channel that is closed at the next change.
+func (b *Book) Changed() <-chan struct{} {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.changed
+}
+
+func (b *Book) update(edit func(table) (changed bool)) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !edit(b.table) {
+		return false
+	}
+	close(b.changed)
+	b.changed = make(chan struct{})
+	return true
+}
+
+func (b *Book) save() error {
+	if b.path == "" {
+		return nil
+	}
+	b.saveMu.Lock()
+	defer b.saveMu.Unlock()
+	b.mu.Lock()
+	data, err := json.MarshalIndent(table{Manual: b.table[Manual], Verified: b.table[Verified], Announced: b.table[Announced]}, "", "  ")
+	b.mu.Unlock()
+	if err == nil {
+		err = atomicfile.Write(b.path, append(data, '\n'), 0o600)
+	}
+	if err != nil {
+		return fmt.Errorf("save address book: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,84 @@
+package addrbook
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+var node = id.Node{1}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func wantAddresses(t *testing.T, b *Book, want ...string) {
+	t.Helper()
+	if got := b.Lookup(node); !slices.Equal(got, want) {
+		t.Errorf("addresses = %q, want %q", got, want)
+	}
+}
+
+func TestSourcesAreOrderedAndSaved(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "addresses.json")
+	b, err := Open(path)
+	must(t, err)
+	must(t, b.Set(node, Discovered, "lan:1"))
+	must(t, b.Set(node, Announced, "a:1", "invalid", "[2001:db8::1]:1"))
+	must(t, b.Set(node, Verified, "[2001:db8::1]:1"))
+	must(t, b.Set(node, Manual, "manual:1"))
+	must(t, b.Seed(node, "old:1"))
+	wantAddresses(t, b, "manual:1", "[2001:db8::1]:1", "a:1", "lan:1")
+
+	b, err = Open(path)
+	must(t, err)
+	wantAddresses(t, b, "manual:1", "[2001:db8::1]:1", "a:1")
+	must(t, b.Forget(node))
+	must(t, b.Seed(node, "old:1"))
+	wantAddresses(t, b, "old:1")
+}
+
+func TestOneSourceCannotDisplaceAnother(t *testing.T) {
+	b := New()
+	must(t, b.Set(node, Announced, "real:1"))
+	var flood []string
+	for i := range 1000 {
+		flood = append(flood, fmt.Sprintf("forged:%d", i+1))
+	}
+	must(t, b.Set(node, Discovered, flood...))
+	wantAddresses(t, b, append([]string{"real:1"}, flood[:MaxAddresses]...)...)
+}
+
+func TestCorruptFileIsReplaced(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "addresses.json")
+	must(t, os.WriteFile(path, []byte("{"), 0o600))
+	b, err := Open(path)
+	if err == nil {
+		t.Error("Open did not report the corrupt file")
+	}
+	must(t, b.Set(node, Manual, "a:1"))
+	b, err = Open(path)
+	must(t, err)
+	wantAddresses(t, b, "a:1")
+}
+
+func FuzzDecodeTable(f *testing.F) {
+	f.Add(fmt.Appendf(nil, `{"manual":{%q:["a:1","b"]},"verified":null}`, node.String()))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		table, _ := decodeTable(data)
+		for _, nodes := range table {
+			for _, addrs := range nodes {
+				for _, a := range addrs {
+					must(t, Check(a))
+				}
+			}
+		}
+	})
+}
