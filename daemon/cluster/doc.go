@@ -2,7 +2,6 @@
 //
 //   - [Members] is the member list that authorizes connections.
 //   - [Quorum] reports whether commands can be committed.
-//   - [Advertiser] publishes address changes.
 //   - [Admission] issues invites and admits nodes.
 //
 // A component that finds the node's cluster state unusable returns a [FatalError],

@@ -20,13 +20,12 @@ import (
 
 // QuorumOptions holds the dependencies of a Quorum.
 type QuorumOptions struct {
-	Members   *Members
-	Machine   *meta.Machine
-	Raft      *raftnode.Node
-	Peers     *peers.Peers
-	Proposer  *propose.Proposer
-	Transport *transport.Transport
-	Now       func() time.Time
+	Members  *Members
+	Machine  *meta.Machine
+	Raft     *raftnode.Node
+	Peers    *peers.Peers
+	Proposer *propose.Proposer
+	Now      func() time.Time
 }
 
 // Quorum reports whether the cluster can commit, and explains why when it
@@ -62,8 +61,7 @@ const (
 	// after startup, all peers appear to be offline.
 	leaderGrace = 5 * time.Second
 	// pollTimeout limits how long Poll waits for answers.
-	pollTimeout  = 3 * time.Second
-	pollInterval = 50 * time.Millisecond
+	pollTimeout = 3 * time.Second
 )
 
 // WaitLeader waits until a leader is known. It returns ErrNoQuorum if ctx is done or too few
@@ -229,7 +227,7 @@ func (q *Quorum) Poll(ctx context.Context, nodes []id.Node) (answered []id.Node)
 	var wg sync.WaitGroup
 	for _, m := range nodes {
 		wg.Go(func() {
-			if !q.pollOne(ctx, m) {
+			if q.opts.Peers.Refresh(ctx, m) != nil {
 				return
 			}
 			mu.Lock()
@@ -241,36 +239,10 @@ func (q *Quorum) Poll(ctx context.Context, nodes []id.Node) (answered []id.Node)
 	return answered
 }
 
-// pollOne polls one member. If the member cannot be dialed, an incoming heartbeat counts as an
-// answer.
-func (q *Quorum) pollOne(ctx context.Context, m id.Node) bool {
-	start := time.Now()
-	if q.opts.Peers.Refresh(ctx, m) == nil {
-		return true
-	}
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
-	for q.opts.Peers.Online(m) {
-		if q.opts.Peers.LastInbound(m).After(start) {
-			return true
-		}
-		select {
-		case <-ctx.Done():
-			return false
-		case <-tick.C:
-		}
-	}
-	return false
-}
-
-// raftSilence is how long a member may leave Raft messages unanswered before it counts as
-// unresponsive.
-const raftSilence = 10 * time.Second
-
-// Responsive reports whether a member is fit to vote. On the leader, the member must also
-// answer Raft messages, because a voter that only sends heartbeats would block commits.
+// Responsive reports whether a member is fit to vote: it answers now and follows this node's
+// leader. A voter that only sent heartbeats would block commits.
 func (q *Quorum) Responsive(ctx context.Context, m id.Node) bool {
-	return q.opts.Peers.Ping(ctx, m) && (!q.opts.Raft.IsLeader() || time.Since(q.opts.Transport.LastContact(m)) < raftSilence)
+	return q.opts.Peers.Refresh(ctx, m) == nil && q.opts.Peers.RaftView(m).SameLeader(q.opts.Raft.View())
 }
 
 // AppliedIndex returns the log index from a member's last heartbeat, or 0.

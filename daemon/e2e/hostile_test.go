@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"os"
@@ -22,6 +23,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/join"
 	"github.com/lockstep-sync/lockstep/daemon/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -46,9 +48,9 @@ type attacker struct {
 	requests  atomic.Int64
 }
 
-// Address and IsMember implement transport.Members.
-func (e *attacker) Address(n id.Node) (string, bool) { r, ok := e.members[n]; return r.Address, ok }
-func (e *attacker) IsMember(n id.Node) bool          { _, ok := e.members[n]; return ok }
+// Nodes and IsMember implement transport.Members.
+func (e *attacker) Nodes() []id.Node        { return slices.Collect(maps.Keys(e.members)) }
+func (e *attacker) IsMember(n id.Node) bool { _, ok := e.members[n]; return ok }
 
 // newAttacker joins the cluster with a token from n and starts a malicious peer server.
 func newAttacker(t *testing.T, ctx context.Context, n *harness.Node) *attacker {
@@ -62,14 +64,16 @@ func newAttacker(t *testing.T, ctx context.Context, n *harness.Node) *attacker {
 	must(t, err)
 	r, err := join.Request(ctx, e.key, token, "evil", l.Addr().String())
 	must(t, err)
+	book := addrbook.New()
 	for _, m := range r.Nodes {
+		must(t, book.Seed(m.ID, m.Address))
 		e.members[m.ID] = m
 	}
 	f, err := n.Folder(ctx, folderName)
 	must(t, err)
 	e.folder, err = id.ParseFolder(f.ID)
 	must(t, err)
-	e.net = transport.New(transport.Options{Identity: e.key, Listener: l, Members: e})
+	e.net = transport.New(transport.Options{Identity: e.key, Listener: l, Members: e, Addresses: book})
 	end, stop := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = e.net.Run(end) })
@@ -507,15 +511,13 @@ func TestHostileNonMember(t *testing.T) {
 	}
 	key, err := transport.NewIdentity()
 	must(t, err)
-	for _, p := range []transport.Proto{transport.ProtoRaft, transport.ProtoPeer} {
-		s, err := transport.DialKey(ctx, key, addr, token.Inviter, p)
-		if err == nil { // A rejection may surface only on the first read.
-			_, err = s.Read(make([]byte, 1))
-			_ = s.Close()
-		}
-		if !errors.Is(err, transport.ErrRefused) {
-			t.Errorf("%s: %v", p, err)
-		}
+	s, err := transport.DialKey(ctx, key, addr, token.Inviter, transport.ProtoMember)
+	if err == nil { // A rejection may surface only on the first read.
+		_, err = s.Read(make([]byte, 1))
+		_ = s.Close()
+	}
+	if !errors.Is(err, transport.ErrRefused) {
+		t.Errorf("connect as a member: %v", err)
 	}
 	if s, err := tls.Dial("tcp", addr, &tls.Config{InsecureSkipVerify: true}); err == nil {
 		if _, err := s.Read(make([]byte, 1)); err == nil {

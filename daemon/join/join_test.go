@@ -28,8 +28,8 @@ const testWait = time.Minute
 
 type noMembers struct{}
 
-func (noMembers) Address(id.Node) (string, bool) { return "", false }
-func (noMembers) IsMember(id.Node) bool          { return false }
+func (noMembers) Nodes() []id.Node      { return nil }
+func (noMembers) IsMember(id.Node) bool { return false }
 
 type admitFunc func(ctx context.Context, from id.Node, r AdmitRequest) (Response, error)
 

@@ -68,17 +68,16 @@ type node struct {
 	locations *folders.Locations
 
 	// Network and cluster.
-	addresses  *addrbook.Book
-	members    *cluster.Members
-	transport  *transport.Transport
-	backend    *replication.Backend
-	peers      *peers.Peers
-	detector   *recovery.Detector
-	raft       *raftnode.Node
-	proposer   *propose.Proposer
-	quorum     *cluster.Quorum
-	advertiser *cluster.Advertiser
-	admission  *cluster.Admission
+	addresses *addrbook.Book
+	members   *cluster.Members
+	transport *transport.Transport
+	backend   *replication.Backend
+	peers     *peers.Peers
+	detector  *recovery.Detector
+	raft      *raftnode.Node
+	proposer  *propose.Proposer
+	quorum    *cluster.Quorum
+	admission *cluster.Admission
 
 	// Folders.
 	share   *fetch.Share
@@ -198,6 +197,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 			n.log.Warn("cannot transfer leadership", "error", err)
 		}
 		cancel()
+		n.peers.Flush()
 	}
 	stopNetwork()
 	if networkErr := network.Wait(); errors.Is(err, errNetworkStopped) {
@@ -224,7 +224,9 @@ func (n *node) runCluster(ctx context.Context) error {
 	startAll(ctx, g,
 		n.proposer.Run,
 		n.detector.Run,
-		n.advertiser.Run,
+		func(ctx context.Context) error {
+			return cluster.PublishName(ctx, n.self, n.settings.Name, n.machine, n.proposer, n.log)
+		},
 		branches.Run,
 	)
 	return g.Wait()

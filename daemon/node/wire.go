@@ -54,8 +54,8 @@ func (n *node) wireNetwork(listener net.Listener) (err error) {
 	if n.members, err = cluster.NewMembers(n.self, n.machine, n.local, n.initialMembers()); err != nil {
 		return err
 	}
-	n.transport = transport.New(transport.Options{Identity: n.ident, Listener: listener, Members: n.members, Log: n.log})
-	n.members.Disconnect = n.transport.Drop
+	n.transport = transport.New(transport.Options{Identity: n.ident, Listener: listener, Members: n.members, Addresses: n.addresses, Log: n.log})
+	n.members.Disconnect = n.forgetMember
 	// The first refresh may find removed members before peers and folders exist.
 	n.members.OnLeave = thin.NewDrainer(thin.DrainerOptions{Machine: n.machine, Local: n.local, Members: n.members}).MembersLeft
 	if err := n.members.Refresh(); err != nil {
@@ -66,9 +66,34 @@ func (n *node) wireNetwork(listener net.Listener) (err error) {
 		Transport: n.transport, Backend: n.backend, Members: n.members, Log: n.log,
 		LimitUp: n.settings.LimitUp, LimitDown: n.settings.LimitDown, Now: n.now,
 	})
-	n.members.OnChange = n.peers.Kick
+	n.members.OnChange = n.membersChanged
+	n.membersChanged()
 	return nil
 }
+
+// membersChanged connects to new members, starting with the address that they joined from.
+func (n *node) membersChanged() {
+	for _, r := range n.members.Records() {
+		if err := n.addresses.Seed(r.ID, r.Address); err != nil {
+			n.log.Warn("cannot save a member's address", "node", r.Name, "error", err)
+		}
+	}
+	n.transport.MembersChanged()
+}
+
+// forgetMember disconnects from a removed member and deletes its addresses.
+func (n *node) forgetMember(member id.Node) {
+	n.transport.MembersChanged()
+	if member == n.self {
+		return
+	}
+	if err := n.addresses.Forget(member); err != nil {
+		n.log.Warn("cannot delete a removed member's addresses", "node", member, "error", err)
+	}
+}
+
+// address returns this node's primary address.
+func (n *node) address() string { return n.addresses.Best(n.self) }
 
 // initialMembers returns the inviter's member list, including this node.
 func (n *node) initialMembers() []meta.NodeRecord {
@@ -103,7 +128,7 @@ func (n *node) wireCluster() error {
 	n.raft, err = raftnode.Open(raftnode.Options{
 		Dir: n.home.RaftDir(), Self: n.self, Machine: n.machine, Store: n.stores.Meta,
 		Stream: n.detector.Gate(n.transport.Raft()), Bootstrap: n.cfg.First, Committed: committed,
-		Online: n.peers.Online, Log: n.log, Now: n.now,
+		Online: n.peers.Online, PeerView: n.peers.RaftView, Log: n.log, Now: n.now,
 		// Raft calls these only once it runs, by which time n.quorum is set.
 		Ping:    func(ctx context.Context, m id.Node) bool { return n.quorum.Responsive(ctx, m) },
 		Applied: func(m id.Node) uint64 { return n.quorum.AppliedIndex(m) },
@@ -117,15 +142,11 @@ func (n *node) wireCluster() error {
 	})
 	n.quorum = cluster.NewQuorum(cluster.QuorumOptions{
 		Members: n.members, Machine: n.machine, Raft: n.raft, Peers: n.peers,
-		Proposer: n.proposer, Transport: n.transport, Now: n.now,
-	})
-	n.advertiser = cluster.NewAdvertiser(cluster.AdvertiserOptions{
-		Config: n.cfg, Name: n.settings.Name, Members: n.members, Machine: n.machine,
-		Raft: n.raft, Proposer: n.proposer, Log: n.log,
+		Proposer: n.proposer, Now: n.now,
 	})
 	n.admission = cluster.NewAdmission(cluster.AdmissionOptions{
 		Cluster: n.cfg.Cluster, Identity: n.ident, Members: n.members, Quorum: n.quorum, Machine: n.machine,
-		Peers: n.peers, Proposer: n.proposer, Log: n.log, Now: n.now, Address: n.advertiser.Address, Fail: n.failed.send,
+		Peers: n.peers, Proposer: n.proposer, Log: n.log, Now: n.now, Address: n.address, Fail: n.failed.send,
 	})
 	return nil
 }
@@ -212,7 +233,7 @@ func (n *node) pruneFailpoints() error {
 // wireStatus creates the components that report on the node.
 func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) {
 	process := status.Process{
-		Started: n.started, Listen: n.transport.ListenAddr().String(), Address: n.advertiser.Address, PreviousExit: previousExit,
+		Started: n.started, Listen: n.transport.ListenAddr().String(), Address: n.address, PreviousExit: previousExit,
 	}
 	notices := &status.Notices{
 		Home: n.home, Local: n.local, Machine: n.machine, Raft: n.raft, Folders: n.folders,
@@ -236,7 +257,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 func (n *node) wireBackend() {
 	*n.backend = replication.Backend{
 		Self: n.self, Machine: n.machine, Raft: n.raft, Chunks: n.chunks, Share: n.share,
-		Folders: n.folders, Advertiser: n.advertiser, Detector: n.detector,
+		Folders: n.folders, Detector: n.detector,
 		Retainer: n.thin, Drainer: n.drainer, HistoryReader: n.leases,
 	}
 }

@@ -17,7 +17,6 @@ const (
 	objectsPath   = "/v1/objects"
 	proposePath   = "/v1/propose"
 	heartbeatPath = "/v1/heartbeat"
-	reachPath     = "/v1/reach"
 	hasPath       = "/v1/has"
 	retainPath    = "/v1/keeps"
 	readsPath     = "/v1/reads"

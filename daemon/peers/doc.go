@@ -20,10 +20,9 @@
 //
 // # Heartbeats
 //
-// Each pair of nodes exchanges state once a second, and sooner after [Peers.Kick].
-// While nothing changes, Raft traffic between them serves as proof of liveness
-// and the interval grows to ten seconds. A peer is offline after 3.5 seconds
-// without contact, or as soon as it announces a shutdown.
+// Two nodes exchange their state when they connect, and within a second after it
+// changes, or at once after [Peers.Kick]. Idle nodes exchange it every ten minutes.
+// A peer is online from its first heartbeat until the transport loses it.
 //
 // # Wire format
 //
@@ -54,9 +53,6 @@
 //
 // /v1/heartbeat carries a [Heartbeat] as JSON in each direction.
 //
-// /v1/reach has no request body. The peer dials the caller's registered address
-// and returns JSON {error?}.
-//
 // /v1/keeps asks the peer to store chunks durably for as long as history has the
 // versions up to a revision. With the query flag "look", it stores nothing new.
 //
@@ -83,7 +79,6 @@
 //	request header                   8 KiB
 //	heartbeat                        1 MiB, 5242 folders
 //	/v1/propose response             64 KiB
-//	/v1/reach response               4 KiB
 //	concurrent requests per member   32
 //	data buffered by all pulls       16 MiB
 //	time to send a request           30 seconds

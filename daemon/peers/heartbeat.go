@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/transport"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
@@ -21,17 +23,17 @@ const (
 	// maxBeatFolders limits the folders in a heartbeat. A real entry takes about 200 bytes, but
 	// 70 times as many empty ones would fit.
 	maxBeatFolders = maxHeartbeat / 200
-	// maxAddress is the maximum address length in bytes. A host name can have 253.
-	maxAddress = 300
 	// kickGap is the minimum interval between heartbeats to one peer when Kick is called
 	// repeatedly.
 	kickGap = 50 * time.Millisecond
-	// goodbyeTimeout limits how long shutdown waits to notify peers.
-	goodbyeTimeout = 500 * time.Millisecond
+	// heartbeatTimeout limits one exchange. A peer that exceeds it counts as offline.
+	heartbeatTimeout = 15 * time.Second
+	// flushTimeout limits Flush.
+	flushTimeout = 500 * time.Millisecond
 )
 
-// A Heartbeat describes a node's state. It is sent periodically and after changes. Older
-// versions omit the optional fields.
+// A Heartbeat describes a node's state. It is sent after connecting and after changes, so its
+// content must stay the same while the node is idle.
 type Heartbeat struct {
 	Node id.Node `json:"node"` // set by the receiver, from the connection's key
 	// Version is the sender's program version.
@@ -41,29 +43,26 @@ type Heartbeat struct {
 	// AppliedIndex is the last Raft index that the sender has applied.
 	AppliedIndex uint64        `json:"applied_index"`
 	Folders      []FolderState `json:"folders"`
-	// Leaving is true if the sender is shutting down.
-	Leaving bool `json:"leaving,omitempty"`
+	// Raft lets the two nodes omit Raft's own heartbeats.
+	Raft raftnode.View `json:"raft,omitzero"`
 	// Sent is the sender's wall-clock time. It is used to report clock skew and to keep a fast
 	// clock from expiring history or invites early.
 	Sent time.Time `json:"sent,omitzero"`
-	// Address is the HOST:PORT that the sender advertises. It has not been validated.
-	Address string `json:"address,omitempty"`
-	// AllowIdle permits the receiver to send fewer heartbeats while Raft messages are flowing.
-	// The sender sets it if it can reach the receiver, and so can deliver its own changes.
-	AllowIdle bool `json:"spare,omitempty"`
 	// Lineage is used to detect restored home directories and diverged logs.
 	Lineage *Lineage `json:"past,omitempty"`
 	// Run is a random number chosen at startup, and Seq numbers the heartbeats within a run.
 	// They let the receiver ignore reordered heartbeats.
 	Run uint64 `json:"run,omitempty"`
 	Seq uint64 `json:"said,omitempty"`
+
+	created time.Time // monotonic counterpart of Sent; known only to the sender
 }
 
 // before reports whether h was created earlier than o in the same run.
 func (h Heartbeat) before(o Heartbeat) bool { return h.Run == o.Run && h.Seq < o.Seq }
 
 // Lineage lets nodes detect that a home directory was rolled back or copied, or that their Raft
-// logs have diverged. Changes to it do not trigger a heartbeat.
+// logs have diverged.
 type Lineage struct {
 	// Session identifies this run of the daemon. StartMark is the position of its Raft state at
 	// startup, and Mark is the current position.
@@ -81,10 +80,10 @@ type Lineage struct {
 	Forked bool       `json:"forked,omitempty"`
 }
 
-// same reports whether h and o agree in the fields whose changes peers must learn promptly.
+// same reports whether h and o describe the same state.
 func (h Heartbeat) same(o Heartbeat) bool {
-	return h.Version == o.Version && h.AppliedIndex == o.AppliedIndex && h.Leaving == o.Leaving &&
-		h.Address == o.Address && slices.Equal(h.Folders, o.Folders)
+	h.Node, h.Sent, h.Run, h.Seq, h.created = o.Node, o.Sent, o.Run, o.Seq, o.created
+	return reflect.DeepEqual(h, o)
 }
 
 // sorted returns a copy of h with its folders sorted by ID, for comparison.
@@ -126,7 +125,7 @@ func (s FolderState) HasComplete(r id.Revision) bool {
 // Suspended reports whether Applied cannot advance without action by the user.
 func (s FolderState) Suspended() bool { return s.Paused || s.Halted || s.NoSpace > 0 }
 
-// Kick sends heartbeats promptly. Call it after a state change that peers may be waiting for.
+// Kick checks for changes to this node's state now. Call it after a state change that peers may be waiting for.
 func (p *Peers) Kick() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -150,13 +149,10 @@ func (p *Peers) runHeartbeats(ctx context.Context) {
 			cancel()
 		}
 	}()
-	next := time.NewTimer(p.interval)
-	defer next.Stop()
 	for {
 		current := make(map[*link]bool)
-		links, silent := p.refreshLinks()
-		next.Reset(silent)
-		for _, l := range links {
+		changed := p.transport.Changed()
+		for _, l := range p.refreshLinks() {
 			current[l] = true
 			if running[l] == nil {
 				lctx, cancel := context.WithCancel(ctx)
@@ -173,140 +169,80 @@ func (p *Peers) runHeartbeats(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-next.C:
-		case <-p.kicked(): // the membership may have changed
+		case <-changed: // includes changes to the membership
 		}
 	}
 }
 
-// heartbeatLoop sends heartbeats to one peer until ctx is canceled.
+// heartbeatLoop keeps one peer informed until ctx is canceled. Tests use the failpoint to simulate
+// delayed heartbeats.
 func (p *Peers) heartbeatLoop(ctx context.Context, l *link) {
+	tick := time.NewTicker(p.interval)
+	defer tick.Stop()
 	for ctx.Err() == nil {
-		kick := p.kicked()
+		kick, changed := p.kicked(), p.transport.Changed()
 		started := time.Now()
-		p.exchange(ctx, l)
-		p.waitUntilDue(ctx, l, started, kick)
-	}
-}
-
-// waitUntilDue blocks until the next heartbeat to l is due.
-func (p *Peers) waitUntilDue(ctx context.Context, l *link, started time.Time, kick <-chan struct{}) {
-	due := started.Add(p.interval)
-	suppressed := p.suppressedAt(l, started)
-	for {
-		// Take over after 2.25 intervals of silence, which is early enough that neither side
-		// appears offline.
-		if other := suppressed.Add(2*p.interval + p.interval/4); other.After(due) {
-			due = other
+		if p.heartbeatDue(l) && failpoint.Hit("peers/heartbeat") == nil {
+			if err := p.Refresh(ctx, l.node); err != nil {
+				p.log.Debug("heartbeat failed", "node", l.node, "err", err)
+			}
+			_ = ctxutil.Sleep(ctx, kickGap-time.Since(started))
 		}
-		wait := time.NewTimer(time.Until(due))
 		select {
 		case <-ctx.Done():
-			wait.Stop()
-			return
+		case <-tick.C:
 		case <-kick:
-			wait.Stop()
-			pause(ctx, time.Until(started.Add(kickGap)))
-			return
-		case <-wait.C:
+		case <-changed:
 		}
-		next := p.suppressedAt(l, started)
-		if !next.After(suppressed) {
-			return
-		}
-		suppressed = next
 	}
 }
 
-// suppressedAt returns the time of the last contact that makes a heartbeat to l unnecessary, or
-// zero if there is none. started is when the previous heartbeat was sent.
-//
-// Normally the node with the lower ID sends heartbeats and the other responds. If neither
-// side's state is changing and the peer allows it, Raft messages replace all but one heartbeat
-// per idleInterval. A failed heartbeat is always retried after idleInterval, so that recovery
-// of this direction is noticed.
-func (p *Peers) suppressedAt(l *link, started time.Time) time.Time {
-	p.mu.Lock()
-	now := time.Now()
-	idle := l.last.AllowIdle && p.alive(l, now) && now.Sub(l.changedAt) >= idleAfter*p.interval && now.Sub(l.seen) < p.idleInterval
-	contact, inbound, sent := p.lastContact(l), l.lastInbound, l.sent
-	retry := l.err != nil && now.Sub(started) >= p.idleInterval
-	p.mu.Unlock()
-	if retry {
-		return time.Time{}
+// heartbeatDue reports whether a connected peer may have an outdated view of this node, or the
+// other way around.
+func (p *Peers) heartbeatDue(l *link) bool {
+	if p.transport.Link(l.node).Route == transport.Unreachable {
+		return false
 	}
-	if idle && p.backend.State(l.node).sorted().same(sent) {
-		return contact
-	}
-	if self := p.transport.Self(); bytes.Compare(l.node[:], self[:]) < 0 {
-		return inbound
-	}
-	return time.Time{}
-}
-
-// reaches reports whether the last heartbeat to node was answered.
-func (p *Peers) reaches(node id.Node) bool {
+	state := p.backend.State(l.node).sorted()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	l := p.links[node]
-	return l != nil && l.err == nil && !l.sent.Node.IsZero()
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	if d <= 0 {
-		return
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-	case <-t.C:
-	}
-}
-
-// exchange sends a heartbeat and processes the response. Tests use the failpoint to simulate
-// delayed heartbeats. It does not affect Refresh.
-func (p *Peers) exchange(ctx context.Context, l *link) {
-	if failpoint.Hit("peers/heartbeat") != nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, 3*p.interval)
-	defer cancel()
-	response, err := p.sendState(ctx, l.node, false)
-	if ctx.Err() != nil && errors.Is(ctx.Err(), context.Canceled) {
-		return
-	}
-	p.mu.Lock()
-	if l.err != nil && err == nil {
-		p.reconnected(l)
-	}
-	l.err = err
-	p.mu.Unlock()
-	if err != nil {
-		p.log.Debug("heartbeat failed", "node", l.node, "err", err)
-		return
-	}
-	p.recordReceived(l.node, response, false)
-	p.backend.Heartbeat(l.node, response)
+	resend := l.resend
+	l.resend = false
+	age := time.Since(l.sent.created)
+	clockJump := p.now().Round(0).Sub(l.sent.Sent) - age
+	// A superseded node stops only if it keeps hearing so; see Lineage.
+	superseded := l.last.Lineage != nil && l.last.Lineage.Ended
+	return resend || superseded || !p.alive(l) || !state.same(l.sent) || age >= refreshInterval || clockJump.Abs() > clockTolerance
 }
 
 // Refresh exchanges heartbeats with node now. If it succeeds, Last returns a state that is no
 // older than the call.
 func (p *Peers) Refresh(ctx context.Context, node id.Node) error {
-	response, err := p.sendState(ctx, node, false)
+	ctx, cancel := context.WithTimeoutCause(ctx, heartbeatTimeout, errStalled)
+	defer cancel()
+	response, err := p.sendState(ctx, node)
 	if err != nil {
+		err = cause(ctx, err)
+		p.recordFailure(node, err)
 		return err
 	}
-	p.recordReceived(node, response, false)
+	p.recordReceived(node, response)
 	p.backend.Heartbeat(node, response)
 	return nil
 }
 
-// Ping sends node a heartbeat and reports whether it responds before ctx is done. Unlike
-// Online, it detects a crashed node immediately.
-func (p *Peers) Ping(ctx context.Context, node id.Node) bool {
-	_, err := p.sendState(ctx, node, false)
-	return err == nil
+// Flush sends this node's state to the online peers, waiting for up to half a second. Call it
+// before stopping the transport.
+func (p *Peers) Flush() {
+	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, l := range p.refreshLinks() {
+		if p.Online(l.node) {
+			wg.Go(func() { _, _ = p.sendState(ctx, l.node) })
+		}
+	}
+	wg.Wait()
 }
 
 // newHeartbeat numbers a heartbeat and then calls state for its content. This order ensures
@@ -315,19 +251,19 @@ func (p *Peers) Ping(ctx context.Context, node id.Node) bool {
 func (p *Peers) newHeartbeat(state func() Heartbeat) Heartbeat {
 	seq := p.seq.Add(1)
 	h := state().sorted()
-	h.Run, h.Seq = p.run, seq
+	h.Node, h.Run, h.Seq = p.transport.Self(), p.run, seq
+	h.Sent, h.created = p.now(), time.Now()
 	return h
 }
 
-func (p *Peers) sendState(ctx context.Context, node id.Node, leaving bool) (Heartbeat, error) {
+func (p *Peers) sendState(ctx context.Context, node id.Node) (Heartbeat, error) {
 	h := p.newHeartbeat(func() Heartbeat { return p.backend.State(node) })
-	h.Node, h.Leaving, h.Sent, h.AllowIdle = p.transport.Self(), leaving, p.now(), p.reaches(node)
 	body, err := json.Marshal(h)
 	if err != nil {
 		return Heartbeat{}, fmt.Errorf("encode heartbeat: %w", err)
 	}
 	start := p.now()
-	data, err := p.call(ctx, p.beats, node, heartbeatPath, bytes.NewReader(body), maxHeartbeat)
+	data, err := p.call(ctx, p.streams, node, heartbeatPath, bytes.NewReader(body), maxHeartbeat)
 	if err != nil {
 		return Heartbeat{}, err
 	}
@@ -354,9 +290,6 @@ func decodeHeartbeat(from id.Node, data []byte) (h Heartbeat, err error) {
 	if len(h.Version) > 64 {
 		return Heartbeat{}, fmt.Errorf("heartbeat of node %s: version of %d bytes", from.Short(), len(h.Version))
 	}
-	if len(h.Address) > maxAddress {
-		return Heartbeat{}, fmt.Errorf("heartbeat of node %s: address of %d bytes", from.Short(), len(h.Address))
-	}
 	h.Node = from
 	return h.sorted(), nil
 }
@@ -381,18 +314,4 @@ func (f *beatFolders) UnmarshalJSON(b []byte) error {
 		*f = append(*f, s)
 	}
 	return nil
-}
-
-// sendGoodbye notifies the online peers that this node is shutting down.
-func (p *Peers) sendGoodbye() {
-	ctx, cancel := context.WithTimeout(context.Background(), p.goodbyeTimeout)
-	defer cancel()
-	var wg sync.WaitGroup
-	links, _ := p.refreshLinks()
-	for _, l := range links {
-		if p.Online(l.node) {
-			wg.Go(func() { _, _ = p.sendState(ctx, l.node, true) })
-		}
-	}
-	wg.Wait()
 }

@@ -8,7 +8,9 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/lockstep-sync/lockstep/daemon/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
 
 const (
@@ -25,22 +27,19 @@ const (
 // self-synchronizing. The membership must not be queried with that lock held.
 type link struct {
 	node         id.Node
-	streams      *semaphore.Weighted // limits concurrent object requests
+	bulk, small  *semaphore.Weighted // limit the concurrent object requests of each kind of pull
 	inFlight     atomic.Int32        // object requests that are running or queued
 	rate         atomic.Int64        // recent bytes per second of one request; 0 if unknown
 	laggingUntil atomic.Int64        // Unix ns until which the peer gets no swarm share
 	in           rateMeter           // combined rate of all requests
 
-	seen         time.Time // time of the last heartbeat or heartbeat response
-	lastInbound  time.Time // time of the last heartbeat that the peer initiated
-	last         Heartbeat
-	sent         Heartbeat // the last heartbeat sent to the peer
-	changedAt    time.Time // when last or sent last changed
-	leaving      bool
-	online       bool  // as last announced to the watchers
-	err          error // result of the last outgoing heartbeat
-	clock        Clock
-	clockSampled time.Time // when clock was last measured by a round trip
+	seen    time.Time // when last arrived
+	last    Heartbeat
+	sent    Heartbeat // the last heartbeat sent to the peer
+	resend  bool      // a heartbeat is due even if nothing has changed
+	stalled bool      // a heartbeat has timed out since last arrived
+	online  bool      // as last announced to the watchers
+	clock   Clock
 
 	fails        int       // consecutive outages
 	backoffUntil time.Time // pulls avoid the peer until this time
@@ -50,28 +49,19 @@ type link struct {
 }
 
 func newLink(node id.Node) *link {
-	l := &link{node: node, streams: semaphore.NewWeighted(streamsPerMember)}
+	l := &link{node: node, bulk: semaphore.NewWeighted(streamsPerMember), small: semaphore.NewWeighted(streamsPerMember)}
 	l.healthy.Store(true)
 	return l
 }
 
 // alive reports whether l is online. The caller must hold mu.
-func (p *Peers) alive(l *link, now time.Time) bool {
-	return !l.leaving && !l.seen.IsZero() && now.Sub(p.lastContact(l)) < p.offlineAfter
+func (p *Peers) alive(l *link) bool {
+	st := p.transport.Link(l.node)
+	return st.Route != transport.Unreachable && !l.seen.Before(st.Since) && !l.stalled
 }
 
-// lastContact returns the time of l's last heartbeat or Raft message. Raft messages count only
-// while heartbeats still arrive occasionally. Being more frequent, they are backdated by half
-// an interval, so that a failure is detected equally fast either way. The caller must hold mu.
-func (p *Peers) lastContact(l *link) time.Time {
-	if at := p.transport.LastContact(l.node).Add(-p.interval / 2); at.After(l.seen) && time.Since(l.seen) < 2*p.idleInterval {
-		return at
-	}
-	return l.seen
-}
-
-// Online reports whether node has been in contact within the last 3.5 heartbeat intervals and
-// has not announced a shutdown. The local node is always online.
+// Online reports whether node is connected and has sent a heartbeat since it connected. The local
+// node is always online.
 func (p *Peers) Online(node id.Node) bool {
 	if node == p.transport.Self() {
 		return true
@@ -82,16 +72,16 @@ func (p *Peers) Online(node id.Node) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := p.links[node]
-	return l != nil && p.alive(l, time.Now())
+	return l != nil && p.alive(l)
 }
 
-// LastSeen returns the time of the last contact with node, or zero if there has been none since
+// LastSeen returns the time of the last contact with node, or zero if it has sent no heartbeat since
 // startup.
 func (p *Peers) LastSeen(node id.Node) time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if l := p.links[node]; l != nil {
-		return p.lastContact(l)
+	if l := p.links[node]; l != nil && !l.seen.IsZero() {
+		return p.transport.Link(node).LastHeard
 	}
 	return time.Time{}
 }
@@ -107,15 +97,23 @@ func (p *Peers) Last(node id.Node) (Heartbeat, bool) {
 	return l.last, true
 }
 
-// LastError returns the error of the last heartbeat sent to node, if any. If it is
-// transport.ErrRefused for every peer, this node has been removed from the cluster.
+// LastError returns the reason why node is unreachable, or nil if it is connected or has not been
+// tried yet. If it is transport.ErrRefused for every peer, this node has been removed from the cluster.
 func (p *Peers) LastError(node id.Node) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if l := p.links[node]; l != nil {
-		return l.err
+	if st := p.transport.Link(node); st.Route == transport.Unreachable {
+		return st.Err
 	}
 	return nil
+}
+
+// RaftView implements raftnode.Options.PeerView.
+func (p *Peers) RaftView(node id.Node) raftnode.View {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if l := p.links[node]; l != nil && p.alive(l) && p.transport.Link(node).Responsive() {
+		return l.last.Raft
+	}
+	return raftnode.View{}
 }
 
 // Watch returns a channel that receives a value when a peer goes online or offline, reports a
@@ -143,9 +141,8 @@ func (p *Peers) notify() {
 	}
 }
 
-// recordReceived processes a heartbeat from node. inbound is true for a request and false for a
-// response.
-func (p *Peers) recordReceived(node id.Node, h Heartbeat, inbound bool) {
+// recordReceived processes a heartbeat from node.
+func (p *Peers) recordReceived(node id.Node, h Heartbeat) {
 	h.Node = node
 	if !p.transport.IsMember(node) {
 		return
@@ -157,22 +154,15 @@ func (p *Peers) recordReceived(node id.Node, h Heartbeat, inbound bool) {
 		l = newLink(node)
 		p.links[node] = l
 	}
-	now := time.Now()
 	if h.before(l.last) { // arrived out of order
 		h = l.last
 	}
-	if !p.alive(l, now) {
+	if !p.alive(l) {
 		p.reconnected(l)
 	}
 	changed := !slices.Equal(l.last.Folders, h.Folders)
-	if !h.same(l.last) {
-		l.changedAt = now
-	}
-	l.last, l.seen, l.leaving = h, now, h.Leaving
-	if inbound {
-		l.lastInbound = now
-	}
-	if alive := p.alive(l, now); alive != l.online {
+	l.last, l.seen, l.stalled = h, time.Now(), false
+	if alive := p.alive(l); alive != l.online {
 		l.online, changed = alive, true
 	}
 	if changed {
@@ -188,18 +178,29 @@ func (p *Peers) recordSent(node id.Node, h Heartbeat) {
 	if l == nil || h.before(l.sent) {
 		return
 	}
-	if !h.same(l.sent) {
-		l.changedAt = time.Now()
-	}
 	l.sent = h
 }
 
+// recordFailure schedules another heartbeat to node, whose response may have been lost.
+func (p *Peers) recordFailure(node id.Node, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	l := p.links[node]
+	if l == nil {
+		return
+	}
+	l.resend = true
+	if errors.Is(err, errStalled) {
+		l.stalled, l.online = true, false
+		p.notify()
+	}
+}
+
 // refreshLinks reconciles the links with the membership and notifies watchers of peers that
-// have timed out. It returns all links and the time until the next possible timeout.
-func (p *Peers) refreshLinks() (all []*link, next time.Duration) {
+// have disconnected. It returns all links.
+func (p *Peers) refreshLinks() (all []*link) {
 	nodes := p.membership.Nodes()
 	self := p.transport.Self()
-	now := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	member := make(map[id.Node]bool, len(nodes))
@@ -213,7 +214,6 @@ func (p *Peers) refreshLinks() (all []*link, next time.Duration) {
 		}
 	}
 	all = make([]*link, 0, len(p.links))
-	next = min(p.offlineAfter, time.Duration(missedBeats*float64(p.interval)))
 	changed := false
 	for n, l := range p.links {
 		if !member[n] {
@@ -224,18 +224,15 @@ func (p *Peers) refreshLinks() (all []*link, next time.Duration) {
 			changed = true
 			continue
 		}
-		if alive := p.alive(l, now); alive != l.online {
+		if alive := p.alive(l); alive != l.online {
 			l.online, changed = alive, true
-		}
-		if l.online {
-			next = min(next, p.offlineAfter-now.Sub(p.lastContact(l)))
 		}
 		all = append(all, l)
 	}
 	if changed {
 		p.notify()
 	}
-	return all, next
+	return all
 }
 
 // candidates returns the online peers that are not in backoff. Preferred peers and those that
@@ -246,7 +243,7 @@ func (p *Peers) candidates(folder id.Folder, prefer []id.Node) []candidate {
 	var out []candidate
 	p.mu.Lock()
 	for n, l := range p.links {
-		if !p.alive(l, now) || now.Before(l.backoffUntil) {
+		if !p.alive(l) || now.Before(l.backoffUntil) {
 			continue
 		}
 		c := candidate{link: l, rank: 1}
@@ -267,11 +264,11 @@ func (p *Peers) candidates(folder id.Folder, prefer []id.Node) []candidate {
 // Behind reports whether any online peer is still pulling the folder's head. Suspended peers do
 // not count.
 func (p *Peers) Behind(folder id.Folder) bool {
-	now, head := time.Now(), p.backend.Head(folder)
+	head := p.backend.Head(folder)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, l := range p.links {
-		if at, syncs := l.last.folder(folder); syncs && at.Applied < head && !at.Suspended() && p.alive(l, now) {
+		if at, syncs := l.last.folder(folder); syncs && at.Applied < head && !at.Suspended() && p.alive(l) {
 			return true
 		}
 	}

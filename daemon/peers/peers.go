@@ -28,20 +28,20 @@ const (
 	// memoryInFlight limits the bytes that all pulls together have received but not yet
 	// delivered.
 	memoryInFlight = 16 << 20
-	// idleConn is how long an unused connection is kept: long enough that a user
-	// who edits now and then never waits for a handshake.
-	idleConn = 5 * time.Minute
+	// smallPull is the size in bytes up to which a pull uses streams. It then waits neither for a
+	// handshake nor behind larger pulls.
+	smallPull = 256 << 10
+	// idleConn is how long an unused connection is kept. Bulk connections have no keepalive, so
+	// they must be closed before a NAT router forgets them.
+	idleConn = time.Minute
 
+	// heartbeatEvery is how often this node checks whether its state has changed.
 	heartbeatEvery = time.Second
-	// missedBeats is the number of heartbeat intervals without contact after which a peer is
-	// offline.
-	missedBeats = 3.5
-	// A link is idle after idleAfter heartbeat intervals without a state change on either side.
-	// It then needs only one heartbeat per idleInterval.
-	idleAfter    = 3
-	idleInterval = 10 * time.Second
-	stallAfter   = 10 * time.Second
-	hedgeAfter   = 3 * time.Second
+	// refreshInterval is how often an unchanged state is sent, to track clock drift.
+	refreshInterval = 10 * time.Minute
+
+	stallAfter = 10 * time.Second
+	hedgeAfter = 3 * time.Second
 )
 
 // A Backend handles requests from peers. It must be safe for concurrent use.
@@ -54,7 +54,7 @@ type Backend interface {
 	// Heartbeat receives a peer's heartbeat and returns this node's. It must not block.
 	Heartbeat(from id.Node, h Heartbeat) Heartbeat
 	// State returns the heartbeat to send to a peer. Peers fills in the protocol fields such as
-	// Node and Leaving.
+	// Node and Seq.
 	State(to id.Node) Heartbeat
 	// Head returns the newest revision of a folder that this node knows.
 	Head(f id.Folder) id.Revision
@@ -93,7 +93,7 @@ type Options struct {
 
 	// These override the default timings in tests. A request fails after StallAfter without
 	// data, and its objects may be requested elsewhere after HedgeAfter.
-	HeartbeatEvery, StallAfter, HedgeAfter, IdleInterval, OfflineAfter time.Duration
+	HeartbeatEvery, StallAfter, HedgeAfter time.Duration
 	// Now is the clock reported in heartbeats. It defaults to time.Now.
 	Now func() time.Time
 	// Decode decompresses and verifies an object. It defaults to chunks.Decode.
@@ -108,16 +108,14 @@ type Peers struct {
 	log        *slog.Logger
 
 	interval, stallAfter, hedgeAfter time.Duration
-	goodbyeTimeout                   time.Duration
-	idleInterval, offlineAfter       time.Duration
 	now                              func() time.Time
 	decode                           func(chunks.Kind, id.Digest, []byte, bool, int, []byte) ([]byte, error)
 
-	// Separate connection pools keep object transfers from delaying proposals and heartbeats.
-	objects, proposals, beats *http.Transport
-	memory                    *semaphore.Weighted
-	up, down                  *throttle // nil if unlimited
-	compressor                compressor
+	// Large pulls use bulk, so that they do not delay the other requests, which use streams.
+	bulk, streams *http.Transport
+	memory        *semaphore.Weighted
+	up, down      *throttle // nil if unlimited
+	compressor    compressor
 
 	run uint64        // Heartbeat.Run
 	seq atomic.Uint64 // the last Heartbeat.Seq
@@ -144,18 +142,12 @@ func New(o Options) *Peers {
 		watchers: make(map[chan struct{}]struct{}),
 		kick:     make(chan struct{}),
 		run:      rand.Uint64(),
-
-		goodbyeTimeout: goodbyeTimeout,
 	}
 	if p.log == nil {
 		p.log = slog.New(slog.DiscardHandler)
 	}
 	p.log = p.log.With("component", "peers")
 	setDefault(&p.interval, heartbeatEvery)
-	setDefault(&p.idleInterval, o.IdleInterval)
-	setDefault(&p.idleInterval, idleInterval)
-	setDefault(&p.offlineAfter, o.OfflineAfter)
-	setDefault(&p.offlineAfter, time.Duration(missedBeats*float64(p.interval)))
 	setDefault(&p.stallAfter, stallAfter)
 	setDefault(&p.hedgeAfter, hedgeAfter)
 	if p.now == nil {
@@ -164,9 +156,7 @@ func New(o Options) *Peers {
 	if p.decode == nil {
 		p.decode = chunks.Decode
 	}
-	p.objects = p.client(streamsPerMember)
-	p.proposals = p.client(streamsPerMember)
-	p.beats = p.client(1)
+	p.bulk, p.streams = newClient(p.transport.DialBulk), newClient(p.transport.DialPeer)
 	return p
 }
 
@@ -178,7 +168,7 @@ func setDefault(d *time.Duration, fallback time.Duration) {
 
 // client returns an HTTP transport that treats host names as node IDs. The underlying
 // connections are already encrypted and authenticated.
-func (p *Peers) client(idle int) *http.Transport {
+func newClient(dial func(context.Context, id.Node) (net.Conn, error)) *http.Transport {
 	return &http.Transport{
 		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 			host, _, err := net.SplitHostPort(addr)
@@ -189,10 +179,11 @@ func (p *Peers) client(idle int) *http.Transport {
 			if err != nil {
 				return nil, err
 			}
-			return p.transport.DialPeer(ctx, node)
+			return dial(ctx, node)
 		},
 		DisableCompression:     true,
-		MaxIdleConnsPerHost:    idle,
+		MaxIdleConnsPerHost:    streamsPerMember,
+		MaxConnsPerHost:        2 * servingPerMember,
 		IdleConnTimeout:        idleConn,
 		MaxResponseHeaderBytes: 8 << 10,
 		Protocols:              http1(),
@@ -205,18 +196,15 @@ func http1() *http.Protocols {
 	return &p
 }
 
-// Run serves requests and sends heartbeats until ctx is canceled. It then notifies the peers of
-// the shutdown and waits for its goroutines. It returns nil after cancellation.
+// Run serves requests and sends heartbeats until ctx is canceled. It then waits for its
+// goroutines. It returns nil after cancellation.
 func (p *Peers) Run(ctx context.Context) error {
-	defer p.transport.Hold()() // keep the transport open for sendGoodbye
 	g, gctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return p.serve(gctx) })
 	g.Go(func() error { p.runHeartbeats(gctx); return nil })
 	err := g.Wait()
-	p.sendGoodbye()
-	p.objects.CloseIdleConnections()
-	p.proposals.CloseIdleConnections()
-	p.beats.CloseIdleConnections()
+	p.bulk.CloseIdleConnections()
+	p.streams.CloseIdleConnections()
 	p.stopTimers()
 	if ctx.Err() != nil {
 		return nil

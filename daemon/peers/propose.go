@@ -102,7 +102,7 @@ func (p *Peers) proposeTo(ctx context.Context, to id.Node, lane id.Folder, data 
 	defer cancel()
 	c := p.counters(lane)
 	c.sent.Add(uint64(len(data)) + requestOverhead)
-	raw, err := p.call(ctx, p.proposals, to, proposePath, bytes.NewReader(data), maxOutcome)
+	raw, err := p.call(ctx, p.streams, to, proposePath, bytes.NewReader(data), maxOutcome)
 	if err != nil {
 		return meta.Outcome{}, id.Node{}, err
 	}

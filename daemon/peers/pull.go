@@ -34,7 +34,9 @@ func (p *Peers) Pull(ctx context.Context, folder id.Folder, prefer []id.Node, wa
 	if len(want) == 0 {
 		return nil, ctx.Err()
 	}
+	var size int64
 	for _, w := range want {
+		size += int64(w.maxLen())
 		if w.Kind.MaxLen() == 0 || w.Len < 0 || w.Len > w.Kind.MaxLen() {
 			return nil, fmt.Errorf("pull %s %s: invalid length %d", w.Kind, w.ID.Short(), w.Len)
 		}
@@ -47,6 +49,7 @@ func (p *Peers) Pull(ctx context.Context, folder id.Folder, prefer []id.Node, wa
 		tried:      make([]uint64, len(want)),
 		members:    p.candidates(folder, prefer),
 		results:    make(chan *request),
+		small:      size <= smallPull,
 		started:    time.Now(),
 		swarmState: swarmState{owner: make([]int8, len(want)), retryAt: make([]time.Time, len(want)), polls: make([]uint8, len(want))},
 	}
@@ -79,6 +82,7 @@ type pull struct {
 	p      *Peers
 	folder id.Folder
 	want   []Want
+	small  bool // see smallPull
 	got    func(int, []byte) error
 	cancel context.CancelCauseFunc
 	meter  *counters

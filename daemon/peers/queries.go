@@ -21,7 +21,7 @@ type Holder interface {
 func (p *Peers) Has(ctx context.Context, node id.Node, want []Want) ([]bool, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, p.stallAfter, errStalled)
 	defer cancel()
-	data, err := p.call(ctx, p.beats, node, hasPath, bytes.NewReader(encodeWants(want)), int64(len(want)))
+	data, err := p.call(ctx, p.streams, node, hasPath, bytes.NewReader(encodeWants(want)), int64(len(want)))
 	if err != nil {
 		return nil, cause(ctx, err)
 	}
@@ -88,7 +88,7 @@ func (p *Peers) Retain(ctx context.Context, node id.Node, f id.Folder, upTo id.R
 	if checkOnly {
 		path += "?" + checkOnlyQuery
 	}
-	data, err := p.call(ctx, p.objects, node, path, bytes.NewReader(body), int64(len(want)))
+	data, err := p.call(ctx, p.streams, node, path, bytes.NewReader(body), int64(len(want)))
 	if err != nil {
 		return nil, cause(ctx, err)
 	}
@@ -163,7 +163,7 @@ type HistoryReader interface {
 func (p *Peers) ReadsPruned(ctx context.Context, node id.Node, index uint64) (Read, bool, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, p.stallAfter, errStalled)
 	defer cancel()
-	data, err := p.call(ctx, p.objects, node, readsPath, bytes.NewReader(binary.BigEndian.AppendUint64(nil, index)), int64(readLen))
+	data, err := p.call(ctx, p.streams, node, readsPath, bytes.NewReader(binary.BigEndian.AppendUint64(nil, index)), int64(readLen))
 	switch {
 	case err != nil || len(data) == 0:
 		return Read{}, false, cause(ctx, err)
@@ -224,7 +224,7 @@ const drainRequestLen = len(id.Node{}) + 1
 func (p *Peers) Drain(ctx context.Context, node, leaving id.Node, step DrainStep) (done bool, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, p.stallAfter, errStalled)
 	defer cancel()
-	data, err := p.call(ctx, p.objects, node, drainPath, bytes.NewReader(append(leaving[:], byte(step))), 1)
+	data, err := p.call(ctx, p.streams, node, drainPath, bytes.NewReader(append(leaving[:], byte(step))), 1)
 	if err != nil {
 		return false, cause(ctx, err)
 	}

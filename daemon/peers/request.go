@@ -26,10 +26,14 @@ func (l *pull) send(ctx context.Context, f *request, to *link) error {
 		}
 		defer down.turns.Release(1)
 	}
-	if err := to.streams.Acquire(ctx, 1); err != nil {
+	client, slots := l.p.bulk, to.bulk
+	if l.small {
+		client, slots = l.p.streams, to.small
+	}
+	if err := slots.Acquire(ctx, 1); err != nil {
 		return context.Cause(ctx)
 	}
-	defer to.streams.Release(1)
+	defer slots.Release(1)
 	want := make([]Want, len(f.index))
 	for k, i := range f.index {
 		want[k] = l.want[i]
@@ -44,7 +48,7 @@ func (l *pull) send(ctx context.Context, f *request, to *link) error {
 	now := time.Now().UnixNano()
 	f.sentAt.Store(now)
 	f.waiting.Store(now)
-	resp, err := l.p.post(ctx, l.p.objects, to.node, objectsPath+l.query(to), bytes.NewReader(body))
+	resp, err := l.p.post(ctx, client, to.node, objectsPath+l.query(to), bytes.NewReader(body))
 	f.waiting.Store(0)
 	if err != nil {
 		return cause(ctx, err)

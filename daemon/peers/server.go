@@ -46,7 +46,6 @@ func (p *Peers) serve(ctx context.Context) error {
 	mux.HandleFunc("POST "+objectsPath, p.serveObjects)
 	mux.HandleFunc("POST "+proposePath, p.servePropose)
 	mux.HandleFunc("POST "+heartbeatPath, p.serveHeartbeat)
-	mux.HandleFunc("POST "+reachPath, p.serveReach)
 	mux.HandleFunc("POST "+hasPath, p.serveHas)
 	mux.HandleFunc("POST "+retainPath, p.serveRetain)
 	mux.HandleFunc("POST "+readsPath, p.serveReads)
@@ -223,11 +222,9 @@ func (p *Peers) serveHeartbeat(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "bad heartbeat", http.StatusBadRequest)
 		return
 	}
-	now := p.now()
-	p.recordClock(from, h.Sent, now, now)
-	p.recordReceived(from, h, true)
+	p.recordReceived(from, h)
+	p.recordClock(from, h.Sent, time.Time{}, p.now())
 	response := p.newHeartbeat(func() Heartbeat { return p.backend.Heartbeat(from, h) })
-	response.Node, response.Leaving, response.Sent, response.AllowIdle = p.transport.Self(), false, p.now(), p.reaches(from)
 	body, err := json.Marshal(response)
 	if err != nil {
 		http.Error(w, "cannot encode heartbeat", http.StatusInternalServerError)

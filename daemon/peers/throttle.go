@@ -8,6 +8,8 @@ import (
 
 	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
+
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 )
 
 const (
@@ -67,7 +69,7 @@ func (t *throttle) wait(ctx context.Context, n int) error {
 	// WaitN would fail before ctx's deadline if it cannot be met, and a pull
 	// would blame that error on the peer.
 	for ; n > 0 && ctx.Err() == nil; n -= t.piece {
-		pause(ctx, t.limiter.ReserveN(time.Now(), min(n, t.piece)).Delay())
+		_ = ctxutil.Sleep(ctx, t.limiter.ReserveN(time.Now(), min(n, t.piece)).Delay())
 	}
 	return ctx.Err()
 }

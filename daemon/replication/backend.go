@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/lockstep-sync/lockstep/chunks"
-	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/recovery"
 	"github.com/lockstep-sync/lockstep/daemon/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folders"
@@ -23,14 +22,13 @@ import (
 // It can therefore be allocated empty, but all fields must be set before the
 // first heartbeat or request and must not change afterwards.
 type Backend struct {
-	Self       id.Node
-	Machine    *meta.Machine
-	Raft       *raftnode.Node
-	Chunks     *chunks.Store
-	Share      *fetch.Share
-	Folders    *folders.Manager
-	Advertiser *cluster.Advertiser
-	Detector   *recovery.Detector
+	Self     id.Node
+	Machine  *meta.Machine
+	Raft     *raftnode.Node
+	Chunks   *chunks.Store
+	Share    *fetch.Share
+	Folders  *folders.Manager
+	Detector *recovery.Detector
 
 	// Requests about thin history, draining and leases go to the components that own that state.
 	peers.Retainer
@@ -76,7 +74,6 @@ func (b *Backend) Propose(ctx context.Context, from id.Node, env meta.Envelope, 
 
 // Heartbeat processes a peer's heartbeat and returns the reply.
 func (b *Backend) Heartbeat(from id.Node, h peers.Heartbeat) peers.Heartbeat {
-	b.Advertiser.Observe(from, h.Address)
 	b.Detector.Observe(from, h)
 	out := b.State(from)
 	out.Lineage = b.Detector.Reply(from, h.Lineage)
@@ -90,7 +87,7 @@ func (b *Backend) State(to id.Node) peers.Heartbeat {
 		AppliedIndex: b.Machine.AppliedIndex(),
 		Version:      version.Version,
 		Level:        meta.FeatureLevel,
-		Address:      b.Advertiser.Address(),
+		Raft:         b.Raft.View(),
 		Folders:      b.Folders.States(),
 		Lineage:      b.Detector.Report(to),
 	}

@@ -172,13 +172,10 @@ func (d *Diagnostics) memberFacts(ctx context.Context) []doctor.Member {
 
 func (d *Diagnostics) probeMember(ctx context.Context, node id.Node, m *doctor.Member) {
 	p := d.Cluster.Peers
-	m.OutboundErr = p.Reach(ctx, node)
-	if m.OutboundErr == nil {
-		m.InboundErr, m.InboundTestErr = p.DialBack(ctx, node)
-		m.InboundTested = m.InboundTestErr == nil
-	}
+	m.OutboundErr = p.Refresh(ctx, node)
+	m.InboundTested = m.OutboundErr == nil
 	m.Online, m.LastSeen = p.Online(node), p.LastSeen(node)
-	m.RecentHeartbeat = time.Since(p.LastInbound(node)) < recentHeartbeat
+	m.RecentHeartbeat = time.Since(m.LastSeen) < recentHeartbeat
 	if h, ok := p.Last(node); ok {
 		m.Version = h.Version
 	}

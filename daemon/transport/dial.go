@@ -1,73 +1,157 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
+	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/addrbook"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// DialPeer opens a peer-protocol connection to a member at its current address and verifies its
-// key. It gives up after 10 seconds or when ctx is done.
-func (t *Transport) DialPeer(ctx context.Context, node id.Node) (net.Conn, error) {
-	return t.dial(ctx, node, ProtoPeer)
-}
-
-func (t *Transport) dial(ctx context.Context, node id.Node, proto Proto) (net.Conn, error) {
-	if !t.members.IsMember(node) {
-		return nil, fmt.Errorf("dial node %s: %w", node.Short(), ErrNotMember)
-	}
-	addr, ok := t.members.Address(node)
-	if !ok || addr == "" {
-		return nil, fmt.Errorf("dial node %s: %w", node.Short(), ErrNoAddress)
-	}
-	// Cancel the dial if the transport stops.
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(t.ctx, cancel)()
-
-	c, err := dialKey(ctx, t, t.identity, addr, node, proto)
-	if err != nil {
-		return nil, fmt.Errorf("dial node %s: %w", node.Short(), err)
-	}
-	if !t.conns.add(c, t.maxConns) {
-		_ = c.Close()
-		return nil, fmt.Errorf("dial node %s: %w", node.Short(), net.ErrClosed)
-	}
-	// Drop misses this connection if the node was removed during the dial.
-	if !t.members.IsMember(node) {
-		_ = c.Close()
-		return nil, fmt.Errorf("dial node %s: %w", node.Short(), ErrNotMember)
-	}
-	t.trackContact(c)
-	return c, nil
-}
+// dialTimeout limits resolving an address and connecting to it. It is short because TCP's own
+// retries become too rare to notice promptly that a host has woken.
+const dialTimeout = 6 * time.Second
 
 // DialKey connects to addr and verifies that the remote node has the key want. The error
 // matches ErrWrongKey if it has another key, and ErrRefused if it rejects the handshake.
 // DialKey does not check membership, so a joining node can use it.
 func DialKey(ctx context.Context, i *Identity, addr string, want id.Node, proto Proto) (*Conn, error) {
-	return dialKey(ctx, nil, i, addr, want, proto)
-}
-
-func dialKey(ctx context.Context, t *Transport, i *Identity, addr string, want id.Node, proto Proto) (*Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
-	defer cancel()
-	var d net.Dialer
-	raw, err := d.DialContext(ctx, "tcp", addr)
+	raw, err := dialTCP(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
-	enableKeepAlive(raw)
-	if t != nil {
-		raw = t.countTraffic(raw)
-	}
+	return clientHandshake(ctx, raw, i, want, proto)
+}
+
+func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
+	d := net.Dialer{Timeout: dialTimeout, KeepAlive: -1} // sessions have their own keepalive
+	return d.DialContext(ctx, "tcp", addr)
+}
+
+// clientHandshake authenticates the node want on raw. It closes raw on failure.
+func clientHandshake(ctx context.Context, raw net.Conn, i *Identity, want id.Node, proto Proto) (*Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
 	tc := tls.Client(raw, clientConfig(i, want, proto))
 	if err := tc.HandshakeContext(ctx); err != nil {
 		_ = raw.Close()
-		return nil, fmt.Errorf("handshake with %s: %w", addr, wrapAlert(err))
+		return nil, fmt.Errorf("handshake with %s: %w", raw.RemoteAddr(), wrapAlert(err))
 	}
-	return &Conn{Conn: tc, raw: raw, t: t, node: want, proto: proto}, nil
+	return &Conn{Conn: tc, raw: raw, node: want}, nil
+}
+
+// carrier is the kind of connection that carries an exchange with a member.
+type carrier uint8
+
+const (
+	onStream carrier = iota // a stream of the session
+	onBulk                  // a separate connection
+)
+
+// dialMember makes a new TLS connection to node. If the route is a relay, on selects how both
+// hops carry it.
+func (t *Transport) dialMember(ctx context.Context, node id.Node, route candidate, on carrier) (*Conn, error) {
+	var raw net.Conn
+	var err error
+	if route.via.IsZero() {
+		if raw, err = dialTCP(ctx, route.address); err != nil {
+			return nil, err
+		}
+		raw = t.countTraffic(raw)
+	} else if raw, err = t.openDirect(ctx, route.via, header{purposeRelay, node}, on); err != nil {
+		return nil, fmt.Errorf("use relay %s: %w", route.via.Short(), err)
+	}
+	c, err := clientHandshake(ctx, raw, t.identity, node, ProtoMember)
+	if err != nil {
+		return nil, err
+	}
+	c.members = t.members
+	return c, nil
+}
+
+// dialSession implements dialFunc. Of the routes that connect, only the first offers a session.
+func (t *Transport) dialSession(ctx context.Context, node id.Node, route candidate) error {
+	c, err := t.dialMember(ctx, node, route, onStream)
+	if err != nil {
+		return err
+	}
+	switch err := t.offerSession(ctx, c, route.via); {
+	case errors.Is(err, errRedundant):
+		_ = c.Close()
+	case err != nil:
+		_ = c.Close()
+		return fmt.Errorf("connect to %s: %w", c.RemoteAddr(), err)
+	}
+	if route.via.IsZero() {
+		t.setAddresses(node, addrbook.Verified, route.address)
+	}
+	return nil
+}
+
+var errRedundant = errors.New("the node is already connected")
+
+// improves reports whether a session through via, or a direct one if via is zero, is better than
+// current, which may be nil.
+func improves(via id.Node, current *session) bool {
+	return current == nil || via.IsZero() && !current.direct()
+}
+
+// offerSession asks the peer to use c as their session. See acceptSession for the other side.
+func (t *Transport) offerSession(ctx context.Context, c *Conn, via id.Node) error {
+	done, err := t.links.negotiate(ctx, c.node)
+	if err != nil {
+		return err
+	}
+	defer done()
+	if !improves(via, t.links.session(c.node)) {
+		return errRedundant
+	}
+	// The offer cannot be withdrawn, because the peer may drop another session for it.
+	ctx, cancel := context.WithTimeout(t.ctx, handshakeTimeout)
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
+	if err := c.writeHeader(header{purpose: purposeSession}); err != nil {
+		return err
+	}
+	frames := newFrameConn(c)
+	if _, err := frames.in.Peek(1); err != nil {
+		return cmp.Or(ctx.Err(), err)
+	}
+	frames.lastRead.touch()
+	return t.startSession(c, frames, via, true)
+}
+
+var errNotDirect = errors.New("no direct connection")
+
+// openDirect is like open for a member that must be directly connected. This limits relaying to one hop.
+func (t *Transport) openDirect(ctx context.Context, node id.Node, h header, on carrier) (*Conn, error) {
+	s := t.links.session(node)
+	if !s.direct() {
+		return nil, errNotDirect
+	}
+	return t.open(ctx, s, h, on)
+}
+
+// open opens a stream or bulk connection to the peer of s, and sends h.
+func (t *Transport) open(ctx context.Context, s *session, h header, on carrier) (c *Conn, err error) {
+	if on == onStream {
+		return s.openStream(h)
+	}
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	defer context.AfterFunc(s.ctx, cancel)()
+	if s.direct() && !s.outbound {
+		c, err = s.requestCallback(ctx)
+	} else if c, err = t.dialMember(ctx, s.node, candidate{s.address, s.via}, onBulk); err == nil {
+		err = s.attach(c)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return c, c.writeHeader(h)
 }

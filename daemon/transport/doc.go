@@ -1,6 +1,20 @@
-// Package transport provides authenticated connections between nodes. One TCP port carries
-// Raft, peer requests and join requests, selected by ALPN (see [Proto]). All types are safe for
-// concurrent use.
+// Package transport connects the members of a cluster. Callers address a node by its ID and need
+// not know which side can dial the other. All types are safe for concurrent use.
+//
+// # Sessions
+//
+// Two members share one session: a TLS connection multiplexed with yamux, on which either side
+// opens streams. Both nodes try all routes at once, and the first to connect wins. A route is an
+// address from the address book, or a relay through a member that is directly connected to both.
+// A relay only copies bytes, and the two ends run their own TLS handshake through it. While a
+// session is relayed, the nodes keep trying to replace it with a direct one.
+//
+// Each side sends something about every 3 seconds and closes the session after 8 seconds of
+// silence. This is the only periodic traffic, and the rest of the daemon derives liveness from it.
+//
+// Bulk transfers use separate TLS connections, so that they never queue ahead of Raft messages
+// and do not pay for multiplexing. They follow the session's route and end with the session. The
+// side that accepted the session asks the other to dial them.
 //
 // # Authentication
 //
@@ -8,27 +22,30 @@
 // resumption. Each side presents exactly one self-signed certificate, whose names, dates and
 // issuer are ignored. The client pins the key it expects and sends nothing to any other node.
 //
-// # Membership
+// ALPN selects the [Proto]. Only the join protocol is open to non-members, and it is never
+// relayed. Membership is checked during the handshake and again on every read.
 //
-// Data from a non-member never reaches Raft or a peer request handler. Only the join protocol
-// is open to non-members. Membership is checked:
+// # Wire format
 //
-//   - during the handshake, before any application data is parsed;
-//   - after the connection is registered, so that a concurrent removal is seen either by this
-//     check or by [Transport.Drop];
-//   - when a protocol's listener accepts the connection;
-//   - on every read of a Raft connection and, in package peers, on every request;
-//   - every 15 seconds for all open connections.
+// Every stream and every member connection starts with one byte that gives its purpose:
 //
-// To remove a node, update the membership first and then call Drop.
+//	1  session    yamux follows; the receiver accepts by sending its first frame
+//	2  announce   lines of JSON {addresses, neighbors}, sent when they change
+//	3  raft       the protocol of hashicorp/raft
+//	4  peer       the protocol of package peers
+//	5  relay      a 32-byte node ID, then bytes to forward to that node
+//	6  relayed    a member connection from a third node, starting with its TLS handshake
+//	7  call me    asks the receiver to dial a callback
+//	8  callback   the receiver takes over the connection and sends a purpose byte
 //
 // # Limits
 //
 //   - A handshake may take 10 seconds, and a certificate may be 2 KiB.
-//   - At most 128 inbound handshakes are pending. A further one evicts the oldest from the IPv4
-//     address or IPv6 /64 that has the most.
-//   - At most 32 connections are open per node, protocol and direction, and 32 join connections
-//     in total. A further one closes the oldest.
-//   - At most 64 connections per protocol wait for Accept. Further ones are closed.
-//   - TCP keep-alives detect a dead peer within 25 seconds.
+//   - At most 128 inbound handshakes are pending, and 32 join connections are open. A further one
+//     evicts the oldest from the IPv4 address or IPv6 /64 that has the most.
+//   - A session has at most 192 streams with a window of 256 KiB each. A peer that exceeds this or
+//     floods the session with pings loses the session.
+//   - A session has at most 128 bulk connections.
+//   - A relay carries at most 12 connections from one node to another and 1024 in total, and buffers
+//     32 KiB per direction on top of the stream window.
 package transport

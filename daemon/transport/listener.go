@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"sync"
+	"os"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -12,70 +12,51 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// acceptBacklog is the number of connections that may wait for Accept. Further ones are closed.
-const acceptBacklog = 64
-
-// protoListener is the net.Listener for one protocol.
-type protoListener struct {
-	addr  net.Addr
-	queue chan *Conn
-	done  chan struct{}
-	once  sync.Once
+// queueListener is the net.Listener for one protocol.
+type queueListener struct {
+	addr   net.Addr
+	queue  chan *Conn
+	ctx    context.Context // canceled by Close
+	cancel context.CancelFunc
 }
 
-func newProtoListener(addr net.Addr) *protoListener {
-	return &protoListener{addr: addr, queue: make(chan *Conn, acceptBacklog), done: make(chan struct{})}
+func newQueueListener(self id.Node) *queueListener {
+	ctx, cancel := context.WithCancel(context.Background())
+	return &queueListener{addr: nodeAddr(self), queue: make(chan *Conn), ctx: ctx, cancel: cancel}
 }
 
-// enqueue queues c for Accept. It reports false if the listener is closed or its backlog is
-// full.
-func (l *protoListener) enqueue(c *Conn) bool {
-	select {
-	case <-l.done:
-		return false
-	default:
-	}
+// enqueue waits until c is accepted, the listener is closed or handshakeTimeout has passed. There is
+// no shared backlog that one peer could fill.
+func (l *queueListener) enqueue(c *Conn) error {
 	select {
 	case l.queue <- c:
-		return true
-	default:
-		return false
+		return nil
+	case <-l.ctx.Done():
+		return net.ErrClosed
+	case <-time.After(handshakeTimeout):
+		return os.ErrDeadlineExceeded
 	}
 }
 
 // Accept implements net.Listener. It returns net.ErrClosed once the listener is closed or the
 // transport has stopped.
-func (l *protoListener) Accept() (net.Conn, error) {
-	for {
-		select {
-		case <-l.done:
-			return nil, net.ErrClosed
-		case c := <-l.queue:
-			if c.proto.membersOnly() && !c.t.members.IsMember(c.node) {
-				_ = c.Close() // the node was removed while c was queued
-				continue
-			}
-			return c, nil
-		}
+func (l *queueListener) Accept() (net.Conn, error) {
+	select {
+	case <-l.ctx.Done():
+		return nil, net.ErrClosed
+	case c := <-l.queue:
+		return c, nil
 	}
 }
 
-// Close implements net.Listener. It closes queued connections but leaves the shared TCP
-// listener open.
-func (l *protoListener) Close() error {
-	l.once.Do(func() { close(l.done) })
-	for {
-		select {
-		case c := <-l.queue:
-			_ = c.Close()
-		default:
-			return nil
-		}
-	}
+// Close implements net.Listener. It leaves the shared TCP listener open.
+func (l *queueListener) Close() error {
+	l.cancel()
+	return nil
 }
 
 // Addr implements net.Listener.
-func (l *protoListener) Addr() net.Addr { return l.addr }
+func (l *queueListener) Addr() net.Addr { return l.addr }
 
 // nodeAddr presents a node ID as a net.Addr, which is how Raft addresses nodes.
 type nodeAddr id.Node
@@ -86,7 +67,7 @@ func (a nodeAddr) String() string  { return id.Node(a).String() }
 // raftLayer implements raft.StreamLayer. Raft addresses are hex node IDs that are resolved on
 // every dial, so a node can move without a Raft configuration change.
 type raftLayer struct {
-	*protoListener
+	*queueListener
 	t *Transport
 }
 
@@ -96,11 +77,11 @@ func (l raftLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.
 	if err != nil {
 		return nil, fmt.Errorf("parse Raft address: %w", err)
 	}
-	ctx := l.t.ctx
+	ctx := l.ctx
 	if timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, timeout)
 		defer cancel()
 	}
-	return l.t.dial(ctx, node, ProtoRaft)
+	return l.t.dial(ctx, node, purposeRaft, onStream)
 }

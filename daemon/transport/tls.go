@@ -17,17 +17,13 @@ type Proto string
 // The supported protocols. The suffix is the major version, so incompatible nodes fail during
 // the handshake.
 const (
-	ProtoRaft Proto = "lockstep-raft/1"
-	ProtoPeer Proto = "lockstep-peer/1"
-	ProtoJoin Proto = "lockstep-join/1"
+	ProtoMember Proto = "lockstep-member/1"
+	ProtoJoin   Proto = "lockstep-join/1"
 )
-
-// membersOnly reports whether p is restricted to cluster members.
-func (p Proto) membersOnly() bool { return p != ProtoJoin }
 
 var (
 	// ErrNotMember means that the remote node is not in this node's view of the membership.
-	// Dials and reads of Raft connections can return it.
+	// Dials and reads can return it.
 	ErrNotMember = errors.New("not a member of the cluster")
 	// ErrNoAddress is returned by a dial to a node whose address is not known.
 	ErrNoAddress = errors.New("no address known")
@@ -79,7 +75,7 @@ func baseConfig(i *Identity) *tls.Config {
 // client gets an alert before any of its application data is parsed.
 func serverConfig(i *Identity, admit func(id.Node, Proto) error) *tls.Config {
 	c := baseConfig(i)
-	c.NextProtos = []string{string(ProtoRaft), string(ProtoPeer), string(ProtoJoin)}
+	c.NextProtos = []string{string(ProtoMember), string(ProtoJoin)}
 	c.ClientAuth = tls.RequireAnyClientCert
 	c.VerifyConnection = func(cs tls.ConnectionState) error {
 		node, proto, err := peerOf(cs)
@@ -127,7 +123,7 @@ func peerOf(cs tls.ConnectionState) (id.Node, Proto, error) {
 		return id.Node{}, "", fmt.Errorf("%w: zero key", ErrBadPeer)
 	}
 	p := Proto(cs.NegotiatedProtocol)
-	if p != ProtoRaft && p != ProtoPeer && p != ProtoJoin {
+	if p != ProtoMember && p != ProtoJoin {
 		return id.Node{}, "", fmt.Errorf("%w: no protocol was negotiated", ErrBadPeer)
 	}
 	return id.Node(key), p, nil

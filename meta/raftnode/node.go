@@ -53,8 +53,7 @@ type Timings struct {
 	MinTrailing   uint64
 }
 
-// DefaultTimings returns the timings for real networks. With them, an idle leader sends each
-// member about two small messages per second and writes nothing to disk.
+// DefaultTimings returns the timings for real networks.
 func DefaultTimings() Timings {
 	return Timings{
 		Heartbeat:     2 * time.Second,
@@ -94,6 +93,10 @@ type Options struct {
 	// Ping actively checks that a member responds before ctx is done. Online can remain true
 	// for several seconds after a crash. If Ping is nil, Online is trusted.
 	Ping func(ctx context.Context, node id.Node) bool
+	// PeerView returns the View that a member last reported, or the zero View unless the member is
+	// responsive now. Members must report changes within about a second. If PeerView is nil, which
+	// it must then be on all members, idle nodes keep exchanging Raft heartbeats.
+	PeerView func(id.Node) View
 	// Committed is the highest index that the node knew to be committed before it stopped, or
 	// 0. Open applies the log up to this index without waiting for a leader.
 	Committed uint64
@@ -134,6 +137,7 @@ type Node struct {
 	disk    LogBackend
 	snaps   *snapshotStore
 	trans   *interceptor
+	quiet   *quietTransport // wraps trans
 	raft    *raft.Raft
 	slots   chan struct{} // bounds proposals in flight
 	large   chan struct{} // semaphore for validating large bodies
@@ -221,6 +225,9 @@ func newNode(o Options) (*Node, error) {
 	if n.opts.Now == nil {
 		n.opts.Now = time.Now
 	}
+	if n.opts.PeerView == nil {
+		n.opts.PeerView = func(id.Node) View { return View{} }
+	}
 	if n.opts.FS == nil {
 		n.opts.FS = vfs.Default
 	}
@@ -257,6 +264,7 @@ func newNode(o Options) (*Node, error) {
 		t = newNetworkTransport(o.Stream, newRaftLogger(n.log))
 	}
 	n.trans = newInterceptor(t, n.filterRequest, n.alreadyApplied)
+	n.quiet = &quietTransport{Transport: n.trans, node: n}
 	return n, nil
 }
 
@@ -322,7 +330,7 @@ func (n *Node) start() error {
 		return err
 	}
 	n.logs.setCountReads(true)
-	r, err := raft.NewRaft(n.config(), n.fsm, n.logs, n.disk, n.snaps, n.trans)
+	r, err := raft.NewRaft(n.config(), n.fsm, n.logs, n.disk, n.snaps, n.quiet)
 	n.logs.setCountReads(false)
 	if err != nil {
 		return err
@@ -353,6 +361,7 @@ func (n *Node) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return n.quiet.generateHeartbeats(ctx) })
 	g.Go(func() error { return n.nudgeLoop(ctx) })
 	g.Go(func() error { return n.snapshotLoop(ctx) })
 	g.Go(func() error { return n.manage(ctx) })
@@ -390,7 +399,9 @@ func (n *Node) close() error {
 	n.closeOnce.Do(func() {
 		n.stopOnce.Do(func() { close(n.stop) })
 		n.drain()
-		err := n.raft.Shutdown().Error() // closes the transport
+		stopping := n.raft.Shutdown()
+		_ = n.trans.Close() // interrupts requests to unresponsive peers, which Raft waits for
+		err := stopping.Error()
 		n.nudgeWG.Wait()
 		n.closeErr = errors.Join(err, n.disk.Close())
 		close(n.stopped)

@@ -23,8 +23,7 @@ type trackedStream struct {
 }
 
 // maxLarge limits the large requests from one peer that are in memory at once. A leader sends
-// one at a time and abandons it after rpcTimeout, but the dead connection may go undetected for
-// another 25 s.
+// one at a time, but may resend it while an abandoned copy is still being processed.
 const maxLarge = 4
 
 var errTooManyLarge = fmt.Errorf("bad message: more than %d large requests at once", maxLarge)

@@ -21,8 +21,8 @@ type Transport interface {
 
 const (
 	// rpcTimeout is the I/O timeout of a Raft request. It is enough for the largest
-	// AppendEntries request at 1 MB/s.
-	rpcTimeout = 10 * time.Second
+	// AppendEntries request at 1 Mbit/s. The stream layer detects dead connections much sooner.
+	rpcTimeout = 90 * time.Second
 	// maxPool is the number of idle raft connections kept to a peer.
 	maxPool = 3
 )

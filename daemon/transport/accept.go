@@ -1,0 +1,264 @@
+package transport
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// lingerTime and lingerBytes bound how long a refused connection is kept, so that its alert is not
+// lost in a TCP reset.
+const (
+	lingerTime  = time.Second
+	lingerBytes = 64 << 10
+)
+
+var errUnexpected = errors.New("unexpected request")
+
+// accept loops until the listener is closed. It backs off after other errors, such as running
+// out of file descriptors.
+func (t *Transport) accept(ctx context.Context) error {
+	var wait time.Duration
+	for {
+		raw, err := t.listener.Accept()
+		if errors.Is(err, net.ErrClosed) {
+			return err
+		}
+		if err != nil {
+			wait = min(max(2*wait, 5*time.Millisecond), time.Second)
+			t.log.Warn("accept failed", "err", err, "retry_in", wait)
+			if ctxutil.Sleep(ctx, wait) != nil {
+				return err
+			}
+			continue
+		}
+		wait = 0
+		if tcp, ok := raw.(*net.TCPConn); ok {
+			_ = tcp.SetKeepAlive(false) // sessions have their own keepalive
+		}
+		t.handshakes.add(raw)
+		t.workers.Go(func() { t.closeOnError(raw, t.serveTCP(raw)) })
+	}
+}
+
+// closeOnError closes an incoming connection or stream that could not be served.
+func (t *Transport) closeOnError(c net.Conn, err error) {
+	if err != nil {
+		t.log.Debug("refused a connection", "remote", c.RemoteAddr(), "err", err)
+		_ = c.Close()
+	}
+}
+
+// serveTCP authenticates and serves a connection from the listener.
+func (t *Transport) serveTCP(raw net.Conn) error {
+	defer t.handshakes.remove(raw)
+	arrived := time.Now()
+	c, proto, err := t.serverHandshake(t.countTraffic(raw))
+	if err != nil {
+		linger(raw)
+		return err
+	}
+	if proto == ProtoJoin {
+		t.joins.add(c)
+		c.onClose(func() { t.joins.remove(c) })
+		t.closeOnError(c, t.joinListener.enqueue(c))
+		return nil
+	}
+	return t.serveMember(c, id.Node{}, arrived)
+}
+
+// serverHandshake authenticates the client on raw.
+func (t *Transport) serverHandshake(raw net.Conn) (*Conn, Proto, error) {
+	ctx, cancel := context.WithTimeout(t.ctx, t.timeout)
+	defer cancel()
+	tc := tls.Server(raw, t.server)
+	if err := tc.HandshakeContext(ctx); err != nil {
+		return nil, "", err
+	}
+	node, proto, err := peerOf(tc.ConnectionState())
+	c := &Conn{Conn: tc, raw: raw, node: node}
+	if proto == ProtoMember {
+		c.members = t.members
+	}
+	return c, proto, err
+}
+
+// admit returns an error unless node may use proto.
+func (t *Transport) admit(node id.Node, proto Proto) error {
+	if proto != ProtoJoin && (node == t.Self() || !t.members.IsMember(node)) {
+		return fmt.Errorf("node %s: %w", node.Short(), ErrNotMember)
+	}
+	return nil
+}
+
+// serveMember makes a new TLS connection from a member its session, or adds it to the session as a
+// bulk connection. via is the relay, or zero.
+func (t *Transport) serveMember(c *Conn, via id.Node, arrived time.Time) error {
+	h, err := c.readHeader()
+	if err != nil {
+		return err
+	}
+	if h.purpose == purposeSession {
+		return t.acceptSession(c, via, arrived)
+	}
+	s := t.links.session(c.node)
+	if s == nil || !via.IsZero() && h.purpose != purposePeer {
+		return errUnexpected
+	}
+	if err := s.attach(c); err != nil {
+		return err
+	}
+	t.workers.Go(func() { t.closeOnError(c, t.dispatch(s, c, h, onBulk)) })
+	return nil
+}
+
+// acceptSession answers offerSession. An offer normally replaces the current session, because it
+// shows that the peer has given up on that one. If both nodes make an offer at once, the node with
+// the lower ID waits until its own is accepted, and then declines the other.
+func (t *Transport) acceptSession(c *Conn, via id.Node, arrived time.Time) error {
+	if compareNodes(t.Self(), c.node) < 0 {
+		done, err := t.links.negotiate(t.ctx, c.node)
+		if err != nil {
+			return err
+		}
+		defer done()
+	}
+	switch current := t.links.session(c.node); {
+	case improves(via, current):
+	case current.started.After(arrived):
+		return errRedundant
+	case current.direct() && !via.IsZero():
+		current.probe() // if it is dead, the peer's next offer succeeds
+		return errRedundant
+	}
+	return t.startSession(c, newFrameConn(c), via, false)
+}
+
+// serveRequest reads the header of a stream or bulk connection of s, and serves it.
+func (t *Transport) serveRequest(s *session, c *Conn, on carrier) {
+	h, err := c.readHeader()
+	if err == nil {
+		err = t.dispatch(s, c, h, on)
+	}
+	t.closeOnError(c, err)
+}
+
+// dispatch hands c to the handler for its purpose. The caller closes c only after an error.
+func (t *Transport) dispatch(s *session, c *Conn, h header, on carrier) error {
+	switch h.purpose {
+	case purposeRaft:
+		return t.raftListener.enqueue(c)
+	case purposePeer:
+		return t.peerListener.enqueue(c)
+	case purposeAnnounce:
+		return t.receiveAnnouncements(s, c)
+	}
+	if !s.direct() {
+		return errNotDirect
+	}
+	switch h.purpose {
+	case purposeRelay:
+		return t.serveRelay(s, c, h.target, on)
+	case purposeRelayed:
+		return t.serveRelayed(c)
+	case purposeCallMe:
+		_ = c.Close()
+		return t.callBack(s)
+	case purposeCallback:
+		return s.deliverCallback(c)
+	}
+	return errUnexpected
+}
+
+// callBack dials a bulk connection for a peer that may be unable to dial this node.
+func (t *Transport) callBack(s *session) error {
+	if !s.outbound {
+		return errUnexpected
+	}
+	c, err := t.open(s.ctx, s, header{purpose: purposeCallback}, onBulk)
+	if err == nil {
+		t.workers.Go(func() { t.serveRequest(s, c, onBulk) })
+	}
+	return err
+}
+
+// linger drains a refused connection. Closing it with unread data would send a TCP reset, which
+// could discard the TLS alert.
+func linger(raw net.Conn) {
+	tcp, ok := raw.(*net.TCPConn)
+	if !ok || tcp.CloseWrite() != nil {
+		return
+	}
+	_ = tcp.SetReadDeadline(time.Now().Add(lingerTime))
+	_, _ = io.CopyN(io.Discard, tcp, lingerBytes)
+}
+
+// connLimiter bounds a set of connections from untrusted hosts.
+type connLimiter struct {
+	limit int
+
+	mu    sync.Mutex
+	conns []net.Conn // oldest first
+}
+
+// add adds c. If the set is full, it closes the oldest connection from the network that has the
+// most. A flood therefore evicts its own connections and not those of distant peers.
+func (l *connLimiter) add(c net.Conn) {
+	var evicted net.Conn
+	l.mu.Lock()
+	if len(l.conns) >= l.limit {
+		count, most := make(map[netip.Prefix]int), 0
+		for _, o := range l.conns {
+			from := remoteNetwork(o)
+			count[from]++
+			most = max(most, count[from])
+		}
+		i := slices.IndexFunc(l.conns, func(o net.Conn) bool { return count[remoteNetwork(o)] == most })
+		evicted = l.conns[i]
+		l.conns = slices.Delete(l.conns, i, i+1)
+	}
+	l.conns = append(l.conns, c)
+	l.mu.Unlock()
+	if evicted != nil {
+		_ = evicted.Close()
+	}
+}
+
+// remove removes c, if present, without closing it.
+func (l *connLimiter) remove(c net.Conn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.conns = slices.DeleteFunc(l.conns, func(o net.Conn) bool { return o == c })
+}
+
+func (l *connLimiter) closeAll() {
+	l.mu.Lock()
+	conns := l.conns
+	l.conns = nil
+	l.mu.Unlock()
+	for _, c := range conns {
+		_ = c.Close()
+	}
+}
+
+// remoteNetwork returns c's remote IPv4 address or IPv6 /64, the smallest block normally
+// assigned to one subscriber.
+func remoteNetwork(c net.Conn) netip.Prefix {
+	a, ok := c.RemoteAddr().(*net.TCPAddr)
+	if !ok {
+		return netip.Prefix{}
+	}
+	ip := a.AddrPort().Addr().Unmap()
+	p, _ := ip.Prefix(min(ip.BitLen(), 64))
+	return p
+}

@@ -1,0 +1,222 @@
+package transport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/yamux"
+	"golang.org/x/time/rate"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+const (
+	// pingInterval is how long the side that dialed may stay silent. The other side waits
+	// pingOffset longer, so that on an idle session it only answers.
+	pingInterval = 3 * time.Second
+	pingOffset   = 500 * time.Millisecond
+	// overdueAfter is the silence after which a ping has probably been lost, and deadAfter is
+	// the silence that ends the session.
+	overdueAfter = 4 * time.Second
+	deadAfter    = 8 * time.Second
+	// probeTimeout replaces deadAfter when there is reason to doubt the session.
+	probeTimeout = 2 * time.Second
+	// rttInterval is the longest time between measurements of the round-trip time.
+	rttInterval = 30 * time.Second
+
+	// maxStreams is the most streams that a session tolerates. A node stops opening streams at
+	// half that number, so two well-behaved nodes never exceed it.
+	maxStreams = 192
+	// maxBulk limits the bulk connections of a session, including those that it relays.
+	maxBulk = 128
+)
+
+var (
+	errSilent   = errors.New("the other node stopped responding")
+	errReplaced = errors.New("replaced by a newer connection")
+	errBusy     = errors.New("too many open connections to the node")
+)
+
+// session is the multiplexed connection to one member.
+type session struct {
+	node     id.Node
+	address  string  // the remote IP address and port, or empty if relayed
+	via      id.Node // the relay, or zero
+	outbound bool    // this node dialed
+	started  time.Time
+
+	conn   *Conn
+	frames *frameConn
+	mux    *yamux.Session
+	ctx    context.Context // canceled when the session ends
+	close  context.CancelCauseFunc
+
+	rtt       atomic.Int64 // a time.Duration
+	probes    chan struct{}
+	callbacks chan *Conn    // connections that the peer dialed at this node's request
+	bulk      atomic.Int32  // open bulk connections
+	relays    *rate.Limiter // the peer's relay requests
+	announced atomic.Bool   // the peer has opened its announcement stream
+}
+
+// newSession starts multiplexing c, whose data is accessed through frames. The caller must call run.
+func newSession(ctx context.Context, c *Conn, frames *frameConn, via id.Node, outbound bool) (*session, error) {
+	mux, err := newMux(frames, outbound)
+	if err != nil {
+		return nil, err
+	}
+	s := &session{
+		node: c.node, via: via, outbound: outbound, started: time.Now(), conn: c, frames: frames, mux: mux,
+		probes: make(chan struct{}, 1), callbacks: make(chan *Conn), relays: rate.NewLimiter(relayRate, relayBurst),
+	}
+	if s.direct() {
+		s.address = c.RemoteAddr().String()
+	}
+	s.ctx, s.close = context.WithCancelCause(ctx)
+	return s, nil
+}
+
+// direct reports whether s exists and is not relayed.
+func (s *session) direct() bool { return s != nil && s.via.IsZero() }
+
+// run calls serve in a new goroutine for each incoming stream. It returns once the session has
+// ended and those calls have returned.
+func (s *session) run(serve func(*Conn)) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() {
+		s.close(s.keepAlive(func() { wg.Go(s.ping) }))
+		_ = s.mux.Close()
+	})
+	var serving atomic.Int32 // unlike NumStreams, this includes streams that the peer has reset
+	for {
+		st, err := s.mux.AcceptStream()
+		if err == nil && (serving.Add(1) > maxStreams || s.mux.NumStreams() > maxStreams) {
+			err = errFlood
+		}
+		if err != nil {
+			s.close(err)
+			return
+		}
+		wg.Go(func() {
+			defer serving.Add(-1)
+			serve(s.wrap(st))
+		})
+	}
+}
+
+func (s *session) wrap(st *yamux.Stream) *Conn {
+	c := &stream{Stream: st}
+	return &Conn{Conn: c, raw: c, node: s.node, members: s.conn.members}
+}
+
+// openStream opens a stream without waiting for the peer.
+func (s *session) openStream(h header) (*Conn, error) {
+	if s.mux.NumStreams() >= maxStreams/2 {
+		return nil, errBusy
+	}
+	st, err := s.mux.OpenStream()
+	if err != nil {
+		return nil, err
+	}
+	c := s.wrap(st)
+	return c, c.writeHeader(h)
+}
+
+// attach makes the bulk connection c end with the session. It closes c if there are too many.
+func (s *session) attach(c *Conn) error {
+	open := s.bulk.Add(1)
+	stop := context.AfterFunc(s.ctx, func() { _ = c.Close() })
+	c.onClose(func() {
+		stop()
+		s.bulk.Add(-1)
+	})
+	if open > maxBulk {
+		_ = c.Close()
+		return errBusy
+	}
+	return nil
+}
+
+// keepAlive calls ping whenever this side has been silent for too long, and returns when the peer
+// has. Any data counts as a sign of life, because on a slow link the answer to a ping can be queued
+// behind it.
+func (s *session) keepAlive(ping func()) error {
+	interval := pingInterval
+	if !s.outbound {
+		interval += pingOffset
+	}
+	var pinged, probed time.Time
+	for {
+		heard := s.frames.lastRead.load()
+		untilDead := deadAfter - time.Since(heard)
+		if probed.After(heard) {
+			untilDead = min(untilDead, probeTimeout-time.Since(probed))
+		}
+		if untilDead <= 0 {
+			return errSilent
+		}
+		silence := min(time.Since(pinged), time.Since(s.frames.lastWrite.load()))
+		if silence >= interval || time.Since(pinged) >= rttInterval || probed.After(pinged) {
+			pinged, silence = time.Now(), 0
+			ping()
+		}
+		select {
+		case <-s.ctx.Done():
+			return nil
+		case <-s.probes:
+			if !probed.After(s.frames.lastRead.load()) { // do not extend an unanswered probe
+				probed = time.Now()
+			}
+		case <-time.After(min(untilDead, interval-silence)):
+		}
+	}
+}
+
+func (s *session) ping() {
+	start := time.Now()
+	if _, err := s.mux.Ping(); err != nil {
+		s.close(err)
+		return
+	}
+	s.rtt.Store(int64(max(time.Since(start), 1)))
+}
+
+// probe ends the session unless the peer responds within probeTimeout.
+func (s *session) probe() {
+	select {
+	case s.probes <- struct{}{}:
+	default:
+	}
+}
+
+// requestCallback asks the peer to dial a bulk connection, and waits for it. Callbacks are
+// interchangeable, so they are not matched to requests.
+func (s *session) requestCallback(ctx context.Context) (*Conn, error) {
+	request, err := s.openStream(header{purpose: purposeCallMe})
+	if err != nil {
+		return nil, err
+	}
+	_ = request.Close()
+	select {
+	case c := <-s.callbacks:
+		return c, nil
+	case <-ctx.Done():
+		return nil, fmt.Errorf("wait for the node to call back: %w", context.Cause(ctx))
+	}
+}
+
+// deliverCallback passes c to a caller of requestCallback.
+func (s *session) deliverCallback(c *Conn) error {
+	select {
+	case s.callbacks <- c:
+		return nil
+	case <-s.ctx.Done():
+	case <-time.After(handshakeTimeout / 2): // before the peer stops waiting for a header
+	}
+	return errUnexpected
+}
