@@ -42,7 +42,7 @@ func (p *Peers) recordClock(node id.Node, sent, start, now time.Time) {
 		start = now
 	}
 	took := now.Round(0).Sub(start.Round(0)) // wall-clock time, which includes suspends
-	if sent.IsZero() || took < 0 || took > maxClockRTT {
+	if sent.IsZero() {
 		return
 	}
 	half := took / 2
@@ -55,6 +55,8 @@ func (p *Peers) recordClock(node id.Node, sent, start, now time.Time) {
 	l := p.links[node]
 	switch {
 	case l == nil:
+	case took < 0 || took > maxClockRTT:
+		l.resend = true
 	case !oneWay || l.clock == (Clock{}):
 		l.clock = c
 	case (c.Ahead - l.clock.Ahead).Abs() > l.clock.Within+clockTolerance:

@@ -1,44 +1,12 @@
 package peers
 
 import (
-	"net"
-	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
-
-// Connectivity is checked separately in each direction.
-func TestReach(t *testing.T) {
-	t.Parallel()
-	var ma, mb members // separate address lists
-	a, b := start(t, &ma), start(t, &mb)
-	ma.set(b.id(), b.t.ListenAddr().String())
-	mb.set(a.id(), a.t.ListenAddr().String())
-	ctx := t.Context()
-	if err := a.Reach(ctx, b.id()); err != nil {
-		t.Errorf("dial: %v", err)
-	}
-	if dialErr, err := a.DialBack(ctx, b.id()); dialErr != nil || err != nil {
-		t.Errorf("dial back: %v, %v", dialErr, err)
-	}
-	// Find an address that refuses connections.
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	dead := l.Addr().String()
-	l.Close()
-	mb.set(a.id(), dead)
-	if dialErr, err := a.DialBack(ctx, b.id()); err != nil || dialErr == nil || !strings.Contains(dialErr.Error(), dead) {
-		t.Errorf("b cannot dial a: got %v, %v; want an error that names %s", dialErr, err, dead)
-	}
-	ma.set(b.id(), dead)
-	if err := a.Reach(ctx, b.id()); err == nil {
-		t.Error("Reach succeeded for a closed port")
-	}
-}
 
 // Two nodes on one machine both measure a clock offset near zero.
 func TestClocks(t *testing.T) {
@@ -51,7 +19,6 @@ func TestClocks(t *testing.T) {
 			return ok && c.Ahead.Abs() <= c.Within+time.Second
 		})
 	}
-	waitFor(t, a, "an inbound heartbeat", func() bool { return !a.LastInbound(b.id()).IsZero() || !b.LastInbound(a.id()).IsZero() })
 }
 
 func TestRecordClock(t *testing.T) {
@@ -71,7 +38,7 @@ func TestRecordClock(t *testing.T) {
 	}
 	was := l.clock
 	p.recordClock(other, at, at, at.Add(time.Hour)) // suspended during a round trip
-	p.recordClock(other, at, at, at)                // suspended during a one-way heartbeat
+	p.recordClock(other, at, time.Time{}, at)       // suspended during a one-way heartbeat
 	if l.clock != was {
 		t.Errorf("after a sleep: %+v, want %+v", l.clock, was)
 	}
@@ -82,14 +49,20 @@ func TestRecordClock(t *testing.T) {
 	}
 }
 
-// A heartbeat with an oversized address is rejected.
-func TestHeartbeatBounds(t *testing.T) {
+// Both nodes notice that a clock was set, although they exchange no heartbeats while idle.
+func TestClockJump(t *testing.T) {
 	t.Parallel()
-	text := func(n int) []byte { return []byte(`{"version":"1","address":"` + strings.Repeat("a", n) + `"}`) }
-	if h, err := decodeHeartbeat(id.Node{1}, text(maxAddress)); err != nil || len(h.Address) != maxAddress {
-		t.Errorf("maximum address length: got %d bytes, %v", len(h.Address), err)
-	}
-	if _, err := decodeHeartbeat(id.Node{1}, text(maxAddress+1)); err == nil {
-		t.Error("accepted an oversized address")
-	}
+	var m members
+	var offset atomic.Int64
+	a, b := start(t, &m), start(t, &m, func(o *Options) {
+		o.Now = func() time.Time { return time.Now().Add(time.Duration(offset.Load())) }
+	})
+	waitOnline(t, a, b)
+	waitOnline(t, b, a)
+	offset.Store(int64(2 * time.Hour))
+	waitFor(t, a, "the new offset", func() bool {
+		ofB, _ := a.Clock(b.id())
+		ofA, _ := b.Clock(a.id())
+		return ofB.Ahead > time.Hour && ofA.Ahead < -time.Hour
+	})
 }

@@ -48,12 +48,11 @@ func FuzzExchanges(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		p := New(Options{Transport: carrier, Backend: fullBackend{new(fakeBackend)}, Members: m})
 		ctx := context.WithValue(t.Context(), nodeKey{}, other)
-		for _, serve := range []http.HandlerFunc{p.serveObjects, p.servePropose, p.serveHeartbeat, p.serveReach, p.serveHas, p.serveReads, p.serveDrain} {
+		for _, serve := range []http.HandlerFunc{p.serveObjects, p.servePropose, p.serveHeartbeat, p.serveHas, p.serveReads, p.serveDrain} {
 			serve(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "POST", "/?folder="+id.Folder{7}.String(), bytes.NewReader(b)))
 		}
-		p.objects = new(http.Transport)
-		p.objects.RegisterProtocol("http", fixedResponse(b))
-		p.beats, p.proposals = p.objects, p.objects
+		p.streams = new(http.Transport)
+		p.streams.RegisterProtocol("http", fixedResponse(b))
 		if has, err := p.Has(ctx, other, want); err == nil && len(has) != len(want) {
 			t.Errorf("Has = %v, want %d results", has, len(want))
 		}
@@ -66,8 +65,7 @@ func FuzzExchanges(f *testing.F) {
 		if done, err := p.Drain(ctx, other, id.Node{2}, DrainPoll); err == nil && done != bytes.Equal(b, []byte{1}) {
 			t.Errorf("done = %v for response %x", done, b)
 		}
-		_, _ = p.DialBack(ctx, other)
-		_, _ = p.sendState(ctx, other, false)
+		_, _ = p.sendState(ctx, other)
 		_, _, _ = p.proposeTo(ctx, other, id.Folder{7}, nil)
 	})
 }

@@ -1,21 +1,14 @@
 package peers
 
 import (
-	"context"
 	"encoding/json"
-	"errors"
-	"io"
-	"net"
 	"reflect"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/testutil"
+	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
 
 // Heartbeats are compatible with older and newer versions.
@@ -52,105 +45,27 @@ func TestHeartbeatCompatibility(t *testing.T) {
 	}
 }
 
-// fakeRaftTraffic sends data both ways on a Raft connection until stop is called.
-func fakeRaftTraffic(t *testing.T, a, b *node) (stop func()) {
-	t.Helper()
-	ctx, cancel := context.WithCancel(context.Background())
-	var wg sync.WaitGroup
-	talk := func(c net.Conn) {
-		wg.Go(func() { _, _ = io.Copy(io.Discard, c) })
-		wg.Go(func() {
-			defer c.Close()
-			for tick := time.NewTicker(testBeat / 4); ctx.Err() == nil; <-tick.C {
-				if _, err := c.Write([]byte{1}); err != nil {
-					return
-				}
-			}
-		})
-	}
-	out, err := a.t.Raft().Dial(raft.ServerAddress(b.id().String()), testWait)
-	if err != nil {
-		t.Fatal(err)
-	}
-	in, err := b.t.Raft().Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	talk(out)
-	talk(in)
-	stop = sync.OnceFunc(func() { cancel(); wg.Wait() })
-	t.Cleanup(stop)
-	return stop
-}
-
-// silent reports whether a has had no heartbeat from b for longer than the offline timeout.
-func silent(a, b *node) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	l := a.links[b.id()]
-	return l != nil && time.Since(l.seen) > a.offlineAfter+testBeat
-}
-
-// Raft traffic replaces heartbeats until a node's state changes.
-func TestRaftTrafficSuppressesHeartbeats(t *testing.T) {
-	testutil.SkipUnlessExtended(t)
+// Heartbeats stop while nothing changes, and changes propagate without Kick.
+func TestHeartbeatsOnlyAfterChanges(t *testing.T) {
 	t.Parallel()
 	m := &members{}
-	rare := func(o *Options) { o.IdleInterval, o.OfflineAfter = time.Hour, 0 }
-	a, b := start(t, m, rare), start(t, m, rare)
-	waitOnline(t, a, b)
-	waitOnline(t, b, a)
-	stop := fakeRaftTraffic(t, a, b)
-	waitFor(t, a, "both online without heartbeats", func() bool {
-		return silent(a, b) && silent(b, a) && a.Online(b.id()) && b.Online(a.id())
-	})
-	for i, n := range []*node{a, b} { // changes propagate both ways without Kick
-		other := []*node{b, a}[i]
-		n.backend.set(Heartbeat{AppliedIndex: 7})
-		waitFor(t, other, "news", func() bool {
-			h, _ := other.Last(n.id())
-			return h.AppliedIndex == 7
+	a, b := start(t, m), start(t, m)
+	for _, pair := range [][2]*node{{a, b}, {b, a}} {
+		from, to := pair[0], pair[1]
+		waitOnline(t, to, from)
+		waitFor(t, from, "silence", func() bool {
+			sent := from.seq.Load()
+			time.Sleep(3 * testBeat)
+			return from.seq.Load() == sent
 		})
+		from.backend.set(Heartbeat{Raft: raftnode.View{Term: 7}})
+		waitFor(t, to, "the change", func() bool { return to.RaftView(from.id()).Term == 7 })
 	}
-	waitFor(t, a, "no heartbeats again", func() bool { return silent(a, b) })
-	stop()
-	waitFor(t, a, "heartbeats again", func() bool { return !silent(a, b) })
-	// Without any traffic, the peer goes offline.
-	gone, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer gone.Close()
-	m.set(a.id(), gone.Addr().String())
-	m.set(b.id(), gone.Addr().String())
-	waitFor(t, a, "offline", func() bool {
-		a.t.Drop(b.id())
-		b.t.Drop(a.id())
-		return !a.Online(b.id())
-	})
+	b.stop()
+	waitFor(t, a, "the view to expire", func() bool { return a.RaftView(b.id()) == raftnode.View{} })
 }
 
-// Heartbeats are suppressed only if the peer allows it, and failed ones are retried.
-func TestHeartbeatSuppression(t *testing.T) {
-	t.Parallel()
-	l := newLink(id.Node{1})
-	a := start(t, &members{})
-	l.seen, l.online = time.Now(), true
-	l.sent = a.backend.State(id.Node{})
-	if at := a.suppressedAt(l, time.Now()); at.Equal(l.seen) {
-		t.Error("heartbeats suppressed without the peer's permission")
-	}
-	l.last.AllowIdle = true
-	if at := a.suppressedAt(l, time.Now()); !at.Equal(l.seen) {
-		t.Error("heartbeats not suppressed although the peer allows it")
-	}
-	l.err = errors.New("unreachable")
-	if at := a.suppressedAt(l, time.Now().Add(-a.idleInterval)); !at.IsZero() {
-		t.Error("failed heartbeat is not retried")
-	}
-}
-
-// A peer's requests and responses use different connections and can be reordered. The heartbeat
+// A peer's requests and responses use different streams and can be reordered. The heartbeat
 // with the higher sequence number wins.
 func TestReorderedHeartbeats(t *testing.T) {
 	t.Parallel()
@@ -158,27 +73,15 @@ func TestReorderedHeartbeats(t *testing.T) {
 	a := start(t, m)
 	other := id.Node{1}
 	m.set(other, "127.0.0.1:1")
-	f := id.Folder{2}
-	heartbeat := func(run, seq uint64, applied id.Revision, leaving bool) Heartbeat {
-		return Heartbeat{Run: run, Seq: seq, Leaving: leaving, Folders: []FolderState{{Folder: f, Applied: applied}}}
-	}
-	for i, c := range []struct {
-		h       Heartbeat
-		applied id.Revision
-		online  bool
-	}{
-		{heartbeat(7, 2, 2, false), 2, true},
-		{heartbeat(7, 1, 1, false), 2, true},
-		{heartbeat(7, 4, 3, true), 3, false},
-		{heartbeat(7, 3, 3, false), 3, false},
-		{heartbeat(5, 1, 1, false), 1, true}, // restarted
-		{heartbeat(0, 0, 4, false), 4, true}, // restarted with an older version
-		{heartbeat(0, 0, 3, false), 3, true},
+	for i, c := range []struct{ run, seq, index, want uint64 }{
+		{7, 2, 2, 2},
+		{7, 1, 1, 2},
+		{7, 4, 3, 3},
+		{5, 1, 1, 1}, // restarted
 	} {
-		a.recordReceived(other, c.h, true)
-		h, _ := a.Last(other)
-		if st, _ := h.folder(f); st.Applied != c.applied || a.Online(other) != c.online {
-			t.Errorf("after heartbeat %d: revision %d, online %v; want %d, %v", i, st.Applied, a.Online(other), c.applied, c.online)
+		a.recordReceived(other, Heartbeat{Run: c.run, Seq: c.seq, AppliedIndex: c.index})
+		if h, _ := a.Last(other); h.AppliedIndex != c.want {
+			t.Errorf("after heartbeat %d: index %d, want %d", i, h.AppliedIndex, c.want)
 		}
 	}
 }

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -14,7 +16,10 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/hashicorp/yamux"
+
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -24,43 +29,39 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const testWait = time.Minute
 
-// members is a mutable membership list.
+// members is a mutable membership. It keeps the transports that use it informed.
 type members struct {
-	mu   sync.Mutex
-	addr map[id.Node]string
+	mu    sync.Mutex
+	addr  map[id.Node]string
+	books map[*transport.Transport]*addrbook.Book
 }
 
-func (m *members) Address(n id.Node) (string, bool) {
+func (m *members) IsMember(n id.Node) bool { return slices.Contains(m.Nodes(), n) }
+
+func (m *members) Nodes() []id.Node {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	a, ok := m.addr[n]
-	return a, ok
+	return slices.Collect(maps.Keys(m.addr))
 }
 
-func (m *members) IsMember(n id.Node) bool { _, ok := m.Address(n); return ok }
+func (m *members) set(n id.Node, addr string) { m.update(func() { m.addr[n] = addr }) }
 
-func (m *members) Nodes() (all []id.Node) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for n := range m.addr {
-		all = append(all, n)
-	}
-	return all
-}
+func (m *members) remove(n id.Node) { m.update(func() { delete(m.addr, n) }) }
 
-func (m *members) set(n id.Node, addr string) {
+func (m *members) update(change func()) {
 	m.mu.Lock()
-	defer m.mu.Unlock()
 	if m.addr == nil {
-		m.addr = make(map[id.Node]string)
+		m.addr, m.books = map[id.Node]string{}, map[*transport.Transport]*addrbook.Book{}
 	}
-	m.addr[n] = addr
-}
-
-func (m *members) remove(n id.Node) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	delete(m.addr, n)
+	change()
+	addr, books := maps.Clone(m.addr), maps.Clone(m.books)
+	m.mu.Unlock()
+	for tr, book := range books {
+		for n, a := range addr {
+			_ = book.Set(n, addrbook.Manual, a)
+		}
+		tr.MembersChanged()
+	}
 }
 
 // fakeBackend is an in-memory Backend.
@@ -169,10 +170,6 @@ func (n *node) id() id.Node { return n.t.Self() }
 
 const testBeat = 200 * time.Millisecond
 
-// defaultOfflineTimeout restores the normal offline timeout. Test nodes otherwise use a long
-// one, because a busy machine can delay heartbeats by seconds.
-func defaultOfflineTimeout(o *Options) { o.OfflineAfter = 0 }
-
 func start(t testing.TB, m *members, change ...func(*Options)) *node {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -184,13 +181,14 @@ func start(t testing.TB, m *members, change ...func(*Options)) *node {
 		t.Fatal(err)
 	}
 	n := &node{backend: &fakeBackend{}}
-	n.t = transport.New(transport.Options{Identity: identity, Listener: l, Members: m})
-	o := Options{Transport: n.t, Backend: n.backend, Members: m, HeartbeatEvery: testBeat, OfflineAfter: 2 * testWait, StallAfter: 2 * testWait, HedgeAfter: 2 * testWait}
+	book := addrbook.New()
+	n.t = transport.New(transport.Options{Identity: identity, Listener: l, Members: m, Addresses: book})
+	o := Options{Transport: n.t, Backend: n.backend, Members: m, HeartbeatEvery: testBeat, StallAfter: 2 * testWait, HedgeAfter: 2 * testWait}
 	for _, f := range change {
 		f(&o)
 	}
 	n.Peers = New(o)
-	m.set(identity.ID(), l.Addr().String())
+	m.update(func() { m.books[n.t], m.addr[n.id()] = book, l.Addr().String() })
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -262,35 +260,11 @@ func TestHeartbeats(t *testing.T) {
 		defer a.backend.mu.Unlock()
 		return a.backend.heard[b.id()].AppliedIndex == 7
 	})
-	// A clean shutdown is noticed without waiting for the two-minute offline timeout.
-	b.goodbyeTimeout = testWait
 	b.stop()
 	waitFor(t, a, "offline", func() bool { return !a.Online(b.id()) })
 	if !a.Online(a.id()) {
 		t.Error("the local node is reported offline")
 	}
-}
-
-func TestSilentMemberGoesOffline(t *testing.T) {
-	t.Parallel()
-	m := &members{}
-	a, b := start(t, m, defaultOfflineTimeout), start(t, m, defaultOfflineTimeout)
-	waitOnline(t, a, b)
-	l, err := net.Listen("tcp", "127.0.0.1:0") // never accepts, which simulates a partition
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	m.set(a.id(), l.Addr().String()) // b cannot reach a either
-	m.set(b.id(), l.Addr().String())
-	a.t.Drop(b.id())
-	b.t.Drop(a.id())
-	waitFor(t, a, "offline", func() bool {
-		a.t.Drop(b.id()) // a dial may have been in progress
-		b.t.Drop(a.id())
-		return !a.Online(b.id())
-	})
-	waitFor(t, a, "an error", func() bool { return a.LastError(b.id()) != nil })
 }
 
 func TestRemovedMember(t *testing.T) {
@@ -318,7 +292,7 @@ func TestRemovedMember(t *testing.T) {
 
 // ping sends a heartbeat and returns the response.
 func (n *node) ping(ctx context.Context, to id.Node) (Heartbeat, error) {
-	return n.sendState(ctx, to, false)
+	return n.sendState(ctx, to)
 }
 
 func TestOversizedRequests(t *testing.T) {
@@ -348,11 +322,11 @@ func TestOversizedRequests(t *testing.T) {
 }
 
 func (n *node) callBytes(ctx context.Context, to id.Node, path string, body []byte) ([]byte, error) {
-	return n.call(ctx, n.beats, to, path, bytes.NewReader(body), 1<<20)
+	return n.call(ctx, n.streams, to, path, bytes.NewReader(body), 1<<20)
 }
 
 // isReset reports whether the server closed the connection, as it may while an oversized
 // request is being sent.
 func isReset(err error) bool {
-	return errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.Is(err, io.EOF)
+	return errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.Is(err, yamux.ErrConnectionReset) || errors.Is(err, io.EOF)
 }

@@ -6,7 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"net"
+	"net/http"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -229,7 +229,8 @@ func TestPullFromAStuckOrDyingMember(t *testing.T) {
 						<-ctx.Done()
 						return nil, false, ctx.Err()
 					case "dying":
-						b.t.Drop(a.id())
+						go b.stop()
+						<-ctx.Done()
 					case "cut":
 						panic("cut")
 					}
@@ -455,52 +456,28 @@ func TestSources(t *testing.T) {
 // Many failures during one outage must not cause a long backoff once the peer is back.
 func TestPullResumesAfterOutage(t *testing.T) {
 	t.Parallel()
-	for name, long := range map[string]bool{"short": false, "long": true} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			m := &members{}
-			a, b := start(t, m, defaultOfflineTimeout), start(t, m, defaultOfflineTimeout)
-			waitOnline(t, a, b)
-			want := b.backend.put(randoms(16, 100)...)
-			addrA, addrB := a.t.ListenAddr().String(), b.t.ListenAddr().String()
-			l, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
+	ma, mb := &members{}, &members{}
+	a, b := start(t, ma), start(t, mb)
+	mb.set(a.id(), a.t.ListenAddr().String())
+	ma.set(b.id(), b.t.ListenAddr().String())
+	waitOnline(t, a, b)
+	want := b.backend.put(randoms(16, 100)...)
+	b.backend.onObject(func(context.Context, id.Digest) ([]byte, bool, error) {
+		mb.remove(a.id()) // closes the connection
+		panic(http.ErrAbortHandler)
+	})
+	var g sync.WaitGroup
+	for i := range want {
+		g.Go(func() {
+			if _, err := a.Pull(t.Context(), id.Folder{1}, nil, want[i:i+1], func(int, []byte) error { return nil }); err != nil {
+				t.Error(err)
 			}
-			l.Close() // leaves an address that refuses connections
-			cut := func() {
-				m.set(a.id(), l.Addr().String())
-				m.set(b.id(), l.Addr().String())
-				a.t.Drop(b.id())
-				b.t.Drop(a.id())
-			}
-			cut()
-			var g sync.WaitGroup
-			for i := range want {
-				g.Go(func() {
-					if _, err := a.Pull(t.Context(), id.Folder{1}, nil, want[i:i+1], func(int, []byte) error { return nil }); err != nil {
-						t.Error(err)
-					}
-				})
-			}
-			g.Wait()
-			if long {
-				waitFor(t, a, "offline", func() bool { cut(); return !a.Online(b.id()) })
-			}
-			m.set(a.id(), addrA)
-			m.set(b.id(), addrB)
-			if long {
-				waitOnline(t, a, b)
-				a.mu.Lock()
-				a.offlineAfter = 2 * testWait // stay online even on a slow machine
-				a.mu.Unlock()
-				mustPull(t, a, nil, want)
-				return
-			}
-			waitFor(t, a, "a pull after the outage", func() bool {
-				missing, err := a.Pull(t.Context(), id.Folder{1}, nil, want, func(int, []byte) error { return nil })
-				return err == nil && len(missing) == 0
-			})
 		})
 	}
+	g.Wait()
+	waitFor(t, a, "offline", func() bool { return !a.Online(b.id()) && a.LastError(b.id()) != nil })
+	b.backend.onObject(nil)
+	mb.set(a.id(), a.t.ListenAddr().String())
+	waitOnline(t, a, b)
+	mustPull(t, a, nil, want)
 }

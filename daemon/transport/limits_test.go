@@ -1,23 +1,26 @@
 package transport
 
 import (
-	"container/list"
+	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"io"
 	"net"
+	"os"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
 func TestSlowHandshakesDoNotBlock(t *testing.T) {
 	t.Parallel()
 	m := &members{}
-	a := start(t, m)
 	b := start(t, m, func(o *Options) { o.MaxHandshakes = 8 })
 	var idle []net.Conn
 	for range 40 {
@@ -28,6 +31,7 @@ func TestSlowHandshakesDoNotBlock(t *testing.T) {
 		defer c.Close()
 		idle = append(idle, c)
 	}
+	a := start(t, m, behindNAT)
 	c, err := a.DialPeer(context.Background(), b.Self())
 	if err != nil {
 		t.Fatal(err)
@@ -39,9 +43,9 @@ func TestSlowHandshakesDoNotBlock(t *testing.T) {
 	if _, err := idle[0].Read(make([]byte, 1)); err == nil || errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("the oldest handshake was not evicted: %v", err)
 	}
-	b.mu.Lock()
-	n := b.pending.Len()
-	b.mu.Unlock()
+	b.handshakes.mu.Lock()
+	n := len(b.handshakes.conns)
+	b.handshakes.mu.Unlock()
 	if n > 8 {
 		t.Errorf("%d handshakes in progress, want at most 8", n)
 	}
@@ -61,17 +65,17 @@ func (f *fakeConn) Close() error         { f.closed = true; return nil }
 func TestFloodEvictsOnlyItsOwnHandshakes(t *testing.T) {
 	t.Parallel()
 	for _, flood := range []string{"198.51.100.9", "2001:db8::%d"} {
-		tr := &Transport{pending: list.New(), maxHandshakes: 8}
+		tr := &connLimiter{limit: 8}
 		honest := &fakeConn{ip: "192.0.2.1"}
-		tr.addPending(honest)
+		tr.add(honest)
 		var all []*fakeConn
 		for i := range 100 {
 			c := &fakeConn{ip: strings.Replace(flood, "%d", strconv.Itoa(i+1), 1)}
-			tr.addPending(c)
+			tr.add(c)
 			all = append(all, c)
 		}
-		if honest.closed || !all[0].closed || all[99].closed || tr.pending.Len() != 8 {
-			t.Errorf("%s: closed: honest %v, first of flood %v, last of flood %v; %d pending; want false, true, false, 8", flood, honest.closed, all[0].closed, all[99].closed, tr.pending.Len())
+		if honest.closed || !all[0].closed || all[99].closed || len(tr.conns) != 8 {
+			t.Errorf("%s: closed: honest %v, first of flood %v, last of flood %v; %d pending; want false, true, false, 8", flood, honest.closed, all[0].closed, all[99].closed, len(tr.conns))
 		}
 	}
 }
@@ -88,33 +92,6 @@ func TestHandshakeTimeout(t *testing.T) {
 	_ = c.SetReadDeadline(time.Now().Add(testWait))
 	if _, err := io.Copy(io.Discard, c); err != nil {
 		t.Errorf("slow handshake did not time out: %v", err)
-	}
-}
-
-func TestConnectionLimitPerNode(t *testing.T) {
-	t.Parallel()
-	m := &members{}
-	a, b := start(t, m), start(t, m)
-	b.maxConns = 4
-	var conns []net.Conn
-	for range 10 {
-		c, err := a.DialPeer(context.Background(), b.Self())
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer c.Close()
-		accept(t, b.PeerListener())
-		conns = append(conns, c)
-	}
-	b.conns.mu.Lock()
-	n := len(b.conns.conns)
-	b.conns.mu.Unlock()
-	if n != 4 {
-		t.Errorf("%d connections, want 4", n)
-	}
-	_ = conns[0].SetReadDeadline(time.Now().Add(testWait))
-	if _, err := conns[0].Read(make([]byte, 1)); err == nil {
-		t.Error("the oldest connection is still open")
 	}
 }
 
@@ -138,32 +115,65 @@ func TestShutdownWithOpenConnections(t *testing.T) {
 	t.Cleanup(func() { _ = c.Close() })
 }
 
-// Hold keeps the transport usable after Run's context is canceled.
-func TestHold(t *testing.T) {
+// A member that floods its session loses it, and other members are not affected.
+func TestSessionFloods(t *testing.T) {
+	t.Parallel()
+	for name, frameType := range map[string]byte{"streams": frameData, "pings": framePing} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			m := &members{}
+			a, victim, attacker := start(t, m, behindNAT), start(t, m), newTestIdentity(t)
+			ends := connect(t, a, victim)
+			m.set(attacker.ID(), "")
+			c, err := DialKey(t.Context(), attacker, victim.ListenAddr().String(), victim.Self(), ProtoMember)
+			must(t, err)
+			defer c.Close()
+			must(t, c.writeHeader(header{purpose: purposeSession}))
+			go func() { _, _ = io.Copy(io.Discard, c) }()
+			_ = c.SetDeadline(time.Now().Add(testWait))
+			for stream := uint32(1); err == nil; stream += 2 {
+				const flagSYN = 1
+				_, err = c.Write(append(binary.BigEndian.AppendUint32([]byte{0, frameType, 0, flagSYN}, stream), 0, 0, 0, 0))
+			}
+			if errors.Is(err, os.ErrDeadlineExceeded) {
+				t.Error("the flood was tolerated")
+			}
+			exchange(t, ends[0], ends[1])
+			connect(t, victim, a)
+		})
+	}
+}
+
+func TestConnectionLimits(t *testing.T) {
 	t.Parallel()
 	m := &members{}
-	b := start(t, m)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+	a, b := start(t, m, behindNAT), start(t, m)
+	for limit, dial := range map[int]func(context.Context, id.Node) (net.Conn, error){maxStreams / 2: a.DialPeer, maxBulk: a.DialBulk} {
+		for i := 0; ; i++ {
+			c, err := dial(t.Context(), b.Self())
+			if errors.Is(err, errBusy) {
+				break
+			}
+			if err != nil || i == limit {
+				t.Fatalf("connection %d with a limit of %d: %v", i+1, limit, err)
+			}
+			exchange(t, c, accept(t, b.PeerListener()))
+		}
 	}
-	a := New(Options{Identity: newTestIdentity(t), Listener: l, Members: m})
-	m.set(a.Self(), l.Addr().String())
-	release := a.Hold()
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	done := make(chan error, 1)
-	go func() { done <- a.Run(ctx) }()
-	c, err := a.DialPeer(context.Background(), b.Self())
-	if err != nil {
-		t.Fatal(err)
-	}
-	exchange(t, c, accept(t, b.PeerListener()))
-	release()
-	if err := <-done; err != nil {
-		t.Error(err)
-	}
-	if _, err := a.DialPeer(context.Background(), b.Self()); err == nil {
-		t.Error("DialPeer succeeded after Run returned")
-	}
+}
+
+func FuzzWire(f *testing.F) {
+	f.Add([]byte(`{"addresses":["a:1"],"neighbors":[]}`))
+	f.Add(append([]byte{byte(purposeRelay)}, make([]byte, 32)...))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		_, _ = decodeHeader(bytes.NewReader(data))
+		_, _ = decodeAnnouncement(data)
+		got, _ := io.ReadAll(newFrameConn(struct {
+			io.Reader
+			io.WriteCloser
+		}{Reader: bytes.NewReader(data)}))
+		if !bytes.HasPrefix(data, got) {
+			t.Errorf("read %x from %x", got, data)
+		}
+	})
 }

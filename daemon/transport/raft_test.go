@@ -40,7 +40,6 @@ func TestRaftOverTheStreamLayer(t *testing.T) {
 		t.Fatalf("%+v, %v", resp, err)
 	}
 	m.remove(a.Self())
-	b.Drop(a.Self())
 	if err := ra.RequestVote(node, rb.LocalAddr(), &raft.RequestVoteRequest{Term: 8}, &resp); err == nil {
 		t.Error("a removed node's vote request was answered")
 	}

@@ -8,7 +8,9 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -16,6 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
 
+	"github.com/lockstep-sync/lockstep/daemon/addrbook"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -23,34 +26,39 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const testWait = time.Minute
 
-// members is a mutable implementation of Members.
+// members is a mutable membership. It keeps the transports that use it informed.
 type members struct {
-	mu   sync.Mutex
-	addr map[id.Node]string
+	mu    sync.Mutex
+	addr  map[id.Node]string
+	books map[*Transport]*addrbook.Book
 }
 
-func (m *members) Address(n id.Node) (string, bool) {
+func (m *members) IsMember(n id.Node) bool { return slices.Contains(m.Nodes(), n) }
+
+func (m *members) Nodes() []id.Node {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	a, ok := m.addr[n]
-	return a, ok
+	return slices.Collect(maps.Keys(m.addr))
 }
 
-func (m *members) IsMember(n id.Node) bool { _, ok := m.Address(n); return ok }
+func (m *members) set(n id.Node, addr string) { m.update(func() { m.addr[n] = addr }) }
 
-func (m *members) set(n id.Node, addr string) {
+func (m *members) remove(n id.Node) { m.update(func() { delete(m.addr, n) }) }
+
+func (m *members) update(change func()) {
 	m.mu.Lock()
-	defer m.mu.Unlock()
 	if m.addr == nil {
-		m.addr = make(map[id.Node]string)
+		m.addr, m.books = map[id.Node]string{}, map[*Transport]*addrbook.Book{}
 	}
-	m.addr[n] = addr
-}
-
-func (m *members) remove(n id.Node) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	delete(m.addr, n)
+	change()
+	addr, books := maps.Clone(m.addr), maps.Clone(m.books)
+	m.mu.Unlock()
+	for tr, book := range books {
+		for n, a := range addr {
+			_ = book.Set(n, addrbook.Manual, a)
+		}
+		tr.MembersChanged()
+	}
 }
 
 func newTestIdentity(t testing.TB) *Identity {
@@ -74,7 +82,7 @@ func start(t testing.TB, m *members, change ...func(*Options)) *Transport {
 		f(&o)
 	}
 	tr := New(o)
-	m.set(tr.Self(), l.Addr().String())
+	m.update(func() { m.books[tr], m.addr[tr.Self()] = tr.book, o.Listener.Addr().String() })
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- tr.Run(ctx) }()
@@ -112,14 +120,19 @@ func accept(t testing.TB, l net.Listener) net.Conn {
 	return nil
 }
 
-// assertNoConnection fails the test if a connection is queued for p.
-func assertNoConnection(t *testing.T, tr *Transport, p Proto) {
+// assertNoConnection fails the test if tr has accepted a session or a connection.
+func assertNoConnection(t *testing.T, tr *Transport) {
 	t.Helper()
 	select {
-	case <-tr.listeners[p].queue:
-		t.Errorf("a connection reached %s", p)
+	case <-tr.raftListener.queue:
+	case <-tr.peerListener.queue:
+	case <-tr.joinListener.queue:
 	default:
+		if len(tr.links.neighbors()) == 0 {
+			return
+		}
 	}
+	t.Error("a connection was accepted")
 }
 
 func exchange(t *testing.T, a, b net.Conn) {
@@ -173,20 +186,18 @@ func TestNonMembersMayOnlyJoin(t *testing.T) {
 	b := start(t, m)
 	nonMember := newTestIdentity(t)
 	addr := b.ListenAddr().String()
-	for _, p := range []Proto{ProtoRaft, ProtoPeer} {
-		c, err := DialKey(context.Background(), nonMember, addr, b.Self(), p)
-		if err == nil {
-			_ = c.SetDeadline(time.Now().Add(testWait))
-			_, err = c.Read(make([]byte, 1))
-			_ = c.Close()
-		}
-		if !errors.Is(err, ErrRefused) {
-			t.Errorf("%s: %v, want ErrRefused", p, err)
-		}
-		assertNoConnection(t, b, p)
+	c, err := DialKey(context.Background(), nonMember, addr, b.Self(), ProtoMember)
+	if err == nil {
+		_ = c.SetDeadline(time.Now().Add(testWait))
+		_, err = c.Read(make([]byte, 1))
+		_ = c.Close()
 	}
+	if !errors.Is(err, ErrRefused) {
+		t.Errorf("got %v, want ErrRefused", err)
+	}
+	assertNoConnection(t, b)
 	// A non-member may use the join protocol and is identified by its key.
-	c, err := DialKey(context.Background(), nonMember, addr, b.Self(), ProtoJoin)
+	c, err = DialKey(context.Background(), nonMember, addr, b.Self(), ProtoJoin)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -204,15 +215,15 @@ func TestRefusedHandshakes(t *testing.T) {
 	b := start(t, m)
 	member := newTestIdentity(t)
 	m.set(member.ID(), "127.0.0.1:1")
-	valid := clientConfig(member, b.Self(), ProtoPeer)
+	valid := clientConfig(member, b.Self(), ProtoMember)
 	cases := map[string]func() *tls.Config{
 		"TLS 1.2": func() *tls.Config {
-			c := clientConfig(member, b.Self(), ProtoPeer)
+			c := clientConfig(member, b.Self(), ProtoMember)
 			c.MinVersion, c.MaxVersion = tls.VersionTLS12, tls.VersionTLS12
 			return c
 		},
 		"no certificate": func() *tls.Config {
-			c := clientConfig(member, b.Self(), ProtoPeer)
+			c := clientConfig(member, b.Self(), ProtoMember)
 			c.Certificates = nil
 			return c
 		},
@@ -236,7 +247,7 @@ func TestRefusedHandshakes(t *testing.T) {
 		},
 		"unknown protocol": func() *tls.Config {
 			c := valid.Clone()
-			c.NextProtos, c.VerifyConnection = []string{"lockstep-peer/2"}, nil
+			c.NextProtos, c.VerifyConnection = []string{"lockstep-member/2"}, nil
 			return c
 		},
 	}
@@ -250,14 +261,13 @@ func TestRefusedHandshakes(t *testing.T) {
 			_ = raw.SetDeadline(time.Now().Add(testWait))
 			c := tls.Client(raw, config())
 			if err = c.Handshake(); err == nil {
+				_, _ = c.Write([]byte{byte(purposeSession)})
 				_, err = c.Read(make([]byte, 1))
 			}
 			if err == nil {
 				t.Error("not refused")
 			}
-			for _, p := range []Proto{ProtoRaft, ProtoPeer, ProtoJoin} {
-				assertNoConnection(t, b, p)
-			}
+			assertNoConnection(t, b)
 		})
 	}
 }
@@ -269,7 +279,7 @@ func TestNoSessionResumption(t *testing.T) {
 	b := start(t, m)
 	member := newTestIdentity(t)
 	m.set(member.ID(), "127.0.0.1:1")
-	config := clientConfig(member, b.Self(), ProtoPeer)
+	config := clientConfig(member, b.Self(), ProtoJoin)
 	cache := &countingCache{ClientSessionCache: tls.NewLRUClientSessionCache(8)}
 	config.ClientSessionCache = cache
 	for range 2 {
@@ -277,7 +287,7 @@ func TestNoSessionResumption(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := accept(t, b.PeerListener())
+		s := accept(t, b.JoinListener())
 		exchange(t, s, c) // any session ticket arrives before this data
 		if c.ConnectionState().DidResume {
 			t.Error("session was resumed")
@@ -303,91 +313,35 @@ func (c *countingCache) Put(k string, s *tls.ClientSessionState) {
 
 func TestRemovedMemberIsDisconnected(t *testing.T) {
 	t.Parallel()
-	for _, how := range []string{"drop", "sweep"} {
-		t.Run(how, func(t *testing.T) {
-			t.Parallel()
-			// Each node has its own view of the membership. Only b's changes.
-			ma, mb := &members{}, &members{}
-			fastSweep := func(o *Options) { o.SweepInterval = 50 * time.Millisecond }
-			a, b := start(t, ma), start(t, mb, fastSweep)
-			ma.set(b.Self(), b.ListenAddr().String())
-			mb.set(a.Self(), a.ListenAddr().String())
-			c, err := a.DialPeer(context.Background(), b.Self())
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer c.Close()
-			s := accept(t, b.PeerListener())
-			exchange(t, c, s)
-			mb.remove(a.Self())
-			if how == "drop" {
-				b.Drop(a.Self())
-			}
-			for _, end := range []net.Conn{c, s} {
-				_ = end.SetReadDeadline(time.Now().Add(testWait))
-				_, err := end.Read(make([]byte, 1))
-				var timeout net.Error
-				if err == nil || errors.As(err, &timeout) && timeout.Timeout() {
-					t.Errorf("connection is still open: %v", err)
-				}
-			}
-			// New connections fail in both directions.
-			if c, err := a.DialPeer(context.Background(), b.Self()); err == nil {
-				_ = c.SetDeadline(time.Now().Add(testWait))
-				if _, err = c.Read(make([]byte, 1)); !errors.Is(err, ErrRefused) {
-					t.Errorf("dial from removed node: %v, want ErrRefused", err)
-				}
-				_ = c.Close()
-			} else if !errors.Is(err, ErrRefused) {
-				t.Errorf("dial from removed node: %v, want ErrRefused", err)
-			}
-			if _, err := b.DialPeer(context.Background(), a.Self()); !errors.Is(err, ErrNotMember) {
-				t.Errorf("dial to removed node: %v, want ErrNotMember", err)
-			}
-		})
-	}
-}
-
-// Raft data from a removed member is discarded even before Drop is called.
-func TestRaftReadChecksMembership(t *testing.T) {
-	t.Parallel()
+	// Each node has its own view of the membership. Only b's changes.
 	ma, mb := &members{}, &members{}
 	a, b := start(t, ma), start(t, mb)
+	mb.set(a.Self(), "")
 	ma.set(b.Self(), b.ListenAddr().String())
-	mb.set(a.Self(), a.ListenAddr().String())
-	c, err := a.Raft().Dial(raft.ServerAddress(b.Self().String()), testWait)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	s := accept(t, b.Raft())
-	exchange(t, c, s)
+	ends := connect(t, a, b)
 	mb.remove(a.Self())
-	_, _ = c.Write([]byte("request vote"))
-	_ = s.SetReadDeadline(time.Now().Add(testWait))
-	if n, err := s.Read(make([]byte, 100)); n != 0 || err == nil {
-		t.Errorf("read %d bytes from a removed member, err %v", n, err)
+	wantClosed(t, ends...)
+	eventually(t, "a refusal", func() bool {
+		_, err := a.DialPeer(t.Context(), b.Self())
+		return errors.Is(err, ErrRefused)
+	})
+	if _, err := b.DialPeer(t.Context(), a.Self()); !errors.Is(err, ErrNotMember) {
+		t.Errorf("dial to removed node: %v, want ErrNotMember", err)
 	}
 }
 
-// A member that accepts a Raft connection but sends nothing must not appear online, or it could
-// be made a voter.
-func TestLastContactRequiresData(t *testing.T) {
+// Data from a removed member is discarded even before MembersChanged is called.
+func TestReadChecksMembership(t *testing.T) {
 	t.Parallel()
 	m := &members{}
 	a, b := start(t, m), start(t, m)
-	c, err := a.Raft().Dial(raft.ServerAddress(b.Self().String()), testWait)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	s := accept(t, b.Raft())
-	if at := a.LastContact(b.Self()); !at.IsZero() {
-		t.Errorf("last contact is %v before any data arrived, want zero", at)
-	}
-	exchange(t, s, c)
-	if a.LastContact(b.Self()).IsZero() {
-		t.Error("last contact is zero after data arrived")
+	ends := connect(t, a, b)
+	m.mu.Lock()
+	delete(m.addr, a.Self())
+	m.mu.Unlock()
+	for pair := range slices.Chunk(ends, 2) {
+		_, _ = pair[0].Write([]byte("request vote"))
+		wantClosed(t, pair[1])
 	}
 }
 
@@ -414,10 +368,12 @@ func TestWrongKey(t *testing.T) {
 	}
 }
 
-func TestAddressIsLookedUpAtEachDial(t *testing.T) {
+func TestNewAddressIsDialed(t *testing.T) {
 	t.Parallel()
 	m := &members{}
-	a, b := start(t, m), start(t, m)
+	mb := &members{}
+	a, b := start(t, m), start(t, mb)
+	mb.set(a.Self(), "")
 	dead, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
