@@ -21,6 +21,7 @@ func partitionKinds() []faultKind {
 	return []faultKind{
 		{name: "partition of five nodes", want: 200, setup: partitionSetup(false)},
 		{name: "partition until it is noticed", want: 200, setup: partitionSetup(true)},
+		{name: "partition with relays and voter changes", want: 200, setup: setupRelayedPartitions},
 	}
 }
 
@@ -30,6 +31,8 @@ type namespaces struct {
 	f     *faultRunner
 	base  string
 	nodes []string // node names
+	// alwaysCut holds the (source, destination) pairs that stay cut between partitions.
+	alwaysCut [][2]string
 }
 
 // namespace returns the name prefix for this process's network namespaces.
@@ -68,7 +71,7 @@ func inNamespace(namespace string) []string {
 func (s *namespaces) partition(pairs [][2]string) error {
 	var rules strings.Builder
 	rules.WriteString("table bridge cut\ndelete table bridge cut\ntable bridge cut {\n chain c {\n  type filter hook forward priority 0\n")
-	for _, p := range pairs {
+	for _, p := range slices.Concat(pairs, s.alwaysCut) {
 		fmt.Fprintf(&rules, "  iifname %q oifname %q drop\n", p[0], p[1])
 	}
 	rules.WriteString(" }\n}\n")
@@ -120,7 +123,45 @@ func (s *namespaces) randomPartition() (what string, pairs [][2]string) {
 
 func partitionSetup(long bool) func(context.Context, *faultRunner) func(context.Context) error {
 	return func(ctx context.Context, f *faultRunner) func(context.Context) error {
-		return setupPartitions(ctx, f, long)
+		return setupPartitions(ctx, f, &namespaces{f: f, base: f.namespace()}, long)
+	}
+}
+
+// setupRelayedPartitions is like setupPartitions, except that three nodes reach each other only
+// through the other two, and that the voters change in every round.
+func setupRelayedPartitions(ctx context.Context, f *faultRunner) func(context.Context) error {
+	s := &namespaces{f: f, base: f.namespace()}
+	round := setupPartitions(ctx, f, s, false)
+	for _, a := range s.nodes[:3] { // the first node is the initial leader
+		for _, b := range s.nodes[:3] {
+			s.alwaysCut = append(s.alwaysCut, [2]string{a, b})
+		}
+	}
+	must(f.t, s.partition(nil))
+	waitForMembers := func(ctx context.Context, voters int) error {
+		return errors.Join(f.c.WaitVoters(ctx, voters), harness.Until(ctx, "two relayed peers", func() error {
+			r, err := f.c.Nodes[0].Run(ctx, "node", "ls", "--json")
+			if err == nil && strings.Count(r.Stdout, `"relayed"`) != 2 {
+				err = errors.New(r.Stdout)
+			}
+			return err
+		}))
+	}
+	must(f.t, waitForMembers(ctx, 5))
+	setVote := func(ctx context.Context, n *harness.Node, vote string, voters int) error {
+		return errors.Join(harness.Until(ctx, "vote="+vote, func() error {
+			r, err := n.Run(ctx, "node", "set", n.Name, "vote="+vote)
+			if err == nil && r.Code != 0 {
+				err = errors.New(r.Stderr)
+			}
+			return err
+		}), waitForMembers(ctx, voters))
+	}
+	return func(ctx context.Context) error {
+		n := f.c.Nodes[f.rnd.IntN(len(f.c.Nodes))]
+		changed := make(chan error, 1)
+		go func() { changed <- errors.Join(setVote(ctx, n, "never", 3), setVote(ctx, n, "auto", 5)) }()
+		return errors.Join(round(ctx), <-changed)
 	}
 }
 
@@ -128,9 +169,8 @@ func partitionSetup(long bool) func(context.Context, *faultRunner) func(context.
 // all registers. Porcupine then checks that the operations were linearizable. If long is set, a
 // partition lasts until the isolated nodes detect it. Otherwise it lasts up to 2.5 seconds and
 // may flap.
-func setupPartitions(ctx context.Context, f *faultRunner, long bool) func(context.Context) error {
+func setupPartitions(ctx context.Context, f *faultRunner, s *namespaces, long bool) func(context.Context) error {
 	requirePrograms(f.t, "ip", "nft", "nsenter")
-	s := &namespaces{f: f, base: f.namespace()}
 	f.startCluster(ctx, 5, s.add)
 	f.share(ctx)
 	must(f.t, s.partition(nil))

@@ -147,9 +147,10 @@ func (m *machine) start() {
 	p.raft, err = raftnode.Open(raftnode.Options{
 		Dir: "home/raft", Self: m.id, Machine: p.machine, Store: p.store, Transport: p.trans, Bootstrap: m == w.machines[0], Committed: committed,
 		Online: func(n id.Node) bool { return w.online(m, n) }, Log: log, FS: home,
-		Now:     func() time.Time { return time.Now().Add(time.Duration(m.nodeSkew.Load())) },
-		Logs:    func() (raftnode.LogBackend, error) { return m.log, nil },
-		Timings: raftnode.Timings{TrailingBytes: 1, MinTrailing: 2}, // lagging followers soon need a snapshot
+		PeerView: func(n id.Node) raftnode.View { return w.raftView(m, n) },
+		Now:      func() time.Time { return time.Now().Add(time.Duration(m.nodeSkew.Load())) },
+		Logs:     func() (raftnode.LogBackend, error) { return m.log, nil },
+		Timings:  raftnode.Timings{TrailingBytes: 1, MinTrailing: 2}, // lagging followers soon need a snapshot
 	})
 	w.must(err)
 	p.propose = propose.New(propose.Options{Self: m.id, Local: p.local, Machine: p.machine, Sender: p, Log: log})

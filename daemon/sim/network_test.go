@@ -91,6 +91,16 @@ func (w *world) online(from *machine, n id.Node) bool {
 	return !w.net.down[[2]id.Node{from.id, n}] && !w.net.down[[2]id.Node{n, from.id}]
 }
 
+// raftView returns n's view of Raft if from can hear it.
+func (w *world) raftView(from *machine, n id.Node) raftnode.View {
+	if w.online(from, n) {
+		if p := w.machine(n).running(); p != nil {
+			return p.raft.View()
+		}
+	}
+	return raftnode.View{}
+}
+
 // wakeAll notifies every node that a peer may have come online.
 func (w *world) wakeAll() {
 	for _, m := range w.members() {

@@ -119,6 +119,9 @@ func (t *transport) call(to raft.ServerAddress, command any, data io.Reader) (an
 		c, b := *r, *data.(*bytes.Reader)
 		w.onSnapshot(p.trans, raft.RPC{Command: &c, Reader: &b, RespChan: make(chan raft.RPCResponse, 1)})
 	}
+	if r, ok := command.(*raft.AppendEntriesRequest); ok && len(r.Entries) > 5 && w.cutAfterBatch.Swap(false) {
+		w.setLinkDown(other, t.m, true)
+	}
 	answer := make(chan raft.RPCResponse, 1)
 	select {
 	case p.trans.in <- raft.RPC{Command: command, Reader: data, RespChan: answer}:

@@ -124,6 +124,8 @@ func TestSnapshotWhileAnswersAreLost(t *testing.T) {
 				w.must(u.write("a", fmt.Sprint("unanswered ", i)))
 				time.Sleep(10 * time.Second)
 			}
+			w.cutAfterBatch.Store(true)
+			w.healNetwork()
 			w.eventually("the follower has caught up", func() error {
 				if has, want := m.running().machine.AppliedIndex(), leader.running().machine.AppliedIndex(); has < want {
 					return fmt.Errorf("%s has applied %d of %d entries", m.name, has, want)

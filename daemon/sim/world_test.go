@@ -43,6 +43,8 @@ type world struct {
 
 	// onSnapshot, if set, receives a copy of each InstallSnapshot request before delivery.
 	onSnapshot func(to *transport, r raft.RPC)
+	// cutAfterBatch, if set, cuts the return link once a request with more than five entries is delivered.
+	cutAfterBatch atomic.Bool
 
 	crashes chan struct{} // signaled when a planned crash happens
 

@@ -91,6 +91,8 @@ type cluster struct {
 	hosts   []*host
 	// transport, if set, wraps each host's transport.
 	transport func(*host) Transport
+	// peerView, if set, provides each host's Options.PeerView.
+	peerView func(from *host, of id.Node) View
 
 	mu sync.Mutex
 	up map[id.Node]bool
@@ -166,6 +168,9 @@ func (c *cluster) options(h *host) (Options, error) {
 		Dir: "home/raft", Self: h.id, Store: st, Transport: trans, Bootstrap: h == c.hosts[0], Committed: h.committed,
 		Online: c.online, Ping: c.ping, Timings: c.timings, Log: testLog(),
 		FS: h.fs, Logs: func() (LogBackend, error) { return h.log, nil },
+	}
+	if c.peerView != nil {
+		o.PeerView = func(n id.Node) View { return c.peerView(h, n) }
 	}
 	if h.wrapped != nil {
 		o.FS = h.wrapped
