@@ -208,10 +208,10 @@ func TestRefusalByStalePeerIsNotRemoval(t *testing.T) {
 	waitRoles(t, ctx, successor, map[string]string{"b": "learner", "heir": "voter"})
 	must(t, old.Kill())
 	must(t, offline.Start(ctx))
-	must(t, harness.Until(ctx, "a heartbeat of the new node to be refused", func() error {
+	must(t, harness.Until(ctx, "a connection of the new node to be refused", func() error {
 		log, err := os.ReadFile(successor.LogPath())
 		for line := range strings.Lines(string(log)) {
-			if strings.Contains(line, "heartbeat failed") && strings.Contains(line, "refused by the other node") {
+			if strings.Contains(line, "dial failed") && strings.Contains(line, "refused by the other node") {
 				return nil
 			}
 		}

@@ -75,7 +75,12 @@ func (t *Transport) dialMember(ctx context.Context, node id.Node, route candidat
 }
 
 // dialSession implements dialFunc. Of the routes that connect, only the first offers a session.
-func (t *Transport) dialSession(ctx context.Context, node id.Node, route candidate) error {
+func (t *Transport) dialSession(ctx context.Context, node id.Node, route candidate) (err error) {
+	defer func() {
+		if err != nil && ctx.Err() == nil {
+			t.log.Debug("dial failed", "node", node, "err", err)
+		}
+	}()
 	c, err := t.dialMember(ctx, node, route, onStream)
 	if err != nil {
 		return err
