@@ -28,6 +28,7 @@ func (t Timings) withDefaults() Timings {
 		Commit:        cmp.Or(t.Commit, d.Commit),
 		Nudge:         cmp.Or(t.Nudge, d.Nudge),
 		Stable:        cmp.Or(t.Stable, d.Stable),
+		Replace:       cmp.Or(t.Replace, d.Replace),
 		Manage:        cmp.Or(t.Manage, d.Manage),
 		LogWrite:      cmp.Or(t.LogWrite, d.LogWrite),
 		SnapshotBytes: cmp.Or(t.SnapshotBytes, d.SnapshotBytes),

@@ -27,10 +27,8 @@
 // # Membership
 //
 // The member records in the metadata are authoritative. The leader adjusts the Raft configuration to
-// match, one change at a time (voters.go and voters_plan.go). New members start as learners and are
-// promoted to form a set of one, three or five voters. Being offline is not by itself a reason for
-// demotion, and no change may leave the online voters without a quorum. [Node.Shutdown] shrinks the
-// voter set if the remaining nodes would otherwise lose their quorum.
+// match, one change at a time. New members start as learners, and package voters decides which of
+// them vote. [Node.Shutdown] transfers leadership and leaves the configuration unchanged.
 //
 // # Incoming requests
 //

@@ -42,10 +42,10 @@ const strandedAfter = 5
 // rescueLoop starts an election when the cluster needs this node as leader although it has been
 // demoted.
 //
-// If two machines are switched off together, the entry that demotes a node may exist only in
-// that node's log. The others still need its vote, which it denies because its log is longer,
-// and the library does not let it campaign. Section 4.2.2 of Ongaro's dissertation does: once
-// elected, the node commits the entry and steps down.
+// If the leader fails while demoting a node, that node may be the only survivor with the entry.
+// The others may still need its vote, which it denies because its log is longer, and the library
+// does not let it campaign. Section 4.2.2 of Ongaro's dissertation does: once elected, the node
+// commits the entry and steps down.
 func (n *Node) rescueLoop(ctx context.Context) error {
 	changed, cancel := n.WatchLeader()
 	defer cancel()
@@ -109,7 +109,9 @@ func (n *Node) quorumOnline() bool {
 	for _, s := range n.raft.GetConfiguration().Configuration().Servers {
 		if s.Suffrage == raft.Voter {
 			all++
-			online += b2i(s.ID == serverID(n.self) || n.opts.Online(nodeOf(string(s.ID))))
+			if s.ID == serverID(n.self) || n.opts.Online(nodeOf(string(s.ID))) {
+				online++
+			}
 		}
 	}
 	return online > all/2

@@ -93,6 +93,8 @@ type cluster struct {
 	transport func(*host) Transport
 	// peerView, if set, provides each host's Options.PeerView.
 	peerView func(from *host, of id.Node) View
+	// uptime is passed as Options.Uptime.
+	uptime func(id.Node) int
 
 	mu sync.Mutex
 	up map[id.Node]bool
@@ -144,6 +146,29 @@ func (c *cluster) ping(_ context.Context, n id.Node) bool {
 	return c.up[n]
 }
 
+func (c *cluster) linked(a, b id.Node) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return !c.cut[[2]id.Node{a, b}]
+}
+
+// partition cuts the links between side and the other hosts, and restores all other links.
+func (c *cluster) partition(side ...*host) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, a := range c.hosts {
+		for _, b := range c.hosts {
+			cut := slices.Contains(side, a) != slices.Contains(side, b)
+			c.cut[[2]id.Node{a.id, b.id}] = cut
+			if cut {
+				a.trans.Disconnect(serverAddress(b.id))
+			} else {
+				a.trans.Connect(serverAddress(b.id), b.trans)
+			}
+		}
+	}
+}
+
 // setStaleOnline sets whether n is still reported as online after it goes down.
 func (c *cluster) setStaleOnline(n id.Node, stale bool) {
 	c.mu.Lock()
@@ -166,7 +191,8 @@ func (c *cluster) options(h *host) (Options, error) {
 	_, trans := raft.NewInmemTransport(serverAddress(h.id))
 	o := Options{
 		Dir: "home/raft", Self: h.id, Store: st, Transport: trans, Bootstrap: h == c.hosts[0], Committed: h.committed,
-		Online: c.online, Ping: c.ping, Timings: c.timings, Log: testLog(),
+		Online: func(n id.Node) bool { return c.linked(h.id, n) && c.online(n) },
+		Ping:   c.ping, Uptime: c.uptime, Timings: c.timings, Log: testLog(),
 		FS: h.fs, Logs: func() (LogBackend, error) { return h.log, nil },
 	}
 	if c.peerView != nil {
@@ -376,7 +402,7 @@ func (c *cluster) voters() (voters, learners []id.Node) {
 			learners = append(learners, s.Node)
 		}
 	}
-	slices.SortFunc(voters, compareNodes)
+	slices.SortFunc(voters, func(a, b id.Node) int { return slices.Compare(a[:], b[:]) })
 	return voters, learners
 }
 
@@ -398,7 +424,9 @@ func formCluster(t *testing.T, c *cluster) *author {
 	c.startAll()
 	a := c.author(1)
 	c.admit(a, c.hosts...)
-	c.wantVoters(oddUpTo(len(c.hosts)))
+	if len(c.hosts) >= 3 {
+		c.wantVoters(3)
+	}
 	return a
 }
 

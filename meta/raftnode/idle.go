@@ -15,17 +15,6 @@ const (
 	idleHeartbeatFactor = 2.5
 )
 
-// settled reports whether all raft servers that are online are stable, and whether all
-// are online.
-func (s situation) settled() (stable, all bool) {
-	stable, all = true, true
-	for n := range s.Servers {
-		stable = stable && (s.stable(n) || !s.Online[n])
-		all = all && s.online(n)
-	}
-	return stable, all
-}
-
 // idleTracker detects an idle cluster.
 type idleTracker struct {
 	applied uint64

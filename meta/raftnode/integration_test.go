@@ -133,7 +133,7 @@ func (s *tcpStream) Dial(a raft.ServerAddress, timeout time.Duration) (net.Conn,
 }
 
 // TestOverTCP runs three nodes with real sockets and disks. It covers promotion, snapshot
-// installation, concurrent proposals and the graceful shutdown of two nodes.
+// installation, concurrent proposals and the graceful shutdown of the leader.
 func TestOverTCP(t *testing.T) {
 	t.Parallel()
 	b := &addressBook{addr: map[raft.ServerAddress]string{}}
@@ -213,14 +213,12 @@ func TestOverTCP(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
-	for range 2 {
-		l := c.leader()
-		if err := l.node.Shutdown(ctx); err != nil {
-			t.Error(err)
-		}
-		c.setUp(l.id, false)
-		commit(1)
+	l := c.leader()
+	if err := l.node.Shutdown(ctx); err != nil {
+		t.Error(err)
 	}
+	c.setUp(l.id, false)
+	commit(1)
 }
 
 // proposeConcurrently proposes from eight authors at once and appends their texts to want.

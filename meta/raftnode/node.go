@@ -38,6 +38,8 @@ type Timings struct {
 	Nudge time.Duration
 	// Stable is how long a node must be continuously online before it can become a voter.
 	Stable time.Duration
+	// Replace is how long a voter must be offline before a learner replaces it.
+	Replace time.Duration
 	// Manage is the interval between the leader's membership checks while a node is becoming
 	// stable. Checks are less frequent otherwise.
 	Manage time.Duration
@@ -60,6 +62,7 @@ func DefaultTimings() Timings {
 		Commit:        time.Second,
 		Nudge:         time.Millisecond,
 		Stable:        3 * time.Second,
+		Replace:       time.Minute,
 		Manage:        500 * time.Millisecond,
 		LogWrite:      10 * time.Second, // allows failover from a hung disk within 20 s
 		SnapshotBytes: 64 << 20,
@@ -103,6 +106,10 @@ type Options struct {
 	// Applied, if set, returns the applied index that a member last reported. A member then
 	// becomes a voter only when it has nearly caught up.
 	Applied func(id.Node) uint64
+	// Uptime, if set, returns the voters.Uptime of this node or another member, in percent.
+	Uptime func(id.Node) int
+	// Name returns a node's name for logs and errors. It defaults to the abbreviated ID.
+	Name    func(id.Node) string
 	Log     *slog.Logger
 	Timings Timings
 	// Now returns the timestamp for entries that this node appends as leader. It defaults to
@@ -227,6 +234,9 @@ func newNode(o Options) (*Node, error) {
 	}
 	if n.opts.PeerView == nil {
 		n.opts.PeerView = func(id.Node) View { return View{} }
+	}
+	if n.opts.Name == nil {
+		n.opts.Name = id.Node.Short
 	}
 	if n.opts.FS == nil {
 		n.opts.FS = vfs.Default

@@ -10,14 +10,14 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/raftnode/voters"
 )
 
 // pollState is the interval for polling Raft's leadership state.
 const pollState = 2 * time.Millisecond
 
-// Shutdown stops the node gracefully. A leader transfers leadership to an online voter. If the
-// remaining online voters would not form a quorum, the voter set is first reduced to an odd
-// number of online nodes.
+// Shutdown stops the node gracefully. A leader transfers leadership to an online voter. The voter
+// set does not change, so any majority of it can resume later.
 //
 // If ctx ends first, Shutdown stops the node anyway, which is always safe, and returns an error
 // for the unfinished step.
@@ -25,7 +25,7 @@ func (n *Node) Shutdown(ctx context.Context) error {
 	n.leaving.Store(true)
 	err := n.waitForChange(ctx)
 	if err == nil {
-		err = n.depart(ctx)
+		err = n.handOver(ctx)
 	}
 	if err != nil {
 		err = fmt.Errorf("hand over before shutdown: %w", err)
@@ -45,7 +45,8 @@ func (n *Node) waitForChange(ctx context.Context) error {
 	}
 }
 
-func (n *Node) depart(ctx context.Context) error {
+// handOver transfers leadership to a responsive voter if this node is the leader.
+func (n *Node) handOver(ctx context.Context) error {
 	select {
 	case <-n.stop:
 		return nil
@@ -53,95 +54,24 @@ func (n *Node) depart(ctx context.Context) error {
 		return nil
 	default:
 	}
-	var voters, others []id.Node
-	for _, s := range n.raft.GetConfiguration().Configuration().Servers {
-		if s.Suffrage == raft.Voter {
-			voters = append(voters, nodeOf(string(s.ID)))
-		}
-	}
-	if !slices.Contains(voters, n.self) {
+	if !n.IsLeader() {
 		return nil
 	}
-	for _, node := range voters {
-		if node != n.self {
-			others = append(others, node)
-		}
+	servers := slices.DeleteFunc(n.Status().Servers, func(s Server) bool { return !s.Voter })
+	successors := n.ping(ctx, servers)
+	if 2*len(successors) <= len(servers) {
+		return nil // a successor would have no quorum
 	}
-	answers := n.answering(ctx, others)
-	d := depart(n.self, voters, func(node id.Node) bool { return answers[node] })
-	switch {
-	case d.Successor.IsZero():
-		return nil
-	case len(d.Demote) == 0:
-		return n.handOver(ctx, voters)
-	}
-	if err := n.becomeLeader(ctx); err != nil {
-		return err
-	}
-	for _, node := range d.Demote {
-		err := n.execute(ctx, step{stepDemote, node})
-		// Demoting the leader itself can succeed and still return ErrLeadershipLost.
-		if err != nil && !(node == n.self && errors.Is(err, raft.ErrLeadershipLost)) {
-			return fmt.Errorf("demote voter %s: %w", node.Short(), err)
-		}
-		n.log.Info("membership changed", "step", stepDemote.String(), "node", node)
-	}
-	return n.promptElection(d.Successor)
-}
-
-// handOver transfers leadership to an online voter if this node is the leader.
-func (n *Node) handOver(ctx context.Context, voters []id.Node) error {
 	var errs []error
-	for _, node := range voters {
-		if !n.IsLeader() {
-			return nil
-		}
-		if node == n.self || !n.opts.Online(node) {
-			continue
-		}
-		err := n.execute(ctx, step{stepTransfer, node})
+	for _, node := range successors {
+		err := n.TransferLeadership(ctx, node)
 		if err == nil || !n.IsLeader() {
-			n.log.Info("leadership transferred", "node", node)
+			n.log.Info("leadership transferred", "node", n.opts.Name(node))
 			return nil
 		}
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
-}
-
-// becomeLeader starts an election by sending this node a TimeoutNow request, and waits to win
-// it. Only a leader can change the membership.
-func (n *Node) becomeLeader(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, 2*n.timings.Heartbeat, errors.New("election timed out"))
-	defer cancel()
-	tick := time.NewTicker(pollState)
-	defer tick.Stop()
-	for asked := false; !n.IsLeader(); {
-		if !asked {
-			if err := n.trans.inject(ctx, n.timeoutNow()); err != nil {
-				return fmt.Errorf("become leader: %w", err)
-			}
-			asked = true
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return fmt.Errorf("become leader: %w", context.Cause(ctx))
-		}
-	}
-	return nil
-}
-
-// promptElection asks a remaining voter to start an election without waiting for a heartbeat
-// timeout.
-func (n *Node) promptElection(successor id.Node) error {
-	var resp raft.TimeoutNowResponse
-	err := n.trans.TimeoutNow(serverID(successor), serverAddress(successor), n.timeoutNow(), &resp)
-	if err != nil {
-		// The successor will start an election on its own after the timeout.
-		n.log.Warn("failed to ask the next leader to start an election", "node", successor, "error", err)
-	}
-	return nil
 }
 
 func (n *Node) timeoutNow() *raft.TimeoutNowRequest {
@@ -163,8 +93,8 @@ func (n *Node) TransferLeadership(ctx context.Context, node id.Node) error {
 	if !n.IsLeader() {
 		return n.notLeader()
 	}
-	if err := n.execute(ctx, step{stepTransfer, node}); err != nil {
-		return fmt.Errorf("transfer leadership to %s: %w", node.Short(), err)
+	if err := n.execute(ctx, voters.Step{Action: voters.Transfer, Node: node}); err != nil {
+		return fmt.Errorf("transfer leadership to %s: %w", n.opts.Name(node), err)
 	}
 	return nil
 }

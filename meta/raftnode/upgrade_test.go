@@ -37,7 +37,6 @@ func TestRulesChangeCompactsLog(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				// The node that stopped last is the sole voter, so it restarts first.
 				check := func(h *host) {
 					t.Helper()
 					synctest.Wait()
@@ -53,10 +52,9 @@ func TestRulesChangeCompactsLog(t *testing.T) {
 					c.checkNoGap(h)
 				}
 				c.start(old[2])
-				c.leader()
-				check(old[2])
-				c.start(old[0])
 				c.start(old[1])
+				check(c.leader())
+				c.start(old[0])
 				want = append(want, "after")
 				c.propose(a, textBody("after", 1))
 				c.waitForContent(want)
