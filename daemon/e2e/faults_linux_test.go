@@ -200,7 +200,7 @@ func (f *faultRunner) startCluster(ctx context.Context, nodes int, prepare func(
 		must(t, n.Start(ctx))
 	}
 	if nodes >= 3 {
-		must(t, c.WaitVoters(ctx, nodes-1+nodes%2)) // Five nodes briefly have three voters on the way to five.
+		must(t, c.WaitVoters(ctx, 3))
 	}
 }
 

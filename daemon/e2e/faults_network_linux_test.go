@@ -17,11 +17,21 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
+// healMode determines how long a partition lasts.
+type healMode int
+
+const (
+	healSoon         healMode = iota // up to 2.5 seconds, and it may flap
+	healOnceDetected                 // until the isolated nodes detect it
+	healOnceReplaced                 // until a learner has replaced the isolated leader as a voter
+)
+
 func partitionKinds() []faultKind {
 	return []faultKind{
-		{name: "partition of five nodes", want: 200, setup: partitionSetup(false)},
-		{name: "partition until it is noticed", want: 200, setup: partitionSetup(true)},
+		{name: "partition of five nodes", want: 200, setup: partitionSetup(healSoon)},
+		{name: "partition until it is noticed", want: 200, setup: partitionSetup(healOnceDetected)},
 		{name: "partition with relays and voter changes", want: 200, setup: setupRelayedPartitions},
+		{name: "partition until a voter is replaced", want: 3, setup: partitionSetup(healOnceReplaced)},
 	}
 }
 
@@ -121,9 +131,31 @@ func (s *namespaces) randomPartition() (what string, pairs [][2]string) {
 	return what, pairs
 }
 
-func partitionSetup(long bool) func(context.Context, *faultRunner) func(context.Context) error {
+// linksOf returns all pairs that include the named node.
+func (s *namespaces) linksOf(name string) (pairs [][2]string) {
+	for _, other := range s.nodes {
+		if other != name {
+			pairs = append(pairs, [2]string{name, other}, [2]string{other, name})
+		}
+	}
+	return pairs
+}
+
+// waitDemoted waits until another node lists n as a learner.
+func (f *faultRunner) waitDemoted(ctx context.Context, n *harness.Node) error {
+	other := f.c.Nodes[(slices.Index(f.c.Nodes, n)+1)%len(f.c.Nodes)]
+	return harness.Until(ctx, n.Name+" to lose its vote", func() error {
+		members, err := other.Client().Nodes(ctx)
+		if slices.ContainsFunc(members, func(m control.ClusterMember) bool { return m.Name == n.Name && m.Role == "voter" }) {
+			return errors.New("still a voter")
+		}
+		return err
+	})
+}
+
+func partitionSetup(mode healMode) func(context.Context, *faultRunner) func(context.Context) error {
 	return func(ctx context.Context, f *faultRunner) func(context.Context) error {
-		return setupPartitions(ctx, f, &namespaces{f: f, base: f.namespace()}, long)
+		return setupPartitions(ctx, f, &namespaces{f: f, base: f.namespace()}, mode)
 	}
 }
 
@@ -131,7 +163,7 @@ func partitionSetup(long bool) func(context.Context, *faultRunner) func(context.
 // through the other two, and that the voters change in every round.
 func setupRelayedPartitions(ctx context.Context, f *faultRunner) func(context.Context) error {
 	s := &namespaces{f: f, base: f.namespace()}
-	round := setupPartitions(ctx, f, s, false)
+	round := setupPartitions(ctx, f, s, healSoon)
 	for _, a := range s.nodes[:3] { // the first node is the initial leader
 		for _, b := range s.nodes[:3] {
 			s.alwaysCut = append(s.alwaysCut, [2]string{a, b})
@@ -160,18 +192,23 @@ func setupRelayedPartitions(ctx context.Context, f *faultRunner) func(context.Co
 	return func(ctx context.Context) error {
 		n := f.c.Nodes[f.rnd.IntN(len(f.c.Nodes))]
 		changed := make(chan error, 1)
-		go func() { changed <- errors.Join(setVote(ctx, n, "never", 3), setVote(ctx, n, "auto", 5)) }()
+		go func() { changed <- errors.Join(setVote(ctx, n, "never", 3), setVote(ctx, n, "always", 5)) }()
 		return errors.Join(round(ctx), <-changed)
 	}
 }
 
 // setupPartitions partitions five nodes while each writes its own register (a file) and reads
-// all registers. Porcupine then checks that the operations were linearizable. If long is set, a
-// partition lasts until the isolated nodes detect it. Otherwise it lasts up to 2.5 seconds and
-// may flap.
-func setupPartitions(ctx context.Context, f *faultRunner, s *namespaces, long bool) func(context.Context) error {
+// all registers. Porcupine then checks that the operations were linearizable.
+func setupPartitions(ctx context.Context, f *faultRunner, s *namespaces, mode healMode) func(context.Context) error {
 	requirePrograms(f.t, "ip", "nft", "nsenter")
 	f.startCluster(ctx, 5, s.add)
+	if mode != healOnceReplaced {
+		for _, n := range f.c.Nodes {
+			_, err := n.Client().NodeSet(ctx, control.NodeSetRequest{Name: n.Name, Vote: "always"})
+			must(f.t, err)
+		}
+		must(f.t, f.c.WaitVoters(ctx, 5))
+	}
 	f.share(ctx)
 	must(f.t, s.partition(nil))
 	return func(ctx context.Context) error {
@@ -187,9 +224,14 @@ func setupPartitions(ctx context.Context, f *faultRunner, s *namespaces, long bo
 		defer stopClients()
 		time.Sleep(time.Duration(f.rnd.IntN(300)) * time.Millisecond)
 		what, pairs := s.randomPartition()
+		var leader *harness.Node
+		if mode == healOnceReplaced {
+			leader = waitLeader(f.t, ctx, f.c)
+			what, pairs = leader.Name+" isolated", s.linksOf(leader.Name)
+		}
 		f.current.What = what
 		length, flaps := time.Duration(500+f.rnd.IntN(2000))*time.Millisecond, 1
-		if !long && f.rnd.IntN(3) == 0 {
+		if mode == healSoon && f.rnd.IntN(3) == 0 {
 			flaps = 2 + f.rnd.IntN(4)
 			f.current.What += fmt.Sprintf(", %d times", flaps)
 		}
@@ -198,7 +240,12 @@ func setupPartitions(ctx context.Context, f *faultRunner, s *namespaces, long bo
 				return err
 			}
 			time.Sleep(length / time.Duration(flaps)) // duration of the fault
-			if long {
+			if mode == healOnceReplaced {
+				if err := f.waitDemoted(ctx, leader); err != nil {
+					return err
+				}
+			}
+			if mode != healSoon {
 				if err := f.healWhenDetected(ctx, s, pairs); err != nil {
 					return err
 				}
@@ -242,7 +289,7 @@ func (f *faultRunner) healWhenDetected(ctx context.Context, s *namespaces, pairs
 				unreachable++
 			}
 		}
-		return 2*(len(f.c.Nodes)-unreachable) > len(f.c.Nodes) // All nodes are voters.
+		return 2*(len(f.c.Nodes)-unreachable) > len(f.c.Nodes) // All nodes are voters, or only one is isolated.
 	})
 	for _, n := range cut {
 		if err := harness.Until(ctx, n.Name+" to detect the partition", func() error { return checkConnected(ctx, n, false) }); err != nil {

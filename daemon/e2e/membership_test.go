@@ -95,7 +95,9 @@ func TestRemoveOfflineNode(t *testing.T) {
 	writeFile(t, gone, "x", []byte("1"))
 	waitSynced(t, ctx, c, gone)
 	must(t, gone.Kill())
-	lockstep(t, ctx, a, 0, "node", "rm", gone.Name)
+	if r := lockstep(t, ctx, a, 0, "node", "rm", gone.Name); !strings.Contains(r.Stdout, "is the only voter") {
+		t.Errorf("node rm does not say that one voter remains: %q", r.Stdout)
+	}
 	must(t, harness.Until(ctx, "one voter and one learner", func() error {
 		m, err := b.Client().Nodes(ctx)
 		if err == nil && (len(m) != 2 || m[0].Role == m[1].Role) {
@@ -174,11 +176,12 @@ func TestPromoteDemoteAndTransfer(t *testing.T) {
 	want := map[string]string{"a": "voter", "b": "voter", "c": "voter", "d": "voter", voter.Name: "learner"}
 	waitRoles(t, ctx, a, want)
 	waitRoles(t, ctx, d, want)
-	// The node becomes eligible but stays a learner, because the number of voters must be odd.
+	// A promoted node takes the vote of another, because the number of voters must be odd.
 	r := lockstep(t, ctx, a, 0, "node", "promote", voter.Name)
-	if !strings.Contains(r.Stdout, "will become a voter when") {
-		t.Errorf("promoting a fourth voter printed %q", r.Stdout)
+	if !strings.Contains(r.Stdout, voter.Name+" is a voter") {
+		t.Errorf("promoting a fourth node printed %q", r.Stdout)
 	}
+	must(t, c.WaitVoters(ctx, 3))
 	leader := waitLeader(t, ctx, c)
 	checkFails(t, ctx, voter, 1, []string{"is not the leader", "on the leader, " + leader.Name}, "node", "transfer-leadership")
 	r = lockstep(t, ctx, leader, 0, "node", "transfer-leadership")

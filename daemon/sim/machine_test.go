@@ -150,7 +150,8 @@ func (m *machine) start() {
 		PeerView: func(n id.Node) raftnode.View { return w.raftView(m, n) },
 		Now:      func() time.Time { return time.Now().Add(time.Duration(m.nodeSkew.Load())) },
 		Logs:     func() (raftnode.LogBackend, error) { return m.log, nil },
-		Timings:  raftnode.Timings{TrailingBytes: 1, MinTrailing: 2}, // lagging followers soon need a snapshot
+		Uptime:   w.uptime,
+		Timings:  raftnode.Timings{Replace: replaceAfter, TrailingBytes: 1, MinTrailing: 2}, // lagging followers soon need a snapshot
 	})
 	w.must(err)
 	p.propose = propose.New(propose.Options{Self: m.id, Local: p.local, Machine: p.machine, Sender: p, Log: log})

@@ -60,6 +60,7 @@ func (s *scenario) likelyPath() id.Path {
 func (s *scenario) run() {
 	for range 1 + s.rng.IntN(3) {
 		for range 3 + s.rng.IntN(30) {
+			s.w.observeVoters()
 			s.injectExtraFaults()
 			s.step()
 			s.sleep(pick(s, 0, 0, time.Millisecond, 20*time.Millisecond, 200*time.Millisecond, time.Second, 7*time.Second))
@@ -68,6 +69,7 @@ func (s *scenario) run() {
 		s.finishMembershipChanges()
 		s.w.logf("all faults are cleared")
 		s.w.converge()
+		s.w.observeVoters()
 		s.maybeIsolatedCrash()
 		switch s.rng.IntN(4) {
 		case 0, 1:

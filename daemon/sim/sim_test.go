@@ -90,6 +90,13 @@ func perMinute(n uint64, since time.Time) uint64 {
 // runSeeds runs the scenarios for the seeds in [first, end).
 func runSeeds(t *testing.T, first, end uint64) {
 	ran := make([]atomic.Bool, end-first)
+	var finished, voteMoved atomic.Int64
+	t.Cleanup(func() {
+		t.Logf("votes moved automatically in %d of %d scenarios", voteMoved.Load(), finished.Load())
+		if finished.Load() >= 50 && voteMoved.Load() == 0 {
+			t.Error("no scenario exercised automatic voter changes")
+		}
+	})
 	for seed := first; seed < end; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
@@ -109,8 +116,13 @@ func runSeeds(t *testing.T, first, end uint64) {
 				if seed%4 == 0 {
 					s.churnRNG = rand.New(rand.NewPCG(seed, 4))
 				}
+				w.varyUptime.Store(seed%3 != 0)
 				s.run()
 				w.checkConflictRules()
+				finished.Add(1)
+				if w.voteMoved {
+					voteMoved.Add(1)
+				}
 			})
 		})
 	}

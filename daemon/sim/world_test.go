@@ -41,6 +41,10 @@ type world struct {
 	background  sync.WaitGroup // rollbacks, joins and removals in progress
 	flapping    sync.WaitGroup // flapping links
 
+	varyUptime atomic.Bool // see uptime
+	voters     []*machine  // as of the last observeVoters
+	voteMoved  bool        // a vote moved automatically
+
 	// onSnapshot, if set, receives a copy of each InstallSnapshot request before delivery.
 	onSnapshot func(to *transport, r raft.RPC)
 	// cutAfterBatch, if set, cuts the return link once a request with more than five entries is delivered.
