@@ -56,6 +56,8 @@ func (a *app) completeWord(cmd *cobra.Command, word string, args []string, toCom
 		parent = p.Name()
 	}
 	switch {
+	case word == "KEY=VALUE" && parent == "node":
+		return completeNodeSetting(args[1:], toComplete)
 	case word == "KEY=VALUE":
 		return a.completeSetting(args, toComplete)
 	case word == "NAME" && cmd.Name() == "tag":

@@ -96,6 +96,9 @@ func TestCompletion(t *testing.T) {
 		"folder set none ":            {moreOnly},
 		"node rm ":                    {"desk", noFiles},
 		"node promote d":              {"desk", noFiles},
+		"node set d":                  {"desk", noFiles},
+		"node set desk vote=a":        {"vote=always", "vote=auto", noFiles},
+		"node set desk vote=auto ":    {"address=", ":6"},
 		"node demote x":               {noFiles},
 		"node transfer-leadership ":   {"desk", noFiles},
 	} {

@@ -17,7 +17,8 @@ func newNodeCommand(a *app) *cobra.Command {
 		Long: `Every node syncs files. One, three or five of them are also voters: a change is
 committed once a majority of the voters, called a quorum, has recorded it. The
 voters elect a leader to order the commits. The remaining nodes are learners,
-which can be offline without delaying commits.`,
+which can be offline without delaying commits. Votes move automatically to the
+nodes that are online the most.`,
 	}
 	cmd.AddCommand(
 		&cobra.Command{
@@ -26,7 +27,9 @@ which can be offline without delaying commits.`,
 			Args:  cobra.NoArgs,
 			RunE:  func(cmd *cobra.Command, _ []string) error { return runNodeLs(cmd.Context(), a) },
 		},
-		newNodeRmCommand(a), newNodePromoteCommand(a), newNodeDemoteCommand(a), newNodeTransferCommand(a),
+		newNodeRmCommand(a), newNodeSetCommand(a), newNodeTransferCommand(a),
+		newNodeVoteCommand(a, "promote", "always", "Make a node a voter"),
+		newNodeVoteCommand(a, "demote", "never", "Make a node a learner (non-voter)"),
 	)
 	return requireSubcommand(cmd)
 }
@@ -103,57 +106,10 @@ func runNodeRm(ctx context.Context, a *app, r control.NodeRemoveRequest) error {
 	if !res.DryRun {
 		fmt.Fprintf(a.Out, "the cluster now rejects its connections; its files were not deleted\n")
 	}
+	if res.Voter {
+		noteSoleVoter(a.Out, res.Voters)
+	}
 	return nil
-}
-
-func newNodePromoteCommand(a *app) *cobra.Command {
-	return &cobra.Command{
-		Use:   "promote NAME",
-		Short: "Make a node a voter",
-		Long: `Prefer node NAME when choosing voters. Pick machines that are usually online.
-The cluster has one, three or five voters, so the promotion may take effect only
-when another node is available.`,
-		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return runNodeRole(cmd.Context(), a, control.NodeRoleRequest{Name: args[0], Vote: true})
-		},
-	}
-}
-
-func newNodeDemoteCommand(a *app) *cobra.Command {
-	return &cobra.Command{
-		Use:   "demote NAME",
-		Short: "Make a node a learner (non-voter)",
-		Long: `Stop a node from voting. It keeps syncing, but commits no longer depend on it
-being online.`,
-		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return runNodeRole(cmd.Context(), a, control.NodeRoleRequest{Name: args[0]})
-		},
-	}
-}
-
-func runNodeRole(ctx context.Context, a *app, r control.NodeRoleRequest) error {
-	svc, err := a.service()
-	if err != nil {
-		return err
-	}
-	res, err := svc.NodeRole(ctx, r)
-	if err != nil {
-		return err
-	}
-	if a.json {
-		return printJSON(a.Out, res)
-	}
-	switch {
-	case (res.Role == "voter") == r.Vote:
-		_, err = fmt.Fprintf(a.Out, "%s is a %s\n", res.Name, res.Role)
-	case r.Vote:
-		_, err = fmt.Fprintf(a.Out, "%s will become a voter when enough nodes are online to have three or five voters\n", res.Name)
-	default:
-		_, err = fmt.Fprintf(a.Out, "%s will become a learner when another node can take over its vote\n", res.Name)
-	}
-	return err
 }
 
 func newNodeTransferCommand(a *app) *cobra.Command {

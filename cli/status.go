@@ -298,7 +298,7 @@ func nodeTable(nodes []control.ClusterMember, colour bool) *table {
 				online = fmt.Sprintf("no (last seen %s ago)", render.Duration(time.Since(*n.LastSeen)))
 			}
 		}
-		t.add(n.Name, n.Role, online, n.Address, short(n.ID))
+		t.add(n.Name, roleLabel(n), online, n.Address, short(n.ID))
 	}
 	return t
 }

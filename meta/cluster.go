@@ -178,6 +178,9 @@ func (t *txn) nodeCmd(e logEntry, c NodeCmd) (outcome, error) {
 		return t.admit(e, c, old, member)
 	case NodeUpdate:
 		return t.updateNode(r, old, member)
+	case NodeSetRole:
+		old.Role = r.Role
+		return t.updateNode(NodeRecord{}, old, member)
 	case NodeRemove:
 		if c.Limit != 0 {
 			if n, err := (reader{t}).proposals(r.ID); err != nil || n >= c.Limit {

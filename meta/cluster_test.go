@@ -180,6 +180,18 @@ func TestInvites(t *testing.T) {
 		t.Errorf("%+v %v", n, err)
 	}
 	_ = v.Close()
+	// Unlike NodeUpdate, NodeSetRole can restore the default role.
+	w.must(w.do(nodeA, NodeCmd{Op: NodeSetRole, Record: NodeRecord{ID: id.Node{1}}}))
+	for _, bad := range []NodeRecord{{ID: id.Node{1}, Role: RoleLearner + 1}, {ID: id.Node{99}}} {
+		if o := w.do(nodeA, NodeCmd{Op: NodeSetRole, Record: bad}); o.Kind != Refused {
+			t.Errorf("setting the role of %+v was not refused", bad)
+		}
+	}
+	v = w.m.View()
+	if n, _, err := v.Node(id.Node{1}); err != nil || n.Name != "b-2" || n.Role != RoleAuto {
+		t.Errorf("after NodeSetRole: %+v, %v", n, err)
+	}
+	_ = v.Close()
 	// Removing a node revokes its unused invites, but not those of other members.
 	fromRemoved, fromMember := id.Digest{45}, id.Digest{46}
 	w.must(w.do(nodeC, InviteCmd{Op: InviteAdd, Hash: fromRemoved}))

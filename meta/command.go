@@ -140,6 +140,9 @@ const (
 	NodeRemove NodeOp = 3
 	// NodeReplace removes the member Old and admits Record in its place.
 	NodeReplace NodeOp = 4
+	// NodeSetRole sets a member's role, even to RoleAuto. It needs no feature level, because
+	// releases without it use an incompatible peer protocol.
+	NodeSetRole NodeOp = 5
 )
 
 // NodeCmd admits, updates, removes or replaces a member.

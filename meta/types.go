@@ -372,6 +372,18 @@ func (r Role) String() string {
 	return "unknown"
 }
 
+// Vote returns the role as a value of the vote setting: "auto", "always" or "never".
+func (r Role) Vote() string {
+	switch r {
+	case RoleVoter:
+		return "always"
+	case RoleLearner:
+		return "never"
+	default:
+		return r.String()
+	}
+}
+
 // ClusterInfo holds the cluster-wide state.
 type ClusterInfo struct {
 	ID           id.Cluster // zero until ClusterCmd is applied

@@ -69,7 +69,7 @@ type Inviter interface {
 // MemberAdmin changes the membership.
 type MemberAdmin interface {
 	NodeRemove(ctx context.Context, r control.NodeRemoveRequest) (control.NodeRemoveResult, error)
-	NodeRole(ctx context.Context, r control.NodeRoleRequest) (control.NodeRoleResult, error)
+	NodeSet(ctx context.Context, r control.NodeSetRequest) (control.NodeSetResult, error)
 	NodeLead(ctx context.Context, r control.NodeLeadRequest) (control.NodeLeadResult, error)
 	Recover(ctx context.Context, r control.RecoverRequest) (control.RecoverResult, error)
 }

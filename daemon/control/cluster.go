@@ -27,21 +27,30 @@ type NodeRemoveResult struct {
 	// the removal.
 	History []string `json:"history"`
 	DryRun  bool     `json:"dry_run"`
+	// Voters names the voters that remain after a member's removal. It is omitted in a dry run.
+	Voters []string `json:"voters,omitempty"`
 }
 
-// NodeRoleRequest promotes or demotes a node.
-type NodeRoleRequest struct {
+// NodeSetRequest changes a node's settings. Omitted settings keep their values.
+type NodeSetRequest struct {
 	Name string `json:"name"`
-	Vote bool   `json:"vote"`
+	// Vote is "always", "auto" or "never". Setting it needs a quorum.
+	Vote string `json:"vote,omitempty"`
+	// Addresses replaces the HOST:PORT addresses that the user has set for the node on this
+	// machine. An empty list clears them.
+	Addresses *[]string `json:"addresses,omitempty"`
 }
 
-// NodeRoleResult reports a node's current role.
-type NodeRoleResult struct {
+// NodeSetResult reports a node's settings and current role.
+type NodeSetResult struct {
 	Name string `json:"name"`
 	ID   string `json:"id"`
-	// Role is "voter" or "learner". A promotion may be delayed, because the number of voters is
-	// kept odd and a new voter must have been online for a few seconds.
-	Role string `json:"role"`
+	// Role is "voter" or "learner". It may not reflect Vote yet.
+	Role      string   `json:"role"`
+	Vote      string   `json:"vote"`
+	Addresses []string `json:"addresses"`
+	// Voters names the cluster's voters.
+	Voters []string `json:"voters"`
 }
 
 // NodeLeadRequest transfers leadership to the voter To, or to any voter if To is empty.
@@ -84,9 +93,9 @@ func (c *Client) NodeRemove(ctx context.Context, r NodeRemoveRequest) (v NodeRem
 	return v, c.call(ctx, "POST", "/v1/node/rm", r, &v, storeTimeout)
 }
 
-// NodeRole implements Service.
-func (c *Client) NodeRole(ctx context.Context, r NodeRoleRequest) (v NodeRoleResult, err error) {
-	return v, c.call(ctx, "POST", "/v1/node/role", r, &v, 2*c.Timeout)
+// NodeSet implements Service.
+func (c *Client) NodeSet(ctx context.Context, r NodeSetRequest) (v NodeSetResult, err error) {
+	return v, c.call(ctx, "POST", "/v1/node/set", r, &v, 2*c.Timeout)
 }
 
 // Recover implements Service.

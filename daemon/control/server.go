@@ -99,7 +99,7 @@ func (s *Server) routes() {
 		v.Only, v.History = nonNil(v.Only), nonNil(v.History)
 		return v, err
 	}))
-	s.mux.HandleFunc("POST /v1/node/role", unary(s, s.svc.NodeRole))
+	s.mux.HandleFunc("POST /v1/node/set", unary(s, s.svc.NodeSet))
 	s.mux.HandleFunc("POST /v1/node/lead", unary(s, s.svc.NodeLead))
 	s.mux.HandleFunc("POST /v1/recover", unary(s, s.svc.Recover))
 	s.mux.HandleFunc("POST /v1/backup", s.backup)

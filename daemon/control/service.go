@@ -107,8 +107,8 @@ type ClusterService interface {
 	Invite(ctx context.Context, r InviteRequest) (Invite, error)
 	// NodeRemove removes another node from the cluster, after transferring its vote.
 	NodeRemove(ctx context.Context, r NodeRemoveRequest) (NodeRemoveResult, error)
-	// NodeRole promotes or demotes a node and waits a few seconds for the change.
-	NodeRole(ctx context.Context, r NodeRoleRequest) (NodeRoleResult, error)
+	// NodeSet changes a node's settings, and waits a few seconds for votes to move.
+	NodeSet(ctx context.Context, r NodeSetRequest) (NodeSetResult, error)
 	// NodeLead transfers this node's leadership.
 	NodeLead(ctx context.Context, r NodeLeadRequest) (NodeLeadResult, error)
 	// Recover makes this node the only member of its cluster. It returns before the node

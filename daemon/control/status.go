@@ -88,6 +88,7 @@ type ClusterMember struct {
 	Role     string     `json:"role"` // "voter" or "learner"
 	Online   bool       `json:"online"`
 	Address  string     `json:"address"`
+	Vote     string     `json:"vote"` // "always", "auto" or "never"
 	Version  string     `json:"version,omitempty"`
 	LastSeen *time.Time `json:"last_seen,omitempty"`
 }

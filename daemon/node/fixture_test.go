@@ -127,7 +127,7 @@ func voterCluster(b testing.TB) []*node {
 			err = Init(InitOptions{Home: h, Name: "n0", Listen: "127.0.0.1:0"})
 		} else {
 			var inv control.Invite
-			if inv, err = nodes[0].api().Invite(ctx, control.InviteRequest{Role: "voter"}); err == nil {
+			if inv, err = nodes[0].api().Invite(ctx, control.InviteRequest{Role: "auto"}); err == nil {
 				err = Join(ctx, JoinOptions{Home: h, Token: inv.Token, Name: fmt.Sprint("n", i), Listen: "127.0.0.1:0"})
 			}
 		}

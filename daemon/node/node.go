@@ -74,6 +74,7 @@ type node struct {
 	backend   *replication.Backend
 	peers     *peers.Peers
 	detector  *recovery.Detector
+	uptime    *cluster.UptimeMeter
 	raft      *raftnode.Node
 	proposer  *propose.Proposer
 	quorum    *cluster.Quorum
@@ -182,6 +183,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 		n.folders.Run,
 		n.repairer.Run,
 		n.scrubber.Run,
+		n.uptime.Run,
 		n.collector.Run,
 		n.observer.Run,
 		n.reporter.Cluster.Interruptions.Run,

@@ -125,6 +125,7 @@ func (n *node) wireCluster() error {
 	if err != nil {
 		return err
 	}
+	n.uptime = cluster.NewUptimeMeter(cluster.UptimeOptions{Path: n.home.UptimeFile(), Peers: n.members.Nodes, Online: n.peers.Online, Log: n.log})
 	n.raft, err = raftnode.Open(raftnode.Options{
 		Dir: n.home.RaftDir(), Self: n.self, Machine: n.machine, Store: n.stores.Meta,
 		Stream: n.detector.Gate(n.transport.Raft()), Bootstrap: n.cfg.First, Committed: committed,
@@ -132,6 +133,7 @@ func (n *node) wireCluster() error {
 		// Raft calls these only once it runs, by which time n.quorum is set.
 		Ping:    func(ctx context.Context, m id.Node) bool { return n.quorum.Responsive(ctx, m) },
 		Applied: func(m id.Node) uint64 { return n.quorum.AppliedIndex(m) },
+		Uptime:  n.memberUptime, Name: n.members.Name,
 	})
 	if err != nil {
 		return err
@@ -258,8 +260,17 @@ func (n *node) wireBackend() {
 	*n.backend = replication.Backend{
 		Self: n.self, Machine: n.machine, Raft: n.raft, Chunks: n.chunks, Share: n.share,
 		Folders: n.folders, Detector: n.detector,
-		Retainer: n.thin, Drainer: n.drainer, HistoryReader: n.leases,
+		Retainer: n.thin, Drainer: n.drainer, HistoryReader: n.leases, Uptime: n.uptime,
 	}
+}
+
+// memberUptime returns the uptime that a member last reported, in percent.
+func (n *node) memberUptime(m id.Node) int {
+	if m == n.self {
+		return n.uptime.Percent()
+	}
+	h, _ := n.peers.Last(m)
+	return h.Uptime
 }
 
 // api routes control requests to the components.
@@ -270,7 +281,7 @@ func (n *node) api() control.Service {
 	})
 	memberAdmin := admin.New(admin.Options{
 		Members: n.members, Quorum: n.quorum, Machine: n.machine, Raft: n.raft, Peers: n.peers,
-		Proposer: n.proposer, Folders: n.folders, Fail: n.failed.send,
+		Proposer: n.proposer, Folders: n.folders, Addresses: n.addresses, Fail: n.failed.send,
 		AnyThin: n.thin.UsedInCluster, FetchOldVersions: n.thin.OldVersions, Drain: n.drainer.Drain,
 	})
 	return &api.Service{

@@ -40,6 +40,8 @@ type Heartbeat struct {
 	Version string `json:"version"`
 	// Level is the highest feature level that the sender supports.
 	Level uint32 `json:"level,omitempty"`
+	// Uptime is the share of recent weeks in which the sender was available, in percent.
+	Uptime int `json:"uptime,omitempty"`
 	// AppliedIndex is the last Raft index that the sender has applied.
 	AppliedIndex uint64        `json:"applied_index"`
 	Folders      []FolderState `json:"folders"`

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/recovery"
 	"github.com/lockstep-sync/lockstep/daemon/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folders"
@@ -25,6 +26,7 @@ type Backend struct {
 	Self     id.Node
 	Machine  *meta.Machine
 	Raft     *raftnode.Node
+	Uptime   *cluster.UptimeMeter
 	Chunks   *chunks.Store
 	Share    *fetch.Share
 	Folders  *folders.Manager
@@ -85,6 +87,7 @@ func (b *Backend) State(to id.Node) peers.Heartbeat {
 	return peers.Heartbeat{
 		Node:         b.Self,
 		AppliedIndex: b.Machine.AppliedIndex(),
+		Uptime:       b.Uptime.Percent(),
 		Version:      version.Version,
 		Level:        meta.FeatureLevel,
 		Raft:         b.Raft.View(),

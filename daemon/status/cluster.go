@@ -70,7 +70,7 @@ func (c *ClusterReporter) snapshot() control.ClusterStatus {
 }
 
 func (c *ClusterReporter) member(rec meta.NodeRecord) control.ClusterMember {
-	m := control.ClusterMember{ID: rec.ID.String(), Name: rec.Name, Role: "learner", Address: rec.Address}
+	m := control.ClusterMember{ID: rec.ID.String(), Name: rec.Name, Role: "learner", Vote: rec.Role.Vote(), Address: rec.Address}
 	if rec.ID == c.Members.Self() {
 		m.Online, m.Version = true, version.Version
 		return m

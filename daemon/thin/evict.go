@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -27,10 +26,6 @@ const (
 	promiseTime = 2 * time.Second
 	// evictTimeout limits how long a collection queries keepers. Remaining chunks stay.
 	evictTimeout = 10 * time.Minute
-	// nonVoterDelay is how long after a folder becomes thin only voters are used as keepers. A
-	// removal demotes a non-voter first only if it knows of a thin folder, so removals already
-	// in progress need time to finish.
-	nonVoterDelay = 5 * time.Minute
 )
 
 // thinKey returns the folder option that records n's use of thin history.
@@ -155,16 +150,7 @@ func (t *Manager) declareThin(ctx context.Context, f id.Folder, lossy bool) erro
 	if err == nil && out.Kind == meta.Refused {
 		err = errors.New(out.Reason)
 	}
-	if err != nil {
-		return err
-	}
-	if t.declared == nil {
-		t.declared = make(map[id.Folder]time.Time)
-	}
-	if t.declared[f].IsZero() {
-		t.declared[f] = time.Now()
-	}
-	return nil
+	return err
 }
 
 // requestPromises implements liveset.PromiseFunc.
@@ -173,9 +159,6 @@ func (s *Eviction) requestPromises(ctx context.Context, f id.Folder, upTo id.Rev
 		return nil // evict nothing more
 	}
 	keepers := s.mgr.keepers(s.failed...)
-	if time.Since(s.mgr.declared[f]) < nonVoterDelay {
-		keepers = slices.DeleteFunc(keepers, func(m id.Node) bool { return !s.mgr.quorum.IsVoter(m) })
-	}
 	return s.mgr.askKeepers(ctx, keepers, f, upTo, ids, s.dry, func(m id.Node, err error) {
 		s.mgr.log.Info("peer cannot store old versions for this node right now", "node", s.mgr.members.Name(m), "error", err)
 		s.failed = append(s.failed, m)

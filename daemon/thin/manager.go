@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
-	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
@@ -51,7 +50,6 @@ type Manager struct {
 
 	promises  liveset.Promises
 	manifests manifests
-	declared  map[id.Folder]time.Time // when each folder was declared thin; used only by the running Eviction
 }
 
 // New returns a Manager.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/folders"
@@ -34,6 +35,8 @@ type Options struct {
 	Peers    *peers.Peers
 	Proposer *propose.Proposer
 	Folders  *folders.Manager
+	// Addresses stores the addresses that the user sets.
+	Addresses *addrbook.Book
 	// AnyThin reports whether any member has ever used thin history.
 	AnyThin func() (bool, error)
 	// FetchOldVersions finds the versions after the given revisions that only
@@ -87,90 +90,6 @@ func (s *Service) commit(ctx context.Context, action string, cmd meta.NodeCmd) e
 		return control.Errorf(control.CodeFailed, "%s: %s", action, out.Reason).WithHint("see `lockstep node ls`")
 	}
 	return s.opts.Members.Refresh()
-}
-
-// NodeRole promotes or demotes a member. The result has its actual role, which may not have
-// changed yet.
-func (s *Service) NodeRole(ctx context.Context, r control.NodeRoleRequest) (control.NodeRoleResult, error) {
-	var none control.NodeRoleResult
-	action, role := "demote node", meta.RoleLearner
-	if r.Vote {
-		action, role = "promote node", meta.RoleVoter
-	}
-	rec, err := s.findMember(action, r.Name)
-	if err != nil {
-		return none, err
-	}
-	if !r.Vote && s.opts.Quorum.IsVoter(rec.ID) && !s.hasSuccessor(rec.ID) {
-		return none, s.noSuccessorError(action, rec.Name)
-	}
-	commit, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
-	defer cancel()
-	if err := s.opts.Quorum.WaitLeader(commit); err != nil {
-		return none, s.opts.Quorum.CommitError(action, err, "")
-	}
-	if err := s.setRole(ctx, action, rec, role); err != nil {
-		return none, err
-	}
-	out := control.NodeRoleResult{Name: rec.Name, ID: rec.ID.String(), Role: "learner"}
-	if s.opts.Quorum.IsVoter(rec.ID) {
-		out.Role = "voter"
-	}
-	return out, nil
-}
-
-func (s *Service) noSuccessorError(action, name string) error {
-	return control.Errorf(control.CodeFailed, "%s: no online node can replace %s as a voter", action, name).
-		WithHint("start another node, or promote a learner with `lockstep node promote`; see `lockstep node ls`")
-}
-
-// setRole commits a member's role and waits up to voteTimeout for the leader to act on it.
-func (s *Service) setRole(ctx context.Context, action string, rec meta.NodeRecord, role meta.Role) error {
-	if rec.Role != role {
-		if err := s.commit(ctx, action, meta.NodeCmd{Op: meta.NodeUpdate, Record: meta.NodeRecord{ID: rec.ID, Role: role}}); err != nil {
-			return err
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, voteTimeout)
-	defer cancel()
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
-	for want := role == meta.RoleVoter; s.opts.Quorum.IsVoter(rec.ID) != want && s.roleCanChange(rec.ID, want); {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
-	}
-	return nil
-}
-
-// roleCanChange reports whether a role change can take effect now. A demotion always can. A
-// promotion needs two online candidates, to keep the number of voters odd.
-func (s *Service) roleCanChange(node id.Node, vote bool) bool {
-	if !vote {
-		return true
-	}
-	if !s.opts.Peers.Online(node) {
-		return false
-	}
-	candidates := 0
-	for _, r := range s.opts.Members.Records() {
-		if r.Role != meta.RoleLearner && s.opts.Peers.Online(r.ID) {
-			candidates++
-		}
-	}
-	return candidates >= len(s.opts.Quorum.Voters())+2
-}
-
-// hasSuccessor reports whether another online member could vote instead of node.
-func (s *Service) hasSuccessor(node id.Node) bool {
-	for _, r := range s.opts.Members.Records() {
-		if r.ID != node && r.Role != meta.RoleLearner && s.opts.Peers.Online(r.ID) {
-			return true
-		}
-	}
-	return false
 }
 
 // NodeLead transfers leadership from this node to another voter.

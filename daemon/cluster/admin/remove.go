@@ -83,10 +83,9 @@ func (s *Service) remove(ctx context.Context, action string, r control.NodeRemov
 	if err != nil {
 		return none, err
 	}
-	if res.Voter || thin { // thin nodes do not rely on learners for old versions
-		if err := s.demote(ctx, action, rec); err != nil {
-			return none, err
-		}
+	// Demote even a learner, so that it is neither promoted nor relied on by thin nodes.
+	if err := s.demote(ctx, action, rec); err != nil {
+		return none, err
 	}
 	if err := failpoint.Hit("node/remove"); err != nil {
 		return none, err
@@ -117,12 +116,13 @@ func (s *Service) remove(ctx context.Context, action string, r control.NodeRemov
 	if err := failpoint.Hit("node/removing"); err != nil {
 		return none, err
 	}
+	res.Voters = s.voterNames()
 	return res, s.commit(ctx, action, cmd)
 }
 
 // demote makes a member a learner and returns an error if it is still voting afterwards.
 func (s *Service) demote(ctx context.Context, action string, rec meta.NodeRecord) error {
-	if err := s.setRole(ctx, action, rec, meta.RoleLearner); err != nil || !s.opts.Quorum.IsVoter(rec.ID) {
+	if err := s.setRole(ctx, action, rec.ID, meta.RoleLearner); err != nil || !s.opts.Quorum.IsVoter(rec.ID) {
 		return err
 	}
 	return control.Errorf(control.CodeTimeout, "%s: the node is still a voter", action).

@@ -35,7 +35,7 @@ type Fake struct {
 	OnNodes        func() ([]control.ClusterMember, error)
 	OnInvite       func(control.InviteRequest) (control.Invite, error)
 	OnNodeRemove   func(control.NodeRemoveRequest) (control.NodeRemoveResult, error)
-	OnNodeRole     func(control.NodeRoleRequest) (control.NodeRoleResult, error)
+	OnNodeSet      func(control.NodeSetRequest) (control.NodeSetResult, error)
 	OnRecover      func(control.RecoverRequest) (control.RecoverResult, error)
 	OnBackup       func(func(control.BackupInfo) io.Writer) (control.BackupResult, error)
 	OnNodeLead     func(control.NodeLeadRequest) (control.NodeLeadResult, error)
@@ -362,12 +362,12 @@ func (f *Fake) NodeRemove(_ context.Context, r control.NodeRemoveRequest) (contr
 	return f.OnNodeRemove(r)
 }
 
-// NodeRole implements control.Service.
-func (f *Fake) NodeRole(_ context.Context, r control.NodeRoleRequest) (control.NodeRoleResult, error) {
-	if f.OnNodeRole == nil {
-		return control.NodeRoleResult{}, errUnset
+// NodeSet implements control.Service.
+func (f *Fake) NodeSet(_ context.Context, r control.NodeSetRequest) (control.NodeSetResult, error) {
+	if f.OnNodeSet == nil {
+		return control.NodeSetResult{}, errUnset
 	}
-	return f.OnNodeRole(r)
+	return f.OnNodeSet(r)
 }
 
 // NodeLead implements control.Service.

@@ -1,0 +1,130 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+)
+
+func newNodeSetCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "set NAME [KEY=VALUE...]",
+		Short: "Show or change a node's vote and addresses",
+		Long: `Change the settings of node NAME, or show them if you give none.
+
+vote=always|auto|never
+  With auto, the default, votes go to the nodes that are online the most.
+  A node with always is chosen before those, but is still replaced while it is
+  offline. A node with never syncs without voting. This setting applies to the
+  whole cluster and needs a quorum.
+
+address=HOST:PORT[,HOST:PORT...]
+  Tell this node where to reach NAME, in addition to the addresses that it finds
+  by itself. If NAME is this node, it announces the addresses to the others and
+  puts them in invites. An empty value clears the list. This setting is stored
+  on this node and needs no quorum.`,
+		Example: `  lockstep node set nas vote=always
+  lockstep node set nas address=nas.example.com:7417`,
+		Args: cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			r, err := nodeSetRequest(args[0], args[1:])
+			if err != nil {
+				return err
+			}
+			return runNodeSet(cmd.Context(), a, r)
+		},
+	}
+}
+
+func nodeSetRequest(name string, settings []string) (control.NodeSetRequest, error) {
+	r := control.NodeSetRequest{Name: name}
+	if strings.Contains(name, "=") {
+		return r, badUsage("the node's name is missing: use `lockstep node set NAME %s`", name)
+	}
+	for i, setting := range settings {
+		switch key, value, ok := strings.Cut(setting, "="); {
+		case hasSetting(settings[:i], key):
+			return r, badUsage("%s is given more than once", key)
+		case key == "vote" && value != "":
+			r.Vote = value
+		case key == "address" && ok:
+			addrs := strings.Fields(strings.ReplaceAll(value, ",", " "))
+			r.Addresses = &addrs
+		default:
+			return r, badUsage("invalid setting %q: use vote=always|auto|never or address=HOST:PORT", setting)
+		}
+	}
+	return r, nil
+}
+
+// completeNodeSetting completes KEY=VALUE for `node set`, given the settings already typed.
+func completeNodeSetting(settings []string, toComplete string) ([]string, cobra.ShellCompDirective) {
+	words, directive := []string{"vote=always", "vote=auto", "vote=never"}, cobra.ShellCompDirectiveNoFileComp
+	if !strings.Contains(toComplete, "=") {
+		words, directive = []string{"address=", "vote="}, directive|cobra.ShellCompDirectiveNoSpace
+	}
+	return slices.DeleteFunc(words, func(w string) bool {
+		key, _, _ := strings.Cut(w, "=")
+		return !strings.HasPrefix(w, toComplete) || hasSetting(settings, key)
+	}), directive
+}
+
+// newNodeVoteCommand returns a shorthand for `node set NAME vote=VOTE`.
+func newNodeVoteCommand(a *app, name, vote, summary string) *cobra.Command {
+	return &cobra.Command{
+		Use:   name + " NAME",
+		Short: summary,
+		Long:  fmt.Sprintf("%s.\nThis is the same as `lockstep node set NAME vote=%s`.", summary, vote),
+		Args:  cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runNodeSet(cmd.Context(), a, control.NodeSetRequest{Name: args[0], Vote: vote})
+		},
+	}
+}
+
+func runNodeSet(ctx context.Context, a *app, r control.NodeSetRequest) error {
+	svc, err := a.service()
+	if err != nil {
+		return err
+	}
+	res, err := svc.NodeSet(ctx, r)
+	if err != nil {
+		return err
+	}
+	if a.json {
+		return printJSON(a.Out, res)
+	}
+	fmt.Fprintf(a.Out, "vote=%s\naddress=%s\n", res.Vote, strings.Join(res.Addresses, ","))
+	switch {
+	case res.Vote == "always" && res.Role != "voter":
+		fmt.Fprintf(a.Out, "%s will become a voter when it is online and up to date, unless all voters have vote=always too\n", res.Name)
+	case res.Vote == "never" && res.Role == "voter":
+		fmt.Fprintf(a.Out, "%s will become a learner when another node can take over its vote\n", res.Name)
+	default:
+		fmt.Fprintf(a.Out, "%s is a %s\n", res.Name, res.Role)
+	}
+	if r.Vote != "" {
+		noteSoleVoter(a.Out, res.Voters)
+	}
+	return nil
+}
+
+func noteSoleVoter(w io.Writer, voters []string) {
+	if len(voters) == 1 {
+		fmt.Fprintf(w, "%s is the only voter, so changes are committed only while it is online\n", voters[0])
+	}
+}
+
+// roleLabel returns a member's role, with its vote setting unless that is the default.
+func roleLabel(m control.ClusterMember) string {
+	if m.Vote == "" || m.Vote == "auto" {
+		return m.Role
+	}
+	return fmt.Sprintf("%s (vote=%s)", m.Role, m.Vote)
+}
