@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -35,18 +36,20 @@ the defaults. An invalid config.toml is reported with its line number.`,
 // settingsJSON is the output of `config --json`. The name and addresses may be empty if the
 // node has not been created yet.
 type settingsJSON struct {
-	Path          string  `json:"path"`
-	Exists        bool    `json:"exists"`
-	Name          string  `json:"name"`
-	Listen        string  `json:"listen"`
-	Advertise     string  `json:"advertise"`
-	LimitUp       int64   `json:"limit_up"`
-	LimitDown     int64   `json:"limit_down"`
-	LogLevel      string  `json:"log_level"`
-	LogFormat     string  `json:"log_format"`
-	ScanIntervalS float64 `json:"scan_interval_s"`
-	ScrubDays     int     `json:"scrub_days"`
-	ScrubRate     int64   `json:"scrub_rate"`
+	Path          string   `json:"path"`
+	Exists        bool     `json:"exists"`
+	Name          string   `json:"name"`
+	Listen        string   `json:"listen"`
+	Advertise     string   `json:"advertise"` // the first of AdvertiseAll
+	AdvertiseAll  []string `json:"advertise_all"`
+	MDNS          bool     `json:"mdns"`
+	LimitUp       int64    `json:"limit_up"`
+	LimitDown     int64    `json:"limit_down"`
+	LogLevel      string   `json:"log_level"`
+	LogFormat     string   `json:"log_format"`
+	ScanIntervalS float64  `json:"scan_interval_s"`
+	ScrubDays     int      `json:"scrub_days"`
+	ScrubRate     int64    `json:"scrub_rate"`
 }
 
 func runConfig(a *app) error {
@@ -59,17 +62,21 @@ func runConfig(a *app) error {
 		return err
 	}
 	doc := settingsJSON{
-		Path: node.Paths(home).Config, Name: s.Name, Listen: s.Listen, Advertise: s.Advertise, LimitUp: s.LimitUp, LimitDown: s.LimitDown,
+		Path: node.Paths(home).Config, Name: s.Name, Listen: s.Listen, MDNS: s.MDNS, LimitUp: s.LimitUp, LimitDown: s.LimitDown,
 		LogLevel: s.LogLevel, LogFormat: s.LogFormat, ScanIntervalS: s.ScanInterval.Seconds(), ScrubDays: s.ScrubDays, ScrubRate: s.ScrubRate,
 	}
 	if _, err := os.Stat(doc.Path); err == nil {
 		doc.Exists = true
 	}
 	nodeExists := true
-	if doc.Name, doc.Listen, doc.Advertise, err = node.Addresses(home); errors.Is(err, node.ErrNoNode) {
-		nodeExists, doc.Name, doc.Listen, doc.Advertise = false, s.Name, s.Listen, s.Advertise
+	if doc.Name, doc.Listen, doc.AdvertiseAll, err = node.Addresses(home); errors.Is(err, node.ErrNoNode) {
+		nodeExists, doc.Name, doc.Listen = false, s.Name, s.Listen
+		doc.AdvertiseAll = strings.FieldsFunc(s.Advertise, func(r rune) bool { return r == ',' })
 	} else if err != nil {
 		return err
+	}
+	if len(doc.AdvertiseAll) > 0 {
+		doc.Advertise = doc.AdvertiseAll[0]
 	}
 	if a.json {
 		return printJSON(a.Out, doc)
@@ -94,7 +101,8 @@ func printConfig(a *app, doc settingsJSON, s node.Settings, nodeExists bool) err
 	}
 	add("name", doc.Name, s.Name != "")
 	add("listen", doc.Listen, s.Listen != "")
-	add("advertise", doc.Advertise, s.Advertise != "")
+	add("advertise", strings.Join(doc.AdvertiseAll, ","), s.Advertise != "")
+	add("mdns", strconv.FormatBool(s.MDNS), s.MDNS != d.MDNS)
 	add("limit_up", node.FormatRate(s.LimitUp), s.LimitUp != d.LimitUp)
 	add("limit_down", node.FormatRate(s.LimitDown), s.LimitDown != d.LimitDown)
 	add("log_level", s.LogLevel, s.LogLevel != d.LogLevel)

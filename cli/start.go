@@ -21,8 +21,14 @@ type nodeOptions struct {
 func (o *nodeOptions) flags(cmd *cobra.Command, nameFlag string) {
 	f := cmd.Flags()
 	f.StringVar(&o.name, nameFlag, "", "`NAME` of this node (default: the host name)")
-	f.StringVar(&o.listen, "listen", "", "listen on `ADDR`, such as 0.0.0.0:7417\n(default: a free port, reused on restart)")
-	f.StringVar(&o.advertise, "advertise", "", "tell other nodes to connect to `ADDR`\n(default: this machine's address)")
+	f.StringVar(&o.listen, "listen", "", "listen on `ADDR`, such as 0.0.0.0:7417\n(default: port 7417, or else a free one)")
+	f.Func("advertise", "tell other nodes to connect to `ADDR`\n(repeatable; default: detected)", func(addr string) error {
+		if o.advertise != "" {
+			o.advertise += ","
+		}
+		o.advertise += addr
+		return nil
+	})
 }
 
 func newInitCommand(a *app) *cobra.Command {

@@ -135,15 +135,29 @@ func (m *machines) command(s step) (*exec.Cmd, error) {
 		if strings.HasSuffix(c, "up") {
 			name = "--node-name"
 		}
-		return fmt.Sprintf("%s %s %s", c, name, s.machine)
+		return fmt.Sprintf("%s --listen :0 %s %s", c, name, s.machine)
 	})
+	data := filepath.Join(home, ".local", "share")
+	if makesNode.MatchString(line) {
+		if err := disableMDNS(filepath.Join(data, "lockstep")); err != nil {
+			return nil, err
+		}
+	}
 	if s.background {
 		line = "exec " + line
 	}
 	cmd := exec.Command("sh", "-c", line)
 	cmd.Dir = home
-	cmd.Env = []string{"HOME=" + home, "PATH=" + m.path, "TMPDIR=" + os.TempDir(), "LC_ALL=C.UTF-8", "TZ=UTC"}
+	cmd.Env = []string{"HOME=" + home, "XDG_DATA_HOME=" + data, "PATH=" + m.path, "TMPDIR=" + os.TempDir(), "LC_ALL=C.UTF-8", "TZ=UTC"}
 	return cmd, nil
+}
+
+// disableMDNS keeps the node in dir from multicasting on the real network.
+func disableMDNS(dir string) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(dir, "config.toml"), []byte("mdns = false\n"), 0o600)
 }
 
 // do runs a step, checks its output and exit code, and returns the output.

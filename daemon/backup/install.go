@@ -68,6 +68,7 @@ func (r *restoreJob) config() (home.Config, error) {
 	}
 	if r.opts.Listen == "" && s.Listen == "" && r.info.Listen != "" {
 		if c, err := r.home.NewConfig(name, r.info.Listen, r.opts.Advertise); err == nil {
+			c.AutoPort = c.Listen[0] == ':' // the default address has no host
 			return c, nil
 		}
 	}

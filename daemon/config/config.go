@@ -30,8 +30,12 @@ const maxFileSize = 1 << 20
 type Config struct {
 	// Name is the node's name in the cluster.
 	Name string
-	// Listen and Advertise are HOST:PORT.
-	Listen, Advertise string
+	// Listen is HOST:PORT.
+	Listen string
+	// Advertise is a comma-separated list of HOST:PORT. See ParseAdvertise.
+	Advertise string
+	// MDNS enables finding members on the local network with multicast DNS.
+	MDNS bool
 	// LimitUp and LimitDown limit the node's total bandwidth in bytes per second. Zero means
 	// unlimited.
 	LimitUp, LimitDown int64
@@ -47,7 +51,7 @@ type Config struct {
 
 // Default returns the settings of a node without a config.toml.
 func Default() Config {
-	return Config{LogLevel: "info", LogFormat: "text", ScanInterval: 5 * time.Minute, ScrubDays: 30, ScrubRate: 10 << 20}
+	return Config{MDNS: true, LogLevel: "info", LogFormat: "text", ScanInterval: 5 * time.Minute, ScrubDays: 30, ScrubRate: 10 << 20}
 }
 
 //go:embed sample.toml

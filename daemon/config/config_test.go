@@ -42,7 +42,7 @@ func TestParse(t *testing.T) {
 	t.Parallel()
 	got, err := Parse([]byte("\n# mine\nname = \"desk\" # here\nlisten = '[::]:7417'\nadvertise = \"desk.example:7000\"\n" +
 		"limit_up = \"2 MiB/s\"\nlimit_down = 0\nlog_level = \"debug\"\nlog_format=\"json\"\nscan_interval = \"1h30m\"\nscrub_days = 0\nscrub_rate = \"0\"\n"))
-	want := Config{Name: "desk", Listen: "[::]:7417", Advertise: "desk.example:7000", LimitUp: 2 << 20,
+	want := Config{Name: "desk", Listen: "[::]:7417", Advertise: "desk.example:7000", MDNS: true, LimitUp: 2 << 20,
 		LogLevel: "debug", LogFormat: "json", ScanInterval: 90 * time.Minute}
 	if err != nil || got != want {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
@@ -60,6 +60,9 @@ func TestParseErrors(t *testing.T) {
 		"listen = \"0.0.0.0:0\"":          `line 1: listen: invalid address "0.0.0.0:0"`,
 		"#\nadvertise = \"0.0.0.0:7417\"": `line 2: advertise: other nodes cannot connect to "0.0.0.0:7417"`,
 		"advertise = \":7417\"":           `other nodes cannot connect`,
+		"advertise = ['a:1', 2]":          `line 1: advertise: invalid address "2"`,
+		"advertise = 'a:1,'":              `invalid address ""`,
+		"mdns = 'off'":                    `line 1: mdns: invalid value "off": use true or false`,
 		"limit_up = \"fast\"":             `line 1: limit_up: invalid rate "fast"`,
 		"limit_up = 12":                   `line 1: limit_up: "12" is less than 1 KiB/s`,
 		"limit_up = -5":                   `invalid rate`,
@@ -78,6 +81,18 @@ func TestParseErrors(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "\n") {
 			t.Errorf("%q:\n got %v\nwant one line with %s", text, err, want)
 		}
+	}
+}
+
+func TestParseDiscovery(t *testing.T) {
+	t.Parallel()
+	for _, value := range []string{`["a.example:1", "[::1]:2"]`, `"a.example:1, [::1]:2"`} {
+		if got, err := Parse([]byte("mdns = false\nadvertise = " + value)); err != nil || got.Advertise != "a.example:1,[::1]:2" || got.MDNS {
+			t.Errorf("%s: got %+v, %v", value, got, err)
+		}
+	}
+	if _, err := ParseAdvertise(strings.Repeat("a:1,", 8) + "a:1"); err == nil {
+		t.Error("accepted nine addresses")
 	}
 }
 

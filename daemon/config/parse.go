@@ -13,6 +13,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
+	"github.com/lockstep-sync/lockstep/daemon/addrbook"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -20,7 +21,8 @@ import (
 type document struct {
 	Name         scalar `toml:"name"`
 	Listen       scalar `toml:"listen"`
-	Advertise    scalar `toml:"advertise"`
+	Advertise    any    `toml:"advertise"` // a string or an array of strings
+	MDNS         scalar `toml:"mdns"`
 	LimitUp      scalar `toml:"limit_up"`
 	LimitDown    scalar `toml:"limit_down"`
 	LogLevel     scalar `toml:"log_level"`
@@ -42,6 +44,19 @@ func (s *scalar) UnmarshalText(b []byte) error {
 	return nil
 }
 
+// joinList returns the text of a TOML value. The elements of an array are separated by commas.
+func joinList(value any) scalar {
+	list, ok := value.([]any)
+	if !ok {
+		list = []any{value}
+	}
+	var texts []string
+	for _, v := range list {
+		texts = append(texts, fmt.Sprint(v))
+	}
+	return scalar{text: strings.Join(texts, ","), set: value != nil}
+}
+
 // Parse parses the contents of config.toml and fills in defaults. Errors include the line
 // number.
 func Parse(text []byte) (Config, error) {
@@ -59,7 +74,8 @@ func Parse(text []byte) (Config, error) {
 	}{
 		{"name", d.Name, c.setName},
 		{"listen", d.Listen, addressSetter(&c.Listen)},
-		{"advertise", d.Advertise, c.setAdvertise},
+		{"advertise", joinList(d.Advertise), c.setAdvertise},
+		{"mdns", d.MDNS, c.setMDNS},
 		{"limit_up", d.LimitUp, rateSetter(&c.LimitUp)},
 		{"limit_down", d.LimitDown, rateSetter(&c.LimitDown)},
 		{"log_level", d.LogLevel, enumSetter(&c.LogLevel, "debug", "info", "warn", "error")},
@@ -183,13 +199,39 @@ func addressSetter(to *string) func(string) error {
 	}
 }
 
+// ParseAdvertise splits a comma-separated list of HOST:PORT, which may be empty. It returns an
+// error if there are too many, or if other nodes could not dial one of them.
+func ParseAdvertise(list string) (addrs []string, err error) {
+	if list == "" {
+		return nil, nil
+	}
+	for a := range strings.SplitSeq(list, ",") {
+		a = strings.TrimSpace(a)
+		if host, _, err := net.SplitHostPort(a); err == nil && unspecified(host) {
+			return nil, fmt.Errorf("other nodes cannot connect to %q; use this machine's host name or IP address", a)
+		}
+		if addrbook.Check(a) != nil {
+			return nil, fmt.Errorf(`invalid address %q: use HOST:PORT with a port from 1 to 65535, such as "example.org:7417"`, a)
+		}
+		addrs = append(addrs, a)
+	}
+	if len(addrs) > addrbook.MaxAddresses {
+		return nil, fmt.Errorf("too many addresses: list at most %d", addrbook.MaxAddresses)
+	}
+	return addrs, nil
+}
+
 func (c *Config) setAdvertise(s string) error {
-	if err := addressSetter(&c.Advertise)(s); err != nil || s == "" {
-		return err
+	addrs, err := ParseAdvertise(s)
+	c.Advertise = strings.Join(addrs, ",")
+	return err
+}
+
+func (c *Config) setMDNS(s string) error {
+	if s != "true" && s != "false" {
+		return fmt.Errorf("invalid value %q: use true or false", s)
 	}
-	if host, _, err := net.SplitHostPort(s); err == nil && unspecified(host) {
-		return fmt.Errorf("other nodes cannot connect to %q; use this machine's host name or IP address", s)
-	}
+	c.MDNS = s == "true"
 	return nil
 }
 

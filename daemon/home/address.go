@@ -1,8 +1,58 @@
 package home
 
 import (
+	"fmt"
+	"log/slog"
 	"net"
+	"strconv"
+
+	"github.com/lockstep-sync/lockstep/daemon/discovery"
 )
+
+// defaultPort is the TCP port of a new node, unless it is in use or the user chooses another.
+const defaultPort = "7417"
+
+// bind listens on address and returns the port. If that fails and anyPort is true, it uses a free
+// port on the same host.
+func bind(address string, anyPort bool) (l net.Listener, port string, err error) {
+	l, err = net.Listen("tcp", address)
+	if host, _, splitErr := net.SplitHostPort(address); err != nil && splitErr == nil && anyPort {
+		l, err = net.Listen("tcp", net.JoinHostPort(host, "0"))
+	}
+	if err != nil {
+		return nil, "", err
+	}
+	return l, strconv.Itoa(l.Addr().(*net.TCPAddr).Port), nil
+}
+
+// Listen binds the listen address of c, which must be the result of WithSettings. If the port is in
+// use and the user did not choose it, Listen picks a free one and updates c. The node keeps the new
+// port at later starts, unless the user has advertised an address that depends on the old one.
+func (h Dir) Listen(c *Config, log *slog.Logger) (net.Listener, error) {
+	l, port, err := bind(c.Listen, c.AutoPort)
+	if err != nil {
+		return nil, fmt.Errorf("listen on %q: %w; stop the program that uses this address, or change \"listen\" in %s", c.Listen, err, h.SettingsFile())
+	}
+	host, usual, _ := net.SplitHostPort(c.Listen) // bind has accepted it
+	if !c.AutoPort || port == usual {
+		return l, nil
+	}
+	log.Warn("the usual port is in use; listening on another", "usual", usual, "port", port)
+	c.Listen = net.JoinHostPort(host, port)
+	if !c.Follow {
+		return l, nil
+	}
+	c.Advertise = DetectAddress(host, port, c.Advertise)
+	saved, err := h.LoadConfig()
+	if err == nil {
+		saved.Listen, saved.Advertise = c.Listen, c.Advertise
+		err = h.SaveConfig(saved)
+	}
+	if err != nil {
+		log.Warn("cannot save the new port", "error", err)
+	}
+	return l, nil
+}
 
 // DetectAddress returns the address at which peers can probably reach a listener on host and
 // port. Without a network, it falls back to the host of the previous address and then to
@@ -11,33 +61,13 @@ func DetectAddress(host, port, previous string) string {
 	if !unspecified(host) {
 		return net.JoinHostPort(host, port)
 	}
-	if ip := outboundIP(); ip != nil {
-		return net.JoinHostPort(ip.String(), port)
+	if own := discovery.LocalAddresses(); len(own) > 0 {
+		return net.JoinHostPort(own[0].String(), port)
 	}
 	if old, _, err := net.SplitHostPort(previous); err == nil {
 		return net.JoinHostPort(old, port)
 	}
 	return net.JoinHostPort("127.0.0.1", port)
-}
-
-// outboundIP returns the source address of the default route, or nil if there is no network.
-// The first interface address is only a fallback, since it may belong to a container bridge.
-func outboundIP() net.IP {
-	for _, target := range []string{"192.0.2.1:9", "[2001:db8::1]:9"} { // reserved addresses; no packet is sent
-		c, err := net.Dial("udp", target)
-		if err != nil {
-			continue
-		}
-		a, ok := c.LocalAddr().(*net.UDPAddr)
-		c.Close()
-		if ok && a.IP.IsGlobalUnicast() {
-			return a.IP
-		}
-	}
-	if own := InterfaceAddresses(); len(own) > 0 {
-		return own[0]
-	}
-	return nil
 }
 
 // InterfaceAddresses returns the machine's global unicast addresses, IPv4 first.

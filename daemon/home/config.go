@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/config"
-	"github.com/lockstep-sync/lockstep/daemon/join"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -27,8 +26,13 @@ type Config struct {
 	Name    string     `json:"name"`
 	// Listen is the address to bind. A requested port 0 is replaced by a real port at setup.
 	Listen string `json:"listen"`
-	// Advertise is the address that peers dial.
+	// AutoPort is true if the user did not choose Listen. The node then moves to another port if
+	// its own is in use.
+	AutoPort bool `json:"auto_port,omitempty"`
+	// Advertise is the primary address that peers dial.
 	Advertise string `json:"advertise"`
+	// AlsoAdvertise holds the remaining addresses if the user chose several.
+	AlsoAdvertise []string `json:"also_advertise,omitempty"`
 	// First is true if this node created the cluster and must bootstrap it.
 	First bool `json:"first,omitempty"`
 	// Members is the member list received from the inviter. It is used until the replicated
@@ -38,6 +42,9 @@ type Config struct {
 	// current address.
 	Follow bool `json:"follow,omitempty"`
 }
+
+// Advertised returns Advertise followed by AlsoAdvertise.
+func (c Config) Advertised() []string { return append([]string{c.Advertise}, c.AlsoAdvertise...) }
 
 // ErrNoNode means that the home directory has not been initialized.
 var ErrNoNode = errors.New("home directory is not initialized")
@@ -85,7 +92,7 @@ func (h Dir) Finalize(c Config) error {
 // and an advertised address that the user did not choose is detected again.
 func (c Config) WithSettings(s config.Config) Config {
 	if s.Listen != "" {
-		c.Listen = s.Listen
+		c.Listen, c.AutoPort = s.Listen, false
 	}
 	if s.Name != "" {
 		c.Name = s.Name
@@ -93,10 +100,10 @@ func (c Config) WithSettings(s config.Config) Config {
 	host, port, err := net.SplitHostPort(c.Listen)
 	switch {
 	case s.Advertise != "":
-		c.Advertise = s.Advertise
-		c.Follow = false
+		addrs := strings.Split(s.Advertise, ",")
+		c.Advertise, c.AlsoAdvertise, c.Follow = addrs[0], addrs[1:], false
 	case c.Follow && err == nil:
-		c.Advertise = DetectAddress(host, port, c.Advertise)
+		c.Advertise, c.AlsoAdvertise = DetectAddress(host, port, c.Advertise), nil
 	}
 	return c
 }
@@ -105,7 +112,7 @@ func (c Config) WithSettings(s config.Config) Config {
 var ErrUsage = errors.New("invalid usage")
 
 // NewConfig validates the options for a new node and fills in defaults. It briefly binds the
-// listen address to choose a permanent port.
+// listen address to choose a port. The advertised addresses are separated by commas.
 func (h Dir) NewConfig(name, listen, advertise string) (Config, error) {
 	var c Config
 	s, err := config.Load(string(h))
@@ -132,13 +139,12 @@ func (h Dir) NewConfig(name, listen, advertise string) (Config, error) {
 	if err := id.CheckName(name); err != nil {
 		return c, fmt.Errorf("%w: %w", ErrUsage, err)
 	}
-	if advertise != "" {
-		if err := join.CheckAddress(advertise); err != nil {
-			return c, fmt.Errorf("%w: --advertise: %w", ErrUsage, err)
-		}
+	advertised, err := config.ParseAdvertise(advertise)
+	if err != nil {
+		return c, fmt.Errorf("%w: --advertise: %w", ErrUsage, err)
 	}
 	if listen == "" {
-		listen = ":0"
+		listen, c.AutoPort = ":"+defaultPort, true
 	}
 	host, port, err := net.SplitHostPort(listen)
 	if err == nil {
@@ -147,18 +153,16 @@ func (h Dir) NewConfig(name, listen, advertise string) (Config, error) {
 	if err != nil {
 		return c, fmt.Errorf("%w: --listen %q: %w; use HOST:PORT, such as 0.0.0.0:7417", ErrUsage, listen, err)
 	}
-	l, err := net.Listen("tcp", listen)
+	l, bound, err := bind(listen, c.AutoPort)
 	if err != nil {
 		return c, fmt.Errorf("listen on %q: %w; choose another address with --listen", listen, err)
 	}
 	defer l.Close()
-	_, port, err = net.SplitHostPort(l.Addr().String())
-	if err != nil {
-		return c, fmt.Errorf("listen on %q: %w", listen, err)
-	}
-	c.Name, c.Listen = name, net.JoinHostPort(host, port)
-	if c.Advertise = advertise; advertise == "" {
-		c.Advertise = DetectAddress(host, port, "")
+	c.Name, c.Listen = name, net.JoinHostPort(host, bound)
+	if len(advertised) == 0 {
+		c.Advertise = DetectAddress(host, bound, "")
+	} else {
+		c.Advertise, c.AlsoAdvertise = advertised[0], advertised[1:]
 	}
 	return c, nil
 }

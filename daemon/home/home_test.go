@@ -143,7 +143,7 @@ func TestDetectAddress(t *testing.T) {
 			t.Errorf("%+v: got %s", c, got)
 		}
 	}
-	if outboundIP() == nil {
+	if len(InterfaceAddresses()) == 0 {
 		if got := DetectAddress("", "7", "192.0.2.9:1"); got != "192.0.2.9:7" {
 			t.Errorf("without a network: got %s", got)
 		}

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster/recovery"
 	"github.com/lockstep-sync/lockstep/daemon/config"
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/discovery"
 	"github.com/lockstep-sync/lockstep/daemon/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/daemon/gc"
@@ -71,6 +71,7 @@ type node struct {
 	addresses *addrbook.Book
 	members   *cluster.Members
 	transport *transport.Transport
+	discovery *discovery.Service
 	backend   *replication.Backend
 	peers     *peers.Peers
 	detector  *recovery.Detector
@@ -122,9 +123,9 @@ func (n *node) run(ctx context.Context, d *daemon) (err error) {
 			err = errors.Join(err, cerr)
 		}
 	}()
-	listener, err := net.Listen("tcp", n.cfg.Listen)
+	listener, err := n.home.Listen(&n.cfg, n.log)
 	if err != nil {
-		return fmt.Errorf("listen on %q: %w; stop the program that uses this address, or change \"listen\" in %s", n.cfg.Listen, err, n.home.SettingsFile())
+		return err
 	}
 	// Once they are running, Raft and the transport close themselves.
 	abort := func(err error) error {
@@ -165,6 +166,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 	network, networkCtx := errgroup.WithContext(networkCtx)
 	startAll(networkCtx, network,
 		n.transport.Run,
+		n.discovery.Run,
 		n.peers.Run,
 		n.members.Run,
 		n.raft.Run,

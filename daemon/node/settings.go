@@ -20,18 +20,18 @@ func SampleSettings() string { return config.Sample() }
 func FormatRate(n int64) string { return config.FormatRate(n) }
 
 // Addresses returns a node's effective name and addresses, from node.json and config.toml.
-func Addresses(dir string) (name, listen, advertise string, err error) {
+func Addresses(dir string) (name, listen string, advertise []string, err error) {
 	h := home.Dir(dir)
 	c, err := h.LoadConfig()
 	if err != nil {
-		return "", "", "", err
+		return "", "", nil, err
 	}
 	s, err := config.Load(dir)
 	if err != nil {
-		return "", "", "", err
+		return "", "", nil, err
 	}
 	c = c.WithSettings(s)
-	return c.Name, c.Listen, c.Advertise, nil
+	return c.Name, c.Listen, c.Advertised(), nil
 }
 
 // PathSet lists the locations of a node's files.

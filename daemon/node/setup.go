@@ -31,8 +31,8 @@ var (
 type InitOptions struct {
 	Home      string
 	Name      string // defaults to the host name
-	Listen    string // host:port; defaults to a free port on all interfaces
-	Advertise string // host:port that peers dial; detected by default
+	Listen    string // host:port; defaults to port 7417, or else a free one, on all interfaces
+	Advertise string // comma-separated host:port addresses that peers dial; detected by default
 }
 
 // Init creates an identity and a new single-node cluster in o.Home. It fails without changing

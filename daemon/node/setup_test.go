@@ -178,7 +178,7 @@ func TestSettingsBeforeInit(t *testing.T) {
 	if err := Init(InitOptions{Home: home, Listen: "127.0.0.1:0"}); err != nil {
 		t.Fatal(err)
 	}
-	if name, listen, adv, err := Addresses(home); err != nil || name != "desk" || adv != "desk.example:7000" || !strings.HasPrefix(listen, "127.0.0.1:") {
+	if name, listen, adv, err := Addresses(home); err != nil || name != "desk" || strings.Join(adv, ",") != "desk.example:7000" || !strings.HasPrefix(listen, "127.0.0.1:") {
 		t.Errorf("Addresses() = %q, %q, %q, %v", name, listen, adv, err)
 	}
 	if text, err := os.ReadFile(config.Path(home)); err != nil || !strings.HasPrefix(string(text), "name =") {

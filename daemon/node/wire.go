@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster/recovery"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/discovery"
 	"github.com/lockstep-sync/lockstep/daemon/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/daemon/gc"
@@ -48,13 +49,18 @@ func (n *node) wireNetwork(listener net.Listener) (err error) {
 	if n.addresses, err = addrbook.Open(n.home.AddressBookFile()); err != nil {
 		n.log.Warn("ignoring the saved addresses", "error", err)
 	}
-	if err := n.addresses.Set(n.self, addrbook.Announced, n.cfg.Advertise); err != nil {
-		n.log.Warn("cannot save this node's address", "error", err)
-	}
 	if n.members, err = cluster.NewMembers(n.self, n.machine, n.local, n.initialMembers()); err != nil {
 		return err
 	}
 	n.transport = transport.New(transport.Options{Identity: n.ident, Listener: listener, Members: n.members, Addresses: n.addresses, Log: n.log})
+	n.discovery, err = discovery.New(discovery.Options{
+		Cluster: n.cfg.Cluster, Identity: n.ident, Listen: listener.Addr().(*net.TCPAddr).AddrPort(),
+		Advertise: n.cfg.Advertised(), Follow: n.cfg.Follow, MDNS: n.settings.MDNS,
+		Book: n.addresses, Members: n.members.Nodes, Transport: n.transport, Log: n.log,
+	})
+	if err != nil {
+		return err
+	}
 	n.members.Disconnect = n.forgetMember
 	// The first refresh may find removed members before peers and folders exist.
 	n.members.OnLeave = thin.NewDrainer(thin.DrainerOptions{Machine: n.machine, Local: n.local, Members: n.members}).MembersLeft

@@ -1,0 +1,10 @@
+//go:build !linux
+
+package discovery
+
+import "net/netip"
+
+func newWatcher() watcher { return &routeWatcher{} }
+
+// unstableAddresses returns nil, because address flags are read only on Linux.
+func unstableAddresses() []netip.Addr { return nil }
