@@ -81,7 +81,7 @@ func printPaths(w io.Writer, paths []control.BlockedPath) {
 		case p.Folder != "":
 			name = p.Folder + ":" + name
 		}
-		fmt.Fprintf(w, "  %s: %s\n", name, oneLine(p.Reason))
+		fmt.Fprintf(w, "  %s: %s\n", name, printable(oneLine(p.Reason)))
 	}
 }
 

@@ -23,7 +23,7 @@ nodes that are online the most.`,
 	cmd.AddCommand(
 		&cobra.Command{
 			Use:   "ls",
-			Short: "List the nodes with their roles, status and addresses",
+			Short: "List the nodes with their roles, addresses and connections",
 			Args:  cobra.NoArgs,
 			RunE:  func(cmd *cobra.Command, _ []string) error { return runNodeLs(cmd.Context(), a) },
 		},
@@ -46,7 +46,22 @@ func runNodeLs(ctx context.Context, a *app) error {
 	if a.json {
 		return printArray(a.Out, nodes)
 	}
-	return nodeTable(nodes, a.colour(a.Out)).print(a.Out)
+	var sb strings.Builder
+	if err := writeNodes(&sb, nodes, a.colour(a.Out)); err != nil {
+		return err
+	}
+	if control.QuorumAdvice(control.ClusterStatus{Nodes: nodes}) != nil {
+		// The voters also appear offline to a removed node, and the notice tells the two apart.
+		st, err := svc.Status(ctx, control.StatusRequest{})
+		if err != nil {
+			return err
+		}
+		if st.Cluster.Notice != "" {
+			wrapPhrase(&sb, "\n", 0, oneLine(st.Cluster.Notice))
+		}
+	}
+	_, err = fmt.Fprint(a.Out, sb.String())
+	return err
 }
 
 func newNodeRmCommand(a *app) *cobra.Command {

@@ -37,7 +37,9 @@ the reason.
 
 Use --check for monitoring. It fails if there is no quorum, a folder is halted or
 paused, changes are blocked or need your decision, a conflict is open, data is
-corrupt, or an online node has been behind for an hour without progress.`,
+corrupt, or an online node has been behind for an hour without progress. Halted
+folders and blocked changes on other online nodes fail the check too. Work in
+progress does not.`,
 		Example: `  lockstep status
   lockstep status docs --watch
   lockstep status --check --json`,
@@ -198,7 +200,7 @@ func writeStatus(w *strings.Builder, st control.Status, colour bool) error {
 	writeFreshness(w, "         ", st.Freshness)
 
 	fmt.Fprintln(w)
-	if err := nodeTable(st.Cluster.Nodes, colour).print(w); err != nil {
+	if err := writeNodes(w, st.Cluster.Nodes, colour); err != nil {
 		return err
 	}
 	if len(st.Folders) == 0 && len(st.Elsewhere) == 0 {
@@ -218,6 +220,7 @@ func writeStatus(w *strings.Builder, st control.Status, colour bool) error {
 			fmt.Fprintf(w, "%sthis node syncs only=%s\n", indent, printable(f.Only))
 		}
 		writeFolderDetails(w, f)
+		writePeerDetails(w, f)
 	}
 	if len(st.Elsewhere) > 0 {
 		fmt.Fprintf(w, "\nfolders not on this node: %s; add one with: lockstep up --name %s PATH\n", strings.Join(st.Elsewhere, ", "), st.Elsewhere[0])
@@ -255,6 +258,26 @@ func writeFolderDetails(w *strings.Builder, f control.FolderStatus) {
 	}
 }
 
+// writePeerDetails lists what other nodes cannot sync.
+func writePeerDetails(w *strings.Builder, f control.FolderStatus) {
+	for _, n := range f.Nodes {
+		if n.Self || !n.Active() {
+			continue
+		}
+		if n.Error != "" {
+			wrapPhrase(w, "\n", 2, fmt.Sprintf("%s is halted on %q: %s", f.Name, n.Name, printable(n.Error)))
+		}
+		if len(n.Paths) == 0 {
+			continue
+		}
+		fmt.Fprintf(w, "\nnot synced in %s on %q:\n", f.Name, n.Name)
+		printPaths(w, n.Paths)
+		if more := n.Blocked + n.NeverSynced + n.LocalOnly - len(n.Paths); more > 0 {
+			fmt.Fprintf(w, "  and %s more\n", count(uint64(more)))
+		}
+	}
+}
+
 // wrapPhrase is like wrap but does not break `commands`, so that they can be copied.
 func wrapPhrase(w *strings.Builder, head string, indent int, text string) {
 	const space = "\x1f" // placeholder that cannot occur in printable text
@@ -277,8 +300,43 @@ func writeFreshness(w io.Writer, indent string, f control.Freshness) {
 	}
 }
 
+// writeNodes writes the table of members, followed by the last error of each unreachable one.
+func writeNodes(w *strings.Builder, nodes []control.ClusterMember, colour bool) error {
+	if err := nodeTable(nodes, colour).print(w); err != nil {
+		return err
+	}
+	separator := "\n"
+	for _, n := range nodes {
+		if n.Connection == nil || n.Connection.Route != control.RouteUnreachable {
+			continue
+		}
+		text := fmt.Sprintf("%q is unreachable: %s", n.Name, n.Connection.Error)
+		if n.LastSeen != nil {
+			text = fmt.Sprintf("%q is unreachable (last seen %s ago): %s", n.Name, render.Duration(time.Since(*n.LastSeen)), n.Connection.Error)
+		}
+		wrap(w, separator, 2, printable(text))
+		separator = ""
+	}
+	return nil
+}
+
+// connectionLabel describes a connection in a table cell. c is nil for this node.
+func connectionLabel(c *control.Connection) string {
+	if c == nil {
+		return "-"
+	}
+	label := string(c.Route)
+	if c.Route == control.RouteRelayed {
+		label = "relayed via " + c.Via
+	}
+	if c.RTTS > 0 {
+		label += ", " + render.RoundTrip(c.RTTS)
+	}
+	return label
+}
+
 func nodeTable(nodes []control.ClusterMember, colour bool) *table {
-	t := newTable("NODE", "ROLE", "ONLINE", "ADDRESS", "ID")
+	t := newTable("NODE", "ROLE", "ONLINE", "ADDRESS", "ID", "CONNECTION")
 	if colour {
 		t.paint = func(col int, s string) string {
 			switch {
@@ -294,11 +352,8 @@ func nodeTable(nodes []control.ClusterMember, colour bool) *table {
 		online := "yes"
 		if !n.Online {
 			online = "no"
-			if n.LastSeen != nil {
-				online = fmt.Sprintf("no (last seen %s ago)", render.Duration(time.Since(*n.LastSeen)))
-			}
 		}
-		t.add(n.Name, roleLabel(n), online, n.Address, short(n.ID))
+		t.add(n.Name, roleLabel(n), online, n.Address, short(n.ID), connectionLabel(n.Connection))
 	}
 	return t
 }
@@ -308,7 +363,7 @@ func paintSummary(f control.FolderStatus, phrase string) string {
 	switch {
 	case f.State == control.StateHalted, f.State == control.StateOffline, len(f.Held) > 0:
 		return red + phrase + resetColour
-	case f.State != control.StateIdle, len(f.Blocked) > 0, f.ConflictsOpen > 0:
+	case !f.InSync, len(f.Blocked) > 0, f.ConflictsOpen > 0:
 		return yellow + phrase + resetColour
 	}
 	return green + phrase + resetColour

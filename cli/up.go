@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/node"
 )
 
@@ -471,15 +472,18 @@ func (u *upReport) waitForSync(ctx context.Context, svc control.Service) error {
 			return nil // the daemon is stopping and reports its own error
 		}
 		for _, f := range st.Folders {
-			switch {
+			switch verdict := control.Summarize(f, st.Cluster, time.Time{})[0]; {
 			case f.Name != u.Name:
 			case f.State == control.StateHalted:
 				return u.printLine("%s is halted: %s", f.Name, oneLine(f.Error))
 			case f.State == control.StateIdle && f.AppliedRevision == f.HeadRevision && len(f.Blocked) > 0:
 				return u.printLine("%s: %s cannot be synced here: see `lockstep status`", f.Name, plural(uint64(len(f.Blocked)), "path", "paths"))
-			case f.State == control.StateIdle && f.HeadRevision == 0:
+			case verdict.Is(reason.OutOfSync), verdict.Is(reason.AllCommitted):
+				return u.printLine("%s: %s", f.Name, printable(f.Summary))
+			case !control.IsInSync(verdict):
+			case f.HeadRevision == 0:
 				return u.printLine("%s is empty; files that you add to %s will be synced", f.Name, printable(f.Path))
-			case f.State == control.StateIdle && f.AppliedRevision == f.HeadRevision:
+			default:
 				return u.printLine("%s: in sync at revision %s: %s, %s", f.Name, count(f.HeadRevision), plural(f.Files, "file", "files"), size(int64(f.Bytes)))
 			}
 		}

@@ -22,7 +22,8 @@ func newWaitCommand(a *app) *cobra.Command {
 and this node is up to date. Files that are open for writing are not waited for.
 
 The exit code is 4 after a timeout. It is 1 if waiting cannot help, for example
-because the folder is paused or a path is blocked.`,
+because the folder is paused or a path is blocked. With --all, this includes
+blocked paths and changes that need your decision on the other nodes.`,
 		Example: `  lockstep wait
   lockstep wait docs --all --timeout 10m`,
 		Args: cobra.MaximumNArgs(1),
@@ -83,6 +84,9 @@ func runWait(ctx context.Context, a *app, r control.WaitRequest) error {
 // waitOutcome describes the state that a folder reached. Even with --all, offline
 // nodes may still be behind.
 func waitOutcome(f control.WaitFolder, all bool) string {
+	if f.Caveat != nil {
+		return fmt.Sprintf("revision %d is applied on this node; %s", f.Revision, render.Text(f.Caveat))
+	}
 	if f.Skipped > 0 {
 		skipped := &reason.Reason{Code: reason.RemoteChangesSkipped, Count: f.Skipped}
 		return fmt.Sprintf("all local changes are committed as of revision %d; %s", f.Revision, render.Text(skipped))
@@ -90,15 +94,5 @@ func waitOutcome(f control.WaitFolder, all bool) string {
 	if !all || len(f.Nodes) == 1 {
 		return fmt.Sprintf("in sync at revision %d on this node", f.Revision)
 	}
-	var behind []string
-	for _, n := range f.Nodes {
-		if n.AppliedRevision < f.Revision {
-			behind = append(behind, n.Name)
-		}
-	}
-	reasons := []*reason.Reason{{Code: reason.InSync, Revision: f.Revision, Count: len(f.Nodes) - len(behind), Total: len(f.Nodes)}}
-	if len(behind) > 0 {
-		reasons = append(reasons, &reason.Reason{Code: reason.NodesBehind, Nodes: behind})
-	}
-	return render.Text(reasons...)
+	return render.Text(f.Summary()...)
 }

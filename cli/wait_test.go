@@ -64,11 +64,11 @@ func TestSyncActivity(t *testing.T) {
 func TestWaitAllReportsNodesBehind(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	nodes := []control.FolderNode{{Name: "a", AppliedRevision: 7}, {Name: "b", AppliedRevision: 6}, {Name: "c", AppliedRevision: 8}}
+	nodes := []control.FolderNode{{Name: "a", AppliedRevision: 7, Online: true}, {Name: "b", AppliedRevision: 6}, {Name: "c", AppliedRevision: 8, Online: true}}
 	w.fake.OnWait = func(context.Context, control.WaitRequest) (control.WaitResult, error) {
 		return control.WaitResult{Folders: []control.WaitFolder{{Name: "docs", Revision: 7, Nodes: nodes}}}, nil
 	}
-	if out := w.run(t, 0, "wait", "--all"); out != "docs: in sync at revision 7 on 2 of 3 nodes; \"b\" is behind (0s)\n" {
+	if out := w.run(t, 0, "wait", "--all"); out != "docs: in sync at revision 7 on 2 of 3 nodes; \"b\" is offline (0s)\n" {
 		t.Errorf("%q", out)
 	}
 	nodes = nodes[:1]

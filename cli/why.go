@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/control/render"
 )
 
@@ -15,7 +16,8 @@ func newWhyCommand(a *app) *cobra.Command {
 		Use:   "why PATH",
 		Short: "Explain why a path is or is not in sync",
 		Long: `Explain the sync state of PATH. It may be in sync, ignored, open in a program,
-queued, being transferred, waiting for an offline node, or blocked.
+queued, being transferred, waiting for an offline node, or blocked on this node
+or another.
 
 For a directory or folder, also list up to 20 paths in it that are not in sync.`,
 		Example: `  lockstep why ./report.pdf
@@ -39,7 +41,8 @@ func runWhy(ctx context.Context, a *app, arg string) error {
 	}
 	now := a.Now()
 	name, text := w.Folder+":"+w.Path, render.Text(w.Explain(now)...)
-	if w.Path == "" && w.Step == "in-sync" {
+	wholeFolder := w.Path == "" && w.Step == "in-sync"
+	if wholeFolder {
 		text = w.Summary
 	}
 	fmt.Fprintf(a.Out, "%s  %s\n", printable(name), printable(text))
@@ -48,6 +51,11 @@ func runWhy(ctx context.Context, a *app, arg string) error {
 	}
 	if more := w.Waiting - len(w.Below); more > 0 {
 		fmt.Fprintf(a.Out, "  and %s more\n", count(uint64(more)))
+	}
+	for _, r := range w.Elsewhere {
+		if wholeFolder && r.Is(reason.PathOnPeer) { // the summary has the other reasons
+			fmt.Fprintf(a.Out, "  %s\n", printable(render.Text(r)))
+		}
 	}
 	return nil
 }

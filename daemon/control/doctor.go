@@ -26,6 +26,8 @@ type Finding struct {
 	// Fix is advice for the user. Command is a shell command that goes with it.
 	Fix     string `json:"fix,omitempty"`
 	Command string `json:"command,omitempty"`
+	// Connection is set by the reachability check.
+	Connection *Connection `json:"connection,omitempty"`
 }
 
 // DoctorReport holds the results of all checks.

@@ -69,6 +69,11 @@ type ClusterStatus struct {
 	Term      uint64          `json:"term"`
 	HasQuorum bool            `json:"has_quorum"`
 	Nodes     []ClusterMember `json:"nodes"`
+	// Stale is true if a leader is known, but this node is behind it or cannot tell.
+	Stale bool `json:"stale,omitempty"`
+	// Unreported names the members that have been unreachable since this daemon started. It is not
+	// known which folders they sync.
+	Unreported []string `json:"unreported,omitempty"`
 	// Tolerance reports how many more voters can fail.
 	Tolerance *reason.Reason `json:"tolerance,omitempty"`
 	// Removed is true if this node believes that it was removed from the cluster.
@@ -91,6 +96,32 @@ type ClusterMember struct {
 	Vote     string     `json:"vote"` // "always", "auto" or "never"
 	Version  string     `json:"version,omitempty"`
 	LastSeen *time.Time `json:"last_seen,omitempty"`
+	// Addresses lists all known addresses. Address is the one in use, or else the most reliable.
+	Addresses []string `json:"addresses,omitempty"`
+	// Connection is nil for this node.
+	Connection *Connection `json:"connection,omitempty"`
+}
+
+// Route is the way in which a member is connected.
+type Route string
+
+// Routes.
+const (
+	RouteDirect      Route = "direct"
+	RouteRelayed     Route = "relayed"
+	RouteUnreachable Route = "unreachable"
+)
+
+// Connection describes this node's connection to another member.
+type Connection struct {
+	Route Route `json:"route"`
+	// Via names the relay of a relayed connection.
+	Via string `json:"via,omitempty"`
+	// RTTS is the latest round-trip time in seconds, or 0 if there is none.
+	RTTS float64 `json:"rtt_s,omitempty"`
+	// Cause is why there is no direct connection. Error is its text.
+	Cause *reason.Reason `json:"cause,omitempty"`
+	Error string         `json:"error,omitempty"`
 }
 
 // FolderState is the current activity of a folder.
@@ -115,6 +146,9 @@ type FolderStatus struct {
 	// Cause is set if the folder is halted. Error is its text.
 	Cause *reason.Reason `json:"cause,omitempty"`
 	Error string         `json:"error,omitempty"`
+	// InSync is true if this node has no work left, and every online, unpaused node holds the part
+	// of the head revision that it receives.
+	InSync bool `json:"in_sync"`
 	// Summary is the text of Reasons.
 	Summary string `json:"summary"`
 	// HeadRevision is the newest revision known to this node. AppliedRevision is the one on its
@@ -201,6 +235,28 @@ type FolderNode struct {
 	// BehindSince is when this node first saw the member lagging at AppliedRevision. It is nil
 	// if the member is up to date, offline or paused.
 	BehindSince *time.Time `json:"behind_since,omitempty"`
+	// State is the result of StateAt for the folder's revision.
+	State SyncState `json:"state"`
+	// Self is true for the node that serves the request.
+	Self bool `json:"self,omitempty"`
+	// Unknown is true if the member is connected but has not reported its state.
+	Unknown bool `json:"unknown,omitempty"`
+	// Partial is true if the member syncs only some paths.
+	Partial bool `json:"partial,omitempty"`
+	// Halted is true if an error has stopped the folder. Error describes it, unless Self is set.
+	Halted bool   `json:"halted,omitempty"`
+	Error  string `json:"error,omitempty"`
+	// Blocked counts the paths that cannot be sent or received. It excludes the NeverSynced
+	// paths, which are special files and mount points.
+	Blocked     int `json:"blocked,omitempty"`
+	NeverSynced int `json:"never_synced,omitempty"`
+	// LocalOnly, Held and Skipped count paths. See the fields of FolderStatus.
+	LocalOnly int `json:"local_only,omitempty"`
+	Held      int `json:"held,omitempty"`
+	Skipped   int `json:"skipped,omitempty"`
+	// Paths is a sample of another member's blocked, never synced and local-only paths. It is for
+	// display only, because long or unprintable names are altered.
+	Paths []BlockedPath `json:"paths,omitempty"`
 }
 
 // WaitRequest waits until all local changes made before the call are committed and the
@@ -230,6 +286,11 @@ type WaitFolder struct {
 	Nodes    []FolderNode `json:"nodes"`
 	// Skipped counts remote changes that are not applied because the node is send-only.
 	Skipped int `json:"not_brought"`
+	// InSync is true if every online, unpaused node holds the part of Revision that it receives,
+	// and Caveat is nil.
+	InSync bool `json:"in_sync"`
+	// Caveat is set if this node cannot tell whether there is a newer revision.
+	Caveat *reason.Reason `json:"caveat,omitempty"`
 }
 
 // TraceRequest asks for the timing of a path's most recent sync.
@@ -280,6 +341,8 @@ func completeStatus(st Status) Status {
 		f.Blocked, f.Held, f.Nodes, f.Sources = nonNil(f.Blocked), nonNil(f.Held), nonNil(f.Nodes), nonNil(f.Sources)
 		f.LocalOnly = nonNil(f.LocalOnly)
 		f.Reasons = Summarize(*f, st.Cluster, now)
+		f.InSync = IsInSync(f.Reasons[0])
+		completeNodes(f.Nodes, f.HeadRevision)
 	}
 	st.Cluster.Tolerance, st.Problems = Tolerance(st.Cluster), Problems(st, now)
 	st.renderText()
@@ -294,6 +357,11 @@ func (s *Server) wait(ctx context.Context, r WaitRequest) (WaitResult, error) {
 	defer cancel()
 	v, err := s.svc.Wait(ctx, r)
 	v.Folders, v.Dropped, v.Warnings = nonNil(v.Folders), nonNil(v.Dropped), nonNil(v.Warnings)
+	for i := range v.Folders {
+		f := &v.Folders[i]
+		f.InSync = f.Caveat == nil && IsInSync(SyncVerdict(f.Revision, f.Nodes))
+		completeNodes(f.Nodes, f.Revision)
+	}
 	v.renderText()
 	return v, err
 }

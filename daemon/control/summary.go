@@ -17,9 +17,9 @@ const BehindTime = time.Hour
 // main activity. The rest give progress and conditions that need attention.
 func Summarize(f FolderStatus, c ClusterStatus, now time.Time) []*reason.Reason {
 	if f.State == StateHalted {
-		return []*reason.Reason{f.halted()}
+		return append(reasonList{f.halted()}, peerProblems(f.Nodes)...)
 	}
-	return append(activity(f, c, now), conditions(f)...)
+	return slices.Concat(activity(f, c, now), conditions(f), peerProblems(f.Nodes))
 }
 
 // StableSummary is like Summarize but omits ages and transfer progress, so its
@@ -56,6 +56,13 @@ func (l *reasonList) addNodes(code reason.Code, nodes []string) {
 	}
 }
 
+// addOnNode adds a reason about n paths on a node, unless there are none.
+func (l *reasonList) addOnNode(code reason.Code, node string, n int) {
+	if n > 0 {
+		l.add(reason.Reason{Code: code, Nodes: []string{node}, Count: n})
+	}
+}
+
 // addTimeLeft adds an estimate if the rate, in bytes per second, is known.
 func (l *reasonList) addTimeLeft(bytes, rate int64) {
 	if rate > 0 {
@@ -88,8 +95,10 @@ func activity(f FolderStatus, c ClusterStatus, now time.Time) (out reasonList) {
 		out.addCount(reason.Ingesting, f.Name, changes)
 	case f.AppliedRevision < f.HeadRevision:
 		out.add(reason.Reason{Code: reason.Applying, Revision: f.HeadRevision})
+	case c.Stale:
+		out.add(reason.Reason{Code: reason.AwaitingLog})
 	default:
-		out = inSync(f, c, now)
+		out = append(reasonList{SyncVerdict(f.HeadRevision, f.Nodes)}, peerProgress(f.HeadRevision, f.Nodes, c, now)...)
 	}
 	return out
 }
@@ -104,47 +113,6 @@ func receiving(f FolderStatus) (out reasonList) {
 	return out
 }
 
-// inSync describes a folder that is up to date on this node, and the members on
-// which it is not.
-func inSync(f FolderStatus, c ClusterStatus, now time.Time) (out reasonList) {
-	var paused, behind, offline []string
-	var stalled reasonList
-	current := 0
-	for _, n := range f.Nodes {
-		hasHead := n.AppliedRevision >= f.HeadRevision
-		if hasHead {
-			current++
-		}
-		switch {
-		case n.Paused && n.Online:
-			paused = append(paused, n.Name)
-		case hasHead:
-		case n.lag(now) >= time.Minute:
-			stalled.add(n.stalled(now))
-		case n.Online:
-			behind = append(behind, n.Name)
-		default:
-			offline = append(offline, n.Name)
-		}
-	}
-	switch {
-	case f.Skipped > 0:
-		out.add(reason.Reason{Code: reason.AllCommitted})
-	case len(f.Nodes) == 1:
-		out.add(reason.Reason{Code: reason.InSyncAlone, Revision: f.HeadRevision})
-	default:
-		out.add(reason.Reason{Code: reason.InSync, Revision: f.HeadRevision, Count: current, Total: len(f.Nodes)})
-	}
-	out.addNodes(reason.PausedOnNodes, paused)
-	out.addNodes(reason.NodesBehind, behind)
-	if len(offline) == 1 {
-		out.add(offlineNode(offline[0], c.lastSeen(offline[0]), now))
-	} else {
-		out.addNodes(reason.NodesOffline, offline)
-	}
-	return append(out, stalled...)
-}
-
 func offlineNode(name string, lastSeen *time.Time, now time.Time) reason.Reason {
 	if lastSeen == nil {
 		return reason.Reason{Code: reason.NodesOffline, Nodes: []string{name}}
@@ -157,7 +125,8 @@ func conditions(f FolderStatus) (out reasonList) {
 	out.addCount(reason.DeletionsHeld, f.Name, f.heldDeletions())
 	out.addCount(f.localOnlyCode(), f.Name, len(f.LocalOnly))
 	out.addCount(reason.RemoteChangesSkipped, f.Name, f.Skipped)
-	out.addCount(reason.PathsBlocked, f.Name, len(f.Blocked))
+	out.addCount(reason.PathsBlocked, f.Name, len(f.Blocked)-f.neverSynced())
+	out.addCount(reason.PathsNeverSynced, f.Name, f.neverSynced())
 	if slices.ContainsFunc(f.Blocked, func(b BlockedPath) bool { return b.Cause.Is(reason.DiskFull) }) {
 		out.add(reason.Reason{Code: reason.SpaceNeeded})
 	}
@@ -184,6 +153,28 @@ func QuorumCause(c ClusterStatus) *reason.Reason {
 	return reason.New(reason.NoLeader)
 }
 
+// QuorumAdvice says how many of which voters must come online to form a quorum. It returns nil if
+// there is one, or if no voter is missing.
+func QuorumAdvice(c ClusterStatus) *reason.Reason {
+	if c.HasQuorum || c.Removed {
+		return nil
+	}
+	online, offline := c.voters()
+	return VotersNeeded(len(online), offline)
+}
+
+// VotersNeeded is like QuorumAdvice, given the number of online voters and the names of the others.
+func VotersNeeded(online int, offline []string) *reason.Reason {
+	need := (online+len(offline))/2 + 1 - online
+	switch {
+	case need <= 0 || len(offline) == 0:
+		return nil
+	case need == len(offline):
+		return &reason.Reason{Code: reason.StartVoters, Nodes: offline, Count: need}
+	}
+	return &reason.Reason{Code: reason.StartSomeVoters, Nodes: offline, Count: need}
+}
+
 // Tolerance reports how many more voters can fail before commits stop. It
 // returns nil if no voters are known.
 func Tolerance(c ClusterStatus) *reason.Reason {
@@ -208,8 +199,8 @@ func Tolerance(c ClusterStatus) *reason.Reason {
 	return &reason.Reason{Code: reason.FaultTolerant, Count: margin, Total: len(online)}
 }
 
-// Problems returns the conditions that need action from the user. Work in
-// progress is not a problem. Neither is an offline member while there is a
+// Problems returns the conditions that need action from the user on any online node. Work
+// in progress is not a problem. Neither is an offline member while there is a
 // quorum, nor a folder paused on another member, which reports that itself.
 func Problems(st Status, now time.Time) []*reason.Reason {
 	out := reasonList{}
@@ -247,6 +238,7 @@ func folderProblems(f FolderStatus, now time.Time) (out reasonList) {
 	out.addCount(f.localOnlyCode(), f.Name, len(f.LocalOnly))
 	out.addCount(reason.ConflictsOpen, f.Name, f.ConflictsOpen)
 	for _, n := range f.Nodes {
+		out = append(out, n.problems()...)
 		if !n.Paused && n.lag(now) >= BehindTime {
 			out.add(n.stalled(now))
 		}

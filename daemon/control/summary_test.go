@@ -45,10 +45,10 @@ func TestSummaryText(t *testing.T) {
 		"in sync at revision 42 on this node only": func(f *FolderStatus) {
 			f.Nodes = three[:1]
 		},
-		`in sync at revision 42 on 1 of 3 nodes; "c" is behind; "b" is offline (last seen 2 h ago)`: func(f *FolderStatus) {
+		`revision 42 has reached 1 of 3 nodes; "c" is behind; "b" is offline (last seen 2 h ago)`: func(f *FolderStatus) {
 			f.Nodes = []FolderNode{{Name: "a", AppliedRevision: 42, Online: true}, {Name: "b", AppliedRevision: 40, Online: false}, {Name: "c", AppliedRevision: 40, Online: true}}
 		},
-		"in sync at revision 42 on 3 of 3 nodes; 1 path is blocked; 2 conflicts are open; see `lockstep conflicts`": func(f *FolderStatus) {
+		"out of sync at revision 42; 1 path is blocked; 2 conflicts are open; see `lockstep conflicts`": func(f *FolderStatus) {
 			f.Blocked = make([]BlockedPath, 1)
 			f.ConflictsOpen = 2
 		},
@@ -61,10 +61,10 @@ func TestSummaryText(t *testing.T) {
 		"processing 12 local changes; the system dropped file events at 15:04:05, so the folder is being rescanned": func(f *FolderStatus) {
 			f.EventsLost, f.Rescanning, f.LocalChanges = lost, true, 12
 		},
-		"applying revision 42; 2 paths are blocked; a disk is full; free some space and syncing will resume": func(f *FolderStatus) {
+		"applying revision 42; 1 path is blocked; 1 special file or mount point is never synced; a disk is full; free some space and syncing will resume": func(f *FolderStatus) {
 			f.AppliedRevision, f.Blocked = 41, []BlockedPath{{Cause: reason.New(reason.NeverSynced)}, {Cause: reason.New(reason.DiskFull)}}
 		},
-		`in sync at revision 42 on 1 of 2 nodes; "c" has been behind for 2 h`: func(f *FolderStatus) {
+		`revision 42 has reached 1 of 2 nodes; "c" has been behind for 2 h`: func(f *FolderStatus) {
 			f.Nodes = []FolderNode{{Name: "a", AppliedRevision: 42, Online: true}, {Name: "c", AppliedRevision: 40, Online: true, BehindSince: &seen}}
 		},
 		`in sync at revision 42 on 2 of 4 nodes; syncing is paused on "b" and "c"; "d" is offline`: func(f *FolderStatus) {
@@ -98,13 +98,16 @@ func TestSummaryText(t *testing.T) {
 		"halted: the root is missing; more": func(f *FolderStatus) {
 			f.State, f.Error, f.ConflictsOpen = StateHalted, "the root is missing\nmore", 1
 		},
-		"in sync at revision 42 on 3 of 3 nodes; 812 deletions are held for approval; run `lockstep folder allow docs` or `lockstep folder revert docs`": func(f *FolderStatus) {
+		"out of sync at revision 42; 812 deletions are held for approval; run `lockstep folder allow docs` or `lockstep folder revert docs`": func(f *FolderStatus) {
 			f.LocalChanges, f.Held = 812, []Held{{Deletes: 812}}
 		},
-		"in sync at revision 42 on 3 of 3 nodes; 2 local changes are not committed because this node is receive-only; to undo local changes, run `lockstep folder revert docs`": func(f *FolderStatus) {
+		"out of sync at revision 42; 2 local changes are not committed because this node is receive-only; to undo local changes, run `lockstep folder revert docs`": func(f *FolderStatus) {
 			f.LocalChanges, f.LocalOnly, f.Mode = 2, make([]BlockedPath, 2), "receive"
 		},
-		`all local changes are committed; "c" is behind; 2 remote changes are not applied because this node is send-only`: func(f *FolderStatus) {
+		"all local changes are committed; 1 remote change is not applied because this node is send-only": func(f *FolderStatus) {
+			f.Skipped = 1
+		},
+		`revision 42 has reached 1 of 2 nodes; "c" is behind; 2 remote changes are not applied because this node is send-only`: func(f *FolderStatus) {
 			f.Skipped, f.Nodes = 2, []FolderNode{{Name: "a", AppliedRevision: 42, Online: true}, {Name: "c", AppliedRevision: 40, Online: true}}
 		},
 		"processing 1 local change; 1 remote change is not applied because this node is send-only": func(f *FolderStatus) {
@@ -113,6 +116,7 @@ func TestSummaryText(t *testing.T) {
 	} {
 		f := idle
 		change(&f)
+		f.Nodes = append([]FolderNode{f.LocalNode("a")}, f.Nodes[1:]...)
 		if got := summaryText(f, cluster, now); got != want {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}

@@ -38,6 +38,9 @@ type WhyPath struct {
 	// Sources names the members that recently supplied data for the folder, if Step is
 	// "receiving".
 	Sources []string `json:"sources,omitempty"`
+	// Elsewhere lists the reasons why a path that needs no work on this node may still not be in
+	// sync. Step describes only this node.
+	Elsewhere []*reason.Reason `json:"elsewhere,omitempty"`
 	// Explanation describes the state in full. See Explain.
 	Explanation []*reason.Reason `json:"explanation"`
 }
@@ -87,7 +90,7 @@ func (w WhyPath) Explain(now time.Time) []*reason.Reason {
 	step := w.stepReason()
 	out := reasonList{step}
 	if w.Step == "in-sync" || w.Step == "unknown" {
-		return out
+		return append(out, w.Elsewhere...)
 	}
 	if cause := causeOrText(w.Cause, w.Reason); cause != nil && step.Cause == nil {
 		out = append(out, cause)
@@ -119,6 +122,10 @@ func (w WhyPath) stepReason() *reason.Reason {
 			return version(reason.PathDeleted)
 		case w.Step == "unknown":
 			return reason.New(reason.PathUnknown)
+		case len(w.Elsewhere) > 0 && w.Kind == "":
+			return reason.New(reason.PathUnchanged)
+		case len(w.Elsewhere) > 0:
+			return version(reason.PathHere)
 		case w.Kind == "":
 			return reason.New(reason.PathInSync)
 		}

@@ -1,10 +1,11 @@
 package doctor
 
 import (
-	"net"
+	"cmp"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/control/render"
 )
 
@@ -15,44 +16,43 @@ func checkReachability(f Facts) []control.Finding {
 	}
 	var out []control.Finding
 	for _, m := range f.Members {
-		out = append(out, about(m.Name, reachability(f, m)))
+		x := reachability(m)
+		x.Connection = &m.Connection
+		out = append(out, about(m.Name, x))
 	}
 	return orDefault(out, ok("this is the only node; run `lockstep invite` to add another"))
 }
 
-func reachability(f Facts, m Member) control.Finding {
-	const openPort = "open its TCP port in the firewall and router, or set advertise in its config.toml to an address that this machine can reach; test with:"
-	dial := func(x control.Finding) control.Finding { return withCommand(x, "nc -vz %s", hostPort(m.Address)) }
-	switch {
-	case m.OutboundErr != nil && !m.Online:
-		seen := "not since this daemon started"
-		if !m.LastSeen.IsZero() {
-			seen = render.Duration(time.Since(m.LastSeen)) + " ago"
-		}
-		return dial(withFix(note("the node is offline (last seen: %s): %v", seen, m.OutboundErr), "start it; if it is already running, %s", openPort))
-	case m.OutboundErr != nil && m.RecentHeartbeat:
-		return dial(withFix(problem("this node cannot connect to it at %s: %v; connections in the other direction work", m.Address, m.OutboundErr), openPort))
-	case m.OutboundErr != nil:
-		return dial(withFix(problem("this node cannot connect to it at %s: %v", m.Address, m.OutboundErr), openPort))
-	case m.InboundTested && m.InboundErr != nil:
-		return withCommand(withFix(problem("it cannot connect to this node at %s: %v", f.Node.Advertise, m.InboundErr),
-			"open this node's TCP port in the firewall and router, or set advertise to an address that %s can reach in %s; test on %s with:", m.Name, f.Home.settings(), m.Name),
-			"nc -vz %s", hostPort(f.Node.Advertise))
-	case !m.InboundTested && m.RecentHeartbeat:
-		return ok("this node can connect to it at %s, and it connected to this node recently", m.Address)
-	case !m.InboundTested:
-		return note("this node can connect to it at %s, but the other direction could not be tested: %v", m.Address, m.InboundTestErr)
+// reachability describes the connection to m. Any route will do, whichever node dialed. An
+// unreachable node is only a note, because machines are often switched off.
+func reachability(m Member) control.Finding {
+	c := m.Connection
+	rtt := "not measured yet"
+	if c.RTTS > 0 {
+		rtt = render.RoundTrip(c.RTTS)
 	}
-	return ok("connections work in both directions (%s and %s)", m.Address, f.Node.Advertise)
+	switch {
+	case c.Route == control.RouteUnreachable:
+		return unreachable(m)
+	case !m.Answered:
+		return withFix(note("it has a %s connection but did not answer a request", c.Route), "try again in a few seconds; if this persists, check its load and its log")
+	case c.Route == control.RouteRelayed:
+		return ok("the connection is relayed via %s (round trip: %s)", c.Via, rtt)
+	}
+	return ok("the connection is direct (round trip: %s)", rtt)
 }
 
-// hostPort formats an address as arguments for nc.
-func hostPort(a string) string {
-	host, port, err := net.SplitHostPort(a)
-	if err != nil {
-		return a
+func unreachable(m Member) control.Finding {
+	seen := "not since this daemon started"
+	if !m.LastSeen.IsZero() {
+		seen = render.Duration(time.Since(m.LastSeen)) + " ago"
 	}
-	return host + " " + port
+	x := note("it is unreachable: %s (last seen: %s; addresses: %s)", render.Message(m.Connection.Cause), seen, cmp.Or(join(m.Addresses), "none"))
+	if m.Connection.Cause.Is(reason.NotRecognized) {
+		return withFix(x, "it may have been offline when this node joined; switch on a member that it knows")
+	}
+	x = withFix(x, "switch it on and start Lockstep; if it is running, open Lockstep's TCP port in the firewall and router of either machine; if its address has changed, run:")
+	return withCommand(x, "lockstep node set %s address=HOST:PORT", m.Name)
 }
 
 // Thresholds for clock skew. Syncing does not depend on clocks, but history timestamps,
@@ -123,8 +123,8 @@ func checkQuorum(f Facts) []control.Finding {
 	case !n.Quorum && spare >= 0:
 		return []control.Finding{note("there is no leader; an election may be in progress, so try again in a few seconds")}
 	case !n.Quorum:
-		return []control.Finding{withFix(problem("changes cannot be committed: %d of %d voters are online, and a quorum needs %d", n.VotersOnline, n.Voters, need),
-			"start %s; local changes are queued until then", join(n.Offline))}
+		return []control.Finding{withFix(problem("local changes are queued: %d of %d voters are online, and a quorum needs %d", n.VotersOnline, n.Voters, need),
+			"%s", render.Message(control.VotersNeeded(n.VotersOnline, n.Offline)))}
 	case n.Voters == 1 && len(f.Members) == 0:
 		return []control.Finding{withCommand(withFix(note("this is the only node, so losing its disk would lose the history"), "add a second and a third machine"), "lockstep invite")}
 	case n.Voters == 1:

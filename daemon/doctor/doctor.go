@@ -50,6 +50,7 @@ type Disk struct {
 type Node struct {
 	Name, Version     string
 	Listen, Advertise string
+	Addresses         []string // all that a running node announces, starting with Advertise
 	LocalIPs          []string // the machine's global unicast addresses
 	Removed           bool
 	Leader            string
@@ -111,18 +112,11 @@ type Clash struct {
 
 // Member describes another node.
 type Member struct {
-	Name, Address, Version string
-	Online                 bool
-	LastSeen               time.Time
-	// OutboundErr is the result of connecting to the member. InboundErr is the result of the
-	// member connecting back, and is valid only if InboundTested. Otherwise InboundTestErr says
-	// why the test could not be run.
-	OutboundErr, InboundErr error
-	InboundTested           bool
-	InboundTestErr          error
-	// RecentHeartbeat is true if the member recently initiated a heartbeat, which proves that
-	// it can reach this node.
-	RecentHeartbeat bool
+	Name, Version string
+	Addresses     []string
+	Connection    control.Connection
+	Answered      bool // it answered a request just now
+	LastSeen      time.Time
 	// If ClockKnown, the member's clock is ahead by Ahead, plus or minus Within.
 	ClockKnown    bool
 	Ahead, Within time.Duration

@@ -7,13 +7,15 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 )
 
 // healthyFacts describes a three-node cluster with no problems.
 func healthyFacts() Facts {
 	disk := Disk{Known: true, Free: 100 << 30, Type: "ext4"}
 	member := func(name, ip string) Member {
-		return Member{Name: name, Address: ip + ":7417", Version: "1", Online: true, LastSeen: time.Now(), InboundTested: true, RecentHeartbeat: true,
+		return Member{Name: name, Addresses: []string{ip + ":7417"}, Version: "1", Answered: true, LastSeen: time.Now(),
+			Connection: control.Connection{Route: control.RouteDirect, RTTS: 0.0012},
 			ClockKnown: true, Ahead: 20 * time.Millisecond, Within: 10 * time.Millisecond}
 	}
 	return Facts{
@@ -50,6 +52,11 @@ func TestFindings(t *testing.T) {
 		skipped = control.LevelSkipped
 	)
 	broken := errors.New("broken")
+	disconnect := func(cause reason.Code) func(*Facts) {
+		return func(f *Facts) {
+			f.Members[0].Connection = control.Connection{Route: control.RouteUnreachable, Cause: reason.New(cause)}
+		}
+	}
 	covered := map[string]bool{}
 	for _, c := range []struct {
 		check, name string
@@ -94,37 +101,33 @@ func TestFindings(t *testing.T) {
 			f.Folders[0].FS.IgnoresCase = true
 			f.Folders[0].Clashes = make([]Clash, 9)
 		}, problem, "docs", "4 more"},
-		{"address", "loopback", func(f *Facts) { f.Node.Advertise, f.Node.Listen = "127.0.0.1:1", "127.0.0.1:1" }, problem, "", `set listen = "0.0.0.0:7417" in /home/u/ls/config.toml`},
+		{"address", "loopback", func(f *Facts) { f.Node.Advertise, f.Node.Listen = "127.0.0.1:1", "127.0.0.1:1" }, note, "", `set listen = "0.0.0.0:7417" in /home/u/ls/config.toml`},
 		{"address", "loopback without remote members", func(f *Facts) {
 			f.Node.Advertise, f.Node.Listen = "127.0.0.1:1", "127.0.0.1:1"
 			f.Members = nil
 		}, note, "", "only from this machine"},
-		{"address", "advertises loopback", func(f *Facts) { f.Node.Advertise = "localhost:7417" }, problem, "", `set advertise = "HOST:7417"`},
+		{"address", "advertises loopback", func(f *Facts) { f.Node.Advertise = "localhost:7417" }, note, "", `set advertise = "HOST:7417"`},
 		{"address", "listens on loopback", func(f *Facts) { f.Node.Listen = "127.0.0.1:7417" }, note, "", "forward"},
 		{"address", "moved", func(f *Facts) { f.Node.LocalIPs = []string{"198.51.100.7"} }, note, "", "it has 198.51.100.7"},
-		{"address", "other port", func(f *Facts) { f.Node.Advertise = "192.0.2.1:80" }, note, "", "listens on port 7417"},
+		{"address", "other port", func(f *Facts) { f.Node.Advertise = "192.0.2.1:80" }, note, "", "listens on [::]:7417"},
 		{"address", "none", func(f *Facts) { f.Node.Advertise = "" }, skipped, "", "no address"},
 		{"quorum", "removed", func(f *Facts) { f.Node.Removed, f.Node.Voters, f.Node.VotersOnline = true, 3, 1 }, skipped, "", "removed"},
 		{"reachability", "removed", func(f *Facts) { f.Node.Removed = true }, problem, "", "join again"},
-		{"reachability", "offline", func(f *Facts) {
-			f.Members[0] = Member{Name: "b", Address: "192.0.2.2:7417", OutboundErr: broken}
-		}, note, "b", "nc -vz 192.0.2.2 7417"},
-		{"reachability", "offline after a recent heartbeat", func(f *Facts) {
-			f.Members[0] = Member{Name: "b", Address: "192.0.2.2:7417", OutboundErr: broken, RecentHeartbeat: true}
-		}, note, "b", "offline"},
-		{"reachability", "outbound fails", func(f *Facts) { f.Members[0].OutboundErr = broken }, problem, "b", "the other direction work"},
-		{"reachability", "outbound fails without a heartbeat", func(f *Facts) { f.Members[0].OutboundErr, f.Members[0].RecentHeartbeat = broken, false }, problem, "b", "cannot connect to it at 192.0.2.2:7417: broken"},
-		{"reachability", "inbound fails", func(f *Facts) { f.Members[0].InboundErr = broken }, problem, "b", "cannot connect to this node at 192.0.2.1:7417: broken"},
-		{"reachability", "older version", func(f *Facts) {
-			f.Members[0].InboundTested, f.Members[0].InboundTestErr, f.Members[0].RecentHeartbeat = false, broken, false
-		}, note, "b", "could not be tested: broken"},
+		{"reachability", "direct", func(*Facts) {}, control.LevelOK, "b", "direct (round trip: 1.2ms)"},
+		{"reachability", "relayed", func(f *Facts) {
+			f.Members[0].Connection = control.Connection{Route: control.RouteRelayed, Via: "c", RTTS: 0.08, Cause: reason.New(reason.NoResponse)}
+		}, control.LevelOK, "b", "relayed via c (round trip: 80ms)"},
+		{"reachability", "hung", func(f *Facts) { f.Members[0].Answered = false }, note, "b", "did not answer"},
+		{"reachability", "stopped", disconnect(reason.PortClosed), note, "b", "nothing is listening"},
+		{"reachability", "moved", disconnect(reason.NoResponse), note, "b", "lockstep node set b address=HOST:PORT"},
+		{"reachability", "refused", disconnect(reason.NotRecognized), note, "b", "a member that it knows"},
 		{"clock", "ahead", func(f *Facts) { f.Members[1].Ahead = 5 * time.Second }, note, "c", "5s ahead of this machine's"},
 		{"clock", "behind", func(f *Facts) { f.Members[1].Ahead = -time.Hour }, problem, "c", "1h0m0s behind this machine's"},
 		{"clock", "not known", func(f *Facts) { f.Members[0].ClockKnown, f.Members[1].ClockKnown = false, false }, skipped, "", "no other node"},
 		{"version", "another", func(f *Facts) { f.Members[0].Version = "2" }, note, "b", "version 2"},
 		{"quorum", "none", func(f *Facts) {
 			f.Node.Quorum, f.Node.VotersOnline, f.Node.Offline = false, 1, []string{"b", "c"}
-		}, problem, "", "start b, c"},
+		}, problem, "", `any 1 of "b" and "c"`},
 		{"quorum", "election", func(f *Facts) { f.Node.Quorum = false }, note, "", "election"},
 		{"quorum", "no spare", func(f *Facts) { f.Node.VotersOnline, f.Node.Offline = 2, []string{"c"} }, note, "", "start c"},
 		{"quorum", "alone", func(f *Facts) { f.Node.Voters, f.Node.VotersOnline, f.Members = 1, 1, nil }, note, "", "lockstep invite"},

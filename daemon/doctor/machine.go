@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"net"
 	"slices"
 
@@ -154,34 +155,30 @@ func folders(n int) string {
 	return count(n) + " folders"
 }
 
+// checkAddress reports whether other nodes can dial this one. It never finds a problem, because a
+// node that only dials out is a full member.
 func checkAddress(f Facts) []control.Finding {
 	n := f.Node
 	host, port, err := net.SplitHostPort(n.Advertise)
 	if err != nil {
 		return []control.Finding{skipped("the node has no address yet")}
 	}
-	listen, lport, _ := net.SplitHostPort(n.Listen)
+	listen, listenPort, _ := net.SplitHostPort(n.Listen)
 	ip := net.ParseIP(host)
+	all := cmp.Or(join(n.Addresses), n.Advertise)
 	switch {
 	case loopback(host):
-		x := note("this node advertises %s, which is reachable only from this machine", n.Advertise)
-		if slices.ContainsFunc(f.Members, func(m Member) bool { h, _, _ := net.SplitHostPort(m.Address); return !loopback(h) }) {
-			x.Level = control.LevelProblem
-		}
+		x := note("this node announces %s, which is reachable only from this machine; it can still connect to other machines", n.Advertise)
 		if loopback(listen) {
-			return []control.Finding{withFix(x, "set listen = \"0.0.0.0:7417\" in %s and restart the daemon", f.Home.settings())}
+			return []control.Finding{withFix(x, "to accept connections, set listen = \"0.0.0.0:7417\" in %s and restart the daemon", f.Home.settings())}
 		}
-		return []control.Finding{withFix(x, "set advertise = \"HOST:%s\" in %s and restart the daemon", lport, f.Home.settings())}
-	case loopback(listen):
-		return []control.Finding{withFix(note("this node listens on %s but advertises %s, which requires port forwarding", n.Listen, n.Advertise),
-			"unless you forward the port, set listen = \"0.0.0.0:%s\" in %s and restart the daemon", lport, f.Home.settings())}
+		return []control.Finding{withFix(x, "to accept connections, join a network, or set advertise = \"HOST:%s\" in %s and restart the daemon", listenPort, f.Home.settings())}
+	case loopback(listen), port != listenPort:
+		return []control.Finding{note("this node announces %s but listens on %s, so incoming connections need port forwarding", n.Advertise, n.Listen)}
 	case ip != nil && len(n.LocalIPs) > 0 && !slices.Contains(n.LocalIPs, ip.String()):
-		return []control.Finding{withFix(note("this node advertises %s, which is not an address of this machine (it has %s); that requires port forwarding",
-			n.Advertise, join(n.LocalIPs)), "restart the daemon to detect the address again, or correct advertise in %s if you set it", f.Home.settings())}
-	case port != lport:
-		return []control.Finding{note("this node advertises %s but listens on port %s, which requires port forwarding", n.Advertise, lport)}
+		return []control.Finding{note("this node announces %s, which is not an address of this machine (it has %s), so incoming connections need port forwarding", n.Advertise, join(n.LocalIPs))}
 	}
-	return []control.Finding{ok("this node advertises %s and listens on %s", n.Advertise, n.Listen)}
+	return []control.Finding{ok("this node listens on %s and announces %s", n.Listen, all)}
 }
 
 func loopback(host string) bool {

@@ -139,7 +139,12 @@ func TestFIFOIsBlocked(t *testing.T) {
 	must(t, syscall.Mkfifo(treePath(b, "name"), 0o644))
 	waitBlocked(t, b, "name")
 	writeFile(t, a, "name", []byte("a file in the FIFO's place"))
-	checkFails(t, ctx, a, 1, []string{folderName, `1 path is blocked on "b"`}, "wait", folderName, "--all", "--timeout", "50s")
+	r = lockstep(t, ctx, a, 1, "wait", folderName, "--all", "--timeout", "50s")
+	message, paths, _ := strings.Cut(r.Stderr, "\n")
+	if r.Stdout != "" || !strings.Contains(message, folderName) || !strings.Contains(message, `1 path is blocked on "b"`) ||
+		paths != "  name: a special file is in the way\n" {
+		t.Errorf("wait: stdout %q, stderr %q", r.Stdout, r.Stderr)
+	}
 	must(t, os.Remove(treePath(b, "name")))
 	lockstep(t, ctx, b, 0, "wait", folderName)
 	must(t, harness.Until(ctx, "b to report that it is in sync", func() error {
@@ -150,4 +155,35 @@ func TestFIFOIsBlocked(t *testing.T) {
 		return err
 	}))
 	waitSynced(t, ctx, c, a)
+}
+
+// G9: a sender reports the paths that are blocked on a receiver.
+func TestBlockedOnReceiverIsReportedBySender(t *testing.T) {
+	t.Parallel()
+	ctx := testContext(t, time.Minute)
+	c := startCluster(t, ctx, 2)
+	a, b := c.Nodes[0], c.Nodes[1]
+	const name = "re\x1b[2Jport"
+	must(t, syscall.Mkfifo(treePath(b, name), 0o644))
+	waitBlocked(t, b, name)
+	writeFile(t, a, name, []byte("blocked"))
+	writeFile(t, a, "other", []byte("synced"))
+	wait := lockstep(t, ctx, a, 1, "wait", "--all").Stderr
+	status := lockstep(t, ctx, a, 5, "status", "--check").Stdout
+	why := lockstep(t, ctx, a, 0, "why", folderName+":"+name).Stdout
+	for _, out := range []string{wait, status, why} {
+		if strings.Contains(out, "in sync") || strings.Contains(out, "\x1b") ||
+			!strings.Contains(out, `on "b"`) || !strings.Contains(out, "a special file is in the way") {
+			t.Errorf("output does not report the blocked path safely: %q", out)
+		}
+	}
+	if out := lockstep(t, ctx, a, 0, "why", folderName+":other").Stdout; strings.Contains(out, `"b"`) {
+		t.Errorf("why reports a problem with a synced path: %s", out)
+	}
+
+	must(t, os.Remove(treePath(b, name)))
+	lockstep(t, ctx, b, 0, "wait")
+	waitSummary(t, ctx, a, "in sync at revision ")
+	lockstep(t, ctx, a, 0, "wait", "--all")
+	lockstep(t, ctx, a, 0, "status", "--check")
 }

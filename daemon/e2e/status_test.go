@@ -5,6 +5,8 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
+	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -65,6 +67,12 @@ func TestQuorumLossAndReturn(t *testing.T) {
 	r := lockstep(t, ctx, a, 5, "status", "--check")
 	if !strings.Contains(r.Stderr, "no quorum") || !strings.Contains(r.Stdout, "(last seen ") || strings.Contains(r.Stdout, "since startup") {
 		t.Errorf("check: %s%s", r.Stdout, r.Stderr)
+	}
+	for command, code := range map[string]int{"status": 0, "node ls": 0, "doctor": 5} {
+		out := strings.Join(strings.Fields(lockstep(t, ctx, a, code, strings.Fields(command)...).Stdout), " ")
+		if !strings.Contains(out, `switch on or reconnect any 1 of "b" and "c"`) || !strings.Contains(out, "is unreachable") {
+			t.Errorf("%s does not say which machine to switch on: %s", command, out)
+		}
 	}
 	w := decode[control.WhyResult](t, lockstep(t, ctx, a, 0, "why", folderName+":x", "--json").Stdout)
 	if w.Step != "queued" || w.Revision != 1 || !w.Cause.Is(reason.CannotCommit) || !strings.Contains(w.Reason, `"b" and "c" are offline`) {
@@ -169,4 +177,68 @@ func TestWaitAllIncludesNewPeer(t *testing.T) {
 	if got := snapshot(t, b); len(got) != 1 {
 		t.Errorf("b has %v", got)
 	}
+}
+
+// waitOutput waits until a command exits with the given code and its output matches pattern.
+func waitOutput(t *testing.T, ctx context.Context, n *harness.Node, code int, pattern string, args ...string) {
+	t.Helper()
+	re := regexp.MustCompile(pattern)
+	must(t, harness.Until(ctx, pattern, func() error {
+		r, err := n.Run(ctx, args...)
+		if err == nil && (r.Code != code || !re.MatchString(r.Stdout)) {
+			err = fmt.Errorf("exit %d: %s%s", r.Code, r.Stdout, r.Stderr)
+		}
+		return err
+	}))
+}
+
+func TestRoutesAreReported(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 2*time.Minute)
+	c := startCluster(t, ctx, 3)
+	a, b := c.Nodes[0], c.Nodes[1]
+	must(t, c.PartitionBetween(b, c.Nodes[2], harness.Reset))
+	const table = `\na .* direct, [\d.]+ms\nb .*\nc .* relayed via a, [\d.]+ms\n`
+	waitOutput(t, ctx, b, 0, table, "status", "--check")
+	waitOutput(t, ctx, b, 0, table, "node", "ls")
+	waitOutput(t, ctx, b, 0, `"route":"relayed","via":"a","rtt_s":`, "node", "ls", "--json")
+	waitOutput(t, ctx, b, 0, `ok +reachability c: the connection is relayed via a`, "doctor")
+
+	writeFile(t, b, "x", []byte("1"))
+	lockstep(t, ctx, b, 0, "wait", "--all")
+	must(t, a.Kill())
+	must(t, harness.Until(ctx, "the log to name the missing voters", func() error {
+		if log := b.Tail(100); !strings.Contains(log, `switch_on=1 of="[a c]"`) {
+			return fmt.Errorf("log: %s", log)
+		}
+		return nil
+	}))
+	for _, args := range [][]string{{"status"}, {"wait"}, {"wait", "--all"}, {"why", folderName + ":x"}} {
+		if out := lockstep(t, ctx, b, 0, args...).Stdout; strings.Contains(out, "in sync") {
+			t.Errorf("%v without a leader: %s", args, out)
+		}
+	}
+}
+
+// A peer's problems appear and disappear without any command being run on that peer.
+func TestPeerProblemsAreReported(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 2*time.Minute)
+	c := startCluster(t, ctx, 2)
+	a, b := c.Nodes[0], c.Nodes[1]
+	lockstep(t, ctx, b, 0, "folder", "set", folderName, "mode=receive")
+	for i := range 7 {
+		writeFile(t, b, fmt.Sprint(i), []byte("local"))
+	}
+	waitOutput(t, ctx, a, 5, `(?s)7 changes exist only on "b".*\n  4: it was created.*\n  and 2 more`, "status", "--check")
+	for i := range 7 {
+		must(t, os.Remove(treePath(b, fmt.Sprint(i))))
+	}
+	waitOutput(t, ctx, a, 0, `"in_sync":true`, "status", "--check", "--json")
+
+	must(t, os.Rename(b.Tree, b.Tree+".away"))
+	waitOutput(t, ctx, a, 5, `(?s)out of sync.*halted on "b": the directory.*missing`, "status", "--check")
+	lockstep(t, ctx, a, 1, "wait", "--all")
 }

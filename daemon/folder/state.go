@@ -74,6 +74,7 @@ type state struct {
 	again    map[id.Path]time.Time      // when to look at one of them again
 	kept     map[id.Path]keptHere       // changes that a receiving node does not propose
 	held     *local.Held                // the deletions that are held
+	sample   []Blocked                  // the last result of Problems
 	lineages map[id.Path]id.Sequence
 	coming   map[id.Path]bool // rule files of the head that were never on this disk
 	head     meta.Commit      // newest compared with the whole disk

@@ -16,7 +16,6 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/watcher"
-	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
 // BlockedError says which paths a wait cannot wait for.
@@ -398,11 +397,7 @@ func (e *Engine) Info() (Info, error) {
 		in.Held = &h
 		in.LocalChanges += h.Deletes
 	}
-	for _, b := range unseen {
-		if e.st.later[b.Path].blocked == nil { // else it is listed below, with what that means here
-			in.Blocked = append(in.Blocked, Blocked{b.Path, scanReason(b)})
-		}
-	}
+	e.st.eachBlocked(unseen, func(b Blocked) { in.Blocked = append(in.Blocked, b) })
 	in.Phase, in.Err, in.OnDisk = e.st.phase, e.st.err, onDisk
 	if in.Phase == StateScanning && !ws.LastScan.IsZero() {
 		in.Phase = StateRunning
@@ -425,13 +420,7 @@ func (e *Engine) Info() (Info, error) {
 		if d.why == whyOutcome {
 			own++
 		}
-		switch {
-		case d.blocked != nil:
-			in.Blocked = append(in.Blocked, Blocked{p, d.blocked})
-		case d.missing && p.Base() == ignore.Name: // more than itself waits for it
-			in.Blocked = append(in.Blocked, Blocked{p, d.why})
-			in.Waiting = append(in.Waiting, Blocked{p, d.why})
-		default:
+		if d.blocked == nil {
 			in.Waiting = append(in.Waiting, Blocked{p, d.why})
 		}
 		if e.st.ahead.files == 0 {
@@ -439,9 +428,6 @@ func (e *Engine) Info() (Info, error) {
 		}
 	}
 	in.PendingFiles = max(e.st.ahead.files-e.st.ahead.done, len(e.st.later)-in.Skipped-in.Left-own)
-	for p, cause := range e.st.blocked {
-		in.Blocked = append(in.Blocked, Blocked{p, cause})
-	}
 	sortBlocked(in.Blocked)
 	return in, err
 }

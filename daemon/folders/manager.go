@@ -304,6 +304,7 @@ func (m *Manager) States() []peers.FolderState {
 		st := peers.FolderState{Folder: f, Revision: head.Revision, Hash: head.Hash, Applied: onDisk}
 		st.Blocked, st.NoSpace = e.Lacking()
 		st.Halted, st.Paused, st.Partial = e.Halted(), e.Paused(), e.Part()
+		st.Subset, st.Problems = !e.Whole(), reportProblems(e.Problems(peers.SampleSize))
 		out = append(out, st)
 	}
 	return out

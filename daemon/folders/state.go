@@ -2,10 +2,13 @@ package folders
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -28,6 +31,21 @@ func State(in folder.Info, quorum bool) control.FolderState {
 		return control.StateSyncing
 	}
 	return control.StateIdle
+}
+
+// reportProblems converts an engine's problems for a heartbeat. It omits hints, whose commands
+// apply only to this node.
+func reportProblems(p folder.Problems) peers.Problems {
+	out := peers.Problems{Blocked: p.Blocked, NeverSynced: p.NeverSynced, LocalOnly: p.LocalOnly, Held: p.Held, Skipped: p.Skipped}
+	if halt, ok := errors.AsType[*folder.HaltError](p.Err); ok {
+		out.Error = render.Message(halt.Reason)
+	} else if p.Err != nil {
+		out.Error = p.Err.Error()
+	}
+	for i, b := range p.Sample {
+		out.Sample[i] = peers.PathProblem{Path: string(b.Path), Reason: render.Message(b.Reason)}
+	}
+	return out
 }
 
 // applyTimeout limits how long a command waits for its commit to appear on disk. Larger changes

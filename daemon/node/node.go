@@ -188,6 +188,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 		n.uptime.Run,
 		n.collector.Run,
 		n.observer.Run,
+		status.NewConnectionLog(n.reporter.Cluster, n.log).Run,
 		n.reporter.Cluster.Interruptions.Run,
 		trimmer.Run,
 		func(ctx context.Context) error { return controlServer.Run(ctx, socket) },

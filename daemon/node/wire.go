@@ -249,7 +249,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 	}
 	members := &status.ClusterReporter{
 		ID: n.cfg.Cluster, Raft: n.raft, Members: n.members, Peers: n.peers, Quorum: n.quorum,
-		Interruptions: status.NewInterruptions(), Notice: notices.Cluster,
+		Transport: n.transport, Addresses: n.addresses, Interruptions: status.NewInterruptions(), Notice: notices.Cluster,
 	}
 	reporter := &status.Reporter{
 		Process: process, Cluster: members, Machine: n.machine, Folders: n.folders,

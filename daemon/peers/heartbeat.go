@@ -88,10 +88,11 @@ func (h Heartbeat) same(o Heartbeat) bool {
 	return reflect.DeepEqual(h, o)
 }
 
-// sorted returns a copy of h with its folders sorted by ID, for comparison.
-func (h Heartbeat) sorted() Heartbeat {
+// normalized returns a copy of h with its folders sorted by ID and their problems bounded.
+func (h Heartbeat) normalized() Heartbeat {
 	h.Folders = slices.Clone(h.Folders)
 	slices.SortFunc(h.Folders, func(a, b FolderState) int { return bytes.Compare(a.Folder[:], b.Folder[:]) })
+	limitProblems(h.Folders)
 	return h
 }
 
@@ -109,7 +110,7 @@ type FolderState struct {
 	// NoSpace is the number of paths that keep Applied from advancing until the user frees disk
 	// space.
 	NoSpace int `json:"lacking,omitempty"`
-	// Halted is true if an error has stopped the folder. The node's status gives the reason.
+	// Halted is true if an error has stopped the folder. Problems gives the reason.
 	Halted bool `json:"halted,omitempty"`
 	// Paused is true if the user has paused the folder. Older versions report one NoSpace path
 	// instead.
@@ -117,6 +118,10 @@ type FolderState struct {
 	// Partial is true if the disk may differ from Applied beyond the Blocked paths, because the
 	// node syncs a subset, is send-only or has local-only changes.
 	Partial bool `json:"part,omitempty"`
+	// Subset is true if the node syncs only some paths.
+	Subset bool `json:"subset,omitempty"`
+	// Problems is shown by the status of other nodes.
+	Problems Problems `json:"problems,omitzero"`
 }
 
 // HasComplete reports whether the node has fully applied revision r or a later one.
@@ -205,7 +210,7 @@ func (p *Peers) heartbeatDue(l *link) bool {
 	if p.transport.Link(l.node).Route == transport.Unreachable {
 		return false
 	}
-	state := p.backend.State(l.node).sorted()
+	state := p.backend.State(l.node).normalized()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	resend := l.resend
@@ -252,7 +257,7 @@ func (p *Peers) Flush() {
 // heartbeats, the one with newer content may be ignored, which the next heartbeat corrects.
 func (p *Peers) newHeartbeat(state func() Heartbeat) Heartbeat {
 	seq := p.seq.Add(1)
-	h := state().sorted()
+	h := state().normalized()
 	h.Node, h.Run, h.Seq = p.transport.Self(), p.run, seq
 	h.Sent, h.created = p.now(), time.Now()
 	return h
@@ -293,7 +298,7 @@ func decodeHeartbeat(from id.Node, data []byte) (h Heartbeat, err error) {
 		return Heartbeat{}, fmt.Errorf("heartbeat of node %s: version of %d bytes", from.Short(), len(h.Version))
 	}
 	h.Node = from
-	return h.sorted(), nil
+	return h.normalized(), nil
 }
 
 // beatFolders enforces maxBeatFolders during decoding.

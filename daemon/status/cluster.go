@@ -6,10 +6,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
+	"github.com/lockstep-sync/lockstep/daemon/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/version"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -18,11 +21,13 @@ import (
 
 // ClusterReporter describes the cluster as this node sees it. All fields are required.
 type ClusterReporter struct {
-	ID      id.Cluster
-	Raft    *raftnode.Node
-	Members *cluster.Members
-	Peers   *peers.Peers
-	Quorum  *cluster.Quorum
+	ID        id.Cluster
+	Raft      *raftnode.Node
+	Members   *cluster.Members
+	Peers     *peers.Peers
+	Quorum    *cluster.Quorum
+	Transport *transport.Transport
+	Addresses *addrbook.Book
 	// Interruptions is informed of each observed loss or return of the leader.
 	Interruptions *Interruptions
 	// Notice describes recent changes to the cluster. See Notices.Cluster.
@@ -34,7 +39,8 @@ func (c *ClusterReporter) Nodes(context.Context) ([]control.ClusterMember, error
 	return c.snapshot().Nodes, nil
 }
 
-func (c *ClusterReporter) snapshot() control.ClusterStatus {
+// connectivity returns the members, their connections and the quorum.
+func (c *ClusterReporter) connectivity() control.ClusterStatus {
 	raft := c.Raft.Status()
 	st := control.ClusterStatus{
 		ID: c.ID.String(), Leader: c.Members.Name(raft.Leader), Term: raft.Term,
@@ -44,18 +50,45 @@ func (c *ClusterReporter) snapshot() control.ClusterStatus {
 	for _, s := range raft.Servers {
 		isVoter[s.Node] = s.Voter
 	}
-	var voters []control.ClusterMember
-	leaderOnline := false
 	for _, rec := range c.Members.Records() {
 		m := c.member(rec)
 		if isVoter[rec.ID] {
 			m.Role = "voter"
-			voters = append(voters, m)
 		}
-		leaderOnline = leaderOnline || m.Name == st.Leader && m.Online
+		if !m.Online && m.LastSeen == nil && !c.connected(rec.ID) {
+			st.Unreported = append(st.Unreported, m.Name)
+		}
 		st.Nodes = append(st.Nodes, m)
 	}
 	slices.SortFunc(st.Nodes, func(a, b control.ClusterMember) int { return strings.Compare(a.Name, b.Name) })
+	index, known := c.leaderIndex()
+	st.Stale = st.HasQuorum && (!known || c.Raft.AppliedIndex() < index)
+	return st
+}
+
+// leaderIndex returns the log index that the leader last reported applying. known is false if no
+// leader is online.
+func (c *ClusterReporter) leaderIndex() (index uint64, known bool) {
+	leader := c.Raft.Leader()
+	if leader == c.Members.Self() {
+		return c.Raft.AppliedIndex(), true
+	}
+	if !c.Peers.Online(leader) {
+		return 0, false
+	}
+	return c.Quorum.AppliedIndex(leader), true
+}
+
+// connected reports whether there is a connection to m, even if m has not reported its state.
+func (c *ClusterReporter) connected(m id.Node) bool {
+	return c.Transport.Link(m).Route != transport.Unreachable
+}
+
+// snapshot is like connectivity but adds notices.
+func (c *ClusterReporter) snapshot() control.ClusterStatus {
+	st := c.connectivity()
+	voters := slices.DeleteFunc(slices.Clone(st.Nodes), func(m control.ClusterMember) bool { return m.Role != "voter" })
+	leaderOnline := slices.ContainsFunc(st.Nodes, func(m control.ClusterMember) bool { return m.Name == st.Leader && m.Online })
 	c.Interruptions.observeCluster(leaderOnline, voters)
 
 	switch missing := c.Quorum.MissingVoters(); {
@@ -63,6 +96,9 @@ func (c *ClusterReporter) snapshot() control.ClusterStatus {
 		st.Reasons = []*reason.Reason{{Code: reason.NodeRemoved}}
 	case len(missing) > 0:
 		st.Reasons = []*reason.Reason{{Code: reason.VotersUnreachable, Nodes: missing}}
+		if advice := control.QuorumAdvice(st); advice != nil {
+			st.Reasons = append(st.Reasons, advice)
+		}
 	default:
 		st.Reasons = c.Notice()
 	}
@@ -70,7 +106,8 @@ func (c *ClusterReporter) snapshot() control.ClusterStatus {
 }
 
 func (c *ClusterReporter) member(rec meta.NodeRecord) control.ClusterMember {
-	m := control.ClusterMember{ID: rec.ID.String(), Name: rec.Name, Role: "learner", Vote: rec.Role.Vote(), Address: rec.Address}
+	m := control.ClusterMember{ID: rec.ID.String(), Name: rec.Name, Role: "learner", Vote: rec.Role.Vote()}
+	m.Address, m.Addresses = c.Addresses.Best(rec.ID), c.Addresses.Lookup(rec.ID)
 	if rec.ID == c.Members.Self() {
 		m.Online, m.Version = true, version.Version
 		return m
@@ -79,23 +116,55 @@ func (c *ClusterReporter) member(rec meta.NodeRecord) control.ClusterMember {
 	if h, ok := c.Peers.Last(rec.ID); ok {
 		m.Version = h.Version
 	}
+	link := c.Transport.Link(rec.ID)
+	conn := control.Connection{Route: control.Route(link.Route.String()), RTTS: link.RTT.Seconds(), Cause: connectionCause(link.Err)}
+	switch {
+	case link.Route == transport.Direct && link.Outbound:
+		m.Address = link.Address
+	case link.Route == transport.Relayed:
+		conn.Via = c.Members.Name(link.Via)
+	case link.Route == transport.Unreachable && conn.Cause == nil:
+		conn.Cause = reason.New(reason.Connecting)
+	}
+	conn.Error = render.Message(conn.Cause)
+	m.Connection = &conn
 	return m
 }
 
-// progress returns the state of a folder on each member that syncs it. applied
-// and paused give its state on this node.
-func (c *ClusterReporter) progress(f id.Folder, applied id.Revision, paused bool) []control.FolderNode {
-	nodes := []control.FolderNode{{Name: c.Members.Name(c.Members.Self()), AppliedRevision: uint64(applied), Online: true, Paused: paused}}
+// progress returns the state of a folder on this node and on each member that syncs it. It
+// includes connected members that have not said which folders they sync.
+func (c *ClusterReporter) progress(f id.Folder, local control.FolderStatus) []control.FolderNode {
+	nodes := []control.FolderNode{local.LocalNode(c.Members.Name(c.Members.Self()))}
 	for _, m := range c.Members.Nodes() {
-		h, known := c.Peers.Last(m)
-		if st, ok := folderState(h, f); known && ok {
-			nodes = append(nodes, control.FolderNode{
-				Name: c.Members.Name(m), AppliedRevision: uint64(st.Applied), Online: c.Peers.Online(m), Paused: st.Paused,
-			})
+		name, online := c.Members.Name(m), c.Peers.Online(m)
+		h, _ := c.Peers.Last(m)
+		if st, syncs := folderState(h, f); !online && c.connected(m) {
+			nodes = append(nodes, control.FolderNode{Name: name, Online: true, Unknown: true})
+		} else if syncs {
+			nodes = append(nodes, peerNode(name, online, st))
 		}
 	}
 	slices.SortFunc(nodes, func(a, b control.FolderNode) int { return strings.Compare(a.Name, b.Name) })
 	return nodes
+}
+
+// peerNode converts the state of a folder from a peer's heartbeat.
+func peerNode(name string, online bool, st peers.FolderState) control.FolderNode {
+	p := st.Problems
+	n := control.FolderNode{
+		Name: name, Online: online, AppliedRevision: uint64(st.Applied),
+		Paused: st.Paused, Partial: st.Subset, Halted: st.Halted, Error: p.Error,
+		Blocked: p.Blocked, NeverSynced: p.NeverSynced, LocalOnly: p.LocalOnly, Held: p.Held, Skipped: p.Skipped,
+	}
+	if len(n.Obstacles()) == 0 {
+		n.Blocked = max(st.Blocked, 0) // a local change was in the way, and the retry is still to come
+	}
+	for _, x := range p.Sample {
+		if x.Reason != "" {
+			n.Paths = append(n.Paths, control.NewBlockedPath(x.Path, x.Reason))
+		}
+	}
+	return n
 }
 
 // sources names the members that recently sent data for a folder.

@@ -4,6 +4,7 @@
 //   - ClusterReporter describes the members and the quorum.
 //   - Reporter describes the node and its folders, and explains single paths.
 //   - Observer turns state changes into events and wakes long-polling requests.
+//   - ConnectionLog logs changes to the connections and the quorum.
 //   - Waiter blocks until folders are in sync.
 //   - Diagnostics collects the facts for package doctor.
 //   - Notices, Interruptions, DiskErrors and RunRecord track recent incidents.

@@ -8,8 +8,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync"
-	"time"
 
 	conf "github.com/lockstep-sync/lockstep/daemon/config"
 	"github.com/lockstep-sync/lockstep/daemon/control"
@@ -21,13 +19,8 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-const (
-	// recentHeartbeat is the maximum age of a heartbeat that shows that its sender can
-	// reach this node. It allows for a few lost ones.
-	recentHeartbeat = 10 * time.Second
-	// maxClashes limits the name clashes reported for one folder.
-	maxClashes = 100
-)
+// maxClashes limits the name clashes reported for one folder.
+const maxClashes = 100
 
 // Diagnostics collects facts about a running node and runs the checks of package doctor
 // on them. All fields are required.
@@ -45,7 +38,6 @@ func (d *Diagnostics) Doctor(ctx context.Context, _ control.DoctorRequest) (cont
 	f := doctor.Facts{
 		OS: runtime.GOOS, Running: true, Limits: doctor.SystemLimits(),
 		Home: doctor.InspectHome(string(d.Home), false, settingsErr),
-		Node: d.nodeFacts(),
 	}
 	d.Folders.WaitKnown(ctx)
 	for x, e := range d.Folders.Engines() {
@@ -57,6 +49,7 @@ func (d *Diagnostics) Doctor(ctx context.Context, _ control.DoctorRequest) (cont
 	}
 	slices.SortFunc(f.Folders, func(a, b doctor.Folder) int { return strings.Compare(a.Name, b.Name) })
 	f.Members = d.memberFacts(ctx)
+	f.Node = d.nodeFacts()
 	if err := ctx.Err(); err != nil {
 		return control.DoctorReport{}, fmt.Errorf("probe other nodes: %w", err)
 	}
@@ -92,6 +85,7 @@ func (d *Diagnostics) nodeFacts() doctor.Node {
 	facts := doctor.Node{
 		Name: d.Cluster.Members.Name(d.Cluster.Members.Self()), Version: version.Version, Listen: d.Process.Listen, Advertise: d.Process.Address(),
 		LocalIPs: localIPs(), Removed: d.Cluster.Quorum.Removed(), Leader: d.Cluster.Members.Name(rs.Leader), Quorum: rs.HasQuorum,
+		Addresses: d.Cluster.Addresses.Lookup(d.Cluster.Members.Self()),
 	}
 	for _, x := range rs.Servers {
 		if !x.Voter {
@@ -149,37 +143,24 @@ func (d *Diagnostics) folderFacts(ctx context.Context, f id.Folder, e *folder.En
 	return facts, err
 }
 
-// memberFacts probes all peers concurrently.
-func (d *Diagnostics) memberFacts(ctx context.Context) []doctor.Member {
-	var out []doctor.Member
-	for _, r := range d.Cluster.Members.Records() {
-		if r.ID != d.Cluster.Members.Self() {
-			out = append(out, doctor.Member{Name: r.Name, Address: r.Address})
+// memberFacts probes all peers and describes them.
+func (d *Diagnostics) memberFacts(ctx context.Context) (out []doctor.Member) {
+	c := d.Cluster
+	answered := c.Quorum.Poll(ctx, c.Members.Nodes())
+	for _, rec := range c.Members.Records() {
+		if rec.ID == c.Members.Self() {
+			continue
 		}
+		st := c.member(rec)
+		m := doctor.Member{
+			Name: st.Name, Version: st.Version, Addresses: st.Addresses, Connection: *st.Connection,
+			Answered: slices.Contains(answered, rec.ID), LastSeen: c.Peers.LastSeen(rec.ID),
+		}
+		if clock, ok := c.Peers.Clock(rec.ID); ok && st.Online {
+			m.ClockKnown, m.Ahead, m.Within = true, clock.Ahead, clock.Within
+		}
+		out = append(out, m)
 	}
 	slices.SortFunc(out, func(a, b doctor.Member) int { return strings.Compare(a.Name, b.Name) })
-	byName := make(map[string]id.Node, len(out))
-	for _, r := range d.Cluster.Members.Records() {
-		byName[r.Name] = r.ID
-	}
-	var wg sync.WaitGroup
-	for i := range out {
-		wg.Go(func() { d.probeMember(ctx, byName[out[i].Name], &out[i]) })
-	}
-	wg.Wait()
 	return out
-}
-
-func (d *Diagnostics) probeMember(ctx context.Context, node id.Node, m *doctor.Member) {
-	p := d.Cluster.Peers
-	m.OutboundErr = p.Refresh(ctx, node)
-	m.InboundTested = m.OutboundErr == nil
-	m.Online, m.LastSeen = p.Online(node), p.LastSeen(node)
-	m.RecentHeartbeat = time.Since(m.LastSeen) < recentHeartbeat
-	if h, ok := p.Last(node); ok {
-		m.Version = h.Version
-	}
-	if c, ok := p.Clock(node); ok && m.Online {
-		m.ClockKnown, m.Ahead, m.Within = true, c.Ahead, c.Within
-	}
 }

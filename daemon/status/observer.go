@@ -25,6 +25,8 @@ const (
 	eventCapacity = 8192
 	// observeInterval is the minimum time between snapshots.
 	observeInterval = 100 * time.Millisecond
+	// recheckInterval is the minimum time between snapshots that look for deleted blocked paths.
+	recheckInterval = 2 * time.Second
 	// maxCommitEvents limits the commit events per folder and snapshot to the newest ones.
 	maxCommitEvents = 500
 	// maxBlockedEvents limits the blocked events per folder and snapshot.
@@ -59,6 +61,8 @@ type snapshot struct {
 	quorum  bool
 	nodes   map[string]bool // whether each member is online
 	folders map[id.Folder]folderSnapshot
+	// unsynced counts the blocked and local-only paths, except for those that are never synced.
+	unsynced int
 	// heads covers all folders of the cluster, including those not on this node.
 	heads map[id.Folder]id.Revision
 }
@@ -72,7 +76,7 @@ type folderSnapshot struct {
 }
 
 // Run records events until ctx is done. It takes a snapshot only after a change is
-// signaled, so an idle node does no work.
+// signaled or while paths are blocked, so an idle node does no work.
 func (o *Observer) Run(ctx context.Context) error {
 	applied, stopApplied := o.reporter.Machine.Watch()
 	defer stopApplied()
@@ -100,12 +104,19 @@ func (o *Observer) Run(ctx context.Context) error {
 			o.last, first = cur, false
 		}
 		o.watchEngines(ctx)
+		// Deleting an uncommitted file signals no change, but taking a snapshot notices it. Peers
+		// would otherwise keep reporting the file. The delay allows 100 checked paths per second.
+		var recheck <-chan time.Time
+		if cur.unsynced > 0 {
+			recheck = time.After(max(recheckInterval, time.Duration(cur.unsynced)*time.Second/100))
+		}
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-applied:
 		case <-heartbeat:
 		case <-leader:
+		case <-recheck:
 		case <-o.reporter.Changes.wake:
 		}
 		o.reporter.Changes.publish()
@@ -174,6 +185,8 @@ func (o *Observer) snapshot() (cur snapshot, err error) {
 			return cur, err
 		}
 		synced = synced && st.State == control.StateIdle
+		local := st.LocalNode("")
+		cur.unsynced += local.Blocked + local.LocalOnly
 		o.reporter.lag.update(f, st.HeadRevision, st.Nodes, time.Now())
 		snap := folderSnapshot{
 			name: st.Name, state: string(st.State), cause: st.Cause, head: id.Revision(st.HeadRevision), onDisk: id.Revision(st.AppliedRevision),

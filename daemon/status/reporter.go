@@ -155,7 +155,6 @@ func (r *Reporter) folderStatus(v *meta.View, f id.Folder, e *folder.Engine, has
 		Blocked: blockedPaths(rec.Name, info.Blocked), LocalOnly: blockedPaths(rec.Name, info.Kept), Skipped: info.Skipped,
 		ConflictsOpen: conflicts, UnprotectedBytes: info.UnprotectedBytes, Unwatched: watch.Unwatched,
 		WireBytesSent: int64(traffic.Sent), WireBytesReceived: int64(traffic.Received), ReceiveRate: info.ReceiveRate,
-		Nodes: r.Cluster.progress(f, info.OnDisk, e.Paused()),
 	}
 	_, st.Storing, _ = e.TakingOver() // the engine logs the error
 	if time.Since(watch.LastOverflow) < noticePeriod {
@@ -167,6 +166,7 @@ func (r *Reporter) folderStatus(v *meta.View, f id.Folder, e *folder.Engine, has
 	if info.PendingFiles > 0 {
 		st.Sources = r.Cluster.sources(f)
 	}
+	st.Nodes = r.Cluster.progress(f, st)
 	r.lag.annotate(f, st.Nodes)
 	return st, nil
 }
@@ -224,6 +224,12 @@ func (r *Reporter) Why(ctx context.Context, req control.WhyRequest) (res control
 	}
 	if res.WhyPath, err = r.whyPath(v, rec, c, target); err != nil {
 		return res, err
+	}
+	if res.Step == "in-sync" || res.Step == "unknown" {
+		res.Elsewhere = pathOnPeers(path, res.Revision, st.Nodes)
+		if caveat := c.HeadUnknown(); caveat != nil {
+			res.Elsewhere = append(res.Elsewhere, caveat)
+		}
 	}
 	res.Waiting = waiting
 	for _, x := range below {

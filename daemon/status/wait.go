@@ -71,7 +71,7 @@ func (w *Waiter) Wait(ctx context.Context, req control.WaitRequest) (res control
 
 	var online []id.Node
 	if req.All {
-		online = onlineAfterProbe(w.cluster.Members.Nodes(), w.cluster.Peers.Online, func(silent []id.Node) {
+		online = onlineAfterProbe(w.cluster.Members.Nodes(), w.cluster.connected, func(silent []id.Node) {
 			ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 			defer cancel()
 			w.cluster.Quorum.Poll(ctx, silent)
@@ -100,6 +100,12 @@ func onlineAfterProbe(nodes []id.Node, online func(id.Node) bool, probe func(sil
 // waitFolder waits for one folder on this node and on the given peers, and adds
 // the outcome to res.
 func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, nodes []id.Node, res *control.WaitResult) error {
+	// Revisions that the leader has already announced are part of the wait.
+	if index, known := w.cluster.leaderIndex(); known {
+		if err := w.cluster.Raft.WaitApplied(ctx, index); err != nil {
+			return err
+		}
+	}
 	rev, err := e.Wait(ctx)
 	if err != nil {
 		return err
@@ -116,9 +122,12 @@ func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, 
 		return err
 	}
 	name := w.folders.Name(f)
-	res.Folders = append(res.Folders, control.WaitFolder{
-		Name: name, Revision: uint64(rev), Nodes: w.cluster.progress(f, rev, e.Paused()), Skipped: info.Skipped,
-	})
+	local := control.FolderStatus{AppliedRevision: uint64(rev), Only: info.Only, Skipped: info.Skipped}
+	out := control.WaitFolder{Name: name, Revision: uint64(rev), Nodes: w.cluster.progress(f, local), Skipped: info.Skipped}
+	if c := w.cluster.connectivity(); !c.HasQuorum {
+		out.Caveat = c.HeadUnknown()
+	}
+	res.Folders = append(res.Folders, out)
 	res.Warnings = append(res.Warnings, qualifiedPaths(name, e.NeverSynced())...)
 	return nil
 }
@@ -144,14 +153,15 @@ func (w *Waiter) waitPeers(ctx context.Context, f id.Folder, rev id.Revision, pe
 		var behindNames []string
 		for _, m := range pending {
 			name := c.Members.Name(m)
-			if !c.Peers.Online(m) {
+			if !c.connected(m) {
 				dropped = append(dropped, name)
 				continue
 			}
 			if h, ok := c.Peers.Last(m); ok && responded[m] {
 				done, obstacle := peerProgress(name, h, f, rev)
 				if obstacle != nil {
-					return dropped, waitFailed(w.folders.Name(f), obstacle)
+					st, _ := folderState(h, f)
+					return dropped, waitFailed(w.folders.Name(f), obstacle).WithPaths(peerNode(name, true, st).Paths)
 				}
 				if done {
 					continue
@@ -179,20 +189,15 @@ func (w *Waiter) waitPeers(ctx context.Context, f id.Folder, rev id.Revision, pe
 // all of rev or does not sync the folder. obstacle is set if it cannot get there
 // without action from the user.
 func peerProgress(name string, h peers.Heartbeat, f id.Folder, rev id.Revision) (done bool, obstacle *reason.Reason) {
-	stuck := func(code reason.Code, paths int) (bool, *reason.Reason) {
-		return false, &reason.Reason{Code: code, Nodes: []string{name}, Count: paths}
-	}
-	switch st, ok := folderState(h, f); {
-	case !ok, st.Applied >= rev && st.Blocked == 0:
+	st, syncs := folderState(h, f)
+	n := peerNode(name, true, st)
+	switch state := n.StateAt(uint64(rev)); {
+	case !syncs, state == control.SyncCurrent:
 		return true, nil
-	case st.Applied >= rev:
-		return stuck(reason.PeerBlocked, st.Blocked)
-	case st.Halted:
-		return stuck(reason.PeerHalted, 0)
-	case st.Paused:
-		return stuck(reason.PeerPaused, 0)
-	case st.NoSpace > 0:
-		return stuck(reason.PeerBlocked, st.NoSpace)
+	case st.Paused && !st.Halted:
+		return false, &reason.Reason{Code: reason.PeerPaused, Nodes: []string{name}}
+	case state == control.SyncBlocked && (st.Applied >= rev || st.Suspended()): // otherwise rev may unblock it
+		return false, n.Obstacles()[0]
 	}
 	return false, nil
 }

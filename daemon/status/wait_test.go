@@ -32,7 +32,10 @@ func TestPeerProgress(t *testing.T) {
 		{peers.FolderState{Folder: f, Applied: 5, Paused: true, NoSpace: 1}, true, ""},
 		{peers.FolderState{Folder: f, Applied: 5, Blocked: 1}, false, reason.PeerBlocked},
 		{peers.FolderState{Folder: f, Applied: 4, Blocked: 1}, false, ""},
-		{peers.FolderState{Folder: f, Applied: 4, NoSpace: 1}, false, reason.PeerBlocked},
+		{peers.FolderState{Folder: f, Applied: 4, NoSpace: 1, Problems: peers.Problems{Blocked: 1}}, false, reason.PeerBlocked},
+		{peers.FolderState{Folder: f, Applied: 5, Halted: true}, false, reason.PeerHalted},
+		{peers.FolderState{Folder: f, Applied: 5, Problems: peers.Problems{Held: 60}}, false, reason.PeerHeld},
+		{peers.FolderState{Folder: f, Applied: 5, Problems: peers.Problems{NeverSynced: 1, Skipped: 1}}, true, ""},
 		{peers.FolderState{Folder: f, Applied: 4, Paused: true, NoSpace: 1}, false, reason.PeerPaused},
 		{peers.FolderState{Folder: f, Applied: 4, Halted: true}, false, reason.PeerHalted},
 	} {

@@ -5,6 +5,9 @@ const (
 	InSync          Code = "in_sync"       // Revision, Count, Total
 	InSyncAlone     Code = "in_sync_alone" // Revision
 	AllCommitted    Code = "all_committed"
+	Propagating     Code = "propagating" // Revision, Count, Total
+	OutOfSync       Code = "out_of_sync" // Revision, Count (nodes in sync), Total
+	AwaitingLog     Code = "awaiting_log"
 	Scanning        Code = "scanning"
 	Ingesting       Code = "ingesting"        // Count
 	Receiving       Code = "receiving"        // Count
@@ -32,6 +35,7 @@ const (
 	LocalOnlyChanges     Code = "local_only_changes"     // Count, Folder
 	RemoteChangesSkipped Code = "remote_changes_skipped" // Count
 	PathsBlocked         Code = "paths_blocked"          // Count
+	PathsNeverSynced     Code = "paths_never_synced"     // Count
 	SpaceNeeded          Code = "space_needed"
 	Unwatched            Code = "unwatched"      // Count
 	Rescanning           Code = "rescanning"     // Time
@@ -41,21 +45,43 @@ const (
 
 // The state of other nodes.
 const (
-	NodesOffline  Code = "nodes_offline"   // Nodes
-	NodeLastSeen  Code = "node_last_seen"  // Nodes, Seconds
-	NodesBehind   Code = "nodes_behind"    // Nodes
-	NodeStalled   Code = "node_stalled"    // Nodes, Seconds
-	PausedOnNodes Code = "paused_on_nodes" // Nodes
+	NodesOffline    Code = "nodes_offline"     // Nodes
+	NodeLastSeen    Code = "node_last_seen"    // Nodes, Seconds
+	NodesBehind     Code = "nodes_behind"      // Nodes
+	NodeStalled     Code = "node_stalled"      // Nodes, Seconds
+	NodesUnknown    Code = "nodes_unknown"     // Nodes
+	NodesPartial    Code = "nodes_partial"     // Nodes
+	PeerSkipped     Code = "peer_skipped"      // Nodes, Count
+	PeerHeld        Code = "peer_held"         // Nodes, Count
+	PeerLocalOnly   Code = "peer_local_only"   // Nodes, Count
+	PeerNeverSynced Code = "peer_never_synced" // Nodes, Count
+	PausedOnNodes   Code = "paused_on_nodes"   // Nodes
+)
+
+// Causes of a missing direct connection. Detail is the underlying error.
+const (
+	Connecting       Code = "connecting"
+	NoAddress        Code = "no_address"        // Detail
+	NameNotResolved  Code = "name_not_resolved" // Detail
+	NoRoute          Code = "no_route"          // Detail
+	NoResponse       Code = "no_response"       // Detail
+	PortClosed       Code = "port_closed"       // Detail
+	ConnectionClosed Code = "connection_closed" // Detail
+	WrongNode        Code = "wrong_node"        // Detail
+	NotRecognized    Code = "not_recognized"    // Detail
 )
 
 // The ability of the cluster to commit.
 const (
-	FaultTolerant  Code = "fault_tolerant"  // Count, Total
-	VotersRequired Code = "voters_required" // Nodes
-	NoQuorum       Code = "no_quorum"
-	NoLeader       Code = "no_leader"
-	NodeRemoved    Code = "node_removed"
-	NodeHalted     Code = "node_halted"
+	FaultTolerant   Code = "fault_tolerant"  // Count, Total
+	VotersRequired  Code = "voters_required" // Nodes
+	NoQuorum        Code = "no_quorum"
+	StartVoters     Code = "start_voters"      // Nodes, Count
+	StartSomeVoters Code = "start_some_voters" // Nodes, Count
+	HeadUnknown     Code = "head_unknown"      // Cause
+	NoLeader        Code = "no_leader"
+	NodeRemoved     Code = "node_removed"
+	NodeHalted      Code = "node_halted"
 )
 
 // Problems that fail "status --check", in addition to NoQuorum and NodeRemoved.
@@ -153,23 +179,27 @@ const (
 
 // The state of one path, as reported by "why".
 const (
-	PathInSync    Code = "path_in_sync"
-	PathCurrent   Code = "path_current" // Revision, Nodes
-	PathDeleted   Code = "path_deleted" // Revision, Nodes
-	PathUnknown   Code = "path_unknown"
-	PathOpen      Code = "path_open"
-	PathSettling  Code = "path_settling"
-	PathHashing   Code = "path_hashing"
-	PathHashed    Code = "path_hashed"
-	PathQueued    Code = "path_queued"
-	PathMissing   Code = "path_missing"   // Nodes
-	PathReceiving Code = "path_receiving" // Revision, Nodes
-	PathDeleting  Code = "path_deleting"  // Revision, Nodes
-	PathStaging   Code = "path_staging"   // Revision, Nodes
-	PathStaged    Code = "path_staged"    // Revision, Nodes
-	PathIgnored   Code = "path_ignored"   // Cause
-	PathBlocked   Code = "path_blocked"   // Cause
-	Elapsed       Code = "elapsed"        // Seconds
+	PathInSync      Code = "path_in_sync"
+	PathCurrent     Code = "path_current" // Revision, Nodes
+	PathDeleted     Code = "path_deleted" // Revision, Nodes
+	PathHere        Code = "path_here"    // Revision, Nodes
+	PathUnchanged   Code = "path_unchanged"
+	PathOnPeer      Code = "path_on_peer"     // Nodes, Path, Detail
+	PathUnconfirmed Code = "path_unconfirmed" // Cause
+	PathUnknown     Code = "path_unknown"
+	PathOpen        Code = "path_open"
+	PathSettling    Code = "path_settling"
+	PathHashing     Code = "path_hashing"
+	PathHashed      Code = "path_hashed"
+	PathQueued      Code = "path_queued"
+	PathMissing     Code = "path_missing"   // Nodes
+	PathReceiving   Code = "path_receiving" // Revision, Nodes
+	PathDeleting    Code = "path_deleting"  // Revision, Nodes
+	PathStaging     Code = "path_staging"   // Revision, Nodes
+	PathStaged      Code = "path_staged"    // Revision, Nodes
+	PathIgnored     Code = "path_ignored"   // Cause
+	PathBlocked     Code = "path_blocked"   // Cause
+	Elapsed         Code = "elapsed"        // Seconds
 )
 
 // Causes of a failed request.
@@ -178,7 +208,7 @@ const (
 	WaitTimedOut   Code = "wait_timed_out"   // Folder, Cause
 	WaitFailed     Code = "wait_failed"      // Folder, Cause
 	PeersPending   Code = "peers_pending"    // Revision, Nodes
-	PeerHalted     Code = "peer_halted"      // Nodes
+	PeerHalted     Code = "peer_halted"      // Nodes, Detail
 	PeerPaused     Code = "peer_paused"      // Nodes, Folder
 	PeerBlocked    Code = "peer_blocked"     // Nodes, Count
 )

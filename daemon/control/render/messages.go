@@ -15,6 +15,9 @@ var messages = map[reason.Code]message{
 	reason.InSync:       {text: "in sync at revision {revision} on {count} of {total} nodes"},
 	reason.InSyncAlone:  {text: "in sync at revision {revision} on this node only"},
 	reason.AllCommitted: {text: "all local changes are committed"},
+	reason.Propagating:  {text: "revision {revision} has reached {count} of {total} nodes"},
+	reason.OutOfSync:    {text: "out of sync at revision {revision}"},
+	reason.AwaitingLog:  {text: "checking the cluster for newer revisions"},
 	reason.Scanning:     {text: "scanning for local changes"},
 	reason.Ingesting: {
 		text: "processing {count} local changes",
@@ -72,6 +75,10 @@ var messages = map[reason.Code]message{
 		text: "{count} paths are blocked",
 		one:  "1 path is blocked",
 	},
+	reason.PathsNeverSynced: {
+		text: "{count} special files or mount points are never synced",
+		one:  "1 special file or mount point is never synced",
+	},
 	reason.SpaceNeeded: {
 		text: "a disk is full",
 		hint: "free some space and syncing will resume",
@@ -98,8 +105,44 @@ var messages = map[reason.Code]message{
 		text: "{nodes} are behind",
 		one:  "{nodes} is behind",
 	},
-	reason.NodeStalled:   {text: "{nodes} has been behind for {seconds}"},
+	reason.NodeStalled: {text: "{nodes} has been behind for {seconds}"},
+	reason.NodesUnknown: {
+		text: "{nodes} have not reported their state yet",
+		one:  "{nodes} has not reported its state yet",
+	},
+	reason.NodesPartial: {
+		text: "{nodes} sync only part of the folder",
+		one:  "{nodes} syncs only part of the folder",
+	},
+	reason.PeerSkipped: {
+		text: "{nodes} is send-only and has skipped {count} changes",
+		one:  "{nodes} is send-only and has skipped 1 change",
+	},
+	reason.PeerHeld: {
+		text: "{count} deletions are held for approval on {nodes}",
+		one:  "1 deletion is held for approval on {nodes}",
+		hint: "run `lockstep status` there for details",
+	},
+	reason.PeerLocalOnly: {
+		text: "{count} changes exist only on {nodes}",
+		one:  "1 change exists only on {nodes}",
+		hint: "run `lockstep status` there for details",
+	},
+	reason.PeerNeverSynced: {
+		text: "{count} special files or mount points on {nodes} are never synced",
+		one:  "1 special file or mount point on {nodes} is never synced",
+	},
 	reason.PausedOnNodes: {text: "syncing is paused on {nodes}"},
+
+	reason.Connecting:       {text: "the first attempt to connect is still running"},
+	reason.NoAddress:        {text: "no address is known for it"},
+	reason.NameNotResolved:  {text: "its host name cannot be resolved"},
+	reason.NoRoute:          {text: "there is no network route to its address"},
+	reason.NoResponse:       {text: "nothing answers at its address"},
+	reason.PortClosed:       {text: "nothing is listening on its port"},
+	reason.ConnectionClosed: {text: "the connection was closed"},
+	reason.WrongNode:        {text: "a different node or program answers at its address"},
+	reason.NotRecognized:    {text: "it does not recognize this node as a member"},
 
 	reason.FaultTolerant:  {text: "any {count} of the {total} online voters can fail"},
 	reason.VotersRequired: {text: "commits require {nodes} to be online"},
@@ -107,7 +150,10 @@ var messages = map[reason.Code]message{
 		text: "no quorum",
 		hint: "changes are queued until enough voters are online",
 	},
-	reason.NoLeader: {text: "this node cannot reach a leader"},
+	reason.StartVoters:     {text: "to restore the quorum, switch on or reconnect {nodes:all}"},
+	reason.StartSomeVoters: {text: "to restore the quorum, switch on or reconnect any {count} of {nodes:all}"},
+	reason.HeadUnknown:     {text: "this node cannot check for newer revisions because {cause}"},
+	reason.NoLeader:        {text: "this node cannot reach a leader"},
 	reason.NodeRemoved: {
 		text: "this node was removed from the cluster",
 		hint: "its files remain on disk but are no longer synced",
@@ -243,10 +289,14 @@ var messages = map[reason.Code]message{
 	reason.OnlyIgnoredContents: {text: "it contains only ignored files"},
 	reason.Excluded:            {text: "it is excluded on this node by {detail}"},
 
-	reason.PathInSync:  {text: "in sync"},
-	reason.PathCurrent: {text: "in sync at revision {revision}, committed by {nodes}"},
-	reason.PathDeleted: {text: "deleted in revision {revision} by {nodes}"},
-	reason.PathUnknown: {text: "it exists neither on this node nor in the folder's history"},
+	reason.PathInSync:      {text: "in sync"},
+	reason.PathCurrent:     {text: "in sync at revision {revision}, committed by {nodes}"},
+	reason.PathDeleted:     {text: "deleted in revision {revision} by {nodes}"},
+	reason.PathHere:        {text: "this node has revision {revision}, committed by {nodes}"},
+	reason.PathUnchanged:   {text: "it has no pending changes on this node"},
+	reason.PathOnPeer:      {text: "{path} is not synced on {nodes}: {detail}"},
+	reason.PathUnconfirmed: {text: "it may differ elsewhere because {cause}"},
+	reason.PathUnknown:     {text: "it exists neither on this node nor in the folder's history"},
 	reason.PathOpen: {
 		text: "a program has it open for writing",
 		hint: "it is committed once it is closed, or has not changed for a minute (2 s if it is already tracked)",
@@ -275,8 +325,8 @@ var messages = map[reason.Code]message{
 		hint: "run `lockstep status` there for details",
 	},
 	reason.PeerHalted: {
-		text: "it is halted on {nodes}",
-		hint: "run `lockstep status` there to see why",
+		text: "the folder is halted on {nodes}",
+		hint: "run `lockstep status` there for details",
 	},
 	reason.PeerPaused: {
 		text: "it is paused on {nodes}",
@@ -285,7 +335,7 @@ var messages = map[reason.Code]message{
 	reason.PeerBlocked: {
 		text: "{count} paths are blocked on {nodes}",
 		one:  "1 path is blocked on {nodes}",
-		hint: "run `lockstep status` there to see why",
+		hint: "run `lockstep status` there for details",
 	},
 
 	reason.VotersUnreachable: {text: "local changes are queued while this node cannot reach {nodes}"},

@@ -85,6 +85,8 @@ func expand(template string, r *reason.Reason) string {
 			return r.Path
 		case "{nodes}":
 			return Nodes(r.Nodes)
+		case "{nodes:all}":
+			return listNodes(r.Nodes, len(r.Nodes))
 		case "{nodes:plain}":
 			return strings.Join(r.Nodes, ", ")
 		case "{nodes:or}":
@@ -124,8 +126,9 @@ func expand(template string, r *reason.Reason) string {
 
 // Nodes formats a list of node names, such as `"a", "b" and "c"`. It abbreviates
 // lists of more than three.
-func Nodes(names []string) string {
-	const limit = 3
+func Nodes(names []string) string { return listNodes(names, 3) }
+
+func listNodes(names []string, limit int) string {
 	var items []string
 	for _, name := range names[:min(len(names), limit)] {
 		items = append(items, strconv.Quote(name))
@@ -137,6 +140,14 @@ func Nodes(names []string) string {
 		return strings.Join(items[:last], ", ") + " and " + items[last]
 	}
 	return strings.Join(items, "")
+}
+
+// RoundTrip formats a round-trip time that is given in seconds, such as "0.4ms" or "82ms".
+func RoundTrip(seconds float64) string {
+	if ms := seconds * 1000; ms < 10 {
+		return fmt.Sprintf("%.1fms", max(ms, 0.1))
+	}
+	return fmt.Sprintf("%.0fms", seconds*1000)
 }
 
 // Duration formats d, rounded down to its largest unit, such as "3 min". The

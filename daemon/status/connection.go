@@ -1,0 +1,134 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"syscall"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
+	"github.com/lockstep-sync/lockstep/daemon/peers"
+	"github.com/lockstep-sync/lockstep/daemon/transport"
+)
+
+// connectionCause classifies an error from connecting to a member. err may be nil.
+func connectionCause(err error) *reason.Reason {
+	if err == nil {
+		return nil
+	}
+	_, dns := errors.AsType[*net.DNSError](err)
+	netErr, isNet := errors.AsType[net.Error](err)
+	code := reason.Other
+	switch {
+	case errors.Is(err, transport.ErrNoAddress):
+		code = reason.NoAddress
+	case errors.Is(err, transport.ErrRefused):
+		code = reason.NotRecognized
+	case errors.Is(err, transport.ErrWrongKey), errors.Is(err, transport.ErrBadPeer):
+		code = reason.WrongNode
+	case dns:
+		code = reason.NameNotResolved
+	case errors.Is(err, syscall.ECONNREFUSED):
+		code = reason.PortClosed
+	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
+		code = reason.NoRoute
+	case isNet && netErr.Timeout():
+		code = reason.NoResponse
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
+		code = reason.ConnectionClosed
+	}
+	return &reason.Reason{Code: code, Detail: peers.DisplayText(err.Error())}
+}
+
+const (
+	// logDelay is how long a change of connectivity must last before it is logged. It hides
+	// restarts, elections and the first seconds after startup.
+	logDelay = 4 * time.Second
+	// logPoll is the interval between checks for such changes.
+	logPoll = 2 * time.Second
+)
+
+// ConnectionLog logs lasting changes to the connections and to the quorum.
+type ConnectionLog struct {
+	cluster *ClusterReporter
+	log     *slog.Logger
+
+	// The fields below are used only by Run.
+	routes map[string]debounced // by node ID; empty while unreachable
+	advice debounced            // empty while there is a quorum
+}
+
+// NewConnectionLog returns a ConnectionLog. Call Run to start it.
+func NewConnectionLog(c *ClusterReporter, log *slog.Logger) *ConnectionLog {
+	return &ConnectionLog{cluster: c, log: log}
+}
+
+// Run logs changes until ctx is done.
+func (l *ConnectionLog) Run(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case now := <-time.After(logPoll):
+			l.observe(l.cluster.connectivity(), now)
+		}
+	}
+}
+
+func (l *ConnectionLog) observe(c control.ClusterStatus, now time.Time) {
+	routes := make(map[string]debounced, len(c.Nodes))
+	for _, m := range c.Nodes {
+		conn := m.Connection
+		if conn == nil {
+			continue
+		}
+		route, state := "", l.routes[m.ID]
+		if conn.Route != control.RouteUnreachable {
+			route = string(conn.Route)
+		}
+		switch {
+		case !state.update(route, now):
+		case conn.Route == control.RouteUnreachable:
+			l.log.Info("node disconnected", "node", m.Name, "reason", render.Message(conn.Cause))
+		case conn.Route == control.RouteRelayed:
+			l.log.Info("node connected", "node", m.Name, "route", route, "via", conn.Via)
+		default:
+			l.log.Info("node connected", "node", m.Name, "route", route)
+		}
+		routes[m.ID] = state
+	}
+	l.routes = routes
+
+	advice := control.QuorumAdvice(c)
+	switch {
+	case advice == nil && !c.HasQuorum: // an election is in progress, or this node was removed
+	case !l.advice.update(render.Message(advice), now):
+	case advice == nil:
+		l.log.Info("quorum restored; changes are committed again", "leader", c.Leader)
+	default:
+		l.log.Warn("no quorum; changes are queued until more voters are online", "switch_on", advice.Count, "of", advice.Nodes)
+	}
+}
+
+// debounced is a value that ignores changes shorter than logDelay. It starts out empty.
+type debounced struct {
+	stable, latest string
+	since          time.Time // when latest was first seen
+}
+
+// update records the current value and reports whether it has just become the stable one.
+func (d *debounced) update(value string, now time.Time) bool {
+	if value != d.latest {
+		d.latest, d.since = value, now
+	}
+	if value == d.stable || now.Sub(d.since) < logDelay {
+		return false
+	}
+	d.stable = value
+	return true
+}

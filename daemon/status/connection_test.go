@@ -1,0 +1,60 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/transport"
+)
+
+func TestConnectionCause(t *testing.T) {
+	for want, err := range map[reason.Code]error{
+		reason.PortClosed:       &net.OpError{Err: syscall.ECONNREFUSED},
+		reason.NoRoute:          &net.OpError{Err: syscall.EHOSTUNREACH},
+		reason.NameNotResolved:  &net.OpError{Err: &net.DNSError{IsTimeout: true}},
+		reason.NoResponse:       context.DeadlineExceeded,
+		reason.ConnectionClosed: io.EOF,
+		reason.WrongNode:        transport.ErrWrongKey,
+		reason.NotRecognized:    transport.ErrRefused,
+		reason.Other:            errors.New("unusual"),
+	} {
+		if got := connectionCause(fmt.Errorf("connect: %w", err)); got.Code != want {
+			t.Errorf("%v: got %s, want %s", err, got.Code, want)
+		}
+	}
+}
+
+func TestConnectionLogReportsLastingChangesOnce(t *testing.T) {
+	var out strings.Builder
+	l := NewConnectionLog(nil, slog.New(slog.NewTextHandler(&out, nil)))
+	now := time.Now()
+	// Each character is one poll, in which the only voter is online (+) or not (-).
+	for _, state := range "--+++++--++++-+--------+-----++++++" {
+		m := control.ClusterMember{Name: "nas", Role: "voter", Connection: &control.Connection{Route: control.RouteUnreachable}}
+		if state == '+' {
+			m.Online, m.Connection.Route = true, control.RouteDirect
+		}
+		now = now.Add(logPoll)
+		l.observe(control.ClusterStatus{HasQuorum: m.Online, Leader: "nas", Nodes: []control.ClusterMember{m}}, now)
+	}
+	got := strings.Split(strings.TrimSpace(out.String()), "\n")
+	want := []string{"node connected", "node disconnected", "no quorum", "node connected", "quorum restored"}
+	if len(got) != len(want) {
+		t.Fatalf("got log:\n%swant %q", &out, want)
+	}
+	for i, line := range got {
+		if !strings.Contains(line, want[i]) || !strings.Contains(line, "nas") {
+			t.Errorf("got %q, want %q with the node's name", line, want[i])
+		}
+	}
+}

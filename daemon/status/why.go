@@ -1,0 +1,37 @@
+package status
+
+import (
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/peers"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// pathOnPeers returns the reasons why other nodes may lack the version of path that was committed
+// in rev, or something below it.
+func pathOnPeers(path id.Path, rev uint64, nodes []control.FolderNode) (out []*reason.Reason) {
+	path = id.Path(peers.DisplayText(string(path))) // the form in which peers report paths
+	for _, n := range nodes {
+		if n.Self || !n.Active() {
+			continue
+		}
+		name, listed := []string{n.Name}, false
+		for _, b := range n.Paths {
+			if p := id.Path(b.Path); p.Within(path) || path.Within(p) {
+				listed = true
+				out = append(out, &reason.Reason{Code: reason.PathOnPeer, Nodes: name, Path: b.Path, Detail: b.Reason})
+			}
+		}
+		unlisted := n.Halted || n.Held > 0 || n.Blocked+n.NeverSynced+n.LocalOnly > len(n.Paths)
+		switch state := n.StateAt(rev); {
+		case listed:
+		case state == control.SyncUnknown:
+			out = append(out, &reason.Reason{Code: reason.NodesUnknown, Nodes: name})
+		case state == control.SyncBlocked && unlisted:
+			out = append(out, &reason.Reason{Code: reason.PathUnconfirmed, Cause: n.Obstacles()[0]})
+		case n.AppliedRevision < rev:
+			out = append(out, &reason.Reason{Code: reason.NodesBehind, Nodes: name})
+		}
+	}
+	return out
+}

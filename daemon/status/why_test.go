@@ -1,0 +1,34 @@
+package status
+
+import (
+	"testing"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+func TestPathOnPeers(t *testing.T) {
+	for _, tt := range []struct {
+		path    id.Path
+		rev     uint64
+		blocked int
+		want    reason.Code
+	}{
+		{"a/b", 5, 1, reason.PathOnPeer},
+		{"a/b/c", 5, 1, reason.PathOnPeer},
+		{"", 0, 1, reason.PathOnPeer},
+		{"a/bc", 5, 1, ""},
+		{"a/bc", 6, 1, reason.NodesBehind},
+		{"a/bc", 5, 2, reason.PathUnconfirmed}, // the sample is incomplete
+	} {
+		n := control.FolderNode{Online: true, AppliedRevision: 5, Blocked: tt.blocked, Paths: []control.BlockedPath{{Path: "a/b"}}}
+		var got reason.Code
+		for _, r := range pathOnPeers(tt.path, tt.rev, []control.FolderNode{n}) {
+			got += r.Code
+		}
+		if got != tt.want {
+			t.Errorf("%+v: got %q", tt, got)
+		}
+	}
+}
