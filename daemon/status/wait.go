@@ -124,8 +124,8 @@ func (w *Waiter) waitFolder(ctx context.Context, f id.Folder, e *folder.Engine, 
 	name := w.folders.Name(f)
 	local := control.FolderStatus{AppliedRevision: uint64(rev), Only: info.Only, Skipped: info.Skipped}
 	out := control.WaitFolder{Name: name, Revision: uint64(rev), Nodes: w.cluster.progress(f, local), Skipped: info.Skipped}
-	if c := w.cluster.connectivity(); !c.HasQuorum {
-		out.Caveat = c.HeadUnknown()
+	if _, known := w.cluster.leaderIndex(); !known {
+		out.Caveat = &reason.Reason{Code: reason.HeadUnknown, Cause: control.QuorumCause(w.cluster.connectivity())}
 	}
 	res.Folders = append(res.Folders, out)
 	res.Warnings = append(res.Warnings, qualifiedPaths(name, e.NeverSynced())...)
