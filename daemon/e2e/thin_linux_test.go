@@ -237,9 +237,9 @@ func TestThinCorruptClone(t *testing.T) {
 	random.Read(second[1<<20:][:500])
 	writeAt(t, a, "file", 1<<20, second[1<<20:][:500])
 	lockstep(t, ctx, a, 0, "wait", "--all")
+	must(t, c.Nodes[1].Stop(ctx)) // Without a keeper, gc must retain the old version.
 	lockstep(t, ctx, a, 0, "gc")
 
-	must(t, c.Nodes[1].Stop(ctx))
 	file := filepath.Join(filepath.Dir(a.Home), "backup")
 	res := decode[control.BackupResult](t, lastLine(lockstep(t, ctx, a, 0, "backup", file, "--json").Stdout))
 	if res.Missing != 0 {
