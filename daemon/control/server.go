@@ -99,7 +99,11 @@ func (s *Server) routes() {
 		v.Only, v.History = nonNil(v.Only), nonNil(v.History)
 		return v, err
 	}))
-	s.mux.HandleFunc("POST /v1/node/set", unary(s, s.svc.NodeSet))
+	s.mux.HandleFunc("POST /v1/node/set", unary(s, func(ctx context.Context, r NodeSetRequest) (NodeSetResult, error) {
+		v, err := s.svc.NodeSet(ctx, r)
+		v.Addresses, v.Voters = nonNil(v.Addresses), nonNil(v.Voters)
+		return v, err
+	}))
 	s.mux.HandleFunc("POST /v1/node/lead", unary(s, s.svc.NodeLead))
 	s.mux.HandleFunc("POST /v1/recover", unary(s, s.svc.Recover))
 	s.mux.HandleFunc("POST /v1/backup", s.backup)
