@@ -26,11 +26,12 @@ type Deps struct {
 
 // Node holds the operations that run in this process rather than through the control API.
 type Node struct {
-	Init    func(node.InitOptions) error
-	Join    func(context.Context, node.JoinOptions) error
-	Run     func(context.Context, node.RunOptions) error
-	Restore func(context.Context, node.RestoreOptions) (node.RestoreResult, error)
-	Version string
+	Init         func(node.InitOptions) error
+	Join         func(context.Context, node.JoinOptions) error
+	JoinExisting func(context.Context, string, control.JoinRequest) (control.JoinResult, error)
+	Run          func(context.Context, node.RunOptions) error
+	Restore      func(context.Context, node.RestoreOptions) (node.RestoreResult, error)
+	Version      string
 }
 
 // System returns the dependencies used in production.
@@ -39,7 +40,7 @@ func System() Deps {
 		Out: os.Stdout, Err: os.Stderr,
 		Getenv: os.Getenv, Getwd: os.Getwd, Now: time.Now,
 		Service: func(home string) control.Service { return control.NewClient(home) },
-		Node:    Node{Init: node.Init, Join: node.Join, Run: node.Run, Restore: node.Restore, Version: node.Version},
+		Node:    Node{Init: node.Init, Join: node.Join, JoinExisting: node.JoinExisting, Run: node.Run, Restore: node.Restore, Version: node.Version},
 	}
 }
 

@@ -14,6 +14,8 @@ import (
 // maxTTL limits how long a leaked invite token can be used.
 const maxTTL = 7 * 24 * time.Hour
 
+const fullAccessNotice = "the new node gets full access to every folder, so keep the token private"
+
 func newInviteCommand(a *app) *cobra.Command {
 	var r control.InviteRequest
 	var ttl string
@@ -21,7 +23,9 @@ func newInviteCommand(a *app) *cobra.Command {
 		Use:   "invite",
 		Short: "Create a token that lets one machine join the cluster",
 		Long: `Print a single-use token. On the new machine, pass it to "lockstep up --join" or
-"lockstep join". Anyone who has the token can join and read all folders.
+"lockstep join". Anyone who has the token can join, and gets full access to
+every folder. The new machine must be able to connect to this one or to another
+member that the token lists.
 
 With --role auto, the cluster decides whether the new node votes. See
 "lockstep node --help" for the roles.`,
@@ -57,7 +61,7 @@ func runInvite(ctx context.Context, a *app, r control.InviteRequest) error {
 	if a.json {
 		return printJSON(a.Out, inv)
 	}
-	fmt.Fprintf(a.Err, "this token works once and expires at %s\non the new machine, run: lockstep up --join TOKEN PATH\n", formatTime(inv.Expires))
+	fmt.Fprintf(a.Err, "this token works once and expires at %s\n%s\non the new machine, run: lockstep up --join TOKEN PATH\n", formatTime(inv.Expires), fullAccessNotice)
 	_, err = fmt.Fprintln(a.Out, inv.Token)
 	return err
 }

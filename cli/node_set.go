@@ -102,6 +102,7 @@ func runNodeSet(ctx context.Context, a *app, r control.NodeSetRequest) error {
 	}
 	fmt.Fprintf(a.Out, "vote=%s\naddress=%s\n", res.Vote, strings.Join(res.Addresses, ","))
 	switch {
+	case res.Role == "": // the node is halted
 	case res.Vote == "always" && res.Role != "voter":
 		fmt.Fprintf(a.Out, "%s will become a voter when it is online and up to date, unless all voters have vote=always too\n", res.Name)
 	case res.Vote == "never" && res.Role == "voter":

@@ -65,6 +65,11 @@ func newJoinCommand(a *app) *cobra.Command {
 		Long: `Create a node and join the cluster that issued TOKEN, without starting the
 daemon. "lockstep up --join" does this for you.
 
+If this machine already has a node, running or not, it keeps its files. A member
+of the token's cluster reconnects to it. A removed node, or one that is alone in
+another cluster, joins as a new member. Its folders are merged with those of the
+same name, and its earlier history moves to a separate home directory.
+
 The exit code is 4 if too few of the cluster's voters are online. Run the same
 command again when they are back.`,
 		Args: cobra.ExactArgs(1),
@@ -78,6 +83,9 @@ func runJoin(ctx context.Context, a *app, token string, o nodeOptions) error {
 	home, err := a.home()
 	if err != nil {
 		return err
+	}
+	if hasNode(home) {
+		return runJoinExisting(ctx, a, home, token, o)
 	}
 	err = a.Node.Join(ctx, node.JoinOptions{Home: home, Token: token, Name: o.name, Listen: o.listen, Advertise: o.advertise})
 	if err != nil {

@@ -32,7 +32,8 @@ to run this again.
 
 With --join, the new node joins an existing cluster, and --name selects the
 folder to sync. See "lockstep folder add --help" for what happens to files that
-are already in PATH.
+are already in PATH. This also works if you have already run "lockstep up" here;
+see "lockstep join --help".
 
 A missing PATH is created if its parent exists or it is under $HOME.`,
 		Example: `  lockstep up ~/notes
@@ -63,8 +64,9 @@ type upOptions struct {
 // upState records how up found or created the node.
 type upState struct {
 	home            string
-	created, joined bool // created a new cluster, or joined an existing one
-	running         bool // the daemon was already running
+	created, joined bool               // created a new cluster, or joined an existing one
+	running         bool               // the daemon was already running
+	join            control.JoinResult // what the token did to an existing node
 }
 
 func runUp(ctx context.Context, a *app, o upOptions) error {
@@ -86,7 +88,7 @@ func runUp(ctx context.Context, a *app, o upOptions) error {
 	}
 	state := upState{home: home}
 	if hasNode(home) {
-		if err := a.checkExistingNode(ctx, &state, o); err != nil {
+		if err := a.useExistingNode(ctx, &state, o); err != nil {
 			return err
 		}
 	} else if err := a.createNode(ctx, &state, o); err != nil {
@@ -107,28 +109,34 @@ func (a *app) createNode(ctx context.Context, state *upState, o upOptions) error
 		return a.Node.Init(node.InitOptions{Home: state.home, Name: n.name, Listen: n.listen, Advertise: n.advertise})
 	}
 	state.joined = true
-	return a.Node.Join(ctx, node.JoinOptions{Home: state.home, Token: o.token, Name: n.name, Listen: n.listen, Advertise: n.advertise})
+	return a.Node.Join(ctx, node.JoinOptions{Home: state.home, Token: o.token, Name: n.name, Listen: n.listen, Advertise: n.advertise, Starting: true})
 }
 
-// checkExistingNode checks the options against an existing node and detects whether it is running. A
-// token for the node's own cluster is accepted, so that a join command can be repeated.
-func (a *app) checkExistingNode(ctx context.Context, state *upState, o upOptions) error {
-	if o.token != "" {
-		same, err := node.TokenIsOf(state.home, o.token)
-		if err != nil {
-			return fmt.Errorf("join: home directory %q already contains a node (%w); omit --join to run it, or use a different --home", state.home, err)
-		}
-		if !same {
-			return fmt.Errorf("join: home directory %q contains a node of another cluster; use a different --home", state.home)
-		}
-		fmt.Fprintf(a.Err, "up: this node is already in that cluster, so the token was not used\n")
-	}
-	if o.node != (nodeOptions{}) {
-		fmt.Fprintf(a.Err, "up: the node already exists, so --node-name, --listen and --advertise are ignored; edit %s and restart the daemon instead\n",
-			printable(node.Paths(state.home).Config))
-	}
+// useExistingNode detects whether the node is running, and applies the token to it.
+func (a *app) useExistingNode(ctx context.Context, state *upState, o upOptions) error {
 	_, err := a.Service(state.home).Status(ctx, control.StatusRequest{})
 	state.running = err == nil
+	if o.token != "" {
+		r := control.JoinRequest{Token: o.token, Name: o.node.name}
+		if o.path != "" {
+			if r.Folder, err = a.addRequest(o.path, o.folder, o.prefer); err != nil {
+				return err
+			}
+		}
+		same, err := node.TokenIsOf(state.home, o.token)
+		if err != nil {
+			return fmt.Errorf("join: %w; the node in %s was not changed", err, state.home)
+		}
+		if state.join, err = a.joinExisting(ctx, state.home, state.running, r); err != nil {
+			if !same || state.running {
+				return err
+			}
+			// A repeated join command must start the node even if its peers are offline.
+			fmt.Fprintf(a.Err, "warning: %s; starting the existing node\n", oneLine(err.Error()))
+		}
+		state.joined = state.join.Outcome == control.JoinNewMember
+	}
+	a.warnIgnoredOptions(state.home, o.node, state.join)
 	return nil
 }
 
@@ -197,11 +205,15 @@ func (a *app) belowUserHome(dir string) (rel string, in bool) {
 
 // upReady adds the folder to the running node and prints the next steps.
 func (a *app) upReady(ctx context.Context, svc control.Service, o upOptions, state upState) error {
+	if err := a.waitForJoin(ctx, state.home, state.join); err != nil {
+		return err
+	}
 	st, err := svc.Status(ctx, control.StatusRequest{})
 	if err != nil {
 		return err
 	}
 	rep := upReport{out: a.Out, json: a.json, state: state, Home: state.home, Node: st.Node.Name, Address: st.Node.Address}
+	rep.Join = state.join
 	if err := rep.printNode(); err != nil {
 		return err
 	}
@@ -212,7 +224,7 @@ func (a *app) upReady(ctx context.Context, svc control.Service, o upOptions, sta
 		}
 		res, known, err := ensureFolder(ctx, a, svc, r)
 		if err != nil {
-			return a.explainAddError(ctx, svc, state, err)
+			return a.explainAddError(state, err)
 		}
 		if err := rep.printFolder(res, known); err != nil {
 			return err
@@ -222,7 +234,7 @@ func (a *app) upReady(ctx context.Context, svc control.Service, o upOptions, sta
 		return err
 	}
 	warnAddress(a.Err, st.Node, node.Paths(state.home).Config)
-	if !state.joined {
+	if !state.joined && state.join.Outcome != control.JoinReconnected {
 		rep.invite(ctx, a, svc)
 	}
 	if err := rep.printNextSteps(); err != nil || a.json || state.running {
@@ -237,15 +249,15 @@ func (a *app) upReady(ctx context.Context, svc control.Service, o upOptions, sta
 	return rep.waitForSync(ctx, svc)
 }
 
-// explainAddError adds a hint to a no-quorum error on a node that has just joined. The usual cause is
-// that its peers cannot connect to it.
-func (a *app) explainAddError(ctx context.Context, svc control.Service, state upState, err error) error {
-	if e, ok := errors.AsType[*control.Error](err); ok && state.joined && e.Code == control.CodeNoQuorum {
-		if st, serr := svc.Status(ctx, control.StatusRequest{}); serr == nil {
-			return e.WithHint("this node joined but has not heard from the cluster; check that other nodes can reach %s, or set \"advertise\" in %s, then run `lockstep up PATH` again",
-				st.Node.Address, node.Paths(state.home).Config)
-		}
+// explainAddError tells the user of a node that has just joined how to continue.
+func (a *app) explainAddError(state upState, err error) error {
+	if !state.joined {
+		return err
 	}
+	if e, ok := errors.AsType[*control.Error](err); ok && e.Code == control.CodeNoQuorum {
+		return e.WithHint("this node joined but has not heard from the leader; run `lockstep doctor` on another member, then run the same command again")
+	}
+	fmt.Fprintln(a.Err, "up: this node has joined; fix the error below and run the same command again")
 	return err
 }
 
@@ -287,11 +299,12 @@ type upReport struct {
 	listedOthers bool // the folders not synced on this node have been listed
 
 	control.FolderAddResult
-	Home    string    `json:"home"`
-	Node    string    `json:"node"`
-	Address string    `json:"address"`
-	Line    string    `json:"line,omitempty"`
-	Expires time.Time `json:"expires,omitzero"`
+	Home    string             `json:"home"`
+	Node    string             `json:"node"`
+	Address string             `json:"address"`
+	Line    string             `json:"line,omitempty"`
+	Expires time.Time          `json:"expires,omitzero"`
+	Join    control.JoinResult `json:"join,omitzero"`
 }
 
 func (u *upReport) printLine(format string, args ...any) error {
@@ -412,7 +425,7 @@ func (u *upReport) printNextSteps() error {
 		return printJSON(u.out, u)
 	}
 	if u.Line != "" {
-		if err := u.printLine("\nto add another machine, run this command on it (it works once, until %s;\n`lockstep invite` creates a new token):\n\n%s\n", u.Expires.Local().Format("15:04"), u.Line); err != nil {
+		if err := u.printLine("\nto add another machine, run this command on it (it works once, until %s;\n`lockstep invite` creates a new token):\n\n%s\n\n%s", u.Expires.Local().Format("15:04"), u.Line, fullAccessNotice); err != nil {
 			return err
 		}
 	} else if u.state.joined {
@@ -433,12 +446,13 @@ func (u *upReport) MarshalJSON() ([]byte, error) {
 		return json.Marshal((*doc)(u))
 	}
 	return json.Marshal(struct {
-		Home    string    `json:"home"`
-		Node    string    `json:"node"`
-		Address string    `json:"address"`
-		Line    string    `json:"line,omitempty"`
-		Expires time.Time `json:"expires,omitzero"`
-	}{u.Home, u.Node, u.Address, u.Line, u.Expires})
+		Home    string             `json:"home"`
+		Node    string             `json:"node"`
+		Address string             `json:"address"`
+		Line    string             `json:"line,omitempty"`
+		Expires time.Time          `json:"expires,omitzero"`
+		Join    control.JoinResult `json:"join,omitzero"`
+	}{u.Home, u.Node, u.Address, u.Line, u.Expires, u.Join})
 }
 
 // upPollInterval is the polling interval during the initial sync.
@@ -508,7 +522,7 @@ func warnAddress(w io.Writer, n control.NodeStatus, config string) {
 		set = `listen = "0.0.0.0:7417"`
 	}
 	var sb strings.Builder
-	wrap(&sb, "", 0, fmt.Sprintf("warning: %s. Other machines cannot reach it. To fix this, add the following line to %s and restart the daemon:",
+	wrap(&sb, "", 0, fmt.Sprintf("warning: %s. Other machines cannot connect to it. If they need to, add the following line to %s and restart the daemon:",
 		cause, printable(config)))
 	fmt.Fprintf(w, "%s  %s\n", sb.String(), set)
 }

@@ -122,7 +122,7 @@ func TestUpFirstMachine(t *testing.T) {
 	w.up(t, 0, "My Notes", "--name", "notes", "--node-name", "desk")
 	w.checkSteps(t, "init desk", "run", "add /My Notes notes", "invite auto 1h0m0s")
 	for _, want := range []string{
-		"created a new cluster with node desk\nhome directory: ", "created folder notes at ", "works once, until 11:00",
+		"created a new cluster with node desk\nhome directory: ", "created folder notes at ", "works once, until 11:00", "full access to every folder",
 		"\nlockstep up --join lockstep1-T --name notes ~/'My Notes'\n", "notes: in sync at revision 3: 2 files, 7 B\n",
 	} {
 		if !strings.Contains(w.out.String(), want) {
@@ -154,7 +154,7 @@ func TestUpNextMachine(t *testing.T) {
 			t.Errorf("stdout does not contain %q:\n%s", want, w.out.String())
 		}
 	}
-	// An existing node rejects a token that is not for its own cluster, and does not start.
+	// An existing node rejects a malformed token, and does not start.
 	w.up(t, 1, "--join", "lockstep1-T")
 	w.checkSteps(t)
 	if !strings.Contains(w.err.String(), w.home) {

@@ -372,6 +372,47 @@ func (v *View) SameNode(n, author id.Node) (bool, error) {
 	return slices.Contains(former, author), err
 }
 
+// Invites returns all invites, including used, revoked and expired ones.
+func (v *View) Invites() ([]Invite, error) { return v.d.invites() }
+
+// HasStarted reports whether node n has ever committed a session. Removal does not reset it.
+func (v *View) HasStarted(n id.Node) (bool, error) {
+	_, ok, err := v.Outcome(n, id.Folder{}, 0)
+	return ok, err
+}
+
+// FormerNodes returns the IDs of removed and replaced members.
+func (v *View) FormerNodes() (map[id.Node]bool, error) {
+	invites, err := v.Invites()
+	if err != nil {
+		return nil, err
+	}
+	former := make(map[id.Node]bool)
+	for _, inv := range invites {
+		former[inv.AddedBy], former[inv.UsedBy] = true, true
+	}
+	err = v.d.prefix([]byte{keyFormerIDs}, func(key, _ []byte) error {
+		n, err := getFixed[id.Node](key[1:])
+		if err != nil {
+			return err
+		}
+		ids, err := v.d.formerIDs(n)
+		for _, n := range append(ids, n) {
+			former[n] = true
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	members, err := v.Nodes()
+	for _, r := range members {
+		delete(former, r.ID)
+	}
+	delete(former, id.Node{})
+	return former, err
+}
+
 // Invite returns the invite whose secret has hash h, even if it is used or revoked.
 func (v *View) Invite(h id.Digest) (Invite, bool, error) { return v.d.invite(h) }
 

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -81,4 +82,18 @@ func FuzzDecodeTable(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestCheck(t *testing.T) {
+	t.Parallel()
+	cases := map[string]bool{
+		"127.0.0.1:7417": true, "[::1]:1": true, "a.b.c:65535": true,
+		"": false, "a": false, ":7417": false, "a:0": false, "a:65536": false, "a:x": false,
+		"a b:1": false, "a\n:1": false, "é:1": false, strings.Repeat("a", 300) + ":1": false,
+	}
+	for a, want := range cases {
+		if err := Check(a); (err == nil) != want {
+			t.Errorf("Check(%q) = %v", a, err)
+		}
+	}
 }

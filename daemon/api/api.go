@@ -20,6 +20,7 @@ type Service struct {
 	Diagnostics
 	MemberLister
 	Inviter
+	Joiner
 	MemberAdmin
 	UsageReporter
 	Pruner
@@ -64,6 +65,11 @@ type MemberLister interface {
 // Inviter issues join tokens.
 type Inviter interface {
 	Invite(ctx context.Context, r control.InviteRequest) (control.Invite, error)
+}
+
+// Joiner applies join tokens to this node.
+type Joiner interface {
+	Join(ctx context.Context, r control.JoinRequest) (control.JoinResult, error)
 }
 
 // MemberAdmin changes the membership.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/backup/archive"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
@@ -44,6 +45,7 @@ const maxNamed = 5
 type Options struct {
 	Home      home.Dir
 	Config    home.Config
+	Addresses *addrbook.Book
 	MetaStore *store.Store
 	Chunks    *chunks.Store
 	Members   *cluster.Members
@@ -60,6 +62,7 @@ type Service struct {
 	self      id.Node
 	home      home.Dir
 	config    home.Config
+	addresses *addrbook.Book
 	metaStore *store.Store
 	chunks    *chunks.Store
 	members   *cluster.Members
@@ -77,6 +80,7 @@ func New(o Options) *Service {
 		self:      o.Members.Self(),
 		home:      o.Home,
 		config:    o.Config,
+		addresses: o.Addresses,
 		metaStore: o.MetaStore,
 		chunks:    o.Chunks,
 		members:   o.Members,
@@ -213,7 +217,7 @@ func (b *backupJob) describe() error {
 	s := b.s
 	b.info = archive.Info{
 		Program: version.Version, Created: time.Now().UTC(), Cluster: s.config.Cluster, Listen: s.config.Listen,
-		Node: archive.Member{ID: s.self, Name: s.members.Name(s.self), Address: s.config.Advertise},
+		Node: archive.Member{ID: s.self, Name: s.members.Name(s.self), Address: s.config.Advertise, Addresses: s.addresses.Lookup(s.self)},
 	}
 	nodes, err := b.v.Nodes()
 	if err != nil {
@@ -221,7 +225,7 @@ func (b *backupJob) describe() error {
 	}
 	for _, r := range nodes {
 		if r.ID != s.self {
-			b.info.Members = append(b.info.Members, archive.Member{ID: r.ID, Name: r.Name, Address: r.Address})
+			b.info.Members = append(b.info.Members, archive.Member{ID: r.ID, Name: r.Name, Address: r.Address, Addresses: s.addresses.Lookup(r.ID)})
 		}
 	}
 	engines := s.folders.Engines()

@@ -90,6 +90,9 @@ func (r *restoreJob) install() error {
 		identity = joinedName
 		metadata = h.Path(home.BranchPrefix + "backup") // archive it; the cluster supplies the live history
 	}
+	if err := r.saveAddresses(); err != nil {
+		return err
+	}
 	if err := copyIdentity(h, filepath.Join(h.RestoreDir(), identity)); err != nil {
 		return err
 	}

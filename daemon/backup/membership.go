@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,12 +12,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/backup/archive"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/cluster/recovery"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/join"
 	"github.com/lockstep-sync/lockstep/daemon/transport"
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -28,6 +31,7 @@ type membership struct {
 	reached bool
 	// joined is the cluster's response to the token.
 	joined join.Response
+	self   id.Node // the key that the token admitted
 	// nodes lists the members according to the backup.
 	nodes []meta.NodeRecord
 }
@@ -80,9 +84,12 @@ func (r *restoreJob) planMembership(ctx context.Context) error {
 // expire.
 func (r *restoreJob) join(ctx context.Context) error {
 	dir := filepath.Join(r.home.RestoreDir(), joinedName)
-	token, err := join.ParseToken(strings.TrimSpace(r.opts.Token))
+	token, err := join.ParseToken(r.opts.Token)
 	if err != nil {
-		return fmt.Errorf("join: %w; copy the whole token that `lockstep invite` printed", err)
+		return cluster.JoinError(r.opts.Home, err)
+	}
+	if token.Cluster != r.info.Cluster {
+		return errors.New("the token and the backup belong to different clusters")
 	}
 	ident, err := transport.LoadIdentity(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -98,19 +105,31 @@ func (r *restoreJob) join(ctx context.Context) error {
 		return err
 	}
 	res, err := join.Request(ctx, ident, token, c.Name, c.Advertise)
+	if err == nil {
+		err = join.Confirm(ctx, ident, res) // the restore may outlast the token
+	}
 	if err != nil {
 		return cluster.JoinError(r.opts.Home, err)
 	}
-	if res.Cluster != r.info.Cluster {
-		return errors.New("the token and the backup belong to different clusters")
-	}
-	r.membership = &membership{joined: res}
+	r.membership = &membership{joined: res, self: ident.ID()}
 	for _, m := range res.Nodes {
 		if m.ID != ident.ID() {
 			r.result.Members = append(r.result.Members, m.Name)
 		}
 	}
 	return nil
+}
+
+// saveAddresses fills the restored node's address book.
+func (r *restoreJob) saveAddresses() (err error) {
+	book := r.home.Addresses()
+	if r.membership.remedy == 0 {
+		return r.membership.joined.SaveAddresses(book, r.membership.self)
+	}
+	for _, m := range r.info.Members {
+		err = cmp.Or(err, book.Set(m.ID, addrbook.Announced, m.AllAddresses()...))
+	}
+	return err
 }
 
 // probeResult is what the members report about the node that created the backup.
@@ -149,7 +168,7 @@ func (r *restoreJob) probeOnce(ctx context.Context, old *transport.Identity) (a 
 	var wg sync.WaitGroup
 	for _, m := range append([]archive.Member{r.info.Node}, r.info.Members...) {
 		wg.Go(func() {
-			st, err := join.QueryStatus(ctx, old, r.info.Cluster, join.Member{ID: m.ID, Address: m.Address})
+			st, err := join.QueryStatus(ctx, old, r.info.Cluster, join.Member{ID: m.ID, Addresses: m.AllAddresses()})
 			if err != nil {
 				return
 			}

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/join"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
@@ -27,8 +28,8 @@ type AdmissionOptions struct {
 	Proposer *propose.Proposer
 	Log      *slog.Logger
 	Now      func() time.Time
-	// Address returns the address to put into invite tokens.
-	Address func() string
+	// Addresses provides the addresses for tokens and responses.
+	Addresses *addrbook.Book
 	// Fail stops the node with an error.
 	Fail func(error)
 }
@@ -69,8 +70,14 @@ func (a *Admission) Invite(ctx context.Context, r control.InviteRequest) (contro
 	if out.Kind == meta.Refused {
 		return control.Invite{}, errors.New(out.Reason)
 	}
+	self := a.opts.Members.Self()
 	t := join.Token{
-		Cluster: a.opts.Cluster, Addresses: []string{a.opts.Address()}, Inviter: a.opts.Members.Self(), Secret: secret, Role: role,
+		Cluster: a.opts.Cluster, Secret: secret, Role: role, Index: a.opts.Machine.AppliedIndex(),
+		Inviter: self, Addresses: tokenAddresses(a.opts.Addresses, self, inviterAddresses),
+		Others: tokenMembers(a.opts.Addresses, a.opts.Members.Nodes(), a.opts.Peers.Online),
+	}
+	if err := t.Check(); err != nil {
+		return control.Invite{}, fmt.Errorf("%s: %w", action, err)
 	}
 	return control.Invite{Token: t.String(), Role: role.String(), Expires: a.opts.Now().Add(r.TTL)}, nil
 }
@@ -83,16 +90,19 @@ func (a *Admission) Precheck(node id.Node, r join.AdmitRequest) error {
 	secret := r.Secret.Hash()
 	v := a.opts.Machine.View()
 	defer v.Close()
+	if _, member, err := v.Node(node); err != nil || member {
+		return err
+	}
 	inv, ok, err := v.Invite(secret)
 	switch {
 	case err != nil:
 		return err
-	case !ok || inv.Revoked:
-		return join.ErrUnknownToken
-	case inv.UsedBy == node:
-		return nil
+	case r.Confirm:
+		return join.ErrRemoved
 	case !inv.UsedBy.IsZero():
 		return join.ErrUsedToken
+	case !ok || inv.Revoked:
+		return join.ErrUnknownToken
 	case inviteExpired(inv, a.opts.Quorum.LeaderTime()):
 		return join.ErrExpiredToken
 	}
@@ -105,7 +115,8 @@ func inviteExpired(inv meta.Invite, now time.Time) bool {
 	return now.After(inv.Expires) || inv.Added.Sub(now) > inv.Expires.Sub(inv.Added)
 }
 
-// Admit adds a member. A single log entry admits the node and consumes the invite.
+// Admit adds a member. A single log entry admits the node and consumes the invite. The node
+// takes the place of an unfinished join with the same name.
 func (a *Admission) Admit(ctx context.Context, from id.Node, r join.AdmitRequest) (join.Response, error) {
 	if !r.Old.IsZero() {
 		return a.replace(ctx, from, r)
@@ -125,6 +136,19 @@ func (a *Admission) Admit(ctx context.Context, from id.Node, r join.AdmitRequest
 		}
 		return join.Response{}, fmt.Errorf("%w: %w", join.ErrUnavailable, err)
 	}
+	st, err := a.Standing(from)
+	if err != nil {
+		return join.Response{}, err
+	}
+	if st.Member {
+		if err := a.closeInvites(ctx, from, r); err != nil {
+			return join.Response{}, err
+		}
+		return a.respond(from, r)
+	}
+	if err := a.removeUnfinished(ctx, func(j unfinishedJoin) bool { return j.Name == rec.Name && j.ID != from }); err != nil {
+		return join.Response{}, fmt.Errorf("%w: %w", join.ErrUnavailable, err)
+	}
 	out, err := a.opts.Proposer.Do(ctx, meta.NodeCmd{Op: meta.NodeAdmit, Record: rec, Invite: r.Secret.Hash()})
 	if errors.Is(err, context.DeadlineExceeded) {
 		return join.Response{}, fmt.Errorf("%w: %w", join.ErrUndecided, err)
@@ -141,33 +165,30 @@ func (a *Admission) Admit(ctx context.Context, from id.Node, r join.AdmitRequest
 		}
 		return join.Response{}, fmt.Errorf("%w: %s", join.ErrBadRequest, out.Reason)
 	}
+	return a.respond(from, r)
+}
+
+// respond describes the cluster to a member.
+func (a *Admission) respond(to id.Node, r join.AdmitRequest) (join.Response, error) {
 	if err := a.opts.Members.Refresh(); err != nil {
 		return join.Response{}, err
 	}
-	if err := a.updateAddress(ctx, from, r.Advertise); err != nil {
-		return join.Response{}, err
+	if !a.opts.Members.IsMember(to) {
+		return join.Response{}, join.ErrRemoved
 	}
-	resp := join.Response{Cluster: a.opts.Cluster, Nodes: a.opts.Members.Records(), Index: a.opts.Machine.AppliedIndex()}
-	resp.Name = a.opts.Members.Name(from)
+	if r.Advertise != "" && !a.opts.Peers.Online(to) { // a retry may come with another port
+		if err := a.opts.Addresses.Set(to, addrbook.Announced, r.Advertise); err != nil {
+			a.opts.Log.Warn("cannot save a member's address", "node", to, "error", err)
+		}
+	}
+	resp := join.Response{
+		Cluster: a.opts.Cluster, Name: a.opts.Members.Name(to), Nodes: a.opts.Members.Records(),
+		Index: a.opts.Machine.AppliedIndex(), Addresses: make(map[id.Node][]string),
+	}
+	for _, n := range resp.Nodes {
+		resp.Addresses[n.ID] = a.opts.Addresses.Lookup(n.ID)
+	}
 	return resp, nil
-}
-
-// updateAddress records the address of a node that repeats its join request. It may have chosen
-// a different port, and would never receive the log at the old one.
-func (a *Admission) updateAddress(ctx context.Context, node id.Node, address string) error {
-	if current, ok := a.opts.Members.Address(node); ok && current == address {
-		return nil
-	}
-	out, err := a.opts.Proposer.Do(ctx, meta.NodeCmd{Op: meta.NodeUpdate, Record: meta.NodeRecord{ID: node, Address: address}})
-	switch {
-	case errors.Is(err, context.DeadlineExceeded): // already a member; a retry completes the join
-		return fmt.Errorf("%w: %w", join.ErrUndecided, err)
-	case err != nil:
-		return err
-	case out.Kind == meta.Refused:
-		return fmt.Errorf("update node address: %s", out.Reason)
-	}
-	return a.opts.Members.Refresh()
 }
 
 // Standing reports whether a node is a member, was dropped by a recovery or was replaced.
@@ -241,13 +262,5 @@ func (a *Admission) replace(ctx context.Context, from id.Node, r join.AdmitReque
 	case out.Kind == meta.Refused:
 		return join.Response{}, fmt.Errorf("%w: %s", join.ErrBadRequest, out.Reason)
 	}
-	if err := a.opts.Members.Refresh(); err != nil {
-		return join.Response{}, err
-	}
-	if err := a.updateAddress(ctx, from, r.Advertise); err != nil {
-		return join.Response{}, err
-	}
-	return join.Response{
-		Cluster: a.opts.Cluster, Name: a.opts.Members.Name(from), Nodes: a.opts.Members.Records(), Index: a.opts.Machine.AppliedIndex(),
-	}, nil
+	return a.respond(from, r)
 }

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/join"
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -40,5 +43,25 @@ func TestJoinErrors(t *testing.T) {
 		if control.CodeOf(got) != want || !errors.Is(got, err) {
 			t.Errorf("%v: code %q, %v", err, control.CodeOf(got), got)
 		}
+	}
+}
+
+// A token lists the public server even if there are enough members on the inviter's LAN.
+func TestTokenMembers(t *testing.T) {
+	book := addrbook.New()
+	unknown, laptop, nas, server := id.Node{1}, id.Node{2}, id.Node{3}, id.Node{4}
+	err := errors.Join(
+		book.Seed(laptop, "192.168.7.2:7417"),
+		book.Set(nas, addrbook.Verified, "[2001:db8::3]:7417"),
+		book.Seed(server, "10.0.0.4:7417", "172.17.0.1:7417", "server.example:7417"),
+		book.Set(server, addrbook.Verified, "203.0.113.4:7417"),
+	)
+	got := tokenMembers(book, []id.Node{unknown, laptop, nas, server}, func(id.Node) bool { return true })
+	want := []join.Member{
+		{ID: server, Addresses: []string{"203.0.113.4:7417", "server.example:7417"}},
+		{ID: nas, Addresses: []string{"[2001:db8::3]:7417"}},
+	}
+	if err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, %v; want %v", got, err, want)
 	}
 }

@@ -21,6 +21,9 @@ const (
 	Recover
 	// Halt leaves the node stopped until the user intervenes.
 	Halt
+	// Restart starts the node again, after completing any join that is pending in its home
+	// directory.
+	Restart
 )
 
 // FatalError means that the node cannot continue with its current cluster state. The daemon

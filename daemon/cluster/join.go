@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/join"
 	"github.com/lockstep-sync/lockstep/daemon/transport"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/raftnode"
 )
@@ -49,10 +51,48 @@ func Bootstrap(ctx context.Context, cfg home.Config, ident *transport.Identity, 
 	}
 }
 
-// JoinError adds a control API code and a hint to an error from join.Request.
+// RequestAdmission asks the token's cluster to admit a node with the configuration c. It saves the
+// node's key and the members' addresses in h. It reuses the key of an interrupted attempt, which
+// the cluster may already have admitted. Pass its errors to JoinError.
+func RequestAdmission(ctx context.Context, h home.Dir, c home.Config, token join.Token) (*transport.Identity, join.Response, error) {
+	ident, err := transport.LoadIdentity(h.IdentityDir())
+	fresh := errors.Is(err, os.ErrNotExist)
+	if fresh {
+		if ident, err = transport.NewIdentity(); err == nil {
+			err = transport.SaveIdentity(h.IdentityDir(), ident)
+		}
+	}
+	if err != nil {
+		return nil, join.Response{}, err
+	}
+	r, err := join.Request(ctx, ident, token, c.Name, c.Advertise)
+	if fresh && join.HadNoEffect(err) {
+		err = errors.Join(err, os.RemoveAll(h.IdentityDir()))
+	}
+	if err == nil {
+		err = failpoint.Hit("join/admitted")
+	}
+	if err != nil {
+		return nil, r, err
+	}
+	return ident, r, r.SaveAddresses(h.Addresses(), ident.ID())
+}
+
+// ConfirmAdmission calls join.Confirm and explains a failure to the user.
+func ConfirmAdmission(ctx context.Context, ident *transport.Identity, r join.Response) error {
+	if err := join.Confirm(ctx, ident, r); err != nil {
+		return control.Errorf(control.CodeFailed, "join: confirm the admission: %w", err).
+			WithHint("to finish, run the same command or `lockstep daemon` before the token expires")
+	}
+	return nil
+}
+
+// JoinError adds a control API code and a hint to an error from package join.
 func JoinError(dir string, err error) error {
 	switch {
-	case errors.Is(err, join.ErrUnavailable):
+	case errors.Is(err, join.ErrBadToken):
+		return fmt.Errorf("join: %w; copy the whole token that `lockstep invite` printed", err)
+	case errors.Is(err, join.ErrUnavailable), errors.Is(err, join.ErrBehind):
 		return control.Errorf(control.CodeNoQuorum, "join: %w", err).
 			WithHint("nothing was changed and the token is still valid; try again when more nodes are online")
 	case errors.Is(err, join.ErrUndecided):
@@ -60,7 +100,7 @@ func JoinError(dir string, err error) error {
 			WithHint("this node will be admitted when the cluster has a quorum, unless the token expires first; to finish, run the same command again with the same home directory (%s)", dir)
 	case errors.Is(err, join.ErrUnreachable):
 		return control.Errorf(control.CodeFailed, "join: %w", err).
-			WithHint("check that the inviting daemon is running and that its firewall allows the port; if its address is wrong, set \"advertise\" in its config.toml, restart it and create a new token")
+			WithHint("this machine must be able to connect to one member; check that it is running and that its firewall allows the port; if only this machine accepts connections, run `lockstep up` here and its join command on the other machine")
 	case errors.Is(err, join.ErrExpiredToken), errors.Is(err, join.ErrUsedToken), errors.Is(err, join.ErrUnknownToken):
 		return control.Errorf(control.CodeFailed, "join: %w", err).
 			WithHint("a token works once and then expires; run `lockstep invite` on the other machine to get a new one")

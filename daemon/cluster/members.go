@@ -3,12 +3,15 @@ package cluster
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/daemon/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -30,7 +33,18 @@ type Members struct {
 	// index is the log index that nodes reflects, or 0 for the inviter's list. After a crash
 	// the state machine may be behind it, and is ignored until it catches up.
 	index uint64
+	// introduced holds the provisional members, none of which is in nodes. See Introduce.
+	introduced map[id.Node]introduction
 }
+
+// introduction records that a member claimed another node to be a member at a log index.
+type introduction struct {
+	by    id.Node
+	index uint64
+}
+
+// maxIntroduced limits the provisional members per introducing member.
+const maxIntroduced = 64
 
 // SavedMembers is the format of the membership cached in the local store.
 type SavedMembers struct {
@@ -46,6 +60,7 @@ func NewMembers(self id.Node, m *meta.Machine, l *local.DB, initial []meta.NodeR
 		OnChange:   func() {},
 		OnLeave:    func([]id.Node) error { return nil },
 		nodes:      make(map[id.Node]meta.NodeRecord),
+		introduced: make(map[id.Node]introduction),
 	}
 	data, err := l.Members()
 	if err != nil {
@@ -62,20 +77,12 @@ func NewMembers(self id.Node, m *meta.Machine, l *local.DB, initial []meta.NodeR
 	return ms, nil
 }
 
-// Address implements transport.Members.
-func (m *Members) Address(n id.Node) (string, bool) {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	r, ok := m.nodes[n]
-	return r.Address, ok && r.Address != ""
-}
-
-// IsMember implements transport.Members.
+// IsMember implements transport.Members. It includes provisional members.
 func (m *Members) IsMember(n id.Node) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	_, ok := m.nodes[n]
-	return ok
+	return ok || m.introduced[n] != introduction{}
 }
 
 // SelfRemoved reports whether this node has applied its own removal. See also Quorum.Removed.
@@ -86,11 +93,11 @@ func (m *Members) SelfRemoved() bool {
 	return !ok
 }
 
-// Nodes returns the members other than this node, in no particular order.
+// Nodes returns the members other than this node, including provisional ones, in no particular order.
 func (m *Members) Nodes() []id.Node {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	out := make([]id.Node, 0, len(m.nodes))
+	out := slices.AppendSeq(make([]id.Node, 0, len(m.nodes)), maps.Keys(m.introduced))
 	for n := range m.nodes {
 		if n != m.self {
 			out = append(out, n)
@@ -154,8 +161,12 @@ func (m *Members) Refresh() error {
 		}
 	}
 	m.nodes, m.index = next, index
+	lapsed := m.dropIntroduced(func(in introduction) bool {
+		_, trusted := next[in.by]
+		return !trusted || in.index <= index
+	})
 	m.mu.Unlock()
-	for _, n := range removed {
+	for _, n := range append(lapsed, removed...) {
 		m.Disconnect(n)
 	}
 	if same {
@@ -170,6 +181,70 @@ func (m *Members) Refresh() error {
 		return fmt.Errorf("encode membership: %w", err)
 	}
 	return m.local.SetMembers(data)
+}
+
+// Introduce provisionally accepts the unknown nodes in a list from the member by, and returns them.
+// It ignores a list that is not newer than this node's view, and nodes known to have been removed.
+//
+// Provisional members can connect, but they are not saved and cannot introduce others. They lapse
+// when the log reaches the list's index or removes by. The log alone removes members.
+func (m *Members) Introduce(by id.Node, list peers.MemberList) (added []id.Node, err error) {
+	m.mu.Lock()
+	v := m.machine.View() // taken under the lock, so that it is no older than the last Refresh
+	former, err := v.FormerNodes()
+	err = errors.Join(err, v.Close())
+	if _, trusted := m.nodes[by]; err != nil || !trusted || list.Index <= m.index {
+		m.mu.Unlock()
+		return nil, err
+	}
+	room := maxIntroduced
+	for _, in := range m.introduced {
+		if in.by == by {
+			room--
+		}
+	}
+	for n := range list.Nodes {
+		_, member := m.nodes[n]
+		_, introduced := m.introduced[n]
+		if !member && !introduced && !former[n] && n != m.self && !n.IsZero() && len(added) < room {
+			m.introduced[n] = introduction{by, list.Index}
+			added = append(added, n)
+		}
+	}
+	m.mu.Unlock()
+	if len(added) > 0 {
+		m.OnChange()
+	}
+	return added, nil
+}
+
+// EndIntroductions drops the provisional members that the log has not confirmed. Call it when this
+// node has caught up with the leader.
+func (m *Members) EndIntroductions() error {
+	if err := m.Refresh(); err != nil {
+		return err
+	}
+	m.mu.Lock()
+	lapsed := m.dropIntroduced(func(introduction) bool { return true })
+	m.mu.Unlock()
+	for _, n := range lapsed {
+		m.Disconnect(n)
+	}
+	return nil
+}
+
+// dropIntroduced deletes the introductions that are confirmed or have lapsed, and returns the nodes
+// of the latter. The caller must hold m.mu.
+func (m *Members) dropIntroduced(hasLapsed func(introduction) bool) (lapsed []id.Node) {
+	for n, in := range m.introduced {
+		if _, confirmed := m.nodes[n]; confirmed {
+			delete(m.introduced, n)
+		} else if hasLapsed(in) {
+			delete(m.introduced, n)
+			lapsed = append(lapsed, n)
+		}
+	}
+	return lapsed
 }
 
 func sameRecord(a, b meta.NodeRecord) bool {

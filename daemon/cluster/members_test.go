@@ -1,10 +1,13 @@
 package cluster
 
 import (
+	"math"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/daemon/peers"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -80,7 +83,7 @@ func TestMembershipSurvivesAnEmptyState(t *testing.T) {
 	if err := ms.Refresh(); err != nil {
 		t.Fatal(err)
 	}
-	if a, ok := ms.Address(other); !ms.IsMember(other) || !ok || a != "b:1" {
+	if !ms.IsMember(other) || ms.Name(other) != "b" {
 		t.Errorf("lost a member during log replay: %v", ms.Records())
 	}
 }
@@ -128,4 +131,72 @@ func FuzzSavedMembers(f *testing.F) {
 			m.Records()
 		}
 	})
+}
+
+// Introductions add members provisionally. They cannot undo or prevent a removal.
+func TestIntroductions(t *testing.T) {
+	d, err := kv.Open("meta", kv.Options{InMemory: true, NoWAL: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer d.Close()
+	m, err := meta.NewMachine(oneDB{d}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	self, peer, removed, replaced, newcomer, fake := id.Node{1}, id.Node{2}, id.Node{3}, id.Node{4}, id.Node{5}, id.Node{6}
+	ms, err := NewMembers(self, m, localStore(t), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	env := meta.Envelope{Node: self, Session: id.NewSession()}
+	apply(t, m, 1, meta.Envelope{Node: self}, meta.ClusterCmd{ID: id.Cluster{9}, First: meta.NodeRecord{ID: self, Name: "a"}})
+	apply(t, m, 2, env, meta.Session{})
+	commit := func(c meta.Command) {
+		env.Sequence++
+		apply(t, m, m.AppliedIndex()+1, env, c)
+		if err := ms.Refresh(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	admit := func(n id.Node) {
+		commit(meta.InviteCmd{Op: meta.InviteAdd, Hash: id.Digest(n)})
+		commit(meta.NodeCmd{Op: meta.NodeAdmit, Invite: id.Digest(n), Record: meta.NodeRecord{ID: n, Name: "n"}})
+	}
+	introduce := func(by id.Node, index uint64) {
+		list := peers.MemberList{Index: index, Nodes: map[id.Node][]string{by: nil, removed: nil, replaced: nil, newcomer: nil, fake: nil}}
+		if _, err := ms.Introduce(by, list); err != nil {
+			t.Fatal(err)
+		}
+	}
+	check := func(when string, want ...id.Node) {
+		t.Helper()
+		for _, n := range []id.Node{peer, removed, replaced, newcomer, fake} {
+			if got := ms.IsMember(n); got != slices.Contains(want, n) || got != slices.Contains(ms.Nodes(), n) {
+				t.Errorf("%s: IsMember(%d) = %v, members %v", when, n[0], got, ms.Nodes())
+			}
+		}
+	}
+	admit(peer)
+	admit(replaced)
+	commit(meta.NodeCmd{Op: meta.NodeReplace, Old: replaced, Record: meta.NodeRecord{ID: removed}})
+	commit(meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: removed}})
+
+	introduce(peer, m.AppliedIndex())
+	check("a stale list", peer)
+	introduce(removed, math.MaxUint64)
+	check("a removed node's list", peer)
+	introduce(peer, m.AppliedIndex()+2)
+	check("a newer list", peer, newcomer, fake)
+	admit(newcomer)
+	check("the log reached the list", peer, newcomer)
+	introduce(peer, math.MaxUint64)
+	if err := ms.EndIntroductions(); err != nil {
+		t.Fatal(err)
+	}
+	check("the node caught up", peer, newcomer)
+	introduce(peer, math.MaxUint64)
+	introduce(fake, math.MaxUint64)
+	commit(meta.NodeCmd{Op: meta.NodeRemove, Record: meta.NodeRecord{ID: peer}})
+	check("the introducer was removed", newcomer)
 }

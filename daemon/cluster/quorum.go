@@ -175,6 +175,9 @@ func (q *Quorum) Barrier(ctx context.Context) error {
 	return err
 }
 
+// Leader returns the current leader, or zero if none is known.
+func (q *Quorum) Leader() id.Node { return q.opts.Raft.Leader() }
+
 // Voters returns the voters in this node's Raft configuration.
 func (q *Quorum) Voters() (out []id.Node) {
 	for _, x := range q.opts.Raft.Status().Servers {

@@ -45,7 +45,7 @@ type NodeSetRequest struct {
 type NodeSetResult struct {
 	Name string `json:"name"`
 	ID   string `json:"id"`
-	// Role is "voter" or "learner". It may not reflect Vote yet.
+	// Role is "voter" or "learner", or empty on a halted node. It may not reflect Vote yet.
 	Role      string   `json:"role"`
 	Vote      string   `json:"vote"`
 	Addresses []string `json:"addresses"`

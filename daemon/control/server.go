@@ -108,6 +108,7 @@ func (s *Server) routes() {
 	s.mux.HandleFunc("POST /v1/recover", unary(s, s.svc.Recover))
 	s.mux.HandleFunc("POST /v1/backup", s.backup)
 	s.mux.HandleFunc("POST /v1/invite", unary(s, s.svc.Invite))
+	s.mux.HandleFunc("POST /v1/join", unary(s, s.svc.Join))
 	s.mux.HandleFunc("POST /v1/wait", unary(s, s.wait))
 	s.mux.HandleFunc("POST /v1/log", stream(s, s.svc.Log))
 	s.mux.HandleFunc("POST /v1/rollback", stream(s, s.svc.Rollback))
@@ -244,6 +245,8 @@ type Halted interface {
 	// Why returns the error with which all other requests fail.
 	Why() error
 	Recover(ctx context.Context, r RecoverRequest) (RecoverResult, error)
+	Join(ctx context.Context, r JoinRequest) (JoinResult, error)
+	NodeSet(ctx context.Context, r NodeSetRequest) (NodeSetResult, error)
 }
 
 // NewHalted returns a server for a halted node. Call Run to start it.
@@ -252,6 +255,8 @@ func NewHalted(h Halted, log *slog.Logger) *Server {
 	s.mux.HandleFunc("GET /v1/status", func(w http.ResponseWriter, _ *http.Request) { s.reply(w, h.Status(), nil) })
 	s.mux.HandleFunc("POST /v1/status", func(w http.ResponseWriter, _ *http.Request) { s.reply(w, h.Status(), nil) })
 	s.mux.HandleFunc("POST /v1/recover", unary(s, h.Recover))
+	s.mux.HandleFunc("POST /v1/join", unary(s, h.Join))
+	s.mux.HandleFunc("POST /v1/node/set", unary(s, h.NodeSet))
 	s.mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { s.fail(w, h.Why()) })
 	return s
 }

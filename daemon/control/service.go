@@ -105,6 +105,8 @@ type StorageService interface {
 type ClusterService interface {
 	Nodes(ctx context.Context) ([]ClusterMember, error)
 	Invite(ctx context.Context, r InviteRequest) (Invite, error)
+	// Join applies a token to this node. It returns before any restart that this requires.
+	Join(ctx context.Context, r JoinRequest) (JoinResult, error)
 	// NodeRemove removes another node from the cluster, after transferring its vote.
 	NodeRemove(ctx context.Context, r NodeRemoveRequest) (NodeRemoveResult, error)
 	// NodeSet changes a node's settings, and waits a few seconds for votes to move.

@@ -216,6 +216,11 @@ func Problems(st Status, now time.Time) []*reason.Reason {
 		out.add(reason.Reason{Code: reason.NoQuorum})
 	}
 	out.addCount(reason.Corruption, "", st.Scrub.Problems)
+	for _, r := range st.Cluster.Reasons {
+		if r != nil && r.Code == reason.FolderPendingFailed {
+			out.add(*r)
+		}
+	}
 	for _, f := range st.Folders {
 		for _, cause := range folderProblems(f, now) {
 			out.add(reason.Reason{Code: reason.FolderProblem, Folder: f.Name, Cause: cause})

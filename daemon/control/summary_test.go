@@ -26,7 +26,7 @@ func TestSummaryText(t *testing.T) {
 	alone := ClusterStatus{Nodes: []ClusterMember{{Name: "b", Role: "voter", LastSeen: &seen}}}
 	gone := alone
 	gone.Removed = true
-	if got := summaryText(FolderStatus{Name: "docs", State: StateOffline, LocalChanges: 12}, gone, now); got != "12 local changes cannot be committed because this node was removed from the cluster; its files remain on disk but are no longer synced" {
+	if got := summaryText(FolderStatus{Name: "docs", State: StateOffline, LocalChanges: 12}, gone, now); got != "12 local changes cannot be committed because this node was removed from the cluster; its files remain on disk but are no longer synced; to sync again, run `lockstep join TOKEN` with a new invite" {
 		t.Errorf("on a removed node: %q", got)
 	}
 	if got := render.Message(Tolerance(gone)); got != "this node was removed from the cluster" {

@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -19,15 +20,20 @@ import (
 // FolderAdd starts syncing a directory. It joins the folder with the requested name, or creates
 // it.
 func (s *Service) FolderAdd(ctx context.Context, r control.FolderAddRequest) (control.FolderAddResult, error) {
+	only, err := parseOnly(r.Only)
+	if err != nil {
+		return control.FolderAddResult{DryRun: r.DryRun}, err
+	}
+	return s.add(ctx, r, local.Settings{Only: only})
+}
+
+// add implements FolderAdd. It uses set instead of r.Only.
+func (s *Service) add(ctx context.Context, r control.FolderAddRequest, set local.Settings) (control.FolderAddResult, error) {
 	res := control.FolderAddResult{DryRun: r.DryRun}
 	switch r.Prefer {
 	case "", "cluster", "mine", "both":
 	default:
 		return res, control.Errorf(control.CodeUsage, "add folder: invalid --prefer %q: use cluster, mine or both", r.Prefer)
-	}
-	only, err := parseOnly(r.Only)
-	if err != nil {
-		return res, err
 	}
 	root, err := filepath.EvalSymlinks(string(r.Path))
 	if err != nil {
@@ -57,10 +63,10 @@ func (s *Service) FolderAdd(ctx context.Context, r control.FolderAddRequest) (co
 		res.ID = f.String()
 	}
 	if joined {
-		return s.joinFolder(ctx, f, res, r.Prefer, only)
+		return s.joinFolder(ctx, f, res, r.Prefer, set)
 	}
 	if !r.DryRun {
-		err = s.manager.add(f, name, root, only)
+		err = s.manager.add(f, name, root, set)
 	}
 	return res, err
 }
@@ -123,13 +129,13 @@ const PlanLimit = 100
 
 // joinFolder starts syncing an existing folder into a directory that may have content. Files
 // that match a version in history are adopted, and prefer decides about the rest.
-func (s *Service) joinFolder(ctx context.Context, f id.Folder, res control.FolderAddResult, prefer, only string) (_ control.FolderAddResult, err error) {
+func (s *Service) joinFolder(ctx context.Context, f id.Folder, res control.FolderAddResult, prefer string, set local.Settings) (_ control.FolderAddResult, err error) {
 	release, err := s.manager.claimID(f, res.Name)
 	if err != nil {
 		return res, err
 	}
 	defer release()
-	selection, err := ignore.ParseOnly(only)
+	selection, err := ignore.ParseOnly(set.Only)
 	if err != nil {
 		return res, err
 	}
@@ -173,7 +179,7 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res control.Folde
 	if err := s.chunks.Sync(ctx); err != nil {
 		return res, err
 	}
-	return res, s.manager.add(f, res.Name, res.Path, only)
+	return res, s.manager.add(f, res.Name, res.Path, set)
 }
 
 // withCleanup is like errors.Join, but returns err itself if cleanup is nil.

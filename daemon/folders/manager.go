@@ -371,9 +371,9 @@ func (m *Manager) WaitReplayed(ctx context.Context) error {
 	return nil
 }
 
-// add starts syncing a folder at root, restricted to the patterns in only. The caller must have
+// add starts syncing a folder at root with the given local settings. The caller must have
 // claimed root.
-func (m *Manager) add(f id.Folder, name, root, only string) error {
+func (m *Manager) add(f id.Folder, name, root string, set local.Settings) error {
 	m.changeMu.Lock()
 	defer m.changeMu.Unlock()
 	if e := m.Engine(f); e != nil {
@@ -387,8 +387,8 @@ func (m *Manager) add(f id.Folder, name, root, only string) error {
 	}
 	b := m.opts.Local.NewBatch()
 	b.SetFolder(local.Folder{ID: f, Root: root})
-	if only != "" {
-		b.SetSettings(f, local.Settings{Only: only})
+	if set != (local.Settings{}) {
+		b.SetSettings(f, set)
 	}
 	// Ensure that replay after a crash reaches the folder's creation.
 	b.Committed(f, m.opts.Machine.AppliedIndex())

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gofrs/flock"
 
+	"github.com/lockstep-sync/lockstep/daemon/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/config"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
@@ -52,6 +53,16 @@ func (h Dir) UptimeFile() string { return h.Path("uptime.json") }
 
 // AddressBookFile is addresses.json, which caches the members' network addresses.
 func (h Dir) AddressBookFile() string { return h.Path("addresses.json") }
+
+// Addresses opens the address book of a node that is not running. An unreadable book counts as
+// empty, because addresses are only hints.
+func (h Dir) Addresses() *addrbook.Book {
+	book, _ := addrbook.Open(h.AddressBookFile())
+	return book
+}
+
+// IntroductionFile lists the members that the node learned from an invite, until it has the log.
+func (h Dir) IntroductionFile() string { return h.Path("introduced.json") }
 
 // QuarantineDir holds stores that were found to be corrupt.
 func (h Dir) QuarantineDir() string { return h.Path("damaged") }

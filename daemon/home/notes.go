@@ -4,8 +4,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 
 	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 )
 
 // ErrBadNote is returned for a note that cannot be decoded.
@@ -30,4 +32,25 @@ func DecodeNote(data []byte, v any) error {
 		return fmt.Errorf("%w: %w", ErrBadNote, err)
 	}
 	return nil
+}
+
+// ReadJSON decodes a small file into v. If the file does not exist, v is unchanged.
+func ReadJSON(path string, v any) error {
+	data, err := atomicfile.ReadSmall(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil && DecodeNote(data, v) != nil {
+		return fmt.Errorf("read %q: malformed JSON", path)
+	}
+	return err
+}
+
+// WriteJSON atomically and durably replaces a file with the encoding of v.
+func WriteJSON(path string, v any) error {
+	data, err := json.MarshalIndent(v, "", "  ")
+	if err != nil {
+		return fmt.Errorf("encode %q: %w", path, err)
+	}
+	return atomicfile.Write(path, append(data, '\n'), 0o600)
 }

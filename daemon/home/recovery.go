@@ -61,6 +61,9 @@ func (h Dir) BeginRejoin(reason string) (*transport.Identity, error) {
 	return ident, atomicfile.SyncDir(string(h))
 }
 
+// RejoinContactsFile lists further members that a pending rejoin may ask.
+func (h Dir) RejoinContactsFile() string { return filepath.Join(h.NextIdentityDir(), "contacts.json") }
+
 // EndRejoin removes the record of a finished or abandoned rejoin.
 func (h Dir) EndRejoin() error {
 	if err := os.RemoveAll(h.NextIdentityDir()); err != nil {

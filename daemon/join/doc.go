@@ -3,7 +3,7 @@
 // through an [Admitter], enforces single use, expiry and unique names.
 //
 // A non-member can make the server parse one request of at most 4 KiB per
-// connection. A token's secret is sent only to the node that created the token.
+// connection. A token's secret is sent only to the members that the token lists.
 //
 // # Tokens
 //
@@ -16,6 +16,8 @@
 //	 1  role: 0 auto, 1 voter, 2 learner
 //	 1  number of addresses, 1 to 8
 //	    per address: 2-byte big-endian length (at most 261), then host:port
+//	 8  log index of the invite, big-endian; omitted if zero and no member follows
+//	    up to 2 more members: node ID, then addresses as above
 //	 4  checksum
 //
 // The checksum is a prefix of the BLAKE3 hash of "lockstep 2026 join token v1\x00"
@@ -27,19 +29,21 @@
 // length followed by JSON, in which unknown fields are ignored and IDs, secrets and
 // proofs are hex. The caller is identified by its TLS key. The requests are:
 //
-//	join          cluster, secret, name, advertise
+//	join          cluster, secret, name, advertise, index
+//	confirm       cluster, confirm (true)
 //	replace key   cluster, old, proof, advertise
-//	query status  cluster, ask (true), advertise
+//	query status  cluster, ask (true), index
 //
 // Every response has the fields code and cluster. The code is "ok" or one of
 // unknown_token, used_token, expired_token, wrong_cluster, unavailable, undecided,
-// busy, bad_request, removed, inviter_removed and failed, which correspond to this
-// package's errors. Unknown codes count as failed. The other fields are:
+// busy, behind, bad_request, removed, inviter_removed and failed, which correspond to
+// this package's errors. Unknown codes count as failed. The other fields are:
 //
 //	message   detail for bad_request, up to 512 bytes of printable ASCII
 //	name      the assigned node name
 //	nodes     the members: id, name, address, role, admitted_by,
 //	          signature (base64) and added (RFC 3339)
+//	addresses the members' current addresses, by node ID
 //	index     the Raft log index that the response reflects
 //	standing  the result of a status query; see MemberStatus
 //

@@ -10,13 +10,16 @@ import (
 	"io"
 	"net"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
 
+	"github.com/lockstep-sync/lockstep/daemon/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -60,8 +63,9 @@ func start(t testing.TB, a Admitter) inviter {
 	}
 	self := identity(t)
 	tr := transport.New(transport.Options{Identity: self, Listener: l, Members: noMembers{}})
-	cluster := id.NewCluster()
-	s := NewServer(ServerOptions{Listener: tr.JoinListener(), Cluster: cluster, Admit: a})
+	cluster := id.Cluster{1}
+	var applied atomic.Uint64 // advances with each request
+	s := NewServer(ServerOptions{Listener: tr.JoinListener(), Cluster: cluster, Admit: a, Applied: func() uint64 { return applied.Add(1) }})
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = tr.Run(ctx) })
@@ -190,6 +194,36 @@ func TestJoinTriesAddresses(t *testing.T) {
 	inv.token.Addresses = inv.token.Addresses[:1]
 	if _, err := Request(context.Background(), identity(t), inv.token, "n", "h:1"); !errors.Is(err, ErrUnreachable) {
 		t.Errorf("got %v, want ErrUnreachable", err)
+	}
+}
+
+// Another member admits the node if the inviter cannot, even if that member lags behind at first.
+func TestJoinThroughAnotherMember(t *testing.T) {
+	t.Parallel()
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // never completes a handshake
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	isolated := start(t, admitFunc(func(context.Context, id.Node, AdmitRequest) (Response, error) { return Response{}, ErrUnavailable }))
+	inviterID := id.Node{9}
+	server := start(t, admitFunc(func(context.Context, id.Node, AdmitRequest) (Response, error) {
+		return Response{Nodes: []meta.NodeRecord{{ID: inviterID, Name: "a"}}, Addresses: map[id.Node][]string{inviterID: {"a:1", "a:2"}}}, nil
+	}))
+	token := Token{
+		Cluster: server.token.Cluster, Inviter: inviterID, Addresses: []string{silent.Addr().String()}, Index: 2,
+		Others: append(isolated.token.Members(), server.token.Members()...),
+	}
+	me, book := identity(t), addrbook.New()
+	r, err := Request(t.Context(), me, token, "n", "h:1")
+	if err = errors.Join(err, r.SaveAddresses(book, me.ID())); err != nil {
+		t.Fatal(err)
+	}
+	if got := book.Get(server.node.ID(), addrbook.Verified); !slices.Equal(got, server.token.Addresses) {
+		t.Errorf("verified addresses = %v, want %v", got, server.token.Addresses)
+	}
+	if got := book.Lookup(inviterID); len(got) != 2 {
+		t.Errorf("the inviter's addresses = %v, want both", got)
 	}
 }
 
@@ -324,7 +358,7 @@ func FuzzFrames(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var w wireRequest
 		if err := readFrame(bytes.NewReader(data), &w, MaxRequest); err == nil {
-			if r, err := w.decode(); err == nil && (CheckAddress(r.Advertise) != nil || len(r.Name) > id.MaxName) {
+			if r, err := w.decode(); err == nil && !w.Ask && !w.Confirm && (addrbook.Check(r.Advertise) != nil || len(r.Name) > id.MaxName) {
 				t.Errorf("decoded %+v", r)
 			}
 		} else if !errors.Is(err, ErrBadRequest) && err != io.EOF && err != io.ErrUnexpectedEOF {
@@ -347,13 +381,13 @@ func TestReplace(t *testing.T) {
 		}
 		return Response{Name: "b", Index: 7}, nil
 	}))
-	m := Member{ID: inv.node.ID(), Address: inv.token.Addresses[0]}
+	m := inv.token.Members()[0]
 	r, err := Replace(t.Context(), old, next, inv.token.Cluster, m, "h:1")
 	if err != nil || r.Name != "b" || r.Index != 7 {
 		t.Errorf("%+v, %v", r, err)
 	}
 	w := wireRequest{Cluster: inv.token.Cluster, Old: old.ID(), Proof: hex.EncodeToString(next.Sign(replacementMessage(inv.token.Cluster, old.ID(), next.ID()))), Advertise: "h:1"}
-	if _, err := roundTrip(t.Context(), next, m, w); !errors.Is(err, ErrBadRequest) {
+	if _, err := roundTrip(t.Context(), next, w, m); !errors.Is(err, ErrBadRequest) {
 		t.Errorf("signed by the new key: %v", err)
 	}
 	if _, err := QueryStatus(t.Context(), old, inv.token.Cluster, m); !errors.Is(err, ErrBadRequest) {

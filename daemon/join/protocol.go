@@ -1,6 +1,7 @@
 package join
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"encoding/binary"
 	"encoding/json"
@@ -10,6 +11,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/transport"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -47,10 +49,13 @@ var (
 	ErrUndecided = errors.New("the cluster did not commit the admission in time")
 	// ErrBusy means that there are too many requests. The token is still valid.
 	ErrBusy = errors.New("too many join requests at once; try again")
+	// ErrBehind means that the member has not applied the log up to the invite. The token is
+	// still valid.
+	ErrBehind = errors.New("the member that answered has not received this invite yet")
 	// ErrBadRequest means that a message is malformed or has an invalid name or address.
 	ErrBadRequest = errors.New("bad join request")
 	// ErrRemoved means that the identity belongs to a removed member and cannot be reused.
-	ErrRemoved = errors.New("this node was removed from the cluster; join with a new home directory")
+	ErrRemoved = errors.New("this node was removed from the cluster")
 	// ErrInviterRemoved means that the inviter is no longer a member.
 	ErrInviterRemoved = errors.New("the node that created this token was removed from its cluster")
 	// ErrFailed covers all other errors. The details are only in the inviter's log.
@@ -69,6 +74,7 @@ var codes = []struct {
 	{"unavailable", ErrUnavailable},
 	{"undecided", ErrUndecided},
 	{"busy", ErrBusy},
+	{"behind", ErrBehind},
 	{"bad_request", ErrBadRequest},
 	{"removed", ErrRemoved},
 	{"inviter_removed", ErrInviterRemoved},
@@ -107,6 +113,8 @@ type AdmitRequest struct {
 	// Old is the member that the caller replaces, or zero for an ordinary join. A replacement
 	// has no Secret.
 	Old id.Node
+	// Confirm is true if the caller confirms an earlier admission. It then sends nothing else.
+	Confirm bool
 	// Observed is the source IP address of the request, which may be a proxy's.
 	Observed netip.Addr
 }
@@ -120,6 +128,20 @@ type Response struct {
 	Nodes []meta.NodeRecord
 	// Index is the Raft log index that the response reflects. Older versions leave it zero.
 	Index uint64
+	// Addresses holds the members' addresses as the responding member knows them.
+	Addresses map[id.Node][]string
+	// From is the responding member, with the address that worked. The client sets it.
+	From Member
+}
+
+// SaveAddresses stores the addresses of the members other than self in book.
+func (r Response) SaveAddresses(book *addrbook.Book, self id.Node) (err error) {
+	for _, n := range r.Nodes {
+		if addrs := r.Addresses[n.ID]; n.ID != self && len(addrs) > 0 {
+			err = cmp.Or(err, book.Set(n.ID, addrbook.Announced, addrs...))
+		}
+	}
+	return cmp.Or(err, book.Set(r.From.ID, addrbook.Verified, r.From.Addresses...))
 }
 
 // wireRequest is the JSON form of a request. See the package comment.
@@ -132,6 +154,9 @@ type wireRequest struct {
 	Old   id.Node `json:"old,omitzero"`
 	Proof string  `json:"proof,omitempty"`
 	Ask   bool    `json:"ask,omitempty"`
+
+	Confirm bool   `json:"confirm,omitempty"`
+	Index   uint64 `json:"index,omitempty"` // the member must have applied this log index
 }
 
 type wireResponse struct {
@@ -142,7 +167,10 @@ type wireResponse struct {
 	Nodes   []wireNode `json:"nodes,omitempty"`
 	Index   uint64     `json:"index,omitempty"`
 
-	Status *MemberStatus `json:"standing,omitempty"`
+	Status    *MemberStatus        `json:"standing,omitempty"`
+	Addresses map[id.Node][]string `json:"addresses,omitempty"`
+
+	from Member // set by roundTrip
 }
 
 func writeFrame(w io.Writer, v any, limit int) error {
@@ -181,12 +209,15 @@ func readFrame(r io.Reader, v any, limit int) error {
 
 // decode validates w and converts it to an AdmitRequest.
 func (w wireRequest) decode() (AdmitRequest, error) {
+	if w.Ask || w.Confirm {
+		return AdmitRequest{Confirm: w.Confirm}, nil
+	}
 	if w.Name != "" {
 		if err := id.CheckName(w.Name); err != nil {
 			return AdmitRequest{}, fmt.Errorf("%w: %w", ErrBadRequest, err)
 		}
 	}
-	if err := CheckAddress(w.Advertise); err != nil {
+	if err := addrbook.Check(w.Advertise); err != nil {
 		return AdmitRequest{}, fmt.Errorf("%w: %w", ErrBadRequest, err)
 	}
 	return AdmitRequest{Secret: Secret(w.Secret), Name: w.Name, Advertise: w.Advertise, Old: w.Old}, nil
@@ -226,7 +257,7 @@ func decodeNodes(in []wireNode) ([]meta.NodeRecord, error) {
 			return nil, fmt.Errorf("%w: %w", ErrBadRequest, err)
 		}
 		if n.Address != "" {
-			if err := CheckAddress(n.Address); err != nil {
+			if err := addrbook.Check(n.Address); err != nil {
 				return nil, fmt.Errorf("%w: %w", ErrBadRequest, err)
 			}
 		}

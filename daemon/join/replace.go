@@ -17,12 +17,6 @@ func replacementMessage(cluster id.Cluster, old, next id.Node) []byte {
 	return append(append(b, old[:]...), next[:]...)
 }
 
-// Member identifies the member to send a request to.
-type Member struct {
-	ID      id.Node
-	Address string
-}
-
 // MemberStatus is one member's view of the calling node and of the cluster.
 type MemberStatus struct {
 	Member bool `json:"member,omitempty"`
@@ -41,13 +35,22 @@ type MemberStatus struct {
 
 // QueryStatus asks m for the membership status of identity. It changes nothing.
 func QueryStatus(ctx context.Context, identity *transport.Identity, cluster id.Cluster, m Member) (MemberStatus, error) {
-	w := wireRequest{Cluster: cluster, Ask: true, Advertise: m.Address}
-	resp, err := roundTrip(ctx, identity, m, w)
+	return queryStatus(ctx, identity, wireRequest{Cluster: cluster, Ask: true}, m)
+}
+
+// QueryStatus asks the token's members for the membership status of identity. The answer is no
+// older than the token, which remains unused.
+func (t Token) QueryStatus(ctx context.Context, identity *transport.Identity) (MemberStatus, error) {
+	return queryStatus(ctx, identity, wireRequest{Cluster: t.Cluster, Ask: true, Index: t.Index}, t.Members()...)
+}
+
+func queryStatus(ctx context.Context, identity *transport.Identity, w wireRequest, members ...Member) (MemberStatus, error) {
+	resp, err := roundTrip(ctx, identity, w, members...)
 	if err != nil {
 		return MemberStatus{}, err
 	}
 	if resp.Status == nil {
-		return MemberStatus{}, fmt.Errorf("query node %s: %w: response has no membership status", m.ID.Short(), ErrBadRequest)
+		return MemberStatus{}, fmt.Errorf("query node %s: %w: response has no membership status", resp.from.ID.Short(), ErrBadRequest)
 	}
 	return *resp.Status, nil
 }
@@ -60,14 +63,11 @@ func QueryStatus(ctx context.Context, identity *transport.Identity, cluster id.C
 func Replace(ctx context.Context, old, next *transport.Identity, cluster id.Cluster, m Member, advertise string) (Response, error) {
 	proof := hex.EncodeToString(old.Sign(replacementMessage(cluster, old.ID(), next.ID())))
 	w := wireRequest{Cluster: cluster, Old: old.ID(), Proof: proof, Advertise: advertise}
-	if _, err := w.decode(); err != nil {
-		return Response{}, err
-	}
-	resp, err := roundTrip(ctx, next, m, w)
+	resp, err := roundTrip(ctx, next, w, m)
 	if err != nil {
 		return Response{}, err
 	}
-	return resp.response(m.Address)
+	return resp.response()
 }
 
 // checkProof verifies that w.Old signed its replacement by node.

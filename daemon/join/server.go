@@ -57,6 +57,8 @@ type ServerOptions struct {
 	Cluster  id.Cluster
 	Admit    Admitter
 	Log      *slog.Logger // nil disables logging
+	// Applied, if set, returns the last applied log index. A newer token gets ErrBehind.
+	Applied func() uint64
 }
 
 // Server answers join requests.
@@ -129,7 +131,7 @@ func (s *Server) serve(ctx context.Context, c net.Conn) {
 		} else {
 			s.log.Warn("join refused", "node", node, "remote", c.RemoteAddr(), "err", err)
 		}
-	} else if !w.Ask {
+	} else if !w.Ask && !w.Confirm {
 		s.log.Info("node admitted", "node", node, "name", resp.Name, "remote", c.RemoteAddr())
 	}
 	_ = c.SetDeadline(time.Now().Add(writeTimeout))
@@ -151,6 +153,9 @@ func (s *Server) decide(ctx context.Context, node id.Node, w wireRequest, remote
 	}
 	if a, err := netip.ParseAddrPort(remote.String()); err == nil {
 		r.Observed = a.Addr().Unmap()
+	}
+	if s.opts.Applied != nil && s.opts.Applied() < w.Index {
+		return wireResponse{}, ErrBehind
 	}
 	if w.Ask {
 		return s.memberStatus(node)
@@ -183,5 +188,5 @@ func (s *Server) decide(ctx context.Context, node id.Node, w wireRequest, remote
 		}
 		return wireResponse{}, err
 	}
-	return wireResponse{Code: codeOK, Cluster: s.opts.Cluster, Name: a.Name, Nodes: encodeNodes(a.Nodes), Index: a.Index}, nil
+	return wireResponse{Code: codeOK, Cluster: s.opts.Cluster, Name: a.Name, Nodes: encodeNodes(a.Nodes), Index: a.Index, Addresses: a.Addresses}, nil
 }

@@ -4,13 +4,14 @@ import (
 	"bytes"
 	"crypto/rand"
 	"encoding/base64"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
-	"strconv"
+	"slices"
 	"strings"
 
+	"github.com/lockstep-sync/lockstep/daemon/addrbook"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -18,14 +19,14 @@ import (
 const (
 	// TokenPrefix begins every token. The digit is the format's version.
 	TokenPrefix = "lockstep1-"
-	// MaxAddresses limits the number of addresses in a token. MaxAddress limits the length of
-	// each, allowing for a 253-byte host name and a port.
-	MaxAddresses = 8
-	MaxAddress   = 261
+	// MaxAddresses limits the number of addresses per member in a token.
+	MaxAddresses = addrbook.MaxAddresses
+	// MaxOthers limits Token.Others.
+	MaxOthers = 2
 
 	checksumLen = 4
 	// maxToken is an upper bound on the length of an encoded token.
-	maxToken = len(TokenPrefix) + (16+32+32+1+1+MaxAddresses*(2+MaxAddress)+checksumLen)*4/3 + 4
+	maxToken = len(TokenPrefix) + (16+32+1+8+(1+MaxOthers)*(32+1+MaxAddresses*(2+addrbook.MaxLength))+checksumLen)*4/3 + 4
 )
 
 // checksumDomain separates the checksum from every other hash.
@@ -59,13 +60,17 @@ func (s Secret) LogValue() slog.Value { return slog.StringValue(s.String()) }
 // Token allows one node to join a cluster. The package comment describes its encoding.
 type Token struct {
 	Cluster id.Cluster
-	// Inviter is the node that created the token. The secret is sent only to this key.
+	// Inviter is the node that created the token.
 	Inviter id.Node
 	Secret  Secret
 	// Role is informational. The role in the replicated invite is authoritative.
 	Role meta.Role
-	// Addresses lists the inviter's advertised host:port addresses in the order to try them.
+	// Addresses lists the inviter's advertised host:port addresses.
 	Addresses []string
+	// Index is a Raft log index at which the invite exists, or zero if it is unknown.
+	Index uint64
+	// Others lists further members to ask, because the inviter may be offline or behind NAT.
+	Others []Member
 }
 
 // Check returns an error matching ErrBadToken if t is invalid.
@@ -73,40 +78,30 @@ func (t Token) Check() error {
 	switch {
 	case t.Cluster.IsZero():
 		return fmt.Errorf("%w: no cluster", ErrBadToken)
-	case t.Inviter.IsZero():
-		return fmt.Errorf("%w: no inviter", ErrBadToken)
 	case t.Role > meta.RoleLearner:
 		return fmt.Errorf("%w: unknown role %d", ErrBadToken, t.Role)
-	case len(t.Addresses) == 0 || len(t.Addresses) > MaxAddresses:
-		return fmt.Errorf("%w: %d addresses, want 1 to %d", ErrBadToken, len(t.Addresses), MaxAddresses)
+	case len(t.Others) > MaxOthers:
+		return fmt.Errorf("%w: too many members", ErrBadToken)
 	}
-	for _, a := range t.Addresses {
-		if err := CheckAddress(a); err != nil {
-			return fmt.Errorf("%w: %w", ErrBadToken, err)
+	for _, m := range t.Members() {
+		if len(m.Addresses) == 0 || len(m.Addresses) > MaxAddresses {
+			return fmt.Errorf("%w: %d addresses, want 1 to %d", ErrBadToken, len(m.Addresses), MaxAddresses)
+		}
+		if m.ID.IsZero() {
+			return fmt.Errorf("%w: a member has no ID", ErrBadToken)
+		}
+		for _, a := range m.Addresses {
+			if err := addrbook.Check(a); err != nil {
+				return fmt.Errorf("%w: %w", ErrBadToken, err)
+			}
 		}
 	}
 	return nil
 }
 
-// CheckAddress returns an error unless a is a host:port in printable ASCII without spaces, with
-// a non-empty host and a port from 1 to 65535.
-func CheckAddress(a string) error {
-	if len(a) > MaxAddress {
-		return fmt.Errorf("address %.40q…: longer than %d bytes", a, MaxAddress)
-	}
-	for _, c := range []byte(a) {
-		if c <= ' ' || c > '~' {
-			return fmt.Errorf("address %q: not printable ASCII", a)
-		}
-	}
-	host, port, err := net.SplitHostPort(a)
-	if err != nil {
-		return fmt.Errorf("address %q: want host:port", a)
-	}
-	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || host == "" {
-		return fmt.Errorf("address %q: want host:port with a port from 1 to 65535", a)
-	}
-	return nil
+// Members returns the inviter followed by Others. The secret is sent only to their keys.
+func (t Token) Members() []Member {
+	return append([]Member{{ID: t.Inviter, Addresses: t.Addresses}}, t.Others...)
 }
 
 // String encodes the token, including its secret. It panics if Check fails.
@@ -114,19 +109,23 @@ func (t Token) String() string {
 	if err := t.Check(); err != nil {
 		panic(err)
 	}
-	var b bytes.Buffer
-	b.Write(t.Cluster[:])
-	b.Write(t.Inviter[:])
-	b.Write(t.Secret[:])
-	b.WriteByte(byte(t.Role))
-	b.WriteByte(byte(len(t.Addresses)))
-	for _, a := range t.Addresses {
-		b.WriteByte(byte(len(a) >> 8))
-		b.WriteByte(byte(len(a)))
-		b.WriteString(a)
+	b := slices.Concat(t.Cluster[:], t.Inviter[:], t.Secret[:], []byte{byte(t.Role)})
+	b = appendAddresses(b, t.Addresses)
+	if t.Index != 0 || len(t.Others) > 0 {
+		b = binary.BigEndian.AppendUint64(b, t.Index)
 	}
-	b.Write(checksum(b.Bytes()))
-	return TokenPrefix + base64.RawURLEncoding.EncodeToString(b.Bytes())
+	for _, m := range t.Others {
+		b = appendAddresses(append(b, m.ID[:]...), m.Addresses)
+	}
+	return TokenPrefix + base64.RawURLEncoding.EncodeToString(append(b, checksum(b)...))
+}
+
+func appendAddresses(b []byte, addrs []string) []byte {
+	b = append(b, byte(len(addrs)))
+	for _, a := range addrs {
+		b = append(binary.BigEndian.AppendUint16(b, uint16(len(a))), a...)
+	}
+	return b
 }
 
 // LogValue implements slog.LogValuer and omits the secret.
@@ -175,23 +174,26 @@ func decodeToken(b []byte) (t Token, err error) {
 		b = b[n:]
 		return out
 	}
+	takeAddresses := func() (addrs []string) {
+		for range take(1)[0] {
+			addrs = append(addrs, string(take(int(binary.BigEndian.Uint16(take(2))))))
+		}
+		return addrs
+	}
 	copy(t.Cluster[:], take(len(t.Cluster)))
 	copy(t.Inviter[:], take(len(t.Inviter)))
 	copy(t.Secret[:], take(len(t.Secret)))
 	t.Role = meta.Role(take(1)[0])
-	count := int(take(1)[0])
-	if err != nil || count > MaxAddresses {
-		return Token{}, fmt.Errorf("%w: malformed content", ErrBadToken)
+	t.Addresses = takeAddresses()
+	if len(b) == 0 {
+		return t, err
 	}
-	for range count {
-		n := take(2)
-		length := int(n[0])<<8 | int(n[1])
-		if length > MaxAddress {
-			return Token{}, fmt.Errorf("%w: malformed content", ErrBadToken)
-		}
-		t.Addresses = append(t.Addresses, string(take(length)))
+	t.Index = binary.BigEndian.Uint64(take(8))
+	for err == nil && len(b) > 0 {
+		node := id.Node(take(len(id.Node{})))
+		t.Others = append(t.Others, Member{ID: node, Addresses: takeAddresses()})
 	}
-	if err == nil && len(b) != 0 {
+	if err == nil && t.Index == 0 && len(t.Others) == 0 {
 		err = fmt.Errorf("%w: unexpected trailing data", ErrBadToken)
 	}
 	return t, err

@@ -53,6 +53,10 @@ func TestTokenRoundTrip(t *testing.T) {
 					rapid.IntRange(1, 65535).Draw(t, "port"))
 			}), 1, MaxAddresses).Draw(t, "addresses"),
 		}
+		tok.Index = rapid.Uint64().Draw(t, "index")
+		for i := range rapid.IntRange(0, MaxOthers).Draw(t, "others") {
+			tok.Others = append(tok.Others, Member{ID: id.Node{1, byte(i)}, Addresses: tok.Addresses})
+		}
 		if tok.Inviter.IsZero() {
 			t.Skip()
 		}
@@ -83,20 +87,6 @@ func TestTokenDoesNotLeak(t *testing.T) {
 	for _, s := range []string{fmt.Sprint(tok.Secret), fmt.Sprintf("%v %+v %#v", tok.Secret, tok.Secret, tok.Secret), tok.LogValue().String()} {
 		if strings.Contains(s, "7 8 9") || strings.Contains(s, "0x7") || strings.Contains(s, "070809") {
 			t.Errorf("output contains the secret: %s", s)
-		}
-	}
-}
-
-func TestCheckAddress(t *testing.T) {
-	t.Parallel()
-	cases := map[string]bool{
-		"127.0.0.1:7417": true, "[::1]:1": true, "a.b.c:65535": true,
-		"": false, "a": false, ":7417": false, "a:0": false, "a:65536": false, "a:x": false,
-		"a b:1": false, "a\n:1": false, "é:1": false, strings.Repeat("a", 300) + ":1": false,
-	}
-	for a, want := range cases {
-		if err := CheckAddress(a); (err == nil) != want {
-			t.Errorf("CheckAddress(%q) = %v", a, err)
 		}
 	}
 }

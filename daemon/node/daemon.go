@@ -95,6 +95,9 @@ func (d *daemon) run(ctx context.Context) error {
 // runOnce runs the node and then repairs its cluster state if necessary. If a
 // repair is already pending, it only finishes that.
 func (d *daemon) runOnce(ctx context.Context) (restart bool, err error) {
+	if err := d.home.FinishSwitch(); err != nil {
+		return false, err
+	}
 	cause := recovery.Pending(d.home)
 	if cause == nil {
 		err := d.home.Guard(func(fatal func(error)) error { return d.runNode(ctx, fatal) })
@@ -107,6 +110,10 @@ func (d *daemon) runOnce(ctx context.Context) (restart bool, err error) {
 		}
 		if cause = cluster.AsFatal(err); cause == nil {
 			return false, err
+		}
+		if cause.Remedy == cluster.Restart {
+			d.log.Info("restarting the node", "reason", cause.Reason)
+			return true, nil
 		}
 	}
 	d.log.Error("node cannot continue with its current cluster state", "reason", cause.Reason, "error", cause.Err)

@@ -68,18 +68,19 @@ type node struct {
 	locations *folders.Locations
 
 	// Network and cluster.
-	addresses *addrbook.Book
-	members   *cluster.Members
-	transport *transport.Transport
-	discovery *discovery.Service
-	backend   *replication.Backend
-	peers     *peers.Peers
-	detector  *recovery.Detector
-	uptime    *cluster.UptimeMeter
-	raft      *raftnode.Node
-	proposer  *propose.Proposer
-	quorum    *cluster.Quorum
-	admission *cluster.Admission
+	addresses  *addrbook.Book
+	members    *cluster.Members
+	transport  *transport.Transport
+	discovery  *discovery.Service
+	backend    *replication.Backend
+	peers      *peers.Peers
+	detector   *recovery.Detector
+	uptime     *cluster.UptimeMeter
+	raft       *raftnode.Node
+	proposer   *propose.Proposer
+	quorum     *cluster.Quorum
+	admission  *cluster.Admission
+	introducer *cluster.Introducer
 
 	// Folders.
 	share   *fetch.Share
@@ -173,7 +174,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 	)
 
 	joinServer := join.NewServer(join.ServerOptions{
-		Listener: n.transport.JoinListener(), Cluster: n.cfg.Cluster, Admit: n.admission, Log: n.log,
+		Listener: n.transport.JoinListener(), Cluster: n.cfg.Cluster, Admit: n.admission, Applied: n.machine.AppliedIndex, Log: n.log,
 	})
 	trimmer := &memory.Trimmer{Home: n.home, Stores: n.stores, Log: n.log}
 	controlServer := control.NewServer(n.api(), n.log)
@@ -183,6 +184,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 		n.runCluster,
 		joinServer.Run,
 		n.folders.Run,
+		n.folderService().AddPending,
 		n.repairer.Run,
 		n.scrubber.Run,
 		n.uptime.Run,
@@ -229,6 +231,8 @@ func (n *node) runCluster(ctx context.Context) error {
 	startAll(ctx, g,
 		n.proposer.Run,
 		n.detector.Run,
+		n.admission.Run,
+		n.introducer.Run,
 		func(ctx context.Context) error {
 			return cluster.PublishName(ctx, n.self, n.settings.Name, n.machine, n.proposer, n.log)
 		},

@@ -5,10 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
+	"github.com/lockstep-sync/lockstep/daemon/cluster/recovery"
+	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/join"
 	"github.com/lockstep-sync/lockstep/daemon/transport"
@@ -59,23 +59,26 @@ func Init(o InitOptions) error {
 	return h.Finalize(c)
 }
 
-// JoinOptions configures Join. Apart from Token, the fields are as in InitOptions.
+// JoinOptions configures Join. Undocumented fields are as in InitOptions.
 type JoinOptions struct {
 	Home      string
 	Token     string
 	Name      string
 	Listen    string
 	Advertise string
+	// Starting is true if the caller runs the node next. The join is then complete only when the
+	// node has reached the cluster, so that a failed start leaves no permanent member.
+	Starting bool
 }
 
 // Join creates an identity and joins the token's cluster as a learner. Its errors wrap those of
 // package join. An interrupted Join can be repeated, because the identity is only discarded if
-// the cluster rejects it.
+// it was certainly not admitted.
 func Join(ctx context.Context, o JoinOptions) error {
 	h := home.Dir(o.Home)
-	token, err := join.ParseToken(strings.TrimSpace(o.Token))
+	token, err := join.ParseToken(o.Token)
 	if err != nil {
-		return fmt.Errorf("join: %w; copy the whole token that `lockstep invite` printed", err)
+		return cluster.JoinError(o.Home, err)
 	}
 	c, err := prepare(h, o.Name, o.Listen, o.Advertise)
 	if err != nil {
@@ -86,38 +89,25 @@ func Join(ctx context.Context, o JoinOptions) error {
 		return err
 	}
 	defer release()
-	ident, err := transport.LoadIdentity(h.IdentityDir())
-	fresh := errors.Is(err, os.ErrNotExist)
-	if fresh {
-		if ident, err = transport.NewIdentity(); err == nil {
-			err = transport.SaveIdentity(h.IdentityDir(), ident)
-		}
-	}
+	ident, r, err := cluster.RequestAdmission(ctx, h, c, token)
 	if err != nil {
-		return err
-	}
-	r, err := join.Request(ctx, ident, token, c.Name, c.Advertise)
-	if err != nil {
-		if fresh && refused(err) {
-			if rerr := os.RemoveAll(h.IdentityDir()); rerr != nil {
-				err = errors.Join(err, rerr)
-			}
-		}
 		return cluster.JoinError(o.Home, err)
 	}
 	c.Cluster, c.Name, c.Members = r.Cluster, r.Name, r.Nodes
-	return h.Finalize(c)
+	if err := h.Finalize(c); err != nil || o.Starting {
+		return err
+	}
+	return cluster.ConfirmAdmission(ctx, ident, r)
 }
 
-// refused reports whether err means that the cluster has definitely not admitted the node.
-func refused(err error) bool {
-	for _, e := range []error{join.ErrUsedToken, join.ErrExpiredToken, join.ErrUnknownToken, join.ErrWrongCluster, join.ErrInviterRemoved} {
-		if errors.Is(err, e) {
-			return true
-		}
-	}
-	return false
+// JoinExisting applies a token to the node in dir, whose daemon must not be running. See
+// control.JoinRequest.
+func JoinExisting(ctx context.Context, dir string, r control.JoinRequest) (control.JoinResult, error) {
+	return recovery.JoinStopped(ctx, home.Dir(dir), r)
 }
+
+// PendingFolders returns the folders that the node in dir has yet to add after joining a cluster.
+func PendingFolders(dir string) ([]home.PendingFolder, error) { return home.Dir(dir).PendingFolders() }
 
 // prepare validates the options and creates the home directory.
 func prepare(h home.Dir, name, listen, advertise string) (home.Config, error) {

@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -274,4 +275,57 @@ func TestInviteWithClockSkew(t *testing.T) {
 
 func tokenJoin(ctx context.Context, base, name string, inv control.Invite) error {
 	return Join(ctx, JoinOptions{Home: filepath.Join(base, name), Token: inv.Token, Name: name, Listen: "127.0.0.1:0"})
+}
+
+// A node that never finished joining gives up its name to a retry, and is removed once its token
+// has expired. A node that finished may start at any later time.
+func TestUnfinishedJoins(t *testing.T) {
+	t.Parallel()
+	ctx := testContext(t)
+	base, h := newHome(t)
+	var passed atomic.Int64
+	var n *node
+	now := func() time.Time { return time.Now().Add(time.Duration(passed.Load())) }
+	defer startWith(t, ctx, RunOptions{Home: h, now: now, beforeRun: func(m *node) { n = m }})()
+	joinAs := func(dir, name string, finish bool) {
+		t.Helper()
+		passed.Add(int64(time.Minute))
+		inv, err := n.admission.Invite(ctx, control.InviteRequest{})
+		if err == nil {
+			err = Join(ctx, JoinOptions{Home: filepath.Join(base, dir), Token: inv.Token, Name: name, Listen: "127.0.0.1:0", Starting: !finish})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	check := func(want ...string) {
+		t.Helper()
+		if err := errors.Join(n.admission.RemoveAbandoned(ctx), n.members.Refresh()); err != nil {
+			t.Fatal(err)
+		}
+		var got []string
+		for _, m := range n.members.Nodes() {
+			got = append(got, n.members.Name(m))
+		}
+		if slices.Sort(got); !slices.Equal(got, want) {
+			t.Fatalf("members = %v, want %v", got, want)
+		}
+	}
+	startOnce := func(dir string) {
+		t.Helper()
+		defer startNode(t, ctx, filepath.Join(base, dir))()
+		if _, err := control.NewClient(filepath.Join(base, dir)).Status(ctx, control.StatusRequest{Linearizable: true}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	joinAs("started", "started", false)
+	startOnce("started")
+	joinAs("failed", "laptop", false)
+	joinAs("retry", "laptop", true)
+	joinAs("namesake", "laptop", true)
+	joinAs("abandoned", "abandoned", false)
+	check("abandoned", "laptop", "laptop-2", "started")
+	passed.Add(int64(30 * 24 * time.Hour))
+	check("laptop", "laptop-2", "started")
+	startOnce("retry")
 }

@@ -125,7 +125,7 @@ func (n *node) wireCluster() error {
 	}
 	session := id.NewSession()
 	n.detector, err = recovery.NewDetector(recovery.DetectorOptions{
-		Cluster: n.cfg.Cluster, Identity: n.ident, Session: session, Members: n.members,
+		Cluster: n.cfg.Cluster, Identity: n.ident, Session: session, Members: n.members, Addresses: n.addresses,
 		Machine: n.machine, Local: n.local, Peers: n.peers, Log: n.log, Fail: n.failed.send,
 	})
 	if err != nil {
@@ -154,8 +154,11 @@ func (n *node) wireCluster() error {
 	})
 	n.admission = cluster.NewAdmission(cluster.AdmissionOptions{
 		Cluster: n.cfg.Cluster, Identity: n.ident, Members: n.members, Quorum: n.quorum, Machine: n.machine,
-		Peers: n.peers, Proposer: n.proposer, Log: n.log, Now: n.now, Address: n.address, Fail: n.failed.send,
+		Peers: n.peers, Proposer: n.proposer, Log: n.log, Now: n.now, Addresses: n.addresses, Fail: n.failed.send,
 	})
+	n.introducer = &cluster.Introducer{
+		Home: n.home, Members: n.members, Machine: n.machine, Quorum: n.quorum, Peers: n.peers, Addresses: n.addresses, Log: n.log,
+	}
 	return nil
 }
 
@@ -213,7 +216,7 @@ func (n *node) wireStorage() (err error) {
 		Home: n.home, Machine: n.machine, Chunks: n.chunks, Members: n.members, Folders: n.folders, Quorum: n.quorum,
 	})
 	n.backup = backup.New(backup.Options{
-		Home: n.home, Config: n.cfg, MetaStore: n.stores.Meta, Chunks: n.chunks, Members: n.members,
+		Home: n.home, Config: n.cfg, Addresses: n.addresses, MetaStore: n.stores.Meta, Chunks: n.chunks, Members: n.members,
 		Quorum: n.quorum, Folders: n.folders, Leases: n.leases, Puller: puller, Fatal: n.fatal, Log: n.log,
 	})
 	return nil
@@ -266,7 +269,7 @@ func (n *node) wireBackend() {
 	*n.backend = replication.Backend{
 		Self: n.self, Machine: n.machine, Raft: n.raft, Chunks: n.chunks, Share: n.share,
 		Folders: n.folders, Detector: n.detector,
-		Retainer: n.thin, Drainer: n.drainer, HistoryReader: n.leases, Uptime: n.uptime,
+		Retainer: n.thin, Drainer: n.drainer, HistoryReader: n.leases, MemberLister: n.introducer, Uptime: n.uptime,
 	}
 }
 
@@ -279,12 +282,17 @@ func (n *node) memberUptime(m id.Node) int {
 	return h.Uptime
 }
 
-// api routes control requests to the components.
-func (n *node) api() control.Service {
-	folderService := folders.NewService(n.folders, folders.ServiceOptions{
+// folderService returns the service that adds and configures folders.
+func (n *node) folderService() *folders.Service {
+	return folders.NewService(n.folders, folders.ServiceOptions{
 		NodeName: n.cfg.Name, Members: n.members, Quorum: n.quorum, Raft: n.raft,
 		CheckThin: n.thin.CheckSupported, WaitPacked: n.drainer.WaitPacked, WaitError: n.waiter.WaitError,
 	})
+}
+
+// api routes control requests to the components.
+func (n *node) api() control.Service {
+	folderService := n.folderService()
 	memberAdmin := admin.New(admin.Options{
 		Members: n.members, Quorum: n.quorum, Machine: n.machine, Raft: n.raft, Peers: n.peers,
 		Proposer: n.proposer, Folders: n.folders, Addresses: n.addresses, Fail: n.failed.send,
@@ -300,6 +308,7 @@ func (n *node) api() control.Service {
 		EventSource:     n.observer,
 		Diagnostics:     n.diagnostics,
 		MemberLister:    n.reporter.Cluster,
+		Joiner:          recovery.NewJoiner(n.home, n.addresses, n.members, n.machine, n.failed.send),
 		Inviter:         n.admission,
 		MemberAdmin:     memberAdmin,
 		UsageReporter:   n.usage,

@@ -65,6 +65,7 @@ func FuzzExchanges(f *testing.F) {
 		if done, err := p.Drain(ctx, other, id.Node{2}, DrainPoll); err == nil && done != bytes.Equal(b, []byte{1}) {
 			t.Errorf("done = %v for response %x", done, b)
 		}
+		_, _ = p.ListMembers(ctx, other)
 		_, _ = p.sendState(ctx, other)
 		_, _, _ = p.proposeTo(ctx, other, id.Folder{7}, nil)
 	})

@@ -166,7 +166,7 @@ func (p *Proposer) attempt(ctx context.Context, env meta.Envelope, body meta.Bod
 // retrying, because that is the only way to learn that the node has been admitted.
 func (p *Proposer) checkMembership(out meta.Outcome) {
 	if out.Kind == meta.Refused && out.Reason == meta.ReasonNotMember && !p.notMember.Swap(true) {
-		p.log.Error("changes are not being synced because this node is not a member of the cluster; its files are untouched; to sync again, join with a new home directory and a new token")
+		p.log.Error("changes are not being synced because this node is not a member of the cluster; its files are untouched; to sync again, run `lockstep join TOKEN` with a new invite")
 	}
 }
 

@@ -32,10 +32,11 @@ type Backend struct {
 	Folders  *folders.Manager
 	Detector *recovery.Detector
 
-	// Requests about thin history, draining and leases go to the components that own that state.
+	// Requests about thin history, draining, leases and members go to the components that own that state.
 	peers.Retainer
 	peers.Drainer
 	peers.HistoryReader
+	peers.MemberLister
 }
 
 var (

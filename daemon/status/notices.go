@@ -85,9 +85,9 @@ func quarantineNotices(dir home.Dir) (out []*reason.Reason) {
 	return out
 }
 
-// Cluster describes recent rejoins, recoveries and folder removals.
+// Cluster describes recent rejoins, recoveries, folder removals and pending folders.
 func (n *Notices) Cluster() []*reason.Reason {
-	out := n.rejoin()
+	out := append(n.rejoin(), n.pendingFolders()...)
 	for _, f := range n.Folders.RecentlyRemoved() {
 		out = append(out, &reason.Reason{Code: reason.FolderRemoved, Folder: f.Name, Path: f.Root})
 	}
@@ -114,6 +114,18 @@ func (n *Notices) rejoin() []*reason.Reason {
 	out := []*reason.Reason{{Code: reason.Rejoined, Time: r.At, Detail: r.Why}}
 	if len(n.Home.Branches()) > 0 {
 		out = append(out, reason.New(reason.VersionsArchived))
+	}
+	return out
+}
+
+func (n *Notices) pendingFolders() (out []*reason.Reason) {
+	all, _ := n.Home.PendingFolders() // an unreadable list stops the node
+	for _, p := range all {
+		r := &reason.Reason{Code: reason.FolderPending, Folder: p.Name}
+		if p.Error != "" {
+			r.Code, r.Detail, r.Path = reason.FolderPendingFailed, p.Error, n.Home.PendingFoldersFile()
+		}
+		out = append(out, r)
 	}
 	return out
 }

@@ -67,6 +67,16 @@ type Member struct {
 	ID      id.Node `json:"id"`
 	Name    string  `json:"name"`
 	Address string  `json:"address"`
+	// Addresses holds the member's entries in the address book. Older backups have only Address.
+	Addresses []string `json:"addresses,omitempty"`
+}
+
+// AllAddresses returns the addresses at which the member may be reached.
+func (m Member) AllAddresses() []string {
+	if len(m.Addresses) == 0 {
+		return []string{m.Address}
+	}
+	return m.Addresses
 }
 
 // Folder describes a folder whose history is in the backup.

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"net"
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/addrbook"
@@ -30,7 +29,7 @@ func (s *Service) NodeSet(ctx context.Context, r control.NodeSetRequest) (none c
 	}
 	// Set the addresses first, because they may restore the quorum that the vote needs.
 	if r.Addresses != nil {
-		if err := s.setAddresses(rec.ID, *r.Addresses); err != nil {
+		if err := cluster.SetAddresses(s.opts.Addresses, rec.ID, *r.Addresses); err != nil {
 			return none, err
 		}
 	}
@@ -47,21 +46,6 @@ func (s *Service) NodeSet(ctx context.Context, r control.NodeSetRequest) (none c
 		res.Role = "voter"
 	}
 	return res, nil
-}
-
-func (s *Service) setAddresses(node id.Node, addrs []string) error {
-	if len(addrs) > addrbook.MaxAddresses {
-		return control.Errorf(control.CodeUsage, "too many addresses: give at most %d", addrbook.MaxAddresses)
-	}
-	for _, addr := range addrs {
-		if err := addrbook.Check(addr); err != nil {
-			return control.Errorf(control.CodeUsage, "invalid %w", err).WithHint("for example, nas.example.com:7417 or [2001:db8::1]:7417")
-		}
-		if host, _, _ := net.SplitHostPort(addr); net.ParseIP(host).IsUnspecified() {
-			return control.Errorf(control.CodeUsage, "invalid address %q: use an address that other machines can connect to", addr)
-		}
-	}
-	return s.opts.Addresses.Set(node, addrbook.Manual, addrs...)
 }
 
 func (s *Service) setVote(ctx context.Context, rec meta.NodeRecord, role meta.Role) error {

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/join"
@@ -41,12 +42,13 @@ type DetectorOptions struct {
 	Cluster  id.Cluster
 	Identity *transport.Identity
 	// Session identifies this run of the node.
-	Session id.Session
-	Members *cluster.Members
-	Machine *meta.Machine
-	Local   *local.DB
-	Peers   *peers.Peers
-	Log     *slog.Logger
+	Session   id.Session
+	Members   *cluster.Members
+	Addresses *addrbook.Book
+	Machine   *meta.Machine
+	Local     *local.DB
+	Peers     *peers.Peers
+	Log       *slog.Logger
 	// Fail stops the node with an error.
 	Fail func(error)
 }
@@ -350,13 +352,9 @@ func (d *Detector) graceExpired() bool {
 // checkStanding asks a member about this node's membership. It returns an error if this node
 // was replaced, or dropped by a recovery.
 func (d *Detector) checkStanding(ctx context.Context, m id.Node) error {
-	address, ok := d.opts.Members.Address(m)
-	if !ok {
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, standingInterval)
 	defer cancel()
-	st, err := join.QueryStatus(ctx, d.opts.Identity, d.opts.Cluster, join.Member{ID: m, Address: address})
+	st, err := join.QueryStatus(ctx, d.opts.Identity, d.opts.Cluster, join.Member{ID: m, Addresses: d.opts.Addresses.Lookup(m)})
 	if err != nil {
 		return nil // retried later
 	}

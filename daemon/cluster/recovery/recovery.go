@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
@@ -88,6 +89,7 @@ func Run(ctx context.Context, h home.Dir, o Options, c *cluster.FatalError) erro
 
 // stoppedNode applies remedies while the node is not running. It implements control.Halted.
 type stoppedNode struct {
+	clusterState
 	home      home.Dir
 	cfg       home.Config
 	self      id.Node
@@ -95,7 +97,8 @@ type stoppedNode struct {
 	fatal     func(error)    // see Options.Fatal
 	remedy    cluster.Remedy // the initial remedy
 	started   time.Time
-	nodes     []meta.NodeRecord
+	addresses *addrbook.Book
+	joiner    *Joiner
 	folders   []control.FolderStatus
 	requested chan *cluster.FatalError // a remedy requested by the user; capacity 1
 
@@ -105,7 +108,7 @@ type stoppedNode struct {
 
 // newStoppedNode reads the node's configuration and as much as possible from its stores.
 func newStoppedNode(h home.Dir, o Options, c *cluster.FatalError) (*stoppedNode, error) {
-	cfg, err := h.LoadConfig()
+	cfg, err := effectiveConfig(h)
 	if err != nil {
 		return nil, err
 	}
@@ -114,13 +117,14 @@ func newStoppedNode(h home.Dir, o Options, c *cluster.FatalError) (*stoppedNode,
 		return nil, err
 	}
 	n := &stoppedNode{
-		remedy: c.Remedy, home: h, cfg: cfg, self: ident.ID(), nodes: cfg.Members,
+		remedy: c.Remedy, home: h, cfg: cfg, self: ident.ID(), clusterState: clusterState{nodes: cfg.Members}, addresses: h.Addresses(),
 		log: o.Log, fatal: o.Fatal, started: time.Now(), requested: make(chan *cluster.FatalError, 1),
 	}
 	n.status = &reason.Reason{Code: reason.StoppedPreparing, Detail: c.Reason}
-	if err := n.load(); err != nil {
+	if err = n.load(); err != nil {
 		o.Log.Warn("cannot read the stores of the stopped node", "error", err)
 	}
+	n.joiner = &Joiner{home: h, addresses: n.addresses, restart: n.request, state: func() (clusterState, error) { return n.clusterState, err }}
 	return n, nil
 }
 
@@ -147,9 +151,9 @@ func (n *stoppedNode) load() (err error) {
 	if err != nil {
 		return err
 	}
-	names, err := n.readFolderNames()
+	err = n.readMetadata()
 	for _, f := range maps {
-		st := control.FolderStatus{Name: names[f.ID], ID: f.ID.String(), Path: f.Root, State: control.StateHalted}
+		st := control.FolderStatus{Name: n.folderNames[f.ID], ID: f.ID.String(), Path: f.Root, State: control.StateHalted}
 		if st.Name == "" {
 			st.Name = st.ID
 		}
@@ -159,25 +163,18 @@ func (n *stoppedNode) load() (err error) {
 	return err
 }
 
-// readFolderNames reads the folder names from the metadata store.
-func (n *stoppedNode) readFolderNames() (names map[id.Folder]string, err error) {
+// readMetadata fills in n.clusterState from the metadata store.
+func (n *stoppedNode) readMetadata() (err error) {
 	st, err := store.Open(n.home.MetaDir(), store.Options{Log: n.log, Fatal: n.fatal})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer func() { err = errors.Join(err, st.Close()) }()
 	machine, err := meta.NewMachine(st, n.log)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	v := machine.View()
-	defer func() { err = errors.Join(err, v.Close()) }()
-	all, err := v.Folders()
-	names = make(map[id.Folder]string)
-	for _, f := range all {
-		names[f.ID] = f.Name
-	}
-	return names, err
+	return n.read(machine)
 }
 
 // run applies a remedy, switching to another if the user requests one.
@@ -202,6 +199,8 @@ func (n *stoppedNode) apply(ctx context.Context, c *cluster.FatalError) error {
 	switch c.Remedy {
 	case cluster.Rejoin:
 		return n.rejoin(ctx, c)
+	case cluster.Restart:
+		return nil
 	case cluster.Recover:
 		return n.recoverAlone(c)
 	}
@@ -258,15 +257,43 @@ func (n *stoppedNode) Recover(_ context.Context, r control.RecoverRequest) (cont
 	if n.remedy == cluster.Halt { // another daemon is using this key
 		return control.RecoverResult{}, n.Why()
 	}
-	res := control.RecoverResult{DryRun: r.DryRun, Others: n.peerNames()}
+	res := control.RecoverResult{DryRun: r.DryRun, Others: n.peerNames(n.self)}
 	if r.DryRun {
 		return res, nil
 	}
+	n.request(&cluster.FatalError{Remedy: cluster.Recover, Reason: "`lockstep recover` was run"})
+	return res, nil
+}
+
+// Join implements control.Halted.
+func (n *stoppedNode) Join(ctx context.Context, r control.JoinRequest) (control.JoinResult, error) {
+	if n.remedy == cluster.Halt {
+		return control.JoinResult{}, n.Why()
+	}
+	return n.joiner.Join(ctx, r)
+}
+
+// NodeSet implements control.Halted. It can only set addresses, which a rejoin may need.
+func (n *stoppedNode) NodeSet(_ context.Context, r control.NodeSetRequest) (none control.NodeSetResult, _ error) {
+	if r.Vote != "" || r.Addresses == nil {
+		return none, n.Why()
+	}
+	for _, rec := range n.nodes {
+		if rec.Name == r.Name {
+			res := control.NodeSetResult{Name: rec.Name, ID: rec.ID.String(), Vote: rec.Role.Vote(), Addresses: *r.Addresses, Voters: []string{}}
+			return res, cluster.SetAddresses(n.addresses, rec.ID, *r.Addresses)
+		}
+	}
+	return none, control.Errorf(control.CodeFailed, "configure node: no member is named %q", r.Name).
+		WithHint("the other members are %s", strings.Join(n.peerNames(n.self), ", "))
+}
+
+// request switches to another remedy, unless one has already been requested.
+func (n *stoppedNode) request(c *cluster.FatalError) {
 	select {
-	case n.requested <- &cluster.FatalError{Remedy: cluster.Recover, Reason: "`lockstep recover` was run"}:
+	case n.requested <- c:
 	default:
 	}
-	return res, nil
 }
 
 // recoverAlone makes this node the only member of the cluster.

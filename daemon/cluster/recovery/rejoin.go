@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/addrbook"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folders"
@@ -25,12 +26,13 @@ import (
 // rejoinRetry is the delay between attempts to rejoin.
 const rejoinRetry = time.Second
 
+var errNoAnswer = errors.New("no member answered")
+
 // rejoin renews the node's membership under a new key, which the old key signs. One log entry
 // removes the old member and admits the new one as a learner. It retries until it succeeds or
 // ctx is done. An interrupted rejoin resumes at the next start.
 func (n *stoppedNode) rejoin(ctx context.Context, c *cluster.FatalError) error {
-	others := n.dialablePeers()
-	if len(others) == 0 {
+	if len(n.contacts()) == 0 {
 		return n.recoverAlone(c) // there is no member to rejoin through
 	}
 	next, err := n.home.BeginRejoin(c.Reason)
@@ -39,7 +41,7 @@ func (n *stoppedNode) rejoin(ctx context.Context, c *cluster.FatalError) error {
 	}
 	n.setStatus(&reason.Reason{Code: reason.StoppedRejoining, Detail: c.Reason})
 	for {
-		r, err := n.requestAdmission(ctx, next, others)
+		r, err := n.requestAdmission(ctx, next, n.contacts())
 		if err == nil {
 			return n.adopt(r, c.Reason)
 		}
@@ -47,8 +49,10 @@ func (n *stoppedNode) rejoin(ctx context.Context, c *cluster.FatalError) error {
 		switch {
 		case errors.Is(err, join.ErrRemoved):
 			n.setStatus(&reason.Reason{Code: reason.StoppedRemoved, Detail: c.Reason})
+		case errors.Is(err, errNoAnswer):
+			n.setStatus(&reason.Reason{Code: reason.StoppedUnreachable, Detail: c.Reason, Nodes: n.peerNames(n.self)})
 		default:
-			n.setStatus(&reason.Reason{Code: reason.StoppedAwaitingAdmission, Detail: c.Reason, Nodes: n.peerNames()})
+			n.setStatus(&reason.Reason{Code: reason.StoppedAwaitingAdmission, Detail: c.Reason, Nodes: n.peerNames(n.self)})
 		}
 		select {
 		case <-ctx.Done():
@@ -89,7 +93,7 @@ func (n *stoppedNode) requestAdmission(ctx context.Context, next *transport.Iden
 	}
 	wg.Wait()
 	if len(answers) == 0 {
-		return r, errors.Join(failed...)
+		return r, fmt.Errorf("%w: %w", errNoAnswer, errors.Join(failed...))
 	}
 	slices.SortFunc(answers, func(a, b answer) int {
 		return cmp.Or(cmp.Compare(b.Recoveries, a.Recoveries), cmp.Compare(b.Applied, a.Applied))
@@ -144,6 +148,14 @@ func (n *stoppedNode) adopt(r join.Response, detail string) error {
 	if err != nil {
 		return err
 	}
+	if err := r.SaveAddresses(n.addresses, next.ID()); err != nil {
+		return err
+	}
+	if own := n.addresses.Get(n.self, addrbook.Manual); len(own) > 0 {
+		if err := n.addresses.Set(next.ID(), addrbook.Manual, own...); err != nil {
+			return err
+		}
+	}
 	if err := n.home.ArchiveMeta(next.ID()); err != nil {
 		return err
 	}
@@ -157,24 +169,17 @@ func (n *stoppedNode) adopt(r join.Response, detail string) error {
 	return n.home.EndRejoin()
 }
 
-// dialablePeers returns the other members that have an address.
-func (n *stoppedNode) dialablePeers() (out []join.Member) {
-	for _, r := range n.nodes {
-		if r.ID != n.self && r.Address != "" {
-			out = append(out, join.Member{ID: r.ID, Address: r.Address})
-		}
+// contacts returns the members to ask for admission.
+func (n *stoppedNode) contacts() (out []join.Member) {
+	if err := home.ReadJSON(n.home.RejoinContactsFile(), &out); err != nil {
+		n.log.Debug("cannot read the members from the last invite", "error", err)
 	}
-	return out
-}
-
-// peerNames returns the sorted names of the other members.
-func (n *stoppedNode) peerNames() (out []string) {
 	for _, r := range n.nodes {
 		if r.ID != n.self {
-			out = append(out, r.Name)
+			_ = n.addresses.Seed(r.ID, r.Address) // takes effect even if it cannot be saved
+			out = append(out, join.Member{ID: r.ID, Addresses: n.addresses.Lookup(r.ID)})
 		}
 	}
-	slices.Sort(out)
 	return out
 }
 

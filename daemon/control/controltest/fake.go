@@ -33,6 +33,7 @@ type Fake struct {
 	OnConflict     func(control.ConflictRequest) (control.ConflictDetail, error)
 	OnResolve      func(control.ResolveRequest, io.Reader) (control.ResolveResult, error)
 	OnNodes        func() ([]control.ClusterMember, error)
+	OnJoin         func(control.JoinRequest) (control.JoinResult, error)
 	OnInvite       func(control.InviteRequest) (control.Invite, error)
 	OnNodeRemove   func(control.NodeRemoveRequest) (control.NodeRemoveResult, error)
 	OnNodeSet      func(control.NodeSetRequest) (control.NodeSetResult, error)
@@ -227,6 +228,14 @@ func (f *Fake) Nodes(context.Context) ([]control.ClusterMember, error) {
 		return nil, errUnset
 	}
 	return f.OnNodes()
+}
+
+// Join implements control.Service.
+func (f *Fake) Join(_ context.Context, r control.JoinRequest) (control.JoinResult, error) {
+	if f.OnJoin == nil {
+		return control.JoinResult{}, errUnset
+	}
+	return f.OnJoin(r)
 }
 
 // Invite implements control.Service.

@@ -221,6 +221,8 @@ const (
 	RecoveredAlone    Code = "recovered_alone"   // Time, Detail
 	RecoveredWithout  Code = "recovered_without" // Nodes
 	FolderRemoved     Code = "folder_removed"    // Folder, Path
+	FolderPending Code = "folder_pending" // Folder
+	FolderPendingFailed Code = "folder_pending_failed" // Folder, Detail, Path of the list
 )
 
 // The state of a node that has stopped syncing. Detail says why it stopped.
@@ -229,6 +231,7 @@ const (
 	StoppedRecovering        Code = "stopped_recovering"         // Detail
 	StoppedRejoining         Code = "stopped_rejoining"          // Detail
 	StoppedAwaitingAdmission Code = "stopped_awaiting_admission" // Detail, Nodes
+	StoppedUnreachable Code = "stopped_unreachable" // Detail, Nodes
 	StoppedRemoved           Code = "stopped_removed"            // Detail
 	StoppedDuplicate         Code = "stopped_duplicate"          // Detail
 )

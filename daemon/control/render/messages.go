@@ -156,7 +156,7 @@ var messages = map[reason.Code]message{
 	reason.NoLeader:        {text: "this node cannot reach a leader"},
 	reason.NodeRemoved: {
 		text: "this node was removed from the cluster",
-		hint: "its files remain on disk but are no longer synced",
+		hint: "its files remain on disk but are no longer synced; to sync again, run `lockstep join TOKEN` with a new invite",
 	},
 	reason.NodeHalted: {text: "this node is halted"},
 
@@ -346,13 +346,20 @@ var messages = map[reason.Code]message{
 		text: "the cluster was recovered without these nodes: {nodes:plain}",
 		hint: "they rejoin automatically when they return, unless you run `lockstep node rm NAME`",
 	},
+	reason.FolderPending: {text: "folder {folder:quoted} is being merged into the cluster"},
+	reason.FolderPendingFailed: {
+		text: "folder {folder:quoted} has not synced since this node joined the cluster: {detail:plain}",
+		hint: "the node keeps trying until you delete {path:plain}",
+	},
 	reason.FolderRemoved: {text: "folder {folder:quoted} was removed from the cluster; its files remain at {path:plain}"},
 
 	reason.StoppedPreparing:         {text: "this node stopped: {detail:plain}. It is preparing to repair its state"},
 	reason.StoppedRecovering:        {text: "this node stopped: {detail:plain}. It is recovering the cluster from its own data"},
 	reason.StoppedRejoining:         {text: "this node stopped: {detail:plain}. It is rejoining the cluster. Your files and queued changes are safe"},
 	reason.StoppedAwaitingAdmission: {text: "this node stopped: {detail:plain}. It will rejoin as soon as {nodes:or} can admit it. Your files and queued changes are safe"},
-	reason.StoppedRemoved:           {text: "this node stopped: {detail:plain}. It cannot rejoin because it was removed from the cluster. Your files are untouched, but changes made here are no longer synced"},
+	reason.StoppedUnreachable: {text: "this node stopped: {detail:plain}. It will rejoin as soon as it can connect to {nodes:or}. Your files and queued changes are safe. " +
+		"If the others are behind NAT, forward a port to one and run `lockstep node set NAME address=HOST:PORT` here. If they were replaced, run `lockstep join TOKEN` with a new invite"},
+	reason.StoppedRemoved:           {text: "this node stopped: {detail:plain}. It cannot rejoin because it was removed from the cluster. Your files are untouched, but changes made here are no longer synced. To sync again, run `lockstep join TOKEN` with a new invite"},
 	reason.StoppedDuplicate:         {text: "this node stopped: {detail:plain}. Your files are untouched, but changes made here are no longer synced. To use both machines, move this home directory away and join with a new token"},
 
 	reason.IndexQuarantined:     {text: "{time:date}: the local index was corrupt and is rebuilt from the files on disk; uncommitted edits are committed in their current state (you can delete the corrupt copy at {path:plain})"},

@@ -1,0 +1,71 @@
+package cluster
+
+import (
+	"net"
+	"net/netip"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/addrbook"
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/join"
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// The number of addresses per member in a token, which must stay short enough to paste.
+const (
+	inviterAddresses = 4
+	otherAddresses   = 2
+)
+
+// addressRank estimates how likely a new machine is to reach node at addr. Higher is better.
+func addressRank(book *addrbook.Book, node id.Node, addr string) (rank int) {
+	if slices.Contains(book.Get(node, addrbook.Verified), addr) || slices.Contains(book.Get(node, addrbook.Manual), addr) {
+		rank += 2
+	}
+	// A global IPv6 address earns nothing, because home routers usually block it.
+	ap, err := netip.ParseAddrPort(addr)
+	if ip := ap.Addr(); err != nil || ip.Is4() && ip.IsGlobalUnicast() && !ip.IsPrivate() {
+		rank++
+	}
+	return rank
+}
+
+// tokenAddresses returns up to limit addresses of node, the best first.
+func tokenAddresses(book *addrbook.Book, node id.Node, limit int) []string {
+	addrs := book.Lookup(node)
+	slices.SortStableFunc(addrs, func(a, b string) int { return addressRank(book, node, b) - addressRank(book, node, a) })
+	return addrs[:min(len(addrs), limit)]
+}
+
+// tokenMembers returns the nodes that a new machine is most likely to reach.
+func tokenMembers(book *addrbook.Book, nodes []id.Node, online func(id.Node) bool) (out []join.Member) {
+	rank := make(map[id.Node]int)
+	for _, n := range nodes {
+		addrs := tokenAddresses(book, n, otherAddresses)
+		if len(addrs) == 0 {
+			continue
+		}
+		out = append(out, join.Member{ID: n, Addresses: addrs})
+		if rank[n] = addressRank(book, n, addrs[0]); online(n) {
+			rank[n] += 2
+		}
+	}
+	slices.SortStableFunc(out, func(a, b join.Member) int { return rank[b.ID] - rank[a.ID] })
+	return out[:min(len(out), join.MaxOthers)]
+}
+
+// SetAddresses replaces the manual addresses of node. It returns a usage error for invalid ones.
+func SetAddresses(book *addrbook.Book, node id.Node, addrs []string) error {
+	if len(addrs) > addrbook.MaxAddresses {
+		return control.Errorf(control.CodeUsage, "too many addresses: give at most %d", addrbook.MaxAddresses)
+	}
+	for _, addr := range addrs {
+		if err := addrbook.Check(addr); err != nil {
+			return control.Errorf(control.CodeUsage, "invalid %w", err).WithHint("for example, nas.example.com:7417 or [2001:db8::1]:7417")
+		}
+		if host, _, _ := net.SplitHostPort(addr); net.ParseIP(host).IsUnspecified() {
+			return control.Errorf(control.CodeUsage, "invalid address %q: use an address that other machines can connect to", addr)
+		}
+	}
+	return book.Set(node, addrbook.Manual, addrs...)
+}

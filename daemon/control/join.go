@@ -1,0 +1,50 @@
+package control
+
+import (
+	"context"
+	"time"
+)
+
+// JoinRequest applies a token to an existing node. A member of the token's cluster reconnects to
+// it. A node that was removed from it, or that is alone in another cluster, joins as a new member
+// and keeps its folders.
+type JoinRequest struct {
+	Token string `json:"token"`
+	// Name, if set, is the name of the new member. The default is the node's current name.
+	Name string `json:"name,omitempty"`
+	// Folder is optional. If the node syncs Folder.Path, its Name and Prefer say how to merge it.
+	Folder FolderAddRequest `json:"folder,omitzero"`
+}
+
+// JoinOutcome says what a JoinRequest did.
+type JoinOutcome string
+
+const (
+	// JoinUnchanged means that the token is for the node's own cluster, and was already used or
+	// was created by the node itself.
+	JoinUnchanged JoinOutcome = "unchanged"
+	// JoinReconnected means that the node remains a member and has learned how to reach the others.
+	JoinReconnected JoinOutcome = "reconnected"
+	// JoinNewMember means that the node has joined as a new member.
+	JoinNewMember JoinOutcome = "joined"
+)
+
+// JoinResult is the result of a JoinRequest.
+type JoinResult struct {
+	Outcome JoinOutcome `json:"outcome"`
+	// ID is the node's ID once it has restarted.
+	ID string `json:"id"`
+	// PreviousHome is a home directory with the earlier history of a new member, and Folders names
+	// the folders that it brings.
+	PreviousHome string   `json:"previous_home,omitempty"`
+	Folders      []string `json:"folders,omitempty"`
+}
+
+// joinTimeout allows for asking every member that a token lists.
+const joinTimeout = 3 * time.Minute
+
+// Join implements Service.
+func (c *Client) Join(ctx context.Context, r JoinRequest) (v JoinResult, err error) {
+	err = c.call(ctx, "POST", "/v1/join", r, &v, joinTimeout)
+	return v, err
+}
