@@ -125,7 +125,12 @@ func (b *bench) withSession(ctx context.Context, sc scenario, t tool, r *runner)
 	}
 	starting, cancel := context.WithTimeoutCause(ctx, b.limit, errTimeLimit)
 	defer cancel()
-	s, err := t.start(starting, b, sub, max(sc.nodes, 2))
+	var s session
+	if sc.start != nil {
+		s, err = sc.start(starting, b, sub)
+	} else {
+		s, err = t.start(starting, b, sub, max(sc.nodes, 2))
+	}
 	if s != nil {
 		defer func() { err = errors.Join(err, s.close()) }()
 	}

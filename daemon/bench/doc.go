@@ -20,6 +20,10 @@
 //	W9   W1 and W2 with three receivers
 //	W10  rollback of 10,000 changed files
 //	W11  1 MiB appended to a 4 GiB file, on ext4 and on XFS
+//	W12  a 128 MiB file, and small edits during it, at 50 Mbit/s and 80 ms
+//	W12b the same through a relay
+//	W13  traffic between two idle nodes
+//	W13b traffic between twelve idle nodes
 //
 // # Method
 //
@@ -42,6 +46,6 @@
 //   - Bytes on the loopback device in both directions, including headers.
 //
 // As root, bench uses private network, mount and PID namespaces and a journaled
-// ext4 image below -dir. Otherwise it works directly in -dir and omits XFS and the
-// loopback byte counts.
+// ext4 image below -dir. Otherwise it works directly in -dir and omits XFS, W13,
+// W13b and the loopback byte counts.
 package main

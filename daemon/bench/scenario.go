@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
 )
 
 // scenario is a sequence of workloads that share a session, so that a large tree is synced only
@@ -15,6 +17,8 @@ type scenario struct {
 	prepare   func(b *bench) error
 	after     func(b *bench) error
 	steps     []func(ctx context.Context, r *runner) error
+	// start, if set, replaces the tool's start method.
+	start func(ctx context.Context, b *bench, dir string) (session, error)
 	// selfRepeating means that the scenario is started once and performs all runs itself.
 	selfRepeating bool
 	// standalone, if set, replaces steps and runs without a session.
@@ -55,9 +59,14 @@ func scenarios() []scenario {
 			selfRepeating: true, steps: steps{appendToLarge(", ext4")}, after: func(b *bench) error { return b.removeDataset("large") }},
 		{name: "append xfs", workloads: []string{"W11"}, tools: []string{"cp", "lockstep", "rsync"},
 			prepare: (*bench).enterXFS, selfRepeating: true, steps: steps{appendToLarge(", xfs")}, after: (*bench).leaveXFS},
+		wanScenario("W12", control.RouteDirect),
+		wanScenario("W12b", control.RouteRelayed),
+		idleTrafficScenario("W13", 2),
+		idleTrafficScenario("W13b", 12),
 	}
 }
 
+func (b *bench) file1MiB() (*data, error) { return b.randomFile("small", 1<<20) }
 func (b *bench) file1GiB() (*data, error) { return b.randomFile("big", 1<<30) }
 func (b *bench) file4GiB() (*data, error) { return b.randomFile("large", 4<<30) }
 func (b *bench) tree5k() (*data, error)   { return b.randomTree("thousands", 5000, 4096) }

@@ -23,17 +23,25 @@ func (lockstepTool) start(ctx context.Context, b *bench, dir string, n int) (ses
 		return nil, err
 	}
 	s := &lockstepSession{c: c, binary: b.binary, revs: map[string]uint64{}}
-	for i := range n {
-		if _, err := c.Add(ctx, nodeName(i)); err != nil {
-			return s, err
-		}
+	if err := addNodes(ctx, c, n); err != nil {
+		return s, err
 	}
-	if n >= 3 {
+	if n == 3 || n == 4 { // in larger clusters, the number of voters depends on uptime
 		if err := c.WaitVoters(ctx, 3); err != nil {
 			return s, err
 		}
 	}
 	return s, c.Share(ctx, folderName)
+}
+
+// addNodes adds n nodes to c.
+func addNodes(ctx context.Context, c *harness.Cluster, n int) error {
+	for range n {
+		if _, err := c.Add(ctx, nodeName(len(c.Nodes))); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 type lockstepSession struct {

@@ -3,6 +3,7 @@ package harness
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"sync"
 	"time"
@@ -26,6 +27,7 @@ type network struct {
 	changed  *sync.Cond // signalled when a partition or closed changes
 	isolated map[string]PartitionMode
 	between  map[[2]string]PartitionMode // pairwise partitions, keyed by pair
+	wans     map[[2]string]*bottleneck   // keyed by sender and receiver
 	rate     map[string]int64
 	received map[string]int64 // bytes forwarded to each node
 	pids     map[int]string
@@ -38,7 +40,7 @@ type network struct {
 
 func newNetwork() *network {
 	n := &network{isolated: map[string]PartitionMode{}, between: map[[2]string]PartitionMode{}, rate: map[string]int64{}, received: map[string]int64{},
-		pids: map[int]string{}, links: map[*link]bool{}}
+		pids: map[int]string{}, links: map[*link]bool{}, wans: map[[2]string]*bottleneck{}}
 	n.changed = sync.NewCond(&n.mu)
 	return n
 }
@@ -106,6 +108,7 @@ func (p *proxy) serve() {
 
 // forward proxies one connection until it closes.
 func (p *proxy) forward(client net.Conn) {
+	accepted := time.Now()
 	l := &link{to: p.node, client: client}
 	if pid, err := p.net.pidOf(client); err == nil {
 		l.from = p.net.nodeOf(pid)
@@ -115,6 +118,10 @@ func (p *proxy) forward(client net.Conn) {
 		return
 	}
 	defer p.net.remove(l)
+	if out := p.net.bottleneck(l.from, l.to); out != nil { // Wait for the SYN and its acknowledgment.
+		time.Sleep(time.Until(out.enqueue(0)) - time.Since(accepted))
+		time.Sleep(time.Until(p.net.bottleneck(l.to, l.from).enqueue(0)))
+	}
 	if !p.net.waitOpen(l) { // A stalled dial blocks here until the partition heals.
 		return
 	}
@@ -132,13 +139,27 @@ func (p *proxy) forward(client net.Conn) {
 		return
 	}
 	var wg sync.WaitGroup
-	wg.Go(func() { p.net.pump(l, server, client, l.to) })
-	wg.Go(func() { p.net.pump(l, client, server, l.from) })
+	wg.Go(func() { p.net.pump(l, server, client, l.from, l.to) })
+	wg.Go(func() { p.net.pump(l, client, server, l.to, l.from) })
 	wg.Wait()
 }
 
-// pump copies one direction of a link, applying partitions and rate limits.
-func (n *network) pump(l *link, dst, src net.Conn, to string) {
+// pump forwards one direction of a link, including the end of the stream.
+func (n *network) pump(l *link, dst, src net.Conn, from, to string) {
+	if via := n.bottleneck(from, to); via != nil {
+		w := newWANWriter(dst, via, l.closeBoth)
+		n.copyData(l, w, src, to)
+		w.close()
+	} else {
+		n.copyData(l, dst, src, to)
+	}
+	if c, ok := dst.(*net.TCPConn); ok && n.waitOpen(l) { // A partition also delays the close.
+		_ = c.CloseWrite()
+	}
+}
+
+// copyData copies src to dst until either fails, applying partitions and rate limits.
+func (n *network) copyData(l *link, dst io.Writer, src io.Reader, to string) {
 	buf := make([]byte, 64<<10)
 	for {
 		size := len(buf)
@@ -163,11 +184,6 @@ func (n *network) pump(l *link, dst, src net.Conn, to string) {
 			}
 		}
 		if err != nil {
-			if n.waitOpen(l) { // A partition also delays the close.
-				if c, ok := dst.(*net.TCPConn); ok {
-					_ = c.CloseWrite()
-				}
-			}
 			return
 		}
 	}
