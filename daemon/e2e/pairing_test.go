@@ -186,7 +186,7 @@ func sleepThroughJoin(t *testing.T, ctx context.Context) (all *harness.Cluster, 
 	must(t, err)
 	addFolder(t, ctx, c)
 	lockstep(t, ctx, c, 0, "node", "set", "a", "vote=never")
-	eventually(t, ctx, "c to lead", func() bool { return all.Leader(ctx) == c })
+	waitRoles(t, ctx, a, map[string]string{"a": "learner", "b": "learner", "c": "voter"})
 	writeFile(t, c, "new", []byte("from c"))
 	return all, a, b, c
 }
