@@ -246,12 +246,15 @@ func (p *Peers) candidates(folder id.Folder, prefer []id.Node) []candidate {
 		if !p.alive(l) || now.Before(l.backoffUntil) {
 			continue
 		}
-		c := candidate{link: l, rank: 1}
+		c := candidate{link: l, rank: 2, slow: !p.transport.Link(n).Responsive()}
 		at, syncs := l.last.folder(folder)
 		c.behind = syncs && at.Applied < head && (len(prefer) == 0 || n != prefer[0])
 		c.suspended = c.behind && at.Suspended()
-		if slices.Contains(prefer, n) || syncs && head > 0 && at.Applied >= head {
+		switch preferred := slices.Contains(prefer, n); {
+		case preferred && !c.behind, syncs && head > 0 && at.Applied >= head:
 			c.rank = 0
+		case preferred:
+			c.rank = 1
 		}
 		out = append(out, c)
 	}

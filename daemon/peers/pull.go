@@ -107,7 +107,7 @@ type candidate struct {
 	failures int
 	corrupt  int
 	dead     bool
-	slow     bool // its objects were requested elsewhere; it has low priority
+	slow     bool // it is silent, or its objects were requested elsewhere; it has low priority
 	// behind is true if the peer has not applied the head either. In a swarming pull, such a
 	// peer is in the swarm unless it is suspended. The fields below apply only to swarm peers.
 	behind, suspended, inSwarm bool

@@ -481,3 +481,24 @@ func TestPullResumesAfterOutage(t *testing.T) {
 	waitOnline(t, a, b)
 	mustPull(t, a, nil, want)
 }
+
+// A laptop that has just gone to sleep still counts as online. Having written earlier revisions
+// must not make it the first choice for a revision that it has not applied.
+func TestPullPrefersTheLatestAuthor(t *testing.T) {
+	t.Parallel()
+	m := &members{}
+	a, latest, earlier := start(t, m), start(t, m), start(t, m)
+	state := Heartbeat{Folders: []FolderState{{Folder: id.Folder{1}, Revision: 2, Applied: 1}}}
+	a.backend.set(state)
+	earlier.backend.set(state)
+	waitOnline(t, a, latest, earlier)
+	if err := a.Refresh(t.Context(), earlier.id()); err != nil {
+		t.Fatal(err)
+	}
+	for range 50 {
+		mustPull(t, a, []id.Node{latest.id(), earlier.id()}, latest.backend.put(randoms(1, 100)...))
+	}
+	if n := earlier.backend.served.Load(); n > 0 {
+		t.Errorf("the earlier author was asked %d times", n)
+	}
+}

@@ -37,9 +37,9 @@ const (
 	maxReclaims = 2
 	lagRatio    = 4
 	lagPenalty  = 20 * time.Second
-	// Priority tiers that follow ranks 0 and 1.
-	tierSlow   = 2
-	tierOthers = 4
+	// Priority tiers that follow ranks 0 to 2.
+	tierSlow   = 3
+	tierOthers = 6
 )
 
 // swarmState is a pull's view of the swarm. The slices are indexed like pull.want.
