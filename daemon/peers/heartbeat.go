@@ -112,8 +112,7 @@ type FolderState struct {
 	NoSpace int `json:"lacking,omitempty"`
 	// Halted is true if an error has stopped the folder. Problems gives the reason.
 	Halted bool `json:"halted,omitempty"`
-	// Paused is true if the user has paused the folder. Older versions report one NoSpace path
-	// instead.
+	// Paused is true if the user has paused the folder.
 	Paused bool `json:"paused,omitempty"`
 	// Partial is true if the disk may differ from Applied beyond the Blocked paths, because the
 	// node syncs a subset, is send-only or has local-only changes.
@@ -132,7 +131,8 @@ func (s FolderState) HasComplete(r id.Revision) bool {
 // Suspended reports whether Applied cannot advance without action by the user.
 func (s FolderState) Suspended() bool { return s.Paused || s.Halted || s.NoSpace > 0 }
 
-// Kick checks for changes to this node's state now. Call it after a state change that peers may be waiting for.
+// Kick checks for changes to this node's state now. Call it after a state change that peers
+// may be waiting for.
 func (p *Peers) Kick() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -306,19 +306,13 @@ type beatFolders []FolderState
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (f *beatFolders) UnmarshalJSON(b []byte) error {
-	d := json.NewDecoder(bytes.NewReader(b))
-	if t, err := d.Token(); t != json.Delim('[') || err != nil {
-		return err // null means no folders
+	var count []struct{} // takes no memory
+	if err := json.Unmarshal(b, &count); err != nil {
+		return err
 	}
-	for d.More() {
-		if len(*f) == maxBeatFolders {
-			return fmt.Errorf("over %d folders", maxBeatFolders)
-		}
-		var s FolderState
-		if err := d.Decode(&s); err != nil {
-			return err
-		}
-		*f = append(*f, s)
+	if len(count) > maxBeatFolders {
+		return fmt.Errorf("over %d folders", maxBeatFolders)
 	}
-	return nil
+	*f = slices.Grow(beatFolders(nil), len(count))
+	return json.Unmarshal(b, (*[]FolderState)(f))
 }
