@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"sync/atomic"
 	"testing"
 
@@ -78,6 +79,32 @@ func TestPackedAfterOthersHaveIt(t *testing.T) {
 				return nil
 			})
 		})
+	}
+}
+
+// A commit must not have to sync all of a large file that is being packed while peers pull it.
+func TestPackingSyncsIncrementally(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, t.TempDir(), 1)
+	defer c.close()
+	a := c.nodes[0]
+	a.taking = func() Taking { return Taking{Behind: true} }
+	c.start()
+	data := make([]byte, 4*packSyncBytes)
+	_, _ = rand.NewChaCha8([32]byte{1}).Read(data)
+	dir := t.TempDir()
+	c.ok(os.WriteFile(filepath.Join(dir, "big"), data, 0o600))
+	root, err := vfs.OpenReal(dir)
+	c.ok(err)
+	defer root.Close()
+	h, err := root.Open("big")
+	c.ok(err)
+	defer h.Close()
+	file, err := a.chunks.Ingest(t.Context(), h, int64(len(data)), chunks.Locate(a.local.NewFile()))
+	c.ok(err)
+	c.ok(a.engine.protect(t.Context(), file, h))
+	if synced, err := a.chunks.PackBytes(); err != nil || synced < packSyncBytes {
+		t.Errorf("%d of %d bytes were synced during packing, error %v", synced, len(data), err)
 	}
 }
 

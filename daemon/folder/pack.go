@@ -157,6 +157,27 @@ func (e *Engine) packOne(ctx context.Context, j packJob) error {
 	return b.Commit(false)
 }
 
+// packSyncBytes is how much a syncingReader reads between syncs.
+const packSyncBytes = 4 << 20
+
+// syncingReader reads a file that is being packed, and syncs the chunk store at intervals. Every
+// commit syncs the store, so it would otherwise wait for all that has been packed so far.
+type syncingReader struct {
+	io.ReaderAt
+	sync func() error
+	read atomic.Int64
+}
+
+// ReadAt implements io.ReaderAt.
+func (r *syncingReader) ReadAt(b []byte, off int64) (int, error) {
+	if n := int64(len(b)); r.read.Add(n)%packSyncBytes < n {
+		if err := r.sync(); err != nil {
+			return 0, err
+		}
+	}
+	return r.ReaderAt.ReadAt(b, off)
+}
+
 // errNoRoom is for what cannot be packed because the home's disk would be too full.
 var errNoRoom = errors.New("not enough space to store the content")
 

@@ -125,6 +125,10 @@ func (e *Engine) protect(ctx context.Context, file chunks.File, h vfs.Handle) er
 		}
 		e.log.Debug("cannot clone a large file; copying it instead", "error", err)
 	}
+	if e.o.Taking != nil && e.o.Taking().Behind {
+		// Peers are pulling, so keep new commits fast at the cost of slower packing.
+		return e.o.Chunks.PackFile(ctx, file, &syncingReader{ReaderAt: h, sync: func() error { return e.o.Chunks.Sync(ctx) }})
+	}
 	return e.o.Chunks.PackFile(ctx, file, h)
 }
 
