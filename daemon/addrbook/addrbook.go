@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -32,16 +33,18 @@ type Source string
 const (
 	// Manual addresses were set by the user.
 	Manual Source = "manual"
-	// Verified is the address at which this node last connected to the other.
+	// Verified addresses are those at which this node has connected to the other, the latest first.
 	Verified Source = "verified"
 	// Announced addresses are those that a node reports for itself.
 	Announced Source = "announced"
+	// Referred addresses come from another member or from the node's admission.
+	Referred Source = "referred"
 	// Discovered addresses were found on the local network. They are not saved.
 	Discovered Source = "discovered"
 )
 
 // sources is the order of Lookup's result.
-var sources = []Source{Manual, Verified, Announced, Discovered}
+var sources = []Source{Manual, Verified, Announced, Referred, Discovered}
 
 // Check returns an error unless addr is a host:port in printable ASCII without spaces, with a
 // non-empty host and a port from 1 to 65535.
@@ -168,10 +171,11 @@ func (b *Book) Set(node id.Node, source Source, addrs ...string) error {
 	return b.save()
 }
 
-// Seed sets the Announced addresses of node if it has none. It is for second-hand addresses,
-// which must not replace those that came from the node itself.
+// Seed sets the Referred addresses of node if it has neither those nor Announced ones.
 func (b *Book) Seed(node id.Node, addrs ...string) error {
-	if !b.update(func(t table) bool { return t[Announced][node] == nil && t.set(node, Announced, addrs) }) {
+	if !b.update(func(t table) bool {
+		return t[Announced][node] == nil && t[Referred][node] == nil && t.set(node, Referred, addrs)
+	}) {
 		return nil
 	}
 	return b.save()
@@ -213,7 +217,9 @@ func (b *Book) save() error {
 	b.saveMu.Lock()
 	defer b.saveMu.Unlock()
 	b.mu.Lock()
-	data, err := json.MarshalIndent(table{Manual: b.table[Manual], Verified: b.table[Verified], Announced: b.table[Announced]}, "", "  ")
+	saved := maps.Clone(b.table)
+	delete(saved, Discovered)
+	data, err := json.MarshalIndent(saved, "", "  ")
 	b.mu.Unlock()
 	if err == nil {
 		err = atomicfile.Write(b.path, append(data, '\n'), 0o600)

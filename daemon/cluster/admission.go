@@ -204,6 +204,11 @@ func (a *Admission) Standing(from id.Node) (st join.MemberStatus, err error) {
 		st.Applied = a.opts.Machine.AppliedIndex()
 		return st, err
 	}
+	former, err := v.FormerNodes()
+	if err != nil {
+		return st, err
+	}
+	st.Former = former[from]
 	lost, err := v.LostNodes()
 	if err != nil {
 		return st, err

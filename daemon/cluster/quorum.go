@@ -35,6 +35,8 @@ type Quorum struct {
 
 	mu         sync.Mutex
 	leaderLost time.Time // guarded by mu
+
+	removedOn sync.Map // id.Node -> bool; see NoteRemoval
 }
 
 // NewQuorum returns a Quorum.
@@ -60,7 +62,7 @@ const (
 	// leaderGrace is how long WaitLeader waits even though too few voters are online. Just
 	// after startup, all peers appear to be offline.
 	leaderGrace = 5 * time.Second
-	// pollTimeout limits how long Poll waits for answers.
+	// pollTimeout limits how long Poll waits for an answer, on top of two round trips.
 	pollTimeout = 3 * time.Second
 )
 
@@ -199,8 +201,11 @@ func (q *Quorum) Removed() bool {
 	return q.opts.Members.SelfRemoved() || q.opts.Proposer.NotMember() || q.rejectedByAll()
 }
 
-// rejectedByAll reports whether every reachable peer refuses this node's connections. If a
-// leader is known, refusals only mean that those peers were offline when this node joined.
+// NoteRemoval records whether a peer that refuses connections says that this node was removed.
+func (q *Quorum) NoteRemoval(peer id.Node, removed bool) { q.removedOn.Store(peer, removed) }
+
+// rejectedByAll reports whether every reachable peer refuses this node's connections, and one
+// of them knows it as a former member. A peer that was offline when this node joined refuses it too.
 func (q *Quorum) rejectedByAll() bool {
 	if !q.opts.Raft.Leader().IsZero() {
 		return false
@@ -210,11 +215,11 @@ func (q *Quorum) rejectedByAll() bool {
 		if q.opts.Peers.Online(m) {
 			return false
 		}
-		if errors.Is(q.opts.Peers.LastError(m), transport.ErrRefused) {
+		if removed, _ := q.removedOn.Load(m); removed == true && errors.Is(q.opts.Peers.LastError(m), transport.ErrRefused) {
 			refused = true
 		}
 	}
-	return refused && !q.LogEmpty()
+	return refused
 }
 
 // LogEmpty reports whether no log entry has been applied yet, as on a node that has just
@@ -224,12 +229,12 @@ func (q *Quorum) LogEmpty() bool { return q.opts.Machine.AppliedIndex() == 0 }
 // Poll requests a heartbeat from each of nodes and returns those that answered. For them,
 // Peers.Last is no older than the call. Otherwise it can be several seconds old.
 func (q *Quorum) Poll(ctx context.Context, nodes []id.Node) (answered []id.Node) {
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
-	defer cancel()
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for _, m := range nodes {
 		wg.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, pollTimeout+2*q.opts.Peers.RTT(m))
+			defer cancel()
 			if q.opts.Peers.Refresh(ctx, m) != nil {
 				return
 			}

@@ -12,7 +12,7 @@ import (
 func checkReachability(f Facts) []control.Finding {
 	if f.Node.Removed {
 		return []control.Finding{withFix(problem("this node was removed from the cluster, so other nodes refuse its connections"),
-			"to bring it back, stop the daemon, move %s away, and join again with a new token", f.Home.Path)}
+			"to join again, run `lockstep join TOKEN` with a new invite")}
 	}
 	var out []control.Finding
 	for _, m := range f.Members {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
@@ -224,5 +225,32 @@ func TestRefusalByStalePeerIsNotRemoval(t *testing.T) {
 	must(t, err)
 	if st.Cluster.Removed || st.Cluster.Notice != "" {
 		t.Errorf("removed %v, notice %q", st.Cluster.Removed, st.Cluster.Notice)
+	}
+}
+
+// A node without a leader must not conclude that it was removed when its only online peer has never
+// heard of it.
+func TestRefusalWithoutLeaderIsNotRemoval(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 2*time.Minute)
+	all := startCluster(t, ctx, 2)
+	a, b := all.Nodes[0], all.Nodes[1]
+	must(t, b.Stop(ctx))
+	c, err := all.Add(ctx, "c")
+	must(t, err)
+	waitRoles(t, ctx, c, map[string]string{"a": "voter", "b": "learner", "c": "learner"})
+	must(t, a.Stop(ctx))
+	must(t, b.Start(ctx))
+	var out string
+	must(t, harness.Until(ctx, "a refusal and no quorum", func() error {
+		r, err := c.Run(ctx, "status", "--json")
+		if out = r.Stdout; err == nil && (!strings.Contains(out, string(reason.NotRecognized)) || decode[control.Status](t, out).Cluster.HasQuorum) {
+			err = errors.New(out)
+		}
+		return err
+	}))
+	if st := decode[control.Status](t, out).Cluster; st.Removed || !strings.Contains(st.Notice, `"a"`) {
+		t.Errorf("removed %v, notice %q; want advice to switch on a", st.Removed, st.Notice)
 	}
 }

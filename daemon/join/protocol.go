@@ -138,7 +138,7 @@ type Response struct {
 func (r Response) SaveAddresses(book *addrbook.Book, self id.Node) (err error) {
 	for _, n := range r.Nodes {
 		if addrs := r.Addresses[n.ID]; n.ID != self && len(addrs) > 0 {
-			err = cmp.Or(err, book.Set(n.ID, addrbook.Announced, addrs...))
+			err = cmp.Or(err, book.Set(n.ID, addrbook.Referred, addrs...))
 		}
 	}
 	return cmp.Or(err, book.Set(r.From.ID, addrbook.Verified, r.From.Addresses...))

@@ -20,6 +20,8 @@ func replacementMessage(cluster id.Cluster, old, next id.Node) []byte {
 // MemberStatus is one member's view of the calling node and of the cluster.
 type MemberStatus struct {
 	Member bool `json:"member,omitempty"`
+	// Former is true if the caller was once a member.
+	Former bool `json:"former,omitempty"`
 	// Lost is true if the cluster was recovered without the caller, which can rejoin with
 	// Replace.
 	Lost bool `json:"lost,omitempty"`

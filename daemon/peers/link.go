@@ -33,11 +33,11 @@ type link struct {
 	laggingUntil atomic.Int64        // Unix ns until which the peer gets no swarm share
 	in           rateMeter           // combined rate of all requests
 
-	seen    time.Time // when last arrived
+	seen    time.Time // arrival time of the latest heartbeat
 	last    Heartbeat
 	sent    Heartbeat // the last heartbeat sent to the peer
 	resend  bool      // a heartbeat is due even if nothing has changed
-	stalled bool      // a heartbeat has timed out since last arrived
+	stalled bool      // an exchange has timed out since the latest heartbeat
 	online  bool      // as last announced to the watchers
 	clock   Clock
 
@@ -105,6 +105,9 @@ func (p *Peers) LastError(node id.Node) error {
 	}
 	return nil
 }
+
+// RTT returns the latest round-trip time to node, or zero if it is unknown.
+func (p *Peers) RTT(node id.Node) time.Duration { return p.transport.Link(node).RTT }
 
 // RaftView implements raftnode.Options.PeerView.
 func (p *Peers) RaftView(node id.Node) raftnode.View {

@@ -79,15 +79,31 @@ func (t *Transport) receiveAnnouncements(s *session, c *Conn) error {
 			return err
 		}
 		t.links.setNeighbors(s, a.Neighbors)
-		for _, address := range t.book.Get(s.node, addrbook.Verified) {
-			if slices.Contains(t.book.Get(s.node, addrbook.Announced), address) && !slices.Contains(a.Addresses, address) && !(s.direct() && s.outbound) {
-				t.setAddresses(s.node, addrbook.Verified) // the node has moved
-			}
-		}
-		t.setAddresses(s.node, addrbook.Announced, a.Addresses...)
+		t.recordAnnounced(s.node, a.Addresses)
 		_ = ctxutil.Sleep(s.ctx, announceGap)
 	}
 	return cmp.Or(lines.Err(), c.Close())
+}
+
+// recordAnnounced stores a node's current addresses, and forgets those that it has withdrawn.
+func (t *Transport) recordAnnounced(node id.Node, current []string) {
+	previous := t.book.Get(node, addrbook.Announced)
+	withdrawn := func(a string) bool { return slices.Contains(previous, a) && !slices.Contains(current, a) }
+	for _, source := range []addrbook.Source{addrbook.Verified, addrbook.Referred} {
+		if known := t.book.Get(node, source); slices.ContainsFunc(known, withdrawn) {
+			t.setAddresses(node, source, slices.DeleteFunc(known, withdrawn)...)
+		}
+	}
+	t.setAddresses(node, addrbook.Announced, current...)
+}
+
+// maxVerified allows for a LAN address, a public address and one more.
+const maxVerified = 3
+
+// recordVerified notes that node was reached at address.
+func (t *Transport) recordVerified(node id.Node, address string) {
+	others := slices.DeleteFunc(t.book.Get(node, addrbook.Verified), func(a string) bool { return a == address })
+	t.setAddresses(node, addrbook.Verified, append([]string{address}, others[:min(len(others), maxVerified-1)]...)...)
 }
 
 func (t *Transport) setAddresses(node id.Node, source addrbook.Source, addresses ...string) {

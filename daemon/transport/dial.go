@@ -9,7 +9,6 @@ import (
 	"net"
 	"time"
 
-	"github.com/lockstep-sync/lockstep/daemon/addrbook"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -18,7 +17,7 @@ import (
 const dialTimeout = 6 * time.Second
 
 // DialKey connects to addr and verifies that the remote node has the key want. The error
-// matches ErrWrongKey if it has another key, and ErrRefused if it rejects the handshake.
+// matches ErrWrongKey if it has another key. A refusal is reported by the first read.
 // DialKey does not check membership, so a joining node can use it.
 func DialKey(ctx context.Context, i *Identity, addr string, want id.Node, proto Proto) (*Conn, error) {
 	raw, err := dialTCP(ctx, addr)
@@ -40,7 +39,7 @@ func clientHandshake(ctx context.Context, raw net.Conn, i *Identity, want id.Nod
 	tc := tls.Client(raw, clientConfig(i, want, proto))
 	if err := tc.HandshakeContext(ctx); err != nil {
 		_ = raw.Close()
-		return nil, fmt.Errorf("handshake with %s: %w", raw.RemoteAddr(), wrapAlert(err))
+		return nil, fmt.Errorf("handshake with %s: %w", raw.RemoteAddr(), err)
 	}
 	return &Conn{Conn: tc, raw: raw, node: want}, nil
 }
@@ -93,7 +92,7 @@ func (t *Transport) dialSession(ctx context.Context, node id.Node, route candida
 		return fmt.Errorf("connect to %s: %w", c.RemoteAddr(), err)
 	}
 	if route.via.IsZero() {
-		t.setAddresses(node, addrbook.Verified, route.address)
+		t.recordVerified(node, route.address)
 	}
 	return nil
 }

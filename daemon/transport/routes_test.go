@@ -2,6 +2,8 @@ package transport
 
 import (
 	"context"
+	"crypto/tls"
+	"errors"
 	"net"
 	"os"
 	"slices"
@@ -46,7 +48,10 @@ func waitRoute(t *testing.T, a, b *Transport, want Route) {
 func connect(t *testing.T, a, b *Transport) (ends []net.Conn) {
 	t.Helper()
 	eventually(t, "a session", func() bool { return a.Link(b.Self()).Route != Unreachable })
-	for _, dial := range []func(context.Context, id.Node) (net.Conn, error){a.DialPeer, a.DialBulk} {
+	bulk := func(ctx context.Context, node id.Node) (net.Conn, error) {
+		return a.dial(ctx, node, purposePeer, onBulk) // DialBulk would hide a failure
+	}
+	for _, dial := range []func(context.Context, id.Node) (net.Conn, error){a.DialPeer, bulk} {
 		c, err := dial(t.Context(), b.Self())
 		must(t, err)
 		s := accept(t, b.PeerListener())
@@ -231,4 +236,53 @@ func TestKeepAlive(t *testing.T) {
 	c, peer := startSilentPeer(t)
 	eventually(t, "the end of the session", func() bool { return c.Link(peer).Route == Unreachable })
 	exchange(t, idle[0], idle[1])
+}
+
+// Anyone can send an alert before the handshake is complete, so it says nothing about membership.
+func TestUnauthenticatedAlertIsNotARefusal(t *testing.T) {
+	t.Parallel()
+	client, server := net.Pipe()
+	defer server.Close()
+	go func() { _ = tls.Server(server, &tls.Config{MaxVersion: tls.VersionTLS12}).Handshake() }()
+	if _, err := clientHandshake(t.Context(), client, newTestIdentity(t), id.Node{1}, ProtoMember); err == nil || errors.Is(err, ErrRefused) {
+		t.Errorf("got %v, want an error other than ErrRefused", err)
+	}
+}
+
+// singleUseListener closes all connections but the first.
+type singleUseListener struct {
+	net.Listener
+	used bool
+}
+
+func (l *singleUseListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if err == nil && l.used {
+		_ = c.Close()
+	}
+	l.used = true
+	return c, err
+}
+
+func TestBulkFallsBackToTheSession(t *testing.T) {
+	t.Parallel()
+	m := &members{}
+	b := start(t, m, func(o *Options) { o.Listener = &singleUseListener{Listener: o.Listener} })
+	c, err := start(t, m, behindNAT).DialBulk(t.Context(), b.Self())
+	must(t, err)
+	exchange(t, c, accept(t, b.PeerListener()))
+}
+
+// Connecting at home must not make a node forget the address that works elsewhere.
+func TestSeveralVerifiedAddresses(t *testing.T) {
+	t.Parallel()
+	m := &members{}
+	b := start(t, m)
+	book := addrbook.New()
+	must(t, book.Set(b.Self(), addrbook.Verified, "127.0.0.1:1"))
+	start(t, m, behindNAT, func(o *Options) { o.Addresses = book })
+	eventually(t, "the new address", func() bool { return book.Get(b.Self(), addrbook.Verified)[0] == b.ListenAddr().String() })
+	if got := book.Get(b.Self(), addrbook.Verified); len(got) != 2 {
+		t.Errorf("verified addresses = %q, want two", got)
+	}
 }

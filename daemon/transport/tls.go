@@ -27,8 +27,8 @@ var (
 	ErrNotMember = errors.New("not a member of the cluster")
 	// ErrNoAddress is returned by a dial to a node whose address is not known.
 	ErrNoAddress = errors.New("no address known")
-	// ErrRefused means that the remote node sent a TLS alert. Either it does not consider this
-	// node a member, or it uses another protocol version.
+	// ErrRefused means that the remote node has proven its identity and does not consider
+	// this node a member.
 	ErrRefused = errors.New("refused by the other node")
 	// ErrWrongKey is matched by a *WrongKeyError.
 	ErrWrongKey = errors.New("another node answers at this address")
@@ -130,8 +130,8 @@ func peerOf(cs tls.ConnectionState) (id.Node, Proto, error) {
 }
 
 // wrapAlert adds ErrRefused to err if it is a TLS alert. A TLS 1.3 client finishes its
-// handshake before the server has verified its certificate, so the alert may not arrive until
-// the first read.
+// handshake before the server has verified its certificate, so the alert does not arrive until
+// the first read. Earlier alerts are not authenticated and must not be passed to wrapAlert.
 func wrapAlert(err error) error {
 	var op *net.OpError
 	if errors.As(err, &op) && op.Op == "remote error" {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -20,6 +21,7 @@ import (
 const (
 	// handshakeTimeout limits each step of setting up a connection, on either side.
 	handshakeTimeout = 10 * time.Second
+	bulkTimeout      = 5 * time.Second
 	maxHandshakes    = 128
 	maxJoins         = 32
 )
@@ -142,9 +144,17 @@ func (t *Transport) DialPeer(ctx context.Context, node id.Node) (net.Conn, error
 }
 
 // DialBulk is like DialPeer, but makes a separate connection. That takes a few round trips. In
-// return it has a higher throughput and does not delay the streams.
+// return it has a higher throughput and does not delay the streams. If the connection
+// fails or takes over five seconds, as on a congested mobile network, DialBulk returns a stream.
 func (t *Transport) DialBulk(ctx context.Context, node id.Node) (net.Conn, error) {
-	return t.dial(ctx, node, purposePeer, onBulk)
+	bulkCtx, cancel := context.WithTimeout(ctx, bulkTimeout)
+	defer cancel()
+	c, err := t.dial(bulkCtx, node, purposePeer, onBulk)
+	if err == nil || ctx.Err() != nil || errors.Is(err, errBusy) {
+		return c, err
+	}
+	t.log.Debug("using a stream instead of a bulk connection", "err", err)
+	return t.DialPeer(ctx, node)
 }
 
 func (t *Transport) dial(ctx context.Context, node id.Node, p purpose, on carrier) (net.Conn, error) {

@@ -59,6 +59,19 @@ func TestRealMachine(t *testing.T) {
 				ID: h.id, Name: fmt.Sprint("node", i+2), Address: "x:1", AdmittedBy: a.node,
 			}})
 		}
+		// A member that has never started a session may be a failed join, and must not get a vote.
+		c.disconnect(c.hosts[2])
+		time.Sleep(2 * time.Minute)
+		if voters, _ := c.voters(); len(voters) != 1 {
+			t.Fatalf("%d voters before the new members have started, want 1", len(voters))
+		}
+		c.reconnect(c.hosts[2])
+		for _, h := range c.hosts[1:] {
+			body, _ := meta.EncodeCommand(meta.Session{})
+			if _, err := c.leader().node.Propose(t.Context(), meta.Envelope{Node: h.id, Session: id.NewSession()}, body); err != nil {
+				t.Fatal(err)
+			}
+		}
 		c.wantVoters(3)
 
 		folder := id.NewFolder()

@@ -47,13 +47,21 @@ func (a machineAdapter) Outcome(env meta.Envelope) (out meta.Outcome, ok bool, e
 	return out, ok, err
 }
 
-// Members implements machine.
+// Members implements machine. A member that has never started may be left over from a failed join,
+// so it is not allowed to vote.
 func (a machineAdapter) Members() (map[id.Node]meta.Role, error) {
 	out := map[id.Node]meta.Role{}
 	err := a.read(func(v *meta.View) error {
 		nodes, err := v.Nodes()
 		for _, n := range nodes {
+			started, err := v.HasStarted(n.ID)
+			if err != nil {
+				return err
+			}
 			out[n.ID] = n.Role
+			if !started {
+				out[n.ID] = meta.RoleLearner
+			}
 		}
 		return err
 	})

@@ -358,6 +358,7 @@ func (d *Detector) checkStanding(ctx context.Context, m id.Node) error {
 	if err != nil {
 		return nil // retried later
 	}
+	d.quorum.NoteRemoval(m, st.Former)
 	v := d.opts.Machine.View()
 	defer v.Close()
 	c, err := v.Cluster()

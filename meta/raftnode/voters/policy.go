@@ -103,6 +103,7 @@ func (p Policy) Next(nodes []Node) Step {
 		}
 	}
 	current := filter(nodes, func(n Node) bool { return n.Suffrage == Voter })
+	// Exactly half is enough, because a step is committed by the voters that it results in.
 	if 2*len(filter(current, Node.online)) < len(current) {
 		return Step{} // no single step restores the majority, so none could commit
 	}
