@@ -127,7 +127,7 @@ func (r *restoreJob) saveAddresses() (err error) {
 		return r.membership.joined.SaveAddresses(book, r.membership.self)
 	}
 	for _, m := range r.info.Members {
-		err = cmp.Or(err, book.Set(m.ID, addrbook.Announced, m.AllAddresses()...))
+		err = cmp.Or(err, book.Set(m.ID, addrbook.Referred, m.AllAddresses()...))
 	}
 	return err
 }

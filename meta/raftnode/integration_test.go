@@ -66,12 +66,7 @@ func TestRealMachine(t *testing.T) {
 			t.Fatalf("%d voters before the new members have started, want 1", len(voters))
 		}
 		c.reconnect(c.hosts[2])
-		for _, h := range c.hosts[1:] {
-			body, _ := meta.EncodeCommand(meta.Session{})
-			if _, err := c.leader().node.Propose(t.Context(), meta.Envelope{Node: h.id, Session: id.NewSession()}, body); err != nil {
-				t.Fatal(err)
-			}
-		}
+		c.startSessions(c.hosts[1:])
 		c.wantVoters(3)
 
 		folder := id.NewFolder()
@@ -276,4 +271,15 @@ func (c *cluster) waitForContentUnordered(want []string) {
 		}
 		return true
 	})
+}
+
+// startSessions commits a session for each host, as its daemon does when it starts.
+func (c *cluster) startSessions(hosts []*host) {
+	c.t.Helper()
+	body, _ := meta.EncodeCommand(meta.Session{})
+	for _, h := range hosts {
+		if _, err := c.leader().node.Propose(c.t.Context(), meta.Envelope{Node: h.id, Session: id.NewSession()}, body); err != nil {
+			c.t.Fatal(err)
+		}
+	}
 }

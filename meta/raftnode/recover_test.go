@@ -42,6 +42,7 @@ func TestRecover(t *testing.T) {
 					do(meta.InviteCmd{Op: meta.InviteAdd, Hash: secret, Expires: time.Now().Add(time.Hour)})
 					do(meta.NodeCmd{Op: meta.NodeAdmit, Invite: secret, Record: meta.NodeRecord{ID: h.id, Name: fmt.Sprint("node", i+2), Address: "x:1"}})
 				}
+				c.startSessions(c.hosts[1:])
 				c.wantVoters(3)
 				do(meta.FolderCmd{Op: meta.FolderCreate, ID: id.Folder{1}, Name: "docs"})
 				last := c.hosts[2]
