@@ -8,6 +8,7 @@ import (
 	"io"
 	"math/bits"
 	"net/http"
+	"net/http/httptrace"
 	"strconv"
 	"sync"
 	"time"
@@ -43,6 +44,11 @@ func (l *pull) send(ctx context.Context, f *request, to *link) error {
 	// The watchdog runs only while waiting for the peer, not for memory or the got callback.
 	watchdog := time.AfterFunc(l.p.stallAfter, func() { cancel(errStalled) })
 	defer watchdog.Stop()
+	// Connecting through a relay takes several round trips and has its own timeout.
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GetConn: func(string) { watchdog.Stop() },
+		GotConn: func(httptrace.GotConnInfo) { watchdog.Reset(l.p.stallAfter) },
+	})
 
 	body := encodeWants(want)
 	now := time.Now().UnixNano()

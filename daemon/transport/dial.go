@@ -146,7 +146,7 @@ func (t *Transport) open(ctx context.Context, s *session, h header, on carrier) 
 	if on == onStream {
 		return s.openStream(h)
 	}
-	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout+4*time.Duration(s.rtt.Load()))
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
 	if s.direct() && !s.outbound {

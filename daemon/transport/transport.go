@@ -21,7 +21,6 @@ import (
 const (
 	// handshakeTimeout limits each step of setting up a connection, on either side.
 	handshakeTimeout = 10 * time.Second
-	bulkTimeout      = 5 * time.Second
 	maxHandshakes    = 128
 	maxJoins         = 32
 )
@@ -145,11 +144,9 @@ func (t *Transport) DialPeer(ctx context.Context, node id.Node) (net.Conn, error
 
 // DialBulk is like DialPeer, but makes a separate connection. That takes a few round trips. In
 // return it has a higher throughput and does not delay the streams. If the connection
-// fails or takes over five seconds, as on a congested mobile network, DialBulk returns a stream.
+// cannot be made, as on a congested mobile network, DialBulk returns a stream.
 func (t *Transport) DialBulk(ctx context.Context, node id.Node) (net.Conn, error) {
-	bulkCtx, cancel := context.WithTimeout(ctx, bulkTimeout)
-	defer cancel()
-	c, err := t.dial(bulkCtx, node, purposePeer, onBulk)
+	c, err := t.dial(ctx, node, purposePeer, onBulk)
 	if err == nil || ctx.Err() != nil || errors.Is(err, errBusy) {
 		return c, err
 	}
