@@ -115,7 +115,7 @@ func (a *app) reportPendingFolders(home string) (done bool, err error) {
 		}
 	}
 	for _, p := range pending {
-		fmt.Fprintf(a.Err, "warning: folder %s is not synced yet: %s; the daemon keeps trying\n", p.Name, oneLine(p.Error))
+		fmt.Fprintf(a.Err, "warning: folder %s is not synced yet: %s; see `lockstep status`\n", p.Name, oneLine(p.Error))
 	}
 	return true, err
 }

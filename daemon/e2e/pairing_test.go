@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
@@ -260,4 +261,46 @@ func TestRejoinAtManualAddress(t *testing.T) {
 	lockstep(t, ctx, b, 0, "node", "set", "a", "address="+moved)
 	writeFile(t, a, "file", []byte("text"))
 	must(t, c.WaitEqual(ctx))
+}
+
+// A join removes no local files. Folders that it cannot merge are reported until the user
+// completes or removes them.
+func TestJoinPendingFolders(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	ctx := testContext(t, 2*time.Minute)
+	m := startSeparately(t, ctx)
+	for _, u := range []*user{m.desk, m.laptop} {
+		u.write(t, "notes/deleted", "deleted")
+		u.write(t, "notes/edited", "v1")
+		for i := range folders.PlanLimit + 1 {
+			u.write(t, fmt.Sprint("work/", i), u.dir)
+		}
+		u.run(t, ctx, 0, "lockstep folder add work")
+		u.run(t, ctx, 0, "lockstep wait")
+	}
+	m.desk.run(t, ctx, 0, "rm notes/deleted")
+	m.desk.write(t, "notes/edited", "v2")
+	m.desk.run(t, ctx, 0, "lockstep wait")
+	m.laptop.write(t, "inbox/mail", "mail")
+	m.laptop.run(t, ctx, 0, "lockstep folder add inbox")
+	m.laptop.run(t, ctx, 0, "lockstep folder set inbox mode=receive")
+	m.laptop.run(t, ctx, 0, "mv photos moved")
+
+	m.laptop.expect(t, ctx, 0, m.joinLine, "receive-only")
+	m.laptop.run(t, ctx, 0, "lockstep wait notes")
+	m.laptop.expect(t, ctx, 0, "ls notes", "deleted")
+	m.laptop.expect(t, ctx, 1, "lockstep wait", "has not synced")
+	m.laptop.expect(t, ctx, 1, "lockstep wait work", "--prefer")
+	m.desk.expect(t, ctx, 1, "lockstep wait work --all", "halted")
+
+	m.laptop.run(t, ctx, 0, "lockstep folder add work --prefer mine")
+	m.laptop.run(t, ctx, 0, "lockstep folder add moved")
+	m.laptop.run(t, ctx, 0, "lockstep folder rm inbox")
+	m.laptop.run(t, ctx, 0, "lockstep folder add inbox")
+	m.laptop.run(t, ctx, 0, "lockstep wait --all")
+	m.desk.run(t, ctx, 0, "lockstep wait work --all")
+	m.desk.waitTexts(t, ctx, "notes", "deleted", "desk's", "laptop's", "only desk", "only laptop", "v1", "v2")
+	m.laptop.expect(t, ctx, 0, "lockstep folder set photos", "send")
+	m.laptop.expect(t, ctx, 0, "lockstep cat inbox:mail", "mail")
 }

@@ -57,6 +57,8 @@ type SurveyOptions struct {
 	// Anew is for a folder that is mapped already and whose records are lost: all is looked
 	// at but what has a record, which is from before the survey was cut short.
 	Anew bool
+	// HeadOnly ignores earlier versions, so that no local file counts as outdated or deleted.
+	HeadOnly bool
 }
 
 // Survey compares a directory with a folder before this node keeps the folder there,
@@ -309,7 +311,7 @@ func (s *Survey) leaf(ctx context.Context, at id.Path, st vfs.Stat, clash bool) 
 func (s *Survey) past(at id.Path, disk meta.Entry) (head meta.Version, out []meta.Version, err error) {
 	first := true
 	err = s.view.History(s.o.ID, at, func(v meta.Version) error {
-		if v.Revision > s.head.Revision {
+		if v.Revision > s.head.Revision || s.o.HeadOnly && !first {
 			return nil
 		}
 		if first {

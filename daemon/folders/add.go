@@ -24,11 +24,15 @@ func (s *Service) FolderAdd(ctx context.Context, r control.FolderAddRequest) (co
 	if err != nil {
 		return control.FolderAddResult{DryRun: r.DryRun}, err
 	}
-	return s.add(ctx, r, local.Settings{Only: only})
+	if res, found, err := s.completePending(ctx, r, only); found || err != nil {
+		return res, err
+	}
+	return s.add(ctx, r, local.Settings{Only: only}, id.Folder{})
 }
 
-// add implements FolderAdd. It uses set instead of r.Only.
-func (s *Service) add(ctx context.Context, r control.FolderAddRequest, set local.Settings) (control.FolderAddResult, error) {
+// add implements FolderAdd. It uses set instead of r.Only. previous is the ID that a pending
+// folder had before the join, and otherwise zero.
+func (s *Service) add(ctx context.Context, r control.FolderAddRequest, set local.Settings, previous id.Folder) (control.FolderAddResult, error) {
 	res := control.FolderAddResult{DryRun: r.DryRun}
 	switch r.Prefer {
 	case "", "cluster", "mine", "both":
@@ -63,7 +67,7 @@ func (s *Service) add(ctx context.Context, r control.FolderAddRequest, set local
 		res.ID = f.String()
 	}
 	if joined {
-		return s.joinFolder(ctx, f, res, r.Prefer, set)
+		return s.joinFolder(ctx, f, res, r.Prefer, set, !previous.IsZero() && previous != f)
 	}
 	if !r.DryRun {
 		err = s.manager.add(f, name, root, set)
@@ -128,8 +132,9 @@ func (s *Service) findOrCreate(ctx context.Context, name, root string, dryRun bo
 const PlanLimit = 100
 
 // joinFolder starts syncing an existing folder into a directory that may have content. Files
-// that match a version in history are adopted, and prefer decides about the rest.
-func (s *Service) joinFolder(ctx context.Context, f id.Folder, res control.FolderAddResult, prefer string, set local.Settings) (_ control.FolderAddResult, err error) {
+// that match a version in history are adopted, and prefer decides about the rest. If the
+// directory comes from an unrelated folder, only the latest versions are adopted.
+func (s *Service) joinFolder(ctx context.Context, f id.Folder, res control.FolderAddResult, prefer string, set local.Settings, unrelated bool) (_ control.FolderAddResult, err error) {
 	release, err := s.manager.claimID(f, res.Name)
 	if err != nil {
 		return res, err
@@ -140,7 +145,7 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res control.Folde
 		return res, err
 	}
 	defer s.chunks.Lease()() // prevent garbage collection until the new chunks are referenced
-	o := folder.SurveyOptions{ID: f, Root: res.Path, Machine: s.machine, Local: s.local, Self: s.opts.Members.Self(), Only: selection}
+	o := folder.SurveyOptions{ID: f, Root: res.Path, Machine: s.machine, Local: s.local, Self: s.opts.Members.Self(), Only: selection, HeadOnly: unrelated}
 	if !res.DryRun {
 		o.Chunks = s.chunks
 	}
@@ -164,7 +169,7 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res control.Folde
 	if err = errors.Join(err, v.Close()); err != nil {
 		return res, err
 	}
-	res.Plan = planOf(plan, prefer, len(pruned) > 0)
+	res.Plan = planOf(plan, prefer, len(pruned) > 0 && !unrelated)
 	if res.DryRun {
 		return res, nil
 	}

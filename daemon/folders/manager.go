@@ -52,6 +52,9 @@ type Manager struct {
 	stopped   chan struct{} // closed when Run stops receiving from start
 	initial   []*runner     // registered by Load, started by Run
 
+	// pendingMu serializes updates of pending folders. Lock it before changeMu.
+	pendingMu sync.Mutex
+
 	// changeMu serializes adding, removing and restarting folders, from the final validation
 	// until the engine is running. It guards claimed and joining, the roots and IDs reserved by
 	// commands in progress. Lock it before mu.
@@ -295,8 +298,10 @@ func (m *Manager) Engines() map[id.Folder]*folder.Engine {
 // States returns each folder's progress for heartbeats. Unknown progress is reported as
 // revision 0, because peers do not wait for a folder that is omitted.
 func (m *Manager) States() []peers.FolderState {
-	var out []peers.FolderState
-	for f, e := range m.Engines() {
+	out := m.pendingStates()
+	engines := m.Engines()
+	out = slices.DeleteFunc(out, func(st peers.FolderState) bool { return engines[st.Folder] != nil })
+	for f, e := range engines {
 		head, onDisk, err := e.Progress()
 		if err != nil {
 			m.opts.Log.Warn("cannot read folder head for heartbeat", "folder", f, "error", err)

@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/propose"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -100,7 +101,20 @@ func (s *Service) Folders(ctx context.Context) ([]control.Folder, error) {
 // FolderRemove stops syncing a folder on this node or on all nodes. It deletes no files.
 func (s *Service) FolderRemove(ctx context.Context, r control.FolderRemoveRequest) (control.FolderRemoveResult, error) {
 	res := control.FolderRemoveResult{Name: r.Name, Everywhere: r.Everywhere, DryRun: r.DryRun}
+	pending, err := s.manager.updatePending(func(p home.PendingFolder) bool { return p.Name == r.Name }, func(p *home.PendingFolder) (bool, error) {
+		res.ID, res.Path = p.ID.String(), p.Root
+		if r.DryRun {
+			return false, nil
+		}
+		return true, removePreviousMarker(*p)
+	})
+	if err != nil {
+		return res, err
+	}
 	rec, err := s.manager.ByName(r.Name)
+	if pending && (err != nil || !r.Everywhere) {
+		return res, nil
+	}
 	if err != nil {
 		return res, err
 	}

@@ -110,8 +110,8 @@ func TestJoin(t *testing.T) {
 		t.Error("the admission signature must verify for the admitted node and its cluster only")
 	}
 	c := <-calls
-	want := AdmitRequest{Secret: inv.token.Secret, Name: "new", Advertise: "proxy.example:1", Observed: c.r.Observed}
-	if c.from != me.ID() || c.r != want || !c.r.Observed.IsLoopback() {
+	want := AdmitRequest{Secret: inv.token.Secret, Name: "new", Advertise: "proxy.example:1"}
+	if c.from != me.ID() || c.r != want {
 		t.Errorf("Admit saw %+v", c)
 	}
 }

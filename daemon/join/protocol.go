@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/netip"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/addrbook"
@@ -115,8 +114,6 @@ type AdmitRequest struct {
 	Old id.Node
 	// Confirm is true if the caller confirms an earlier admission. It then sends nothing else.
 	Confirm bool
-	// Observed is the source IP address of the request, which may be a proxy's.
-	Observed netip.Addr
 }
 
 // Response contains what a new member needs in order to start.

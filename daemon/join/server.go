@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"net/netip"
 	"sync"
 	"time"
 
@@ -119,7 +118,7 @@ func (s *Server) serve(ctx context.Context, c net.Conn) {
 		return // the client disconnected or timed out
 	}
 	if err == nil {
-		resp, err = s.decide(ctx, node, w, c.RemoteAddr())
+		resp, err = s.decide(ctx, node, w)
 	}
 	if err != nil {
 		resp = wireResponse{Code: codeOf(err), Cluster: s.opts.Cluster}
@@ -143,16 +142,13 @@ func (s *Server) serve(ctx context.Context, c net.Conn) {
 	_, _ = c.Read(make([]byte, 1))
 }
 
-func (s *Server) decide(ctx context.Context, node id.Node, w wireRequest, remote net.Addr) (wireResponse, error) {
+func (s *Server) decide(ctx context.Context, node id.Node, w wireRequest) (wireResponse, error) {
 	r, err := w.decode()
 	if err != nil {
 		return wireResponse{}, err
 	}
 	if w.Cluster != s.opts.Cluster {
 		return wireResponse{}, ErrWrongCluster
-	}
-	if a, err := netip.ParseAddrPort(remote.String()); err == nil {
-		r.Observed = a.Addr().Unmap()
 	}
 	if s.opts.Applied != nil && s.opts.Applied() < w.Index {
 		return wireResponse{}, ErrBehind

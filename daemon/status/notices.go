@@ -121,11 +121,14 @@ func (n *Notices) rejoin() []*reason.Reason {
 func (n *Notices) pendingFolders() (out []*reason.Reason) {
 	all, _ := n.Home.PendingFolders() // an unreadable list stops the node
 	for _, p := range all {
-		r := &reason.Reason{Code: reason.FolderPending, Folder: p.Name}
-		if p.Error != "" {
-			r.Code, r.Detail, r.Path = reason.FolderPendingFailed, p.Error, n.Home.PendingFoldersFile()
-		}
-		out = append(out, r)
+		out = append(out, pendingReason(p))
 	}
 	return out
+}
+
+func pendingReason(p home.PendingFolder) *reason.Reason {
+	if p.Error != "" {
+		return &reason.Reason{Code: reason.FolderPendingFailed, Folder: p.Name, Detail: p.Error}
+	}
+	return &reason.Reason{Code: reason.FolderPending, Folder: p.Name}
 }

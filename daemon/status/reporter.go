@@ -12,6 +12,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folders"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/version"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -31,6 +32,7 @@ const (
 // Folders provides read access to the folders that this node syncs. It is
 // implemented by *folders.Manager.
 type Folders interface {
+	Pending() ([]home.PendingFolder, error)
 	Engines() map[id.Folder]*folder.Engine
 	Name(id.Folder) string
 	ByName(name string) (meta.Folder, error)

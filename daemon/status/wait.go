@@ -11,7 +11,9 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/control/render"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -39,6 +41,14 @@ func NewWaiter(r *Reporter) *Waiter {
 // Wait implements control.Service.
 func (w *Waiter) Wait(ctx context.Context, req control.WaitRequest) (res control.WaitResult, err error) {
 	start := time.Now()
+	if req.Timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, req.Timeout)
+		defer cancel()
+	}
+	if err := w.waitMerged(ctx, req.Folder); err != nil {
+		return res, err
+	}
 	engines := w.folders.Engines()
 	if req.Folder != "" {
 		rec, err := w.folders.ByName(req.Folder)
@@ -49,11 +59,6 @@ func (w *Waiter) Wait(ctx context.Context, req control.WaitRequest) (res control
 			return res, notLocalError(req.Folder)
 		}
 		engines = map[id.Folder]*folder.Engine{rec.ID: engines[rec.ID]}
-	}
-	if req.Timeout > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, req.Timeout)
-		defer cancel()
 	}
 
 	// Fail early on conditions that waiting cannot resolve.
@@ -87,6 +92,28 @@ func (w *Waiter) Wait(ctx context.Context, req control.WaitRequest) (res control
 	res.Dropped = slices.Compact(res.Dropped)
 	res.ElapsedS = time.Since(start).Seconds()
 	return res, nil
+}
+
+// waitMerged waits until the named folder, or every folder if name is empty, is no longer pending
+// after a join. It fails if a merge has failed.
+func (w *Waiter) waitMerged(ctx context.Context, name string) error {
+	for {
+		all, err := w.folders.Pending()
+		all = slices.DeleteFunc(all, func(p home.PendingFolder) bool { return name != "" && p.Name != name })
+		if err != nil || len(all) == 0 {
+			return err
+		}
+		for _, p := range all {
+			if p.Error != "" {
+				return control.NewError(control.CodeFailed, pendingReason(p))
+			}
+		}
+		if err := ctxutil.Sleep(ctx, peerPollInterval); errors.Is(err, context.DeadlineExceeded) {
+			return waitTimedOut(all[0].Name, pendingReason(all[0]))
+		} else if err != nil {
+			return err
+		}
+	}
 }
 
 // onlineAfterProbe returns the nodes that are online. It first probes those that

@@ -215,14 +215,14 @@ const (
 
 // Notices about the cluster, in addition to NodeRemoved.
 const (
-	VotersUnreachable Code = "voters_unreachable" // Nodes
-	Rejoined          Code = "rejoined"           // Time, Detail
-	VersionsArchived  Code = "versions_archived"
-	RecoveredAlone    Code = "recovered_alone"   // Time, Detail
-	RecoveredWithout  Code = "recovered_without" // Nodes
-	FolderRemoved     Code = "folder_removed"    // Folder, Path
-	FolderPending Code = "folder_pending" // Folder
-	FolderPendingFailed Code = "folder_pending_failed" // Folder, Detail, Path of the list
+	VotersUnreachable   Code = "voters_unreachable" // Nodes
+	Rejoined            Code = "rejoined"           // Time, Detail
+	VersionsArchived    Code = "versions_archived"
+	RecoveredAlone      Code = "recovered_alone"       // Time, Detail
+	RecoveredWithout    Code = "recovered_without"     // Nodes
+	FolderRemoved       Code = "folder_removed"        // Folder, Path
+	FolderPending       Code = "folder_pending"        // Folder
+	FolderPendingFailed Code = "folder_pending_failed" // Folder, Detail
 )
 
 // The state of a node that has stopped syncing. Detail says why it stopped.
@@ -231,7 +231,7 @@ const (
 	StoppedRecovering        Code = "stopped_recovering"         // Detail
 	StoppedRejoining         Code = "stopped_rejoining"          // Detail
 	StoppedAwaitingAdmission Code = "stopped_awaiting_admission" // Detail, Nodes
-	StoppedUnreachable Code = "stopped_unreachable" // Detail, Nodes
+	StoppedUnreachable       Code = "stopped_unreachable"        // Detail, Nodes
 	StoppedRemoved           Code = "stopped_removed"            // Detail
 	StoppedDuplicate         Code = "stopped_duplicate"          // Detail
 )

@@ -349,7 +349,7 @@ var messages = map[reason.Code]message{
 	reason.FolderPending: {text: "folder {folder:quoted} is being merged into the cluster"},
 	reason.FolderPendingFailed: {
 		text: "folder {folder:quoted} has not synced since this node joined the cluster: {detail:plain}",
-		hint: "the node keeps trying until you delete {path:plain}",
+		hint: "finish with `lockstep folder add PATH`, or stop syncing it with `lockstep folder rm {folder}`",
 	},
 	reason.FolderRemoved: {text: "folder {folder:quoted} was removed from the cluster; its files remain at {path:plain}"},
 
@@ -359,8 +359,8 @@ var messages = map[reason.Code]message{
 	reason.StoppedAwaitingAdmission: {text: "this node stopped: {detail:plain}. It will rejoin as soon as {nodes:or} can admit it. Your files and queued changes are safe"},
 	reason.StoppedUnreachable: {text: "this node stopped: {detail:plain}. It will rejoin as soon as it can connect to {nodes:or}. Your files and queued changes are safe. " +
 		"If the others are behind NAT, forward a port to one and run `lockstep node set NAME address=HOST:PORT` here. If they were replaced, run `lockstep join TOKEN` with a new invite"},
-	reason.StoppedRemoved:           {text: "this node stopped: {detail:plain}. It cannot rejoin because it was removed from the cluster. Your files are untouched, but changes made here are no longer synced. To sync again, run `lockstep join TOKEN` with a new invite"},
-	reason.StoppedDuplicate:         {text: "this node stopped: {detail:plain}. Your files are untouched, but changes made here are no longer synced. To use both machines, move this home directory away and join with a new token"},
+	reason.StoppedRemoved:   {text: "this node stopped: {detail:plain}. It cannot rejoin because it was removed from the cluster. Your files are untouched, but changes made here are no longer synced. To sync again, run `lockstep join TOKEN` with a new invite"},
+	reason.StoppedDuplicate: {text: "this node stopped: {detail:plain}. Your files are untouched, but changes made here are no longer synced. To use both machines, move this home directory away and join with a new token"},
 
 	reason.IndexQuarantined:     {text: "{time:date}: the local index was corrupt and is rebuilt from the files on disk; uncommitted edits are committed in their current state (you can delete the corrupt copy at {path:plain})"},
 	reason.LocationsQuarantined: {text: "{time:date}: the backup copy of the folder locations was corrupt and was rewritten; nothing was lost (you can delete the corrupt copy at {path:plain})"},
