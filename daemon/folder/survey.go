@@ -57,7 +57,7 @@ type SurveyOptions struct {
 	// Anew is for a folder that is mapped already and whose records are lost: all is looked
 	// at but what has a record, which is from before the survey was cut short.
 	Anew bool
-	// HeadOnly ignores earlier versions, so that no local file counts as outdated or deleted.
+	// HeadOnly ignores earlier versions, so that no local file counts as deleted.
 	HeadOnly bool
 }
 
