@@ -279,7 +279,7 @@ func TestJoinPendingFolders(t *testing.T) {
 		u.run(t, ctx, 0, "lockstep folder add work")
 		u.run(t, ctx, 0, "lockstep wait")
 	}
-	m.desk.run(t, ctx, 0, "lockstep tag notes old")
+	m.desk.run(t, ctx, 0, "lockstep tag old notes")
 	m.desk.run(t, ctx, 0, "rm notes/deleted")
 	m.desk.write(t, "notes/edited", "v2")
 	m.desk.run(t, ctx, 0, "lockstep wait")
@@ -304,5 +304,5 @@ func TestJoinPendingFolders(t *testing.T) {
 	m.desk.waitTexts(t, ctx, "notes", "deleted", "desk's", "laptop's", "only desk", "only laptop", "v2")
 	m.laptop.expect(t, ctx, 0, "lockstep cat notes:edited@old", "v1") // an outdated copy is updated, as in any join
 	m.laptop.expect(t, ctx, 0, "lockstep folder set photos", "send")
-	m.laptop.expect(t, ctx, 0, "lockstep cat inbox:mail", "mail")
+	m.laptop.expect(t, ctx, 0, "lockstep cat inbox:mail@head", "mail")
 }
