@@ -100,7 +100,7 @@ func JoinError(dir string, err error) error {
 			WithHint("this node will be admitted when the cluster has a quorum, unless the token expires first; to finish, run the same command again with the same home directory (%s)", dir)
 	case errors.Is(err, join.ErrUnreachable):
 		return control.Errorf(control.CodeFailed, "join: %w", err).
-			WithHint("this machine must be able to connect to one member; check that it is running and that its firewall allows the port; if only this machine accepts connections, run `lockstep up` here and its join command on the other machine")
+			WithHint("this machine must be able to connect to one member; check that it is running and that its firewall allows the port; if it is a cloud server or behind port forwarding, run `lockstep node set NAME address=PUBLIC-HOST:PORT` on it and create a new invite; if only this machine accepts connections, run `lockstep up` here and its join command on the other machine")
 	case errors.Is(err, join.ErrExpiredToken), errors.Is(err, join.ErrUsedToken), errors.Is(err, join.ErrUnknownToken):
 		return control.Errorf(control.CodeFailed, "join: %w", err).
 			WithHint("a token works once and then expires; run `lockstep invite` on the other machine to get a new one")

@@ -86,10 +86,10 @@ func activity(f FolderStatus, c ClusterStatus, now time.Time) (out reasonList) {
 	case f.State == StateScanning:
 		out.add(reason.Reason{Code: reason.Scanning})
 		if f.PendingFiles > len(f.Blocked) {
-			out = append(out, receiving(f)...)
+			out = append(out, receiving(f, c)...)
 		}
 	case f.PendingFiles > len(f.Blocked):
-		out = receiving(f)
+		out = receiving(f, c)
 		out.addCount(reason.Ingesting, f.Name, changes)
 	case changes > 0:
 		out.addCount(reason.Ingesting, f.Name, changes)
@@ -103,13 +103,22 @@ func activity(f FolderStatus, c ClusterStatus, now time.Time) (out reasonList) {
 	return out
 }
 
-func receiving(f FolderStatus) (out reasonList) {
+func receiving(f FolderStatus, c ClusterStatus) (out reasonList) {
 	out.addCount(reason.Receiving, f.Name, f.PendingFiles-len(f.Blocked))
 	if f.PendingBytes > 0 {
 		out.add(reason.Reason{Code: reason.BytesLeft, Bytes: f.PendingBytes})
 		out.addTimeLeft(f.PendingBytes, f.ReceiveRate)
 	}
 	out.addNodes(reason.Sources, f.Sources)
+	if len(f.Sources) == 0 && !slices.ContainsFunc(f.Nodes, func(n FolderNode) bool { return n.Online && !n.Self }) {
+		var offline []string
+		for _, m := range c.Nodes {
+			if !m.Online {
+				offline = append(offline, m.Name)
+			}
+		}
+		out.addNodes(reason.NoSources, offline)
+	}
 	return out
 }
 

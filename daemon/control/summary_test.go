@@ -1,6 +1,7 @@
 package control
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -216,5 +217,14 @@ func TestProblems(t *testing.T) {
 		if got := strings.Join(messages, "; "); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+// A download that cannot proceed names the machines that it waits for.
+func TestReceivingWithoutSources(t *testing.T) {
+	c := ClusterStatus{Nodes: []ClusterMember{{Name: "a", Online: true}, {Name: "relay", Online: true}, {Name: "laptop"}}}
+	got := receiving(FolderStatus{PendingFiles: 1, Nodes: []FolderNode{{Name: "a", Online: true, Self: true}}}, c)
+	if last := got[len(got)-1]; last.Code != reason.NoSources || !slices.Equal(last.Nodes, []string{"laptop"}) {
+		t.Errorf("last reason = %+v", last)
 	}
 }

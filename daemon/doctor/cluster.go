@@ -127,6 +127,8 @@ func checkQuorum(f Facts) []control.Finding {
 			"%s", render.Message(control.VotersNeeded(n.VotersOnline, n.Offline)))}
 	case n.Voters == 1 && len(f.Members) == 0:
 		return []control.Finding{withCommand(withFix(note("this is the only node, so losing its disk would lose the history"), "add a second and a third machine"), "lockstep invite")}
+	case n.Voters == 1 && len(f.Members) > 1:
+		return []control.Finding{withFix(note("%s is the only voter, so changes cannot be committed while it is offline", n.Leader), "leave another node online with it for a minute; three nodes must have been started and must not have vote=never")}
 	case n.Voters == 1:
 		return []control.Finding{withFix(note("%s is the only voter, so changes cannot be committed while it is offline", n.Leader), "add a third node that is usually online, so that any one of the three can be offline")}
 	case spare == 0:

@@ -30,6 +30,8 @@ type Sender interface {
 const (
 	// sendTimeout limits one attempt. It is longer than a typical election.
 	sendTimeout = 10 * time.Second
+	// minSendRate, in bytes per second, extends it for large proposals on slow links.
+	minSendRate = 64 << 10
 	// minBackoff and maxBackoff bound the delay between attempts. maxBackoff adds to the
 	// latency of the first commit after an outage.
 	minBackoff = 10 * time.Millisecond
@@ -157,7 +159,7 @@ func (p *Proposer) startSession(ctx context.Context) error {
 }
 
 func (p *Proposer) attempt(ctx context.Context, env meta.Envelope, body meta.Body) (meta.Outcome, error) {
-	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout+time.Duration(body.Size()/minSendRate)*time.Second)
 	defer cancel()
 	return p.opts.Sender.Propose(ctx, env, body)
 }

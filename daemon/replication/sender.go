@@ -30,6 +30,8 @@ func (s Sender) Propose(ctx context.Context, env meta.Envelope, body meta.Body) 
 	if notLeader.Leader.IsZero() || notLeader.Leader == s.Self {
 		return out, errNoLeader
 	}
+	ctx, cancel := s.Raft.WhileLeader(ctx, notLeader.Leader) // do not wait for a leader that has gone to sleep
+	defer cancel()
 	out, _, err = s.Peers.Propose(ctx, notLeader.Leader, env, body)
 	return out, err
 }

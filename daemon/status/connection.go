@@ -23,6 +23,7 @@ func connectionCause(err error) *reason.Reason {
 	}
 	_, dns := errors.AsType[*net.DNSError](err)
 	netErr, isNet := errors.AsType[net.Error](err)
+	op, isOp := errors.AsType[*net.OpError](err)
 	code := reason.Other
 	switch {
 	case errors.Is(err, transport.ErrNoAddress):
@@ -31,6 +32,8 @@ func connectionCause(err error) *reason.Reason {
 		code = reason.NotRecognized
 	case errors.Is(err, transport.ErrWrongKey), errors.Is(err, transport.ErrBadPeer):
 		code = reason.WrongNode
+	case isOp && op.Op == "remote error": // a TLS alert during the handshake
+		code = reason.Incompatible
 	case dns:
 		code = reason.NameNotResolved
 	case errors.Is(err, syscall.ECONNREFUSED):

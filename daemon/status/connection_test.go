@@ -25,6 +25,7 @@ func TestConnectionCause(t *testing.T) {
 		reason.NoResponse:       context.DeadlineExceeded,
 		reason.ConnectionClosed: io.EOF,
 		reason.WrongNode:        transport.ErrWrongKey,
+		reason.Incompatible:     &net.OpError{Op: "remote error", Err: errors.New("tls: no application protocol")},
 		reason.NotRecognized:    transport.ErrRefused,
 		reason.Other:            errors.New("unusual"),
 	} {

@@ -3,6 +3,7 @@ package raftnode
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -219,5 +220,21 @@ func TestLeadsAgainAfterFailedTransfers(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 		}
+	})
+}
+
+func TestWhileLeader(t *testing.T) {
+	runCluster(t, 3, Timings{}, func(t *testing.T, c *cluster) {
+		formCluster(t, c)
+		leader := c.leader()
+		follower := c.hosts[(slices.Index(c.hosts, leader)+1)%3]
+		ctx, cancel := follower.node.WhileLeader(t.Context(), leader.id)
+		defer cancel()
+		time.Sleep(10 * time.Second)
+		if ctx.Err() != nil {
+			t.Fatal("canceled although the leader has not changed")
+		}
+		c.disconnect(leader)
+		c.eventually("cancellation", func() bool { return ctx.Err() != nil })
 	})
 }

@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/hashicorp/raft"
@@ -110,4 +111,23 @@ func (n *Node) WatchLeader() (ch <-chan struct{}, cancel func()) {
 	})
 	n.raft.RegisterObserver(o)
 	return c, func() { n.raft.DeregisterObserver(o) }
+}
+
+// WhileLeader returns a context that is also canceled once this node no longer regards leader as the
+// leader. The caller must call cancel.
+func (n *Node) WhileLeader(ctx context.Context, leader id.Node) (_ context.Context, cancel func()) {
+	ctx, cancelCause := context.WithCancelCause(ctx)
+	changed, stop := n.WatchLeader()
+	go func() {
+		defer stop()
+		for n.Leader() == leader {
+			select {
+			case <-changed:
+			case <-ctx.Done():
+				return
+			}
+		}
+		cancelCause(errors.New("the leader has changed"))
+	}()
+	return ctx, func() { cancelCause(nil) }
 }

@@ -24,6 +24,7 @@ const (
 	BytesLeft Code = "bytes_left" // Bytes
 	BytesDone Code = "bytes_done" // Bytes, TotalBytes
 	TimeLeft  Code = "time_left"  // Seconds, Rate
+	NoSources Code = "no_sources" // Nodes that are offline
 	Sources   Code = "sources"    // Nodes
 )
 
@@ -68,6 +69,7 @@ const (
 	PortClosed       Code = "port_closed"       // Detail
 	ConnectionClosed Code = "connection_closed" // Detail
 	WrongNode        Code = "wrong_node"        // Detail
+	Incompatible     Code = "incompatible"      // Detail
 	NotRecognized    Code = "not_recognized"    // Detail
 )
 

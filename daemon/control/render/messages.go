@@ -46,6 +46,7 @@ var messages = map[reason.Code]message{
 	reason.BytesLeft: {text: "{bytes} left"},
 	reason.BytesDone: {text: "{bytes} of {total_bytes} done"},
 	reason.TimeLeft:  {text: "about {seconds} to go at {rate}"},
+	reason.NoSources: {text: "no other node with this folder is online, so downloads wait for {nodes:or}"},
 	reason.Sources:   {text: "downloading from {nodes}"},
 
 	reason.Uncommitted: {
@@ -142,6 +143,7 @@ var messages = map[reason.Code]message{
 	reason.PortClosed:       {text: "nothing is listening on its port"},
 	reason.ConnectionClosed: {text: "the connection was closed"},
 	reason.WrongNode:        {text: "a different node or program answers at its address"},
+	reason.Incompatible:     {text: "an incompatible version of Lockstep or another program answers at its address"},
 	reason.NotRecognized:    {text: "it does not recognize this node as a member"},
 
 	reason.FaultTolerant:  {text: "any {count} of the {total} online voters can fail"},
