@@ -125,7 +125,7 @@ func walkBolt(f io.ReaderAt, size int64) error {
 	if err != nil {
 		return err
 	}
-	return b.walk(root, 0)
+	return b.walk(root, 0, new(keyOrder))
 }
 
 // meta reads both meta pages and returns the root page of the newer one. Both must be valid,
@@ -162,7 +162,7 @@ func (b *boltFile) meta(size int64) (root uint64, err error) {
 const maxBoltDepth = 32
 
 // walk checks a page and all its descendants.
-func (b *boltFile) walk(id uint64, depth int) error {
+func (b *boltFile) walk(id uint64, depth int, keys *keyOrder) error {
 	if id < 2 || id >= b.pages || b.seen[id] || depth > maxBoltDepth {
 		return fmt.Errorf("invalid reference to page %d", id)
 	}
@@ -186,7 +186,7 @@ func (b *boltFile) walk(id uint64, depth int) error {
 			return fmt.Errorf("page %d: %w", id, err)
 		}
 	}
-	if err := b.elements(p, depth); err != nil {
+	if err := b.elements(p, depth, keys); err != nil {
 		return fmt.Errorf("page %d: %w", id, err)
 	}
 	return nil
@@ -194,8 +194,19 @@ func (b *boltFile) walk(id uint64, depth int) error {
 
 var errElement = errors.New("element is out of bounds or out of order")
 
+// keyOrder checks the keys of one bucket's branch and leaf pages in depth-first order.
+type keyOrder struct{ last []byte }
+
+// next reports whether key is greater than the previous one. The first key of a page may also be
+// equal, because it is repeated in the parent.
+func (k *keyOrder) next(key []byte, first bool) bool {
+	c := bytes.Compare(key, k.last)
+	k.last = key
+	return c > 0 || first && c == 0
+}
+
 // elements checks the elements of page p and walks the pages that they refer to.
-func (b *boltFile) elements(p []byte, depth int) error {
+func (b *boltFile) elements(p []byte, depth int, keys *keyOrder) error {
 	if len(p) < boltHeader {
 		return errElement
 	}
@@ -203,7 +214,6 @@ func (b *boltFile) elements(p []byte, depth int) error {
 	if kind != boltBranch && kind != boltLeaf || kind == boltBranch && count == 0 || boltHeader+count*boltElement > len(p) {
 		return fmt.Errorf("invalid page type or element count (%d elements in %d bytes)", count, len(p))
 	}
-	var last []byte
 	for i := range count {
 		at := boltHeader + i*boltElement
 		e := p[at:]
@@ -215,15 +225,13 @@ func (b *boltFile) elements(p []byte, depth int) error {
 		if end > uint64(len(e)) || int(pos) < (count-i)*boltElement {
 			return errElement
 		}
-		name := e[pos : pos+key]
-		if i > 0 && bytes.Compare(last, name) >= 0 {
+		if !keys.next(e[pos:pos+key], i == 0) {
 			return errElement
 		}
-		last = name
 		var err error
 		switch {
 		case kind == boltBranch:
-			err = b.walk(order.Uint64(e[8:]), depth+1)
+			err = b.walk(order.Uint64(e[8:]), depth+1, keys)
 		case order.Uint32(e) == 1:
 			err = b.bucket(e[pos+key:end], depth)
 		case order.Uint32(e) != 0:
@@ -241,10 +249,10 @@ func (b *boltFile) bucket(v []byte, depth int) error {
 		return errElement
 	}
 	if root := order.Uint64(v); root != 0 {
-		return b.walk(root, depth+1)
+		return b.walk(root, depth+1, new(keyOrder))
 	}
 	if depth > maxBoltDepth {
 		return errElement
 	}
-	return b.elements(v[16:], depth+1)
+	return b.elements(v[16:], depth+1, new(keyOrder))
 }

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 
@@ -248,4 +249,19 @@ func FuzzWalkBolt(f *testing.F) {
 		}
 		_ = walkBolt(bytes.NewReader(bad), int64(len(bad)))
 	})
+}
+
+// bbolt panics if a page has keys outside the range that its parent assigns to it.
+func TestKeyOutsideParentRange(t *testing.T) {
+	t.Parallel()
+	data := writeTestLog(t, filepath.Join(t.TempDir(), "log"))
+	for page := range slices.Chunk(data, os.Getpagesize()) {
+		if order.Uint16(page[8:]) == boltBranch {
+			last := page[boltHeader+(int(order.Uint16(page[10:]))-1)*boltElement:]
+			last[order.Uint32(last)] = 0xff // the first byte of its key
+		}
+	}
+	if err := walkBolt(bytes.NewReader(data), int64(len(data))); err == nil {
+		t.Error("the corruption was not detected")
+	}
 }
