@@ -22,11 +22,11 @@ func NewPuller(m *cluster.Members, q *cluster.Quorum, p *peers.Peers) *Puller {
 	return &Puller{members: m, quorum: q, peers: p}
 }
 
-// Connect polls the members that have not been contacted since startup, so that their online
+// Connect polls the members that are still connecting, as after a restart, so that their online
 // state is known.
 func (p *Puller) Connect(ctx context.Context) {
 	p.quorum.Poll(ctx, slices.DeleteFunc(p.members.Nodes(), func(m id.Node) bool {
-		return !p.peers.LastSeen(m).IsZero() || p.peers.LastError(m) != nil
+		return p.peers.Online(m) || p.peers.LastError(m) != nil
 	}))
 }
 

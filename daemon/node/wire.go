@@ -226,6 +226,7 @@ func (n *node) scrubOptions() scrub.Options {
 	return scrub.Options{
 		Home: n.home, Machine: n.machine, MetaStore: n.stores.Meta, Local: n.local, Chunks: n.chunks,
 		Members: n.members, Quorum: n.quorum, Peers: n.peers, Folders: n.folders, Repairer: n.repairer,
+		Connect:      history.NewPuller(n.members, n.quorum, n.peers).Connect,
 		IntervalDays: n.settings.ScrubDays, Rate: n.settings.ScrubRate, Fail: n.failed.send, Changed: n.changes.Notify, Log: n.log,
 	}
 }

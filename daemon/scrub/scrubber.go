@@ -52,6 +52,9 @@ type scrubState struct {
 
 // Options holds the dependencies of a Scrubber.
 type Options struct {
+	// Connect, if set, waits for the peers that are still connecting.
+	Connect func(context.Context)
+
 	Home         home.Dir
 	Machine      *meta.Machine
 	MetaStore    *store.Store
@@ -81,6 +84,7 @@ type Scrubber struct {
 	chunks       *chunks.Store
 	members      *cluster.Members
 	quorum       *cluster.Quorum
+	connect      func(context.Context)
 	peers        *peers.Peers
 	folders      *folders.Manager
 	repairer     *Repairer
@@ -110,6 +114,7 @@ func New(o Options) (*Scrubber, error) {
 		chunks:       o.Chunks,
 		members:      o.Members,
 		quorum:       o.Quorum,
+		connect:      o.Connect,
 		peers:        o.Peers,
 		folders:      o.Folders,
 		repairer:     o.Repairer,
@@ -319,6 +324,9 @@ func (s *Scrubber) Verify(ctx context.Context, r control.VerifyRequest, emit fun
 		}
 	}
 	defer func() { <-s.running }()
+	if s.connect != nil {
+		s.connect(ctx)
+	}
 	err := v.run(ctx)
 	if home.IsCorrupt(err) {
 		return v.res, v.reportCorruptStore(err)
