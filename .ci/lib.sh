@@ -22,6 +22,15 @@ need_debian() {
   apt-get install -q -y --no-install-recommends "$package"
 }
 
+# need_promtool installs promtool. Before Debian 13 it is part of the prometheus package, which
+# would start a server, so only the one program is extracted.
+need_promtool() {
+  need_debian promtool command -v promtool && return
+  [ -e "$tmp/updated" ] || return 1
+  (cd "$tmp" && apt-get download -q prometheus && dpkg-deb -x prometheus_*.deb prometheus &&
+    install prometheus/usr/bin/promtool /usr/local/bin/)
+}
+
 step_tools() {
   go version
   need_debian ca-certificates test -s /etc/ssl/certs/ca-certificates.crt
@@ -39,6 +48,7 @@ step_tools() {
   need_debian vim command -v vim || true
   need_debian emacs-nox command -v emacs || true
   need_debian rsync command -v rsync || true
+  need_promtool || true
   go mod download
   go mod verify
 }

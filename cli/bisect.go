@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/cli/bisect"
 	"github.com/lockstep-sync/lockstep/cli/restore"
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/internal/procgroup"
 )
 
 type bisectOptions struct {
@@ -279,7 +280,7 @@ const killAfter = 5 * time.Second
 func (b *bisector) run() (int, error) {
 	cmd := exec.CommandContext(b.ctx, b.command[0], b.command[1:]...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = b.scratch.Dir(), b.a.Err, b.a.Err, killAfter
-	setProcessGroup(cmd)
+	procgroup.Set(cmd)
 	if err := cmd.Start(); err != nil {
 		if b.ctx.Err() != nil {
 			return 0, context.Cause(b.ctx)
@@ -287,7 +288,7 @@ func (b *bisector) run() (int, error) {
 		fmt.Fprintf(b.a.Err, "bisect: %v\n", err)
 		return 127, nil // the shell's "not found"; the program may exist in other revisions
 	}
-	defer killProcessGroup(cmd)
+	defer procgroup.Kill(cmd)
 	err := cmd.Wait()
 	if b.ctx.Err() != nil {
 		return 0, context.Cause(b.ctx)

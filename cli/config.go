@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -50,6 +51,10 @@ type settingsJSON struct {
 	ScanIntervalS float64  `json:"scan_interval_s"`
 	ScrubDays     int      `json:"scrub_days"`
 	ScrubRate     int64    `json:"scrub_rate"`
+
+	MetricsListen  string   `json:"metrics_listen"`
+	NotifyCommand  []string `json:"notify_command"`
+	NotifyTimeoutS float64  `json:"notify_timeout_s"`
 }
 
 func runConfig(a *app) error {
@@ -64,6 +69,7 @@ func runConfig(a *app) error {
 	doc := settingsJSON{
 		Path: node.Paths(home).Config, Name: s.Name, Listen: s.Listen, MDNS: s.MDNS, LimitUp: s.LimitUp, LimitDown: s.LimitDown,
 		LogLevel: s.LogLevel, LogFormat: s.LogFormat, ScanIntervalS: s.ScanInterval.Seconds(), ScrubDays: s.ScrubDays, ScrubRate: s.ScrubRate,
+		MetricsListen: s.MetricsListen, NotifyCommand: append([]string{}, s.NotifyCommand...), NotifyTimeoutS: s.NotifyTimeout.Seconds(),
 	}
 	if _, err := os.Stat(doc.Path); err == nil {
 		doc.Exists = true
@@ -110,6 +116,9 @@ func printConfig(a *app, doc settingsJSON, s node.Settings, nodeExists bool) err
 	add("scan_interval", s.ScanInterval.String(), s.ScanInterval != d.ScanInterval)
 	add("scrub_days", strconv.Itoa(s.ScrubDays), s.ScrubDays != d.ScrubDays)
 	add("scrub_rate", node.FormatRate(s.ScrubRate), s.ScrubRate != d.ScrubRate)
+	add("metrics_listen", cmp.Or(s.MetricsListen, "off"), s.MetricsListen != "")
+	add("notify_command", cmp.Or(strings.Join(s.NotifyCommand, " "), "off"), len(s.NotifyCommand) > 0)
+	add("notify_timeout", s.NotifyTimeout.String(), s.NotifyTimeout != d.NotifyTimeout)
 	if err := t.print(a.Out); err != nil {
 		return err
 	}

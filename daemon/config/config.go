@@ -47,11 +47,20 @@ type Config struct {
 	// limits their reads in bytes per second; zero means unlimited.
 	ScrubDays int
 	ScrubRate int64
+	// MetricsListen is the HOST:PORT of /metrics and /healthz. Empty disables them.
+	MetricsListen string
+	// NotifyCommand is the program and arguments to run when the node needs attention, if any.
+	// NotifyTimeout limits each run.
+	NotifyCommand []string
+	NotifyTimeout time.Duration
 }
 
 // Default returns the settings of a node without a config.toml.
 func Default() Config {
-	return Config{MDNS: true, LogLevel: "info", LogFormat: "text", ScanInterval: 5 * time.Minute, ScrubDays: 30, ScrubRate: 10 << 20}
+	return Config{
+		MDNS: true, LogLevel: "info", LogFormat: "text", ScanInterval: 5 * time.Minute, ScrubDays: 30, ScrubRate: 10 << 20,
+		NotifyTimeout: 30 * time.Second,
+	}
 }
 
 //go:embed sample.toml

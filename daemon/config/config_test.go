@@ -16,7 +16,7 @@ import (
 func TestSample(t *testing.T) {
 	t.Parallel()
 	got, err := Parse([]byte(Sample()))
-	if err != nil || got != Default() {
+	if err != nil || !reflect.DeepEqual(got, Default()) {
 		t.Errorf("sample = %+v, %v; want the defaults %+v", got, err, Default())
 	}
 	key := regexp.MustCompile(`(?m)^#([a-z_]+) = `)
@@ -28,7 +28,7 @@ func TestSample(t *testing.T) {
 		t.Errorf("the sample has the keys %q, want %q", keys, Keys())
 	}
 	got, err = Parse([]byte(key.ReplaceAllString(Sample(), "$1 = ")))
-	if err != nil || got != Default() {
+	if err != nil || !reflect.DeepEqual(got, Default()) {
 		t.Errorf("uncommented sample = %+v, %v; want the defaults %+v", got, err, Default())
 	}
 	for line := range strings.Lines(Sample()) {
@@ -43,8 +43,8 @@ func TestParse(t *testing.T) {
 	got, err := Parse([]byte("\n# mine\nname = \"desk\" # here\nlisten = '[::]:7417'\nadvertise = \"desk.example:7000\"\n" +
 		"limit_up = \"2 MiB/s\"\nlimit_down = 0\nlog_level = \"debug\"\nlog_format=\"json\"\nscan_interval = \"1h30m\"\nscrub_days = 0\nscrub_rate = \"0\"\n"))
 	want := Config{Name: "desk", Listen: "[::]:7417", Advertise: "desk.example:7000", MDNS: true, LimitUp: 2 << 20,
-		LogLevel: "debug", LogFormat: "json", ScanInterval: 90 * time.Minute}
-	if err != nil || got != want {
+		LogLevel: "debug", LogFormat: "json", ScanInterval: 90 * time.Minute, NotifyTimeout: 30 * time.Second}
+	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
 }
@@ -75,6 +75,11 @@ func TestParseErrors(t *testing.T) {
 		"scan_interval = 300":             `invalid duration "300": use a value such as "90s"`,
 		"name = \"a\"\nname = \"b\"":      `line 2`,
 		"name = \"a":                      `line 1`,
+		"metrics_listen = 7419":           `line 1: metrics_listen: invalid address "7419"`,
+		"notify_command = 'echo hi'":      `line 1: notify_command: use a list of strings`,
+		"notify_command = ['sleep', 1]":   `use a list of strings`,
+		"notify_command = ['']":           `use a list of strings`,
+		"notify_timeout = '0s'":           `line 1: notify_timeout: invalid duration "0s"`,
 		"name":                            `line 1`,
 	} {
 		_, err := Parse([]byte(text))
@@ -122,13 +127,13 @@ func TestRates(t *testing.T) {
 func TestLoad(t *testing.T) {
 	t.Parallel()
 	home := t.TempDir()
-	if got, err := Load(home); err != nil || got != Default() {
+	if got, err := Load(home); err != nil || !reflect.DeepEqual(got, Default()) {
 		t.Errorf("no file: %+v, %v", got, err)
 	}
 	if err := WriteSample(home); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := Load(home); err != nil || got != Default() {
+	if got, err := Load(home); err != nil || !reflect.DeepEqual(got, Default()) {
 		t.Errorf("the sample: %+v, %v", got, err)
 	}
 	if err := os.WriteFile(Path(home), []byte("nam = \"x\"\n"), 0o600); err != nil {

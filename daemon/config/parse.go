@@ -30,6 +30,10 @@ type document struct {
 	ScanInterval scalar `toml:"scan_interval"`
 	ScrubDays    scalar `toml:"scrub_days"`
 	ScrubRate    scalar `toml:"scrub_rate"`
+
+	MetricsListen scalar `toml:"metrics_listen"`
+	NotifyCommand any    `toml:"notify_command"` // an array of strings
+	NotifyTimeout scalar `toml:"notify_timeout"`
 }
 
 // scalar holds the text of a TOML value, so that a setting can be a string or a number.
@@ -83,6 +87,9 @@ func Parse(text []byte) (Config, error) {
 		{"scan_interval", d.ScanInterval, c.setScanInterval},
 		{"scrub_days", d.ScrubDays, c.setScrubDays},
 		{"scrub_rate", d.ScrubRate, rateSetter(&c.ScrubRate)},
+		{"metrics_listen", d.MetricsListen, c.setMetricsListen},
+		{"notify_command", scalar{set: d.NotifyCommand != nil}, func(string) error { return c.setNotifyCommand(d.NotifyCommand) }},
+		{"notify_timeout", d.NotifyTimeout, c.setNotifyTimeout},
 	} {
 		if !k.from.set {
 			continue
@@ -282,5 +289,37 @@ func (c *Config) setScrubDays(s string) error {
 		return fmt.Errorf("invalid value %q: use a number of days from 1 to %d, or 0 for never", s, maxScrubDays)
 	}
 	c.ScrubDays = n
+	return nil
+}
+
+func (c *Config) setMetricsListen(s string) error {
+	if addressSetter(&c.MetricsListen)(s) != nil {
+		return fmt.Errorf(`invalid address %q: use HOST:PORT with a port from 1 to 65535, such as "127.0.0.1:7419"`, s)
+	}
+	return nil
+}
+
+func (c *Config) setNotifyCommand(value any) error {
+	invalid := errors.New(`use a list of strings that holds a program and its arguments, such as ["/usr/local/bin/alert", "--urgent"]`)
+	list, ok := value.([]any)
+	if !ok {
+		return invalid
+	}
+	for i, v := range list {
+		arg, ok := v.(string)
+		if !ok || i == 0 && arg == "" {
+			return invalid
+		}
+		c.NotifyCommand = append(c.NotifyCommand, arg)
+	}
+	return nil
+}
+
+func (c *Config) setNotifyTimeout(s string) error {
+	d, err := time.ParseDuration(s)
+	if err != nil || d <= 0 {
+		return fmt.Errorf(`invalid duration %q: use a positive value such as "30s" or "2m"`, s)
+	}
+	c.NotifyTimeout = d
 	return nil
 }

@@ -51,6 +51,9 @@ func (h Dir) MappingsFile() string { return h.Path("folders.json") }
 // UptimeFile is uptime.json, which records how much of the time this node is available.
 func (h Dir) UptimeFile() string { return h.Path("uptime.json") }
 
+// NotifiedFile is notified.json, which records what was reported to notify_command.
+func (h Dir) NotifiedFile() string { return h.Path("notified.json") }
+
 // AddressBookFile is addresses.json, which caches the members' network addresses.
 func (h Dir) AddressBookFile() string { return h.Path("addresses.json") }
 
@@ -106,7 +109,7 @@ func (h Dir) checkUnused() error {
 	}
 	for _, n := range names {
 		switch h.Path(n.Name()) {
-		case h.IdentityDir(), h.ConfigFile(), h.LockFile(), h.MetaDir(), h.RaftDir(), h.LocalDir(), h.PacksDir(), h.ClonesDir(), h.MappingsFile(), h.AddressBookFile(), h.UptimeFile(), h.QuarantineDir(), h.SettingsFile(), h.Path("lost+found"):
+		case h.IdentityDir(), h.ConfigFile(), h.LockFile(), h.MetaDir(), h.RaftDir(), h.LocalDir(), h.PacksDir(), h.ClonesDir(), h.MappingsFile(), h.AddressBookFile(), h.UptimeFile(), h.NotifiedFile(), h.QuarantineDir(), h.SettingsFile(), h.Path("lost+found"):
 		case h.RestoreDir():
 			return fmt.Errorf("%s contains a partly restored backup; run `lockstep restore-backup` again, or remove the directory", h)
 		default:

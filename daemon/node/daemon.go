@@ -57,7 +57,7 @@ func Run(ctx context.Context, o RunOptions) error {
 
 	d := &daemon{opts: o, home: h, record: status.NewRunRecord(o.Home), diskErrors: &status.DiskErrors{}}
 	d.log = slog.New(d.diskErrors.Handler(o.Log.Handler()))
-	err = d.run(ctx)
+	err = d.monitor(ctx, d.run)
 	if d.socket != nil {
 		err = errors.Join(err, d.socket.Close())
 	}

@@ -1,0 +1,49 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"sync"
+
+	"github.com/lockstep-sync/lockstep/daemon/config"
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/metrics"
+	"github.com/lockstep-sync/lockstep/daemon/notify"
+)
+
+// monitor calls run while serving metrics and sending notifications, if they are configured. Both
+// use the control socket, so they keep working while the node is halted or rejoining.
+func (d *daemon) monitor(ctx context.Context, run func(context.Context) error) (err error) {
+	settings, err := config.Load(string(d.home))
+	if err != nil {
+		return err
+	}
+	var notifier *notify.Notifier
+	var wg sync.WaitGroup
+	monitorCtx, stop := context.WithCancel(ctx)
+	defer func() {
+		stop()
+		wg.Wait()
+		if notifier != nil && err != nil && ctx.Err() == nil {
+			notifier.ReportExit(ctx, err)
+		}
+	}()
+	if len(settings.NotifyCommand) > 0 {
+		notifier = notify.New(d.home, settings.NotifyCommand, settings.NotifyTimeout, d.log)
+		wg.Go(func() { notifier.Run(monitorCtx) })
+	}
+	if settings.MetricsListen != "" {
+		l, err := net.Listen("tcp", settings.MetricsListen)
+		if err != nil {
+			return fmt.Errorf("serve metrics: %w; change metrics_listen in %s", err, d.home.SettingsFile())
+		}
+		d.log.Info("serving /metrics and /healthz", "address", l.Addr().String())
+		wg.Go(func() {
+			if err := metrics.Serve(monitorCtx, l, control.NewClient(string(d.home)), d.log); err != nil {
+				d.log.Error("metrics are no longer served", "error", err)
+			}
+		})
+	}
+	return run(ctx)
+}
