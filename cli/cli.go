@@ -106,8 +106,8 @@ a numbered revision that you can inspect, restore or roll back.
 	addGroup("sync", "Syncing:",
 		newStatusCommand(a), newFolderCommand(a), newConflictsCommand(a), newWaitCommand(a))
 	addGroup("history", "History:",
-		newLogCommand(a), newShowCommand(a), newDiffCommand(a), newCatCommand(a), newRestoreCommand(a),
-		newRollbackCommand(a), newTagCommand(a), newTagsCommand(a), newBisectCommand(a))
+		newLsCommand(a), newLogCommand(a), newShowCommand(a), newDiffCommand(a), newCatCommand(a), newRestoreCommand(a),
+		newUndeleteCommand(a), newRollbackCommand(a), newTagCommand(a), newTagsCommand(a), newBisectCommand(a))
 	addGroup("cluster", "Nodes and cluster:",
 		newInitCommand(a), newInviteCommand(a), newJoinCommand(a), newDaemonCommand(a),
 		newServiceCommand(a), newNodeCommand(a), newConfigCommand(a))

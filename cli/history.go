@@ -252,28 +252,40 @@ See "lockstep help revisions" for the syntax of PATH@REV.`,
 	return cmd
 }
 
+// rollbackPreview collects the changes of a dry run, for JSON or as a table.
+type rollbackPreview struct {
+	a       *app
+	changes []control.RollbackChange
+	table   *table
+}
+
+func newRollbackPreview(a *app) *rollbackPreview {
+	t := newTable("ACTION", "KIND", "SIZE", "PATH")
+	t.right = map[int]bool{2: true}
+	return &rollbackPreview{a: a, changes: []control.RollbackChange{}, table: t}
+}
+
+func (p *rollbackPreview) add(c control.RollbackChange) error {
+	if p.a.json {
+		p.changes = append(p.changes, c)
+		return nil
+	}
+	sz := ""
+	if c.Kind == "file" {
+		sz = size(c.Size)
+	}
+	return p.table.addTo(p.a.Out, c.Action, c.Kind, sz, printable(c.Path))
+}
+
 func runRollback(ctx context.Context, a *app, r control.RollbackRequest) error {
 	svc, err := a.service()
 	if err != nil {
 		return err
 	}
-	changes := []control.RollbackChange{}
-	t := newTable("ACTION", "KIND", "SIZE", "PATH")
-	t.right = map[int]bool{2: true}
-	each := func(c control.RollbackChange) error {
-		if a.json {
-			changes = append(changes, c)
-			return nil
-		}
-		sz := ""
-		if c.Kind == "file" {
-			sz = size(c.Size)
-		}
-		return t.addTo(a.Out, c.Action, c.Kind, sz, printable(c.Path))
-	}
+	preview := newRollbackPreview(a)
 	var res control.RollbackResult
 	roll := func(ctx context.Context) (err error) {
-		res, err = svc.Rollback(ctx, r, each)
+		res, err = svc.Rollback(ctx, r, preview.add)
 		return err
 	}
 	if r.DryRun {
@@ -294,7 +306,7 @@ func runRollback(ctx context.Context, a *app, r control.RollbackRequest) error {
 			List *[]control.RollbackChange `json:"list,omitempty"`
 		}{RollbackResult: res}
 		if res.DryRun {
-			doc.List = &changes
+			doc.List = &preview.changes
 		}
 		return printJSON(a.Out, doc)
 	}
@@ -307,7 +319,7 @@ func runRollback(ctx context.Context, a *app, r control.RollbackRequest) error {
 	case res.DryRun && res.Changes == 0, res.Revision == 0 && !res.DryRun:
 		_, err = fmt.Fprintf(a.Out, "%s already matches revision %d; nothing to do\n", source, res.Target)
 	case res.DryRun:
-		if err := t.print(a.Out); err != nil {
+		if err := preview.table.print(a.Out); err != nil {
 			return err
 		}
 		_, err = fmt.Fprintf(a.Out, "would roll back %s to revision %d: %s (%s)\n", source, res.Target, n, summary(res.Counts, 0))

@@ -62,6 +62,10 @@ type RollbackCmd struct {
 	Target     id.Revision
 	TargetHash [8]byte
 	Message    string
+	// Undelete, if not empty, is used instead of Path and makes the command create paths only. Each
+	// listed path is restored with its missing parents but without its descendants. It is skipped if
+	// it exists or if a parent is not a directory. It requires LevelUndelete.
+	Undelete []id.Path
 }
 
 // Keep selects how a conflict is resolved. The values are part of the stored format.

@@ -63,7 +63,11 @@ func encodeCommand(c Command) ([]byte, error) {
 		}
 		w = toWireCommit(c)
 	case RollbackCmd:
-		w = &wireRollback{putFixed(c.Folder), bytesOrNil(c.Path), uint64(c.Target), putFixed(c.TargetHash), bytesOrNil(c.Message)}
+		var undelete [][]byte
+		for _, p := range c.Undelete {
+			undelete = append(undelete, []byte(p))
+		}
+		w = &wireRollback{putFixed(c.Folder), bytesOrNil(c.Path), uint64(c.Target), putFixed(c.TargetHash), bytesOrNil(c.Message), undelete}
 	case ResolveCmd:
 		w = &wireResolve{putFixed(c.Folder), c.Conflict, uint8(c.Keep), uint64(c.Seen.Revision), putFixed(c.Seen.Hash), toWireEntry(c.Entry), bytesOrNil(c.Message)}
 	case FolderCmd:
@@ -237,6 +241,9 @@ func fromWireRollback(w *wireRollback) (c RollbackCmd, err error) {
 	c = RollbackCmd{Path: id.Path(w.Path), Target: id.Revision(w.Target), Message: string(w.Message)}
 	if c.Folder, err = getFixed[id.Folder](w.Folder); err != nil {
 		return c, err
+	}
+	for _, p := range w.Undelete {
+		c.Undelete = append(c.Undelete, id.Path(p))
 	}
 	c.TargetHash, err = getFixed[[8]byte](w.TargetHash)
 	return c, err

@@ -200,6 +200,9 @@ func (c *commit) rollbackCmd(cmd RollbackCmd) (reason string, err error) {
 	if run, ok, err := c.prunedRange(cmd.Target); err != nil || ok {
 		return run.refusal(cmd.Target), err
 	}
+	if len(cmd.Undelete) > 0 {
+		return c.undelete(cmd)
+	}
 	return c.rollback(cmd.Path, cmd.Target)
 }
 

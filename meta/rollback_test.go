@@ -257,3 +257,31 @@ func TestEditAgainstRollback(t *testing.T) {
 	w.commit(nodeB, edit("f", b, file("three")))
 	w.wantTree("f: one", "f (conflict b r4): three")
 }
+
+// An undelete may have been planned on a stale node, so it must not replace what was created since.
+func TestUndeleteOnlyCreates(t *testing.T) {
+	t.Parallel()
+	w := newUncheckedWorld(t)
+	paths := []id.Path{"blocked/f", "gone/f", "taken"}
+	for _, p := range append([]id.Path{"gone/unlisted"}, paths...) {
+		w.must(w.commit(nodeA, put(p, Base{}, link("old"))))
+	}
+	old := w.head()
+	w.must(w.from(nodeA, old, del("blocked", old), del("gone", old), del("taken", old)))
+	w.must(w.commit(nodeB, put("blocked", w.head(), link("new")), put("taken", w.head(), link("new"))))
+
+	cmd := RollbackCmd{Folder: w.folder, Target: old.Revision, TargetHash: old.Hash, Undelete: append(paths, "never/existed", "gone/f")}
+	if o := w.do(nodeA, cmd); o.Reason != ReasonUnsupported {
+		t.Fatalf("below LevelUndelete: %+v", o)
+	}
+	w.must(w.do(nodeA, FeatureCmd{Level: LevelUndelete}))
+	w.must(w.do(nodeA, cmd))
+	w.wantTree("blocked: -> new", "gone: /", "gone/f: -> old", "taken: -> new")
+	if o := w.do(nodeA, cmd); o.Kind != Unchanged {
+		t.Errorf("repeated: %+v", o)
+	}
+	cmd.Undelete = []id.Path{"gone/unlisted", "../x"}
+	if o := w.do(nodeA, cmd); o.Kind != Refused {
+		t.Errorf("invalid path: %+v", o)
+	}
+}

@@ -347,7 +347,7 @@ type ChangeOutcome struct {
 
 // FeatureLevel is the highest cluster feature level that this program supports. Applying a
 // command that requires a higher level stops the node.
-const FeatureLevel uint32 = 3
+const FeatureLevel uint32 = 4
 
 // Role is the Raft role requested for a member. The values are part of the stored format.
 type Role uint8

@@ -52,11 +52,12 @@ type wireCommit struct {
 }
 
 type wireRollback struct {
-	Folder     []byte `codec:"f"`
-	Path       []byte `codec:"p,omitempty"`
-	Target     uint64 `codec:"t,omitempty"`
-	TargetHash []byte `codec:"h,omitempty"`
-	Message    []byte `codec:"m,omitempty"`
+	Folder     []byte   `codec:"f"`
+	Path       []byte   `codec:"p,omitempty"`
+	Target     uint64   `codec:"t,omitempty"`
+	TargetHash []byte   `codec:"h,omitempty"`
+	Message    []byte   `codec:"m,omitempty"`
+	Undelete   [][]byte `codec:"u,omitempty"`
 }
 
 type wireResolve struct {

@@ -379,6 +379,8 @@ func (s *Server) historyRoutes() {
 	s.mux.HandleFunc("POST /v1/show", stream(s, withoutResult(s.svc.Show)))
 	s.mux.HandleFunc("POST /v1/diff", stream(s, withoutResult(s.svc.Diff)))
 	s.mux.HandleFunc("POST /v1/tree", s.tree)
+	s.mux.HandleFunc("POST /v1/list", unary(s, s.svc.List))
+	s.mux.HandleFunc("POST /v1/undelete", stream(s, s.svc.Undelete))
 	s.mux.HandleFunc("POST /v1/retention", stream(s, func(ctx context.Context, r RetentionRequest, emit func(RevisionDecision) error) (RetentionResult, error) {
 		v, err := s.svc.Retention(ctx, r, emit)
 		v.Rules = nonNil(v.Rules)

@@ -71,6 +71,11 @@ type HistoryService interface {
 	// Rollback restores an earlier state as a new revision. In a dry run it emits the changes
 	// in path order.
 	Rollback(ctx context.Context, r RollbackRequest, emit func(RollbackChange) error) (RollbackResult, error)
+	// List returns one page of a directory's existing or deleted entries.
+	List(ctx context.Context, r ListRequest) (ListPage, error)
+	// Undelete recovers deleted paths without changing existing ones. In a dry run it emits the
+	// paths that it would create.
+	Undelete(ctx context.Context, r UndeleteRequest, emit func(RollbackChange) error) (UndeleteResult, error)
 	Tag(ctx context.Context, r TagRequest) (Tag, error)
 	Tags(ctx context.Context, r TagsRequest) ([]Tag, error)
 }

@@ -89,3 +89,13 @@ func addToSample(sample []Blocked, b Blocked, limit int) []Blocked {
 	}
 	return slices.Insert(sample[:min(len(sample), limit-1)], i, b)
 }
+
+// HeldDeletes returns the number of deletions that await approval. It is safe for concurrent use.
+func (e *Engine) HeldDeletes() int {
+	e.st.mu.Lock()
+	defer e.st.mu.Unlock()
+	if e.st.held == nil {
+		return 0
+	}
+	return e.st.held.Deletes
+}

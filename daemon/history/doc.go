@@ -1,5 +1,5 @@
 // Package history implements the commands that read and edit a folder's history:
-// log, show, diff, cat, restore, rollback, tags and conflict resolution.
+// ls, log, show, diff, cat, restore, rollback, undelete, tags and conflict resolution.
 //
 // Each query reads one consistent view of the local state machine and works
 // offline. Commands that change history are submitted through the folder's

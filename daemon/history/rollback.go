@@ -5,6 +5,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -22,10 +23,7 @@ func (s *Service) Rollback(ctx context.Context, r control.RollbackRequest, emit 
 	res.Path, res.PathB64 = control.EncodePath(string(p))
 	if e != nil && !r.DryRun {
 		// Commit local changes first, so that history preserves what the rollback replaces.
-		fctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
-		err := e.Flush(fctx)
-		cancel()
-		if err != nil {
+		if err := flush(ctx, e); err != nil {
 			return res, s.quorum.CommitError("commit local changes before the rollback", err, "nothing was rolled back")
 		}
 	}
@@ -49,36 +47,45 @@ func (s *Service) Rollback(ctx context.Context, r control.RollbackRequest, emit 
 	if r.DryRun {
 		return res, rollbackChanges(ctx, v, f.ID, p, &res, emit)
 	}
-	requestCtx := ctx
-	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
-	defer cancel()
 	cmd := meta.RollbackCmd{Folder: f.ID, Path: p, Target: c.Revision, TargetHash: c.Hash.Prefix(), Message: r.Message}
 	if e == nil {
 		return res, control.Errorf(control.CodeFailed, "folder %q is not on this node; roll it back on a node that syncs it", f.Name)
 	}
-	const op = "roll back"
+	commit, err := s.submitRollback(ctx, e, "roll back", r.Target, cmd)
+	if err != nil || commit.Revision == 0 {
+		return res, err
+	}
+	res.Revision, res.Changes = uint64(commit.Revision), commit.Changes
+	res.OnDisk = folders.WaitApplied(ctx, e, commit.Revision)
+	return res, nil
+}
+
+// flush commits the folder's local changes.
+func flush(ctx context.Context, e *folder.Engine) error {
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	defer cancel()
+	return e.Flush(ctx)
+}
+
+// submitRollback commits cmd and returns the new commit, which is zero if nothing changed. op and t
+// describe the request in errors.
+func (s *Service) submitRollback(ctx context.Context, e *folder.Engine, op string, t control.Target, cmd meta.RollbackCmd) (meta.Commit, error) {
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	defer cancel()
 	if err := s.quorum.WaitLeader(ctx); err != nil {
-		return res, s.quorum.CommitError(op, err, "")
+		return meta.Commit{}, s.quorum.CommitError(op, err, "")
 	}
 	out, err := e.Submit(ctx, cmd)
 	if err != nil {
-		return res, s.quorum.CommitError(op, err, cluster.HintQueued)
+		return meta.Commit{}, s.quorum.CommitError(op, err, cluster.HintQueued)
 	}
 	if out.Kind == meta.Refused {
-		return res, control.Errorf(control.CodeFailed, "roll back %s: %s", r.Target, out.Reason)
+		return meta.Commit{}, control.Errorf(control.CodeFailed, "%s %s: %s", op, t, out.Reason)
 	}
-	res.Revision = uint64(out.Revision)
-	if out.Revision != 0 {
-		now := s.machine.View()
-		defer now.Close()
-		commit, _, err := now.Commit(f.ID, out.Revision)
-		if err != nil {
-			return res, err
-		}
-		res.Changes = commit.Changes
-		res.OnDisk = folders.WaitApplied(requestCtx, e, out.Revision)
-	}
-	return res, nil
+	v := s.machine.View()
+	defer v.Close()
+	commit, _, err := v.Commit(cmd.Folder, out.Revision)
+	return commit, err
 }
 
 // rollbackChanges emits and counts the changes that a rollback of p would make.

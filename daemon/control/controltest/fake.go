@@ -27,6 +27,8 @@ type Fake struct {
 	OnLog          func(control.LogRequest, func(control.LogEntry) error) (control.Freshness, error)
 	OnCat          func(control.CatRequest, func(control.CatInfo) io.Writer) error
 	OnRollback     func(control.RollbackRequest, func(control.RollbackChange) error) (control.RollbackResult, error)
+	OnList         func(control.ListRequest) (control.ListPage, error)
+	OnUndelete     func(control.UndeleteRequest, func(control.RollbackChange) error) (control.UndeleteResult, error)
 	OnFolderForget func(control.FolderForgetRequest) (control.FolderForgetResult, error)
 	OnIgnored      func(control.IgnoredRequest, func(control.Ignored) error) error
 	OnConflicts    func(control.ConflictsRequest, func(control.Conflict) error) error
@@ -164,6 +166,22 @@ func (f *Fake) Cat(_ context.Context, r control.CatRequest, start func(control.C
 		return errUnset
 	}
 	return f.OnCat(r, start)
+}
+
+// List implements control.Service.
+func (f *Fake) List(_ context.Context, r control.ListRequest) (control.ListPage, error) {
+	if f.OnList == nil {
+		return control.ListPage{}, errUnset
+	}
+	return f.OnList(r)
+}
+
+// Undelete implements control.Service.
+func (f *Fake) Undelete(_ context.Context, r control.UndeleteRequest, emit func(control.RollbackChange) error) (control.UndeleteResult, error) {
+	if f.OnUndelete == nil {
+		return control.UndeleteResult{}, errUnset
+	}
+	return f.OnUndelete(r, emit)
 }
 
 // Rollback implements control.Service.

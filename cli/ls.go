@@ -1,0 +1,263 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+)
+
+func newLsCommand(a *app) *cobra.Command {
+	var r control.ListRequest
+	cmd := &cobra.Command{
+		Use:   "ls [PATH[@REV]]",
+		Short: "List the files at a revision, or deleted files",
+		Long: `List a directory as it was at revision REV, by default the latest. Uncommitted
+changes are not shown. You can omit PATH if this node syncs only one folder.
+
+With --deleted, list the paths that "lockstep undelete" can recover. Both
+--deleted and --search include subdirectories.
+
+See "lockstep help revisions" for the syntax of PATH@REV. If the last name in
+PATH contains an @, add @head.`,
+		Example: `  lockstep ls "docs:letters@2h ago"
+  lockstep ls --deleted docs
+  lockstep ls docs@12 --search tax`,
+		Args: cobra.MaximumNArgs(1),
+		ValidArgsFunction: func(_ *cobra.Command, args []string, toComplete string) ([]string, cobra.ShellCompDirective) {
+			switch {
+			case len(args) > 0:
+				return nil, cobra.ShellCompDirectiveNoFileComp
+			case hasRevision(toComplete):
+				return a.completeVersion("PATH@REV", toComplete)
+			}
+			return a.completeFromHistory(toComplete, r.Deleted)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			svc, err := a.service()
+			switch {
+			case err != nil:
+			case len(args) == 0:
+				r.Target, err = onlyFolder(cmd.Context(), svc, "ls")
+			case hasRevision(args[0]):
+				r.Target, r.Rev, err = a.targetRev(args[0])
+			default:
+				r.Target, err = a.target(args[0])
+			}
+			if err != nil {
+				return err
+			}
+			r.Recursive = r.Recursive || r.Deleted || r.Search != ""
+			return runLs(cmd.Context(), a, svc, r)
+		},
+	}
+	f := cmd.Flags()
+	f.BoolVar(&r.Deleted, "deleted", false, "list deleted paths")
+	f.BoolVarP(&r.Recursive, "recursive", "R", false, "include subdirectories")
+	f.StringVar(&r.Search, "search", "", "list only names that contain `TEXT`, ignoring case")
+	return cmd
+}
+
+// hasRevision reports whether arg has the form PATH@REV. A revision never contains a slash.
+func hasRevision(arg string) bool {
+	return strings.LastIndexByte(arg, '@') > strings.LastIndexAny(arg, `/\`)
+}
+
+func runLs(ctx context.Context, a *app, svc control.Service, r control.ListRequest) error {
+	when, none := "COMMITTED", "no files found"
+	if r.Deleted {
+		when, none = "DELETED", "no deleted files found"
+	}
+	t := newTable("REVISION", when, "NODE", "SIZE", "PATH")
+	t.right = map[int]bool{0: true, 3: true}
+	out, found := jsonArray{w: a.Out}, false
+	for more := true; more; more = r.Cursor != "" {
+		page, err := svc.List(ctx, r)
+		if err != nil {
+			return err
+		}
+		a.notice(page.Notice)
+		for _, e := range page.List {
+			if a.json {
+				err = out.add(e)
+			} else {
+				err = t.addTo(a.Out, lsRow(e)...)
+			}
+			if err != nil {
+				return err
+			}
+			found = true
+		}
+		r.Cursor = page.Next
+	}
+	switch {
+	case a.json:
+		return out.close()
+	case !found:
+		a.notice(none)
+		return nil
+	}
+	return t.print(a.Out)
+}
+
+func lsRow(e control.ListEntry) []string {
+	path, length := printable(e.Path), "-"
+	switch e.Kind {
+	case "directory":
+		path += "/"
+	case "symlink":
+		path += " -> " + printable(e.Target)
+	default:
+		length = size(e.Size)
+	}
+	if d := e.Deleted; d != nil {
+		return []string{fmt.Sprint(d.Revision), formatTime(d.Time), d.Node, length, path}
+	}
+	return []string{fmt.Sprint(e.Revision), formatTime(e.Time), e.Node, length, path}
+}
+
+// completeFromHistory completes a path that the shell may not find on disk. With deleted, it
+// suggests deleted paths and the directories that may contain some.
+func (a *app) completeFromHistory(toComplete string, deleted bool) ([]string, cobra.ShellCompDirective) {
+	dir := toComplete[:strings.LastIndexByte(toComplete, '/')+1]
+	if name, _, ok := strings.Cut(toComplete, ":"); ok && dir == "" && isName(name) {
+		dir = name + ":"
+	}
+	words, directive := a.complete(toComplete, func(ctx context.Context, svc control.Service) (out []string, err error) {
+		r := control.ListRequest{Prefix: control.RawPath(toComplete[len(dir):]), Limit: maxCompletions}
+		if r.Target, err = a.target(dir + "."); err != nil {
+			return nil, err
+		}
+		page, _ := svc.List(ctx, r) // fails if the directory is deleted
+		entries := page.List
+		if deleted {
+			r.Deleted = true
+			page, err = svc.List(ctx, r)
+			entries = append(entries, page.List...)
+		}
+		for _, e := range entries {
+			word := dir + e.Path[strings.LastIndexByte(e.Path, '/')+1:]
+			switch {
+			case e.PathB64 != "" || word != printable(word) || strings.ContainsAny(word[len(dir):], "$`<>"):
+				// Other nodes choose these names, and completion scripts may expand them.
+			case e.Kind == "directory":
+				out = append(out, word+"/")
+			case deleted == (e.Deleted != nil):
+				out = append(out, word)
+			}
+		}
+		return out, err
+	})
+	if len(words) == 0 {
+		return a.completePath(toComplete)
+	}
+	return words, directive | cobra.ShellCompDirectiveNoSpace
+}
+
+func newUndeleteCommand(a *app) *cobra.Command {
+	var r control.UndeleteRequest
+	var since string
+	cmd := &cobra.Command{
+		Use:   "undelete PATH",
+		Short: "Recover deleted files and directories on all nodes",
+		Long: `Recover the last version of a deleted file or directory, on all nodes. If PATH
+is an existing directory, recover the deleted paths anywhere in it. Existing
+files are never overwritten or rolled back, even if they are not committed.
+
+A deleted directory returns without the files that were deleted more than a
+minute before it was, unless you use --all or --since.
+
+Local changes are committed first, except with --dry-run. To see what can be
+recovered, run "lockstep ls --deleted PATH".`,
+		Example: `  lockstep undelete docs:letters/tax.txt
+  lockstep undelete docs --since 2h --dry-run`,
+		Args: cobra.ExactArgs(1),
+		ValidArgsFunction: func(_ *cobra.Command, args []string, toComplete string) ([]string, cobra.ShellCompDirective) {
+			if len(args) > 0 {
+				return nil, cobra.ShellCompDirectiveNoFileComp
+			}
+			return a.completeFromHistory(toComplete, true)
+		},
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if r.All && since != "" {
+				return badUsage("undelete: use either --all or --since")
+			}
+			if r.Since, err = a.parseTimeFlag("since", since); err != nil {
+				return err
+			}
+			if r.Target, err = a.target(args[0]); err != nil {
+				return err
+			}
+			return runUndelete(cmd.Context(), a, r)
+		},
+	}
+	f := cmd.Flags()
+	f.BoolVar(&r.All, "all", false, "include files deleted long before their directory")
+	f.StringVar(&since, "since", "", "recover what was deleted from `TIME` on, such as 2h")
+	f.BoolVar(&r.DryRun, "dry-run", false, "list the paths without recovering them")
+	return cmd
+}
+
+func runUndelete(ctx context.Context, a *app, r control.UndeleteRequest) error {
+	svc, err := a.service()
+	if err != nil {
+		return err
+	}
+	preview := newRollbackPreview(a)
+	var res control.UndeleteResult
+	run := func(ctx context.Context) (err error) {
+		res, err = svc.Undelete(ctx, r, preview.add)
+		return err
+	}
+	if r.DryRun {
+		err = run(ctx)
+	} else if err = a.withSyncProgress(ctx, svc, "undelete", r.Target.Folder, run); errors.Is(err, context.Canceled) {
+		return fmt.Errorf("undelete %s: interrupted, but some paths may already be recovered; check `lockstep ls --deleted`", r.Target)
+	}
+	if err != nil {
+		return err
+	}
+	pending := res.Revision > 0 && !res.OnDisk
+	if a.json {
+		if pending {
+			res.OnDisk = a.followRevision(ctx, svc, "undelete", res.Folder, res.Revision) == ""
+		}
+		return printJSON(a.Out, struct {
+			control.UndeleteResult
+			List []control.RollbackChange `json:"list"`
+		}{res, preview.changes})
+	}
+	source := res.Folder
+	if res.Path != "" {
+		source += ":" + printable(res.Path)
+	}
+	n := plural(res.Changes, "path", "paths")
+	switch {
+	case res.Changes == 0:
+		_, err = fmt.Fprintf(a.Out, "nothing to undelete in %s\n", source)
+	case res.DryRun:
+		if err := preview.table.print(a.Out); err != nil {
+			return err
+		}
+		_, err = fmt.Fprintf(a.Out, "would undelete %s: %s\n", source, n)
+	default:
+		_, err = fmt.Fprintf(a.Out, "undeleted %s: %s recovered as of revision %d\n", source, n, res.Revision)
+	}
+	if res.Older > 0 && r.Since.IsZero() {
+		a.notice(fmt.Sprintf("skipped %s deleted earlier; use --all to recover everything", plural(res.Older, "path", "paths")))
+	}
+	if res.Occupied > 0 {
+		a.notice(fmt.Sprintf("skipped %s because other files are in the way; see `lockstep ls --deleted %s`", plural(res.Occupied, "path", "paths"), source))
+	}
+	if res.Held > 0 {
+		a.notice(fmt.Sprintf("%s deletions are held for approval; restore those files with `lockstep folder revert %s`", count(res.Held), res.Folder))
+	}
+	if err == nil && pending {
+		err = a.reportLocalUpdate(ctx, svc, "undelete", res.Folder, res.Revision)
+	}
+	return err
+}

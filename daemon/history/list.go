@@ -1,0 +1,114 @@
+package history
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// maxListScan limits the paths examined for one page, in case few of them match.
+const maxListScan = 10 * control.MaxListLimit
+
+// List returns one page of a directory's entries. Its cost depends neither on the size of the
+// directory nor on the length of the history.
+func (s *Service) List(ctx context.Context, r control.ListRequest) (page control.ListPage, err error) {
+	if r.Limit < 0 || strings.ContainsRune(string(r.Prefix), 0) {
+		return page, control.Errorf(control.CodeUsage, "list %s: the limit must not be negative, and the prefix must not contain a NUL byte", r.Target)
+	}
+	limit := min(cmp.Or(r.Limit, control.MaxListLimit), control.MaxListLimit)
+	var after id.Path
+	if r.Cursor != "" {
+		if r.Rev, after, err = parseCursor(r.Cursor); err != nil {
+			return page, err
+		}
+	}
+	f, _, p, err := s.folders.Resolve(r.Target)
+	if err != nil {
+		return page, err
+	}
+	v := s.machine.View()
+	defer v.Close()
+	var c resolved
+	if r.Rev.Kind == "" || r.Rev.Kind == control.RevHead && r.Rev.Back == 0 {
+		c.Commit, err = v.Head(f.ID) // unlike resolve, this accepts a folder without commits
+	} else {
+		c, err = s.resolve(v, f, p, r.Rev)
+	}
+	if err != nil {
+		return page, err
+	}
+	self, _, err := v.At(f.ID, p, c.Revision)
+	if err != nil {
+		return page, err
+	}
+	if p != "" && self.Entry.Kind == meta.Absent && (!r.Deleted || self.Revision == 0) {
+		return page, s.notExistError(v, f, p, c.Revision)
+	}
+	page = control.ListPage{Folder: f.Name, Revision: uint64(c.Revision), Notice: c.notice, List: []control.ListEntry{}}
+	page.Path, page.PathB64 = control.EncodePath(string(p))
+
+	search, scanned := strings.ToLower(r.Search), 0
+	visit := func(x meta.Version) error {
+		if len(page.List) == limit || scanned == maxListScan {
+			page.Next = formatCursor(c.Revision, after)
+			return errStop
+		}
+		after, scanned = x.Path, scanned+1
+		if r.Deleted != (x.Entry.Kind == meta.Absent) || !strings.Contains(strings.ToLower(x.Path.Base()), search) {
+			return nil
+		}
+		e, ok, err := s.listEntry(v, f.ID, x)
+		if ok && (x.Path != p || e.Kind != meta.Dir.String()) {
+			page.List = append(page.List, e)
+		}
+		return cmp.Or(err, ctx.Err())
+	}
+	if p != "" && r.Cursor == "" {
+		if err := visit(self); err != nil {
+			return page, err
+		}
+	}
+	err = v.List(f.ID, meta.ListRange{Dir: p, Prefix: string(r.Prefix), After: after, Recursive: r.Recursive}, c.Revision, visit)
+	return page, ignoreStop(err)
+}
+
+// listEntry describes x. It reports false if x is absent and cannot be undeleted.
+func (s *Service) listEntry(v *meta.View, f id.Folder, x meta.Version) (e control.ListEntry, ok bool, err error) {
+	if x.Entry.Kind == meta.Absent {
+		d, ok, err := deletionOf(v, f, x)
+		if err != nil || !ok {
+			return e, false, err
+		}
+		e.Deleted = &control.Deletion{Revision: uint64(x.Revision), Time: d.time, Node: s.members.Name(d.node), LastRevision: uint64(d.until)}
+		x = d.last
+	}
+	c, _, err := v.Commit(f, x.Revision)
+	if err != nil {
+		return e, false, err
+	}
+	e.Path, e.PathB64 = control.EncodePath(string(x.Path))
+	e.PathState, e.Time, e.Node = *pathState(x), c.Time, s.members.Name(c.Node)
+	return e, true, nil
+}
+
+// formatCursor encodes a listing's revision and the last path that it examined.
+func formatCursor(r id.Revision, after id.Path) string {
+	return fmt.Sprintf("%d.%s", uint64(r), base64.RawURLEncoding.EncodeToString([]byte(after)))
+}
+
+func parseCursor(s string) (control.Rev, id.Path, error) {
+	number, encoded, _ := strings.Cut(s, ".")
+	n, errNumber := strconv.ParseUint(number, 10, 64)
+	after, errPath := base64.RawURLEncoding.DecodeString(encoded)
+	if errNumber != nil || errPath != nil || id.Path(after).Check() != nil {
+		return control.Rev{}, "", control.Errorf(control.CodeUsage, "invalid cursor %q", s).WithHint("start again without a cursor")
+	}
+	return control.Rev{Kind: control.RevNumber, Number: n, Text: number}, id.Path(after), nil
+}

@@ -1,0 +1,315 @@
+package history
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folders"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+const (
+	// deleteWindow is how long before its directory a path may have been deleted and still be
+	// recovered with it. A recursive delete can span several revisions.
+	deleteWindow = time.Minute
+	// maxUndeleteBytes limits the total length of the paths in one command, and maxUndeletePaths
+	// their number.
+	maxUndeleteBytes = 1 << 20
+	maxUndeletePaths = 10_000
+)
+
+// deletion is a deleted path that can be recovered.
+type deletion struct {
+	last  meta.Version // the last retained version
+	until id.Revision  // the newest retained revision that has it
+	time  time.Time
+	node  id.Node
+}
+
+// deletionOf reports whether x is the tombstone of a path that can be recovered. Renamed and
+// forgotten paths also leave tombstones, but their files still exist.
+func deletionOf(v *meta.View, f id.Folder, x meta.Version) (d deletion, ok bool, err error) {
+	if x.Revision == 0 || x.Entry.Kind != meta.Absent || x.To != "" || x.Lost.Kind != meta.Absent {
+		return d, false, nil
+	}
+	c, _, err := v.Commit(f, x.Revision)
+	if err != nil || c.Origin == meta.OriginForget {
+		return d, false, err
+	}
+	d.time, d.node = c.Time, c.Node
+	if d.until, err = retainedBefore(v, f, x.Revision); err != nil {
+		return d, false, err
+	}
+	d.last, _, err = v.At(f, x.Path, d.until)
+	return d, d.last.Entry.Kind != meta.Absent, err
+}
+
+// Undelete recovers the last retained version of the deleted paths at or below the target. With
+// r.DryRun it emits them instead, parents first.
+//
+// It skips paths that exist on this node's disk, and the state machine skips those that exist when
+// the command is applied. It may create several revisions, which remain if a later one fails.
+func (s *Service) Undelete(ctx context.Context, r control.UndeleteRequest, emit func(control.RollbackChange) error) (control.UndeleteResult, error) {
+	f, e, p, err := s.folders.Resolve(r.Target)
+	if err != nil {
+		return control.UndeleteResult{}, err
+	}
+	plan := undeletePlan{req: r, folder: f.ID, target: p, emit: emit, dirs: map[id.Path]*plannedDir{"": {exists: true}}}
+	plan.res = control.UndeleteResult{Folder: f.Name, DryRun: r.DryRun}
+	plan.res.Path, plan.res.PathB64 = control.EncodePath(string(p))
+	if !r.DryRun {
+		if e == nil {
+			return plan.res, control.Errorf(control.CodeFailed, "folder %q is not on this node; run the command on a node that syncs it", f.Name)
+		}
+		if err := flush(ctx, e); err != nil {
+			return plan.res, s.quorum.CommitError("commit local changes before undeleting", err, "nothing was undeleted")
+		}
+	}
+	if e != nil {
+		plan.root, plan.res.Held = e.Root(), uint64(e.HeldDeletes())
+	}
+	v := s.machine.View()
+	defer v.Close()
+	head, err := v.Head(f.ID)
+	if err != nil {
+		return plan.res, err
+	}
+	plan.view, plan.head, plan.res.Previous = v, head.Revision, uint64(head.Revision)
+	self, _, err := v.At(f.ID, p, head.Revision)
+	if err != nil {
+		return plan.res, err
+	}
+	if p != "" && (self.Revision == 0 || self.To != "") {
+		return plan.res, s.notExistError(v, f, p, head.Revision)
+	}
+	if err := plan.add(self); err != nil {
+		return plan.res, err
+	}
+	err = v.List(f.ID, meta.ListRange{Dir: p, Recursive: true}, head.Revision, func(x meta.Version) error {
+		return cmp.Or(ctx.Err(), plan.add(x))
+	})
+	if err == nil {
+		err = plan.checkTarget(self)
+	}
+	if err != nil {
+		return plan.res, err
+	}
+	for _, d := range plan.paths {
+		if d.last.Entry.Kind != meta.File {
+			continue
+		}
+		if err := s.checker.CheckRestorable(ctx, v, f, d.last.Path, d.until, head.Revision); err != nil {
+			return plan.res, err
+		}
+	}
+	if r.DryRun || len(plan.paths) == 0 {
+		return plan.res, nil
+	}
+	return s.commitUndelete(ctx, e, &plan)
+}
+
+func (s *Service) commitUndelete(ctx context.Context, e *folder.Engine, plan *undeletePlan) (control.UndeleteResult, error) {
+	const op = "undelete"
+	res := plan.res
+	res.Changes = 0
+	if err := s.quorum.RaiseFeatureLevel(ctx, meta.LevelUndelete, op); err != nil {
+		return res, err
+	}
+	for _, cmd := range undeleteCommands(plan.paths) {
+		target, _, err := plan.view.Commit(plan.folder, cmd.Target)
+		if err != nil {
+			return res, err
+		}
+		cmd.Folder, cmd.TargetHash, cmd.Message = plan.folder, target.Hash.Prefix(), "(undelete)"
+		c, err := s.submitRollback(ctx, e, op, plan.req.Target, cmd)
+		if err != nil {
+			return res, err
+		}
+		res.Revision, res.Changes = max(res.Revision, uint64(c.Revision)), res.Changes+c.Changes
+	}
+	res.OnDisk = res.Revision != 0 && folders.WaitApplied(ctx, e, id.Revision(res.Revision))
+	return res, nil
+}
+
+// undeleteCommands sorts paths and groups them into few commands, of which it sets only Target and
+// Undelete. Each version is visible in an interval of revisions, so this is greedy interval stabbing.
+func undeleteCommands(paths []deletion) (cmds []meta.RollbackCmd) {
+	slices.SortStableFunc(paths, func(a, b deletion) int { return cmp.Compare(a.until, b.until) })
+	var cmd *meta.RollbackCmd
+	size := 0
+	for _, d := range paths {
+		if cmd == nil || d.last.Revision > cmd.Target || size >= maxUndeleteBytes || len(cmd.Undelete) == maxUndeletePaths {
+			cmds = append(cmds, meta.RollbackCmd{Target: d.until})
+			cmd, size = &cmds[len(cmds)-1], 0
+		}
+		cmd.Undelete = append(cmd.Undelete, d.last.Path)
+		size += len(d.last.Path)
+	}
+	return cmds
+}
+
+// undeletePlan selects the paths that an undelete recovers.
+type undeletePlan struct {
+	req    control.UndeleteRequest
+	view   *meta.View
+	folder id.Folder
+	head   id.Revision
+	target id.Path
+	root   string // the folder's directory, or "" if this node does not sync it
+	emit   func(control.RollbackChange) error
+
+	dirs  map[id.Path]*plannedDir
+	paths []deletion
+	res   control.UndeleteResult
+}
+
+// plannedDir describes a path as the parent of deleted paths.
+type plannedDir struct {
+	exists   bool      // it is a directory at the head, or the plan creates it
+	occupied bool      // it or a parent is, or will be, something other than a directory
+	since    time.Time // by default, children deleted before this are omitted
+}
+
+// add considers the newest version of a path. Parents must be added before their children.
+func (u *undeletePlan) add(x meta.Version) error {
+	d, ok, err := deletionOf(u.view, u.folder, x)
+	if err != nil || !ok {
+		return err
+	}
+	parent, err := u.dir(x.Path.Dir())
+	if err != nil {
+		return err
+	}
+	since := u.req.Since
+	if since.IsZero() && !u.req.All {
+		since = parent.since
+	}
+	if d.time.Before(since) {
+		u.res.Older++
+		return nil
+	}
+	isDir := d.last.Entry.Kind == meta.Dir
+	var local fs.FileInfo
+	if !parent.occupied {
+		if local, err = u.stat(x.Path); err != nil {
+			return err
+		}
+	}
+	if parent.occupied || local != nil && (!isDir || !local.IsDir()) {
+		u.res.Occupied++
+		return nil
+	}
+	u.paths = append(u.paths, d)
+	if isDir {
+		return u.createDir(x.Path)
+	}
+	u.dirs[x.Path] = &plannedDir{occupied: true} // it may once have been a directory
+	return u.create(x.Path, d.last.Entry)
+}
+
+// dir returns the state of p as a parent.
+func (u *undeletePlan) dir(p id.Path) (*plannedDir, error) {
+	if d := u.dirs[p]; d != nil {
+		return d, nil
+	}
+	parent, err := u.dir(p.Dir())
+	if err != nil || parent.occupied {
+		return parent, err
+	}
+	x, _, err := u.view.At(u.folder, p, u.head)
+	if err != nil {
+		return nil, err
+	}
+	local, err := u.stat(p)
+	if err != nil {
+		return nil, err
+	}
+	d := &plannedDir{exists: x.Entry.Kind == meta.Dir, since: parent.since}
+	d.occupied = !d.exists && x.Entry.Kind != meta.Absent || local != nil && !local.IsDir()
+	if x.Entry.Kind == meta.Absent && p.Within(u.target) {
+		c, _, err := u.view.Commit(u.folder, x.Revision)
+		if err != nil {
+			return nil, err
+		}
+		if !c.Time.Before(parent.since) {
+			d.since = c.Time.Add(-deleteWindow)
+		}
+	}
+	u.dirs[p] = d
+	return d, nil
+}
+
+func (u *undeletePlan) createDir(p id.Path) error {
+	d, err := u.dir(p)
+	if err != nil || d.exists {
+		return err
+	}
+	d.exists = true
+	return u.create(p, meta.Entry{Kind: meta.Dir})
+}
+
+// create reports that p and its missing parents will be created.
+func (u *undeletePlan) create(p id.Path, e meta.Entry) error {
+	if err := u.createDir(p.Dir()); err != nil {
+		return err
+	}
+	u.res.Changes++
+	if !u.req.DryRun {
+		return nil
+	}
+	c := control.RollbackChange{Action: "create", Kind: e.Kind.String(), Size: e.Size}
+	c.Path, c.PathB64 = control.EncodePath(string(p))
+	return u.emit(c)
+}
+
+// stat returns what is at p on this node's disk, or nil if there is nothing.
+func (u *undeletePlan) stat(p id.Path) (info fs.FileInfo, err error) {
+	if u.root != "" {
+		info, err = os.Lstat(filepath.Join(u.root, filepath.FromSlash(string(p))))
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("check whether %q exists: %w", string(p), err)
+	}
+	return info, nil
+}
+
+// checkTarget returns an error if the plan cannot recover the path that the user named, whose newest
+// version is x. An existing directory with nothing to recover is not an error.
+func (u *undeletePlan) checkTarget(x meta.Version) error {
+	name := u.res.Folder + ":" + displayPath(u.target)
+	if x.Entry.Kind != meta.Absent {
+		local, err := u.stat(u.target)
+		switch {
+		case err != nil:
+			return err
+		case local == nil && u.root != "":
+			return control.Errorf(control.CodeFailed, "%s is missing on this node, but no deletion has been committed", name).
+				WithHint("see `lockstep why %s`; to undo held or local-only deletions, run `lockstep folder revert %s`", name, u.res.Folder)
+		case x.Entry.Kind != meta.Dir:
+			return control.Errorf(control.CodeFailed, "%s is not deleted", name).
+				WithHint("to get an earlier version, see `lockstep log %s` and use `lockstep restore` or `lockstep rollback`", name)
+		}
+		return nil
+	}
+	switch {
+	case u.target == "" || len(u.paths) > 0:
+		return nil
+	case u.res.Occupied > 0:
+		return control.Errorf(control.CodeFailed, "undelete %s: another file is in its place or in that of a parent directory", name).
+			WithHint("move that file away, or get a copy with `lockstep restore`")
+	case u.res.Older > 0:
+		return nil
+	}
+	return control.Errorf(control.CodeFailed, "undelete %s: it was forgotten, or its last version was pruned", name).
+		WithHint("see `lockstep log %s`", name)
+}
