@@ -15,6 +15,7 @@ import (
 
 // Deps holds the external dependencies of the commands, so that tests can replace them.
 type Deps struct {
+	In       *os.File // answers to questions; may be nil
 	Out, Err io.Writer
 	Getenv   func(string) string
 	Getwd    func() (string, error)
@@ -37,7 +38,7 @@ type Node struct {
 // System returns the dependencies used in production.
 func System() Deps {
 	return Deps{
-		Out: os.Stdout, Err: os.Stderr,
+		In: os.Stdin, Out: os.Stdout, Err: os.Stderr,
 		Getenv: os.Getenv, Getwd: os.Getwd, Now: time.Now,
 		Service: func(home string) control.Service { return control.NewClient(home) },
 		Node:    Node{Init: node.Init, Join: node.Join, JoinExisting: node.JoinExisting, Run: node.Run, Restore: node.Restore, Version: node.Version},
@@ -49,6 +50,7 @@ type app struct {
 	Deps
 	homeFlag string
 	json     bool
+	yes      bool // see yesFlag
 	// started is set once the arguments and flags are accepted. Any earlier error is a usage
 	// error.
 	started bool
@@ -102,7 +104,7 @@ a numbered revision that you can inspect, restore or roll back.
 			root.AddCommand(cmd)
 		}
 	}
-	addGroup("start", "Getting started:", newUpCommand(a), newDemoCommand(a))
+	addGroup("start", "Getting started:", newUpCommand(a), newStopCommand(a), newDemoCommand(a))
 	addGroup("sync", "Syncing:",
 		newStatusCommand(a), newFolderCommand(a), newConflictsCommand(a), newWaitCommand(a))
 	addGroup("history", "History:",

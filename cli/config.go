@@ -158,6 +158,7 @@ func runPaths(a *app) error {
 	for _, row := range [][2]string{
 		{"home", p.Home}, {"settings", p.Config}, {"node state", p.Node}, {"private key", p.Identity}, {"socket", p.Socket},
 		{"metadata", p.Metadata}, {"raft log", p.Raft}, {"local index", p.Local}, {"chunks", p.Chunks},
+		{"log file", p.LogFile}, {"crash log", p.CrashLog},
 	} {
 		where := printable(row[1])
 		if _, err := os.Lstat(row[1]); errors.Is(err, os.ErrNotExist) {
@@ -165,6 +166,6 @@ func runPaths(a *app) error {
 		}
 		t.add(row[0], where)
 	}
-	t.add("logs", "the daemon's stderr; under systemd: journalctl --user -u lockstep")
+	t.add("logs", "stderr unless detached; systemd: journalctl --user -u lockstep")
 	return t.print(a.Out)
 }

@@ -18,7 +18,8 @@ func newFolderAddCommand(a *app) *cobra.Command {
 		Short: "Start syncing a directory",
 		Long: `Start syncing the directory PATH, which must not overlap another synced
 directory. If the cluster already has a folder with the same name, PATH joins
-that folder. Otherwise a new folder is created.
+that folder. Otherwise a new folder is created. On a terminal, you are asked
+before a non-empty directory is merged into an existing folder.
 
 When joining, existing files are compared with the folder's history. Identical
 files are left alone, and outdated ones are updated. Files that the cluster has
@@ -42,6 +43,7 @@ differ, or if local files may be old versions that were pruned from history.`,
 	cmd.Flags().StringVar(&prefer, "prefer", "", "`SIDE` to keep if files differ: cluster, mine or both")
 	cmd.Flags().StringVar(&only, "only", "", "sync only paths that match `PATTERNS` (see \"folder set\")")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the comparison without changing anything")
+	a.yesFlag(cmd)
 	return cmd
 }
 
@@ -55,6 +57,9 @@ func runFolderAdd(ctx context.Context, a *app, path, name, prefer, only string, 
 		return err
 	}
 	r.DryRun, r.Only = dryRun, only
+	if err := a.confirmMerge(ctx, svc, r); err != nil {
+		return err
+	}
 	var res control.FolderAddResult
 	err = a.withSyncProgress(ctx, svc, "folder add", "", func(ctx context.Context) (err error) {
 		res, err = svc.FolderAdd(ctx, r)

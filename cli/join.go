@@ -50,11 +50,10 @@ func (a *app) joinExisting(ctx context.Context, home string, running bool, r con
 			return res, badUsage("join: %v", err)
 		}
 	}
-	if running {
-		res, err = a.Service(home).Join(ctx, r)
-	} else {
-		res, err = a.Node.JoinExisting(ctx, home, r)
+	if err := a.confirmJoin(ctx, home, running, r); err != nil {
+		return res, err
 	}
+	res, err = a.sendJoin(ctx, home, running, r)
 	switch res.Outcome {
 	case control.JoinUnchanged:
 		fmt.Fprintln(a.Err, "this node has already joined that cluster, so the token was not used")
@@ -67,6 +66,14 @@ func (a *app) joinExisting(ctx context.Context, home string, running bool, r con
 		fmt.Fprintf(a.Err, "its earlier history is kept in a separate home directory; to read it, run:\n  lockstep --home %s daemon\n", printable(shellQuote(res.PreviousHome)))
 	}
 	return res, err
+}
+
+// sendJoin passes r to the daemon, or handles it in this process if none is running.
+func (a *app) sendJoin(ctx context.Context, home string, running bool, r control.JoinRequest) (control.JoinResult, error) {
+	if running {
+		return a.Service(home).Join(ctx, r)
+	}
+	return a.Node.JoinExisting(ctx, home, r)
 }
 
 // warnIgnoredOptions warns about the options that had no effect on an existing node.

@@ -7,11 +7,14 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"regexp"
 	"strconv"
+	"syscall"
 	"testing"
 	"time"
 
+	"github.com/kardianos/service"
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/lockstep-sync/lockstep/internal/testutil"
@@ -20,7 +23,7 @@ import (
 func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){
 		"lockstep": func() {
-			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 			defer stop()
 			os.Exit(Main(ctx, System(), os.Args[1:]))
 		},
@@ -39,10 +42,19 @@ func TestScripts(t *testing.T) {
 		Dir: "testdata",
 		Setup: func(e *testscript.Env) error {
 			e.Setenv("LOCKSTEP_HOME", e.WorkDir+"/home")
+			e.Defer(func() { // a script that fails may leave detached daemons behind
+				logs, _ := filepath.Glob(filepath.Join(e.WorkDir, "*", "logs"))
+				for _, dir := range logs {
+					stopDaemon(context.Background(), filepath.Dir(dir))
+				}
+			})
 			return nil
 		},
 		// Lines marked [extended] run only in the extended suite.
 		Condition: func(cond string) (bool, error) {
+			if cond == "systemd" {
+				return service.Platform() == "linux-systemd", nil
+			}
 			if cond != "extended" {
 				return false, fmt.Errorf("unknown condition %q", cond)
 			}

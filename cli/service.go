@@ -21,9 +21,9 @@ import (
 func newServiceCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "service",
-		Short: "Run the daemon as a systemd service",
+		Short: "Run the daemon as a service that starts automatically",
 	}
-	cmd.AddCommand(newServicePrintCommand(a))
+	cmd.AddCommand(newServiceInstallCommand(a), newServiceUninstallCommand(a), newServiceStatusCommand(a), newServicePrintCommand(a))
 	return requireSubcommand(cmd)
 }
 
@@ -106,38 +106,47 @@ func runServicePrint(a *app, o serviceOptions) error {
 	if err != nil {
 		return err
 	}
-	exe, err := os.Executable()
-	if err == nil {
-		exe, err = filepath.EvalSymlinks(exe)
-	}
+	text, err := renderUnit(home, o.system, o.runAs)
 	if err != nil {
-		return fmt.Errorf("locate the lockstep executable: %w", err)
-	}
-	u := unit{Exec: unitQuote(exe), Home: unitQuote(home), System: o.system, User: o.runAs}
-	if u.System && u.User == "" {
-		me, err := user.Current()
-		if err != nil {
-			return fmt.Errorf("look up the current user: %w; use --run-as USER", err)
-		}
-		u.User = me.Username
-	}
-	if strings.ContainsFunc(u.User, func(r rune) bool { return r <= ' ' || r == '%' }) {
-		return badUsage("invalid user name %q for --run-as", u.User)
-	}
-	var sb strings.Builder
-	if err := unitTemplate.Execute(&sb, u); err != nil {
 		return err
 	}
 	if a.json {
 		return printJSON(a.Out, struct {
 			Unit string `json:"unit"`
-		}{sb.String()})
+		}{text})
 	}
-	if _, err := fmt.Fprint(a.Out, sb.String()); err != nil {
+	if _, err := fmt.Fprint(a.Out, text); err != nil {
 		return err
 	}
 	fmt.Fprint(a.Err, installHint(o, a.homeFlag))
 	return nil
+}
+
+// renderUnit returns the systemd unit that runs the node in home with this executable.
+func renderUnit(home string, system bool, runAs string) (string, error) {
+	exe, err := os.Executable()
+	if err == nil {
+		exe, err = filepath.EvalSymlinks(exe)
+	}
+	if err != nil {
+		return "", fmt.Errorf("locate the lockstep executable: %w", err)
+	}
+	u := unit{Exec: unitQuote(exe), Home: unitQuote(home), System: system, User: runAs}
+	if u.System && u.User == "" {
+		me, err := user.Current()
+		if err != nil {
+			return "", fmt.Errorf("look up the current user: %w; use --run-as USER", err)
+		}
+		u.User = me.Username
+	}
+	if strings.ContainsFunc(u.User, func(r rune) bool { return r <= ' ' || r == '%' }) {
+		return "", badUsage("invalid user name %q for --run-as", u.User)
+	}
+	var sb strings.Builder
+	if err := unitTemplate.Execute(&sb, u); err != nil {
+		return "", err
+	}
+	return sb.String(), nil
 }
 
 // installHint returns the shell commands that install a unit with the same options.

@@ -69,12 +69,14 @@ If this machine already has a node, running or not, it keeps its files. A member
 of the token's cluster reconnects to it. A removed node, or one that is alone in
 another cluster, joins as a new member. Its folders are merged with those of the
 same name, and its earlier history moves to a separate home directory.
+On a terminal, you are asked before folders are shared with another cluster.
 
 The exit code is 4 if too few of the cluster's voters are online. Run the same
 command again when they are back.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return runJoin(cmd.Context(), a, args[0], o) },
 	}
+	a.yesFlag(cmd)
 	o.flags(cmd, "name")
 	return cmd
 }
@@ -105,14 +107,17 @@ func (a *app) printNodeCreated(home, what string) error {
 }
 
 // logOptions holds the logging flags. Empty values fall back to config.toml.
-type logOptions struct{ level, format string }
+type logOptions struct {
+	level, format string
+	toFile        bool
+}
 
 func (o *logOptions) flags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.level, "log-level", "", "log `LEVEL`: debug, info, warn or error")
 	cmd.Flags().StringVar(&o.format, "log-format", "", "log `FORMAT`: text or json")
 }
 
-func (o *logOptions) logger(w io.Writer, set node.Settings) (*slog.Logger, error) {
+func (o logOptions) logger(w io.Writer, set node.Settings) (*slog.Logger, error) {
 	if o.level == "" {
 		o.level = set.LogLevel
 	}
@@ -143,18 +148,22 @@ func newDaemonCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "daemon",
 		Short: "Run this node in the foreground",
-		Long: `Run this node until it receives SIGINT (Ctrl-C) or SIGTERM. Logs go to stderr.
+		Long: `Run this node until "lockstep stop", Ctrl-C or SIGTERM. Logs go to stderr.
 Most other commands need the daemon to be running. To run it in the background,
-see "lockstep service print".`,
+see "lockstep up --detach" and "lockstep service install".`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runDaemon(cmd.Context(), a, o, nil) },
 	}
 	o.flags(cmd)
+	cmd.Flags().BoolVar(&o.toFile, "log-to-file", false, "log to the file that \"lockstep paths\" lists")
 	return cmd
 }
 
-// runDaemon runs the node until parent is canceled. Once the node is serving, it notifies
-// systemd and calls ready, if non-nil. An error from ready stops the node.
+// errStopRequested is the cause of a shutdown that `lockstep stop` asked for.
+var errStopRequested = errors.New("stop requested")
+
+// runDaemon runs the node until parent is canceled or a client stops it. Once the node is serving,
+// it notifies systemd and calls ready, if non-nil. An error from ready stops the node.
 func runDaemon(parent context.Context, a *app, o logOptions, ready func(ctx context.Context) error) error {
 	home, err := a.home()
 	if err != nil {
@@ -164,19 +173,31 @@ func runDaemon(parent context.Context, a *app, o logOptions, ready func(ctx cont
 	if err != nil {
 		return err
 	}
-	log, err := o.logger(a.Err, set)
+	logOutput := a.Err
+	if o.toFile {
+		file := newLogFile(home)
+		defer file.Close()
+		logOutput = file
+	}
+	log, err := o.logger(logOutput, set)
 	if err != nil {
 		return err
 	}
 	if !hasNode(home) {
 		return fmt.Errorf("no node in home directory %q; create one with `lockstep init` or `lockstep join TOKEN`", home)
 	}
+	parent, cancel := context.WithCancelCause(parent)
+	defer cancel(nil)
+	stop := func() {
+		log.Info("stopping on request")
+		cancel(errStopRequested)
+	}
 	g, ctx := errgroup.WithContext(parent)
 	serving, ended := make(chan struct{}), make(chan struct{})
 	g.Go(func() error {
 		defer close(ended)
-		return a.Node.Run(ctx, node.RunOptions{Home: home, Log: log, Ready: func(addr string) {
-			fmt.Fprintf(a.Err, "lockstep: ready on %s, home %s\n", addr, home)
+		return a.Node.Run(ctx, node.RunOptions{Home: home, Log: log, Stop: stop, Ready: func(addr string) {
+			fmt.Fprintf(logOutput, "lockstep: ready on %s, home %s\n", addr, home)
 			close(serving)
 		}})
 	})
@@ -206,6 +227,12 @@ func runDaemon(parent context.Context, a *app, o logOptions, ready func(ctx cont
 	err = g.Wait()
 	if context.Cause(parent) != nil && errors.Is(err, context.Canceled) {
 		return nil // a signal is the normal way to stop
+	}
+	if errors.Is(context.Cause(parent), errStopRequested) {
+		if err != nil && !errors.Is(err, errStopRequested) {
+			log.Error("shutdown failed", "error", err)
+		}
+		return nil // a service manager would restart a daemon that reports a failure
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,6 +31,9 @@ to run on the next machine, and keep syncing until you press Ctrl-C. If the
 daemon is already running, only add the folder and print the command. It is safe
 to run this again.
 
+With --detach, the daemon runs in the background until "lockstep stop". To start
+it automatically after a reboot, run "lockstep service install".
+
 With --join, the new node joins an existing cluster, and --name selects the
 folder to sync. See "lockstep folder add --help" for what happens to files that
 are already in PATH. This also works if you have already run "lockstep up" here;
@@ -48,7 +52,9 @@ A missing PATH is created if its parent exists or it is under $HOME.`,
 	}
 	o.node.flags(cmd, "node-name")
 	o.log.flags(cmd)
+	a.yesFlag(cmd)
 	f := cmd.Flags()
+	f.BoolVarP(&o.detach, "detach", "d", false, "run the daemon in the background")
 	f.StringVar(&o.token, "join", "", "join a cluster with a `TOKEN` from another machine")
 	f.StringVar(&o.folder, "name", "", "name of the `FOLDER` (default: the directory name)")
 	f.StringVar(&o.prefer, "prefer", "", "`SIDE` to keep if files differ: cluster, mine or both")
@@ -59,6 +65,7 @@ type upOptions struct {
 	node                        nodeOptions
 	log                         logOptions
 	token, folder, prefer, path string
+	detach                      bool
 }
 
 // upState records how up found or created the node.
@@ -66,6 +73,7 @@ type upState struct {
 	home            string
 	created, joined bool               // created a new cluster, or joined an existing one
 	running         bool               // the daemon was already running
+	detached        bool               // the daemon was started in the background
 	join            control.JoinResult // what the token did to an existing node
 }
 
@@ -86,6 +94,9 @@ func runUp(ctx context.Context, a *app, o upOptions) error {
 			return err
 		}
 	}
+	if _, err := o.log.logger(io.Discard, node.DefaultSettings()); err != nil {
+		return err
+	}
 	state := upState{home: home}
 	if hasNode(home) {
 		if err := a.useExistingNode(ctx, &state, o); err != nil {
@@ -98,7 +109,12 @@ func runUp(ctx context.Context, a *app, o upOptions) error {
 	if state.running {
 		return a.upReady(ctx, svc, o, state)
 	}
-	return runDaemon(ctx, a, o.log, func(ctx context.Context) error { return a.upReady(ctx, svc, o, state) })
+	state.detached = o.detach
+	ready := func(ctx context.Context) error { return a.upReady(ctx, svc, o, state) }
+	if o.detach {
+		return runDetached(ctx, a, home, o.log, ready)
+	}
+	return runDaemon(ctx, a, o.log, ready)
 }
 
 // createNode creates a node, in a new cluster or in the cluster of the token.
@@ -214,8 +230,16 @@ func (a *app) upReady(ctx context.Context, svc control.Service, o upOptions, sta
 	}
 	rep := upReport{out: a.Out, json: a.json, state: state, Home: state.home, Node: st.Node.Name, Address: st.Node.Address}
 	rep.Join = state.join
+	if state.detached {
+		rep.LogFile = node.Paths(state.home).LogFile
+	}
 	if err := rep.printNode(); err != nil {
 		return err
+	}
+	if st.Cluster.Halted && !state.running && (o.path == "" || a.hasFolderAt(st, o.path)) {
+		// The node must keep running in order to rejoin or to be recovered.
+		fmt.Fprintf(a.Err, "warning: %s\n", printable(st.Cluster.Notice))
+		return rep.printNextSteps()
 	}
 	if o.path != "" {
 		r, err := a.addRequest(o.path, o.folder, o.prefer)
@@ -240,6 +264,11 @@ func (a *app) upReady(ctx context.Context, svc control.Service, o upOptions, sta
 	if err := rep.printNextSteps(); err != nil || a.json || state.running {
 		return err
 	}
+	if state.detached {
+		var cancel func()
+		ctx, cancel = context.WithTimeout(ctx, detachedSyncWait)
+		defer cancel()
+	}
 	if rep.Name == "" {
 		if state.joined {
 			return rep.waitForOtherFolders(ctx, a, svc)
@@ -247,6 +276,12 @@ func (a *app) upReady(ctx context.Context, svc control.Service, o upOptions, sta
 		return nil
 	}
 	return rep.waitForSync(ctx, svc)
+}
+
+// hasFolderAt reports whether path is the root of one of the folders in st.
+func (a *app) hasFolderAt(st control.Status, path string) bool {
+	abs, err := a.absolute(path)
+	return err == nil && slices.ContainsFunc(st.Folders, func(f control.FolderStatus) bool { return f.Path == realPath(abs) })
 }
 
 // explainAddError tells the user of a node that has just joined how to continue.
@@ -283,6 +318,9 @@ func ensureFolder(ctx context.Context, a *app, svc control.Service, r control.Fo
 			return res, false, fmt.Errorf("up: create the folder's directory: %w", err)
 		}
 	}
+	if err := a.confirmMerge(ctx, svc, r); err != nil {
+		return res, false, err
+	}
 	res, err = svc.FolderAdd(ctx, r)
 	return res, false, err
 }
@@ -305,6 +343,7 @@ type upReport struct {
 	Line    string             `json:"line,omitempty"`
 	Expires time.Time          `json:"expires,omitzero"`
 	Join    control.JoinResult `json:"join,omitzero"`
+	LogFile string             `json:"log_file,omitempty"`
 }
 
 func (u *upReport) printLine(format string, args ...any) error {
@@ -436,6 +475,10 @@ func (u *upReport) printNextSteps() error {
 	if u.state.running {
 		return nil
 	}
+	if u.state.detached {
+		return u.printLine("running in the background; see `lockstep status`, and stop with `lockstep stop`\n"+
+			"to start it automatically: lockstep service install\nlog file: %s", printable(u.LogFile))
+	}
 	return u.printLine("running; press Ctrl-C to stop (to run as a service, see `lockstep service`)")
 }
 
@@ -452,11 +495,15 @@ func (u *upReport) MarshalJSON() ([]byte, error) {
 		Line    string             `json:"line,omitempty"`
 		Expires time.Time          `json:"expires,omitzero"`
 		Join    control.JoinResult `json:"join,omitzero"`
-	}{u.Home, u.Node, u.Address, u.Line, u.Expires, u.Join})
+		LogFile string             `json:"log_file,omitempty"`
+	}{u.Home, u.Node, u.Address, u.Line, u.Expires, u.Join, u.LogFile})
 }
 
 // upPollInterval is the polling interval during the initial sync.
 const upPollInterval = 200 * time.Millisecond
+
+// detachedSyncWait is how long up --detach waits to report the outcome of the initial sync.
+const detachedSyncWait = 2 * time.Second
 
 // folderDiscoveryTimeout limits how long a new node waits to learn of the cluster's folders. There may be
 // none.

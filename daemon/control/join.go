@@ -14,6 +14,9 @@ type JoinRequest struct {
 	Name string `json:"name,omitempty"`
 	// Folder is optional. If the node syncs Folder.Path, its Name and Prefer say how to merge it.
 	Folder FolderAddRequest `json:"folder,omitzero"`
+	// DryRun only reports the folders that the node would bring, without contacting the cluster.
+	// The token must be for another cluster.
+	DryRun bool `json:"dry_run,omitempty"`
 }
 
 // JoinOutcome says what a JoinRequest did.
@@ -38,6 +41,8 @@ type JoinResult struct {
 	// the folders that it brings.
 	PreviousHome string   `json:"previous_home,omitempty"`
 	Folders      []string `json:"folders,omitempty"`
+	// Paths maps each of Folders to its directory. It is set only in a dry run.
+	Paths map[string]string `json:"paths,omitempty"`
 }
 
 // joinTimeout allows for asking every member that a token lists.

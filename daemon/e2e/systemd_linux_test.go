@@ -19,7 +19,8 @@ import (
 
 // TestUnderSystemd runs the system and user units from `lockstep service print` under a real
 // systemd, booted in a container. It covers readiness, syncing, restarts, the watchdog and
-// shutdown, as an unprivileged user and with unusual characters in paths.
+// shutdown, as an unprivileged user and with unusual characters in paths. It also covers
+// `lockstep stop` and `lockstep service install`, `status` and `uninstall`.
 func TestUnderSystemd(t *testing.T) {
 	testutil.SkipUnlessLong(t)
 	if os.Geteuid() != 0 {

@@ -55,7 +55,7 @@ func (s *Service) add(ctx context.Context, r control.FolderAddRequest, set local
 		return res, control.Errorf(control.CodeFailed, "add folder: %w", err)
 	}
 	defer release()
-	f, joined, err := s.findOrCreate(ctx, name, root, r.DryRun)
+	f, joined, err := s.findOrCreate(ctx, name, root, previous, r.DryRun)
 	if err != nil {
 		return res, err
 	}
@@ -92,7 +92,7 @@ func alreadyAddedError(name, root string) error {
 // findOrCreate returns the folder with the given name, creating it unless this is a dry run or
 // root belongs to another folder. It catches up with the leader first, so that nodes adding the
 // same name share one folder.
-func (s *Service) findOrCreate(ctx context.Context, name, root string, dryRun bool) (f id.Folder, joined bool, err error) {
+func (s *Service) findOrCreate(ctx context.Context, name, root string, previous id.Folder, dryRun bool) (f id.Folder, joined bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
 	find := func() (id.Folder, bool, error) {
@@ -112,7 +112,8 @@ func (s *Service) findOrCreate(ctx context.Context, name, root string, dryRun bo
 	if err != nil {
 		return f, false, err
 	}
-	if err := checkMarker(root, f); err != nil {
+	// A dry run leaves the marker that a pending folder had before the join.
+	if err := checkMarker(root, f); err != nil && (!dryRun || checkMarker(root, previous) != nil) {
 		return f, false, control.Errorf(control.CodeFailed, "add folder: %w", err)
 	}
 	if joined || dryRun {

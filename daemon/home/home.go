@@ -73,6 +73,15 @@ func (h Dir) QuarantineDir() string { return h.Path("damaged") }
 // SettingsFile is config.toml, which the user edits.
 func (h Dir) SettingsFile() string { return config.Path(string(h)) }
 
+// LogDir holds the logs of a daemon that runs in the background.
+func (h Dir) LogDir() string { return h.Path("logs") }
+
+// LogFile is the current log in LogDir.
+func (h Dir) LogFile() string { return filepath.Join(h.LogDir(), "daemon.log") }
+
+// CrashLogFile receives the fatal errors and stack traces of a detached daemon.
+func (h Dir) CrashLogFile() string { return filepath.Join(h.LogDir(), "crash.log") }
+
 // ScratchDir holds backups in progress and stores being deleted. It is emptied at startup.
 func (h Dir) ScratchDir() string { return h.Path("backing-up") }
 
@@ -109,7 +118,7 @@ func (h Dir) checkUnused() error {
 	}
 	for _, n := range names {
 		switch h.Path(n.Name()) {
-		case h.IdentityDir(), h.ConfigFile(), h.LockFile(), h.MetaDir(), h.RaftDir(), h.LocalDir(), h.PacksDir(), h.ClonesDir(), h.MappingsFile(), h.AddressBookFile(), h.UptimeFile(), h.NotifiedFile(), h.QuarantineDir(), h.SettingsFile(), h.Path("lost+found"):
+		case h.IdentityDir(), h.ConfigFile(), h.LockFile(), h.MetaDir(), h.RaftDir(), h.LocalDir(), h.PacksDir(), h.ClonesDir(), h.MappingsFile(), h.AddressBookFile(), h.UptimeFile(), h.NotifiedFile(), h.QuarantineDir(), h.SettingsFile(), h.LogDir(), h.Path("lost+found"):
 		case h.RestoreDir():
 			return fmt.Errorf("%s contains a partly restored backup; run `lockstep restore-backup` again, or remove the directory", h)
 		default:
@@ -141,6 +150,18 @@ func (h Dir) Lock() (release func(), err error) {
 		return nil, fmt.Errorf("%w: %s; stop it first, or choose another directory with --home", ErrLocked, h)
 	}
 	return func() { _ = l.Unlock() }, nil
+}
+
+// Locked reports whether the lock is held. If it is free, Locked holds it for a moment.
+func (h Dir) Locked() (bool, error) {
+	l := flock.New(h.LockFile(), flock.SetFlag(os.O_RDONLY))
+	free, err := l.TryRLock()
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	} else if err != nil {
+		return false, fmt.Errorf("check the home directory's lock: %w", err)
+	}
+	return !free, l.Unlock()
 }
 
 // LockExisting is like Lock, but returns ErrNoNode if the directory is not initialized.

@@ -26,6 +26,9 @@ type RunOptions struct {
 	// Ready, if set, is called once, when the daemon first accepts commands.
 	// addr is its listen address.
 	Ready func(addr string)
+	// Stop, if set, is called when a client asks the daemon to exit. It should cancel the
+	// context of Run, and may be called concurrently.
+	Stop func()
 
 	// Test hooks.
 	beforeRun func(*node)      // called before each run
@@ -119,7 +122,7 @@ func (d *daemon) runOnce(ctx context.Context) (restart bool, err error) {
 	d.log.Error("node cannot continue with its current cluster state", "reason", cause.Reason, "error", cause.Err)
 	err = d.home.Guard(func(fatal func(error)) error {
 		return recovery.Run(ctx, d.home, recovery.Options{
-			Log: d.log, Fatal: fatal, Ready: d.ready,
+			Log: d.log, Fatal: fatal, Ready: d.ready, Stop: d.opts.Stop,
 			Listen: func() (net.Listener, error) { return d.listenControl(ctx) },
 		}, cause)
 	})
@@ -139,7 +142,7 @@ func (d *daemon) runNode(ctx context.Context, fatal func(error)) error {
 	n := &node{
 		home: d.home, cfg: cfg.WithSettings(settings), settings: settings,
 		log: d.log, now: d.opts.now, started: time.Now(), locations: &folders.Locations{},
-		failed: make(signal[error], 1), corrupt: make(signal[*home.CorruptError], 1), fatal: fatal,
+		failed: make(signal[error], 1), corrupt: make(signal[*home.CorruptError], 1), fatal: fatal, stop: d.opts.Stop,
 	}
 	if d.opts.beforeRun != nil {
 		d.opts.beforeRun(n)

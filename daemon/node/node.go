@@ -59,6 +59,7 @@ type node struct {
 	failed  signal[error]              // stops it in order
 	corrupt signal[*home.CorruptError] // also quarantines a store
 	fatal   func(error)                // abandons it; see home.Dir.Guard
+	stop    func()                     // see RunOptions.Stop
 
 	// Stores.
 	stores    *home.Stores
@@ -177,7 +178,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 		Listener: n.transport.JoinListener(), Cluster: n.cfg.Cluster, Admit: n.admission, Applied: n.machine.AppliedIndex, Log: n.log,
 	})
 	trimmer := &memory.Trimmer{Home: n.home, Stores: n.stores, Log: n.log}
-	controlServer := control.NewServer(n.api(), n.log)
+	controlServer := control.NewServer(n.api(), n.log).WithStop(n.stop)
 	services, servicesCtx := errgroup.WithContext(ctx)
 	startAll(servicesCtx, services,
 		func(ctx context.Context) error { return n.waitForFailure(ctx, networkCtx.Done()) },

@@ -45,6 +45,8 @@ type PathSet struct {
 	Raft     string `json:"raft"`
 	Local    string `json:"local"`
 	Chunks   string `json:"chunks"`
+	LogFile  string `json:"log_file"`
+	CrashLog string `json:"crash_log"`
 }
 
 // Paths returns the locations for a home directory. They need not exist.
@@ -53,6 +55,7 @@ func Paths(dir string) PathSet {
 	return PathSet{
 		Home: dir, Config: h.SettingsFile(), Node: h.ConfigFile(), Identity: h.IdentityDir(), Socket: control.SocketPath(dir),
 		Metadata: h.MetaDir(), Raft: h.RaftDir(), Local: h.LocalDir(), Chunks: h.PacksDir(),
+		LogFile: h.LogFile(), CrashLog: h.CrashLogFile(),
 	}
 }
 

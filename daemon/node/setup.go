@@ -109,6 +109,9 @@ func JoinExisting(ctx context.Context, dir string, r control.JoinRequest) (contr
 // PendingFolders returns the folders that the node in dir has yet to add after joining a cluster.
 func PendingFolders(dir string) ([]home.PendingFolder, error) { return home.Dir(dir).PendingFolders() }
 
+// InUse reports whether a daemon or another command has locked the home directory dir.
+func InUse(dir string) (bool, error) { return home.Dir(dir).Locked() }
+
 // prepare validates the options and creates the home directory.
 func prepare(h home.Dir, name, listen, advertise string) (home.Config, error) {
 	c, err := h.NewConfig(name, listen, advertise)

@@ -148,6 +148,9 @@ func (j *Joiner) Join(ctx context.Context, r control.JoinRequest) (none control.
 		return none, err
 	}
 	if a.token.Cluster == a.cfg.Cluster {
+		if r.DryRun {
+			return none, control.Errorf(control.CodeUsage, "join: a dry run requires a token for another cluster")
+		}
 		return j.returnToCluster(ctx, a, r)
 	}
 	if others := a.peerNames(a.ident.ID()); len(others) > 0 {
@@ -206,6 +209,13 @@ func (j *Joiner) joinAsNew(ctx context.Context, a joinAttempt, r control.JoinReq
 	}
 	if err := selectFolder(pending, r.Folder); err != nil {
 		return res, err
+	}
+	if r.DryRun {
+		res.Paths = make(map[string]string)
+		for _, p := range pending {
+			res.Folders, res.Paths[p.Name] = append(res.Folders, p.Name), p.Root
+		}
+		return res, nil
 	}
 	cfg, err := j.home.LoadConfig()
 	if err != nil {

@@ -37,6 +37,8 @@ type Options struct {
 	Listen func() (net.Listener, error)
 	// Ready is called with the node's listen address once the socket is served.
 	Ready func(addr string)
+	// Stop, if set, is called when a client asks the daemon to exit.
+	Stop func()
 }
 
 // Pending returns the rejoin or recovery that a crash interrupted, or nil.
@@ -80,7 +82,7 @@ func Run(ctx context.Context, h home.Dir, o Options, c *cluster.FatalError) erro
 	}
 	serving, stop := context.WithCancel(ctx)
 	served := make(chan error, 1)
-	go func() { served <- control.NewHalted(n, o.Log).Run(serving, ctl) }()
+	go func() { served <- control.NewHalted(n, o.Log).WithStop(o.Stop).Run(serving, ctl) }()
 	o.Ready(n.cfg.Listen)
 	err = n.run(ctx, c)
 	stop()

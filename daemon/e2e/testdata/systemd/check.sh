@@ -31,7 +31,7 @@ chmod 700 /run/user/61234
 cp /in/lockstep "/opt/my programs/lock step"
 chmod 755 /home /opt "/opt/my programs" "/opt/my programs/lock step"
 cd /home/anna
-home='/home/anna/a "node" of 100% $HOME ü\n'
+home='/home/anna/a "node" of 100% {{x}} $HOME ü\n'
 anna() {
   setpriv --reuid=61234 --regid=61234 --clear-groups env -i HOME=/home/anna USER=anna PATH="$PATH" \
     XDG_RUNTIME_DIR=/run/user/61234 LOCKSTEP_HOME="$home" "$@"
@@ -102,6 +102,53 @@ check() {
   ctl reset-failed lockstep 2>/dev/null || true
 }
 
+# check_install UNIT_DIR PRINT_OPTION...: checks the service commands, which it runs through `manage`.
+check_install() {
+  local unit=$1/lockstep.service
+  shift
+  state() { { lockstep service status --json 2>/dev/null || true; } | grep "\"state\":\"$1\"" >/dev/null; }
+
+  step "uninstall removes a unit that was installed by hand"
+  rm -r "$unit.d"
+  manage uninstall
+  [ ! -e "$unit" ]
+  state not_installed
+  must_fail manage status
+
+  step "install takes over from a detached daemon"
+  lockstep up --detach >/dev/null 2>&1
+  manage install
+  lockstep service print "$@" 2>/dev/null | cmp - "$unit"
+  expect ActiveState active
+  expect UnitFileState enabled
+  [ "$(stat -c %u "/proc/$(show MainPID)")" = 61234 ]
+  state running
+
+  step "lockstep stop is not followed by a restart"
+  lockstep stop
+  until_ is ActiveState inactive
+  expect Result success
+  state stopped
+
+  step "install can be repeated"
+  manage install
+  manage install
+  expect UnitFileState enabled
+
+  step "an edited unit and another node's service are left alone"
+  echo '# edited' >>"$unit"
+  must_fail manage install
+  must_fail manage uninstall --home /home/anna/other
+  grep -q edited "$unit"
+  manage status
+
+  step "uninstall stops the daemon"
+  manage uninstall
+  manage uninstall
+  [ ! -e "$unit" ]
+  must_fail lockstep status
+}
+
 lockstep init --listen 127.0.0.1:0 --name anna
 
 step "the system's unit"
@@ -110,6 +157,13 @@ lockstep service print --system --run-as anna >/etc/systemd/system/lockstep.serv
 check /etc/systemd/system
 ctl enable lockstep 2>/dev/null
 [ -L /etc/systemd/system/multi-user.target.wants/lockstep.service ]
+must_fail lockstep service uninstall # needs root
+manage() { "/opt/my programs/lock step" --home "$home" service "$@"; }
+check_install /etc/systemd/system --system --run-as anna
+
+step "install needs a user manager"
+{ lockstep service install 2>&1 || true; } | grep 'cannot reach your systemd user manager'
+[ ! -e .config/systemd/user/lockstep.service ]
 
 step "the user's unit"
 cat >/etc/systemd/system/manager.service <<'UNIT'
@@ -130,5 +184,7 @@ lockstep service print 2>/dev/null | anna tee .config/systemd/user/lockstep.serv
 check .config/systemd/user
 ctl enable lockstep 2>/dev/null
 [ -L .config/systemd/user/default.target.wants/lockstep.service ]
+manage() { lockstep service "$@"; }
+check_install .config/systemd/user
 systemctl stop manager
 step "all checks passed"

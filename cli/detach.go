@@ -1,0 +1,102 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"gopkg.in/natefinch/lumberjack.v2"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/node"
+)
+
+const (
+	// maxLogMiB is the size at which the log file is rotated.
+	maxLogMiB = 10
+	// maxCrashLog is the size in bytes above which the crash log is emptied before a start.
+	maxCrashLog = 1 << 20
+)
+
+// newLogFile returns a writer for the node's log file. It keeps one rotated file.
+func newLogFile(home string) io.WriteCloser {
+	return &lumberjack.Logger{Filename: node.Paths(home).LogFile, MaxSize: maxLogMiB, MaxBackups: 1}
+}
+
+// openCrashLog opens the file that receives a detached daemon's stderr, and returns its size. It
+// is separate from the log because an inherited descriptor cannot follow a rotation.
+func openCrashLog(home string) (f *os.File, size int64, err error) {
+	path, flags := node.Paths(home).CrashLog, os.O_RDWR|os.O_CREATE|os.O_APPEND
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return nil, 0, err
+	}
+	if st, err := os.Stat(path); err == nil && st.Size() <= maxCrashLog {
+		size = st.Size()
+	} else {
+		flags |= os.O_TRUNC
+	}
+	f, err = os.OpenFile(path, flags, 0o600)
+	return f, size, err
+}
+
+// runDetached starts the daemon as a background process and calls ready once it is serving. As
+// with runDaemon, an error from ready stops the daemon.
+func runDetached(ctx context.Context, a *app, home string, o logOptions, ready func(context.Context) error) (err error) {
+	exe, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("locate the lockstep executable: %w", err)
+	}
+	stderr, offset, err := openCrashLog(home)
+	if err != nil {
+		return fmt.Errorf("open the daemon's log: %w", err)
+	}
+	defer stderr.Close()
+	cmd := exec.Command(exe, "--home", home, "daemon", "--log-to-file")
+	if o.level != "" {
+		cmd.Args = append(cmd.Args, "--log-level", o.level)
+	}
+	if o.format != "" {
+		cmd.Args = append(cmd.Args, "--log-format", o.format)
+	}
+	cmd.Dir = home // so that the working directory can be unmounted
+	cmd.Stderr, cmd.SysProcAttr = stderr, detachedProcess()
+	closeInheritedOnExec()
+	if err := cmd.Start(); err != nil {
+		return fmt.Errorf("start the daemon: %w", err)
+	}
+	exited := make(chan struct{})
+	go func() {
+		_ = cmd.Wait() // the result is in cmd.ProcessState
+		close(exited)
+	}()
+	defer func() {
+		if err != nil {
+			_ = terminate(cmd.Process) // fails if it has already exited
+			<-exited
+		}
+	}()
+	for !a.daemonResponds(ctx, home) {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-exited:
+			out, _ := io.ReadAll(io.NewSectionReader(stderr, offset, 2048))
+			cause := strings.TrimPrefix(strings.TrimSpace(string(out)), "lockstep: ")
+			return fmt.Errorf("the daemon failed to start: %s", cmp.Or(cause, cmd.ProcessState.String()))
+		case <-time.After(daemonPollInterval):
+		}
+	}
+	return ready(ctx)
+}
+
+// daemonResponds reports whether a daemon is serving requests for home.
+func (a *app) daemonResponds(ctx context.Context, home string) bool {
+	_, err := a.Service(home).Status(ctx, control.StatusRequest{})
+	return err == nil
+}

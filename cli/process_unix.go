@@ -1,0 +1,38 @@
+//go:build unix
+
+package cli
+
+import (
+	"io/fs"
+	"os"
+	"strconv"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// detachedProcess returns the attributes of a process that outlives its terminal.
+func detachedProcess() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setsid: true} }
+
+// closeInheritedOnExec keeps child processes from inheriting the extra descriptors that this
+// process was started with. A daemon would hold its caller's pipes and locks open indefinitely.
+func closeInheritedOnExec() {
+	entries, _ := os.ReadDir("/dev/fd") // best effort
+	for _, e := range entries {
+		if fd, err := strconv.Atoi(e.Name()); err == nil && fd > syscall.Stderr {
+			syscall.CloseOnExec(fd)
+		}
+	}
+}
+
+// terminate tells p to exit.
+func terminate(p *os.Process) error { return p.Signal(syscall.SIGTERM) }
+
+// backgroundJob reports whether reading from the terminal tty would suspend this process.
+func backgroundJob(tty *os.File) bool {
+	foreground, err := unix.IoctlGetInt(int(tty.Fd()), unix.TIOCGPGRP)
+	return err == nil && foreground != syscall.Getpgrp()
+}
+
+// ownerID returns the user ID of a file's owner.
+func ownerID(st fs.FileInfo) int { return int(st.Sys().(*syscall.Stat_t).Uid) }

@@ -1,0 +1,346 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"html"
+	"io/fs"
+	"os"
+	"os/exec"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kardianos/service"
+	"github.com/spf13/cobra"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/node"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+)
+
+// serviceStartTimeout limits the wait for a daemon that the service manager has started.
+const serviceStartTimeout = time.Minute
+
+func newServiceInstallCommand(a *app) *cobra.Command {
+	return withNodeService(a, runServiceInstall, &cobra.Command{
+		Use:   "install",
+		Short: "Install and start a service for this node",
+		Long: `Install a systemd or launchd service for this node, and start it. A daemon that
+is already running is stopped first. Run this again to restart the service.
+
+A user service starts when you log in. A system service starts at boot and runs
+as the owner of the node's home directory.`,
+		Example: `  lockstep service install
+  sudo lockstep service install --home ~/.local/share/lockstep`,
+	})
+}
+
+func newServiceUninstallCommand(a *app) *cobra.Command {
+	return withNodeService(a, runServiceUninstall, &cobra.Command{
+		Use:   "uninstall",
+		Short: "Stop and remove this node's service",
+		Long:  `Stop and remove the service. Your files, settings and history are kept.`,
+	})
+}
+
+func newServiceStatusCommand(a *app) *cobra.Command {
+	return withNodeService(a, runServiceStatus, &cobra.Command{
+		Use:   "status",
+		Short: "Show whether this node's service is installed and running",
+		Long:  `Show the state of the service. The exit code is 3 unless it is running.`,
+	})
+}
+
+// withNodeService makes cmd call run with the service that its flags select.
+func withNodeService(a *app, run func(context.Context, *app, *nodeService) error, cmd *cobra.Command) *cobra.Command {
+	var o serviceOptions
+	cmd.Args, cmd.ValidArgsFunction = cobra.NoArgs, cobra.NoFileCompletions
+	cmd.Flags().BoolVar(&o.user, "user", false, "use a user service (the default)")
+	cmd.Flags().BoolVar(&o.system, "system", false, "use a system service (the default for root)")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if o.system && o.user {
+			return badUsage("--user cannot be combined with --system")
+		}
+		s, err := a.findService(cmd.Context(), o)
+		if err != nil {
+			return err
+		}
+		return run(cmd.Context(), a, s)
+	}
+	return cmd
+}
+
+// serviceManager describes a supported service manager.
+type serviceManager struct {
+	name       string
+	systemFile string
+	userFile   string              // relative to $HOME
+	quote      func(string) string // encodes an argument as it appears in those files
+}
+
+// serviceManagers is keyed by service.Platform. The library supports more, but it reports System V
+// even on a machine that has no service manager.
+var serviceManagers = map[string]serviceManager{
+	"linux-systemd": {"systemd", "/etc/systemd/system/lockstep.service", ".config/systemd/user/lockstep.service", unitQuote},
+	"darwin-launchd": {"launchd", "/Library/LaunchDaemons/lockstep.plist", "Library/LaunchAgents/lockstep.plist",
+		func(s string) string { return "<string>" + html.EscapeString(s) + "</string>" }},
+}
+
+// nodeService is a node's service, which need not be installed.
+type nodeService struct {
+	manager    string
+	system     bool
+	home, file string
+	installed  bool
+	content    string // of file
+}
+
+// findService locates the selected node's service. It fails if the service manager is unavailable,
+// or if the installed service belongs to another node.
+func (a *app) findService(ctx context.Context, o serviceOptions) (*nodeService, error) {
+	home, err := a.home()
+	if err != nil {
+		return nil, err
+	}
+	m, ok := serviceManagers[service.Platform()]
+	if !ok {
+		return nil, errors.New("no supported service manager (systemd or launchd) is running; use `lockstep up --detach`, or have your own supervisor run `lockstep daemon`")
+	}
+	s := &nodeService{manager: m.name, home: home, file: m.systemFile}
+	content, err := os.ReadFile(s.file)
+	s.system = o.system || !o.user && (os.Geteuid() == 0 || strings.Contains(string(content), m.quote(home)))
+	if !s.system {
+		s.file = filepath.Join(a.Getenv("HOME"), m.userFile)
+		content, err = os.ReadFile(s.file)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("read the service definition: %w", err)
+	}
+	s.installed, s.content = err == nil, string(content)
+	if s.installed && !strings.Contains(s.content, m.quote(home)) {
+		return nil, fmt.Errorf("the service in %s does not run the node in %s; select its node with --home, or remove that file", s.file, home)
+	}
+	if s.installed {
+		return s, s.checkManager(ctx)
+	}
+	return s, nil
+}
+
+// checkManager fails if the service needs a systemd user manager and there is none, as is usual
+// after su. The library would discard systemctl's explanation.
+func (s *nodeService) checkManager(ctx context.Context) error {
+	if s.systemd() && !s.system {
+		if out, err := exec.CommandContext(ctx, "systemctl", "--user", "show", "--property=Version").CombinedOutput(); err != nil {
+			return fmt.Errorf("cannot reach your systemd user manager (%s); log in directly as this user, or run the command with sudo and --home %s", strings.TrimSpace(string(out)), shellQuote(s.home))
+		}
+	}
+	return nil
+}
+
+func (s *nodeService) systemd() bool { return s.manager == "systemd" }
+
+func (s *nodeService) scope() string {
+	if s.system {
+		return "system"
+	}
+	return "user"
+}
+
+// logs returns the command or file that shows the service's log.
+func (s *nodeService) logs() string {
+	if s.systemd() {
+		return "journalctl --" + s.scope() + " -u lockstep"
+	}
+	return node.Paths(s.home).LogFile
+}
+
+// config returns enough configuration to control an installed service.
+func (s *nodeService) config() *service.Config {
+	return &service.Config{Name: "lockstep", Option: service.KeyValue{"UserService": !s.system}}
+}
+
+// installConfig returns the complete definition of the service.
+func (s *nodeService) installConfig() (*service.Config, error) {
+	c := s.config()
+	st, err := os.Stat(node.Paths(s.home).Node)
+	if err != nil {
+		return nil, err
+	}
+	// Running as anyone but the owner would leave files that the owner cannot change.
+	if uid := ownerID(st); s.system {
+		owner, err := user.LookupId(strconv.Itoa(uid))
+		if err != nil {
+			return nil, fmt.Errorf("look up the owner of %s: %w; see `lockstep service print --help`", s.home, err)
+		}
+		c.UserName = owner.Username
+	} else if uid != os.Geteuid() {
+		return nil, fmt.Errorf("the node in %s belongs to another user; run the command as that user, or use --system", s.home)
+	}
+	if !s.systemd() {
+		c.Arguments = []string{"--home", s.home, "daemon", "--log-to-file"}
+		c.Option["RunAtLoad"], c.Option["LogDirectory"] = true, s.home
+		c.Option["KeepAlive"] = false // it would undo `lockstep stop`
+		return c, nil
+	}
+	// The unit is passed as a value, so that the library does not expand braces in its paths.
+	c.Option["SystemdScript"] = "{{Description}}"
+	if c.Description, err = renderUnit(s.home, s.system, c.UserName); err != nil {
+		return nil, err
+	}
+	if s.installed && s.content != c.Description {
+		return nil, fmt.Errorf("%s was edited or is for another executable; to replace it, run `lockstep service uninstall` first", s.file)
+	}
+	return c, nil
+}
+
+// checkPrivileges fails if the user may not change the service.
+func (s *nodeService) checkPrivileges() error {
+	if s.system && os.Geteuid() != 0 {
+		return fmt.Errorf("only root can change a system service; run the command with sudo and --home %s", shellQuote(s.home))
+	}
+	return nil
+}
+
+func runServiceInstall(ctx context.Context, a *app, s *nodeService) error {
+	if err := errors.Join(s.checkPrivileges(), s.checkManager(ctx)); err != nil {
+		return err
+	}
+	if !hasNode(s.home) {
+		return fmt.Errorf("no node in home directory %q; create one with `lockstep up --detach PATH`, or select one with --home", s.home)
+	}
+	if _, err := node.LoadSettings(s.home); err != nil { // before stopping a daemon that works
+		return err
+	}
+	c, err := s.installConfig()
+	if err != nil {
+		return err
+	}
+	svc, err := service.New(nil, c)
+	if err != nil {
+		return err
+	}
+	if s.installed { // it may be disabled, and only Install enables it
+		if err := svc.Uninstall(); err != nil {
+			return fmt.Errorf("replace %s: %w", s.file, err)
+		}
+	}
+	if err := svc.Install(); err != nil {
+		return fmt.Errorf("install %s: %w", s.file, err)
+	}
+	s.installed = true
+	if err := a.startService(ctx, svc, s.home); err != nil {
+		return fmt.Errorf("the service was installed but did not start: %w; check `%s`, then run this command again or `lockstep service uninstall`", err, s.logs())
+	}
+	if err := a.printService(s, serviceRunning, true); err != nil {
+		return err
+	}
+	if s.systemd() && !s.system && !a.json {
+		_, err = fmt.Fprintln(a.Out, "to keep it running after you log out: loginctl enable-linger")
+	}
+	return err
+}
+
+// startService replaces any running daemon with the service, and waits until that responds.
+func (a *app) startService(ctx context.Context, svc service.Service, home string) error {
+	_ = svc.Stop() // launchd reports an error if it was not started
+	if _, err := stopDaemon(ctx, home); err == nil {
+		a.notice("stopped the running daemon so that the service can take over")
+	} else if control.CodeOf(err) != control.CodeNotRunning {
+		return err
+	}
+	if err := svc.Start(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, serviceStartTimeout)
+	defer cancel()
+	for !a.daemonResponds(ctx, home) {
+		if err := ctxutil.Sleep(ctx, daemonPollInterval); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func runServiceUninstall(ctx context.Context, a *app, s *nodeService) error {
+	if s.installed {
+		if err := s.checkPrivileges(); err != nil {
+			return err
+		}
+		svc, err := service.New(nil, s.config())
+		if err != nil {
+			return err
+		}
+		if s.systemd() { // with launchd, Uninstall does this
+			if err := svc.Stop(); err != nil {
+				return fmt.Errorf("stop the service: %w; check `%s`", err, s.logs())
+			}
+		}
+		if err := svc.Uninstall(); err != nil {
+			return fmt.Errorf("uninstall %s: %w", s.file, err)
+		}
+		s.installed = false
+		a.notice("removed " + s.file)
+	}
+	return a.printService(s, serviceNotInstalled, a.daemonResponds(ctx, s.home))
+}
+
+// serviceState is the value of "state" in the JSON output.
+type serviceState string
+
+const (
+	serviceNotInstalled serviceState = "not_installed"
+	serviceStopped      serviceState = "stopped"
+	serviceStarting     serviceState = "starting"
+	serviceRunning      serviceState = "running"
+	serviceFailed       serviceState = "failed"
+)
+
+func runServiceStatus(ctx context.Context, a *app, s *nodeService) error {
+	state, responds := serviceNotInstalled, a.daemonResponds(ctx, s.home)
+	if s.installed {
+		svc, err := service.New(nil, s.config())
+		if err != nil {
+			return err
+		}
+		switch st, err := svc.Status(); {
+		case st == service.StatusRunning && responds:
+			state = serviceRunning
+		case st == service.StatusRunning:
+			state = serviceStarting
+		case err == nil, errors.Is(err, service.ErrNotInstalled): // also returned during shutdown
+			state = serviceStopped
+		default:
+			state = serviceFailed
+		}
+	}
+	if err := a.printService(s, state, responds); err != nil || state == serviceRunning {
+		return err
+	}
+	return control.Errorf(control.CodeNotRunning, "the service is not running").WithHint("start it with `lockstep service install`")
+}
+
+func (a *app) printService(s *nodeService, state serviceState, daemonRunning bool) error {
+	if a.json {
+		return printJSON(a.Out, struct {
+			Home          string       `json:"home"`
+			Manager       string       `json:"manager"`
+			Scope         string       `json:"scope"`
+			File          string       `json:"file"`
+			State         serviceState `json:"state"`
+			DaemonRunning bool         `json:"daemon_running"`
+		}{s.home, s.manager, s.scope(), s.file, state, daemonRunning})
+	}
+	text := fmt.Sprintf("%s %s service: %s\n", s.manager, s.scope(), strings.ReplaceAll(string(state), "_", " "))
+	if s.installed {
+		text += fmt.Sprintf("file: %s\nlogs: %s\n", printable(s.file), printable(s.logs()))
+	}
+	if daemonRunning && state != serviceRunning {
+		text += "the daemon is running outside this service\n"
+	}
+	_, err := fmt.Fprint(a.Out, text)
+	return err
+}

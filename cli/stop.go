@@ -1,0 +1,88 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
+	"github.com/lockstep-sync/lockstep/daemon/node"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
+)
+
+const (
+	// stopTimeout limits the wait for a daemon to shut down.
+	stopTimeout = time.Minute
+	// daemonPollInterval is the polling interval while a daemon starts or stops.
+	daemonPollInterval = 25 * time.Millisecond
+)
+
+func newStopCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "stop",
+		Short: "Stop this node's daemon",
+		Long: `Stop the daemon, however it was started, and wait until it has shut down.
+Changes that you make in the meantime are synced when it next runs. A service
+stays installed and starts again at the next login or boot.
+
+The exit code is 3 if the daemon was not running, and 4 if it is still running
+after a minute.`,
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              func(cmd *cobra.Command, _ []string) error { return runStop(cmd.Context(), a) },
+	}
+}
+
+func runStop(ctx context.Context, a *app) error {
+	home, err := a.home()
+	if err != nil {
+		return err
+	}
+	res, err := stopDaemon(ctx, home)
+	if err != nil {
+		return err
+	}
+	if run, unclean := control.ReadLastRun(home); unclean {
+		fmt.Fprintf(a.Err, "warning: %s\n", printable(render.Message(run.Reason(""))))
+	}
+	if a.json {
+		return printJSON(a.Out, struct {
+			Home string `json:"home"`
+			PID  int    `json:"pid,omitempty"`
+		}{home, res.PID})
+	}
+	_, err = fmt.Fprintln(a.Out, "stopped the daemon")
+	return err
+}
+
+// stopDaemon stops the daemon and waits until it releases the home directory. The error has
+// control.CodeNotRunning if there was none. The PID is zero if it was already shutting down.
+func stopDaemon(ctx context.Context, home string) (res control.StopResult, _ error) {
+	client, deadline := control.NewClient(home), time.Now().Add(stopTimeout)
+	for first := true; ; first = false {
+		var stopErr error
+		if res.PID == 0 { // a daemon that is starting or stopping holds the lock but has no socket
+			res, stopErr = client.Stop(ctx)
+			if stopErr != nil && control.CodeOf(stopErr) != control.CodeNotRunning {
+				return res, stopErr
+			}
+		}
+		switch inUse, err := node.InUse(home); {
+		case err != nil:
+			return res, err
+		case !inUse && first:
+			return res, stopErr
+		case !inUse:
+			return res, nil
+		case time.Now().After(deadline):
+			return res, control.Errorf(control.CodeTimeout, "the daemon is still running after %s", stopTimeout).
+				WithHint("run `lockstep stop` again to keep waiting, or kill the process")
+		}
+		if err := ctxutil.Sleep(ctx, daemonPollInterval); err != nil {
+			return res, err
+		}
+	}
+}
