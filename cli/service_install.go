@@ -130,12 +130,12 @@ func (a *app) findService(ctx context.Context, o serviceOptions) (*nodeService, 
 	return s, nil
 }
 
-// checkManager fails if the service needs a systemd user manager and there is none, as is usual
-// after su. The library would discard systemctl's explanation.
+// checkManager fails if systemd cannot be reached, as is usual for a user manager after su. The
+// library would report that the service is not installed.
 func (s *nodeService) checkManager(ctx context.Context) error {
-	if s.systemd() && !s.system {
-		if out, err := exec.CommandContext(ctx, "systemctl", "--user", "show", "--property=Version").CombinedOutput(); err != nil {
-			return fmt.Errorf("cannot reach your systemd user manager (%s); log in directly as this user, or run the command with sudo and --home %s", strings.TrimSpace(string(out)), shellQuote(s.home))
+	if s.systemd() {
+		if out, err := exec.CommandContext(ctx, "systemctl", "--"+s.scope(), "show", "--property=Version").CombinedOutput(); err != nil {
+			return fmt.Errorf("cannot reach the systemd %s manager (%s); log in directly as this user, or run the command with sudo and --home %s", s.scope(), strings.TrimSpace(string(out)), shellQuote(s.home))
 		}
 	}
 	return nil

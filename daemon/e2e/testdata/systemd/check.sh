@@ -106,7 +106,7 @@ check() {
 check_install() {
   local unit=$1/lockstep.service
   shift
-  state() { { lockstep service status --json 2>/dev/null || true; } | grep "\"state\":\"$1\"" >/dev/null; }
+  state() { { manage status --json 2>/dev/null || true; } | grep "\"state\":\"$1\"" >/dev/null; }
 
   step "uninstall removes a unit that was installed by hand"
   rm -r "$unit.d"
@@ -162,7 +162,7 @@ manage() { "/opt/my programs/lock step" --home "$home" service "$@"; }
 check_install /etc/systemd/system --system --run-as anna
 
 step "install needs a user manager"
-{ lockstep service install 2>&1 || true; } | grep 'cannot reach your systemd user manager'
+{ lockstep service install 2>&1 || true; } | grep 'cannot reach the systemd user manager'
 [ ! -e .config/systemd/user/lockstep.service ]
 
 step "the user's unit"
