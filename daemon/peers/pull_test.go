@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
@@ -501,4 +502,19 @@ func TestPullPrefersTheLatestAuthor(t *testing.T) {
 	if n := earlier.backend.served.Load(); n > 0 {
 		t.Errorf("the earlier author was asked %d times", n)
 	}
+}
+
+// Requests that fail during a backoff belong to the same outage and must not lengthen it.
+func TestFailuresDuringBackoffAreIgnored(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p, l := &Peers{}, newLink(id.Node{1})
+		for range 16 {
+			p.failed(l, errStalled)
+		}
+		l.retry.Stop()
+		if got := time.Until(l.backoffUntil); got != firstBackoff {
+			t.Errorf("backoff = %v, want %v", got, firstBackoff)
+		}
+	})
 }
