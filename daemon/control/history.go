@@ -188,7 +188,16 @@ type LogRequest struct {
 	// Match restricts the log to paths that match one of the patterns. If it is set, or Target
 	// is a directory, the log lists versions of the paths within Target.
 	Match []RawPath `json:"match,omitempty"`
+	// Before, if not zero, excludes that revision and later ones. To get the next page, repeat the
+	// request with the last revision received. A directory can have many entries per revision, so
+	// Limit may cut its last revision short; Show lists all of that revision's changes.
+	Before uint64 `json:"before,omitempty"`
+	// Sample is the maximum length of LogCommit.Sample, up to MaxLogSample.
+	Sample int `json:"sample,omitempty"`
 }
+
+// MaxLogSample is the largest valid LogRequest.Sample.
+const MaxLogSample = 100
 
 // LogEntry is one line of `log`: a commit of a folder, or a version of a path.
 // Exactly one field is set.
@@ -210,6 +219,9 @@ type LogCommit struct {
 	Target uint64 `json:"target,omitempty"`
 	// DroppedBefore counts the pruned revisions that immediately precede this one.
 	DroppedBefore uint64 `json:"dropped_before,omitempty"`
+	// Sample has the commit's first changes if LogRequest.Sample is set. It omits paths that only
+	// moved with their directory, and may end early after the rename of a large directory.
+	Sample []PathChange `json:"sample,omitempty"`
 }
 
 // LogVersion is one version of a path.
@@ -264,6 +276,10 @@ type RollbackRequest struct {
 	Rev     Rev    `json:"rev"`
 	Message string `json:"message,omitempty"`
 	DryRun  bool   `json:"dry_run,omitempty"`
+	// Seen, if not zero, is the head that the user previewed: the Previous of a dry run. The
+	// rollback fails if a path within Target has changed since. A change that is committed between
+	// that check and the rollback is reported in RollbackResult.Notice.
+	Seen uint64 `json:"seen,omitempty"`
 }
 
 // RollbackChange is one path that a rollback changes.
@@ -294,7 +310,7 @@ type RollbackResult struct {
 	// Counts is the number of changes by action. It is set only in a dry run.
 	Counts map[string]uint64 `json:"counts,omitempty"`
 	// Notice is set if a different revision was used than the one requested, for example
-	// because that one was pruned.
+	// because that one was pruned, or if a concurrent change was also rolled back.
 	Notice string `json:"notice,omitempty"`
 }
 
@@ -380,6 +396,7 @@ func (s *Server) historyRoutes() {
 	s.mux.HandleFunc("POST /v1/diff", stream(s, withoutResult(s.svc.Diff)))
 	s.mux.HandleFunc("POST /v1/tree", s.tree)
 	s.mux.HandleFunc("POST /v1/list", unary(s, s.svc.List))
+	s.mux.HandleFunc("POST /v1/activity", unary(s, s.svc.Activity))
 	s.mux.HandleFunc("POST /v1/undelete", stream(s, s.svc.Undelete))
 	s.mux.HandleFunc("POST /v1/retention", stream(s, func(ctx context.Context, r RetentionRequest, emit func(RevisionDecision) error) (RetentionResult, error) {
 		v, err := s.svc.Retention(ctx, r, emit)

@@ -119,6 +119,8 @@ func (s *Server) routes() {
 	s.mux.HandleFunc("POST /v1/conflicts/show", unary(s, s.svc.ConflictShow))
 	s.mux.HandleFunc("POST /v1/conflicts/resolve", s.resolve)
 	s.mux.HandleFunc("POST /v1/ignored", s.ignored())
+	s.mux.HandleFunc("POST /v1/ignore/get", unary(s, s.svc.IgnoreRules))
+	s.mux.HandleFunc("POST /v1/ignore/set", unary(s, s.svc.SetIgnoreRules))
 	s.mux.HandleFunc("POST /v1/gc", stream(s, s.gc))
 	s.mux.HandleFunc("POST /v1/space", unary(s, s.space))
 	s.mux.HandleFunc("POST /v1/cat", s.cat)

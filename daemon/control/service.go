@@ -52,12 +52,20 @@ type FolderService interface {
 	FolderRevert(ctx context.Context, r FolderRevertRequest) (FolderRevertResult, error)
 	// Ignored emits the ignored paths on this node, folder by folder.
 	Ignored(ctx context.Context, r IgnoredRequest, emit func(Ignored) error) error
+	// IgnoreRules reads the ignore file in a folder's root. It fails if the file is not a regular
+	// file with UTF-8 text.
+	IgnoreRules(ctx context.Context, r IgnoreRulesRequest) (IgnoreRules, error)
+	// SetIgnoreRules atomically replaces that file, which then syncs like any other edit. It fails
+	// with CodeUsage if the rules are invalid, and with CodeFailed if the file has changed.
+	SetIgnoreRules(ctx context.Context, r SetIgnoreRulesRequest) (IgnoreRules, error)
 }
 
 // HistoryService reads, tags and restores revisions.
 type HistoryService interface {
 	// Log emits entries newest first.
 	Log(ctx context.Context, r LogRequest, emit func(LogEntry) error) (Freshness, error)
+	// Activity counts a folder's revisions by time.
+	Activity(ctx context.Context, r ActivityRequest) (Activity, error)
 	// Cat calls start once and writes exactly CatInfo.Size bytes to the returned writer. It can
 	// still fail after calling start.
 	Cat(ctx context.Context, r CatRequest, start func(CatInfo) io.Writer) error

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
@@ -43,6 +44,8 @@ type Service struct {
 	local    *local.DB
 	chunks   *chunks.Store
 	proposer *propose.Proposer
+
+	ignoreMu sync.Mutex // serializes SetIgnoreRules
 }
 
 // NewService returns a Service that operates on the folders of m.

@@ -14,6 +14,10 @@ import (
 // Log emits the commits of a folder, or the versions of a file or directory, newest first. It
 // follows renames and omits pruned revisions.
 func (s *Service) Log(ctx context.Context, r control.LogRequest, emit func(control.LogEntry) error) (control.Freshness, error) {
+	if r.Sample < 0 || r.Sample > control.MaxLogSample {
+		return control.Freshness{}, control.Errorf(control.CodeUsage, "invalid sample size %d", r.Sample).
+			WithHint("use a number from 0 to %d", control.MaxLogSample)
+	}
 	fresh, err := s.quorum.Freshness(ctx, r.Linearizable)
 	if err != nil {
 		return fresh, err
@@ -81,19 +85,21 @@ func (l *logQuery) emit(at time.Time, e func() (control.LogEntry, error)) error 
 }
 
 func (l *logQuery) listCommits() error {
-	head, err := l.v.Head(l.f.ID)
-	if err != nil || head.Revision == 0 {
+	newest, err := l.newest()
+	if err != nil {
 		return err
 	}
 	pruned, err := l.v.PrunedRanges(l.f.ID)
 	if err != nil {
 		return err
 	}
-	newest := head.Revision
 	for i := len(pruned) - 1; i >= -1; i-- {
 		run := meta.RevisionRange{} // the pruned range just before the revisions to list
 		if i >= 0 {
 			run = pruned[i]
+		}
+		if run.First > newest {
+			continue
 		}
 		err := l.v.CommitsBetween(l.f.ID, newest, run.Last+1, l.req.Since, l.req.Until, func(c meta.Commit) error {
 			return l.emit(c.Time, func() (control.LogEntry, error) {
@@ -101,7 +107,9 @@ func (l *logQuery) listCommits() error {
 				if c.Revision == run.Last+1 && i >= 0 {
 					x.DroppedBefore = uint64(run.Last - run.First + 1)
 				}
-				return control.LogEntry{Commit: x}, nil
+				var err error
+				x.Sample, err = sampleChanges(l.v, l.f.ID, c.Revision, l.req.Sample)
+				return control.LogEntry{Commit: x}, err
 			})
 		})
 		if err != nil {
@@ -171,14 +179,24 @@ func (l *logQuery) oldest() (id.Revision, error) {
 	return r, err
 }
 
-// start returns the newest revision that can match the request's Until time, and the path that
-// p had at that revision.
+// newest returns the newest revision that can match the request's Until and Before, or 0.
+func (l *logQuery) newest() (id.Revision, error) {
+	head, err := l.v.Head(l.f.ID)
+	r := head.Revision
+	if err == nil && !l.req.Until.IsZero() {
+		r, err = l.v.NewestUntil(l.f.ID, l.req.Until)
+	}
+	if l.req.Before != 0 {
+		r = min(r, id.Revision(l.req.Before-1))
+	}
+	return r, err
+}
+
+// start returns the newest revision that can match the request, and the path that p had at that
+// revision.
 func (l *logQuery) start(p id.Path, renamedFrom func(meta.Version) (id.Path, id.Revision, error)) (id.Path, id.Revision, error) {
 	newest := ^id.Revision(0)
-	if l.req.Until.IsZero() {
-		return p, newest, nil
-	}
-	until, err := l.v.NewestUntil(l.f.ID, l.req.Until)
+	until, err := l.newest()
 	if err != nil || until == 0 {
 		return p, 0, err
 	}

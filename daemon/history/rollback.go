@@ -2,6 +2,7 @@ package history
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
@@ -22,9 +23,8 @@ func (s *Service) Rollback(ctx context.Context, r control.RollbackRequest, emit 
 	res.Folder, res.DryRun = f.Name, r.DryRun
 	res.Path, res.PathB64 = control.EncodePath(string(p))
 	if e != nil && !r.DryRun {
-		// Commit local changes first, so that history preserves what the rollback replaces.
-		if err := flush(ctx, e); err != nil {
-			return res, s.quorum.CommitError("commit local changes before the rollback", err, "nothing was rolled back")
+		if err := s.prepareRollback(ctx, e, r); err != nil {
+			return res, err
 		}
 	}
 	v := s.machine.View()
@@ -41,6 +41,9 @@ func (s *Service) Rollback(ctx context.Context, r control.RollbackRequest, emit 
 	if err := checkKnown(v, f, p); err != nil {
 		return res, err
 	}
+	if err := checkSeen(v, f, p, id.Revision(r.Seen), head.Revision); err != nil {
+		return res, err
+	}
 	if err := s.checker.CheckRestorable(ctx, v, f, p, c.Revision, head.Revision); err != nil {
 		return res, err
 	}
@@ -55,9 +58,54 @@ func (s *Service) Rollback(ctx context.Context, r control.RollbackRequest, emit 
 	if err != nil || commit.Revision == 0 {
 		return res, err
 	}
-	res.Revision, res.Changes = uint64(commit.Revision), commit.Changes
+	// Other revisions may have been committed since head was read. An undo must keep them.
+	res.Previous, res.Revision, res.Changes = uint64(commit.Revision-1), uint64(commit.Revision), commit.Changes
+	after := s.machine.View()
+	defer after.Close()
+	x, err := lastChange(after, f.ID, p, head.Revision, commit.Revision-1)
+	if x.Revision != 0 {
+		res.Notice = fmt.Sprintf("%s changed in revision %d, just before the rollback, and was also rolled back to revision %d", displayPath(x.Path), x.Revision, res.Target)
+	}
 	res.OnDisk = folders.WaitApplied(ctx, e, commit.Revision)
-	return res, nil
+	return res, err
+}
+
+// prepareRollback commits local changes, so that history preserves what the rollback replaces. If
+// r.Seen is set, it also catches up with the leader, so that checkSeen has the current head.
+func (s *Service) prepareRollback(ctx context.Context, e *folder.Engine, r control.RollbackRequest) (err error) {
+	if err := flush(ctx, e); err != nil {
+		return s.quorum.CommitError("commit local changes before the rollback", err, "nothing was rolled back")
+	}
+	if r.Seen != 0 {
+		_, err = s.quorum.Freshness(ctx, true)
+	}
+	return err
+}
+
+// checkSeen returns an error if seen is not 0 and a path within p has changed since.
+func checkSeen(v *meta.View, f meta.Folder, p id.Path, seen, head id.Revision) error {
+	const hint = "nothing was rolled back; preview the rollback again"
+	if seen == 0 {
+		return nil
+	}
+	if seen > head {
+		return control.Errorf(control.CodeFailed, "folder %q has no revision %d", f.Name, seen).WithHint(hint)
+	}
+	x, err := lastChange(v, f.ID, p, seen, head)
+	if err != nil || x.Revision == 0 {
+		return err
+	}
+	return control.Errorf(control.CodeFailed, "%s changed in revision %d, after your preview at revision %d", displayPath(x.Path), x.Revision, seen).WithHint(hint)
+}
+
+// lastChange returns a newest version within p from the revisions in (after, last], or the zero
+// Version if there is none.
+func lastChange(v *meta.View, f id.Folder, p id.Path, after, last id.Revision) (found meta.Version, err error) {
+	err = v.Versions(f, p, last, after+1, func(x meta.Version) error {
+		found = x
+		return errStop
+	})
+	return found, ignoreStop(err)
 }
 
 // flush commits the folder's local changes.

@@ -11,6 +11,7 @@ package ignore
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"strings"
 )
@@ -78,6 +79,35 @@ func Load(text []byte) *Rules {
 		}
 	}
 	return out
+}
+
+// Check returns an error if text would be an unusable rule file, or if it has a malformed pattern,
+// which would match nothing. The error names the line if one is at fault.
+func Check(text []byte) error {
+	if len(text) > MaxBytes {
+		return fmt.Errorf("the ignore file is larger than %d bytes", MaxBytes)
+	}
+	rules := Load(text)
+	if why := rules.Reason(); why != "" {
+		return errors.New(why)
+	}
+	for _, r := range rules.rules {
+		w := matcher{pattern: r.pattern}
+		for i := 0; i < len(r.pattern); i++ {
+			switch r.pattern[i] {
+			case '\\':
+				if i++; i == len(r.pattern) {
+					return fmt.Errorf("line %d ends with a backslash: %.80q", r.Line, r.Text)
+				}
+			case '[':
+				var ok bool
+				if i, _, ok = w.class(i, 0); !ok {
+					return fmt.Errorf("line %d has an unclosed bracket or an unknown character class: %.80q", r.Line, r.Text)
+				}
+			}
+		}
+	}
+	return nil
 }
 
 // Parse parses a rule file. It never fails; malformed patterns match nothing.

@@ -31,6 +31,9 @@ type Fake struct {
 	OnUndelete     func(control.UndeleteRequest, func(control.RollbackChange) error) (control.UndeleteResult, error)
 	OnFolderForget func(control.FolderForgetRequest) (control.FolderForgetResult, error)
 	OnIgnored      func(control.IgnoredRequest, func(control.Ignored) error) error
+	OnActivity     func(control.ActivityRequest) (control.Activity, error)
+	OnIgnoreRules  func(control.IgnoreRulesRequest) (control.IgnoreRules, error)
+	OnSetIgnore    func(control.SetIgnoreRulesRequest) (control.IgnoreRules, error)
 	OnConflicts    func(control.ConflictsRequest, func(control.Conflict) error) error
 	OnConflict     func(control.ConflictRequest) (control.ConflictDetail, error)
 	OnResolve      func(control.ResolveRequest, io.Reader) (control.ResolveResult, error)
@@ -174,6 +177,30 @@ func (f *Fake) List(_ context.Context, r control.ListRequest) (control.ListPage,
 		return control.ListPage{}, errUnset
 	}
 	return f.OnList(r)
+}
+
+// Activity implements control.Service.
+func (f *Fake) Activity(_ context.Context, r control.ActivityRequest) (control.Activity, error) {
+	if f.OnActivity == nil {
+		return control.Activity{}, errUnset
+	}
+	return f.OnActivity(r)
+}
+
+// IgnoreRules implements control.Service.
+func (f *Fake) IgnoreRules(_ context.Context, r control.IgnoreRulesRequest) (control.IgnoreRules, error) {
+	if f.OnIgnoreRules == nil {
+		return control.IgnoreRules{}, errUnset
+	}
+	return f.OnIgnoreRules(r)
+}
+
+// SetIgnoreRules implements control.Service.
+func (f *Fake) SetIgnoreRules(_ context.Context, r control.SetIgnoreRulesRequest) (control.IgnoreRules, error) {
+	if f.OnSetIgnore == nil {
+		return control.IgnoreRules{}, errUnset
+	}
+	return f.OnSetIgnore(r)
 }
 
 // Undelete implements control.Service.

@@ -1,0 +1,34 @@
+package control
+
+import "context"
+
+// IgnoreRulesRequest asks for the ignore file in the root of a folder on this node.
+type IgnoreRulesRequest struct {
+	Folder string `json:"folder"`
+}
+
+// SetIgnoreRulesRequest creates or replaces the ignore file in the root of a folder on this node.
+type SetIgnoreRulesRequest struct {
+	Folder string `json:"folder"`
+	Text   string `json:"text"`
+	// Version is the IgnoreRules.Version that Text is based on.
+	Version string `json:"version"`
+}
+
+// IgnoreRules is the content of an ignore file on this node's disk.
+type IgnoreRules struct {
+	File string `json:"file"` // relative to the folder
+	Text string `json:"text"`
+	// Version is an opaque value that identifies Text. Both are empty if there is no file.
+	Version string `json:"version"`
+}
+
+// IgnoreRules implements Service.
+func (c *Client) IgnoreRules(ctx context.Context, r IgnoreRulesRequest) (v IgnoreRules, err error) {
+	return v, c.call(ctx, "POST", "/v1/ignore/get", r, &v, c.Timeout)
+}
+
+// SetIgnoreRules implements Service.
+func (c *Client) SetIgnoreRules(ctx context.Context, r SetIgnoreRulesRequest) (v IgnoreRules, err error) {
+	return v, c.call(ctx, "POST", "/v1/ignore/set", r, &v, c.Timeout)
+}

@@ -1,0 +1,92 @@
+package history
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// Activity counts a folder's retained revisions by time. Each bucket costs one search of the time
+// index, however many revisions it has.
+func (s *Service) Activity(ctx context.Context, r control.ActivityRequest) (res control.Activity, err error) {
+	f, err := s.folders.ByName(r.Folder)
+	if err != nil {
+		return res, err
+	}
+	v := s.machine.View()
+	defer v.Close()
+	pruned, err := v.PrunedRanges(f.ID)
+	if err != nil {
+		return res, err
+	}
+	_, _, oldest, err := v.Retained(f.ID, 1)
+	if err != nil {
+		return res, err
+	}
+	first, _, err := v.Commit(f.ID, oldest)
+	if err != nil {
+		return res, err
+	}
+	res.First = first.Time
+	if res.Buckets, err = emptyBuckets(r, res.First, time.Now().Round(0)); err != nil {
+		return res, err
+	}
+	newest, err := v.NewestUntil(f.ID, res.Buckets[len(res.Buckets)-1].End)
+	if err != nil {
+		return res, err
+	}
+	for i := len(res.Buckets) - 1; i >= 0 && newest > 0; i-- {
+		b := &res.Buckets[i]
+		before, err := v.NewestUntil(f.ID, b.Start.Add(-time.Nanosecond))
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return res, err
+		}
+		b.Revisions, newest = countRetained(pruned, before+1, newest), before
+	}
+	return res, nil
+}
+
+// emptyBuckets validates r, applies its defaults and divides its time range.
+func emptyBuckets(r control.ActivityRequest, first, now time.Time) ([]control.ActivityBucket, error) {
+	if r.Buckets < 0 || r.Buckets > control.MaxActivityBuckets {
+		return nil, control.Errorf(control.CodeUsage, "invalid number of buckets %d", r.Buckets).
+			WithHint("use a number from 1 to %d", control.MaxActivityBuckets)
+	}
+	if r.Until.IsZero() {
+		r.Until = now
+	}
+	if r.Since.IsZero() {
+		r.Since = r.Until.Add(-time.Minute)
+		if !first.IsZero() && first.Before(r.Since) {
+			r.Since = first
+		}
+	}
+	// The upper limit keeps the range within a time.Duration.
+	if !r.Until.After(r.Since) || r.Until.After(r.Since.AddDate(200, 0, 0)) {
+		return nil, control.Errorf(control.CodeUsage, "invalid time range from %s to %s", r.Since.Format(time.RFC3339), r.Until.Format(time.RFC3339)).
+			WithHint("choose a start before the end, and at most 200 years before it")
+	}
+	buckets := make([]control.ActivityBucket, cmp.Or(r.Buckets, control.DefaultActivityBuckets))
+	width := r.Until.Sub(r.Since) / time.Duration(len(buckets))
+	for i := range buckets {
+		start := r.Since.Add(width * time.Duration(i))
+		buckets[i] = control.ActivityBucket{Start: start, End: start.Add(width)}
+	}
+	buckets[len(buckets)-1].End = r.Until // the width was rounded down
+	return buckets, nil
+}
+
+// countRetained returns how many revisions in [first, last] are not pruned.
+func countRetained(pruned []meta.RevisionRange, first, last id.Revision) uint64 {
+	n := last + 1 - first
+	for _, x := range pruned {
+		if lo, hi := max(x.First, first), min(x.Last, last); lo <= hi {
+			n -= hi + 1 - lo
+		}
+	}
+	return uint64(n)
+}
