@@ -82,6 +82,7 @@ a numbered revision that you can inspect, restore or roll back.
 
   Start syncing:    lockstep up PATH
   Add a machine:    run the join command that "lockstep up" prints
+  Use a browser:    lockstep ui
   Troubleshoot:     lockstep doctor
   See it in action: lockstep demo`,
 		SilenceErrors: true,
@@ -104,7 +105,7 @@ a numbered revision that you can inspect, restore or roll back.
 			root.AddCommand(cmd)
 		}
 	}
-	addGroup("start", "Getting started:", newUpCommand(a), newStopCommand(a), newDemoCommand(a))
+	addGroup("start", "Getting started:", newUpCommand(a), newUICommand(a), newStopCommand(a), newDemoCommand(a))
 	addGroup("sync", "Syncing:",
 		newStatusCommand(a), newFolderCommand(a), newConflictsCommand(a), newWaitCommand(a))
 	addGroup("history", "History:",

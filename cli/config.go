@@ -52,6 +52,8 @@ type settingsJSON struct {
 	ScrubDays     int      `json:"scrub_days"`
 	ScrubRate     int64    `json:"scrub_rate"`
 
+	UIListen       string   `json:"ui_listen"`
+	UIURL          string   `json:"ui_url"`
 	MetricsListen  string   `json:"metrics_listen"`
 	NotifyCommand  []string `json:"notify_command"`
 	NotifyTimeoutS float64  `json:"notify_timeout_s"`
@@ -69,6 +71,7 @@ func runConfig(a *app) error {
 	doc := settingsJSON{
 		Path: node.Paths(home).Config, Name: s.Name, Listen: s.Listen, MDNS: s.MDNS, LimitUp: s.LimitUp, LimitDown: s.LimitDown,
 		LogLevel: s.LogLevel, LogFormat: s.LogFormat, ScanIntervalS: s.ScanInterval.Seconds(), ScrubDays: s.ScrubDays, ScrubRate: s.ScrubRate,
+		UIListen: s.UIListen, UIURL: s.UIURL,
 		MetricsListen: s.MetricsListen, NotifyCommand: append([]string{}, s.NotifyCommand...), NotifyTimeoutS: s.NotifyTimeout.Seconds(),
 	}
 	if _, err := os.Stat(doc.Path); err == nil {
@@ -116,6 +119,8 @@ func printConfig(a *app, doc settingsJSON, s node.Settings, nodeExists bool) err
 	add("scan_interval", s.ScanInterval.String(), s.ScanInterval != d.ScanInterval)
 	add("scrub_days", strconv.Itoa(s.ScrubDays), s.ScrubDays != d.ScrubDays)
 	add("scrub_rate", node.FormatRate(s.ScrubRate), s.ScrubRate != d.ScrubRate)
+	add("ui_listen", cmp.Or(s.UIListen, "loopback"), s.UIListen != "")
+	add("ui_url", cmp.Or(s.UIURL, "none"), s.UIURL != "")
 	add("metrics_listen", cmp.Or(s.MetricsListen, "off"), s.MetricsListen != "")
 	add("notify_command", cmp.Or(strings.Join(s.NotifyCommand, " "), "off"), len(s.NotifyCommand) > 0)
 	add("notify_timeout", s.NotifyTimeout.String(), s.NotifyTimeout != d.NotifyTimeout)

@@ -45,6 +45,8 @@ const (
 # ENVIRONMENT
 **LOCKSTEP_HOME** sets the node's home directory, unless --home is given.
 
+**LOCKSTEP_UI_PORT** replaces the web interface's default port, 7418. 0 means any free port.
+
 **XDG_DATA_HOME** sets the parent of the default home directory, which is otherwise
 ~/.local/share/lockstep on Linux.
 

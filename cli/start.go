@@ -173,6 +173,10 @@ func runDaemon(parent context.Context, a *app, o logOptions, ready func(ctx cont
 	if err != nil {
 		return err
 	}
+	uiPort, err := a.uiPort()
+	if err != nil {
+		return err
+	}
 	logOutput := a.Err
 	if o.toFile {
 		file := newLogFile(home)
@@ -196,7 +200,7 @@ func runDaemon(parent context.Context, a *app, o logOptions, ready func(ctx cont
 	serving, ended := make(chan struct{}), make(chan struct{})
 	g.Go(func() error {
 		defer close(ended)
-		return a.Node.Run(ctx, node.RunOptions{Home: home, Log: log, Stop: stop, Ready: func(addr string) {
+		return a.Node.Run(ctx, node.RunOptions{Home: home, Log: log, Stop: stop, UIPort: uiPort, Ready: func(addr string) {
 			fmt.Fprintf(logOutput, "lockstep: ready on %s, home %s\n", addr, home)
 			close(serving)
 		}})

@@ -472,6 +472,9 @@ func (u *upReport) printNextSteps() error {
 			return err
 		}
 	}
+	if err := u.printLine("to open the web interface: lockstep ui"); err != nil {
+		return err
+	}
 	if u.state.running {
 		return nil
 	}

@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
@@ -102,6 +103,11 @@ func Run(ctx context.Context, o Options) (err error) {
 		for _, n := range r.cluster.Nodes {
 			r.printf("  lockstep --home %s status   # files are in %s\n", n.Home, n.Tree)
 		}
+		login, err := r.cluster.Nodes[0].Client().UILogin(ctx, control.UILoginRequest{})
+		if err != nil {
+			return fmt.Errorf("demo: %w", err)
+		}
+		r.printf("Or open the web interface:\n  %s\n", login.URL)
 		<-ctx.Done()
 	}
 	stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTimeout)

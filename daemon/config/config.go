@@ -22,6 +22,9 @@ import (
 // FileName is the name of the file in a node's home directory.
 const FileName = "config.toml"
 
+// UIOff is the value of Config.UIListen that disables the web UI.
+const UIOff = "off"
+
 // maxFileSize is the size limit of config.toml in bytes.
 const maxFileSize = 1 << 20
 
@@ -47,6 +50,11 @@ type Config struct {
 	// limits their reads in bytes per second; zero means unlimited.
 	ScrubDays int
 	ScrubRate int64
+	// UIListen is the HOST:PORT of the web UI, UIOff, or empty for a port on the loopback interface.
+	UIListen string
+	// UIURL is the web UI's address behind a reverse proxy, if any. It ends in a slash, and its
+	// origin is spelled as browsers send it.
+	UIURL string
 	// MetricsListen is the HOST:PORT of /metrics and /healthz. Empty disables them.
 	MetricsListen string
 	// NotifyCommand is the program and arguments to run when the node needs attention, if any.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/url"
 	"reflect"
 	"slices"
 	"strconv"
@@ -31,6 +32,8 @@ type document struct {
 	ScrubDays    scalar `toml:"scrub_days"`
 	ScrubRate    scalar `toml:"scrub_rate"`
 
+	UIListen      scalar `toml:"ui_listen"`
+	UIURL         scalar `toml:"ui_url"`
 	MetricsListen scalar `toml:"metrics_listen"`
 	NotifyCommand any    `toml:"notify_command"` // an array of strings
 	NotifyTimeout scalar `toml:"notify_timeout"`
@@ -87,6 +90,8 @@ func Parse(text []byte) (Config, error) {
 		{"scan_interval", d.ScanInterval, c.setScanInterval},
 		{"scrub_days", d.ScrubDays, c.setScrubDays},
 		{"scrub_rate", d.ScrubRate, rateSetter(&c.ScrubRate)},
+		{"ui_listen", d.UIListen, c.setUIListen},
+		{"ui_url", d.UIURL, c.setUIURL},
 		{"metrics_listen", d.MetricsListen, c.setMetricsListen},
 		{"notify_command", scalar{set: d.NotifyCommand != nil}, func(string) error { return c.setNotifyCommand(d.NotifyCommand) }},
 		{"notify_timeout", d.NotifyTimeout, c.setNotifyTimeout},
@@ -289,6 +294,27 @@ func (c *Config) setScrubDays(s string) error {
 		return fmt.Errorf("invalid value %q: use a number of days from 1 to %d, or 0 for never", s, maxScrubDays)
 	}
 	c.ScrubDays = n
+	return nil
+}
+
+func (c *Config) setUIListen(s string) error {
+	if c.UIListen = s; s != UIOff && addressSetter(&c.UIListen)(s) != nil {
+		return fmt.Errorf(`invalid address %q: use "off", or HOST:PORT with a port from 1 to 65535, such as "127.0.0.1:7418"`, s)
+	}
+	return nil
+}
+
+func (c *Config) setUIURL(s string) error {
+	if s == "" {
+		return nil
+	}
+	defaultPorts := map[string]string{"http": ":80", "https": ":443"}
+	u, err := url.Parse(strings.TrimSuffix(s, "/") + "/")
+	if err != nil || defaultPorts[u.Scheme] == "" || u.Hostname() == "" || strings.ContainsAny(s, "@?#*") {
+		return fmt.Errorf(`invalid URL %q: use the address that you open in the browser, such as "https://sync.example.org/"`, s)
+	}
+	u.Host = strings.TrimSuffix(strings.ToLower(u.Host), defaultPorts[u.Scheme])
+	c.UIURL = u.String()
 	return nil
 }
 

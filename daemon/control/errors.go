@@ -104,7 +104,8 @@ func asError(err error) *Error {
 	return &Error{Code: CodeFailed, Message: err.Error(), wrapped: err}
 }
 
-func httpStatus(c Code) int {
+// HTTPStatus returns the status code of a response that carries an error of class c.
+func HTTPStatus(c Code) int {
 	switch c {
 	case CodeUsage:
 		return http.StatusBadRequest

@@ -189,7 +189,7 @@ func (s *Server) fail(w http.ResponseWriter, err error) {
 	e := asError(err)
 	raw, _ := json.Marshal(e)
 	w.Header().Set("Content-Type", typeJSON)
-	w.WriteHeader(httpStatus(e.Code))
+	w.WriteHeader(HTTPStatus(e.Code))
 	_, _ = w.Write(raw)
 }
 

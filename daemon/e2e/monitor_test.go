@@ -129,6 +129,7 @@ func TestMonitorRejoiningNode(t *testing.T) {
 	_, err := home.Dir(b.Home).BeginRejoin("its Raft log was corrupt")
 	must(t, errors.Join(err, b.Start(ctx)))
 	waitScrape(t, ctx, url+"/healthz", 503, "halted")
+	loginWebAPI(t, ctx, b).call(200, "status", "{}", `"halted":true`)
 	body := waitScrape(t, ctx, url+"/metrics", 200, "lockstep_healthy 0", "lockstep_halted 1", `lockstep_folder_in_sync{folder="docs"} 0`)
 	if strings.Contains(body, "lockstep_folder_open_conflicts") {
 		t.Error("a halted node reports a number of conflicts, which it cannot know")

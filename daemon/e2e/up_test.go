@@ -47,7 +47,7 @@ func newUser(t *testing.T, name string) *user {
 	if err := os.Symlink(binary, filepath.Join(bin, "lockstep")); err != nil {
 		t.Fatal(err)
 	}
-	u.env = []string{"HOME=" + u.dir, "PATH=" + bin + string(os.PathListSeparator) + os.Getenv("PATH")}
+	u.env = []string{"HOME=" + u.dir, "LOCKSTEP_UI_PORT=0", "PATH=" + bin + string(os.PathListSeparator) + os.Getenv("PATH")}
 	return u
 }
 

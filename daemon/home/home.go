@@ -54,6 +54,9 @@ func (h Dir) UptimeFile() string { return h.Path("uptime.json") }
 // NotifiedFile is notified.json, which records what was reported to notify_command.
 func (h Dir) NotifiedFile() string { return h.Path("notified.json") }
 
+// UITokenFile holds the secret that gives access to the web UI.
+func (h Dir) UITokenFile() string { return h.Path("ui-token") }
+
 // AddressBookFile is addresses.json, which caches the members' network addresses.
 func (h Dir) AddressBookFile() string { return h.Path("addresses.json") }
 
@@ -118,7 +121,7 @@ func (h Dir) checkUnused() error {
 	}
 	for _, n := range names {
 		switch h.Path(n.Name()) {
-		case h.IdentityDir(), h.ConfigFile(), h.LockFile(), h.MetaDir(), h.RaftDir(), h.LocalDir(), h.PacksDir(), h.ClonesDir(), h.MappingsFile(), h.AddressBookFile(), h.UptimeFile(), h.NotifiedFile(), h.QuarantineDir(), h.SettingsFile(), h.LogDir(), h.Path("lost+found"):
+		case h.IdentityDir(), h.ConfigFile(), h.LockFile(), h.MetaDir(), h.RaftDir(), h.LocalDir(), h.PacksDir(), h.ClonesDir(), h.MappingsFile(), h.AddressBookFile(), h.UptimeFile(), h.NotifiedFile(), h.UITokenFile(), h.QuarantineDir(), h.SettingsFile(), h.LogDir(), h.Path("lost+found"):
 		case h.RestoreDir():
 			return fmt.Errorf("%s contains a partly restored backup; run `lockstep restore-backup` again, or remove the directory", h)
 		default:

@@ -29,6 +29,8 @@ type RunOptions struct {
 	// Stop, if set, is called when a client asks the daemon to exit. It should cancel the
 	// context of Run, and may be called concurrently.
 	Stop func()
+	// UIPort is the port that the web UI prefers if ui_listen is not set. Zero means any free port.
+	UIPort uint16
 
 	// Test hooks.
 	beforeRun func(*node)      // called before each run
@@ -77,6 +79,7 @@ type daemon struct {
 	diskErrors *status.DiskErrors
 	socket     *control.SharedListener // nil until listenControl is called
 	readyOnce  sync.Once
+	uiLogin    control.UILoginFunc // nil if the web UI is off
 }
 
 // run restarts the node for as long as it stops for a reason that can be repaired.
@@ -122,7 +125,7 @@ func (d *daemon) runOnce(ctx context.Context) (restart bool, err error) {
 	d.log.Error("node cannot continue with its current cluster state", "reason", cause.Reason, "error", cause.Err)
 	err = d.home.Guard(func(fatal func(error)) error {
 		return recovery.Run(ctx, d.home, recovery.Options{
-			Log: d.log, Fatal: fatal, Ready: d.ready, Stop: d.opts.Stop,
+			Log: d.log, Fatal: fatal, Ready: d.ready, Stop: d.opts.Stop, UILogin: d.uiLogin,
 			Listen: func() (net.Listener, error) { return d.listenControl(ctx) },
 		}, cause)
 	})
@@ -143,6 +146,7 @@ func (d *daemon) runNode(ctx context.Context, fatal func(error)) error {
 		home: d.home, cfg: cfg.WithSettings(settings), settings: settings,
 		log: d.log, now: d.opts.now, started: time.Now(), locations: &folders.Locations{},
 		failed: make(signal[error], 1), corrupt: make(signal[*home.CorruptError], 1), fatal: fatal, stop: d.opts.Stop,
+		uiLogin: d.uiLogin,
 	}
 	if d.opts.beforeRun != nil {
 		d.opts.beforeRun(n)

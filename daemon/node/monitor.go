@@ -10,9 +10,10 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/metrics"
 	"github.com/lockstep-sync/lockstep/daemon/notify"
+	"github.com/lockstep-sync/lockstep/daemon/webui"
 )
 
-// monitor calls run while serving metrics and sending notifications, if they are configured. Both
+// monitor calls run while serving the web UI and metrics and sending notifications, as configured. All
 // use the control socket, so they keep working while the node is halted or rejoining.
 func (d *daemon) monitor(ctx context.Context, run func(context.Context) error) (err error) {
 	settings, err := config.Load(string(d.home))
@@ -44,6 +45,25 @@ func (d *daemon) monitor(ctx context.Context, run func(context.Context) error) (
 				d.log.Error("metrics are no longer served", "error", err)
 			}
 		})
+	}
+	if settings.UIListen != config.UIOff {
+		ui, err := webui.Listen(webui.Options{
+			Listen: settings.UIListen, DefaultPort: d.opts.UIPort, PublicURL: settings.UIURL,
+			TokenFile: d.home.UITokenFile(), Node: control.NewClient(string(d.home)), Log: d.log,
+		})
+		switch {
+		case err == nil:
+			d.uiLogin = ui.Login
+			wg.Go(func() {
+				if err := ui.Run(monitorCtx); err != nil {
+					d.log.Error("the web UI is no longer served", "error", err)
+				}
+			})
+		case settings.UIListen == "":
+			d.log.Warn("continuing without the web UI", "error", err)
+		default:
+			return fmt.Errorf("%w; change ui_listen in %s", err, d.home.SettingsFile())
+		}
 	}
 	return run(ctx)
 }

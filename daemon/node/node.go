@@ -60,6 +60,7 @@ type node struct {
 	corrupt signal[*home.CorruptError] // also quarantines a store
 	fatal   func(error)                // abandons it; see home.Dir.Guard
 	stop    func()                     // see RunOptions.Stop
+	uiLogin control.UILoginFunc        // nil if the web UI is off
 
 	// Stores.
 	stores    *home.Stores
@@ -178,7 +179,7 @@ func (n *node) serve(ctx context.Context, socket net.Listener, ready func()) err
 		Listener: n.transport.JoinListener(), Cluster: n.cfg.Cluster, Admit: n.admission, Applied: n.machine.AppliedIndex, Log: n.log,
 	})
 	trimmer := &memory.Trimmer{Home: n.home, Stores: n.stores, Log: n.log}
-	controlServer := control.NewServer(n.api(), n.log).WithStop(n.stop)
+	controlServer := control.NewServer(n.api(), n.log).WithStop(n.stop).WithUI(n.uiLogin)
 	services, servicesCtx := errgroup.WithContext(ctx)
 	startAll(servicesCtx, services,
 		func(ctx context.Context) error { return n.waitForFailure(ctx, networkCtx.Done()) },

@@ -39,6 +39,8 @@ type Options struct {
 	Ready func(addr string)
 	// Stop, if set, is called when a client asks the daemon to exit.
 	Stop func()
+	// UILogin gives access to the web UI. It is nil if that is off.
+	UILogin control.UILoginFunc
 }
 
 // Pending returns the rejoin or recovery that a crash interrupted, or nil.
@@ -82,7 +84,7 @@ func Run(ctx context.Context, h home.Dir, o Options, c *cluster.FatalError) erro
 	}
 	serving, stop := context.WithCancel(ctx)
 	served := make(chan error, 1)
-	go func() { served <- control.NewHalted(n, o.Log).WithStop(o.Stop).Run(serving, ctl) }()
+	go func() { served <- control.NewHalted(n, o.Log).WithStop(o.Stop).WithUI(o.UILogin).Run(serving, ctl) }()
 	o.Ready(n.cfg.Listen)
 	err = n.run(ctx, c)
 	stop()

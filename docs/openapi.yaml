@@ -1,0 +1,2732 @@
+components:
+  schemas:
+    Activity:
+      additionalProperties: false
+      properties:
+        buckets:
+          items:
+            $ref: "#/components/schemas/ActivityBucket"
+          type:
+            - array
+            - "null"
+        first:
+          format: date-time
+          type: string
+      type: object
+    ActivityBucket:
+      additionalProperties: false
+      properties:
+        end:
+          format: date-time
+          type: string
+        revisions:
+          format: int64
+          minimum: 0
+          type: integer
+        start:
+          format: date-time
+          type: string
+      type: object
+    ActivityRequest:
+      additionalProperties: false
+      properties:
+        buckets:
+          format: int64
+          type: integer
+        folder:
+          type: string
+        since:
+          format: date-time
+          type: string
+        until:
+          format: date-time
+          type: string
+      type: object
+    BlockedPath:
+      additionalProperties: false
+      properties:
+        cause:
+          $ref: "#/components/schemas/Reason"
+        folder:
+          type: string
+        path:
+          type: string
+        path_b64:
+          type: string
+        reason:
+          type: string
+      type: object
+    ChangesWithRollbackResult:
+      additionalProperties: false
+      properties:
+        items:
+          description: The changes that a dry run would make.
+          items:
+            $ref: "#/components/schemas/RollbackChange"
+          type: array
+        more:
+          type: boolean
+        result:
+          $ref: "#/components/schemas/RollbackResult"
+      type: object
+    ChangesWithUndeleteResult:
+      additionalProperties: false
+      properties:
+        items:
+          description: The changes that a dry run would make.
+          items:
+            $ref: "#/components/schemas/RollbackChange"
+          type: array
+        more:
+          type: boolean
+        result:
+          $ref: "#/components/schemas/UndeleteResult"
+      type: object
+    ClusterMember:
+      additionalProperties: false
+      properties:
+        address:
+          type: string
+        addresses:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        connection:
+          $ref: "#/components/schemas/Connection"
+        id:
+          type: string
+        last_seen:
+          format: date-time
+          type: string
+        name:
+          type: string
+        online:
+          type: boolean
+        role:
+          type: string
+        version:
+          type: string
+        vote:
+          type: string
+      type: object
+    ClusterStatus:
+      additionalProperties: false
+      properties:
+        halted:
+          type: boolean
+        has_quorum:
+          type: boolean
+        id:
+          type: string
+        leader:
+          type: string
+        nodes:
+          items:
+            $ref: "#/components/schemas/ClusterMember"
+          type:
+            - array
+            - "null"
+        notice:
+          type: string
+        reasons:
+          items:
+            $ref: "#/components/schemas/Reason"
+          type:
+            - array
+            - "null"
+        removed:
+          type: boolean
+        stale:
+          type: boolean
+        term:
+          format: int64
+          minimum: 0
+          type: integer
+        tolerance:
+          $ref: "#/components/schemas/Reason"
+        unreported:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    CompareRequest:
+      additionalProperties: false
+      properties:
+        new:
+          $ref: "#/components/schemas/FileVersion"
+        old:
+          $ref: "#/components/schemas/FileVersion"
+          description: An absent side is empty.
+      type: object
+    Comparison:
+      additionalProperties: false
+      properties:
+        kind:
+          description: A side of more than 1 MiB is too large.
+          enum:
+            - text
+            - binary
+            - too_large
+          type: string
+        lines:
+          description: "At most 3,000 lines: hunks with three lines of context, separated by gaps."
+          items:
+            $ref: "#/components/schemas/DiffLine"
+          type: array
+        more:
+          type: boolean
+      type: object
+    Conflict:
+      additionalProperties: false
+      properties:
+        base_revision:
+          format: int64
+          minimum: 0
+          type: integer
+        copy_path:
+          type: string
+        copy_path_b64:
+          type: string
+        folder:
+          type: string
+        id:
+          type: string
+        kind:
+          type: string
+        loser_node:
+          type: string
+        loser_revision:
+          format: int64
+          minimum: 0
+          type: integer
+        path:
+          type: string
+        path_b64:
+          type: string
+        resolution:
+          type: string
+        resolved_by:
+          type: string
+        state:
+          type: string
+        time:
+          format: date-time
+          type: string
+        winner_node:
+          type: string
+        winner_revision:
+          format: int64
+          minimum: 0
+          type: integer
+      type: object
+    ConflictDetail:
+      additionalProperties: false
+      properties:
+        base:
+          anyOf:
+            - $ref: "#/components/schemas/ConflictSide"
+            - type: "null"
+        base_revision:
+          format: int64
+          minimum: 0
+          type: integer
+        copy_path:
+          type: string
+        copy_path_b64:
+          type: string
+        current:
+          anyOf:
+            - $ref: "#/components/schemas/ConflictSide"
+            - type: "null"
+        folder:
+          type: string
+        id:
+          type: string
+        kind:
+          type: string
+        loser_node:
+          type: string
+        loser_revision:
+          format: int64
+          minimum: 0
+          type: integer
+        other:
+          anyOf:
+            - $ref: "#/components/schemas/ConflictSide"
+            - type: "null"
+        path:
+          type: string
+        path_b64:
+          type: string
+        resolution:
+          type: string
+        resolved_by:
+          type: string
+        resolved_revision:
+          format: int64
+          minimum: 0
+          type: integer
+        revision:
+          format: int64
+          minimum: 0
+          type: integer
+        state:
+          type: string
+        time:
+          format: date-time
+          type: string
+        winner_node:
+          type: string
+        winner_revision:
+          format: int64
+          minimum: 0
+          type: integer
+      type: object
+    ConflictRequest:
+      additionalProperties: false
+      properties:
+        folder:
+          type: string
+        number:
+          format: int64
+          minimum: 0
+          type: integer
+      type: object
+    ConflictSide:
+      additionalProperties: false
+      properties:
+        content:
+          type: string
+        kind:
+          type: string
+        mode:
+          type: string
+        mtime:
+          format: date-time
+          type:
+            - string
+            - "null"
+        node:
+          type: string
+        path:
+          type: string
+        path_b64:
+          type: string
+        revision:
+          format: int64
+          minimum: 0
+          type: integer
+        size:
+          format: int64
+          type: integer
+        time:
+          format: date-time
+          type: string
+      type: object
+    ConflictsRequest:
+      additionalProperties: false
+      properties:
+        all:
+          type: boolean
+        folder:
+          type: string
+      type: object
+    Connection:
+      additionalProperties: false
+      properties:
+        cause:
+          $ref: "#/components/schemas/Reason"
+        error:
+          type: string
+        route:
+          type: string
+        rtt_s:
+          format: double
+          type: number
+        via:
+          type: string
+      type: object
+    Deletion:
+      additionalProperties: false
+      properties:
+        last_revision:
+          format: int64
+          minimum: 0
+          type: integer
+        node:
+          type: string
+        revision:
+          format: int64
+          minimum: 0
+          type: integer
+        time:
+          format: date-time
+          type: string
+      type: object
+    DiffLine:
+      additionalProperties: false
+      properties:
+        new:
+          description: The line number on the new side, from 1.
+          format: int64
+          type: integer
+        old:
+          description: The line number on the old side, from 1.
+          format: int64
+          type: integer
+        op:
+          enum:
+            - equal
+            - insert
+            - delete
+            - gap
+          type: string
+        text:
+          type: string
+      type: object
+    DirectoriesRequest:
+      additionalProperties: false
+      properties:
+        path:
+          description: An absolute path, or one that starts with ~. The default is the user's home directory.
+          oneOf:
+            - type: string
+            - description: A path that is not valid UTF-8.
+              properties:
+                b64:
+                  contentEncoding: base64
+                  type: string
+              required:
+                - b64
+              type: object
+      type: object
+    DirectoriesResponse:
+      additionalProperties: false
+      properties:
+        items:
+          description: Omits names that are hidden or not valid UTF-8.
+          items:
+            $ref: "#/components/schemas/Directory"
+          type: array
+        more:
+          type: boolean
+        parent:
+          description: Empty at the root.
+          type: string
+        path:
+          type: string
+      type: object
+    Directory:
+      additionalProperties: false
+      properties:
+        name:
+          type: string
+        path:
+          type: string
+      type: object
+    DoctorReport:
+      additionalProperties: false
+      properties:
+        findings:
+          items:
+            $ref: "#/components/schemas/Finding"
+          type:
+            - array
+            - "null"
+        running:
+          type: boolean
+      type: object
+    DoctorRequest:
+      additionalProperties: false
+      type: object
+    Error:
+      additionalProperties: false
+      properties:
+        cause:
+          $ref: "#/components/schemas/Reason"
+        code:
+          type: string
+        hint:
+          type: string
+        message:
+          type: string
+        paths:
+          items:
+            $ref: "#/components/schemas/BlockedPath"
+          type:
+            - array
+            - "null"
+      type: object
+    FileVersion:
+      additionalProperties: false
+      properties:
+        rev:
+          $ref: "#/components/schemas/Rev"
+          description: The default is the head.
+        target:
+          $ref: "#/components/schemas/Target"
+      type: object
+    Finding:
+      additionalProperties: false
+      properties:
+        check:
+          type: string
+        command:
+          type: string
+        connection:
+          $ref: "#/components/schemas/Connection"
+        fix:
+          type: string
+        level:
+          type: string
+        message:
+          type: string
+        subject:
+          type: string
+      type: object
+    Folder:
+      additionalProperties: false
+      properties:
+        bytes:
+          format: int64
+          minimum: 0
+          type: integer
+        files:
+          format: int64
+          minimum: 0
+          type: integer
+        head_revision:
+          format: int64
+          minimum: 0
+          type: integer
+        id:
+          type: string
+        name:
+          type: string
+        path:
+          type: string
+        settings:
+          anyOf:
+            - additionalProperties:
+                type: string
+              type: object
+            - type: "null"
+        state:
+          type: string
+        subscribed:
+          type: boolean
+      type: object
+    FolderAddRequest:
+      additionalProperties: false
+      properties:
+        dry_run:
+          type: boolean
+        name:
+          type: string
+        only:
+          type: string
+        path:
+          oneOf:
+            - type: string
+            - description: A path that is not valid UTF-8.
+              properties:
+                b64:
+                  contentEncoding: base64
+                  type: string
+              required:
+                - b64
+              type: object
+        prefer:
+          type: string
+      type: object
+    FolderAddResult:
+      additionalProperties: false
+      properties:
+        dry_run:
+          type: boolean
+        id:
+          type: string
+        joined:
+          type: boolean
+        kept:
+          $ref: "#/components/schemas/SavedFiles"
+        name:
+          type: string
+        path:
+          type: string
+        plan:
+          $ref: "#/components/schemas/FolderPlan"
+      type: object
+    FolderAllowRequest:
+      additionalProperties: false
+      properties:
+        by:
+          type: string
+        dry_run:
+          type: boolean
+        name:
+          type: string
+      type: object
+    FolderAllowResult:
+      additionalProperties: false
+      properties:
+        deletes:
+          format: int64
+          type: integer
+        dry_run:
+          type: boolean
+        id:
+          type: string
+        name:
+          type: string
+        sent:
+          format: int64
+          type: integer
+        stay:
+          format: int64
+          type: integer
+      type: object
+    FolderMoveRequest:
+      additionalProperties: false
+      properties:
+        name:
+          type: string
+        path:
+          oneOf:
+            - type: string
+            - description: A path that is not valid UTF-8.
+              properties:
+                b64:
+                  contentEncoding: base64
+                  type: string
+              required:
+                - b64
+              type: object
+      type: object
+    FolderMoveResult:
+      additionalProperties: false
+      properties:
+        id:
+          type: string
+        left:
+          type: boolean
+        name:
+          type: string
+        path:
+          type: string
+        previous:
+          type: string
+      type: object
+    FolderNode:
+      additionalProperties: false
+      properties:
+        applied_revision:
+          format: int64
+          minimum: 0
+          type: integer
+        behind_since:
+          format: date-time
+          type: string
+        blocked:
+          format: int64
+          type: integer
+        error:
+          type: string
+        halted:
+          type: boolean
+        held:
+          format: int64
+          type: integer
+        local_only:
+          format: int64
+          type: integer
+        name:
+          type: string
+        never_synced:
+          format: int64
+          type: integer
+        online:
+          type: boolean
+        partial:
+          type: boolean
+        paths:
+          items:
+            $ref: "#/components/schemas/BlockedPath"
+          type:
+            - array
+            - "null"
+        paused:
+          type: boolean
+        self:
+          type: boolean
+        skipped:
+          format: int64
+          type: integer
+        state:
+          type: string
+        unknown:
+          type: boolean
+      type: object
+    FolderPauseRequest:
+      additionalProperties: false
+      properties:
+        name:
+          type: string
+        paused:
+          type: boolean
+      type: object
+    FolderPauseResult:
+      additionalProperties: false
+      properties:
+        id:
+          type: string
+        name:
+          type: string
+        paused:
+          type: boolean
+      type: object
+    FolderPlan:
+      additionalProperties: false
+      properties:
+        deleted_there:
+          $ref: "#/components/schemas/PlanPaths"
+        different:
+          $ref: "#/components/schemas/PlanPaths"
+        equal:
+          $ref: "#/components/schemas/PlanPaths"
+        limit:
+          format: int64
+          type: integer
+        may_be_old:
+          type: boolean
+        older:
+          $ref: "#/components/schemas/PlanPaths"
+        only_here:
+          $ref: "#/components/schemas/PlanPaths"
+        only_there:
+          $ref: "#/components/schemas/PlanPaths"
+        prefer:
+          type: string
+        stops:
+          type: boolean
+        unread:
+          $ref: "#/components/schemas/PlanPaths"
+      type: object
+    FolderRemoveRequest:
+      additionalProperties: false
+      properties:
+        dry_run:
+          type: boolean
+        everywhere:
+          type: boolean
+        name:
+          type: string
+      type: object
+    FolderRemoveResult:
+      additionalProperties: false
+      properties:
+        dry_run:
+          type: boolean
+        everywhere:
+          type: boolean
+        id:
+          type: string
+        name:
+          type: string
+        not_packed:
+          format: int64
+          type: integer
+        path:
+          type: string
+      type: object
+    FolderRevertRequest:
+      additionalProperties: false
+      properties:
+        dry_run:
+          type: boolean
+        name:
+          type: string
+      type: object
+    FolderRevertResult:
+      additionalProperties: false
+      properties:
+        dry_run:
+          type: boolean
+        id:
+          type: string
+        name:
+          type: string
+        restored:
+          format: int64
+          type: integer
+        set_aside:
+          format: int64
+          type: integer
+        where:
+          type: string
+      type: object
+    FolderSetRequest:
+      additionalProperties: false
+      properties:
+        accept_loss:
+          type: boolean
+        name:
+          type: string
+        set:
+          additionalProperties:
+            type: string
+          type: object
+      type: object
+    FolderSetting:
+      additionalProperties: false
+      properties:
+        key:
+          type: string
+        scope:
+          type: string
+        value:
+          type: string
+        values:
+          type: string
+      type: object
+    FolderSettings:
+      additionalProperties: false
+      properties:
+        id:
+          type: string
+        name:
+          type: string
+        settings:
+          items:
+            $ref: "#/components/schemas/FolderSetting"
+          type:
+            - array
+            - "null"
+      type: object
+    FolderStatus:
+      additionalProperties: false
+      properties:
+        applied_revision:
+          format: int64
+          minimum: 0
+          type: integer
+        blocked:
+          items:
+            $ref: "#/components/schemas/BlockedPath"
+          type:
+            - array
+            - "null"
+        bytes:
+          format: int64
+          minimum: 0
+          type: integer
+        cause:
+          $ref: "#/components/schemas/Reason"
+        conflicts_open:
+          format: int64
+          type: integer
+        directories:
+          format: int64
+          minimum: 0
+          type: integer
+        error:
+          type: string
+        events_lost:
+          format: date-time
+          type: string
+        files:
+          format: int64
+          minimum: 0
+          type: integer
+        head_revision:
+          format: int64
+          minimum: 0
+          type: integer
+        held:
+          items:
+            $ref: "#/components/schemas/Held"
+          type:
+            - array
+            - "null"
+        history_hash:
+          type: string
+        id:
+          type: string
+        in_sync:
+          type: boolean
+        kept:
+          items:
+            $ref: "#/components/schemas/BlockedPath"
+          type:
+            - array
+            - "null"
+        local_changes:
+          format: int64
+          type: integer
+        mode:
+          type: string
+        name:
+          type: string
+        nodes:
+          items:
+            $ref: "#/components/schemas/FolderNode"
+          type:
+            - array
+            - "null"
+        not_brought:
+          format: int64
+          type: integer
+        only:
+          type: string
+        path:
+          type: string
+        pending_bytes:
+          format: int64
+          type: integer
+        pending_files:
+          format: int64
+          type: integer
+        reasons:
+          items:
+            $ref: "#/components/schemas/Reason"
+          type:
+            - array
+            - "null"
+        receive_rate:
+          format: int64
+          type: integer
+        sources:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        state:
+          type: string
+        storing:
+          format: int64
+          type: integer
+        summary:
+          type: string
+        symlinks:
+          format: int64
+          minimum: 0
+          type: integer
+        unprotected_bytes:
+          format: int64
+          type: integer
+        unseen:
+          type: boolean
+        unwatched:
+          format: int64
+          type: integer
+        wire_bytes_received:
+          format: int64
+          type: integer
+        wire_bytes_sent:
+          format: int64
+          type: integer
+      type: object
+    FoldersRequest:
+      additionalProperties: false
+      type: object
+    Freshness:
+      additionalProperties: false
+      properties:
+        leader_contact_s:
+          format: double
+          type: number
+        linearizable:
+          type: boolean
+      type: object
+    Held:
+      additionalProperties: false
+      properties:
+        cause:
+          $ref: "#/components/schemas/Reason"
+        deletes:
+          format: int64
+          type: integer
+        reason:
+          type: string
+        since:
+          format: date-time
+          type: string
+      type: object
+    IgnoreRules:
+      additionalProperties: false
+      properties:
+        file:
+          type: string
+        text:
+          type: string
+        version:
+          type: string
+      type: object
+    IgnoreRulesRequest:
+      additionalProperties: false
+      properties:
+        folder:
+          type: string
+      type: object
+    Invite:
+      additionalProperties: false
+      properties:
+        expires:
+          format: date-time
+          type: string
+        role:
+          type: string
+        token:
+          type: string
+      type: object
+    InviteRequest:
+      additionalProperties: false
+      properties:
+        role:
+          type: string
+        ttl_ns:
+          format: int64
+          type: integer
+      type: object
+    LinkResponse:
+      additionalProperties: false
+      properties:
+        url:
+          description: Relative to the UI's address. It needs no token.
+          type: string
+      type: object
+    ListConflict:
+      additionalProperties: false
+      properties:
+        items:
+          items:
+            $ref: "#/components/schemas/Conflict"
+          type: array
+        more:
+          type: boolean
+      type: object
+    ListEntry:
+      additionalProperties: false
+      properties:
+        content:
+          type: string
+        deleted:
+          $ref: "#/components/schemas/Deletion"
+        kind:
+          type: string
+        mode:
+          type: string
+        mtime:
+          format: date-time
+          type:
+            - string
+            - "null"
+        node:
+          type: string
+        path:
+          type: string
+        path_b64:
+          type: string
+        revision:
+          format: int64
+          minimum: 0
+          type: integer
+        size:
+          format: int64
+          type: integer
+        target:
+          type: string
+        target_b64:
+          type: string
+        time:
+          format: date-time
+          type: string
+      type: object
+    ListFolder:
+      additionalProperties: false
+      properties:
+        items:
+          items:
+            $ref: "#/components/schemas/Folder"
+          type: array
+        more:
+          type: boolean
+      type: object
+    ListLogEntry:
+      additionalProperties: false
+      properties:
+        items:
+          items:
+            $ref: "#/components/schemas/LogEntry"
+          type: array
+        more:
+          type: boolean
+      type: object
+    ListPage:
+      additionalProperties: false
+      properties:
+        folder:
+          type: string
+        list:
+          items:
+            $ref: "#/components/schemas/ListEntry"
+          type:
+            - array
+            - "null"
+        next:
+          type: string
+        notice:
+          type: string
+        path:
+          type: string
+        path_b64:
+          type: string
+        revision:
+          format: int64
+          minimum: 0
+          type: integer
+      type: object
+    ListRequest:
+      additionalProperties: false
+      properties:
+        cursor:
+          type: string
+        deleted:
+          type: boolean
+        limit:
+          format: int64
+          type: integer
+        prefix:
+          oneOf:
+            - type: string
+            - description: A path that is not valid UTF-8.
+              properties:
+                b64:
+                  contentEncoding: base64
+                  type: string
+              required:
+                - b64
+              type: object
+        recursive:
+          type: boolean
+        rev:
+          $ref: "#/components/schemas/Rev"
+        search:
+          type: string
+        target:
+          $ref: "#/components/schemas/Target"
+      type: object
+    ListTag:
+      additionalProperties: false
+      properties:
+        items:
+          items:
+            $ref: "#/components/schemas/Tag"
+          type: array
+        more:
+          type: boolean
+      type: object
+    LogCommit:
+      additionalProperties: false
+      properties:
+        changes:
+          format: int64
+          minimum: 0
+          type: integer
+        dropped_before:
+          format: int64
+          minimum: 0
+          type: integer
+        hash:
+          type: string
+        message:
+          type: string
+        node:
+          type: string
+        origin:
+          type: string
+        revision:
+          format: int64
+          minimum: 0
+          type: integer
+        sample:
+          items:
+            $ref: "#/components/schemas/PathChange"
+          type:
+            - array
+            - "null"
+        target:
+          format: int64
+          minimum: 0
+          type: integer
+        time:
+          format: date-time
+          type: string
+      type: object
+    LogEntry:
+      additionalProperties: false
+      properties:
+        commit:
+          $ref: "#/components/schemas/LogCommit"
+        version:
+          $ref: "#/components/schemas/LogVersion"
+      type: object
+    LogRequest:
+      additionalProperties: false
+      properties:
+        before:
+          format: int64
+          minimum: 0
+          type: integer
+        limit:
+          format: int64
+          type: integer
+        linearizable:
+          type: boolean
+        match:
+          items:
+            oneOf:
+              - type: string
+              - description: A path that is not valid UTF-8.
+                properties:
+                  b64:
+                    contentEncoding: base64
+                    type: string
+                required:
+                  - b64
+                type: object
+          type:
+            - array
+            - "null"
+        sample:
+          format: int64
+          type: integer
+        since:
+          format: date-time
+          type: string
+        target:
+          $ref: "#/components/schemas/Target"
+        until:
+          format: date-time
+          type: string
+      type: object
+    LogVersion:
+      additionalProperties: false
+      properties:
+        action:
+          type: string
+        content:
+          type: string
+        from:
+          type: string
+        from_b64:
+          type: string
+        kind:
+          type: string
+        mode:
+          type: string
+        mtime:
+          format: date-time
+          type:
+            - string
+            - "null"
+        node:
+          type: string
+        path:
+          type: string
+        path_b64:
+          type: string
+        revision:
+          format: int64
+          minimum: 0
+          type: integer
+        size:
+          format: int64
+          type: integer
+        time:
+          format: date-time
+          type: string
+        to:
+          type: string
+        to_b64:
+          type: string
+      type: object
+    LoginRequest:
+      additionalProperties: false
+      properties:
+        code:
+          type: string
+      type: object
+    LoginResponse:
+      additionalProperties: false
+      properties:
+        token:
+          type: string
+      type: object
+    NodeRemoveRequest:
+      additionalProperties: false
+      properties:
+        dry_run:
+          type: boolean
+        force:
+          type: boolean
+        name:
+          type: string
+      type: object
+    NodeRemoveResult:
+      additionalProperties: false
+      properties:
+        dry_run:
+          type: boolean
+        history:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        id:
+          type: string
+        name:
+          type: string
+        only:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        voter:
+          type: boolean
+        voters:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    NodeSetRequest:
+      additionalProperties: false
+      properties:
+        addresses:
+          items:
+            type: string
+          type: array
+        name:
+          type: string
+        vote:
+          type: string
+      type: object
+    NodeSetResult:
+      additionalProperties: false
+      properties:
+        addresses:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        id:
+          type: string
+        name:
+          type: string
+        role:
+          type: string
+        vote:
+          type: string
+        voters:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    NodeStatus:
+      additionalProperties: false
+      properties:
+        address:
+          type: string
+        id:
+          type: string
+        listen:
+          type: string
+        name:
+          type: string
+        notice:
+          type: string
+        pid:
+          format: int64
+          type: integer
+        reasons:
+          items:
+            $ref: "#/components/schemas/Reason"
+          type:
+            - array
+            - "null"
+        uptime_s:
+          format: double
+          type: number
+        version:
+          type: string
+      type: object
+    PathChange:
+      additionalProperties: false
+      properties:
+        action:
+          type: string
+        carried:
+          type: boolean
+        edited:
+          type: boolean
+        from:
+          type: string
+        from_b64:
+          type: string
+        new:
+          anyOf:
+            - $ref: "#/components/schemas/PathState"
+            - type: "null"
+        old:
+          anyOf:
+            - $ref: "#/components/schemas/PathState"
+            - type: "null"
+        path:
+          type: string
+        path_b64:
+          type: string
+      type: object
+    PathState:
+      additionalProperties: false
+      properties:
+        content:
+          type: string
+        kind:
+          type: string
+        mode:
+          type: string
+        mtime:
+          format: date-time
+          type:
+            - string
+            - "null"
+        revision:
+          format: int64
+          minimum: 0
+          type: integer
+        size:
+          format: int64
+          type: integer
+        target:
+          type: string
+        target_b64:
+          type: string
+      type: object
+    PlanPath:
+      additionalProperties: false
+      properties:
+        path:
+          type: string
+        path_b64:
+          type: string
+      type: object
+    PlanPaths:
+      additionalProperties: false
+      properties:
+        count:
+          format: int64
+          type: integer
+        first:
+          items:
+            $ref: "#/components/schemas/PlanPath"
+          type:
+            - array
+            - "null"
+      type: object
+    Reason:
+      additionalProperties: false
+      properties:
+        bytes:
+          format: int64
+          type: integer
+        cause:
+          $ref: "#/components/schemas/Reason"
+        code:
+          type: string
+        count:
+          format: int64
+          type: integer
+        detail:
+          type: string
+        folder:
+          type: string
+        nodes:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        path:
+          type: string
+        rate:
+          format: int64
+          type: integer
+        revision:
+          format: int64
+          minimum: 0
+          type: integer
+        seconds:
+          format: int64
+          type: integer
+        time:
+          format: date-time
+          type: string
+        total:
+          format: int64
+          type: integer
+        total_bytes:
+          format: int64
+          type: integer
+      type: object
+    ResolveRequest:
+      additionalProperties: false
+      properties:
+        folder:
+          type: string
+        keep:
+          type: string
+        message:
+          type: string
+        number:
+          format: int64
+          minimum: 0
+          type: integer
+        seen:
+          format: int64
+          minimum: 0
+          type: integer
+        with:
+          $ref: "#/components/schemas/WithFile"
+      type: object
+    ResolveResult:
+      additionalProperties: false
+      properties:
+        base_revision:
+          format: int64
+          minimum: 0
+          type: integer
+        copy_path:
+          type: string
+        copy_path_b64:
+          type: string
+        folder:
+          type: string
+        id:
+          type: string
+        kind:
+          type: string
+        loser_node:
+          type: string
+        loser_revision:
+          format: int64
+          minimum: 0
+          type: integer
+        on_disk:
+          type: boolean
+        path:
+          type: string
+        path_b64:
+          type: string
+        resolution:
+          type: string
+        resolved_by:
+          type: string
+        revision:
+          format: int64
+          minimum: 0
+          type: integer
+        state:
+          type: string
+        time:
+          format: date-time
+          type: string
+        winner_node:
+          type: string
+        winner_revision:
+          format: int64
+          minimum: 0
+          type: integer
+      type: object
+    Rev:
+      additionalProperties: false
+      properties:
+        back:
+          format: int64
+          minimum: 0
+          type: integer
+        kind:
+          type: string
+        number:
+          format: int64
+          minimum: 0
+          type: integer
+        text:
+          type: string
+        time:
+          format: date-time
+          type: string
+      type: object
+    RollbackChange:
+      additionalProperties: false
+      properties:
+        action:
+          type: string
+        kind:
+          type: string
+        path:
+          type: string
+        path_b64:
+          type: string
+        size:
+          format: int64
+          type: integer
+      type: object
+    RollbackRequest:
+      additionalProperties: false
+      properties:
+        dry_run:
+          type: boolean
+        message:
+          type: string
+        rev:
+          $ref: "#/components/schemas/Rev"
+        seen:
+          format: int64
+          minimum: 0
+          type: integer
+        target:
+          $ref: "#/components/schemas/Target"
+      type: object
+    RollbackResult:
+      additionalProperties: false
+      properties:
+        changes:
+          format: int64
+          minimum: 0
+          type: integer
+        counts:
+          additionalProperties:
+            format: int64
+            minimum: 0
+            type: integer
+          type: object
+        dry_run:
+          type: boolean
+        folder:
+          type: string
+        notice:
+          type: string
+        on_disk:
+          type: boolean
+        path:
+          type: string
+        path_b64:
+          type: string
+        previous:
+          format: int64
+          minimum: 0
+          type: integer
+        revision:
+          format: int64
+          minimum: 0
+          type: integer
+        target:
+          format: int64
+          minimum: 0
+          type: integer
+      type: object
+    SavedFiles:
+      additionalProperties: false
+      properties:
+        files:
+          format: int64
+          type: integer
+        path:
+          type: string
+        revision:
+          format: int64
+          minimum: 0
+          type: integer
+      type: object
+    ScrubStatus:
+      additionalProperties: false
+      properties:
+        begun:
+          format: date-time
+          type: string
+        found:
+          items:
+            $ref: "#/components/schemas/VerifyProblem"
+          type:
+            - array
+            - "null"
+        last:
+          format: date-time
+          type: string
+        next:
+          format: date-time
+          type: string
+        problems:
+          format: int64
+          type: integer
+        running:
+          type: boolean
+        share:
+          format: double
+          type: number
+      type: object
+    SetIgnoreRulesRequest:
+      additionalProperties: false
+      properties:
+        folder:
+          type: string
+        text:
+          type: string
+        version:
+          type: string
+      type: object
+    ShowCommit:
+      additionalProperties: false
+      properties:
+        changes:
+          format: int64
+          minimum: 0
+          type: integer
+        dropped_before:
+          format: int64
+          minimum: 0
+          type: integer
+        folder:
+          type: string
+        hash:
+          type: string
+        message:
+          type: string
+        node:
+          type: string
+        notice:
+          type: string
+        origin:
+          type: string
+        revision:
+          format: int64
+          minimum: 0
+          type: integer
+        sample:
+          items:
+            $ref: "#/components/schemas/PathChange"
+          type:
+            - array
+            - "null"
+        tags:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        target:
+          format: int64
+          minimum: 0
+          type: integer
+        time:
+          format: date-time
+          type: string
+      type: object
+    ShowRequest:
+      additionalProperties: false
+      properties:
+        limit:
+          format: int64
+          type: integer
+        rev:
+          $ref: "#/components/schemas/Rev"
+        target:
+          $ref: "#/components/schemas/Target"
+      type: object
+    ShowResponse:
+      additionalProperties: false
+      properties:
+        commit:
+          $ref: "#/components/schemas/ShowCommit"
+        items:
+          items:
+            $ref: "#/components/schemas/PathChange"
+          type: array
+        more:
+          type: boolean
+      type: object
+    StatusMessages:
+      additionalProperties: false
+      properties:
+        folders:
+          anyOf:
+            - additionalProperties:
+                items:
+                  $ref: "#/components/schemas/Text"
+                type:
+                  - array
+                  - "null"
+              description: The text of each folder's reasons, by folder name.
+              type: object
+            - type: "null"
+        problems:
+          description: The text of each of the status's problems.
+          items:
+            $ref: "#/components/schemas/Text"
+          type:
+            - array
+            - "null"
+        quorum_advice:
+          anyOf:
+            - $ref: "#/components/schemas/Text"
+            - type: "null"
+        tolerance:
+          anyOf:
+            - $ref: "#/components/schemas/Text"
+            - type: "null"
+      type: object
+    StatusRequest:
+      additionalProperties: false
+      properties:
+        after:
+          format: int64
+          minimum: 0
+          type: integer
+        linearizable:
+          type: boolean
+      type: object
+    StatusResponse:
+      additionalProperties: false
+      properties:
+        change:
+          format: int64
+          minimum: 0
+          type: integer
+        cluster:
+          $ref: "#/components/schemas/ClusterStatus"
+        elsewhere:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        folders:
+          items:
+            $ref: "#/components/schemas/FolderStatus"
+          type:
+            - array
+            - "null"
+        freshness:
+          $ref: "#/components/schemas/Freshness"
+        messages:
+          $ref: "#/components/schemas/StatusMessages"
+        node:
+          $ref: "#/components/schemas/NodeStatus"
+        notice_reasons:
+          items:
+            $ref: "#/components/schemas/Reason"
+          type:
+            - array
+            - "null"
+        notices:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        problems:
+          items:
+            $ref: "#/components/schemas/Reason"
+          type:
+            - array
+            - "null"
+        scrub:
+          $ref: "#/components/schemas/ScrubStatus"
+      type: object
+    Tag:
+      additionalProperties: false
+      properties:
+        folder:
+          type: string
+        name:
+          type: string
+        node:
+          type: string
+        notice:
+          type: string
+        revision:
+          format: int64
+          minimum: 0
+          type: integer
+        revision_time:
+          format: date-time
+          type: string
+        time:
+          format: date-time
+          type: string
+      type: object
+    TagsRequest:
+      additionalProperties: false
+      properties:
+        folder:
+          type: string
+      type: object
+    Target:
+      additionalProperties: false
+      properties:
+        folder:
+          type: string
+        local:
+          oneOf:
+            - type: string
+            - description: A path that is not valid UTF-8.
+              properties:
+                b64:
+                  contentEncoding: base64
+                  type: string
+              required:
+                - b64
+              type: object
+        rel:
+          oneOf:
+            - type: string
+            - description: A path that is not valid UTF-8.
+              properties:
+                b64:
+                  contentEncoding: base64
+                  type: string
+              required:
+                - b64
+              type: object
+      type: object
+    Text:
+      additionalProperties: false
+      properties:
+        hint:
+          type: string
+        message:
+          type: string
+      type: object
+    UndeleteRequest:
+      additionalProperties: false
+      properties:
+        all:
+          type: boolean
+        dry_run:
+          type: boolean
+        since:
+          format: date-time
+          type: string
+        target:
+          $ref: "#/components/schemas/Target"
+      type: object
+    UndeleteResult:
+      additionalProperties: false
+      properties:
+        changes:
+          format: int64
+          minimum: 0
+          type: integer
+        dry_run:
+          type: boolean
+        folder:
+          type: string
+        held:
+          format: int64
+          minimum: 0
+          type: integer
+        occupied:
+          format: int64
+          minimum: 0
+          type: integer
+        older:
+          format: int64
+          minimum: 0
+          type: integer
+        on_disk:
+          type: boolean
+        path:
+          type: string
+        path_b64:
+          type: string
+        previous:
+          format: int64
+          minimum: 0
+          type: integer
+        revision:
+          format: int64
+          minimum: 0
+          type: integer
+      type: object
+    VerifyProblem:
+      additionalProperties: false
+      properties:
+        folder:
+          type: string
+        mended:
+          type: boolean
+        message:
+          type: string
+        note:
+          type: string
+        pack:
+          type: string
+        part:
+          type: string
+        path:
+          type: string
+        path_b64:
+          type: string
+        revision:
+          format: int64
+          minimum: 0
+          type: integer
+      type: object
+    WithFile:
+      additionalProperties: false
+      properties:
+        mode:
+          format: int32
+          minimum: 0
+          type: integer
+        mtime:
+          format: int64
+          type: integer
+        size:
+          format: int64
+          type: integer
+      type: object
+  securitySchemes:
+    token:
+      description: The token from `lockstep ui --json`.
+      scheme: bearer
+      type: http
+info:
+  description: The HTTP API of a Lockstep node. Sizes are in bytes. Fields that end in _s are seconds, and those that end in _ns are nanoseconds. A list has at most 1,000 items, and more is true if it was cut short.
+  title: Lockstep
+  version: "1"
+openapi: 3.1.0
+paths:
+  /api/v1/activity:
+    post:
+      operationId: activity
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ActivityRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Activity"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Count a folder's revisions by time
+  /api/v1/compare:
+    post:
+      operationId: compare
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/CompareRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Comparison"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Compare two versions line by line
+  /api/v1/conflicts:
+    post:
+      operationId: conflicts
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ConflictsRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListConflict"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: List conflicts
+  /api/v1/conflicts/resolve:
+    post:
+      operationId: conflicts-resolve
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ResolveRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ResolveResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Resolve a conflict; keep is current, other or both
+  /api/v1/conflicts/show:
+    post:
+      operationId: conflicts-show
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ConflictRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ConflictDetail"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Get a conflict and its versions
+  /api/v1/content/{ticket}:
+    get:
+      operationId: content
+      parameters:
+        - in: path
+          name: ticket
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/octet-stream: {}
+            image/*: {}
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      security:
+        - {}
+      summary: Download the version that a link refers to
+  /api/v1/directories:
+    post:
+      operationId: directories
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/DirectoriesRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/DirectoriesResponse"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: List the subdirectories of a directory on this machine
+  /api/v1/doctor:
+    post:
+      operationId: doctor
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/DoctorRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/DoctorReport"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Check this machine and its connections
+  /api/v1/folder/add:
+    post:
+      operationId: folder-add
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/FolderAddRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/FolderAddResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Start syncing a directory, creating it if its parent exists
+  /api/v1/folder/allow:
+    post:
+      operationId: folder-allow
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/FolderAllowRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/FolderAllowResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Approve a held mass deletion
+  /api/v1/folder/move:
+    post:
+      operationId: folder-move
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/FolderMoveRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/FolderMoveResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Record that a folder's directory has moved
+  /api/v1/folder/pause:
+    post:
+      operationId: folder-pause
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/FolderPauseRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/FolderPauseResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Pause or resume a folder on this node
+  /api/v1/folder/revert:
+    post:
+      operationId: folder-revert
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/FolderRevertRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/FolderRevertResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Undo held deletions and local-only changes
+  /api/v1/folder/rm:
+    post:
+      operationId: folder-rm
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/FolderRemoveRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/FolderRemoveResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Stop syncing a folder
+  /api/v1/folder/set:
+    post:
+      operationId: folder-set
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/FolderSetRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/FolderSettings"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Read or change a folder's settings
+  /api/v1/folders:
+    post:
+      operationId: folders
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/FoldersRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListFolder"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: List the cluster's folders
+  /api/v1/ignore/get:
+    post:
+      operationId: ignore-get
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/IgnoreRulesRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/IgnoreRules"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Read the ignore file in a folder's root
+  /api/v1/ignore/set:
+    post:
+      operationId: ignore-set
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/SetIgnoreRulesRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/IgnoreRules"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Replace a folder's ignore file, unless it has changed since it was read
+  /api/v1/invite:
+    post:
+      operationId: invite
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/InviteRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Invite"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Create a single-use token for joining the cluster
+  /api/v1/link:
+    post:
+      operationId: link
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/FileVersion"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LinkResponse"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Create a download link for one version, valid for ten minutes
+  /api/v1/list:
+    post:
+      operationId: list
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ListRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListPage"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: List a directory's existing or deleted entries at a revision
+  /api/v1/log:
+    post:
+      operationId: log
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/LogRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListLogEntry"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: List a folder's commits or a path's versions, newest first
+  /api/v1/login:
+    post:
+      operationId: login
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/LoginRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LoginResponse"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      security:
+        - {}
+      summary: Exchange a one-time code for the token
+  /api/v1/node/rm:
+    post:
+      operationId: node-rm
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/NodeRemoveRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/NodeRemoveResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Remove a node from the cluster
+  /api/v1/node/set:
+    post:
+      operationId: node-set
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/NodeSetRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/NodeSetResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Change a node's settings
+  /api/v1/openapi.json:
+    get:
+      operationId: openapi.json
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {}
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Get this description
+  /api/v1/rollback:
+    post:
+      operationId: rollback
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RollbackRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ChangesWithRollbackResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Restore an earlier state as a new revision, or preview that
+  /api/v1/show:
+    post:
+      operationId: show
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ShowRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ShowResponse"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Get a commit and its changes
+  /api/v1/status:
+    post:
+      operationId: status
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/StatusRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/StatusResponse"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Get the state of the node; with after, wait for it to change
+  /api/v1/tags:
+    post:
+      operationId: tags
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/TagsRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListTag"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: List tags
+  /api/v1/undelete:
+    post:
+      operationId: undelete
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/UndeleteRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ChangesWithUndeleteResult"
+          description: OK
+        default:
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Error"
+          description: Error
+      summary: Recover deleted paths, or preview that
+security:
+  - token: []
