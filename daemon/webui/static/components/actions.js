@@ -1,0 +1,91 @@
+// Buttons, forms, dialogs and the toast that reports their results.
+import { Store, useAction, useStore } from "../lib/hooks.js";
+import { h, html, useEffect, useLayoutEffect, useRef } from "../lib/view.js";
+import { ErrorNotice, Icon, Sentence } from "./basic.js";
+
+const toast = new Store(null);
+const dialog = new Store(null);
+
+/** notify shows a message. It stays until dismissed if it reports a failure or offers an undo. */
+export function notify(text, { undo, failed } = {}) {
+  toast.set({ text, undo, failed });
+}
+
+export const openDialog = (component, props) => dialog.set(h(component, props));
+
+/** Overlays shows the current dialog and toast. */
+export function Overlays() {
+  const message = useStore(toast);
+  const dismiss = () => toast.set(null);
+  useEffect(() => {
+    if (!message || message.undo || message.failed) return;
+    const timer = setTimeout(dismiss, 6000);
+    return () => clearTimeout(timer);
+  }, [message]);
+  return html`${useStore(dialog)}
+    <div role="status">
+      ${
+        message &&
+        html`<div class="toast">
+          <${Icon} name=${message.failed ? "triangle-alert" : "circle-check"} />
+          <span class="grow"><${Sentence} text=${message.text} /></span>
+          ${message.undo && html`<${Button} action=${message.undo}>Undo<//>`}
+          <button class="quiet" aria-label="Dismiss" onClick=${dismiss}><${Icon} name="x" /></button>
+        </div>`
+      }
+    </div>`;
+}
+
+/** Button runs an action, shows that it is in progress, and reports a failure in the toast. */
+export function Button({ action, icon, children, ...props }) {
+  const { run, busy, error } = useAction(action);
+  useEffect(() => {
+    if (error) notify([error.message, error.hint].filter(Boolean).join("; "), { failed: true });
+  }, [error]);
+  return html`<button type="button" aria-busy=${busy} onClick=${() => run()} ...${props}>
+    ${icon && html`<${Icon} name=${icon} />`}${children}
+  </button>`;
+}
+
+/** Form runs an action on submission and shows its error. submit is the button's label, if any. */
+export function Form({ action, submit, danger, disabled, buttons, children }) {
+  const { run, busy, error } = useAction(action);
+  function onSubmit(event) {
+    event.preventDefault();
+    run();
+  }
+  return html`<form class="stack padded" onSubmit=${onSubmit}>
+    ${children}
+    <${ErrorNotice} error=${error} />
+    <div class="inline end">
+      ${buttons}
+      ${submit && html`<button class="primary ${danger ? "danger" : ""}" aria-busy=${busy} disabled=${disabled}>${submit}</button>`}
+    </div>
+  </form>`;
+}
+
+/** Dialog is a modal Form. It closes when its action succeeds, unless the action returns false. */
+export function Dialog({ title, action, children, ...form }) {
+  const ref = useRef();
+  const close = () => ref.current?.close();
+  useLayoutEffect(() => {
+    ref.current.showModal();
+    addEventListener("hashchange", close);
+    return () => removeEventListener("hashchange", close);
+  }, []);
+  async function run() {
+    try {
+      if ((await action()) !== false) close();
+    } catch (error) {
+      if (ref.current) throw error;
+      notify(error.message, { failed: true }); // The user closed the dialog without waiting.
+    }
+  }
+  const cancel = html`<button type="button" onClick=${close}>${form.submit ? "Cancel" : "Close"}</button>`;
+  return html`<dialog ref=${ref} aria-label=${title} onClose=${() => dialog.set(null)}>
+    <${Form} action=${run} buttons=${cancel} ...${form}
+      ><h2>${title}</h2>
+      ${children}<//
+    >
+  </dialog>`;
+}

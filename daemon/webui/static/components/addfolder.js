@@ -1,0 +1,124 @@
+import { call } from "../lib/api.js";
+import { count } from "../lib/format.js";
+import { useLoad } from "../lib/hooks.js";
+import { display, pathOf } from "../lib/path.js";
+import { html, useState } from "../lib/view.js";
+import { Dialog, notify } from "./actions.js";
+import { Field, Icon, Loaded, Notice } from "./basic.js";
+
+/** DirectoryField asks for a directory on the daemon's machine. */
+export function DirectoryField({ value, onValue, help }) {
+  const [browsing, setBrowsing] = useState(null);
+  function open(path) {
+    setBrowsing(path);
+    onValue(path);
+  }
+  return html`<${Field}
+      label="Directory"
+      help=${help}
+      placeholder="~/Documents"
+      required
+      value=${value}
+      onValue=${onValue}
+    >
+      <button
+        type="button"
+        aria-expanded=${browsing !== null}
+        onClick=${() => setBrowsing(browsing === null ? value : null)}
+      >
+        Browse
+      </button>
+    <//>
+    ${browsing !== null && html`<${DirectoryList} path=${browsing} open=${open} />`}`;
+}
+
+function DirectoryList({ path, open }) {
+  // A directory that does not exist yet cannot be listed, so start from the user's home instead.
+  const listing = useLoad(
+    (signal) => call("directories", { path }, signal).catch(() => call("directories", {}, signal)),
+    path,
+  );
+  const entry = (icon, name, path) =>
+    html`<button type="button" class="quiet" onClick=${() => open(path)}><${Icon} name=${icon} />${name}</button>`;
+  const entries = ({ path, parent, items }) =>
+    html`<small>${path}</small> ${parent && entry("arrow-up", "Parent directory", parent)}
+      ${items.map((item) => entry("folder", item.name, item.path))}`;
+  return html`<div class="picker scroll"><${Loaded} from=${listing}>${entries}<//></div>`;
+}
+
+// The categories of a merge plan that concern local files.
+const localOutcomes = {
+  equal: "Already identical",
+  older: "Outdated here, and will be updated",
+  deleted_there: "Deleted elsewhere, and will be removed here",
+  only_here: "Only here, and will be sent to the other machines",
+  different: "Different on both sides",
+  unread: "Not readable now, and will be compared later",
+};
+
+const preferences = {
+  both: "Keep both versions",
+  cluster: "Use the other machines' versions",
+  mine: "Use this machine's versions",
+};
+
+function MergePlan({ name, plan }) {
+  const rows = Object.entries({ ...localOutcomes, only_there: "Will be downloaded" }).filter(
+    ([key]) => plan[key].count > 0,
+  );
+  return html`<${Notice} tone="warn"
+      >The folder ${name} already exists, and this directory is not empty. They will be merged.<//
+    >
+    <ul class="stack">
+      ${rows.map(
+        ([key, label]) =>
+          html`<li>
+            <p>${label}: <strong>${count(plan[key].count, "file")}</strong></p>
+            <small
+              >${plan[key].first
+                ?.slice(0, 3)
+                .map((file) => display(pathOf(file)))
+                .join(", ")}</small
+            >
+          </li>`,
+      )}
+    </ul>`;
+}
+
+/** AddFolderDialog creates a folder, or joins the existing one called name. It asks before merging. */
+export function AddFolderDialog({ name = "" }) {
+  const [request, setRequest] = useState({ name, path: name && `~/${name}` });
+  const [merge, setMerge] = useState(null);
+  const [prefer, setPrefer] = useState("both");
+  const mustChoose = merge && (merge.plan.stops || merge.plan.different.count > 0);
+  const edit = (field) => (value) => setRequest({ ...request, [field]: value });
+
+  async function add() {
+    if (!merge) {
+      const preview = await call("folder/add", { ...request, dry_run: true });
+      if (preview.plan && Object.keys(localOutcomes).some((key) => preview.plan[key].count > 0)) {
+        setMerge({ ...preview, request });
+        return false;
+      }
+    }
+    const result = await call("folder/add", { ...(merge?.request ?? request), prefer: mustChoose ? prefer : "" });
+    const saved = result.kept ? `. The replaced files are in its history, under ${result.kept.path}` : "";
+    notify(`Added ${result.name}${saved}`);
+  }
+
+  const form = html`<${DirectoryField}
+      value=${request.path}
+      onValue=${edit("path")}
+      help="The directory to sync on this machine."
+    />
+    <${Field}
+      label="Name"
+      value=${request.name}
+      onValue=${edit("name")}
+      help="Folders with the same name sync with each other. The default is the directory's name."
+    />`;
+  return html`<${Dialog} title="Add a folder" submit=${merge ? "Merge" : "Add"} action=${add}>
+    ${merge ? html`<${MergePlan} ...${merge} />` : form}
+    ${mustChoose && html`<${Field} label="Where files differ" options=${preferences} value=${prefer} onValue=${setPrefer} help="The other versions stay in history." />`}
+  <//>`;
+}

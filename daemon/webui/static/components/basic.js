@@ -1,0 +1,125 @@
+// Small presentational components that every page uses.
+import icons from "../third_party/lucide.js";
+import { actionNames, capitalize } from "../lib/format.js";
+import { display, pathOf } from "../lib/path.js";
+import { h, html, useEffect, useId } from "../lib/view.js";
+
+export function Icon({ name }) {
+  return html`<svg class="icon" viewBox="0 0 24 24" aria-hidden="true">
+    ${icons[name].map(([tag, attributes]) => h(tag, attributes))}
+  </svg>`;
+}
+
+export const Badge = ({ tone = "neutral", label }) => html`<span class="badge ${tone}">${label}</span>`;
+
+export function ActionBadge({ action, names = actionNames }) {
+  const tone = { create: "good", modify: "info", delete: "bad" }[action];
+  return html`<${Badge} tone=${tone} label=${names[action]} />`;
+}
+
+/** Sentence shows a message from the daemon, in which commands are enclosed in backquotes. */
+export function Sentence({ text }) {
+  if (!text) return null;
+  const parts = `${capitalize(text).replace(/\.$/, "")}. `.split("`");
+  return parts.map((part, i) => (i % 2 ? html`<code>${part}</code>` : part));
+}
+
+export function PageHeader({ title, badge, subtitle, children }) {
+  useEffect(() => {
+    document.title = `${title} · Lockstep`;
+  }, [title]);
+  return html`<header class="page-header">
+    <div class="grow">
+      <div class="inline">
+        <h1>${title}</h1>
+        ${badge}
+      </div>
+      <p class="muted">${subtitle}</p>
+    </div>
+    <div class="inline">${children}</div>
+  </header>`;
+}
+
+export function Card({ title, actions, children }) {
+  return html`<section class="card">
+    ${
+      title &&
+      html`<header>
+        <h2 class="grow">${title}</h2>
+        <div class="inline">${actions}</div>
+      </header>`
+    }
+    ${children}
+  </section>`;
+}
+
+export function Empty({ icon, title, children }) {
+  return html`<div class="empty"><${Icon} name=${icon} /><strong>${title}</strong>${children}</div>`;
+}
+
+export function Notice({ tone = "info", role, actions, children }) {
+  return html`<div class="notice ${tone}" role=${role}>
+    <${Icon} name=${tone === "info" ? "info" : "triangle-alert"} />
+    <div class="grow">${children}</div>
+    ${actions && html`<div class="inline">${actions}</div>`}
+  </div>`;
+}
+
+export function ErrorNotice({ error, retry }) {
+  if (!error) return null;
+  const actions = retry && html`<button type="button" onClick=${retry}>Try again</button>`;
+  return html`<${Notice} tone="bad" role="alert" actions=${actions}>
+    <${Sentence} text=${error.message} /><${Sentence} text=${error.hint} />
+    <${PathReasons} paths=${error.paths} />
+  <//>`;
+}
+
+/** PathReasons lists the first few of some blocked paths. */
+export function PathReasons({ paths }) {
+  if (!paths?.length) return null;
+  return html`<ul class="path-reasons">
+    ${paths.slice(0, 10).map((p) => html`<li><code>${display(pathOf(p))}</code> <${Sentence} text=${p.reason} /></li>`)}
+    ${paths.length > 10 && html`<li>Only the first 10 are shown.</li>`}
+  </ul>`;
+}
+
+export const Loading = () => html`<div class="empty loading" role="status"><span class="spinner" />Loading…</div>`;
+
+/** Loaded shows the state of a useLoad result. Its child is a function of the data. */
+export function Loaded({ from, children }) {
+  if (from.error) return html`<${ErrorNotice} error=${from.error} retry=${from.reload} />`;
+  return from.data === undefined ? html`<${Loading} />` : children(from.data);
+}
+
+/** Pager moves through a usePages result. Its buttons keep the focus while a page loads. */
+export function Pager({ pages }) {
+  if (!pages.previous && !pages.next) return null;
+  return html`<div class="pager">
+    <button aria-disabled=${!pages.previous} onClick=${pages.previous}>Previous</button>
+    <span class="muted">Page ${pages.number}</span>
+    <button aria-disabled=${!pages.next} onClick=${pages.next}>Next</button>
+  </div>`;
+}
+
+/** Field is a labeled input, or a select if options maps values to labels. Children go beside it. */
+export function Field({ label, help, options, onValue, tag = "input", children, ...props }) {
+  const id = useId();
+  const control = h(
+    options ? "select" : tag,
+    {
+      id,
+      "aria-describedby": help && `${id}-help`,
+      autocomplete: "off",
+      autocapitalize: "off",
+      spellcheck: false,
+      onInput: (event) => onValue(event.target.value),
+      ...props,
+    },
+    options && Object.entries(options).map(([value, text]) => html`<option value=${value}>${text}</option>`),
+  );
+  return html`<div class="field">
+    <label for=${id}>${label}</label>
+    <div class="control">${control}${children}</div>
+    ${help && html`<small id="${id}-help">${help}</small>`}
+  </div>`;
+}

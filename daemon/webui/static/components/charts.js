@@ -1,0 +1,90 @@
+import { call } from "../lib/api.js";
+import { count, dateTime, rate } from "../lib/format.js";
+import { useLoad, useStore } from "../lib/hooks.js";
+import { live, THROUGHPUT_WINDOW } from "../lib/status.js";
+import { html, useState } from "../lib/view.js";
+import { Card, Loaded } from "./basic.js";
+
+export function ThroughputChart() {
+  const { samples } = useStore(live);
+  const last = samples.at(-1);
+  const peak = Math.max(1024, ...samples.flatMap((sample) => [sample.sent, sample.received]));
+  const scale = 2 ** Math.ceil(Math.log2(peak));
+  const x = (sample) => 100 - (100 * (last.time - sample.time)) / THROUGHPUT_WINDOW;
+  function series(field) {
+    const points = samples.map((sample) => `${x(sample)},${100 - (100 * sample[field]) / scale}`).join(" ");
+    return html`<g class=${field}
+      ><polygon points="${x(samples[0])},100 ${points} 100,100" /><polyline points=${points}
+    /></g>`;
+  }
+  const legend = html`<small class="legend received">Down ${rate(last.received)}</small
+    ><small class="legend sent">Up ${rate(last.sent)}</small>`;
+  return html`<${Card} title="Throughput" actions=${legend}>
+    <div class="padded">
+      <small>${rate(scale)}</small>
+      <svg
+        class="chart"
+        viewBox="0 0 100 100"
+        preserveAspectRatio="none"
+        role="img"
+        aria-label="Download and upload rates over the last two minutes"
+      >
+        <path d="M0 0H100M0 50H100M0 100H100" />
+        ${series("received")}${series("sent")}
+      </svg>
+      <div class="axis"><small>2 minutes ago</small><small>Now</small></div>
+    </div>
+  <//>`;
+}
+
+const MINUTE = 60_000;
+const ranges = {
+  Hour: { buckets: 60, width: MINUTE },
+  Day: { buckets: 48, width: 30 * MINUTE },
+  Month: { buckets: 30, width: 1440 * MINUTE },
+  Year: { buckets: 52, width: 7 * 1440 * MINUTE },
+};
+
+function loadActivity(folder, range, signal) {
+  const { buckets, width } = ranges[range];
+  const midnight = new Date().setHours(24, 0, 0, 0);
+  const until = midnight - Math.floor((midnight - Date.now()) / width) * width;
+  return call(
+    "activity",
+    { folder, buckets, since: new Date(until - buckets * width), until: new Date(until) },
+    signal,
+  );
+}
+
+/** ActivityChart shows revisions over time. Choosing a bar calls onSelect with the bar's end time. */
+export function ActivityChart({ folder, selected, onSelect }) {
+  const [range, setRange] = useState("Day");
+  const activity = useLoad((signal) => loadActivity(folder.name, range, signal), range, folder.head_revision);
+  const choices = html`<div class="segmented" role="group" aria-label="Time range">
+    ${Object.keys(ranges).map((name) => html`<button aria-pressed=${name === range} onClick=${() => setRange(name)}>${name}</button>`)}
+  </div>`;
+
+  function chart({ buckets }) {
+    const peak = Math.max(...buckets.map((bucket) => bucket.revisions));
+    const total = buckets.reduce((sum, bucket) => sum + bucket.revisions, 0);
+    function bar({ start, end, revisions }) {
+      if (revisions === 0) return html`<div><span /></div>`;
+      const label = `${count(revisions, "revision")} from ${dateTime(start)}`;
+      return html`<button
+        title=${label}
+        aria-label=${label}
+        aria-pressed=${end === selected}
+        onClick=${() => onSelect(end)}
+      >
+        <span style=${{ height: `${Math.max(6, (100 * revisions) / peak)}%` }} />
+      </button>`;
+    }
+    return html`<div class="padded">
+      <div class="bars">${buckets.map(bar)}</div>
+      <div class="axis">
+        <small>${dateTime(buckets[0].start)}</small><small>${count(total, "revision")}</small><small>Now</small>
+      </div>
+    </div>`;
+  }
+  return html`<${Card} title="Activity" actions=${choices}><${Loaded} from=${activity}>${chart}<//><//>`;
+}

@@ -1,0 +1,48 @@
+// Navigation through a folder's paths and times.
+import { call } from "../lib/api.js";
+import { inputTime } from "../lib/format.js";
+import { display } from "../lib/path.js";
+import { folderURL } from "../lib/router.js";
+import { html } from "../lib/view.js";
+
+const LOG_PAGE_SIZE = 30;
+
+/** loadLog returns a page of commits or versions for usePages, and the entry that follows it. */
+export async function loadLog(request, before, signal) {
+  const log = await call("log", { ...request, before, limit: LOG_PAGE_SIZE + 1 }, signal);
+  const items = log.items.map((entry) => entry.commit ?? entry.version);
+  const [following] = items.splice(LOG_PAGE_SIZE);
+  return { items, following, next: following && items.at(-1).revision };
+}
+
+export function Breadcrumbs({ folder, path, query }) {
+  const names = path ? path.split("/") : [];
+  const crumb = (label, depth) =>
+    depth === names.length
+      ? html`<li aria-current="page">${label}</li>`
+      : html`<li><a href=${folderURL(folder, "files", names.slice(0, depth).join("/"), query)}>${label}</a></li>`;
+  return html`<nav class="breadcrumbs grow" aria-label="Path">
+    <ol>
+      ${[folder, ...names.map(display)].map(crumb)}
+    </ol>
+  </nav>`;
+}
+
+/** TimePicker calls onValue with the end of the chosen minute, or with null if it is cleared. */
+export function TimePicker({ label, value, onValue }) {
+  function onChange({ target: input }) {
+    if (input.validity.valid) onValue(input.value ? new Date(`${input.value}:59.999`).toISOString() : null);
+  }
+  // Setting the value while the user types would reset the input's partly filled fields.
+  function show(input) {
+    if (input && input !== document.activeElement) input.value = Date.parse(value) ? inputTime(value) : "";
+  }
+  return html`<label class="inline muted"
+    >${label}<input
+      type="datetime-local"
+      min="2000-01-01T00:00"
+      max="2200-01-01T00:00"
+      ref=${show}
+      onChange=${onChange}
+  /></label>`;
+}

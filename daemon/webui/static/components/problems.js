@@ -1,0 +1,129 @@
+// Problems that need the user, each with the action that fixes it.
+import { call } from "../lib/api.js";
+import { count } from "../lib/format.js";
+import { useLoad } from "../lib/hooks.js";
+import { folderURL } from "../lib/router.js";
+import { html, useState } from "../lib/view.js";
+import { Button, Dialog, notify, openDialog } from "./actions.js";
+import { DirectoryField } from "./addfolder.js";
+import { Loaded, Notice, PathReasons, Sentence } from "./basic.js";
+
+export function PauseButton({ folder }) {
+  const paused = folder.state === "paused";
+  async function toggle() {
+    await call("folder/pause", { name: folder.name, paused: !paused });
+    notify(`${paused ? "Resumed" : "Paused"} ${folder.name}`);
+  }
+  return html`<${Button} icon=${paused ? "play" : "pause"} action=${toggle}>${paused ? "Resume" : "Pause"}<//>`;
+}
+
+function ApproveDialog({ name }) {
+  const preview = useLoad((signal) => call("folder/allow", { name, dry_run: true }, signal));
+  const approve = () => call("folder/allow", { name }).then(() => notify("The changes were approved"));
+  const describe = ({ deletes, stay, sent }) =>
+    html` ${deletes > 0 && html`<p>This deletes ${count(deletes, "file")} on every machine. You can recover them from history.</p>`}
+    ${stay > 0 && html`<p>It keeps ${count(stay, "file")} that another machine has changed.</p>`}
+    ${sent > 0 && html`<p>This sends ${count(sent, "file")} that a power loss may have damaged.</p>`}`;
+  return html`<${Dialog}
+    title="Approve the changes in ${name}?"
+    submit="Approve"
+    danger
+    action=${approve}
+    disabled=${!preview.data}
+  >
+    <${Loaded} from=${preview}>${describe}<//>
+  <//>`;
+}
+
+function RevertDialog({ name }) {
+  const preview = useLoad((signal) => call("folder/revert", { name, dry_run: true }, signal));
+  const revert = () => call("folder/revert", { name }).then(() => notify("The changes were reverted"));
+  const describe = (plan) =>
+    html`<p>This restores ${count(plan.restored, "item")} on this machine from history.</p>
+      ${plan.set_aside > 0 && html`<p>It moves ${count(plan.set_aside, "local item")} to <code>.lockstep/reverted</code>.</p>`}`;
+  return html`<${Dialog}
+    title="Revert the changes in ${name}?"
+    submit="Revert"
+    action=${revert}
+    disabled=${!preview.data}
+  >
+    <${Loaded} from=${preview}>${describe}<//>
+  <//>`;
+}
+
+function LocateDialog({ name }) {
+  const [path, setPath] = useState("");
+  const move = () =>
+    call("folder/move", { name, path }).then((result) => notify(`The folder is now at ${result.path}`));
+  return html`<${Dialog} title="Where is ${name} now?" submit="Use this directory" action=${move}>
+    <${DirectoryField} value=${path} onValue=${setPath} help="Choose the place that you moved the folder to." />
+  <//>`;
+}
+
+// remedy returns {actions, hint, paths} for a problem. A hint replaces the daemon's, which is
+// written for the command line.
+function remedy(problem, status) {
+  const folder = status.folders.find((f) => f.name === problem.folder);
+  const cause = problem.code === "folder_problem" ? problem.cause : problem;
+  const link = (href, label) => html`<a class="button" href=${href}>${label}</a>`;
+  const dialog = (component, label) =>
+    html`<button onClick=${() => openDialog(component, { name: folder.name })}>${label}</button>`;
+  const decide = [dialog(RevertDialog, "Revert"), dialog(ApproveDialog, "Approve")];
+  const diagnose = link("#/diagnostics", "Run diagnostics");
+
+  switch (cause.code) {
+    case "paused":
+      return { hint: "", actions: html`<${PauseButton} folder=${folder} />` };
+    case "conflicts_open":
+      return { hint: "Both versions are kept until you choose", actions: link("#/conflicts", "Resolve") };
+    case "deletions_held":
+      return { hint: "Revert to bring the files back, or approve to delete them on every machine", actions: decide };
+    case "suspect_files":
+      return { hint: "", actions: decide, paths: folder.kept };
+    case "local_only_changes":
+      return { hint: "", actions: dialog(RevertDialog, "Revert"), paths: folder.kept };
+    case "paths_blocked":
+      return {
+        hint: "Fix the cause and syncing resumes, or ignore these paths",
+        actions: link(folderURL(folder.name, "settings"), "Edit ignore rules"),
+        paths: folder.blocked,
+      };
+    case "peer_held":
+      return { hint: "Open Lockstep on that machine to approve or revert them" };
+    case "peer_blocked":
+    case "peer_local_only":
+    case "peer_never_synced":
+    case "peer_halted":
+      return {
+        hint: "Fix this on that machine",
+        paths: folder.nodes.find((node) => node.name === cause.nodes[0])?.paths,
+      };
+    case "no_quorum":
+      return {
+        message: "Too few machines are online to sync, so your changes are queued",
+        hint: status.messages.quorum_advice?.message ?? "",
+        actions: link("#/machines", "Show machines"),
+      };
+    case "halted":
+      if (!["root_missing", "root_empty"].includes(cause.cause?.code)) return { actions: diagnose };
+      return {
+        hint: "Nothing is deleted on other machines, and syncing resumes when it is back",
+        actions: dialog(LocateDialog, "Locate folder"),
+      };
+    default:
+      return { actions: diagnose };
+  }
+}
+
+/** Problems lists all problems, or those that affect the folder named only. */
+export function Problems({ status, only }) {
+  return status.problems.map((problem, i) => {
+    if (only && problem.folder && problem.folder !== only) return null;
+    const { message, hint, actions, paths } = { ...status.messages.problems[i], ...remedy(problem, status) };
+    return html`<${Notice} key="${problem.folder} ${problem.cause?.code} ${i}" tone="warn" actions=${actions}>
+      <strong>${problem.folder && !only && `${problem.folder}: `}<${Sentence} text=${message} /></strong>
+      <p><${Sentence} text=${hint} /></p>
+      <${PathReasons} paths=${paths} />
+    <//>`;
+  });
+}

@@ -1,0 +1,77 @@
+// Rollback and recovery of deleted files.
+import { call, revision } from "../lib/api.js";
+import { count, number } from "../lib/format.js";
+import { useLoad } from "../lib/hooks.js";
+import { baseName, display, pathOf, target } from "../lib/path.js";
+import { html } from "../lib/view.js";
+import { Dialog, notify, openDialog } from "./actions.js";
+import { ActionBadge, Loaded, Sentence } from "./basic.js";
+
+const plannedActions = { create: "Restore", modify: "Revert", attributes: "Attributes", delete: "Delete" };
+
+function Preview({ result, items }) {
+  const shown = items.slice(0, 200);
+  return html`<div class="inline">
+      ${Object.entries(result.counts ?? {}).map(([action, n]) => html`<span class="badge neutral">${plannedActions[action]}: ${number(n)}</span>`)}
+    </div>
+    <ul class="changes scroll" tabindex="0" aria-label="Changes">
+      ${shown.map((change) => html`<li><${ActionBadge} action=${change.action} names=${plannedActions} /><span>${display(pathOf(change))}</span></li>`)}
+      ${result.changes > shown.length && html`<li class="muted">and ${number(result.changes - shown.length)} more</li>`}
+    </ul>`;
+}
+
+// report announces a result and offers to undo it. If the files have changed again by then, the
+// undo is refused, and the user gets a preview instead.
+function report(text, folder, path, result) {
+  async function undo() {
+    try {
+      await call("rollback", { target: target(folder, path), rev: revision(result.previous), seen: result.revision });
+      notify("The change was undone");
+    } catch {
+      openDialog(RollbackDialog, { folder, path, to: result.previous });
+    }
+  }
+  if (result.revision) notify(text, { undo });
+  else notify("Nothing had to change");
+}
+
+/** RollbackDialog previews and then commits a rollback of a folder or path to the revision to. */
+export function RollbackDialog({ folder, path = "", to }) {
+  const request = { target: target(folder, path), rev: revision(to) };
+  const preview = useLoad((signal) => call("rollback", { ...request, dry_run: true }, signal));
+  const name = display(baseName(path)) || folder;
+  const verb = path ? "Restore" : "Roll back";
+  async function commit() {
+    try {
+      const { result } = await call("rollback", { ...request, seen: preview.data.result.previous });
+      report(`${path ? "Restored" : "Rolled back"} ${name} to revision ${result.target}`, folder, path, result);
+    } catch (error) {
+      preview.reload();
+      throw error;
+    }
+  }
+  const describe = (plan) =>
+    plan.result.changes === 0
+      ? html`<p>Nothing would change, because ${name} already matches that revision.</p>`
+      : html`<p>
+            <${Sentence} text=${plan.result.notice} />This changes ${count(plan.result.changes, "item")} on every
+            machine. You can undo it.
+          </p>
+          <${Preview} ...${plan} />`;
+  return html`<${Dialog}
+    title="${verb} ${name} to revision ${to}?"
+    submit=${verb}
+    action=${commit}
+    disabled=${!preview.data?.result.changes}
+  >
+    <${Loaded} from=${preview}>${describe}<//>
+  <//>`;
+}
+
+/** recover brings back a deleted file or directory. It never changes existing files. */
+export async function recover(folder, path) {
+  const { result } = await call("undelete", { target: target(folder, path) });
+  if (result.changes === 0 && result.occupied > 0)
+    throw new Error("another file is in its place; rename that file first");
+  report(`Recovered ${display(baseName(path))}`, folder, path, result);
+}

@@ -1,0 +1,53 @@
+import { Store } from "./hooks.js";
+
+// The token is in local storage rather than a cookie, because browsers send cookies to every port
+// of a host. The key includes the path, because a proxy can serve several nodes from one origin.
+const tokenKey = `lockstep-token:${location.pathname}`;
+
+export const token = new Store(localStorage.getItem(tokenKey));
+addEventListener("storage", () => token.set(localStorage.getItem(tokenKey)));
+
+/** call sends an API request. It throws an Error with the code, hint and paths of the API's error. */
+export async function call(operation, request = {}, signal = undefined, bearer = token.value) {
+  let response, body;
+  try {
+    response = await fetch(`api/v1/${operation}`, {
+      method: "POST",
+      headers: { "Content-Type": "application/json", Authorization: `Bearer ${bearer}` },
+      body: JSON.stringify(request),
+      signal,
+    });
+    body = await response.json();
+  } catch (cause) {
+    throw new Error("the Lockstep daemon cannot be reached", { cause });
+  }
+  if (response.status === 401 && bearer === token.value) signOut();
+  if (!response.ok) throw Object.assign(new Error(), body);
+  return body;
+}
+
+/** signIn accepts a login URL or a token. An invalid one does not replace the current token. */
+export async function signIn(text) {
+  const params = new URLSearchParams(text.split("#")[1]);
+  let candidate = params.get("token") ?? text.trim();
+  if (params.has("code")) candidate = (await call("login", { code: params.get("code") }, undefined, "")).token;
+  await call("status", {}, undefined, candidate);
+  localStorage.setItem(tokenKey, candidate);
+  token.set(candidate);
+}
+
+export function signOut() {
+  localStorage.removeItem(tokenKey);
+  token.set(null);
+}
+
+/** revision returns the API's form of a revision number. Without a number, it means the head. */
+export function revision(number) {
+  return number == null ? { kind: "head", text: "head" } : { kind: "number", number: +number, text: `${number}` };
+}
+
+/** download saves a version, given as {target, rev}, through the browser's download manager. */
+export async function download(version) {
+  const { url } = await call("link", version);
+  Object.assign(document.createElement("a"), { href: url, download: "" }).click();
+}

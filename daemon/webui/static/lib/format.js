@@ -1,0 +1,35 @@
+export const number = (n) => n.toLocaleString("en");
+export const count = (n, noun) => `${number(n)} ${noun}${n === 1 ? "" : "s"}`;
+export const capitalize = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+
+export function bytes(n) {
+  const units = ["B", "KiB", "MiB", "GiB", "TiB"];
+  const power = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(n, 1)) / 10));
+  const value = n / 1024 ** power;
+  return `${value.toFixed(power > 0 && value < 10 ? 1 : 0)} ${units[power]}`;
+}
+
+export const rate = (bytesPerSecond) => `${bytes(bytesPerSecond)}/s`;
+
+function timeFormat(options) {
+  const format = new Intl.DateTimeFormat(undefined, options);
+  return (time) => format.format(new Date(time));
+}
+
+export const dateTime = timeFormat({ dateStyle: "medium", timeStyle: "short" });
+export const day = timeFormat({ dateStyle: "full" });
+export const clock = timeFormat({ timeStyle: "short" });
+
+/** inputTime formats a time as the value of a datetime-local input. */
+export function inputTime(time) {
+  const date = new Date(time);
+  return new Date(date - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
+}
+
+export const actionNames = {
+  create: "Added",
+  modify: "Edited",
+  attributes: "Attributes",
+  rename: "Renamed",
+  delete: "Deleted",
+};

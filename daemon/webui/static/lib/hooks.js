@@ -1,0 +1,94 @@
+import { useEffect, useLayoutEffect, useRef, useState } from "./view.js";
+
+/** Store holds a value shared between components, which read it with useStore. */
+export class Store extends EventTarget {
+  constructor(value) {
+    super();
+    this.value = value;
+  }
+
+  set(value) {
+    this.value = value;
+    this.dispatchEvent(new Event("change"));
+  }
+}
+
+export function useStore(store) {
+  const [, setValue] = useState(store.value);
+  useLayoutEffect(() => {
+    const update = () => setValue(store.value);
+    store.addEventListener("change", update);
+    return () => store.removeEventListener("change", update);
+  }, [store]);
+  return store.value;
+}
+
+/**
+ * useLoad calls load(abortSignal) and returns {data, error, reload}. A change of key discards the
+ * result. A change of version refreshes it in the background, with one request at a time.
+ */
+export function useLoad(load, key = "", version = 0) {
+  const id = JSON.stringify(key);
+  const [result, setResult] = useState({});
+  const [attempt, setAttempt] = useState(0);
+  const reload = () => setAttempt((n) => n + 1);
+  useEffect(() => {
+    const controller = new AbortController();
+    const finish = (outcome) => controller.signal.aborted || setResult({ id, version, attempt, ...outcome });
+    load(controller.signal).then(
+      (data) => finish({ data }),
+      (error) => finish({ error }),
+    );
+    return () => controller.abort();
+  }, [id, attempt]);
+  useEffect(() => {
+    if (result.id === id && result.attempt === attempt && result.version !== version) reload();
+  }, [result, version]);
+  return result.id === id ? { data: result.data, error: result.error, reload } : { reload };
+}
+
+/**
+ * usePages is like useLoad for a paged list, and holds one page at a time. load(cursor, abortSignal)
+ * returns {items, next}, where next is the following page's cursor, if there is one.
+ */
+export function usePages(load, key, version) {
+  const id = JSON.stringify(key);
+  const [position, setPosition] = useState({});
+  const cursors = position.id === id ? position.cursors : [];
+  const page = useLoad((signal) => load(cursors.at(-1), signal), [id, cursors.at(-1)], version);
+  return {
+    ...page,
+    number: cursors.length + 1,
+    previous: cursors.length > 0 ? () => setPosition({ id, cursors: cursors.slice(0, -1) }) : null,
+    next: page.data?.next ? () => setPosition({ id, cursors: [...cursors, page.data.next] }) : null,
+  };
+}
+
+/** useAction tracks an async function. run ignores calls while an earlier one is in progress. */
+export function useAction(action) {
+  const [state, setState] = useState({ busy: false });
+  const running = useRef(false);
+  async function run(...args) {
+    if (running.current) return;
+    running.current = true;
+    setState({ busy: true });
+    try {
+      await action(...args);
+      setState({ busy: false });
+    } catch (error) {
+      setState({ busy: false, error });
+    }
+    running.current = false;
+  }
+  return { ...state, run };
+}
+
+/** useDebounced returns value once it has stopped changing. */
+export function useDebounced(value) {
+  const [stable, setStable] = useState(value);
+  useEffect(() => {
+    const timer = setTimeout(() => setStable(value), 200);
+    return () => clearTimeout(timer);
+  }, [value]);
+  return stable;
+}

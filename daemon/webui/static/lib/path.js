@@ -1,0 +1,30 @@
+// A file name can contain any bytes. The UI therefore keeps paths percent-encoded, as in its URLs,
+// and decodes them only for display and for requests.
+import { revision } from "./api.js";
+
+const hex = (char) => char.codePointAt(0).toString(16).padStart(2, "0");
+const toBytes = (path) => path.replace(/%([0-9a-f]{2})/gi, (_, code) => String.fromCharCode(parseInt(code, 16)));
+
+/** pathOf returns the path in a field of an API response. */
+export function pathOf(object, field = "path") {
+  const base64 = object[`${field}_b64`];
+  if (base64) return atob(base64).replace(/[^\w./-]/g, (char) => `%${hex(char)}`);
+  return object[field].split("/").map(encodeURIComponent).join("/");
+}
+
+export function target(folder, path = "") {
+  return { folder, rel: { b64: btoa(toBytes(path)) } };
+}
+
+/** versionAt identifies the content of a path at a revision. */
+export function versionAt(folder, path, number) {
+  return { target: target(folder, path), rev: revision(number) };
+}
+
+/** display escapes control characters, and those that can disguise a name by reordering it. */
+export function display(path) {
+  const text = new TextDecoder().decode(Uint8Array.from(toBytes(path), (char) => char.charCodeAt(0)));
+  return text.replace(/[\p{Cc}\p{Bidi_Control}]/gu, (char) => `\\u{${hex(char)}}`);
+}
+
+export const baseName = (path) => path.slice(path.lastIndexOf("/") + 1);

@@ -1,0 +1,69 @@
+// Follows the daemon's status, and derives throughput and transfer progress from it.
+import { call } from "./api.js";
+import { Store } from "./hooks.js";
+
+/** THROUGHPUT_WINDOW is how long throughput samples are kept, in milliseconds. */
+export const THROUGHPUT_WINDOW = 120_000;
+
+/**
+ * live holds the last status, the error of the last request if it failed, and throughput samples
+ * as {time, sent, received} in bytes per second.
+ */
+export const live = new Store({ status: null, error: null, samples: [] });
+
+const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+
+/** followStatus updates live until the returned function is called. */
+export function followStatus() {
+  const controller = new AbortController();
+  poll(controller.signal);
+  return () => controller.abort();
+}
+
+async function poll(signal) {
+  let previous = null;
+  while (!signal.aborted) {
+    try {
+      // Short requests rather than long polls: byte counters change without a change of state, and
+      // several tabs must fit within the browser's limit of six connections.
+      const status = await call("status", {}, AbortSignal.any([signal, AbortSignal.timeout(10_000)]));
+      status.time = Date.now();
+      const samples = live.value.samples.filter((sample) => sample.time > status.time - THROUGHPUT_WINDOW);
+      live.set({ status, error: null, samples: [...samples, measure(status, previous)] });
+      previous = status;
+    } catch (error) {
+      if (!signal.aborted) live.set({ ...live.value, error });
+      previous = null;
+    }
+    do await sleep(1000);
+    while (document.hidden && !signal.aborted);
+  }
+}
+
+// measure returns a throughput sample. It also sets each folder's transferSize, which is the most
+// that has been pending since the folder was last up to date.
+function measure(status, previous) {
+  const sample = { time: status.time, sent: 0, received: 0 };
+  for (const folder of status.folders) {
+    const before = previous?.folders.find((f) => f.id === folder.id);
+    folder.transferSize = folder.pending_bytes && Math.max(folder.pending_bytes, before?.transferSize ?? 0);
+    if (!before) continue;
+    const perSecond = (field) => Math.max(0, ((folder[field] - before[field]) * 1000) / (status.time - previous.time));
+    sample.sent += perSecond("wire_bytes_sent");
+    sample.received += perSecond("wire_bytes_received");
+  }
+  return sample;
+}
+
+/** folderState returns a label and a tone. Only the daemon decides whether a folder is in sync. */
+export function folderState(folder) {
+  if (live.value.error) return { label: "Unknown", tone: "neutral" };
+  if (folder.state === "halted") return { label: "Stopped", tone: "bad" };
+  if (folder.state === "paused") return { label: "Paused", tone: "neutral" };
+  if (folder.state === "offline") return { label: "Offline", tone: "warn" };
+  if (folder.in_sync) return { label: "In sync", tone: "good" };
+  if (folder.reasons[0].code === "out_of_sync") return { label: "Out of sync", tone: "bad" };
+  return { label: folder.state === "scanning" ? "Scanning" : "Syncing", tone: "info" };
+}
+
+export const openConflicts = (status) => status.folders.reduce((sum, folder) => sum + folder.conflicts_open, 0);

@@ -1,0 +1,38 @@
+import { Button } from "../components/actions.js";
+import { Badge, Card, Loaded, PageHeader, Sentence } from "../components/basic.js";
+import { call } from "../lib/api.js";
+import { capitalize } from "../lib/format.js";
+import { useLoad } from "../lib/hooks.js";
+import { html, useState } from "../lib/view.js";
+
+const levels = {
+  problem: { tone: "bad", label: "Problem" },
+  note: { tone: "warn", label: "Note" },
+  ok: { tone: "good", label: "OK" },
+  skipped: { tone: "neutral", label: "Skipped" },
+};
+
+export function Diagnostics({ status }) {
+  const [run, setRun] = useState(0);
+  const report = useLoad((signal) => call("doctor", {}, signal), run);
+  const list = ({ findings }) =>
+    html`<ul class="rows">
+      ${Object.keys(levels).flatMap((level) => findings.filter((finding) => finding.level === level).map(findingRow))}
+    </ul>`;
+  return html`<${PageHeader} title="Diagnostics" subtitle="Lockstep ${status.node.version} on ${status.node.name}">
+      <${Button} icon="refresh-cw" action=${() => setRun(run + 1)}>Check again<//>
+    <//>
+    <${Card}><${Loaded} from=${report}>${list}<//><//>`;
+}
+
+function findingRow({ check, subject, level, message, fix, command }) {
+  return html`<li>
+    <div class="grow">
+      <div class="inline">
+        <span class="title">${capitalize(check)}${subject && `: ${subject}`}</span><${Badge} ...${levels[level]} />
+      </div>
+      <p class="muted"><${Sentence} text=${message} /><${Sentence} text=${fix} /></p>
+      ${command && html`<code>${command}</code>`}
+    </div>
+  </li>`;
+}

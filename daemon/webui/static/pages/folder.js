@@ -1,0 +1,32 @@
+// The header and tabs that all pages of a folder share.
+import { Badge, PageHeader } from "../components/basic.js";
+import { PauseButton, Problems } from "../components/problems.js";
+import { bytes, count } from "../lib/format.js";
+import { folderURL } from "../lib/router.js";
+import { folderState } from "../lib/status.js";
+import { html } from "../lib/view.js";
+import { Deleted, Files } from "./files.js";
+import { Settings } from "./settings.js";
+import { Timeline } from "./timeline.js";
+import { Versions } from "./versions.js";
+
+const pages = new Map(
+  Object.entries({ timeline: Timeline, files: Files, versions: Versions, deleted: Deleted, settings: Settings }),
+);
+const tabs = { timeline: "Timeline", files: "Files", deleted: "Deleted", settings: "Settings" };
+
+export function Folder({ status, folder, tab, path, query }) {
+  const current = tab === "versions" ? "files" : tab;
+  return html`<${PageHeader}
+      title=${folder.name}
+      badge=${html`<${Badge} ...${folderState(folder)} />`}
+      subtitle="${folder.path} · ${count(folder.files, "file")} · ${bytes(folder.bytes)}"
+    >
+      <${PauseButton} folder=${folder} />
+    <//>
+    <${Problems} status=${status} only=${folder.name} />
+    <nav class="tabs" aria-label="Folder">
+      ${Object.entries(tabs).map(([name, label]) => html`<a href=${folderURL(folder.name, name)} aria-current=${name === current && "page"}>${label}</a>`)}
+    </nav>
+    <${pages.get(tab) ?? Timeline} key="${folder.id}/${path}" folder=${folder} path=${path} query=${query} />`;
+}

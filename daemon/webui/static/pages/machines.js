@@ -1,0 +1,155 @@
+import { Button, Dialog, notify, openDialog } from "../components/actions.js";
+import { Badge, Card, ErrorNotice, Field, Icon, Loaded, Notice, PageHeader, Sentence } from "../components/basic.js";
+import { call } from "../lib/api.js";
+import { dateTime } from "../lib/format.js";
+import { useLoad, useStore } from "../lib/hooks.js";
+import { live } from "../lib/status.js";
+import { html, useRef, useState } from "../lib/view.js";
+
+export function Machines({ status }) {
+  const { cluster, messages } = status;
+  function row(member) {
+    const role =
+      member.name === cluster.leader ? "Voter and leader" : member.role === "voter" ? "Voter" : "Does not vote";
+    const details = html`<p class="muted">${[role, member.address, member.version].filter(Boolean).join(" · ")}</p>
+      <p class="muted">
+        <${Sentence} text=${member.connection?.error && `No direct connection: ${member.connection.error}`} />
+      </p>`;
+    return html`<${MachineRow} key=${member.id} member=${member} status=${status} details=${details}>
+      <button aria-label="Settings of ${member.name}" onClick=${() => openDialog(MachineDialog, { member })}>
+        Settings
+      </button>
+      ${member.id !== status.node.id && html`<button class="danger" aria-label="Remove ${member.name}" onClick=${() => openDialog(RemoveDialog, { member })}>Remove</button>`}
+    <//>`;
+  }
+  return html`<${PageHeader} title="Machines" subtitle="Every machine here can read and change every folder."
+      ><${InviteButton} class="primary"
+    /><//>
+    <${Card}
+      ><ul class="rows">
+        ${cluster.nodes.map(row)}
+      </ul><//
+    >
+    <${Notice} tone=${cluster.has_quorum ? "info" : "warn"}>
+      <p>Changes sync while most of the voting machines are online.</p>
+      <${Sentence} text=${(messages.quorum_advice ?? messages.tolerance)?.message} />
+    <//>`;
+}
+
+function describeConnection({ connection, online, last_seen }) {
+  if (!online) return last_seen ? `Last seen ${dateTime(last_seen)}` : "Not connected";
+  const route = connection?.route === "relayed" ? `Relayed through ${connection.via}` : "Direct connection";
+  return connection?.rtt_s ? `${route} · ${Math.ceil(connection.rtt_s * 1000)} ms` : route;
+}
+
+export function MachineRow({ member, status, details, children }) {
+  return html`<li>
+    <span class="tile neutral"><${Icon} name="laptop" /></span>
+    <div class="grow">
+      <div class="inline">
+        <span class="title">${member.name}</span>
+        <span class="live"
+          ><${Badge} tone=${member.online ? "good" : "neutral"} label=${member.online ? "Online" : "Offline"}
+        /></span>
+      </div>
+      <p class="muted">${member.id === status.node.id ? "This machine" : describeConnection(member)}</p>
+      ${details}
+    </div>
+    ${children && html`<div class="inline">${children}</div>`}
+  </li>`;
+}
+
+export const InviteButton = (props) =>
+  html`<${Button} icon="plus" action=${() => openDialog(InviteDialog)} ...${props}>Invite a machine<//>`;
+
+const INVITE_TTL_NS = 3600e9;
+
+function InviteDialog() {
+  const { folders, cluster } = useStore(live).status;
+  const [known] = useState(cluster.nodes.map((member) => member.id));
+  const [folder, setFolder] = useState(folders[0]?.name ?? "Lockstep");
+  const invite = useLoad((signal) => call("invite", { role: "auto", ttl_ns: INVITE_TTL_NS }, signal));
+  const joined = cluster.nodes.find((member) => !known.includes(member.id));
+  const names = Object.fromEntries(folders.map(({ name }) => [name, name]));
+  const instructions = ({ token, expires }) =>
+    html` ${folders.length > 1 && html`<${Field} label="First folder to sync" options=${names} value=${folder} onValue=${setFolder} />`}
+      <p>Install Lockstep on the other machine, and run this command there:</p>
+      <${Command} key=${folder} text="lockstep up --detach --join ${token} ~/${folder}" />
+      <${Notice} tone="warn"
+        >Keep it secret, because it gives access to every folder. It works once and expires on ${dateTime(expires)}.<//
+      >`;
+  return html`<${Dialog} title="Invite a machine">
+    ${joined ? html`<${Notice} role="status">${joined.name} has joined.<//>` : html`<${Loaded} from=${invite}>${instructions}<//>`}
+  <//>`;
+}
+
+function Command({ text }) {
+  const ref = useRef();
+  const [copied, setCopied] = useState(false);
+  async function copy() {
+    getSelection().selectAllChildren(ref.current);
+    if (!navigator.clipboard) return; // It is missing on plain HTTP, except on loopback.
+    await navigator.clipboard.writeText(text);
+    setCopied(true);
+  }
+  return html`<div class="command">
+    <code ref=${ref}>${text}</code><${Button} icon="copy" action=${copy}>${copied ? "Copied" : "Copy"}<//>
+  </div>`;
+}
+
+const votes = { auto: "Automatic", always: "Prefer this machine", never: "Never" };
+
+function MachineDialog({ member }) {
+  const [vote, setVote] = useState(member.vote);
+  const [address, setAddress] = useState("");
+  async function save() {
+    const request = { name: member.id };
+    if (vote !== member.vote) request.vote = vote;
+    if (address) request.addresses = [address.trim()];
+    await call("node/set", request);
+    notify(`Saved the settings of ${member.name}`);
+  }
+  return html`<${Dialog}
+    title="Settings of ${member.name}"
+    submit="Save"
+    action=${save}
+    disabled=${vote === member.vote && !address}
+  >
+    <${Field}
+      label="Voting"
+      options=${votes}
+      value=${vote}
+      onValue=${setVote}
+      help="Machines that are always on make the best voters."
+    />
+    ${member.connection && html`<${Field} label="New address" placeholder="host:7417" value=${address} onValue=${setAddress} help="Needed only if the machine is not found automatically." />`}
+  <//>`;
+}
+
+function RemoveDialog({ member }) {
+  const preview = useLoad((signal) => call("node/rm", { name: member.id, force: true, dry_run: true }, signal));
+  const [force, setForce] = useState(false);
+  const remove = () => call("node/rm", { name: member.id, force }).then(() => notify(`Removed ${member.name}`));
+  const atRisk = [...new Set([...(preview.data?.only ?? []), ...(preview.data?.history ?? [])])];
+  return html`<${Dialog}
+    title="Remove ${member.name}?"
+    submit="Remove"
+    danger
+    action=${remove}
+    disabled=${!preview.data}
+  >
+    <p>It stops syncing and keeps the files that it has. It needs a new invite to come back.</p>
+    <${ErrorNotice} error=${preview.error} retry=${preview.reload} />
+    ${
+      atRisk.length > 0 &&
+      html`<${Notice} tone="warn"
+          >It may have the only copy of some versions in ${atRisk.join(", ")}. They can be copied here only while it is
+          online.<//
+        >
+        <label class="inline"
+          ><input type="checkbox" checked=${force} onChange=${() => setForce(!force)} />Remove it even if versions are
+          lost</label
+        >`
+    }
+  <//>`;
+}

@@ -1,0 +1,69 @@
+import { Button, openDialog } from "../components/actions.js";
+import { AddFolderDialog } from "../components/addfolder.js";
+import { Badge, Card, Empty, Icon, Notice, PageHeader, Sentence } from "../components/basic.js";
+import { ThroughputChart } from "../components/charts.js";
+import { PauseButton, Problems } from "../components/problems.js";
+import { bytes, count } from "../lib/format.js";
+import { folderURL } from "../lib/router.js";
+import { folderState } from "../lib/status.js";
+import { html } from "../lib/view.js";
+import { InviteButton, MachineRow } from "./machines.js";
+
+export function Overview({ status }) {
+  const { folders, elsewhere, cluster, node } = status;
+  const notices = [node.notice, cluster.has_quorum && cluster.notice, ...(status.notices ?? [])].filter(Boolean);
+  const online = cluster.nodes.filter((member) => member.online).length;
+  return html`<${PageHeader}
+      title="Overview"
+      subtitle="${count(folders.length, "folder")} on ${node.name} · ${online} of ${count(cluster.nodes.length, "machine")} online"
+    >
+      <${Button} class="primary" icon="plus" action=${() => openDialog(AddFolderDialog)}>Add folder<//>
+    <//>
+    <${Problems} status=${status} />
+    ${notices.map((text) => html`<${Notice}><${Sentence} text=${text} /><//>`)}
+    <${Card} title="Folders">
+      ${folders.length + elsewhere.length === 0 && html`<${Empty} icon="folder-plus" title="No folders yet">Add a folder to sync it and keep its history.<//>`}
+      <ul class="rows">
+        ${folders.map((folder) => html`<${FolderRow} key=${folder.id} folder=${folder} status=${status} />`)}
+        ${elsewhere.map((name) => html`<${AvailableFolder} key=${name} name=${name} />`)}
+      </ul>
+    <//>
+    <div class="columns">
+      <${Card} title="Machines" actions=${html`<${InviteButton} />`}>
+        <ul class="rows">
+          ${cluster.nodes.map((member) => html`<${MachineRow} key=${member.id} member=${member} status=${status} />`)}
+        </ul>
+      <//>
+      <${ThroughputChart} />
+    </div>`;
+}
+
+function FolderRow({ folder, status }) {
+  const { name, transferSize } = folder;
+  return html`<li>
+    <span class="tile info"><${Icon} name="folder" /></span>
+    <div class="grow">
+      <div class="inline">
+        <a class="title" href=${folderURL(name)}>${name}</a><${Badge} ...${folderState(folder)} />
+      </div>
+      <p class="muted">${folder.path} · ${count(folder.files, "file")} · ${bytes(folder.bytes)}</p>
+      <p class="live">${status.messages.folders[name].map(({ message }) => html`<${Sentence} text=${message} />`)}</p>
+      ${transferSize > 0 && html`<progress aria-label="Download of ${name}" max=${transferSize} value=${transferSize - folder.pending_bytes} />`}
+    </div>
+    <div class="inline">
+      <a class="button" href=${folderURL(name)}><${Icon} name="clock" />History</a>
+      <${PauseButton} folder=${folder} />
+    </div>
+  </li>`;
+}
+
+function AvailableFolder({ name }) {
+  return html`<li>
+    <span class="tile neutral"><${Icon} name="folder" /></span>
+    <div class="grow">
+      <span class="title">${name}</span>
+      <p class="muted">Not synced on this machine</p>
+    </div>
+    <${Button} icon="download" action=${() => openDialog(AddFolderDialog, { name })}>Sync here<//>
+  </li>`;
+}

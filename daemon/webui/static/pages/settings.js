@@ -1,0 +1,103 @@
+import { Dialog, Form, notify, openDialog } from "../components/actions.js";
+import { Card, Field, Loaded } from "../components/basic.js";
+import { call } from "../lib/api.js";
+import { useLoad } from "../lib/hooks.js";
+import { navigate } from "../lib/router.js";
+import { html, useState } from "../lib/view.js";
+
+// A setting that is missing here is shown as a text field with the daemon's description.
+const fields = {
+  mode: { label: "Direction", options: { both: "Send and receive", send: "Send only", receive: "Receive only" } },
+  only: { label: "Paths to sync", help: "Comma-separated patterns, such as docs,/photos/2026. Use * for everything." },
+  history: { label: "Old versions", options: { full: "Store them here", thin: "Leave them to other machines" } },
+  conflicts: {
+    label: "On a conflict",
+    options: { copy: "Keep a copy next to the file", history: "Keep the other version in history only" },
+  },
+  merge: {
+    label: "Text files",
+    options: { none: "Never merge automatically", text: "Merge edits to different lines" },
+  },
+  retention: { label: "History to keep", help: "Use all to keep everything, or rules such as all=30d,daily=1y." },
+};
+
+export function Settings({ folder: { name } }) {
+  const settings = useLoad((signal) => call("folder/set", { name }, signal));
+  const rules = useLoad((signal) => call("ignore/get", { folder: name }, signal));
+  const group = (title, scope) =>
+    html`<${Card} title=${title}>
+      <${Loaded} from=${settings}
+        >${(data) => html`<${SettingsForm} name=${name} settings=${data.settings.filter((s) => s.scope === scope)} />`}<//
+      >
+    <//>`;
+  return html`<div class="columns">${group("On this machine", "node")}${group("On every machine", "cluster")}</div>
+    <${Card} title="Ignore rules"
+      ><${Loaded} from=${rules}>${(data) => html`<${IgnoreForm} name=${name} rules=${data} />`}<//><//
+    >
+    <${Card}>
+      <div class="padded inline">
+        <div class="grow">
+          <h2>Stop syncing here</h2>
+          <p class="muted">The files stay on this machine, and the other machines keep syncing.</p>
+        </div>
+        <button class="danger" onClick=${() => openDialog(RemoveDialog, { name })}>Remove folder</button>
+      </div>
+    <//>`;
+}
+
+const valuesOf = (settings) => Object.fromEntries(settings.map(({ key, value }) => [key, value]));
+
+function SettingsForm({ name, settings }) {
+  const [saved, setSaved] = useState(valuesOf(settings));
+  const [edits, setEdits] = useState({});
+  const set = Object.fromEntries(Object.entries(edits).filter(([key, value]) => value !== saved[key]));
+  async function save() {
+    setSaved(valuesOf((await call("folder/set", { name, set })).settings));
+    setEdits({});
+    notify("Saved the settings");
+  }
+  const submit = () =>
+    set.retention && set.retention !== "all"
+      ? openDialog(RetentionDialog, { name, rules: set.retention, save })
+      : save();
+  return html`<${Form} submit="Save" action=${submit} disabled=${Object.keys(set).length === 0}>
+    ${settings.map(({ key, values }) => html`<${Field} ...${fields[key] ?? { label: key, help: values }} value=${edits[key] ?? saved[key]} onValue=${(value) => setEdits({ ...edits, [key]: value })} />`)}
+  <//>`;
+}
+
+function RetentionDialog({ name, rules, save }) {
+  return html`<${Dialog} title="Limit the history of ${name}?" submit="Limit history" danger action=${save}>
+    <p>Revisions outside <code>${rules}</code> will be deleted on every machine.</p>
+    <p>You cannot undo this. Current files and tagged revisions are kept.</p>
+  <//>`;
+}
+
+function IgnoreForm({ name, rules }) {
+  const [saved, setSaved] = useState(rules);
+  const [text, setText] = useState(rules.text);
+  async function save() {
+    setSaved(await call("ignore/set", { folder: name, text, version: saved.version }));
+    notify("Saved the ignore rules");
+  }
+  return html`<${Form} submit="Save rules" action=${save} disabled=${text === saved.text}>
+    <${Field}
+      tag="textarea"
+      label="Patterns"
+      rows="7"
+      value=${text}
+      onValue=${setText}
+      help="One per line, as in .gitignore: for example, node_modules/ or *.tmp. They are saved in ${rules.file} and apply on every machine. Files that are already synced keep syncing."
+    />
+  <//>`;
+}
+
+function RemoveDialog({ name }) {
+  async function remove() {
+    await call("folder/rm", { name });
+    notify(`This machine no longer syncs ${name}`);
+    navigate("#/");
+  }
+  return html`<${Dialog} title="Stop syncing ${name} on this machine?" submit="Remove" danger action=${remove}>
+    <p>No files are deleted. You can add the folder again later.</p>
+  <//>`;
+}

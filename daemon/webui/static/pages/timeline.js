@@ -1,0 +1,123 @@
+import { openDialog } from "../components/actions.js";
+import { ActionBadge, Badge, Card, Empty, Loaded, Pager } from "../components/basic.js";
+import { ActivityChart } from "../components/charts.js";
+import { loadLog, TimePicker } from "../components/history.js";
+import { RollbackDialog } from "../components/restore.js";
+import { call, revision } from "../lib/api.js";
+import { clock, count, day, number } from "../lib/format.js";
+import { useLoad, usePages } from "../lib/hooks.js";
+import { display, pathOf, target } from "../lib/path.js";
+import { folderURL, navigate } from "../lib/router.js";
+import { html, useState } from "../lib/view.js";
+
+const SAMPLE_SIZE = 3;
+const origins = {
+  resolve: "Conflict resolved",
+  merge: "Automatic merge",
+  import: "Import",
+  forget: "Stopped tracking",
+};
+
+export function Timeline({ folder, query: { until } }) {
+  const { name, head_revision: head } = folder;
+  const pages = usePages(
+    (before, signal) => loadLog({ target: target(name), until, sample: SAMPLE_SIZE }, before, signal),
+    [until],
+    head,
+  );
+  const tags = useLoad((signal) => call("tags", { folder: name }, signal), "", head).data?.items ?? [];
+  const jump = (time) => navigate(folderURL(name, "timeline", "", { until: time }));
+
+  function list({ items }) {
+    if (items.length === 0) {
+      return html`<${Empty} icon="clock" title=${until ? "No revisions before that time" : "No revisions yet"}
+        >Every change to this folder appears here.<//
+      >`;
+    }
+    return [...Map.groupBy(items, (commit) => day(commit.time))].map(
+      ([date, commits]) =>
+        html`<div key=${date}>
+          <h3 class="day">${date}</h3>
+          <ul class="rows timeline">
+            ${commits.map((commit) => html`<${Commit} key=${commit.revision} folder=${name} head=${head} commit=${commit} tags=${tags} />`)}
+          </ul>
+        </div>`,
+    );
+  }
+  const controls = html`<${TimePicker}
+      label="Jump to"
+      value=${until}
+      onValue=${jump}
+    />${until && html`<button onClick=${() => jump(null)}>Show latest</button>`}`;
+  return html`<${ActivityChart} folder=${folder} selected=${until} onSelect=${jump} />
+    <${Card} title="Revisions" actions=${controls}><${Loaded} from=${pages}>${list}<//><${Pager} pages=${pages} /><//>`;
+}
+
+function Commit({ folder, head, commit, tags }) {
+  const [expanded, setExpanded] = useState(false);
+  const { revision: rev, sample = [] } = commit;
+  const origin =
+    commit.origin === "rollback"
+      ? commit.target
+        ? `Rollback to ${commit.target}`
+        : "Restored"
+      : origins[commit.origin];
+  const rollBack = (to) => () => openDialog(RollbackDialog, { folder, to });
+  return html`<li>
+    <time class="muted" datetime=${commit.time}>${clock(commit.time)}</time>
+    <div class="grow">
+      <div class="inline">
+        <span class="title">Revision ${rev}</span><span class="muted">on ${commit.node}</span>
+        ${origin && html`<${Badge} tone="warn" label=${origin} />`}
+        ${tags.filter((tag) => tag.revision === rev).map((tag) => html`<${Badge} label=${tag.name} />`)}
+      </div>
+      <p class="muted">${commit.message}</p>
+      ${
+        expanded
+          ? html`<${AllChanges} folder=${folder} commit=${commit} />`
+          : html`<ul class="changes">
+              ${sample.map((change) => changeRow(folder, rev, change))}
+            </ul>`
+      }
+      ${
+        sample.length === SAMPLE_SIZE &&
+        commit.changes > SAMPLE_SIZE &&
+        html`<button class="link" aria-expanded=${expanded} onClick=${() => setExpanded(!expanded)}>
+          ${expanded ? "Show fewer" : `Show ${count(commit.changes, "change")}`}
+        </button>`
+      }
+    </div>
+    <div class="inline">
+      <a class="button" aria-label="Browse revision ${rev}" href=${folderURL(folder, "files", "", { rev })}>Browse</a>
+      ${rev < head && html`<button aria-label="Roll back to revision ${rev}" onClick=${rollBack(rev)}>Roll back</button>`}
+      ${rev === head && rev > 1 && html`<button aria-label="Undo revision ${rev}" onClick=${rollBack(rev - 1)}>Undo</button>`}
+    </div>
+  </li>`;
+}
+
+function AllChanges({ folder, commit }) {
+  const changes = useLoad((signal) =>
+    call("show", { target: target(folder), rev: revision(commit.revision), limit: 500 }, signal),
+  );
+  const list = ({ items, more }) =>
+    html`<ul class="changes scroll">
+      ${items.map((change) => changeRow(folder, commit.revision, change))}
+      ${more && html`<li class="muted">Only the first ${number(items.length)} are shown.</li>`}
+    </ul>`;
+  return html`<${Loaded} from=${changes}>${list}<//>`;
+}
+
+function changeRow(folder, rev, change) {
+  const path = pathOf(change);
+  const isDirectory = (change.new ?? change.old)?.kind === "dir";
+  const href = isDirectory
+    ? folderURL(folder, "files", path, { rev: change.new ? rev : rev - 1 })
+    : folderURL(folder, "versions", path, { rev });
+  return html`<li>
+    <${ActionBadge} action=${change.action} />
+    <span>
+      ${change.action === "rename" && html`<span class="muted">${display(pathOf(change, "from"))} → </span>`}
+      <a href=${href}>${display(path)}${isDirectory && "/"}</a>
+    </span>
+  </li>`;
+}

@@ -1,0 +1,116 @@
+// The versions of one file.
+import { Button, openDialog } from "../components/actions.js";
+import { ActionBadge, Card, Empty, Loaded, Pager } from "../components/basic.js";
+import { ImagePreview, isImage, TextDiff } from "../components/compare.js";
+import { Breadcrumbs, loadLog } from "../components/history.js";
+import { RollbackDialog } from "../components/restore.js";
+import { call, download } from "../lib/api.js";
+import { bytes, dateTime } from "../lib/format.js";
+import { useLoad, usePages } from "../lib/hooks.js";
+import { display, pathOf, target, versionAt } from "../lib/path.js";
+import { folderURL } from "../lib/router.js";
+import { html, useState } from "../lib/view.js";
+
+const hasContent = (version) => version?.kind === "file" && version.action !== "delete" && !version.to;
+
+export function Versions({ folder, path, query }) {
+  const { name, head_revision: head } = folder;
+  const request = { target: target(name, path) };
+  const pages = usePages((before, signal) => loadLog(request, before, signal), "", head);
+  // The selected version is loaded separately, because it need not be on the current page.
+  const selection = useLoad(
+    async (signal) => {
+      const log = (options) =>
+        call("log", { ...request, ...options }, signal).then(({ items }) => items.map((entry) => entry.version));
+      const [[latest], [version, previous]] = await Promise.all([
+        log({ limit: 1 }),
+        log({ limit: 2, before: query.rev && Number(query.rev) + 1 }),
+      ]);
+      return { latest, version, previous };
+    },
+    [query.rev],
+    head,
+  );
+  const [mode, setMode] = useState("Changes");
+
+  const link = (version) =>
+    html`<a
+      key=${version.revision}
+      href=${folderURL(name, "versions", path, { rev: version.revision })}
+      aria-current=${version.revision === selection.data?.version?.revision}
+    >
+      <span class="inline"
+        ><span class="title">Revision ${version.revision}</span><${ActionBadge} action=${version.action}
+      /></span>
+      <small>${dateTime(version.time)} · ${version.node}</small>
+      ${pathOf(version) !== path && html`<small>as ${display(pathOf(version))}</small>`}
+    </a>`;
+  return html`<div><${Breadcrumbs} folder=${name} path=${path} /></div>
+    <div class="master-detail">
+      <${Card} title="Versions">
+        <${Loaded} from=${pages}
+          >${({ items }) => html`<nav class="choices" aria-label="Versions">${items.map(link)}</nav>`}<//
+        >
+        <${Pager} pages=${pages} />
+      <//>
+      <${Card}
+        ><${Loaded} from=${selection}
+          >${(data) => html`<${Version} folder=${name} mode=${mode} setMode=${setMode} ...${data} />`}<//
+        ><//
+      >
+    </div>`;
+}
+
+function Version({ folder, version, previous, latest, mode, setMode }) {
+  if (!version) return html`<${Empty} icon="file" title="This version is not in history" />`;
+  const path = pathOf(version);
+  const content = (v) => v && versionAt(folder, pathOf(v), v.revision);
+  const restore = (v) => () => openDialog(RollbackDialog, { folder, path: pathOf(v), to: v.revision });
+  if (version.to) {
+    const to = pathOf(version, "to");
+    return html`<${Empty} icon="file" title="This file was renamed"
+      ><a href=${folderURL(folder, "versions", to)}>${display(to)}</a><//
+    >`;
+  }
+  if (version.action === "delete") {
+    return html`<${Empty} icon="trash" title="Deleted on ${version.node}">
+      ${previous && html`<${Button} icon="rotate-ccw" action=${restore(previous)}>Restore the previous version<//>`}
+    <//>`;
+  }
+
+  // Each mode is the pair of versions to show.
+  const isLatest = version.revision === latest.revision;
+  const modes = {
+    ...(hasContent(previous) && { Changes: [previous, version] }),
+    Content: [undefined, version],
+    ...(!isLatest && hasContent(latest) && { "Changes since": [version, latest] }),
+  };
+  const current = mode in modes ? mode : "Content";
+  const [before, after] = modes[current];
+
+  function preview() {
+    if (!hasContent(version))
+      return html`<${Empty} icon="link" title=${version.kind === "symlink" ? "Symbolic link" : "Directory"} />`;
+    if (!isImage(path)) return html`<${TextDiff} before=${content(before)} after=${content(after)} />`;
+    const image = (v) =>
+      v && html`<${ImagePreview} version=${content(v)} path=${path} size=${v.size} label="Revision ${v.revision}" />`;
+    return html`<div class=${before ? "halves" : ""}>${image(before)}${image(after)}</div>`;
+  }
+  return html`<header>
+      <div class="push">
+        <h2>Revision ${version.revision}</h2>
+        <small>${bytes(version.size)}${isLatest && " · current version"}</small>
+      </div>
+      ${
+        Object.keys(modes).length > 1 &&
+        html`<div class="segmented" role="group" aria-label="View">
+          ${Object.keys(modes).map((name) => html`<button aria-pressed=${name === current} onClick=${() => setMode(name)}>${name}</button>`)}
+        </div>`
+      }
+      <div class="inline">
+        ${hasContent(version) && html`<${Button} icon="download" action=${() => download(content(version))}>Download<//>`}
+        ${!isLatest && html`<${Button} class="primary" icon="rotate-ccw" action=${restore(version)}>Restore<//>`}
+      </div>
+    </header>
+    ${preview()}`;
+}
