@@ -18,6 +18,7 @@ type logCmdOptions struct {
 	since, until string
 	match        []string
 	limit        int
+	before       uint64
 	linearizable bool
 }
 
@@ -47,6 +48,7 @@ a slash, such as 'src/*.go' or '**/old/*', matches paths relative to PATH.`,
 	f.IntVarP(&o.limit, "number", "n", 0, "list at most `N` entries (default: all)")
 	f.StringVar(&o.since, "since", "", "list entries from `TIME` on, such as monday or 2h")
 	f.StringVar(&o.until, "until", "", "list entries up to `TIME`")
+	f.Uint64Var(&o.before, "before", 0, "list only revisions with a number below `N`")
 	f.StringArrayVar(&o.match, "match", nil, "list only paths that match `PATTERN` (repeatable)")
 	f.BoolVar(&o.linearizable, "linearizable", false, "check with the leader for an up-to-date result")
 	return cmd
@@ -57,7 +59,7 @@ func runLog(ctx context.Context, a *app, o logCmdOptions, hasPath bool) error {
 	if err != nil {
 		return err
 	}
-	r := control.LogRequest{Limit: o.limit, Linearizable: o.linearizable}
+	r := control.LogRequest{Limit: o.limit, Before: o.before, Linearizable: o.linearizable}
 	for _, m := range o.match {
 		r.Match = append(r.Match, control.RawPath(m))
 	}
@@ -248,6 +250,7 @@ See "lockstep help revisions" for the syntax of PATH@REV.`,
 		},
 	}
 	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "list the changes without making them")
+	cmd.Flags().Uint64Var(&r.Seen, "seen", 0, "fail if PATH has changed after revision number `N`")
 	cmd.Flags().StringVarP(&r.Message, "message", "m", "", "use `TEXT` as the commit message")
 	return cmd
 }

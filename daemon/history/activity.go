@@ -41,8 +41,12 @@ func (s *Service) Activity(ctx context.Context, r control.ActivityRequest) (res 
 	}
 	for i := len(res.Buckets) - 1; i >= 0 && newest > 0; i-- {
 		b := &res.Buckets[i]
-		before, err := v.NewestUntil(f.ID, b.Start.Add(-time.Nanosecond))
-		if err := cmp.Or(err, ctx.Err()); err != nil {
+		var before id.Revision // the newest revision before the bucket
+		err := v.CommitsBetween(f.ID, newest, 1, time.Time{}, b.Start.Add(-time.Nanosecond), func(c meta.Commit) error {
+			before = c.Revision
+			return errStop
+		})
+		if err := cmp.Or(ignoreStop(err), ctx.Err()); err != nil {
 			return res, err
 		}
 		b.Revisions, newest = countRetained(pruned, before+1, newest), before

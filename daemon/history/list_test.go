@@ -114,23 +114,6 @@ func TestListLimitsWork(t *testing.T) {
 	}
 }
 
-func BenchmarkList(b *testing.B) {
-	fx := largeDirectory(b, 100_000)
-	for name, r := range map[string]control.ListRequest{
-		"parent": {Target: docs("")},
-		"page":   {Target: docs("big"), Cursor: formatCursor(100, "big/090000")},
-		"search": {Target: docs("big"), Search: "none"},
-	} {
-		b.Run(name, func(b *testing.B) {
-			for b.Loop() {
-				if _, err := fx.List(b.Context(), r); err != nil {
-					b.Fatal(err)
-				}
-			}
-		})
-	}
-}
-
 func FuzzCursor(f *testing.F) {
 	f.Add(formatCursor(3, "a/\xff"))
 	f.Fuzz(func(t *testing.T, s string) {

@@ -289,6 +289,11 @@ func (l *logQuery) listDir(under id.Path) error {
 	if err != nil {
 		return err
 	}
+	paths, err := l.v.Paths(l.f.ID)
+	if err != nil {
+		return err
+	}
+	defer paths.Close()
 	for {
 		var next id.Path
 		var at id.Revision // the revision that renamed next to under
@@ -305,7 +310,7 @@ func (l *logQuery) listDir(under id.Path) error {
 					next, at = from, r
 				}
 			}
-			return l.emitMatching(x, under, c)
+			return l.emitMatching(paths, x, under, c)
 		})
 		if err != nil && !errors.Is(err, errMoved) {
 			return err
@@ -318,20 +323,21 @@ func (l *logQuery) listDir(under id.Path) error {
 }
 
 // emitMatching emits x if it is in the directory under and matches the request's patterns.
-func (l *logQuery) emitMatching(x meta.Version, under id.Path, c dirMoves) error {
+func (l *logQuery) emitMatching(paths *meta.Paths, x meta.Version, under id.Path, c dirMoves) error {
 	matches := func(p id.Path) bool { return p.Within(under) && l.match.match(p, under) }
 	if x.To != "" && matches(x.To) {
 		return nil // reported at its new path
 	}
-	other := x.From
+	source, other := x.From, x.From
 	if x.Entry.Kind == meta.Absent {
-		other = x.To
+		source, other = x.Path, x.To
 	}
 	if other != "" {
-		prev, err := previousVersion(l.v, l.f.ID, x.Path, x.Revision)
-		if x.Entry.Kind != meta.Absent && err == nil {
-			prev, err = previousVersion(l.v, l.f.ID, other, x.Revision)
+		retained, err := retainedBefore(l.v, l.f.ID, x.Revision)
+		if err != nil {
+			return err
 		}
+		prev, _, err := paths.At(source, retained)
 		if err != nil {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -294,4 +295,63 @@ func randomChanges(rnd *rand.Rand, i int, files, dirs []string, kinds map[string
 		return []string{"dir " + name}
 	}
 	return []string{fmt.Sprintf("put %s %d", name, i)}
+}
+
+// A log with Before must be the rest of the full log, despite renames and pruning.
+func TestLogBeforeMatchesFullLog(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(testutil.Scale(4, 20)) {
+		fx := newFixture(t)
+		stamps, paths := fx.randomHistory(rand.New(rand.NewPCG(seed, 0)), 40)
+		for _, path := range append(paths, "") {
+			want := fx.entries(control.LogRequest{Target: docs(path)})
+			for before := uint64(len(stamps)) + 1; before > 0; before-- {
+				want = slices.DeleteFunc(want, func(e control.LogEntry) bool {
+					return e.Commit != nil && e.Commit.Revision >= before || e.Version != nil && e.Version.Revision >= before
+				})
+				if got := fx.entries(control.LogRequest{Target: docs(path), Before: before}); !reflect.DeepEqual(got, want) {
+					t.Fatalf("seed %d: log %q before %d differs: %d entries, want %d", seed, path, before, len(got), len(want))
+				}
+			}
+		}
+	}
+}
+
+func (fx *fixture) entries(r control.LogRequest) []control.LogEntry {
+	fx.T.Helper()
+	got := []control.LogEntry{}
+	if _, err := fx.Log(fx.T.Context(), r, func(e control.LogEntry) error { got = append(got, e); return nil }); err != nil {
+		fx.T.Fatal(err)
+	}
+	return got
+}
+
+func TestLogSample(t *testing.T) {
+	t.Parallel()
+	fx := sample(t)
+	var many []string
+	for i := range 500 {
+		many = append(many, fmt.Sprintf("put e/%03d x", i))
+	}
+	fx.Commit(many...)
+	fx.Commit("mv e z")
+	fx.Commit("mv z a")
+	var got []string
+	for _, e := range fx.entries(control.LogRequest{Target: docs(""), Sample: 2}) {
+		var changes []string
+		for _, x := range e.Commit.Sample {
+			changes = append(changes, formatChange(x))
+		}
+		got = append(got, strings.Join(changes, ", "))
+	}
+	want := []string{
+		"rename a <- z", "rename z <- e", "create e/000, create e/001", "modify last", "rename last <- top",
+		"rename top <- e/a, create e/c", "rename e <- d", "modify d/a, delete f", "create d, create d/a",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if _, err := fx.log("", control.LogRequest{Sample: -1}); control.CodeOf(err) != control.CodeUsage {
+		t.Errorf("negative sample: %v", err)
+	}
 }

@@ -1,0 +1,88 @@
+package node
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/history"
+)
+
+func TestRollbackRefusesChangesAfterPreview(t *testing.T) {
+	_, root, ctx, c, stop := startWithFolder(t)
+	defer stop()
+	file := filepath.Join(root, "f")
+	commitEach(t, ctx, c, file, []byte("one"), []byte("two"))
+	preview := func() control.RollbackRequest {
+		r := control.RollbackRequest{Target: docs("f"), Rev: number(1), DryRun: true}
+		res, err := c.Rollback(ctx, r, func(control.RollbackChange) error { return nil })
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.DryRun, r.Seen = false, res.Previous
+		return r
+	}
+	r := preview()
+	if err := os.WriteFile(file, []byte("unseen"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Rollback(ctx, r, nil); err == nil || !strings.Contains(err.Error(), "f changed in revision") {
+		t.Errorf("rollback after an edit: %v", err)
+	}
+	if text, err := os.ReadFile(file); err != nil || string(text) != "unseen" {
+		t.Errorf("file contains %q, %v", text, err)
+	}
+	r = preview()
+	commitEach(t, ctx, c, filepath.Join(root, "f2"), []byte("outside the target"))
+	if res, err := c.Rollback(ctx, r, nil); err != nil || res.Changes != 1 || res.Notice != "" {
+		t.Errorf("rollback after an unrelated edit: %+v, %v", res, err)
+	}
+	r.Seen = 1000
+	if _, err := c.Rollback(ctx, r, nil); err == nil || !strings.Contains(err.Error(), "no revision 1000") {
+		t.Errorf("rollback with a future preview: %v", err)
+	}
+}
+
+// delayedQuorum calls meanwhile before it waits for a leader.
+type delayedQuorum struct {
+	history.Quorum
+	meanwhile func()
+}
+
+func (q delayedQuorum) WaitLeader(ctx context.Context) error {
+	q.meanwhile()
+	return q.Quorum.WaitLeader(ctx)
+}
+
+func TestUndoKeepsEditCommittedDuringRollback(t *testing.T) {
+	base, h := newHome(t)
+	root, ctx, c := mkdir(t, base, "docs"), testContext(t), control.NewClient(h)
+	var n *node
+	defer startNode(t, ctx, h, func(x *node) { n = x })()
+	if _, err := c.FolderAdd(ctx, control.FolderAddRequest{Path: control.RawPath(root)}); err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(root, "f")
+	commitEach(t, ctx, c, file, []byte("one"), []byte("two"))
+	svc := history.New(history.Options{
+		Machine: n.machine, Members: n.members, Folders: n.folders, Checker: n.scrubber,
+		Quorum: delayedQuorum{n.quorum, func() { commitEach(t, ctx, c, file, []byte("concurrent")) }},
+	})
+	res, err := svc.Rollback(ctx, control.RollbackRequest{Target: docs(""), Rev: number(1)}, nil)
+	if err != nil || !strings.Contains(res.Notice, "f changed in revision") {
+		t.Errorf("rollback: %+v, %v", res, err)
+	}
+	if _, err := c.Rollback(ctx, control.RollbackRequest{Target: docs(""), Rev: number(res.Previous)}, nil); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Wait(ctx, control.WaitRequest{Timeout: time.Minute}); err != nil {
+		t.Fatal(err)
+	}
+	if text, err := os.ReadFile(file); err != nil || string(text) != "concurrent" {
+		t.Errorf("after the undo, the file contains %q, %v", text, err)
+	}
+}
