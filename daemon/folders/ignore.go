@@ -2,7 +2,6 @@ package folders
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -112,15 +111,15 @@ func readIgnoreFile(root vfs.FS) (control.IgnoreRules, vfs.Stat, error) {
 // replaceIgnoreFile atomically and durably writes the root's ignore file, keeping its mode. It
 // fails with vfs.ErrChanged or fs.ErrExist if the file no longer matches old.
 func replaceIgnoreFile(root vfs.FS, old vfs.Stat, text string) error {
-	const tmpDir id.Path = id.ReservedName + "/tmp" // never synced, and cleaned after a crash
-	if err := vfs.Mkdirs(root, tmpDir); err != nil {
+	// The tmp directory is unsuitable, because the engine empties it whenever it starts.
+	const tmp = id.ReservedName + "/ignore.tmp"
+	if err := root.Unlink(tmp); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	mode, how := vfs.WithoutSetID(old.Mode), vfs.Replace
 	if old.Kind == vfs.Absent {
 		mode, how = 0o644, vfs.NoReplace
 	}
-	tmp := tmpDir.Join("ignore-" + rand.Text())
 	h, err := root.Create(tmp, 0o600)
 	if err != nil {
 		return err
