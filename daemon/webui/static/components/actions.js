@@ -11,7 +11,7 @@ export function notify(text, { undo, failed } = {}) {
   toast.set({ text, undo, failed });
 }
 
-export const openDialog = (component, props) => dialog.set(h(component, props));
+export const openDialog = (component, props) => dialog.set(h(component, { ...props, key: Symbol() }));
 
 /** Overlays shows the current dialog and toast. */
 export function Overlays() {
@@ -82,7 +82,7 @@ export function Dialog({ title, action, children, ...form }) {
     }
   }
   const cancel = html`<button type="button" onClick=${close}>${form.submit ? "Cancel" : "Close"}</button>`;
-  return html`<dialog ref=${ref} aria-label=${title} onClose=${() => dialog.set(null)}>
+  return html`<dialog ref=${ref} aria-label=${title} onClose=${() => ref.current && dialog.set(null)}>
     <${Form} action=${run} buttons=${cancel} ...${form}
       ><h2>${title}</h2>
       ${children}<//

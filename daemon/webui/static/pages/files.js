@@ -11,7 +11,7 @@ import { folderURL, navigate } from "../lib/router.js";
 import { html, useState } from "../lib/view.js";
 
 const PAGE_SIZE = 100;
-const kindIcons = { dir: "folder", file: "file", symlink: "link" };
+const kindIcons = { directory: "folder", file: "file", symlink: "link" };
 
 // loadPage repeats the request until the page is full, because the daemon limits the work of each.
 async function loadPage(request, cursor, signal) {
@@ -43,7 +43,7 @@ function useSearch() {
 // A listing that spans pages keeps the daemon's order, which is by path.
 const sorted = (page, compare) => (page.complete ? page.items.toSorted(compare) : page.items);
 const directoriesFirst = (a, b) =>
-  (b.kind === "dir") - (a.kind === "dir") || a.path.localeCompare(b.path, undefined, { numeric: true });
+  (b.kind === "directory") - (a.kind === "directory") || a.path.localeCompare(b.path, undefined, { numeric: true });
 const lastDeletedFirst = (a, b) => b.deleted.revision - a.deleted.revision;
 
 export function Files({ folder, path, query }) {
@@ -67,7 +67,7 @@ export function Files({ folder, path, query }) {
         .join("/") || entryPath,
     );
     const href =
-      entry.kind === "dir"
+      entry.kind === "directory"
         ? folderURL(name, "files", entryPath, query)
         : folderURL(name, "versions", entryPath, { rev: past ? entry.revision : null });
     return html`<${EntryRow} key=${entryPath} entry=${entry} label=${label} href=${href} event=${entry}>
@@ -115,7 +115,7 @@ export function Deleted({ folder }) {
   function row(entry) {
     const path = pathOf(entry);
     const href =
-      entry.kind === "dir"
+      entry.kind === "directory"
         ? folderURL(name, "files", path, { rev: entry.deleted.last_revision })
         : folderURL(name, "versions", path, { rev: entry.revision });
     return html`<${EntryRow} key=${path} entry=${entry} label=${display(path)} href=${href} event=${entry.deleted}>

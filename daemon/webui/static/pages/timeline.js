@@ -109,7 +109,7 @@ function AllChanges({ folder, commit }) {
 
 function changeRow(folder, rev, change) {
   const path = pathOf(change);
-  const isDirectory = (change.new ?? change.old)?.kind === "dir";
+  const isDirectory = (change.new ?? change.old)?.kind === "directory";
   const href = isDirectory
     ? folderURL(folder, "files", path, { rev: change.new ? rev : rev - 1 })
     : folderURL(folder, "versions", path, { rev });
