@@ -38,6 +38,7 @@ step_tools() {
   # The race detector needs cgo.
   need_debian gcc command -v gcc
   need_debian libc6-dev test -e /usr/include/stdlib.h
+  need_debian chromium command -v chromium
   # Tests that need these skip with a message if they are missing.
   need_debian strace command -v strace || true
   need_debian e2fsprogs test -x /sbin/mkfs.ext4 || true

@@ -45,7 +45,17 @@ const ranges = {
   Year: { buckets: 52, width: 7 * 1440 * MINUTE },
 };
 
-function loadActivity(folder, range, signal) {
+// loadActivity defaults to the shortest range that covers the folder's history, up to a month.
+async function loadActivity(folder, range, signal) {
+  if (range) return { range, ...(await loadRange(folder, range, signal)) };
+  for (range of ["Hour", "Day"]) {
+    const activity = await loadActivity(folder, range, signal);
+    if (!activity.first || new Date(activity.first) >= new Date(activity.buckets[0].start)) return activity;
+  }
+  return loadActivity(folder, "Month", signal);
+}
+
+function loadRange(folder, range, signal) {
   const { buckets, width } = ranges[range];
   const midnight = new Date().setHours(24, 0, 0, 0);
   const until = midnight - Math.floor((midnight - Date.now()) / width) * width;
@@ -58,8 +68,9 @@ function loadActivity(folder, range, signal) {
 
 /** ActivityChart shows revisions over time. Choosing a bar calls onSelect with the bar's end time. */
 export function ActivityChart({ folder, selected, onSelect }) {
-  const [range, setRange] = useState("Day");
-  const activity = useLoad((signal) => loadActivity(folder.name, range, signal), range, folder.head_revision);
+  const [chosen, setRange] = useState(null);
+  const activity = useLoad((signal) => loadActivity(folder.name, chosen, signal), chosen, folder.head_revision);
+  const range = chosen ?? activity.data?.range;
   const choices = html`<div class="segmented" role="group" aria-label="Time range">
     ${Object.keys(ranges).map((name) => html`<button aria-pressed=${name === range} onClick=${() => setRange(name)}>${name}</button>`)}
   </div>`;

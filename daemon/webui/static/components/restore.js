@@ -12,7 +12,9 @@ const plannedActions = { create: "Restore", modify: "Revert", attributes: "Attri
 function Preview({ result, items }) {
   const shown = items.slice(0, 200);
   return html`<div class="inline">
-      ${Object.entries(result.counts ?? {}).map(([action, n]) => html`<span class="badge neutral">${plannedActions[action]}: ${number(n)}</span>`)}
+      ${Object.entries(result.counts ?? {})
+        .filter(([, n]) => n > 0)
+        .map(([action, n]) => html`<span class="badge neutral">${plannedActions[action]}: ${number(n)}</span>`)}
     </div>
     <ul class="changes scroll" tabindex="0" aria-label="Changes">
       ${shown.map((change) => html`<li><${ActionBadge} action=${change.action} names=${plannedActions} /><span>${display(pathOf(change))}</span></li>`)}

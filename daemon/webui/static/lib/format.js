@@ -1,6 +1,8 @@
 export const number = (n) => n.toLocaleString("en");
 export const count = (n, noun) => `${number(n)} ${noun}${n === 1 ? "" : "s"}`;
-export const capitalize = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+
+/** capitalize leaves text unchanged if it starts with something like a file name. */
+export const capitalize = (text) => text.replace(/^[a-z](?=[a-z]*:?( |$))/, (letter) => letter.toUpperCase());
 
 export function bytes(n) {
   const units = ["B", "KiB", "MiB", "GiB", "TiB"];

@@ -59,7 +59,7 @@ function Commit({ folder, head, commit, tags }) {
   const origin =
     commit.origin === "rollback"
       ? commit.target
-        ? `Rollback to ${commit.target}`
+        ? `Restored from ${commit.target}`
         : "Restored"
       : origins[commit.origin];
   const rollBack = (to) => () => openDialog(RollbackDialog, { folder, to });
