@@ -75,6 +75,8 @@ func TestParseErrors(t *testing.T) {
 		"scan_interval = 300":             `invalid duration "300": use a value such as "90s"`,
 		"name = \"a\"\nname = \"b\"":      `line 2`,
 		"name = \"a":                      `line 1`,
+		"ui_listen = false":               `line 1: ui_listen: invalid address "false"`,
+		"ui_url = 'example.org'":          `line 1: ui_url: invalid URL "example.org"`,
 		"metrics_listen = 7419":           `line 1: metrics_listen: invalid address "7419"`,
 		"notify_command = 'echo hi'":      `line 1: notify_command: use a list of strings`,
 		"notify_command = ['sleep', 1]":   `use a list of strings`,
