@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bytes"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -182,6 +183,43 @@ func TestWebAPIContentIsInert(t *testing.T) {
 	w.call(400, "link", `{"target":{"folder":"docs","rel":"../home/ui-token"}}`)
 	w.call(422, "link", fmt.Sprintf(`{"target":{"local":%q}}`, home.Dir(a.Home).UITokenFile()))
 	w.call(422, "link", `{"target":{"folder":"docs","rel":"missing"}}`)
+}
+
+func TestWebAPINeverDownloadsWrongContent(t *testing.T) {
+	t.Parallel()
+	ctx, _, a, w := startWebAPI(t)
+	content := randomBytes(1, 8<<20)
+	staged := filepath.Join(a.Tree, "..", "staged") // so that it appears in a single revision
+	must(t, os.WriteFile(staged, content, 0o644))
+	must(t, os.Rename(staged, treePath(a, "file")))
+	lockstep(t, ctx, a, 0, "wait")
+	link := w.link("file")
+	writeFile(t, a, "file", []byte("new"))
+	lockstep(t, ctx, a, 0, "wait")
+
+	must(t, a.Stop(ctx))
+	packs, err := filepath.Glob(filepath.Join(home.Dir(a.Home).PacksDir(), "*.pack"))
+	must(t, err)
+	for _, pack := range packs {
+		data, err := os.ReadFile(pack)
+		must(t, err)
+		must(t, os.WriteFile(pack, bytes.ReplaceAll(data, content[7<<20:][:16], make([]byte, 16)), 0o600))
+	}
+	must(t, a.Start(ctx))
+	w = loginWebAPI(t, ctx, a)
+	if resp, err := (&http.Client{Timeout: time.Minute}).Get("http://" + w.Address + link); err == nil {
+		defer resp.Body.Close()
+		if _, err := io.Copy(io.Discard, resp.Body); err == nil && resp.StatusCode != 422 {
+			t.Errorf("the download of a corrupt version ended with %s", resp.Status)
+		}
+	}
+
+	// A new folder reuses the name and the revision numbers.
+	lockstep(t, ctx, a, 0, "wait")
+	w.call(200, "folder/rm", `{"name":"docs","everywhere":true}`)
+	w.call(200, "folder/add", fmt.Sprintf(`{"name":"docs","path":%q}`, a.Tree))
+	lockstep(t, ctx, a, 0, "wait")
+	w.do(410, "GET", link, "")
 }
 
 func TestWebAPIToken(t *testing.T) {

@@ -92,7 +92,7 @@ func Listen(o Options) (*Server, error) {
 		return nil, fmt.Errorf("serve the web UI: %w", err)
 	}
 	addr := l.Addr().(*net.TCPAddr)
-	o.Log.Info("serving the web UI", "address", addr.String())
+	o.Log.Debug("serving the web UI", "address", addr.String())
 	if !addr.IP.IsLoopback() {
 		o.Log.Warn("ui_listen is not a loopback address, and the web UI is not encrypted; use an SSH tunnel or an HTTPS proxy")
 	}

@@ -74,6 +74,21 @@ func TestTruncatedTokenGrantsNothing(t *testing.T) {
 	}
 }
 
+func FuzzContentTicket(f *testing.F) {
+	h := handlers{auth: &authenticator{file: filepath.Join(f.TempDir(), "token")}}
+	if _, _, err := h.auth.issue(false); err != nil {
+		f.Fatal(err)
+	}
+	f.Add(mac("", "99999999999.e30") + ".99999999999.e30")
+	f.Add(`{"version":{"target":{"rel":{"b64":"/w=="}}}}`)
+	f.Fuzz(func(t *testing.T, input string) {
+		if _, err := h.content(t.Context(), &contentRequest{input}); err == nil {
+			t.Error("a forged ticket was accepted")
+		}
+		_, _ = h.content(t.Context(), &contentRequest{h.auth.sign([]byte(input))}) // must not panic
+	})
+}
+
 func TestHostsOfPublicListener(t *testing.T) {
 	s := &Server{addr: &net.TCPAddr{IP: net.IPv4zero}, public: &url.URL{}}
 	for host, want := range map[string]bool{"192.0.2.1:7418": true, "[2001:db8::1]": true, "evil.example": false, "": false} {
