@@ -133,7 +133,7 @@ func TestWebAPIRejectsAttacks(t *testing.T) {
 		w.do(404, "GET", path, "", w.bearer())
 	}
 	w.do(413, "POST", "/api/v1/login", strings.Repeat(" ", 2000)+"{}")
-	_, h := w.do(200, "GET", "/robots.txt", "")
+	_, h := w.do(200, "GET", "/", "", "Sec-Fetch-Site: cross-site") // a link from another site
 	if csp := h.Get("Content-Security-Policy"); strings.Contains(csp, "unsafe") || !strings.Contains(csp, "script-src 'self';") ||
 		!strings.Contains(csp, "default-src 'none'") || !strings.Contains(csp, "require-trusted-types-for 'script'") {
 		t.Errorf("weak policy: %s", csp)
