@@ -21,6 +21,7 @@ type rule struct {
 // because it drives real processes with the test harness.
 var testSupport = []string{
 	"internal/testutil", "internal/vfs/vfstest", "daemon/control/controltest", "daemon/bench", "meta/plain", "cli/demo",
+	"meta/rules/rulestest",
 }
 
 var layers = []rule{

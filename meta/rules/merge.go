@@ -1,0 +1,172 @@
+package rules
+
+import (
+	"fmt"
+
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// maxLookback limits the search of an entry's versions. Beyond it, both sides are kept.
+const maxLookback = 100
+
+// merge applies one change to its entry, regardless of the rest of the tree.
+func (d *draft) merge(c entry.Change) error {
+	c.Old.Location, c.New.Location = d.resolve(c.Old.Location), d.resolve(c.New.Location)
+	n, seenAt := d.resolveBase(c)
+	if err := checkKind(n, c); err != nil {
+		return err
+	}
+	if !c.New.Exists() {
+		d.delete(n, c, seenAt)
+		return nil
+	}
+
+	alias := Alias{Version: c.Version, Proposed: c.New.Location, Actual: c.New.Location}
+	if c.Old.Exists() && !c.Moves() {
+		alias.Actual = seenAt
+	}
+	switch {
+	case n.State == 0 && c.Old.Exists():
+		return nil
+	case n.State == 0:
+		d.put(n, c)
+	case n.State == entry.Redirected:
+		n = d.updateShared(n, c)
+	default:
+		n = d.update(n, c, seenAt)
+	}
+	alias.ID = n.ID
+	d.targets = append(d.targets, target{node: n, proposedID: c.ID, alias: alias})
+	return nil
+}
+
+// resolveBase returns the entry that a change's base ended up in, and the location that the entry
+// has unless someone else has moved it.
+func (d *draft) resolveBase(c entry.Change) (*node, entry.Location) {
+	if !c.Old.Exists() {
+		return d.node(c.ID), c.New.Location
+	}
+	alias, ok := d.tree.Alias(c.Base)
+	if !ok {
+		return d.node(c.ID), c.Old.Location
+	}
+	n := d.node(alias.ID)
+	if c.Old.Location == d.resolve(alias.Proposed) && n.Location == alias.Actual {
+		return n, alias.Actual
+	}
+	return n, c.Old.Location
+}
+
+func checkKind(n *node, c entry.Change) error {
+	if n.State != 0 && n.Kind != c.Old.Kind && n.Kind != c.New.Kind {
+		return fmt.Errorf("%w: entry %s is of another kind", ErrInvalid, c.ID)
+	}
+	return nil
+}
+
+func (d *draft) put(n *node, c entry.Change) {
+	d.edit(n, c)
+	n.State, n.Entry = entry.Live, c.New
+}
+
+// fork puts the new value of c in an entry of its own.
+func (d *draft) fork(c entry.Change) *node {
+	n := d.node(c.ID)
+	for ok := false; !ok; ok = n.State == 0 { // A hostile author can take a derived ID first.
+		n = d.node(d.derive("entry", n.ID, c.Version))
+	}
+	d.put(n, c)
+	return n
+}
+
+func (d *draft) delete(n *node, c entry.Change, seenAt entry.Location) {
+	switch n.State {
+	case entry.Redirected:
+		if shared := d.node(n.Redirect); shared.IsLive() {
+			d.record(DeleteConflict, shared)
+		}
+	case entry.Live, entry.Hidden:
+		if n.Location != seenAt || n.Content != c.Old.Content || attributesDiffer(n.Entry, c.Old) {
+			d.record(DeleteConflict, n)
+			return
+		}
+		d.edit(n, c)
+		n.State = d.deletedState()
+	}
+}
+
+// attributesDiffer ignores the modification time, which is never worth a conflict by itself.
+func attributesDiffer(a, b entry.Entry) bool { return a.Diff(b.Attributes)&^entry.ModTime != 0 }
+
+// updateShared applies a change through a redirect. Its author does not know that the entry also
+// belongs to someone else, so it must not move the entry away.
+func (d *draft) updateShared(n *node, c entry.Change) *node {
+	shared := d.node(n.Redirect)
+	if c.Moves() {
+		if n.Kind != entry.Dir {
+			return d.fork(c)
+		}
+		d.record(MoveConflict, shared)
+	}
+	c.Old.Location, c.New.Location = shared.Location, shared.Location
+	if result := d.update(shared, c, shared.Location); result != shared {
+		return result
+	}
+	return n
+}
+
+// update merges c with a known entry, and returns the entry that has the author's content.
+func (d *draft) update(n *node, c entry.Change, seenAt entry.Location) *node {
+	edits := c.New.Content != c.Old.Content && (n.Content == c.Old.Content || !d.hadContent(n, c))
+	if !n.IsLive() {
+		if edits || c.Moves() || attributesDiffer(c.Old, c.New) {
+			if n.State != entry.Hidden {
+				d.record(DeleteConflict, n)
+			}
+			d.put(n, c)
+		}
+		return n
+	}
+
+	d.edit(n, c)
+	switch {
+	case !c.Moves() || n.Location == c.New.Location:
+	case n.Location == seenAt:
+		n.Location = c.New.Location
+	default:
+		d.record(MoveConflict, n)
+	}
+	if edits && n.Content != c.Old.Content {
+		d.editIndirectly(n, c.Saved) // The change's name goes to the copy.
+		loser := d.fork(c)
+		loser.original, loser.base = n, c.Base
+		return loser
+	}
+	if edits {
+		n.Content, n.ModTime = c.New.Content, c.New.ModTime
+	}
+	ours, theirs := c.Old.Diff(c.New.Attributes), c.Old.Diff(n.Attributes)
+	n.Attributes = n.With(ours&^theirs, c.New.Attributes)
+	if ours&n.Diff(c.New.Attributes)&^entry.ModTime != 0 {
+		d.record(AttributeConflict, n)
+	}
+	return n
+}
+
+// hadContent reports whether n has the new content of c, or had it after it last had the old.
+func (d *draft) hadContent(n *node, c entry.Change) bool {
+	if n.Content == c.New.Content {
+		return true
+	}
+	found, count := false, 0
+	for v := range d.tree.Versions(n.ID) {
+		if v.Content == c.Old.Content {
+			return found
+		}
+		found = found || v.Content == c.New.Content
+		if count++; count == maxLookback {
+			break
+		}
+	}
+	return false
+}
