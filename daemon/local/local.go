@@ -20,6 +20,8 @@ type DB struct {
 	kv       *kv.DB
 	nextFile atomic.Uint64
 	epoch    atomic.Uint64
+	// dirs maps a dirKey to an entry.ID. It is replaced when any directory is moved or deleted.
+	dirs atomic.Pointer[sync.Map]
 
 	takeOverMu sync.Mutex // held while what is to be taken over changes
 
@@ -45,6 +47,7 @@ func Open(dir string, o Options) (*DB, error) {
 		return nil, fmt.Errorf("open local index: %w", err)
 	}
 	d := &DB{kv: k, touched: make(map[id.Folder]*Touched)}
+	d.dirs.Store(new(sync.Map))
 	last, err := d.lastFile()
 	if err != nil {
 		return nil, errors.Join(err, k.Close())
@@ -82,91 +85,6 @@ func (d *DB) lastFile() (uint64, error) {
 		return 0, err
 	}
 	return binary.BigEndian.Uint64(v), nil
-}
-
-// Get returns the record of one path.
-func (d *DB) Get(f id.Folder, p id.Path) (Row, bool, error) {
-	v, ok, err := d.kv.Get(rowKey(f, p))
-	if err != nil || !ok {
-		return Row{}, false, err
-	}
-	r, err := decodeRow(v)
-	return r, err == nil, err
-}
-
-// Children calls fn with the records in the directory dir, in byte order.
-func (d *DB) Children(f id.Folder, dir id.Path, fn func(name string, r Row) error) error {
-	prefix := append(append(folderKey(keyRow, f), dir...), 0)
-	return d.rows(prefix, kv.PrefixEnd(prefix), func(p id.Path, r Row) error { return fn(p.Base(), r) })
-}
-
-// errEnough ends a walk over rows.
-var errEnough = errors.New("row limit reached")
-
-// ChildrenAfter is Children for the names after one in byte order, until fn returns false.
-func (d *DB) ChildrenAfter(f id.Folder, dir id.Path, after string, fn func(name string, r Row) bool) error {
-	prefix := append(append(folderKey(keyRow, f), dir...), 0)
-	end := kv.PrefixEnd(prefix)
-	err := d.rows(append(append(prefix, after...), 0), end, func(p id.Path, r Row) error {
-		if !fn(p.Base(), r) {
-			return errEnough
-		}
-		return nil
-	})
-	if errors.Is(err, errEnough) {
-		return nil
-	}
-	return err
-}
-
-// Below calls fn with the records strictly below dir ("" is the whole folder),
-// directory by directory; parents come before their children.
-func (d *DB) Below(f id.Folder, dir id.Path, fn func(p id.Path, r Row) error) error {
-	if dir == "" {
-		prefix := folderKey(keyRow, f)
-		return d.rows(prefix, kv.PrefixEnd(prefix), fn)
-	}
-	direct := append(append(folderKey(keyRow, f), dir...), 0)
-	if err := d.rows(direct, kv.PrefixEnd(direct), fn); err != nil {
-		return err
-	}
-	deeper := append(append(folderKey(keyRow, f), dir...), '/')
-	return d.rows(deeper, kv.PrefixEnd(deeper), fn)
-}
-
-func (d *DB) rows(lo, hi []byte, fn func(p id.Path, r Row) error) (err error) {
-	it, err := d.kv.Iter(lo, hi)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, it.Close()) }()
-	for it.Next() {
-		p := rowPath(it.Key())
-		r, err := decodeRow(it.Value())
-		if err != nil {
-			return fmt.Errorf("%q: %w", string(p), err)
-		}
-		if err := fn(p, r); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// ByInode returns the path whose record has the inode number.
-func (d *DB) ByInode(f id.Folder, ino uint64) (id.Path, bool, error) {
-	v, ok, err := d.kv.Get(inodeKey(f, ino))
-	return id.Path(v), ok, err
-}
-
-// FilePath returns where the file with a number is: a path in a folder, or below
-// the folder's reserved directory for a displaced file.
-func (d *DB) FilePath(n uint64) (id.Folder, id.Path, bool, error) {
-	v, ok, err := d.kv.Get(fileKey(n))
-	if err != nil || !ok || len(v) < 17 {
-		return id.Folder{}, "", false, err
-	}
-	return id.Folder(v[:16]), id.Path(v[16:]), true, nil
 }
 
 // KeptFile returns the number of the displaced file at a kept path, 0 if it has none.

@@ -53,14 +53,3 @@ func (b *Batch) SetRotten(f id.Folder, r Rotten) {
 
 // DropRotten forgets that a file was rotten.
 func (b *Batch) DropRotten(f id.Folder, p id.Path) { b.b.Delete(rottenKey(f, p)) }
-
-// From is Below for the whole folder, from behind a path on, "" for all: for who goes through a folder
-// in parts, without an iterator that is open for long.
-func (d *DB) From(f id.Folder, after id.Path, fn func(p id.Path, r Row) error) error {
-	prefix := folderKey(keyRow, f)
-	lo := prefix
-	if after != "" {
-		lo = append(rowKey(f, after), 0)
-	}
-	return d.rows(lo, kv.PrefixEnd(prefix), fn)
-}

@@ -45,7 +45,7 @@ func (s *Session) Durable(r Row) bool {
 	if _, is := slices.BinarySearch(s.Doubted, r.Stat.Ino); is && r.Stat.Kind == vfs.File {
 		return false
 	}
-	return r.Firm || r.Epoch <= s.Firm
+	return r.Fsynced || r.Epoch <= s.Firm
 }
 
 // Session returns what SetSession kept of a folder.

@@ -1,268 +1,199 @@
-// Package reconcile decides, for one path, what a node does next: one pure and
-// total function of the committed head, the node's own changes under way, what
-// the local index recorded, and what the disk says.
+// Package reconcile is the sync planner. It compares three trees and decides what to do:
+//
+//	Local   the disk
+//	Synced  the version that each entry on disk derives from
+//	Remote  the committed head
+//
+// [PlanLocal] turns differences between Local and Synced into changes to propose. [PlanRemote] turns
+// differences between Synced and Remote into operations on the disk. Neither merges anything. If both
+// sides changed an entry, the operation finds an unexpected file and fails, the local change is
+// proposed, and package rules decides.
+//
+// Planning is deterministic and has no side effects. It reads only the entries that it is asked
+// about and those that they depend on. Every plan leaves Synced a valid tree. The three trees follow
+// Dropbox's design ("Rewriting the heart of our sync engine", 2020).
 package reconcile
 
 import (
+	"iter"
+
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// Head is the committed entry of the path, as far as this node's own state
-// machine has applied the log.
-type Head struct {
-	// Revision is the folder's newest applied revision and Hash its hash's prefix.
-	Revision id.Revision
-	Hash     [8]byte
-	// Entry is the path's; the zero Entry where it is absent.
-	Entry meta.Entry
-	// Forgotten: the path is absent because its tracking was ended, which leaves
-	// everybody's file.
-	Forgotten bool
-}
-
-// Base names the head's version for the local index.
-func (h Head) Base() meta.Base { return meta.Base{Revision: h.Revision, Hash: h.Hash} }
-
-// Queue is the newest of this node's own changes to the path that its own state
-// machine has not applied yet. Sequence 0 means that there is none.
-type Queue struct {
-	Sequence id.Sequence
-}
-
-// Lineage is how the recorded version stands to the history that this node's
-// state machine holds.
-type Lineage uint8
-
-const (
-	// Unrecorded: there is no record of the path.
-	Unrecorded Lineage = iota
-	// Held: the version is in this history, whether it won or lost.
-	Held
-	// Ahead: its revision is newer than the head: the state machine is behind.
-	Ahead
-	// Foreign: this history does not hold it (a recovery made another one).
-	Foreign
-)
-
-// Recorded is the version whose bytes the disk is known to hold, and the stat of
-// the file at that time.
-type Recorded struct {
-	Lineage Lineage
-	// Base is what a change made from these bytes names: none for bytes that history
-	// holds, though the user has seen no version of the path.
-	Base  meta.Base
-	Entry meta.Entry
-	Stat  vfs.Stat
-	// Outside: this node does not keep what is recorded. Of the head it has then nothing,
-	// or something else that it does keep.
-	Outside bool
-}
-
-// Disk is what is at the path now.
-type Disk struct {
+// Record is an entry of the synced tree. The zero Record means that there is none.
+type Record struct {
+	ID entry.ID
+	// Version names the version that the content came from.
+	Version entry.VersionID
+	entry.Entry
+	// Stat is the file's stat when it matched Entry. Without a ctime, the file is read again. A zero
+	// Stat means that the disk lost the entry, so its absence is not a deletion.
 	Stat vfs.Stat
-	// Entry is what the bytes are; valid when Hashed. A directory or a symlink
-	// counts as hashed once it was listed or read.
-	Entry  meta.Entry
-	Hashed bool
-	// Blocked says why the path cannot be read; such a path is left alone.
-	Blocked bool
-	// Ignored: this node's ignore rules leave the path out where nobody tracks it.
-	Ignored bool
-	// Outside: what this node keeps of the folder leaves it out. It is Ignored too.
-	Outside bool
+	// RealName is set while the entry has a temporary name that breaks a cycle of moves.
+	RealName string
+	Storage
 }
 
-// Action is what to do with the path.
-type Action uint8
+// Storage describes how a file's content is stored. The planner only carries it along.
+type Storage struct {
+	// File is the number by which the chunk index refers to this file, or 0 if it does not.
+	File uint64
+	// Unpacked is true until the content of a large local file has been copied into history.
+	Unpacked bool
+	// Fsynced is true if the file is known to be durable. Otherwise Epoch says when it was recorded.
+	Fsynced bool
+	Epoch   uint64
+}
 
+// Lost reports whether the disk lost the entry.
+func (r Record) Lost() bool { return r.Exists() && r.Stat.Kind == vfs.Absent }
+
+// shared returns the value that other nodes know.
+func (r Record) shared() entry.Entry {
+	if r.RealName != "" {
+		r.Name = r.RealName
+	}
+	return r.Entry
+}
+
+// Synced is the synced tree. If it or Remote fails to read, it must return zero values and remember
+// the error, and the caller must discard the plan.
+type Synced interface {
+	Get(entry.ID) Record
+	At(entry.Location) Record
+	// ByInode returns a record with the given inode number.
+	ByInode(uint64) Record
+	// Children yields a directory's records in byte order of their names.
+	Children(entry.ID) iter.Seq[Record]
+}
+
+// Remote is the committed head. See rules.Tree.
+type Remote interface {
+	Head(entry.ID) entry.Version
+	Child(entry.Location) (entry.ID, bool)
+	Children(entry.ID) iter.Seq[entry.ID]
+}
+
+// Queued says how much of an entry has a queued change that Remote does not reflect yet.
+type Queued uint8
+
+// Values of Queued.
 const (
-	// Nothing: disk, record and head agree.
-	Nothing Action = iota
-	// Propose: the disk holds a change of the user's; Decision.Change is it.
-	Propose
-	// Materialize: the disk holds recorded bytes (or nothing) and the head another
-	// entry: bring the head to the disk.
-	Materialize
-	// Adopt: the disk holds Decision.Record's content already; only the record is
-	// to be brought up to date.
-	Adopt
-	// Wait: nothing can be decided until what Decision.Why names has happened.
-	Wait
-	// LetGo: the head forgot the path, or this node does not keep it: drop the record, and
-	// leave what is there.
-	LetGo
+	QueuedNothing Queued = iota
+	QueuedUpdate         // content or attributes
+	QueuedAll            // a create, move or delete
 )
 
-// String returns the action's name.
-func (a Action) String() string {
-	return [...]string{"nothing", "propose", "materialize", "adopt", "wait", "let go"}[a]
+// State is the input that both directions share. All fields are required.
+type State struct {
+	Synced Synced
+	Remote Remote
+	Queued func(entry.ID) Queued
+	// NewID returns a value that has never been used as an entry ID or a version name.
+	NewID func() [16]byte
+	// Now is the time in Unix nanoseconds.
+	Now int64
+	// Limit is the maximum number of changes in a plan, and roughly that of operations.
+	Limit int
+	Policy
 }
 
-// Why says what a Wait waits for.
-type Why uint8
+// Policy says what a node syncs. The zero Policy syncs everything in both directions.
+type Policy struct {
+	// Includes, if set, selects paths. It must include the ancestors of every path that it includes.
+	Includes func(p id.Path, isDir bool) bool
+	// ReceiveOnly proposes nothing.
+	ReceiveOnly bool
+	// Receives, if set, makes the node send-only, except for the versions that it accepts.
+	Receives func(entry.Version) bool
+}
 
+func (p Policy) includes(path id.Path, kind entry.Kind) bool {
+	return p.Includes == nil || p.Includes(path, kind == entry.Dir)
+}
+
+// Update replaces the record Old with New. Either may be zero. Path is that of New, or else of Old.
+type Update struct {
+	Path     id.Path
+	Old, New Record
+}
+
+// Reason says why a path or an entry has to wait.
+type Reason uint8
+
+// Reasons for waiting.
 const (
-	// ForNothing is the Why of every other action.
-	ForNothing Why = iota
-	// ForHash: the disk's bytes are not known; hash them and ask again.
-	ForHash
-	// ForOutcome: an own change of the path is under way.
-	ForOutcome
-	// ForLog: the recorded version is newer than the head.
-	ForLog
-	// ForAccess: the path cannot be read, or is of a kind that is never synced.
-	ForAccess
-	// ForIgnored: a directory of ignored files, which are not in history, or anything
-	// that this node does not keep is where the head has something else.
-	ForIgnored
+	Unread         Reason = iota + 1 // the file's content is not known yet
+	Saving                           // an editor has renamed the file and is about to write it again
+	Unstable                         // the disk changed while it was examined
+	DeleteHeld                       // the caller does not allow the deletion yet
+	CreatedLocally                   // these three are changes on a receive-only node
+	ChangedLocally
+	DeletedLocally
+	PlanFull   // State.Limit was reached
+	Undecided  // a queued change must be committed first
+	Dependency // another entry must change first
+	SendOnly
 )
 
-// Decision is the answer.
-type Decision struct {
-	Action Action
-	Why    Why
-	// Change is set for Propose.
-	Change meta.Change
-	// Base and Entry are what to record for Adopt: the zero Entry drops the record.
-	Base  meta.Base
-	Entry meta.Entry
+// KindOf returns the kind of entry for a stat, or 0 if it is absent or a special file.
+func KindOf(st vfs.Stat) entry.Kind {
+	switch st.Kind {
+	case vfs.File:
+		return entry.File
+	case vfs.Dir:
+		return entry.Dir
+	case vfs.Symlink:
+		return entry.Symlink
+	}
+	return 0
 }
 
-// Decide answers for one path. It is total: every combination has an answer, and
-// no answer overwrites bytes that are not recorded.
-//
-// The rules, in order:
-//
-//  1. what is ignored and not tracked, neither recorded nor at the head nor under way,
-//     is left alone;
-//  2. a record of what this node does not keep is let go, whatever is there;
-//  3. what cannot be read is left alone;
-//  4. a disk that is as recorded ("clean") never makes a change: it waits for own
-//     changes under way and for a log that is behind, else follows the head;
-//  5. a disk that differs from the record ("dirty") is never overwritten: it is
-//     adopted where it equals the head or the record, else proposed on the base
-//     that the record names, or on the own change under way.
-func Decide(path id.Path, h Head, q Queue, r Recorded, d Disk) Decision {
-	if d.Ignored && r.Lineage == Unrecorded && d.Stat.Kind != vfs.Absent {
-		switch {
-		case q.Sequence != 0: // its deletion: until that is applied it is tracked
-			return Decision{Action: Wait, Why: ForOutcome}
-		case h.Entry.Kind == meta.Absent:
-			return Decision{Action: Nothing}
-		case d.Outside, d.Stat.Kind == vfs.Dir && h.Entry.Kind != meta.Dir:
-			return Decision{Action: Wait, Why: ForIgnored}
+// AttributesOf returns the attributes of a stat that are synced.
+func AttributesOf(st vfs.Stat) entry.Attributes {
+	switch st.Kind {
+	case vfs.File:
+		return entry.Attributes{Mode: vfs.WithoutSetID(st.Mode), ModTime: timeOf(st.MTime)}
+	case vfs.Dir:
+		return entry.Attributes{Mode: st.Mode}
+	}
+	return entry.Attributes{}
+}
+
+func timeOf(unixNanos int64) entry.Time {
+	seconds, nanos := unixNanos/1e9, unixNanos%1e9
+	if nanos < 0 {
+		seconds, nanos = seconds-1, nanos+1e9
+	}
+	return entry.Time{Seconds: seconds, Nanos: uint32(nanos)}
+}
+
+// Paths converts locations to paths in a tree that does not change. It caches directories.
+type Paths struct {
+	locate func(entry.ID) entry.Location
+	dirs   map[entry.ID]id.Path
+}
+
+// SyncedPaths returns the paths of s.
+func SyncedPaths(s Synced) Paths {
+	return Paths{func(e entry.ID) entry.Location { return s.Get(e).Location }, map[entry.ID]id.Path{entry.Root: ""}}
+}
+
+// RemotePaths returns the paths of r.
+func RemotePaths(r Remote) Paths {
+	return Paths{func(e entry.ID) entry.Location { return r.Head(e).Location }, map[entry.ID]id.Path{entry.Root: ""}}
+}
+
+// Of returns the path of l, whose parent must be in the tree.
+func (p Paths) Of(l entry.Location) id.Path {
+	dir, ok := p.dirs[l.Parent]
+	if !ok {
+		if dir = p.Of(p.locate(l.Parent)); len(dir) > id.MaxPath {
+			dir = dir[:id.MaxPath] // Its children stay invalid, without using quadratic memory.
 		}
+		p.dirs[l.Parent] = dir
 	}
-	if r.Outside && q.Sequence == 0 && h.Entry.Kind == meta.Absent {
-		return Decision{Action: LetGo}
-	}
-	if d.Blocked || d.Stat.Kind == vfs.Other {
-		return Decision{Action: Wait, Why: ForAccess}
-	}
-	if clean(r, d) {
-		return decideClean(path, h, q, r, d)
-	}
-	if d.Stat.Kind == vfs.Absent {
-		return decideDeleted(path, h, q, r)
-	}
-	return decideDirty(path, h, q, r, d)
-}
-
-// clean reports whether the disk is what was recorded, or both are nothing.
-func clean(r Recorded, d Disk) bool {
-	if r.Lineage == Unrecorded {
-		return d.Stat.Kind == vfs.Absent
-	}
-	return r.Stat.Same(d.Stat)
-}
-
-func decideClean(path id.Path, h Head, q Queue, r Recorded, d Disk) Decision {
-	switch {
-	case q.Sequence != 0:
-		return Decision{Action: Wait, Why: ForOutcome}
-	case r.Lineage == Ahead:
-		return Decision{Action: Wait, Why: ForLog}
-	case r.Entry == h.Entry && (r.Lineage == Unrecorded || r.Lineage == Held && !r.Base.IsNone()):
-		return Decision{Action: Nothing}
-	case r.Entry == h.Entry:
-		return Decision{Action: Adopt, Base: h.Base(), Entry: h.Entry}
-	case r.Lineage == Foreign:
-		return put(path, meta.Base{}, r.Entry, meta.FieldsAll)
-	case r.Lineage == Held && h.Forgotten && h.Entry.Kind == meta.Absent:
-		return Decision{Action: LetGo}
-	}
-	return Decision{Action: Materialize}
-}
-
-// decideDeleted is for a recorded path that is gone from the disk.
-func decideDeleted(path id.Path, h Head, q Queue, r Recorded) Decision {
-	switch {
-	case q.Sequence == 0 && r.Lineage != Ahead && h.Entry.Kind == meta.Absent:
-		return Decision{Action: Adopt, Base: h.Base()}
-	case q.Sequence == 0 && r.Lineage == Foreign:
-		// Whether the user deleted it from this history cannot be known: keep the
-		// file rather than delete it everywhere.
-		return Decision{Action: Materialize}
-	}
-	return Decision{Action: Propose, Change: meta.Change{Op: meta.OpDelete, Path: path, Base: base(q, r), Mask: meta.DeleteAlone}}
-}
-
-// decideDirty is for something on the disk that is not as recorded.
-func decideDirty(path id.Path, h Head, q Queue, r Recorded, d Disk) Decision {
-	switch {
-	case !d.Hashed:
-		return Decision{Action: Wait, Why: ForHash}
-	case r.Lineage != Unrecorded && d.Entry == r.Entry:
-		// Touched and put back, copied over itself, or restored: the same version
-		// with another stat.
-		return Decision{Action: Adopt, Base: r.Base, Entry: r.Entry}
-	case q.Sequence == 0 && r.Lineage != Ahead && d.Entry == h.Entry:
-		return Decision{Action: Adopt, Base: h.Base(), Entry: h.Entry}
-	case q.Sequence == 0 && r.Lineage == Unrecorded && d.Entry.SameContent(h.Entry):
-		// The head's bytes under other attributes, with no record that the user
-		// changed those: record what is there as known bytes; the next decision
-		// brings the attributes.
-		return Decision{Action: Adopt, Base: h.Base(), Entry: d.Entry}
-	case r.Lineage == Unrecorded || r.Lineage == Foreign:
-		return put(path, base(q, r), d.Entry, meta.FieldsAll)
-	}
-	return put(path, base(q, r), d.Entry, Mask(r.Entry, d.Entry))
-}
-
-// Mask says which fields differ between what was recorded and what is there now.
-func Mask(was, is meta.Entry) meta.Fields {
-	if !was.SameContent(is) {
-		m := meta.FieldContent | meta.FieldMTime
-		if was.Mode != is.Mode || was.Kind != is.Kind {
-			m |= meta.FieldMode
-		}
-		return m
-	}
-	var m meta.Fields
-	if was.Mode != is.Mode {
-		m |= meta.FieldMode
-	}
-	if was.MTime != is.MTime {
-		m |= meta.FieldMTime
-	}
-	return m
-}
-
-// base is what a change of the path names: the own change under way if there is
-// one, else what was recorded, unless this history does not hold it.
-func base(q Queue, r Recorded) meta.Base {
-	switch {
-	case q.Sequence != 0:
-		return meta.Base{Own: q.Sequence}
-	case r.Lineage == Held, r.Lineage == Ahead:
-		return r.Base
-	}
-	return meta.Base{}
-}
-
-func put(path id.Path, b meta.Base, e meta.Entry, m meta.Fields) Decision {
-	return Decision{Action: Propose, Change: meta.Change{Op: meta.OpPut, Path: path, Base: b, Entry: e, Mask: m}}
+	return dir.Join(l.Name)
 }

@@ -1,0 +1,213 @@
+// Package workspace gives the components of a folder access to its directory and to the node's stores.
+package workspace
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/daemon/trace"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/watcher"
+)
+
+// Workspace is one folder on this node. It is safe for concurrent use once its fields are set.
+type Workspace struct {
+	ID      id.Folder
+	Root    string // absolute path
+	Self    id.Node
+	Machine *meta.Machine
+	Local   *local.DB
+	Chunks  *chunks.Store
+	Log     *slog.Logger
+	Trace   *trace.Log // may be nil
+	// OpenRoot opens a directory without checking its marker.
+	OpenRoot func(root string) (vfs.FS, error)
+	// Room fails if the home's disk is too full to sync. RoomToPack fails if it is too full for a
+	// second copy of content that is in the folder.
+	Room, RoomToPack func() error
+
+	foldsNames, fineClock atomic.Bool
+}
+
+// Do runs fn with exclusive access to the synced tree and the outbox, and returns its error. Syncing
+// stops meanwhile, so fn must be brief. It must not call Do.
+type Do func(ctx context.Context, fn func() error) error
+
+// Open opens the root and checks its marker, so that an unmounted disk never looks like a deletion.
+// Close it promptly, or the disk cannot be unmounted.
+func (w *Workspace) Open() (vfs.FS, error) {
+	f, err := w.OpenRoot(w.Root)
+	if err != nil {
+		return nil, err
+	}
+	if w.FoldsNames() {
+		f = vfs.ExactNames(f)
+	}
+	if err := watcher.CheckOpened(f, w.ID); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+// OpenFile opens a file for reading.
+func (w *Workspace) OpenFile(p id.Path) (vfs.Handle, error) {
+	f, err := w.Open()
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return f.Open(p)
+}
+
+// CheckRoot returns an error that wraps watcher.ErrRootMissing if the root or its marker is gone.
+func (w *Workspace) CheckRoot() error {
+	return watcher.CheckRoot(func() (vfs.FS, error) { return w.OpenRoot(w.Root) }, w.ID)
+}
+
+// Probe tests how the filesystem compares names and stamps changes. If it cannot, names are taken as
+// exact and timestamps as coarse.
+func (w *Workspace) Probe() {
+	f, err := w.Open()
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	tmp := id.Path(id.ReservedName).Join("tmp")
+	_ = f.Mkdir(tmp, 0o700)
+	folds, err := vfs.FoldsNames(f, tmp)
+	w.foldsNames.Store(folds && err == nil)
+	w.fineClock.Store(hasFineClock(f, tmp.Join("clock")))
+}
+
+// hasFineClock reports whether successive writes get different ctimes, as they do since Linux 6.13.
+func hasFineClock(f vfs.FS, p id.Path) bool {
+	_ = f.Unlink(p)
+	h, err := f.Create(p, 0o600)
+	if err != nil {
+		return false
+	}
+	defer func() { _, _ = h.Close(), f.Unlink(p) }()
+	var last int64
+	for range 8 {
+		_, writeErr := h.WriteAt([]byte{1}, 0)
+		st, err := h.Stat()
+		if writeErr != nil || err != nil || st.CTime == last {
+			return false
+		}
+		last = st.CTime
+	}
+	return true
+}
+
+// FoldsNames reports whether the filesystem ignores case or Unicode normalization.
+func (w *Workspace) FoldsNames() bool { return w.foldsNames.Load() }
+
+// coarseTick exceeds the lag of a kernel's coarse clock, which is two ticks at 100 Hz.
+const coarseTick = 24 * time.Millisecond
+
+// AwaitTimestamp waits until another write to a file would change its ctime. Call it before hashing.
+func (w *Workspace) AwaitTimestamp(st vfs.Stat) {
+	if !w.fineClock.Load() {
+		time.Sleep(min(coarseTick, coarseTick-time.Since(time.Unix(0, st.CTime))))
+	}
+}
+
+// DropFile forgets that a numbered file holds chunks. It does nothing if file is 0.
+func (w *Workspace) DropFile(b *local.Batch, file uint64) {
+	if file == 0 {
+		return
+	}
+	b.DropFile(file)
+	if err := w.Chunks.Files().Drop(file); err != nil {
+		// A stale location fails verification when it is read, and is dropped then.
+		w.Log.Debug("failed to remove chunk locations", "file", file, "error", err)
+	}
+}
+
+// ErrNoRoom is wrapped by the errors of a reader from WhileRoom.
+var ErrNoRoom = errors.New("not enough space to store the content")
+
+// WhileRoom returns a reader that fails once RoomToPack does.
+func (w *Workspace) WhileRoom(r io.ReaderAt) io.ReaderAt {
+	return &roomReader{r: r, room: w.RoomToPack}
+}
+
+type roomReader struct {
+	r    io.ReaderAt
+	room func() error
+	read atomic.Int64
+}
+
+func (r *roomReader) ReadAt(b []byte, off int64) (int, error) {
+	const interval = 4 << 20
+	n := int64(len(b))
+	if total := r.read.Add(n); total == n || total%interval < n {
+		if err := r.room(); err != nil {
+			return 0, fmt.Errorf("%w: %w", ErrNoRoom, err)
+		}
+	}
+	return r.r.ReadAt(b, off)
+}
+
+// NewIDs returns a generator of entry IDs and version names, for use by one goroutine. It counts up
+// from a random value, so that entries that are created together are stored together.
+func NewIDs() func() [16]byte {
+	var next [16]byte
+	_, _ = rand.Read(next[:11]) // never fails
+	return func() [16]byte {
+		binary.BigEndian.PutUint64(next[8:], binary.BigEndian.Uint64(next[8:])+1)
+		return next
+	}
+}
+
+// FileOf converts content to the chunk store's form.
+func FileOf(c entry.Content) chunks.File {
+	return chunks.File{Size: c.Size, Content: c.Hash, Manifest: c.Manifest}
+}
+
+// ContentOf is the inverse of FileOf.
+func ContentOf(f chunks.File) entry.Content {
+	return entry.Content{Size: f.Size, Hash: f.Content, Manifest: f.Manifest}
+}
+
+// Lstat is like f.Lstat, but treats a path below a symlink as absent.
+func Lstat(f vfs.DirCache, p id.Path) (vfs.Stat, error) {
+	st, err := f.Lstat(p)
+	if IsGone(err) {
+		return vfs.Stat{}, nil
+	}
+	return st, err
+}
+
+// IsGone reports whether err means that a path or one of its directories no longer exists.
+func IsGone(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, vfs.ErrEscape)
+}
+
+// IsDiskFull reports whether err means that space, inodes or a quota ran out.
+func IsDiskFull(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+}
+
+// IOReason describes err with the given code, or with DiskFull if that applies.
+func IOReason(code reason.Code, err error) *reason.Reason {
+	if IsDiskFull(err) {
+		code = reason.DiskFull
+	}
+	return &reason.Reason{Code: code, Detail: err.Error()}
+}

@@ -1,0 +1,177 @@
+package reconcile
+
+import (
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// matcher decides which synced entry each path on disk is.
+//
+// A file keeps the ID of its path, so saving by renaming is an edit. It has moved only if its old
+// path is vacant and its new one was, or if names were swapped. A directory follows its inode.
+// Inodes are only hints: a wrong match makes larger changes, but gives the same tree.
+type matcher struct {
+	synced Synced
+	local  Local
+	// seen maps the inodes of the paths under examination, and of their ancestors, to those paths.
+	seen map[uint64]id.Path
+	// homes caches dirPath, and swapped caches isSwapped.
+	homes   map[entry.ID]id.Path
+	swapped map[entry.ID]bool
+}
+
+func newMatcher(synced Synced, local Local, paths []id.Path) *matcher {
+	m := &matcher{synced, local, make(map[uint64]id.Path, len(paths)), map[entry.ID]id.Path{entry.Root: ""}, map[entry.ID]bool{}}
+	for _, p := range paths {
+		for ; p != ""; p = p.Dir() {
+			if ino := local.Stat(p).Ino; ino != 0 {
+				if m.seen[ino] == p {
+					break
+				}
+				m.seen[ino] = p
+			}
+		}
+	}
+	return m
+}
+
+// match returns the record of what is at p, or zero if it is new. occupant is the record with p's
+// location. ok is false if a directory was seen in two places.
+func (m *matcher) match(p id.Path, st vfs.Stat, occupant Record) (_ Record, ok bool) {
+	if occupant.Kind != KindOf(st) {
+		occupant = Record{}
+	} else if occupant.Stat.Ino == st.Ino {
+		return occupant, true
+	}
+	source := m.byInode(st)
+	switch {
+	case st.Kind != vfs.Dir && occupant.Exists():
+		if source.Exists() && m.isSwapped(source) {
+			return source, true
+		}
+	case st.Kind != vfs.Dir:
+		if source.Exists() && m.atHome(source).Kind != st.Kind && m.isSameFile(source, p, st) {
+			return source, true
+		}
+	case source.Exists() && m.isSameDir(source, p, occupant.Exists()):
+		return source, m.atHome(source).Ino != st.Ino || m.home(source) == p
+	case occupant.Exists() && m.movedTo(occupant) != "":
+		return Record{}, true
+	}
+	return occupant, true
+}
+
+func (m *matcher) byInode(st vfs.Stat) Record {
+	if st.Ino != 0 {
+		if r := m.synced.ByInode(st.Ino); r.Kind == KindOf(st) {
+			return r
+		}
+	}
+	return Record{}
+}
+
+// home returns the path that r has on disk, unless r itself was moved.
+func (m *matcher) home(r Record) id.Path { return m.dirPath(r.Parent).Join(r.Name) }
+
+func (m *matcher) atHome(r Record) vfs.Stat { return m.local.Stat(m.home(r)) }
+
+func (m *matcher) dirPath(dir entry.ID) id.Path {
+	p, ok := m.homes[dir]
+	if !ok {
+		r := m.synced.Get(dir)
+		if p = m.home(r); m.local.Stat(p).Ino != r.Stat.Ino && m.movedTo(r) != "" {
+			p = m.movedTo(r)
+		}
+		m.homes[dir] = p
+	}
+	return p
+}
+
+// movedTo returns the path at which a directory's inode was seen, or "".
+func (m *matcher) movedTo(dir Record) id.Path {
+	if p, ok := m.seen[dir.Stat.Ino]; ok && m.local.Stat(p).Kind == vfs.Dir && m.isSameDir(dir, p, true) {
+		return p
+	}
+	return ""
+}
+
+// reused reports whether the inode at p is younger than r, which has the same inode number.
+func (m *matcher) reused(r Record, p id.Path) (reused, known bool) {
+	born := m.local.Born(p)
+	known = born != 0 && r.Stat.CTime != 0
+	return known && born > r.Stat.CTime, known
+}
+
+func unmodified(r Record, st vfs.Stat) bool {
+	return r.Stat.Size == st.Size && r.Stat.MTime == st.MTime
+}
+
+func (m *matcher) isSameFile(r Record, p id.Path, st vfs.Stat) bool {
+	reused, known := m.reused(r, p)
+	return !reused && (known || unmodified(r, st))
+}
+
+// maxEvidence is the number of children that isSameDir looks for.
+const maxEvidence = 16
+
+// isSameDir reports whether the directory at p, which has r's inode number, is r. To override a
+// match by path, it must still have one of its children, because some filesystems renumber inodes.
+func (m *matcher) isSameDir(r Record, p id.Path, overridesPath bool) bool {
+	if reused, known := m.reused(r, p); reused || known && !overridesPath {
+		return !reused
+	}
+	count := 0
+	for child := range m.synced.Children(r.ID) {
+		if st := m.local.Stat(p.Join(child.Name)); st.Kind != vfs.Absent && st.Ino == child.Stat.Ino {
+			return true
+		}
+		if count++; count == maxEvidence {
+			break
+		}
+	}
+	return count == 0
+}
+
+// isSwapped reports whether r is in a cycle of files under examination that took each other's names.
+func (m *matcher) isSwapped(r Record) bool {
+	var chain []entry.ID
+	for r.Exists() {
+		if _, visited := m.swapped[r.ID]; visited {
+			break
+		}
+		m.swapped[r.ID] = false
+		chain = append(chain, r.ID)
+		st, home := m.atHome(r), m.home(r)
+		if r = m.byInode(st); m.seen[st.Ino] != home || st.Kind == vfs.Dir || !unmodified(r, st) {
+			return false
+		}
+	}
+	if len(chain) == 0 {
+		return m.swapped[r.ID]
+	}
+	for _, e := range chain {
+		m.swapped[e] = len(chain) > 1 && r.ID == chain[0]
+	}
+	return m.swapped[chain[0]]
+}
+
+// saveWindow is how long an editor may take to write a file after renaming it, in nanoseconds.
+const saveWindow = 1e9
+
+// isBeingSaved reports whether the file r has just been given a backup name, such as "NAME~".
+func (m *matcher) isBeingSaved(r Record, now int64) bool {
+	if r.Kind != entry.File || r.Stat.Ino == 0 {
+		return false
+	}
+	home := m.home(r)
+	backup, ok := m.seen[r.Stat.Ino]
+	if !ok {
+		backup = home + "~" // This name is often ignored, and then it is not reported.
+	}
+	st := m.local.Stat(backup)
+	return st.Ino == r.Stat.Ino && max(now-st.CTime, st.CTime-now) < saveWindow && m.atHome(r).Kind == vfs.Absent &&
+		backup.Dir() == home.Dir() && strings.HasPrefix(backup.Base(), home.Base())
+}

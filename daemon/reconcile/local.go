@@ -1,0 +1,328 @@
+package reconcile
+
+import (
+	"cmp"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// Local is the disk. It need not be a snapshot, but each answer must stay the same during a plan.
+type Local interface {
+	// Stat returns a path's stat. Its kind is vfs.Other if the path cannot be examined.
+	Stat(id.Path) vfs.Stat
+	// Content returns the content that belongs to Stat, if the file or symlink has been read.
+	Content(id.Path) (entry.Content, Storage, bool)
+	// Born returns when a path's inode was created, in Unix nanoseconds, or 0 if that is unknown.
+	Born(id.Path) int64
+	// Ignored reports whether ignore rules would exclude a path if it were new.
+	Ignored(id.Path) bool
+}
+
+// LocalPlan is the result of PlanLocal. Its changes and updates must be stored atomically.
+type LocalPlan struct {
+	Changes []entry.Change
+	Updates []Update
+	// Waiting has the paths that must be planned again.
+	Waiting map[id.Path]Reason
+	// Deleted lists the roots of the trees that the plan deletes.
+	Deleted []id.Path
+}
+
+// PlanLocal compares the given paths and their ancestors with the synced tree. A missing directory
+// stands for its whole subtree. The caller must rescan a directory whose location or inode changes.
+// If holdDelete returns true for the root of a missing tree, that tree is not deleted.
+func PlanLocal(s State, local Local, paths []id.Path, holdDelete func(id.Path) bool) LocalPlan {
+	p := &localPlanner{
+		State: s, local: local, matcher: newMatcher(s.Synced, local, paths),
+		byPath: make(map[id.Path]*site, len(paths)), byID: make(map[entry.ID]*site),
+		plan: LocalPlan{Waiting: map[id.Path]Reason{}},
+	}
+	root := Record{Entry: entry.Entry{Kind: entry.Dir}}
+	p.byPath[""] = &site{old: root, new: root}
+	for _, path := range paths {
+		p.examine(path)
+	}
+	for _, at := range p.sites {
+		if at.occupant.Exists() && p.byID[at.occupant.ID] == nil {
+			p.planRemoval(at, holdDelete)
+		}
+	}
+	p.spreadWaits()
+	p.plan.Changes, p.plan.Updates = make([]entry.Change, 0, p.size), make([]Update, 0, p.size)
+	for _, at := range p.sites {
+		p.emit(at)
+	}
+	return p.plan
+}
+
+type localPlanner struct {
+	State
+	local   Local
+	matcher *matcher
+	sites   []*site // parents first
+	byPath  map[id.Path]*site
+	byID    map[entry.ID]*site // where each known entry was found
+	size    int                // number of changes so far
+	plan    LocalPlan
+}
+
+// site is a path under examination.
+type site struct {
+	path   id.Path
+	parent *site
+	// occupant is the record that has this location. old is the record of what is here now, and
+	// new replaces it.
+	occupant, old, new Record
+	// silent is true if new is recorded without proposing a change.
+	silent bool
+	// wait, if set, keeps new from being recorded.
+	wait Reason
+	// removal is set if the occupant was not found anywhere.
+	removal *removal
+}
+
+// removal is the deletion of a tree.
+type removal struct {
+	records []Update // children first
+	// movedOut lists the entries of the tree that were found elsewhere.
+	movedOut []*site
+	// wait is set if records does not cover the whole tree.
+	wait Reason
+}
+
+func (s *site) arrives() bool { return s.new.Exists() && s.new.Location != s.old.Location }
+
+// examine returns the site of a path, or nil if the path is not in a synced directory.
+func (p *localPlanner) examine(path id.Path) *site {
+	if at, ok := p.byPath[path]; ok {
+		return at
+	}
+	parent, st := p.examine(path.Dir()), p.local.Stat(path)
+	if parent == nil || parent.new.Kind != entry.Dir || st.Kind == vfs.Other {
+		p.byPath[path] = nil
+		return nil
+	}
+	at := &site{path: path, parent: parent}
+	p.byPath[path], p.sites = at, append(p.sites, at)
+	location := entry.Location{Parent: parent.new.ID, Name: path.Base()}
+	if parent.old.Exists() {
+		at.occupant = p.Synced.At(location)
+	}
+	if st.Kind == vfs.Absent || !p.includes(path, KindOf(st)) {
+		return at
+	}
+	if !at.occupant.Exists() && p.local.Ignored(path) && !p.committedAt(at, location).Exists() {
+		return at
+	}
+	p.identify(at, st)
+	p.read(at, location, st)
+	p.applyPolicy(at)
+	return at
+}
+
+func (p *localPlanner) committedAt(at *site, l entry.Location) entry.Version {
+	if at.parent.old.Exists() || at.parent.silent {
+		if e, ok := p.Remote.Child(l); ok {
+			return p.Remote.Head(e)
+		}
+	}
+	return entry.Version{}
+}
+
+// identify sets at.old.
+func (p *localPlanner) identify(at *site, st vfs.Stat) {
+	old, stable := at.occupant, true
+	if !p.ReceiveOnly {
+		old, stable = p.matcher.match(at.path, st, at.occupant)
+	}
+	switch {
+	case !stable:
+		at.wait = Unstable
+	case old.Kind == KindOf(st) && p.byID[old.ID] == nil:
+		at.old, p.byID[old.ID] = old, at
+		if old.ID != at.occupant.ID && p.matcher.isBeingSaved(old, p.Now) {
+			at.wait = Saving
+		}
+	}
+}
+
+// read sets at.new from the disk.
+func (p *localPlanner) read(at *site, l entry.Location, st vfs.Stat) {
+	r := &at.new
+	*r = at.old
+	if r.Location != l {
+		r.Kind, r.Location, r.RealName, r.Fsynced = KindOf(st), l, "", false
+	}
+	if st.Kind != vfs.Dir {
+		content, storage, ok := p.local.Content(at.path)
+		switch {
+		case !ok && !at.old.Exists():
+			at.wait = Unread
+			return
+		case !ok && !st.Same(r.Stat):
+			p.plan.Waiting[at.path] = Unread // A move need not wait for the content.
+			return
+		case ok && (content != r.Content || r.File == 0):
+			r.Content, r.Storage = content, storage
+		}
+	}
+	if !st.Same(r.Stat) || at.arrives() {
+		// Comparing stats ignores what the filesystem could not store exactly.
+		attributes := AttributesOf(st)
+		r.Attributes = r.With(attributes.Diff(AttributesOf(r.Stat)), attributes)
+		r.Stat, r.Fsynced = st, false
+	}
+	if !at.old.Exists() {
+		p.assignID(at)
+	}
+}
+
+// assignID gives a new entry the ID of an identical one in the head, or else a new ID.
+func (p *localPlanner) assignID(at *site) {
+	v := p.committedAt(at, at.new.Location)
+	if v.Kind == at.new.Kind && v.Content == at.new.Content && !p.Synced.Get(v.ID).Exists() && p.Queued(v.ID) == QueuedNothing {
+		at.new.ID, at.new.Version, at.silent = v.ID, v.Version, true
+	} else {
+		at.new.ID = p.NewID()
+	}
+}
+
+// applyPolicy decides whether the difference between at.old and at.new is proposed.
+func (p *localPlanner) applyPolicy(at *site) {
+	matches := func(e entry.Entry) bool { return e.Content == at.new.Content && e.Mode == at.new.Mode }
+	switch {
+	case at.wait != 0 || at.silent:
+	case at.new.shared() == at.old.shared():
+		at.silent = true
+	case !p.ReceiveOnly && p.size >= p.Limit:
+		at.wait = PlanFull
+	case !p.ReceiveOnly:
+		p.size++
+	case !at.old.Exists():
+		at.wait = CreatedLocally
+	case matches(at.old.Entry) || matches(p.Remote.Head(at.old.ID).Entry):
+		at.silent = true
+	default:
+		at.wait = ChangedLocally
+	}
+}
+
+func (p *localPlanner) planRemoval(at *site, hold func(id.Path) bool) {
+	gone := at.occupant
+	if gone.Lost() && !at.new.Exists() || at.wait == Unstable {
+		return
+	}
+	at.removal = &removal{}
+	// A file that was renamed over another is deleted together with the update of that one.
+	target := p.matcher.seen[gone.Stat.Ino]
+	switch {
+	case p.ReceiveOnly && p.Remote.Head(gone.ID).IsLive():
+		at.removal.wait = DeletedLocally
+	case p.plan.Waiting[target] == Unread && unmodified(gone, p.local.Stat(target)):
+		at.removal.wait = Dependency
+	case hold(at.path):
+		at.removal.wait = DeleteHeld
+	case p.matcher.isBeingSaved(gone, p.Now):
+		at.removal.wait = Saving
+	default:
+		p.collect(at.removal, at.path, gone)
+	}
+}
+
+// collect adds a tree to a removal, as far as the limit allows.
+func (p *localPlanner) collect(rm *removal, path id.Path, r Record) {
+	if r.Kind == entry.Dir {
+		for child := range p.Synced.Children(r.ID) {
+			if found := p.byID[child.ID]; found != nil {
+				rm.movedOut = append(rm.movedOut, found)
+			} else if p.collect(rm, path.Join(child.Name), child); rm.wait != 0 {
+				return
+			}
+		}
+	}
+	if p.size >= p.Limit {
+		rm.wait = PlanFull
+		return
+	}
+	p.size++
+	rm.records = append(rm.records, Update{Path: path, Old: r})
+}
+
+// spreadWaits makes sites wait for their ancestors to arrive, and for their occupants to leave.
+// The sites that remain form a valid tree.
+func (p *localPlanner) spreadWaits() {
+	for again := true; again; {
+		again = false
+		for _, at := range p.sites {
+			if at.wait == 0 && at.arrives() {
+				at.wait = cmp.Or(ancestorWait(at), p.occupantWait(at))
+				again = again || at.wait != 0
+			}
+		}
+	}
+}
+
+func ancestorWait(at *site) Reason {
+	for at = at.parent; at != nil; at = at.parent {
+		if at.wait != 0 && at.arrives() {
+			return at.wait
+		}
+	}
+	return 0
+}
+
+func (p *localPlanner) occupantWait(at *site) Reason {
+	if at.removal == nil {
+		if found := p.byID[at.occupant.ID]; found != nil {
+			return found.wait
+		}
+		return 0
+	}
+	wait := at.removal.wait
+	for _, found := range at.removal.movedOut {
+		wait = cmp.Or(wait, found.wait)
+	}
+	return wait
+}
+
+func (p *localPlanner) emit(at *site) {
+	if wait := cmp.Or(at.wait, p.occupantWait(at)); wait != 0 {
+		p.plan.Waiting[at.path] = wait
+	}
+	if at.wait == 0 && at.new != at.old {
+		p.add(Update{at.path, at.old, at.new}, at.silent)
+	}
+	if at.removal == nil || len(at.removal.records) == 0 {
+		return
+	}
+	p.plan.Deleted = append(p.plan.Deleted, at.path)
+	notEmpty := map[entry.ID]bool{}
+	for _, found := range at.removal.movedOut {
+		if found.wait != 0 {
+			notEmpty[found.old.Parent] = true
+		}
+	}
+	for _, u := range at.removal.records {
+		if notEmpty[u.Old.ID] {
+			notEmpty[u.Old.Parent] = true
+		} else {
+			p.add(u, p.ReceiveOnly || u.Old.Lost() || !p.includes(u.Path, u.Old.Kind))
+		}
+	}
+}
+
+func (p *localPlanner) add(u Update, silent bool) {
+	if !silent {
+		c := entry.Change{
+			ID: cmp.Or(u.New.ID, u.Old.ID), Version: p.NewID(), Base: u.Old.Version,
+			Old: u.Old.shared(), New: u.New.shared(), Saved: timeOf(p.Now),
+		}
+		p.plan.Changes = append(p.plan.Changes, c)
+		if u.New.Exists() {
+			u.New.Version = c.Version
+		}
+	}
+	p.plan.Updates = append(p.plan.Updates, u)
+}

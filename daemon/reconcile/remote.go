@@ -1,0 +1,297 @@
+package reconcile
+
+import (
+	"cmp"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// OpKind is a kind of operation on the disk.
+type OpKind uint8
+
+// Kinds of operation.
+const (
+	// Install makes Path match New. Path must have Old.Stat, so it must be absent if that is zero.
+	Install OpKind = iota + 1
+	// Remove deletes the file or empty directory at Path, which must have Old.Stat.
+	Remove
+	// Move renames From, which must have the inode of Old, to the unused Path. The file may have been edited.
+	Move
+	// Untrack drops the record and leaves the file.
+	Untrack
+)
+
+// Op is an operation and the update that records it. The executor completes New.Stat and New.Storage.
+type Op struct {
+	Kind OpKind
+	Update
+	From id.Path
+	// Partial is true if the entry must be planned again afterwards.
+	Partial bool
+}
+
+// ID returns the entry that op changes.
+func (op Op) ID() entry.ID { return cmp.Or(op.New.ID, op.Old.ID) }
+
+// Wait is an entry that must be planned again. For a Dependency, that is due when On has changed.
+type Wait struct {
+	ID, On entry.ID
+	Reason Reason
+}
+
+// Rebind gives a record, and the parent field of its children, the ID that it was redirected to.
+type Rebind struct{ From, To entry.ID }
+
+// RemotePlan is the result of PlanRemote. An entry that is not mentioned needs nothing.
+type RemotePlan struct {
+	// Moves and Ops are independent lists, which each run in order once Check has approved them. An
+	// entry has at most one operation, which takes precedence over its Wait.
+	Moves, Ops []Op
+	// Updates, and then Rebinds, apply to the synced tree at once.
+	Updates []Update
+	Rebinds []Rebind
+	// Changes creates the entries that the head does not know, as after a cluster's recovery.
+	Changes []entry.Change
+	Waiting []Wait
+}
+
+// temporaryPrefix starts the name of an entry that has made way in a cycle of moves.
+const temporaryPrefix = ".lockstep-moving-"
+
+// PlanRemote compares the given entries, and those that are in their way, with the head. It leaves
+// out entries for which busy is true, such as those with an operation in flight. If Policy.Includes is
+// set, the caller must plan the descendants of a directory after it has moved in either tree.
+func PlanRemote(s State, ids []entry.ID, busy func(entry.ID) bool) RemotePlan {
+	p := &remotePlanner{
+		State: s, busy: busy, syncedPaths: SyncedPaths(s.Synced), remotePaths: RemotePaths(s.Remote),
+		outcomes: make(map[entry.ID]outcome, len(ids)), dirs: map[entry.ID]Record{},
+		moving: map[entry.ID]bool{}, rebound: map[entry.ID]bool{},
+	}
+	for _, e := range ids {
+		p.visit(e)
+	}
+	return p.plan
+}
+
+type remotePlanner struct {
+	State
+	busy                     func(entry.ID) bool
+	syncedPaths, remotePaths Paths
+	outcomes                 map[entry.ID]outcome
+	dirs                     map[entry.ID]Record // cache of Synced.Get
+	moving, rebound          map[entry.ID]bool
+	plan                     RemotePlan
+}
+
+// outcome tells the entries that depend on another how far it gets in this plan.
+type outcome uint8
+
+const (
+	done    outcome = iota // it needs no operation
+	planned                // its operation is in Ops, so later ones can rely on it
+	waiting                // it needs another plan
+	cyclic                 // it waits for an entry that is being visited
+)
+
+func (p *remotePlanner) visit(e entry.ID) outcome {
+	if o, ok := p.outcomes[e]; ok {
+		return o
+	}
+	p.outcomes[e] = cyclic
+	o := p.decide(e)
+	p.outcomes[e] = min(o, waiting)
+	return o
+}
+
+func (p *remotePlanner) decide(e entry.ID) outcome {
+	switch {
+	case p.busy(e):
+		return waiting
+	case len(p.plan.Ops)+len(p.plan.Moves)+len(p.plan.Changes) >= p.Limit:
+		return p.wait(e, PlanFull)
+	}
+	have, want, queued := p.Synced.Get(e), p.Remote.Head(e), p.Queued(e)
+	wanted := want.IsLive() && (p.Includes == nil || p.includes(p.remotePaths.Of(want.Location), want.Kind))
+	misplaced := wanted && have.Exists() && have.Location != want.Location
+	switch {
+	case queued == QueuedAll, queued == QueuedUpdate && (!misplaced || have.Lost()):
+		return p.wait(e, Undecided)
+	case !have.Exists() && !wanted:
+		return done
+	case have.Lost() && (!wanted || misplaced):
+		return p.remove(Untrack, have)
+	case want.State == 0:
+		return p.recreate(have)
+	case want.State == entry.Redirected && !p.Synced.Get(want.Redirect).Exists():
+		return p.rebind(e, want.Redirect)
+	case want.State == entry.Forgotten, !wanted && !p.includes(p.syncedPaths.Of(have.Location), have.Kind):
+		return p.remove(Untrack, have)
+	case wanted && have.Entry == want.Entry && !have.Lost():
+		p.setVersion(have, want.Version)
+		return done
+	case p.Receives != nil && !p.Receives(want) && !have.Lost():
+		return p.wait(e, SendOnly)
+	case !wanted:
+		return p.remove(Remove, have)
+	case misplaced:
+		return p.move(have, want.Location)
+	}
+	return p.install(have, want)
+}
+
+func (p *remotePlanner) wait(e entry.ID, why Reason) outcome {
+	p.plan.Waiting = append(p.plan.Waiting, Wait{ID: e, Reason: why})
+	return waiting
+}
+
+// waitFor makes e wait for another entry, whose outcome is o.
+func (p *remotePlanner) waitFor(e, on entry.ID, o outcome) outcome {
+	p.plan.Waiting = append(p.plan.Waiting, Wait{ID: e, On: on, Reason: Dependency})
+	return max(o, waiting)
+}
+
+func (p *remotePlanner) dir(e entry.ID) Record {
+	r, ok := p.dirs[e]
+	if !ok {
+		r = p.Synced.Get(e)
+		p.dirs[e] = r
+	}
+	return r
+}
+
+func (p *remotePlanner) setVersion(have Record, version entry.VersionID) {
+	if next := have; next.Version != version {
+		next.Version = version
+		p.plan.Updates = append(p.plan.Updates, Update{p.syncedPaths.Of(have.Location), have, next})
+	}
+}
+
+func (p *remotePlanner) recreate(have Record) outcome {
+	switch {
+	case p.ReceiveOnly:
+		return p.remove(Untrack, have)
+	case have.Parent != entry.Root && p.Remote.Head(have.Parent).State == 0:
+		return p.waitFor(have.ID, have.Parent, p.visit(have.Parent))
+	}
+	c := entry.Change{ID: have.ID, Version: p.NewID(), New: have.shared(), Saved: timeOf(p.Now)}
+	p.plan.Changes = append(p.plan.Changes, c)
+	p.setVersion(have, c.Version)
+	return p.wait(have.ID, Undecided)
+}
+
+func (p *remotePlanner) rebind(from, to entry.ID) outcome {
+	if p.rebound[to] || p.Queued(to) != QueuedNothing {
+		return p.waitFor(from, to, waiting)
+	}
+	p.rebound[to] = true
+	p.plan.Rebinds = append(p.plan.Rebinds, Rebind{from, to})
+	return waiting
+}
+
+func (p *remotePlanner) remove(kind OpKind, have Record) outcome {
+	if have.Kind == entry.Dir {
+		for child := range p.Synced.Children(have.ID) {
+			if o := p.visit(child.ID); o != planned {
+				return p.waitFor(have.ID, child.ID, o)
+			}
+		}
+	}
+	return p.add(Op{Kind: kind, Update: Update{Path: p.syncedPaths.Of(have.Location), Old: have}, Partial: have.Lost()})
+}
+
+func (p *remotePlanner) install(have Record, want entry.Version) outcome {
+	if on, o := p.makeRoom(want.ID, want.Location); o > planned {
+		return p.waitFor(want.ID, on, o)
+	}
+	next := Record{ID: want.ID, Version: want.Version, Entry: want.Entry}
+	op := Op{Kind: Install, Update: Update{p.syncedPaths.Of(want.Location), have, next}}
+	// A mode that locks the owner out of a directory is set after its contents have arrived.
+	if want.Kind == entry.Dir && want.Mode&0o100 == 0 {
+		if !have.Exists() || have.Lost() {
+			op.New.Mode, op.Partial = want.Mode|0o700, true
+		} else if on, found := p.unfinishedBelow(want.ID); found {
+			return p.waitFor(want.ID, on, waiting)
+		}
+	}
+	if want.Kind == entry.Dir {
+		p.syncedPaths.dirs[want.ID] = op.Path
+	}
+	return p.add(op)
+}
+
+func (p *remotePlanner) unfinishedBelow(dir entry.ID) (entry.ID, bool) {
+	for child := range p.Remote.Children(dir) {
+		if p.visit(child) != done {
+			return child, true
+		}
+		if on, found := p.unfinishedBelow(child); found {
+			return on, true
+		}
+	}
+	return entry.ID{}, false
+}
+
+func (p *remotePlanner) move(have Record, to entry.Location) outcome {
+	if on, o := p.makeRoom(have.ID, to); o != done {
+		return p.waitFor(have.ID, on, o)
+	}
+	// If the destination is inside the directory, something in between must move out first.
+	var misplaced entry.ID
+	for at := to.Parent; at != entry.Root && have.Kind == entry.Dir; at = p.dir(at).Parent {
+		if at == have.ID {
+			return p.waitFor(have.ID, misplaced, p.visit(misplaced))
+		}
+		if misplaced == entry.Root && p.Remote.Head(at).Parent != p.dir(at).Parent {
+			misplaced = at
+		}
+	}
+	return p.rename(have, to, "")
+}
+
+// makeRoom plans what must happen before e can be at l. It returns the entry that takes longest.
+func (p *remotePlanner) makeRoom(e entry.ID, l entry.Location) (on entry.ID, o outcome) {
+	if parent := p.dir(l.Parent); l.Parent != entry.Root && (!parent.Exists() || parent.Lost()) {
+		if on, o = l.Parent, p.visit(l.Parent); o != planned {
+			return on, max(o, waiting)
+		}
+		if !parent.Exists() {
+			return on, o
+		}
+	}
+	occupant := p.Synced.At(l)
+	if !occupant.Exists() || occupant.ID == e {
+		return on, o
+	}
+	if o = p.visit(occupant.ID); o == planned {
+		return occupant.ID, planned
+	}
+	// Every cycle has an entry that waits for a name, so freeing the name breaks it.
+	if o == cyclic && !p.moving[occupant.ID] {
+		p.rename(occupant, entry.Location{Parent: l.Parent, Name: temporaryPrefix + occupant.ID.String()}, occupant.shared().Name)
+	}
+	return occupant.ID, waiting
+}
+
+func (p *remotePlanner) rename(have Record, to entry.Location, realName string) outcome {
+	next := have
+	next.Location, next.RealName = to, realName
+	return p.add(Op{Kind: Move, From: p.syncedPaths.Of(have.Location), Update: Update{p.syncedPaths.Of(to), have, next}, Partial: true})
+}
+
+// add appends op, unless an earlier move changes one of its paths.
+func (p *remotePlanner) add(op Op) outcome {
+	for _, at := range []entry.ID{op.Old.Parent, op.New.Parent} {
+		for ; at != entry.Root && len(p.moving) > 0; at = p.dir(at).Parent {
+			if p.moving[at] {
+				return p.waitFor(op.ID(), at, waiting)
+			}
+		}
+	}
+	if op.Kind == Move {
+		p.moving[op.ID()], p.plan.Moves = true, append(p.plan.Moves, op)
+		return waiting
+	}
+	p.plan.Ops = append(p.plan.Ops, op)
+	return planned
+}
