@@ -1,12 +1,9 @@
 package meta
 
 import (
-	"encoding/binary"
-	"errors"
 	"fmt"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
 // Reload rereads the state after the database has been replaced, and removes any partial commit
@@ -36,36 +33,6 @@ func (m *Machine) Reload() error {
 	return nil
 }
 
-// dropUnfinished deletes the versions and conflict records that are newer than the folder's
-// head.
-func dropUnfinished(db *kv.DB, f id.Folder) error {
-	d := reader{db}
-	s, err := d.state(f)
-	if err != nil {
-		return err
-	}
-	if err := dropUnfinishedRecords(db, f, s); err != nil {
-		return err
-	}
-	b := db.NewBatch()
-	prefix := folderKey(keyRevision, f)
-	err = d.each(revisionPrefix(f, id.Revision(s.Revision)+1), kv.PrefixEnd(prefix), func(k, _ []byte) error {
-		r := id.Revision(binary.BigEndian.Uint64(k[len(prefix):]))
-		eraseVersion(b, f, id.Path(k[len(prefix)+8:]), r)
-		if b.Len() < maxBatch {
-			return nil
-		}
-		full := b
-		b = db.NewBatch()
-		return full.Commit(false)
-	})
-	if err != nil {
-		b.Discard()
-		return err
-	}
-	return b.Commit(false)
-}
-
 // ApplyBatch applies log entries in order, combining small ones into a single write. It returns
 // the same errors as Apply. After an error the store holds a prefix of the entries, and further
 // calls fail.
@@ -92,7 +59,7 @@ func (m *Machine) ApplyBatch(entries []IndexedEntry) error {
 					return fmt.Errorf("apply log entry %d: %w", e.Index, err)
 				}
 				if done {
-					results = append(results, result{e.Index, o.Brief()})
+					results = append(results, result{e.Index, o})
 				}
 			}
 			t.endEntry(e.Index)
@@ -105,7 +72,7 @@ func (m *Machine) ApplyBatch(entries []IndexedEntry) error {
 		}
 		return t.flush()
 	}()
-	err = errors.Join(err, t.close())
+	t.batch.Discard()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err != nil {
@@ -178,7 +145,8 @@ func (t *txn) applyEntry(data []byte) (o Outcome, done bool, err error) {
 	out.Sequence, out.Entry = e.env.Sequence, e.hash
 	lane.Last, lane.AllowGap = uint64(e.env.Sequence), false
 	t.set(laneKey(keyLane, e.env.Node, e.env.Lane), packRow(&lane))
-	return out.Outcome, true, t.setOutcome(e.env, out)
+	t.set(outcomeKey(e.env.Node, e.env.Lane, e.env.Sequence), packRow(out.row()))
+	return out, true, nil
 }
 
 // Values of Outcome.Reason that callers test for. Nodes exchange and compare these strings, so
@@ -201,8 +169,6 @@ const (
 	ReasonUnknownInvite = "unknown invite"
 	ReasonUsedInvite    = "the invite was used"
 	ReasonExpiredInvite = "the invite has expired"
-	// ReasonUnsupported means that the command is reserved or requires a higher feature level.
-	ReasonUnsupported = "not supported at this feature level"
 )
 
 // duplicate returns the outcome for a sequence number that has already been applied.
@@ -212,7 +178,7 @@ func (t *txn) duplicate(e logEntry, lane rowLane) (Outcome, bool, error) {
 		refused.Reason = ReasonForgotten
 		return refused, true, nil
 	}
-	o, ok, err := reader{t}.briefOutcome(e.env.Node, e.env.Lane, e.env.Sequence)
+	o, ok, err := reader{t}.outcome(e.env.Node, e.env.Lane, e.env.Sequence)
 	switch {
 	case err != nil:
 		return refused, false, err
@@ -223,7 +189,7 @@ func (t *txn) duplicate(e logEntry, lane rowLane) (Outcome, bool, error) {
 		refused.Reason = ReasonReused
 		return refused, true, nil
 	}
-	return o.Outcome, true, nil
+	return o, true, nil
 }
 
 // assemble stores one part of a body and returns the whole body once the last part arrives. The

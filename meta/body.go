@@ -2,7 +2,6 @@ package meta
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -67,36 +66,6 @@ func (b Body) Command() (Command, error) {
 		return nil, err
 	}
 	return decodeBody(b.bytes())
-}
-
-// validate checks that the body is decodable and within MaxWeight, and returns its command. A
-// large commit must also be streamable, and is returned without its changes.
-func (b Body) validate() (Command, error) {
-	if err := b.check(); err != nil {
-		return nil, err
-	}
-	raw, err := rawCommand(b.bytes())
-	if err != nil {
-		return nil, err
-	}
-	if len(raw) < 2+prescanThreshold || raw[0] != commandVersion || commandKind(raw[1]) != kindCommit {
-		c, err := decodeCommand(raw)
-		if err == nil {
-			err = CheckWeight(c)
-		}
-		return c, err
-	}
-	if _, err := prescan(raw[2:]); err != nil {
-		return nil, err
-	}
-	weight := 0
-	c, err := streamCommit(raw[2:], func(ch Change) { weight += ch.Weight() })
-	if errors.Is(err, errLayout) {
-		err = fmt.Errorf("%w: decode commit: %w", ErrCorrupt, err)
-	} else if err == nil {
-		err = checkWeight(weight)
-	}
-	return commandOr(c, err)
 }
 
 // Size returns the total size of the parts in bytes.
@@ -278,7 +247,7 @@ var validateMu sync.Mutex
 // in the log would stop every node.
 func LogEntries(env Envelope, body Body, now time.Time) ([][]byte, error) {
 	validateMu.Lock()
-	c, err := body.validate()
+	c, err := body.Command()
 	validateMu.Unlock()
 	if err != nil {
 		return nil, fmt.Errorf("proposal %s of node %s: %w", env.Sequence, env.Node.Short(), err)

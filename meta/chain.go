@@ -3,86 +3,51 @@ package meta
 import (
 	"encoding/binary"
 	"fmt"
+	"iter"
 	"sync"
 
 	"github.com/zeebo/blake3"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
 // Domain separators for the hash chain. Nodes compare these hashes to verify that their
 // histories match, so the hashed encoding must never change. Integers are big-endian, and
 // strings have a four-byte length prefix.
 const (
-	effectsDomain = "lockstep effects v1\x00"
-	recordsDomain = "lockstep records v1\x00"
+	effectsDomain = "lockstep effects v2\x00"
+	recordsDomain = "lockstep records v2\x00"
 	commitDomain  = "lockstep commit v1\x00"
 )
 
-// effectsHasher computes Commit.Effects. Versions must be added in path order.
-type effectsHasher struct {
-	h     *blake3.Hasher
-	buf   []byte
-	count uint64
+// hashers reuses hashers, which take 10 KB each.
+var hashers = sync.Pool{New: func() any { return blake3.New() }}
+
+// effectsHash returns Commit.Effects and Commit.Changes for versions in ID order.
+func effectsHash(records iter.Seq[history.Record]) (sum id.Digest, count uint64) {
+	h := hashers.Get().(*blake3.Hasher)
+	defer hashers.Put(h)
+	h.Reset()
+	b := append(make([]byte, 0, 256), effectsDomain...)
+	_, _ = h.Write(b)
+	for x := range records {
+		b = x.Append(append(b[:0], x.ID[:]...))
+		_, _ = h.Write(b)
+		count++
+	}
+	return id.Digest(h.Sum(b[:0])), count
 }
 
-// effectsPool reuses hashers, which take 10 KB each.
-var effectsPool = sync.Pool{New: func() any { return &effectsHasher{h: blake3.New()} }}
-
-func newEffectsHasher() *effectsHasher {
-	e := effectsPool.Get().(*effectsHasher)
-	e.h.Reset()
-	e.count = 0
-	_, _ = e.h.Write([]byte(effectsDomain))
-	return e
+// recordsOf yields the stored versions of revision r in ID order.
+func recordsOf(t *history.Tree, r id.Revision) iter.Seq[history.Record] {
+	return func(yield func(history.Record) bool) {
+		t.Between(r, r)(func(p Position) bool { return yield(t.Get(p)) })
+	}
 }
 
 func appendText[S ~string](b []byte, s S) []byte {
 	return append(binary.BigEndian.AppendUint32(b, uint32(len(s))), s...)
-}
-
-// Version flags as hashed. The values differ from the flags in a version row.
-const (
-	hashMoved  = 1
-	hashUnseen = 2
-	hashCopied = 4
-)
-
-// add hashes one version. The flags are included because they affect how later conflicts are
-// resolved. A hidden version is hashed with kind Absent and the remaining fields of Lost.
-func (e *effectsHasher) add(v *version) {
-	h := v.storedEntry()
-	b := appendText(e.buf[:0], v.Path)
-	b = append(b, byte(v.Entry.Kind))
-	b = binary.BigEndian.AppendUint32(b, h.Mode)
-	b = appendUint64(b, uint64(h.MTime))
-	b = appendUint64(b, uint64(h.Size))
-	b = append(b, h.Content[:]...)
-	b = append(b, h.Manifest[:]...)
-	b = appendText(b, h.Target)
-	b = appendText(b, v.From)
-	b = appendText(b, v.movedTo())
-	var flags byte
-	if v.moved {
-		flags |= hashMoved
-	}
-	if v.unseen {
-		flags |= hashUnseen
-	}
-	if v.copied {
-		flags |= hashCopied
-	}
-	e.buf = append(b, flags)
-	e.count++
-	_, _ = e.h.Write(e.buf)
-}
-
-// sum returns the digest and the number of versions. e must not be used afterwards.
-func (e *effectsHasher) sum() (sum id.Digest, count uint64) {
-	e.buf = e.h.Sum(e.buf[:0])
-	sum, count = id.Digest(e.buf), e.count
-	effectsPool.Put(e)
-	return sum, count
 }
 
 // chainHash returns the hash of c given the previous revision's hash, which is zero for
@@ -107,10 +72,9 @@ func chainHash(previous id.Digest, c Commit) id.Digest {
 func recordsHash(previous id.Digest, x Conflict) id.Digest {
 	b := append([]byte(recordsDomain), previous[:]...)
 	b = appendUint64(b, x.Number)
-	b = appendText(b, x.Path)
-	b = appendText(b, x.CopyPath)
+	b = append(append(b, x.ID[:]...), x.CopyID[:]...)
 	b = append(b, byte(x.Kind), byte(x.State))
-	for _, r := range []id.Revision{x.Base, x.Winner, x.Loser, x.ResolvedAt} {
+	for _, r := range []id.Revision{x.Base, x.Winner, x.Loser, x.ResolvedAt, x.frozenAt} {
 		b = appendUint64(b, uint64(r))
 	}
 	for _, n := range []id.Node{x.WinnerNode, x.LoserNode, x.ResolvedBy} {
@@ -178,13 +142,9 @@ func (v *View) CheckChain(f id.Folder, from id.Revision, fn func(ChainCheck) err
 
 // checkEffects verifies the versions created by c against c.Effects.
 func (v *View) checkEffects(c Commit) (fault string, headerOnly bool, err error) {
-	e := newEffectsHasher()
-	err = v.d.changes(c.Folder, c.Revision, func(x version) error {
-		e.add(&x)
-		return nil
-	})
-	sum, count := e.sum()
-	switch {
+	t := v.tree(c.Folder)
+	sum, count := effectsHash(recordsOf(t, c.Revision))
+	switch err := t.Close(); {
 	case err != nil:
 		return "", false, err
 	case count < c.Changes:

@@ -38,7 +38,7 @@ const (
 // PruneCmd interprets it; this package does not.
 const OptionRetention = "retention"
 
-var acceptedOutcome = outcome{Outcome: Outcome{Kind: Accepted}}
+var acceptedOutcome = Outcome{Kind: Accepted}
 
 // unsequenced applies an entry with sequence number 0, which must be a ClusterCmd, Session or
 // RecoverCmd.
@@ -53,7 +53,7 @@ func (t *txn) unsequenced(e logEntry) (o Outcome, ended bool, err error) {
 	if err != nil {
 		return o, false, err
 	}
-	var out outcome
+	var out Outcome
 	switch c := c.(type) {
 	case ClusterCmd:
 		out, err = t.clusterCmd(e, c)
@@ -68,12 +68,12 @@ func (t *txn) unsequenced(e logEntry) (o Outcome, ended bool, err error) {
 	if err == nil && out.Kind != Refused {
 		t.set(outcomeKey(e.env.Node, id.Folder{}, 0), packRow(out.row()))
 	}
-	return out.Outcome, true, err
+	return out, true, err
 }
 
-func (t *txn) sessionCmd(e logEntry) (outcome, error) {
+func (t *txn) sessionCmd(e logEntry) (Outcome, error) {
 	if _, ok, err := (reader{t}).node(e.env.Node); err != nil {
-		return outcome{}, err
+		return Outcome{}, err
 	} else if !ok {
 		return refused(ReasonNotMember), nil
 	}
@@ -82,7 +82,7 @@ func (t *txn) sessionCmd(e logEntry) (outcome, error) {
 	}
 	prev, session := new(rowSession), putFixed(e.env.Session)
 	if _, err := (reader{t}).row(nodeKey(keySession, e.env.Node), prev); err != nil {
-		return outcome{}, err
+		return Outcome{}, err
 	}
 	if !bytes.Equal(prev.Session, session) {
 		if slices.ContainsFunc(prev.Ended, func(s []byte) bool { return bytes.Equal(s, session) }) {
@@ -99,10 +99,10 @@ func (t *txn) sessionCmd(e logEntry) (outcome, error) {
 	return out, nil
 }
 
-func (t *txn) clusterCmd(e logEntry, c ClusterCmd) (outcome, error) {
+func (t *txn) clusterCmd(e logEntry, c ClusterCmd) (Outcome, error) {
 	prev := new(rowCluster)
 	if _, err := (reader{t}).row([]byte{keyCluster}, prev); err != nil {
-		return outcome{}, err
+		return Outcome{}, err
 	} else if len(prev.ID) != 0 { // an earlier RecoverCmd may have created the row without an ID
 		return refused("the cluster already exists"), nil
 	}
@@ -111,7 +111,7 @@ func (t *txn) clusterCmd(e logEntry, c ClusterCmd) (outcome, error) {
 		level = 1
 	}
 	if level > FeatureLevel {
-		return outcome{}, fmt.Errorf("feature level %d: %w", level, ErrNewer)
+		return Outcome{}, fmt.Errorf("feature level %d: %w", level, ErrNewer)
 	}
 	if c.ID.IsZero() || c.First.ID.IsZero() || c.First.ID != e.env.Node {
 		return refused("a new cluster requires an ID and must be proposed by its first node"), nil
@@ -133,16 +133,16 @@ func (t *txn) putNode(r NodeRecord) {
 	t.set(nodeKey(keyNode, r.ID), packRow(&w))
 }
 
-func (t *txn) feature(c FeatureCmd) (outcome, error) {
+func (t *txn) feature(c FeatureCmd) (Outcome, error) {
 	if c.Level > FeatureLevel {
-		return outcome{}, fmt.Errorf("feature level %d: %w", c.Level, ErrNewer)
+		return Outcome{}, fmt.Errorf("feature level %d: %w", c.Level, ErrNewer)
 	}
 	w := new(rowCluster)
 	if _, err := (reader{t}).row([]byte{keyCluster}, w); err != nil {
-		return outcome{}, err
+		return Outcome{}, err
 	}
 	if c.Level <= w.Level {
-		return outcome{Outcome: Outcome{Kind: Unchanged}}, nil
+		return Outcome{Kind: Unchanged}, nil
 	}
 	w.Level = c.Level
 	t.set([]byte{keyCluster}, packRow(w))
@@ -164,14 +164,14 @@ func (r NodeRecord) check() string {
 	return ""
 }
 
-func (t *txn) nodeCmd(e logEntry, c NodeCmd) (outcome, error) {
+func (t *txn) nodeCmd(e logEntry, c NodeCmd) (Outcome, error) {
 	r := c.Record
 	if r.ID.IsZero() {
 		return refused("node ID is missing"), nil
 	}
 	old, member, err := reader{t}.node(r.ID)
 	if err != nil {
-		return outcome{}, err
+		return Outcome{}, err
 	}
 	switch c.Op {
 	case NodeAdmit:
@@ -195,9 +195,9 @@ func (t *txn) nodeCmd(e logEntry, c NodeCmd) (outcome, error) {
 }
 
 // removeNode removes a member, or the record of a member lost in a recovery.
-func (t *txn) removeNode(n id.Node, member bool) (outcome, error) {
+func (t *txn) removeNode(n id.Node, member bool) (Outcome, error) {
 	if _, lost, err := t.Get(nodeKey(keyLost, n)); err != nil {
-		return outcome{}, err
+		return Outcome{}, err
 	} else if lost {
 		t.delete(nodeKey(keyLost, n)) // the node can no longer rejoin
 		return acceptedOutcome, nil
@@ -260,10 +260,10 @@ func (t *txn) nodes() ([]NodeRecord, error) {
 	return reader{t.db}.nodes()
 }
 
-func (t *txn) admit(e logEntry, c NodeCmd, old NodeRecord, member bool) (outcome, error) {
+func (t *txn) admit(e logEntry, c NodeCmd, old NodeRecord, member bool) (Outcome, error) {
 	inv, ok, err := reader{t}.invite(c.Invite)
 	if err != nil {
-		return outcome{}, err
+		return Outcome{}, err
 	}
 	switch {
 	case !ok || inv.Revoked:
@@ -271,7 +271,7 @@ func (t *txn) admit(e logEntry, c NodeCmd, old NodeRecord, member bool) (outcome
 	case !inv.UsedBy.IsZero() && (inv.UsedBy != c.Record.ID || !member):
 		return refused(ReasonUsedInvite), nil
 	case member && inv.UsedBy == c.Record.ID:
-		return outcome{Outcome: Outcome{Kind: Unchanged, Detail: []byte(old.Name)}}, nil
+		return Outcome{Kind: Unchanged, Detail: []byte(old.Name)}, nil
 	case !inv.Expires.IsZero() && e.timestamp().After(inv.Expires):
 		return refused(ReasonExpiredInvite), nil
 	case member:
@@ -286,7 +286,7 @@ func (t *txn) admit(e logEntry, c NodeCmd, old NodeRecord, member bool) (outcome
 		return refused("the cluster has reached its limit of %d members; remove one with `lockstep node rm`", len(all)), err
 	}
 	if r.Name, err = t.freeName(r.ID, r.Name); err != nil {
-		return outcome{}, err
+		return Outcome{}, err
 	}
 	inv.UsedBy = r.ID
 	t.set(inviteKey(inv.Hash), packRow(inv.row()))
@@ -311,7 +311,7 @@ func (t *txn) freeName(n id.Node, name string) (string, error) {
 	return out, nil
 }
 
-func (t *txn) updateNode(r, old NodeRecord, member bool) (outcome, error) {
+func (t *txn) updateNode(r, old NodeRecord, member bool) (Outcome, error) {
 	if !member {
 		return refused("no such node"), nil
 	}
@@ -331,7 +331,7 @@ func (t *txn) updateNode(r, old NodeRecord, member bool) (outcome, error) {
 	if n.Name != old.Name {
 		var err error
 		if n.Name, err = t.freeName(n.ID, n.Name); err != nil {
-			return outcome{}, err
+			return Outcome{}, err
 		}
 	}
 	out := acceptedOutcome
@@ -340,10 +340,10 @@ func (t *txn) updateNode(r, old NodeRecord, member bool) (outcome, error) {
 	return out, nil
 }
 
-func (t *txn) inviteCmd(e logEntry, c InviteCmd) (outcome, error) {
+func (t *txn) inviteCmd(e logEntry, c InviteCmd) (Outcome, error) {
 	old, ok, err := reader{t}.invite(c.Hash)
 	if err != nil {
-		return outcome{}, err
+		return Outcome{}, err
 	}
 	switch c.Op {
 	case InviteAdd:
@@ -366,17 +366,17 @@ func (t *txn) inviteCmd(e logEntry, c InviteCmd) (outcome, error) {
 
 // replaceNode gives a member a new ID. The old ID is removed and the new one added in the same
 // entry, so the machine always has exactly one identity.
-func (t *txn) replaceNode(e logEntry, c NodeCmd, member bool) (outcome, error) {
+func (t *txn) replaceNode(e logEntry, c NodeCmd, member bool) (Outcome, error) {
 	former, err := reader{t}.formerIDs(c.Record.ID)
 	if err != nil {
-		return outcome{}, err
+		return Outcome{}, err
 	}
 	if member {
 		if len(former) == 0 || former[0] != c.Old {
 			return refused("the node is already a member"), nil
 		}
 		current, _, err := reader{t}.node(c.Record.ID)
-		return outcome{Outcome: Outcome{Kind: Unchanged, Detail: []byte(current.Name)}}, err
+		return Outcome{Kind: Unchanged, Detail: []byte(current.Name)}, err
 	}
 	if c.Old == e.env.Node {
 		return refused("a node's replacement must be proposed by another member"), nil
@@ -386,7 +386,7 @@ func (t *txn) replaceNode(e logEntry, c NodeCmd, member bool) (outcome, error) {
 		old, ok, err = t.lostNode(c.Old)
 	}
 	if err != nil {
-		return outcome{}, err
+		return Outcome{}, err
 	}
 	if !ok {
 		return refused(ReasonNotMember), nil
@@ -400,14 +400,14 @@ func (t *txn) replaceNode(e logEntry, c NodeCmd, member bool) (outcome, error) {
 		return refused("%s", reason), nil
 	}
 	if err := t.deleteMember(c.Old); err != nil {
-		return outcome{}, err
+		return Outcome{}, err
 	}
 	t.delete(nodeKey(keyLost, c.Old))
 	if r.Name, err = t.replacementName(c.Old, r); err != nil {
-		return outcome{}, err
+		return Outcome{}, err
 	}
 	if err := t.transferIdentity(c.Old, r.ID); err != nil {
-		return outcome{}, err
+		return Outcome{}, err
 	}
 	t.putNode(r)
 	out := acceptedOutcome
@@ -456,18 +456,15 @@ func (t *txn) transferIdentity(old, newID id.Node) error {
 }
 
 // moveLanes moves one kind of lane row to a new node ID. Incomplete bodies are discarded
-// because their session has ended, and each lane is allowed one sequence gap. Outcomes can be
-// large, so they are written directly to the store. That is safe because nothing reads them
-// until the new ID is a member.
+// because their session has ended, and each lane is allowed one sequence gap.
 func (t *txn) moveLanes(kind byte, old, newID id.Node) error {
 	prefix := nodeKey(kind, old)
-	b := newSpillBatch(t.db, t.limit)
-	return b.finish(reader{t}.prefix(prefix, func(k, value []byte) error {
+	return reader{t}.prefix(prefix, func(k, value []byte) error {
 		t.delete(k)
 		to := append(nodeKey(kind, newID), k[len(prefix):]...)
 		switch kind {
 		case keyOutcome:
-			b.set(to, value)
+			t.set(to, bytes.Clone(value))
 		case keyLane:
 			l := new(rowLane)
 			if err := unpackRow(value, l); err != nil {
@@ -475,8 +472,8 @@ func (t *txn) moveLanes(kind byte, old, newID id.Node) error {
 			}
 			t.set(to, packRow(&rowLane{Last: l.Last, First: l.First, AllowGap: true}))
 		}
-		return b.flushIfFull()
-	}))
+		return nil
+	})
 }
 
 // allowsGap reports whether the lane's next proposal may skip sequence numbers. The first
@@ -495,24 +492,24 @@ func (t *txn) allowsGap(n id.Node, l rowLane) (bool, error) {
 }
 
 // recoverCmd removes every member except the author and records them as lost.
-func (t *txn) recoverCmd(e logEntry, c RecoverCmd) (outcome, error) {
+func (t *txn) recoverCmd(e logEntry, c RecoverCmd) (Outcome, error) {
 	w := new(rowCluster)
 	if _, err := (reader{t}).row([]byte{keyCluster}, w); err != nil {
-		return outcome{}, err
+		return Outcome{}, err
 	}
 	if c.Recoveries != w.Recoveries+1 {
 		return refused("this recovery has already been applied"), nil
 	}
 	all, err := t.nodes()
 	if err != nil {
-		return outcome{}, err
+		return Outcome{}, err
 	}
 	for _, r := range all {
 		if r.ID == e.env.Node {
 			continue
 		}
 		if err := t.deleteMember(r.ID); err != nil {
-			return outcome{}, err
+			return Outcome{}, err
 		}
 		lost := toWireNode(r)
 		t.set(nodeKey(keyLost, r.ID), packRow(&lost))
@@ -520,7 +517,7 @@ func (t *txn) recoverCmd(e logEntry, c RecoverCmd) (outcome, error) {
 	// Allow a gap in the author's own lanes. Its latest proposals may have been lost with the
 	// log.
 	if err := t.moveLanes(keyLane, e.env.Node, e.env.Node); err != nil {
-		return outcome{}, err
+		return Outcome{}, err
 	}
 	w.Recoveries = c.Recoveries
 	t.set([]byte{keyCluster}, packRow(w))

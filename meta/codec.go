@@ -8,6 +8,8 @@ import (
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
 // ErrNewer is returned for a command, log entry or row with an unknown version, kind or field.
@@ -16,9 +18,9 @@ import (
 var ErrNewer = errors.New("written by a newer version of lockstep: upgrade this node")
 
 // ErrCorrupt is returned for data that is invalid in every version of the format.
-var ErrCorrupt = errors.New("corrupt metadata")
+var ErrCorrupt = history.ErrCorrupt
 
-// ErrTooLarge is returned for a command that exceeds MaxCommand, MaxChanges or MaxWeight.
+// ErrTooLarge is returned for a command that exceeds MaxCommand or MaxChanges.
 var ErrTooLarge = errors.New("command too large")
 
 // MaxCommand is the maximum size in bytes of an encoded command before compression. It bounds

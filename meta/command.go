@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // Command is an operation on the state machine. Only the types in this package implement it.
@@ -13,19 +14,18 @@ type Command interface{ kind() commandKind }
 type commandKind uint8
 
 const (
-	kindSession   commandKind = 1
-	kindCommit    commandKind = 2
-	kindRollback  commandKind = 3
-	kindResolve   commandKind = 4
-	kindFolder    commandKind = 5
-	kindNode      commandKind = 6
-	kindInvite    commandKind = 7
-	kindCluster   commandKind = 8
-	kindTag       commandKind = 9
-	kindRetention commandKind = 10
-	kindPrune     commandKind = 11
-	kindFeature   commandKind = 12
-	kindRecover   commandKind = 13
+	kindSession  commandKind = 1
+	kindCommit   commandKind = 2
+	kindRollback commandKind = 3
+	kindResolve  commandKind = 4
+	kindFolder   commandKind = 5
+	kindNode     commandKind = 6
+	kindInvite   commandKind = 7
+	kindCluster  commandKind = 8
+	kindTag      commandKind = 9
+	kindPrune    commandKind = 11
+	kindFeature  commandKind = 12
+	kindRecover  commandKind = 13
 )
 
 // Session starts a new session for the proposing node. A daemon proposes it at startup, and
@@ -39,23 +39,15 @@ type CommitCmd struct {
 	Folder  id.Folder
 	Origin  Origin
 	Message string
-	Changes []Change
-	// Acked acknowledges the author's outcomes up to this sequence number. The author will not
-	// refer to them in Base.Own again, so the state machine deletes them.
+	// Changes has at most one change per entry and at most MaxChanges in all, in any order.
+	Changes []entry.Change
+	// Acked lets the state machine delete the author's outcomes up to this sequence number.
 	Acked id.Sequence
-	// Seen is the newest revision that the author had fully synced when it made the changes. A
-	// Base covers only one path, so Seen acts as the base for the contents of a deleted or
-	// moved directory. The author's own changes always count as seen. If Seen is zero, as after
-	// a restart, nothing else does.
-	//
-	// The author may send a directory as a single change only if its contents match Seen
-	// exactly. Otherwise it must send one change per path and use DeleteAlone.
-	Seen Base
 }
 
 // RollbackCmd creates a revision that restores Path to its state at revision Target. An empty
 // Path means the whole folder. The command is refused unless TargetHash is the prefix of
-// Target's hash.
+// Target's hash. Entries get their old IDs back, except those that now live outside Path.
 type RollbackCmd struct {
 	Folder     id.Folder
 	Path       id.Path
@@ -64,7 +56,7 @@ type RollbackCmd struct {
 	Message    string
 	// Undelete, if not empty, is used instead of Path and makes the command create paths only. Each
 	// listed path is restored with its missing parents but without its descendants. It is skipped if
-	// it exists or if a parent is not a directory. It requires LevelUndelete.
+	// it exists or if a parent is not a directory.
 	Undelete []id.Path
 }
 
@@ -155,8 +147,8 @@ const (
 // the log entry's timestamp. NodeUpdate copies the non-zero values of Name, Address and Role.
 //
 // NodeReplace gives an existing machine a new key. The new record inherits the old one's name,
-// role and lanes, so queued proposals keep their sequence numbers and Base.Own references stay
-// valid. The proposer must verify that the old key authorized the replacement.
+// role and lanes, so queued proposals keep their sequence numbers.
+// The proposer must verify that the old key authorized the replacement.
 //
 // NodeAdmit and NodeReplace are idempotent.
 type NodeCmd struct {
@@ -191,7 +183,7 @@ type InviteCmd struct {
 type ClusterCmd struct {
 	ID    id.Cluster
 	First NodeRecord
-	// Level is the feature level the cluster starts with; 0 means 1, as in old logs.
+	// Level is the feature level the cluster starts with; 0 means 1.
 	Level uint32
 }
 
@@ -212,19 +204,11 @@ type TagCmd struct {
 	Remove   bool
 }
 
-// RetentionCmd is reserved and always refused. The retention policy is stored in
-// OptionRetention.
-type RetentionCmd struct {
-	Folder id.Folder
-	Policy string
-}
-
 // RevisionRange is an inclusive range of revisions.
 type RevisionRange struct{ First, Last id.Revision }
 
 // PruneCmd prunes revisions from a folder's history, leaving only their headers. It skips the
-// head and the revisions needed by tags and open conflicts. It is proposed in the folder's lane
-// and requires LevelPrune.
+// head and the revisions needed by tags and open conflicts. It is proposed in the folder's lane.
 //
 // Applying it takes time proportional to the number of versions created between each pruned
 // revision and the next retained one. The proposer must bound that work.
@@ -235,27 +219,25 @@ type PruneCmd struct {
 	// refused if the policy changed while it was queued.
 	Policy string
 	// DeferSweep marks the revisions as pruned but leaves their versions for later commands to
-	// delete, because one revision can have too many for a single entry. It requires
-	// LevelSweep.
+	// delete, because one revision can have too many for a single entry.
 	DeferSweep bool
 	// SweepUntil continues a deferred sweep up to, but not including, this position; see
-	// View.Unswept. It requires LevelSweep.
+	// View.Unswept.
 	SweepUntil Position
 }
 
 // FeatureCmd raises the cluster's feature level. Nodes that do not support the level stop.
 type FeatureCmd struct{ Level uint32 }
 
-func (Session) kind() commandKind      { return kindSession }
-func (CommitCmd) kind() commandKind    { return kindCommit }
-func (RollbackCmd) kind() commandKind  { return kindRollback }
-func (ResolveCmd) kind() commandKind   { return kindResolve }
-func (FolderCmd) kind() commandKind    { return kindFolder }
-func (NodeCmd) kind() commandKind      { return kindNode }
-func (InviteCmd) kind() commandKind    { return kindInvite }
-func (ClusterCmd) kind() commandKind   { return kindCluster }
-func (TagCmd) kind() commandKind       { return kindTag }
-func (RetentionCmd) kind() commandKind { return kindRetention }
-func (PruneCmd) kind() commandKind     { return kindPrune }
-func (FeatureCmd) kind() commandKind   { return kindFeature }
-func (RecoverCmd) kind() commandKind   { return kindRecover }
+func (Session) kind() commandKind     { return kindSession }
+func (CommitCmd) kind() commandKind   { return kindCommit }
+func (RollbackCmd) kind() commandKind { return kindRollback }
+func (ResolveCmd) kind() commandKind  { return kindResolve }
+func (FolderCmd) kind() commandKind   { return kindFolder }
+func (NodeCmd) kind() commandKind     { return kindNode }
+func (InviteCmd) kind() commandKind   { return kindInvite }
+func (ClusterCmd) kind() commandKind  { return kindCluster }
+func (TagCmd) kind() commandKind      { return kindTag }
+func (PruneCmd) kind() commandKind    { return kindPrune }
+func (FeatureCmd) kind() commandKind  { return kindFeature }
+func (RecoverCmd) kind() commandKind  { return kindRecover }

@@ -1,12 +1,64 @@
 package meta
 
 import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
+	"github.com/lockstep-sync/lockstep/meta/rules"
 )
+
+// Conflicts calls fn for each of the folder's conflict records, oldest first.
+func (v *View) Conflicts(f id.Folder, fn func(Conflict) error) (err error) {
+	t := v.paths(f)
+	defer func() { err = cmp.Or(t.Close(), err) }()
+	return v.d.prefix(folderKey(keyConflict, f), func(k, b []byte) error {
+		x, err := decodeConflict(f, conflictNumber(k), b)
+		x.setPaths(t)
+		if err := cmp.Or(err, t.Err()); err != nil {
+			return err
+		}
+		return fn(x)
+	})
+}
+
+// conflictNumber returns the number at the end of a conflictKey or openKey.
+func conflictNumber(key []byte) uint64 { return binary.BigEndian.Uint64(key[len(key)-8:]) }
+
+// Conflict returns conflict record n and reports whether it exists.
+func (v *View) Conflict(f id.Folder, n uint64) (Conflict, bool, error) {
+	x, ok, err := v.d.conflict(f, n)
+	if !ok {
+		return x, false, err
+	}
+	t := v.paths(f)
+	x.setPaths(t)
+	return x, true, t.Close()
+}
+
+// revision returns the revision at which to read the conflict's paths and sides.
+func (c Conflict) revision() id.Revision { return cmp.Or(c.frozenAt, ^id.Revision(0)) }
+
+func (c *Conflict) setPaths(t history.Paths) {
+	_, r := t.Retained(c.revision())
+	c.Path, c.CopyPath = t.Locate(c.ID, r).Path, t.Locate(c.CopyID, r).Path
+}
+
+// current returns the winning entry at r or, if it has been deleted, the one that took its place.
+func (c Conflict) current(t *history.Tree, r id.Revision) history.Record {
+	x := t.At(c.ID, r)
+	if i, ok := t.ChildAt(x.Location, r); ok && !x.IsLive() && i != c.CopyID {
+		return t.At(i, r)
+	}
+	return x
+}
 
 // Sides holds the versions involved in a conflict. A missing base or a deleted side has an
 // Absent Entry. A hidden loser is returned with its Entry filled in.
@@ -20,285 +72,196 @@ type Sides struct {
 	Other Version
 }
 
+// side returns an entry's version at r, with a path and revision under which View.At finds it.
+func side(t history.Paths, i entry.ID, r id.Revision) Version {
+	x := t.Locate(i, r)
+	if byPath := t.Lookup(x.Path, r); byPath.Version == x.Version {
+		x = byPath
+	}
+	out := versionOf(x)
+	out.Entry = cmp.Or(out.Entry, out.Lost)
+	return out
+}
+
 // Sides returns the versions involved in conflict x.
-func (v *View) Sides(x Conflict) (s Sides, err error) {
-	head, err := v.head(x.Folder)
-	if err != nil {
-		return s, err
-	}
-	if x.Base != 0 {
-		if s.Base, err = v.ancestorAt(x.Folder, x.Path, x.Base); err != nil {
-			return s, err
-		}
-	}
-	if x.State == ConflictAutomatic {
-		return v.automaticSides(x, s)
-	}
-	until, changed := head, false
-	if x.State == ConflictResolved {
-		until, changed = min(head, x.ResolvedAt), x.Resolution != KeepWinner.String() && x.Resolution != KeepBoth.String()
-	}
-	if s.Current, err = v.newestOf(x.Folder, x.Path, until, func(y Version) bool {
-		return !changed || y.Revision < x.ResolvedAt || y.Revision <= x.Loser
-	}); err != nil {
-		return s, err
-	}
-	s.Other, err = v.newestOf(x.Folder, x.CopyPath, until, func(y Version) bool {
-		return x.Hidden && y.Lost.Kind != Absent || !x.Hidden && y.storedEntry().Kind != Absent
-	})
-	if s.Other.Lost.Kind != Absent {
-		s.Other.Entry = s.Other.Lost
-	}
-	return s, err
+func (v *View) Sides(x Conflict) (Sides, error) {
+	t, r := v.paths(x.Folder), x.revision()
+	s := Sides{Base: side(t, x.ID, x.Base), Current: side(t, x.current(t.Tree, r).ID, r), Other: side(t, x.CopyID, r)}
+	return s, t.Close()
 }
 
-// OriginalSides returns the winning and losing versions as they were when the conflict
-// occurred.
+// OriginalSides returns the winning and losing versions as they were when the conflict occurred.
 func (v *View) OriginalSides(x Conflict) (winner, loser Version, err error) {
-	if winner, err = v.ancestorAt(x.Folder, x.Path, x.Winner); err != nil {
-		return winner, loser, err
-	}
-	if !x.Hidden {
-		loser, err = v.ancestorAt(x.Folder, x.CopyPath, x.Loser)
-		return winner, loser, err
-	}
-	loser, err = v.newestOf(x.Folder, x.CopyPath, x.Loser, func(y Version) bool { return y.Lost.Kind != Absent })
-	loser.Entry = loser.Lost
-	return winner, loser, err
+	t := v.paths(x.Folder)
+	return side(t, x.ID, x.Winner), side(t, x.CopyID, x.Loser), t.Close()
 }
 
-// automaticSides completes s for an automatically resolved conflict.
-func (v *View) automaticSides(x Conflict, s Sides) (Sides, error) {
-	var err error
-	if x.Winner != 0 {
-		if s.Current, err = v.ancestorAt(x.Folder, x.Path, x.Winner); err != nil {
-			return s, err
-		}
-		if to := s.Current.To; to != "" { // the first of two renames
-			y, _, err := v.d.at(x.Folder, to, x.Winner)
-			if err != nil {
-				return s, err
-			}
-			s.Current = y.Version
-		}
-	}
-	if x.Kind == ConflictEditDelete { // the delete may have been dropped without creating a version
-		s.Other = Version{Path: x.Path, Revision: x.Loser}
-		return s, nil
-	}
-	if x.Loser != 0 {
-		s.Other, err = v.ancestorAt(x.Folder, x.Path, x.Loser)
-	}
-	return s, err
+// conflictTracker opens and closes the conflict records of one commit.
+type conflictTracker struct {
+	c *commit
+	// reported holds the conflicts that the rules found in changes.
+	reported []rules.Conflict
+	changes  []entry.Change
+	// affected holds the open records whose entries changed, with the user's choice if there is one.
+	affected map[uint64]Keep
 }
 
-// newestOf returns the newest version of p at or before until that satisfies want.
-func (v *View) newestOf(f id.Folder, p id.Path, until id.Revision, want func(Version) bool) (out Version, err error) {
-	return v.d.newestOf(f, p, until, want)
-}
-
-func (d reader) newestOf(f id.Folder, p id.Path, until id.Revision, want func(Version) bool) (out Version, err error) {
-	out.Path = p
-	err = d.versions(f, p, until, 0, func(y version) (bool, error) {
-		if !want(y.Version) {
-			return true, nil
-		}
-		out = y.Version
-		return false, nil
-	})
-	return out, err
-}
-
-// ancestorAt returns the version at r of the entry that is now at p. It follows moves made
-// since r, and earlier moves that a rollback has since undone.
-func (v *View) ancestorAt(f id.Folder, p id.Path, r id.Revision) (Version, error) {
-	head, err := v.head(f)
-	if err != nil {
-		return Version{}, err
-	}
-	pruned, err := v.pruned(f)
-	if err != nil {
-		return Version{}, err
-	}
-	return v.d.ancestorAt(f, p, r, head, pruned, func(id.Revision) {})
-}
-
-// ancestorAt implements View.ancestorAt. It calls visit with the revision of each version that
-// the result depends on.
-func (d reader) ancestorAt(f id.Folder, p id.Path, r, head id.Revision, pruned prunedSet, visit func(id.Revision)) (Version, error) {
-	from := p
-	for range maxHops {
-		x, _, err := d.atChecked(f, p, r, pruned)
-		if visit(x.Revision); err != nil || x.live() {
-			return x.Version, err
-		}
-		move, err := d.newestOf(f, p, head, func(y Version) bool { return y.Entry.Kind != Absent && y.From != "" })
-		if err != nil {
-			return Version{}, err
-		}
-		if move.From == "" || move.Revision <= r {
-			break
-		}
-		visit(move.Revision)
-		p, head = move.From, move.Revision-1
-	}
-	x, _, err := d.atChecked(f, from, r, pruned)
-	for i := 0; err == nil && !x.live() && x.To != "" && i < maxHops; i++ {
-		visit(x.Revision)
-		x, _, err = d.atChecked(f, x.To, r, pruned)
-	}
-	visit(x.Revision)
-	return x.Version, err
-}
-
-// rowWriter is a write buffer that can read its own writes. txn and spillBatch implement it.
-type rowWriter interface {
-	kv.Reader
-	set(key, value []byte)
-	delete(key []byte)
-}
-
-// spillBatch writes rows to the store in batches of bounded size.
-type spillBatch struct {
-	*kv.Batch
-	db    *kv.DB
-	limit int
-}
-
-func newSpillBatch(db *kv.DB, limit int) *spillBatch {
-	return &spillBatch{db.NewReadBatch(), db, limit}
-}
-
-func (b *spillBatch) set(key, value []byte) { b.Set(key, value) }
-func (b *spillBatch) delete(key []byte)     { b.Delete(key) }
-
-// flushIfFull commits the batch if it has reached its limit. Call it only between rows that
-// need not be written atomically.
-func (b *spillBatch) flushIfFull() error {
-	if b.Len() < b.limit {
+func (k *conflictTracker) findAffected(records []history.Record) error {
+	if k.c.state.Open == 0 {
 		return nil
 	}
-	err := b.Commit(false)
-	b.Batch = b.db.NewReadBatch()
-	return err
-}
-
-// finish commits the remaining rows if err is nil. Otherwise it discards them and returns err.
-func (b *spillBatch) finish(err error) error {
+	if k.affected == nil {
+		k.affected = map[uint64]Keep{}
+	}
+	all := folderKey(keyOpen, k.c.folder.ID)
+	it, err := k.c.t.db.Iter(all, kv.PrefixEnd(all))
 	if err != nil {
-		b.Discard()
 		return err
 	}
-	return b.Commit(false)
+	for i := range records {
+		prefix := slices.Concat(all, records[i].ID[:])
+		for it.Seek(prefix); it.Next() && bytes.HasPrefix(it.Key(), prefix); {
+			if n := conflictNumber(it.Key()); k.affected[n] == 0 {
+				k.affected[n] = 0
+			}
+		}
+	}
+	return it.Close()
 }
 
-// writeRecords writes the conflict records that the commit created or updated and returns the
-// new running digest. hasRevision is true if the commit creates a revision.
-func (c *commit) writeRecords(hasRevision bool) (id.Digest, error) {
-	sum, err := getFixed[id.Digest](c.state.Records)
-	if err != nil {
-		return sum, err
-	}
-	size := 0
-	for i := range c.conflicts {
-		x := &c.conflicts[i]
-		if !hasRevision {
-			x.forget(c.rev, c.head.Revision)
+// finish writes the records. The commit's state must already have its final revision.
+func (k *conflictTracker) finish() error {
+	c := k.c
+	stillOpen := map[entry.ID]bool{}
+	for _, n := range slices.Sorted(maps.Keys(k.affected)) {
+		x, ok, err := reader{c.t}.conflict(c.folder.ID, n)
+		if !ok || x.State != ConflictOpen {
+			return cmp.Or(err, fmt.Errorf("%w: conflict %d is indexed as open but is not", ErrCorrupt, n))
 		}
-		sum = recordsHash(sum, *x)
-		size += 400 + 2*len(x.Path) + 2*len(x.CopyPath)
-	}
-	c.state.Records = putFixed(sum)
-	rest := c.conflicts
-	if size >= c.t.limit {
-		if rest, err = c.spillRecords(); err != nil {
-			return sum, err
+		keep := cmp.Or(k.affected[n], k.impliedChoice(x))
+		if keep == 0 {
+			stillOpen[x.CopyID] = true
+			continue
 		}
-	}
-	for _, x := range rest {
-		if err := writeRecord(c.t, x); err != nil {
-			return sum, err
+		x.State, x.Resolution, x.ResolvedBy = ConflictResolved, keep.String(), c.header.Node
+		x.ResolvedAt, x.frozenAt = id.Revision(c.state.Revision), c.head
+		if x.Hidden && keep == KeepBoth {
+			x.Hidden, x.frozenAt = false, x.ResolvedAt
 		}
+		k.write(x)
 	}
-	return sum, nil
-}
-
-// spillRecords writes the new records directly to the store, where they are invisible until the
-// folder's state row counts them. It returns the updates to existing records, which must be
-// written atomically with the entry.
-func (c *commit) spillRecords() (rest []Conflict, err error) {
-	if err := c.t.flush(); err != nil {
-		return nil, err
-	}
-	before, err := reader{c.t}.state(c.folder)
-	if err != nil {
-		return nil, err
-	}
-	b := newSpillBatch(c.t.db, c.t.limit)
-	for _, x := range c.conflicts {
-		if x.Number <= before.Conflicts {
-			rest = append(rest, x)
-		} else if err = writeRecord(b, x); err == nil {
-			err = b.flushIfFull()
-		}
-		if err != nil {
-			break
-		}
-	}
-	return rest, b.finish(err)
-}
-
-// dropUnfinishedRecords deletes and unindexes the conflict records that s does not count.
-func dropUnfinishedRecords(db *kv.DB, f id.Folder, s rowState) error {
-	b := newSpillBatch(db, maxBatch)
-	return b.finish(reader{db}.conflicts(f, s.Conflicts+1, kv.PrefixEnd(folderKey(keyConflict, f)), func(x Conflict) error {
-		if err := indexOpen(b, x, false); err != nil {
-			return err
-		}
-		b.delete(conflictKey(f, x.Number))
-		return b.flushIfFull()
-	}))
-}
-
-// writeRecord writes x and updates the index of open conflicts.
-func writeRecord(w rowWriter, x Conflict) error {
-	old, _, err := reader{w}.conflict(x.Folder, x.Number)
-	if err == nil {
-		err = indexOpen(w, old, false)
-	}
-	if err == nil {
-		err = indexOpen(w, x, true)
-	}
-	w.set(conflictKey(x.Folder, x.Number), packRow(x.row()))
-	return err
-}
-
-// indexOpen adds x to the index of open conflicts under both its paths, or removes it. It does
-// nothing unless x is open.
-func indexOpen(w rowWriter, x Conflict, add bool) error {
-	if x.State != ConflictOpen {
+	if len(k.reported) == 0 {
 		return nil
 	}
-	for _, p := range []id.Path{x.Path, x.CopyPath} {
-		var o rowOpen
-		key := openKey(x.Folder, p)
-		if _, err := (reader{w}).row(key, &o); err != nil {
-			return fmt.Errorf("index conflict %d: %w", x.Number, err)
-		}
-		i, found := slices.BinarySearch(o.Numbers, x.Number)
-		switch {
-		case found == add:
-			continue
-		case add:
-			o.Numbers = slices.Insert(o.Numbers, i, x.Number)
-		default:
-			o.Numbers = slices.Delete(o.Numbers, i, i+1)
-		}
-		if len(o.Numbers) == 0 {
-			w.delete(key)
-		} else {
-			w.set(key, packRow(&o))
+	byID, byBase := map[entry.ID]*entry.Change{}, map[entry.VersionID]*entry.Change{}
+	for i := range k.changes {
+		if change := &k.changes[i]; change.Old.Exists() {
+			byID[change.ID], byBase[change.Base] = change, change
 		}
 	}
+	for _, found := range k.reported {
+		if stillOpen[found.Copy] {
+			continue
+		}
+		x := k.newRecord(found)
+		if change := cmp.Or(byBase[found.Base], byID[found.ID]); change != nil && found.Kind != rules.NameConflict {
+			x.Base = k.baseRevision(found.ID, change)
+		}
+		k.write(x)
+	}
 	return nil
+}
+
+// impliedChoice returns how the commit resolves x by ordinary file operations, or 0 if it does not.
+func (k *conflictTracker) impliedChoice(x Conflict) Keep {
+	oldWinner, oldLoser := x.current(k.c.base, k.c.head), k.c.base.Head(x.CopyID)
+	winner, loser := k.c.after(oldWinner.ID), k.c.after(x.CopyID)
+	switch {
+	case !loser.IsLive() && winner.IsLive() && winner.Kind != Dir && winner.Content == loser.Content:
+		return KeepLoser
+	case loser.State == entry.Hidden:
+		return 0
+	case !loser.IsLive():
+		return KeepWinner
+	case loser.Location == oldWinner.Location:
+		return KeepLoser
+	case !x.Hidden && loser.Name == oldLoser.Name && (loser.Parent == oldLoser.Parent || loser.Parent == winner.Parent):
+		return 0 // The copy was edited, or moved along with the original.
+	}
+	return KeepBoth
+}
+
+func (k *conflictTracker) newRecord(found rules.Conflict) Conflict {
+	c := k.c
+	c.state.Conflicts++
+	x := Conflict{
+		Folder: c.folder.ID, Number: c.state.Conflicts, ID: found.ID, CopyID: found.Copy, Time: c.header.Time,
+		Kind: ConflictEditEdit, State: ConflictOpen, LoserNode: c.header.Node,
+	}
+	if c.header.Changes > 0 {
+		x.Loser = c.header.Revision
+	}
+	before, loser := c.base.At(found.ID, c.head), c.after(found.Copy)
+	earlier, ok, err := reader{c.t}.commit(x.Folder, before.Revision)
+	c.base.Fail(err)
+	if x.Winner, x.WinnerNode = earlier.Revision, earlier.Node; !ok {
+		x.Winner, x.WinnerNode = x.Loser, x.LoserNode
+	}
+	switch found.Kind {
+	case rules.NameConflict:
+		if x.Kind = ConflictCreateCreate; loser.Kind != c.after(found.ID).Kind {
+			x.Kind = ConflictKinds
+		}
+	case rules.MoveConflict:
+		x.Kind = ConflictRenameRename
+	case rules.DeleteConflict:
+		if x.Kind = ConflictEditDelete; !before.IsLive() {
+			x.Winner, x.WinnerNode, x.Loser, x.LoserNode = x.Loser, x.LoserNode, x.Winner, x.WinnerNode
+		}
+	}
+	if x.Hidden = loser.State == entry.Hidden; !loser.Exists() {
+		x.State, x.frozenAt = ConflictAutomatic, id.Revision(c.state.Revision)
+	}
+	return x
+}
+
+// maxBaseSearch limits the versions that one commit reads to find common ancestors.
+const maxBaseSearch = 1 << 20
+
+// baseRevision returns the revision of the version of an entry that a change was based on. If that
+// is not stored, it settles for one with the same content, and then for 0.
+func (k *conflictTracker) baseRevision(i entry.ID, change *entry.Change) (r id.Revision) {
+	limit := maxBaseSearch / len(k.reported)
+	for x := range k.c.base.Records(i, k.c.head) {
+		same := x.IsLive() && x.Content == change.Old.Content
+		if limit--; limit < 0 || r != 0 && !same {
+			break
+		}
+		if same {
+			if r = x.Revision; x.Version.Version == change.Base {
+				break
+			}
+		}
+	}
+	return r
+}
+
+// write stores a new or newly resolved record. An open one is indexed under the entries whose
+// changes can resolve it.
+func (k *conflictTracker) write(x Conflict) {
+	c := k.c
+	c.header.Records = recordsHash(c.header.Records, x)
+	c.t.set(conflictKey(x.Folder, x.Number), packRow(x.row()))
+	switch x.State {
+	case ConflictOpen:
+		c.state.Open++
+		c.t.set(openKey(x.Folder, x.CopyID, x.Number), []byte{})
+		if x.Hidden {
+			c.t.set(openKey(x.Folder, x.ID, x.Number), []byte{})
+		}
+	case ConflictResolved:
+		c.state.Open--
+		c.t.delete(openKey(x.Folder, x.CopyID, x.Number))
+		c.t.delete(openKey(x.Folder, x.ID, x.Number))
+	}
 }

@@ -22,33 +22,19 @@
 //
 // # Storage
 //
-// keys.go lists the key-value pairs, called rows. A folder's state row holds its head revision, and
-// anything newer is invisible. A large commit uses this to spill versions and conflict records to
-// the store before it completes. After a crash, [Machine.Reload] deletes those rows and replaying
-// the log recreates them. Rows that are looked up by key (point rows), such as the state row, are
-// written atomically with the applied index.
+// keys.go lists the key-value pairs, called rows, and package history stores the versions of entries.
+// A folder's state row holds its head revision, and anything newer is invisible. A large rollback
+// uses this to spill versions to the store before it completes. After a crash, [Machine.Reload]
+// deletes them and replaying the log recreates them. Rows that are looked up by key (point rows),
+// such as the state row, are written atomically with the applied index.
 //
 // Pruning deletes the versions that are visible only at pruned revisions. Commit headers remain, as
-// does the newest version of every path, even a tombstone, because a node that has been offline
+// does the newest version of every entry, even a tombstone, because a node that has been offline
 // needs it to learn what happened to its file.
 //
-// # Conflict rules
+// # Conflicts
 //
-// The files named rules_*.go implement these rules. Every [Change] has a [Base], the version it was
-// made from. If the path has changed since then, the two changes are concurrent:
-//
-//   - Identical changes collapse into one, and a content change merges with an attribute change.
-//   - For different contents or file types, the first commit keeps the path. The second becomes a
-//     conflict copy and opens a [Conflict]. With the folder option conflicts=history, a losing file
-//     or symlink is stored only in history.
-//   - An edit or a move wins over a delete. Deleting a directory preserves whatever the author had
-//     not seen in it.
-//   - An edit follows a move of the file or of a parent directory. The exception is a rename to a
-//     backup name, such as "file~", when another file was moved into its place.
-//   - Of two moves of the same entry, the first wins.
-//   - A move onto an occupied path becomes a conflict copy, except that identical files collapse
-//     and directories merge.
-//
+// Package rules decides what a [CommitCmd] does. Each conflict that it finds gets a [Conflict] record.
 // An open conflict is closed by a [ResolveCmd], or when a user deletes or renames the conflict copy.
 // Rollbacks and resolutions apply to the head and are refused if their preconditions no longer hold.
 //

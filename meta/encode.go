@@ -1,52 +1,24 @@
 package meta
 
 import (
-	"errors"
+	"encoding/binary"
 	"fmt"
-	"strings"
 
+	"github.com/lockstep-sync/lockstep/internal/fields"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
-// MaxChanges is the format's limit on the number of changes in a commit. Leaders enforce the
-// stricter MaxWeight.
-const MaxChanges = 1 << 18
+// MaxChanges limits the number of changes in a commit. That many always fit in MaxCommand, unless
+// they have long symlink targets, owners or extended attributes; see ChangeSize.
+const MaxChanges = 20000
 
-// MaxWeight limits the total Weight of a commit's changes. It allows about 60,000 changes with
-// short paths, or 5 MiB of path names. LogEntries rejects heavier commits. A commit within
-// MaxWeight always fits in MaxCommand.
-const MaxWeight = MaxCommand - 64<<10
+// MaxChangeBytes is the total ChangeSize that is certain to fit in one commit.
+const MaxChangeBytes = MaxCommand - 2*maxMessage
 
-// Weight estimates the cost of c for comparison with MaxWeight. It exceeds the encoded size in
-// bytes and is about an eighth of the memory needed to apply c if it conflicts. Paths count
-// three times because a conflict stores them in the outcome, the record and the index.
-// Ancestors beyond freeDepth add weight because each may have to be created.
-func (c Change) Weight() int {
-	deeper := max(0, strings.Count(string(c.Path), "/")-freeDepth)
-	return 256 + 3*(len(c.Path)+len(c.From)+len(c.Entry.Target)) + deeper*(128+min(len(c.Path), id.MaxPath)/2)
-}
-
-// freeDepth is the directory depth up to which ancestors add no weight. Few real trees are
-// deeper.
-const freeDepth = 16
-
-func checkWeight(sum int) error {
-	if sum > MaxWeight {
-		return fmt.Errorf("commit with weight %d: %w (limit %d)", sum, ErrTooLarge, MaxWeight)
-	}
-	return nil
-}
-
-// CheckWeight returns an error wrapping ErrTooLarge if c exceeds MaxWeight. The caller should
-// then split the commit.
-func CheckWeight(c Command) error {
-	commit, _ := c.(CommitCmd)
-	sum := 0
-	for _, ch := range commit.Changes {
-		sum += ch.Weight()
-	}
-	return checkWeight(sum)
-}
+// ChangeSize returns the encoded size of c in bytes.
+func ChangeSize(c entry.Change) int { return len(history.AppendChange(make([]byte, 0, 512), &c)) }
 
 // encodeCommand encodes c as a version byte, a kind byte and a msgpack map.
 func encodeCommand(c Command) ([]byte, error) {
@@ -80,10 +52,8 @@ func encodeCommand(c Command) ([]byte, error) {
 		w = &wireClusterCmd{putFixed(c.ID), toWireNode(c.First), c.Level}
 	case TagCmd:
 		w = &wireTag{putFixed(c.Folder), c.Name, uint64(c.Revision), c.Remove}
-	case RetentionCmd:
-		w = &wireRetention{putFixed(c.Folder), c.Policy}
 	case PruneCmd:
-		p := &wirePrune{Folder: putFixed(c.Folder), Policy: c.Policy, Later: c.DeferSweep, Until: uint64(c.SweepUntil.Revision), UntilPath: []byte(c.SweepUntil.Path)}
+		p := &wirePrune{Folder: putFixed(c.Folder), Policy: c.Policy, Later: c.DeferSweep, Until: uint64(c.SweepUntil.Revision), UntilID: putFixed(c.SweepUntil.ID)}
 		for _, r := range c.Drop {
 			p.Drop = append(p.Drop, wireRange{uint64(r.First), uint64(r.Last)})
 		}
@@ -108,10 +78,8 @@ func decodeCommand(b []byte) (Command, error) {
 		return nil, fmt.Errorf("command version %d: %w", b[0], ErrNewer)
 	}
 	kind, data := commandKind(b[1]), b[2:]
-	longest := 0
 	if len(data) >= prescanThreshold {
-		var err error
-		if longest, err = prescan(data); err != nil {
+		if err := prescan(data); err != nil {
 			return nil, fmt.Errorf("command kind %d: %w", kind, err)
 		}
 	}
@@ -119,15 +87,7 @@ func decodeCommand(b []byte) (Command, error) {
 	case kindSession:
 		return Session{}, unpack(data, &wireEmpty{})
 	case kindCommit:
-		// Preallocate, because growing the slice would double peak memory.
-		if longest > 0 {
-			all := make([]Change, 0, longest)
-			c, err := streamCommit(data, func(ch Change) { all = append(all, ch) })
-			if c.Changes = all; !errors.Is(err, errLayout) {
-				return commandOr(c, err)
-			}
-		}
-		return decodeInto(data, &wireCommit{Changes: make([]wireChange, 0, longest)}, fromWireCommit)
+		return decodeAs(data, fromWireCommit)
 	case kindRollback:
 		return decodeAs(data, fromWireRollback)
 	case kindResolve:
@@ -142,11 +102,6 @@ func decodeCommand(b []byte) (Command, error) {
 		return decodeAs(data, fromWireClusterCmd)
 	case kindTag:
 		return decodeAs(data, fromWireTag)
-	case kindRetention:
-		return decodeAs(data, func(w *wireRetention) (RetentionCmd, error) {
-			f, err := getFixed[id.Folder](w.Folder)
-			return RetentionCmd{f, w.Policy}, err
-		})
 	case kindPrune:
 		return decodeAs(data, fromWirePrune)
 	case kindFeature:
@@ -157,19 +112,9 @@ func decodeCommand(b []byte) (Command, error) {
 	return nil, fmt.Errorf("command kind %d: %w", kind, ErrNewer)
 }
 
-func commandOr(c Command, err error) (Command, error) {
-	if err != nil {
-		return nil, err
-	}
-	return c, nil
-}
-
 // decodeAs unpacks data into a fresh W and converts it.
 func decodeAs[W any, C Command](data []byte, from func(*W) (C, error)) (Command, error) {
-	return decodeInto(data, new(W), from)
-}
-
-func decodeInto[W any, C Command](data []byte, w *W, from func(*W) (C, error)) (Command, error) {
+	w := new(W)
 	if err := unpack(data, w); err != nil {
 		return nil, err
 	}
@@ -181,46 +126,27 @@ func decodeInto[W any, C Command](data []byte, w *W, from func(*W) (C, error)) (
 }
 
 func toWireCommit(c CommitCmd) *wireCommit {
-	w := &wireCommit{putFixed(c.Folder), uint8(c.Origin), bytesOrNil(c.Message), make([]wireChange, len(c.Changes)), uint64(c.Acked),
-		uint64(c.Seen.Revision), putFixed(c.Seen.Hash)}
-	for i, ch := range c.Changes {
-		e := toWireEntry(ch.Entry)
-		w.Changes[i] = wireChange{
-			Op: uint8(ch.Op), Path: bytesOrNil(ch.Path), From: bytesOrNil(ch.From),
-			Own: uint64(ch.Base.Own), Revision: uint64(ch.Base.Revision), Hash: putFixed(ch.Base.Hash), Mask: uint8(ch.Mask),
-			Kind: e.Kind, Mode: e.Mode, MTime: e.MTime, Size: e.Size, Content: e.Content, Manifest: e.Manifest, Target: e.Target,
-		}
+	changes := binary.AppendUvarint(make([]byte, 0, 160*len(c.Changes)), uint64(len(c.Changes)))
+	for i := range c.Changes {
+		changes = history.AppendChange(changes, &c.Changes[i])
 	}
-	return w
+	return &wireCommit{putFixed(c.Folder), uint8(c.Origin), bytesOrNil(c.Message), changes, uint64(c.Acked)}
 }
 
 func fromWireCommit(w *wireCommit) (c CommitCmd, err error) {
-	if len(w.Changes) > MaxChanges {
-		return c, fmt.Errorf("%w: too many changes (%d)", ErrCorrupt, len(w.Changes))
+	r := fields.NewReader(w.Changes)
+	n := r.Uvarint()
+	if n > uint64(min(MaxChanges, r.Len())) {
+		return c, fmt.Errorf("%w: too many changes (%d)", ErrCorrupt, n)
 	}
-	c = CommitCmd{Origin: Origin(w.Origin), Message: string(w.Message), Acked: id.Sequence(w.Acked), Changes: make([]Change, len(w.Changes))}
-	if c.Folder, err = getFixed[id.Folder](w.Folder); err != nil {
-		return c, err
+	c = CommitCmd{Origin: Origin(w.Origin), Message: string(w.Message), Acked: id.Sequence(w.Acked), Changes: make([]entry.Change, n)}
+	for i := range c.Changes {
+		c.Changes[i] = history.ReadChange(r)
 	}
-	c.Seen.Revision = id.Revision(w.Seen)
-	if c.Seen.Hash, err = getFixed[[8]byte](w.Hash); err != nil {
-		return c, err
+	if !r.Done() {
+		return c, fmt.Errorf("%w: malformed changes", ErrCorrupt)
 	}
-	for i := range w.Changes {
-		if c.Changes[i], err = fromWireChange(&w.Changes[i]); err != nil {
-			return c, fmt.Errorf("change %d: %w", i, err)
-		}
-	}
-	return c, nil
-}
-
-func fromWireChange(w *wireChange) (c Change, err error) {
-	c = Change{Op: Op(w.Op), Path: id.Path(w.Path), From: id.Path(w.From), Mask: Fields(w.Mask)}
-	c.Base = Base{Own: id.Sequence(w.Own), Revision: id.Revision(w.Revision)}
-	if c.Base.Hash, err = getFixed[[8]byte](w.Hash); err != nil {
-		return c, err
-	}
-	c.Entry, err = fromWireEntry(wireEntry{w.Kind, w.Mode, w.MTime, w.Size, w.Content, w.Manifest, w.Target})
+	c.Folder, err = getFixed[id.Folder](w.Folder)
 	return c, err
 }
 
@@ -323,6 +249,7 @@ func fromWirePrune(w *wirePrune) (c PruneCmd, err error) {
 	for _, r := range w.Drop {
 		c.Drop = append(c.Drop, RevisionRange{id.Revision(r.First), id.Revision(r.Last)})
 	}
-	c.Policy, c.DeferSweep, c.SweepUntil = w.Policy, w.Later, Position{id.Revision(w.Until), id.Path(w.UntilPath)}
-	return c, nil
+	c.Policy, c.DeferSweep, c.SweepUntil.Revision = w.Policy, w.Later, id.Revision(w.Until)
+	c.SweepUntil.ID, err = getFixed[entry.ID](w.UntilID)
+	return c, err
 }

@@ -7,13 +7,13 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-func (t *txn) folderCmd(e logEntry, c FolderCmd) (outcome, error) {
+func (t *txn) folderCmd(e logEntry, c FolderCmd) (Outcome, error) {
 	if reason := checkOptions(c.Options); reason != "" {
 		return refused("%s", reason), nil
 	}
 	old, ok, err := reader{t}.folder(c.ID)
 	if err != nil {
-		return outcome{}, err
+		return Outcome{}, err
 	}
 	if c.Op != FolderCreate && (!ok || old.Removed) {
 		return refused("no such folder"), nil

@@ -101,10 +101,10 @@ func (m *Machine) notify(records bool) {
 	}
 }
 
-// Result returns the brief outcome of the proposal that the entry at index completed. Only
+// Result returns the outcome of the proposal that the entry at index completed. Only
 // entries recently applied by this process are available. Refusals for a fenced session, a
 // sequence gap or a reused sequence number are not stored, so this is the only way to read
-// them. Use View.Outcome for per-change results.
+// them.
 func (m *Machine) Result(index uint64) (Outcome, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -2,66 +2,44 @@ package meta
 
 import (
 	"cmp"
-	"encoding/binary"
-	"errors"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
 )
-
-// LevelPrune is the feature level that introduced PruneCmd.
-const LevelPrune uint32 = 2
 
 // prune marks revisions as pruned and deletes the versions that are not visible at any retained
 // revision. The deletions reach the store before the log entry completes. That is safe because
 // they change no retained revision, and each batch includes a marker that makes views treat the
 // revisions as pruned.
-func (t *txn) prune(e logEntry, c PruneCmd) (outcome, error) {
-	cluster := new(rowCluster)
-	if _, err := (reader{t}).row([]byte{keyCluster}, cluster); err != nil {
-		return outcome{}, err
-	}
-	if cluster.Level < LevelPrune || cluster.Level < LevelSweep && (c.DeferSweep || c.SweepUntil != Position{}) {
-		return refused(ReasonUnsupported), nil
-	}
+func (t *txn) prune(e logEntry, c PruneCmd) (Outcome, error) {
 	if c.Folder != e.env.Lane || c.Folder.IsZero() {
 		return refused("a prune command must be proposed in its folder's lane"), nil
 	}
-	if len(c.SweepUntil.Path) > id.MaxPath {
-		return refused("the path in the prune command is too long"), nil
-	}
 	if f, ok, err := (reader{t}).folder(c.Folder); err != nil {
-		return outcome{}, err
+		return Outcome{}, err
 	} else if !ok || f.Removed {
 		return refused("unknown or removed folder"), nil
 	} else if f.Options[OptionRetention] != c.Policy {
 		return refused("the folder's retention policy has changed since the prune was planned"), nil
 	}
 	if err := t.flush(); err != nil {
-		return outcome{}, err
+		return Outcome{}, err
 	}
 	d := reader{t.db}
 	s, err := d.state(c.Folder)
 	if err != nil {
-		return outcome{}, err
+		return Outcome{}, err
 	}
 	before, after, err := d.planPrune(c, s)
 	if err != nil {
-		return outcome{}, err
+		return Outcome{}, err
 	}
-	hash, err := getFixed[id.Digest](s.Hash)
-	if err != nil {
-		return outcome{}, err
+	if changed, err := t.applyPrune(c, before, after); err != nil || !changed {
+		return Outcome{Kind: Unchanged}, err
 	}
-	out := outcome{Outcome: Outcome{Kind: Unchanged}, head: Base{Revision: id.Revision(s.Revision), Hash: hash.Prefix()}}
-	changed, err := t.applyPrune(c, before, after)
-	if err != nil {
-		return outcome{}, err
-	}
-	if changed {
-		out.Kind = Accepted
-	}
-	return out, t.dropIters()
+	return acceptedOutcome, nil
 }
 
 // applyPrune stores the folder's new pruned set and runs or defers the sweep as c requests.
@@ -142,40 +120,15 @@ func (d reader) protectedRevisions(f id.Folder, s rowState, pruned prunedSet) (o
 	if err != nil || s.Open == 0 {
 		return out, err
 	}
-	err = d.prefix(folderKey(keyOpen, f), func(_, b []byte) error {
-		o := new(rowOpen)
-		if err := unpackRow(b, o); err != nil {
-			return err
-		}
-		for _, n := range o.Numbers {
-			x, ok, err := d.conflict(f, n)
-			if err != nil || !ok || n > s.Conflicts { // this and later records belong to an incomplete commit
-				return err
-			}
-			out = append(out, x.Base, x.Winner, x.Loser)
-			protect := func(r id.Revision) { out = append(out, r) }
-			for _, r := range []id.Revision{x.Base, x.Winner} {
-				if _, err := d.ancestorAt(f, x.Path, r, id.Revision(s.Revision), pruned, protect); err != nil {
-					return err
-				}
-			}
-			if _, err := d.ancestorAt(f, x.CopyPath, x.Loser, id.Revision(s.Revision), pruned, protect); err != nil {
-				return err
-			}
-			if x.Hidden { // also protect later edits to the hidden loser
-				lost, err := d.loser(x, id.Revision(s.Revision))
-				if err != nil {
-					return err
-				}
-				out = append(out, lost.Revision)
-			}
-		}
-		return nil
+	err = d.prefix(folderKey(keyOpen, f), func(k, _ []byte) error {
+		x, _, err := d.conflict(f, conflictNumber(k))
+		out = append(out, x.Base, x.Winner, x.Loser)
+		return err
 	})
 	return out, err
 }
 
-// sweeper deletes the versions of pruned revisions in batches. Of the versions that a path
+// sweeper deletes the versions of pruned revisions in batches. Of the versions that an entry
 // received in a pruned range and the retained revision that follows it, only the newest
 // survives. Sweeping is idempotent, so it can be repeated after a crash.
 type sweeper struct {
@@ -186,72 +139,28 @@ type sweeper struct {
 	// batch.
 	marker []byte
 	b      *kv.Batch
-	it     *kv.Iter // the folder's versions as of the start of the sweep
 }
 
 // sweep deletes the predecessors of the versions in u that are visible only at pruned
 // revisions.
-func (p *sweeper) sweep(u sweepRange) (err error) {
-	all := folderKey(keyVersion, p.folder)
-	if p.it, err = p.t.db.Iter(all, kv.PrefixEnd(all)); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, p.it.Close()) }()
+func (p *sweeper) sweep(u sweepRange) error {
+	t := history.Open(p.t.db, p.folder, ^id.Revision(0))
 	p.b = p.t.db.NewBatch()
 	defer func() { p.b.Discard() }()
-	err = reader{p.t.db}.eachPosition(p.folder, u, func(at Position) error {
-		if run, ok := p.pruned.find(at.Revision - 1); ok {
-			return p.sweepPath(at.Path, at.Revision, run)
+	for at := range t.Positions(u.from, u.end) {
+		run, ok := p.pruned.find(at.Revision - 1)
+		if !ok {
+			continue
 		}
-		return nil
-	})
-	if err != nil || p.b.Empty() {
+		survivor := t.At(at.ID, run.Last+1)
+		for survivor.Revision == at.Revision && !t.Prune(p.b, &survivor, run.First, p.t.limit) {
+			t.Fail(p.commit())
+		}
+	}
+	if err := t.Close(); err != nil || p.b.Empty() {
 		return err
 	}
 	return p.commit()
-}
-
-// sweepPath deletes the older versions of path within run, provided that r created the
-// surviving version.
-func (p *sweeper) sweepPath(path id.Path, r id.Revision, run RevisionRange) error {
-	p.it.Seek(versionKey(p.folder, path, run.Last+1))
-	if !p.it.Next() {
-		return errors.Join(p.it.Err(), errNoVersion(path, r))
-	}
-	last, err := decodeVersionAt(p.it)
-	if err != nil {
-		return err
-	}
-	if last.Path != path || last.Revision < r {
-		return errNoVersion(path, r)
-	}
-	if last.Revision > r {
-		return nil
-	}
-	removed := false
-	for p.it.Next() {
-		q, rev, ok := parseVersionKey(p.it.Key())
-		if !ok || q != path || rev < run.First {
-			break
-		}
-		v, err := decodeVersionAt(p.it)
-		if err != nil {
-			return err
-		}
-		last.extendGap(v)
-		eraseVersion(p.b, p.folder, path, rev)
-		if removed = true; p.b.Len() >= p.t.limit {
-			p.t.writeVersion(p.b, p.folder, &last)
-			if err := p.commit(); err != nil {
-				return err
-			}
-			removed = false
-		}
-	}
-	if removed {
-		p.t.writeVersion(p.b, p.folder, &last)
-	}
-	return p.it.Err()
 }
 
 // commit writes the batch and starts a new one. A deletion must be in the same batch as the gap
@@ -265,21 +174,8 @@ func (p *sweeper) commit() error {
 	return p.t.afterPruneBatch()
 }
 
-// LevelSweep is the feature level that introduced deferred sweeps; see PruneCmd.DeferSweep.
-const LevelSweep uint32 = 3
-
-// Position is a position in a folder's revision index, which is ordered by revision and then
-// path.
-type Position struct {
-	Revision id.Revision
-	Path     id.Path
-}
-
-func (a Position) before(b Position) bool {
-	return cmp.Or(cmp.Compare(a.Revision, b.Revision), cmp.Compare(a.Path, b.Path)) < 0
-}
-
-func (a Position) key(f id.Folder) []byte { return revisionKey(f, a.Revision, a.Path) }
+// Position is a position in a folder's revision index.
+type Position = history.Position
 
 // sweepRange is a half-open range of versions whose predecessors may need to be deleted. The
 // zero value is empty.
@@ -291,17 +187,17 @@ func sweepRangeFor(run RevisionRange, first id.Revision) sweepRange {
 	return sweepRange{Position{Revision: first + 1}, Position{Revision: run.Last + 2}}
 }
 
-func (u sweepRange) empty() bool { return !u.from.before(u.end) }
+func (u sweepRange) empty() bool { return u.from.Compare(u.end) >= 0 }
 
 // union returns the smallest range that covers u and o.
 func (u sweepRange) union(o sweepRange) sweepRange {
 	if u.empty() {
 		return o
 	}
-	if o.from.before(u.from) {
+	if o.from.Compare(u.from) < 0 {
 		u.from = o.from
 	}
-	if u.end.before(o.end) {
+	if u.end.Compare(o.end) < 0 {
 		u.end = o.end
 	}
 	return u
@@ -310,9 +206,9 @@ func (u sweepRange) union(o sweepRange) sweepRange {
 // split divides u at the given position.
 func (u sweepRange) split(at Position) (before, rest sweepRange) {
 	switch {
-	case !u.from.before(at):
+	case u.from.Compare(at) >= 0:
 		return sweepRange{}, u
-	case !at.before(u.end):
+	case at.Compare(u.end) >= 0:
 		return u, sweepRange{}
 	}
 	return sweepRange{u.from, at}, sweepRange{at, u.end}
@@ -322,15 +218,8 @@ func (u sweepRange) split(at Position) (before, rest sweepRange) {
 func (d reader) unswept(f id.Folder) (sweepRange, error) {
 	w := new(rowPruned)
 	_, err := d.row(folderKey(keyPruned, f), w)
-	return sweepRange{Position{id.Revision(w.From), id.Path(w.FromPath)}, Position{Revision: id.Revision(w.End)}}, err
-}
-
-// eachPosition calls fn with the position of each stored version in u.
-func (d reader) eachPosition(f id.Folder, u sweepRange, fn func(Position) error) error {
-	prefix := len(folderKey(keyRevision, f))
-	return d.each(u.from.key(f), u.end.key(f), func(k, _ []byte) error {
-		return fn(Position{id.Revision(binary.BigEndian.Uint64(k[prefix:])), id.Path(k[prefix+8:])})
-	})
+	from, errID := getFixed[entry.ID](w.FromID)
+	return sweepRange{Position{Revision: id.Revision(w.From), ID: from}, Position{Revision: id.Revision(w.End)}}, cmp.Or(err, errID)
 }
 
 // Unswept reports whether the folder has a deferred sweep. If so, until is the value of
@@ -341,16 +230,13 @@ func (v *View) Unswept(f id.Folder, limit uint64) (until Position, ok bool, err 
 		return until, false, err
 	}
 	until = u.end
-	err = v.d.eachPosition(f, u, func(at Position) error {
+	t := v.tree(f)
+	for at := range t.Positions(u.from, u.end) {
 		if limit == 0 {
 			until = at
-			return errStop
+			break
 		}
 		limit--
-		return nil
-	})
-	if errors.Is(err, errStop) {
-		err = nil
 	}
-	return until, true, err
+	return until, true, t.Close()
 }

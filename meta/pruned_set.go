@@ -28,6 +28,14 @@ func (d prunedSet) find(r id.Revision) (RevisionRange, bool) {
 	return d[i], true
 }
 
+// nearest returns the retained revisions on either side of r, or r twice if it is retained.
+func (d prunedSet) nearest(r id.Revision) (before, after id.Revision) {
+	if run, ok := d.find(r); ok {
+		return run.First - 1, run.Last + 1
+	}
+	return r, r
+}
+
 // firstNew returns the first revision in run that is not in d.
 func (d prunedSet) firstNew(run RevisionRange) (first id.Revision, ok bool) {
 	first = run.First
@@ -92,16 +100,16 @@ type rowPruned struct {
 	Ranges []uint64 `codec:"r"`
 	// Pending is the set that will result from the prune in progress, if there is one.
 	Pending []uint64 `codec:"u,omitempty"`
-	// From, FromPath and End hold the deferred sweepRange as of the last completed prune.
-	From     uint64 `codec:"f,omitempty"`
-	FromPath []byte `codec:"p,omitempty"`
-	End      uint64 `codec:"e,omitempty"`
+	// From, FromID and End hold the deferred sweepRange as of the last completed prune.
+	From   uint64 `codec:"f,omitempty"`
+	FromID []byte `codec:"p,omitempty"`
+	End    uint64 `codec:"e,omitempty"`
 }
 
 func packPruned(ranges, pending prunedSet, u sweepRange) []byte {
 	return packRow(&rowPruned{
 		Ranges: packRanges(ranges), Pending: packRanges(pending),
-		From: uint64(u.from.Revision), FromPath: []byte(u.from.Path), End: uint64(u.end.Revision),
+		From: uint64(u.from.Revision), FromID: putFixed(u.from.ID), End: uint64(u.end.Revision),
 	})
 }
 
@@ -145,74 +153,6 @@ func (d reader) pruned(f id.Folder) (before, after prunedSet, err error) {
 	return before, after, err
 }
 
-// versionsOf iterates over the versions of p from revision newest down to oldest.
-type versionsOf func(p id.Path, newest, oldest id.Revision, fn func(version) (bool, error)) error
-
-// atPruned returns the version of p at revision r in the pruned range run. If that version has
-// been deleted, it reports false instead of returning an older one.
-func atPruned(each versionsOf, p id.Path, r id.Revision, run RevisionRange) (v version, ok bool, err error) {
-	if p == "" {
-		return v, false, nil
-	}
-	err = each(p, run.Last+1, 0, func(x version) (bool, error) {
-		if x.Revision > r {
-			return !x.gap || r < x.gapStart, nil
-		}
-		v, ok = x, true
-		return false, nil
-	})
-	return v, ok, err
-}
-
-// atChecked is like at but is also correct for pruned revisions; see atPruned.
-func (d reader) atChecked(f id.Folder, p id.Path, r id.Revision, pruned prunedSet) (version, bool, error) {
-	if run, ok := pruned.find(r); ok {
-		return atPruned(d.versionsIn(f), p, r, run)
-	}
-	return d.at(f, p, r)
-}
-
-// prunedRange returns the pruned range that contains r, if any.
-func (c *commit) prunedRange(r id.Revision) (run RevisionRange, pruned bool, err error) {
-	if r >= c.head.Revision {
-		return run, false, nil
-	}
-	drops, err := c.pruned()
-	if err != nil {
-		return run, false, err
-	}
-	run, pruned = drops.find(r)
-	return run, pruned, nil
-}
-
-// pruned returns the folder's pruned set, loading it on first use.
-func (c *commit) pruned() (_ prunedSet, err error) {
-	if !c.dropsRead {
-		if _, c.drops, err = (reader{c.t}).pruned(c.folder); err != nil {
-			return nil, err
-		}
-		c.dropsRead = true
-	}
-	return c.drops, nil
-}
-
-// canRestoreBelow reports whether all the revisions that restoreBelow would read are retained.
-func (c *commit) canRestoreBelow(src target, d movedDir) (bool, error) {
-	for _, r := range []id.Revision{d.seen, src.base.Revision, d.until} {
-		if _, pruned, err := c.prunedRange(r); err != nil || pruned {
-			return false, err
-		}
-	}
-	return true, nil
-}
-
-// hasPruned reports whether any revision has been pruned. If none has, a move of an unknown
-// source can only come from a node with a diverged history.
-func (c *commit) hasPruned() (bool, error) {
-	pruned, err := c.pruned()
-	return len(pruned) > 0, err
-}
-
 // PrunedRanges returns the folder's pruned revisions as sorted, non-adjacent ranges. Their
 // headers remain readable.
 func (v *View) PrunedRanges(f id.Folder) ([]RevisionRange, error) {
@@ -239,29 +179,6 @@ func (v *View) Retained(f id.Folder, r id.Revision) (ok bool, before, after id.R
 	if err != nil {
 		return false, 0, 0, err
 	}
-	run, pruned := d.find(r)
-	if !pruned {
-		return true, r, r, nil
-	}
-	return false, run.First - 1, run.Last + 1, nil
-}
-
-// PrunedMove returns the source and revision of the pruned move that brought an entry to p, if
-// the version of p created by r is an edit that follows such a move. Otherwise from is empty.
-func (v *View) PrunedMove(f id.Folder, p id.Path, r id.Revision) (from id.Path, at id.Revision, err error) {
-	if pruned, err := v.pruned(f); err != nil || len(pruned) == 0 {
-		return "", 0, err
-	}
-	x, ok, err := v.d.at(f, p, r)
-	if err != nil || !ok || x.Revision != r {
-		return "", 0, err
-	}
-	return x.gapMoveFrom, x.gapMoveRev, nil
-}
-
-// HasGap reports whether the versions of p immediately before the one created by r have been
-// pruned.
-func (v *View) HasGap(f id.Folder, p id.Path, r id.Revision) (bool, error) {
-	x, ok, err := v.d.at(f, p, r)
-	return ok && x.Revision == r && x.gap, err
+	before, after = d.nearest(r)
+	return before == r, before, after, nil
 }

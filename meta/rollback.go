@@ -1,86 +1,193 @@
 package meta
 
 import (
-	"fmt"
+	"cmp"
+	"iter"
+	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
-// rollback restores p to its state at target. An empty p means the whole folder.
-func (c *commit) rollback(p id.Path, target id.Revision) (reason string, err error) {
-	if p != "" {
-		if reason, err := c.rollbackParents(p, target); err != nil || reason != "" {
-			return reason, err
+// rollback plans the changes that bring back the state of an earlier revision.
+type rollback struct {
+	c      *commit
+	paths  history.Paths
+	target id.Revision
+	// structural holds the changes that have to be applied together.
+	structural []entry.Change
+	// dirs holds the directories that ensureDir has found or planned.
+	dirs map[id.Path]entry.ID
+}
+
+func (cmd RollbackCmd) apply(c *commit) error {
+	if target := (Base{cmd.Target, cmd.TargetHash}); !target.IsNone() {
+		if err := c.checkBase(target); err != nil {
+			return err
 		}
 	}
-	c.undo = &undoing{under: p, target: target}
-	d, err := c.past()
+	_, pruned, err := reader{c.t}.pruned(cmd.Folder)
 	if err != nil {
-		return "", err
+		return err
 	}
-	return "", d.differences(c.folder, p, c.head.Revision, target, maxTouched, func(after, before version) error {
-		return c.replace(version{Version: Version{Path: after.Path, Entry: before.Entry}}, after, true)
-	})
-}
-
-// rollbackParents recreates the parent directories of p if p existed at target.
-func (c *commit) rollbackParents(p id.Path, target id.Revision) (reason string, err error) {
-	old, _, err := c.at(p, target)
-	if err != nil || !old.live() {
-		return "", err
+	if run, ok := pruned.find(cmd.Target); ok {
+		return refusalError(run.refusal(cmd.Target))
 	}
-	for q := p.Dir(); q != ""; q = q.Dir() {
-		v, _, err := c.newest(q)
-		if err != nil {
-			return "", err
-		}
-		if v.live() && v.Entry.Kind != Dir {
-			return fmt.Sprintf("%q is now a %s; roll back %q instead", string(q), v.Entry.Kind, string(q)), nil
+	r := rollback{c: c, paths: history.Paths{Tree: c.base, Retained: pruned.nearest}, target: cmd.Target, dirs: map[id.Path]entry.ID{"": entry.Root}}
+	switch {
+	case len(cmd.Undelete) > 0:
+		return r.undelete(cmd.Undelete)
+	case cmd.Path == "":
+		return r.run(r.planFolder)
+	}
+	if err := cmd.Path.Check(); err != nil {
+		return refusef("%v", err)
+	}
+	if r.paths.Lookup(cmd.Path, r.target).IsLive() {
+		if _, err := r.ensureDir(cmd.Path.Dir()); err != nil {
+			return err
 		}
 	}
-	return "", c.ensureParents(p, false)
+	return r.run(r.planSubtree(cmd.Path))
 }
 
-// LevelUndelete is the feature level that introduced RollbackCmd.Undelete.
-const LevelUndelete uint32 = 4
+// changeMemory is roughly the number of bytes that it takes to apply one change.
+const changeMemory = 2 << 10
+
+// run applies a plan in three phases: deletions and edits of files, then moves and changes to
+// directories, then creations of files. Any part of the first and last phase leaves a valid tree,
+// so only the second has to fit in memory. run reads the plan up to twice.
+func (r *rollback) run(plan iter.Seq[entry.Change]) error {
+	var batch []entry.Change
+	add := func(x entry.Change) (err error) {
+		if batch = append(batch, x); len(batch)*changeMemory >= r.c.t.limit {
+			batch, err = batch[:0], r.c.transact(batch)
+		}
+		return err
+	}
+	createsFile := func(x entry.Change) bool { return !x.Old.Exists() && x.New.Exists() && x.New.Kind != Dir }
+	creates := false
+	for x := range plan {
+		switch {
+		case x.Old == x.New:
+		case createsFile(x):
+			creates = true
+		case x.Moves() || x.Old.Kind == Dir || x.New.Kind == Dir:
+			r.structural = append(r.structural, x)
+		default:
+			if err := add(x); err != nil {
+				return err
+			}
+		}
+	}
+	if batch = append(batch, r.structural...); creates {
+		for x := range plan {
+			if !createsFile(x) {
+				continue
+			}
+			if err := add(x); err != nil {
+				return err
+			}
+		}
+	}
+	return r.c.transact(batch)
+}
+
+// planFolder returns every entry that has changed since the target to its value then.
+func (r *rollback) planFolder(yield func(entry.Change) bool) {
+	for p := range r.paths.Between(r.target+1, r.c.head) {
+		if r.paths.Revision(p.ID) != p.Revision {
+			continue // The entry comes up again.
+		}
+		x := r.c.change(p.ID, entry.Entry{})
+		if then := r.paths.At(p.ID, r.target); then.IsLive() {
+			x.New = then.Entry
+		}
+		if !yield(x) {
+			return
+		}
+	}
+}
+
+// planSubtree restores root and changes nothing outside it. An entry that has since moved out stays
+// where it is. Its old value goes to the entry that took its path, or else to a new one.
+func (r *rollback) planSubtree(root id.Path) iter.Seq[entry.Change] {
+	inside := func(i entry.ID, at id.Revision) bool {
+		x := r.paths.Locate(i, at)
+		return x.IsLive() && x.Path.Within(root)
+	}
+	return func(yield func(entry.Change) bool) {
+		substitutes := map[entry.ID]entry.ID{} // for directories that have moved out
+		for then, now := range r.paths.Compare(root, r.target, r.c.head) {
+			obsolete := now.IsLive() && !inside(now.ID, r.target)
+			i := then.ID
+			if r.paths.Head(i).IsLive() && !inside(i, r.c.head) {
+				if i = r.c.derive("entry", i); obsolete && now.Kind == then.Kind {
+					i, obsolete = now.ID, false
+				}
+				if then.Kind == Dir {
+					substitutes[then.ID] = i
+				}
+			}
+			if then.Parent = cmp.Or(substitutes[then.Parent], then.Parent); then.Path == root {
+				then.Parent = r.dirs[root.Dir()]
+			}
+			if obsolete && !yield(r.c.change(now.ID, entry.Entry{})) || then.IsLive() && !yield(r.c.change(i, then.Entry)) {
+				return
+			}
+		}
+	}
+}
+
+// ensureDir returns the directory at p, and restores it if it is missing. It must have existed at
+// the target. The only error is a refusal because something else is in the way.
+func (r *rollback) ensureDir(p id.Path) (entry.ID, error) {
+	if i, ok := r.dirs[p]; ok {
+		return i, nil
+	}
+	parent, err := r.ensureDir(p.Dir())
+	if err != nil {
+		return parent, err
+	}
+	i, ok := r.paths.Child(entry.Location{Parent: parent, Name: p.Base()})
+	if !ok {
+		i = r.restore(r.paths.Lookup(p, r.target).Version, parent)
+	} else if kind := r.paths.Head(i).Kind; kind != Dir {
+		return i, refusef("%q is now a %s; roll back %q instead", string(p), kind, string(p))
+	}
+	r.dirs[p] = i
+	return i, nil
+}
+
+// restore plans to create x in parent. It returns the ID, which is new if the entry lives elsewhere.
+func (r *rollback) restore(x entry.Version, parent entry.ID) entry.ID {
+	if x.Parent = parent; r.paths.Head(x.ID).IsLive() {
+		x.ID = r.c.derive("entry", x.ID)
+	}
+	r.structural = append(r.structural, r.c.change(x.ID, x.Entry))
+	return x.ID
+}
 
 // undelete applies a rollback that only creates paths; see RollbackCmd.Undelete.
-func (c *commit) undelete(cmd RollbackCmd) (reason string, err error) {
-	var cluster rowCluster
-	if _, err := (reader{c.t}).row([]byte{keyCluster}, &cluster); err != nil {
-		return "", err
+func (r *rollback) undelete(paths []id.Path) error {
+	if len(paths) > MaxChanges {
+		return refusef("cannot undelete more than %d paths at once", MaxChanges)
 	}
-	if cluster.Level < LevelUndelete {
-		return ReasonUnsupported, nil
-	}
-	for _, p := range cmd.Undelete {
+	slices.Sort(paths) // Parents come first.
+	for _, p := range slices.Compact(paths) {
 		if err := p.Check(); err != nil {
-			return err.Error(), nil
+			return refusef("%v", err)
+		}
+		then := r.paths.Lookup(p, r.target)
+		if !then.IsLive() || r.paths.Lookup(p, r.c.head).IsLive() {
+			continue
+		}
+		if parent, err := r.ensureDir(p.Dir()); err == nil {
+			if i := r.restore(then.Version, parent); then.Kind == Dir {
+				r.dirs[p] = i
+			}
 		}
 	}
-	for _, p := range cmd.Undelete {
-		if err := c.undeletePath(p, cmd.Target); err != nil {
-			return "", err
-		}
-		if err := c.checkBudget(); err != nil {
-			return "", err
-		}
-	}
-	return "", nil
-}
-
-// undeletePath recreates p as it was at target, unless that would replace something.
-func (c *commit) undeletePath(p id.Path, target id.Revision) error {
-	now, ok, err := c.newest(p)
-	if err != nil || now.live() || now.hidden() {
-		return err
-	}
-	old, _, err := c.at(p, target)
-	if err != nil || !old.live() {
-		return err
-	}
-	if blocked, err := c.rollbackParents(p, target); err != nil || blocked != "" {
-		return err
-	}
-	return c.replace(version{Version: Version{Path: p, Entry: old.Entry}}, now, ok)
+	return r.c.transact(r.structural)
 }

@@ -5,10 +5,10 @@ import (
 	"fmt"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// rowVersion is the first byte of every msgpack row. Path versions have their own encoding; see
-// version.appendRow.
+// rowVersion is the first byte of every msgpack row.
 const rowVersion = 1
 
 type rowCluster struct {
@@ -61,8 +61,8 @@ type rowCommit struct {
 }
 
 type rowConflict struct {
-	Path       []byte `codec:"p"`
-	CopyPath   []byte `codec:"c,omitempty"`
+	ID         []byte `codec:"p"`
+	CopyID     []byte `codec:"c,omitempty"`
 	Kind       uint8  `codec:"k"`
 	State      uint8  `codec:"s"`
 	Base       uint64 `codec:"b,omitempty"`
@@ -75,11 +75,7 @@ type rowConflict struct {
 	ResolvedAt uint64 `codec:"r,omitempty"`
 	Resolution string `codec:"o,omitempty"`
 	Hidden     bool   `codec:"h,omitempty"`
-}
-
-// rowOpen lists the open conflicts whose Path or CopyPath is the path in the key.
-type rowOpen struct {
-	Numbers []uint64 `codec:"n"`
+	FrozenAt   uint64 `codec:"f,omitempty"`
 }
 
 type rowTag struct {
@@ -113,57 +109,13 @@ type rowLane struct {
 	AllowGap bool `codec:"j,omitempty"`
 }
 
-type rowChangeOutcome struct {
-	Proposed []byte `codec:"p"`
+type rowOutcome struct {
+	Entry    []byte `codec:"e"`
 	Kind     uint8  `codec:"k"`
-	Path     []byte `codec:"q,omitempty"`
-	Own      uint64 `codec:"s,omitempty"`
+	Reason   string `codec:"m,omitempty"`
 	Revision uint64 `codec:"r,omitempty"`
 	Hash     []byte `codec:"h,omitempty"`
-	Conflict uint64 `codec:"c,omitempty"`
-	BasePath []byte `codec:"b,omitempty"`
-	Role     uint8  `codec:"o,omitempty"`
-}
-
-type rowOutcome struct {
-	Entry    []byte             `codec:"e"`
-	Kind     uint8              `codec:"k"`
-	Reason   string             `codec:"m,omitempty"`
-	Revision uint64             `codec:"r,omitempty"`
-	Hash     []byte             `codec:"h,omitempty"`
-	Changes  []rowChangeOutcome `codec:"c,omitempty"`
-	Detail   []byte             `codec:"d,omitempty"`
-	// Head is the folder's head after the proposal was applied.
-	Head     uint64 `codec:"g,omitempty"`
-	HeadHash []byte `codec:"j,omitempty"`
-	// Dirs, Ended, Seen and Short are unused. They remain so that rows written by rules
-	// versions 7 and 8 still decode.
-	Dirs  []rowDirName `codec:"n,omitempty"`
-	Ended [][]byte     `codec:"x,omitempty"`
-	Seen  uint64       `codec:"s,omitempty"`
-	Short bool         `codec:"t,omitempty"`
-	// Pages, if non-zero, is the number of rowOutcomePage rows that hold the changes instead of
-	// Changes.
-	Pages uint32        `codec:"p,omitempty"`
-	Moved []rowMovedDir `codec:"v,omitempty"`
-}
-
-type rowMovedDir struct {
-	Name   []byte `codec:"n"`
-	At     []byte `codec:"p"`
-	Origin []byte `codec:"b,omitempty"`
-	Seen   uint64 `codec:"s,omitempty"`
-	Until  uint64 `codec:"u,omitempty"`
-}
-
-type rowOutcomePage struct {
-	Changes []rowChangeOutcome `codec:"c"`
-}
-
-type rowDirName struct {
-	By    []byte `codec:"n"`
-	At    []byte `codec:"p,omitempty"` // empty if equal to By
-	Moved bool   `codec:"m,omitempty"`
+	Detail   []byte `codec:"d,omitempty"`
 }
 
 type rowInvite struct {
@@ -209,8 +161,8 @@ func decodeCommit(f id.Folder, r id.Revision, b []byte) (Commit, error) {
 }
 
 func (c Conflict) row() *rowConflict {
-	return &rowConflict{bytesOrNil(c.Path), bytesOrNil(c.CopyPath), uint8(c.Kind), uint8(c.State), uint64(c.Base), uint64(c.Winner),
-		uint64(c.Loser), putFixed(c.WinnerNode), putFixed(c.LoserNode), nanos(c.Time), putFixed(c.ResolvedBy), uint64(c.ResolvedAt), c.Resolution, c.Hidden}
+	return &rowConflict{putFixed(c.ID), putFixed(c.CopyID), uint8(c.Kind), uint8(c.State), uint64(c.Base), uint64(c.Winner),
+		uint64(c.Loser), putFixed(c.WinnerNode), putFixed(c.LoserNode), nanos(c.Time), putFixed(c.ResolvedBy), uint64(c.ResolvedAt), c.Resolution, c.Hidden, uint64(c.frozenAt)}
 }
 
 func decodeConflict(f id.Folder, n uint64, b []byte) (Conflict, error) {
@@ -218,14 +170,16 @@ func decodeConflict(f id.Folder, n uint64, b []byte) (Conflict, error) {
 	if err := unpackRow(b, w); err != nil {
 		return Conflict{}, err
 	}
-	c := Conflict{Folder: f, Number: n, Path: id.Path(w.Path), CopyPath: id.Path(w.CopyPath), Kind: ConflictKind(w.Kind),
+	c := Conflict{Folder: f, Number: n, frozenAt: id.Revision(w.FrozenAt), Kind: ConflictKind(w.Kind),
 		State: ConflictState(w.State), Base: id.Revision(w.Base), Winner: id.Revision(w.Winner), Loser: id.Revision(w.Loser),
 		Time: fromNanos(w.Time), ResolvedAt: id.Revision(w.ResolvedAt), Resolution: w.Resolution, Hidden: w.Hidden}
-	var e1, e2, e3 error
+	var e1, e2, e3, e4, e5 error
 	c.WinnerNode, e1 = getFixed[id.Node](w.WinnerNode)
 	c.LoserNode, e2 = getFixed[id.Node](w.LoserNode)
 	c.ResolvedBy, e3 = getFixed[id.Node](w.ResolvedBy)
-	return c, errors.Join(e1, e2, e3)
+	c.ID, e4 = getFixed[entry.ID](w.ID)
+	c.CopyID, e5 = getFixed[entry.ID](w.CopyID)
+	return c, errors.Join(e1, e2, e3, e4, e5)
 }
 
 func decodeFolder(f id.Folder, b []byte) (Folder, error) {

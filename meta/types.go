@@ -1,37 +1,22 @@
 package meta
 
 import (
-	"strings"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// Kind is the file type of an entry. The values are part of the stored format.
-type Kind uint8
+// Kind is the file type of an entry.
+type Kind = entry.Kind
 
 // Entry kinds. Absent means that the path was deleted or never existed.
 const (
 	Absent  Kind = 0
-	File    Kind = 1
-	Dir     Kind = 2
-	Symlink Kind = 3
+	File         = entry.File
+	Dir          = entry.Dir
+	Symlink      = entry.Symlink
 )
-
-// String returns "absent", "file", "directory" or "symlink".
-func (k Kind) String() string {
-	switch k {
-	case Absent:
-		return "absent"
-	case File:
-		return "file"
-	case Dir:
-		return "directory"
-	case Symlink:
-		return "symlink"
-	}
-	return "unknown kind"
-}
 
 // Entry is the state of one path at one revision. Entries are comparable with ==. Fields that
 // do not apply to the entry's kind are zero.
@@ -57,68 +42,35 @@ func (e Entry) SameContent(f Entry) bool {
 	return e.Kind == f.Kind && e.Content == f.Content && e.Target == f.Target && e.Size == f.Size
 }
 
-// Fields is a bit mask of the Entry fields that a put changed.
-type Fields uint8
+// Flatten returns e without its location, owner and extended attributes. A modification time
+// outside the years 1678 to 2262 is clamped.
+func Flatten(e entry.Entry) Entry {
+	const limit = 1 << 40 // keeps time.Unix from overflowing; Sub saturates
+	mtime := time.Unix(min(max(e.ModTime.Seconds, -limit), limit), int64(e.ModTime.Nanos)).Sub(time.Unix(0, 0))
+	return Entry{Kind: e.Kind, Mode: e.Mode, MTime: int64(mtime), Size: e.Size, Content: e.Hash, Manifest: e.Manifest, Target: e.Target}
+}
 
-// Field masks. FieldContent covers Kind, Size, Content, Manifest and Target.
-const (
-	FieldContent Fields = 1 << 0
-	FieldMode    Fields = 1 << 1
-	FieldMTime   Fields = 1 << 2
-	FieldsAll           = FieldContent | FieldMode | FieldMTime
-)
+// At is the inverse of Flatten. It returns the zero entry if e is Absent.
+func (e Entry) At(l entry.Location) entry.Entry {
+	if e.Kind == Absent {
+		return entry.Entry{}
+	}
+	return entry.Entry{
+		Kind: e.Kind, Location: l,
+		Content:    entry.Content{Size: e.Size, Hash: e.Content, Manifest: e.Manifest, Target: e.Target},
+		Attributes: entry.Attributes{Mode: e.Mode, ModTime: entry.TimeOf(time.Unix(0, e.MTime))},
+	}
+}
 
-// MoveGivesWay is the Change.Mask of every new move. It matters when an earlier move vacated
-// the destination: concurrent changes to the former occupant follow that occupant to its new
-// path. Moves in older logs have no mask, and such changes apply to the new occupant instead.
-const MoveGivesWay = FieldsAll
-
-// DeleteAlone is the Change.Mask of a non-recursive delete. As with rmdir(2), a directory that
-// still has children is left in place. A delete without the mask removes the whole subtree.
-const DeleteAlone = FieldsAll
-
-// Base identifies the version that a change was made from. The zero value means that the author
-// knew no version of the path.
+// Base names a revision. Hash is the first eight bytes of its hash, because revision numbers can
+// be reused after a cluster recovery.
 type Base struct {
-	// Own refers to an earlier proposal by the same node in the same folder. It is used while
-	// that proposal's outcome is unknown. If Own is set, the other fields are zero.
-	Own id.Sequence
-	// Revision is a revision at which the path had the state the author saw, and Hash is the
-	// first eight bytes of its hash. If the hash does not match, as can happen after a cluster
-	// recovery, the base is treated as zero.
 	Revision id.Revision
 	Hash     [8]byte
 }
 
 // IsNone reports whether b is the zero Base.
 func (b Base) IsNone() bool { return b == Base{} }
-
-// Op is the operation of a Change. The values are part of the stored format.
-type Op uint8
-
-// Change operations.
-const (
-	OpPut    Op = 1
-	OpDelete Op = 2
-	OpMove   Op = 3
-)
-
-// Change is a put, delete or move of one path. Deleting or moving a directory affects its whole
-// subtree (but see DeleteAlone). A move never overwrites its destination, so the author must
-// delete the destination first. The changes of a commit are applied in order, and each sees the
-// effects of the earlier ones.
-type Change struct {
-	Op   Op
-	Path id.Path
-	// From is the old path of a move; Path is the new one.
-	From id.Path
-	// Base refers to Path for a put or delete, and to From for a move.
-	Base Base
-	// Entry is the complete new state for a put, and Mask lists the fields that the author
-	// changed. Mask is MoveGivesWay for a move, and DeleteAlone or 0 for a delete.
-	Entry Entry
-	Mask  Fields
-}
 
 // Origin records why a commit was made. The values are part of the stored format.
 type Origin uint8
@@ -178,10 +130,16 @@ func (c Commit) Base() Base { return Base{Revision: c.Revision, Hash: c.Hash.Pre
 
 // Version is the state that one revision gave to one path.
 type Version struct {
-	Path     id.Path
+	ID        entry.ID
+	VersionID entry.VersionID
+	Path      id.Path
+	// Revision is when Path got this state, which may be when a parent directory was moved.
 	Revision id.Revision
 	Entry    Entry
-	// From is the previous path if this version was created by a move or is a conflict copy.
+	// AfterGap is true if the entry's previous version has been pruned.
+	AfterGap bool
+	// From is the previous path if this version was created by a move or is a conflict copy. It is
+	// set only by the methods that list changes, such as History and Log.
 	From id.Path
 	// To is the destination if this version is the tombstone left by a move.
 	To id.Path
@@ -248,8 +206,11 @@ func (s ConflictState) String() string {
 
 // Conflict is the record of one conflict. Users refer to it as FOLDER#Number.
 type Conflict struct {
-	Folder     id.Folder
-	Number     uint64
+	Folder id.Folder
+	Number uint64
+	// ID is the entry that won or survived, and CopyID is the conflict copy, if there is one.
+	ID, CopyID entry.ID
+	// The paths follow moves while the conflict is open.
 	Path       id.Path
 	CopyPath   id.Path // path of the conflict copy; empty if there is none
 	Hidden     bool    // the copy exists only in history; see Version.Lost
@@ -264,30 +225,20 @@ type Conflict struct {
 	ResolvedBy id.Node
 	ResolvedAt id.Revision
 	Resolution string
+
+	frozenAt id.Revision // the revision at which to read the paths and sides; 0 while open
 }
 
-// OutcomeKind is the result of a change or of a whole proposal. The values are part of the
+// OutcomeKind is the result of a proposal. The values are part of the
 // stored format.
 type OutcomeKind uint8
 
 // Outcome kinds.
 const (
-	// Accepted means that the change was committed as proposed.
+	// Accepted means that the command was applied. Its changes may have lost conflicts.
 	Accepted OutcomeKind = 1
-	// Unchanged means that history already had the proposed state.
+	// Unchanged means that the command was valid but changed no entry or setting.
 	Unchanged OutcomeKind = 2
-	// Merged means that the change was combined with a concurrent change to other fields.
-	Merged OutcomeKind = 3
-	// Copied means that the change lost a conflict and was committed as a conflict copy at
-	// ChangeOutcome.Path.
-	Copied OutcomeKind = 4
-	// Followed means that the entry had been moved and the change was applied at its new
-	// location, ChangeOutcome.Path.
-	Followed OutcomeKind = 5
-	// Dropped means that a delete or move lost to a concurrent edit and had no effect. With an
-	// empty ChangeOutcome.Path, it marks the source of a move that was not applied as proposed,
-	// or a delete of an entry that another node had moved.
-	Dropped OutcomeKind = 6
 	// Refused means that the command was invalid and had no effect. Outcome.Reason gives the
 	// cause.
 	Refused OutcomeKind = 7
@@ -307,47 +258,13 @@ type Outcome struct {
 	Revision id.Revision
 	// Hash is the first eight bytes of that revision's hash.
 	Hash [8]byte
-	// Changes lists every path that was not simply accepted, and may list accepted ones. If a
-	// path appears more than once, the last element applies. A Refused element is a move whose
-	// source history does not know; the author must propose the destination as a new file.
-	Changes []ChangeOutcome
 	// Detail is an optional command-specific result, such as the ID of a new folder.
 	Detail []byte
 }
 
-// maxBriefReason is the length in bytes at which Brief truncates Reason.
-const maxBriefReason = 1 << 10
-
-// Brief returns a copy of o of bounded size, with Changes removed and a long Reason truncated.
-func (o Outcome) Brief() Outcome {
-	o.Changes = nil
-	if len(o.Reason) > maxBriefReason {
-		o.Reason = strings.ToValidUTF8(o.Reason[:maxBriefReason], "") + "…"
-	}
-	return o
-}
-
-// ChangeOutcome is the result of the change to the path Proposed.
-type ChangeOutcome struct {
-	Proposed id.Path
-	Kind     OutcomeKind
-	// Path is the current location of the content, such as the conflict copy or the destination
-	// of a concurrent move.
-	Path id.Path
-	// Base identifies the version that matches the author's file, or is zero if no version is
-	// known to match. For Copied and Followed it is a version of Path.
-	Base Base
-	// BasePath is the path of the Base version if a move made it differ from Path.
-	BasePath id.Path
-	// Conflict is the number of the conflict record, or 0.
-	Conflict uint64
-
-	role role // how later changes based on this one are interpreted
-}
-
 // FeatureLevel is the highest cluster feature level that this program supports. Applying a
 // command that requires a higher level stops the node.
-const FeatureLevel uint32 = 4
+const FeatureLevel uint32 = 1
 
 // Role is the Raft role requested for a member. The values are part of the stored format.
 type Role uint8

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
 // View is a read-only snapshot of the state at one applied index. It is safe for concurrent use
@@ -20,6 +21,9 @@ type View struct {
 	release    func()
 	heads      sync.Map // cache: id.Folder -> id.Revision
 	prunedSets sync.Map // cache: id.Folder -> prunedSet
+
+	mu    sync.Mutex
+	trees []*history.Tree // returned by Entries
 }
 
 func newView(dbs DBs) *View {
@@ -30,6 +34,9 @@ func newView(dbs DBs) *View {
 
 // Close releases the snapshot.
 func (v *View) Close() error {
+	for _, t := range v.trees {
+		_ = t.Close() // Its user has checked Err.
+	}
 	err := v.snap.Close()
 	v.release()
 	return err
@@ -137,150 +144,13 @@ func (v *View) Commits(f id.Folder, newest, oldest id.Revision, fn func(Commit) 
 // HasRevision reports whether the folder's history contains b's revision with a matching hash.
 func (v *View) HasRevision(f id.Folder, b Base) (bool, error) {
 	c, ok, err := v.Commit(f, b.Revision)
-	return ok && b.Own == 0 && c.Hash.Prefix() == b.Hash, err
-}
-
-// At returns the newest version of p at or before r, which may be a tombstone. It reports false
-// if there is no such version or if it has been pruned.
-func (v *View) At(f id.Folder, p id.Path, r id.Revision) (Version, bool, error) {
-	head, err := v.head(f)
-	if err != nil {
-		return Version{}, false, err
-	}
-	pruned, err := v.pruned(f)
-	if err != nil {
-		return Version{}, false, err
-	}
-	out, ok, err := v.d.atChecked(f, p, min(r, head), pruned)
-	return out.Version, ok, err
-}
-
-// Paths looks up many paths in one folder. It reuses an iterator, so it is much faster than
-// repeated calls to View.At, especially for sorted paths. It is not safe for concurrent use and
-// must be closed before its View.
-type Paths struct {
-	c      *cursor
-	head   id.Revision
-	pruned prunedSet
-}
-
-// Paths returns a reader of the folder's versions.
-func (v *View) Paths(f id.Folder) (*Paths, error) {
-	head, err := v.head(f)
-	if err != nil {
-		return nil, err
-	}
-	c, err := v.d.cursor(f)
-	if err != nil {
-		return nil, err
-	}
-	pruned, err := v.pruned(f)
-	if err != nil {
-		return nil, errors.Join(err, c.close())
-	}
-	return &Paths{c, head, pruned}, nil
-}
-
-// At is like View.At.
-func (x *Paths) At(p id.Path, r id.Revision) (Version, bool, error) {
-	if run, ok := x.pruned.find(r); ok {
-		v, ok, err := atPruned(x.c.versions, p, r, run)
-		return v.Version, ok, err
-	}
-	v, ok, err := x.c.at(p, min(r, x.head))
-	return v.Version, ok, err
-}
-
-// Close releases the iterator.
-func (x *Paths) Close() error { return x.c.close() }
-
-// Changes calls fn for each version created by revision r, in path order.
-func (v *View) Changes(f id.Folder, r id.Revision, fn func(Version) error) error {
-	head, err := v.head(f)
-	if err != nil || r > head {
-		return err
-	}
-	return v.d.changes(f, r, func(x version) error { return fn(x.Version) })
-}
-
-func (d reader) changes(f id.Folder, r id.Revision, fn func(version) error) (err error) {
-	it, err := d.r.Iter(folderKey(keyVersion, f), kv.PrefixEnd(folderKey(keyVersion, f)))
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, it.Close()) }()
-	prefix := revisionPrefix(f, r)
-	return d.prefix(prefix, func(k, _ []byte) error {
-		p := id.Path(k[len(prefix):])
-		it.Seek(versionKey(f, p, r))
-		if !it.Next() {
-			if err := it.Err(); err != nil {
-				return err
-			}
-			return errNoVersion(p, r)
-		}
-		x, err := decodeVersionAt(it)
-		if err != nil {
-			return err
-		}
-		if x.Path != p || x.Revision != r {
-			return errNoVersion(p, r)
-		}
-		return fn(x)
-	})
-}
-
-// Tree calls fn for each entry at or below root that exists at revision r, in byte order of
-// paths. An empty root means the whole folder.
-func (v *View) Tree(f id.Folder, root id.Path, r id.Revision, fn func(Version) error) error {
-	head, err := v.head(f)
-	if err != nil {
-		return err
-	}
-	return v.d.subtree(f, root, min(r, head), func(x version) error {
-		if !x.live() {
-			return nil
-		}
-		return fn(x.Version)
-	})
-}
-
-// History calls fn for each version of p, newest first. It does not follow renames; use
-// Version.From for that.
-func (v *View) History(f id.Folder, p id.Path, fn func(Version) error) error {
-	return v.HistoryUpTo(f, p, ^id.Revision(0), fn)
-}
-
-// HistoryUpTo is like History but starts at revision newest.
-func (v *View) HistoryUpTo(f id.Folder, p id.Path, newest id.Revision, fn func(Version) error) error {
-	head, err := v.head(f)
-	if err != nil {
-		return err
-	}
-	return v.d.versions(f, p, min(newest, head), 0, func(x version) (bool, error) { return true, fn(x.Version) })
+	return ok && c.Hash.Prefix() == b.Hash, err
 }
 
 // Totals returns the folder's entry counts and size at its head.
 func (v *View) Totals(f id.Folder) (Totals, error) {
 	s, err := v.d.state(f)
 	return Totals{Files: s.Files, Dirs: s.Dirs, Symlinks: s.Symlinks, Bytes: s.Bytes}, err
-}
-
-// Conflicts calls fn for each of the folder's conflict records, oldest first.
-func (v *View) Conflicts(f id.Folder, fn func(Conflict) error) error {
-	s, err := v.d.state(f)
-	if err != nil {
-		return err
-	}
-	return v.d.conflicts(f, 0, conflictKey(f, s.Conflicts+1), fn)
-}
-
-// Conflict returns conflict record n and reports whether it exists.
-func (v *View) Conflict(f id.Folder, n uint64) (Conflict, bool, error) {
-	if s, err := v.d.state(f); err != nil || n > s.Conflicts {
-		return Conflict{}, false, err
-	}
-	return v.d.conflict(f, n)
 }
 
 // OpenConflicts returns the number of unresolved conflicts in the folder.
@@ -314,8 +184,7 @@ func (d reader) proposals(node id.Node) (n id.Sequence, err error) {
 // Outcome returns the stored result of a proposal. Sequence number 0 of the cluster lane holds
 // the result of the node's latest Session command, with the session ID in Detail.
 func (v *View) Outcome(n id.Node, lane id.Folder, s id.Sequence) (Outcome, bool, error) {
-	o, ok, err := v.d.outcome(n, lane, s)
-	return o.Outcome, ok, err
+	return v.d.outcome(n, lane, s)
 }
 
 // Nodes returns the members, sorted by ID.
@@ -434,52 +303,6 @@ func decodeTag(f id.Folder, name string, b []byte) (Tag, error) {
 	}
 	n, err := getFixed[id.Node](w.Node)
 	return Tag{Folder: f, Name: name, Revision: id.Revision(w.Revision), Time: fromNanos(w.Time), Node: n}, err
-}
-
-// Contents calls fn, in key order, for every stored version. That includes versions in removed
-// folders and versions spilled by an incomplete commit. Callers that collect referenced content
-// must read both Entry and Lost.
-func (v *View) Contents(fn func(id.Folder, Version) error) error {
-	return v.d.prefix([]byte{keyVersion}, func(k, b []byte) error {
-		p, r, ok := parseVersionKey(k)
-		if !ok {
-			return fmt.Errorf("%w: version key %x", ErrCorrupt, k)
-		}
-		x, err := decodeVersion(p, r, b)
-		if err != nil {
-			return err
-		}
-		return fn(id.Folder(k[1:17]), x.Version)
-	})
-}
-
-// ContentsAfterPrune is like Contents but omits the versions that pruning the given revisions
-// would delete.
-func (v *View) ContentsAfterPrune(drop map[id.Folder][]RevisionRange, fn func(id.Folder, Version) error) error {
-	pruned := make(map[id.Folder]prunedSet, len(drop))
-	for f, ranges := range drop {
-		s, err := v.d.state(f)
-		if err != nil {
-			return err
-		}
-		if _, pruned[f], err = v.d.planPrune(PruneCmd{Folder: f, Drop: ranges}, s); err != nil {
-			return err
-		}
-	}
-	var folder id.Folder
-	var path id.Path
-	var newer id.Revision // revision of the path's next newer version, or 0
-	return v.Contents(func(f id.Folder, x Version) error {
-		if f != folder || x.Path != path {
-			folder, path, newer = f, x.Path, 0
-		}
-		replacedAt := newer
-		newer = x.Revision
-		if run, ok := pruned[f].find(x.Revision); ok && replacedAt != 0 && replacedAt <= run.Last+1 {
-			return nil // not visible at any retained revision; see sweeper
-		}
-		return fn(f, x)
-	})
 }
 
 // Tag returns the named tag and reports whether it exists.

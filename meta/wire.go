@@ -5,13 +5,14 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // The wire structs define the msgpack encoding of commands. Never reuse a tag or change its
 // meaning. A new tag requires a new commandVersion or rowVersion, gated by a feature level.
 
 // commandVersion is the first byte of an encoded command; its kind is the second.
-const commandVersion = 1
+const commandVersion = 2
 
 type wireEntry struct {
 	Kind     uint8  `codec:"k,omitempty"`
@@ -23,32 +24,12 @@ type wireEntry struct {
 	Target   []byte `codec:"l,omitempty"`
 }
 
-type wireChange struct {
-	Op       uint8  `codec:"o,omitempty"`
-	Path     []byte `codec:"p,omitempty"`
-	From     []byte `codec:"f,omitempty"`
-	Own      uint64 `codec:"s,omitempty"`
-	Revision uint64 `codec:"r,omitempty"`
-	Hash     []byte `codec:"h,omitempty"`
-	Mask     uint8  `codec:"x,omitempty"`
-	// The fields of wireEntry, inlined.
-	Kind     uint8  `codec:"k,omitempty"`
-	Mode     uint32 `codec:"m,omitempty"`
-	MTime    int64  `codec:"t,omitempty"`
-	Size     int64  `codec:"z,omitempty"`
-	Content  []byte `codec:"c,omitempty"`
-	Manifest []byte `codec:"n,omitempty"`
-	Target   []byte `codec:"l,omitempty"`
-}
-
 type wireCommit struct {
-	Folder  []byte       `codec:"f"`
-	Origin  uint8        `codec:"o"`
-	Message []byte       `codec:"m,omitempty"`
-	Changes []wireChange `codec:"c"`
-	Acked   uint64       `codec:"a,omitempty"`
-	Seen    uint64       `codec:"r,omitempty"`
-	Hash    []byte       `codec:"h,omitempty"`
+	Folder  []byte `codec:"f"`
+	Origin  uint8  `codec:"o"`
+	Message []byte `codec:"m,omitempty"`
+	Changes []byte `codec:"c"` // see history.AppendChange
+	Acked   uint64 `codec:"a,omitempty"`
 }
 
 type wireRollback struct {
@@ -115,23 +96,18 @@ type wireTag struct {
 	Remove   bool   `codec:"d,omitempty"`
 }
 
-type wireRetention struct {
-	Folder []byte `codec:"f"`
-	Policy string `codec:"p,omitempty"`
-}
-
 type wireRange struct {
 	First uint64 `codec:"a"`
 	Last  uint64 `codec:"b"`
 }
 
 type wirePrune struct {
-	Folder    []byte      `codec:"f"`
-	Drop      []wireRange `codec:"d,omitempty"`
-	Policy    string      `codec:"p,omitempty"`
-	Later     bool        `codec:"l,omitempty"`
-	Until     uint64      `codec:"u,omitempty"`
-	UntilPath []byte      `codec:"n,omitempty"`
+	Folder  []byte      `codec:"f"`
+	Drop    []wireRange `codec:"d,omitempty"`
+	Policy  string      `codec:"p,omitempty"`
+	Later   bool        `codec:"l,omitempty"`
+	Until   uint64      `codec:"u,omitempty"`
+	UntilID []byte      `codec:"n,omitempty"`
 }
 
 type wireFeature struct {
@@ -146,7 +122,7 @@ type wireEmpty struct{}
 
 // fixed is the set of array types that are encoded as byte strings.
 type fixed interface {
-	[8]byte | id.Digest | id.Node | id.Folder | id.Cluster | id.Session
+	[8]byte | id.Digest | id.Node | id.Folder | id.Cluster | id.Session | entry.ID
 }
 
 // putFixed returns a as a slice. It returns nil for the zero value so that omitempty applies.

@@ -61,9 +61,6 @@ func (t *Tx) Hash() id.Digest { return t.hash }
 func (t *Tx) Commit(b *local.Batch, cmd meta.Command) error {
 	defer t.Abort()
 	body, err := meta.EncodeCommand(cmd)
-	if err == nil {
-		err = meta.CheckWeight(cmd) // an oversized commit would block the queue forever
-	}
 	if err != nil {
 		b.Discard()
 		return err

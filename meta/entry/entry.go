@@ -37,6 +37,14 @@ const (
 	Symlink Kind = 3
 )
 
+// String returns "absent", "file", "directory" or "symlink".
+func (k Kind) String() string {
+	if k > Symlink {
+		return "unknown kind"
+	}
+	return [...]string{"absent", "file", "directory", "symlink"}[k]
+}
+
 // Location is a name in a directory. The name may contain any bytes except slash and NUL.
 type Location struct {
 	Parent ID

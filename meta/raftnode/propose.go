@@ -163,7 +163,7 @@ func (n *Node) outcome(env meta.Envelope, body meta.Body, index uint64) (meta.Ou
 			return meta.Outcome{}, fmt.Errorf("read outcome: %w", err)
 		}
 		if stored && out.Entry == body.Hash {
-			return out.Brief(), nil
+			return out, nil
 		}
 	}
 	return meta.Outcome{}, fmt.Errorf("%w: no result is recorded for log entry %d", ErrUnknown, index)

@@ -15,7 +15,7 @@ import (
 
 // Files in the store's directory. CURRENT is one line:
 //
-//	lockstep-store 1 gen-0000000000000003 9ae0daaf
+//	lockstep-store 2 gen-0000000000000003 1c8a3438
 //
 // The fields are a magic string, the format version, the generation directory, and the hexadecimal
 // CRC-32C of everything before it, including the space.
@@ -23,7 +23,7 @@ const (
 	currentName = "CURRENT"
 	currentTemp = "CURRENT.tmp"
 	genPrefix   = "gen-"
-	magic       = "lockstep-store 1 "
+	magic       = "lockstep-store 2 "
 	// maxCurrent is the maximum size of CURRENT in bytes.
 	maxCurrent = 256
 	// maxFiles and maxFileName limit the checkpoints that Restore accepts. Pebble's file names
@@ -36,6 +36,10 @@ const (
 // refers to a missing generation.
 var ErrCorrupt = errors.New("metadata store is corrupt")
 
+// ErrOldFormat is returned by Open for a store whose history is keyed by path. The store is left
+// untouched.
+var ErrOldFormat = errors.New("metadata store was written by an earlier version of lockstep and must be converted")
+
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // formatCurrent returns the content of CURRENT for a generation.
@@ -46,6 +50,9 @@ func formatCurrent(number uint64) []byte {
 
 // parseCurrent is the inverse of formatCurrent.
 func parseCurrent(b []byte) (uint64, error) {
+	if strings.HasPrefix(string(b), "lockstep-store 1 ") {
+		return 0, ErrOldFormat
+	}
 	rest, ok := strings.CutPrefix(string(b), magic)
 	if !ok {
 		return 0, fmt.Errorf("%w: CURRENT has an unrecognized format", ErrCorrupt)

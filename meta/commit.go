@@ -1,0 +1,256 @@
+package meta
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
+	"github.com/lockstep-sync/lockstep/meta/rules"
+)
+
+// RulesVersion identifies the rules by which this program applies the log. Increment it with every
+// change that could make an existing log produce different rows. After such an upgrade, each node
+// takes a snapshot and compacts its log, so that new members never apply old entries under new rules.
+const RulesVersion = 12
+
+// refusalError refuses a command. Any other error stops the state machine.
+type refusalError string
+
+func (e refusalError) Error() string { return string(e) }
+
+func refusef(format string, a ...any) error { return refusalError(fmt.Sprintf(format, a...)) }
+
+// commit is the next revision of a folder while a command builds it.
+type commit struct {
+	t      *txn
+	header Commit
+	folder Folder
+	state  rowState
+	head   id.Revision
+	// base is the folder before the commit. It also collects read errors, which override the result.
+	base *history.Tree
+	// tree is base plus the versions that have been spilled to the store.
+	tree *history.Tree
+	// records holds the versions that have not been spilled, sorted by ID.
+	records   []history.Record
+	conflicts conflictTracker
+}
+
+// runCommit runs do as one commit. header supplies the folder, origin, message and target.
+func (t *txn) runCommit(e logEntry, header Commit, do func(*commit) error) (Outcome, error) {
+	f, ok, err := reader{t}.folder(header.Folder)
+	switch {
+	case err != nil:
+		return Outcome{}, err
+	case header.Folder != e.env.Lane:
+		return refused("a folder command must be proposed in that folder's lane"), nil
+	case !ok || f.Removed:
+		return refused("unknown or removed folder"), nil
+	case len(header.Message) > maxMessage:
+		return refused("commit message exceeds %d bytes", maxMessage), nil
+	case header.Origin < OriginEdit || header.Origin > OriginForget:
+		return refused("unknown origin %d", header.Origin), nil
+	}
+	s, err := reader{t}.state(f.ID)
+	if err := cmp.Or(err, t.flush()); err != nil { // A Tree reads only the store.
+		return Outcome{}, err
+	}
+	head := id.Revision(s.Revision)
+	header.Revision, header.Time, header.Node, header.Sequence = head+1, e.timestamp(), e.env.Node, e.env.Sequence
+	c := &commit{t: t, header: header, folder: f, state: s, head: head, base: history.Open(t.db, f.ID, head)}
+	c.tree, c.conflicts.c = c.base, c
+
+	var out Outcome
+	if err = do(c); err == nil {
+		out, err = c.finish()
+	}
+	err = cmp.Or(c.base.Close(), c.tree.Close(), err)
+	if _, ok := errors.AsType[refusalError](err); ok || errors.Is(err, rules.ErrInvalid) || errors.Is(err, rules.ErrStale) {
+		return refused("%v", err), cmp.Or(t.flush(), dropUnfinished(t.db, f.ID))
+	}
+	return out, err
+}
+
+// merge applies a node's changes under the conflict rules.
+func (c *commit) merge(changes []entry.Change) error {
+	author, _, err := reader{c.t}.node(c.header.Node)
+	if err != nil {
+		return err
+	}
+	result, err := rules.Apply(c.tree, rules.Commit{
+		Changes: changes, Author: author.Name, Revision: c.header.Revision,
+		Forget: c.header.Origin == OriginForget, HideCopies: c.folder.Options[optionConflicts] == conflictsHistory,
+	})
+	if err != nil {
+		return err
+	}
+	c.conflicts.reported, c.conflicts.changes = result.Conflicts, changes
+	return c.write(result)
+}
+
+// transact applies changes exactly. It can be called repeatedly for different entries. The versions
+// of earlier calls are then spilled to the store, where they are invisible until the commit ends.
+func (c *commit) transact(changes []entry.Change) error {
+	if len(changes) == 0 {
+		return nil
+	}
+	if err := c.spill(); err != nil {
+		return err
+	}
+	result, err := rules.Transact(c.tree, rules.Commit{Changes: changes, Revision: c.header.Revision})
+	if err != nil {
+		return err
+	}
+	return c.write(result)
+}
+
+func (c *commit) spill() error {
+	if len(c.records) == 0 {
+		return nil
+	}
+	if c.tree != c.base {
+		c.base.Fail(c.tree.Close())
+	}
+	if err := c.base.Err(); err != nil {
+		return err
+	}
+	c.tree, c.records = history.Open(c.t.db, c.folder.ID, c.header.Revision), nil
+	return c.t.flush()
+}
+
+func (c *commit) write(result rules.Result) error {
+	c.records = make([]history.Record, len(result.Versions))
+	for i, v := range result.Versions {
+		c.records[i] = history.Record{Version: v, Revision: c.header.Revision}
+	}
+	slices.SortFunc(c.records, func(a, b history.Record) int { return bytes.Compare(a.ID[:], b.ID[:]) })
+	for _, x := range result.Conflicts {
+		if record := c.record(x.Copy); record != nil {
+			record.CopyOf = x.ID
+		}
+	}
+	c.tree.Write(c.t.batch, c.records, result.Aliases, func(before, after entry.Version) {
+		c.state.count(before, -1)
+		c.state.count(after, 1)
+	})
+	return c.conflicts.findAffected(c.records)
+}
+
+// record returns an entry's element of c.records, or nil.
+func (c *commit) record(i entry.ID) *history.Record {
+	n, ok := slices.BinarySearchFunc(c.records, i, func(x history.Record, i entry.ID) int { return bytes.Compare(x.ID[:], i[:]) })
+	if !ok {
+		return nil
+	}
+	return &c.records[n]
+}
+
+// after returns an entry's version with the commit applied.
+func (c *commit) after(i entry.ID) entry.Version {
+	if x := c.record(i); x != nil {
+		return x.Version
+	}
+	return c.tree.Head(i)
+}
+
+// count adds v to the totals n times.
+func (s *rowState) count(v entry.Version, n int64) {
+	switch {
+	case !v.IsLive():
+	case v.Kind == File:
+		s.Files += uint64(n)
+		s.Bytes += uint64(n * v.Size)
+	case v.Kind == Dir:
+		s.Dirs += uint64(n)
+	default:
+		s.Symlinks += uint64(n)
+	}
+}
+
+// finish publishes the commit. It creates a revision only if an entry has changed.
+func (c *commit) finish() (Outcome, error) {
+	h := &c.header
+	if c.tree == c.base {
+		h.Effects, h.Changes = effectsHash(slices.Values(c.records))
+	} else {
+		if err := c.spill(); err != nil {
+			return Outcome{}, err
+		}
+		h.Effects, h.Changes = effectsHash(recordsOf(c.tree, h.Revision))
+	}
+	if h.Changes > 0 {
+		c.state.Revision++
+	}
+	previous, err1 := getFixed[id.Digest](c.state.Hash)
+	records, err2 := getFixed[id.Digest](c.state.Records)
+	h.Records = records
+	if err := cmp.Or(err1, err2, c.conflicts.finish()); err != nil {
+		return Outcome{}, err
+	}
+	c.state.Records = putFixed(h.Records)
+	out := Outcome{Kind: Unchanged}
+	if h.Changes > 0 {
+		h.Hash = chainHash(previous, *h)
+		c.t.set(commitKey(h.Folder, h.Revision), packRow(h.row()))
+		if err := c.t.indexTime(h.Folder, h.Revision); err != nil {
+			return Outcome{}, err
+		}
+		c.state.Hash = putFixed(h.Hash)
+		out = Outcome{Kind: Accepted, Revision: h.Revision, Hash: h.Hash.Prefix()}
+	}
+	c.t.set(folderKey(keyState, h.Folder), packRow(&c.state))
+	return out, nil
+}
+
+// checkBase refuses the command unless b is a revision of this folder.
+func (c *commit) checkBase(b Base) error {
+	h, ok, err := reader{c.t}.commit(c.folder.ID, b.Revision)
+	if err == nil && (!ok || h.Base() != b) {
+		return refusef("revision %s is not in this folder's history or has a different hash", b.Revision)
+	}
+	return err
+}
+
+// derive returns a new identifier that is the same on every node. It depends on the head's hash, so
+// no earlier commit can have taken it.
+func (c *commit) derive(purpose string, i entry.ID) [16]byte {
+	sum := id.Sum(slices.Concat([]byte(purpose), c.state.Hash, i[:]))
+	return [16]byte(sum[:])
+}
+
+// change returns the change that gives an entry a value, or deletes it if the value is zero.
+func (c *commit) change(i entry.ID, value entry.Entry) entry.Change {
+	head := c.base.Head(i)
+	x := entry.Change{ID: i, Version: c.derive("version", i), Base: head.Version, New: value, Saved: entry.TimeOf(c.header.Time)}
+	if head.IsLive() {
+		x.Old = head.Entry
+	}
+	return x
+}
+
+// dropUnfinished deletes the versions that a refused or interrupted commit has spilled.
+func dropUnfinished(db *kv.DB, f id.Folder) error {
+	s, err := reader{db}.state(f)
+	if err != nil {
+		return err
+	}
+	next := id.Revision(s.Revision) + 1
+	t, b := history.Open(db, f, next), db.NewBatch()
+	for p := range t.Between(next, next) {
+		if t.Discard(b, p); t.Err() == nil && b.Len() >= maxBatch {
+			t.Fail(b.Commit(false))
+			b = db.NewBatch()
+		}
+	}
+	if err := t.Close(); err != nil {
+		b.Discard()
+		return err
+	}
+	return b.Commit(false)
+}

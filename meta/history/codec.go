@@ -1,0 +1,160 @@
+package history
+
+import (
+	"encoding/binary"
+	"errors"
+	"math"
+
+	"github.com/lockstep-sync/lockstep/internal/fields"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// ErrCorrupt is wrapped by errors about rows that are malformed or missing.
+var ErrCorrupt = errors.New("corrupt metadata")
+
+// Flags for the optional fields of an encoded entry.
+const (
+	hasHash = 1 << iota
+	hasManifest
+	hasTarget
+	hasUser
+	hasGroup
+	hasXattrs
+	allFlags = 1<<iota - 1
+)
+
+// appendEntry encodes an entry that does not exist as one zero byte.
+func appendEntry(b []byte, e *entry.Entry) []byte {
+	if b = append(b, byte(e.Kind)); !e.Exists() {
+		return b
+	}
+	b = fields.AppendText(append(b, e.Parent[:]...), e.Name)
+	b = binary.AppendUvarint(b, uint64(e.Size))
+	b = binary.AppendUvarint(b, uint64(e.Mode))
+	b = append(appendTime(b, e.ModTime), 0)
+	flags := len(b) - 1
+	for i, d := range [...]id.Digest{e.Hash, e.Manifest} {
+		if !d.IsZero() {
+			b[flags] |= hasHash << i
+			b = append(b, d[:]...)
+		}
+	}
+	for i, s := range [...]string{e.Target, e.User, e.Group, e.Xattrs} {
+		if s != "" {
+			b[flags] |= hasTarget << i
+			b = fields.AppendText(b, s)
+		}
+	}
+	return b
+}
+
+func readEntry(r *fields.Reader) (e entry.Entry) {
+	if e.Kind = entry.Kind(r.Byte()); !e.Exists() {
+		return e
+	}
+	e.Location = readLocation(r)
+	e.Size, e.Mode, e.ModTime = int64(r.Uvarint()), readUint32(r), readTime(r)
+	flags := r.Byte()
+	if flags > allFlags {
+		r.Fail()
+	}
+	if flags&hasHash != 0 {
+		r.Copy(e.Hash[:])
+	}
+	if flags&hasManifest != 0 {
+		r.Copy(e.Manifest[:])
+	}
+	text := func(flag byte) string {
+		if flags&flag == 0 {
+			return ""
+		}
+		return r.Text(r.Len())
+	}
+	e.Target, e.User, e.Group, e.Xattrs = text(hasTarget), text(hasUser), text(hasGroup), text(hasXattrs)
+	return e
+}
+
+func readLocation(r *fields.Reader) (l entry.Location) {
+	r.Copy(l.Parent[:])
+	l.Name = r.Text(r.Len())
+	return l
+}
+
+func appendTime(b []byte, t entry.Time) []byte {
+	return binary.AppendUvarint(binary.AppendVarint(b, t.Seconds), uint64(t.Nanos))
+}
+
+func readTime(r *fields.Reader) entry.Time {
+	return entry.Time{Seconds: r.Varint(), Nanos: readUint32(r)}
+}
+
+func readUint32(r *fields.Reader) uint32 {
+	n := r.Uvarint()
+	if n > math.MaxUint32 {
+		r.Fail()
+	}
+	return uint32(n)
+}
+
+// AppendChange appends the encoding of c to b.
+func AppendChange(b []byte, c *entry.Change) []byte {
+	b = append(append(append(b, c.ID[:]...), c.Version[:]...), c.Base[:]...)
+	return appendEntry(appendEntry(appendTime(b, c.Saved), &c.Old), &c.New)
+}
+
+// ReadChange is the inverse of AppendChange. It reports errors through r. It does not call
+// [entry.Change.Check].
+func ReadChange(r *fields.Reader) (c entry.Change) {
+	r.Copy(c.ID[:])
+	r.Copy(c.Version[:])
+	r.Copy(c.Base[:])
+	c.Saved, c.Old, c.New = readTime(r), readEntry(r), readEntry(r)
+	return c
+}
+
+// Record is a stored version. The zero Record means that there is none.
+type Record struct {
+	entry.Version
+	Revision id.Revision
+	// CopyOf is the entry that won the conflict, in a version that creates a conflict copy.
+	CopyOf entry.ID
+	// Gap is the revision of the oldest of the pruned versions just before this one, or 0.
+	Gap id.Revision
+}
+
+// isCopy is set in the state byte of a record that has CopyOf.
+const isCopy = 0x80
+
+// Append appends the canonical encoding of all fields but ID, Revision and Gap to b.
+func (x *Record) Append(b []byte) []byte {
+	if x.CopyOf == entry.Root {
+		b = append(b, byte(x.State))
+	} else {
+		b = append(append(b, byte(x.State)|isCopy), x.CopyOf[:]...)
+	}
+	if x.State == entry.Redirected {
+		b = append(b, x.Redirect[:]...)
+	}
+	return appendEntry(appendTime(append(b, x.Version.Version[:]...), x.Saved), &x.Entry)
+}
+
+func (x *Record) appendRow(b []byte) []byte {
+	return x.Append(binary.AppendUvarint(b, uint64(x.Gap)))
+}
+
+// decodeRow is the inverse of appendRow. It reports whether b is well formed.
+func (x *Record) decodeRow(b []byte) bool {
+	r := fields.NewReader(b)
+	x.Gap = id.Revision(r.Uvarint())
+	state := r.Byte()
+	if state&isCopy != 0 {
+		r.Copy(x.CopyOf[:])
+	}
+	if x.State = entry.State(state &^ isCopy); x.State == entry.Redirected {
+		r.Copy(x.Redirect[:])
+	}
+	r.Copy(x.Version.Version[:])
+	x.Saved, x.Entry = readTime(r), readEntry(r)
+	return r.Done() && x.State != 0 && x.State <= entry.Redirected && x.Exists() && x.Kind <= entry.Symlink
+}

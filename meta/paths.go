@@ -1,0 +1,218 @@
+package meta
+
+import (
+	"cmp"
+	"iter"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
+)
+
+// Entries returns the folder's entries at its head. The Tree is cheap to create, must be used by one
+// goroutine, and is closed with the View. Check its Err before acting on what it returned.
+func (v *View) Entries(f id.Folder) *history.Tree {
+	t := v.tree(f)
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.trees = append(v.trees, t)
+	return t
+}
+
+func (v *View) tree(f id.Folder) *history.Tree {
+	head, err := v.head(f)
+	t := history.Open(v.snap, f, head)
+	t.Fail(err)
+	return t
+}
+
+// paths opens the folder's history. Closing it returns any error.
+func (v *View) paths(f id.Folder) history.Paths {
+	pruned, err := v.pruned(f)
+	t := history.Paths{Tree: v.tree(f), Retained: pruned.nearest}
+	t.Fail(err)
+	return t
+}
+
+func versionOf(x history.Item) Version {
+	out := Version{ID: x.ID, VersionID: x.Version.Version, Path: x.Path, Revision: x.Revision, From: x.From, To: x.To, AfterGap: x.Gap != 0}
+	switch x.State {
+	case entry.Live:
+		out.Entry = Flatten(x.Entry)
+	case entry.Hidden:
+		out.Lost = Flatten(x.Entry)
+	}
+	return out
+}
+
+// drain calls fn for each value until fn or t fails, and then closes t.
+func drain[T any](t history.Paths, values iter.Seq[T], fn func(T) error) (err error) {
+	defer func() { err = cmp.Or(t.Close(), err) }()
+	for x := range values {
+		if err := t.Err(); err != nil {
+			return err
+		}
+		if err := fn(x); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// drainPairs is like drain for pairs of states.
+func drainPairs(t history.Paths, pairs iter.Seq2[history.Item, history.Item], fn func(before, after Version) error) error {
+	return drain(t, func(yield func([2]Version) bool) {
+		pairs(func(a, b history.Item) bool { return yield([2]Version{versionOf(a), versionOf(b)}) })
+	}, func(x [2]Version) error { return fn(x[0], x[1]) })
+}
+
+// At returns the newest version of p at or before r, which may be a tombstone. It reports false
+// if there is no such version or if it has been pruned.
+func (v *View) At(f id.Folder, p id.Path, r id.Revision) (Version, bool, error) {
+	t := v.paths(f)
+	x := t.Lookup(p, r)
+	return versionOf(x), x.Revision != 0, t.Close()
+}
+
+// Paths looks up many paths in one folder, faster than repeated calls to View.At. It is not safe
+// for concurrent use and must be closed before its View.
+type Paths struct{ t history.Paths }
+
+// Paths returns a reader of the folder's versions.
+func (v *View) Paths(f id.Folder) (*Paths, error) {
+	t := v.paths(f)
+	return &Paths{t}, t.Err()
+}
+
+// At is like View.At.
+func (x *Paths) At(p id.Path, r id.Revision) (Version, bool, error) {
+	item := x.t.Lookup(p, r)
+	return versionOf(item), item.Revision != 0, x.t.Err()
+}
+
+// Close releases the reader's iterators.
+func (x *Paths) Close() error { return x.t.Close() }
+
+// PathAt returns the path at oldRev of the entry that is at p at newRev, or "" if it had none.
+func (v *View) PathAt(f id.Folder, p id.Path, oldRev, newRev id.Revision) (before id.Path, err error) {
+	t := v.paths(f)
+	now := t.Lookup(p, newRev)
+	if then := t.Locate(now.ID, oldRev); now.IsLive() && then.IsLive() {
+		before = then.Path
+	}
+	return before, t.Close()
+}
+
+// Tree calls fn for each entry at or below root that exists at the retained revision r, in byte
+// order of paths. An empty root means the whole folder.
+func (v *View) Tree(f id.Folder, root id.Path, r id.Revision, fn func(Version) error) error {
+	return v.Compare(f, root, 0, r, func(_, x Version) error { return fn(x) })
+}
+
+// ListRange selects the paths that View.List visits.
+type ListRange = history.Range
+
+// List calls fn for each path in the range, including tombstones; see [history.Paths.List].
+func (v *View) List(f id.Folder, in ListRange, r id.Revision, fn func(Version) error) error {
+	t := v.paths(f)
+	return drain(t, t.List(in, r), func(x history.Item) error { return fn(versionOf(x)) })
+}
+
+// History calls fn for each retained version of p, newest first, whichever entry it belongs to. To
+// follow moves, use Lineage.
+func (v *View) History(f id.Folder, p id.Path, fn func(Version) error) error {
+	return v.HistoryUpTo(f, p, ^id.Revision(0), fn)
+}
+
+// HistoryUpTo is like History but starts at revision newest.
+func (v *View) HistoryUpTo(f id.Folder, p id.Path, newest id.Revision, fn func(Version) error) error {
+	t := v.paths(f)
+	return drain(t, t.History(p, newest), func(x history.Item) error { return fn(versionOf(x)) })
+}
+
+// Lineage calls fn with p and its earlier paths, newest first, each with the inclusive range of
+// revisions in which it applies; see [history.Paths.Lineage].
+func (v *View) Lineage(f id.Folder, p id.Path, fn func(p id.Path, newest, oldest id.Revision) error) error {
+	t := v.paths(f)
+	return drain(t, t.Lineage(p), func(s history.Segment) error { return fn(s.Path, s.Last, s.First) })
+}
+
+// Log calls fn for each change at or below root, from revision newest down to oldest. It reads and
+// sorts up to group changes at a time; see [history.Paths.Changes].
+func (v *View) Log(f id.Folder, root id.Path, newest, oldest id.Revision, group int, fn func(before, after Version) error) error {
+	t := v.paths(f)
+	return drainPairs(t, t.Changes(root, newest, oldest, group), fn)
+}
+
+// Versions is like Log, but reports only the new versions, in no particular order within a revision.
+func (v *View) Versions(f id.Folder, root id.Path, newest, oldest id.Revision, fn func(Version) error) error {
+	return v.Log(f, root, newest, oldest, 1, func(_, x Version) error { return fn(x) })
+}
+
+// Changes calls fn for each version created by revision r. They are in path order unless there are
+// more than MaxChanges.
+func (v *View) Changes(f id.Folder, r id.Revision, fn func(Version) error) error {
+	return v.Log(f, "", r, r, MaxChanges, func(_, x Version) error { return fn(x) })
+}
+
+// Compare calls fn, in byte order, for each path at or below root whose Entry differs between two
+// retained revisions; see [history.Paths.Compare]. An absent side has revision 0.
+func (v *View) Compare(f id.Folder, root id.Path, oldRev, newRev id.Revision, fn func(before, after Version) error) error {
+	t := v.paths(f)
+	return drainPairs(t, t.Compare(root, min(oldRev, newRev), newRev), skipEqual(fn))
+}
+
+// Diff is like Compare but reports a moved entry once, with both paths; see [history.Paths.Diff].
+func (v *View) Diff(f id.Folder, root id.Path, oldRev, newRev id.Revision, fn func(before, after Version) error) error {
+	t := v.paths(f)
+	return drainPairs(t, t.Diff(root, min(oldRev, newRev), newRev), skipEqual(fn))
+}
+
+func skipEqual(fn func(before, after Version) error) func(before, after Version) error {
+	return func(before, after Version) error {
+		if before.Path == after.Path && before.Entry == after.Entry {
+			return nil
+		}
+		return fn(before, after)
+	}
+}
+
+// Contents calls fn for every stored version, grouped by folder and ID, newest first. That includes
+// removed folders and incomplete rollbacks. Paths use the current names of parent directories.
+// Callers that collect referenced content must read both Entry and Lost.
+func (v *View) Contents(fn func(id.Folder, Version) error) error {
+	return v.ContentsAfterPrune(nil, fn)
+}
+
+// ContentsAfterPrune is like Contents but omits the versions that pruning the given revisions
+// would delete.
+func (v *View) ContentsAfterPrune(drop map[id.Folder][]RevisionRange, fn func(id.Folder, Version) error) error {
+	folders, err := v.Folders()
+	if err != nil {
+		return err
+	}
+	for _, f := range folders {
+		s, err := v.d.state(f.ID)
+		var pruned prunedSet
+		if ranges, ok := drop[f.ID]; ok && err == nil {
+			_, pruned, err = v.d.planPrune(PruneCmd{Folder: f.ID, Drop: ranges}, s)
+		}
+		if err != nil {
+			return err
+		}
+		t := v.paths(f.ID)
+		var newer Position
+		err = drain(t, t.All(), func(x history.Record) error {
+			_, retained := pruned.nearest(x.Revision)
+			superseded := newer.ID == x.ID && newer.Revision <= retained
+			if newer = (Position{Revision: x.Revision, ID: x.ID}); superseded {
+				return nil
+			}
+			return fn(f.ID, versionOf(history.Item{Record: x, Path: t.PathOf(x.Location, id.Revision(s.Revision))}))
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
