@@ -169,20 +169,10 @@ func (job *pruneJob) apply(ctx context.Context) (err error) {
 	if _, err := job.engine(); err != nil {
 		return err
 	}
-	op := fmt.Sprintf("prune folder %q", job.folder.Name)
-	if err := job.pruner.quorum.RaiseFeatureLevel(ctx, meta.LevelPrune, op); err != nil {
-		return err
-	}
 	for remaining := job.plan.Drop; len(remaining) > 0; {
 		var c meta.PruneCmd
 		if c, remaining, err = job.nextBatch(remaining); err != nil {
 			return err
-		}
-		if c.DeferSweep {
-			if err := job.pruner.quorum.RaiseFeatureLevel(ctx, meta.LevelSweep, op); err != nil {
-				job.pruner.log.Info("pruning a large revision in one step, which will delay commits", "error", err)
-				c.DeferSweep = false
-			}
 		}
 		if err := job.submit(ctx, c); err != nil {
 			return err

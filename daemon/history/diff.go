@@ -40,15 +40,13 @@ func (s *Service) Show(ctx context.Context, r control.ShowRequest, emit func(con
 		return err
 	}
 	remaining := r.Limit
-	err = commitChanges(v, f.ID, p, c.Revision, func(x control.PathChange) error {
+	err = v.Log(f.ID, p, c.Revision, c.Revision, meta.MaxChanges, func(before, after meta.Version) error {
+		x := pathChange(before, after, after.From)
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 		if err := emit(control.ShowItem{Change: &x}); err != nil {
 			return err
-		}
-		if x.Carried {
-			return nil // does not count toward the limit
 		}
 		if remaining--; remaining == 0 {
 			return errStop
@@ -58,106 +56,22 @@ func (s *Service) Show(ctx context.Context, r control.ShowRequest, emit func(con
 	return ignoreStop(err)
 }
 
-// commitChanges calls fn for each change that revision r made within p.
-func commitChanges(v *meta.View, f id.Folder, p id.Path, r id.Revision, fn func(control.PathChange) error) error {
-	c, err := newCommitReader(v, f, r)
-	if err != nil {
-		return err
-	}
-	defer c.paths.Close()
-	return v.Versions(f, p, r, r, func(x meta.Version) error {
-		to, err := c.destination(x)
-		if err != nil || to.Path != x.Path && to.Path.Within(p) {
-			return err // a rename is reported at its new path
-		}
-		change, err := c.describe(to)
-		if err != nil {
-			return err
-		}
-		return fn(change)
-	})
-}
-
-// maxSampleScan limits the versions read for one sample. A rename creates two for each path.
-const maxSampleScan = 2 * control.MaxLogSample
-
 // sampleChanges returns up to n changes of revision r, at a cost that does not depend on its size.
-// It reports a rename at whichever of its two paths sorts first.
 func sampleChanges(v *meta.View, f id.Folder, r id.Revision, n int) (sample []control.PathChange, err error) {
 	if n == 0 {
 		return nil, nil
 	}
-	c, err := newCommitReader(v, f, r)
-	if err != nil {
-		return nil, err
-	}
-	defer c.paths.Close()
-	seen, scanned := map[id.Path]bool{}, 0
-	err = v.Versions(f, "", r, r, func(x meta.Version) error {
-		if scanned++; scanned > maxSampleScan || len(sample) == n {
+	err = v.Log(f, "", r, r, control.MaxLogSample, func(before, after meta.Version) error {
+		if sample = append(sample, pathChange(before, after, after.From)); len(sample) == n {
 			return errStop
 		}
-		x, err := c.destination(x)
-		if err != nil || seen[x.Path] {
-			return err
-		}
-		seen[x.Path] = true
-		change, err := c.describe(x)
-		if !change.Carried {
-			sample = append(sample, change)
-		}
-		return err
+		return nil
 	})
 	return sample, ignoreStop(err)
 }
 
-// commitReader describes the versions that one revision created. The caller must close paths.
-type commitReader struct {
-	paths    *meta.Paths
-	previous id.Revision // the preceding retained revision, or 0
-	moves    dirMoves
-}
-
-func newCommitReader(v *meta.View, f id.Folder, r id.Revision) (c commitReader, err error) {
-	c.moves.dirs = map[id.Path]id.Path{}
-	if c.previous, err = retainedBefore(v, f, r); err == nil {
-		c.paths, err = v.Paths(f)
-	}
-	return c, err
-}
-
-// destination returns the version at the new path if x is the source of a rename, and otherwise x.
-func (c commitReader) destination(x meta.Version) (meta.Version, error) {
-	if x.To == "" {
-		return x, nil
-	}
-	to, _, err := c.paths.At(x.To, x.Revision)
-	if to.Revision == x.Revision && to.From == x.Path && to.Entry.Kind != meta.Absent {
-		return to, err
-	}
-	return x, err
-}
-
-// describe returns the change that created x. Directories must come before their contents.
-func (c commitReader) describe(x meta.Version) (control.PathChange, error) {
-	prev, from := x.Path, id.Path("")
-	if x.From != "" && x.Entry.Kind != meta.Absent {
-		source, _, err := c.paths.At(x.From, x.Revision)
-		if err != nil {
-			return control.PathChange{}, err
-		}
-		from = x.From
-		if source.Entry.Kind == meta.Absent || source.Revision == x.Revision {
-			prev = x.From // the source was vacated, so this is a rename and not a copy
-		}
-	}
-	old, _, err := c.paths.At(prev, c.previous)
-	old.Path = prev
-	return c.moves.change(old, x, from), err
-}
-
-// change describes the difference between old and cur. from is the source of a copy, if any.
-func (c dirMoves) change(old, cur meta.Version, from id.Path) control.PathChange {
+// pathChange describes the difference between old and cur. from is the source of a copy, if any.
+func pathChange(old, cur meta.Version, from id.Path) control.PathChange {
 	lost := cur.Lost.Kind != meta.Absent
 	if lost {
 		cur.Entry = cur.Lost
@@ -166,9 +80,7 @@ func (c dirMoves) change(old, cur meta.Version, from id.Path) control.PathChange
 	out := control.PathChange{Old: pathState(old), New: pathState(cur)}
 	if moved {
 		from = old.Path
-		same := old.Entry == cur.Entry
 		out.Action, out.Edited = "rename", !old.Entry.SameContent(cur.Entry)
-		out.Carried = c.movedWithParent(cur.Path, from, cur.Entry.Kind == meta.Dir, same)
 	} else {
 		out.Action = action(old.Entry, cur.Entry, "")
 	}
@@ -247,12 +159,19 @@ func (s *Service) Diff(ctx context.Context, r control.DiffRequest, emit func(con
 	if err := emit(control.DiffItem{Info: &info}); err != nil {
 		return err
 	}
-	c := dirMoves{dirs: map[id.Path]id.Path{}}
+	movedDirs := map[id.Path]id.Path{} // old paths by new path
 	report := func(old, cur meta.Version, from id.Path) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		x := c.change(old, cur, from)
+		x := pathChange(old, cur, from)
+		if x.Action == "rename" {
+			parent, ok := movedDirs[cur.Path.Dir()]
+			x.Carried = ok && old.Path == parent.Join(cur.Path.Base()) && old.Entry == cur.Entry
+			if cur.Entry.Kind == meta.Dir {
+				movedDirs[cur.Path] = old.Path
+			}
+		}
 		return emit(control.DiffItem{Change: &x})
 	}
 	if !same {

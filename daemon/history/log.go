@@ -46,9 +46,9 @@ func (s *Service) Log(ctx context.Context, r control.LogRequest, emit func(contr
 	case k == meta.Absent:
 		err = noHistoryError(f, p)
 	case k == meta.Dir:
-		err = l.listDir(p)
+		err = l.listPath(p, l.listDir)
 	default:
-		err = l.listFile(p)
+		err = l.listPath(p, l.listFile)
 	}
 	return fresh, ignoreStop(err)
 }
@@ -146,25 +146,11 @@ func (l *logQuery) emitVersion(x meta.Version) error {
 	}
 	return l.emit(c.Time, func() (control.LogEntry, error) {
 		old, err := previousVersion(l.v, l.f.ID, x.Path, x.Revision)
-		if err == nil && old.Entry.Kind == meta.Absent {
-			err = l.inferPredecessor(x, &old)
+		if old.Revision == 0 && x.AfterGap {
+			old.Entry.Kind = x.Entry.Kind // The creation was pruned.
 		}
 		return control.LogEntry{Version: l.s.logVersion(c, x, old)}, err
 	})
-}
-
-// inferPredecessor fills in old's kind if all earlier versions of x were pruned, so that x is
-// not reported as a creation.
-func (l *logQuery) inferPredecessor(x meta.Version, old *meta.Version) error {
-	retained, err := retainedBefore(l.v, l.f.ID, x.Revision)
-	if err != nil || retained != 0 {
-		return err
-	}
-	gap, err := l.v.HasGap(l.f.ID, x.Path, x.Revision)
-	if gap {
-		old.Entry.Kind = x.Entry.Kind
-	}
-	return err
 }
 
 // oldest returns the oldest revision that can match the request's Since time.
@@ -192,185 +178,55 @@ func (l *logQuery) newest() (id.Revision, error) {
 	return r, err
 }
 
-// start returns the newest revision that can match the request, and the path that p had at that
-// revision.
-func (l *logQuery) start(p id.Path, renamedFrom func(meta.Version) (id.Path, id.Revision, error)) (id.Path, id.Revision, error) {
-	newest := ^id.Revision(0)
-	until, err := l.newest()
-	if err != nil || until == 0 {
-		return p, 0, err
-	}
-	for {
-		err := l.v.MovesInto(l.f.ID, p, newest, until+1, func(x meta.Version) error {
-			from, at, err := renamedFrom(x)
-			if err != nil || from == "" {
-				return err
-			}
-			p, newest = from, at-1
-			return errMoved
-		})
-		if !errors.Is(err, errMoved) {
-			return p, min(newest, until), err
-		}
-	}
-}
-
-// renamedFrom returns the path that x was renamed from and the revision of the rename, or "" if
-// there was none.
-func (l *logQuery) renamedFrom(x meta.Version) (from id.Path, at id.Revision, err error) {
-	switch {
-	case x.Entry.Kind == meta.Absent:
-		return "", 0, nil
-	case x.From != "":
-		return x.From, x.Revision, nil
-	}
-	return l.v.PrunedMove(l.f.ID, x.Path, x.Revision)
-}
-
-// dirRenamedFrom is like renamedFrom, but for directories.
-func dirRenamedFrom(x meta.Version) (from id.Path, at id.Revision, err error) {
-	if x.Entry.Kind != meta.Dir {
-		return "", 0, nil
-	}
-	return x.From, x.Revision, nil
-}
-
-// listFile emits the versions of p, newest first, following renames.
-func (l *logQuery) listFile(p id.Path) error {
-	oldest, err := l.oldest()
+// listPath calls list for p and each of its earlier paths, with the requested revisions.
+func (l *logQuery) listPath(p id.Path, list func(p id.Path, newest, oldest id.Revision) error) error {
+	first, err := l.oldest()
 	if err != nil {
 		return err
 	}
-	p, newest, err := l.start(p, l.renamedFrom)
+	last, err := l.newest()
 	if err != nil {
 		return err
 	}
-	for p != "" {
-		next := id.Path("")
-		err := l.v.HistoryUpTo(l.f.ID, p, newest, func(x meta.Version) error {
-			if x.Revision < oldest {
-				return errStop
-			}
-			from, at, err := l.renamedFrom(x)
-			if err != nil {
-				return err
-			}
-			if from != "" { // a pruned rename is reported with the next retained edit
-				x.From = from
-			}
-			if err := l.emitVersion(x); err != nil {
-				return err
-			}
-			if from != "" {
-				next, newest = from, at-1
-				return errMoved // older versions at this path belong to a different file
-			}
-			return nil
-		})
-		if err != nil && !errors.Is(err, errMoved) {
-			return err
-		}
-		p = next
-	}
-	return nil
-}
-
-// errMoved stops an iteration so that it can restart at the path before a rename.
-var errMoved = errors.New("moved")
-
-// listDir emits the versions of all paths in a directory, newest first, following renames of
-// the directory. It omits entries that merely moved with their parent.
-func (l *logQuery) listDir(under id.Path) error {
-	oldest, err := l.oldest()
-	if err != nil {
-		return err
-	}
-	under, newest, err := l.start(under, dirRenamedFrom)
-	if err != nil {
-		return err
-	}
-	paths, err := l.v.Paths(l.f.ID)
-	if err != nil {
-		return err
-	}
-	defer paths.Close()
-	for {
-		var next id.Path
-		var at id.Revision // the revision that renamed next to under
-		var c dirMoves
-		err := l.v.Versions(l.f.ID, under, newest, oldest, func(x meta.Version) error {
-			if at != 0 && x.Revision < at {
-				return errMoved
-			}
-			if x.Revision != c.revision {
-				c = dirMoves{revision: x.Revision, dirs: map[id.Path]id.Path{}}
-			}
-			if x.Path == under {
-				if from, r, _ := dirRenamedFrom(x); from != "" {
-					next, at = from, r
-				}
-			}
-			return l.emitMatching(paths, x, under, c)
-		})
-		if err != nil && !errors.Is(err, errMoved) {
-			return err
-		}
-		if at == 0 {
+	return l.v.Lineage(l.f.ID, p, func(p id.Path, newest, oldest id.Revision) error {
+		switch {
+		case newest < first:
+			return errStop
+		case oldest > last:
 			return nil
 		}
-		under, newest = next, at-1
-	}
+		return list(p, min(newest, last), max(oldest, first))
+	})
 }
 
-// emitMatching emits x if it is in the directory under and matches the request's patterns.
-func (l *logQuery) emitMatching(paths *meta.Paths, x meta.Version, under id.Path, c dirMoves) error {
-	matches := func(p id.Path) bool { return p.Within(under) && l.match.match(p, under) }
-	if x.To != "" && matches(x.To) {
-		return nil // reported at its new path
-	}
-	source, other := x.From, x.From
-	if x.Entry.Kind == meta.Absent {
-		source, other = x.Path, x.To
-	}
-	if other != "" {
-		retained, err := retainedBefore(l.v, l.f.ID, x.Revision)
-		if err != nil {
-			return err
+// errSegmentEnd ends the versions of one path, but not the log.
+var errSegmentEnd = errors.New("end of segment")
+
+func (l *logQuery) listFile(p id.Path, newest, oldest id.Revision) error {
+	err := l.v.HistoryUpTo(l.f.ID, p, newest, func(x meta.Version) error {
+		if x.Revision < oldest {
+			return errSegmentEnd
 		}
-		prev, _, err := paths.At(source, retained)
-		if err != nil {
-			return err
-		}
-		same := x.Entry.Kind == meta.Absent || prev.Entry == x.Entry
-		if c.movedWithParent(x.Path, other, prev.Entry.Kind == meta.Dir, same) {
-			return nil
-		}
-	}
-	if !matches(x.Path) {
+		return l.emitVersion(x)
+	})
+	if errors.Is(err, errSegmentEnd) {
 		return nil
 	}
-	return l.emitVersion(x)
+	return err
 }
 
-// dirMoves tracks directory renames in order to recognize entries that merely moved with their
-// parent. Directories must be visited before their contents.
-type dirMoves struct {
-	revision id.Revision
-	dirs     map[id.Path]id.Path // maps one end of each rename to the other
-}
-
-// movedWithParent reports whether an ancestor's rename fully explains the rename between p and
-// other. If not, and p is a directory, it records the rename.
-func (c dirMoves) movedWithParent(p, other id.Path, dir, same bool) bool {
-	for q := p.Dir(); q != "" && same; q = q.Dir() {
-		if o, ok := c.dirs[q]; ok && other == p.Rebase(q, o) {
-			return true
+// listDir emits the changes in a directory that match the request's patterns.
+func (l *logQuery) listDir(dir id.Path, newest, oldest id.Revision) error {
+	matches := func(p id.Path) bool { return p.Within(dir) && l.match.match(p, dir) }
+	return l.v.Log(l.f.ID, dir, newest, oldest, meta.MaxChanges, func(before, after meta.Version) error {
+		switch {
+		case matches(after.Path):
+			return l.emitVersion(after)
+		case matches(before.Path):
+			return l.emitVersion(meta.Version{Path: before.Path, Revision: after.Revision, To: after.Path})
 		}
-	}
-	if dir {
-		c.dirs[p] = other
-	}
-	return false
+		return nil
+	})
 }
 
 func (s *Service) logVersion(c meta.Commit, x, before meta.Version) *control.LogVersion {

@@ -59,9 +59,14 @@ func (s *Service) Rollback(ctx context.Context, r control.RollbackRequest, emit 
 		return res, err
 	}
 	// Other revisions may have been committed since head was read. An undo must keep them.
-	res.Previous, res.Revision, res.Changes = uint64(commit.Revision-1), uint64(commit.Revision), commit.Changes
+	res.Previous, res.Revision = uint64(commit.Revision-1), uint64(commit.Revision)
 	after := s.machine.View()
 	defer after.Close()
+	// Count paths, as the dry run does, rather than entries.
+	err = after.Compare(f.ID, "", commit.Revision-1, commit.Revision, func(_, _ meta.Version) error { res.Changes++; return nil })
+	if err != nil {
+		return res, err
+	}
 	x, err := lastChange(after, f.ID, p, head.Revision, commit.Revision-1)
 	if x.Revision != 0 {
 		res.Notice = fmt.Sprintf("%s changed in revision %d, just before the rollback, and was also rolled back to revision %d", displayPath(x.Path), x.Revision, res.Target)

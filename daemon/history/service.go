@@ -17,7 +17,6 @@ import (
 // Quorum is the part of *cluster.Quorum that this package uses.
 type Quorum interface {
 	WaitLeader(ctx context.Context) error
-	RaiseFeatureLevel(ctx context.Context, level uint32, action string) error
 	CommitError(action string, err error, hint string) error
 	Freshness(ctx context.Context, linearizable bool) (control.Freshness, error)
 }

@@ -122,9 +122,6 @@ func (s *Service) commitUndelete(ctx context.Context, e *folder.Engine, plan *un
 	const op = "undelete"
 	res := plan.res
 	res.Changes = 0
-	if err := s.quorum.RaiseFeatureLevel(ctx, meta.LevelUndelete, op); err != nil {
-		return res, err
-	}
 	for _, cmd := range undeleteCommands(plan.paths) {
 		target, _, err := plan.view.Commit(plan.folder, cmd.Target)
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // queryBatch is the number of chunks per query. maxOffered limits the set that suppresses
@@ -180,8 +181,8 @@ type classifier struct {
 	exempt    Exemptions
 	heads     map[id.Folder]id.Revision // thin folders only
 	folder    id.Folder
-	path      id.Path
-	sawNewest bool // the current version of path has been visited
+	entry     entry.ID
+	sawNewest bool // the current version of entry has been visited
 }
 
 func newClassifier(v *meta.View, l *local.DB, exempt Exemptions) (*classifier, error) {
@@ -227,8 +228,8 @@ func (c *classifier) classify(f id.Folder, x meta.Version) (class, error) {
 	if !thin {
 		return required, nil
 	}
-	if f != c.folder || x.Path != c.path {
-		c.folder, c.path, c.sawNewest = f, x.Path, false
+	if f != c.folder || x.ID != c.entry {
+		c.folder, c.entry, c.sawNewest = f, x.ID, false
 	}
 	if x.Revision > head {
 		return required, nil

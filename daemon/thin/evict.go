@@ -133,10 +133,6 @@ func (t *Manager) declareThin(ctx context.Context, f id.Folder, lossy bool) erro
 	if err := t.quorum.WaitLeader(ctx); err != nil {
 		return err
 	}
-	// Older releases assume that an author always has its own versions.
-	if err := t.quorum.RaiseFeatureLevel(ctx, meta.LevelPrune, "enable thin history"); err != nil {
-		return err
-	}
 	v := t.machine.View()
 	rec, _, err := v.Folder(f)
 	if err = errors.Join(err, v.Close()); err != nil {

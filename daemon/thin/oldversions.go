@@ -121,7 +121,7 @@ func (h *oldVersionScan) version(ctx context.Context, x meta.Version, head id.Re
 	if e.Kind != meta.File || e.Size == 0 {
 		return nil
 	}
-	if now, ok, err := h.paths.At(x.Path, head); err != nil || ok && now.Revision == x.Revision && x.Entry.Kind == meta.File {
+	if now, ok, err := h.paths.At(x.Path, head); err != nil || ok && now.VersionID == x.VersionID && x.Entry.Kind == meta.File {
 		return err // skip current versions
 	}
 	by, err := h.authorOf(x.Revision)

@@ -5,6 +5,7 @@ package historytest
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -16,7 +17,9 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/internal/testutil/pathedit"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // Fixture is the state of a one-member cluster. The member is named "a" and has one
@@ -37,6 +40,7 @@ type Fixture struct {
 	Chunks  *chunks.Store    // set by OpenChunks
 
 	index uint64
+	plans int
 	seq   id.Sequence
 }
 
@@ -147,34 +151,43 @@ func (f *Fixture) Commit(lines ...string) {
 // CommitNow is like Commit but does not advance the clock.
 func (f *Fixture) CommitNow(lines ...string) {
 	f.T.Helper()
-	v := f.Machine.View()
-	head, err := v.Head(f.Folder)
-	v.Close()
-	if err != nil {
-		f.T.Fatal(err)
-	}
-	var base meta.Base
-	if head.Revision > 0 {
-		base = head.Base()
-	}
-	cmd := meta.CommitCmd{Folder: f.Folder, Origin: meta.OriginEdit}
-	for _, l := range lines {
-		w := strings.Fields(l)
-		ch := meta.Change{Path: id.Path(w[1]), Base: base}
-		switch w[0] {
-		case "put":
-			ch.Op, ch.Mask = meta.OpPut, meta.FieldsAll
-			ch.Entry = meta.Entry{Kind: meta.File, Mode: 0o644, Size: int64(len(w[2])), Content: id.Sum([]byte(w[2])), MTime: 1}
-		case "dir":
-			ch.Op, ch.Mask, ch.Entry = meta.OpPut, meta.FieldsAll, meta.Entry{Kind: meta.Dir, Mode: 0o755}
-		case "del":
-			ch.Op = meta.OpDelete
-		case "mv":
-			ch.Op, ch.From, ch.Path, ch.Mask = meta.OpMove, id.Path(w[1]), id.Path(w[2]), meta.MoveGivesWay
+	f.Edit(func(e *pathedit.Editor) {
+		for _, l := range lines {
+			w := strings.Fields(l)
+			switch p := id.Path(w[1]); w[0] {
+			case "put":
+				e.Put(p, meta.Entry{Kind: meta.File, Mode: 0o644, Size: int64(len(w[2])), Content: id.Sum([]byte(w[2])), MTime: 1}.At(entry.Location{}))
+			case "dir":
+				e.Put(p, meta.Entry{Kind: meta.Dir, Mode: 0o755}.At(entry.Location{}))
+			case "del":
+				e.Remove(p)
+			case "mv":
+				e.Move(p, id.Path(w[2]))
+			}
 		}
-		cmd.Changes = append(cmd.Changes, ch)
-	}
-	f.Do(cmd)
+	})
+}
+
+// Edit commits the changes that edit makes to the folder's head.
+func (f *Fixture) Edit(edit func(*pathedit.Editor)) meta.Outcome {
+	f.T.Helper()
+	return f.Do(f.Plan(edit))
+}
+
+// Plan is like Edit, but returns the command instead of applying it.
+func (f *Fixture) Plan(edit func(*pathedit.Editor)) meta.CommitCmd {
+	v := f.Machine.View()
+	defer v.Close()
+	f.plans++
+	e := pathedit.New(v.Entries(f.Folder), fmt.Sprint(f.plans))
+	edit(e)
+	return meta.CommitCmd{Folder: f.Folder, Origin: meta.OriginEdit, Changes: e.Changes()}
+}
+
+// Write commits a revision that creates or updates the file at path.
+func (f *Fixture) Write(path string, file chunks.File) meta.Outcome {
+	f.T.Helper()
+	return f.Edit(func(e *pathedit.Editor) { e.Put(id.Path(path), Put("", file).New) })
 }
 
 // Prune prunes the revisions from first to last inclusive.
@@ -183,9 +196,9 @@ func (f *Fixture) Prune(first, last uint64) {
 	f.Do(meta.PruneCmd{Folder: f.Folder, Drop: []meta.RevisionRange{{First: id.Revision(first), Last: id.Revision(last)}}})
 }
 
-// Put returns a change that writes f to path.
-func Put(path string, f chunks.File) meta.Change {
-	return meta.Change{Op: meta.OpPut, Path: id.Path(path), Mask: meta.FieldsAll, Entry: meta.Entry{
-		Kind: meta.File, Mode: 0o644, Size: f.Size, Content: f.Content, Manifest: f.Manifest,
-	}}
+// Put returns a change that creates the file f in the root directory.
+func Put(name string, f chunks.File) entry.Change {
+	e := pathedit.New(nil, name+f.Content.String())
+	e.Create(id.Path(name), meta.Entry{Kind: meta.File, Mode: 0o644, Size: f.Size, Content: f.Content, Manifest: f.Manifest}.At(entry.Location{}))
+	return e.Changes()[0]
 }
