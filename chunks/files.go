@@ -29,6 +29,30 @@ func (wf *Files) Add(ctx context.Context, n uint64, f File) error {
 	return wf.locations.addAll(n, wf.objects.rows(ctx, f, nil))
 }
 
+// AddAll is like Add for many files, with fewer writes. It returns the numbers of those that are
+// not fully indexed because their manifest is missing or corrupt.
+func (wf *Files) AddAll(ctx context.Context, files map[uint64]File) (incomplete []uint64, err error) {
+	if err := wf.locations.state.writable(); err != nil {
+		return nil, err
+	}
+	w := locationWriter{locations: wf.locations}
+	defer w.discard()
+	for n, f := range files {
+		w.file = n
+		for r, err := range wf.objects.rows(ctx, f, nil) {
+			if err == nil {
+				err = w.add(r)
+			}
+			if errors.Is(err, ErrMissing) || errors.Is(err, ErrCorrupt) {
+				incomplete = append(incomplete, n)
+			} else if err != nil {
+				return nil, err
+			}
+		}
+	}
+	return incomplete, w.flush()
+}
+
 // AddLocations is like Add for an explicit list of chunks.
 func (wf *Files) AddLocations(n uint64, rows []Row) error { return wf.locations.add(n, rows) }
 

@@ -1,7 +1,6 @@
 package materialize
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,14 +12,9 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-const (
-	// maxBatch is the number of steps after which directories are synced and results are
-	// recorded. It roughly bounds the work that Recover has after a crash.
-	maxBatch = 4000
-	// syncfsMinDirs is the number of directories at which one syncfs becomes cheaper than one
-	// fsync per directory, each of which flushes the disk's cache.
-	syncfsMinDirs = 24
-)
+// syncfsMinDirs is the number of directories at which one syncfs becomes cheaper than one fsync per
+// directory, each of which flushes the disk's cache.
+const syncfsMinDirs = 24
 
 var (
 	// ErrNotConfirmed is the error of a Raced result whose item the confirm callback rejected.
@@ -29,25 +23,16 @@ var (
 	ErrChanged = errors.New("changed on disk while it was being synced")
 )
 
-// commit holds the state of one call to Commit.
+// commit holds the state of one call to Commit or Move, which is called a batch.
 type commit struct {
-	x      *Executor
-	fs     vfs.FS
-	dirs   vfs.DirPool // caches directories of fs for per-file operations
-	staged *Staged
-	res    []Result // indexed by item; a zero State means undecided
-	// current is the stat that each item's latest step left at its path.
-	current []vfs.Stat
-	// lastStep is, for each item, the index of the step that makes its result final.
-	lastStep   []int
-	itemByPath map[id.Path]int
-	// parked maps an item to its temporary path between opPark and opInstall.
-	parked    map[int]id.Path
-	unleased  map[int]bool        // items that were parked without a lease
-	exchanged vfs.Stat            // stat of the new file immediately after the latest exchange
-	dirMoves  map[id.Path]id.Path // source to target of each directory move; built lazily
+	x          *Executor
+	fs         vfs.FS
+	dirs       vfs.DirPool // caches directories of fs for per-file operations
+	staged     *Staged
+	res        []Result         // indexed by item; a zero State means undecided
+	exchanged  vfs.Stat         // stat of the new file immediately after the latest exchange
+	unfinished map[id.Path]bool // directories in which an item has failed
 
-	// The remaining fields describe the current batch.
 	batch          string
 	dirtyDirs      map[id.Path]bool
 	overrides      map[id.Path]modeOverride // directories made temporarily writable
@@ -57,89 +42,68 @@ type commit struct {
 	fatal          error // set if user data is stranded where only Recover will find it
 }
 
-// Commit installs the staged items and returns their results in item order. The caller must
-// serialize calls to Commit.
-//
-// If confirm is not nil, it is called for each item first and may reject it. The steps then run
-// in bounded batches. After a batch is durable, record, if not nil, receives its results,
-// including the unsuccessful ones. If ctx is canceled, the remaining items are Failed and are
-// not recorded.
-//
-// After an error, such as a failed fsync or a failed call to record, the caller must stop the
-// folder and call Recover. Only the results that record accepted are valid in that case.
-func (x *Executor) Commit(ctx context.Context, s *Staged, confirm func(*Item) bool, record func([]Result) error) (_ []Result, err error) {
+func (x *Executor) begin(s *Staged) (*commit, error) {
 	fsys, err := x.open()
 	if err != nil {
 		return nil, err
 	}
-	c := &commit{
-		x: x, fs: fsys, dirs: vfs.NewDirPool(fsys), staged: s, parked: map[int]id.Path{}, unleased: map[int]bool{}, itemByPath: map[id.Path]int{},
-		res: make([]Result, len(s.entries)), current: make([]vfs.Stat, len(s.entries)),
+	return &commit{
+		x: x, fs: fsys, dirs: vfs.NewDirPool(fsys), staged: s, res: make([]Result, len(s.entries)), batch: randomName(),
+		unfinished: map[id.Path]bool{}, dirtyDirs: map[id.Path]bool{}, overrides: map[id.Path]modeOverride{},
+	}, nil
+}
+
+func (c *commit) close() { _, _ = c.dirs.Close(), c.fs.Close() } // Only directories are open.
+
+// Commit installs the staged items and returns their results in item order.
+//
+// If confirm is not nil, it is called with the index of each item first and may reject it. Once the
+// changes are durable, record, if not nil, receives all results. Until it returns, no staged or
+// displaced file is removed, so their inode numbers are not reused.
+//
+// After an error, such as a failed fsync or a failed call to record, the caller must stop the
+// folder and call Recover.
+func (x *Executor) Commit(s *Staged, confirm func(item int) bool, record func([]Result) error) ([]Result, error) {
+	c, err := x.begin(s)
+	if err != nil {
+		return nil, err
 	}
-	defer func() {
-		_ = c.dirs.Close() // closes only directory descriptors
-		if err == nil {
-			x.discard(fsys, s) // After an error, Recover needs the staged files and cleans up.
-		}
-		err = errors.Join(err, fsys.Close())
-	}()
+	defer c.close()
 	c.rejectItems(confirm)
 	c.moveStagingToKept()
 	c.assemble()
-	c.findLastSteps()
-	from := 0
-	for _, to := range s.plan.batches(maxBatch) {
-		if err = ctx.Err(); err != nil {
-			c.failRemaining(err)
-			break
-		}
-		if err := c.runBatch(from, to, record); err != nil {
-			c.failRemaining(err)
-			return c.res, fmt.Errorf("install files: %w", err)
-		}
-		from = to
+	if err = c.runSteps(); err == nil {
+		err = c.finish(record)
 	}
-	if x.opts.OnCommitted != nil {
-		if err := x.opts.OnCommitted(c.res); err != nil {
-			return c.res, fmt.Errorf("install files: %w", err)
-		}
+	if err != nil {
+		return nil, fmt.Errorf("install files: %w", err)
 	}
+	x.discard(c.fs, s)
 	return c.res, nil
 }
 
-// rejectItems sets the result of each item that failed to stage or is not confirmed, and of the
-// items that depend on it.
-func (c *commit) rejectItems(confirm func(*Item) bool) {
+// rejectItems sets the result of each item that failed to stage or is not confirmed.
+func (c *commit) rejectItems(confirm func(int) bool) {
 	p := c.staged.plan
 	for i := range c.res {
 		r := &c.res[i]
 		r.Item = &p.items[i]
-		c.itemByPath[r.Path] = i
 		switch err := c.staged.entries[i].err; {
 		case errors.Is(err, ErrMissing):
 			c.setResult(i, Missing, err)
 		case err != nil:
 			c.setResult(i, Failed, fmt.Errorf("stage %q: %w", r.Path, err))
-		case confirm != nil && !confirm(&p.items[i]):
+		case confirm != nil && !confirm(i):
 			c.setResult(i, Raced, ErrNotConfirmed)
-		}
-	}
-	for i := range c.res { // A move fails with any item that it carries or consumes.
-		if owner := p.roles[i].owner; c.res[i].State != 0 && owner != i && p.roles[owner].stage == meta.Absent {
-			c.setResult(owner, Raced, c.res[i].Err)
-		}
-	}
-	for i := range c.res { // A rejected item stays in place, so it cannot be the source of a move.
-		if j, ok := p.byPath[c.res[i].MoveFrom]; ok && c.res[i].MoveFrom != "" && c.res[j].State != 0 && p.hasOwnMove(i) {
-			c.setResult(i, Raced, c.res[j].Err)
 		}
 	}
 }
 
-// setResult sets the result of item i unless it already has one.
+// setResult records why item i failed, unless it already has a result.
 func (c *commit) setResult(i int, s State, err error) {
 	if c.res[i].State == 0 {
 		c.res[i].State, c.res[i].Err = s, err
+		c.unfinished[c.res[i].Path.Dir()] = true
 	}
 }
 
@@ -151,7 +115,7 @@ func (c *commit) assemble() {
 	rejected := map[id.Path]bool{}
 	changed := map[id.Path]int{} // staged directory to the item at the root of its subtree
 	defer func() { c.syncStagedDirs(changed) }()
-	for _, i := range pathOrder(p.items) {
+	for _, i := range p.order {
 		owner, st := p.roles[i].owner, &c.staged.entries[i]
 		if p.roles[i].stage == meta.Absent || owner == i || c.res[owner].State != 0 {
 			continue
@@ -210,45 +174,16 @@ func (c *commit) modifyStagedDir(dir id.Path, f func() error) error {
 	return errors.Join(f(), c.fs.Chmod(dir, st.Mode))
 }
 
-func (c *commit) findLastSteps() {
-	p := c.staged.plan
-	c.lastStep = make([]int, len(p.items))
-	main := make([]int, len(p.items))
-	for i := range c.lastStep {
-		c.lastStep[i], main[i] = -1, -1
-	}
-	for n, s := range p.steps {
-		c.lastStep[s.item] = n
-		if s.op == opInstall || s.op == opMove {
-			main[s.item] = n
-		}
-	}
-	for i, r := range p.roles {
-		c.lastStep[i] = max(c.lastStep[i], main[r.owner])
-	}
-}
-
-// failRemaining marks every undecided item as Failed.
-func (c *commit) failRemaining(err error) {
-	for i := range c.res {
-		c.setResult(i, Failed, err)
-	}
-}
-
-// runBatch executes the steps in [from, to). If any of them needs an intent, the intents of all
-// of them are made durable first.
-func (c *commit) runBatch(from, to int, record func([]Result) error) error {
-	c.batch = randomName()
-	c.dirtyDirs, c.overrides, c.intentLogs, c.displacedFiles, c.attrs = map[id.Path]bool{}, map[id.Path]modeOverride{}, nil, nil, 0
-	list, needed := c.intents(from, to)
+// runSteps executes the plan. If any step needs an intent, all intents are made durable first.
+func (c *commit) runSteps() error {
+	list, needed := c.intents()
 	if needed {
 		p := tmpDir + "/" + intentsPrefix + id.Path(c.batch)
 		if err := writeIntents(c.fs, p, list); isNoSpace(err) {
 			// Nothing has changed yet, so a full disk need not stop the folder.
-			for _, s := range c.staged.plan.steps[from:to] {
-				c.setResult(s.item, Failed, err)
+			for i := range c.res {
+				c.setResult(i, Failed, err)
 			}
-			c.results(from, to)
 			return nil
 		} else if err != nil {
 			return err
@@ -258,11 +193,19 @@ func (c *commit) runBatch(from, to int, record func([]Result) error) error {
 	if err := failpoint.Hit("materialize/intents-durable"); err != nil {
 		return err
 	}
-	for n := from; n < to; n++ {
+	for n := range list {
 		if s := &c.staged.plan.steps[n]; c.res[s.item].State == 0 || c.res[s.item].State == Done {
-			c.runStep(s, &list[n-from])
+			c.runStep(s, &list[n])
 		}
 	}
+	for i := range c.res {
+		c.inheritResult(i)
+	}
+	return nil
+}
+
+// finish makes the batch durable, has it recorded, and retires its intent logs.
+func (c *commit) finish(record func([]Result) error) error {
 	c.restoreModes()
 	if c.fatal != nil {
 		return c.fatal
@@ -276,24 +219,24 @@ func (c *commit) runBatch(from, to int, record func([]Result) error) error {
 	if err := failpoint.Hit("materialize/before-record"); err != nil {
 		return err
 	}
-	if out := c.results(from, to); record != nil && len(out) > 0 {
-		if err := record(out); err != nil {
+	if record != nil {
+		if err := record(c.res); err != nil {
 			return fmt.Errorf("record results: %w", err)
 		}
 	}
 	if err := failpoint.Hit("materialize/recorded"); err != nil {
 		return err
 	}
-	return c.finishBatch()
+	return c.retireLogs()
 }
 
-// intents returns the intents of the steps in [from, to) and reports whether they must be
+// intents returns the intents of the steps and reports whether they must be
 // logged. No log is needed if the steps only create new paths or remove empty directories,
 // because those steps are atomic.
-func (c *commit) intents(from, to int) (list []intent, needed bool) {
+func (c *commit) intents() (list []intent, needed bool) {
 	p := c.staged.plan
-	list = make([]intent, 0, to-from)
-	for n := from; n < to; n++ {
+	list = make([]intent, 0, len(p.steps))
+	for n := range p.steps {
 		s := &p.steps[n]
 		it := &p.items[s.item]
 		if st := c.res[s.item].State; st != 0 && st != Done {
@@ -302,19 +245,13 @@ func (c *commit) intents(from, to int) (list []intent, needed bool) {
 			list = append(list, intent{op: opRmdir, path: s.path})
 			continue
 		}
-		in := intent{op: s.op, parked: s.parked, path: s.path, from: s.from, expect: s.expect, was: it.Was, wasVer: it.WasVersion}
-		keptPath := keptDir + "/" + id.Path(fmt.Sprintf("%s-%d", c.batch, n-from))
+		in := intent{op: s.op, path: s.path, expect: s.expect, was: it.Was, wasVer: it.WasVersion}
+		keptPath := keptDir + "/" + id.Path(fmt.Sprintf("%s-%d", c.batch, n))
 		switch s.op {
 		case opRemove:
 			in.kept = keptPath
-		case opPark:
-			in.stage, in.was, in.wasVer = keptPath, it.Want, it.Version
-			c.parked[s.item] = keptPath
 		case opInstall:
 			in.stage, in.new, in.kept, in.content = c.staged.entries[s.item].treePath, c.staged.entries[s.item].stat, keptPath, it.Want.Content
-			if s.parked {
-				in.stage, in.new = c.parked[s.item], it.ExpectFrom
-			}
 			if c.staged.entries[s.item].path != c.staged.entries[s.item].treePath {
 				in.stage = c.staged.entries[s.item].path
 			}
@@ -327,7 +264,7 @@ func (c *commit) intents(from, to int) (list []intent, needed bool) {
 			}
 		}
 		list = append(list, in)
-		if s.op != opRmdir && (s.op != opInstall || s.expect.Kind != vfs.Absent || s.parked) &&
+		if s.op != opRmdir && (s.op != opInstall || s.expect.Kind != vfs.Absent) &&
 			(s.op != opDirMode || in.expect.Mode != in.new.Mode) {
 			needed = true
 		}
@@ -362,51 +299,20 @@ func (c *commit) sync() error {
 	return nil
 }
 
-// results returns the results that the steps in [from, to) made final.
-func (c *commit) results(from, to int) []Result {
-	final := func(i int) bool { return from <= c.lastStep[i] && c.lastStep[i] < to }
-	n := 0
-	for i := range c.res {
-		if final(i) {
-			n++
-		}
-	}
-	out := make([]Result, 0, n) // Results are large, so avoid regrowing the slice.
-	for i := range c.res {
-		if !final(i) {
-			continue
-		}
-		c.inheritResult(i)
-		out = append(out, c.res[i])
-	}
-	return out
-}
-
-// inheritResult derives the result of item i from that of its owner.
+// inheritResult gives an item inside a staged subtree the outcome of that subtree's root.
 func (c *commit) inheritResult(i int) {
-	r, role := &c.res[i], c.staged.plan.roles[i]
-	if owner := &c.res[role.owner]; role.owner != i && owner.State != Done {
-		if r.State == 0 || r.State == Done {
-			r.State, r.Err, r.Stat = owner.State, owner.Err, vfs.Stat{}
-		}
-		return
-	}
-	if r.State != 0 {
-		return
-	}
-	r.State = Done
-	switch {
-	case r.Want.Kind == meta.Absent:
-	case role.carried:
-		r.Stat = r.ExpectFrom
+	switch owner := &c.res[c.staged.plan.roles[i].owner]; {
+	case c.res[i].State != 0:
+	case owner.State == Done:
+		c.markDone(i, c.staged.entries[i].stat)
 	default:
-		r.Stat = c.staged.entries[i].stat
+		c.setResult(i, owner.State, owner.Err)
 	}
 }
 
-// finishBatch removes the batch's intent logs and hands its displaced files to Sweep. If there
+// retireLogs removes the batch's intent logs and hands its displaced files to Sweep. If there
 // are any, the main log moves to the kept directory to describe them.
-func (c *commit) finishBatch() error {
+func (c *commit) retireLogs() error {
 	for n, p := range c.intentLogs {
 		if n == 0 && len(c.displacedFiles) > 0 {
 			if err := c.fs.Rename(p, batchPath(c.batch), vfs.NoReplace); err != nil {

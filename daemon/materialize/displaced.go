@@ -165,19 +165,6 @@ func (x *Executor) Sweep(ctx context.Context) (out SweepResult, err error) {
 	return out, err
 }
 
-// OldestOwn returns the lowest sequence number of a local proposal on which a displaced file is
-// based, or 0 if there is none. Reingesting the file would refer to that proposal.
-func (x *Executor) OldestOwn() (low id.Sequence) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	for _, k := range x.displaced {
-		if own := k.WasVersion.Own; own != 0 && (low == 0 || own < low) {
-			low = own
-		}
-	}
-	return low
-}
-
 // DisplacedFiles returns the number and total size of the files waiting to be swept.
 func (x *Executor) DisplacedFiles() (files int, bytes int64) {
 	x.mu.Lock()
@@ -400,7 +387,7 @@ func unlinkIfUnchanged(dirs vfs.DirPool, p id.Path, st vfs.Stat, g *guard) error
 func (c *commit) moveStagingToKept() {
 	s := c.staged
 	if s.dir == "" || !slices.ContainsFunc(s.plan.steps, func(st step) bool {
-		return st.op == opInstall && !st.parked && (st.expect.Kind == vfs.File || st.expect.Kind == vfs.Symlink)
+		return st.op == opInstall && (st.expect.Kind == vfs.File || st.expect.Kind == vfs.Symlink)
 	}) {
 		return
 	}
@@ -434,7 +421,7 @@ func (x *Executor) logFallback(msg string, err error) {
 // displacesInPlace reports whether the entry displaced by the exchange stays at the staging
 // path.
 func (in *intent) displacesInPlace() bool {
-	return in.op == opInstall && !in.parked && in.stage.Below(keptDir)
+	return in.op == opInstall && in.stage.Below(keptDir)
 }
 
 // removeUnusedStaged removes everything except displaced files from dir, a staging directory

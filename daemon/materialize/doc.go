@@ -8,20 +8,21 @@
 // # Life of a change
 //
 //  1. [Executor.Stage] plans the steps and durably writes the new files to .lockstep/tmp.
-//  2. [Executor.Commit] runs the steps in batches. For each batch it syncs a write-ahead log of
+//  2. [Executor.Commit] runs the steps as one batch. It syncs a write-ahead log of
 //     intents, runs the steps, syncs the directories, has the caller record the results, and
 //     retires the log, strictly in that order.
 //  3. [Executor.Sweep] deletes displaced files from .lockstep/kept after a grace period. A file
 //     that was modified in the meantime is first reingested as a local change.
 //
 // After a crash, [Executor.Recover] uses the intent logs to complete or undo each step. A batch
-// that only creates files has no log, so the caller must save [Staged.Sources] to learn which
+// that only creates files has no log, so the caller must save [Staged.Stat] to learn which
 // files were installed.
 //
 // To replace a file, Commit takes a read lease on it, checks its stat, exchanges it with the
 // staged file, and checks the stat and the lease again. Without exchange it uses two renames.
-// Without leases, Sweep waits longer and compares content hashes. A move that cannot be a single
-// rename, such as one half of a swap, first parks its source under a temporary name.
+// Without leases, Sweep waits longer and compares content hashes.
+//
+// [Executor.Move] renames entries. It displaces nothing, so it needs no staging and no log.
 //
 // # Race windows
 //

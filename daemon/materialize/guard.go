@@ -112,10 +112,7 @@ func (g *guard) release() {
 // not hide a concurrent write. Without a lease, the result is Dirty.
 func (c *commit) updateAttrs(s *step) error {
 	it := &c.staged.plan.items[s.item]
-	expect, moved := s.expect, c.current[s.item]
-	if moved.Kind != vfs.Absent {
-		expect = moved // An earlier step moved the file and changed its ctime.
-	}
+	expect := s.expect
 	g, err := c.guard(s.path, expect)
 	if err != nil {
 		return err
@@ -151,7 +148,7 @@ func (c *commit) updateAttrs(s *step) error {
 	}
 	c.markDone(s.item, st)
 	if !g.leased() {
-		c.current[s.item].CTime, c.res[s.item].Stat.CTime = 0, 0
+		c.res[s.item].Stat.CTime = 0
 		c.res[s.item].Dirty = true
 	}
 	return nil
@@ -211,10 +208,8 @@ func (c *commit) setAttrs(h vfs.Handle, p id.Path, was vfs.Stat, want meta.Entry
 func (c *commit) setDirMode(s *step) error {
 	it := &c.staged.plan.items[s.item]
 	expect := s.expect
-	if st := c.current[s.item]; st.Kind == vfs.Dir {
-		expect = st // An earlier step moved or installed it.
-	} else if c.staged.plan.roles[s.item].stage == meta.Dir {
-		expect = c.staged.entries[s.item].stat // It was installed as part of a staged subtree.
+	if st := c.res[s.item].Stat; st.Kind == vfs.Dir {
+		expect = st // An earlier step installed it.
 	}
 	st, err := c.fs.Lstat(s.path)
 	if err != nil {

@@ -17,16 +17,14 @@ import (
 // An intent log consists of the magic string, a version byte, a uvarint record count, the
 // records, and a BLAKE3-256 checksum of everything before it. A record is the op byte followed
 // by the fields in the order that encode writes them. Strings have a uvarint length prefix,
-// numbers are varints or uvarints, and digests are raw bytes. Version 1 does not have the
-// content field.
+// numbers are varints or uvarints, and digests are raw bytes.
 //
 // The log is in .lockstep/tmp while its batch runs. If the batch displaces files, the log then
 // moves to .lockstep/kept and describes them until they are swept.
 const (
 	intentsMagic   = "LSINTENT"
-	intentsVersion = 2
-	// maxIntents limits the records in a log. It exceeds maxBatch because a batch cannot end
-	// while an entry is parked.
+	intentsVersion = 3
+	// maxIntents limits the records in a log.
 	maxIntents = 1 << 22
 	// maxIntentsFile limits the bytes read from a log. It allows maxIntents records of 256
 	// bytes.
@@ -40,17 +38,15 @@ var errCorruptIntents = errors.New("corrupt intent log")
 // An intent is the write-ahead record of a step.
 type intent struct {
 	op     op
-	parked bool
 	path   id.Path
-	from   id.Path
-	stage  id.Path  // opInstall: the staged entry; opPark: the temporary path
+	stage  id.Path  // opInstall: the staged entry
 	kept   id.Path  // opInstall, opRemove: destination of the displaced entry
-	expect vfs.Stat // expected stat of path, or of from for opPark and opMove
+	expect vfs.Stat // expected stat of path
 	new    vfs.Stat // opInstall: stat of the staged entry; opAttr, opDirMode: attributes to set
 	was    meta.Entry
-	wasVer meta.Base
+	wasVer Version
 	// content is the hash of the file that opInstall installs. It detects writes that preserve
-	// size and mtime. It is zero for other entries and in version 1 logs.
+	// size and mtime. It is zero for other entries.
 	content id.Digest
 }
 
@@ -67,11 +63,8 @@ func encodeIntents(list []intent) []byte {
 }
 
 func (in *intent) encode(b []byte) []byte {
-	b = append(b, byte(in.op), 0)
-	if in.parked {
-		b[len(b)-1] = 1
-	}
-	for _, p := range []id.Path{in.path, in.from, in.stage, in.kept} {
+	b = append(b, byte(in.op))
+	for _, p := range []id.Path{in.path, in.stage, in.kept} {
 		b = fields.AppendText(b, string(p))
 	}
 	b = appendStat(appendStat(b, in.expect), in.new)
@@ -83,9 +76,8 @@ func (in *intent) encode(b []byte) []byte {
 	b = append(b, w.Content[:]...)
 	b = append(b, w.Manifest[:]...)
 	b = fields.AppendText(b, w.Target)
-	b = binary.AppendUvarint(b, uint64(in.wasVer.Own))
-	b = binary.AppendUvarint(b, uint64(in.wasVer.Revision))
-	b = append(b, in.wasVer.Hash[:]...)
+	b = append(b, in.wasVer.ID[:]...)
+	b = append(b, in.wasVer.Version[:]...)
 	return append(b, in.content[:]...)
 }
 
@@ -99,7 +91,7 @@ func appendStat(b []byte, s vfs.Stat) []byte {
 }
 
 // decodeIntents parses an intent log. The error wraps errCorruptIntents unless the log is
-// intact but has an unsupported version.
+// intact but has a newer version.
 func decodeIntents(b []byte) ([]intent, error) {
 	const head, tail = len(intentsMagic) + 1, 32
 	if len(b) < head+tail || string(b[:head-1]) != intentsMagic {
@@ -110,7 +102,10 @@ func decodeIntents(b []byte) ([]intent, error) {
 		return nil, fmt.Errorf("%w: checksum mismatch", errCorruptIntents)
 	}
 	v := b[head-1]
-	if v < 1 || v > intentsVersion {
+	if v < intentsVersion {
+		return nil, fmt.Errorf("%w: obsolete version %d", errCorruptIntents, v)
+	}
+	if v > intentsVersion {
 		return nil, fmt.Errorf("intent log has unsupported version %d (newest supported is %d); upgrade Lockstep", v, intentsVersion)
 	}
 	r := fields.NewReader(body[head:])
@@ -120,7 +115,7 @@ func decodeIntents(b []byte) ([]intent, error) {
 	}
 	list := make([]intent, n)
 	for i := range list {
-		list[i].decode(r, v)
+		list[i].decode(r)
 	}
 	if !r.Done() {
 		return nil, fmt.Errorf("%w: malformed record", errCorruptIntents)
@@ -128,10 +123,9 @@ func decodeIntents(b []byte) ([]intent, error) {
 	return list, nil
 }
 
-func (in *intent) decode(r *fields.Reader, version byte) {
+func (in *intent) decode(r *fields.Reader) {
 	in.op = op(r.Byte())
-	in.parked = r.Byte() == 1
-	for _, p := range []*id.Path{&in.path, &in.from, &in.stage, &in.kept} {
+	for _, p := range []*id.Path{&in.path, &in.stage, &in.kept} {
 		*p = id.Path(r.Text(id.MaxPath + 256))
 	}
 	in.expect, in.new = readStat(r), readStat(r)
@@ -142,12 +136,9 @@ func (in *intent) decode(r *fields.Reader, version byte) {
 	r.Copy(w.Content[:])
 	r.Copy(w.Manifest[:])
 	w.Target = r.Text(1 << 16)
-	in.wasVer.Own = id.Sequence(r.Uvarint())
-	in.wasVer.Revision = id.Revision(r.Uvarint())
-	r.Copy(in.wasVer.Hash[:])
-	if version > 1 {
-		r.Copy(in.content[:])
-	}
+	r.Copy(in.wasVer.ID[:])
+	r.Copy(in.wasVer.Version[:])
+	r.Copy(in.content[:])
 	if in.op < opRemove || in.op > opDirMode || w.Kind > meta.Symlink || in.path.Check() != nil {
 		r.Fail()
 	}

@@ -10,7 +10,14 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
+
+// Version identifies a version of an entry. This package only stores it.
+type Version struct {
+	ID      entry.ID
+	Version entry.VersionID
+}
 
 // An Item describes the desired and the expected state of one path.
 type Item struct {
@@ -19,27 +26,15 @@ type Item struct {
 	// if it is empty, so every tracked path below it needs its own item in the same call to
 	// Stage.
 	Want meta.Entry
-	// Version identifies Want. It is opaque to this package.
-	Version meta.Base
-	// Revision is the revision that committed Want. Other things being equal, older revisions
-	// are installed first.
-	Revision id.Revision
+	// Version identifies Want.
+	Version Version
 	// Expect is the stat that the path must have now, including the ctime. The zero Stat means
 	// that the path must not exist.
 	Expect vfs.Stat
 	// Was and WasVersion are the entry and version that the caller has recorded for Expect.
 	// They are used to detect and reingest changes to the displaced file.
 	Was        meta.Entry
-	WasVersion meta.Base
-	// MoveFrom optionally names a local path that already has the wanted content, and
-	// ExpectFrom is its expected stat. MoveFrom is ignored unless another item in the same call
-	// deletes or replaces that path. The caller vouches that the content matches Want; mode and
-	// mtime may differ.
-	//
-	// A directory is renamed as a whole if no directory is wanted at MoveFrom. Items below it
-	// with a corresponding MoveFrom then need no rename of their own.
-	MoveFrom   id.Path
-	ExpectFrom vfs.Stat
+	WasVersion Version
 	// Tag is arbitrary caller data.
 	Tag any
 }
@@ -127,7 +122,7 @@ type DisplacedFile struct {
 	Path id.Path // original location
 	// Was and WasVersion are the entry and version that the caller had recorded for it.
 	Was        meta.Entry
-	WasVersion meta.Base
+	WasVersion Version
 	// Stat is the stat of File.
 	Stat vfs.Stat
 	// Target is the link target if File is a symlink.
@@ -161,9 +156,6 @@ type Options struct {
 	// batches are resolved and before staged files are removed. It lets the caller record
 	// results that the crash left unrecorded.
 	OnRecovered func([]DisplacedFile) error
-	// OnCommitted, if set, is called by Commit with all results, after they are recorded and
-	// before unused staged files are removed. If it fails, Commit fails.
-	OnCommitted func([]Result) error
 	Log         *slog.Logger     // defaults to discarding
 	Now         func() time.Time // defaults to time.Now
 	// Reserve is the number of bytes that staging leaves free, capped at a tenth of the free
@@ -174,7 +166,7 @@ type Options struct {
 }
 
 // An Executor applies changes to one folder on disk. Stage, Commit and Sweep may run
-// concurrently, but only one Commit may run at a time. Recover must run first and alone.
+// concurrently, but only one Commit or Move may run at a time. Recover must run first and alone.
 type Executor struct {
 	opts Options
 	log  *slog.Logger

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -16,7 +15,7 @@ type priority uint8
 
 const (
 	// priorityData is for new read-only files, which are usually immutable data, and for the
-	// moves and directories that other steps depend on.
+	// directories that other steps depend on.
 	priorityData priority = iota
 	// priorityNew is for other new files, which may refer to new data.
 	priorityNew
@@ -24,14 +23,12 @@ const (
 	priorityReplaced
 )
 
-func (p *planner) priority(i int) priority {
+func (p *plan) priority(i int) priority {
 	it := &p.items[i]
 	switch {
-	case p.roles[i].carried || p.claimsSource(i): // Other steps may need its old path.
-		return priorityData
 	case it.Want.Kind == meta.Dir && (it.Expect.Kind == vfs.Absent || it.Expect.Kind == vfs.Dir):
 		return priorityData // sortByRank accounts for its contents.
-	case p.expect(i).Kind != vfs.Absent:
+	case it.Expect.Kind != vfs.Absent:
 		return priorityReplaced
 	case it.Want.Kind == meta.File && it.Want.Mode&0o222 == 0:
 		return priorityData
@@ -39,22 +36,20 @@ func (p *planner) priority(i int) priority {
 	return priorityNew
 }
 
-// rank is the sort key of an install. Within a priority, earlier revisions come first. The
-// mtime breaks ties because data may refer to older data, as git's commit-graph refers to
-// packs.
+// rank is the sort key of an install. Within a priority, older files come first, because data may
+// refer to older data, as git's commit-graph refers to packs.
 type rank struct {
 	priority priority
-	revision id.Revision
 	mtime    int64
 }
 
 func (r rank) compare(o rank) int {
-	return cmp.Or(cmp.Compare(r.priority, o.priority), cmp.Compare(r.revision, o.revision), cmp.Compare(r.mtime, o.mtime))
+	return cmp.Or(cmp.Compare(r.priority, o.priority), cmp.Compare(r.mtime, o.mtime))
 }
 
 // sortByRank sorts install steps by rank. Parents must precede their children on entry, and
 // still do on return. A new subtree is a single step with the highest rank of its entries.
-func (p *planner) sortByRank(steps []step) {
+func (p *plan) sortByRank(steps []step) {
 	if len(steps) < 2 {
 		return
 	}
@@ -66,7 +61,7 @@ func (p *planner) sortByRank(steps []step) {
 	}
 	for _, i := range p.order {
 		if p.items[i].Want.Kind != meta.Absent {
-			atLeast(p.roles[i].owner, rank{p.priority(i), p.items[i].Revision, p.items[i].Want.MTime})
+			atLeast(p.roles[i].owner, rank{p.priority(i), p.items[i].Want.MTime})
 		}
 	}
 	wanted := func(i int) bool { return p.items[i].Want.Kind != meta.Absent }

@@ -37,9 +37,9 @@ func (c *commit) withWritableDirs(dirs []id.Path, to id.Path, f func() error) er
 		}
 		open := st
 		open.Mode |= 0o300
-		for _, p := range c.possiblePaths(d, to) {
+		for _, p := range []id.Path{d, to} { // d itself may be what is renamed.
 			in := intent{op: opDirMode, path: p, expect: open, new: st}
-			if i, ok := c.itemByPath[p]; ok && c.res[i].Want.Kind == meta.Dir {
+			if i, ok := c.staged.plan.byPath[p]; ok && c.res[i].Want.Kind == meta.Dir {
 				in.new.Mode = c.res[i].Want.Mode
 			}
 			list = append(list, in)
@@ -71,26 +71,6 @@ func (c *commit) withWritableDirs(dirs []id.Path, to id.Path, f func() error) er
 		}
 	}
 	return f()
-}
-
-// possiblePaths returns the paths that directory d may have after a crash, given that the batch
-// may still move it or one of its ancestors.
-func (c *commit) possiblePaths(d, to id.Path) []id.Path {
-	if c.dirMoves == nil {
-		c.dirMoves = map[id.Path]id.Path{}
-		for i := range c.res {
-			if it := c.res[i].Item; it.MoveFrom != "" && it.Want.Kind == meta.Dir {
-				c.dirMoves[it.MoveFrom] = it.Path
-			}
-		}
-	}
-	out := []id.Path{d, to}
-	for from := d; from != ""; from = from.Dir() {
-		if end, ok := c.dirMoves[from]; ok {
-			out = append(out, d.Rebase(from, end))
-		}
-	}
-	return out
 }
 
 // rebaseOverrides updates the paths in c.overrides after a rename.
@@ -144,4 +124,5 @@ func (c *commit) restoreModes() {
 			c.x.log.Warn("cannot restore directory permissions", "path", d, "mode", o.original, "err", err)
 		}
 	}
+	clear(c.overrides)
 }

@@ -193,18 +193,13 @@ func (r *recovery) step(in *intent) error {
 	case opRemove:
 		return r.restoreIfUnexpected(in)
 	case opInstall:
-		if in.parked {
-			return r.recoverParkedInstall(in)
-		}
 		return r.recoverInstall(in)
-	case opPark:
-		return r.recoverPark(in)
 	case opAttr:
 		return r.recoverAttrs(in)
 	case opDirMode:
 		return r.recoverDirMode(in)
 	}
-	return nil // opMove and opRmdir are atomic.
+	return nil // opRmdir is atomic.
 }
 
 // restoreIfUnexpected moves a displaced entry back if it is not the one that the intent
@@ -315,7 +310,7 @@ func (r *recovery) stagedUnmodified(in *intent) bool {
 		return false
 	}
 	sum, err := hashHandle(h)
-	return err == nil && (sum == in.content || in.content.IsZero()) && l.Held()
+	return err == nil && sum == in.content && l.Held()
 }
 
 // restoreVacated restores the old entry if the crash came between the two steps of a
@@ -345,36 +340,6 @@ func (r *recovery) restoreVacated(in *intent) error {
 		return nil
 	}
 	return err
-}
-
-// recoverParkedInstall recovers the opInstall of a parked entry. An entry that is still parked
-// is left for recoverPark.
-func (r *recovery) recoverParkedInstall(in *intent) error {
-	st, err := r.lstat(in.stage)
-	if err != nil || st.Kind == vfs.Absent || st.Kind == in.new.Kind && st.Ino == in.new.Ino {
-		if err == nil {
-			err = r.restoreIfUnexpected(in)
-		}
-		if err == nil && st.Kind != vfs.Absent {
-			err = r.restoreVacated(in)
-		}
-		return err
-	}
-	return r.recoverInstall(in)
-}
-
-// recoverPark moves a parked entry back to its source or, if that is taken, to its target.
-func (r *recovery) recoverPark(in *intent) error {
-	st, err := r.lstat(in.stage)
-	if err != nil || st.Kind == vfs.Absent {
-		return err
-	}
-	for _, p := range []id.Path{in.from, in.path} {
-		if err := r.rename(in.stage, p, vfs.NoReplace); err == nil || classify(err) != Raced {
-			return err
-		}
-	}
-	return r.putBack(in.stage, in.path)
 }
 
 // recoverAttrs sets the mtime of a file whose mode was already set, unless the file has changed
@@ -467,9 +432,6 @@ func (x *Executor) loadDisplaced(fsys vfs.FS) error {
 
 func (x *Executor) loadDisplacedFile(fsys vfs.FS, batch string, in *intent) (*displacedEntry, error) {
 	p, path := in.kept, in.path
-	if in.op == opPark {
-		p, path = in.stage, in.from
-	}
 	if p == "" {
 		return nil, nil
 	}

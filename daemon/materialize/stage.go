@@ -52,11 +52,11 @@ type Staged struct {
 	plan    *plan
 	dir     id.Path       // staging directory, or "" if nothing was staged
 	entries []stagedEntry // indexed by item
-	// unsynced is non-nil until the staged files are durable. It is the filesystem as opened
-	// before the first write. A descriptor opened later would miss any writeback error that
-	// syncfs had already reported to another process.
-	unsynced vfs.FS
 }
+
+// Stat returns the stat of what was staged for an item, or zero if nothing was. Its inode number
+// shows after a crash whether the item was installed.
+func (s *Staged) Stat(item int) vfs.Stat { return s.entries[item].stat }
 
 // stagedEntry is the staged file, symlink or directory of one item.
 type stagedEntry struct {
@@ -74,44 +74,6 @@ type stagedEntry struct {
 // affects all files, such as a failed fsync. If ctx is canceled, the files staged so far remain
 // available to a later call, even after a restart.
 func (x *Executor) Stage(ctx context.Context, items []Item) (*Staged, error) {
-	s, err := x.StageUnsynced(ctx, items)
-	if err == nil {
-		err = x.SyncStaged(s)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return s, nil
-}
-
-// SyncStaged makes the result of StageUnsynced durable. If the sync fails, s is discarded.
-func (x *Executor) SyncStaged(s *Staged) (err error) {
-	fsys := s.unsynced
-	if fsys == nil {
-		return nil
-	}
-	s.unsynced = nil
-	defer func() { err = errors.Join(err, fsys.Close()) }()
-	if err := fsys.SyncAll(); err != nil {
-		x.discardAfterSyncError(fsys, s)
-		return fmt.Errorf("stage files: %w", &syncError{err})
-	}
-	return nil
-}
-
-// discardAfterSyncError discards s along with all big files and leftovers. After a failed sync,
-// the page cache may serve data that never reached the disk, and a second sync would report
-// success.
-func (x *Executor) discardAfterSyncError(fsys vfs.FS, s *Staged) {
-	x.discard(fsys, s)
-	if err := x.DropLeftovers(); err != nil {
-		x.log.Warn("cannot remove staged files after a failed fsync", "err", err)
-	}
-}
-
-// StageUnsynced is like Stage, but the caller must call SyncStaged before Commit. This allows
-// one plan to be flushed while the next is being staged.
-func (x *Executor) StageUnsynced(ctx context.Context, items []Item) (_ *Staged, err error) {
 	p, err := newPlan(items)
 	if err != nil {
 		return nil, err
@@ -124,11 +86,7 @@ func (x *Executor) StageUnsynced(ctx context.Context, items []Item) (_ *Staged, 
 	if err != nil {
 		return nil, err
 	}
-	defer func() {
-		if s.unsynced == nil {
-			err = errors.Join(err, fsys.Close())
-		}
-	}()
+	defer fsys.Close()
 	if err := x.ensureSpace(fsys, s.bytesNeeded(fsys), items); err != nil {
 		return nil, err
 	}
@@ -149,12 +107,18 @@ func (x *Executor) StageUnsynced(ctx context.Context, items []Item) (_ *Staged, 
 	return s, nil
 }
 
+// discardAfterSyncError discards s along with all big files and leftovers. After a failed sync,
+// the page cache may serve data that never reached the disk, and a second sync would report
+// success.
+func (x *Executor) discardAfterSyncError(fsys vfs.FS, s *Staged) {
+	x.discard(fsys, s)
+	if err := x.DropLeftovers(); err != nil {
+		x.log.Warn("cannot remove staged files after a failed fsync", "err", err)
+	}
+}
+
 // Discard releases staged items that will not be committed.
 func (x *Executor) Discard(s *Staged) {
-	if s.unsynced != nil {
-		_ = s.unsynced.Close() // The data is being discarded anyway.
-		s.unsynced = nil
-	}
 	fsys, err := x.open()
 	if err != nil {
 		return // Recover cleans up at the next start.
@@ -201,14 +165,14 @@ func (s *Staged) needsStaging() bool {
 }
 
 // stageAll creates the directories and symlinks, fills the files and sets the directory modes.
-// It syncs a small plan itself and leaves a large one to SyncStaged.
+// It makes all of them durable.
 func (x *Executor) stageAll(ctx context.Context, fsys vfs.FS, s *Staged) error {
 	if err := fsys.Mkdir(s.dir, 0o700); err != nil {
 		return err
 	}
 	x.assignPaths(s)
 	var dirs, files []int
-	for _, i := range pathOrder(s.plan.items) {
+	for _, i := range s.plan.order {
 		it, st := &s.plan.items[i], &s.entries[i]
 		switch s.plan.roles[i].stage {
 		case meta.Dir:
@@ -225,7 +189,7 @@ func (x *Executor) stageAll(ctx context.Context, fsys vfs.FS, s *Staged) error {
 			return st.err
 		}
 	}
-	group := len(files) >= syncfsMinFiles
+	group := len(files)+len(dirs) >= syncfsMinFiles
 	if err := x.fillAll(ctx, fsys, s, files, !group); err != nil {
 		return err
 	}
@@ -238,11 +202,13 @@ func (x *Executor) stageAll(ctx context.Context, fsys vfs.FS, s *Staged) error {
 		return err
 	}
 	if group {
-		s.unsynced = fsys
+		if err := fsys.SyncAll(); err != nil {
+			return &syncError{err}
+		}
 		return nil
 	}
 	for _, st := range s.plan.steps {
-		if st.op == opInstall && !st.parked && st.expect.Kind != vfs.Absent {
+		if st.op == opInstall && st.expect.Kind != vfs.Absent {
 			// Without exchange, a replacement takes two renames. Recover relies on the presence
 			// of the staged entry to tell whether the second one happened.
 			return fsys.SyncDir(s.dir)
@@ -256,7 +222,7 @@ func (x *Executor) stageAll(ctx context.Context, fsys vfs.FS, s *Staged) error {
 func (x *Executor) assignPaths(s *Staged) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	for n, i := range pathOrder(s.plan.items) {
+	for n, i := range s.plan.order {
 		it, r, st := &s.plan.items[i], &s.plan.roles[i], &s.entries[i]
 		if r.stage == meta.Absent {
 			continue

@@ -25,10 +25,6 @@ func (c *commit) runStep(s *step, in *intent) {
 		err = c.remove(s, in)
 	case opRmdir:
 		err = c.rmdir(s)
-	case opPark:
-		err = c.park(s, in)
-	case opMove:
-		err = c.move(s)
 	case opInstall:
 		err = c.install(s, in)
 	case opAttr:
@@ -39,6 +35,7 @@ func (c *commit) runStep(s *step, in *intent) {
 	r := &c.res[s.item]
 	if err != nil {
 		r.State, r.Err, r.Stat = classify(err), fmt.Errorf("%v %q: %w", s.op, s.path, err), vfs.Stat{}
+		c.unfinished[s.path.Dir()] = true
 	}
 }
 
@@ -49,8 +46,6 @@ func (o op) String() string {
 		return "remove"
 	case opRmdir:
 		return "remove directory"
-	case opPark, opMove:
-		return "move to"
 	case opInstall:
 		return "install"
 	case opAttr, opDirMode:
@@ -76,7 +71,6 @@ func classify(err error) State {
 // markDone records that item i is installed and has the stat st.
 func (c *commit) markDone(i int, st vfs.Stat) {
 	c.res[i].State, c.res[i].Stat = Done, st
-	c.current[i] = st
 }
 
 // rename renames from to to and marks both parent directories for syncing.
@@ -115,10 +109,6 @@ func (c *commit) remove(s *step, in *intent) error {
 		return fmt.Errorf("cannot remove a %v: %w", s.expect.Kind, ErrChanged)
 	}
 	g, err := c.guard(s.path, s.expect)
-	if errors.Is(err, errGone) {
-		c.markDone(s.item, vfs.Stat{})
-		return nil
-	}
 	if err != nil {
 		return err
 	}
@@ -166,7 +156,7 @@ func (c *commit) verifyDisplaced(g *guard, in *intent, p id.Path) error {
 func (c *commit) putBack(in *intent, p, path id.Path, cause error) error {
 	switch err := c.renameAt("materialize/before-put-back", p, path, vfs.NoReplace); {
 	case err == nil:
-	case classify(err) == Raced && (!in.parked || classify(cause) != Failed):
+	case classify(err) == Raced:
 		c.preserveUserEntry(in, p, path)
 	default:
 		// A scan would mistake the missing path for a deletion by the user. Fail the commit so
@@ -176,68 +166,7 @@ func (c *commit) putBack(in *intent, p, path id.Path, cause error) error {
 	return cause
 }
 
-// park moves the source of a move to a temporary name until it can be installed.
-func (c *commit) park(s *step, in *intent) error {
-	g, err := c.guard(s.from, s.expect)
-	if err != nil {
-		return err
-	}
-	defer g.release()
-	if err := c.renameAt("materialize/before-lift", s.from, in.stage, vfs.NoReplace); err != nil {
-		return err
-	}
-	if err := c.verifyDisplaced(g, in, in.stage); err != nil {
-		return c.putBack(in, in.stage, s.from, err)
-	}
-	c.unleased[s.item] = !g.leased()
-	return nil
-}
-
-// move renames an entry to a path that does not exist.
-func (c *commit) move(s *step) error {
-	g, err := c.guard(s.from, s.expect)
-	if err != nil {
-		return err
-	}
-	defer g.release()
-	if err := c.renameAt("materialize/before-move", s.from, s.path, vfs.NoReplace); err != nil {
-		return err
-	}
-	var st vfs.Stat
-	if err = failpoint.Hit("materialize/moved"); err == nil {
-		st, err = c.fs.Lstat(s.path)
-	}
-	if err == nil && c.doneIfVanished(s, st, s.expect) {
-		return nil
-	}
-	if err == nil && !c.withOriginalMode(s.path, st).SameIgnoringCTime(s.expect) {
-		err = ErrChanged
-	} else if err == nil && !g.intact() {
-		err = vfs.ErrBusy
-	}
-	if err != nil {
-		// If the old path has been reused, the file stays at the new one. Nothing is lost,
-		// because the next scan finds it as a local change.
-		return errors.Join(err, ignore(c.renameAt("materialize/before-move-back", s.path, s.from, vfs.NoReplace)))
-	}
-	c.markDone(s.item, c.withOriginalMode(s.path, st))
-	c.markUnverified(s.item, !g.leased())
-	return nil
-}
-
-// markUnverified forces the caller to rehash item i if it is a file that was moved without a
-// lease. The rename changed the ctime, which is the only evidence of a write that preserves
-// size and mtime.
-func (c *commit) markUnverified(i int, unleased bool) {
-	if r := &c.res[i]; unleased && r.Stat.Kind == vfs.File {
-		r.Stat.CTime, r.Dirty = 0, true
-	}
-}
-
-// ignore discards an error that the item's reported state already covers.
-func ignore(error) error { return nil }
-
-// install moves a staged or parked entry to its final path.
+// install moves a staged entry to its final path.
 func (c *commit) install(s *step, in *intent) error {
 	var err error
 	c.exchanged = vfs.Stat{}
@@ -252,12 +181,6 @@ func (c *commit) install(s *step, in *intent) error {
 		err = fmt.Errorf("cannot replace a %v: %w", s.expect.Kind, ErrChanged)
 	}
 	if err != nil {
-		if s.parked {
-			it := &c.staged.plan.items[s.item]
-			back := *in
-			back.was, back.wasVer, back.kept = it.Want, it.Version, ""
-			return c.putBack(&back, in.stage, s.from, err)
-		}
 		return err
 	}
 	return c.verifyInstalled(s, in)
@@ -299,7 +222,6 @@ func (c *commit) verifyInstalled(s *step, in *intent) error {
 		return nil
 	}
 	c.markDone(s.item, st)
-	c.markUnverified(s.item, s.parked && c.unleased[s.item])
 	return nil
 }
 
@@ -417,7 +339,7 @@ func (c *commit) checkEmptyDir(p id.Path, expect vfs.Stat) error {
 		return ErrChanged
 	}
 	names, err := c.fs.ReadDir(p)
-	if err == nil && len(names) > 0 {
+	if err == nil && (len(names) > 0 || c.unfinished[p]) {
 		return errNotEmpty
 	}
 	return err
@@ -447,13 +369,14 @@ func (c *commit) rmdir(s *step) error {
 	if err != nil {
 		return err
 	}
-	if st.Kind != vfs.Absent {
-		if !c.withOriginalMode(s.path, st).Same(s.expect) {
-			return ErrChanged
-		}
-		if err := c.rmdirAt(s.path); err != nil {
-			return err
-		}
+	if !c.withOriginalMode(s.path, st).Same(s.expect) {
+		return ErrChanged
+	}
+	if c.unfinished[s.path] {
+		return errNotEmpty // The caller still has a record of something in it.
+	}
+	if err := c.rmdirAt(s.path); err != nil {
+		return err
 	}
 	c.markDone(s.item, vfs.Stat{})
 	return nil

@@ -56,8 +56,8 @@ type RemotePlan struct {
 	Waiting []Wait
 }
 
-// temporaryPrefix starts the name of an entry that has made way in a cycle of moves.
-const temporaryPrefix = ".lockstep-moving-"
+// TemporaryPrefix starts the name of an entry that has made way in a cycle of moves.
+const TemporaryPrefix = ".lockstep-moving-"
 
 // PlanRemote compares the given entries, and those that are in their way, with the head. It leaves
 // out entries for which busy is true, such as those with an operation in flight. If Policy.Includes is
@@ -268,7 +268,7 @@ func (p *remotePlanner) makeRoom(e entry.ID, l entry.Location) (on entry.ID, o o
 	}
 	// Every cycle has an entry that waits for a name, so freeing the name breaks it.
 	if o == cyclic && !p.moving[occupant.ID] {
-		p.rename(occupant, entry.Location{Parent: l.Parent, Name: temporaryPrefix + occupant.ID.String()}, occupant.shared().Name)
+		p.rename(occupant, entry.Location{Parent: l.Parent, Name: TemporaryPrefix + occupant.ID.String()}, occupant.shared().Name)
 	}
 	return occupant.ID, waiting
 }

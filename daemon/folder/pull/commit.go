@@ -1,0 +1,239 @@
+package pull
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/materialize"
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
+	"github.com/lockstep-sync/lockstep/daemon/trace"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+)
+
+// Commit runs the operations for which fits, the result of reconcile.Check, is true, and durably writes
+// their rows. It returns one result per operation. Only one Commit may run at a time, and nothing else
+// may change the rows involved. After an error, the folder must stop until Recover has run.
+func (j *Job) Commit(ctx context.Context, fits []bool) ([]Result, error) {
+	defer j.Discard()
+	changing := &pathSet{make(map[id.Path]bool, len(j.tasks)), time.Now()}
+	for i, t := range j.tasks {
+		if !fits[i] || ctx.Err() != nil {
+			t.fail(stale)
+		}
+		if t.pending() {
+			changing.paths[t.Path], changing.paths[cmp.Or(t.From, t.Path)] = true, true
+		}
+	}
+	j.failDependents()
+	j.p.logIndex = max(j.p.logIndex, j.logIndex)
+	j.p.installing.Store(changing)
+	defer j.p.installing.Store(nil)
+
+	var err error
+	switch pending := filter(j.tasks, (*task).pending); {
+	case len(pending) == 0:
+		err = j.resolveFailures()
+	case pending[0].Kind == reconcile.Move:
+		err = errors.Join(j.p.move(pending), j.resolveFailures())
+	default:
+		err = j.install(pending)
+	}
+	if err != nil {
+		return nil, err
+	}
+	results := make([]Result, len(j.tasks))
+	for i, t := range j.tasks {
+		results[i] = t.Result
+	}
+	return results, nil
+}
+
+// install runs all kinds of operation except moves.
+func (j *Job) install(pending []*task) error {
+	for i, t := range j.items {
+		if !t.pending() || t.Kind != reconcile.Install {
+			continue
+		}
+		if t.New.Stat = j.staged.Stat(i); !t.writes() {
+			t.New.Storage = t.previous().Old.Storage
+		} else if t.New.Fsynced = true; t.New.Size > 0 {
+			t.New.File = j.p.ws.Local.NewFile()
+		}
+	}
+	// Once the journal may exist, the inodes that it names must stay allocated until it is dropped.
+	staged := j.staged
+	j.staged = nil
+	if err := j.p.writeJournal(pending); err != nil {
+		return err
+	}
+	j.p.trace(pending, trace.Staged)
+	if staged == nil {
+		return j.finish(nil)
+	}
+	_, err := j.p.exec.Commit(staged, func(i int) bool { return j.items[i].pending() }, j.finish)
+	return err
+}
+
+// finish records the results of the job's items.
+func (j *Job) finish(results []materialize.Result) error {
+	for i, r := range results {
+		if t := j.items[i]; t.pending() {
+			t.accept(r)
+		}
+	}
+	for _, t := range j.tasks {
+		if t.pending() { // It is an Untrack, or the first half of a replacement.
+			t.State = Done
+		}
+	}
+	if err := j.resolveFailures(); err != nil {
+		return err
+	}
+	return j.p.record(j.tasks)
+}
+
+func (t *task) accept(r materialize.Result) {
+	t.previous().displaced = r.Displaced
+	switch r.State {
+	case materialize.Done:
+		t.State, t.Rescan, t.New.Stat = Done, r.Dirty, r.Stat
+	case materialize.Raced:
+		t.fail(raced)
+	case materialize.Busy:
+		t.fail(failure(Busy, reason.FileBusy))
+	case materialize.Missing:
+		t.fail(missing(t))
+	default:
+		t.fail(ioFailure(reason.WriteFailed, r.Err))
+	}
+}
+
+// move renames entries. On a filesystem that folds names, a name cannot be changed to an equivalent
+// one directly, so such an entry first gets a temporary name, as in a cycle of moves.
+func (p *Puller) move(tasks []*task) error {
+	if !p.ws.FoldsNames() {
+		return p.rename(tasks)
+	}
+	f, err := p.ws.Open()
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	var detours []*task
+	for _, t := range tasks {
+		if alias, _ := vfs.AliasOf(f, t.Path); alias == t.From { // The rename reports any error.
+			d := &task{Op: t.Op, partner: t}
+			d.New.Name, d.New.RealName = reconcile.TemporaryPrefix+t.Old.ID.String(), t.Old.Name
+			d.Path = t.Path.Dir().Join(d.New.Name)
+			detours = append(detours, d)
+		}
+	}
+	// A detour would change the paths of earlier moves below it, so it runs in its turn.
+	for _, d := range detours {
+		t, tree := d.partner, p.ws.Local.Tree(p.ws.ID)
+		i := slices.Index(tasks, t)
+		if err := p.rename(append(tasks[:i:i], d)); err != nil {
+			return err
+		}
+		if t.From, t.Old, tasks = d.Path, tree.Get(t.Old.ID), tasks[i:]; tree.Err() != nil {
+			return tree.Err()
+		}
+	}
+	return p.rename(tasks)
+}
+
+func (p *Puller) rename(tasks []*task) error {
+	tasks = filter(tasks, (*task).pending)
+	if err := p.writeJournal(tasks); err != nil {
+		return err
+	}
+	moves := make([]materialize.Move, len(tasks))
+	for i, t := range tasks {
+		moves[i] = materialize.Move{From: t.From, To: t.Path, Expect: t.Old.Stat}
+	}
+	return p.exec.Move(moves, func(results []materialize.Result) error {
+		for i, r := range results {
+			tasks[i].accept(r)
+		}
+		return p.record(tasks)
+	})
+}
+
+// record atomically and durably replaces the journal with the rows of the tasks that are done.
+func (p *Puller) record(tasks []*task) error {
+	p.trace(tasks, trace.OnDisk)
+	if err := p.indexChunks(tasks); err != nil {
+		return fmt.Errorf("index the chunks of pulled files: %w", err)
+	}
+	b := p.ws.Local.NewBatch()
+	var dropped []uint64
+	for _, t := range tasks {
+		if t.State == Done {
+			b.Update(p.ws.ID, t.Update)
+		}
+		switch file := t.Old.File; {
+		case file == 0:
+		case t.displaced != "":
+			b.Kept(p.ws.ID, t.displaced, file)
+			if t.State != Done { // The row remains as the base of whatever the user has put there.
+				row := t.Old
+				row.File, row.Unpacked = 0, false
+				b.Update(p.ws.ID, reconcile.Update{Path: t.Path, Old: t.Old, New: row})
+			}
+		case t.State == Done && file != cmp.Or(t.partner, t).New.File:
+			b.DropFile(file)
+			dropped = append(dropped, file)
+		}
+	}
+	b.DropJournal(p.ws.ID)
+	if len(dropped) > 0 {
+		if err := p.ws.Chunks.Files().DropAll(dropped); err != nil {
+			b.Discard()
+			return err
+		}
+	}
+	if err := b.Commit(true); err != nil {
+		return fmt.Errorf("record pulled files: %w", err)
+	}
+	p.trace(tasks, trace.Recorded)
+	return failpoint.Hit("pull/recorded")
+}
+
+// indexChunks makes new files the locations of their chunks. It must precede their rows, or a file
+// could be replaced without being packed. A file whose manifest is unreadable is hashed again instead.
+func (p *Puller) indexChunks(tasks []*task) error {
+	files := map[uint64]chunks.File{}
+	for _, t := range tasks {
+		if t.State == Done && t.New.File != 0 && t.writes() {
+			files[t.New.File] = workspace.FileOf(t.New.Content)
+		}
+	}
+	if len(files) == 0 {
+		return nil
+	}
+	incomplete, err := p.ws.Chunks.Files().AddAll(context.Background(), files)
+	for _, t := range tasks {
+		if slices.Contains(incomplete, t.New.File) {
+			t.New.File, t.New.Stat.CTime, t.Rescan = 0, 0, true
+		}
+	}
+	return err
+}
+
+func (p *Puller) trace(tasks []*task, step string) {
+	now := time.Now()
+	for _, t := range tasks {
+		if !t.failed() {
+			p.ws.Trace.MarkAt(t.Path, step, now)
+		}
+	}
+}

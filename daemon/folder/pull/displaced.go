@@ -1,0 +1,152 @@
+package pull
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/materialize"
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// sweeper saves what a replaced or removed file holds before it is deleted. It implements
+// materialize.DisplacedHandler.
+type sweeper struct {
+	opts Options
+	ws   *workspace.Workspace
+}
+
+// Rescue packs the chunks that only the file holds.
+func (s sweeper) Rescue(ctx context.Context, d materialize.DisplacedFile, h vfs.Handle) error {
+	return s.retire(d, func(file uint64) error {
+		err := s.ws.Chunks.Files().Retire(ctx, file, h)
+		if errors.Is(err, chunks.ErrChanged) {
+			return fmt.Errorf("%w: %w", materialize.ErrChanged, err)
+		}
+		return err
+	})
+}
+
+// retire forgets the number of a displaced file, if it has one, after pack has succeeded.
+func (s sweeper) retire(d materialize.DisplacedFile, pack func(file uint64) error) error {
+	file, err := s.ws.Local.KeptFile(s.ws.ID, d.File)
+	if err != nil || file == 0 {
+		return err
+	}
+	if err := pack(file); err != nil {
+		return err
+	}
+	b := s.ws.Local.NewBatch()
+	b.DropKept(s.ws.ID, d.File, file)
+	return b.Commit(false)
+}
+
+// Reingest packs what is left of the file's old version, and proposes its new content.
+func (s sweeper) Reingest(ctx context.Context, d materialize.DisplacedFile, h vfs.Handle) error {
+	err := s.retire(d, func(file uint64) error {
+		if err := s.ws.Chunks.Files().Retire(ctx, file, h); !errors.Is(err, chunks.ErrChanged) {
+			return err
+		}
+		return s.ws.Chunks.Files().Drop(file)
+	})
+	if err != nil {
+		return err
+	}
+	if s.opts.Damaged != nil {
+		if damaged, err := s.opts.Damaged(ctx, d, h); damaged || err != nil {
+			return err
+		}
+	}
+	if s.opts.ReceiveOnly {
+		return s.saveAside(d, h)
+	}
+	return s.propose(ctx, d, h)
+}
+
+func (s sweeper) propose(ctx context.Context, d materialize.DisplacedFile, h vfs.Handle) error {
+	defer s.ws.Chunks.Lease()() // Nothing refers to the chunks until the change is queued.
+	content, sum := entry.Content{Target: d.Target}, id.Sum([]byte(d.Target))
+	if h != nil {
+		file, err := s.ws.Chunks.Ingest(ctx, h, d.Stat.Size, chunks.Pack)
+		if err = errors.Join(err, s.ws.Chunks.Sync(ctx)); err != nil {
+			return err
+		}
+		content, sum = workspace.ContentOf(file), file.Content
+	}
+	if queued, err := s.ws.Local.GivenBack(s.ws.ID, d.File); err != nil || queued == sum {
+		return err
+	}
+	c, err := s.change(d, entry.Entry{Kind: reconcile.KindOf(d.Stat), Content: content, Attributes: reconcile.AttributesOf(d.Stat)})
+	if err != nil {
+		return err
+	}
+	b := s.ws.Local.NewBatch()
+	b.GivenBack(s.ws.ID, d.File, sum)
+	s.ws.Log.Info("a local change raced with an update and was queued as a new version", "path", d.Path)
+	return s.opts.Propose(ctx, b, c)
+}
+
+// change returns an edit of the displaced version. If the head has no such entry, it creates one in
+// the nearest directory that is still synced.
+func (s sweeper) change(d materialize.DisplacedFile, value entry.Entry) (entry.Change, error) {
+	newID := workspace.NewIDs()
+	c := entry.Change{Version: newID(), New: value, Saved: entry.TimeOf(time.Now())}
+	view := s.ws.Machine.View()
+	defer view.Close()
+	remote, synced := view.Entries(s.ws.ID), s.ws.Local.Tree(s.ws.ID)
+	if head := remote.Head(d.WasVersion.ID); head.Kind == value.Kind {
+		c.ID, c.Base, c.Old, c.New.Location = head.ID, d.WasVersion.Version, d.Was.At(head.Location), head.Location
+		return c, nil
+	}
+	c.ID, c.New.Name = newID(), d.Path.Base()
+	for dir := d.Path.Dir(); dir != "" && c.New.Parent == entry.Root; dir = dir.Dir() {
+		if e, ok := synced.Dir(dir); ok && remote.Head(e).IsLive() {
+			c.New.Parent = e
+		}
+	}
+	return c, errors.Join(remote.Err(), synced.Err())
+}
+
+// saveAside copies the file to vfs.RevertedDir.
+func (s sweeper) saveAside(d materialize.DisplacedFile, h vfs.Handle) error {
+	f, err := s.ws.Open()
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	dir, err := vfs.NewRevertedDir(f, "")
+	if err != nil {
+		return err
+	}
+	to := dir + "/" + d.Path
+	if err := vfs.Mkdirs(f, to.Dir()); err != nil {
+		return err
+	}
+	s.ws.Log.Warn("a local change raced with an update and was moved aside", "path", d.Path, "at", to)
+	if h == nil {
+		return errors.Join(f.Symlink(d.Target, to), f.SyncAll())
+	}
+	w, err := f.Create(to, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(w, io.NewSectionReader(h, 0, d.Stat.Size))
+	return errors.Join(err, w.Close(), f.SyncAll())
+}
+
+// pruneLateWrites forgets the late writes of files that have been swept.
+func (p *Puller) pruneLateWrites(remaining []materialize.DisplacedFile) error {
+	keep := make(map[id.Path]bool, len(remaining))
+	for _, d := range remaining {
+		keep[d.File] = true
+	}
+	b := p.ws.Local.NewBatch()
+	return errors.Join(b.DropGivenBack(p.ws.ID, keep), b.Commit(false))
+}

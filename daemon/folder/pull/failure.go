@@ -1,0 +1,138 @@
+package pull
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/materialize"
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
+)
+
+var (
+	stale = failure(Stale, reason.ChangedDuringPull)
+	raced = failure(Raced, reason.ChangedDuringPull)
+)
+
+func failure(s State, code reason.Code) Result { return Result{State: s, Reason: reason.New(code)} }
+
+// ioFailure describes err without its path, which is often a temporary one.
+func ioFailure(code reason.Code, err error) Result {
+	var pathErr *fs.PathError
+	for errors.As(err, &pathErr) {
+		err = pathErr.Err
+	}
+	if workspace.IsDiskFull(err) || errors.Is(err, workspace.ErrNoRoom) || errors.As(err, new(*materialize.NoSpaceError)) {
+		return Result{State: NoSpace, Reason: workspace.IOReason(reason.DiskFull, err)}
+	}
+	return Result{State: Blocked, Reason: workspace.IOReason(code, err)}
+}
+
+func missing(t *task) Result {
+	switch {
+	case t.New.Name != ignore.Name:
+		return failure(Missing, reason.ContentUnavailable)
+	case t.previous().Old.Exists():
+		return failure(Missing, reason.IgnoreUpdateUnavailable)
+	}
+	return failure(Missing, reason.IgnoreFileUnavailable)
+}
+
+// resolveFailures examines the disk to give failed tasks their final results, and fails their dependents.
+func (j *Job) resolveFailures() error {
+	if !slices.ContainsFunc(j.tasks, func(t *task) bool { return t.State > Stale }) {
+		return nil
+	}
+	f, err := j.p.ws.Open()
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	var d dependencies
+	for _, t := range j.tasks {
+		switch {
+		case d.unmet(t):
+			t.fail(stale)
+		case t.State == Busy && t.Old.Kind == entry.Dir:
+			j.p.resolveNotEmpty(f, t)
+		case t.State == Raced || t.State == Blocked:
+			if why := j.p.obstacle(f, t); why != nil {
+				t.fail(Result{State: Blocked, Reason: why})
+			}
+		}
+		d.add(t)
+	}
+	return nil
+}
+
+// resolveNotEmpty handles a directory that could not be removed although it has no rows left in it.
+func (p *Puller) resolveNotEmpty(f vfs.FS, t *task) {
+	if p.opts.HasOnlyIgnored(f, t.Path) {
+		if install := t.partner; install != nil {
+			install.Result, install.partner = failure(Blocked, reason.IgnoredFilesInWay), nil
+		}
+		t.Result, t.partner = Result{State: Done}, nil
+		return
+	}
+	if p.opts.ReceiveOnly {
+		t.fail(failure(Busy, reason.ContainsLocalFiles))
+		return
+	}
+	t.fail(failure(Busy, reason.DirectoryNotEmpty))
+	names, _ := f.ReadDir(t.Path) // The general reason will do after an error.
+	for _, name := range names {
+		child, cause := t.Path.Join(name), &reason.Reason{Code: reason.NeverSynced}
+		switch st, err := f.Lstat(child); {
+		case st.Kind == vfs.Other:
+			cause.Detail = "FIFOs, sockets and devices are never synced"
+		case errors.Is(err, vfs.ErrMount):
+			cause.Detail = "filesystems mounted inside the folder are never synced"
+		default:
+			continue
+		}
+		t.fail(Result{State: Blocked, Reason: &reason.Reason{Code: reason.ChildBlocked, Path: string(child), Cause: cause}})
+		return
+	}
+}
+
+// obstacle returns what is in t's way, if it is something that a scan would not resolve.
+func (p *Puller) obstacle(f vfs.FS, t *task) *reason.Reason {
+	for _, path := range slices.Compact([]id.Path{t.Path, cmp.Or(t.From, t.Path)}) {
+		switch st, err := f.Lstat(path); {
+		case errors.Is(err, fs.ErrPermission), errors.Is(err, vfs.ErrMount):
+			return inaccessible(f, path)
+		case st.Kind == vfs.Other:
+			return reason.New(reason.SpecialFileInWay)
+		}
+	}
+	if t.Kind != reconcile.Move && t.previous().Old.Stat.Kind != vfs.Absent {
+		return nil
+	}
+	if alias, _ := vfs.AliasOf(f, t.Path); alias != "" {
+		return &reason.Reason{Code: reason.NameCollision, Path: string(alias)}
+	}
+	// A scan adopts a directory that is in the place of a new one.
+	adoptable := t.Kind == reconcile.Install && t.New.Kind == entry.Dir
+	if st, _ := f.Lstat(t.Path); st.Kind == vfs.Dir && !adoptable && p.opts.HasOnlyIgnored(f, t.Path) {
+		return reason.New(reason.IgnoredFilesInWay)
+	}
+	return nil
+}
+
+// inaccessible names the ancestor whose mode locks out its owner, if there is one.
+func inaccessible(f vfs.FS, path id.Path) *reason.Reason {
+	for dir := path.Dir(); dir != ""; dir = dir.Dir() {
+		if st, err := f.Lstat(dir); err == nil && st.Kind == vfs.Dir && st.Mode&0o100 == 0 {
+			return &reason.Reason{Code: reason.ParentMode, Path: string(dir), Detail: fmt.Sprintf("%03o", st.Mode)}
+		}
+	}
+	return reason.New(reason.Inaccessible)
+}

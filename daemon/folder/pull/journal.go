@@ -1,0 +1,169 @@
+package pull
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/daemon/materialize"
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/fields"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// The journal is this version byte followed, for each operation, by its kind, entry ID, path, source
+// path, and new parent, name and row. The row of an Install has the stat of the staged inode, if any.
+const journalVersion = 1
+
+var errJournal = errors.New("corrupt pull journal in the local index")
+
+// writeJournal durably records what is about to happen. It also records that the log is committed up
+// to the job's index, so that the head is never older than the disk after a restart.
+func (p *Puller) writeJournal(tasks []*task) error {
+	record := append(make([]byte, 0, 256*len(tasks)), journalVersion)
+	var row []byte
+	for _, t := range tasks {
+		e := t.ID()
+		record = append(append(record, byte(t.Kind)), e[:]...)
+		record = fields.AppendText(fields.AppendText(record, string(t.Path)), string(t.From))
+		record = fields.AppendText(append(record, t.New.Parent[:]...), t.New.Name)
+		row = local.AppendRow(row[:0], t.New)
+		record = append(binary.AppendUvarint(record, uint64(len(row))), row...)
+	}
+	b := p.ws.Local.NewBatch()
+	b.Committed(p.ws.ID, p.logIndex)
+	b.SetJournal(p.ws.ID, record)
+	if err := b.Commit(true); err != nil {
+		return fmt.Errorf("write pull journal: %w", err)
+	}
+	return failpoint.Hit("pull/journaled")
+}
+
+// decodeJournal takes the old rows from tree.
+func decodeJournal(record []byte, tree *local.Tree) (tasks []*task, err error) {
+	r := fields.NewReader(record)
+	if r.Byte() != journalVersion {
+		return nil, errJournal
+	}
+	for r.Len() > 0 {
+		var e entry.ID
+		t := &task{Op: reconcile.Op{Kind: reconcile.OpKind(r.Byte())}, Result: stale}
+		r.Copy(e[:])
+		t.Path, t.From = id.Path(r.Text(r.Len())), id.Path(r.Text(r.Len()))
+		r.Copy(t.New.Parent[:])
+		t.New.Name = r.Text(id.MaxComponent)
+		if t.New, err = local.DecodeRow(t.New.Location, []byte(r.Text(r.Len()))); err != nil {
+			return nil, errJournal
+		}
+		if t.Old = tree.Get(e); t.Old.Exists() || t.Kind == reconcile.Install {
+			tasks = append(tasks, t)
+		}
+	}
+	return tasks, tree.Err()
+}
+
+// replayJournal records the operations of an interrupted job that reached the disk. If the user has
+// since removed the evidence of one, the scan treats the result as a concurrent change.
+func (p *Puller) replayJournal(displaced []materialize.DisplacedFile) error {
+	if err := p.pruneLateWrites(displaced); err != nil {
+		return err
+	}
+	record, err := p.ws.Local.Journal(p.ws.ID)
+	if err != nil || len(record) == 0 {
+		return err
+	}
+	tree := p.ws.Local.Tree(p.ws.ID)
+	tasks, err := decodeJournal(record, tree)
+	if err != nil {
+		return err
+	}
+	f, err := p.ws.Open()
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if err := f.SyncAll(); err != nil {
+		return err
+	}
+	done := findCompleted(f, tasks, displaced)
+	ops := make([]reconcile.Op, len(done))
+	for i, t := range done {
+		ops[i] = t.Op
+	}
+	for i, fits := range reconcile.Check(tree, func(entry.ID) reconcile.Queued { return reconcile.QueuedNothing }, ops) {
+		if fits {
+			done[i].State = Done
+		}
+	}
+	if tree.Err() != nil {
+		return tree.Err()
+	}
+	return p.record(tasks)
+}
+
+// findCompleted returns the tasks whose effect is on disk, and completes their new rows.
+func findCompleted(f vfs.FS, tasks []*task, displaced []materialize.DisplacedFile) (done []*task) {
+	byEntry := map[entry.ID][]materialize.DisplacedFile{}
+	for _, d := range displaced {
+		byEntry[d.WasVersion.ID] = append(byEntry[d.WasVersion.ID], d)
+	}
+	var laterMoves []*task
+	for _, t := range slices.Backward(tasks) {
+		for _, d := range byEntry[t.Old.ID] {
+			if d.WasVersion.Version == t.Old.Version && sameInode(d.Stat, t.Old.Stat) {
+				t.displaced = d.File
+			}
+		}
+		path := t.Path
+		for _, m := range slices.Backward(laterMoves) {
+			if path.Below(m.From) {
+				path = path.Rebase(m.From, m.Path)
+			}
+		}
+		if st, err := workspace.Lstat(f, path); err != nil || !t.recover(st) {
+			continue
+		}
+		if done = append(done, t); t.Kind == reconcile.Move && t.Old.Kind == entry.Dir {
+			laterMoves = append(laterMoves, t)
+		}
+	}
+	slices.Reverse(done)
+	return done
+}
+
+func sameInode(a, b vfs.Stat) bool { return a.Kind == b.Kind && a.Ino == b.Ino && a.Ino != 0 }
+
+// recover reports whether t was carried out, given the stat of its path. It leaves a stat in the new
+// row that does not hide what the user may have done since.
+func (t *task) recover(st vfs.Stat) bool {
+	switch {
+	case t.Kind == reconcile.Untrack:
+		return true
+	case t.Kind == reconcile.Move:
+		return sameInode(st, t.Old.Stat)
+	case t.Kind == reconcile.Remove:
+		return t.displaced != "" || t.Old.Kind == entry.Dir && st.Kind != vfs.Dir
+	case t.writes():
+		if t.New.Kind == entry.Dir {
+			t.New.Stat.Mode = t.New.Mode // It was staged with write permission.
+		} else {
+			t.New.Stat.CTime = 0
+		}
+		return sameInode(st, t.New.Stat)
+	}
+	// Attributes are set one at a time.
+	want, have := t.New.Attributes, reconcile.AttributesOf(st)
+	if t.New = t.Old; have.Mode == want.Mode {
+		t.New.Mode, t.New.Stat.Mode = want.Mode, st.Mode
+	}
+	if have.ModTime == want.ModTime {
+		t.New.ModTime, t.New.Stat.MTime = want.ModTime, st.MTime
+	}
+	return sameInode(st, t.Old.Stat)
+}

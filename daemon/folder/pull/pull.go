@@ -1,0 +1,146 @@
+// Package pull carries out the planner's operations on the disk and records them in the synced tree.
+//
+// [Puller.Stage] does the slow work of a job, such as downloading, without changing anything that the
+// user sees. [Job.Commit] then takes three durable steps: it writes a journal record, has package
+// materialize change the disk, and replaces the journal record with the new rows. After a crash,
+// [Puller.Recover] compares the journal with the disk, so that a pulled version is not mistaken for a
+// local change. Whichever operations fail, the rows remain a valid tree.
+package pull
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/fetch"
+	"github.com/lockstep-sync/lockstep/daemon/folder/progress"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/daemon/materialize"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// Options configures a Puller.
+type Options struct {
+	Workspace *workspace.Workspace
+	Peers     fetch.Puller
+	// Share, if set, serves staged chunks to peers.
+	Share *fetch.Share
+	// ReceiveOnly saves late writes in vfs.RevertedDir instead of proposing them.
+	ReceiveOnly bool
+	// Prefer, if set, returns the peers to ask first.
+	Prefer func() []id.Node
+	// Propose commits b and durably queues c, a late write to a displaced file. It is called from Run.
+	Propose func(ctx context.Context, b *local.Batch, c entry.Change) error
+	// Damaged, if set, may claim a modified displaced file as damaged by a power loss.
+	Damaged func(ctx context.Context, f materialize.DisplacedFile, h vfs.Handle) (bool, error)
+	// HasOnlyIgnored reports whether a directory contains ignored files and nothing else.
+	HasOnlyIgnored func(vfs.FS, id.Path) bool
+}
+
+// State is the outcome of an operation.
+type State uint8
+
+// States of a Result.
+const (
+	Done    State = iota + 1
+	Stale         // it did not fit, was canceled or depends on another operation; plan it again
+	Raced         // the disk differs from the row
+	Busy          // the file is open for writing, or the directory is not empty
+	Missing       // no online peer has the content
+	Blocked       // it needs the user's attention
+	NoSpace
+)
+
+// Result is what became of an operation.
+type Result struct {
+	State State
+	// Reason is set unless State is Done.
+	Reason *reason.Reason
+	// Rescan is true if State is Done but the user may have changed the entry.
+	Rescan bool
+}
+
+// A Puller changes one folder's disk. It is safe for concurrent use once Recover has returned.
+type Puller struct {
+	opts Options
+	ws   *workspace.Workspace
+	exec *materialize.Executor
+	// logIndex is the highest log index of any job that was committed. Only Commit uses it.
+	logIndex uint64
+
+	files       progress.Files
+	rate        progress.Rate
+	stagedBytes atomic.Int64
+	installing  atomic.Pointer[pathSet]
+	// interrupted is set when a job leaves staged files that another attempt could reuse.
+	interrupted atomic.Bool
+}
+
+// pathSet holds the paths that a commit changes.
+type pathSet struct {
+	paths map[id.Path]bool
+	since time.Time
+}
+
+// New returns a Puller. It does no I/O.
+func New(o Options) *Puller {
+	p := &Puller{opts: o, ws: o.Workspace}
+	p.exec = materialize.New(materialize.Options{
+		FS: p.ws.Open, Content: downloader{}, Displaced: sweeper{o, p.ws}, OnRecovered: p.replayJournal, Log: p.ws.Log,
+	})
+	return p
+}
+
+// Recover finishes an interrupted job and records it. Call it before the first scan.
+func (p *Puller) Recover(ctx context.Context) error { return p.exec.Recover(ctx) }
+
+const (
+	minSweepDelay, maxSweepDelay = 2 * time.Second, 10 * time.Second
+	// leftoverAge is how long partial downloads are kept after the last attempt.
+	leftoverAge = time.Hour
+)
+
+// Run removes displaced files and abandoned downloads until ctx is canceled. It logs failures and
+// tries again, so it always returns nil.
+func (p *Puller) Run(ctx context.Context) error {
+	for delay, lastAttempt := time.Second, time.Now(); ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(delay):
+		}
+		swept, err := p.exec.Sweep(ctx)
+		if p.interrupted.Swap(false) {
+			lastAttempt = time.Now()
+		} else if time.Since(lastAttempt) > leftoverAge {
+			err = errors.Join(err, p.exec.DropLeftovers())
+		}
+		if err != nil && ctx.Err() == nil && !errors.Is(err, vfs.ErrMount) {
+			p.ws.Log.Warn("failed to clean up temporary files", "error", err)
+		}
+		if delay = maxSweepDelay; swept.Waiting > 0 {
+			delay = min(max(time.Until(swept.Next), minSweepDelay), maxSweepDelay)
+		}
+	}
+}
+
+// Installing reports whether a running Commit changes path. The watcher may skip it for the first second.
+func (p *Puller) Installing(path id.Path) (installing, skip bool) {
+	s := p.installing.Load()
+	installing = s != nil && s.paths[path]
+	return installing, installing && time.Since(s.since) < time.Second
+}
+
+// Progress describes a file from the start of its download until its job ends.
+func (p *Puller) Progress(path id.Path) (progress.Work, bool) { return p.files.Get(path) }
+
+// Rate returns the bytes staged per second, or 0 if that is unknown.
+func (p *Puller) Rate() int64 { return p.rate.PerSecond(time.Now()) }
+
+// StagedBytes returns the bytes completed in jobs that are not committed or discarded yet.
+func (p *Puller) StagedBytes() int64 { return p.stagedBytes.Load() }

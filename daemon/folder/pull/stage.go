@@ -1,0 +1,326 @@
+package pull
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/fetch"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/materialize"
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// A Job is a list of prepared operations. It must end with Commit or Discard.
+type Job struct {
+	p        *Puller
+	logIndex uint64
+	tasks    []*task // one per operation
+	items    []*task // one per item of staged
+	staged   *materialize.Staged
+	bytes    atomic.Int64
+}
+
+// task is the state of an operation. Its State is zero until the outcome is known.
+type task struct {
+	reconcile.Op
+	Result
+	job *Job
+	// partner links a Remove and an Install that run as one replacement.
+	partner *task
+	// displaced is where the file of Old is now, if it was displaced.
+	displaced id.Path
+	source    *fetch.Source
+}
+
+func (t *task) pending() bool { return t.State == 0 }
+func (t *task) failed() bool  { return t.State > Done }
+
+// previous returns the task whose Old is on disk at t's path.
+func (t *task) previous() *task {
+	if t.Kind == reconcile.Install && t.partner != nil {
+		return t.partner
+	}
+	return t
+}
+
+// writes reports whether t creates an inode, as opposed to changing or removing one.
+func (t *task) writes() bool {
+	old := &t.previous().Old
+	return t.Kind == reconcile.Install && (old.Lost() || old.Kind != t.New.Kind || old.Size != t.New.Size || old.Hash != t.New.Hash || old.Target != t.New.Target)
+}
+
+func (t *task) fail(r Result) {
+	if t.Result = r; t.partner != nil {
+		t.partner.Result = r
+	}
+}
+
+func filter(tasks []*task, keep func(*task) bool) []*task {
+	return slices.DeleteFunc(slices.Clone(tasks), func(t *task) bool { return !keep(t) })
+}
+
+// Stage prepares one list of a reconcile.RemotePlan, which was planned at the given index of the log.
+// Calls may be concurrent. Failures appear in the results of Commit.
+func (p *Puller) Stage(ctx context.Context, ops []reconcile.Op, logIndex uint64) *Job {
+	j := &Job{p: p, logIndex: logIndex, tasks: make([]*task, len(ops))}
+	for i, op := range ops {
+		j.tasks[i] = &task{Op: op, job: j}
+	}
+	j.pairReplacements()
+	err := j.prepare(ctx)
+	for _, t := range j.tasks {
+		if ctx.Err() != nil {
+			t.fail(stale)
+		} else if err != nil && t.pending() {
+			t.fail(ioFailure(reason.StageFailed, err))
+		}
+	}
+	return j
+}
+
+// pairReplacements links each Install to the Remove that frees its path. If they cannot be one atomic
+// step, the Install is left to the next plan.
+func (j *Job) pairReplacements() {
+	leaving := map[id.Path]*task{}
+	for _, t := range j.tasks {
+		switch old := leaving[t.Path]; {
+		case !t.New.Exists():
+			leaving[t.Path] = t
+		case old == nil:
+		case old.Kind == reconcile.Remove && old.Old.Location == t.New.Location && (old.Old.Kind != entry.Dir || t.New.Kind != entry.Dir):
+			t.partner, old.partner = old, t
+		default:
+			t.fail(stale)
+		}
+	}
+}
+
+// failDependents makes tasks stale if their parent was not created or their children were not removed.
+func (j *Job) failDependents() {
+	var d dependencies
+	for _, t := range j.tasks {
+		if d.unmet(t) {
+			t.fail(stale)
+		}
+		d.add(t)
+	}
+}
+
+// dependencies collects the effects of failed tasks, in the order of the plan.
+type dependencies struct{ absent, notEmpty map[entry.ID]bool }
+
+func (d *dependencies) unmet(t *task) bool {
+	return d.absent[t.New.Parent] || !t.New.Exists() && d.notEmpty[t.Old.ID]
+}
+
+func (d *dependencies) add(t *task) {
+	if !t.failed() {
+		return
+	}
+	if d.absent == nil {
+		d.absent, d.notEmpty = map[entry.ID]bool{}, map[entry.ID]bool{}
+	}
+	if !t.New.Exists() {
+		d.notEmpty[t.Old.Parent] = true
+	} else if t.writes() {
+		d.absent[t.New.ID] = true
+	}
+}
+
+func (j *Job) prepare(ctx context.Context) error {
+	f, err := j.p.ws.Open()
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	j.checkDisk(f)
+	j.flushOld(f)
+	if err := j.packUntracked(ctx, f); err != nil {
+		return err
+	}
+	for {
+		err := j.download(ctx)
+		if err == nil || ctx.Err() != nil || !j.shed(err) {
+			return err
+		}
+		j.release()
+	}
+}
+
+// largeFile is the size in bytes from which a new file's path is checked before it is downloaded.
+const largeFile = 1 << 20
+
+// checkDisk avoids downloads that could not be installed.
+func (j *Job) checkDisk(f vfs.FS) {
+	dirs := vfs.NewDirCache(f)
+	defer dirs.Close()
+	noRoom := j.p.ws.Room()
+	for _, t := range filter(j.tasks, (*task).pending) {
+		expect := t.previous().Old.Stat
+		switch err := t.Path.Check(); {
+		case err != nil && t.Kind != reconcile.Untrack:
+			t.fail(ioFailure(reason.WriteFailed, err))
+		case !t.writes():
+		case noRoom != nil:
+			t.fail(Result{State: NoSpace, Reason: workspace.IOReason(reason.DiskFull, noRoom)})
+		case expect.Kind != vfs.Absent || t.New.Size >= largeFile:
+			if st, err := workspace.Lstat(dirs, t.Path); err != nil {
+				t.fail(ioFailure(reason.WriteFailed, err))
+			} else if !st.Same(expect) {
+				t.fail(raced)
+			}
+		}
+	}
+}
+
+const (
+	// writebackDelay exceeds the time for which kernels keep written data only in memory.
+	writebackDelay = time.Minute
+	// syncfsMinFiles is the number of files from which one syncfs is cheaper than an fsync of each.
+	syncfsMinFiles = 64
+)
+
+// flushOld syncs recent local files that are about to be displaced, because damage from a power loss
+// would look like a late write. That costs at most a conflict copy, so errors are only logged.
+func (j *Job) flushOld(f vfs.FS) {
+	recent := filter(j.tasks, func(t *task) bool {
+		return t.pending() && t.Old.Stat.Kind == vfs.File && !t.Old.Fsynced && (t.Kind == reconcile.Remove || t.writes()) &&
+			time.Since(time.Unix(0, t.Old.Stat.CTime)) < writebackDelay
+	})
+	var err error
+	if len(recent) >= syncfsMinFiles {
+		recent, err = nil, f.SyncAll()
+	}
+	for _, t := range recent {
+		if h, openErr := f.Open(t.Path); openErr == nil {
+			err = errors.Join(err, h.Sync(), h.Close())
+		}
+	}
+	if err != nil {
+		j.p.ws.Log.Warn("failed to flush files before replacing them", "error", err)
+	}
+}
+
+// packUntracked copies into the chunk store what it would lose with the files that are untracked.
+func (j *Job) packUntracked(ctx context.Context, f vfs.FS) error {
+	ws := j.p.ws
+	files := filter(j.tasks, func(t *task) bool { return t.Kind == reconcile.Untrack && t.Old.File != 0 })
+	if len(files) == 0 {
+		return nil
+	}
+	for _, t := range files {
+		h, err := f.Open(t.Path)
+		if err == nil {
+			err = errors.Join(ws.Chunks.Files().Rescue(ctx, t.Old.File, ws.WhileRoom(h)), h.Close())
+		}
+		if err != nil && !workspace.IsGone(err) && !errors.Is(err, chunks.ErrChanged) && !errors.Is(err, vfs.ErrNotSupported) {
+			t.fail(ioFailure(reason.WriteFailed, err))
+		}
+	}
+	return ws.Chunks.Sync(ctx)
+}
+
+func (j *Job) download(ctx context.Context) (err error) {
+	j.failDependents()
+	j.items = filter(j.tasks, func(t *task) bool {
+		return t.pending() && (t.Kind == reconcile.Install || t.Kind == reconcile.Remove && t.partner == nil)
+	})
+	if len(j.items) == 0 {
+		return nil
+	}
+	items := make([]materialize.Item, len(j.items))
+	for i, t := range j.items {
+		old := &t.previous().Old
+		items[i] = materialize.Item{
+			Path: t.Path, Expect: old.Stat, Tag: t,
+			Want: meta.Flatten(t.New.Entry), Version: materialize.Version{ID: t.New.ID, Version: t.New.Version},
+			Was: meta.Flatten(old.Entry), WasVersion: materialize.Version{ID: old.ID, Version: old.Version},
+		}
+	}
+	j.staged, err = j.p.exec.Stage(ctx, items)
+	return err
+}
+
+// shed fails some tasks after a staging error, so that the others can proceed. If the disk is full,
+// those are the largest files. It returns false if there is nothing left to give up.
+func (j *Job) shed(err error) bool {
+	writers := filter(j.items, (*task).writes)
+	slices.SortStableFunc(writers, func(a, b *task) int { return cmp.Compare(a.New.Size, b.New.Size) })
+	keep := 0
+	var full *materialize.NoSpaceError
+	if errors.As(err, &full) {
+		for room := full.Free - full.Keep; keep < len(writers)-1 && uint64(writers[keep].New.Size) <= room; keep++ {
+			room -= uint64(writers[keep].New.Size)
+		}
+	} else if workspace.IsDiskFull(err) {
+		keep = len(writers) / 2
+	}
+	for _, t := range writers[keep:] {
+		t.fail(ioFailure(reason.StageFailed, err))
+	}
+	return len(writers) > 0
+}
+
+// downloader implements materialize.Content. The requests of one call belong to one job.
+type downloader struct{}
+
+func (downloader) Fill(ctx context.Context, files []materialize.FillRequest) []error {
+	j := files[0].Tag.(*task).job
+	p := j.p
+	requests := make([]fetch.Request, len(files))
+	for i, r := range files {
+		t, path := r.Tag.(*task), r.Stage
+		t.source = p.opts.Share.Source(func() (chunks.LocationFile, error) { return p.ws.OpenFile(path) })
+		requests[i] = fetch.Request{
+			File: workspace.FileOf(t.New.Content), To: r.Handle, Resume: r.Resume, Source: t.source, Meter: p.files.Begin(t.Path, t.New.Size),
+		}
+	}
+	filler := fetch.Filler{Folder: p.ws.ID, Store: p.ws.Chunks, Peers: p.opts.Peers, Prefer: p.opts.Prefer, Share: p.opts.Share, Progress: j.count}
+	errs := filler.Fill(ctx, requests)
+	for i, err := range errs {
+		if err != nil {
+			p.interrupted.Store(true)
+		}
+		if errors.Is(err, chunks.ErrMissing) {
+			errs[i] = materialize.ErrMissing
+		}
+	}
+	return errs
+}
+
+func (j *Job) count(bytes int64) {
+	j.bytes.Add(bytes)
+	j.p.stagedBytes.Add(bytes)
+	j.p.rate.Add(time.Now(), bytes)
+}
+
+// release stops sharing and counting the job's downloads.
+func (j *Job) release() {
+	for _, t := range j.items {
+		t.source.Drop()
+		j.p.files.End(t.Path)
+		if t.State != Done && t.New.Size >= largeFile {
+			j.p.interrupted.Store(true)
+		}
+	}
+	j.items = nil
+	j.p.stagedBytes.Add(-j.bytes.Swap(0))
+}
+
+// Discard abandons the job. Large downloads stay available to a later one. After Commit it does nothing.
+func (j *Job) Discard() {
+	if j.release(); j.staged != nil {
+		j.p.exec.Discard(j.staged)
+		j.staged = nil
+	}
+}

@@ -1,0 +1,81 @@
+package materialize
+
+import (
+	"fmt"
+
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+)
+
+// A Move renames an entry to a path that does not exist.
+type Move struct {
+	From, To id.Path
+	// Expect is the recorded stat of From. Only its kind and inode number must still match, so a file
+	// can be moved while it is open or after it was edited.
+	Expect vfs.Stat
+}
+
+// Move runs moves in order, makes them durable and passes their results, which have no Item, to
+// record. If an entry may have changed, its result is Dirty and keeps the expected stat. Errors must
+// be handled like those of Commit.
+func (x *Executor) Move(moves []Move, record func([]Result) error) error {
+	c, err := x.begin(&Staged{plan: &plan{}})
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	for _, m := range moves {
+		r, err := c.move(m)
+		r.State, r.Err = classify(err), err
+		c.res = append(c.res, r)
+	}
+	if err := c.finish(record); err != nil {
+		return fmt.Errorf("move files: %w", err)
+	}
+	return nil
+}
+
+func (c *commit) move(m Move) (Result, error) {
+	if m.Expect.Kind == vfs.Dir {
+		c.restoreModes() // Recover would not find overridden directories below the new path.
+	}
+	st, err := c.fs.Lstat(m.From)
+	if err != nil {
+		return Result{}, err
+	}
+	if st.Kind != m.Expect.Kind || st.Ino != m.Expect.Ino {
+		return Result{}, ErrChanged
+	}
+	// The rename changes the ctime, so only a lease can show that a file was not written meanwhile.
+	g, err := c.guard(m.From, m.Expect)
+	if err == nil {
+		defer g.release()
+	}
+	unchanged := err == nil && (g.leased() || st.Kind != vfs.File)
+	if err := c.renameAt("materialize/before-move", m.From, m.To, vfs.NoReplace); err != nil {
+		return Result{}, err
+	}
+	if st.Kind == vfs.Dir {
+		c.movedDir(m)
+	}
+	if err = failpoint.Hit("materialize/moved"); err == nil {
+		st, err = c.fs.Lstat(m.To)
+	}
+	if st = c.withOriginalMode(m.To, st); err == nil && unchanged && g.intact() && st.SameIgnoringCTime(m.Expect) {
+		return Result{Stat: st}, nil
+	}
+	return Result{Stat: m.Expect, Dirty: true}, nil
+}
+
+// movedDir updates the paths of the directories that are yet to be synced.
+func (c *commit) movedDir(m Move) {
+	if len(c.dirtyDirs) >= syncfsMinDirs {
+		return // The whole filesystem will be synced.
+	}
+	for d := range c.dirtyDirs {
+		if d.Within(m.From) {
+			c.markDirty(d.Rebase(m.From, m.To))
+		}
+	}
+}
