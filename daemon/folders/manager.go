@@ -269,7 +269,7 @@ func (m *Manager) close(f id.Folder) {
 	if r != nil {
 		r.cancel()
 		<-r.done
-		r.engine.Retire(errRemoved)
+		r.engine.End(errRemoved)
 		m.opts.Changed()
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -17,6 +19,9 @@ type Lane struct {
 	p      *Proposer
 	folder id.Folder
 	kick   chan struct{} // wakes run; capacity 1
+
+	unsynced chan struct{} // wakes syncLoop; capacity 1
+	durable  atomic.Uint64 // the highest sequence number that may be sent
 
 	owned  atomic.Bool // a folder engine dequeues applied proposals
 	rewind atomic.Bool // makes run restart from the oldest queued proposal
@@ -55,8 +60,8 @@ func (t *Tx) Sequence() id.Sequence { return t.seq }
 // until Commit succeeds.
 func (t *Tx) Hash() id.Digest { return t.hash }
 
-// Commit adds cmd to the queue as part of b, commits b durably and schedules the proposal for
-// sending. It always consumes b and ends the Tx. After an error the sequence number remains
+// Commit adds cmd to the queue as part of b, commits b and schedules the proposal for sending.
+// The lane makes it durable in the background, before sending it. Commit always consumes b and ends the Tx. After an error the sequence number remains
 // unused.
 func (t *Tx) Commit(b *local.Batch, cmd meta.Command) error {
 	defer t.Abort()
@@ -66,11 +71,14 @@ func (t *Tx) Commit(b *local.Batch, cmd meta.Command) error {
 		return err
 	}
 	b.Enqueue(local.Item{Lane: t.l.folder, Sequence: t.seq, Body: body.Marshal()})
-	if err := b.Commit(true); err != nil {
+	if err := b.Commit(false); err != nil {
 		return err
 	}
 	t.l.last, t.hash = t.seq, body.Hash
-	t.l.wake()
+	select {
+	case t.l.unsynced <- struct{}{}:
+	default:
+	}
 	return nil
 }
 
@@ -92,8 +100,37 @@ func (t *Tx) Abort() {
 // errNext stops a queue iteration at the first item.
 var errNext = errors.New("next")
 
-// run sends the queued proposals in order until ctx is done.
+// run makes queued proposals durable and sends them until ctx is done.
 func (l *Lane) run(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return l.syncLoop(ctx) })
+	g.Go(func() error { return l.sendLoop(ctx) })
+	return g.Wait()
+}
+
+// syncLoop makes the queue durable, with one fsync for all proposals that arrived during the last.
+func (l *Lane) syncLoop(ctx context.Context) error {
+	for {
+		l.mu.Lock()
+		last := l.last
+		l.mu.Unlock()
+		if uint64(last) > l.durable.Load() {
+			if err := l.p.opts.Local.Sync(); err != nil {
+				return fmt.Errorf("sync the queue: %w", err)
+			}
+			l.durable.Store(uint64(last))
+			l.wake()
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-l.unsynced:
+		}
+	}
+}
+
+// sendLoop sends the durable proposals in order.
+func (l *Lane) sendLoop(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		return nil
@@ -107,7 +144,7 @@ func (l *Lane) run(ctx context.Context) error {
 		var it local.Item
 		err := l.p.opts.Local.Queue(l.folder, next, func(i local.Item) error { it = i; return errNext })
 		switch {
-		case err == nil: // nothing to send
+		case err == nil, errors.Is(err, errNext) && uint64(it.Sequence) > l.durable.Load(): // nothing to send
 			select {
 			case <-ctx.Done():
 				return nil
@@ -204,10 +241,9 @@ func (l *Lane) send(ctx context.Context, it local.Item) error {
 }
 
 // InvalidateQueued is called when sequence number s turns out to have been used for a different
-// proposal, which means that the home directory was restored from a backup. Queued proposals
-// may refer to such numbers in meta.Base.Own and would be applied against the wrong base. Each
-// is replaced by a command that is always refused, so that the folder engine proposes its
-// changes again.
+// proposal, which means that the home directory was restored from a backup. Later proposals
+// must not overtake that one. Each is replaced by a command that is always refused, so that the
+// folder's outbox queues them again in order.
 func (l *Lane) InvalidateQueued(s id.Sequence) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

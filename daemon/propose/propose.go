@@ -233,7 +233,7 @@ func (p *Proposer) lane(folder id.Folder) (*Lane, error) {
 	if l, ok := p.lanes[folder]; ok {
 		return l, nil
 	}
-	l := &Lane{p: p, folder: folder, kick: make(chan struct{}, 1)}
+	l := &Lane{p: p, folder: folder, kick: make(chan struct{}, 1), unsynced: make(chan struct{}, 1)}
 	last, err := p.opts.Local.LastSequence(folder)
 	if err != nil {
 		return nil, err

@@ -7,30 +7,18 @@ import (
 // birthTimer is implemented by handles that can report a file's creation time.
 type birthTimer interface{ birthTime() int64 }
 
-// birthTime returns the creation time of h's inode in Unix nanoseconds, or 0 if it is
-// unavailable. It is comparable with the ctime and is unaffected by renames and writes.
-func birthTime(h Handle) int64 {
+// BirthTime returns when the inode of the regular file p was created, in Unix nanoseconds, or 0 if
+// that is unknown. It is comparable with the ctime and is unaffected by renames and writes.
+func BirthTime(f FS, p id.Path) int64 {
+	h, err := f.Open(p)
+	if err != nil {
+		return 0
+	}
+	defer h.Close()
 	if b, ok := h.(birthTimer); ok {
 		return b.birthTime()
 	}
 	return 0
-}
-
-// IsSameInode reports whether the file at p is the inode that the earlier stat was describes.
-// It uses the creation time to detect reuse of the inode number. If the answer cannot be
-// determined, known is false.
-func IsSameInode(f FS, p id.Path, was Stat) (same, known bool) {
-	h, err := f.Open(p)
-	if err != nil {
-		return false, false
-	}
-	defer h.Close()
-	st, err := h.Stat()
-	born := birthTime(h)
-	if err != nil || born == 0 || was.CTime == 0 {
-		return false, false
-	}
-	return st.Ino == was.Ino && born <= was.CTime, true // The times are equal within one clock tick.
 }
 
 // Cloner is implemented by handles whose filesystem may support reflinks. See Clone.

@@ -1,0 +1,251 @@
+// Package folder syncs one folder.
+//
+//	watcher -> ingest ---> reconcile.PlanLocal --> outbox -> Raft
+//	                              ^     |
+//	                            synced tree
+//	                              |     ^
+//	Raft ----> schedule -> reconcile.PlanRemote -> pull ---> disk
+//
+// One goroutine, the loop (loop.go), owns the synced tree, the outbox and both queues, and calls the
+// planner. Workers hash, download and install, and report back to it. Other goroutines read the
+// snapshots that it publishes (status.go), or send it a function to run.
+//
+// Content that is not in history is never overwritten. An operation runs only if its entry has no
+// queued change and the file still matches its record.
+package folder
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/fetch"
+	"github.com/lockstep-sync/lockstep/daemon/folder/ingest"
+	"github.com/lockstep-sync/lockstep/daemon/folder/outbox"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull"
+	"github.com/lockstep-sync/lockstep/daemon/folder/schedule"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/daemon/propose"
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
+	"github.com/lockstep-sync/lockstep/daemon/trace"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/watcher"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
+	"github.com/lockstep-sync/lockstep/watcher/settle"
+)
+
+// Mode is the direction in which a node syncs a folder.
+type Mode string
+
+// Modes.
+const (
+	ModeBoth    Mode = "both"
+	ModeSend    Mode = "send"
+	ModeReceive Mode = "receive"
+)
+
+// Options configures an Engine. To change a setting, replace the engine. The fields up to Caught are required.
+type Options struct {
+	ID      id.Folder
+	Root    string // absolute path
+	Self    id.Node
+	Machine *meta.Machine
+	Local   *local.DB
+	Chunks  *chunks.Store
+	Lane    *propose.Lane
+	Peers   fetch.Puller
+	// Caught blocks until the state machine has applied all that it had before the last stop.
+	Caught func(ctx context.Context) error
+
+	// Share serves files to peers while they are being downloaded.
+	Share *fetch.Share
+	// Wake receives when a peer may have content that was missing.
+	Wake <-chan struct{}
+	// Moved is called when the applied revision changes.
+	Moved func()
+	// Room and RoomToPack are described at workspace.Workspace.
+	Room, RoomToPack func() error
+	Log              *slog.Logger
+
+	Mode Mode
+	// Only selects the paths that this node syncs.
+	Only *ignore.Only
+	// Paused stops syncing. OnDisk is then the revision that was applied before.
+	Paused bool
+	OnDisk id.Revision
+	// Thin and Lossy are the folder's history settings. See docs/thin.md.
+	Thin, Lossy bool
+	// ScanEvery and Settle are passed to the watcher.
+	ScanEvery time.Duration
+	Settle    settle.Config
+
+	// FS, Signals and Boot replace vfs.OpenReal, file events and vfs.BootID in simulations.
+	FS      func(root string) (vfs.FS, error)
+	Signals *watcher.Injector
+	Boot    func(root string) string
+}
+
+func (o Options) workspace() *workspace.Workspace {
+	ws := &workspace.Workspace{
+		ID: o.ID, Root: o.Root, Self: o.Self, Machine: o.Machine, Local: o.Local, Chunks: o.Chunks,
+		Log:   cmp.Or(o.Log, slog.New(slog.DiscardHandler)).With("component", "folder", "folder", o.ID),
+		Trace: trace.New(), OpenRoot: o.FS, Room: o.Room, RoomToPack: o.RoomToPack,
+	}
+	if o.FS == nil {
+		ws.OpenRoot = vfs.OpenReal
+	}
+	if o.Room == nil {
+		ws.Room = func() error { return nil }
+	}
+	if o.RoomToPack == nil {
+		ws.RoomToPack = ws.Room
+	}
+	return ws
+}
+
+func (o Options) policy() reconcile.Policy {
+	p := reconcile.Policy{ReceiveOnly: o.Mode == ModeReceive}
+	if o.Only != nil {
+		p.Includes = o.Only.Includes
+	}
+	if o.Mode == ModeSend { // It must not send what others ignore.
+		p.Receives = func(v entry.Version) bool { return v.IsLive() && v.Name == ignore.Name }
+	}
+	return p
+}
+
+// Engine syncs one folder. Run it once. Its other methods are safe for concurrent use.
+type Engine struct {
+	opts     Options
+	ws       *workspace.Workspace
+	watch    *watcher.Watcher
+	puller   *pull.Puller
+	board    *board
+	requests chan request
+
+	// These belong to the loop. Use them through do.
+	policy   reconcile.Policy
+	outbox   *outbox.Outbox
+	ingester *ingest.Ingester
+	pulls    *schedule.Queue
+}
+
+// New returns an engine. It does no I/O.
+func New(o Options) *Engine {
+	o.Mode = cmp.Or(o.Mode, ModeBoth)
+	ws := o.workspace()
+	e := &Engine{
+		opts: o, ws: ws, board: newBoard(o), requests: make(chan request),
+		policy: o.policy(), outbox: outbox.New(ws, o.Lane), pulls: schedule.New(),
+	}
+	e.puller = pull.New(pull.Options{
+		Workspace: ws, Peers: o.Peers, Share: o.Share, ReceiveOnly: e.policy.ReceiveOnly,
+		Prefer:         func() []id.Node { return e.board.get().authors },
+		Propose:        e.proposeLateWrite,
+		HasOnlyIgnored: func(f vfs.FS, p id.Path) bool { return e.watch.HasOnlyIgnored(f, p) },
+	})
+	index := watcherIndex{ws, o.Only, e.board}
+	e.watch = watcher.New(watcher.Options{
+		FS: ws.Open, Root: o.Root, Folder: o.ID, Index: index, Head: index, Only: o.Only,
+		Installing: e.puller.Installing, ScanEvery: o.ScanEvery, Settle: o.Settle, Injector: o.Signals, Log: o.Log,
+	})
+	e.ingester = ingest.New(ws, e.watch, e.outbox, ingest.Options{
+		ReceiveOnly: e.policy.ReceiveOnly,
+	})
+	return e
+}
+
+// Run syncs the folder until ctx is done, and then returns nil. An error means that the folder has
+// halted, which never deletes anything on other nodes.
+func (e *Engine) Run(ctx context.Context) error {
+	defer close(e.board.stopped)
+	err := e.run(ctx)
+	if err == nil || ctx.Err() != nil {
+		return nil
+	}
+	err = explain(e.ws.Root, e.ws.ID, err)
+	e.board.update(func(s *snapshot) { s.phase, s.err = StateHalted, err })
+	e.ws.Log.Error("folder halted", "root", e.ws.Root, "error", err)
+	return err
+}
+
+func (e *Engine) run(ctx context.Context) error {
+	components := []func(context.Context) error{}
+	if e.opts.Paused {
+		components = append(components, e.serveWhilePaused)
+	} else {
+		l := newLoop(e)
+		if err := e.start(ctx, l); err != nil {
+			return err
+		}
+		components = append(components, l.run, e.watch.Run, e.puller.Run)
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	for _, run := range components {
+		g.Go(func() error { return run(ctx) })
+	}
+	return g.Wait()
+}
+
+// start makes the synced tree describe the disk again, before anything is compared with it.
+func (e *Engine) start(ctx context.Context, l *loop) error {
+	if err := e.ws.CheckRoot(); err != nil {
+		return err
+	}
+	e.ws.Probe()
+	if err := e.puller.Recover(ctx); err != nil {
+		return fmt.Errorf("finish interrupted changes in %q: %w", e.ws.Root, err)
+	}
+	if err := e.outbox.Load(); err != nil {
+		return err
+	}
+	e.board.update(func(s *snapshot) { s.phase, s.queued = StateWaitingForLog, e.outbox.Len() })
+	if err := e.opts.Caught(ctx); err != nil {
+		return err
+	}
+	// The watcher must know which ignore files are still to come.
+	if err := l.withTrees(l.follow); err != nil {
+		return err
+	}
+	l.publish()
+	return nil
+}
+
+// proposeLateWrite queues what a program wrote to a file after it was replaced.
+func (e *Engine) proposeLateWrite(ctx context.Context, b *local.Batch, c entry.Change) error {
+	err := e.do(ctx, func() error {
+		_, err := e.outbox.Add(b, meta.CommitCmd{Folder: e.ws.ID, Origin: meta.OriginEdit, Changes: []entry.Change{c}})
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return e.ws.Local.Sync()
+}
+
+// Root returns the folder's absolute path.
+func (e *Engine) Root() string { return e.ws.Root }
+
+// Paused reports whether the folder is paused.
+func (e *Engine) Paused() bool { return e.opts.Paused }
+
+// MarkerPath returns the path of the file that holds a folder's ID.
+func MarkerPath(root string) string { return filepath.Join(root, id.ReservedName, "folder") }
+
+// CheckRoot returns an error unless root exists and has the marker of folder f.
+func CheckRoot(root string, f id.Folder) error { return watcher.CheckMarker(root, f) }
+
+// FileOf converts a file's entry to the chunk store's form.
+func FileOf(e meta.Entry) chunks.File {
+	return chunks.File{Size: e.Size, Content: e.Content, Manifest: e.Manifest}
+}

@@ -1,0 +1,61 @@
+package folder
+
+import (
+	"math"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
+)
+
+// watcherIndex presents the synced tree and the head by path. It implements watcher.Index and watcher.Head.
+type watcherIndex struct {
+	ws    *workspace.Workspace
+	only  *ignore.Only
+	board *board
+}
+
+func (x watcherIndex) Children(dir id.Path, after string, limit int) (map[string]vfs.Stat, error) {
+	stats := map[string]vfs.Stat{}
+	parent, ok, err := x.ws.Local.Dir(x.ws.ID, dir)
+	if !ok {
+		return stats, err
+	}
+	tree := x.ws.Local.Tree(x.ws.ID)
+	for r := range tree.ChildrenAfter(parent, after) {
+		if x.only == nil || x.only.Includes(dir.Join(r.Name), r.Kind == meta.Dir) {
+			if stats[r.Name] = r.Stat; len(stats) == limit {
+				break
+			}
+		}
+	}
+	return stats, tree.Err()
+}
+
+func (x watcherIndex) Lookup(p id.Path) (vfs.Stat, bool, error) {
+	r, ok, err := x.ws.Local.Get(x.ws.ID, p)
+	if !ok || !x.only.Includes(p, r.Kind == meta.Dir) {
+		return vfs.Stat{}, false, err
+	}
+	return r.Stat, true, nil
+}
+
+func (x watcherIndex) Live(paths []id.Path) (map[id.Path]bool, error) {
+	v := x.ws.Machine.View()
+	defer v.Close()
+	live := map[id.Path]bool{}
+	for _, p := range paths {
+		head, _, err := v.At(x.ws.ID, p, math.MaxUint64)
+		if err != nil {
+			return nil, err
+		}
+		if head.Entry.Kind != meta.Absent && x.only.Includes(p, head.Entry.Kind == meta.Dir) {
+			live[p] = true
+		}
+	}
+	return live, nil
+}
+
+func (x watcherIndex) AwaitingPull(p id.Path) bool { return x.board.get().pulls.NewIgnoreFiles[p] }

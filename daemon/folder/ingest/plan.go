@@ -1,0 +1,246 @@
+package ingest
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder/gitorder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
+	"github.com/lockstep-sync/lockstep/daemon/trace"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/watcher"
+)
+
+const (
+	// retryInterval and recheckInterval are the shortest times between plans for delayed and for
+	// parked paths. They grow with the cost of planning.
+	retryInterval   = 15 * time.Millisecond
+	recheckInterval = time.Second
+	// rereadInterval is how often an unreadable file is tried.
+	rereadInterval = 30 * time.Second
+	// A missing path may be the source of a move whose target has not been reported. It waits this
+	// long for pending events, or for a scan.
+	eventPatience, scanPatience = time.Second, 30 * time.Second
+)
+
+var parkedCauses = map[reconcile.Reason]*reason.Reason{
+	reconcile.DeleteHeld:     reason.New(reason.DeletionHeld),
+	reconcile.CreatedLocally: reason.New(reason.CreatedLocally),
+	reconcile.ChangedLocally: reason.New(reason.ChangedLocally),
+	reconcile.DeletedLocally: reason.New(reason.DeletedLocally),
+}
+
+// Deadline returns when Plan is due, or zero if it is not.
+func (in *Ingester) Deadline() time.Time {
+	switch {
+	case in.small != nil:
+		return time.Time{} // Changes that were reported together are committed together.
+	case in.planAt.IsZero() || !in.recheckAt.IsZero() && in.recheckAt.Before(in.planAt):
+		return in.recheckAt
+	}
+	return in.planAt
+}
+
+// Plan plans the paths that are due, records the result in the outbox and returns its updates.
+// treeErr reports failed reads of the trees in s. installing has the paths that the puller is
+// changing. If the plan could interfere with those, ok is false and it must be repeated afterwards.
+func (in *Ingester) Plan(s reconcile.State, treeErr func() error, installing map[id.Path]bool) (_ []reconcile.Update, ok bool, err error) {
+	f, err := in.ws.Open()
+	if err != nil {
+		return nil, false, err
+	}
+	defer f.Close()
+	p := &pass{in: in, start: time.Now(), watcher: in.watch.Status(), recheck: isDue(in.recheckAt)}
+	p.disk = &disk{in, f, vfs.NewDirCache(f), make(map[id.Path]vfs.Stat, len(in.active)), map[id.Path]bool{}, map[id.Path]error{}}
+	defer p.disk.dirs.Close()
+
+	paths := p.choosePaths()
+	p.plan = reconcile.PlanLocal(s, p.disk, paths, p.awaitsTarget)
+	if len(installing) > 0 && p.interferes(installing) {
+		return nil, false, treeErr()
+	}
+	if len(p.plan.Deleted) > 0 {
+		if err := p.review(); err != nil {
+			return nil, false, err
+		}
+		if p.verdict.Held || p.verdict.Wait > 0 {
+			p.plan = reconcile.PlanLocal(s, p.disk, paths, func(id.Path) bool { return true })
+		}
+	}
+	if err := treeErr(); err != nil {
+		return nil, false, err
+	}
+	if err := in.outbox.Record(p.plan.Updates, p.plan.Changes, p.verdict.Message); err != nil {
+		return nil, false, err
+	}
+	p.followUp()
+	p.advance()
+	return p.plan.Updates, true, nil
+}
+
+// pass is one call of Plan.
+type pass struct {
+	in      *Ingester
+	disk    *disk
+	start   time.Time
+	watcher watcher.Status
+	// recheck is true if parked paths take part.
+	recheck bool
+	items   []*item
+	// patience is how long deletions wait in this pass.
+	patience time.Duration
+	plan     reconcile.LocalPlan
+	verdict  Verdict
+}
+
+// choosePaths selects the items of this pass, and returns their paths with other possible targets of moves.
+func (p *pass) choosePaths() (paths []id.Path) {
+	candidates := p.in.active
+	if p.recheck {
+		candidates = p.in.items
+	}
+	var unfinished []id.Path
+	incomplete := map[id.Path]bool{} // git repositories with unread objects
+	for path, it := range candidates {
+		if it.state == unread || it.state == inRound {
+			unfinished = append(unfinished, path)
+			if repository, isObject := gitorder.Classify(path); isObject {
+				incomplete[repository] = true
+			}
+		}
+	}
+	anyMissing, anyChanged := false, false
+	for _, path := range slices.Sorted(maps.Keys(candidates)) {
+		it := candidates[path]
+		repository, isObject := gitorder.Classify(path)
+		namesObjects := repository != "" && (!isObject || it.Stat.Kind == vfs.Absent) && it.state != parked
+		switch {
+		case it.state == unread || it.state == inRound:
+		case namesObjects && (incomplete[repository] || p.isImporting() && time.Since(it.Settled) < scanPatience):
+			it.state = delayed
+		default:
+			kind := p.disk.Stat(path).Kind
+			anyMissing, anyChanged = anyMissing || kind == vfs.Absent, anyChanged || kind != it.Stat.Kind
+			p.items, paths = append(p.items, it), append(paths, path)
+		}
+	}
+	open := p.in.watch.Busy()
+	if p.isImporting() {
+		p.patience = scanPatience
+	} else if anyChanged || p.watcher.Backlog > len(open) {
+		p.patience = eventPatience
+	}
+	if anyMissing {
+		paths = slices.Concat(paths, unfinished, open)
+		slices.Sort(paths)
+	}
+	return paths
+}
+
+// isImporting reports whether many paths may be still to come, in no particular order.
+func (p *pass) isImporting() bool { return p.watcher.Scanning || p.watcher.Backlog > 1000 }
+
+// awaitsTarget reports whether a missing path is too recent to be taken as deleted.
+func (p *pass) awaitsTarget(path id.Path) bool {
+	it := p.in.items[path]
+	// A path that has disappeared since it was reported will be reported again, with its target.
+	unreported := it == nil || it.Stat.Kind != vfs.Absent && p.disk.Stat(path).Kind == vfs.Absent
+	return unreported || it.state != parked && time.Since(it.Settled) < p.patience
+}
+
+func (p *pass) interferes(installing map[id.Path]bool) bool {
+	for path := range p.disk.stats {
+		if installing[path] {
+			return true
+		}
+	}
+	return slices.ContainsFunc(p.plan.Updates, func(u reconcile.Update) bool { return u.Old.Exists() && u.Old.Location != u.New.Location })
+}
+
+// review decides whether the plan's deletions are real and allowed.
+func (p *pass) review() (err error) {
+	if !p.disk.isStable() {
+		p.verdict.Wait = retryInterval
+	} else if review := p.in.opts.Review; review != nil && !p.in.opts.ReceiveOnly {
+		if p.verdict, err = review(p.disk.fs, p.plan, p.watcher.Backlog); err != nil {
+			return err
+		}
+	}
+	return watcher.CheckOpened(p.disk.fs, p.in.ws.ID)
+}
+
+// followUp has the watcher compare again what it may have compared with the old records.
+func (p *pass) followUp() {
+	in, now := p.in, time.Now()
+	deleted := map[id.Path]bool{}
+	for _, path := range p.plan.Deleted {
+		deleted[path] = true
+	}
+	for _, u := range p.plan.Updates {
+		in.ws.Trace.MarkAt(u.Path, trace.Queued, now)
+		it := in.items[u.Path]
+		inBatch := it != nil && it.batch == in.batch && in.ack != nil
+		switch {
+		case !u.New.Exists() && !deleted[u.Path]:
+		case u.Old.Kind == entry.Dir && (u.Old.Location != u.New.Location || u.Old.Stat.Ino != u.New.Stat.Ino):
+			in.watch.RecheckTree(u.Path)
+			in.status.Rescans++
+		case !inBatch:
+			in.watch.Recheck(u.Path)
+		}
+	}
+}
+
+// advance gives each item of the pass its next state, and schedules the next pass.
+func (p *pass) advance() {
+	in := p.in
+	in.planned, in.planAt = in.batch, time.Time{}
+	for _, it := range p.items {
+		p.advanceItem(it)
+	}
+	cost := time.Since(p.start)
+	for _, it := range in.active {
+		if it.state == delayed {
+			in.planAt = time.Now().Add(max(retryInterval, cost, p.verdict.Wait))
+			break
+		}
+	}
+	if len(in.items) == len(in.active) {
+		in.recheckAt = time.Time{}
+	} else if p.recheck {
+		in.recheckAt = time.Now().Add(max(recheckInterval, min(50*cost, time.Minute)))
+	}
+}
+
+func (p *pass) advanceItem(it *item) {
+	in, wait := p.in, p.plan.Waiting[it.Path]
+	unchanged := p.disk.Stat(it.Path).Same(it.Stat)
+	if wait == reconcile.DeleteHeld && !p.verdict.Held && it.state != parked {
+		wait = reconcile.Dependency
+	}
+	switch {
+	case p.disk.errs[it.Path] != nil:
+		in.setState(it, parked, workspace.IOReason(reason.ReadFailed, p.disk.errs[it.Path]))
+	case wait == 0:
+		if in.drop(it); it.reportedAgain || p.disk.superseded[it.Path] {
+			in.watch.Changed(it.Path)
+		}
+	case !unchanged && it.Stat.Kind != vfs.Dir, wait == reconcile.Unread && it.state != parked, p.disk.Stat(it.Path).Kind != it.Stat.Kind:
+		in.drop(it)
+		in.watch.Requeue(it.Path)
+	case wait == reconcile.Unread:
+		if !isReadError(it.cause) || time.Since(it.Settled) > rereadInterval {
+			it.Settled = time.Now()
+			in.admit(it)
+		}
+	case parkedCauses[wait] != nil:
+		in.setState(it, parked, parkedCauses[wait])
+	default:
+		in.setState(it, delayed, nil)
+	}
+}

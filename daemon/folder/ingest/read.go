@@ -1,0 +1,167 @@
+package ingest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/gitorder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/progress"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/trace"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/watcher"
+)
+
+const (
+	// readWorkers overlaps the I/O of one file with the hashing of others.
+	readWorkers = 3
+	// roundTime is how long a round begins new files. It bounds the wait of later changes.
+	roundTime = time.Second
+)
+
+// Round is a set of files that were read together. Their chunks are durable.
+type Round struct {
+	files []*reading
+	large bool
+	err   error
+	// release ends the lease that protects the chunks from garbage collection. users counts the
+	// readings that still need it.
+	release func()
+	users   int
+}
+
+// reading is one attempt to read a file. A worker owns it until its round is finished.
+type reading struct {
+	watcher.Dirty
+	round *Round
+	// installs is Ingester.installs when the round began.
+	installs uint64
+
+	attempted bool
+	err       error    // chunks.ErrChanged if the file changed or disappeared
+	stat      vfs.Stat // taken before reading, so any later write is another change
+	content   entry.Content
+	file      uint64 // see reconcile.Storage
+}
+
+// reader hashes files and stores their chunks. It is safe for concurrent use.
+type reader struct {
+	ws       *workspace.Workspace
+	watch    *watcher.Watcher
+	progress progress.Files
+}
+
+// run reads the files of a round. It fails only for errors that concern the whole folder.
+func (r *reader) run(ctx context.Context, round *Round) error {
+	if err := r.ws.Room(); err != nil {
+		return err
+	}
+	f, err := r.ws.Open()
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	deadline := time.Now().Add(roundTime)
+	var next atomic.Int64
+	var g errgroup.Group
+	for range min(readWorkers, len(round.files)) {
+		g.Go(func() error {
+			dirs := vfs.NewDirCache(f)
+			defer dirs.Close()
+			for i := next.Add(1) - 1; i < int64(len(round.files)); i = next.Add(1) - 1 {
+				file := round.files[i]
+				file.attempted, file.err = true, r.read(ctx, dirs, file)
+				if isFatal(file.err) {
+					return file.err
+				}
+				if ctx.Err() != nil || time.Now().After(deadline) {
+					break
+				}
+			}
+			return ctx.Err()
+		})
+	}
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	return r.ws.Chunks.Sync(ctx)
+}
+
+func isFatal(err error) bool {
+	return errors.Is(err, chunks.ErrBroken) || errors.Is(err, chunks.ErrClosed) || errors.Is(err, errSync) ||
+		workspace.IsDiskFull(err) && !errors.Is(err, workspace.ErrNoRoom)
+}
+
+// errSync halts the folder, because another fsync of the file would succeed without writing it.
+var errSync = errors.New("failed to flush a file to disk")
+
+func (r *reader) read(ctx context.Context, dirs vfs.DirCache, file *reading) error {
+	h, err := dirs.Open(file.Path)
+	if workspace.IsGone(err) || errors.Is(err, vfs.ErrNotSupported) {
+		return chunks.ErrChanged
+	} else if err != nil {
+		return err
+	}
+	defer h.Close()
+	if file.stat, err = h.Stat(); err != nil {
+		return err
+	}
+	// A newer version than the watcher reported may be incomplete, or may refer to files that have
+	// not been reported. Git touches objects without changing them.
+	_, isObject := gitorder.Classify(file.Path)
+	matches := func(a, b vfs.Stat) bool { return a.SameFile(b) && (a.MTime == b.MTime || isObject) }
+	if !matches(file.stat, file.Stat) && !file.Overdue {
+		return chunks.ErrChanged
+	}
+	r.ws.AwaitTimestamp(file.stat)
+	start := time.Now()
+	err = r.store(ctx, h, file)
+	r.watch.ReportHash(file.Path, file.stat.Size, time.Since(start))
+	if err != nil {
+		return err
+	}
+	after, err := h.Stat()
+	if err == nil && !matches(after, file.stat) && (!file.Overdue || file.file != 0) {
+		return chunks.ErrChanged
+	}
+	r.ws.Trace.Mark(file.Path, trace.Hashed)
+	return err
+}
+
+// store packs a small file. A large one is only indexed, and is packed after its commit, unless it
+// changes so often that the version would be gone by then.
+func (r *reader) store(ctx context.Context, h vfs.Handle, file *reading) error {
+	size, mode := file.stat.Size, chunks.Pack
+	source := r.progress.Begin(file.Path, size).Reader(h)
+	defer r.progress.End(file.Path)
+	var flush errgroup.Group
+	switch {
+	case size < chunks.LocateBytes:
+	case file.Overdue && file.Tries > 0:
+		source = r.ws.WhileRoom(source)
+	default:
+		file.file = r.ws.Local.NewFile()
+		b := r.ws.Local.NewBatch()
+		b.SetFilePath(r.ws.ID, file.Path, file.file)
+		if err := b.Commit(false); err != nil {
+			return err
+		}
+		mode = chunks.ModeFor(size, file.file)
+		flush.Go(func() error { // The file is the only copy of the version for now.
+			if err := h.Sync(); err != nil {
+				return errors.Join(errSync, err)
+			}
+			return nil
+		})
+	}
+	stored, err := r.ws.Chunks.Ingest(ctx, source, size, mode)
+	file.content = workspace.ContentOf(stored)
+	return cmp.Or(flush.Wait(), err)
+}

@@ -1,0 +1,162 @@
+package schedule
+
+import (
+	"cmp"
+	"iter"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder/gitorder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/outbox"
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
+)
+
+// ignoreFiles is the group of all ignore files. A forgotten entry waits for them, because it would
+// be new again without its rule. The other groups are the objects of each git repository.
+const ignoreFiles id.Path = ignore.Name
+
+// Recheck compares entries with the head at the next Update.
+func (q *Queue) Recheck(ids ...entry.ID) { q.recheck = append(q.recheck, ids...) }
+
+// RecheckAll compares all entries with the head at the next Update.
+func (q *Queue) RecheckAll() { q.recheckAll = true }
+
+// Changed tells the queue that the user has changed an entry, which may end a wait.
+func (q *Queue) Changed(e entry.ID) { q.wake(e) }
+
+// Head returns the revision of the last Update.
+func (q *Queue) Head() id.Revision { return q.head }
+
+// Update adds the entries that differ from the revision head. changed yields those with versions
+// after q.Head, and decided has the changes that have left the outbox. It calls arrived for each.
+func (q *Queue) Update(s reconcile.State, head id.Revision, changed iter.Seq[entry.ID], decided []outbox.Change, arrived func(id.Path)) {
+	c := newComparer(q, s)
+	c.since, c.arrived = min(q.head+1, head), arrived
+	if q.recheckAll {
+		c.compareTree(entry.Root)
+		for e := range q.items {
+			c.compare(e)
+		}
+	}
+	for i := len(decided) - 1; i >= 0; i-- {
+		switch own := decided[i]; {
+		case c.done[own.ID]:
+		case s.Includes == nil && own.Became(s.Remote.Head(own.ID)):
+			c.done[own.ID] = true
+			q.wake(own.ID)
+		default:
+			c.compare(own.ID)
+		}
+	}
+	if head > q.head && !q.recheckAll {
+		for e := range changed {
+			c.compare(e)
+		}
+	}
+	for _, e := range q.recheck {
+		delete(c.done, e)
+		c.compare(e)
+	}
+	q.head, q.recheck, q.recheckAll = head, nil, false
+
+	lane := Normal
+	if len(c.added) <= expressEntries {
+		lane = Express
+	}
+	for _, it := range c.added {
+		it.lane, q.lanes[lane] = lane, append(q.lanes[lane], it)
+	}
+}
+
+// comparer finds the entries that differ between the synced tree and the head.
+type comparer struct {
+	reconcile.State
+	q                        *Queue
+	syncedPaths, remotePaths reconcile.Paths
+	since                    id.Revision
+	arrived                  func(id.Path)
+	done                     map[entry.ID]bool
+	added                    []*item // not in a lane yet
+}
+
+func newComparer(q *Queue, s reconcile.State) *comparer {
+	return &comparer{
+		State: s, q: q, since: q.head, done: map[entry.ID]bool{},
+		syncedPaths: reconcile.SyncedPaths(s.Synced), remotePaths: reconcile.RemotePaths(s.Remote),
+	}
+}
+
+func (c *comparer) head(e entry.ID) entry.Version {
+	v := c.Remote.Head(e)
+	v.ID = e
+	return v
+}
+
+func (c *comparer) compare(e entry.ID) {
+	if !c.done[e] {
+		c.compareRecord(c.Synced.Get(e), c.head(e))
+	}
+}
+
+func (c *comparer) compareTree(dir entry.ID) {
+	for have := range c.Synced.Children(dir) {
+		if !c.done[have.ID] {
+			c.compareRecord(have, c.head(have.ID))
+		}
+	}
+	for e := range c.Remote.Children(dir) {
+		c.compare(e)
+	}
+}
+
+func (c *comparer) compareRecord(have reconcile.Record, want entry.Version) {
+	c.done[want.ID] = true
+	c.q.wake(want.ID)
+	wanted := want.IsLive() && (c.Includes == nil || c.Includes(c.remotePaths.Of(want.Location), want.Kind == entry.Dir))
+	differs := have.Exists() != wanted || wanted && (have.Entry != want.Entry || have.Version != want.Version || have.Lost())
+	if differs || c.q.items[want.ID] != nil {
+		c.arrived(c.add(have, want).path)
+	}
+	// With a filter, moving a directory can include or exclude anything in it.
+	if (c.q.recheckAll || c.Includes != nil) && (have.Kind == entry.Dir || wanted && want.Kind == entry.Dir) {
+		c.compareTree(want.ID)
+	}
+}
+
+// add creates or updates the item of an entry.
+func (c *comparer) add(have reconcile.Record, want entry.Version) *item {
+	it := c.q.items[want.ID]
+	if it == nil {
+		it = &item{id: want.ID, since: c.since, lane: Normal}
+		c.added = append(c.added, it)
+	} else {
+		c.q.unindex(it)
+	}
+	defer c.q.index(it)
+	if it.phase == running {
+		it.changedSince = cmp.Or(it.changedSince, c.since)
+		return it
+	}
+	if it.bytes = 0; want.IsLive() && (have.Content != want.Content || have.Lost()) {
+		it.bytes = want.Size
+	}
+	if want.IsLive() || !have.Exists() {
+		it.path = c.remotePaths.Of(want.Location)
+	} else {
+		it.path = c.syncedPaths.Of(have.Location)
+	}
+	repository, isObject := gitorder.Classify(it.path)
+	it.group, it.after, it.isNew = "", "", !have.Exists()
+	switch {
+	case want.State == entry.Forgotten:
+		it.after = ignoreFiles
+	case it.path.Base() == ignore.Name && want.IsLive():
+		it.group = ignoreFiles
+	case isObject && want.IsLive():
+		it.group = repository
+	case want.Kind != entry.Dir || !want.IsLive():
+		it.after = repository
+	}
+	return it
+}

@@ -1,0 +1,336 @@
+// Package schedule tracks the entries that differ from the head, and decides which to plan next.
+//
+// Small recent commits have a lane of their own, as do large files, so neither a first sync nor a
+// long download delays an edit. An entry that cannot proceed waits for another entry or for a retry.
+package schedule
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull"
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// Lane is a class of jobs with its own limit on concurrency.
+type Lane uint8
+
+// Lanes, in order of priority.
+const (
+	Express Lane = iota
+	Normal
+	Bulk
+)
+
+var maxJobs = [...]int{Express: 2, Normal: 2, Bulk: 2}
+
+const (
+	// A job has about this many entries or bytes at most.
+	jobEntries, jobBytes = 4000, 128 << 20
+	// bulkBytes is the download size from which a file goes to the Bulk lane.
+	bulkBytes = 8 << 20
+	// expressEntries is the most entries that can arrive together and use the Express lane.
+	expressEntries = 64
+)
+
+// Job is a list of operations that are staged and committed together.
+type Job struct {
+	Lane Lane
+	Ops  []reconcile.Op
+}
+
+type phase uint8
+
+const (
+	queued  phase = iota
+	running       // it is in a job
+	waiting       // the planner said so; see item.wait
+	failed        // its operation failed; see item.result
+)
+
+// item is an entry that may differ from the head.
+type item struct {
+	id    entry.ID
+	path  id.Path
+	bytes int64 // still to download
+	isNew bool  // it is not on disk
+	phase phase
+	lane  Lane
+	// since is the oldest revision that may lack on disk because of this entry. changedSince is its
+	// successor if the entry changed while it was running.
+	since, changedSince id.Revision
+	// An item with after set waits for all the items of that group.
+	group, after id.Path
+
+	wait reconcile.Wait
+	// result is the last failure. It stays during a retry, so that the status does not flicker.
+	result       pull.Result
+	stuckAt      time.Time
+	retryAt      time.Time
+	retryBackoff time.Duration
+}
+
+// Queue holds the work of one folder. It is not safe for concurrent use.
+type Queue struct {
+	items map[entry.ID]*item
+	// stuck has the items that wait or have failed. active counts the queued and running ones by
+	// item.since, and bytes is the sum of item.bytes.
+	stuck  map[entry.ID]*item
+	active map[id.Revision]int
+	bytes  int64
+
+	lanes      [Bulk + 1][]*item
+	jobs       [Bulk + 1]int
+	dependents map[entry.ID]map[*item]bool
+	groups     map[id.Path]map[*item]bool
+	retryAt    time.Time
+
+	// head is the newest revision whose entries have been added.
+	head       id.Revision
+	recheck    []entry.ID
+	recheckAll bool
+}
+
+// New returns a queue that starts by comparing all entries.
+func New() *Queue {
+	return &Queue{
+		items: map[entry.ID]*item{}, stuck: map[entry.ID]*item{}, active: map[id.Revision]int{},
+		dependents: map[entry.ID]map[*item]bool{}, groups: map[id.Path]map[*item]bool{}, recheckAll: true,
+	}
+}
+
+// index and unindex must enclose every change to an item.
+func (q *Queue) index(it *item) {
+	q.items[it.id], q.bytes = it, q.bytes+it.bytes
+	if it.phase <= running {
+		q.active[it.since]++
+	}
+	if it.phase > running || it.result.Reason != nil {
+		q.stuck[it.id], it.stuckAt = it, cmp.Or(it.stuckAt, time.Now())
+	}
+	link(q.dependents, it.wait.On, it)
+	link(q.groups, it.group, it)
+}
+
+func (q *Queue) unindex(it *item) {
+	q.bytes -= it.bytes
+	if it.phase <= running {
+		if q.active[it.since]--; q.active[it.since] == 0 {
+			delete(q.active, it.since)
+		}
+	}
+	delete(q.stuck, it.id)
+	unlink(q.dependents, it.wait.On, it)
+	unlink(q.groups, it.group, it)
+}
+
+func link[K comparable](sets map[K]map[*item]bool, key K, it *item) {
+	if key == *new(K) {
+		return
+	}
+	if sets[key] == nil {
+		sets[key] = map[*item]bool{}
+	}
+	sets[key][it] = true
+}
+
+func unlink[K comparable](sets map[K]map[*item]bool, key K, it *item) {
+	if delete(sets[key], it); len(sets[key]) == 0 {
+		delete(sets, key)
+	}
+}
+
+func (q *Queue) setPhase(it *item, p phase, wait reconcile.Wait) {
+	q.unindex(it)
+	if it.phase, it.wait = p, wait; p == waiting {
+		it.result = pull.Result{}
+	}
+	if q.index(it); p == queued {
+		q.lanes[it.lane] = append(q.lanes[it.lane], it)
+	}
+}
+
+// resume queues an item that waits or has failed.
+func (q *Queue) resume(it *item) {
+	if it != nil && it.phase > running {
+		q.setPhase(it, queued, reconcile.Wait{})
+	}
+}
+
+// wake resumes an entry and those that wait for it.
+func (q *Queue) wake(e entry.ID) {
+	q.resume(q.items[e])
+	for it := range q.dependents[e] {
+		q.resume(it)
+	}
+}
+
+func (q *Queue) remove(e entry.ID) {
+	if it := q.items[e]; it != nil {
+		q.unindex(it)
+		delete(q.items, e)
+	}
+	q.wake(e)
+}
+
+// Next plans the next entries of a lane that has room, and reports whether there were any. The caller
+// must record the plan, and run and finish the jobs.
+func (q *Queue) Next(s reconcile.State) (plan reconcile.RemotePlan, jobs []Job, ok bool) {
+	for lane := range Bulk + 1 {
+		if q.jobs[lane] >= maxJobs[lane] {
+			continue
+		}
+		if ids := q.take(lane); len(ids) > 0 {
+			s.Limit = 2 * jobEntries
+			plan = reconcile.PlanRemote(s, ids, func(e entry.ID) bool {
+				it := q.items[e]
+				return it != nil && (it.phase == running || it.phase == failed)
+			})
+			return plan, q.apply(newComparer(q, s), lane, ids, plan), true
+		}
+	}
+	return plan, nil, false
+}
+
+func (q *Queue) take(lane Lane) (ids []entry.ID) {
+	var bytes int64
+	for len(q.lanes[lane]) > 0 && len(ids) < jobEntries {
+		it := q.lanes[lane][0]
+		if it.bytes < bulkBytes || lane == Bulk {
+			if bytes += it.bytes; bytes > jobBytes && len(ids) > 0 {
+				break
+			}
+		}
+		q.lanes[lane][0], q.lanes[lane] = nil, q.lanes[lane][1:]
+		if q.items[it.id] != it || it.phase != queued {
+			continue
+		}
+		for first := range q.groups[it.after] {
+			q.setPhase(it, waiting, reconcile.Wait{Reason: reconcile.Dependency, On: first.id})
+			break
+		}
+		if it.phase == queued {
+			ids = append(ids, it.id)
+		}
+	}
+	return ids
+}
+
+// apply moves the items of a plan to their next phases.
+func (q *Queue) apply(c *comparer, lane Lane, ids []entry.ID, plan reconcile.RemotePlan) (jobs []Job) {
+	mentioned := make(map[entry.ID]bool, len(ids))
+	get := func(e entry.ID) *item {
+		if mentioned[e] = true; q.items[e] == nil {
+			c.add(c.Synced.Get(e), c.head(e))
+		}
+		return q.items[e]
+	}
+	for _, w := range plan.Waiting {
+		if w.Reason == reconcile.PlanFull {
+			q.setPhase(get(w.ID), queued, reconcile.Wait{})
+		} else {
+			q.setPhase(get(w.ID), waiting, w)
+		}
+	}
+	for _, ops := range [][]reconcile.Op{plan.Moves, plan.Ops} {
+		job := Job{Lane: lane, Ops: ops[:0]}
+		for _, op := range ops {
+			if it := get(op.ID()); op.Kind == reconcile.Install && it.bytes >= bulkBytes && lane != Bulk {
+				it.lane = Bulk
+				q.setPhase(it, queued, reconcile.Wait{})
+			} else {
+				it.path, job.Ops = op.Path, append(job.Ops, op)
+				q.setPhase(it, running, reconcile.Wait{})
+			}
+		}
+		if len(job.Ops) > 0 {
+			jobs = append(jobs, job)
+			q.jobs[lane]++
+		}
+	}
+	for _, e := range ids {
+		if !mentioned[e] {
+			q.remove(e)
+		}
+	}
+	for _, r := range plan.Rebinds {
+		q.remove(r.From)
+		q.Recheck(r.To)
+	}
+	return jobs
+}
+
+// backoffs gives the first and the longest pause before a retry. Known causes end a pause early.
+var backoffs = map[pull.State][2]time.Duration{
+	pull.Raced:   {50 * time.Millisecond, 10 * time.Second},
+	pull.Busy:    {50 * time.Millisecond, time.Second},
+	pull.Missing: {250 * time.Millisecond, 5 * time.Second},
+	pull.Blocked: {time.Second, 30 * time.Second},
+	pull.NoSpace: {2 * time.Second, 30 * time.Second},
+}
+
+// Finish takes the results of a job, which are parallel to its operations.
+func (q *Queue) Finish(job Job, results []pull.Result) {
+	q.jobs[job.Lane]--
+	for i, op := range job.Ops {
+		it, result := q.items[op.ID()], results[i]
+		changed := it.changedSince != 0
+		q.unindex(it)
+		if result.State == pull.Done && !op.Partial {
+			it.since = cmp.Or(it.changedSince, it.since)
+		}
+		if it.changedSince, it.result = 0, (pull.Result{}); result.State != pull.Done && result.State != pull.Stale {
+			it.result = pull.Result{State: result.State, Reason: cmp.Or(result.Reason, reason.New(reason.AwaitingPull))}
+		}
+		q.index(it)
+		switch {
+		case result.State == pull.Done && !op.Partial && !changed:
+			q.remove(it.id)
+		case it.result.Reason == nil || changed:
+			q.setPhase(it, queued, reconcile.Wait{})
+			q.Recheck(it.id)
+		default:
+			limits := backoffs[result.State]
+			it.retryBackoff = min(max(2*it.retryBackoff, limits[0]), limits[1])
+			it.retryAt = time.Now().Add(it.retryBackoff)
+			q.retryBy(it.retryAt)
+			q.setPhase(it, failed, reconcile.Wait{})
+		}
+	}
+}
+
+func (q *Queue) retryBy(t time.Time) {
+	if q.retryAt.IsZero() || t.Before(q.retryAt) {
+		q.retryAt = t
+	}
+}
+
+// Deadline returns when Update and Retry are due, or zero.
+func (q *Queue) Deadline() time.Time {
+	if len(q.recheck) > 0 {
+		return time.Now()
+	}
+	return q.retryAt
+}
+
+// Retry resumes the failed entries that are due, and those that failed in one of the given ways.
+func (q *Queue) Retry(states ...pull.State) {
+	if q.retryAt.IsZero() {
+		return
+	}
+	now := time.Now()
+	q.retryAt = time.Time{}
+	for _, it := range q.stuck {
+		switch {
+		case it.phase != failed:
+		case !now.Before(it.retryAt) || slices.Contains(states, it.result.State):
+			q.resume(it)
+		default:
+			q.retryBy(it.retryAt)
+		}
+	}
+}

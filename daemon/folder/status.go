@@ -1,0 +1,266 @@
+package folder
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder/ingest"
+	"github.com/lockstep-sync/lockstep/daemon/folder/schedule"
+	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/daemon/trace"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/watcher"
+)
+
+// Phase is the stage of an engine's life.
+type Phase string
+
+// Phases.
+const (
+	StateStarting      Phase = "starting"
+	StateWaitingForLog Phase = "waiting for the log"
+	StateScanning      Phase = "scanning"
+	StateRunning       Phase = "running"
+	StatePaused        Phase = "paused"
+	StateHalted        Phase = "halted"
+)
+
+// snapshot is the engine's state at one moment. What it refers to is never modified.
+type snapshot struct {
+	// phase stays StateScanning while the loop runs. Info asks the watcher whether the scan is over.
+	phase Phase
+	// err is why the folder halted, and ended is the argument of End.
+	err, ended error
+	applied    id.Revision
+	local      ingest.Status
+	pulls      schedule.Status
+	queued     int
+	rejected   []Blocked
+	authors    []id.Node
+	// changed is closed when there is a newer snapshot.
+	changed chan struct{}
+}
+
+// board holds the newest snapshot. It is safe for concurrent use.
+type board struct {
+	stopped chan struct{} // closed when Run returns
+	mu      sync.Mutex
+	current snapshot
+}
+
+func newBoard(o Options) *board {
+	s := snapshot{phase: StateStarting, changed: make(chan struct{})}
+	if o.Paused {
+		s.phase, s.applied = StatePaused, o.OnDisk
+	}
+	return &board{stopped: make(chan struct{}), current: s}
+}
+
+func (b *board) get() snapshot {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.current
+}
+
+func (b *board) update(fn func(*snapshot)) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	fn(&b.current)
+	close(b.current.changed)
+	b.current.changed = make(chan struct{})
+}
+
+// Blocked is a path that is not in sync, with the reason.
+type Blocked struct {
+	Path   id.Path
+	Reason *reason.Reason
+}
+
+func sorted(causes map[id.Path]*reason.Reason) (list []Blocked) {
+	for _, p := range slices.Sorted(maps.Keys(causes)) {
+		list = append(list, Blocked{p, causes[p]})
+	}
+	return list
+}
+
+// blocked lists the paths that cannot be sent or received, each with its most specific reason.
+func (s snapshot) blocked(watch *watcher.Watcher) []Blocked {
+	causes := map[id.Path]*reason.Reason{}
+	maps.Copy(causes, s.local.Unreadable)
+	for _, b := range watch.Blocked() {
+		causes[b.Path] = &reason.Reason{Code: reason.ScanFailed, Detail: b.Reason}
+		if watcher.NeverSynced(b.Reason) {
+			causes[b.Path].Code = reason.NeverSynced
+		}
+	}
+	for _, p := range s.pulls.Blocked {
+		causes[p.Path] = p.Reason
+	}
+	for _, b := range s.rejected {
+		causes[b.Path] = b.Reason
+	}
+	return sorted(causes)
+}
+
+// obstacles finds the parked local change, if any, that is in the way of a path.
+func obstacles(s ingest.Status) schedule.Obstacle {
+	containers := sync.OnceValue(func() map[id.Path]bool {
+		dirs := map[id.Path]bool{}
+		for p := range s.LocalOnly {
+			dirs[p.Dir()] = true
+		}
+		return dirs
+	})
+	return func(path id.Path) (schedule.Class, *reason.Reason) {
+		for p := path; p != ""; p = p.Dir() {
+			if cause := cmp.Or(s.LocalOnly[p], s.Held[p]); cause != nil {
+				return schedule.LocalOnly, cause
+			}
+		}
+		if cause := s.Unreadable[path]; cause != nil {
+			return schedule.Blocked, cause
+		}
+		if containers()[path] {
+			return schedule.LocalOnly, reason.New(reason.ContainsLocalFiles)
+		}
+		return schedule.InProgress, nil
+	}
+}
+
+// Info is the state of a folder on this node.
+type Info struct {
+	ID    id.Folder
+	Root  string
+	Mode  Mode
+	Only  string // the patterns of the paths that this node syncs, or "" for all
+	Phase Phase
+	Err   error // why it halted
+	// Head is the newest revision that this node knows, and OnDisk the newest that it has applied.
+	Head   meta.Commit
+	OnDisk id.Revision
+	// LocalChanges counts the paths that are not committed.
+	LocalChanges int
+	// PendingFiles and PendingBytes measure what remains to be pulled. ReceiveRate is in bytes per
+	// second, or 0 if it is unknown.
+	PendingFiles              int
+	PendingBytes, ReceiveRate int64
+	// UnprotectedBytes is the size of committed content that is only in this node's working files.
+	UnprotectedBytes int64
+	// Blocked paths need the user. Waiting is a sample of those that need time or another node.
+	Blocked, Waiting []Blocked
+	// Kept lists the local changes that are deliberately not proposed.
+	Kept []Blocked
+	// Held describes the deletions that await approval, if there are any.
+	Held *local.Held
+	// Left counts the remote changes that Kept and Held are in the way of. Skipped counts those that
+	// a send-only node does not apply.
+	Left, Skipped int
+}
+
+// Info returns the folder's state without waiting for the engine.
+func (e *Engine) Info() (Info, error) {
+	// A change moves from the watcher to the loop to the head, so they are read in that order.
+	watch, s := e.watch.Status(), e.board.get()
+	head, _, err := e.Progress()
+	counts := s.pulls.Counts
+	info := Info{
+		ID: e.ws.ID, Root: e.ws.Root, Mode: e.opts.Mode, Only: e.opts.Only.String(),
+		Phase: s.phase, Err: s.err, Head: head, OnDisk: s.applied,
+		LocalChanges: max(watch.Dirty, watch.Backlog+s.local.Active) + s.queued + len(s.local.LocalOnly),
+		PendingFiles: counts[schedule.InProgress] + counts[schedule.Missing] + counts[schedule.NoSpace] + counts[schedule.Blocked],
+		PendingBytes: max(0, s.pulls.Bytes-e.puller.StagedBytes()),
+		Blocked:      s.blocked(e.watch), Kept: sorted(s.local.LocalOnly),
+		Left: counts[schedule.LocalOnly], Skipped: counts[schedule.Skipped],
+	}
+	if s.phase == StateScanning && !watch.LastScan.IsZero() {
+		info.Phase = StateRunning
+	}
+	if info.PendingBytes > 0 {
+		info.ReceiveRate = e.puller.Rate()
+	}
+	for _, p := range s.pulls.Waiting {
+		info.Waiting = append(info.Waiting, Blocked{p.Path, p.Reason})
+	}
+	slices.SortFunc(info.Waiting, byPath)
+	return info, err
+}
+
+func byPath(a, b Blocked) int { return cmp.Compare(a.Path, b.Path) }
+
+// Progress returns the head and the newest revision that is on disk.
+func (e *Engine) Progress() (head meta.Commit, onDisk id.Revision, err error) {
+	onDisk = e.board.get().applied // first, so that it is never ahead of the head
+	v := e.ws.Machine.View()
+	defer v.Close()
+	head, err = v.Head(e.ws.ID)
+	return head, onDisk, err
+}
+
+// Problems summarizes the lasting differences between the disk and the head.
+type Problems struct {
+	Err error // why the folder halted, or nil
+	// Blocked counts the paths that cannot be sent or received. It excludes the NeverSynced
+	// paths, which are special files and mount points.
+	Blocked, NeverSynced int
+	// LocalOnly counts the changes that are not committed, Held the deletions that await approval
+	// and Skipped the remote changes that a send-only node has not applied.
+	LocalOnly, Held, Skipped int
+	// Sample lists the first blocked, never synced and local-only paths in byte order.
+	Sample []Blocked
+}
+
+// Problems returns the current problems with a sample of at most limit paths. It does no I/O.
+func (e *Engine) Problems(limit int) Problems {
+	s := e.board.get()
+	out := Problems{Err: s.err, LocalOnly: len(s.local.LocalOnly), Skipped: s.pulls.Counts[schedule.Skipped]}
+	sample := func(b Blocked) {
+		if i, found := slices.BinarySearchFunc(out.Sample, b, byPath); !found && i < limit {
+			out.Sample = slices.Insert(out.Sample[:min(len(out.Sample), limit-1)], i, b)
+		}
+	}
+	for _, b := range s.blocked(e.watch) {
+		if sample(b); b.Reason.Code == reason.NeverSynced {
+			out.NeverSynced++
+		} else {
+			out.Blocked++
+		}
+	}
+	for p, cause := range s.local.LocalOnly {
+		sample(Blocked{p, cause})
+	}
+	return out
+}
+
+// Lacking counts the entries of the head that will not arrive by themselves. The applied revision
+// advances despite the blocked ones, but not despite those that need space.
+func (e *Engine) Lacking() (blocked, needSpace int) {
+	if e.opts.Paused {
+		return 0, 1
+	}
+	counts := e.board.get().pulls.Counts
+	return counts[schedule.Blocked] + counts[schedule.LocalOnly], counts[schedule.NoSpace]
+}
+
+// Part reports whether the disk deliberately holds only part of the applied revision.
+func (e *Engine) Part() bool {
+	s := e.board.get()
+	return e.opts.Only != nil || s.pulls.Counts[schedule.Skipped] > 0 || len(s.local.LocalOnly) > 0
+}
+
+// NeverSynced lists the special files and mount points in the folder.
+func (e *Engine) NeverSynced() []Blocked {
+	return slices.DeleteFunc(e.board.get().blocked(e.watch), func(b Blocked) bool { return b.Reason.Code != reason.NeverSynced })
+}
+
+// Changed returns a channel that is closed when Info may have changed.
+func (e *Engine) Changed() <-chan struct{} { return e.board.get().changed }
+
+// Watching returns the state of the watcher.
+func (e *Engine) Watching() watcher.Status { return e.watch.Status() }
+
+// Trace returns the steps of a path's most recent sync.
+func (e *Engine) Trace(p id.Path) []trace.Step { return e.ws.Trace.Steps(p) }

@@ -1,0 +1,222 @@
+package folder
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
+	"github.com/lockstep-sync/lockstep/daemon/folder/pull"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// ErrPaused is returned by commands and waits on a paused folder.
+var ErrPaused = errors.New("the folder is paused on this node")
+
+var errStopped = errors.New("the folder has stopped")
+
+// BlockedError lists the paths that keep a wait from succeeding until the user acts.
+type BlockedError struct{ Paths []Blocked }
+
+// Error implements error.
+func (e *BlockedError) Error() string {
+	path, cause := string(e.Paths[0].Path), render.Message(e.Paths[0].Reason)
+	if len(e.Paths) == 1 {
+		return fmt.Sprintf("%q is blocked: %s", path, cause)
+	}
+	return fmt.Sprintf("%d paths are blocked, including %q: %s", len(e.Paths), path, cause)
+}
+
+// request is a function for the loop to run.
+type request struct {
+	fn   func() error
+	done chan error
+}
+
+func (r request) run(b *board) error {
+	if err := b.get().ended; err != nil {
+		return err
+	}
+	return r.fn()
+}
+
+// do implements workspace.Do.
+func (e *Engine) do(ctx context.Context, fn func() error) error {
+	r := request{fn, make(chan error, 1)}
+	select {
+	case e.requests <- r:
+		return <-r.done
+	case <-e.board.stopped:
+		s := e.board.get()
+		return cmp.Or(s.err, s.ended, errStopped)
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+func (e *Engine) serveWhilePaused(ctx context.Context) error {
+	for {
+		select {
+		case r := <-e.requests:
+			r.done <- r.run(e.board)
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// End makes current and later waits and commands fail with why. Call it before replacing the engine.
+func (e *Engine) End(why error) { e.board.update(func(s *snapshot) { s.ended = why }) }
+
+// until waits for a snapshot for which done returns true or fails.
+func (e *Engine) until(ctx context.Context, done func(snapshot) (bool, error)) error {
+	for {
+		s := e.board.get()
+		if err := cmp.Or(s.err, s.ended); err != nil {
+			return err
+		}
+		if ok, err := done(s); ok || err != nil {
+			return err
+		}
+		select {
+		case <-s.changed:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// running waits for the engine to start.
+func (e *Engine) running(ctx context.Context) error {
+	if e.opts.Paused {
+		return ErrPaused
+	}
+	return e.until(ctx, func(s snapshot) (bool, error) { return s.phase == StateScanning, nil })
+}
+
+// Stopped returns why waiting for the folder is pointless, or nil.
+func (e *Engine) Stopped() error {
+	if e.opts.Paused {
+		return ErrPaused
+	}
+	return e.board.get().ended
+}
+
+// Submit queues a command, such as a rollback, and returns its outcome on this node.
+func (e *Engine) Submit(ctx context.Context, cmd meta.Command) (meta.Outcome, error) {
+	if err := e.running(ctx); err != nil {
+		return meta.Outcome{}, err
+	}
+	return e.drain(ctx, func() error {
+		_, err := e.outbox.Add(e.ws.Local.NewBatch(), cmd)
+		return err
+	})
+}
+
+// drain runs fn on the loop, waits for all that is queued by then, and returns the last outcome.
+func (e *Engine) drain(ctx context.Context, fn func() error) (outcome meta.Outcome, err error) {
+	var done <-chan meta.Outcome
+	err = e.do(ctx, func() error {
+		defer func() { done = e.outbox.Done() }()
+		return fn()
+	})
+	if err != nil {
+		return outcome, err
+	}
+	err = e.until(ctx, func(s snapshot) (bool, error) {
+		select {
+		case outcome = <-done:
+			return true, nil
+		default:
+			return false, blockedError(s.rejected)
+		}
+	})
+	return outcome, err
+}
+
+// Capture waits until the changes that are on disk now are in the outbox or wait for the user. It
+// needs no quorum, and skips files that are open for writing.
+func (e *Engine) Capture(ctx context.Context) error {
+	if err := e.running(ctx); err != nil {
+		return err
+	}
+	// The contents of a moved directory are compared only after its move is queued.
+	for range 4 {
+		rescans := e.board.get().local.Rescans
+		if err := e.watch.Flush(ctx); err != nil {
+			return err
+		}
+		if err := e.do(ctx, func() error { e.ingester.Retry(); return nil }); err != nil {
+			return err
+		}
+		batch := e.board.get().local.Received
+		err := e.until(ctx, func(s snapshot) (bool, error) { return s.local.Handled >= batch && !s.local.Rechecking, nil })
+		if err != nil || e.board.get().local.Rescans == rescans {
+			return err
+		}
+	}
+	return nil
+}
+
+// Flush is like Capture, and then waits until the changes are in this node's history.
+func (e *Engine) Flush(ctx context.Context) error {
+	if err := e.Capture(ctx); err != nil {
+		return err
+	}
+	_, err := e.drain(ctx, func() error { return nil })
+	return err
+}
+
+// Wait calls Flush and then WaitFor with the head, which it returns.
+func (e *Engine) Wait(ctx context.Context) (id.Revision, error) {
+	if err := e.Flush(ctx); err != nil {
+		return 0, err
+	}
+	head, before, err := e.Progress()
+	if err == nil {
+		err = e.WaitFor(ctx, head.Revision)
+	}
+	if err == nil && (before != head.Revision || e.watch.Status().Dirty > 0) {
+		// Let the watcher dismiss the events of installed files, which count as local changes.
+		ctx, cancel := context.WithTimeout(ctx, 250*time.Millisecond)
+		defer cancel()
+		_ = e.watch.Flush(ctx)
+	}
+	return head.Revision, err
+}
+
+// WaitFor waits until a revision is on disk. It retries blocked paths, and returns a *BlockedError
+// if any remain.
+func (e *Engine) WaitFor(ctx context.Context, revision id.Revision) error {
+	if err := e.Stopped(); err != nil {
+		return err
+	}
+	err := e.do(ctx, func() error {
+		e.pulls.Retry(pull.Raced, pull.Busy, pull.Missing, pull.Blocked, pull.NoSpace)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return e.until(ctx, func(s snapshot) (bool, error) {
+		if s.pulls.Attempted < int64(revision) {
+			return false, nil
+		}
+		blocked := slices.DeleteFunc(s.blocked(e.watch), func(b Blocked) bool {
+			return slices.Contains([]reason.Code{reason.NeverSynced, reason.IgnoreFileUnavailable, reason.IgnoreUpdateUnavailable}, b.Reason.Code)
+		})
+		return s.pulls.Applied >= int64(revision), blockedError(append(blocked, sorted(s.local.LocalOnly)...))
+	})
+}
+
+func blockedError(paths []Blocked) error {
+	if len(paths) == 0 {
+		return nil
+	}
+	return &BlockedError{paths}
+}

@@ -1,0 +1,184 @@
+package folder
+
+import (
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder/progress"
+	"github.com/lockstep-sync/lockstep/daemon/folder/schedule"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// Step is the stage of syncing that a path has reached.
+type Step string
+
+// Steps.
+const (
+	InSync    Step = "in-sync"
+	Unknown   Step = "unknown" // neither on disk nor in the head
+	Ignored   Step = "ignored"
+	Open      Step = "open" // a program has it open for writing
+	Settling  Step = "settling"
+	Hashing   Step = "hashing"
+	Queued    Step = "queued"
+	Missing   Step = "missing" // no online node has its content
+	Receiving Step = "receiving"
+	Staging   Step = "staging" // it is being assembled from local data
+	Stuck     Step = "blocked"
+)
+
+// Explanation says what a path is waiting for.
+type Explanation struct {
+	Path   id.Path
+	Step   Step
+	Reason *reason.Reason // nil if Step says it all
+	Since  time.Time      // zero if unknown
+	Head   meta.Version
+	// Work is the progress of hashing, receiving or staging.
+	Work progress.Work
+}
+
+// maxBelow limits the paths that Why lists below a directory.
+const maxBelow = 20
+
+// Why explains a path. It also counts the paths below it that are not in sync, and explains the first few.
+func (e *Engine) Why(p id.Path) (x Explanation, below []Explanation, n int, err error) {
+	pending := e.pendingPaths(p)
+	var paths []id.Path
+	for _, q := range slices.Sorted(maps.Keys(pending)) {
+		if q.Below(p) {
+			paths = append(paths, q)
+		}
+	}
+	v := e.ws.Machine.View()
+	defer v.Close()
+	var all []Explanation
+	for _, q := range append([]id.Path{p}, paths[:min(len(paths), maxBelow)]...) {
+		x, err := e.explainPath(v, q, pending)
+		if err != nil {
+			return x, nil, 0, err
+		}
+		all = append(all, x)
+	}
+	return all[0], all[1:], len(paths), nil
+}
+
+// pendingPaths collects what the components know about the paths within dir, and possibly about
+// others. Later sources take precedence.
+func (e *Engine) pendingPaths(dir id.Path) map[id.Path]Explanation {
+	pending, s := map[id.Path]Explanation{}, e.board.get()
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	// If the loop is stopped or stalled, the disk still explains most paths.
+	_ = e.do(ctx, func() error {
+		for p := range e.pulls.Within(dir, obstacles(s.local)) {
+			x := Explanation{Step: Receiving, Since: p.Since}
+			switch {
+			case p.Class == schedule.Missing:
+				x.Step = Missing
+			case p.Class > schedule.Missing:
+				x.Step, x.Reason = Stuck, p.Reason
+			case !p.Reason.Is(reason.AwaitingPull):
+				x.Reason = p.Reason
+			}
+			pending[p.Path] = x
+		}
+		for _, p := range e.ingester.ActivePaths() {
+			pending[p] = Explanation{Step: Settling}
+		}
+		for p, since := range e.queuedPaths() {
+			pending[p] = Explanation{Step: Queued, Since: since}
+		}
+		return nil
+	})
+	for _, p := range e.watch.Busy() {
+		pending[p] = Explanation{Step: Open}
+	}
+	for _, b := range slices.Concat(s.blocked(e.watch), sorted(s.local.LocalOnly), sorted(s.local.Held)) {
+		pending[b.Path] = Explanation{Step: Stuck, Reason: b.Reason, Since: pending[b.Path].Since}
+	}
+	return pending
+}
+
+// queuedPaths returns the paths in the outbox with the times at which they were queued. It runs on the loop.
+func (e *Engine) queuedPaths() map[id.Path]time.Time {
+	v := e.ws.Machine.View()
+	defer v.Close()
+	synced, remote := e.ws.Local.Tree(e.ws.ID), v.Entries(e.ws.ID)
+	queued, paths := map[id.Path]time.Time{}, reconcile.SyncedPaths(synced)
+	for c, since := range e.outbox.Changes() {
+		if r := synced.Get(c.ID); r.Exists() {
+			c.Path = paths.Of(r.Location)
+		} else if c.Path == "" {
+			c.Path = remote.Path(c.ID)
+		}
+		queued[c.Path] = since
+	}
+	delete(queued, "")
+	return queued
+}
+
+func (e *Engine) explainPath(v *meta.View, p id.Path, pending map[id.Path]Explanation) (x Explanation, err error) {
+	if p == "" {
+		return Explanation{Step: InSync}, nil
+	}
+	x = pending[p]
+	for dir := p.Dir(); dir != "" && x.Step == ""; dir = dir.Dir() {
+		switch parent := pending[dir]; {
+		case parent.Reason.Is(reason.DeletionHeld), parent.Reason.Is(reason.DeletedLocally):
+			x = parent
+		case parent.Reason.Is(reason.ScanFailed), parent.Reason.Is(reason.NeverSynced):
+			x = Explanation{Step: Stuck, Reason: &reason.Reason{Code: reason.ParentBlocked, Path: string(dir), Cause: parent.Reason}}
+		}
+	}
+	if work, ok := e.ingester.Progress(p); ok {
+		x = Explanation{Step: Hashing, Since: work.Started, Work: work}
+	} else if work, ok := e.puller.Progress(p); ok && (x.Step == Receiving || work.Pulled > 0) {
+		if x = (Explanation{Step: Staging, Since: work.Started, Work: work}); work.Pulling {
+			x.Step = Receiving
+		}
+	}
+	x.Path = p
+	if x.Head, _, err = v.At(e.ws.ID, p, math.MaxUint64); err == nil && x.Step == "" {
+		x.Step, x.Reason, err = e.compareWithDisk(p, x.Head.Entry)
+	}
+	return x, err
+}
+
+// compareWithDisk explains a path that no component is working on.
+func (e *Engine) compareWithDisk(p id.Path, head meta.Entry) (Step, *reason.Reason, error) {
+	f, err := e.ws.Open()
+	if err != nil {
+		return Stuck, reason.New(reason.Inaccessible), nil // The folder halts, and says why.
+	}
+	defer f.Close()
+	st, err := workspace.Lstat(f, p)
+	if err != nil {
+		return Stuck, workspace.IOReason(reason.ReadFailed, err), nil
+	}
+	row, tracked, err := e.ws.Local.Get(e.ws.ID, p)
+	committed := head.Kind != meta.Absent
+	switch {
+	case err != nil:
+		return "", nil, err
+	case !tracked && committed && !e.opts.Only.Includes(p, head.Kind == meta.Dir):
+		return Ignored, e.excluded(), nil
+	case !tracked && !committed && st.Kind == vfs.Absent:
+		return Unknown, nil, nil
+	case !tracked && !committed && e.watch.Ignores(f, p, st):
+		return Ignored, e.ruleOf(p, st.Kind), nil
+	case !row.Stat.Same(st):
+		return Settling, nil, nil
+	case meta.Flatten(row.Entry) == head && !row.Lost():
+		return InSync, nil, nil
+	}
+	return Receiving, nil, nil
+}
