@@ -30,7 +30,7 @@ func (m *Manager) restart(f id.Folder, cause error, update func() error) error {
 	case <-m.stopped:
 		return errStopping
 	}
-	m.Engine(f).Retire(cause) // supervise may have replaced the engine since End
+	m.Engine(f).End(cause) // supervise may have replaced the engine since End
 	err := update()
 	m.saveMappings()
 	mapping, ok, rerr := m.opts.Local.Folder(f)

@@ -35,3 +35,15 @@ func Clone(to, from Handle) error {
 	}
 	return ErrNotSupported
 }
+
+// IsSameInode reports whether the file at p is the inode that the earlier stat was describes.
+// It uses the creation time to detect reuse of the inode number. If the answer cannot be
+// determined, known is false.
+func IsSameInode(f FS, p id.Path, was Stat) (same, known bool) {
+	st, err := f.Lstat(p)
+	born := BirthTime(f, p)
+	if err != nil || born == 0 || was.CTime == 0 {
+		return false, false
+	}
+	return st.Ino == was.Ino && born <= was.CTime, true // The times are equal within one clock tick.
+}
