@@ -13,7 +13,7 @@ func TestLane(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	body := func(p id.Path) Body {
-		b, err := EncodeCommand(CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: []Change{put(p, Base{}, file("one"))}})
+		b, err := EncodeCommand(CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: fresh(put(p, Base{}, file("one")))})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -69,7 +69,7 @@ func TestOutcomesAreTrimmed(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	for i := range 5 {
-		w.must(w.do(nodeA, CommitCmd{Folder: w.folder, Origin: OriginEdit, Acked: id.Sequence(max(i-1, 0)), Changes: []Change{put(id.Path(fmt.Sprint(i)), Base{}, dir())}}))
+		w.must(w.do(nodeA, CommitCmd{Folder: w.folder, Origin: OriginEdit, Acked: id.Sequence(max(i-1, 0)), Changes: fresh(put(id.Path(fmt.Sprint(i)), Base{}, dir()))}))
 	}
 	v := w.m.View()
 	defer v.Close()
@@ -79,7 +79,7 @@ func TestOutcomesAreTrimmed(t *testing.T) {
 			t.Errorf("sequence %s: stored %v, %v", s, ok, err)
 		}
 	}
-	b, _ := EncodeCommand(CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: []Change{put("0", Base{}, dir())}})
+	b, _ := EncodeCommand(CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: fresh(put("0", Base{}, dir()))})
 	if r := w.reason(w.proposeBody(Envelope{nodeA, w.session[nodeA], w.folder, 1}, b)); r != ReasonForgotten {
 		t.Errorf("got %q, want ReasonForgotten", r)
 	}
@@ -91,7 +91,7 @@ func bigCommit(f id.Folder, n int) CommitCmd {
 	for i := range n {
 		e := file("x")
 		e.Content, e.Manifest = sha256.Sum256(fmt.Append(nil, i)), sha256.Sum256(fmt.Append(nil, "m", i))
-		c.Changes = append(c.Changes, put(id.Path(fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, "p", i)))), Base{}, e))
+		c.Changes = append(c.Changes, fresh(put(id.Path(fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, "p", i)))), Base{}, e))...)
 	}
 	return c
 }
@@ -218,19 +218,16 @@ func TestRefusedChanges(t *testing.T) {
 	t.Parallel()
 	long := file("x")
 	long.Size = -1
-	for name, c := range map[string]Change{
-		"reserved":     put(".Lockstep/x", Base{}, file("one")),
-		"dots":         put("a/../b", Base{}, file("one")),
-		"empty":        put("", Base{}, file("one")),
-		"no kind":      {Op: OpPut, Path: "a", Mask: FieldsAll},
-		"no mask":      {Op: OpPut, Path: "a", Entry: file("one")},
-		"size":         put("a", Base{}, long),
-		"no operation": {Path: "a"},
-		"from":         mv("/a", "b", Base{}),
-		"link":         put("a", Base{}, link("")),
+	for name, c := range map[string]op{
+		"reserved": put(".Lockstep/x", Base{}, file("one")),
+		"dots":     put("a/../b", Base{}, file("one")),
+		"empty":    put("", Base{}, file("one")),
+		"kind":     put("a", Base{}, Entry{Kind: 9}),
+		"size":     put("a", Base{}, long),
+		"link":     put("a", Base{}, link("")),
 	} {
 		w := newWorld(t)
-		o := w.do(nodeA, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: []Change{put("ok", Base{}, dir()), c}})
+		o := w.do(nodeA, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: fresh(put("ok", Base{}, dir()), c)})
 		if o.Kind != Refused || w.head().Revision != 0 {
 			t.Errorf("%s: %+v", name, o)
 		}
@@ -265,8 +262,8 @@ func TestForgetIsADeletion(t *testing.T) {
 	w := newWorld(t)
 	w.commit(nodeA, put("d", Base{}, dir()), put("d/f", Base{}, file("1")), put("d/g", Base{}, file("1")))
 	seen := w.head()
-	w.commit(nodeB, edit("d/g", seen, file("2")))
-	out := w.must(w.do(nodeA, CommitCmd{Folder: w.folder, Origin: OriginForget, Seen: seen, Changes: []Change{del("d", seen)}}))
+	w.commit(nodeB, put("d/g", seen, file("2")))
+	out := w.must(w.do(nodeA, CommitCmd{Folder: w.folder, Origin: OriginForget, Changes: w.changes(del("d", seen))}))
 	if got := w.tree(); strings.Contains(got, "d/f") || !strings.Contains(got, "d/g") {
 		t.Errorf("want only the concurrently edited d/g to remain:\n%s", got)
 	}
@@ -276,7 +273,7 @@ func TestForgetIsADeletion(t *testing.T) {
 	if err != nil || !ok || c.Origin != OriginForget || c.Origin.String() != "forget" {
 		t.Errorf("Commit() = %+v, %v, %v; want OriginForget", c, ok, err)
 	}
-	if out := w.do(nodeA, CommitCmd{Folder: w.folder, Origin: OriginForget + 1, Changes: []Change{del("d", Base{})}}); out.Kind != Refused {
+	if out := w.do(nodeA, CommitCmd{Folder: w.folder, Origin: OriginForget + 1}); out.Kind != Refused {
 		t.Errorf("unknown origin: got %+v, want Refused", out)
 	}
 }

@@ -13,8 +13,8 @@ func TestCheckChain(t *testing.T) {
 	setup := func(t *testing.T) *world {
 		w := newWorld(t)
 		w.commit(nodeA, put("f", Base{}, file("one")), put("g", Base{}, file("two")))
-		w.commit(nodeA, edit("f", w.head(), file("three")))
-		w.commit(nodeB, edit("g", w.head(), file("four")))
+		w.commit(nodeA, put("f", w.head(), file("three")))
+		w.commit(nodeB, put("g", w.head(), file("four")))
 		return w
 	}
 	for name, c := range map[string]struct {
@@ -23,12 +23,14 @@ func TestCheckChain(t *testing.T) {
 	}{
 		"intact": {func(*world, func(k, v []byte), func([]byte)) {}, nil},
 		"modified version": {func(w *world, set func(k, v []byte), _ func([]byte)) {
-			v := version{Version: Version{Path: "f", Entry: file("other")}}
-			set(versionKey(w.folder, "f", 2), v.appendRow(nil))
+			other, _, err := w.db.Get(w.versionKey("f", 1))
+			w.ok(err)
+			set(w.versionKey("f", 2), other)
 		}, []ChainCheck{{Revision: 2, Fault: "its file versions do not match its hash"}}},
 		"missing version": {func(w *world, _ func(k, v []byte), drop func([]byte)) {
-			drop(versionKey(w.folder, "f", 1))
-			drop(revisionKey(w.folder, 1, "f"))
+			key := w.versionKey("f", 1)
+			drop(key)
+			drop(append(appendUint64(folderKey('r', w.folder), 1), key[17:33]...))
 		}, []ChainCheck{{Revision: 1, Fault: "some of its file versions are missing"}}},
 		"modified header": {func(w *world, set func(k, v []byte), _ func([]byte)) {
 			v := w.m.View()
@@ -72,26 +74,13 @@ func TestCheckChain(t *testing.T) {
 	}
 }
 
-// Version flags and conflict records affect later commits, so the hash chain must cover them.
-func TestChainCoversFlagsAndConflicts(t *testing.T) {
+// Conflict records affect later commits, so the hash chain must cover them.
+func TestChainCoversConflicts(t *testing.T) {
 	t.Parallel()
-	v := version{Version: Version{Path: "a", Entry: file("one")}}
-	moved, unseen, copied := v, v, v
-	moved.moved, unseen.unseen, copied.copied = true, true, true
-	seen := make(map[id.Digest]bool)
-	for _, v := range []version{v, moved, unseen, copied} {
-		e := newEffectsHasher()
-		e.add(&v)
-		sum, _ := e.sum()
-		seen[sum] = true
-	}
-	if len(seen) != 4 {
-		t.Errorf("got %d distinct digests, want 4", len(seen))
-	}
 	w := newWorld(t)
 	w.commit(nodeA, put("f", Base{}, file("one")))
 	b := w.head()
-	w.commit(nodeA, edit("f", b, file("two")))
+	w.commit(nodeA, put("f", b, file("two")))
 	w.commit(nodeB, del("f", b)) // creates a conflict record but no revision
 	w.commit(nodeA, put("g", Base{}, dir()))
 	records := func() id.Digest {

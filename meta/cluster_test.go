@@ -12,7 +12,6 @@ import (
 func (w *world) replace(by, old, newID id.Node) Outcome {
 	w.t.Helper()
 	o := w.do(by, NodeCmd{Op: NodeReplace, Old: old, Record: NodeRecord{ID: newID}})
-	w.oracle = nil // the oracle does not support replacements
 	if o.Kind == Accepted {
 		w.seqs[newID] = w.seqs[old]
 		w.start(newID, newID[0])
@@ -27,7 +26,6 @@ func TestReplaceNode(t *testing.T) {
 	w := newWorld(t)
 	b2 := id.Node{0xb2}
 	w.commit(nodeB, put("f", Base{}, file("one")))
-	seq := w.seqs[nodeB][w.folder]
 	w.must(w.replace(nodeA, nodeB, b2))
 	if o := w.replace(nodeA, nodeB, b2); o.Kind != Unchanged || string(o.Detail) != "b" {
 		t.Errorf("repeated replacement: got %+v, want Unchanged", o)
@@ -40,7 +38,7 @@ func TestReplaceNode(t *testing.T) {
 		t.Errorf("new record %+v, old ID is a member: %v, SameNode: %v; errors: %v, %v", r, still, same, err, serr)
 	}
 	_ = v.Close()
-	if o := w.commit(b2, edit("f", own(seq), file("two"))); len(o.Changes) != 0 {
+	if o := w.commit(b2, put("f", w.head(), file("two"))); w.tree() != "f: two" {
 		t.Errorf("edit of its own file: got %+v, want it accepted cleanly", o)
 	}
 	if r := w.reason(w.propose(Envelope{Node: nodeB, Session: w.session[nodeB], Lane: w.folder, Sequence: 9}, CommitCmd{Folder: w.folder})); r != ReasonNotMember {
@@ -66,15 +64,15 @@ func TestReplaceNode(t *testing.T) {
 // allows one sequence gap.
 func TestRecoveryAllowsSequenceGap(t *testing.T) {
 	t.Parallel()
-	w := newUncheckedWorld(t)
+	w := newWorld(t)
 	other := id.Folder{0xf1}
 	w.must(w.do(nodeA, FolderCmd{Op: FolderCreate, ID: other, Name: "other"}))
 	w.commit(nodeA, put("f", Base{}, file("one")))
 	w.must(w.propose(Envelope{Node: nodeA, Session: w.session[nodeA]}, RecoverCmd{Recoveries: 1}))
 	for lane, c := range map[id.Folder]Command{
 		{}:       NodeCmd{Op: NodeUpdate, Record: NodeRecord{ID: nodeA}},
-		w.folder: CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: []Change{put("g", own(3), file("two"))}},
-		other:    CommitCmd{Folder: other, Origin: OriginEdit, Changes: []Change{put("g", Base{}, file("two"))}},
+		w.folder: CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: fresh(put("g", Base{}, file("two")))},
+		other:    CommitCmd{Folder: other, Origin: OriginEdit, Changes: fresh(put("g", Base{}, file("two")))},
 	} {
 		w.seqs[nodeA][lane] += 3
 		w.must(w.do(nodeA, c))
@@ -203,7 +201,7 @@ func TestInvites(t *testing.T) {
 	}
 	h = fromMember
 	w.must(admit(id.Node{3}, "z"))
-	if r := w.reason(w.do(nodeC, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: []Change{put("f", Base{}, dir())}})); r != ReasonNotMember {
+	if r := w.reason(w.do(nodeC, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: fresh(put("f", Base{}, dir()))})); r != ReasonNotMember {
 		t.Errorf("got %q, want ReasonNotMember", r)
 	}
 }
@@ -243,13 +241,9 @@ func TestFolders(t *testing.T) {
 	}
 	_ = v.Close()
 	w.must(w.do(nodeA, FolderCmd{Op: FolderRemove, ID: w.folder}))
-	if o := w.do(nodeA, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: []Change{put("f", Base{}, dir())}}); o.Kind != Refused {
+	if o := w.do(nodeA, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: fresh(put("f", Base{}, dir()))}); o.Kind != Refused {
 		t.Errorf("got %+v, want Refused", o)
 	}
 	w.must(w.do(nodeA, FolderCmd{Op: FolderCreate, ID: id.Folder{1}, Name: "papers"}))
-	for _, c := range []Command{RetentionCmd{Folder: w.folder}, PruneCmd{Folder: w.folder}} {
-		if r := w.reason(w.do(nodeA, c)); r != ReasonUnsupported {
-			t.Errorf("got %q, want ReasonUnsupported", r)
-		}
-	}
+	w.equal("prune of a removed folder", w.do(nodeA, PruneCmd{Folder: w.folder}).Kind, Refused)
 }

@@ -43,7 +43,7 @@ func newHandle(strict bool) *codec.MsgpackHandle {
 	h.RawToString = false
 	h.ErrorIfNoField = strict
 	h.ErrorIfNoArrayExpand = true
-	h.MaxInitLen = 1 << 12 // do not trust declared lengths when allocating
+	h.MaxInitLen = MaxCommand // prescan checks the lengths; growing in steps would take quadratic time
 	h.MaxDepth = 16
 	return h
 }
@@ -85,6 +85,9 @@ var (
 // unpack decodes all of b into v, which must point to a zero wire struct. It returns ErrNewer
 // if b is valid apart from an unknown field.
 func unpack(b []byte, v any) error {
+	if err := prescan(b, len(b)); err != nil {
+		return err
+	}
 	d := unpackers.Get().(*codec.Decoder)
 	err := unpackWith(d, b, v)
 	if err == nil {

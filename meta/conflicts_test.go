@@ -1,13 +1,12 @@
 package meta
 
 import (
-	"bytes"
-	"errors"
+	"cmp"
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 func TestResolve(t *testing.T) {
@@ -24,8 +23,8 @@ func TestResolve(t *testing.T) {
 		w := newWorld(t)
 		w.commit(nodeA, put("f", Base{}, file("one")))
 		b := w.head()
-		w.commit(nodeA, edit("f", b, file("two")))
-		w.commit(nodeB, edit("f", b, file("three")))
+		w.commit(nodeA, put("f", b, file("two")))
+		w.commit(nodeB, put("f", b, file("three")))
 		cmd := ResolveCmd{Folder: w.folder, Conflict: 1, Keep: tc.keep, Seen: b, Entry: file("x")}
 		if o := w.do(nodeC, cmd); o.Kind != Refused {
 			t.Errorf("keep %s with a stale Seen: got %+v, want Refused", tc.keep, o)
@@ -46,83 +45,117 @@ func TestCopyOfACopy(t *testing.T) {
 	w := newWorld(t)
 	w.commit(nodeA, put("f.txt", Base{}, file("one")))
 	b := w.head()
-	w.commit(nodeA, edit("f.txt", b, file("two")))
-	w.commit(nodeB, edit("f.txt", b, file("three")))
+	w.commit(nodeA, put("f.txt", b, file("two")))
+	w.commit(nodeB, put("f.txt", b, file("three")))
 	b = w.head()
 	p := id.Path("f (conflict b r3).txt")
-	w.commit(nodeA, edit(p, b, file("x")))
-	w.commit(nodeC, edit(p, b, file("y")), put("f (conflict c r5).txt", Base{}, file("z")))
-	w.wantTree("f (conflict b r3).txt: x", "f (conflict c r5) 2.txt: z", "f (conflict c r5).txt: y", "f.txt: two")
+	w.commit(nodeA, put(p, b, file("x")))
+	w.commit(nodeC, put(p, b, file("y")), put("f (conflict c r5).txt", Base{}, file("z")))
+	w.wantTree("f (conflict b r3).txt: x", "f (conflict c r5) 2.txt: y", "f (conflict c r5).txt: z", "f.txt: two")
 }
 
-// Long names with a common prefix are truncated to the same conflict copy name. Each copy must
-// get the lowest free number without a linear search.
-func TestCopiesOfLongNames(t *testing.T) {
-	t.Parallel()
-	const n = 120
-	w := newUncheckedWorld(t)
-	name := func(i int) id.Path { return id.Path(fmt.Sprintf("%0250d", i)) }
-	var first, second []Change
-	for i := range n {
-		first, second = append(first, put(name(i), Base{}, file("a"))), append(second, put(name(i), Base{}, file("b")))
-	}
-	w.commit(nodeA, first...)
-	o := w.commit(nodeB, second...)
-	for i, ch := range o.Changes[1:] {
-		if !strings.HasSuffix(string(ch.Path), fmt.Sprint(") ", i+2)) {
-			t.Fatalf("copy %d is %q", i+2, ch.Path)
-		}
-	}
-	again := func(i int, text string) Change { return put(name(i), Base{}, file(text)) }
-	o = w.commit(nodeC, again(0, "c"), again(1, "c"), again(2, "c"), again(3, "c"), del(name(1), Base{Own: w.seqs[nodeC][w.folder] + 1}), again(4, "c"))
-	if got := o.Changes[len(o.Changes)-1].Path; got != o.Changes[1].Path {
-		t.Errorf("the name of a deleted copy was not reused: got %q", got)
-	}
+const copyName = "f (conflict b r3)"
 
-	x := newTxn(w.db, maxBatch)
-	defer x.close()
-	c, err := newCommit(x, w.folder, w.next(nodeA, w.folder), 0)
-	tried := 0
-	for i := 0; i < 10*n && err == nil; i++ {
-		var p id.Path
-		if p, err = c.freeCopy(func(k int) id.Path { tried++; return id.Path(fmt.Sprint("x (conflict a r9) ", k)) }); err == nil {
-			err = c.set(version{Version: Version{Path: p, Entry: file("d")}})
-		}
-	}
-	if err != nil || tried > 100*n {
-		t.Errorf("%d names were tried for %d copies: %v", tried, 10*n, err)
+// conflicted returns a world in which d/f was "one", is "two" and has lost an edit to "three".
+func conflicted(t *testing.T, mode string) *world {
+	w := newWorld(t)
+	w.setConflicts(mode)
+	w.commit(nodeA, put("d/f", Base{}, file("one")))
+	w.commit(nodeA, put("d/f", w.at(1), file("two")))
+	w.commit(nodeB, put("d/f", w.at(1), file("three")))
+	return w
+}
+
+// describeConflict formats the state, path and sides of conflict 1.
+func (w *world) describeConflict() string {
+	w.checkInvariants()
+	v := w.m.View()
+	defer v.Close()
+	x, _, err := v.Conflict(w.folder, 1)
+	s, errSides := v.Sides(x)
+	w.ok(err, errSides)
+	return fmt.Sprintf("%s %s: %s %s %s", cmp.Or(x.Resolution, x.State.String()), x.Path, show(s.Base.Entry), show(s.Current.Entry), show(s.Other.Entry))
+}
+
+func TestFileOperationsOnConflicts(t *testing.T) {
+	t.Parallel()
+	b := Base{Revision: 3}
+	for name, c := range map[string]struct {
+		mode string
+		ops  []op
+		want string
+	}{
+		"delete the copy":         {"copy", []op{del("d/"+copyName, b)}, "current d/f: one two three"},
+		"rename the copy":         {"copy", []op{mv("d/"+copyName, "g", b)}, "both d/f: one two three"},
+		"replace the original":    {"copy", []op{mv("d/"+copyName, "d/f", b)}, "other d/f: one two three"},
+		"copy and delete":         {"copy", []op{put("d/f", b, file("three")), del("d/"+copyName, b)}, "other d/f: one two three"},
+		"edit both":               {"copy", []op{put("d/f", b, file("x")), put("d/"+copyName, b, file("y"))}, "open d/f: one x y"},
+		"recreate the original":   {"copy", []op{del("d/f", b), put("d/f", b, file("x"))}, "open d/f: one x three"},
+		"move the directory":      {"copy", []op{mv("d", "e", b)}, "open e/f: one two three"},
+		"move both":               {"copy", []op{mv("d/f", "f", b), mv("d/"+copyName, copyName, b)}, "open f: one two three"},
+		"move with a hidden copy": {"history", []op{mv("d/f", "g", b)}, "open g: one two three"},
+		"restore the hidden copy": {"history", []op{put("d/f", b, file("three"))}, "other d/f: one two three"},
+	} {
+		w := conflicted(t, c.mode)
+		w.commit(nodeC, c.ops...)
+		w.equal(name, w.describeConflict(), c.want)
 	}
 }
 
-// Conflict records spilled by an incomplete commit are invisible. Reload removes them without
-// disturbing an older record at the same path.
-func TestSpilledRecords(t *testing.T) {
+// Edits that were queued behind a losing edit go to its copy, even after their bases are pruned.
+func TestQueuedEditsMakeOneConflict(t *testing.T) {
 	t.Parallel()
-	w := newUncheckedWorld(t)
-	w.commit(nodeA, put("x", Base{}, file("a")), put("y", Base{}, file("a")))
-	w.commit(nodeB, put("x", Base{}, file("b")))
-	want := dump(t, w.db)
-	body, err := EncodeCommand(CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: []Change{put("x", Base{}, file("c")), put("y", Base{}, file("c"))}})
-	if err != nil {
-		t.Fatal(err)
+	for _, mode := range []string{"copy", "history"} {
+		w := newWorld(t)
+		w.setConflicts(mode)
+		w.commit(nodeA, put("f", Base{}, file("one")))
+		c := w.changes(put("f", w.head(), file("c0")))[0]
+		w.commit(nodeA, put("f", w.head(), file("two")))
+		for i := range byte(4) {
+			w.must(w.do(nodeB, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: []entry.Change{c}}))
+			w.pruneChecked(RevisionRange{1, 99})
+			c.Base, c.Version, c.Old, c.New = c.Version, entry.VersionID{i + 1}, c.New, file(fmt.Sprint("c", i+1)).At(c.New.Location)
+		}
+		w.equal(mode, w.describeConflict(), "open f: one two c3")
+		w.must(w.do(nodeA, ResolveCmd{Folder: w.folder, Conflict: 1, Keep: KeepLoser, Seen: w.head()}))
+		w.wantTree("f: c3")
+		w.equal("open conflicts", w.openSides(), "")
 	}
-	parts, err := LogEntries(w.next(nodeC, w.folder), body, w.now)
-	if err != nil {
-		t.Fatal(err)
+}
+
+func TestResolveHiddenCopyInDeletedDirectory(t *testing.T) {
+	t.Parallel()
+	for keep, want := range map[Keep]string{KeepWinner: "", KeepLoser: "d: /\nd/f: three", KeepBoth: "d: /\nd/" + copyName + ": three"} {
+		w := conflicted(t, "history")
+		w.commit(nodeA, del("d", w.head()))
+		w.must(w.do(nodeA, ResolveCmd{Folder: w.folder, Conflict: 1, Keep: keep, Seen: w.head()}))
+		w.equal(keep.String(), w.tree(), want)
 	}
-	crash(t, w.m, w.db, []IndexedEntry{{w.index + 1, parts[0]}})
-	if _, ok, err := (reader{w.db}).conflict(w.folder, 3); err != nil || !ok {
-		t.Fatalf("nothing was spilled: %v", err)
+}
+
+func TestResolveFileAgainstDirectory(t *testing.T) {
+	t.Parallel()
+	for keep, want := range map[Keep]string{KeepWinner: "f: one", KeepLoser: "f: /\nf/a: y", KeepWith: "f: -> z"} {
+		w := newWorld(t)
+		w.commit(nodeA, put("f", Base{}, file("one")))
+		w.commit(nodeB, put("f", Base{}, dir()), put("f/a", Base{}, file("x")))
+		w.wantConflicts("kind open f f (conflict b r2)")
+		w.commit(nodeB, put("f (conflict b r2)/a", w.head(), file("y")))
+		stale := w.do(nodeA, ResolveCmd{Folder: w.folder, Conflict: 1, Keep: KeepWinner, Seen: w.at(2)})
+		w.equal("deleting an edit that the user has not seen", stale.Kind, Refused)
+		w.must(w.do(nodeA, ResolveCmd{Folder: w.folder, Conflict: 1, Keep: keep, Seen: w.head(), Entry: link("z")}))
+		w.equal(keep.String(), w.tree(), want)
 	}
-	v, seen := w.m.View(), 0
-	_, ok, err := v.Conflict(w.folder, 2)
-	if err = errors.Join(err, v.Conflicts(w.folder, func(Conflict) error { seen++; return nil }), v.Close()); err != nil || ok || seen != 1 {
-		t.Errorf("listed %d records, want 1; spilled record visible: %v; %v", seen, ok, err)
-	}
-	if err := w.m.Reload(); err != nil {
-		t.Fatal(err)
-	}
-	if got := dump(t, w.db); !bytes.Equal(got, want) {
-		t.Errorf("Reload did not restore the store:\n%s", diffLines(got, want))
-	}
+}
+
+func TestAutomaticConflicts(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("d", Base{}, dir()), put("f", Base{}, file("one")), put("g", Base{}, file("one")))
+	b := w.head()
+	w.commit(nodeA, put("d/new", b, file("x")), del("f", b), mv("g", "h", b))
+	w.commit(nodeB, del("d", b), put("f", b, file("two")), mv("g", "i", b))
+	w.wantTree("d: /", "d/new: x", "f: two", "h: one")
+	w.wantConflicts("edit/delete automatic f", "rename/rename automatic h", "edit/delete automatic d")
+	w.equal("sides", w.describeConflict(), "automatic f: one two absent")
 }

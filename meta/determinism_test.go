@@ -40,46 +40,10 @@ func dump(t testing.TB, db *kv.DB) []byte {
 func TestReplayProperty(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(r *rapid.T) {
-		w := newUncheckedWorld(t)
-		if rapid.Bool().Draw(r, "history") {
-			w.historyMode()
-		}
-		n := 0
-		var all []*author
-		for _, node := range []id.Node{nodeA, nodeB, nodeC} {
-			a := newAuthor(w, node, &n, "a", "b", "c")
-			a.fail = r.Fatalf
-			all = append(all, a)
-		}
-		for range rapid.IntRange(1, 20).Draw(r, "steps") {
-			a := all[rapid.IntRange(0, len(all)-1).Draw(r, "who")]
-			switch rapid.IntRange(0, 7).Draw(r, "what") {
-			case 7:
-				w.administer(r, a)
-			case 0, 1, 2:
-				a.act(rapidChooser{r})
-			case 3:
-				if len(a.queue) > 0 {
-					a.send()
-				}
-			case 4:
-				a.sendAll()
-				a.sync()
-			case 5:
-				if h := w.head(); h.Revision > 1 && len(a.queue) == 0 {
-					to := w.at(id.Revision(rapid.IntRange(1, int(h.Revision)).Draw(r, "target")))
-					a.next++
-					w.must(w.do(a.node, RollbackCmd{Folder: w.folder, Target: to.Revision, TargetHash: to.Hash}))
-				}
-			case 6:
-				if len(a.queue) == 0 && w.resolveSome(r, a.node) {
-					a.next++
-				}
-			}
-		}
+		w := someHistory(t, r).world
 		want := dump(t, w.db)
 		for _, limit := range []int{maxBatch, 1, 1000} {
-			if got := replay(t, r, w, limit); !bytes.Equal(got, want) {
+			if got := replay(w.t, r, w, limit); !bytes.Equal(got, want) {
 				r.Fatalf("limit %d: the stores differ:\n%s", limit, diffLines(got, want))
 			}
 		}
@@ -87,7 +51,7 @@ func TestReplayProperty(t *testing.T) {
 }
 
 // administer proposes a random, possibly invalid command that changes no files.
-func (w *world) administer(r *rapid.T, a *author) {
+func (w *world) administer(r *rapid.T, node id.Node) {
 	n := byte(rapid.IntRange(1, 3).Draw(r, "n"))
 	other := id.Folder{0xf1, n}
 	var c Command
@@ -97,7 +61,7 @@ func (w *world) administer(r *rapid.T, a *author) {
 	case 1:
 		c = FolderCmd{Op: FolderRemove, ID: other}
 	case 2:
-		c = FolderCmd{Op: FolderSet, ID: w.folder, Options: map[string]string{"conflicts": oneOf(rapidChooser{r}, "option", "", "history")}}
+		c = FolderCmd{Op: FolderSet, ID: w.folder, Options: map[string]string{"conflicts": oneOf(r, "option", "", "history")}}
 	case 3:
 		c = InviteCmd{Op: InviteAdd, Hash: id.Digest{n, 1}, Expires: w.now.Add(time.Hour)}
 	case 4:
@@ -105,25 +69,21 @@ func (w *world) administer(r *rapid.T, a *author) {
 	case 5:
 		c = NodeCmd{Op: NodeAdmit, Invite: id.Digest{n, 1}, Record: NodeRecord{ID: id.Node{0xd, n}, Name: "d"}}
 	case 6:
-		c = NodeCmd{Op: oneOf(rapidChooser{r}, "op", NodeUpdate, NodeRemove), Record: NodeRecord{ID: id.Node{0xd, n}, Name: "e"}}
+		c = NodeCmd{Op: oneOf(r, "op", NodeUpdate, NodeRemove), Record: NodeRecord{ID: id.Node{0xd, n}, Name: "e"}}
 	case 7:
 		c = FeatureCmd{Level: FeatureLevel}
 		if n > 1 {
 			c = NodeCmd{Op: NodeReplace, Old: id.Node{0xd, n}, Record: NodeRecord{ID: id.Node{0xd, n%3 + 1}}}
 		}
 	case 8:
-		w.start(a.node, 10+n) // simulate a daemon restart
+		w.start(node, w.session[node][0]+1) // simulate a daemon restart
 		return
 	case 9:
-		if len(a.queue) != 0 {
-			return
-		}
-		a.next++
-		c = oneOf[Command](rapidChooser{r}, "in the folder", TagCmd{Folder: w.folder, Name: fmt.Sprint("t", n), Revision: id.Revision(n)},
-			TagCmd{Folder: w.folder, Name: fmt.Sprint("t", n), Remove: true}, RetentionCmd{Folder: w.folder},
-			PruneCmd{Folder: w.folder, Drop: someRanges(rapidChooser{r}, w.head().Revision)})
+		c = oneOf[Command](r, "in the folder", TagCmd{Folder: w.folder, Name: fmt.Sprint("t", n), Revision: id.Revision(n)},
+			TagCmd{Folder: w.folder, Name: fmt.Sprint("t", n), Remove: true},
+			PruneCmd{Folder: w.folder, Drop: someRanges(r, w.head().Revision)})
 	}
-	w.do(a.node, c)
+	w.do(node, c)
 }
 
 // restored returns a new Machine on a copy of db, as if restored from a snapshot.
@@ -200,9 +160,7 @@ func crash(t testing.TB, m *Machine, db *kv.DB, entries []IndexedEntry) {
 			t.Fatal(err)
 		}
 	}
-	if err := x.close(); err != nil {
-		t.Fatal(err)
-	}
+	x.batch.Discard()
 }
 
 func diffLines(a, b []byte) string {
@@ -222,7 +180,7 @@ func TestTwoFoldersInOneBatch(t *testing.T) {
 	w.must(w.do(nodeB, FolderCmd{Op: FolderCreate, ID: other, Name: "other"}))
 	for i := range 10 {
 		for _, f := range []id.Folder{w.folder, other} {
-			w.must(w.do(nodeB, CommitCmd{Folder: f, Origin: OriginEdit, Changes: []Change{put(id.Path(fmt.Sprint("f", i)), Base{}, file(fmt.Sprint(i)))}}))
+			w.must(w.do(nodeB, CommitCmd{Folder: f, Origin: OriginEdit, Changes: fresh(put(id.Path(fmt.Sprint("f", i)), Base{}, file(fmt.Sprint(i))))}))
 		}
 	}
 	db := memDB(t)
@@ -255,7 +213,7 @@ func (b *oneBadRead) MaybeError(op errorfs.Op) error {
 func TestFailedReadStopsTheMachine(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	var puts, dels []Change
+	var puts, dels []op
 	for i := range 2000 {
 		p := id.Path(fmt.Sprintf("f%06d", i))
 		puts = append(puts, put(p, Base{}, file(fmt.Sprint("c", i%200))))

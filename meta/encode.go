@@ -78,10 +78,8 @@ func decodeCommand(b []byte) (Command, error) {
 		return nil, fmt.Errorf("command version %d: %w", b[0], ErrNewer)
 	}
 	kind, data := commandKind(b[1]), b[2:]
-	if len(data) >= prescanThreshold {
-		if err := prescan(data); err != nil {
-			return nil, fmt.Errorf("command kind %d: %w", kind, err)
-		}
+	if err := prescan(data, maxElements); err != nil {
+		return nil, fmt.Errorf("command kind %d: %w", kind, err)
 	}
 	switch kind {
 	case kindSession:

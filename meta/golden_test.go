@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/testutil/golden"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 func goldenCommands() []Command {
@@ -22,9 +23,9 @@ func goldenCommands() []Command {
 	big.Manifest = id.Sum([]byte("m"))
 	return []Command{
 		Session{},
-		CommitCmd{Folder: f, Origin: OriginEdit, Message: "why", Acked: 7, Seen: Base{Revision: 3, Hash: h.Prefix()}, Changes: []Change{
-			put("a", Base{}, file("x")), edit("b/\xff\n", own(4), big), chmod("d", Base{Revision: 9, Hash: h.Prefix()}, dir(), 0o700),
-			put("l", Base{}, link("../x")), del("e", own(1)), oldMv("x/y", "z", Base{Revision: 1, Hash: h.Prefix()})}},
+		CommitCmd{Folder: f, Origin: OriginEdit, Message: "why", Acked: 7, Changes: append(
+			fresh(put("b/\xff\n", Base{}, big), put("l", Base{}, link("../x"))),
+			entry.Change{ID: entry.ID{1}, Version: entry.VersionID{2}, Base: entry.VersionID{3}, Old: dir().At(entry.Location{Name: "d"}), Saved: entry.Time{Seconds: 4, Nanos: 5}})},
 		RollbackCmd{Folder: f, Path: "a/b", Target: 12, TargetHash: h.Prefix(), Message: "back"},
 		ResolveCmd{Folder: f, Conflict: 3, Keep: KeepWith, Seen: Base{Revision: 8, Hash: h.Prefix()}, Entry: file("x"), Message: "merged"},
 		FolderCmd{Op: FolderCreate, ID: f, Name: "docs", Options: map[string]string{"owners": "yes", "conflicts": "copy", "merge": "none"}},
@@ -32,12 +33,11 @@ func goldenCommands() []Command {
 		InviteCmd{Op: InviteAdd, Hash: h, Role: RoleLearner, Expires: time.Unix(9, 9).UTC()},
 		ClusterCmd{ID: id.Cluster{0xcc}, First: rec, Level: 1},
 		TagCmd{Folder: f, Name: "v1", Revision: 5, Remove: true},
-		RetentionCmd{Folder: f, Policy: "all"},
 		PruneCmd{Folder: f, Drop: []RevisionRange{{1, 2}, {4, 9}}},
 		FeatureCmd{Level: 1},
 		NodeCmd{Op: NodeReplace, Record: rec, Old: nodeC},
 		RecoverCmd{Recoveries: 2},
-		PruneCmd{Folder: f, Drop: []RevisionRange{{1, 2}}, Policy: "last=3"},
+		PruneCmd{Folder: f, Drop: []RevisionRange{{1, 2}}, Policy: "last=3", DeferSweep: true, SweepUntil: Position{Revision: 2, ID: entry.ID{1}}},
 	}
 }
 
@@ -70,11 +70,11 @@ func TestGoldenCommands(t *testing.T) {
 // The golden body is only decoded, because zstd's output may change between releases.
 func TestGoldenBody(t *testing.T) {
 	t.Parallel()
-	var changes []Change
+	var changes []op
 	for i := range 20 {
 		changes = append(changes, put(id.Path(fmt.Sprintf("dir/file-%d", i)), Base{}, file(fmt.Sprint(i))))
 	}
-	c := CommitCmd{Folder: id.Folder{1}, Origin: OriginImport, Changes: changes}
+	c := CommitCmd{Folder: id.Folder{1}, Origin: OriginImport, Changes: fresh(changes...)}
 	b, err := EncodeCommand(c)
 	if err != nil {
 		t.Fatal(err)
@@ -116,8 +116,8 @@ func TestGoldenStore(t *testing.T) {
 	w := newWorld(t)
 	w.commit(nodeA, put("d", Base{}, dir()), put("d/f.txt", Base{}, file("one")), put("l", Base{}, link("d/f.txt")), put("m", Base{}, file("two")))
 	b := w.head()
-	w.commit(nodeA, edit("d/f.txt", b, file("two")), oldMv("m", "n", b))
-	w.commit(nodeB, edit("d/f.txt", b, file("three")), chmod("m", b, file("two"), 0o600))
+	w.commit(nodeA, put("d/f.txt", b, file("two")), mv("m", "n", b))
+	w.commit(nodeB, put("d/f.txt", b, file("three")), chmod("m", b, file("two"), 0o600))
 	w.commit(nodeC, del("d", b))
 	w.must(w.do(nodeA, TagCmd{Folder: w.folder, Name: "t", Revision: 2}))
 	w.must(w.do(nodeA, RollbackCmd{Folder: w.folder, Target: b.Revision, TargetHash: b.Hash}))
@@ -167,19 +167,15 @@ func TestGoldenTimes(t *testing.T) {
 
 func TestNewerFormatStopsTheMachine(t *testing.T) {
 	t.Parallel()
-	type newChange struct {
-		Op  uint8 `codec:"o"`
-		New uint8 `codec:"zz"`
-	}
 	type newCommit struct {
-		Folder  []byte      `codec:"f"`
-		Origin  uint8       `codec:"o"`
-		Changes []newChange `codec:"c"`
+		Folder []byte `codec:"f"`
+		Origin uint8  `codec:"o"`
+		New    uint8  `codec:"zz"`
 	}
 	raw := map[string][]byte{
 		"command version": {commandVersion + 1, 1, 0x80},
 		"command kind":    {commandVersion, 200, 0x80},
-		"field":           pack([]byte{commandVersion, byte(kindCommit)}, &newCommit{make([]byte, 16), 1, []newChange{{1, 1}}}),
+		"field":           pack([]byte{commandVersion, byte(kindCommit)}, &newCommit{make([]byte, 16), 1, 1}),
 	}
 	for name, c := range raw {
 		w := newWorld(t)

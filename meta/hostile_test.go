@@ -1,14 +1,19 @@
 package meta
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/testutil"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // hostile generates commands that are correctly encoded but otherwise arbitrary.
@@ -47,12 +52,10 @@ func (h *hostile) base() Base {
 	switch n := h.byte(); n % 6 {
 	case 0:
 		return Base{}
-	case 1:
-		return Base{Own: id.Sequence(n / 8)}
 	case 2:
 		return Base{Revision: id.Revision(n), Hash: [8]byte{n}}
 	case 3:
-		return Base{Own: 1 << 63, Revision: ^id.Revision(0), Hash: [8]byte{n}}
+		return Base{Revision: ^id.Revision(0), Hash: [8]byte{n}}
 	case 4:
 		return h.w.head()
 	}
@@ -63,24 +66,29 @@ func (h *hostile) base() Base {
 }
 
 func (h *hostile) entry() Entry {
-	switch n := h.byte(); n % 8 {
-	case 0, 1, 2:
+	switch n := h.byte(); n % 32 {
+	case 7:
+		return Entry{Kind: Kind(h.byte()), Size: 1}
+	case 0, 1, 2, 3, 4, 8, 9, 10, 11, 12, 13, 14:
 		return file(pick(h, []string{"one", "two", "x"}))
-	case 3, 4:
-		return dir()
 	case 5:
 		return link(pick(h, []string{"x", "/etc/passwd", "../..", "", "\x00", strings.Repeat("l", 5000)}))
 	case 6:
 		return Entry{Kind: File, Mode: ^uint32(0), MTime: -1 << 63, Size: pick(h, []int64{-1, 1 << 60, 1<<63 - 1}), Content: id.Digest{n}, Manifest: id.Digest{1}, Target: "t"}
 	}
-	return Entry{Kind: Kind(h.byte()), Size: 1}
+	return dir()
 }
 
 func (h *hostile) command() Command {
 	f := h.w.folder
 	switch n := h.byte(); n % 16 {
 	case 0:
-		return RollbackCmd{Folder: f, Path: h.path(), Target: h.base().Revision, TargetHash: h.base().Hash}
+		b := h.base()
+		return RollbackCmd{Folder: f, Path: h.path(), Target: b.Revision, TargetHash: b.Hash, Undelete: []id.Path{h.path(), h.path()}[:h.byte()%3]}
+	case 6:
+		return PruneCmd{Folder: f, Drop: []RevisionRange{{h.base().Revision, h.base().Revision}}, DeferSweep: n&64 != 0, SweepUntil: Position{Revision: h.base().Revision}}
+	case 7:
+		return FolderCmd{Op: FolderSet, ID: f, Options: map[string]string{optionConflicts: pick(h, []string{"copy", "history"})}}
 	case 1:
 		b := h.base()
 		return RollbackCmd{Folder: f, Target: b.Revision, TargetHash: b.Hash, Message: strings.Repeat("m", int(n)<<8)}
@@ -89,14 +97,22 @@ func (h *hostile) command() Command {
 	case 4:
 		return TagCmd{Folder: f, Name: pick(h, []string{"t", "", "../t"}), Revision: h.base().Revision, Remove: n&64 != 0}
 	}
-	c := CommitCmd{Folder: f, Origin: OriginEdit, Seen: h.base(), Acked: h.base().Own}
+	c := CommitCmd{Folder: f, Origin: OriginEdit, Acked: id.Sequence(h.base().Revision)}
 	if h.byte() > 200 {
 		c.Origin = Origin(h.byte())
 	}
-	for range 1 + h.byte()%6 {
-		c.Changes = append(c.Changes, Change{
-			Op: pick(h, []Op{OpPut, OpPut, OpMove, OpDelete, OpMove, OpPut, 9}), Path: h.path(), From: h.path(),
-			Base: h.base(), Entry: h.entry(), Mask: pick(h, []Fields{FieldsAll, FieldContent, FieldMode, MoveGivesWay, 0, 0xff}),
+	v := h.w.m.View()
+	defer v.Close()
+	t := v.Entries(f)
+	ids := slices.AppendSeq([]entry.ID{{1}, {2}, {3}, {h.byte(), 1}, {h.byte(), 2}}, t.ChangedSince(0))
+	for range 1 + h.byte()%3 {
+		i := pick(h, ids)
+		head := t.Head(i).Entry
+		at := entry.Location{Parent: pick(h, []entry.ID{entry.Root, pick(h, ids)}), Name: h.path().Base()}
+		values := []entry.Entry{head, {}, Flatten(head).At(at), h.entry().At(at), h.entry().At(cmp.Or(head.Location, at))}
+		c.Changes = append(c.Changes, entry.Change{
+			ID: i, Version: entry.VersionID{h.byte() % 8, 1}, Base: entry.VersionID{h.byte() % 8, 1},
+			Old: pick(h, []entry.Entry{head, pick(h, values)}), New: pick(h, values[1:]),
 		})
 	}
 	return c
@@ -112,52 +128,27 @@ func FuzzHostileMember(f *testing.F) {
 }
 
 func hostileHistory(t *testing.T, b []byte) {
-	w := newUncheckedWorld(t) // the oracle supports only what real daemons propose
-	h := &hostile{w: w, left: b[:min(len(b), 1<<10)]}
+	w := newWorld(t)
+	h := &hostile{w: w, left: b[:min(len(b), 4<<10)]}
 	for len(h.left) > 0 {
 		w.do(pick(h, []id.Node{nodeA, nodeB, nodeC}), h.command())
 	}
-	checkValidTree(t, w)
+	w.equal("tree", w.entries(w.head().Revision), w.checkInvariants().flat(""))
 }
 
 // TestHostileMember runs the body of FuzzHostileMember on pseudo-random input. LOCKSTEP_CASES
 // sets the number of runs.
 func TestHostileMember(t *testing.T) {
 	t.Parallel()
-	for seed := range envInt("LOCKSTEP_CASES", testutil.Scale(20, 100)) {
-		b := make([]byte, 600)
+	cases, _ := strconv.Atoi(os.Getenv("LOCKSTEP_CASES"))
+	for seed := range cmp.Or(cases, testutil.Scale(20, 100)) {
+		b := make([]byte, 4<<10)
 		r := rand.New(rand.NewPCG(uint64(seed), 1))
 		for i := range b {
 			b[i] = byte(r.Uint32())
 		}
 		if !t.Run(fmt.Sprint(seed), func(t *testing.T) { hostileHistory(t, b) }) {
 			return
-		}
-	}
-}
-
-// checkValidTree checks that all paths and entries at the head are valid and that every parent
-// is a directory.
-func checkValidTree(t *testing.T, w *world) {
-	t.Helper()
-	v := w.m.View()
-	defer v.Close()
-	kinds := map[id.Path]Kind{"": Dir}
-	if err := v.Tree(w.folder, "", ^id.Revision(0), func(x Version) error {
-		if err := x.Path.Check(); err != nil {
-			t.Error(err)
-		}
-		if _, ok := x.Entry.normal(); !ok {
-			t.Errorf("%q: %+v", x.Path, x.Entry)
-		}
-		kinds[x.Path] = x.Entry.Kind
-		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
-	for p := range kinds {
-		if p != "" && kinds[p.Dir()] != Dir {
-			t.Errorf("the parent of %q is not a directory", p)
 		}
 	}
 }
@@ -184,8 +175,7 @@ func TestInvalidCommandsAreRefused(t *testing.T) {
 		InviteCmd{Op: InviteAdd, Hash: id.Digest{1}, Expires: time.Unix(1<<40, 0)},
 		InviteCmd{Op: InviteAdd, Hash: id.Digest{8}, Role: 99},
 		TagCmd{Folder: w.folder, Name: "t", Revision: 1 << 60},
-		RetentionCmd{Folder: w.folder, Policy: long},
-		PruneCmd{Folder: w.folder, Drop: []RevisionRange{{0, 1 << 63}}},
+		PruneCmd{Folder: w.folder, Drop: []RevisionRange{{0, 1 << 63}}, Policy: long},
 		CommitCmd{Folder: id.Folder{8}, Origin: OriginEdit},
 		CommitCmd{Folder: w.folder, Origin: OriginEdit, Message: long},
 	} {
@@ -195,7 +185,7 @@ func TestInvalidCommandsAreRefused(t *testing.T) {
 	}
 	// Repeat a committed proposal, first with the same body and then with a different one.
 	env := w.next(nodeB, w.folder)
-	first, err := EncodeCommand(CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: []Change{put("f", Base{}, file("one"))}})
+	first, err := EncodeCommand(CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: fresh(put("f", Base{}, file("one")))})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ import (
 // -rapid.checks flag still override it.
 func TestMain(m *testing.M) {
 	if !testutil.Extended() && os.Getenv("RAPID_CHECKS") == "" {
-		if err := flag.Set("rapid.checks", "12"); err != nil {
+		if err := flag.Set("rapid.checks", "30"); err != nil {
 			panic(err)
 		}
 	}

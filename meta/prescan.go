@@ -5,22 +5,19 @@ import (
 	"fmt"
 )
 
-// prescanThreshold is the command size in bytes from which prescan is used. Smaller commands
-// cannot decode to more than a few megabytes.
-const prescanThreshold = 64 << 10
-
-// maxElements limits the length of an array or map in a command.
+// maxElements limits the length of an array or map in a command. Without it, a few compressed
+// kilobytes could make the decoder allocate 16 million structs.
 const maxElements = 1 << 18
 
-// prescan checks the structure of a msgpack value without decoding it. Without this check, a few
-// compressed kilobytes could make the decoder allocate 16 million structs.
-func prescan(b []byte) error {
+// prescan checks, without decoding b, that it contains all the data that its msgpack headers
+// declare, and that no array or map has more than limit elements.
+func prescan(b []byte, limit int) error {
 	for left := 1; left > 0; left-- {
 		if len(b) == 0 {
 			return fmt.Errorf("%w: truncated msgpack value", ErrCorrupt)
 		}
 		head, payload, elements := valueHeader(b)
-		if elements > maxElements {
+		if elements > uint64(limit) {
 			return fmt.Errorf("%w: list of %d elements", ErrCorrupt, elements)
 		}
 		if uint64(len(b)) < uint64(head)+payload {

@@ -3,47 +3,13 @@ package meta
 import (
 	"bytes"
 	"errors"
-	"slices"
-	"strings"
+	"fmt"
 	"testing"
 
 	"pgregory.net/rapid"
 
-	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
-
-// pruner prunes some or all revisions of a world.
-type pruner interface {
-	some(d chooser)
-	all()
-}
-
-// immediatePruner sweeps in the same command that prunes.
-type immediatePruner struct{ w *world }
-
-func (p immediatePruner) some(d chooser) { p.w.pruneSome(d) }
-func (p immediatePruner) all()           { p.w.pruneAll() }
-
-// deferredPruner usually defers the sweep and advances it by a few versions each time.
-type deferredPruner struct{ w *world }
-
-func (p deferredPruner) some(d chooser) {
-	p.drop(PruneCmd{Drop: someRanges(d, p.w.head().Revision), DeferSweep: d.choose(4, "at once") != 3}, uint64(d.choose(6, "swept")))
-}
-
-func (p deferredPruner) all() {
-	head := p.w.head().Revision
-	p.drop(PruneCmd{Drop: []RevisionRange{{1, head}}, DeferSweep: true}, uint64(head)%8)
-}
-
-func (p deferredPruner) drop(c PruneCmd, limit uint64) {
-	defer p.w.saveTrees()()
-	if p.w.pruneBy(c); limit > 0 {
-		p.w.sweep(limit)
-	}
-	p.w.openSides() // fails if they are unreadable
-}
 
 // sweep advances the deferred sweep by up to limit versions. It reports false if there was
 // nothing to sweep.
@@ -60,42 +26,15 @@ func (w *world) sweep(limit uint64) bool {
 	return more
 }
 
-// finishSweep completes the deferred sweep and checks that only versions visible at a retained
-// revision remain.
-func (w *world) finishSweep() {
-	w.t.Helper()
-	defer w.saveTrees()()
-	for w.sweep(3) {
-	}
-	if got, want := w.contents(nil), w.contents(map[id.Folder][]RevisionRange{w.folder: nil}); !slices.Equal(got, want) {
-		w.t.Fatalf("%s\nversions after pruning %v:\n%q\nwant:\n%q", w.transcript.String(), w.prunedRanges(), got, want)
-	}
-	w.openSides()
-}
-
-// someHistory returns a world with a random single-author history.
-func someHistory(t *testing.T, r *rapid.T) *world {
-	w := newUncheckedWorld(t)
-	n := 0
-	a := newAuthor(w, nodeA, &n, "a", "b", "c")
-	a.fail = r.Fatalf
-	for range rapid.IntRange(2, 30).Draw(r, "acts") {
-		a.act(rapidChooser{r})
-	}
-	a.sendAll()
-	return w
-}
-
 // A deferred sweep with any step size must leave the same rows as an immediate one, even if
 // each command is interrupted and replayed.
 func TestDeferredSweep(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(r *rapid.T) {
-		w := someHistory(t, r)
-		w.pruneSome(rapidChooser{r})
-		killed, db := restored(t, w.db)
-		_, immediate := restored(t, w.db)
-		ranges := someRanges(rapidChooser{r}, w.head().Revision)
+		w := someHistory(t, r).world
+		killed, db := restored(w.t, w.db)
+		_, immediate := restored(w.t, w.db)
+		ranges := someRanges(r, w.head().Revision)
 
 		w.pruneBy(PruneCmd{Drop: ranges, DeferSweep: true})
 		for limit := rapid.Uint64Range(1, 5).Draw(r, "most"); w.sweep(limit); {
@@ -105,14 +44,11 @@ func TestDeferredSweep(t *testing.T) {
 		c := PruneCmd{Folder: w.folder, Drop: ranges}
 		before, after, perr := reader{immediate}.planPrune(c, s)
 		_, derr := tx.applyPrune(c, before, after)
-		if err := errors.Join(err, perr, derr, tx.close()); err != nil {
+		if err := errors.Join(err, perr, derr, tx.flush()); err != nil {
 			r.Fatal(err)
 		}
-		for _, kind := range []byte{keyVersion, keyRevision} {
-			if got, want := rowsOf(r, w.db, kind), rowsOf(r, immediate, kind); !slices.Equal(got, want) {
-				r.Fatalf("deferred sweep left\n%q\nimmediate sweep left\n%q", got, want)
-			}
-		}
+		w.equal("rows after a deferred sweep", rowsOf(w, w.db, "vr"), rowsOf(w, immediate, "vr"))
+		w.prune(someRanges(r, w.head().Revision)...)
 
 		errCrash := errors.New("ended")
 		for {
@@ -136,32 +72,13 @@ func TestDeferredSweep(t *testing.T) {
 	})
 }
 
-// rowsOf lists the rows with the given key prefix.
-func rowsOf(r *rapid.T, db *kv.DB, kind byte) (out []string) {
-	if err := (reader{db}).prefix([]byte{kind}, func(k, v []byte) error {
-		out = append(out, string(k)+"="+string(v))
-		return nil
-	}); err != nil {
-		r.Fatal(err)
+// rowsOf lists the rows whose keys start with one of the given bytes.
+func rowsOf(w *world, db *kv.DB, kinds string) (out []string) {
+	for _, kind := range []byte(kinds) {
+		w.ok(reader{db}.prefix([]byte{kind}, func(k, v []byte) error {
+			out = append(out, fmt.Sprintf("%x=%x", k, v))
+			return nil
+		}))
 	}
 	return out
-}
-
-// Deferred sweeps are refused below LevelSweep, and so is a position with an overlong path.
-func TestSweepIsRefused(t *testing.T) {
-	t.Parallel()
-	w := newUncheckedWorld(t)
-	w.must(w.do(nodeA, FeatureCmd{Level: LevelPrune}))
-	w.commit(nodeA, put("f", Base{}, file("c0")))
-	w.commit(nodeA, edit("f", w.head(), file("c1")))
-	for _, c := range []PruneCmd{{Drop: []RevisionRange{{1, 1}}, DeferSweep: true}, {SweepUntil: Position{Revision: 2}}} {
-		c.Folder = w.folder
-		if o := w.do(nodeA, c); o.Kind != Refused || o.Reason != ReasonUnsupported {
-			t.Errorf("%+v: %+v", c, o)
-		}
-	}
-	w.must(w.do(nodeA, FeatureCmd{Level: LevelSweep}))
-	if o := w.do(nodeA, PruneCmd{Folder: w.folder, SweepUntil: Position{2, id.Path(strings.Repeat("x", id.MaxPath+1))}}); o.Kind != Refused {
-		t.Errorf("got %+v, want Refused", o)
-	}
 }

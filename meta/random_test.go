@@ -2,185 +2,325 @@ package meta
 
 import (
 	"fmt"
-	"math/rand/v2"
-	"os"
+	"maps"
 	"slices"
-	"strconv"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/testutil"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// chooser is a source of random decisions for generated histories.
-type chooser interface {
-	// choose returns a number in [0, n). Smaller numbers should lead to simpler histories.
-	choose(n int, what string) int
+func oneOf[T any](r *rapid.T, what string, all ...T) T { return rapid.SampledFrom(all).Draw(r, what) }
+
+// somePath draws from few names. In byte order, "a-b" comes between "a" and its contents.
+func somePath(r *rapid.T) id.Path {
+	return id.Path(strings.Join(rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "a-b"}), 1, 3).Draw(r, "path"), "/"))
 }
 
-// rapidChooser is a chooser backed by package rapid.
-type rapidChooser struct{ *rapid.T }
-
-func (d rapidChooser) choose(n int, what string) int { return rapid.IntRange(0, n-1).Draw(d.T, what) }
-
-func oneOf[T any](c chooser, what string, all ...T) T { return all[c.choose(len(all), what)] }
-
-// dice is a chooser that is much faster than rapid, for tests that run millions of histories.
-// It records the rolls of each step separately, so that shrink can remove whole steps.
-type dice struct {
-	steps [][]uint16
-	rng   *rand.Rand // if nil, recorded rolls are replayed, followed by zeros
-	left  int        // steps still to generate
-	at    int
-	used  int
-}
-
-// next advances to the next step and reports whether there is one.
-func (d *dice) next() bool {
-	if d.rng != nil && d.left > 0 {
-		d.left--
-		d.steps = append(d.steps, nil)
+func someRanges(r *rapid.T, head id.Revision) (out []RevisionRange) {
+	for range rapid.IntRange(0, 3).Draw(r, "ranges") {
+		first := id.Revision(rapid.IntRange(1, int(head)+1).Draw(r, "first"))
+		out = append(out, RevisionRange{first, first + id.Revision(rapid.IntRange(0, int(head)).Draw(r, "more"))})
 	}
-	d.at++
-	d.used = 0
-	return d.at < len(d.steps)
+	return out
 }
 
-func (d *dice) choose(n int, _ string) int {
-	s := &d.steps[d.at]
-	if d.used == len(*s) {
-		roll := 0
-		if d.rng != nil {
-			roll = d.rng.IntN(n)
+// snapshot is the tree of one revision, read by ID while that revision was the head.
+type snapshot map[id.Path]entry.Version
+
+func (s snapshot) flat(root id.Path) map[id.Path]Entry {
+	out := map[id.Path]Entry{}
+	for p, x := range s {
+		if p.Within(root) {
+			out[p] = Flatten(x.Entry)
 		}
-		*s = append(*s, uint16(roll))
 	}
-	d.used++
-	return int((*s)[d.used-1]) % n
+	return out
 }
 
-// trial is a testing.TB that turns failures into panics, which runTrial recovers.
-type trial struct{ testing.TB }
-
-type failure string
-
-func (trial) Helper()                        {}
-func (trial) Fatal(args ...any)              { panic(failure(fmt.Sprint(args...))) }
-func (trial) Fatalf(format string, a ...any) { panic(failure(fmt.Sprintf(format, a...))) }
-func (trial) Error(args ...any)              { panic(failure(fmt.Sprint(args...))) }
-func (trial) Errorf(format string, a ...any) { panic(failure(fmt.Sprintf(format, a...))) }
-
-func runTrial(w *world, d *dice, try func(*world, *dice)) (why failure) {
-	defer func() {
-		if r := recover(); r != nil {
-			var ok bool
-			if why, ok = r.(failure); !ok {
-				why = failure(fmt.Sprint("panic: ", r))
-			}
+func (s snapshot) pathOf(i entry.ID) id.Path {
+	for p, x := range s {
+		if x.ID == i {
+			return p
 		}
-	}()
-	try(w, d)
+	}
 	return ""
 }
 
-// resetFolder switches to a new, empty folder, which is much cheaper than creating a new world.
-// It writes the record directly, because FolderCmd would scan all existing folders.
-func (w *world) resetFolder(n uint64) {
-	w.folder = id.Folder{0xf2, byte(n), byte(n >> 8), byte(n >> 16), byte(n >> 24), byte(n >> 32)}
-	b := w.db.NewBatch()
-	b.Set(folderKey(keyFolder, w.folder), packRow(Folder{Name: "docs"}.row()))
-	if err := b.Commit(false); err != nil {
-		w.t.Fatal(err)
-	}
-	w.log = w.log[:0]
-	w.transcript.Reset()
-}
-
-func envInt(name string, fallback int) int {
-	n, err := strconv.Atoi(os.Getenv(name))
-	if err != nil {
-		return fallback
-	}
-	return n
-}
-
-// histories runs try on count random histories of up to maxSteps steps, or on a tenth as many
-// in the default suite. Each history has its own seed, and failures are shrunk. These
-// environment variables apply:
-//
-//   - LOCKSTEP_CASES overrides the number of histories.
-//   - LOCKSTEP_SEED sets the first seed.
-//   - LOCKSTEP_FAILURES sets the number of failures after which to stop. The default is 1.
-func histories(t *testing.T, count, maxSteps int, try func(*world, *dice)) {
-	first, cases := envInt("LOCKSTEP_SEED", 1), envInt("LOCKSTEP_CASES", testutil.Scale(count/10, count))
-	const perWorld = 250 // limits the size of one store
-	steps, tried, failed, limit := 0, 0, 0, envInt("LOCKSTEP_FAILURES", 1)
-	defer func() { t.Logf("%d histories, %d steps, %d failed", tried, steps, failed) }()
-	for n := 0; n < cases && failed < limit; n += perWorld {
-		t.Run(fmt.Sprint("from seed ", first+n), func(t *testing.T) {
-			w := newUncheckedWorld(t)
-			w.t, w.quiet = trial{t}, true
-			for i := n; i < min(n+perWorld, cases) && failed < limit; i++ {
-				tried++
-				seed := uint64(first + i)
-				w.resetFolder(seed)
-				rng := rand.New(rand.NewPCG(seed, 0))
-				d := &dice{rng: rng, steps: [][]uint16{nil}, left: 1 + rng.IntN(maxSteps)}
-				if runTrial(w, d, try) == "" {
-					steps += len(d.steps) - 1
-					continue
-				}
-				rolls, why := shrink(t, d.steps, try)
-				failed++
-				t.Errorf("reproduce with LOCKSTEP_SEED=%d LOCKSTEP_CASES=1; shrunk to %v:\n%s", seed, rolls, why)
+// checkInvariants checks the head's tree, indexes, totals and hash chain, and returns the tree.
+func (w *world) checkInvariants() snapshot {
+	w.t.Helper()
+	v := w.m.View()
+	defer v.Close()
+	t, s := v.Entries(w.folder), snapshot{}
+	var want Totals
+	var walk func(entry.ID, id.Path)
+	walk = func(dir entry.ID, p id.Path) {
+		for i := range t.Children(dir) {
+			x := t.Head(i)
+			if !x.IsLive() || x.Parent != dir || x.Check() != nil || t.Path(i) != p.Join(x.Name) {
+				w.t.Fatalf("%q has the invalid child %+v", p, x)
 			}
-		})
-	}
-}
-
-// shrink minimizes a failing history by removing steps and reducing rolls.
-func shrink(t *testing.T, steps [][]uint16, try func(*world, *dice)) ([][]uint16, failure) {
-	w, n := newUncheckedWorld(t), uint64(0)
-	w.t, w.quiet = trial{t}, true
-	run := func(s [][]uint16) failure {
-		n++
-		w.resetFolder(n)
-		return runTrial(w, &dice{steps: s}, try)
-	}
-	clone := func() [][]uint16 {
-		out := make([][]uint16, len(steps))
-		for i, s := range steps {
-			out[i] = slices.Clone(s)
-		}
-		return out
-	}
-	for again := true; again; {
-		again = false
-		for i := len(steps) - 1; i > 0; i-- {
-			if next := slices.Delete(clone(), i, i+1); len(next) > 0 {
-				if run(next) != "" {
-					steps, again = next, true
-				}
-			}
-		}
-		for i := range steps {
-			for j := range steps[i] {
-				for _, v := range []uint16{0, steps[i][j] / 2, steps[i][j] - 1} {
-					if v >= steps[i][j] {
-						continue
-					}
-					next := clone()
-					next[i][j] = v
-					if run(next) != "" {
-						steps, again = next, true
-						break
-					}
-				}
+			switch s[p.Join(x.Name)] = x; x.Kind {
+			case Dir:
+				want.Dirs++
+				walk(i, p.Join(x.Name))
+			case File:
+				want.Files, want.Bytes = want.Files+1, want.Bytes+uint64(x.Size)
+			default:
+				want.Symlinks++
 			}
 		}
 	}
-	w.quiet = false
-	return steps, run(clone())
+	walk(entry.Root, "")
+	if got, err := v.Totals(w.folder); got != want || err != nil {
+		w.t.Fatalf("Totals() = %+v, %v; want %+v", got, err, want)
+	}
+	open, err := v.OpenConflicts(w.folder)
+	w.ok(err, v.Conflicts(w.folder, func(x Conflict) error {
+		if x.State == ConflictOpen {
+			if open--; x.Hidden != (t.Head(x.CopyID).State == entry.Hidden) || !x.Hidden && s[x.CopyPath].ID != x.CopyID {
+				return fmt.Errorf("open conflict without a copy: %+v", x)
+			}
+		}
+		return nil
+	}), v.CheckChain(w.folder, 1, func(c ChainCheck) error {
+		if c.Fault != "" {
+			return fmt.Errorf("%+v", c)
+		}
+		return nil
+	}), t.Err())
+	if open != 0 {
+		w.t.Fatalf("the count of open conflicts is off by %d", open)
+	}
+	return s
+}
+
+// rapidTB reports a world's failures to rapid, which then shrinks them.
+type rapidTB struct {
+	testing.TB
+	r *rapid.T
+}
+
+func (t rapidTB) Fatal(a ...any)                 { t.r.Fatal(a...) }
+func (t rapidTB) Fatalf(format string, a ...any) { t.r.Fatalf(format, a...) }
+func (t rapidTB) Cleanup(f func())               { t.r.Cleanup(f) }
+
+// randomWorld is a world with a random history and a snapshot of each revision.
+type randomWorld struct {
+	*world
+	r         *rapid.T
+	snapshots []snapshot
+}
+
+// someHistory applies concurrent commits, rollbacks, resolutions, prunes and other commands.
+func someHistory(t *testing.T, r *rapid.T) *randomWorld {
+	w := &randomWorld{newWorld(rapidTB{t, r}), r, []snapshot{{}}}
+	w.m.limit = oneOf(r, "batch size", maxBatch, 1)
+	w.setConflicts(oneOf(r, "conflicts", "copy", "copy", "history"))
+	for range 40 - rapid.IntRange(0, 39).Draw(r, "steps omitted") {
+		switch n := oneOf(r, "node", nodeA, nodeB, nodeC); rapid.IntRange(0, 9).Draw(r, "step") {
+		case 2, 9:
+			w.rollBack()
+		case 3:
+			w.do(n, ResolveCmd{Folder: w.folder, Conflict: rapid.Uint64Range(1, 6).Draw(r, "conflict"), Keep: oneOf(r, "keep", KeepWinner, KeepLoser, KeepBoth, KeepWith), Seen: w.head(), Entry: file("z")})
+		case 4:
+			w.pruneChecked(someRanges(r, w.head().Revision)...)
+		case 5:
+			w.administer(r, n)
+		default:
+			w.commitSome(n)
+		}
+		if s := w.checkInvariants(); int(w.head().Revision) == len(w.snapshots) {
+			w.snapshots = append(w.snapshots, s)
+		}
+	}
+	return w
+}
+
+// retained returns the retained revisions, newest first and ending with 0.
+func (w *randomWorld) retained() (out []id.Revision) {
+	pruned := prunedSet(w.prunedRanges())
+	for r := range slices.Backward(w.snapshots) {
+		if _, ok := pruned.find(id.Revision(r)); !ok {
+			out = append(out, id.Revision(r))
+		}
+	}
+	return out
+}
+
+func (w *randomWorld) commitSome(n id.Node) {
+	r, b := w.r, w.head()
+	if rapid.Bool().Draw(r, "concurrent") {
+		b = w.at(oneOf(r, "base", w.retained()...))
+	}
+	var ops []op
+	for range rapid.IntRange(1, 4).Draw(r, "changes") {
+		p := oneOf(r, "existing", append(slices.Sorted(maps.Keys(w.snapshots[b.Revision])), "a")...)
+		q, e := somePath(r), oneOf(r, "entry", file("one"), file("two"), file("x"), file("y"), dir(), link("l"))
+		ops = append(ops, oneOf(r, "op", put(q, b, e), mv(p, q, b), put(p, b, e), del(p, b)))
+	}
+	w.must(w.do(n, CommitCmd{Folder: w.folder, Origin: oneOf(r, "origin", OriginEdit, OriginEdit, OriginForget), Changes: w.changes(ops...)}))
+}
+
+// rollBack checks that a rollback restores values and IDs in its scope and changes nothing else.
+func (w *randomWorld) rollBack() {
+	root, target := oneOf(w.r, "root", somePath(w.r), ""), w.at(oneOf(w.r, "target", w.retained()...))
+	then, before := w.snapshots[target.Revision], w.snapshots[w.head().Revision]
+	cmd := RollbackCmd{Folder: w.folder, Path: root, Target: target.Revision, TargetHash: target.Hash}
+	if o := w.do(nodeA, cmd); o.Kind == Refused {
+		for p := root.Dir(); p != ""; p = p.Dir() {
+			if before[p].Exists() && before[p].Kind != Dir {
+				return
+			}
+		}
+		w.t.Fatalf("%+v: %s", cmd, o.Reason)
+	}
+	after := w.checkInvariants()
+	w.equal("rolled back subtree", after.flat(root), then.flat(root))
+	for p, x := range then {
+		if was := before.pathOf(x.ID); p.Within(root) && (was == "" || was.Within(root)) {
+			w.equal("restored ID", after[p].ID, x.ID)
+		}
+	}
+	for _, p := range allPaths(before, after) {
+		if !p.Within(root) && (before[p].Exists() || !root.Within(p)) {
+			w.equal("entry outside the rollback", after[p], before[p])
+		}
+	}
+	w.equal("repeated rollback", w.do(nodeA, cmd).Kind, Unchanged)
+}
+
+func allPaths(snapshots ...snapshot) []id.Path {
+	all := snapshot{}
+	for _, s := range snapshots {
+		maps.Copy(all, s)
+	}
+	return slices.Sorted(maps.Keys(all))
+}
+
+// Every query by path must agree with the snapshots of the retained revisions.
+func TestPathQueriesProperty(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(r *rapid.T) {
+		w := someHistory(t, r)
+		v := w.m.View()
+		defer v.Close()
+		paths := append([]id.Path{""}, allPaths(w.snapshots...)...)
+		for _, p := range paths[1:] {
+			w.checkHistory(v, p)
+			w.checkLog(v, p)
+		}
+		for _, rev := range w.retained() {
+			root, other := oneOf(r, "root", paths...), oneOf(r, "other", w.retained()...)
+			w.equal("Tree", w.entries(rev), w.snapshots[rev].flat(""))
+			w.checkCompare(v, root, min(rev, other), max(rev, other))
+			w.checkList(v, ListRange{Dir: root.Dir(), Prefix: oneOf(r, "prefix", "", "a", "a-", "a/"), After: oneOf(r, "after", paths...), Recursive: rapid.Bool().Draw(r, "recursive")}, rev)
+		}
+		for r, s := range w.snapshots { // This includes the pruned revisions.
+			changed, head := slices.Collect(v.Entries(w.folder).ChangedSince(id.Revision(r))), v.Entries(w.folder)
+			for _, x := range s {
+				if head.Head(x.ID) != x && !slices.Contains(changed, x.ID) {
+					w.t.Fatalf("ChangedSince(%d) omits %+v", r, x)
+				}
+			}
+		}
+	})
+}
+
+func (w *randomWorld) checkHistory(v *View, p id.Path) {
+	var log []Version
+	w.ok(v.History(w.folder, p, func(x Version) error { log = append(log, x); return nil }))
+	log = append(log, Version{})
+	retained := w.retained()
+	for n, s := range w.snapshots {
+		r, want := id.Revision(n), Flatten(s[p].Entry)
+		x, ok, err := v.At(w.folder, p, r)
+		if w.ok(err); ok || slices.Contains(retained, r) {
+			w.equal(fmt.Sprintf("At(%q, %d)", p, r), x.Entry, want)
+		}
+		if slices.Contains(retained, r) {
+			y := log[slices.IndexFunc(log, func(y Version) bool { return y.Revision <= r })]
+			w.equal(fmt.Sprintf("History(%q) at %d", p, r), []any{y.Entry, y.Revision}, []any{want, x.Revision})
+		}
+	}
+	// Lineage must lead to the current entry for as long as that has been live.
+	current := w.snapshots[retained[0]][p].ID
+	w.ok(v.Lineage(w.folder, p, func(q id.Path, _, oldest id.Revision) error {
+		for ; retained[0] >= oldest && w.snapshots[retained[0]].pathOf(current) != ""; retained = retained[1:] {
+			w.equal("Lineage", q, w.snapshots[retained[0]].pathOf(current))
+		}
+		return nil
+	}))
+	w.equal("path after the end of Lineage", w.snapshots[retained[0]].pathOf(current), id.Path(""))
+}
+
+// checkLog checks that Log reports each new version below root, and something for each difference.
+func (w *randomWorld) checkLog(v *View, root id.Path) {
+	seen, revisions := map[entry.VersionID]bool{}, map[id.Revision]bool{}
+	pruned, retained := prunedSet(w.prunedRanges()), w.retained()
+	w.ok(v.Log(w.folder, root, retained[0], 1, MaxChanges, func(_, x Version) error {
+		_, r := pruned.nearest(x.Revision)
+		if seen[x.VersionID], revisions[r] = true, true; r == x.Revision && x.Lost.Kind == Absent {
+			w.equal("Log", x.Entry, Flatten(w.snapshots[r][x.Path].Entry))
+		}
+		return nil
+	}))
+	for i, r := range retained[:len(retained)-1] {
+		before, after := w.snapshots[retained[i+1]], w.snapshots[r]
+		if !revisions[r] && !maps.Equal(before.flat(root), after.flat(root)) {
+			w.t.Fatalf("Log(%q) omits revision %d", root, r)
+		}
+		for p, x := range after {
+			if p.Within(root) && before[before.pathOf(x.ID)] != x && !seen[x.Version] {
+				w.t.Fatalf("Log(%q) omits %q in revision %d", root, p, r)
+			}
+		}
+	}
+}
+
+func (w *randomWorld) checkCompare(v *View, root id.Path, oldRev, newRev id.Revision) {
+	a, b := w.snapshots[oldRev].flat(""), w.snapshots[newRev].flat("")
+	var got, want []any
+	for _, p := range allPaths(w.snapshots[oldRev], w.snapshots[newRev]) {
+		if p.Within(root) && a[p] != b[p] {
+			want = append(want, p, a[p], p, b[p])
+		}
+	}
+	w.ok(v.Compare(w.folder, root, oldRev, newRev, func(x, y Version) error {
+		got = append(got, x.Path, x.Entry, y.Path, y.Entry)
+		return nil
+	}))
+	w.equal("Compare", got, want)
+
+	patched, added := maps.Clone(a), map[id.Path]Entry{}
+	w.ok(v.Diff(w.folder, "", oldRev, newRev, func(x, y Version) error {
+		w.equal("old side of Diff", x.Entry, a[x.Path])
+		if delete(patched, x.Path); y.Entry.Kind != Absent {
+			added[y.Path] = y.Entry
+		}
+		return nil
+	}))
+	maps.Copy(patched, added)
+	w.equal("tree patched with Diff", patched, b)
+}
+
+func (w *randomWorld) checkList(v *View, in ListRange, r id.Revision) {
+	var got, want []any
+	existed := allPaths(w.snapshots[:r+1]...)
+	for _, p := range existed {
+		if p.Below(in.Dir) && strings.HasPrefix(string(p.Rebase(in.Dir, "")), in.Prefix) && p > in.After && (in.Recursive || p.Dir() == in.Dir) {
+			want = append(want, p, Flatten(w.snapshots[r][p].Entry))
+		}
+	}
+	w.ok(v.List(w.folder, in, r, func(x Version) error {
+		if x.Revision != 0 && x.Lost.Kind == Absent {
+			got = append(got, x.Path, x.Entry)
+		}
+		return nil
+	}))
+	w.equal(fmt.Sprintf("List(%+v, %d)", in, r), got, want)
 }

@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -127,7 +126,7 @@ func viewWithTimes(t *testing.T, times []time.Time) (*View, id.Folder, *countRea
 	}
 	tx.set(folderKey(keyState, f), packRow(&rowState{Revision: uint64(len(times) - 1)}))
 	tx.endEntry(uint64(len(times) - 1))
-	if err := errors.Join(tx.flush(), tx.close()); err != nil {
+	if err := tx.flush(); err != nil {
 		t.Fatal(err)
 	}
 	v := newView(oneDB{db})

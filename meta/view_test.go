@@ -2,9 +2,11 @@ package meta
 
 import (
 	"fmt"
+	"math"
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 func TestWatch(t *testing.T) {
@@ -50,7 +52,7 @@ func TestLongHistory(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	for i := range 60 {
-		w.commit(nodeA, put("a", own(id.Sequence(i)), file(fmt.Sprint("c", i))), put(id.Path(fmt.Sprint("b", i)), Base{}, dir()))
+		w.commit(nodeA, put("a", w.head(), file(fmt.Sprint("c", i))), put(id.Path(fmt.Sprint("b", i)), Base{}, dir()))
 	}
 	for _, r := range []id.Revision{1, 30, 60} {
 		v := w.m.View()
@@ -66,4 +68,32 @@ func TestLongHistory(t *testing.T) {
 		_ = v.Close()
 	}
 	w.checkInvariants()
+}
+
+func TestRowsWritten(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.commit(nodeA, put("d/a", Base{}, file("one")), put("d/e/b", Base{}, file("one")))
+	rows := func(o op) int {
+		before := len(rowsOf(w, w.db, "verA"))
+		w.commit(nodeA, o)
+		return len(rowsOf(w, w.db, "verA")) - before
+	}
+	w.equal("rows of a new file", rows(put("d/c", w.head(), file("one"))), 3)
+	w.equal("rows of an edit", rows(put("d/c", w.head(), file("two"))), 2)
+	w.equal("rows of a directory move", rows(mv("d", "x", w.head())), 4)
+}
+
+func TestFlattenTimes(t *testing.T) {
+	t.Parallel()
+	for _, mtime := range []int64{math.MinInt64, -1, 0, 1e18 + 1, math.MaxInt64} {
+		if e := (Entry{Kind: File, MTime: mtime}); Flatten(e.At(entry.Location{})) != e {
+			t.Errorf("mtime %d does not survive a round trip", mtime)
+		}
+	}
+	for _, limit := range []int64{math.MinInt64, math.MaxInt64} {
+		if got := Flatten(entry.Entry{Attributes: entry.Attributes{ModTime: entry.Time{Seconds: limit}}}).MTime; got != limit {
+			t.Errorf("%d seconds became %d nanoseconds", limit, got)
+		}
+	}
 }

@@ -2,13 +2,18 @@ package meta
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
+	"github.com/lockstep-sync/lockstep/internal/testutil/pathedit"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
 )
 
 type oneDB struct{ db *kv.DB }
@@ -27,23 +32,16 @@ func memDB(t testing.TB) *kv.DB {
 
 // world is the test fixture: one Machine and a few simulated nodes that propose to it.
 type world struct {
-	t          testing.TB
-	db         *kv.DB
-	m          *Machine
-	index      uint64
-	log        []IndexedEntry
-	seqs       map[id.Node]map[id.Folder]id.Sequence
-	session    map[id.Node]id.Session
-	now        time.Time
-	folder     id.Folder
-	transcript strings.Builder // printed on failure
-	quiet      bool            // disables the transcript, which is slow
-	oracle     Oracle          // checks each proposal; may be nil
-	// savedTrees holds the tree of each revision of savedFolder, recorded before pruning.
-	savedTrees  []map[id.Path]Entry
-	savedFolder id.Folder
-	lastLive    liveAt
-	disks       map[id.Node]*disk // see newDaemons
+	t       testing.TB
+	db      *kv.DB
+	m       *Machine
+	index   uint64
+	log     []IndexedEntry
+	seqs    map[id.Node]map[id.Folder]id.Sequence
+	session map[id.Node]id.Session
+	now     time.Time
+	folder  id.Folder
+	commits int // seeds the IDs of each commit
 }
 
 var (
@@ -52,18 +50,8 @@ var (
 	nodeC = id.Node{0xc}
 )
 
-// newWorld returns a world with the members a, b and c and one folder. The oracle checks every
-// proposal to the folder.
+// newWorld returns a world with the members a, b and c and one folder.
 func newWorld(t testing.TB) *world {
-	t.Helper()
-	w := newUncheckedWorld(t)
-	w.oracle = newOracle()
-	return w
-}
-
-// newUncheckedWorld is like newWorld but has no oracle. It is for benchmarks, random histories
-// and features that the oracle does not support.
-func newUncheckedWorld(t testing.TB) *world {
 	t.Helper()
 	db := memDB(t)
 	m, err := NewMachine(oneDB{db}, nil)
@@ -98,10 +86,7 @@ func (w *world) propose(env Envelope, c Command) Outcome {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	if w.oracle == nil || env.Lane.IsZero() {
-		return w.proposeBody(env, b)
-	}
-	return w.applyChecked(env, c, b)
+	return w.proposeBody(env, b)
 }
 
 func (w *world) proposeBody(env Envelope, b Body) Outcome {
@@ -122,21 +107,6 @@ func (w *world) proposeBody(env Envelope, b Body) Outcome {
 	if !ok {
 		w.t.Fatalf("no result at index %d", w.index)
 	}
-	return w.fullOutcome(env, o)
-}
-
-// fullOutcome adds the stored per-change results to a brief outcome.
-func (w *world) fullOutcome(env Envelope, o Outcome) Outcome {
-	w.t.Helper()
-	v := w.m.View()
-	defer v.Close()
-	stored, ok, err := v.Outcome(env.Node, env.Lane, env.Sequence)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	if ok && stored.Entry == o.Entry && stored.Brief().Reason == o.Reason {
-		o.Changes, o.Reason = stored.Changes, stored.Reason
-	}
 	return o
 }
 
@@ -152,9 +122,6 @@ func (w *world) next(n id.Node, lane id.Folder) Envelope {
 // do proposes c as node n, with the next sequence number of the appropriate lane.
 func (w *world) do(n id.Node, c Command) Outcome {
 	w.t.Helper()
-	if commit, ok := c.(CommitCmd); ok && w.disks != nil {
-		c = w.asDaemon(n, commit)
-	}
 	var lane id.Folder
 	switch c := c.(type) {
 	case CommitCmd:
@@ -164,8 +131,6 @@ func (w *world) do(n id.Node, c Command) Outcome {
 	case ResolveCmd:
 		lane = c.Folder
 	case TagCmd:
-		lane = c.Folder
-	case RetentionCmd:
 		lane = c.Folder
 	case PruneCmd:
 		lane = c.Folder
@@ -182,25 +147,65 @@ func (w *world) must(o Outcome) Outcome {
 	return o
 }
 
-// commit proposes changes as node n. If one of them moves, deletes or replaces a directory, its
-// base is used as CommitCmd.Seen.
-func (w *world) commit(n id.Node, changes ...Change) Outcome {
+// ok fails the test if there is an error.
+func (w *world) ok(errs ...error) {
 	w.t.Helper()
-	v := w.m.View()
-	defer v.Close()
-	for _, ch := range changes {
-		old, _, _ := v.At(w.folder, cmp.Or(ch.From, ch.Path), ch.Base.Revision)
-		if old.Entry.Kind == Dir && ch.Entry.Kind != Dir {
-			return w.from(n, ch.Base, changes...)
-		}
+	if err := errors.Join(errs...); err != nil {
+		w.t.Fatal(err)
 	}
-	return w.from(n, Base{}, changes...)
 }
 
-// from proposes changes as node n with an explicit CommitCmd.Seen.
-func (w *world) from(n id.Node, seen Base, changes ...Change) Outcome {
+func (w *world) equal(what string, got, want any) {
 	w.t.Helper()
-	return w.must(w.do(n, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: changes, Seen: seen}))
+	if !reflect.DeepEqual(got, want) {
+		w.t.Fatalf("%s:\ngot  %+v\nwant %+v", what, got, want)
+	}
+}
+
+func (w *world) setConflicts(mode string) {
+	w.must(w.do(nodeA, FolderCmd{Op: FolderSet, ID: w.folder, Options: map[string]string{optionConflicts: mode}}))
+}
+
+// commit proposes operations as node n.
+func (w *world) commit(n id.Node, ops ...op) Outcome {
+	w.t.Helper()
+	return w.must(w.do(n, CommitCmd{Folder: w.folder, Origin: OriginEdit, Changes: w.changes(ops...)}))
+}
+
+// changes performs operations on the revision of the first one's base, or else on the head.
+func (w *world) changes(ops ...op) []entry.Change {
+	t := history.Open(w.db, w.folder, cmp.Or(ops[0].Base, w.head()).Revision)
+	defer t.Close()
+	w.commits++
+	return perform(pathedit.New(t, fmt.Sprint(w.commits)), ops)
+}
+
+// fresh performs operations on an empty folder. The same operations give the same changes.
+func fresh(ops ...op) []entry.Change { return perform(pathedit.New(nil, string(ops[0].Path)), ops) }
+
+func perform(e *pathedit.Editor, ops []op) []entry.Change {
+	for _, o := range ops {
+		switch {
+		case o.From != "":
+			e.Move(o.From, o.Path)
+		case o.Entry.Kind == Absent:
+			e.Remove(o.Path)
+		case o.Base.IsNone():
+			e.Create(o.Path, o.Entry.At(entry.Location{}))
+		default:
+			e.Put(o.Path, o.Entry.At(entry.Location{}))
+		}
+	}
+	return e.Changes()
+}
+
+// versionKey returns the key of the version that p has at r, for tests that corrupt it.
+func (w *world) versionKey(p id.Path, r id.Revision) []byte {
+	v := w.m.View()
+	defer v.Close()
+	x, _, err := v.At(w.folder, p, r)
+	w.ok(err)
+	return appendUint64(append(folderKey('v', w.folder), x.ID[:]...), ^uint64(x.Revision))
 }
 
 // head returns a Base for the folder's head.
@@ -224,13 +229,11 @@ func (w *world) at(r id.Revision) Base {
 	v := w.m.View()
 	defer v.Close()
 	c, ok, err := v.Commit(w.folder, r)
-	if err != nil || !ok {
+	if err != nil || !ok && r != 0 {
 		w.t.Fatalf("commit %d: %v %v", r, ok, err)
 	}
 	return c.Base()
 }
-
-func own(s id.Sequence) Base { return Base{Own: s} }
 
 // file returns a file entry with the given content.
 func file(content string) Entry {
@@ -241,31 +244,24 @@ func dir() Entry { return Entry{Kind: Dir, Mode: 0o755} }
 
 func link(to string) Entry { return Entry{Kind: Symlink, Target: to} }
 
-func put(p id.Path, b Base, e Entry) Change {
-	return Change{Op: OpPut, Path: p, Base: b, Entry: e, Mask: FieldsAll}
+// op is an operation on a path by a node that has synced revision Base.
+type op struct {
+	Path, From id.Path
+	Base       Base
+	Entry      Entry
 }
 
-// edit returns a put that changes content and mtime.
-func edit(p id.Path, b Base, e Entry) Change {
-	return Change{Op: OpPut, Path: p, Base: b, Entry: e, Mask: FieldContent | FieldMTime}
-}
+// put writes e to p. Without a base, it always creates a new entry.
+func put(p id.Path, b Base, e Entry) op { return op{Path: p, Base: b, Entry: e} }
 
-func chmod(p id.Path, b Base, e Entry, mode uint32) Change {
+func chmod(p id.Path, b Base, e Entry, mode uint32) op {
 	e.Mode = mode
-	return Change{Op: OpPut, Path: p, Base: b, Entry: e, Mask: FieldMode}
+	return put(p, b, e)
 }
 
-func del(p id.Path, b Base) Change { return Change{Op: OpDelete, Path: p, Base: b} }
+func del(p id.Path, b Base) op { return op{Path: p, Base: b} }
 
-// rm returns a non-recursive delete.
-func rm(p id.Path, b Base) Change { return Change{Op: OpDelete, Path: p, Base: b, Mask: DeleteAlone} }
-
-func mv(from, to id.Path, b Base) Change {
-	return Change{Op: OpMove, Path: to, From: from, Base: b, Mask: MoveGivesWay}
-}
-
-// oldMv returns a move without MoveGivesWay, as found in old logs.
-func oldMv(from, to id.Path, b Base) Change { return Change{Op: OpMove, Path: to, From: from, Base: b} }
+func mv(from, to id.Path, b Base) op { return op{Path: to, From: from, Base: b} }
 
 // texts maps the hashes of common test contents back to their text.
 var texts = func() map[id.Digest]string {
@@ -340,25 +336,6 @@ func (w *world) wantConflicts(lines ...string) {
 	if g, n := strings.Join(got, "\n"), strings.Join(lines, "\n"); g != n {
 		w.t.Errorf("conflicts:\n%s\nwant:\n%s", g, n)
 	}
-}
-
-// formatProposal formats a commit and its outcome for failure messages.
-func formatProposal(n id.Node, c CommitCmd, o Outcome) string {
-	base := func(b Base) string {
-		if b.Own != 0 {
-			return fmt.Sprintf("own(%d)", b.Own)
-		}
-		return fmt.Sprint(b.Revision)
-	}
-	s := fmt.Sprintf("node %x, sequence %d, revision %d, seen %d, acked %d\n", n[0], o.Sequence, o.Revision, c.Seen.Revision, c.Acked)
-	for _, ch := range c.Changes {
-		op := [...]string{"", "put", "delete", "move"}[ch.Op]
-		s += fmt.Sprintf("  %s %s %s base %s mask %d: %s %s\n", op, ch.From, ch.Path, base(ch.Base), ch.Mask, show(ch.Entry), ch.Entry.Content.Short())
-	}
-	for _, x := range o.Changes {
-		s += fmt.Sprintf("  -> %s kind %d at %s base %s conflict %d\n", x.Proposed, x.Kind, x.Path, base(x.Base), x.Conflict)
-	}
-	return s
 }
 
 func (w *world) reason(o Outcome) string {

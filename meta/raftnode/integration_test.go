@@ -15,6 +15,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
@@ -77,9 +78,9 @@ func TestRealMachine(t *testing.T) {
 			if i%20 == 10 {
 				c.crash(c.leader())
 			}
-			next(meta.CommitCmd{Folder: folder, Origin: meta.OriginEdit, Changes: []meta.Change{{
-				Op: meta.OpPut, Path: id.Path(fmt.Sprint("f", i)), Mask: meta.FieldsAll,
-				Entry: meta.Entry{Kind: meta.File, Mode: 0o644, Size: 1, Content: id.Sum([]byte{byte(i)})},
+			next(meta.CommitCmd{Folder: folder, Origin: meta.OriginEdit, Changes: []entry.Change{{
+				ID: entry.ID{1, byte(i), byte(i >> 8)}, Version: entry.VersionID{1, byte(i), byte(i >> 8)},
+				New: meta.Entry{Kind: meta.File, Mode: 0o644, Size: 1, Content: id.Sum([]byte{byte(i)})}.At(entry.Location{Name: fmt.Sprint("f", i)}),
 			}}})
 			if i%20 == 15 {
 				for _, h := range c.hosts {

@@ -81,3 +81,11 @@ func TestGoldenNames(t *testing.T) {
 		t.Errorf("k = %q, want v", got)
 	}
 }
+
+// An old store must not be mistaken for a corrupt one, which a node would replace.
+func TestOldFormat(t *testing.T) {
+	t.Parallel()
+	if _, err := parseCurrent([]byte("lockstep-store 1 gen-0000000000000001 a5bb149e\n")); !errors.Is(err, ErrOldFormat) || errors.Is(err, ErrCorrupt) {
+		t.Errorf("got %v, want ErrOldFormat", err)
+	}
+}

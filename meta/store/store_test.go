@@ -290,8 +290,8 @@ func TestCorruptCurrent(t *testing.T) {
 	t.Parallel()
 	for name, content := range map[string]string{
 		"empty":              "",
-		"unknown version":    "lockstep-store 2 gen-0000000000000001 00000000\n",
-		"checksum":           "lockstep-store 1 gen-0000000000000001 00000000\n",
+		"unknown version":    "lockstep-store 3 gen-0000000000000001 00000000\n",
+		"checksum":           "lockstep-store 2 gen-0000000000000001 00000000\n",
 		"missing generation": string(formatCurrent(7)),
 		"long":               string(make([]byte, 4096)),
 	} {
@@ -357,7 +357,7 @@ func TestRestoreRejectsInvalidCheckpoint(t *testing.T) {
 }
 
 func FuzzParseCurrent(f *testing.F) {
-	f.Add([]byte("lockstep-store 1 gen-0000000000000001 00000000\n"))
+	f.Add([]byte("lockstep-store 2 gen-0000000000000001 00000000\n"))
 	f.Add(formatCurrent(1))
 	f.Add(formatCurrent(1<<63 - 1))
 	f.Fuzz(func(t *testing.T, b []byte) {
