@@ -20,7 +20,7 @@ type rule struct {
 // testSupport lists the packages that exist for tests and benchmarks. The demo is among them
 // because it drives real processes with the test harness.
 var testSupport = []string{
-	"internal/testutil", "internal/vfs/vfstest", "daemon/control/controltest", "daemon/bench", "meta/plain", "cli/demo",
+	"internal/testutil", "internal/vfs/vfstest", "daemon/control/controltest", "daemon/bench", "cli/demo",
 	"meta/rules/rulestest",
 }
 
