@@ -17,13 +17,13 @@ type Batch struct {
 	b         *kv.Batch
 	maxFile   uint64
 	written   map[string]struct{} // keys of the synced tree that this batch has set
-	touched   map[id.Folder]*Touched
+	dirty     dirtyFolders
 	movedDirs bool
 }
 
 // NewBatch starts a batch; end it with Commit or Discard.
 func (d *DB) NewBatch() *Batch {
-	return &Batch{d: d, b: d.kv.NewBatch(), written: map[string]struct{}{}}
+	return &Batch{d: d, b: d.kv.NewBatch(), written: map[string]struct{}{}, dirty: dirtyFolders{}}
 }
 
 // Kept notes that the file with a number was displaced to a kept path.
@@ -95,7 +95,7 @@ func setFolder(b *kv.Batch, f Folder) {
 // DropFolder forgets a folder: its mapping and every record of its paths. The
 // queue stays, for what was proposed is under way.
 func (b *Batch) DropFolder(f id.Folder) {
-	for _, kind := range []byte{keyFolder, keyRow, keyLocation, keyInode, keyKept, keyPlace, keyBack, keySettings, keyHeld, keySession, keyRotten} {
+	for _, kind := range []byte{keyFolder, keyRow, keyLocation, keyInode, keyKept, keyPlace, keyBack, keySettings, keyHeld, keyDisk, keyUndo, keyRotten} {
 		prefix := folderKey(kind, f)
 		b.b.DeleteRange(prefix, kv.PrefixEnd(prefix))
 	}
@@ -117,7 +117,7 @@ func (b *Batch) Commit(durable bool) error {
 	if b.movedDirs {
 		b.d.dirs.Store(new(sync.Map))
 	}
-	b.d.addTouched(b.touched)
+	b.d.addDirty(b.dirty)
 	return nil
 }
 

@@ -99,7 +99,7 @@ func TestGoldenStore(t *testing.T) {
 	b := d.NewBatch()
 	b.SetFolder(mapping)
 	b.Put(goldenFolder, "top", goldenRows[1], nil)
-	b.SetSession(goldenFolder, Session{Boot: "boot", Clean: true, Firm: 3, Seen: 4, Cut: 5})
+	b.SetDiskState(goldenFolder, DiskState{Boot: "boot", Clean: true, Durable: 3, Checked: 5})
 	b.Put(goldenFolder, "dir/sub/file\xff", goldenRows[2], nil)
 	b.Kept(goldenFolder, id.ReservedName+"/kept/0-1", 7)
 	for _, p := range goldenPlacements {

@@ -21,7 +21,8 @@ const (
 
 	keySettings = 'S'
 	keyHeld     = 'H'
-	keySession  = 'E'
+	keyDisk     = 'E'
+	keyUndo     = 'U'
 	keyRotten   = 'D'
 )
 

@@ -25,8 +25,9 @@ type DB struct {
 
 	takeOverMu sync.Mutex // held while what is to be taken over changes
 
-	touchedMu sync.Mutex
-	touched   map[id.Folder]*Touched // what was recorded since the last epoch. Guarded by touchedMu.
+	dirtyMu  sync.Mutex
+	dirty    dirtyFolders
+	lastUndo atomic.Uint64 // orders the undo log
 }
 
 // Options of Open.
@@ -46,7 +47,7 @@ func Open(dir string, o Options) (*DB, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open local index: %w", err)
 	}
-	d := &DB{kv: k, touched: make(map[id.Folder]*Touched)}
+	d := &DB{kv: k, dirty: dirtyFolders{}}
 	d.dirs.Store(new(sync.Map))
 	last, err := d.lastFile()
 	if err != nil {
@@ -186,14 +187,11 @@ type Folder struct {
 	Seen   id.Revision `json:"seen"`
 	Hash   id.Digest   `json:"hash"`
 	Behind bool        `json:"behind"`
-	// Moved: the user says that the root has moved here, and the records have not been
-	// made right for that yet.
+	// Moved is true if the user has moved or copied the root, and the rows do not reflect that yet.
 	Moved bool `json:"moved,omitempty"`
-	// Strange: the node goes on with another history than the records were made with, and
-	// they have not been compared with it yet.
-	Strange bool `json:"strange,omitempty"`
-	// Ahead, with Strange: that history is the beginning of the one that the records were made with. What they
-	// have and it lacks is newer than all of it.
+	// Diverged is true if the history was replaced, and the rows have not been compared with it yet.
+	Diverged bool `json:"diverged,omitempty"`
+	// Ahead is set with Diverged if the new history is a prefix of the old one.
 	Ahead bool `json:"ahead,omitempty"`
 	// Kept are the patterns of what was kept here before: what they leave out and is
 	// kept now has not been compared with history yet. The newest comes last.

@@ -27,13 +27,11 @@ func (d *DB) SetNote(name string, data []byte, sync bool) error {
 	return b.Commit(sync)
 }
 
-// NewHistory is called when the node goes on with another record of the cluster's log than
-// the one it had: n is the index up to which that is known to be committed, instead of all
-// that was known. The folders' records may name revisions that the new history does not
-// have, or has otherwise: each folder's engine sees to that once, for Folder.Strange.
+// NewHistory records that the node's history was replaced by one that is committed up to log
+// index n. It sets Diverged on every folder.
 func (d *DB) NewHistory(n uint64) error { return d.newHistory(n, false) }
 
-// ShorterHistory is NewHistory for the node's own history, of which the end may be lost: see Folder.Ahead.
+// ShorterHistory is like NewHistory for a history that has only lost its end. See Folder.Ahead.
 func (d *DB) ShorterHistory(n uint64) error { return d.newHistory(n, true) }
 
 func (d *DB) newHistory(n uint64, own bool) (err error) {
@@ -59,8 +57,8 @@ func (d *DB) newHistory(n uint64, own bool) (err error) {
 		return err
 	}
 	for _, f := range all {
-		f.Ahead = own && (f.Ahead || !f.Strange)
-		f.Strange, f.Seen, f.Behind = true, 0, true
+		f.Ahead = own && (f.Ahead || !f.Diverged)
+		f.Diverged = true
 		setFolder(b, f)
 	}
 	return b.Commit(true)

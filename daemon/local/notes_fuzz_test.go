@@ -27,7 +27,7 @@ func FuzzNotes(f *testing.F) {
 	const path id.Path = "a"
 	f.Fuzz(func(t *testing.T, v []byte) {
 		b := d.NewBatch()
-		for _, k := range []byte{keyFolder, keySettings, keyHeld, keySession} {
+		for _, k := range []byte{keyFolder, keySettings, keyHeld, keyDisk} {
 			b.b.Set(folderKey(k, goldenFolder), v)
 		}
 		b.b.Set(rottenKey(goldenFolder, path), v)
@@ -47,7 +47,7 @@ func FuzzNotes(f *testing.F) {
 			return x, err
 		}, func(b *Batch, x Held) { b.SetHeld(goldenFolder, x) })
 		readAgain(t, d, func() (x Session, err error) {
-			x, _, err = d.Session(goldenFolder)
+			x, _, err = d.DiskState(goldenFolder)
 			return x, err
 		}, func(b *Batch, x Session) { b.SetSession(goldenFolder, x) })
 		readAgain(t, d, func() (x Rotten, err error) {

@@ -15,9 +15,6 @@ import (
 // Row is a record of the synced tree. Only those fields of its Stat that detect changes are stored.
 type Row = reconcile.Record
 
-// Doubtful is the epoch of a file whose fsync failed. A later fsync does not make it durable.
-const Doubtful = 1<<64 - 1
-
 const rowVersion = 2
 
 // Flags of an encoded row.

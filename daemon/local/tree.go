@@ -201,13 +201,13 @@ func (d *DB) FilePath(n uint64) (f id.Folder, p id.Path, ok bool, err error) {
 // order, but must be of different entries and must leave a valid tree. It does not drop u.Old.File.
 func (b *Batch) Update(f id.Folder, u reconcile.Update) {
 	old, r := u.Old, u.New
+	r.Epoch = b.trackDurability(f, old, r)
 	moved := old.ID != r.ID || old.Location != r.Location
 	newInode := old.ID != r.ID || old.Stat.Ino != r.Stat.Ino
 	if old.Exists() && moved {
 		b.deleteUnlessSet(rowKey(f, old.Location))
 		b.deleteUnlessSet(locationKey(f, old.ID))
 		b.movedDirs = b.movedDirs || old.Kind == entry.Dir
-		b.touch(f, u.Path)
 	}
 	// A stale inode row is harmless, so a failed read can be ignored.
 	if key := inodeKey(f, old.Stat.Ino); old.Exists() && newInode && slices.Equal(b.d.Tree(f).read(key), old.ID[:]) {
@@ -215,13 +215,6 @@ func (b *Batch) Update(f id.Folder, u reconcile.Update) {
 	}
 	if !r.Exists() {
 		return
-	}
-	switch {
-	case r.Fsynced:
-		r.Epoch = 0
-	case r.Epoch == 0, r.Epoch != Doubtful && (moved || !old.Stat.Same(r.Stat)):
-		r.Epoch = b.d.epoch.Load()
-		b.touch(f, u.Path)
 	}
 	b.set(rowKey(f, r.Location), AppendRow(make([]byte, 0, 192), r))
 	if moved {
