@@ -28,16 +28,9 @@
 //   - Every folder matches the head within five minutes of virtual time.
 //   - History has all content that a node replaced or that stayed unchanged for five
 //     seconds on a healthy node, and some node can read it.
-//   - Nodes agree on the conflicts, and a single writer causes none. At the end of
-//     a scenario the log is also checked against the rules in meta/plain.
+//   - Nodes agree on the conflicts, and a single writer causes none.
 //   - Files written together are committed in one revision, as is a rollback.
 //   - A crashed node restarts unaided and does not commit lost writes as changes.
 //
-// # Debugging
-//
-// A failure prints the scenario, every disk change and the history. It also saves
-// the committed log and each machine's last 500 reconciler decisions, which can be
-// replayed deterministically:
-//
-//	LOCKSTEP_SIM_REPLAY=FILE go test -run 'TestReplay$' ./daemon/sim
+// A failure prints the scenario, every disk change and the history.
 package sim

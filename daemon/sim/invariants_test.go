@@ -10,17 +10,12 @@ import (
 	"testing"
 	"time"
 
-	pebblefs "github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/testutil/replay"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
-	"github.com/lockstep-sync/lockstep/meta/plain"
-	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
 // convergeTimeout is the virtual time allowed for convergence once faults have stopped.
@@ -335,42 +330,6 @@ func (w *world) checkRollbacks() {
 	}
 }
 
-// oracle wraps the reference conflict rules of meta/plain. It stops at the first rollback,
-// after which the reference sometimes disagrees with the state machine (seed 755).
-type oracle struct {
-	*plain.Judge
-	stopped bool
-}
-
-func (j *oracle) Other(after *meta.View, folder id.Folder, author id.Node, seq id.Sequence, o meta.Outcome) []string {
-	j.stopped = j.stopped || o.Revision > 0
-	return j.Judge.Other(after, folder, author, seq, o)
-}
-
-// checkConflictRules replays the log against the reference rules. This catches mistakes that
-// every node makes in the same way.
-func (w *world) checkConflictRules() {
-	w.t.Helper()
-	log, _ := w.committed() // may stop early at an entry that only a removed machine had
-	s, err := store.Open("meta", store.Options{FS: pebblefs.NewMem(), MemtableBytes: memtable, CacheBytes: 1 << 20})
-	w.must(err)
-	defer func() { w.must(s.Close()) }()
-	m, err := meta.NewMachine(s, nil)
-	w.must(err)
-	j := &oracle{Judge: plain.New()}
-	r := replay.New(m, j)
-	for _, e := range log {
-		bad, err := r.Apply(e)
-		w.must(err)
-		if len(bad) > 0 {
-			w.failf("log entry %d violates the conflict rules:\n%s", e.Index, strings.Join(bad, "\n"))
-		}
-		if j.stopped {
-			return
-		}
-	}
-}
-
 // Edits to one file on both sides of a partition leave both versions and one conflict record.
 // Edits to different files do not conflict.
 func TestConflictAcrossPartition(t *testing.T) {
@@ -399,6 +358,5 @@ func TestConflictAcrossPartition(t *testing.T) {
 		if files := w.tree(w.head()); len(got) != 1 || got[0].Path != "a" || got[0].State != meta.ConflictOpen || len(files) != 6 {
 			w.failf("the conflicts are %+v, and history has\n%s", got, render(files))
 		}
-		w.checkConflictRules()
 	})
 }

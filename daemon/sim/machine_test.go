@@ -44,8 +44,7 @@ type machine struct {
 	nodeSkew    atomic.Int64 // offset of the node's clock, in ns
 	diskLatency atomic.Int64 // maximum latency of folder I/O, in ns
 	packLatency atomic.Int64 // maximum latency of pack reads, in ns
-	decisions   decisionLog
-	faulty      bool // a disk fault was injected, so the node may stop
+	faulty      bool         // a disk fault was injected, so the node may stop
 
 	mu      sync.Mutex
 	boots   int        // number of reboots
@@ -160,7 +159,7 @@ func (m *machine) start() {
 	disk, boot := m.disk, fmt.Sprintf("%d/%d", m.boots, m.mounts) // copied because crash changes them while the node runs
 	p.engine = folder.New(folder.Options{
 		ID: w.folder, Root: "/" + m.name, Self: m.id, Machine: p.machine, Local: p.local, Chunks: p.chunks, Lane: lane,
-		Peers: p, Wake: p.wake, Caught: p.waitCaughtUp, Log: log, Signals: p.signals, Decide: m.decide, Boot: func(string) string { return boot },
+		Peers: p, Wake: p.wake, Caught: p.waitCaughtUp, Log: log, Signals: p.signals, Boot: func(string) string { return boot },
 		FS: func(string) (vfs.FS, error) { return noCloseFS{disk}, nil },
 	})
 	disk.Observe(p.observe)

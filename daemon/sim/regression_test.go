@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // These cases are reduced from failing seeds. A single writer must never cause a conflict.
@@ -93,8 +94,8 @@ func TestLateProposal(t *testing.T) {
 		m.start()
 		w.must(u.write("a", "two"))
 		w.converge() // this commit proves that the new session has started
-		body, err := meta.EncodeCommand(meta.CommitCmd{Folder: w.folder, Origin: meta.OriginEdit, Changes: []meta.Change{
-			{Op: meta.OpPut, Path: "late", Entry: meta.Entry{Kind: meta.Dir, Mode: 0o755}, Mask: meta.FieldsAll},
+		body, err := meta.EncodeCommand(meta.CommitCmd{Folder: w.folder, Origin: meta.OriginEdit, Changes: []entry.Change{
+			{ID: entry.ID{1}, Version: entry.VersionID{1}, New: entry.Entry{Kind: entry.Dir, Location: entry.Location{Name: "late"}}},
 		}})
 		w.must(err)
 		out, err := m.running().Propose(context.Background(), meta.Envelope{Node: m.id, Session: previous, Lane: w.folder, Sequence: lane().Last + 1}, body)

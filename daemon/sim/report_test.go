@@ -4,9 +4,10 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
+	"os/exec"
 	"runtime/debug"
 	"runtime/pprof"
+	"strings"
 	"testing"
 	"time"
 )
@@ -46,14 +47,6 @@ func (w *world) reportPanic() {
 // dumpTrace writes the trace to stderr, because a panic may discard the test log.
 func (w *world) dumpTrace(reason any) {
 	fmt.Fprintf(os.Stderr, "%s\nseed %d: %v\n", w.formatTrace(), w.seed, reason)
-	saved := make(chan string, 1)
-	go func() { saved <- w.saveForReplay() }()
-	select {
-	case s := <-saved:
-		fmt.Fprint(os.Stderr, s)
-	case <-time.After(3 * time.Second): // within the margin that startWatchdog leaves before the deadline
-		fmt.Fprintln(os.Stderr, "Timed out saving the replay file; a lock is probably held.")
-	}
 }
 
 // reportErrors adds the failure report after a non-fatal error, such as one from a background
@@ -67,7 +60,7 @@ func (w *world) reportErrors() {
 	}
 }
 
-// report saves a replay file and returns the trace, the history and replay instructions.
+// report returns the trace and the history.
 func (w *world) report() string {
 	w.mu.Lock()
 	w.reported = true
@@ -79,14 +72,28 @@ func (w *world) report() string {
 			break
 		}
 	}
-	return trace + w.saveForReplay()
+	return trace
 }
 
-// saveForReplay writes the replay file and returns instructions for using it.
-func (w *world) saveForReplay() string {
-	path := filepath.Join(os.TempDir(), fmt.Sprintf("lockstep-sim-%d.log", w.seed))
-	if err := w.save(path); err != nil {
-		return fmt.Sprintf("The replay file is incomplete: %v\n", err)
+// Both a non-fatal error and a panic must print the trace.
+func TestFailurePrintsTrace(t *testing.T) {
+	t.Parallel()
+	const fails = "LOCKSTEP_SIM_FAILS"
+	if how := os.Getenv(fails); how != "" {
+		simulate(t, 1, 1, func(w *world) {
+			w.must(newUser(w.machines[0]).write("a", "one"))
+			if how == "panic" {
+				panic("something is wrong")
+			}
+			w.t.Error("something is wrong")
+		})
+		return
 	}
-	return fmt.Sprintf("To replay: LOCKSTEP_SIM_REPLAY=%s go test -run 'TestReplay$' ./daemon/sim\n", path)
+	for _, how := range []string{"error", "panic"} {
+		c := exec.Command(os.Args[0], "-test.run", "^TestFailurePrintsTrace$")
+		c.Env = append(os.Environ(), fails+"="+how)
+		if out, err := c.CombinedOutput(); err == nil || !strings.Contains(string(out), "n1's disk: write a") {
+			t.Errorf("%s: %v\n%s", how, err, out)
+		}
+	}
 }

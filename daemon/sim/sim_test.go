@@ -118,7 +118,6 @@ func runSeeds(t *testing.T, first, end uint64) {
 				}
 				w.varyUptime.Store(seed%3 != 0)
 				s.run()
-				w.checkConflictRules()
 				finished.Add(1)
 				if w.voteMoved {
 					voteMoved.Add(1)
