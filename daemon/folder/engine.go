@@ -29,6 +29,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/ingest"
 	"github.com/lockstep-sync/lockstep/daemon/folder/outbox"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull"
+	"github.com/lockstep-sync/lockstep/daemon/folder/recovery"
 	"github.com/lockstep-sync/lockstep/daemon/folder/schedule"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/local"
@@ -130,6 +131,7 @@ type Engine struct {
 	ws       *workspace.Workspace
 	watch    *watcher.Watcher
 	puller   *pull.Puller
+	recovery *recovery.Guard
 	board    *board
 	requests chan request
 
@@ -143,15 +145,20 @@ type Engine struct {
 // New returns an engine. It does no I/O.
 func New(o Options) *Engine {
 	o.Mode = cmp.Or(o.Mode, ModeBoth)
+	if o.Boot == nil {
+		o.Boot = vfs.BootID
+	}
 	ws := o.workspace()
 	e := &Engine{
 		opts: o, ws: ws, board: newBoard(o), requests: make(chan request),
 		policy: o.policy(), outbox: outbox.New(ws, o.Lane), pulls: schedule.New(),
 	}
+	e.recovery = recovery.NewGuard(ws)
 	e.puller = pull.New(pull.Options{
 		Workspace: ws, Peers: o.Peers, Share: o.Share, ReceiveOnly: e.policy.ReceiveOnly,
 		Prefer:         func() []id.Node { return e.board.get().authors },
 		Propose:        e.proposeLateWrite,
+		Damaged:        e.recovery.Damaged,
 		HasOnlyIgnored: func(f vfs.FS, p id.Path) bool { return e.watch.HasOnlyIgnored(f, p) },
 	})
 	index := watcherIndex{ws, o.Only, e.board}
@@ -160,6 +167,7 @@ func New(o Options) *Engine {
 		Installing: e.puller.Installing, ScanEvery: o.ScanEvery, Settle: o.Settle, Injector: o.Signals, Log: o.Log,
 	})
 	e.ingester = ingest.New(ws, e.watch, e.outbox, ingest.Options{
+		Hold:        e.recovery.Hold,
 		ReceiveOnly: e.policy.ReceiveOnly,
 	})
 	return e
@@ -188,6 +196,8 @@ func (e *Engine) run(ctx context.Context) error {
 		if err := e.start(ctx, l); err != nil {
 			return err
 		}
+		defer e.recovery.Stop()
+		components = append(components, func(ctx context.Context) error { return e.recovery.Run(ctx, e.do) })
 		components = append(components, l.run, e.watch.Run, e.puller.Run)
 	}
 	g, ctx := errgroup.WithContext(ctx)
@@ -211,6 +221,15 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 	}
 	e.board.update(func(s *snapshot) { s.phase, s.queued = StateWaitingForLog, e.outbox.Len() })
 	if err := e.opts.Caught(ctx); err != nil {
+		return err
+	}
+	if err := recovery.AdoptMovedRoot(ctx, e.ws); err != nil {
+		return err
+	}
+	if err := e.recovery.Start(ctx, e.opts.Boot(e.ws.Root)); err != nil {
+		return err
+	}
+	if err := recovery.AdoptHistory(e.ws, e.outbox, e.policy.ReceiveOnly); err != nil {
 		return err
 	}
 	// The watcher must know which ignore files are still to come.

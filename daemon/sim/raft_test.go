@@ -14,12 +14,11 @@ import (
 // raftLog is an in-memory Raft log and stable store in which every write is durable.
 type raftLog struct {
 	*raft.InmemStore
-	off     *atomic.Bool // set during a crash to reject writes
-	archive *logArchive
+	off *atomic.Bool // set during a crash to reject writes
 }
 
 func newRaftLog() raftLog {
-	return raftLog{raft.NewInmemStore(), new(atomic.Bool), &logArchive{entries: make(map[uint64]*raft.Log)}}
+	return raftLog{raft.NewInmemStore(), new(atomic.Bool)}
 }
 
 var errPower = errors.New("the power is off")
@@ -39,7 +38,6 @@ func (l raftLog) DeleteRange(lo, hi uint64) error {
 	if l.off.Load() {
 		return errPower
 	}
-	l.archive.add(l.InmemStore, max(lo, 1), hi)
 	return l.InmemStore.DeleteRange(max(lo, 1), hi) // InmemStore miscounts if the range starts at 0
 }
 

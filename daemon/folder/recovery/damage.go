@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"syscall"
 	"time"
 
 	"github.com/zeebo/blake3"
@@ -43,7 +45,7 @@ func moveToTorn(ws *workspace.Workspace, f vfs.FS, from, name id.Path, st vfs.St
 	if now, _ := f.Lstat(from); !now.Same(st) {
 		return false, nil
 	}
-	to, err := workspace.SetAside(f, tornDir, name, func(to id.Path) error { return f.Rename(from, to, vfs.NoReplace) })
+	to, err := renameToTorn(f, from, name)
 	if err != nil {
 		ws.Log.Warn("failed to move aside a file that a power loss damaged", "path", name, "error", err)
 		return false, nil
@@ -60,6 +62,20 @@ func moveToTorn(ws *workspace.Workspace, f vfs.FS, from, name id.Path, st vfs.St
 	return true, nil
 }
 
+// renameToTorn adds a number to the date if the name is taken.
+func renameToTorn(f vfs.FS, from, name id.Path) (to id.Path, err error) {
+	today := tornDir + "/" + time.Now().UTC().Format(time.DateOnly)
+	for dir, n := today, 2; ; dir, n = fmt.Sprintf("%s-%d", today, n), n+1 {
+		to = id.Path(dir) + "/" + name
+		if err = vfs.Mkdirs(f, to.Dir()); err == nil {
+			err = f.Rename(from, to, vfs.NoReplace)
+		}
+		if n > 1000 || !errors.Is(err, fs.ErrExist) && !errors.Is(err, syscall.ENOTDIR) {
+			return to, err
+		}
+	}
+}
+
 // Damaged implements pull.Options.Damaged. It moves a displaced file to tornDir if it has not been
 // touched since a power loss, and is no newer than the version that it should contain.
 func (g *Guard) Damaged(_ context.Context, file materialize.DisplacedFile, _ vfs.Handle) (bool, error) {
@@ -72,8 +88,8 @@ func (g *Guard) Damaged(_ context.Context, file materialize.DisplacedFile, _ vfs
 	view := g.ws.Machine.View()
 	defer view.Close()
 	head, modTime := view.Entries(g.ws.ID), reconcile.AttributesOf(file.Stat).ModTime
-	known := modTime == file.Was.ModTime
-	for v := range head.Versions(file.Was.ID) {
+	known := file.Stat.MTime == file.Was.MTime
+	for v := range head.Versions(file.WasVersion.ID) {
 		known = known || modTime == v.ModTime
 	}
 	if !known {

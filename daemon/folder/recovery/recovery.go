@@ -85,13 +85,9 @@ func (g *Guard) Run(ctx context.Context, do workspace.Do) error {
 		if !dirtied.IsZero() && (time.Since(dirtied) >= flushIdle || time.Since(last) >= flushInterval) {
 			var epoch uint64
 			var dirty local.Dirty
-			err := do(ctx, func() (err error) {
-				epoch, dirty, err = g.ws.Local.EndEpoch(g.ws.ID)
-				return err
-			})
-			if err != nil {
-				g.ws.Local.MarkDirty(g.ws.ID) // The epoch may have ended.
-				return err
+			var err error
+			if do(ctx, func() error { epoch, dirty, err = g.ws.Local.EndEpoch(g.ws.ID); return nil }) != nil || err != nil {
+				return err // If do fails, the folder is stopping.
 			}
 			if err := g.flush(epoch, dirty, false); err != nil {
 				return err
@@ -110,12 +106,14 @@ func (g *Guard) Run(ctx context.Context, do workspace.Do) error {
 
 // Stop records a clean shutdown, unless that could mean waiting for a large copy to reach the disk.
 // Call it when nothing writes rows any more.
-func (g *Guard) Stop() error {
+func (g *Guard) Stop() {
 	epoch, dirty, err := g.ws.Local.EndEpoch(g.ws.ID)
-	if err != nil || dirty.All {
-		return err
+	if err == nil && !dirty.All {
+		err = g.flush(epoch, dirty, true)
 	}
-	return g.flush(epoch, dirty, true)
+	if err != nil {
+		g.ws.Log.Warn("failed to record a clean shutdown", "error", err)
+	}
 }
 
 func (g *Guard) flush(epoch uint64, dirty local.Dirty, stopping bool) error {
