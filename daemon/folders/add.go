@@ -5,15 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/adopt"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/local"
-	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
@@ -146,22 +149,24 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res control.Folde
 		return res, err
 	}
 	defer s.chunks.Lease()() // prevent garbage collection until the new chunks are referenced
-	o := folder.SurveyOptions{ID: f, Root: res.Path, Machine: s.machine, Local: s.local, Self: s.opts.Members.Self(), Only: selection, HeadOnly: unrelated}
 	if !res.DryRun {
-		o.Chunks = s.chunks
+		if err := folder.Forget(s.local, s.chunks, f); err != nil { // left by an interrupted join
+			return res, err
+		}
 	}
-	sv, err := folder.NewSurvey(o)
+	ws := &workspace.Workspace{ID: f, Root: res.Path, Self: s.opts.Members.Self(), Machine: s.machine, Local: s.local, Chunks: s.chunks, Log: s.manager.opts.Log}
+	a, err := adopt.Open(adopt.Options{Workspace: ws, Only: selection, HeadOnly: unrelated, DryRun: res.DryRun})
 	if err != nil {
 		return res, control.Errorf(control.CodeFailed, "add folder: compare %s with the folder: %w", res.Path, err)
 	}
 	defer func() {
 		if err != nil && !res.DryRun && !s.manager.mapped(f) {
-			err = withCleanup(err, sv.Undo())
+			err = withCleanup(err, folder.Forget(s.local, s.chunks, f))
 		}
-		err = withCleanup(err, sv.Close())
+		err = withCleanup(err, a.Close())
 	}()
 	// This reads every file, so the commit timeout does not apply.
-	plan, err := sv.Run(ctx)
+	plan, err := a.Compare(ctx)
 	if err != nil {
 		return res, control.Errorf(control.CodeFailed, "add folder: compare %s with the folder: %w", res.Path, err)
 	}
@@ -178,7 +183,7 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res control.Folde
 		return res, needsPreferenceError(res)
 	}
 	if res.Plan.Different.Count > 0 {
-		if res.Saved, err = s.applyPreference(ctx, f, sv, prefer); err != nil {
+		if res.Saved, err = s.applyPreference(ctx, f, a, prefer); err != nil {
 			return res, err
 		}
 	}
@@ -197,39 +202,39 @@ func withCleanup(err, cleanup error) error {
 }
 
 // applyPreference resolves the differing paths before the engine starts.
-func (s *Service) applyPreference(ctx context.Context, f id.Folder, sv *folder.Survey, prefer string) (*control.SavedFiles, error) {
+func (s *Service) applyPreference(ctx context.Context, f id.Folder, a *adopt.Adopter, prefer string) (*control.SavedFiles, error) {
 	switch prefer {
 	case "mine":
-		return nil, sv.PreferMine()
+		return nil, a.PreferMine()
 	case "cluster":
-		archived, err := s.archiveLocal(ctx, f, sv)
+		archived, err := s.archiveLocal(ctx, f, a)
 		if err != nil {
 			return nil, err
 		}
-		return archived, sv.PreferCluster()
+		return archived, a.PreferCluster()
 	}
 	return nil, nil // the engine will create conflict copies
 }
 
 // archiveLocal saves the differing local files in history. It commits them under a new
 // directory and immediately deletes it, so they can be restored but stay on no node's disk.
-func (s *Service) archiveLocal(ctx context.Context, f id.Folder, sv *folder.Survey) (*control.SavedFiles, error) {
-	dir := id.Path(fmt.Sprintf("replaced-on-%s-%s", s.opts.NodeName, time.Now().UTC().Format("20060102-150405")))
-	changes, err := sv.Mine(ctx, dir)
-	if err != nil || len(changes) == 0 {
+func (s *Service) archiveLocal(ctx context.Context, f id.Folder, a *adopt.Adopter) (*control.SavedFiles, error) {
+	dir := fmt.Sprintf("replaced-on-%s-%s", s.opts.NodeName, time.Now().UTC().Format("20060102-150405"))
+	creates, files, err := a.Archive(ctx, dir)
+	if err != nil || len(creates) == 0 {
 		return nil, err
 	}
-	parts := splitChanges(changes)
+	newID, deletes := workspace.NewIDs(), make([]entry.Change, 0, len(creates))
+	for _, c := range slices.Backward(creates) {
+		deletes = append(deletes, entry.Change{ID: c.ID, Version: newID(), Base: c.Version, Old: c.New, Saved: c.Saved})
+	}
+	parts := slices.Collect(slices.Chunk(creates, meta.MaxChanges))
+	complete := len(parts) - 1
+	parts = slices.AppendSeq(parts, slices.Chunk(deletes, meta.MaxChanges))
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
-	outs, err := s.proposer.Series(ctx, f, len(parts)+1, func(i int, before id.Sequence) meta.Command {
-		cmd := meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Message: "local files saved before joining with --prefer cluster"}
-		if i < len(parts) {
-			cmd.Changes = parts[i]
-		} else {
-			cmd.Changes = []meta.Change{{Op: meta.OpDelete, Path: dir, Base: meta.Base{Own: before}}}
-		}
-		return cmd
+	outs, err := s.proposer.Series(ctx, f, len(parts), func(i int, _ id.Sequence) meta.Command {
+		return meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Message: "local files saved before joining with --prefer cluster", Changes: parts[i]}
 	})
 	if err != nil {
 		return nil, s.opts.Quorum.CommitError("add folder", err, "no local files were changed; try again later")
@@ -239,29 +244,16 @@ func (s *Service) archiveLocal(ctx context.Context, f id.Folder, sv *folder.Surv
 			return nil, control.Errorf(control.CodeFailed, "add folder: the cluster refused to save the differing files in history: %s", o.Reason)
 		}
 	}
-	last := outs[len(parts)-1]
-	return &control.SavedFiles{Path: string(dir), Revision: uint64(last.Revision), Files: len(changes)}, nil
-}
-
-// splitChanges divides changes into batches that fit the commit size limit.
-func splitChanges(all []meta.Change) (out [][]meta.Change) {
-	weight, from := 0, 0
-	for i, c := range all {
-		if weight += c.Weight(); weight > meta.MaxWeight && i > from {
-			out, from, weight = append(out, all[from:i]), i, c.Weight()
-		}
-	}
-	return append(out, all[from:])
+	return &control.SavedFiles{Path: dir, Revision: uint64(outs[complete].Revision), Files: files}, nil
 }
 
 // planOf converts a plan to its API form. pruned is true if the folder's history has been
 // pruned.
-func planOf(p folder.Plan, prefer string, pruned bool) *control.FolderPlan {
-	by := func(st reconcile.Standing) control.PlanPaths { return planPaths(p.By[st], p.First[st]) }
+func planOf(r adopt.Report, prefer string, pruned bool) *control.FolderPlan {
 	out := &control.FolderPlan{
-		Equal: by(reconcile.Equal), Older: by(reconcile.Older), DeletedThere: by(reconcile.Gone),
-		OnlyThere: planPaths(p.OnlyThere, p.FirstOnlyThere), OnlyHere: by(reconcile.Fresh),
-		Different: by(reconcile.Different), Unread: planPaths(p.Unread, p.FirstUnread),
+		Equal: planPaths(r.Equal), Older: planPaths(r.Older), DeletedThere: planPaths(r.Gone),
+		OnlyThere: planPaths(r.OnlyThere), OnlyHere: planPaths(r.OnlyHere),
+		Different: planPaths(r.Different), Unread: planPaths(r.Unread),
 		Limit: PlanLimit, Prefer: prefer,
 	}
 	out.MayBeOld = pruned && out.Different.Count+out.OnlyHere.Count > 0
@@ -269,9 +261,9 @@ func planOf(p folder.Plan, prefer string, pruned bool) *control.FolderPlan {
 	return out
 }
 
-func planPaths(n int, first []id.Path) control.PlanPaths {
-	out := control.PlanPaths{Count: n, First: []control.PlanPath{}}
-	for _, p := range first {
+func planPaths(paths adopt.Paths) control.PlanPaths {
+	out := control.PlanPaths{Count: paths.Count, First: []control.PlanPath{}}
+	for _, p := range paths.First {
 		text, b64 := control.EncodePath(string(p))
 		out.First = append(out.First, control.PlanPath{Path: text, PathB64: b64})
 	}

@@ -139,6 +139,19 @@ func (w *Workspace) DropFile(b *local.Batch, file uint64) {
 	}
 }
 
+// Store durably stores content that is not in the folder. The caller must hold a lease on the chunk
+// store until it has queued a command that refers to the content.
+func (w *Workspace) Store(ctx context.Context, r io.ReaderAt, size int64) (chunks.File, error) {
+	if err := w.Room(); err != nil {
+		return chunks.File{}, err
+	}
+	f, err := w.Chunks.Ingest(ctx, r, size, chunks.Pack)
+	if err != nil {
+		return chunks.File{}, err
+	}
+	return f, w.Chunks.Sync(ctx)
+}
+
 // ErrNoRoom is wrapped by the errors of a reader from WhileRoom.
 var ErrNoRoom = errors.New("not enough space to store the content")
 

@@ -1,0 +1,81 @@
+package adopt
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// PreferMine makes the differing files edits of the head. A difference in kind remains a conflict.
+func (a *Adopter) PreferMine() error {
+	for _, it := range a.differing {
+		a.adoptAsEdit(it)
+	}
+	return a.flush()
+}
+
+func (a *Adopter) adoptAsEdit(it *item) {
+	if it.head.Kind == it.row.Kind {
+		// The row gets a stat that the file does not have, so that the file is read and proposed.
+		it.row.Entry = it.head.Entry
+		it.row.Stat = vfs.Stat{Kind: it.row.Stat.Kind, Mode: it.head.Mode, Size: it.head.Size, MTime: it.row.Stat.MTime + 1}
+		a.adopt(it, it.head.ID, it.head.Version)
+	}
+}
+
+// Archive durably stores the differing files. It returns changes that create them in a new top-level
+// directory, parents first, and the number of files. A file that cannot be read remains a conflict.
+func (a *Adopter) Archive(ctx context.Context, name string) (changes []entry.Change, files int, err error) {
+	newID, now := workspace.NewIDs(), entry.TimeOf(time.Now())
+	var create func(*item) entry.ID
+	create = func(it *item) entry.ID {
+		if it.archived == (entry.ID{}) {
+			e := entry.Entry{Kind: entry.Dir, Location: entry.Location{Name: name}, Attributes: entry.Attributes{Mode: 0o700}}
+			if it.parent != nil {
+				e = it.row.Entry
+				e.Parent = create(it.parent)
+			}
+			it.archived = newID()
+			changes = append(changes, entry.Change{ID: it.archived, Version: newID(), New: e, Saved: now})
+		}
+		return it.archived
+	}
+	for _, it := range a.differing {
+		ok, err := a.read(ctx, it, a.pack)
+		if err != nil {
+			return nil, 0, err
+		}
+		if !ok || (id.Path(name)+"/"+it.path).Check() != nil {
+			continue
+		}
+		if create(it); it.row.Kind != entry.Dir {
+			files++
+		}
+	}
+	return changes, files, a.ws.Chunks.Sync(ctx)
+}
+
+func (a *Adopter) pack(ctx context.Context, it *item, r io.ReaderAt) (chunks.File, error) {
+	return a.ws.Chunks.Ingest(ctx, r, it.row.Stat.Size, chunks.Pack)
+}
+
+// PreferCluster lets the head replace the archived files. The caller must first commit the changes
+// from Archive, and then the deletion of those entries.
+func (a *Adopter) PreferCluster() error {
+	for _, it := range a.differing {
+		switch {
+		case it.archived == entry.ID{}:
+		case it.head.Kind == it.row.Kind:
+			a.adopt(it, it.head.ID, entry.VersionID{})
+		default:
+			a.adopt(it, it.archived, entry.VersionID{}) // That entry is deleted, so this one is removed.
+		}
+	}
+	return a.flush()
+}

@@ -1,0 +1,72 @@
+package adopt
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
+)
+
+// Reindex adopts the files of a folder whose index was lost, or those that an earlier "only" setting
+// excluded. It does nothing unless the folder's mapping records one of those events.
+func Reindex(ctx context.Context, ws *workspace.Workspace, only *ignore.Only) error {
+	m, _, err := ws.Local.Folder(ws.ID)
+	if err != nil || len(m.Kept) == 0 && !m.Anew {
+		return err
+	}
+	previous := make([]*ignore.Only, len(m.Kept))
+	for i, patterns := range m.Kept {
+		if previous[i], err = ignore.ParseOnly(patterns); err != nil {
+			return fmt.Errorf("read the previous \"only\" setting: %w", err)
+		}
+	}
+	a, err := Open(Options{Workspace: ws, Only: only, Tracked: func(p id.Path, isDir bool) bool {
+		return !m.Anew && !slices.ContainsFunc(previous, func(o *ignore.Only) bool { return !o.Includes(p, isDir) })
+	}})
+	if err != nil {
+		return err
+	}
+	defer a.Close()
+	report, err := a.Compare(ctx)
+	if err == nil && m.Anew {
+		ws.Log.Warn("the local index was lost; rebuilding it from the files on disk", "equal", report.Equal.Count, "differ", report.Different.Count)
+		err = a.adoptOwnEdits()
+	}
+	if err != nil {
+		return err
+	}
+	if err := cmp.Or(ws.Chunks.Sync(ctx), failpoint.Hit("folder/widened")); err != nil {
+		return err
+	}
+	m.Kept, m.Anew = nil, false
+	b := ws.Local.NewBatch()
+	b.SetFolder(m)
+	return b.Commit(true)
+}
+
+// adoptOwnEdits is like PreferMine for the files whose current content came from this node's disk.
+func (a *Adopter) adoptOwnEdits() error {
+	for _, it := range a.differing {
+		var written id.Revision
+		for r := range a.remote.Records(it.head.ID, a.remote.Revision(it.head.ID)) {
+			if r.Content != it.head.Content {
+				break
+			}
+			written = r.Revision
+		}
+		c, _, err := a.view.Commit(a.ws.ID, written)
+		if err != nil {
+			return err
+		}
+		if c.Node == a.ws.Self && c.Origin == meta.OriginEdit {
+			a.adoptAsEdit(it)
+		}
+	}
+	return a.flush()
+}

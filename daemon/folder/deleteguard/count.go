@@ -1,0 +1,97 @@
+package deleteguard
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/watcher"
+)
+
+// Missing describes the rows whose files are not on disk.
+type Missing struct {
+	// Roots lists the topmost paths, and Files has the files and symlinks at or below them.
+	Roots []id.Path
+	Files map[entry.ID]bool
+	// Deletes is the number of Files, without the objects that Git has packed.
+	Deletes int
+}
+
+// census is a comparison of the synced tree with the disk. gone and total include recent deletions.
+// gone excludes files whose content was just written under another name, as by a branch switch.
+type census struct {
+	Missing
+	gone, total int
+}
+
+// count takes a census as if the plan's moves had been applied. Files written after start are recent.
+func (g *Guard) count(f vfs.FS, plan reconcile.LocalPlan, start time.Time) (census, error) {
+	disk, packs := vfs.NewDirCache(f), newGitPacks(f)
+	defer disk.Close()
+	defer packs.close()
+	c := census{Missing: Missing{Files: map[entry.ID]bool{}}}
+	balance := map[id.Digest]int{} // missing files minus recently written ones
+	moved := map[entry.ID]id.Path{}
+	for _, u := range plan.Updates {
+		if u.New.Exists() {
+			moved[u.New.ID] = u.Path
+		}
+	}
+	dirs := map[entry.ID]id.Path{entry.Root: ""} // those that are on disk
+	err := g.ws.Local.Below(g.ws.ID, "", func(recorded id.Path, r local.Row) error {
+		p, present := moved[r.ID]
+		if dir, ok := dirs[r.Parent]; ok && !present {
+			p = dir.Join(r.Name)
+			if present = exists(disk, p, r.Kind); !present {
+				c.Roots = append(c.Roots, p)
+			}
+		}
+		switch {
+		case r.Kind == entry.Dir && present:
+			dirs[r.ID] = p
+		case r.Kind == entry.Dir, r.Lost():
+		case present:
+			if c.total++; r.Stat.CTime > start.UnixNano() {
+				balance[r.Hash]--
+			}
+		case !g.isTemporary(r, start):
+			c.Files[r.ID] = true
+			if c.total++; !packs.has(recorded) {
+				c.Deletes++
+				balance[r.Hash]++
+			}
+		}
+		return nil
+	})
+	for _, d := range g.stillDeleted(disk) {
+		if c.total++; !packs.has(d.path) {
+			balance[d.hash]++
+		}
+	}
+	for _, n := range balance {
+		c.gone += max(n, 0)
+	}
+	return c, cmp.Or(err, watcher.CheckOpened(f, g.ws.ID))
+}
+
+// stillDeleted returns the recent deletions whose paths have not been used again.
+func (g *Guard) stillDeleted(disk vfs.DirCache) map[id.Path]deletion {
+	out := map[id.Path]deletion{}
+	for _, d := range g.recent {
+		if _, tracked, _ := g.ws.Local.Get(g.ws.ID, d.path); !tracked && !exists(disk, d.path, entry.File) {
+			out[d.path] = d
+		}
+	}
+	return out
+}
+
+// exists reports whether a path is on disk or cannot be examined. A directory must still be one.
+func exists(disk vfs.DirCache, p id.Path, kind entry.Kind) bool {
+	st, err := workspace.Lstat(disk, p)
+	return err != nil || st.Kind == vfs.Dir || st.Kind != vfs.Absent && kind != entry.Dir
+}
