@@ -18,6 +18,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"path/filepath"
 	"time"
@@ -26,11 +27,14 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/fetch"
+	"github.com/lockstep-sync/lockstep/daemon/folder/adopt"
+	"github.com/lockstep-sync/lockstep/daemon/folder/deleteguard"
 	"github.com/lockstep-sync/lockstep/daemon/folder/ingest"
 	"github.com/lockstep-sync/lockstep/daemon/folder/outbox"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull"
 	"github.com/lockstep-sync/lockstep/daemon/folder/recovery"
 	"github.com/lockstep-sync/lockstep/daemon/folder/schedule"
+	"github.com/lockstep-sync/lockstep/daemon/folder/textmerge"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/propose"
@@ -132,6 +136,7 @@ type Engine struct {
 	watch    *watcher.Watcher
 	puller   *pull.Puller
 	recovery *recovery.Guard
+	deletes  *deleteguard.Guard
 	board    *board
 	requests chan request
 
@@ -166,8 +171,10 @@ func New(o Options) *Engine {
 		FS: ws.Open, Root: o.Root, Folder: o.ID, Index: index, Head: index, Only: o.Only,
 		Installing: e.puller.Installing, ScanEvery: o.ScanEvery, Settle: o.Settle, Injector: o.Signals, Log: o.Log,
 	})
+	e.deletes = deleteguard.New(ws, func() { e.board.update(func(*snapshot) {}) })
 	e.ingester = ingest.New(ws, e.watch, e.outbox, ingest.Options{
 		Hold:        e.recovery.Hold,
+		Review:      e.deletes.Review,
 		ReceiveOnly: e.policy.ReceiveOnly,
 	})
 	return e
@@ -188,6 +195,11 @@ func (e *Engine) Run(ctx context.Context) error {
 }
 
 func (e *Engine) run(ctx context.Context) error {
+	if !e.policy.ReceiveOnly {
+		if err := e.deletes.Load(); err != nil {
+			return err
+		}
+	}
 	components := []func(context.Context) error{}
 	if e.opts.Paused {
 		components = append(components, e.serveWhilePaused)
@@ -198,7 +210,11 @@ func (e *Engine) run(ctx context.Context) error {
 		}
 		defer e.recovery.Stop()
 		components = append(components, func(ctx context.Context) error { return e.recovery.Run(ctx, e.do) })
-		components = append(components, l.run, e.watch.Run, e.puller.Run)
+		components = append(components, l.run, e.watch.Run, e.puller.Run, e.deletes.Run)
+		if e.opts.Mode == ModeBoth {
+			merger := textmerge.Merger{Workspace: e.ws, Peers: e.opts.Peers, Submit: e.Submit}
+			components = append(components, merger.Run)
+		}
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	for _, run := range components {
@@ -232,6 +248,12 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 	if err := recovery.AdoptHistory(e.ws, e.outbox, e.policy.ReceiveOnly); err != nil {
 		return err
 	}
+	if err := adopt.Exclude(ctx, e.ws, e.opts.Only); err != nil {
+		return err
+	}
+	if err := adopt.Reindex(ctx, e.ws, e.opts.Only); err != nil {
+		return err
+	}
 	// The watcher must know which ignore files are still to come.
 	if err := l.withTrees(l.follow); err != nil {
 		return err
@@ -250,6 +272,11 @@ func (e *Engine) proposeLateWrite(ctx context.Context, b *local.Batch, c entry.C
 		return err
 	}
 	return e.ws.Local.Sync()
+}
+
+// Store is workspace.Workspace.Store.
+func (e *Engine) Store(ctx context.Context, r io.ReaderAt, size int64) (chunks.File, error) {
+	return e.ws.Store(ctx, r, size)
 }
 
 // Root returns the folder's absolute path.

@@ -5,112 +5,89 @@ import (
 	"fmt"
 
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
-// IgnoredPath is something on the disk that is not synced because a rule ignores it.
+// IgnoredPath is an untracked path on disk that a rule ignores.
 type IgnoredPath struct {
 	Path id.Path
 	Kind vfs.Kind
-	// RuleFile is the rule file's path, Line the rule's line in it and Pattern the rule
-	// as it is written. Line 0 is for a file that cannot be used; Pattern says why. Without
-	// a file Pattern is the "only=" that leaves the path out.
+	// RuleFile, Line and Pattern identify the rule. If the file is unusable, Line is 0 and Pattern says
+	// why. If the "only" setting excludes the path, RuleFile is empty and Pattern is that setting.
 	RuleFile id.Path
 	Line     int
 	Pattern  string
 }
 
-// Ignored calls emit with everything on the disk that is ignored and not tracked, the
-// topmost paths only, a directory's before those of the directories in it. The rules
-// are those in force at the time of the call.
+// Ignored calls emit for the topmost ignored paths. It finishes a directory before its subdirectories.
 func (e *Engine) Ignored(ctx context.Context, emit func(IgnoredPath) error) error {
-	if err := e.rulesRead(ctx); err != nil {
-		return err
-	}
-	f, err := e.openFS()
+	f, err := e.openWithRules(ctx)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	for dirs := []id.Path{""}; len(dirs) > 0; {
-		if err := ctx.Err(); err != nil {
-			return err
+	return e.ignoredBelow(ctx, f, "", emit)
+}
+
+// openWithRules opens the root once the first scan has read all ignore files.
+func (e *Engine) openWithRules(ctx context.Context) (vfs.FS, error) {
+	err := e.running(ctx)
+	if err == nil && e.watch.Status().LastScan.IsZero() {
+		err = e.watch.Scan(ctx, "")
+	}
+	if err != nil {
+		return nil, err
+	}
+	return e.ws.Open()
+}
+
+func (e *Engine) ignoredBelow(ctx context.Context, f vfs.FS, dir id.Path, emit func(IgnoredPath) error) error {
+	names, _ := f.ReadDir(dir) // The watcher reports unreadable paths.
+	var subdirs []id.Path
+	for _, name := range names {
+		p := dir.Join(name)
+		st, err := f.Lstat(p)
+		if err != nil || st.Kind == vfs.Absent || p == id.ReservedName {
+			continue
 		}
-		dir := dirs[len(dirs)-1]
-		below, err := e.ignoredIn(f, dir, emit)
+		rule, ignored, err := e.ignoredBy(p, st.Kind)
+		if ignored {
+			err = emit(rule)
+		} else if st.Kind == vfs.Dir {
+			subdirs = append(subdirs, p)
+		}
 		if err != nil {
 			return err
 		}
-		dirs = dirs[:len(dirs)-1]
-		for i := len(below) - 1; i >= 0; i-- {
-			dirs = append(dirs, below[i])
+	}
+	for _, p := range subdirs {
+		if err := e.ignoredBelow(ctx, f, p, emit); err != nil {
+			return err
 		}
 	}
-	return nil
+	return ctx.Err()
 }
 
-// rulesRead returns once all rule files have been read since the start.
-func (e *Engine) rulesRead(ctx context.Context) error {
-	if err := e.running(ctx); err != nil || !e.watch.Status().LastScan.IsZero() {
-		return err
-	}
-	return e.watch.Scan(ctx, "")
-}
-
-// ignoredIn is Ignored for the names in one directory. It returns the directories in
-// which to go on.
-func (e *Engine) ignoredIn(f vfs.FS, dir id.Path, emit func(IgnoredPath) error) (below []id.Path, err error) {
-	names, err := f.ReadDir(dir)
+// IgnoredBy returns the rule that ignores p. It reports false if there is none, or if p is tracked or absent.
+func (e *Engine) IgnoredBy(ctx context.Context, p id.Path) (rule IgnoredPath, ignored bool, err error) {
+	f, err := e.openWithRules(ctx)
 	if err != nil {
-		return nil, nil // gone, or listed as blocked
-	}
-	for _, name := range names {
-		p := dir.Join(name)
-		if dir == "" && name == id.ReservedName {
-			continue
-		}
-		st, err := f.Lstat(p)
-		if err != nil || st.Kind == vfs.Absent {
-			continue
-		}
-		by, is, err := e.ignoredBy(p, st.Kind)
-		switch {
-		case err != nil:
-			return nil, err
-		case is:
-			if err := emit(by); err != nil {
-				return nil, err
-			}
-		case st.Kind == vfs.Dir:
-			below = append(below, p)
-		}
-	}
-	return below, nil
-}
-
-// IgnoredBy says which rule keeps what is on the disk at a path from being synced; is
-// is false where none does, because none matches or the path is tracked.
-func (e *Engine) IgnoredBy(ctx context.Context, p id.Path) (by IgnoredPath, is bool, err error) {
-	if err := e.rulesRead(ctx); err != nil {
-		return by, false, err
-	}
-	f, err := e.openFS()
-	if err != nil {
-		return by, false, err
+		return rule, false, err
 	}
 	defer f.Close()
-	st, err := lstat(f, p)
+	st, err := workspace.Lstat(f, p)
 	if err != nil || st.Kind == vfs.Absent {
-		return by, false, err
+		return rule, false, err
 	}
 	return e.ignoredBy(p, st.Kind)
 }
 
 // excluded returns the reason for a path that the "only" setting leaves out.
 func (e *Engine) excluded() *reason.Reason {
-	return &reason.Reason{Code: reason.Excluded, Detail: "only=" + e.o.Only.String()}
+	return &reason.Reason{Code: reason.Excluded, Detail: "only=" + e.opts.Only.String()}
 }
 
 // ruleOf returns the reason that a path is ignored.
@@ -127,17 +104,17 @@ func (e *Engine) ruleOf(p id.Path, kind vfs.Kind) *reason.Reason {
 	return &reason.Reason{Code: reason.IgnoreRule, Detail: fmt.Sprintf("%s:%d:%s", m.Dir.Join(ignore.Name), m.Rule.Line, m.Rule.Text)}
 }
 
-func (e *Engine) ignoredBy(p id.Path, kind vfs.Kind) (by IgnoredPath, is bool, err error) {
+func (e *Engine) ignoredBy(p id.Path, kind vfs.Kind) (rule IgnoredPath, ignored bool, err error) {
 	m := e.watch.Rule(p, kind == vfs.Dir)
 	if !m.Ignored() {
-		return by, false, nil
+		return rule, false, nil
 	}
-	if _, had, err := e.o.Local.Get(e.o.ID, p); err != nil || had {
-		return by, false, err
+	if _, tracked, err := e.ws.Local.Get(e.ws.ID, p); err != nil || tracked {
+		return rule, false, err
 	}
-	live, err := headOf{e}.Live([]id.Path{p})
+	live, err := watcherIndex{e.ws, e.opts.Only, e.board}.Live([]id.Path{p})
 	if err != nil || live[p] {
-		return by, false, err
+		return rule, false, err
 	}
 	if m.Rule.Only() {
 		return IgnoredPath{Path: p, Kind: kind, Pattern: m.Rule.Text}, true, nil

@@ -292,6 +292,9 @@ func (l *loop) advance(j *job) error {
 	for i, op := range j.Ops {
 		switch r := j.results[i]; {
 		case r.State == pull.Raced:
+			if !op.Old.Exists() {
+				restoreParents(l.ws, l.board.get().local, op.Path)
+			}
 			l.watch.Pause(0, op.Path, cmp.Or(op.From, op.Path))
 		case r.State == pull.Done && (r.Rescan || op.Kind == reconcile.Untrack):
 			l.watch.Recheck(op.Path)

@@ -176,6 +176,9 @@ func (e *Engine) Info() (Info, error) {
 		Blocked:      s.blocked(e.watch), Kept: sorted(s.local.LocalOnly),
 		Left: counts[schedule.LocalOnly], Skipped: counts[schedule.Skipped],
 	}
+	if info.Held = e.deletes.Held(); info.Held != nil {
+		info.LocalChanges += info.Held.Deletes
+	}
 	if s.phase == StateScanning && !watch.LastScan.IsZero() {
 		info.Phase = StateRunning
 	}
@@ -216,7 +219,7 @@ type Problems struct {
 // Problems returns the current problems with a sample of at most limit paths. It does no I/O.
 func (e *Engine) Problems(limit int) Problems {
 	s := e.board.get()
-	out := Problems{Err: s.err, LocalOnly: len(s.local.LocalOnly), Skipped: s.pulls.Counts[schedule.Skipped]}
+	out := Problems{Err: s.err, Held: e.HeldDeletes(), LocalOnly: len(s.local.LocalOnly), Skipped: s.pulls.Counts[schedule.Skipped]}
 	sample := func(b Blocked) {
 		if i, found := slices.BinarySearchFunc(out.Sample, b, byPath); !found && i < limit {
 			out.Sample = slices.Insert(out.Sample[:min(len(out.Sample), limit-1)], i, b)

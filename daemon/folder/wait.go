@@ -99,12 +99,22 @@ func (e *Engine) running(ctx context.Context) error {
 	return e.until(ctx, func(s snapshot) (bool, error) { return s.phase == StateScanning, nil })
 }
 
+// Compared waits until the synced tree reflects the "only" setting. Excluded files can then be deleted.
+func (e *Engine) Compared(ctx context.Context) error { return e.running(ctx) }
+
 // Stopped returns why waiting for the folder is pointless, or nil.
 func (e *Engine) Stopped() error {
 	if e.opts.Paused {
 		return ErrPaused
 	}
-	return e.board.get().ended
+	return cmp.Or(e.board.get().ended, e.deletes.Refresh(), e.heldError())
+}
+
+func (e *Engine) heldError() error {
+	if h := e.deletes.Held(); h != nil {
+		return &HeldError{*h}
+	}
+	return nil
 }
 
 // Submit queues a command, such as a rollback, and returns its outcome on this node.
@@ -204,8 +214,8 @@ func (e *Engine) WaitFor(ctx context.Context, revision id.Revision) error {
 		return err
 	}
 	return e.until(ctx, func(s snapshot) (bool, error) {
-		if s.pulls.Attempted < int64(revision) {
-			return false, nil
+		if err := e.heldError(); err != nil || s.pulls.Attempted < int64(revision) {
+			return false, err
 		}
 		blocked := slices.DeleteFunc(s.blocked(e.watch), func(b Blocked) bool {
 			return slices.Contains([]reason.Code{reason.NeverSynced, reason.IgnoreFileUnavailable, reason.IgnoreUpdateUnavailable}, b.Reason.Code)

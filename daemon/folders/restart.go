@@ -87,16 +87,15 @@ func (m *Manager) scheduleRepack(f id.Folder, old, next local.Settings) error {
 }
 
 // updateOnly applies settings whose "only" patterns changed. The old engine first queues
-// pending local changes and stops proposing deletions of excluded paths. The new engine then
-// updates the index. The caller must hold changeMu.
+// pending local changes. The new engine then updates the index.
+// The caller must hold changeMu.
 func (m *Manager) updateOnly(ctx context.Context, f id.Folder, cause error, old, next local.Settings) error {
 	only, err := ignore.ParseOnly(next.Only)
 	if err != nil {
 		return err
 	}
 	if e := m.Engine(f); only != nil && e != nil {
-		if err := e.Leave(ctx, only); err != nil {
-			e.Stay()
+		if err := e.Capture(ctx); err != nil {
 			return fmt.Errorf("cannot queue local changes first, so the setting was not changed: %w", err)
 		}
 	}

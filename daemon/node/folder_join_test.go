@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
-	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/adopt"
 	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
@@ -354,7 +354,7 @@ func TestJoinFolderRequiresPreference(t *testing.T) {
 	}
 	dry, err := r.add(r.joining, "", true)
 	r.ok(dry, err)
-	if !dry.Plan.Stops || len(dry.Plan.Different.First) != folder.FirstPaths {
+	if !dry.Plan.Stops || len(dry.Plan.Different.First) != adopt.SampleSize {
 		t.Errorf("dry run: %+v", dry.Plan)
 	}
 	r.ok(r.add(r.joining, "both", false))

@@ -1,6 +1,6 @@
 // Package adopt adds files that are already on disk to the synced tree, by matching their paths and
 // content with a folder's history. It runs before the folder's loop: when a directory joins a folder,
-// when the local index was lost, and when the "only" setting is widened.
+// when the local index was lost, and when the "only" setting is widened. [Exclude] does the reverse.
 //
 // It changes no files. An adopted file is later updated, moved or removed like any other that is
 // behind the head. A file that is not adopted is proposed as new.

@@ -20,12 +20,15 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// Options configures Run. All fields are required.
-type Options struct {
+// Merger merges the conflicts of one folder. All exported fields are required.
+type Merger struct {
 	Workspace *workspace.Workspace
 	Peers     fetch.Puller
 	// Submit queues a command and waits for its outcome.
 	Submit func(context.Context, meta.Command) (meta.Outcome, error)
+
+	// notBefore has the first revision at which each open conflict is worth another attempt.
+	notBefore map[uint64]id.Revision
 }
 
 const (
@@ -39,21 +42,14 @@ var (
 	errNotReady = errors.New("the current version is not on disk")
 )
 
-type merger struct {
-	Options
-	// notBefore has the first revision at which each open conflict is worth another attempt.
-	notBefore map[uint64]id.Revision
-}
-
 // Run merges conflicts until ctx is canceled, and then returns nil. Failures are retried.
-func Run(ctx context.Context, o Options) error {
-	applied, stop := o.Workspace.Machine.Watch()
+func (m *Merger) Run(ctx context.Context) error {
+	applied, stop := m.Workspace.Machine.Watch()
 	defer stop()
-	m := merger{Options: o}
 	for delay := minRetry; ; {
 		var retry <-chan time.Time
 		if err := m.mergeAll(ctx); err != nil {
-			o.Workspace.Log.Debug("conflicts cannot be merged yet", "error", err)
+			m.Workspace.Log.Debug("conflicts cannot be merged yet", "error", err)
 			retry = time.After(delay)
 		}
 		select {
@@ -67,7 +63,7 @@ func Run(ctx context.Context, o Options) error {
 	}
 }
 
-func (m *merger) mergeAll(ctx context.Context) error {
+func (m *Merger) mergeAll(ctx context.Context) error {
 	ws := m.Workspace
 	v := ws.Machine.View()
 	defer v.Close()
@@ -102,7 +98,7 @@ func (m *merger) mergeAll(ctx context.Context) error {
 	return cmp.Or(err, failed)
 }
 
-func (m *merger) resolve(ctx context.Context, v *meta.View, head meta.Commit, c meta.Conflict) error {
+func (m *Merger) resolve(ctx context.Context, v *meta.View, head meta.Commit, c meta.Conflict) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	ws := m.Workspace
@@ -159,7 +155,7 @@ func checkEdits(v *meta.View, c meta.Conflict, s meta.Sides) error {
 	return nil
 }
 
-func (m *merger) merge(ctx context.Context, base, ours, theirs meta.Version) (_ []byte, err error) {
+func (m *Merger) merge(ctx context.Context, base, ours, theirs meta.Version) (_ []byte, err error) {
 	var texts [3][]byte
 	for i, v := range []meta.Version{base, ours, theirs} {
 		if texts[i], err = m.read(ctx, v.Entry); err != nil {
@@ -173,7 +169,7 @@ func (m *merger) merge(ctx context.Context, base, ours, theirs meta.Version) (_ 
 	return text, nil
 }
 
-func (m *merger) read(ctx context.Context, e meta.Entry) ([]byte, error) {
+func (m *Merger) read(ctx context.Context, e meta.Entry) ([]byte, error) {
 	if e.Kind != meta.File || e.Size > diff3.MaxSize {
 		return nil, errManual
 	}

@@ -1,0 +1,118 @@
+package folder
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
+)
+
+// NotForgettableError says why a path cannot be forgotten, and what to do about it.
+type NotForgettableError struct{ Why, Hint string }
+
+// Error implements error.
+func (e *NotForgettableError) Error() string { return e.Why }
+
+// QueuedError means that a command is queued, and says why its outcome is not known.
+type QueuedError struct{ Err error }
+
+// Error implements error.
+func (e *QueuedError) Error() string { return "the command is still queued: " + e.Err.Error() }
+
+// Unwrap returns Err.
+func (e *QueuedError) Unwrap() error { return e.Err }
+
+// Forget removes the tree at p from the head, while every node keeps its files. A committed rule must
+// ignore p. It syncs the folder first, and returns the last revision and the number of entries. A dry
+// run only counts them. See also NotForgettableError and QueuedError.
+func (e *Engine) Forget(ctx context.Context, p id.Path, dryRun bool) (_ id.Revision, entries int, err error) {
+	if _, err := e.Wait(ctx); err != nil {
+		return 0, 0, err
+	}
+	changes, err := e.planForget(p)
+	if err != nil || dryRun {
+		return 0, len(changes), err
+	}
+	queued := false
+	out, err := e.drain(ctx, func() error {
+		for part := range slices.Chunk(changes, meta.MaxChanges) {
+			if _, err := e.outbox.Add(e.ws.Local.NewBatch(), meta.CommitCmd{Folder: e.ws.ID, Origin: meta.OriginForget, Changes: part}); err != nil {
+				return err
+			}
+			queued = true
+		}
+		return nil
+	})
+	if err != nil && queued {
+		return 0, 0, &QueuedError{err}
+	} else if err != nil {
+		return 0, 0, err
+	}
+	v := e.ws.Machine.View()
+	defer v.Close()
+	if remote, top := v.Entries(e.ws.ID), changes[len(changes)-1].ID; remote.Head(top).IsLive() {
+		return 0, 0, &NotForgettableError{fmt.Sprintf("it changed in the meantime, so %q is still tracked", string(remote.Path(top))), "try again with that path"}
+	}
+	// Until the files are untracked here, editing one would track it again.
+	return out.Revision, len(changes), e.WaitFor(ctx, out.Revision)
+}
+
+// planForget returns the deletions of the tree at p, children first.
+func (e *Engine) planForget(p id.Path) (changes []entry.Change, err error) {
+	v := e.ws.Machine.View()
+	defer v.Close()
+	synced, remote := e.ws.Local.Tree(e.ws.ID), v.Entries(e.ws.ID)
+	defer func() { err = cmp.Or(synced.Err(), remote.Err(), err) }()
+	top := synced.Lookup(p)
+	switch {
+	case !top.Exists() && !e.opts.Only.Includes(p, true):
+		return nil, &NotForgettableError{render.Message(e.excluded()), "run the command on a node that syncs it"}
+	case !top.Exists():
+		return nil, &NotForgettableError{"it is not tracked in the folder's current revision", ""}
+	}
+	f, err := e.ws.Open()
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	e.watch.Refresh(f, p)
+	match := e.watch.Rule(p, top.Kind == entry.Dir)
+	if !match.Ignored() || match.Rule.Unusable() {
+		return nil, &NotForgettableError{"no ignore rule matches it, so it would be committed again as a new file",
+			fmt.Sprintf("add the line %s to %s at the folder's root first", patternFor(p, top.Kind), ignore.Name)}
+	}
+	ruleFile := match.Dir.Join(ignore.Name)
+	if row := synced.Lookup(ruleFile); !row.Exists() || row.Content != remote.Head(row.ID).Content {
+		return nil, &NotForgettableError{fmt.Sprintf("the matching ignore rule in %q is not committed, so other nodes do not have it", string(ruleFile)),
+			"wait for that file to sync, then try again"}
+	}
+	newID, now := workspace.NewIDs(), entry.TimeOf(time.Now())
+	for queue := []entry.ID{top.ID}; len(queue) > 0; queue = queue[1:] {
+		row := synced.Get(queue[0])
+		if !row.Exists() {
+			return nil, &NotForgettableError{"this node syncs only part of it", "run the command on a node that syncs all of it"}
+		}
+		changes = append(changes, entry.Change{ID: row.ID, Version: newID(), Base: row.Version, Old: row.Entry, Saved: now})
+		queue = slices.AppendSeq(queue, remote.Children(row.ID))
+	}
+	slices.Reverse(changes)
+	return changes, nil
+}
+
+// patternFor returns an ignore pattern for one path. Line breaks become wildcards.
+func patternFor(p id.Path, kind entry.Kind) string {
+	pattern := "/" + strings.NewReplacer("\n", "?", "\r", "?", "*", `\*`, "?", `\?`, "[", `\[`, `\`, `\\`, " ", `\ `).Replace(string(p))
+	if kind == entry.Dir {
+		pattern += "/"
+	}
+	return pattern
+}

@@ -1,0 +1,197 @@
+package folder
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
+	"github.com/lockstep-sync/lockstep/daemon/folder/deleteguard"
+	"github.com/lockstep-sync/lockstep/daemon/folder/ingest"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// ErrNothingHeld means that there is nothing to allow or revert.
+var ErrNothingHeld = errors.New("no changes are held for approval")
+
+// HeldError means that deletions await the user's approval.
+type HeldError struct{ Held local.Held }
+
+// Error implements error.
+func (e *HeldError) Error() string { return render.Message(HeldReason(e.Held)) }
+
+// HeldReason describes deletions that are held by the mass-delete guard.
+func HeldReason(h local.Held) *reason.Reason {
+	return &reason.Reason{Code: reason.MassDelete, Count: h.Deletes, Total: h.Paths}
+}
+
+// HeldDeletes returns the number of deletions that await approval.
+func (e *Engine) HeldDeletes() int {
+	if h := e.deletes.Held(); h != nil {
+		return h.Deletes
+	}
+	return 0
+}
+
+// Allowed counts the files and symlinks that Allow releases.
+type Allowed struct {
+	Deletes int
+	Stay    int // changed on other nodes, so they come back
+	Sent    int // held since a power loss
+}
+
+// Allow queues the held deletions, and the files that are held after a power loss. who appears in
+// the commit message. A dry run only counts them.
+func (e *Engine) Allow(ctx context.Context, who string, dryRun bool) (out Allowed, err error) {
+	if err := e.running(ctx); err != nil {
+		return out, err
+	}
+	err = e.do(ctx, func() error {
+		if !e.policy.ReceiveOnly {
+			out.Sent = len(e.ingester.LocalOnly())
+		}
+		if out.Sent == 0 && e.deletes.Held() == nil {
+			return ErrNothingHeld
+		}
+		if out.Sent > 0 && !dryRun {
+			if err := e.recovery.Release(); err != nil {
+				return err
+			}
+		}
+		e.ingester.Retry()
+		return e.deletes.Resolve(dryRun, func(m deleteguard.Missing) (string, error) {
+			err := out.count(e.ws, m)
+			return fmt.Sprintf("%d held deletions, allowed by %s", out.Deletes, who), err
+		})
+	})
+	if err != nil || dryRun {
+		return out, err
+	}
+	e.ws.Log.Warn("held changes were approved", "deletes", out.Deletes, "sent", out.Sent, "by", who)
+	return out, cmp.Or(e.Capture(ctx), e.ws.Local.Sync())
+}
+
+func (a *Allowed) count(ws *workspace.Workspace, m deleteguard.Missing) error {
+	v := ws.Machine.View()
+	defer v.Close()
+	synced, remote := ws.Local.Tree(ws.ID), v.Entries(ws.ID)
+	for e := range m.Files {
+		switch head := remote.Head(e); {
+		case head.State == 0, head.IsLive() && head.Entry == synced.Get(e).Entry:
+			a.Deletes++
+		case head.IsLive():
+			a.Stay++
+		}
+	}
+	return cmp.Or(synced.Err(), remote.Err())
+}
+
+// Reverted is the result of Revert.
+type Reverted struct {
+	Restored int    // paths that come back from history
+	SetAside int    // paths that are moved to Where
+	Where    string // relative to the root
+}
+
+// Revert undoes held deletions and local-only changes. Changed files are moved aside, and the head is
+// then installed in the background. A dry run only counts them.
+func (e *Engine) Revert(ctx context.Context, dryRun bool) (out Reverted, err error) {
+	if err := e.Capture(ctx); err != nil {
+		return out, err
+	}
+	err = e.do(ctx, func() error {
+		paths := e.ingester.LocalOnly()
+		if len(paths) == 0 && e.deletes.Held() == nil {
+			return ErrNothingHeld
+		}
+		e.ingester.Retry()
+		e.pulls.RecheckAll()
+		if err := out.revert(e.ws, paths, dryRun); err != nil {
+			return err
+		}
+		if !e.policy.ReceiveOnly {
+			out.Restored = len(paths)
+		}
+		return e.deletes.Resolve(dryRun, func(m deleteguard.Missing) (string, error) {
+			if out.Restored += m.Deletes; dryRun {
+				return "", nil
+			}
+			return "", e.ws.Untrack(m.Roots)
+		})
+	})
+	return out, err
+}
+
+// revert untracks changed paths before it moves them, so that an interruption deletes nothing.
+func (r *Reverted) revert(ws *workspace.Workspace, paths []id.Path, dryRun bool) error {
+	f, err := ws.Open()
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	tree := ws.Local.Tree(ws.ID)
+	var untrack, aside []id.Path
+	for _, p := range paths {
+		st, err := workspace.Lstat(f, p)
+		switch row := tree.Lookup(p); {
+		case err != nil || tree.Err() != nil:
+		case st.Kind == vfs.Absent:
+			untrack = append(untrack, p)
+		case st.Kind != vfs.Dir || row.Kind != entry.Dir:
+			untrack, aside = append(untrack, p), append(aside, p)
+		case !dryRun:
+			err = f.ChmodSame(p, st, row.Stat.Mode)
+		}
+		if err := cmp.Or(err, tree.Err()); err != nil {
+			return fmt.Errorf("revert %q: %w", string(p), err)
+		}
+	}
+	if r.Restored, r.SetAside = len(paths)-len(aside), len(aside); dryRun {
+		return nil
+	}
+	if err := cmp.Or(ws.Untrack(untrack), failpoint.Hit("folder/reverting")); err != nil || len(aside) == 0 {
+		return err
+	}
+	dir, err := vfs.NewRevertedDir(f, "")
+	if err != nil {
+		return err
+	}
+	r.Where = string(dir)
+	for _, p := range aside { // Parents come first, and take their children along.
+		to := dir + "/" + p
+		if err = cmp.Or(vfs.Mkdirs(f, to.Dir()), failpoint.Hit("folder/before-aside")); err == nil {
+			err = f.Rename(p, to, vfs.NoReplace)
+		}
+		if st, statErr := workspace.Lstat(f, p); err != nil && (statErr != nil || st.Kind != vfs.Absent) {
+			return fmt.Errorf("move %q aside: %w", string(p), err)
+		}
+	}
+	return f.SyncAll()
+}
+
+// restoreParents lets a new entry arrive at p if its directory was deleted only on this node. The
+// directory's other entries stay deleted. Errors show when the entry is installed again.
+func restoreParents(ws *workspace.Workspace, parked ingest.Status, p id.Path) {
+	var dirs []id.Path
+	for dir := p.Dir(); dir != ""; dir = dir.Dir() {
+		if dirs = append(dirs, dir); parked.Held[dir] == nil && !parked.LocalOnly[dir].Is(reason.DeletedLocally) {
+			continue
+		}
+		if f, err := ws.Open(); err == nil {
+			for _, d := range slices.Backward(dirs) {
+				if row := ws.Local.Tree(ws.ID).Lookup(d); row.Kind == entry.Dir && f.Mkdir(d, row.Stat.Mode) == nil {
+					_ = f.Chmod(d, row.Stat.Mode)
+				}
+			}
+			_ = f.Close()
+		}
+	}
+}
