@@ -28,7 +28,7 @@ func killKinds() []faultKind {
 
 // failpointName matches the failpoint names in Go source, which have the form package/name or
 // package.group.name.
-var failpointName = regexp.MustCompile(`"((?:folder|materialize|vfs)/[a-z-]+|chunks\.[a-z]+\.[a-z]+)"`)
+var failpointName = regexp.MustCompile(`"((?:folder|pull|materialize|vfs)/[a-z-]+|chunks\.[a-z]+\.[a-z]+)"`)
 
 // failpoints lists the failpoints found in the source tree.
 func failpoints() ([]string, error) {
@@ -314,11 +314,10 @@ var triggers = map[string]trigger{
 	"folder/reverting":             {do: triggerRevert},
 	"folder/before-aside":          {do: triggerRevert},
 	"folder/piece":                 {slow: true, prepare: makeHuge, do: replaceHuge},
-	"materialize/before-lift":      {do: onPeer(makeFiles, recaseFiles)},
+	"materialize/before-move":      {do: onPeer(makeFiles, recaseFiles)},
 	"materialize/before-keep":      {do: onPeer(writeLarge("one"), writeLarge("two"), writeLarge("three"))},
 	"materialize/before-put-back":  {fails: "materialize/displaced"},
 	"materialize/before-undo":      {fails: "materialize/exchanged"},
-	"materialize/before-move-back": {fails: "materialize/moved"},
 	"materialize/before-aside":     {deny: "exchange"},
 	"materialize/moved-aside":      {deny: "exchange"},
 	"materialize/removed-dir":      {deny: "exchange"},
@@ -327,9 +326,9 @@ var triggers = map[string]trigger{
 	"materialize/before-readable":  {deny: "privilege", do: onPeer(makeFiles, chmodFiles(0), chmodFiles(0o600))},
 	"materialize/recover-mode":     {deny: "privilege", after: []string{"materialize/before-mode-back"}},
 	"materialize/recover-mtime":    {after: []string{"materialize/mode-set"}, do: onPeer(makeFiles, ageFiles)},
-	"materialize/recover-rename":   {after: []string{"materialize/before-lift"}, do: onPeer(makeFiles, recaseFiles)},
+	"materialize/recover-rename":   {deny: "exchange", after: []string{"materialize/moved-aside"}},
 	"materialize/recover-step": {after: []string{
-		"materialize/placed", "materialize/displaced", "materialize/before-sync", "materialize/before-record", "materialize/intents-durable", "materialize/moved",
+		"materialize/placed", "materialize/displaced", "materialize/before-sync", "materialize/before-record", "materialize/intents-durable",
 	}},
 }
 

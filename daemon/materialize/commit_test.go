@@ -23,7 +23,7 @@ func stageReplacement(t *testing.T) (*fixture, *Staged) {
 	was := fx.file("old bytes", 0o644, 1)
 	fx.create("f", was)
 	fx.must(fx.user.SyncAll())
-	items := fx.diff(map[id.Path]meta.Entry{"f": was}, map[id.Path]meta.Entry{"f": fx.file("new bytes", 0o644, 2)}, nil)
+	items := fx.diff(map[id.Path]meta.Entry{"f": was}, map[id.Path]meta.Entry{"f": fx.file("new bytes", 0o644, 2)})
 	s, err := fx.x.Stage(context.Background(), items)
 	fx.must(err)
 	return fx, s
@@ -174,7 +174,7 @@ func TestWrittenTwiceWithinATick(t *testing.T) {
 	fx = newFixture(t, memfs.Options{Now: func() int64 { return tick }})
 	was := fx.file("old", 0o644, 1)
 	fx.create("f", was)
-	fx.checkAllDone(fx.run(fx.diff(map[id.Path]meta.Entry{"f": was}, map[id.Path]meta.Entry{"f": fx.file("new", 0o644, 2)}, nil)))
+	fx.checkAllDone(fx.run(fx.diff(map[id.Path]meta.Entry{"f": was}, map[id.Path]meta.Entry{"f": fx.file("new", 0o644, 2)})))
 	sweep := func() {
 		fx.advance(time.Minute)
 		_, err := fx.x.Sweep(context.Background())
@@ -257,7 +257,7 @@ func TestRecoverAfterRecordError(t *testing.T) {
 	t.Parallel()
 	fx, s := stageReplacement(t)
 	errRecord := errors.New("no")
-	if _, err := fx.x.Commit(context.Background(), s, nil, func([]Result) error { return errRecord }); !errors.Is(err, errRecord) {
+	if _, err := fx.x.Commit(s, nil, func([]Result) error { return errRecord }); !errors.Is(err, errRecord) {
 		t.Fatalf("wrong or missing error: %v", err)
 	}
 	fx.restart()
@@ -287,7 +287,7 @@ func TestWritesBeforeAndAfterTheExchange(t *testing.T) {
 		was := fx.file("old bytes", 0o644, 1)
 		fx.create("f", was)
 		fx.must(fx.user.SyncAll())
-		items := fx.diff(map[id.Path]meta.Entry{"f": was}, map[id.Path]meta.Entry{"f": fx.file("new bytes", 0o644, 2)}, nil)
+		items := fx.diff(map[id.Path]meta.Entry{"f": was}, map[id.Path]meta.Entry{"f": fx.file("new bytes", 0o644, 2)})
 		s, err := fx.x.Stage(context.Background(), items)
 		fx.must(err)
 		var dead *memfs.FS
@@ -298,7 +298,7 @@ func TestWritesBeforeAndAfterTheExchange(t *testing.T) {
 			}
 			return nil
 		})
-		_, err = fx.x.Commit(context.Background(), s, nil, nil)
+		_, err = fx.x.Commit(s, nil, nil)
 		failpoint.Reset()
 		fx.must(err)
 		if crash {
@@ -322,7 +322,7 @@ func TestWritesBeforeAndAfterTheExchange(t *testing.T) {
 func TestCanceledRecoverSkipsCallback(t *testing.T) {
 	fx, s := stageReplacement(t)
 	failpoint.Set("materialize/before-record", func() error { return errors.New("killed") })
-	_, err := fx.x.Commit(context.Background(), s, nil, nil)
+	_, err := fx.x.Commit(s, nil, nil)
 	failpoint.Reset()
 	if err == nil {
 		t.Fatal("Commit succeeded despite the failpoint")
@@ -348,7 +348,7 @@ func TestNoSpaceForIntentLog(t *testing.T) {
 		}
 		return nil
 	})
-	res, err := fx.x.Commit(context.Background(), s, nil, nil)
+	res, err := fx.x.Commit(s, nil, nil)
 	fx.must(err)
 	if res[0].State != Failed || !errors.Is(res[0].Err, syscall.ENOSPC) {
 		t.Errorf("%+v", res[0])
@@ -366,7 +366,7 @@ func TestDisplacedLocationSurvivesCrash(t *testing.T) {
 			fx.create(p, old[p])
 		}
 		fx.must(fx.user.SyncAll())
-		s, err := fx.x.Stage(context.Background(), fx.diff(old, want, nil))
+		s, err := fx.x.Stage(context.Background(), fx.diff(old, want))
 		fx.must(err)
 		fx.userReplaces("g", userBytes)
 		var kept []id.Path
@@ -374,7 +374,7 @@ func TestDisplacedLocationSurvivesCrash(t *testing.T) {
 		if point != "" {
 			failpoint.Set(point, func() error { return errInterrupted })
 		}
-		_, err = fx.x.Commit(context.Background(), s, nil, func(res []Result) error {
+		_, err = fx.x.Commit(s, nil, func(res []Result) error {
 			for _, r := range res {
 				if r.Displaced != "" {
 					kept = append(kept, r.Displaced)
@@ -424,13 +424,13 @@ func TestSetuidAndSetgidAreNeverInstalled(t *testing.T) {
 		"chmod":    fx.file("same", 0o644, 1),
 		"replaced": fx.file("old", 0o644, 1),
 	}
-	fx.checkAllDone(fx.run(fx.diff(nil, before, nil)))
+	fx.checkAllDone(fx.run(fx.diff(nil, before)))
 	after := map[id.Path]meta.Entry{
 		"chmod":    fx.file("same", 0o4755, 1),
 		"replaced": fx.file("new", 0o2755, 2),
 		"created":  fx.file("created", 0o6755, 2),
 	}
-	fx.checkAllDone(fx.run(fx.diff(before, after, nil)))
+	fx.checkAllDone(fx.run(fx.diff(before, after)))
 	for p := range after {
 		if st, err := fx.user.Lstat(p); err != nil || st.Mode != 0o755 {
 			t.Errorf("%s: mode %o, error %v; want mode 755", p, st.Mode, err)

@@ -73,7 +73,7 @@ func (s *scenario) recoverFrom(t testing.TB, cr crashImage) *scenario {
 	fx.bytes = s.bytes
 	fx.restart()
 	fx.must(fx.x.Recover(context.Background()))
-	return &scenario{fixture: fx, old: s.old, want: s.want, moves: s.moves}
+	return &scenario{fixture: fx, old: s.old, want: s.want}
 }
 
 // TestCrashAnywhere crashes a commit before each operation. After Recover, every path must have
@@ -91,7 +91,7 @@ func TestCrashAnywhere(t *testing.T) {
 			all := collectCrashes(s.mem, &recorded, nil, func() {
 				staged, err := s.x.Stage(context.Background(), s.items)
 				s.must(err)
-				_, err = s.x.Commit(context.Background(), staged, nil, func(rs []Result) error {
+				_, err = s.x.Commit(staged, nil, func(rs []Result) error {
 					recorded = map[id.Path]Result{}
 					for _, r := range rs {
 						recorded[r.Path] = r
@@ -156,13 +156,7 @@ func (s *scenario) checkRecovery(t *testing.T, cr crashImage) {
 			r.t.Errorf("%q: recorded stat %+v, actual stat %+v", p, res.Stat, st)
 		}
 	}
-	moves := map[id.Path]id.Path{}
-	for to, from := range s.moves {
-		if disk[from] == s.old[from] && disk[to] == s.old[to] {
-			moves[to] = from
-		}
-	}
-	r.checkAllDone(r.run(r.diff(disk, s.want, moves)))
+	r.checkAllDone(r.run(r.diff(disk, s.want)))
 	sameTree(r.t, tree(r.t, r.user), newTree)
 	r.checkClean()
 	if len(r.reingested) > 0 {
@@ -243,7 +237,7 @@ func TestErrorAnywhere(t *testing.T) {
 			s.must(err)
 			ops := s.mem.Ops()
 			s.mem.Fail("", "", at, cause)
-			res, err := s.x.Commit(context.Background(), staged, nil, nil)
+			res, err := s.x.Commit(staged, nil, nil)
 			end := s.mem.Ops()-ops < at
 			s.mem.ClearFaults()
 			s.t = labelled{t, fmt.Sprintf("%v at operation %d", cause, at)}
@@ -279,7 +273,7 @@ func TestErrorAnywhere(t *testing.T) {
 	}
 }
 
-// A read-only directory that is made temporarily writable and then moved must end up read-only
+// A read-only directory that is made temporarily writable must end up read-only
 // again, even after a crash.
 func TestCrashWithReadOnlyDirectory(t *testing.T) {
 	t.Parallel()
@@ -288,17 +282,14 @@ func TestCrashWithReadOnlyDirectory(t *testing.T) {
 	f := fx.file("x", 0o644, 1)
 	for name, tc := range map[string]struct {
 		old, want entries
-		moves     map[id.Path]id.Path
 	}{
-		"moved onto a symlink": {
+		"replacing a symlink": {
 			entries{"a": dirEntry(0o505), "a/a": dirEntry(0o555), "b": linkEntry("x")},
 			entries{"a": dirEntry(0o505), "b": dirEntry(0o555)},
-			map[id.Path]id.Path{"b": "a/a"},
 		},
-		"moved with its parent": {
+		"inside removed and new directories": {
 			entries{"b": dirEntry(0o755), "b/a": dirEntry(0o555), "b/a/a": f},
 			entries{"c": dirEntry(0o755), "c/a": dirEntry(0o555), "c/a/a": dirEntry(0o755)},
-			map[id.Path]id.Path{"c": "b", "c/a": "b/a"},
 		},
 	} {
 		for _, noExchange := range []bool{false, true} {
@@ -306,7 +297,7 @@ func TestCrashWithReadOnlyDirectory(t *testing.T) {
 				t.Parallel()
 				fx := newFixture(t, memfs.Options{EnforceModes: true, NoExchange: noExchange})
 				fx.file("x", 0o644, 1)
-				s := &scenario{fixture: fx, old: tc.old, want: tc.want, moves: tc.moves}
+				s := &scenario{fixture: fx, old: tc.old, want: tc.want}
 				for _, p := range (&model{entries: s.old}).paths(false) {
 					if e := s.old[p]; e.Kind == meta.Dir {
 						fx.create(p, dirEntry(0o700))
@@ -318,7 +309,7 @@ func TestCrashWithReadOnlyDirectory(t *testing.T) {
 					fx.must(fx.user.Chmod(p, s.old[p].Mode))
 				}
 				fx.must(fx.user.SyncAll())
-				all := collectCrashes(s.mem, nil, nil, func() { fx.checkAllDone(fx.run(fx.diff(s.old, s.want, s.moves))) })
+				all := collectCrashes(s.mem, nil, nil, func() { fx.checkAllDone(fx.run(fx.diff(s.old, s.want))) })
 				sameTree(t, tree(t, fx.user), fx.treeOf(s.want))
 				for _, cr := range all {
 					s.checkRecovery(t, cr)
@@ -355,7 +346,7 @@ func TestCrashWithMissingContent(t *testing.T) {
 				fx.create(p, was[p])
 			}
 			fx.must(fx.user.SyncAll())
-			s.items = fx.diff(was, want, nil)
+			s.items = fx.diff(was, want)
 			all := collectCrashes(fx.mem, nil, nil, func() { fx.run(s.items) })
 			for _, cr := range all {
 				r := s.recoverFrom(t, cr)

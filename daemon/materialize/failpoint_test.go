@@ -50,12 +50,12 @@ var failpointExempt = map[string][]string{
 	"only modifies .lockstep": {
 		"openStage", "open", "finishDir", "finishFile", "removeAll", "writeIntents", "moveToLeftovers", "indexLeftoverDir", "reuseLeftover",
 		"dropLeftovers",
-		"dropBig", "assemble", "modifyStagedDir", "finishBatch", "forgetSwept", "openDisplaced",
+		"dropBig", "assemble", "modifyStagedDir", "retireLogs", "forgetSwept", "openDisplaced",
 		"moveStagingToKept", "removeUnusedStaged", "drainStaged", "reclaimStaged", "Recover", "loadDisplaced",
 		"preserveUserEntry", "preserveRolledBack", "stageAll", "recoverBatch",
 	},
 	"its callers have a failpoint":      {"rename"},
-	"calls a function with a failpoint": {"putBack", "recoverInstall", "recoverPark", "restoreVacated"},
+	"calls a function with a failpoint": {"putBack", "recoverInstall", "restoreVacated"},
 	"only creates an unused name":       {"MoveToRecoveredName"},
 }
 
@@ -67,7 +67,7 @@ func TestEveryDiskChangeHasFailpoint(t *testing.T) {
 
 // rollbackTriggers are the windows in which replacing the file causes a rollback, which reaches
 // further windows.
-var rollbackTriggers = []string{"materialize/before-exchange", "materialize/before-move", "materialize/before-remove", "materialize/before-lift", "materialize/before-aside"}
+var rollbackTriggers = []string{"materialize/before-exchange", "materialize/before-remove", "materialize/before-aside"}
 
 // The matrix must run a user action at every failpoint of the package.
 func TestMatrixCoversEveryFailpoint(t *testing.T) {

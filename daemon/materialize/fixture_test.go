@@ -280,12 +280,8 @@ func diffTree(got, want map[id.Path]string) string {
 	return strings.Join(out, "\n")
 }
 
-// diff returns the items that turn old into want. moves maps targets to sources.
-func (fx *fixture) diff(old, want map[id.Path]meta.Entry, moves map[id.Path]id.Path) []Item {
-	sources := map[id.Path]bool{}
-	for _, from := range moves {
-		sources[from] = true
-	}
+// diff returns the items that turn old into want.
+func (fx *fixture) diff(old, want map[id.Path]meta.Entry) []Item {
 	var out []Item
 	all := map[id.Path]bool{}
 	for p := range old {
@@ -295,13 +291,10 @@ func (fx *fixture) diff(old, want map[id.Path]meta.Entry, moves map[id.Path]id.P
 		all[p] = true
 	}
 	for p := range all {
-		if old[p] == want[p] && moves[p] == "" && !sources[p] {
+		if old[p] == want[p] {
 			continue
 		}
 		it := Item{Path: p, Want: want[p], Was: old[p], Expect: fx.stat(p)}
-		if from := moves[p]; from != "" {
-			it.MoveFrom, it.ExpectFrom = from, fx.stat(from)
-		}
 		out = append(out, it)
 	}
 	sort.Slice(out, func(a, b int) bool { return out[a].Path < out[b].Path })
@@ -319,7 +312,7 @@ func (fx *fixture) run(items []Item) map[id.Path]Result {
 func (fx *fixture) commit(s *Staged) map[id.Path]Result {
 	fx.t.Helper()
 	recorded := map[id.Path]Result{}
-	all, err := fx.x.Commit(context.Background(), s, nil, func(rs []Result) error {
+	all, err := fx.x.Commit(s, nil, func(rs []Result) error {
 		for _, r := range rs {
 			if _, dup := recorded[r.Path]; dup {
 				fx.t.Errorf("%q was recorded twice", r.Path)

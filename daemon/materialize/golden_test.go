@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
-	"os"
 	"reflect"
 	"regexp"
 	"strings"
@@ -26,11 +25,10 @@ func goldenIntents() []intent {
 	file := meta.Entry{Kind: meta.File, Mode: 0o644, MTime: 2, Size: 8, Content: id.Sum([]byte("the old\n")), Manifest: id.Sum([]byte("m"))}
 	kept := keptDir + "/" + goldenBatch
 	return []intent{
-		{op: opRemove, path: "gone", kept: kept + "-0", expect: st, was: file, wasVer: meta.Base{Own: 7, Revision: 300, Hash: [8]byte{1, 2, 8}}},
+		{op: opRemove, path: "gone", kept: kept + "-0", expect: st, was: file, wasVer: Version{ID: [16]byte{7}, Version: [16]byte{1, 2, 8}}},
 		{op: opRmdir, path: "d/e", expect: vfs.Stat{Kind: vfs.Dir, Mode: 0o755}, was: meta.Entry{Kind: meta.Dir, Mode: 0o755}},
-		{op: opPark, path: "to", from: "from", stage: kept + "-1", expect: st, was: file},
-		{op: opMove, path: "b\nc\xff", from: "d", expect: st, was: meta.Entry{Kind: meta.Symlink, Target: "../x"}},
-		{op: opInstall, parked: true, path: "to", from: "from", stage: kept + "-1", kept: kept + "-2", expect: st, new: st, was: file, content: id.Sum([]byte("new"))},
+		{op: opRemove, path: "b\nc\xff", expect: st, was: meta.Entry{Kind: meta.Symlink, Target: "../x"}},
+		{op: opInstall, path: "to", stage: kept + "-1", kept: kept + "-2", expect: st, new: st, was: file, content: id.Sum([]byte("new"))},
 		{op: opAttr, path: "f", expect: st, new: vfs.Stat{Mode: 0o600, MTime: 9}, was: file},
 		{op: opDirMode, path: "d", new: vfs.Stat{Kind: vfs.Dir, Mode: 0o500}},
 	}
@@ -39,7 +37,7 @@ func goldenIntents() []intent {
 func storedIntents(t *testing.T) []byte {
 	t.Helper()
 	text := hex.EncodeToString(encodeIntents(goldenIntents()))
-	stored := golden.Text(t, "intents2.golden", text+"\n")
+	stored := golden.Text(t, "intents.golden", text+"\n")
 	b, err := hex.DecodeString(strings.TrimSpace(stored))
 	if err != nil {
 		t.Fatal(err)
@@ -69,26 +67,6 @@ func TestGoldenIntents(t *testing.T) {
 	b[len(intentsMagic)]++
 	if _, err := decodeIntents(appendChecksum(b[:len(b)-32])); err == nil || errors.Is(err, errCorruptIntents) {
 		t.Errorf("newer version: got %v, want a version error", err)
-	}
-}
-
-// A log left by an older release must still be readable after an upgrade.
-func TestGoldenIntentsOfVersion1(t *testing.T) {
-	t.Parallel()
-	stored, err := os.ReadFile("testdata/intents.golden")
-	if err != nil {
-		t.Fatal(err)
-	}
-	b, err := hex.DecodeString(strings.TrimSpace(string(stored)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := goldenIntents()
-	for i := range want {
-		want[i].content = id.Digest{}
-	}
-	if got, err := decodeIntents(b); err != nil || !reflect.DeepEqual(got, want) {
-		t.Fatalf("decodeIntents = %+v, %v; want the original intents", got, err)
 	}
 }
 
@@ -142,7 +120,7 @@ func TestGoldenNames(t *testing.T) {
 	e, to := fx.file("old", 0o644, 1), fx.file("new", 0o644, 2)
 	fx.create("f", e)
 	fx.restart()
-	fx.checkAllDone(fx.run(fx.diff(map[id.Path]meta.Entry{"f": e}, map[id.Path]meta.Entry{"f": to}, nil)))
+	fx.checkAllDone(fx.run(fx.diff(map[id.Path]meta.Entry{"f": e}, map[id.Path]meta.Entry{"f": to})))
 	names, err := fx.user.ReadDir(".lockstep/kept")
 	fx.must(err)
 	form := regexp.MustCompile(`^(p-[0-9a-f]{16}|[0-9a-f]{16}\.batch)$`)

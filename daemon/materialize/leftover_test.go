@@ -42,7 +42,7 @@ func TestLeftoversAreUsed(t *testing.T) {
 				want[id.Path(fmt.Sprintf("d/%03d", i))] = fx.file(strings.Repeat(fmt.Sprint(i, " "), 2<<10), 0o444, 5)
 				want[id.Path(fmt.Sprintf("d/e/%03d", i))] = fx.file(fmt.Sprint("e", i), 0o644, 5)
 			}
-			items := fx.diff(nil, want, nil)
+			items := fx.diff(nil, want)
 			ctx, stop := context.WithCancel(context.Background())
 			fx.x.opts.Content, fx.x.opts.Workers = &cancelingContent{store: fx.store, after: 300, stop: stop}, 1
 			fx.must(fx.x.Recover(context.Background()))
@@ -130,7 +130,7 @@ func TestSupersededBigFileIsDropped(t *testing.T) {
 	if _, err := fx.fs.Open(bigPath(old.Content)); err == nil {
 		t.Error("the staged file of the old version was not removed")
 	}
-	res, err := fx.x.Commit(context.Background(), staged, nil, nil)
+	res, err := fx.x.Commit(staged, nil, nil)
 	fx.must(err)
 	for _, r := range res {
 		if r.State != Done {
@@ -177,7 +177,7 @@ func TestFallbackLogsIOError(t *testing.T) {
 		text := strings.Repeat("new ", 2<<10)
 		was, want := map[id.Path]meta.Entry{"f": fx.file("old", 0o644, 1)}, map[id.Path]meta.Entry{"f": fx.file(text, 0o644, 2)}
 		fx.must(fx.x.Recover(context.Background()))
-		fx.checkAllDone(fx.run(fx.diff(nil, was, nil)))
+		fx.checkAllDone(fx.run(fx.diff(nil, was)))
 		fx.must(fx.user.Mkdir(tmpDir+"/left-1", 0o700))
 		h, err := fx.user.Create(tmpDir+"/left-1/0", 0o600)
 		fx.must(err)
@@ -188,7 +188,7 @@ func TestFallbackLogsIOError(t *testing.T) {
 		var logs strings.Builder
 		fx.x.log = slog.New(slog.NewTextHandler(&logs, nil))
 		fx.mem.Fail(memfs.OpRename, to, 1, syscall.EIO)
-		fx.checkAllDone(fx.run(fx.diff(was, want, nil)))
+		fx.checkAllDone(fx.run(fx.diff(was, want)))
 		sameTree(t, tree(t, fx.user), fx.treeOf(want))
 		if !strings.Contains(logs.String(), syscall.EIO.Error()) {
 			t.Errorf("rename to %s: log = %q, want the I/O error", to, logs.String())

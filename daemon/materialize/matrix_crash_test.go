@@ -41,14 +41,12 @@ func (m *matrix) killImages(r race) (all []killImage) {
 	m.store.resetCalls()
 	fx := initFixture(labelled{m.t, r.String()}, m.store, d, &fixture{mem: mem, fs: mem})
 	u := &simUser{disk: d, t: fx.t}
-	items := fx.prepare(r.change)
+	apply := fx.prepare(r.change)
 	m.setFailpoints(u, r.events, func(at visit) {
 		all = append(all, killImage{r.events, at, mem.Crash(memfs.Kill, 0), slices.Clone(u.marks), u.n})
 	})
 	defer failpoint.Reset()
-	s, err := fx.x.Stage(context.Background(), items)
-	fx.must(err)
-	fx.commit(s)
+	apply()
 	return all
 }
 

@@ -83,8 +83,8 @@ func (l *fingerprinter) content(text string) {
 		return
 	}
 	for _, in := range list {
-		l.printf("%v %v %+v %+v %v", in.op, in.parked, in.was, in.wasVer, in.content)
-		for _, p := range []id.Path{in.path, in.from, in.stage, in.kept} {
+		l.printf("%v %+v %+v %v", in.op, in.was, in.wasVer, in.content)
+		for _, p := range []id.Path{in.path, in.stage, in.kept} {
 			l.path(p)
 		}
 		l.stat(in.expect)

@@ -79,7 +79,7 @@ func TestChangeInsideDeletedDirectory(t *testing.T) {
 // Replacing a file, moving it or setting its attributes must not lose a concurrent change to
 // it.
 func TestFileModifiedDuringCommit(t *testing.T) {
-	raceSubset{changes: "file to |move file onto|attributes", actions: []string{
+	raceSubset{changes: "file to |move file|attributes", actions: []string{
 		"write", "append", "truncate", "write preserving mtime", "open, write later", "replace", "chmod",
 	}}.run(t, testutil.Scale(23, 3))
 }
@@ -132,8 +132,7 @@ func TestRaceRegressions(t *testing.T) {
 		{system: "linux", change: all["attributes"], events: []event{at("before-attr", "chmod", "d/p")}},
 		{system: "linux", change: all["attributes"], events: []event{at("before-set", "move outside", "d/p")}},
 		{system: "linux", change: all["attributes"], events: []event{at("mode-set", "chmod", "d/p")}},
-		{system: "linux without exchange and leases", change: all["move file onto nothing"], events: []event{at("before-move", "write preserving mtime", "d/p")}},
-		{system: "linux without exchange and leases", change: all["swap"], events: []event{at("before-lift", "write preserving mtime", "d/p")}},
+		{system: "linux without exchange and leases", change: all["move file"], events: []event{at("before-move", "write preserving mtime", "d/p")}},
 		{system: "linux", change: all["big file"], events: []event{at("before-exchange", "write", "d/p"), at("before-undo", "write preserving mtime", "d/p")}},
 		{system: "mem without exchange and leases", change: all["directory to file"], events: []event{at("before-exchange-dir", "chmod", "d/p")}},
 	} {

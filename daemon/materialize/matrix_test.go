@@ -25,7 +25,7 @@ import (
 type change struct {
 	name      string
 	old, want map[id.Path]meta.Entry
-	moves     map[id.Path]id.Path
+	move      *Move     // if set, it makes the whole change
 	paths     []id.Path // paths that the user acts on
 }
 
@@ -58,24 +58,14 @@ func changes(s *store) (out []change) {
 		if from == "nothing" {
 			continue
 		}
-		// Move the entry to s/q, which is absent, a file or an empty directory.
-		for _, at := range []string{"nothing", "file", "empty directory"} {
-			a, b := with(olds[from]), tree{"d": dirEntry(0o755), "s": dirEntry(0o755)}
-			a["s"] = b["s"]
-			moves := map[id.Path]id.Path{}
-			for p, e := range olds[from] {
-				b[p.Rebase("d/p", "s/q")] = e
-				moves[p.Rebase("d/p", "s/q")] = p
-			}
-			if e, ok := olds[at]["d/p"]; ok {
-				a["s/q"] = e
-			}
-			out = append(out, change{name: "move " + from + " onto " + at, old: a, want: b, moves: moves, paths: []id.Path{"d/p", "s/q"}})
+		a, b := with(olds[from]), with(tree{"s": dirEntry(0o755)})
+		a["s"] = b["s"]
+		for p, e := range olds[from] {
+			b[p.Rebase("d/p", "s/q")] = e
 		}
+		out = append(out, change{"move " + from, a, b, &Move{From: "d/p", To: "s/q"}, []id.Path{"d/p", "s/q"}})
 	}
-	a, b := with(tree{"d/p": f("one"), "d/q": f("two")}), with(tree{"d/p": f("two"), "d/q": f("one")})
-	out = append(out, change{"swap", a, b, map[id.Path]id.Path{"d/p": "d/q", "d/q": "d/p"}, []id.Path{"d/p", "d/q"}})
-	a, b = with(tree{"d/p": f("one")}), with(tree{"d/p": s.file("one"+padding, 0o755, 1500)})
+	a, b := with(tree{"d/p": f("one")}), with(tree{"d/p": s.file("one"+padding, 0o755, 1500)})
 	out = append(out, change{"attributes", a, b, nil, []id.Path{"d/p"}})
 	big := strings.Repeat("b", bigFile)
 	out = append(out, change{"big file", with(tree{"d/p": f("small")}), with(tree{"d/p": f(big)}), nil, []id.Path{"d/p"}})
@@ -244,15 +234,13 @@ func (m *matrix) run(r race) []visit {
 	w, d := systems[r.system](t, m.store)
 	defer d.cleanup()
 	u := &simUser{disk: d, t: t}
-	items := w.prepare(r.change)
+	apply := w.prepare(r.change)
 	u.outside = u.outsideTree()
 	u.originalIno = w.stat(r.change.paths[0]).Ino
 	u.keepOpen(r.openMode, r.change.paths[0])
 	visited := m.setFailpoints(u, r.events, nil)
 	defer failpoint.Reset()
-	s, err := w.x.Stage(context.Background(), items)
-	w.must(err)
-	res := w.commit(s)
+	res := apply()
 	if r.hasLeases() { // Sweep must leave files alone while they are open or mapped.
 		u.ready()
 		w.advance(2 * time.Minute)
@@ -274,13 +262,25 @@ func (m *matrix) run(r race) []visit {
 	return *visited
 }
 
-// prepare creates the initial tree of c and returns the items that apply c.
-func (fx *fixture) prepare(c change) []Item {
+// prepare creates the initial tree of c and returns a function that applies c.
+func (fx *fixture) prepare(c change) func() map[id.Path]Result {
 	fx.t.Helper()
 	for _, p := range (&model{entries: c.old}).paths(false) {
 		fx.create(p, c.old[p])
 	}
-	return fx.diff(c.old, c.want, c.moves)
+	if c.move == nil {
+		items := fx.diff(c.old, c.want)
+		return func() map[id.Path]Result { return fx.run(items) }
+	}
+	m := Move{c.move.From, c.move.To, fx.stat(c.move.From)}
+	return func() map[id.Path]Result {
+		var r Result
+		fx.must(fx.x.Move([]Move{m}, func(all []Result) error { r = all[0]; return nil }))
+		if r.Item = (&Item{Want: c.want[m.To], Was: c.old[m.From], Expect: m.Expect}); r.State != Done {
+			return map[id.Path]Result{m.From: r}
+		}
+		return map[id.Path]Result{m.To: r}
+	}
 }
 
 // sweepAll sweeps until no displaced files remain.
@@ -338,7 +338,7 @@ func (fx *fixture) checkConverges(want map[id.Path]meta.Entry) {
 			now[p] = fx.file(content(fx.t, fx.user, p), st.Mode, st.MTime)
 		}
 	})
-	fx.checkAllDone(fx.run(fx.diff(now, want, nil)))
+	fx.checkAllDone(fx.run(fx.diff(now, want)))
 	sameTree(fx.t, tree(fx.t, fx.user), fx.treeOf(want))
 	fx.checkClean()
 }

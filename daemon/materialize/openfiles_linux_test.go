@@ -30,7 +30,7 @@ func TestSweepPreservesMappedWrite(t *testing.T) {
 			fx := newRealFixture(t, t.TempDir()) // Avoid tmpfs, where mapped writes may never update timestamps.
 			old, now := fx.file("old"+padding, 0o644, 1), fx.file("new"+padding, 0o644, 2)
 			fx.create("f", old)
-			res := fx.run(fx.diff(map[id.Path]meta.Entry{"f": old}, map[id.Path]meta.Entry{"f": now}, nil))
+			res := fx.run(fx.diff(map[id.Path]meta.Entry{"f": old}, map[id.Path]meta.Entry{"f": now}))
 			f, err := os.OpenFile(filepath.Join(fx.dir, string(res["f"].Displaced)), os.O_RDWR, 0)
 			fx.must(err)
 			page, err := unix.Mmap(int(f.Fd()), 0, 64, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
@@ -60,7 +60,7 @@ func TestSweepRescuesOpenFile(t *testing.T) {
 	fx := newRealFixture(t, t.TempDir())
 	old, now := fx.file("old"+padding, 0o644, 1), fx.file("new"+padding, 0o644, 2)
 	fx.create("f", old)
-	res := fx.run(fx.diff(map[id.Path]meta.Entry{"f": old}, map[id.Path]meta.Entry{"f": now}, nil))
+	res := fx.run(fx.diff(map[id.Path]meta.Entry{"f": old}, map[id.Path]meta.Entry{"f": now}))
 	f, err := os.OpenFile(filepath.Join(fx.dir, string(res["f"].Displaced)), os.O_RDWR, 0)
 	fx.must(err)
 	defer f.Close()
@@ -103,7 +103,7 @@ func TestRestartDoesNotPostponeSweep(t *testing.T) {
 	fx.clock = time.Now()
 	old, now := fx.file("old"+padding, 0o644, 1), fx.file("new"+padding, 0o644, 2)
 	fx.create("f", old)
-	fx.run(fx.diff(map[id.Path]meta.Entry{"f": old}, map[id.Path]meta.Entry{"f": now}, nil))
+	fx.run(fx.diff(map[id.Path]meta.Entry{"f": old}, map[id.Path]meta.Entry{"f": now}))
 	for _, left := range []int{1, 1, 0} {
 		fx.advance(25 * time.Second)
 		fx.restart()
@@ -203,8 +203,8 @@ func (m *matrix) recoverWhileOpen(r race, at visit, closeAt string) []visit {
 	fsys := killableFS{d.in, new(atomic.Bool)}
 	fx := initFixture(t, m.store, d, &fixture{fs: fsys})
 	u := &simUser{disk: d, t: t}
-	items := fx.prepare(r.change)
-	p := r.change.existingFile()
+	fx.prepare(r.change)
+	items, p := fx.diff(r.change.old, r.change.want), r.change.existingFile()
 	u.outside, u.originalIno = u.outsideTree(), fx.stat(p).Ino
 	defer failpoint.Reset()
 	m.setFailpoints(u, r.events, func(s visit) {
@@ -212,8 +212,10 @@ func (m *matrix) recoverWhileOpen(r race, at visit, closeAt string) []visit {
 			fsys.dead.Store(true)
 		}
 	})
-	if s, err := fx.x.Stage(context.Background(), items); err == nil {
-		_, _ = fx.x.Commit(context.Background(), s, nil, nil)
+	if m := r.change.move; m != nil {
+		_ = fx.x.Move([]Move{{m.From, m.To, fx.stat(m.From)}}, nil)
+	} else if s, err := fx.x.Stage(context.Background(), items); err == nil {
+		_, _ = fx.x.Commit(s, nil, nil)
 	}
 	if !fsys.dead.Load() {
 		t.Errorf("the commit did not reach the kill window")

@@ -3,6 +3,7 @@ package materialize
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"sort"
 	"testing"
 
@@ -51,34 +52,9 @@ func TestPlanSteps(t *testing.T) {
 		"a new subtree is one step": {[]Item{
 			{Path: "d", Want: dir}, {Path: "d/e", Want: dir}, {Path: "d/e/f", Want: file("f")}, {Path: "d/g", Want: file("g")},
 		}, "install d; "},
-		"a directory rename is one step": {[]Item{
-			{Path: "a", Expect: onDisk(vfs.Dir, 1)}, {Path: "a/x", Expect: onDisk(vfs.File, 2)},
-			{Path: "b", Want: dir, MoveFrom: "a", ExpectFrom: onDisk(vfs.Dir, 1)},
-			{Path: "b/x", Want: file("x"), MoveFrom: "a/x", ExpectFrom: onDisk(vfs.File, 2)},
-		}, "move a b; mode b; "},
-		"directory rename with a deleted and an edited child": {[]Item{
-			{Path: "a", Expect: onDisk(vfs.Dir, 1)}, {Path: "a/x", Expect: onDisk(vfs.File, 2)}, {Path: "a/y", Expect: onDisk(vfs.File, 3)},
-			{Path: "b", Want: dir, MoveFrom: "a", ExpectFrom: onDisk(vfs.Dir, 1)},
-			{Path: "b/y", Want: file("y2")},
-		}, "remove a/y; remove a/x; move a b; install b/y; mode b; "},
-		"a swap": {[]Item{
-			{Path: "a", Want: file("b"), Was: file("a"), Expect: onDisk(vfs.File, 1), MoveFrom: "b", ExpectFrom: onDisk(vfs.File, 2)},
-			{Path: "b", Want: file("a"), Was: file("b"), Expect: onDisk(vfs.File, 2), MoveFrom: "a", ExpectFrom: onDisk(vfs.File, 1)},
-		}, "park b; park a; install a; install b; "},
 		"a directory becomes a file": {[]Item{
 			{Path: "d", Want: file("d"), Expect: onDisk(vfs.Dir, 1)}, {Path: "d/e", Expect: onDisk(vfs.Dir, 2)}, {Path: "d/e/f", Expect: onDisk(vfs.File, 3)},
 		}, "remove d/e/f; rmdir d/e; install d; "},
-		"a directory moves below itself": {[]Item{
-			{Path: "a", Want: dir, Expect: onDisk(vfs.Dir, 1)},
-			{Path: "a/a", Want: dir, MoveFrom: "a", ExpectFrom: onDisk(vfs.Dir, 1)},
-			{Path: "a/x", Expect: onDisk(vfs.File, 2)},
-			{Path: "a/a/x", Want: file("x"), MoveFrom: "a/x", ExpectFrom: onDisk(vfs.File, 2)},
-		}, "install a/a; move a/x a/a/x; mode a; "},
-		"a directory is replaced inside a moved directory": {[]Item{
-			{Path: "a", Expect: onDisk(vfs.Dir, 1)}, {Path: "a/x", Expect: onDisk(vfs.Dir, 2)}, {Path: "b", Expect: onDisk(vfs.Dir, 3)},
-			{Path: "c", Want: dir, MoveFrom: "a", ExpectFrom: onDisk(vfs.Dir, 1)},
-			{Path: "c/x", Want: dir, MoveFrom: "b", ExpectFrom: onDisk(vfs.Dir, 3)},
-		}, "rmdir a/x; move a c; move b c/x; mode c/x; mode c; "},
 		"data is installed before references and removed last": {[]Item{
 			{Path: "a", Want: refTo("z"), Was: refTo("y"), Expect: onDisk(vfs.File, 1)},
 			{Path: "b", Want: refTo("z too")},
@@ -89,18 +65,6 @@ func TestPlanSteps(t *testing.T) {
 		"older mtime first": {[]Item{
 			{Path: "info/graph", Want: meta.Entry{Kind: meta.File, Mode: 0o444, MTime: 2}}, {Path: "pack/1", Want: meta.Entry{Kind: meta.File, Mode: 0o444, MTime: 1}},
 		}, "install pack/1; install info/graph; "},
-		"older revision first": {[]Item{
-			{Path: "a", Want: refTo("a2"), Was: file("a1"), Expect: onDisk(vfs.File, 1), Revision: 3},
-			{Path: "b", Want: refTo("b2"), Was: file("b1"), Expect: onDisk(vfs.File, 2), Revision: 2},
-			{Path: "c", Want: dir, MoveFrom: "e", ExpectFrom: onDisk(vfs.Dir, 3), Revision: 5},
-			{Path: "c/x", Want: refTo("x"), Revision: 4}, {Path: "e", Expect: onDisk(vfs.Dir, 3)},
-		}, "move e c; install c/x; install b; install a; mode c; "},
-		"two paths name the same file": {[]Item{
-			{Path: "a", Want: file("new"), Was: file("old"), Expect: onDisk(vfs.File, 1)}, {Path: "A", Was: file("old"), Expect: onDisk(vfs.File, 1)},
-		}, "remove A; install a; "},
-		"the source of a copy is not moved": {[]Item{
-			{Path: "b", Want: file("a"), MoveFrom: "a", ExpectFrom: onDisk(vfs.File, 1)},
-		}, "install b; "},
 	} {
 		p, err := newPlan(tc.items)
 		if err != nil {
@@ -109,16 +73,8 @@ func TestPlanSteps(t *testing.T) {
 		}
 		got := ""
 		for _, s := range p.steps {
-			got += fmt.Sprintf("%s ", map[op]string{opRemove: "remove", opRmdir: "rmdir", opPark: "park", opMove: "move", opInstall: "install", opAttr: "attr", opDirMode: "mode"}[s.op])
-			switch s.op {
-			case opPark:
-				got += string(s.from)
-			case opMove:
-				got += string(s.from + " " + s.path)
-			default:
-				got += string(s.path)
-			}
-			got += "; "
+			got += fmt.Sprintf("%s ", map[op]string{opRemove: "remove", opRmdir: "rmdir", opInstall: "install", opAttr: "attr", opDirMode: "mode"}[s.op])
+			got += string(s.path) + "; "
 		}
 		if got != tc.want {
 			t.Errorf("%s:\n got %s\nwant %s", name, got, tc.want)
@@ -126,11 +82,9 @@ func TestPlanSteps(t *testing.T) {
 	}
 }
 
-// model is a directory tree in which each entry has an identity that survives renames.
+// model is a directory tree.
 type model struct {
 	entries map[id.Path]meta.Entry
-	ident   map[id.Path]int
-	next    int
 }
 
 func (m *model) paths(dirs bool) []id.Path {
@@ -144,16 +98,10 @@ func (m *model) paths(dirs bool) []id.Path {
 	return out
 }
 
-func (m *model) put(p id.Path, e meta.Entry) {
-	m.entries[p], m.ident[p] = e, m.next
-	m.next++
-}
-
 func (m *model) remove(p id.Path) {
 	for q := range m.entries {
 		if q.Within(p) {
 			delete(m.entries, q)
-			delete(m.ident, q)
 		}
 	}
 }
@@ -166,18 +114,10 @@ func (m *model) rename(from, to id.Path) {
 	for _, q := range m.paths(false) {
 		if q.Within(from) {
 			r := q.Rebase(from, to)
-			m.entries[r], m.ident[r] = m.entries[q], m.ident[q]
+			m.entries[r] = m.entries[q]
 		}
 	}
 	m.remove(from)
-}
-
-func (m *model) clone() *model {
-	c := &model{entries: map[id.Path]meta.Entry{}, ident: map[id.Path]int{}, next: m.next}
-	for p, e := range m.entries {
-		c.entries[p], c.ident[p] = e, m.ident[p]
-	}
-	return c
 }
 
 var modelNames = []string{"a", "b", "c", "D"}
@@ -189,13 +129,13 @@ func (m *model) mutate(rt *rapid.T, s *store) {
 	switch rapid.SampledFrom([]string{"file", "file", "dir", "dir", "link", "rm", "mv", "mv", "mv", "swap", "chmod", "touch"}).Draw(rt, "op") {
 	case "file":
 		m.remove(p)
-		m.put(p, s.file(fmt.Sprint("v", rapid.IntRange(0, 30).Draw(rt, "content")), rapid.SampledFrom([]uint32{0o644, 0o755, 0o444}).Draw(rt, "mode"), int64(rapid.IntRange(1, 9).Draw(rt, "mtime"))))
+		m.entries[p] = s.file(fmt.Sprint("v", rapid.IntRange(0, 30).Draw(rt, "content")), rapid.SampledFrom([]uint32{0o644, 0o755, 0o444}).Draw(rt, "mode"), int64(rapid.IntRange(1, 9).Draw(rt, "mtime")))
 	case "dir":
 		m.remove(p)
-		m.put(p, dirEntry(rapid.SampledFrom([]uint32{0o755, 0o700, 0o555}).Draw(rt, "mode")))
+		m.entries[p] = dirEntry(rapid.SampledFrom([]uint32{0o755, 0o700, 0o555}).Draw(rt, "mode"))
 	case "link":
 		m.remove(p)
-		m.put(p, linkEntry(rapid.SampledFrom([]string{"x", "../y"}).Draw(rt, "target")))
+		m.entries[p] = linkEntry(rapid.SampledFrom([]string{"x", "../y"}).Draw(rt, "target"))
 	case "rm":
 		m.remove(p)
 	case "mv":
@@ -222,21 +162,6 @@ func (m *model) mutate(rt *rapid.T, s *store) {
 	}
 }
 
-// moves maps the path of each renamed entry in to back to its path in m.
-func (m *model) moves(to *model) map[id.Path]id.Path {
-	was := map[int]id.Path{}
-	for p, n := range m.ident {
-		was[n] = p
-	}
-	out := map[id.Path]id.Path{}
-	for p, n := range to.ident {
-		if q, ok := was[n]; ok && q != p {
-			out[p] = q
-		}
-	}
-	return out
-}
-
 // A plan must transform a random tree into a random mutation of it, with any set of filesystem
 // features.
 func TestAnyTreeToAnyTree(t *testing.T) {
@@ -247,7 +172,7 @@ func TestAnyTreeToAnyTree(t *testing.T) {
 			NoLeases: rapid.Bool().Draw(rt, "noleases"), Umask: 0o077,
 		})
 		fx.t = rapidTB{t, rt}
-		before := &model{entries: map[id.Path]meta.Entry{}, ident: map[id.Path]int{}}
+		before := &model{entries: map[id.Path]meta.Entry{}}
 		for range rapid.IntRange(0, 12).Draw(rt, "before") {
 			before.mutate(rt, fx.store)
 		}
@@ -261,15 +186,11 @@ func TestAnyTreeToAnyTree(t *testing.T) {
 		for _, p := range before.paths(true) {
 			fx.must(fx.user.Chmod(p, before.entries[p].Mode))
 		}
-		after := before.clone()
+		after := &model{maps.Clone(before.entries)}
 		for range rapid.IntRange(1, 12).Draw(rt, "after") {
 			after.mutate(rt, fx.store)
 		}
-		moves := map[id.Path]id.Path{}
-		if rapid.Bool().Draw(rt, "moves known") {
-			moves = before.moves(after)
-		}
-		fx.checkAllDone(fx.run(fx.diff(before.entries, after.entries, moves)))
+		fx.checkAllDone(fx.run(fx.diff(before.entries, after.entries)))
 		if d := diffTree(tree(fx.t, strictReadDirFS{fx.user}), fx.treeOf(after.entries)); d != "" {
 			rt.Fatal(d)
 		}

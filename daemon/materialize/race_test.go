@@ -22,7 +22,6 @@ import (
 type scenario struct {
 	*fixture
 	old, want map[id.Path]meta.Entry
-	moves     map[id.Path]id.Path
 	items     []Item
 }
 
@@ -43,13 +42,12 @@ func newScenario(t testing.TB, o memfs.Options) *scenario {
 			"s1": f("s2"), "s2": f("s1"), "k": dirEntry(0o755), "k/z": g("kz"), "j": g("j"), "l": linkEntry("new"), "t": fx.file(oldPrefix+"t", 0o755, 1500),
 			"out": dirEntry(0o755), "out/x": f("out"), "out/q": f("outq"),
 		},
-		moves: map[id.Path]id.Path{"n": "m", "r": "p", "r/q": "p/q", "s1": "s2", "s2": "s1"},
 	}
 	for _, p := range (&model{entries: s.old}).paths(false) {
 		fx.create(p, s.old[p])
 	}
 	fx.must(fx.user.SyncAll())
-	s.items = fx.diff(s.old, s.want, s.moves)
+	s.items = fx.diff(s.old, s.want)
 	return s
 }
 

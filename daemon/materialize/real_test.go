@@ -37,7 +37,7 @@ func TestOnRealFilesystem(t *testing.T) {
 	for _, p := range (&model{entries: mem.old}).paths(false) {
 		fx.create(p, mem.old[p])
 	}
-	fx.checkAllDone(fx.run(fx.diff(mem.old, mem.want, mem.moves)))
+	fx.checkAllDone(fx.run(fx.diff(mem.old, mem.want)))
 	sameTree(t, tree(t, fx.user), fx.treeOf(mem.want))
 	fx.checkClean()
 	if len(fx.reingested) > 0 {
@@ -52,7 +52,7 @@ func TestRealRaceWithWriter(t *testing.T) {
 	fx := newRealFixture(t, dir)
 	was := fx.file("old", 0o644, 1)
 	fx.create("f", was)
-	items := fx.diff(map[id.Path]meta.Entry{"f": was}, map[id.Path]meta.Entry{"f": fx.file("new", 0o644, 2)}, nil)
+	items := fx.diff(map[id.Path]meta.Entry{"f": was}, map[id.Path]meta.Entry{"f": fx.file("new", 0o644, 2)})
 	wr, err := os.OpenFile(filepath.Join(dir, "f"), os.O_WRONLY, 0)
 	fx.must(err)
 	res := fx.run(items)
@@ -123,10 +123,10 @@ func BenchmarkThousandFiles(b *testing.B) {
 					return out
 				}
 				first := next("first")
-				items := fx.diff(old, first, nil)
+				items := fx.diff(old, first)
 				if kind == "replace" {
 					fx.checkAllDone(fx.run(items))
-					items = fx.diff(first, next("second"), nil)
+					items = fx.diff(first, next("second"))
 				}
 				fx.x.useSingleWorker()
 				c := &countingFS{fx.fs, total}
@@ -134,7 +134,7 @@ func BenchmarkThousandFiles(b *testing.B) {
 				b.StartTimer()
 				s, err := fx.x.Stage(context.Background(), items)
 				fx.must(err)
-				_, err = fx.x.Commit(context.Background(), s, nil, nil)
+				_, err = fx.x.Commit(s, nil, nil)
 				fx.must(err)
 				b.StopTimer()
 			}

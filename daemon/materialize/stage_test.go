@@ -27,7 +27,7 @@ func TestMissingContent(t *testing.T) {
 	fx.create("old", fx.file("old", 0o644, 1))
 	items := fx.diff(map[id.Path]meta.Entry{"old": fx.file("old", 0o644, 1)}, map[id.Path]meta.Entry{
 		"old": gone, "d": dirEntry(0o755), "d/gone": gone, "d/there": fx.file("there", 0o644, 1), "d/e": dirEntry(0o555), "d/e/gone": gone,
-	}, nil)
+	})
 	res := fx.run(items)
 	for p, want := range map[id.Path]State{"old": Missing, "d/gone": Missing, "d/e/gone": Missing, "d": Done, "d/e": Done, "d/there": Done} {
 		if r := res[p]; r.State != want || (want == Missing) != errors.Is(r.Err, ErrMissing) {
@@ -172,7 +172,7 @@ func TestManyFiles(t *testing.T) {
 			want[dir.Join(fmt.Sprint(f))] = fx.file(fmt.Sprint(d, f), 0o1755, int64(f)+1)
 		}
 	}
-	fx.checkAllDone(fx.run(fx.diff(nil, want, nil)))
+	fx.checkAllDone(fx.run(fx.diff(nil, want)))
 	sameTree(t, tree(t, fx.user), fx.treeOf(want))
 	if n := fx.mem.OpCount(memfs.OpSync) + fx.mem.OpCount(memfs.OpSyncDir); n > 30 { // Only directories are synced individually.
 		t.Errorf("got %d fsyncs, want at most 30", n)
@@ -184,7 +184,7 @@ func TestManyFiles(t *testing.T) {
 			next[p] = fx.file("new "+string(p), 0o600, 5)
 		}
 	}
-	fx.checkAllDone(fx.run(fx.diff(want, next, nil)))
+	fx.checkAllDone(fx.run(fx.diff(want, next)))
 	sameTree(t, tree(t, fx.mem.Crash(memfs.PowerLoss, 0)), fx.treeOf(next))
 	if n, _ := fx.x.DisplacedFiles(); n != 2000 {
 		t.Errorf("got %d displaced files, want 2000", n)
@@ -201,11 +201,10 @@ func TestConfirm(t *testing.T) {
 	staged, err := s.x.Stage(context.Background(), s.items)
 	s.must(err)
 	rejected := map[id.Path]bool{"f": true, "g": true, "k/z": true, "p/q": true, "s1": true}
-	res, err := s.x.Commit(context.Background(), staged, func(it *Item) bool { return !rejected[it.Path] }, nil)
+	res, err := s.x.Commit(staged, func(i int) bool { return !rejected[s.items[i].Path] }, nil)
 	s.must(err)
 	for _, r := range res {
-		wantRaced := rejected[r.Path] || r.Path.Within("p") || r.Path.Within("r")
-		if wantRaced != (r.State == Raced) && r.Path != "s2" {
+		if rejected[r.Path] != (r.State == Raced) || (r.Path == "p") != (r.State == Busy) {
 			t.Errorf("%q: %v %v", r.Path, r.State, r.Err)
 		}
 	}
@@ -222,20 +221,6 @@ func TestConfirm(t *testing.T) {
 	s.check(byPath, false)
 }
 
-func TestCaseOnlyRename(t *testing.T) {
-	t.Parallel()
-	fx := newFixture(t, memfs.Options{FoldCase: true})
-	old := map[id.Path]meta.Entry{"Dir": dirEntry(0o755), "Dir/x": fx.file("x", 0o644, 1), "File": fx.file("f", 0o644, 1)}
-	for _, p := range []id.Path{"Dir", "Dir/x", "File"} {
-		fx.create(p, old[p])
-	}
-	want := map[id.Path]meta.Entry{"dir": old["Dir"], "dir/x": old["Dir/x"], "FILE": old["File"]}
-	items := fx.diff(old, want, map[id.Path]id.Path{"dir": "Dir", "dir/x": "Dir/x", "FILE": "File"})
-	fx.run(items)
-	sameTree(t, tree(t, fx.user), fx.treeOf(want))
-	fx.checkClean()
-}
-
 func TestNonEmptyDirectoryIsNotRemoved(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, memfs.Options{})
@@ -244,7 +229,7 @@ func TestNonEmptyDirectoryIsNotRemoved(t *testing.T) {
 		fx.create(p, old[p])
 	}
 	want := map[id.Path]meta.Entry{"e": fx.file("e", 0o644, 1)}
-	items := fx.diff(old, want, nil)
+	items := fx.diff(old, want)
 	fx.create("d/mine", fx.file("mine", 0o644, 1))
 	fx.create("e/mine", fx.file("mine", 0o644, 1))
 	res := fx.run(items)

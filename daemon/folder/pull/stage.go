@@ -5,8 +5,11 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/text/unicode/norm"
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
@@ -91,11 +94,15 @@ func (p *Puller) Stage(ctx context.Context, ops []reconcile.Op, logIndex uint64)
 // pairReplacements links each Install to the Remove that frees its path. If they cannot be one atomic
 // step, the Install is left to the next plan.
 func (j *Job) pairReplacements() {
-	leaving := map[id.Path]*task{}
+	leaving := map[string]*task{}
 	for _, t := range j.tasks {
-		switch old := leaving[t.Path]; {
+		key := string(t.Path)
+		if j.p.ws.FoldsNames() {
+			key = strings.ToLower(norm.NFC.String(key))
+		}
+		switch old := leaving[key]; {
 		case !t.New.Exists():
-			leaving[t.Path] = t
+			leaving[key] = t
 		case old == nil:
 		case old.Kind == reconcile.Remove && old.Old.Location == t.New.Location && (old.Old.Kind != entry.Dir || t.New.Kind != entry.Dir):
 			t.partner, old.partner = old, t
