@@ -13,7 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// Version identifies a version of an entry. This package only stores it.
+// Version identifies a version of an entry. A file is only updated in place if it keeps its ID.
 type Version struct {
 	ID      entry.ID
 	Version entry.VersionID

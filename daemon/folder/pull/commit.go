@@ -64,7 +64,7 @@ func (j *Job) install(pending []*task) error {
 			continue
 		}
 		if t.New.Stat = j.staged.Stat(i); !t.writes() {
-			t.New.Storage = t.previous().Old.Storage
+			t.New.Storage = t.Old.Storage
 		} else if t.New.Fsynced = true; t.New.Size > 0 {
 			t.New.File = j.p.ws.Local.NewFile()
 		}
@@ -189,7 +189,7 @@ func (p *Puller) record(tasks []*task) error {
 				row.File, row.Unpacked = 0, false
 				b.Update(p.ws.ID, reconcile.Update{Path: t.Path, Old: t.Old, New: row})
 			}
-		case t.State == Done && file != cmp.Or(t.partner, t).New.File:
+		case t.State == Done && file != t.New.File:
 			b.DropFile(file)
 			dropped = append(dropped, file)
 		}

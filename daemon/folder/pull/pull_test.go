@@ -3,6 +3,7 @@ package pull_test
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"strings"
 	"syscall"
 	"testing"
@@ -92,6 +93,15 @@ func TestEditAfterCrashIsBasedOnPulledVersion(t *testing.T) {
 
 // Each case has one failure, which must not keep an unrelated file from arriving.
 func TestFailures(t *testing.T) {
+	deny := func(n *node) error { // memfs does not enforce search permission.
+		n.disk.Hook(func(c memfs.Call) error {
+			if c.Path.Below("d") || c.To.Below("d") {
+				return fs.ErrPermission
+			}
+			return nil
+		})
+		return nil
+	}
 	write := func(p id.Path) func(*node) error { return func(n *node) error { n.write(p, "user"); return nil } }
 	for name, tc := range map[string]struct {
 		from, to string
@@ -110,7 +120,7 @@ func TestFailures(t *testing.T) {
 		"ignored child": {"d/ d/x=1", "d=2", write("d/ignored"), "d", pull.Blocked, reason.IgnoredFilesInWay},
 		"special child": {"d/", "", func(n *node) error { return n.user.MakeOther("d/x") }, "d", pull.Blocked, reason.ChildBlocked},
 		"special file":  {"", "a=1", func(n *node) error { return n.user.MakeOther("a") }, "a", pull.Blocked, reason.SpecialFileInWay},
-		"locked parent": {"d/:600", "d/:600 d/x=1", nil, "d/x", pull.Blocked, reason.ParentMode},
+		"locked parent": {"d/:600", "d/:600 d/x=1", deny, "d/x", pull.Blocked, reason.ParentMode},
 		"collision":     {"d/", "d/ D/ D/x=1", nil, "D", pull.Blocked, reason.NameCollision},
 		"new collision": {"", "d/ d/X=1 d/x=2", nil, "d/x", pull.Blocked, reason.NameCollision},
 		"missing":       {"", "d/ d/x=missing d/y=1", nil, "d/x", pull.Missing, reason.ContentUnavailable},

@@ -58,8 +58,7 @@ func (t *task) previous() *task {
 
 // writes reports whether t creates an inode, as opposed to changing or removing one.
 func (t *task) writes() bool {
-	old := &t.previous().Old
-	return t.Kind == reconcile.Install && (old.Lost() || old.Kind != t.New.Kind || old.Size != t.New.Size || old.Hash != t.New.Hash || old.Target != t.New.Target)
+	return t.Kind == reconcile.Install && (t.Old.Stat.Kind == vfs.Absent || t.Old.Size != t.New.Size || t.Old.Hash != t.New.Hash || t.Old.Target != t.New.Target)
 }
 
 func (t *task) fail(r Result) {
@@ -94,16 +93,21 @@ func (p *Puller) Stage(ctx context.Context, ops []reconcile.Op, logIndex uint64)
 // pairReplacements links each Install to the Remove that frees its path. If they cannot be one atomic
 // step, the Install is left to the next plan.
 func (j *Job) pairReplacements() {
+	key := func(t *task) string {
+		if j.p.ws.FoldsNames() {
+			return strings.ToLower(norm.NFC.String(string(t.Path)))
+		}
+		return string(t.Path)
+	}
 	leaving := map[string]*task{}
 	for _, t := range j.tasks {
-		key := string(t.Path)
-		if j.p.ws.FoldsNames() {
-			key = strings.ToLower(norm.NFC.String(key))
+		if !t.New.Exists() {
+			leaving[key(t)] = t
 		}
-		switch old := leaving[key]; {
-		case !t.New.Exists():
-			leaving[key] = t
-		case old == nil:
+	}
+	for _, t := range j.tasks {
+		switch old := leaving[key(t)]; {
+		case old == nil || !t.New.Exists():
 		case old.Kind == reconcile.Remove && old.Old.Location == t.New.Location && (old.Old.Kind != entry.Dir || t.New.Kind != entry.Dir):
 			t.partner, old.partner = old, t
 		default:
