@@ -33,7 +33,8 @@ func newServiceInstallCommand(a *app) *cobra.Command {
 is already running is stopped first. Run this again to restart the service.
 
 A user service starts when you log in. A system service starts at boot and runs
-as the owner of the node's home directory.`,
+as the owner of the node's home directory. If Lockstep was installed from a
+package and the node is in its default location, the package's unit is enabled.`,
 		Example: `  lockstep service install
   sudo lockstep service install --home ~/.local/share/lockstep`,
 	})
@@ -43,7 +44,8 @@ func newServiceUninstallCommand(a *app) *cobra.Command {
 	return withNodeService(a, runServiceUninstall, &cobra.Command{
 		Use:   "uninstall",
 		Short: "Stop and remove this node's service",
-		Long:  `Stop and remove the service. Your files, settings and history are kept.`,
+		Long: `Stop and remove the service. Your files, settings and history are kept. A unit
+that belongs to a package is disabled instead of removed.`,
 	})
 }
 
@@ -93,6 +95,8 @@ var serviceManagers = map[string]serviceManager{
 // nodeService is a node's service, which need not be installed.
 type nodeService struct {
 	manager    string
+	name       string
+	packaged   bool // file belongs to a package, so it is only enabled and disabled
 	system     bool
 	home, file string
 	installed  bool
@@ -110,9 +114,13 @@ func (a *app) findService(ctx context.Context, o serviceOptions) (*nodeService, 
 	if !ok {
 		return nil, errors.New("no supported service manager (systemd or launchd) is running; use `lockstep up --detach`, or have your own supervisor run `lockstep daemon`")
 	}
-	s := &nodeService{manager: m.name, home: home, file: m.systemFile}
+	s := &nodeService{manager: m.name, name: "lockstep", home: home, file: m.systemFile}
 	content, err := os.ReadFile(s.file)
 	s.system = o.system || !o.user && (os.Geteuid() == 0 || strings.Contains(string(content), m.quote(home)))
+	if !s.system && !o.user {
+		p := a.packagedService(ctx, home, true)
+		s.system = p != nil && p.installed && p.home == home
+	}
 	if !s.system {
 		s.file = filepath.Join(a.Getenv("HOME"), m.userFile)
 		content, err = os.ReadFile(s.file)
@@ -121,7 +129,18 @@ func (a *app) findService(ctx context.Context, o serviceOptions) (*nodeService, 
 		return nil, fmt.Errorf("read the service definition: %w", err)
 	}
 	s.installed, s.content = err == nil, string(content)
-	if s.installed && !strings.Contains(s.content, m.quote(home)) {
+	runsNode := strings.Contains(s.content, m.quote(home))
+	// A generated user unit has the same name as the packaged one, and hides it.
+	if !s.installed || s.system && !runsNode {
+		switch p := a.packagedService(ctx, home, s.system); {
+		case p == nil:
+		case p.home == home && (p.installed || runningPackagedExecutable()):
+			return p, p.checkManager(ctx)
+		case p.installed && !s.system:
+			return nil, fmt.Errorf("the user service runs the node in %s, not %s; select that node with --home, or use --system", p.home, home)
+		}
+	}
+	if s.installed && !runsNode {
 		return nil, fmt.Errorf("the service in %s does not run the node in %s; select its node with --home, or remove that file", s.file, home)
 	}
 	if s.installed {
@@ -153,14 +172,14 @@ func (s *nodeService) scope() string {
 // logs returns the command or file that shows the service's log.
 func (s *nodeService) logs() string {
 	if s.systemd() {
-		return "journalctl --" + s.scope() + " -u lockstep"
+		return "journalctl --" + s.scope() + " -u " + s.name
 	}
 	return node.Paths(s.home).LogFile
 }
 
 // config returns enough configuration to control an installed service.
 func (s *nodeService) config() *service.Config {
-	return &service.Config{Name: "lockstep", Option: service.KeyValue{"UserService": !s.system}}
+	return &service.Config{Name: s.name, Option: service.KeyValue{"UserService": !s.system}}
 }
 
 // installConfig returns the complete definition of the service.
@@ -179,6 +198,9 @@ func (s *nodeService) installConfig() (*service.Config, error) {
 		c.UserName = owner.Username
 	} else if uid != os.Geteuid() {
 		return nil, fmt.Errorf("the node in %s belongs to another user; run the command as that user, or use --system", s.home)
+	}
+	if s.packaged {
+		return c, nil
 	}
 	if !s.systemd() {
 		c.Arguments = []string{"--home", s.home, "daemon", "--log-to-file"}
@@ -205,6 +227,19 @@ func (s *nodeService) checkPrivileges() error {
 	return nil
 }
 
+// install makes the service start automatically.
+func (s *nodeService) install(ctx context.Context, svc service.Service) error {
+	if s.packaged {
+		return s.systemctl(ctx, "enable")
+	}
+	if s.installed { // it may be disabled, and only Install enables it
+		if err := svc.Uninstall(); err != nil {
+			return err
+		}
+	}
+	return svc.Install()
+}
+
 func runServiceInstall(ctx context.Context, a *app, s *nodeService) error {
 	if err := errors.Join(s.checkPrivileges(), s.checkManager(ctx)); err != nil {
 		return err
@@ -223,12 +258,7 @@ func runServiceInstall(ctx context.Context, a *app, s *nodeService) error {
 	if err != nil {
 		return err
 	}
-	if s.installed { // it may be disabled, and only Install enables it
-		if err := svc.Uninstall(); err != nil {
-			return fmt.Errorf("replace %s: %w", s.file, err)
-		}
-	}
-	if err := svc.Install(); err != nil {
+	if err := s.install(ctx, svc); err != nil {
 		return fmt.Errorf("install %s: %w", s.file, err)
 	}
 	s.installed = true
@@ -279,11 +309,17 @@ func runServiceUninstall(ctx context.Context, a *app, s *nodeService) error {
 				return fmt.Errorf("stop the service: %w; check `%s`", err, s.logs())
 			}
 		}
-		if err := svc.Uninstall(); err != nil {
+		notice := "removed " + s.file
+		if s.packaged {
+			notice, err = "disabled "+s.name+".service", s.systemctl(ctx, "disable")
+		} else {
+			err = svc.Uninstall()
+		}
+		if err != nil {
 			return fmt.Errorf("uninstall %s: %w", s.file, err)
 		}
 		s.installed = false
-		a.notice("removed " + s.file)
+		a.notice(notice)
 	}
 	return a.printService(s, serviceNotInstalled, a.daemonResponds(ctx, s.home))
 }

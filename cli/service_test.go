@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -41,6 +42,22 @@ func TestSystemdUnits(t *testing.T) {
 		cmd.Env = append(os.Environ(), "XDG_RUNTIME_DIR="+t.TempDir())
 		if out, err := cmd.CombinedOutput(); err != nil || strings.Contains(string(out), "lockstep.service") {
 			t.Errorf("systemd-analyze verify %s: %v\n%s", kind, err, out)
+		}
+	}
+}
+
+// The packaged units differ from the generated ones only in which node they run.
+func TestPackagedUnitsMatchGenerated(t *testing.T) {
+	t.Parallel()
+	specific := regexp.MustCompile(`(?m)^(#|Description=|ExecStart=|User=).*`)
+	for kind, file := range map[string]string{"--user": packagedUserUnit, "--system": packagedSystemUnit} {
+		packaged, err := os.ReadFile("../packaging/systemd/" + filepath.Base(file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		generated := newFixture(t).run(t, 0, "service", "print", kind)
+		if specific.ReplaceAllString(string(packaged), "$1") != specific.ReplaceAllString(generated, "$1") {
+			t.Errorf("the packaged unit:\n%s\ndiffers from the generated one:\n%s", packaged, generated)
 		}
 	}
 }

@@ -1,0 +1,68 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"strings"
+)
+
+// These paths match packaging/nfpm.yaml and the units in packaging/systemd.
+const (
+	packagedExecutable = "/usr/bin/lockstep"
+	packagedUserUnit   = "/usr/lib/systemd/user/lockstep.service"
+	packagedSystemUnit = "/usr/lib/systemd/system/lockstep@.service"
+	packagedHome       = ".local/share/lockstep" // relative to the user's home directory
+)
+
+// packagedService returns the unit that a package provides for the current user or, if system is
+// true, for the owner of home. It returns nil if there is none. The unit always runs that user's
+// default node, which need not be the one in home. It counts as installed if it is enabled or active.
+func (a *app) packagedService(ctx context.Context, home string, system bool) *nodeService {
+	s := &nodeService{manager: "systemd", name: "lockstep", packaged: true, system: system, file: packagedUserUnit}
+	dir := a.Getenv("HOME")
+	if system {
+		st, err := os.Stat(home)
+		if err != nil {
+			return nil
+		}
+		owner, err := user.LookupId(strconv.Itoa(ownerID(st)))
+		if err != nil {
+			return nil
+		}
+		s.name, s.file, dir = "lockstep@"+owner.Username, packagedSystemUnit, owner.HomeDir
+	}
+	if _, err := os.Stat(s.file); err != nil {
+		return nil
+	}
+	if s.home = filepath.Join(dir, packagedHome); isSameFile(s.home, home) {
+		s.home = home
+	}
+	s.installed = s.systemctl(ctx, "is-enabled") == nil || s.systemctl(ctx, "is-active") == nil
+	return s
+}
+
+// runningPackagedExecutable reports whether the packaged units would run this executable.
+func runningPackagedExecutable() bool {
+	exe, err := os.Executable()
+	return err == nil && isSameFile(exe, packagedExecutable)
+}
+
+func isSameFile(a, b string) bool {
+	x, errX := os.Stat(a)
+	y, errY := os.Stat(b)
+	return errX == nil && errY == nil && os.SameFile(x, y)
+}
+
+// systemctl runs a command such as "enable" on the service's unit.
+func (s *nodeService) systemctl(ctx context.Context, command string) error {
+	out, err := exec.CommandContext(ctx, "systemctl", "--"+s.scope(), command, s.name+".service").CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("systemctl %s %s: %w: %s", command, s.name, err, strings.TrimSpace(string(out)))
+	}
+	return nil
+}
