@@ -23,10 +23,30 @@ import (
 // `lockstep stop` and `lockstep service install`, `status` and `uninstall`.
 func TestUnderSystemd(t *testing.T) {
 	testutil.SkipUnlessLong(t)
+	runUnderSystemd(t, "check.sh", func(in string) {
+		mustRun(t, "cp", binary, filepath.Join(in, "lockstep"))
+	})
+}
+
+// TestPackages builds two versions of this machine's packages. It installs, uses, upgrades and
+// removes them with dpkg and rpm in a container, so the host's own installation is unaffected.
+func TestPackages(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	runUnderSystemd(t, "packages.sh", func(in string) {
+		for _, version := range []string{"1.0.0-rc.1", "1.0.0"} {
+			mustRun(t, "../../packaging/build", "-o", in, "-v", version, "host")
+		}
+	}, "dpkg", "rpm", "systemd-analyze", "dbus-daemon", "runuser", "man")
+}
+
+// runUnderSystemd runs a script from testdata/systemd in a container, after prepare has filled the
+// directory that is mounted at /in. It skips the test if any of the programs is missing.
+func runUnderSystemd(t *testing.T, check string, prepare func(in string), programs ...string) {
+	t.Helper()
 	if os.Geteuid() != 0 {
 		t.Skip("booting systemd in a container needs root")
 	}
-	for _, program := range []string{"/lib/systemd/systemd", "systemctl", "unshare", "setpriv", "bash"} {
+	for _, program := range append(programs, "/lib/systemd/systemd", "systemctl", "unshare", "setpriv", "bash") {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Skipf("%s is not installed", program)
 		}
@@ -37,8 +57,9 @@ func TestUnderSystemd(t *testing.T) {
 	must(t, os.Mkdir(in, 0o755))
 	script, err := filepath.Abs("testdata/systemd/container.sh")
 	must(t, err)
-	mustRun(t, "cp", "testdata/systemd/check.sh", in)
-	mustRun(t, "cp", binary, filepath.Join(in, "lockstep"))
+	mustRun(t, "cp", "testdata/systemd/"+check, filepath.Join(in, "check.sh"))
+	mustRun(t, "cp", "testdata/systemd/lib.sh", in)
+	prepare(in)
 
 	ctx := testContext(t, 5*time.Minute)
 	cmd := exec.CommandContext(ctx, "bash", script, dir, group)
@@ -53,7 +74,7 @@ func TestUnderSystemd(t *testing.T) {
 	code, readErr := os.ReadFile(filepath.Join(in, "code"))
 	output, _ := os.ReadFile(filepath.Join(in, "out"))
 	if readErr != nil || strings.TrimSpace(string(code)) != "0" || !strings.Contains(string(output), "all checks passed") {
-		t.Fatalf("check.sh exited with %q (read: %v, run: %v, context: %v):\n%s\nsystemd:\n%s", code, readErr, err, context.Cause(ctx), output, log.String())
+		t.Fatalf("the script exited with %q (read: %v, run: %v, context: %v):\n%s\nsystemd:\n%s", code, readErr, err, context.Cause(ctx), output, log.String())
 	}
 	t.Logf("%s", output)
 }

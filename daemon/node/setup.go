@@ -17,7 +17,7 @@ import (
 )
 
 // Version is the program's version.
-const Version = version.Version
+var Version = version.Version
 
 // Errors that callers can test for with errors.Is.
 var (

@@ -1,30 +1,7 @@
 # Runs under systemd inside the container. Tests the units from `lockstep service print` as an
-# unprivileged user, with spaces and special characters in the paths. The exit code is written
-# to /in/code and the output to /in/out.
-set -euo pipefail
-trap 'code=$?; echo "$code" >/in/code; systemctl --no-block exit "$code"' EXIT
+# unprivileged user, with spaces and special characters in the paths.
+source /in/lib.sh
 
-step() { echo "== $*"; }
-# until_ COMMAND...: retries COMMAND for up to a minute.
-until_() {
-  local end=$((SECONDS + 60))
-  until "$@"; do
-    if [ "$SECONDS" -gt "$end" ]; then
-      echo "timed out: $*" >&2
-      ctl status lockstep --no-pager >&2 || true
-      exit 1
-    fi
-    sleep 0.05
-  done
-}
-show() { ctl show lockstep -p "$1" --value; }
-is() { [ "$(show "$1")" = "$2" ]; }
-expect() { is "$1" "$2" || { echo "$1 is $(show "$1"), want $2" >&2; exit 1; }; }
-must_fail() { if "$@" 2>/dev/null; then echo "unexpected success: $*" >&2; exit 1; fi; } # set -e ignores commands negated with !
-restarted() { ! is MainPID "$1" && is ActiveState active; } # a process other than $1 is ready
-
-echo 'anna:x:61234:61234::/home/anna:/bin/sh' >>/etc/passwd
-echo 'anna:x:61234:' >>/etc/group
 mkdir -p /home/anna/docs /home/anna/.config/systemd/user "/opt/my programs" /run/user/61234
 chown -R 61234:61234 /home/anna /run/user/61234
 chmod 700 /run/user/61234
@@ -106,7 +83,6 @@ check() {
 check_install() {
   local unit=$1/lockstep.service
   shift
-  state() { { manage status --json 2>/dev/null || true; } | grep "\"state\":\"$1\"" >/dev/null; }
 
   step "uninstall removes a unit that was installed by hand"
   rm -r "$unit.d"
@@ -166,18 +142,6 @@ step "install needs a user manager"
 [ ! -e .config/systemd/user/lockstep.service ]
 
 step "the user's unit"
-cat >/etc/systemd/system/manager.service <<'UNIT'
-[Unit]
-DefaultDependencies=no
-[Service]
-Type=notify
-User=anna
-Delegate=yes
-KillMode=mixed
-Environment=XDG_RUNTIME_DIR=/run/user/61234
-ExecStart=/lib/systemd/systemd --user --log-target=console
-UNIT
-systemctl daemon-reload
 systemctl start manager
 ctl() { anna systemctl --user "$@"; }
 lockstep service print 2>/dev/null | anna tee .config/systemd/user/lockstep.service >/dev/null

@@ -15,6 +15,7 @@ mkdir "$dir/upper" "$dir/work" "$dir/root"
 mount -t overlay overlay -o "lowerdir=/,upperdir=$dir/upper,workdir=$dir/work" "$dir/root"
 cd "$dir/root"
 mount -t proc proc proc
+mount --bind -o ro proc/sys proc/sys # keeps systemd from changing the host's kernel settings
 mount -t sysfs -o ro sysfs sys
 mount -t cgroup2 cgroup2 sys/fs/cgroup
 mount -t tmpfs -o mode=755 tmpfs run

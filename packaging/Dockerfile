@@ -1,0 +1,21 @@
+# This file is untested. See docs/howto-install.md. Build it from the top of the source tree:
+#
+#   docker build -f packaging/Dockerfile -t lockstep .
+FROM golang:1.26 AS build
+WORKDIR /src
+COPY go.mod go.sum ./
+RUN go mod download
+COPY . .
+RUN CGO_ENABLED=0 go build -trimpath -buildvcs=false -ldflags "-s -w" -o /lockstep ./cli/lockstep
+
+FROM debian:13-slim
+COPY --from=build /lockstep /usr/bin/lockstep
+COPY LICENSE /usr/share/doc/lockstep/copyright
+RUN useradd --uid 1000 --create-home --home-dir /data lockstep
+USER 1000:1000
+ENV HOME=/data LOCKSTEP_HOME=/data/node
+WORKDIR /data
+VOLUME /data
+EXPOSE 7417
+ENTRYPOINT ["lockstep"]
+CMD ["daemon"]

@@ -1,0 +1,1 @@
+each_manager ctl daemon-reload
