@@ -73,24 +73,11 @@ func runBackup(ctx context.Context, a *app, name string, force bool) error {
 
 func (a *app) streamBackup(ctx context.Context, svc control.Service, w io.Writer) (control.BackupResult, error) {
 	bar := a.progress("backup")
-	defer bar.clear()
+	defer bar.stop()
 	return svc.Backup(ctx, control.BackupRequest{}, func(i control.BackupInfo) io.Writer {
-		return &backupProgressWriter{w: w, bar: bar}
+		bar.set(position{totalBytes: i.Bytes})
+		return io.MultiWriter(w, bar)
 	})
-}
-
-// backupProgressWriter reports progress for a stream of unknown length.
-type backupProgressWriter struct {
-	w   io.Writer
-	bar *progress
-	n   int64
-}
-
-func (b *backupProgressWriter) Write(p []byte) (int, error) {
-	n, err := b.w.Write(p)
-	b.n += int64(n)
-	b.bar.show(b.n, 0, size(b.n))
-	return n, err
 }
 
 // reportBackup prints a summary to w. It returns an error if the backup is missing versions.
@@ -274,9 +261,9 @@ func runRestoreBackup(ctx context.Context, a *app, name string, o node.RestoreOp
 	}
 	bar := a.progress("restore-backup")
 	o.In = in
-	o.Progress = func(n int64) { bar.show(n, total, size(n)) }
+	o.Progress = func(n int64) { bar.set(position{bytes: n, totalBytes: total}) }
 	res, err := a.Node.Restore(ctx, o)
-	bar.clear()
+	bar.stop()
 	if err != nil {
 		return err
 	}

@@ -248,7 +248,7 @@ func (b *bisector) search(s *bisect.Search) error {
 func (b *bisector) testRevision(rev uint64) (bisect.Verdict, error) {
 	bar := b.a.progress("bisect")
 	err := b.scratch.Checkout(b.ctx, b.res.Folder, rev, bar.showRestore)
-	bar.clear()
+	bar.stop()
 	if err != nil {
 		return "", err
 	}

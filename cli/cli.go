@@ -51,6 +51,7 @@ type app struct {
 	homeFlag string
 	json     bool
 	yes      bool // see yesFlag
+	line     statusLine
 	// started is set once the arguments and flags are accepted. Any earlier error is a usage
 	// error.
 	started bool

@@ -53,7 +53,9 @@ func (a *app) confirmMerge(ctx context.Context, svc control.Service, r control.F
 		return nil
 	}
 	r.DryRun = true
+	bar := a.progress("comparing files")
 	res, err := svc.FolderAdd(ctx, r)
+	bar.stop()
 	if err != nil || res.Plan == nil {
 		return err
 	}

@@ -77,12 +77,10 @@ func runConflictsResolve(ctx context.Context, a *app, id string, o resolveOption
 		r.Keep, with = control.KeepWith, f
 		r.With = &control.WithFile{Size: f.stat.Size(), Mode: uint32(f.stat.Mode().Perm()), MTime: f.stat.ModTime().UnixNano()}
 	}
-	var res control.ResolveResult
 	const label = "conflicts resolve"
-	err = a.withSyncProgress(ctx, svc, label, r.Folder, func(ctx context.Context) (err error) {
-		res, err = svc.ConflictResolve(ctx, r, with)
-		return err
-	})
+	stop := a.syncProgress(ctx, svc, label, r.Folder)
+	res, err := svc.ConflictResolve(ctx, r, with)
+	stop()
 	if err != nil {
 		return err
 	}

@@ -389,9 +389,10 @@ func runFolderSet(ctx context.Context, a *app, name string, pairs []string, acce
 		}
 		r.Set[k] = v
 	}
-	done := a.noticeIfSlow("still working: the node may be copying files into history; see `lockstep status` for progress")
+	bar := a.progress("folder set")
+	bar.set(position{detail: "the node may need to copy files into history"})
 	res, err := svc.FolderSet(ctx, r)
-	done()
+	bar.stop()
 	if err != nil {
 		return err
 	}

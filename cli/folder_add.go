@@ -60,11 +60,9 @@ func runFolderAdd(ctx context.Context, a *app, path, name, prefer, only string, 
 	if err := a.confirmMerge(ctx, svc, r); err != nil {
 		return err
 	}
-	var res control.FolderAddResult
-	err = a.withSyncProgress(ctx, svc, "folder add", "", func(ctx context.Context) (err error) {
-		res, err = svc.FolderAdd(ctx, r)
-		return err
-	})
+	stop := a.syncProgress(ctx, svc, "folder add", r.Name)
+	res, err := svc.FolderAdd(ctx, r)
+	stop()
 	if err != nil {
 		return err
 	}

@@ -6,9 +6,12 @@ import (
 	"io"
 	"os"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
+	"github.com/lockstep-sync/lockstep/internal/ctxutil"
 )
 
 // stallTimeout is how long followRevision waits without seeing progress. It allows a slow disk
@@ -19,10 +22,8 @@ const stallTimeout = time.Minute
 // returns "". If it stops waiting earlier, it returns a message that explains why.
 func (a *app) followRevision(ctx context.Context, svc control.Service, label, folder string, rev uint64) (message string) {
 	hint := fmt.Sprintf("syncing continues in the background (see `lockstep wait %s`)", folder)
-	p := a.progress(label)
-	defer p.clear()
+	defer a.syncProgress(ctx, svc, label, folder)()
 	var last [3]int64
-	var total int64
 	lastProgress := a.Now()
 	for r := (control.StatusRequest{}); ; {
 		st, err := svc.Status(ctx, r)
@@ -36,16 +37,12 @@ func (a *app) followRevision(ctx context.Context, svc control.Service, label, fo
 		if applied, obstacle := revisionApplied(f, rev); applied || obstacle != "" {
 			return obstacle
 		}
-		position := [3]int64{int64(f.AppliedRevision), int64(f.PendingFiles), f.PendingBytes}
-		if position != last {
-			last, lastProgress = position, a.Now()
+		current := [3]int64{int64(f.AppliedRevision), int64(f.PendingFiles), f.PendingBytes}
+		if current != last {
+			last, lastProgress = current, a.Now()
 		} else if a.Now().Sub(lastProgress) >= stallTimeout {
 			return fmt.Sprintf("the update has made no progress for a minute; %s", hint)
 		}
-		if total = max(total, f.PendingBytes); f.PendingBytes == 0 {
-			total = 0
-		}
-		p.show(total-f.PendingBytes, total, fmt.Sprintf("revision %d is committed; %s", rev, printable(f.Summary)))
 		r.After = st.Change
 		select {
 		case <-ctx.Done():
@@ -95,64 +92,36 @@ func isRegularFile(w io.Writer) bool {
 	return err == nil && st.Mode().IsRegular()
 }
 
-// progressWriter updates a progress bar as data is written.
-type progressWriter struct {
-	io.Writer
-	bar         *progress
-	done, total int64
-}
-
-// Write implements io.Writer.
-func (b *progressWriter) Write(p []byte) (int, error) {
-	n, err := b.Writer.Write(p)
-	b.done += int64(n)
-	b.bar.show(b.done, b.total, size(b.done)+" of "+size(b.total))
-	return n, err
-}
-
-// progressDelay is how long a command runs before it starts polling for progress.
-const progressDelay = 500 * time.Millisecond
-
-// withSyncProgress calls do and displays the activity of the named folder, or of all folders if
-// the name is empty, until do returns.
-func (a *app) withSyncProgress(ctx context.Context, svc control.Service, label, folder string, do func(context.Context) error) error {
-	pollCtx, stop := context.WithCancel(ctx)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		a.showSyncProgress(pollCtx, svc, a.progress(label), folder)
-	}()
-	err := do(ctx)
-	stop()
-	<-done
-	return err
-}
-
-// showSyncProgress displays folder activity until ctx is done or a request fails.
-func (a *app) showSyncProgress(ctx context.Context, svc control.Service, p *progress, folder string) {
-	defer p.clear()
-	start, total := a.Now(), int64(0)
-	pause := progressDelay
-	for r := (control.StatusRequest{}); ; pause = minPollInterval {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(pause):
-		}
-		st, err := svc.Status(ctx, r)
-		if err != nil {
-			return
-		}
-		r.After = st.Change
-		summary, left := syncActivity(st, folder)
-		if summary == "" {
-			summary = "waiting for " + seconds(a.Now().Sub(start).Truncate(time.Second).Seconds())
-		}
-		if total = max(total, left); left == 0 {
-			total = 0
-		}
-		p.show(total-left, total, summary)
+// syncProgress displays the activity of the named folder, or of all folders if the name is empty,
+// until stop is called. stop may be called more than once.
+func (a *app) syncProgress(ctx context.Context, svc control.Service, label, folder string) (stop func()) {
+	if !a.showsProgress() {
+		return func() {}
 	}
+	p := a.progress(label)
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		var at position
+		for ctxutil.Sleep(ctx, progressDelay) == nil {
+			if st, err := svc.Status(ctx, control.StatusRequest{}); err == nil { // the command reports failures
+				at = at.advance(syncActivity(st, folder))
+				p.set(at)
+			}
+		}
+	})
+	return func() {
+		cancel()
+		wg.Wait()
+		p.stop()
+	}
+}
+
+// advance returns the position of a download that has left bytes to go. The daemon reports no
+// total, so the largest amount seen so far stands in for it.
+func (p position) advance(detail string, left int64) position {
+	total := max(p.totalBytes, left)
+	return position{bytes: total - left, totalBytes: total, detail: detail}
 }
 
 // syncActivity summarizes the selected folders that are not idle, and totals their pending
@@ -164,10 +133,14 @@ func syncActivity(st control.Status, folder string) (summary string, left int64)
 			continue
 		}
 		left += f.PendingBytes
-		all = append(all, f.Name+": "+printable(f.Summary))
-		if folder != "" {
-			all[len(all)-1] = printable(f.Summary)
+		text := f.Summary
+		if f.PendingBytes > 0 { // the bar already shows the size, rate and time left
+			text = render.Text(control.StableSummary(f, st.Cluster)...)
 		}
+		if folder == "" {
+			text = f.Name + ": " + text
+		}
+		all = append(all, text)
 	}
 	return strings.Join(all, "; "), left
 }

@@ -36,7 +36,9 @@ func runGC(ctx context.Context, a *app, r control.GCRequest) error {
 	if err != nil {
 		return err
 	}
+	bar := a.progress("gc")
 	res, err := svc.GC(ctx, r)
+	bar.stop()
 	if err != nil {
 		return err
 	}

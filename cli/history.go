@@ -213,14 +213,15 @@ func runCat(ctx context.Context, a *app, arg string, linearizable bool) error {
 	bar := a.progress("cat")
 	err = svc.Cat(ctx, r, func(info control.CatInfo) io.Writer {
 		started = true
-		writeFreshness(a.Err, "", info.Fresh)
-		a.notice(info.Notice)
-		if isRegularFile(a.Out) {
-			return &progressWriter{Writer: a.Out, bar: bar, total: info.Size}
+		if !isRegularFile(a.Out) {
+			bar.stop()
 		}
-		return a.Out
+		writeFreshness(a.line.above(a.Err), "", info.Fresh)
+		a.notice(info.Notice)
+		bar.set(position{totalBytes: info.Size})
+		return io.MultiWriter(a.Out, bar)
 	})
-	bar.clear()
+	bar.stop()
 	if err != nil && started {
 		return fmt.Errorf("cat %s: the output is incomplete: %w", printable(arg), err)
 	}
@@ -277,7 +278,7 @@ func (p *rollbackPreview) add(c control.RollbackChange) error {
 	if c.Kind == "file" {
 		sz = size(c.Size)
 	}
-	return p.table.addTo(p.a.Out, c.Action, c.Kind, sz, printable(c.Path))
+	return p.table.addTo(p.a.line.above(p.a.Out), c.Action, c.Kind, sz, printable(c.Path))
 }
 
 func runRollback(ctx context.Context, a *app, r control.RollbackRequest) error {
@@ -286,16 +287,9 @@ func runRollback(ctx context.Context, a *app, r control.RollbackRequest) error {
 		return err
 	}
 	preview := newRollbackPreview(a)
-	var res control.RollbackResult
-	roll := func(ctx context.Context) (err error) {
-		res, err = svc.Rollback(ctx, r, preview.add)
-		return err
-	}
-	if r.DryRun {
-		err = roll(ctx)
-	} else {
-		err = a.withSyncProgress(ctx, svc, "rollback", r.Target.Folder, roll)
-	}
+	stop := a.syncProgress(ctx, svc, "rollback", r.Target.Folder)
+	res, err := svc.Rollback(ctx, r, preview.add)
+	stop()
 	if err != nil {
 		return explainInterruptedRollback(err, r)
 	}

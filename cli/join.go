@@ -70,6 +70,7 @@ func (a *app) joinExisting(ctx context.Context, home string, running bool, r con
 
 // sendJoin passes r to the daemon, or handles it in this process if none is running.
 func (a *app) sendJoin(ctx context.Context, home string, running bool, r control.JoinRequest) (control.JoinResult, error) {
+	defer a.progress("joining").stop()
 	if running {
 		return a.Service(home).Join(ctx, r)
 	}
@@ -94,6 +95,7 @@ const joinRestartTimeout = time.Minute
 // waitForJoin waits until the daemon runs the node described by res, if any, and has tried to add
 // each pending folder. That reads all their files, so it has no time limit.
 func (a *app) waitForJoin(ctx context.Context, home string, res control.JoinResult) error {
+	defer a.syncProgress(ctx, a.Service(home), "adding folders", "")()
 	for deadline := a.Now().Add(joinRestartTimeout); ; {
 		st, err := a.Service(home).Status(ctx, control.StatusRequest{})
 		switch {
@@ -122,7 +124,7 @@ func (a *app) reportPendingFolders(home string) (done bool, err error) {
 		}
 	}
 	for _, p := range pending {
-		fmt.Fprintf(a.Err, "warning: folder %s is not synced yet: %s; see `lockstep status`\n", p.Name, oneLine(p.Error))
+		fmt.Fprintf(a.line.above(a.Err), "warning: folder %s is not synced yet: %s; see `lockstep status`\n", p.Name, oneLine(p.Error))
 	}
 	return true, err
 }

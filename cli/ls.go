@@ -208,14 +208,10 @@ func runUndelete(ctx context.Context, a *app, r control.UndeleteRequest) error {
 		return err
 	}
 	preview := newRollbackPreview(a)
-	var res control.UndeleteResult
-	run := func(ctx context.Context) (err error) {
-		res, err = svc.Undelete(ctx, r, preview.add)
-		return err
-	}
-	if r.DryRun {
-		err = run(ctx)
-	} else if err = a.withSyncProgress(ctx, svc, "undelete", r.Target.Folder, run); errors.Is(err, context.Canceled) {
+	stop := a.syncProgress(ctx, svc, "undelete", r.Target.Folder)
+	res, err := svc.Undelete(ctx, r, preview.add)
+	stop()
+	if !r.DryRun && errors.Is(err, context.Canceled) {
 		return fmt.Errorf("undelete %s: interrupted, but some paths may already be recovered; check `lockstep ls --deleted`", r.Target)
 	}
 	if err != nil {

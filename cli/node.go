@@ -95,9 +95,10 @@ func runNodeRm(ctx context.Context, a *app, r control.NodeRemoveRequest) error {
 	if err != nil {
 		return err
 	}
-	done := a.noticeIfSlow("still working: the remaining nodes may be copying data from the node being removed; run `lockstep status` on them for progress")
+	bar := a.progress("node rm")
+	bar.set(position{detail: "the other nodes may need to copy its data first"})
 	res, err := svc.NodeRemove(ctx, r)
-	done()
+	bar.stop()
 	if err != nil {
 		return err
 	}

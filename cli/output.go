@@ -205,7 +205,7 @@ func size(n int64) string { return humanize.IBytes(uint64(max(n, 0))) }
 func (a *app) notice(list ...string) {
 	for _, s := range list {
 		if s != "" {
-			fmt.Fprintln(a.Err, printable(s))
+			fmt.Fprintln(a.line.above(a.Err), printable(s))
 		}
 	}
 }

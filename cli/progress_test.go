@@ -1,64 +1,46 @@
 package cli
 
 import (
-	"bytes"
-	"io"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/lockstep-sync/lockstep/daemon/control"
 )
 
-func TestProgress(t *testing.T) {
+func TestProgressFrame(t *testing.T) {
 	t.Parallel()
-	now := time.Unix(0, 0)
-	var out bytes.Buffer
-	p := &progress{w: &out, now: func() time.Time { return now }, label: "restore", next: now.Add(lineInterval)}
-	p.show(1, 4, "1 of 4 files")
-	if out.Len() > 0 {
-		t.Errorf("printed %q before the first interval elapsed", out.String())
-	}
-	for i := range 100 {
-		now = now.Add(lineInterval / 10)
-		p.show(int64(i), 100, "files")
-	}
-	p.clear()
-	if got := strings.Count(out.String(), "\n"); got != 10 || strings.Contains(out.String(), "\r") || !strings.Contains(out.String(), "restore: 9% files\n") {
-		t.Errorf("plain lines %q", out.String())
-	}
-
-	out.Reset()
-	p = &progress{w: &out, now: func() time.Time { return now }, term: true, label: "restore"}
-	p.show(1, 2, strings.Repeat("ä", 100))
-	p.clear()
-	p.clear()
-	want := "\r\x1b[Krestore:  50% [############............] " + strings.Repeat("ä", 37) + "…\r\x1b[K"
-	if got := out.String(); got != want {
-		t.Errorf("bar %q, want %q", got, want)
+	const m = 1 << 20
+	for name, c := range map[string]struct {
+		steps []position // ten seconds apart
+		width int
+		want  string
+	}{
+		"bar":          {[]position{{}, {bytes: 20 * m, totalBytes: 41 * m}}, 77, "op 48% [========>----------]  11s left  2.0 MiB/s  20 MiB of 41 MiB"},
+		"narrow":       {[]position{{}, {bytes: 20 * m, totalBytes: 41 * m}}, 20, "op 48%  11s left"},
+		"slows down":   {[]position{{}, {bytes: 90 * m}, {bytes: 100 * m, totalBytes: 109 * m}}, 30, "op 91%  10s left  1.0 MiB/s"},
+		"stalls":       {[]position{{}, {bytes: m}, {bytes: m, totalBytes: 2 * m}}, 50, "op 50%  1.0 MiB of 2.0 MiB"},
+		"empty files":  {[]position{{}, {files: 3, totalFiles: 4}}, 20, "op 75%  4s left"},
+		"no total":     {[]position{{detail: "a\nb"}}, 77, `op | 0s  a\nb`},
+		"low estimate": {[]position{{}, {bytes: 20 * m, totalBytes: m}}, 77, "op / 10s  2.0 MiB/s  20 MiB"},
+		"download":     {[]position{position{}.advance("", 4*m).advance("", 0).advance("", 3*m)}, 50, "op 25%  1.0 MiB of 4.0 MiB"},
+	} {
+		p, got := newProgress("op"), ""
+		for i, at := range c.steps {
+			p.set(at)
+			got = p.frame(time.Duration(i)*rateWindow, c.width)
+		}
+		if got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
 	}
 }
 
-func TestRestoreShowsProgress(t *testing.T) {
+func TestProgressFitsWidth(t *testing.T) {
 	t.Parallel()
-	w := newFixture(t)
-	text := strings.Repeat("x", 1<<20)
-	w.serveTree("", []treeEntry{{"f", "file", "0644", text}})
-	start := w.Now()
-	var passed atomic.Int64
-	w.Now = func() time.Time { return start.Add(time.Duration(passed.Load())) }
-	w.fake.OnCat = func(_ control.CatRequest, start func(control.CatInfo) io.Writer) error {
-		out := start(control.CatInfo{Size: int64(len(text))})
-		passed.Store(int64(lineInterval))
-		_, err := io.WriteString(out, text[:len(text)/2])
-		if err == nil {
-			_, err = io.WriteString(out, text[len(text)/2:])
+	p := newProgress("restore-backup")
+	for width := 1; width < 200; width++ {
+		p.set(position{bytes: int64(width) << 20, totalBytes: 150 << 20, detail: strings.Repeat("界", 100)})
+		if got := p.frame(time.Duration(width)*time.Second, width); displayWidth(got) > width {
+			t.Errorf("%q is wider than %d columns", got, width)
 		}
-		return err
-	}
-	w.run(t, 0, "restore", "docs@7", "--to", t.TempDir())
-	if got, want := w.err.String(), "restore: 47% 0/1 files, 512 KiB/1.0 MiB\n"; got != want {
-		t.Errorf("stderr %q, want %q", got, want)
 	}
 }

@@ -73,11 +73,11 @@ func runRestore(ctx context.Context, a *app, r control.TreeRequest, o restore.Op
 		if e.Kind == "file" {
 			length = size(e.Size)
 		}
-		_ = t.addTo(a.Out, e.Action, e.Kind, length, printable(e.Path)) // the final print reports a broken pipe
+		_ = t.addTo(a.line.above(a.Out), e.Action, e.Kind, length, printable(e.Path)) // the final print reports a broken pipe
 	}
 
 	res, err := restore.Run(ctx, a.Service(o.Home), r, o)
-	bar.clear()
+	bar.stop()
 	for _, dir := range res.SetAsideIn {
 		a.notice(fmt.Sprintf("moved the replaced files to %s; delete them when you no longer need them", dir))
 	}
@@ -133,8 +133,8 @@ func printRestoreResult(w io.Writer, r restore.Result, plan *table) error {
 
 // showRestore reports the progress of a restore or a bisect checkout.
 func (p *progress) showRestore(r restore.Progress) {
-	// Give each file some extra weight, so that the bar also moves for small files.
-	const perFile = 64 << 10
-	p.show(r.Bytes+int64(r.Files)*perFile, r.TotalBytes+int64(r.TotalFiles)*perFile,
-		fmt.Sprintf("%s/%s files, %s/%s", count(r.Files), count(r.TotalFiles), size(r.Bytes), size(r.TotalBytes)))
+	p.set(position{
+		bytes: r.Bytes, totalBytes: r.TotalBytes, files: r.Files, totalFiles: r.TotalFiles,
+		detail: count(r.Files) + " of " + plural(r.TotalFiles, "file", "files"),
+	})
 }

@@ -23,9 +23,7 @@ import (
 func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){
 		"lockstep": func() {
-			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-			defer stop()
-			os.Exit(Main(ctx, System(), os.Args[1:]))
+			os.Exit(Main(SignalContext(), System(), os.Args[1:]))
 		},
 	})
 }
@@ -53,6 +51,9 @@ func TestScripts(t *testing.T) {
 		},
 		// Lines marked [extended] run only in the extended suite.
 		Condition: func(cond string) (bool, error) {
+			if cond == "nohup" {
+				return signal.Ignored(syscall.SIGHUP), nil
+			}
 			if cond == "systemd" {
 				return service.Platform() == "linux-systemd", nil
 			}

@@ -89,7 +89,9 @@ func runJoin(ctx context.Context, a *app, token string, o nodeOptions) error {
 	if hasNode(home) {
 		return runJoinExisting(ctx, a, home, token, o)
 	}
+	bar := a.progress("joining")
 	err = a.Node.Join(ctx, node.JoinOptions{Home: home, Token: token, Name: o.name, Listen: o.listen, Advertise: o.advertise})
+	bar.stop()
 	if err != nil {
 		return err
 	}
@@ -148,9 +150,9 @@ func newDaemonCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "daemon",
 		Short: "Run this node in the foreground",
-		Long: `Run this node until "lockstep stop", Ctrl-C or SIGTERM. Logs go to stderr.
-Most other commands need the daemon to be running. To run it in the background,
-see "lockstep up --detach" and "lockstep service install".`,
+		Long: `Run this node until "lockstep stop", Ctrl-C, SIGTERM or SIGHUP. Logs go to
+stderr. Most other commands need the daemon to be running. To run it in the
+background, see "lockstep up --detach" and "lockstep service install".`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runDaemon(cmd.Context(), a, o, nil) },
 	}
@@ -177,7 +179,7 @@ func runDaemon(parent context.Context, a *app, o logOptions, ready func(ctx cont
 	if err != nil {
 		return err
 	}
-	logOutput := a.Err
+	logOutput := a.line.above(a.Err)
 	if o.toFile {
 		file := newLogFile(home)
 		defer file.Close()

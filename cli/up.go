@@ -125,6 +125,7 @@ func (a *app) createNode(ctx context.Context, state *upState, o upOptions) error
 		return a.Node.Init(node.InitOptions{Home: state.home, Name: n.name, Listen: n.listen, Advertise: n.advertise})
 	}
 	state.joined = true
+	defer a.progress("joining").stop()
 	return a.Node.Join(ctx, node.JoinOptions{Home: state.home, Token: o.token, Name: n.name, Listen: n.listen, Advertise: n.advertise, Starting: true})
 }
 
@@ -228,7 +229,7 @@ func (a *app) upReady(ctx context.Context, svc control.Service, o upOptions, sta
 	if err != nil {
 		return err
 	}
-	rep := upReport{out: a.Out, json: a.json, state: state, Home: state.home, Node: st.Node.Name, Address: st.Node.Address}
+	rep := upReport{out: a.line.above(a.Out), json: a.json, state: state, Home: state.home, Node: st.Node.Name, Address: st.Node.Address}
 	rep.Join = state.join
 	if state.detached {
 		rep.LogFile = node.Paths(state.home).LogFile
@@ -275,6 +276,7 @@ func (a *app) upReady(ctx context.Context, svc control.Service, o upOptions, sta
 		}
 		return nil
 	}
+	defer a.syncProgress(ctx, svc, "syncing", rep.Name)()
 	return rep.waitForSync(ctx, svc)
 }
 
@@ -321,6 +323,7 @@ func ensureFolder(ctx context.Context, a *app, svc control.Service, r control.Fo
 	if err := a.confirmMerge(ctx, svc, r); err != nil {
 		return res, false, err
 	}
+	defer a.syncProgress(ctx, svc, "adding folder", r.Name)()
 	res, err = svc.FolderAdd(ctx, r)
 	return res, false, err
 }

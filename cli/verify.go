@@ -49,10 +49,9 @@ func runVerify(ctx context.Context, a *app, r control.VerifyRequest) error {
 	}
 	doc := verifyJSON{Found: []control.VerifyProblem{}}
 	bar := a.progress("verify")
-	defer bar.clear()
 	doc.VerifyResult, err = svc.Verify(ctx, r, func(it control.VerifyItem) error {
 		if p := it.Progress; p != nil {
-			bar.show(p.Done, p.Total, fmt.Sprintf("%s, %s of about %s", p.Phase, size(p.Done), size(p.Total)))
+			bar.set(position{bytes: p.Done, totalBytes: p.Total, detail: p.Phase})
 		}
 		if it.Problem == nil {
 			return nil
@@ -61,11 +60,10 @@ func runVerify(ctx context.Context, a *app, r control.VerifyRequest) error {
 			doc.Found = append(doc.Found, *it.Problem)
 			return nil
 		}
-		bar.clear()
-		_, err := fmt.Fprint(a.Out, verifyText(*it.Problem, a.colour(a.Out)))
+		_, err := fmt.Fprint(a.line.above(a.Out), verifyText(*it.Problem, a.colour(a.Out)))
 		return err
 	})
-	bar.clear()
+	bar.stop()
 	if err != nil {
 		return err
 	}

@@ -52,11 +52,9 @@ func runWait(ctx context.Context, a *app, r control.WaitRequest) error {
 	if err != nil {
 		return err
 	}
-	var res control.WaitResult
-	err = a.withSyncProgress(ctx, svc, "wait", r.Folder, func(ctx context.Context) (err error) {
-		res, err = svc.Wait(ctx, r)
-		return err
-	})
+	stop := a.syncProgress(ctx, svc, "wait", r.Folder)
+	res, err := svc.Wait(ctx, r)
+	stop()
 	if err != nil {
 		return err
 	}

@@ -119,10 +119,12 @@ func (s *Service) Backup(ctx context.Context, _ control.BackupRequest, start fun
 		return res, fmt.Errorf("backup: %w", err)
 	}
 	res.Created, res.Folders = b.info.Created, []control.BackupFolder{}
+	var current int64
 	for _, f := range b.info.Folders {
+		current += f.Bytes
 		res.Folders = append(res.Folders, control.BackupFolder{Name: f.Name, Revision: uint64(f.Revision), Files: f.Files, Size: f.Bytes})
 	}
-	if err := b.write(ctx, start(control.BackupInfo{Bytes: b.packs.Size()})); err != nil {
+	if err := b.write(ctx, start(control.BackupInfo{Bytes: max(b.packs.Size(), current)})); err != nil {
 		return res, fmt.Errorf("backup: %w", err)
 	}
 	res.Missing, res.Names = b.trailer.Incomplete, b.trailer.Names

@@ -15,7 +15,8 @@ type BackupRequest struct{}
 
 // BackupInfo precedes the backup data.
 type BackupInfo struct {
-	// Bytes is the estimated size. It excludes content that is stored only in working files.
+	// Bytes is the estimated size: that of the packs or of the current files, whichever is larger.
+	// The backup may be smaller or larger.
 	Bytes int64 `json:"bytes"`
 }
 

@@ -196,6 +196,6 @@ func notRunning(home string, cause error) *Error {
 	if r, ok := ReadLastRun(home); ok {
 		e.Message += fmt.Sprintf("; %s (it started at %s)", render.Message(r.Reason("")), r.Started.Local().Format("2006-01-02 15:04"))
 	}
-	e.Hint = "start it with `lockstep daemon`"
+	e.Hint = "start it with `lockstep up --detach`, or as a service with `lockstep service install`"
 	return e
 }
