@@ -390,3 +390,25 @@ func TestClientRendersReasons(t *testing.T) {
 		}
 	}
 }
+
+// Progress must reach the client while the operation is still running.
+func TestVerifyStreamsProgress(t *testing.T) {
+	t.Parallel()
+	h := home(t)
+	received, markReceived := context.WithTimeout(t.Context(), 30*time.Second)
+	defer markReceived()
+	controltest.Serve(t, h, &controltest.Fake{
+		OnVerify: func(_ control.VerifyRequest, emit func(control.VerifyItem) error) (control.VerifyResult, error) {
+			err := emit(control.VerifyItem{Progress: &control.VerifyProgress{Done: 1, Total: 2}})
+			<-received.Done()
+			return control.VerifyResult{}, err
+		},
+	})
+	_, err := control.NewClient(h).Verify(t.Context(), control.VerifyRequest{}, func(control.VerifyItem) error {
+		defer markReceived()
+		return received.Err()
+	})
+	if err != nil {
+		t.Errorf("progress was not delivered before the result: %v", err)
+	}
+}

@@ -159,7 +159,16 @@ func stream[Req, Item, Resp any](s *Server, do func(context.Context, Req, func(I
 			return
 		}
 		out := newStreamWriter(w)
-		res, err := do(r.Context(), req, func(it Item) error { return out.item(it) })
+		// Items are buffered only while they arrive quickly, so that progress reports are not delayed.
+		const flushInterval = 100 * time.Millisecond
+		var flushed time.Time
+		res, err := do(r.Context(), req, func(it Item) error {
+			if err := out.item(it); err != nil || time.Since(flushed) < flushInterval {
+				return err
+			}
+			flushed = time.Now()
+			return out.flush()
+		})
 		if err != nil && out.n == 0 {
 			s.fail(w, err) // nothing was sent yet, so the status code can still be set
 			return
