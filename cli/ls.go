@@ -20,7 +20,8 @@ func newLsCommand(a *app) *cobra.Command {
 changes are not shown. You can omit PATH if this node syncs only one folder.
 
 With --deleted, list the paths that "lockstep undelete" can recover. Both
---deleted and --search include subdirectories.
+--deleted and --search include subdirectories. A deleted file is listed under
+the path that it had then, even if its directory has been renamed since.
 
 See "lockstep help revisions" for the syntax of PATH@REV. If the last name in
 PATH contains an @, add @head.`,
@@ -169,7 +170,8 @@ is an existing directory, recover the deleted paths anywhere in it. Existing
 files are never overwritten or rolled back, even if they are not committed.
 
 A deleted directory returns without the files that were deleted more than a
-minute before it was, unless you use --all or --since.
+minute before it was, unless you use --all or --since. Conflict copies that
+"lockstep conflicts resolve" removed return only if you name them or use --all.
 
 Local changes are committed first, except with --dry-run. To see what can be
 recovered, run "lockstep ls --deleted PATH".`,

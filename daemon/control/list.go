@@ -68,9 +68,9 @@ type Deletion struct {
 // were deleted more than a minute before their directory was.
 type UndeleteRequest struct {
 	Target Target `json:"target"`
-	// All recovers paths whenever they were deleted.
+	// All recovers paths whenever they were deleted, and versions that a conflict resolution discarded.
 	All bool `json:"all,omitempty"`
-	// Since, if set, recovers exactly the paths deleted at or after it. It overrides All.
+	// Since, if set, recovers the paths deleted at or after it, and no earlier ones even with All.
 	Since  time.Time `json:"since,omitzero"`
 	DryRun bool      `json:"dry_run,omitempty"`
 }

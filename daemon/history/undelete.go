@@ -34,6 +34,8 @@ type deletion struct {
 	until id.Revision  // the newest retained revision that has it
 	time  time.Time
 	node  id.Node
+
+	discarded bool // the user deleted it by resolving a conflict
 }
 
 // deletionOf reports whether x is the tombstone of a path that can be recovered. Renamed and
@@ -46,7 +48,7 @@ func deletionOf(v *meta.View, f id.Folder, x meta.Version) (d deletion, ok bool,
 	if err != nil || c.Origin == meta.OriginForget {
 		return d, false, err
 	}
-	d.time, d.node = c.Time, c.Node
+	d.time, d.node, d.discarded = c.Time, c.Node, c.Origin == meta.OriginResolve
 	if d.until, err = retainedBefore(v, f, x.Revision); err != nil {
 		return d, false, err
 	}
@@ -89,7 +91,7 @@ func (s *Service) Undelete(ctx context.Context, r control.UndeleteRequest, emit 
 	if err != nil {
 		return plan.res, err
 	}
-	if p != "" && (self.Revision == 0 || self.To != "") {
+	if p != "" && self.Revision == 0 {
 		return plan.res, s.notExistError(v, f, p, head.Revision)
 	}
 	if err := plan.add(self); err != nil {
@@ -98,10 +100,13 @@ func (s *Service) Undelete(ctx context.Context, r control.UndeleteRequest, emit 
 	err = v.List(f.ID, meta.ListRange{Dir: p, Recursive: true}, head.Revision, func(x meta.Version) error {
 		return cmp.Or(ctx.Err(), plan.add(x))
 	})
-	if err == nil {
-		err = plan.checkTarget(self)
-	}
 	if err != nil {
+		return plan.res, err
+	}
+	if self.To != "" && len(plan.paths) == 0 {
+		return plan.res, s.notExistError(v, f, p, head.Revision)
+	}
+	if err := plan.checkTarget(self); err != nil {
 		return plan.res, err
 	}
 	for _, d := range plan.paths {
@@ -171,6 +176,8 @@ type undeletePlan struct {
 	dirs  map[id.Path]*plannedDir
 	paths []deletion
 	res   control.UndeleteResult
+
+	targetDiscarded bool // the user asked for a discarded conflict version by name
 }
 
 // plannedDir describes a path as the parent of deleted paths.
@@ -185,6 +192,12 @@ func (u *undeletePlan) add(x meta.Version) error {
 	d, ok, err := deletionOf(u.view, u.folder, x)
 	if err != nil || !ok {
 		return err
+	}
+	if x.Path == u.target {
+		u.targetDiscarded = d.discarded
+	}
+	if d.discarded && !u.targetDiscarded && !u.req.All {
+		return nil
 	}
 	parent, err := u.dir(x.Path.Dir())
 	if err != nil {
@@ -236,7 +249,7 @@ func (u *undeletePlan) dir(p id.Path) (*plannedDir, error) {
 	}
 	d := &plannedDir{exists: x.Entry.Kind == meta.Dir, since: parent.since}
 	d.occupied = !d.exists && x.Entry.Kind != meta.Absent || local != nil && !local.IsDir()
-	if x.Entry.Kind == meta.Absent && p.Within(u.target) {
+	if x.Entry.Kind == meta.Absent && p.Within(u.target) && (p != u.target || x.To == "") {
 		c, _, err := u.view.Commit(u.folder, x.Revision)
 		if err != nil {
 			return nil, err
