@@ -223,6 +223,22 @@ func TestBrowserHistory(t *testing.T) {
 	u.expect("late.txt", "saved after the preview")
 }
 
+// The page says so when a restore does not update the file that the user is looking at.
+func TestBrowserRestoreElsewhere(t *testing.T) {
+	u := newUITest(t)
+	u.share()
+	u.save(u.desktop, "draft.md", tripPlan("Monday"))
+	must(t, os.Rename(treePath(u.desktop, "draft.md"), treePath(u.desktop, "plan.md")))
+	lockstep(t, u.ctx, u.desktop, 0, "wait", "--all")
+	lockstep(t, u.ctx, u.desktop, 0, "folder", "set", folderName, "mode=send")
+
+	u.click(folderName, "Files", "plan.md", "Revision 1", "Restore under old name", "Restore")
+	u.see("may not be updated yet")
+	waitContent(t, u.ctx, treePath(u.laptop, "draft.md"), tripPlan("Monday"))
+	u.see("All changes sent")
+	u.seeNo("In sync")
+}
+
 func TestBrowserProblems(t *testing.T) {
 	u := newUITest(t)
 	u.share()

@@ -33,7 +33,8 @@ function report(text, folder, path, result) {
       openDialog(RollbackDialog, { folder, path, to: result.previous });
     }
   }
-  if (result.revision) notify(text, { undo });
+  const caveats = [result.notice, !result.on_disk && "the files on this machine may not be updated yet"];
+  if (result.revision) notify([text, ...caveats.filter(Boolean)].join("; "), { undo });
   else notify("Nothing had to change");
 }
 

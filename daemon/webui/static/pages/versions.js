@@ -109,7 +109,7 @@ function Version({ folder, version, previous, latest, mode, setMode }) {
       }
       <div class="inline">
         ${hasContent(version) && html`<${Button} icon="download" action=${() => download(content(version))}>Download<//>`}
-        ${!isLatest && html`<${Button} class="primary" icon="rotate-ccw" action=${restore(version)}>Restore<//>`}
+        ${!isLatest && html`<${Button} class="primary" icon="rotate-ccw" action=${restore(version)}>Restore${path !== pathOf(latest) && " under old name"}<//>`}
       </div>
     </header>
     ${preview()}`;
