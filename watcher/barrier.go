@@ -53,7 +53,7 @@ func (l *loop) expireBarrier(now time.Time) {
 // canUseBarrier reports whether an event generated now would be delivered in order. After an
 // overflow, that is not true until the root is watched again.
 func (l *loop) canUseBarrier() bool {
-	return runtime.GOOS == "linux" && l.w.opts.Injector == nil && l.pollingReason == "" && !l.rebuild && l.table.hasRoot()
+	return runtime.GOOS == "linux" && l.w.opts.Injector == nil && l.pollingReason == "" && !l.rebuild && l.table.has("")
 }
 
 // passBarrier reports whether a batch may close now, sending a barrier event if necessary. It

@@ -1,6 +1,7 @@
 package watcher
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -37,7 +38,8 @@ type batch struct {
 	seq        uint64
 	receivedAt time.Time
 
-	superseded supersededTimes
+	superseded  supersededTimes
+	removedDirs []id.Path // indexed directories that the batch reports as deleted or replaced
 }
 
 // supersededTimes backs Dirty.SupersededAt for all paths of a batch.
@@ -76,6 +78,30 @@ func (b *batch) has(p id.Path) bool {
 	}
 	_, is := b.settled[p]
 	return is
+}
+
+// search returns the position of p in the batch and whether it is there.
+func (b *batch) search(p id.Path) (int, bool) {
+	if b == nil {
+		return 0, false
+	}
+	return slices.BinarySearchFunc(b.b.Paths, p, func(d Dirty, p id.Path) int { return cmp.Compare(d.Path, p) })
+}
+
+// reports is like has but includes the parents that the builder added.
+func (b *batch) reports(p id.Path) bool {
+	_, ok := b.search(p)
+	return ok
+}
+
+// below returns the changes inside dir.
+func (b *batch) below(dir id.Path) []Dirty {
+	if b == nil {
+		return nil
+	}
+	from, _ := b.search(dir + "/")
+	to, _ := b.search(dir + "0") // '0' follows '/'.
+	return b.b.Paths[from:to]
 }
 
 // includesUpTo reports whether b has a path with a sequence number of mark or less.
@@ -138,6 +164,7 @@ type builder struct {
 	settled      map[id.Path]settle.Settled
 	dirs         map[id.Path]bool // results of isDir
 	hasDeletions bool
+	removedDirs  []id.Path
 	dirtyByInode map[uint64]settle.Settled // paths that are still dirty; built on first use
 }
 
@@ -202,7 +229,7 @@ func (b *builder) add(s settle.Settled) error {
 		return nil
 	}
 	st := s.Stat
-	if st.Kind == vfs.Absent || b.now.Sub(s.At) > maxStatAge {
+	if st.Kind == vfs.Absent || b.now.Sub(s.At) > maxStatAge || s.At.Before(b.l.dirReplacedAt) {
 		lstat := b.cache.Lstat
 		if st.Kind == vfs.Absent {
 			lstat = b.f.Lstat
@@ -225,7 +252,7 @@ func (b *builder) add(s settle.Settled) error {
 	if st.Kind == vfs.Absent {
 		return b.addDeleted(s, known, indexed)
 	}
-	if indexed && known.Same(st) && !known.MayHaveMoved(st) {
+	if indexed && known.Same(st) && !known.MayHaveMoved(st) && !b.l.writers[s.Path].closed {
 		return nil
 	}
 	if !indexed {
@@ -240,6 +267,9 @@ func (b *builder) add(s settle.Settled) error {
 	if !ok {
 		b.l.machine.Requeue(s, b.now)
 		return nil
+	}
+	if known.Kind == vfs.Dir && st.Kind != vfs.Dir {
+		b.removedDirs = append(b.removedDirs, s.Path)
 	}
 	b.put(s, st, s.Path)
 	return nil
@@ -280,6 +310,9 @@ func (b *builder) addDeleted(s settle.Settled, prev vfs.Stat, indexed bool) erro
 		return nil
 	}
 	b.hasDeletions = true
+	if _, dup := b.changes[top]; !dup && prev.Kind == vfs.Dir {
+		b.removedDirs = append(b.removedDirs, top)
+	}
 	b.put(s, vfs.Stat{}, top)
 	return nil
 }
@@ -394,12 +427,13 @@ func (b *builder) put(s settle.Settled, st vfs.Stat, p id.Path) {
 	}
 	s.Path = p
 	b.settled[p] = s
-	b.changes[p] = Dirty{Path: p, Stat: st, Seen: s.First, Settled: s.At, Overdue: s.Overdue, Tries: s.Tries, Deferred: s.Deferred, Blocked: s.Blocked}
+	reread := b.l.trackWriter(p, st, s.Open)
+	b.changes[p] = Dirty{Path: p, Reread: reread, Stat: st, Seen: s.First, Settled: s.At, Overdue: s.Overdue, Tries: s.Tries, Deferred: s.Deferred, Blocked: s.Blocked}
 }
 
 func (b *builder) finish() *batch {
 	l := b.l
-	out := &batch{settled: b.settled, until: b.now.Add(l.offerTTL), lowest: ^uint64(0)}
+	out := &batch{settled: b.settled, removedDirs: b.removedDirs, until: b.now.Add(l.offerTTL), lowest: ^uint64(0)}
 	paths := make([]Dirty, 0, len(b.changes))
 	for p, d := range b.changes {
 		d.superseded = &out.superseded
@@ -418,5 +452,13 @@ func (b *builder) finish() *batch {
 func (l *loop) done(b *batch) {
 	if l.inFlight == b {
 		l.inFlight = nil
+		l.forgetClosedWriters()
+		// If a directory came back meanwhile, its scan saw index entries that are now gone.
+		for _, p := range b.removedDirs {
+			if l.table.has(p) {
+				l.machine.Found(p, time.Now())
+				l.startScan(p, false, nil)
+			}
+		}
 	}
 }

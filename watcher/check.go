@@ -1,6 +1,7 @@
 package watcher
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"slices"
@@ -73,7 +74,7 @@ func (l *loop) checkPaths(f vfs.FS, due []id.Path) []checkResult {
 		for {
 			to := int(next.Add(checkStride))
 			for _, i := range order[min(to-checkStride, len(order)):min(to, len(order))] {
-				checks[i] = l.w.check(f, n, due[i])
+				checks[i] = l.w.check(f, n, due[i], l.writers[due[i]].closed)
 			}
 			if to >= len(order) {
 				return
@@ -96,7 +97,9 @@ func (l *loop) applyCheck(f vfs.FS, p id.Path, res checkResult, now time.Time) e
 	}
 	if res.Stat.Kind == vfs.Absent && res.Blocked == "" {
 		l.w.unblockWithin(p, l.scans+1)
-		l.table.drop(p)
+		if l.table.drop(p) {
+			l.rewatch(f, p)
+		}
 	} else if res.deniedDir != "" {
 		l.blockAncestor(res.deniedDir, p, now)
 		return nil
@@ -118,7 +121,7 @@ func (l *loop) applyCheck(f vfs.FS, p id.Path, res checkResult, now time.Time) e
 		l.machine.Observe(p, res.Observation, now)
 		return nil
 	}
-	if res.installing || l.inFlight.has(p) {
+	if res.installing || cmp.Or(l.offered, l.inFlight).reports(p) {
 		// The path matches an index entry that is about to change. For example, the user may
 		// have removed a new file that is still being ingested.
 		l.machine.Postpone(p, now)
@@ -148,8 +151,9 @@ func (l *loop) recheckParent(p id.Path, res checkResult, now time.Time) error {
 	return nil
 }
 
-// check compares p with the index and probes it for writers.
-func (w *Watcher) check(f vfs.FS, n vfs.DirCache, p id.Path) (res checkResult) {
+// check compares p with the index and probes it for writers. If reread is true, an indexed
+// path counts as changed whatever its stat.
+func (w *Watcher) check(f vfs.FS, n vfs.DirCache, p id.Path, reread bool) (res checkResult) {
 	if w.opts.Installing != nil {
 		if res.installing, res.skipped = w.opts.Installing(p); res.skipped {
 			// The path is bound to differ from the index until the install is recorded.
@@ -170,7 +174,7 @@ func (w *Watcher) check(f vfs.FS, n vfs.DirCache, p id.Path) (res checkResult) {
 		return res
 	}
 	res.Stat, res.Tracked = st, indexed && res.recorded.Kind == vfs.File
-	res.same = indexed && res.recorded.Same(st) && !res.recorded.MayHaveMoved(st) || !indexed && st.Kind == vfs.Absent
+	res.same = indexed && !reread && res.recorded.Same(st) && !res.recorded.MayHaveMoved(st) || !indexed && st.Kind == vfs.Absent
 	if !res.same && !indexed {
 		if res.same, res.err = w.skips(f, p, st); res.err != nil {
 			return res

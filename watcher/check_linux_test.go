@@ -122,6 +122,40 @@ func TestMappedFileIsNotReported(t *testing.T) {
 	x.checkIndex()
 }
 
+func TestMappedFileIsRereadWhenClosed(t *testing.T) {
+	t.Parallel()
+	x := newFixture(t)
+	x.o.Settle.BusyNew = time.Millisecond
+	x.mkdir("d")
+	f, err := os.Create(x.path("d/db"))
+	x.must(err)
+	x.must(f.Truncate(4096))
+	mem, err := unix.Mmap(int(f.Fd()), 0, 4096, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
+	x.must(errors.Join(err, f.Close()))
+	mem[0] = 1
+	x.intercept = func(b Batch) bool { // The flag must survive a requeue.
+		d := b.Paths[0]
+		if d.Reread && d.Tries == 0 {
+			x.w.Requeue(d.Path)
+			return true
+		}
+		return false
+	}
+	x.start()
+	x.waitReported("d/db", vfs.File)
+	x.clearReports()
+	mem[1] = 2 // The page is already dirty, so the stat does not change.
+	x.must(unix.Munmap(mem))
+	if d := x.waitReported("d/db", vfs.File); !d.Reread {
+		t.Errorf("reported %+v", d)
+	}
+	x.clearReports()
+	x.flush()
+	if got := x.reports(); len(got) > 0 {
+		t.Errorf("reported again: %v", got)
+	}
+}
+
 func TestSpecialFilesAreBlocked(t *testing.T) {
 	x := newFixture(t)
 	x.must(unix.Mkfifo(x.path("pipe"), 0o644))

@@ -5,6 +5,11 @@
 //
 //   - A file is reported only after its writers have finished, as far as the
 //     system can tell. Package settle has time limits for files that stay open.
+//   - A file that is reported while open or mapped for writing is polled until it
+//     is closed, and is then reported again with Dirty.Reread.
+//   - After any sequence of moves, each directory is watched or due to be scanned.
+//     A path is examined again whenever its watch is removed, and the watches are
+//     compared with fsnotify's own list after scans.
 //   - A path is reported as deleted only if the folder's marker existed before
 //     and after the check, so an unmounted disk is never a mass deletion.
 //   - Every lasting difference from the index is eventually reported. Lost

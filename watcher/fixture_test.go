@@ -355,10 +355,10 @@ func (f *fakeNotifier) Remove(dir string) error {
 	return nil
 }
 
-func (f *fakeNotifier) Watched(dir string) bool {
+func (f *fakeNotifier) List() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.watched[filepath.Clean(dir)]
+	return slices.Collect(maps.Keys(f.watched))
 }
 
 func (f *fakeNotifier) set(change func()) {

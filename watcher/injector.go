@@ -1,7 +1,9 @@
 package watcher
 
 import (
+	"maps"
 	"path"
+	"slices"
 	"sync"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -94,10 +96,13 @@ func (n *injectedNotifier) Remove(dir string) error {
 	return nil
 }
 
-func (n *injectedNotifier) Watched(dir string) bool {
+func (n *injectedNotifier) List() []string {
 	n.s.mu.Lock()
 	defer n.s.mu.Unlock()
-	return n.s.end == n.end && n.s.watched[dir]
+	if n.s.end != n.end {
+		return nil
+	}
+	return slices.Collect(maps.Keys(n.s.watched))
 }
 
 func (n *injectedNotifier) Read(to sink) {

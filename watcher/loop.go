@@ -35,6 +35,13 @@ type loop struct {
 	polls           int       // running scans of unwatched directories
 	pollTime        time.Duration
 
+	replaced      []id.Path // paths to pass to rewatch after the current events
+	dirReplacedAt time.Time // when a watched directory last left its path
+	nextAudit     time.Time
+
+	writers        map[id.Path]writer
+	nextWriterPoll time.Time
+
 	rebuild   bool // events were lost, so all watches must be recreated
 	rebuildAt time.Time
 	rebuilt   time.Time
@@ -73,6 +80,7 @@ func newLoop(w *Watcher) *loop {
 	return &loop{
 		w: w, machine: settle.New(w.opts.Settle), table: t, pool: newPool(w, t),
 		deleted: make(map[*scan][]id.Path), offerTTL: time.Second,
+		writers: make(map[id.Path]writer),
 		barrier: barrier{timeout: w.opts.barrierTimeout},
 	}
 }
@@ -201,6 +209,8 @@ func (l *loop) next() (at time.Time, scheduled bool) {
 		add(l.nextPoll)
 	}
 	add(l.nextRules)
+	add(l.nextAudit)
+	add(l.nextWriterPoll)
 	if waits {
 		add(read)
 	}
@@ -319,6 +329,11 @@ func (l *loop) requeue(paths []id.Path, inBatch func(settle.Settled, time.Time),
 			other(p, now)
 		}
 	}
+}
+
+// isDirty reports whether p has a change that the consumer has not acknowledged.
+func (l *loop) isDirty(p id.Path) bool {
+	return l.machine.Has(p) || l.offered.has(p) || l.inFlight.has(p)
 }
 
 // completeFlushes answers the Flush calls that are finished or canceled.

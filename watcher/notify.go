@@ -15,8 +15,8 @@ type notifier interface {
 	// available.
 	Add(dir string) error
 	Remove(dir string) error
-	// Watched reports whether dir is still watched.
-	Watched(dir string) bool
+	// List returns the directories that are still watched.
+	List() []string
 	// Read delivers events to the sink until Close is called.
 	Read(to sink)
 	Close() error
@@ -63,13 +63,13 @@ func newFSNotify() (notifier, error) {
 func (n *fsNotify) Add(dir string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if i, ok := inodeOf(dir); ok {
-		if old := n.paths[i]; old != "" && old != dir {
-			_ = n.w.Remove(old) // The rename event may have removed it already.
-			delete(n.inodes, old)
+	if i, ok := inodeOf(dir); ok && n.paths[i] != dir {
+		// Events may have removed these watches already.
+		if old, ok := n.paths[i]; ok {
+			_ = n.remove(old)
 		}
-		if prev, ok := n.inodes[dir]; ok && prev != i && n.paths[prev] == dir {
-			delete(n.paths, prev)
+		if _, ok := n.inodes[dir]; ok {
+			_ = n.remove(dir)
 		}
 		n.paths[i], n.inodes[dir] = dir, i
 	}
@@ -80,14 +80,16 @@ func (n *fsNotify) Add(dir string) error {
 	return err
 }
 
-func (n *fsNotify) Remove(dir string) (err error) {
+func (n *fsNotify) Remove(dir string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	return n.remove(dir)
+}
+
+func (n *fsNotify) remove(dir string) (err error) {
 	if i, ok := n.inodes[dir]; ok {
 		delete(n.inodes, dir)
-		if n.paths[i] == dir {
-			delete(n.paths, i)
-		}
+		delete(n.paths, i)
 	}
 	defer func() {
 		if r := recover(); r != nil { // An alias slipped through. fsnotify holds no lock at this point.
@@ -97,14 +99,7 @@ func (n *fsNotify) Remove(dir string) (err error) {
 	return n.w.Remove(dir)
 }
 
-func (n *fsNotify) Watched(dir string) bool {
-	for _, d := range n.w.WatchList() {
-		if d == dir {
-			return true
-		}
-	}
-	return false
-}
+func (n *fsNotify) List() []string { return n.w.WatchList() }
 
 func (n *fsNotify) Close() error { return n.w.Close() }
 

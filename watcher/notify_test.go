@@ -3,6 +3,7 @@ package watcher
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 )
 
@@ -30,14 +31,14 @@ func TestOneDirectoryAtTwoPaths(t *testing.T) {
 		if err := n.Add(at(i)); err != nil {
 			t.Fatal(err)
 		}
-		if n.Watched(at(i-1)) || !n.Watched(at(i)) {
-			t.Errorf("after the rename to %s: watched at the old path %v, at the new %v", names[i], n.Watched(at(i-1)), n.Watched(at(i)))
+		if slices.Contains(n.List(), at(i-1)) || !slices.Contains(n.List(), at(i)) {
+			t.Errorf("after the rename to %s: watched at the old path %v, at the new %v", names[i], slices.Contains(n.List(), at(i-1)), slices.Contains(n.List(), at(i)))
 		}
 	}
 	for i := range names { // This must not panic.
 		_ = n.Remove(at(i))
 	}
-	if n.Watched(at(3)) {
+	if slices.Contains(n.List(), at(3)) {
 		t.Error("still watched after its removal")
 	}
 }

@@ -60,6 +60,7 @@ func TestIdle(t *testing.T) {
 		if l.machine.Len() != 0 || l.machine.Mark() < 100 {
 			t.Errorf("%d dirty paths of %d", l.machine.Len(), l.machine.Mark())
 		}
+		l.auditWatches() // One audit follows the last scan.
 		if at, any := l.next(); !any || time.Until(at) < 4*time.Minute {
 			t.Errorf("next wake-up is at %v, in %v", at, time.Until(at))
 		}

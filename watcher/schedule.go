@@ -1,7 +1,9 @@
 package watcher
 
 import (
+	"cmp"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -17,6 +19,9 @@ const (
 	// hardLinkScanDelay is the minimum delay before the scan that follows a change to a
 	// hard-linked file. Only the name used for the write gets an event.
 	hardLinkScanDelay = time.Second
+	// The watches are audited after a scan. The delay grows with their number to limit the cost.
+	auditDelay         = time.Second
+	auditDelayPerWatch = 100 * time.Microsecond
 )
 
 // startScan starts scanning the subtree under, holding batches open meanwhile. If done is not
@@ -130,6 +135,10 @@ func (l *loop) finishScan(r scanResult) {
 	if r.err == nil {
 		l.w.unblockWithin(s.under, s.number)
 	}
+	if l.nextAudit.IsZero() && l.pollingReason == "" {
+		watches, _ := l.table.counts()
+		l.nextAudit = now.Add(auditDelay + time.Duration(watches)*auditDelayPerWatch)
+	}
 	if s.done != nil {
 		s.done(r)
 	}
@@ -145,6 +154,9 @@ func (l *loop) scanFailed(r scanResult) {
 	}
 	if l.checkMarker() == nil {
 		l.w.log.Warn("scan failed", "under", r.scan.under, "error", r.err)
+	}
+	if !r.scan.all { // A full scan has its own retry.
+		l.table.poll(r.scan.under, r.err)
 	}
 }
 
@@ -174,6 +186,12 @@ func (l *loop) runTimers(now time.Time) {
 		l.requestFullScan(nil)
 	}
 	l.retryRules(now)
+	if due(l.nextAudit) {
+		l.auditWatches()
+	}
+	if due(l.nextWriterPoll) {
+		l.pollWriters()
+	}
 	if l.fullScan == nil && due(l.nextFullScan) {
 		if l.table.noNotifier() {
 			l.resetNotifier() // An inotify instance may be available now.
@@ -205,12 +223,32 @@ func (l *loop) finishPoll(r scanResult) {
 	l.nextPoll = time.Now().Add(max(pollIntervalFactor*l.pollTime, l.w.opts.UnwatchedEvery))
 }
 
-// scanNewDir scans a new directory after dropping any watches and rules left by its predecessor
-// at p.
-func (l *loop) scanNewDir(p id.Path) {
-	l.table.drop(p)
-	l.w.rules.drop(p)
-	l.startScan(p, false, nil)
+// auditWatches restores lost watches. If a directory moves while it is being added, fsnotify
+// can report success without watching the path.
+func (l *loop) auditWatches() {
+	l.nextAudit = time.Time{}
+	for _, p := range l.table.lost() {
+		if p == "" {
+			l.checkRoot = true
+		} else if l.table.drop(p) {
+			l.startScan(p, false, nil)
+		}
+	}
+}
+
+// rewatch scans, and thereby watches, those of paths that are directories. It must follow every
+// removal of watches. Even a remove event does not prove that its path is vacant: it can be
+// late, or carry the former name of a directory.
+func (l *loop) rewatch(f vfs.FS, paths ...id.Path) {
+	n := vfs.NewDirCache(f) // A new cache cannot predate the removal.
+	defer n.Close()
+	slices.Sort(paths)
+	for _, p := range slices.Compact(paths) {
+		if st, err := n.Lstat(p); err == nil && st.Kind == vfs.Dir {
+			l.w.rules.drop(p)
+			l.startScan(p, false, nil)
+		}
+	}
 }
 
 // handleEvents applies events, or treats them as lost if the folder cannot be opened.
@@ -224,6 +262,8 @@ func (l *loop) handleEvents(events []event) {
 		for _, e := range events {
 			l.handleEvent(f, n, e)
 		}
+		l.rewatch(f, l.replaced...)
+		l.replaced = nil
 		return nil
 	})
 	if !taken {
@@ -265,13 +305,21 @@ func (l *loop) handleEvent(f vfs.FS, n vfs.DirCache, e event) {
 	l.machine.Touch(p, now)
 	l.offered.noteEvent(n, p, now)
 	l.inFlight.noteEvent(n, p, now)
-	switch e.op {
-	case opRemove:
-		l.table.drop(p)
+	if e.op == opWrite {
+		return
+	}
+	if e.op == opRemove {
 		l.w.rules.drop(p)
-	case opCreate:
-		if st, err := n.Lstat(p); err == nil && st.Kind == vfs.Dir {
-			l.scanNewDir(p)
-		}
+	}
+	wasDir := l.table.drop(p)
+	if wasDir || e.op == opCreate {
+		l.replaced = append(l.replaced, p)
+	}
+	if wasDir {
+		l.dirReplacedAt = now
+	}
+	// A scan cannot notice the absence of paths that are only about to be indexed.
+	for _, d := range cmp.Or(l.offered, l.inFlight).below(p) {
+		l.machine.Touch(d.Path, now)
 	}
 }

@@ -3,6 +3,7 @@ package watcher
 import (
 	"errors"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 
@@ -96,39 +97,74 @@ func (t *table) add(p id.Path) error {
 	return nil
 }
 
-// drop removes the watches of p and of everything below.
-func (t *table) drop(p id.Path) {
+// drop removes the watches of p and of everything below, and reports whether any directory
+// there was watched or polled. If so, the caller must look at p afterwards: see loop.rewatch.
+func (t *table) drop(p id.Path) (dropped bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.unwatched) > 0 {
 		for q := range t.unwatched {
 			if q.Within(p) {
 				delete(t.unwatched, q)
+				dropped = true
 			}
 		}
 	}
 	n := t.tree.detach(p)
 	if n == nil || t.n == nil {
-		return
+		return dropped
 	}
 	n.each(p, func(q id.Path) {
 		t.watches--
 		_ = t.n.Remove(t.path(q)) // A deleted directory has already lost its watch.
 	})
+	return true
+}
+
+// poll marks p as unwatched, so that it is scanned periodically until add succeeds.
+func (t *table) poll(p id.Path, why error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.n != nil {
+		t.unwatched[p] = why.Error()
+	}
+}
+
+// lost returns the directories that were added but that the notifier does not watch, parents
+// first.
+func (t *table) lost() (out []id.Path) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.n == nil {
+		return nil
+	}
+	live := make(map[id.Path]bool, t.watches)
+	for _, name := range t.n.List() {
+		if p, ok := t.rel(name); ok {
+			live[p] = true
+		}
+	}
+	t.tree.each("", func(p id.Path) {
+		if !live[p] {
+			out = append(out, p)
+		}
+	})
+	return out
 }
 
 // rootWatched returns false if the notifier has lost its watch on the root.
 func (t *table) rootWatched() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.n == nil || !t.tree.watched || t.n.Watched(t.root)
+	return t.n == nil || !t.tree.watched || slices.Contains(t.n.List(), t.root)
 }
 
-// hasRoot reports whether the root was added to the current notifier.
-func (t *table) hasRoot() bool {
+// has reports whether p was added to the current notifier.
+func (t *table) has(p id.Path) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.tree.watched
+	n := t.tree.find(p)
+	return n != nil && n.watched
 }
 
 // unwatchedRoots returns the topmost unwatched directories and the reason for the first.

@@ -87,6 +87,10 @@ type Dirty struct {
 	// waiting for the writer. The consumer should accept what it reads even if the file changes
 	// meanwhile.
 	Overdue bool
+	// Reread is true if the file was last reported while it was open or mapped for writing. The
+	// consumer must read it even if Stat matches the index, because writes through a mapping
+	// need not change the stat. The flag survives requeuing.
+	Reread bool
 	// Tries is the number of times the path was requeued.
 	Tries int
 	// Deferred is true if the path was passed to Defer and has not changed since. Seen is then
@@ -306,6 +310,7 @@ func (w *Watcher) Flush(ctx context.Context) error {
 				done <- err
 				return
 			}
+			l.pollWriters()
 			now := time.Now()
 			l.machine.Expedite(now)
 			l.flushes = append(l.flushes, flush{mark: l.machine.Mark(), since: now, done: done, ctx: ctx})

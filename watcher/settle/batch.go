@@ -122,6 +122,9 @@ func (m *Machine) Each(f func(s Settled, isSettled bool)) {
 	}
 }
 
+// Has reports whether p is dirty.
+func (m *Machine) Has(p id.Path) bool { return m.entries[p] != nil }
+
 // Len is the number of dirty paths.
 func (m *Machine) Len() int { return len(m.entries) }
 

@@ -42,6 +42,7 @@ type Settled struct {
 	MissingSince time.Time // when it was first found missing; zero if it exists
 	Tries        int       // how often it was requeued
 	Overdue      bool      // see Config.OverdueAfter
+	Open         bool      // open for writing at the last check
 	Deferred     bool      // passed to Defer and unchanged since
 }
 
@@ -330,6 +331,7 @@ func (m *Machine) Observe(p id.Path, obs Observation, now time.Time) {
 	} else if e.MissingSince.IsZero() {
 		e.MissingSince = now
 	}
+	e.Open = obs.Probe == Busy
 	m.setOverdue(e, obs, now)
 	e.immutable = obs.Stat.Kind == vfs.File && obs.Stat.Mode&0o222 == 0 && !obs.Tracked
 	if e.touched && m.cfg.MaxWait > now.Sub(e.First) {
