@@ -95,6 +95,10 @@ func (l *loop) applyCheck(f vfs.FS, p id.Path, res checkResult, now time.Time) e
 		l.machine.Postpone(p, now)
 		return nil
 	}
+	if l.unexamined[p] && res.Stat.Kind == vfs.Dir {
+		l.rewatch(f, p)
+	}
+	delete(l.unexamined, p)
 	if res.Stat.Kind == vfs.Absent && res.Blocked == "" {
 		l.w.unblockWithin(p, l.scans+1)
 		if l.table.drop(p) {
@@ -149,6 +153,14 @@ func (l *loop) recheckParent(p id.Path, res checkResult, now time.Time) error {
 		l.machine.Touch(d, now)
 	}
 	return nil
+}
+
+// installing reports whether checks of p are suspended because this node is installing it.
+func (w *Watcher) installing(p id.Path) (skip bool) {
+	if w.opts.Installing != nil {
+		_, skip = w.opts.Installing(p)
+	}
+	return skip
 }
 
 // check compares p with the index and probes it for writers. If reread is true, an indexed

@@ -35,8 +35,9 @@ type loop struct {
 	polls           int       // running scans of unwatched directories
 	pollTime        time.Duration
 
-	replaced      []id.Path // paths to pass to rewatch after the current events
-	dirReplacedAt time.Time // when a watched directory last left its path
+	replaced      []id.Path        // paths to pass to rewatch after the current events
+	unexamined    map[id.Path]bool // created paths to pass to rewatch if their check finds a directory
+	dirReplacedAt time.Time        // when a watched directory last left its path
 	nextAudit     time.Time
 
 	writers        map[id.Path]writer
@@ -80,7 +81,7 @@ func newLoop(w *Watcher) *loop {
 	return &loop{
 		w: w, machine: settle.New(w.opts.Settle), table: t, pool: newPool(w, t),
 		deleted: make(map[*scan][]id.Path), offerTTL: time.Second,
-		writers: make(map[id.Path]writer),
+		writers: make(map[id.Path]writer), unexamined: make(map[id.Path]bool),
 		barrier: barrier{timeout: w.opts.barrierTimeout},
 	}
 }

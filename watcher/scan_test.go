@@ -217,3 +217,53 @@ func TestCompareNamesInBatches(t *testing.T) {
 		}
 	})
 }
+
+// statCountingFS counts the calls of Lstat for one path.
+type statCountingFS struct {
+	vfs.FS
+	path  id.Path
+	count *atomic.Int64
+}
+
+func (f statCountingFS) Lstat(p id.Path) (vfs.Stat, error) {
+	if p == f.path {
+		f.count.Add(1)
+	}
+	return f.FS.Lstat(p)
+}
+
+func (x *fixture) countStats(p id.Path) *atomic.Int64 {
+	count := new(atomic.Int64)
+	x.o.FS = func() (vfs.FS, error) {
+		f, err := vfs.OpenReal(x.root)
+		return statCountingFS{f, p, count}, err
+	}
+	return count
+}
+
+func TestInstalledPathsAreExaminedOnce(t *testing.T) {
+	t.Parallel()
+	x := newFixture(t)
+	stats := x.countStats("file")
+	var recorded atomic.Bool
+	x.o.Installing = func(id.Path) (installing, skip bool) { return !recorded.Load(), !recorded.Load() }
+	x.o.Injector = &Injector{Root: x.root}
+	x.start()
+	x.write("file", "1")
+	x.mkdir("dir")
+	x.write("dir/new", "the user's")
+	f, err := vfs.OpenReal(x.root)
+	x.must(err)
+	defer f.Close()
+	for _, p := range []id.Path{"file", "dir"} {
+		x.inLoop(func(l *loop) { l.handleEvents([]event{{x.path(string(p)), opCreate}}) })
+		st, err := f.Lstat(p)
+		x.must(err)
+		x.index.record(Dirty{Path: p, Stat: st})
+	}
+	recorded.Store(true)
+	x.waitReported("dir/new", vfs.File)
+	if n := stats.Load(); n > 1 {
+		t.Errorf("the installed file was examined %d times", n)
+	}
+}

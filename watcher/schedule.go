@@ -259,8 +259,9 @@ func (l *loop) handleEvents(events []event) {
 	taken := !l.paused(time.Now()) && l.withFS(func(f vfs.FS) error {
 		n := vfs.NewDirCache(f) // A new cache cannot predate any of the events.
 		defer n.Close()
-		for _, e := range events {
-			l.handleEvent(f, n, e)
+		for i, e := range events {
+			written := i+1 < len(events) && events[i+1] == event{e.name, opWrite}
+			l.handleEvent(f, n, e, written)
 		}
 		l.rewatch(f, l.replaced...)
 		l.replaced = nil
@@ -271,7 +272,8 @@ func (l *loop) handleEvents(events []event) {
 	}
 }
 
-func (l *loop) handleEvent(f vfs.FS, n vfs.DirCache, e event) {
+// handleEvent applies e. If written is true, a write to the same path follows it.
+func (l *loop) handleEvent(f vfs.FS, n vfs.DirCache, e event, written bool) {
 	p, ok := l.table.rel(e.name)
 	if ok && p == "" && e.op == opRemove {
 		l.checkRoot = true
@@ -312,11 +314,16 @@ func (l *loop) handleEvent(f vfs.FS, n vfs.DirCache, e event) {
 		l.w.rules.drop(p)
 	}
 	wasDir := l.table.drop(p)
-	if wasDir || e.op == opCreate {
-		l.replaced = append(l.replaced, p)
-	}
-	if wasDir {
+	switch {
+	case wasDir:
 		l.dirReplacedAt = now
+		l.replaced = append(l.replaced, p)
+	case e.op == opRemove:
+	case written || l.w.installing(p):
+		// It is probably a file or this node's own work, so the stat of its check is soon enough.
+		l.unexamined[p] = true
+	default:
+		l.replaced = append(l.replaced, p)
 	}
 	// A scan cannot notice the absence of paths that are only about to be indexed.
 	for _, d := range cmp.Or(l.offered, l.inFlight).below(p) {
