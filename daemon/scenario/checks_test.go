@@ -193,15 +193,7 @@ func (c *cluster) check(ctx context.Context, name string, args []string) {
 	case "unchanged":
 		require(c.head().Revision == c.marked(args[0]).Revision, "there are new commits")
 	case "log":
-		var texts []string
-		must(v.History(folderID, id.Path(args[0]), func(x meta.Version) error {
-			if x.Entry.Kind == meta.File {
-				texts = append(texts, c.text(x.Entry.Content))
-			}
-			return nil
-		}))
-		slices.Reverse(texts)
-		equal("log", slices.Compact(texts), args[1:])
+		equal("log", slices.Compact(c.fileLog(v, id.Path(args[0]), c.head().Revision)), args[1:])
 	case "stored":
 		known := map[id.Digest]bool{}
 		must(v.Contents(func(_ id.Folder, x meta.Version) error {
@@ -222,6 +214,24 @@ func (c *cluster) check(ctx context.Context, name string, args []string) {
 			n.check(ctx, name, args)
 		}
 	}
+}
+
+// fileLog returns a file's contents, oldest first. It follows renames, as "lockstep log" does.
+func (c *cluster) fileLog(v *meta.View, p id.Path, newest id.Revision) (texts []string) {
+	var versions []meta.Version
+	must(v.HistoryUpTo(folderID, p, newest, func(x meta.Version) error {
+		versions = append(versions, x)
+		return nil
+	}))
+	for _, x := range slices.Backward(versions) {
+		if x.From != "" {
+			texts = c.fileLog(v, x.From, x.Revision-1)
+		}
+		if x.Entry.Kind == meta.File {
+			texts = append(texts, c.text(x.Entry.Content))
+		}
+	}
+	return texts
 }
 
 func (n *node) check(ctx context.Context, name string, args []string) {
