@@ -112,7 +112,7 @@ func (in *Ingester) Add(b watcher.Batch) {
 		old := in.items[d.Path]
 		switch {
 		case old == nil:
-		case old.Stat.Same(d.Stat) && d.Blocked == "" && !isReadError(old.cause):
+		case old.Stat.Same(d.Stat) && d.Blocked == "" && !d.Reread && !isReadError(old.cause):
 			continue
 		case old.state == inRound && old.Stat.Ino == d.Stat.Ino:
 			old.reportedAgain = true
