@@ -239,7 +239,7 @@ func (w *Watcher) probe(n vfs.DirCache, p id.Path, res *checkResult) {
 		return
 	}
 	defer h.Close()
-	lease, err := h.Lease()
+	_, err = h.Lease() // Closing the file releases the lease.
 	if errors.Is(err, vfs.ErrBusy) {
 		res.Probe = settle.Busy
 		return
@@ -249,7 +249,6 @@ func (w *Watcher) probe(n vfs.DirCache, p id.Path, res *checkResult) {
 		return
 	}
 	st, err := h.Stat()
-	lease.Release()
 	if err != nil || st.Ino != res.Stat.Ino {
 		res.Probe = settle.Unknown
 		return
