@@ -273,6 +273,14 @@ func runFolderAllow(ctx context.Context, a *app, r control.FolderAllowRequest) e
 		}
 	}
 	_, err = fmt.Fprintf(a.Out, deleted, res.Name, plural(uint64(res.Deletes), "file", "files"))
+	if res.DryRun {
+		for _, p := range res.Missing.First {
+			fmt.Fprintf(a.Out, "  %q\n", p.Path)
+		}
+		if more := res.Missing.Count - len(res.Missing.First); more > 0 {
+			fmt.Fprintf(a.Out, "  and %d more\n", more)
+		}
+	}
 	if err == nil && res.Stay > 0 {
 		_, err = fmt.Fprintf(a.Out, "%s: keeping %s that another node has since changed\n", res.Name, plural(uint64(res.Stay), "file", "files"))
 	}

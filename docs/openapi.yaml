@@ -581,6 +581,8 @@ components:
           type: boolean
         id:
           type: string
+        missing:
+          $ref: "#/components/schemas/PlanPaths"
         name:
           type: string
         sent:

@@ -159,6 +159,8 @@ type FolderAllowResult struct {
 	// Sent counts files that are committed even though a power loss may have damaged them.
 	Sent   int  `json:"sent,omitempty"`
 	DryRun bool `json:"dry_run"`
+	// Missing describes the deleted paths. A directory counts as one path.
+	Missing PlanPaths `json:"missing"`
 }
 
 // FolderRevertRequest undoes held deletions and local-only changes.

@@ -19,6 +19,8 @@ type Allowed struct {
 	Deletes int
 	Stay    int // others changed them since: that wins, and they come back
 	Sent    int // files that were held since a power cut
+	// Missing lists the deleted paths. A directory stands for everything in it.
+	Missing []id.Path
 }
 
 // Allow proposes exactly the deletions that are held, and what is held since a power cut. Who
@@ -51,7 +53,7 @@ func (e *Engine) Allow(ctx context.Context, who string, dry bool) (out Allowed, 
 	}
 	sent := out.Sent
 	out, err = e.countAllowed(m.tops)
-	if out.Sent = sent; err != nil || dry {
+	if out.Sent, out.Missing = sent, m.tops; err != nil || dry {
 		return out, err
 	}
 	all := make([]*found, len(m.tops))

@@ -104,7 +104,7 @@ func TestMassDeletionIsHeld(t *testing.T) {
 							if err != nil {
 								return err
 							}
-							if out != (Allowed{Deletes: 120, Stay: 1}) {
+							if out.Deletes != 120 || out.Stay != 1 || out.Sent != 0 || len(out.Missing) == 0 {
 								t.Errorf("dry %v: %+v", dry, out)
 							}
 						}

@@ -233,6 +233,7 @@ func (s *Service) FolderMove(ctx context.Context, r control.FolderMoveRequest) (
 // FolderAllow approves the deletions held by the mass-delete guard.
 func (s *Service) FolderAllow(ctx context.Context, r control.FolderAllowRequest) (control.FolderAllowResult, error) {
 	const action = "allow deletions"
+	const maxListed = 20
 	res := control.FolderAllowResult{Name: r.Name, DryRun: r.DryRun}
 	rec, e, err := s.localFolder(action, r.Name)
 	if err != nil {
@@ -245,6 +246,7 @@ func (s *Service) FolderAllow(ctx context.Context, r control.FolderAllowRequest)
 	}
 	out, err := e.Allow(ctx, by+" on "+s.opts.Members.Name(s.opts.Members.Self()), r.DryRun)
 	res.Deletes, res.Stay, res.Sent = out.Deletes, out.Stay, out.Sent
+	res.Missing = planPaths(len(out.Missing), out.Missing[:min(len(out.Missing), maxListed)])
 	return res, heldError(action, r.Name, err)
 }
 
