@@ -104,6 +104,7 @@ func TestBrowserSetup(t *testing.T) {
 	u.audit("add-folder")
 	u.fill("Name", folderName)
 	u.click("Add")
+	u.see("choose Sync here")
 	u.see("In sync")
 
 	// Joining with a directory that has files needs a confirmation.
@@ -208,7 +209,7 @@ func TestBrowserHistory(t *testing.T) {
 	u.expect("plan.md", tripPlan("Friday"))
 
 	// A rollback must not remove a file that its preview did not show.
-	u.click("Timeline", fmt.Sprint("Roll back to revision ", old))
+	u.click("Timeline", fmt.Sprint("Roll back to here, revision ", old))
 	u.see("This changes 2 items")
 	u.audit("rollback")
 	u.save(u.laptop, "late.txt", "saved after the preview")
@@ -221,6 +222,47 @@ func TestBrowserHistory(t *testing.T) {
 	u.click("Undo")
 	u.expect("plan.md", tripPlan("Friday"))
 	u.expect("late.txt", "saved after the preview")
+
+	// Back returns to the results of a search.
+	u.click("Files")
+	u.fill("Search by name", "sun")
+	u.click("photos/sunset.png")
+	u.see("Versions")
+	u.call(`() => history.back()`)
+	u.see("photos/sunset.png")
+
+	// A version from before a rename returns under its old name.
+	waitSynced(t, u.ctx, u.cluster, u.desktop)
+	must(t, os.Rename(treePath(u.desktop, "plan.md"), treePath(u.desktop, "trip.md")))
+	u.click("Timeline", "trip.md", "Revision 1", "Restore")
+	u.see("It does not replace trip.md")
+	u.click("Restore")
+	u.expect("plan.md", tripPlan("Monday"))
+	u.expect("trip.md", tripPlan("Friday"))
+}
+
+func TestBrowserRecovery(t *testing.T) {
+	u := newUITest(t)
+	u.share()
+	u.save(u.desktop, "plan.md", tripPlan("Monday"))
+	u.click(folderName)
+	u.see("1 file")
+
+	// A page that was opened during an outage loads by itself afterwards.
+	u.call(`() => { window.realFetch = fetch; window.fetch = () => Promise.reject(new TypeError("offline")) }`)
+	u.see("Disconnected")
+	u.click("Files")
+	u.see("cannot be reached")
+	u.call(`() => { window.fetch = realFetch }`)
+	u.see("plan.md")
+
+	moved := u.desktop.Tree + "-moved"
+	must(t, os.Rename(u.desktop.Tree, moved))
+	u.see(u.desktop.Tree + " is missing")
+	u.click("Locate folder")
+	u.fill("Directory", moved)
+	u.click("Use this directory")
+	u.see("In sync")
 }
 
 // The page says so when a restore does not update the file that the user is looking at.
@@ -266,6 +308,8 @@ func TestBrowserProblems(t *testing.T) {
 	u.see("We leave on Tuesday")
 	u.see("We leave on Friday")
 	u.audit("conflict")
+	// The second half of a double click must not choose a version.
+	u.call(`() => ` + findControl + `("Keep current").dispatchEvent(new MouseEvent("click", {detail: 2}))`)
 	u.click("Keep other")
 	u.expect("plan.md", tripPlan("Friday"))
 	u.seeImages(2)
@@ -287,7 +331,10 @@ func TestBrowserProblems(t *testing.T) {
 	u.see("The changes were reverted")
 	u.expect("scans/0007.txt", "7")
 	deleteScans()
-	u.click("Approve", "Approve")
+	u.click("Review and approve")
+	u.see("scans")
+	u.audit("approve")
+	u.click("Approve")
 	u.see("The changes were approved")
 	waitSynced(t, u.ctx, u.cluster, u.desktop)
 	if _, err := os.Stat(treePath(u.laptop, "scans")); !os.IsNotExist(err) {

@@ -42,7 +42,9 @@ export function Button({ action, icon, children, ...props }) {
   useEffect(() => {
     if (error) notify([error.message, error.hint].filter(Boolean).join("; "), { failed: true });
   }, [error]);
-  return html`<button type="button" aria-busy=${busy} onClick=${() => run()} ...${props}>
+  // The second half of a double click could hit the next item, which has taken this one's place.
+  const onClick = (event) => event.detail > 1 || run();
+  return html`<button type="button" aria-busy=${busy} onClick=${onClick} ...${props}>
     ${icon && html`<${Icon} name=${icon} />`}${children}
   </button>`;
 }

@@ -103,7 +103,8 @@ export function AddFolderDialog({ name = "" }) {
     }
     const result = await call("folder/add", { ...(merge?.request ?? request), prefer: mustChoose ? prefer : "" });
     const saved = result.kept ? `. The replaced files are in its history, under ${result.kept.path}` : "";
-    notify(`Added ${result.name}${saved}`);
+    const next = result.joined ? "" : ". To sync it on another machine, choose Sync here in that machine's overview";
+    notify(`Added ${result.name}${saved}${next}`);
   }
 
   const form = html`<${DirectoryField}

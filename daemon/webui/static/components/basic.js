@@ -102,12 +102,13 @@ export function Pager({ pages }) {
 }
 
 /** Field is a labeled input, or a select if options maps values to labels. Children go beside it. */
-export function Field({ label, help, options, onValue, tag = "input", children, ...props }) {
+export function Field({ label, help, options, onValue, tag = "input", inputRef, children, ...props }) {
   const id = useId();
   const control = h(
     options ? "select" : tag,
     {
       id,
+      ref: inputRef,
       "aria-describedby": help && `${id}-help`,
       autocomplete: "off",
       autocapitalize: "off",

@@ -1,12 +1,13 @@
 // Problems that need the user, each with the action that fixes it.
 import { call } from "../lib/api.js";
-import { count } from "../lib/format.js";
+import { count, number } from "../lib/format.js";
 import { useLoad } from "../lib/hooks.js";
+import { display, pathOf } from "../lib/path.js";
 import { folderURL } from "../lib/router.js";
 import { html, useState } from "../lib/view.js";
 import { Button, Dialog, notify, openDialog } from "./actions.js";
 import { DirectoryField } from "./addfolder.js";
-import { Loaded, Notice, PathReasons, Sentence } from "./basic.js";
+import { Badge, Loaded, Notice, PathReasons, Sentence } from "./basic.js";
 
 export function PauseButton({ folder }) {
   const paused = folder.state === "paused";
@@ -17,11 +18,20 @@ export function PauseButton({ folder }) {
   return html`<${Button} icon=${paused ? "play" : "pause"} action=${toggle}>${paused ? "Resume" : "Pause"}<//>`;
 }
 
+function MissingPaths({ paths }) {
+  const more = paths.count - paths.first.length;
+  return html`<ul class="changes scroll" tabindex="0" aria-label="Deleted paths">
+    ${paths.first.map((entry) => html`<li><${Badge} tone="bad" label="Delete" /><span>${display(pathOf(entry))}</span></li>`)}
+    ${more > 0 && html`<li class="muted">and ${number(more)} more</li>`}
+  </ul>`;
+}
+
 function ApproveDialog({ name }) {
   const preview = useLoad((signal) => call("folder/allow", { name, dry_run: true }, signal));
   const approve = () => call("folder/allow", { name }).then(() => notify("The changes were approved"));
-  const describe = ({ deletes, stay, sent }) =>
+  const describe = ({ deletes, stay, sent, missing }) =>
     html` ${deletes > 0 && html`<p>This deletes ${count(deletes, "file")} on every machine. You can recover them from history.</p>`}
+    ${missing.count > 0 && html`<${MissingPaths} paths=${missing} />`}
     ${stay > 0 && html`<p>It keeps ${count(stay, "file")} that another machine has changed.</p>`}
     ${sent > 0 && html`<p>This sends ${count(sent, "file")} that a power loss may have damaged.</p>`}`;
   return html`<${Dialog}
@@ -68,7 +78,7 @@ function remedy(problem, status) {
   const link = (href, label) => html`<a class="button" href=${href}>${label}</a>`;
   const dialog = (component, label) =>
     html`<button onClick=${() => openDialog(component, { name: folder.name })}>${label}</button>`;
-  const decide = [dialog(RevertDialog, "Revert"), dialog(ApproveDialog, "Approve")];
+  const decide = [dialog(RevertDialog, "Revert"), dialog(ApproveDialog, "Review and approve")];
   const diagnose = link("#/diagnostics", "Run diagnostics");
 
   switch (cause.code) {
@@ -85,7 +95,7 @@ function remedy(problem, status) {
     case "paths_blocked":
       return {
         hint: "Fix the cause and syncing resumes, or ignore these paths",
-        actions: link(folderURL(folder.name, "settings"), "Edit ignore rules"),
+        actions: link(folderURL(folder.name, "settings", "", { focus: "rules" }), "Edit ignore rules"),
         paths: folder.blocked,
       };
     case "peer_held":
@@ -107,7 +117,8 @@ function remedy(problem, status) {
     case "halted":
       if (!["root_missing", "root_empty"].includes(cause.cause?.code)) return { actions: diagnose };
       return {
-        hint: "Nothing is deleted on other machines, and syncing resumes when it is back",
+        message: `Syncing has stopped, because ${folder.path} is ${cause.cause.code === "root_empty" ? "empty" : "missing"}`,
+        hint: "It may have been moved, or its disk may be unplugged. Nothing is deleted on other machines, and syncing resumes when it is back",
         actions: dialog(LocateDialog, "Locate folder"),
       };
     default:

@@ -5,7 +5,7 @@ import { useLoad } from "../lib/hooks.js";
 import { baseName, display, pathOf, target } from "../lib/path.js";
 import { html } from "../lib/view.js";
 import { Dialog, notify, openDialog } from "./actions.js";
-import { ActionBadge, Loaded, Sentence } from "./basic.js";
+import { ActionBadge, Loaded, Notice, Sentence } from "./basic.js";
 
 const plannedActions = { create: "Restore", modify: "Revert", attributes: "Attributes", delete: "Delete" };
 
@@ -38,8 +38,11 @@ function report(text, folder, path, result) {
   else notify("Nothing had to change");
 }
 
-/** RollbackDialog previews and then commits a rollback of a folder or path to the revision to. */
-export function RollbackDialog({ folder, path = "", to }) {
+/**
+ * RollbackDialog previews and then commits a rollback of a folder or path to the revision to.
+ * currentPath is the file's present name, which differs from path after a rename.
+ */
+export function RollbackDialog({ folder, path = "", currentPath = path, to }) {
   const request = { target: target(folder, path), rev: revision(to) };
   const preview = useLoad((signal) => call("rollback", { ...request, dry_run: true }, signal));
   const name = display(baseName(path)) || folder;
@@ -67,6 +70,7 @@ export function RollbackDialog({ folder, path = "", to }) {
     action=${commit}
     disabled=${!preview.data?.result.changes}
   >
+    ${currentPath !== path && html`<${Notice}>This version comes back under its old name, <code>${display(path)}</code>. It does not replace <code>${display(currentPath)}</code>.<//>`}
     <${Loaded} from=${preview}>${describe}<//>
   <//>`;
 }

@@ -23,9 +23,13 @@ export function useStore(store) {
   return store.value;
 }
 
+/** connections counts the times that the daemon has become reachable. */
+export const connections = new Store(0);
+
 /**
  * useLoad calls load(abortSignal) and returns {data, error, reload}. A change of key discards the
- * result. A change of version refreshes it in the background, with one request at a time.
+ * result. A change of version refreshes it in the background, with one request at a time. A load
+ * that failed is repeated after a reconnection.
  */
 export function useLoad(load, key = "", version = 0) {
   const id = JSON.stringify(key);
@@ -44,6 +48,10 @@ export function useLoad(load, key = "", version = 0) {
   useEffect(() => {
     if (result.id === id && result.attempt === attempt && result.version !== version) reload();
   }, [result, version]);
+  const connection = useStore(connections);
+  useEffect(() => {
+    if (result.error) reload();
+  }, [connection]);
   return result.id === id ? { data: result.data, error: result.error, reload } : { reload };
 }
 

@@ -1,6 +1,6 @@
 // Follows the daemon's status, and derives throughput and transfer progress from it.
 import { call } from "./api.js";
-import { Store } from "./hooks.js";
+import { connections, Store } from "./hooks.js";
 
 /** THROUGHPUT_WINDOW is how long throughput samples are kept, in milliseconds. */
 export const THROUGHPUT_WINDOW = 120_000;
@@ -30,6 +30,7 @@ async function poll(signal) {
       status.time = Date.now();
       const samples = live.value.samples.filter((sample) => sample.time > status.time - THROUGHPUT_WINDOW);
       live.set({ status, error: null, samples: [...samples, measure(status, previous)] });
+      if (!previous) connections.set(connections.value + 1);
       previous = status;
     } catch (error) {
       if (!signal.aborted) live.set({ ...live.value, error });

@@ -28,14 +28,19 @@ function useListing(request, version) {
   return usePages((cursor, signal) => loadPage(request, cursor, signal), request, version);
 }
 
+// useSearch saves its text in the browser's history entry, so that Back returns to the results.
 function useSearch() {
-  const [text, setText] = useState("");
+  const [text, setText] = useState(history.state?.search ?? "");
+  function onInput({ target: { value } }) {
+    setText(value);
+    history.replaceState({ search: value }, "");
+  }
   const box = html`<input
     type="search"
     aria-label="Search by name"
     placeholder="Search by name"
     value=${text}
-    onInput=${(event) => setText(event.target.value)}
+    onInput=${onInput}
   />`;
   return [useDebounced(text.trim()), box];
 }

@@ -3,7 +3,7 @@ import { Card, Field, Loaded } from "../components/basic.js";
 import { call } from "../lib/api.js";
 import { useLoad } from "../lib/hooks.js";
 import { navigate } from "../lib/router.js";
-import { html, useState } from "../lib/view.js";
+import { html, useEffect, useRef, useState } from "../lib/view.js";
 
 // A setting that is missing here is shown as a text field with the daemon's description.
 const fields = {
@@ -21,7 +21,7 @@ const fields = {
   retention: { label: "History to keep", help: "Use all to keep everything, or rules such as all=30d,daily=1y." },
 };
 
-export function Settings({ folder: { name } }) {
+export function Settings({ folder: { name }, query }) {
   const settings = useLoad((signal) => call("folder/set", { name }, signal));
   const rules = useLoad((signal) => call("ignore/get", { folder: name }, signal));
   const group = (title, scope) =>
@@ -32,7 +32,9 @@ export function Settings({ folder: { name } }) {
     <//>`;
   return html`<div class="columns">${group("On this machine", "node")}${group("On every machine", "cluster")}</div>
     <${Card} title="Ignore rules"
-      ><${Loaded} from=${rules}>${(data) => html`<${IgnoreForm} name=${name} rules=${data} />`}<//><//
+      ><${Loaded} from=${rules}
+        >${(data) => html`<${IgnoreForm} name=${name} rules=${data} focus=${query.focus === "rules"} />`}<//
+      ><//
     >
     <${Card}>
       <div class="padded inline">
@@ -72,9 +74,13 @@ function RetentionDialog({ name, rules, save }) {
   <//>`;
 }
 
-function IgnoreForm({ name, rules }) {
+function IgnoreForm({ name, rules, focus }) {
   const [saved, setSaved] = useState(rules);
   const [text, setText] = useState(rules.text);
+  const input = useRef();
+  useEffect(() => {
+    if (focus) input.current.focus();
+  }, [focus]);
   async function save() {
     setSaved(await call("ignore/set", { folder: name, text, version: saved.version }));
     notify("Saved the ignore rules");
@@ -84,6 +90,7 @@ function IgnoreForm({ name, rules }) {
       tag="textarea"
       label="Patterns"
       rows="7"
+      inputRef=${input}
       value=${text}
       onValue=${setText}
       help="One per line, as in .gitignore: for example, node_modules/ or *.tmp. They are saved in ${rules.file} and apply on every machine. Files that are already synced keep syncing."

@@ -89,8 +89,8 @@ function Commit({ folder, head, commit, tags }) {
     </div>
     <div class="inline">
       <a class="button" aria-label="Browse revision ${rev}" href=${folderURL(folder, "files", "", { rev })}>Browse</a>
-      ${rev < head && html`<button aria-label="Roll back to revision ${rev}" onClick=${rollBack(rev)}>Roll back</button>`}
-      ${rev === head && rev > 1 && html`<button aria-label="Undo revision ${rev}" onClick=${rollBack(rev - 1)}>Undo</button>`}
+      ${rev < head && html`<button aria-label="Roll back to here, revision ${rev}" onClick=${rollBack(rev)}>Roll back to here</button>`}
+      ${rev === head && rev > 1 && html`<button aria-label="Undo this change, revision ${rev}" onClick=${rollBack(rev - 1)}>Undo this change</button>`}
     </div>
   </li>`;
 }

@@ -65,7 +65,8 @@ function Version({ folder, version, previous, latest, mode, setMode }) {
   if (!version) return html`<${Empty} icon="file" title="This version is not in history" />`;
   const path = pathOf(version);
   const content = (v) => v && versionAt(folder, pathOf(v), v.revision);
-  const restore = (v) => () => openDialog(RollbackDialog, { folder, path: pathOf(v), to: v.revision });
+  const restore = (v) => () =>
+    openDialog(RollbackDialog, { folder, path: pathOf(v), currentPath: pathOf(latest), to: v.revision });
   if (version.to) {
     const to = pathOf(version, "to");
     return html`<${Empty} icon="file" title="This file was renamed"
