@@ -230,15 +230,6 @@ func TestBrowserHistory(t *testing.T) {
 	u.see("Versions")
 	u.call(`() => history.back()`)
 	u.see("photos/sunset.png")
-
-	// A version from before a rename returns under its old name.
-	waitSynced(t, u.ctx, u.cluster, u.desktop)
-	must(t, os.Rename(treePath(u.desktop, "plan.md"), treePath(u.desktop, "trip.md")))
-	u.click("Timeline", "trip.md", "Revision 1", "Restore")
-	u.see("It does not replace trip.md")
-	u.click("Restore")
-	u.expect("plan.md", tripPlan("Monday"))
-	u.expect("trip.md", tripPlan("Friday"))
 }
 
 func TestBrowserRecovery(t *testing.T) {
@@ -274,7 +265,9 @@ func TestBrowserRestoreElsewhere(t *testing.T) {
 	lockstep(t, u.ctx, u.desktop, 0, "wait", "--all")
 	lockstep(t, u.ctx, u.desktop, 0, "folder", "set", folderName, "mode=send")
 
-	u.click(folderName, "Files", "plan.md", "Revision 1", "Restore under old name", "Restore")
+	u.click(folderName, "Files", "plan.md", "Revision 1", "Restore under old name")
+	u.see("It does not replace plan.md")
+	u.click("Restore")
 	u.see("may not be updated yet")
 	waitContent(t, u.ctx, treePath(u.laptop, "draft.md"), tripPlan("Monday"))
 	u.see("All changes sent")
