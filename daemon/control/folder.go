@@ -160,7 +160,7 @@ type FolderAllowResult struct {
 	Sent   int  `json:"sent,omitempty"`
 	DryRun bool `json:"dry_run"`
 	// Missing describes the deleted paths. A directory counts as one path.
-	Missing PlanPaths `json:"missing"`
+	Missing PlanPaths `json:"missing,omitzero"`
 }
 
 // FolderRevertRequest undoes held deletions and local-only changes.
