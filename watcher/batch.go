@@ -428,7 +428,7 @@ func (b *builder) put(s settle.Settled, st vfs.Stat, p id.Path) {
 	s.Path = p
 	b.settled[p] = s
 	reread := b.l.trackWriter(p, st, s.Open)
-	b.changes[p] = Dirty{Path: p, Reread: reread, Stat: st, Seen: s.First, Settled: s.At, Overdue: s.Overdue, Tries: s.Tries, Deferred: s.Deferred, Blocked: s.Blocked}
+	b.changes[p] = Dirty{Path: p, Open: s.Open, Reread: reread, Stat: st, Seen: s.First, Settled: s.At, Overdue: s.Overdue, Tries: s.Tries, Deferred: s.Deferred, Blocked: s.Blocked}
 }
 
 func (b *builder) finish() *batch {

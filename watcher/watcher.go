@@ -87,6 +87,8 @@ type Dirty struct {
 	// waiting for the writer. The consumer should accept what it reads even if the file changes
 	// meanwhile.
 	Overdue bool
+	// Open is true if a program has the file open or mapped for writing.
+	Open bool
 	// Reread is true if the file was last reported while it was open or mapped for writing. The
 	// consumer must read it even if Stat matches the index, because writes through a mapping
 	// need not change the stat. The flag survives requeuing.

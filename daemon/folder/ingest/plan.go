@@ -187,6 +187,7 @@ func (p *pass) followUp() {
 		inBatch := it != nil && it.batch == in.batch && in.ack != nil
 		switch {
 		case !u.New.Exists() && !deleted[u.Path]:
+		case inBatch && it.MovedFrom != "": // The watcher scans it in the background.
 		case u.Old.Kind == entry.Dir && (u.Old.Location != u.New.Location || u.Old.Stat.Ino != u.New.Stat.Ino):
 			in.watch.RecheckTree(u.Path)
 			in.status.Rescans++

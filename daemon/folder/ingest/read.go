@@ -121,6 +121,11 @@ func (r *reader) read(ctx context.Context, dirs vfs.DirCache, file *reading) err
 		return chunks.ErrChanged
 	}
 	r.ws.AwaitTimestamp(file.stat)
+	if file.Open && !file.Overdue {
+		// A write to a mapped page changes the timestamps only if the page is clean. The watcher polls
+		// the file anyway, so this matters only if the daemon stops first.
+		_ = h.Sync()
+	}
 	start := time.Now()
 	err = r.store(ctx, h, file)
 	r.watch.ReportHash(file.Path, file.stat.Size, time.Since(start))
