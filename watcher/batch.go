@@ -39,6 +39,7 @@ type batch struct {
 	receivedAt time.Time
 
 	superseded  supersededTimes
+	moves       []*move
 	removedDirs []id.Path // indexed directories that the batch reports as deleted or replaced
 }
 
@@ -132,7 +133,7 @@ func (l *loop) offer() {
 		defer cache.Close()
 		b := &builder{l: l, f: f, cache: cache, now: now, changes: make(map[id.Path]Dirty, len(batch)), settled: make(map[id.Path]settle.Settled, len(batch)),
 			dirs: make(map[id.Path]bool)}
-		return b.build(batch)
+		return b.build(b.withMoveSources(batch))
 	})
 }
 
@@ -165,6 +166,7 @@ type builder struct {
 	dirs         map[id.Path]bool // results of isDir
 	hasDeletions bool
 	removedDirs  []id.Path
+	inodes       map[uint64]bool           // of the changes; built on first use
 	dirtyByInode map[uint64]settle.Settled // paths that are still dirty; built on first use
 }
 
@@ -303,6 +305,10 @@ func (b *builder) addDeleted(s settle.Settled, prev vfs.Stat, indexed bool) erro
 	if !indexed {
 		return nil
 	}
+	if _, ok := b.changes[top]; ok {
+		b.put(s, vfs.Stat{}, top)
+		return nil
+	}
 	if waits, err := b.renamePending(s, top, prev); err != nil {
 		return err
 	} else if waits {
@@ -310,7 +316,7 @@ func (b *builder) addDeleted(s settle.Settled, prev vfs.Stat, indexed bool) erro
 		return nil
 	}
 	b.hasDeletions = true
-	if _, dup := b.changes[top]; !dup && prev.Kind == vfs.Dir {
+	if prev.Kind == vfs.Dir {
 		b.removedDirs = append(b.removedDirs, top)
 	}
 	b.put(s, vfs.Stat{}, top)
@@ -323,6 +329,9 @@ func (b *builder) renamePending(s settle.Settled, top id.Path, prev vfs.Stat) (b
 	if prev.Ino == 0 || b.now.Sub(s.MissingSince) > renameWait {
 		return false, nil
 	}
+	if b.mayBeInMovedDir(prev) {
+		return true, nil
+	}
 	if b.dirtyByInode == nil {
 		b.indexDirtyInodes()
 	}
@@ -331,6 +340,8 @@ func (b *builder) renamePending(s settle.Settled, top id.Path, prev vfs.Stat) (b
 	switch {
 	case !ok || to.Stat.Kind != prev.Kind:
 		return false, nil
+	case prev.Kind == vfs.Dir && b.l.moves[to.Path] != nil:
+		return true, nil
 	case prev.Kind == vfs.Dir:
 		return b.sameDir(top, to.Path)
 	}
@@ -436,6 +447,10 @@ func (b *builder) finish() *batch {
 	out := &batch{settled: b.settled, removedDirs: b.removedDirs, until: b.now.Add(l.offerTTL), lowest: ^uint64(0)}
 	paths := make([]Dirty, 0, len(b.changes))
 	for p, d := range b.changes {
+		if m := l.moves[p]; m != nil && d.Stat.Kind == vfs.Dir && d.Stat.Ino == m.ino {
+			d.MovedFrom = m.from
+			out.moves = append(out.moves, m)
+		}
 		d.superseded = &out.superseded
 		paths = append(paths, d)
 		if s, ok := b.settled[p]; ok {
@@ -453,6 +468,14 @@ func (l *loop) done(b *batch) {
 	if l.inFlight == b {
 		l.inFlight = nil
 		l.forgetClosedWriters()
+		for _, m := range b.moves {
+			if l.moves[m.to] != m { // It was superseded, but the consumer may still have applied it.
+				l.scanMove(m, m.to)
+				l.scanMove(m, m.from)
+			} else if m.deadline.IsZero() {
+				m.deadline = time.Now().Add(renameWait)
+			}
+		}
 		// If a directory came back meanwhile, its scan saw index entries that are now gone.
 		for _, p := range b.removedDirs {
 			if l.table.has(p) {

@@ -99,6 +99,9 @@ func (l *loop) applyCheck(f vfs.FS, p id.Path, res checkResult, now time.Time) e
 		l.rewatch(f, p)
 	}
 	delete(l.unexamined, p)
+	if m := l.moves[p]; m != nil && res.Stat.Ino != m.ino {
+		m.deadline = now // The directory has left again, and the deletion of p would wait for m.
+	}
 	if res.Stat.Kind == vfs.Absent && res.Blocked == "" {
 		l.w.unblockWithin(p, l.scans+1)
 		if l.table.drop(p) {

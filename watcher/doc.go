@@ -33,6 +33,13 @@
 // directory before closing a batch and waits for that event, which proves that
 // all earlier events have been read. This is the watcher's only write.
 //
+// # Directory moves
+//
+// A directory that appears with the inode of an indexed one is reported together
+// with its old path, and without its contents. After that batch is acknowledged,
+// it is watched and scanned in the background. Until then, deletions wait for a
+// limited time, because the missing entries may have moved into it.
+//
 // # Ignore rules
 //
 // Ignore rules apply only to paths that are in neither the index nor the head.

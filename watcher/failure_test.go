@@ -50,6 +50,7 @@ func TestOverflowTriggersRescan(t *testing.T) {
 	x.write("a/c/new", "1")
 	f.overflow()
 	x.waitReported("a/c/new", vfs.File)
+	x.waitReported("b/old", vfs.File)
 	x.waitIndexed(5)
 	second := <-made
 	if s := x.w.Status(); s.Overflows != 1 || s.Watches != 4 || s.LastOverflow.IsZero() || s.RescanPending {

@@ -72,6 +72,40 @@ func (x *index) record(d Dirty) {
 	m[d.Path.Base()] = d.Stat
 }
 
+// move applies the directory moves in b simultaneously.
+func (x *index) move(b Batch) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	targets := make(map[id.Path]id.Path)
+	for _, d := range b.Paths {
+		if d.MovedFrom != "" {
+			targets[d.MovedFrom] = d.Path
+		}
+	}
+	moved := make(map[id.Path]map[string]vfs.Stat)
+	for p, entries := range x.dirs {
+		for from := p; from != ""; from = from.Dir() {
+			if to, ok := targets[from]; ok {
+				moved[p.Rebase(from, to)] = entries
+				delete(x.dirs, p)
+				break
+			}
+		}
+	}
+	maps.Copy(x.dirs, moved)
+}
+
+// prune removes the contents of the directories that moves have displaced.
+func (x *index) prune() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, p := range slices.Sorted(maps.Keys(x.dirs)) {
+		if p != "" && x.dirs[p.Dir()][p.Base()].Kind != vfs.Dir {
+			delete(x.dirs, p)
+		}
+	}
+}
+
 func (x *index) paths() map[id.Path]vfs.Stat {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -93,6 +127,8 @@ type fixture struct {
 	w     *Watcher
 	o     Options
 	stop  func() error
+	// followMoves makes the consumer move the contents of moved directories in the index.
+	followMoves bool
 	// intercept, if set, sees each batch first and returns true to keep it out of the index.
 	intercept func(Batch) bool
 
@@ -162,8 +198,14 @@ func (x *fixture) consume(b Batch) {
 		b.Done()
 		return
 	}
+	if x.followMoves {
+		x.index.move(b)
+	}
 	for _, d := range b.Paths {
 		x.index.record(d)
+	}
+	if x.followMoves {
+		x.index.prune()
 	}
 	x.mu.Lock()
 	x.batches = append(x.batches, b)

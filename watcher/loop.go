@@ -40,6 +40,9 @@ type loop struct {
 	dirReplacedAt time.Time        // when a watched directory last left its path
 	nextAudit     time.Time
 
+	moves     map[id.Path]*move  // unacknowledged moves by new path
+	moveScans map[*scan]struct{} // running scans of acknowledged moves
+
 	writers        map[id.Path]writer
 	nextWriterPoll time.Time
 
@@ -60,6 +63,7 @@ type loop struct {
 // flush is a pending Flush call whose scan has finished.
 type flush struct {
 	mark  uint64
+	scan  uint64 // number of the latest scan at that time
 	since time.Time
 	done  chan<- error
 	ctx   context.Context
@@ -82,6 +86,7 @@ func newLoop(w *Watcher) *loop {
 		w: w, machine: settle.New(w.opts.Settle), table: t, pool: newPool(w, t),
 		deleted: make(map[*scan][]id.Path), offerTTL: time.Second,
 		writers: make(map[id.Path]writer), unexamined: make(map[id.Path]bool),
+		moves: make(map[id.Path]*move), moveScans: make(map[*scan]struct{}),
 		barrier: barrier{timeout: w.opts.barrierTimeout},
 	}
 }
@@ -188,6 +193,7 @@ func (l *loop) round() error {
 	l.verifyRoot()
 	l.checkDue()
 	l.offer()
+	l.scanAcknowledgedMoves(time.Now())
 	l.publishStatus() // Status must be current when Flush returns.
 	l.completeFlushes()
 	return l.fatal
@@ -344,7 +350,7 @@ func (l *loop) completeFlushes() {
 		switch {
 		case f.ctx.Err() != nil:
 			f.done <- f.ctx.Err()
-		case l.inFlight.includesUpTo(f.mark), l.offered.includesUpTo(f.mark), len(l.newlyBlocked) > 0, l.machine.Unfinished(f.mark, f.since):
+		case l.hasUnscannedMove(f.scan), l.inFlight.includesUpTo(f.mark), l.offered.includesUpTo(f.mark), len(l.newlyBlocked) > 0, l.machine.Unfinished(f.mark, f.since):
 			kept = append(kept, f)
 		default:
 			f.done <- nil
@@ -374,7 +380,7 @@ func (l *loop) publishStatus() {
 	s.Watches, s.Unwatched, s.Why = watches, unwatched, why
 	s.Backlog = l.machine.Len()
 	s.Dirty = s.Backlog + l.inFlight.size() + l.offered.size()
-	s.Scanning = l.fullScan != nil
+	s.Scanning = l.fullScan != nil || len(l.moveScans) > 0
 	s.NextScan = l.nextFullScan
 }
 

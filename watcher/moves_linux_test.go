@@ -6,10 +6,15 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
 // writeEverywhere writes a file in every directory and waits for the index to match the disk.
@@ -27,7 +32,9 @@ func (x *fixture) writeEverywhere(content string) {
 func TestEveryDirectoryIsWatchedAfterRandomMoves(t *testing.T) {
 	t.Parallel()
 	seed := rand.Uint64()
-	x := newFixture(t).start()
+	x := newFixture(t)
+	x.followMoves = seed%2 == 0
+	x.start()
 	for round := range 5 {
 		var g sync.WaitGroup
 		for i := range 2 {
@@ -71,4 +78,88 @@ func TestSilentlyLostWatchIsRestored(t *testing.T) {
 	x.must(n.Remove(x.path("a/b")))
 	x.mkdir("c") // Watches are only lost while others are being added.
 	x.writeEverywhere("text")
+}
+
+func TestMovedDirectoryIsReportedWithoutItsContents(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		name    string
+		to      id.Path
+		stopped bool
+	}{
+		{"rename", "new", false},
+		{"into a new directory", "x/y/new", false},
+		{"while stopped", "new", true},
+		{"into a new directory while stopped", "x/y/new", true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			x := newFixture(t)
+			x.followMoves = true
+			x.o.Settle.CloseAfter = testTimeout // Keep the batch whole on slow machines.
+			stats := x.countStats(tt.to + "/sub/same")
+			x.intercept = func(b Batch) bool {
+				for _, d := range b.Paths {
+					if d.Path == tt.to && (d.MovedFrom != "p/old" || !containsPath(b, "p/old") || stats.Load() > 0) {
+						t.Errorf("after %d stats of the contents, the batch is %v", stats.Load(), b.Paths)
+					}
+				}
+				return false
+			}
+			x.mkdir("p/old/sub")
+			x.write("p/old/sub/same", "1")
+			x.write("p/old/sub/removed", "1")
+			x.start()
+			x.clearReports()
+			if tt.stopped {
+				x.must(x.stop())
+			}
+			x.mkdir(string(tt.to.Dir()))
+			x.must(os.Rename(x.path("p/old"), x.path(string(tt.to))))
+			x.must(os.Remove(x.path(string(tt.to + "/sub/removed"))))
+			if tt.stopped {
+				x.run()
+			} else {
+				x.waitReported(tt.to, vfs.Dir)
+			}
+			x.flush()
+			x.checkIndex()
+			for _, d := range x.all() {
+				if d.Path.Base() == "same" {
+					t.Errorf("reported %v", x.reports())
+				}
+			}
+			x.writeEverywhere("text")
+		})
+	}
+}
+
+func TestInstalledMoveIsScannedOnceRecorded(t *testing.T) {
+	t.Parallel()
+	x := newFixture(t)
+	stats := x.countStats("new/f")
+	var moving atomic.Bool
+	x.o.Installing = func(p id.Path) (installing, skip bool) {
+		is := moving.Load() && (p == "old" || p == "new")
+		return is, is
+	}
+	x.mkdir("old")
+	x.write("old/f", "1")
+	x.start()
+	moving.Store(true)
+	x.must(os.Rename(x.path("old"), x.path("new")))
+	x.write("other", "1")
+	x.waitReported("other", vfs.File)
+	if stats.Load() > 0 {
+		t.Error("scanned before the move was recorded")
+	}
+	d := Dirty{Path: "new", MovedFrom: "old", Stat: x.index.paths()["old"]}
+	x.index.move(Batch{Paths: []Dirty{d}})
+	x.index.record(d)
+	x.index.record(Dirty{Path: "old"})
+	moving.Store(false)
+	x.writeEverywhere("text")
+	if slices.Contains(x.reports(), "new/f: file") {
+		t.Errorf("reported %v", x.reports())
+	}
 }

@@ -34,6 +34,7 @@ type scan struct {
 	under  id.Path
 	number uint64 // increases with each scan
 	all    bool   // covers the whole folder
+	move   *move  // set for the background scan that follows a move
 	done   func(scanResult)
 	// release ends the hold that keeps batches open during the scan.
 	release func()
@@ -42,7 +43,17 @@ type scan struct {
 	remaining int           // directories not yet compared
 	took      time.Duration // summed over all directories
 	entries   int
+	// newDirs are compared after the indexed directories, when the possible sources of moves are
+	// known.
+	newDirs   []id.Path
+	inNewDirs bool
 	err       error
+}
+
+// follows reports whether s follows a move that includes the one between from and to. If the
+// consumer left the index as it was, the move must not be reported again.
+func (s *scan) follows(from, to id.Path) bool {
+	return s.move != nil && (to == s.under || from.Within(s.move.from) || !to.Within(s.move.to))
 }
 
 // scanResult is the outcome of a scan.
@@ -58,6 +69,8 @@ type dirResult struct {
 	dirty   []id.Path
 	deleted []id.Path // indexed but not on disk
 	blocked []BlockedPath
+	newDirs map[id.Path]bool // subdirectories that are not indexed under their name
+	move    *move            // set if the directory has moved and was not compared
 	entries int
 }
 
@@ -81,14 +94,16 @@ type pool struct {
 	batchSize int // scanBatchSize, except in tests
 	group     sync.WaitGroup
 
-	mu      sync.Mutex // guards the fields below
-	more    *sync.Cond // signaled when the backlog shrinks or the pool stops
-	stack   []job
-	active  int // workers
-	fs      vfs.FS
-	tracked int // dirty paths in the loop
-	sent    int // dirty paths still in the inbox
-	stopped bool
+	mu           sync.Mutex // guards the fields below
+	more         *sync.Cond // signaled when the backlog shrinks or the pool stops
+	stack        []job
+	background   []job // run one at a time, and only while stack is empty
+	inBackground bool  // one of them is running
+	active       int   // workers
+	fs           vfs.FS
+	tracked      int // dirty paths in the loop
+	sent         int // dirty paths still in the inbox
+	stopped      bool
 }
 
 func newPool(w *Watcher, t *table) *pool {
@@ -110,12 +125,24 @@ func (p *pool) start(s *scan) {
 func (p *pool) push(s *scan, dirs ...id.Path) {
 	s.remaining += len(dirs)
 	for _, d := range dirs {
-		p.stack = append(p.stack, job{s, d})
+		if s.move != nil {
+			p.background = append(p.background, job{s, d})
+		} else {
+			p.stack = append(p.stack, job{s, d})
+		}
 	}
-	for n := len(p.stack); n > 0 && p.active < p.max && !p.stopped; n-- {
+	for n := len(*p.runnable()); n > 0 && p.active < p.max && !p.stopped; n-- {
 		p.active++
 		p.group.Go(p.work)
 	}
+}
+
+// runnable returns the stack that supplies the next job. The caller must hold mu.
+func (p *pool) runnable() *[]job {
+	if len(p.stack) > 0 || p.inBackground {
+		return &p.stack
+	}
+	return &p.background
 }
 
 // setTracked records the loop's number of dirty paths, and how many it has received from scans
@@ -167,10 +194,11 @@ type openResult struct {
 func (p *pool) next() (job, openResult, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for p.tracked+p.sent > maxTracked && len(p.stack) > 0 && !p.stopped {
+	for p.tracked+p.sent > maxTracked && len(*p.runnable()) > 0 && !p.stopped {
 		p.more.Wait()
 	}
-	if len(p.stack) == 0 || p.stopped {
+	jobs := p.runnable()
+	if len(*jobs) == 0 || p.stopped {
 		p.active--
 		if p.active == 0 && p.fs != nil {
 			if err := p.fs.Close(); err != nil {
@@ -180,8 +208,9 @@ func (p *pool) next() (job, openResult, bool) {
 		}
 		return job{}, openResult{}, false
 	}
-	j := p.stack[len(p.stack)-1]
-	p.stack = p.stack[:len(p.stack)-1]
+	j := (*jobs)[len(*jobs)-1]
+	*jobs = (*jobs)[:len(*jobs)-1]
+	p.inBackground = p.inBackground || j.scan.move != nil
 	if p.fs == nil {
 		f, err := p.w.opts.FS()
 		if err != nil {
@@ -203,9 +232,26 @@ func (p *pool) finish(j job, r dirResult, dirs []id.Path, took time.Duration, er
 		s.err = err
 	}
 	if s.err == nil {
-		p.push(s, dirs...)
+		for _, d := range dirs {
+			if s.all && r.newDirs[d] && !s.inNewDirs {
+				s.newDirs = append(s.newDirs, d)
+			} else {
+				p.push(s, d)
+			}
+		}
+		if s.all && !s.inNewDirs { // Report them only when they can be paired with a source.
+			r.dirty = slices.DeleteFunc(r.dirty, func(d id.Path) bool { return r.newDirs[d] })
+		}
+		if s.remaining == 1 {
+			r.dirty = append(r.dirty, s.newDirs...)
+			p.push(s, s.newDirs...)
+			s.newDirs, s.inNewDirs = nil, true
+		}
 	}
-	if n := len(r.dirty) + len(r.deleted); n+len(r.blocked) > 0 {
+	if s.move != nil {
+		p.inBackground = false
+	}
+	if n := len(r.dirty) + len(r.deleted); n+len(r.blocked) > 0 || r.move != nil {
 		p.sent += n
 		r.scan = s
 		p.w.inbox.call(func(l *loop) { l.applyDirResult(r) })
@@ -231,6 +277,14 @@ func (p *pool) compare(f vfs.FS, j job) (r dirResult, dirs []id.Path, err error)
 	if skip, err := p.w.skipsDir(j.dir); err != nil || skip {
 		return r, nil, p.unwatch(j.dir, err)
 	}
+	if from, recorded := p.w.movedFrom(f, j.dir, st); from != "" && !recorded && !j.scan.follows(from, j.dir) {
+		r.move = &move{from: from, to: j.dir, ino: st.Ino, origin: j.scan.number}
+		if j.scan.move != nil {
+			r.move.origin = j.scan.move.origin
+		}
+		return r, nil, nil
+	}
+	p.w.dirs.put(j.dir, st)
 	p.w.loadRules(f, j.dir)
 	if err := p.table.add(j.dir); err != nil {
 		return p.listFailed(r, j.dir, err)
@@ -248,6 +302,12 @@ func (p *pool) compare(f vfs.FS, j job) (r dirResult, dirs []id.Path, err error)
 		p.w.loadRules(f, j.dir) // The file may have changed before the watch was added.
 	}
 	dirs, err = p.compareNames(f, j.dir, names, &r)
+	if err == nil && len(r.deleted) > 0 {
+		// If the directory moved during the comparison, its entries only seem to be deleted.
+		if again, err := f.Lstat(j.dir); err != nil || again.Ino != st.Ino {
+			return dirResult{}, []id.Path{j.dir}, nil
+		}
+	}
 	return r, dirs, err
 }
 
@@ -278,7 +338,8 @@ func (p *pool) compareNames(f vfs.FS, dir id.Path, names []string, r *dirResult)
 				delete(known, c.path.Base())
 			}
 		}
-		for name := range known {
+		for name, st := range known {
+			p.w.dirs.put(dir.Join(name), st)
 			r.deleted = append(r.deleted, dir.Join(name))
 		}
 		names = names[n:]
@@ -367,6 +428,15 @@ func (p *pool) compareEntry(c dirEntry, known map[string]vfs.Stat, r *dirResult)
 	r.entries++
 	if !indexed || !old.Same(st) {
 		r.dirty = append(r.dirty, child)
+	}
+	if old.Ino != st.Ino {
+		p.w.dirs.put(child, old)
+		if st.Kind == vfs.Dir {
+			if r.newDirs == nil {
+				r.newDirs = make(map[id.Path]bool)
+			}
+			r.newDirs[child] = true
+		}
 	}
 	return st.Kind == vfs.Dir
 }

@@ -59,6 +59,9 @@ func (l *loop) startFullScan() {
 		}
 		return
 	}
+	if !l.hasUnscannedMove(l.scans) {
+		l.w.dirs.clear() // Forget deleted directories. The scan adds the others again.
+	}
 	l.fullScan = l.startScan("", true, func(r scanResult) {
 		l.fullScan = nil
 		l.finishFullScan(r)
@@ -103,6 +106,9 @@ func (l *loop) scheduleHardLinkScan(now time.Time) {
 func (l *loop) applyDirResult(r dirResult) {
 	l.received += len(r.dirty) + len(r.deleted)
 	now := time.Now()
+	if r.move != nil {
+		l.addMove(r.move)
+	}
 	for _, p := range r.dirty {
 		l.machine.Found(p, now)
 	}
@@ -243,9 +249,28 @@ func (l *loop) rewatch(f vfs.FS, paths ...id.Path) {
 	n := vfs.NewDirCache(f) // A new cache cannot predate the removal.
 	defer n.Close()
 	slices.Sort(paths)
+	var others []id.Path
+	sources := make(map[id.Path]bool)
 	for _, p := range slices.Compact(paths) {
-		if st, err := n.Lstat(p); err == nil && st.Kind == vfs.Dir {
-			l.w.rules.drop(p)
+		st, err := n.Lstat(p)
+		if err != nil || st.Kind != vfs.Dir {
+			continue
+		}
+		l.w.rules.drop(p)
+		if from, _ := l.w.movedFrom(f, p, st); from != "" {
+			l.addMove(&move{from: from, to: p, ino: st.Ino, origin: l.scans})
+		} else {
+			others = append(others, p)
+		}
+	}
+	if len(others) == 0 {
+		return
+	}
+	for _, m := range l.moves {
+		sources[m.from] = true
+	}
+	for _, p := range others {
+		if !sources[p] { // Both paths of a move are scanned later.
 			l.startScan(p, false, nil)
 		}
 	}
@@ -316,6 +341,9 @@ func (l *loop) handleEvent(f vfs.FS, n vfs.DirCache, e event, written bool) {
 	wasDir := l.table.drop(p)
 	switch {
 	case wasDir:
+		if st, ok, err := l.w.opts.Index.Lookup(p); err == nil && ok && e.op == opRemove {
+			l.w.dirs.put(p, st)
+		}
 		l.dirReplacedAt = now
 		l.replaced = append(l.replaced, p)
 	case e.op == opRemove:

@@ -89,6 +89,11 @@ type Dirty struct {
 	Overdue bool
 	// Open is true if a program has the file open or mapped for writing.
 	Open bool
+	// MovedFrom, if not empty, is the former path of the directory with this inode number, which
+	// the filesystem may have reused. The contents are compared with the index only after the
+	// batch is acknowledged, so the consumer should move them in the index first. A consumer
+	// that moves any other directory of a batch in the index must call RecheckTree.
+	MovedFrom id.Path
 	// Reread is true if the file was last reported while it was open or mapped for writing. The
 	// consumer must read it even if Stat matches the index, because writes through a mapping
 	// need not change the stat. The flag survives requeuing.
@@ -157,6 +162,7 @@ type Watcher struct {
 	batches chan Batch
 	stopped chan struct{} // closed when Run has returned
 	rules   rules
+	dirs    dirPaths
 
 	mu      sync.Mutex // guards the fields below
 	status  Status
@@ -292,7 +298,8 @@ func (w *Watcher) ReportHash(p id.Path, size int64, took time.Duration) {
 }
 
 // Scan compares the subtree under with the index and waits for the comparison to finish. An
-// empty path means the whole folder. Differences are sent to Batches.
+// empty path means the whole folder. Differences are sent to Batches. The contents of moved
+// directories are compared later; Flush waits for those too.
 func (w *Watcher) Scan(ctx context.Context, under id.Path) error {
 	return w.request(ctx, func(l *loop, done chan<- error) {
 		if under == "" {
@@ -315,7 +322,7 @@ func (w *Watcher) Flush(ctx context.Context) error {
 			l.pollWriters()
 			now := time.Now()
 			l.machine.Expedite(now)
-			l.flushes = append(l.flushes, flush{mark: l.machine.Mark(), since: now, done: done, ctx: ctx})
+			l.flushes = append(l.flushes, flush{mark: l.machine.Mark(), scan: l.scans, since: now, done: done, ctx: ctx})
 		})
 	})
 }

@@ -87,8 +87,8 @@ func TestRenameOfDirectory(t *testing.T) {
 	x.mu.Lock()
 	first := x.batches[0]
 	x.mu.Unlock()
-	if len(first.Paths) != 5 {
-		t.Errorf("the rename was split across batches: %v", x.reports())
+	if len(first.Paths) != 2 || first.Paths[0].Path != "a" || first.Paths[1].MovedFrom != "a" {
+		t.Errorf("the first batch is not the two paths of the rename: %v", x.reports())
 	}
 	// The directory is watched under its new name.
 	x.clearReports()

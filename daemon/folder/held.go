@@ -46,6 +46,8 @@ type Allowed struct {
 	Deletes int
 	Stay    int // changed on other nodes, so they come back
 	Sent    int // held since a power loss
+	// Missing lists the deleted paths. A directory stands for everything in it.
+	Missing []id.Path
 }
 
 // Allow queues the held deletions, and the files that are held after a power loss. who appears in
@@ -68,6 +70,7 @@ func (e *Engine) Allow(ctx context.Context, who string, dryRun bool) (out Allowe
 		}
 		e.ingester.Retry()
 		return e.deletes.Resolve(dryRun, func(m deleteguard.Missing) (string, error) {
+			out.Missing = m.Roots
 			err := out.count(e.ws, m)
 			return fmt.Sprintf("%d held deletions, allowed by %s", out.Deletes, who), err
 		})
