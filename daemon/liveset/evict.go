@@ -90,10 +90,10 @@ func markStaleRecords(ctx context.Context, live *chunks.Marker, c *classifier) e
 			if !inFile(r) {
 				return nil
 			}
-			if x, ok, err := paths.At(p, c.heads[f]); err != nil || ok && x.Entry.SameContent(r.Entry) {
+			if x, ok, err := paths.At(p, c.heads[f]); err != nil || ok && x.Entry.SameContent(meta.Flatten(r.Entry)) {
 				return err
 			}
-			return markEntry(ctx, live, r.Entry)
+			return markEntry(ctx, live, meta.Flatten(r.Entry))
 		})
 		if err = errors.Join(err, paths.Close()); err != nil {
 			return err
@@ -115,7 +115,7 @@ type evictor struct {
 
 // pass offers the chunks of all evictable versions.
 func (s *evictor) pass(ctx context.Context, c *classifier) error {
-	c.folder, c.path, c.sawNewest = id.Folder{}, "", false // reset, since the first path may equal the previous pass's last
+	c.folder, c.sawNewest = id.Folder{}, false // reset, since the first entry may equal the previous pass's last
 	s.folder = id.Folder{}
 	err := c.contents(func(f id.Folder, x meta.Version) error {
 		if exemption, ok := c.exempt[f]; !ok || exemption.Removed || exemption.FullHistory {
@@ -242,7 +242,7 @@ func (c *classifier) classify(f id.Folder, x meta.Version) (class, error) {
 		return required, nil
 	}
 	r, found, err := c.l.Get(f, x.Path)
-	if err != nil || !found || !inFile(r) || !r.Entry.SameContent(x.Entry) {
+	if err != nil || !found || !inFile(r) || !meta.Flatten(r.Entry).SameContent(x.Entry) {
 		return required, err
 	}
 	author := c.exempt[f].Author

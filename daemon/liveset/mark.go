@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // Mark marks the content referenced by the proposal queue, the local file records and the
@@ -104,14 +105,19 @@ func markQueue(ctx context.Context, live *chunks.Marker, l *local.DB) error {
 	return nil
 }
 
-// walkEntries calls fn for each meta.Entry in a command. It uses reflection so that a new
+// walkEntries calls fn for each new value in a command. It uses reflection so that a new
 // command type cannot be overlooked.
 func walkEntries(v reflect.Value, fn func(meta.Entry) error) error {
 	if !v.IsValid() {
 		return nil
 	}
-	if e, ok := v.Interface().(meta.Entry); ok {
+	switch e := v.Interface().(type) {
+	case meta.Entry:
 		return fn(e)
+	case entry.Entry:
+		return fn(meta.Flatten(e))
+	case entry.Change:
+		return fn(meta.Flatten(e.New))
 	}
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
@@ -155,7 +161,7 @@ func markRecords(ctx context.Context, live *chunks.Marker, l *local.DB, exempt E
 			if exempt[f.ID].Newest && inFile(r) {
 				return nil
 			}
-			return markEntry(ctx, live, r.Entry)
+			return markEntry(ctx, live, meta.Flatten(r.Entry))
 		})
 		if err != nil {
 			return err

@@ -73,7 +73,10 @@ type Tree struct {
 
 	versions, names, revisions, aliases table
 
-	dirPaths map[Position]id.Path
+	// last is the result of At for lastQuery. Callers often ask about one entry several times.
+	lastQuery Position
+	last      Record
+	dirPaths  map[Position]id.Path
 }
 
 // Open returns the history of folder f. It does no I/O. The caller must close the Tree before db.
@@ -138,7 +141,13 @@ func (t *Tree) record(key []byte, n int) (x Record) {
 
 // At returns an entry's newest stored version at or before r.
 func (t *Tree) At(i entry.ID, r id.Revision) Record {
-	return t.record(t.versionKey(i, min(r, t.head)), prefixLen+idLen)
+	if r = min(r, t.head); i == entry.Root || r == 0 || t.err != nil {
+		return Record{}
+	}
+	if i != t.lastQuery.ID || r > t.lastQuery.Revision || r < t.last.Revision {
+		t.lastQuery, t.last = Position{r, i}, t.record(t.versionKey(i, r), prefixLen+idLen)
+	}
+	return t.last
 }
 
 // Head returns an entry's newest version, or the zero Version if it is unknown.
