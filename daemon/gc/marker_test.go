@@ -15,10 +15,12 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/thin"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/testutil/historytest"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
@@ -48,7 +50,7 @@ func TestMarkFindsAllReferences(t *testing.T) {
 
 	fx.Commit("put f old")
 	fx.Commit("put f head")
-	fx.Do(meta.CommitCmd{Folder: fx.Folder, Origin: meta.OriginEdit, Changes: []meta.Change{historytest.Put("large", large)}})
+	fx.Do(meta.CommitCmd{Folder: fx.Folder, Origin: meta.OriginEdit, Changes: []entry.Change{historytest.Put("large", large)}})
 	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 2}, meta.FolderCmd{Op: meta.FolderSet, ID: fx.Folder, Options: map[string]string{"conflicts": "history"}})
 	fx.Commit("put g winner")
 	other, session := id.Node{0xb}, id.Session{2}
@@ -57,12 +59,12 @@ func TestMarkFindsAllReferences(t *testing.T) {
 	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 4}, meta.NodeCmd{Op: meta.NodeAdmit, Invite: invite, Record: meta.NodeRecord{ID: other, Name: "b", Address: "b:1", AdmittedBy: fx.Self}})
 	fx.Apply(meta.Envelope{Node: other, Session: session}, meta.Session{})
 	fx.Apply(meta.Envelope{Node: other, Session: session, Lane: fx.Folder, Sequence: 1},
-		meta.CommitCmd{Folder: fx.Folder, Origin: meta.OriginEdit, Changes: []meta.Change{historytest.Put("g", keep["hidden"])}})
+		meta.CommitCmd{Folder: fx.Folder, Origin: meta.OriginEdit, Changes: []entry.Change{historytest.Put("g", keep["hidden"])}})
 
 	removed := id.Folder{0xf1}
 	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 5}, meta.FolderCmd{Op: meta.FolderCreate, ID: removed, Name: "gone"})
 	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Lane: removed, Sequence: 1},
-		meta.CommitCmd{Folder: removed, Origin: meta.OriginEdit, Changes: []meta.Change{historytest.Put("x", keep["removed"])}})
+		meta.CommitCmd{Folder: removed, Origin: meta.OriginEdit, Changes: []entry.Change{historytest.Put("x", keep["removed"])}})
 	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 6}, meta.FolderCmd{Op: meta.FolderRemove, ID: removed})
 
 	st, err := store.Open(filepath.Join(string(fx.Home), home.BranchPrefix+"0a0a"), store.Options{})
@@ -78,8 +80,8 @@ func TestMarkFindsAllReferences(t *testing.T) {
 
 	b := fx.Local.NewBatch()
 	for i, cmd := range []meta.Command{
-		meta.CommitCmd{Folder: fx.Folder, Origin: meta.OriginEdit, Changes: []meta.Change{historytest.Put("q", need("queued"))}},
-		meta.ResolveCmd{Folder: fx.Folder, Conflict: 1, Keep: meta.KeepWith, Entry: historytest.Put("", need("given")).Entry},
+		meta.CommitCmd{Folder: fx.Folder, Origin: meta.OriginEdit, Changes: []entry.Change{historytest.Put("q", need("queued"))}},
+		meta.ResolveCmd{Folder: fx.Folder, Conflict: 1, Keep: meta.KeepWith, Entry: meta.Flatten(historytest.Put("", need("given")).New)},
 	} {
 		body, err := meta.EncodeCommand(cmd)
 		if err != nil {
@@ -88,7 +90,7 @@ func TestMarkFindsAllReferences(t *testing.T) {
 		b.Enqueue(local.Item{Lane: fx.Folder, Sequence: id.Sequence(100 + i), Body: body.Marshal()})
 	}
 	b.SetFolder(local.Folder{ID: fx.Folder, Root: "/docs"})
-	b.Put(fx.Folder, "r", local.Row{Entry: historytest.Put("", need("recorded")).Entry}, nil)
+	b.Update(fx.Folder, reconcile.Update{Path: "r", New: local.Row{ID: entry.ID{1}, Entry: historytest.Put("r", need("recorded")).New}})
 	if err := b.Commit(true); err != nil {
 		t.Fatal(err)
 	}

@@ -10,9 +10,11 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/testutil/historytest"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // A chunk is evicted only if a peer promises it and only old versions of thin folders need it.
@@ -29,12 +31,9 @@ func TestEvictOldVersions(t *testing.T) {
 	after := put(string(long[:500_000]) + "the end")
 
 	commit := func(f id.Folder, seq id.Sequence, path string, file chunks.File) {
-		change := historytest.Put(path, file)
-		if seq > 1 {
-			change.Base = meta.Base{Own: seq - 1} // based on the previous version
-		}
+		change := overwrite(fx, f, path, file)
 		fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Lane: f, Sequence: seq},
-			meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Changes: []meta.Change{change}})
+			meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Changes: []entry.Change{change}})
 	}
 	full := id.Folder{0xf1}
 	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 2}, meta.FolderCmd{Op: meta.FolderCreate, ID: full, Name: "full"})
@@ -126,14 +125,14 @@ func TestEvictCurrentVersions(t *testing.T) {
 			b.SetFolder(local.Folder{ID: fx.Folder, Root: "/docs"})
 			for i, text := range []string{"filed", "shared", "packed", "pending", "dropped"} {
 				files[text] = put(text)
-				row := local.Row{Entry: historytest.Put("", files[text]).Entry, File: uint64(i + 1)}
+				row := local.Row{ID: entry.ID{byte(i + 1)}, Entry: historytest.Put(text, files[text]).New, File: uint64(i + 1)}
 				switch text {
 				case "packed":
 					row.File = 0
 				case "pending":
 					row.Unpacked = true
 				}
-				b.Put(fx.Folder, id.Path(text), row, nil)
+				b.Update(fx.Folder, reconcile.Update{Path: id.Path(text), New: row})
 				if text != "dropped" { // this record has no version in history
 					fx.Commit("put " + text + " " + text)
 				}
@@ -179,12 +178,9 @@ func TestPromiseCoversOneFolder(t *testing.T) {
 	fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Sequence: 2}, meta.FolderCmd{Op: meta.FolderCreate, ID: other, Name: "other"})
 	for _, f := range []id.Folder{fx.Folder, other} {
 		for i, file := range []chunks.File{both, put("now")} {
-			change := historytest.Put("f", file)
-			if i > 0 {
-				change.Base = meta.Base{Own: id.Sequence(i)}
-			}
+			change := overwrite(fx, f, "f", file)
 			fx.Apply(meta.Envelope{Node: fx.Self, Session: fx.Session, Lane: f, Sequence: id.Sequence(i + 1)},
-				meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Changes: []meta.Change{change}})
+				meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Changes: []entry.Change{change}})
 		}
 	}
 	ctx := context.Background()
@@ -211,4 +207,15 @@ func TestPromiseCoversOneFolder(t *testing.T) {
 			t.Fatalf("chunk was evicted without a promise for both folders: %v", err)
 		}
 	}
+}
+
+// overwrite returns the change that creates or updates a file in the root directory of f.
+func overwrite(fx *historytest.Fixture, f id.Folder, name string, file chunks.File) entry.Change {
+	v := fx.Machine.View()
+	defer v.Close()
+	c, tree := historytest.Put(name, file), v.Entries(f)
+	if i, ok := tree.Child(c.New.Location); ok {
+		c.ID, c.Base, c.Old = i, tree.Head(i).Version, tree.Head(i).Entry
+	}
+	return c
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 type oneDB struct{ db *kv.DB }
@@ -145,8 +146,9 @@ func (l *leader) start() *run {
 }
 
 func change(p string) meta.CommitCmd {
-	return meta.CommitCmd{Folder: folder, Origin: meta.OriginEdit, Changes: []meta.Change{
-		{Op: meta.OpPut, Path: id.Path(p), Entry: meta.Entry{Kind: meta.Dir, Mode: 0o755}, Mask: meta.FieldsAll},
+	sum := id.Sum([]byte(p))
+	return meta.CommitCmd{Folder: folder, Origin: meta.OriginEdit, Changes: []entry.Change{
+		{ID: entry.ID(sum[:]), Version: entry.VersionID(sum[16:]), New: meta.Entry{Kind: meta.Dir, Mode: 0o755}.At(entry.Location{Name: p})},
 	}}
 }
 

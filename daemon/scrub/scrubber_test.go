@@ -18,7 +18,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/internal/testutil/historytest"
-	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
@@ -84,7 +83,7 @@ func TestScrubEachMonth(t *testing.T) {
 		scrubber := newTestScrubber(t, fx, st, rate)
 		for i := range files {
 			f := put(fmt.Sprintf("%0*d", size, i))
-			fx.Do(meta.CommitCmd{Folder: fx.Folder, Origin: meta.OriginEdit, Changes: []meta.Change{historytest.Put(fmt.Sprint(i), f)}})
+			fx.Write(fmt.Sprint(i), f)
 		}
 		if err := scrubber.chunks.Sync(t.Context()); err != nil {
 			t.Fatal(err)
@@ -151,14 +150,7 @@ func TestVerifyDetectsCorruptMetadata(t *testing.T) {
 			put := fx.OpenChunks()
 			scrubber := newTestScrubber(t, fx, st, 0)
 			for _, text := range []string{"one", "two", "three"} {
-				v := fx.Machine.View()
-				head, err := v.Head(fx.Folder)
-				if err = errors.Join(err, v.Close()); err != nil {
-					t.Fatal(err)
-				}
-				change := historytest.Put("file", put(text))
-				change.Base = head.Base()
-				fx.Do(meta.CommitCmd{Folder: fx.Folder, Origin: meta.OriginEdit, Changes: []meta.Change{change}})
+				fx.Write("file", put(text))
 			}
 			if err := fx.Chunks.Sync(t.Context()); err != nil {
 				t.Fatal(err)
