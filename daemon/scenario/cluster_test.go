@@ -18,6 +18,8 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/adopt"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/propose"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -230,9 +232,7 @@ func (n *node) flush(ctx context.Context) {
 	case n.link == online:
 		must(n.engine.Flush(ctx))
 	default:
-		// Leave waits for the queue without waiting for a commit. This pattern excludes nothing.
-		must(n.engine.Leave(ctx, value(ignore.ParseOnly("*"))))
-		n.engine.Stay()
+		must(n.engine.Capture(ctx))
 	}
 }
 
@@ -286,18 +286,18 @@ func (n *node) stop() {
 	must(err)
 }
 
-// survey compares existing files with the folder's history, as "folder add" does.
-func (n *node) survey(ctx context.Context, prefer string) {
+// adopt compares existing files with the folder's history, as "folder add" does.
+func (n *node) adopt(ctx context.Context, prefer string) {
 	o := n.options
-	s := value(folder.NewSurvey(folder.SurveyOptions{
-		ID: o.ID, Root: o.Root, Self: o.Self, Machine: o.Machine, Local: o.Local, Chunks: o.Chunks, Only: o.Only,
-	}))
-	value(s.Run(ctx))
+	ws := &workspace.Workspace{ID: o.ID, Root: o.Root, Self: o.Self, Machine: o.Machine, Local: o.Local, Chunks: o.Chunks}
+	s := value(adopt.Open(adopt.Options{Workspace: ws, Only: o.Only}))
+	value(s.Compare(ctx))
 	switch prefer {
 	case "mine":
 		must(s.PreferMine())
 	case "cluster":
-		value(s.Mine(ctx, "replaced"))
+		_, _, err := s.Archive(ctx, "replaced")
+		must(err)
 		must(s.PreferCluster())
 	default:
 		require(prefer == "", "unknown preference %q", prefer)

@@ -19,7 +19,6 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
-	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
 // command runs a command that names no node.
@@ -66,7 +65,7 @@ func (n *node) command(ctx context.Context, name string, args []string) {
 		n.stop()
 		n.start()
 	case "join":
-		n.start(func(*local.Folder) { n.survey(ctx, arg) })
+		n.start(func(*local.Folder) { n.adopt(ctx, arg) })
 	case "start-at":
 		n.options.Root = n.path(arg)
 		n.start(func(m *local.Folder) { m.Moved = true })
@@ -118,7 +117,7 @@ func (n *node) setOnly(ctx context.Context, patterns string) {
 		return
 	}
 	if patterns != "" {
-		must(n.engine.Leave(ctx, value(ignore.ParseOnly(patterns))))
+		must(n.engine.Capture(ctx))
 	}
 	n.stop()
 	n.start(func(m *local.Folder) {
