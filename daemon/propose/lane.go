@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -23,8 +24,9 @@ type Lane struct {
 	unsynced chan struct{} // wakes syncLoop; capacity 1
 	durable  atomic.Uint64 // the highest sequence number that may be sent
 
-	owned  atomic.Bool // a folder engine dequeues applied proposals
-	rewind atomic.Bool // makes run restart from the oldest queued proposal
+	owned   atomic.Bool // a folder engine dequeues applied proposals
+	flowing atomic.Bool // the last proposal was accepted at once, so the next ones may overlap
+	rewind  atomic.Bool // makes run restart from the oldest queued proposal
 
 	mu          sync.Mutex // locked from Begin to Commit or Abort; guards the fields below
 	last        id.Sequence
@@ -103,8 +105,9 @@ var errNext = errors.New("next")
 // run makes queued proposals durable and sends them until ctx is done.
 func (l *Lane) run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(2 + maxInFlight)
 	g.Go(func() error { return l.syncLoop(ctx) })
-	g.Go(func() error { return l.sendLoop(ctx) })
+	g.Go(func() error { return l.sendLoop(ctx, g) })
 	return g.Wait()
 }
 
@@ -129,14 +132,24 @@ func (l *Lane) syncLoop(ctx context.Context) error {
 	}
 }
 
-// sendLoop sends the durable proposals in order.
-func (l *Lane) sendLoop(ctx context.Context) error {
+const (
+	// maxInFlight is the number of proposals of up to pipelineBytes that may await a response.
+	maxInFlight, pipelineBytes = 8, 16 << 10
+	// headStart makes it unlikely that a proposal overtakes its predecessor. If it does, the state
+	// machine refuses it, and it is sent again.
+	headStart = 2 * time.Millisecond
+)
+
+// sendLoop sends the durable proposals in order, each from a goroutine of g.
+func (l *Lane) sendLoop(ctx context.Context, g *errgroup.Group) error {
 	select {
 	case <-ctx.Done():
 		return nil
 	case <-l.p.ready:
 	}
 	next := id.Sequence(1)
+	answered := make(chan struct{}) // closed when all earlier proposals have a response
+	close(answered)
 	for {
 		if l.rewind.Swap(false) {
 			next = 1
@@ -154,11 +167,8 @@ func (l *Lane) sendLoop(ctx context.Context) error {
 		case !errors.Is(err, errNext):
 			return fmt.Errorf("read the queue: %w", err)
 		}
-		if err := l.send(ctx, it); err != nil {
-			if ctx.Err() != nil && !errors.Is(err, ErrFenced) {
-				return nil
-			}
-			return laneError(l.folder, it.Sequence, err)
+		if answered = l.start(ctx, g, it, answered); ctx.Err() != nil {
+			return nil
 		}
 		next = it.Sequence + 1
 		if l.owned.Load() {
@@ -177,6 +187,37 @@ func (l *Lane) sendLoop(ctx context.Context) error {
 		if err := b.Commit(false); err != nil {
 			return err
 		}
+	}
+}
+
+// start begins to send a proposal, and returns when the next may follow. The result is closed when
+// the proposal has a response and earlier is closed.
+func (l *Lane) start(ctx context.Context, g *errgroup.Group, it local.Item, earlier <-chan struct{}) chan struct{} {
+	var overlap <-chan time.Time
+	if l.flowing.Load() && len(it.Body) <= pipelineBytes {
+		overlap = time.After(headStart)
+	} else {
+		await(ctx, earlier, nil)
+	}
+	answered := make(chan struct{})
+	g.Go(func() error {
+		err := l.send(ctx, it, earlier)
+		if err != nil && (ctx.Err() == nil || errors.Is(err, ErrFenced)) {
+			return laneError(l.folder, it.Sequence, err)
+		}
+		await(ctx, earlier, nil)
+		close(answered)
+		return nil
+	})
+	await(ctx, answered, overlap)
+	return answered
+}
+
+func await(ctx context.Context, done <-chan struct{}, timeout <-chan time.Time) {
+	select {
+	case <-ctx.Done():
+	case <-done:
+	case <-timeout:
 	}
 }
 
@@ -200,8 +241,8 @@ func refusalError(out meta.Outcome) error {
 }
 
 // send retries one proposal until the leader responds or the local state machine has its
-// outcome.
-func (l *Lane) send(ctx context.Context, it local.Item) error {
+// outcome. Retries wait until earlier is closed.
+func (l *Lane) send(ctx context.Context, it local.Item, earlier <-chan struct{}) error {
 	body, err := meta.UnmarshalBody(it.Body)
 	if err != nil {
 		return err
@@ -218,6 +259,7 @@ func (l *Lane) send(ctx context.Context, it local.Item) error {
 		if err == nil {
 			err = refusalError(out)
 		}
+		l.flowing.Store(err == nil && out.Kind != meta.Refused && pause == minBackoff)
 		if err == nil && (out.Reason == meta.ReasonReused || out.Reason == meta.ReasonForgotten) {
 			l.InvalidateQueued(it.Sequence)
 		}
@@ -226,7 +268,7 @@ func (l *Lane) send(ctx context.Context, it local.Item) error {
 		}
 		l.p.log.Debug("failed to send a proposal", "lane", l.folder, "sequence", uint64(it.Sequence), "error", err)
 		l.p.checkMembership(out)
-		if !sleep(ctx, pause) {
+		if await(ctx, earlier, nil); !sleep(ctx, pause) {
 			return ctx.Err()
 		}
 		v := l.p.opts.Machine.View()

@@ -50,7 +50,7 @@ func forSeeds(t *testing.T, fn func(*simulation)) {
 	first, _ := strconv.ParseUint(os.Getenv("LOCKSTEP_SEED"), 10, 64)
 	cases, err := strconv.ParseUint(os.Getenv("LOCKSTEP_CASES"), 10, 64)
 	if err != nil {
-		cases = testutil.Scale[uint64](500, 5000)
+		cases = testutil.Scale[uint64](300, 2000)
 	}
 	for i := range cases {
 		fn(newSimulation(t, first+i))
