@@ -28,8 +28,10 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folder/adopt"
+	"github.com/lockstep-sync/lockstep/daemon/folder/content"
 	"github.com/lockstep-sync/lockstep/daemon/folder/deleteguard"
 	"github.com/lockstep-sync/lockstep/daemon/folder/ingest"
+	"github.com/lockstep-sync/lockstep/daemon/folder/integrity"
 	"github.com/lockstep-sync/lockstep/daemon/folder/outbox"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull"
 	"github.com/lockstep-sync/lockstep/daemon/folder/recovery"
@@ -76,6 +78,8 @@ type Options struct {
 	Share *fetch.Share
 	// Wake receives when a peer may have content that was missing.
 	Wake <-chan struct{}
+	// Upload lets large files wait to be packed while peers pull them.
+	Upload func() content.Upload
 	// Moved is called when the applied revision changes.
 	Moved func()
 	// Room and RoomToPack are described at workspace.Workspace.
@@ -140,6 +144,10 @@ type Engine struct {
 	board    *board
 	requests chan request
 
+	packer     *content.Packer
+	replicator *content.Replicator
+	checker    *integrity.Checker
+
 	// These belong to the loop. Use them through do.
 	policy   reconcile.Policy
 	outbox   *outbox.Outbox
@@ -166,6 +174,8 @@ func New(o Options) *Engine {
 		Damaged:        e.recovery.Damaged,
 		HasOnlyIgnored: func(f vfs.FS, p id.Path) bool { return e.watch.HasOnlyIgnored(f, p) },
 	})
+	e.packer, e.replicator = content.NewPacker(ws, e.do, o.Thin, e.upload), content.NewReplicator(ws, o.Peers)
+	e.checker = integrity.New(ws, integrity.Options{Peers: o.Peers, Do: e.do, Stopped: e.Stopped, Reinstall: e.reinstall})
 	index := watcherIndex{ws, o.Only, e.board}
 	e.watch = watcher.New(watcher.Options{
 		FS: ws.Open, Root: o.Root, Folder: o.ID, Index: index, Head: index, Only: o.Only,
@@ -173,6 +183,7 @@ func New(o Options) *Engine {
 	})
 	e.deletes = deleteguard.New(ws, func() { e.board.update(func(*snapshot) {}) })
 	e.ingester = ingest.New(ws, e.watch, e.outbox, ingest.Options{
+		Corrupt:     e.checker.Committed,
 		Hold:        e.recovery.Hold,
 		Review:      e.deletes.Review,
 		ReceiveOnly: e.policy.ReceiveOnly,
@@ -200,7 +211,10 @@ func (e *Engine) run(ctx context.Context) error {
 			return err
 		}
 	}
-	components := []func(context.Context) error{}
+	if err := e.checker.Load(); err != nil {
+		return err
+	}
+	components := []func(context.Context) error{e.packer.Run, e.replicator.Run}
 	if e.opts.Paused {
 		components = append(components, e.serveWhilePaused)
 	} else {
@@ -210,7 +224,7 @@ func (e *Engine) run(ctx context.Context) error {
 		}
 		defer e.recovery.Stop()
 		components = append(components, func(ctx context.Context) error { return e.recovery.Run(ctx, e.do) })
-		components = append(components, l.run, e.watch.Run, e.puller.Run, e.deletes.Run)
+		components = append(components, l.run, e.watch.Run, e.puller.Run, e.checker.Run, e.deletes.Run)
 		if e.opts.Mode == ModeBoth {
 			merger := textmerge.Merger{Workspace: e.ws, Peers: e.opts.Peers, Submit: e.Submit}
 			components = append(components, merger.Run)

@@ -89,6 +89,7 @@ func (l *loop) run(ctx context.Context) error {
 			err = l.advance(j)
 		case <-l.opts.Wake:
 			l.pulls.Retry(pull.Missing)
+			l.checker.Wake()
 		case r := <-requests:
 			l.serve(r)
 		case <-committed:
@@ -141,6 +142,7 @@ func (l *loop) step(ctx context.Context, t trees) error {
 func (l *loop) ingest(t trees) error {
 	updates, ok, err := l.ingester.Plan(t.State, t.err, l.installing)
 	l.ingestWaits = !ok
+	l.packer.Add(updates...)
 	for _, u := range updates {
 		if e := cmp.Or(u.New.ID, u.Old.ID); l.outbox.Queued(e) == reconcile.QueuedNothing {
 			l.pulls.Recheck(e)

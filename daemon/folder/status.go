@@ -172,8 +172,8 @@ func (e *Engine) Info() (Info, error) {
 		Phase: s.phase, Err: s.err, Head: head, OnDisk: s.applied,
 		LocalChanges: max(watch.Dirty, watch.Backlog+s.local.Active) + s.queued + len(s.local.LocalOnly),
 		PendingFiles: counts[schedule.InProgress] + counts[schedule.Missing] + counts[schedule.NoSpace] + counts[schedule.Blocked],
-		PendingBytes: max(0, s.pulls.Bytes-e.puller.StagedBytes()),
-		Blocked:      s.blocked(e.watch), Kept: sorted(s.local.LocalOnly),
+		PendingBytes: max(0, s.pulls.Bytes-e.puller.StagedBytes()), UnprotectedBytes: e.packer.PendingBytes(),
+		Blocked: s.blocked(e.watch), Kept: sorted(s.local.LocalOnly),
 		Left: counts[schedule.LocalOnly], Skipped: counts[schedule.Skipped],
 	}
 	if info.Held = e.deletes.Held(); info.Held != nil {

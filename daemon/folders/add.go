@@ -10,7 +10,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
-	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/content"
 	"github.com/lockstep-sync/lockstep/daemon/folder/adopt"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/local"
@@ -150,7 +150,7 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res control.Folde
 	}
 	defer s.chunks.Lease()() // prevent garbage collection until the new chunks are referenced
 	if !res.DryRun {
-		if err := folder.Forget(s.local, s.chunks, f); err != nil { // left by an interrupted join
+		if err := content.Forget(s.local, s.chunks, f); err != nil { // left by an interrupted join
 			return res, err
 		}
 	}
@@ -161,7 +161,7 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res control.Folde
 	}
 	defer func() {
 		if err != nil && !res.DryRun && !s.manager.mapped(f) {
-			err = withCleanup(err, folder.Forget(s.local, s.chunks, f))
+			err = withCleanup(err, content.Forget(s.local, s.chunks, f))
 		}
 		err = withCleanup(err, a.Close())
 	}()

@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/content"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/peers"
@@ -203,8 +204,8 @@ func (m *Manager) newRunner(f id.Folder, root string) (*runner, error) {
 		Lane: lane, Peers: m.opts.Peers, Share: m.opts.Share, Wake: wake, Caught: m.WaitReady, Moved: m.opts.Peers.Kick,
 		Room: m.opts.Home.CheckSpace, RoomToPack: m.opts.Home.CheckSpaceToPack, ScanEvery: m.opts.ScanInterval, Log: m.opts.Log,
 		Mode: folder.Mode(set.Mode), Only: only, Paused: set.Paused, OnDisk: set.OnDisk, Thin: set.History == HistoryThin, Lossy: set.Lossy,
-		Taking: func() folder.Taking {
-			return folder.Taking{Sent: m.opts.Peers.Traffic(f).Sent, Behind: m.opts.Peers.Behind(f)}
+		Upload: func() content.Upload {
+			return content.Upload{Sent: m.opts.Peers.Traffic(f).Sent, Behind: m.opts.Peers.Behind(f)}
 		},
 	}
 	return &runner{
@@ -430,7 +431,7 @@ func (m *Manager) create(ctx context.Context, name string) (id.Folder, error) {
 // and lost counts the files that could not be read. If packing fails, the folder keeps syncing.
 func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere bool) (lost int, err error) {
 	if e := m.Engine(f); e != nil && !everywhere { // slow, so do most of it without the lock
-		if _, err := e.Rescue(ctx); err != nil {
+		if _, err := e.Content().Rescue(ctx); err != nil {
 			return 0, err
 		}
 	}
@@ -442,15 +443,15 @@ func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere bool) (los
 	}
 	m.close(f)
 	if !everywhere {
-		if lost, err = e.Rescue(ctx); err == nil { // changes since the first pass
-			err = e.RescueKept(ctx)
+		if lost, err = e.Content().Rescue(ctx); err == nil { // changes since the first pass
+			err = e.Content().RescueDisplaced(ctx)
 		}
 		if err != nil {
 			return 0, errors.Join(err, m.open(f, e.Root()))
 		}
 	}
 	m.opts.Proposer.Release(f) // queued proposals are still sent
-	if err := folder.Forget(m.opts.Local, m.opts.Chunks, f); err != nil {
+	if err := content.Forget(m.opts.Local, m.opts.Chunks, f); err != nil {
 		return lost, err
 	}
 	m.saveMappings()

@@ -83,7 +83,7 @@ func (m *Manager) scheduleRepack(f id.Folder, old, next local.Settings) error {
 	if old.History == next.History && old.Lossy == next.Lossy || next.Lossy || old.History != HistoryThin {
 		return nil
 	}
-	return m.opts.Local.TakeOver(f, m.opts.Self)
+	return m.opts.Local.RequestReplication(f, m.opts.Self)
 }
 
 // updateOnly applies settings whose "only" patterns changed. The old engine first queues

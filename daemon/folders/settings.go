@@ -215,7 +215,7 @@ func (s *Service) FolderSet(ctx context.Context, r control.FolderSetRequest) (co
 		}
 		if history, ok := own[keyHistory]; ok && !r.AcceptLoss {
 			if e := s.manager.Engine(rec.ID); e != nil {
-				e.TakeOver() // retry now if an earlier attempt failed
+				e.Replicator().Wake() // retry now if an earlier attempt failed
 			}
 			if err := s.opts.WaitPacked(ctx, rec.ID); err != nil {
 				return res, control.Errorf(control.CodeFailed, "set folder: history=%s is set, but the latest versions are not all stored yet: %w", history, err).

@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/content"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/transport"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
@@ -95,7 +95,7 @@ func (h Dir) forgetFolders(fatal func(error)) error {
 	}
 	all, err := db.Folders()
 	for _, f := range all {
-		err = errors.Join(err, folder.Forget(db, nil, f.ID))
+		err = errors.Join(err, content.Forget(db, nil, f.ID))
 	}
 	return errors.Join(err, db.Close())
 }

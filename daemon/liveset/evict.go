@@ -174,7 +174,7 @@ func (s *evictor) flush(ctx context.Context) {
 }
 
 // classifier decides which versions may be evicted. It relies on the order of View.Contents,
-// which groups versions by path, newest first.
+// which groups versions by entry, newest first.
 type classifier struct {
 	v         *meta.View
 	l         *local.DB

@@ -95,7 +95,7 @@ func setFolder(b *kv.Batch, f Folder) {
 // DropFolder forgets a folder: its mapping and every record of its paths. The
 // queue stays, for what was proposed is under way.
 func (b *Batch) DropFolder(f id.Folder) {
-	for _, kind := range []byte{keyFolder, keyRow, keyLocation, keyInode, keyKept, keyPlace, keyBack, keySettings, keyHeld, keyDisk, keyUndo, keyRotten} {
+	for _, kind := range []byte{keyFolder, keyRow, keyLocation, keyInode, keyKept, keyPlace, keyBack, keySettings, keyHeld, keyDisk, keyUndo, keyCorrupt} {
 		prefix := folderKey(kind, f)
 		b.b.DeleteRange(prefix, kv.PrefixEnd(prefix))
 	}

@@ -23,7 +23,7 @@ const (
 	keyHeld     = 'H'
 	keyDisk     = 'E'
 	keyUndo     = 'U'
-	keyRotten   = 'D'
+	keyCorrupt  = 'D'
 )
 
 func folderKey(kind byte, f id.Folder) []byte {

@@ -23,7 +23,7 @@ type DB struct {
 	// dirs maps a dirKey to an entry.ID. It is replaced when any directory is moved or deleted.
 	dirs atomic.Pointer[sync.Map]
 
-	takeOverMu sync.Mutex // held while what is to be taken over changes
+	replicationMu sync.Mutex // held while what is to be taken over changes
 
 	dirtyMu  sync.Mutex
 	dirty    dirtyFolders

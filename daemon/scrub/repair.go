@@ -302,7 +302,7 @@ func (p *repairPass) affects(ctx context.Context, f chunks.File) bool {
 // repackFiles recovers objects by packing affected files that are still on disk.
 func (p *repairPass) repackFiles(ctx context.Context) error {
 	for _, e := range p.r.folders.Engines() {
-		if err := e.Repack(ctx, func(f chunks.File) bool { return p.affects(ctx, f) }); err != nil {
+		if err := e.Content().Repack(ctx, func(f chunks.File) bool { return p.affects(ctx, f) }); err != nil {
 			p.r.log.Warn("could not recover chunks from folder", "root", e.Root(), "error", err)
 		}
 	}

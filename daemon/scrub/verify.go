@@ -11,7 +11,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/control"
-	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/integrity"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -234,26 +234,26 @@ func (v *verification) checkFiles(ctx context.Context, f meta.Folder) error {
 	if e == nil {
 		return nil
 	}
-	err := e.Verify(ctx, folder.VerifyOptions{
-		After: id.Path(v.at.Path), Repair: v.repair, Pace: v.pace,
-		Page: func(p folder.VerifiedPage) error {
+	err := e.Verify(ctx, integrity.VerifyOptions{
+		Cursor: v.at.Path, Repair: v.repair, Pace: v.pace,
+		Progress: func(p integrity.Progress) error {
 			v.res.Files, v.res.Bytes, v.res.Changed = v.res.Files+p.Files, v.res.Bytes+p.Bytes, v.res.Changed+p.Changed
 			v.mu.Lock()
-			v.at.Path = []byte(p.Last)
+			v.at.Path = p.Cursor
 			v.mu.Unlock()
 			return v.saveCursor()
 		},
-		Found: func(d folder.DamagedFile) error {
-			p := control.VerifyProblem{Part: control.PartFile, Folder: f.Name, Message: d.Reason, Repaired: d.Mended, Note: d.Why}
+		Found: func(d integrity.Finding) error {
+			p := control.VerifyProblem{Part: control.PartFile, Folder: f.Name, Message: d.Reason, Repaired: v.repair && d.RepairErr == nil}
 			p.Path, p.PathB64 = control.EncodePath(string(d.Path))
 			switch {
-			case d.Mended && d.Aside != "":
-				movedTo, _ := control.EncodePath(string(d.Aside))
+			case p.Repaired && d.MovedTo != "":
+				movedTo, _ := control.EncodePath(string(d.MovedTo))
 				p.Note = "restored the committed version; the corrupt file was moved to " + movedTo
-			case d.Mended:
+			case p.Repaired:
 				p.Note = "restored the committed version"
-			case d.Why != "":
-				p.Note = d.Why + " (" + v.s.repairer.PeerSummary() + ")"
+			case d.RepairErr != nil:
+				p.Note = d.RepairErr.Error() + " (" + v.s.repairer.PeerSummary() + ")"
 			}
 			return v.report(p)
 		},

@@ -37,7 +37,7 @@ func (t *Manager) UpdateClones(ctx context.Context) (bytes int64, err error) {
 	var errs []error
 	for _, e := range thin {
 		vfs.WithLowIOPriority(func() {
-			got, err := e.MakeThin(ctx)
+			got, err := e.Content().MakeThin(ctx)
 			bytes, errs = bytes+got, append(errs, err)
 		})
 	}
@@ -46,7 +46,7 @@ func (t *Manager) UpdateClones(ctx context.Context) (bytes int64, err error) {
 	}
 	now := &contentSet{list: func(fn func(chunks.File) error) error {
 		for _, e := range thin {
-			if err := e.ThinRecords(fn); err != nil {
+			if err := e.Content().Cloneable(ctx, fn); err != nil {
 				return err
 			}
 		}

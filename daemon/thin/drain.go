@@ -82,13 +82,13 @@ func (d *Drainer) takeOver(departed []id.Node, all bool) error {
 			from = append(slices.Clone(from), d.self)
 		}
 		for _, m := range from {
-			if err := d.local.TakeOver(f.ID, m); err != nil {
+			if err := d.local.RequestReplication(f.ID, m); err != nil {
 				return err
 			}
 		}
 		if d.folders != nil {
 			if e := d.folders.Engine(f.ID); e != nil && len(from) > 0 {
-				e.TakeOver()
+				e.Replicator().Wake()
 			}
 		}
 	}
@@ -102,8 +102,8 @@ const (
 	takeOverWait = 2 * time.Second
 )
 
-// maxTakingOver limits the pending re-replication requests per folder.
-const maxTakingOver = 64
+// maxRequests limits the pending re-replication requests per folder.
+const maxRequests = 64
 
 // WaitPacked waits until the scheduled packing of f's current versions has finished or failed.
 func (d *Drainer) WaitPacked(ctx context.Context, f id.Folder) error {
@@ -112,8 +112,11 @@ func (d *Drainer) WaitPacked(ctx context.Context, f id.Folder) error {
 		if e == nil {
 			return nil
 		}
-		if pending, _, err := e.TakingOver(); err != nil || !pending {
+		if pending, _, err := e.Replicator().Status(); err != nil || !pending {
 			return err
+		}
+		if e.Halted() {
+			return errors.New("the folder is halted")
 		}
 		if err := ctxutil.Sleep(ctx, takeOverPoll); err != nil {
 			return err
@@ -154,9 +157,9 @@ func (d *Drainer) Drain(ctx context.Context, leaving id.Node, step peers.DrainSt
 // over the folder.
 func (d *Drainer) checkBacklog() error {
 	for f := range d.folders.Engines() {
-		if from, err := d.local.TakingOver(f); err != nil {
+		if from, err := d.local.ReplicationRequests(f); err != nil {
 			return err
-		} else if len(from) >= maxTakingOver {
+		} else if len(from) >= maxRequests {
 			return fmt.Errorf("%d earlier re-replication requests are still pending", len(from))
 		}
 	}

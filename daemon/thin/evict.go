@@ -101,10 +101,10 @@ func (t *Manager) StartEviction(ctx context.Context, dry bool) *Eviction {
 	s := &Eviction{mgr: t, dry: dry, Exemptions: make(liveset.Exemptions), Done: func() {}, until: time.Now().Add(evictTimeout)}
 	for f, e := range t.folders.Engines() {
 		if e.Thin() && (len(t.members.Nodes()) > 0 || e.Lossy()) {
-			clones := !errors.Is(e.CanThin(), vfs.ErrNotSupported)
+			clones := !errors.Is(e.Content().CanClone(), vfs.ErrNotSupported)
 			exemption := liveset.Exemption{Newest: !clones}
 			if !clones && e.Lossy() {
-				exemption.Author, exemption.InFile = t.self, e.Has
+				exemption.Author, exemption.InFile = t.self, e.Content().Matches
 			}
 			s.Exemptions[f] = exemption
 		}

@@ -76,7 +76,7 @@ func (t *Manager) CheckSupported(ctx context.Context, f id.Folder) error {
 	if e == nil {
 		return nil // the caller reports this
 	}
-	err := e.CanThin()
+	err := e.Content().CanClone()
 	if errors.Is(err, vfs.ErrNotSupported) {
 		if t.hasKeeper(ctx, f) {
 			return nil

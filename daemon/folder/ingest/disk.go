@@ -66,6 +66,11 @@ func (d *disk) Content(p id.Path) (entry.Content, reconcile.Storage, bool) {
 	}
 	// Without its lease, content may have been collected and must not be proposed.
 	if r := d.reading(p); r != nil && r.stat.Same(st) && (r.round != nil || d.in.opts.ReceiveOnly) {
+		if corrupt := d.in.opts.Corrupt; corrupt != nil {
+			if committed, ok := corrupt(p, st, r.content.Hash); ok {
+				return committed, reconcile.Storage{}, true
+			}
+		}
 		return r.content, reconcile.Storage{File: r.file, Unpacked: r.file != 0}, true
 	}
 	return entry.Content{}, reconcile.Storage{}, false

@@ -23,6 +23,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/trace"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/watcher"
 )
 
@@ -31,6 +32,8 @@ type Options struct {
 	ReceiveOnly bool
 	// Review decides whether a plan's deletions go ahead. backlog counts the paths still to come.
 	Review func(f vfs.FS, plan reconcile.LocalPlan, backlog int) (Verdict, error)
+	// Corrupt returns the committed content of a file whose hash is that of known corruption.
+	Corrupt func(id.Path, vfs.Stat, id.Digest) (entry.Content, bool)
 	// Hold returns a reason if a file must not be proposed.
 	Hold func(id.Path, vfs.Stat) *reason.Reason
 }

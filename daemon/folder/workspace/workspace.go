@@ -156,25 +156,43 @@ func (w *Workspace) Store(ctx context.Context, r io.ReaderAt, size int64) (chunk
 var ErrNoRoom = errors.New("not enough space to store the content")
 
 // WhileRoom returns a reader that fails once RoomToPack does.
-func (w *Workspace) WhileRoom(r io.ReaderAt) io.ReaderAt {
-	return &roomReader{r: r, room: w.RoomToPack}
+func (w *Workspace) WhileRoom(r io.ReaderAt) io.ReaderAt { return While(r, w.RoomToPack) }
+
+// While returns a reader that fails with ErrNoRoom once room fails.
+func While(r io.ReaderAt, room func() error) io.ReaderAt {
+	return Every(r, func() error {
+		if err := room(); err != nil {
+			return fmt.Errorf("%w: %w", ErrNoRoom, err)
+		}
+		return nil
+	})
 }
 
-type roomReader struct {
+// Every returns a reader that calls fn before the first read and every 4 MiB, and fails if fn does.
+func Every(r io.ReaderAt, fn func() error) io.ReaderAt { return &intervalReader{r: r, fn: fn} }
+
+type intervalReader struct {
 	r    io.ReaderAt
-	room func() error
+	fn   func() error
 	read atomic.Int64
 }
 
-func (r *roomReader) ReadAt(b []byte, off int64) (int, error) {
+// ReadAt implements io.ReaderAt.
+func (r *intervalReader) ReadAt(b []byte, off int64) (int, error) {
 	const interval = 4 << 20
 	n := int64(len(b))
 	if total := r.read.Add(n); total == n || total%interval < n {
-		if err := r.room(); err != nil {
-			return 0, fmt.Errorf("%w: %w", ErrNoRoom, err)
+		if err := r.fn(); err != nil {
+			return 0, err
 		}
 	}
 	return r.r.ReadAt(b, off)
+}
+
+// HasStat reports whether an open file still has the given stat.
+func HasStat(h vfs.Handle, want vfs.Stat) bool {
+	st, err := h.Stat()
+	return err == nil && st.Same(want)
 }
 
 // NewIDs returns a generator of entry IDs and version names, for use by one goroutine. It counts up

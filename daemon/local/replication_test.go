@@ -17,7 +17,7 @@ func TestTakeOver(t *testing.T) {
 	f, a, b := id.Folder{1}, id.Node{1}, id.Node{2}
 	noted := func(want ...id.Node) []id.Node {
 		t.Helper()
-		got, err := d.TakingOver(f)
+		got, err := d.ReplicationRequests(f)
 		if err != nil || !slices.Equal(got, want) {
 			t.Fatalf("noted are %v, %v; want %v", got, err, want)
 		}
@@ -30,11 +30,11 @@ func TestTakeOver(t *testing.T) {
 		}
 	}
 	noted()
-	must(d.TakeOver(f, a))
-	must(d.TakeOver(f, b))
+	must(d.RequestReplication(f, a))
+	must(d.RequestReplication(f, b))
 	pass := noted(a, b)
-	must(d.TakeOver(f, a))
-	must(d.TookOver(f, pass))
-	must(d.TookOver(f, noted(a)))
+	must(d.RequestReplication(f, a))
+	must(d.FinishReplication(f, pass))
+	must(d.FinishReplication(f, noted(a)))
 	noted()
 }

@@ -1,0 +1,60 @@
+package folder
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/content"
+	"github.com/lockstep-sync/lockstep/daemon/folder/integrity"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// Content returns the folder's files as a source of committed content.
+func (e *Engine) Content() content.Files { return content.NewFiles(e.ws, e.do) }
+
+// Replicator returns the component that stores the versions of nodes that leave.
+func (e *Engine) Replicator() *content.Replicator { return e.replicator }
+
+// OpenLocation opens a file so that the chunk store can read from it.
+func (e *Engine) OpenLocation(p id.Path) (chunks.LocationFile, error) {
+	return e.packer.OpenLocation(p)
+}
+
+// Verify compares every file with its recorded hash. A paused folder is checked but not repaired.
+func (e *Engine) Verify(ctx context.Context, o integrity.VerifyOptions) error {
+	return e.checker.Verify(ctx, o)
+}
+
+// Thin returns Options.Thin.
+func (e *Engine) Thin() bool { return e.opts.Thin }
+
+// Lossy returns Options.Lossy.
+func (e *Engine) Lossy() bool { return e.opts.Lossy }
+
+// Whole reports whether this node syncs all paths of the folder.
+func (e *Engine) Whole() bool { return e.opts.Only == nil }
+
+func (e *Engine) upload() (u content.Upload) {
+	if e.opts.Upload != nil {
+		s := e.board.get()
+		u = e.opts.Upload()
+		u.Behind = u.Behind || s.queued > 0 || s.local.Active > 0 // Peers cannot know of those changes yet.
+	}
+	return u
+}
+
+// reinstall pulls a lost entry, and waits until it is on disk or cannot be installed for now.
+func (e *Engine) reinstall(ctx context.Context, lost entry.ID) error {
+	if err := e.do(ctx, func() error { e.pulls.Recheck(lost); return nil }); err != nil {
+		return err
+	}
+	const minRate = 1 << 20 // bytes per second
+	tree := e.ws.Local.Tree(e.ws.ID)
+	limit := time.Minute + time.Duration(tree.Get(lost).Size/minRate)*time.Second
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, errors.New("its committed version has not been installed yet"))
+	defer cancel()
+	return e.until(ctx, func(snapshot) (bool, error) { return !tree.Get(lost).Lost(), tree.Err() })
+}

@@ -1,0 +1,272 @@
+package content
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+)
+
+const (
+	// maxOpenFiles limits the files that are held open while they wait.
+	maxOpenFiles = 16
+	packRetry    = 10 * time.Second
+	// Packing waits for at most maxYield, and only while peers pull yieldBytes per yieldWindow.
+	// It does not compete with a slower transfer.
+	maxYield    = time.Minute
+	yieldBytes  = 64 << 20
+	yieldWindow = 2 * time.Second
+	// trustPeriod is how long after hashing a file its chunks are served without hashing them again.
+	trustPeriod = 10 * time.Minute
+)
+
+// Upload describes how peers are pulling a folder from this node.
+type Upload struct {
+	// Sent counts the bytes sent so far.
+	Sent uint64
+	// Behind is true if an online peer has yet to apply a change.
+	Behind bool
+}
+
+// Packer stores large local files after their commit, and serves them until then. It follows files
+// by number, which survives moves and redirects. It is safe for concurrent use.
+type Packer struct {
+	ws     *workspace.Workspace
+	do     workspace.Do
+	thin   bool
+	upload func() Upload
+	wake   chan struct{}
+	// open keeps waiting files readable if the user removes or replaces them. It belongs to Run.
+	open map[uint64]vfs.Handle
+
+	mu      sync.Mutex
+	pending map[uint64]local.Row  // by file number
+	hashed  map[uint64]hashedFile // by inode
+}
+
+// NewPacker returns a Packer. If thin is true, it makes clones instead of copies where it can.
+func NewPacker(ws *workspace.Workspace, do workspace.Do, thin bool, upload func() Upload) *Packer {
+	return &Packer{
+		ws: ws, do: do, thin: thin, upload: upload, wake: make(chan struct{}, 1),
+		open: map[uint64]vfs.Handle{}, pending: map[uint64]local.Row{}, hashed: map[uint64]hashedFile{},
+	}
+}
+
+// Add queues the unpacked files among updates that have just been recorded. It does no I/O.
+func (p *Packer) Add(updates ...reconcile.Update) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, u := range updates {
+		if !u.New.Unpacked {
+			continue
+		}
+		p.pending[u.New.File] = u.New
+		signal(p.wake)
+		if now := time.Now(); u.New.File != u.Old.File {
+			maps.DeleteFunc(p.hashed, func(_ uint64, h hashedFile) bool { return now.After(h.expires) })
+			p.hashed[u.New.Stat.Ino] = hashedFile{u.New.Stat, now.Add(trustPeriod)}
+		}
+	}
+}
+
+// PendingBytes returns the size of the files that are not stored yet.
+func (p *Packer) PendingBytes() (n int64) {
+	for _, r := range p.queue() {
+		n += r.Size
+	}
+	return n
+}
+
+// queue returns the pending files, oldest first.
+func (p *Packer) queue() []local.Row {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.SortedFunc(maps.Values(p.pending), func(a, b local.Row) int { return cmp.Compare(a.File, b.File) })
+}
+
+// Run packs files, including those left by an earlier run, until ctx is done or a store fails.
+func (p *Packer) Run(ctx context.Context) error {
+	err := eachFile(ctx, p.ws, func(_ id.Path, r local.Row) error {
+		p.Add(reconcile.Update{Old: r, New: r})
+		return nil
+	})
+	for err == nil {
+		var retry <-chan time.Time
+		if p.PendingBytes() > 0 {
+			retry = time.After(packRetry)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-p.wake:
+		case <-retry:
+		}
+		err = p.packAll(ctx)
+	}
+	return err
+}
+
+func (p *Packer) packAll(ctx context.Context) error {
+	defer func() {
+		for n := range p.open {
+			p.release(n)
+		}
+	}()
+	p.yield(ctx)
+	for _, r := range p.queue() {
+		switch err := p.pack(ctx, r); {
+		case ctx.Err() != nil:
+			return nil
+		case errors.Is(err, chunks.ErrBroken):
+			return err
+		case err == nil, errors.Is(err, chunks.ErrChanged): // A changed file is ingested again.
+			p.mu.Lock()
+			if err == nil || p.pending[r.File] == r {
+				delete(p.pending, r.File)
+			}
+			p.mu.Unlock()
+		case !workspace.IsGone(err): // A missing file may only have moved.
+			p.ws.Log.Warn("failed to store a large file", "name", r.Name, "error", err)
+		}
+	}
+	return nil
+}
+
+// yield waits while peers pull quickly, because that makes a second copy sooner than packing with
+// the same disk would. It returns at once if a waiting file changes.
+func (p *Packer) yield(ctx context.Context) {
+	start := time.Now()
+	window, sent := start, p.upload().Sent
+	for p.holdOpen() {
+		u := p.upload()
+		if u.Sent-sent >= yieldBytes {
+			window, sent = time.Now(), u.Sent
+		}
+		if !u.Behind || time.Since(window) >= yieldWindow || time.Since(start) >= maxYield {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-p.wake:
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
+}
+
+// holdOpen opens the first pending files, and reports whether they are all unchanged.
+func (p *Packer) holdOpen() bool {
+	queue, unchanged := p.queue(), true
+	for _, r := range queue[:min(len(queue), maxOpenFiles)] {
+		if h, err := p.handle(r.File); err != nil || !workspace.HasStat(h, r.Stat) {
+			unchanged = false
+		}
+	}
+	return unchanged
+}
+
+// handle opens a numbered file until release. It returns chunks.ErrChanged if the number was dropped.
+func (p *Packer) handle(n uint64) (vfs.Handle, error) {
+	if h, ok := p.open[n]; ok {
+		return h, nil
+	}
+	_, path, ok, err := p.ws.Local.FilePath(n)
+	if !ok {
+		return nil, cmp.Or(err, chunks.ErrChanged)
+	}
+	h, err := p.ws.OpenFile(path)
+	if err == nil {
+		p.open[n] = h
+	}
+	return h, err
+}
+
+func (p *Packer) release(n uint64) {
+	_ = p.open[n].Close() // It was only read.
+	delete(p.open, n)
+}
+
+func (p *Packer) pack(ctx context.Context, r local.Row) error {
+	h, err := p.handle(r.File)
+	if err != nil {
+		return err
+	}
+	defer p.release(r.File)
+	if err := p.store(ctx, workspace.FileOf(r.Content), h); err != nil {
+		return err
+	}
+	if err := p.ws.Chunks.Sync(ctx); err != nil {
+		return err
+	}
+	return p.do(ctx, func() error {
+		_, path, ok, err := p.ws.Local.FilePath(r.File)
+		if !ok {
+			return err
+		}
+		old, _, err := p.ws.Local.Get(p.ws.ID, path)
+		if err != nil || old.File != r.File {
+			return err
+		}
+		packed := old
+		packed.Unpacked = false
+		return update(p.ws, path, old, packed)
+	})
+}
+
+func (p *Packer) store(ctx context.Context, file chunks.File, h vfs.Handle) error {
+	if p.thin {
+		err := p.ws.Chunks.Clones().Add(ctx, file, h)
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+		p.ws.Log.Debug("cannot clone a large file; copying it instead", "error", err)
+	}
+	var r io.ReaderAt = h
+	if p.upload().Behind {
+		// Every commit syncs the store, and would otherwise wait for all that has been packed so far.
+		r = workspace.Every(h, func() error { return p.ws.Chunks.Sync(ctx) })
+	}
+	return p.ws.Chunks.PackFile(ctx, file, r)
+}
+
+// OpenLocation opens a file so that the chunk store can read from it.
+func (p *Packer) OpenLocation(path id.Path) (chunks.LocationFile, error) {
+	h, err := p.ws.OpenFile(path)
+	if err != nil {
+		return nil, err
+	}
+	st, err := h.Stat()
+	if err != nil {
+		return nil, errors.Join(err, h.Close())
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return &location{h, p.hashed[st.Ino]}, nil
+}
+
+// hashedFile is a recently hashed file.
+type hashedFile struct {
+	stat    vfs.Stat
+	expires time.Time
+}
+
+type location struct {
+	vfs.Handle
+	hashedFile
+}
+
+// Unchanged implements chunks.Unchanged.
+func (l *location) Unchanged() bool {
+	return time.Now().Before(l.expires) && workspace.HasStat(l, l.stat)
+}

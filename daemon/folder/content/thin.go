@@ -1,0 +1,144 @@
+package content
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+)
+
+// minCloneSize is the size in bytes below which a clone's metadata costs more than a packed copy.
+const minCloneSize = 4 << 10
+
+// CanClone returns vfs.ErrNotSupported if the folder and the home directory cannot share blocks.
+func (c Files) CanClone() error {
+	h, err := c.ws.OpenFile(id.ReservedName + "/folder")
+	if err != nil {
+		return err
+	}
+	defer h.Close()
+	return c.ws.Chunks.Clones().Probe(h)
+}
+
+// Cloneable calls fn with the content of each synced file that may have a clone.
+func (c Files) Cloneable(ctx context.Context, fn func(chunks.File) error) error {
+	return eachFile(ctx, c.ws, func(_ id.Path, r local.Row) error {
+		if r.Size < minCloneSize {
+			return nil
+		}
+		return fn(workspace.FileOf(r.Content))
+	})
+}
+
+// Matches reports whether the file at p has the stat of a row.
+func (c Files) Matches(p id.Path, r local.Row) bool {
+	f, err := c.ws.Open()
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	st, err := f.Lstat(p)
+	return err == nil && st.Same(r.Stat)
+}
+
+// MakeThin lets the garbage collector drop packed copies of the folder's files. It clones the files
+// and returns their size in bytes. If clones are not supported, it adds the files themselves to the
+// chunk index. Files that have changed or are unreadable are skipped.
+func (c Files) MakeThin(ctx context.Context) (cloned int64, err error) {
+	f, err := c.ws.Open()
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+	canClone, clones := !errors.Is(c.CanClone(), vfs.ErrNotSupported), c.ws.Chunks.Clones().NewBatch()
+	flush := func() error {
+		n, err := clones.Flush(ctx)
+		cloned += n
+		return err
+	}
+	err = eachFile(ctx, c.ws, func(p id.Path, r local.Row) error {
+		if !canClone {
+			return c.index(ctx, f, p, r)
+		}
+		switch err := c.clone(ctx, clones, f, p, r); {
+		case err == nil, errors.Is(err, chunks.ErrChanged), errors.Is(err, chunks.ErrMissing), workspace.IsGone(err):
+		case ctx.Err() != nil, isStoreError(err), errors.Is(err, vfs.ErrNotSupported):
+			return fmt.Errorf("apply thin history to %q: %w", string(p), err)
+		default:
+			c.ws.Log.Warn("failed to apply thin history to a file", "path", p, "error", err)
+		}
+		if clones.Full() {
+			return flush()
+		}
+		return nil
+	})
+	err = errors.Join(err, flush())
+	return cloned, err
+}
+
+func (c Files) clone(ctx context.Context, clones *chunks.CloneBatch, f vfs.FS, p id.Path, r local.Row) error {
+	if r.Size < minCloneSize {
+		return nil
+	}
+	file := workspace.FileOf(r.Content)
+	if exists, err := c.ws.Chunks.Clones().Has(file); exists || err != nil {
+		return err
+	}
+	if saves, err := c.ws.Chunks.Clones().WouldSaveSpace(ctx, file); !saves || err != nil {
+		return err
+	}
+	return withFile(f, p, func(h vfs.Handle) error {
+		if st, err := h.Stat(); err != nil || st.Size != r.Stat.Size || st.MTime != r.Stat.MTime {
+			return err
+		}
+		return clones.Add(ctx, file, h)
+	})
+}
+
+// index makes a packed file a durable location of its chunks.
+func (c Files) index(ctx context.Context, f vfs.FS, p id.Path, r local.Row) error {
+	if usable := r.Size > 0 && r.File == 0 && withFile(f, p, vfs.Handle.Sync) == nil && c.Matches(p, r); !usable {
+		return nil
+	}
+	// The number is stored before the index uses it, so that it is not reused after a crash.
+	n, b := c.ws.Local.NewFile(), c.ws.Local.NewBatch()
+	b.SetFilePath(c.ws.ID, p, n)
+	if err := b.Commit(false); err != nil {
+		return err
+	}
+	err := c.ws.Chunks.Files().Add(ctx, n, workspace.FileOf(r.Content))
+	if err == nil {
+		err = c.do(ctx, func() error {
+			old, _, err := c.ws.Local.Get(c.ws.ID, p)
+			if err != nil || old.File != 0 || old.Content != r.Content || old.Stat != r.Stat {
+				return cmp.Or(err, chunks.ErrChanged)
+			}
+			r = old
+			r.File = n
+			return update(c.ws, p, old, r)
+		})
+	}
+	if err == nil {
+		return nil
+	}
+	if errors.Is(err, chunks.ErrChanged) || errors.Is(err, chunks.ErrMissing) || errors.Is(err, chunks.ErrCorrupt) {
+		err = nil // The packed copy stays.
+	}
+	b = c.ws.Local.NewBatch()
+	c.ws.DropFile(b, n)
+	return errors.Join(err, b.Commit(false))
+}
+
+// update replaces a row. It must run inside a workspace.Do.
+func update(ws *workspace.Workspace, p id.Path, old, next local.Row) error {
+	b := ws.Local.NewBatch()
+	b.Update(ws.ID, reconcile.Update{Path: p, Old: old, New: next})
+	return b.Commit(false)
+}
