@@ -44,7 +44,7 @@ func (cmd RollbackCmd) apply(c *commit) error {
 	if err := cmd.Path.Check(); err != nil {
 		return refusef("%v", err)
 	}
-	if r.paths.Lookup(cmd.Path, r.target).IsLive() {
+	if r.paths.Live(cmd.Path, r.target).IsLive() {
 		if _, err := r.ensureDir(cmd.Path.Dir()); err != nil {
 			return err
 		}
@@ -152,7 +152,7 @@ func (r *rollback) ensureDir(p id.Path) (entry.ID, error) {
 	}
 	i, ok := r.paths.Child(entry.Location{Parent: parent, Name: p.Base()})
 	if !ok {
-		i = r.restore(r.paths.Lookup(p, r.target).Version, parent)
+		i = r.restore(r.paths.Live(p, r.target).Version, parent)
 	} else if kind := r.paths.Head(i).Kind; kind != Dir {
 		return i, refusef("%q is now a %s; roll back %q instead", string(p), kind, string(p))
 	}
@@ -179,8 +179,8 @@ func (r *rollback) undelete(paths []id.Path) error {
 		if err := p.Check(); err != nil {
 			return refusef("%v", err)
 		}
-		then := r.paths.Lookup(p, r.target)
-		if !then.IsLive() || r.paths.Lookup(p, r.c.head).IsLive() {
+		then := r.paths.Live(p, r.target)
+		if !then.IsLive() || r.paths.Live(p, r.c.head).IsLive() {
 			continue
 		}
 		if parent, err := r.ensureDir(p.Dir()); err == nil {

@@ -125,7 +125,8 @@ func TestEvictCurrentVersions(t *testing.T) {
 			b.SetFolder(local.Folder{ID: fx.Folder, Root: "/docs"})
 			for i, text := range []string{"filed", "shared", "packed", "pending", "dropped"} {
 				files[text] = put(text)
-				row := local.Row{ID: entry.ID{byte(i + 1)}, Entry: historytest.Put(text, files[text]).New, File: uint64(i + 1)}
+				row := local.Row{ID: entry.ID{byte(i + 1)}, Entry: historytest.Put(text, files[text]).New}
+				row.File = uint64(i + 1)
 				switch text {
 				case "packed":
 					row.File = 0

@@ -21,9 +21,9 @@ func (t Paths) change(p Position) (before, after Item, ok bool) {
 		return before, after, false
 	case after.State == entry.Deleted || after.State == entry.Forgotten:
 		after.Path = before.Path
-		return before, after, before.IsLive() && !t.Lookup(before.Path, p.Revision).IsLive()
+		return before, after, before.IsLive() && !t.Live(before.Path, p.Revision).IsLive()
 	case !before.IsLive():
-		if before = t.Lookup(after.Path, previous); after.CopyOf != entry.Root {
+		if before = t.Live(after.Path, previous); after.CopyOf != entry.Root {
 			after.From = t.Locate(after.CopyOf, p.Revision).Path
 		}
 	case before.Path != after.Path:
@@ -161,20 +161,20 @@ func (t Paths) Diff(root id.Path, oldRev, newRev id.Revision) iter.Seq2[Item, It
 		if !from.IsLive() || !to.IsLive() || from.Path == to.Path {
 			return false
 		}
-		next := t.Lookup(from.Path, newRev)
+		next := t.Live(from.Path, newRev)
 		return !next.IsLive() || t.At(next.ID, oldRev).IsLive()
 	}
 	return func(yield func(before, after Item) bool) {
 		for before, after := range t.Compare(root, oldRev, newRev) {
 			if after.IsLive() {
 				if from := t.Locate(after.ID, oldRev); moved(from, after) {
-					before = t.Lookup(from.Path, oldRev)
+					before = t.Live(from.Path, oldRev)
 				}
 			} else if to := t.Locate(before.ID, newRev); moved(before, to) {
 				if to.Path.Within(root) {
 					continue
 				}
-				after = t.Lookup(to.Path, newRev)
+				after = t.Live(to.Path, newRev)
 			}
 			if !yield(before, after) {
 				return

@@ -2,6 +2,7 @@ package history
 
 import (
 	"iter"
+	"strings"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -69,7 +70,11 @@ func (t Paths) retainedFrom(r id.Revision) id.Revision {
 
 // exact is like Tree.At, but returns nothing instead of an older version if the one at r is pruned.
 func (t Paths) exact(i entry.ID, r id.Revision) Record {
-	x := t.At(i, t.retainedFrom(r))
+	end := t.retainedFrom(r)
+	if x := t.At(i, r); end == r || x.Revision == r {
+		return x
+	}
+	x := t.At(i, end)
 	for x.Revision > r {
 		if x.Gap != 0 && x.Gap <= r {
 			return Record{}
@@ -114,6 +119,19 @@ func (t Paths) newestItem(p id.Path, spans iter.Seq[span], r id.Revision) Item {
 
 // Lookup returns the state of p at r, which may be a tombstone.
 func (t Paths) Lookup(p id.Path, r id.Revision) Item { return t.newestItem(p, t.spans(p, r), r) }
+
+// Live is like Lookup, but does not search earlier directories for a tombstone. If p does not exist
+// at r, the result has only its Path.
+func (t Paths) Live(p id.Path, r id.Revision) Item {
+	s := span{last: r}
+	for name := range strings.SplitSeq(string(p), "/") {
+		if s.binding = t.binding(entry.Location{Parent: s.id, Name: name}, r); s.state != entry.Live {
+			return Item{Path: p}
+		}
+		s.first = max(s.first, s.revision)
+	}
+	return t.item(p, s, r)
+}
 
 // origin returns the path from which the entry of s was moved or copied to p, or "".
 func (t Paths) origin(p id.Path, s span) id.Path {
