@@ -10,8 +10,8 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
-	"github.com/lockstep-sync/lockstep/daemon/folder/content"
 	"github.com/lockstep-sync/lockstep/daemon/folder/adopt"
+	"github.com/lockstep-sync/lockstep/daemon/folder/content"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/internal/id"

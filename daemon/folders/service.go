@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/adopt"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/propose"
@@ -246,7 +247,7 @@ func (s *Service) FolderAllow(ctx context.Context, r control.FolderAllowRequest)
 	}
 	out, err := e.Allow(ctx, by+" on "+s.opts.Members.Name(s.opts.Members.Self()), r.DryRun)
 	res.Deletes, res.Stay, res.Sent = out.Deletes, out.Stay, out.Sent
-	res.Missing = planPaths(len(out.Missing), out.Missing[:min(len(out.Missing), maxListed)])
+	res.Missing = planPaths(adopt.Paths{Count: len(out.Missing), First: out.Missing[:min(len(out.Missing), maxListed)]})
 	return res, heldError(action, r.Name, err)
 }
 
