@@ -26,28 +26,28 @@ func (d *DB) NewBatch() *Batch {
 	return &Batch{d: d, b: d.kv.NewBatch(), written: map[string]struct{}{}, dirty: dirtyFolders{}}
 }
 
-// Kept notes that the file with a number was displaced to a kept path.
-func (b *Batch) Kept(f id.Folder, kept id.Path, file uint64) {
-	b.b.Set(keptKey(f, kept), binary.BigEndian.AppendUint64(nil, file))
+// SetDisplaced records that a numbered file was displaced to the path kept.
+func (b *Batch) SetDisplaced(f id.Folder, kept id.Path, file uint64) {
+	b.b.Set(displacedKey(f, kept), binary.BigEndian.AppendUint64(nil, file))
 	b.setFile(f, entry.Root, kept, file)
 }
 
-// DropKept forgets a displaced file and its number.
-func (b *Batch) DropKept(f id.Folder, kept id.Path, file uint64) {
-	b.b.Delete(keptKey(f, kept))
+// DropDisplaced forgets a displaced file and its number.
+func (b *Batch) DropDisplaced(f id.Folder, kept id.Path, file uint64) {
+	b.b.Delete(displacedKey(f, kept))
 	if file != 0 {
 		b.DropFile(file)
 	}
 }
 
-// GivenBack notes that the bytes of a displaced file were queued as a change.
-func (b *Batch) GivenBack(f id.Folder, kept id.Path, content id.Digest) {
-	b.b.Set(backKey(f, kept), content[:])
+// SetLateWrite records the hash of a displaced file whose content was queued as a change.
+func (b *Batch) SetLateWrite(f id.Folder, kept id.Path, content id.Digest) {
+	b.b.Set(lateWriteKey(f, kept), content[:])
 }
 
-// DropGivenBack forgets all of that but for the displaced files in keep.
-func (b *Batch) DropGivenBack(f id.Folder, keep map[id.Path]bool) (err error) {
-	prefix := folderKey(keyBack, f)
+// PruneLateWrites forgets the late writes of all displaced files except those in keep.
+func (b *Batch) PruneLateWrites(f id.Folder, keep map[id.Path]bool) (err error) {
+	prefix := folderKey(keyLateWrite, f)
 	it, err := b.d.kv.Iter(prefix, kv.PrefixEnd(prefix))
 	if err != nil {
 		return err
@@ -55,7 +55,7 @@ func (b *Batch) DropGivenBack(f id.Folder, keep map[id.Path]bool) (err error) {
 	defer func() { err = errors.Join(err, it.Close()) }()
 	for it.Next() {
 		if p := id.Path(it.Key()[len(prefix):]); !keep[p] {
-			b.b.Delete(backKey(f, p))
+			b.b.Delete(lateWriteKey(f, p))
 		}
 	}
 	return nil
@@ -95,7 +95,7 @@ func setFolder(b *kv.Batch, f Folder) {
 // DropFolder forgets a folder: its mapping and every record of its paths. The
 // queue stays, for what was proposed is under way.
 func (b *Batch) DropFolder(f id.Folder) {
-	for _, kind := range []byte{keyFolder, keyRow, keyLocation, keyInode, keyKept, keyPlace, keyBack, keySettings, keyHeld, keyDisk, keyUndo, keyCorrupt} {
+	for _, kind := range []byte{keyFolder, keyRow, keyLocation, keyInode, keyDisplaced, keyJournal, keyLateWrite, keySettings, keyHeld, keyDisk, keyUndo, keyCorrupt} {
 		prefix := folderKey(kind, f)
 		b.b.DeleteRange(prefix, kv.PrefixEnd(prefix))
 	}

@@ -12,7 +12,7 @@
 //	N file number           current path of a file that holds chunks
 //	K folder path           file number of a displaced file
 //	B folder path           hash of displaced content that was already queued
-//	P folder path           install in progress
+//	P folder                pull job in progress
 //	Q lane sequence         queued proposal
 //	F folder                root path and applied revision
 //	S folder                local settings

@@ -101,12 +101,12 @@ func TestGoldenStore(t *testing.T) {
 	b.Put(goldenFolder, "top", goldenRows[1], nil)
 	b.SetDiskState(goldenFolder, DiskState{Boot: "boot", Clean: true, Durable: 3, Checked: 5})
 	b.Put(goldenFolder, "dir/sub/file\xff", goldenRows[2], nil)
-	b.Kept(goldenFolder, id.ReservedName+"/kept/0-1", 7)
+	b.SetDisplaced(goldenFolder, id.ReservedName+"/kept/0-1", 7)
 	for _, p := range goldenPlacements {
 		b.Place(goldenFolder, p.Path, p)
 	}
 	b.Committed(goldenFolder, 259)
-	b.GivenBack(goldenFolder, id.ReservedName+"/kept/0-2", id.Sum([]byte("back")))
+	b.SetLateWrite(goldenFolder, id.ReservedName+"/kept/0-2", id.Sum([]byte("back")))
 	for _, it := range items {
 		b.Enqueue(it)
 	}
@@ -163,7 +163,7 @@ func checkGoldenStore(t *testing.T, d *DB, mapping Folder, items []Item) {
 	same("path by inode", fmt.Sprintf("%s %v", p, ok), "dir/sub/file\xff true", err)
 	f, p, ok, err := d.FilePath(1 << 35)
 	same("path by file", fmt.Sprint(f, p, ok), fmt.Sprint(goldenFolder, "dir/sub/file\xff", true), err)
-	n, err := d.KeptFile(goldenFolder, id.ReservedName+"/kept/0-1")
+	n, err := d.DisplacedFile(goldenFolder, id.ReservedName+"/kept/0-1")
 	same("kept file", n, 7, err)
 	n, err = d.lastFile()
 	same("last file", n, uint64(1)<<35, err)
@@ -181,7 +181,7 @@ func checkGoldenStore(t *testing.T, d *DB, mapping Folder, items []Item) {
 	same("members", string(members), "members", err)
 	n, err = d.Committed()
 	same("committed", n, 259, err)
-	back, err := d.GivenBack(goldenFolder, id.ReservedName+"/kept/0-2")
+	back, err := d.LateWrite(goldenFolder, id.ReservedName+"/kept/0-2")
 	same("given back", back, id.Sum([]byte("back")), err)
 	places, err := d.Placements(goldenFolder)
 	same("placements", places, goldenPlacements, err)

@@ -8,16 +8,16 @@ import (
 
 // The first bytes of the keys. 'C' belongs to package chunks.
 const (
-	keyRow      = 'R'
-	keyLocation = 'L'
-	keyInode    = 'I'
-	keyFile     = 'N'
-	keyKept     = 'K'
-	keyPlace    = 'P'
-	keyBack     = 'B'
-	keyQueue    = 'Q'
-	keyFolder   = 'F'
-	keyMisc     = 'M'
+	keyRow       = 'R'
+	keyLocation  = 'L'
+	keyInode     = 'I'
+	keyFile      = 'N'
+	keyDisplaced = 'K'
+	keyJournal   = 'P'
+	keyLateWrite = 'B'
+	keyQueue     = 'Q'
+	keyFolder    = 'F'
+	keyMisc      = 'M'
 
 	keySettings = 'S'
 	keyHeld     = 'H'
@@ -34,13 +34,13 @@ func folderKey(kind byte, f id.Folder) []byte {
 
 func fileKey(n uint64) []byte { return binary.BigEndian.AppendUint64([]byte{keyFile}, n) }
 
-func keptKey(f id.Folder, p id.Path) []byte { return append(folderKey(keyKept, f), p...) }
+func displacedKey(f id.Folder, p id.Path) []byte { return append(folderKey(keyDisplaced, f), p...) }
 
 func queueKey(lane id.Folder, s id.Sequence) []byte {
 	return binary.BigEndian.AppendUint64(folderKey(keyQueue, lane), uint64(s))
 }
 
-func backKey(f id.Folder, p id.Path) []byte { return append(folderKey(keyBack, f), p...) }
+func lateWriteKey(f id.Folder, p id.Path) []byte { return append(folderKey(keyLateWrite, f), p...) }
 
 // committedName is where log indexes known to be committed are kept: by itself the
 // node's, with a folder's ID behind it that folder's.

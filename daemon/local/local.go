@@ -88,18 +88,18 @@ func (d *DB) lastFile() (uint64, error) {
 	return binary.BigEndian.Uint64(v), nil
 }
 
-// KeptFile returns the number of the displaced file at a kept path, 0 if it has none.
-func (d *DB) KeptFile(f id.Folder, kept id.Path) (uint64, error) {
-	v, ok, err := d.kv.Get(keptKey(f, kept))
+// DisplacedFile returns the number of the displaced file at a kept path, 0 if it has none.
+func (d *DB) DisplacedFile(f id.Folder, kept id.Path) (uint64, error) {
+	v, ok, err := d.kv.Get(displacedKey(f, kept))
 	if err != nil || !ok || len(v) != 8 {
 		return 0, err
 	}
 	return binary.BigEndian.Uint64(v), nil
 }
 
-// KeptFiles returns the numbers of the folder's displaced files, by their kept paths.
-func (d *DB) KeptFiles(f id.Folder) (out map[id.Path]uint64, err error) {
-	prefix := folderKey(keyKept, f)
+// DisplacedFiles returns the numbers of the folder's displaced files, by their kept paths.
+func (d *DB) DisplacedFiles(f id.Folder) (out map[id.Path]uint64, err error) {
+	prefix := folderKey(keyDisplaced, f)
 	it, err := d.kv.Iter(prefix, kv.PrefixEnd(prefix))
 	if err != nil {
 		return nil, err
@@ -114,10 +114,9 @@ func (d *DB) KeptFiles(f id.Folder) (out map[id.Path]uint64, err error) {
 	return out, nil
 }
 
-// GivenBack returns what of a displaced file was queued as a change last, the zero
-// digest if nothing was.
-func (d *DB) GivenBack(f id.Folder, kept id.Path) (content id.Digest, err error) {
-	v, ok, err := d.kv.Get(backKey(f, kept))
+// LateWrite returns the hash that SetLateWrite recorded for a displaced file, or zero.
+func (d *DB) LateWrite(f id.Folder, kept id.Path) (content id.Digest, err error) {
+	v, ok, err := d.kv.Get(lateWriteKey(f, kept))
 	if err == nil && ok && len(v) == len(content) {
 		copy(content[:], v)
 	}

@@ -6,15 +6,15 @@ import (
 
 // Journal returns a folder's record of the pull job that is changing its disk, or nil.
 func (d *DB) Journal(f id.Folder) ([]byte, error) {
-	v, _, err := d.kv.Get(folderKey(keyPlace, f))
+	v, _, err := d.kv.Get(folderKey(keyJournal, f))
 	return v, err
 }
 
 // SetJournal stores that record, and reserves all file numbers that have been handed out.
 func (b *Batch) SetJournal(f id.Folder, record []byte) {
-	b.b.Set(folderKey(keyPlace, f), record)
+	b.b.Set(folderKey(keyJournal, f), record)
 	b.maxFile = b.d.nextFile.Load()
 }
 
 // DropJournal deletes that record.
-func (b *Batch) DropJournal(f id.Folder) { b.b.Delete(folderKey(keyPlace, f)) }
+func (b *Batch) DropJournal(f id.Folder) { b.b.Delete(folderKey(keyJournal, f)) }

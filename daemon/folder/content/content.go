@@ -96,7 +96,7 @@ func (c Files) Rescue(ctx context.Context) (lost int, err error) {
 
 // RescueDisplaced is like Rescue, for replaced files that have not been swept. The engine must have stopped.
 func (c Files) RescueDisplaced(ctx context.Context) error {
-	displaced, err := c.ws.Local.KeptFiles(c.ws.ID)
+	displaced, err := c.ws.Local.DisplacedFiles(c.ws.ID)
 	if err != nil || len(displaced) == 0 {
 		return err
 	}
@@ -142,7 +142,7 @@ func (c Files) Repack(ctx context.Context, damaged func(chunks.File) bool) error
 // Forget deletes this node's records of a stopped folder, and its chunk locations unless store is
 // nil. The files and the queued proposals remain.
 func Forget(db *local.DB, store *chunks.Store, f id.Folder) error {
-	displaced, err := db.KeptFiles(f)
+	displaced, err := db.DisplacedFiles(f)
 	files, tree := slices.Collect(maps.Values(displaced)), db.Tree(f)
 	for r := range tree.All(entry.Location{}) {
 		if r.File != 0 {

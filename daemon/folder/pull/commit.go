@@ -183,7 +183,7 @@ func (p *Puller) record(tasks []*task) error {
 		switch file := t.Old.File; {
 		case file == 0:
 		case t.displaced != "":
-			b.Kept(p.ws.ID, t.displaced, file)
+			b.SetDisplaced(p.ws.ID, t.displaced, file)
 			if t.State != Done { // The row remains as the base of whatever the user has put there.
 				row := t.Old
 				row.File, row.Unpacked = 0, false

@@ -36,7 +36,7 @@ func (s sweeper) Rescue(ctx context.Context, d materialize.DisplacedFile, h vfs.
 
 // retire forgets the number of a displaced file, if it has one, after pack has succeeded.
 func (s sweeper) retire(d materialize.DisplacedFile, pack func(file uint64) error) error {
-	file, err := s.ws.Local.KeptFile(s.ws.ID, d.File)
+	file, err := s.ws.Local.DisplacedFile(s.ws.ID, d.File)
 	if err != nil || file == 0 {
 		return err
 	}
@@ -44,7 +44,7 @@ func (s sweeper) retire(d materialize.DisplacedFile, pack func(file uint64) erro
 		return err
 	}
 	b := s.ws.Local.NewBatch()
-	b.DropKept(s.ws.ID, d.File, file)
+	b.DropDisplaced(s.ws.ID, d.File, file)
 	return b.Commit(false)
 }
 
@@ -80,7 +80,7 @@ func (s sweeper) propose(ctx context.Context, d materialize.DisplacedFile, h vfs
 		}
 		content, sum = workspace.ContentOf(file), file.Content
 	}
-	if queued, err := s.ws.Local.GivenBack(s.ws.ID, d.File); err != nil || queued == sum {
+	if queued, err := s.ws.Local.LateWrite(s.ws.ID, d.File); err != nil || queued == sum {
 		return err
 	}
 	c, err := s.change(d, entry.Entry{Kind: reconcile.KindOf(d.Stat), Content: content, Attributes: reconcile.AttributesOf(d.Stat)})
@@ -88,7 +88,7 @@ func (s sweeper) propose(ctx context.Context, d materialize.DisplacedFile, h vfs
 		return err
 	}
 	b := s.ws.Local.NewBatch()
-	b.GivenBack(s.ws.ID, d.File, sum)
+	b.SetLateWrite(s.ws.ID, d.File, sum)
 	s.ws.Log.Info("a local change raced with an update and was queued as a new version", "path", d.Path)
 	return s.opts.Propose(ctx, b, c)
 }
@@ -148,5 +148,5 @@ func (p *Puller) pruneLateWrites(remaining []materialize.DisplacedFile) error {
 		keep[d.File] = true
 	}
 	b := p.ws.Local.NewBatch()
-	return errors.Join(b.DropGivenBack(p.ws.ID, keep), b.Commit(false))
+	return errors.Join(b.PruneLateWrites(p.ws.ID, keep), b.Commit(false))
 }

@@ -175,15 +175,12 @@ const largeFile = 1 << 20
 func (j *Job) checkDisk(f vfs.FS) {
 	dirs := vfs.NewDirCache(f)
 	defer dirs.Close()
-	noRoom := j.p.ws.Room()
 	for _, t := range filter(j.tasks, (*task).pending) {
 		expect := t.previous().Old.Stat
 		switch err := t.Path.Check(); {
 		case err != nil && t.Kind != reconcile.Untrack:
 			t.fail(ioFailure(reason.WriteFailed, err))
 		case !t.writes():
-		case noRoom != nil:
-			t.fail(Result{State: NoSpace, Reason: workspace.IOReason(reason.DiskFull, noRoom)})
 		case expect.Kind != vfs.Absent || t.New.Size >= largeFile:
 			if st, err := workspace.Lstat(dirs, t.Path); err != nil {
 				t.fail(ioFailure(reason.WriteFailed, err))
