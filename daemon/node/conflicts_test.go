@@ -13,7 +13,9 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/pathedit"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // conflictFixture is a running node with a folder named docs.
@@ -82,10 +84,13 @@ func (x *conflictFixture) makeConflict(name, wins, loses string) {
 	e := x.n.folders.Engine(x.f.ID)
 	f, err := e.Store(x.ctx, strings.NewReader(loses), int64(len(loses)))
 	x.must(err)
-	entry := meta.Entry{Kind: meta.File, Mode: 0o600, MTime: 1, Size: f.Size, Content: f.Content, Manifest: f.Manifest}
-	out, err := e.Submit(x.ctx, meta.CommitCmd{Folder: x.f.ID, Origin: meta.OriginEdit, Changes: []meta.Change{{Op: meta.OpPut, Path: id.Path(name), Entry: entry, Mask: meta.FieldsAll}}})
+	v := x.n.machine.View()
+	defer v.Close()
+	edit := pathedit.New(v.Entries(x.f.ID), name+loses)
+	edit.Create(id.Path(name), meta.Entry{Kind: meta.File, Mode: 0o600, MTime: 1, Size: f.Size, Content: f.Content, Manifest: f.Manifest}.At(entry.Location{}))
+	out, err := e.Submit(x.ctx, meta.CommitCmd{Folder: x.f.ID, Origin: meta.OriginEdit, Changes: edit.Changes()})
 	x.must(err)
-	if len(out.Changes) != 1 || out.Changes[0].Kind != meta.Copied {
+	if out.Kind != meta.Accepted {
 		x.Fatalf("%+v", out)
 	}
 	x.wait()

@@ -16,7 +16,9 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
+	"github.com/lockstep-sync/lockstep/internal/testutil/pathedit"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // Limits for TestMeasureHistory.
@@ -306,31 +308,24 @@ func (x *historyNode) write(t *testing.T) {
 		}
 	}
 	propose(1, func(_ int, acked id.Sequence) meta.Command {
-		c := meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Acked: acked}
-		created := []id.Path{staticDir}
+		edit, dir := pathedit.New(nil, "directories"), meta.Entry{Kind: meta.Dir, Mode: 0o755}.At(entry.Location{})
+		edit.Put(staticDir, dir)
 		for d := range x.dirs {
-			created = append(created, historyDir(d))
+			edit.Put(historyDir(d), dir)
 		}
-		for _, p := range created {
-			c.Changes = append(c.Changes, meta.Change{Op: meta.OpPut, Mask: meta.FieldsAll, Path: p, Entry: meta.Entry{Kind: meta.Dir, Mode: 0o755}})
-		}
-		return c
+		return meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Acked: acked, Changes: edit.Changes()}
 	})
 	for version := range historyVersions {
 		for d := 0; d < x.dirs; d += 100 {
-			v := n.machine.View()
-			head, err := v.Head(f)
-			v.Close()
-			if err != nil {
-				t.Fatal(err)
-			}
 			propose(10, func(i int, acked id.Sequence) meta.Command {
-				c := meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Acked: acked}
+				v := n.machine.View()
+				defer v.Close()
+				edit := pathedit.New(v.Entries(f), fmt.Sprint(version, d, i))
 				for k := range 1000 {
 					p, e, _ := historyFile(d+10*i+k/100, k%100, version)
-					c.Changes = append(c.Changes, meta.Change{Op: meta.OpPut, Mask: meta.FieldsAll, Path: p, Base: head.Base(), Entry: e})
+					edit.Put(p, e.At(entry.Location{}))
 				}
-				return c
+				return meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Acked: acked, Changes: edit.Changes()}
 			})
 		}
 	}

@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // BenchmarkProposeApply measures metadata commits, from durable queuing until three voters have
@@ -119,17 +121,17 @@ func benchLane(b *testing.B, author *node, f id.Folder, commits, puts, ahead int
 			continue
 		}
 		tx := lane.Begin()
-		cmd := meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Acked: done, Changes: make([]meta.Change, puts)}
+		cmd := meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Acked: done, Changes: make([]entry.Change, puts)}
 		for k := range cmd.Changes {
 			n := i*puts + k
 			sum := id.Sum(fmt.Append(nil, n))
-			ch := meta.Change{Op: meta.OpPut, Path: id.Path(fmt.Sprintf("src-%d/file-%d.go", n/1000, n)), Mask: meta.FieldsAll,
-				Entry: meta.Entry{Kind: meta.File, Mode: 0o644, Size: int64(n), MTime: 1_700_000_000_000_000_000 + int64(n)*1_234_567, Content: sum}}
-			cmd.Changes[k] = ch
-			batch.Put(f, ch.Path, local.Row{
-				Stat:  vfs.Stat{Kind: vfs.File, Size: ch.Entry.Size, MTime: ch.Entry.MTime, CTime: ch.Entry.MTime, Ino: uint64(n + 1), Mode: 0o644},
-				Entry: ch.Entry, Base: meta.Base{Own: tx.Sequence()},
-			}, nil)
+			file := meta.Entry{Kind: meta.File, Mode: 0o644, Size: int64(n), MTime: 1_700_000_000_000_000_000 + int64(n)*1_234_567, Content: sum}
+			row := local.Row{
+				ID: entry.ID(sum[:]), Version: entry.VersionID(sum[16:]), Entry: file.At(entry.Location{Name: fmt.Sprintf("file-%d.go", n)}),
+				Stat: vfs.Stat{Kind: vfs.File, Size: file.Size, MTime: file.MTime, CTime: file.MTime, Ino: uint64(n + 1), Mode: 0o644},
+			}
+			cmd.Changes[k] = entry.Change{ID: row.ID, Version: row.Version, New: row.Entry}
+			batch.Update(f, reconcile.Update{Path: id.Path(row.Name), New: row})
 		}
 		if err := tx.Commit(batch, cmd); err != nil {
 			return err
