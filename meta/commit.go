@@ -107,6 +107,12 @@ func (c *commit) transact(changes []entry.Change) error {
 	if err != nil {
 		return err
 	}
+	// Rolling back to when an entry was forgotten must not delete its files.
+	for i, v := range result.Versions {
+		if v.State == entry.Deleted && c.base.At(v.ID, c.header.Target).State == entry.Forgotten {
+			result.Versions[i].State = entry.Forgotten
+		}
+	}
 	return c.write(result)
 }
 

@@ -168,7 +168,7 @@ func New(o Options) *Engine {
 	}
 	e.recovery = recovery.NewGuard(ws)
 	e.puller = pull.New(pull.Options{
-		Workspace: ws, Peers: o.Peers, Share: o.Share, ReceiveOnly: e.policy.ReceiveOnly,
+		Workspace: ws, Peers: o.Peers, Share: o.Share, Only: o.Only, ReceiveOnly: e.policy.ReceiveOnly,
 		Prefer:         func() []id.Node { return e.board.get().authors },
 		Propose:        e.proposeLateWrite,
 		Damaged:        e.recovery.Damaged,

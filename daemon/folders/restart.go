@@ -107,7 +107,7 @@ func (m *Manager) updateOnly(ctx context.Context, f id.Folder, cause error, old,
 		b := m.opts.Local.NewBatch()
 		b.SetSettings(f, next)
 		if old.Only != "" {
-			mapping.Kept = append(mapping.Kept, old.Only)
+			mapping.PreviousOnly = append(mapping.PreviousOnly, old.Only)
 			b.SetFolder(mapping)
 		}
 		return b.Commit(true)

@@ -84,7 +84,7 @@ func (mk *Marker) CheckReady(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if !ok || m.Diverged || m.Anew {
+		if !ok || m.Diverged || m.IndexLost {
 			return control.Errorf(control.CodeFailed, "%s: the folder at %s has not been compared with its history yet", op, m.Root).
 				WithHint("try again when `lockstep status %s` shows that it is in sync", f.Name)
 		}

@@ -105,7 +105,7 @@ func (h Dir) loadMappings(db *local.DB, log *slog.Logger) error {
 		if ok || initialized && folder.CheckRoot(f.Root, f.ID) != nil {
 			continue
 		}
-		b.SetFolder(local.Folder{ID: f.ID, Root: f.Root, Anew: true})
+		b.SetFolder(local.Folder{ID: f.ID, Root: f.Root, IndexLost: true})
 		b.SetSettings(f.ID, f.Settings)
 	}
 	if b.Empty() {

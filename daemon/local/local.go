@@ -192,11 +192,10 @@ type Folder struct {
 	Diverged bool `json:"diverged,omitempty"`
 	// Ahead is set with Diverged if the new history is a prefix of the old one.
 	Ahead bool `json:"ahead,omitempty"`
-	// Kept are the patterns of what was kept here before: what they leave out and is
-	// kept now has not been compared with history yet. The newest comes last.
-	Kept []string `json:"kept,omitempty"`
-	// Anew: what was recorded of the disk is lost, and has to be found out again.
-	Anew bool `json:"anew,omitempty"`
+	// PreviousOnly lists earlier "only" settings, until the paths that they excluded have been adopted.
+	PreviousOnly []string `json:"previous_only,omitempty"`
+	// IndexLost is true until the synced tree has been rebuilt from the disk.
+	IndexLost bool `json:"index_lost,omitempty"`
 }
 
 // Folders returns the mappings.

@@ -14,7 +14,7 @@ import (
 // FuzzNotes reads damaged notes on a folder: what can be read can be written, and is the same then.
 func FuzzNotes(f *testing.F) {
 	for _, s := range []string{
-		`{"id":"f0010000000000000000000000000000","root":"/a","seen":12,"behind":true,"kept":["*.o"]}`, `{"mode":"receive","on_disk":12}`,
+		`{"id":"f0010000000000000000000000000000","root":"/a","seen":12,"behind":true,"previous_only":["*.o"]}`, `{"mode":"receive","on_disk":12}`,
 		`{"since":"2026-11-25T13:00:00.000000005Z","deletes":8}`, `{"boot":"b","firm":3,"cut":-1}`, `{"is":"","found":"2026-11-25T13:00:00+01:00"}`,
 	} {
 		f.Add([]byte(s))

@@ -46,15 +46,15 @@ func (b *Batch) SetSettings(f id.Folder, s Settings) {
 	b.b.Set(folderKey(keySettings, f), v)
 }
 
-// Held says that deletions of a folder wait for the user.
+// Held describes deletions that await approval.
 type Held struct {
 	Since time.Time `json:"since"`
-	// Deletes were missing of so many Paths at that time.
+	// Deletes counts the missing files and symlinks, out of a total of Paths.
 	Deletes int `json:"deletes"`
 	Paths   int `json:"paths"`
 }
 
-// Held returns what SetHeld kept of a folder.
+// Held returns a folder's held deletions, if it has any.
 func (d *DB) Held(f id.Folder) (h Held, ok bool, err error) {
 	v, ok, err := d.kv.Get(folderKey(keyHeld, f))
 	if err != nil || !ok {
@@ -66,7 +66,7 @@ func (d *DB) Held(f id.Folder) (h Held, ok bool, err error) {
 	return h, true, nil
 }
 
-// SetHeld keeps that deletions are held.
+// SetHeld records that deletions are held.
 func (b *Batch) SetHeld(f id.Folder, h Held) {
 	v, err := json.Marshal(h)
 	if err != nil {
@@ -75,7 +75,7 @@ func (b *Batch) SetHeld(f id.Folder, h Held) {
 	b.b.Set(folderKey(keyHeld, f), v)
 }
 
-// DropHeld forgets that.
+// DropHeld undoes SetHeld.
 func (b *Batch) DropHeld(f id.Folder) { b.b.Delete(folderKey(keyHeld, f)) }
 
 // Begun reports whether Begin was ever committed: the store is not one that was made anew.

@@ -113,8 +113,11 @@ func (p *localPlanner) examine(path id.Path) *site {
 	if st.Kind == vfs.Absent || !p.includes(path, KindOf(st)) {
 		return at
 	}
-	if !at.occupant.Exists() && p.local.Ignored(path) && !p.committedAt(at, location).Exists() {
-		return at
+	if !at.occupant.Exists() && p.local.Ignored(path) {
+		// An ignored directory must not get a conflict name, which would expose its contents.
+		if v := p.committedAt(at, location); !v.Exists() || st.Kind == vfs.Dir && v.Kind != entry.Dir {
+			return at
+		}
 	}
 	p.identify(at, st)
 	p.read(at, location, st)

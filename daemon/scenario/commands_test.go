@@ -122,7 +122,7 @@ func (n *node) setOnly(ctx context.Context, patterns string) {
 	n.stop()
 	n.start(func(m *local.Folder) {
 		if old != "" {
-			m.Kept = append(m.Kept, old)
+			m.PreviousOnly = append(m.PreviousOnly, old)
 		}
 	})
 	must(n.engine.Compared(ctx))

@@ -17,24 +17,24 @@ import (
 // excluded. It does nothing unless the folder's mapping records one of those events.
 func Reindex(ctx context.Context, ws *workspace.Workspace, only *ignore.Only) error {
 	m, _, err := ws.Local.Folder(ws.ID)
-	if err != nil || len(m.Kept) == 0 && !m.Anew {
+	if err != nil || len(m.PreviousOnly) == 0 && !m.IndexLost {
 		return err
 	}
-	previous := make([]*ignore.Only, len(m.Kept))
-	for i, patterns := range m.Kept {
+	previous := make([]*ignore.Only, len(m.PreviousOnly))
+	for i, patterns := range m.PreviousOnly {
 		if previous[i], err = ignore.ParseOnly(patterns); err != nil {
 			return fmt.Errorf("read the previous \"only\" setting: %w", err)
 		}
 	}
 	a, err := Open(Options{Workspace: ws, Only: only, Tracked: func(p id.Path, isDir bool) bool {
-		return !m.Anew && !slices.ContainsFunc(previous, func(o *ignore.Only) bool { return !o.Includes(p, isDir) })
+		return !m.IndexLost && !slices.ContainsFunc(previous, func(o *ignore.Only) bool { return !o.Includes(p, isDir) })
 	}})
 	if err != nil {
 		return err
 	}
 	defer a.Close()
 	report, err := a.Compare(ctx)
-	if err == nil && m.Anew {
+	if err == nil && m.IndexLost {
 		ws.Log.Warn("the local index was lost; rebuilding it from the files on disk", "equal", report.Equal.Count, "differ", report.Different.Count)
 		err = a.adoptOwnEdits()
 	}
@@ -44,7 +44,7 @@ func Reindex(ctx context.Context, ws *workspace.Workspace, only *ignore.Only) er
 	if err := cmp.Or(ws.Chunks.Sync(ctx), failpoint.Hit("folder/widened")); err != nil {
 		return err
 	}
-	m.Kept, m.Anew = nil, false
+	m.PreviousOnly, m.IndexLost = nil, false
 	b := ws.Local.NewBatch()
 	b.SetFolder(m)
 	return b.Commit(true)

@@ -111,6 +111,8 @@ func (p *Puller) obstacle(f vfs.FS, t *task) *reason.Reason {
 			return inaccessible(f, path)
 		case st.Kind == vfs.Other:
 			return reason.New(reason.SpecialFileInWay)
+		case st.Kind != vfs.Absent && !t.Old.Exists() && !p.opts.Only.Includes(path, st.Kind == vfs.Dir):
+			return reason.New(reason.ExcludedFilesInWay)
 		}
 	}
 	if t.Kind != reconcile.Move && t.previous().Old.Stat.Kind != vfs.Absent {

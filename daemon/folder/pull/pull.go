@@ -22,6 +22,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
 // Options configures a Puller.
@@ -40,6 +41,8 @@ type Options struct {
 	Damaged func(ctx context.Context, f materialize.DisplacedFile, h vfs.Handle) (bool, error)
 	// HasOnlyIgnored reports whether a directory contains ignored files and nothing else.
 	HasOnlyIgnored func(vfs.FS, id.Path) bool
+	// Only, if set, selects the paths that this node syncs.
+	Only *ignore.Only
 }
 
 // State is the outcome of an operation.
