@@ -88,7 +88,7 @@ func (s *simulation) act(n *node) {
 	to := s.randomDir(d).Join(pick(s, []string{"a", "b", "c", "a~"}))
 	from := pick(s, append(d.paths(), to))
 	source, target := d.files[from], d.stat(to)
-	action := pick(s, strings.Fields("mkdir mkdir save save save same edit edit move move move swap remove chmod"))
+	action := pick(s, strings.Fields("mkdir mkdir save save save same edit edit move move move copy swap remove chmod"))
 	switch {
 	case action == "mkdir" && target.Kind == vfs.Absent:
 		d.create(to, vfs.Dir, 0)
@@ -105,6 +105,12 @@ func (s *simulation) act(n *node) {
 	case action == "move" && !to.Within(from) && !from.Within(to):
 		s.remove(d, to)
 		d.rename(from, to)
+	case action == "copy" && !to.Within(from) && target.Kind == vfs.Absent: // a move in two steps
+		for _, p := range d.within(from) {
+			d.create(p.Rebase(from, to), d.files[p].Kind, d.files[p].content)
+		}
+		n.ingest()
+		maps.DeleteFunc(d.files, func(p id.Path, _ *file) bool { return p.Within(from) })
 	case action == "swap" && !to.Within(from) && !from.Within(to) && target.Kind != vfs.Absent:
 		d.rename(from, "swap")
 		d.rename(to, from)

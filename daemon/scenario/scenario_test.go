@@ -21,7 +21,6 @@ import (
 
 var (
 	lineTimeout = flag.Duration("line-timeout", 20*time.Second, "time limit for one line of a scenario")
-	strict      = flag.Bool("strict", false, "do not skip known failures")
 
 	alternatives = regexp.MustCompile(`\{[^{}]*\}`)
 	token        = regexp.MustCompile(`"(\\.|[^"\\])*"|;|[^\s;]+`)
@@ -88,11 +87,9 @@ func run(t *testing.T, script string) {
 	lines := strings.Split(script, "\n")
 	for i, line := range lines {
 		switch {
-		case line == "known-failure" && !*strict:
-			t.Skip("known failure; run it with -strict")
 		case line == "requires linux" && runtime.GOOS != "linux", line == "requires non-root" && os.Geteuid() == 0:
 			t.Skip(line)
-		case line == "known-failure", line == "requires linux", line == "requires non-root":
+		case line == "requires linux", line == "requires non-root":
 		case line != "" && line[0] != '#':
 			if err := try(func() { c.runLine(line) }); err != nil {
 				t.Fatalf("\n%s\n^^^ %v\n\n%s", strings.Join(lines[:i+1], "\n"), err, c.dump())
