@@ -153,7 +153,7 @@ func TestUnfinishedSweepIsDue(t *testing.T) {
 	fx.Commit("put f one", "put g one")
 	fx.Commit("put f two", "put g two")
 	fx.Do(meta.PruneCmd{Folder: fx.Folder, Drop: []meta.RevisionRange{{First: 1, Last: 1}}, DeferSweep: true})
-	for i, until := range []meta.Position{{}, {Revision: 2, Path: "g"}, {Revision: 3}} {
+	for i, until := range []meta.Position{{}, fx.Position("g", 2), {Revision: 3}} {
 		fx.Do(meta.PruneCmd{Folder: fx.Folder, SweepUntil: until})
 		if due, err := fx.duePolicies(fx.Now); err != nil || len(due) != 1-i/2 {
 			t.Errorf("swept until %v: %d folders are due, %v", until, len(due), err)

@@ -346,7 +346,7 @@ func TestLogSample(t *testing.T) {
 	}
 	want := []string{
 		"rename a <- z", "rename z <- e", "create e/000, create e/001", "modify last", "rename last <- top",
-		"rename top <- e/a, create e/c", "rename e <- d", "modify d/a, delete f", "create d, create d/a",
+		"create e/c, rename top <- e/a", "rename e <- d", "modify d/a, delete f", "create d, create d/a",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

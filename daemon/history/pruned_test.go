@@ -200,7 +200,7 @@ func TestLeaseCoversUnsweptVersions(t *testing.T) {
 	if err != nil || len(scopes) != 1 {
 		t.Fatal(scopes, err)
 	}
-	for i, until := range []meta.Position{{}, {Revision: 2, Path: "g"}, {Revision: 3}} {
+	for i, until := range []meta.Position{{}, fx.Position("g", 2), {Revision: 3}} {
 		fx.Do(meta.PruneCmd{Folder: fx.Folder, SweepUntil: until})
 		v := fx.Machine.View()
 		pruned, err := scopes[0].pruned(v)

@@ -128,7 +128,7 @@ func TestShow(t *testing.T) {
 	}{
 		{"", number(1), 0, []string{"create d", "create d/a", "create d/b", "create f"}},
 		{"", number(2), 0, []string{"modify d/a", "delete f"}},
-		{"", control.Rev{Kind: control.RevTag, Text: "v3"}, 0, []string{"rename e <- d", "rename e/a <- d/a carried", "rename e/b <- d/b carried"}},
+		{"", control.Rev{Kind: control.RevTag, Text: "v3"}, 0, []string{"rename e <- d"}},
 		{"", number(4), 0, []string{"create e/c", "rename top <- e/a"}},
 		{"", number(5), 0, []string{"rename last <- top"}},
 		{"", headRev, 0, []string{"modify last"}},
@@ -311,16 +311,21 @@ func TestRollbackMatchesDryRun(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			out := fx.Do(meta.RollbackCmd{Folder: fx.Folder, Path: path, Target: c.Revision, TargetHash: c.Hash.Prefix()})
+			fx.Do(meta.RollbackCmd{Folder: fx.Folder, Path: path, Target: c.Revision, TargetHash: c.Hash.Prefix()})
 			var done []string
-			if out.Revision != 0 {
-				_, done = fx.show("", number(uint64(out.Revision)), 0)
+			v = fx.Machine.View()
+			err = v.Compare(fx.Folder, "", id.Revision(res.Previous), id.Revision(res.Previous+1), func(_, x meta.Version) error {
+				done = append(done, string(x.Path))
+				return nil
+			})
+			if err := errors.Join(err, v.Close()); err != nil {
+				t.Fatal(err)
 			}
 			var n uint64
 			for _, x := range res.Counts {
 				n += x
 			}
-			if len(done) != len(listed) || n != res.Changes || int(n) != len(listed) {
+			if !slices.Equal(done, listed) || n != res.Changes || int(n) != len(listed) {
 				t.Errorf("rollback %q to %d: listed %q (%d, counts %v), did %q", path, target, listed, res.Changes, res.Counts, done)
 			}
 		}

@@ -143,7 +143,13 @@ func (s *changeScan) add(p Position) {
 }
 
 func (s *changeScan) flush() bool {
-	slices.SortStableFunc(s.pending, func(a, b *[2]Item) int { return cmp.Compare(a[1].Path, b[1].Path) })
+	path := func(c *[2]Item) id.Path {
+		if c[1].Path.Within(s.root) {
+			return c[1].Path
+		}
+		return c[0].Path
+	}
+	slices.SortStableFunc(s.pending, func(a, b *[2]Item) int { return cmp.Compare(path(a), path(b)) })
 	for _, c := range s.pending {
 		if s.t.err != nil || !s.yield(c[0], c[1]) {
 			return false

@@ -190,6 +190,18 @@ func (f *Fixture) Write(path string, file chunks.File) meta.Outcome {
 	return f.Edit(func(e *pathedit.Editor) { e.Put(id.Path(path), Put("", file).New) })
 }
 
+// Position returns the position at revision r of the entry that is now at p.
+func (f *Fixture) Position(p id.Path, r id.Revision) meta.Position {
+	f.T.Helper()
+	v := f.Machine.View()
+	defer v.Close()
+	x, _, err := v.At(f.Folder, p, ^id.Revision(0))
+	if err != nil {
+		f.T.Fatal(err)
+	}
+	return meta.Position{Revision: r, ID: x.ID}
+}
+
 // Prune prunes the revisions from first to last inclusive.
 func (f *Fixture) Prune(first, last uint64) {
 	f.T.Helper()
