@@ -397,7 +397,7 @@ func (m *Manager) add(f id.Folder, name, root string, set local.Settings) error 
 		b.SetSettings(f, set)
 	}
 	// Ensure that replay after a crash reaches the folder's creation.
-	b.Committed(f, m.opts.Machine.AppliedIndex())
+	b.SetCommitted(f, m.opts.Machine.AppliedIndex())
 	if err := b.Commit(true); err != nil {
 		return err
 	}

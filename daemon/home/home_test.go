@@ -171,7 +171,7 @@ func TestGoldenMappings(t *testing.T) {
 	h := Dir(t.TempDir())
 	db := localStore(t)
 	b := db.NewBatch()
-	b.Begin()
+	b.SetInitialized()
 	for f, set := range want {
 		root := "/home/a/docs"
 		if f[15] == 2 {

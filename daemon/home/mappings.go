@@ -77,7 +77,7 @@ func (h Dir) readMappings() (mappings, error) {
 // receives those whose root still has a marker. An unreadable file is an error only if the
 // store is new.
 func (h Dir) loadMappings(db *local.DB, log *slog.Logger) error {
-	initialized, err := db.Begun()
+	initialized, err := db.Initialized()
 	if err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (h Dir) loadMappings(db *local.DB, log *slog.Logger) error {
 	}
 	b := db.NewBatch()
 	if !initialized {
-		b.Begin()
+		b.SetInitialized()
 	}
 	for _, f := range m.Folders {
 		_, ok, err := db.Folder(f.ID)

@@ -11,7 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// Batch collects changes that become visible, and durable if asked, together.
+// Batch is a set of changes that are applied atomically.
 type Batch struct {
 	d         *DB
 	b         *kv.Batch
@@ -26,26 +26,26 @@ func (d *DB) NewBatch() *Batch {
 	return &Batch{d: d, b: d.kv.NewBatch(), written: map[string]struct{}{}, dirty: dirtyFolders{}}
 }
 
-// SetDisplaced records that a numbered file was displaced to the path kept.
-func (b *Batch) SetDisplaced(f id.Folder, kept id.Path, file uint64) {
-	b.b.Set(displacedKey(f, kept), binary.BigEndian.AppendUint64(nil, file))
-	b.setFile(f, entry.Root, kept, file)
+// SetDisplaced records that a numbered file was replaced or removed, and is now at p.
+func (b *Batch) SetDisplaced(f id.Folder, p id.Path, file uint64) {
+	b.b.Set(displacedKey(f, p), binary.BigEndian.AppendUint64(nil, file))
+	b.setFile(f, entry.Root, p, file)
 }
 
 // DropDisplaced forgets a displaced file and its number.
-func (b *Batch) DropDisplaced(f id.Folder, kept id.Path, file uint64) {
-	b.b.Delete(displacedKey(f, kept))
+func (b *Batch) DropDisplaced(f id.Folder, p id.Path, file uint64) {
+	b.b.Delete(displacedKey(f, p))
 	if file != 0 {
 		b.DropFile(file)
 	}
 }
 
-// SetLateWrite records the hash of a displaced file whose content was queued as a change.
-func (b *Batch) SetLateWrite(f id.Folder, kept id.Path, content id.Digest) {
-	b.b.Set(lateWriteKey(f, kept), content[:])
+// SetLateWrite records that new content of the displaced file at p has been queued.
+func (b *Batch) SetLateWrite(f id.Folder, p id.Path, content id.Digest) {
+	b.b.Set(lateWriteKey(f, p), content[:])
 }
 
-// PruneLateWrites forgets the late writes of all displaced files except those in keep.
+// PruneLateWrites deletes the records of SetLateWrite, except for the paths in keep.
 func (b *Batch) PruneLateWrites(f id.Folder, keep map[id.Path]bool) (err error) {
 	prefix := folderKey(keyLateWrite, f)
 	it, err := b.d.kv.Iter(prefix, kv.PrefixEnd(prefix))
@@ -61,18 +61,18 @@ func (b *Batch) PruneLateWrites(f id.Folder, keep map[id.Path]bool) (err error) 
 	return nil
 }
 
-// DropFile forgets where the file with a number is.
+// DropFile deletes the path of a numbered file.
 func (b *Batch) DropFile(file uint64) { b.b.Delete(fileKey(file)) }
 
-// SetFilePath notes where the file with a number is, before a row names it.
+// SetFilePath records the path of a numbered file that has no row yet.
 func (b *Batch) SetFilePath(f id.Folder, p id.Path, file uint64) { b.setFile(f, entry.Root, p, file) }
 
-// Committed keeps, for a folder, a log index that is committed. See DB.Committed.
-func (b *Batch) Committed(f id.Folder, n uint64) {
+// SetCommitted records a committed log index that a folder's rows depend on. See DB.Committed.
+func (b *Batch) SetCommitted(f id.Folder, n uint64) {
 	b.b.Set(committedKey(f), binary.BigEndian.AppendUint64(nil, n))
 }
 
-// Enqueue adds a proposal to the queue; its sequence is used up for good.
+// Enqueue adds a proposal to the queue. Its sequence number is never used again.
 func (b *Batch) Enqueue(it Item) {
 	b.b.Set(queueKey(it.Lane, it.Sequence), it.Body)
 	b.b.Set(laneKey(it.Lane), binary.BigEndian.AppendUint64(nil, uint64(it.Sequence)))
@@ -81,7 +81,7 @@ func (b *Batch) Enqueue(it Item) {
 // Dequeue removes a proposal whose outcome this node has applied.
 func (b *Batch) Dequeue(lane id.Folder, s id.Sequence) { b.b.Delete(queueKey(lane, s)) }
 
-// SetFolder keeps the mapping of a folder.
+// SetFolder stores a folder's mapping.
 func (b *Batch) SetFolder(f Folder) { setFolder(b.b, f) }
 
 func setFolder(b *kv.Batch, f Folder) {
@@ -92,8 +92,7 @@ func setFolder(b *kv.Batch, f Folder) {
 	b.Set(folderKey(keyFolder, f.ID), v)
 }
 
-// DropFolder forgets a folder: its mapping and every record of its paths. The
-// queue stays, for what was proposed is under way.
+// DropFolder deletes all records of a folder except its queued proposals.
 func (b *Batch) DropFolder(f id.Folder) {
 	for _, kind := range []byte{keyFolder, keyRow, keyLocation, keyInode, keyDisplaced, keyJournal, keyLateWrite, keySettings, keyHeld, keyDisk, keyUndo, keyCorrupt} {
 		prefix := folderKey(kind, f)

@@ -4,17 +4,13 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-func benchIndexRow(n int) Row {
-	return Row{
-		Base:  meta.Base{Revision: 7, Hash: [8]byte{1}},
-		Entry: meta.Entry{Kind: meta.File, Mode: 0o644, Size: int64(n), MTime: int64(n), Content: id.Sum(fmt.Append(nil, n))},
-		Stat:  vfs.Stat{Kind: vfs.File, Mode: 0o644, Size: int64(n), MTime: int64(n), CTime: int64(n), Ino: uint64(n + 1)},
-	}
+func benchUpdate(n int) reconcile.Update {
+	return reconcile.Update{New: newRow(benchPath(n), entry.File, uint64(n+1))}
 }
 
 func benchPath(n int) id.Path { return id.Path(fmt.Sprintf("dir-%03d/file-%06d.go", n/1000, n)) }
@@ -34,8 +30,9 @@ func benchIndex(b *testing.B) (*DB, id.Folder) {
 	f := id.Folder{1}
 	for n := 0; n < 100_000; {
 		batch := d.NewBatch()
+		batch.Update(f, reconcile.Update{New: newRow(benchPath(n).Dir(), entry.Dir, 0)})
 		for range 1000 {
-			batch.Put(f, benchPath(n), benchIndexRow(n), nil)
+			batch.Update(f, benchUpdate(n))
 			n++
 		}
 		if err := batch.Commit(false); err != nil {
@@ -45,7 +42,7 @@ func benchIndex(b *testing.B) (*DB, id.Folder) {
 	return d, f
 }
 
-// BenchmarkIndexGet looks the rows of paths up, in the order of a scan and at random.
+// BenchmarkIndexGet looks up paths in scan order and in random order.
 func BenchmarkIndexGet(b *testing.B) {
 	d, f := benchIndex(b)
 	for name, step := range map[string]int{"inorder": 1, "random": 61_803} {
@@ -68,7 +65,7 @@ func BenchmarkIndexPut(b *testing.B) {
 		batch := d.NewBatch()
 		for k := range 1000 {
 			n := (i*1000 + k) % 100_000
-			batch.Put(f, benchPath(n), benchIndexRow(n), nil)
+			batch.Update(f, benchUpdate(n))
 		}
 		if err := batch.Commit(false); err != nil {
 			b.Fatal(err)

@@ -42,8 +42,7 @@ func queueKey(lane id.Folder, s id.Sequence) []byte {
 
 func lateWriteKey(f id.Folder, p id.Path) []byte { return append(folderKey(keyLateWrite, f), p...) }
 
-// committedName is where log indexes known to be committed are kept: by itself the
-// node's, with a folder's ID behind it that folder's.
+// committedName prefixes the keys of committed log indexes: one for the node and one per folder.
 const committedName = "committed"
 
 func committedKey(f id.Folder) []byte { return miscKey(committedName + "/" + f.String()) }

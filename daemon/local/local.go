@@ -23,14 +23,14 @@ type DB struct {
 	// dirs maps a dirKey to an entry.ID. It is replaced when any directory is moved or deleted.
 	dirs atomic.Pointer[sync.Map]
 
-	replicationMu sync.Mutex // held while what is to be taken over changes
+	replicationMu sync.Mutex // serializes changes to replication requests
 
 	dirtyMu  sync.Mutex
 	dirty    dirtyFolders
 	lastUndo atomic.Uint64 // orders the undo log
 }
 
-// Options of Open.
+// Options configures Open.
 type Options struct {
 	InMemory bool   // for tests
 	FS       vfs.FS // replaces the filesystem, for simulations
@@ -41,7 +41,7 @@ type Options struct {
 	MemtableBytes uint64 // see kv.Options; for simulations
 }
 
-// Open opens the store in dir and makes it if there is none.
+// Open opens the store in dir, and creates it if necessary.
 func Open(dir string, o Options) (*DB, error) {
 	k, err := kv.Open(dir, kv.Options{InMemory: o.InMemory, FS: o.FS, Log: o.Log, Fatal: o.Fatal, OnCorruption: o.Damaged, MemtableBytes: o.MemtableBytes})
 	if err != nil {
@@ -59,7 +59,7 @@ func Open(dir string, o Options) (*DB, error) {
 		if fs == nil {
 			fs = vfs.Default
 		}
-		if err := d.countOpening(fs, dir); err != nil {
+		if err := d.countOpen(fs, dir); err != nil {
 			return nil, errors.Join(fmt.Errorf("open local index: %w", err), k.Close())
 		}
 	}
@@ -69,7 +69,7 @@ func Open(dir string, o Options) (*DB, error) {
 	return d, nil
 }
 
-// KV is the store itself, for the chunk index beside the rows of this package.
+// KV returns the underlying store, which also holds the chunk index.
 func (d *DB) KV() *kv.DB { return d.kv }
 
 // Close closes the store.
@@ -78,8 +78,7 @@ func (d *DB) Close() error { return d.kv.Close() }
 // NewFile returns a file number that was never used before.
 func (d *DB) NewFile() uint64 { return d.nextFile.Add(1) }
 
-// lastFile is the highest file number handed out and kept. Numbers that were
-// handed out and never kept name nothing, so they may come again.
+// lastFile returns the highest stored file number. Numbers that were never stored may be reused.
 func (d *DB) lastFile() (uint64, error) {
 	v, ok, err := d.kv.Get(miscKey("last-file"))
 	if err != nil || !ok || len(v) != 8 {
@@ -88,16 +87,16 @@ func (d *DB) lastFile() (uint64, error) {
 	return binary.BigEndian.Uint64(v), nil
 }
 
-// DisplacedFile returns the number of the displaced file at a kept path, 0 if it has none.
-func (d *DB) DisplacedFile(f id.Folder, kept id.Path) (uint64, error) {
-	v, ok, err := d.kv.Get(displacedKey(f, kept))
+// DisplacedFile returns the number of the displaced file at p, or 0 if it has none.
+func (d *DB) DisplacedFile(f id.Folder, p id.Path) (uint64, error) {
+	v, ok, err := d.kv.Get(displacedKey(f, p))
 	if err != nil || !ok || len(v) != 8 {
 		return 0, err
 	}
 	return binary.BigEndian.Uint64(v), nil
 }
 
-// DisplacedFiles returns the numbers of the folder's displaced files, by their kept paths.
+// DisplacedFiles returns the numbers of a folder's displaced files by path.
 func (d *DB) DisplacedFiles(f id.Folder) (out map[id.Path]uint64, err error) {
 	prefix := folderKey(keyDisplaced, f)
 	it, err := d.kv.Iter(prefix, kv.PrefixEnd(prefix))
@@ -114,9 +113,9 @@ func (d *DB) DisplacedFiles(f id.Folder) (out map[id.Path]uint64, err error) {
 	return out, nil
 }
 
-// LateWrite returns the hash that SetLateWrite recorded for a displaced file, or zero.
-func (d *DB) LateWrite(f id.Folder, kept id.Path) (content id.Digest, err error) {
-	v, ok, err := d.kv.Get(lateWriteKey(f, kept))
+// LateWrite returns the hash that was last proposed for the displaced file at p, or zero.
+func (d *DB) LateWrite(f id.Folder, p id.Path) (content id.Digest, err error) {
+	v, ok, err := d.kv.Get(lateWriteKey(f, p))
 	if err == nil && ok && len(v) == len(content) {
 		copy(content[:], v)
 	}
@@ -127,7 +126,7 @@ func (d *DB) LateWrite(f id.Folder, kept id.Path) (content id.Digest, err error)
 type Item struct {
 	Lane     id.Folder
 	Sequence id.Sequence
-	// Body is the marshalled meta.Body, sent as it is.
+	// Body is an encoded meta.Body.
 	Body []byte
 }
 
@@ -163,7 +162,7 @@ func (d *DB) Lanes() (out []id.Folder, err error) {
 		if err := it.Close(); err != nil || !found {
 			return out, err
 		}
-		// Past the lane's own entries, however many they are.
+		// Skip the rest of the lane.
 		lo = kv.PrefixEnd(folderKey(keyQueue, out[len(out)-1]))
 	}
 }
@@ -181,11 +180,6 @@ func (d *DB) LastSequence(lane id.Folder) (id.Sequence, error) {
 type Folder struct {
 	ID   id.Folder `json:"id"`
 	Root string    `json:"root"` // absolute path on this machine
-	// Seen is the newest revision that was compared with the whole disk; Behind
-	// says that paths of it were left for later, so that a restart compares all.
-	Seen   id.Revision `json:"seen"`
-	Hash   id.Digest   `json:"hash"`
-	Behind bool        `json:"behind"`
 	// Moved is true if the user has moved or copied the root, and the rows do not reflect that yet.
 	Moved bool `json:"moved,omitempty"`
 	// Diverged is true if the history was replaced, and the rows have not been compared with it yet.
@@ -198,7 +192,7 @@ type Folder struct {
 	IndexLost bool `json:"index_lost,omitempty"`
 }
 
-// Folders returns the mappings.
+// Folders returns all folders on this node.
 func (d *DB) Folders() (out []Folder, err error) {
 	it, err := d.kv.Iter([]byte{keyFolder}, []byte{keyFolder + 1})
 	if err != nil {
@@ -215,14 +209,14 @@ func (d *DB) Folders() (out []Folder, err error) {
 	return out, nil
 }
 
-// Members returns what SetMembers kept.
+// Members returns the value of the last SetMembers.
 func (d *DB) Members() ([]byte, error) {
 	v, _, err := d.kv.Get(miscKey("members"))
 	return v, err
 }
 
-// SetMembers keeps the cluster's members as the caller encodes them: they must be
-// known at a start before the replicated state is, or nobody could send that.
+// SetMembers durably stores an encoded list of members. A node needs it to accept connections before
+// it has the replicated state.
 func (d *DB) SetMembers(data []byte) error {
 	b := d.kv.NewBatch()
 	b.Set(miscKey("members"), data)
@@ -245,8 +239,8 @@ func (d *DB) Committed() (last uint64, err error) {
 	return last, nil
 }
 
-// SetCommitted keeps a log index that is committed, durable with the next synced
-// batch. One goroutine calls it, with growing numbers.
+// SetCommitted records a committed log index, which is durable after the next Sync. Calls must not be
+// concurrent, and n must not decrease.
 func (d *DB) SetCommitted(n uint64) error {
 	b := d.kv.NewBatch()
 	b.Set(miscKey(committedName), binary.BigEndian.AppendUint64(nil, n))

@@ -1,17 +1,13 @@
 package local
 
 import (
-	"fmt"
-	"maps"
-	"reflect"
+	"errors"
 	"slices"
 	"testing"
 
-	"pgregory.net/rapid"
-
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/vfs"
-	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 func open(t testing.TB) *DB {
@@ -31,150 +27,110 @@ func commit(t testing.TB, b *Batch) {
 	}
 }
 
-func drawRow(t *rapid.T) Row {
-	r := Row{
-		Base:  meta.Base{Own: id.Sequence(rapid.Uint64().Draw(t, "own")), Revision: id.Revision(rapid.Uint64().Draw(t, "rev"))},
-		Entry: meta.Entry{Kind: meta.Kind(rapid.IntRange(0, 3).Draw(t, "kind")), Mode: rapid.Uint32().Draw(t, "mode"), MTime: rapid.Int64().Draw(t, "mtime"), Size: rapid.Int64().Draw(t, "size"), Target: rapid.StringN(0, 20, 60).Draw(t, "target")},
-		Stat:  vfs.Stat{Kind: vfs.Kind(rapid.IntRange(0, 4).Draw(t, "skind")), Mode: rapid.Uint32().Draw(t, "smode"), Size: rapid.Int64().Draw(t, "ssize"), MTime: rapid.Int64().Draw(t, "smtime"), CTime: rapid.Int64().Draw(t, "ctime"), Ino: rapid.Uint64().Draw(t, "ino"), Dev: rapid.Uint64().Draw(t, "dev")},
-		Firm:  rapid.Bool().Draw(t, "firm"),
-		File:  rapid.Uint64().Draw(t, "file"),
+func check(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
 
-		Unpacked: rapid.Bool().Draw(t, "unpacked"),
+func idOf(p id.Path) entry.ID {
+	if p == "" {
+		return entry.Root
 	}
-	copy(r.Base.Hash[:], rapid.SliceOfN(rapid.Byte(), 8, 8).Draw(t, "hash"))
-	if rapid.Bool().Draw(t, "content") {
-		r.Entry.Content = id.Sum([]byte("c"))
-	}
-	if rapid.Bool().Draw(t, "manifest") {
-		r.Entry.Manifest = id.Sum([]byte("m"))
-	}
+	sum := id.Sum([]byte(p))
+	return entry.ID(sum[:])
+}
+
+// newRow returns a row whose inode and file number are n.
+func newRow(p id.Path, kind entry.Kind, n uint64) (r Row) {
+	r.ID, r.Kind, r.Parent, r.Name = idOf(p), kind, idOf(p.Dir()), p.Base()
+	r.Stat.Ino, r.File, r.Fsynced = n, n, true
 	return r
 }
 
-func TestRowRoundTrip(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		r := drawRow(t)
-		got, err := decodeRow(r.encode())
-		if err != nil || got != r {
-			t.Fatalf("got %+v, %v; want %+v", got, err, r)
-		}
-	})
-}
-
-func FuzzDecodeRow(f *testing.F) {
-	f.Add(Row{}.encode())
-	f.Add(Row{Entry: meta.Entry{Kind: meta.File, Content: id.Sum(nil), Size: 3}, Stat: vfs.Stat{Ino: 7}}.encode())
-	f.Fuzz(func(t *testing.T, b []byte) {
-		r, err := decodeRow(b)
-		if err != nil {
-			return
-		}
-		if again, err := decodeRow(r.encode()); err != nil || again != r {
-			t.Fatalf("decoded %+v, encoded and decoded again %+v, %v", r, again, err)
-		}
-	})
-}
-
-func FuzzDecodePlacement(f *testing.F) {
-	for _, p := range goldenPlacements {
-		f.Add(p.encode())
+func apply(t *testing.T, d *DB, f id.Folder, updates ...reconcile.Update) {
+	t.Helper()
+	b := d.NewBatch()
+	for _, u := range updates {
+		b.Update(f, u)
 	}
-	f.Fuzz(func(t *testing.T, b []byte) {
-		p, err := decodePlacement("a", b)
-		if err != nil {
-			return
-		}
-		if again, err := decodePlacement("a", p.encode()); err != nil || again != p {
-			t.Fatalf("decoded %+v, encoded and decoded again %+v, %v", p, again, err)
-		}
-	})
+	commit(t, b)
 }
 
-// TestTreeRanges compares the ranges of keys with the plain definition, over
-// names that sort around the separators.
+// checkRow checks that every index leads to r.
+func checkRow(t *testing.T, d *DB, f id.Folder, p id.Path, r Row) {
+	t.Helper()
+	tree := d.Tree(f)
+	cached, _, err := d.Get(f, p)
+	for i, got := range []Row{cached, tree.Lookup(p), tree.Get(r.ID), tree.ByInode(r.Stat.Ino)} {
+		if got != r {
+			t.Errorf("lookup %d of %q: got %+v, want %+v", i, p, got, r)
+		}
+	}
+	_, got, _, pathErr := d.FilePath(r.File)
+	if check(t, errors.Join(err, pathErr, tree.Err())); got != p {
+		t.Errorf("file %d is at %q, want %q", r.File, got, p)
+	}
+}
+
 func TestTreeRanges(t *testing.T) {
-	d, f, g := open(t), id.Folder{1}, id.Folder{2}
-	paths := []id.Path{"a", "a/b", "a/b/c", "a-b", "a-b/x", "a.b", "ab", "ab/c", "a/\x01", "a/b\xff", "a/b\xff/z", "\xff", "\xff/y"}
-	b := d.NewBatch()
-	for i, p := range paths {
-		b.Put(f, p, Row{Entry: meta.Entry{Kind: meta.File}, File: uint64(i + 1)}, nil)
-		b.Put(g, p, Row{}, nil)
+	d, f := open(t), id.Folder{1}
+	paths := []id.Path{"a", "a/\x01", "a/b", "a/b/c", "a/b\xff", "a/b\xff/z", "a-b", "a-b/x", "ab", "\xff", "\xff/y"}
+	for _, p := range paths {
+		apply(t, d, f, reconcile.Update{New: newRow(p, entry.Dir, 0)})
+		apply(t, d, id.Folder{2}, reconcile.Update{New: newRow(p+"2", entry.Dir, 0)})
 	}
-	commit(t, b)
 	for _, dir := range append([]id.Path{""}, paths...) {
-		want := map[id.Path]bool{}
-		kids := map[string]bool{}
-		for _, p := range paths {
-			if p.Below(dir) {
-				want[p] = true
-			}
-			if p.Dir() == dir {
-				kids[p.Base()] = true
-			}
+		var got []id.Path
+		check(t, d.Below(f, dir, func(p id.Path, _ Row) error { got = append(got, p); return nil }))
+		if want := slices.DeleteFunc(slices.Clone(paths), func(p id.Path) bool { return !p.Below(dir) }); !slices.Equal(got, want) {
+			t.Errorf("below %q: got %q, want %q", dir, got, want)
 		}
-		got := map[id.Path]bool{}
-		if err := d.Below(f, dir, func(p id.Path, r Row) error {
-			if r.Entry.Kind != meta.File {
-				return fmt.Errorf("%q is of the other folder", p)
-			}
-			if !got[p.Dir()] && p.Dir() != dir && want[p.Dir()] {
-				return fmt.Errorf("%q came before its parent", p)
-			}
-			got[p] = true
-			return nil
-		}); err != nil {
-			t.Fatal(err)
-		}
-		if !reflect.DeepEqual(got, want) {
-			t.Errorf("below %q: got %v, want %v", dir, got, want)
-		}
-		gotKids := map[string]bool{}
-		if err := d.Children(f, dir, func(n string, _ Row) error { gotKids[n] = true; return nil }); err != nil {
-			t.Fatal(err)
-		}
-		if !reflect.DeepEqual(gotKids, kids) {
-			t.Errorf("children of %q: got %v, want %v", dir, gotKids, kids)
-		}
-		after := ""
-		for _, want := range append(slices.Sorted(maps.Keys(kids)), "") {
-			got := ""
-			if err := d.ChildrenAfter(f, dir, after, func(n string, _ Row) bool { got += n; return false }); err != nil || got != want {
-				t.Errorf("in %q after %q: %q, %v; want %q", dir, after, got, err, want)
-			}
-			after = want
+	}
+	tree := d.Tree(f)
+	all := slices.Collect(tree.All(entry.Location{}))
+	if len(all) != len(paths) {
+		t.Fatalf("got %d rows, want %d", len(all), len(paths))
+	}
+	for i, r := range all {
+		siblings := slices.DeleteFunc(slices.Clone(all[i+1:]), func(s Row) bool { return s.Parent != r.Parent })
+		if !slices.Equal(slices.Collect(tree.All(r.Location)), all[i+1:]) || !slices.Equal(slices.Collect(tree.ChildrenAfter(r.Parent, r.Name)), siblings) {
+			t.Errorf("wrong rows after %q", r.Name)
 		}
 	}
 }
 
-func TestInodeFollowsMove(t *testing.T) {
+func TestIndexesFollowUpdates(t *testing.T) {
 	d, f := open(t), id.Folder{1}
-	r := Row{Entry: meta.Entry{Kind: meta.File}, Stat: vfs.Stat{Kind: vfs.File, Ino: 9}}
-	b := d.NewBatch()
-	b.Put(f, "old", r, nil)
-	commit(t, b)
-	for _, putFirst := range []bool{true, false} {
-		from, to := id.Path("old"), id.Path("new")
-		if !putFirst {
-			from, to = to, from
-		}
-		b = d.NewBatch()
-		if putFirst {
-			b.Put(f, to, r, nil)
-			b.Delete(f, from, r)
-		} else {
-			b.Delete(f, from, r)
-			b.Put(f, to, r, nil)
-		}
-		commit(t, b)
-		if p, ok, err := d.ByInode(f, 9); p != to || !ok || err != nil {
-			t.Errorf("put first %v: inode 9 is at %q, %v, %v; want %q", putFirst, p, ok, err, to)
-		}
+	a, b, file := newRow("a", entry.Dir, 1), newRow("b", entry.Dir, 2), newRow("a/f", entry.File, 3)
+	apply(t, d, f, reconcile.Update{New: file}, reconcile.Update{New: a}, reconcile.Update{New: b})
+	checkRow(t, d, f, "a/f", file)
+
+	a2, b2 := a, b
+	a2.Name, b2.Name = "b", "a"
+	apply(t, d, f, reconcile.Update{Old: a, New: a2}, reconcile.Update{Old: b, New: b2})
+	checkRow(t, d, f, "a", b2)
+	checkRow(t, d, f, "b/f", file)
+	if _, ok, _ := d.Get(f, "a/f"); ok {
+		t.Error("the old path still has a row")
 	}
-	b = d.NewBatch()
-	b.Delete(f, "old", r)
-	commit(t, b)
-	if p, ok, _ := d.ByInode(f, 9); ok {
-		t.Errorf("inode 9 is still at %q after its path was deleted", p)
+
+	file.Parent = entry.ID{9}
+	check(t, d.Rebind(f, reconcile.Rebind{From: a.ID, To: file.Parent}))
+	checkRow(t, d, f, "b/f", file)
+
+	// Another entry takes over the name and the inode, in both orders.
+	for i := range 2 {
+		old := file
+		file.ID[0]++
+		updates := []reconcile.Update{{Old: old}, {New: file}}
+		apply(t, d, f, updates[i], updates[1-i])
+		checkRow(t, d, f, "b/f", file)
+	}
+	apply(t, d, f, reconcile.Update{Old: file})
+	if tree := d.Tree(f); tree.Get(file.ID).Exists() || tree.ByInode(3).Exists() || tree.Lookup("b/f").Exists() {
+		t.Error("a deleted row is still found")
 	}
 }
 
@@ -193,7 +149,7 @@ func TestQueueIsInOrderByLane(t *testing.T) {
 	if err := d.Queue(id.Folder{1}, 1, func(i Item) error { got = append(got, string(i.Body)); return nil }); err != nil {
 		t.Fatal(err)
 	}
-	if want := []string{"1", "256", "300"}; !reflect.DeepEqual(got, want) {
+	if want := []string{"1", "256", "300"}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
@@ -206,7 +162,7 @@ func TestFileNumbersAreNotReused(t *testing.T) {
 	}
 	n := d.NewFile()
 	b := d.NewBatch()
-	b.Put(id.Folder{1}, "a", Row{File: n}, nil)
+	b.SetFilePath(id.Folder{1}, "a", n)
 	commit(t, b)
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
@@ -216,7 +172,7 @@ func TestFileNumbersAreNotReused(t *testing.T) {
 	}
 	defer d.Close()
 	if m := d.NewFile(); m <= n {
-		t.Errorf("number %d came again after %d", m, n)
+		t.Errorf("number %d was reused after %d", m, n)
 	}
 	if f, p, ok, err := d.FilePath(n); f != (id.Folder{1}) || p != "a" || !ok || err != nil {
 		t.Errorf("file %d: %v %q %v %v", n, f, p, ok, err)

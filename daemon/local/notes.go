@@ -9,14 +9,14 @@ import (
 
 func noteKey(name string) []byte { return miscKey("note/" + name) }
 
-// Note returns what SetNote kept under a name, nil if nothing is.
+// Note returns the value that SetNote stored under a name, or nil.
 func (d *DB) Note(name string) ([]byte, error) {
 	v, _, err := d.kv.Get(noteKey(name))
 	return v, err
 }
 
-// SetNote keeps something small of the node's under a name; nil drops it. It is durable with
-// the next synced batch, or at once with sync.
+// SetNote stores a small value under a name, or deletes it if data is nil. Unless sync is true, the
+// change is durable only after the next Sync.
 func (d *DB) SetNote(name string, data []byte, sync bool) error {
 	b := d.kv.NewBatch()
 	if data == nil {
@@ -34,7 +34,7 @@ func (d *DB) NewHistory(n uint64) error { return d.newHistory(n, false) }
 // ShorterHistory is like NewHistory for a history that has only lost its end. See Folder.Ahead.
 func (d *DB) ShorterHistory(n uint64) error { return d.newHistory(n, true) }
 
-func (d *DB) newHistory(n uint64, own bool) (err error) {
+func (d *DB) newHistory(n uint64, prefix bool) (err error) {
 	b := d.kv.NewBatch()
 	defer func() {
 		if err != nil {
@@ -57,7 +57,7 @@ func (d *DB) newHistory(n uint64, own bool) (err error) {
 		return err
 	}
 	for _, f := range all {
-		f.Ahead = own && (f.Ahead || !f.Diverged)
+		f.Ahead = prefix && (f.Ahead || !f.Diverged)
 		f.Diverged = true
 		setFolder(b, f)
 	}

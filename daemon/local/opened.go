@@ -13,19 +13,18 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
-// openedName is a file beside the store's own that counts its openings, as rows of the store do: the last two openings
-// have one each. The row is durable before the file. So a store that lacks the newest has lost its log, and one that
-// lacks the one before has lost a table, to a manifest that is cut short or damaged at its end: it opens without it,
-// and nothing else would show that.
+// openedName is a file that counts how often the store was opened. Each of the last two opens also has
+// a key, which is durable before the file. A store without the newer key has lost its log, and one
+// without the older key has lost a table to a truncated manifest. Pebble reports neither.
 const openedName = "opened"
 
 func openedKey(n uint64) []byte { return miscKey(fmt.Sprintf("opened/%d", n%2)) }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// countOpening returns kv.ErrDamaged where the store is older than it was.
-func (d *DB) countOpening(fs vfs.FS, dir string) error {
-	told, err := readOpened(fs, fs.PathJoin(dir, openedName))
+// countOpen increments the count. It returns kv.ErrCorrupt if the store has lost durable writes.
+func (d *DB) countOpen(fs vfs.FS, dir string) error {
+	count, err := readOpened(fs, fs.PathJoin(dir, openedName))
 	if err != nil {
 		return err
 	}
@@ -40,8 +39,8 @@ func (d *DB) countOpening(fs vfs.FS, dir string) error {
 		}
 	}
 	last, before := max(rows[0], rows[1]), min(rows[0], rows[1])
-	if last < told || last > 0 && before != last-1 {
-		return fmt.Errorf("%w: the index was opened %d times, but has records of opens %d and %d", kv.ErrCorrupt, told, before, last)
+	if last < count || last > 0 && before != last-1 {
+		return fmt.Errorf("%w: the index was opened %d times, but has records of opens %d and %d", kv.ErrCorrupt, count, before, last)
 	}
 	b := d.kv.NewBatch()
 	b.Set(openedKey(last+1), binary.BigEndian.AppendUint64(nil, last+1))
@@ -56,7 +55,7 @@ func formatOpened(n uint64) string {
 	return fmt.Sprintf("%s%08x\n", s, crc32.Checksum([]byte(s), castagnoli))
 }
 
-// readOpened returns the count in the file, 0 where there is none, or a damaged one: then the store is believed.
+// readOpened returns the count in the file, or 0 if the file is missing or corrupt.
 func readOpened(fs vfs.FS, path string) (n uint64, err error) {
 	f, err := fs.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -75,7 +74,7 @@ func readOpened(fs vfs.FS, path string) (n uint64, err error) {
 	return n, nil
 }
 
-// writeOpened replaces the file. It is durable with its directory's next sync: until then the old count is lower.
+// writeOpened replaces the file. The rename need not be durable, because a lower count is harmless.
 func writeOpened(fs vfs.FS, dir string, n uint64) error {
 	path := fs.PathJoin(dir, openedName)
 	f, err := fs.Create(path+".tmp", vfs.WriteCategoryUnspecified)

@@ -11,8 +11,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
-// TestLostLog: a store whose newest log is gone is not taken for the one that it was; one that is sound is, also where
-// the count beside it is damaged.
+// TestLostLog checks that a lost log is detected, and that a corrupt count is ignored.
 func TestLostLog(t *testing.T) {
 	t.Parallel()
 	fs := vfs.NewMem()
@@ -51,11 +50,11 @@ func TestLostLog(t *testing.T) {
 		}
 	}
 	if err := again(); !errors.Is(err, kv.ErrCorrupt) {
-		t.Errorf("without its log: %v, want ErrDamaged", err)
+		t.Errorf("without its log: %v, want ErrCorrupt", err)
 	}
 }
 
-// TestOpenedAfterCrashes: whatever a crash leaves, at any moment of an opening too, is a sound store.
+// TestOpenedAfterCrashes checks that a crash during Open is never reported as corruption.
 func TestOpenedAfterCrashes(t *testing.T) {
 	t.Parallel()
 	rnd, lost := rand.New(rand.NewPCG(1, 2)), rand.New(rand.NewPCG(3, 4))

@@ -6,15 +6,15 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-func replicationNote(f id.Folder) string { return "takeover/" + f.String() }
+func replicationNote(f id.Folder) string { return "replicate/" + f.String() }
 
-// RequestReplication notes, durably, that newest versions of a folder which a node has made are to be packed here.
+// RequestReplication durably requests that the current versions written by a node be packed here.
 func (d *DB) RequestReplication(f id.Folder, from id.Node) error {
-	// Again, where that is noted: what is under way may be past some files.
+	// A duplicate is kept, because a pass in progress may already have skipped some files.
 	return d.updateReplication(f, func(now []id.Node) []id.Node { return append(now, from) })
 }
 
-// ReplicationRequests returns what RequestReplication has noted and FinishReplication not ended.
+// ReplicationRequests returns the unfinished requests, oldest first.
 func (d *DB) ReplicationRequests(f id.Folder) (from []id.Node, err error) {
 	b, err := d.Note(replicationNote(f))
 	for n := range slices.Chunk(b, len(id.Node{})) {
@@ -25,7 +25,7 @@ func (d *DB) ReplicationRequests(f id.Folder) (from []id.Node, err error) {
 	return from, err
 }
 
-// FinishReplication notes that it is done for those that ReplicationRequests had returned.
+// FinishReplication removes the requests that ReplicationRequests returned. Later ones remain.
 func (d *DB) FinishReplication(f id.Folder, from []id.Node) error {
 	return d.updateReplication(f, func(now []id.Node) []id.Node { return now[min(len(from), len(now)):] })
 }

@@ -8,24 +8,22 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// Settings are what the user of this node has set for one folder here. The zero
-// value is what a folder begins with.
+// Settings are this node's own settings for a folder. The zero value is the default.
 type Settings struct {
-	// Mode is "" for both ways, else "send" or "receive".
+	// Mode is "send", "receive" or "" for both directions.
 	Mode string `json:"mode,omitempty"`
-	// Only are the patterns of what of the folder is kept here; "" for everything.
+	// Only has the patterns of the paths to sync, or is "" for all.
 	Only string `json:"only,omitempty"`
-	// History is "" where packs hold all versions, else "thin".
+	// History is "thin", or "" for full history.
 	History string `json:"history,omitempty"`
-	// Lossy: what only the folder's files hold may go when they are written.
+	// Lossy allows a version to be lost when the only file that holds it is overwritten.
 	Lossy bool `json:"lossy,omitempty"`
-	// Paused: nothing is proposed and nothing brought. OnDisk is the revision that was
-	// on the disk then.
+	// Paused stops syncing. OnDisk is the revision that had been applied by then.
 	Paused bool        `json:"paused,omitempty"`
 	OnDisk id.Revision `json:"on_disk,omitempty"`
 }
 
-// Settings returns what SetSettings kept of a folder.
+// Settings returns a folder's settings.
 func (d *DB) Settings(f id.Folder) (s Settings, err error) {
 	v, ok, err := d.kv.Get(folderKey(keySettings, f))
 	if err != nil || !ok {
@@ -37,7 +35,7 @@ func (d *DB) Settings(f id.Folder) (s Settings, err error) {
 	return s, nil
 }
 
-// SetSettings keeps what the user has set for a folder.
+// SetSettings stores a folder's settings.
 func (b *Batch) SetSettings(f id.Folder, s Settings) {
 	v, err := json.Marshal(s)
 	if err != nil {
@@ -46,7 +44,7 @@ func (b *Batch) SetSettings(f id.Folder, s Settings) {
 	b.b.Set(folderKey(keySettings, f), v)
 }
 
-// Held describes deletions that await approval.
+// Held describes the deletions that await the user's approval.
 type Held struct {
 	Since time.Time `json:"since"`
 	// Deletes counts the missing files and symlinks, out of a total of Paths.
@@ -75,17 +73,17 @@ func (b *Batch) SetHeld(f id.Folder, h Held) {
 	b.b.Set(folderKey(keyHeld, f), v)
 }
 
-// DropHeld undoes SetHeld.
+// DropHeld records that no deletions are held.
 func (b *Batch) DropHeld(f id.Folder) { b.b.Delete(folderKey(keyHeld, f)) }
 
-// Begun reports whether Begin was ever committed: the store is not one that was made anew.
-func (d *DB) Begun() (bool, error) {
-	_, ok, err := d.kv.Get(miscKey("begun"))
+// Initialized reports whether SetInitialized has been committed. It is false for a recreated store.
+func (d *DB) Initialized() (bool, error) {
+	_, ok, err := d.kv.Get(miscKey("initialized"))
 	return ok, err
 }
 
-// Begin notes that the folders which this node keeps are in the store.
-func (b *Batch) Begin() { b.b.Set(miscKey("begun"), []byte{1}) }
+// SetInitialized records that the store lists all folders on this node.
+func (b *Batch) SetInitialized() { b.b.Set(miscKey("initialized"), []byte{1}) }
 
 // Folder returns this node's mapping of one folder.
 func (d *DB) Folder(f id.Folder) (m Folder, ok bool, err error) {

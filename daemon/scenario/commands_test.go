@@ -16,8 +16,11 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/integrity"
 	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
@@ -83,6 +86,10 @@ func (n *node) command(ctx context.Context, name string, args []string) {
 		n.setOnly(ctx, arg)
 	case "wait":
 		value(n.engine.Wait(ctx))
+	case "corrupt":
+		n.corrupt(args[0], args[1])
+	case "verify", "repair":
+		n.verify(ctx, name == "repair", arg)
 	case "allow":
 		value(n.engine.Allow(ctx, "alice", false))
 	case "revert":
@@ -103,6 +110,36 @@ func (n *node) command(ctx context.Context, name string, args []string) {
 	default:
 		n.check(ctx, name, args)
 	}
+}
+
+// corrupt overwrites a file and gives its row the new stat, so that there is no sign of a write.
+func (n *node) corrupt(path, text string) {
+	n.stop()
+	n.start(func(*local.Folder) {
+		old := n.options.Local.Tree(folderID).Lookup(id.Path(path))
+		n.write(path + "=" + text)
+		must(os.Chtimes(n.path(path), time.Time{}, time.Unix(0, old.Stat.MTime)))
+		root, row, b := value(vfs.OpenReal(n.options.Root)), old, n.options.Local.NewBatch()
+		row.Stat = value(root.Lstat(id.Path(path)))
+		b.Update(folderID, reconcile.Update{Old: old, New: row})
+		must(errors.Join(b.Commit(true), root.Close()))
+	})
+}
+
+func (n *node) verify(ctx context.Context, repair bool, want string) {
+	var found []string
+	must(n.engine.Verify(ctx, integrity.VerifyOptions{
+		Repair:   repair,
+		Pace:     func(context.Context, int64) error { return nil },
+		Progress: func(integrity.Progress) error { return nil },
+		Found: func(f integrity.Finding) error {
+			if found = append(found, string(f.Path)); repair && f.RepairErr == nil {
+				value(os.Lstat(n.path(string(f.MovedTo))))
+			}
+			return f.RepairErr
+		},
+	}))
+	require(strings.Join(found, " ") == want, "the corrupt files are %q", found)
 }
 
 func (c *cluster) marked(name string) meta.Commit {

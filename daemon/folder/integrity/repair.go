@@ -157,7 +157,7 @@ func (c *Checker) repair(ctx context.Context, f local.CorruptFile) (movedTo id.P
 		return "", cmp.Or(c.forget(f.ID), errChanged)
 	}
 	defer c.ws.Chunks.Lease()()
-	if err := c.store(ctx, row.Content); err != nil {
+	if err := c.store(ctx, reconcile.SyncedPaths(tree).Of(row.Location), workspace.FileOf(row.Content)); err != nil {
 		return "", err
 	}
 	err = c.opts.Do(ctx, func() (err error) {
@@ -171,9 +171,17 @@ func (c *Checker) repair(ctx context.Context, f local.CorruptFile) (movedTo id.P
 	return movedTo, errors.Join(c.forget(f.ID), c.opts.Reinstall(ctx, f.ID))
 }
 
-// store durably packs committed content from any source.
-func (c *Checker) store(ctx context.Context, want entry.Content) error {
-	err := fetch.Pack(ctx, c.ws.Chunks, c.opts.Peers, c.ws.ID, nil, workspace.FileOf(want))
+// store durably packs committed content, starting with the intact chunks of the file at p.
+func (c *Checker) store(ctx context.Context, p id.Path, want chunks.File) error {
+	h, err := c.ws.OpenFile(p)
+	if err != nil {
+		return err
+	}
+	defer h.Close()
+	if err := c.ws.Chunks.PackFile(ctx, want, c.ws.WhileRoom(h)); errors.Is(err, workspace.ErrNoRoom) {
+		return err
+	}
+	err = fetch.Pack(ctx, c.ws.Chunks, c.opts.Peers, c.ws.ID, nil, want)
 	if errors.Is(err, chunks.ErrMissing) {
 		return errors.New("no online node has its content")
 	}

@@ -218,7 +218,7 @@ func (o *Outbox) dequeue(v *meta.View, p *proposal) error {
 	}
 	b := o.ws.Local.NewBatch()
 	b.Dequeue(o.ws.ID, p.sequence)
-	b.Committed(o.ws.ID, index) // After a restart, the head must not be older than the synced tree.
+	b.SetCommitted(o.ws.ID, index) // After a restart, the head must not be older than the synced tree.
 	return b.Commit(false)
 }
 

@@ -37,7 +37,7 @@ func (p *Puller) writeJournal(tasks []*task) error {
 		record = append(binary.AppendUvarint(record, uint64(len(row))), row...)
 	}
 	b := p.ws.Local.NewBatch()
-	b.Committed(p.ws.ID, p.logIndex)
+	b.SetCommitted(p.ws.ID, p.logIndex)
 	b.SetJournal(p.ws.ID, record)
 	if err := b.Commit(true); err != nil {
 		return fmt.Errorf("write pull journal: %w", err)

@@ -8,14 +8,14 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
-// FuzzNotes reads damaged notes on a folder: what can be read can be written, and is the same then.
+// FuzzNotes checks that any folder record that can be decoded survives a round trip.
 func FuzzNotes(f *testing.F) {
 	for _, s := range []string{
 		`{"id":"f0010000000000000000000000000000","root":"/a","seen":12,"behind":true,"previous_only":["*.o"]}`, `{"mode":"receive","on_disk":12}`,
-		`{"since":"2026-11-25T13:00:00.000000005Z","deletes":8}`, `{"boot":"b","firm":3,"cut":-1}`, `{"is":"","found":"2026-11-25T13:00:00+01:00"}`,
+		`{"since":"2026-11-25T13:00:00.000000005Z","deletes":8}`, `{"boot":"b"}`, string(make([]byte, 65)),
 	} {
 		f.Add([]byte(s))
 	}
@@ -24,13 +24,12 @@ func FuzzNotes(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Cleanup(func() { _ = d.Close() })
-	const path id.Path = "a"
 	f.Fuzz(func(t *testing.T, v []byte) {
 		b := d.NewBatch()
 		for _, k := range []byte{keyFolder, keySettings, keyHeld, keyDisk} {
 			b.b.Set(folderKey(k, goldenFolder), v)
 		}
-		b.b.Set(rottenKey(goldenFolder, path), v)
+		b.b.Set(corruptKey(goldenFolder, entry.ID{1}), v)
 		commit(t, b)
 		all, err := d.Folders()
 		if _, _, one := d.Folder(goldenFolder); (err == nil) != (one == nil) || err == nil && len(all) != 1 {
@@ -38,7 +37,7 @@ func FuzzNotes(f *testing.F) {
 		}
 		readAgain(t, d, func() (x Folder, err error) {
 			x, _, err = d.Folder(goldenFolder)
-			x.ID = goldenFolder // its key says so
+			x.ID = goldenFolder
 			return x, err
 		}, (*Batch).SetFolder)
 		readAgain(t, d, func() (Settings, error) { return d.Settings(goldenFolder) }, func(b *Batch, x Settings) { b.SetSettings(goldenFolder, x) })
@@ -46,21 +45,18 @@ func FuzzNotes(f *testing.F) {
 			x, _, err = d.Held(goldenFolder)
 			return x, err
 		}, func(b *Batch, x Held) { b.SetHeld(goldenFolder, x) })
-		readAgain(t, d, func() (x Session, err error) {
+		readAgain(t, d, func() (x DiskState, err error) {
 			x, _, err = d.DiskState(goldenFolder)
 			return x, err
-		}, func(b *Batch, x Session) { b.SetSession(goldenFolder, x) })
-		readAgain(t, d, func() (x Rotten, err error) {
-			all, err := d.Rotten(goldenFolder)
-			if err == nil {
-				x = all[0]
-			}
-			return x, err
-		}, func(b *Batch, x Rotten) { b.SetRotten(goldenFolder, x) })
+		}, func(b *Batch, x DiskState) { b.SetDiskState(goldenFolder, x) })
+		readAgain(t, d, func() (CorruptFile, error) {
+			all, err := d.CorruptFiles(goldenFolder)
+			return all[entry.ID{1}], err
+		}, func(_ *Batch, x CorruptFile) { check(t, d.SetCorruptFile(goldenFolder, x)) })
 	})
 }
 
-// FuzzOpened: a count of openings is believed only as it is written.
+// FuzzOpened checks that only the canonical form of the count is accepted.
 func FuzzOpened(f *testing.F) {
 	f.Add([]byte(formatOpened(7)))
 	f.Fuzz(func(t *testing.T, v []byte) {
