@@ -18,6 +18,7 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks/pack"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
@@ -150,7 +151,7 @@ func flipInTree(t *testing.T, ctx context.Context, r *rand.Rand, n *harness.Node
 	row.Stat, err = fs.Lstat(p)
 	must(t, errors.Join(err, fs.Close()))
 	b := l.NewBatch()
-	b.Put(folder, p, row, &old)
+	b.Update(folder, reconcile.Update{Path: p, Old: old, New: row})
 	must(t, b.Commit(true))
 	must(t, l.Close())
 	must(t, n.Start(ctx))

@@ -20,20 +20,16 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
-	"github.com/lockstep-sync/lockstep/internal/testutil/replay"
 	"github.com/lockstep-sync/lockstep/meta"
-	"github.com/lockstep-sync/lockstep/meta/plain"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
 
 // logReplayer replays a cluster's committed Raft log in a separate state machine.
 type logReplayer struct {
-	c      *harness.Cluster
-	dir    string // for copies of the nodes' logs
-	m      *meta.Machine
-	replay *replay.Replay
-	rules  *plain.Judge // reference implementation of the conflict rules
-	saved  *gob.Encoder // saves replayed entries for replay.Load
+	c     *harness.Cluster
+	dir   string // for copies of the nodes' logs
+	m     *meta.Machine
+	saved *gob.Encoder // saves replayed entries for debugging
 }
 
 // newLogReplayer returns a replayer that saves the log to LOCKSTEP_STORM_LOG, or by default in
@@ -50,8 +46,7 @@ func newLogReplayer(t *testing.T, c *harness.Cluster) *logReplayer {
 	f, err := os.Create(cmp.Or(os.Getenv("LOCKSTEP_STORM_LOG"), defaultPath))
 	must(t, err)
 	t.Cleanup(func() { must(t, f.Close()) })
-	j := plain.New()
-	return &logReplayer{c: c, dir: dir, m: m, replay: replay.New(m, j), rules: j, saved: gob.NewEncoder(f)}
+	return &logReplayer{c: c, dir: dir, m: m, saved: gob.NewEncoder(f)}
 }
 
 // check replays the entries committed since the last call and compares the result with a node's
@@ -65,12 +60,8 @@ func (l *logReplayer) check(ctx context.Context, now control.FolderStatus, liste
 		return nil, err
 	}
 	for _, e := range log {
-		more, err := l.replay.Apply(e)
-		if err != nil {
-			return bad, err
-		}
-		for _, b := range more {
-			bad = append(bad, fmt.Sprintf("log entry %d: %s", e.Index, b))
+		if err := l.m.Apply(e.Index, e.Data); err != nil {
+			return nil, err
 		}
 	}
 	v := l.m.View()

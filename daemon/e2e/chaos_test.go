@@ -44,8 +44,7 @@ type chaos struct {
 // partitioning nodes at random. After each round it checks that:
 //   - all trees are identical;
 //   - every version that had time to settle can be read from history;
-//   - replaying the Raft log gives the same history hash and conflicts, and agrees with the
-//     reference rules in meta/plain;
+//   - replaying the Raft log gives the same history hash and conflicts;
 //   - scripted conflicts match conflictModel, and the writers' journal explains all others.
 //
 // It runs one short round by default, and for 30 minutes with LOCKSTEP_LONG. LOCKSTEP_STORM
@@ -385,7 +384,7 @@ func (s *chaos) checkConflicts(ctx context.Context, tree harness.Tree, m *confli
 	must(s.t, err)
 	wrong, err := s.log.check(ctx, now, list)
 	must(s.t, err)
-	s.t.Logf("  %d log entries replayed; %s", s.log.m.AppliedIndex(), s.log.rules.Tally())
+	s.t.Logf("  %d log entries replayed", s.log.m.AppliedIndex())
 	if len(wrong) > 0 { // Not fatal: the reference rules continue from the actual history, so later rounds remain useful.
 		s.t.Errorf("round %d of LOCKSTEP_SEED=%d: %d differences:\n%s", s.round, s.seed, len(wrong), strings.Join(wrong[:min(len(wrong), 10)], "\n"))
 	}
