@@ -437,3 +437,23 @@ func TestSetuidAndSetgidAreNeverInstalled(t *testing.T) {
 		}
 	}
 }
+
+// A write that preserves size and mtime must not hide between the exchange and the first stat.
+func TestWriteRightAfterExchange(t *testing.T) {
+	t.Parallel()
+	fx, s := stageReplacement(t)
+	fx.mem.Hook(func(c memfs.Call) error {
+		if c.Op == memfs.OpLstat && c.Path == "f" {
+			fx.mem.Hook(nil)
+			w, err := fx.mem.OpenWriter("f")
+			fx.must(err)
+			w.WriteAt([]byte(userBytes), 0)
+			w.SetMTime(2)
+			w.Close()
+		}
+		return nil
+	})
+	if r := fx.commit(s)["f"]; content(t, fx.user, "f") != userBytes || r.Stat.Same(fx.stat("f")) {
+		t.Errorf("the result %+v hides the write", r)
+	}
+}

@@ -36,7 +36,7 @@
 //   - A program reopens a displaced file for writing through /proc/self/fd as it is unlinked.
 //   - On tmpfs, a program maps and writes a displaced file between Sweep's hash and its lease.
 //   - A write that preserves both size and mtime hits a new file between its rename and the
-//     first stat.
+//     first stat. With leases and exchange, this only affects a path that did not exist.
 //   - The user changes a mode, or replaces one empty directory with another, in the microseconds
 //     between the last stat and the chmod or rmdir.
 package materialize

@@ -265,6 +265,11 @@ func (c *commit) replace(s *step, in *intent) error {
 // exchange swaps the staged entry with the existing one. It stats the new entry immediately, so
 // that any later write shows up as a change of ctime.
 func (c *commit) exchange(window string, s *step, in *intent) (err error) {
+	if in.new.Kind == vfs.File {
+		var g guard
+		_ = g.acquire(c.dirs, in.stage) // A lease, if there is one, holds off writers until the stat.
+		defer g.release()
+	}
 	if err = c.renameAt(window, in.stage, s.path, vfs.Exchange); err == nil {
 		c.exchanged, _ = c.dirs.Lstat(s.path) // verifyInstalled stats again and reports errors.
 	}
