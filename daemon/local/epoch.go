@@ -144,7 +144,7 @@ func (b *Batch) trackDurability(f id.Folder, old, r Row) uint64 {
 	if r.Fsynced {
 		return 0
 	}
-	if r.Epoch != 0 && old.Location == r.Location && old.Stat.Same(r.Stat) {
+	if r.Epoch != 0 && old.Location == r.Location && old.Stat.Same(r.Stat) && !old.Stat.MayHaveMoved(r.Stat) {
 		return r.Epoch
 	}
 	epoch, dirty := b.d.epoch.Load(), b.dirty.of(f)

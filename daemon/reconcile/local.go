@@ -171,7 +171,7 @@ func (p *localPlanner) read(at *site, l entry.Location, st vfs.Stat) {
 			r.Content, r.Storage = content, storage
 		}
 	}
-	if !st.Same(r.Stat) || at.arrives() {
+	if !st.Same(r.Stat) || at.arrives() || r.Stat.MayHaveMoved(st) {
 		// Comparing stats ignores what the filesystem could not store exactly.
 		attributes := AttributesOf(st)
 		r.Attributes = r.With(attributes.Diff(AttributesOf(r.Stat)), attributes)

@@ -146,6 +146,17 @@ func (m *machine) excusedTornFiles() map[string]bool {
 	return out
 }
 
+// contents returns the texts of the files in the folder.
+func (m *machine) contents() map[string]bool {
+	out := make(map[string]bool)
+	for p := range m.tree() {
+		if text, ok := read(m.disk.Root(), id.Path(p)); ok {
+			out[text] = true
+		}
+	}
+	return out
+}
+
 func (m *machine) collectContents(f vfs.FS, p id.Path, out map[string]bool) {
 	st, err := f.Lstat(p)
 	m.w.must(err)

@@ -243,7 +243,8 @@ func TestRewriteLostFile(t *testing.T) {
 	})
 }
 
-// Rewriting a file that was torn by a power loss causes no conflict either.
+// Rewriting a file that was torn by a power loss causes no conflict either. If the disk went back
+// to an older version instead, the user has not seen the newer one, so both are kept.
 func TestRewriteTornFile(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("a text of some pages. ", 1000)
@@ -262,14 +263,19 @@ func TestRewriteTornFile(t *testing.T) {
 			a.start()
 			time.Sleep(time.Second)
 			a.disk.ClearFaults()
+			left, _ := read(a.disk.Root(), "a")
+			w.raced = left == "zero"
 			u.must(u.write("a", "two"))
 			w.converge()
+			if have := a.contents(); !have["two"] || have[long] != w.raced {
+				w.failf("history has\n%s", render(w.tree(w.head())))
+			}
 		})
 	}
 }
 
 // A file created between a power loss and the restart is a real change, whatever was at its
-// path before.
+// path before. A directory that had been replaced stays under a conflict name.
 func TestCreateBeforeRestart(t *testing.T) {
 	t.Parallel()
 	for _, k := range []struct {
@@ -305,8 +311,8 @@ func TestCreateBeforeRestart(t *testing.T) {
 				u.must(u.write(id.Path(k.made), "new work"))
 				m.start()
 				w.converge()
-				if got, _ := read(m.disk.Root(), id.Path(k.made)); got != "new work" {
-					w.failf("got %q, and history has\n%s", got, render(w.tree(w.head())))
+				if have := m.contents(); !have["new work"] || have["old"] {
+					w.failf("history has\n%s", render(w.tree(w.head())))
 				}
 			})
 		})
