@@ -336,7 +336,7 @@ var triggers = map[string]trigger{
 var coveredElsewhere = []string{
 	"chunks.gc.",                                // TestKillDuringMaintenance
 	"chunks.clone.",                             // TestThinKillDuringGC, which has a disk with reflinks
-	"folder/before-place", "folder/before-torn", // recoveryPoints, which need a power loss
+	"folder/disk-checked", "folder/before-torn", // recoveryPoints, which need a power loss
 }
 
 // editStep modifies files in dir.

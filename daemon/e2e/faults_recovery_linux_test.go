@@ -15,9 +15,9 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 )
 
-// recoveryPoints are the failpoints in a folder's recovery from power loss. The last two are
-// reached only if the user modifies the path during recovery.
-var recoveryPoints = []string{"folder/before-place", "folder/before-torn", "folder/before-place-back", "folder/before-torn-back"}
+// recoveryPoints are the failpoints in a folder's recovery from power loss. In the last two
+// cases, the user makes changes during the recovery.
+var recoveryPoints = []string{"folder/before-torn", "folder/disk-checked", "folder/disk-checked editing files", "folder/disk-checked editing directories"}
 
 func recoveryKinds() []faultKind {
 	return []faultKind{{name: "kill after a power cut", want: 40, setup: setupRecoveryKills}}
@@ -131,7 +131,7 @@ func setupRecoveryKills(ctx context.Context, f *faultRunner) func(context.Contex
 	return func(ctx context.Context) error {
 		point := slices.MinFunc(recoveryPoints, func(a, b string) int { return f.attempts(a) - f.attempts(b) })
 		f.current.What = point
-		s := &recoveryScenario{n: a, dir: fmt.Sprintf("cut-%d", f.seed), editDirs: strings.Contains(point, "place")}
+		s := &recoveryScenario{n: a, dir: fmt.Sprintf("cut-%d", f.seed), editDirs: strings.Contains(point, "directories")}
 		if err := s.prepare(ctx, d.dir); err != nil {
 			return err
 		}
@@ -170,9 +170,10 @@ func (f *faultRunner) attempts(point string) int {
 // killAt starts the daemon with a kill failpoint. It returns errMissed if the failpoint is not
 // reached.
 func (s *recoveryScenario) killAt(ctx context.Context, point string) error {
+	point, _, editing := strings.Cut(point, " ")
 	arm := point + "=kill@1"
-	if before, back := strings.CutSuffix(point, "-back"); back {
-		arm += "," + before + "=stop@1"
+	if editing {
+		arm += ",folder/before-torn=stop@1"
 		stepCtx, cancel := context.WithCancel(ctx)
 		done := make(chan struct{})
 		go func() { defer close(done); s.editWhileStopped(stepCtx) }()

@@ -19,6 +19,7 @@ type Batch struct {
 	written   map[string]struct{} // keys of the synced tree that this batch has set
 	dirty     dirtyFolders
 	movedDirs bool
+	needsSync bool
 }
 
 // NewBatch starts a batch; end it with Commit or Discard.
@@ -110,7 +111,7 @@ func (b *Batch) Commit(durable bool) error {
 	if b.maxFile != 0 {
 		b.b.Set(miscKey("last-file"), binary.BigEndian.AppendUint64(nil, max(b.maxFile, b.d.nextFile.Load())))
 	}
-	if err := b.b.Commit(durable); err != nil {
+	if err := b.b.Commit(durable || b.needsSync); err != nil {
 		return err
 	}
 	if b.movedDirs {

@@ -141,10 +141,14 @@ func (d *DB) nextEpoch() (ended uint64, err error) {
 
 // trackDurability notes what must be fsynced when r replaces old, and returns the epoch of r.
 func (b *Batch) trackDurability(f id.Folder, old, r Row) uint64 {
-	if r.Fsynced {
+	same := old.Location == r.Location && old.Stat.Same(r.Stat)
+	switch {
+	case r.Fsynced:
 		return 0
-	}
-	if r.Epoch != 0 && old.Location == r.Location && old.Stat.Same(r.Stat) && !old.Stat.MayHaveMoved(r.Stat) {
+	case same && old.Stat.MayHaveMoved(r.Stat):
+		// A directory was renamed and back. No proposal will sync this row, which is the only evidence.
+		b.needsSync = true
+	case same && r.Epoch != 0:
 		return r.Epoch
 	}
 	epoch, dirty := b.d.epoch.Load(), b.dirty.of(f)

@@ -119,7 +119,7 @@ func (p *remotePlanner) decide(e entry.ID) outcome {
 		return p.wait(e, Undecided)
 	case !have.Exists() && !wanted:
 		return done
-	case have.Lost() && (!wanted || misplaced):
+	case have.Lost() && (!wanted || misplaced || p.inObsoleteDir(have)):
 		return p.remove(Untrack, have)
 	case want.State == 0:
 		return p.recreate(have)
@@ -138,6 +138,17 @@ func (p *remotePlanner) decide(e entry.ID) outcome {
 		return p.move(have, want.Location)
 	}
 	return p.install(have, want)
+}
+
+// inObsoleteDir reports whether r is below a lost directory that will be installed somewhere else.
+// That directory's record cannot be dropped before those of its descendants.
+func (p *remotePlanner) inObsoleteDir(r Record) bool {
+	for dir := p.dir(r.Parent); dir.Lost(); dir = p.dir(dir.Parent) {
+		if p.Queued(dir.ID) == QueuedNothing && p.Remote.Head(dir.ID).Location != dir.Location {
+			return true
+		}
+	}
+	return false
 }
 
 func (p *remotePlanner) wait(e entry.ID, why Reason) outcome {

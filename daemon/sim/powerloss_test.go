@@ -615,3 +615,64 @@ func TestFailedFsyncIsNotAnEdit(t *testing.T) {
 		})
 	}
 }
+
+// A lost directory is restored with its contents even if the head has it under another name.
+func TestLostDirectoryGetsConflictName(t *testing.T) {
+	t.Parallel()
+	simulate(t, 1, 2, func(w *world) {
+		a, b := w.machines[0], w.machines[1]
+		w.converge()
+		time.Sleep(time.Minute)
+		w.setLinkDown(a, b, true)
+		w.setLinkDown(b, a, true)
+		w.must(errors.Join(newUser(a).write("d", "a file"), newUser(b).write("d/sub/f", "one")))
+		time.Sleep(time.Second)
+		w.must(b.running().local.Sync())
+		b.crash(memfs.PowerLoss, 1)
+		w.healNetwork()
+		b.start()
+		w.converge()
+		if got := b.contents(); !got["a file"] || !got["one"] {
+			w.failf("the folder has %v", got)
+		}
+	})
+}
+
+// Damaged content is moved aside and never committed. A file that a program has open is left in
+// place, so that what it writes later is an edit.
+func TestDamagedFile(t *testing.T) {
+	t.Parallel()
+	simulate(t, 1, 2, func(w *world) {
+		m := w.machines[1]
+		u := newUser(m)
+		w.converge()
+		for _, round := range []string{"closed", "closed again", "open and written", "open and reverted"} {
+			u.must(errors.Join(u.write("a", "half "+round), m.disk.Plain().SyncAll(), u.write("a", round)))
+			w.converge()
+			want, before := round, w.head()
+			m.crash(memfs.PowerLoss, 1)
+			program, err := m.disk.Plain().OpenWriter("a")
+			w.must(err)
+			closed := strings.HasPrefix(round, "closed")
+			if closed {
+				program.Close()
+			}
+			m.start()
+			time.Sleep(5 * time.Minute)
+			torn := map[string]bool{}
+			m.collectContents(m.disk.Root(), id.ReservedName+"/torn", torn)
+			if w.head() != before || !torn["half closed"] || torn["half "+round] != closed {
+				w.failf("%s: revision %d, want %d; moved aside: %v", round, w.head().Revision, before.Revision, torn)
+			}
+			if round == "open and written" {
+				want = "late " + round
+				program.WriteAt([]byte("late"), 0)
+			}
+			program.Close()
+			w.converge()
+			if got := m.contents(); len(got) != 1 || !got[want] {
+				w.failf("%s: the folder has %v, want %q", round, got, want)
+			}
+		}
+	})
+}

@@ -265,7 +265,7 @@ var messages = map[reason.Code]message{
 		hint: "save it again, commit it as it is with `lockstep folder allow {folder}`, or restore the committed version with `lockstep folder revert {folder}`",
 	},
 	reason.ZerosAfterPowerLoss: {
-		text: "it has ended in zero bytes since a power loss",
+		text: "a power loss may have left it partly written",
 		hint: "save it again, commit it as it is with `lockstep folder allow {folder}`, or restore the committed version with `lockstep folder revert {folder}`",
 	},
 

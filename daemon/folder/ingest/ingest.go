@@ -145,7 +145,7 @@ func (in *Ingester) admit(it *item) {
 }
 
 func (in *Ingester) hold(it *item) *reason.Reason {
-	if in.opts.Hold == nil {
+	if in.opts.Hold == nil || in.opts.ReceiveOnly {
 		return nil
 	}
 	return in.opts.Hold(it.Path, it.Stat)

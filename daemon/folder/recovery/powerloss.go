@@ -8,6 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -78,7 +79,7 @@ func checkDisk(ctx context.Context, ws *workspace.Workspace, state *local.DiskSt
 	}
 	c.record(b)
 	state.Checked, state.Held = diskTime(f), c.held
-	return c.rows.Err()
+	return cmp.Or(c.rows.Err(), failpoint.Hit("folder/disk-checked"))
 }
 
 func (c *check) load(durable uint64) error {
