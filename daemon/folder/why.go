@@ -103,7 +103,9 @@ func (e *Engine) pendingPaths(dir id.Path) map[id.Path]Explanation {
 		pending[p] = Explanation{Step: Open}
 	}
 	for _, b := range slices.Concat(s.blocked(e.watch), sorted(s.local.LocalOnly), sorted(s.local.Held)) {
-		pending[b.Path] = Explanation{Step: Stuck, Reason: b.Reason, Since: pending[b.Path].Since}
+		if pending[b.Path].Step != Missing { // A missing ignore file is also listed as blocked.
+			pending[b.Path] = Explanation{Step: Stuck, Reason: b.Reason, Since: pending[b.Path].Since}
+		}
 	}
 	return pending
 }
