@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"testing"
 	"time"
 
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
@@ -32,6 +33,7 @@ var folderID = id.Folder{0xf0}
 
 // cluster connects nodes through one shared log, so that a script controls the order of commits.
 type cluster struct {
+	t        *testing.T
 	dir      string
 	leader   *meta.Machine
 	stores   []*kv.DB
@@ -68,6 +70,9 @@ type node struct {
 	wake    chan struct{}
 	dirty   bool     // the current line must end with a flush
 	file    *os.File // held by the "open" command
+
+	// refuse, if set, selects commits that the cluster refuses. It is called with cluster.mu held.
+	refuse func(meta.CommitCmd) bool
 
 	engine  *folder.Engine // nil while the node is stopped
 	cancel  func() error
@@ -312,7 +317,12 @@ func (n *node) Propose(_ context.Context, env meta.Envelope, body meta.Body) (ou
 	if n.link == offline {
 		return out, errors.New("offline")
 	}
-	err = try(func() { out = n.cluster.commit(env, body) })
+	err = try(func() {
+		if commit, ok := value(body.Command()).(meta.CommitCmd); ok && n.refuse != nil && n.refuse(commit) {
+			body = value(meta.EncodeCommand(meta.CommitCmd{}))
+		}
+		out = n.cluster.commit(env, body)
+	})
 	return out, err
 }
 

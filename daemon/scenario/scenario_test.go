@@ -39,8 +39,7 @@ func TestScenarios(t *testing.T) {
 		for _, f := range value(txtar.ParseFile(file)).Files {
 			for i, script := range variants(string(f.Data)) {
 				t.Run(fmt.Sprintf("%s/%s/%d", topic, f.Name, i+1), func(t *testing.T) {
-					t.Parallel()
-					run(t, script)
+					withCluster(t, func(c *cluster) { c.run(strings.Split(script, "\n")...) })
 				})
 			}
 		}
@@ -74,26 +73,33 @@ func variants(script string) []string {
 	return scripts
 }
 
-func run(t *testing.T, script string) {
-	c := &cluster{}
-	defer func() {
+// withCluster runs a test in parallel on a new cluster, and describes the cluster if it fails.
+func withCluster(t *testing.T, test func(c *cluster)) {
+	t.Parallel()
+	c := &cluster{t: t}
+	t.Cleanup(func() {
 		if err := try(c.close); err != nil {
 			t.Errorf("shut down: %v", err)
 		}
-	}()
+	})
 	if err := try(c.open); err != nil {
 		t.Fatal(err)
 	}
-	lines := strings.Split(script, "\n")
+	if err := try(func() { test(c) }); err != nil {
+		t.Fatalf("%v\n\n%s", err, c.dump())
+	}
+}
+
+// run runs the lines of a script.
+func (c *cluster) run(lines ...string) {
 	for i, line := range lines {
 		switch {
 		case line == "requires linux" && runtime.GOOS != "linux", line == "requires non-root" && os.Geteuid() == 0:
-			t.Skip(line)
+			c.t.Skip(line)
 		case line == "requires linux", line == "requires non-root":
 		case line != "" && line[0] != '#':
-			if err := try(func() { c.runLine(line) }); err != nil {
-				t.Fatalf("\n%s\n^^^ %v\n\n%s", strings.Join(lines[:i+1], "\n"), err, c.dump())
-			}
+			err := try(func() { c.runLine(line) })
+			require(err == nil, "\n%s\n^^^ %v", strings.Join(lines[:i+1], "\n"), err)
 		}
 	}
 }
