@@ -31,6 +31,7 @@ type Lane struct {
 	mu          sync.Mutex // locked from Begin to Commit or Abort; guards the fields below
 	last        id.Sequence
 	invalidUpTo id.Sequence // proposals up to this number are invalid; see InvalidateQueued
+	refused     bool        // a commit was refused, so all commits are invalid until it is queued again
 }
 
 // Tx reserves a lane's next sequence number until Commit or Abort is called.
@@ -247,21 +248,21 @@ func (l *Lane) send(ctx context.Context, it local.Item, earlier <-chan struct{})
 	if err != nil {
 		return err
 	}
-	if l.isInvalid(it.Sequence) {
-		// A commit without a folder uses up the sequence number and is always refused.
-		if body, err = meta.EncodeCommand(meta.CommitCmd{}); err != nil {
-			return err
-		}
-	}
 	env := meta.Envelope{Node: l.p.opts.Self, Session: l.p.session, Lane: l.folder, Sequence: it.Sequence}
 	for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
+		if l.isInvalid(it.Sequence, body) {
+			// A commit without a folder uses up the sequence number and is always refused.
+			if body, err = meta.EncodeCommand(meta.CommitCmd{}); err != nil {
+				return err
+			}
+		}
 		out, err := l.p.attempt(ctx, env, body)
 		if err == nil {
 			err = refusalError(out)
 		}
 		l.flowing.Store(err == nil && out.Kind != meta.Refused && pause == minBackoff)
-		if err == nil && (out.Reason == meta.ReasonReused || out.Reason == meta.ReasonForgotten) {
-			l.InvalidateQueued(it.Sequence)
+		if err == nil && out.Kind == meta.Refused {
+			l.noteRefusal(it.Sequence, body, out.Reason)
 		}
 		if err == nil || errors.Is(err, ErrFenced) {
 			return err
@@ -282,20 +283,36 @@ func (l *Lane) send(ctx context.Context, it local.Item, earlier <-chan struct{})
 	}
 }
 
-// InvalidateQueued is called when sequence number s turns out to have been used for a different
-// proposal, which means that the home directory was restored from a backup. Later proposals
-// must not overtake that one. Each is replaced by a command that is always refused, so that the
-// folder's outbox queues them again in order.
-func (l *Lane) InvalidateQueued(s id.Sequence) {
+// noteRefusal keeps later proposals from overtaking one that will be queued again.
+func (l *Lane) noteRefusal(s id.Sequence, body meta.Body, reason string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if s > l.invalidUpTo { // otherwise s has been invalidated already
+	if s <= l.invalidUpTo {
+		return
+	}
+	l.refused = l.refused || l.owned.Load() && hasChanges(body)
+	if reason == meta.ReasonReused || reason == meta.ReasonForgotten { // The home directory is an old copy.
 		l.invalidUpTo = l.last
 	}
 }
 
-func (l *Lane) isInvalid(s id.Sequence) bool {
+// InvalidateQueued replaces the proposals that have not been sent with commands that are always
+// refused. The lane's owner must call it after a commit is refused, and then queue that commit and
+// the later ones again. Until then, the lane treats new commits in the same way.
+func (l *Lane) InvalidateQueued() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return s <= l.invalidUpTo
+	l.invalidUpTo, l.refused = l.last, false
+}
+
+func (l *Lane) isInvalid(s id.Sequence, body meta.Body) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return s <= l.invalidUpTo || l.refused && l.owned.Load() && hasChanges(body)
+}
+
+func hasChanges(body meta.Body) bool {
+	cmd, _ := body.Command() // What cannot be decoded is not a commit.
+	commit, _ := cmd.(meta.CommitCmd)
+	return len(commit.Changes) > 0
 }

@@ -29,7 +29,8 @@ type Outbox struct {
 	lane      *propose.Lane
 	proposals []*proposal // oldest first
 	entries   map[entry.ID]queued
-	// refusals counts successive refusals. The last one gave the reason refusal.
+	// refusals counts successive refusals. The last one gave the reason refusal. retryAt is when
+	// the oldest proposal is queued again, and is zero unless it was refused.
 	refusals int
 	refusal  string
 	retryAt  time.Time
@@ -187,7 +188,9 @@ func (o *Outbox) Collect(v *meta.View) (decided []Change, err error) {
 		for _, done := range p.waiters {
 			done <- outcome
 		}
-		decided, o.refusals = append(decided, p.changes...), 0
+		if len(p.changes) > 0 {
+			decided, o.refusals = append(decided, p.changes...), 0
+		}
 	}
 	return decided, nil
 }
@@ -222,14 +225,18 @@ func (o *Outbox) dequeue(v *meta.View, p *proposal) error {
 	return b.Commit(false)
 }
 
-// retry moves all commits to the end of the queue. The pause between retries doubles.
+// retry moves all commits to the end of the queue, after a pause that doubles with each refusal.
 func (o *Outbox) retry(refusal string) error {
-	if o.refusals > 0 && time.Now().Before(o.retryAt) {
+	if o.retryAt.IsZero() {
+		o.ws.Log.Warn("a commit was refused and will be proposed again", "reason", refusal)
+		o.retryAt = time.Now().Add(min(50*time.Millisecond<<min(o.refusals, 16), 10*time.Minute))
+		o.refusals, o.refusal = o.refusals+1, refusal
+	}
+	if time.Now().Before(o.retryAt) {
 		return nil
 	}
-	o.ws.Log.Warn("a commit was refused and will be proposed again", "reason", refusal)
-	o.retryAt = time.Now().Add(min(100*time.Millisecond<<min(o.refusals, 16), 10*time.Minute))
-	o.refusals, o.refusal = o.refusals+1, refusal
+	o.retryAt = time.Time{}
+	o.lane.InvalidateQueued()
 	refused := o.proposals[0]
 	return o.stored(func(sequence id.Sequence, _ id.Digest, cmd meta.Command) error {
 		i := slices.IndexFunc(o.proposals, func(p *proposal) bool { return p.sequence == sequence })
@@ -252,12 +259,7 @@ func (o *Outbox) retry(refusal string) error {
 }
 
 // Deadline returns when Collect is due even if the state machine has not changed, or zero.
-func (o *Outbox) Deadline() time.Time {
-	if o.refusals == 0 || time.Now().After(o.retryAt) {
-		return time.Time{}
-	}
-	return o.retryAt
-}
+func (o *Outbox) Deadline() time.Time { return o.retryAt }
 
 // Rejection returns why the queue is stuck, once the cluster has refused it five times, or else nil.
 func (o *Outbox) Rejection() *reason.Reason {
