@@ -60,12 +60,12 @@ func (q *Queue) Update(s reconcile.State, head id.Revision, changed iter.Seq[ent
 	}
 	q.head, q.recheck, q.recheckAll = head, nil, false
 
-	lane := Normal
-	if len(c.added) <= expressEntries {
-		lane = Express
-	}
 	for _, it := range c.added {
-		it.lane, q.lanes[lane] = lane, append(q.lanes[lane], it)
+		// A bulk file is only planned there, and then moves to its own lane.
+		if len(c.added) <= expressEntries && (it.bytes <= expressBytes || it.bytes >= bulkBytes) {
+			it.lane = Express
+		}
+		q.lanes[it.lane] = append(q.lanes[it.lane], it)
 	}
 }
 

@@ -35,6 +35,8 @@ const (
 	bulkBytes = 8 << 20
 	// expressEntries is the most entries that can arrive together and use the Express lane.
 	expressEntries = 64
+	// expressBytes is the size of the largest download in the Express lane.
+	expressBytes = 1 << 20
 )
 
 // Job is a list of operations that are staged and committed together.
