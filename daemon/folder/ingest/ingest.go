@@ -93,8 +93,8 @@ type item struct {
 	state   state
 	reading *reading
 	cause   *reason.Reason
-	// reportedAgain is true if the watcher reported the path while it was being read.
-	reportedAgain bool
+	// next is a newer report that arrived while the file was being read. It follows this one.
+	next *item
 }
 
 // New returns an Ingester. The caller must close it.
@@ -117,22 +117,21 @@ func (in *Ingester) Add(b watcher.Batch) {
 		case old == nil:
 		case old.Stat.Same(d.Stat) && d.Blocked == "" && !d.Reread && !isReadError(old.cause):
 			continue
-		case old.state == inRound && old.Stat.Ino == d.Stat.Ino:
-			old.reportedAgain = true
+		case old.state == inRound && old.Stat.Ino == d.Stat.Ino && d.Blocked == "":
+			old.next = &item{Dirty: d, batch: in.batch}
 			continue
 		default:
 			in.drop(old)
 		}
 		if d.Blocked == "" {
-			it := &item{Dirty: d, batch: in.batch}
-			in.items[d.Path] = it
-			in.admit(it)
+			in.admit(&item{Dirty: d, batch: in.batch})
 		}
 	}
 }
 
 // admit gives a path its first state.
 func (in *Ingester) admit(it *item) {
+	in.items[it.Path] = it
 	if it.Stat.Kind != vfs.File {
 		delete(in.unstable, it.Path)
 		in.setState(it, ready, nil)
@@ -258,6 +257,9 @@ func (in *Ingester) Finish(round *Round) error {
 		switch it := in.items[r.Path]; {
 		case it == nil || it.reading != r:
 			in.release(r)
+		case it.next != nil && (!r.attempted || r.err != nil):
+			in.release(r)
+			in.admit(it.next)
 		case !r.attempted:
 			in.release(r)
 			it.state, it.reading = unread, nil

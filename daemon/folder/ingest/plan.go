@@ -225,10 +225,13 @@ func (p *pass) advanceItem(it *item) {
 		wait = reconcile.Dependency
 	}
 	switch {
+	case it.next != nil:
+		in.drop(it)
+		in.admit(it.next)
 	case p.disk.errs[it.Path] != nil:
 		in.setState(it, parked, workspace.IOReason(reason.ReadFailed, p.disk.errs[it.Path]))
 	case wait == 0:
-		if in.drop(it); it.reportedAgain || p.disk.superseded[it.Path] {
+		if in.drop(it); p.disk.superseded[it.Path] {
 			in.watch.Changed(it.Path)
 		}
 	case !unchanged && it.Stat.Kind != vfs.Dir, wait == reconcile.Unread && it.state != parked, p.disk.Stat(it.Path).Kind != it.Stat.Kind:
