@@ -186,7 +186,9 @@ func (e *Engine) Info() (Info, error) {
 		info.ReceiveRate = e.puller.Rate()
 	}
 	for _, p := range s.pulls.Waiting {
-		info.Waiting = append(info.Waiting, Blocked{p.Path, p.Reason})
+		if work, _ := e.puller.Progress(p.Path); work.Pulled == 0 { // Otherwise a retry is succeeding.
+			info.Waiting = append(info.Waiting, Blocked{p.Path, p.Reason})
+		}
 	}
 	slices.SortFunc(info.Waiting, byPath)
 	return info, err

@@ -85,6 +85,9 @@ func (e *Engine) until(ctx context.Context, done func(snapshot) (bool, error)) e
 		}
 		select {
 		case <-s.changed:
+		case <-e.board.stopped:
+			s = e.board.get()
+			return cmp.Or(s.err, s.ended, errStopped)
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}

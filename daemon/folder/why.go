@@ -77,7 +77,10 @@ func (e *Engine) pendingPaths(dir id.Path) map[id.Path]Explanation {
 	pending, s := map[id.Path]Explanation{}, e.board.get()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	// If the loop is stopped or stalled, the disk still explains most paths.
+	if s.phase == StateStarting || s.phase == StateWaitingForLog {
+		cancel()
+	}
+	// If the loop is not running or has stalled, the disk still explains most paths.
 	_ = e.do(ctx, func() error {
 		for p := range e.pulls.Within(dir, obstacles(s.local)) {
 			x := Explanation{Step: Receiving, Since: p.Since}
