@@ -1,0 +1,121 @@
+package migrate
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
+)
+
+// change is a version of a path. Moving a directory changes both paths of each descendant.
+type change struct {
+	meta.Entry
+	state             entry.State // Live, Hidden or Deleted
+	commit            *meta.Commit
+	gap               id.Revision // see history.Record
+	movedFrom, copyOf id.Path
+
+	id     entry.ID
+	source id.Path // where the entry was before, or "" if it is new
+}
+
+func (x *change) record(e entry.ID, state entry.State, value entry.Entry) history.Record {
+	r := x.commit.Revision
+	v := entry.Version{ID: e, Version: derive("version", r, e.String()), State: state, Entry: value, Saved: entry.TimeOf(x.commit.Time)}
+	return history.Record{Version: v, Revision: r, Gap: x.gap}
+}
+
+func derive(purpose string, r id.Revision, name string) [16]byte {
+	sum := id.Sum(fmt.Appendf(nil, "%s %d %s", purpose, r, name))
+	return [16]byte(sum[:])
+}
+
+// tree holds the live and hidden entries at a retained revision.
+type tree map[id.Path]entry.Version
+
+// identify gives each change the entry that moved to its path, or else the one that was there, or
+// else a new one. It returns the paths whose entries survive.
+func (t tree) identify(changes map[id.Path]*change) map[id.Path]bool {
+	survives, paths := map[id.Path]bool{}, slices.Sorted(maps.Keys(changes))
+	inherit := func(x *change, from id.Path) {
+		if x.source == "" && x.Kind != meta.Absent && x.Kind == t[from].Kind && changes[from] != nil && !survives[from] {
+			x.id, x.source, survives[from] = t[from].ID, from, true
+		}
+	}
+	for _, p := range paths {
+		inherit(changes[p], changes[p].movedFrom)
+	}
+	replacedDirs := map[entry.ID]*meta.Commit{}
+	for p, x := range changes {
+		if inherit(x, p); x.source == "" {
+			x.id = derive("entry", x.commit.Revision, string(p))
+		}
+		if x.Kind == meta.Dir && t[p].Kind == meta.Dir && x.source != p {
+			replacedDirs[t[p].ID] = x.commit
+		}
+	}
+	if len(replacedDirs) > 0 { // Children that keep their paths move to the new directory.
+		for p, v := range t {
+			if commit := replacedDirs[v.Parent]; commit != nil && changes[p] == nil && v.IsLive() {
+				changes[p] = &change{Entry: meta.Flatten(v.Entry), state: entry.Live, commit: commit}
+				inherit(changes[p], p)
+			}
+		}
+	}
+	return survives
+}
+
+// apply advances t to the next retained revision, and returns the versions that lead there.
+func (t tree) apply(changes map[id.Path]*change) (records []history.Record) {
+	survives, next := t.identify(changes), tree{}
+	idAt := func(p id.Path) entry.ID {
+		if x := changes[p]; x != nil && x.state != entry.Deleted {
+			return x.id
+		}
+		return t[p].ID
+	}
+	previous := map[entry.Location]int{} // the record of the entry that had a location
+	add := func(before entry.Version, r history.Record) {
+		if records = append(records, r); before.IsLive() {
+			previous[before.Location] = len(records) - 1
+		}
+	}
+	for p, x := range changes {
+		if before := t[p]; before.IsLive() && !survives[p] {
+			r := x.record(before.ID, entry.Deleted, before.Entry)
+			if x.commit.Origin == meta.OriginForget {
+				r.State = entry.Forgotten
+			}
+			add(before, r)
+		}
+		if x.state == entry.Deleted {
+			continue
+		}
+		r, before := x.record(x.id, x.state, x.At(entry.Location{Parent: idAt(p.Dir()), Name: p.Base()})), t[x.source]
+		if x.source == "" {
+			r.CopyOf = idAt(x.copyOf)
+		}
+		if next[p] = r.Version; x.source == p || r.Entry != before.Entry || r.State != before.State {
+			add(before, r) // Otherwise it only moved with its directory.
+		}
+	}
+	// A pruned move is dated by the entry's last edit. Its name must not be reused before then.
+	for again := true; again; {
+		again = false
+		for i, r := range records {
+			if j, ok := previous[r.Location]; ok && r.IsLive() && records[j].Revision > r.Revision {
+				records[i].Revision, records[i].Gap, again = records[j].Revision, cmp.Or(r.Gap, r.Revision), true
+			}
+		}
+	}
+	for p := range changes {
+		delete(t, p)
+	}
+	maps.Copy(t, next)
+	return records
+}
