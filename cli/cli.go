@@ -69,6 +69,11 @@ func Main(ctx context.Context, d Deps, args []string) int {
 	if !a.started {
 		err = usageError(cmd, err)
 	}
+	if home, homeErr := a.home(); homeErr == nil && control.CodeOf(err) == control.CodeNotRunning {
+		if old := node.CheckFormat(home); old != nil {
+			err = control.Errorf(control.CodeNotRunning, "the daemon is not running: %w", old)
+		}
+	}
 	printError(a.Err, err)
 	return exitCode(err)
 }
@@ -116,7 +121,8 @@ a numbered revision that you can inspect, restore or roll back.
 		newInitCommand(a), newInviteCommand(a), newJoinCommand(a), newDaemonCommand(a),
 		newServiceCommand(a), newNodeCommand(a), newConfigCommand(a))
 	addGroup("maintenance", "Maintenance and recovery:",
-		newGCCommand(a), newVerifyCommand(a), newBackupCommand(a), newRestoreBackupCommand(a), newRecoverCommand(a))
+		newGCCommand(a), newVerifyCommand(a), newBackupCommand(a), newRestoreBackupCommand(a), newRecoverCommand(a),
+		newMigrateCommand(a))
 	addGroup("troubleshooting", "Troubleshooting:",
 		newDoctorCommand(a), newWhyCommand(a), newEventsCommand(a), newPathsCommand(a))
 	root.AddCommand(newVersionCommand(a), newDebugCommand(a), newManCommand(a), newRevisionsTopic())

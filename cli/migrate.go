@@ -6,11 +6,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/lockstep-sync/lockstep/daemon/migrate"
+	"github.com/lockstep-sync/lockstep/daemon/node"
 )
 
 func newMigrateCommand(a *app) *cobra.Command {
-	var o migrate.Options
+	var o node.MigrateOptions
 	cmd := &cobra.Command{
 		Use:   "migrate",
 		Short: "Convert a home directory from an earlier version of Lockstep",
@@ -38,12 +38,12 @@ deleted return.`,
 	return cmd
 }
 
-func runMigrate(ctx context.Context, a *app, o migrate.Options) (err error) {
+func runMigrate(ctx context.Context, a *app, o node.MigrateOptions) (err error) {
 	if o.Home, err = a.home(); err != nil {
 		return err
 	}
 	bar := a.progress("converting")
-	res, err := migrate.Run(ctx, o)
+	res, err := node.Migrate(ctx, o)
 	bar.stop()
 	switch {
 	case err != nil:

@@ -247,6 +247,9 @@ func runServiceInstall(ctx context.Context, a *app, s *nodeService) error {
 	if !hasNode(s.home) {
 		return fmt.Errorf("no node in home directory %q; create one with `lockstep up --detach PATH`, or select one with --home", s.home)
 	}
+	if err := node.CheckFormat(s.home); err != nil {
+		return err
+	}
 	if _, err := node.LoadSettings(s.home); err != nil { // before stopping a daemon that works
 		return err
 	}

@@ -97,6 +97,9 @@ func runUp(ctx context.Context, a *app, o upOptions) error {
 	if _, err := o.log.logger(io.Discard, node.DefaultSettings()); err != nil {
 		return err
 	}
+	if err := node.CheckFormat(home); err != nil {
+		return err
+	}
 	state := upState{home: home}
 	if hasNode(home) {
 		if err := a.useExistingNode(ctx, &state, o); err != nil {

@@ -98,6 +98,8 @@ func JoinError(dir string, err error) error {
 	case errors.Is(err, join.ErrUndecided):
 		return control.Errorf(control.CodeNoQuorum, "join: %w", err).
 			WithHint("this node will be admitted when the cluster has a quorum, unless the token expires first; to finish, run the same command again with the same home directory (%s)", dir)
+	case errors.Is(err, transport.ErrIncompatible):
+		return control.Errorf(control.CodeFailed, "join: %w", err).WithHint("install the same version of Lockstep on every machine")
 	case errors.Is(err, join.ErrUnreachable):
 		return control.Errorf(control.CodeFailed, "join: %w", err).
 			WithHint("this machine must be able to connect to one member; check that it is running and that its firewall allows the port; if it is a cloud server or behind port forwarding, run `lockstep node set NAME address=PUBLIC-HOST:PORT` on it and create a new invite; if only this machine accepts connections, run `lockstep up` here and its join command on the other machine")

@@ -16,8 +16,8 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// configVersion is the format version of node.json.
-const configVersion = 1
+// configVersion is the format version of node.json and of the stores next to it.
+const configVersion = 2
 
 // Config is the content of node.json, which records how the node was set up.
 type Config struct {
@@ -49,7 +49,11 @@ func (c Config) Advertised() []string { return append([]string{c.Advertise}, c.A
 // ErrNoNode means that the home directory has not been initialized.
 var ErrNoNode = errors.New("home directory is not initialized")
 
-// LoadConfig reads node.json. It returns ErrNoNode if the file does not exist.
+// ErrOldFormat means that the home directory must be migrated before it can be used.
+var ErrOldFormat = errors.New("home directory is from an earlier version of Lockstep")
+
+// LoadConfig reads node.json. It returns ErrNoNode if the file does not exist. With ErrOldFormat,
+// it also returns the content.
 func (h Dir) LoadConfig() (c Config, err error) {
 	data, err := atomicfile.ReadSmall(h.ConfigFile())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -62,6 +66,9 @@ func (h Dir) LoadConfig() (c Config, err error) {
 	d.DisallowUnknownFields()
 	if err := d.Decode(&c); err != nil {
 		return c, fmt.Errorf("read node configuration %s: %w", h.ConfigFile(), err)
+	}
+	if c.Version < configVersion && c.Version != 0 {
+		return c, fmt.Errorf("%w: %s; see `lockstep migrate --help` for how to convert it", ErrOldFormat, h)
 	}
 	if c.Version != configVersion {
 		return c, fmt.Errorf("read node configuration %s: unsupported format version %d; upgrade Lockstep", h.ConfigFile(), c.Version)

@@ -167,9 +167,9 @@ func (h Dir) Locked() (bool, error) {
 	return !free, l.Unlock()
 }
 
-// LockExisting is like Lock, but returns ErrNoNode if the directory is not initialized.
+// LockExisting is like Lock, but first checks for ErrNoNode and ErrOldFormat.
 func (h Dir) LockExisting() (func(), error) {
-	if _, err := h.LoadConfig(); errors.Is(err, ErrNoNode) {
+	if _, err := h.LoadConfig(); errors.Is(err, ErrNoNode) || errors.Is(err, ErrOldFormat) {
 		return nil, err
 	}
 	return h.Lock()

@@ -21,9 +21,9 @@ import (
 func TestConfigIsStrict(t *testing.T) {
 	h := Dir(t.TempDir())
 	for name, text := range map[string]string{
-		"unknown field": `{"version":1,"cluster":"00000000000000000000000000000000","name":"a","listen":"","advertise":"","extra":1}`,
-		"newer version": `{"version":2,"cluster":"00000000000000000000000000000000","name":"a","listen":"","advertise":""}`,
-		"truncated":     `{"version":1`,
+		"unknown field": `{"version":2,"cluster":"00000000000000000000000000000000","name":"a","listen":"","advertise":"","extra":1}`,
+		"newer version": `{"version":3,"cluster":"00000000000000000000000000000000","name":"a","listen":"","advertise":""}`,
+		"truncated":     `{"version":2`,
 	} {
 		if err := os.WriteFile(h.ConfigFile(), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -96,8 +96,8 @@ func TestGoldenConfig(t *testing.T) {
 			}
 		}
 		for what, text := range map[string]string{
-			"a later version":  strings.Replace(stored, `"version": 1`, `"version": 2`, 1),
-			"no version":       strings.Replace(stored, `"version": 1,`, ``, 1),
+			"a later version":  strings.Replace(stored, `"version": 2`, `"version": 3`, 1),
+			"no version":       strings.Replace(stored, `"version": 2,`, ``, 1),
 			"an unknown field": strings.Replace(stored, `"name"`, `"nome"`, 1),
 		} {
 			write(text)
@@ -223,7 +223,7 @@ func TestGoldenMappings(t *testing.T) {
 // FuzzHomeFiles checks that node.json and folders.json are either understood or rejected.
 func FuzzHomeFiles(f *testing.F) {
 	f.Add([]byte(`null`))
-	f.Add([]byte(`{"version":1,"name":"a","listen":":1","members":[{"Name":"b"}]}`))
+	f.Add([]byte(`{"version":2,"name":"a","listen":":1","members":[{"Name":"b"}]}`))
 	f.Add([]byte(`{"version":1,"folders":[{"id":"f0010000000000000000000000000000","root":"/a","settings":{"mode":"receive"}}]}`))
 	h := Dir(f.TempDir())
 	f.Fuzz(func(t *testing.T, data []byte) {

@@ -147,9 +147,8 @@ func (m *migration) checkStopped() error {
 	}
 	folders, err := h.FoldersToKeep(nil)
 	for _, f := range folders {
-		logs, _ := fs.Glob(os.DirFS(f.Root), id.ReservedName+"/*/intents-*") // The pattern is valid.
-		for _, name := range logs {
-			if filepath.Ext(name) == "" { // Corrupt logs get an extension and stay.
+		for _, intentLogs := range []string{"/tmp/intents-*", "/kept/*.batch"} {
+			if found, _ := fs.Glob(os.DirFS(f.Root), id.ReservedName+intentLogs); len(found) > 0 {
 				return notReady(fmt.Sprintf("recently replaced files in %q have not been saved to history yet", f.Root))
 			}
 		}

@@ -2,9 +2,12 @@ package node
 
 import (
 	"context"
+	"errors"
 
 	"github.com/lockstep-sync/lockstep/daemon/backup"
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/daemon/migrate"
 	"github.com/lockstep-sync/lockstep/daemon/status"
 )
 
@@ -13,11 +16,26 @@ type (
 	RestoreOptions = backup.RestoreOptions
 	// RestoreResult describes what Restore did.
 	RestoreResult = backup.RestoreResult
+	// MigrateOptions configures Migrate.
+	MigrateOptions = migrate.Options
 )
 
 // Restore creates a node from a backup. See [backup.Restore].
 func Restore(ctx context.Context, o RestoreOptions) (RestoreResult, error) {
 	return backup.Restore(ctx, o)
+}
+
+// Migrate converts a home directory to the current format. See [migrate.Run].
+func Migrate(ctx context.Context, o MigrateOptions) (migrate.Result, error) {
+	return migrate.Run(ctx, o)
+}
+
+// CheckFormat returns an error if the home directory dir must be migrated.
+func CheckFormat(dir string) error {
+	if _, err := home.Dir(dir).LoadConfig(); errors.Is(err, home.ErrOldFormat) {
+		return err
+	}
+	return nil
 }
 
 // Doctor runs the checks that do not need a running daemon on the home directory dir.

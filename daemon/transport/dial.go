@@ -39,6 +39,9 @@ func clientHandshake(ctx context.Context, raw net.Conn, i *Identity, want id.Nod
 	tc := tls.Client(raw, clientConfig(i, want, proto))
 	if err := tc.HandshakeContext(ctx); err != nil {
 		_ = raw.Close()
+		if isAlert(err) {
+			err = fmt.Errorf("%w: %w", ErrIncompatible, err)
+		}
 		return nil, fmt.Errorf("handshake with %s: %w", raw.RemoteAddr(), err)
 	}
 	return &Conn{Conn: tc, raw: raw, node: want}, nil

@@ -189,7 +189,7 @@ func (t *linkTable) dialResult(node id.Node) (untried bool, err error) {
 		switch a := l.attempts[c]; {
 		case a == nil || a.err == nil:
 			untried = true
-		case err == nil || errors.Is(a.err, ErrRefused):
+		case err == nil || errors.Is(a.err, ErrRefused), errors.Is(a.err, ErrIncompatible) && !errors.Is(err, ErrRefused):
 			err = a.err
 		}
 	}

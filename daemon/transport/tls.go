@@ -17,8 +17,8 @@ type Proto string
 // The supported protocols. The suffix is the major version, so incompatible nodes fail during
 // the handshake.
 const (
-	ProtoMember Proto = "lockstep-member/1"
-	ProtoJoin   Proto = "lockstep-join/1"
+	ProtoMember Proto = "lockstep-member/2"
+	ProtoJoin   Proto = "lockstep-join/2"
 )
 
 var (
@@ -32,6 +32,8 @@ var (
 	ErrRefused = errors.New("refused by the other node")
 	// ErrWrongKey is matched by a *WrongKeyError.
 	ErrWrongKey = errors.New("another node answers at this address")
+	// ErrIncompatible means that the remote end rejected the handshake before it was authenticated.
+	ErrIncompatible = errors.New("an incompatible version of Lockstep or another program answers at this address")
 	// ErrBadPeer means that the remote certificate is not a valid node certificate, or that
 	// protocol negotiation failed.
 	ErrBadPeer = errors.New("not a Lockstep node")
@@ -133,9 +135,13 @@ func peerOf(cs tls.ConnectionState) (id.Node, Proto, error) {
 // handshake before the server has verified its certificate, so the alert does not arrive until
 // the first read. Earlier alerts are not authenticated and must not be passed to wrapAlert.
 func wrapAlert(err error) error {
-	var op *net.OpError
-	if errors.As(err, &op) && op.Op == "remote error" {
+	if isAlert(err) {
 		return fmt.Errorf("%w: %w", ErrRefused, err)
 	}
 	return err
+}
+
+func isAlert(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "remote error"
 }

@@ -247,7 +247,7 @@ func TestRefusedHandshakes(t *testing.T) {
 		},
 		"unknown protocol": func() *tls.Config {
 			c := valid.Clone()
-			c.NextProtos, c.VerifyConnection = []string{"lockstep-member/2"}, nil
+			c.NextProtos, c.VerifyConnection = []string{"lockstep-member/1"}, nil
 			return c
 		},
 	}

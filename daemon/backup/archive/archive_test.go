@@ -188,7 +188,7 @@ func TestFormat(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := read(t, bytes.NewReader(golden.Bytes(t, "v1.backup", out.Bytes())))
+	got, err := read(t, bytes.NewReader(golden.Bytes(t, "v2.backup", out.Bytes())))
 	want := parts{info: 1, files: map[string][]byte{"a": []byte("abc")}, objects: []byte("x"), end: true}
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v, %v", got, err)

@@ -24,7 +24,7 @@ const (
 const (
 	headerLen   = 24
 	frameLen    = 36
-	version     = 1
+	version     = 2
 	fileMagic   = "LSBACKUP"
 	frameMagic  = "LsB1"
 	pieceLen    = 1 << 20 // files are split into pieces of this size
@@ -125,7 +125,9 @@ func parseHeader(b []byte) (uint64, error) {
 	if crc32.Checksum(b[:headerLen-4], castagnoli) != binary.LittleEndian.Uint32(b[headerLen-4:]) {
 		return 0, fmt.Errorf("%w: bytes 0 to %d", ErrCorrupt, headerLen)
 	}
-	if v := binary.LittleEndian.Uint32(b[8:]); v != version {
+	if v := binary.LittleEndian.Uint32(b[8:]); v < version {
+		return 0, fmt.Errorf("%w %d; restore this file with the version of Lockstep that wrote it, then run `lockstep migrate`", ErrVersion, v)
+	} else if v > version {
 		return 0, fmt.Errorf("%w %d; upgrade Lockstep to read this file", ErrVersion, v)
 	}
 	return binary.LittleEndian.Uint64(b[12:]), nil

@@ -234,6 +234,7 @@ const (
 	StoppedRejoining         Code = "stopped_rejoining"          // Detail
 	StoppedAwaitingAdmission Code = "stopped_awaiting_admission" // Detail, Nodes
 	StoppedUnreachable       Code = "stopped_unreachable"        // Detail, Nodes
+	StoppedIncompatible      Code = "stopped_incompatible"       // Detail
 	StoppedRemoved           Code = "stopped_removed"            // Detail
 	StoppedDuplicate         Code = "stopped_duplicate"          // Detail
 )

@@ -361,8 +361,9 @@ var messages = map[reason.Code]message{
 	reason.StoppedAwaitingAdmission: {text: "this node stopped: {detail:plain}. It will rejoin as soon as {nodes:or} can admit it. Your files and queued changes are safe"},
 	reason.StoppedUnreachable: {text: "this node stopped: {detail:plain}. It will rejoin as soon as it can connect to {nodes:or}. Your files and queued changes are safe. " +
 		"If the others are behind NAT, forward a port to one and run `lockstep node set NAME address=HOST:PORT` here. If they were replaced, run `lockstep join TOKEN` with a new invite"},
-	reason.StoppedRemoved:   {text: "this node stopped: {detail:plain}. It cannot rejoin because it was removed from the cluster. Your files are untouched, but changes made here are no longer synced. To sync again, run `lockstep join TOKEN` with a new invite"},
-	reason.StoppedDuplicate: {text: "this node stopped: {detail:plain}. Your files are untouched, but changes made here are no longer synced. To use both machines, move this home directory away and join with a new token"},
+	reason.StoppedIncompatible: {text: "this node stopped: {detail:plain}. It cannot rejoin because the members that answer run an incompatible version of Lockstep. Install the same version on every machine"},
+	reason.StoppedRemoved:      {text: "this node stopped: {detail:plain}. It cannot rejoin because it was removed from the cluster. Your files are untouched, but changes made here are no longer synced. To sync again, run `lockstep join TOKEN` with a new invite"},
+	reason.StoppedDuplicate:    {text: "this node stopped: {detail:plain}. Your files are untouched, but changes made here are no longer synced. To use both machines, move this home directory away and join with a new token"},
 
 	reason.IndexQuarantined:     {text: "{time:date}: the local index was corrupt and is rebuilt from the files on disk; uncommitted edits are committed in their current state (you can delete the corrupt copy at {path:plain})"},
 	reason.LocationsQuarantined: {text: "{time:date}: the backup copy of the folder locations was corrupt and was rewritten; nothing was lost (you can delete the corrupt copy at {path:plain})"},

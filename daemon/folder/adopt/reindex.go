@@ -64,7 +64,11 @@ func (a *Adopter) adoptOwnEdits() error {
 		if err != nil {
 			return err
 		}
-		if c.Node == a.ws.Self && c.Origin == meta.OriginEdit {
+		own, err := a.view.SameNode(a.ws.Self, c.Node)
+		if err != nil {
+			return err
+		}
+		if own && c.Origin == meta.OriginEdit {
 			a.adoptAsEdit(it)
 		}
 	}

@@ -43,7 +43,7 @@ for f in docs pruned; do
 	echo a | tee $d/papers/{open,closed} && rm $d/papers/deleted && on a wait
 	echo b | tee b/$f/papers/{open,closed,deleted}
 	on b folder resume $f && settle
-	on a conflicts resolve "$(on a conflicts $f | grep closed | grep -om1 "$f#[0-9]*")" --keep other
+	on a conflicts resolve "$(on a conflicts | grep closed | grep -om1 "$f#[0-9]*")" --keep other
 	mv $d/papers/open $d/papers/still-open && settle
 done
 on a folder set pruned retention=last=1
@@ -58,8 +58,8 @@ for f in docs pruned; do
 	for r in $(seq 30); do on b restore "$f@$r" --to "want/$f@$r" 2>/dev/null || true; done
 	on b log $f --json >want/$f.log
 	on b tags $f --json >want/$f.tags
-	on b conflicts $f --all --json >want/$f.conflicts
 done
+on b conflicts --all --json >want/conflicts
 while compgen -G '?/*/.lockstep/kept/*.batch' >/dev/null; do sleep 1; done
 for n in c b a; do on $n stop; done
 rm -r ?/home/logs
