@@ -53,6 +53,7 @@ type migration struct {
 	Options
 	home, staged, archive home.Dir
 	config                home.Config
+	mappings              struct{ Folders []home.PendingFolder } // folders.json
 }
 
 // Run converts the home directory of a stopped node. After an error or a crash it can be repeated.
@@ -105,7 +106,7 @@ func notReady(problem string) error {
 // stage writes the new stores. The previous version can use the home directory until the last step.
 func (m *migration) stage(ctx context.Context, fatal func(error)) error {
 	h := m.home
-	if err := cmp.Or(m.checkStopped(), os.RemoveAll(string(m.staged))); err != nil {
+	if err := cmp.Or(home.ReadJSON(h.MappingsFile(), &m.mappings), m.checkStopped(), os.RemoveAll(string(m.staged))); err != nil {
 		return err
 	}
 	committed, err := m.stageLocal(fatal)
@@ -145,15 +146,14 @@ func (m *migration) checkStopped() error {
 	if _, recovering := h.PendingRecover(); recovering || exists(h.Staged().ConfigFile()) || exists(h.Path("joined")) {
 		return notReady("a join or recovery is unfinished")
 	}
-	folders, err := h.FoldersToKeep(nil)
-	for _, f := range folders {
+	for _, f := range m.mappings.Folders {
 		for _, intentLogs := range []string{"/tmp/intents-*", "/kept/*.batch"} {
 			if found, _ := fs.Glob(os.DirFS(f.Root), id.ReservedName+intentLogs); len(found) > 0 {
 				return notReady(fmt.Sprintf("recently replaced files in %q have not been saved to history yet", f.Root))
 			}
 		}
 	}
-	return err
+	return nil
 }
 
 // stageLocal checks the old local store, and carries over what cannot be rebuilt. It returns the
@@ -196,6 +196,12 @@ func (m *migration) stageLocal(fatal func(error)) (committed uint64, err error) 
 	if err != nil {
 		return 0, err
 	}
+	b := db.NewBatch()
+	for _, f := range m.mappings.Folders {
+		b.SetFolder(local.Folder{ID: f.ID, Root: f.Root, Anew: true})
+		b.SetSettings(f.ID, f.Settings)
+	}
+	err = b.Commit(true)
 	for name, note := range notes {
 		err = cmp.Or(err, db.SetNote(name, note, true))
 	}

@@ -35,7 +35,7 @@ func derive(purpose string, r id.Revision, name string) [16]byte {
 	return [16]byte(sum[:])
 }
 
-// tree holds the live and hidden entries at a retained revision.
+// tree holds the entries at a retained revision. It includes deleted ones, because they can return.
 type tree map[id.Path]entry.Version
 
 // identify gives each change the entry that moved to its path, or else the one that was there, or
@@ -55,7 +55,7 @@ func (t tree) identify(changes map[id.Path]*change) map[id.Path]bool {
 		if inherit(x, p); x.source == "" {
 			x.id = derive("entry", x.commit.Revision, string(p))
 		}
-		if x.Kind == meta.Dir && t[p].Kind == meta.Dir && x.source != p {
+		if x.Kind == meta.Dir && t[p].Kind == meta.Dir && t[p].IsLive() && x.source != p {
 			replacedDirs[t[p].ID] = x.commit
 		}
 	}
@@ -92,6 +92,7 @@ func (t tree) apply(changes map[id.Path]*change) (records []history.Record) {
 				r.State = entry.Forgotten
 			}
 			add(before, r)
+			next[p] = r.Version
 		}
 		if x.state == entry.Deleted {
 			continue
