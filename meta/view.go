@@ -250,6 +250,23 @@ func (v *View) HasStarted(n id.Node) (bool, error) {
 	return ok, err
 }
 
+// NodeNames returns the names of members and lost nodes, under their current and former IDs.
+func (v *View) NodeNames() (map[id.Node]string, error) {
+	members, err := v.Nodes()
+	lost, lostErr := v.LostNodes()
+	names := make(map[id.Node]string)
+	for _, r := range append(lost, members...) {
+		former, err := v.d.formerIDs(r.ID)
+		if err != nil {
+			return nil, err
+		}
+		for _, n := range append(former, r.ID) {
+			names[n] = r.Name
+		}
+	}
+	return names, errors.Join(err, lostErr)
+}
+
 // FormerNodes returns the IDs of removed and replaced members.
 func (v *View) FormerNodes() (map[id.Node]bool, error) {
 	invites, err := v.Invites()

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -30,6 +31,7 @@ type Members struct {
 
 	mu    sync.RWMutex // guards the fields below
 	nodes map[id.Node]meta.NodeRecord
+	names map[id.Node]string // see meta.View.NodeNames
 	// index is the log index that nodes reflects, or 0 for the inviter's list. After a crash
 	// the state machine may be behind it, and is ignored until it catches up.
 	index uint64
@@ -106,7 +108,8 @@ func (m *Members) Nodes() []id.Node {
 	return out
 }
 
-// Name returns a member's name, the short ID of an unknown node, or "" for the zero ID.
+// Name returns a member's name, the short ID of an unknown node, or "" for the zero ID. A member
+// that has rejoined is also known by its former IDs.
 func (m *Members) Name(n id.Node) string {
 	if n.IsZero() {
 		return ""
@@ -116,7 +119,7 @@ func (m *Members) Name(n id.Node) string {
 	if r, ok := m.nodes[n]; ok {
 		return r.Name
 	}
-	return n.Short()
+	return cmp.Or(m.names[n], n.Short())
 }
 
 // Records returns all members, including this node, in no particular order.
@@ -142,6 +145,10 @@ func (m *Members) Refresh() error {
 	if err != nil || len(records) == 0 {
 		return err
 	}
+	names, err := v.NodeNames()
+	if err != nil {
+		return err
+	}
 	next := make(map[id.Node]meta.NodeRecord, len(records))
 	for _, n := range records {
 		next[n.ID] = n
@@ -160,7 +167,7 @@ func (m *Members) Refresh() error {
 			removed = append(removed, n)
 		}
 	}
-	m.nodes, m.index = next, index
+	m.nodes, m.names, m.index = next, names, index
 	lapsed := m.dropIntroduced(func(in introduction) bool {
 		_, trusted := next[in.by]
 		return !trusted || in.index <= index

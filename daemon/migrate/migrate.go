@@ -198,7 +198,7 @@ func (m *migration) stageLocal(fatal func(error)) (committed uint64, err error) 
 	}
 	b := db.NewBatch()
 	for _, f := range m.mappings.Folders {
-		b.SetFolder(local.Folder{ID: f.ID, Root: f.Root, Anew: true})
+		b.SetFolder(local.Folder{ID: f.ID, Root: f.Root, IndexLost: true})
 		b.SetSettings(f.ID, f.Settings)
 	}
 	err = b.Commit(true)
