@@ -38,32 +38,8 @@ type batch struct {
 	seq        uint64
 	receivedAt time.Time
 
-	superseded  supersededTimes
 	moves       []*move
 	removedDirs []id.Path // indexed directories that the batch reports as deleted or replaced
-}
-
-// supersededTimes backs Dirty.SupersededAt for all paths of a batch.
-type supersededTimes struct{ at sync.Map } // id.Path to time.Time
-
-func (e *supersededTimes) of(p id.Path) time.Time {
-	if e != nil {
-		if at, ok := e.at.Load(p); ok {
-			return at.(time.Time)
-		}
-	}
-	return time.Time{}
-}
-
-// noteEvent marks p as superseded if it no longer matches the batch. The event alone is not
-// enough: it may come from a chmod, or from the write being reported.
-func (b *batch) noteEvent(n vfs.DirCache, p id.Path, now time.Time) {
-	if !b.has(p) || !b.superseded.of(p).IsZero() {
-		return
-	}
-	if st, err := n.Lstat(p); err == nil && !st.SameFile(b.settled[p].Stat) {
-		b.superseded.at.Store(p, now)
-	}
 }
 
 func (b *batch) size() int {
@@ -231,7 +207,7 @@ func (b *builder) add(s settle.Settled) error {
 		return nil
 	}
 	st := s.Stat
-	if st.Kind == vfs.Absent || b.now.Sub(s.At) > maxStatAge || s.At.Before(b.l.dirReplacedAt) {
+	if st.Kind == vfs.Absent || b.now.Sub(s.At) > maxStatAge && !wasAtRest(s) || s.At.Before(b.l.dirReplacedAt) {
 		lstat := b.cache.Lstat
 		if st.Kind == vfs.Absent {
 			lstat = b.f.Lstat
@@ -275,6 +251,12 @@ func (b *builder) add(s settle.Settled) error {
 	}
 	b.put(s, st, s.Path)
 	return nil
+}
+
+// wasAtRest reports whether a file had stopped changing well before it was found, as in a first scan.
+// It is not worth another stat, because the consumer checks it when reading.
+func wasAtRest(s settle.Settled) bool {
+	return s.Stat.Kind == vfs.File && s.First.Sub(time.Unix(0, s.Stat.CTime)) > time.Second
 }
 
 // addDeleted adds s, or its topmost indexed ancestor that was deleted too.
@@ -439,7 +421,7 @@ func (b *builder) put(s settle.Settled, st vfs.Stat, p id.Path) {
 	s.Path = p
 	b.settled[p] = s
 	reread := b.l.trackWriter(p, st, s.Open)
-	b.changes[p] = Dirty{Path: p, Open: s.Open, Reread: reread, Stat: st, Seen: s.First, Settled: s.At, Overdue: s.Overdue, Tries: s.Tries, Deferred: s.Deferred, Blocked: s.Blocked}
+	b.changes[p] = Dirty{Path: p, Open: s.Open, Reread: reread, Stat: st, Seen: s.First, Settled: s.At, Overdue: s.Overdue, Tries: s.Tries, Blocked: s.Blocked}
 }
 
 func (b *builder) finish() *batch {
@@ -451,7 +433,6 @@ func (b *builder) finish() *batch {
 			d.MovedFrom = m.from
 			out.moves = append(out.moves, m)
 		}
-		d.superseded = &out.superseded
 		paths = append(paths, d)
 		if s, ok := b.settled[p]; ok {
 			out.lowest = min(out.lowest, s.Seq)
@@ -459,7 +440,7 @@ func (b *builder) finish() *batch {
 	}
 	slices.SortFunc(paths, func(x, y Dirty) int { return strings.Compare(string(x.Path), string(y.Path)) })
 	var once sync.Once
-	out.b = Batch{Seq: l.machine.NextSeq(), Paths: paths, Done: func() { once.Do(func() { l.w.inbox.call(func(l *loop) { l.done(out) }) }) }}
+	out.b = Batch{Paths: paths, Done: func() { once.Do(func() { l.w.inbox.call(func(l *loop) { l.done(out) }) }) }}
 	return out
 }
 

@@ -217,41 +217,6 @@ func TestRemovedDuringInstall(t *testing.T) {
 	x.waitReported("placed", vfs.Absent)
 }
 
-// Both offered and in-flight batches record the first event that supersedes a file.
-func TestSupersededAt(t *testing.T) {
-	t.Parallel()
-	x := newFixture(t)
-	f, err := vfs.OpenReal(x.root)
-	x.must(err)
-	defer f.Close()
-	l := newLoop(New(x.o)) // driven by hand
-	defer l.pool.stop()
-	l.pollingReason = "disabled by the test"
-	for _, p := range []id.Path{"a", "b", "c"} {
-		x.write(string(p), "text")
-		st, err := f.Lstat(p)
-		x.must(err)
-		l.machine.Return([]settle.Settled{{Path: p, Stat: st, First: time.Now(), At: time.Now()}}, time.Now())
-	}
-	l.offer()
-	x.must(l.fatal)
-	reported := l.offered.b.Paths
-	x.write("a", "a longer text")
-	x.must(os.Chmod(x.path("c"), 0o600))
-	l.handleEvents([]event{{x.path("a"), opWrite}, {x.path("b"), opCreate}, {x.path("c"), opWrite}})
-	first := reported[0].SupersededAt()
-	if !reported[1].SupersededAt().IsZero() {
-		t.Error("b was superseded by its own creation event")
-	}
-	l.inFlight, l.offered = l.offered, nil
-	x.must(os.Remove(x.path("a")))
-	x.must(os.Remove(x.path("b")))
-	l.handleEvents([]event{{x.path("a"), opRemove}, {x.path("b"), opRemove}})
-	if a, b, c := reported[0].SupersededAt(), reported[1].SupersededAt(), reported[2].SupersededAt(); a.IsZero() || !a.Equal(first) || b.Before(a) || !c.IsZero() {
-		t.Errorf("a superseded at %v, then at %v; b at %v; c at %v", first, a, b, c)
-	}
-}
-
 // A read-only file stays in its batch if only its timestamps changed, because other files in
 // the batch may refer to it.
 func TestTouchedReadOnlyFileStaysInBatch(t *testing.T) {

@@ -330,8 +330,6 @@ func (l *loop) handleEvent(f vfs.FS, n vfs.DirCache, e event, written bool) {
 	}
 	now := time.Now()
 	l.machine.Touch(p, now)
-	l.offered.noteEvent(n, p, now)
-	l.inFlight.noteEvent(n, p, now)
 	if e.op == opWrite {
 		return
 	}

@@ -100,27 +100,14 @@ type Dirty struct {
 	Reread bool
 	// Tries is the number of times the path was requeued.
 	Tries int
-	// Deferred is true if the path was passed to Defer and has not changed since. Seen is then
-	// the time of that call.
-	Deferred bool
 	// Blocked, if not empty, explains why the path cannot be synced. The path is reported once
 	// and then listed by Watcher.Blocked.
 	Blocked string
-
-	superseded *supersededTimes // shared by the batch
 }
-
-// SupersededAt returns when an event first showed that the reported file had been removed,
-// replaced or resized. It returns zero if there was no such event, which includes lost events
-// and renamed ancestors. It is safe for concurrent use.
-func (d Dirty) SupersededAt() time.Time { return d.superseded.of(d.Path) }
 
 // Batch is a set of changes sorted by path, so parents precede their children. A deleted tree
 // is represented by its root.
 type Batch struct {
-	// Seq separates the changes made before the batch was built from later ones. See
-	// ChangedSince.
-	Seq   uint64
 	Paths []Dirty
 	// Done acknowledges the batch and allows the next one to be sent. Requeue any unprocessed
 	// paths first. Done is idempotent.
@@ -246,27 +233,10 @@ func (w *Watcher) Changed(paths ...id.Path) {
 	})
 }
 
-// ChangedSince is like Changed for a path that was read after an earlier batch with the given
-// Seq arrived.
-func (w *Watcher) ChangedSince(seq uint64, path id.Path) {
-	w.inbox.call(func(l *loop) {
-		l.requeue([]id.Path{path}, func(s settle.Settled, now time.Time) {
-			s.Seq, s.First = max(s.Seq, seq), l.inFlight.receivedAt
-			l.machine.Requeue(s, now)
-		}, l.machine.Touch)
-	})
-}
-
 // Recheck is like Requeue without the backoff. Use it for paths that only had to wait for
 // others.
 func (w *Watcher) Recheck(paths ...id.Path) {
 	w.inbox.call(func(l *loop) { l.requeue(paths, l.machine.Recheck, l.machine.Touch) })
-}
-
-// Defer returns files that the consumer had no time to read. They stay settled, move behind the
-// other dirty paths and do not become overdue.
-func (w *Watcher) Defer(paths ...id.Path) {
-	w.inbox.call(func(l *loop) { l.requeue(paths, l.machine.Defer, l.machine.Found) })
 }
 
 // Pause rechecks paths after d, or sooner if they change.

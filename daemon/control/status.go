@@ -300,7 +300,7 @@ type TraceRequest struct {
 
 // Step records when a path reached one stage of syncing.
 type Step struct {
-	// Name is event, settled, hashed, left, queued or outcome on the sending node, and arrived,
+	// Name is event, settled, hashed, queued or outcome on the sending node, and arrived,
 	// staged, on-disk or recorded on a receiving node.
 	Name string    `json:"name"`
 	Time time.Time `json:"time"`

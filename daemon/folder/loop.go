@@ -168,14 +168,14 @@ func (l *loop) follow(t trees) error {
 	}
 	now := time.Now()
 	for _, c := range decided {
-		l.ws.Trace.MarkAt(c.Path, trace.Outcome, now)
+		l.ws.Trace.For(len(decided)).MarkAt(c.Path, trace.Outcome, now)
 	}
 	if head.Revision != l.pulls.Head() {
 		l.noteAuthor(head.Node)
 		l.cancelDeleted(t)
 	}
 	l.pulls.Update(t.State, head.Revision, t.remote.ChangedSince(l.pulls.Head()), decided,
-		func(p id.Path) { l.ws.Trace.MarkAt(p, trace.Arrived, now) })
+		func(p id.Path) { l.ws.Trace.For(int(head.Changes)).MarkAt(p, trace.Arrived, now) })
 	if isDue(l.pulls.Deadline()) {
 		l.pulls.Retry()
 	}

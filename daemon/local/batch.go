@@ -114,9 +114,11 @@ func (b *Batch) Commit(durable bool) error {
 	if err := b.b.Commit(durable || b.needsSync); err != nil {
 		return err
 	}
+	b.d.rows.Invalidate()
 	if b.movedDirs {
 		b.d.dirs.Store(new(sync.Map))
 	}
+	b.d.missingDirs.Store(new(sync.Map))
 	b.d.addDirty(b.dirty)
 	return nil
 }

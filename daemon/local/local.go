@@ -20,8 +20,11 @@ type DB struct {
 	kv       *kv.DB
 	nextFile atomic.Uint64
 	epoch    atomic.Uint64
+	// rows caches reads of the synced trees.
+	rows kv.ReadAhead
 	// dirs maps a dirKey to an entry.ID. It is replaced when any directory is moved or deleted.
-	dirs atomic.Pointer[sync.Map]
+	// missingDirs has the keys that were not found since the last batch.
+	dirs, missingDirs atomic.Pointer[sync.Map]
 
 	replicationMu sync.Mutex // serializes changes to replication requests
 
@@ -48,6 +51,8 @@ func Open(dir string, o Options) (*DB, error) {
 		return nil, fmt.Errorf("open local index: %w", err)
 	}
 	d := &DB{kv: k, dirty: dirtyFolders{}}
+	d.rows.DB = k
+	d.missingDirs.Store(new(sync.Map))
 	d.dirs.Store(new(sync.Map))
 	last, err := d.lastFile()
 	if err != nil {

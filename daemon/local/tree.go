@@ -15,19 +15,13 @@ import (
 // Tree reads a folder's synced tree and implements reconcile.Synced. A failed read returns a zero
 // value and sets Err. A Tree is cheap to create, and is not safe for concurrent use.
 type Tree struct {
-	store  reader
+	store  kv.Reader
 	folder id.Folder
 	err    error
 }
 
-// reader is a store or a snapshot of one.
-type reader interface {
-	Get(key []byte) ([]byte, bool, error)
-	Iter(lo, hi []byte) (*kv.Iter, error)
-}
-
 // Tree returns a reader that sees each batch as soon as it is committed.
-func (d *DB) Tree(f id.Folder) *Tree { return &Tree{store: d.kv, folder: f} }
+func (d *DB) Tree(f id.Folder) *Tree { return &Tree{store: &d.rows, folder: f} }
 
 // Err returns the first error of any read.
 func (t *Tree) Err() error { return t.err }
@@ -156,13 +150,18 @@ func (d *DB) Dir(f id.Folder, p id.Path) (entry.ID, bool, error) {
 	if p == "" {
 		return entry.Root, true, nil
 	}
-	cache := d.dirs.Load()
+	cache, missing := d.dirs.Load(), d.missingDirs.Load()
 	if e, ok := cache.Load(dirKey{f, p}); ok {
 		return e.(entry.ID), true, nil
+	}
+	if _, ok := missing.Load(dirKey{f, p}); ok {
+		return entry.ID{}, false, nil
 	}
 	r, _, err := d.Get(f, p)
 	if r.Kind == entry.Dir {
 		cache.Store(dirKey{f, p}, r.ID)
+	} else if err == nil {
+		missing.Store(dirKey{f, p}, nil)
 	}
 	return r.ID, r.Kind == entry.Dir, err
 }
@@ -210,8 +209,8 @@ func (b *Batch) Update(f id.Folder, u reconcile.Update) {
 		b.movedDirs = b.movedDirs || old.Kind == entry.Dir
 	}
 	// A stale inode row is harmless, so a failed read can be ignored.
-	if key := inodeKey(f, old.Stat.Ino); old.Exists() && newInode && slices.Equal(b.d.Tree(f).read(key), old.ID[:]) {
-		b.deleteUnlessSet(key)
+	if old.Exists() && newInode && slices.Equal(b.d.Tree(f).read(inodeKey(f, old.Stat.Ino)), old.ID[:]) {
+		b.deleteUnlessSet(inodeKey(f, old.Stat.Ino))
 	}
 	if !r.Exists() {
 		return

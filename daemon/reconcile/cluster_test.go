@@ -228,7 +228,9 @@ func (n *node) install() bool {
 	return true
 }
 
-func (n *node) steps() []func() bool { return []func() bool{n.ingest, n.send, n.receive, n.plan, n.install} }
+func (n *node) steps() []func() bool {
+	return []func() bool{n.ingest, n.send, n.receive, n.plan, n.install}
+}
 
 // converge runs all nodes until none has anything to do.
 func (c *cluster) converge() {

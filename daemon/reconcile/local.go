@@ -199,10 +199,10 @@ func (p *localPlanner) applyPolicy(at *site) {
 	case at.wait != 0 || at.silent:
 	case at.new.shared() == at.old.shared():
 		at.silent = true
-	case !p.ReceiveOnly && p.size >= p.Limit:
+	case !p.ReceiveOnly && !p.fits(at.old.Entry, at.new.Entry):
 		at.wait = PlanFull
 	case !p.ReceiveOnly:
-		p.size++
+		p.size += weight(at.old.Entry, at.new.Entry)
 	case !at.old.Exists():
 		at.wait = CreatedLocally
 	case matches(at.old.Entry) || matches(p.Remote.Head(at.old.ID).Entry):
@@ -211,6 +211,18 @@ func (p *localPlanner) applyPolicy(at *site) {
 		at.wait = ChangedLocally
 	}
 }
+
+// weight returns how many changes one with these values counts as, so that Limit also bounds bytes.
+func weight(values ...entry.Entry) int {
+	const unit = 512
+	bytes := 0
+	for _, e := range values {
+		bytes += len(e.Target) + len(e.User) + len(e.Group) + len(e.Xattrs)
+	}
+	return 1 + (bytes+unit-1)/unit
+}
+
+func (p *localPlanner) fits(values ...entry.Entry) bool { return p.size+weight(values...) <= p.Limit }
 
 func (p *localPlanner) planRemoval(at *site, hold func(id.Path) bool) {
 	gone := at.occupant
@@ -245,11 +257,11 @@ func (p *localPlanner) collect(rm *removal, path id.Path, r Record) {
 			}
 		}
 	}
-	if p.size >= p.Limit {
+	if !p.fits(r.Entry) {
 		rm.wait = PlanFull
 		return
 	}
-	p.size++
+	p.size += weight(r.Entry)
 	rm.records = append(rm.records, Update{Path: path, Old: r})
 }
 

@@ -11,16 +11,15 @@ import (
 
 // Step names, in pipeline order.
 const (
-	Event     = "event"    // the watcher saw the first event
-	Settled   = "settled"  // writes to the file stopped
-	Hashed    = "hashed"   // chunked, hashed and stored
-	Postponed = "left"     // postponed because a program may still be saving it
-	Queued    = "queued"   // durable in the queue
-	Outcome   = "outcome"  // this node's own state machine applied it
-	Arrived   = "arrived"  // a peer's change appeared in the history
-	Staged    = "staged"   // downloaded and fsynced
-	OnDisk    = "on-disk"  // durably installed
-	Recorded  = "recorded" // written to the local index
+	Event    = "event"    // the watcher saw the first event
+	Settled  = "settled"  // writes to the file stopped
+	Hashed   = "hashed"   // chunked, hashed and stored
+	Queued   = "queued"   // durable in the queue
+	Outcome  = "outcome"  // this node's own state machine applied it
+	Arrived  = "arrived"  // a peer's change appeared in the history
+	Staged   = "staged"   // downloaded and fsynced
+	OnDisk   = "on-disk"  // durably installed
+	Recorded = "recorded" // written to the local index
 )
 
 // Step records when a path reached a stage.
@@ -47,6 +46,14 @@ type Log struct {
 
 // New returns an empty log.
 func New() *Log { return &Log{steps: make(map[id.Path][]Step), order: make([]id.Path, maxPaths)} }
+
+// For returns l for a batch of n paths, or nil if the batch would only flood the log.
+func (l *Log) For(n int) *Log {
+	if n > maxPaths/4 {
+		return nil
+	}
+	return l
+}
 
 // Mark notes that the path reached the step now.
 func (l *Log) Mark(p id.Path, step string) { l.MarkAt(p, step, time.Now()) }

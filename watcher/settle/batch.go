@@ -70,10 +70,9 @@ func (m *Machine) Close(now time.Time) []Settled {
 }
 
 // sortTime orders entries when they do not all fit in a batch. A requeued deletion keeps its
-// original position so that new files cannot starve it. A deferred file is ordered by when it
-// was deferred.
+// original position so that new files cannot starve it.
 func (e *entry) sortTime() time.Time {
-	if e.Deferred || e.Tries > 0 && e.Stat.Kind == vfs.Absent {
+	if e.Tries > 0 && e.Stat.Kind == vfs.Absent {
 		return e.First
 	}
 	return e.event

@@ -43,7 +43,6 @@ type Settled struct {
 	Tries        int       // how often it was requeued
 	Overdue      bool      // see Config.OverdueAfter
 	Open         bool      // open for writing at the last check
-	Deferred     bool      // passed to Defer and unchanged since
 }
 
 // Machine tracks dirty paths. Clean paths use no memory. It is not safe for concurrent use, and
@@ -191,17 +190,6 @@ func (m *Machine) Return(batch []Settled, now time.Time) {
 	}
 }
 
-// Defer is like Return for a file that the consumer had no time to read. The file moves behind
-// the other dirty paths. Its age is reset so that waiting does not make it overdue.
-func (m *Machine) Defer(s Settled, now time.Time) {
-	if e := m.entries[s.Path]; e != nil { // already touched
-		e.Seq = min(e.Seq, s.Seq)
-		return
-	}
-	s.Deferred, s.First = true, now
-	m.Return([]Settled{s}, now)
-}
-
 func (m *Machine) add(e *entry, now time.Time) {
 	e.index = -1
 	m.entries[e.Path] = e
@@ -210,7 +198,7 @@ func (m *Machine) add(e *entry, now time.Time) {
 }
 
 func (m *Machine) touch(e *entry, now time.Time) {
-	e.event, e.found, e.Deferred = now, false, false
+	e.event, e.found = now, false
 	m.setBusy(e, false)
 	switch e.phase {
 	case checking:

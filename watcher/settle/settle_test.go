@@ -557,56 +557,11 @@ func TestOverdueFileStaysSettled(t *testing.T) {
 	}
 }
 
-// settleAndDefer settles the files and defers them an hour later.
-func (w *world) settleAndDefer(paths ...id.Path) {
-	for _, p := range paths {
-		w.write(p)
-	}
-	w.now = w.now.Add(time.Second)
-	for _, p := range w.m.Due(w.now, len(paths)) {
-		w.m.Observe(p, Observation{Stat: w.file(p).stat}, w.now)
-	}
-	batch := w.m.Close(w.now)
-	w.now = w.now.Add(time.Hour)
-	for _, s := range batch {
-		w.m.Defer(s, w.now)
-	}
-}
-
 // writeAndSettle writes a file and settles it a second later.
 func (w *world) writeAndSettle(p id.Path) {
 	w.write(p)
 	w.now = w.now.Add(time.Second)
 	for _, p := range w.m.Due(w.now, 1) {
 		w.m.Observe(p, Observation{Stat: w.file(p).stat}, w.now)
-	}
-}
-
-// Deferring must not make a file overdue, which would allow a torn read. A flush still waits
-// for the file.
-func TestDeferredFileIsNotOverdue(t *testing.T) {
-	w := newWorld(Config{})
-	w.settleAndDefer("a", "b")
-	if !w.m.Unfinished(1, w.now) {
-		t.Error("an earlier flush does not wait for the deferred file")
-	}
-	w.writeAndSettle("b")
-	got := w.m.Close(w.now)
-	if len(got) != 2 || got[0].Overdue || got[1].Overdue || !got[0].Deferred || got[1].Deferred {
-		t.Errorf("got %+v, want only a deferred and neither overdue", got)
-	}
-}
-
-func TestDeferredFilesGoLast(t *testing.T) {
-	w := newWorld(Config{MaxBatch: 2})
-	w.writeAndSettle("a")
-	w.writeAndSettle("b")
-	batch := w.m.Close(w.now)
-	w.writeAndSettle("note")
-	for _, s := range batch {
-		w.m.Defer(s, w.now)
-	}
-	if got := w.m.Close(w.now); !slices.ContainsFunc(got, func(s Settled) bool { return s.Path == "note" }) {
-		t.Errorf("got %+v, want the note in it", got)
 	}
 }

@@ -36,14 +36,24 @@ func (d *disk) Stat(p id.Path) vfs.Stat {
 	st, ok := d.stats[p]
 	if !ok {
 		var err error
-		if st, err = workspace.Lstat(d.dirs, p); err != nil {
+		if r := d.reading(p); r != nil && d.isCurrent(r) {
+			st = r.stat
+		} else if st, err = workspace.Lstat(d.dirs, p); err != nil {
 			st, d.errs[p] = vfs.Stat{Kind: vfs.Other}, err
-		} else if r := d.reading(p); r != nil && !r.stat.Same(st) && d.isWorthKeeping(r, st) {
+		} else if r != nil && !r.stat.Same(st) && d.isWorthKeeping(r, st) {
 			st, d.superseded[p] = r.stat, true
 		}
 		d.stats[p] = st
 	}
 	return st
+}
+
+// isCurrent reports whether a file that has just been read needs no further stat. It was at rest, and
+// only the user can have changed it, which the watcher would report.
+func (d *disk) isCurrent(r *reading) bool {
+	it := d.in.items[r.Path]
+	return r.file == 0 && it.state == ready && d.in.isInBatch(it) && r.installs == d.in.installs &&
+		r.Seen.Sub(time.Unix(0, r.stat.CTime)) >= minLifetime
 }
 
 // isWorthKeeping reports whether a version that was read is committed although the path is now st.

@@ -89,10 +89,11 @@ const (
 // item is a path that may differ from the synced tree.
 type item struct {
 	watcher.Dirty
-	batch   uint64
-	state   state
-	reading *reading
-	cause   *reason.Reason
+	batch    uint64
+	position int // in the batch
+	state    state
+	reading  *reading
+	cause    *reason.Reason
 	// next is a newer report that arrived while the file was being read. It follows this one.
 	next *item
 }
@@ -109,9 +110,10 @@ func New(ws *workspace.Workspace, watch *watcher.Watcher, out *outbox.Outbox, op
 // Add takes a batch from the watcher.
 func (in *Ingester) Add(b watcher.Batch) {
 	in.batch, in.ack = in.batch+1, b.Done
-	for _, d := range b.Paths {
-		in.ws.Trace.MarkAt(d.Path, trace.Event, d.Seen)
-		in.ws.Trace.MarkAt(d.Path, trace.Settled, d.Settled)
+	steps := in.ws.Trace.For(len(b.Paths))
+	for i, d := range b.Paths {
+		steps.MarkAt(d.Path, trace.Event, d.Seen)
+		steps.MarkAt(d.Path, trace.Settled, d.Settled)
 		old := in.items[d.Path]
 		switch {
 		case old == nil:
@@ -124,7 +126,7 @@ func (in *Ingester) Add(b watcher.Batch) {
 			in.drop(old)
 		}
 		if d.Blocked == "" {
-			in.admit(&item{Dirty: d, batch: in.batch})
+			in.admit(&item{Dirty: d, batch: in.batch, position: i})
 		}
 	}
 }
@@ -193,6 +195,10 @@ func (in *Ingester) release(r *reading) {
 // overdueAfter is how long a file may keep changing before it is committed as it was read.
 const overdueAfter = 30 * time.Second
 
+// importRound is the size of a round while more is to come. Such batches end at arbitrary points
+// anyway, and smaller ones need less memory and let receivers start sooner.
+const importRound = 4000
+
 // StartReading starts rounds for unread files. They arrive on Rounds, even if ctx is canceled.
 func (in *Ingester) StartReading(ctx context.Context) {
 	if in.small != nil {
@@ -210,7 +216,10 @@ func (in *Ingester) StartReading(ctx context.Context) {
 		}
 	}
 	if len(small) > 0 {
-		slices.SortFunc(small, func(a, b *item) int { return cmp.Or(cmp.Compare(b.batch, a.batch), cmp.Compare(a.Path, b.Path)) })
+		slices.SortFunc(small, func(a, b *item) int { return cmp.Or(cmp.Compare(b.batch, a.batch), a.position-b.position) })
+		if isImporting(in.watch.Status()) {
+			small = small[:min(len(small), importRound)]
+		}
 		in.small = in.startRound(ctx, false, small...)
 	}
 	if len(large) > 0 && in.large == nil {
@@ -288,7 +297,8 @@ func (in *Ingester) Acknowledge() {
 			waiting++
 		}
 	}
-	if waiting < maxBacklog {
+	// A few new changes may overtake the rest of the batch, but the next part of an import waits.
+	if waiting < maxBacklog && (in.small == nil || !isImporting(in.watch.Status())) {
 		in.ack()
 		in.ack = nil
 	}

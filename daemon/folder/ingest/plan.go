@@ -1,10 +1,10 @@
 package ingest
 
 import (
-	"maps"
 	"slices"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/gitorder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
@@ -21,6 +21,8 @@ const (
 	// parked paths. They grow with the cost of planning.
 	retryInterval   = 15 * time.Millisecond
 	recheckInterval = time.Second
+	// importBacklog is the number of paths in the watcher that suggests a bulk change.
+	importBacklog = 1000
 	// rereadInterval is how often an unreadable file is tried.
 	rereadInterval = 30 * time.Second
 	// A missing path may be the source of a move whose target has not been reported. It waits this
@@ -56,7 +58,7 @@ func (in *Ingester) Plan(s reconcile.State, treeErr func() error, installing map
 	}
 	defer f.Close()
 	p := &pass{in: in, start: time.Now(), watcher: in.watch.Status(), recheck: isDue(in.recheckAt)}
-	p.disk = &disk{in, f, vfs.NewDirCache(f), make(map[id.Path]vfs.Stat, len(in.active)), map[id.Path]bool{}, map[id.Path]error{}}
+	p.disk = &disk{in, f, vfs.NewDirCache(f), map[id.Path]vfs.Stat{}, map[id.Path]bool{}, map[id.Path]error{}}
 	defer p.disk.dirs.Close()
 
 	paths := p.choosePaths()
@@ -104,24 +106,33 @@ func (p *pass) choosePaths() (paths []id.Path) {
 	if p.recheck {
 		candidates = p.in.items
 	}
-	var unfinished []id.Path
+	var finished, unfinished []id.Path
+	filling := map[id.Path]bool{}    // directories with unread small files
 	incomplete := map[id.Path]bool{} // git repositories with unread objects
 	for path, it := range candidates {
-		if it.state == unread || it.state == inRound {
-			unfinished = append(unfinished, path)
-			if repository, isObject := gitorder.Classify(path); isObject {
-				incomplete[repository] = true
-			}
+		if it.state != unread && it.state != inRound {
+			finished = append(finished, path)
+			continue
+		}
+		if unfinished = append(unfinished, path); it.Stat.Size < chunks.LocateBytes {
+			filling[path.Dir()] = true
+		}
+		if repository, isObject := gitorder.Classify(path); isObject {
+			incomplete[repository] = true
 		}
 	}
+	slices.Sort(finished)
 	anyMissing, anyChanged := false, false
-	for _, path := range slices.Sorted(maps.Keys(candidates)) {
+	for _, path := range finished {
 		it := candidates[path]
 		repository, isObject := gitorder.Classify(path)
 		namesObjects := repository != "" && (!isObject || it.Stat.Kind == vfs.Absent) && it.state != parked
 		switch {
-		case it.state == unread || it.state == inRound:
-		case namesObjects && (incomplete[repository] || p.isImporting() && time.Since(it.Settled) < scanPatience):
+		case it.Stat.Kind == vfs.Dir && it.MovedFrom == "" && it.state != parked &&
+			(filling[path] || p.watcher.Backlog > importBacklog && time.Since(it.Settled) < scanPatience):
+			// It goes with its files, so that receivers install them with one rename.
+			it.state, unfinished = delayed, append(unfinished, path)
+		case namesObjects && (incomplete[repository] || isImporting(p.watcher) && time.Since(it.Settled) < scanPatience):
 			it.state = delayed
 		default:
 			kind := p.disk.Stat(path).Kind
@@ -130,7 +141,7 @@ func (p *pass) choosePaths() (paths []id.Path) {
 		}
 	}
 	open := p.in.watch.Busy()
-	if p.isImporting() {
+	if isImporting(p.watcher) {
 		p.patience = scanPatience
 	} else if anyChanged || p.watcher.Backlog > len(open) {
 		p.patience = eventPatience
@@ -143,7 +154,7 @@ func (p *pass) choosePaths() (paths []id.Path) {
 }
 
 // isImporting reports whether many paths may be still to come, in no particular order.
-func (p *pass) isImporting() bool { return p.watcher.Scanning || p.watcher.Backlog > 1000 }
+func isImporting(s watcher.Status) bool { return s.Scanning || s.Backlog > importBacklog }
 
 // awaitsTarget reports whether a missing path is too recent to be taken as deleted.
 func (p *pass) awaitsTarget(path id.Path) bool {
@@ -182,9 +193,9 @@ func (p *pass) followUp() {
 		deleted[path] = true
 	}
 	for _, u := range p.plan.Updates {
-		in.ws.Trace.MarkAt(u.Path, trace.Queued, now)
+		in.ws.Trace.For(len(p.plan.Updates)).MarkAt(u.Path, trace.Queued, now)
 		it := in.items[u.Path]
-		inBatch := it != nil && it.batch == in.batch && in.ack != nil
+		inBatch := in.isInBatch(it)
 		switch {
 		case !u.New.Exists() && !deleted[u.Path]:
 		case inBatch && it.MovedFrom != "": // The watcher scans it in the background.
@@ -195,6 +206,11 @@ func (p *pass) followUp() {
 			in.watch.Recheck(u.Path)
 		}
 	}
+}
+
+// isInBatch reports whether it is unacknowledged, so that the watcher reports any change since.
+func (in *Ingester) isInBatch(it *item) bool {
+	return it != nil && it.batch == in.batch && in.ack != nil
 }
 
 // advance gives each item of the pass its next state, and schedules the next pass.

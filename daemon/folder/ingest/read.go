@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"sync/atomic"
 	"time"
 
@@ -22,6 +23,8 @@ import (
 const (
 	// readWorkers overlaps the I/O of one file with the hashing of others.
 	readWorkers = 3
+	// slowBytes is the size from which reading a file is worth measuring.
+	slowBytes = 64 << 10
 	// roundTime is how long a round begins new files. It bounds the wait of later changes.
 	roundTime = time.Second
 )
@@ -128,7 +131,9 @@ func (r *reader) read(ctx context.Context, dirs vfs.DirCache, file *reading) err
 	}
 	start := time.Now()
 	err = r.store(ctx, h, file)
-	r.watch.ReportHash(file.Path, file.stat.Size, time.Since(start))
+	if file.stat.Size >= slowBytes {
+		r.watch.ReportHash(file.Path, file.stat.Size, time.Since(start))
+	}
 	if err != nil {
 		return err
 	}
@@ -136,7 +141,7 @@ func (r *reader) read(ctx context.Context, dirs vfs.DirCache, file *reading) err
 	if err == nil && !matches(after, file.stat) && (!file.Overdue || file.file != 0) {
 		return chunks.ErrChanged
 	}
-	r.ws.Trace.Mark(file.Path, trace.Hashed)
+	r.ws.Trace.For(len(file.round.files)).Mark(file.Path, trace.Hashed)
 	return err
 }
 
@@ -144,8 +149,11 @@ func (r *reader) read(ctx context.Context, dirs vfs.DirCache, file *reading) err
 // changes so often that the version would be gone by then.
 func (r *reader) store(ctx context.Context, h vfs.Handle, file *reading) error {
 	size, mode := file.stat.Size, chunks.Pack
-	source := r.progress.Begin(file.Path, size).Reader(h)
-	defer r.progress.End(file.Path)
+	source := io.ReaderAt(h)
+	if size >= slowBytes {
+		source = r.progress.Begin(file.Path, size).Reader(h)
+		defer r.progress.End(file.Path)
+	}
 	var flush errgroup.Group
 	switch {
 	case size < chunks.LocateBytes:

@@ -233,7 +233,7 @@ func (p *Puller) trace(tasks []*task, step string) {
 	now := time.Now()
 	for _, t := range tasks {
 		if !t.failed() {
-			p.ws.Trace.MarkAt(t.Path, step, now)
+			p.ws.Trace.For(len(tasks)).MarkAt(t.Path, step, now)
 		}
 	}
 }

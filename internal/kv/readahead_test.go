@@ -1,0 +1,35 @@
+package kv
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+)
+
+func TestReadAheadMatchesStore(t *testing.T) {
+	db, err := Open("db", Options{InMemory: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	cached, random := ReadAhead{DB: db}, rand.New(rand.NewPCG(1, 2))
+	key := func(n int) []byte { return fmt.Appendf(nil, "%04d", n%2000) }
+	for round := range 10 {
+		b := db.NewBatch()
+		for range 300 {
+			b.Set(key(random.Int()), key(round))
+			b.Delete(key(random.Int()))
+		}
+		if err := b.Commit(false); err != nil {
+			t.Fatal(err)
+		}
+		cached.Invalidate()
+		for n := 10; n < 4000; n += random.IntN(8) - 1 {
+			want, wantOK, _ := db.Get(key(n))
+			if got, ok, err := cached.Get(key(n)); err != nil || ok != wantOK || !bytes.Equal(got, want) {
+				t.Fatalf("Get(%s) = %q, %v, %v; want %q, %v", key(n), got, ok, err, want, wantOK)
+			}
+		}
+	}
+}
