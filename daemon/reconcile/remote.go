@@ -279,6 +279,9 @@ func (p *remotePlanner) makeRoom(e entry.ID, l entry.Location) (on entry.ID, o o
 	}
 	// Every cycle has an entry that waits for a name, so freeing the name breaks it.
 	if o == cyclic && !p.moving[occupant.ID] {
+		if dir, ok := p.movingAncestor(l); ok {
+			return dir, waiting
+		}
 		p.rename(occupant, entry.Location{Parent: l.Parent, Name: TemporaryPrefix + occupant.ID.String()}, occupant.shared().Name)
 	}
 	return occupant.ID, waiting
@@ -290,14 +293,22 @@ func (p *remotePlanner) rename(have Record, to entry.Location, realName string) 
 	return p.add(Op{Kind: Move, From: p.syncedPaths.Of(have.Location), Update: Update{p.syncedPaths.Of(to), have, next}, Partial: true})
 }
 
-// add appends op, unless an earlier move changes one of its paths.
-func (p *remotePlanner) add(op Op) outcome {
-	for _, at := range []entry.ID{op.Old.Parent, op.New.Parent} {
-		for ; at != entry.Root && len(p.moving) > 0; at = p.dir(at).Parent {
+// movingAncestor returns a directory above one of the locations that this plan moves.
+func (p *remotePlanner) movingAncestor(locations ...entry.Location) (entry.ID, bool) {
+	for _, l := range locations {
+		for at := l.Parent; at != entry.Root && len(p.moving) > 0; at = p.dir(at).Parent {
 			if p.moving[at] {
-				return p.waitFor(op.ID(), at, waiting)
+				return at, true
 			}
 		}
+	}
+	return entry.Root, false
+}
+
+// add appends op, unless an earlier move changes one of its paths.
+func (p *remotePlanner) add(op Op) outcome {
+	if dir, ok := p.movingAncestor(op.Old.Location, op.New.Location); ok {
+		return p.waitFor(op.ID(), dir, waiting)
 	}
 	if op.Kind == Move {
 		p.moving[op.ID()], p.plan.Moves = true, append(p.plan.Moves, op)

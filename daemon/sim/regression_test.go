@@ -261,3 +261,22 @@ func TestLateSnapshot(t *testing.T) {
 		}
 	})
 }
+
+// A file that replaces a directory is committed with the files that were written together with it,
+// even if later events delay the directory's deletion.
+func TestWrittenTogetherOverADirectory(t *testing.T) {
+	t.Parallel()
+	simulate(t, 1, 1, func(w *world) {
+		u := newUser(w.machines[0])
+		w.users = append(w.users, u)
+		w.must(u.write("a/f", "one"))
+		w.converge()
+		time.Sleep(time.Minute)
+		w.must(errors.Join(u.remove("a"), u.write("a", "two"), u.write("b", "three")))
+		u.groups = append(u.groups, group{"a": "two", "b": "three"})
+		time.Sleep(15 * time.Millisecond)
+		w.must(u.write("later", "four"))
+		time.Sleep(time.Minute)
+		w.converge()
+	})
+}

@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -65,6 +66,12 @@ func (in *Ingester) Plan(s reconcile.State, treeErr func() error, installing map
 	p.plan = reconcile.PlanLocal(s, p.disk, paths, p.awaitsTarget)
 	if len(installing) > 0 && p.interferes(installing) {
 		return nil, false, treeErr()
+	}
+	if p.splitsWrites() {
+		p.plan = reconcile.LocalPlan{Waiting: p.plan.Waiting}
+		for _, path := range paths {
+			p.plan.Waiting[path] = cmp.Or(p.plan.Waiting[path], reconcile.Dependency)
+		}
 	}
 	if len(p.plan.Deleted) > 0 {
 		if err := p.review(); err != nil {
@@ -162,6 +169,19 @@ func (p *pass) awaitsTarget(path id.Path) bool {
 	// A path that has disappeared since it was reported will be reported again, with its target.
 	unreported := it == nil || it.Stat.Kind != vfs.Absent && p.disk.Stat(path).Kind == vfs.Absent
 	return unreported || it.state != parked && time.Since(it.Settled) < p.patience
+}
+
+// splitsWrites reports whether a new entry waits briefly for the deletion of the one that it replaces.
+// The other changes then wait too, so that files that were written together are committed together.
+func (p *pass) splitsWrites() (splits bool) {
+	for _, it := range p.items {
+		if it.state != parked && time.Since(it.Settled) >= eventPatience {
+			return false
+		}
+		splits = splits || it.state != parked && it.Stat.Kind != vfs.Absent &&
+			p.plan.Waiting[it.Path] == reconcile.DeleteHeld && p.disk.Stat(it.Path).Same(it.Stat)
+	}
+	return splits
 }
 
 func (p *pass) interferes(installing map[id.Path]bool) bool {
