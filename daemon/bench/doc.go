@@ -13,6 +13,7 @@
 //	W3   one byte inserted at the start of that file
 //	W4   latency of creating and overwriting a 4 KiB file
 //	W5   rename of a directory with 5,000 files
+//	W5b  rename of a directory with 100 files, and of one with 100,000
 //	W6   CPU and memory during 30 idle seconds
 //	W7   time from a restart to the first synced change, with 100,000 files
 //	W7b  initial sync of those 100,000 files of 1 KiB

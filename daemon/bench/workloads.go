@@ -228,6 +228,48 @@ func rename(ctx context.Context, r *runner) error {
 	})
 }
 
+// renameFlat returns a step that renames a directory of empty files (W5b). It measures until the
+// last file has its new path on the other node.
+func renameFlat(files int) func(context.Context, *runner) error {
+	return func(ctx context.Context, r *runner) error {
+		n, name := max(int(float64(files)*r.b.scale), 1), fmt.Sprint("flat", files)
+		d, err := r.b.dataset(name, func(dir string) error {
+			err := os.Mkdir(dir, 0o755)
+			for i := 1; i <= n && err == nil; i++ {
+				err = os.WriteFile(filepath.Join(dir, fmt.Sprint(i)), nil, 0o644)
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		if err := firstSync("", "", name, func(*bench) (*data, error) { return d, nil })(ctx, r); err != nil {
+			return err
+		}
+		ctx, cancel := context.WithTimeoutCause(ctx, r.b.limit, errTimeLimit)
+		defer cancel()
+		for range r.b.runs {
+			if err := errors.Join(r.waitQuiet(ctx), syncFS(r.b.fs)); err != nil {
+				return err
+			}
+			start := time.Now()
+			if err := os.Rename(r.path(0, name), r.path(0, name+"x")); err != nil {
+				return err
+			}
+			name += "x"
+			for last := r.path(1, fmt.Sprint(name, "/", n)); ; {
+				if _, err := os.Lstat(last); err == nil {
+					break
+				} else if err := pause(ctx, 200*time.Microsecond); err != nil {
+					return err
+				}
+			}
+			r.add("W5b", fmt.Sprint("wall, ", files, " files"), "ms", time.Since(start).Seconds()*1000)
+		}
+		return nil
+	}
+}
+
 // restart restarts the first node and immediately writes a file there (W7). It measures from
 // process start until the file reaches the other node.
 func restart(ctx context.Context, r *runner) error {
