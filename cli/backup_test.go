@@ -52,11 +52,11 @@ func TestBackupFile(t *testing.T) {
 	file = filepath.Join(t.TempDir(), "other")
 	dir = filepath.Dir(file)
 	t.Cleanup(failpoint.Reset)
-	failpoint.Set("cli/before-backup", func() error { return os.WriteFile(file, []byte("his"), 0o600) })
+	failpoint.Set("cli/before-backup", func() error { return os.WriteFile(file, []byte("existing"), 0o600) })
 	if w.run(t, 1, "backup", file); !strings.Contains(w.err.String(), "was created during the backup") {
 		t.Errorf("unexpected output: %s", w.err.String())
 	}
-	wantFile("his")
+	wantFile("existing")
 	failpoint.Reset()
 	if out := w.run(t, 0, "backup", "-"); out != "two" {
 		t.Errorf("stdout has %q", out)

@@ -9,14 +9,14 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// overtaker delays proposal 2 of the test folder until proposal 3 has been answered.
-type overtaker struct {
+// reorderer delays proposal 2 of the test folder until proposal 3 has been answered.
+type reorderer struct {
 	*leader
 	answered chan struct{}
 	once     sync.Once
 }
 
-func (o *overtaker) Propose(ctx context.Context, env meta.Envelope, body meta.Body) (meta.Outcome, error) {
+func (o *reorderer) Propose(ctx context.Context, env meta.Envelope, body meta.Body) (meta.Outcome, error) {
 	if env.Lane == folder && env.Sequence == 2 {
 		<-o.answered
 	} else if env.Lane == folder && env.Sequence == 3 {
@@ -28,7 +28,7 @@ func (o *overtaker) Propose(ctx context.Context, env meta.Envelope, body meta.Bo
 func TestOverlappingProposalsApplyInOrder(t *testing.T) {
 	l := newLeader(t)
 	r := l.open()
-	r.p.opts.Sender = &overtaker{leader: l, answered: make(chan struct{})}
+	r.p.opts.Sender = &reorderer{leader: l, answered: make(chan struct{})}
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error)
 	go func() { done <- r.p.Run(ctx) }()

@@ -348,14 +348,14 @@ func TestConflictAcrossPartition(t *testing.T) {
 	simulate(t, 1, 3, func(w *world) {
 		u, v := newUser(w.machines[1]), newUser(w.machines[2])
 		w.users = append(w.users, u, v)
-		u.must(errors.Join(u.write("a", "one"), u.write("his/b", "two"), u.write("hers/b", "three")))
+		u.must(errors.Join(u.write("a", "one"), u.write("first/b", "two"), u.write("second/b", "three")))
 		w.converge()
 		for _, m := range w.machines[:2] {
 			w.setLinkDown(m, v.m, true)
 			w.setLinkDown(v.m, m, true)
 		}
-		u.must(errors.Join(u.write("a", "four"), u.write("his/b", "five")))
-		v.must(errors.Join(v.write("a", "six"), v.write("hers/b", "seven")))
+		u.must(errors.Join(u.write("a", "four"), u.write("first/b", "five")))
+		v.must(errors.Join(v.write("a", "six"), v.write("second/b", "seven")))
 		time.Sleep(10 * time.Second)
 		w.healNetwork()
 		w.converge()
