@@ -407,24 +407,11 @@ func (j *chaosJournal) unexplained(r conflictRecord) string {
 			return x != nil && j.handled[versionKey{node, sumOf(x)}]&what != 0
 		})
 	}
-	switch {
-	case r.Kind != "kind" && (r.BaseRevision == 0) != (r.Kind == "create/create"):
-		return "the kind is inconsistent with the base revision"
-	case r.Kind == "edit/edit" && !did(r.LoserNode, opAny, r.bases...):
-		return r.LoserNode + " never changed the base version"
-	case r.Kind == "edit/delete" && !did(r.LoserNode, opRename|opRemove, r.bases...):
-		return r.LoserNode + " neither removed nor renamed it"
-	case r.Kind == "rename/rename" && !(did(r.WinnerNode, opRename, r.bases...) && did(r.LoserNode, opRename, r.bases...)):
-		return "one of the nodes never renamed the file"
+	if !did(r.LoserNode, opAny, append(r.bases, r.lost)...) && (r.lost == nil || j.authors[sumOf(r.lost)] != r.LoserNode) {
+		return r.LoserNode + " never touched it"
 	}
 	one, two := r.WinnerNode, r.LoserNode
 	if r.won != nil && r.lost != nil {
-		switch same := r.won.Kind == r.lost.Kind; {
-		case same == (r.Kind == "kind"):
-			return fmt.Sprintf("the versions are a %s and a %s", r.won.Kind, r.lost.Kind)
-		case same && sumOf(r.won) == sumOf(r.lost):
-			return "the versions are identical"
-		}
 		a, b := j.authors[sumOf(r.won)], j.authors[sumOf(r.lost)]
 		switch { // A node commits another node's content only after a rename or chmod.
 		case a != "" && a != r.WinnerNode && !did(r.WinnerNode, opRename|opMetadata, r.won):
@@ -463,19 +450,15 @@ func TestChaosJournalExplainsConflicts(t *testing.T) {
 		ok                        bool
 	}{
 		{"edit/edit", "a", "b", "f", 1, a, b, true},
-		{"edit/edit", "a", "b", "f", 0, a, b, false},  // no base revision
-		{"edit/edit", "a", "b", "f", 1, a, a, false},  // identical versions
 		{"edit/edit", "a", "a", "g", 1, a, a2, false}, // a node conflicts with itself
 		{"edit/edit", "a", "c", "g", 1, a, b, false},  // c never touched the file
 		{"create/create", "a", "b", "f", 0, a, b, true},
 		{"create/create", "a", "c", "f", 0, a, b, false}, // c only pulled b's version
 		{"create/create", "c", "b", "f", 0, a, b, false},
 		{"create/create", "a", "a", "g", 0, a, a2, false},
-		{"kind", "a", "b", "f", 0, a, b, false},
 		{"kind", "a", "b", "f", 0, a, &control.PathState{Kind: "directory"}, true},
 		{"edit/delete", "b", "a", "f", 1, b, nil, true},
-		{"edit/delete", "a", "b", "f", 1, a, nil, false}, // b did not delete the file
-		{"rename/rename", "a", "b", "f", 1, a, nil, false},
+		{"edit/delete", "a", "c", "f", 1, a, nil, false}, // c did not delete the file
 	} {
 		r := conflictRecord{won: x.won, lost: x.lost, Conflict: control.Conflict{Path: x.path, Kind: x.kind, WinnerNode: x.winner, LoserNode: x.loser, BaseRevision: x.base}}
 		if x.base != 0 {

@@ -2,9 +2,7 @@ package e2e
 
 import (
 	"bytes"
-	"cmp"
 	"context"
-	"encoding/gob"
 	"errors"
 	"fmt"
 	"io"
@@ -26,14 +24,11 @@ import (
 
 // logReplayer replays a cluster's committed Raft log in a separate state machine.
 type logReplayer struct {
-	c     *harness.Cluster
-	dir   string // for copies of the nodes' logs
-	m     *meta.Machine
-	saved *gob.Encoder // saves replayed entries for debugging
+	c   *harness.Cluster
+	dir string // for copies of the nodes' logs
+	m   *meta.Machine
 }
 
-// newLogReplayer returns a replayer that saves the log to LOCKSTEP_STORM_LOG, or by default in
-// the cluster's directory.
 func newLogReplayer(t *testing.T, c *harness.Cluster) *logReplayer {
 	t.Helper()
 	dir := t.TempDir()
@@ -42,11 +37,7 @@ func newLogReplayer(t *testing.T, c *harness.Cluster) *logReplayer {
 	t.Cleanup(func() { must(t, s.Close()) })
 	m, err := meta.NewMachine(s, nil)
 	must(t, err)
-	defaultPath := filepath.Join(filepath.Dir(filepath.Dir(c.Nodes[0].Home)), "committed")
-	f, err := os.Create(cmp.Or(os.Getenv("LOCKSTEP_STORM_LOG"), defaultPath))
-	must(t, err)
-	t.Cleanup(func() { must(t, f.Close()) })
-	return &logReplayer{c: c, dir: dir, m: m, saved: gob.NewEncoder(f)}
+	return &logReplayer{c: c, dir: dir, m: m}
 }
 
 // check replays the entries committed since the last call and compares the result with a node's
@@ -54,9 +45,6 @@ func newLogReplayer(t *testing.T, c *harness.Cluster) *logReplayer {
 func (l *logReplayer) check(ctx context.Context, now control.FolderStatus, listed []control.Conflict) (bad []string, err error) {
 	log, err := l.committed(ctx)
 	if err != nil {
-		return nil, err
-	}
-	if err := l.saved.Encode(log); err != nil {
 		return nil, err
 	}
 	for _, e := range log {

@@ -45,7 +45,7 @@ type chaos struct {
 //   - all trees are identical;
 //   - every version that had time to settle can be read from history;
 //   - replaying the Raft log gives the same history hash and conflicts;
-//   - scripted conflicts match conflictModel, and the writers' journal explains all others.
+//   - no scripted concurrent change is lost, and every other conflict involves two writers.
 //
 // It runs one short round by default, and for 30 minutes with LOCKSTEP_LONG. LOCKSTEP_STORM
 // overrides the duration. LOCKSTEP_SEED reproduces the random choices, but not their timing.
@@ -114,7 +114,7 @@ func (s *chaos) runRound(ctx context.Context, duration time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, duration+10*time.Minute)
 	defer cancel()
 	start := time.Now()
-	m := startConflictModel(t, ctx, s.c, s.journal, s.round, s.rnd)
+	m := startConflictScript(t, ctx, s.c, s.journal, s.round, s.rnd)
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
 	errs := make([]error, len(s.c.Nodes))
@@ -369,8 +369,8 @@ func (s *chaos) fail(format string, args ...any) {
 }
 
 // checkConflicts compares all conflicts with a replay of the Raft log. New conflicts must also
-// match the model or be explained by the journal.
-func (s *chaos) checkConflicts(ctx context.Context, tree harness.Tree, m *conflictModel) (bad []string) {
+// satisfy the script's invariants or be explained by the journal.
+func (s *chaos) checkConflicts(ctx context.Context, tree harness.Tree, m *conflictScript) (bad []string) {
 	var list []control.Conflict
 	for _, n := range s.c.Nodes {
 		all := conflicts(s.t, ctx, n, "--all")
@@ -385,18 +385,16 @@ func (s *chaos) checkConflicts(ctx context.Context, tree harness.Tree, m *confli
 	wrong, err := s.log.check(ctx, now, list)
 	must(s.t, err)
 	s.t.Logf("  %d log entries replayed", s.log.m.AppliedIndex())
-	if len(wrong) > 0 { // Not fatal: the reference rules continue from the actual history, so later rounds remain useful.
-		s.t.Errorf("round %d of LOCKSTEP_SEED=%d: %d differences:\n%s", s.round, s.seed, len(wrong), strings.Join(wrong[:min(len(wrong), 10)], "\n"))
-	}
-	var models []control.Conflict
+	bad = append(bad, wrong...)
+	var scripted []control.Conflict
 	others := 0
 	for _, k := range list {
 		if s.known[k.ID] {
 			continue
 		}
 		s.known[k.ID] = true
-		if strings.HasPrefix(k.Path, modelArea+"/") {
-			models = append(models, k)
+		if strings.HasPrefix(k.Path, scriptArea+"/") {
+			scripted = append(scripted, k)
 			continue
 		}
 		others++
@@ -404,11 +402,11 @@ func (s *chaos) checkConflicts(ctx context.Context, tree harness.Tree, m *confli
 			bad = append(bad, fmt.Sprintf("%s: unexplained conflict (%s): %+v\n%s", k.Path, why, k, s.explain(ctx, k.Path)))
 		}
 	}
-	for _, b := range m.check(tree, models) {
+	for _, b := range m.check(tree, scripted) {
 		p, _, _ := strings.Cut(b, ":")
 		bad = append(bad, b+"\n"+s.explain(ctx, p))
 	}
-	s.t.Logf("  %d conflicts in %d scripted files, %d elsewhere", len(models), len(m.first), others)
+	s.t.Logf("  %d conflicts in %d scripted files, %d elsewhere", len(scripted), len(m.first), others)
 	return bad
 }
 

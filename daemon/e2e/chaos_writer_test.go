@@ -27,11 +27,11 @@ type chaosWriter struct {
 }
 
 // These are the top-level directories of the shared tree. clashArea has few names so that
-// writers often collide, treeArea has many, and modelArea holds the scripted conflicts.
+// writers often collide, treeArea has many, and scriptArea holds the scripted conflicts.
 const (
-	clashArea = "clash"
-	treeArea  = "tree"
-	modelArea = "model"
+	clashArea  = "clash"
+	treeArea   = "tree"
+	scriptArea = "script"
 )
 
 // run makes random changes until stop is closed.

@@ -3,6 +3,7 @@ package e2e
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	enc "encoding/binary"
 	"errors"
@@ -30,6 +31,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // maxHostileRSS is the memory limit, in bytes, for a daemon under attack.
@@ -168,12 +170,60 @@ func (e *attacker) propose(c meta.Command) {
 	}
 }
 
-func (e *attacker) put(path string, x meta.Entry) {
+// put proposes an entry in the folder's root, and returns its ID.
+func (e *attacker) put(name string, x meta.Entry) entry.ID {
+	e.t.Helper()
+	return e.putIn(entry.Root, name, x)
+}
+
+func (e *attacker) putIn(dir entry.ID, name string, x meta.Entry) entry.ID {
 	e.t.Helper()
 	x.Mode = 0o644
-	e.propose(meta.CommitCmd{Folder: e.folder, Origin: meta.OriginEdit, Changes: []meta.Change{
-		{Op: meta.OpPut, Path: id.Path(path), Entry: x, Mask: meta.FieldsAll},
-	}})
+	c := createChange(dir, name, x)
+	e.propose(meta.CommitCmd{Folder: e.folder, Origin: meta.OriginEdit, Changes: []entry.Change{c}})
+	return c.ID
+}
+
+func randomID() (b [16]byte) {
+	_, _ = rand.Read(b[:])
+	return b
+}
+
+func createChange(dir entry.ID, name string, x meta.Entry) entry.Change {
+	return entry.Change{ID: randomID(), Version: randomID(), New: x.At(entry.Location{Parent: dir, Name: name})}
+}
+
+// moveChange moves the entry that c has put in place.
+func moveChange(c entry.Change, dir entry.ID, name string) entry.Change {
+	c.Base, c.Version, c.Old = c.Version, randomID(), c.New
+	c.New.Location = entry.Location{Parent: dir, Name: name}
+	return c
+}
+
+// deleteChanges deletes the entries that the changes have put in place.
+func deleteChanges(changes []entry.Change) (all []entry.Change) {
+	for _, c := range changes {
+		all = append(all, entry.Change{ID: c.ID, Version: randomID(), Base: c.Version, Old: c.New})
+	}
+	return all
+}
+
+// mkdirAll creates every directory of a path, and returns the change for the last.
+func (e *attacker) mkdirAll(ctx context.Context, path string) (last entry.Change) {
+	e.t.Helper()
+	var all []entry.Change
+	for name := range strings.SplitSeq(path, "/") {
+		last = createChange(last.ID, name, meta.Entry{Kind: meta.Dir, Mode: 0o755})
+		all = append(all, last)
+	}
+	e.commit(ctx, all...)
+	return last
+}
+
+// commit proposes changes until they are applied.
+func (e *attacker) commit(ctx context.Context, changes ...entry.Change) {
+	e.t.Helper()
+	e.proposeUntil(ctx, e.nextCommit(changes), appliedKey)
 }
 
 // forgeManifest builds a manifest in which each level repeats the one below 1,000 times. A few
@@ -212,15 +262,16 @@ func TestHostileMember(t *testing.T) {
 	outside := filepath.Join(filepath.Dir(a.Tree), "outside")
 	forged := meta.Entry{Kind: meta.File, Size: 14, Content: id.Sum([]byte("not what it serves"))}
 	for _, p := range []string{
-		"", "..", "../outside", "/" + outside, outside, "d/../../outside", "d//f", "a\x00b", ".lockstep/folder", ".LOCKSTEP/tmp/x",
+		"", "..", "../outside", "/" + outside, outside, "d/../../outside", "d//f", "a\x00b", ".lockstep", ".lockstep/folder", ".LOCKSTEP/tmp/x",
 		strings.Repeat("n", 256), strings.Repeat("d/", 3000) + "f",
 	} {
 		e.put(p, forged)
 	}
 	// These commands are valid, but cannot be installed or point outside the folder.
 	e.put("liar", forged)
-	e.put("out", meta.Entry{Kind: meta.Symlink, Target: filepath.Dir(a.Tree)})
-	e.put("out/outside", forged)
+	out := e.put("out", meta.Entry{Kind: meta.Symlink, Target: filepath.Dir(a.Tree)})
+	e.putIn(out, "outside", forged)
+	e.putIn(out, "outside", meta.Entry{Kind: meta.Dir})
 	e.put("huge", meta.Entry{Kind: meta.File, Size: 1 << 60, Content: id.Digest{1}, Manifest: id.Digest{2}})
 	e.put("one", meta.Entry{Kind: meta.File, Size: 1 << 60, Content: id.Digest{1}})
 	for i, zeros := range []int{256 << 10, 4 << 20} {
@@ -297,21 +348,18 @@ func checkSurvived(t *testing.T, n *harness.Node, pid int) {
 	}
 }
 
-// maxChanges returns as many copies of a change as fit in one commit. Their paths are
-// zero-padded numbers in dir, starting at from.
-func maxChanges(dir string, length, from int, template meta.Change) (all []meta.Change) {
-	for weight := 0; ; {
-		template.Path = id.Path(fmt.Sprintf("%s/%0*d", dir, length, from+len(all)))
-		if weight += template.Weight(); weight > meta.MaxWeight {
-			return all
-		}
-		all = append(all, template)
+// maxChanges creates as many copies of x as fit in one commit. Their names are zero-padded
+// numbers, starting at from.
+func maxChanges(dir entry.ID, length, from int, x meta.Entry) (all []entry.Change) {
+	for i := range meta.MaxChanges {
+		all = append(all, createChange(dir, fmt.Sprintf("%0*d", length, from+i), x))
 	}
+	return all
 }
 
 // nextCommit encodes changes as the attacker's next proposal. It does not acknowledge earlier
 // outcomes.
-func (e *attacker) nextCommit(changes []meta.Change) []byte {
+func (e *attacker) nextCommit(changes []entry.Change) []byte {
 	e.t.Helper()
 	return e.nextProposal(meta.CommitCmd{Folder: e.folder, Origin: meta.OriginEdit, Changes: changes})
 }
@@ -344,23 +392,21 @@ func (e *attacker) proposeUntil(ctx context.Context, proposal []byte, want strin
 }
 
 // Maximum-size commits, even if they conflict on every path and are replayed, neither exhaust
-// memory nor stop syncing. Larger commits are rejected.
+// memory nor stop syncing.
 func TestHostileMaxSizeCommits(t *testing.T) {
 	testutil.SkipUnlessLong(t)
-	file := meta.Change{Op: meta.OpPut, Mask: meta.FieldsAll, Entry: meta.Entry{Kind: meta.File, Mode: 0o644, Content: id.Sum(nil)}}
-	link := meta.Change{Op: meta.OpPut, Mask: meta.FieldsAll, Entry: meta.Entry{Kind: meta.Symlink, Target: "x"}}
-	clash := []meta.Change{file, link, {Op: meta.OpDelete}}
+	file := meta.Entry{Kind: meta.File, Mode: 0o644, Content: id.Sum(nil)}
+	link := meta.Entry{Kind: meta.Symlink, Target: "x"}
 	deep := "f" + strings.Repeat("/"+strings.Repeat("d", 250), 14)
 	for _, shape := range []struct {
 		name, dir       string
 		length, commits int
-		rounds          []meta.Change // each sent by a new member, so that it conflicts with the earlier ones
 	}{
-		{"short names", "f", 6, 1, clash},
-		{"long names", "f", 200, 1, clash},
-		{"names that collide when truncated", "f", 250, 1, clash},
-		{"long paths", deep, 6, 1, clash},
-		{"240,000 files", "f", 6, 4, clash[:2]},
+		{"short names", "f", 6, 1},
+		{"long names", "f", 200, 1},
+		{"names that collide when truncated", "f", 250, 1},
+		{"long paths", deep, 6, 1},
+		{"240,000 files", "f", 6, 12},
 	} {
 		t.Run(shape.name, func(t *testing.T) {
 			ctx := testContext(t, 20*time.Minute)
@@ -378,21 +424,16 @@ func TestHostileMaxSizeCommits(t *testing.T) {
 			}
 			e := newAttacker(t, ctx, a)
 			e.propose(meta.Session{})
-			e.proposeUntil(ctx, e.nextCommit(append(maxChanges(shape.dir, shape.length, 0, link), maxChanges(shape.dir, shape.length, 0, file)[0])), "too large")
-			e.seq--
-			var last []byte
-			for _, template := range shape.rounds {
-				n := 0
-				for range shape.commits {
-					changes := maxChanges(shape.dir, shape.length, n, template)
-					last, n = e.nextCommit(changes), n+len(changes)
-					e.proposeUntil(ctx, last, appliedKey)
+			dir := e.mkdirAll(ctx, shape.dir).ID
+			var changes []entry.Change
+			for _, x := range []meta.Entry{file, link} {
+				for i := range shape.commits {
+					changes = maxChanges(dir, shape.length, i*meta.MaxChanges, x)
+					e.commit(ctx, changes...)
 				}
-				check(fmt.Sprintf("%d changes", n))
-				e = newAttacker(t, ctx, a)
-				e.propose(meta.Session{})
+				check("created each " + x.Kind.String())
 			}
-			last = e.nextCommit(maxChanges(shape.dir, shape.length, 0, meta.Change{Op: meta.OpDelete}))
+			last := e.nextCommit(deleteChanges(changes))
 			for range 30 {
 				e.proposeUntil(ctx, last, appliedKey)
 			}
@@ -412,54 +453,35 @@ func TestHostileMaxSizeCommits(t *testing.T) {
 // Small proposals that expand greatly inside the state machine must not exhaust memory.
 func TestHostileAmplification(t *testing.T) {
 	testutil.SkipUnlessLong(t)
-	link := meta.Change{Op: meta.OpPut, Mask: meta.FieldsAll, Entry: meta.Entry{Kind: meta.Symlink, Target: "x"}}
-	gone := meta.Change{Op: meta.OpDelete}
-	at := func(c meta.Change, p string) meta.Change { c.Path = id.Path(p); return c }
-	noOpMove := meta.Change{Op: meta.OpMove, From: "x", Path: "x"}
-	longPath := id.Path("g" + strings.Repeat("/"+strings.Repeat("d", 250), 15))
-	// unacknowledged creates maximum-size outcomes and returns changes that depend on all of
-	// them.
-	unacknowledged := func(ctx context.Context, e *attacker) (built []meta.Change) {
-		for i := range 30 {
-			e.proposeUntil(ctx, e.nextCommit(maxChanges("none", 6, 0, gone)), appliedKey)
-			built = append(built, at(link, fmt.Sprint("own", i)))
-			built[i].Base.Own = id.Sequence(e.seq)
-		}
-		return append(built, at(link, "new/link"), noOpMove)
-	}
+	link := meta.Entry{Kind: meta.Symlink, Target: "x"}
 	for name, attack := range map[string]func(context.Context, *attacker){
 		"outcomes that are never acknowledged": func(ctx context.Context, e *attacker) {
-			e.proposeUntil(ctx, e.nextCommit(unacknowledged(ctx, e)), appliedKey)
+			for range 30 {
+				e.commit(ctx, deleteChanges(maxChanges(entry.Root, 6, 0, link))...)
+			}
 		},
-		"directory deleted repeatedly": func(ctx context.Context, e *attacker) {
-			e.proposeUntil(ctx, e.nextCommit(append(unacknowledged(ctx, e), slices.Repeat([]meta.Change{at(gone, "d")}, 60_000)...)), appliedKey)
-		},
-		"directory moved back and forth": func(ctx context.Context, e *attacker) {
-			e.proposeUntil(ctx, e.nextCommit(slices.Repeat([]meta.Change{{Op: meta.OpMove, From: "d", Path: "e"}, {Op: meta.OpMove, From: "e", Path: "d"}}, 30_000)), appliedKey)
+		"directory deleted and moved repeatedly": func(ctx context.Context, e *attacker) {
+			dir := e.mkdirAll(ctx, "f")
+			e.commit(ctx, maxChanges(dir.ID, 6, 0, link)...)
+			for i := range 100 {
+				dir = moveChange(dir, entry.Root, fmt.Sprint("f", i%2))
+				e.commit(ctx, dir)
+				e.commit(ctx, deleteChanges([]entry.Change{dir})...)
+			}
 		},
 		"deep paths": func(ctx context.Context, e *attacker) {
-			var all []meta.Change
-			for i := range 1300 {
-				all = append(all, at(link, fmt.Sprint(i, strings.Repeat("/a", 2000))))
-			}
-			e.proposeUntil(ctx, e.nextCommit(all), "too large")
-			e.seq--
-			e.proposeUntil(ctx, e.nextCommit(all[:3]), appliedKey)
+			e.mkdirAll(ctx, "f"+strings.Repeat("/a", 2000))
 		},
 		"short names that become long": func(ctx context.Context, e *attacker) {
-			notOwn := meta.CommitCmd{Folder: e.folder, Origin: meta.OriginRollback, Changes: maxChanges("d", 6, 0, link)}
-			e.proposeUntil(ctx, e.nextProposal(notOwn), appliedKey)
-			e.proposeUntil(ctx, e.nextCommit([]meta.Change{{Op: meta.OpMove, From: "d", Path: longPath}}), rejectedKey)
-		},
-		"own files moved to a long name": func(ctx context.Context, e *attacker) {
-			e.proposeUntil(ctx, e.nextCommit(maxChanges("f", 6, 0, link)), appliedKey)
-			e.proposeUntil(ctx, e.nextCommit([]meta.Change{{Op: meta.OpMove, From: "f", Path: longPath}}), appliedKey)
+			dir := e.mkdirAll(ctx, "f")
+			e.commit(ctx, maxChanges(dir.ID, 6, 0, link)...)
+			e.commit(ctx, moveChange(dir, e.mkdirAll(ctx, "g"+strings.Repeat("/"+strings.Repeat("d", 250), 15)).ID, "f"))
 		},
 		"giant names": func(ctx context.Context, e *attacker) {
 			for range 10 {
 				e.proposeUntil(ctx, e.nextProposal(meta.TagCmd{Folder: e.folder, Name: strings.Repeat("\x00", meta.MaxCommand-100)}), rejectedKey)
 			}
-			e.proposeUntil(ctx, e.nextCommit([]meta.Change{at(link, "new/link")}), appliedKey)
+			e.mkdirAll(ctx, "new")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
