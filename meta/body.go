@@ -224,20 +224,6 @@ func decodeLogEntry(b []byte) (e logEntry, err error) {
 	return e, nil
 }
 
-// Part is the content of one log entry: one part of a proposal's body.
-type Part struct {
-	Envelope
-	Hash          id.Digest // hash of the whole body
-	Number, Parts int       // zero-based index, and total number of parts
-	Data          []byte    // aliases the log entry
-}
-
-// ReadEntry decodes a log entry without applying it.
-func ReadEntry(entry []byte) (Part, error) {
-	e, err := decodeLogEntry(entry)
-	return Part{Envelope: e.env, Hash: e.hash, Number: e.part, Parts: e.parts, Data: e.data}, err
-}
-
 // validateMu serializes the decoding of proposals. They come from peers, and a few compressed
 // kilobytes can expand to a hundred megabytes.
 var validateMu sync.Mutex

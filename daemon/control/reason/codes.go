@@ -145,7 +145,6 @@ const (
 	ChangedLocally      Code = "changed_locally"      // Folder
 	DeletedLocally      Code = "deleted_locally"      // Folder
 	ContainsLocalFiles  Code = "contains_local_files" // Folder
-	LocalFileInWay      Code = "local_file_in_way"
 	SendOnly            Code = "send_only"
 	EmptyAfterPowerLoss Code = "empty_after_power_loss" // Folder
 	ZerosAfterPowerLoss Code = "zeros_after_power_loss" // Folder
@@ -153,17 +152,9 @@ const (
 
 // Causes of a delay that normally ends without action from the user.
 const (
-	AwaitingIngest          Code = "awaiting_ingest"
 	AwaitingCommit          Code = "awaiting_commit"
 	AwaitingPull            Code = "awaiting_pull"
-	AwaitingAttributes      Code = "awaiting_attributes"
-	AwaitingChildren        Code = "awaiting_children"
-	AwaitingPack            Code = "awaiting_pack"
-	AwaitingRepair          Code = "awaiting_repair"
-	AwaitingIgnoreFile      Code = "awaiting_ignore_file"
 	ChangedDuringPull       Code = "changed_during_pull"
-	ParentReplaced          Code = "parent_replaced"
-	PossibleCollision       Code = "possible_collision"
 	DirectoryNotEmpty       Code = "directory_not_empty"
 	FileBusy                Code = "file_busy"
 	ContentUnavailable      Code = "content_unavailable"
