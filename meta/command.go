@@ -48,6 +48,9 @@ type CommitCmd struct {
 // RollbackCmd creates a revision that restores Path to its state at revision Target. An empty
 // Path means the whole folder. The command is refused unless TargetHash is the prefix of
 // Target's hash. Entries get their old IDs back, except those that now live outside Path.
+//
+// If Path did not exist at Target because its entry has since been moved there, a file or symlink is
+// restored in place, and a directory is refused.
 type RollbackCmd struct {
 	Folder     id.Folder
 	Path       id.Path

@@ -48,8 +48,21 @@ func (cmd RollbackCmd) apply(c *commit) error {
 		if _, err := r.ensureDir(cmd.Path.Dir()); err != nil {
 			return err
 		}
+	} else if now := r.paths.Live(cmd.Path, c.head); now.IsLive() {
+		if then := r.paths.Locate(now.ID, r.target); then.IsLive() {
+			return r.restoreRenamed(then, now)
+		}
 	}
 	return r.run(r.planSubtree(cmd.Path))
+}
+
+// restoreRenamed restores an entry that had another path at the target, and leaves it where it is.
+func (r *rollback) restoreRenamed(then, now history.Item) error {
+	if now.Kind == Dir {
+		return refusef("the directory was named %q at revision %d", string(then.Path), r.target)
+	}
+	then.Location = now.Location
+	return r.run(slices.Values([]entry.Change{r.c.change(now.ID, then.Entry)}))
 }
 
 // changeMemory is roughly the number of bytes that it takes to apply one change.

@@ -2,6 +2,7 @@ package history
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
@@ -44,11 +45,15 @@ func (s *Service) Rollback(ctx context.Context, r control.RollbackRequest, emit 
 	if err := checkSeen(v, f, p, id.Revision(r.Seen), head.Revision); err != nil {
 		return res, err
 	}
-	if err := s.checker.CheckRestorable(ctx, v, f, p, c.Revision, head.Revision); err != nil {
+	source, err := rollbackSource(v, f, p, c.Revision, head.Revision)
+	if err != nil {
+		return res, err
+	}
+	if err := s.checker.CheckRestorable(ctx, v, f, source, c.Revision, head.Revision); err != nil {
 		return res, err
 	}
 	if r.DryRun {
-		return res, rollbackChanges(ctx, v, f.ID, p, &res, emit)
+		return res, rollbackChanges(ctx, v, f.ID, p, source, &res, emit)
 	}
 	cmd := meta.RollbackCmd{Folder: f.ID, Path: p, Target: c.Revision, TargetHash: c.Hash.Prefix(), Message: r.Message}
 	if e == nil {
@@ -85,6 +90,25 @@ func (s *Service) prepareRollback(ctx context.Context, e *folder.Engine, r contr
 		_, err = s.quorum.Freshness(ctx, true)
 	}
 	return err
+}
+
+// rollbackSource returns the path whose state at target a rollback gives to p. That is p, unless p did
+// not exist then and a file has been renamed to it. It refuses a directory that was renamed.
+func rollbackSource(v *meta.View, f meta.Folder, p id.Path, target, head id.Revision) (id.Path, error) {
+	if p == "" {
+		return p, nil
+	}
+	then, _, err1 := v.At(f.ID, p, target)
+	now, _, err2 := v.At(f.ID, p, head)
+	old, err3 := v.PathAt(f.ID, p, target, head)
+	if err := errors.Join(err1, err2, err3); err != nil || old == "" || then.Entry.Kind != meta.Absent {
+		return p, err
+	}
+	if now.Entry.Kind == meta.Dir {
+		return p, control.Errorf(control.CodeFailed, "the directory %s was named %s at revision %d", displayPath(p), displayPath(old), target).
+			WithHint("roll back %s:%s@%d to restore it under that name", f.Name, displayPath(old), target)
+	}
+	return old, nil
 }
 
 // checkSeen returns an error if seen is not 0 and a path within p has changed since.
@@ -142,7 +166,7 @@ func (s *Service) submitRollback(ctx context.Context, e *folder.Engine, op strin
 }
 
 // rollbackChanges emits and counts the changes that a rollback of p would make.
-func rollbackChanges(ctx context.Context, v *meta.View, f id.Folder, p id.Path, res *control.RollbackResult, emit func(control.RollbackChange) error) error {
+func rollbackChanges(ctx context.Context, v *meta.View, f id.Folder, p, source id.Path, res *control.RollbackResult, emit func(control.RollbackChange) error) error {
 	head, target := id.Revision(res.Previous), id.Revision(res.Target)
 	res.Counts = map[string]uint64{"create": 0, "modify": 0, "attributes": 0, "delete": 0}
 	report := func(path id.Path, prev, cur meta.Entry) error {
@@ -157,6 +181,14 @@ func rollbackChanges(ctx context.Context, v *meta.View, f id.Folder, p id.Path, 
 			return err
 		}
 		return emit(c)
+	}
+	if source != p {
+		then, _, err1 := v.At(f, source, target)
+		now, _, err2 := v.At(f, p, head)
+		if err := errors.Join(err1, err2); err != nil || now.Entry == then.Entry {
+			return err
+		}
+		return report(p, now.Entry, then.Entry)
 	}
 	if err := rollbackParents(v, f, p, head, target, report); err != nil {
 		return err

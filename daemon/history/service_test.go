@@ -291,6 +291,22 @@ func TestAmbiguousTime(t *testing.T) {
 	}
 }
 
+func TestRollbackOfRenamedFileKeepsItsName(t *testing.T) {
+	t.Parallel()
+	fx := sample(t)
+	before := fx.Machine.View()
+	defer before.Close()
+	c, _, err1 := before.Commit(fx.Folder, 1)
+	want, _, err2 := before.At(fx.Folder, "d/a", 1)
+	out := fx.Do(meta.RollbackCmd{Folder: fx.Folder, Path: "last", Target: 1, TargetHash: c.Hash.Prefix()})
+	after := fx.Machine.View()
+	defer after.Close()
+	got, _, err3 := after.At(fx.Folder, "last", out.Revision)
+	if err := errors.Join(err1, err2, err3); err != nil || got.ID != want.ID || got.Entry != want.Entry {
+		t.Errorf("got %+v, %v; want %+v", got, err, want)
+	}
+}
+
 func TestRollbackMatchesDryRun(t *testing.T) {
 	t.Parallel()
 	for _, path := range []id.Path{"", "d", "d/a", "e", "last", "f"} {
@@ -299,8 +315,10 @@ func TestRollbackMatchesDryRun(t *testing.T) {
 			var listed []string
 			res, err := fx.Rollback(context.Background(), control.RollbackRequest{Target: docs(string(path)), Rev: number(target), DryRun: true},
 				func(c control.RollbackChange) error { listed = append(listed, c.Path); return nil })
-			if err != nil {
-				t.Fatal(err)
+			if renamedLater := path == "e" && target < 3; renamedLater != (err != nil) || err != nil && !strings.Contains(err.Error(), "was named d ") {
+				t.Fatalf("rollback %q to %d: %v", path, target, err)
+			} else if renamedLater {
+				continue
 			}
 			if !slices.IsSorted(listed) {
 				t.Errorf("not in path order: %q", listed)
