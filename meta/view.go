@@ -141,12 +141,6 @@ func (v *View) Commits(f id.Folder, newest, oldest id.Revision, fn func(Commit) 
 	return nil
 }
 
-// HasRevision reports whether the folder's history contains b's revision with a matching hash.
-func (v *View) HasRevision(f id.Folder, b Base) (bool, error) {
-	c, ok, err := v.Commit(f, b.Revision)
-	return ok && c.Hash.Prefix() == b.Hash, err
-}
-
 // Totals returns the folder's entry counts and size at its head.
 func (v *View) Totals(f id.Folder) (Totals, error) {
 	s, err := v.d.state(f)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
-	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
@@ -69,20 +68,6 @@ func (e *Engine) ignoredBelow(ctx context.Context, f vfs.FS, dir id.Path, emit f
 		}
 	}
 	return ctx.Err()
-}
-
-// IgnoredBy returns the rule that ignores p. It reports false if there is none, or if p is tracked or absent.
-func (e *Engine) IgnoredBy(ctx context.Context, p id.Path) (rule IgnoredPath, ignored bool, err error) {
-	f, err := e.openWithRules(ctx)
-	if err != nil {
-		return rule, false, err
-	}
-	defer f.Close()
-	st, err := workspace.Lstat(f, p)
-	if err != nil || st.Kind == vfs.Absent {
-		return rule, false, err
-	}
-	return e.ignoredBy(p, st.Kind)
 }
 
 // excluded returns the reason for a path that the "only" setting leaves out.

@@ -222,24 +222,6 @@ func (o *Only) mayIncludeBelow(dir id.Path, last int) bool {
 	return false
 }
 
-// IncludesTree reports whether every possible path below dir is included. It may return false
-// negatives.
-func (o *Only) IncludesTree(dir id.Path) bool {
-	if o == nil {
-		return true
-	}
-	last := o.lastMatch(dir)
-	if !o.isInclude(last) {
-		return false
-	}
-	for i := last + 1; i < len(o.rules); i++ {
-		if r := &o.rules[i]; r.negated && r.mayMatchBelow(dir) {
-			return false
-		}
-	}
-	return true
-}
-
 // mayMatchBelow reports whether r, which does not match dir, could match a descendant. It may
 // return false positives.
 func (r *Rule) mayMatchBelow(dir id.Path) bool {

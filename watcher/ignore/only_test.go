@@ -66,29 +66,6 @@ func TestIncludes(t *testing.T) {
 	}
 }
 
-func TestIncludesTree(t *testing.T) {
-	t.Parallel()
-	for _, tt := range []struct {
-		only, dir string
-		want      bool
-	}{
-		{"", "", true}, {"", "a", true},
-		{"docs", "docs", true}, {"docs", "docs/a", true}, {"docs", "", false}, {"docs", "a", false},
-		{"docs/**", "docs", true},
-		{"a/b", "a", false}, {"a/b", "a/b/c", true},
-		{"*.go", "a", false},
-		{"*,!/big", "", false}, {"*,!/big", "a", true}, {"*,!/big", "big", false},
-		{"*,!big", "a", false},
-		{"*,!a/b/*", "a", false}, {"*,!a/b/*", "a/b", false}, {"*,!a/b/*", "a/c", true},
-		{"*,!a/**/x", "a/b/c", false}, {"*,!a/**/x", "b", true},
-		{"docs,!docs/a,docs/a/b", "docs/a/b", true}, {"docs,!docs/a,docs/a/b", "docs/a", false},
-	} {
-		if got := mustOnly(t, tt.only).IncludesTree(id.Path(tt.dir)); got != tt.want {
-			t.Errorf("%q: IncludesTree(%q) = %v", tt.only, tt.dir, got)
-		}
-	}
-}
-
 // Malformed and ineffective patterns are rejected with a hint.
 func TestParseOnlyErrors(t *testing.T) {
 	t.Parallel()
@@ -204,7 +181,7 @@ func allPaths() (out []id.Path) {
 }
 
 // TestOnlyAgainstModel compares Includes with the model. It also checks that ancestors are
-// included and that IncludesTree has no false positives.
+// included.
 func TestOnlyAgainstModel(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(18, 1))
@@ -228,13 +205,6 @@ func TestOnlyAgainstModel(t *testing.T) {
 			}
 			if dir && !o.Includes(p.Dir(), true) {
 				t.Fatalf("%q includes %q but not its parent", text, p)
-			}
-			if !keeps {
-				for d := p.Dir(); d != ""; d = d.Dir() {
-					if o.IncludesTree(d) {
-						t.Fatalf("%q includes the tree %q but not %q", text, d, p)
-					}
-				}
 			}
 		}
 	}
@@ -261,13 +231,9 @@ func TestOnlyShortPatterns(t *testing.T) {
 			if err != nil {
 				continue
 			}
-			leave, _ := ParseOnly("*,!" + text)
 			for _, p := range paths {
 				if keep.Includes(p, true) && !keep.Includes(p.Dir(), true) {
 					t.Fatalf("%q includes %q but not its parent", text, p)
-				}
-				if !leave.Includes(p, false) && leave.IncludesTree(p.Dir()) {
-					t.Fatalf("*,!%s includes the tree %q but not %q", text, p.Dir(), p)
 				}
 			}
 		}
@@ -299,9 +265,6 @@ func FuzzParseOnly(f *testing.F) {
 		}
 		if o.Includes(p, false) && !o.Includes(p, true) || o.Includes(p, true) && !o.Includes(p.Dir(), true) {
 			t.Errorf("%q includes %q but not its parent", text, path)
-		}
-		if o.IncludesTree(p) && (!o.Includes(p, true) || !o.Includes(p.Join("x"), false)) {
-			t.Errorf("%q includes the tree %q but not its contents", text, path)
 		}
 		var s Set
 		s.SetOnly(o)
