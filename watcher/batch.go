@@ -18,6 +18,8 @@ const (
 	// maxStatAge is the age at which a stat is repeated before it enters a batch. Missing paths
 	// are always checked again, in case they have reappeared.
 	maxStatAge = 20 * time.Millisecond
+	// maxRepeatedStats is the size of a batch beyond which that is skipped for files at rest.
+	maxRepeatedStats = 1000
 	// maxOfferTTL limits how long an unreceived batch is offered before it is rebuilt.
 	maxOfferTTL = 10 * time.Second
 	// maxRenameCandidates limits the unsettled paths searched for rename targets.
@@ -207,7 +209,7 @@ func (b *builder) add(s settle.Settled) error {
 		return nil
 	}
 	st := s.Stat
-	if st.Kind == vfs.Absent || b.now.Sub(s.At) > maxStatAge && !wasAtRest(s) || s.At.Before(b.l.dirReplacedAt) {
+	if st.Kind == vfs.Absent || b.now.Sub(s.At) > maxStatAge && (len(b.settled) < maxRepeatedStats || !wasAtRest(s)) || s.At.Before(b.l.dirReplacedAt) {
 		lstat := b.cache.Lstat
 		if st.Kind == vfs.Absent {
 			lstat = b.f.Lstat

@@ -150,7 +150,7 @@ func (r *reader) read(ctx context.Context, dirs vfs.DirCache, file *reading) err
 func (r *reader) store(ctx context.Context, h vfs.Handle, file *reading) error {
 	size, mode := file.stat.Size, chunks.Pack
 	source := io.ReaderAt(h)
-	if size >= slowBytes {
+	if size >= slowBytes || len(file.round.files) < importBacklog {
 		source = r.progress.Begin(file.Path, size).Reader(h)
 		defer r.progress.End(file.Path)
 	}
