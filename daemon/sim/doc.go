@@ -29,7 +29,8 @@
 //   - History has all content that a node replaced or that stayed unchanged for five
 //     seconds on a healthy node, and some node can read it.
 //   - Nodes agree on the conflicts, and a single writer causes none.
-//   - Files written together are committed in one revision, as is a rollback.
+//   - Files written together are committed in one revision, unless they race with
+//     a move. A rollback is one revision.
 //   - A crashed node restarts unaided and does not commit lost writes as changes.
 //
 // A failure prints the scenario, every disk change and the history.

@@ -112,7 +112,7 @@ func (w *world) check(head meta.Commit) {
 	for _, u := range w.users {
 		excused := u.m.excusedTornFiles()
 		for _, g := range u.groups {
-			w.checkAtomic(contents, g, excused)
+			w.checkAtomic(contents, u.withoutMoved(g), excused)
 		}
 		u.groups = nil
 		u.retireWrites("")

@@ -243,6 +243,11 @@ func (p *process) observe(c memfs.Call) {
 	p.m.w.logf("  %s's disk: %v", p.m.name, c)
 	switch c.Op {
 	case memfs.OpRename:
+		if !c.Path.Within(id.ReservedName) && !c.To.Within(id.ReservedName) {
+			p.m.w.mu.Lock()
+			p.m.w.moves = append(p.m.w.moves, move{p.m, c.Path, c.To, time.Now()})
+			p.m.w.mu.Unlock()
+		}
 		p.signals.Removed(c.Path)
 		p.signals.Created(c.To)
 	case memfs.OpUnlink, memfs.OpRmdir:

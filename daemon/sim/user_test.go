@@ -27,7 +27,8 @@ type fileWrite struct {
 type user struct {
 	m        *machine
 	writes   map[id.Path]fileWrite
-	required map[string]string // contents that must be in history, with the reason
+	wroteAt  map[string]time.Time // by content
+	required map[string]string    // contents that must be in history, with the reason
 	// groups lists the sets of files that must be committed atomically.
 	groups []group
 }
@@ -36,7 +37,7 @@ type user struct {
 type group map[id.Path]string
 
 func newUser(m *machine) *user {
-	return &user{m: m, writes: make(map[id.Path]fileWrite), required: make(map[string]string)}
+	return &user{m: m, writes: make(map[id.Path]fileWrite), wroteAt: make(map[string]time.Time), required: make(map[string]string)}
 }
 
 // read returns the text at p.
@@ -82,6 +83,29 @@ func (u *user) dropGroups(p id.Path) {
 		}
 		return false
 	})
+}
+
+// move is a rename within a machine's folder.
+type move struct {
+	m        *machine
+	from, to id.Path
+	at       time.Time
+}
+
+// withoutMoved removes from g the files that were moved just after they were written, or whose
+// directory had just been moved. The node detects those separately.
+func (u *user) withoutMoved(g group) group {
+	u.m.w.mu.Lock()
+	defer u.m.w.mu.Unlock()
+	for _, mv := range u.m.w.moves {
+		for p, text := range g {
+			after := mv.at.Sub(u.wroteAt[text])
+			if mv.m == u.m && after.Abs() < time.Second && (after >= 0 && p.Within(mv.from) || after <= 0 && p.Below(mv.to)) {
+				delete(g, p)
+			}
+		}
+	}
+	return g
 }
 
 // uptimeSince returns how long the node has run without interruption since at. It is zero if
@@ -135,6 +159,9 @@ func mkdirs(f vfs.FS, p id.Path) error {
 
 func (u *user) recordWrite(p id.Path, text string) {
 	u.writes[p] = fileWrite{text: text, at: time.Now()}
+	if u.wroteAt[text].IsZero() {
+		u.wroteAt[text] = time.Now()
+	}
 }
 
 // save writes a temporary file and renames it over p, as editors do.

@@ -55,6 +55,7 @@ type world struct {
 	mu        sync.Mutex // guards the fields below
 	rng       *rand.Rand // for latency, loss and duplication
 	trace     []event
+	moves     []move
 	rollbacks []rollbackResult // since the last check
 	reported  bool             // the failure report was produced
 }
