@@ -39,7 +39,7 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 	}
 	for range 2 + c.rand.IntN(2) {
 		d := c.addNode().disk
-		d.noBirthTimes, d.noInodes = c.sometimes(), c.sometimes() && c.sometimes()
+		d.noBirthTimes, d.noInodes = c.sometimes(), c.rand.IntN(25) == 0
 	}
 	return &simulation{cluster: c, wanted: map[int]bool{}}
 }

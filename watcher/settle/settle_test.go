@@ -557,11 +557,3 @@ func TestOverdueFileStaysSettled(t *testing.T) {
 	}
 }
 
-// writeAndSettle writes a file and settles it a second later.
-func (w *world) writeAndSettle(p id.Path) {
-	w.write(p)
-	w.now = w.now.Add(time.Second)
-	for _, p := range w.m.Due(w.now, 1) {
-		w.m.Observe(p, Observation{Stat: w.file(p).stat}, w.now)
-	}
-}
