@@ -116,7 +116,7 @@ func (c *comparer) compareRecord(have reconcile.Record, want entry.Version) {
 	wanted := want.IsLive() && (c.Includes == nil || c.Includes(c.remotePaths.Of(want.Location), want.Kind == entry.Dir))
 	differs := have.Exists() != wanted || wanted && (have.Entry != want.Entry || have.Version != want.Version || have.Lost())
 	if differs || c.q.items[want.ID] != nil {
-		c.arrived(c.add(have, want).path)
+		c.arrived(c.add(have, want).path())
 	}
 	// With a filter, moving a directory can include or exclude anything in it.
 	if (c.q.recheckAll || c.Includes != nil) && (have.Kind == entry.Dir || wanted && want.Kind == entry.Dir) {
@@ -142,16 +142,16 @@ func (c *comparer) add(have reconcile.Record, want entry.Version) *item {
 		it.bytes = want.Size
 	}
 	if want.IsLive() || !have.Exists() {
-		it.path = c.remotePaths.Of(want.Location)
+		it.setPath(c.remotePaths.Of(want.Location))
 	} else {
-		it.path = c.syncedPaths.Of(have.Location)
+		it.setPath(c.syncedPaths.Of(have.Location))
 	}
-	repository, isObject := gitorder.Classify(it.path)
+	repository, isObject := gitorder.Classify(it.path())
 	it.group, it.after, it.isNew = "", "", !have.Exists()
 	switch {
 	case want.State == entry.Forgotten:
 		it.after = ignoreFiles
-	case it.path.Base() == ignore.Name && want.IsLive():
+	case it.name == ignore.Name && want.IsLive():
 		it.group = ignoreFiles
 	case isObject && want.IsLive():
 		it.group = repository

@@ -7,7 +7,9 @@ package schedule
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
+	"unique"
 
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull"
@@ -31,6 +33,8 @@ var maxJobs = [...]int{Express: 2, Normal: 2, Bulk: 2}
 const (
 	// A job has about this many entries or bytes at most.
 	jobEntries, jobBytes = 4000, 128 << 20
+	// jobPathBytes limits the total length of its paths, which are copied several times.
+	jobPathBytes = 512 << 10
 	// bulkBytes is the download size from which a file goes to the Bulk lane.
 	bulkBytes = 8 << 20
 	// expressEntries is the most entries that can arrive together and use the Express lane.
@@ -57,7 +61,8 @@ const (
 // item is an entry that may differ from the head.
 type item struct {
 	id    entry.ID
-	path  id.Path
+	dir   unique.Handle[id.Path] // shared, so that the memory of an item does not depend on its depth
+	name  string
 	bytes int64 // still to download
 	isNew bool  // it is not on disk
 	phase phase
@@ -75,6 +80,10 @@ type item struct {
 	retryAt      time.Time
 	retryBackoff time.Duration
 }
+
+func (it *item) path() id.Path { return it.dir.Value().Join(it.name) }
+
+func (it *item) setPath(p id.Path) { it.dir, it.name = unique.Make(p.Dir()), strings.Clone(p.Base()) }
 
 // Queue holds the work of one folder. It is not safe for concurrent use.
 type Queue struct {
@@ -200,7 +209,7 @@ func (q *Queue) Next(s reconcile.State) (plan reconcile.RemotePlan, jobs []Job, 
 
 func (q *Queue) take(lane Lane) (ids []entry.ID) {
 	var bytes int64
-	for len(q.lanes[lane]) > 0 && len(ids) < jobEntries {
+	for pathBytes := 0; len(q.lanes[lane]) > 0 && len(ids) < jobEntries && pathBytes < jobPathBytes; {
 		it := q.lanes[lane][0]
 		if it.bytes < bulkBytes || lane == Bulk {
 			if bytes += it.bytes; bytes > jobBytes && len(ids) > 0 {
@@ -217,6 +226,7 @@ func (q *Queue) take(lane Lane) (ids []entry.ID) {
 		}
 		if it.phase == queued {
 			ids = append(ids, it.id)
+			pathBytes += len(it.dir.Value()) + len(it.name)
 		}
 	}
 	return ids
@@ -245,7 +255,8 @@ func (q *Queue) apply(c *comparer, lane Lane, ids []entry.ID, plan reconcile.Rem
 				it.lane = Bulk
 				q.setPhase(it, queued, reconcile.Wait{})
 			} else {
-				it.path, job.Ops = op.Path, append(job.Ops, op)
+				it.setPath(op.Path)
+				job.Ops = append(job.Ops, op)
 				q.setPhase(it, running, reconcile.Wait{})
 			}
 		}

@@ -77,7 +77,7 @@ func (q *Queue) Status(obstacle Obstacle) Status {
 		}
 	}
 	for it := range q.groups[ignoreFiles] {
-		s.NewIgnoreFiles[it.path] = it.isNew
+		s.NewIgnoreFiles[it.path()] = it.isNew
 	}
 	return s
 }
@@ -86,7 +86,7 @@ func (q *Queue) Status(obstacle Obstacle) Status {
 func (q *Queue) Within(dir id.Path, obstacle Obstacle) iter.Seq[Pending] {
 	return func(yield func(Pending) bool) {
 		for _, it := range q.items {
-			if it.path.Within(dir) && !yield(q.explain(it, obstacle)) {
+			if it.path().Within(dir) && !yield(q.explain(it, obstacle)) {
 				return
 			}
 		}
@@ -109,7 +109,7 @@ func (q *Queue) explain(it *item, obstacle Obstacle) Pending {
 	for i := 0; i < maxChain && q.items[root.wait.On] != nil; i++ {
 		root = q.items[root.wait.On]
 	}
-	p := Pending{Path: it.path, Since: it.stuckAt, Reason: cmp.Or(root.result.Reason, awaitingPull)}
+	p := Pending{Path: it.path(), Since: it.stuckAt, Reason: cmp.Or(root.result.Reason, awaitingPull)}
 	switch {
 	case root.wait.Reason == reconcile.SendOnly:
 		p.Class, p.Reason = Skipped, sendOnly
@@ -117,20 +117,20 @@ func (q *Queue) explain(it *item, obstacle Obstacle) Pending {
 		p.Class, p.Reason = Undecided, awaitingCommit
 	case root.result.Reason != nil:
 		if p.Class = failureClasses[root.result.State]; p.Class == InProgress {
-			class, cause := obstacle(root.path)
+			class, cause := obstacle(root.path())
 			p.Class, p.Reason = class, cmp.Or(cause, p.Reason)
 		}
 	}
 	because := func(code reason.Code) *reason.Reason {
-		return &reason.Reason{Code: code, Path: string(root.path), Cause: p.Reason}
+		return &reason.Reason{Code: code, Path: string(root.path()), Cause: p.Reason}
 	}
 	switch {
 	case root == it || p.Class != Blocked && (p.Class != LocalOnly || it.after != ignoreFiles):
 	case it.after == ignoreFiles:
 		p.Class, p.Reason = Blocked, because(reason.IgnoreFileBlocked)
-	case it.path.Below(root.path):
+	case it.path().Below(root.path()):
 		p.Reason = because(reason.ParentBlocked)
-	case root.path.Below(it.path):
+	case root.path().Below(it.path()):
 		p.Reason = because(reason.ChildBlocked)
 	}
 	return p
