@@ -282,11 +282,9 @@ func (l *loop) handleEvents(events []event) {
 		return
 	}
 	taken := !l.paused(time.Now()) && l.withFS(func(f vfs.FS) error {
-		n := vfs.NewDirCache(f) // A new cache cannot predate any of the events.
-		defer n.Close()
 		for i, e := range events {
 			written := i+1 < len(events) && events[i+1] == event{e.name, opWrite}
-			l.handleEvent(f, n, e, written)
+			l.handleEvent(f, e, written)
 		}
 		l.rewatch(f, l.replaced...)
 		l.replaced = nil
@@ -298,7 +296,7 @@ func (l *loop) handleEvents(events []event) {
 }
 
 // handleEvent applies e. If written is true, a write to the same path follows it.
-func (l *loop) handleEvent(f vfs.FS, n vfs.DirCache, e event, written bool) {
+func (l *loop) handleEvent(f vfs.FS, e event, written bool) {
 	p, ok := l.table.rel(e.name)
 	if ok && p == "" && e.op == opRemove {
 		l.checkRoot = true
