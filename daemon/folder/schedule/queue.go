@@ -286,6 +286,16 @@ var backoffs = map[pull.State][2]time.Duration{
 	pull.NoSpace: {2 * time.Second, 30 * time.Second},
 }
 
+// nextBackoff doubles a pause up to its limit. The limit for missing content grows with the number
+// of entries, so that a node stays nearly idle if the author of a large import goes offline.
+func (q *Queue) nextBackoff(state pull.State, last time.Duration) time.Duration {
+	first, limit := backoffs[state][0], backoffs[state][1]
+	if state == pull.Missing {
+		limit = max(limit, min(time.Duration(len(q.stuck))*10*time.Millisecond, 10*time.Minute))
+	}
+	return min(max(2*last, first), limit)
+}
+
 // Finish takes the results of a job, which are parallel to its operations.
 func (q *Queue) Finish(job Job, results []pull.Result) {
 	q.jobs[job.Lane]--
@@ -307,8 +317,7 @@ func (q *Queue) Finish(job Job, results []pull.Result) {
 			q.setPhase(it, queued, reconcile.Wait{})
 			q.Recheck(it.id)
 		default:
-			limits := backoffs[result.State]
-			it.retryBackoff = min(max(2*it.retryBackoff, limits[0]), limits[1])
+			it.retryBackoff = q.nextBackoff(result.State, it.retryBackoff)
 			it.retryAt = time.Now().Add(it.retryBackoff)
 			q.retryBy(it.retryAt)
 			q.setPhase(it, failed, reconcile.Wait{})
@@ -332,13 +341,15 @@ func (q *Queue) Deadline() time.Time {
 
 // Retry resumes the failed entries that are due, and those that failed in one of the given ways.
 func (q *Queue) Retry(states ...pull.State) {
-	if q.retryAt.IsZero() {
+	if q.retryAt.IsZero() && q.jobs == [Bulk + 1]int{} {
 		return
 	}
 	now := time.Now()
 	q.retryAt = time.Time{}
 	for _, it := range q.stuck {
 		switch {
+		case it.phase == running && slices.Contains(states, it.result.State):
+			it.retryBackoff = 0 // This attempt may have failed already.
 		case it.phase != failed:
 		case !now.Before(it.retryAt) || slices.Contains(states, it.result.State):
 			q.resume(it)
