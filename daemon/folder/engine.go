@@ -269,7 +269,7 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 		return err
 	}
 	// The watcher must know which ignore files are still to come.
-	if err := l.withTrees(l.follow); err != nil {
+	if err := l.withTrees(l.begin); err != nil {
 		return err
 	}
 	l.publish()

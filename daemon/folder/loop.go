@@ -156,6 +156,27 @@ func (l *loop) ingest(t trees) error {
 	return err
 }
 
+// begin compares the whole synced tree with the head. Usually they are equal, and that is much
+// cheaper to confirm than to list the differences.
+func (l *loop) begin(t trees) error {
+	head, headErr := t.view.Head(l.ws.ID)
+	totals, err := t.view.Totals(l.ws.ID)
+	if err := cmp.Or(headErr, err); err != nil {
+		return err
+	}
+	var matching uint64
+	for r := range t.synced.All(entry.Location{}) {
+		if v := t.remote.Head(r.ID); !v.IsLive() || v.Entry != r.Entry || v.Version != r.Version || r.Lost() || t.Includes != nil {
+			return l.follow(t)
+		}
+		matching++
+	}
+	if matching == totals.Files+totals.Dirs+totals.Symlinks {
+		l.pulls.StartAt(head.Revision)
+	}
+	return l.follow(t)
+}
+
 // follow takes applied proposals out of the outbox, and finds the entries that differ from the head.
 func (l *loop) follow(t trees) error {
 	decided, err := l.outbox.Collect(t.view)

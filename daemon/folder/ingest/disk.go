@@ -62,9 +62,11 @@ func (d *disk) isWorthKeeping(r *reading, st vfs.Stat) bool {
 		return false
 	}
 	if st.Kind == vfs.File && st.Ino == r.stat.Ino && st.Ino != 0 {
+		// It was modified in place. If the puller did that, the record is newer than the reading.
 		row, _, err := d.in.ws.Local.Get(d.in.ws.ID, r.Path)
 		return err == nil && !row.Stat.Same(st) && (r.installs == d.in.installs || row.Stat.CTime < r.stat.CTime)
 	}
+	// It was replaced or removed, and not by the puller.
 	return r.installs == d.in.installs && (r.Overdue || time.Since(r.Settled) >= minLifetime)
 }
 

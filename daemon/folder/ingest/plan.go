@@ -217,10 +217,10 @@ func (p *pass) followUp() {
 		it := in.items[u.Path]
 		inBatch := in.isInBatch(it)
 		switch {
-		case !u.New.Exists() && !deleted[u.Path]:
+		case !u.New.Exists() && !deleted[u.Path]: // The root of the deleted tree covers it.
 		case inBatch && it.MovedFrom != "": // The watcher scans it in the background.
 		case u.Old.Kind == entry.Dir && (u.Old.Location != u.New.Location || u.Old.Stat.Ino != u.New.Stat.Ino):
-			in.watch.RecheckTree(u.Path)
+			in.watch.RecheckTree(u.Path) // The records of its contents are only a guess.
 			in.status.Rescans++
 		case !inBatch:
 			in.watch.Recheck(u.Path)
@@ -258,7 +258,7 @@ func (p *pass) advanceItem(it *item) {
 	in, wait := p.in, p.plan.Waiting[it.Path]
 	unchanged := p.disk.Stat(it.Path).Same(it.Stat)
 	if wait == reconcile.DeleteHeld && !p.verdict.Held && it.state != parked {
-		wait = reconcile.Dependency
+		wait = reconcile.Dependency // The deletion is only postponed.
 	}
 	switch {
 	case it.next != nil:
@@ -271,9 +271,10 @@ func (p *pass) advanceItem(it *item) {
 			in.watch.Changed(it.Path)
 		}
 	case !unchanged && it.Stat.Kind != vfs.Dir, wait == reconcile.Unread && it.state != parked, p.disk.Stat(it.Path).Kind != it.Stat.Kind:
+		// The report is out of date, so the path has to settle again.
 		in.drop(it)
 		in.watch.Requeue(it.Path)
-	case wait == reconcile.Unread:
+	case wait == reconcile.Unread: // It was parked, and may be readable or released by now.
 		if !isReadError(it.cause) || time.Since(it.Settled) > rereadInterval {
 			it.Settled = time.Now()
 			in.admit(it)

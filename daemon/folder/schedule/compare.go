@@ -22,6 +22,9 @@ func (q *Queue) Recheck(ids ...entry.ID) { q.recheck = append(q.recheck, ids...)
 // RecheckAll compares all entries with the head at the next Update.
 func (q *Queue) RecheckAll() { q.recheckAll = true }
 
+// StartAt skips the first comparison, because the synced tree is known to match a revision.
+func (q *Queue) StartAt(head id.Revision) { q.head, q.recheckAll = head, false }
+
 // Changed tells the queue that the user has changed an entry, which may end a wait.
 func (q *Queue) Changed(e entry.ID) { q.wake(e) }
 
