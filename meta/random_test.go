@@ -171,6 +171,16 @@ func (w *randomWorld) rollBack() {
 	root, target := oneOf(w.r, "root", somePath(w.r), ""), w.at(oneOf(w.r, "target", w.retained()...))
 	then, before := w.snapshots[target.Revision], w.snapshots[w.head().Revision]
 	cmd := RollbackCmd{Folder: w.folder, Path: root, Target: target.Revision, TargetHash: target.Hash}
+	if now := before[root]; now.Exists() && !then[root].Exists() && then.pathOf(now.ID) != "" {
+		// The entry has been renamed since. A file is restored in place, and a directory is refused.
+		want := maps.Clone(before)
+		if now.Kind != Dir {
+			want[root] = then[then.pathOf(now.ID)]
+		}
+		w.equal("refusal of a renamed entry", w.do(nodeA, cmd).Kind == Refused, now.Kind == Dir)
+		w.equal("tree after restoring a renamed entry", w.checkInvariants().flat(""), want.flat(""))
+		return
+	}
 	if o := w.do(nodeA, cmd); o.Kind == Refused {
 		for p := root.Dir(); p != ""; p = p.Dir() {
 			if before[p].Exists() && before[p].Kind != Dir {
