@@ -35,7 +35,7 @@ var corruptions = []corruption{
 	{"truncated", func(t *testing.T, file string) {
 		st, err := os.Stat(file)
 		must(t, err)
-		must(t, os.Truncate(file, st.Size()/2))
+		must(t, os.Truncate(file, st.Size()/3)) // Half of the Raft log file can be unused.
 	}},
 	{"deleted", func(t *testing.T, file string) { must(t, os.Remove(file)) }},
 }

@@ -160,15 +160,24 @@ func (s *changeScan) flush() bool {
 }
 
 // Diff is like Compare, but yields a moved entry once, with its old and its new path. That includes
-// moves into and out of root. If a new entry took the old path, as when an editor keeps a backup,
+// moves into and out of root. If anything but another such move refilled the old path,
 // the two paths are compared separately.
 func (t Paths) Diff(root id.Path, oldRev, newRev id.Revision) iter.Seq2[Item, Item] {
-	moved := func(from, to Item) bool {
+	refilled := map[entry.ID]bool{} // results for entries whose old path has another entry
+	var moved func(from, to Item) bool
+	moved = func(from, to Item) bool {
 		if !from.IsLive() || !to.IsLive() || from.Path == to.Path {
 			return false
 		}
 		next := t.Live(from.Path, newRev)
-		return !next.IsLive() || t.At(next.ID, oldRev).IsLive()
+		if !next.IsLive() {
+			return true
+		}
+		if _, known := refilled[from.ID]; !known {
+			refilled[from.ID] = true // in case the moves form a cycle
+			refilled[from.ID] = moved(t.Locate(next.ID, oldRev), next)
+		}
+		return refilled[from.ID]
 	}
 	return func(yield func(before, after Item) bool) {
 		for before, after := range t.Compare(root, oldRev, newRev) {
