@@ -21,7 +21,9 @@ func (t Paths) change(p Position) (before, after Item, ok bool) {
 		return before, after, false
 	case after.State == entry.Deleted || after.State == entry.Forgotten:
 		after.Path = before.Path
-		return before, after, before.IsLive() && !t.Live(before.Path, p.Revision).IsLive()
+		// In a pruned revision, a successor is reported under the path that it has at the next retained one.
+		successor := t.Live(before.Path, p.Revision)
+		return before, after, before.IsLive() && (!successor.IsLive() || t.Locate(successor.ID, p.Revision).Path != before.Path)
 	case !before.IsLive():
 		if before = t.Live(after.Path, previous); after.CopyOf != entry.Root {
 			after.From = t.Locate(after.CopyOf, p.Revision).Path
