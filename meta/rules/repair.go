@@ -137,18 +137,17 @@ func (d *draft) assignNames() {
 
 // duplicates reports whether the new entry n can be merged into the occupant of its name.
 func (d *draft) duplicates(n, occupant *node) bool {
-	if n.Kind != occupant.Kind {
+	if n.Kind != occupant.Kind || n.Content != occupant.Content {
 		return false
 	}
-	found, count := n.Content == occupant.Content, 0
+	count := 0
 	for v := range d.tree.Versions(occupant.ID) {
 		if v.Location != n.Location {
 			return false // The author may have the occupant elsewhere, and n may be its backup.
 		}
-		found = found || v.Content == n.Content
 		if count++; count == maxLookback {
 			break
 		}
 	}
-	return found
+	return true
 }

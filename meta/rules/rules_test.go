@@ -127,6 +127,7 @@ func TestApply(t *testing.T) {
 		{"write n.txt 3", "write n.txt 4", "d d/x=2 e f=1 n*.txt=4 n.txt=3", "name"},
 		{"write n 3", "write n 4; write n 5; mv n m", "d d/x=2 e f=1 m=5 n=3", "name"},
 		{"mv d n", "mkdir n, write n/x 2; rm d/x, rm d", "e f=1 n n* n*/x=2", "name delete"},
+		{"write f 3", "rm f; write f 1", "d d/x=2 e f=3 f*=1", "delete name"},
 		{"mkdir n", "mv e n", "d d/x=2 f=1 n n*", "name"},
 		{"mv f g", "write g 1; write f 3", "d d/x=2 e g=3 g*=1", "name"},
 	} {
