@@ -137,7 +137,7 @@ const PlanLimit = 100
 
 // joinFolder starts syncing an existing folder into a directory that may have content. Files
 // that match a version in history are adopted, and prefer decides about the rest. If the
-// directory comes from an unrelated folder, only the latest versions are adopted.
+// directory comes from an unrelated folder, none of its files is deleted.
 func (s *Service) joinFolder(ctx context.Context, f id.Folder, res control.FolderAddResult, prefer string, set local.Settings, unrelated bool) (_ control.FolderAddResult, err error) {
 	release, err := s.manager.claimID(f, res.Name)
 	if err != nil {
@@ -155,7 +155,7 @@ func (s *Service) joinFolder(ctx context.Context, f id.Folder, res control.Folde
 		}
 	}
 	ws := &workspace.Workspace{ID: f, Root: res.Path, Self: s.opts.Members.Self(), Machine: s.machine, Local: s.local, Chunks: s.chunks, Log: s.manager.opts.Log}
-	a, err := adopt.Open(adopt.Options{Workspace: ws, Only: selection, HeadOnly: unrelated, DryRun: res.DryRun})
+	a, err := adopt.Open(adopt.Options{Workspace: ws, Only: selection, KeepDeleted: unrelated, DryRun: res.DryRun})
 	if err != nil {
 		return res, control.Errorf(control.CodeFailed, "add folder: compare %s with the folder: %w", res.Path, err)
 	}

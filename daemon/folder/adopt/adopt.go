@@ -66,8 +66,8 @@ type Options struct {
 	Only *ignore.Only
 	// Tracked, if set, reports whether a path was synced all along. Without a row, such a path is new.
 	Tracked func(p id.Path, isDir bool) bool
-	// HeadOnly ignores earlier versions, so that no local file counts as old or deleted.
-	HeadOnly bool
+	// KeepDeleted treats a file as new if its path is gone from the head, even if history has it.
+	KeepDeleted bool
 	// DryRun stores nothing.
 	DryRun bool
 }
@@ -263,7 +263,7 @@ func (a *Adopter) candidates(it *item) (versions []entry.Version, err error) {
 			versions = append(versions, v)
 		}
 	}
-	if add(it.head); a.o.HeadOnly || !it.parent.adopted {
+	if add(it.head); a.o.KeepDeleted && it.head.Kind != it.row.Kind || !it.parent.adopted {
 		return versions, nil
 	}
 	err = a.view.History(a.ws.ID, it.path, func(v meta.Version) error {
