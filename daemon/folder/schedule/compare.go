@@ -12,9 +12,34 @@ import (
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
-// ignoreFiles is the group of all ignore files. A forgotten entry waits for them, because it would
-// be new again without its rule. The other groups are the objects of each git repository.
-const ignoreFiles id.Path = ignore.Name
+// A stage orders the items of one scope: an item waits until the earlier stages are empty. The zero
+// stage is unordered.
+type stage struct {
+	scope id.Path
+	rank  uint8
+}
+
+var ignoreFiles, forgottenEntries = stage{ignore.Name, 0}, stage{ignore.Name, 1}
+
+// stageOf returns the stage of the entry at p. A forgotten entry follows all ignore files, because
+// it would be new again without its rule. In a git repository, objects come first, then new files
+// such as refs, and then the changes that may refer to either.
+func stageOf(p id.Path, want entry.Version, isNew bool) stage {
+	repository, isObject := gitorder.Classify(p)
+	switch {
+	case want.State == entry.Forgotten:
+		return forgottenEntries
+	case p.Base() == ignore.Name && want.IsLive():
+		return ignoreFiles
+	case repository == "" || want.IsLive() && want.Kind == entry.Dir:
+		return stage{}
+	case want.IsLive() && isObject:
+		return stage{repository, 0}
+	case want.IsLive() && isNew:
+		return stage{repository, 1}
+	}
+	return stage{repository, 2}
+}
 
 // Recheck compares entries with the head at the next Update.
 func (q *Queue) Recheck(ids ...entry.ID) { q.recheck = append(q.recheck, ids...) }
@@ -149,17 +174,7 @@ func (c *comparer) add(have reconcile.Record, want entry.Version) *item {
 	} else {
 		it.setPath(c.syncedPaths.Of(have.Location))
 	}
-	repository, isObject := gitorder.Classify(it.path())
-	it.group, it.after, it.isNew = "", "", !have.Exists()
-	switch {
-	case want.State == entry.Forgotten:
-		it.after = ignoreFiles
-	case it.name == ignore.Name && want.IsLive():
-		it.group = ignoreFiles
-	case isObject && want.IsLive():
-		it.group = repository
-	case want.Kind != entry.Dir || !want.IsLive():
-		it.after = repository
-	}
+	it.isNew = !have.Exists()
+	it.stage = stageOf(it.path(), want, it.isNew)
 	return it
 }

@@ -67,11 +67,10 @@ type item struct {
 	isNew bool  // it is not on disk
 	phase phase
 	lane  Lane
+	stage stage
 	// since is the oldest revision that may lack on disk because of this entry. changedSince is its
 	// successor if the entry changed while it was running.
 	since, changedSince id.Revision
-	// An item with after set waits for all the items of that group.
-	group, after id.Path
 
 	wait reconcile.Wait
 	// result is the last failure. It stays during a retry, so that the status does not flicker.
@@ -97,7 +96,7 @@ type Queue struct {
 	lanes      [Bulk + 1][]*item
 	jobs       [Bulk + 1]int
 	dependents map[entry.ID]map[*item]bool
-	groups     map[id.Path]map[*item]bool
+	stages     map[stage]map[*item]bool
 	retryAt    time.Time
 
 	// head is the newest revision whose entries have been added.
@@ -110,7 +109,7 @@ type Queue struct {
 func New() *Queue {
 	return &Queue{
 		items: map[entry.ID]*item{}, stuck: map[entry.ID]*item{}, active: map[id.Revision]int{},
-		dependents: map[entry.ID]map[*item]bool{}, groups: map[id.Path]map[*item]bool{}, recheckAll: true,
+		dependents: map[entry.ID]map[*item]bool{}, stages: map[stage]map[*item]bool{}, recheckAll: true,
 	}
 }
 
@@ -124,7 +123,7 @@ func (q *Queue) index(it *item) {
 		q.stuck[it.id], it.stuckAt = it, cmp.Or(it.stuckAt, time.Now())
 	}
 	link(q.dependents, it.wait.On, it)
-	link(q.groups, it.group, it)
+	link(q.stages, it.stage, it)
 }
 
 func (q *Queue) unindex(it *item) {
@@ -136,7 +135,7 @@ func (q *Queue) unindex(it *item) {
 	}
 	delete(q.stuck, it.id)
 	unlink(q.dependents, it.wait.On, it)
-	unlink(q.groups, it.group, it)
+	unlink(q.stages, it.stage, it)
 }
 
 func link[K comparable](sets map[K]map[*item]bool, key K, it *item) {
@@ -220,16 +219,24 @@ func (q *Queue) take(lane Lane) (ids []entry.ID) {
 		if q.items[it.id] != it || it.phase != queued {
 			continue
 		}
-		for first := range q.groups[it.after] {
+		if first := q.anyBefore(it.stage); first != nil {
 			q.setPhase(it, waiting, reconcile.Wait{Reason: reconcile.Dependency, On: first.id})
-			break
-		}
-		if it.phase == queued {
+		} else {
 			ids = append(ids, it.id)
 			pathBytes += len(it.dir.Value()) + len(it.name)
 		}
 	}
 	return ids
+}
+
+// anyBefore returns an item of a stage before s, or nil.
+func (q *Queue) anyBefore(s stage) *item {
+	for rank := range s.rank {
+		for it := range q.stages[stage{s.scope, rank}] {
+			return it
+		}
+	}
+	return nil
 }
 
 // apply moves the items of a plan to their next phases.

@@ -70,13 +70,13 @@ func (q *Queue) Status(obstacle Obstacle) Status {
 			s.Bytes -= it.bytes
 		}
 		// Local changes wait for a missing ignore file, so the user has to know about it.
-		if p.Class == NoSpace || p.Class == Blocked || p.Class == Missing && it.group == ignoreFiles {
+		if p.Class == NoSpace || p.Class == Blocked || p.Class == Missing && it.stage == ignoreFiles {
 			s.Blocked = append(s.Blocked, p)
 		} else if p.Class < NoSpace && len(s.Waiting) < maxWaiting {
 			s.Waiting = append(s.Waiting, p)
 		}
 	}
-	for it := range q.groups[ignoreFiles] {
+	for it := range q.stages[ignoreFiles] {
 		s.NewIgnoreFiles[it.path()] = it.isNew
 	}
 	return s
@@ -125,8 +125,8 @@ func (q *Queue) explain(it *item, obstacle Obstacle) Pending {
 		return &reason.Reason{Code: code, Path: string(root.path()), Cause: p.Reason}
 	}
 	switch {
-	case root == it || p.Class != Blocked && (p.Class != LocalOnly || it.after != ignoreFiles):
-	case it.after == ignoreFiles:
+	case root == it || p.Class != Blocked && (p.Class != LocalOnly || it.stage != forgottenEntries):
+	case it.stage == forgottenEntries:
 		p.Class, p.Reason = Blocked, because(reason.IgnoreFileBlocked)
 	case it.path().Below(root.path()):
 		p.Reason = because(reason.ParentBlocked)
