@@ -556,4 +556,3 @@ func TestOverdueFileStaysSettled(t *testing.T) {
 		}
 	}
 }
-
