@@ -121,3 +121,22 @@ func TestReadFromPeerBeforeFirstHeartbeat(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+// A received file remains the source of its version if it is read while it is being renamed.
+func TestReadDuringRename(t *testing.T) {
+	t.Parallel()
+	ctx := testContext(t, 2*time.Minute)
+	c := startCluster(t, ctx, 2, withoutProxies)
+	a, b := c.Nodes[0], c.Nodes[1]
+	writeFile(t, b, "file", []byte("content"))
+	waitSynced(t, ctx, c, b)
+	must(t, b.Kill())
+	lockstep(t, ctx, a, 0, "folder", "pause", folderName)
+
+	must(t, os.Rename(treePath(a, "file"), treePath(a, "moved")))
+	lockstep(t, ctx, a, 1, "cat", folderName+":file@head")
+	must(t, os.Rename(treePath(a, "moved"), treePath(a, "file")))
+	if got := lockstep(t, ctx, a, 0, "cat", folderName+":file@head").Stdout; got != "content" {
+		t.Errorf("cat printed %q", got)
+	}
+}

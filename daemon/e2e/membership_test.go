@@ -203,13 +203,13 @@ func TestRefusalByStalePeerIsNotRemoval(t *testing.T) {
 	old, offline := c.Nodes[0], c.Nodes[1]
 	must(t, offline.Stop(ctx))
 	token := strings.TrimSpace(lockstep(t, ctx, old, 0, "invite").Stdout)
-	successor, err := c.NewNode("heir")
+	successor, err := c.NewNode("successor")
 	must(t, err)
 	must(t, successor.Init(ctx, "join", token))
 	must(t, successor.Start(ctx))
-	waitRoles(t, ctx, successor, map[string]string{"a": "voter", "b": "learner", "heir": "learner"})
+	waitRoles(t, ctx, successor, map[string]string{"a": "voter", "b": "learner", "successor": "learner"})
 	lockstep(t, ctx, successor, 0, "node", "rm", old.Name)
-	waitRoles(t, ctx, successor, map[string]string{"b": "learner", "heir": "voter"})
+	waitRoles(t, ctx, successor, map[string]string{"b": "learner", "successor": "voter"})
 	must(t, old.Kill())
 	must(t, offline.Start(ctx))
 	must(t, harness.Until(ctx, "a connection of the new node to be refused", func() error {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -243,7 +244,10 @@ func (p *Packer) store(ctx context.Context, file chunks.File, h vfs.Handle) erro
 // OpenLocation opens a file so that the chunk store can read from it.
 func (p *Packer) OpenLocation(path id.Path) (chunks.LocationFile, error) {
 	h, err := p.ws.OpenFile(path)
-	if err != nil {
+	if workspace.IsGone(err) {
+		// The store must keep the location. It is updated or dropped when the change is recorded.
+		return nil, fmt.Errorf("%q has been moved or deleted", string(path))
+	} else if err != nil {
 		return nil, err
 	}
 	st, err := h.Stat()
