@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/lockstep-sync/lockstep/internal/fields"
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/history"
@@ -149,11 +150,11 @@ func fromWireCommit(w *wireCommit) (c CommitCmd, err error) {
 }
 
 func toWireEntry(e Entry) wireEntry {
-	return wireEntry{uint8(e.Kind), e.Mode, e.MTime, e.Size, putFixed(e.Content), putFixed(e.Manifest), bytesOrNil(e.Target)}
+	return wireEntry{uint8(e.Kind), e.Mode, e.MTime.UnixNano(), e.Size, putFixed(e.Content), putFixed(e.Manifest), bytesOrNil(e.Target)}
 }
 
 func fromWireEntry(w wireEntry) (e Entry, err error) {
-	e = Entry{Kind: Kind(w.Kind), Mode: w.Mode, MTime: w.MTime, Size: w.Size, Target: string(w.Target)}
+	e = Entry{Kind: Kind(w.Kind), Mode: w.Mode, MTime: filetime.Unix(0, w.MTime), Size: w.Size, Target: string(w.Target)}
 	if e.Content, err = getFixed[id.Digest](w.Content); err != nil {
 		return e, err
 	}

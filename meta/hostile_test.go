@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -74,7 +75,7 @@ func (h *hostile) entry() Entry {
 	case 5:
 		return link(pick(h, []string{"x", "/etc/passwd", "../..", "", "\x00", strings.Repeat("l", 5000)}))
 	case 6:
-		return Entry{Kind: File, Mode: ^uint32(0), MTime: -1 << 63, Size: pick(h, []int64{-1, 1 << 60, 1<<63 - 1}), Content: id.Digest{n}, Manifest: id.Digest{1}, Target: "t"}
+		return Entry{Kind: File, Mode: ^uint32(0), MTime: filetime.Unix(0, -1<<63), Size: pick(h, []int64{-1, 1 << 60, 1<<63 - 1}), Content: id.Digest{n}, Manifest: id.Digest{1}, Target: "t"}
 	}
 	return dir()
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/internal/testutil"
@@ -116,7 +117,7 @@ func TestLargeFolderMemory(t *testing.T) {
 // MaxChanges renames and edits of files with the longest names fit in a commit. One more does not.
 func TestMaxChanges(t *testing.T) {
 	t.Parallel()
-	e := Entry{Kind: File, Mode: 0o7777, MTime: math.MaxInt64, Size: math.MaxInt64, Content: id.Digest{1}, Manifest: id.Digest{1}}.At(entry.Location{Name: strings.Repeat("n", id.MaxComponent)})
+	e := Entry{Kind: File, Mode: 0o7777, MTime: filetime.Unix(0, math.MaxInt64), Size: math.MaxInt64, Content: id.Digest{1}, Manifest: id.Digest{1}}.At(entry.Location{Name: strings.Repeat("n", id.MaxComponent)})
 	c := entry.Change{Old: e, New: e, Saved: e.ModTime}
 	if n := MaxChanges * ChangeSize(c); n > MaxChangeBytes {
 		t.Errorf("the changes take %d bytes, want at most %d", n, MaxChangeBytes)

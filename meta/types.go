@@ -24,8 +24,8 @@ type Entry struct {
 	Kind Kind
 	// Mode holds the permission bits 0o7777 of a file or directory.
 	Mode uint32
-	// MTime is a file's modification time in nanoseconds since 1970.
-	MTime int64
+	// MTime is the modification time.
+	MTime entry.Time
 	// Size is a file's size in bytes.
 	Size int64
 	// Content is the BLAKE3-256 hash of a file's contents.
@@ -42,12 +42,9 @@ func (e Entry) SameContent(f Entry) bool {
 	return e.Kind == f.Kind && e.Content == f.Content && e.Target == f.Target && e.Size == f.Size
 }
 
-// Flatten returns e without its location, owner and extended attributes. A modification time
-// outside the years 1678 to 2262 is clamped.
+// Flatten returns e without its location, owner and extended attributes.
 func Flatten(e entry.Entry) Entry {
-	const limit = 1 << 40 // keeps time.Unix from overflowing; Sub saturates
-	mtime := time.Unix(min(max(e.ModTime.Seconds, -limit), limit), int64(e.ModTime.Nanos)).Sub(time.Unix(0, 0))
-	return Entry{Kind: e.Kind, Mode: e.Mode, MTime: int64(mtime), Size: e.Size, Content: e.Hash, Manifest: e.Manifest, Target: e.Target}
+	return Entry{Kind: e.Kind, Mode: e.Mode, MTime: e.ModTime, Size: e.Size, Content: e.Hash, Manifest: e.Manifest, Target: e.Target}
 }
 
 // At is the inverse of Flatten. It returns the zero entry if e is Absent.
@@ -58,7 +55,7 @@ func (e Entry) At(l entry.Location) entry.Entry {
 	return entry.Entry{
 		Kind: e.Kind, Location: l,
 		Content:    entry.Content{Size: e.Size, Hash: e.Content, Manifest: e.Manifest, Target: e.Target},
-		Attributes: entry.Attributes{Mode: e.Mode, ModTime: entry.TimeOf(time.Unix(0, e.MTime))},
+		Attributes: entry.Attributes{Mode: e.Mode, ModTime: e.MTime},
 	}
 }
 

@@ -87,13 +87,8 @@ func TestRowsWritten(t *testing.T) {
 func TestFlattenTimes(t *testing.T) {
 	t.Parallel()
 	for _, mtime := range []int64{math.MinInt64, -1, 0, 1e18 + 1, math.MaxInt64} {
-		if e := (Entry{Kind: File, MTime: mtime}); Flatten(e.At(entry.Location{})) != e {
+		if e := (Entry{Kind: File, MTime: entry.Time{Seconds: mtime, Nanos: 1}}); Flatten(e.At(entry.Location{})) != e {
 			t.Errorf("mtime %d does not survive a round trip", mtime)
-		}
-	}
-	for _, limit := range []int64{math.MinInt64, math.MaxInt64} {
-		if got := Flatten(entry.Entry{Attributes: entry.Attributes{ModTime: entry.Time{Seconds: limit}}}).MTime; got != limit {
-			t.Errorf("%d seconds became %d nanoseconds", limit, got)
 		}
 	}
 }

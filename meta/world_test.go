@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/internal/testutil/pathedit"
@@ -237,7 +238,7 @@ func (w *world) at(r id.Revision) Base {
 
 // file returns a file entry with the given content.
 func file(content string) Entry {
-	return Entry{Kind: File, Mode: 0o644, MTime: 1, Size: int64(len(content)), Content: id.Sum([]byte(content))}
+	return Entry{Kind: File, Mode: 0o644, MTime: filetime.Unix(0, 1), Size: int64(len(content)), Content: id.Sum([]byte(content))}
 }
 
 func dir() Entry { return Entry{Kind: Dir, Mode: 0o755} }

@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
@@ -74,7 +75,7 @@ func (l *loop) passBarrier(f vfs.FS, now time.Time) bool {
 		return true
 	}
 	sent := time.Now()
-	if err := f.SetMTime(id.ReservedName, sent.UnixNano()); err != nil {
+	if err := f.SetMTime(id.ReservedName, filetime.Of(sent)); err != nil {
 		return true // A read-only filesystem has no writes to order.
 	}
 	b.sent = sent

@@ -108,7 +108,7 @@ func TestRenamePending(t *testing.T) {
 				st, err := f.Lstat(p)
 				x.must(err)
 				if tt.another && st.Kind == vfs.File {
-					st.MTime--
+					st.MTime.Seconds--
 					st.CTime -= int64(time.Hour) // before the new file's birth time
 				}
 				return st
@@ -238,7 +238,7 @@ func TestTouchedReadOnlyFileStaysInBatch(t *testing.T) {
 		x.must(err)
 		prev[i] = settle.Settled{Path: id.Path(p), Stat: st, First: now, At: now.Add(-time.Second)}
 	}
-	prev[0].Stat.MTime--
+	prev[0].Stat.MTime.Seconds--
 	prev[0].Stat.CTime--
 	l.machine.Return(prev, now)
 	l.offer()

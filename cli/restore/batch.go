@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
@@ -88,7 +89,7 @@ func (w *restorer) writeTemp(x *staged) error {
 		return err
 	}
 	if x.state.MTime != nil {
-		return h.SetMTime(x.state.MTime.UnixNano())
+		return h.SetMTime(filetime.Of(*x.state.MTime))
 	}
 	return nil
 }
@@ -175,7 +176,7 @@ func (w *restorer) removeStaleTemps() error {
 			continue
 		}
 		st, err := w.fs.Lstat(id.Path(n))
-		if err == nil && (st.Kind == vfs.File || st.Kind == vfs.Symlink) && w.opts.Now().Sub(time.Unix(0, st.MTime)) > staleTempAge {
+		if err == nil && (st.Kind == vfs.File || st.Kind == vfs.Symlink) && w.opts.Now().Sub(st.MTime.Time()) > staleTempAge {
 			_ = w.fs.Unlink(id.Path(n)) // retried by the next restore
 		}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
@@ -322,7 +323,7 @@ func (w *restorer) restoreFile(x *staged, existing vfs.Stat) error {
 // must not backdate a file that was written after the comparison, because that would hide the
 // edit.
 func (w *restorer) restoreAttributes(x *staged, existing vfs.Stat) error {
-	if existing.Mode == x.mode && (x.state.MTime == nil || existing.MTime == x.state.MTime.UnixNano()) {
+	if existing.Mode == x.mode && (x.state.MTime == nil || existing.MTime == filetime.Of(*x.state.MTime)) {
 		return nil
 	}
 	if err := failpoint.Hit("cli/before-attributes"); err != nil {
@@ -357,9 +358,9 @@ func (w *restorer) restoreAttributes(x *staged, existing vfs.Stat) error {
 	case err != nil || x.state.MTime == nil || errors.Is(lease, vfs.ErrBusy): // do not backdate a file open for writing
 		return err
 	case noLease:
-		return w.fs.SetMTime(x.path, x.state.MTime.UnixNano())
+		return w.fs.SetMTime(x.path, filetime.Of(*x.state.MTime))
 	}
-	return h.SetMTime(x.state.MTime.UnixNano())
+	return h.SetMTime(filetime.Of(*x.state.MTime))
 }
 
 // contentHash returns the content hash of the existing file at p.

@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"sync"
-	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
@@ -14,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/daemon/home"
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -191,7 +191,7 @@ func (s *ConflictService) conflictSide(v *meta.View, f id.Folder, y meta.Version
 	out.Path, out.PathB64 = control.EncodePath(string(y.Path))
 	switch y.Entry.Kind {
 	case meta.File:
-		t := time.Unix(0, y.Entry.MTime)
+		t := y.Entry.MTime.Time()
 		out.MTime, out.Content = &t, y.Entry.Content.String()
 	case meta.Symlink:
 		out.Size = int64(len(y.Entry.Target))
@@ -373,5 +373,5 @@ func (s *ConflictService) storeReplacement(ctx context.Context, e *folder.Engine
 	if f, err = e.Store(ctx, spool, n); err != nil {
 		return out, fmt.Errorf("store replacement file: %w", err)
 	}
-	return meta.Entry{Kind: meta.File, Mode: w.Mode & 0o1777, MTime: w.MTime, Size: f.Size, Content: f.Content, Manifest: f.Manifest}, nil
+	return meta.Entry{Kind: meta.File, Mode: w.Mode & 0o1777, MTime: filetime.Unix(0, w.MTime), Size: f.Size, Content: f.Content, Manifest: f.Manifest}, nil
 }

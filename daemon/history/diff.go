@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -104,7 +103,7 @@ func pathState(x meta.Version) *control.PathState {
 	out := &control.PathState{Kind: e.Kind.String(), Size: e.Size, Mode: fmt.Sprintf("%04o", e.Mode), Revision: uint64(x.Revision)}
 	switch e.Kind {
 	case meta.File:
-		t := time.Unix(0, e.MTime)
+		t := e.MTime.Time()
 		out.MTime, out.Content = &t, e.Content.String()
 	case meta.Symlink:
 		out.Target, out.TargetB64 = control.EncodePath(e.Target)

@@ -249,7 +249,7 @@ func (s *Service) logVersion(c meta.Commit, x, before meta.Version) *control.Log
 	out.From, out.FromB64 = control.EncodePath(string(x.From))
 	out.To, out.ToB64 = control.EncodePath(string(x.To))
 	if x.Entry.Kind == meta.File {
-		t := time.Unix(0, x.Entry.MTime)
+		t := x.Entry.MTime.Time()
 		out.MTime, out.Content = &t, x.Entry.Content.String()
 	}
 	return out

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/testutil/golden"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -26,7 +27,7 @@ var (
 			Content:    entry.Content{Size: 1 << 33, Hash: id.Digest{3}, Manifest: id.Digest{4}, Target: "../a"},
 			Attributes: entry.Attributes{Mode: 0o640, ModTime: entry.Time{Seconds: -5, Nanos: 6}, User: "u", Group: "g", Xattrs: "x"},
 		},
-		Stat:    vfs.Stat{Kind: vfs.File, Mode: 0o600, Size: 7, MTime: -8, CTime: 1 << 60, Ino: 1 << 63, Dev: 66},
+		Stat:    vfs.Stat{Kind: vfs.File, Mode: 0o600, Size: 7, MTime: filetime.Unix(0, -8), CTime: 1 << 60, Ino: 1 << 63, Dev: 66},
 		Storage: reconcile.Storage{File: 1 << 35, Unpacked: true, Epoch: 1},
 	}
 )

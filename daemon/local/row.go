@@ -39,10 +39,11 @@ func AppendRow(b []byte, r Row) []byte {
 	if flags&rowManifest != 0 {
 		b = append(b, r.Manifest[:]...)
 	}
-	for _, n := range []int64{r.Size, r.ModTime.Seconds, r.Stat.Size, r.Stat.MTime, r.Stat.CTime} {
+	b = fields.AppendTime(fields.AppendTime(b, r.ModTime), r.Stat.MTime)
+	for _, n := range []int64{r.Size, r.Stat.Size, r.Stat.CTime} {
 		b = binary.AppendVarint(b, n)
 	}
-	for _, n := range []uint64{uint64(r.Mode), uint64(r.ModTime.Nanos), uint64(r.Stat.Mode), r.Stat.Ino, r.Stat.Dev, r.File, r.Epoch} {
+	for _, n := range []uint64{uint64(r.Mode), uint64(r.Stat.Mode), r.Stat.Ino, r.Stat.Dev, r.File, r.Epoch} {
 		b = binary.AppendUvarint(b, n)
 	}
 	for _, s := range []string{r.Target, r.User, r.Group, r.Xattrs, r.RealName} {
@@ -66,9 +67,9 @@ func DecodeRow(l entry.Location, b []byte) (r Row, err error) {
 	if flags&rowManifest != 0 {
 		d.Copy(r.Manifest[:])
 	}
-	r.Size, r.ModTime.Seconds = d.Varint(), d.Varint()
-	r.Stat.Size, r.Stat.MTime, r.Stat.CTime = d.Varint(), d.Varint(), d.Varint()
-	r.Mode, r.ModTime.Nanos, r.Stat.Mode = uint32(d.Uvarint()), uint32(d.Uvarint()), uint32(d.Uvarint())
+	r.ModTime, r.Stat.MTime = d.Time(), d.Time()
+	r.Size, r.Stat.Size, r.Stat.CTime = d.Varint(), d.Varint(), d.Varint()
+	r.Mode, r.Stat.Mode = uint32(d.Uvarint()), uint32(d.Uvarint())
 	r.Stat.Ino, r.Stat.Dev, r.File, r.Epoch = d.Uvarint(), d.Uvarint(), d.Uvarint(), d.Uvarint()
 	r.Target, r.User, r.Group = d.Text(id.MaxPath), d.Text(entry.MaxOwner), d.Text(entry.MaxOwner)
 	r.Xattrs, r.RealName = d.Text(entry.MaxXattrs), d.Text(id.MaxComponent)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -133,7 +134,7 @@ func TestModifiedDisplacedFileIsReingested(t *testing.T) {
 	}
 	sweep(SweepResult{Waiting: 1})
 	wr.WriteAt([]byte("odd bytes"), 0)
-	fx.must(fx.user.SetMTime(kept, 1))
+	fx.must(fx.user.SetMTime(kept, filetime.Unix(0, 1)))
 	sweep(SweepResult{Waiting: 1})
 	wr.Close()
 	sweep(SweepResult{Reingested: 1})

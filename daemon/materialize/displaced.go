@@ -53,7 +53,7 @@ func (c *commit) trackDisplaced(in *intent, p, path id.Path, st vfs.Stat, trustS
 	k := &displacedEntry{
 		DisplacedFile: DisplacedFile{File: p, Path: path, Was: in.was, WasVersion: in.wasVer, Stat: st, Target: in.was.Target},
 		batch:         c.batch,
-		trustStat:     trustStat && st.CTime-st.MTime > int64(racyWindow),
+		trustStat:     trustStat && time.Unix(0, st.CTime).Sub(st.MTime.Time()) > racyWindow,
 		due:           c.x.now().Add(leasedGrace),
 	}
 	if !trustStat {

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -60,7 +61,7 @@ func (s *store) file(content string, mode uint32, mtime int64) meta.Entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.bytes[sum] = content
-	return meta.Entry{Kind: meta.File, Mode: mode, MTime: mtime, Size: int64(len(content)), Content: sum}
+	return meta.Entry{Kind: meta.File, Mode: mode, MTime: filetime.Unix(0, mtime), Size: int64(len(content)), Content: sum}
 }
 
 func dirEntry(mode uint32) meta.Entry { return meta.Entry{Kind: meta.Dir, Mode: mode} }
@@ -224,7 +225,7 @@ func describe(t testing.TB, fsys vfs.FS, p id.Path, st vfs.Stat) string {
 		}
 		return "-> " + target
 	}
-	return fmt.Sprintf("file %o %d %s", st.Mode, st.MTime, content(t, fsys, p))
+	return fmt.Sprintf("file %o %d %s", st.Mode, st.MTime.UnixNano(), content(t, fsys, p))
 }
 
 func content(t testing.TB, fsys vfs.FS, p id.Path) string {
@@ -251,7 +252,7 @@ func (s *store) treeOf(entries map[id.Path]meta.Entry) map[id.Path]string {
 		case meta.Symlink:
 			out[p] = "-> " + e.Target
 		case meta.File:
-			out[p] = fmt.Sprintf("file %o %d %s", e.Mode, e.MTime, s.bytes[e.Content])
+			out[p] = fmt.Sprintf("file %o %d %s", e.Mode, e.MTime.UnixNano(), s.bytes[e.Content])
 		}
 	}
 	return out

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/testutil/golden"
 	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
@@ -21,15 +22,15 @@ const goldenBatch = "0123456789abcdef"
 
 // goldenIntents returns intents that cover every op and every field.
 func goldenIntents() []intent {
-	st := vfs.Stat{Kind: vfs.File, Mode: 0o4755, Size: 1 << 40, MTime: -5, CTime: 1 << 60, Ino: 1 << 63}
-	file := meta.Entry{Kind: meta.File, Mode: 0o644, MTime: 2, Size: 8, Content: id.Sum([]byte("the old\n")), Manifest: id.Sum([]byte("m"))}
+	st := vfs.Stat{Kind: vfs.File, Mode: 0o4755, Size: 1 << 40, MTime: filetime.Unix(0, -5), CTime: 1 << 60, Ino: 1 << 63}
+	file := meta.Entry{Kind: meta.File, Mode: 0o644, MTime: filetime.Unix(0, 2), Size: 8, Content: id.Sum([]byte("the old\n")), Manifest: id.Sum([]byte("m"))}
 	kept := keptDir + "/" + goldenBatch
 	return []intent{
 		{op: opRemove, path: "gone", kept: kept + "-0", expect: st, was: file, wasVer: Version{ID: [16]byte{7}, Version: [16]byte{1, 2, 8}}},
 		{op: opRmdir, path: "d/e", expect: vfs.Stat{Kind: vfs.Dir, Mode: 0o755}, was: meta.Entry{Kind: meta.Dir, Mode: 0o755}},
 		{op: opRemove, path: "b\nc\xff", expect: st, was: meta.Entry{Kind: meta.Symlink, Target: "../x"}},
 		{op: opInstall, path: "to", stage: kept + "-1", kept: kept + "-2", expect: st, new: st, was: file, content: id.Sum([]byte("new"))},
-		{op: opAttr, path: "f", expect: st, new: vfs.Stat{Mode: 0o600, MTime: 9}, was: file},
+		{op: opAttr, path: "f", expect: st, new: vfs.Stat{Mode: 0o600, MTime: filetime.Unix(0, 9)}, was: file},
 		{op: opDirMode, path: "d", new: vfs.Stat{Kind: vfs.Dir, Mode: 0o500}},
 	}
 }

@@ -71,7 +71,7 @@ func (in *intent) encode(b []byte) []byte {
 	w := &in.was
 	b = append(b, byte(w.Kind))
 	b = binary.AppendUvarint(b, uint64(w.Mode))
-	b = binary.AppendVarint(b, w.MTime)
+	b = fields.AppendTime(b, w.MTime)
 	b = binary.AppendVarint(b, w.Size)
 	b = append(b, w.Content[:]...)
 	b = append(b, w.Manifest[:]...)
@@ -85,7 +85,7 @@ func appendStat(b []byte, s vfs.Stat) []byte {
 	b = append(b, byte(s.Kind))
 	b = binary.AppendUvarint(b, uint64(s.Mode))
 	b = binary.AppendVarint(b, s.Size)
-	b = binary.AppendVarint(b, s.MTime)
+	b = fields.AppendTime(b, s.MTime)
 	b = binary.AppendVarint(b, s.CTime)
 	return binary.AppendUvarint(b, s.Ino)
 }
@@ -132,7 +132,7 @@ func (in *intent) decode(r *fields.Reader) {
 	w := &in.was
 	w.Kind = meta.Kind(r.Byte())
 	w.Mode = uint32(r.Uvarint())
-	w.MTime, w.Size = r.Varint(), r.Varint()
+	w.MTime, w.Size = r.Time(), r.Varint()
 	r.Copy(w.Content[:])
 	r.Copy(w.Manifest[:])
 	w.Target = r.Text(1 << 16)
@@ -147,7 +147,7 @@ func (in *intent) decode(r *fields.Reader) {
 func readStat(r *fields.Reader) (s vfs.Stat) {
 	s.Kind = vfs.Kind(r.Byte())
 	s.Mode = uint32(r.Uvarint())
-	s.Size, s.MTime, s.CTime = r.Varint(), r.Varint(), r.Varint()
+	s.Size, s.MTime, s.CTime = r.Varint(), r.Time(), r.Varint()
 	s.Ino = r.Uvarint()
 	return s
 }

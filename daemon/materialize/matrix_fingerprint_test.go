@@ -71,7 +71,7 @@ func (l *fingerprinter) stat(st vfs.Stat) {
 		l.b = binary.AppendUvarint(l.b, n)
 	}
 	if st.Kind != vfs.Dir { // vfs.Stat.Same ignores the timestamps of directories.
-		l.times = append(l.times, st.MTime, st.CTime)
+		l.times = append(l.times, st.MTime.UnixNano(), st.CTime)
 	}
 }
 

@@ -335,7 +335,7 @@ func (fx *fixture) checkConverges(want map[id.Path]meta.Entry) {
 			fx.must(err)
 			now[p] = linkEntry(target)
 		default:
-			now[p] = fx.file(content(fx.t, fx.user, p), st.Mode, st.MTime)
+			now[p] = fx.file(content(fx.t, fx.user, p), st.Mode, st.MTime.UnixNano())
 		}
 	})
 	fx.checkAllDone(fx.run(fx.diff(now, want)))

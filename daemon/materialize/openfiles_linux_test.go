@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -154,8 +155,8 @@ func (m killableFS) Chmod(p id.Path, mode uint32) error {
 func (m killableFS) ChmodSame(p id.Path, was vfs.Stat, mode uint32) error {
 	return m.do(func() error { return m.FS.ChmodSame(p, was, mode) })
 }
-func (m killableFS) SetMTime(p id.Path, ns int64) error {
-	return m.do(func() error { return m.FS.SetMTime(p, ns) })
+func (m killableFS) SetMTime(p id.Path, t filetime.Time) error {
+	return m.do(func() error { return m.FS.SetMTime(p, t) })
 }
 func (m killableFS) Create(p id.Path, mode uint32) (h vfs.Handle, err error) {
 	err = m.do(func() error { h, err = m.FS.Create(p, mode); return err })
@@ -177,8 +178,8 @@ type killableHandle struct {
 func (h killableHandle) Chmod(mode uint32) error {
 	return h.m.do(func() error { return h.Handle.Chmod(mode) })
 }
-func (h killableHandle) SetMTime(ns int64) error {
-	return h.m.do(func() error { return h.Handle.SetMTime(ns) })
+func (h killableHandle) SetMTime(t filetime.Time) error {
+	return h.m.do(func() error { return h.Handle.SetMTime(t) })
 }
 
 // existingFile returns a regular file that exists before the change, or "" if there is none.

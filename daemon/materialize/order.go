@@ -61,7 +61,7 @@ func (p *plan) sortByRank(steps []step) {
 	}
 	for _, i := range p.order {
 		if p.items[i].Want.Kind != meta.Absent {
-			atLeast(p.roles[i].owner, rank{p.priority(i), p.items[i].Want.MTime})
+			atLeast(p.roles[i].owner, rank{p.priority(i), p.items[i].Want.MTime.UnixNano()})
 		}
 	}
 	wanted := func(i int) bool { return p.items[i].Want.Kind != meta.Absent }

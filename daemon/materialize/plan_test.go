@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -63,7 +64,7 @@ func TestPlanSteps(t *testing.T) {
 			{Path: "z", Want: data},
 		}, "install z; install b; install d; install a; remove c/y; rmdir c; "},
 		"older mtime first": {[]Item{
-			{Path: "info/graph", Want: meta.Entry{Kind: meta.File, Mode: 0o444, MTime: 2}}, {Path: "pack/1", Want: meta.Entry{Kind: meta.File, Mode: 0o444, MTime: 1}},
+			{Path: "info/graph", Want: meta.Entry{Kind: meta.File, Mode: 0o444, MTime: filetime.Unix(0, 2)}}, {Path: "pack/1", Want: meta.Entry{Kind: meta.File, Mode: 0o444, MTime: filetime.Unix(0, 1)}},
 		}, "install pack/1; install info/graph; "},
 	} {
 		p, err := newPlan(tc.items)
@@ -155,7 +156,7 @@ func (m *model) mutate(rt *rapid.T, s *store) {
 		if e, ok := m.entries[p]; ok && e.Kind != meta.Symlink {
 			e.Mode ^= 0o050
 			if e.Kind == meta.File {
-				e.MTime++
+				e.MTime.Seconds++
 			}
 			m.entries[p] = e
 		}

@@ -120,7 +120,7 @@ func (u *simUser) withWriter(p id.Path, f func(w writer, size, mtime int64, text
 	if !u.truncated[st.Ino] {
 		u.marks = append(u.marks, mark{text: text, ino: st.Ino})
 	}
-	f(w, st.Size, st.MTime, text, at)
+	f(w, st.Size, st.MTime.UnixNano(), text, at)
 }
 
 // userActions are the actions that the matrix applies to a path or its parent.

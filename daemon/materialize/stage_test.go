@@ -253,8 +253,8 @@ func TestOutOfRangeMTime(t *testing.T) {
 		{Path: "early", Want: fx.file("early", 0o644, math.MinInt64)},
 	})
 	for p, want := range map[id.Path]int64{"late": last, "early": first} {
-		if r := res[p]; r.State != Done || r.Stat.MTime != want {
-			t.Errorf("%q: state %v, error %v, mtime %d; want done with mtime %d", p, r.State, r.Err, r.Stat.MTime, want)
+		if r := res[p]; r.State != Done || r.Stat.MTime.UnixNano() != want {
+			t.Errorf("%q: state %v, error %v, mtime %d; want done with mtime %d", p, r.State, r.Err, r.Stat.MTime.UnixNano(), want)
 		}
 	}
 	fx.checkClean()

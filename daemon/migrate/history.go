@@ -11,6 +11,7 @@ import (
 	"github.com/zeebo/blake3"
 
 	"github.com/lockstep-sync/lockstep/internal/fields"
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -87,7 +88,7 @@ func decodeChange(b []byte, commit *meta.Commit) (*change, bool) {
 			_, x.movedFrom = d.Uvarint(), id.Path(d.Text(id.MaxPath))
 		}
 	}
-	x.Entry = meta.Entry{Kind: kind, Mode: uint32(d.Uvarint()), MTime: d.Varint(), Size: d.Varint()}
+	x.Entry = meta.Entry{Kind: kind, Mode: uint32(d.Uvarint()), MTime: filetime.Unix(0, d.Varint()), Size: d.Varint()}
 	if flags&hasContent != 0 {
 		d.Copy(x.Content[:])
 	}

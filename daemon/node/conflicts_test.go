@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/testutil/pathedit"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -87,7 +88,7 @@ func (x *conflictFixture) makeConflict(name, wins, loses string) {
 	v := x.n.machine.View()
 	defer v.Close()
 	edit := pathedit.New(v.Entries(x.f.ID), name+loses)
-	edit.Create(id.Path(name), meta.Entry{Kind: meta.File, Mode: 0o600, MTime: 1, Size: f.Size, Content: f.Content, Manifest: f.Manifest}.At(entry.Location{}))
+	edit.Create(id.Path(name), meta.Entry{Kind: meta.File, Mode: 0o600, MTime: filetime.Unix(0, 1), Size: f.Size, Content: f.Content, Manifest: f.Manifest}.At(entry.Location{}))
 	out, err := e.Submit(x.ctx, meta.CommitCmd{Folder: x.f.ID, Origin: meta.OriginEdit, Changes: edit.Changes()})
 	x.must(err)
 	if out.Kind != meta.Accepted {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
@@ -111,7 +112,7 @@ func (x *historyNode) subscribe(t *testing.T) {
 		for k := range 100 {
 			p, e, text := historyFile(d, k, historyVersions-1)
 			name := filepath.Join(x.Tree, string(p))
-			if err := errors.Join(os.WriteFile(name, text, 0o644), os.Chtimes(name, time.Time{}, time.Unix(0, e.MTime))); err != nil {
+			if err := errors.Join(os.WriteFile(name, text, 0o644), os.Chtimes(name, time.Time{}, e.MTime.Time())); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -340,5 +341,5 @@ func historyDir(d int) id.Path { return id.Path(fmt.Sprintf("d%04d", d)) }
 func historyFile(dir, file, version int) (id.Path, meta.Entry, []byte) {
 	p := historyDir(dir).Join(fmt.Sprintf("f%02d", file))
 	text := fmt.Appendf(nil, "%s %d\n", p, version)
-	return p, meta.Entry{Kind: meta.File, Mode: 0o644, Size: int64(len(text)), MTime: 1_700_000_000_000_000_000 + int64(version), Content: id.Sum(text)}, text
+	return p, meta.Entry{Kind: meta.File, Mode: 0o644, Size: int64(len(text)), MTime: filetime.Unix(0, 1_700_000_000_000_000_000+int64(version)), Content: id.Sum(text)}, text
 }

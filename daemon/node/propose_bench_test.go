@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -125,10 +126,10 @@ func benchLane(b *testing.B, author *node, f id.Folder, commits, puts, ahead int
 		for k := range cmd.Changes {
 			n := i*puts + k
 			sum := id.Sum(fmt.Append(nil, n))
-			file := meta.Entry{Kind: meta.File, Mode: 0o644, Size: int64(n), MTime: 1_700_000_000_000_000_000 + int64(n)*1_234_567, Content: sum}
+			file := meta.Entry{Kind: meta.File, Mode: 0o644, Size: int64(n), MTime: filetime.Unix(0, 1_700_000_000_000_000_000+int64(n)*1_234_567), Content: sum}
 			row := local.Row{
 				ID: entry.ID(sum[:]), Version: entry.VersionID(sum[16:]), Entry: file.At(entry.Location{Name: fmt.Sprintf("file-%d.go", n)}),
-				Stat: vfs.Stat{Kind: vfs.File, Size: file.Size, MTime: file.MTime, CTime: file.MTime, Ino: uint64(n + 1), Mode: 0o644},
+				Stat: vfs.Stat{Kind: vfs.File, Size: file.Size, MTime: file.MTime, CTime: file.MTime.UnixNano(), Ino: uint64(n + 1), Mode: 0o644},
 			}
 			cmd.Changes[k] = entry.Change{ID: row.ID, Version: row.Version, New: row.Entry}
 			batch.Update(f, reconcile.Update{Path: id.Path(row.Name), New: row})

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -57,7 +58,7 @@ func (d *disk) create(p id.Path, kind vfs.Kind, content int) *file {
 		used[f.Ino] = !d.noInodes
 	}
 	now := d.tick()
-	f := &file{Stat: vfs.Stat{Kind: kind, Mode: 0o755, MTime: now, CTime: now}, content: content, born: now}
+	f := &file{Stat: vfs.Stat{Kind: kind, Mode: 0o755, MTime: filetime.Unix(0, now), CTime: now}, content: content, born: now}
 	for used[f.Ino] {
 		f.Ino++
 	}
@@ -95,7 +96,7 @@ func (d *disk) run(op reconcile.Op) (vfs.Stat, bool) {
 	case f == nil || op.Old.Content != op.New.Content:
 		f = d.create(op.Path, vfs.Kind(op.New.Kind), int(op.New.Size))
 	}
-	f.Mode, f.MTime, f.CTime = op.New.Mode, op.New.ModTime.Seconds*1e9+int64(op.New.ModTime.Nanos), d.tick()
+	f.Mode, f.MTime, f.CTime = op.New.Mode, op.New.ModTime, d.tick()
 	return f.Stat, true
 }
 
@@ -106,7 +107,7 @@ func (d *disk) String() string {
 		if f := d.files[p]; f.Kind == vfs.Dir {
 			fmt.Fprintf(&b, "%s/ %o\n", p, f.Mode)
 		} else {
-			fmt.Fprintf(&b, "%s %o #%d at %d\n", p, f.Mode, f.content, f.MTime/1e6)
+			fmt.Fprintf(&b, "%s %o #%d at %d\n", p, f.Mode, f.content, f.MTime.UnixNano()/1e6)
 		}
 	}
 	return b.String()

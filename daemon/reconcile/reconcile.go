@@ -17,6 +17,7 @@ package reconcile
 import (
 	"iter"
 
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -155,20 +156,14 @@ func KindOf(st vfs.Stat) entry.Kind {
 func AttributesOf(st vfs.Stat) entry.Attributes {
 	switch st.Kind {
 	case vfs.File:
-		return entry.Attributes{Mode: vfs.WithoutSetID(st.Mode), ModTime: timeOf(st.MTime)}
+		return entry.Attributes{Mode: vfs.WithoutSetID(st.Mode), ModTime: st.MTime}
 	case vfs.Dir:
 		return entry.Attributes{Mode: st.Mode}
 	}
 	return entry.Attributes{}
 }
 
-func timeOf(unixNanos int64) entry.Time {
-	seconds, nanos := unixNanos/1e9, unixNanos%1e9
-	if nanos < 0 {
-		seconds, nanos = seconds-1, nanos+1e9
-	}
-	return entry.Time{Seconds: seconds, Nanos: uint32(nanos)}
-}
+func timeOf(unixNanos int64) entry.Time { return filetime.Unix(0, unixNanos) }
 
 // Paths converts locations to paths in a tree that does not change. It caches directories.
 type Paths struct {

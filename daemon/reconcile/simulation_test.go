@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -74,7 +75,7 @@ func (s *simulation) remove(d *disk, root id.Path) {
 
 func (s *simulation) overwrite(d *disk, f *file) {
 	delete(s.wanted, f.content)
-	f.content, f.MTime, f.CTime = s.newContent(), d.tick(), d.tick()
+	f.content, f.MTime, f.CTime = s.newContent(), filetime.Unix(0, d.tick()), d.tick()
 }
 
 func (s *simulation) randomDir(d *disk) id.Path {

@@ -52,7 +52,7 @@ func (c *cluster) text(sum id.Digest) string {
 func (c *cluster) itemOf(e meta.Entry) item {
 	switch e.Kind {
 	case meta.File:
-		return item{"=" + c.text(e.Content), fs.FileMode(e.Mode).Perm(), e.MTime}
+		return item{"=" + c.text(e.Content), fs.FileMode(e.Mode).Perm(), e.MTime.UnixNano()}
 	case meta.Dir:
 		return item{value: "/", mode: fs.FileMode(e.Mode).Perm()}
 	case meta.Symlink:

@@ -118,7 +118,7 @@ func (n *node) corrupt(path, text string) {
 	n.start(func(*local.Folder) {
 		old := n.options.Local.Tree(folderID).Lookup(id.Path(path))
 		n.write(path + "=" + text)
-		must(os.Chtimes(n.path(path), time.Time{}, time.Unix(0, old.Stat.MTime)))
+		must(os.Chtimes(n.path(path), time.Time{}, old.Stat.MTime.Time()))
 		root, row, b := value(vfs.OpenReal(n.options.Root)), old, n.options.Local.NewBatch()
 		row.Stat = value(root.Lstat(id.Path(path)))
 		b.Update(folderID, reconcile.Update{Old: old, New: row})

@@ -242,7 +242,7 @@ func (w *world) tree(head meta.Commit) map[string]string {
 		case meta.Symlink:
 			out[string(x.Path)] = "link " + e.Target
 		case meta.File:
-			out[string(x.Path)] = fmt.Sprintf("file %o %s %d", e.Mode, e.Content.Short(), e.MTime)
+			out[string(x.Path)] = fmt.Sprintf("file %o %s %d", e.Mode, e.Content.Short(), e.MTime.UnixNano())
 		}
 		return nil
 	}))
@@ -274,7 +274,7 @@ func (m *machine) tree() map[string]string {
 				out[string(p)] = "link " + to
 			default:
 				text, _ := read(f, p)
-				out[string(p)] = fmt.Sprintf("file %o %s %d", st.Mode, chunks.Sum(chunks.Chunk, []byte(text)).Short(), st.MTime)
+				out[string(p)] = fmt.Sprintf("file %o %s %d", st.Mode, chunks.Sum(chunks.Chunk, []byte(text)).Short(), st.MTime.UnixNano())
 			}
 		}
 	}

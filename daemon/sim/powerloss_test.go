@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
@@ -410,7 +411,7 @@ func TestAttributesAfterPowerLoss(t *testing.T) {
 		m.crash(memfs.PowerLoss, 1)
 		time.Sleep(time.Minute)
 		f := m.disk.Plain()
-		u.must(errors.Join(u.write("edited", "four"), f.Chmod("edited", 0o700), f.Chmod("d/a", 0o700), f.Chmod("d", 0o700), f.SetMTime("touched", 5e9)))
+		u.must(errors.Join(u.write("edited", "four"), f.Chmod("edited", 0o700), f.Chmod("d/a", 0o700), f.Chmod("d", 0o700), f.SetMTime("touched", filetime.Unix(0, 5e9))))
 		m.start()
 		w.converge()
 		for _, m := range w.machines {
@@ -419,8 +420,8 @@ func TestAttributesAfterPowerLoss(t *testing.T) {
 					w.failf("%s has mode %o on %s, want 700 (error: %v)", p, st.Mode, m.name, err)
 				}
 			}
-			if st, err := m.disk.Plain().Lstat("touched"); err != nil || st.MTime != 5e9 {
-				w.failf("mtime is %d on %s, want 5e9 (error: %v)", st.MTime, m.name, err)
+			if st, err := m.disk.Plain().Lstat("touched"); err != nil || st.MTime.UnixNano() != 5e9 {
+				w.failf("mtime is %d on %s, want 5e9 (error: %v)", st.MTime.UnixNano(), m.name, err)
 			}
 		}
 	})

@@ -2,7 +2,12 @@
 // strings. Malformed input never causes a panic or an allocation larger than the input.
 package fields
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"math"
+
+	"github.com/lockstep-sync/lockstep/internal/filetime"
+)
 
 // Reader decodes consecutive fields from a byte slice. After a failure all reads return zero
 // values, so callers need only check Done at the end. Returned slices alias the input. A Reader
@@ -84,4 +89,18 @@ func (r *Reader) Text(limit int) string {
 // AppendText appends s to b, prefixed by its length as a uvarint.
 func AppendText(b []byte, s string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
+}
+
+// AppendTime appends the seconds and nanoseconds of t to b.
+func AppendTime(b []byte, t filetime.Time) []byte {
+	return binary.AppendUvarint(binary.AppendVarint(b, t.Seconds), uint64(t.Nanos))
+}
+
+// Time is the inverse of AppendTime.
+func (r *Reader) Time() filetime.Time {
+	seconds, nanos := r.Varint(), r.Uvarint()
+	if nanos > math.MaxUint32 {
+		r.Fail()
+	}
+	return filetime.Time{Seconds: seconds, Nanos: uint32(nanos)}
 }

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -306,8 +307,14 @@ func (x *exactFS) ChmodSame(p id.Path, was Stat, mode uint32) error {
 }
 
 // SetMTime implements FS.
-func (x *exactFS) SetMTime(p id.Path, ns int64) error {
-	return x.unlessAlias("utimes", p, func() error { return x.f.SetMTime(p, ns) })
+func (x *exactFS) SetMTime(p id.Path, t filetime.Time) error {
+	return x.unlessAlias("utimes", p, func() error { return x.f.SetMTime(p, t) })
+}
+
+// OpenInode implements FS.
+func (x *exactFS) OpenInode(p id.Path) (n Inode, err error) {
+	err = x.unlessAlias("open", p, func() (err error) { n, err = x.f.OpenInode(p); return err })
+	return n, err
 }
 
 // SyncDir implements FS.

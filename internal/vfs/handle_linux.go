@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -157,8 +158,8 @@ func (h *realHandle) Chmod(mode uint32) error {
 	return h.withFD("chmod", func(fd int) error { return unix.Fchmod(fd, mode&0o7777) })
 }
 
-func (h *realHandle) SetMTime(ns int64) error {
-	return h.withFD("setmtime", func(fd int) error { return setMTime(fd, ns) })
+func (h *realHandle) SetMTime(t filetime.Time) error {
+	return h.withFD("setmtime", func(fd int) error { return setMTime(fd, t) })
 }
 
 // Lease takes a read lease. A writable handle counts as a writer itself and gets ErrBusy.

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -290,9 +291,9 @@ func chmodAt(dir *os.Root, name string, mode uint32) error {
 	return dir.Chmod(name, fileMode(WithoutSetID(mode)))
 }
 
-func (r *rootFS) SetMTime(p id.Path, ns int64) error {
+func (r *rootFS) SetMTime(p id.Path, t filetime.Time) error {
 	return r.onEntry("setmtime", p, func(dir *os.Root, name string, _ fs.FileInfo) error {
-		return dir.Chtimes(name, time.Time{}, time.Unix(0, ns))
+		return dir.Chtimes(name, time.Time{}, t.Time())
 	})
 }
 
@@ -445,7 +446,7 @@ func (h *rootHandle) Stat() (Stat, error) {
 
 func (h *rootHandle) Chmod(mode uint32) error { return h.File.Chmod(fileMode(mode)) }
 
-func (h *rootHandle) SetMTime(ns int64) error { return setFileMTime(h.File, time.Unix(0, ns)) }
+func (h *rootHandle) SetMTime(t filetime.Time) error { return setFileMTime(h.File, t.Time()) }
 
 // Lease always fails with ErrNotSupported.
 func (h *rootHandle) Lease() (Lease, error) {
@@ -454,7 +455,7 @@ func (h *rootHandle) Lease() (Lease, error) {
 
 // basicStat converts the platform-independent fields of fi.
 func basicStat(fi fs.FileInfo) Stat {
-	s := Stat{Mode: uint32(fi.Mode().Perm()), MTime: nanos(fi.ModTime().Unix(), int64(fi.ModTime().Nanosecond())), Size: fi.Size(), Nlink: 1}
+	s := Stat{Mode: uint32(fi.Mode().Perm()), MTime: filetime.Of(fi.ModTime()), Size: fi.Size(), Nlink: 1}
 	for bit, m := range map[uint32]fs.FileMode{0o4000: fs.ModeSetuid, 0o2000: fs.ModeSetgid, 0o1000: fs.ModeSticky} {
 		if fi.Mode()&m != 0 {
 			s.Mode |= bit

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -330,8 +331,8 @@ func (r *realFS) ChmodSame(p id.Path, was Stat, mode uint32) error {
 	}))
 }
 
-func (r *realFS) SetMTime(p id.Path, ns int64) error {
-	return r.onInode("setmtime", p, func(fd int) error { return setMTime(fd, ns) })
+func (r *realFS) SetMTime(p id.Path, t filetime.Time) error {
+	return r.onInode("setmtime", p, func(fd int) error { return setMTime(fd, t) })
 }
 
 // onInode runs f on an O_PATH descriptor of p, which must be a file or directory

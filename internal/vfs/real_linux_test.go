@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -246,7 +247,7 @@ func mountErrors(f FS, all bool) map[string]error {
 		note("unlink in", f.Unlink(d+"/x"))
 		note("chmod", f.Chmod(d, 0o700))
 		note("chmod in", f.Chmod(d+"/x", 0o700))
-		note("setmtime", f.SetMTime(d, 1))
+		note("setmtime", f.SetMTime(d, filetime.Unix(0, 1)))
 		note("rename into", f.Rename("plain/x", d+"/y", NoReplace))
 		note("rename out of", f.Rename(d+"/x", "y", NoReplace))
 		note("syncdir", f.SyncDir(d))
@@ -388,7 +389,7 @@ func swapRace(t *testing.T, f FS, dir, out string) {
 			h.Close()
 		}
 		count(f.Chmod("a/f", 0o777))
-		count(f.SetMTime("a/f", 1))
+		count(f.SetMTime("a/f", filetime.Unix(0, 1)))
 		count(f.Mkdir("a/d", 0o755))
 		count(f.Symlink("x", "a/l"))
 		_, err := f.ReadDir("a")

@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 )
 
 func openTest(t *testing.T) (FS, string) {
@@ -69,7 +71,7 @@ func TestSymlinksCannotEscapeRoot(t *testing.T) {
 		check("mkdir", f.Mkdir(idPath(p+"new"), 0o700))
 		check("unlink", f.Unlink(idPath(p+"secret")))
 		check("chmod", f.Chmod(idPath(p+"secret"), 0o777))
-		check("setmtime", f.SetMTime(idPath(p+"secret"), 5))
+		check("setmtime", f.SetMTime(idPath(p+"secret"), filetime.Unix(0, 5)))
 		check("rename out", f.Rename("file", idPath(p+"new"), Replace))
 		check("rename in", f.Rename(idPath(p+"secret"), "new", Replace))
 		_, err = f.ReadDir(idPath(p[:3]))

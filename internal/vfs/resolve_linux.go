@@ -3,10 +3,13 @@ package vfs
 import (
 	"errors"
 	"io/fs"
+	"math"
 	"strconv"
+	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -94,12 +97,13 @@ func statAt(dir int, name string, dev uint64) (Stat, error) {
 		Kind:  kindOf(uint32(x.Mode)),
 		Mode:  uint32(x.Mode) & 0o7777,
 		Size:  int64(x.Size),
-		MTime: nanos(x.Mtime.Sec, int64(x.Mtime.Nsec)),
-		CTime: nanos(x.Ctime.Sec, int64(x.Ctime.Nsec)),
+		MTime: filetime.Unix(x.Mtime.Sec, int64(x.Mtime.Nsec)),
+		CTime: x.Ctime.Sec*1e9 + int64(x.Ctime.Nsec),
 		Ino:   x.Ino,
 		Dev:   unix.Mkdev(x.Dev_major, x.Dev_minor),
 		Nlink: x.Nlink,
 		UID:   x.Uid,
+		GID:   x.Gid,
 
 		Allocated: x.Blocks * 512,
 	}
@@ -118,12 +122,13 @@ func fstat(fd int) (Stat, error) {
 		Kind:  kindOf(st.Mode),
 		Mode:  st.Mode & 0o7777,
 		Size:  st.Size,
-		MTime: nanos(st.Mtim.Unix()),
-		CTime: nanos(st.Ctim.Unix()),
+		MTime: filetime.Unix(st.Mtim.Unix()),
+		CTime: st.Ctim.Nano(),
 		Ino:   st.Ino,
 		Dev:   uint64(st.Dev),
 		Nlink: uint32(st.Nlink),
 		UID:   st.Uid,
+		GID:   st.Gid,
 
 		Allocated: uint64(max(0, st.Blocks)) * 512,
 	}, nil
@@ -170,8 +175,12 @@ func chmodPathFD(fd int, mode uint32) error {
 }
 
 // setMTime sets the mtime of fd, which may be an O_PATH descriptor.
-func setMTime(fd int, ns int64) error {
-	ts := []unix.Timespec{{Nsec: unix.UTIME_OMIT}, unix.NsecToTimespec(ns)}
+func setMTime(fd int, t filetime.Time) error {
+	mtime, err := unix.TimeToTimespec(time.Unix(t.Seconds, int64(t.Nanos)))
+	if err != nil { // The system has 32-bit times.
+		mtime = unix.NsecToTimespec(min(max(t.Seconds, math.MinInt32), math.MaxInt32) * 1e9)
+	}
+	ts := []unix.Timespec{{Nsec: unix.UTIME_OMIT}, mtime}
 	return unix.UtimesNanoAt(fd, "", ts, unix.AT_EMPTY_PATH) // Linux 5.8
 }
 

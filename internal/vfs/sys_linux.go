@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 )
 
 // This file contains the platform hooks for rootFS.
@@ -18,13 +20,13 @@ func statOf(fi fs.FileInfo) Stat {
 	s := basicStat(fi)
 	if st, ok := fi.Sys().(*syscall.Stat_t); ok {
 		s.CTime, s.Ino, s.Dev = unix.TimespecToNsec(unix.Timespec(st.Ctim)), st.Ino, uint64(st.Dev)
-		s.Nlink, s.UID, s.Allocated = uint32(st.Nlink), st.Uid, uint64(max(0, st.Blocks))*512
+		s.Nlink, s.UID, s.GID, s.Allocated = uint32(st.Nlink), st.Uid, st.Gid, uint64(max(0, st.Blocks))*512
 	}
 	return s
 }
 
 func setFileMTime(f *os.File, t time.Time) error {
-	return onFile(f, func(fd int) error { return setMTime(fd, t.UnixNano()) })
+	return onFile(f, func(fd int) error { return setMTime(fd, filetime.Of(t)) })
 }
 
 func syncDirFile(f *os.File) error { return f.Sync() }

@@ -2,52 +2,45 @@ package vfs_test
 
 import (
 	"errors"
-	"math"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// An mtime that overflows int64 nanoseconds is clamped, and the clamped value can be set again.
+// Some of these times overflow 64 bits of nanoseconds.
 func TestExtremeMTimes(t *testing.T) {
 	t.Parallel()
+	if runtime.GOOS != "linux" {
+		t.Skip("needs Linux")
+	}
 	dir := t.TempDir()
-	name := filepath.Join(dir, "f")
-	if err := os.WriteFile(name, nil, 0o600); err != nil {
+	f, err := vfs.OpenReal(dir)
+	if err != nil {
 		t.Fatal(err)
 	}
-	for at, want := range map[time.Time]int64{
-		time.Date(2400, 1, 1, 0, 0, 0, 0, time.UTC):  math.MaxInt64,
-		time.Date(2260, 1, 1, 0, 0, 0, 5, time.UTC):  time.Date(2260, 1, 1, 0, 0, 0, 5, time.UTC).UnixNano(),
-		time.Date(1902, 1, 1, 0, 0, 0, 10, time.UTC): time.Date(1902, 1, 1, 0, 0, 0, 10, time.UTC).UnixNano(),
-	} {
-		if err := os.Chtimes(name, at, at); err != nil {
+	defer f.Close()
+	h, err := f.Create("f", 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer h.Close()
+	for _, year := range []int{1902, 2260, 2400} {
+		want := filetime.Of(time.Date(year, 1, 1, 0, 0, 0, 5, time.UTC))
+		if err := h.SetMTime(want); err != nil {
 			t.Fatal(err)
 		}
-		if fi, err := os.Stat(name); err != nil || !fi.ModTime().Equal(at) {
-			t.Skipf("the filesystem cannot store %v: %v", at, err)
+		if fi, err := os.Stat(filepath.Join(dir, "f")); err == nil && fi.ModTime().Year() == 2038 {
+			t.Skip("the filesystem has 32-bit timestamps")
 		}
-		f, err := vfs.OpenReal(dir)
-		if err != nil {
-			t.Fatal(err)
-		}
-		st, err := f.Lstat("f")
-		if err != nil || st.MTime != want {
-			t.Errorf("%v: Lstat mtime = %d, want %d (error %v)", at, st.MTime, want, err)
-		}
-		h, err := f.Open("f")
-		if err != nil {
-			t.Fatal(err)
-		}
-		open, err := h.Stat()
-		if err != nil || open.MTime != want {
-			t.Errorf("%v: Stat mtime = %d, want %d (error %v)", at, open.MTime, want, err)
-		}
-		if err := errors.Join(h.SetMTime(want), h.Close(), f.Close()); err != nil {
-			t.Error(err)
+		byPath, err1 := f.Lstat("f")
+		open, err2 := h.Stat()
+		if byPath.MTime != want || open.MTime != want {
+			t.Errorf("mtimes are %v and %v, want %v (error %v)", byPath.MTime, open.MTime, want, errors.Join(err1, err2))
 		}
 	}
 }

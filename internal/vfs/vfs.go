@@ -17,9 +17,9 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"math"
 	"strings"
 
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -55,12 +55,13 @@ type Stat struct {
 	Kind  Kind
 	Mode  uint32 // permission bits with setuid, setgid and sticky: 0o7777
 	Size  int64  // in bytes, for files and symlinks
-	MTime int64  // Unix nanoseconds
+	MTime filetime.Time
 	CTime int64  // Unix nanoseconds; 0 if unavailable
 	Ino   uint64 // inode number; 0 if unavailable
 	Dev   uint64 // device number
 	Nlink uint32
 	UID   uint32
+	GID   uint32
 	// Allocated is the disk usage in bytes, or 0 if unavailable. It is less than Size for a
 	// sparse file.
 	Allocated uint64
@@ -83,7 +84,7 @@ func (s Stat) Same(t Stat) bool {
 // stats s and t. That is the case if its ctime changed and is later than the last change to its
 // entries.
 func (s Stat) MayHaveMoved(t Stat) bool {
-	return t.Kind == Dir && t.CTime != s.CTime && t.CTime > t.MTime
+	return t.Kind == Dir && t.CTime != s.CTime && t.CTime > t.MTime.UnixNano()
 }
 
 // SameIgnoringCTime is like Same but ignores the ctime, which a rename changes.
@@ -128,8 +129,8 @@ var (
 // FS is a filesystem confined to a root directory. It is safe for concurrent use.
 //
 // Paths are relative to the root. The empty path names the root and is only valid for Lstat,
-// ReadDir and SyncDir. Traversing or opening a symlink fails with ErrEscape. Errors are of type
-// *fs.PathError and wrap the usual errors of package io/fs.
+// ReadDir, OpenInode and SyncDir. Traversing or opening a symlink fails with ErrEscape. Errors are
+// of type *fs.PathError and wrap the usual errors of package io/fs.
 type FS interface {
 	// Lstat returns the stat of p. It returns the zero Stat and no error if p does not exist,
 	// including when a parent is missing or is not a directory.
@@ -159,8 +160,10 @@ type FS interface {
 	// ChmodSame is like Chmod but returns ErrChanged unless p still matches was according to
 	// Stat.Same.
 	ChmodSame(p id.Path, was Stat, mode uint32) error
-	// SetMTime sets the modification time of a file or directory in Unix nanoseconds.
-	SetMTime(p id.Path, ns int64) error
+	// SetMTime sets the modification time of a file or directory.
+	SetMTime(p id.Path, t filetime.Time) error
+	// OpenInode opens p for access to its metadata. It returns ErrNotSupported on Windows.
+	OpenInode(p id.Path) (Inode, error)
 	// SyncDir makes the entries of the directory p durable.
 	SyncDir(p id.Path) error
 	// SyncAll makes everything on the root's filesystem durable (syncfs).
@@ -183,7 +186,7 @@ type Handle interface {
 	Stat() (Stat, error)
 	Truncate(size int64) error
 	Chmod(mode uint32) error
-	SetMTime(ns int64) error
+	SetMTime(t filetime.Time) error
 	// Sync makes content and attributes durable.
 	Sync() error
 	// Lease takes a read lease; see F_SETLEASE in fcntl(2). It returns ErrBusy if the file is
@@ -251,17 +254,4 @@ func wellFormed(s string) bool {
 		}
 		s = rest
 	}
-}
-
-// nanos converts a timestamp to Unix nanoseconds. Times before 1678 or after 2262 are clamped
-// instead of overflowing.
-func nanos(sec, nsec int64) int64 {
-	const second = 1_000_000_000
-	switch {
-	case sec > math.MaxInt64/second-1:
-		return math.MaxInt64
-	case sec < math.MinInt64/second+1:
-		return math.MinInt64
-	}
-	return sec*second + nsec
 }

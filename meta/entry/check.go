@@ -26,7 +26,7 @@ func (c Change) Check() error {
 	case c.Old.Exists() && c.New.Exists() && c.Old.Kind != c.New.Kind:
 		return errors.New("the kind of an entry cannot change")
 	}
-	return errors.Join(c.Old.Check(), c.New.Check(), c.Saved.check())
+	return errors.Join(c.Old.Check(), c.New.Check(), checkTime(c.Saved))
 }
 
 // Check returns an error unless e is zero or well formed.
@@ -41,7 +41,7 @@ func (e Entry) Check() error {
 	case e.Mode > 0o7777 || len(e.User) > MaxOwner || len(e.Group) > MaxOwner || len(e.Xattrs) > MaxXattrs:
 		return fmt.Errorf("%q: invalid attributes", e.Name)
 	}
-	return e.ModTime.check()
+	return checkTime(e.ModTime)
 }
 
 func (l Location) valid() bool {
@@ -63,7 +63,7 @@ func (c Content) validFor(kind Kind) bool {
 	return false
 }
 
-func (t Time) check() error {
+func checkTime(t Time) error {
 	if t.Nanos >= 1e9 {
 		return fmt.Errorf("invalid time: %d nanoseconds", t.Nanos)
 	}

@@ -9,6 +9,7 @@ import (
 	"encoding/hex"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -63,13 +64,10 @@ type Content struct {
 }
 
 // Time is an instant with the range of a POSIX timespec. The zero Time is the start of 1970.
-type Time struct {
-	Seconds int64
-	Nanos   uint32 // less than 1e9
-}
+type Time = filetime.Time
 
 // TimeOf converts t.
-func TimeOf(t time.Time) Time { return Time{t.Unix(), uint32(t.Nanosecond())} }
+func TimeOf(t time.Time) Time { return filetime.Of(t) }
 
 // Attributes is the metadata of any kind of entry. An attribute that is not synced is zero.
 type Attributes struct {

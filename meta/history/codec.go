@@ -32,7 +32,7 @@ func appendEntry(b []byte, e *entry.Entry) []byte {
 	b = fields.AppendText(append(b, e.Parent[:]...), e.Name)
 	b = binary.AppendUvarint(b, uint64(e.Size))
 	b = binary.AppendUvarint(b, uint64(e.Mode))
-	b = append(appendTime(b, e.ModTime), 0)
+	b = append(fields.AppendTime(b, e.ModTime), 0)
 	flags := len(b) - 1
 	for i, d := range [...]id.Digest{e.Hash, e.Manifest} {
 		if !d.IsZero() {
@@ -54,7 +54,7 @@ func readEntry(r *fields.Reader) (e entry.Entry) {
 		return e
 	}
 	e.Location = readLocation(r)
-	e.Size, e.Mode, e.ModTime = int64(r.Uvarint()), readUint32(r), readTime(r)
+	e.Size, e.Mode, e.ModTime = int64(r.Uvarint()), readUint32(r), r.Time()
 	flags := r.Byte()
 	if flags > allFlags {
 		r.Fail()
@@ -81,14 +81,6 @@ func readLocation(r *fields.Reader) (l entry.Location) {
 	return l
 }
 
-func appendTime(b []byte, t entry.Time) []byte {
-	return binary.AppendUvarint(binary.AppendVarint(b, t.Seconds), uint64(t.Nanos))
-}
-
-func readTime(r *fields.Reader) entry.Time {
-	return entry.Time{Seconds: r.Varint(), Nanos: readUint32(r)}
-}
-
 func readUint32(r *fields.Reader) uint32 {
 	n := r.Uvarint()
 	if n > math.MaxUint32 {
@@ -100,7 +92,7 @@ func readUint32(r *fields.Reader) uint32 {
 // AppendChange appends the encoding of c to b.
 func AppendChange(b []byte, c *entry.Change) []byte {
 	b = append(append(append(b, c.ID[:]...), c.Version[:]...), c.Base[:]...)
-	return appendEntry(appendEntry(appendTime(b, c.Saved), &c.Old), &c.New)
+	return appendEntry(appendEntry(fields.AppendTime(b, c.Saved), &c.Old), &c.New)
 }
 
 // ReadChange is the inverse of AppendChange. It reports errors through r. It does not call
@@ -109,7 +101,7 @@ func ReadChange(r *fields.Reader) (c entry.Change) {
 	r.Copy(c.ID[:])
 	r.Copy(c.Version[:])
 	r.Copy(c.Base[:])
-	c.Saved, c.Old, c.New = readTime(r), readEntry(r), readEntry(r)
+	c.Saved, c.Old, c.New = r.Time(), readEntry(r), readEntry(r)
 	return c
 }
 
@@ -136,7 +128,7 @@ func (x *Record) Append(b []byte) []byte {
 	if x.State == entry.Redirected {
 		b = append(b, x.Redirect[:]...)
 	}
-	return appendEntry(appendTime(append(b, x.Version.Version[:]...), x.Saved), &x.Entry)
+	return appendEntry(fields.AppendTime(append(b, x.Version.Version[:]...), x.Saved), &x.Entry)
 }
 
 func (x *Record) appendRow(b []byte) []byte {
@@ -155,6 +147,6 @@ func (x *Record) decodeRow(b []byte) bool {
 		r.Copy(x.Redirect[:])
 	}
 	r.Copy(x.Version.Version[:])
-	x.Saved, x.Entry = readTime(r), readEntry(r)
+	x.Saved, x.Entry = r.Time(), readEntry(r)
 	return r.Done() && x.State != 0 && x.State <= entry.Redirected && x.Exists() && x.Kind <= entry.Symlink
 }

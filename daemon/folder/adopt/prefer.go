@@ -24,7 +24,7 @@ func (a *Adopter) adoptAsEdit(it *item) {
 	if it.head.Kind == it.row.Kind {
 		// The row gets a stat that the file does not have, so that the file is read and proposed.
 		it.row.Entry = it.head.Entry
-		it.row.Stat = vfs.Stat{Kind: it.row.Stat.Kind, Mode: it.head.Mode, Size: it.head.Size, MTime: it.row.Stat.MTime + 1}
+		it.row.Stat = vfs.Stat{Kind: it.row.Stat.Kind, Mode: it.head.Mode, Size: it.head.Size, MTime: entry.Time{Seconds: it.row.Stat.MTime.Seconds + 1}}
 		a.adopt(it, it.head.ID, it.head.Version)
 	}
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
@@ -96,7 +97,7 @@ func (c *cluster) set(tree string) {
 		e := meta.Entry{Kind: meta.Dir, Mode: uint32(mode)}
 		switch word[i] {
 		case '=':
-			e.Kind, e.Size, e.Content, e.MTime = meta.File, int64(len(text)), id.Sum([]byte(text)), int64(mode)
+			e.Kind, e.Size, e.Content, e.MTime = meta.File, int64(len(text)), id.Sum([]byte(text)), filetime.Unix(0, int64(mode))
 			c.content[e.Content] = text
 		case '>':
 			e = meta.Entry{Kind: meta.Symlink, Target: text}

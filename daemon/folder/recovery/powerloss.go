@@ -187,7 +187,7 @@ func (c *check) isNewer(s sighting, e entry.ID) bool {
 }
 
 // changeTime prefers the ctime, because programs can set the mtime.
-func changeTime(st vfs.Stat) int64 { return cmp.Or(st.CTime, st.MTime) }
+func changeTime(st vfs.Stat) int64 { return cmp.Or(st.CTime, st.MTime.UnixNano()) }
 
 // visitDir cannot rely on the ctime alone, because that also changes with a directory's contents.
 func (c *check) visitDir(s sighting, r local.Row) {

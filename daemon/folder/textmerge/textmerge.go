@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
@@ -16,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/diff3"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -186,7 +188,7 @@ func (m *Merger) read(ctx context.Context, e meta.Entry) ([]byte, error) {
 func mergedEntry(s meta.Sides, f chunks.File) meta.Entry {
 	e := s.Current.Entry
 	e.Size, e.Content, e.Manifest = f.Size, f.Content, f.Manifest
-	e.MTime = max(time.Now().UnixNano(), e.MTime, s.Other.Entry.MTime)
+	e.MTime = slices.MaxFunc([]filetime.Time{filetime.Of(time.Now()), e.MTime, s.Other.Entry.MTime}, filetime.Time.Compare)
 	if e.Mode == s.Base.Entry.Mode {
 		e.Mode = s.Other.Entry.Mode
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 	"github.com/lockstep-sync/lockstep/internal/testutil/pathedit"
@@ -156,7 +157,7 @@ func (f *Fixture) CommitNow(lines ...string) {
 			w := strings.Fields(l)
 			switch p := id.Path(w[1]); w[0] {
 			case "put":
-				e.Put(p, meta.Entry{Kind: meta.File, Mode: 0o644, Size: int64(len(w[2])), Content: id.Sum([]byte(w[2])), MTime: 1}.At(entry.Location{}))
+				e.Put(p, meta.Entry{Kind: meta.File, Mode: 0o644, Size: int64(len(w[2])), Content: id.Sum([]byte(w[2])), MTime: filetime.Unix(0, 1)}.At(entry.Location{}))
 			case "dir":
 				e.Put(p, meta.Entry{Kind: meta.Dir, Mode: 0o755}.At(entry.Location{}))
 			case "del":

@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
@@ -80,7 +81,7 @@ var diffOps = []diffOp{
 	{"noreplace", func(f vfs.FS, p, q id.Path, _ int) error { return f.Rename(p, q, vfs.NoReplace) }},
 	{"exchange", func(f vfs.FS, p, q id.Path, _ int) error { return f.Rename(p, q, vfs.Exchange) }},
 	{"chmod", func(f vfs.FS, p, _ id.Path, _ int) error { return f.Chmod(p, 0o755) }},
-	{"setmtime", func(f vfs.FS, p, _ id.Path, _ int) error { return f.SetMTime(p, 77) }},
+	{"setmtime", func(f vfs.FS, p, _ id.Path, _ int) error { return f.SetMTime(p, filetime.Unix(0, 77)) }},
 	{"readdir", func(f vfs.FS, p, _ id.Path, _ int) error { _, err := f.ReadDir(p); return err }},
 	{"open", func(f vfs.FS, p, _ id.Path, _ int) error {
 		h, err := f.Open(p)

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"syscall"
 
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
@@ -175,9 +176,9 @@ func (h *memHandle) Chmod(mode uint32) error {
 	})
 }
 
-func (h *memHandle) SetMTime(ns int64) error {
+func (h *memHandle) SetMTime(t filetime.Time) error {
 	return h.exec(OpSetMTime, func() error {
-		h.node.attr.mtime = h.m.clampMTime(ns)
+		h.node.attr.mtime = h.m.clampMTime(t.UnixNano())
 		h.node.attr.ctime = h.m.now()
 		h.node.dirty = true
 		return nil

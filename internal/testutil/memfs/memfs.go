@@ -7,6 +7,7 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
@@ -160,7 +161,7 @@ func (m *FS) maybeFree(n *inode) {
 }
 
 func (n *inode) stat() vfs.Stat {
-	s := vfs.Stat{Kind: n.kind, Mode: n.attr.mode, MTime: n.attr.mtime, CTime: n.attr.ctime, Ino: n.ino, Dev: memDev}
+	s := vfs.Stat{Kind: n.kind, Mode: n.attr.mode, MTime: filetime.Unix(0, n.attr.mtime), CTime: n.attr.ctime, Ino: n.ino, Dev: memDev}
 	switch n.kind {
 	case vfs.File:
 		s.Size, s.Allocated = int64(len(n.data)), uint64(len(n.data))

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"syscall"
 
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
@@ -264,9 +265,9 @@ func (m *FS) ChmodSame(p id.Path, was vfs.Stat, mode uint32) error {
 }
 
 // SetMTime implements vfs.FS.
-func (m *FS) SetMTime(p id.Path, ns int64) error {
+func (m *FS) SetMTime(p id.Path, t filetime.Time) error {
 	return m.run(Call{Op: OpSetMTime, Path: p}, func() error {
-		return m.onInode(p, func(n *inode) { n.attr.mtime = m.clampMTime(ns) })
+		return m.onInode(p, func(n *inode) { n.attr.mtime = m.clampMTime(t.UnixNano()) })
 	})
 }
 
@@ -289,6 +290,11 @@ func (m *FS) onInode(p id.Path, f func(*inode)) error {
 	loc.node.attr.ctime = m.now()
 	loc.node.dirty = true
 	return nil
+}
+
+// OpenInode implements vfs.FS. The disk has no owners or extended attributes.
+func (m *FS) OpenInode(p id.Path) (vfs.Inode, error) {
+	return nil, &fs.PathError{Op: "open", Path: string(p), Err: vfs.ErrNotSupported}
 }
 
 // SyncDir implements vfs.FS.

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
@@ -65,8 +66,8 @@ func (f folding) Chmod(p id.Path, mode uint32) error   { return f.FS.Chmod(f.res
 func (f folding) ChmodSame(p id.Path, was vfs.Stat, mode uint32) error {
 	return f.FS.ChmodSame(f.resolve(p), was, mode)
 }
-func (f folding) SetMTime(p id.Path, ns int64) error { return f.FS.SetMTime(f.resolve(p), ns) }
-func (f folding) SyncDir(p id.Path) error            { return f.FS.SyncDir(f.resolve(p)) }
+func (f folding) SetMTime(p id.Path, t filetime.Time) error { return f.FS.SetMTime(f.resolve(p), t) }
+func (f folding) SyncDir(p id.Path) error                   { return f.FS.SyncDir(f.resolve(p)) }
 func (f folding) Create(p id.Path, mode uint32) (vfs.Handle, error) {
 	at, err := f.resolveNew("create", p)
 	if err != nil {

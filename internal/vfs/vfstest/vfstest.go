@@ -14,6 +14,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
@@ -130,7 +131,7 @@ func testAbsent(t *testing.T, f vfs.FS) {
 	checkError(t, f.Unlink("no"), fs.ErrNotExist)
 	checkError(t, f.Rmdir("no"), fs.ErrNotExist)
 	checkError(t, f.Chmod("no", 0o644), fs.ErrNotExist)
-	checkError(t, f.SetMTime("no", 1), fs.ErrNotExist)
+	checkError(t, f.SetMTime("no", filetime.Unix(0, 1)), fs.ErrNotExist)
 	checkError(t, f.SyncDir("no"), fs.ErrNotExist)
 	for _, m := range []vfs.RenameMode{vfs.Replace, vfs.NoReplace} {
 		checkError(t, f.Rename("no", "to", m), fs.ErrNotExist)
@@ -147,7 +148,7 @@ func testFiles(t *testing.T, f vfs.FS) {
 		t.Errorf("b has wrong content %q", got)
 	}
 	a, b := stat(t, f, "a"), stat(t, f, "b")
-	if b.Kind != vfs.File || b.Size != 5 || b.MTime == 0 || b.Nlink != 1 || a.Size != 0 {
+	if b.Kind != vfs.File || b.Size != 5 || b.MTime.UnixNano() == 0 || b.Nlink != 1 || a.Size != 0 {
 		t.Errorf("unexpected stats: a = %+v, b = %+v", a, b)
 	}
 	if a.Ino == b.Ino && a.Ino != 0 {
@@ -197,8 +198,8 @@ func testHandles(t *testing.T, f vfs.FS) {
 		t.Errorf("Stat = %+v, Lstat = %+v; want the same stat with size 5", hs, ps)
 	}
 	must(t, h.Chmod(0o751))
-	must(t, r.SetMTime(1234567890123456700))
-	if s := stat(t, f, "f"); s.Mode != 0o751 || s.MTime != 1234567890123456700 {
+	must(t, r.SetMTime(filetime.Unix(0, 1234567890123456700)))
+	if s := stat(t, f, "f"); s.Mode != 0o751 || s.MTime.UnixNano() != 1234567890123456700 {
 		t.Errorf("after chmod and setmtime: %+v", s)
 	}
 	must(t, f.Unlink("f")) // Open handles remain usable.
@@ -291,7 +292,7 @@ func testSymlinks(t *testing.T, f vfs.FS) {
 	checkError(t, f.Rename("l/f", "new", vfs.Replace), vfs.ErrEscape)
 	checkError(t, f.Rename("d/f", "l/new", vfs.Replace), vfs.ErrEscape)
 	checkError(t, f.Chmod("lf", 0o600), vfs.ErrNotSupported)
-	checkError(t, f.SetMTime("lf", 1), vfs.ErrNotSupported)
+	checkError(t, f.SetMTime("lf", filetime.Unix(0, 1)), vfs.ErrNotSupported)
 	checkError(t, f.SyncDir("l"), vfs.ErrEscape)
 	if f.Rmdir("l") == nil {
 		t.Error("rmdir removed a symlink")
@@ -499,8 +500,8 @@ func testAttributes(t *testing.T, f vfs.FS) {
 				want -= ns % 1000 // Other platforms only support microseconds.
 				ns = want
 			}
-			must(t, f.SetMTime(p, ns))
-			if got := stat(t, f, p).MTime; got != want {
+			must(t, f.SetMTime(p, filetime.Unix(0, ns)))
+			if got := stat(t, f, p).MTime.UnixNano(); got != want {
 				t.Errorf("mtime of %s: %d, want %d", p, got, want)
 			}
 		}
