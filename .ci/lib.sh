@@ -43,6 +43,13 @@ step_tools() {
   need_debian strace command -v strace || true
   need_debian e2fsprogs test -x /sbin/mkfs.ext4 || true
   need_debian xfsprogs test -x /sbin/mkfs.xfs || true
+  need_debian btrfs-progs command -v mkfs.btrfs || true
+  need_debian exfatprogs command -v mkfs.exfat || true
+  need_debian exfat-fuse command -v mount.exfat-fuse || true
+  need_debian ntfs-3g command -v ntfs-3g || true
+  need_debian bindfs command -v bindfs || true
+  need_debian sshfs command -v sshfs || true
+  need_debian openssh-sftp-server test -x /usr/lib/openssh/sftp-server || true
   need_debian nftables command -v nft || true
   need_debian iproute2 command -v ip || true
   need_debian sqlite3 command -v sqlite3 || true

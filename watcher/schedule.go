@@ -328,6 +328,9 @@ func (l *loop) handleEvent(f vfs.FS, e event, written bool) {
 	}
 	now := time.Now()
 	l.machine.Touch(p, now)
+	if _, open := l.writers[p]; !open && e.op != opRemove && vfs.CapabilitiesOf(f).NoCTime && !l.w.installing(p) {
+		l.writers[p] = writer{closed: true} // The stat may not show the change, so the file is read again.
+	}
 	if e.op == opWrite {
 		return
 	}

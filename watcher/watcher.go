@@ -209,10 +209,6 @@ func (w *Watcher) Run(ctx context.Context) error {
 	return err
 }
 
-// Remote reports whether root is on a network or FUSE filesystem, where events and file leases
-// are unreliable.
-func Remote(root string) bool { return pollingReason(root) != "" }
-
 // Batches returns the channel of settled changes. At most one batch is in flight at a time. The
 // channel is closed when Run returns.
 func (w *Watcher) Batches() <-chan Batch { return w.batches }

@@ -85,11 +85,11 @@ func (w *restorer) writeTemp(x *staged) error {
 	if err := w.fetch(x); err != nil {
 		return err
 	}
-	if err := h.Chmod(x.mode); err != nil {
+	if err := vfs.UnlessUnstorable(h.Chmod(x.mode)); err != nil {
 		return err
 	}
 	if x.state.MTime != nil {
-		return h.SetMTime(filetime.Of(*x.state.MTime))
+		return vfs.UnlessUnstorable(h.SetMTime(filetime.Of(*x.state.MTime)))
 	}
 	return nil
 }
@@ -118,7 +118,7 @@ func (w *restorer) sync(batch []*staged) error {
 	if w.scratch != nil {
 		return nil
 	}
-	if len(batch) >= 16 { // one syncfs is cheaper than this many fsyncs
+	if len(batch) >= 16 && !vfs.CapabilitiesOf(w.fs).NoSyncAll { // one syncfs is cheaper than this many fsyncs
 		return w.fs.SyncAll()
 	}
 	for _, x := range batch {
@@ -142,8 +142,6 @@ func (w *restorer) install(x *staged) error {
 	switch {
 	case err == nil:
 		w.recordWrite(x, x.replace)
-	case errors.Is(err, vfs.ErrNotSupported) && !x.replace:
-		return fmt.Errorf("this filesystem cannot rename a file without the risk of overwriting another: %w", err)
 	case errors.Is(err, syscall.EEXIST):
 		if sum, serr := w.hashFile(x.path); serr == nil && sum == x.state.Content {
 			w.recordSame(x) // written by a concurrent restore

@@ -69,6 +69,7 @@ type staged struct {
 	state   control.PathState
 	mode    uint32
 	replace bool
+	created bool     // the directory did not exist
 	stat    vfs.Stat // identifies the directory whose mode is to be set
 	temp    id.Path
 	h       vfs.Handle
@@ -215,6 +216,7 @@ func (w *restorer) restoreDir(x *staged, existing vfs.Stat) error {
 	}
 	delete(w.failedDirs, x.path)
 	w.res.Dirs++
+	x.created = true
 	var err error
 	if x.stat, err = w.fs.Lstat(x.path); err != nil {
 		return err
@@ -237,11 +239,14 @@ func (w *restorer) setMode(x *staged) error {
 		if st, err := os.Lstat(w.root); err != nil || !os.SameFile(st, w.rootInfo) {
 			return errors.Join(errChanged, err)
 		}
-		return os.Chmod(w.root, os.FileMode(x.mode&0o777))
+		return vfs.UnlessUnstorable(os.Chmod(w.root, os.FileMode(x.mode&0o777)))
 	}
 	err := w.fs.ChmodSame(x.path, x.stat, x.mode)
 	if errors.Is(err, vfs.ErrChanged) {
 		return errChanged
+	}
+	if x.created {
+		return vfs.UnlessUnstorable(err)
 	}
 	return err
 }
@@ -277,6 +282,9 @@ func (w *restorer) restoreSymlink(x *staged, existing vfs.Stat) error {
 	}
 	if err != nil {
 		w.undoRecordSymlink(x, replace)
+	}
+	if errors.Is(err, vfs.ErrNotSupported) || errors.Is(err, syscall.EPERM) {
+		return errors.New("this filesystem cannot store symlinks; restore it to another disk")
 	}
 	return err
 }
@@ -425,6 +433,10 @@ func (w *restorer) handleError(x *staged, err error) error {
 		return fmt.Errorf("restore to %q: %w; free some space and run the command again", w.res.To, err)
 	case isFatal(w.ctx, err):
 		return fmt.Errorf("restore to %q: %w", w.res.To, err)
+	case errors.Is(err, syscall.EINVAL), errors.Is(err, fs.ErrNotExist): // Drivers use both for a bad name.
+		if why := (vfs.Capabilities{RestrictsCharacters: true}).CheckName(x.path.Base()); why != nil {
+			err = fmt.Errorf("this filesystem cannot store the name (%w); restore it under another one", why)
+		}
 	}
 	w.recordProblem(x, err)
 	return nil

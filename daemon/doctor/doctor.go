@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
 // Facts is the input to the checks. A nil or empty field is unknown.
@@ -90,18 +91,11 @@ type Folder struct {
 	WatchError   string
 	PendingBytes int64
 	Disk         Disk
-	FS           *Features
+	FS           *vfs.Capabilities
 	FSErr        error // error from Probe
 	Clashes      []Clash
 	// MoreClashes is true if Clashes is truncated.
 	MoreClashes bool
-}
-
-// Features lists the capabilities of a filesystem.
-type Features struct {
-	Exchange, NoReplace, Reflink, Lease bool
-	IgnoresCase                         bool // "A" and "a" name the same file
-	NormalizesUnicode                   bool // NFC and NFD spellings name the same file
 }
 
 // Clash is a set of names in one directory that some filesystems treat as equal.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
 // healthyFacts describes a three-node cluster with no problems.
@@ -24,7 +25,7 @@ func healthyFacts() Facts {
 			Voter: true, Voters: 3, VotersOnline: 3, Quorum: true},
 		Limits: Limits{Inotify: &Inotify{MaxWatches: 100_000, MaxInstances: 128, OtherWatches: 100, OtherInstances: 3},
 			Files: &Files{Soft: 4096, Hard: 4096, Open: 60}},
-		Folders: []Folder{{Name: "docs", Root: "/d", Dirs: 10, Disk: disk, FS: &Features{Exchange: true, NoReplace: true, Reflink: true, Lease: true}}},
+		Folders: []Folder{{Name: "docs", Root: "/d", Dirs: 10, Disk: disk, FS: &vfs.Capabilities{Reflinks: true}}},
 		Members: []Member{member("b", "192.0.2.2"), member("c", "192.0.2.3")},
 	}
 }
@@ -91,10 +92,10 @@ func TestFindings(t *testing.T) {
 		{"filesystem", "not probed", func(f *Facts) { f.Folders[0].FS = nil }, skipped, "docs", "cannot be tested"},
 		{"filesystem", "not writable", func(f *Facts) { f.Folders[0].FS, f.Folders[0].FSErr = nil, broken }, problem, "docs", "cannot create files in /d: broken"},
 		{"filesystem", "network", func(f *Facts) { f.Folders[0].Disk.Type, f.Folders[0].Disk.Network = "cifs", true }, note, "docs", "scan_interval"},
-		{"filesystem", "no leases", func(f *Facts) { f.Folders[0].FS.Lease = false }, note, "docs", "owner of the files"},
-		{"filesystem", "no exchange", func(f *Facts) { f.Folders[0].FS = &Features{Lease: true} }, note, "docs", "moved aside"},
+		{"filesystem", "no leases", func(f *Facts) { f.Folders[0].FS.NoLeases = true }, note, "docs", "owner of the files"},
+		{"filesystem", "no exchange", func(f *Facts) { f.Folders[0].FS.NoExchange = true }, note, "docs", "moved aside"},
 		{"filesystem", "ignores case", func(f *Facts) { f.Folders[0].FS.IgnoresCase = true }, note, "docs", "second is blocked"},
-		{"filesystem", "normalizes Unicode", func(f *Facts) { f.Folders[0].FS.NormalizesUnicode = true }, note, "docs", "accents"},
+		{"filesystem", "normalizes Unicode", func(f *Facts) { f.Folders[0].FS.IgnoresNormalization = true }, note, "docs", "accents"},
 		{"names", "case", func(f *Facts) { f.Folders[0].Clashes = []Clash{{Paths: []string{"A", "a"}}} }, note, "docs", `"A" and "a"`},
 		{"names", "accents", func(f *Facts) { f.Folders[0].Clashes = []Clash{{Paths: []string{"\u00e9", "e\u0301"}, Unicode: true}} }, note, "docs", `"\u00e9" and "e\u0301"`},
 		{"names", "blocked here", func(f *Facts) {

@@ -54,37 +54,62 @@ func features(os string, x Folder) (out []control.Finding) {
 		add(withFix(note("%s is on a network filesystem (%s), so changes made by other machines are found only by periodic scans", x.Root, kind),
 			"run Lockstep on the file server, or set a short scan_interval in config.toml"))
 	}
-	if !x.FS.Exchange && !x.FS.NoReplace {
+	if lacks := present([]feature{
+		{x.FS.NoPermissions, "permissions"}, {x.FS.NoOwners, "owners"}, {x.FS.NoXattrs, "extended attributes"}, {x.FS.NoModTimes, "modification times"},
+	}); len(lacks) > 0 {
+		add(note("%s cannot store %s; other nodes keep theirs", kind, join(lacks)))
+	}
+	if lacks := present([]feature{
+		{x.FS.NoSymlinks, "symlinks"}, {x.FS.RestrictsCharacters, `names with any of "*:<>?\|`}, {x.FS.RestrictsEndings, "names that end in a dot or a space"},
+	}); len(lacks) > 0 {
+		add(withFix(note("%s cannot store %s; such paths are blocked on this node", kind, join(lacks)),
+			"change them on another node, or exclude them with the folder's `only` setting"))
+	}
+	if x.FS.CoarseTimes() && !x.FS.NoModTimes {
+		add(note("%s rounds times to %v, so edits wait that long, and a change to a file's time alone is not sent", kind, x.FS.Precision))
+	}
+	if x.FS.NoCTime {
+		add(withFix(note("%s does not record change times, so a scan misses an edit that keeps a file's size and time", kind),
+			"run `lockstep verify` to find such files"))
+	}
+	if x.FS.NoInodes {
+		add(note("%s has no stable inode numbers, so a move may be recorded as a deletion and a new file", kind))
+	}
+	if x.FS.NoExchange {
 		add(note("%s cannot swap files atomically, so a file is briefly moved aside while it is updated; an interrupted update is completed on restart", kind))
 	}
-	if os == "linux" && !x.FS.Lease {
+	if os == "linux" && x.FS.NoLeases {
 		add(withFix(note("%s does not grant file leases to this user, so a file may be committed while a program still has it open", kind),
 			"run the daemon as the owner of the files"))
 	}
 	switch {
-	case x.FS.IgnoresCase && x.FS.NormalizesUnicode:
+	case x.FS.IgnoresCase && x.FS.IgnoresNormalization:
 		add(note("%s ignores case and the encoding of accents in names; if two names collide, the second is blocked on this node", kind))
 	case x.FS.IgnoresCase:
 		add(note("%s ignores case in names; if two names collide, the second is blocked on this node", kind))
-	case x.FS.NormalizesUnicode:
+	case x.FS.IgnoresNormalization:
 		add(note("%s ignores the encoding of accents in names; if two names collide, the second is blocked on this node", kind))
 	}
-	var supported []string
-	for _, c := range []struct {
-		has  bool
-		name string
-	}{{x.FS.Exchange, "atomic exchange"}, {x.FS.Reflink, "reflinks"}, {x.FS.Lease, "leases"}} {
-		if c.has {
-			supported = append(supported, c.name)
-		}
-	}
+	supported := present([]feature{{!x.FS.NoExchange, "atomic exchange"}, {x.FS.Reflinks, "reflinks"}, {!x.FS.NoLeases, "leases"}})
 	if len(out) == 0 {
-		if len(supported) == 0 {
-			supported = []string{"all required operations"}
-		}
 		add(ok("%s supports %s", kind, join(supported)))
 	}
 	return out
+}
+
+type feature struct {
+	applies bool
+	name    string
+}
+
+// present returns the names of the features that apply.
+func present(features []feature) (names []string) {
+	for _, f := range features {
+		if f.applies {
+			names = append(names, f.name)
+		}
+	}
+	return names
 }
 
 // shownClashes is the maximum number of clashes listed in a finding.
@@ -96,7 +121,7 @@ func checkNames(f Facts) []control.Finding {
 		if len(x.Clashes) == 0 {
 			continue
 		}
-		blocked := x.FS != nil && (x.FS.IgnoresCase || x.FS.NormalizesUnicode)
+		blocked := x.FS != nil && (x.FS.IgnoresCase || x.FS.IgnoresNormalization)
 		var list []string
 		for i, c := range x.Clashes {
 			if i < shownClashes {

@@ -25,8 +25,8 @@ func TestProbe(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if runtime.GOOS == "linux" && !f.NoReplace {
-		t.Errorf("got %+v, want NoReplace", f)
+	if runtime.GOOS == "linux" && f.NoPermissions {
+		t.Errorf("got %+v, want permissions", f)
 	}
 	for dir, want := range map[string]int{root: 1, reserved: 0} {
 		if names, err := os.ReadDir(dir); err != nil || len(names) != want {

@@ -3,7 +3,6 @@ package doctor
 import (
 	"bufio"
 	"bytes"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -148,11 +147,4 @@ func unescape(s string) string {
 		sb.WriteByte(s[i])
 	}
 	return sb.String()
-}
-
-func clone(to, from *os.File) error {
-	if err := unix.IoctlFileClone(int(to.Fd()), int(from.Fd())); err != nil {
-		return fmt.Errorf("clone a file: %w", err)
-	}
-	return nil
 }

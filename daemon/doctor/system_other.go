@@ -2,11 +2,7 @@
 
 package doctor
 
-import (
-	"errors"
-	"os"
-	"runtime"
-)
+import "runtime"
 
 // hasUnixModes is true if permission bits control access to a directory.
 const hasUnixModes = runtime.GOOS != "windows"
@@ -15,5 +11,3 @@ const hasUnixModes = runtime.GOOS != "windows"
 func SystemLimits() Limits { return Limits{} }
 
 func filesystemType(string) (name string, network bool) { return "", false }
-
-func clone(_, _ *os.File) error { return errors.ErrUnsupported }

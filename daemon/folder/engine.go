@@ -206,6 +206,11 @@ func (e *Engine) Run(ctx context.Context) error {
 }
 
 func (e *Engine) run(ctx context.Context) error {
+	capabilities, err := e.ws.Local.Capabilities(e.ws.ID)
+	if err != nil {
+		return err
+	}
+	e.ws.SetCapabilities(capabilities)
 	if !e.policy.ReceiveOnly {
 		if err := e.deletes.Load(); err != nil {
 			return err
@@ -251,6 +256,9 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 	}
 	e.board.update(func(s *snapshot) { s.phase, s.queued = StateWaitingForLog, e.outbox.Len() })
 	if err := e.opts.Caught(ctx); err != nil {
+		return err
+	}
+	if err := recovery.AdoptFilesystem(ctx, e.ws); err != nil {
 		return err
 	}
 	if err := recovery.AdoptMovedRoot(ctx, e.ws); err != nil {

@@ -113,7 +113,7 @@ func (l *loop) withTrees(fn func(trees) error) error {
 	t := trees{view: v, synced: l.ws.Local.Tree(l.ws.ID), remote: v.Entries(l.ws.ID)}
 	t.State = reconcile.State{
 		Synced: t.synced, Remote: t.remote, Queued: l.outbox.Queued, NewID: l.newID,
-		Now: time.Now().UnixNano(), Limit: meta.MaxChanges, Policy: l.policy,
+		Now: time.Now().UnixNano(), Limit: meta.MaxChanges, Policy: l.policy, Capabilities: l.ws.Capabilities(),
 	}
 	return cmp.Or(fn(t), t.err())
 }

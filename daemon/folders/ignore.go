@@ -126,7 +126,7 @@ func replaceIgnoreFile(root vfs.FS, old vfs.Stat, text string) error {
 	}
 	defer func() { _ = root.Unlink(tmp) }()
 	_, err = io.WriteString(h, text)
-	if err := errors.Join(err, h.Chmod(mode), h.Sync(), h.Close()); err != nil {
+	if err := errors.Join(err, vfs.UnlessUnstorable(h.Chmod(mode)), h.Sync(), h.Close()); err != nil {
 		return err
 	}
 	now, err := root.Lstat(ignore.Name)

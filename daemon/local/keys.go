@@ -24,6 +24,8 @@ const (
 	keyDisk     = 'E'
 	keyUndo     = 'U'
 	keyCorrupt  = 'D'
+
+	keyFilesystem = 'V'
 )
 
 func folderKey(kind byte, f id.Folder) []byte {

@@ -146,7 +146,7 @@ func (c *commit) assemble() {
 // syncStagedDirs syncs the given staged directories. If a sync fails, the subtree that contains
 // the directory fails.
 func (c *commit) syncStagedDirs(dirs map[id.Path]int) {
-	if len(dirs) >= syncfsMinFiles {
+	if useSyncAll(c.fs, len(dirs), syncfsMinFiles) {
 		if err := c.fs.SyncAll(); err != nil {
 			for _, owner := range dirs {
 				c.setResult(owner, Failed, err)
@@ -275,7 +275,7 @@ func (c *commit) intents() (list []intent, needed bool) {
 // sync makes the batch's directory changes durable, starting with the directories that hold
 // displaced files.
 func (c *commit) sync() error {
-	if len(c.dirtyDirs) >= syncfsMinDirs || c.attrs >= syncfsMinFiles {
+	if useSyncAll(c.fs, len(c.dirtyDirs), syncfsMinDirs) || useSyncAll(c.fs, c.attrs, syncfsMinFiles) {
 		if err := c.fs.SyncAll(); err != nil {
 			return &syncError{err}
 		}

@@ -37,6 +37,8 @@
 //   - On tmpfs, a program maps and writes a displaced file between Sweep's hash and its lease.
 //   - A write that preserves both size and mtime hits a new file between its rename and the
 //     first stat. With leases and exchange, this only affects a path that did not exist.
+//   - Without rename flags, the user creates a path between the check that it is vacant and the
+//     rename. With hard links, this only affects the target of a move.
 //   - The user changes a mode, or replaces one empty directory with another, in the microseconds
 //     between the last stat and the chmod or rmdir.
 package materialize

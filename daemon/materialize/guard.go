@@ -139,7 +139,7 @@ func (c *commit) updateAttrs(s *step) error {
 	if err != nil {
 		return err
 	}
-	if c.attrs++; c.attrs < syncfsMinFiles {
+	if c.attrs++; !useSyncAll(c.fs, c.attrs, syncfsMinFiles) {
 		if err := g.h.Sync(); err != nil {
 			// Restore the old attributes so that a retry dirties the inode again. The kernel
 			// may not retry a failed write by itself.

@@ -70,7 +70,7 @@ func (c *commit) move(m Move) (Result, error) {
 
 // movedDir updates the paths of the directories that are yet to be synced.
 func (c *commit) movedDir(m Move) {
-	if len(c.dirtyDirs) >= syncfsMinDirs {
+	if useSyncAll(c.fs, len(c.dirtyDirs), syncfsMinDirs) {
 		return // The whole filesystem will be synced.
 	}
 	for d := range c.dirtyDirs {

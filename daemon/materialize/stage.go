@@ -189,7 +189,7 @@ func (x *Executor) stageAll(ctx context.Context, fsys vfs.FS, s *Staged) error {
 			return st.err
 		}
 	}
-	group := len(files)+len(dirs) >= syncfsMinFiles
+	group := useSyncAll(fsys, len(files)+len(dirs), syncfsMinFiles)
 	if err := x.fillAll(ctx, fsys, s, files, !group); err != nil {
 		return err
 	}
@@ -215,6 +215,11 @@ func (x *Executor) stageAll(ctx context.Context, fsys vfs.FS, s *Staged) error {
 		}
 	}
 	return nil
+}
+
+// useSyncAll reports whether one SyncAll should replace n separate syncs.
+func useSyncAll(fsys vfs.FS, n, threshold int) bool {
+	return n >= threshold && !vfs.CapabilitiesOf(fsys).NoSyncAll
 }
 
 // assignPaths chooses the staging path of each item. A new subtree is staged in its final
@@ -326,7 +331,7 @@ func (x *Executor) fill(ctx context.Context, fsys vfs.FS, s *Staged, part []int,
 		}
 		handles = append(handles, h)
 		if complete || it.Want.Size == 0 {
-			st.err = x.finishFile(h, s, i, sync)
+			st.err = finishFile(fsys, h, s, i, sync)
 			if isFatal(st.err) {
 				return st.err
 			}
@@ -348,7 +353,7 @@ func (x *Executor) fill(ctx context.Context, fsys vfs.FS, s *Staged, part []int,
 	for n, i := range reqItems {
 		st := &s.entries[i]
 		if st.err = errs[n]; st.err == nil {
-			st.err = x.finishFile(reqs[n].Handle, s, i, sync)
+			st.err = finishFile(fsys, reqs[n].Handle, s, i, sync)
 		}
 		if st.path != st.treePath {
 			x.setPartial(st.path, st.err != nil)
@@ -361,7 +366,7 @@ func (x *Executor) fill(ctx context.Context, fsys vfs.FS, s *Staged, part []int,
 }
 
 // finishFile sets the mode and mtime of a filled file, optionally syncs it, and saves its stat.
-func (x *Executor) finishFile(h vfs.Handle, s *Staged, i int, sync bool) error {
+func finishFile(fsys vfs.FS, h vfs.Handle, s *Staged, i int, sync bool) error {
 	want := s.plan.items[i].Want
 	want.Mode = vfs.WithoutSetID(want.Mode)
 	if err := h.SetMTime(want.MTime); err != nil {
@@ -386,7 +391,7 @@ func (x *Executor) finishFile(h vfs.Handle, s *Staged, i int, sync bool) error {
 	}
 	// The mtime is not checked because filesystems may round or clamp it. FAT has a resolution
 	// of two seconds, and old ext4 timestamps end in 2038.
-	if st.Size != want.Size || st.Mode != want.Mode {
+	if st.Size != want.Size || st.Mode != want.Mode && !vfs.CapabilitiesOf(fsys).NoPermissions {
 		return fmt.Errorf("staged file has size %d and mode %o, expected size %d and mode %o", st.Size, st.Mode, want.Size, want.Mode)
 	}
 	s.entries[i].stat = st
@@ -469,7 +474,10 @@ func (e *NoSpaceError) Error() string {
 // returns a *NoSpaceError if they still do not fit.
 func (x *Executor) ensureSpace(fsys vfs.FS, need uint64, items []Item) error {
 	for last := false; ; last = true {
-		free, _, err := fsys.Space()
+		free, total, err := fsys.Space()
+		if errors.Is(err, vfs.ErrNotSupported) || err == nil && total == 0 {
+			return nil // Some network filesystems do not report their size.
+		}
 		if err != nil {
 			return fmt.Errorf("stage files: %w", err)
 		}

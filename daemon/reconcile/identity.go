@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -21,10 +22,12 @@ type matcher struct {
 	// homes caches dirPath, and swapped caches isSwapped.
 	homes   map[entry.ID]id.Path
 	swapped map[entry.ID]bool
+	// missing has the records that may have moved, if there are no inode numbers.
+	missing map[appearance][]Record
 }
 
 func newMatcher(synced Synced, local Local, paths []id.Path) *matcher {
-	m := &matcher{synced, local, make(map[uint64]id.Path, len(paths)), map[entry.ID]id.Path{entry.Root: ""}, map[entry.ID]bool{}}
+	m := &matcher{synced, local, make(map[uint64]id.Path, len(paths)), map[entry.ID]id.Path{entry.Root: ""}, map[entry.ID]bool{}, nil}
 	for _, p := range paths {
 		for ; p != ""; p = p.Dir() {
 			if ino := local.Stat(p).Ino; ino != 0 {
@@ -45,6 +48,9 @@ func (m *matcher) match(p id.Path, st vfs.Stat, occupant Record) (_ Record, ok b
 		occupant = Record{}
 	} else if occupant.Stat.Ino == st.Ino {
 		return occupant, true
+	}
+	if m.missing != nil && !occupant.Exists() {
+		return m.byAppearance(p, st), true
 	}
 	source := m.byInode(st)
 	switch {
@@ -71,6 +77,68 @@ func (m *matcher) byInode(st vfs.Stat) Record {
 		}
 	}
 	return Record{}
+}
+
+// appearance is what a rename preserves on every filesystem.
+type appearance struct {
+	kind  vfs.Kind
+	size  int64
+	mtime entry.Time
+}
+
+func appearanceOf(st vfs.Stat) appearance {
+	if st.Kind == vfs.Dir {
+		return appearance{kind: vfs.Dir}
+	}
+	return appearance{st.Kind, st.Size, st.MTime}
+}
+
+// findMissing sets m.missing to the roots of the missing trees among paths.
+func (m *matcher) findMissing(paths []id.Path) {
+	m.missing = map[appearance][]Record{}
+	for _, p := range paths {
+		if m.local.Stat(p).Kind != vfs.Absent || p.Dir() != "" && m.local.Stat(p.Dir()).Kind != vfs.Dir {
+			continue
+		}
+		var r Record
+		for name := range strings.SplitSeq(string(p), "/") {
+			if r = m.synced.At(entry.Location{Parent: r.ID, Name: name}); !r.Exists() {
+				break
+			}
+		}
+		if a := appearanceOf(r.Stat); a.kind != vfs.Absent && len(m.missing[a]) < maxEvidence {
+			m.missing[a] = append(m.missing[a], r)
+		}
+	}
+}
+
+// byAppearance returns the missing record that the new path p resembles, unless that is ambiguous.
+func (m *matcher) byAppearance(p id.Path, st vfs.Stat) Record {
+	similar := slices.DeleteFunc(slices.Clone(m.missing[appearanceOf(st)]), func(r Record) bool {
+		if r.Kind == entry.Dir {
+			return !m.hasChildrenOf(r, p)
+		}
+		content, _, ok := m.local.Content(p)
+		return ok && content != r.Content
+	})
+	if len(similar) != 1 {
+		return Record{}
+	}
+	return similar[0]
+}
+
+// hasChildrenOf reports whether most of the first children of dir appear to be in p.
+func (m *matcher) hasChildrenOf(dir Record, p id.Path) bool {
+	count, found := 0, 0
+	for child := range m.synced.Children(dir.ID) {
+		if !child.Lost() && appearanceOf(m.local.Stat(p.Join(child.Name))) == appearanceOf(child.Stat) {
+			found++
+		}
+		if count++; count == maxEvidence {
+			break
+		}
+	}
+	return 2*found > count
 }
 
 // home returns the path that r has on disk, unless r itself was moved.

@@ -39,6 +39,9 @@ func PlanLocal(s State, local Local, paths []id.Path, holdDelete func(id.Path) b
 		byPath: make(map[id.Path]*site, len(paths)), byID: make(map[entry.ID]*site),
 		plan: LocalPlan{Waiting: map[id.Path]Reason{}},
 	}
+	if s.Capabilities.NoInodes {
+		p.matcher.findMissing(paths)
+	}
 	root := Record{Entry: entry.Entry{Kind: entry.Dir}}
 	p.byPath[""] = &site{old: root, new: root}
 	for _, path := range paths {
@@ -157,6 +160,9 @@ func (p *localPlanner) read(at *site, l entry.Location, st vfs.Stat) {
 	*r = at.old
 	if r.Location != l {
 		r.Kind, r.Location, r.RealName, r.Fsynced = KindOf(st), l, "", false
+		if p.Capabilities.NoInodes {
+			r.Stat.CTime = 0 // The move is only a guess, so the content must be read.
+		}
 	}
 	if st.Kind != vfs.Dir {
 		content, storage, ok := p.local.Content(at.path)
@@ -179,12 +185,17 @@ func (p *localPlanner) read(at *site, l entry.Location, st vfs.Stat) {
 	}
 	if !at.old.Exists() {
 		p.assignID(at)
+	} else {
+		r.Attributes = KeepUnstorable(p.Capabilities, r.Entry, at.old.Entry)
 	}
 }
 
 // assignID gives a new entry the ID of an identical one in the head, or else a new ID.
 func (p *localPlanner) assignID(at *site) {
 	v := p.committedAt(at, at.new.Location)
+	if v.Kind == at.new.Kind { // A conflict copy of a private file must be private too.
+		at.new.Attributes = KeepUnstorable(p.Capabilities, at.new.Entry, v.Entry)
+	}
 	if v.Kind == at.new.Kind && v.Content == at.new.Content && !p.Synced.Get(v.ID).Exists() && p.Queued(v.ID) == QueuedNothing {
 		at.new.ID, at.new.Version, at.silent = v.ID, v.Version, true
 	} else {

@@ -98,6 +98,8 @@ type State struct {
 	Now int64
 	// Limit is the maximum number of changes in a plan, and roughly that of operations.
 	Limit int
+	// Capabilities describes the disk. Stats must be normalized with it.
+	Capabilities vfs.Capabilities
 	Policy
 }
 
@@ -161,6 +163,34 @@ func AttributesOf(st vfs.Stat) entry.Attributes {
 		return entry.Attributes{Mode: st.Mode}
 	}
 	return entry.Attributes{}
+}
+
+// Unstorable returns the attributes that a filesystem cannot store. A change to one of them alone is
+// never proposed. That includes coarse times, which FAT also shifts when the time zone changes.
+func Unstorable(c vfs.Capabilities) (fields entry.Fields) {
+	if c.NoPermissions {
+		fields |= entry.Mode
+	}
+	if c.NoModTimes || c.CoarseTimes() {
+		fields |= entry.ModTime
+	}
+	if c.NoOwners {
+		fields |= entry.Owner
+	}
+	if c.NoXattrs {
+		fields |= entry.Xattrs
+	}
+	return fields
+}
+
+// KeepUnstorable returns the attributes of e, as it was read from a disk, with those that the disk
+// cannot store taken from its previous value. New content keeps its own time.
+func KeepUnstorable(c vfs.Capabilities, e, previous entry.Entry) entry.Attributes {
+	fields := Unstorable(c)
+	if e.Content != previous.Content {
+		fields &^= entry.ModTime
+	}
+	return e.With(fields, previous.Attributes)
 }
 
 func timeOf(unixNanos int64) entry.Time { return filetime.Unix(0, unixNanos) }

@@ -14,35 +14,6 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// FoldsNames reports whether f preserves names but ignores case or Unicode normalization when
-// looking them up. It probes with a temporary file in dir, so it does not detect per-directory
-// folding elsewhere (chattr +F on ext4). It returns false for filesystems that rewrite names,
-// such as HFS+.
-func FoldsNames(f FS, dir id.Path) (bool, error) {
-	const name = "Name-\u00c9"
-	p := dir.Join(name)
-	_ = f.Unlink(p) // A crash may have left the probe file behind.
-	h, err := f.Create(p, 0o600)
-	if err != nil {
-		return false, err
-	}
-	defer func() { _ = f.Unlink(p) }()
-	if err := h.Close(); err != nil {
-		return false, err
-	}
-	names, err := f.ReadDir(dir)
-	if err != nil {
-		return false, err
-	}
-	preserved := slices.Contains(names, name)
-	for _, n := range []string{"name-\u00c9", "Name-\u00e9", "Name-E\u0301"} { // ASCII case, Unicode case, normalization
-		if st, err := f.Lstat(dir.Join(n)); err != nil || st.Kind != Absent {
-			return preserved && err == nil, err
-		}
-	}
-	return false, nil
-}
-
 const (
 	// listingTTL is the minimum time for which a directory listing is cached. After a case-only
 	// rename, the old name appears to exist until the listing expires.
@@ -64,6 +35,8 @@ type exactFS struct {
 	mu   sync.Mutex // guards dirs
 	dirs map[id.Path]listing
 }
+
+func (x *exactFS) capabilities() Capabilities { return CapabilitiesOf(x.f) }
 
 type listing struct {
 	names   map[string]struct{}
@@ -95,7 +68,7 @@ func AliasOf(f FS, p id.Path) (id.Path, error) {
 		if n == p.Base() {
 			return "", nil
 		}
-		if alias == "" && strings.EqualFold(norm.NFC.String(n), norm.NFC.String(p.Base())) {
+		if alias == "" && equalFold(n, p.Base()) {
 			if same, err := x.f.Lstat(p.Dir().Join(n)); err == nil && same.Kind == st.Kind && same.Ino == st.Ino {
 				alias = p.Dir().Join(n)
 			}
@@ -103,6 +76,8 @@ func AliasOf(f FS, p id.Path) (id.Path, error) {
 	}
 	return alias, nil
 }
+
+func equalFold(a, b string) bool { return strings.EqualFold(norm.NFC.String(a), norm.NFC.String(b)) }
 
 // matches reports whether every component of p appears verbatim in its parent's listing.
 // Unreadable directories are assumed to match.
@@ -277,14 +252,8 @@ func (x *exactFS) Rename(from, to id.Path, m RenameMode) error {
 	if x.isAlias(from) || x.isAlias(to.Dir()) || m == Exchange && x.isAlias(to) {
 		return notExistError("rename", from)
 	}
-	if m == Replace && x.isAlias(to) {
-		a, err := x.f.Lstat(from)
-		if err != nil {
-			return err
-		}
-		if b, err := x.f.Lstat(to); err != nil || b.Ino != a.Ino { // This is not a case-only rename.
-			m = NoReplace
-		}
+	if m == Replace && x.isAlias(to) && !equalFold(string(from), string(to)) {
+		m = NoReplace
 	}
 	err := x.f.Rename(from, to, m)
 	if m == Exchange {

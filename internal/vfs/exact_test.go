@@ -23,7 +23,7 @@ func TestFoldsNames(t *testing.T) {
 		"folding": {vfstest.Folding(must(t, vfs.OpenReal)), true},
 		"exact":   {memfs.New(memfs.Options{}), false},
 	} {
-		if got, err := vfs.FoldsNames(k.f, ""); err != nil || got != k.want {
+		if got, err := vfs.Probe(k.f, "probe"); err != nil || got.FoldsNames() != k.want {
 			t.Errorf("%s: %v, %v", name, got, err)
 		}
 		if names, err := k.f.ReadDir(""); err != nil || len(names) != 0 {

@@ -15,7 +15,7 @@ func BirthTime(f FS, p id.Path) int64 {
 		return 0
 	}
 	defer h.Close()
-	if b, ok := h.(birthTimer); ok {
+	if b, ok := unadapted(h).(birthTimer); ok {
 		return b.birthTime()
 	}
 	return 0
@@ -30,8 +30,8 @@ type Cloner interface {
 // returns ErrNotSupported if the filesystem has no reflinks. After any error, the content of to
 // is undefined.
 func Clone(to, from Handle) error {
-	if c, ok := to.(Cloner); ok {
-		return c.CloneFrom(from)
+	if c, ok := unadapted(to).(Cloner); ok {
+		return c.CloneFrom(unadapted(from))
 	}
 	return ErrNotSupported
 }

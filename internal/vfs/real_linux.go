@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"os"
@@ -48,6 +49,9 @@ type realFS struct {
 	mu  sync.RWMutex
 	fd  int // the root; -1 once closed. Guarded by mu.
 	dev uint64
+
+	detect sync.Once // sets remote
+	remote bool
 }
 
 var _ FS = (*realFS)(nil)
@@ -263,14 +267,36 @@ func (r *realFS) Rename(from, to id.Path, m RenameMode) error {
 
 // renameIn renames from to to, given their open parent directories.
 func (r *realFS) renameIn(from id.Path, src openDir, to id.Path, dst openDir, m RenameMode) error {
-	err := retry(func() error { return unix.Renameat2(src.fd, from.Base(), dst.fd, to.Base(), renameFlags(m)) })
+	err := renameAt(src.fd, from, dst.fd, to, m)
 	if err == nil && m != Replace {
 		err = r.verifyRename(from, src, to, dst, m)
 	}
-	if err == unix.EINVAL && m != Replace && !from.Within(to) && !to.Within(from) {
+	if err == unix.EINVAL && m == Exchange && !from.Within(to) && !to.Within(from) {
 		err = withSentinel(ErrNotSupported, err) // The filesystem does not support the flag.
 	}
 	return pathError("rename", from, mountBusy(err))
+}
+
+// renameAt is renameat2. It emulates NoReplace on filesystems without rename flags.
+func renameAt(src int, from id.Path, dst int, to id.Path, m RenameMode) error {
+	err := retry(func() error { return unix.Renameat2(src, from.Base(), dst, to.Base(), renameFlags(m)) })
+	if m != NoReplace || err != unix.EINVAL && err != unix.EOPNOTSUPP {
+		return err
+	}
+	// A link never replaces anything. But the unlink could remove a file that the user has just saved,
+	// so this is safe only if the source is private.
+	if id.IsReserved(from.First()) && !id.IsReserved(to.First()) && unix.Linkat(src, from.Base(), dst, to.Base(), 0) == nil {
+		err := retry(func() error { return unix.Unlinkat(src, from.Base(), 0) })
+		// FUSE caches attributes by name, so it would report the new ctime only later.
+		_ = unix.Statx(dst, to.Base(), unix.AT_SYMLINK_NOFOLLOW|unix.AT_STATX_FORCE_SYNC, unix.STATX_BASIC_STATS, new(unix.Statx_t))
+		return err
+	}
+	return retry(func() error {
+		if err := unix.Fstatat(dst, to.Base(), new(unix.Stat_t), unix.AT_SYMLINK_NOFOLLOW); err != unix.ENOENT {
+			return cmp.Or[error](err, unix.EEXIST)
+		}
+		return unix.Renameat(src, from.Base(), dst, to.Base())
+	})
 }
 
 // verifyRename undoes a rename and returns ErrEscape if either parent directory has moved since
@@ -283,7 +309,7 @@ func (r *realFS) verifyRename(from id.Path, src openDir, to id.Path, dst openDir
 		return nil
 	}
 	// The reverse rename undoes both NoReplace and Exchange.
-	err := retry(func() error { return unix.Renameat2(dst.fd, to.Base(), src.fd, from.Base(), renameFlags(m)) })
+	err := renameAt(dst.fd, to, src.fd, from, m)
 	return withSentinel(ErrEscape, errors.Join(errors.New("parent directory was moved during the rename"), err))
 }
 
@@ -363,7 +389,7 @@ func (r *realFS) SyncDir(p id.Path) error {
 	}
 	defer r.unlockRoot()
 	if p == "" {
-		return pathError("syncdir", p, retry(func() error { return unix.Fsync(r.fd) }))
+		return pathError("syncdir", p, fsyncDir(r.fd))
 	}
 	fd, err := r.resolve(p, unix.O_RDONLY|unix.O_DIRECTORY)
 	if err == unix.EACCES { // An unreadable directory cannot be opened for fsync.
@@ -373,15 +399,29 @@ func (r *realFS) SyncDir(p id.Path) error {
 		return pathError("syncdir", p, err)
 	}
 	defer unix.Close(fd)
-	return pathError("syncdir", p, retry(func() error { return unix.Fsync(fd) }))
+	return pathError("syncdir", p, fsyncDir(fd))
+}
+
+// fsyncDir succeeds on filesystems that have no such operation, as some network mounts do.
+func fsyncDir(fd int) error {
+	err := retry(func() error { return unix.Fsync(fd) })
+	if err == unix.EINVAL || errors.Is(err, ErrNotSupported) {
+		return nil
+	}
+	return err
 }
 
 func (r *realFS) SyncAll() error {
+	partial := r.capabilities().NoSyncAll
 	if err := r.lockRoot("syncall", "", true); err != nil {
 		return err
 	}
 	defer r.unlockRoot()
-	return pathError("syncall", "", retry(func() error { return unix.Syncfs(r.fd) }))
+	err := retry(func() error { return unix.Syncfs(r.fd) })
+	if err == nil && partial {
+		err = fsyncDir(r.fd) // FUSE drivers for disks flush the whole device for this.
+	}
+	return pathError("syncall", "", err)
 }
 
 func (r *realFS) Space() (free, total uint64, err error) {

@@ -105,7 +105,8 @@ type RenameMode uint8
 const (
 	// Replace overwrites the target, as rename(2) does.
 	Replace RenameMode = iota
-	// NoReplace fails with fs.ErrExist if the target exists.
+	// NoReplace fails with fs.ErrExist if the target exists. If the filesystem cannot do that
+	// atomically, the target is checked immediately before the rename.
 	NoReplace
 	// Exchange atomically swaps the source and target, which must both exist.
 	Exchange
@@ -166,7 +167,7 @@ type FS interface {
 	OpenInode(p id.Path) (Inode, error)
 	// SyncDir makes the entries of the directory p durable.
 	SyncDir(p id.Path) error
-	// SyncAll makes everything on the root's filesystem durable (syncfs).
+	// SyncAll makes everything on the root's filesystem durable (syncfs). See Capabilities.NoSyncAll.
 	SyncAll() error
 	// Space returns the bytes available to unprivileged users and the total size of the
 	// filesystem.

@@ -132,7 +132,9 @@ const (
 	SpecialFileInWay   Code = "special_file_in_way"
 	IgnoredFilesInWay  Code = "ignored_files_in_way"
 	ExcludedFilesInWay Code = "excluded_files_in_way"
-	NameCollision      Code = "name_collision"      // Path
+	NameCollision      Code = "name_collision"   // Path
+	NameUnsupported    Code = "name_unsupported" // Detail
+	SymlinkUnsupported Code = "symlink_unsupported"
 	Rejected           Code = "rejected"            // Detail
 	IgnoreFileBlocked  Code = "ignore_file_blocked" // Path, Cause
 )

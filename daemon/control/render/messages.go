@@ -230,9 +230,11 @@ var messages = map[reason.Code]message{
 		text: "files excluded by this node's \"only\" setting are in the way",
 		hint: "move or delete them",
 	},
-	reason.NameCollision:     {text: "this filesystem cannot distinguish its name from {path}"},
-	reason.Rejected:          {text: "the cluster rejected the change: {detail}"},
-	reason.IgnoreFileBlocked: {text: "it is no longer tracked, but the ignore file {path} that covers it is blocked: {cause}"},
+	reason.NameCollision:      {text: "this filesystem cannot distinguish its name from {path}"},
+	reason.NameUnsupported:    {text: "this filesystem cannot store the name ({detail}); rename it on another node"},
+	reason.SymlinkUnsupported: {text: "this filesystem cannot store symlinks; exclude it here with the folder's `only` setting"},
+	reason.Rejected:           {text: "the cluster rejected the change: {detail}"},
+	reason.IgnoreFileBlocked:  {text: "it is no longer tracked, but the ignore file {path} that covers it is blocked: {cause}"},
 
 	reason.MassDelete: {
 		text: "{count} of {total} files were deleted at once, so the deletions are held for approval",

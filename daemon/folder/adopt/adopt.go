@@ -118,6 +118,7 @@ func Open(o Options) (*Adopter, error) {
 	if err != nil {
 		return nil, err
 	}
+	f = vfs.Adapt(f, ws.Capabilities())
 	v := ws.Machine.View()
 	return &Adopter{o: o, ws: ws, fs: f, view: v, remote: v.Entries(ws.ID), synced: ws.Local.Tree(ws.ID), claimed: map[entry.ID]bool{}}, nil
 }

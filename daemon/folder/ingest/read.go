@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -66,6 +67,7 @@ func (r *reader) run(ctx context.Context, round *Round) error {
 	if err := r.ws.Room(); err != nil {
 		return err
 	}
+	r.ws.AwaitTick(slices.MaxFunc(round.files, func(a, b *reading) int { return a.Settled.Compare(b.Settled) }).Settled)
 	f, err := r.ws.Open()
 	if err != nil {
 		return err

@@ -9,6 +9,7 @@ package integrity
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -132,6 +133,13 @@ func (c *Checker) report(ctx context.Context, f *file, o VerifyOptions) error {
 	finding := Finding{Path: f.path, Reason: "it is corrupt: its content changed without a write"}
 	if f.readErr != nil {
 		finding.Reason = fmt.Sprintf("it cannot be read: %v", f.readErr)
+	} else if c.ws.Capabilities().NoCTime {
+		finding.Reason = "it is corrupt, or was edited without changing its size and time; " +
+			"touch it to sync it, or replace it with `lockstep restore --force`"
+		if o.Repair {
+			finding.RepairErr = errors.New("a repair could undo an edit")
+		}
+		return o.Found(finding)
 	} else {
 		c.ws.Log.Error("a file is corrupt: its content changed without a write", "path", f.path, "was", f.Hash, "is", f.found)
 	}

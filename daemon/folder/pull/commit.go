@@ -178,6 +178,9 @@ func (p *Puller) record(tasks []*task) error {
 	var dropped []uint64
 	for _, t := range tasks {
 		if t.State == Done {
+			if p.ws.IsRacy(t.New.Stat) {
+				t.New.Stat.CTime, t.Rescan = 0, true
+			}
 			b.Update(p.ws.ID, t.Update)
 		}
 		switch file := t.Old.File; {

@@ -103,6 +103,7 @@ func (s sweeper) change(d materialize.DisplacedFile, value entry.Entry) (entry.C
 	remote, synced := view.Entries(s.ws.ID), s.ws.Local.Tree(s.ws.ID)
 	if head := remote.Head(d.WasVersion.ID); head.Kind == value.Kind {
 		c.ID, c.Base, c.Old, c.New.Location = head.ID, d.WasVersion.Version, d.Was.At(head.Location), head.Location
+		c.New.Attributes = reconcile.KeepUnstorable(s.ws.Capabilities(), c.New, c.Old)
 		return c, nil
 	}
 	c.ID, c.New.Name = newID(), d.Path.Base()

@@ -46,6 +46,17 @@ func missing(t *task) Result {
 	return failure(Missing, reason.IgnoreFileUnavailable)
 }
 
+// unstorable returns why the filesystem cannot hold the result of t, or nil if it can.
+func unstorable(c vfs.Capabilities, t *task) *reason.Reason {
+	if c.NoSymlinks && t.New.Kind == entry.Symlink && t.writes() {
+		return reason.New(reason.SymlinkUnsupported)
+	}
+	if err := c.CheckName(t.New.Name); err != nil && (t.New.Name != t.Old.Name || t.Old.Lost()) {
+		return &reason.Reason{Code: reason.NameUnsupported, Detail: err.Error()}
+	}
+	return nil
+}
+
 // resolveFailures examines the disk to give failed tasks their final results, and fails their dependents.
 func (j *Job) resolveFailures() error {
 	if !slices.ContainsFunc(j.tasks, func(t *task) bool { return t.State > Stale }) {

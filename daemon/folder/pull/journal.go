@@ -137,7 +137,11 @@ func findCompleted(f vfs.FS, tasks []*task, displaced []materialize.DisplacedFil
 	return done
 }
 
-func sameInode(a, b vfs.Stat) bool { return a.Kind == b.Kind && a.Ino == b.Ino && a.Ino != 0 }
+// sameInode compares sizes and times if the filesystem has no inode numbers.
+func sameInode(a, b vfs.Stat) bool {
+	return a.Kind == b.Kind && a.Kind != vfs.Absent && a.Ino == b.Ino &&
+		(a.Ino != 0 || a.Kind == vfs.Dir || a.Size == b.Size && a.MTime == b.MTime)
+}
 
 // recover reports whether t was carried out, given the stat of its path. It leaves a stat in the new
 // row that does not hide what the user may have done since.
@@ -155,7 +159,9 @@ func (t *task) recover(st vfs.Stat) bool {
 		} else {
 			t.New.Stat.CTime = 0
 		}
-		return sameInode(st, t.New.Stat)
+		// Without inode numbers, the old file can look like the new one.
+		mayBeOld := st.Ino == 0 && t.displaced == "" && sameInode(st, t.Old.Stat)
+		return sameInode(st, t.New.Stat) && !mayBeOld
 	}
 	// Attributes are set one at a time.
 	want, have := t.New.Attributes, reconcile.AttributesOf(st)

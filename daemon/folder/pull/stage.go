@@ -176,10 +176,12 @@ func (j *Job) checkDisk(f vfs.FS) {
 	dirs := vfs.NewDirCache(f)
 	defer dirs.Close()
 	for _, t := range filter(j.tasks, (*task).pending) {
-		expect := t.previous().Old.Stat
+		expect, refusal := t.previous().Old.Stat, unstorable(j.p.ws.Capabilities(), t)
 		switch err := t.Path.Check(); {
 		case err != nil && t.Kind != reconcile.Untrack:
 			t.fail(ioFailure(reason.WriteFailed, err))
+		case refusal != nil:
+			t.fail(Result{State: Blocked, Reason: refusal})
 		case !t.writes():
 		case expect.Kind != vfs.Absent || t.New.Size >= largeFile:
 			if st, err := workspace.Lstat(dirs, t.Path); err != nil {

@@ -36,7 +36,7 @@ func AdoptMovedRoot(ctx context.Context, ws *workspace.Workspace) error {
 	var missing, copied int
 	err = ws.Local.Below(ws.ID, "", func(p id.Path, r local.Row) error {
 		switch st, err := workspace.Lstat(f, p); {
-		case err != nil, st.Kind == r.Stat.Kind && st.Ino == r.Stat.Ino && st.Dev == r.Stat.Dev:
+		case err != nil, r.Lost() && st.Kind == vfs.Absent, st.Kind == r.Stat.Kind && st.Ino == r.Stat.Ino && st.Ino != 0 && st.Dev == r.Stat.Dev:
 			return nil // The scanner deals with it.
 		case reconcile.KindOf(st) != r.Kind:
 			missing++

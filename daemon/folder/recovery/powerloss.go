@@ -189,6 +189,9 @@ func (c *check) isNewer(s sighting, e entry.ID) bool {
 // changeTime prefers the ctime, because programs can set the mtime.
 func changeTime(st vfs.Stat) int64 { return cmp.Or(st.CTime, st.MTime.UnixNano()) }
 
+// heldKey identifies a held file by its inode number, or by its time if it has none.
+func heldKey(st vfs.Stat) uint64 { return cmp.Or(st.Ino, uint64(changeTime(st)+st.Size)) }
+
 // visitDir cannot rely on the ctime alone, because that also changes with a directory's contents.
 func (c *check) visitDir(s sighting, r local.Row) {
 	hadMode, wasHere := !c.isNewer(s, r.ID), changeTime(s.stat) <= c.latest
@@ -205,7 +208,7 @@ func (c *check) visitDir(s sighting, r local.Row) {
 func (c *check) visitFile(ctx context.Context, s sighting, r local.Row) error {
 	if c.isNewer(s, r.ID) {
 		if !s.stat.Same(r.Stat) && looksDamaged(ctx, c.ws, c.fs, s, r) {
-			c.held[s.stat.Ino] = changeTime(s.stat)
+			c.held[heldKey(s.stat)] = changeTime(s.stat)
 		}
 		if c.states[r.ID] != nil {
 			c.place(s, r, false)
@@ -228,7 +231,7 @@ func (c *check) visitFile(ctx context.Context, s sighting, r local.Row) error {
 	}
 	moved, err := moveToTorn(c.ws, c.fs, s.path, s.path, s.stat)
 	if !moved {
-		c.held[s.stat.Ino] = changeTime(s.stat)
+		c.held[heldKey(s.stat)] = changeTime(s.stat)
 	}
 	return err
 }

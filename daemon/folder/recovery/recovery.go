@@ -184,7 +184,7 @@ func fsync(f vfs.FS, rows *local.Tree, dirty local.Dirty) error {
 func (g *Guard) Hold(_ id.Path, st vfs.Stat) *reason.Reason {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	switch changed, held := g.state.Held[st.Ino]; {
+	switch changed, held := g.state.Held[heldKey(st)]; {
 	case !held || changed != changeTime(st):
 		return nil
 	case st.Size == 0:

@@ -41,7 +41,7 @@ type Workspace struct {
 	// second copy of content that is in the folder.
 	Room, RoomToPack func() error
 
-	foldsNames, fineClock atomic.Bool
+	capabilities atomic.Pointer[vfs.Capabilities]
 }
 
 // Do runs fn with exclusive access to the synced tree and the outbox, and returns its error. Syncing
@@ -55,13 +55,10 @@ func (w *Workspace) Open() (vfs.FS, error) {
 	if err != nil {
 		return nil, err
 	}
-	if w.FoldsNames() {
-		f = vfs.ExactNames(f)
-	}
 	if err := watcher.CheckOpened(f, w.ID); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return f, nil
+	return vfs.Adapt(f, w.Capabilities()), nil
 }
 
 // OpenFile opens a file for reading.
@@ -79,52 +76,60 @@ func (w *Workspace) CheckRoot() error {
 	return watcher.CheckRoot(func() (vfs.FS, error) { return w.OpenRoot(w.Root) }, w.ID)
 }
 
-// Probe tests how the filesystem compares names and stamps changes. If it cannot, names are taken as
-// exact and timestamps as coarse.
+// Probe measures the filesystem's capabilities. If the disk is full or read-only, they stay as they were.
 func (w *Workspace) Probe() {
-	f, err := w.Open()
+	f, err := w.OpenRoot(w.Root)
 	if err != nil {
 		return
 	}
 	defer f.Close()
 	tmp := id.Path(id.ReservedName).Join("tmp")
 	_ = f.Mkdir(tmp, 0o700)
-	folds, err := vfs.FoldsNames(f, tmp)
-	w.foldsNames.Store(folds && err == nil)
-	w.fineClock.Store(hasFineClock(f, tmp.Join("clock")))
+	if c, err := vfs.Probe(f, tmp.Join("probe")); err == nil {
+		w.SetCapabilities(c)
+	} else {
+		w.Log.Info("cannot test the filesystem; assuming that it has not changed", "error", err)
+	}
 }
 
-// hasFineClock reports whether successive writes get different ctimes, as they do since Linux 6.13.
-func hasFineClock(f vfs.FS, p id.Path) bool {
-	_ = f.Unlink(p)
-	h, err := f.Create(p, 0o600)
-	if err != nil {
-		return false
+// Capabilities describes the folder's filesystem. It does not change while the folder's loop runs.
+func (w *Workspace) Capabilities() vfs.Capabilities {
+	if c := w.capabilities.Load(); c != nil {
+		return *c
 	}
-	defer func() { _, _ = h.Close(), f.Unlink(p) }()
-	var last int64
-	for range 8 {
-		_, writeErr := h.WriteAt([]byte{1}, 0)
-		st, err := h.Stat()
-		if writeErr != nil || err != nil || st.CTime == last {
-			return false
-		}
-		last = st.CTime
-	}
-	return true
+	return vfs.Capabilities{}
 }
+
+// SetCapabilities sets the result of Capabilities.
+func (w *Workspace) SetCapabilities(c vfs.Capabilities) { w.capabilities.Store(&c) }
 
 // FoldsNames reports whether the filesystem ignores case or Unicode normalization.
-func (w *Workspace) FoldsNames() bool { return w.foldsNames.Load() }
+func (w *Workspace) FoldsNames() bool { return w.Capabilities().FoldsNames() }
 
 // coarseTick exceeds the lag of a kernel's coarse clock, which is two ticks at 100 Hz.
 const coarseTick = 24 * time.Millisecond
 
 // AwaitTimestamp waits until another write to a file would change its ctime. Call it before hashing.
 func (w *Workspace) AwaitTimestamp(st vfs.Stat) {
-	if !w.fineClock.Load() {
-		time.Sleep(min(coarseTick, coarseTick-time.Since(time.Unix(0, st.CTime))))
+	c, age := w.Capabilities(), time.Since(time.Unix(0, st.CTime))
+	// Without a real ctime, a time in the future was set by a program, and the next write replaces it.
+	if tick := coarseTick + c.Precision; !c.FineClock && age < tick && (!c.NoCTime || age > -tick) {
+		time.Sleep(tick - max(age, 0))
 	}
+}
+
+// AwaitTick is like AwaitTimestamp for all the stats that were taken by the given time. It waits only
+// if timestamps are coarse, and does not depend on a file server's clock.
+func (w *Workspace) AwaitTick(taken time.Time) {
+	if c := w.Capabilities(); c.CoarseTimes() {
+		time.Sleep(coarseTick + c.Precision - time.Since(taken))
+	}
+}
+
+// IsRacy reports whether a write at about this time could leave a file with the stat st. Such a file
+// must be read again. The margin allows for a slow install and for a file server's clock.
+func (w *Workspace) IsRacy(st vfs.Stat) bool {
+	return st.Kind == vfs.File && w.Capabilities().CoarseTimes() && time.Since(st.MTime.Time()).Abs() < 5*time.Minute
 }
 
 // DropFile forgets that a numbered file holds chunks. It does nothing if file is 0.

@@ -100,6 +100,16 @@ func checkNames(t *testing.T, f vfs.FS, p id.Path, want ...string) {
 	}
 }
 
+// hasMode reports whether st has the given mode, or the default one if f cannot store modes.
+func hasMode(f vfs.FS, st vfs.Stat, mode uint32) bool {
+	return st.Mode == vfs.CapabilitiesOf(f).Normalize(vfs.Stat{Kind: st.Kind, Mode: mode}).Mode
+}
+
+// hasMTime reports whether two times are equal within the precision of f.
+func hasMTime(f vfs.FS, got, want int64) bool {
+	return max(got-want, want-got) < max(1, int64(vfs.CapabilitiesOf(f).Precision))
+}
+
 // symlinkOrSkip creates a symlink, or skips the test if that is not permitted.
 func symlinkOrSkip(t *testing.T, f vfs.FS, target string, p id.Path) {
 	t.Helper()
@@ -199,7 +209,7 @@ func testHandles(t *testing.T, f vfs.FS) {
 	}
 	must(t, h.Chmod(0o751))
 	must(t, r.SetMTime(filetime.Unix(0, 1234567890123456700)))
-	if s := stat(t, f, "f"); s.Mode != 0o751 || s.MTime.UnixNano() != 1234567890123456700 {
+	if s := stat(t, f, "f"); !hasMode(f, s, 0o751) || !hasMTime(f, s.MTime.UnixNano(), 1234567890123456700) {
 		t.Errorf("after chmod and setmtime: %+v", s)
 	}
 	must(t, f.Unlink("f")) // Open handles remain usable.
@@ -501,7 +511,7 @@ func testAttributes(t *testing.T, f vfs.FS) {
 				ns = want
 			}
 			must(t, f.SetMTime(p, filetime.Unix(0, ns)))
-			if got := stat(t, f, p).MTime.UnixNano(); got != want {
+			if got := stat(t, f, p).MTime.UnixNano(); !hasMTime(f, got, want) {
 				t.Errorf("mtime of %s: %d, want %d", p, got, want)
 			}
 		}
@@ -516,8 +526,8 @@ func testAttributes(t *testing.T, f vfs.FS) {
 				continue // Some systems only let root set the sticky bit on files.
 			}
 			must(t, f.Chmod(p, mode))
-			if got := stat(t, f, p).Mode; got != mode {
-				t.Errorf("mode of %s: %o, want %o", p, got, mode)
+			if got := stat(t, f, p); !hasMode(f, got, mode) {
+				t.Errorf("mode of %s: %o, want %o", p, got.Mode, mode)
 			}
 		}
 		must(t, f.Chmod(p, before.Mode))

@@ -1,0 +1,258 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/testutil"
+	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/internal/vfs/vfstest"
+)
+
+// filesystem is a real filesystem that tests can mount.
+type filesystem struct {
+	name string
+	// format and mount are shell commands. $1 is a loop device, or a directory if format is empty.
+	// $2 is the mount point.
+	format, mount string
+	// lacks has the limitations that the probe must find.
+	lacks limitations
+}
+
+type limitations struct{ permissions, symlinks, inodes, fineTimes, names, exchange bool }
+
+var filesystems = []filesystem{
+	{"ext4", "mkfs.ext4 -q $1", "mount $1 $2", limitations{}},
+	{"xfs", "mkfs.xfs -q $1", "mount $1 $2", limitations{}},
+	{"btrfs", "mkfs.btrfs -q $1", "mount $1 $2", limitations{}},
+	{"tmpfs", "", "mount -t tmpfs tmpfs $2", limitations{}},
+	{"exfat", "mkfs.exfat $1", "mount.exfat-fuse $1 $2",
+		limitations{permissions: true, symlinks: true, inodes: true, fineTimes: true, names: true, exchange: true}},
+	{"ntfs", "mkfs.ntfs -Q $1", "ntfs-3g $1 $2", limitations{permissions: true, exchange: true}},
+	{"bindfs", "", "bindfs --chmod-deny $1 $2", limitations{permissions: true, exchange: true}},
+	{"sshfs", "", "sshfs -o ssh_command=$PWD/testdata/local-sftp localhost:$1 $2", limitations{inodes: true, fineTimes: true, exchange: true}},
+}
+
+// volume is an instance of a filesystem.
+type volume struct {
+	filesystem
+	source, dir string
+}
+
+// create mounts a new volume, or skips the test if this machine cannot.
+func (f filesystem) create(t *testing.T) *volume {
+	t.Helper()
+	requireRoot(t)
+	v := &volume{f, t.TempDir(), t.TempDir()}
+	run := func(script string) string {
+		out, err := v.shell(script).CombinedOutput()
+		if err != nil {
+			t.Skipf("cannot mount %s: %s: %v: %s", f.name, script, err, out)
+		}
+		return strings.TrimSpace(string(out))
+	}
+	if f.format != "" {
+		v.source = run("truncate -s 320M $1/image && losetup --find --show $1/image")
+		t.Cleanup(func() { mustRun(t, "losetup", "-d", v.source) })
+		run(f.format)
+	}
+	run(f.mount)
+	t.Cleanup(func() { syscall.Unmount(v.dir, syscall.MNT_DETACH) })
+	return v
+}
+
+func (v *volume) shell(script string) *exec.Cmd {
+	return exec.Command("sh", "-c", script, "sh", v.source, v.dir)
+}
+
+// replug unmounts the volume until n has noticed, and mounts it again.
+func (v *volume) replug(t *testing.T, ctx context.Context, n *harness.Node) {
+	t.Helper()
+	must(t, harness.Until(ctx, "the unmount", func() error { return syscall.Unmount(v.dir, 0) }))
+	waitHalted(t, ctx, n)
+	must(t, harness.Until(ctx, "the mount", func() error { return v.shell(v.mount).Run() }))
+	must(t, harness.Until(ctx, "the folder to resume", func() error {
+		f, err := n.Folder(ctx, folderName)
+		if err == nil && f.State == "halted" {
+			err = fmt.Errorf("halted: %s", f.Error)
+		}
+		return err
+	}))
+}
+
+func TestFilesystemConformance(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	for _, f := range filesystems {
+		t.Run(f.name, func(t *testing.T) {
+			v := f.create(t)
+			root, err := vfs.OpenReal(v.dir)
+			must(t, err)
+			defer root.Close()
+			c, err := vfs.Probe(root, "probe")
+			must(t, err)
+			if got := (limitations{c.NoPermissions, c.NoSymlinks, c.NoInodes, c.CoarseTimes(), c.RestrictsCharacters, c.NoExchange}); got != f.lacks {
+				t.Errorf("the probe found %+v, want the limitations %+v", c, f.lacks)
+			}
+			vfstest.Run(t, func(t *testing.T) vfs.FS {
+				dir, err := os.MkdirTemp(v.dir, "")
+				must(t, err)
+				sub, err := vfs.OpenReal(dir)
+				must(t, err)
+				return vfs.Adapt(sub, c)
+			})
+		})
+	}
+}
+
+func TestLimitedFilesystems(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	for _, f := range filesystems {
+		if f.lacks == (limitations{}) {
+			continue
+		}
+		t.Run(f.name, func(t *testing.T) {
+			t.Parallel()
+			p := &diskPair{t: t, ctx: testContext(t, 3*time.Minute), volume: f.create(t)}
+			for _, step := range []func(){p.join, p.receive, p.send, p.remount, p.restore, p.revert, p.refuse} {
+				step()
+			}
+		})
+	}
+}
+
+// diskPair is node a on an ordinary disk, and node b on a volume.
+type diskPair struct {
+	*volume
+	t    *testing.T
+	ctx  context.Context
+	a, b *harness.Node
+}
+
+// sh runs a script in a node's folder.
+func (p *diskPair) sh(n *harness.Node, script string) {
+	p.t.Helper()
+	mustRun(p.t, "sh", "-exc", `cd "$0"; `+script, n.Tree)
+}
+
+// sync waits for both nodes, compares their files, and returns the head revision.
+func (p *diskPair) sync() uint64 {
+	p.t.Helper()
+	for _, n := range []*harness.Node{p.a, p.b} {
+		lockstep(p.t, p.ctx, n, 0, "wait", folderName, "--all", "--timeout", "60s")
+	}
+	p.sh(p.a, "diff -r -x .lockstep . "+p.b.Tree)
+	if list := conflicts(p.t, p.ctx, p.a); len(list) > 0 {
+		p.t.Fatalf("conflicts: %+v", list)
+	}
+	return p.head()
+}
+
+func (p *diskPair) head() uint64 {
+	f, err := p.a.Folder(p.ctx, folderName)
+	must(p.t, err)
+	return f.HeadRevision
+}
+
+// checkSilent checks that b proposes nothing because of an action.
+func (p *diskPair) checkSilent(action func()) {
+	p.t.Helper()
+	before := p.head()
+	if action(); p.sync() != before {
+		p.t.Fatalf("revisions after %d:\n%s", before, lockstep(p.t, p.ctx, p.a, 0, "log", folderName).Stdout)
+	}
+}
+
+func (p *diskPair) join() {
+	c := newCluster(p.t)
+	for _, name := range []string{"a", "b"} {
+		_, err := c.Add(p.ctx, name)
+		must(p.t, err)
+	}
+	p.a, p.b = c.Nodes[0], c.Nodes[1]
+	p.b.Tree = filepath.Join(p.dir, "folder")
+	must(p.t, os.Mkdir(p.b.Tree, 0o755))
+	for _, n := range c.Nodes {
+		p.sh(n, "mkdir keys empty1 empty2; echo secret >keys/key")
+	}
+	p.sh(p.a, `chmod 700 keys; chmod 600 keys/key; mkdir music; echo program >tool; chmod 755 tool
+		for f in music/song letter old readme ancient; do echo $f >$f; done; touch -d 1971-01-01 ancient`)
+	addFolder(p.t, p.ctx, p.a)
+	p.checkSilent(func() { addFolder(p.t, p.ctx, p.b) })
+}
+
+func (p *diskPair) receive() {
+	p.sh(p.a, "echo draft1 >letter; rm old; mv music songs; mv readme README; chmod 750 tool")
+	lockstep(p.t, p.ctx, p.a, 0, "wait", folderName)
+	p.checkSilent(func() {})
+}
+
+func (p *diskPair) send() {
+	// The edit of the letter keeps its size and time, as a second write within one tick does.
+	p.sh(p.b, `echo edited >keys/key; umask 022; mkdir new; echo new >new/file
+		time=$(stat -c %y letter); echo draft2 1<>letter; touch -d "$time" letter`)
+	p.sync()
+	p.sh(p.b, "mv keys private; mv tool program")
+	p.sync()
+	p.sh(p.a, `test "$(stat -c %a private private/key program new new/file | xargs)" = "700 600 750 755 644"`)
+}
+
+func (p *diskPair) remount() {
+	p.checkSilent(func() { p.replug(p.t, p.ctx, p.b) })
+}
+
+func (p *diskPair) restore() {
+	to := filepath.Join(p.dir, "restored")
+	lockstep(p.t, p.ctx, p.b, 0, "restore", folderName+":", "--to", to)
+	p.sh(p.a, "diff -r -x .lockstep . "+to)
+	first := versions(p.t, p.ctx, p.a, "letter")
+	lockstep(p.t, p.ctx, p.b, 0, "restore", fmt.Sprintf("%s:letter@%d", folderName, first[len(first)-1].Revision), "--to", p.b.Tree, "--force")
+	p.sync()
+	p.sh(p.a, "grep letter letter")
+}
+
+func (p *diskPair) revert() {
+	p.checkSilent(func() {
+		lockstep(p.t, p.ctx, p.b, 0, "folder", "set", folderName, "mode=receive")
+		p.sh(p.b, "echo mistake >ancient; rm program")
+		lockstep(p.t, p.ctx, p.b, 0, "folder", "revert", folderName)
+	})
+	p.sh(p.b, "grep mistake .lockstep/reverted/*/ancient")
+	lockstep(p.t, p.ctx, p.b, 0, "folder", "set", folderName, "mode=both")
+}
+
+// refuse checks that what b cannot store is reported, and neither deleted nor in the way of other files.
+func (p *diskPair) refuse() {
+	p.sh(p.a, "mkdir odd; echo 1 >odd/plain; echo 2 >'odd/why?'; ln -s plain odd/link")
+	if !p.lacks.symlinks {
+		p.sync()
+		return
+	}
+	must(p.t, harness.Until(p.ctx, "blocked paths", func() error {
+		f, err := p.b.Folder(p.ctx, folderName)
+		if text := fmt.Sprint(f.Blocked); err != nil || !strings.Contains(text, "store symlinks") || !strings.Contains(text, "store the name") {
+			return fmt.Errorf("blocked: %s, error: %v", text, err)
+		}
+		return nil
+	}))
+	lockstep(p.t, p.ctx, p.b, 1, "status", "--check")
+	doctor, err := p.b.Run(p.ctx, "doctor")
+	must(p.t, err)
+	restore := lockstep(p.t, p.ctx, p.b, 1, "restore", folderName+":odd", "--to", filepath.Join(p.dir, "odd"))
+	for _, out := range []string{doctor.Stdout, restore.Stdout + restore.Stderr} {
+		if !strings.Contains(out, "cannot store symlinks") {
+			p.t.Errorf("the output does not mention symlinks:\n%s", out)
+		}
+	}
+	lockstep(p.t, p.ctx, p.b, 0, "folder", "set", folderName, "only=*,!link,!why*")
+	lockstep(p.t, p.ctx, p.b, 0, "wait", folderName, "--all")
+	p.sh(p.b, "test -f odd/plain")
+	p.sh(p.a, "test -L odd/link; test -f 'odd/why?'")
+}

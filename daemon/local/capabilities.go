@@ -1,0 +1,24 @@
+package local
+
+import (
+	"encoding/json"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+)
+
+// Capabilities returns the value with which the stats in a folder's rows were normalized. It is zero
+// if none was stored.
+func (d *DB) Capabilities(f id.Folder) (c vfs.Capabilities, err error) {
+	v, ok, err := d.kv.Get(folderKey(keyFilesystem, f))
+	if ok && err == nil {
+		err = json.Unmarshal(v, &c)
+	}
+	return c, err
+}
+
+// SetCapabilities stores the result of Capabilities.
+func (b *Batch) SetCapabilities(f id.Folder, c vfs.Capabilities) {
+	v, _ := json.Marshal(c) // It has only booleans and integers.
+	b.b.Set(folderKey(keyFilesystem, f), v)
+}
