@@ -918,6 +918,12 @@ components:
           format: int64
           minimum: 0
           type: integer
+        transactions:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         unprotected_bytes:
           format: int64
           type: integer

@@ -45,6 +45,15 @@ type CommitCmd struct {
 	Acked id.Sequence
 }
 
+// Edits returns the changes of cmd that are already in its author's synced tree. If there are any and
+// cmd is refused, the author must propose it again.
+func Edits(cmd Command) []entry.Change {
+	if commit, ok := cmd.(CommitCmd); ok && commit.Origin != OriginTransaction {
+		return commit.Changes
+	}
+	return nil
+}
+
 // RollbackCmd creates a revision that restores Path to its state at revision Target. An empty
 // Path means the whole folder. The command is refused unless TargetHash is the prefix of
 // Target's hash. Entries get their old IDs back, except those that now live outside Path.

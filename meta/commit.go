@@ -52,9 +52,9 @@ func (t *txn) runCommit(e logEntry, header Commit, do func(*commit) error) (Outc
 		return refused("a folder command must be proposed in that folder's lane"), nil
 	case !ok || f.Removed:
 		return refused("unknown or removed folder"), nil
-	case len(header.Message) > maxMessage:
-		return refused("commit message exceeds %d bytes", maxMessage), nil
-	case header.Origin < OriginEdit || header.Origin > OriginForget:
+	case len(header.Message) > MaxMessage:
+		return refused("commit message exceeds %d bytes", MaxMessage), nil
+	case header.Origin < OriginEdit || header.Origin > OriginTransaction:
 		return refused("unknown origin %d", header.Origin), nil
 	}
 	s, err := reader{t}.state(f.ID)
@@ -75,6 +75,20 @@ func (t *txn) runCommit(e logEntry, header Commit, do func(*commit) error) (Outc
 		return refused("%v", err), cmp.Or(t.flush(), dropUnfinished(t.db, f.ID))
 	}
 	return out, err
+}
+
+// ReasonStale refuses a transaction that does not fit the head.
+const ReasonStale = "an entry of the transaction has changed"
+
+func (cmd CommitCmd) apply(c *commit) error {
+	if cmd.Origin != OriginTransaction {
+		return c.merge(cmd.Changes)
+	}
+	err := c.transact(cmd.Changes)
+	if errors.Is(err, rules.ErrStale) {
+		return refusalError(ReasonStale)
+	}
+	return err
 }
 
 // merge applies a node's changes under the conflict rules.

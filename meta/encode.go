@@ -16,7 +16,7 @@ import (
 const MaxChanges = 20000
 
 // MaxChangeBytes is the total ChangeSize that is certain to fit in one commit.
-const MaxChangeBytes = MaxCommand - 2*maxMessage
+const MaxChangeBytes = MaxCommand - 2*MaxMessage
 
 // ChangeSize returns the encoded size of c in bytes.
 func ChangeSize(c entry.Change) int { return len(history.AppendChange(make([]byte, 0, 512), &c)) }

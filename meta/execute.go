@@ -7,8 +7,8 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
-// maxMessage is the maximum length of a commit message in bytes.
-const maxMessage = 16 << 10
+// MaxMessage is the maximum length of a commit message in bytes.
+const MaxMessage = 16 << 10
 
 // maxReason is the maximum length of a refusal reason in characters. Reasons may quote
 // untrusted input.
@@ -26,7 +26,7 @@ func (t *txn) execute(e logEntry, c Command, lane *rowLane) (Outcome, error) {
 		if err := t.trimOutcomes(e.env, lane, c.Acked); err != nil {
 			return Outcome{}, err
 		}
-		return t.runCommit(e, Commit{Folder: c.Folder, Origin: c.Origin, Message: c.Message}, func(x *commit) error { return x.merge(c.Changes) })
+		return t.runCommit(e, Commit{Folder: c.Folder, Origin: c.Origin, Message: c.Message}, c.apply)
 	case RollbackCmd:
 		return t.runCommit(e, Commit{Folder: c.Folder, Origin: OriginRollback, Message: c.Message, Target: c.Target}, c.apply)
 	case ResolveCmd:

@@ -81,6 +81,8 @@ const (
 	OriginImport   Origin = 5
 	// OriginForget marks a commit whose deletes untrack paths without removing any files.
 	OriginForget Origin = 6
+	// OriginTransaction marks a commit that is applied exactly, or refused with ReasonStale.
+	OriginTransaction Origin = 7
 )
 
 // String returns the name used by `lockstep log --json`.
@@ -96,6 +98,8 @@ func (o Origin) String() string {
 		return "merge"
 	case OriginImport:
 		return "import"
+	case OriginTransaction:
+		return "transaction"
 	case OriginForget:
 		return "forget"
 	}

@@ -80,6 +80,8 @@ func (s *Server) routes() {
 	})
 	s.mux.HandleFunc("POST /v1/folder/add", unary(s, s.svc.FolderAdd))
 	s.mux.HandleFunc("POST /v1/folder/rm", unary(s, s.svc.FolderRemove))
+	s.mux.HandleFunc("POST /v1/transaction/begin", unary(s, s.svc.BeginTransaction))
+	s.mux.HandleFunc("POST /v1/transaction/end", unary(s, s.svc.EndTransaction))
 	s.mux.HandleFunc("POST /v1/folder/forget", unary(s, s.svc.FolderForget))
 	s.mux.HandleFunc("POST /v1/folder/set", unary(s, s.svc.FolderSet))
 	s.mux.HandleFunc("POST /v1/folder/pause", unary(s, s.svc.FolderPause))

@@ -43,6 +43,11 @@ type FolderService interface {
 	FolderRemove(ctx context.Context, r FolderRemoveRequest) (FolderRemoveResult, error)
 	// FolderForget stops tracking a path without deleting it on any node.
 	FolderForget(ctx context.Context, r FolderForgetRequest) (FolderForgetResult, error)
+	// BeginTransaction brings a path up to date and suspends its syncing. It needs a quorum. The
+	// result only names the path.
+	BeginTransaction(ctx context.Context, r TransactionRequest) (TransactionResult, error)
+	// EndTransaction returns a transaction's outcome. An error means that the outcome is unknown.
+	EndTransaction(ctx context.Context, r TransactionRequest) (TransactionResult, error)
 	// FolderSet changes settings and returns all of them. The changes within each scope are
 	// atomic.
 	FolderSet(ctx context.Context, r FolderSetRequest) (FolderSettings, error)

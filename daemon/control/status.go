@@ -177,6 +177,8 @@ type FolderStatus struct {
 	LocalOnly []BlockedPath `json:"kept"`
 	// Skipped counts remote changes that are not applied because the node is send-only.
 	Skipped int `json:"not_brought"`
+	// Transactions lists the paths of the open transactions for display. Each counts as a local change.
+	Transactions []string `json:"transactions,omitempty"`
 	// Unwatched counts the directory trees that cannot be watched and are scanned periodically
 	// instead.
 	Unwatched int `json:"unwatched,omitempty"`

@@ -72,7 +72,7 @@ func (l *reasonList) addTimeLeft(bytes, rate int64) {
 
 func activity(f FolderStatus, c ClusterStatus, now time.Time) (out reasonList) {
 	// Changes that wait for the user are reported by conditions.
-	changes := f.LocalChanges - f.heldDeletions() - len(f.LocalOnly)
+	changes := f.LocalChanges - f.heldDeletions() - len(f.LocalOnly) - len(f.Transactions)
 	switch {
 	case f.State == StatePaused:
 		out.add(reason.Reason{Code: reason.Paused, Folder: f.Name})
@@ -93,6 +93,7 @@ func activity(f FolderStatus, c ClusterStatus, now time.Time) (out reasonList) {
 		out.addCount(reason.Ingesting, f.Name, changes)
 	case changes > 0:
 		out.addCount(reason.Ingesting, f.Name, changes)
+	case len(f.Transactions) > 0: // See conditions.
 	case f.AppliedRevision < f.HeadRevision:
 		out.add(reason.Reason{Code: reason.Applying, Revision: f.HeadRevision})
 	case c.Stale:
@@ -131,6 +132,9 @@ func offlineNode(name string, lastSeen *time.Time, now time.Time) reason.Reason 
 
 // conditions returns what the user should know regardless of the folder's activity.
 func conditions(f FolderStatus) (out reasonList) {
+	for _, p := range f.Transactions {
+		out.add(reason.Reason{Code: reason.TransactionOpen, Path: p})
+	}
 	out.addCount(reason.DeletionsHeld, f.Name, f.heldDeletions())
 	out.addCount(f.localOnlyCode(), f.Name, len(f.LocalOnly))
 	out.addCount(reason.RemoteChangesSkipped, f.Name, f.Skipped)

@@ -148,11 +148,14 @@ type Engine struct {
 	replicator *content.Replicator
 	checker    *integrity.Checker
 
+	transactions *Transactions
+
 	// These belong to the loop. Use them through do.
 	policy   reconcile.Policy
 	outbox   *outbox.Outbox
 	ingester *ingest.Ingester
 	pulls    *schedule.Queue
+	reserved reconcile.Subtrees // replaced, never modified
 }
 
 // New returns an engine. It does no I/O.
@@ -166,6 +169,7 @@ func New(o Options) *Engine {
 		opts: o, ws: ws, board: newBoard(o), requests: make(chan request),
 		policy: o.policy(), outbox: outbox.New(ws, o.Lane), pulls: schedule.New(),
 	}
+	e.transactions = &Transactions{e: e, opened: make(chan *transaction)}
 	e.recovery = recovery.NewGuard(ws)
 	e.puller = pull.New(pull.Options{
 		Workspace: ws, Peers: o.Peers, Share: o.Share, Only: o.Only, ReceiveOnly: e.policy.ReceiveOnly,
@@ -223,6 +227,11 @@ func (e *Engine) run(ctx context.Context) error {
 	if e.opts.Paused {
 		components = append(components, e.serveWhilePaused)
 	} else {
+		open, err := e.transactions.load()
+		if err != nil {
+			return err
+		}
+		components = append(components, func(ctx context.Context) error { return e.transactions.run(ctx, open) })
 		l := newLoop(e)
 		if err := e.start(ctx, l); err != nil {
 			return err

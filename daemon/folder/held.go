@@ -150,7 +150,7 @@ func (r *Reverted) revert(ws *workspace.Workspace, paths []id.Path, dryRun bool)
 			untrack = append(untrack, p)
 		case st.Kind != vfs.Dir || row.Kind != entry.Dir:
 			untrack, aside = append(untrack, p), append(aside, p)
-		case !dryRun:
+		case !dryRun && st.Mode != row.Stat.Mode:
 			err = f.ChmodSame(p, st, row.Stat.Mode)
 		}
 		if err := cmp.Or(err, tree.Err()); err != nil {

@@ -114,6 +114,7 @@ func (l *loop) withTrees(fn func(trees) error) error {
 	t.State = reconcile.State{
 		Synced: t.synced, Remote: t.remote, Queued: l.outbox.Queued, NewID: l.newID,
 		Now: time.Now().UnixNano(), Limit: meta.MaxChanges, Policy: l.policy, Capabilities: l.ws.Capabilities(),
+		Reserved: l.reserved,
 	}
 	return cmp.Or(fn(t), t.err())
 }
@@ -388,7 +389,7 @@ func (l *loop) publish() {
 	}
 	l.board.update(func(s *snapshot) {
 		s.phase, s.applied, s.local, s.pulls = StateScanning, applied, local, pulls
-		s.queued, s.rejected, s.authors = l.outbox.Len(), rejected, l.authors
+		s.queued, s.rejected, s.authors, s.reserved = l.outbox.Len(), rejected, l.authors, l.reserved
 	})
 	for p, wasNew := range before.pulls.NewIgnoreFiles {
 		if wasNew && !pulls.NewIgnoreFiles[p] {

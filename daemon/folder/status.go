@@ -41,6 +41,7 @@ type snapshot struct {
 	queued     int
 	rejected   []Blocked
 	authors    []id.Node
+	reserved   []id.Path
 	// changed is closed when there is a newer snapshot.
 	changed chan struct{}
 }
@@ -156,6 +157,8 @@ type Info struct {
 	Kept []Blocked
 	// Held describes the deletions that await approval, if there are any.
 	Held *local.Held
+	// Transactions has the paths of the open transactions. Each counts as one local change.
+	Transactions []id.Path
 	// Left counts the remote changes that Kept and Held are in the way of. Skipped counts those that
 	// a send-only node does not apply.
 	Left, Skipped int
@@ -189,6 +192,10 @@ func (e *Engine) Info() (Info, error) {
 		if work, _ := e.puller.Progress(p.Path); work.Pulled == 0 { // Otherwise a retry is succeeding.
 			info.Waiting = append(info.Waiting, Blocked{p.Path, p.Reason})
 		}
+	}
+	info.Transactions, info.LocalChanges = s.reserved, info.LocalChanges+len(s.reserved)
+	for _, p := range s.reserved {
+		info.Waiting = append(info.Waiting, Blocked{p, reason.New(reason.InTransaction)})
 	}
 	slices.SortFunc(info.Waiting, byPath)
 	return info, err

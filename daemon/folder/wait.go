@@ -185,8 +185,14 @@ func (e *Engine) Flush(ctx context.Context) error {
 	return err
 }
 
-// Wait calls Flush and then WaitFor with the head, which it returns.
+// Wait lets open transactions end, and calls Flush and then WaitFor with the head, which it returns.
 func (e *Engine) Wait(ctx context.Context) (id.Revision, error) {
+	if err := e.running(ctx); err != nil {
+		return 0, err
+	}
+	if err := e.until(ctx, func(s snapshot) (bool, error) { return len(s.reserved) == 0, nil }); err != nil {
+		return 0, err
+	}
 	if err := e.Flush(ctx); err != nil {
 		return 0, err
 	}

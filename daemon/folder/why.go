@@ -180,6 +180,8 @@ func (e *Engine) compareWithDisk(p id.Path, head meta.Entry) (Step, *reason.Reas
 		return Unknown, nil, nil
 	case !tracked && !committed && e.watch.Ignores(f, p, st):
 		return Ignored, e.ruleOf(p, st.Kind), nil
+	case slices.ContainsFunc(e.board.get().reserved, p.Within):
+		return Settling, reason.New(reason.InTransaction), nil
 	case !row.Stat.Same(st):
 		return Settling, nil, nil
 	case meta.Flatten(row.Entry) == head && !row.Lost():

@@ -25,7 +25,8 @@ const (
 	keyUndo     = 'U'
 	keyCorrupt  = 'D'
 
-	keyFilesystem = 'V'
+	keyFilesystem  = 'V'
+	keyTransaction = 'T'
 )
 
 func folderKey(kind byte, f id.Folder) []byte {

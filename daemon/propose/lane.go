@@ -313,6 +313,5 @@ func (l *Lane) isInvalid(s id.Sequence, body meta.Body) bool {
 
 func hasChanges(body meta.Body) bool {
 	cmd, _ := body.Command() // What cannot be decoded is not a commit.
-	commit, _ := cmd.(meta.CommitCmd)
-	return len(commit.Changes) > 0
+	return len(meta.Edits(cmd)) > 0
 }

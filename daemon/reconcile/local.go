@@ -34,6 +34,9 @@ type LocalPlan struct {
 // stands for its whole subtree. The caller must rescan a directory whose location or inode changes.
 // If holdDelete returns true for the root of a missing tree, that tree is not deleted.
 func PlanLocal(s State, local Local, paths []id.Path, holdDelete func(id.Path) bool) LocalPlan {
+	if s.Within != "" || len(s.Reserved) > 0 {
+		s.Synced = confined{s.Synced, SyncedPaths(s.Synced), s.isOffLimits}
+	}
 	p := &localPlanner{
 		State: s, local: local, matcher: newMatcher(s.Synced, local, paths),
 		byPath: make(map[id.Path]*site, len(paths)), byID: make(map[entry.ID]*site),
@@ -58,6 +61,21 @@ func PlanLocal(s State, local Local, paths []id.Path, holdDelete func(id.Path) b
 		p.emit(at)
 	}
 	return p.plan
+}
+
+// confined keeps the records that are off limits from being taken for the sources of moves.
+type confined struct {
+	Synced
+	paths       Paths
+	isOffLimits func(id.Path) bool
+}
+
+// ByInode implements Synced.
+func (c confined) ByInode(ino uint64) Record {
+	if r := c.Synced.ByInode(ino); r.Exists() && !c.isOffLimits(c.paths.Of(r.Location)) {
+		return r
+	}
+	return Record{}
 }
 
 type localPlanner struct {
@@ -112,6 +130,10 @@ func (p *localPlanner) examine(path id.Path) *site {
 	location := entry.Location{Parent: parent.new.ID, Name: path.Base()}
 	if parent.old.Exists() {
 		at.occupant = p.Synced.At(location)
+	}
+	if p.isOffLimits(path) { // It counts as unchanged.
+		at.old, at.new, at.occupant = at.occupant, at.occupant, Record{}
+		return at
 	}
 	if st.Kind == vfs.Absent || !p.includes(path, KindOf(st)) {
 		return at

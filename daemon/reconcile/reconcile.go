@@ -16,6 +16,7 @@ package reconcile
 
 import (
 	"iter"
+	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -87,7 +88,7 @@ const (
 	QueuedAll            // a create, move or delete
 )
 
-// State is the input that both directions share. All fields are required.
+// State is the input that both directions share. The fields up to Limit are required.
 type State struct {
 	Synced Synced
 	Remote Remote
@@ -100,7 +101,24 @@ type State struct {
 	Limit int
 	// Capabilities describes the disk. Stats must be normalized with it.
 	Capabilities vfs.Capabilities
+	// Reserved subtrees belong to transactions, so plans leave them alone. Within confines PlanLocal to
+	// one subtree. A local move across either boundary is a deletion and a new entry.
+	Reserved Subtrees
+	Within   id.Path
 	Policy
+}
+
+func (s State) isOffLimits(p id.Path) bool { return !p.Within(s.Within) || s.Reserved.Contains(p) }
+
+// Subtrees is a set of paths, each with everything below it.
+type Subtrees []id.Path
+
+// Contains reports whether p is in one of the subtrees.
+func (s Subtrees) Contains(p id.Path) bool { return slices.ContainsFunc(s, p.Within) }
+
+// Overlaps reports whether p is in or above one of the subtrees.
+func (s Subtrees) Overlaps(p id.Path) bool {
+	return slices.ContainsFunc(s, func(root id.Path) bool { return p.Within(root) || root.Within(p) })
 }
 
 // Policy says what a node syncs. The zero Policy syncs everything in both directions.
@@ -139,6 +157,7 @@ const (
 	Undecided  // a queued change must be committed first
 	Dependency // another entry must change first
 	SendOnly
+	Reserved // see State.Reserved
 )
 
 // KindOf returns the kind of entry for a stat, or 0 if it is absent or a special file.

@@ -305,8 +305,11 @@ func (p *remotePlanner) movingAncestor(locations ...entry.Location) (entry.ID, b
 	return entry.Root, false
 }
 
-// add appends op, unless an earlier move changes one of its paths.
+// add appends op, unless one of its paths is reserved or is changed by an earlier move.
 func (p *remotePlanner) add(op Op) outcome {
+	if p.Reserved.Contains(op.Path) || op.Kind == Move && p.Reserved.Overlaps(op.From) {
+		return p.wait(op.ID(), Reserved)
+	}
 	if dir, ok := p.movingAncestor(op.Old.Location, op.New.Location); ok {
 		return p.waitFor(op.ID(), dir, waiting)
 	}

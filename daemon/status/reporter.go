@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -161,6 +162,9 @@ func (r *Reporter) folderStatus(v *meta.View, f id.Folder, e *folder.Engine, has
 	_, st.Storing, _ = e.Replicator().Status() // the engine logs the error
 	if time.Since(watch.LastOverflow) < noticePeriod {
 		st.EventsLost, st.Rescanning = watch.LastOverflow, watch.RescanPending
+	}
+	for _, p := range info.Transactions {
+		st.Transactions = append(st.Transactions, path.Clean(string(p)))
 	}
 	if h := info.Held; h != nil {
 		st.Held = []control.Held{{Cause: folder.HeldReason(*h).InFolder(rec.Name), Deletes: h.Deletes, Since: h.Since}}

@@ -219,6 +219,16 @@ func (f *Fake) Rollback(_ context.Context, r control.RollbackRequest, emit func(
 	return f.OnRollback(r, emit)
 }
 
+// BeginTransaction implements control.Service.
+func (f *Fake) BeginTransaction(context.Context, control.TransactionRequest) (control.TransactionResult, error) {
+	return control.TransactionResult{}, errUnset
+}
+
+// EndTransaction implements control.Service.
+func (f *Fake) EndTransaction(context.Context, control.TransactionRequest) (control.TransactionResult, error) {
+	return control.TransactionResult{}, errUnset
+}
+
 // FolderForget implements control.Service.
 func (f *Fake) FolderForget(_ context.Context, r control.FolderForgetRequest) (control.FolderForgetResult, error) {
 	if f.OnFolderForget == nil {

@@ -9,6 +9,7 @@ const (
 	OutOfSync       Code = "out_of_sync" // Revision, Count (nodes in sync), Total
 	AwaitingLog     Code = "awaiting_log"
 	Scanning        Code = "scanning"
+	TransactionOpen Code = "transaction_open" // Path
 	Ingesting       Code = "ingesting"        // Count
 	Receiving       Code = "receiving"        // Count
 	Applying        Code = "applying"         // Revision
@@ -154,6 +155,7 @@ const (
 
 // Causes of a delay that normally ends without action from the user.
 const (
+	InTransaction           Code = "in_transaction"
 	AwaitingCommit          Code = "awaiting_commit"
 	AwaitingPull            Code = "awaiting_pull"
 	ChangedDuringPull       Code = "changed_during_pull"

@@ -12,13 +12,14 @@ type message struct {
 }
 
 var messages = map[reason.Code]message{
-	reason.InSync:       {text: "in sync at revision {revision} on {count} of {total} nodes"},
-	reason.InSyncAlone:  {text: "in sync at revision {revision} on this node only"},
-	reason.AllCommitted: {text: "all local changes are committed"},
-	reason.Propagating:  {text: "revision {revision} has reached {count} of {total} nodes"},
-	reason.OutOfSync:    {text: "out of sync at revision {revision}"},
-	reason.AwaitingLog:  {text: "checking the cluster for newer revisions"},
-	reason.Scanning:     {text: "scanning for local changes"},
+	reason.InSync:          {text: "in sync at revision {revision} on {count} of {total} nodes"},
+	reason.InSyncAlone:     {text: "in sync at revision {revision} on this node only"},
+	reason.AllCommitted:    {text: "all local changes are committed"},
+	reason.Propagating:     {text: "revision {revision} has reached {count} of {total} nodes"},
+	reason.OutOfSync:       {text: "out of sync at revision {revision}"},
+	reason.AwaitingLog:     {text: "checking the cluster for newer revisions"},
+	reason.Scanning:        {text: "scanning for local changes"},
+	reason.TransactionOpen: {text: "a transaction is open on {path}"},
 	reason.Ingesting: {
 		text: "processing {count} local changes",
 		one:  "processing 1 local change",
@@ -270,6 +271,7 @@ var messages = map[reason.Code]message{
 		hint: "save it again, commit it as it is with `lockstep folder allow {folder}`, or restore the committed version with `lockstep folder revert {folder}`",
 	},
 
+	reason.InTransaction:           {text: "it is part of an open transaction"},
 	reason.AwaitingCommit:          {text: "a local change is waiting to be committed"},
 	reason.AwaitingPull:            {text: "it is about to be updated"},
 	reason.ChangedDuringPull:       {text: "it was changed locally during the update"},

@@ -25,6 +25,11 @@ type disk struct {
 	errs       map[id.Path]error
 }
 
+// newDisk returns a disk whose dirs the caller must close.
+func newDisk(in *Ingester, f vfs.FS) *disk {
+	return &disk{in, f, vfs.NewDirCache(f), map[id.Path]vfs.Stat{}, map[id.Path]bool{}, map[id.Path]error{}}
+}
+
 func (d *disk) reading(p id.Path) *reading {
 	if it := d.in.items[p]; it != nil && it.state != inRound && it.reading != nil && it.reading.err == nil {
 		return it.reading

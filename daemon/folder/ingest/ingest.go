@@ -47,7 +47,7 @@ type Verdict struct {
 	Message string
 }
 
-// Ingester holds the local changes that are not queued yet. Only Progress is safe for concurrent use.
+// Ingester holds the local changes that are not queued yet. Only Progress and Subtree are safe for concurrent use.
 type Ingester struct {
 	ws     *workspace.Workspace
 	watch  *watcher.Watcher
@@ -57,6 +57,7 @@ type Ingester struct {
 
 	// items has every path. active omits those that are parked.
 	items, active map[id.Path]*item
+	reserved      reconcile.Subtrees
 	// unstable says since when each large file has changed whenever it was read.
 	unstable map[id.Path]time.Time
 	// batch is the number of the newest batch. ack acknowledges it, and is nil once it has.
@@ -125,7 +126,7 @@ func (in *Ingester) Add(b watcher.Batch) {
 		default:
 			in.drop(old)
 		}
-		if d.Blocked == "" {
+		if d.Blocked == "" && !in.reserved.Contains(d.Path) {
 			in.admit(&item{Dirty: d, batch: in.batch, position: i})
 		}
 	}

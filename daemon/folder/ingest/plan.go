@@ -59,7 +59,7 @@ func (in *Ingester) Plan(s reconcile.State, treeErr func() error, installing map
 	}
 	defer f.Close()
 	p := &pass{in: in, start: time.Now(), watcher: in.watch.Status(), recheck: isDue(in.recheckAt)}
-	p.disk = &disk{in, f, vfs.NewDirCache(f), map[id.Path]vfs.Stat{}, map[id.Path]bool{}, map[id.Path]error{}}
+	p.disk = newDisk(in, f)
 	defer p.disk.dirs.Close()
 
 	paths := p.choosePaths()

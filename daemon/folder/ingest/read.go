@@ -35,6 +35,8 @@ type Round struct {
 	files []*reading
 	large bool
 	err   error
+	// packAll stores even large files before their commit.
+	packAll bool
 	// release ends the lease that protects the chunks from garbage collection. users counts the
 	// readings that still need it.
 	release func()
@@ -159,7 +161,7 @@ func (r *reader) store(ctx context.Context, h vfs.Handle, file *reading) error {
 	var flush errgroup.Group
 	switch {
 	case size < chunks.LocateBytes:
-	case file.Overdue && file.Tries > 0:
+	case file.Overdue && file.Tries > 0, file.round.packAll:
 		source = r.ws.WhileRoom(source)
 	default:
 		file.file = r.ws.Local.NewFile()

@@ -96,9 +96,9 @@ func (o *Outbox) stored(fn func(id.Sequence, id.Digest, meta.Command) error) err
 }
 
 func (o *Outbox) track(p *proposal, cmd meta.Command) {
-	commit, _ := cmd.(meta.CommitCmd)
-	p.changes = make([]Change, len(commit.Changes))
-	for i, c := range commit.Changes {
+	edits := meta.Edits(cmd)
+	p.changes = make([]Change, len(edits))
+	for i, c := range edits {
 		q := o.entries[c.ID]
 		if q.any = p; c.Old.Location != c.New.Location {
 			q.location = p

@@ -53,6 +53,20 @@ func (q *Queue) StartAt(head id.Revision) { q.head, q.recheckAll = head, false }
 // Changed tells the queue that the user has changed an entry, which may end a wait.
 func (q *Queue) Changed(e entry.ID) { q.wake(e) }
 
+// ResumeReserved plans the entries in reserved subtrees again.
+func (q *Queue) ResumeReserved() {
+	for _, it := range q.stuck {
+		if it.wait.Reason == reconcile.Reserved {
+			q.resume(it)
+		}
+	}
+}
+
+// HasCompared reports whether the queue has all differences up to a revision.
+func (q *Queue) HasCompared(revision id.Revision) bool {
+	return q.head >= revision && !q.recheckAll && len(q.recheck) == 0
+}
+
 // Head returns the revision of the last Update.
 func (q *Queue) Head() id.Revision { return q.head }
 

@@ -93,7 +93,19 @@ func (q *Queue) Within(dir id.Path, obstacle Obstacle) iter.Seq[Pending] {
 	}
 }
 
+// Affecting returns a pending entry whose old or new path is at, below or above p.
+func (q *Queue) Affecting(p id.Path, synced reconcile.Synced, obstacle Obstacle) (Pending, bool) {
+	subtree, paths := reconcile.Subtrees{p}, reconcile.SyncedPaths(synced)
+	for _, it := range q.items {
+		if r := synced.Get(it.id); subtree.Overlaps(it.path()) || r.Exists() && subtree.Overlaps(paths.Of(r.Location)) {
+			return q.explain(it, obstacle), true
+		}
+	}
+	return Pending{}, false
+}
+
 var (
+	inTransaction  = reason.New(reason.InTransaction)
 	awaitingPull   = reason.New(reason.AwaitingPull)
 	awaitingCommit = reason.New(reason.AwaitingCommit)
 	sendOnly       = reason.New(reason.SendOnly)
@@ -115,6 +127,8 @@ func (q *Queue) explain(it *item, obstacle Obstacle) Pending {
 		p.Class, p.Reason = Skipped, sendOnly
 	case root.wait.Reason == reconcile.Undecided:
 		p.Class, p.Reason = Undecided, awaitingCommit
+	case root.wait.Reason == reconcile.Reserved:
+		p.Class, p.Reason = Undecided, inTransaction
 	case root.result.Reason != nil:
 		if p.Class = failureClasses[root.result.State]; p.Class == InProgress {
 			class, cause := obstacle(root.path())

@@ -15,6 +15,7 @@ const origins = {
   resolve: "Conflict resolved",
   merge: "Automatic merge",
   import: "Import",
+  transaction: "Transaction",
   forget: "Stopped tracking",
 };
 

@@ -1,0 +1,131 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/internal/lockfile"
+)
+
+func newCommitCommand(a *app) *cobra.Command {
+	var r control.TransactionRequest
+	cmd := &cobra.Command{
+		Use:   "commit PATH -m MESSAGE -- COMMAND...",
+		Short: "Run a command and commit its changes as one revision",
+		Long: `Bring PATH up to date, run COMMAND in the current directory, and commit all that
+changed under PATH as one revision. PATH does not sync in the meantime.
+
+If COMMAND fails, or another node changed one of the same entries first, nothing
+is published and the exit code is 1. PATH then returns to the latest revision,
+and the discarded files move to .lockstep/reverted in the folder.
+
+Without a quorum, COMMAND is not run and the exit code is 4. It is also 4 if the
+quorum or the daemon is lost during the commit, whose outcome is then unknown.`,
+		Example: `  lockstep commit ~/site -m "Rebuild the site" -- make -C ~/site`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case cmd.ArgsLenAtDash() != 1 || len(args) < 2:
+				return errors.New("give one PATH, then -- and the command to run")
+			case r.Message == "":
+				return errors.New("give a message with -m")
+			case r.Timeout <= 0:
+				return errors.New("the timeout must be positive")
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runCommit(cmd.Context(), a, r, args[0], args[1:])
+		},
+	}
+	cmd.Flags().StringVarP(&r.Message, "message", "m", "", "describe the revision with `TEXT`")
+	cmd.Flags().DurationVar(&r.Timeout, "timeout", time.Minute, "wait up to `TIME` before and after COMMAND")
+	return cmd
+}
+
+func runCommit(ctx context.Context, a *app, r control.TransactionRequest, path string, command []string) error {
+	svc, target, err := a.serviceAndTarget(path)
+	if err != nil {
+		return err
+	}
+	home, err := a.home()
+	if err != nil {
+		return err
+	}
+	if _, err := svc.Folders(ctx); err != nil { // Without a daemon, the home may not exist.
+		return err
+	}
+	child := exec.CommandContext(ctx, command[0], command[1:]...)
+	child.Cancel = func() error { return terminate(child.Process) }
+	if child.Stdin, child.Stdout, child.Stderr = os.Stdin, os.Stdout, os.Stderr; a.json {
+		child.Stdout = os.Stderr
+	}
+	lock, err := lockfile.Create(home, control.TransactionLockPattern, child)
+	if err != nil {
+		return fmt.Errorf("create the transaction's lock file: %w", err)
+	}
+	defer lockfile.RemoveIfUnlocked(lock.Name())
+	defer lock.Close()
+
+	r.Target, r.Lock = target, control.RawPath(lock.Name())
+	res, err := svc.BeginTransaction(ctx, r)
+	if err != nil {
+		return err
+	}
+	if failure := child.Run(); failure != nil {
+		_ = lock.Close()
+		return abortTransaction(context.WithoutCancel(ctx), a, svc, r, res, failure)
+	}
+	r.Commit = true
+	switch res, err = svc.EndTransaction(ctx, r); {
+	case control.CodeOf(err) == control.CodeNotRunning:
+		return control.Errorf(control.CodeNotRunning, "commit %s: the daemon has stopped, so nothing was published", target).
+			WithHint("start it before you edit these files, because it then moves the changes to .lockstep/reverted")
+	case err != nil:
+		return control.Errorf(control.CodeTimeout, "commit %s: the outcome is unknown: %s", target, err.Error()).
+			WithHint("it will be committed or discarded as a whole; run `lockstep wait`, then look for it in `lockstep log`")
+	}
+	return reportTransaction(a, target, res, describeDiscard(res))
+}
+
+// abortTransaction reports what became of a transaction whose command failed. Its lock must be closed.
+func abortTransaction(ctx context.Context, a *app, svc control.Service, r control.TransactionRequest, res control.TransactionResult, failure error) error {
+	if !lockfile.RemoveIfUnlocked(string(r.Lock)) {
+		fmt.Fprintf(a.Err, "waiting for the command's background processes, which have %s open\n", printable(string(r.Lock)))
+	}
+	consequence := "the daemon moves the changes to .lockstep/reverted once all of the command's processes have exited"
+	if ended, err := svc.EndTransaction(ctx, r); err == nil {
+		res, consequence = ended, describeDiscard(ended)
+	}
+	res.Error = fmt.Sprintf("the command failed (%v)", failure)
+	return reportTransaction(a, r.Target, res, consequence)
+}
+
+func describeDiscard(res control.TransactionResult) string {
+	if res.Where == "" {
+		return "the path returns to the latest revision"
+	}
+	return "the path returns to the latest revision, and the discarded files are in " + printable(res.Where)
+}
+
+// reportTransaction prints a result. If that is a failure, it returns an error that ends with consequence.
+func reportTransaction(a *app, target control.Target, res control.TransactionResult, consequence string) (err error) {
+	switch {
+	case a.json:
+		err = printJSON(a.Out, res)
+	case res.Revision != 0:
+		_, err = fmt.Fprintf(a.Out, "committed %s to %s as revision %d\n", plural(uint64(res.Changes), "change", "changes"), res.Folder, res.Revision)
+	case res.Committed:
+		_, err = fmt.Fprintln(a.Out, "nothing changed, so there is no new revision")
+	}
+	if res.Committed {
+		return err
+	}
+	return control.Errorf(control.CodeFailed, "commit %s: %s", target, res.Error).WithHint("nothing was published; %s", consequence)
+}

@@ -1,0 +1,47 @@
+package control
+
+import (
+	"context"
+	"time"
+)
+
+// TransactionLockPattern matches the names of the lock files that identify transactions.
+const TransactionLockPattern = "transaction-*.lock"
+
+// TransactionRequest describes a transaction. Each of its steps takes the same request.
+type TransactionRequest struct {
+	Target  Target `json:"target"`
+	Message string `json:"message"`
+	// Lock is the absolute path of a file from lockfile.Create. The transaction is discarded when the lock ends.
+	Lock RawPath `json:"lock"`
+	// Timeout limits the wait to begin, and the wait for the outcome.
+	Timeout time.Duration `json:"timeout"`
+	// Commit makes EndTransaction commit. Otherwise it waits for the transaction to be discarded.
+	Commit bool `json:"commit"`
+}
+
+// TransactionResult is the outcome of a transaction.
+type TransactionResult struct {
+	Folder  string `json:"folder"`
+	Path    string `json:"path"`
+	PathB64 string `json:"path_b64,omitempty"`
+	// Committed is true on success. Revision is 0 unless the transaction changed something.
+	Committed bool   `json:"committed"`
+	Revision  uint64 `json:"revision"`
+	Changes   int    `json:"changes"`
+	// Error says why nothing was published. Conflict is true if another node was first.
+	Error    string `json:"error,omitempty"`
+	Conflict bool   `json:"conflict"`
+	// Where is the absolute path of the directory that has the discarded files, if there are any.
+	Where string `json:"where,omitempty"`
+}
+
+// BeginTransaction implements Service.
+func (c *Client) BeginTransaction(ctx context.Context, r TransactionRequest) (v TransactionResult, err error) {
+	return v, c.call(ctx, "POST", "/v1/transaction/begin", r, &v, r.Timeout+c.Timeout)
+}
+
+// EndTransaction implements Service.
+func (c *Client) EndTransaction(ctx context.Context, r TransactionRequest) (v TransactionResult, err error) {
+	return v, c.call(ctx, "POST", "/v1/transaction/end", r, &v, r.Timeout+storeTimeout)
+}

@@ -1,0 +1,191 @@
+package ingest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/watcher"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
+)
+
+// Reserve replaces the set of subtrees whose changes are not ingested. The caller must rescan those
+// that it releases.
+func (in *Ingester) Reserve(subtrees reconcile.Subtrees) {
+	in.reserved = subtrees
+	for p, it := range in.items {
+		if subtrees.Contains(p) {
+			in.drop(it)
+		}
+	}
+}
+
+// Subtree compares a reserved subtree with the synced tree all at once, without relying on events.
+// It records nothing, and may be used beside its Ingester.
+type Subtree struct {
+	in     *Ingester // a private one, which holds the readings
+	root   id.Path
+	policy reconcile.Policy
+}
+
+// Subtree returns the subtree at root.
+func (in *Ingester) Subtree(root id.Path, policy reconcile.Policy) Subtree {
+	return Subtree{New(in.ws, in.watch, nil, in.opts), root, policy}
+}
+
+// Changed lists the paths that may differ from their records, parents first. That includes all
+// directories. unreadable is the first error that made it skip a path.
+func (s Subtree) Changed() (paths []id.Path, unreadable, err error) {
+	f, err := s.in.ws.Open()
+	if err != nil {
+		return nil, nil, err
+	}
+	defer f.Close()
+	w := walk{Subtree: s, fs: f, tree: s.in.ws.Local.Tree(s.in.ws.ID)}
+	if s.root == "" {
+		w.directory("", entry.Root)
+	} else {
+		w.visit(s.root)
+	}
+	return w.paths, w.unreadable, cmp.Or(w.tree.Err(), watcher.CheckOpened(f, s.in.ws.ID))
+}
+
+// walk is one call of Changed.
+type walk struct {
+	Subtree
+	fs         vfs.FS
+	tree       *local.Tree
+	paths      []id.Path
+	unreadable error
+}
+
+func (w *walk) visit(p id.Path) {
+	st, err := workspace.Lstat(w.fs, p)
+	switch row := w.tree.Lookup(p); {
+	case errors.Is(err, vfs.ErrMount), st.Kind == vfs.Other:
+	case err != nil:
+		w.unreadable = cmp.Or(w.unreadable, err)
+	case !row.Exists() && (w.in.watch.Ignores(w.fs, p, st) || w.policy.Includes != nil && !w.policy.Includes(p, st.Kind == vfs.Dir)):
+	case st.Kind == vfs.Dir:
+		var sources []entry.ID
+		for _, r := range []local.Row{row, w.tree.ByInode(st.Ino)} {
+			if r.Kind == entry.Dir {
+				sources = append(sources, r.ID)
+			}
+		}
+		w.paths = append(w.paths, p)
+		w.directory(p, slices.Compact(sources)...)
+	case !row.Exists() || !row.Stat.Same(st):
+		w.paths = append(w.paths, p)
+	}
+}
+
+// directory visits the names in p, and those in the synced directories that p may derive from.
+func (w *walk) directory(p id.Path, sources ...entry.ID) {
+	names, err := w.fs.ReadDir(p)
+	if err != nil {
+		w.unreadable = cmp.Or(w.unreadable, err)
+		return
+	}
+	for _, dir := range sources {
+		for child := range w.tree.Children(dir) {
+			names = append(names, child.Name)
+		}
+	}
+	if slices.Sort(names); slices.Contains(names, ignore.Name) {
+		w.in.watch.Refresh(w.fs, p.Join(ignore.Name))
+	}
+	for _, name := range slices.Compact(names) {
+		if child := p.Join(name); child.Check() == nil {
+			w.visit(child)
+		}
+	}
+}
+
+// Plan gives a subtree that is still changing this many attempts, with a pause between them.
+const planAttempts, planPause = 10, 250 * time.Millisecond
+
+// Plan stores the changed files durably, and returns a complete plan of at most limit changes. The
+// caller must hold a lease on the chunk store.
+func (s Subtree) Plan(ctx context.Context, limit int) (reconcile.LocalPlan, error) {
+	for attempt := 1; ; attempt++ {
+		plan, unread, err := s.plan(limit)
+		switch {
+		case err != nil || len(plan.Waiting) == 0:
+			return plan, err
+		case slices.Contains(slices.Collect(maps.Values(plan.Waiting)), reconcile.PlanFull):
+			return plan, fmt.Errorf("a transaction can change at most %d entries", limit)
+		case attempt == planAttempts:
+			return plan, fmt.Errorf("another program keeps changing %q", string(slices.Max(slices.Collect(maps.Keys(plan.Waiting)))))
+		}
+		if err := s.read(ctx, unread); err != nil {
+			return plan, err
+		}
+		if attempt > 1 {
+			time.Sleep(planPause)
+		}
+	}
+}
+
+// plan plans with the files that have been read, and returns those that it still needs.
+func (s Subtree) plan(limit int) (plan reconcile.LocalPlan, unread []watcher.Dirty, err error) {
+	paths, unreadable, err := s.Changed()
+	if err := cmp.Or(err, unreadable); err != nil {
+		return plan, nil, err
+	}
+	f, err := s.in.ws.Open()
+	if err != nil {
+		return plan, nil, err
+	}
+	defer f.Close()
+	d, synced := newDisk(s.in, f), s.in.ws.Local.Tree(s.in.ws.ID)
+	defer d.dirs.Close()
+	plan = reconcile.PlanLocal(reconcile.State{
+		Synced: synced, Remote: emptyHead{}, NewID: workspace.NewIDs(), Now: time.Now().UnixNano(),
+		Limit: limit, Policy: s.policy, Within: s.root,
+	}, d, paths, func(id.Path) bool { return false })
+	for _, p := range paths {
+		if st := d.Stat(p); st.Kind == vfs.File && plan.Waiting[p] == reconcile.Unread {
+			unread = append(unread, watcher.Dirty{Path: p, Stat: st})
+		}
+		err = cmp.Or(err, d.errs[p])
+	}
+	return plan, unread, cmp.Or(synced.Err(), err)
+}
+
+// emptyHead keeps a new entry from adopting an identical one that another node has committed meanwhile.
+type emptyHead struct{ reconcile.Remote }
+
+// Child implements reconcile.Remote.
+func (emptyHead) Child(entry.Location) (entry.ID, bool) { return entry.ID{}, false }
+
+func (s Subtree) read(ctx context.Context, files []watcher.Dirty) error {
+	round := &Round{packAll: true}
+	for _, d := range files {
+		r := &reading{Dirty: d, round: round}
+		s.in.items[d.Path], round.files = &item{Dirty: d, state: delayed, reading: r}, append(round.files, r)
+	}
+	for len(round.files) > 0 {
+		if err := s.in.reader.run(ctx, round); err != nil {
+			return err
+		}
+		for _, r := range round.files {
+			if r.err != nil && !errors.Is(r.err, chunks.ErrChanged) {
+				return fmt.Errorf("read %q: %w", string(r.Path), r.err)
+			}
+		}
+		round.files = slices.DeleteFunc(round.files, func(r *reading) bool { return r.attempted })
+	}
+	return nil
+}

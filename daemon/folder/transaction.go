@@ -1,0 +1,335 @@
+package folder
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
+	"github.com/lockstep-sync/lockstep/daemon/folder/schedule"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/lockfile"
+	"github.com/lockstep-sync/lockstep/meta"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// Transactions runs a folder's explicit transactions. It is safe for concurrent use.
+//
+// A transaction durably reserves a subtree, which then syncs in neither direction. Its changes are
+// proposed as one commit, and reach the synced tree only once that is accepted. In every other case,
+// including a crash, whatever differs from the synced tree is set aside and the head is installed.
+//
+// A transaction is named by a lock file that its processes inherit. It is not discarded while the lock
+// is held, because their later writes would sync as ordinary edits.
+type Transactions struct {
+	e      *Engine
+	opened chan *transaction
+	byLock sync.Map // includes those that ended within the last minute
+}
+
+type transaction struct {
+	lock string
+	path id.Path
+	// commit takes the commit message. submitted is closed once only the cluster's answer is missing.
+	commit    chan string
+	submitted chan struct{}
+	// done is closed when result is set.
+	done   chan struct{}
+	result TransactionResult
+}
+
+// TransactionResult is the outcome of a transaction.
+type TransactionResult struct {
+	// Failure says why nothing was published, and is nil if the transaction was committed.
+	Failure error
+	// Revision is 0 unless Changes entries were committed.
+	Revision id.Revision
+	Changes  int
+	// Where is the directory that has the discarded files, if any. It is relative to the root.
+	Where string
+}
+
+var (
+	// ErrStale means that another node changed one of a transaction's entries first.
+	ErrStale = errors.New("another node changed the same entries first")
+	// ErrAbandoned means that a transaction's processes ended without committing it.
+	ErrAbandoned = errors.New("the transaction was abandoned")
+)
+
+// Transactions returns the folder's transactions.
+func (e *Engine) Transactions() *Transactions { return e.transactions }
+
+// load reserves the subtrees of an earlier run's transactions. It must precede the first plan.
+func (ts *Transactions) load() (open []*transaction, err error) {
+	paths, err := ts.e.ws.Local.Transactions(ts.e.ws.ID)
+	for lock, p := range paths {
+		open = append(open, ts.reserve(lock, p))
+	}
+	return open, err
+}
+
+// reserve runs on the loop.
+func (ts *Transactions) reserve(lock string, p id.Path) *transaction {
+	tx := &transaction{lock: lock, path: p, commit: make(chan string, 1), submitted: make(chan struct{}), done: make(chan struct{})}
+	ts.byLock.Store(lock, tx)
+	ts.e.reserved = append(slices.Clone(ts.e.reserved), p)
+	ts.e.ingester.Reserve(ts.e.reserved)
+	return tx
+}
+
+// run supervises the given transactions and all later ones until ctx is done.
+func (ts *Transactions) run(ctx context.Context, open []*transaction) error {
+	g, ctx := errgroup.WithContext(ctx)
+	for _, tx := range open {
+		g.Go(func() error { return ts.supervise(ctx, tx) })
+	}
+	for {
+		select {
+		case tx := <-ts.opened:
+			g.Go(func() error { return ts.supervise(ctx, tx) })
+		case <-ctx.Done():
+			return g.Wait()
+		}
+	}
+}
+
+// Begin commits earlier local changes, waits until p matches the head and overlaps no other
+// transaction, and reserves it. lock must come from lockfile.Create. It returns a *BlockedError if p
+// cannot be brought up to date.
+func (ts *Transactions) Begin(ctx context.Context, lock string, p id.Path) error {
+	e := ts.e
+	if e.opts.Mode != ModeBoth {
+		return fmt.Errorf("the folder is %s-only on this node", e.opts.Mode)
+	}
+	if err := cmp.Or(e.Flush(ctx), e.Stopped()); err != nil {
+		return err
+	}
+	if x, _, _, err := e.Why(p); err != nil {
+		return err
+	} else if x.Step == Ignored {
+		return fmt.Errorf("it is not synced: %s", render.Message(x.Reason))
+	}
+	var tx *transaction
+	err := ts.whenInstalled(ctx, p, func() error {
+		if !ts.hasParent(p) {
+			return errors.New("its parent is not a synced directory")
+		}
+		if err := e.ws.Local.OpenTransaction(e.ws.ID, lock, p); err != nil {
+			return err
+		}
+		tx = ts.reserve(lock, p)
+		return nil
+	})
+	if err == nil {
+		select {
+		case ts.opened <- tx:
+		case <-e.board.stopped: // The next engine loads it.
+		}
+	}
+	return err
+}
+
+func (ts *Transactions) hasParent(p id.Path) bool {
+	return p.Dir() == "" || ts.e.ws.Local.Tree(ts.e.ws.ID).Lookup(p.Dir()).Kind == entry.Dir
+}
+
+// whenInstalled runs fn on the loop as soon as p is not reserved and has nothing left to pull.
+func (ts *Transactions) whenInstalled(ctx context.Context, p id.Path, fn func() error) error {
+	head, _, err := ts.e.Progress()
+	for pause := time.Millisecond; err == nil; pause = min(2*pause, time.Second/4) {
+		var awaited *Blocked
+		err = ts.e.do(ctx, func() (err error) {
+			if awaited, err = ts.awaited(p, head.Revision); awaited != nil || err != nil {
+				return err
+			}
+			return fn()
+		})
+		if awaited == nil {
+			break
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return fmt.Errorf("%q is not ready: %s: %w", cmp.Or(string(awaited.Path), "."), render.Message(awaited.Reason), context.Cause(ctx))
+		}
+	}
+	return err
+}
+
+// awaited returns a path that whenInstalled has to wait for, or nil. It runs on the loop.
+func (ts *Transactions) awaited(p id.Path, revision id.Revision) (*Blocked, error) {
+	e := ts.e
+	if e.reserved.Overlaps(p) {
+		return &Blocked{p, reason.New(reason.InTransaction)}, nil
+	}
+	if !e.pulls.HasCompared(revision) {
+		return &Blocked{p, reason.New(reason.AwaitingPull)}, nil
+	}
+	synced := e.ws.Local.Tree(e.ws.ID)
+	switch pending, ok := e.pulls.Affecting(p, synced, obstacles(e.ingester.Status())); {
+	case !ok:
+		return nil, synced.Err()
+	case pending.Class >= schedule.NoSpace:
+		return nil, blockedError([]Blocked{{pending.Path, pending.Reason}})
+	default:
+		return &Blocked{pending.Path, pending.Reason}, nil
+	}
+}
+
+// Commit proposes a transaction's changes. It waits for as long as it takes to store them, and then up
+// to patience for the outcome. After an error, the transaction still ends by itself, in either way.
+func (ts *Transactions) Commit(ctx context.Context, lock, message string, patience time.Duration) (TransactionResult, error) {
+	tx, err := ts.find(ctx, lock)
+	if err != nil {
+		return TransactionResult{Failure: err}, nil
+	}
+	select {
+	case tx.commit <- message:
+	default:
+	}
+	select {
+	case <-tx.submitted:
+	case <-tx.done:
+	case <-ts.e.board.stopped:
+	case <-ctx.Done():
+	}
+	return ts.Result(ctx, lock, patience)
+}
+
+// Result waits up to patience for a transaction to end and for its subtree to match the head.
+func (ts *Transactions) Result(ctx context.Context, lock string, patience time.Duration) (TransactionResult, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	tx, err := ts.find(ctx, lock)
+	if err != nil {
+		return TransactionResult{}, err
+	}
+	select {
+	case <-tx.done:
+	case <-ts.e.board.stopped:
+		return TransactionResult{}, cmp.Or(ts.e.board.get().err, errStopped)
+	case <-ctx.Done():
+		return TransactionResult{}, context.Cause(ctx)
+	}
+	if tx.result.Failure != nil {
+		_ = ts.whenInstalled(ctx, tx.path, func() error { return nil }) // The status shows what remains.
+	}
+	return tx.result, nil
+}
+
+func (ts *Transactions) find(ctx context.Context, lock string) (*transaction, error) {
+	if err := ts.e.running(ctx); err != nil {
+		return nil, err
+	}
+	if tx, ok := ts.byLock.Load(lock); ok {
+		return tx.(*transaction), nil
+	}
+	return nil, errors.New("the transaction is no longer open")
+}
+
+// supervise ends a transaction. An error halts the folder, and leaves the subtree reserved.
+func (ts *Transactions) supervise(ctx context.Context, tx *transaction) (err error) {
+	const pollInterval = 100 * time.Millisecond
+	for ended := false; !ended; {
+		select {
+		case message := <-tx.commit:
+			ended, err = true, ts.propose(ctx, tx, message)
+		case <-time.After(pollInterval):
+			if ended = lockfile.RemoveIfUnlocked(tx.lock); ended {
+				tx.result.Failure = ErrAbandoned
+			}
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	if err == nil && tx.result.Failure != nil {
+		err = ts.discard(ctx, tx)
+	}
+	if err == nil {
+		err = ts.release(ctx, tx)
+	}
+	if err != nil && ts.e.board.get().ended == nil {
+		return fmt.Errorf("end the transaction on %q: %w", string(tx.path), err)
+	}
+	return nil
+}
+
+// propose commits a transaction's changes, or sets its Failure.
+func (ts *Transactions) propose(ctx context.Context, tx *transaction, message string) error {
+	e := ts.e
+	defer e.ws.Chunks.Lease()()
+	plan, err := e.ingester.Subtree(tx.path, e.policy).Plan(ctx, meta.MaxChanges)
+	if tx.result.Failure = err; !ts.hasParent(tx.path) {
+		tx.result.Failure = errors.New("its parent directory was moved or deleted")
+	}
+	if tx.result.Failure != nil {
+		return ctx.Err()
+	}
+	if len(plan.Changes) > 0 {
+		close(tx.submitted)
+		out, err := e.Submit(ctx, meta.CommitCmd{Folder: e.ws.ID, Origin: meta.OriginTransaction, Message: message, Changes: plan.Changes})
+		switch {
+		case err != nil:
+			return err
+		case out.Reason == meta.ReasonStale:
+			tx.result.Failure = ErrStale
+			return nil
+		case out.Kind == meta.Refused:
+			tx.result.Failure = fmt.Errorf("the cluster refused the commit: %s", out.Reason)
+			return nil
+		}
+		tx.result.Revision, tx.result.Changes = out.Revision, len(plan.Changes)
+	}
+	if err := failpoint.Hit("folder/transaction-accepted"); err != nil {
+		return err
+	}
+	return e.do(ctx, func() error {
+		for _, u := range plan.Updates { // Other nodes may have changed them again already.
+			e.pulls.Recheck(cmp.Or(u.New.ID, u.Old.ID))
+		}
+		return e.outbox.Record(plan.Updates, nil, "")
+	})
+}
+
+// discard sets aside and untracks what a transaction changed, so that the head is installed again.
+func (ts *Transactions) discard(ctx context.Context, tx *transaction) error {
+	e := ts.e
+	paths, _, err := e.ingester.Subtree(tx.path, e.policy).Changed()
+	if err != nil {
+		return err
+	}
+	return e.do(ctx, func() error {
+		var out Reverted
+		e.pulls.RecheckAll()
+		err := out.revert(e.ws, paths, false)
+		if tx.result.Where = out.Where; out.Where != "" {
+			e.ws.Log.Warn("discarded a transaction", "path", tx.path, "reason", tx.result.Failure, "moved_to", out.Where)
+		}
+		return err
+	})
+}
+
+// release lets a transaction's subtree sync again.
+func (ts *Transactions) release(ctx context.Context, tx *transaction) error {
+	e := ts.e
+	return e.do(ctx, func() error {
+		if err := e.ws.Local.CloseTransaction(e.ws.ID, tx.lock); err != nil {
+			return err
+		}
+		e.reserved = slices.DeleteFunc(slices.Clone(e.reserved), func(p id.Path) bool { return p == tx.path })
+		e.ingester.Reserve(e.reserved)
+		e.pulls.ResumeReserved()
+		e.watch.RecheckTree(tx.path)
+		close(tx.done)
+		time.AfterFunc(time.Minute, func() { ts.byLock.Delete(tx.lock) })
+		return nil
+	})
+}
