@@ -37,7 +37,9 @@ const (
 // The rule files of a directory and its ancestors are loaded before any entry in it is
 // reported. A scan loads them before it adds the watch, and later changes arrive as events.
 type rules struct {
-	active atomic.Bool // lets readers skip the lock when set is empty
+	// active is false until there is a rule file or a built-in rule has matched. Until then, readers
+	// skip the lock, and no directory is searched for ignored contents.
+	active atomic.Bool
 
 	mu    sync.RWMutex // guards the fields below
 	set   ignore.Set
@@ -94,7 +96,16 @@ func (r *rules) put(dir id.Path, rs *ignore.Rules, st vfs.Stat, retry bool) {
 			r.retry[dir] = struct{}{}
 		}
 	}
-	r.active.Store(!r.set.Empty())
+	r.active.Store(true)
+}
+
+// match is like sc.Match, and maintains r.active.
+func (r *rules) match(sc *ignore.Scope, p id.Path, dir bool) ignore.Match {
+	m := sc.Match(p, dir)
+	if m.Rule != nil {
+		r.active.Store(true)
+	}
+	return m
 }
 
 // pending returns the directories whose rule file must be read again.
@@ -223,27 +234,17 @@ func readRules(f vfs.FS, p id.Path, old *ignore.Rules) (now *ignore.Rules, st vf
 // Rule returns the ignore rule that applies to p, whether or not p is tracked.
 func (w *Watcher) Rule(p id.Path, dir bool) ignore.Match {
 	sc := w.rules.scope(p.Dir())
-	return sc.Match(p, dir)
+	return w.rules.match(&sc, p, dir)
 }
 
 // Ignores reports whether p would be skipped if it were untracked, because it is ignored or
 // contains only ignored entries.
 func (w *Watcher) Ignores(f vfs.FS, p id.Path, st vfs.Stat) bool {
-	if !w.rules.active.Load() || st.Kind == vfs.Absent {
+	if st.Kind == vfs.Absent {
 		return false
 	}
 	dir := st.Kind == vfs.Dir
-	sc := w.rules.scope(p.Dir())
-	if m := sc.Match(p, dir); m.Ignored() {
-		return true
-	}
-	return dir && w.hasOnlyIgnored(f, p)
-}
-
-// HasOnlyIgnored reports whether p is a non-empty directory that contains only ignored entries.
-// Such a directory is treated as absent.
-func (w *Watcher) HasOnlyIgnored(f vfs.FS, p id.Path) bool {
-	return w.rules.active.Load() && w.hasOnlyIgnored(f, p)
+	return w.Rule(p, dir).Ignored() || dir && w.rules.active.Load() && w.HasOnlyIgnored(f, p)
 }
 
 // Refresh synchronously reloads the rule files in all ancestors of p.
@@ -264,9 +265,9 @@ func (w *Watcher) Reread(dir id.Path) {
 	})
 }
 
-// hasOnlyIgnored reports whether directory p is non-empty and, recursively, contains only
-// ignored entries that are not indexed.
-func (w *Watcher) hasOnlyIgnored(f vfs.FS, p id.Path) bool {
+// HasOnlyIgnored reports whether directory p is non-empty and, recursively, contains only
+// ignored entries that are not indexed. Such a directory is treated as absent.
+func (w *Watcher) HasOnlyIgnored(f vfs.FS, p id.Path) bool {
 	names, err := f.ReadDir(p)
 	if err != nil || len(names) == 0 {
 		return false
@@ -279,8 +280,8 @@ func (w *Watcher) hasOnlyIgnored(f vfs.FS, p id.Path) bool {
 			return false
 		}
 		dir := st.Kind == vfs.Dir || err != nil
-		m := sc.Match(q, dir)
-		if !m.Ignored() && (!dir || err != nil || !w.hasOnlyIgnored(f, q)) {
+		m := w.rules.match(&sc, q, dir)
+		if !m.Ignored() && (!dir || err != nil || !w.HasOnlyIgnored(f, q)) {
 			return false
 		}
 		if _, indexed, err := w.opts.Index.Lookup(q); err != nil || indexed {
@@ -288,6 +289,16 @@ func (w *Watcher) hasOnlyIgnored(f vfs.FS, p id.Path) bool {
 		}
 	}
 	return true
+}
+
+// ignoresDenied reports whether b is an unreadable directory that a rule ignores. That applies even if it
+// is tracked, because a directory is committed before anyone tries to list it.
+func (w *Watcher) ignoresDenied(b BlockedPath) bool {
+	if m := w.Rule(b.Path, true); b.Reason != reasonDenied || !m.Ignored() || m.Rule.Unusable() {
+		return false
+	}
+	st, _, err := w.opts.Index.Lookup(b.Path)
+	return err == nil && st.Kind != vfs.File
 }
 
 // live returns the subset of paths that exist at the head.
@@ -335,7 +346,7 @@ func (w *Watcher) skipsDir(p id.Path) (bool, error) {
 // skipsEvent reports whether e concerns an ignored, untracked path. Such paths never become
 // dirty, so constant writes to them cannot delay a batch or a Flush.
 func (l *loop) skipsEvent(f vfs.FS, e event, p id.Path) bool {
-	if !l.w.rules.active.Load() || e.op == opRemove || p.Base() == ignore.Name {
+	if e.op == opRemove || p.Base() == ignore.Name || l.w.Rule(p, true).Rule == nil && l.w.Rule(p, false).Rule == nil {
 		return false
 	}
 	st, err := f.Lstat(p)

@@ -369,8 +369,8 @@ func (p *pool) statEntries(f vfs.FS, dir id.Path, names []string, known map[stri
 		if c.err = c.path.Check(); c.err == nil {
 			c.st, c.err = n.Lstat(c.path)
 		}
-		if _, indexed := known[name]; !indexed && !rules.Empty() {
-			if m := rules.Match(c.path, c.st.Kind == vfs.Dir || errors.Is(c.err, vfs.ErrMount)); m.Ignored() {
+		if _, indexed := known[name]; !indexed {
+			if m := p.w.rules.match(&rules, c.path, c.st.Kind == vfs.Dir || errors.Is(c.err, vfs.ErrMount)); m.Ignored() {
 				ignored = append(ignored, c)
 				continue
 			}
@@ -458,7 +458,7 @@ func (p *pool) listFailed(r dirResult, dir id.Path, err error) (dirResult, []id.
 const (
 	reasonSpecial = "FIFOs, sockets and devices are never synced; add an ignore rule to hide this message"
 	reasonMount   = "filesystems mounted inside the folder are never synced; add an ignore rule to hide this message"
-	reasonDenied  = "permission denied: the daemon's user cannot read it; fix this with chmod or chown"
+	reasonDenied  = "permission denied: the daemon's user cannot read it; fix this with chmod or chown, or add an ignore rule"
 )
 
 // blockReason converts err to a message for the user.

@@ -244,8 +244,8 @@ type Ignored struct {
 	PathB64 string `json:"path_b64,omitempty"`
 	Kind    string `json:"kind"` // file, directory, symlink, special file
 	// RuleFile and RuleLine locate the rule within the folder. If RuleFile is empty,
-	// RulePattern is this node's "only=" setting. Otherwise a RuleLine of 0 means that the file
-	// is unusable, and RulePattern says why.
+	// RulePattern is this node's "only=" setting, or "built-in:" and a pattern. Otherwise a RuleLine
+	// of 0 means that the file is unusable, and RulePattern says why.
 	RuleFile       string `json:"rule_file"`
 	RuleFileB64    string `json:"rule_file_b64,omitempty"`
 	RuleLine       int    `json:"rule_line"`

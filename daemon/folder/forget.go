@@ -91,7 +91,7 @@ func (e *Engine) planForget(p id.Path) (changes []entry.Change, err error) {
 			fmt.Sprintf("add the line %s to %s at the folder's root first", patternFor(p, top.Kind), ignore.Name)}
 	}
 	ruleFile := match.Dir.Join(ignore.Name)
-	if row := synced.Lookup(ruleFile); !row.Exists() || row.Content != remote.Head(row.ID).Content {
+	if row := synced.Lookup(ruleFile); !match.Rule.BuiltIn() && (!row.Exists() || row.Content != remote.Head(row.ID).Content) {
 		return nil, &NotForgettableError{fmt.Sprintf("the matching ignore rule in %q is not committed, so other nodes do not have it", string(ruleFile)),
 			"wait for that file to sync, then try again"}
 	}

@@ -16,10 +16,13 @@ type IgnoredPath struct {
 	Kind vfs.Kind
 	// RuleFile, Line and Pattern identify the rule. If the file is unusable, Line is 0 and Pattern says
 	// why. If the "only" setting excludes the path, RuleFile is empty and Pattern is that setting.
+	// For a built-in rule, RuleFile is empty and Pattern starts with "built-in:".
 	RuleFile id.Path
 	Line     int
 	Pattern  string
 }
+
+const builtInPrefix = "built-in:"
 
 // Ignored calls emit for the topmost ignored paths. It finishes a directory before its subdirectories.
 func (e *Engine) Ignored(ctx context.Context, emit func(IgnoredPath) error) error {
@@ -83,6 +86,8 @@ func (e *Engine) ruleOf(p id.Path, kind vfs.Kind) *reason.Reason {
 		return reason.New(reason.OnlyIgnoredContents)
 	case m.Rule.Only():
 		return &reason.Reason{Code: reason.Excluded, Detail: m.Rule.Text}
+	case m.Rule.BuiltIn():
+		return &reason.Reason{Code: reason.IgnoreRule, Detail: builtInPrefix + m.Rule.Text}
 	case m.Rule.Unusable():
 		return &reason.Reason{Code: reason.IgnoreFileInvalid, Path: string(m.Dir.Join(ignore.Name)), Detail: m.Rule.Text}
 	}
@@ -100,6 +105,9 @@ func (e *Engine) ignoredBy(p id.Path, kind vfs.Kind) (rule IgnoredPath, ignored 
 	live, err := watcherIndex{e.ws, e.opts.Only, e.board}.Live([]id.Path{p})
 	if err != nil || live[p] {
 		return rule, false, err
+	}
+	if m.Rule.BuiltIn() {
+		return IgnoredPath{Path: p, Kind: kind, Pattern: builtInPrefix + m.Rule.Text}, true, nil
 	}
 	if m.Rule.Only() {
 		return IgnoredPath{Path: p, Kind: kind, Pattern: m.Rule.Text}, true, nil

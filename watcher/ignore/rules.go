@@ -5,6 +5,8 @@
 // Nothing below an ignored directory can be included again. Matching is case-sensitive on every
 // platform, so that all nodes ignore the same paths.
 //
+// Built-in rules (defaults.go) ignore operating system files and Git's temporary files.
+//
 // [Parse] reads one file, a [Set] holds all rule files of a folder, and a [Scope] matches the
 // entries of one directory. See docs/ignore.md and docs/only.md for the syntax.
 package ignore
@@ -42,6 +44,7 @@ type Rule struct {
 	suffix   bool   // "*" followed by a literal
 	unusable bool   // matches everything but the rule file itself
 	only     bool   // represents exclusion by Only
+	builtIn  bool   // comes from no file
 }
 
 // Ignores reports whether the rule ignores its matches, that is, it is not negated.
@@ -53,6 +56,9 @@ func (r *Rule) Unusable() bool { return r.unusable }
 // Only reports whether the rule represents exclusion by the node's "only" patterns, which Text
 // then lists.
 func (r *Rule) Only() bool { return r.only }
+
+// BuiltIn reports whether the rule is one of Lockstep's own, which are in no file.
+func (r *Rule) BuiltIn() bool { return r.builtIn }
 
 // Rules is a parsed rule file.
 type Rules struct {

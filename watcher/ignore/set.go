@@ -68,14 +68,12 @@ func (m Match) Ignored() bool { return m.Rule != nil && m.Rule.Ignores() }
 // Match returns the last matching rule in the deepest file that has one. If an ancestor of p is
 // ignored, it returns the ancestor's match instead.
 func (s *Set) Match(p id.Path, dir bool) Match {
-	if s.Empty() {
-		return Match{}
-	}
 	sc := s.In(p.Dir())
 	return sc.Match(p, dir)
 }
 
-// Scope matches the entries of one directory.
+// Scope matches the entries of one directory. The zero value applies the built-in rules to the entries
+// themselves, but not to their ancestors.
 type Scope struct {
 	dir       id.Path
 	files     []ruleFile // the deepest first
@@ -92,9 +90,6 @@ type ruleFile struct {
 // In returns the scope for dir. Later changes to the set do not affect it.
 func (s *Set) In(dir id.Path) Scope {
 	sc := Scope{dir: dir, only: s.only}
-	if s.Empty() {
-		return sc
-	}
 	if s.only != nil && !s.only.Includes(dir, true) {
 		return Scope{dir: dir, inherited: Match{Rule: &s.only.excluded}}
 	}
@@ -110,18 +105,11 @@ func (s *Set) In(dir id.Path) Scope {
 		for end < len(dir) && dir[end] != '/' {
 			end++
 		}
-		if len(sc.files) > 0 {
-			if m := sc.match(dir[:end], true); m.Ignored() {
-				return Scope{dir: dir, inherited: m}
-			}
+		if m := sc.match(dir[:end], true); m.Ignored() {
+			return Scope{dir: dir, inherited: m}
 		}
 		at = end
 	}
-}
-
-// Empty reports that no rule can match anything in the directory.
-func (sc *Scope) Empty() bool {
-	return len(sc.files) == 0 && sc.inherited.Rule == nil && sc.only == nil
 }
 
 // Match is like Set.Match for a direct child of the scope's directory.
@@ -140,6 +128,9 @@ func (sc *Scope) match(p id.Path, dir bool) Match {
 	for base > 0 && p[base-1] != '/' {
 		base--
 	}
+	if r := matchGit(p, base, dir); r != nil {
+		return Match{Rule: r}
+	}
 	for _, f := range sc.files {
 		skip := len(f.dir)
 		if skip > 0 {
@@ -149,5 +140,5 @@ func (sc *Scope) match(p id.Path, dir bool) Match {
 			return Match{f.dir, r}
 		}
 	}
-	return Match{}
+	return Match{Rule: systemFiles.last(string(p), base, dir)}
 }

@@ -86,7 +86,7 @@ func (j *Job) resolveFailures() error {
 
 // resolveNotEmpty handles a directory that could not be removed although it has no rows left in it.
 func (p *Puller) resolveNotEmpty(f vfs.FS, t *task) {
-	if p.opts.HasOnlyIgnored(f, t.Path) {
+	if p.opts.HasOnlyIgnored(f, t.Path) && !removeCaches(f, t.Path) {
 		if install := t.partner; install != nil {
 			install.Result, install.partner = failure(Blocked, reason.IgnoredFilesInWay), nil
 		}
@@ -112,6 +112,19 @@ func (p *Puller) resolveNotEmpty(f vfs.FS, t *task) {
 		t.fail(Result{State: Blocked, Reason: &reason.Reason{Code: reason.ChildBlocked, Path: string(child), Cause: cause}})
 		return
 	}
+}
+
+// removeCaches empties a directory that has nothing but file managers' caches, so that the next
+// attempt can remove it. It reports whether it did.
+func removeCaches(f vfs.FS, dir id.Path) bool {
+	names, err := f.ReadDir(dir)
+	if slices.ContainsFunc(names, func(name string) bool { return !ignore.IsCache(name) }) {
+		return false
+	}
+	for _, name := range names {
+		err = cmp.Or(err, f.Unlink(dir.Join(name)))
+	}
+	return err == nil
 }
 
 // obstacle returns what is in t's way, if it is something that a scan would not resolve.

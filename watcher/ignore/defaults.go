@@ -1,0 +1,68 @@
+package ignore
+
+import (
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+// systemFiles matches what operating systems create for their own use. Rule files override it.
+var systemFiles = builtIn(`
+lost+found/
+.Trash-[0-9]*/
+.fuse_hidden[0-9a-f]*
+.nfs[0-9a-f][0-9a-f][0-9a-f][0-9a-f]*
+.DS_Store
+._*
+.DocumentRevisions-V100/
+.fseventsd/
+.Spotlight-V100/
+.TemporaryItems/
+.Trashes/
+$RECYCLE.BIN/
+System Volume Information/
+Thumbs.db
+desktop.ini
+`)
+
+// gitFiles matches Git's locks and temporary files, which would stop Git on other nodes. It overrides
+// rule files. A directory named NAME.git need not be a repository, so those patterns are narrow.
+var gitFiles = builtIn(`
+**/.git/**/*.lock
+**/*.git/**/refs/**/*.lock
+**/*.git/**/objects/**/*.lock
+**/*.git/**/*HEAD.lock
+**/*.git/**/index.lock
+**/*.git/config.lock
+**/*.git/shallow.lock
+**/*.git/gc.*.lock
+**/*.git/**/gc.pid
+**/*.git/**/packed-refs.lock
+**/*.git/**/packed-refs.new
+**/*.git/**/index.stash.*
+**/*.git/**/fsmonitor--daemon*
+**/*.git/**/objects/**/tmp_*
+**/*.git/**/objects/pack/.tmp-*
+`)
+
+func builtIn(text string) *Rules {
+	out := Parse([]byte(text))
+	for i := range out.rules {
+		out.rules[i].Line, out.rules[i].builtIn = 0, true
+	}
+	return out
+}
+
+func matchGit(p id.Path, base int, dir bool) *Rule {
+	if !strings.Contains(string(p), ".git/") {
+		return nil
+	}
+	// Objects are most of a repository, and their names have none of these characters.
+	if !strings.ContainsAny(string(p[base:]), "._-") {
+		return nil
+	}
+	return gitFiles.last(string(p), base, dir)
+}
+
+// IsCache reports whether name is that of a file manager's cache, which is useless without its directory.
+func IsCache(name string) bool { return name == ".DS_Store" || name == "Thumbs.db" }
