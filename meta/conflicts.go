@@ -219,7 +219,7 @@ func (k *conflictTracker) newRecord(found rules.Conflict) Conflict {
 			x.Winner, x.WinnerNode, x.Loser, x.LoserNode = x.Loser, x.LoserNode, x.Winner, x.WinnerNode
 		}
 	}
-	if x.Hidden = loser.State == entry.Hidden; !loser.Exists() {
+	if x.Hidden = loser.State == entry.Hidden; !loser.Exists() || found.Automatic {
 		x.State, x.frozenAt = ConflictAutomatic, id.Revision(c.state.Revision)
 	}
 	return x

@@ -138,7 +138,7 @@ const (
 	Deleted State = 2
 	// Forgotten is like Deleted, but nodes keep their files.
 	Forgotten State = 3
-	// Hidden is the losing side of a conflict in a folder that keeps those only in history.
+	// Hidden is the losing side of a conflict that is kept only in history.
 	Hidden State = 4
 	// Redirected means that the entry was merged into another when it was created. It is final.
 	Redirected State = 5
@@ -169,6 +169,9 @@ type Change struct {
 	Version, Base VersionID
 	Old, New      Entry
 	Saved         Time
+	// HideCopy keeps New only in history if it loses a conflict, which then needs no resolution. It
+	// has no effect on a directory or on a move to a name that is taken.
+	HideCopy bool
 }
 
 // Moves reports whether c gives an existing entry a new location.

@@ -49,8 +49,10 @@ func appendEntry(b []byte, e *entry.Entry) []byte {
 	return b
 }
 
-func readEntry(r *fields.Reader) (e entry.Entry) {
-	if e.Kind = entry.Kind(r.Byte()); !e.Exists() {
+func readEntry(r *fields.Reader) entry.Entry { return readEntryOf(r, r.Byte()) }
+
+func readEntryOf(r *fields.Reader, kind byte) (e entry.Entry) {
+	if e.Kind = entry.Kind(kind); !e.Exists() {
 		return e
 	}
 	e.Location = readLocation(r)
@@ -89,10 +91,18 @@ func readUint32(r *fields.Reader) uint32 {
 	return uint32(n)
 }
 
+// hidesCopy is set in the kind byte of the new value of a change that has HideCopy.
+const hidesCopy = 0x80
+
 // AppendChange appends the encoding of c to b.
 func AppendChange(b []byte, c *entry.Change) []byte {
 	b = append(append(append(b, c.ID[:]...), c.Version[:]...), c.Base[:]...)
-	return appendEntry(appendEntry(fields.AppendTime(b, c.Saved), &c.Old), &c.New)
+	b = appendEntry(fields.AppendTime(b, c.Saved), &c.Old)
+	kind := len(b)
+	if b = appendEntry(b, &c.New); c.HideCopy {
+		b[kind] |= hidesCopy
+	}
+	return b
 }
 
 // ReadChange is the inverse of AppendChange. It reports errors through r. It does not call
@@ -101,7 +111,9 @@ func ReadChange(r *fields.Reader) (c entry.Change) {
 	r.Copy(c.ID[:])
 	r.Copy(c.Version[:])
 	r.Copy(c.Base[:])
-	c.Saved, c.Old, c.New = r.Time(), readEntry(r), readEntry(r)
+	c.Saved, c.Old = r.Time(), readEntry(r)
+	kind := r.Byte()
+	c.New, c.HideCopy = readEntryOf(r, kind&^hidesCopy), kind&hidesCopy != 0
 	return c
 }
 

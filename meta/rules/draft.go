@@ -30,6 +30,8 @@ type node struct {
 	base     entry.VersionID
 	// renamed is true if the entry got a conflict name in this commit.
 	renamed bool
+	// hideCopy is Change.HideCopy of the change that made the entry live.
+	hideCopy bool
 	// depth is the distance from the root. See measure.
 	depth int
 }

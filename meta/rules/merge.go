@@ -66,7 +66,7 @@ func checkKind(n *node, c entry.Change) error {
 
 func (d *draft) put(n *node, c entry.Change) {
 	d.edit(n, c)
-	n.State, n.Entry = entry.Live, c.New
+	n.State, n.Entry, n.hideCopy = entry.Live, c.New, c.HideCopy
 }
 
 // fork puts the new value of c in an entry of its own.

@@ -125,11 +125,11 @@ func (d *draft) assignNames() {
 			losers = append(losers, Conflict{Kind: NameConflict, ID: occupant.ID, Copy: n.ID})
 		}
 	}
-	for _, conflict := range losers {
+	for i, conflict := range losers {
 		n := d.node(conflict.Copy)
 		names.rename(n)
-		if d.commit.HideCopies && n.Kind != entry.Dir && !n.before.IsLive() {
-			n.State = entry.Hidden
+		if (d.commit.HideCopies || n.hideCopy) && n.Kind != entry.Dir && !n.before.IsLive() {
+			n.State, losers[i].Automatic = entry.Hidden, n.hideCopy
 		}
 	}
 	d.conflicts = append(d.conflicts, losers...)

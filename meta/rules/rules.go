@@ -19,8 +19,8 @@
 //
 //   - The parent of a live entry is a live directory, in which its name is unique.
 //   - Parents never form a cycle, even through deleted entries.
-//   - Content leaves the tree only through a change that has it as its old value, or if the folder
-//     keeps conflict copies only in history.
+//   - Content leaves the tree only through a change that has it as its old value, or if it is a
+//     conflict copy that is kept only in history.
 //
 // The work depends on the number of changes and their depth, not on the size of a moved directory.
 package rules
@@ -98,6 +98,8 @@ type Conflict struct {
 	ID, Copy entry.ID
 	// Base is the version that the losing content was based on, in a ContentConflict.
 	Base entry.VersionID
+	// Automatic is true if the losing change asked to hide the copy, so the user is not needed.
+	Automatic bool
 }
 
 var (
