@@ -217,3 +217,50 @@ func TestGitRepositorySurvivesKillDuringPull(t *testing.T) {
 	}
 	t.Logf("%d kills", kills)
 }
+
+// Both sides' commits survive a kill of the losing node, and every node tells the user where they are.
+func TestGitConflictSurvivesKill(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	requirePrograms(t, "git")
+	t.Parallel()
+	ctx := testContext(t, 3*time.Minute)
+	c := startCluster(t, ctx, 2)
+	a, b := c.Nodes[0], c.Nodes[1]
+	must(t, os.Mkdir(treePath(a, "code"), 0o755))
+	runInTree(t, ctx, a, "code", "git", "init", "-q", "-b", "main")
+	gitWorkload(t, ctx, a, 0, 1, nil)
+	waitSynced(t, ctx, c, a)
+	must(t, b.Kill())
+	for _, n := range c.Nodes {
+		runInTree(t, ctx, n, "code", "git", "commit", "-q", "--allow-empty", "-m", n.Name)
+	}
+	lockstep(t, ctx, a, 0, "wait", folderName)
+
+	if err := b.Start(ctx, "LOCKSTEP_FAILPOINTS=pull/recorded=kill"); err != nil && b.Running() {
+		t.Fatal(err)
+	}
+	must(t, harness.Until(ctx, "b to be killed", func() error {
+		if b.Running() {
+			return errors.New("it is running")
+		}
+		return nil
+	}))
+	must(t, b.Kill()) // Kill reaps the exited process.
+	must(t, b.Start(ctx))
+	for _, n := range c.Nodes {
+		must(t, harness.Until(ctx, "the status to name the saved refs", func() error {
+			if out := lockstep(t, ctx, n, 0, "status").Stdout; !strings.Contains(out, "refs/lockstep") {
+				return errors.New(out)
+			}
+			return nil
+		}))
+	}
+	waitIdle(t, ctx, c)
+	must(t, compareRepositories(t, ctx, c))
+	if got := runInTree(t, ctx, a, "code", "git", "rev-list", "--all", "--count"); strings.TrimSpace(got) != "3" {
+		t.Errorf("refs reach %s commits, want 3", got)
+	}
+	if got := conflicts(t, ctx, a); len(got) > 0 {
+		t.Errorf("open conflicts: %+v", got)
+	}
+}

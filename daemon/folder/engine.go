@@ -30,6 +30,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/adopt"
 	"github.com/lockstep-sync/lockstep/daemon/folder/content"
 	"github.com/lockstep-sync/lockstep/daemon/folder/deleteguard"
+	"github.com/lockstep-sync/lockstep/daemon/folder/gitrepo"
 	"github.com/lockstep-sync/lockstep/daemon/folder/ingest"
 	"github.com/lockstep-sync/lockstep/daemon/folder/integrity"
 	"github.com/lockstep-sync/lockstep/daemon/folder/outbox"
@@ -156,6 +157,7 @@ type Engine struct {
 	ingester *ingest.Ingester
 	pulls    *schedule.Queue
 	reserved reconcile.Subtrees // replaced, never modified
+	git      *gitrepo.Guard
 }
 
 // New returns an engine. It does no I/O.
@@ -184,6 +186,9 @@ func New(o Options) *Engine {
 	e.watch = watcher.New(watcher.Options{
 		FS: ws.Open, Root: o.Root, Folder: o.ID, Index: index, Head: index, Only: o.Only,
 		Installing: e.puller.Installing, ScanEvery: o.ScanEvery, Settle: o.Settle, Injector: o.Signals, Log: o.Log,
+	})
+	e.git = gitrepo.NewGuard(gitrepo.Options{
+		Workspace: ws, Peers: o.Peers, Do: e.do, Flush: e.Flush, Submit: e.Submit, OneWay: o.Mode != ModeBoth,
 	})
 	e.deletes = deleteguard.New(ws, func() { e.board.update(func(*snapshot) {}) })
 	e.ingester = ingest.New(ws, e.watch, e.outbox, ingest.Options{
@@ -241,7 +246,7 @@ func (e *Engine) run(ctx context.Context) error {
 		components = append(components, l.run, e.watch.Run, e.puller.Run, e.checker.Run, e.deletes.Run)
 		if e.opts.Mode == ModeBoth {
 			merger := textmerge.Merger{Workspace: e.ws, Peers: e.opts.Peers, Submit: e.Submit}
-			components = append(components, merger.Run)
+			components = append(components, merger.Run, e.git.Run)
 		}
 	}
 	g, ctx := errgroup.WithContext(ctx)
@@ -260,7 +265,7 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 	if err := e.puller.Recover(ctx); err != nil {
 		return fmt.Errorf("finish interrupted changes in %q: %w", e.ws.Root, err)
 	}
-	if err := e.outbox.Load(); err != nil {
+	if err := cmp.Or(e.outbox.Load(), e.git.Load()); err != nil {
 		return err
 	}
 	e.board.update(func(s *snapshot) { s.phase, s.queued = StateWaitingForLog, e.outbox.Len() })

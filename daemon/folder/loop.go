@@ -81,6 +81,9 @@ func (l *loop) run(ctx context.Context) error {
 			if !ok {
 				return nil
 			}
+			for _, d := range batch.Paths {
+				l.git.Changed(d.Path, false)
+			}
 			l.ingester.Add(batch)
 			l.ingester.StartReading(ctx)
 		case round := <-l.ingester.Rounds():
@@ -149,6 +152,7 @@ func (l *loop) ingest(t trees) error {
 			l.pulls.Recheck(e)
 		} else {
 			l.pulls.Changed(e)
+			l.git.Changed(u.Path, true)
 		}
 	}
 	if len(updates) > 0 {
@@ -196,12 +200,22 @@ func (l *loop) follow(t trees) error {
 		l.noteAuthor(head.Node)
 		l.cancelDeleted(t)
 	}
-	l.pulls.Update(t.State, head.Revision, t.remote.ChangedSince(l.pulls.Head()), decided,
-		func(p id.Path) { l.ws.Trace.For(int(head.Changes)).MarkAt(p, trace.Arrived, now) })
+	l.pulls.Update(t.State, head.Revision, t.remote.ChangedSince(l.pulls.Head()), decided, func(p id.Path) {
+		l.ws.Trace.For(int(head.Changes)).MarkAt(p, trace.Arrived, now)
+		l.git.Arrived(p)
+	})
 	if isDue(l.pulls.Deadline()) {
 		l.pulls.Retry()
 	}
-	return nil
+	held, err := l.git.Update(t.remote, head.Revision, l.pulls.Repositories, l.isIdle)
+	l.pulls.HoldRepositories(held)
+	return err
+}
+
+// isIdle reports whether the folder has been scanned and all closed files are committed.
+func (l *loop) isIdle() bool {
+	w := l.watch.Status()
+	return l.outbox.Len() == 0 && !w.LastScan.IsZero() && w.Dirty <= len(l.watch.Busy()) && l.ingester.Status().Active == 0
 }
 
 // noteAuthor remembers the last few authors, which are the first peers to ask for content.

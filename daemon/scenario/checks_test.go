@@ -20,6 +20,7 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/control/render"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/gitrepo"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -248,6 +249,10 @@ func (n *node) check(ctx context.Context, name string, args []string) {
 		_, err := n.engine.Wait(ctx)
 		require(errors.As(err, new(*folder.HeldError)), "nothing is held; the wait returned %v", err)
 		equalValue("held deletions", n.engine.HeldDeletes(), args)
+	case "repository":
+		n.checkRepository(ctx, args[0], args[1:])
+	case "saved":
+		equalValue("repositories with saved refs", value(gitrepo.WithSavedRefs(n.options.Local, folderID)), []string{fmt.Sprint(args)})
 	case "halted":
 		require(n.engine.Halted(), "%s has not halted", n.name)
 	case "why":

@@ -86,6 +86,9 @@ func (n *node) command(ctx context.Context, name string, args []string) {
 		n.setOnly(ctx, arg)
 	case "wait":
 		value(n.engine.Wait(ctx))
+	case "sh":
+		n.shell(ctx, args[0], args[1])
+		n.dirty = true
 	case "corrupt":
 		n.corrupt(args[0], args[1])
 	case "verify", "repair":

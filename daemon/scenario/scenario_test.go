@@ -34,7 +34,12 @@ func TestMain(m *testing.M) {
 }
 
 func TestScenarios(t *testing.T) {
-	for _, file := range value(filepath.Glob("testdata/*.txtar")) {
+	runScripts(t, "testdata/*.txtar")
+	dropPrivileges(t) // The parallel tests start after this.
+}
+
+func runScripts(t *testing.T, pattern string) {
+	for _, file := range value(filepath.Glob(pattern)) {
 		topic := strings.TrimSuffix(filepath.Base(file), ".txtar")
 		for _, f := range value(txtar.ParseFile(file)).Files {
 			for i, script := range variants(string(f.Data)) {
@@ -44,7 +49,6 @@ func TestScenarios(t *testing.T) {
 			}
 		}
 	}
-	dropPrivileges(t) // The parallel tests start after this.
 }
 
 // dropPrivileges makes file permissions apply to root, if another user can run the tests.

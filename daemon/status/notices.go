@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder/gitrepo"
 	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/daemon/home"
 	"github.com/lockstep-sync/lockstep/daemon/local"
@@ -32,7 +33,7 @@ type Notices struct {
 
 // Storage describes damage to this node's data and how it is being repaired.
 func (n *Notices) Storage() []*reason.Reason {
-	out := quarantineNotices(n.Home)
+	out := append(quarantineNotices(n.Home), n.savedRefs()...)
 	for _, r := range []*reason.Reason{n.Repair(), n.DiskErrors.notice(time.Now())} {
 		if r != nil {
 			out = append(out, r)
@@ -51,6 +52,21 @@ func (n *Notices) Storage() []*reason.Reason {
 			code = reason.SnapshotDiskFull
 		}
 		out = append(out, &reason.Reason{Code: code, Detail: err.Error()})
+	}
+	return out
+}
+
+// savedRefs names the Git repositories that have refs which lost a conflict. Failures of the stores
+// are reported elsewhere.
+func (n *Notices) savedRefs() (out []*reason.Reason) {
+	v := n.Machine.View()
+	defer v.Close()
+	all, _ := v.Folders()
+	for _, f := range all {
+		dirs, _ := gitrepo.WithSavedRefs(n.Local, f.ID)
+		for _, dir := range dirs {
+			out = append(out, &reason.Reason{Code: reason.GitRefsSaved, Folder: f.Name, Path: string(dir)})
+		}
 	}
 	return out
 }

@@ -249,6 +249,7 @@ const (
 	SnapshotReplaced     Code = "snapshot_replaced"     // Time
 	SnapshotFailed       Code = "snapshot_failed"       // Detail
 	SnapshotDiskFull     Code = "snapshot_disk_full"    // Detail
+	GitRefsSaved         Code = "git_refs_saved"        // Folder, Path: the Git directory
 )
 
 // Causes of a command that could not commit. Detail names the attempted action.

@@ -377,6 +377,10 @@ var messages = map[reason.Code]message{
 		text: "the Raft log is growing because a snapshot cannot be written: {detail:plain}",
 		hint: "it will be retried automatically",
 	},
+	reason.GitRefsSaved: {
+		text: "the Git repository {path} in folder {folder} changed on two nodes at once, so some commits were saved under refs/lockstep",
+		hint: "list them with `git for-each-ref refs/lockstep`, merge what you need, and delete each with `git update-ref -d REF`",
+	},
 	reason.SnapshotDiskFull: {
 		text: "the Raft log is growing because a snapshot cannot be written: {detail:plain}",
 		hint: "free some space (or inodes, if `df -i` shows none) and it will be retried",

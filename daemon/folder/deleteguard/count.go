@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/folder/gitrepo"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
@@ -31,9 +32,9 @@ type census struct {
 
 // count takes a census as if the plan's moves had been applied. Files written after start are recent.
 func (g *Guard) count(f vfs.FS, plan reconcile.LocalPlan, start time.Time) (census, error) {
-	disk, packs := vfs.NewDirCache(f), newGitPacks(f)
+	disk, packs := vfs.NewDirCache(f), gitrepo.NewPacks(f)
 	defer disk.Close()
-	defer packs.close()
+	defer packs.Close()
 	c := census{Missing: Missing{Files: map[entry.ID]bool{}}}
 	balance := map[id.Digest]int{} // missing files minus recently written ones
 	moved := map[entry.ID]id.Path{}
@@ -61,7 +62,7 @@ func (g *Guard) count(f vfs.FS, plan reconcile.LocalPlan, start time.Time) (cens
 			}
 		case !g.isTemporary(r, start):
 			c.Files[r.ID] = true
-			if c.total++; !packs.has(recorded) {
+			if c.total++; !packs.Has(recorded) {
 				c.Deletes++
 				balance[r.Hash]++
 			}
@@ -69,7 +70,7 @@ func (g *Guard) count(f vfs.FS, plan reconcile.LocalPlan, start time.Time) (cens
 		return nil
 	})
 	for _, d := range g.stillDeleted(disk) {
-		if c.total++; !packs.has(d.path) {
+		if c.total++; !packs.Has(d.path) {
 			balance[d.hash]++
 		}
 	}

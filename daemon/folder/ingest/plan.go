@@ -7,7 +7,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
-	"github.com/lockstep-sync/lockstep/daemon/folder/gitorder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/gitrepo"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/trace"
@@ -84,6 +84,7 @@ func (in *Ingester) Plan(s reconcile.State, treeErr func() error, installing map
 	if err := treeErr(); err != nil {
 		return nil, false, err
 	}
+	gitrepo.HideCopies(f, p.plan)
 	if err := in.outbox.Record(p.plan.Updates, p.plan.Changes, p.verdict.Message); err != nil {
 		return nil, false, err
 	}
@@ -124,7 +125,7 @@ func (p *pass) choosePaths() (paths []id.Path) {
 		if unfinished = append(unfinished, path); it.Stat.Size < chunks.LocateBytes {
 			filling[path.Dir()] = true
 		}
-		if repository, isObject := gitorder.Classify(path); isObject {
+		if repository, isObject := gitrepo.Classify(path); isObject {
 			incomplete[repository] = true
 		}
 	}
@@ -132,7 +133,7 @@ func (p *pass) choosePaths() (paths []id.Path) {
 	anyMissing, anyChanged := false, false
 	for _, path := range finished {
 		it := candidates[path]
-		repository, isObject := gitorder.Classify(path)
+		repository, isObject := gitrepo.Classify(path)
 		namesObjects := repository != "" && (!isObject || it.Stat.Kind == vfs.Absent) && it.state != parked
 		switch {
 		case it.Stat.Kind == vfs.Dir && it.MovedFrom == "" && it.state != parked &&

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lockstep-sync/lockstep/chunks"
-	"github.com/lockstep-sync/lockstep/daemon/folder/gitorder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/gitrepo"
 	"github.com/lockstep-sync/lockstep/daemon/folder/progress"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/trace"
@@ -122,7 +122,7 @@ func (r *reader) read(ctx context.Context, dirs vfs.DirCache, file *reading) err
 	}
 	// A newer version than the watcher reported may be incomplete, or may refer to files that have
 	// not been reported. Git touches objects without changing them.
-	_, isObject := gitorder.Classify(file.Path)
+	_, isObject := gitrepo.Classify(file.Path)
 	matches := func(a, b vfs.Stat) bool { return a.SameFile(b) && (a.MTime == b.MTime || isObject) }
 	if !matches(file.stat, file.Stat) && !file.Overdue {
 		return chunks.ErrChanged

@@ -3,8 +3,9 @@ package schedule
 import (
 	"cmp"
 	"iter"
+	"slices"
 
-	"github.com/lockstep-sync/lockstep/daemon/folder/gitorder"
+	"github.com/lockstep-sync/lockstep/daemon/folder/gitrepo"
 	"github.com/lockstep-sync/lockstep/daemon/folder/outbox"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -25,13 +26,13 @@ var ignoreFiles, forgottenEntries = stage{ignore.Name, 0}, stage{ignore.Name, 1}
 // it would be new again without its rule. In a git repository, objects come first, then new files
 // such as refs, and then the changes that may refer to either.
 func stageOf(p id.Path, want entry.Version, isNew bool) stage {
-	repository, isObject := gitorder.Classify(p)
+	repository, isObject := gitrepo.Classify(p)
 	switch {
 	case want.State == entry.Forgotten:
 		return forgottenEntries
 	case p.Base() == ignore.Name && want.IsLive():
 		return ignoreFiles
-	case repository == "" || want.IsLive() && want.Kind == entry.Dir:
+	case repository == "" || want.State == entry.Redirected || want.IsLive() && want.Kind == entry.Dir:
 		return stage{}
 	case want.IsLive() && isObject:
 		return stage{repository, 0}
@@ -39,6 +40,31 @@ func stageOf(p id.Path, want entry.Version, isNew bool) stage {
 		return stage{repository, 1}
 	}
 	return stage{repository, 2}
+}
+
+// Repositories yields the Git directories that differ from the head, some more than once.
+func (q *Queue) Repositories(yield func(id.Path) bool) {
+	for s := range q.stages {
+		if s.scope != ignore.Name && !yield(s.scope) {
+			return
+		}
+	}
+}
+
+// HoldRepositories lets only objects and directories into the given Git directories, and releases all others.
+func (q *Queue) HoldRepositories(dirs []id.Path) {
+	for _, dir := range q.heldRepositories {
+		for rank := uint8(1); rank <= 2 && !slices.Contains(dirs, dir); rank++ {
+			for it := range q.stages[stage{dir, rank}] {
+				q.wake(it.id)
+			}
+		}
+	}
+	q.heldRepositories = dirs
+}
+
+func (q *Queue) awaitsRepair(it *item) bool {
+	return it.stage.rank > 0 && slices.Contains(q.heldRepositories, it.stage.scope)
 }
 
 // Recheck compares entries with the head at the next Update.

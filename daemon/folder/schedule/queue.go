@@ -98,6 +98,8 @@ type Queue struct {
 	dependents map[entry.ID]map[*item]bool
 	stages     map[stage]map[*item]bool
 	retryAt    time.Time
+	// heldRepositories is the argument of HoldRepositories.
+	heldRepositories []id.Path
 
 	// head is the newest revision whose entries have been added.
 	head       id.Revision
@@ -198,7 +200,7 @@ func (q *Queue) Next(s reconcile.State) (plan reconcile.RemotePlan, jobs []Job, 
 			s.Limit = 2 * jobEntries
 			plan = reconcile.PlanRemote(s, ids, func(e entry.ID) bool {
 				it := q.items[e]
-				return it != nil && (it.phase == running || it.phase == failed)
+				return it != nil && (it.phase == running || it.phase == failed || q.awaitsRepair(it))
 			})
 			return plan, q.apply(newComparer(q, s), lane, ids, plan), true
 		}
@@ -221,6 +223,8 @@ func (q *Queue) take(lane Lane) (ids []entry.ID) {
 		}
 		if first := q.anyBefore(it.stage); first != nil {
 			q.setPhase(it, waiting, reconcile.Wait{Reason: reconcile.Dependency, On: first.id})
+		} else if q.awaitsRepair(it) {
+			q.setPhase(it, waiting, reconcile.Wait{Reason: reconcile.Undecided})
 		} else {
 			ids = append(ids, it.id)
 			pathBytes += len(it.dir.Value()) + len(it.name)
