@@ -91,6 +91,8 @@ func (c *commit) rejectItems(confirm func(int) bool) {
 		switch err := c.staged.entries[i].err; {
 		case errors.Is(err, ErrMissing):
 			c.setResult(i, Missing, err)
+		case errors.Is(err, ErrChanged):
+			c.setResult(i, Raced, err)
 		case err != nil:
 			c.setResult(i, Failed, fmt.Errorf("stage %q: %w", r.Path, err))
 		case confirm != nil && !confirm(i):

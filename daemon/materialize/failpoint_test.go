@@ -49,7 +49,7 @@ func windows(t testing.TB) []string {
 var failpointExempt = map[string][]string{
 	"only modifies .lockstep": {
 		"openStage", "open", "finishDir", "finishFile", "removeAll", "writeIntents", "moveToLeftovers", "indexLeftoverDir", "reuseLeftover",
-		"dropLeftovers",
+		"dropLeftovers", "stageMetadata",
 		"dropBig", "assemble", "modifyStagedDir", "retireLogs", "forgetSwept", "openDisplaced",
 		"moveStagingToKept", "removeUnusedStaged", "drainStaged", "reclaimStaged", "Recover", "loadDisplaced",
 		"preserveUserEntry", "preserveRolledBack", "stageAll", "recoverBatch",

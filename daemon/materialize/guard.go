@@ -118,7 +118,7 @@ func (c *commit) updateAttrs(s *step) error {
 		return err
 	}
 	defer g.release()
-	if expect.Kind == vfs.Symlink || attrsMatch(expect, it.Want) {
+	if expect.Kind == vfs.Symlink || attrsMatch(expect, it.Want) && it.Adjust == nil {
 		c.markDone(s.item, expect)
 		return nil
 	}
@@ -134,6 +134,9 @@ func (c *commit) updateAttrs(s *step) error {
 	// path and that the user has not changed its attributes.
 	if st, err := c.fs.Lstat(s.path); err != nil || !st.Same(expect) {
 		return errors.Join(ErrChanged, err)
+	}
+	if err := c.adjustInPlace(it, expect); err != nil {
+		return err
 	}
 	st, err := c.setAttrs(g.h, s.path, expect, it.Want)
 	if err != nil {
@@ -217,6 +220,9 @@ func (c *commit) setDirMode(s *step) error {
 	}
 	if !c.withOriginalMode(s.path, st).Same(expect) {
 		return ErrChanged
+	}
+	if err := c.adjustInPlace(it, st); err != nil {
+		return err
 	}
 	if st.Mode != it.Want.Mode {
 		if err := failpoint.Hit("materialize/before-dir-mode"); err != nil {

@@ -24,7 +24,7 @@ type Item struct {
 	Path id.Path
 	// Want is the desired entry. The zero Entry deletes the path. A directory is only deleted
 	// if it is empty, so every tracked path below it needs its own item in the same call to
-	// Stage.
+	// Stage, which adapts the mode to the local group and setgid bit.
 	Want meta.Entry
 	// Version identifies Want.
 	Version Version
@@ -35,6 +35,10 @@ type Item struct {
 	// They are used to detect and reingest changes to the displaced file.
 	Was        meta.Entry
 	WasVersion Version
+	// Replace installs a new inode even if only attributes change.
+	Replace bool
+	// Adjust, if set, applies further attributes to the inode, before its mode is set.
+	Adjust func(vfs.Inode)
 	// Tag is arbitrary caller data.
 	Tag any
 }

@@ -152,7 +152,7 @@ func (p *plan) install(i int) {
 	switch {
 	case it.Want.Kind == meta.Dir && expect.Kind == vfs.Dir:
 		return // The last phase sets its mode.
-	case (expect.Kind == vfs.File || expect.Kind == vfs.Symlink) && it.WasVersion.ID == it.Version.ID && it.Was.SameContent(it.Want):
+	case (expect.Kind == vfs.File || expect.Kind == vfs.Symlink) && it.WasVersion.ID == it.Version.ID && it.Was.SameContent(it.Want) && !it.Replace:
 		p.add(step{op: opAttr, item: i, path: it.Path, expect: expect})
 		return
 	}

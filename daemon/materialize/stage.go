@@ -18,6 +18,7 @@ import (
 	"github.com/zeebo/blake3"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/lockstep-sync/lockstep/internal/attrs"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -65,6 +66,9 @@ type stagedEntry struct {
 	path, treePath id.Path
 	stat           vfs.Stat
 	err            error // why staging failed
+	// defaults is what a new entry must inherit. inherited is true if creating it has done that.
+	defaults  attrs.Defaults
+	inherited bool
 }
 
 // Stage durably writes the new entries of items to .lockstep/tmp. The failure of a single file
@@ -171,6 +175,7 @@ func (x *Executor) stageAll(ctx context.Context, fsys vfs.FS, s *Staged) error {
 		return err
 	}
 	x.assignPaths(s)
+	s.findDefaults(fsys)
 	var dirs, files []int
 	for _, i := range s.plan.order {
 		it, st := &s.plan.items[i], &s.entries[i]
@@ -180,6 +185,9 @@ func (x *Executor) stageAll(ctx context.Context, fsys vfs.FS, s *Staged) error {
 			st.err = fsys.Mkdir(st.path, 0o700)
 		case meta.Symlink:
 			if st.err = fsys.Symlink(it.Want.Target, st.path); st.err == nil {
+				st.err = s.stageMetadata(fsys, i)
+			}
+			if st.err == nil {
 				st.stat, st.err = fsys.Lstat(st.path)
 			}
 		case meta.File:
@@ -275,6 +283,9 @@ func (s *Staged) finishDir(fsys vfs.FS, i int, sync bool) error {
 	if st.err != nil {
 		return nil
 	}
+	if st.err = s.stageMetadata(fsys, i); st.err != nil {
+		return nil
+	}
 	mode := s.plan.items[i].Want.Mode
 	if s.plan.roles[i].lateMode {
 		mode |= 0o700
@@ -330,6 +341,7 @@ func (x *Executor) fill(ctx context.Context, fsys vfs.FS, s *Staged, part []int,
 			continue
 		}
 		handles = append(handles, h)
+		st.inherited = st.inherited && !complete // A leftover was made for another path.
 		if complete || it.Want.Size == 0 {
 			st.err = finishFile(fsys, h, s, i, sync)
 			if isFatal(st.err) {
@@ -367,6 +379,9 @@ func (x *Executor) fill(ctx context.Context, fsys vfs.FS, s *Staged, part []int,
 
 // finishFile sets the mode and mtime of a filled file, optionally syncs it, and saves its stat.
 func finishFile(fsys vfs.FS, h vfs.Handle, s *Staged, i int, sync bool) error {
+	if err := s.stageMetadata(fsys, i); err != nil {
+		return err
+	}
 	want := s.plan.items[i].Want
 	want.Mode = vfs.WithoutSetID(want.Mode)
 	if err := h.SetMTime(want.MTime); err != nil {

@@ -179,7 +179,7 @@ func AttributesOf(st vfs.Stat) entry.Attributes {
 	case vfs.File:
 		return entry.Attributes{Mode: vfs.WithoutSetID(st.Mode), ModTime: st.MTime}
 	case vfs.Dir:
-		return entry.Attributes{Mode: st.Mode}
+		return entry.Attributes{Mode: vfs.WithoutSetID(st.Mode)}
 	}
 	return entry.Attributes{}
 }

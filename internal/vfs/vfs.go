@@ -222,7 +222,7 @@ func Check(p id.Path) error {
 	return nil
 }
 
-// WithoutSetID clears the setuid and setgid bits of a regular file's mode. These bits never
+// WithoutSetID clears the setuid and setgid bits of a mode. These bits never
 // sync: an installed file belongs to the user who runs the daemon, so they would give that
 // user's privileges to anyone who can write to the folder on another node.
 func WithoutSetID(mode uint32) uint32 { return mode &^ 0o6000 }

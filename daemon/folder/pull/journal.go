@@ -61,6 +61,7 @@ func decodeJournal(record []byte, tree *local.Tree) (tasks []*task, err error) {
 		if t.New, err = local.DecodeRow(t.New.Location, []byte(r.Text(r.Len()))); err != nil {
 			return nil, errJournal
 		}
+		t.replace = t.New.Stat.Kind != vfs.Absent
 		if t.Old = tree.Get(e); t.Old.Exists() || t.Kind == reconcile.Install {
 			tasks = append(tasks, t)
 		}

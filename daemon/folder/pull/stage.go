@@ -40,6 +40,8 @@ type task struct {
 	job *Job
 	// partner links a Remove and an Install that run as one replacement.
 	partner *task
+	// replace is true if a change of attributes needs a new inode.
+	replace bool
 	// displaced is where the file of Old is now, if it was displaced.
 	displaced id.Path
 	source    *fetch.Source
@@ -58,7 +60,7 @@ func (t *task) previous() *task {
 
 // writes reports whether t creates an inode, as opposed to changing or removing one.
 func (t *task) writes() bool {
-	return t.Kind == reconcile.Install && (t.Old.Stat.Kind == vfs.Absent || t.Old.Size != t.New.Size || t.Old.Hash != t.New.Hash || t.Old.Target != t.New.Target)
+	return t.Kind == reconcile.Install && (t.replace || t.Old.Stat.Kind == vfs.Absent || t.Old.Size != t.New.Size || t.Old.Hash != t.New.Hash || t.Old.Target != t.New.Target)
 }
 
 func (t *task) fail(r Result) {
@@ -183,6 +185,7 @@ func (j *Job) checkDisk(f vfs.FS) {
 		case refusal != nil:
 			t.fail(Result{State: Blocked, Reason: refusal})
 		case !t.writes():
+			t.replace = t.needsNewInode(dirs)
 		case expect.Kind != vfs.Absent || t.New.Size >= largeFile:
 			if st, err := workspace.Lstat(dirs, t.Path); err != nil {
 				t.fail(ioFailure(reason.WriteFailed, err))
@@ -252,8 +255,8 @@ func (j *Job) download(ctx context.Context) (err error) {
 	for i, t := range j.items {
 		old := &t.previous().Old
 		items[i] = materialize.Item{
-			Path: t.Path, Expect: old.Stat, Tag: t,
-			Want: meta.Flatten(t.New.Entry), Version: materialize.Version{ID: t.New.ID, Version: t.New.Version},
+			Path: t.Path, Expect: old.Stat, Tag: t, Replace: t.replace,
+			Want: t.want(), Version: materialize.Version{ID: t.New.ID, Version: t.New.Version},
 			Was: meta.Flatten(old.Entry), WasVersion: materialize.Version{ID: old.ID, Version: old.Version},
 		}
 	}

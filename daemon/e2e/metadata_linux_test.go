@@ -1,0 +1,122 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
+)
+
+// metadataPair is two nodes whose trees are changed and examined with shell commands.
+type metadataPair struct {
+	t    *testing.T
+	ctx  context.Context
+	c    *harness.Cluster
+	a, b *harness.Node
+}
+
+func newMetadataPair(t *testing.T, change ...func(*harness.Options)) metadataPair {
+	t.Parallel()
+	ctx := testContext(t, 3*time.Minute)
+	c := startCluster(t, ctx, 2, change...)
+	return metadataPair{t, ctx, c, c.Nodes[0], c.Nodes[1]}
+}
+
+func (p metadataPair) output(n *harness.Node, script string) string {
+	p.t.Helper()
+	cmd := exec.CommandContext(p.ctx, "sh", "-ec", "umask 022; "+script)
+	cmd.Dir = n.Tree
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		p.t.Fatalf("%s on %s: %v: %s", script, n.Name, err, out)
+	}
+	return strings.Join(strings.Fields(string(out)), " ")
+}
+
+// change runs a script, waits until both nodes have scanned and are idle, and returns the revision.
+func (p metadataPair) change(n *harness.Node, script string) uint64 {
+	p.t.Helper()
+	p.output(n, script)
+	for _, n := range []*harness.Node{n, p.a, p.b} {
+		waitIdle(p.t, p.ctx, p.c)
+		must(p.t, harness.Until(p.ctx, "the folder to sync", func() error {
+			r, err := n.Run(p.ctx, "wait", folderName) // A new setting interrupts this.
+			if err == nil && r.Code != 0 {
+				err = errors.New(r.Stderr)
+			}
+			return err
+		}))
+	}
+	return waitIdle(p.t, p.ctx, p.c).HeadRevision
+}
+
+func (p metadataPair) check(n *harness.Node, script, want string) {
+	p.t.Helper()
+	if got := p.output(n, script); got != want {
+		p.t.Errorf("%s on %s:\ngot  %s\nwant %s", script, n.Name, got, want)
+	}
+}
+
+func (p metadataPair) setXattr(n *harness.Node, path, name, value string) {
+	p.t.Helper()
+	err := unix.Setxattr(treePath(n, path), name, []byte(value), 0)
+	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, unix.EPERM) {
+		p.t.Skipf("cannot set %s: %v", name, err)
+	}
+	must(p.t, err)
+}
+
+func (p metadataPair) checkXattr(n *harness.Node, path, name, want string) {
+	p.t.Helper()
+	b := make([]byte, 256)
+	size, err := unix.Getxattr(treePath(n, path), name, b)
+	if got := string(b[:max(size, 0)]); got != want {
+		p.t.Errorf("%s of %s on %s is %q (%v), want %q", name, path, n.Name, got, err, want)
+	}
+}
+
+func TestMetadataOfHardLinksOutsideIsUntouched(t *testing.T) {
+	p := newMetadataPair(t)
+	p.change(p.a, "echo 1 >mode; echo 2 >time; touch -d @1000 mode time; ln mode time ..")
+	p.change(p.b, "chmod 777 mode; touch -d @2000 time")
+	p.check(p.a, "stat -c %a@%Y mode time ../mode ../time; cat mode time", "777@1000 644@2000 644@1000 644@1000 1 2")
+}
+
+func TestMetadataIsKeptAndInherited(t *testing.T) {
+	requireRoot(t)
+	requirePrograms(t, "setfacl")
+	p := newMetadataPair(t)
+	p.change(p.a, "mkdir share; chgrp 61003 share; chmod g+s share; setfacl -dm u:61002:rwx share;"+
+		"echo 1 >f; chown 61001:61001 f; chmod 600 f; setfacl -m u:61002:rw f")
+	p.setXattr(p.a, "f", "user.tag", "red")
+	before := p.output(p.a, "getfacl -n f")
+	p.change(p.b, "echo 2 >f; chmod 775 share; mkdir share/d; echo >share/d/small; head -c 5000000 /dev/zero >share/big; ln -s d share/l")
+	p.check(p.a, "cat f; getfacl -n f", "2 "+before)
+	p.checkXattr(p.a, "f", "user.tag", "red")
+	p.check(p.b, "stat -c %a share", "775")
+	p.check(p.a, "cd share; stat -c %a:%g . l", "2775:61003 777:61003")
+	want := p.output(p.a, "cd share; mkdir d2; echo >f2; chmod 755 d2; chmod 644 f2; getfacl -n d2 f2 f2 | grep -v file:")
+	p.check(p.a, "cd share; getfacl -n d d/small big | grep -v file:", want)
+}
+
+func TestMetadataGivesNoAccessToAnotherGroup(t *testing.T) {
+	requireRoot(t)
+	p := newMetadataPair(t, func(o *harness.Options) {
+		must(t, errors.Join(os.Chmod(filepath.Dir(binary), 0o755), os.Chmod(o.Dir, 0o755)))
+		o.UID = nobody
+	})
+	p.change(p.a, "echo 1 >../f; chown 65534:61003 ../f; chmod 664 ../f; mv ../f f")
+	for _, script := range []string{"echo 2 >f", "echo 3 >f", "touch f"} {
+		p.change(p.b, script)
+		p.check(p.a, "stat -c %a f", "644")
+		p.check(p.b, "stat -c %a f", "664")
+	}
+}

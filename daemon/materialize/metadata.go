@@ -1,0 +1,75 @@
+package materialize
+
+import (
+	"github.com/lockstep-sync/lockstep/internal/attrs"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// replacesSameKind reports whether a staged entry takes over the metadata of the one at its path.
+func (it *Item) replacesSameKind() bool {
+	return it.Want.Kind == meta.File && it.Expect.Kind == vfs.File || it.Want.Kind == meta.Symlink && it.Expect.Kind == vfs.Symlink
+}
+
+// findDefaults determines what each new entry inherits, and whether the staging directory provides it.
+func (s *Staged) findDefaults(fsys vfs.FS) {
+	cache := map[id.Path]attrs.Defaults{}
+	of := func(dir id.Path) attrs.Defaults {
+		if _, ok := cache[dir]; !ok {
+			cache[dir], _ = attrs.DefaultsOf(fsys, dir) // Commit reports an inaccessible directory.
+		}
+		return cache[dir]
+	}
+	for i, r := range s.plan.roles {
+		it, st := &s.plan.items[i], &s.entries[i]
+		if r.stage == meta.Absent || it.replacesSameKind() {
+			continue
+		}
+		st.defaults = of(s.plan.items[r.owner].Path.Dir())
+		st.inherited = st.defaults == of(s.dir) && st.path == st.treePath
+		if r.stage == meta.Dir {
+			it.Want.Mode |= st.defaults.DirMode
+		}
+	}
+}
+
+// stageMetadata gives a staged entry its owner, ACL and extended attributes, and a symlink its time. It
+// may narrow the item's mode, which the caller must set afterwards.
+func (s *Staged) stageMetadata(fsys vfs.FS, i int) error {
+	it, st := &s.plan.items[i], &s.entries[i]
+	if st.inherited && it.Adjust == nil && it.Want.Kind != meta.Symlink {
+		return nil
+	}
+	return attrs.With(fsys, st.path, func(n vfs.Inode) (err error) {
+		if it.replacesSameKind() {
+			err = attrs.WithSame(fsys, it.Path, it.Expect, func(old vfs.Inode) (err error) {
+				it.Want.Mode, err = attrs.Preserve(old, n, it.Want.Mode)
+				return err
+			})
+			if classify(err) == Raced {
+				err = ErrChanged
+			}
+		} else if !st.inherited {
+			err = st.defaults.Apply(n)
+		}
+		if it.Adjust != nil {
+			it.Adjust(n)
+		}
+		if it.Want.Kind == meta.Symlink && !it.Want.MTime.IsZero() {
+			_ = n.SetMTime(it.Want.MTime) // Not every filesystem can do this.
+		}
+		return err
+	})
+}
+
+// adjustInPlace calls Item.Adjust for the entry that has the stat st.
+func (c *commit) adjustInPlace(it *Item, st vfs.Stat) error {
+	if it.Adjust == nil {
+		return nil
+	}
+	return attrs.WithSame(c.fs, it.Path, st, func(n vfs.Inode) error {
+		it.Adjust(n)
+		return nil
+	})
+}
