@@ -56,6 +56,7 @@ step_tools() {
   need_debian vim command -v vim || true
   need_debian emacs-nox command -v emacs || true
   need_debian rsync command -v rsync || true
+  need_debian acl command -v setfacl || true
   need_debian systemd command -v systemd-analyze || true
   need_debian dbus test -e /lib/systemd/system/dbus.service || true
   need_debian rpm command -v rpm || true

@@ -24,7 +24,7 @@ const (
 // hashers reuses hashers, which take 10 KB each.
 var hashers = sync.Pool{New: func() any { return blake3.New() }}
 
-// effectsHash returns Commit.Effects and Commit.Changes for versions in ID order.
+// effectsHash returns Commit.Effects and the number of versions, which must be in ID order.
 func effectsHash(records iter.Seq[history.Record]) (sum id.Digest, count uint64) {
 	h := hashers.Get().(*blake3.Hasher)
 	defer hashers.Put(h)
@@ -62,7 +62,7 @@ func chainHash(previous id.Digest, c Commit) id.Digest {
 	b = append(b, byte(c.Origin))
 	b = appendText(b, c.Message)
 	b = appendUint64(b, uint64(c.Target))
-	b = appendUint64(b, c.Changes)
+	b = appendUint64(b, c.Changes+c.DirTimes)
 	b = append(b, c.Effects[:]...)
 	b = append(b, c.Records[:]...)
 	return id.Sum(b)
@@ -147,12 +147,12 @@ func (v *View) checkEffects(c Commit) (fault string, headerOnly bool, err error)
 	switch err := t.Close(); {
 	case err != nil:
 		return "", false, err
-	case count < c.Changes:
+	case count < c.Changes+c.DirTimes:
 		if retained, _, _, err := v.Retained(c.Folder, c.Revision); err != nil || !retained {
 			return "", true, err
 		}
 		return "some of its file versions are missing", false, nil
-	case count > c.Changes || sum != c.Effects:
+	case count > c.Changes+c.DirTimes || sum != c.Effects:
 		return "its file versions do not match its hash", false, nil
 	}
 	return "", false, nil

@@ -17,7 +17,7 @@ import (
 // RulesVersion identifies the rules by which this program applies the log. Increment it with every
 // change that could make an existing log produce different rows. After such an upgrade, each node
 // takes a snapshot and compacts its log, so that new members never apply old entries under new rules.
-const RulesVersion = 12
+const RulesVersion = 13
 
 // refusalError refuses a command. Any other error stops the state machine.
 type refusalError string
@@ -158,6 +158,9 @@ func (c *commit) write(result rules.Result) error {
 	c.tree.Write(c.t.batch, c.records, result.Aliases, func(before, after entry.Version) {
 		c.state.count(before, -1)
 		c.state.count(after, 1)
+		if before.State == after.State && entry.OnlyDirTime(before.Entry, after.Entry) {
+			c.header.DirTimes++
+		}
 	})
 	return c.conflicts.findAffected(c.records)
 }
@@ -204,7 +207,10 @@ func (c *commit) finish() (Outcome, error) {
 		}
 		h.Effects, h.Changes = effectsHash(recordsOf(c.tree, h.Revision))
 	}
-	if h.Changes > 0 {
+	if h.DirTimes == h.Changes {
+		h.DirTimes = 0
+	}
+	if h.Changes -= h.DirTimes; h.Changes > 0 {
 		c.state.Revision++
 	}
 	previous, err1 := getFixed[id.Digest](c.state.Hash)

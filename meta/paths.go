@@ -138,10 +138,17 @@ func (v *View) Lineage(f id.Folder, p id.Path, fn func(p id.Path, newest, oldest
 }
 
 // Log calls fn for each change at or below root, from revision newest down to oldest. It reads and
-// sorts up to group changes at a time; see [history.Paths.Changes].
+// sorts up to group changes at a time; see [history.Paths.Changes]. It omits Commit.DirTimes.
 func (v *View) Log(f id.Folder, root id.Path, newest, oldest id.Revision, group int, fn func(before, after Version) error) error {
 	t := v.paths(f)
-	return drainPairs(t, t.Changes(root, newest, oldest, group), fn)
+	return drainPairs(t, t.Changes(root, newest, oldest, group), func(before, after Version) error {
+		if after.Entry.Kind == Dir && before.ID == after.ID && before.Path == after.Path && before.Entry.Equivalent(after.Entry) {
+			if c, _, err := v.d.commit(f, after.Revision); err != nil || c.DirTimes > 0 {
+				return err
+			}
+		}
+		return fn(before, after)
+	})
 }
 
 // Versions is like Log, but reports only the new versions, in no particular order within a revision.
@@ -156,7 +163,8 @@ func (v *View) Changes(f id.Folder, r id.Revision, fn func(Version) error) error
 }
 
 // Compare calls fn, in byte order, for each path at or below root whose Entry differs between two
-// retained revisions; see [history.Paths.Compare]. An absent side has revision 0.
+// retained revisions; see [history.Paths.Compare]. An absent side has revision 0. The times of
+// directories are not compared.
 func (v *View) Compare(f id.Folder, root id.Path, oldRev, newRev id.Revision, fn func(before, after Version) error) error {
 	t := v.paths(f)
 	return drainPairs(t, t.Compare(root, min(oldRev, newRev), newRev), skipEqual(fn))
@@ -170,7 +178,7 @@ func (v *View) Diff(f id.Folder, root id.Path, oldRev, newRev id.Revision, fn fu
 
 func skipEqual(fn func(before, after Version) error) func(before, after Version) error {
 	return func(before, after Version) error {
-		if before.Path == after.Path && before.Entry == after.Entry {
+		if before.Path == after.Path && before.Entry.Equivalent(after.Entry) {
 			return nil
 		}
 		return fn(before, after)

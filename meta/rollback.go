@@ -80,8 +80,9 @@ func (r *rollback) run(plan iter.Seq[entry.Change]) error {
 		return err
 	}
 	createsFile := func(x entry.Change) bool { return !x.Old.Exists() && x.New.Exists() && x.New.Kind != Dir }
-	creates := false
+	creates, needed := false, len(r.structural) > 0
 	for x := range plan {
+		needed = needed || x.Old != x.New && !entry.OnlyDirTime(x.Old, x.New)
 		switch {
 		case x.Old == x.New:
 		case createsFile(x):
@@ -93,6 +94,9 @@ func (r *rollback) run(plan iter.Seq[entry.Change]) error {
 				return err
 			}
 		}
+	}
+	if !needed {
+		return nil
 	}
 	if batch = append(batch, r.structural...); creates {
 		for x := range plan {

@@ -42,6 +42,14 @@ func (e Entry) SameContent(f Entry) bool {
 	return e.Kind == f.Kind && e.Content == f.Content && e.Target == f.Target && e.Size == f.Size
 }
 
+// Equivalent reports whether e and f differ at most in the time of a directory.
+func (e Entry) Equivalent(f Entry) bool {
+	if e.Kind == Dir {
+		e.MTime = f.MTime
+	}
+	return e == f
+}
+
 // Flatten returns e without its location, owner and extended attributes.
 func Flatten(e entry.Entry) Entry {
 	return Entry{Kind: e.Kind, Mode: e.Mode, MTime: e.ModTime, Size: e.Size, Content: e.Hash, Manifest: e.Manifest, Target: e.Target}
@@ -117,8 +125,9 @@ type Commit struct {
 	Message  string
 	// Target is the revision that a rollback restored.
 	Target id.Revision
-	// Changes is the number of versions that this revision created.
-	Changes uint64
+	// Changes is the number of versions that this revision created, apart from DirTimes. Those only
+	// set the time of a directory and accompany other changes.
+	Changes, DirTimes uint64
 	// Effects is the digest of those versions, and Records is the running digest of all
 	// conflict records. Hash covers the whole header and the previous revision's hash.
 	Effects id.Digest

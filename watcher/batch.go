@@ -232,7 +232,7 @@ func (b *builder) add(s settle.Settled) error {
 	if st.Kind == vfs.Absent {
 		return b.addDeleted(s, known, indexed)
 	}
-	if indexed && known.Same(st) && !known.MayHaveMoved(st) && !b.l.writers[s.Path].closed {
+	if indexed && b.l.w.unchanged(known, st) && !known.MayHaveMoved(st) && !b.l.writers[s.Path].closed {
 		return nil
 	}
 	if !indexed {

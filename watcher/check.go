@@ -189,7 +189,7 @@ func (w *Watcher) check(f vfs.FS, n vfs.DirCache, p id.Path, reread bool) (res c
 		return res
 	}
 	res.Stat, res.Tracked = st, indexed && res.recorded.Kind == vfs.File
-	res.same = indexed && !reread && res.recorded.Same(st) && !res.recorded.MayHaveMoved(st) || !indexed && st.Kind == vfs.Absent
+	res.same = indexed && !reread && w.unchanged(res.recorded, st) && !res.recorded.MayHaveMoved(st) || !indexed && st.Kind == vfs.Absent
 	if !res.same && !indexed {
 		if res.same, res.err = w.skips(f, p, st); res.err != nil {
 			return res
@@ -203,6 +203,11 @@ func (w *Watcher) check(f vfs.FS, n vfs.DirCache, p id.Path, reread bool) (res c
 		w.probe(n, p, &res)
 	}
 	return res
+}
+
+// unchanged reports whether st needs no report, given the stat in the index.
+func (w *Watcher) unchanged(recorded, st vfs.Stat) bool {
+	return recorded.Same(st) && !recorded.TimeWasSet(st)
 }
 
 // deniedAncestor returns the directory that denies access to p, which is the nearest ancestor

@@ -426,7 +426,8 @@ func (p *pool) compareEntry(c dirEntry, known map[string]vfs.Stat, r *dirResult)
 		return false
 	}
 	r.entries++
-	if !indexed || !old.Same(st) {
+	st.Touched = false // Without an event, it is more likely that the directory was changed and then listed.
+	if !indexed || !p.w.unchanged(old, st) {
 		r.dirty = append(r.dirty, child)
 	}
 	if old.Ino != st.Ino {

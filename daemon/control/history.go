@@ -71,7 +71,7 @@ type PathState struct {
 	Kind string `json:"kind"`
 	Size int64  `json:"size"`
 	Mode string `json:"mode"` // octal: "0644"
-	// MTime and Content (BLAKE3-256 in hex) are set for files, and Target for symlinks.
+	// MTime is nil if it is unknown. Content (BLAKE3-256 in hex) is set for files, and Target for symlinks.
 	MTime   *time.Time `json:"mtime"`
 	Content string     `json:"content"`
 	Target  string     `json:"target,omitempty"`

@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -119,4 +120,48 @@ func TestMetadataGivesNoAccessToAnotherGroup(t *testing.T) {
 		p.check(p.a, "stat -c %a f", "644")
 		p.check(p.b, "stat -c %a f", "664")
 	}
+}
+
+func TestMetadataTimes(t *testing.T) {
+	p := newMetadataPair(t)
+	const times = "stat -c %n@%y d d/*"
+	rev := p.change(p.a, "echo '*.o' >.lockstepignore; mkdir -p d/sub; echo >d/f; echo >d/g; ln -s f d/l; touch -d 2300-01-01T00:00:00.5 d/f; touch -hd 1965-01-01 d/l d/sub d")
+	first, original := rev, p.output(p.a, times)
+	p.check(p.b, times, original)
+	for _, script := range []string{"ln -s f d/new", "chmod 600 d/g", "mv d/g d/sub", "touch -d 2001-01-01 d", "touch -hd 2002-01-01 d/l", "rm d/new"} {
+		want := p.output(p.a, script+"; "+times)
+		if rev++; p.change(p.a, ":") != rev {
+			t.Fatalf("%s did not make exactly one revision", script)
+		}
+		p.check(p.a, times, want)
+		p.check(p.b, times, want)
+		if v := versions(t, p.ctx, p.b, "d"); v[0].Revision != rev || v[1].Revision == rev {
+			t.Errorf("log after %s: %+v, want one change", script, v[:2])
+		}
+	}
+	if p.change(p.b, "echo >d/ignored.o; rm d/ignored.o") != rev {
+		t.Error("an ignored file made a revision")
+	}
+	lockstep(t, p.ctx, p.a, 0, "rollback", fmt.Sprintf("%s@%d", folderName, first), "--yes")
+	p.change(p.a, ":")
+	p.check(p.b, times, original)
+
+	// Concurrent times neither conflict nor undo a deletion.
+	must(t, p.b.Stop(p.ctx))
+	p.output(p.a, "rmdir d/sub")
+	lockstep(t, p.ctx, p.a, 0, "wait", folderName)
+	p.output(p.b, "touch -d 2003-01-01 d/sub; echo >d/h")
+	must(t, p.b.Start(p.ctx))
+	p.change(p.b, ":")
+	p.check(p.a, "ls d", "f g h l")
+	p.check(p.b, times, p.output(p.a, times))
+	if list := conflicts(t, p.ctx, p.a, "--all"); len(list) > 0 {
+		t.Errorf("conflicts: %+v", list)
+	}
+
+	lockstep(t, p.ctx, p.b, 0, "folder", "set", folderName, "mode=receive")
+	p.change(p.b, "touch -d 2004-01-01 d")
+	p.change(p.a, "echo >d/i")
+	p.check(p.b, times, p.output(p.a, times))
+	checkFails(t, p.ctx, p.b, 1, nil, "folder", "revert", folderName, "--yes") // There is nothing to revert.
 }

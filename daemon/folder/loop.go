@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/folder/dirtime"
 	"github.com/lockstep-sync/lockstep/daemon/folder/pull"
 	"github.com/lockstep-sync/lockstep/daemon/folder/schedule"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
@@ -36,6 +37,7 @@ type loop struct {
 	installing  map[id.Path]bool
 	ingestWaits bool
 	authors     []id.Node
+	dirTimes    *dirtime.Setter
 }
 
 // job is a schedule.Job in progress.
@@ -57,7 +59,10 @@ type trees struct {
 func (t trees) err() error { return cmp.Or(t.synced.Err(), t.remote.Err()) }
 
 func newLoop(e *Engine) *loop {
-	return &loop{Engine: e, newID: workspace.NewIDs(), events: make(chan *job), staging: map[*job]context.CancelFunc{}}
+	return &loop{
+		Engine: e, newID: workspace.NewIDs(), events: make(chan *job), staging: map[*job]context.CancelFunc{},
+		dirTimes: dirtime.New(e.ws, e.opts.Mode == ModeSend, e.outbox.Pending, e.watch.Recheck),
+	}
 }
 
 func (l *loop) run(ctx context.Context) error {
@@ -117,7 +122,7 @@ func (l *loop) withTrees(fn func(trees) error) error {
 	t.State = reconcile.State{
 		Synced: t.synced, Remote: t.remote, Queued: l.outbox.Queued, NewID: l.newID,
 		Now: time.Now().UnixNano(), Limit: meta.MaxChanges, Policy: l.policy, Capabilities: l.ws.Capabilities(),
-		Reserved: l.reserved,
+		Reserved: l.reserved, Disturbed: l.dirTimes.Disturbed,
 	}
 	return cmp.Or(fn(t), t.err())
 }
@@ -139,6 +144,9 @@ func (l *loop) step(ctx context.Context, t trees) error {
 	if err := l.startJobs(ctx, t); err != nil {
 		return err
 	}
+	if err := l.dirTimes.Flush(t.State, t.err); err != nil {
+		return err
+	}
 	return l.startCommit(ctx, t)
 }
 
@@ -148,7 +156,7 @@ func (l *loop) ingest(t trees) error {
 	l.ingestWaits = !ok
 	l.packer.Add(updates...)
 	for _, u := range updates {
-		if e := cmp.Or(u.New.ID, u.Old.ID); l.outbox.Queued(e) == reconcile.QueuedNothing {
+		if e := cmp.Or(u.New.ID, u.Old.ID); !l.outbox.Pending(e) {
 			l.pulls.Recheck(e)
 		} else {
 			l.pulls.Changed(e)
@@ -254,7 +262,9 @@ func (l *loop) startJobs(ctx context.Context, t trees) error {
 				return err
 			}
 		}
+		l.dirTimes.Add(plan.DirTimes)
 		for _, planned := range jobs {
+			l.dirTimes.Begin(planned.Ops)
 			j := &job{Job: planned}
 			jobCtx, cancel := context.WithCancel(ctx)
 			l.staging[j] = cancel
@@ -326,6 +336,7 @@ func (l *loop) advance(j *job) error {
 		return j.err
 	}
 	l.ingester.Installed()
+	l.dirTimes.End(j.Ops, j.results)
 	l.pulls.Finish(j.Job, j.results)
 	for i, op := range j.Ops {
 		switch r := j.results[i]; {

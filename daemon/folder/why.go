@@ -184,7 +184,7 @@ func (e *Engine) compareWithDisk(p id.Path, head meta.Entry) (Step, *reason.Reas
 		return Settling, reason.New(reason.InTransaction), nil
 	case !row.Stat.Same(st):
 		return Settling, nil, nil
-	case meta.Flatten(row.Entry) == head && !row.Lost():
+	case meta.Flatten(row.Entry).Equivalent(head) && !row.Lost():
 		return InSync, nil, nil
 	}
 	return Receiving, nil, nil

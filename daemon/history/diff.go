@@ -101,10 +101,12 @@ func pathState(x meta.Version) *control.PathState {
 		return nil
 	}
 	out := &control.PathState{Kind: e.Kind.String(), Size: e.Size, Mode: fmt.Sprintf("%04o", e.Mode), Revision: uint64(x.Revision)}
+	if e.Kind == meta.File || !e.MTime.IsZero() {
+		out.MTime = new(e.MTime.Time())
+	}
 	switch e.Kind {
 	case meta.File:
-		t := e.MTime.Time()
-		out.MTime, out.Content = &t, e.Content.String()
+		out.Content = e.Content.String()
 	case meta.Symlink:
 		out.Target, out.TargetB64 = control.EncodePath(e.Target)
 	}
@@ -166,7 +168,7 @@ func (s *Service) Diff(ctx context.Context, r control.DiffRequest, emit func(con
 		x := pathChange(old, cur, from)
 		if x.Action == "rename" {
 			parent, ok := movedDirs[cur.Path.Dir()]
-			x.Carried = ok && old.Path == parent.Join(cur.Path.Base()) && old.Entry == cur.Entry
+			x.Carried = ok && old.Path == parent.Join(cur.Path.Base()) && old.Entry.Equivalent(cur.Entry)
 			if cur.Entry.Kind == meta.Dir {
 				movedDirs[cur.Path] = old.Path
 			}
@@ -242,7 +244,7 @@ func diffByName(v *meta.View, old, cur diffSide, fn func(old, cur meta.Version, 
 				return err
 			}
 		}
-		if y.Entry == x.Entry {
+		if y.Entry.Equivalent(x.Entry) {
 			return nil
 		}
 		if y.Entry.Kind == meta.Absent {

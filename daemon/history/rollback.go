@@ -185,7 +185,7 @@ func rollbackChanges(ctx context.Context, v *meta.View, f id.Folder, p, source i
 	if source != p {
 		then, _, err1 := v.At(f, source, target)
 		now, _, err2 := v.At(f, p, head)
-		if err := errors.Join(err1, err2); err != nil || now.Entry == then.Entry {
+		if err := errors.Join(err1, err2); err != nil || now.Entry.Equivalent(then.Entry) {
 			return err
 		}
 		return report(p, now.Entry, then.Entry)

@@ -56,6 +56,7 @@ func PlanLocal(s State, local Local, paths []id.Path, holdDelete func(id.Path) b
 		}
 	}
 	p.spreadWaits()
+	p.planDirTimes(paths)
 	p.plan.Changes, p.plan.Updates = make([]entry.Change, 0, p.size), make([]Update, 0, p.size)
 	for _, at := range p.sites {
 		p.emit(at)
@@ -200,6 +201,9 @@ func (p *localPlanner) read(at *site, l entry.Location, st vfs.Stat) {
 		}
 	}
 	if !st.Same(r.Stat) || at.arrives() || r.Stat.MayHaveMoved(st) {
+		if st.Kind == vfs.Dir && at.old.Exists() {
+			st.MTime = r.Stat.MTime // See planDirTimes.
+		}
 		// Comparing stats ignores what the filesystem could not store exactly.
 		attributes := AttributesOf(st)
 		r.Attributes = r.With(attributes.Diff(AttributesOf(r.Stat)), attributes)
@@ -312,6 +316,40 @@ func (p *localPlanner) spreadWaits() {
 	}
 }
 
+// planDirTimes adds the time of a directory if the plan changes it or its entries anyway, or if a
+// program has set the time. Ignored and temporary files therefore cause no commits.
+func (p *localPlanner) planDirTimes(paths []id.Path) {
+	due := map[*site]bool{}
+	for _, at := range p.sites {
+		if at.wait == 0 && at.new.Exists() && !at.silent {
+			due[at.parent], due[p.byID[at.old.Parent]], due[p.byID[at.old.ID]] = true, true, true
+		} else if at.removal != nil && len(at.removal.records) > 0 && !p.ReceiveOnly {
+			due[at.parent] = true
+		}
+	}
+	for _, path := range paths {
+		if at := p.byPath[path]; at != nil && at.old.Stat.TimeWasSet(p.local.Stat(path)) && (p.Disturbed == nil || !p.Disturbed(at.old.ID)) {
+			due[at] = true
+		}
+	}
+	for _, at := range p.sites {
+		if at.old.Kind != entry.Dir || at.wait != 0 || !due[at] {
+			continue
+		}
+		switch st := p.local.Stat(at.path); {
+		case st.MTime == at.old.Stat.MTime:
+		case at.silent && !p.fits(at.old.Entry, at.new.Entry):
+			p.plan.Waiting[at.path] = PlanFull
+		default:
+			if at.silent {
+				p.size += weight(at.old.Entry, at.new.Entry)
+			}
+			at.new.ModTime, at.new.Stat = st.MTime, st
+			at.silent = p.ReceiveOnly || at.new.shared() == at.old.shared()
+		}
+	}
+}
+
 func ancestorWait(at *site) Reason {
 	for at = at.parent; at != nil; at = at.parent {
 		if at.wait != 0 && at.arrives() {
@@ -368,7 +406,7 @@ func (p *localPlanner) add(u Update, silent bool) {
 			Old: u.Old.shared(), New: u.New.shared(), Saved: timeOf(p.Now),
 		}
 		p.plan.Changes = append(p.plan.Changes, c)
-		if u.New.Exists() {
+		if u.New.Exists() && !entry.OnlyDirTime(c.Old, c.New) {
 			u.New.Version = c.Version
 		}
 	}

@@ -105,6 +105,8 @@ type State struct {
 	// one subtree. A local move across either boundary is a deletion and a new entry.
 	Reserved Subtrees
 	Within   id.Path
+	// Disturbed, if set, reports whether this node's own operations may have changed a directory's time.
+	Disturbed func(entry.ID) bool
 	Policy
 }
 
@@ -176,10 +178,10 @@ func KindOf(st vfs.Stat) entry.Kind {
 // AttributesOf returns the attributes of a stat that are synced.
 func AttributesOf(st vfs.Stat) entry.Attributes {
 	switch st.Kind {
-	case vfs.File:
+	case vfs.File, vfs.Dir:
 		return entry.Attributes{Mode: vfs.WithoutSetID(st.Mode), ModTime: st.MTime}
-	case vfs.Dir:
-		return entry.Attributes{Mode: vfs.WithoutSetID(st.Mode)}
+	case vfs.Symlink:
+		return entry.Attributes{ModTime: st.MTime}
 	}
 	return entry.Attributes{}
 }

@@ -54,6 +54,9 @@ type RemotePlan struct {
 	// Changes creates the entries that the head does not know, as after a cluster's recovery.
 	Changes []entry.Change
 	Waiting []Wait
+	// DirTimes lists the directories whose time differs from the head. No operation sets that time,
+	// because later operations in the directory would change it again.
+	DirTimes []entry.ID
 }
 
 // TemporaryPrefix starts the name of an entry that has made way in a cycle of moves.
@@ -114,6 +117,11 @@ func (p *remotePlanner) decide(e entry.ID) outcome {
 	have, want, queued := p.Synced.Get(e), p.Remote.Head(e), p.Queued(e)
 	wanted := want.IsLive() && (p.Includes == nil || p.includes(p.remotePaths.Of(want.Location), want.Kind))
 	misplaced := wanted && have.Exists() && have.Location != want.Location
+	if wanted && want.Kind == entry.Dir && want.ModTime != have.ModTime {
+		p.plan.DirTimes, want.ModTime = append(p.plan.DirTimes, e), have.ModTime
+	} else if want.Kind == entry.Symlink && want.ModTime.IsZero() { // It was not recorded.
+		want.ModTime = have.ModTime
+	}
 	switch {
 	case queued == QueuedAll, queued == QueuedUpdate && (!misplaced || have.Lost()):
 		return p.wait(e, Undecided)

@@ -62,6 +62,8 @@ type Stat struct {
 	Nlink uint32
 	UID   uint32
 	GID   uint32
+	// Touched is true for a directory whose access time equals its mtime, as after touch(1).
+	Touched bool
 	// Allocated is the disk usage in bytes, or 0 if unavailable. It is less than Size for a
 	// sparse file.
 	Allocated uint64
@@ -85,6 +87,13 @@ func (s Stat) Same(t Stat) bool {
 // entries.
 func (s Stat) MayHaveMoved(t Stat) bool {
 	return t.Kind == Dir && t.CTime != s.CTime && t.CTime > t.MTime.UnixNano()
+}
+
+// TimeWasSet reports whether a program set a directory's mtime between the stats s and t. A change to
+// its entries does not count, and is recognized by giving the mtime and the ctime the same value.
+func (s Stat) TimeWasSet(t Stat) bool {
+	return t.Kind == Dir && t.Ino == s.Ino && t.MTime != s.MTime && t.CTime >= max(s.CTime, 1) &&
+		(t.CTime != t.MTime.UnixNano() || t.Touched)
 }
 
 // SameIgnoringCTime is like Same but ignores the ctime, which a rename changes.

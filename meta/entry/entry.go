@@ -178,3 +178,12 @@ type Change struct {
 func (c Change) Moves() bool {
 	return c.Old.Exists() && c.New.Exists() && c.Old.Location != c.New.Location
 }
+
+// OnlyDirTime reports whether a and b are directories that differ in their times and in nothing else.
+// Such a change usually accompanies a change to the directory's entries. It never conflicts, and the
+// directory keeps the name of its version.
+func OnlyDirTime(a, b Entry) bool {
+	differs := a.ModTime != b.ModTime
+	a.ModTime = b.ModTime
+	return a.Kind == Dir && differs && a == b
+}

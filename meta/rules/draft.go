@@ -13,7 +13,8 @@ import (
 // draft is a Tree with the edits of one commit on top.
 type draft struct {
 	tree      Tree
-	commit    Commit
+	commit    Commit // without dirTimes
+	dirTimes  []entry.Change
 	nodes     map[entry.ID]*node
 	edited    []*node // in order of first edit
 	targets   []target
@@ -56,8 +57,33 @@ func newDraft(t Tree, c Commit) (*draft, error) {
 	}
 	d := &draft{tree: t, commit: c, nodes: make(map[entry.ID]*node, len(c.Changes))}
 	d.nodes[entry.Root] = &node{Version: entry.Version{State: entry.Live, Entry: entry.Entry{Kind: entry.Dir}}}
+	for _, change := range c.Changes {
+		if onlyDirTime(change) {
+			d.dirTimes = append(d.dirTimes, change)
+		}
+	}
+	if len(d.dirTimes) > 0 {
+		d.commit.Changes = slices.DeleteFunc(slices.Clone(c.Changes), onlyDirTime)
+	}
 	return d, nil
 }
+
+func onlyDirTime(c entry.Change) bool { return entry.OnlyDirTime(c.Old, c.New) }
+
+// setDirTimes applies the times of directories, unless the changes that they accompany had no effect.
+func (d *draft) setDirTimes() {
+	if len(d.commit.Changes) > 0 && !slices.ContainsFunc(d.edited, (*node).differs) {
+		return
+	}
+	for _, c := range d.dirTimes {
+		if n := d.node(d.resolve(entry.Location{Parent: c.ID}).Parent); n.IsLive() && n.Kind == entry.Dir {
+			d.edit(n, entry.Change{Version: n.Version.Version, Saved: c.Saved})
+			n.ModTime = c.New.ModTime
+		}
+	}
+}
+
+func (n *node) differs() bool { return n.State != n.before.State || n.Entry != n.before.Entry }
 
 // node returns an entry. Its State is zero if it is unknown.
 func (d *draft) node(id entry.ID) *node {
@@ -119,9 +145,10 @@ func (n *node) arrives() bool {
 }
 
 func (d *draft) result() Result {
+	d.setDirTimes()
 	r := Result{Versions: make([]entry.Version, 0, len(d.edited)), Conflicts: d.conflicts}
 	for _, n := range d.edited {
-		if n.State != n.before.State || n.Entry != n.before.Entry {
+		if n.differs() {
 			r.Versions = append(r.Versions, n.Version)
 		}
 	}

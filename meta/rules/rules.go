@@ -15,6 +15,8 @@
 // that have children are restored, and each name goes to one entry. A new directory or identical
 // file is redirected to the one that has its name. Any other latecomer gets a conflict name.
 //
+// Last, the times of live directories are set. The latest commit wins.
+//
 // # Invariants
 //
 //   - The parent of a live entry is a live directory, in which its name is unique.
@@ -115,7 +117,7 @@ func Apply(t Tree, c Commit) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	for _, change := range c.Changes {
+	for _, change := range d.commit.Changes {
 		if err := d.merge(change); err != nil {
 			return Result{}, err
 		}
@@ -126,12 +128,13 @@ func Apply(t Tree, c Commit) (Result, error) {
 
 // Transact applies a commit exactly or not at all. It returns ErrStale unless every base is its
 // entry's head and the result is a valid tree. Creating an entry that is no longer live restores it.
+// Changes to only the time of a directory are exempt, and are handled as in Apply.
 func Transact(t Tree, c Commit) (Result, error) {
 	d, err := newDraft(t, c)
 	if err != nil {
 		return Result{}, err
 	}
-	for _, change := range c.Changes {
+	for _, change := range d.commit.Changes {
 		n := d.node(change.ID)
 		if n.Version.Version != change.Base || n.State == entry.Redirected || n.State == 0 && change.Old.Exists() {
 			return Result{}, fmt.Errorf("%w: entry %s has another version", ErrStale, change.ID)
@@ -146,7 +149,7 @@ func Transact(t Tree, c Commit) (Result, error) {
 		}
 	}
 	d.repair()
-	for _, change := range c.Changes {
+	for _, change := range d.commit.Changes {
 		if n := d.node(change.ID); len(d.conflicts) > 0 || n.IsLive() != change.New.Exists() || n.IsLive() && n.Entry != change.New {
 			return Result{}, fmt.Errorf("%w: the result would not be a valid tree", ErrStale)
 		}

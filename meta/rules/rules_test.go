@@ -45,6 +45,8 @@ func (a *author) commit(script string) (c rules.Commit) {
 			v.Size = int64(number)
 		case "chmod":
 			v.Mode = uint32(number)
+		case "touch":
+			v.ModTime.Seconds = int64(number)
 		case "chown":
 			v.User = args[2]
 		case "mkdir":
@@ -111,6 +113,9 @@ func TestApply(t *testing.T) {
 		{"chmod f 7", "chown f bob", "d d/x=2 e f=1:7bob", ""},
 		{"chmod f 7", "chmod f 5", "d d/x=2 e f=1:7", "attribute"},
 		{"mv d e/d", "write d/x 3, write d/y 4", "e e/d e/d/x=3 e/d/y=4 f=1", ""},
+		{"touch e 1", "touch e 2", "d d/x=2 e f=1", ""},
+		{"rm e", "touch e 2", "d d/x=2 f=1", ""},
+		{"touch e 2", "rm e", "d d/x=2 f=1", ""},
 		{"mv f g", "mv f h", "d d/x=2 e g=1", "move"},
 		{"mv d e/d", "mv e d/e", "e e/d e/d/x=2 f=1", "move"},
 		{"rm f", "write f 3", "d d/x=2 e f=3", "delete"},
@@ -175,6 +180,19 @@ func TestTransact(t *testing.T) {
 		if _, err := rules.Transact(head, newAuthor('b').commit(script)); !errors.Is(err, want) {
 			t.Errorf("%s: got error %v, want %v", script, err, want)
 		}
+	}
+}
+
+func TestDirectoryTimes(t *testing.T) {
+	head := newAuthor(0).tree
+	apply(t, head, newAuthor('a').commit("write d/x 3, touch d 1"))
+	for script, want := range map[string]int{"write d/y 4, touch d 2": 2, "chmod d 7": 1} {
+		if r, err := rules.Transact(head, newAuthor('b').commit(script)); err != nil || len(r.Versions) != want {
+			t.Errorf("transaction %q: %d versions and error %v, want %d versions", script, len(r.Versions), err, want)
+		}
+	}
+	if r, _ := rules.Apply(head, newAuthor('b').commit("write d/x 3, touch d 2")); len(r.Versions) > 0 {
+		t.Errorf("a duplicate edit made versions: %v", r.Versions)
 	}
 }
 

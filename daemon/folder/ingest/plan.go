@@ -223,7 +223,7 @@ func (p *pass) followUp() {
 		case u.Old.Kind == entry.Dir && (u.Old.Location != u.New.Location || u.Old.Stat.Ino != u.New.Stat.Ino):
 			in.watch.RecheckTree(u.Path) // The records of its contents are only a guess.
 			in.status.Rescans++
-		case !inBatch:
+		case !inBatch && !entry.OnlyDirTime(u.Old.Entry, u.New.Entry):
 			in.watch.Recheck(u.Path)
 		}
 	}

@@ -29,6 +29,8 @@ type Outbox struct {
 	lane      *propose.Lane
 	proposals []*proposal // oldest first
 	entries   map[entry.ID]queued
+	// dirTimes has the newest proposal that sets only a directory's time. Nothing waits for those.
+	dirTimes map[entry.ID]*proposal
 	// refusals counts successive refusals. The last one gave the reason refusal. retryAt is when
 	// the oldest proposal is queued again, and is zero unless it was refused.
 	refusals int
@@ -54,6 +56,7 @@ type Change struct {
 	Path id.Path
 	// recorded is the fingerprint of what the synced tree got, or 0 if that is unknown.
 	recorded uint64
+	dirTime  bool
 }
 
 var seed = maphash.MakeSeed()
@@ -70,7 +73,7 @@ func (c Change) Became(head entry.Version) bool { return c.recorded == fingerpri
 
 // New returns an outbox. Call Load before using it.
 func New(ws *workspace.Workspace, lane *propose.Lane) *Outbox {
-	return &Outbox{ws: ws, lane: lane, entries: map[entry.ID]queued{}}
+	return &Outbox{ws: ws, lane: lane, entries: map[entry.ID]queued{}, dirTimes: map[entry.ID]*proposal{}}
 }
 
 // Load reads the proposals that an earlier run left in the queue.
@@ -99,6 +102,10 @@ func (o *Outbox) track(p *proposal, cmd meta.Command) {
 	edits := meta.Edits(cmd)
 	p.changes = make([]Change, len(edits))
 	for i, c := range edits {
+		if entry.OnlyDirTime(c.Old, c.New) {
+			o.dirTimes[c.ID], p.changes[i] = p, Change{ID: c.ID, dirTime: true}
+			continue
+		}
 		q := o.entries[c.ID]
 		if q.any = p; c.Old.Location != c.New.Location {
 			q.location = p
@@ -213,6 +220,9 @@ func (o *Outbox) dequeue(v *meta.View, p *proposal) error {
 	}
 	o.proposals[0], o.proposals = nil, o.proposals[1:]
 	for _, c := range p.changes {
+		if o.dirTimes[c.ID] == p {
+			delete(o.dirTimes, c.ID)
+		}
 		if q := o.entries[c.ID]; q.any == p {
 			delete(o.entries, c.ID)
 		} else if q.location == p {
@@ -280,6 +290,10 @@ func (o *Outbox) Queued(e entry.ID) reconcile.Queued {
 	return reconcile.QueuedNothing
 }
 
+// Pending reports whether an entry has any queued change. Unlike Queued, Len and Changes, it
+// includes changes to only the time of a directory.
+func (o *Outbox) Pending(e entry.ID) bool { return o.dirTimes[e] != nil || o.entries[e].any != nil }
+
 // Len returns the number of entries that have queued changes.
 func (o *Outbox) Len() int { return len(o.entries) }
 
@@ -289,7 +303,7 @@ func (o *Outbox) Changes() iter.Seq2[Change, time.Time] {
 	return func(yield func(Change, time.Time) bool) {
 		for _, p := range o.proposals {
 			for _, c := range p.changes {
-				if !yield(c, p.queuedAt) {
+				if !c.dirTime && !yield(c, p.queuedAt) {
 					return
 				}
 			}

@@ -14,7 +14,7 @@ func (t *task) want() meta.Entry {
 	e.Mode = vfs.WithoutSetID(e.Mode)
 	switch {
 	case e.Kind == entry.Dir && old.Stat.Kind == vfs.Dir:
-		e.Mode |= old.Stat.Mode & attrs.Setgid
+		e.Mode, e.MTime = e.Mode|old.Stat.Mode&attrs.Setgid, entry.Time{}
 	case e.Kind == entry.File && old.Stat.Kind == vfs.File:
 		e.Mode &^= old.Mode &^ old.Stat.Mode & 0o77 // attrs.Preserve withheld these bits.
 	}
