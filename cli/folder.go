@@ -350,6 +350,11 @@ Settings shared by all nodes:
   retention=all|RULES
       Keep every revision (the default), or only those that RULES select. See
       "lockstep folder retention --help".
+  xattrs=false|true
+      Sync extended attributes, such as tags. ACLs stay on their machine.
+  owners=false|true
+      Sync owners and groups by name. Only nodes with privileged=true apply
+      them.
 
 Settings for this node only:
 
@@ -367,7 +372,11 @@ Settings for this node only:
       and by not storing a second copy of current files. This needs such a
       node, or the folder and the node's home directory on the same XFS or
       Btrfs filesystem. --accept-loss lifts that requirement, but versions that
-      you overwrite or delete may then be lost permanently.`,
+      you overwrite or delete may then be lost permanently.
+  privileged=false|true
+      Apply the owners and privileged extended attributes that the folder
+      syncs, and send changes to them. The daemon must run as root. With
+      xattrs=true, any member can then install programs with capabilities here.`,
 		Example: `  lockstep folder set docs mode=receive
   lockstep folder set docs 'only=letters,/photos/2026'
   lockstep folder set docs 'only=*,!/videos'

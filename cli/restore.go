@@ -20,8 +20,8 @@ func newRestoreCommand(a *app) *cobra.Command {
 		Short: "Copy a version of a file, directory or folder out of history",
 		Long: `Write PATH as it was at revision REV to DEST, creating DEST if necessary. A
 single file is written inside DEST if DEST is a directory or ends in a slash.
-Permissions and file modification times are restored, except for the setuid and
-setgid bits of files.
+Permissions, modification times and synced extended attributes are restored,
+except for setuid and setgid bits.
 
 Identical files are skipped, so you can rerun an interrupted restore. Files that
 differ are reported and left alone, with exit code 1, unless you use --force.
@@ -47,6 +47,7 @@ to an earlier state, use "lockstep rollback".`,
 	f := cmd.Flags()
 	f.StringVar(&o.Dest, "to", "", "write to the file or directory `DEST` (required)")
 	f.BoolVar(&o.Force, "force", false, "replace existing files that differ")
+	f.BoolVar(&o.Privileged, "privileged", false, "also restore owners and privileged extended attributes (needs root)")
 	f.BoolVar(&o.DryRun, "dry-run", false, "list what would be written without changing anything")
 	return cmd
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -169,7 +170,11 @@ func changeSize(x control.PathChange) string {
 	switch {
 	case x.Action == "attributes" && x.Old != nil && x.New != nil && x.Old.Mode != x.New.Mode:
 		return x.Old.Mode + " -> " + x.New.Mode
-	case x.Action == "attributes" && file(x.New):
+	case x.Action == "attributes" && x.Old != nil && x.New != nil && (x.Old.User != x.New.User || x.Old.Group != x.New.Group):
+		return "owner"
+	case x.Action == "attributes" && x.Old != nil && x.New != nil && !slices.Equal(x.Old.Xattrs, x.New.Xattrs):
+		return "xattrs"
+	case x.Action == "attributes" && x.New != nil && x.New.MTime != nil:
 		return "mtime"
 	case file(x.Old) && file(x.New) && x.Old.Size != x.New.Size:
 		return size(x.Old.Size) + " -> " + size(x.New.Size)

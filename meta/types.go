@@ -35,9 +35,11 @@ type Entry struct {
 	Manifest id.Digest
 	// Target is the target of a symlink.
 	Target string
+	// User, Group and Xattrs are described at entry.Attributes.
+	User, Group, Xattrs string
 }
 
-// SameContent reports whether e and f differ at most in attributes (mode, mtime).
+// SameContent reports whether e and f differ at most in attributes.
 func (e Entry) SameContent(f Entry) bool {
 	return e.Kind == f.Kind && e.Content == f.Content && e.Target == f.Target && e.Size == f.Size
 }
@@ -50,9 +52,12 @@ func (e Entry) Equivalent(f Entry) bool {
 	return e == f
 }
 
-// Flatten returns e without its location, owner and extended attributes.
+// Flatten returns e without its location.
 func Flatten(e entry.Entry) Entry {
-	return Entry{Kind: e.Kind, Mode: e.Mode, MTime: e.ModTime, Size: e.Size, Content: e.Hash, Manifest: e.Manifest, Target: e.Target}
+	return Entry{
+		Kind: e.Kind, Mode: e.Mode, MTime: e.ModTime, Size: e.Size, Content: e.Hash, Manifest: e.Manifest, Target: e.Target,
+		User: e.User, Group: e.Group, Xattrs: e.Xattrs,
+	}
 }
 
 // At is the inverse of Flatten. It returns the zero entry if e is Absent.
@@ -63,7 +68,7 @@ func (e Entry) At(l entry.Location) entry.Entry {
 	return entry.Entry{
 		Kind: e.Kind, Location: l,
 		Content:    entry.Content{Size: e.Size, Hash: e.Content, Manifest: e.Manifest, Target: e.Target},
-		Attributes: entry.Attributes{Mode: e.Mode, ModTime: e.MTime},
+		Attributes: entry.Attributes{Mode: e.Mode, ModTime: e.MTime, User: e.User, Group: e.Group, Xattrs: e.Xattrs},
 	}
 }
 

@@ -207,7 +207,7 @@ func (w *Watcher) check(f vfs.FS, n vfs.DirCache, p id.Path, reread bool) (res c
 
 // unchanged reports whether st needs no report, given the stat in the index.
 func (w *Watcher) unchanged(recorded, st vfs.Stat) bool {
-	return recorded.Same(st) && !recorded.TimeWasSet(st)
+	return recorded.Same(st) && !recorded.TimeWasSet(st) && (!w.opts.DirCTimes || recorded.CTime == st.CTime)
 }
 
 // deniedAncestor returns the directory that denies access to p, which is the nearest ancestor

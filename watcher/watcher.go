@@ -74,6 +74,8 @@ type Options struct {
 	// newNotifier replaces fsnotify in tests.
 	newNotifier    func() (notifier, error)
 	barrierTimeout time.Duration // overrides the default in tests
+	// DirCTimes also reports a directory whose ctime changed, as it does with its owner or extended attributes.
+	DirCTimes bool
 }
 
 // Dirty describes a changed path.

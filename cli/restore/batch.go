@@ -85,6 +85,9 @@ func (w *restorer) writeTemp(x *staged) error {
 	if err := w.fetch(x); err != nil {
 		return err
 	}
+	if err := w.adaptTemp(x); err != nil {
+		return err
+	}
 	if err := vfs.UnlessUnstorable(h.Chmod(x.mode)); err != nil {
 		return err
 	}

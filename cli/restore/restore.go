@@ -47,6 +47,8 @@ type Options struct {
 	Home string
 	// Force allows replacing existing files and symlinks.
 	Force bool
+	// Privileged also restores owners and privileged extended attributes.
+	Privileged bool
 	// DryRun passes each entry to Planned instead of writing it.
 	DryRun bool
 

@@ -15,6 +15,7 @@ import (
 	"github.com/zeebo/blake3"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/internal/attrs"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -57,6 +58,8 @@ type restorer struct {
 	batchBytes int64            // total size of batch
 	failedDirs map[id.Path]bool // directories that could not be created
 	modes      []staged         // directories whose mode is set last, because it may forbid writing
+	unfinished []staged         // see finishLater
+	syncer     attrs.Syncer
 
 	mu       sync.Mutex // guards progress
 	progress Progress
@@ -137,6 +140,7 @@ func (w *restorer) handleItem(it control.TreeItem) error {
 func (w *restorer) restoreEntry(x *staged) error {
 	if x.path == "" { // the root already exists
 		if w.createdRoot && w.fs != nil {
+			w.finishLater(x)
 			w.modes = append(w.modes, *x)
 		}
 		return nil
@@ -174,6 +178,9 @@ func (w *restorer) restoreEntry(x *staged) error {
 		err = w.restoreSymlink(x, existing)
 	default:
 		err = w.restoreFile(x, existing)
+	}
+	if err == nil && !x.replace && (existing.Kind == vfs.Absent || w.opts.Force) {
+		w.finishLater(x)
 	}
 	return w.handleError(x, err)
 }
@@ -241,7 +248,7 @@ func (w *restorer) setMode(x *staged) error {
 		}
 		return vfs.UnlessUnstorable(os.Chmod(w.root, os.FileMode(x.mode&0o777)))
 	}
-	err := w.fs.ChmodSame(x.path, x.stat, x.mode)
+	err := w.fs.ChmodSame(x.path, x.stat, x.mode|x.stat.Mode&attrs.Setgid)
 	if errors.Is(err, vfs.ErrChanged) {
 		return errChanged
 	}
@@ -410,6 +417,11 @@ func (s contextReader) Read(p []byte) (int, error) {
 func (w *restorer) finish(err error) error {
 	if err == nil && len(w.batch) > 0 {
 		err = w.flush()
+	}
+	for _, x := range w.unfinished {
+		if err := w.finishEntry(&x); err != nil {
+			w.recordProblem(&x, err)
+		}
 	}
 	for i := len(w.modes) - 1; i >= 0; i-- { // children first, while their parents are accessible
 		x := w.modes[i]

@@ -77,6 +77,10 @@ type PathState struct {
 	Target  string     `json:"target,omitempty"`
 	// TargetB64 is set if Target is not valid UTF-8.
 	TargetB64 string `json:"target_b64,omitempty"`
+	// User, Group and Xattrs are set if the folder syncs them. Xattrs is encoded as in attrs.Values.
+	User   string `json:"user,omitempty"`
+	Group  string `json:"group,omitempty"`
+	Xattrs []byte `json:"xattrs,omitempty"`
 	// Revision is the revision that created this version.
 	Revision uint64 `json:"revision"`
 }

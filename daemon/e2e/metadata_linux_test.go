@@ -142,7 +142,9 @@ func TestMetadataTimes(t *testing.T) {
 	if p.change(p.b, "echo >d/ignored.o; rm d/ignored.o") != rev {
 		t.Error("an ignored file made a revision")
 	}
-	lockstep(t, p.ctx, p.a, 0, "rollback", fmt.Sprintf("%s@%d", folderName, first), "--yes")
+	lockstep(t, p.ctx, p.a, 0, "restore", fmt.Sprintf("%s@%d", folderName, first), "--to", treePath(p.a, "../out"))
+	p.check(p.a, "cd ../out; "+times, original)
+	lockstep(t, p.ctx, p.a, 0, "rollback", fmt.Sprintf("%s@%d", folderName, first))
 	p.change(p.a, ":")
 	p.check(p.b, times, original)
 
@@ -163,5 +165,64 @@ func TestMetadataTimes(t *testing.T) {
 	p.change(p.b, "touch -d 2004-01-01 d")
 	p.change(p.a, "echo >d/i")
 	p.check(p.b, times, p.output(p.a, times))
-	checkFails(t, p.ctx, p.b, 1, nil, "folder", "revert", folderName, "--yes") // There is nothing to revert.
+	checkFails(t, p.ctx, p.b, 1, nil, "folder", "revert", folderName) // There is nothing to revert.
+}
+
+func TestMetadataXattrsSync(t *testing.T) {
+	p := newMetadataPair(t)
+	checkTags := func(n *harness.Node, dir, want string) {
+		t.Helper()
+		p.checkXattr(n, dir, "user.tag", want)
+		p.checkXattr(n, dir+"/f", "user.tag", want)
+	}
+	p.output(p.a, "mkdir d; echo 1 >d/f")
+	p.setXattr(p.a, "d", "user.tag", "red")
+	p.setXattr(p.a, "d/f", "user.tag", "red")
+	p.change(p.a, "chmod 444 d/f")
+	checkTags(p.b, "d", "")
+	lockstep(t, p.ctx, p.a, 0, "folder", "set", folderName, "xattrs=true")
+	tagged := fmt.Sprintf("%s@%d", folderName, p.change(p.a, ":"))
+	checkTags(p.b, "d", "red")
+
+	must(t, p.b.Stop(p.ctx))
+	p.output(p.b, "chmod 644 d/f")
+	must(t, errors.Join(unix.Removexattr(treePath(p.b, "d"), "user.tag"), unix.Removexattr(treePath(p.b, "d/f"), "user.tag")))
+	must(t, p.b.Start(p.ctx))
+	p.change(p.b, "echo 2 >d/f")
+	checkTags(p.a, "d", "")
+
+	lockstep(t, p.ctx, p.a, 0, "restore", tagged, "--to", treePath(p.a, "../out"))
+	checkTags(p.a, "../out/d", "red")
+	lockstep(t, p.ctx, p.a, 0, "rollback", tagged)
+	p.change(p.a, ":")
+	checkTags(p.b, "d", "red")
+}
+
+func TestMetadataOwnersNeedOptIn(t *testing.T) {
+	requireRoot(t)
+	p := newMetadataPair(t)
+	const owners, original = "stat -c %u:%g d d/f d/l", "61001:61003 61001:61003 61001:61003"
+	lockstep(t, p.ctx, p.a, 0, "folder", "set", folderName, "xattrs=true", "owners=true", "privileged=true")
+	p.output(p.a, "mkdir d; echo 1 >d/f; ln -s f d/l; chown -hR 61001:61003 d")
+	p.setXattr(p.a, "d/f", "trusted.x", "1")
+	p.change(p.a, ":")
+	p.check(p.b, owners, "0:0 0:0 0:0")
+	p.checkXattr(p.b, "d/f", "trusted.x", "")
+
+	p.setXattr(p.b, "d/f", "user.tag", "red")
+	rev := p.change(p.b, "echo 2 >d/f; chown 61002 d")
+	p.check(p.a, owners, original)
+	p.checkXattr(p.a, "d/f", "trusted.x", "1")
+	p.checkXattr(p.a, "d/f", "user.tag", "red")
+
+	lockstep(t, p.ctx, p.b, 0, "folder", "set", folderName, "privileged=true")
+	if p.change(p.b, ":") != rev {
+		t.Error("opting in made a revision")
+	}
+	p.check(p.b, owners, original)
+	p.checkXattr(p.b, "d/f", "trusted.x", "1")
+	p.change(p.b, "chown -hR 0:1 d")
+	p.check(p.a, owners, "0:1 0:1 0:1")
+	lockstep(t, p.ctx, p.a, 0, "restore", fmt.Sprintf("%s@%d", folderName, rev), "--privileged", "--to", treePath(p.a, "../out"))
+	p.check(p.a, "cd ../out; "+owners, original)
 }

@@ -43,6 +43,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/propose"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/trace"
+	"github.com/lockstep-sync/lockstep/internal/attrs"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -95,6 +96,9 @@ type Options struct {
 	OnDisk id.Revision
 	// Thin and Lossy are the folder's history settings. See docs/thin.md.
 	Thin, Lossy bool
+	// SharedAttrs and Privileged are described at workspace.Workspace.
+	SharedAttrs attrs.Scope
+	Privileged  bool
 	// ScanEvery and Settle are passed to the watcher.
 	ScanEvery time.Duration
 	Settle    settle.Config
@@ -110,6 +114,7 @@ func (o Options) workspace() *workspace.Workspace {
 		ID: o.ID, Root: o.Root, Self: o.Self, Machine: o.Machine, Local: o.Local, Chunks: o.Chunks,
 		Log:   cmp.Or(o.Log, slog.New(slog.DiscardHandler)).With("component", "folder", "folder", o.ID),
 		Trace: trace.New(), OpenRoot: o.FS, Room: o.Room, RoomToPack: o.RoomToPack,
+		SharedAttrs: o.SharedAttrs, Privileged: o.Privileged,
 	}
 	if o.FS == nil {
 		ws.OpenRoot = vfs.OpenReal
@@ -184,7 +189,7 @@ func New(o Options) *Engine {
 	e.checker = integrity.New(ws, integrity.Options{Peers: o.Peers, Do: e.do, Stopped: e.Stopped, Reinstall: e.reinstall})
 	index := watcherIndex{ws, o.Only, e.board}
 	e.watch = watcher.New(watcher.Options{
-		FS: ws.Open, Root: o.Root, Folder: o.ID, Index: index, Head: index, Only: o.Only,
+		FS: ws.Open, Root: o.Root, Folder: o.ID, Index: index, Head: index, Only: o.Only, DirCTimes: o.SharedAttrs != 0 && o.Mode != ModeReceive,
 		Installing: e.puller.Installing, ScanEvery: o.ScanEvery, Settle: o.Settle, Injector: o.Signals, Log: o.Log,
 	})
 	e.git = gitrepo.NewGuard(gitrepo.Options{
@@ -290,6 +295,9 @@ func (e *Engine) start(ctx context.Context, l *loop) error {
 	if err := adopt.Reindex(ctx, e.ws, e.opts.Only); err != nil {
 		return err
 	}
+	if err := adopt.Attributes(ctx, e.ws, e.opts.Mode != ModeReceive, e.opts.Mode != ModeSend); err != nil {
+		return err
+	}
 	// The watcher must know which ignore files are still to come.
 	if err := l.withTrees(l.begin); err != nil {
 		return err
@@ -317,6 +325,9 @@ func (e *Engine) Store(ctx context.Context, r io.ReaderAt, size int64) (chunks.F
 
 // Root returns the folder's absolute path.
 func (e *Engine) Root() string { return e.ws.Root }
+
+// SharedAttrs returns Options.SharedAttrs.
+func (e *Engine) SharedAttrs() attrs.Scope { return e.opts.SharedAttrs }
 
 // Paused reports whether the folder is paused.
 func (e *Engine) Paused() bool { return e.opts.Paused }

@@ -197,6 +197,10 @@ func (m *Manager) newRunner(f id.Folder, root string) (*runner, error) {
 	if err != nil {
 		return nil, fmt.Errorf("parse the \"only\" setting of the folder at %q: %w", root, err)
 	}
+	shared, err := m.sharedAttrs(f)
+	if err != nil {
+		return nil, err
+	}
 	wake, unwatch := m.opts.Peers.Watch()
 	ctx, stop := context.WithCancel(context.Background())
 	o := folder.Options{
@@ -204,6 +208,7 @@ func (m *Manager) newRunner(f id.Folder, root string) (*runner, error) {
 		Lane: lane, Peers: m.opts.Peers, Share: m.opts.Share, Wake: wake, Caught: m.WaitReady, Moved: m.opts.Peers.Kick,
 		Room: m.opts.Home.CheckSpace, RoomToPack: m.opts.Home.CheckSpaceToPack, ScanEvery: m.opts.ScanInterval, Log: m.opts.Log,
 		Mode: folder.Mode(set.Mode), Only: only, Paused: set.Paused, OnDisk: set.OnDisk, Thin: set.History == HistoryThin, Lossy: set.Lossy,
+		SharedAttrs: shared, Privileged: set.Privileged == "true" && os.Geteuid() == 0,
 		Upload: func() content.Upload {
 			return content.Upload{Sent: m.opts.Peers.Traffic(f).Sent, Behind: m.opts.Peers.Behind(f)}
 		},
@@ -331,6 +336,9 @@ func (m *Manager) followLog(ctx context.Context) error {
 			return err
 		}
 		if err := m.dropRemoved(); err != nil {
+			return err
+		}
+		if err := m.followOptions(); err != nil && ctx.Err() == nil {
 			return err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/internal/attrs"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
@@ -75,6 +76,42 @@ func (m *Manager) updateSettings(ctx context.Context, f id.Folder, cause error, 
 		b.SetSettings(f, next)
 		return b.Commit(true)
 	})
+}
+
+// followOptions restarts the engines whose replicated settings have changed.
+func (m *Manager) followOptions() error {
+	for f, e := range m.Engines() {
+		if shared, err := m.sharedAttrs(f); err != nil || shared != e.SharedAttrs() {
+			if err := m.applyOptions(f); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (m *Manager) applyOptions(f id.Folder) error {
+	m.changeMu.Lock()
+	defer m.changeMu.Unlock()
+	shared, err := m.sharedAttrs(f)
+	if e := m.Engine(f); err != nil || e == nil || e.SharedAttrs() == shared {
+		return err
+	}
+	return m.restart(f, errSettingsChanged, func() error { return nil })
+}
+
+// sharedAttrs returns the optional attributes that a folder syncs.
+func (m *Manager) sharedAttrs(f id.Folder) (s attrs.Scope, err error) {
+	v := m.opts.Machine.View()
+	defer v.Close()
+	rec, _, err := v.Folder(f)
+	if rec.Options[keyXattrs] == "true" {
+		s |= attrs.Xattrs
+	}
+	if rec.Options[keyOwners] == "true" {
+		s |= attrs.Owners
+	}
+	return s, err
 }
 
 // scheduleRepack schedules packing of the data that thin history left out, if the new settings
@@ -156,6 +193,7 @@ func (m *Manager) move(ctx context.Context, f id.Folder, root string) error {
 			return err
 		}
 		mapping.ID, mapping.Root, mapping.Moved = f, root, true
+		mapping.Applied = 0 // A copy may lack owners and extended attributes.
 		b := m.opts.Local.NewBatch()
 		b.SetFolder(mapping)
 		return b.Commit(true)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 
@@ -20,7 +21,12 @@ import (
 // HistoryThin is the value of the history setting that selects thin history.
 const HistoryThin = "thin"
 
-const keyHistory = "history"
+const (
+	keyHistory    = "history"
+	keyXattrs     = "xattrs"
+	keyOwners     = "owners"
+	keyPrivileged = "privileged"
+)
 
 // setting describes one key of `folder set`. Keys with get and put are local to the node. The
 // others are replicated as options of the folder record.
@@ -41,6 +47,8 @@ var settings = []setting{
 	{key: "conflicts", values: "copy|history", check: oneOf("copy", "history"), defaultValue: "copy"},
 	{key: meta.OptionMerge, values: "none|text", check: oneOf("none", meta.MergeText), defaultValue: "none"},
 	{key: retention.Option, values: "all|RULES, such as all=30d,daily=1y", normalize: normalizeRetention, defaultValue: retention.Everything},
+	{key: keyXattrs, values: "false|true", check: oneOf("false", "true"), defaultValue: "false"},
+	{key: keyOwners, values: "false|true", check: oneOf("false", "true"), defaultValue: "false"},
 	{
 		key: "mode", values: "both|send|receive", check: oneOf("both", "send", "receive"), defaultValue: "both",
 		get: func(s local.Settings) string { return s.Mode },
@@ -60,6 +68,11 @@ var settings = []setting{
 			return s.History
 		},
 		put: func(s *local.Settings, v string) { s.History = v },
+	},
+	{
+		key: keyPrivileged, values: "false|true", check: oneOf("false", "true"), defaultValue: "false",
+		get: func(s local.Settings) string { return s.Privileged },
+		put: func(s *local.Settings, v string) { s.Privileged = v },
 	},
 }
 
@@ -188,6 +201,10 @@ func (s *Service) FolderSet(ctx context.Context, r control.FolderSetRequest) (co
 		return res, control.Errorf(control.CodeFailed, "set folder: %q is not on this node, so it has no local settings", r.Name).
 			WithHint("add it with `lockstep folder add PATH --name %s`", r.Name)
 	}
+	if own[keyPrivileged] == "true" && os.Geteuid() != 0 {
+		return res, control.Errorf(control.CodeFailed, "set folder: privileged=true needs a daemon that runs as root").
+			WithHint("run this node as root, or leave the setting off to sync everything except owners and privileged attributes")
+	}
 	if r.AcceptLoss && own[keyHistory] != HistoryThin {
 		return res, control.Errorf(control.CodeUsage, "set folder: --accept-loss requires history=thin")
 	}
@@ -247,7 +264,7 @@ func (s *Service) setOptions(ctx context.Context, rec meta.Folder, options map[s
 	if out.Kind == meta.Refused {
 		return control.Errorf(control.CodeFailed, "set folder: %s", out.Reason)
 	}
-	return nil
+	return s.manager.applyOptions(rec.ID)
 }
 
 func (s *Service) settingsOf(f id.Folder) (res control.FolderSettings, err error) {

@@ -101,6 +101,7 @@ func pathState(x meta.Version) *control.PathState {
 		return nil
 	}
 	out := &control.PathState{Kind: e.Kind.String(), Size: e.Size, Mode: fmt.Sprintf("%04o", e.Mode), Revision: uint64(x.Revision)}
+	out.User, out.Group, out.Xattrs = e.User, e.Group, []byte(e.Xattrs)
 	if e.Kind == meta.File || !e.MTime.IsZero() {
 		out.MTime = new(e.MTime.Time())
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/lockstep-sync/lockstep/internal/attrs"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
@@ -195,6 +196,8 @@ type Folder struct {
 	PreviousOnly []string `json:"previous_only,omitempty"`
 	// IndexLost is true until the synced tree has been rebuilt from the disk.
 	IndexLost bool `json:"index_lost,omitempty"`
+	// Applied has the optional attributes in which the disk follows the synced tree.
+	Applied attrs.Scope `json:"applied,omitempty"`
 }
 
 // Folders returns all folders on this node.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
+	"github.com/lockstep-sync/lockstep/internal/attrs"
 	"github.com/lockstep-sync/lockstep/internal/fields"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -43,7 +44,7 @@ func AppendRow(b []byte, r Row) []byte {
 	for _, n := range []int64{r.Size, r.Stat.Size, r.Stat.CTime} {
 		b = binary.AppendVarint(b, n)
 	}
-	for _, n := range []uint64{uint64(r.Mode), uint64(r.Stat.Mode), r.Stat.Ino, r.Stat.Dev, r.File, r.Epoch} {
+	for _, n := range []uint64{uint64(r.Mode), uint64(r.Stat.Mode), r.Stat.Ino, r.Stat.Dev, r.File, r.Epoch, uint64(r.Unapplied)} {
 		b = binary.AppendUvarint(b, n)
 	}
 	for _, s := range []string{r.Target, r.User, r.Group, r.Xattrs, r.RealName} {
@@ -71,6 +72,7 @@ func DecodeRow(l entry.Location, b []byte) (r Row, err error) {
 	r.Size, r.Stat.Size, r.Stat.CTime = d.Varint(), d.Varint(), d.Varint()
 	r.Mode, r.Stat.Mode = uint32(d.Uvarint()), uint32(d.Uvarint())
 	r.Stat.Ino, r.Stat.Dev, r.File, r.Epoch = d.Uvarint(), d.Uvarint(), d.Uvarint(), d.Uvarint()
+	r.Unapplied = attrs.Scope(d.Uvarint())
 	r.Target, r.User, r.Group = d.Text(id.MaxPath), d.Text(entry.MaxOwner), d.Text(entry.MaxOwner)
 	r.Xattrs, r.RealName = d.Text(entry.MaxXattrs), d.Text(id.MaxComponent)
 	if !d.Done() {

@@ -18,6 +18,8 @@ type Settings struct {
 	History string `json:"history,omitempty"`
 	// Lossy allows a version to be lost when the only file that holds it is overwritten.
 	Lossy bool `json:"lossy,omitempty"`
+	// Privileged is "true" if this node applies owners and privileged extended attributes.
+	Privileged string `json:"privileged,omitempty"`
 	// Paused stops syncing. OnDisk is the revision that had been applied by then.
 	Paused bool        `json:"paused,omitempty"`
 	OnDisk id.Revision `json:"on_disk,omitempty"`

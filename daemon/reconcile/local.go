@@ -147,6 +147,7 @@ func (p *localPlanner) examine(path id.Path) *site {
 	}
 	p.identify(at, st)
 	p.read(at, location, st)
+	p.observe(at, st)
 	p.applyPolicy(at)
 	return at
 }
@@ -213,6 +214,14 @@ func (p *localPlanner) read(at *site, l entry.Location, st vfs.Stat) {
 		p.assignID(at)
 	} else {
 		r.Attributes = KeepUnstorable(p.Capabilities, r.Entry, at.old.Entry)
+	}
+}
+
+// observe adds the attributes that a stat does not have, if they may have changed.
+func (p *localPlanner) observe(at *site, st vfs.Stat) {
+	if p.Observe != nil && at.wait == 0 && !at.silent && st.Same(at.new.Stat) && (st.CTime != at.old.Stat.CTime || !st.Same(at.old.Stat)) {
+		at.new.Stat.CTime = st.CTime
+		at.new.Attributes = p.Observe(at.path, at.new, !at.old.Exists())
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/lockstep-sync/lockstep/internal/attrs"
 	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -35,6 +36,8 @@ type Record struct {
 	Stat vfs.Stat
 	// RealName is set while the entry has a temporary name that breaks a cycle of moves.
 	RealName string
+	// Unapplied has the attributes of Entry that the disk lacks, so they must not be compared with it.
+	Unapplied attrs.Scope
 	Storage
 }
 
@@ -105,6 +108,8 @@ type State struct {
 	// one subtree. A local move across either boundary is a deletion and a new entry.
 	Reserved Subtrees
 	Within   id.Path
+	// Observe, if set, returns the attributes of r with the owner and extended attributes on disk.
+	Observe func(p id.Path, r Record, isNew bool) entry.Attributes
 	// Disturbed, if set, reports whether this node's own operations may have changed a directory's time.
 	Disturbed func(entry.ID) bool
 	Policy

@@ -312,6 +312,7 @@ func (a *Adopter) adopt(it *item, e entry.ID, version entry.VersionID) bool {
 		}
 	}
 	it.row.ID, it.row.Version, it.row.Parent = e, version, it.parent.row.ID
+	it.row.Attributes = it.row.With(entry.Owner|entry.Xattrs, a.remote.Head(e).Attributes) // See Attributes.
 	it.adopted, a.claimed[e] = true, true
 	a.unwritten = append(a.unwritten, reconcile.Update{Path: it.path, New: it.row})
 	return true

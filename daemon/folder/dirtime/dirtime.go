@@ -151,6 +151,9 @@ func (s *Setter) set(f vfs.FS, u reconcile.Update) vfs.Stat {
 			return recorded
 		}
 	}
-	recorded.MTime, recorded.CTime = st.MTime, st.CTime
+	recorded.MTime = st.MTime
+	if s.ws.SharedAttrs == 0 { // Otherwise the ctime may also stand for a change to those.
+		recorded.CTime = st.CTime
+	}
 	return recorded
 }

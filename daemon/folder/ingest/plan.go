@@ -62,6 +62,9 @@ func (in *Ingester) Plan(s reconcile.State, treeErr func() error, installing map
 	p.disk = newDisk(in, f)
 	defer p.disk.dirs.Close()
 
+	if in.ws.SharedAttrs != 0 && !in.opts.ReceiveOnly {
+		s.Observe = in.ws.Observer(f)
+	}
 	paths := p.choosePaths()
 	p.plan = reconcile.PlanLocal(s, p.disk, paths, p.awaitsTarget)
 	if len(installing) > 0 && p.interferes(installing) {

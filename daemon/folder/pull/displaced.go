@@ -104,6 +104,8 @@ func (s sweeper) change(d materialize.DisplacedFile, value entry.Entry) (entry.C
 	if head := remote.Head(d.WasVersion.ID); head.Kind == value.Kind {
 		c.ID, c.Base, c.Old, c.New.Location = head.ID, d.WasVersion.Version, d.Was.At(head.Location), head.Location
 		c.New.Attributes = reconcile.KeepUnstorable(s.ws.Capabilities(), c.New, c.Old)
+		shared := workspace.ValuesOf(head.Entry)
+		c.Old.Attributes, c.New.Attributes = workspace.WithValues(c.Old.Attributes, shared), workspace.WithValues(c.New.Attributes, shared)
 		return c, nil
 	}
 	c.ID, c.New.Name = newID(), d.Path.Base()

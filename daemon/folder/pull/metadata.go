@@ -1,6 +1,7 @@
 package pull
 
 import (
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/attrs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -27,9 +28,22 @@ func (t *task) needsNewInode(dirs vfs.DirCache) bool {
 	if t.Kind != reconcile.Install || t.New.Kind == entry.Dir {
 		return false
 	}
-	if t.Old.Diff(t.New.Attributes)&(entry.Mode|entry.ModTime) == 0 {
+	if t.Old.Diff(t.New.Attributes)&(entry.Mode|entry.ModTime) == 0 && t.adjuster() == nil {
 		return false
 	}
 	st, err := dirs.Lstat(t.Path)
 	return err == nil && (st.Nlink > 1 || st.Kind == vfs.Symlink)
+}
+
+// adjuster returns the materialize.Item.Adjust that applies synced owners and extended attributes, or
+// nil if there are none. They count as unapplied until it has run.
+func (t *task) adjuster() func(vfs.Inode) {
+	ws, old := t.job.p.ws, t.previous().Old.Entry
+	if t.Kind == reconcile.Install {
+		t.New.Unapplied = ws.AppliedAttrs() & (workspace.ValuesOf(old).Scope() | workspace.ValuesOf(t.New.Entry).Scope())
+	}
+	if t.New.Unapplied == 0 {
+		return nil
+	}
+	return func(n vfs.Inode) { t.New.Unapplied = ws.ApplyAttrs(n, t.Path, old, t.New.Entry) }
 }

@@ -255,7 +255,7 @@ func (j *Job) download(ctx context.Context) (err error) {
 	for i, t := range j.items {
 		old := &t.previous().Old
 		items[i] = materialize.Item{
-			Path: t.Path, Expect: old.Stat, Tag: t, Replace: t.replace,
+			Path: t.Path, Expect: old.Stat, Tag: t, Replace: t.replace, Adjust: t.adjuster(),
 			Want: t.want(), Version: materialize.Version{ID: t.New.ID, Version: t.New.Version},
 			Was: meta.Flatten(old.Entry), WasVersion: materialize.Version{ID: old.ID, Version: old.Version},
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/trace"
+	"github.com/lockstep-sync/lockstep/internal/attrs"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
@@ -40,8 +41,13 @@ type Workspace struct {
 	// Room fails if the home's disk is too full to sync. RoomToPack fails if it is too full for a
 	// second copy of content that is in the folder.
 	Room, RoomToPack func() error
+	// SharedAttrs has the optional attributes that the folder syncs. Privileged is true if this node
+	// applies those that need root.
+	SharedAttrs attrs.Scope
+	Privileged  bool
 
 	capabilities atomic.Pointer[vfs.Capabilities]
+	syncer       attrs.Syncer
 }
 
 // Do runs fn with exclusive access to the synced tree and the outbox, and returns its error. Syncing

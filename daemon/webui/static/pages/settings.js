@@ -18,6 +18,12 @@ const fields = {
     label: "Text files",
     options: { none: "Never merge automatically", text: "Merge edits to different lines" },
   },
+  xattrs: { label: "Extended attributes", options: { false: "Keep them on each machine", true: "Sync them" } },
+  owners: { label: "Owners and groups", options: { false: "Keep them on each machine", true: "Sync them" } },
+  privileged: {
+    label: "Synced owners and privileged attributes",
+    options: { false: "Do not apply them", true: "Apply them (needs root)" },
+  },
   retention: { label: "History to keep", help: "Use all to keep everything, or rules such as all=30d,daily=1y." },
 };
 
