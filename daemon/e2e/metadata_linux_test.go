@@ -226,3 +226,40 @@ func TestMetadataOwnersNeedOptIn(t *testing.T) {
 	lockstep(t, p.ctx, p.a, 0, "restore", fmt.Sprintf("%s@%d", folderName, rev), "--privileged", "--to", treePath(p.a, "../out"))
 	p.check(p.a, "cd ../out; "+owners, original)
 }
+
+func TestMetadataInTransactions(t *testing.T) {
+	p := newMetadataPair(t)
+	const times = "stat -c %n@%y p/q p/q/d"
+	begin := func(script, rest string) func(int) harness.Result {
+		return beginTransaction(t, p.ctx, p.a, treePath(p.a, "p/q"), "cd '"+treePath(p.a, "p/q")+"'; "+script, rest)
+	}
+	lockstep(t, p.ctx, p.a, 0, "folder", "set", folderName, "xattrs=true")
+	rev := p.change(p.a, "mkdir -p p/q/d; echo >p/q/f")
+
+	// Both nodes change the time of p/q.
+	finish := begin("echo >a; chmod 750 .; touch -d @1000 d", ":")
+	p.setXattr(p.a, "p/q/d", "user.tag", "red")
+	p.setXattr(p.a, "p/q/f", "user.tag", "red")
+	p.output(p.b, "ln -s f p/q/b")
+	lockstep(t, p.ctx, p.b, 0, "wait", folderName)
+	finish(0)
+	if got := p.change(p.a, ":"); got != rev+2 {
+		t.Fatalf("two commits made %d revisions", got-rev)
+	}
+	p.check(p.b, times, p.output(p.a, times))
+	p.check(p.b, "stat -c %Y p/q/d", "1000")
+	p.checkXattr(p.b, "p/q/d", "user.tag", "red")
+	p.checkXattr(p.b, "p/q/f", "user.tag", "red")
+
+	finish = begin("echo >c; chmod 700 .; touch -d @2000 d", "exit 1")
+	p.setXattr(p.a, "p/q/d", "user.tag", "blue")
+	p.setXattr(p.a, "p/q/f", "user.tag", "blue")
+	finish(1)
+	begin(":", "echo >tmp; rm tmp")(0)
+	if p.change(p.a, ":") != rev+2 {
+		t.Error("a failed or empty transaction made a revision")
+	}
+	p.check(p.a, "stat -c %Y p/q/d", "1000")
+	p.checkXattr(p.a, "p/q/d", "user.tag", "red")
+	p.checkXattr(p.a, "p/q/f", "user.tag", "red")
+}

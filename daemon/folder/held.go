@@ -150,8 +150,11 @@ func (r *Reverted) revert(ws *workspace.Workspace, paths []id.Path, dryRun bool)
 			untrack = append(untrack, p)
 		case st.Kind != vfs.Dir || row.Kind != entry.Dir:
 			untrack, aside = append(untrack, p), append(aside, p)
-		case !dryRun && st.Mode != row.Stat.Mode:
-			err = f.ChmodSame(p, st, row.Stat.Mode)
+		case !dryRun:
+			if st.Mode != row.Stat.Mode {
+				err = f.ChmodSame(p, st, row.Stat.Mode)
+			}
+			ws.ResetDir(f, p, st, row)
 		}
 		if err := cmp.Or(err, tree.Err()); err != nil {
 			return fmt.Errorf("revert %q: %w", string(p), err)

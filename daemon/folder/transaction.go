@@ -286,7 +286,7 @@ func (ts *Transactions) propose(ctx context.Context, tx *transaction, message st
 			tx.result.Failure = fmt.Errorf("the cluster refused the commit: %s", out.Reason)
 			return nil
 		}
-		tx.result.Revision, tx.result.Changes = out.Revision, len(plan.Changes)
+		tx.result.Revision, tx.result.Changes = out.Revision, countChanges(plan.Changes)
 	}
 	if err := failpoint.Hit("folder/transaction-accepted"); err != nil {
 		return err
@@ -297,6 +297,16 @@ func (ts *Transactions) propose(ctx context.Context, tx *transaction, message st
 		}
 		return e.outbox.Record(plan.Updates, nil, "")
 	})
+}
+
+// countChanges counts as meta.Commit.Changes does.
+func countChanges(changes []entry.Change) (n int) {
+	for _, c := range changes {
+		if !entry.OnlyDirTime(c.Old, c.New) {
+			n++
+		}
+	}
+	return cmp.Or(n, len(changes))
 }
 
 // discard sets aside and untracks what a transaction changed, so that the head is installed again.

@@ -330,7 +330,7 @@ func (p *localPlanner) spreadWaits() {
 func (p *localPlanner) planDirTimes(paths []id.Path) {
 	due := map[*site]bool{}
 	for _, at := range p.sites {
-		if at.wait == 0 && at.new.Exists() && !at.silent {
+		if at.wait == 0 && at.new != at.old && !at.silent {
 			due[at.parent], due[p.byID[at.old.Parent]], due[p.byID[at.old.ID]] = true, true, true
 		} else if at.removal != nil && len(at.removal.records) > 0 && !p.ReceiveOnly {
 			due[at.parent] = true
@@ -342,7 +342,7 @@ func (p *localPlanner) planDirTimes(paths []id.Path) {
 		}
 	}
 	for _, at := range p.sites {
-		if at.old.Kind != entry.Dir || at.wait != 0 || !due[at] {
+		if at.old.Kind != entry.Dir || at.wait != 0 || !due[at] || p.isOffLimits(at.path) {
 			continue
 		}
 		switch st := p.local.Stat(at.path); {

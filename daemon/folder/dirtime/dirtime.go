@@ -123,10 +123,10 @@ func (s *Setter) plan(trees reconcile.State) (updates []reconcile.Update) {
 		if head := trees.Remote.Head(dir); head.IsLive() && !s.sendOnly && !s.queued(dir) {
 			next.ModTime = head.ModTime
 		}
-		if old.Stat.Kind == vfs.Dir && (next != old || why > headDiffers) {
-			updates = append(updates, reconcile.Update{Path: paths.Of(old.Location), Old: old, New: next})
-		} else {
+		if old.Stat.Kind != vfs.Dir || next == old && why == headDiffers {
 			delete(s.due, dir)
+		} else if p := paths.Of(old.Location); !trees.Reserved.Contains(p) {
+			updates = append(updates, reconcile.Update{Path: p, Old: old, New: next})
 		}
 	}
 	return updates

@@ -62,7 +62,7 @@ func (in *Ingester) Plan(s reconcile.State, treeErr func() error, installing map
 	p.disk = newDisk(in, f)
 	defer p.disk.dirs.Close()
 
-	if in.ws.SharedAttrs != 0 && !in.opts.ReceiveOnly {
+	if !in.opts.ReceiveOnly {
 		s.Observe = in.ws.Observer(f)
 	}
 	paths := p.choosePaths()

@@ -22,17 +22,18 @@ func (t *task) want() meta.Entry {
 	return e
 }
 
-// needsNewInode reports whether attributes cannot be changed in place. A file's other hard links may be
-// outside the folder, and a symlink cannot be leased.
-func (t *task) needsNewInode(dirs vfs.DirCache) bool {
-	if t.Kind != reconcile.Install || t.New.Kind == entry.Dir {
-		return false
+// markReplacements finds the tasks whose attributes cannot be changed in place. A file's other hard
+// links may be outside the folder, and a symlink cannot be leased.
+func (j *Job) markReplacements(f vfs.FS) {
+	for _, t := range j.tasks {
+		if !t.pending() || t.Kind != reconcile.Install || t.New.Kind == entry.Dir || t.writes() {
+			continue
+		}
+		if t.Old.Diff(t.New.Attributes)&(entry.Mode|entry.ModTime) != 0 || t.adjuster() != nil {
+			st, err := f.Lstat(t.Path)
+			t.replace = err == nil && (st.Nlink > 1 || st.Kind == vfs.Symlink)
+		}
 	}
-	if t.Old.Diff(t.New.Attributes)&(entry.Mode|entry.ModTime) == 0 && t.adjuster() == nil {
-		return false
-	}
-	st, err := dirs.Lstat(t.Path)
-	return err == nil && (st.Nlink > 1 || st.Kind == vfs.Symlink)
 }
 
 // adjuster returns the materialize.Item.Adjust that applies synced owners and extended attributes, or

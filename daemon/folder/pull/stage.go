@@ -156,6 +156,7 @@ func (j *Job) prepare(ctx context.Context) error {
 		return err
 	}
 	defer f.Close()
+	j.markReplacements(f)
 	j.checkDisk(f)
 	j.flushOld(f)
 	if err := j.packUntracked(ctx, f); err != nil {
@@ -185,7 +186,6 @@ func (j *Job) checkDisk(f vfs.FS) {
 		case refusal != nil:
 			t.fail(Result{State: Blocked, Reason: refusal})
 		case !t.writes():
-			t.replace = t.needsNewInode(dirs)
 		case expect.Kind != vfs.Absent || t.New.Size >= largeFile:
 			if st, err := workspace.Lstat(dirs, t.Path); err != nil {
 				t.fail(ioFailure(reason.WriteFailed, err))

@@ -79,7 +79,30 @@ func (w *Workspace) ApplyAttrs(n vfs.Inode, p id.Path, old, want entry.Entry) at
 	return failed
 }
 
-// Observer adapts ObserveAttrs to reconcile.State.Observe.
+// Observer adapts ObserveAttrs to reconcile.State.Observe. It returns nil if there is nothing to observe.
 func (w *Workspace) Observer(f vfs.FS) func(id.Path, local.Row, bool) entry.Attributes {
+	if w.SharedAttrs == 0 {
+		return nil
+	}
 	return func(p id.Path, r local.Row, isNew bool) entry.Attributes { return w.ObserveAttrs(f, p, r, isNew) }
+}
+
+// ResetDir gives the directory that has the stat st the time and the optional attributes of its row.
+// It logs errors.
+func (w *Workspace) ResetDir(f vfs.FS, p id.Path, st vfs.Stat, r local.Row) {
+	var err error
+	if have := r; w.AppliedAttrs() != 0 && st.CTime != r.Stat.CTime {
+		have.Stat = st
+		have.Attributes = w.ObserveAttrs(f, p, have, false)
+		err = attrs.WithSame(f, p, st, func(n vfs.Inode) error {
+			w.ApplyAttrs(n, p, have.Entry, r.Entry)
+			return nil
+		})
+	}
+	if err == nil && st.MTime != r.Stat.MTime && !r.Lost() {
+		err = vfs.UnlessUnstorable(f.SetMTime(p, r.Stat.MTime))
+	}
+	if err != nil {
+		w.Log.Warn("cannot reset the attributes of a directory", "path", p, "error", err)
+	}
 }
