@@ -5,6 +5,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/filetime"
@@ -83,6 +84,7 @@ func benchCheck(b *testing.B, n *node, f id.Folder, commits int) {
 // benchLane queues commits with at most ahead in flight. Like the folder engine, it dequeues
 // applied commits in the next batch.
 func benchLane(b *testing.B, author *node, f id.Folder, commits, puts, ahead int) error {
+	newID, dir := workspace.NewIDs(), local.Row{}
 	lane, err := author.proposer.Lane(f)
 	if err != nil {
 		return err
@@ -122,17 +124,21 @@ func benchLane(b *testing.B, author *node, f id.Folder, commits, puts, ahead int
 			continue
 		}
 		tx := lane.Begin()
-		cmd := meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Acked: done, Changes: make([]entry.Change, puts)}
-		for k := range cmd.Changes {
+		cmd := meta.CommitCmd{Folder: f, Origin: meta.OriginEdit, Acked: done, Changes: make([]entry.Change, 0, puts+puts/1000+1)}
+		for k := range puts {
 			n := i*puts + k
+			if n%1000 == 0 {
+				dir = local.Row{ID: newID(), Version: newID(), Entry: entry.Entry{Kind: entry.Dir, Location: entry.Location{Name: fmt.Sprint("src-", n/1000)}}}
+				cmd.Changes = append(cmd.Changes, entry.Change{ID: dir.ID, Version: dir.Version, New: dir.Entry})
+			}
 			sum := id.Sum(fmt.Append(nil, n))
 			file := meta.Entry{Kind: meta.File, Mode: 0o644, Size: int64(n), MTime: filetime.Unix(0, 1_700_000_000_000_000_000+int64(n)*1_234_567), Content: sum}
 			row := local.Row{
-				ID: entry.ID(sum[:]), Version: entry.VersionID(sum[16:]), Entry: file.At(entry.Location{Name: fmt.Sprintf("file-%d.go", n)}),
+				ID: newID(), Version: newID(), Entry: file.At(entry.Location{Parent: dir.ID, Name: fmt.Sprintf("file-%d.go", n)}),
 				Stat: vfs.Stat{Kind: vfs.File, Size: file.Size, MTime: file.MTime, CTime: file.MTime.UnixNano(), Ino: uint64(n + 1), Mode: 0o644},
 			}
-			cmd.Changes[k] = entry.Change{ID: row.ID, Version: row.Version, New: row.Entry}
-			batch.Update(f, reconcile.Update{Path: id.Path(row.Name), New: row})
+			cmd.Changes = append(cmd.Changes, entry.Change{ID: row.ID, Version: row.Version, New: row.Entry})
+			batch.Update(f, reconcile.Update{Path: id.Path(dir.Name).Join(row.Name), New: row})
 		}
 		if err := tx.Commit(batch, cmd); err != nil {
 			return err
