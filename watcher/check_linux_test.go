@@ -122,6 +122,27 @@ func TestMappedFileIsNotReported(t *testing.T) {
 	x.checkIndex()
 }
 
+// Closing the file is the only event in this case.
+func TestWriteThroughNewMapping(t *testing.T) {
+	t.Parallel()
+	x := newFixture(t)
+	x.write("db", "1")
+	x.must(os.Chtimes(x.path("db"), time.Time{}, time.Unix(1e9, 0)))
+	x.start()
+	x.flush()
+	x.clearReports()
+	f, err := os.OpenFile(x.path("db"), os.O_RDWR, 0)
+	x.must(err)
+	mem, err := unix.Mmap(int(f.Fd()), 0, 1, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
+	x.must(errors.Join(err, f.Close()))
+	mem[0] = '2'
+	x.must(unix.Munmap(mem))
+	if fi, err := os.Stat(x.path("db")); err == nil && fi.ModTime().Unix() == 1e9 {
+		t.Skip("this filesystem does not update timestamps for writes to a mapping")
+	}
+	x.waitReported("db", vfs.File)
+}
+
 func TestMappedFileIsRereadWhenClosed(t *testing.T) {
 	t.Parallel()
 	x := newFixture(t)

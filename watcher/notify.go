@@ -77,6 +77,9 @@ func (n *fsNotify) Add(dir string) error {
 	if errors.Is(err, syscall.ENOSPC) {
 		return errWatchLimit
 	}
+	if err == nil {
+		watchCloses(n.w, dir)
+	}
 	return err
 }
 
@@ -101,7 +104,11 @@ func (n *fsNotify) remove(dir string) (err error) {
 
 func (n *fsNotify) List() []string { return n.w.WatchList() }
 
-func (n *fsNotify) Close() error { return n.w.Close() }
+func (n *fsNotify) Close() error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.w.Close()
+}
 
 func (n *fsNotify) Read(to sink) {
 	events, errs := n.w.Events, n.w.Errors
@@ -135,7 +142,7 @@ func forwardEvent(e fsnotify.Event, to sink) {
 	if e.Has(fsnotify.Create) {
 		to.event(event{e.Name, opCreate})
 	}
-	if e.Has(fsnotify.Write) || e.Has(fsnotify.Chmod) {
+	if e.Op&^(fsnotify.Remove|fsnotify.Rename|fsnotify.Create) != 0 { // write, chmod or close
 		to.event(event{e.Name, opWrite})
 	}
 }

@@ -13,7 +13,7 @@ import (
 const writerPollInterval = time.Second
 
 // writer is the state of a file that was reported while it was open or mapped for writing. Such
-// a file is polled, because neither closing it nor writing to a mapping generates an event.
+// a file is polled, because writing to a mapping generates no event and need not change its stat.
 type writer struct {
 	stat   vfs.Stat // as last reported or polled
 	closed bool     // the final report is under way
