@@ -17,8 +17,8 @@ func newMigrateCommand(a *app) *cobra.Command {
 		Long: `Convert this node's home directory to the current format, with its history.
 Your files are not changed. If it is interrupted, run the same command again.
 
-  1. With the previous version, run "lockstep wait --all" on every node. Then
-     stop them all. Keep that version until you have finished.
+  1. With the previous version, run "lockstep wait --all" on every node. Stop
+     them all a minute later. Keep that version until you have finished.
   2. On one node that the others can reach, run "lockstep migrate --first".
   3. On every other node, run "lockstep migrate --rejoin".
   4. Start the daemons. Do not change files until they are in sync.

@@ -2,10 +2,12 @@ package doctor
 
 import (
 	"cmp"
+	"errors"
 	"net"
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/control"
+	"github.com/lockstep-sync/lockstep/daemon/home"
 )
 
 func checkSettings(f Facts) []control.Finding {
@@ -17,6 +19,9 @@ func checkSettings(f Facts) []control.Finding {
 
 func checkHome(f Facts) []control.Finding {
 	h := f.Home
+	if errors.Is(h.Err, home.ErrOldFormat) {
+		return []control.Finding{withCommand(withFix(problem("%s is from an earlier version of Lockstep", h.Path), "convert it"), "lockstep migrate --help")}
+	}
 	if h.Err != nil {
 		return []control.Finding{withFix(problem("%v", h.Err), "run the command as the user who owns %s, or select another home directory with --home", h.Path)}
 	}
