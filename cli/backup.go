@@ -18,6 +18,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/node"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/private"
 )
 
 func newBackupCommand(a *app) *cobra.Command {
@@ -135,6 +136,7 @@ func newBackupFile(a *app, name string, force bool) (*backupFile, error) {
 	if err != nil {
 		return nil, fmt.Errorf("backup: %w", err)
 	}
+	_ = private.Restrict(f.Name()) // Windows ignores the mode. Some disks have no permissions at all.
 	return &backupFile{Writer: bufio.NewWriterSize(f, 1<<20), f: f, path: name, force: force}, nil
 }
 

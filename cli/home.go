@@ -55,6 +55,9 @@ func (a *app) absolute(path string) (string, error) {
 	if filepath.IsAbs(path) {
 		return filepath.Clean(path), nil
 	}
+	if filepath.VolumeName(path) != "" || path != "" && os.IsPathSeparator(path[0]) {
+		return filepath.Abs(path) // D:notes or \notes on Windows
+	}
 	wd, err := a.Getwd()
 	if err != nil {
 		return "", err

@@ -3,6 +3,8 @@ package control
 import (
 	"bytes"
 	"encoding/json"
+	"io"
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -27,7 +29,12 @@ func LockPath(home string) string { return filepath.Join(home, "lock") }
 // ReadLastRun returns the record of the current or most recent daemon. ok is false after a
 // clean shutdown, or if the record cannot be read.
 func ReadLastRun(home string) (r LastRun, ok bool) {
-	b, err := atomicfile.ReadSmall(LockPath(home))
+	f, err := os.Open(LockPath(home))
+	if err != nil {
+		return LastRun{}, false
+	}
+	defer f.Close()
+	b, err := io.ReadAll(io.NewSectionReader(f, LastRunOffset, atomicfile.MaxSmall))
 	if err != nil || json.Unmarshal(bytes.TrimRight(b, " \n"), &r) != nil {
 		return LastRun{}, false
 	}

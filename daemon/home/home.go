@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/config"
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
+	"github.com/lockstep-sync/lockstep/internal/private"
 )
 
 // Dir is the path of a node's home directory.
@@ -106,7 +107,7 @@ func (h Dir) Create() error {
 		return err
 	}
 	// MkdirAll does not change the mode of an existing directory.
-	if err := os.Chmod(string(h), 0o700); err != nil {
+	if err := private.Restrict(string(h)); err != nil {
 		return fmt.Errorf("make home directory private: %w", err)
 	}
 	return nil

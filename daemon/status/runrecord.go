@@ -87,6 +87,6 @@ func (r *RunRecord) write(run control.LastRun) error {
 	if err != nil {
 		return fmt.Errorf("write run record: %w", err)
 	}
-	_, err = f.WriteAt(append(b, bytes.Repeat([]byte(" "), recordSize-len(b))...), 0)
+	_, err = f.WriteAt(append(b, bytes.Repeat([]byte(" "), recordSize-len(b))...), control.LastRunOffset)
 	return errors.Join(err, f.Sync(), f.Close())
 }
