@@ -16,6 +16,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
@@ -193,7 +194,7 @@ func (s *cloneSet) ensureDir() (vfs.FS, error) {
 		return nil, vfs.ErrNotSupported
 	}
 	// Sync the parent, or a power loss could drop the whole directory.
-	if err := errors.Join(os.MkdirAll(s.path, 0o700), syncDir(filepath.Dir(s.path))); err != nil {
+	if err := errors.Join(os.MkdirAll(s.path, 0o700), atomicfile.SyncDir(filepath.Dir(s.path))); err != nil {
 		return nil, err
 	}
 	dir, err := vfs.OpenReal(s.path)

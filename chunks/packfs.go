@@ -4,6 +4,7 @@ import (
 	"io"
 	"os"
 
+	"github.com/lockstep-sync/lockstep/internal/atomicfile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
@@ -64,7 +65,7 @@ func (osFS) OpenRead(name string) (packFile, error) { return wrapOSFile(os.Open(
 
 func (osFS) Remove(name string) error { return os.Remove(name) }
 
-func (osFS) SyncDir(dir string) error { return syncDir(dir) }
+func (osFS) SyncDir(dir string) error { return atomicfile.SyncDir(dir) }
 
 func (osFS) Names(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)

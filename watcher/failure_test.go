@@ -122,6 +122,24 @@ func TestNoNotifierAtAll(t *testing.T) {
 	x.waitReported("d/f", vfs.File)
 }
 
+// With kqueue, a large folder would use up the process's descriptors.
+func TestPollsWhereWatchesNeedDescriptors(t *testing.T) {
+	t.Parallel()
+	x := newFixture(t)
+	x.o.FS = func() (vfs.FS, error) {
+		f, err := vfs.OpenReal(x.root)
+		return vfs.Adapt(f, vfs.Capabilities{NoWatches: true, IgnoresCase: true}), err
+	}
+	x.o.UnwatchedEvery = 20 * time.Millisecond
+	x.start()
+	x.mkdir("d")
+	x.write("d/f", "1")
+	x.waitReported("d/f", vfs.File)
+	if s := x.w.Status(); s.Watches != 0 || s.Why == "" {
+		t.Errorf("status %+v", s)
+	}
+}
+
 func TestMissingRootIsNotADeletion(t *testing.T) {
 	removals := map[string]func(x *fixture) error{
 		"marker":             func(x *fixture) error { return os.Remove(x.path(".lockstep/folder")) },

@@ -22,6 +22,7 @@ type loop struct {
 
 	readers       sync.WaitGroup // goroutines reading notifiers and the mount table
 	pollingReason string         // why events are unavailable, if they are
+	noWatches     bool           // see vfs.Capabilities
 
 	scans           uint64              // number of the latest scan
 	fullScan        *scan               // nil unless a full scan is running
@@ -103,7 +104,12 @@ func (l *loop) run(ctx context.Context) error {
 	mctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	l.watchMounts(mctx) // Start before checking the root, so that no unmount is missed.
-	if err := CheckRoot(l.w.opts.FS, l.w.opts.Folder); err != nil {
+	f, err := l.w.opts.FS()
+	if err != nil {
+		return rootError(err)
+	}
+	l.noWatches = vfs.CapabilitiesOf(f).NoWatches && l.w.opts.Injector == nil
+	if err := errors.Join(CheckOpened(f, l.w.opts.Folder), f.Close()); err != nil {
 		return err
 	}
 	l.resetNotifier()
@@ -262,6 +268,10 @@ func (l *loop) paused(now time.Time) bool { return now.Before(l.pausedUntil) }
 // resetNotifier replaces the notifier with a new one that has no watches.
 func (l *loop) resetNotifier() {
 	l.barrier.clear()
+	if l.noWatches {
+		l.pollingReason = "this system needs an open descriptor for every watched file"
+		return
+	}
 	n, err := l.w.opts.newNotifier()
 	l.pollingReason = pollingReason(l.w.opts.Root)
 	if err != nil {

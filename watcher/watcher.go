@@ -187,7 +187,7 @@ func New(o Options) *Watcher {
 	case o.Injector != nil:
 		o.newNotifier = o.Injector.open
 	case o.newNotifier == nil:
-		o.newNotifier = newFSNotify
+		o.newNotifier = func() (notifier, error) { return newSystemNotifier(o.Root) }
 	}
 	w := &Watcher{
 		opts: o, log: o.Log.With("component", "watcher"), inbox: newInbox(),

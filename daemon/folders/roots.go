@@ -195,7 +195,8 @@ func inside(p, dir string) bool {
 
 // within reports whether the absolute clean path p is dir or below it.
 func within(p, dir string) bool {
-	return p == dir || strings.HasPrefix(p, strings.TrimSuffix(dir, string(filepath.Separator))+string(filepath.Separator))
+	rel, err := filepath.Rel(dir, p) // It ignores case on Windows.
+	return err == nil && rel != ".." && !strings.HasPrefix(rel, ".."+string(filepath.Separator))
 }
 
 // errMarked means that a root belongs to another folder.

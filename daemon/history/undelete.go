@@ -284,8 +284,8 @@ func (u *undeletePlan) create(p id.Path, e meta.Entry) error {
 
 // stat returns what is at p on this node's disk, or nil if there is nothing.
 func (u *undeletePlan) stat(p id.Path) (info fs.FileInfo, err error) {
-	if u.root != "" {
-		info, err = os.Lstat(filepath.Join(u.root, filepath.FromSlash(string(p))))
+	if rel := filepath.FromSlash(string(p)); u.root != "" && (p == "" || filepath.IsLocal(rel)) { // A name can contain ..\ on Windows.
+		info, err = os.Lstat(filepath.Join(u.root, rel))
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("check whether %q exists: %w", string(p), err)

@@ -125,8 +125,7 @@ func digits(s string) bool {
 	return s != ""
 }
 
-// SyncDir fsyncs the directory at path. Windows has no such operation, so there it only opens
-// the directory.
+// SyncDir fsyncs the directory at path.
 func SyncDir(path string) error {
 	f, err := os.Open(path)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 // exact, and setting a mode or time that cannot be stored does nothing. If nothing needs to be
 // adapted, it returns f. Closing the result closes f.
 func Adapt(f FS, c Capabilities) FS {
-	if c.NoPermissions || c.NoModTimes || c.NoCTime || c.NoInodes {
+	if c.NoPermissions || c.NoModTimes || c.NoCTime || c.NoInodes || c.NoWatches {
 		f = adaptedFS{f, &c}
 	}
 	if c.FoldsNames() {

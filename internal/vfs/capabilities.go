@@ -34,6 +34,8 @@ type Capabilities struct {
 	NoSyncAll bool
 	// NoEvents is true if files can change without an event, as on a network mount.
 	NoEvents bool
+	// NoWatches is true if events would cost a descriptor for every file, as they do with kqueue.
+	NoWatches bool
 
 	// Reflinks is true if Clone works.
 	Reflinks bool
@@ -82,7 +84,7 @@ func (c Capabilities) CheckName(name string) error {
 }
 
 // CapabilitiesOf returns the value that f was adapted to. For any other FS, it returns only what is
-// known without writing to it, which is NoSyncAll and NoEvents.
+// known without writing to it, such as NoSyncAll, NoEvents and NoWatches.
 func CapabilitiesOf(f FS) Capabilities {
 	if d, ok := f.(interface{ capabilities() Capabilities }); ok {
 		return d.capabilities()

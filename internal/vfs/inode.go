@@ -2,6 +2,13 @@ package vfs
 
 import "github.com/lockstep-sync/lockstep/internal/filetime"
 
+// These extended attributes hold an entry's ACL, and what a directory passes on to new entries.
+// Their values depend on the system.
+const (
+	AccessACL  = "system.posix_acl_access"
+	DefaultACL = "system.posix_acl_default"
+)
+
 // Inode gives access to the metadata of one file, directory or symlink, even if that is renamed. It
 // never follows a symlink. It is not safe for concurrent use, and must be closed once.
 type Inode interface {

@@ -1,3 +1,5 @@
+//go:build !windows
+
 package vfs
 
 import (
@@ -5,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"runtime"
 	"slices"
 	"sync"
 	"syscall"
@@ -204,7 +207,7 @@ func (r *rootFS) open(p id.Path, access int) (Handle, error) {
 			f.Close()
 			return err
 		}
-		h = &rootHandle{f}
+		h = &rootHandle{f, r, p}
 		return nil
 	})
 	return h, err
@@ -215,7 +218,7 @@ func (r *rootFS) Create(p id.Path, mode uint32) (Handle, error) {
 	err := r.inParent("create", p, func(dir *os.Root, name string) error {
 		f, err := dir.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, os.FileMode(mode&0o777))
 		if err == nil {
-			h = &rootHandle{f}
+			h = &rootHandle{f, r, p}
 		}
 		return err
 	})
@@ -332,6 +335,12 @@ func (r *rootFS) Space() (free, total uint64, err error) {
 
 func (r *rootFS) Close() error { return r.root.Close() }
 
+func (r *rootFS) probeLink(from, to id.Path) error { return r.root.Link(string(from), string(to)) }
+
+func (r *rootFS) capabilities() Capabilities {
+	return Capabilities{NoSyncAll: runtime.GOOS != "linux", NoWatches: runtime.GOOS != "linux"}
+}
+
 // fileMode converts Unix permission bits to an os.FileMode.
 func fileMode(mode uint32) os.FileMode {
 	m := os.FileMode(mode & 0o777)
@@ -347,34 +356,16 @@ func fileMode(mode uint32) os.FileMode {
 	return m
 }
 
-// rootError wraps err in an *fs.PathError for p, mapping ELOOP to ErrEscape and EXDEV to
-// ErrMount.
-func rootError(op string, p id.Path, err error) error {
-	if err == nil {
-		return nil
-	}
-	var pe *fs.PathError
-	var le *os.LinkError
-	switch {
-	case errors.As(err, &pe):
-		err = pe.Err
-	case errors.As(err, &le):
-		err = le.Err
-	}
-	switch {
-	case errors.Is(err, syscall.ELOOP):
-		err = withSentinel(ErrEscape, err)
-	case errors.Is(err, syscall.EXDEV):
-		err = withSentinel(ErrMount, err)
-	}
-	return &fs.PathError{Op: op, Path: string(p), Err: err}
+// atomicRenamer is implemented by rootFS where the system has a call for NoReplace and Exchange.
+type atomicRenamer interface {
+	renameAtomically(src *os.Root, from string, dst *os.Root, to string, m RenameMode) error
 }
 
 // Rename validates both parents and then renames by full path, because os.Root cannot rename
 // between two roots. A race in between cannot escape the root.
 //
-// For files, NoReplace uses link and unlink, and returns ErrNotSupported if there are no hard
-// links. For directories, a race can at worst replace an empty directory.
+// Without an atomicRenamer, NoReplace links and unlinks a file, and returns ErrNotSupported if there
+// are no hard links. For directories, a race can at worst replace an empty directory.
 func (r *rootFS) Rename(from, to id.Path, m RenameMode) error {
 	if err := CheckOp("rename", to); err != nil {
 		return err
@@ -392,6 +383,11 @@ func (r *rootFS) Rename(from, to id.Path, m RenameMode) error {
 			return err
 		}
 		defer r.release(dst)
+		if a, ok := any(r).(atomicRenamer); ok && m != Replace && from != to {
+			if err := a.renameAtomically(src, name, dst, to.Base(), m); !errors.Is(err, ErrNotSupported) {
+				return err
+			}
+		}
 		switch m {
 		case Exchange:
 			if _, err := dst.Lstat(to.Base()); err != nil {
@@ -432,7 +428,11 @@ func (r *rootFS) renameNoReplace(from, to id.Path, fi fs.FileInfo, dst *os.Root)
 }
 
 // rootHandle is an open file of rootFS.
-type rootHandle struct{ *os.File }
+type rootHandle struct {
+	*os.File
+	fs   *rootFS
+	path id.Path // where it was opened
+}
 
 var _ Handle = (*rootHandle)(nil)
 
@@ -481,20 +481,4 @@ func chmodSameError(err error) error {
 		return withSentinel(ErrChanged, err)
 	}
 	return err
-}
-
-// withSentinel returns an error that wraps both sentinel and err.
-func withSentinel(sentinel, err error) error { return fmt.Errorf("%w: %w", sentinel, err) }
-
-// onFile runs fn on f's descriptor.
-func onFile(f *os.File, fn func(fd int) error) error {
-	c, err := f.SyscallConn()
-	if err != nil {
-		return err
-	}
-	var ferr error
-	if err := c.Control(func(fd uintptr) { ferr = fn(int(fd)) }); err != nil {
-		return err
-	}
-	return ferr
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"runtime"
 	"slices"
 	"syscall"
 	"time"
@@ -150,7 +149,3 @@ func (p *prober) names() {
 	p.RewritesNames = !slices.Contains(names, p.file.Base())
 	p.RestrictsCharacters, p.RestrictsEndings = !slices.Contains(names, "what?"), !slices.Contains(names, "dot.")
 }
-
-func (r *rootFS) probeLink(from, to id.Path) error { return r.root.Link(string(from), string(to)) }
-
-func (r *rootFS) capabilities() Capabilities { return Capabilities{NoSyncAll: runtime.GOOS != "linux"} }

@@ -3,6 +3,7 @@
 package vfs
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"syscall"
@@ -40,8 +41,9 @@ func setFileMTime(f *os.File, t time.Time) error {
 
 func syncDirFile(f *os.File) error { return f.Sync() }
 
-// syncFilesystem syncs all filesystems, because these systems have no syncfs.
-func syncFilesystem(*os.File) error { return unix.Sync() }
+// syncFilesystem syncs all filesystems, because these systems have no syncfs. On macOS, every
+// os.File.Sync uses F_FULLFSYNC, which also flushes the drive's cache.
+func syncFilesystem(f *os.File) error { return errors.Join(unix.Sync(), f.Sync()) }
 
 func space(f *os.File) (free, total uint64, err error) {
 	err = onFile(f, func(fd int) error {

@@ -2,8 +2,9 @@
 // relative to the root, symlinks are never followed, and mount points are never crossed.
 //
 // On Linux, [OpenReal] resolves paths using openat2 with RESOLVE_BENEATH, RESOLVE_NO_SYMLINKS
-// and RESOLVE_NO_XDEV. Elsewhere it uses a portable implementation based on [os.Root], which
-// has no atomic exchange and no leases.
+// and RESOLVE_NO_XDEV. On Windows it opens one component at a time with NtCreateFile. Elsewhere it
+// uses a portable implementation based on [os.Root], which has no leases, and has an atomic
+// exchange only on macOS.
 //
 // Descriptors follow inodes. If the user moves a directory out of the root during an operation,
 // the operation completes in the moved directory. No system call can prevent this, but on Linux
@@ -126,7 +127,7 @@ var (
 	// an operation.
 	ErrNotSupported = errors.ErrUnsupported
 	// ErrBusy is returned by Lease if the file is open for writing or has a shared writable
-	// mapping.
+	// mapping. On Windows, any operation returns it for an entry that another program has locked.
 	ErrBusy = errors.New("file is open for writing")
 	// ErrMount is returned when a path would cross into another mounted filesystem.
 	ErrMount = errors.New("path is on another filesystem mounted inside the folder")
@@ -172,7 +173,7 @@ type FS interface {
 	ChmodSame(p id.Path, was Stat, mode uint32) error
 	// SetMTime sets the modification time of a file or directory.
 	SetMTime(p id.Path, t filetime.Time) error
-	// OpenInode opens p for access to its metadata. It returns ErrNotSupported on Windows.
+	// OpenInode opens p for access to its metadata.
 	OpenInode(p id.Path) (Inode, error)
 	// SyncDir makes the entries of the directory p durable.
 	SyncDir(p id.Path) error

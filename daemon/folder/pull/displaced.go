@@ -141,7 +141,7 @@ func (s sweeper) saveAside(d materialize.DisplacedFile, h vfs.Handle) error {
 		return err
 	}
 	_, err = io.Copy(w, io.NewSectionReader(h, 0, d.Stat.Size))
-	return errors.Join(err, w.Close(), f.SyncAll())
+	return errors.Join(err, w.Sync(), w.Close(), f.SyncAll())
 }
 
 // pruneLateWrites forgets the late writes of files that have been swept.

@@ -72,7 +72,7 @@ func (j *Job) resolveFailures() error {
 		switch {
 		case d.unmet(t):
 			t.fail(stale)
-		case t.State == Busy && t.Old.Kind == entry.Dir:
+		case t.State == Busy && t.Old.Kind == entry.Dir && t.Kind != reconcile.Move:
 			j.p.resolveNotEmpty(f, t)
 		case t.State == Raced || t.State == Blocked:
 			if why := j.p.obstacle(f, t); why != nil {

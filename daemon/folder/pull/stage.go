@@ -211,7 +211,7 @@ func (j *Job) flushOld(f vfs.FS) {
 			time.Since(time.Unix(0, t.Old.Stat.CTime)) < writebackDelay
 	})
 	var err error
-	if len(recent) >= syncfsMinFiles {
+	if len(recent) >= syncfsMinFiles && !vfs.CapabilitiesOf(f).NoSyncAll {
 		recent, err = nil, f.SyncAll()
 	}
 	for _, t := range recent {

@@ -89,7 +89,7 @@ func (g *Guard) Run(ctx context.Context, do workspace.Do) error {
 			if do(ctx, func() error { epoch, dirty, err = g.ws.Local.EndEpoch(g.ws.ID); return nil }) != nil || err != nil {
 				return err // If do fails, the folder is stopping.
 			}
-			if err := g.flush(epoch, dirty, false); err != nil {
+			if err := g.flush(ctx, epoch, dirty, false); err != nil {
 				return err
 			}
 			last = time.Now()
@@ -109,22 +109,26 @@ func (g *Guard) Run(ctx context.Context, do workspace.Do) error {
 func (g *Guard) Stop() {
 	epoch, dirty, err := g.ws.Local.EndEpoch(g.ws.ID)
 	if err == nil && !dirty.All {
-		err = g.flush(epoch, dirty, true)
+		err = g.flush(context.Background(), epoch, dirty, true)
 	}
 	if err != nil {
 		g.ws.Log.Warn("failed to record a clean shutdown", "error", err)
 	}
 }
 
-func (g *Guard) flush(epoch uint64, dirty local.Dirty, stopping bool) error {
+func (g *Guard) flush(ctx context.Context, epoch uint64, dirty local.Dirty, stopping bool) error {
 	f, err := g.ws.Open()
 	if err != nil {
 		g.ws.Local.MarkDirty(g.ws.ID)
 		return nil // The watcher reports a missing root.
 	}
 	defer f.Close()
+	if err = g.fsync(ctx, f, dirty); err != nil && errors.Is(err, ctx.Err()) {
+		g.ws.Local.MarkDirty(g.ws.ID)
+		return nil
+	}
 	b := g.ws.Local.NewBatch()
-	if err = fsync(f, g.ws.Local.Tree(g.ws.ID), dirty); err != nil {
+	if err != nil {
 		g.ws.Log.Warn("failed to flush files to disk; they will be checked after the next reboot", "error", err)
 	} else {
 		b.TrimUndoLog(g.ws.ID, g.flushed, epoch)
@@ -139,12 +143,22 @@ func (g *Guard) flush(epoch uint64, dirty local.Dirty, stopping bool) error {
 }
 
 // fsync makes the dirty entries durable. If it cannot find one, it syncs the whole filesystem.
-func fsync(f vfs.FS, rows *local.Tree, dirty local.Dirty) error {
-	if dirty.All {
-		return f.SyncAll()
+func (g *Guard) fsync(ctx context.Context, f vfs.FS, dirty local.Dirty) error {
+	rows, oneByOne := g.ws.Local.Tree(g.ws.ID), vfs.CapabilitiesOf(f).NoSyncAll
+	if dirty.All && oneByOne {
+		for r := range rows.All(entry.Location{}) {
+			if r.Epoch > max(g.state.Durable, g.flushed) { // Only this goroutine changes them.
+				dirty.Entries[r.ID], dirty.Entries[r.Parent] = true, true
+			}
+		}
 	}
 	paths := reconcile.SyncedPaths(rows)
 	for e := range dirty.Entries {
+		if dirty.All && !oneByOne {
+			break
+		} else if dirty.All && ctx.Err() != nil {
+			return ctx.Err()
+		}
 		var p id.Path
 		r := rows.Get(e)
 		if e != entry.Root {
@@ -156,21 +170,26 @@ func fsync(f vfs.FS, rows *local.Tree, dirty local.Dirty) error {
 		st, err := f.Lstat(p)
 		switch {
 		case err != nil, st.Mode&0o400 == 0, e != entry.Root && (st.Ino != r.Stat.Ino || st.Kind != r.Stat.Kind):
-			return f.SyncAll()
+			dirty.All = true
+			continue
 		case st.Kind == vfs.Dir:
 			err = f.SyncDir(p)
 		default:
 			h, openErr := f.Open(p)
 			if openErr != nil {
-				return f.SyncAll()
+				dirty.All = true
+				continue
 			}
 			err = errors.Join(h.Sync(), h.Close())
 		}
 		if workspace.IsGone(err) {
-			return f.SyncAll()
+			dirty.All = true
 		} else if err != nil {
 			return err
 		}
+	}
+	if dirty.All {
+		return errors.Join(f.SyncAll(), rows.Err())
 	}
 	// Finished pull jobs must not reappear.
 	if err := f.SyncDir(tmpDir); err != nil && !workspace.IsGone(err) {

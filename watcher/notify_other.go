@@ -1,0 +1,5 @@
+//go:build !windows
+
+package watcher
+
+func newSystemNotifier(string) (notifier, error) { return newFSNotify() }
