@@ -61,6 +61,7 @@ step_tools() {
   need_debian dbus test -e /lib/systemd/system/dbus.service || true
   need_debian rpm command -v rpm || true
   need_debian man-db command -v man || true
+  need_debian wine64 test -x /usr/lib/wine/wine64 || true
   need_promtool || true
   go mod download
   go mod verify
