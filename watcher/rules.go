@@ -268,12 +268,9 @@ func (w *Watcher) Reread(dir id.Path) {
 // HasOnlyIgnored reports whether directory p is non-empty and, recursively, contains only
 // ignored entries that are not indexed. Such a directory is treated as absent.
 func (w *Watcher) HasOnlyIgnored(f vfs.FS, p id.Path) bool {
-	names, err := f.ReadDir(p)
-	if err != nil || len(names) == 0 {
-		return false
-	}
-	sc := w.rules.scope(p)
-	for _, name := range names {
+	sc, empty := w.rules.scope(p), true
+	all, err := vfs.EveryName(f, p, func(name string) bool {
+		empty = false
 		q := p.Join(name)
 		st, err := f.Lstat(q)
 		if err != nil && !errors.Is(err, vfs.ErrMount) {
@@ -284,11 +281,10 @@ func (w *Watcher) HasOnlyIgnored(f vfs.FS, p id.Path) bool {
 		if !m.Ignored() && (!dir || err != nil || !w.HasOnlyIgnored(f, q)) {
 			return false
 		}
-		if _, indexed, err := w.opts.Index.Lookup(q); err != nil || indexed {
-			return false
-		}
-	}
-	return true
+		_, indexed, err := w.opts.Index.Lookup(q)
+		return err == nil && !indexed
+	})
+	return err == nil && all && !empty
 }
 
 // ignoresDenied reports whether b is an unreadable directory that a rule ignores. That applies even if it

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -58,6 +59,32 @@ func TestIgnored(t *testing.T) {
 	x.must(os.Remove(x.path("src/objects/a.o")))
 	x.flush()
 	x.expectIndexed(ignore.Name, "src", "src/a.c", "b.c", "empty", "hollow", "hollow/hollow", "hollow/hollow/b.c", "src/objects")
+}
+
+// A built-in rule that has matched must not cause another listing of every new directory.
+func TestIgnoresStopsAtFirstSyncedName(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("other platforms read whole directories")
+	}
+	const files = 500
+	x := newFixture(t)
+	x.mkdir("d")
+	x.write("d/.DS_Store", "")
+	for i := range files {
+		x.write(fmt.Sprint("d/file", i), "")
+	}
+	f, err := x.o.FS()
+	x.must(err)
+	defer f.Close()
+	w := New(x.o)
+	allocations := testing.AllocsPerRun(10, func() {
+		if !w.Ignores(f, "d/.DS_Store", vfs.Stat{Kind: vfs.File}) || w.Ignores(f, "d", vfs.Stat{Kind: vfs.Dir}) {
+			t.Error("want only .DS_Store to be ignored")
+		}
+	})
+	if allocations >= files {
+		t.Errorf("%v allocations for %d files, so all names were read", allocations, files)
+	}
 }
 
 // A directory of ignored files is reported as soon as it becomes empty.

@@ -1,6 +1,8 @@
 package vfs
 
 import (
+	"slices"
+
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
@@ -54,4 +56,20 @@ func NewDirPool(f FS) DirPool {
 		return r.dirPool()
 	}
 	return uncached{f}
+}
+
+// EveryName reports whether ok is true for all names in dir, which it visits in any order. Where the
+// platform allows, it reads no further than the first name that fails.
+func EveryName(f FS, dir id.Path, ok func(name string) bool) (bool, error) {
+	if r, streams := f.(interface {
+		everyName(id.Path, func(string) bool) (bool, error)
+	}); streams {
+		return r.everyName(dir, ok)
+	}
+	names, err := f.ReadDir(dir)
+	return err == nil && !slices.ContainsFunc(names, func(name string) bool { return !ok(name) }), err
+}
+
+func (a adaptedFS) everyName(dir id.Path, ok func(string) bool) (bool, error) {
+	return EveryName(a.FS, dir, ok)
 }

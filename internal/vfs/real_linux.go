@@ -3,6 +3,7 @@ package vfs
 import (
 	"cmp"
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"slices"
@@ -111,7 +112,7 @@ func (r *realFS) lstat(p id.Path) (Stat, error) {
 	return s, err
 }
 
-func (r *realFS) ReadDir(p id.Path) ([]string, error) {
+func (r *realFS) openListing(p id.Path) (*os.File, error) {
 	if err := r.lockRoot("readdir", p, true); err != nil {
 		return nil, err
 	}
@@ -120,7 +121,32 @@ func (r *realFS) ReadDir(p id.Path) ([]string, error) {
 	if err != nil {
 		return nil, pathError("readdir", p, err)
 	}
-	f := os.NewFile(uintptr(fd), string(p))
+	return os.NewFile(uintptr(fd), string(p)), nil
+}
+
+func (r *realFS) everyName(dir id.Path, ok func(string) bool) (bool, error) {
+	f, err := r.openListing(dir)
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	for {
+		switch names, err := f.Readdirnames(1); {
+		case err == io.EOF:
+			return true, nil
+		case err != nil:
+			return false, pathError("readdir", dir, errnoOf(err))
+		case !ok(names[0]):
+			return false, nil
+		}
+	}
+}
+
+func (r *realFS) ReadDir(p id.Path) ([]string, error) {
+	f, err := r.openListing(p)
+	if err != nil {
+		return nil, err
+	}
 	defer f.Close()
 	names, err := f.Readdirnames(-1)
 	if err != nil {
