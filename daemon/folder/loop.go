@@ -215,7 +215,7 @@ func (l *loop) follow(t trees) error {
 	if isDue(l.pulls.Deadline()) {
 		l.pulls.Retry()
 	}
-	held, err := l.git.Update(t.remote, head.Revision, l.pulls.Repositories, l.isIdle)
+	held, err := l.git.Update(t.remote, head.Revision, l.pulls.Repositories, l.reserved, l.isIdle)
 	l.pulls.HoldRepositories(held)
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -20,6 +21,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/lockfile"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -89,6 +91,12 @@ func (n *node) command(ctx context.Context, name string, args []string) {
 	case "sh":
 		n.shell(ctx, args[0], args[1])
 		n.dirty = true
+	case "begin":
+		n.file = value(lockfile.Create(n.cluster.dir, "transaction", &exec.Cmd{}))
+		must(n.engine.Transactions().Begin(ctx, n.file.Name(), id.Path(arg)))
+	case "end":
+		defer n.file.Close()
+		must(value(n.engine.Transactions().Commit(ctx, n.file.Name(), "test", time.Minute)).Failure)
 	case "corrupt":
 		n.corrupt(args[0], args[1])
 	case "verify", "repair":

@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -65,7 +66,9 @@ type repository struct {
 	// Base is the last revision that it fully had on disk, or 0 if that is unknown.
 	Base    id.Revision
 	checked bool
-	edits   int // counts the queued changes
+	edits   int // increases with local changes
+	// reserved is true during a transaction, whose changes reach the synced tree only at its end.
+	reserved bool
 }
 
 func noteName(f id.Folder) string { return "git/" + f.String() }
@@ -130,8 +133,9 @@ func (g *Guard) Arrived(p id.Path) {
 }
 
 // Update takes the repositories that differ from remote, whose revision is head, and returns those
-// that must be held. isIdle reports whether the folder is scanned and all its changes are committed.
-func (g *Guard) Update(remote *history.Tree, head id.Revision, behind iter.Seq[id.Path], isIdle func() bool) (held []id.Path, err error) {
+// that must be held. reserved has the subtrees of open transactions.
+// isIdle reports whether the folder is scanned and all its changes are committed.
+func (g *Guard) Update(remote *history.Tree, head id.Revision, behind iter.Seq[id.Path], reserved reconcile.Subtrees, isIdle func() bool) (held []id.Path, err error) {
 	n, ws := &g.note, g.opts.Workspace
 	pending := map[id.Path]bool{}
 	for dir := range behind {
@@ -140,15 +144,20 @@ func (g *Guard) Update(remote *history.Tree, head id.Revision, behind iter.Seq[i
 		}
 	}
 	n.Revision, g.active = head, g.active && !isIdle()
+	due := false
 	for dir, r := range n.Behind {
+		if r.reserved = reserved.Overlaps(dir); r.reserved {
+			r.checked = false
+			r.edits++
+		}
 		if !r.checked && !g.opts.OneWay {
-			held = append(held, dir)
+			held, due = append(held, dir), due || !r.reserved
 		} else if !pending[dir] {
 			delete(n.Behind, dir)
 			n.stored = false
 		}
 	}
-	if len(held) > 0 {
+	if due {
 		select {
 		case g.wake <- struct{}{}:
 		default:
@@ -204,7 +213,7 @@ func (g *Guard) checkHeld(ctx context.Context, flushed map[id.Path]repository) e
 	held := map[id.Path]repository{}
 	err := g.opts.Do(ctx, func() error {
 		for dir, r := range g.note.Behind {
-			if !r.checked {
+			if !r.checked && !r.reserved {
 				held[dir] = *r
 			}
 		}
