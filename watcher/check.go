@@ -248,6 +248,9 @@ func (w *Watcher) probe(n vfs.DirCache, p id.Path, res *checkResult) {
 	}
 	defer h.Close()
 	_, err = h.Lease() // Closing the file releases the lease.
+	if err != nil && w.opts.Databases != nil && w.opts.Databases.Recognize(res.Stat.Size, h) {
+		res.Tracked, res.Database = true, true
+	}
 	if errors.Is(err, vfs.ErrBusy) {
 		res.Probe = settle.Busy
 		return

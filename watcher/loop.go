@@ -36,9 +36,10 @@ type loop struct {
 	polls           int       // running scans of unwatched directories
 	pollTime        time.Duration
 
-	replaced      []id.Path        // paths to pass to rewatch after the current events
-	unexamined    map[id.Path]bool // created paths to pass to rewatch if their check finds a directory
-	dirReplacedAt time.Time        // when a watched directory last left its path
+	replaced      []id.Path           // paths to pass to rewatch after the current events
+	unexamined    map[id.Path]bool    // created paths to pass to rewatch if their check finds a directory
+	owners        map[id.Path]id.Path // see eventOwner
+	dirReplacedAt time.Time           // when a watched directory last left its path
 	nextAudit     time.Time
 
 	moves     map[id.Path]*move  // unacknowledged moves by new path
@@ -86,7 +87,7 @@ func newLoop(w *Watcher) *loop {
 	return &loop{
 		w: w, machine: settle.New(w.opts.Settle), table: t, pool: newPool(w, t),
 		deleted: make(map[*scan][]id.Path), offerTTL: time.Second,
-		writers: make(map[id.Path]writer), unexamined: make(map[id.Path]bool),
+		writers: make(map[id.Path]writer), unexamined: make(map[id.Path]bool), owners: make(map[id.Path]id.Path),
 		moves: make(map[id.Path]*move), moveScans: make(map[*scan]struct{}),
 		barrier: barrier{timeout: w.opts.barrierTimeout},
 	}

@@ -278,7 +278,7 @@ func (w *Watcher) HasOnlyIgnored(f vfs.FS, p id.Path) bool {
 		}
 		dir := st.Kind == vfs.Dir || err != nil
 		m := w.rules.match(&sc, q, dir)
-		if !m.Ignored() && (!dir || err != nil || !w.HasOnlyIgnored(f, q)) {
+		if !m.Ignored() && w.owner(f, q) == "" && (!dir || err != nil || !w.HasOnlyIgnored(f, q)) {
 			return false
 		}
 		_, indexed, err := w.opts.Index.Lookup(q)
@@ -317,6 +317,9 @@ func (w *Watcher) untracked(p id.Path) (bool, error) {
 
 // skips reports whether the unindexed path p is ignored and untracked.
 func (w *Watcher) skips(f vfs.FS, p id.Path, st vfs.Stat) (bool, error) {
+	if w.owner(f, p) != "" {
+		return true, nil
+	}
 	if !w.Ignores(f, p, st) {
 		return false, nil
 	}

@@ -301,6 +301,7 @@ func (p *pool) compare(f vfs.FS, j job) (r dirResult, dirs []id.Path, err error)
 	if _, is := slices.BinarySearch(names, ignore.Name); is || p.w.rules.has(j.dir) {
 		p.w.loadRules(f, j.dir) // The file may have changed before the watch was added.
 	}
+	names = slices.DeleteFunc(names, func(name string) bool { return p.w.owner(f, j.dir.Join(name)) != "" })
 	dirs, err = p.compareNames(f, j.dir, names, &r)
 	if err == nil && len(r.deleted) > 0 {
 		// If the directory moved during the comparison, its entries only seem to be deleted.

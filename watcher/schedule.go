@@ -288,6 +288,7 @@ func (l *loop) handleEvents(events []event) {
 		}
 		l.rewatch(f, l.replaced...)
 		l.replaced = nil
+		clear(l.owners)
 		return nil
 	})
 	if !taken {
@@ -322,6 +323,11 @@ func (l *loop) handleEvent(f vfs.FS, e event, written bool) {
 	if l.machine.Len() >= 2*maxTracked {
 		l.w.inbox.overflow() // Limit memory use. A scan will find the change.
 		return
+	}
+	if db := l.eventOwner(f, p); db != "" {
+		if _, indexed, _ := l.w.opts.Index.Lookup(p); !indexed {
+			p, e.op = db, opWrite
+		}
 	}
 	if l.skipsEvent(f, e, p) {
 		return

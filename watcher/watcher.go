@@ -47,6 +47,8 @@ type Options struct {
 	Index  Index
 	// Head, if set, exempts committed paths from ignore rules.
 	Head Head
+	// Databases, if set, identifies databases and their sidecars.
+	Databases Databases
 	// Only selects the paths that this node syncs; nil selects all. Other paths are ignored and
 	// must not appear in Head or Index.
 	Only *ignore.Only

@@ -136,7 +136,10 @@ func (w *restorer) sync(batch []*staged) error {
 
 // install moves a complete temporary file to its final path.
 func (w *restorer) install(x *staged) error {
-	var err error
+	err := w.clearSidecars(x)
+	if err != nil {
+		return err
+	}
 	if x.replace {
 		err = w.replace(x.temp, x.path)
 	} else {

@@ -309,7 +309,7 @@ func (w *restorer) mayReplace(existing vfs.Stat) error {
 }
 
 func (w *restorer) restoreFile(x *staged, existing vfs.Stat) error {
-	if existing.Kind == vfs.File && existing.Size == x.state.Size {
+	if existing.Kind == vfs.File && existing.Size == x.state.Size && !w.hasLog(x.path, existing) {
 		sum, err := w.contentHash(x.path, existing)
 		if err != nil {
 			return err

@@ -69,8 +69,6 @@ func TestPrograms(t *testing.T) {
 }
 
 // testSQLite checks that a database that is modified while syncing is intact on every node.
-// With a rollback journal this holds between transactions, and in WAL mode once the database is
-// closed.
 func testSQLite(t *testing.T, ctx context.Context, c *harness.Cluster, dir string) {
 	a := c.Nodes[0]
 	rounds := scaleLong(4, 40)
@@ -81,11 +79,14 @@ func testSQLite(t *testing.T, ctx context.Context, c *harness.Cluster, dir strin
 			args = append(args, transaction(i), ".shell sleep 0.2") // Leave the database open but idle.
 		}
 		runInTree(t, ctx, a, dir, "sqlite3", args...)
+		// A checkpoint is not a change, so its modification time may not have synced.
+		lockstep(t, ctx, a, 0, "wait")
+		runInTree(t, ctx, a, dir, "touch", db)
 		checkDatabase(t, ctx, c, dir, db)
 		t.Logf("%s: %d transactions", mode, rounds)
 	}
 	runInTree(t, ctx, a, dir, "sqlite3", "-bail", "open.db", newTable)
-	waitSynced(t, ctx, c, a) // Sync it first, because a new file that stays open is not ingested for a minute.
+	waitSynced(t, ctx, c, a)
 	open := exec.CommandContext(ctx, "sqlite3", "-bail", "open.db")
 	open.Dir = treePath(a, dir)
 	in, err := open.StdinPipe()

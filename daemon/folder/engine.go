@@ -182,6 +182,7 @@ func New(o Options) *Engine {
 		Workspace: ws, Peers: o.Peers, Share: o.Share, Only: o.Only, ReceiveOnly: e.policy.ReceiveOnly,
 		Prefer:         func() []id.Node { return e.board.get().authors },
 		Propose:        e.proposeLateWrite,
+		Scanned:        func() bool { return !e.watch.Status().LastScan.IsZero() },
 		Damaged:        e.recovery.Damaged,
 		HasOnlyIgnored: func(f vfs.FS, p id.Path) bool { return e.watch.HasOnlyIgnored(f, p) },
 	})
@@ -190,7 +191,7 @@ func New(o Options) *Engine {
 	index := watcherIndex{ws, o.Only, e.board}
 	e.watch = watcher.New(watcher.Options{
 		FS: ws.Open, Root: o.Root, Folder: o.ID, Index: index, Head: index, Only: o.Only, DirCTimes: o.SharedAttrs != 0 && o.Mode != ModeReceive,
-		Installing: e.puller.Installing, ScanEvery: o.ScanEvery, Settle: o.Settle, Injector: o.Signals, Log: o.Log,
+		Databases: index, Installing: e.puller.Installing, ScanEvery: o.ScanEvery, Settle: o.Settle, Injector: o.Signals, Log: o.Log,
 	})
 	e.git = gitrepo.NewGuard(gitrepo.Options{
 		Workspace: ws, Peers: o.Peers, Do: e.do, Flush: e.Flush, Submit: e.Submit, OneWay: o.Mode != ModeBoth,

@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
@@ -174,7 +175,7 @@ func (r *Reverted) revert(ws *workspace.Workspace, paths []id.Path, dryRun bool)
 	for _, p := range aside { // Parents come first, and take their children along.
 		to := dir + "/" + p
 		if err = cmp.Or(vfs.Mkdirs(f, to.Dir()), failpoint.Hit("folder/before-aside")); err == nil {
-			err = f.Rename(p, to, vfs.NoReplace)
+			err = sqlite.Rename(f, p, to)
 		}
 		if st, statErr := workspace.Lstat(f, p); err != nil && (statErr != nil || st.Kind != vfs.Absent) {
 			return fmt.Errorf("move %q aside: %w", string(p), err)

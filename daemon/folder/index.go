@@ -1,16 +1,19 @@
 package folder
 
 import (
+	"io"
 	"math"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
-// watcherIndex presents the synced tree and the head by path. It implements watcher.Index and watcher.Head.
+// watcherIndex presents the synced tree and the head by path. It implements the watcher's interfaces.
 type watcherIndex struct {
 	ws    *workspace.Workspace
 	only  *ignore.Only
@@ -26,7 +29,7 @@ func (x watcherIndex) Children(dir id.Path, after string, limit int) (map[string
 	tree := x.ws.Local.Tree(x.ws.ID)
 	for r := range tree.ChildrenAfter(parent, after) {
 		if x.only == nil || x.only.Includes(dir.Join(r.Name), r.Kind == meta.Dir) {
-			if stats[r.Name] = r.Stat; len(stats) == limit {
+			if stats[r.Name] = x.stat(dir.Join(r.Name), r); len(stats) == limit {
 				break
 			}
 		}
@@ -39,7 +42,27 @@ func (x watcherIndex) Lookup(p id.Path) (vfs.Stat, bool, error) {
 	if !ok || !x.only.Includes(p, r.Kind == meta.Dir) {
 		return vfs.Stat{}, false, err
 	}
-	return r.Stat, true, nil
+	return x.stat(p, r), true, nil
+}
+
+// stat returns a row's stat, or one that no file has if p has become a sidecar or its own have changed.
+func (x watcherIndex) stat(p id.Path, r reconcile.Record) vfs.Stat {
+	if r.Stat.Kind != vfs.File || !r.HasOverlay() && !x.ws.Databases.Has(p) && !sqlite.HasSidecarName(p) {
+		return r.Stat
+	}
+	if f, err := x.ws.Open(); err == nil { // The watcher reports a missing root.
+		defer f.Close()
+		if reconcile.Overlay(sqlite.StampOf(f, p)) != r.Overlay || sqlite.Owner(f, p) != "" {
+			r.Stat.CTime++
+		}
+	}
+	return r.Stat
+}
+
+func (x watcherIndex) Owner(f vfs.FS, p id.Path) id.Path { return x.ws.Databases.Owner(f, p) }
+
+func (x watcherIndex) Recognize(size int64, content io.ReaderAt) bool {
+	return sqlite.IsValidSize(size) && sqlite.IsDatabase(content)
 }
 
 func (x watcherIndex) Live(paths []id.Path) (map[id.Path]bool, error) {

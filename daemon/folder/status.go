@@ -3,6 +3,7 @@ package folder
 import (
 	"cmp"
 	"maps"
+	"path/filepath"
 	"slices"
 	"sync"
 
@@ -266,6 +267,15 @@ func (e *Engine) Part() bool {
 // NeverSynced lists the special files and mount points in the folder.
 func (e *Engine) NeverSynced() []Blocked {
 	return slices.DeleteFunc(e.board.get().blocked(e.watch), func(b Blocked) bool { return b.Reason.Code != reason.NeverSynced })
+}
+
+// DamagedDatabases lists the databases that failed their integrity check when this node read them.
+func (e *Engine) DamagedDatabases() (list []*reason.Reason) {
+	problems := e.ws.DamagedDatabases()
+	for _, p := range slices.Sorted(maps.Keys(problems)) {
+		list = append(list, &reason.Reason{Code: reason.DatabaseDamaged, Path: filepath.Join(e.ws.Root, string(p)), Detail: problems[p]})
+	}
+	return list
 }
 
 // Changed returns a channel that is closed when Info may have changed.

@@ -13,6 +13,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 )
@@ -178,11 +179,13 @@ func (e *Engine) compareWithDisk(p id.Path, head meta.Entry) (Step, *reason.Reas
 		return Ignored, e.excluded(), nil
 	case !tracked && !committed && st.Kind == vfs.Absent:
 		return Unknown, nil, nil
+	case !tracked && sqlite.Owner(f, p) != "":
+		return Ignored, &reason.Reason{Code: reason.DatabaseSidecar, Path: string(sqlite.Owner(f, p))}, nil
 	case !tracked && !committed && e.watch.Ignores(f, p, st):
 		return Ignored, e.ruleOf(p, st.Kind), nil
 	case slices.ContainsFunc(e.board.get().reserved, p.Within):
 		return Settling, reason.New(reason.InTransaction), nil
-	case !row.Stat.Same(st):
+	case !(watcherIndex{ws: e.ws}).stat(p, row).Same(st):
 		return Settling, nil, nil
 	case meta.Flatten(row.Entry).Equivalent(head) && !row.Lost():
 		return InSync, nil, nil

@@ -23,6 +23,7 @@ const (
 	rowFsynced = 1 << iota
 	rowUnpacked
 	rowManifest
+	rowOverlay
 )
 
 var errRow = errors.New("corrupt row in the local index")
@@ -30,7 +31,7 @@ var errRow = errors.New("corrupt row in the local index")
 // AppendRow appends the encoding of r, without its location, to b.
 func AppendRow(b []byte, r Row) []byte {
 	var flags byte
-	for i, set := range []bool{r.Fsynced, r.Unpacked, !r.Manifest.IsZero()} {
+	for i, set := range []bool{r.Fsynced, r.Unpacked, !r.Manifest.IsZero(), r.HasOverlay()} {
 		if set {
 			flags |= 1 << i
 		}
@@ -49,6 +50,9 @@ func AppendRow(b []byte, r Row) []byte {
 	}
 	for _, s := range []string{r.Target, r.User, r.Group, r.Xattrs, r.RealName} {
 		b = fields.AppendText(b, s)
+	}
+	if r.HasOverlay() {
+		b = fields.AppendTime(binary.AppendVarint(b, r.Overlay.Size), r.Overlay.MTime)
 	}
 	return b
 }
@@ -75,6 +79,9 @@ func DecodeRow(l entry.Location, b []byte) (r Row, err error) {
 	r.Unapplied = attrs.Scope(d.Uvarint())
 	r.Target, r.User, r.Group = d.Text(id.MaxPath), d.Text(entry.MaxOwner), d.Text(entry.MaxOwner)
 	r.Xattrs, r.RealName = d.Text(entry.MaxXattrs), d.Text(id.MaxComponent)
+	if flags&rowOverlay != 0 {
+		r.Overlay = reconcile.Overlay{Size: d.Varint(), MTime: d.Time()}
+	}
 	if !d.Done() {
 		return Row{}, fmt.Errorf("%w: %d bytes", errRow, len(b))
 	}

@@ -39,6 +39,8 @@ type Item struct {
 	Replace bool
 	// Adjust, if set, applies further attributes to the inode, before its mode is set.
 	Adjust func(vfs.Inode)
+	// InUse, if set, is called just before the file is displaced. If it returns true, the item is Busy.
+	InUse func(vfs.FS, id.Path) bool
 	// Tag is arbitrary caller data.
 	Tag any
 }

@@ -14,6 +14,8 @@ type Move struct {
 	// Expect is the recorded stat of From. Only its kind and inode number must still match, so a file
 	// can be moved while it is open or after it was edited.
 	Expect vfs.Stat
+	// InUse is as in Item.
+	InUse func(vfs.FS, id.Path) bool
 }
 
 // Move runs moves in order, makes them durable and passes their results, which have no Item, to
@@ -51,6 +53,9 @@ func (c *commit) move(m Move) (Result, error) {
 	g, err := c.guard(m.From, m.Expect)
 	if err == nil {
 		defer g.release()
+	}
+	if m.InUse != nil && m.InUse(c.fs, m.From) {
+		return Result{}, vfs.ErrBusy
 	}
 	unchanged := err == nil && (g.leased() || st.Kind != vfs.File)
 	if err := c.renameAt("materialize/before-move", m.From, m.To, vfs.NoReplace); err != nil {

@@ -108,7 +108,7 @@ func (c *commit) remove(s *step, in *intent) error {
 	if s.expect.Kind != vfs.Absent && s.expect.Kind != vfs.File && s.expect.Kind != vfs.Symlink {
 		return fmt.Errorf("cannot remove a %v: %w", s.expect.Kind, ErrChanged)
 	}
-	g, err := c.guard(s.path, s.expect)
+	g, err := c.guardUnused(s)
 	if err != nil {
 		return err
 	}
@@ -228,7 +228,7 @@ func (c *commit) verifyInstalled(s *step, in *intent) error {
 // replace exchanges the staged entry with the expected file or symlink, which becomes a
 // displaced file.
 func (c *commit) replace(s *step, in *intent) error {
-	g, err := c.guard(s.path, s.expect)
+	g, err := c.guardUnused(s)
 	if err != nil {
 		return err
 	}

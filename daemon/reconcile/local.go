@@ -199,6 +199,8 @@ func (p *localPlanner) read(at *site, l entry.Location, st vfs.Stat) {
 			return
 		case ok && (content != r.Content || r.File == 0):
 			r.Content, r.Storage = content, storage
+		case ok:
+			r.Overlay = storage.Overlay
 		}
 	}
 	if !st.Same(r.Stat) || at.arrives() || r.Stat.MayHaveMoved(st) {
@@ -209,6 +211,12 @@ func (p *localPlanner) read(at *site, l entry.Location, st vfs.Stat) {
 		attributes := AttributesOf(st)
 		r.Attributes = r.With(attributes.Diff(AttributesOf(r.Stat)), attributes)
 		r.Stat, r.Fsynced = st, false
+	}
+	// A write to an overlay modifies the file, and merging an overlay into the file does not.
+	if r.Content == at.old.Content && (r.HasOverlay() || at.old.HasOverlay()) {
+		r.ModTime = at.old.ModTime
+	} else if r.HasOverlay() {
+		r.ModTime = r.Overlay.MTime
 	}
 	if !at.old.Exists() {
 		p.assignID(at)

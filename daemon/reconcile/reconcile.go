@@ -41,7 +41,7 @@ type Record struct {
 	Storage
 }
 
-// Storage describes how a file's content is stored. The planner only carries it along.
+// Storage describes how a file's content is stored.
 type Storage struct {
 	// File is the number by which the chunk index refers to this file, or 0 if it does not.
 	File uint64
@@ -50,7 +50,18 @@ type Storage struct {
 	// Fsynced is true if the file is known to be durable. Otherwise Epoch says when it was recorded.
 	Fsynced bool
 	Epoch   uint64
+	Overlay Overlay
 }
+
+// Overlay is the size and mtime of another file that holds part of a file's content, such as a
+// database's log. It is zero if the file's bytes are its content.
+type Overlay struct {
+	Size  int64
+	MTime entry.Time
+}
+
+// HasOverlay reports whether the file's bytes may differ from its content.
+func (s Storage) HasOverlay() bool { return s.Overlay != Overlay{} }
 
 // Lost reports whether the disk lost the entry.
 func (r Record) Lost() bool { return r.Exists() && r.Stat.Kind == vfs.Absent }

@@ -2,14 +2,17 @@ package status
 
 import (
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/folder"
 	"github.com/lockstep-sync/lockstep/daemon/folder/gitrepo"
 	"github.com/lockstep-sync/lockstep/daemon/folders"
 	"github.com/lockstep-sync/lockstep/daemon/home"
@@ -38,6 +41,10 @@ func (n *Notices) Storage() []*reason.Reason {
 		if r != nil {
 			out = append(out, r)
 		}
+	}
+	byRoot := func(a, b *folder.Engine) int { return strings.Compare(a.Root(), b.Root()) }
+	for _, e := range slices.SortedFunc(maps.Values(n.Folders.Engines()), byRoot) {
+		out = append(out, e.DamagedDatabases()...)
 	}
 	if found, repaired := n.Raft.SnapshotCorruption(); !found.IsZero() {
 		code := reason.SnapshotCorrupt

@@ -21,6 +21,15 @@ func BirthTime(f FS, p id.Path) int64 {
 	return 0
 }
 
+// Control calls fn with the operating system's descriptor of h, which fn must not keep. It returns
+// ErrNotSupported if there is none.
+func Control(h Handle, fn func(fd uintptr) error) error {
+	if file, ok := h.(interface{ Fd() uintptr }); ok {
+		return fn(file.Fd())
+	}
+	return ErrNotSupported
+}
+
 // Cloner is implemented by handles whose filesystem may support reflinks. See Clone.
 type Cloner interface {
 	CloneFrom(from Handle) error

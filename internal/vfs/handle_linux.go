@@ -56,6 +56,13 @@ func (h *realHandle) Close() error {
 	return pathError("close", h.path, err)
 }
 
+// Fd returns the descriptor, which is valid until Close.
+func (h *realHandle) Fd() uintptr {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return uintptr(h.fd)
+}
+
 // maxIO limits the size of one read or write system call, as package os does.
 const maxIO = 1 << 30
 

@@ -56,6 +56,8 @@ const (
 	// A tracked file that is written without pause settles after forceFactor times
 	// OverdueAfter.
 	forceFactor = 10
+	// A database needs no pause, and settles after OverdueAfter divided by databaseDivisor.
+	databaseDivisor = 3
 	// Closing a file generates no event, so busy files are polled. The interval is their idle
 	// time divided by pollDivisor, clamped to [pollMin, pollMax].
 	pollDivisor = 8

@@ -26,6 +26,8 @@ type Observation struct {
 	Probe Probe
 	// Tracked is true if the file has a version in history.
 	Tracked bool
+	// Database is true if the file can be read consistently while it is written. It implies Tracked.
+	Database bool
 	// Blocked, if not empty, explains why the path cannot be synced. Such a path settles
 	// immediately.
 	Blocked string
@@ -335,7 +337,7 @@ func (m *Machine) Observe(p id.Path, obs Observation, now time.Time) {
 		e.event = now
 	}
 	switch {
-	case obs.Probe == Closed, obs.Blocked != "", m.settlesWhileOpen(e, now):
+	case obs.Probe == Closed, obs.Blocked != "", obs.Database && e.Overdue, m.settlesWhileOpen(e, now):
 		m.settle(e, now)
 	case obs.Probe == Busy:
 		m.observeBusy(e, obs.Tracked, now)
@@ -484,7 +486,11 @@ func (m *Machine) Hashed(p id.Path, size int64, took time.Duration, at time.Time
 // file that may be open is never overdue, since it is likely to be incomplete.
 func (m *Machine) setOverdue(e *entry, obs Observation, now time.Time) {
 	e.tracked = obs.Tracked
-	e.Overdue = obs.Stat.Kind == vfs.File && (obs.Tracked || obs.Probe == Closed) && now.Sub(e.First) >= m.cfg.OverdueAfter
+	limit := m.cfg.OverdueAfter
+	if obs.Database {
+		limit /= databaseDivisor
+	}
+	e.Overdue = obs.Stat.Kind == vfs.File && (obs.Tracked || obs.Probe == Closed) && now.Sub(e.First) >= limit
 }
 
 // settlesWhileOpen reports whether e settles although it may be open for writing. A writer that

@@ -20,6 +20,14 @@ const (
 	Halted          Code = "halted"           // Cause
 )
 
+// The states of SQLite databases.
+const (
+	DatabaseBusy    Code = "database_busy"
+	DatabaseOpen    Code = "database_open"
+	DatabaseDamaged Code = "database_damaged" // Path, Detail
+	DatabaseSidecar Code = "database_sidecar" // Path
+)
+
 // The progress of a transfer.
 const (
 	BytesLeft Code = "bytes_left" // Bytes

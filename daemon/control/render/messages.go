@@ -44,6 +44,11 @@ var messages = map[reason.Code]message{
 	},
 	reason.Halted: {text: "halted: {cause}"},
 
+	reason.DatabaseBusy:    {text: "a program keeps this database locked or changing, so no consistent copy can be made; close the program, or use WAL mode"},
+	reason.DatabaseOpen:    {text: "a program has a database open here; close it to receive the change"},
+	reason.DatabaseDamaged: {text: "the SQLite database {path} is damaged and syncs as it is ({detail}); find an intact version with: lockstep log"},
+	reason.DatabaseSidecar: {text: "it is part of the SQLite database {path}, which syncs as one file"},
+
 	reason.BytesLeft: {text: "{bytes} left"},
 	reason.BytesDone: {text: "{bytes} of {total_bytes} done"},
 	reason.TimeLeft:  {text: "about {seconds} to go at {rate}"},

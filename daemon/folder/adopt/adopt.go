@@ -22,6 +22,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -183,7 +184,7 @@ func (a *Adopter) walk(ctx context.Context, g *errgroup.Group, dir *item) error 
 // examine returns nil if a name is to be skipped.
 func (a *Adopter) examine(dir *item, name string) *item {
 	p := dir.path.Join(name)
-	if p.Check() != nil {
+	if p.Check() != nil || sqlite.Owner(a.fs, p) != "" {
 		return nil
 	}
 	st, err := a.fs.Lstat(p)

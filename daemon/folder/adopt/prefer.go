@@ -8,6 +8,7 @@ import (
 	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
@@ -47,6 +48,11 @@ func (a *Adopter) Archive(ctx context.Context, name string) (changes []entry.Cha
 		return it.archived
 	}
 	for _, it := range a.differing {
+		if it.row.Kind == entry.File && sqlite.IsValidSize(it.row.Stat.Size) {
+			if _, inUse := sqlite.Inspect(a.fs, it.path); inUse || sqlite.StampOf(a.fs, it.path) != (sqlite.Stamp{}) {
+				continue // The main file alone may be inconsistent.
+			}
+		}
 		ok, err := a.read(ctx, it, a.pack)
 		if err != nil {
 			return nil, 0, err

@@ -37,7 +37,7 @@ func (c Files) Cloneable(ctx context.Context, fn func(chunks.File) error) error 
 	})
 }
 
-// Matches reports whether the file at p has the stat of a row.
+// Matches reports whether the file at p has the bytes of a row, judging by its stat.
 func (c Files) Matches(p id.Path, r local.Row) bool {
 	f, err := c.ws.Open()
 	if err != nil {
@@ -45,7 +45,7 @@ func (c Files) Matches(p id.Path, r local.Row) bool {
 	}
 	defer f.Close()
 	st, err := f.Lstat(p)
-	return err == nil && st.Same(r.Stat)
+	return err == nil && st.Same(r.Stat) && !r.HasOverlay()
 }
 
 // MakeThin lets the garbage collector drop packed copies of the folder's files. It clones the files
@@ -84,7 +84,7 @@ func (c Files) MakeThin(ctx context.Context) (cloned int64, err error) {
 }
 
 func (c Files) clone(ctx context.Context, clones *chunks.CloneBatch, f vfs.FS, p id.Path, r local.Row) error {
-	if r.Size < minCloneSize {
+	if r.Size < minCloneSize || r.HasOverlay() {
 		return nil
 	}
 	file := workspace.FileOf(r.Content)

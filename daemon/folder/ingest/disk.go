@@ -6,6 +6,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
@@ -41,7 +42,9 @@ func (d *disk) Stat(p id.Path) vfs.Stat {
 	st, ok := d.stats[p]
 	if !ok {
 		var err error
-		if r := d.reading(p); r != nil && d.isCurrent(r) {
+		if sqlite.Owner(d.fs, p) != "" {
+			st = vfs.Stat{} // See isSidecar.
+		} else if r := d.reading(p); r != nil && d.isCurrent(r) {
 			st = r.stat
 		} else if st, err = workspace.Lstat(d.dirs, p); err != nil {
 			st, d.errs[p] = vfs.Stat{Kind: vfs.Other}, err
@@ -88,7 +91,7 @@ func (d *disk) Content(p id.Path) (entry.Content, reconcile.Storage, bool) {
 				return committed, reconcile.Storage{}, true
 			}
 		}
-		return r.content, reconcile.Storage{File: r.file, Unpacked: r.file != 0}, true
+		return r.content, reconcile.Storage{File: r.file, Unpacked: r.file != 0, Overlay: r.overlay}, true
 	}
 	return entry.Content{}, reconcile.Storage{}, false
 }

@@ -58,7 +58,7 @@ type Ingester struct {
 	// items has every path. active omits those that are parked.
 	items, active map[id.Path]*item
 	reserved      reconcile.Subtrees
-	// unstable says since when each large file has changed whenever it was read.
+	// unstable says since when each large file or database has changed whenever it was read.
 	unstable map[id.Path]time.Time
 	// batch is the number of the newest batch. ack acknowledges it, and is nil once it has.
 	batch uint64
@@ -135,6 +135,9 @@ func (in *Ingester) Add(b watcher.Batch) {
 // admit gives a path its first state.
 func (in *Ingester) admit(it *item) {
 	in.items[it.Path] = it
+	if in.isSidecar(it.Path) {
+		it.Stat = vfs.Stat{}
+	}
 	if it.Stat.Kind != vfs.File {
 		delete(in.unstable, it.Path)
 		in.setState(it, ready, nil)
@@ -195,6 +198,9 @@ func (in *Ingester) release(r *reading) {
 
 // overdueAfter is how long a file may keep changing before it is committed as it was read.
 const overdueAfter = 30 * time.Second
+
+// busyAfter is how long a database may be impossible to capture before it is reported as blocked.
+const busyAfter = 15 * time.Second
 
 // importRound is the size of a round while more is to come. Such batches end at arbitrary points
 // anyway, and smaller ones need less memory and let receivers start sooner.
@@ -261,7 +267,7 @@ func (in *Ingester) Finish(round *Round) error {
 		changed := errors.Is(r.err, chunks.ErrChanged)
 		if !changed {
 			delete(in.unstable, r.Path)
-		} else if round.large && in.unstable[r.Path].IsZero() {
+		} else if (round.large || r.database) && in.unstable[r.Path].IsZero() {
 			in.unstable[r.Path] = r.Seen
 		}
 		switch it := in.items[r.Path]; {
@@ -273,6 +279,8 @@ func (in *Ingester) Finish(round *Round) error {
 		case !r.attempted:
 			in.release(r)
 			it.state, it.reading = unread, nil
+		case changed && r.database && time.Since(in.unstable[r.Path]) > busyAfter:
+			in.setState(it, parked, reason.New(reason.DatabaseBusy))
 		case r.err == nil || changed:
 			it.state = ready
 		default:
@@ -374,7 +382,7 @@ func (in *Ingester) LocalOnly() []id.Path { return slices.Sorted(maps.Keys(in.St
 func (in *Ingester) ActivePaths() []id.Path { return slices.Collect(maps.Keys(in.active)) }
 
 func isReadError(cause *reason.Reason) bool {
-	return cause.Is(reason.ReadFailed) || cause.Is(reason.DiskFull)
+	return cause.Is(reason.ReadFailed) || cause.Is(reason.DiskFull) || cause.Is(reason.DatabaseBusy)
 }
 
 func isDue(t time.Time) bool { return !t.IsZero() && !time.Now().Before(t) }

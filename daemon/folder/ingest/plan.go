@@ -259,8 +259,8 @@ func (p *pass) advance() {
 }
 
 func (p *pass) advanceItem(it *item) {
-	in, wait := p.in, p.plan.Waiting[it.Path]
-	unchanged := p.disk.Stat(it.Path).Same(it.Stat)
+	in, wait := p.in, p.disk.databaseWait(it.reading, p.plan.Waiting[it.Path])
+	unchanged := p.disk.Stat(it.Path).Same(it.Stat) || it.cause.Is(reason.DatabaseBusy) // It stays in the status.
 	if wait == reconcile.DeleteHeld && !p.verdict.Held && it.state != parked {
 		wait = reconcile.Dependency // The deletion is only postponed.
 	}

@@ -15,7 +15,9 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/gitrepo"
 	"github.com/lockstep-sync/lockstep/daemon/folder/progress"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/daemon/trace"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/watcher"
@@ -55,6 +57,8 @@ type reading struct {
 	stat      vfs.Stat // taken before reading, so any later write is another change
 	content   entry.Content
 	file      uint64 // see reconcile.Storage
+	database  bool
+	overlay   reconcile.Overlay
 }
 
 // reader hashes files and stores their chunks. It is safe for concurrent use.
@@ -120,6 +124,10 @@ func (r *reader) read(ctx context.Context, dirs vfs.DirCache, file *reading) err
 	if file.stat, err = h.Stat(); err != nil {
 		return err
 	}
+	// A small file at rest is recognized as it is read.
+	if (file.Open || file.stat.Size >= chunks.LocateBytes || !file.stat.Same(file.Stat)) && sqlite.IsDatabase(h) {
+		return r.readDatabase(ctx, h, file)
+	}
 	// A newer version than the watcher reported may be incomplete, or may refer to files that have
 	// not been reported. Git touches objects without changing them.
 	_, isObject := gitrepo.Classify(file.Path)
@@ -134,7 +142,9 @@ func (r *reader) read(ctx context.Context, dirs vfs.DirCache, file *reading) err
 		_ = h.Sync()
 	}
 	start := time.Now()
-	err = r.store(ctx, h, file)
+	if err = r.store(ctx, h, file); errors.Is(err, errDatabase) {
+		return r.readDatabase(ctx, h, file)
+	}
 	if file.stat.Size >= slowBytes {
 		r.watch.ReportHash(file.Path, file.stat.Size, time.Since(start))
 	}
@@ -161,6 +171,7 @@ func (r *reader) store(ctx context.Context, h vfs.Handle, file *reading) error {
 	var flush errgroup.Group
 	switch {
 	case size < chunks.LocateBytes:
+		source = sniffer{source}
 	case file.Overdue && file.Tries > 0, file.round.packAll:
 		source = r.ws.WhileRoom(source)
 	default:

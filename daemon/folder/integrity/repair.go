@@ -18,6 +18,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
@@ -206,7 +207,8 @@ func (c *Checker) quarantine(f local.CorruptFile) (id.Path, error) {
 	if err == nil {
 		lease.Release()
 	}
-	unchanged := !errors.Is(err, vfs.ErrBusy) && row.Hash == f.Want && workspace.HasStat(h, row.Stat)
+	unchanged := !errors.Is(err, vfs.ErrBusy) && row.Hash == f.Want && workspace.HasStat(h, row.Stat) &&
+		sqlite.StampOf(root, path) == sqlite.Stamp(row.Overlay)
 	if err := h.Close(); err != nil || !unchanged {
 		return "", cmp.Or(err, errChanged)
 	}
@@ -233,7 +235,7 @@ func moveAside(root vfs.FS, p id.Path) (to id.Path, err error) {
 	for n, dir := 2, day; n < 1000; n, dir = n+1, fmt.Sprintf("%s-%d", day, n) {
 		to = id.Path(damagedDir).Join(dir) + "/" + p
 		if err = vfs.Mkdirs(root, to.Dir()); err == nil {
-			err = root.Rename(p, to, vfs.NoReplace)
+			err = sqlite.Rename(root, p, to)
 		}
 		if !errors.Is(err, fs.ErrExist) && !errors.Is(err, syscall.ENOTDIR) {
 			break

@@ -190,7 +190,7 @@ func (r reader) check(ctx context.Context, root vfs.FS, f *file) error {
 		return context.Cause(ctx) // The folder's status lists unreadable files.
 	}
 	defer h.Close()
-	if !workspace.HasStat(h, f.Stat) {
+	if !workspace.HasStat(h, f.Stat) || f.HasOverlay() {
 		return nil
 	}
 	vfs.DropCache(h)

@@ -131,7 +131,7 @@ func (p *Puller) move(tasks []*task) error {
 	var detours []*task
 	for _, t := range tasks {
 		if alias, _ := vfs.AliasOf(f, t.Path); alias == t.From { // The rename reports any error.
-			d := &task{Op: t.Op, partner: t}
+			d := &task{Op: t.Op, partner: t, database: t.database}
 			d.New.Name, d.New.RealName = reconcile.TemporaryPrefix+t.Old.ID.String(), t.Old.Name
 			d.Path = t.Path.Dir().Join(d.New.Name)
 			detours = append(detours, d)
@@ -158,7 +158,7 @@ func (p *Puller) rename(tasks []*task) error {
 	}
 	moves := make([]materialize.Move, len(tasks))
 	for i, t := range tasks {
-		moves[i] = materialize.Move{From: t.From, To: t.Path, Expect: t.Old.Stat}
+		moves[i] = materialize.Move{From: t.From, To: t.Path, Expect: t.Old.Stat, InUse: t.inUse()}
 	}
 	return p.exec.Move(moves, func(results []materialize.Result) error {
 		for i, r := range results {

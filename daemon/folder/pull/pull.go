@@ -41,6 +41,8 @@ type Options struct {
 	Damaged func(ctx context.Context, f materialize.DisplacedFile, h vfs.Handle) (bool, error)
 	// HasOnlyIgnored reports whether a directory contains ignored files and nothing else.
 	HasOnlyIgnored func(vfs.FS, id.Path) bool
+	// Scanned, if set, reports whether the folder has been scanned, so that its sidecars are known.
+	Scanned func() bool
 	// Only, if set, selects the paths that this node syncs.
 	Only *ignore.Only
 }

@@ -45,6 +45,8 @@ type task struct {
 	// displaced is where the file of Old is now, if it was displaced.
 	displaced id.Path
 	source    *fetch.Source
+	// database is true if the file of Old is one.
+	database bool
 }
 
 func (t *task) pending() bool { return t.State == 0 }
@@ -157,6 +159,7 @@ func (j *Job) prepare(ctx context.Context) error {
 	}
 	defer f.Close()
 	j.markReplacements(f)
+	j.prepareDatabases(f)
 	j.checkDisk(f)
 	j.flushOld(f)
 	if err := j.packUntracked(ctx, f); err != nil {
@@ -255,7 +258,7 @@ func (j *Job) download(ctx context.Context) (err error) {
 	for i, t := range j.items {
 		old := &t.previous().Old
 		items[i] = materialize.Item{
-			Path: t.Path, Expect: old.Stat, Tag: t, Replace: t.replace, Adjust: t.adjuster(),
+			Path: t.Path, Expect: old.Stat, Tag: t, Replace: t.replace, Adjust: t.adjuster(), InUse: t.previous().inUse(),
 			Want: t.want(), Version: materialize.Version{ID: t.New.ID, Version: t.New.Version},
 			Was: meta.Flatten(old.Entry), WasVersion: materialize.Version{ID: old.ID, Version: old.Version},
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/meta/rules"
@@ -66,6 +67,9 @@ func AdoptMovedRoot(ctx context.Context, ws *workspace.Workspace) error {
 // has the version that was copied.
 func asCopied(ctx context.Context, f vfs.FS, head rules.Tree, p id.Path, r local.Row) local.Row {
 	r.Stat.CTime, r.Fsynced = 0, false
+	if r.HasOverlay() && sqlite.StampOf(f, p) != (sqlite.Stamp{}) {
+		return r // Its log was copied too, so the main file only looks out of date.
+	}
 	var content entry.Content
 	for v := range head.Versions(r.ID) {
 		if v.Content == r.Content || r.Kind == entry.File && v.Size != r.Stat.Size {

@@ -10,6 +10,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
@@ -18,6 +19,7 @@ import (
 // had not been fsynced. For such an entry, the first matching rule applies:
 //
 //	Its file is newer than its row.   The user changed it, so the row stays.
+//	It is a database with a log.      SQLite recovers it, so the row stays.
 //	It is in an earlier state.        The row goes back to that state, even if it was deleted.
 //	It has any other content.         The file goes to tornDir, and the row is marked as lost.
 //	It is missing.                    The row is marked as lost.
@@ -206,12 +208,13 @@ func (c *check) visitDir(s sighting, r local.Row) {
 }
 
 func (c *check) visitFile(ctx context.Context, s sighting, r local.Row) error {
-	if c.isNewer(s, r.ID) {
-		if !s.stat.Same(r.Stat) && looksDamaged(ctx, c.ws, c.fs, s, r) {
+	hasLog := sqlite.IsValidSize(s.stat.Size) && sqlite.StampOf(c.fs, s.path) != sqlite.Stamp{}
+	if c.isNewer(s, r.ID) || hasLog {
+		if !hasLog && !s.stat.Same(r.Stat) && looksDamaged(ctx, c.ws, c.fs, s, r) {
 			c.held[heldKey(s.stat)] = changeTime(s.stat)
 		}
 		if c.states[r.ID] != nil {
-			c.place(s, r, false)
+			c.place(s, r, !c.isNewer(s, r.ID))
 		}
 		return nil
 	}
@@ -225,6 +228,7 @@ func (c *check) visitFile(ctx context.Context, s sighting, r local.Row) error {
 			if state.Content != r.Content || !c.rows.Get(r.ID).Exists() {
 				r.Version, r.Content, r.Storage = state.Version, state.Content, reconcile.Storage{}
 			}
+			r.Overlay = reconcile.Overlay{}
 			c.place(s, withStat(r, s.stat), true)
 			return nil
 		}

@@ -10,6 +10,7 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -20,6 +21,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/trace"
 	"github.com/lockstep-sync/lockstep/internal/attrs"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -45,6 +47,9 @@ type Workspace struct {
 	// applies those that need root.
 	SharedAttrs attrs.Scope
 	Privileged  bool
+	// Databases has the databases that were seen in use since the folder started.
+	Databases sqlite.Known
+	damageMu  sync.Mutex
 
 	capabilities atomic.Pointer[vfs.Capabilities]
 	syncer       attrs.Syncer

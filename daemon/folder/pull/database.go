@@ -1,0 +1,84 @@
+package pull
+
+import (
+	"cmp"
+	"errors"
+
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// prepareDatabases makes sure that the job never separates a database from its sidecars or from a
+// program that uses it, and never puts one beside another's sidecars.
+func (j *Job) prepareDatabases(f vfs.FS) {
+	scanned := j.p.opts.Scanned != nil && j.p.opts.Scanned()
+	for _, t := range j.tasks {
+		if !t.pending() || t.Kind != reconcile.Move && t.Kind != reconcile.Remove && !t.writes() {
+			continue
+		}
+		err := j.p.consolidate(f, t)
+		arrives := t.Kind == reconcile.Move || t.Old.Stat.Kind == vfs.Absent
+		if err == nil && arrives && sqlite.IsValidSize(t.New.Size) && (!scanned || j.p.ws.Databases.Has(t.Path)) {
+			err = j.p.setOrphansAside(f, t.Path)
+		}
+		switch {
+		case errors.Is(err, sqlite.ErrBusy), errors.Is(err, vfs.ErrBusy):
+			t.fail(failure(Busy, reason.DatabaseOpen))
+		case err != nil:
+			t.fail(ioFailure(reason.WriteFailed, err))
+		case t.Kind != reconcile.Move && t.Old.HasOverlay():
+			t.fail(raced) // Reading it again shows whether its log had more than the row.
+		}
+	}
+}
+
+// consolidate turns a database that t takes away from its path into a single, closed file.
+func (p *Puller) consolidate(f vfs.FS, t *task) (err error) {
+	switch from := cmp.Or(t.From, t.Path); {
+	case sqlite.Owner(f, from) != "" && t.New.Kind != entry.Dir: // The nodes that have synced it withdraw it.
+		return sqlite.ErrBusy
+	case t.Kind == reconcile.Move && t.Old.Kind == entry.Dir && p.ws.Databases.InUseBelow(f, from):
+		return sqlite.ErrBusy
+	case t.Old.Stat.Kind == vfs.File && (sqlite.IsValidSize(t.Old.Size) || p.ws.Databases.Has(from)):
+		t.database, err = sqlite.Consolidate(f, from)
+	}
+	return err
+}
+
+// inUse returns the test that repeats consolidate's at the last moment, or nil if none is needed.
+func (t *task) inUse() func(vfs.FS, id.Path) bool {
+	if !t.database {
+		return nil
+	}
+	return func(f vfs.FS, p id.Path) bool {
+		_, inUse := sqlite.Inspect(f, p)
+		return inUse || len(sqlite.Sidecars(f, p)) > 0
+	}
+}
+
+// setOrphansAside moves the sidecars of a missing database to vfs.RevertedDir.
+func (p *Puller) setOrphansAside(f vfs.FS, db id.Path) error {
+	orphans := sqlite.Sidecars(f, db)
+	if len(orphans) == 0 {
+		return nil
+	}
+	if st, err := f.Lstat(db); err != nil || st.Kind != vfs.Absent {
+		return err
+	}
+	dir, err := vfs.NewRevertedDir(f, "")
+	if err != nil {
+		return err
+	}
+	for _, from := range orphans {
+		to := dir + "/" + from
+		if err := cmp.Or(vfs.Mkdirs(f, to.Dir()), f.Rename(from, to, vfs.NoReplace)); err != nil {
+			return err
+		}
+		p.ws.Log.Warn("a file of a deleted database was moved aside", "path", from, "at", to)
+	}
+	return f.SyncDir(db.Dir())
+}

@@ -1,0 +1,145 @@
+// Package sqlite copies and replaces SQLite databases that other programs use.
+//
+// A database consists of its main file and up to three sidecars: a write-ahead log (WAL), the log's
+// shared index, and a rollback journal. [Capture] combines them into one consistent file without
+// taking SQLite's locks. [Consolidate] does the same in place, so that a closed database can be moved
+// or replaced like any other file. All functions are safe for concurrent use.
+//
+// The formats are specified at https://www.sqlite.org/fileformat2.html, and the locks at
+// https://www.sqlite.org/lockingv3.html.
+package sqlite
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/lockstep-sync/lockstep/internal/filetime"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+)
+
+const (
+	magic       = "SQLite format 3\x00"
+	headerSize  = 100
+	minPageSize = 512
+	maxPageSize = 64 << 10
+
+	walSuffix, shmSuffix, journalSuffix = "-wal", "-shm", "-journal"
+	// formatVersion is in the header of a WAL, and starts its index.
+	formatVersion = 3007000
+
+	// SQLite locks the bytes from lockStart, which end with the shared range. It write-locks that
+	// range before it changes the main file, except in WAL mode.
+	lockStart, lockSize     = 1 << 30, 512
+	sharedStart, sharedSize = lockStart + 2, 510
+)
+
+var suffixes = []id.Path{shmSuffix, journalSuffix, walSuffix}
+
+// ErrBusy means that another program's use of a database prevents an operation for now.
+var ErrBusy = errors.New("the database is in use; close the program that has it open")
+
+// HasHeader reports whether b, the start of a file, is that of a database.
+func HasHeader(b []byte) bool { return bytes.HasPrefix(b, []byte(magic)) }
+
+// IsDatabase reads the start of a file and reports whether it is a database.
+func IsDatabase(r io.ReaderAt) bool { return HasHeader(prefix(r, len(magic))) }
+
+// IsValidSize reports whether an intact database can have this many bytes.
+func IsValidSize(size int64) bool { return size > 0 && size%minPageSize == 0 }
+
+// prefix returns the first n bytes of r, with zeros for those that cannot be read.
+func prefix(r io.ReaderAt, n int) []byte {
+	b := make([]byte, n)
+	_, _ = r.ReadAt(b, 0)
+	return b
+}
+
+// stat returns the zero Stat unless p is a regular file.
+func stat(f vfs.FS, p id.Path) vfs.Stat {
+	if st, err := f.Lstat(p); err == nil && st.Kind == vfs.File {
+		return st
+	}
+	return vfs.Stat{}
+}
+
+// peek returns the first 16 bytes of a regular file, or nil if it cannot be opened.
+func peek(f vfs.FS, p id.Path) []byte {
+	if stat(f, p).Kind != vfs.File {
+		return nil
+	}
+	h, err := f.Open(p)
+	if err != nil {
+		return nil
+	}
+	defer h.Close()
+	return prefix(h, len(magic))
+}
+
+func isBlank(b []byte) bool { return b != nil && binary.BigEndian.Uint64(b) == 0 }
+
+// HasSidecarName reports whether p could be a sidecar. It does no I/O.
+func HasSidecarName(p id.Path) bool {
+	i := strings.LastIndexByte(string(p), '-')
+	return i > 0 && p[i-1] != '/' && slices.Contains(suffixes, p[i:])
+}
+
+// Owner returns the database that p is a sidecar of, or "". Either of the two may be missing. It does
+// I/O only if p has the name of a sidecar.
+func Owner(f vfs.FS, p id.Path) id.Path {
+	if !HasSidecarName(p) {
+		return ""
+	}
+	if st, _ := f.Lstat(p); st.Kind != vfs.File && st.Kind != vfs.Absent {
+		return ""
+	}
+	db := p[:strings.LastIndexByte(string(p), '-')]
+	header := peek(f, db)
+	if HasHeader(header) {
+		return db
+	}
+	// A database has no header until its first commit. A sidecar can also outlive its database.
+	own := peek(f, p)
+	if isBlank(header) && isBlank(own) || (header == nil || isBlank(header)) && own != nil &&
+		(hasWALMagic(own) || hasJournalMagic(own) || binary.NativeEndian.Uint32(own) == formatVersion) {
+		return db
+	}
+	return ""
+}
+
+// Sidecars returns the existing sidecars of p, which may be missing or any kind of file.
+func Sidecars(f vfs.FS, p id.Path) (found []id.Path) {
+	for _, suffix := range suffixes {
+		if stat(f, p+suffix).Kind == vfs.File && Owner(f, p+suffix) == p {
+			found = append(found, p+suffix)
+		}
+	}
+	return found
+}
+
+// Stamp identifies the state of a WAL or journal by its size in bytes and its mtime. It omits
+// the ctime, which a reader can change.
+type Stamp struct {
+	Size  int64
+	MTime filetime.Time
+}
+
+// StampOf returns the stamp of the sidecar that has pages of the database p. It is zero if the main
+// file is complete, or is not a database.
+func StampOf(f vfs.FS, p id.Path) Stamp {
+	st := stat(f, p+walSuffix)
+	if st.Size <= walHeaderSize {
+		if !hasJournalMagic(peek(f, p+journalSuffix)) {
+			return Stamp{}
+		}
+		st = stat(f, p+journalSuffix)
+	}
+	if !HasHeader(peek(f, p)) {
+		return Stamp{}
+	}
+	return Stamp{st.Size, st.MTime}
+}
