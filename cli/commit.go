@@ -99,7 +99,7 @@ func abortTransaction(ctx context.Context, a *app, svc control.Service, r contro
 	if !lockfile.RemoveIfUnlocked(string(r.Lock)) {
 		fmt.Fprintf(a.Err, "waiting for the command's background processes, which have %s open\n", printable(string(r.Lock)))
 	}
-	consequence := "the daemon moves the changes to .lockstep/reverted once all of the command's processes have exited"
+	consequence := "the daemon moves the changes to .lockstep/reverted once all of the command's processes have exited and the changed databases are closed"
 	if ended, err := svc.EndTransaction(ctx, r); err == nil {
 		res, consequence = ended, describeDiscard(ended)
 	}

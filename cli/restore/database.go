@@ -3,15 +3,8 @@ package restore
 import (
 	"fmt"
 
-	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
-	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
-
-// hasLog reports whether p is a database whose bytes are not its whole content.
-func (w *restorer) hasLog(p id.Path, st vfs.Stat) bool {
-	return sqlite.IsValidSize(st.Size) && sqlite.StampOf(w.fs, p) != sqlite.Stamp{}
-}
 
 // clearSidecars keeps SQLite from applying another database's log to a restored one.
 func (w *restorer) clearSidecars(x *staged) error {

@@ -19,6 +19,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
@@ -309,7 +310,7 @@ func (w *restorer) mayReplace(existing vfs.Stat) error {
 }
 
 func (w *restorer) restoreFile(x *staged, existing vfs.Stat) error {
-	if existing.Kind == vfs.File && existing.Size == x.state.Size && !w.hasLog(x.path, existing) {
+	if existing.Kind == vfs.File && existing.Size == x.state.Size && !sqlite.HasLog(w.fs, x.path, existing) {
 		sum, err := w.contentHash(x.path, existing)
 		if err != nil {
 			return err

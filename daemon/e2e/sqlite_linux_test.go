@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
 	"github.com/lockstep-sync/lockstep/internal/testutil/sqlitetest"
@@ -46,6 +48,23 @@ func waitTransfers(t *testing.T, ctx context.Context, n *harness.Node, db string
 		}
 		return nil
 	}))
+}
+
+// checkHistory checks that every version of a database is consistent, and returns their transfers, newest first.
+func checkHistory(t *testing.T, ctx context.Context, n *harness.Node, db string) (transfers []int) {
+	t.Helper()
+	for _, v := range versions(t, ctx, n, db) {
+		if v.Action == "delete" {
+			continue
+		}
+		private := filepath.Join(t.TempDir(), "copy")
+		data := lockstep(t, ctx, n, 0, "cat", fmt.Sprintf("%s:%s@%d", folderName, v.Path, v.Revision)).Stdout
+		must(t, os.WriteFile(private, []byte(data), 0o600))
+		if sqlitetest.Run(t, private, "pragma integrity_check", ".tables") != "ok\n" { // It is empty before its first commit.
+			transfers = append(transfers, sqlitetest.Transfers(t, private))
+		}
+	}
+	return transfers
 }
 
 func waitWhy(t *testing.T, ctx context.Context, n *harness.Node, path, code string) {
@@ -88,6 +107,7 @@ func TestSQLiteLog(t *testing.T) {
 	waitTransfers(t, ctx, a, "y.db", 3)
 	sqlitetest.Open(t, treePath(a, "y.db"), sqlitetest.Transfer).Kill()
 	waitTransfers(t, ctx, b, "y.db", 4)
+	checkHistory(t, ctx, a, "y.db")
 	must(t, os.Remove(treePath(b, "y.db")))
 	waitSynced(t, ctx, c, b)
 
@@ -160,6 +180,7 @@ func TestSQLiteConstantWriters(t *testing.T) {
 	}
 	for db := range stops {
 		waitTransfers(t, ctx, b, db, sqlitetest.Transfers(t, treePath(a, db)))
+		t.Logf("%s: versions with %v transfers", db, checkHistory(t, ctx, b, db))
 	}
 }
 
@@ -181,5 +202,139 @@ func TestSQLiteLockedAndDamaged(t *testing.T) {
 	lockstep(t, ctx, a, 0, "wait", "--all")
 	if listing := lockstep(t, ctx, b, 0, "ls", folderName).Stdout; strings.Contains(listing, "journal") {
 		t.Errorf("the head has a sidecar:\n%s", listing)
+	}
+}
+
+func TestSQLiteOpenOnReceiver(t *testing.T) {
+	for _, mode := range []string{"wal", "delete"} {
+		t.Run(mode, func(t *testing.T) {
+			ctx, c, a, b := startSQLiteCluster(t)
+			must(t, os.Mkdir(treePath(a, "d"), 0o755))
+			sqlitetest.Run(t, treePath(a, "d/x.db"), "pragma journal_mode="+mode, sqlitetest.Schema)
+			waitSynced(t, ctx, c, a)
+			first := waitIdle(t, ctx, c).HeadRevision
+			// whileOpen checks that a change to path waits, visibly, until b closes db.
+			whileOpen := func(db, path string, change func()) {
+				t.Helper()
+				conn := sqlitetest.Open(t, treePath(b, db), "select n from transfers")
+				before := snapshot(t, b)
+				change()
+				waitWhy(t, ctx, b, path, "database_open")
+				if _, err := commonHead(ctx, c); err == nil {
+					t.Error("the nodes claim to be in sync")
+				}
+				if out := lockstep(t, ctx, b, 0, "status").Stdout; !strings.Contains(out, "database open") {
+					t.Errorf("the status does not give the cause:\n%s", out)
+				}
+				lockstep(t, ctx, b, 4, "wait", "--timeout", "200ms")
+				if after := snapshot(t, b); after[db] != before[db] {
+					t.Errorf("the open database changed: %q", harness.Diff(before, after))
+				}
+				conn.Close()
+				waitSynced(t, ctx, c, a)
+			}
+			whileOpen("d/x.db", "e", func() { must(t, os.Rename(treePath(a, "d"), treePath(a, "e"))) })
+			whileOpen("e/x.db", "e/x.db", func() { sqlitetest.Run(t, treePath(a, "e/x.db"), sqlitetest.Transfer) })
+			whileOpen("e/x.db", "e/x.db", func() { lockstep(t, ctx, a, 0, "rollback", folderName+":e/x.db@head~1") })
+			whileOpen("e/x.db", "y.db", func() { must(t, os.Rename(treePath(a, "e/x.db"), treePath(a, "y.db"))) })
+
+			t.Log("a rollback over the log of a killed writer")
+			sqlitetest.Open(t, treePath(a, "y.db"), sqlitetest.Transfer, sqlitetest.Transfer, sqlitetest.Unfinished).Kill()
+			lockstep(t, ctx, a, 0, "rollback", fmt.Sprintf("%s@%d", folderName, first))
+			waitTransfers(t, ctx, a, "d/x.db", 0)
+			waitSynced(t, ctx, c, a)
+			if got := checkHistory(t, ctx, b, "d/x.db"); !slices.Contains(got, 2) {
+				t.Errorf("history lacks the writer's last commit: %v", got)
+			}
+			whileOpen("d/x.db", "d/x.db", func() { must(t, os.RemoveAll(treePath(a, "d"))) })
+			if got := conflicts(t, ctx, a, "--all"); len(got) > 0 {
+				t.Errorf("conflicts: %+v", got)
+			}
+		})
+	}
+}
+
+// The joining node has the head's main files, and more in their logs.
+func TestSQLiteJoin(t *testing.T) {
+	for prefer, want := range map[string]struct{ transfers, conflicts int }{"cluster": {0, 0}, "mine": {1, 0}, "both": {0, 1}} {
+		t.Run(prefer, func(t *testing.T) {
+			testutil.SkipUnlessExtended(t)
+			t.Parallel()
+			ctx := testContext(t, 2*time.Minute)
+			c := startCluster(t, ctx, 1)
+			a := c.Nodes[0]
+			sqlitetest.Run(t, treePath(a, "x.db"), walMode, sqlitetest.Schema)
+			sqlitetest.Open(t, treePath(a, "same.db"), walMode, sqlitetest.Schema).Kill()
+			lockstep(t, ctx, a, 0, "wait")
+			b, err := c.Add(ctx, "b")
+			must(t, err)
+			for _, name := range []string{"x.db", "same.db", "same.db-wal"} {
+				data, err := os.ReadFile(treePath(a, name))
+				must(t, err)
+				writeFile(t, b, name, data)
+			}
+			sqlitetest.Open(t, treePath(b, "x.db"), sqlitetest.Transfer).Kill()
+			lockstep(t, ctx, b, 0, "folder", "add", b.Tree, "--name", folderName, "--prefer", prefer)
+			lockstep(t, ctx, b, 0, "wait", "--all")
+			for _, n := range c.Nodes {
+				for db, want := range map[string]int{"x.db": want.transfers, "same.db": 0} {
+					if got := sqlitetest.Transfers(t, treePath(n, db)); got != want {
+						t.Errorf("%s has %d transfers on %s, want %d", db, got, n.Name, want)
+					}
+				}
+			}
+			got := conflicts(t, ctx, a)
+			if len(got) != want.conflicts {
+				t.Errorf("conflicts: %+v, want %d", got, want.conflicts)
+			}
+			for _, conflict := range got {
+				waitTransfers(t, ctx, a, conflict.CopyPath, 1)
+			}
+		})
+	}
+}
+
+func TestSQLiteTransactions(t *testing.T) {
+	ctx, _, a, b := startSQLiteCluster(t)
+	script := func(sql string) string {
+		return fmt.Sprintf("sqlite3 -bail x.db '.dbconfig no_ckpt_on_close on' '%s'", sql)
+	}
+	transfer := script(sqlitetest.Transfer) // It changes only the log.
+	lockstep(t, ctx, a, 0, commitArgs(".", "create", script(walMode+";"+sqlitetest.Schema))...)
+	for i, n := range []*harness.Node{a, b, b, a} {
+		out := lockstep(t, ctx, n, 0, commitArgs([]string{".", "x.db"}[i%2], "transfer", transfer)...).Stdout
+		if got := decode[control.TransactionResult](t, out); got.Changes != 1 {
+			t.Fatalf("transfer %d: %+v, want one change", i, got)
+		}
+	}
+	for _, path := range []string{".", "x.db"} {
+		for _, change := range []string{transfer, transfer + "; rm x.db"} {
+			lockstep(t, ctx, a, 1, commitArgs(path, "fail", change+"; false")...)
+			waitTransfers(t, ctx, a, "x.db", 4)
+		}
+	}
+
+	t.Log("another program has the database open")
+	conn := sqlitetest.Open(t, treePath(a, "x.db"), "select n from transfers")
+	checkFails(t, ctx, a, 4, []string{"in use"}, "commit", ".", "--timeout", "2s", "-m", "early", "--", "true")
+	conn.Close()
+	finish := beginTransaction(t, ctx, a, ".", transfer, "false")
+	conn = sqlitetest.Open(t, treePath(a, "x.db"), "select n from transfers")
+	waited := make(chan error, 1)
+	go func() {
+		defer conn.Close()
+		waited <- harness.Until(ctx, "the discard to wait", func() error {
+			if !strings.Contains(a.Tail(100), "cannot be discarded yet") {
+				return errors.New("it is not logged")
+			}
+			return nil
+		})
+	}()
+	finish(1)
+	must(t, <-waited)
+	waitTransfers(t, ctx, a, "x.db", 4)
+	lockstep(t, ctx, a, 0, "wait", "--all")
+	if got := checkHistory(t, ctx, b, "x.db"); !slices.Equal(got, []int{4, 3, 2, 1, 0}) {
+		t.Errorf("the versions have %v transfers, want one version for each transaction", got)
 	}
 }

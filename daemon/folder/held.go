@@ -151,6 +151,11 @@ func (r *Reverted) revert(ws *workspace.Workspace, paths []id.Path, dryRun bool)
 			untrack = append(untrack, p)
 		case st.Kind != vfs.Dir || row.Kind != entry.Dir:
 			untrack, aside = append(untrack, p), append(aside, p)
+			if st.Kind == vfs.File && sqlite.IsValidSize(st.Size) {
+				if _, inUse := sqlite.Inspect(f, p); inUse {
+					err = sqlite.ErrBusy
+				}
+			}
 		case !dryRun:
 			if st.Mode != row.Stat.Mode {
 				err = f.ChmodSame(p, st, row.Stat.Mode)

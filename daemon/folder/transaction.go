@@ -17,6 +17,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/lockfile"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
@@ -109,6 +110,9 @@ func (ts *Transactions) Begin(ctx context.Context, lock string, p id.Path) error
 	if e.opts.Mode != ModeBoth {
 		return fmt.Errorf("the folder is %s-only on this node", e.opts.Mode)
 	}
+	if err := ts.awaitDatabases(ctx, p); err != nil {
+		return err
+	}
 	if err := cmp.Or(e.Flush(ctx), e.Stopped()); err != nil {
 		return err
 	}
@@ -135,6 +139,32 @@ func (ts *Transactions) Begin(ctx context.Context, lock string, p id.Path) error
 		}
 	}
 	return err
+}
+
+// databasePoll is the interval at which a transaction checks whether a database has been closed.
+const databasePoll = 250 * time.Millisecond
+
+// awaitDatabases waits until no synced database in p is open, because changes to it could not be discarded.
+func (ts *Transactions) awaitDatabases(ctx context.Context, p id.Path) error {
+	f, err := ts.e.ws.Open()
+	if err != nil {
+		return cmp.Or(ts.e.Stopped(), err)
+	}
+	defer f.Close()
+	for {
+		open := slices.DeleteFunc(ts.e.ws.OpenDatabases(f, p), func(db id.Path) bool {
+			x, _, _, _ := ts.e.Why(db)
+			return x.Step == Ignored
+		})
+		if len(open) == 0 {
+			return nil
+		}
+		select {
+		case <-time.After(databasePoll):
+		case <-ctx.Done():
+			return fmt.Errorf("%q is not ready: %w: %w", string(open[0]), sqlite.ErrBusy, context.Cause(ctx))
+		}
+	}
 }
 
 func (ts *Transactions) hasParent(p id.Path) bool {
@@ -251,7 +281,13 @@ func (ts *Transactions) supervise(ctx context.Context, tx *transaction) (err err
 		}
 	}
 	if err == nil && tx.result.Failure != nil {
-		err = ts.discard(ctx, tx)
+		if err = ts.discard(ctx, tx); errors.Is(err, sqlite.ErrBusy) {
+			ts.e.ws.Log.Warn("a failed transaction cannot be discarded yet", "error", err)
+		}
+		for ; errors.Is(err, sqlite.ErrBusy); err = ts.discard(ctx, tx) {
+			time.Sleep(databasePoll)
+			_ = ts.awaitDatabases(ctx, tx.path) // Its errors make discard fail too.
+		}
 	}
 	if err == nil {
 		err = ts.release(ctx, tx)

@@ -47,14 +47,14 @@ func (k *Known) Has(p id.Path) bool {
 	return k.paths[p]
 }
 
-// InUseBelow reports whether a program is using a known database inside a directory.
-func (k *Known) InUseBelow(f vfs.FS, dir id.Path) (inUse bool) {
+// Within lists the remembered paths at or below root, in no order.
+func (k *Known) Within(root id.Path) (paths []id.Path) {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
 	for p := range k.paths {
-		if !inUse && p.Below(dir) {
-			_, inUse = Inspect(f, p)
+		if p.Within(root) {
+			paths = append(paths, p)
 		}
 	}
-	return inUse
+	return paths
 }

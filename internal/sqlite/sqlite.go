@@ -143,3 +143,8 @@ func StampOf(f vfs.FS, p id.Path) Stamp {
 	}
 	return Stamp{st.Size, st.MTime}
 }
+
+// HasLog reports whether p, which has the stat st, is a database whose bytes are not its whole content.
+func HasLog(f vfs.FS, p id.Path, st vfs.Stat) bool {
+	return st.Kind == vfs.File && IsValidSize(st.Size) && StampOf(f, p) != Stamp{}
+}

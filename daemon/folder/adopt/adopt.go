@@ -2,7 +2,7 @@
 // content with a folder's history. It runs before the folder's loop: when a directory joins a folder,
 // when the local index was lost, and when the "only" setting is widened. [Exclude] does the reverse.
 //
-// It changes no files. An adopted file is later updated, moved or removed like any other that is
+// It changes no content. An adopted file is later updated, moved or removed like any other that is
 // behind the head. A file that is not adopted is proposed as new.
 package adopt
 
@@ -260,6 +260,9 @@ func (a *Adopter) compare(ctx context.Context, it *item) (err error) {
 
 // candidates returns the versions that have an item's kind and size, best first.
 func (a *Adopter) candidates(it *item) (versions []entry.Version, err error) {
+	if sqlite.HasLog(a.fs, it.path, it.row.Stat) {
+		return nil, nil // Its bytes say nothing about its version.
+	}
 	add := func(v entry.Version) {
 		if v.Kind == it.row.Kind && (v.Kind != entry.File || v.Size == it.row.Stat.Size) {
 			versions = append(versions, v)

@@ -14,6 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 	"github.com/lockstep-sync/lockstep/watcher"
@@ -76,6 +77,7 @@ func (w *walk) visit(p id.Path) {
 	case errors.Is(err, vfs.ErrMount), st.Kind == vfs.Other:
 	case err != nil:
 		w.unreadable = cmp.Or(w.unreadable, err)
+	case !row.Exists() && w.in.ws.Databases.Owner(w.fs, p) != "":
 	case !row.Exists() && (w.in.watch.Ignores(w.fs, p, st) || w.policy.Includes != nil && !w.policy.Includes(p, st.Kind == vfs.Dir)):
 	case st.Kind == vfs.Dir:
 		var sources []entry.ID
@@ -86,7 +88,7 @@ func (w *walk) visit(p id.Path) {
 		}
 		w.paths = append(w.paths, p)
 		w.directory(p, slices.Compact(sources)...)
-	case !row.Exists() || !row.Stat.Same(st):
+	case !row.Exists() || !row.Stat.Same(st) || logChanged(w.fs, p, row):
 		w.paths = append(w.paths, p)
 	}
 }
@@ -161,6 +163,9 @@ func (s Subtree) plan(limit int) (plan reconcile.LocalPlan, unread []watcher.Dir
 		Limit: limit, Policy: s.policy, Within: s.root,
 	}, d, paths, func(id.Path) bool { return false })
 	for _, p := range paths {
+		if d.Stat(p).Kind == vfs.File && d.reading(p) == nil && (sqlite.HasLog(f, p, d.Stat(p)) || synced.Lookup(p).HasOverlay()) {
+			plan.Waiting[p] = reconcile.Unread // The planner sees only the stat of the main file.
+		}
 		if st := d.Stat(p); st.Kind == vfs.File && plan.Waiting[p] == reconcile.Unread {
 			unread = append(unread, watcher.Dirty{Path: p, Stat: st})
 		}

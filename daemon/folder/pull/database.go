@@ -41,7 +41,7 @@ func (p *Puller) consolidate(f vfs.FS, t *task) (err error) {
 	switch from := cmp.Or(t.From, t.Path); {
 	case sqlite.Owner(f, from) != "" && t.New.Kind != entry.Dir: // The nodes that have synced it withdraw it.
 		return sqlite.ErrBusy
-	case t.Kind == reconcile.Move && t.Old.Kind == entry.Dir && p.ws.Databases.InUseBelow(f, from):
+	case t.Kind == reconcile.Move && t.Old.Kind == entry.Dir && len(p.ws.OpenDatabases(f, from)) > 0:
 		return sqlite.ErrBusy
 	case t.Old.Stat.Kind == vfs.File && (sqlite.IsValidSize(t.Old.Size) || p.ws.Databases.Has(from)):
 		t.database, err = sqlite.Consolidate(f, from)

@@ -208,7 +208,7 @@ func (c *check) visitDir(s sighting, r local.Row) {
 }
 
 func (c *check) visitFile(ctx context.Context, s sighting, r local.Row) error {
-	hasLog := sqlite.IsValidSize(s.stat.Size) && sqlite.StampOf(c.fs, s.path) != sqlite.Stamp{}
+	hasLog := sqlite.HasLog(c.fs, s.path, s.stat)
 	if c.isNewer(s, r.ID) || hasLog {
 		if !hasLog && !s.stat.Same(r.Stat) && looksDamaged(ctx, c.ws, c.fs, s, r) {
 			c.held[heldKey(s.stat)] = changeTime(s.stat)

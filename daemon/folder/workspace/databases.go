@@ -3,9 +3,48 @@ package workspace
 import (
 	"encoding/json"
 	"maps"
+	"slices"
 
+	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta/entry"
 )
+
+// searchRows limits the search for databases that have shown no activity, which reads every row.
+const searchRows = 2000
+
+// OpenDatabases lists the databases at or below root that a program is using, including ignored ones.
+// It examines those in w.Databases and the topmost searchRows entries, and skips what it cannot read.
+func (w *Workspace) OpenDatabases(f vfs.FS, root id.Path) []id.Path {
+	type node struct {
+		path id.Path
+		id   entry.ID
+	}
+	tree, paths := w.Local.Tree(w.ID), w.Databases.Within(root)
+	var dirs []node
+	add := func(p id.Path, r local.Row) {
+		if p == "" || r.Kind == entry.Dir {
+			dirs = append(dirs, node{p, r.ID})
+		} else if r.Kind == entry.File && sqlite.IsValidSize(r.Size) && !w.Databases.Has(p) {
+			paths = append(paths, p)
+		}
+	}
+	add(root, tree.Lookup(root))
+	for rows := 0; len(dirs) > 0 && rows < searchRows; dirs = dirs[1:] {
+		for child := range tree.Children(dirs[0].id) {
+			if rows++; rows > searchRows {
+				break
+			}
+			add(dirs[0].path.Join(child.Name), child)
+		}
+	}
+	return slices.DeleteFunc(paths, func(p id.Path) bool {
+		_, inUse := sqlite.Inspect(f, p)
+		return !inUse
+	})
+}
 
 // maxDamaged limits the damaged databases that are remembered. The log has them all.
 const maxDamaged = 20
