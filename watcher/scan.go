@@ -427,7 +427,6 @@ func (p *pool) compareEntry(c dirEntry, known map[string]vfs.Stat, r *dirResult)
 		return false
 	}
 	r.entries++
-	st.Touched = false // Without an event, it is more likely that the directory was changed and then listed.
 	if !indexed || !p.w.unchanged(old, st) {
 		r.dirty = append(r.dirty, child)
 	}

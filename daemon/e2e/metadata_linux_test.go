@@ -263,3 +263,32 @@ func TestMetadataInTransactions(t *testing.T) {
 	p.checkXattr(p.a, "p/q/d", "user.tag", "red")
 	p.checkXattr(p.a, "p/q/f", "user.tag", "red")
 }
+
+func TestMetadataBusyDirectoriesMakeNoRevisions(t *testing.T) {
+	p := newMetadataPair(t)
+	p.change(p.a, "echo '*.o' >.lockstepignore; mkdir -p d/x d/y")
+	done := make(chan error, 1)
+	go func() {
+		cmd := exec.CommandContext(p.ctx, "sh", "-ec", "for i in $(seq 40); do echo $i >d/x/$i; echo $i >d/y/$i; sleep 0.05; done")
+		cmd.Dir = p.a.Tree
+		done <- cmd.Run()
+	}()
+	// Like a build tool, the other node's user changes and lists the directories at once.
+	for i, running := 0, true; running; i++ {
+		for _, dir := range []string{treePath(p.b, "d/x"), treePath(p.b, "d/y")} {
+			must(t, os.WriteFile(fmt.Sprintf("%s/%d.o", dir, i), nil, 0o644))
+			_, err := os.ReadDir(dir)
+			must(t, err)
+		}
+		select {
+		case err := <-done:
+			must(t, err)
+			running = false
+		case <-time.After(5 * time.Millisecond):
+		}
+	}
+	p.change(p.b, ":")
+	if out := lockstep(t, p.ctx, p.a, 0, "log", folderName, "--json").Stdout; strings.Contains(out, `"node":"`+p.b.Name+`"`) {
+		t.Errorf("%s made revisions without changing a synced file:\n%s", p.b.Name, out)
+	}
+}

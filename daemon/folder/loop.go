@@ -122,7 +122,7 @@ func (l *loop) withTrees(fn func(trees) error) error {
 	t.State = reconcile.State{
 		Synced: t.synced, Remote: t.remote, Queued: l.outbox.Queued, NewID: l.newID,
 		Now: time.Now().UnixNano(), Limit: meta.MaxChanges, Policy: l.policy, Capabilities: l.ws.Capabilities(),
-		Reserved: l.reserved, Disturbed: l.dirTimes.Disturbed,
+		Reserved: l.reserved, Disturbed: l.dirTimes.Disturbed, Started: l.dirTimes.Started(),
 	}
 	return cmp.Or(fn(t), t.err())
 }

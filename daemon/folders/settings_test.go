@@ -29,6 +29,9 @@ func TestSplitSettings(t *testing.T) {
 		{"only", "[a", ""},
 		{"merge", "text", control.ScopeCluster},
 		{"merge", "all", ""},
+		{"xattrs", "true", control.ScopeCluster},
+		{"owners", "yes", ""},
+		{"privileged", "true", control.ScopeNode},
 		{"retention", "all", control.ScopeCluster},
 		{"retention", "all=30d,monthly=all,last=9", control.ScopeCluster},
 		{"retention", "daily=30", ""},
@@ -66,7 +69,7 @@ func TestSettingsRoundTrip(t *testing.T) {
 	if got := show(nil, &st); got["mode"] != "both" || got["conflicts"] != "copy" {
 		t.Errorf("the defaults are %v", got)
 	}
-	if got := show(map[string]string{"conflicts": "history"}, nil); got["conflicts"] != "history" || got["merge"] != "none" || got["retention"] != "all" || len(got) != 3 {
+	if got := show(map[string]string{"conflicts": "history"}, nil); got["conflicts"] != "history" || got["merge"] != "none" || got["retention"] != "all" || len(got) != 5 {
 		t.Errorf("settings of a remote folder: %v", got)
 	}
 	applySettings(&st, map[string]string{"mode": "receive", "conflicts": "history"})

@@ -345,7 +345,7 @@ func (p *localPlanner) planDirTimes(paths []id.Path) {
 		}
 	}
 	for _, path := range paths {
-		if at := p.byPath[path]; at != nil && at.old.Stat.TimeWasSet(p.local.Stat(path)) && (p.Disturbed == nil || !p.Disturbed(at.old.ID)) {
+		if at := p.byPath[path]; at != nil && at.old.Kind == entry.Dir && p.userSetTime(at) {
 			due[at] = true
 		}
 	}
@@ -365,6 +365,12 @@ func (p *localPlanner) planDirTimes(paths []id.Path) {
 			at.silent = p.ReceiveOnly || at.new.shared() == at.old.shared()
 		}
 	}
+}
+
+func (p *localPlanner) userSetTime(at *site) bool {
+	st := p.local.Stat(at.path)
+	disturbed := p.Disturbed != nil && p.Disturbed(at.old.ID) || st.CTime < p.Started && st.TimesAreClose()
+	return !disturbed && at.old.Stat.TimeWasSet(st)
 }
 
 func ancestorWait(at *site) Reason {

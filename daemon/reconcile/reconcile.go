@@ -122,7 +122,9 @@ type State struct {
 	// Observe, if set, returns the attributes of r with the owner and extended attributes on disk.
 	Observe func(p id.Path, r Record, isNew bool) entry.Attributes
 	// Disturbed, if set, reports whether this node's own operations may have changed a directory's time.
+	// It knows nothing of those before Started, which is in Unix nanoseconds.
 	Disturbed func(entry.ID) bool
+	Started   int64
 	Policy
 }
 

@@ -66,7 +66,6 @@ func (c Capabilities) Normalize(st Stat) Stat {
 		st.Ino = 0
 	}
 	if c.NoCTime {
-		st.Touched = false
 		st.CTime = cmp.Or(st.MTime.UnixNano(), 1) // Callers record 0 to have a file read again.
 	}
 	return st

@@ -105,7 +105,6 @@ func statAt(dir int, name string, dev uint64) (Stat, error) {
 		UID:   x.Uid,
 		GID:   x.Gid,
 
-		Touched:   kindOf(uint32(x.Mode)) == Dir && x.Atime == x.Mtime,
 		Allocated: x.Blocks * 512,
 	}
 	if s.Kind == Dir && s.Dev != dev {
@@ -131,7 +130,6 @@ func fstat(fd int) (Stat, error) {
 		UID:   st.Uid,
 		GID:   st.Gid,
 
-		Touched:   kindOf(st.Mode) == Dir && st.Atim == st.Mtim,
 		Allocated: uint64(max(0, st.Blocks)) * 512,
 	}, nil
 }

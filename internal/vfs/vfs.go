@@ -19,6 +19,7 @@ import (
 	"io"
 	"io/fs"
 	"strings"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/filetime"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -63,8 +64,6 @@ type Stat struct {
 	Nlink uint32
 	UID   uint32
 	GID   uint32
-	// Touched is true for a directory whose access time equals its mtime, as after touch(1).
-	Touched bool
 	// Allocated is the disk usage in bytes, or 0 if unavailable. It is less than Size for a
 	// sparse file.
 	Allocated uint64
@@ -93,8 +92,13 @@ func (s Stat) MayHaveMoved(t Stat) bool {
 // TimeWasSet reports whether a program set a directory's mtime between the stats s and t. A change to
 // its entries does not count, and is recognized by giving the mtime and the ctime the same value.
 func (s Stat) TimeWasSet(t Stat) bool {
-	return t.Kind == Dir && t.Ino == s.Ino && t.MTime != s.MTime && t.CTime >= max(s.CTime, 1) &&
-		(t.CTime != t.MTime.UnixNano() || t.Touched)
+	return t.Kind == Dir && t.Ino == s.Ino && t.MTime != s.MTime && t.CTime >= max(s.CTime, 1) && t.CTime != t.MTime.UnixNano()
+}
+
+// TimesAreClose reports whether the mtime is within a minute of the ctime. That is so after Lockstep
+// has changed a directory's entries and then renamed it or restored its mode.
+func (s Stat) TimesAreClose() bool {
+	return s.MTime.Time().Sub(time.Unix(0, s.CTime)).Abs() <= time.Minute
 }
 
 // SameIgnoringCTime is like Same but ignores the ctime, which a rename changes.

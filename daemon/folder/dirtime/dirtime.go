@@ -33,12 +33,13 @@ type Setter struct {
 	recheck  func(...id.Path)
 	due      map[entry.ID]cause
 	busy     map[entry.ID]int // operations in flight
+	started  int64
 }
 
 // New returns a Setter. queued reports whether an entry has an undecided change, and recheck has the
 // watcher examine paths. A send-only node keeps its own times.
 func New(ws *workspace.Workspace, sendOnly bool, queued func(entry.ID) bool, recheck func(...id.Path)) *Setter {
-	return &Setter{ws, sendOnly, queued, recheck, map[entry.ID]cause{}, map[entry.ID]int{}}
+	return &Setter{ws, sendOnly, queued, recheck, map[entry.ID]cause{}, map[entry.ID]int{}, 0}
 }
 
 // Add takes reconcile.RemotePlan.DirTimes.
@@ -82,6 +83,14 @@ func (s *Setter) End(ops []reconcile.Op, results []pull.Result) {
 
 // Disturbed implements reconcile.State.Disturbed.
 func (s *Setter) Disturbed(dir entry.ID) bool { return s.busy[dir] > 0 || s.due[dir] > headDiffers }
+
+// Started returns reconcile.State.Started: the time of its first call, which must follow crash recovery.
+func (s *Setter) Started() int64 {
+	if s.started == 0 {
+		s.started = time.Now().UnixNano()
+	}
+	return s.started
+}
 
 // Flush sets and records the times that are due. treeErr reports failed reads of the trees. No job may
 // be committed meanwhile. An error halts the folder.
@@ -140,8 +149,7 @@ func (s *Setter) set(f vfs.FS, u reconcile.Update) vfs.Stat {
 		return recorded
 	}
 	if st.MTime != want && !want.IsZero() { // History from the previous format has no times.
-		// Our own changes to the entries leave both times close together, even on FAT.
-		if s.due[u.Old.ID] != itselfChanged && recorded.TimeWasSet(st) && st.MTime.Time().Sub(time.Unix(0, st.CTime)).Abs() > time.Minute {
+		if s.due[u.Old.ID] != itselfChanged && recorded.TimeWasSet(st) && !st.TimesAreClose() {
 			s.recheck(u.Path)
 			return recorded
 		}

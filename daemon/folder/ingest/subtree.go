@@ -153,11 +153,6 @@ func (s Subtree) plan(limit int) (plan reconcile.LocalPlan, unread []watcher.Dir
 	defer f.Close()
 	d, synced := newDisk(s.in, f), s.in.ws.Local.Tree(s.in.ws.ID)
 	defer d.dirs.Close()
-	for _, p := range paths {
-		st := d.Stat(p)
-		st.Touched = false // Listing a directory has just set its access time.
-		d.stats[p] = st
-	}
 	plan = reconcile.PlanLocal(reconcile.State{
 		Synced: synced, Remote: emptyHead{}, NewID: workspace.NewIDs(), Now: time.Now().UnixNano(), Observe: s.in.ws.Observer(f),
 		Limit: limit, Policy: s.policy, Within: s.root,

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -240,7 +241,8 @@ func (n *node) Content(p id.Path) (entry.Content, reconcile.Storage, bool) {
 func (n *node) state(view *meta.View) reconcile.State {
 	return reconcile.State{
 		Synced: n.ws.Local.Tree(folderID), Remote: view.Entries(folderID), NewID: workspace.NewIDs(), Limit: 1000, Policy: n.policy,
-		Queued: func(entry.ID) reconcile.Queued { return reconcile.QueuedNothing },
+		Queued:  func(entry.ID) reconcile.Queued { return reconcile.QueuedNothing },
+		Started: math.MaxInt64, // Each scan stands for the first after a restart.
 	}
 }
 
