@@ -210,7 +210,7 @@ func (p *diskPair) remount() {
 
 func (p *diskPair) restore() {
 	to := filepath.Join(p.dir, "restored")
-	lockstep(p.t, p.ctx, p.b, 0, "restore", folderName+":", "--to", to)
+	lockstep(p.t, p.ctx, p.b, 0, "restore", fmt.Sprintf("%s@%d", folderName, p.head()), "--to", to)
 	p.sh(p.a, "diff -r -x .lockstep . "+to)
 	first := versions(p.t, p.ctx, p.a, "letter")
 	lockstep(p.t, p.ctx, p.b, 0, "restore", fmt.Sprintf("%s:letter@%d", folderName, first[len(first)-1].Revision), "--to", p.b.Tree, "--force")
@@ -245,7 +245,7 @@ func (p *diskPair) refuse() {
 	lockstep(p.t, p.ctx, p.b, 1, "status", "--check")
 	doctor, err := p.b.Run(p.ctx, "doctor")
 	must(p.t, err)
-	restore := lockstep(p.t, p.ctx, p.b, 1, "restore", folderName+":odd", "--to", filepath.Join(p.dir, "odd"))
+	restore := lockstep(p.t, p.ctx, p.b, 1, "restore", fmt.Sprintf("%s:odd@%d", folderName, p.head()), "--to", filepath.Join(p.dir, "odd"))
 	for _, out := range []string{doctor.Stdout, restore.Stdout + restore.Stderr} {
 		if !strings.Contains(out, "cannot store symlinks") {
 			p.t.Errorf("the output does not mention symlinks:\n%s", out)

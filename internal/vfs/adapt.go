@@ -50,6 +50,14 @@ func (a adaptedFS) handle(h Handle, err error) (Handle, error) {
 	return adaptedHandle{h, a.caps}, nil
 }
 
+func (a adaptedFS) OpenInode(p id.Path) (Inode, error) {
+	n, err := a.FS.OpenInode(p)
+	if err != nil {
+		return nil, err
+	}
+	return adaptedInode{n, a.caps}, nil
+}
+
 func (a adaptedFS) Rename(from, to id.Path, m RenameMode) error {
 	if m == Exchange && a.caps.NoExchange {
 		return &fs.PathError{Op: "rename", Path: string(from), Err: ErrNotSupported}
@@ -126,4 +134,28 @@ func (h adaptedHandle) SetMTime(t filetime.Time) error {
 		return nil
 	}
 	return h.Handle.SetMTime(t)
+}
+
+type adaptedInode struct {
+	Inode
+	caps *Capabilities
+}
+
+func (n adaptedInode) Stat() (Stat, error) {
+	st, err := n.Inode.Stat()
+	return n.caps.Normalize(st), err
+}
+
+func (n adaptedInode) Chmod(mode uint32) error {
+	if n.caps.NoPermissions {
+		return nil
+	}
+	return n.Inode.Chmod(mode)
+}
+
+func (n adaptedInode) SetMTime(t filetime.Time) error {
+	if n.caps.NoModTimes {
+		return nil
+	}
+	return n.Inode.SetMTime(t)
 }

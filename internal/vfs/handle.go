@@ -15,7 +15,7 @@ func BirthTime(f FS, p id.Path) int64 {
 		return 0
 	}
 	defer h.Close()
-	if b, ok := unadapted(h).(birthTimer); ok {
+	if b, ok := unadapted(h).(birthTimer); ok && !CapabilitiesOf(f).NoCTime {
 		return b.birthTime()
 	}
 	return 0

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"slices"
 	"syscall"
 	"time"
@@ -23,7 +24,7 @@ func Probe(f FS, dir id.Path) (Capabilities, error) {
 		p.check(err)
 	}
 	// Names come last, because their listing shows that the disk was still there.
-	for _, step := range []func(){p.content, p.attributes, p.links, p.names} {
+	for _, step := range []func(){p.content, p.metadata, p.attributes, p.links, p.names} {
 		if p.err == nil {
 			step()
 		}
@@ -91,16 +92,28 @@ func (p *prober) content() {
 			p.FineClock, last = p.check(cmp.Or(writeErr, err)) && st.CTime != last, st.CTime
 		}
 		p.check(p.create(other, func(to Handle) { p.Reflinks = Clone(to, h) == nil }))
-		if x, ok := h.(interface{ probeMetadata() (owner, xattr error) }); ok {
-			owner, xattr := x.probeMetadata()
-			p.NoOwners, p.NoXattrs = p.refused(owner), p.refused(xattr)
-		}
 	}))
 	p.NoExchange = p.refused(p.fs.Rename(p.file, other, Exchange))
 	if h, err := p.fs.Open(other); p.check(err) {
 		_, err = h.Lease()
 		p.NoLeases = errors.Is(err, ErrNotSupported)
 		p.check(h.Close())
+	}
+}
+
+func (p *prober) metadata() {
+	n, err := p.fs.OpenInode(p.file)
+	if p.refused(err) {
+		p.NoOwners, p.NoXattrs = true, true
+		return
+	}
+	defer n.Close()
+	p.NoXattrs = p.refused(n.SetXattr("user.lockstep", "1"))
+	if os.Geteuid() == 0 { // Other users cannot give a file away on any filesystem.
+		const other = 12345
+		owner := p.stat(p.file).UID
+		p.NoOwners = p.refused(n.Chown(other, -1)) || p.stat(p.file).UID != other
+		p.refused(n.Chown(int(owner), -1))
 	}
 }
 

@@ -1,8 +1,6 @@
 package vfs
 
 import (
-	"os"
-
 	"golang.org/x/sys/unix"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -34,22 +32,4 @@ func (r *realFS) isRemote() bool {
 // probeLink creates a hard link within one directory.
 func (r *realFS) probeLink(from, to id.Path) error {
 	return r.inParent("link", from, func(dir int, name string) error { return unix.Linkat(dir, name, dir, to.Base(), 0) })
-}
-
-// probeMetadata tries to set an extended attribute and, if the process may, another owner.
-func (h *realHandle) probeMetadata() (owner, xattr error) {
-	xattr = h.withFD("setxattr", func(fd int) error { return unix.Fsetxattr(fd, "user.lockstep", []byte{1}, 0) })
-	if os.Geteuid() != 0 {
-		return nil, xattr
-	}
-	return h.withFD("chown", func(fd int) error {
-		const other = 1
-		if err := unix.Fchown(fd, other, -1); err != nil {
-			return err
-		}
-		if st, err := fstat(fd); err != nil || st.UID != other {
-			return ErrNotSupported
-		}
-		return unix.Fchown(fd, 0, -1)
-	}), xattr
 }

@@ -45,6 +45,8 @@ func check(t testing.TB, err error) {
 
 // cluster is the committed history, and a peer that has its content.
 type cluster struct {
+	limits *vfs.Capabilities // replaces the probed capabilities of every disk
+
 	t         *testing.T
 	db        *kv.DB
 	machine   *meta.Machine
@@ -136,10 +138,14 @@ type node struct {
 
 // newNode returns a node that has pulled the given tree.
 func newNode(t *testing.T, o memfs.Options, tree string) *node {
+	return newLimitedNode(t, o, nil, tree)
+}
+
+func newLimitedNode(t *testing.T, o memfs.Options, limits *vfs.Capabilities, tree string) *node {
 	db, err := kv.Open("meta", kv.Options{InMemory: true, NoWAL: true, MemtableBytes: 1 << 18})
 	check(t, err)
 	t.Cleanup(func() { check(t, db.Close()) })
-	c := &cluster{t: t, db: db, sequences: map[id.Folder]id.Sequence{}, content: map[id.Digest]string{}}
+	c := &cluster{t: t, limits: limits, db: db, sequences: map[id.Folder]id.Sequence{}, content: map[id.Digest]string{}}
 	c.machine, err = meta.NewMachine(c, nil)
 	check(t, err)
 	c.apply(id.Folder{}, meta.ClusterCmd{ID: id.Cluster{1}, First: meta.NodeRecord{ID: nodeID, Name: "a", Address: "a:1"}})
@@ -173,7 +179,9 @@ func (n *node) start() (stop func()) {
 		ID: folderID, Machine: n.machine, Local: db, Chunks: store, Log: slog.New(slog.DiscardHandler), Room: room, RoomToPack: room,
 		OpenRoot: func(string) (vfs.FS, error) { return n.disk, nil },
 	}
-	n.ws.Probe()
+	if n.ws.Probe(); n.limits != nil {
+		n.ws.SetCapabilities(*n.limits)
+	}
 	n.proposed = make(chan entry.Change, 10)
 	n.puller = pull.New(pull.Options{
 		Workspace: n.ws, Peers: n.cluster, ReceiveOnly: n.policy.ReceiveOnly,
@@ -224,9 +232,13 @@ func (n *node) list(dir id.Path) (paths []id.Path) {
 }
 
 // Stat, Content, Born and Ignored implement reconcile.Local.
-func (n *node) Stat(p id.Path) vfs.Stat { st, _ := vfs.ExactNames(n.user).Lstat(p); return st }
-func (n *node) Born(id.Path) int64      { return 0 }
-func (n *node) Ignored(p id.Path) bool  { return p.Base() == "ignored" }
+func (n *node) Stat(p id.Path) vfs.Stat {
+	st, _ := vfs.Adapt(n.user, n.ws.Capabilities()).Lstat(p)
+	return st
+}
+
+func (n *node) Born(id.Path) int64     { return 0 }
+func (n *node) Ignored(p id.Path) bool { return p.Base() == "ignored" }
 
 func (n *node) Content(p id.Path) (entry.Content, reconcile.Storage, bool) {
 	if row, _, _ := n.ws.Local.Get(folderID, p); row.Stat.Same(n.Stat(p)) {
@@ -241,7 +253,7 @@ func (n *node) Content(p id.Path) (entry.Content, reconcile.Storage, bool) {
 func (n *node) state(view *meta.View) reconcile.State {
 	return reconcile.State{
 		Synced: n.ws.Local.Tree(folderID), Remote: view.Entries(folderID), NewID: workspace.NewIDs(), Limit: 1000, Policy: n.policy,
-		Queued:  func(entry.ID) reconcile.Queued { return reconcile.QueuedNothing },
+		Queued: func(entry.ID) reconcile.Queued { return reconcile.QueuedNothing }, Capabilities: n.ws.Capabilities(),
 		Started: math.MaxInt64, // Each scan stands for the first after a restart.
 	}
 }

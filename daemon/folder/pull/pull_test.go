@@ -21,6 +21,13 @@ import (
 
 // A crash before any change of the disk, or around the journal, must not look like a local change.
 func TestCrashAnywhere(t *testing.T) {
+	t.Run("POSIX", func(t *testing.T) { crashAnywhere(t, nil) })
+	t.Run("FAT", func(t *testing.T) { crashAnywhere(t, &fat) })
+}
+
+var fat = vfs.Capabilities{NoPermissions: true, NoInodes: true, NoCTime: true, NoExchange: true, IgnoresCase: true, Precision: 2 * time.Second}
+
+func crashAnywhere(t *testing.T, limits *vfs.Capabilities) {
 	for name, tc := range map[string]struct {
 		from, to string
 		disk     memfs.Options
@@ -40,7 +47,7 @@ func TestCrashAnywhere(t *testing.T) {
 		"change case and ID": {"d/ d/x=1 f=2", "D/ D/x=3 F=4", memfs.Options{FoldCase: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := newNode(t, tc.disk, tc.from)
+			n := newLimitedNode(t, tc.disk, limits, tc.from)
 			n.set(tc.to)
 			var images []*node
 			var labels []string
