@@ -180,7 +180,7 @@ func setMTime(fd int, t filetime.Time) error {
 	if err != nil { // The system has 32-bit times.
 		mtime = unix.NsecToTimespec(min(max(t.Seconds, math.MinInt32), math.MaxInt32) * 1e9)
 	}
-	ts := []unix.Timespec{{Nsec: unix.UTIME_OMIT}, mtime}
+	ts := []unix.Timespec{{Nsec: unix.UTIME_NOW}, mtime}     // libfuse 2 ignores a request that omits the atime.
 	return unix.UtimesNanoAt(fd, "", ts, unix.AT_EMPTY_PATH) // Linux 5.8
 }
 

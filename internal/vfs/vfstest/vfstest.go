@@ -105,6 +105,9 @@ func hasMode(f vfs.FS, st vfs.Stat, mode uint32) bool {
 	return st.Mode == vfs.CapabilitiesOf(f).Normalize(vfs.Stat{Kind: st.Kind, Mode: mode}).Mode
 }
 
+// isServed reports whether f is a FUSE or network mount.
+func isServed(f vfs.FS) bool { return vfs.CapabilitiesOf(f).NoEvents }
+
 // hasMTime reports whether two times are equal within the precision of f.
 func hasMTime(f vfs.FS, got, want int64) bool {
 	return max(got-want, want-got) < max(1, int64(vfs.CapabilitiesOf(f).Precision))
@@ -212,8 +215,8 @@ func testHandles(t *testing.T, f vfs.FS) {
 	if s := stat(t, f, "f"); !hasMode(f, s, 0o751) || !hasMTime(f, s.MTime.UnixNano(), 1234567890123456700) {
 		t.Errorf("after chmod and setmtime: %+v", s)
 	}
-	must(t, f.Unlink("f")) // Open handles remain usable.
-	if hs, err = h.Stat(); err != nil || hs.Nlink != 0 {
+	must(t, f.Unlink("f"))                                               // Open handles remain usable.
+	if hs, err = h.Stat(); err != nil || hs.Nlink != 0 && !isServed(f) { // FUSE and NFS only hide an open file.
 		t.Errorf("unlinked: %+v, %v", hs, err)
 	}
 	if n, err := r.Read(buf[:3]); n != 3 || err != nil || string(buf[:3]) != "abc" {
@@ -415,7 +418,9 @@ func testRenameReplace(t *testing.T, f vfs.FS) {
 	if f.Rename("e", "g", vfs.Replace) == nil {
 		t.Error("a directory replaced a file")
 	}
-	checkError(t, f.Rename("e", "d", vfs.Replace), fs.ErrExist) // not empty
+	if err := f.Rename("e", "d", vfs.Replace); !isServed(f) || !errors.Is(err, fs.ErrPermission) { // SFTP gives no cause.
+		checkError(t, err, fs.ErrExist) // not empty
+	}
 	checkNames(t, f, "", "d", "e", "g")
 }
 
@@ -505,6 +510,9 @@ func testAttributes(t *testing.T, f vfs.FS) {
 	write(t, f, "f", "x")
 	for _, p := range []id.Path{"f", "d/f", "d"} {
 		for _, ns := range []int64{0, 1, 1e18 + 123456789, 1767225600999999999} {
+			if ns <= 1 && vfs.CapabilitiesOf(f).CoarseTimes() {
+				continue // FAT starts in 1980, and SSHFS takes 0 for the current time.
+			}
 			want := ns
 			if runtime.GOOS != "linux" {
 				want -= ns % 1000 // Other platforms only support microseconds.
