@@ -147,6 +147,8 @@ func checkWatching(f Facts) []control.Finding {
 			out = append(out, about(x.Name, withFix(problem("the folder is halted: %s", x.Halted), "fix the cause and syncing will resume automatically")))
 		case x.Unwatched > 0 && (f.OS == "darwin" || f.OS == "freebsd"):
 			out = append(out, about(x.Name, ok("changes are found by periodic scans, because %s", x.WatchError)))
+		case x.Unwatched > 0 && x.FS != nil && x.FS.NoEvents:
+			out = append(out, about(x.Name, note("the filesystem may not report every change, so the folder is also scanned periodically")))
 		case x.Unwatched > 0:
 			out = append(out, about(x.Name, withFix(problem("%s directories are not watched (%s), so changes in them are found only by periodic scans",
 				count(x.Unwatched), x.WatchError), "raise the limit reported by the inotify check; on a network filesystem, set a short scan_interval in config.toml")))

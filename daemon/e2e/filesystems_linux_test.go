@@ -98,7 +98,7 @@ func TestFilesystemConformance(t *testing.T) {
 			defer root.Close()
 			c, err := vfs.Probe(root, "probe")
 			must(t, err)
-			if got := (limitations{c.NoPermissions, c.NoSymlinks, c.NoInodes, c.CoarseTimes(), c.RestrictsCharacters, c.NoExchange}); got != f.lacks {
+			if got := (limitations{c.NoPermissions, c.NoSymlinks, c.NoInodes, c.CoarseTimes(), c.RestrictsCharacters, c.NoExchange}); got != f.lacks || c.NoModTimes {
 				t.Errorf("the probe found %+v, want the limitations %+v", c, f.lacks)
 			}
 			vfstest.Run(t, func(t *testing.T) vfs.FS {
@@ -121,7 +121,7 @@ func TestLimitedFilesystems(t *testing.T) {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
 			p := &diskPair{t: t, ctx: testContext(t, 3*time.Minute), volume: f.create(t)}
-			for _, step := range []func(){p.join, p.receive, p.send, p.remount, p.restore, p.revert, p.refuse} {
+			for _, step := range []func(){p.join, p.receive, p.send, p.remount, p.restore, p.commit, p.revert, p.refuse} {
 				step()
 			}
 		})
@@ -182,8 +182,8 @@ func (p *diskPair) join() {
 	for _, n := range c.Nodes {
 		p.sh(n, "mkdir keys empty1 empty2; echo secret >keys/key")
 	}
-	p.sh(p.a, `chmod 700 keys; chmod 600 keys/key; mkdir music; echo program >tool; chmod 755 tool
-		for f in music/song letter old readme ancient; do echo $f >$f; done; touch -d 1971-01-01 ancient`)
+	p.sh(p.a, `chmod 700 keys; chmod 600 keys/key; mkdir -m 700 music; echo program >tool; chmod 755 tool
+		for f in music/a music/b music/c letter old readme ancient; do echo $f >$f; done; touch -d 1971-01-01 ancient`)
 	addFolder(p.t, p.ctx, p.a)
 	p.checkSilent(func() { addFolder(p.t, p.ctx, p.b) })
 }
@@ -194,10 +194,13 @@ func (p *diskPair) receive() {
 	p.checkSilent(func() {})
 }
 
+// hiddenEdit returns a script that keeps the letter's size and time, as a second write within one tick does.
+func hiddenEdit(text string) string {
+	return `time=$(stat -c %y letter); echo ` + text + ` 1<>letter; touch -d "$time" letter`
+}
+
 func (p *diskPair) send() {
-	// The edit of the letter keeps its size and time, as a second write within one tick does.
-	p.sh(p.b, `echo edited >keys/key; umask 022; mkdir new; echo new >new/file
-		time=$(stat -c %y letter); echo draft2 1<>letter; touch -d "$time" letter`)
+	p.sh(p.b, "echo edited >keys/key; umask 022; mkdir new; echo new >new/file; "+hiddenEdit("draft2"))
 	p.sync()
 	p.sh(p.b, "mv keys private; mv tool program")
 	p.sync()
@@ -206,6 +209,10 @@ func (p *diskPair) send() {
 
 func (p *diskPair) remount() {
 	p.checkSilent(func() { p.replug(p.t, p.ctx, p.b) })
+	doctor, err := p.b.Run(p.ctx, "doctor")
+	if must(p.t, err); !strings.Contains(doctor.Stdout, "may not report every change") {
+		p.t.Errorf("doctor does not explain the scans:\n%s", doctor.Stdout)
+	}
 }
 
 func (p *diskPair) restore() {
@@ -216,6 +223,25 @@ func (p *diskPair) restore() {
 	lockstep(p.t, p.ctx, p.b, 0, "restore", fmt.Sprintf("%s:letter@%d", folderName, first[len(first)-1].Revision), "--to", p.b.Tree, "--force")
 	p.sync()
 	p.sh(p.a, "grep letter letter")
+}
+
+// commit runs a transaction that succeeds, one that fails, and a rollback.
+func (p *diskPair) commit() {
+	run := func(exit int, script string) {
+		lockstep(p.t, p.ctx, p.b, exit, "commit", p.b.Tree, "-m", "test", "--", "sh", "-ec", `cd "$0"; `+script, p.b.Tree)
+	}
+	before := p.head()
+	run(0, "echo again >private/key; mv songs tunes; rm tunes/c; "+hiddenEdit("draft3"))
+	if got := p.sync() - before; got != 1 {
+		p.t.Errorf("the transaction made %d revisions", got)
+	}
+	p.sh(p.a, `test "$(stat -c %a tunes private/key | xargs)" = "700 600"`)
+	p.checkSilent(func() { run(1, "mv README Readme; rm -r new; "+hiddenEdit("draft4")+"; false") })
+	lockstep(p.t, p.ctx, p.b, 0, "rollback", fmt.Sprintf("%s@%d", folderName, before))
+	if got := p.sync() - before; got != 2 {
+		p.t.Errorf("the transaction and its rollback made %d revisions", got)
+	}
+	p.sh(p.b, "grep letter letter; test -f songs/c")
 }
 
 func (p *diskPair) revert() {
@@ -242,7 +268,7 @@ func (p *diskPair) refuse() {
 		}
 		return nil
 	}))
-	lockstep(p.t, p.ctx, p.b, 1, "status", "--check")
+	lockstep(p.t, p.ctx, p.b, 5, "status", "--check")
 	doctor, err := p.b.Run(p.ctx, "doctor")
 	must(p.t, err)
 	restore := lockstep(p.t, p.ctx, p.b, 1, "restore", fmt.Sprintf("%s:odd@%d", folderName, p.head()), "--to", filepath.Join(p.dir, "odd"))

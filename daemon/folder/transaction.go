@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/control/render"
+	"github.com/lockstep-sync/lockstep/daemon/folder/ingest"
 	"github.com/lockstep-sync/lockstep/daemon/folder/schedule"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -298,11 +299,19 @@ func (ts *Transactions) supervise(ctx context.Context, tx *transaction) (err err
 	return nil
 }
 
+// subtree returns a transaction's subtree once all changes to it can be seen.
+func (ts *Transactions) subtree(ctx context.Context, tx *transaction) ingest.Subtree {
+	if ts.e.ws.Capabilities().NoCTime { // Only events reveal an edit that keeps the size and time.
+		_ = ts.e.watch.Flush(ctx) // If the folder is stopping, the next step fails too.
+	}
+	return ts.e.ingester.Subtree(tx.path, ts.e.policy)
+}
+
 // propose commits a transaction's changes, or sets its Failure.
 func (ts *Transactions) propose(ctx context.Context, tx *transaction, message string) error {
 	e := ts.e
 	defer e.ws.Chunks.Lease()()
-	plan, err := e.ingester.Subtree(tx.path, e.policy).Plan(ctx, meta.MaxChanges)
+	plan, err := ts.subtree(ctx, tx).Plan(ctx, meta.MaxChanges)
 	if tx.result.Failure = err; !ts.hasParent(tx.path) {
 		tx.result.Failure = errors.New("its parent directory was moved or deleted")
 	}
@@ -348,7 +357,7 @@ func countChanges(changes []entry.Change) (n int) {
 // discard sets aside and untracks what a transaction changed, so that the head is installed again.
 func (ts *Transactions) discard(ctx context.Context, tx *transaction) error {
 	e := ts.e
-	paths, _, err := e.ingester.Subtree(tx.path, e.policy).Changed()
+	paths, _, err := ts.subtree(ctx, tx).Changed()
 	if err != nil {
 		return err
 	}

@@ -126,7 +126,9 @@ func (in *Ingester) Add(b watcher.Batch) {
 		default:
 			in.drop(old)
 		}
-		if d.Blocked == "" && !in.reserved.Contains(d.Path) {
+		if in.reserved.Contains(d.Path) {
+			in.noteReserved(d)
+		} else if d.Blocked == "" {
 			in.admit(&item{Dirty: d, batch: in.batch, position: i})
 		}
 	}

@@ -32,6 +32,19 @@ func (in *Ingester) Reserve(subtrees reconcile.Subtrees) {
 	}
 }
 
+// noteReserved makes a Subtree read a file if only an event shows that it may have changed.
+func (in *Ingester) noteReserved(d watcher.Dirty) {
+	if !in.ws.Capabilities().NoCTime || d.Stat.Kind != vfs.File {
+		return
+	}
+	if row := in.ws.Local.Tree(in.ws.ID).Lookup(d.Path); row.Stat.Same(d.Stat) {
+		u, b := reconcile.Update{Path: d.Path, Old: row, New: row}, in.ws.Local.NewBatch()
+		u.New.Stat.CTime = 0
+		b.Update(in.ws.ID, u)
+		_ = b.Commit(false) // The next write reports a failed store.
+	}
+}
+
 // Subtree compares a reserved subtree with the synced tree all at once, without relying on events.
 // It records nothing, and may be used beside its Ingester.
 type Subtree struct {
@@ -153,20 +166,46 @@ func (s Subtree) plan(limit int) (plan reconcile.LocalPlan, unread []watcher.Dir
 	defer f.Close()
 	d, synced := newDisk(s.in, f), s.in.ws.Local.Tree(s.in.ws.ID)
 	defer d.dirs.Close()
-	plan = reconcile.PlanLocal(reconcile.State{
+	state := reconcile.State{
 		Synced: synced, Remote: emptyHead{}, NewID: workspace.NewIDs(), Now: time.Now().UnixNano(), Observe: s.in.ws.Observer(f),
-		Limit: limit, Policy: s.policy, Within: s.root,
-	}, d, paths, func(id.Path) bool { return false })
+		Limit: limit, Policy: s.policy, Within: s.root, Capabilities: s.in.ws.Capabilities(),
+	}
+	never := func(id.Path) bool { return false }
+	plan = reconcile.PlanLocal(state, d, paths, never)
+	if missing := missingAfterMoves(plan, synced, d); len(missing) > 0 {
+		plan = reconcile.PlanLocal(state, d, append(missing, paths...), never)
+	}
 	for _, p := range paths {
 		if d.Stat(p).Kind == vfs.File && d.reading(p) == nil && (sqlite.HasLog(f, p, d.Stat(p)) || synced.Lookup(p).HasOverlay()) {
 			plan.Waiting[p] = reconcile.Unread // The planner sees only the stat of the main file.
 		}
 		if st := d.Stat(p); st.Kind == vfs.File && plan.Waiting[p] == reconcile.Unread {
-			unread = append(unread, watcher.Dirty{Path: p, Stat: st})
+			unread = append(unread, watcher.Dirty{Path: p, Stat: st, Settled: time.Now()})
 		}
 		err = cmp.Or(err, d.errs[p])
 	}
 	return plan, unread, cmp.Or(synced.Err(), err)
+}
+
+// missingAfterMoves returns what was deleted from the directories that a plan moves. Without inode
+// numbers, a walk cannot tell where those came from.
+func missingAfterMoves(plan reconcile.LocalPlan, synced *local.Tree, d *disk) (missing []id.Path) {
+	var visit func(id.Path, entry.ID)
+	visit = func(dir id.Path, source entry.ID) {
+		for child := range synced.Children(source) {
+			if p := dir.Join(child.Name); d.Stat(p).Kind == vfs.Absent {
+				missing = append(missing, p)
+			} else if child.Kind == entry.Dir {
+				visit(p, child.ID)
+			}
+		}
+	}
+	for _, u := range plan.Updates {
+		if u.Old.Exists() && u.New.Kind == entry.Dir && u.New.Stat.Ino == 0 && u.New.Location != u.Old.Location {
+			visit(u.Path, u.Old.ID)
+		}
+	}
+	return missing
 }
 
 // emptyHead keeps a new entry from adopting an identical one that another node has committed meanwhile.
