@@ -121,7 +121,7 @@ func TestLimitedFilesystems(t *testing.T) {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
 			p := &diskPair{t: t, ctx: testContext(t, 3*time.Minute), volume: f.create(t)}
-			for _, step := range []func(){p.join, p.receive, p.send, p.remount, p.restore, p.commit, p.revert, p.refuse} {
+			for _, step := range []func(){p.join, p.receive, p.send, p.attributes, p.remount, p.restore, p.commit, p.revert, p.refuse} {
 				step()
 			}
 		})
@@ -133,6 +133,7 @@ type diskPair struct {
 	*volume
 	t    *testing.T
 	ctx  context.Context
+	c    *harness.Cluster
 	a, b *harness.Node
 }
 
@@ -176,7 +177,7 @@ func (p *diskPair) join() {
 		_, err := c.Add(p.ctx, name)
 		must(p.t, err)
 	}
-	p.a, p.b = c.Nodes[0], c.Nodes[1]
+	p.c, p.a, p.b = c, c.Nodes[0], c.Nodes[1]
 	p.b.Tree = filepath.Join(p.dir, "folder")
 	must(p.t, os.Mkdir(p.b.Tree, 0o755))
 	for _, n := range c.Nodes {
@@ -205,6 +206,20 @@ func (p *diskPair) send() {
 	p.sh(p.b, "mv keys private; mv tool program")
 	p.sync()
 	p.sh(p.a, `test "$(stat -c %a private private/key program new new/file | xargs)" = "700 600 750 755 644"`)
+}
+
+// attributes turns on owners and extended attributes, and checks that changes on b leave them intact.
+func (p *diskPair) attributes() {
+	m := metadataPair{p.t, p.ctx, p.c, p.a, p.b}
+	for _, n := range p.c.Nodes {
+		lockstep(p.t, p.ctx, n, 0, "folder", "set", folderName, "xattrs=true", "owners=true", "privileged=true")
+	}
+	m.setXattr(p.a, "private/key", "user.tag", "red")
+	m.change(p.a, "chown -R 61001:61002 private; touch -d @1000000001.5 songs empty1")
+	m.change(p.b, "echo more >>private/key; touch private/other; mv songs/a songs/d")
+	m.checkXattr(p.a, "private/key", "user.tag", "red")
+	m.check(p.a, "stat -c %u:%g private private/key; stat -c %.1Y empty1", "61001:61002 61001:61002 1000000001.5")
+	m.check(p.b, "date -r empty1 +%Y", "2001")
 }
 
 func (p *diskPair) remount() {
@@ -256,9 +271,11 @@ func (p *diskPair) revert() {
 
 // refuse checks that what b cannot store is reported, and neither deleted nor in the way of other files.
 func (p *diskPair) refuse() {
-	p.sh(p.a, "mkdir odd; echo 1 >odd/plain; echo 2 >'odd/why?'; ln -s plain odd/link")
+	outside := p.t.TempDir()
+	p.sh(p.a, "mkdir odd; echo 1 >odd/plain; echo 2 >'odd/why?'; touch -d @1000 "+outside+"; ln -s "+outside+" odd/link")
 	if !p.lacks.symlinks {
-		p.sync()
+		lockstep(p.t, p.ctx, p.a, 0, "wait", folderName, "--all", "--timeout", "60s")
+		p.sh(p.b, "test -L odd/link; test $(stat -c %Y "+outside+") = 1000") // The symlink's time must not reach its target.
 		return
 	}
 	must(p.t, harness.Until(p.ctx, "blocked paths", func() error {

@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"errors"
 	"strconv"
 
@@ -10,7 +11,9 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
+// OpenInode returns ErrNotSupported for a symlink on a FUSE or network mount.
 func (r *realFS) OpenInode(p id.Path) (Inode, error) {
+	remote := r.capabilities().NoEvents
 	if err := r.lockRoot("open", p, true); err != nil {
 		return nil, err
 	}
@@ -18,6 +21,12 @@ func (r *realFS) OpenInode(p id.Path) (Inode, error) {
 	fd, err := r.resolve(p, unix.O_PATH|unix.O_NOFOLLOW)
 	if err != nil {
 		return nil, pathError("open", p, err)
+	}
+	if remote { // An SFTP server would apply changes to a symlink's target, which may be outside the root.
+		if st, err := fstat(fd); err != nil || st.Kind == Symlink {
+			_ = unix.Close(fd)
+			return nil, pathError("open", p, cmp.Or(err, ErrNotSupported))
+		}
 	}
 	return pathInode(fd), nil
 }
