@@ -1025,6 +1025,8 @@ components:
           type: string
         deleted:
           $ref: "#/components/schemas/Deletion"
+        group:
+          type: string
         kind:
           type: string
         mode:
@@ -1053,6 +1055,11 @@ components:
           type: string
         time:
           format: date-time
+          type: string
+        user:
+          type: string
+        xattrs:
+          contentEncoding: base64
           type: string
       type: object
     ListFolder:
@@ -1411,6 +1418,8 @@ components:
       properties:
         content:
           type: string
+        group:
+          type: string
         kind:
           type: string
         mode:
@@ -1430,6 +1439,11 @@ components:
         target:
           type: string
         target_b64:
+          type: string
+        user:
+          type: string
+        xattrs:
+          contentEncoding: base64
           type: string
       type: object
     PlanPath:
