@@ -23,11 +23,6 @@ import (
 // Setgid is the mode bit that makes a directory pass on its group.
 const Setgid = 0o2000
 
-const (
-	accessACL  = "system.posix_acl_access"
-	defaultACL = "system.posix_acl_default"
-)
-
 // describesContent reports whether an extended attribute is only valid for the content that it was set on.
 func describesContent(name string) bool {
 	return slices.Contains([]string{"security.capability", "security.ima", "security.evm", "user.com.apple.decmpfs"}, name)
@@ -106,7 +101,7 @@ func write(n vfs.Inode, uid, gid int, xattrs map[string]string) (hasGroup bool, 
 
 // isLabel reports whether the system gives new files an attribute by itself.
 func isLabel(name string) bool {
-	return scopeOf(name) == 0 && name != accessACL && name != defaultACL
+	return scopeOf(name) == 0 && name != vfs.AccessACL && name != vfs.DefaultACL
 }
 
 // differing returns the names whose presence or value differs.
@@ -157,7 +152,7 @@ func DefaultsOf(f vfs.FS, dir id.Path) (Defaults, error) {
 	d := Defaults{gid: os.Getegid()}
 	err := With(f, dir, func(n vfs.Inode) error {
 		st, xattrs, err := read(n)
-		d.DirMode, d.acl = st.Mode&Setgid, xattrs[defaultACL]
+		d.DirMode, d.acl = st.Mode&Setgid, xattrs[vfs.DefaultACL]
 		if d.DirMode != 0 || runtime.GOOS != "linux" { // BSD systems always pass on the group.
 			d.gid = int(st.GID)
 		}
@@ -175,8 +170,8 @@ func (d Defaults) Apply(n vfs.Inode) error {
 	}
 	xattrs := map[string]string{}
 	if d.acl != "" && st.Kind != vfs.Symlink {
-		if xattrs[accessACL] = d.acl; st.Kind == vfs.Dir {
-			xattrs[defaultACL] = d.acl
+		if xattrs[vfs.AccessACL] = d.acl; st.Kind == vfs.Dir {
+			xattrs[vfs.DefaultACL] = d.acl
 		}
 	}
 	_, err = write(n, os.Geteuid(), d.gid, xattrs)
