@@ -8,12 +8,22 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
-// probeLocks fails, because Windows cannot query a lock without taking it.
-func probeLocks(vfs.Handle) (locked, exclusive bool, err error) {
+// isWriteLocked relies on a lock denying reads, because Windows cannot query a lock without taking it.
+// Not every filesystem enforces that, so false proves nothing.
+func isWriteLocked(h vfs.Handle, offset int64) bool {
+	_, err := h.ReadAt(make([]byte, 1), offset)
+	return errors.Is(err, vfs.ErrBusy)
+}
+
+// probeLocks fails unless it finds an exclusive lock.
+func probeLocks(h vfs.Handle) (locked, exclusive bool, err error) {
+	if isWriteLocked(h, sharedStart) {
+		return true, true, nil
+	}
 	return false, false, vfs.ErrNotSupported
 }
 
-func hasLiveJournal(vfs.Handle) bool { return false }
+func hasLiveJournal(h vfs.Handle) bool { return isWriteLocked(h, lockStart+1) }
 
 // exclude keeps other programs out of a database until h is closed, or returns ErrBusy.
 func exclude(h vfs.Handle) error {
