@@ -16,6 +16,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control"
 	"github.com/lockstep-sync/lockstep/internal/testutil"
 	"github.com/lockstep-sync/lockstep/internal/testutil/harness"
+	"github.com/lockstep-sync/lockstep/internal/testutil/sqlitetest"
 )
 
 // These are where Debian's wine64 package installs its files.
@@ -25,16 +26,23 @@ const (
 	wineSystem = "/usr/lib/x86_64-linux-gnu/wine/x86_64-windows"
 )
 
-// wineDeleteFix is added to each Windows program. Wine 8 rejects POSIX deletion with a status that
-// Go does not expect, which breaks os.RemoveAll.
-const wineDeleteFix = `package %s
+// wineFixes is added to each Windows program. Wine 8 rejects POSIX deletion with a status that Go does
+// not expect, which breaks os.RemoveAll. SQLite must also do without memory placeholders.
+const wineFixes = `package %s
 
-import _ "unsafe"
+import (
+	_ "unsafe"
+
+	"golang.org/x/sys/windows"
+)
 
 //go:linkname deleteFallback internal/syscall/windows.TestDeleteatFallback
 var deleteFallback bool
 
-func init() { deleteFallback = true }
+//go:linkname virtualAlloc2 github.com/ncruces/go-sqlite3/internal/sqlite3_wrap.procVirtualAlloc2
+var virtualAlloc2 *windows.LazyProc
+
+func init() { deleteFallback, virtualAlloc2 = true, windows.NewLazySystemDLL("kernelbase.dll").NewProc("Missing") }
 `
 
 // wine is a private Wine installation.
@@ -96,7 +104,7 @@ func (w *wine) build(dir, pkg string, verb ...string) (exe string) {
 	dir, err := filepath.Abs(filepath.Join("../..", dir))
 	must(w.t, err)
 	fix, overlay, exe := filepath.Join(w.dir, "fix.go"), filepath.Join(w.dir, "overlay.json"), w.path(filepath.Base(dir)+".exe")
-	must(w.t, os.WriteFile(fix, fmt.Appendf(nil, wineDeleteFix, pkg), 0o644))
+	must(w.t, os.WriteFile(fix, fmt.Appendf(nil, wineFixes, pkg), 0o644))
 	must(w.t, os.WriteFile(overlay, fmt.Appendf(nil, `{"Replace": {%q: %q}}`, filepath.Join(dir, "wine.go"), fix), 0o644))
 	w.run("go", append(verb, "-gcflags=all=-N -l -dwarf=false", "-ldflags=-w -checklinkname=0", "-overlay", overlay, "-o", exe, dir)...)
 	return exe
@@ -119,7 +127,7 @@ func (w *wine) hold(args ...string) (release func()) {
 // TestWine tests the Windows filesystem code, and then syncs the Windows build with a Linux node.
 func TestWine(t *testing.T) {
 	testutil.SkipUnlessExtended(t)
-	requirePrograms(t, wineLoader, wineServer, "ld")
+	requirePrograms(t, wineLoader, wineServer, "ld", "sqlite3")
 	if _, err := os.Stat(wineSystem); err != nil {
 		t.Skip("needs Wine for amd64:", err)
 	}
@@ -175,7 +183,7 @@ func TestWine(t *testing.T) {
 	}
 
 	t.Log("Linux creates files")
-	for _, path := range []string{"private", "edit", "rename", "delete", "dir/sub/café", strings.Repeat("a long path/", 30) + "file"} {
+	for _, path := range []string{"private", "edit", "rename", "delete", "dir/sub/café", strings.Repeat(strings.Repeat("long", 40)+"/", 2) + "file"} {
 		put(path, filepath.Base(path))
 	}
 	must(t, os.Chmod(treePath(linux, "private"), 0o700))
@@ -247,7 +255,7 @@ func TestWine(t *testing.T) {
 	t.Log("Names that Windows cannot store are reported")
 	for _, name := range []string{"aux.c", `..\escaped`} {
 		writeFile(t, linux, name, nil)
-		explains(name, "Windows ")
+		explains(name, "rename it")
 		must(t, os.Remove(treePath(linux, name)))
 	}
 	lockstep(t, ctx, linux, 0, "wait")
@@ -261,6 +269,28 @@ func TestWine(t *testing.T) {
 	cli("restore", `c:\TREE@head`, "--to", `C:\restored`)
 	windows.Tree = w.path("restored")
 	converge()
+
+	t.Log("An open database is captured with its log, and replaced only after its program has died")
+	// Exclusive locking avoids shared memory, which needs placeholders.
+	release = w.hold(`C:\tree\db`, "pragma locking_mode=exclusive; pragma journal_mode=wal; create table t(v); insert into t values('from Windows')")
+	arrives := func(path, value string) {
+		t.Helper()
+		must(t, harness.Until(ctx, value+" in "+path, func() error {
+			if content, _ := os.ReadFile(path); !strings.Contains(string(content), value) {
+				return errors.New(cli("status"))
+			}
+			return nil
+		}))
+		if got := sqlitetest.Run(t, path, "pragma integrity_check", "select v from t"); got != "ok\n"+value+"\n" {
+			t.Errorf("%s has %q, want %q", path, got, value)
+		}
+	}
+	arrives(treePath(linux, "db"), "from Windows")
+	sqlitetest.Run(t, treePath(linux, "db"), "update t set v = 'from Linux'")
+	explains("db", "database")
+	release()
+	arrives(w.path("tree/db"), "from Linux")
+
 	if open := conflicts(t, ctx, linux); len(open) > 0 {
 		t.Errorf("unexpected conflicts: %+v", open)
 	}
