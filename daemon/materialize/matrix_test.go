@@ -272,7 +272,7 @@ func (fx *fixture) prepare(c change) func() map[id.Path]Result {
 		items := fx.diff(c.old, c.want)
 		return func() map[id.Path]Result { return fx.run(items) }
 	}
-	m := Move{c.move.From, c.move.To, fx.stat(c.move.From)}
+	m := Move{From: c.move.From, To: c.move.To, Expect: fx.stat(c.move.From)}
 	return func() map[id.Path]Result {
 		var r Result
 		fx.must(fx.x.Move([]Move{m}, func(all []Result) error { r = all[0]; return nil }))
