@@ -26,7 +26,7 @@ func FuzzNotes(f *testing.F) {
 	f.Cleanup(func() { _ = d.Close() })
 	f.Fuzz(func(t *testing.T, v []byte) {
 		b := d.NewBatch()
-		for _, k := range []byte{keyFolder, keySettings, keyHeld, keyDisk} {
+		for _, k := range []byte{keyFolder, keySettings, keyHeld, keyDisk, keyFilesystem} {
 			b.b.Set(folderKey(k, goldenFolder), v)
 		}
 		b.b.Set(corruptKey(goldenFolder, entry.ID{1}), v)
@@ -41,6 +41,14 @@ func FuzzNotes(f *testing.F) {
 			return x, err
 		}, (*Batch).SetFolder)
 		readAgain(t, d, func() (Settings, error) { return d.Settings(goldenFolder) }, func(b *Batch, x Settings) { b.SetSettings(goldenFolder, x) })
+		if c, err := d.Capabilities(goldenFolder); err == nil {
+			b := d.NewBatch()
+			b.SetCapabilities(goldenFolder, c)
+			commit(t, b)
+			if again, err := d.Capabilities(goldenFolder); err != nil || again != c {
+				t.Fatalf("round trip of %+v gave %+v, %v", c, again, err)
+			}
+		}
 		readAgain(t, d, func() (x Held, err error) {
 			x, _, err = d.Held(goldenFolder)
 			return x, err
