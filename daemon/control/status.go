@@ -179,6 +179,8 @@ type FolderStatus struct {
 	Skipped int `json:"not_brought"`
 	// Transactions lists the paths of the open transactions for display. Each counts as a local change.
 	Transactions []string `json:"transactions,omitempty"`
+	// AwaitingClose lists for display up to 100 of the pending paths that wait for a database to be closed.
+	AwaitingClose []string `json:"awaiting_close,omitempty"`
 	// Unwatched counts the directory trees that cannot be watched and are scanned periodically
 	// instead.
 	Unwatched int `json:"unwatched,omitempty"`

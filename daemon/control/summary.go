@@ -106,6 +106,12 @@ func activity(f FolderStatus, c ClusterStatus, now time.Time) (out reasonList) {
 
 func receiving(f FolderStatus, c ClusterStatus) (out reasonList) {
 	out.addCount(reason.Receiving, f.Name, f.PendingFiles-len(f.Blocked))
+	if len(f.AwaitingClose) > 0 {
+		out.add(reason.Reason{Code: reason.AwaitingClose, Path: f.AwaitingClose[0]})
+		if len(f.AwaitingClose) >= f.PendingFiles-len(f.Blocked) {
+			return out // Nothing is being downloaded.
+		}
+	}
 	if f.PendingBytes > 0 {
 		out.add(reason.Reason{Code: reason.BytesLeft, Bytes: f.PendingBytes})
 		out.addTimeLeft(f.PendingBytes, f.ReceiveRate)

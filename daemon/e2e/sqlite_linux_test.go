@@ -69,9 +69,15 @@ func checkHistory(t *testing.T, ctx context.Context, n *harness.Node, db string)
 
 func waitWhy(t *testing.T, ctx context.Context, n *harness.Node, path, code string) {
 	t.Helper()
-	must(t, harness.Until(ctx, code, func() error {
+	waitPrinted(t, ctx, n, code, "why", folderName+":"+path, "--json")
+}
+
+// waitPrinted repeats a command until it prints want.
+func waitPrinted(t *testing.T, ctx context.Context, n *harness.Node, want string, args ...string) {
+	t.Helper()
+	must(t, harness.Until(ctx, want, func() error {
 		time.Sleep(200 * time.Millisecond)
-		if out, _ := n.Run(ctx, "why", folderName+":"+path, "--json"); !strings.Contains(out.Stdout, code) {
+		if out, _ := n.Run(ctx, args...); !strings.Contains(out.Stdout, want) {
 			return errors.New(out.Stdout)
 		}
 		return nil
@@ -193,7 +199,7 @@ func TestSQLiteLockedAndDamaged(t *testing.T) {
 	waitTransfers(t, ctx, b, "x.db", 0)
 	conn.Kill()
 	waitSynced(t, ctx, c, a)
-	waitNotice(t, ctx, a, "is damaged")
+	waitPrinted(t, ctx, a, "damaged", "status")
 
 	t.Log("a file stops syncing when it becomes a sidecar")
 	writeFile(t, a, "y.db-journal", nil)
@@ -206,6 +212,7 @@ func TestSQLiteLockedAndDamaged(t *testing.T) {
 }
 
 func TestSQLiteOpenOnReceiver(t *testing.T) {
+	t.Parallel()
 	for _, mode := range []string{"wal", "delete"} {
 		t.Run(mode, func(t *testing.T) {
 			ctx, c, a, b := startSQLiteCluster(t)
@@ -223,9 +230,7 @@ func TestSQLiteOpenOnReceiver(t *testing.T) {
 				if _, err := commonHead(ctx, c); err == nil {
 					t.Error("the nodes claim to be in sync")
 				}
-				if out := lockstep(t, ctx, b, 0, "status").Stdout; !strings.Contains(out, "database open") {
-					t.Errorf("the status does not give the cause:\n%s", out)
-				}
+				waitPrinted(t, ctx, b, "is out of date", "status")
 				lockstep(t, ctx, b, 4, "wait", "--timeout", "200ms")
 				if after := snapshot(t, b); after[db] != before[db] {
 					t.Errorf("the open database changed: %q", harness.Diff(before, after))
@@ -256,6 +261,7 @@ func TestSQLiteOpenOnReceiver(t *testing.T) {
 
 // The joining node has the head's main files, and more in their logs.
 func TestSQLiteJoin(t *testing.T) {
+	t.Parallel()
 	for prefer, want := range map[string]struct{ transfers, conflicts int }{"cluster": {0, 0}, "mine": {1, 0}, "both": {0, 1}} {
 		t.Run(prefer, func(t *testing.T) {
 			testutil.SkipUnlessExtended(t)
@@ -290,6 +296,29 @@ func TestSQLiteJoin(t *testing.T) {
 			for _, conflict := range got {
 				waitTransfers(t, ctx, a, conflict.CopyPath, 1)
 			}
+		})
+	}
+}
+
+func TestSQLiteOnLimitedFilesystems(t *testing.T) {
+	testutil.SkipUnlessExtended(t)
+	t.Parallel()
+	for _, f := range filesystems {
+		if f.name != "exfat" && f.name != "ntfs" {
+			continue
+		}
+		t.Run(f.name, func(t *testing.T) {
+			t.Parallel()
+			ctx := testContext(t, 2*time.Minute)
+			p := &diskPair{t: t, ctx: ctx, volume: f.create(t)}
+			p.join()
+			conn := sqlitetest.Open(t, treePath(p.b, "x.db"), walMode, sqlitetest.Schema, sqlitetest.Transfer)
+			waitTransfers(t, ctx, p.a, "x.db", 1)
+			sqlitetest.Run(t, treePath(p.a, "x.db"), sqlitetest.Transfer)
+			waitWhy(t, ctx, p.b, "x.db", "database_open")
+			conn.Kill()
+			waitTransfers(t, ctx, p.b, "x.db", 2)
+			p.sync()
 		})
 	}
 }

@@ -166,6 +166,11 @@ func (r *Reporter) folderStatus(v *meta.View, f id.Folder, e *folder.Engine, has
 	for _, p := range info.Transactions {
 		st.Transactions = append(st.Transactions, path.Clean(string(p)))
 	}
+	for _, w := range info.Waiting {
+		if w.Reason.Is(reason.DatabaseOpen) {
+			st.AwaitingClose = append(st.AwaitingClose, string(w.Path))
+		}
+	}
 	if h := info.Held; h != nil {
 		st.Held = []control.Held{{Cause: folder.HeldReason(*h).InFolder(rec.Name), Deletes: h.Deletes, Since: h.Since}}
 	}

@@ -24,10 +24,7 @@ func BirthTime(f FS, p id.Path) int64 {
 // Control calls fn with the operating system's descriptor of h, which fn must not keep. It returns
 // ErrNotSupported if there is none.
 func Control(h Handle, fn func(fd uintptr) error) error {
-	if adapted, ok := h.(adaptedHandle); ok {
-		h = adapted.Handle
-	}
-	if file, ok := h.(interface{ Fd() uintptr }); ok {
+	if file, ok := unadapted(h).(interface{ Fd() uintptr }); ok {
 		return fn(file.Fd())
 	}
 	return ErrNotSupported

@@ -24,6 +24,7 @@ const (
 const (
 	DatabaseBusy    Code = "database_busy"
 	DatabaseOpen    Code = "database_open"
+	AwaitingClose   Code = "awaiting_close"   // Path
 	DatabaseDamaged Code = "database_damaged" // Path, Detail
 	DatabaseSidecar Code = "database_sidecar" // Path
 )
