@@ -52,9 +52,14 @@ const maxDamaged = 20
 func (w *Workspace) damageNote() string { return "damaged-databases/" + w.ID.String() }
 
 func (w *Workspace) loadDamage() map[id.Path]damage {
-	all := map[id.Path]damage{}
-	if note, _ := w.Local.Note(w.damageNote()); len(note) > 0 {
-		_ = json.Unmarshal(note, &all) // These are only warnings.
+	note, _ := w.Local.Note(w.damageNote()) // These are only warnings.
+	return decodeDamage(note)
+}
+
+// decodeDamage returns an empty map if a note is missing or invalid.
+func decodeDamage(note []byte) (all map[id.Path]damage) {
+	if json.Unmarshal(note, &all) != nil || all == nil {
+		return map[id.Path]damage{}
 	}
 	return all
 }
