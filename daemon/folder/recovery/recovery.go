@@ -92,6 +92,7 @@ func (g *Guard) Run(ctx context.Context, do workspace.Do) error {
 			if err := g.flush(ctx, epoch, dirty, false); err != nil {
 				return err
 			}
+			g.ws.Log.Debug("flushed indexed files to disk", "epoch", epoch)
 			last = time.Now()
 		} else if dirtied.IsZero() {
 			last = time.Now()
