@@ -175,6 +175,11 @@ func (m *machine) start() {
 	m.mu.Lock()
 	m.p, m.started = p, time.Now()
 	m.mu.Unlock()
+	for _, u := range w.users {
+		if u.m == m {
+			u.unseenMoves = nil
+		}
+	}
 	w.wakeAll()
 }
 

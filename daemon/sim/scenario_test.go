@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"syscall"
 	"time"
 
@@ -181,7 +182,8 @@ func (s *scenario) writeTogether(u *user) {
 		s.n++
 		p, text := s.path(), fmt.Sprintf("%d by %s, together", s.n, u.m.name)
 		s.usedPaths = append(s.usedPaths, p)
-		if u.write(p, text) == nil && u.writes[p].text == text {
+		// The contents of a moved directory are scanned after its move is queued.
+		if u.write(p, text) == nil && u.writes[p].text == text && !slices.ContainsFunc(u.unseenMoves, p.Below) {
 			g[p] = text
 		}
 	}

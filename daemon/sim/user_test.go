@@ -31,6 +31,8 @@ type user struct {
 	required map[string]string    // contents that must be in history, with the reason
 	// groups lists the sets of files that must be committed atomically.
 	groups []group
+	// unseenMoves holds the targets of the renames that were made since the node stopped.
+	unseenMoves []id.Path
 }
 
 // group maps the paths of files written together to their contents.
@@ -256,6 +258,9 @@ func (u *user) rename(p, q id.Path) error {
 	}
 	u.retireWrites(p)
 	err := f.Rename(p, q, vfs.Replace)
+	if err == nil && u.m.running() == nil {
+		u.unseenMoves = append(u.unseenMoves, q)
+	}
 	if err == nil {
 		for at, text := range had {
 			u.recordWrite(at, text)
