@@ -214,7 +214,7 @@ func (m *matrix) recoverWhileOpen(r race, at visit, closeAt string) []visit {
 		}
 	})
 	if m := r.change.move; m != nil {
-		_ = fx.x.Move([]Move{{m.From, m.To, fx.stat(m.From)}}, nil)
+		_ = fx.x.Move([]Move{{From: m.From, To: m.To, Expect: fx.stat(m.From)}}, nil)
 	} else if s, err := fx.x.Stage(context.Background(), items); err == nil {
 		_, _ = fx.x.Commit(s, nil, nil)
 	}

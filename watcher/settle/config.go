@@ -58,7 +58,7 @@ const (
 	forceFactor = 10
 	// A database needs no pause, and settles after OverdueAfter divided by databaseDivisor.
 	databaseDivisor = 3
-	// Closing a file generates no event, so busy files are polled. The interval is their idle
+	// Closing a file may generate no event, so busy files are polled. The interval is their idle
 	// time divided by pollDivisor, clamped to [pollMin, pollMax].
 	pollDivisor = 8
 	pollMin     = 3 * time.Millisecond
