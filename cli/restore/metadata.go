@@ -34,6 +34,7 @@ func (w *restorer) adaptTemp(x *staged) error {
 func (w *restorer) applyShared(n vfs.Inode, x *staged) error {
 	want := attrs.Values{User: x.state.User, Group: x.state.Group, Xattrs: string(x.state.Xattrs)}
 	if w.opts.Privileged {
+		_ = want.Content.UnmarshalText([]byte(x.state.Content)) // Only files have content.
 		_, err := w.syncer.Apply(n, want.Scope(), attrs.Values{}, want)
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/fields"
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
@@ -28,12 +29,17 @@ const (
 	Xattrs = UserXattrs | PrivilegedXattrs
 )
 
+// capability grants privileges to a program. Its shared value ends with the hash of the content that it
+// was set on, and it is applied to no other. Otherwise anyone who can edit the file on any node would
+// gain those privileges.
+const capability = "security.capability"
+
 // scopeOf returns the class of an extended attribute, or 0 if it has a meaning only on its machine.
 func scopeOf(name string) Scope {
 	switch namespace, rest, _ := strings.Cut(name, "."); {
 	case namespace == "user" && !slices.Contains([]string{"com.apple.decmpfs", "com.apple.macl", "com.apple.provenance", "com.apple.lastuseddate#PS"}, rest):
 		return UserXattrs
-	case namespace == "trusted", name == "security.capability", name == "security.NTACL":
+	case namespace == "trusted", name == capability, name == "security.NTACL":
 		return PrivilegedXattrs
 	}
 	return 0
@@ -45,6 +51,8 @@ type Values struct {
 	User, Group string
 	// Xattrs has the names and values in byte order of the names, each with a uvarint length.
 	Xattrs string
+	// Content is the hash of the file that has the attributes.
+	Content id.Digest
 }
 
 func encodeXattrs(all map[string]string) string {
@@ -123,6 +131,9 @@ func (s *Syncer) Read(n vfs.Inode, scope Scope, v Values) (Values, error) {
 	}
 	merged := decodeXattrs(v.Without(scope).Xattrs)
 	for name, value := range all {
+		if name == capability {
+			value += string(v.Content[:])
+		}
 		if scopeOf(name)&scope != 0 {
 			merged[name] = value
 		}
@@ -148,6 +159,11 @@ func (s *Syncer) Apply(n vfs.Inode, scope Scope, old, want Values) (failed Scope
 	}
 	known, wanted := decodeXattrs(old.Xattrs), decodeXattrs(want.Xattrs)
 	maps.Copy(known, wanted)
+	if value, ok := strings.CutSuffix(wanted[capability], string(want.Content[:])); ok {
+		wanted[capability] = value
+	} else {
+		delete(wanted, capability)
+	}
 	for _, name := range differing(have, wanted) {
 		if _, ok := known[name]; ok && scopeOf(name)&scope != 0 {
 			if setErr := setXattr(n, name, wanted); setErr != nil {

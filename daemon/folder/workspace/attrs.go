@@ -13,7 +13,7 @@ import (
 
 // ValuesOf returns the optional attributes of e.
 func ValuesOf(e entry.Entry) attrs.Values {
-	return attrs.Values{User: e.User, Group: e.Group, Xattrs: e.Xattrs}
+	return attrs.Values{User: e.User, Group: e.Group, Xattrs: e.Xattrs, Content: e.Hash}
 }
 
 // WithValues returns a with other optional attributes.
