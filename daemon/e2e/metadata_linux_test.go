@@ -227,6 +227,34 @@ func TestMetadataOwnersNeedOptIn(t *testing.T) {
 	p.check(p.a, "cd ../out; "+owners, original)
 }
 
+func TestMetadataCapabilityNeedsItsContent(t *testing.T) {
+	requireRoot(t)
+	p := newMetadataPair(t)
+	const name = "security.capability"
+	setuid := "\x01\x00\x00\x02\x80" + strings.Repeat("\x00", 15) // cap_setuid=ep
+	lockstep(t, p.ctx, p.a, 0, "folder", "set", folderName, "xattrs=true", "privileged=true")
+	p.output(p.a, "echo trusted >f")
+	p.setXattr(p.a, "f", name, setuid)
+	rev := p.change(p.a, ":")
+	p.change(p.b, "echo hostile >f")
+	p.checkXattr(p.a, "f", name, "")
+	lockstep(t, p.ctx, p.a, 0, "restore", fmt.Sprintf("%s@%d", folderName, rev), "--privileged", "--to", treePath(p.a, "../out"))
+	p.checkXattr(p.a, "../out/f", name, setuid)
+}
+
+func TestMetadataOfConflictCopyFollowsOriginal(t *testing.T) {
+	requireRoot(t)
+	p := newMetadataPair(t)
+	p.change(p.b, "echo 1 >f.txt; chown 61001:61003 f.txt")
+	must(t, p.b.Stop(p.ctx))
+	p.output(p.b, "echo b >f.txt")
+	p.output(p.a, "echo a >f.txt")
+	lockstep(t, p.ctx, p.a, 0, "wait")
+	must(t, p.b.Start(p.ctx))
+	p.change(p.b, ":")
+	p.check(p.b, "stat -c %u:%g f*", "61001:61003 61001:61003")
+}
+
 func TestMetadataInTransactions(t *testing.T) {
 	p := newMetadataPair(t)
 	const times = "stat -c %n@%y p/q p/q/d"

@@ -37,6 +37,8 @@ type Item struct {
 	WasVersion Version
 	// Replace installs a new inode even if only attributes change.
 	Replace bool
+	// CopyOf, if set, names a file whose local metadata a new file gets, provided that it exists.
+	CopyOf id.Path
 	// Adjust, if set, applies further attributes to the inode, before its mode is set.
 	Adjust func(vfs.Inode)
 	// InUse, if set, is called just before the file is displaced. If it returns true, the item is Busy.

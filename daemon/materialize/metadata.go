@@ -38,12 +38,18 @@ func (s *Staged) findDefaults(fsys vfs.FS) {
 // may narrow the item's mode, which the caller must set afterwards.
 func (s *Staged) stageMetadata(fsys vfs.FS, i int) error {
 	it, st := &s.plan.items[i], &s.entries[i]
-	if st.inherited && it.Adjust == nil && it.Want.Kind != meta.Symlink {
+	model, modelStat, preserve := it.Path, it.Expect, it.replacesSameKind()
+	if !preserve && it.CopyOf != "" && it.Want.Kind == meta.File {
+		model = it.CopyOf
+		modelStat, _ = fsys.Lstat(model)
+		preserve = modelStat.Kind == vfs.File
+	}
+	if !preserve && st.inherited && it.Adjust == nil && it.Want.Kind != meta.Symlink {
 		return nil
 	}
 	return attrs.With(fsys, st.path, func(n vfs.Inode) (err error) {
-		if it.replacesSameKind() {
-			err = attrs.WithSame(fsys, it.Path, it.Expect, func(old vfs.Inode) (err error) {
+		if preserve {
+			err = attrs.WithSame(fsys, model, modelStat, func(old vfs.Inode) (err error) {
 				it.Want.Mode, err = attrs.Preserve(old, n, it.Want.Mode)
 				return err
 			})

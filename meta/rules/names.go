@@ -52,7 +52,12 @@ const maxExtension = 32
 var conflictMarker = regexp.MustCompile(` \(conflict [a-z0-9][a-z0-9._-]* r[0-9]+\)( [0-9]+)?`)
 
 // OriginalName returns a name or path without its conflict markers.
-func OriginalName(name string) string { return conflictMarker.ReplaceAllString(name, "") }
+func OriginalName(name string) string {
+	if !strings.Contains(name, " (conflict ") { // Every received name passes through here.
+		return name
+	}
+	return conflictMarker.ReplaceAllString(name, "")
+}
 
 // conflictName returns "STEM (conflict NODE rREVISION) NUMBER.EXT", without the number if it is 1.
 // It replaces an earlier marker, and truncates the stem if the name would be too long.

@@ -21,6 +21,7 @@ import (
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/rules"
 )
 
 // A Job is a list of prepared operations. It must end with Commit or Discard.
@@ -261,6 +262,9 @@ func (j *Job) download(ctx context.Context) (err error) {
 			Path: t.Path, Expect: old.Stat, Tag: t, Replace: t.replace, Adjust: t.adjuster(), InUse: t.previous().inUse(),
 			Want: t.want(), Version: materialize.Version{ID: t.New.ID, Version: t.New.Version},
 			Was: meta.Flatten(old.Entry), WasVersion: materialize.Version{ID: old.ID, Version: old.Version},
+		}
+		if name := rules.OriginalName(t.New.Name); name != t.New.Name && id.Path(name).Check() == nil {
+			items[i].CopyOf = t.Path.Dir().Join(name)
 		}
 	}
 	j.staged, err = j.p.exec.Stage(ctx, items)
