@@ -19,7 +19,8 @@ func newWaitCommand(a *app) *cobra.Command {
 		Use:   "wait [FOLDER]",
 		Short: "Wait until local changes are committed and folders are in sync",
 		Long: `Wait until the changes made so far in FOLDER, or in all folders, are committed
-and this node is up to date. Files that are open for writing are not waited for.
+and this node is up to date. Files that are open for writing are not waited for,
+except SQLite databases that are between transactions or in WAL mode.
 
 The exit code is 4 after a timeout. It is 1 if waiting cannot help, for example
 because the folder is paused or a path is blocked. With --all, this includes

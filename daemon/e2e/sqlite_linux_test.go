@@ -139,6 +139,19 @@ func TestSQLiteLog(t *testing.T) {
 	}
 }
 
+func TestSQLiteWaitIncludesOpenDatabases(t *testing.T) {
+	ctx, _, a, b := startSQLiteCluster(t)
+	for _, mode := range []string{"wal", "delete"} {
+		conn := sqlitetest.Open(t, treePath(a, mode), "pragma journal_mode="+mode, sqlitetest.Schema)
+		waitTransfers(t, ctx, b, mode, 0)
+		conn.Exec(sqlitetest.Transfer)
+		lockstep(t, ctx, a, 0, "wait", "--all")
+		if got := sqlitetest.Transfers(t, treePath(b, mode)); got != 1 {
+			t.Errorf("%s: the other node has %d transfers, want 1", mode, got)
+		}
+	}
+}
+
 func TestSQLiteConcurrentWriters(t *testing.T) {
 	ctx, c, a, b := startSQLiteCluster(t)
 	must(t, os.Mkdir(treePath(a, "d"), 0o755))

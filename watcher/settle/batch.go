@@ -141,15 +141,17 @@ func (m *Machine) Ready(now time.Time) bool {
 	return scheduled && !due.After(now)
 }
 
-// Expedite cancels all throttling and makes throttled and busy files due immediately.
+// Expedite cancels all throttling and makes throttled and busy files due immediately. Open
+// databases settle at their next check.
 func (m *Machine) Expedite(now time.Time) {
 	clear(m.throttles)
 	for _, e := range m.entries {
+		e.awaited = true
 		m.expedite(e, now)
 	}
 }
 
-// ExpeditePath is like Expedite for a single path.
+// ExpeditePath cancels the throttling of p, and makes it due if it is throttled or busy.
 func (m *Machine) ExpeditePath(p id.Path, now time.Time) {
 	delete(m.throttles, p)
 	if e := m.entries[p]; e != nil {

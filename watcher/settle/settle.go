@@ -88,6 +88,7 @@ type entry struct {
 	active  bool // keeps the batch open: counted in Machine.active
 	touched bool // touched while being checked
 	found   bool // found by a scan, with no event since
+	awaited bool // dirty when Expedite was called
 	tracked bool // as of the last check
 	busy    bool // open for writing at the last check, with no event since
 	// busyAt is when the file was last found open for writing.
@@ -337,7 +338,7 @@ func (m *Machine) Observe(p id.Path, obs Observation, now time.Time) {
 		e.event = now
 	}
 	switch {
-	case obs.Probe == Closed, obs.Blocked != "", obs.Database && e.Overdue, m.settlesWhileOpen(e, now):
+	case obs.Probe == Closed, obs.Blocked != "", obs.Database && (e.Overdue || e.awaited), m.settlesWhileOpen(e, now):
 		m.settle(e, now)
 	case obs.Probe == Busy:
 		m.observeBusy(e, obs.Tracked, now)
