@@ -124,6 +124,11 @@ func (r *reader) read(ctx context.Context, dirs vfs.DirCache, file *reading) err
 	if file.stat, err = h.Stat(); err != nil {
 		return err
 	}
+	source := io.ReaderAt(h)
+	if file.stat.Size >= slowBytes || len(file.round.files) < importBacklog {
+		source = r.progress.Begin(file.Path, file.stat.Size).Reader(h)
+		defer r.progress.End(file.Path)
+	}
 	// A small file at rest is recognized as it is read.
 	if (file.Open || file.stat.Size >= chunks.LocateBytes || !file.stat.Same(file.Stat)) && sqlite.IsDatabase(h) {
 		return r.readDatabase(ctx, h, file)
@@ -142,7 +147,7 @@ func (r *reader) read(ctx context.Context, dirs vfs.DirCache, file *reading) err
 		_ = h.Sync()
 	}
 	start := time.Now()
-	if err = r.store(ctx, h, file); errors.Is(err, errDatabase) {
+	if err = r.store(ctx, h, source, file); errors.Is(err, errDatabase) {
 		return r.readDatabase(ctx, h, file)
 	}
 	if file.stat.Size >= slowBytes {
@@ -161,13 +166,8 @@ func (r *reader) read(ctx context.Context, dirs vfs.DirCache, file *reading) err
 
 // store packs a small file. A large one is only indexed, and is packed after its commit, unless it
 // changes so often that the version would be gone by then.
-func (r *reader) store(ctx context.Context, h vfs.Handle, file *reading) error {
+func (r *reader) store(ctx context.Context, h vfs.Handle, source io.ReaderAt, file *reading) error {
 	size, mode := file.stat.Size, chunks.Pack
-	source := io.ReaderAt(h)
-	if size >= slowBytes || len(file.round.files) < importBacklog {
-		source = r.progress.Begin(file.Path, size).Reader(h)
-		defer r.progress.End(file.Path)
-	}
 	var flush errgroup.Group
 	switch {
 	case size < chunks.LocateBytes:
