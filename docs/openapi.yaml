@@ -816,6 +816,12 @@ components:
           format: int64
           minimum: 0
           type: integer
+        awaiting_close:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         blocked:
           items:
             $ref: "#/components/schemas/BlockedPath"

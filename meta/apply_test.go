@@ -273,7 +273,7 @@ func TestForgetIsADeletion(t *testing.T) {
 	if err != nil || !ok || c.Origin != OriginForget || c.Origin.String() != "forget" {
 		t.Errorf("Commit() = %+v, %v, %v; want OriginForget", c, ok, err)
 	}
-	if out := w.do(nodeA, CommitCmd{Folder: w.folder, Origin: OriginForget + 1}); out.Kind != Refused {
+	if out := w.do(nodeA, CommitCmd{Folder: w.folder, Origin: OriginTransaction + 1}); out.Kind != Refused {
 		t.Errorf("unknown origin: got %+v, want Refused", out)
 	}
 }

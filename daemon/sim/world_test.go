@@ -89,6 +89,7 @@ func (w *world) run(t *testing.T, n int, f func(*world)) {
 	defer w.reportPanic()
 	defer w.reportErrors()
 	w.bootstrap(n)
+	synctest.Wait() // A starting folder flushes its disk, which must not include the test's first writes.
 	f(w)
 	if testing.Verbose() && envUint(t, "LOCKSTEP_CASES", 1) == 1 {
 		t.Log(w.formatTrace())
