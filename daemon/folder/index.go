@@ -45,15 +45,15 @@ func (x watcherIndex) Lookup(p id.Path) (vfs.Stat, bool, error) {
 	return x.stat(p, r), true, nil
 }
 
-// stat returns a row's stat, or one that no file has if p has become a sidecar or its own have changed.
+// stat returns a row's stat. It is invalidated if p has become a sidecar or its log has changed.
 func (x watcherIndex) stat(p id.Path, r reconcile.Record) vfs.Stat {
 	if r.Stat.Kind != vfs.File || !r.HasOverlay() && !x.ws.Databases.Has(p) && !sqlite.HasSidecarName(p) {
 		return r.Stat
 	}
 	if f, err := x.ws.Open(); err == nil { // The watcher reports a missing root.
 		defer f.Close()
-		if reconcile.Overlay(sqlite.StampOf(f, p)) != r.Overlay || sqlite.Owner(f, p) != "" {
-			r.Stat.CTime++
+		if workspace.LogChanged(f, p, r.Overlay) || sqlite.Owner(f, p) != "" {
+			r.Stat.Invalidate()
 		}
 	}
 	return r.Stat

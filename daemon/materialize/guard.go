@@ -161,7 +161,7 @@ func (c *commit) updateAttrs(s *step) error {
 	}
 	c.markDone(s.item, st)
 	if !g.leased() {
-		c.res[s.item].Stat.CTime = 0
+		c.res[s.item].Stat.Invalidate()
 		c.res[s.item].Dirty = true
 	}
 	return nil

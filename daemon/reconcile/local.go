@@ -185,7 +185,7 @@ func (p *localPlanner) read(at *site, l entry.Location, st vfs.Stat) {
 	if r.Location != l {
 		r.Kind, r.Location, r.RealName, r.Fsynced = KindOf(st), l, "", false
 		if p.Capabilities.NoInodes {
-			r.Stat.CTime = 0 // The move is only a guess, so the content must be read.
+			r.Stat.Invalidate() // The move is only a guess, so the content must be read.
 		}
 	}
 	if st.Kind != vfs.Dir {

@@ -66,7 +66,7 @@ func (c Capabilities) Normalize(st Stat) Stat {
 		st.Ino = 0
 	}
 	if c.NoCTime {
-		st.CTime = cmp.Or(st.MTime.UnixNano(), 1) // Callers record 0 to have a file read again.
+		st.CTime = cmp.Or(st.MTime.UnixNano(), 1) // Stat.Invalidate uses 0.
 	}
 	return st
 }

@@ -82,6 +82,10 @@ func (s Stat) Same(t Stat) bool {
 	return s.Size == t.Size && s.MTime == t.MTime && s.CTime == t.CTime
 }
 
+// Invalidate makes a recorded stat differ from that of its file, so that the file is read again. It
+// clears the ctime, which is never 0 after [Capabilities.Normalize].
+func (s *Stat) Invalidate() { s.CTime = 0 }
+
 // MayHaveMoved reports whether a directory may have been renamed away and back between the
 // stats s and t. That is the case if its ctime changed and is later than the last change to its
 // entries.

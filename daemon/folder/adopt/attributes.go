@@ -38,7 +38,7 @@ func Attributes(ctx context.Context, ws *workspace.Workspace, sends, receives bo
 			r.Attributes = workspace.WithValues(r.Attributes, have.Without(r.Unapplied))
 		}
 		if sends && ws.ObserveAttrs(f, p, r, false) != r.Attributes {
-			r.Stat.CTime = 0
+			r.Stat.Invalidate()
 		}
 		if err := cmp.Or(ctx.Err(), remote.Err()); err != nil || r == old {
 			return err

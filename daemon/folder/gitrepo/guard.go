@@ -119,7 +119,8 @@ func (g *Guard) Changed(p id.Path, queued bool) {
 	dir, _ := Classify(p)
 	g.active = g.active || dir != ""
 	if r := g.note.Behind[dir]; r != nil {
-		if r.checked = false; queued {
+		r.checked = false
+		if queued {
 			r.edits++
 		}
 	}
@@ -139,14 +140,16 @@ func (g *Guard) Update(remote *history.Tree, head id.Revision, behind iter.Seq[i
 	n, ws := &g.note, g.opts.Workspace
 	pending := map[id.Path]bool{}
 	for dir := range behind {
-		if pending[dir] = true; n.Behind[dir] == nil {
+		pending[dir] = true
+		if n.Behind[dir] == nil {
 			n.Behind[dir] = &repository{ID: lookup(remote, dir), Base: n.Revision, checked: !g.active}
 		}
 	}
 	n.Revision, g.active = head, g.active && !isIdle()
 	due := false
 	for dir, r := range n.Behind {
-		if r.reserved = reserved.Overlaps(dir); r.reserved {
+		r.reserved = reserved.Overlaps(dir)
+		if r.reserved {
 			r.checked = false
 			r.edits++
 		}

@@ -70,7 +70,8 @@ func loadSides(ws *workspace.Workspace, r repository) (_ *sides, err error) {
 			continue
 		}
 		diverged := s.ours.revision+s.theirs.revision > 0
-		if entries[x.ID] = true; author != ws.Self {
+		entries[x.ID] = true
+		if author != ws.Self {
 			if !diverged {
 				base = p.Revision - 1
 			}
@@ -85,7 +86,8 @@ func loadSides(ws *workspace.Workspace, r repository) (_ *sides, err error) {
 
 	var walk func(entry.ID)
 	walk = func(e entry.ID) {
-		if entries[e] = true; t.Head(e).Kind == entry.Dir {
+		entries[e] = true
+		if t.Head(e).Kind == entry.Dir {
 			for child := range t.Children(e) {
 				walk(child)
 			}
@@ -110,7 +112,8 @@ func loadSides(ws *workspace.Workspace, r repository) (_ *sides, err error) {
 	}
 	return s, ws.Local.Below(ws.ID, onDisk, func(p id.Path, row local.Row) error {
 		p = p.Rebase(onDisk, root)
-		if s.ours.tree[p] = (entry.Version{Entry: row.Entry}); foreign[row.Version] {
+		s.ours.tree[p] = entry.Version{Entry: row.Entry}
+		if foreign[row.Version] {
 			s.base[p] = s.ours.tree[p] // It was installed before the repository was held.
 		}
 		return nil

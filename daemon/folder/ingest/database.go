@@ -82,18 +82,13 @@ func (in *Ingester) isSidecar(p id.Path) bool {
 	return sqlite.Owner(f, p) != ""
 }
 
-// logChanged reports whether p is a database whose log is not as its row describes it.
-func logChanged(f vfs.FS, p id.Path, row reconcile.Record) bool {
-	return row.Stat.Kind == vfs.File && sqlite.IsValidSize(row.Stat.Size) && reconcile.Overlay(sqlite.StampOf(f, p)) != row.Overlay
-}
-
 // databaseWait corrects the planner's verdict on a database, whose stat does not show every change.
 func (d *disk) databaseWait(r *reading, wait reconcile.Reason) reconcile.Reason {
 	switch {
 	case wait != 0 || r == nil || !r.database || d.Stat(r.Path).Kind != vfs.File:
 	case r.err != nil:
 		return reconcile.Unread
-	case reconcile.Overlay(sqlite.StampOf(d.fs, r.Path)) != r.overlay:
+	case workspace.LogChanged(d.fs, r.Path, r.overlay):
 		d.superseded[r.Path] = true
 	}
 	return wait

@@ -39,7 +39,7 @@ func (in *Ingester) noteReserved(d watcher.Dirty) {
 	}
 	if row := in.ws.Local.Tree(in.ws.ID).Lookup(d.Path); row.Stat.Same(d.Stat) {
 		u, b := reconcile.Update{Path: d.Path, Old: row, New: row}, in.ws.Local.NewBatch()
-		u.New.Stat.CTime = 0
+		u.New.Stat.Invalidate()
 		b.Update(in.ws.ID, u)
 		_ = b.Commit(false) // The next write reports a failed store.
 	}
@@ -101,7 +101,8 @@ func (w *walk) visit(p id.Path) {
 		}
 		w.paths = append(w.paths, p)
 		w.directory(p, slices.Compact(sources)...)
-	case !row.Exists() || !row.Stat.Same(st) || logChanged(w.fs, p, row):
+	case !row.Exists() || !row.Stat.Same(st),
+		st.Kind == vfs.File && sqlite.IsValidSize(st.Size) && workspace.LogChanged(w.fs, p, row.Overlay):
 		w.paths = append(w.paths, p)
 	}
 }

@@ -208,7 +208,7 @@ func (c *Checker) quarantine(f local.CorruptFile) (id.Path, error) {
 		lease.Release()
 	}
 	unchanged := !errors.Is(err, vfs.ErrBusy) && row.Hash == f.Want && workspace.HasStat(h, row.Stat) &&
-		sqlite.StampOf(root, path) == sqlite.Stamp(row.Overlay)
+		!workspace.LogChanged(root, path, row.Overlay)
 	if err := h.Close(); err != nil || !unchanged {
 		return "", cmp.Or(err, errChanged)
 	}

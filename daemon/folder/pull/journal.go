@@ -158,7 +158,7 @@ func (t *task) recover(st vfs.Stat) bool {
 		if t.New.Kind == entry.Dir {
 			t.New.Stat.Mode = t.New.Mode // It was staged with write permission.
 		} else {
-			t.New.Stat.CTime = 0
+			t.New.Stat.Invalidate()
 		}
 		// Without inode numbers, the old file can look like the new one.
 		mayBeOld := st.Ino == 0 && t.displaced == "" && sameInode(st, t.Old.Stat)

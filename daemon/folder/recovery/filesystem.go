@@ -45,7 +45,7 @@ func convertRows(ctx context.Context, ws *workspace.Workspace, before, now vfs.C
 	err = ws.Local.Below(ws.ID, "", func(p id.Path, old local.Row) error {
 		r := old
 		if r.Stat = now.Normalize(r.Stat); old.Stat.CTime == 0 || ws.IsRacy(r.Stat) {
-			r.Stat.CTime = 0
+			r.Stat.Invalidate()
 		}
 		if v := head.Head(r.ID); v.IsLive() && v.Content == r.Content {
 			r.Attributes = r.With(reconcile.Unstorable(now), v.Attributes)

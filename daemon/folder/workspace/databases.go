@@ -6,11 +6,17 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
+
+// LogChanged reports whether the WAL or journal of the database p differs from the recorded one.
+func LogChanged(f vfs.FS, p id.Path, recorded reconcile.Overlay) bool {
+	return reconcile.Overlay(sqlite.StampOf(f, p)) != recorded
+}
 
 // searchRows limits the search for databases that have shown no activity, which reads every row.
 const searchRows = 2000
