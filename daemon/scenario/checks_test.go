@@ -258,7 +258,11 @@ func (n *node) check(ctx context.Context, name string, args []string) {
 	case "why":
 		x, _, _, err := n.engine.Why(id.Path(args[0]))
 		must(err)
-		equalValue("step", x.Step, args[1:])
+		equalValue("step", x.Step, args[1:2])
+		if len(args) > 2 {
+			require(x.Reason != nil, "there is no reason")
+			equalValue("reason", x.Reason.Code, args[2:])
+		}
 	case "ignored":
 		var got []string
 		must(n.engine.Ignored(ctx, func(p folder.IgnoredPath) error {

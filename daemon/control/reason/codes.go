@@ -166,6 +166,7 @@ const (
 const (
 	InTransaction           Code = "in_transaction"
 	AwaitingCommit          Code = "awaiting_commit"
+	GitCheckFailed          Code = "git_check_failed" // Cause, Path: the Git directory
 	AwaitingPull            Code = "awaiting_pull"
 	ChangedDuringPull       Code = "changed_during_pull"
 	DirectoryNotEmpty       Code = "directory_not_empty"

@@ -279,6 +279,7 @@ var messages = map[reason.Code]message{
 
 	reason.InTransaction:           {text: "it is part of an open transaction"},
 	reason.AwaitingCommit:          {text: "a local change is waiting to be committed"},
+	reason.GitCheckFailed:          {text: "concurrent changes to the Git repository {path} cannot be merged yet: {cause}"},
 	reason.AwaitingPull:            {text: "it is about to be updated"},
 	reason.ChangedDuringPull:       {text: "it was changed locally during the update"},
 	reason.DirectoryNotEmpty:       {text: "the directory is not empty"},

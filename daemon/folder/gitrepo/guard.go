@@ -14,6 +14,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/fetch"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/local"
@@ -47,6 +49,8 @@ type Guard struct {
 	note note
 	// active is true if some repository may have changed locally since the folder was last idle.
 	active bool
+	// failures says why the last check of a repository failed.
+	failures map[id.Path]*reason.Reason
 }
 
 // note is the stored state of a Guard.
@@ -106,7 +110,9 @@ func WithSavedRefs(db *local.DB, f id.Folder) (dirs []id.Path, err error) {
 }
 
 // NewGuard returns a Guard. Call Load before using it.
-func NewGuard(o Options) *Guard { return &Guard{opts: o, wake: make(chan struct{}, 1), active: true} }
+func NewGuard(o Options) *Guard {
+	return &Guard{opts: o, wake: make(chan struct{}, 1), active: true, failures: map[id.Path]*reason.Reason{}}
+}
 
 // Load reads the state of the last run.
 func (g *Guard) Load() (err error) {
@@ -134,9 +140,9 @@ func (g *Guard) Arrived(p id.Path) {
 }
 
 // Update takes the repositories that differ from remote, whose revision is head, and returns those
-// that must be held. reserved has the subtrees of open transactions.
+// that must be held, each with the failure of its last check or nil. reserved has the subtrees of open transactions.
 // isIdle reports whether the folder is scanned and all its changes are committed.
-func (g *Guard) Update(remote *history.Tree, head id.Revision, behind iter.Seq[id.Path], reserved reconcile.Subtrees, isIdle func() bool) (held []id.Path, err error) {
+func (g *Guard) Update(remote *history.Tree, head id.Revision, behind iter.Seq[id.Path], reserved reconcile.Subtrees, isIdle func() bool) (map[id.Path]*reason.Reason, error) {
 	n, ws := &g.note, g.opts.Workspace
 	pending := map[id.Path]bool{}
 	for dir := range behind {
@@ -146,7 +152,7 @@ func (g *Guard) Update(remote *history.Tree, head id.Revision, behind iter.Seq[i
 		}
 	}
 	n.Revision, g.active = head, g.active && !isIdle()
-	due := false
+	held, due := map[id.Path]*reason.Reason{}, false
 	for dir, r := range n.Behind {
 		r.reserved = reserved.Overlaps(dir)
 		if r.reserved {
@@ -154,7 +160,7 @@ func (g *Guard) Update(remote *history.Tree, head id.Revision, behind iter.Seq[i
 			r.edits++
 		}
 		if !r.checked && !g.opts.OneWay {
-			held, due = append(held, dir), due || !r.reserved
+			held[dir], due = g.failures[dir], due || !r.reserved
 		} else if !pending[dir] {
 			delete(n.Behind, dir)
 			n.stored = false
@@ -230,11 +236,32 @@ func (g *Guard) checkHeld(ctx context.Context, flushed map[id.Path]repository) e
 	}
 	clear(flushed)
 	for dir, r := range held {
-		if failed := g.check(ctx, dir, r); failed != nil {
+		failed := g.check(ctx, dir, r)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		err = errors.Join(err, g.opts.Do(ctx, func() error { g.recordCheck(dir, failed); return nil }))
+		if failed != nil {
 			flushed[dir], err = r, errors.Join(err, fmt.Errorf("check %q: %w", dir, failed))
 		}
 	}
 	return err
+}
+
+// recordCheck keeps the result of a check for the status. It warns of the first failure in a series.
+func (g *Guard) recordCheck(dir id.Path, err error) {
+	if err == nil {
+		delete(g.failures, dir)
+		return
+	}
+	if g.failures[dir] == nil {
+		g.opts.Workspace.Log.Warn("a Git repository is not updated until its concurrent changes can be merged", "path", string(dir), "error", err)
+	}
+	cause := workspace.IOReason(reason.Other, err)
+	if errors.Is(err, chunks.ErrMissing) {
+		cause = reason.New(reason.ContentUnavailable)
+	}
+	g.failures[dir] = &reason.Reason{Code: reason.GitCheckFailed, Path: string(dir), Cause: cause}
 }
 
 // check repairs and releases a repository, unless it has had local changes since r was copied.
@@ -251,8 +278,12 @@ func (g *Guard) check(ctx context.Context, dir id.Path, r repository) error {
 			return err
 		}
 		for cmd.Changes = range slices.Chunk(cmd.Changes, meta.MaxChanges) {
-			if _, err := g.opts.Submit(ctx, cmd); err != nil {
+			outcome, err := g.opts.Submit(ctx, cmd)
+			if err != nil {
 				return err
+			}
+			if outcome.Kind == meta.Refused {
+				return fmt.Errorf("the cluster refused the merge: %s", outcome.Reason)
 			}
 		}
 		ws.Log.Info("merged concurrent changes to a Git repository", "path", string(dir))

@@ -3,8 +3,8 @@ package schedule
 import (
 	"cmp"
 	"iter"
-	"slices"
 
+	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder/gitrepo"
 	"github.com/lockstep-sync/lockstep/daemon/folder/outbox"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
@@ -52,9 +52,11 @@ func (q *Queue) Repositories(yield func(id.Path) bool) {
 }
 
 // HoldRepositories lets only objects and directories into the given Git directories, and releases all others.
-func (q *Queue) HoldRepositories(dirs []id.Path) {
-	for _, dir := range q.heldRepositories {
-		for rank := uint8(1); rank <= 2 && !slices.Contains(dirs, dir); rank++ {
+// A reason that is not nil explains the entries that wait.
+func (q *Queue) HoldRepositories(dirs map[id.Path]*reason.Reason) {
+	for dir := range q.heldRepositories {
+		_, held := dirs[dir]
+		for rank := uint8(1); rank <= 2 && !held; rank++ {
 			for it := range q.stages[stage{dir, rank}] {
 				q.wake(it.id)
 			}
@@ -64,7 +66,8 @@ func (q *Queue) HoldRepositories(dirs []id.Path) {
 }
 
 func (q *Queue) awaitsRepair(it *item) bool {
-	return it.stage.rank > 0 && slices.Contains(q.heldRepositories, it.stage.scope)
+	_, held := q.heldRepositories[it.stage.scope]
+	return held && it.stage.rank > 0
 }
 
 // Recheck compares entries with the head at the next Update.

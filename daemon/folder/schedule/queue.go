@@ -99,7 +99,7 @@ type Queue struct {
 	stages     map[stage]map[*item]bool
 	retryAt    time.Time
 	// heldRepositories is the argument of HoldRepositories.
-	heldRepositories []id.Path
+	heldRepositories map[id.Path]*reason.Reason
 
 	// head is the newest revision whose entries have been added.
 	head       id.Revision

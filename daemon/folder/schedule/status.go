@@ -126,7 +126,7 @@ func (q *Queue) explain(it *item, obstacle Obstacle) Pending {
 	case root.wait.Reason == reconcile.SendOnly:
 		p.Class, p.Reason = Skipped, sendOnly
 	case root.wait.Reason == reconcile.Undecided:
-		p.Class, p.Reason = Undecided, awaitingCommit
+		p.Class, p.Reason = Undecided, cmp.Or(q.heldRepositories[root.stage.scope], awaitingCommit)
 	case root.wait.Reason == reconcile.Reserved:
 		p.Class, p.Reason = Undecided, inTransaction
 	case root.result.Reason != nil:
