@@ -9,7 +9,7 @@ import (
 // clearSidecars keeps SQLite from applying another database's log to a restored one.
 func (w *restorer) clearSidecars(x *staged) error {
 	if x.replace {
-		_, err := sqlite.Consolidate(w.fs, x.path)
+		_, err := sqlite.Consolidate(w.fs, x.path, newTemp())
 		return err
 	}
 	if !sqlite.IsValidSize(x.state.Size) {

@@ -380,3 +380,50 @@ func TestSQLiteTransactions(t *testing.T) {
 		t.Errorf("the versions have %v transfers, want one version for each transaction", got)
 	}
 }
+
+func TestSQLiteSimilarNames(t *testing.T) {
+	ctx, c, a, b := startSQLiteCluster(t)
+	sqlitetest.Run(t, treePath(a, "work"), sqlitetest.Schema)
+	waitSynced(t, ctx, c, a)
+	text, blank := strings.Repeat("notes\n", 20), string(make([]byte, 512))+"data"
+	files := map[string]string{"work-journal": text, "work-wal": text, "work-shm": text, "osd": blank, "osd-journal": blank}
+	for name, data := range files {
+		writeFile(t, a, name, []byte(data))
+	}
+	lockstep(t, ctx, a, 0, "wait", "--all")
+	edited := treePath(b, "edited") // SQLite itself would delete the files beside "work".
+	sqlitetest.Run(t, edited, sqlitetest.Schema, sqlitetest.Transfer)
+	must(t, os.Rename(edited, treePath(b, "work")))
+	lockstep(t, ctx, b, 0, "wait", "--all")
+	for name, want := range files {
+		for _, n := range c.Nodes {
+			if got, err := os.ReadFile(treePath(n, name)); string(got) != want {
+				t.Fatalf("%s on %s: %q, %v", name, n.Name, got, err)
+			}
+		}
+	}
+	must(t, os.Remove(treePath(b, "work-journal")))
+	writeFile(t, b, "work-wal", []byte("edited"))
+	waitSynced(t, ctx, c, b)
+}
+
+func TestSQLiteHardLinkedBackup(t *testing.T) {
+	ctx, c, a, b := startSQLiteCluster(t)
+	sqlitetest.Run(t, treePath(a, "x.db"), walMode, sqlitetest.Schema)
+	sqlitetest.Open(t, treePath(a, "x.db"), sqlitetest.Transfer).Kill()
+	backup := filepath.Join(filepath.Dir(a.Tree), "backup.db")
+	must(t, os.Link(treePath(a, "x.db"), backup))
+	waitTransfers(t, ctx, b, "x.db", 1)
+	if out := lockstep(t, ctx, a, 0, "status", "--ignored").Stdout; !strings.Contains(out, "x.db-wal") {
+		t.Errorf("the log is not listed as ignored:\n%s", out)
+	}
+	sqlitetest.Run(t, treePath(b, "x.db"), sqlitetest.Transfer)
+	waitTransfers(t, ctx, a, "x.db", 2)
+	waitSynced(t, ctx, c, b)
+	if got := sqlitetest.Transfers(t, backup); got != 0 {
+		t.Errorf("the backup has gained %d transfers", got)
+	}
+	if got := conflicts(t, ctx, a, "--all"); len(got) > 0 {
+		t.Errorf("conflicts: %+v", got)
+	}
+}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
@@ -22,7 +23,10 @@ type IgnoredPath struct {
 	Pattern  string
 }
 
-const builtInPrefix = "built-in:"
+const (
+	builtInPrefix = "built-in:"
+	sidecarRule   = builtInPrefix + "part of a SQLite database"
+)
 
 // Ignored calls emit for the topmost ignored paths. It finishes a directory before its subdirectories.
 func (e *Engine) Ignored(ctx context.Context, emit func(IgnoredPath) error) error {
@@ -55,7 +59,7 @@ func (e *Engine) ignoredBelow(ctx context.Context, f vfs.FS, dir id.Path, emit f
 		if err != nil || st.Kind == vfs.Absent || p == id.ReservedName {
 			continue
 		}
-		rule, ignored, err := e.ignoredBy(p, st.Kind)
+		rule, ignored, err := e.ignoredBy(f, p, st.Kind)
 		if ignored {
 			err = emit(rule)
 		} else if st.Kind == vfs.Dir {
@@ -94,10 +98,10 @@ func (e *Engine) ruleOf(p id.Path, kind vfs.Kind) *reason.Reason {
 	return &reason.Reason{Code: reason.IgnoreRule, Detail: fmt.Sprintf("%s:%d:%s", m.Dir.Join(ignore.Name), m.Rule.Line, m.Rule.Text)}
 }
 
-func (e *Engine) ignoredBy(p id.Path, kind vfs.Kind) (rule IgnoredPath, ignored bool, err error) {
+func (e *Engine) ignoredBy(f vfs.FS, p id.Path, kind vfs.Kind) (rule IgnoredPath, ignored bool, err error) {
 	m := e.watch.Rule(p, kind == vfs.Dir)
 	if !m.Ignored() {
-		return rule, false, nil
+		return IgnoredPath{Path: p, Kind: kind, Pattern: sidecarRule}, sqlite.Owner(f, p) != "", nil
 	}
 	if _, tracked, err := e.ws.Local.Get(e.ws.ID, p); err != nil || tracked {
 		return rule, false, err

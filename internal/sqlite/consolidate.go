@@ -3,6 +3,8 @@ package sqlite
 import (
 	"cmp"
 	"errors"
+	"fmt"
+	"io"
 	"io/fs"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -26,13 +28,20 @@ func Inspect(f vfs.FS, p id.Path) (isDatabase, inUse bool) {
 // Consolidate durably applies a database's WAL or hot journal to its main file and removes its
 // sidecars, as SQLite would on opening and closing it. The committed content stays the same, even
 // if it is interrupted. It returns ErrBusy if the database is in use, and leaves other files alone.
-func Consolidate(f vfs.FS, p id.Path) (isDatabase bool, err error) {
+//
+// Other hard links to the main file keep their bytes. That takes a copy, which is made at the unused path temp.
+func Consolidate(f vfs.FS, p, temp id.Path) (isDatabase bool, err error) {
 	isDatabase, inUse := Inspect(f, p)
 	if inUse {
 		return true, ErrBusy
 	}
 	if !isDatabase || len(Sidecars(f, p)) == 0 {
 		return isDatabase, nil
+	}
+	if st := stat(f, p); st.Nlink > 1 && StampOf(f, p) != (Stamp{}) {
+		if err := unshare(f, p, temp, st); err != nil {
+			return true, fmt.Errorf("separate the database from its other hard links: %w", err)
+		}
 	}
 	db, err := f.Reopen(p)
 	if errors.Is(err, fs.ErrPermission) && StampOf(f, p) == (Stamp{}) {
@@ -48,12 +57,77 @@ func Consolidate(f vfs.FS, p id.Path) (isDatabase bool, err error) {
 	if err := applySidecars(f, p, db); err != nil {
 		return true, err
 	}
-	for _, suffix := range suffixes { // Sidecars would have to open the main file, which is excluded.
-		if stat(f, p+suffix).Kind == vfs.File {
-			err = errors.Join(err, f.Unlink(p+suffix))
+	return true, removeSidecars(f, p)
+}
+
+// removeSidecars does not call Sidecars, because opening the main file would break the caller's lease on it.
+func removeSidecars(f vfs.FS, db id.Path) error {
+	for _, suffix := range suffixes {
+		c, err := classifyFile(f, db+suffix)
+		if err == nil && c != foreign && stat(f, db+suffix).Kind == vfs.File {
+			err = f.Unlink(db + suffix)
+		}
+		if err != nil {
+			return err
 		}
 	}
-	return true, cmp.Or(err, f.SyncDir(p.Dir()))
+	return f.SyncDir(db.Dir())
+}
+
+// unshare durably replaces a closed database, which has the stat st, with an identical copy.
+func unshare(f vfs.FS, p, temp id.Path, st vfs.Stat) error {
+	defer func() { _ = f.Unlink(temp) }() // It remains only after a failure.
+	if err := copyFile(f, p, temp, st); err != nil {
+		return err
+	}
+	if _, inUse := Inspect(f, p); inUse || !stat(f, p).Same(st) {
+		return ErrBusy
+	}
+	return cmp.Or(f.Rename(temp, p, vfs.Replace), f.SyncDir(p.Dir()))
+}
+
+func copyFile(f vfs.FS, from, to id.Path, st vfs.Stat) error {
+	src, err := f.Open(from)
+	if err != nil {
+		return err
+	}
+	defer src.Close()
+	dst, err := f.Create(to, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(dst, src)
+	return cmp.Or(err, copyOwnerAndXattrs(f, from, to, st), dst.Chmod(st.Mode), dst.SetMTime(st.MTime), dst.Sync(), dst.Close())
+}
+
+func copyOwnerAndXattrs(f vfs.FS, from, to id.Path, st vfs.Stat) error {
+	src, err := f.OpenInode(from)
+	if errors.Is(err, vfs.ErrNotSupported) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer src.Close()
+	dst, err := f.OpenInode(to)
+	if err != nil {
+		return err
+	}
+	defer dst.Close()
+	want, srcErr := src.Xattrs()
+	have, err := dst.Xattrs()
+	if now := stat(f, to); now.UID != st.UID || now.GID != st.GID {
+		err = cmp.Or(err, dst.Chown(int(st.UID), int(st.GID)))
+	}
+	for name, value := range want {
+		if old, ok := have[name]; !ok || old != value {
+			err = cmp.Or(err, dst.SetXattr(name, value))
+		}
+		delete(have, name)
+	}
+	for name := range have { // The copy may have inherited an ACL.
+		err = cmp.Or(err, dst.RemoveXattr(name))
+	}
+	return cmp.Or(srcErr, err)
 }
 
 func applySidecars(f vfs.FS, path id.Path, db vfs.Handle) error {

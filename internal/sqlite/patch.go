@@ -63,18 +63,26 @@ func hasJournalMagic(b []byte) bool {
 	return bytes.HasPrefix(b, []byte("\xd9\xd5\x05\xf9\x20\xa1\x63\xd7"))
 }
 
+const journalHeaderSize = 28
+
+// hasJournalSizes reports whether a journal's header has a valid sector size and page size.
+func hasJournalSizes(header []byte) bool {
+	return isBlockSize(field(header, 20), 32) && isBlockSize(field(header, 24), minPageSize)
+}
+
 // readJournal returns the patch that rolls back a journal's transaction.
 func readJournal(h vfs.Handle) (p patch, err error) {
-	header := make([]byte, 28)
+	header := make([]byte, journalHeaderSize)
 	var offset, sector int64
 	for {
 		if _, err := h.ReadAt(header, offset); err != nil || !hasJournalMagic(header) {
 			return p, unlessEOF(err)
 		}
 		if offset == 0 {
-			if sector = field(header, 20); !isBlockSize(sector, 32) || !isBlockSize(field(header, 24), minPageSize) {
+			if !hasJournalSizes(header) {
 				return p, nil
 			}
+			sector = field(header, 20)
 			p = patch{source: h, offsets: map[int64]int64{}, pageSize: field(header, 24), pages: field(header, 16)}
 		}
 		offset += sector

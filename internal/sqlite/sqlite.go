@@ -88,24 +88,72 @@ func HasSidecarName(p id.Path) bool {
 	return i > 0 && p[i-1] != '/' && slices.Contains(suffixes, p[i:])
 }
 
-// Owner returns the database that p is a sidecar of, or "". Either of the two may be missing. It does
-// I/O only if p has the name of a sidecar.
+// content says how much the start of a file resembles the sidecar that it is named like.
+type content uint8
+
+const (
+	foreign    content = iota // SQLite did not write it.
+	blank                     // It is missing or empty, or its header is all zeros.
+	signed                    // It has the header of that kind of sidecar.
+	unreadable                // It may be any of these.
+)
+
+// classify reads the start of r, which has the content of p.
+func classify(p id.Path, r io.Reader) (content, error) {
+	b := make([]byte, journalHeaderSize)
+	if _, err := io.ReadFull(r, b); unlessEOF(err) != nil {
+		return unreadable, err
+	}
+	zeros := len(b) - len(bytes.TrimLeft(b, "\x00"))
+	// A journal gets its magic number and its record count only when it is flushed.
+	unflushed := zeros >= 12 && hasJournalSizes(b)
+	switch name := string(p); {
+	case zeros == len(b):
+		return blank, nil
+	case strings.HasSuffix(name, walSuffix) && hasWALMagic(b),
+		strings.HasSuffix(name, shmSuffix) && binary.NativeEndian.Uint32(b) == formatVersion,
+		strings.HasSuffix(name, journalSuffix) && (hasJournalMagic(b) || unflushed):
+		return signed, nil
+	}
+	return foreign, nil
+}
+
+// classifyFile is like classify for a path on disk. The error explains the result unreadable.
+func classifyFile(f vfs.FS, p id.Path) (content, error) {
+	if st, _ := f.Lstat(p); st.Kind == vfs.Absent {
+		return blank, nil
+	} else if st.Kind != vfs.File {
+		return foreign, nil
+	}
+	h, err := f.Open(p)
+	if err != nil {
+		return unreadable, err
+	}
+	defer h.Close()
+	return classify(p, h)
+}
+
+// WouldBeSidecar reports whether a file with the content of r would be a sidecar at p, which must have
+// the name of one, if its database exists. It reads only a header, and returns the errors of r.
+func WouldBeSidecar(p id.Path, r io.Reader) (bool, error) {
+	c, err := classify(p, r)
+	return c != foreign, err
+}
+
+// Owner returns the database that p is a sidecar of, or "". One of the two must have SQLite's header,
+// and the other may be missing or blank. It does I/O only if p has the name of a sidecar.
 func Owner(f vfs.FS, p id.Path) id.Path {
 	if !HasSidecarName(p) {
 		return ""
 	}
-	if st, _ := f.Lstat(p); st.Kind != vfs.File && st.Kind != vfs.Absent {
+	own, _ := classifyFile(f, p)
+	if own == foreign {
 		return ""
 	}
 	db := p[:strings.LastIndexByte(string(p), '-')]
 	header := peek(f, db)
-	if HasHeader(header) {
-		return db
-	}
 	// A database has no header until its first commit. A sidecar can also outlive its database.
-	own := peek(f, p)
-	if isBlank(header) && isBlank(own) || (header == nil || isBlank(header)) && own != nil &&
-		(hasWALMagic(own) || hasJournalMagic(own) || binary.NativeEndian.Uint32(own) == formatVersion) {
+	if HasHeader(header) || own == signed && (header == nil || isBlank(header)) {
 		return db
 	}
 	return ""
@@ -132,7 +180,7 @@ type Stamp struct {
 // file is complete, or is not a database.
 func StampOf(f vfs.FS, p id.Path) Stamp {
 	st := stat(f, p+walSuffix)
-	if st.Size <= walHeaderSize {
+	if st.Size <= walHeaderSize || Owner(f, p+walSuffix) != p {
 		if !hasJournalMagic(peek(f, p+journalSuffix)) {
 			return Stamp{}
 		}

@@ -118,7 +118,7 @@ func TestOpenAndKilledWriters(t *testing.T) {
 			conn := x.open(modes)
 			conn.Exec("pragma synchronous=normal", sqlitetest.Transfer) // This gives a journal several segments.
 			x.expect("idle", want.idle)
-			if _, err := sqlite.Consolidate(x.fs, "x.db"); !errors.Is(err, sqlite.ErrBusy) {
+			if _, err := sqlite.Consolidate(x.fs, "x.db", "temp"); !errors.Is(err, sqlite.ErrBusy) {
 				t.Fatalf("Consolidate of an open database: %v", err)
 			}
 			conn.Exec(sqlitetest.Unfinished + " where id < 200")
@@ -127,9 +127,9 @@ func TestOpenAndKilledWriters(t *testing.T) {
 				return // SQLite cannot recover either.
 			}
 			x.expect("killed", 1)
-			_, err := sqlite.Consolidate(x.fs, "x.db")
+			_, err := sqlite.Consolidate(x.fs, "x.db", "temp")
 			for errors.Is(err, sqlite.ErrBusy) { // A process that another test is starting can briefly have it open.
-				_, err = sqlite.Consolidate(x.fs, "x.db")
+				_, err = sqlite.Consolidate(x.fs, "x.db", "temp")
 			}
 			x.must(err)
 			x.expectSameBytes()
@@ -244,11 +244,15 @@ func TestDamage(t *testing.T) {
 func TestOwner(t *testing.T) {
 	x := newFixture(t)
 	x.open("wal").Kill()
-	for name, text := range map[string]string{"travel": "notes", "travel-journal": "", "my-wal": "notes", "new": "", "new-journal": ""} {
+	sqlitetest.Open(t, filepath.Join(filepath.Dir(x.db), "new"), "begin; create table t(a)").Kill()
+	for name, text := range map[string]string{"travel": "notes", "travel-journal": "", "my-wal": "notes", "empty": "", "empty-journal": "", "x.db-journal": "notes"} {
 		x.must(os.WriteFile(filepath.Join(filepath.Dir(x.db), name), []byte(text), 0o600))
 	}
 	for range 2 { // with and without the main file
-		for p, want := range map[id.Path]id.Path{"x.db-wal": "x.db", "x.db-shm": "x.db", "new-journal": "new", "travel-journal": "", "my-wal": "", "-wal": ""} {
+		for p, want := range map[id.Path]id.Path{
+			"x.db-wal": "x.db", "x.db-shm": "x.db", "new-journal": "new",
+			"empty-journal": "", "x.db-journal": "", "travel-journal": "", "my-wal": "", "-wal": "",
+		} {
 			if got := sqlite.Owner(x.fs, p); got != want {
 				t.Errorf("Owner(%q) = %q, want %q", p, got, want)
 			}

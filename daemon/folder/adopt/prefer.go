@@ -49,7 +49,7 @@ func (a *Adopter) Archive(ctx context.Context, name string) (changes []entry.Cha
 	}
 	for _, it := range a.differing {
 		if it.row.Kind == entry.File && sqlite.IsValidSize(it.row.Stat.Size) {
-			if isDatabase, err := sqlite.Consolidate(a.fs, it.path); err != nil {
+			if isDatabase, err := workspace.Consolidate(a.fs, it.path); err != nil {
 				continue // The main file alone may be inconsistent.
 			} else if isDatabase {
 				it.row.Stat, _ = a.fs.Lstat(it.path) // After an error, the read fails.

@@ -2,9 +2,13 @@ package pull
 
 import (
 	"cmp"
+	"context"
 	"errors"
 
+	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
+	"github.com/lockstep-sync/lockstep/daemon/fetch"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
@@ -14,13 +18,13 @@ import (
 
 // prepareDatabases makes sure that the job never separates a database from its sidecars or from a
 // program that uses it, and never puts one beside another's sidecars.
-func (j *Job) prepareDatabases(f vfs.FS) {
+func (j *Job) prepareDatabases(ctx context.Context, f vfs.FS) {
 	scanned := j.p.opts.Scanned != nil && j.p.opts.Scanned()
 	for _, t := range j.tasks {
 		if !t.pending() || t.Kind != reconcile.Move && t.Kind != reconcile.Remove && !t.writes() {
 			continue
 		}
-		err := j.p.consolidate(f, t)
+		err := j.p.consolidate(ctx, f, t)
 		arrives := t.Kind == reconcile.Move || t.Old.Stat.Kind == vfs.Absent
 		if err == nil && arrives && sqlite.IsValidSize(t.New.Size) && (!scanned || j.p.ws.Databases.Has(t.Path)) {
 			err = j.p.setOrphansAside(f, t.Path)
@@ -28,6 +32,8 @@ func (j *Job) prepareDatabases(f vfs.FS) {
 		switch {
 		case errors.Is(err, sqlite.ErrBusy), errors.Is(err, vfs.ErrBusy):
 			t.fail(failure(Busy, reason.DatabaseOpen))
+		case errors.Is(err, chunks.ErrMissing):
+			t.fail(failure(Missing, reason.ContentUnavailable))
 		case err != nil:
 			t.fail(ioFailure(reason.WriteFailed, err))
 		case t.Kind != reconcile.Move && t.Old.HasOverlay():
@@ -37,16 +43,31 @@ func (j *Job) prepareDatabases(f vfs.FS) {
 }
 
 // consolidate turns a database that t takes away from its path into a single, closed file.
-func (p *Puller) consolidate(f vfs.FS, t *task) (err error) {
+func (p *Puller) consolidate(ctx context.Context, f vfs.FS, t *task) (err error) {
 	switch from := cmp.Or(t.From, t.Path); {
-	case sqlite.Owner(f, from) != "" && t.New.Kind != entry.Dir: // The nodes that have synced it withdraw it.
-		return sqlite.ErrBusy
+	case sqlite.Owner(f, from) != "" && t.New.Kind != entry.Dir:
+		return p.checkSidecarPath(ctx, f, t)
 	case t.Kind == reconcile.Move && t.Old.Kind == entry.Dir && len(p.ws.OpenDatabases(f, from)) > 0:
 		return sqlite.ErrBusy
 	case t.Old.Stat.Kind == vfs.File && (sqlite.IsValidSize(t.Old.Size) || p.ws.Databases.Has(from)):
-		t.database, err = sqlite.Consolidate(f, from)
+		t.database, err = workspace.Consolidate(f, from)
 	}
 	return err
+}
+
+// checkSidecarPath returns sqlite.ErrBusy unless t creates an ordinary file where a sidecar could be.
+// The head has a sidecar only if it synced before its database did. The wait ends when a node that has
+// both commits the sidecar's deletion.
+func (p *Puller) checkSidecarPath(ctx context.Context, f vfs.FS, t *task) error {
+	if st, err := f.Lstat(t.Path); err != nil || st.Kind != vfs.Absent || !t.writes() || t.New.Kind != entry.File {
+		return cmp.Or(err, sqlite.ErrBusy)
+	}
+	r := fetch.Reader(ctx, p.ws.Chunks, p.opts.Peers, p.ws.ID, nil, workspace.FileOf(t.New.Content))
+	defer r.Close()
+	if isSidecar, err := sqlite.WouldBeSidecar(t.Path, r); err != nil || isSidecar {
+		return cmp.Or(err, sqlite.ErrBusy)
+	}
+	return nil
 }
 
 // inUse returns the test that repeats consolidate's at the last moment, or nil if none is needed.

@@ -160,7 +160,7 @@ func (j *Job) prepare(ctx context.Context) error {
 	}
 	defer f.Close()
 	j.markReplacements(f)
-	j.prepareDatabases(f)
+	j.prepareDatabases(ctx, f)
 	j.checkDisk(f)
 	j.flushOld(f)
 	if err := j.packUntracked(ctx, f); err != nil {

@@ -1,6 +1,7 @@
 package workspace
 
 import (
+	"crypto/rand"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -16,6 +17,11 @@ import (
 // LogChanged reports whether the WAL or journal of the database p differs from the recorded one.
 func LogChanged(f vfs.FS, p id.Path, recorded reconcile.Overlay) bool {
 	return reconcile.Overlay(sqlite.StampOf(f, p)) != recorded
+}
+
+// Consolidate calls [sqlite.Consolidate] with a path in the folder's temporary directory.
+func Consolidate(f vfs.FS, p id.Path) (isDatabase bool, err error) {
+	return sqlite.Consolidate(f, p, id.Path(id.ReservedName+"/tmp/sqlite-"+rand.Text()))
 }
 
 // searchRows limits the search for databases that have shown no activity, which reads every row.
