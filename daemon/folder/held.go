@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
@@ -13,9 +14,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/folder/ingest"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/local"
-	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
-	"github.com/lockstep-sync/lockstep/internal/sqlite"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
@@ -111,6 +110,10 @@ func (e *Engine) Revert(ctx context.Context, dryRun bool) (out Reverted, err err
 	if err := e.Capture(ctx); err != nil {
 		return out, err
 	}
+	var intact map[id.Path]vfs.Stat
+	if e.policy.ReceiveOnly { // Otherwise the files are held because they may be damaged.
+		intact = findIntact(ctx, e.ws, slices.Collect(maps.Keys(e.board.get().local.LocalOnly)))
+	}
 	err = e.do(ctx, func() error {
 		paths := e.ingester.LocalOnly()
 		if len(paths) == 0 && e.deletes.Held() == nil {
@@ -118,7 +121,7 @@ func (e *Engine) Revert(ctx context.Context, dryRun bool) (out Reverted, err err
 		}
 		e.ingester.Retry()
 		e.pulls.RecheckAll()
-		if err := out.revert(e.ws, paths, dryRun); err != nil {
+		if err := out.revert(e.ws, paths, intact, dryRun); err != nil {
 			return err
 		}
 		if !e.policy.ReceiveOnly {
@@ -132,61 +135,6 @@ func (e *Engine) Revert(ctx context.Context, dryRun bool) (out Reverted, err err
 		})
 	})
 	return out, err
-}
-
-// revert untracks changed paths before it moves them, so that an interruption deletes nothing.
-func (r *Reverted) revert(ws *workspace.Workspace, paths []id.Path, dryRun bool) error {
-	f, err := ws.Open()
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	tree := ws.Local.Tree(ws.ID)
-	var untrack, aside []id.Path
-	for _, p := range paths {
-		st, err := workspace.Lstat(f, p)
-		switch row := tree.Lookup(p); {
-		case err != nil || tree.Err() != nil:
-		case st.Kind == vfs.Absent:
-			untrack = append(untrack, p)
-		case st.Kind != vfs.Dir || row.Kind != entry.Dir:
-			untrack, aside = append(untrack, p), append(aside, p)
-			if st.Kind == vfs.File && sqlite.IsValidSize(st.Size) {
-				if _, inUse := sqlite.Inspect(f, p); inUse {
-					err = sqlite.ErrBusy
-				}
-			}
-		case !dryRun:
-			if st.Mode != row.Stat.Mode {
-				err = f.ChmodSame(p, st, row.Stat.Mode)
-			}
-			ws.ResetDir(f, p, st, row)
-		}
-		if err := cmp.Or(err, tree.Err()); err != nil {
-			return fmt.Errorf("revert %q: %w", string(p), err)
-		}
-	}
-	if r.Restored, r.SetAside = len(paths)-len(aside), len(aside); dryRun {
-		return nil
-	}
-	if err := cmp.Or(ws.Untrack(untrack), failpoint.Hit("folder/reverting")); err != nil || len(aside) == 0 {
-		return err
-	}
-	dir, err := vfs.NewRevertedDir(f, "")
-	if err != nil {
-		return err
-	}
-	r.Where = string(dir)
-	for _, p := range aside { // Parents come first, and take their children along.
-		to := dir + "/" + p
-		if err = cmp.Or(vfs.Mkdirs(f, to.Dir()), failpoint.Hit("folder/before-aside")); err == nil {
-			err = sqlite.Rename(f, p, to)
-		}
-		if st, statErr := workspace.Lstat(f, p); err != nil && (statErr != nil || st.Kind != vfs.Absent) {
-			return fmt.Errorf("move %q aside: %w", string(p), err)
-		}
-	}
-	return f.SyncAll()
 }
 
 // restoreParents lets a new entry arrive at p if its directory was deleted only on this node. The

@@ -43,6 +43,8 @@ type snapshot struct {
 	rejected   []Blocked
 	authors    []id.Node
 	reserved   []id.Path
+	// undiscarded has the reserved subtrees whose transactions cannot be discarded.
+	undiscarded []Blocked
 	// changed is closed when there is a newer snapshot.
 	changed chan struct{}
 }
@@ -76,6 +78,16 @@ func (b *board) update(fn func(*snapshot)) {
 	b.current.changed = make(chan struct{})
 }
 
+// setUndiscarded records why the transaction on p cannot be discarded. A nil cause clears that.
+func (b *board) setUndiscarded(p id.Path, cause *reason.Reason) {
+	b.update(func(s *snapshot) {
+		s.undiscarded = slices.DeleteFunc(slices.Clone(s.undiscarded), func(old Blocked) bool { return old.Path == p })
+		if cause != nil {
+			s.undiscarded = append(s.undiscarded, Blocked{p, cause})
+		}
+	})
+}
+
 // Blocked is a path that is not in sync, with the reason.
 type Blocked struct {
 	Path   id.Path
@@ -102,7 +114,7 @@ func (s snapshot) blocked(watch *watcher.Watcher) []Blocked {
 	for _, p := range s.pulls.Blocked {
 		causes[p.Path] = p.Reason
 	}
-	for _, b := range s.rejected {
+	for _, b := range slices.Concat(s.rejected, s.undiscarded) {
 		causes[b.Path] = b.Reason
 	}
 	return sorted(causes)

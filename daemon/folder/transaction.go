@@ -15,6 +15,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/control/render"
 	"github.com/lockstep-sync/lockstep/daemon/folder/ingest"
 	"github.com/lockstep-sync/lockstep/daemon/folder/schedule"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/lockfile"
@@ -282,13 +283,7 @@ func (ts *Transactions) supervise(ctx context.Context, tx *transaction) (err err
 		}
 	}
 	if err == nil && tx.result.Failure != nil {
-		if err = ts.discard(ctx, tx); errors.Is(err, sqlite.ErrBusy) {
-			ts.e.ws.Log.Warn("a failed transaction cannot be discarded yet", "error", err)
-		}
-		for ; errors.Is(err, sqlite.ErrBusy); err = ts.discard(ctx, tx) {
-			time.Sleep(databasePoll)
-			_ = ts.awaitDatabases(ctx, tx.path) // Its errors make discard fail too.
-		}
+		err = ts.discard(ctx, tx)
 	}
 	if err == nil {
 		err = ts.release(ctx, tx)
@@ -354,22 +349,61 @@ func countChanges(changes []entry.Change) (n int) {
 	return cmp.Or(n, len(changes))
 }
 
-// discard sets aside and untracks what a transaction changed, so that the head is installed again.
+// discard undoes what a transaction changed. It retries until the folder stops, and meanwhile reports
+// the subtree as blocked, unless it only waits for a database.
 func (ts *Transactions) discard(ctx context.Context, tx *transaction) error {
+	const maxPause = 10 * time.Second
 	e := ts.e
-	paths, _, err := ts.subtree(ctx, tx).Changed()
-	if err != nil {
-		return err
+	defer e.board.setUndiscarded(tx.path, nil)
+	var out Reverted
+	err := ts.revert(ctx, tx, &out)
+	if err != nil && ctx.Err() == nil {
+		e.ws.Log.Warn("a failed transaction cannot be discarded yet", "error", err)
 	}
-	return e.do(ctx, func() error {
-		var out Reverted
-		e.pulls.RecheckAll()
-		err := out.revert(e.ws, paths, false)
-		if tx.result.Where = out.Where; out.Where != "" {
-			e.ws.Log.Warn("discarded a transaction", "path", tx.path, "reason", tx.result.Failure, "moved_to", out.Where)
+	for pause := databasePoll; err != nil; err = ts.revert(ctx, tx, &out) {
+		if errors.Is(err, sqlite.ErrBusy) {
+			e.board.setUndiscarded(tx.path, nil)
+			_ = ts.awaitDatabases(ctx, tx.path) // Its errors make revert fail too.
+		} else {
+			e.board.setUndiscarded(tx.path, workspace.IOReason(reason.WriteFailed, fmt.Errorf("discard a failed transaction: %w", err)))
+			pause = min(2*pause, maxPause)
 		}
-		return err
-	})
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	tx.result.Where = out.Where
+	if out.Where != "" {
+		e.ws.Log.Warn("discarded a transaction", "path", tx.path, "reason", tx.result.Failure, "moved_to", out.Where)
+	}
+	return nil
+}
+
+// revert is one attempt to discard. Resetting the mode of an unreadable directory can reveal more
+// changes, so it repeats until it finds no new ones.
+func (ts *Transactions) revert(ctx context.Context, tx *transaction, out *Reverted) error {
+	e := ts.e
+	var previous []id.Path
+	for {
+		paths, unreadable, err := ts.subtree(ctx, tx).Changed()
+		if err != nil {
+			return err
+		}
+		intact := findIntact(ctx, e.ws, paths)
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		err = e.do(ctx, func() error {
+			e.pulls.RecheckAll()
+			return out.revert(e.ws, paths, intact, false)
+		})
+		if err != nil || unreadable == nil || slices.Equal(paths, previous) {
+			return err
+		}
+		previous = paths
+	}
 }
 
 // release lets a transaction's subtree sync again.

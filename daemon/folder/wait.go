@@ -190,7 +190,7 @@ func (e *Engine) Wait(ctx context.Context) (id.Revision, error) {
 	if err := e.running(ctx); err != nil {
 		return 0, err
 	}
-	if err := e.until(ctx, func(s snapshot) (bool, error) { return len(s.reserved) == 0, nil }); err != nil {
+	if err := e.until(ctx, func(s snapshot) (bool, error) { return len(s.reserved) == 0, blockedError(s.undiscarded) }); err != nil {
 		return 0, err
 	}
 	if err := e.Flush(ctx); err != nil {

@@ -24,6 +24,7 @@ const (
 	rowUnpacked
 	rowManifest
 	rowOverlay
+	rowAside
 )
 
 var errRow = errors.New("corrupt row in the local index")
@@ -31,7 +32,7 @@ var errRow = errors.New("corrupt row in the local index")
 // AppendRow appends the encoding of r, without its location, to b.
 func AppendRow(b []byte, r Row) []byte {
 	var flags byte
-	for i, set := range []bool{r.Fsynced, r.Unpacked, !r.Manifest.IsZero(), r.HasOverlay()} {
+	for i, set := range []bool{r.Fsynced, r.Unpacked, !r.Manifest.IsZero(), r.HasOverlay(), r.Aside.Path != ""} {
 		if set {
 			flags |= 1 << i
 		}
@@ -53,6 +54,9 @@ func AppendRow(b []byte, r Row) []byte {
 	}
 	if r.HasOverlay() {
 		b = fields.AppendTime(binary.AppendVarint(b, r.Overlay.Size), r.Overlay.MTime)
+	}
+	if flags&rowAside != 0 {
+		b = binary.AppendUvarint(fields.AppendText(b, string(r.Aside.Path)), uint64(r.Aside.Mode))
 	}
 	return b
 }
@@ -81,6 +85,9 @@ func DecodeRow(l entry.Location, b []byte) (r Row, err error) {
 	r.Xattrs, r.RealName = d.Text(entry.MaxXattrs), d.Text(id.MaxComponent)
 	if flags&rowOverlay != 0 {
 		r.Overlay = reconcile.Overlay{Size: d.Varint(), MTime: d.Time()}
+	}
+	if flags&rowAside != 0 {
+		r.Aside = reconcile.Aside{Path: id.Path(d.Text(d.Len())), Mode: uint32(d.Uvarint())}
 	}
 	if !d.Done() {
 		return Row{}, fmt.Errorf("%w: %d bytes", errRow, len(b))

@@ -7,9 +7,9 @@ import (
 	"github.com/lockstep-sync/lockstep/meta"
 )
 
-// replacesSameKind reports whether a staged entry takes over the metadata of the one at its path.
-func (it *Item) replacesSameKind() bool {
-	return it.Want.Kind == meta.File && it.Expect.Kind == vfs.File || it.Want.Kind == meta.Symlink && it.Expect.Kind == vfs.Symlink
+// hasKindOf reports whether a staged file or symlink can take over the metadata of the entry with the stat st.
+func (it *Item) hasKindOf(st vfs.Stat) bool {
+	return it.Want.Kind == meta.File && st.Kind == vfs.File || it.Want.Kind == meta.Symlink && st.Kind == vfs.Symlink
 }
 
 // findDefaults determines what each new entry inherits, and whether the staging directory provides it.
@@ -23,7 +23,7 @@ func (s *Staged) findDefaults(fsys vfs.FS) {
 	}
 	for i, r := range s.plan.roles {
 		it, st := &s.plan.items[i], &s.entries[i]
-		if r.stage == meta.Absent || it.replacesSameKind() {
+		if r.stage == meta.Absent || it.hasKindOf(it.Expect) {
 			continue
 		}
 		st.defaults = of(s.plan.items[r.owner].Path.Dir())
@@ -38,11 +38,11 @@ func (s *Staged) findDefaults(fsys vfs.FS) {
 // may narrow the item's mode, which the caller must set afterwards.
 func (s *Staged) stageMetadata(fsys vfs.FS, i int) error {
 	it, st := &s.plan.items[i], &s.entries[i]
-	model, modelStat, preserve := it.Path, it.Expect, it.replacesSameKind()
-	if !preserve && it.CopyOf != "" && it.Want.Kind == meta.File {
+	model, modelStat, preserve := it.Path, it.Expect, it.hasKindOf(it.Expect)
+	if !preserve && it.CopyOf != "" {
 		model = it.CopyOf
 		modelStat, _ = fsys.Lstat(model)
-		preserve = modelStat.Kind == vfs.File
+		preserve = it.hasKindOf(modelStat)
 	}
 	if !preserve && st.inherited && it.Adjust == nil && it.Want.Kind != meta.Symlink {
 		return nil

@@ -51,6 +51,14 @@ type Storage struct {
 	Fsynced bool
 	Epoch   uint64
 	Overlay Overlay
+	Aside   Aside
+}
+
+// Aside is where the file of a lost entry was moved, and the mode that it had when it was last in sync.
+// The entry takes that file's local metadata when it is installed again.
+type Aside struct {
+	Path id.Path
+	Mode uint32
 }
 
 // Overlay is the size and mtime of another file that holds part of a file's content, such as a

@@ -170,7 +170,8 @@ func (d Defaults) Apply(n vfs.Inode) error {
 	}
 	xattrs := map[string]string{}
 	if d.acl != "" && st.Kind != vfs.Symlink {
-		if xattrs[vfs.AccessACL] = d.acl; st.Kind == vfs.Dir {
+		xattrs[vfs.AccessACL] = d.acl
+		if st.Kind == vfs.Dir {
 			xattrs[vfs.DefaultACL] = d.acl
 		}
 	}

@@ -1,6 +1,8 @@
 package pull
 
 import (
+	"cmp"
+
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/attrs"
@@ -16,8 +18,10 @@ func (t *task) want() meta.Entry {
 	switch {
 	case e.Kind == entry.Dir && old.Stat.Kind == vfs.Dir:
 		e.Mode, e.MTime = e.Mode|old.Stat.Mode&attrs.Setgid, entry.Time{}
-	case e.Kind == entry.File && old.Stat.Kind == vfs.File:
-		e.Mode &^= old.Mode &^ old.Stat.Mode & 0o77 // attrs.Preserve withheld these bits.
+	case e.Kind == entry.File && (old.Stat.Kind == vfs.File || old.Aside.Path != ""):
+		onDisk := cmp.Or(old.Stat.Mode, old.Aside.Mode)
+		withheld := (old.Mode &^ onDisk) & 0o77 // See attrs.Preserve.
+		e.Mode &^= withheld
 	}
 	return e
 }
@@ -29,22 +33,27 @@ func (j *Job) markReplacements(f vfs.FS) {
 		if !t.pending() || t.Kind != reconcile.Install || t.New.Kind == entry.Dir || t.writes() {
 			continue
 		}
-		if t.Old.Diff(t.New.Attributes)&(entry.Mode|entry.ModTime) != 0 || t.adjuster() != nil {
+		if t.Old.Diff(t.New.Attributes)&(entry.Mode|entry.ModTime) != 0 || t.attrsToApply() != 0 {
 			st, err := f.Lstat(t.Path)
 			t.replace = err == nil && (st.Nlink > 1 || st.Kind == vfs.Symlink)
 		}
 	}
 }
 
-// adjuster returns the materialize.Item.Adjust that applies synced owners and extended attributes, or
-// nil if there are none. They count as unapplied until it has run.
-func (t *task) adjuster() func(vfs.Inode) {
-	ws, old := t.job.p.ws, t.previous().Old.Entry
-	if t.Kind == reconcile.Install {
-		t.New.Unapplied = ws.AppliedAttrs() & (workspace.ValuesOf(old).Scope() | workspace.ValuesOf(t.New.Entry).Scope())
+// attrsToApply returns the synced owners and extended attributes that t sets or removes.
+func (t *task) attrsToApply() attrs.Scope {
+	if t.Kind != reconcile.Install {
+		return 0
 	}
-	if t.New.Unapplied == 0 {
+	present := workspace.ValuesOf(t.previous().Old.Entry).Scope() | workspace.ValuesOf(t.New.Entry).Scope()
+	return t.job.p.ws.AppliedAttrs() & present
+}
+
+// adjuster returns the materialize.Item.Adjust for attrsToApply, or nil if there are none.
+func (t *task) adjuster() func(vfs.Inode) {
+	if t.attrsToApply() == 0 {
 		return nil
 	}
+	ws, old := t.job.p.ws, t.previous().Old.Entry
 	return func(n vfs.Inode) { t.New.Unapplied = ws.ApplyAttrs(n, t.Path, old, t.New.Entry) }
 }

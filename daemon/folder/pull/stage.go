@@ -258,12 +258,13 @@ func (j *Job) download(ctx context.Context) (err error) {
 	items := make([]materialize.Item, len(j.items))
 	for i, t := range j.items {
 		old := &t.previous().Old
+		t.New.Unapplied = t.attrsToApply() // until Adjust has run
 		items[i] = materialize.Item{
 			Path: t.Path, Expect: old.Stat, Tag: t, Replace: t.replace, Adjust: t.adjuster(), InUse: t.previous().inUse(),
-			Want: t.want(), Version: materialize.Version{ID: t.New.ID, Version: t.New.Version},
+			CopyOf: old.Aside.Path, Want: t.want(), Version: materialize.Version{ID: t.New.ID, Version: t.New.Version},
 			Was: meta.Flatten(old.Entry), WasVersion: materialize.Version{ID: old.ID, Version: old.Version},
 		}
-		if name := rules.OriginalName(t.New.Name); name != t.New.Name && id.Path(name).Check() == nil {
+		if name := rules.OriginalName(t.New.Name); old.Aside.Path == "" && name != t.New.Name && id.Path(name).Check() == nil {
 			items[i].CopyOf = t.Path.Dir().Join(name)
 		}
 	}

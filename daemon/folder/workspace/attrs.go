@@ -87,22 +87,18 @@ func (w *Workspace) Observer(f vfs.FS) func(id.Path, local.Row, bool) entry.Attr
 	return func(p id.Path, r local.Row, isNew bool) entry.Attributes { return w.ObserveAttrs(f, p, r, isNew) }
 }
 
-// ResetDir gives the directory that has the stat st the time and the optional attributes of its row.
-// It logs errors.
-func (w *Workspace) ResetDir(f vfs.FS, p id.Path, st vfs.Stat, r local.Row) {
-	var err error
+// ResetAttrs gives the file or directory that has the stat st the time and the optional attributes of its row.
+func (w *Workspace) ResetAttrs(f vfs.FS, p id.Path, st vfs.Stat, r local.Row) (err error) {
 	if have := r; w.AppliedAttrs() != 0 && st.CTime != r.Stat.CTime {
 		have.Stat = st
 		have.Attributes = w.ObserveAttrs(f, p, have, false)
 		err = attrs.WithSame(f, p, st, func(n vfs.Inode) error {
-			w.ApplyAttrs(n, p, have.Entry, r.Entry)
-			return nil
+			_, err := w.syncer.Apply(n, w.AppliedAttrs()&^r.Unapplied, ValuesOf(have.Entry), ValuesOf(r.Entry))
+			return err
 		})
 	}
-	if err == nil && st.MTime != r.Stat.MTime && !r.Lost() {
-		err = vfs.UnlessUnstorable(f.SetMTime(p, r.Stat.MTime))
+	if st.MTime != r.Stat.MTime && !r.Lost() && !errors.Is(err, vfs.ErrChanged) {
+		err = errors.Join(err, vfs.UnlessUnstorable(f.SetMTime(p, r.Stat.MTime)))
 	}
-	if err != nil {
-		w.Log.Warn("cannot reset the attributes of a directory", "path", p, "error", err)
-	}
+	return err
 }

@@ -1,0 +1,193 @@
+package folder
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+
+	"github.com/zeebo/blake3"
+
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
+	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/sqlite"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// findIntact returns the stats of the files among paths that still have their synced content. It reads
+// them, so it must not run on the loop. What it cannot read counts as changed.
+func findIntact(ctx context.Context, ws *workspace.Workspace, paths []id.Path) map[id.Path]vfs.Stat {
+	f, err := ws.Open()
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	tree, intact := ws.Local.Tree(ws.ID), map[id.Path]vfs.Stat{}
+	for _, p := range paths {
+		row := tree.Lookup(p)
+		st, _ := f.Lstat(p)
+		switch {
+		case st.Kind != vfs.File, row.Stat.Kind != vfs.File, st.Size != row.Size:
+		case row.HasOverlay(), sqlite.HasLog(f, p, st):
+		case st.Ino != row.Stat.Ino && (st.Nlink > 1 || tree.ByInode(st.Ino).Exists()): // It belongs to another path.
+		case hasContent(ctx, f, p, row.Content):
+			intact[p] = st
+		}
+	}
+	return intact
+}
+
+func hasContent(ctx context.Context, f vfs.FS, p id.Path, c entry.Content) bool {
+	h, err := f.Open(p)
+	if err != nil {
+		return false
+	}
+	defer h.Close()
+	sum := blake3.New()
+	_, err = io.Copy(sum, io.NewSectionReader(workspace.Every(h, ctx.Err), 0, c.Size))
+	return err == nil && id.Digest(sum.Sum(nil)) == c.Hash
+}
+
+// revert resets the attributes of synced directories and intact files, and moves the other paths aside.
+// Their rows change first, so that an interruption deletes nothing. It can be repeated after an error.
+func (r *Reverted) revert(ws *workspace.Workspace, paths []id.Path, intact map[id.Path]vfs.Stat, dryRun bool) error {
+	f, err := ws.Open()
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	tree := ws.Local.Tree(ws.ID)
+	var untrack, edited, aside []id.Path
+	for _, p := range paths {
+		st, err := workspace.Lstat(f, p)
+		switch row := tree.Lookup(p); {
+		case err != nil || tree.Err() != nil:
+		case st.Kind == vfs.Absent:
+			untrack = append(untrack, p)
+		case st.Kind == vfs.Dir && row.Kind == entry.Dir:
+			if !dryRun {
+				err = reset(ws, f, p, st, row)
+			}
+		case isOpenDatabase(f, p, st):
+			err = sqlite.ErrBusy
+		case reconcile.KindOf(st) != row.Kind:
+			untrack, aside = append(untrack, p), append(aside, p)
+		default:
+			stays := st.Same(intact[p])
+			if stays && !dryRun {
+				stays = reset(ws, f, p, st, row) == nil // Another user's file can only be replaced.
+			}
+			if !stays {
+				edited, aside = append(edited, p), append(aside, p)
+			}
+		}
+		if err := cmp.Or(err, tree.Err()); err != nil {
+			return fmt.Errorf("revert %q: %w", string(p), err)
+		}
+	}
+	if r.Restored, r.SetAside = len(paths)-len(aside), len(aside); dryRun {
+		return nil
+	}
+	if err := r.chooseDir(f, aside); err != nil {
+		return err
+	}
+	dir := id.Path(r.Where)
+	if err := cmp.Or(markLost(ws, f, edited, dir), ws.Untrack(untrack), failpoint.Hit("folder/reverting")); err != nil {
+		return err
+	}
+	for _, p := range aside { // Parents come first, and take their children along.
+		if err := moveAside(f, p, dir+"/"+p); err != nil {
+			return fmt.Errorf("move %q aside: %w", string(p), err)
+		}
+	}
+	return f.SyncAll()
+}
+
+func isOpenDatabase(f vfs.FS, p id.Path, st vfs.Stat) (inUse bool) {
+	if st.Kind == vfs.File && sqlite.IsValidSize(st.Size) {
+		_, inUse = sqlite.Inspect(f, p)
+	}
+	return inUse
+}
+
+// reset gives a file or directory the attributes of its row. For a directory, only the mode is essential.
+func reset(ws *workspace.Workspace, f vfs.FS, p id.Path, st vfs.Stat, row local.Row) error {
+	if st.Mode != row.Stat.Mode {
+		if err := f.ChmodSame(p, st, row.Stat.Mode); err != nil {
+			return err
+		}
+	}
+	err := ws.ResetAttrs(f, p, st, row)
+	if err != nil && st.Kind == vfs.Dir {
+		ws.Log.Warn("cannot reset the attributes of a directory", "path", p, "error", err)
+		return nil
+	}
+	return err
+}
+
+// chooseDir sets r.Where. It keeps the directory of an earlier attempt if the paths are unused there.
+func (r *Reverted) chooseDir(f vfs.FS, paths []id.Path) error {
+	needsNew := slices.ContainsFunc(paths, func(p id.Path) bool {
+		st, err := f.Lstat(p.Rebase("", id.Path(r.Where)))
+		return r.Where == "" || err != nil || st.Kind != vfs.Absent
+	})
+	if !needsNew {
+		return nil
+	}
+	dir, err := vfs.NewRevertedDir(f, "")
+	if err == nil {
+		r.Where = string(dir)
+	}
+	return err
+}
+
+// markLost records that files are about to move to dir, where the puller finds their local metadata.
+func markLost(ws *workspace.Workspace, f vfs.FS, paths []id.Path, dir id.Path) error {
+	tree, b := ws.Local.Tree(ws.ID), ws.Local.NewBatch()
+	for _, p := range paths {
+		row := tree.Lookup(p)
+		lost := row
+		if ws.AppliedAttrs() != 0 { // The puller removes only the attributes that the row has.
+			lost.Stat, _ = f.Lstat(p)
+			lost.Attributes = ws.ObserveAttrs(f, p, lost, false)
+		}
+		lost.Stat = vfs.Stat{}
+		lost.Storage = reconcile.Storage{Aside: reconcile.Aside{Path: dir + "/" + p, Mode: cmp.Or(row.Stat.Mode, row.Aside.Mode, row.Mode)}}
+		b.Update(ws.ID, reconcile.Update{Path: p, Old: row, New: lost})
+		ws.DropFile(b, row.File)
+	}
+	return cmp.Or(b.Commit(true), tree.Err())
+}
+
+// moveAside renames p if it exists, even if it or its directory is read-only.
+func moveAside(f vfs.FS, p, to id.Path) error {
+	st, err := workspace.Lstat(f, p)
+	if err != nil || st.Kind == vfs.Absent {
+		return err
+	}
+	if err := cmp.Or(vfs.Mkdirs(f, to.Dir()), failpoint.Hit("folder/before-aside")); err != nil {
+		return err
+	}
+	// The step that needs the permission reports a failure to add it.
+	if st.Kind == vfs.Dir && st.Mode&0o200 == 0 {
+		_ = f.ChmodSame(p, st, st.Mode|0o200)
+	} else if st.Kind == vfs.File && st.Mode&0o400 == 0 { // The puller reads its metadata.
+		_ = f.ChmodSame(p, st, st.Mode|0o400)
+	}
+	if err = sqlite.Rename(f, p, to); !errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	parent, statErr := f.Lstat(p.Dir())
+	if statErr != nil || parent.Mode&0o200 != 0 || f.ChmodSame(p.Dir(), parent, parent.Mode|0o200) != nil {
+		return err
+	}
+	// After a chmod, a new time would look as if the user had set it.
+	return errors.Join(sqlite.Rename(f, p, to), f.Chmod(p.Dir(), parent.Mode), vfs.UnlessUnstorable(f.SetMTime(p.Dir(), parent.MTime)))
+}
