@@ -62,6 +62,11 @@ func explain(root string, f id.Folder, err error) error {
 // Halted reports whether the engine has halted.
 func (e *Engine) Halted() bool { return e.board.get().phase == StateHalted }
 
+// RootReturned reports whether the engine halted because of a missing root that is now back.
+func (e *Engine) RootReturned() bool {
+	return errors.Is(e.board.get().err, watcher.ErrRootMissing) && e.ws.CheckRoot() == nil
+}
+
 // StillHalted replaces a halted engine's *HaltError with the reason that it cannot restart now.
 func (e *Engine) StillHalted(err error) {
 	err = explain(e.ws.Root, e.ws.ID, err)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"slices"
 	"sync"
@@ -76,6 +77,7 @@ type runner struct {
 	cancel  context.CancelFunc
 	ctx     context.Context
 	done    chan struct{}
+	retry   chan struct{} // ends the backoff of a halted engine
 }
 
 // NewManager returns a Manager without folders. Call Load before Run.
@@ -167,6 +169,7 @@ func (m *Manager) supervise(ctx context.Context, r *runner) {
 			case <-ctx.Done():
 				return
 			case <-time.After(backoff):
+			case <-r.retry:
 			}
 			if err := folder.CheckRoot(r.root, r.id); err != nil {
 				e.StillHalted(err)
@@ -180,6 +183,24 @@ func (m *Manager) supervise(ctx context.Context, r *runner) {
 		}
 		m.mu.Unlock()
 		m.opts.Changed()
+	}
+}
+
+// ResumeRemounted replaces the halted engines whose roots are back, without waiting for their backoff.
+// It returns early if ctx is done.
+func (m *Manager) ResumeRemounted(ctx context.Context) {
+	m.mu.Lock()
+	live := maps.Clone(m.live)
+	m.mu.Unlock()
+	for f, e := range m.Engines() {
+		for live[f] != nil && m.Engine(f) == e && e.RootReturned() && m.opts.Home.CheckSpace() == nil {
+			select {
+			case live[f].retry <- struct{}{}:
+			case <-time.After(10 * time.Millisecond): // The engine is being replaced.
+			case <-ctx.Done():
+				return
+			}
+		}
 	}
 }
 
@@ -215,7 +236,7 @@ func (m *Manager) newRunner(f id.Folder, root string) (*runner, error) {
 	}
 	return &runner{
 		id: f, options: o, engine: folder.New(o), root: root,
-		cancel: func() { unwatch(); stop() }, ctx: ctx, done: make(chan struct{}),
+		cancel: func() { unwatch(); stop() }, ctx: ctx, done: make(chan struct{}), retry: make(chan struct{}),
 	}, nil
 }
 

@@ -15,6 +15,7 @@ import (
 // BeginTransaction implements control.Service.
 func (s *Service) BeginTransaction(ctx context.Context, r control.TransactionRequest) (control.TransactionResult, error) {
 	const notRun = "the command was not run"
+	s.manager.ResumeRemounted(ctx)
 	res, e, p, err := s.resolveTransaction(r)
 	if err != nil {
 		return res, err

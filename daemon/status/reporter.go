@@ -39,6 +39,7 @@ type Folders interface {
 	ByName(name string) (meta.Folder, error)
 	Resolve(control.Target) (meta.Folder, *folder.Engine, id.Path, error)
 	WaitKnown(context.Context)
+	ResumeRemounted(context.Context)
 }
 
 // Process describes the running daemon.

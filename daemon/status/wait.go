@@ -49,6 +49,7 @@ func (w *Waiter) Wait(ctx context.Context, req control.WaitRequest) (res control
 	if err := w.waitMerged(ctx, req.Folder); err != nil {
 		return res, err
 	}
+	w.folders.ResumeRemounted(ctx)
 	engines := w.folders.Engines()
 	if req.Folder != "" {
 		rec, err := w.folders.ByName(req.Folder)
