@@ -79,13 +79,7 @@ func (v *volume) replug(t *testing.T, ctx context.Context, n *harness.Node) {
 	must(t, harness.Until(ctx, "the unmount", func() error { return syscall.Unmount(v.dir, 0) }))
 	waitHalted(t, ctx, n)
 	must(t, harness.Until(ctx, "the mount", func() error { return v.shell(v.mount).Run() }))
-	must(t, harness.Until(ctx, "the folder to resume", func() error {
-		f, err := n.Folder(ctx, folderName)
-		if err == nil && f.State == "halted" {
-			err = fmt.Errorf("halted: %s", f.Error)
-		}
-		return err
-	}))
+	lockstep(t, ctx, n, 0, "wait", folderName)
 }
 
 func TestFilesystemConformance(t *testing.T) {
@@ -121,7 +115,7 @@ func TestLimitedFilesystems(t *testing.T) {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
 			p := &diskPair{t: t, ctx: testContext(t, 3*time.Minute), volume: f.create(t)}
-			for _, step := range []func(){p.join, p.receive, p.send, p.attributes, p.remount, p.restore, p.commit, p.revert, p.refuse} {
+			for _, step := range []func(){p.join, p.receive, p.send, p.alias, p.attributes, p.remount, p.restore, p.commit, p.revert, p.refuse} {
 				step()
 			}
 		})
@@ -206,6 +200,16 @@ func (p *diskPair) send() {
 	p.sh(p.b, "mv keys private; mv tool program")
 	p.sync()
 	p.sh(p.a, `test "$(stat -c %a private private/key program new new/file | xargs)" = "700 600 750 755 644"`)
+}
+
+// alias edits a file through another spelling of its path, which FUSE caches separately.
+func (p *diskPair) alias() {
+	if _, err := os.Stat(treePath(p.b, "NEW")); err != nil {
+		return
+	}
+	p.sh(p.b, "echo NEW >NEW/file; until [ $(stat -c %Y new/file) = $(stat -c %Y NEW/file) ]; do sleep 0.1; done")
+	p.sync()
+	p.sh(p.a, "grep NEW new/file")
 }
 
 // attributes turns on owners and extended attributes, and checks that changes on b leave them intact.

@@ -12,7 +12,7 @@ import (
 // exact, and setting a mode or time that cannot be stored does nothing. If nothing needs to be
 // adapted, it returns f. Closing the result closes f.
 func Adapt(f FS, c Capabilities) FS {
-	if c.NoPermissions || c.NoModTimes || c.NoCTime || c.NoInodes || c.NoWatches {
+	if c.NoPermissions || c.NoModTimes || c.NoCTime || c.NoInodes || c.NoWatches || c.cachesBySpelling() {
 		f = adaptedFS{f, &c}
 	}
 	if c.FoldsNames() {
@@ -46,6 +46,9 @@ func (a adaptedFS) Create(p id.Path, mode uint32) (Handle, error) {
 func (a adaptedFS) handle(h Handle, err error) (Handle, error) {
 	if err != nil {
 		return nil, err
+	}
+	if a.caps.cachesBySpelling() {
+		DropCache(h)
 	}
 	return adaptedHandle{h, a.caps}, nil
 }

@@ -48,6 +48,10 @@ func (c Capabilities) FoldsNames() bool {
 	return (c.IgnoresCase || c.IgnoresNormalization) && !c.RewritesNames
 }
 
+// cachesBySpelling reports whether the kernel may cache a file once for each spelling of its path, as
+// it does with FUSE. A write through one spelling then leaves the others stale.
+func (c Capabilities) cachesBySpelling() bool { return c.NoEvents && c.FoldsNames() }
+
 // CoarseTimes reports whether timestamps are rounded so much that separate saves can share one.
 func (c Capabilities) CoarseTimes() bool { return c.Precision >= 10*time.Millisecond }
 

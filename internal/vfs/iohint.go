@@ -8,7 +8,7 @@ type cacheDropper interface{ dropCache() }
 // DropCache evicts the clean pages of h from the page cache where supported, so that the next
 // read verifies what is on disk.
 func DropCache(h Handle) {
-	if r, ok := h.(cacheDropper); ok {
+	if r, ok := unadapted(h).(cacheDropper); ok {
 		r.dropCache()
 	}
 }
