@@ -42,6 +42,7 @@ type Home struct {
 type Disk struct {
 	Known bool
 	Free  uint64 // bytes available to this user
+	Total uint64 // bytes; 0 if unknown
 	Type  string // such as "ext4"; empty if unknown
 	// Network is true for a network filesystem.
 	Network bool

@@ -44,6 +44,15 @@ func TestHealthyCluster(t *testing.T) {
 	}
 }
 
+func TestSmallEmptyDiskIsNotFull(t *testing.T) {
+	t.Parallel()
+	f := healthyFacts()
+	f.Folders[0].Disk = Disk{Known: true, Free: 45 << 20, Total: 48 << 20}
+	if got := checkDisk(f)[0]; got.Level != control.LevelOK {
+		t.Errorf("got %+v, want no warning", got)
+	}
+}
+
 // Each case introduces one fault and expects a finding with the right level and advice. Every
 // check must have a case.
 func TestFindings(t *testing.T) {
@@ -89,6 +98,7 @@ func TestFindings(t *testing.T) {
 		{"watching", "unwatched directories", func(f *Facts) { f.Folders[0].Unwatched, f.Folders[0].WatchError = 7, "no space left" }, problem, "docs", "no space left"},
 		{"watching", "halted", func(f *Facts) { f.Folders[0].Halted = "gone" }, problem, "docs", "gone"},
 		{"disk", "unmounted", func(f *Facts) { f.Folders[0].Err = broken }, problem, "docs", "mount the disk"},
+		{"disk", "small and full", func(f *Facts) { f.Folders[0].Disk = Disk{Known: true, Free: 2 << 20, Total: 48 << 20} }, problem, "docs", "nearly full"},
 		{"disk", "too small for pending files", func(f *Facts) { f.Folders[0].PendingBytes = 200 << 30 }, problem, "docs", "need 200 GiB in /d, but only 100 GiB is free"},
 		{"disk", "not reported", func(f *Facts) { f.Folders[0].Disk.Known = false }, skipped, "docs", "not report"},
 		{"filesystem", "not probed", func(f *Facts) { f.Folders[0].FS = nil }, skipped, "docs", "cannot be tested"},

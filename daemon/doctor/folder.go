@@ -14,7 +14,10 @@ func checkDisk(f Facts) []control.Finding {
 			out = append(out, about(x.Name, withFix(problem("the directory is not accessible: %v", x.Err), "mount the disk, or put the directory back at %s", x.Root)))
 			continue
 		}
-		if low, bad := lowSpace(x.Disk, uint64(max(x.PendingBytes, 0)), x.Root); bad {
+		// Unlike a home directory, a folder can be on a very small disk.
+		pending := uint64(max(x.PendingBytes, 0))
+		hasRoom := x.Disk.Total > 0 && x.Disk.Free >= pending+x.Disk.Total/4
+		if low, bad := lowSpace(x.Disk, pending, x.Root); bad && !hasRoom {
 			out = append(out, about(x.Name, low))
 			continue
 		}

@@ -60,8 +60,8 @@ func InspectDisk(dir string) (d Disk) {
 		return d
 	}
 	defer fsys.Close()
-	if free, _, err := fsys.Space(); err == nil {
-		d.Known, d.Free = true, free
+	if free, total, err := fsys.Space(); err == nil {
+		d.Known, d.Free, d.Total = true, free, total
 	}
 	d.Type, d.Network = filesystemType(dir)
 	return d
