@@ -427,6 +427,9 @@ func runFolderSet(ctx context.Context, a *app, name string, pairs []string, acce
 	if err := t.print(a.Out); err != nil {
 		return err
 	}
+	if r.Set["xattrs"] == "true" {
+		a.notice("if an entry already has different extended attributes on two nodes, one set may replace the other; see `lockstep conflicts --all`")
+	}
 	if p := r.Set["retention"]; p != "" && p != "all" {
 		a.notice(fmt.Sprintf("revisions outside this policy will be pruned on all nodes after a day; preview them with `lockstep folder retention %s`, and add --apply to prune now", name))
 	}

@@ -122,6 +122,48 @@ func TestMetadataGivesNoAccessToAnotherGroup(t *testing.T) {
 	}
 }
 
+func TestMetadataOfAnotherUsersEntries(t *testing.T) {
+	requireRoot(t)
+	p := newMetadataPair(t, func(o *harness.Options) {
+		must(t, errors.Join(os.Chmod(filepath.Dir(binary), 0o755), os.Chmod(o.Dir, 0o755)))
+		o.UID = nobody
+	})
+	p.change(p.a, "tree=$PWD; cd ..; umask 2; mkdir d; echo 1 >d/mode; echo 2 >d/time; chown -R 61002:65534 d; mv d $tree")
+	p.output(p.b, "chmod 660 d/mode; touch -d @1000 d/time")
+	lockstep(t, p.ctx, p.b, 0, "wait", folderName, "--all")
+	p.check(p.a, "stat -c %a d/mode; stat -c %Y d/time; cat d/*", "660 1000 1 2")
+
+	p.output(p.b, "chmod 770 d")
+	lockstep(t, p.ctx, p.b, 1, "wait", folderName, "--all")
+	if r := lockstep(t, p.ctx, p.a, 0, "status"); !strings.Contains(r.Stdout, "chmod 770") {
+		t.Errorf("status gives no advice: %s", r.Stdout)
+	}
+	p.output(p.a, "chmod 770 d")
+	lockstep(t, p.ctx, p.a, 0, "wait", folderName, "--all")
+}
+
+func TestMetadataExistingXattrsMerge(t *testing.T) {
+	p := newMetadataPair(t)
+	p.change(p.a, "mkdir d; echo 1 >f")
+	for _, path := range []string{"d", "f"} {
+		p.setXattr(p.a, path, "user.a", "1")
+		p.setXattr(p.b, path, "user.b", "2")
+	}
+	p.change(p.a, ":")
+	lockstep(t, p.ctx, p.b, 0, "folder", "pause", folderName)
+	lockstep(t, p.ctx, p.a, 0, "folder", "set", folderName, "xattrs=true")
+	lockstep(t, p.ctx, p.a, 0, "wait", folderName)
+	lockstep(t, p.ctx, p.b, 0, "status", "--linearizable")
+	lockstep(t, p.ctx, p.b, 0, "folder", "resume", folderName)
+	p.change(p.b, ":")
+	for _, n := range p.c.Nodes {
+		for _, path := range []string{"d", "f"} {
+			p.checkXattr(n, path, "user.a", "1")
+			p.checkXattr(n, path, "user.b", "2")
+		}
+	}
+}
+
 func TestMetadataTimes(t *testing.T) {
 	p := newMetadataPair(t)
 	const times = "stat -c %n@%y d d/*"

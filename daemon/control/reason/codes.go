@@ -136,6 +136,7 @@ const (
 	ReadFailed         Code = "read_failed"    // Detail
 	WriteFailed        Code = "write_failed"   // Detail
 	StageFailed        Code = "stage_failed"   // Detail
+	NotOwner           Code = "not_owner"      // Detail
 	ParentMode         Code = "parent_mode"    // Path, Detail
 	ParentBlocked      Code = "parent_blocked" // Path, Cause
 	ChildBlocked       Code = "child_blocked"  // Path, Cause

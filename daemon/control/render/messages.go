@@ -222,6 +222,10 @@ var messages = map[reason.Code]message{
 	reason.ReadFailed:   {text: "it cannot be read: {detail}"},
 	reason.WriteFailed:  {text: "it cannot be written: {detail}"},
 	reason.StageFailed:  {text: "it cannot be staged: {detail}"},
+	reason.NotOwner: {
+		text: "its permissions cannot be changed because it belongs to another user",
+		hint: "have its owner run `chmod {detail}` on it, or chown it to the daemon's user",
+	},
 	reason.ParentMode: {
 		text: "it cannot be read because the directory {path} has mode {detail}",
 		hint: "run `chmod u+rwx` on that directory, on this node or another",

@@ -178,7 +178,7 @@ func (p *Puller) record(tasks []*task) error {
 	var dropped []uint64
 	for _, t := range tasks {
 		if t.State == Done {
-			if p.ws.IsRacy(t.New.Stat) {
+			if p.ws.IsRacy(t.New.Stat) || t.mayHaveExtraXattrs() && !p.opts.ReceiveOnly {
 				t.New.Stat.CTime, t.Rescan = 0, true
 			}
 			b.Update(p.ws.ID, t.Update)

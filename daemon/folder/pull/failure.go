@@ -137,6 +137,8 @@ func (p *Puller) obstacle(f vfs.FS, t *task) *reason.Reason {
 			return reason.New(reason.SpecialFileInWay)
 		case st.Kind != vfs.Absent && !t.Old.Exists() && !p.opts.Only.Includes(path, st.Kind == vfs.Dir):
 			return reason.New(reason.ExcludedFilesInWay)
+		case t.State == Blocked && t.New.Kind == entry.Dir && t.Old.Mode != t.New.Mode && !t.writes() && belongsToOther(f, st):
+			return &reason.Reason{Code: reason.NotOwner, Detail: fmt.Sprintf("%03o", vfs.WithoutSetID(t.New.Mode))}
 		}
 	}
 	if t.Kind != reconcile.Move && t.previous().Old.Stat.Kind != vfs.Absent {

@@ -2,10 +2,12 @@ package pull
 
 import (
 	"cmp"
+	"os"
 
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/attrs"
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
@@ -26,6 +28,22 @@ func (t *task) want() meta.Entry {
 	return e
 }
 
+// belongsToOther reports whether only another user can set the mode and time of an entry.
+func belongsToOther(f vfs.FS, st vfs.Stat) bool {
+	if uid := os.Geteuid(); uid <= 0 || int(st.UID) == uid {
+		return false
+	}
+	// Some mounts show the daemon's own entries with another owner.
+	own, err := f.Lstat(id.Path(id.ReservedName).Join("tmp"))
+	return err == nil && own.UID != st.UID
+}
+
+// mayHaveExtraXattrs reports whether t was the first to apply extended attributes to an existing
+// entry. Those that it had before remain, and have yet to be proposed.
+func (t *task) mayHaveExtraXattrs() bool {
+	return t.Kind == reconcile.Install && (t.Old.Unapplied&^t.New.Unapplied)&attrs.Xattrs != 0
+}
+
 // markReplacements finds the tasks whose attributes cannot be changed in place. A file's other hard
 // links may be outside the folder, and a symlink cannot be leased.
 func (j *Job) markReplacements(f vfs.FS) {
@@ -35,7 +53,7 @@ func (j *Job) markReplacements(f vfs.FS) {
 		}
 		if t.Old.Diff(t.New.Attributes)&(entry.Mode|entry.ModTime) != 0 || t.attrsToApply() != 0 {
 			st, err := f.Lstat(t.Path)
-			t.replace = err == nil && (st.Nlink > 1 || st.Kind == vfs.Symlink)
+			t.replace = err == nil && (st.Nlink > 1 || st.Kind == vfs.Symlink || belongsToOther(f, st))
 		}
 	}
 }
