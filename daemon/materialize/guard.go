@@ -58,11 +58,16 @@ func (c *commit) guard(path id.Path, expect vfs.Stat) (*guard, error) {
 // guardUnused is like guard for a step that displaces a file, and also calls Item.InUse.
 func (c *commit) guardUnused(s *step) (*guard, error) {
 	g, err := c.guard(s.path, s.expect)
-	if inUse := c.staged.plan.items[s.item].InUse; err == nil && inUse != nil && inUse(c.fs, s.path) {
+	if err == nil && c.isInUse(s) {
 		g.release()
 		return nil, vfs.ErrBusy
 	}
 	return g, err
+}
+
+func (c *commit) isInUse(s *step) bool {
+	inUse := c.staged.plan.items[s.item].InUse
+	return inUse != nil && inUse(c.fs, s.path)
 }
 
 // acquire opens path and takes a lease on it. It succeeds without a lease if the file is

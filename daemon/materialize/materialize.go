@@ -41,7 +41,7 @@ type Item struct {
 	CopyOf id.Path
 	// Adjust, if set, applies further attributes to the inode, before its mode is set.
 	Adjust func(vfs.Inode)
-	// InUse, if set, is called just before the file is displaced. If it returns true, the item is Busy.
+	// InUse, if set, is called just before the file is created or displaced. If it returns true, the item is Busy.
 	InUse func(vfs.FS, id.Path) bool
 	// Tag is arbitrary caller data.
 	Tag any

@@ -168,6 +168,9 @@ func (c *commit) putBack(in *intent, p, path id.Path, cause error) error {
 
 // install moves a staged entry to its final path.
 func (c *commit) install(s *step, in *intent) error {
+	if s.expect.Kind == vfs.Absent && c.isInUse(s) {
+		return vfs.ErrBusy
+	}
 	var err error
 	c.exchanged = vfs.Stat{}
 	switch s.expect.Kind {

@@ -64,5 +64,10 @@ func matchGit(p id.Path, base int, dir bool) *Rule {
 	return gitFiles.last(string(p), base, dir)
 }
 
+// HasGitLock reports whether p with the suffix ".lock" would be ignored as a lock file of Git.
+func HasGitLock(p id.Path) bool {
+	return strings.Contains(string(p), ".git/") && matchGit(p+".lock", len(p)-len(p.Base()), false) != nil
+}
+
 // IsCache reports whether name is that of a file manager's cache, which is useless without its directory.
 func IsCache(name string) bool { return name == ".DS_Store" || name == "Thumbs.db" }

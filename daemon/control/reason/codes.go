@@ -140,6 +140,7 @@ const (
 	ParentMode         Code = "parent_mode"    // Path, Detail
 	ParentBlocked      Code = "parent_blocked" // Path, Cause
 	ChildBlocked       Code = "child_blocked"  // Path, Cause
+	GitLocked          Code = "git_locked"     // Path
 	SpecialFileInWay   Code = "special_file_in_way"
 	IgnoredFilesInWay  Code = "ignored_files_in_way"
 	ExcludedFilesInWay Code = "excluded_files_in_way"

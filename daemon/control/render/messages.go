@@ -232,6 +232,7 @@ var messages = map[reason.Code]message{
 	},
 	reason.ParentBlocked:    {text: "the parent directory {path} is blocked: {cause}"},
 	reason.ChildBlocked:     {text: "the directory cannot be removed because it contains {path}: {cause}"},
+	reason.GitLocked:        {text: "the Git lock file {path} exists; finish the git command, or delete the lock file if none is running"},
 	reason.SpecialFileInWay: {text: "a special file is in the way"},
 	reason.IgnoredFilesInWay: {
 		text: "a directory that contains ignored files is in the way",

@@ -30,7 +30,9 @@ func FuzzFormats(f *testing.F) {
 	f.Add([]byte("# pack-refs\n01 refs/heads/main\n^02\n03 refs/../../config\n"))
 	f.Add([]byte(`{"Behind":{".git":null},"Saved":{}}`))
 	f.Add(append([]byte(indexMagic), bytes.Repeat([]byte{0xff}, 1100)...))
+	f.Add(append([]byte("DIRC\x00\x00\x00\x02\x00\x00\x00\x02"), make([]byte, 100)...))
 	f.Fuzz(func(t *testing.T, data []byte) {
+		withoutStats(data, 20)
 		for name := range parseRefs(data, data) {
 			if err := name.Check(); err != nil {
 				t.Errorf("ref %q: %v", name, err)

@@ -146,11 +146,24 @@ func (r *repair) mergeRefs(dir id.Path) error {
 	for name := range head {
 		index, commit := dir.Join(string(name.Dir().Join("index"))), head.resolve(name)
 		if x, ok := r.ours.tree[index]; ok && name.Base() == "HEAD" && !name.Below("refs") &&
-			commit == ours.resolve(name) && commit != theirs.resolve(name) {
+			commit == ours.resolve(name) && (commit != theirs.resolve(name) || r.lostToRefresh(index, len(objectName(commit)))) {
 			r.put(index, x.Entry)
 		}
 	}
 	return nil
+}
+
+// lostToRefresh reports whether our side has changed an index that the head has only refreshed.
+func (r *repair) lostToRefresh(index id.Path, hashSize int) bool {
+	if c := r.head[index].Content; c == r.ours.tree[index].Content || c == r.base[index].Content {
+		return false
+	}
+	staged := func(t tree) []byte {
+		data, _ := r.read(t[index].Content) // Old versions may be gone for good.
+		return withoutStats(data, hashSize)
+	}
+	base, ours := staged(r.base), staged(r.ours.tree)
+	return base != nil && ours != nil && !bytes.Equal(base, ours) && bytes.Equal(base, staged(r.head))
 }
 
 func (r *repair) writeRef(dir, name id.Path, value string) error {

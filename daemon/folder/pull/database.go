@@ -70,8 +70,14 @@ func (p *Puller) checkSidecarPath(ctx context.Context, f vfs.FS, t *task) error 
 	return nil
 }
 
-// inUse returns the test that repeats consolidate's at the last moment, or nil if none is needed.
+// inUse returns the test that repeats that of consolidate or deferLocked at the last moment, or nil.
 func (t *task) inUse() func(vfs.FS, id.Path) bool {
+	if locks := t.gitLocks(); len(locks) > 0 && !t.database {
+		return func(f vfs.FS, _ id.Path) bool {
+			_, locked := checkGitLocks(f, locks)
+			return locked
+		}
+	}
 	if !t.database {
 		return nil
 	}

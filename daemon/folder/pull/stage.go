@@ -160,6 +160,7 @@ func (j *Job) prepare(ctx context.Context) error {
 	}
 	defer f.Close()
 	j.markReplacements(f)
+	j.deferLocked(f)
 	j.prepareDatabases(ctx, f)
 	j.checkDisk(f)
 	j.flushOld(f)

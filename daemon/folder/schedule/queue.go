@@ -328,6 +328,9 @@ func (q *Queue) Finish(job Job, results []pull.Result) {
 			q.setPhase(it, queued, reconcile.Wait{})
 			q.Recheck(it.id)
 		default:
+			if it.result.Reason.Is(reason.GitLocked) {
+				result.State = pull.Busy // No event reports the end of a lock, and the user's next command needs the file.
+			}
 			it.retryBackoff = q.nextBackoff(result.State, it.retryBackoff)
 			it.retryAt = time.Now().Add(it.retryBackoff)
 			q.retryBy(it.retryAt)
