@@ -83,6 +83,18 @@ func TestGitObjectsAreInstalledBeforeRefs(t *testing.T) {
 	})
 }
 
+// Git removes the directories of the objects that it has packed, and soon creates them again.
+func TestGitPackIsInstalledBeforeReplacedDirectories(t *testing.T) {
+	withCluster(t, func(c *cluster) {
+		c.run("given .git/objects/ab/loose=1 .git/objects/pack/")
+		resume := c.node("b").stallDownloads()
+		c.run("a: random .git/objects/pack/1.pack 9000000", "a: rm .git/objects/ab", "a: write .git/objects/ab/new=2",
+			"a: write f=1", "b: await has f=1", "a: write g=1", "b: await has g=1; has .git/objects/ab/loose=1")
+		resume()
+		c.run("sync", "has .git/objects/ab/new=2")
+	})
+}
+
 func TestEditOvertakesDownloads(t *testing.T) {
 	for name, size := range map[string]int{"videos": 9 << 20, "photos": 2 << 20} {
 		t.Run(name, func(t *testing.T) {

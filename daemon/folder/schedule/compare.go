@@ -22,9 +22,19 @@ type stage struct {
 
 var ignoreFiles, forgottenEntries = stage{ignore.Name, 0}, stage{ignore.Name, 1}
 
+// The ranks of the stages in a Git repository. Nothing arrives before what it refers to, and nothing
+// leaves before what replaces it.
+const (
+	gitPacks        uint8 = iota
+	gitLooseObjects       // with their directories, which may replace those of packed objects
+	gitNewFiles
+	gitEdits
+	gitDeletedFiles
+	gitDeletedObjects // and all deleted directories
+)
+
 // stageOf returns the stage of the entry at p. A forgotten entry follows all ignore files, because
-// it would be new again without its rule. In a git repository, objects come first, then new files
-// such as refs, and then the changes that may refer to either.
+// it would be new again without its rule.
 func stageOf(p id.Path, want entry.Version, isNew bool) stage {
 	repository, isObject := gitrepo.Classify(p)
 	switch {
@@ -32,14 +42,22 @@ func stageOf(p id.Path, want entry.Version, isNew bool) stage {
 		return forgottenEntries
 	case p.Base() == ignore.Name && want.IsLive():
 		return ignoreFiles
-	case repository == "" || want.State == entry.Redirected || want.IsLive() && want.Kind == entry.Dir:
+	case repository == "" || want.State == entry.Redirected:
 		return stage{}
-	case want.IsLive() && isObject:
-		return stage{repository, 0}
-	case want.IsLive() && isNew:
-		return stage{repository, 1}
+	case !want.IsLive() && (isObject || want.Kind == entry.Dir):
+		return stage{repository, gitDeletedObjects}
+	case !want.IsLive():
+		return stage{repository, gitDeletedFiles}
+	case isObject && p.Dir().Base() == "pack":
+		return stage{repository, gitPacks}
+	case isObject || p.Dir().Base() == "objects" && len(p.Base()) == 2:
+		return stage{repository, gitLooseObjects}
+	case want.Kind == entry.Dir:
+		return stage{}
+	case isNew:
+		return stage{repository, gitNewFiles}
 	}
-	return stage{repository, 2}
+	return stage{repository, gitEdits}
 }
 
 // Repositories yields the Git directories that differ from the head, some more than once.
@@ -56,7 +74,7 @@ func (q *Queue) Repositories(yield func(id.Path) bool) {
 func (q *Queue) HoldRepositories(dirs map[id.Path]*reason.Reason) {
 	for dir := range q.heldRepositories {
 		_, held := dirs[dir]
-		for rank := uint8(1); rank <= 2 && !held; rank++ {
+		for rank := gitNewFiles; rank <= gitDeletedObjects && !held; rank++ {
 			for it := range q.stages[stage{dir, rank}] {
 				q.wake(it.id)
 			}
@@ -67,7 +85,7 @@ func (q *Queue) HoldRepositories(dirs map[id.Path]*reason.Reason) {
 
 func (q *Queue) awaitsRepair(it *item) bool {
 	_, held := q.heldRepositories[it.stage.scope]
-	return held && it.stage.rank > 0
+	return held && it.stage.rank >= gitNewFiles
 }
 
 // Recheck compares entries with the head at the next Update.
