@@ -226,7 +226,11 @@ func (c *Checker) quarantine(f local.CorruptFile) (id.Path, error) {
 		b.Update(c.ws.ID, reconcile.Update{Path: path, Old: lost, New: row})
 		return "", errors.Join(err, b.Commit(true))
 	}
-	return to, root.SyncAll()
+	// The replacement takes its owner and ACL from the damaged file.
+	moved, b := lost, c.ws.Local.NewBatch()
+	moved.Aside = reconcile.Aside{Path: to, Mode: row.Stat.Mode}
+	b.Update(c.ws.ID, reconcile.Update{Path: path, Old: lost, New: moved})
+	return to, errors.Join(b.Commit(true), root.SyncAll())
 }
 
 // moveAside moves a file to the same path below a directory in damagedDir that is named for the day.
