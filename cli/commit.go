@@ -70,7 +70,7 @@ func runCommit(ctx context.Context, a *app, r control.TransactionRequest, path s
 	if err != nil {
 		return fmt.Errorf("create the transaction's lock file: %w", err)
 	}
-	defer lockfile.RemoveIfUnlocked(lock.Name())
+	defer lockfile.Abandon(lock.Name())
 	defer lock.Close()
 
 	r.Target, r.Lock = target, control.RawPath(lock.Name())
@@ -96,10 +96,11 @@ func runCommit(ctx context.Context, a *app, r control.TransactionRequest, path s
 
 // abortTransaction reports what became of a transaction whose command failed. Its lock must be closed.
 func abortTransaction(ctx context.Context, a *app, svc control.Service, r control.TransactionRequest, res control.TransactionResult, failure error) error {
-	if !lockfile.RemoveIfUnlocked(string(r.Lock)) {
+	if !lockfile.Abandon(string(r.Lock)) {
 		fmt.Fprintf(a.Err, "waiting for the command's background processes, which have %s open\n", printable(string(r.Lock)))
 	}
-	consequence := "the daemon moves the changes to .lockstep/reverted once all of the command's processes have exited and the changed databases are closed"
+	consequence := "do not edit the path yet: it does not sync, and all changes to it, including later ones, will move to .lockstep/reverted; " +
+		"stop the command's background processes, close its databases, and run `lockstep wait`"
 	if ended, err := svc.EndTransaction(ctx, r); err == nil {
 		res, consequence = ended, describeDiscard(ended)
 	}

@@ -256,6 +256,11 @@ func folderProblems(f FolderStatus, now time.Time) (out reasonList) {
 		out.add(reason.Reason{Code: reason.Paused, Folder: f.Name})
 	}
 	out.addCount(reason.PathsBlocked, f.Name, len(f.Blocked))
+	for _, b := range f.Blocked {
+		if b.Cause.Is(reason.TransactionFailed) { // The user's edits are at risk, so a count is not enough.
+			out = append(out, b.Cause)
+		}
+	}
 	for _, h := range f.Held {
 		out.add(reason.Reason{Code: reason.DeletionsHeld, Folder: f.Name, Count: h.Deletes})
 	}

@@ -39,20 +39,23 @@ func waitBlocked(t *testing.T, n *harness.Node, path string) (reason string) {
 	return reason
 }
 
-// Unreadable paths are reported as blocked and make `wait` fail immediately, while other files
-// keep syncing. Root can read everything, so under root the daemons run as another user.
-func TestUnreadableIsBlocked(t *testing.T) {
-	t.Parallel()
-	ctx := testContext(t, 90*time.Second)
-	var asNobody func(*harness.Options) = func(*harness.Options) {}
-	if os.Getuid() == 0 {
-		must(t, os.Chmod(filepath.Dir(binary), 0o755))
-		asNobody = func(o *harness.Options) {
+// withoutRoot runs the daemons as another user if this one is root, which can read everything.
+func withoutRoot(t *testing.T) func(*harness.Options) {
+	return func(o *harness.Options) {
+		if os.Getuid() == 0 {
+			must(t, os.Chmod(filepath.Dir(binary), 0o755))
 			must(t, os.Chmod(o.Dir, 0o755))
 			o.UID = nobody
 		}
 	}
-	c := startCluster(t, ctx, 2, asNobody)
+}
+
+// Unreadable paths are reported as blocked and make `wait` fail immediately, while other files
+// keep syncing.
+func TestUnreadableIsBlocked(t *testing.T) {
+	t.Parallel()
+	ctx := testContext(t, 90*time.Second)
+	c := startCluster(t, ctx, 2, withoutRoot(t))
 	a, b := c.Nodes[0], c.Nodes[1]
 	must(t, os.WriteFile(treePath(a, "secret"), []byte("nobody reads this"), 0)) // unreadable from the moment it exists
 	must(t, os.Mkdir(treePath(a, "closed"), 0o300))

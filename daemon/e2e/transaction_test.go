@@ -188,6 +188,110 @@ func TestTransactionCrashes(t *testing.T) {
 	}
 }
 
+func TestTransactionChangesIgnoreRules(t *testing.T) {
+	ctx, c, a, b := transactionCluster(t)
+	writeFile(t, a, "p/d/.lockstepignore", []byte(".env\n"))
+	waitSynced(t, ctx, c, a)
+	writeFile(t, b, "p/d/.env", []byte("secret"))
+	lockstep(t, ctx, b, 0, commitArgs("p", "ignored", "mkdir p/d/u p/cache; touch p/d/u/.env; echo '*' > p/cache/.lockstepignore")...)
+	head, want := waitIdle(t, ctx, c).HeadRevision, snapshot(t, b)
+	for _, script := range []string{"echo .env > p/.lockstepignore; echo secret > p/.env", "rm p/d/.lockstepignore", "echo '*' > p/d/.lockstepignore; touch p/d/new"} {
+		for _, crash := range []bool{false, true} {
+			finish := beginTransaction(t, ctx, b, "p", script, "false")
+			if crash {
+				must(t, b.Kill())
+			}
+			finish(1)
+			if crash {
+				must(t, b.Start(ctx))
+			}
+			lockstep(t, ctx, b, 0, "wait")
+			if got, diff := waitIdle(t, ctx, c).HeadRevision, harness.Diff(want, snapshot(t, b)); got != head || len(diff) > 0 {
+				t.Fatalf("%q, crash %v: %d new revisions, differences %q", script, crash, got-head, diff)
+			}
+		}
+	}
+}
+
+func TestTransactionParentMoves(t *testing.T) {
+	ctx, c, a, b := transactionCluster(t)
+	const half = "echo half > %s/d/1; echo half > %[1]s/d/new; mv %[1]s %s"
+	finish := beginTransaction(t, ctx, b, "p/d", fmt.Sprintf(half, "p", "q"), "echo half > q/d/2")
+	waitText(t, ctx, treePath(a, "q/x"), "old")
+	must(t, b.Kill())
+	must(t, b.Start(ctx))
+	finish(1)
+	lockstep(t, ctx, b, 1, commitArgs("q/d", "at once", fmt.Sprintf(half, "q", "r"))...)
+	lockstep(t, ctx, b, 0, "wait", "--all")
+	waitSynced(t, ctx, c, a)
+	for _, name := range []string{"1", "2", "new"} {
+		if got, _ := os.ReadFile(treePath(a, "r/d/"+name)); string(got) == "half\n" {
+			t.Fatalf("%s was published", name)
+		}
+	}
+	waitText(t, ctx, treePath(b, "r/d/1"), "old")
+}
+
+func TestTransactionPreconditions(t *testing.T) {
+	t.Parallel()
+	ctx := testContext(t, 3*time.Minute)
+	c := startCluster(t, ctx, 1, withoutProxies, withoutRoot(t))
+	a := c.Nodes[0]
+	lockstep(t, ctx, a, 0, commitArgs(".", "setup", "mkdir -p o u/closed; ln -s o link")...)
+	checkFails(t, ctx, a, 1, []string{"symlink", "not run"}, commitArgs("link/", "symlink", "true")...)
+
+	must(t, os.Chmod(treePath(a, "u/closed"), 0o300))
+	checkFails(t, ctx, a, 1, []string{"u/closed", "not run"}, commitArgs("u", "unreadable", "true")...)
+	writeFile(t, a, ".lockstepignore", []byte("closed\n"))
+	lockstep(t, ctx, a, 0, commitArgs("u", "ignored", "touch u/new")...)
+}
+
+func TestTransactionAwaitsOpenFile(t *testing.T) {
+	ctx, _, a, _ := transactionCluster(t)
+	f, err := os.Create(treePath(a, "p/open"))
+	must(t, err)
+	defer f.Close()
+	// Where writers cannot be detected, the file is committed first and the command runs.
+	r, err := a.Run(ctx, "commit", "p", "--timeout", "2s", "-m", "open", "--", "false")
+	must(t, err)
+	if _, err := os.Stat(f.Name()); err != nil {
+		t.Fatalf("%v: %s", err, r.Stderr)
+	}
+	must(t, f.Close())
+	lockstep(t, ctx, a, 1, commitArgs("p", "closed", "false")...)
+	waitText(t, ctx, f.Name(), "")
+}
+
+func TestTransactionDeletesExcludedFile(t *testing.T) {
+	ctx, _, _, b := transactionCluster(t)
+	lockstep(t, ctx, b, 0, "folder", "set", folderName, "only=*,!/p/d/1")
+	res := decode[control.TransactionResult](t, lockstep(t, ctx, b, 1, commitArgs("p", "delete", "rm -r p/d")...).Stdout)
+	if res.Conflict || !strings.Contains(res.Error, "p/d/1") {
+		t.Errorf("the result is %+v, want an error that names the excluded file", res)
+	}
+}
+
+func TestTransactionLeavesProcess(t *testing.T) {
+	ctx, _, a, _ := transactionCluster(t)
+	gate := t.TempDir()
+	script := fmt.Sprintf("exec >/dev/null 2>&1; while [ -e '%s' ]; do sleep 0.1; done & false", gate)
+	if r := lockstep(t, ctx, a, 1, "commit", ".", "--timeout", "5s", "-m", "fails", "--", "sh", "-c", script); !strings.Contains(r.Stderr, "do not edit") {
+		t.Fatalf("there is no warning: %s", r.Stderr)
+	}
+	must(t, a.Kill())
+	must(t, a.Start(ctx))
+	must(t, harness.Until(ctx, "the check fails", func() error {
+		r, err := a.Run(ctx, "status", "--check")
+		if err == nil && (r.Code == 0 || !strings.Contains(r.Stdout+r.Stderr, "stop the processes")) {
+			return fmt.Errorf("the result is %+v", r)
+		}
+		return err
+	}))
+	must(t, os.Remove(gate))
+	lockstep(t, ctx, a, 0, commitArgs(".", "waits for the first", "true")...)
+	lockstep(t, ctx, a, 0, "status", "--check")
+}
+
 // Three nodes move amounts between two accounts while their daemons are killed.
 func TestTransactionBank(t *testing.T) {
 	testutil.SkipUnlessExtended(t)

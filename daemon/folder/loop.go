@@ -130,9 +130,10 @@ func (l *loop) withTrees(fn func(trees) error) error {
 // step does all that is due. Local changes come first.
 func (l *loop) step(ctx context.Context, t trees) error {
 	if isDue(l.ingester.Deadline()) && !l.ingestWaits {
-		if err := l.ingest(t); err != nil {
+		if err := cmp.Or(l.ingest(t), l.transactions.updateReserved()); err != nil {
 			return err
 		}
+		t.Reserved = l.reserved
 	}
 	l.ingester.StartReading(ctx)
 	if l.installing != nil {

@@ -13,15 +13,18 @@ import (
 
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/control/render"
-	"github.com/lockstep-sync/lockstep/daemon/folder/ingest"
 	"github.com/lockstep-sync/lockstep/daemon/folder/schedule"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
+	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/lockfile"
 	"github.com/lockstep-sync/lockstep/internal/sqlite"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/watcher/ignore"
 )
 
 // Transactions runs a folder's explicit transactions. It is safe for concurrent use.
@@ -35,12 +38,15 @@ import (
 type Transactions struct {
 	e      *Engine
 	opened chan *transaction
-	byLock sync.Map // includes those that ended within the last minute
+	byLock sync.Map       // includes those that ended within the last minute
+	open   []*transaction // owned by the loop
 }
 
 type transaction struct {
+	local.Transaction
 	lock string
-	path id.Path
+	// current differs from Path once an ancestor has been moved. The loop owns it until done is closed.
+	current id.Path
 	// commit takes the commit message. submitted is closed once only the cluster's answer is missing.
 	commit    chan string
 	submitted chan struct{}
@@ -72,20 +78,46 @@ func (e *Engine) Transactions() *Transactions { return e.transactions }
 
 // load reserves the subtrees of an earlier run's transactions. It must precede the first plan.
 func (ts *Transactions) load() (open []*transaction, err error) {
-	paths, err := ts.e.ws.Local.Transactions(ts.e.ws.ID)
-	for lock, p := range paths {
-		open = append(open, ts.reserve(lock, p))
+	records, err := ts.e.ws.Local.Transactions(ts.e.ws.ID)
+	for lock, record := range records {
+		open = append(open, ts.add(lock, record))
 	}
-	return open, err
+	return open, cmp.Or(err, ts.updateReserved())
 }
 
-// reserve runs on the loop.
-func (ts *Transactions) reserve(lock string, p id.Path) *transaction {
-	tx := &transaction{lock: lock, path: p, commit: make(chan string, 1), submitted: make(chan struct{}), done: make(chan struct{})}
+// add runs on the loop, and must be followed by updateReserved.
+func (ts *Transactions) add(lock string, record local.Transaction) *transaction {
+	tx := &transaction{
+		Transaction: record, lock: lock, current: record.Path,
+		commit: make(chan string, 1), submitted: make(chan struct{}), done: make(chan struct{}),
+	}
 	ts.byLock.Store(lock, tx)
-	ts.e.reserved = append(slices.Clone(ts.e.reserved), p)
-	ts.e.ingester.Reserve(ts.e.reserved)
+	ts.open = append(ts.open, tx)
 	return tx
+}
+
+// roots returns the subtrees that tx reserves. After a move, its command may write to either path.
+func (tx *transaction) roots() []id.Path { return slices.Compact([]id.Path{tx.Path, tx.current}) }
+
+// updateReserved reserves the subtrees of the open transactions, wherever they are now. It runs on the loop.
+func (ts *Transactions) updateReserved() (err error) {
+	e := ts.e
+	var reserved reconcile.Subtrees
+	for _, tx := range ts.open {
+		if tx.Parent != entry.Root {
+			synced := e.ws.Local.Tree(e.ws.ID)
+			if parent := synced.Get(tx.Parent); parent.Exists() {
+				tx.current = reconcile.SyncedPaths(synced).Of(parent.Location).Join(tx.Path.Base())
+			}
+			err = cmp.Or(err, synced.Err())
+		}
+		reserved = append(reserved, tx.roots()...)
+	}
+	if !slices.Equal(reserved, e.reserved) {
+		e.reserved = reserved
+		e.ingester.Reserve(reserved)
+	}
+	return err
 }
 
 // run supervises the given transactions and all later ones until ctx is done.
@@ -112,39 +144,74 @@ func (ts *Transactions) Begin(ctx context.Context, lock string, p id.Path) error
 	if e.opts.Mode != ModeBoth {
 		return fmt.Errorf("the folder is %s-only on this node", e.opts.Mode)
 	}
-	if err := ts.awaitDatabases(ctx, p); err != nil {
-		return err
-	}
-	if err := cmp.Or(e.Flush(ctx), e.Stopped()); err != nil {
-		return err
-	}
-	if x, _, _, err := e.Why(p); err != nil {
-		return err
-	} else if x.Step == Ignored {
-		return fmt.Errorf("it is not synced: %s", render.Message(x.Reason))
-	}
-	var tx *transaction
-	err := ts.whenInstalled(ctx, p, func() error {
-		if !ts.hasParent(p) {
-			return errors.New("its parent is not a synced directory")
-		}
-		if err := e.ws.Local.OpenTransaction(e.ws.ID, lock, p); err != nil {
-			return err
-		}
-		tx = ts.reserve(lock, p)
-		return nil
-	})
-	if err == nil {
-		select {
-		case ts.opened <- tx:
-		case <-e.board.stopped: // The next engine loads it.
+	changed, err := ts.tryBegin(ctx, lock, p)
+	for changed != "" && err == nil {
+		awaited := changed
+		time.Sleep(closePoll)
+		changed, err = ts.tryBegin(ctx, lock, p)
+		if err != nil && ctx.Err() != nil {
+			return fmt.Errorf("%q is not ready: another program is writing to it: %w", string(awaited), context.Cause(ctx))
 		}
 	}
 	return err
 }
 
-// databasePoll is the interval at which a transaction checks whether a database has been closed.
-const databasePoll = 250 * time.Millisecond
+// tryBegin is like Begin, but instead of waiting for a local change that is not committed, it returns its path.
+func (ts *Transactions) tryBegin(ctx context.Context, lock string, p id.Path) (changed id.Path, err error) {
+	e := ts.e
+	if err := ts.awaitDatabases(ctx, p); err != nil {
+		return "", err
+	}
+	if err := cmp.Or(e.Flush(ctx), e.Stopped()); err != nil {
+		return "", err
+	}
+	if x, _, _, err := e.Why(p); err != nil {
+		return "", err
+	} else if x.Step == Ignored {
+		return "", fmt.Errorf("it is not synced: %s", render.Message(x.Reason))
+	}
+	var tx *transaction
+	err = ts.whenInstalled(ctx, p, func() (err error) {
+		tx, changed, err = ts.reserve(lock, p)
+		return err
+	})
+	if tx != nil {
+		select {
+		case ts.opened <- tx:
+		case <-e.board.stopped: // The next engine loads it.
+		}
+	}
+	return changed, err
+}
+
+// reserve opens a transaction if p matches the synced tree, and otherwise returns a path that differs.
+// It runs on the loop.
+func (ts *Transactions) reserve(lock string, p id.Path) (*transaction, id.Path, error) {
+	e := ts.e
+	synced := e.ws.Local.Tree(e.ws.ID)
+	parent, ok := synced.Dir(p.Dir())
+	if !ok {
+		return nil, "", errors.New("its parent is not a synced directory")
+	}
+	if p != "" && synced.Lookup(p).Kind == entry.Symlink {
+		return nil, "", errors.New("it is a symlink; give the path of its target, or a directory that contains both")
+	}
+	changed, rules, err := e.ingester.Subtree(p, e.policy).Check()
+	if err != nil || changed != "" {
+		s := e.board.get()
+		blocked := slices.DeleteFunc(append(s.blocked(e.watch), sorted(s.local.LocalOnly)...), func(b Blocked) bool { return b.Path != changed })
+		return nil, changed, cmp.Or(err, blockedError(blocked))
+	}
+	record := local.Transaction{Path: p, Parent: parent, Rules: rules}
+	if err := e.ws.Local.OpenTransaction(e.ws.ID, lock, record); err != nil {
+		return nil, "", err
+	}
+	tx := ts.add(lock, record)
+	return tx, "", ts.updateReserved()
+}
+
+// closePoll is the interval at which a transaction checks whether a file has been closed.
+const closePoll = 250 * time.Millisecond
 
 // awaitDatabases waits until no synced database in p is open, because changes to it could not be discarded.
 func (ts *Transactions) awaitDatabases(ctx context.Context, p id.Path) error {
@@ -162,15 +229,26 @@ func (ts *Transactions) awaitDatabases(ctx context.Context, p id.Path) error {
 			return nil
 		}
 		select {
-		case <-time.After(databasePoll):
+		case <-time.After(closePoll):
 		case <-ctx.Done():
 			return fmt.Errorf("%q is not ready: %w: %w", string(open[0]), sqlite.ErrBusy, context.Cause(ctx))
 		}
 	}
 }
 
-func (ts *Transactions) hasParent(p id.Path) bool {
-	return p.Dir() == "" || ts.e.ws.Local.Tree(ts.e.ws.ID).Lookup(p.Dir()).Kind == entry.Dir
+// isInPlace reports whether the directory that contained a transaction's subtree still has its path.
+func (ts *Transactions) isInPlace(tx *transaction) bool {
+	if tx.Parent == entry.Root {
+		return true
+	}
+	f, err := ts.e.ws.Open()
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	row := ts.e.ws.Local.Tree(ts.e.ws.ID).Lookup(tx.Path.Dir())
+	st, err := workspace.Lstat(f, tx.Path.Dir())
+	return err == nil && row.ID == tx.Parent && st.Kind == vfs.Dir && st.Ino == row.Stat.Ino
 }
 
 // whenInstalled runs fn on the loop as soon as p is not reserved and has nothing left to pull.
@@ -252,7 +330,7 @@ func (ts *Transactions) Result(ctx context.Context, lock string, patience time.D
 		return TransactionResult{}, context.Cause(ctx)
 	}
 	if tx.result.Failure != nil {
-		_ = ts.whenInstalled(ctx, tx.path, func() error { return nil }) // The status shows what remains.
+		_ = ts.whenInstalled(ctx, tx.current, func() error { return nil }) // The status shows what remains.
 	}
 	return tx.result, nil
 }
@@ -270,18 +348,22 @@ func (ts *Transactions) find(ctx context.Context, lock string) (*transaction, er
 // supervise ends a transaction. An error halts the folder, and leaves the subtree reserved.
 func (ts *Transactions) supervise(ctx context.Context, tx *transaction) (err error) {
 	const pollInterval = 100 * time.Millisecond
-	for ended := false; !ended; {
+	for ended, reported := false, false; !ended; {
 		select {
 		case message := <-tx.commit:
 			ended, err = true, ts.propose(ctx, tx, message)
 		case <-time.After(pollInterval):
-			if ended = lockfile.RemoveIfUnlocked(tx.lock); ended {
-				tx.result.Failure = ErrAbandoned
+			if lockfile.RemoveIfUnlocked(tx.lock) {
+				ended, tx.result.Failure = true, ErrAbandoned
+			} else if !reported && lockfile.IsAbandoned(tx.lock) {
+				reported = true
+				ts.e.board.setUndiscarded(tx.Path, tx.failedReason(tx.lock))
 			}
 		case <-ctx.Done():
 			return nil
 		}
 	}
+	ts.e.board.setUndiscarded(tx.Path, nil)
 	if err == nil && tx.result.Failure != nil {
 		err = ts.discard(ctx, tx)
 	}
@@ -289,28 +371,37 @@ func (ts *Transactions) supervise(ctx context.Context, tx *transaction) (err err
 		err = ts.release(ctx, tx)
 	}
 	if err != nil && ts.e.board.get().ended == nil {
-		return fmt.Errorf("end the transaction on %q: %w", string(tx.path), err)
+		return fmt.Errorf("end the transaction on %q: %w", string(tx.Path), err)
 	}
 	return nil
 }
 
-// subtree returns a transaction's subtree once all changes to it can be seen.
-func (ts *Transactions) subtree(ctx context.Context, tx *transaction) ingest.Subtree {
-	if ts.e.ws.Capabilities().NoCTime { // Only events reveal an edit that keeps the size and time.
-		_ = ts.e.watch.Flush(ctx) // If the folder is stopping, the next step fails too.
+// failedReason says that tx cannot be discarded while inUse is open.
+func (tx *transaction) failedReason(inUse string) *reason.Reason {
+	return &reason.Reason{Code: reason.TransactionFailed, Path: cmp.Or(string(tx.Path), "."), Detail: inUse}
+}
+
+// awaitEvents waits for what only the watcher can tell: where a subtree has moved to, and, without
+// ctimes, which files were edited. If the folder is stopping, the caller's next step fails.
+func (ts *Transactions) awaitEvents(ctx context.Context, tx *transaction) {
+	if !ts.isInPlace(tx) {
+		_ = ts.e.Capture(ctx)
+	} else if ts.e.ws.Capabilities().NoCTime {
+		_ = ts.e.watch.Flush(ctx)
 	}
-	return ts.e.ingester.Subtree(tx.path, ts.e.policy)
 }
 
 // propose commits a transaction's changes, or sets its Failure.
 func (ts *Transactions) propose(ctx context.Context, tx *transaction, message string) error {
 	e := ts.e
 	defer e.ws.Chunks.Lease()()
-	plan, err := ts.subtree(ctx, tx).Plan(ctx, meta.MaxChanges)
-	if tx.result.Failure = err; !ts.hasParent(tx.path) {
-		tx.result.Failure = errors.New("its parent directory was moved or deleted")
+	ts.awaitEvents(ctx, tx)
+	plan, err := e.ingester.Subtree(tx.Path, e.policy).Plan(ctx, meta.MaxChanges)
+	if !ts.isInPlace(tx) {
+		err = errors.New("its parent directory was moved or deleted")
 	}
-	if tx.result.Failure != nil {
+	if err != nil {
+		tx.result.Failure = err
 		return ctx.Err()
 	}
 	if len(plan.Changes) > 0 {
@@ -320,7 +411,7 @@ func (ts *Transactions) propose(ctx context.Context, tx *transaction, message st
 		case err != nil:
 			return err
 		case out.Reason == meta.ReasonStale:
-			tx.result.Failure = ErrStale
+			tx.result.Failure = cmp.Or(ts.checkExcluded(plan), ErrStale)
 			return nil
 		case out.Kind == meta.Refused:
 			tx.result.Failure = fmt.Errorf("the cluster refused the commit: %s", out.Reason)
@@ -339,6 +430,28 @@ func (ts *Transactions) propose(ctx context.Context, tx *transaction, message st
 	})
 }
 
+// checkExcluded fails if plan would delete or replace an entry that this node does not sync. The
+// cluster takes that for a conflict, but a retry cannot succeed.
+func (ts *Transactions) checkExcluded(plan reconcile.LocalPlan) error {
+	v := ts.e.ws.Machine.View()
+	defer v.Close()
+	remote := v.Entries(ts.e.ws.ID)
+	for _, c := range plan.Changes {
+		var displaced []entry.ID
+		if !c.New.Exists() {
+			displaced = slices.Collect(remote.Children(c.ID))
+		} else if occupant, ok := remote.Child(c.New.Location); ok && occupant != c.ID {
+			displaced = append(displaced, occupant)
+		}
+		for _, x := range displaced {
+			if p := remote.Path(x); !ts.e.opts.Only.Includes(p, remote.Head(x).Kind == entry.Dir) {
+				return fmt.Errorf("it would delete %q, which this node's \"only\" setting excludes; run it on a node that syncs that path", string(p))
+			}
+		}
+	}
+	return remote.Err()
+}
+
 // countChanges counts as meta.Commit.Changes does.
 func countChanges(changes []entry.Change) (n int) {
 	for _, c := range changes {
@@ -350,22 +463,22 @@ func countChanges(changes []entry.Change) (n int) {
 }
 
 // discard undoes what a transaction changed. It retries until the folder stops, and meanwhile reports
-// the subtree as blocked, unless it only waits for a database.
+// the subtree as blocked.
 func (ts *Transactions) discard(ctx context.Context, tx *transaction) error {
 	const maxPause = 10 * time.Second
 	e := ts.e
-	defer e.board.setUndiscarded(tx.path, nil)
+	defer e.board.setUndiscarded(tx.Path, nil)
 	var out Reverted
 	err := ts.revert(ctx, tx, &out)
 	if err != nil && ctx.Err() == nil {
 		e.ws.Log.Warn("a failed transaction cannot be discarded yet", "error", err)
 	}
-	for pause := databasePoll; err != nil; err = ts.revert(ctx, tx, &out) {
+	for pause := closePoll; err != nil; err = ts.revert(ctx, tx, &out) {
 		if errors.Is(err, sqlite.ErrBusy) {
-			e.board.setUndiscarded(tx.path, nil)
-			_ = ts.awaitDatabases(ctx, tx.path) // Its errors make revert fail too.
+			e.board.setUndiscarded(tx.Path, tx.failedReason("its databases"))
+			_ = ts.awaitDatabases(ctx, tx.Path) // Its errors make revert fail too.
 		} else {
-			e.board.setUndiscarded(tx.path, workspace.IOReason(reason.WriteFailed, fmt.Errorf("discard a failed transaction: %w", err)))
+			e.board.setUndiscarded(tx.Path, workspace.IOReason(reason.WriteFailed, fmt.Errorf("discard a failed transaction: %w", err)))
 			pause = min(2*pause, maxPause)
 		}
 		select {
@@ -376,18 +489,29 @@ func (ts *Transactions) discard(ctx context.Context, tx *transaction) error {
 	}
 	tx.result.Where = out.Where
 	if out.Where != "" {
-		e.ws.Log.Warn("discarded a transaction", "path", tx.path, "reason", tx.result.Failure, "moved_to", out.Where)
+		e.ws.Log.Warn("discarded a transaction", "path", tx.Path, "reason", tx.result.Failure, "moved_to", out.Where)
 	}
 	return nil
 }
 
-// revert is one attempt to discard. Resetting the mode of an unreadable directory can reveal more
-// changes, so it repeats until it finds no new ones.
+// revert is one attempt to discard.
 func (ts *Transactions) revert(ctx context.Context, tx *transaction, out *Reverted) error {
+	ts.awaitEvents(ctx, tx)
+	var roots []id.Path
+	err := ts.e.do(ctx, func() error { roots = tx.roots(); return nil })
+	for _, root := range roots {
+		err = cmp.Or(err, ts.revertTree(ctx, tx, root, out))
+	}
+	return err
+}
+
+// revertTree reverts one of tx's roots. Resetting the mode of an unreadable directory can reveal more
+// changes, so it repeats until it finds no new ones.
+func (ts *Transactions) revertTree(ctx context.Context, tx *transaction, root id.Path, out *Reverted) error {
 	e := ts.e
 	var previous []id.Path
 	for {
-		paths, unreadable, err := ts.subtree(ctx, tx).Changed()
+		paths, unreadable, err := e.ingester.Subtree(root, e.policy).Changed(tx.Rules)
 		if err != nil {
 			return err
 		}
@@ -410,13 +534,25 @@ func (ts *Transactions) revert(ctx context.Context, tx *transaction, out *Revert
 func (ts *Transactions) release(ctx context.Context, tx *transaction) error {
 	e := ts.e
 	return e.do(ctx, func() error {
+		f, err := e.ws.Open()
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		for dir := range tx.Rules { // New files must wait for the ignore files that are installed again.
+			e.watch.Refresh(f, dir.Rebase("", tx.current).Join(ignore.Name))
+		}
 		if err := e.ws.Local.CloseTransaction(e.ws.ID, tx.lock); err != nil {
 			return err
 		}
-		e.reserved = slices.DeleteFunc(slices.Clone(e.reserved), func(p id.Path) bool { return p == tx.path })
-		e.ingester.Reserve(e.reserved)
+		ts.open = slices.DeleteFunc(ts.open, func(other *transaction) bool { return other == tx })
+		if err := ts.updateReserved(); err != nil {
+			return err
+		}
 		e.pulls.ResumeReserved()
-		e.watch.RecheckTree(tx.path)
+		for _, root := range tx.roots() {
+			e.watch.RecheckTree(root)
+		}
 		close(tx.done)
 		time.AfterFunc(time.Minute, func() { ts.byLock.Delete(tx.lock) })
 		return nil

@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
@@ -146,10 +147,24 @@ func (p *localPlanner) examine(path id.Path) *site {
 		}
 	}
 	p.identify(at, st)
+	p.moveReserved(at)
 	p.read(at, location, st)
 	p.observe(at, st)
 	p.applyPolicy(at)
 	return at
+}
+
+// moveReserved also reserves the new paths of the reserved subtrees in a moved directory.
+func (p *localPlanner) moveReserved(at *site) {
+	if len(p.Reserved) == 0 || at.old.Kind != entry.Dir || at.old.ID == at.occupant.ID {
+		return
+	}
+	from := SyncedPaths(p.Synced).Of(at.old.Location)
+	for _, root := range p.Reserved {
+		if root.Below(from) {
+			p.Reserved = append(slices.Clip(p.Reserved), root.Rebase(from, at.path))
+		}
+	}
 }
 
 func (p *localPlanner) committedAt(at *site, l entry.Location) entry.Version {

@@ -26,3 +26,17 @@ func RemoveIfUnlocked(path string) bool {
 	err := removeUnlocked(path)
 	return err == nil || errors.Is(err, fs.ErrNotExist)
 }
+
+// Abandon is like RemoveIfUnlocked, but marks a file that is still locked as given up by its creator.
+func Abandon(path string) bool {
+	if RemoveIfUnlocked(path) {
+		return true
+	}
+	return errors.Is(os.Truncate(path, 1), fs.ErrNotExist)
+}
+
+// IsAbandoned reports whether Abandon has marked a file.
+func IsAbandoned(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Size() > 0
+}

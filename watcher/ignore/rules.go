@@ -150,6 +150,16 @@ func (r *Rules) Reason() string {
 	return ""
 }
 
+// Text returns a rule file that is equivalent to usable rules. It is empty if r is nil.
+func (r *Rules) Text() (text []byte) {
+	if r != nil {
+		for _, rule := range r.rules {
+			text = append(append(text, rule.Text...), "\r\n"...) // A pattern may itself end in "\r".
+		}
+	}
+	return text
+}
+
 // Len is the number of rules.
 func (r *Rules) Len() int { return len(r.rules) }
 

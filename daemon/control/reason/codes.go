@@ -167,6 +167,7 @@ const (
 // Causes of a delay that normally ends without action from the user.
 const (
 	InTransaction           Code = "in_transaction"
+	TransactionFailed       Code = "transaction_failed" // Path, Detail
 	AwaitingCommit          Code = "awaiting_commit"
 	GitCheckFailed          Code = "git_check_failed" // Cause, Path: the Git directory
 	AwaitingPull            Code = "awaiting_pull"

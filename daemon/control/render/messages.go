@@ -282,6 +282,11 @@ var messages = map[reason.Code]message{
 		hint: "save it again, commit it as it is with `lockstep folder allow {folder}`, or restore the committed version with `lockstep folder revert {folder}`",
 	},
 
+	reason.TransactionFailed: {
+		text: "a failed transaction keeps {path} from syncing, and edits there will move to .lockstep/reverted",
+		hint: "stop the processes that have {detail} open",
+	},
+
 	reason.InTransaction:           {text: "it is part of an open transaction"},
 	reason.AwaitingCommit:          {text: "a local change is waiting to be committed"},
 	reason.GitCheckFailed:          {text: "concurrent changes to the Git repository {path} cannot be merged yet: {cause}"},

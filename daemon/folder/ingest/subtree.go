@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/control/render"
 	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
@@ -58,30 +59,56 @@ func (in *Ingester) Subtree(root id.Path, policy reconcile.Policy) Subtree {
 	return Subtree{New(in.ws, in.watch, nil, in.opts), root, policy}
 }
 
-// Changed lists the paths that may differ from their records, parents first. That includes all
-// directories. unreadable is the first error that made it skip a path.
-func (s Subtree) Changed() (paths []id.Path, unreadable, err error) {
+// Changed lists the readable paths that may differ from their records, parents first. That includes
+// all directories. rules replaces the ignore files that the subtree has now, and must not be nil.
+// unreadable is the first error that made it skip a path.
+func (s Subtree) Changed(rules watcher.RuleFiles) (paths []id.Path, unreadable, err error) {
+	w, err := s.walk(rules)
+	return w.paths, w.unreadable, err
+}
+
+// Check returns a path with a change that is not recorded, or else the subtree's ignore rules. It
+// fails if a directory or an ignore file cannot be read.
+func (s Subtree) Check() (changed id.Path, rules watcher.RuleFiles, err error) {
+	w, err := s.walk(nil)
+	if err := cmp.Or(err, w.unreadable); err != nil || w.changed != "" {
+		return w.changed, nil, err
+	}
+	rules, err = w.filter.RuleFiles()
+	return "", rules, err
+}
+
+func (s Subtree) walk(rules watcher.RuleFiles) (walk, error) {
 	f, err := s.in.ws.Open()
 	if err != nil {
-		return nil, nil, err
+		return walk{}, err
 	}
 	defer f.Close()
-	w := walk{Subtree: s, fs: f, tree: s.in.ws.Local.Tree(s.in.ws.ID)}
+	w := walk{Subtree: s, fs: f, tree: s.in.ws.Local.Tree(s.in.ws.ID), filter: s.in.watch.Filter(f, s.root, rules)}
 	if s.root == "" {
 		w.directory("", entry.Root)
 	} else {
 		w.visit(s.root)
 	}
-	return w.paths, w.unreadable, cmp.Or(w.tree.Err(), watcher.CheckOpened(f, s.in.ws.ID))
+	return w, cmp.Or(w.tree.Err(), watcher.CheckOpened(f, s.in.ws.ID))
 }
 
-// walk is one call of Changed.
+// walk is one comparison of a Subtree with the synced tree.
 type walk struct {
 	Subtree
-	fs         vfs.FS
-	tree       *local.Tree
+	fs     vfs.FS
+	tree   *local.Tree
+	filter watcher.Filter
+	// paths may differ from their records, and changed is one that does.
 	paths      []id.Path
+	changed    id.Path
 	unreadable error
+}
+
+func (w *walk) skip(p id.Path, err error) {
+	if w.unreadable == nil && !w.filter.IgnoresError(p, err) {
+		w.unreadable = fmt.Errorf("%w; make it readable, or add an ignore rule", err)
+	}
 }
 
 func (w *walk) visit(p id.Path) {
@@ -89,9 +116,9 @@ func (w *walk) visit(p id.Path) {
 	switch row := w.tree.Lookup(p); {
 	case errors.Is(err, vfs.ErrMount), st.Kind == vfs.Other:
 	case err != nil:
-		w.unreadable = cmp.Or(w.unreadable, err)
-	case !row.Exists() && w.in.ws.Databases.Owner(w.fs, p) != "":
-	case !row.Exists() && (w.in.watch.Ignores(w.fs, p, st) || w.policy.Includes != nil && !w.policy.Includes(p, st.Kind == vfs.Dir)):
+		w.skip(p, err)
+	case !row.Exists() && (st.Kind == vfs.Absent && p == w.root || w.in.ws.Databases.Owner(w.fs, p) != ""):
+	case !row.Exists() && (w.filter.Ignores(w.fs, p, st) || w.policy.Includes != nil && !w.policy.Includes(p, st.Kind == vfs.Dir)):
 	case st.Kind == vfs.Dir:
 		var sources []entry.ID
 		for _, r := range []local.Row{row, w.tree.ByInode(st.Ino)} {
@@ -101,9 +128,12 @@ func (w *walk) visit(p id.Path) {
 		}
 		w.paths = append(w.paths, p)
 		w.directory(p, slices.Compact(sources)...)
+		if row.Kind != entry.Dir && !w.filter.Ignores(w.fs, p, st) { // Its own rules may ignore all of it.
+			w.changed = cmp.Or(w.changed, p)
+		}
 	case !row.Exists() || !row.Stat.Same(st),
 		st.Kind == vfs.File && sqlite.IsValidSize(st.Size) && workspace.LogChanged(w.fs, p, row.Overlay):
-		w.paths = append(w.paths, p)
+		w.paths, w.changed = append(w.paths, p), p
 	}
 }
 
@@ -111,7 +141,7 @@ func (w *walk) visit(p id.Path) {
 func (w *walk) directory(p id.Path, sources ...entry.ID) {
 	names, err := w.fs.ReadDir(p)
 	if err != nil {
-		w.unreadable = cmp.Or(w.unreadable, err)
+		w.skip(p, err)
 		return
 	}
 	for _, dir := range sources {
@@ -120,7 +150,8 @@ func (w *walk) directory(p id.Path, sources ...entry.ID) {
 		}
 	}
 	if slices.Sort(names); slices.Contains(names, ignore.Name) {
-		w.in.watch.Refresh(w.fs, p.Join(ignore.Name))
+		w.filter.Load(w.fs, p)
+		w.in.watch.Refresh(w.fs, p.Join(ignore.Name)) // The planner asks the watcher.
 	}
 	for _, name := range slices.Compact(names) {
 		if child := p.Join(name); child.Check() == nil {
@@ -156,10 +187,11 @@ func (s Subtree) Plan(ctx context.Context, limit int) (reconcile.LocalPlan, erro
 
 // plan plans with the files that have been read, and returns those that it still needs.
 func (s Subtree) plan(limit int) (plan reconcile.LocalPlan, unread []watcher.Dirty, err error) {
-	paths, unreadable, err := s.Changed()
-	if err := cmp.Or(err, unreadable); err != nil {
+	w, err := s.walk(nil)
+	if err := cmp.Or(err, w.unreadable); err != nil {
 		return plan, nil, err
 	}
+	paths := w.paths
 	f, err := s.in.ws.Open()
 	if err != nil {
 		return plan, nil, err
@@ -218,6 +250,9 @@ func (emptyHead) Child(entry.Location) (entry.ID, bool) { return entry.ID{}, fal
 func (s Subtree) read(ctx context.Context, files []watcher.Dirty) error {
 	round := &Round{packAll: true}
 	for _, d := range files {
+		if cause := s.in.hold(&item{Dirty: d}); cause != nil {
+			return fmt.Errorf("read %q: %s", string(d.Path), render.Message(cause))
+		}
 		r := &reading{Dirty: d, round: round}
 		s.in.items[d.Path], round.files = &item{Dirty: d, state: delayed, reading: r}, append(round.files, r)
 	}
