@@ -235,7 +235,7 @@ func (c *comparer) add(have reconcile.Record, want entry.Version) *item {
 	} else {
 		it.setPath(c.syncedPaths.Of(have.Location))
 	}
-	it.isNew = !have.Exists()
-	it.stage = stageOf(it.path(), want, it.isNew)
+	it.isNew = !have.Exists() || have.Lost()
+	it.stage = stageOf(it.path(), want, !have.Exists())
 	return it
 }
