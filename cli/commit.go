@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -32,11 +31,11 @@ quorum or the daemon is lost during the commit, whose outcome is then unknown.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case cmd.ArgsLenAtDash() != 1 || len(args) < 2:
-				return errors.New("give one PATH, then -- and the command to run")
+				return badUsage("give one PATH, then -- and the command to run")
 			case r.Message == "":
-				return errors.New("give a message with -m")
+				return badUsage("give a message with -m")
 			case r.Timeout <= 0:
-				return errors.New("the timeout must be positive")
+				return badUsage("the timeout must be positive")
 			}
 			return nil
 		},
@@ -48,6 +47,10 @@ quorum or the daemon is lost during the commit, whose outcome is then unknown.`,
 	cmd.Flags().DurationVar(&r.Timeout, "timeout", time.Minute, "wait up to `TIME` before and after COMMAND")
 	return cmd
 }
+
+// cleanupTime is how long an interrupted command has before it is terminated. A terminal's Ctrl-C
+// reaches it directly, and a second signal would cut its cleanup short.
+const cleanupTime = 5 * time.Second
 
 func runCommit(ctx context.Context, a *app, r control.TransactionRequest, path string, command []string) error {
 	svc, target, err := a.serviceAndTarget(path)
@@ -62,7 +65,10 @@ func runCommit(ctx context.Context, a *app, r control.TransactionRequest, path s
 		return err
 	}
 	child := exec.CommandContext(ctx, command[0], command[1:]...)
-	child.Cancel = func() error { return terminate(child.Process) }
+	child.Cancel = func() error {
+		time.AfterFunc(cleanupTime, func() { _ = terminate(child.Process) }) // It may have exited by then.
+		return nil
+	}
 	if child.Stdin, child.Stdout, child.Stderr = os.Stdin, os.Stdout, os.Stderr; a.json {
 		child.Stdout = os.Stderr
 	}
@@ -123,7 +129,7 @@ func reportTransaction(a *app, target control.Target, res control.TransactionRes
 	case res.Revision != 0:
 		_, err = fmt.Fprintf(a.Out, "committed %s to %s as revision %d\n", plural(uint64(res.Changes), "change", "changes"), res.Folder, res.Revision)
 	case res.Committed:
-		_, err = fmt.Fprintln(a.Out, "nothing changed, so there is no new revision")
+		_, err = fmt.Fprintf(a.Out, "nothing changed under %s, so there is no new revision\n", printable(fmt.Sprint(target)))
 	}
 	if res.Committed {
 		return err

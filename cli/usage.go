@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/lockstep-sync/lockstep/daemon/control"
 )
 
 // improveArgErrors replaces cobra's argument errors, for all commands under root, with ones that
@@ -17,8 +19,8 @@ func improveArgErrors(root *cobra.Command) {
 		}
 		validate := cmd.Args
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
-			if validate(cmd, args) == nil {
-				return nil
+			if err := validate(cmd, args); err == nil || control.CodeOf(err) == control.CodeUsage {
+				return err
 			}
 			if _, syntax, ok := strings.Cut(cmd.Use, " "); ok {
 				return fmt.Errorf("wrong arguments; usage: `%s %s`", cmd.CommandPath(), syntax)

@@ -126,6 +126,15 @@ func TestTransactionCommandFails(t *testing.T) {
 	waitText(t, ctx, treePath(b, "p/x"), "old")
 }
 
+func TestTransactionInterrupted(t *testing.T) {
+	ctx, _, a, _ := transactionCluster(t)
+	checkFails(t, ctx, a, 2, []string{"give a message"}, "commit", "p", "--", "true")
+	// A terminal interrupts both processes.
+	lockstep(t, ctx, a, 1, commitArgs("p", "interrupted", "echo new >p/x; trap 'sleep 0.1; echo clean >outside' INT; kill -INT $PPID $$")...)
+	waitText(t, ctx, treePath(a, "outside"), "clean")
+	waitText(t, ctx, treePath(a, "p/x"), "old")
+}
+
 func TestTransactionConflicts(t *testing.T) {
 	ctx, c, a, b := transactionCluster(t)
 	for _, race := range [][2]string{

@@ -196,6 +196,9 @@ func (ts *Transactions) reserve(lock string, p id.Path) (*transaction, id.Path, 
 	if p != "" && synced.Lookup(p).Kind == entry.Symlink {
 		return nil, "", errors.New("it is a symlink; give the path of its target, or a directory that contains both")
 	}
+	if err := ts.checkSpelling(p); err != nil {
+		return nil, "", err
+	}
 	changed, rules, err := e.ingester.Subtree(p, e.policy).Check()
 	if err != nil || changed != "" {
 		s := e.board.get()
@@ -208,6 +211,20 @@ func (ts *Transactions) reserve(lock string, p id.Path) (*transaction, id.Path, 
 	}
 	tx := ts.add(lock, record)
 	return tx, "", ts.updateReserved()
+}
+
+// checkSpelling fails if the filesystem takes p for another name, which would not be reserved.
+func (ts *Transactions) checkSpelling(p id.Path) error {
+	f, err := ts.e.ws.Open()
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	actual, err := vfs.AliasOf(f, p)
+	if actual != "" {
+		return fmt.Errorf("it is named %q on disk; give that name exactly", string(actual))
+	}
+	return err
 }
 
 // closePoll is the interval at which a transaction checks whether a file has been closed.
@@ -411,7 +428,7 @@ func (ts *Transactions) propose(ctx context.Context, tx *transaction, message st
 		case err != nil:
 			return err
 		case out.Reason == meta.ReasonStale:
-			tx.result.Failure = cmp.Or(ts.checkExcluded(plan), ErrStale)
+			tx.result.Failure = cmp.Or(ts.checkExcluded(plan), ts.staleError(plan))
 			return nil
 		case out.Kind == meta.Refused:
 			tx.result.Failure = fmt.Errorf("the cluster refused the commit: %s", out.Reason)
@@ -428,6 +445,19 @@ func (ts *Transactions) propose(ctx context.Context, tx *transaction, message st
 		}
 		return e.outbox.Record(plan.Updates, nil, "")
 	})
+}
+
+// staleError returns ErrStale, with the first entry of plan that has a newer version.
+func (ts *Transactions) staleError(plan reconcile.LocalPlan) error {
+	v := ts.e.ws.Machine.View()
+	defer v.Close()
+	remote := v.Entries(ts.e.ws.ID)
+	for _, u := range plan.Updates {
+		if head := remote.Head(u.Old.ID); u.Old.Exists() && u.New.Version != u.Old.Version && head.Version != u.Old.Version {
+			return fmt.Errorf("%w, including %q", ErrStale, string(u.Path))
+		}
+	}
+	return ErrStale
 }
 
 // checkExcluded fails if plan would delete or replace an entry that this node does not sync. The
