@@ -639,6 +639,29 @@ func TestLostDirectoryGetsConflictName(t *testing.T) {
 	})
 }
 
+// A deletion that the disk lost does not undo a move that the user makes before the node starts.
+func TestMoveAfterLostDeletion(t *testing.T) {
+	t.Parallel()
+	simulate(t, 1, 2, func(w *world) {
+		m := w.machines[1]
+		u := newUser(m)
+		u.must(errors.Join(u.write("d/f", "moved"), u.write("g", "deleted")))
+		w.converge()
+		time.Sleep(time.Minute)
+		u.must(u.remove("g"))
+		w.converge()
+		m.crash(memfs.PowerLoss, 1)
+		time.Sleep(time.Second)
+		u.must(errors.Join(u.rename("d", "e"), u.write("d", "new")))
+		m.start()
+		w.converge()
+		w.checkNoConflicts()
+		if text, _ := read(m.disk.Root(), "e/f"); text != "moved" || m.contents()["deleted"] {
+			w.failf("history has\n%s", render(w.tree(w.head())))
+		}
+	})
+}
+
 // Damaged content is moved aside and never committed. A file that a program has open is left in
 // place, so that what it writes later is an edit.
 func TestDamagedFile(t *testing.T) {

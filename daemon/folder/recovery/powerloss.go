@@ -38,7 +38,9 @@ type check struct {
 	found map[entry.ID]local.Row
 	// replaced has the locations at which the user has put another kind of entry.
 	replaced map[entry.Location]bool
-	// rewound is true if the disk lost a move or a deletion.
+	// undeleted has the entries whose deletion the disk lost, if their rows can return by themselves.
+	undeleted map[entry.ID]bool
+	// rewound is true if the disk lost a move or any other deletion.
 	rewound bool
 	held    map[uint64]int64
 }
@@ -69,6 +71,7 @@ func checkDisk(ctx context.Context, ws *workspace.Workspace, state *local.DiskSt
 		ws: ws, fs: f, rows: ws.Local.Tree(ws.ID), states: map[entry.ID][]local.Row{},
 		byInode: map[uint64][]local.Row{}, byLocation: map[entry.Location][]local.Row{},
 		found: map[entry.ID]local.Row{}, replaced: map[entry.Location]bool{}, held: map[uint64]int64{},
+		undeleted: map[entry.ID]bool{},
 	}
 	if err := c.load(state.Durable); err != nil {
 		return err
@@ -249,19 +252,24 @@ func withStat(r local.Row, st vfs.Stat) local.Row {
 
 // place notes that an entry is at s. If wasHere is false, the user may have moved it there.
 func (c *check) place(s sighting, r local.Row, wasHere bool) {
-	if c.rows.Get(r.ID).Location != s.Location {
-		c.rewound = c.rewound || wasHere
+	if old := c.rows.Get(r.ID); old.Location != s.Location {
+		vacant := !c.rows.At(s.Location).Exists() && (s.Parent == entry.Root || c.rows.Get(s.Parent).Exists())
+		if wasHere && vacant && !old.Exists() {
+			c.undeleted[r.ID] = true
+		} else if wasHere {
+			c.rewound = true
+		}
 		r.Location, r.RealName = s.Location, ""
 	}
 	c.found[r.ID] = r
 }
 
-// record writes the corrected rows. The locations on disk are taken together or not at all, because
+// record writes the corrected rows. Moves on disk are taken together or not at all, because
 // a mixture might not be a tree.
 func (c *check) record(b *local.Batch) {
 	taken := map[entry.Location]bool{}
 	for e, r := range c.found {
-		if old := c.rows.Get(e); c.rewound || old.Location == r.Location {
+		if old := c.rows.Get(e); c.rewound || c.undeleted[e] || old.Location == r.Location {
 			taken[r.Location] = true
 			update(c.ws, b, old, r)
 		}
