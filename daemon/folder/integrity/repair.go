@@ -149,16 +149,22 @@ func (c *Checker) repair(ctx context.Context, f local.CorruptFile) (movedTo id.P
 	if !slices.ContainsFunc(c.known(), func(k local.CorruptFile) bool { return k.ID == f.ID }) {
 		return "", nil // Another call has repaired it.
 	}
-	tree := c.ws.Local.Tree(c.ws.ID)
-	row := tree.Get(f.ID)
-	if tree.Err() != nil {
-		return "", tree.Err()
+	var row local.Row
+	var path id.Path
+	err = c.opts.Do(ctx, func() error { // The plan that asked for the repair may be recording a move.
+		tree := c.ws.Local.Tree(c.ws.ID)
+		row = tree.Get(f.ID)
+		path = reconcile.SyncedPaths(tree).Of(row.Location)
+		return tree.Err()
+	})
+	if err != nil {
+		return "", err
 	}
 	if row.Hash != f.Want {
 		return "", cmp.Or(c.forget(f.ID), errChanged)
 	}
 	defer c.ws.Chunks.Lease()()
-	if err := c.store(ctx, reconcile.SyncedPaths(tree).Of(row.Location), workspace.FileOf(row.Content)); err != nil {
+	if err := c.store(ctx, path, workspace.FileOf(row.Content)); err != nil {
 		return "", err
 	}
 	err = c.opts.Do(ctx, func() (err error) {
