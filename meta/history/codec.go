@@ -99,7 +99,9 @@ func AppendChange(b []byte, c *entry.Change) []byte {
 	b = append(append(append(b, c.ID[:]...), c.Version[:]...), c.Base[:]...)
 	b = appendEntry(fields.AppendTime(b, c.Saved), &c.Old)
 	kind := len(b)
-	if b = appendEntry(b, &c.New); c.HideCopy {
+	b = appendEntry(b, &c.New)
+	b[kind] = min(b[kind], hidesCopy-1) // An invalid kind stays invalid, and is not read as the flag.
+	if c.HideCopy {
 		b[kind] |= hidesCopy
 	}
 	return b
