@@ -19,6 +19,7 @@ type draft struct {
 	edited    []*node // in order of first edit
 	targets   []target
 	conflicts []Conflict
+	removed   map[entry.Content]bool // computed on demand by removes
 }
 
 // node is an entry's value in a draft.

@@ -153,15 +153,16 @@ func (d *draft) update(n *node, c entry.Change, seenAt entry.Location) *node {
 	return n
 }
 
-// hadContent reports whether n has the new content of c, or had it after it last had the old.
+// hadContent reports whether n has the new content of c, or had it after it last had the old. The
+// past does not count if the commit takes that content from another entry, which may be its last copy.
 func (d *draft) hadContent(n *node, c entry.Change) bool {
 	if n.Content == c.New.Content {
-		return true
+		return n.IsLive() || !d.removes(c.New.Content)
 	}
 	found, count := false, 0
 	for v := range d.tree.Versions(n.ID) {
 		if v.Content == c.Old.Content {
-			return found
+			return found && !d.removes(c.New.Content)
 		}
 		found = found || v.Content == c.New.Content
 		if count++; count == maxLookback {
@@ -169,4 +170,18 @@ func (d *draft) hadContent(n *node, c entry.Change) bool {
 		}
 	}
 	return false
+}
+
+// removes reports whether the commit replaces or deletes a live entry that has the given content.
+func (d *draft) removes(content entry.Content) bool {
+	if d.removed == nil {
+		d.removed = map[entry.Content]bool{}
+		for _, c := range d.commit.Changes {
+			n, _ := d.resolveBase(c)
+			if n.before.IsLive() && n.before.Content == c.Old.Content && c.New.Content != c.Old.Content {
+				d.removed[c.Old.Content] = true
+			}
+		}
+	}
+	return d.removed[content]
 }

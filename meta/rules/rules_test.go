@@ -104,6 +104,10 @@ func TestApply(t *testing.T) {
 	for _, c := range []struct{ a, b, want, conflicts string }{
 		{"write f 3", "write f 3", "d d/x=2 e f=3", ""},
 		{"write f 3; write f 4", "write f 3", "d d/x=2 e f=4", ""},
+		// Both rename f over d/x, but a then puts it back.
+		{"write d/x 1, write f 3; write f 1, rm d/x", "write d/x 1, rm f", "d d/x=1 e", "delete"},
+		{"write d/x 1, write f 3; write f 1, write d/x 4", "write d/x 1, rm f", "d d/x=4 d/x*=1 e", "content"},
+		{"write d/x 1, rm f; write d/x 4", "write d/x 1, rm f", "d d/x=4 e", ""},
 		{"write f 3", "write f 4; write f 5", "d d/x=2 e f=3 f*=5", "content"},
 		{"write f 3", "write f 4; mv f g", "d d/x=2 e f=3 g=4", "content"},
 		{"write f 3", "write f 4; rm f", "d d/x=2 e f=3", "content"},
