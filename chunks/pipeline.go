@@ -162,6 +162,7 @@ func (p *pipeline) build(ctx context.Context) (root [32]byte, err error) {
 	t := p.ingester.newTree(ctx)
 	l := locationWriter{locations: p.ingester.locations, file: p.m.File}
 	defer l.discard()
+	var size int64
 	for b := range p.order {
 		select {
 		case <-b.done:
@@ -169,6 +170,7 @@ func (p *pipeline) build(ctx context.Context) (root [32]byte, err error) {
 			return root, context.Cause(ctx)
 		}
 		for _, r := range b.rows {
+			size += int64(r.Len)
 			if err := t.add(r.ID, r.Len); err != nil {
 				return root, err
 			}
@@ -179,7 +181,7 @@ func (p *pipeline) build(ctx context.Context) (root [32]byte, err error) {
 			}
 		}
 	}
-	if ctx.Err() != nil {
+	if size < p.size || ctx.Err() != nil { // If the input ended early, read returns the error.
 		return root, context.Cause(ctx)
 	}
 	if err := l.flush(); err != nil {

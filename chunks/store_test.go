@@ -447,3 +447,14 @@ func TestHugeFile(t *testing.T) {
 		t.Errorf("peak heap %d MiB", peak.Load()>>20)
 	}
 }
+
+// The later stages can see the end of their input before they learn of the read error.
+func TestIngestLargeFailsOnFirstRead(t *testing.T) {
+	t.Parallel()
+	r := newTestStore(t)
+	for range 2000 {
+		if _, err := r.ingester.ingestLarge(context.Background(), bytes.NewReader(nil), 4<<20, Pack, cdc.For(0)); err == nil {
+			t.Fatal("ingested a file that cannot be read")
+		}
+	}
+}
