@@ -211,7 +211,7 @@ func (t *txn) removeNode(n id.Node, member bool) (Outcome, error) {
 	return acceptedOutcome, t.deleteMember(n)
 }
 
-// deleteMember deletes a member's record and session. It also revokes the member's unused
+// deleteMember deletes a member's record, session and keepers. It also revokes its unused
 // invites, because whoever has the machine may have their tokens.
 func (t *txn) deleteMember(n id.Node) error {
 	invites, err := t.invites()
@@ -226,7 +226,7 @@ func (t *txn) deleteMember(n id.Node) error {
 	}
 	t.delete(nodeKey(keyNode, n))
 	t.delete(nodeKey(keySession, n))
-	return nil
+	return t.dropKeepers(n)
 }
 
 // invites returns all invites, including those added earlier in the batch.
@@ -521,5 +521,5 @@ func (t *txn) recoverCmd(e logEntry, c RecoverCmd) (Outcome, error) {
 	}
 	w.Recoveries = c.Recoveries
 	t.set([]byte{keyCluster}, packRow(w))
-	return acceptedOutcome, nil
+	return acceptedOutcome, t.dropKeepers(e.env.Node) // its packs may come from an older backup
 }

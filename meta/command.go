@@ -26,6 +26,7 @@ const (
 	kindPrune    commandKind = 11
 	kindFeature  commandKind = 12
 	kindRecover  commandKind = 13
+	kindKeeper   commandKind = 14
 )
 
 // Session starts a new session for the proposing node. A daemon proposes it at startup, and

@@ -17,7 +17,7 @@ import (
 // RulesVersion identifies the rules by which this program applies the log. Increment it with every
 // change that could make an existing log produce different rows. After such an upgrade, each node
 // takes a snapshot and compacts its log, so that new members never apply old entries under new rules.
-const RulesVersion = 13
+const RulesVersion = 14
 
 // refusalError refuses a command. Any other error stops the state machine.
 type refusalError string

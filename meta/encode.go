@@ -47,6 +47,8 @@ func encodeCommand(c Command) ([]byte, error) {
 		w = &wireFolderCmd{uint8(c.Op), putFixed(c.ID), c.Name, c.Options}
 	case NodeCmd:
 		w = &wireNodeCmd{uint8(c.Op), toWireNode(c.Record), putFixed(c.Invite), putFixed(c.Old), uint64(c.Limit)}
+	case KeeperCmd:
+		w = &c
 	case InviteCmd:
 		w = &wireInviteCmd{uint8(c.Op), putFixed(c.Hash), uint8(c.Role), nanos(c.Expires)}
 	case ClusterCmd:
@@ -95,6 +97,8 @@ func decodeCommand(b []byte) (Command, error) {
 		return decodeAs(data, fromWireFolderCmd)
 	case kindNode:
 		return decodeAs(data, fromWireNodeCmd)
+	case kindKeeper:
+		return decodeAs(data, func(c *KeeperCmd) (KeeperCmd, error) { return *c, nil })
 	case kindInvite:
 		return decodeAs(data, fromWireInviteCmd)
 	case kindCluster:

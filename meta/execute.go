@@ -56,6 +56,8 @@ func (t *txn) execute(e logEntry, c Command, lane *rowLane) (Outcome, error) {
 		return t.folderCmd(e, c)
 	case NodeCmd:
 		return t.nodeCmd(e, c)
+	case KeeperCmd:
+		return t.keeperCmd(e, c)
 	case InviteCmd:
 		return t.inviteCmd(e, c)
 	case FeatureCmd:

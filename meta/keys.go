@@ -20,6 +20,7 @@ const (
 	keyOpen      = 'y' // folder entry number -> nothing (the index of open conflicts)
 	keyTag       = 'T' // folder name -> rowTag
 	keyPruned    = 'd' // folder -> rowPruned
+	keyKeeper    = 'k' // folder keeper -> Keeper
 	keyNode      = 'n' // node -> wireNode
 	keySession   = 's' // node -> rowSession
 	keyLane      = 'l' // node lane -> rowLane

@@ -185,14 +185,14 @@ func skipEqual(fn func(before, after Version) error) func(before, after Version)
 	}
 }
 
-// Contents calls fn for every stored version, grouped by folder and ID, newest first. That includes
+// AllContents calls fn for every stored version, grouped by folder and ID, newest first. That includes
 // removed folders and incomplete rollbacks. Paths use the current names of parent directories.
 // Callers that collect referenced content must read both Entry and Lost.
-func (v *View) Contents(fn func(id.Folder, Version) error) error {
+func (v *View) AllContents(fn func(id.Folder, Version) error) error {
 	return v.ContentsAfterPrune(nil, fn)
 }
 
-// ContentsAfterPrune is like Contents but omits the versions that pruning the given revisions
+// ContentsAfterPrune is like AllContents but omits the versions that pruning the given revisions
 // would delete.
 func (v *View) ContentsAfterPrune(drop map[id.Folder][]RevisionRange, fn func(id.Folder, Version) error) error {
 	folders, err := v.Folders()

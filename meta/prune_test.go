@@ -84,7 +84,7 @@ func (w *world) versions(p id.Path) string {
 	var out []string
 	view := w.m.View()
 	defer view.Close()
-	if err := view.Contents(func(_ id.Folder, v Version) error {
+	if err := view.AllContents(func(_ id.Folder, v Version) error {
 		if v.Path != p {
 			return nil
 		}

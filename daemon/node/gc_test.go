@@ -30,7 +30,7 @@ func TestGCWithLostManifest(t *testing.T) {
 	stop = startNode(t, ctx, h, func(x *node) { n = x })
 	v := n.machine.View()
 	var manifest id.Digest
-	err := v.Contents(func(_ id.Folder, x meta.Version) error {
+	err := v.AllContents(func(_ id.Folder, x meta.Version) error {
 		if !x.Entry.Manifest.IsZero() {
 			manifest = x.Entry.Manifest
 		}

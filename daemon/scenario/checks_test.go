@@ -197,7 +197,7 @@ func (c *cluster) check(ctx context.Context, name string, args []string) {
 		equal("log", slices.Compact(c.fileLog(v, id.Path(args[0]), c.head().Revision)), args[1:])
 	case "stored":
 		known := map[id.Digest]bool{}
-		must(v.Contents(func(_ id.Folder, x meta.Version) error {
+		must(v.AllContents(func(_ id.Folder, x meta.Version) error {
 			known[x.Entry.Content], known[x.Lost.Content] = true, true
 			return nil
 		}))

@@ -54,7 +54,7 @@ func (p *process) packed(f chunks.File) bool {
 func (p *process) referencedFiles() (out []chunks.File) {
 	v := p.machine.View()
 	defer v.Close()
-	p.m.w.must(v.Contents(func(_ id.Folder, x meta.Version) error {
+	p.m.w.must(v.AllContents(func(_ id.Folder, x meta.Version) error {
 		for _, e := range []meta.Entry{x.Entry, x.Lost} {
 			if f := (chunks.File{Size: e.Size, Content: e.Content, Manifest: e.Manifest}); e.Kind == meta.File && p.packed(f) {
 				out = append(out, f)

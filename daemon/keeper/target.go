@@ -1,0 +1,43 @@
+// Package keeper stores each folder's history on enough nodes and buckets.
+//
+// A member offers to keep the folders that it syncs, and the leader chooses among the offers. A
+// keeper copies every retained version to its [Target] in the background, and commits a watermark:
+// "I hold everything up to this revision, except these versions". See [meta.Keeper].
+package keeper
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta"
+)
+
+// ErrNoRoom is wrapped by the errors of a Target that is full. The leader then looks for another keeper.
+var ErrNoRoom = errors.New("no room for history")
+
+// Target is where a keeper stores content: this node's chunk store, or a bucket. Calls to one
+// Target never overlap. After an error, everything since the folder's last successful Commit is
+// stored again, with a growing delay.
+type Target interface {
+	// Offer says whether the target is willing to keep f, and whether it syncs only part of it.
+	// It must not block.
+	Offer(f id.Folder) (offer meta.Offer, partial bool)
+	// Store copies the manifests and chunks of a batch of versions, skipping what it already has.
+	// It returns the ascending indexes of the versions that no source could supply. It may buffer.
+	Store(ctx context.Context, f id.Folder, batch []meta.Content) (missing []int, err error)
+	// Commit makes all that was stored for f durable. Every version up to revision upTo has been
+	// passed to Store. The watermark is proposed afterwards.
+	Commit(ctx context.Context, f id.Folder, upTo id.Revision) error
+}
+
+// Config describes a keeper that this node writes.
+type Config struct {
+	// ID is this node's ID or a bucket's, and Name is the bucket's name.
+	ID     id.Node
+	Name   string
+	Target Target
+	// Interval is how long stored versions wait for Target.Commit, unless someone is waiting for them.
+	Interval time.Duration
+}

@@ -1,0 +1,135 @@
+package meta
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+)
+
+// OptionCopies is the folder option that sets the minimum number of keepers, from 1 to MaxCopies.
+const (
+	OptionCopies = "copies"
+	MaxCopies    = maxMembers
+)
+
+// Replication describes who stores a folder's history. Its methods do no I/O.
+type Replication struct {
+	// Copies is the minimum number of keepers. The default is 2, or 1 for a single node without a bucket.
+	Copies int
+	// Head is the folder's newest revision.
+	Head id.Revision
+	// Keepers is sorted by ID. It includes inactive records, whose watermark is 0.
+	Keepers []Keeper
+}
+
+// Replication returns the replication state of folder f.
+func (v *View) Replication(f id.Folder) (Replication, error) { return v.d.replication(f) }
+
+func (d reader) replication(f id.Folder) (Replication, error) {
+	folder, _, e1 := d.folder(f)
+	state, e2 := d.state(f)
+	keepers, e3 := d.keepers(f)
+	members, e4 := d.nodes()
+	r := Replication{Copies: 2, Head: id.Revision(state.Revision), Keepers: keepers}
+	if n, ok := parseCopies(folder.Options[OptionCopies]); ok {
+		r.Copies = n
+	} else if len(members) == 1 && !slices.ContainsFunc(keepers, Keeper.IsBucket) {
+		r.Copies = 1
+	}
+	return r, cmp.Or(e1, e2, e3, e4)
+}
+
+func parseCopies(s string) (n int, ok bool) {
+	n, err := strconv.Atoi(s)
+	return n, err == nil && n >= 1 && n <= MaxCopies
+}
+
+// Keeper returns the record of a member or bucket, or the zero Keeper.
+func (r Replication) Keeper(n id.Node) Keeper {
+	if i := slices.IndexFunc(r.Keepers, func(k Keeper) bool { return k.ID == n }); i >= 0 {
+		return r.Keepers[i]
+	}
+	return Keeper{}
+}
+
+// Durable returns the highest revision up to which n keepers each hold every retained version.
+func (r Replication) Durable(n int) id.Revision {
+	marks := []id.Revision{r.Head} // the result for n = 0
+	for _, k := range r.Keepers {
+		marks = append(marks, k.Complete())
+	}
+	if n >= len(marks) {
+		return 0
+	}
+	slices.Sort(marks)
+	return marks[len(marks)-1-max(n, 0)]
+}
+
+// Holders returns the number of keepers that hold the version at p.
+func (r Replication) Holders(p Position) (n int) {
+	for _, k := range r.Keepers {
+		if k.Holds(p) {
+			n++
+		}
+	}
+	return n
+}
+
+// Covered reports whether at least n keepers hold the version at p.
+func (r Replication) Covered(p Position, n int) bool { return r.Holders(p) >= n }
+
+// CanResign reports whether enough other keepers hold all that keeper n holds. Enough means Copies,
+// or all that are willing if those are fewer, but at least one.
+func (r Replication) CanResign(n id.Node) bool {
+	k, willing, ready := r.Keeper(n), 0, 0
+	for _, other := range r.Keepers {
+		if other.ID != n && other.Willing() {
+			if willing++; other.includes(k) {
+				ready++
+			}
+		}
+	}
+	return k.Watermark == 0 || ready >= max(1, min(r.Copies, willing))
+}
+
+// Span is an inclusive range of a folder's versions.
+type Span struct{ First, Last Position }
+
+// SpanOf returns the versions of the revisions in (after, upTo].
+func SpanOf(after, upTo id.Revision) Span {
+	last := entry.ID(slices.Repeat([]byte{0xff}, len(entry.ID{})))
+	return Span{Position{Revision: after + 1}, Position{Revision: upTo, ID: last}}
+}
+
+// Contains reports whether p is in s.
+func (s Span) Contains(p Position) bool { return s.First.Compare(p) <= 0 && p.Compare(s.Last) <= 0 }
+
+// Content is the data of one version of a file.
+type Content struct {
+	Position
+	entry.Content
+}
+
+// Contents calls fn, in order of position, for each retained version of a non-empty file that was
+// created in the revisions (after, upTo]. That includes hidden conflict copies. Several versions
+// may have the same content.
+func (v *View) Contents(f id.Folder, after, upTo id.Revision, fn func(Content) error) error {
+	return v.ContentsIn(f, SpanOf(after, upTo), fn)
+}
+
+// ContentsIn is like Contents for the versions in s.
+func (v *View) ContentsIn(f id.Folder, s Span, fn func(Content) error) error {
+	t := v.tree(f)
+	for p := range t.Positions(s.First, Position{Revision: ^id.Revision(0)}) {
+		if !s.Contains(p) {
+			break
+		}
+		if x := t.Get(p); x.Kind == File && x.Size > 0 && (x.State == entry.Live || x.State == entry.Hidden) {
+			t.Fail(fn(Content{p, x.Content}))
+		}
+	}
+	return t.Close()
+}
