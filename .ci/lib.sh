@@ -6,6 +6,10 @@ export CI=true HOME="${HOME:-/root}" PATH="$PATH:/usr/local/go/bin"
 export CGO_ENABLED=0 DEBIAN_FRONTEND=noninteractive
 exec </dev/null
 
+# Tests that need an S3 server fail instead of skipping if step_tools has not installed one.
+readonly seaweedfs="${XDG_CACHE_HOME:-$HOME/.cache}/lockstep-ci/seaweedfs"
+export PATH="$PATH:$seaweedfs/bin" LOCKSTEP_REQUIRE_S3=1
+
 tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
 
@@ -31,6 +35,17 @@ need_promtool() {
     install prometheus/usr/bin/promtool /usr/local/bin/)
 }
 
+# need_seaweedfs installs the S3 server for the tests. Debian does not package it.
+need_seaweedfs() {
+  command -v weed >/dev/null && return
+  if ! command -v micromamba >/dev/null; then
+    echo "SeaweedFS is missing; put its program weed on PATH, or install micromamba so that this script can install it" >&2
+    return 1
+  fi
+  rm -rf "$seaweedfs" # left by an interrupted installation
+  micromamba create -y -p "$seaweedfs" -c conda-forge seaweedfs
+}
+
 step_tools() {
   go version
   need_debian ca-certificates test -s /etc/ssl/certs/ca-certificates.crt
@@ -39,6 +54,7 @@ step_tools() {
   need_debian gcc command -v gcc
   need_debian libc6-dev test -e /usr/include/stdlib.h
   need_debian chromium command -v chromium
+  need_seaweedfs
   # Tests that need these skip with a message if they are missing.
   need_debian strace command -v strace || true
   need_debian e2fsprogs test -x /sbin/mkfs.ext4 || true

@@ -122,7 +122,7 @@ func (h Dir) checkUnused() error {
 	}
 	for _, n := range names {
 		switch h.Path(n.Name()) {
-		case h.IdentityDir(), h.ConfigFile(), h.LockFile(), h.MetaDir(), h.RaftDir(), h.LocalDir(), h.PacksDir(), h.ClonesDir(), h.MappingsFile(), h.AddressBookFile(), h.UptimeFile(), h.NotifiedFile(), h.UITokenFile(), h.QuarantineDir(), h.SettingsFile(), h.LogDir(), h.Path("lost+found"):
+		case h.IdentityDir(), h.ConfigFile(), h.LockFile(), h.MetaDir(), h.RaftDir(), h.LocalDir(), h.PacksDir(), h.ClonesDir(), h.MappingsFile(), h.AddressBookFile(), h.UptimeFile(), h.NotifiedFile(), h.UITokenFile(), h.RemotesFile(), h.QuarantineDir(), h.SettingsFile(), h.LogDir(), h.Path("lost+found"):
 		case h.RestoreDir():
 			return fmt.Errorf("%s contains a partly restored backup; run `lockstep restore-backup` again, or remove the directory", h)
 		default:

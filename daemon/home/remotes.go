@@ -1,0 +1,30 @@
+package home
+
+import "github.com/lockstep-sync/lockstep/internal/id"
+
+// Remote is a bucket that this node writes. It holds secrets, and must not leave the home.
+type Remote struct {
+	ID       id.Node `json:"id"` // random; identifies the bucket in keeper records
+	Name     string  `json:"name"`
+	URL      string  `json:"url"` // s3://BUCKET/PREFIX
+	Endpoint string  `json:"endpoint,omitempty"`
+	Region   string  `json:"region,omitempty"`
+	Key      string  `json:"recovery_key"`
+
+	// Without an access key, the daemon uses the standard AWS credential sources.
+	AccessKey    string `json:"access_key,omitempty"`
+	SecretKey    string `json:"secret_key,omitempty"`
+	SessionToken string `json:"session_token,omitempty"`
+}
+
+// RemotesFile is remotes.json, which lists the buckets that this node writes.
+func (h Dir) RemotesFile() string { return h.Path("remotes.json") }
+
+// LoadRemotes reads RemotesFile. A missing file is an empty list.
+func (h Dir) LoadRemotes() (remotes []Remote, err error) {
+	err = ReadJSON(h.RemotesFile(), &remotes)
+	return remotes, err
+}
+
+// SaveRemotes atomically replaces RemotesFile with a file that only the user can read.
+func (h Dir) SaveRemotes(remotes []Remote) error { return WriteJSON(h.RemotesFile(), remotes) }
