@@ -27,6 +27,7 @@ const (
 	kindFeature  commandKind = 12
 	kindRecover  commandKind = 13
 	kindKeeper   commandKind = 14
+	kindPurge    commandKind = 15
 )
 
 // Session starts a new session for the proposing node. A daemon proposes it at startup, and
@@ -61,6 +62,8 @@ func Edits(cmd Command) []entry.Change {
 //
 // If Path did not exist at Target because its entry has since been moved there, a file or symlink is
 // restored in place, and a directory is refused.
+//
+// A file whose version at Target is purged keeps its current content, or stays absent.
 type RollbackCmd struct {
 	Folder     id.Folder
 	Path       id.Path
@@ -128,6 +131,9 @@ const (
 	FolderCreate FolderOp = 1
 	FolderRemove FolderOp = 2
 	FolderSet    FolderOp = 3
+	// FolderRestore undoes FolderRemove. FolderDestroy makes it final, and releases the content.
+	FolderRestore FolderOp = 4
+	FolderDestroy FolderOp = 5
 )
 
 // FolderCmd creates, removes or updates a folder. It is refused if another folder has the same
@@ -137,6 +143,9 @@ type FolderCmd struct {
 	ID      id.Folder
 	Name    string
 	Options map[string]string
+	// RemovedAt must match the folder's record in FolderDestroy, so that a delayed command does not
+	// apply to a later removal.
+	RemovedAt time.Time
 }
 
 // NodeOp is the operation of a NodeCmd. The values are part of the stored format.

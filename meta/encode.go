@@ -44,7 +44,7 @@ func encodeCommand(c Command) ([]byte, error) {
 	case ResolveCmd:
 		w = &wireResolve{putFixed(c.Folder), c.Conflict, uint8(c.Keep), uint64(c.Seen.Revision), putFixed(c.Seen.Hash), toWireEntry(c.Entry), bytesOrNil(c.Message)}
 	case FolderCmd:
-		w = &wireFolderCmd{uint8(c.Op), putFixed(c.ID), c.Name, c.Options}
+		w = &wireFolderCmd{uint8(c.Op), putFixed(c.ID), c.Name, c.Options, nanos(c.RemovedAt)}
 	case NodeCmd:
 		w = &wireNodeCmd{uint8(c.Op), toWireNode(c.Record), putFixed(c.Invite), putFixed(c.Old), uint64(c.Limit)}
 	case KeeperCmd:
@@ -53,6 +53,8 @@ func encodeCommand(c Command) ([]byte, error) {
 		w = &wireInviteCmd{uint8(c.Op), putFixed(c.Hash), uint8(c.Role), nanos(c.Expires)}
 	case ClusterCmd:
 		w = &wireClusterCmd{putFixed(c.ID), toWireNode(c.First), c.Level}
+	case PurgeCmd:
+		w = toWirePurge(c)
 	case TagCmd:
 		w = &wireTag{putFixed(c.Folder), c.Name, uint64(c.Revision), c.Remove}
 	case PruneCmd:
@@ -103,6 +105,8 @@ func decodeCommand(b []byte) (Command, error) {
 		return decodeAs(data, fromWireInviteCmd)
 	case kindCluster:
 		return decodeAs(data, fromWireClusterCmd)
+	case kindPurge:
+		return decodeAs(data, fromWirePurge)
 	case kindTag:
 		return decodeAs(data, fromWireTag)
 	case kindPrune:
@@ -191,7 +195,7 @@ func fromWireResolve(w *wireResolve) (c ResolveCmd, err error) {
 }
 
 func fromWireFolderCmd(w *wireFolderCmd) (c FolderCmd, err error) {
-	c = FolderCmd{Op: FolderOp(w.Op), Name: w.Name}
+	c = FolderCmd{Op: FolderOp(w.Op), Name: w.Name, RemovedAt: fromNanos(w.RemovedAt)}
 	if len(w.Options) > 0 {
 		c.Options = w.Options // an empty map always decodes as nil
 	}

@@ -54,6 +54,8 @@ func (t *txn) execute(e logEntry, c Command, lane *rowLane) (Outcome, error) {
 	switch c := c.(type) {
 	case FolderCmd:
 		return t.folderCmd(e, c)
+	case PurgeCmd:
+		return t.purge(e, c)
 	case NodeCmd:
 		return t.nodeCmd(e, c)
 	case KeeperCmd:

@@ -1,8 +1,10 @@
 package meta
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
+	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 )
@@ -15,7 +17,11 @@ func (t *txn) folderCmd(e logEntry, c FolderCmd) (Outcome, error) {
 	if err != nil {
 		return Outcome{}, err
 	}
-	if c.Op != FolderCreate && (!ok || old.Removed) {
+	if c.Op == FolderRestore || c.Op == FolderDestroy {
+		if !old.Restorable {
+			return refused("the folder is not removed, or has been destroyed"), nil
+		}
+	} else if c.Op != FolderCreate && (!ok || old.Removed) {
 		return refused("no such folder"), nil
 	}
 	n := old
@@ -26,7 +32,19 @@ func (t *txn) folderCmd(e logEntry, c FolderCmd) (Outcome, error) {
 		}
 		n = Folder{ID: c.ID, Name: c.Name, Created: e.timestamp(), CreatedBy: e.env.Node}
 	case FolderRemove:
-		n.Removed, old.Options, c.Options = true, nil, nil // options would count against maxFoldersWeight forever
+		n.Removed, n.Restorable, n.RemovedAt, n.RemovedBy = true, true, e.timestamp(), e.env.Node
+	case FolderRestore:
+		n.Removed, n.Restorable, n.RemovedAt, n.RemovedBy = false, false, time.Time{}, id.Node{}
+		n.Name = cmp.Or(c.Name, n.Name)
+	case FolderDestroy:
+		if !c.RemovedAt.Equal(old.RemovedAt) {
+			return refused("the folder has been restored and removed again"), nil
+		}
+		n.Purges++
+		if err := (reader{t}).prefix(folderKey(keyKeeper, n.ID), func(k, _ []byte) error { t.delete(k); return nil }); err != nil {
+			return Outcome{}, err
+		}
+		n.Restorable, old.Options, c.Options = false, nil, nil // options would count against maxFoldersWeight forever
 	case FolderSet:
 		if c.Name != "" {
 			n.Name = c.Name
@@ -76,7 +94,7 @@ func (t *txn) folderFits(n, old Folder) (bool, error) {
 
 // checkFolderName returns the reason why n.Name cannot be used, or "".
 func (t *txn) checkFolderName(n, old Folder) (string, error) {
-	if n.Removed || n.Name == old.Name && n.ID == old.ID {
+	if n.Removed || n.Name == old.Name && n.ID == old.ID && !old.Removed {
 		return "", nil
 	}
 	if err := id.CheckName(n.Name); err != nil {

@@ -126,10 +126,10 @@ func (d reader) keepers(f id.Folder) (out []Keeper, err error) {
 }
 
 func (t *txn) keeperCmd(e logEntry, c KeeperCmd) (Outcome, error) {
-	_, exists, e1 := reader{t}.folder(c.Folder)
+	f, exists, e1 := reader{t}.folder(c.Folder)
 	_, member, e2 := reader{t}.node(c.Keeper.ID)
 	r, e3 := reader{t}.replication(c.Folder)
-	if err := cmp.Or(e1, e2, e3); err != nil || !exists {
+	if err := cmp.Or(e1, e2, e3); err != nil || !exists || f.Destroyed() {
 		return refused("no such folder"), err
 	}
 	k := r.Keeper(c.Keeper.ID)

@@ -19,6 +19,7 @@ const (
 	keyConflict  = 'x' // folder number -> rowConflict
 	keyOpen      = 'y' // folder entry number -> nothing (the index of open conflicts)
 	keyTag       = 'T' // folder name -> rowTag
+	keyPurge     = 'P' // folder number -> rowPurge
 	keyPruned    = 'd' // folder -> rowPruned
 	keyKeeper    = 'k' // folder keeper -> Keeper
 	keyNode      = 'n' // node -> wireNode

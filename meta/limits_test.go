@@ -163,6 +163,7 @@ func TestRecordsAreBounded(t *testing.T) {
 	}
 	w.must(w.do(nodeA, FolderCmd{Op: FolderSet, ID: id.Folder{9, 0}, Options: map[string]string{"o0": ""}}))
 	w.must(w.do(nodeA, FolderCmd{Op: FolderRemove, ID: id.Folder{9, 1}}))
+	w.must(w.destroy(id.Folder{9, 1}))
 	w.must(w.do(nodeA, FolderCmd{Op: FolderCreate, ID: id.Folder{9, created}, Name: "in-its-room", Options: options}))
 
 	admit := func(i int) Outcome {

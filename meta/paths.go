@@ -35,7 +35,7 @@ func (v *View) paths(f id.Folder) history.Paths {
 }
 
 func versionOf(x history.Item) Version {
-	out := Version{ID: x.ID, VersionID: x.Version.Version, Path: x.Path, Revision: x.Revision, From: x.From, To: x.To, AfterGap: x.Gap != 0}
+	out := Version{ID: x.ID, VersionID: x.Version.Version, Path: x.Path, Revision: x.Revision, From: x.From, To: x.To, AfterGap: x.Gap != 0, Purged: x.Purged}
 	switch x.State {
 	case entry.Live:
 		out.Entry = Flatten(x.Entry)
@@ -186,7 +186,8 @@ func skipEqual(fn func(before, after Version) error) func(before, after Version)
 }
 
 // AllContents calls fn for every stored version, grouped by folder and ID, newest first. That includes
-// removed folders and incomplete rollbacks. Paths use the current names of parent directories.
+// restorable folders and incomplete rollbacks, but not purged versions or destroyed folders.
+// Paths use the current names of parent directories.
 // Callers that collect referenced content must read both Entry and Lost.
 func (v *View) AllContents(fn func(id.Folder, Version) error) error {
 	return v.ContentsAfterPrune(nil, fn)
@@ -200,6 +201,9 @@ func (v *View) ContentsAfterPrune(drop map[id.Folder][]RevisionRange, fn func(id
 		return err
 	}
 	for _, f := range folders {
+		if f.Destroyed() {
+			continue
+		}
 		s, err := v.d.state(f.ID)
 		var pruned prunedSet
 		if ranges, ok := drop[f.ID]; ok && err == nil {
@@ -213,7 +217,7 @@ func (v *View) ContentsAfterPrune(drop map[id.Folder][]RevisionRange, fn func(id
 		err = drain(t, t.All(), func(x history.Record) error {
 			_, retained := pruned.nearest(x.Revision)
 			superseded := newer.ID == x.ID && newer.Revision <= retained
-			if newer = (Position{Revision: x.Revision, ID: x.ID}); superseded {
+			if newer = (Position{Revision: x.Revision, ID: x.ID}); superseded || x.Purged {
 				return nil
 			}
 			return fn(f.ID, versionOf(history.Item{Record: x, Path: t.PathOf(x.Location, id.Revision(s.Revision))}))

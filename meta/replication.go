@@ -115,19 +115,22 @@ type Content struct {
 
 // Contents calls fn, in order of position, for each retained version of a non-empty file that was
 // created in the revisions (after, upTo]. That includes hidden conflict copies. Several versions
-// may have the same content.
+// may have the same content. Purged versions and destroyed folders are left out.
 func (v *View) Contents(f id.Folder, after, upTo id.Revision, fn func(Content) error) error {
 	return v.ContentsIn(f, SpanOf(after, upTo), fn)
 }
 
 // ContentsIn is like Contents for the versions in s.
 func (v *View) ContentsIn(f id.Folder, s Span, fn func(Content) error) error {
+	if rec, _, err := v.Folder(f); err != nil || rec.Destroyed() {
+		return err
+	}
 	t := v.tree(f)
 	for p := range t.Positions(s.First, Position{Revision: ^id.Revision(0)}) {
 		if !s.Contains(p) {
 			break
 		}
-		if x := t.Get(p); x.Kind == File && x.Size > 0 && (x.State == entry.Live || x.State == entry.Hidden) {
+		if x := t.Get(p); hasContent(x) {
 			t.Fail(fn(Content{p, x.Content}))
 		}
 	}

@@ -48,6 +48,9 @@ func (r *resolution) checkSeen(x history.Record) error {
 }
 
 func (r *resolution) plan(cmd ResolveCmd) error {
+	if r.other.Purged && (cmd.Keep == KeepLoser || cmd.Keep == KeepBoth) {
+		return refusef("the other version was purged; keep the current one")
+	}
 	switch cmd.Keep {
 	case KeepWinner:
 		return r.remove(r.other)

@@ -44,7 +44,9 @@ func (cmd RollbackCmd) apply(c *commit) error {
 	if err := cmd.Path.Check(); err != nil {
 		return refusef("%v", err)
 	}
-	if r.paths.Live(cmd.Path, r.target).IsLive() {
+	if then := r.paths.Live(cmd.Path, r.target); then.Purged {
+		return refusef("that version was purged")
+	} else if then.IsLive() {
 		if _, err := r.ensureDir(cmd.Path.Dir()); err != nil {
 			return err
 		}
@@ -61,8 +63,27 @@ func (r *rollback) restoreRenamed(then, now history.Item) error {
 	if now.Kind == Dir {
 		return refusef("the directory was named %q at revision %d", string(then.Path), r.target)
 	}
+	if then.Purged {
+		return refusef("that version was purged")
+	}
 	then.Location = now.Location
 	return r.run(slices.Values([]entry.Change{r.c.change(now.ID, then.Entry)}))
+}
+
+// value returns what to restore for a version at the target. In place of purged content it uses that
+// of the file that is now at the same path, or else of the same entry. If neither exists, it is zero.
+func (r *rollback) value(then history.Record) entry.Entry {
+	if !then.Purged {
+		return then.Entry
+	}
+	samePath := r.paths.Live(r.paths.Locate(then.ID, r.target).Path, r.c.head)
+	for _, now := range []entry.Version{samePath.Version, r.paths.Head(then.ID)} {
+		if now.IsLive() && now.Kind == File {
+			now.Location = then.Location
+			return now.Entry
+		}
+	}
+	return entry.Entry{}
 }
 
 // changeMemory is roughly the number of bytes that it takes to apply one change.
@@ -119,7 +140,7 @@ func (r *rollback) planFolder(yield func(entry.Change) bool) {
 		}
 		x := r.c.change(p.ID, entry.Entry{})
 		if then := r.paths.At(p.ID, r.target); then.IsLive() {
-			x.New = then.Entry
+			x.New = r.value(then)
 		}
 		if !yield(x) {
 			return
@@ -150,7 +171,7 @@ func (r *rollback) planSubtree(root id.Path) iter.Seq[entry.Change] {
 			if then.Parent = cmp.Or(substitutes[then.Parent], then.Parent); then.Path == root {
 				then.Parent = r.dirs[root.Dir()]
 			}
-			if obsolete && !yield(r.c.change(now.ID, entry.Entry{})) || then.IsLive() && !yield(r.c.change(i, then.Entry)) {
+			if obsolete && !yield(r.c.change(now.ID, entry.Entry{})) || then.IsLive() && !yield(r.c.change(i, r.value(then.Record))) {
 				return
 			}
 		}
@@ -197,7 +218,7 @@ func (r *rollback) undelete(paths []id.Path) error {
 			return refusef("%v", err)
 		}
 		then := r.paths.Live(p, r.target)
-		if !then.IsLive() || r.paths.Live(p, r.c.head).IsLive() {
+		if !then.IsLive() || then.Purged || r.paths.Live(p, r.c.head).IsLive() {
 			continue
 		}
 		if parent, err := r.ensureDir(p.Dir()); err == nil {

@@ -32,6 +32,11 @@ type rowFolder struct {
 	Options   map[string]string `codec:"p,omitempty"`
 	Created   int64             `codec:"t"`
 	CreatedBy []byte            `codec:"b,omitempty"`
+
+	Restorable bool   `codec:"u,omitempty"`
+	RemovedAt  int64  `codec:"e,omitempty"`
+	RemovedBy  []byte `codec:"w,omitempty"`
+	Purges     uint64 `codec:"g,omitempty"`
 }
 
 // rowState holds a folder's head and totals. Writing it makes a new revision visible.
@@ -188,12 +193,14 @@ func decodeFolder(f id.Folder, b []byte) (Folder, error) {
 	if err := unpackRow(b, w); err != nil {
 		return Folder{}, err
 	}
-	by, err := getFixed[id.Node](w.CreatedBy)
-	return Folder{ID: f, Name: w.Name, Removed: w.Removed, Options: w.Options, Created: fromNanos(w.Created), CreatedBy: by}, err
+	by, e1 := getFixed[id.Node](w.CreatedBy)
+	removedBy, e2 := getFixed[id.Node](w.RemovedBy)
+	return Folder{ID: f, Name: w.Name, Removed: w.Removed, Options: w.Options, Created: fromNanos(w.Created), CreatedBy: by,
+		Restorable: w.Restorable, RemovedAt: fromNanos(w.RemovedAt), RemovedBy: removedBy, Purges: w.Purges}, errors.Join(e1, e2)
 }
 
 func (f Folder) row() *rowFolder {
-	return &rowFolder{f.Name, f.Removed, f.Options, nanos(f.Created), putFixed(f.CreatedBy)}
+	return &rowFolder{f.Name, f.Removed, f.Options, nanos(f.Created), putFixed(f.CreatedBy), f.Restorable, nanos(f.RemovedAt), putFixed(f.RemovedBy), f.Purges}
 }
 
 func decodeNode(b []byte) (NodeRecord, error) {

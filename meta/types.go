@@ -153,6 +153,8 @@ type Version struct {
 	Entry    Entry
 	// AfterGap is true if the entry's previous version has been pruned.
 	AfterGap bool
+	// Purged is true if the file's content has been removed from history; see PurgeCmd.
+	Purged bool
 	// From is the previous path if this version was created by a move or is a conflict copy. It is
 	// set only by the methods that list changes, such as History and Log.
 	From id.Path
@@ -334,7 +336,17 @@ type Folder struct {
 	Created time.Time
 	// CreatedBy is the node that created the folder.
 	CreatedBy id.Node
+	// Restorable is true from the folder's removal until it is restored or destroyed.
+	Restorable bool
+	RemovedAt  time.Time
+	RemovedBy  id.Node
+	// Purges counts the purges of the folder, and its destruction. After each, stores must erase
+	// all content that is no longer retained.
+	Purges uint64
 }
+
+// Destroyed reports whether the folder is removed for good. Until then its content must be kept.
+func (f Folder) Destroyed() bool { return f.Removed && !f.Restorable }
 
 // NodeRecord is the replicated record of a cluster member.
 type NodeRecord struct {

@@ -52,10 +52,11 @@ type wireResolve struct {
 }
 
 type wireFolderCmd struct {
-	Op      uint8             `codec:"o"`
-	ID      []byte            `codec:"i"`
-	Name    string            `codec:"n,omitempty"`
-	Options map[string]string `codec:"p,omitempty"`
+	Op        uint8             `codec:"o"`
+	ID        []byte            `codec:"i"`
+	Name      string            `codec:"n,omitempty"`
+	Options   map[string]string `codec:"p,omitempty"`
+	RemovedAt int64             `codec:"r,omitempty"`
 }
 
 type wireNode struct {

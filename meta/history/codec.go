@@ -127,12 +127,17 @@ type Record struct {
 	CopyOf entry.ID
 	// Gap is the revision of the oldest of the pruned versions just before this one, or 0.
 	Gap id.Revision
+	// Purged is true if the content of this version has been removed from history.
+	Purged bool
 }
 
-// isCopy is set in the state byte of a record that has CopyOf.
-const isCopy = 0x80
+// Flags in the state byte of a record.
+const (
+	isCopy   = 0x80 // CopyOf follows
+	isPurged = 0x40
+)
 
-// Append appends the canonical encoding of all fields but ID, Revision and Gap to b.
+// Append appends the canonical encoding of all fields but ID, Revision, Gap and Purged to b.
 func (x *Record) Append(b []byte) []byte {
 	if x.CopyOf == entry.Root {
 		b = append(b, byte(x.State))
@@ -146,7 +151,12 @@ func (x *Record) Append(b []byte) []byte {
 }
 
 func (x *Record) appendRow(b []byte) []byte {
-	return x.Append(binary.AppendUvarint(b, uint64(x.Gap)))
+	b = binary.AppendUvarint(b, uint64(x.Gap))
+	state := len(b)
+	if b = x.Append(b); x.Purged {
+		b[state] |= isPurged
+	}
+	return b
 }
 
 // decodeRow is the inverse of appendRow. It reports whether b is well formed.
@@ -154,10 +164,11 @@ func (x *Record) decodeRow(b []byte) bool {
 	r := fields.NewReader(b)
 	x.Gap = id.Revision(r.Uvarint())
 	state := r.Byte()
+	x.Purged = state&isPurged != 0
 	if state&isCopy != 0 {
 		r.Copy(x.CopyOf[:])
 	}
-	if x.State = entry.State(state &^ isCopy); x.State == entry.Redirected {
+	if x.State = entry.State(state &^ (isCopy | isPurged)); x.State == entry.Redirected {
 		r.Copy(x.Redirect[:])
 	}
 	r.Copy(x.Version.Version[:])

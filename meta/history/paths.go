@@ -2,6 +2,7 @@ package history
 
 import (
 	"iter"
+	"slices"
 	"strings"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
@@ -53,6 +54,26 @@ func (t Paths) childSpans(dirs iter.Seq[span], name string) iter.Seq[span] {
 					return
 				}
 				last = first - 1
+			}
+		}
+	}
+}
+
+// EverAt yields the entries that have been at p. It may repeat them.
+func (t Paths) EverAt(p id.Path) iter.Seq[entry.ID] {
+	return func(yield func(entry.ID) bool) {
+		t.spans(p, t.head)(func(s span) bool { return yield(s.id) })
+	}
+}
+
+// EverIn yields the entries that have been children of dir. It may repeat them.
+func (t Paths) EverIn(dir entry.ID) iter.Seq[entry.ID] {
+	return func(yield func(entry.ID) bool) {
+		for name, dirs := range t.namesIn([]span{{binding{id: dir}, 1, t.head}}, "") {
+			for s := range t.childSpans(slices.Values(dirs), name) {
+				if !yield(s.id) {
+					return
+				}
 			}
 		}
 	}

@@ -84,3 +84,9 @@ func (t *Tree) Prune(b *kv.Batch, x *Record, first id.Revision, limit int) (done
 	}
 	return done
 }
+
+// Purge rewrites a stored version with Purged set.
+func (t *Tree) Purge(b *kv.Batch, x Record) {
+	x.Purged = true
+	b.Set(t.versionKey(x.ID, x.Revision), x.appendRow(nil))
+}

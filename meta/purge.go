@@ -1,0 +1,188 @@
+package meta
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/meta/entry"
+	"github.com/lockstep-sync/lockstep/meta/history"
+)
+
+// MaxPurge limits the number of versions in a PurgeCmd.
+const MaxPurge = 100_000
+
+// PurgeCmd marks file versions as purged, so that nobody stores their content. It creates no revision
+// and leaves the hash chain as it is. It is proposed in the cluster lane.
+//
+// Versions that are already pruned or purged are skipped. The command is refused if a version has
+// the current content of its entry, because the head must remain available.
+type PurgeCmd struct {
+	Folder id.Folder
+	// Path is what the user asked to purge. It is only recorded.
+	Path     id.Path
+	Versions []Position
+}
+
+func (PurgeCmd) kind() commandKind { return kindPurge }
+
+// Purge is the record of a PurgeCmd.
+type Purge struct {
+	Path id.Path
+	Time time.Time
+	Node id.Node
+	// Revision is the folder's head at the time.
+	Revision id.Revision
+	Versions uint64
+}
+
+type wirePurge struct {
+	Folder   []byte `codec:"f"`
+	Path     []byte `codec:"p,omitempty"`
+	Versions []byte `codec:"v,omitempty"` // revision and entry of each version
+}
+
+type rowPurge struct {
+	Path     []byte `codec:"p"`
+	Time     int64  `codec:"t"`
+	Node     []byte `codec:"n"`
+	Revision uint64 `codec:"r"`
+	Versions uint64 `codec:"v"`
+}
+
+func toWirePurge(c PurgeCmd) *wirePurge {
+	w := &wirePurge{Folder: putFixed(c.Folder), Path: bytesOrNil(c.Path)}
+	for _, p := range c.Versions {
+		w.Versions = append(appendUint64(w.Versions, uint64(p.Revision)), p.ID[:]...)
+	}
+	return w
+}
+
+func fromWirePurge(w *wirePurge) (c PurgeCmd, err error) {
+	const size = 8 + len(entry.ID{})
+	if len(w.Versions)%size != 0 {
+		return c, fmt.Errorf("%w: malformed versions", ErrCorrupt)
+	}
+	for b := range slices.Chunk(w.Versions, size) {
+		c.Versions = append(c.Versions, Position{Revision: id.Revision(binary.BigEndian.Uint64(b)), ID: entry.ID(b[8:])})
+	}
+	c.Path = id.Path(w.Path)
+	c.Folder, err = getFixed[id.Folder](w.Folder)
+	return c, err
+}
+
+func (t *txn) purge(e logEntry, c PurgeCmd) (_ Outcome, err error) {
+	f, ok, err := reader{t}.folder(c.Folder)
+	switch {
+	case err != nil:
+		return Outcome{}, err
+	case !ok || f.Removed:
+		return refused("unknown or removed folder"), nil
+	case c.Path.Check() != nil || len(c.Versions) > MaxPurge:
+		return refused("a purge needs a valid path and at most %d versions", MaxPurge), nil
+	}
+	s, err := reader{t}.state(f.ID)
+	if err := cmp.Or(err, t.flush()); err != nil { // A Tree reads only the store.
+		return Outcome{}, err
+	}
+	tree := history.Open(t.db, f.ID, id.Revision(s.Revision))
+	defer func() { err = cmp.Or(tree.Close(), err) }()
+	for _, p := range c.Versions {
+		if x := tree.At(p.ID, p.Revision); x.Revision == p.Revision && isCurrent(tree.Head(p.ID), x) {
+			return refused("%q exists and has content that would be purged", string(tree.Path(p.ID))), nil
+		}
+	}
+	row := rowPurge{Path: []byte(c.Path), Time: e.time, Node: putFixed(e.env.Node), Revision: s.Revision}
+	for _, p := range c.Versions {
+		if x := tree.At(p.ID, p.Revision); x.Revision == p.Revision && hasContent(x) {
+			tree.Purge(t.batch, x)
+			row.Versions++
+		}
+	}
+	if row.Versions == 0 {
+		return Outcome{Kind: Unchanged}, nil
+	}
+	f.Purges++
+	t.set(folderKey(keyFolder, f.ID), packRow(f.row()))
+	t.set(appendUint64(folderKey(keyPurge, f.ID), f.Purges), packRow(&row))
+	return acceptedOutcome, nil
+}
+
+func hasContent(x history.Record) bool {
+	return x.Kind == File && x.Size > 0 && !x.Purged && (x.IsLive() || x.State == entry.Hidden)
+}
+
+func isCurrent(head entry.Version, x history.Record) bool {
+	return head.IsLive() && head.Content == x.Content
+}
+
+// Purges returns the records of a folder's purges, oldest first.
+func (v *View) Purges(f id.Folder) (out []Purge, err error) {
+	err = v.d.prefix(folderKey(keyPurge, f), func(_, b []byte) error {
+		var w rowPurge
+		if err := unpackRow(b, &w); err != nil {
+			return err
+		}
+		n, err := getFixed[id.Node](w.Node)
+		out = append(out, Purge{id.Path(w.Path), fromNanos(w.Time), n, id.Revision(w.Revision), w.Versions})
+		return err
+	})
+	return out, err
+}
+
+// PurgePlan is what purging a path involves.
+type PurgePlan struct {
+	// Versions is the value for PurgeCmd.Versions, and may exceed MaxPurge.
+	Versions []Position
+	// Paths counts those versions by the path under which they were committed.
+	Paths map[id.Path]int
+	// Contents maps their hashes to their sizes in bytes.
+	Contents map[id.Digest]int64
+	// Current lists the files within the path that exist. Their current content is left out.
+	Current []id.Path
+	// Elsewhere lists entries that exist outside the path, but were once inside it or are conflict
+	// copies of such entries. They are left out entirely.
+	Elsewhere []id.Path
+}
+
+// PlanPurge selects the versions of every file that has been at or below root, under any of its names,
+// and those of its conflict copies. root must not be empty.
+func (v *View) PlanPurge(f id.Folder, root id.Path) (PurgePlan, error) {
+	plan := PurgePlan{Paths: map[id.Path]int{}, Contents: map[id.Digest]int64{}}
+	copies := map[entry.ID][]entry.ID{}
+	err := v.Conflicts(f, func(x Conflict) error {
+		copies[x.ID] = append(copies[x.ID], x.CopyID)
+		return nil
+	})
+	if err != nil {
+		return plan, err
+	}
+	t, seen := v.paths(f), map[entry.ID]bool{entry.Root: true}
+	for queue := slices.Collect(t.EverAt(root)); len(queue) > 0; queue = queue[1:] {
+		i := queue[0]
+		if seen[i] {
+			continue
+		}
+		seen[i] = true
+		head, p := t.Head(i), t.Path(i)
+		if head.IsLive() && !p.Within(root) {
+			plan.Elsewhere = append(plan.Elsewhere, p)
+			continue
+		}
+		if head.IsLive() && head.Kind == File {
+			plan.Current = append(plan.Current, p)
+		}
+		queue = slices.AppendSeq(append(queue, copies[i]...), t.EverIn(i))
+		for x := range t.Records(i, ^id.Revision(0)) {
+			if hasContent(x) && !isCurrent(head, x) {
+				plan.Versions = append(plan.Versions, Position{Revision: x.Revision, ID: i})
+				plan.Paths[t.Locate(i, x.Revision).Path]++
+				plan.Contents[x.Hash] = x.Size
+			}
+		}
+	}
+	return plan, t.Close()
+}
