@@ -9,7 +9,10 @@ type Remote struct {
 	URL      string  `json:"url"` // s3://BUCKET/PREFIX
 	Endpoint string  `json:"endpoint,omitempty"`
 	Region   string  `json:"region,omitempty"`
+	Profile  string  `json:"profile,omitempty"`
 	Key      string  `json:"recovery_key"`
+	// Writer is a random token. The bucket accepts changes only from the node whose token it stores.
+	Writer string `json:"writer"`
 
 	// Without an access key, the daemon uses the standard AWS credential sources.
 	AccessKey    string `json:"access_key,omitempty"`
