@@ -42,6 +42,9 @@ func (v *View) Close() error {
 	return err
 }
 
+// Rows returns the encoded state, for copying it to another database. It is valid until Close.
+func (v *View) Rows() kv.Reader { return v.snap }
+
 // AppliedIndex returns the index of the last log entry reflected in the view.
 func (v *View) AppliedIndex() (uint64, error) { return v.d.applied() }
 

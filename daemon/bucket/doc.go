@@ -1,0 +1,13 @@
+// Package bucket stores content and metadata snapshots, encrypted, under a prefix of an S3 bucket.
+// docs/formats.md describes the objects.
+//
+// Every object is an age file for one X25519 identity, the recovery key. The matching recipient is
+// never stored or shown, so only a holder of the key can create an object that decrypts.
+//
+// A process may be killed at any point. A pack is uploaded before it is indexed, a snapshot after
+// the packs that it needs, and a replacement before the object that it replaces is deleted. The
+// local index is a cache that [Open] brings up to date from the packs' tables of contents.
+//
+// One node writes a repository. It checks the owner object before each upload and deletion, so
+// after a takeover only the requests that it has already begun can complete.
+package bucket

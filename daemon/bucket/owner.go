@@ -1,0 +1,171 @@
+package bucket
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"filippo.io/age"
+	"github.com/minio/minio-go/v7"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+)
+
+const (
+	format    = 1
+	ownerName = "owner"
+)
+
+// Owner says whose history a repository holds and who may write it.
+type Owner struct {
+	ID      id.Node    `json:"id"`   // the bucket's ID as a keeper
+	Name    string     `json:"name"` // the remote's name
+	Cluster id.Cluster `json:"cluster"`
+	// Recoveries is the cluster's number of recoveries. It tells a recovered cluster from the
+	// members that it has left behind.
+	Recoveries uint64 `json:"recoveries"`
+	// Writer is a random token that the writing node stores.
+	Writer string `json:"writer"`
+}
+
+// document is the plaintext of the owner object and of snapshot objects.
+type document struct {
+	Format   int       `json:"format"`
+	Object   string    `json:"object"` // its own name, so that objects cannot be swapped
+	Owner    Owner     `json:"owner"`
+	Snapshot *Snapshot `json:"snapshot,omitempty"`
+}
+
+func decodeDocument(name string, b []byte) (d document, err error) {
+	err = json.Unmarshal(b, &d)
+	if d.Format > format {
+		return d, fmt.Errorf("the bucket has format %d, which needs a newer version of Lockstep", d.Format)
+	}
+	if err != nil || d.Object != name || name != ownerName && d.Snapshot == nil {
+		return d, ErrCorrupt
+	}
+	return d, nil
+}
+
+func (c *client) writeDocument(ctx context.Context, d document) error {
+	d.Format = format
+	var b bytes.Buffer
+	w, err := age.Encrypt(&b, c.key.Recipient())
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(json.NewEncoder(w).Encode(d), w.Close()); err != nil {
+		return err
+	}
+	return c.put(ctx, d.Object, b.Bytes())
+}
+
+func (c *client) readDocument(ctx context.Context, name string) (document, error) {
+	body, _, _, err := c.s3.GetObject(ctx, c.bucket, c.prefix+name, minio.GetObjectOptions{})
+	if err != nil {
+		return document{}, classify(ctx, err)
+	}
+	defer body.Close()
+	b, err := io.ReadAll(io.LimitReader(body, maxObject))
+	if err != nil {
+		return document{}, classify(ctx, err)
+	}
+	plain, err := age.Decrypt(bytes.NewReader(b), c.key)
+	if err == nil {
+		b, err = io.ReadAll(plain)
+	}
+	if err != nil {
+		return document{}, fmt.Errorf("decrypt %q: %w: %w", name, ErrCorrupt, err)
+	}
+	return decodeDocument(name, b)
+}
+
+// readOwner returns the current owner. If the owner object is not intact, the newest snapshot
+// stands in for it.
+func (c *client) readOwner(ctx context.Context) (o Owner, intact bool, err error) {
+	d, cause := c.readDocument(ctx, ownerName)
+	if !errors.Is(cause, ErrCorrupt) {
+		return d.Owner, true, cause
+	}
+	names, err := c.snapshotNames(ctx)
+	if err != nil {
+		return o, false, err
+	}
+	for _, name := range names {
+		if d, cause = c.readDocument(ctx, name); !errors.Is(cause, ErrCorrupt) {
+			return d.Owner, false, cause
+		}
+	}
+	switch {
+	case errors.Is(cause, errAbsent):
+		cause = ErrNotFound
+	case errors.Is(cause, age.ErrIncorrectIdentity):
+		cause = ErrWrongKey
+	}
+	return o, false, cause
+}
+
+// checkOwner returns ErrNotOwner unless this node is the writer. It repairs the owner object.
+func (c *client) checkOwner(ctx context.Context) error {
+	o, intact, err := c.readOwner(ctx)
+	switch {
+	case err != nil:
+		return err
+	case o.Writer != c.writer:
+		return ErrNotOwner
+	case !intact:
+		return c.writeDocument(ctx, document{Object: ownerName, Owner: o})
+	}
+	return nil
+}
+
+// Create creates a repository, and the S3 bucket if necessary. It returns ErrExists if the prefix
+// holds a repository or other objects. It does not use o.Dir.
+func Create(ctx context.Context, o Options, owner Owner) error {
+	c, err := newClient(o)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	for x := range c.s3.ListObjectsIter(ctx, c.bucket, minio.ListObjectsOptions{Prefix: c.prefix, Recursive: true}) {
+		if err = classify(ctx, x.Err); err != nil {
+			break
+		}
+		if !strings.HasSuffix(x.Key, "/") { // web consoles create these as directories
+			return ErrExists
+		}
+	}
+	if errors.Is(err, ErrNoBucket) {
+		if err = classify(ctx, c.s3.MakeBucket(ctx, c.bucket, minio.MakeBucketOptions{Region: o.Location.Region})); err != nil {
+			return fmt.Errorf("%w and cannot be created: %w", ErrNoBucket, err)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return c.writeDocument(ctx, document{Object: ownerName, Owner: owner})
+}
+
+// Claim makes owner.Writer the writer of an existing repository and returns the new record, in which
+// the ID is unchanged. It returns ErrOtherCluster if the repository belongs to another cluster, or
+// to a later recovery of this one. It does not use o.Dir.
+func Claim(ctx context.Context, o Options, owner Owner) (Owner, error) {
+	c, err := newClient(o)
+	if err != nil {
+		return Owner{}, err
+	}
+	defer c.close()
+	old, _, err := c.readOwner(ctx)
+	if err != nil {
+		return Owner{}, err
+	}
+	if old.Cluster != owner.Cluster || old.Recoveries > owner.Recoveries {
+		return Owner{}, ErrOtherCluster
+	}
+	owner.ID = old.ID
+	return owner, c.writeDocument(ctx, document{Object: ownerName, Owner: owner})
+}

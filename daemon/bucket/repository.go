@@ -1,0 +1,192 @@
+package bucket
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/chunks/cdc"
+	"github.com/lockstep-sync/lockstep/internal/kv"
+)
+
+// Options configures access to a repository.
+type Options struct {
+	Location    Location
+	Credentials Credentials
+	// Key is the recovery key; see NewKey.
+	Key string
+	// Writer must equal Owner.Writer, or writes fail with ErrNotOwner. Reads do not need it.
+	Writer string
+	// Dir is reserved for the local index, which is rebuilt if it is absent or corrupt.
+	Dir string
+	// Local, if set, is where Walk and Collect look for manifest nodes first.
+	Local *chunks.Store
+	// Log and Fatal receive the errors of the index; see kv.Options.
+	Log   *slog.Logger
+	Fatal func(error)
+
+	stallTimeout time.Duration // for tests
+}
+
+// Repository is an open repository. It is safe for concurrent use. Writes run one at a time and
+// buffer about 55 MB; reads do not wait for them. After an error that wraps kv.ErrCorrupt, open it again.
+type Repository struct {
+	client *client
+	index  *index
+	local  *chunks.Store
+	owner  Owner
+	cancel context.CancelFunc
+
+	writing  *semaphore.Weighted // guards uploader
+	uploader *uploader
+	reading  sync.RWMutex // locked to wait for the readers of a pack before it is deleted
+}
+
+// Open opens a repository and brings the local index up to date. It does not write to the bucket.
+// ctx applies only to this call. The caller must call Close.
+func Open(ctx context.Context, o Options) (*Repository, error) {
+	r, err := open(ctx, o)
+	if errors.Is(err, kv.ErrCorrupt) {
+		if err := os.RemoveAll(o.Dir); err != nil {
+			return nil, err
+		}
+		return open(ctx, o)
+	}
+	return r, err
+}
+
+func open(ctx context.Context, o Options) (*Repository, error) {
+	c, err := newClient(o)
+	if err != nil {
+		return nil, err
+	}
+	r := &Repository{client: c, local: o.Local, writing: semaphore.NewWeighted(1)}
+	if r.owner, _, err = c.readOwner(ctx); err == nil {
+		r.index, err = openIndex(o)
+	}
+	if err != nil {
+		c.close()
+		return nil, err
+	}
+	r.uploader = &uploader{client: c, index: r.index}
+	r.uploader.ctx, r.cancel = context.WithCancel(context.Background())
+	if err = r.index.db.Verify(ctx, func(context.Context, int64) error { return nil }); err == nil {
+		_, err = r.refresh(ctx)
+	}
+	if err != nil {
+		return nil, errors.Join(err, r.Close())
+	}
+	return r, nil
+}
+
+// Close discards what has not been flushed. No other calls may be in progress.
+func (r *Repository) Close() error {
+	r.cancel()
+	r.uploader.running.Wait()
+	r.client.close()
+	return r.index.db.Close()
+}
+
+// Owner returns the owner at the time of Open.
+func (r *Repository) Owner() Owner { return r.owner }
+
+// Bytes returns the total size of the packs.
+func (r *Repository) Bytes() (n int64) {
+	for _, p := range r.index.list() {
+		n += p.Size
+	}
+	return n
+}
+
+// Generation returns a token that survives restarts. It changes when stored data turns out to be
+// lost, and when the index is rebuilt. The caller should then store everything again, which uploads
+// only what is missing, and write a snapshot.
+func (r *Repository) Generation() string {
+	r.index.mu.RLock()
+	defer r.index.mu.RUnlock()
+	return r.index.generation
+}
+
+// ReleaseMemory frees the caches of the index before an idle period. It may return kv.ErrBusy.
+func (r *Repository) ReleaseMemory() error { return r.index.db.ReleaseMemory() }
+
+// Has reports whether o is stored or buffered, or is a zero chunk. It sends no request. The presence
+// of a manifest node says nothing about its children.
+func (r *Repository) Has(o Object) (bool, error) {
+	if o.Kind == chunks.Chunk && (chunks.IsZero(o.ID, cdc.For(0).Max) || chunks.IsZero(o.ID, chunks.MaxChunk)) {
+		return true, nil
+	}
+	return r.uploader.has(o)
+}
+
+// Put stores o unless it is already stored. It takes the results of chunks.Reader.Raw, does not
+// retain data, and returns chunks.ErrCorrupt if that is not the content of o. The object is durable
+// and readable after the next successful Flush, even if other calls fail in between.
+func (r *Repository) Put(ctx context.Context, o Object, data []byte, zstd bool) error {
+	return r.write(ctx, func() error { return r.uploader.put(ctx, o, data, zstd) })
+}
+
+// Flush uploads the buffered objects.
+func (r *Repository) Flush(ctx context.Context) error {
+	return r.write(ctx, func() error { return r.uploader.flush(ctx) })
+}
+
+func (r *Repository) write(ctx context.Context, fn func() error) error {
+	if err := r.writing.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer r.writing.Release(1)
+	return fn()
+}
+
+// refresh makes the index match the bucket's listing, and returns the names of the packs and
+// snapshot objects that have disappeared or changed size. The caller must hold r.writing.
+func (r *Repository) refresh(ctx context.Context) (lost []string, err error) {
+	if err := r.uploader.flush(ctx); err != nil {
+		return nil, err
+	}
+	sizes, err := r.client.list(ctx, packDir)
+	if err != nil {
+		return nil, fmt.Errorf("list packs: %w", err)
+	}
+	for p, row := range r.index.list() {
+		if size, ok := sizes[p.name()]; ok && size == row.Size {
+			delete(sizes, p.name())
+			continue
+		}
+		if err := r.index.drop(p, true); err != nil {
+			return nil, err
+		}
+		lost = append(lost, p.name())
+	}
+	g, gctx := errgroup.WithContext(ctx)
+	g.SetLimit(readers)
+	for name, size := range sizes {
+		p, _ := hex.DecodeString(strings.TrimPrefix(name, packDir))
+		if len(p) != len(packID{}) || packID(p).name() != name {
+			continue // not written by Lockstep
+		}
+		g.Go(func() error {
+			entries, err := r.client.table(gctx, packID(p), size)
+			if err != nil && !errors.Is(err, ErrCorrupt) {
+				return err
+			}
+			return r.index.add(packID(p), packRow{Size: size, Corrupt: err != nil}, entries, false)
+		})
+	}
+	if err := g.Wait(); err != nil {
+		return nil, err
+	}
+	snapshots, err := r.checkSnapshot(ctx)
+	return append(lost, snapshots...), err
+}
