@@ -5,32 +5,36 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"github.com/lockstep-sync/lockstep/chunks/pack"
+	"github.com/lockstep-sync/lockstep/internal/id"
 )
 
 // An openPack is a pack that is open for writing and may have unsynced records.
 type openPack struct {
 	n      uint32
+	dir    id.Folder
 	f      packFile
 	end    int64 // offset after the last complete record
 	synced int64 // records below this offset are durable and indexed
 }
 
-// An appender appends records to the active pack and starts a new pack when that is full.
+// An appender appends records to the active pack of a directory and starts a new pack when that is full.
 type appender struct {
 	dir      string
-	fs       packFS
+	fs       *folderFS
 	log      *slog.Logger
 	maxBytes int64 // pack size limit in bytes
 
 	mu       sync.Mutex
-	active   *openPack   // nil if the next write must create a pack
-	sealed   []*openPack // closed to new records but not yet synced
-	next     uint32      // number of the next pack
-	dirDirty bool        // a pack was created since the last directory sync
+	active   map[id.Folder]*openPack // by directory
+	sealed   []*openPack             // closed to new records but not yet synced
+	next     uint32                  // number of the next pack
+	dirDirty bool                    // a pack was created since the last directory sync
 }
 
 // maxSealed is the number of unsynced full packs at which a write triggers a sync. It bounds
@@ -41,28 +45,30 @@ const maxSealed = 3
 func (a *appender) resume(active *openPack, next uint32) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.active, a.next = active, next
+	if a.next = next; active != nil {
+		a.active[mainDir] = active
+	}
 }
 
 // write appends the records in b and calls done, with mu held, with the pack number and offset
 // at which they start. full reports that a sync is due. A failed write seals the pack, because
 // the state of its tail is unknown.
-func (a *appender) write(b []byte, done func(n uint32, off int64)) (full bool, err error) {
+func (a *appender) write(to destination, b []byte, done func(n uint32, off int64)) (full bool, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.active != nil && a.active.end+int64(len(b)) > a.maxBytes && a.active.end > pack.HeaderLen {
-		a.seal()
+	if w := a.active[to.dir]; w != nil && w.end+int64(len(b)) > min(a.maxBytes, to.packBytes()) && w.end > pack.HeaderLen {
+		a.seal(w)
 	}
-	if a.active == nil {
-		if err := a.create(); err != nil {
+	if a.active[to.dir] == nil {
+		if err := a.create(to.dir); err != nil {
 			return false, err
 		}
 	}
-	w := a.active
+	w := a.active[to.dir]
 	if _, err := w.f.WriteAt(b, w.end); err != nil {
 		// Try to remove the partial record.
 		_ = w.f.Truncate(w.end)
-		a.seal()
+		a.seal(w)
 		return false, fmt.Errorf("write pack %q: %w", packName(w.n), err)
 	}
 	done(w.n, w.end)
@@ -70,18 +76,18 @@ func (a *appender) write(b []byte, done func(n uint32, off int64)) (full bool, e
 	return len(a.sealed) >= maxSealed, nil
 }
 
-// seal closes the active pack to new records. The caller must hold mu.
-func (a *appender) seal() {
-	a.sealed = append(a.sealed, a.active)
-	a.active = nil
+// seal closes an active pack to new records. The caller must hold mu.
+func (a *appender) seal(w *openPack) {
+	a.sealed = append(a.sealed, w)
+	delete(a.active, w.dir)
 }
 
 // create starts the next pack. The caller must hold mu.
-func (a *appender) create() error {
+func (a *appender) create(dir id.Folder) error {
 	name := packName(a.next)
-	f, err := a.fs.Create(filepath.Join(a.dir, name))
-	if errors.Is(err, fs.ErrExist) {
-		a.next++ // skip the file left by a failed attempt
+	f, err := a.fs.createIn(dir, a.next)
+	if errors.Is(err, fs.ErrExist) || err != nil && dir != mainDir {
+		a.next++ // skip any file or link left by a failed attempt
 		return fmt.Errorf("create pack %q: %w", name, err)
 	}
 	if err != nil {
@@ -93,7 +99,7 @@ func (a *appender) create() error {
 		return fmt.Errorf("write pack %q: %w", name, err)
 	}
 	a.dirDirty = true
-	a.active = &openPack{n: a.next - 1, f: f, end: pack.HeaderLen, synced: 0}
+	a.active[dir] = &openPack{n: a.next - 1, dir: dir, f: f, end: pack.HeaderLen, synced: 0}
 	return nil
 }
 
@@ -101,8 +107,10 @@ func (a *appender) create() error {
 func (a *appender) sealIfActive(n uint32) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.active != nil && a.active.n == n {
-		a.seal()
+	for _, w := range a.active {
+		if w.n == n {
+			a.seal(w)
+		}
 	}
 }
 
@@ -121,8 +129,10 @@ func (a *appender) takeDirty(snapshot func()) (packs []dirtyPack, dirDirty bool)
 	for _, w := range a.sealed {
 		packs = append(packs, dirtyPack{w, w.end, true})
 	}
-	if w := a.active; w != nil && w.end > w.synced {
-		packs = append(packs, dirtyPack{w, w.end, false})
+	for _, w := range a.active {
+		if w.end > w.synced {
+			packs = append(packs, dirtyPack{w, w.end, false})
+		}
 	}
 	a.sealed = nil
 	dirDirty, a.dirDirty = a.dirDirty, false
@@ -162,11 +172,10 @@ func (a *appender) block() (unblock func()) {
 func (a *appender) close() (err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for _, w := range append(a.sealed, a.active) {
-		if w != nil {
-			err = errors.Join(err, w.f.Close())
-		}
+	for _, w := range slices.AppendSeq(a.sealed, maps.Values(a.active)) {
+		err = errors.Join(err, w.f.Close())
 	}
-	a.sealed, a.active = nil, nil
+	a.sealed = nil
+	clear(a.active)
 	return err
 }

@@ -328,14 +328,14 @@ func (d *dropBatch) pack(ctx context.Context, n uint64, h vfs.Handle, dropping [
 			d.packed = 0
 			err := d.checkSpace()
 			if err == nil {
-				err = d.clones.writer.flush(ctx, b)
+				err = d.clones.writer.flush(ctx, mainDir, b)
 			}
 			if err != nil {
 				return err
 			}
 		}
 	}
-	if err := d.clones.writer.flush(ctx, b); err != nil {
+	if err := d.clones.writer.flush(ctx, mainDir, b); err != nil {
 		return err
 	}
 	if damaged > 0 {

@@ -155,8 +155,13 @@ func (gc *collector) markAndSweep(ctx context.Context, o CollectOptions) (*sweep
 // space before any is needed. It returns the net number of bytes freed.
 func (gc *collector) rewriteAll(ctx context.Context, victims []*packUsage) (freed int64, err error) {
 	for len(victims) > 0 {
+		if u := victims[0]; u.live > gc.budget(u.n) || gc.packs.fs.detached(u.n) {
+			gc.log.Info("not compacting a pack because its disk is full or absent", "pack", packName(u.n))
+			victims = victims[1:]
+			continue
+		}
 		n, bytes := 0, int64(0)
-		for n < len(victims) && (n == 0 || bytes+victims[n].live <= roundBytes && (victims[n].live == 0 || bytes > 0)) {
+		for n < len(victims) && (n == 0 || bytes+victims[n].live <= min(roundBytes, gc.budget(victims[n].n)) && (victims[n].live == 0 || bytes > 0)) {
 			bytes += victims[n].live
 			n++
 		}
@@ -169,6 +174,15 @@ func (gc *collector) rewriteAll(ctx context.Context, victims []*packUsage) (free
 	}
 	return freed, nil
 }
+
+// destination returns where the live records of pack n are copied. They stay on their disk.
+func (gc *collector) destination(n uint32) destination {
+	dir := gc.packs.fs.link(n).folder
+	return destination{dir, gc.writer.space.measure(dir)}
+}
+
+// budget returns how many bytes a round may copy on the disk of pack n, which includes the reserve.
+func (gc *collector) budget(n uint32) int64 { return gc.destination(n).free / 2 }
 
 // rewrite performs one round of rewriteAll.
 func (gc *collector) rewrite(ctx context.Context, victims []*packUsage) (freed int64, err error) {
@@ -231,6 +245,7 @@ func (gc *collector) copyLive(ctx context.Context, n uint32) (copied int64, inta
 	}
 	b := getBatch()
 	defer putBatch(b)
+	to := gc.destination(n)
 	var buf []byte
 	var werr error // an error that is not caused by the source pack
 	res, err := pack.Scan(f, pack.HeaderLen, mark, maxLen, func(r pack.Found) error {
@@ -258,12 +273,12 @@ func (gc *collector) copyLive(ctx context.Context, n uint32) (copied int64, inta
 		b.copy(r.Record, r.Payload)
 		copied += r.Len()
 		if len(b.buf) >= flushBytes {
-			werr = gc.writer.flush(ctx, b)
+			werr = gc.writer.write(ctx, to, b)
 		}
 		return werr
 	})
 	if werr == nil {
-		werr = gc.writer.flush(ctx, b)
+		werr = gc.writer.write(ctx, to, b)
 	}
 	return copied, err == nil && res.Damaged == 0 && res.End >= mark, werr
 }

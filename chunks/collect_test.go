@@ -112,7 +112,7 @@ func TestCollectEverything(t *testing.T) {
 	r.reopen()
 	f := r.ingest(b, Pack)
 	r.checkContent(f, b)
-	if n := r.writer.appender.active.n; n != 2 {
+	if n := r.writer.appender.active[mainDir].n; n != 2 {
 		t.Errorf("pack %d follows pack 1", n)
 	}
 }

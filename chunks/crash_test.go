@@ -234,7 +234,7 @@ func TestKilledBetweenPackAndIndex(t *testing.T) {
 	if len(r.index.pending) != 0 {
 		t.Error("recovered objects are still pending")
 	}
-	if n := r.writer.appender.active.n; n != 1 {
+	if n := r.writer.appender.active[mainDir].n; n != 1 {
 		t.Errorf("appending to pack %d, the first one has room", n)
 	}
 }

@@ -5,7 +5,7 @@
 // nodes are the store's objects. A chunk can be stored in three ways:
 //
 //   - In a pack, an append-only file of records (package pack). Manifest nodes
-//     are always packed.
+//     are always packed. A pack may be on a folder's disk; see [Store.For].
 //   - In a clone, a reflink of a user's file that the store owns. See [Clones].
 //   - As a location in a working file, that is, a file in a synced folder. The
 //     user can change such a file, so a location is only a hint. See [Files].

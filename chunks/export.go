@@ -52,12 +52,15 @@ func (x *Export) Freeze(ctx context.Context) error {
 
 func (x *Export) freezePack(n uint32) error {
 	name := x.packs.path(n)
-	if _, virtual := x.packs.fs.(virtualFS); !virtual {
+	if _, virtual := x.packs.fs.packFS.(virtualFS); !virtual && x.packs.fs.link(n).folder == mainDir {
 		if err := os.Link(name, filepath.Join(x.dir, packName(n))); errors.Is(err, fs.ErrNotExist) {
 			return nil // just collected, and so not needed
 		}
 	}
 	f, err := x.packs.fs.OpenRead(name)
+	if errors.Is(err, errDetached) {
+		return nil // Missing reports its objects.
+	}
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ type Files struct {
 	objects    *objectReader
 	ingester   *ingester
 
-	mu       sync.RWMutex
+	mu       *sync.RWMutex  // shared by all views of the store
 	retiring map[uint64]int // number of running Retire calls per file
 }
 

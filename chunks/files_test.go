@@ -164,7 +164,7 @@ func TestPackUnique(t *testing.T) {
 	f1 := r.ingest(slices.Concat(a, b), Locate(1))
 	r.files.set(2, a)
 	f2 := r.ingest(a, Locate(2))
-	end := func() int64 { return r.writer.appender.active.end }
+	end := func() int64 { return r.writer.appender.active[mainDir].end }
 	before := end()
 	if err := r.Files().packUnique(ctx, 1, bytes.NewReader(slices.Concat(a, b))); err != nil {
 		t.Fatal(err)

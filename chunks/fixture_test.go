@@ -73,7 +73,7 @@ func writeFixtures(t *testing.T, intact, damaged string) {
 		if err := r.Put(context.Background(), Chunk, id.Sum(b), b); err != nil {
 			t.Fatal(err)
 		}
-		at[i+1] = r.writer.appender.active.end
+		at[i+1] = r.writer.appender.active[mainDir].end
 	}
 	r.sync()
 	b, err := os.ReadFile(filepath.Join(r.o.Dir, packName(1)))

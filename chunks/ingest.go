@@ -29,12 +29,36 @@ const (
 
 // The ingester deduplicates incoming data and passes new objects to the writer.
 type ingester struct {
+	folder    id.Folder // see Store.For
 	workers   int
 	state     *writeState
 	leases    *leaseSet
 	locations *locationIndex
 	writer    *writer
 	objects   *objectReader
+}
+
+// stored reports whether k need not be packed. A chunk that is on another folder's disk is first moved
+// to the main directory if there is room, so that neither folder depends on the other's disk.
+func (in *ingester) stored(ctx context.Context, k key) (bool, error) {
+	if ok, err := in.objects.stored(k); !ok || !in.objects.packs.fs.used.Load() {
+		return ok, err
+	}
+	p, _, err := in.objects.index.find(k)
+	if dir := in.objects.packs.fs.link(p.pack).folder; err != nil || dir == mainDir || dir == in.folder || in.folder == mainDir {
+		return err == nil, err
+	}
+	data, err := in.objects.packs.readObject(k, p, nil)
+	if err != nil {
+		return false, nil
+	}
+	b := getBatch()
+	defer putBatch(b)
+	b.add(k, data, nil)
+	if err := in.writer.flush(ctx, mainDir, b); err != nil && !errors.Is(err, ErrNoSpace) {
+		return false, err
+	}
+	return true, nil
 }
 
 // ingest implements Store.Ingest.
@@ -126,19 +150,19 @@ func (in *ingester) storeChunks(ctx context.Context, data []byte, base int64, ro
 			continue
 		}
 		k := key{Chunk, r.ID}
-		if ok, err := in.objects.stored(k); err != nil {
+		if ok, err := in.stored(ctx, k); err != nil {
 			return err
 		} else if ok || b.has(k) {
 			continue
 		}
 		b.add(k, c, g)
 		if len(b.buf) >= flushBytes {
-			if err := in.writer.flush(ctx, b); err != nil {
+			if err := in.writer.flush(ctx, in.folder, b); err != nil {
 				return err
 			}
 		}
 	}
-	return in.writer.flush(ctx, b)
+	return in.writer.flush(ctx, in.folder, b)
 }
 
 // chunkID is Sum(Chunk, b) with a fast path for zero chunks.
@@ -163,13 +187,13 @@ func readBlock(r io.ReaderAt, b []byte, off int64) error {
 
 // put packs an already verified object unless it is stored.
 func (in *ingester) put(ctx context.Context, k key, data []byte) error {
-	if ok, err := in.objects.stored(k); ok || err != nil {
+	if ok, err := in.stored(ctx, k); ok || err != nil {
 		return err
 	}
 	b := getBatch()
 	defer putBatch(b)
 	b.add(k, data, nil)
-	return in.writer.flush(ctx, b)
+	return in.writer.flush(ctx, in.folder, b)
 }
 
 // putNodes implements Store.PutNodes.
@@ -183,18 +207,18 @@ func (in *ingester) putNodes(ctx context.Context, nodes [][]byte) ([]id.Digest, 
 		}
 		ids[i] = Sum(Node, data)
 		k := key{Node, ids[i]}
-		if ok, err := in.objects.stored(k); err != nil {
+		if ok, err := in.stored(ctx, k); err != nil {
 			return nil, err
 		} else if !ok && !b.has(k) {
 			b.add(k, data, nil)
 		}
 		if len(b.buf) >= flushBytes {
-			if err := in.writer.flush(ctx, b); err != nil {
+			if err := in.writer.flush(ctx, in.folder, b); err != nil {
 				return nil, err
 			}
 		}
 	}
-	return ids, in.writer.flush(ctx, b)
+	return ids, in.writer.flush(ctx, in.folder, b)
 }
 
 // importRecords implements Store.Import.
@@ -202,7 +226,7 @@ func (in *ingester) importRecords(ctx context.Context, b []byte) (n int, err err
 	t := getBatch()
 	defer putBatch(t)
 	n, err = eachRecord(b, func(k key, r pack.Record, whole []byte) error {
-		if ok, err := in.objects.stored(k); ok || err != nil || t.has(k) {
+		if ok, err := in.stored(ctx, k); ok || err != nil || t.has(k) {
 			return err
 		}
 		t.objs = append(t.objs, batchEntry{k, packEntry{off: uint32(len(t.buf)), stored: r.Stored, raw: r.Raw, flags: r.Flags}})
@@ -212,7 +236,7 @@ func (in *ingester) importRecords(ctx context.Context, b []byte) (n int, err err
 	if err != nil {
 		return 0, fmt.Errorf("import: %w", err)
 	}
-	return n, in.writer.flush(ctx, t)
+	return n, in.writer.flush(ctx, in.folder, t)
 }
 
 // ensureStored implements Store.EnsureStored.
@@ -222,7 +246,7 @@ func (in *ingester) ensureStored(ctx context.Context, ids []id.Digest, limit tim
 			return nil, context.Cause(ctx)
 		}
 		k := key{Chunk, ids[len(stored)]}
-		ok, err := in.objects.stored(k)
+		ok, err := in.stored(ctx, k)
 		if err == nil && !ok {
 			ok, err = in.packLocated(ctx, k, checkSpace)
 		}
@@ -326,7 +350,7 @@ func (in *ingester) packTask(ctx context.Context, rows []Row, r io.ReaderAt, ski
 			return context.Cause(ctx)
 		}
 		k := key{Chunk, row.ID}
-		if ok, err := in.objects.stored(k); err != nil {
+		if ok, err := in.stored(ctx, k); err != nil {
 			return err
 		} else if ok || b.has(k) || skip != nil && skip(row) {
 			continue
@@ -348,10 +372,10 @@ func (in *ingester) packTask(ctx context.Context, rows []Row, r io.ReaderAt, ski
 			return fmt.Errorf("read chunk at %d: %w", row.Offset, err)
 		}
 		if len(b.buf) >= flushBytes {
-			if err := in.writer.flush(ctx, b); err != nil {
+			if err := in.writer.flush(ctx, in.folder, b); err != nil {
 				return err
 			}
 		}
 	}
-	return in.writer.flush(ctx, b)
+	return in.writer.flush(ctx, in.folder, b)
 }

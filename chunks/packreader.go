@@ -1,6 +1,7 @@
 package chunks
 
 import (
+	"errors"
 	"hash/maphash"
 	"log/slog"
 	"sync"
@@ -25,7 +26,7 @@ func (pr *packReader) hasIntact(k key) (bool, error) {
 		return true, nil
 	}
 	p, ok, err := pr.pins.lookup(k)
-	if err != nil || !ok {
+	if err != nil || !ok || pr.packs.fs.detached(p.pack) {
 		return false, err
 	}
 	if pr.verified.has(k) {
@@ -77,6 +78,9 @@ func (pr *packReader) handleFailure(k key, p packEntry, err error) {
 func (pr *packReader) invalidate(k key, p packEntry, err error) bool {
 	if now, ok, ferr := pr.index.find(k); ferr == nil && (!ok || now != p) {
 		return false
+	}
+	if errors.Is(err, errDetached) {
+		return true
 	}
 	pr.log.Error("cannot read a stored object", "kind", k.kind, "id", k.id, "error", err)
 	pr.verified.forget(k)

@@ -38,7 +38,7 @@ func maxLen(kind uint8) int { return Kind(kind).MaxLen() }
 // A packSet provides access to the pack files in a directory.
 type packSet struct {
 	dir     string
-	fs      packFS
+	fs      *folderFS
 	log     *slog.Logger
 	handles *handleCache
 }

@@ -127,7 +127,7 @@ func (rd *objectReader) has(k key) bool {
 	if _, ok := zeroChunks()[k.id]; ok && k.kind == Chunk {
 		return true
 	}
-	if _, ok, err := rd.pins.lookup(k); ok || err != nil {
+	if p, ok, err := rd.pins.lookup(k); ok && !rd.packs.fs.detached(p.pack) || err != nil {
 		return ok
 	}
 	return k.kind == Chunk && rd.locations.has(k.id)

@@ -63,7 +63,11 @@ func (rc *recovery) run(ctx context.Context) error {
 	for i, n := range numbers {
 		next = max(next, n+1)
 		w, err := rc.recoverPack(ctx, n)
-		if errors.Is(err, syscall.EIO) { // the other packs are still usable
+		if errors.Is(err, errDetached) {
+			continue
+		}
+		inFolder := rc.packs.fs.link(n).folder != mainDir
+		if errors.Is(err, syscall.EIO) || err != nil && inFolder { // the other packs are still usable
 			rc.log.Error("pack cannot be read", "pack", packName(n), "error", err)
 			rc.damage.suspect(packRange{n, 0, packEnd})
 			continue
@@ -74,7 +78,7 @@ func (rc *recovery) run(ctx context.Context) error {
 		if w == nil {
 			continue
 		}
-		if i == len(numbers)-1 && w.end < rc.packBytes {
+		if i == len(numbers)-1 && w.end < rc.packBytes && !inFolder {
 			active = w
 		} else if err := w.f.Close(); err != nil {
 			return fmt.Errorf("close pack %q: %w", packName(n), err)
@@ -222,7 +226,7 @@ func (rc *recovery) rebuild(ctx context.Context) error {
 	}
 	rc.syncedBelow = math.MaxUint32
 	for _, n := range numbers {
-		if err := rc.rebuildPack(ctx, n); err != nil {
+		if err := rc.rebuildPack(ctx, n); err != nil && !errors.Is(err, errDetached) {
 			return fmt.Errorf("rebuild chunk index: pack %q: %w", packName(n), err)
 		}
 	}

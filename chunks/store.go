@@ -38,6 +38,12 @@ type Options struct {
 	KV *kv.DB
 	// Files opens working files. If it is nil, their locations cannot be read.
 	Files FileOpener
+	// Reserve is the free space that chunks leave on each disk; see ErrNoSpace. Manifests and garbage
+	// collection may use it. If it is zero, disks are not measured and all new packs are in Dir.
+	Reserve vfs.Reserve
+	// OpenFolder, if set, opens the root of a folder for Store.For. It must fail unless the folder is
+	// really there, and must be safe for concurrent use.
+	OpenFolder func(id.Folder) (vfs.FS, error)
 	// Log receives diagnostics. If it is nil, they are discarded.
 	Log *slog.Logger
 	// Broken, if set, is called once when a failed sync makes the store read-only. It must not
@@ -111,7 +117,10 @@ func Open(o Options) (*Store, error) {
 	}
 	s := newStore(o)
 	ctx := context.Background()
-	err := s.collector.removeCondemned(ctx)
+	err := s.packs.fs.load()
+	if err == nil {
+		err = s.collector.removeCondemned(ctx)
+	}
 	if err == nil {
 		err = s.recovery.run(ctx)
 	}
@@ -131,7 +140,8 @@ func newStore(o Options) *Store {
 	verified := newVerifiedSet()
 	state := &writeState{log: log, onBroken: o.Broken}
 	leases := newLeaseSet()
-	packs := &packSet{dir: o.Dir, fs: o.fs, log: log, handles: newHandleCache(o.Dir, o.fs)}
+	dirs := &folderFS{packFS: o.fs, dir: o.Dir, openRoot: o.OpenFolder}
+	packs := &packSet{dir: o.Dir, fs: dirs, log: log, handles: newHandleCache(o.Dir, dirs)}
 	index := newIndex(db, log)
 	pins := &pinSet{index: index}
 	damage := newDamageLog(db, log, index)
@@ -141,9 +151,10 @@ func newStore(o Options) *Store {
 		path: o.Clones, reflink: o.clone, verified: newVerifiedSet(),
 	}
 
-	appender := &appender{dir: o.Dir, fs: o.fs, maxBytes: o.PackBytes, log: log}
+	appender := &appender{dir: o.Dir, fs: dirs, maxBytes: o.PackBytes, log: log, active: make(map[id.Folder]*openPack)}
 	writer := &writer{
 		db: db, state: state, packs: packs, appender: appender,
+		space: &allocator{reserve: o.Reserve, main: o.space, dirs: dirs},
 		index: index, pins: pins, damage: damage, verified: verified,
 	}
 	packReader := &packReader{log: log, packs: packs, index: index, pins: pins, damage: damage, verified: verified}
@@ -171,7 +182,7 @@ func newStore(o Options) *Store {
 		},
 		files: &Files{
 			locations: locations, writer: writer, fileReader: fileReader,
-			objects: objects, ingester: ingester, retiring: make(map[uint64]int),
+			objects: objects, ingester: ingester, mu: new(sync.RWMutex), retiring: make(map[uint64]int),
 		},
 		clones: &Clones{
 			log: log, maintenance: maintenance, state: state, index: index,
@@ -195,6 +206,16 @@ func (s *Store) Close() error {
 	err = errors.Join(err, s.writer.appender.close())
 	s.packs.handles.closeAll()
 	return errors.Join(err, s.cloneSet.close())
+}
+
+// For returns a view of s that writes on behalf of folder f. When the disk of Options.Dir runs short
+// and the folder's disk has more room, new chunks go to FolderPacks in that folder. All views read
+// the same objects, and closing one closes the store.
+func (s *Store) For(f id.Folder) *Store {
+	view, in, files := *s, *s.ingester, *s.files
+	in.folder, files.ingester = f, &in
+	view.ingester, view.files = &in, &files
+	return &view
 }
 
 // Files returns the component that tracks chunks in working files.

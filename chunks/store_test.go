@@ -364,8 +364,8 @@ func TestZeroChunksAreImplicit(t *testing.T) {
 	if zero != 64<<20 {
 		t.Errorf("%d bytes known as zeros", zero)
 	}
-	if r.writer.appender.active.end > 20<<10 {
-		t.Errorf("64 MiB of zeros take %d bytes", r.writer.appender.active.end)
+	if r.writer.appender.active[mainDir].end > 20<<10 {
+		t.Errorf("64 MiB of zeros take %d bytes", r.writer.appender.active[mainDir].end)
 	}
 	for n, d := range zeroIDs() {
 		raw, z, err := r.Raw(ctx, d, Chunk)

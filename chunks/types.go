@@ -149,14 +149,6 @@ func Locate(n uint64) Mode { return Mode{Locate: true, File: n} }
 // with PackFile, so that the commit does not wait for the copy.
 const LocateBytes = 64 << 20
 
-// ModeFor returns Pack for files smaller than LocateBytes and Locate(n) otherwise.
-func ModeFor(size int64, n uint64) Mode {
-	if size >= LocateBytes {
-		return Locate(n)
-	}
-	return Pack
-}
-
 // A Fetch retrieves missing manifest nodes and stores them with Put or PutNodes. It may omit
 // nodes; the walk fails with ErrMissing only when it reaches one.
 type Fetch func(ctx context.Context, ids []id.Digest) error

@@ -118,6 +118,9 @@ func (vf *Verifier) Check(ctx context.Context) (err error) {
 // ErrCorrupt.
 func (vf *Verifier) scanPack(ctx context.Context, x packRange, each func(pack.Found) error) (bad []packRange, err error) {
 	f, err := vf.packs.openRead(x.pack)
+	if errors.Is(err, errDetached) {
+		return nil, nil
+	}
 	if isPermanent(err) {
 		// The file was deleted but may still be open. Stop writing to it and reading from it.
 		vf.writer.appender.sealIfActive(x.pack)
@@ -212,7 +215,15 @@ func (vf *Verifier) checkRows(ctx context.Context, bad []packRange) (lost int, e
 // not suspect it again.
 func (vf *Verifier) finishCheck(x packRange) error {
 	f, err := vf.packs.openRead(x.pack)
+	if errors.Is(err, errDetached) {
+		return nil
+	}
 	if isPermanent(err) {
+		if l := vf.packs.fs.link(x.pack); l.folder != mainDir {
+			if err := vf.packs.fs.unlink(x.pack, l); err != nil {
+				return err
+			}
+		}
 		b := vf.db.NewBatch()
 		b.Delete(watermarkKey(x.pack))
 		return b.Commit(false)
@@ -263,7 +274,7 @@ func (vf *Verifier) VerifyPack(ctx context.Context, after uint32, pace Pace) (c 
 		return c, false, err
 	}
 	for _, m := range marks {
-		if m.pack > after {
+		if m.pack > after && !vf.packs.fs.detached(m.pack) {
 			c.Pack = m.pack
 			if err := vf.verifyPack(ctx, &c, pace); err != nil {
 				return c, true, fmt.Errorf("verify pack %q: %w", c.Name(), err)

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 
 	"github.com/lockstep-sync/lockstep/internal/failpoint"
+	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
@@ -21,6 +23,7 @@ type writer struct {
 	state    *writeState
 	packs    *packSet
 	appender *appender
+	space    *allocator
 	index    *index
 	pins     *pinSet
 	damage   *damageLog
@@ -29,8 +32,31 @@ type writer struct {
 	group syncGroup
 }
 
-// flush writes the records in b and resets it.
-func (w *writer) flush(ctx context.Context, b *batch) error {
+// flush writes the records in b on behalf of folder f and resets b. Manifests are metadata: they
+// may use the reserve, and stay in the main directory so that marking never needs a folder's disk.
+func (w *writer) flush(ctx context.Context, f id.Folder, b *batch) error {
+	if len(b.objs) == 0 {
+		return nil
+	}
+	size := int64(len(b.buf))
+	chunks := slices.ContainsFunc(b.objs, func(o batchEntry) bool { return o.kind == Chunk })
+	if slices.ContainsFunc(b.objs, func(o batchEntry) bool { return o.kind == Node }) {
+		f = mainDir
+	}
+	to, fits := w.space.allocate(f, size)
+	if chunks && !fits {
+		b.reset()
+		return ErrNoSpace
+	}
+	err := w.write(ctx, to, b)
+	if err == nil {
+		w.space.grant(f).written.Add(size)
+	}
+	return err
+}
+
+// write is like flush, but ignores the reserve.
+func (w *writer) write(ctx context.Context, to destination, b *batch) error {
 	if len(b.objs) == 0 {
 		return nil
 	}
@@ -38,7 +64,7 @@ func (w *writer) flush(ctx context.Context, b *batch) error {
 		return err
 	}
 	pending := 0
-	full, err := w.appender.write(b.buf, func(n uint32, off int64) {
+	full, err := w.appender.write(to, b.buf, func(n uint32, off int64) {
 		// Index before pinning. A collection that starts in between pins
 		// everything that is pending.
 		pending = w.index.addPending(b.objs, n, off)
@@ -48,6 +74,10 @@ func (w *writer) flush(ctx context.Context, b *batch) error {
 		}
 	})
 	b.reset()
+	if err != nil && to.dir != mainDir {
+		// The cause is not wrapped, because callers would take a missing pack for a missing source file.
+		return fmt.Errorf("%w, and the folder's disk cannot take it: %v", ErrNoSpace, err)
+	}
 	if err == nil && (full || pending >= maxPending) {
 		err = w.sync(ctx)
 	}
@@ -158,8 +188,9 @@ func (w *writer) persist(work syncWork) error {
 		b.Set([]byte(keyFormat), []byte{formatIndex})
 	}
 	// Pack rows need no fsync: if they are lost, so is the watermark, and Open recreates them.
-	// Location rows cannot be recreated.
-	if err := w.index.commit(b, work.locationsDirty); err != nil {
+	// Location rows cannot be recreated, and a folder's disk may be absent during Open.
+	inFolder := slices.ContainsFunc(work.packs, func(p dirtyPack) bool { return p.dir != mainDir })
+	if err := w.index.commit(b, work.locationsDirty || inFolder); err != nil {
 		return fmt.Errorf("write chunk index: %w", err)
 	}
 	return failpoint.Hit("chunks.index.written")

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/lockstep-sync/lockstep/internal/atomicfile"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 )
 
 // FileName is the name of the file in a node's home directory.
@@ -50,6 +51,10 @@ type Config struct {
 	// limits their reads in bytes per second; zero means unlimited.
 	ScrubDays int
 	ScrubRate int64
+	// Reserve is the space to leave free on each disk. CacheSize is the number of bytes of history
+	// that the node stores for folders of which it is not a keeper.
+	Reserve   vfs.Reserve
+	CacheSize int64
 	// UIListen is the HOST:PORT of the web UI, UIOff, or empty for a port on the loopback interface.
 	UIListen string
 	// UIURL is the web UI's address behind a reverse proxy, if any. It ends in a slash, and its
@@ -67,7 +72,7 @@ type Config struct {
 func Default() Config {
 	return Config{
 		MDNS: true, LogLevel: "info", LogFormat: "text", ScanInterval: 5 * time.Minute, ScrubDays: 30, ScrubRate: 10 << 20,
-		NotifyTimeout: 30 * time.Second,
+		Reserve: vfs.AutoReserve, CacheSize: 1 << 30, NotifyTimeout: 30 * time.Second,
 	}
 }
 

@@ -41,9 +41,10 @@ func TestSample(t *testing.T) {
 func TestParse(t *testing.T) {
 	t.Parallel()
 	got, err := Parse([]byte("\n# mine\nname = \"desk\" # here\nlisten = '[::]:7417'\nadvertise = \"desk.example:7000\"\n" +
-		"limit_up = \"2 MiB/s\"\nlimit_down = 0\nlog_level = \"debug\"\nlog_format=\"json\"\nscan_interval = \"1h30m\"\nscrub_days = 0\nscrub_rate = \"0\"\n"))
+		"limit_up = \"2 MiB/s\"\nlimit_down = 0\nlog_level = \"debug\"\nlog_format=\"json\"\nscan_interval = \"1h30m\"\nscrub_days = 0\nscrub_rate = \"0\"\n" +
+		"free_space_reserve = \"5 GiB\"\ncache_size = 0\n"))
 	want := Config{Name: "desk", Listen: "[::]:7417", Advertise: "desk.example:7000", MDNS: true, LimitUp: 2 << 20,
-		LogLevel: "debug", LogFormat: "json", ScanInterval: 90 * time.Minute, NotifyTimeout: 30 * time.Second}
+		LogLevel: "debug", LogFormat: "json", ScanInterval: 90 * time.Minute, Reserve: 5 << 30, NotifyTimeout: 30 * time.Second}
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
@@ -54,6 +55,8 @@ func TestParseErrors(t *testing.T) {
 	for text, want := range map[string]string{
 		"\n\nlimitup = \"1 MiB/s\"":       `line 3: unknown key "limitup"; did you mean "limit_up"?`,
 		"log-level = \"info\"":            `line 1: unknown key "log-level"; did you mean "log_level"?`,
+		`cache_size = "1,5 GB"`:           `line 1: cache_size: invalid size`,
+		`free_space_reserve = "-1"`:       `line 1: free_space_reserve: invalid size`,
 		"colour = \"red\"":                `line 1: unknown key "colour"; valid keys are name, listen,`,
 		"[log]\nlevel = \"info\"":         `line 1: unknown key "log"; valid keys are name`,
 		"listen = \"7417\"":               `line 1: listen: invalid address "7417": use HOST:PORT`,

@@ -31,6 +31,8 @@ type document struct {
 	ScanInterval scalar `toml:"scan_interval"`
 	ScrubDays    scalar `toml:"scrub_days"`
 	ScrubRate    scalar `toml:"scrub_rate"`
+	Reserve      scalar `toml:"free_space_reserve"`
+	CacheSize    scalar `toml:"cache_size"`
 
 	UIListen      scalar `toml:"ui_listen"`
 	UIURL         scalar `toml:"ui_url"`
@@ -90,6 +92,8 @@ func Parse(text []byte) (Config, error) {
 		{"scan_interval", d.ScanInterval, c.setScanInterval},
 		{"scrub_days", d.ScrubDays, c.setScrubDays},
 		{"scrub_rate", d.ScrubRate, rateSetter(&c.ScrubRate)},
+		{"free_space_reserve", d.Reserve, c.setReserve},
+		{"cache_size", d.CacheSize, c.setCacheSize},
 		{"ui_listen", d.UIListen, c.setUIListen},
 		{"ui_url", d.UIURL, c.setUIURL},
 		{"metrics_listen", d.MetricsListen, c.setMetricsListen},

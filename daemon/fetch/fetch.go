@@ -325,6 +325,7 @@ func (r *reader) Close() error {
 // Pack stores all chunks of a file in packs, pulling the missing ones. They are durable after
 // the store's next Sync. It returns chunks.ErrMissing if a chunk is unavailable.
 func Pack(ctx context.Context, s *chunks.Store, p Puller, folder id.Folder, prefer []id.Node, file chunks.File) error {
+	s = s.For(folder)
 	return eachChunk(ctx, s, p, folder, prefer, file, func(piece chunks.Piece, data []byte) error {
 		if piece.Zero {
 			return nil

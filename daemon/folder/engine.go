@@ -84,9 +84,10 @@ type Options struct {
 	Upload func() content.Upload
 	// Moved is called when the applied revision changes.
 	Moved func()
-	// Room and RoomToPack are described at workspace.Workspace.
-	Room, RoomToPack func() error
-	Log              *slog.Logger
+	// Room and Reserve are described at workspace.Workspace.
+	Room    func() error
+	Reserve vfs.Reserve
+	Log     *slog.Logger
 
 	Mode Mode
 	// Only selects the paths that this node syncs.
@@ -111,9 +112,9 @@ type Options struct {
 
 func (o Options) workspace() *workspace.Workspace {
 	ws := &workspace.Workspace{
-		ID: o.ID, Root: o.Root, Self: o.Self, Machine: o.Machine, Local: o.Local, Chunks: o.Chunks,
+		ID: o.ID, Root: o.Root, Self: o.Self, Machine: o.Machine, Local: o.Local, Chunks: o.Chunks.For(o.ID),
 		Log:   cmp.Or(o.Log, slog.New(slog.DiscardHandler)).With("component", "folder", "folder", o.ID),
-		Trace: trace.New(), OpenRoot: o.FS, Room: o.Room, RoomToPack: o.RoomToPack,
+		Trace: trace.New(), OpenRoot: o.FS, Room: o.Room, Reserve: o.Reserve,
 		SharedAttrs: o.SharedAttrs, Privileged: o.Privileged,
 	}
 	if o.FS == nil {
@@ -121,9 +122,6 @@ func (o Options) workspace() *workspace.Workspace {
 	}
 	if o.Room == nil {
 		ws.Room = func() error { return nil }
-	}
-	if o.RoomToPack == nil {
-		ws.RoomToPack = ws.Room
 	}
 	return ws
 }

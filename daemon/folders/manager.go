@@ -23,6 +23,7 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/peers"
 	"github.com/lockstep-sync/lockstep/daemon/propose"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/store"
 	"github.com/lockstep-sync/lockstep/watcher/ignore"
@@ -42,6 +43,8 @@ type Options struct {
 	Log       *slog.Logger
 	// ScanInterval is the time between full scans of a folder.
 	ScanInterval time.Duration
+	// Reserve is the free space that incoming files leave on each disk.
+	Reserve vfs.Reserve
 	// Changed is called when an engine is added, replaced or removed. It must not block.
 	Changed func()
 }
@@ -227,7 +230,7 @@ func (m *Manager) newRunner(f id.Folder, root string) (*runner, error) {
 	o := folder.Options{
 		ID: f, Root: root, Self: m.opts.Self, Machine: m.opts.Machine, Local: m.opts.Local, Chunks: m.opts.Chunks,
 		Lane: lane, Peers: m.opts.Peers, Share: m.opts.Share, Wake: wake, Caught: m.WaitReady, Moved: m.opts.Peers.Kick,
-		Room: m.opts.Home.CheckSpace, RoomToPack: m.opts.Home.CheckSpaceToPack, ScanEvery: m.opts.ScanInterval, Log: m.opts.Log,
+		Room: m.opts.Home.CheckSpace, Reserve: m.opts.Reserve, ScanEvery: m.opts.ScanInterval, Log: m.opts.Log,
 		Mode: folder.Mode(set.Mode), Only: only, Paused: set.Paused, OnDisk: set.OnDisk, Thin: set.History == HistoryThin, Lossy: set.Lossy,
 		SharedAttrs: shared, Privileged: set.Privileged == "true" && os.Geteuid() == 0,
 		Upload: func() content.Upload {
@@ -478,6 +481,9 @@ func (m *Manager) remove(ctx context.Context, f id.Folder, everywhere bool) (los
 		if err != nil {
 			return 0, errors.Join(err, m.open(f, e.Root()))
 		}
+	}
+	if err := m.opts.Chunks.Vacate(ctx, f); err != nil {
+		m.opts.Log.Warn("history remains in the folder's .lockstep directory until the folder is added again", "root", e.Root(), "error", err)
 	}
 	m.opts.Proposer.Release(f) // queued proposals are still sent
 	if err := content.Forget(m.opts.Local, m.opts.Chunks, f); err != nil {

@@ -33,34 +33,20 @@ func (h Dir) WithDiskHint(err error) error {
 	return err
 }
 
-// CheckSpace returns an error if the disk is too full to store more data.
-func (h Dir) CheckSpace() error { return h.checkFree(0) }
-
-// CheckSpaceToPack is like CheckSpace but reserves 1% of the disk. Use it before packing data
-// that a synced file still contains.
-func (h Dir) CheckSpaceToPack() error { return h.checkFree(100) }
-
-// CheckSpaceForPeers is like CheckSpace but reserves 10% of the disk. Use it before storing
-// data on behalf of peers.
-func (h Dir) CheckSpaceForPeers() error { return h.checkFree(10) }
-
-// checkFree requires minFree bytes and, unless divisor is 0, 1/divisor of the disk to be free.
-func (h Dir) checkFree(divisor uint64) error {
+// CheckSpace returns an error if the disk is too full even for metadata, which may use the
+// free-space reserve. Folders do not sync meanwhile.
+func (h Dir) CheckSpace() error {
 	f, err := vfs.OpenReal(string(h))
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	free, total, err := f.Space()
+	free, _, err := f.Space()
 	if errors.Is(err, vfs.ErrNotSupported) {
 		return nil // a full disk will show up as a write error
 	}
-	need := uint64(minFree)
-	if divisor > 0 {
-		need = max(need, total/divisor)
-	}
-	if err == nil && free < need {
-		err = fmt.Errorf("the disk holding the home directory %s is full (%s free, %s needed); free some space", h, humanize.IBytes(free), humanize.IBytes(need))
+	if err == nil && free < minFree {
+		err = fmt.Errorf("the disk holding the home directory %s is full (%s free, %s needed); free some space", h, humanize.IBytes(free), humanize.IBytes(minFree))
 	}
 	return err
 }

@@ -1,6 +1,7 @@
 package home
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"log/slog"
@@ -8,7 +9,10 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/chunks"
+	"github.com/lockstep-sync/lockstep/daemon/folder/workspace"
 	"github.com/lockstep-sync/lockstep/daemon/local"
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta"
 	"github.com/lockstep-sync/lockstep/meta/store"
 )
@@ -23,12 +27,14 @@ type Stores struct {
 	closers []io.Closer
 }
 
-// StoreOptions configures OpenStores. All fields are required, and the
+// StoreOptions configures OpenStores. All fields but Reserve are required, and the
 // callbacks must not block.
 type StoreOptions struct {
 	Log *slog.Logger
 	// Files opens the synced files that chunk locations refer to.
 	Files chunks.FileOpener
+	// Reserve is the free space that packs leave on each disk.
+	Reserve vfs.Reserve
 	// Fatal is called when a store can be neither written nor closed.
 	Fatal func(error)
 	// Corrupt is called when an open store detects corruption.
@@ -76,12 +82,23 @@ func (h Dir) OpenStores(o StoreOptions) (_ *Stores, err error) {
 
 	s.Chunks, err = chunks.Open(chunks.Options{
 		Dir: h.PacksDir(), Clones: h.ClonesDir(), KV: s.Local.KV(), Files: o.Files, Log: o.Log, Broken: o.Broken,
+		Reserve: o.Reserve, OpenFolder: s.openFolder,
 	})
 	if err != nil {
 		return nil, err
 	}
 	s.closers = append(s.closers, s.Chunks)
 	return s, nil
+}
+
+// openFolder opens the root of a folder that this node syncs, and checks its marker.
+func (s *Stores) openFolder(f id.Folder) (vfs.FS, error) {
+	mapping, ok, err := s.Local.Folder(f)
+	if !ok {
+		return nil, cmp.Or(err, errors.New("it is not synced on this node"))
+	}
+	ws := workspace.Workspace{ID: f, Root: mapping.Root, OpenRoot: vfs.OpenReal}
+	return ws.Open()
 }
 
 // Close closes the stores in reverse dependency order.

@@ -166,9 +166,8 @@ type Options struct {
 	OnRecovered func([]DisplacedFile) error
 	Log         *slog.Logger     // defaults to discarding
 	Now         func() time.Time // defaults to time.Now
-	// Reserve is the number of bytes that staging leaves free, capped at a tenth of the free
-	// space. The default is 64 MiB.
-	Reserve uint64
+	// Reserve is the free space that staging leaves.
+	Reserve vfs.Reserve
 	// Workers limits the concurrent Fill calls of one Stage. The default is 3.
 	Workers int
 }
@@ -200,9 +199,6 @@ func New(o Options) *Executor {
 	}
 	if o.Now == nil {
 		o.Now = time.Now
-	}
-	if o.Reserve == 0 {
-		o.Reserve = 64 << 20
 	}
 	if o.Workers == 0 {
 		o.Workers = 3

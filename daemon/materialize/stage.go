@@ -481,7 +481,7 @@ type NoSpaceError struct {
 }
 
 func (e *NoSpaceError) Error() string {
-	return fmt.Sprintf("not enough space: the new files need %s, but only %s is free and %s of that is reserved",
+	return fmt.Sprintf("not enough space: the new files need %s, but only %s is free and %s of that is reserved (free_space_reserve in config.toml)",
 		humanize.IBytes(e.Need), humanize.IBytes(e.Free), humanize.IBytes(e.Keep))
 }
 
@@ -496,8 +496,7 @@ func (x *Executor) ensureSpace(fsys vfs.FS, need uint64, items []Item) error {
 		if err != nil {
 			return fmt.Errorf("stage files: %w", err)
 		}
-		// Scale down the reserve so that small changes still succeed on a nearly full disk.
-		keep := min(x.opts.Reserve, free/10)
+		keep := min(x.opts.Reserve.Of(total), free)
 		if need == 0 || free-keep >= need {
 			return nil
 		}

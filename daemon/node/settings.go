@@ -19,6 +19,9 @@ func SampleSettings() string { return config.Sample() }
 // FormatRate formats bytes per second in the syntax of config.toml.
 func FormatRate(n int64) string { return config.FormatRate(n) }
 
+// FormatSize formats bytes in the syntax of config.toml.
+func FormatSize(n int64) string { return config.FormatSize(n) }
+
 // Addresses returns a node's effective name and addresses, from node.json and config.toml.
 func Addresses(dir string) (name, listen string, advertise []string, err error) {
 	h := home.Dir(dir)

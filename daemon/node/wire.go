@@ -34,7 +34,7 @@ import (
 // openStores opens the stores in the home directory.
 func (n *node) openStores() (err error) {
 	n.stores, err = n.home.OpenStores(home.StoreOptions{
-		Log: n.log, Files: n.locations, Fatal: n.fatal, Broken: n.failed.send, Corrupt: n.corrupt.send,
+		Log: n.log, Files: n.locations, Fatal: n.fatal, Broken: n.failed.send, Corrupt: n.corrupt.send, Reserve: n.settings.Reserve,
 	})
 	if err != nil {
 		return err
@@ -169,7 +169,7 @@ func (n *node) wireFolders() error {
 	n.folders = folders.NewManager(folders.Options{
 		Self: n.self, Home: n.home, Machine: n.machine, MetaStore: n.stores.Meta, Local: n.local,
 		Chunks: n.chunks, Share: n.share, Peers: n.peers, Proposer: n.proposer, Log: n.log,
-		ScanInterval: n.settings.ScanInterval, Changed: n.changes.Notify,
+		ScanInterval: n.settings.ScanInterval, Reserve: n.settings.Reserve, Changed: n.changes.Notify,
 	})
 	n.locations.Manager = n.folders
 	return n.folders.Load()
@@ -249,7 +249,7 @@ func (n *node) wireStatus(disk *status.DiskErrors, previousExit *reason.Reason) 
 	}
 	notices := &status.Notices{
 		Home: n.home, Local: n.local, Machine: n.machine, Raft: n.raft, Folders: n.folders,
-		DiskErrors: disk, Repair: n.repairer.Notice,
+		Chunks: n.chunks, DiskErrors: disk, Repair: n.repairer.Notice,
 	}
 	members := &status.ClusterReporter{
 		ID: n.cfg.Cluster, Raft: n.raft, Members: n.members, Peers: n.peers, Quorum: n.quorum,

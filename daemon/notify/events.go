@@ -79,7 +79,7 @@ func conditions(st control.Status) (out []event) {
 		}
 	}
 	for _, r := range st.NoticeReasons {
-		if r.Is(reason.DiskError) || r.Is(reason.SnapshotFailed) || r.Is(reason.SnapshotDiskFull) {
+		if r.Is(reason.DiskError) || r.Is(reason.SnapshotFailed) || r.Is(reason.SnapshotDiskFull) || r.Is(reason.HistoryDiskFull) {
 			out = append(out, event{Message: render.Text(r), Cause: r})
 		}
 	}

@@ -144,12 +144,13 @@ func (v *verification) listFolders() (out []meta.Folder, err error) {
 	if v.only != nil {
 		return out, nil
 	}
-	names, err := os.ReadDir(v.s.home.PacksDir())
+	packs, err := v.s.chunks.PackBytes()
 	if err != nil {
 		return nil, err
 	}
+	v.total += packs
 	clones, _ := os.ReadDir(v.s.home.ClonesDir()) // the directory usually does not exist
-	for _, e := range append(names, clones...) {
+	for _, e := range clones {
 		if st, err := e.Info(); err == nil {
 			v.total += st.Size()
 		}

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/lockstep-sync/lockstep/chunks"
 	"github.com/lockstep-sync/lockstep/daemon/cluster"
 	"github.com/lockstep-sync/lockstep/daemon/control/reason"
 	"github.com/lockstep-sync/lockstep/daemon/folder"
@@ -26,6 +27,7 @@ import (
 type Notices struct {
 	Home       home.Dir
 	Local      *local.DB
+	Chunks     *chunks.Store
 	Machine    *meta.Machine
 	Raft       *raftnode.Node
 	Folders    *folders.Manager
@@ -36,7 +38,7 @@ type Notices struct {
 
 // Storage describes damage to this node's data and how it is being repaired.
 func (n *Notices) Storage() []*reason.Reason {
-	out := append(quarantineNotices(n.Home), n.savedRefs()...)
+	out := slices.Concat(quarantineNotices(n.Home), n.savedRefs(), n.space())
 	for _, r := range []*reason.Reason{n.Repair(), n.DiskErrors.notice(time.Now())} {
 		if r != nil {
 			out = append(out, r)
@@ -59,6 +61,24 @@ func (n *Notices) Storage() []*reason.Reason {
 			code = reason.SnapshotDiskFull
 		}
 		out = append(out, &reason.Reason{Code: code, Detail: err.Error()})
+	}
+	return out
+}
+
+// space names the folders whose history has no room or is on a disk that is not available.
+func (n *Notices) space() (out []*reason.Reason) {
+	v := n.Machine.View()
+	defer v.Close()
+	all, _ := v.Folders()
+	for _, f := range all {
+		switch e := n.Folders.Engine(f.ID); {
+		case e == nil || e.Halted():
+			if !f.Removed && n.Chunks.Verifier().CheckFolder(f.ID) != nil {
+				out = append(out, &reason.Reason{Code: reason.HistoryDetached, Folder: f.Name})
+			}
+		case n.Chunks.For(f.ID).Space().Full:
+			out = append(out, &reason.Reason{Code: reason.HistoryDiskFull, Folder: f.Name})
+		}
 	}
 	return out
 }

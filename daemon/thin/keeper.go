@@ -90,7 +90,7 @@ var errNotKeeper = errors.New("this node cannot store the folder's old versions 
 // and referenced by this node's history, so it stays until it is pruned or another keeper
 // promises it in turn.
 func (t *Manager) Retain(ctx context.Context, from id.Node, f id.Folder, upTo id.Revision, want []id.Digest, dryRun bool) (promised []bool, err error) {
-	room := t.home.CheckSpaceForPeers
+	room := t.home.CheckSpace
 	if dryRun {
 		room = nil
 	}

@@ -261,6 +261,8 @@ const (
 	SnapshotCorrupt      Code = "snapshot_corrupt"      // Time
 	SnapshotReplaced     Code = "snapshot_replaced"     // Time
 	SnapshotFailed       Code = "snapshot_failed"       // Detail
+	HistoryDiskFull      Code = "history_disk_full"     // Folder
+	HistoryDetached      Code = "history_detached"      // Folder
 	SnapshotDiskFull     Code = "snapshot_disk_full"    // Detail
 	GitRefsSaved         Code = "git_refs_saved"        // Folder, Path: the Git directory
 )

@@ -398,6 +398,14 @@ var messages = map[reason.Code]message{
 		text: "the Git repository {path} in folder {folder} changed on two nodes at once, so some commits were saved under refs/lockstep",
 		hint: "list them with `git for-each-ref refs/lockstep`, merge what you need, and delete each with `git update-ref -d REF`",
 	},
+	reason.HistoryDiskFull: {
+		text: "there is no room for the history of {folder} on this node, so a version that you overwrite is lost unless another node has stored it",
+		hint: "free some space, or lower free_space_reserve in config.toml, and history will catch up",
+	},
+	reason.HistoryDetached: {
+		text: "part of this node's history of {folder} is in that folder's .lockstep directory, which is not available",
+		hint: "mount its disk, or add the folder again with `lockstep folder add`",
+	},
 	reason.SnapshotDiskFull: {
 		text: "the Raft log is growing because a snapshot cannot be written: {detail:plain}",
 		hint: "free some space (or inodes, if `df -i` shows none) and it will be retried",

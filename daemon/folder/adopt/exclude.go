@@ -57,7 +57,7 @@ func rescue(ctx context.Context, ws *workspace.Workspace, f vfs.FS, p id.Path, f
 	h, err := f.Open(p)
 	if err == nil {
 		defer h.Close()
-		err = ws.Chunks.Files().Rescue(ctx, file, ws.WhileRoom(h))
+		err = ws.Chunks.Files().Rescue(ctx, file, h)
 	}
 	switch {
 	case errors.Is(err, fs.ErrPermission) && h == nil: // One such file must not halt the folder.

@@ -53,7 +53,7 @@ func withFile(f vfs.FS, p id.Path, fn func(vfs.Handle) error) error {
 
 // isStoreError reports whether err would also keep any other file from being stored.
 func isStoreError(err error) bool {
-	return workspace.IsDiskFull(err) || errors.Is(err, workspace.ErrNoRoom) || errors.Is(err, chunks.ErrBroken) || errors.Is(err, chunks.ErrClosed)
+	return workspace.IsDiskFull(err) || errors.Is(err, chunks.ErrBroken) || errors.Is(err, chunks.ErrClosed)
 }
 
 // Rescue durably packs the content that is only in the folder's files, before the folder is removed
@@ -72,7 +72,7 @@ func (c Files) Rescue(ctx context.Context) (lost int, err error) {
 		}
 		file, err := workspace.FileOf(r.Content), rootErr
 		if err == nil {
-			err = withFile(f, p, func(h vfs.Handle) error { return c.ws.Chunks.PackFile(ctx, file, workspace.While(h, c.ws.Room)) })
+			err = withFile(f, p, func(h vfs.Handle) error { return c.ws.Chunks.PackFile(ctx, file, h) })
 		}
 		if err == nil {
 			return nil

@@ -16,14 +16,16 @@ import (
 	"github.com/lockstep-sync/lockstep/daemon/local"
 	"github.com/lockstep-sync/lockstep/daemon/reconcile"
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
 	"github.com/lockstep-sync/lockstep/internal/vfs"
 	"github.com/lockstep-sync/lockstep/meta/entry"
 )
 
 // fixture is a folder with real stores. The test plays the part of the engine.
 type fixture struct {
-	t  *testing.T
-	ws *workspace.Workspace
+	t     *testing.T
+	ws    *workspace.Workspace
+	packs *memfs.FS
 }
 
 func (f fixture) check(err error) {
@@ -36,16 +38,31 @@ func (f fixture) check(err error) {
 func newFixture(t *testing.T) fixture {
 	f := fixture{t, &workspace.Workspace{
 		ID: id.Folder{1}, Root: t.TempDir(), Log: slog.New(slog.DiscardHandler), OpenRoot: vfs.OpenReal, Room: func() error { return nil },
-	}}
+	}, memfs.New(memfs.Options{Capacity: 8 << 20})}
 	f.check(os.Mkdir(f.path(id.ReservedName), 0o700))
 	f.write(id.ReservedName+"/folder", f.ws.ID.String())
 	var err error
 	f.ws.Local, err = local.Open("local", local.Options{InMemory: true})
 	f.check(err)
-	f.ws.Chunks, err = chunks.Open(chunks.Options{Dir: t.TempDir(), KV: f.ws.Local.KV(), Workers: 1})
+	f.ws.Chunks, err = chunks.Open(chunks.Options{FS: f.packs, Reserve: 1 << 20, KV: f.ws.Local.KV(), Workers: 1})
 	f.check(err)
 	t.Cleanup(func() { f.check(errors.Join(f.ws.Chunks.Close(), f.ws.Local.Close())) })
 	return f
+}
+
+// fillDisk leaves only the reserve free on the disk of the packs. Call it before anything is packed.
+func (f fixture) fillDisk() {
+	h, err := f.packs.Create("fill", 0o600)
+	f.check(err)
+	_, err = h.Write(make([]byte, 7<<20))
+	f.check(errors.Join(err, h.Close()))
+}
+
+func (f fixture) freeDisk() {
+	f.check(f.packs.Unlink("fill"))
+	for f.ws.Chunks.Space().Full {
+		time.Sleep(10 * time.Millisecond)
+	}
 }
 
 func do(_ context.Context, fn func() error) error { return fn() }
@@ -156,11 +173,11 @@ func TestRescueAndForget(t *testing.T) {
 	b.SetDisplaced(f.ws.ID, "displaced", displaced.File)
 	f.check(b.Commit(false))
 
-	f.ws.Room = func() error { return errors.New("full") }
-	if _, err := files.Rescue(t.Context()); !errors.Is(err, workspace.ErrNoRoom) {
+	f.fillDisk()
+	if _, err := files.Rescue(t.Context()); !errors.Is(err, chunks.ErrNoSpace) {
 		t.Errorf("Rescue with a full disk: %v", err)
 	}
-	f.ws.Room = func() error { return nil }
+	f.freeDisk()
 	f.check(files.RescueDisplaced(t.Context()))
 	for range 2 { // The second time, the root is gone.
 		if lost, err := files.Rescue(t.Context()); lost != 2 || err != nil {

@@ -151,7 +151,7 @@ func (r *Replicator) pack(ctx context.Context, path id.Path, row local.Row, from
 	file := workspace.FileOf(row.Content)
 	h, err := r.ws.OpenFile(path)
 	if err == nil {
-		err = errors.Join(r.ws.Chunks.PackFile(ctx, file, r.ws.WhileRoom(h)), h.Close())
+		err = errors.Join(r.ws.Chunks.PackFile(ctx, file, h), h.Close())
 	}
 	if !errors.Is(err, chunks.ErrChanged) && !workspace.IsGone(err) {
 		return err
@@ -161,9 +161,6 @@ func (r *Replicator) pack(ctx context.Context, path id.Path, row local.Row, from
 	i := slices.IndexFunc(members, func(m meta.NodeRecord) bool { return m.ID != r.ws.Self && slices.Contains(from, m.ID) })
 	if err = errors.Join(err, v.Close()); err != nil || i < 0 {
 		return err
-	}
-	if err := r.ws.RoomToPack(); err != nil {
-		return fmt.Errorf("%w: %w", workspace.ErrNoRoom, err)
 	}
 	return fetch.Pack(ctx, r.ws.Chunks, r.peers, r.ws.ID, []id.Node{members[i].ID}, file)
 }

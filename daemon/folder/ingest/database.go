@@ -3,7 +3,6 @@ package ingest
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"time"
 
@@ -45,9 +44,6 @@ func (r *reader) readDatabase(ctx context.Context, h vfs.Handle, file *reading) 
 	start := time.Now()
 	source := sqlite.Source{FS: f, Path: file.Path, File: h, TempDir: id.Path(id.ReservedName).Join("tmp"), Await: r.ws.AwaitTimestamp}
 	result, err := sqlite.Capture(ctx, source, func(snapshot io.ReaderAt, size int64) error {
-		if size >= chunks.LocateBytes {
-			snapshot = r.ws.WhileRoom(snapshot)
-		}
 		defer r.progress.End(file.Path)
 		stored, err := r.ws.Chunks.Ingest(ctx, r.progress.Begin(file.Path, size).Reader(snapshot), size, chunks.Pack)
 		file.content = workspace.ContentOf(stored)
@@ -57,8 +53,6 @@ func (r *reader) readDatabase(ctx context.Context, h vfs.Handle, file *reading) 
 	switch {
 	case errors.Is(err, sqlite.ErrBusy):
 		return errors.Join(err, chunks.ErrChanged)
-	case workspace.IsDiskFull(err):
-		return fmt.Errorf("%w: %w", workspace.ErrNoRoom, err) // Other files can still sync.
 	case err != nil:
 		return err
 	}

@@ -89,7 +89,7 @@ func (r *reader) run(ctx context.Context, round *Round) error {
 			for i := next.Add(1) - 1; i < int64(len(round.files)); i = next.Add(1) - 1 {
 				file := round.files[i]
 				file.attempted, file.err = true, r.read(ctx, dirs, file)
-				if isFatal(file.err) {
+				if file.isFatal() {
 					return file.err
 				}
 				if ctx.Err() != nil || time.Now().After(deadline) {
@@ -105,9 +105,11 @@ func (r *reader) run(ctx context.Context, round *Round) error {
 	return r.ws.Chunks.Sync(ctx)
 }
 
-func isFatal(err error) bool {
-	return errors.Is(err, chunks.ErrBroken) || errors.Is(err, chunks.ErrClosed) || errors.Is(err, errSync) ||
-		workspace.IsDiskFull(err) && !errors.Is(err, workspace.ErrNoRoom)
+// isFatal reports whether the error concerns the whole folder. Other files can still sync if there
+// is no room for history or for the snapshot of a database.
+func (r *reading) isFatal() bool {
+	return errors.Is(r.err, chunks.ErrBroken) || errors.Is(r.err, chunks.ErrClosed) || errors.Is(r.err, errSync) ||
+		workspace.IsDiskFull(r.err) && !errors.Is(r.err, chunks.ErrNoSpace) && !r.database
 }
 
 // errSync halts the folder, because another fsync of the file would succeed without writing it.
@@ -164,32 +166,34 @@ func (r *reader) read(ctx context.Context, dirs vfs.DirCache, file *reading) err
 	return err
 }
 
-// store packs a small file. A large one is only indexed, and is packed after its commit, unless it
-// changes so often that the version would be gone by then.
+// store packs a small file. A large one, or one for which there is no room, is only indexed and is
+// packed after its commit, unless it changes so often that the version would be gone by then.
 func (r *reader) store(ctx context.Context, h vfs.Handle, source io.ReaderAt, file *reading) error {
-	size, mode := file.stat.Size, chunks.Pack
-	var flush errgroup.Group
-	switch {
-	case size < chunks.LocateBytes:
+	size := file.stat.Size
+	small, mustPack := size < chunks.LocateBytes, file.Overdue && file.Tries > 0 || file.round.packAll
+	if small {
 		source = sniffer{source}
-	case file.Overdue && file.Tries > 0, file.round.packAll:
-		source = r.ws.WhileRoom(source)
-	default:
-		file.file = r.ws.Local.NewFile()
-		b := r.ws.Local.NewBatch()
-		b.SetFilePath(r.ws.ID, file.Path, file.file)
-		if err := b.Commit(false); err != nil {
+	}
+	if small || mustPack {
+		stored, err := r.ws.Chunks.Ingest(ctx, source, size, chunks.Pack)
+		if file.content = workspace.ContentOf(stored); mustPack || !errors.Is(err, chunks.ErrNoSpace) {
 			return err
 		}
-		mode = chunks.ModeFor(size, file.file)
-		flush.Go(func() error { // The file is the only copy of the version for now.
-			if err := h.Sync(); err != nil {
-				return errors.Join(errSync, err)
-			}
-			return nil
-		})
 	}
-	stored, err := r.ws.Chunks.Ingest(ctx, source, size, mode)
+	file.file = r.ws.Local.NewFile()
+	b := r.ws.Local.NewBatch()
+	b.SetFilePath(r.ws.ID, file.Path, file.file)
+	if err := b.Commit(false); err != nil {
+		return err
+	}
+	var flush errgroup.Group
+	flush.Go(func() error { // The file is the only copy of the version for now.
+		if err := h.Sync(); err != nil {
+			return errors.Join(errSync, err)
+		}
+		return nil
+	})
+	stored, err := r.ws.Chunks.Ingest(ctx, source, size, chunks.Locate(file.file))
 	file.content = workspace.ContentOf(stored)
 	return cmp.Or(flush.Wait(), err)
 }

@@ -185,7 +185,7 @@ func (c *Checker) store(ctx context.Context, p id.Path, want chunks.File) error 
 		return err
 	}
 	defer h.Close()
-	if err := c.ws.Chunks.PackFile(ctx, want, c.ws.WhileRoom(h)); errors.Is(err, workspace.ErrNoRoom) {
+	if err := c.ws.Chunks.PackFile(ctx, want, h); workspace.IsDiskFull(err) {
 		return err
 	}
 	err = fetch.Pack(ctx, c.ws.Chunks, c.opts.Peers, c.ws.ID, nil, want)

@@ -30,7 +30,7 @@ func ioFailure(code reason.Code, err error) Result {
 	for errors.As(err, &pathErr) {
 		err = pathErr.Err
 	}
-	if workspace.IsDiskFull(err) || errors.Is(err, workspace.ErrNoRoom) || errors.As(err, new(*materialize.NoSpaceError)) {
+	if workspace.IsDiskFull(err) || errors.As(err, new(*materialize.NoSpaceError)) {
 		return Result{State: NoSpace, Reason: workspace.IOReason(reason.DiskFull, err)}
 	}
 	return Result{State: Blocked, Reason: workspace.IOReason(code, err)}

@@ -176,7 +176,7 @@ func (n *node) start() (stop func()) {
 	check(n.t, err)
 	room := func() error { return nil }
 	n.ws = &workspace.Workspace{
-		ID: folderID, Machine: n.machine, Local: db, Chunks: store, Log: slog.New(slog.DiscardHandler), Room: room, RoomToPack: room,
+		ID: folderID, Machine: n.machine, Local: db, Chunks: store, Log: slog.New(slog.DiscardHandler), Room: room,
 		OpenRoot: func(string) (vfs.FS, error) { return n.disk, nil },
 	}
 	if n.ws.Probe(); n.limits != nil {

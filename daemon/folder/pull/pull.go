@@ -97,6 +97,7 @@ func New(o Options) *Puller {
 	p := &Puller{opts: o, ws: o.Workspace}
 	p.exec = materialize.New(materialize.Options{
 		FS: p.ws.Open, Content: downloader{}, Displaced: sweeper{o, p.ws}, OnRecovered: p.replayJournal, Log: p.ws.Log,
+		Reserve: p.ws.Reserve,
 	})
 	return p
 }

@@ -239,7 +239,7 @@ func (j *Job) packUntracked(ctx context.Context, f vfs.FS) error {
 	for _, t := range files {
 		h, err := f.Open(t.Path)
 		if err == nil {
-			err = errors.Join(ws.Chunks.Files().Rescue(ctx, t.Old.File, ws.WhileRoom(h)), h.Close())
+			err = errors.Join(ws.Chunks.Files().Rescue(ctx, t.Old.File, h), h.Close())
 		}
 		if err != nil && !workspace.IsGone(err) && !errors.Is(err, chunks.ErrChanged) && !errors.Is(err, vfs.ErrNotSupported) {
 			t.fail(ioFailure(reason.WriteFailed, err))

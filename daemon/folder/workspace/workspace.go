@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"log/slog"
@@ -40,9 +39,10 @@ type Workspace struct {
 	Trace   *trace.Log // may be nil
 	// OpenRoot opens a directory without checking its marker.
 	OpenRoot func(root string) (vfs.FS, error)
-	// Room fails if the home's disk is too full to sync. RoomToPack fails if it is too full for a
-	// second copy of content that is in the folder.
-	Room, RoomToPack func() error
+	// Room fails if the home's disk is too full even for metadata.
+	Room func() error
+	// Reserve is the free space that incoming files leave on the folder's disk.
+	Reserve vfs.Reserve
 	// SharedAttrs has the optional attributes that the folder syncs. Privileged is true if this node
 	// applies those that need root.
 	SharedAttrs attrs.Scope
@@ -166,22 +166,6 @@ func (w *Workspace) Store(ctx context.Context, r io.ReaderAt, size int64) (chunk
 		return chunks.File{}, err
 	}
 	return f, w.Chunks.Sync(ctx)
-}
-
-// ErrNoRoom is wrapped by the errors of a reader from WhileRoom.
-var ErrNoRoom = errors.New("not enough space to store the content")
-
-// WhileRoom returns a reader that fails once RoomToPack does.
-func (w *Workspace) WhileRoom(r io.ReaderAt) io.ReaderAt { return While(r, w.RoomToPack) }
-
-// While returns a reader that fails with ErrNoRoom once room fails.
-func While(r io.ReaderAt, room func() error) io.ReaderAt {
-	return Every(r, func() error {
-		if err := room(); err != nil {
-			return fmt.Errorf("%w: %w", ErrNoRoom, err)
-		}
-		return nil
-	})
 }
 
 // Every returns a reader that calls fn before the first read and every 4 MiB, and fails if fn does.

@@ -1,0 +1,158 @@
+package chunks
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io/fs"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/testutil/memfs"
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+)
+
+var onDataDisk, onSystemDisk = id.Folder{1}, id.Folder{2}
+
+// twoDisks is a store on a 20 MiB disk, with one folder on a larger disk.
+type twoDisks struct {
+	*testStore
+	system, data *memfs.FS
+	unplugged    atomic.Bool
+	files        []File // of onDataDisk
+}
+
+func mebibyte(seed int) []byte { return noise(seed, 1<<20) }
+
+// newTwoDisks stores more for onDataDisk than fits on the system disk.
+func newTwoDisks(t *testing.T) *twoDisks {
+	d := &twoDisks{system: memfs.New(memfs.Options{Capacity: 20 << 20}), data: memfs.New(memfs.Options{Capacity: 200 << 20})}
+	d.testStore = newTestStore(t, func(o *Options) {
+		o.FS, o.Reserve = d.system, 6<<20
+		o.OpenFolder = func(f id.Folder) (vfs.FS, error) {
+			if f == onSystemDisk {
+				return d.system.Plain(), nil
+			} else if d.unplugged.Load() {
+				return nil, fs.ErrNotExist
+			}
+			return d.data.Plain(), nil
+		}
+	})
+	for i := range 22 {
+		f, err := d.put(onDataDisk, i)
+		d.expect(err, nil)
+		d.files = append(d.files, f)
+	}
+	d.sync()
+	return d
+}
+
+func (d *twoDisks) put(f id.Folder, seed int) (File, error) {
+	return d.For(f).Ingest(d.t.Context(), bytes.NewReader(mebibyte(seed)), 1<<20, Pack)
+}
+
+func (d *twoDisks) expect(err, want error) {
+	d.t.Helper()
+	if !errors.Is(err, want) {
+		d.t.Fatalf("got error %v, want %v", err, want)
+	}
+}
+
+func (d *twoDisks) retain(files ...File) {
+	_, err := d.Collect(d.t.Context(), CollectOptions{Mark: func(ctx context.Context, m *Marker) (err error) {
+		for _, f := range files {
+			err = errors.Join(err, m.File(ctx, f))
+		}
+		return err
+	}})
+	d.expect(err, nil)
+}
+
+func (d *twoDisks) countLost() (n int) {
+	d.expect(d.Verifier().Check(d.t.Context()), nil)
+	d.expect(d.Verifier().Lost(func(Lost) error { n++; return nil }), nil)
+	return n
+}
+
+func freeOn(disk vfs.FS) uint64 { free, _, _ := disk.Space(); return free }
+
+func TestReserve(t *testing.T) {
+	t.Parallel()
+	d := newTwoDisks(t)
+	before := freeOn(d.data)
+	var err error
+	for i := 100; err == nil; i++ {
+		_, err = d.put(onSystemDisk, i)
+	}
+	d.expect(err, ErrNoSpace)
+	if freeOn(d.system) < 6<<20 || freeOn(d.data) != before || !d.For(onSystemDisk).Space().Full {
+		t.Errorf("%d bytes are free, and %d went to another folder's disk", freeOn(d.system), before-freeOn(d.data))
+	}
+	d.ingest(mebibyte(200), Locate(1)) // Manifests and compaction may use the reserve.
+	d.sync()
+	d.retain(d.files[1])
+	d.checkContent(d.files[1], mebibyte(1))
+	time.Sleep(2 * measureAge)
+	_, err = d.put(onSystemDisk, 201)
+	d.expect(err, nil)
+}
+
+func TestFolderDiskIsUnplugged(t *testing.T) {
+	t.Parallel()
+	d := newTwoDisks(t)
+	d.retain(d.files[12:]...)
+	time.Sleep(2 * measureAge)
+	shared, err := d.put(onSystemDisk, 20)
+	d.expect(err, nil)
+	d.unplugged.Store(true)
+	d.reopen()
+	d.checkContent(shared, mebibyte(20))
+	d.expect(d.Verifier().CheckFolder(onDataDisk), errDetached)
+	for r, err := range d.Rows(t.Context(), d.files[21], nil) {
+		d.expect(err, nil)
+		_, err = d.Get(t.Context(), r.ID, Chunk, nil)
+		d.expect(err, ErrMissing)
+	}
+	d.retain(d.files[15:]...)
+	if n := d.countLost(); n != 0 {
+		t.Errorf("%d objects count as lost", n)
+	}
+	d.unplugged.Store(false)
+	d.expect(d.Verifier().CheckFolder(onDataDisk), nil)
+	for range 2 {
+		for i := 15; i < len(d.files); i++ {
+			d.checkContent(d.files[i], mebibyte(i))
+		}
+		d.expect(d.RebuildIndex(t.Context()), nil)
+	}
+}
+
+func TestFolderPacksAreDeleted(t *testing.T) {
+	t.Parallel()
+	d := newTwoDisks(t)
+	d.expect(d.data.Rename(FolderPacks, "trash", vfs.Replace), nil)
+	if d.Verifier().CheckFolder(onDataDisk) == nil || d.countLost() == 0 {
+		t.Fatal("the loss was not noticed")
+	}
+	d.expect(d.Verifier().CheckFolder(onDataDisk), nil)
+	_, err := d.put(onDataDisk, 21)
+	d.expect(err, nil)
+	d.reopen()
+	d.checkContent(d.files[21], mebibyte(21))
+}
+
+func TestVacate(t *testing.T) {
+	t.Parallel()
+	d := newTwoDisks(t)
+	d.expect(d.Vacate(t.Context(), onDataDisk), ErrNoSpace)
+	d.retain(d.files[20])
+	d.expect(d.Vacate(t.Context(), onDataDisk), nil)
+	if names, err := d.data.ReadDir(FolderPacks); len(names) > 0 || err != nil {
+		t.Errorf("the folder still has %q, error %v", names, err)
+	}
+	d.unplugged.Store(true)
+	d.reopen()
+	d.checkContent(d.files[20], mebibyte(20))
+}

@@ -1,0 +1,43 @@
+package config
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/lockstep-sync/lockstep/internal/vfs"
+)
+
+const autoSize = "auto"
+
+func sizeOf(s string) (int64, error) {
+	n, err := humanize.ParseBytes(s)
+	if err != nil || n > 1<<60 || strings.Contains(s, ",") { // "1,5 GB" would be read as 15 GB.
+		return 0, fmt.Errorf(`invalid size %q: use a value such as "500 MiB" or "20 GB"`, s)
+	}
+	return int64(n), nil
+}
+
+func (c *Config) setReserve(s string) error {
+	if s == autoSize {
+		c.Reserve = vfs.AutoReserve
+		return nil
+	}
+	n, err := sizeOf(s)
+	c.Reserve = vfs.Reserve(n)
+	return err
+}
+
+func (c *Config) setCacheSize(s string) (err error) {
+	c.CacheSize, err = sizeOf(s)
+	return err
+}
+
+// FormatSize formats n bytes exactly, in the syntax of config.toml. A negative size is "auto".
+func FormatSize(n int64) string {
+	if n < 0 {
+		return autoSize
+	}
+	return strings.TrimSuffix(FormatRate(n), "/s")
+}
