@@ -31,6 +31,8 @@ type Options struct {
 	Dir string
 	// Local, if set, is where Walk and Collect look for manifest nodes first.
 	Local *chunks.Store
+	// Throttle, if set, is called concurrently before n bytes are uploaded, and may block.
+	Throttle func(ctx context.Context, n int) error
 	// Log and Fatal receive the errors of the index; see kv.Options.
 	Log   *slog.Logger
 	Fatal func(error)

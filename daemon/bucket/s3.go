@@ -114,6 +114,7 @@ type client struct {
 	bucket, prefix string
 	key            *age.X25519Identity
 	writer         string
+	throttle       func(context.Context, int) error
 }
 
 func newClient(o Options) (*client, error) {
@@ -121,7 +122,7 @@ func newClient(o Options) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &client{bucket: bucket, prefix: prefix, writer: o.Writer}
+	c := &client{bucket: bucket, prefix: prefix, writer: o.Writer, throttle: o.Throttle}
 	if c.key, err = age.ParseX25519Identity(strings.ToUpper(strings.TrimSpace(o.Key))); err != nil {
 		return nil, fmt.Errorf("%w: it is mistyped or incomplete (a key has 74 characters and starts with AGE-SECRET-KEY-1)", ErrWrongKey)
 	}
@@ -185,8 +186,22 @@ func classify(ctx context.Context, err error) error {
 
 // put uploads ciphertext. It does not hash the payload, which age already authenticates.
 func (c *client) put(ctx context.Context, name string, data []byte) error {
-	_, err := c.s3.PutObject(ctx, c.bucket, c.prefix+name, bytes.NewReader(data), int64(len(data)), "", "", minio.PutObjectOptions{DisableContentSha256: true})
+	var body io.ReadSeeker = bytes.NewReader(data)
+	if c.throttle != nil {
+		body = throttled{body, func(n int) error { return c.throttle(ctx, n) }}
+	}
+	_, err := c.s3.PutObject(ctx, c.bucket, c.prefix+name, body, int64(len(data)), "", "", minio.PutObjectOptions{DisableContentSha256: true})
 	return classify(ctx, err)
+}
+
+type throttled struct {
+	io.ReadSeeker
+	wait func(n int) error
+}
+
+func (t throttled) Read(p []byte) (int, error) {
+	n, err := t.ReadSeeker.Read(p)
+	return n, cmp.Or(t.wait(n), err)
 }
 
 // remove deletes an object, provided that this node is still the writer.
