@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
+	"github.com/lockstep-sync/lockstep/internal/kv"
 )
 
 // Limits on member and folder records.
@@ -489,6 +490,17 @@ func (t *txn) allowsGap(n id.Node, l rowLane) (bool, error) {
 	}
 	former, err := reader{t}.formerIDs(n)
 	return len(former) > 0, err
+}
+
+// AddSuccessor adds a member to a copy of the state whose members have all lost their keys. It
+// bypasses the log, so db must not be in use, and the next entry must be that member's RecoverCmd.
+func AddSuccessor(db *kv.DB, r NodeRecord) error {
+	if reason := r.check(); reason != "" {
+		return fmt.Errorf("add member: %s", reason)
+	}
+	w, b := toWireNode(r), db.NewBatch()
+	b.Set(nodeKey(keyNode, r.ID), packRow(&w))
+	return b.Commit(true)
 }
 
 // recoverCmd removes every member except the author and records them as lost.
