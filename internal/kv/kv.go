@@ -306,19 +306,21 @@ type Batch struct {
 	b *pebble.Batch
 	d *DB
 	h pin
+	// fork, if set, receives the writes instead of d.
+	fork *Fork
 }
 
 // NewBatch starts a batch. End it with Commit or Discard.
 func (d *DB) NewBatch() *Batch {
 	h := d.pin()
-	return &Batch{d.p.NewBatch(), d, h}
+	return &Batch{b: d.p.NewBatch(), d: d, h: h}
 }
 
 // NewReadBatch starts a batch whose Get and Iter see its own writes too. It is
 // slower than NewBatch to write to.
 func (d *DB) NewReadBatch() *Batch {
 	h := d.pin()
-	return &Batch{d.p.NewIndexedBatch(), d, h}
+	return &Batch{b: d.p.NewIndexedBatch(), d: d, h: h}
 }
 
 // Set stores value under key. Like Delete and DeleteRange, it panics if the batch is closed.
@@ -347,6 +349,9 @@ func (b *Batch) Empty() bool { return b.b.Empty() }
 // must be reopened.
 func (b *Batch) Commit(sync bool) error {
 	defer b.h.release()
+	if b.fork != nil {
+		return b.fork.commit(b.b)
+	}
 	o := pebble.NoSync
 	if sync && !b.d.noWAL && b.b.Empty() {
 		must(b.b.LogData([]byte{0}, nil))
