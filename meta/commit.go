@@ -81,6 +81,9 @@ func (t *txn) runCommit(e logEntry, header Commit, do func(*commit) error) (Outc
 const ReasonStale = "an entry of the transaction has changed"
 
 func (cmd CommitCmd) apply(c *commit) error {
+	if saved := cmd.Saved(); saved.After(c.folder.Created) { // Otherwise the author's clock is wrong.
+		c.header.Saved = saved
+	}
 	if cmd.Origin != OriginTransaction {
 		return c.merge(cmd.Changes)
 	}
@@ -261,7 +264,7 @@ func (c *commit) change(i entry.ID, value entry.Entry) entry.Change {
 }
 
 // dropUnfinished deletes the versions that a refused or interrupted commit has spilled.
-func dropUnfinished(db *kv.DB, f id.Folder) error {
+func dropUnfinished(db kv.Store, f id.Folder) error {
 	s, err := reader{db}.state(f)
 	if err != nil {
 		return err

@@ -64,6 +64,7 @@ type rowCommit struct {
 	Hash     []byte `codec:"h"`
 	Records  []byte `codec:"x,omitempty"`
 	DirTimes uint64 `codec:"d,omitempty"`
+	Saved    int64  `codec:"v,omitempty"`
 }
 
 type rowConflict struct {
@@ -148,7 +149,7 @@ func unpackRow(b []byte, v any) error {
 
 func (c Commit) row() *rowCommit {
 	return &rowCommit{nanos(c.Time), putFixed(c.Node), uint64(c.Sequence), uint8(c.Origin), bytesOrNil(c.Message),
-		uint64(c.Target), c.Changes, putFixed(c.Effects), putFixed(c.Hash), putFixed(c.Records), c.DirTimes}
+		uint64(c.Target), c.Changes, putFixed(c.Effects), putFixed(c.Hash), putFixed(c.Records), c.DirTimes, nanos(c.Saved)}
 }
 
 func decodeCommit(f id.Folder, r id.Revision, b []byte) (Commit, error) {
@@ -157,7 +158,7 @@ func decodeCommit(f id.Folder, r id.Revision, b []byte) (Commit, error) {
 		return Commit{}, err
 	}
 	c := Commit{Folder: f, Revision: r, Time: fromNanos(w.Time), Sequence: id.Sequence(w.Sequence), Origin: Origin(w.Origin),
-		Message: string(w.Message), Target: id.Revision(w.Target), Changes: w.Changes, DirTimes: w.DirTimes}
+		Message: string(w.Message), Target: id.Revision(w.Target), Changes: w.Changes, DirTimes: w.DirTimes, Saved: fromNanos(w.Saved)}
 	var e1, e2, e3, e4 error
 	c.Node, e1 = getFixed[id.Node](w.Node)
 	c.Effects, e2 = getFixed[id.Digest](w.Effects)

@@ -15,8 +15,9 @@ import (
 // revisions, from k*64^n+1 to (k+1)*64^n. The commit headers serve as level 0.
 const timeFanout = 64
 
-// timeRange is the earliest and latest commit time in a block, in Unix nanoseconds.
-type timeRange struct{ first, last int64 }
+// timeRange is the earliest and latest commit time in a block and its earliest Commit.SavedAt,
+// in Unix nanoseconds.
+type timeRange struct{ first, last, saved int64 }
 
 // indexTime writes the index rows of the blocks that end at r. The header of r must already be
 // written.
@@ -31,9 +32,9 @@ func (t *txn) indexTime(f id.Folder, r id.Revision) error {
 			if err != nil {
 				return err
 			}
-			s = timeRange{min(s.first, x.first), max(s.last, x.last)}
+			s = timeRange{min(s.first, x.first), max(s.last, x.last), min(s.saved, x.saved)}
 		}
-		t.set(timeKey(f, level, r), appendUint64(appendUint64(nil, uint64(s.first)), uint64(s.last)))
+		t.set(timeKey(f, level, r), appendUint64(appendUint64(appendUint64(nil, uint64(s.first)), uint64(s.last)), uint64(s.saved)))
 	}
 	return nil
 }
@@ -45,16 +46,16 @@ func (d reader) blockTimes(f id.Folder, level byte, r id.Revision) (timeRange, e
 		if err == nil && !ok {
 			err = fmt.Errorf("%w: header of revision %s is missing", ErrCorrupt, r)
 		}
-		return timeRange{nanos(c.Time), nanos(c.Time)}, err
+		return timeRange{nanos(c.Time), nanos(c.Time), nanos(c.SavedAt())}, err
 	}
 	b, ok, err := d.r.Get(timeKey(f, level, r))
-	if err == nil && (!ok || len(b) != 16) {
+	if err == nil && (!ok || len(b) != 24) {
 		err = fmt.Errorf("%w: missing or invalid time index row at revision %s", ErrCorrupt, r)
 	}
 	if err != nil {
 		return timeRange{}, err
 	}
-	return timeRange{int64(binary.BigEndian.Uint64(b)), int64(binary.BigEndian.Uint64(b[8:]))}, nil
+	return timeRange{int64(binary.BigEndian.Uint64(b)), int64(binary.BigEndian.Uint64(b[8:])), int64(binary.BigEndian.Uint64(b[16:]))}, nil
 }
 
 // searchTimes returns the newest matching revision at or before r, or 0. mayMatch reports
@@ -131,6 +132,15 @@ func (v *View) NewestUntil(f id.Folder, t time.Time) (id.Revision, error) {
 		return 0, err
 	}
 	return v.d.searchTimes(f, head, func(s timeRange) bool { return !fromNanos(s.first).After(t) })
+}
+
+// NewestSaved is like NewestUntil for Commit.SavedAt.
+func (v *View) NewestSaved(f id.Folder, t time.Time) (id.Revision, error) {
+	head, err := v.head(f)
+	if err != nil {
+		return 0, err
+	}
+	return v.d.searchTimes(f, head, func(s timeRange) bool { return !fromNanos(s.saved).After(t) })
 }
 
 // OldestSince returns the oldest revision committed at or after t, or 0 if there is none.

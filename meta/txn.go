@@ -14,7 +14,7 @@ const maxBatch = 4 << 20
 // flush in the middle of an entry therefore writes only completed entries, together with their
 // applied index.
 type txn struct {
-	db      *kv.DB
+	db      kv.Store
 	batch   *kv.Batch
 	applied uint64
 	// rows mirrors the point rows in batch. A nil value is a deletion.
@@ -36,7 +36,7 @@ type pointRow struct {
 	value []byte // nil for a deletion
 }
 
-func newTxn(db *kv.DB, limit int) *txn {
+func newTxn(db kv.Store, limit int) *txn {
 	return &txn{db: db, limit: limit, batch: db.NewBatch(), rows: make(map[string][]byte), pendingIndex: make(map[string]int)}
 }
 

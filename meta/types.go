@@ -124,6 +124,7 @@ type Commit struct {
 	Folder   id.Folder
 	Revision id.Revision
 	Time     time.Time // from the leader's clock; may go backwards between revisions
+	Saved    time.Time // from the author's clock, or zero; hashed only as part of the versions; see SavedAt
 	Node     id.Node   // the author
 	Sequence id.Sequence
 	Origin   Origin

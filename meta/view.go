@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/lockstep-sync/lockstep/internal/id"
 	"github.com/lockstep-sync/lockstep/internal/kv"
@@ -17,7 +18,9 @@ import (
 // error is returned.
 type View struct {
 	d          reader
-	snap       *kv.Snapshot
+	snap       snapshot
+	queued     map[id.Folder][]Commit
+	shares     atomic.Int32
 	release    func()
 	heads      sync.Map // cache: id.Folder -> id.Revision
 	prunedSets sync.Map // cache: id.Folder -> prunedSet
@@ -26,14 +29,28 @@ type View struct {
 	trees []*history.Tree // returned by Entries
 }
 
+type snapshot interface {
+	kv.Reader
+	Close() error
+}
+
 func newView(dbs DBs) *View {
 	db, release := dbs.Acquire()
 	s := db.Snapshot()
 	return &View{d: reader{s}, snap: s, release: release}
 }
 
+// Share returns v, which then needs one more call to Close.
+func (v *View) Share() *View {
+	v.shares.Add(1)
+	return v
+}
+
 // Close releases the snapshot.
 func (v *View) Close() error {
+	if v.shares.Add(-1) >= 0 {
+		return nil
+	}
 	for _, t := range v.trees {
 		_ = t.Close() // Its user has checked Err.
 	}
