@@ -109,12 +109,12 @@ func policyError(text string, err error) error {
 	return out
 }
 
-// loadHistory fills in h.Times and h.Pins.
+// loadHistory fills in h.Times, h.Saved and h.Pins.
 func (job *pruneJob) loadHistory(ctx context.Context, v *meta.View, head id.Revision, h *retention.History) error {
 	f := job.folder.ID
-	h.Times = make([]int64, head)
+	h.Times, h.Saved = make([]int64, head), make([]int64, head)
 	err := v.Commits(f, head, 1, func(c meta.Commit) error {
-		h.Times[c.Revision-1] = c.Time.UnixNano()
+		h.Times[c.Revision-1], h.Saved[c.Revision-1] = c.Time.UnixNano(), c.SavedAt().UnixNano()
 		return context.Cause(ctx)
 	})
 	if err != nil {

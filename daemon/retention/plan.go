@@ -14,6 +14,9 @@ type History struct {
 	// Times holds the commit times of revisions 1 to head, including pruned ones, in Unix
 	// nanoseconds.
 	Times []int64
+	// Saved, if set, holds the times at which those revisions were saved. They assign revisions to
+	// periods, so that offline work is not taken for one instant. Ages still count from commits.
+	Saved []int64
 	// Dropped lists the revisions that are already pruned, in ascending order.
 	Dropped []meta.RevisionRange
 	// Pins lists revisions to retain regardless of the policy, in any order.
@@ -92,6 +95,7 @@ type planner struct {
 	names   [numRules]string // rule texts for Verdict.Reasons
 	now     int64
 	times   []int64
+	saved   []int64
 	inOrder []bool // whether each timestamp is plausible
 	dropped []meta.RevisionRange
 	pins    []Pin // newest first
@@ -112,6 +116,9 @@ func newPlanner(p Policy, now int64, h History) *planner {
 	w := &planner{p: p, now: now, times: h.Times, inOrder: make([]bool, len(h.Times)), dropped: h.Dropped, supersededAt: now}
 	for r := range numRules {
 		w.names[r] = p.rule(r)
+	}
+	if w.saved = h.Saved; w.saved == nil {
+		w.saved = h.Times
 	}
 	latest := epoch
 	for i, t := range h.Times {
@@ -148,7 +155,7 @@ func (w *planner) visit(r id.Revision, pruned bool) []string {
 		w.buf = append(w.buf, Everything)
 	}
 	for rule := range numRules {
-		if w.p.spans[rule].unit != 0 && w.lastInPeriod(rule, t, pruned) && w.within(rule) {
+		if w.p.spans[rule].unit != 0 && w.lastInPeriod(rule, w.saved[r-1], pruned) && w.within(rule) {
 			w.buf = append(w.buf, w.names[rule])
 		}
 	}
@@ -170,7 +177,7 @@ func (w *planner) within(r Rule) bool {
 	return s.unit == forever || w.supersededAt >= w.now-int64(s.duration())
 }
 
-// lastInPeriod reports whether the revision committed at t is the last remaining one in its
+// lastInPeriod reports whether the revision saved at t is the last remaining one in its
 // bucket.
 func (w *planner) lastInPeriod(r Rule, t int64, pruned bool) bool {
 	if r == All {

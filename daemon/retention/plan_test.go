@@ -275,3 +275,16 @@ func BenchmarkPlan(b *testing.B) {
 		}
 	}
 }
+
+func TestOfflineSavesKeepTheirDays(t *testing.T) {
+	var h History
+	for i := range 14 { // Two saves a day, committed together.
+		h.Times = append(h.Times, at(t, "11-10 09:00").UnixNano())
+		h.Saved = append(h.Saved, at(t, "11-01 06:00").Add(time.Duration(i)*12*time.Hour).UnixNano())
+	}
+	for policy, want := range map[string]uint64{"daily=30d": 7, "all=2d": 14, "all=1h": 1} {
+		if plan, err := parse(t, policy).Plan(at(t, "11-11 09:00"), h, nil); err != nil || plan.Keeps != want {
+			t.Errorf("%s keeps %d revisions (error %v), want %d", policy, plan.Keeps, err, want)
+		}
+	}
+}
